@@ -3,7 +3,7 @@ package memnode
 import (
 	"context"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // Client is one of several connections to a Node: closing it leaves the node to
@@ -26,47 +26,47 @@ func (n *Node) Client() *Client {
 func (c *Client) Name() string { return c.node.Name() }
 
 // Hello introduces the client to the node.
-func (c *Client) Hello(ctx context.Context, h node.Hello) (node.HelloReply, error) {
+func (c *Client) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	return through(ctx, c, (*Node).Hello, h)
 }
 
 // Watch says how long the node's quarantine has been watched, and may end it.
-func (c *Client) Watch(ctx context.Context, w node.Watch) (node.WatchReply, error) {
+func (c *Client) Watch(ctx context.Context, w protocol.Watch) (protocol.WatchReply, error) {
 	return through(ctx, c, (*Node).Watch, w)
 }
 
 // Tokens asks for the largest number given out.
-func (c *Client) Tokens(ctx context.Context, t node.Tokens) (node.TokensReply, error) {
+func (c *Client) Tokens(ctx context.Context, t protocol.Tokens) (protocol.TokensReply, error) {
 	return through(ctx, c, (*Node).Tokens, t)
 }
 
 // Configure gives the node another configuration.
-func (c *Client) Configure(ctx context.Context, conf node.Configure) (node.ConfigureReply, error) {
+func (c *Client) Configure(ctx context.Context, conf protocol.Configure) (protocol.ConfigureReply, error) {
 	return through(ctx, c, (*Node).Configure, conf)
 }
 
 // Call carries out a batch.
-func (c *Client) Call(ctx context.Context, call *node.Call) (*node.Reply, error) {
+func (c *Client) Call(ctx context.Context, call *protocol.Call) (*protocol.Reply, error) {
 	return through(ctx, c, (*Node).Call, call)
 }
 
 // Scan returns a page of the names of leases.
-func (c *Client) Scan(ctx context.Context, s node.Scan) (node.ScanReply, error) {
+func (c *Client) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, error) {
 	return through(ctx, c, (*Node).Scan, s)
 }
 
 // Line tells who waits for a name.
-func (c *Client) Line(ctx context.Context, l node.Line) (node.LineReply, error) {
+func (c *Client) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error) {
 	return through(ctx, c, (*Node).Line, l)
 }
 
 // Examine asks the node about itself.
-func (c *Client) Examine(ctx context.Context, e node.Exam) (node.ExamReply, error) {
+func (c *Client) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply, error) {
 	return through(ctx, c, (*Node).Examine, e)
 }
 
 // Listen hears what the node publishes to the client: see Node.Listen.
-func (c *Client) Listen(ctx context.Context, keys node.Keyspace, client string, ready func(), got func(node.Push)) error {
+func (c *Client) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Push)) error {
 	ctx, stop := c.whileOpen(ctx)
 	defer stop()
 	return c.node.Listen(ctx, keys, client, ready, got)

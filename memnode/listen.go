@@ -3,23 +3,23 @@ package memnode
 import (
 	"context"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // listener is a connection over which a client hears of its waiters.
 type listener struct {
 	client string
-	coming []node.Push   // on their way
-	heard  []node.Push   // and not yet told
-	wake   chan struct{} // holds one, if there is something to tell
-	over   chan struct{} // closed when the connection ends
-	err    error         // why it did
+	coming []protocol.Push // on their way
+	heard  []protocol.Push // and not yet told
+	wake   chan struct{}   // holds one, if there is something to tell
+	over   chan struct{}   // closed when the connection ends
+	err    error           // why it did
 }
 
 // Listen hears what the node publishes to the client until ctx ends or the connection
 // does, as by CutListeners: it returns why. It calls ready once the node publishes to
 // it, and then got for each name handed to one of the client's waiters, in order.
-func (n *Node) Listen(ctx context.Context, _ node.Keyspace, client string, ready func(), got func(node.Push)) error {
+func (n *Node) Listen(ctx context.Context, _ protocol.Keyspace, client string, ready func(), got func(protocol.Push)) error {
 	l := &listener{client: client, wake: make(chan struct{}, 1), over: make(chan struct{})}
 	defer n.hangUpListener(l)
 	err := n.send(ctx, func() {
@@ -39,15 +39,15 @@ func (n *Node) Listen(ctx context.Context, _ node.Keyspace, client string, ready
 				got(p)
 			}
 		case <-l.over:
-			return &node.CallError{Sent: true, Err: l.err}
+			return &protocol.CallError{Sent: true, Err: l.err}
 		case <-ctx.Done():
-			return &node.CallError{Sent: true, Err: ctx.Err()}
+			return &protocol.CallError{Sent: true, Err: ctx.Err()}
 		}
 	}
 }
 
 // take returns what the listener has not been told yet.
-func (n *Node) take(l *listener) []node.Push {
+func (n *Node) take(l *listener) []protocol.Push {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	heard := l.heard

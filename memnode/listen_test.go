@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 const (
@@ -17,17 +17,17 @@ const (
 // heard is what a Listen under way has said.
 type heard struct {
 	ready  int
-	pushes []node.Push
+	pushes []protocol.Push
 	ended  error
 }
 
 // listen has the client listen until ctx ends.
 func listen(ctx context.Context, l interface {
-	Listen(context.Context, node.Keyspace, string, func(), func(node.Push)) error
+	Listen(context.Context, protocol.Keyspace, string, func(), func(protocol.Push)) error
 }) *heard {
 	h := &heard{}
 	go func() {
-		h.ended = l.Listen(ctx, keys, client, func() { h.ready++ }, func(p node.Push) { h.pushes = append(h.pushes, p) })
+		h.ended = l.Listen(ctx, keys, client, func() { h.ready++ }, func(p protocol.Push) { h.pushes = append(h.pushes, p) })
 	}()
 	synctest.Wait()
 	return h
@@ -35,16 +35,16 @@ func listen(ctx context.Context, l interface {
 
 // handOver has the waiter stand behind a holder, who releases. It returns who has
 // the name then.
-func handOver(t *testing.T, do func(context.Context, node.Op) (node.Answer, error)) string {
+func handOver(t *testing.T, do func(context.Context, protocol.Op) (protocol.Answer, error)) string {
 	t.Helper()
 	a, err := do(t.Context(), acquire(idA))
-	wantCode(t, a, err, node.Granted)
-	a, err = do(t.Context(), node.Op{Kind: node.Wait, ID: idB, TTL: 10_000, Place: node.Place{Waiter: waiter, Client: client, Beat: 1}})
-	wantCode(t, a, err, node.Held)
-	a, err = do(t.Context(), node.Op{Kind: node.Release, ID: idA})
-	wantCode(t, a, err, node.Done)
+	wantCode(t, a, err, protocol.Granted)
+	a, err = do(t.Context(), protocol.Op{Kind: protocol.Wait, ID: idB, TTL: 10_000, Place: protocol.Place{Waiter: waiter, Client: client, Beat: 1}})
+	wantCode(t, a, err, protocol.Held)
+	a, err = do(t.Context(), protocol.Op{Kind: protocol.Release, ID: idA})
+	wantCode(t, a, err, protocol.Done)
 	synctest.Wait()
-	a, err = do(t.Context(), node.Op{Kind: node.Inspect})
+	a, err = do(t.Context(), protocol.Op{Kind: protocol.Inspect})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,8 +67,8 @@ func TestListenHearsOfItsWaiters(t *testing.T) {
 		cancel()
 		synctest.Wait()
 		wantError(t, h.ended, context.Canceled, true)
-		a, err := do(t.Context(), node.Op{Kind: node.Release, ID: idB})
-		wantCode(t, a, err, node.Done)
+		a, err := do(t.Context(), protocol.Op{Kind: protocol.Release, ID: idB})
+		wantCode(t, a, err, protocol.Done)
 		if holder := handOver(t, do); holder != "" {
 			t.Errorf("handed to %s, for whom nobody listens", holder)
 		}

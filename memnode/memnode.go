@@ -15,8 +15,8 @@ import (
 	"sync"
 	"time"
 
-	"example.com/redlock/internal/node"
 	"example.com/redlock/internal/nodemodel"
+	"example.com/redlock/internal/protocol"
 )
 
 // Errors of calls that a node in memory does not answer.
@@ -74,34 +74,34 @@ func (n *Node) nextRunID() string {
 func (n *Node) Name() string { return n.name }
 
 // Hello introduces the client to the node.
-func (n *Node) Hello(ctx context.Context, h node.Hello) (node.HelloReply, error) {
-	return ask(ctx, n, func(now int64) node.HelloReply { return n.model.Hello(h, now) })
+func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
+	return ask(ctx, n, func(now int64) protocol.HelloReply { return n.model.Hello(h, now) })
 }
 
 // Call carries out a batch.
-func (n *Node) Call(ctx context.Context, c *node.Call) (*node.Reply, error) {
+func (n *Node) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
 	// The caller may be gone, and use c again, before this arrives.
 	sent := *c
 	sent.Ops = slices.Clone(c.Ops)
-	return ask(ctx, n, func(now int64) *node.Reply {
+	return ask(ctx, n, func(now int64) *protocol.Reply {
 		reply := n.model.Apply(&sent, now)
 		return &reply
 	})
 }
 
 // Watch says how long the node's quarantine has been watched, and may end it.
-func (n *Node) Watch(ctx context.Context, w node.Watch) (node.WatchReply, error) {
-	return ask(ctx, n, func(now int64) node.WatchReply { return n.model.Watch(w, now) })
+func (n *Node) Watch(ctx context.Context, w protocol.Watch) (protocol.WatchReply, error) {
+	return ask(ctx, n, func(now int64) protocol.WatchReply { return n.model.Watch(w, now) })
 }
 
 // Tokens asks for the largest number given out.
-func (n *Node) Tokens(ctx context.Context, t node.Tokens) (node.TokensReply, error) {
-	return ask(ctx, n, func(now int64) node.TokensReply { return n.model.Tokens(t, now) })
+func (n *Node) Tokens(ctx context.Context, t protocol.Tokens) (protocol.TokensReply, error) {
+	return ask(ctx, n, func(now int64) protocol.TokensReply { return n.model.Tokens(t, now) })
 }
 
 // Configure gives the node another configuration.
-func (n *Node) Configure(ctx context.Context, c node.Configure) (node.ConfigureReply, error) {
-	return ask(ctx, n, func(now int64) node.ConfigureReply { return n.model.Configure(c, now) })
+func (n *Node) Configure(ctx context.Context, c protocol.Configure) (protocol.ConfigureReply, error) {
+	return ask(ctx, n, func(now int64) protocol.ConfigureReply { return n.model.Configure(c, now) })
 }
 
 // ask sends a request and waits for the reply that the model makes of it.
@@ -114,24 +114,24 @@ func ask[T any](ctx context.Context, n *Node, reply func(now int64) T) (T, error
 }
 
 // Scan returns a page of the names of leases.
-func (n *Node) Scan(ctx context.Context, s node.Scan) (node.ScanReply, error) {
-	return ask(ctx, n, func(now int64) node.ScanReply { return n.model.Scan(s, now) })
+func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, error) {
+	return ask(ctx, n, func(now int64) protocol.ScanReply { return n.model.Scan(s, now) })
 }
 
 // Line tells who waits for a name.
-func (n *Node) Line(ctx context.Context, l node.Line) (node.LineReply, error) {
-	return ask(ctx, n, func(now int64) node.LineReply { return n.model.Line(l, now) })
+func (n *Node) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error) {
+	return ask(ctx, n, func(now int64) protocol.LineReply { return n.model.Line(l, now) })
 }
 
 // Examine answers as a server in good order: a node in memory has no users, no
 // disk unless Durable says so, and no other keys than its own.
-func (n *Node) Examine(ctx context.Context, _ node.Exam) (node.ExamReply, error) {
-	return ask(ctx, n, func(int64) node.ExamReply {
+func (n *Node) Examine(ctx context.Context, _ protocol.Exam) (protocol.ExamReply, error) {
+	return ask(ctx, n, func(int64) protocol.ExamReply {
 		enabled := "0"
 		if n.model.Logs() {
 			enabled = "1"
 		}
-		return node.ExamReply{
+		return protocol.ExamReply{
 			Info:   map[string]string{"aof_enabled": enabled},
 			Config: map[string]string{"appendfsync": "always", "save": ""},
 		}
@@ -151,7 +151,7 @@ func (n *Node) Close() error {
 func (n *Node) send(ctx context.Context, run func()) error {
 	r, err := n.enqueue(ctx, run)
 	if err != nil {
-		return &node.CallError{Err: err}
+		return &protocol.CallError{Err: err}
 	}
 	select {
 	case <-r.done:
@@ -163,7 +163,7 @@ func (n *Node) send(ctx context.Context, run func()) error {
 		err = ctx.Err()
 	}
 	if err != nil {
-		return &node.CallError{Sent: true, Err: err}
+		return &protocol.CallError{Sent: true, Err: err}
 	}
 	return nil
 }

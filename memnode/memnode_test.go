@@ -8,15 +8,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/quorum"
 )
 
 var _ quorum.Node = (*Node)(nil)
 
 var (
-	keys = node.Keyspace{Namespace: "redlock"}
-	conf = node.Conf{Protocol: node.ProtocolVersion, N: 1, Q: 1, MaxTTL: 30_000}
+	keys = protocol.Keyspace{Namespace: "redlock"}
+	conf = protocol.Conf{Protocol: protocol.ProtocolVersion, N: 1, Q: 1, MaxTTL: 30_000}
 )
 
 const (
@@ -26,26 +26,26 @@ const (
 
 // started returns a node that has been introduced, and a way to send it one
 // operation.
-func started(t *testing.T) (*Node, func(context.Context, node.Op) (node.Answer, error)) {
+func started(t *testing.T) (*Node, func(context.Context, protocol.Op) (protocol.Answer, error)) {
 	t.Helper()
 	n := New("a:6379/0")
-	h, err := n.Hello(t.Context(), node.Hello{Keys: keys, Conf: conf, Intent: node.Declare})
-	if err != nil || h.Standing != node.StandingNew {
+	h, err := n.Hello(t.Context(), protocol.Hello{Keys: keys, Conf: conf, Intent: protocol.Declare})
+	if err != nil || h.Standing != protocol.StandingNew {
 		t.Fatal(h, err)
 	}
-	return n, func(ctx context.Context, op node.Op) (node.Answer, error) {
+	return n, func(ctx context.Context, op protocol.Op) (protocol.Answer, error) {
 		op.Name = "x"
-		r, err := n.Call(ctx, &node.Call{Keys: keys, Guard: h.Guard, MaxTTL: conf.MaxTTL, Assign: 2000, Life: 5000, Ops: []node.Op{op}})
+		r, err := n.Call(ctx, &protocol.Call{Keys: keys, Guard: h.Guard, MaxTTL: conf.MaxTTL, Assign: 2000, Life: 5000, Ops: []protocol.Op{op}})
 		if err != nil {
-			return node.Answer{}, err
+			return protocol.Answer{}, err
 		}
 		return r.Answers[0], nil
 	}
 }
 
-func acquire(id string) node.Op { return node.Op{Kind: node.Acquire, ID: id, TTL: 10_000} }
+func acquire(id string) protocol.Op { return protocol.Op{Kind: protocol.Acquire, ID: id, TTL: 10_000} }
 
-func wantCode(t *testing.T, a node.Answer, err error, want node.Code) {
+func wantCode(t *testing.T, a protocol.Answer, err error, want protocol.Code) {
 	t.Helper()
 	if err != nil || a.Code != want {
 		t.Fatalf("got %v, %v, want %v", a, err, want)
@@ -54,7 +54,7 @@ func wantCode(t *testing.T, a node.Answer, err error, want node.Code) {
 
 func wantError(t *testing.T, err, want error, sent bool) {
 	t.Helper()
-	var call *node.CallError
+	var call *protocol.CallError
 	if !errors.As(err, &call) || !errors.Is(err, want) || call.Sent != sent {
 		t.Fatalf("got %v (%+v), want %v, sent %v", err, call, want, sent)
 	}
@@ -82,13 +82,13 @@ func TestFrozenCallsRunWhenThawed(t *testing.T) {
 		synctest.Wait()
 		waiting.Go(func() {
 			a, err := do(t.Context(), acquire(idB))
-			wantCode(t, a, err, node.Held) // behind the one that gave up
+			wantCode(t, a, err, protocol.Held) // behind the one that gave up
 		})
 		time.Sleep(2 * time.Second)
 		n.Thaw()
 		waiting.Wait()
-		a, err := do(t.Context(), node.Op{Kind: node.Release, ID: idA})
-		wantCode(t, a, err, node.Done)
+		a, err := do(t.Context(), protocol.Op{Kind: protocol.Release, ID: idA})
+		wantCode(t, a, err, protocol.Done)
 	})
 }
 
@@ -100,7 +100,7 @@ func TestDelayKeepsTheOrder(t *testing.T) {
 		var waiting sync.WaitGroup
 		waiting.Go(func() {
 			a, err := do(t.Context(), acquire(idA))
-			wantCode(t, a, err, node.Granted)
+			wantCode(t, a, err, protocol.Granted)
 			if took := time.Since(begin); took != 50*time.Millisecond {
 				t.Error(took)
 			}
@@ -108,7 +108,7 @@ func TestDelayKeepsTheOrder(t *testing.T) {
 		synctest.Wait()
 		n.Delay(0)
 		a, err := do(t.Context(), acquire(idB))
-		wantCode(t, a, err, node.Held)
+		wantCode(t, a, err, protocol.Held)
 		waiting.Wait()
 	})
 }
@@ -125,7 +125,7 @@ func TestDelayedRepliesAreOfThePast(t *testing.T) {
 		}()
 		begun := time.Now()
 		a, err := do(t.Context(), acquire(idA))
-		wantCode(t, a, err, node.Granted)
+		wantCode(t, a, err, protocol.Granted)
 		if took := time.Since(begun); took != time.Second {
 			t.Errorf("answered after %v", took)
 		}
@@ -149,7 +149,7 @@ func TestDown(t *testing.T) {
 		n.Down(false)
 		n.Thaw()
 		a, err := do(t.Context(), acquire(idB))
-		wantCode(t, a, err, node.Granted)
+		wantCode(t, a, err, protocol.Granted)
 	})
 }
 
@@ -163,7 +163,7 @@ func TestDroppedRepliesAreCarriedOut(t *testing.T) {
 		})
 		n.DropReplies(false)
 		a, err := do(t.Context(), acquire(idB))
-		wantCode(t, a, err, node.Held)
+		wantCode(t, a, err, protocol.Held)
 	})
 }
 
@@ -171,10 +171,10 @@ func TestRestart(t *testing.T) {
 	for _, keep := range []bool{false, true} {
 		n, do := started(t)
 		a, err := do(t.Context(), acquire(idA))
-		wantCode(t, a, err, node.Granted)
+		wantCode(t, a, err, protocol.Granted)
 		n.Restart(keep)
 		a, err = do(t.Context(), acquire(idA))
-		wantCode(t, a, err, node.NoGuard)
+		wantCode(t, a, err, protocol.NoGuard)
 		_, _, ok := n.Get(keys.Lease("x"))
 		if ok != keep {
 			t.Errorf("keep %v, found %v", keep, ok)
@@ -186,30 +186,30 @@ func TestWipeAndMeddling(t *testing.T) {
 	n, do := started(t)
 	n.Set(keys.Lease("x"), "foreign", time.Minute)
 	a, err := do(t.Context(), acquire(idA))
-	wantCode(t, a, err, node.Foreign)
+	wantCode(t, a, err, protocol.Foreign)
 	n.Delete(keys.Lease("x"))
 	a, err = do(t.Context(), acquire(idA))
-	wantCode(t, a, err, node.Granted)
+	wantCode(t, a, err, protocol.Granted)
 	n.Wipe()
 	a, err = do(t.Context(), acquire(idB))
-	wantCode(t, a, err, node.NoGuard)
+	wantCode(t, a, err, protocol.NoGuard)
 }
 
 func TestShiftedClockExpiresLeasesForGood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, do := started(t)
 		a, err := do(t.Context(), acquire(idA))
-		wantCode(t, a, err, node.Granted)
+		wantCode(t, a, err, protocol.Granted)
 		n.ShiftClock(11 * time.Second)
 		n.ShiftClock(-11 * time.Second)
-		a, err = do(t.Context(), node.Op{Kind: node.Inspect})
-		wantCode(t, a, err, node.Absent)
+		a, err = do(t.Context(), protocol.Op{Kind: protocol.Inspect})
+		wantCode(t, a, err, protocol.Absent)
 
 		a, err = do(t.Context(), acquire(idA))
-		wantCode(t, a, err, node.Granted)
+		wantCode(t, a, err, protocol.Granted)
 		n.ShiftClock(-time.Hour)
 		a, err = do(t.Context(), acquire(idB))
-		if wantCode(t, a, err, node.Held); a.Remaining != conf.MaxTTL {
+		if wantCode(t, a, err, protocol.Held); a.Remaining != conf.MaxTTL {
 			t.Errorf("%d ms left, want them cut to %d", a.Remaining, conf.MaxTTL)
 		}
 	})
@@ -241,7 +241,7 @@ func TestManyCallers(t *testing.T) {
 				within(t, time.Millisecond, func(ctx context.Context) {
 					do(ctx, acquire(idA))
 					n.Delay(time.Microsecond)
-					do(ctx, node.Op{Kind: node.Release, ID: idA})
+					do(ctx, protocol.Op{Kind: protocol.Release, ID: idA})
 				})
 			}
 		})

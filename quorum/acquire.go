@@ -11,7 +11,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // Acquire implements backend.Backend: attempt after attempt, each with a fresh
@@ -226,9 +226,9 @@ func (w *waiter) try(ctx context.Context) (*attempt, verdict, error) {
 		return nil, verdict{}, w.stopped(ctx, nil)
 	}
 	id := newID()
-	a := b.start(w.req, id, node.Op{
-		Kind: node.Acquire, Name: w.req.Name, ID: id, TTL: w.req.TTL.Milliseconds(),
-		Proposal: b.propose(), Owner: w.req.Owner, Mode: node.Mode(w.req.Mode),
+	a := b.start(w.req, id, protocol.Op{
+		Kind: protocol.Acquire, Name: w.req.Name, ID: id, TTL: w.req.TTL.Milliseconds(),
+		Proposal: b.propose(), Owner: w.req.Owner, Mode: protocol.Mode(w.req.Mode),
 	})
 	w.last = a
 	stopped := false

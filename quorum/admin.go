@@ -6,7 +6,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // survey is one operation carried out at every node, and what came of it.
@@ -15,7 +15,7 @@ type survey struct {
 
 	mu      sync.Mutex
 	votes   []backend.Vote
-	answers []node.Answer
+	answers []protocol.Answer
 	told    []bool // by node: whether there was an outcome
 	open    int
 	over    bool // nobody waits any more
@@ -24,7 +24,7 @@ type survey struct {
 
 // ask carries op out at every node and waits for the answers, up to a node's
 // timeout or ctx. It does not need the nodes to know us.
-func (b *Backend) ask(ctx context.Context, op node.Op) *survey {
+func (b *Backend) ask(ctx context.Context, op protocol.Op) *survey {
 	s := b.newSurvey()
 	for i := range b.peers {
 		s.send(i, op)
@@ -35,11 +35,11 @@ func (b *Backend) ask(ctx context.Context, op node.Op) *survey {
 
 // askEach is ask with another id for each node, and without the nodes that have
 // none.
-func (b *Backend) askEach(ctx context.Context, ids []string, op node.Op) []backend.Vote {
+func (b *Backend) askEach(ctx context.Context, ids []string, op protocol.Op) []backend.Vote {
 	s := b.newSurvey()
 	for i, id := range ids {
 		if id == "" {
-			s.note(i, s.votes[i], node.Answer{})
+			s.note(i, s.votes[i], protocol.Answer{})
 			continue
 		}
 		op.ID = id
@@ -53,7 +53,7 @@ func (b *Backend) askEach(ctx context.Context, ids []string, op node.Op) []backe
 func (b *Backend) newSurvey() *survey {
 	s := &survey{
 		backend: b, told: make([]bool, len(b.peers)),
-		votes: make([]backend.Vote, len(b.peers)), answers: make([]node.Answer, len(b.peers)),
+		votes: make([]backend.Vote, len(b.peers)), answers: make([]protocol.Answer, len(b.peers)),
 		open: len(b.peers), done: make(chan struct{}),
 	}
 	for i, p := range b.peers {
@@ -63,7 +63,7 @@ func (b *Backend) newSurvey() *survey {
 }
 
 // send has op carried out at node i. Close waits for the answer.
-func (s *survey) send(i int, op node.Op) {
+func (s *survey) send(i int, op protocol.Op) {
 	s.backend.begun()
 	t := &task{op: op, sink: s, lane: i, timeout: max(maxNodeTimeout, s.backend.cfg.NodeTimeout)}
 	if err := s.backend.peers[i].submit(t); err != nil {
@@ -85,7 +85,7 @@ func (s *survey) wait(ctx context.Context) {
 // not done. A release is wanted all the same.
 func (s *survey) depart(t *task) bool {
 	s.mu.Lock()
-	wanted := t.op.Kind == node.Release || !(s.over || s.told[t.lane])
+	wanted := t.op.Kind == protocol.Release || !(s.over || s.told[t.lane])
 	s.mu.Unlock()
 	if !wanted {
 		t.settled = true
@@ -94,7 +94,7 @@ func (s *survey) depart(t *task) bool {
 	return wanted
 }
 
-func (s *survey) answer(t *task, a node.Answer, at core.Instant) {
+func (s *survey) answer(t *task, a protocol.Answer, at core.Instant) {
 	if s.note(t.lane, vote(s.name(t), a, at.Sub(t.sent)), a) {
 		s.backend.ended()
 	}
@@ -105,7 +105,7 @@ func (s *survey) fail(t *task, err error, _ bool, _ core.Instant) {
 	if err == nil {
 		v.Outcome = backend.OutcomeSilent
 	}
-	if s.note(t.lane, v, node.Answer{}) {
+	if s.note(t.lane, v, protocol.Answer{}) {
 		s.backend.ended()
 	}
 }
@@ -114,7 +114,7 @@ func (s *survey) name(t *task) string { return s.backend.peers[t.lane].node.Name
 
 // note takes in an outcome, and reports whether it is the first of its node. A
 // late answer replaces a silence.
-func (s *survey) note(i int, v backend.Vote, a node.Answer) bool {
+func (s *survey) note(i int, v backend.Vote, a protocol.Answer) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.votes[i], s.answers[i] = v, a
@@ -129,10 +129,10 @@ func (s *survey) note(i int, v backend.Vote, a node.Answer) bool {
 }
 
 // result returns what came of it so far.
-func (s *survey) result() ([]backend.Vote, []node.Answer) {
+func (s *survey) result() ([]backend.Vote, []protocol.Answer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return append([]backend.Vote(nil), s.votes...), append([]node.Answer(nil), s.answers...)
+	return append([]backend.Vote(nil), s.votes...), append([]protocol.Answer(nil), s.answers...)
 }
 
 func (b *Backend) surveyError(op, name string, votes []backend.Vote, reasons ...error) error {
@@ -153,7 +153,7 @@ func (b *Backend) Inspect(ctx context.Context, name string) (backend.Status, err
 
 // holderOf says who has a name.
 func (b *Backend) holderOf(ctx context.Context, name string) (backend.Status, error) {
-	votes, answers := b.ask(ctx, node.Op{Kind: node.Inspect, Name: name}).result()
+	votes, answers := b.ask(ctx, protocol.Op{Kind: protocol.Inspect, Name: name}).result()
 	now := b.clock.Now()
 	views := make([]view, len(answers))
 	for i, a := range answers {
@@ -172,20 +172,20 @@ func (b *Backend) Break(ctx context.Context, name string, now bool) error {
 	if err := b.CheckName(name); err != nil {
 		return err
 	}
-	votes, seen := b.ask(ctx, node.Op{Kind: node.Inspect, Name: name}).result()
+	votes, seen := b.ask(ctx, protocol.Op{Kind: protocol.Inspect, Name: name}).result()
 	ids := make([]string, len(seen))
 	broken, absent, foreign := 0, 0, 0
 	for i, a := range seen {
 		switch a.Code {
-		case node.Absent:
+		case protocol.Absent:
 			absent++
-		case node.Held, node.Broken:
+		case protocol.Held, protocol.Broken:
 			ids[i] = a.Holder
-		case node.Foreign, node.WrongType:
+		case protocol.Foreign, protocol.WrongType:
 			foreign++
 		}
 	}
-	for i, v := range b.askEach(ctx, ids, node.Op{Kind: node.Break, Name: name, Now: now}) {
+	for i, v := range b.askEach(ctx, ids, protocol.Op{Kind: protocol.Break, Name: name, Now: now}) {
 		if ids[i] == "" {
 			continue
 		}
@@ -214,14 +214,14 @@ func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 	if err := b.CheckName(h.Name); err != nil {
 		return err
 	}
-	votes, answers := b.ask(ctx, node.Op{Kind: node.Release, Name: h.Name, ID: h.ID, Proposal: b.propose()}).result()
+	votes, answers := b.ask(ctx, protocol.Op{Kind: protocol.Release, Name: h.Name, ID: h.ID, Proposal: b.propose()}).result()
 	freed, free := 0, 0
 	for _, a := range answers {
 		switch a.Code {
-		case node.Done:
+		case protocol.Done:
 			freed++
 			free++
-		case node.Absent, node.Held, node.Broken, node.Foreign, node.WrongType:
+		case protocol.Absent, protocol.Held, protocol.Broken, protocol.Foreign, protocol.WrongType:
 			free++
 		}
 	}

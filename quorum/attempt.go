@@ -10,7 +10,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/answer"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // phase is where an attempt stands.
@@ -91,14 +91,14 @@ func (b *Backend) newAttempt(r backend.Request, id string) *attempt {
 }
 
 // start asks all nodes for their votes, with the operation first.
-func (b *Backend) start(r backend.Request, id string, first node.Op) *attempt {
+func (b *Backend) start(r backend.Request, id string, first protocol.Op) *attempt {
 	a := b.newAttempt(r, id)
 	a.round = core.NewRound(core.RoundConfig{
 		Nodes: len(b.peers), Quorum: b.cfg.Quorum, TTL: r.TTL, MinValidity: leastValidity(r), Drift: b.drift(),
 	})
 	a.mu.Lock()
 	defer a.unlock()
-	a.keepsVotes = first.Kind == node.Replace
+	a.keepsVotes = first.Kind == protocol.Replace
 	for i := range b.peers {
 		if a.phase == voting {
 			a.send(i, first)
@@ -131,7 +131,7 @@ func (b *Backend) drift() core.Drift {
 }
 
 // send has op carried out at node i, after what is under way there.
-func (a *attempt) send(i int, op node.Op) {
+func (a *attempt) send(i int, op protocol.Op) {
 	a.enqueue(&task{
 		op: op, sink: a, lane: i,
 		timeout: a.timeout, until: a.backend.clock.Now().Add(undoFor),
@@ -161,8 +161,8 @@ func (a *attempt) clearWay(i int) {
 		return
 	}
 	if a.wants(l.task.op) {
-		extends := func(t *task) bool { return t.op.Kind == node.Extend }
-		if l.task.op.Kind != node.Acquire || l.task.hurries || !slices.ContainsFunc(l.next, extends) {
+		extends := func(t *task) bool { return t.op.Kind == protocol.Extend }
+		if l.task.op.Kind != protocol.Acquire || l.task.hurries || !slices.ContainsFunc(l.next, extends) {
 			return
 		}
 		l.next = slices.Insert(l.next, 0, &task{op: l.task.op, sink: a, lane: i, timeout: a.timeout, hurries: true})
@@ -197,7 +197,7 @@ func (a *attempt) proceed(i int) {
 	for l := &a.lanes[i]; l.task == nil && len(l.next) > 0; {
 		t := l.next[0]
 		l.next = l.next[1:]
-		if t.op.Kind == node.Release && !l.touched {
+		if t.op.Kind == protocol.Release && !l.touched {
 			a.count(i, confirmed) // what was to be released never left
 		} else {
 			a.submit(t)
@@ -247,17 +247,17 @@ func (a *attempt) longest() time.Duration {
 }
 
 // wants reports whether op still serves a purpose.
-func (a *attempt) wants(op node.Op) bool {
+func (a *attempt) wants(op protocol.Op) bool {
 	switch op.Kind {
-	case node.Acquire, node.Replace:
+	case protocol.Acquire, protocol.Replace:
 		// A late grant is still a node more; and a lost round may need the answer to
 		// know who holds the name.
 		return a.phase == voting || a.phase == holding || !a.told
-	case node.Raise:
+	case protocol.Raise:
 		return a.phase == voting || a.phase == waiting && op.ID == a.id
-	case node.Wait:
+	case protocol.Wait:
 		return a.phase == waiting
-	case node.Extend, node.Join:
+	case protocol.Extend, protocol.Join:
 		return a.phase == holding
 	}
 	return true
@@ -269,7 +269,7 @@ var (
 )
 
 // answer takes in a node's answer.
-func (a *attempt) answer(t *task, ans node.Answer, at core.Instant) {
+func (a *attempt) answer(t *task, ans protocol.Answer, at core.Instant) {
 	a.mu.Lock()
 	defer a.unlock()
 	late := a.lanes[t.lane].task != t
@@ -283,19 +283,19 @@ func (a *attempt) answer(t *task, ans node.Answer, at core.Instant) {
 		}
 		return
 	}
-	if ans.Token != 0 && (t.op.Kind == node.Acquire || t.op.Kind == node.Wait || t.op.Kind == node.Replace) {
+	if ans.Token != 0 && (t.op.Kind == protocol.Acquire || t.op.Kind == protocol.Wait || t.op.Kind == protocol.Replace) {
 		a.backend.saw(ans.Token)
 	}
 	switch t.op.Kind {
-	case node.Acquire, node.Replace:
+	case protocol.Acquire, protocol.Replace:
 		a.voted(t, ans, at)
-	case node.Wait:
+	case protocol.Wait:
 		a.placed(t, ans, at)
-	case node.Raise:
-		a.raised(t, ans.Code == node.Done, at)
-	case node.Extend, node.Join:
+	case protocol.Raise:
+		a.raised(t, ans.Code == protocol.Done, at)
+	case protocol.Extend, protocol.Join:
 		a.renewed(t, ans, at)
-	case node.Release:
+	case protocol.Release:
 		a.freed(t, ans, at)
 	}
 	a.clearDead(t.lane, ans)
@@ -309,7 +309,7 @@ func (a *attempt) fail(t *task, err error, sent bool, at core.Instant) {
 	if a.lanes[t.lane].task != t {
 		// Told before. But a release that was silent may have been lost with the
 		// connection that carried it.
-		if t.op.Kind == node.Release {
+		if t.op.Kind == protocol.Release {
 			a.repeatRelease(t)
 		}
 		return
@@ -323,30 +323,30 @@ func (a *attempt) fail(t *task, err error, sent bool, at core.Instant) {
 // that the peer had taken it.
 func (a *attempt) failed(t *task, err error, sent bool, at core.Instant, queued bool) {
 	switch t.op.Kind {
-	case node.Acquire, node.Replace:
+	case protocol.Acquire, protocol.Replace:
 		a.notVoted(t, err, sent, at)
-	case node.Wait:
+	case protocol.Wait:
 		a.notPlaced(t, err, at)
-	case node.Raise:
+	case protocol.Raise:
 		a.raised(t, false, at)
-	case node.Extend, node.Join:
+	case protocol.Extend, protocol.Join:
 		a.notRenewed(t, err, at)
-	case node.Release:
+	case protocol.Release:
 		a.notFreed(t, err, queued, at)
 	}
 }
 
 // voted takes in the answer to the request for a vote.
-func (a *attempt) voted(t *task, ans node.Answer, at core.Instant) {
+func (a *attempt) voted(t *task, ans protocol.Answer, at core.Instant) {
 	l := &a.lanes[t.lane]
 	l.vote = vote(l.vote.Node, ans, at.Sub(t.sent))
-	l.freed = ans.Code != node.Granted
+	l.freed = ans.Code != protocol.Granted
 	a.byClock = a.byClock || ans.ByClock
 	if a.phase == voting || a.phase == undoing {
 		a.step(at, answer.Vote(ans, t.lane, t.sent))
 		return
 	}
-	if ans.Code != node.Granted {
+	if ans.Code != protocol.Granted {
 		return
 	}
 	// A grant that came after the decision is one node more for a lease that
@@ -507,21 +507,21 @@ func (a *attempt) apply(effects []core.Effect) {
 	}
 }
 
-func (a *attempt) raiseOp(stored, token uint64) node.Op {
-	return node.Op{Kind: node.Raise, Name: a.req.Name, ID: a.id, Stored: stored, Token: token}
+func (a *attempt) raiseOp(stored, token uint64) protocol.Op {
+	return protocol.Op{Kind: protocol.Raise, Name: a.req.Name, ID: a.id, Stored: stored, Token: token}
 }
 
-func (a *attempt) extendOp() node.Op {
-	return node.Op{Kind: node.Extend, Name: a.req.Name, ID: a.id, TTL: a.req.TTL.Milliseconds(), Mode: node.Mode(a.req.Mode)}
+func (a *attempt) extendOp() protocol.Op {
+	return protocol.Op{Kind: protocol.Extend, Name: a.req.Name, ID: a.id, TTL: a.req.TTL.Milliseconds(), Mode: protocol.Mode(a.req.Mode)}
 }
 
 // releaseOf releases what the attempt, or one of the place's with that id, may have at
 // a node, and leaves the line there.
-func (a *attempt) releaseOf(id string) node.Op {
+func (a *attempt) releaseOf(id string) protocol.Op {
 	if a.heir == 0 {
 		a.heir = a.backend.propose()
 	}
-	op := node.Op{Kind: node.Release, Name: a.req.Name, ID: id, Proposal: a.heir}
+	op := protocol.Op{Kind: protocol.Release, Name: a.req.Name, ID: id, Proposal: a.heir}
 	if a.place != nil {
 		op.Place.Waiter = a.place.Waiter
 	}
@@ -570,27 +570,27 @@ func (a *attempt) votes() []backend.Vote {
 }
 
 // vote says in the public words what a node answered.
-func vote(name string, ans node.Answer, took time.Duration) backend.Vote {
+func vote(name string, ans protocol.Answer, took time.Duration) backend.Vote {
 	v := backend.Vote{
 		Node: name, Outcome: backend.OutcomeRefused, Took: took,
 		Holder: ans.Holder, Owner: ans.Owner, Readers: readers(ans), Remaining: remaining(ans),
 	}
 	switch ans.Code {
-	case node.Granted, node.Done:
+	case protocol.Granted, protocol.Done:
 		v.Outcome = backend.OutcomeGranted
-	case node.WrongType:
+	case protocol.WrongType:
 		v.Err = fmt.Errorf("%w: it is not a string", backend.ErrForeignKey)
-	case node.Foreign:
+	case protocol.Foreign:
 		v.Err = errForeignHolder
-	case node.Broken:
+	case protocol.Broken:
 		v.Err = errBroken
-	case node.Waiting:
+	case protocol.Waiting:
 		v.Err = errWaiting
-	case node.Stale:
+	case protocol.Stale:
 		v.Outcome, v.Err = backend.OutcomeFailed, errStale
-	case node.NoGuard:
+	case protocol.NoGuard:
 		v.Outcome, v.Err = backend.OutcomeFailed, errNoGuard
-	case node.Failed:
+	case protocol.Failed:
 		v.Outcome, v.Err = backend.OutcomeFailed, fmt.Errorf("node: %s", ans.Err)
 		if ans.Denied {
 			v.Err = notPermitted(v.Err)
@@ -601,7 +601,7 @@ func vote(name string, ans node.Answer, took time.Duration) backend.Vote {
 
 // remaining is how long a holder's lease lasts, -1 for ever. A foreign key may
 // have longer than a Duration can hold.
-func remaining(ans node.Answer) time.Duration {
+func remaining(ans protocol.Answer) time.Duration {
 	const longest = 100 * 365 * 24 * time.Hour
 	if ans.Remaining < 0 {
 		return -1

@@ -32,8 +32,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/monotime"
-	"example.com/redlock/internal/node"
 	"example.com/redlock/internal/oneline"
+	"example.com/redlock/internal/protocol"
 )
 
 // maxAttempts bounds the attempts under way at once; more wait for a place.
@@ -46,8 +46,8 @@ const maxProbes = 64
 type Backend struct {
 	cfg   Config
 	log   *queuedLog // behind cfg.Logger
-	keys  node.Keyspace
-	conf  node.Conf
+	keys  protocol.Keyspace
+	conf  protocol.Conf
 	peers []*peer
 	clock *monotime.Clock
 	id    string           // that nodes push to
@@ -75,7 +75,7 @@ type Backend struct {
 	// leaps counts how often the clock of a node was seen to have leapt ahead.
 	leaps atomic.Uint64
 	// seen is our configuration as nodes have shown it: that of the highest epoch.
-	seen atomic.Pointer[node.Conf]
+	seen atomic.Pointer[protocol.Conf]
 	// passed is the configuration of the highest epoch that is not ours, and was newer
 	// than ours when a node showed it.
 	passed atomic.Pointer[mismatchError]
@@ -118,7 +118,7 @@ func New(nodes []Node, c *Config) (*Backend, error) {
 	b := &Backend{
 		cfg:        cfg,
 		log:        log,
-		keys:       node.Keyspace{Namespace: cfg.Namespace, Plain: cfg.PlainKeys},
+		keys:       protocol.Keyspace{Namespace: cfg.Namespace, Plain: cfg.PlainKeys},
 		conf:       cfg.conf(nodes),
 		clock:      monotime.New(),
 		wall:       time.Now,

@@ -11,7 +11,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // A check makes a finding of the facts; whose it is and which check, is filled in
@@ -64,7 +64,7 @@ var nodeChecks = []struct {
 
 // denied tells that the server refused for want of a right.
 func denied(err error) bool {
-	var c *node.CallError
+	var c *protocol.CallError
 	return errors.As(err, &c) && c.Denied
 }
 
@@ -82,7 +82,7 @@ func (n *nodeFacts) says() bool { return n.last.err == nil }
 
 // mode is what the server runs as, empty if unknown.
 func (n *nodeFacts) mode() string {
-	var c *node.CallError
+	var c *protocol.CallError
 	if errors.As(n.last.err, &c) && c.Mode != "" {
 		return c.Mode
 	}
@@ -246,7 +246,7 @@ func checkRole(f *facts, n *nodeFacts) backend.Finding {
 
 // isSeveral tells that the node's address leads to several servers.
 func (n *nodeFacts) isSeveral() bool {
-	var c *node.CallError
+	var c *protocol.CallError
 	return n.exam.Several || errors.As(n.last.err, &c) && c.Several
 }
 
@@ -294,7 +294,7 @@ func checkWrites(_ *facts, n *nodeFacts) backend.Finding {
 }
 
 func deniedCommand(n *nodeFacts, command string) bool {
-	return slices.ContainsFunc(n.exam.Denied, func(d node.Denial) bool { return d.Command == command })
+	return slices.ContainsFunc(n.exam.Denied, func(d protocol.Denial) bool { return d.Command == command })
 }
 
 func checkKeys(f *facts, n *nodeFacts) backend.Finding {
@@ -303,7 +303,7 @@ func checkKeys(f *facts, n *nodeFacts) backend.Finding {
 	}
 	odd := n.exam.WrongType
 	if guard := n.last.reply.Guard; n.isMaster() && guard != "" {
-		if _, ok := node.ParseGuard(guard); !ok {
+		if _, ok := protocol.ParseGuard(guard); !ok {
 			odd = append(slices.Clone(odd), f.backend.keys.Guard())
 		}
 	}
@@ -319,12 +319,12 @@ func checkKeys(f *facts, n *nodeFacts) backend.Finding {
 }
 
 // standing is how the node stands to our configuration, if that can be told.
-func (n *nodeFacts) standing() node.Standing {
+func (n *nodeFacts) standing() protocol.Standing {
 	if !n.isMaster() {
 		return ""
 	}
 	r := n.last.reply
-	if _, ok := node.ParseGuard(r.Guard); r.Guard != "" && !ok {
+	if _, ok := protocol.ParseGuard(r.Guard); r.Guard != "" && !ok {
 		return ""
 	}
 	return r.Standing
@@ -332,9 +332,9 @@ func (n *nodeFacts) standing() node.Standing {
 
 func checkConfiguration(f *facts, n *nodeFacts) backend.Finding {
 	switch n.standing() {
-	case "", node.StandingNew:
+	case "", protocol.StandingNew:
 		return unknown
-	case node.StandingMismatch:
+	case protocol.StandingMismatch:
 		err := f.backend.review(f.backend.mismatch(n.last.reply.Guard))
 		if isOutdated(err) {
 			return fails(err, "a change of configuration has passed the node by: run redlock init --reconfigure again")
@@ -357,7 +357,7 @@ func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 	switch n.standing() {
 	case "":
 		return unknown
-	case node.StandingNew:
+	case protocol.StandingNew:
 		e := &quarantinedError{why: whyBlank, left: core.QuarantineTime(f.cfg.MaxTTL, f.cfg.DriftRate, f.others(n))}
 		if f.others(n) {
 			e.why = whyLost
@@ -371,7 +371,7 @@ func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 func (f *facts) others(n *nodeFacts) bool {
 	return slices.ContainsFunc(f.nodes, func(o *nodeFacts) bool {
 		s := o.standing()
-		return o != n && !o.blank && (s == node.StandingOK || s == node.StandingDurable || s == node.StandingQuarantined)
+		return o != n && !o.blank && (s == protocol.StandingOK || s == protocol.StandingDurable || s == protocol.StandingQuarantined)
 	})
 }
 
@@ -392,9 +392,9 @@ func (f *facts) blankRemedy(n *nodeFacts) string {
 
 func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 	switch n.standing() {
-	case node.StandingOK:
+	case protocol.StandingOK:
 		return well("none: the node has forgotten nothing")
-	case node.StandingDurable:
+	case protocol.StandingDurable:
 		if n.examErr != nil {
 			return unknown
 		}
@@ -407,7 +407,7 @@ func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 			return fails(fmt.Errorf("%w from when the first client uses it: it is marked as durable, but is not (%w)", q, why), waitOut)
 		}
 		return well("none: the node restarted, and is durable")
-	case node.StandingQuarantined:
+	case protocol.StandingQuarantined:
 	default:
 		return unknown
 	}
@@ -429,7 +429,7 @@ func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 
 func checkCounters(f *facts, n *nodeFacts) backend.Finding {
 	switch {
-	case n.standing() != node.StandingOK:
+	case n.standing() != protocol.StandingOK:
 		return unknown
 	case n.last.reply.ByClock:
 		return backend.Finding{

@@ -7,7 +7,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // What real servers do not do to order; the rest is tested on them, in
@@ -18,7 +18,7 @@ import (
 func at(sent, received, clock time.Duration) look {
 	return look{
 		sent: core.Instant(sent), received: core.Instant(received),
-		reply: node.HelloReply{Time: clock.Microseconds(), Role: "master"},
+		reply: protocol.HelloReply{Time: clock.Microseconds(), Role: "master"},
 	}
 }
 
@@ -68,8 +68,8 @@ func TestTimeIsComparedWithTheMedian(t *testing.T) {
 }
 
 func TestQuarantineSaysWhyAndWhatToDo(t *testing.T) {
-	conf := node.Conf{Protocol: node.ProtocolVersion, N: 1, Q: 1, MaxTTL: 30_000}
-	guard := node.Guard{Life: "r", Nonce: "n", Conf: conf.String()}.String()
+	conf := protocol.Conf{Protocol: protocol.ProtocolVersion, N: 1, Q: 1, MaxTTL: 30_000}
+	guard := protocol.Guard{Life: "r", Nonce: "n", Conf: conf.String()}.String()
 	for _, test := range []struct {
 		changed, blank, fenced, counterOnly bool
 		err                                 error
@@ -90,7 +90,7 @@ func TestQuarantineSaysWhyAndWhatToDo(t *testing.T) {
 		}
 		f := &facts{cfg: &Config{CounterOnly: test.counterOnly}}
 		n := &nodeFacts{blank: test.blank, fenced: test.fenced, quarantined: test.err, left: test.left}
-		n.last.reply = node.HelloReply{Role: "master", Guard: guard, Standing: node.StandingQuarantined, Changed: test.changed}
+		n.last.reply = protocol.HelloReply{Role: "master", Guard: guard, Standing: protocol.StandingQuarantined, Changed: test.changed}
 		f.nodes = []*nodeFacts{n}
 		v := checkQuarantine(f, n)
 		if v.Severity != backend.SeverityFailure || !strings.HasSuffix(v.Text, test.text) || !strings.Contains(v.Remedy, test.remedy) {

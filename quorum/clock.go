@@ -9,7 +9,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // move is a movement of a node's clock.
@@ -36,10 +36,10 @@ type lastReading struct {
 
 // readClock returns what the answer to a hello tells of the node's clock: nothing if the
 // node serves no leases.
-func (b *Backend) readClock(sent, received core.Instant, r node.HelloReply) lastReading {
-	shown, ok := node.ParseGuard(r.Guard)
-	serves := r.Standing == node.StandingOK || r.Standing == node.StandingQuarantined
-	if !ok || !serves || shown.Conf == node.NoConf || r.Was != "" || b.unfit(r) != nil {
+func (b *Backend) readClock(sent, received core.Instant, r protocol.HelloReply) lastReading {
+	shown, ok := protocol.ParseGuard(r.Guard)
+	serves := r.Standing == protocol.StandingOK || r.Standing == protocol.StandingQuarantined
+	if !ok || !serves || shown.Conf == protocol.NoConf || r.Was != "" || b.unfit(r) != nil {
 		return lastReading{}
 	}
 	l := lastReading{core.ReadClock(sent, received, r.Time), r.Record, r.Guard}
@@ -136,7 +136,7 @@ func (p *peer) suspectClock(guard string, by time.Duration) (tell func()) {
 			"node", p.node.Name(), "by", by)
 		p.tell(backend.Event{Kind: backend.EventClockMoved, Took: by, Err: outForClock(p.clockFault(by), p.backend.cfg.MaxTTL)})
 	}
-	p.ready, p.suspect, p.suspectAs = false, guard, node.Leapt
+	p.ready, p.suspect, p.suspectAs = false, guard, protocol.Leapt
 	p.startGreeting(now)
 	return p.release()
 }
@@ -244,7 +244,7 @@ func (b *Backend) runSurvey(s *clockSurvey) {
 // watched, zero if there is nothing to compare with.
 func (p *peer) lookAtClock(ctx context.Context) (since core.Instant, l lastReading) {
 	sent := p.backend.clock.Now()
-	r, err := p.node.Hello(ctx, node.Hello{Keys: p.backend.keys, Conf: p.backend.conf, Intent: node.Look})
+	r, err := p.node.Hello(ctx, protocol.Hello{Keys: p.backend.keys, Conf: p.backend.conf, Intent: protocol.Look})
 	p.backend.noticeSleep()
 	p.mu.Lock()
 	defer p.unlock()
@@ -252,7 +252,7 @@ func (p *peer) lookAtClock(ctx context.Context) (since core.Instant, l lastReadi
 		return 0, l
 	}
 	now := p.backend.clock.Now()
-	if shown, ok := node.ParseGuard(p.guard); ok && shown.Life == r.Life {
+	if shown, ok := protocol.ParseGuard(p.guard); ok && shown.Life == r.Life {
 		since = p.steady.Since()
 		p.observeClock(sent, now, r.Time)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // Config configures a Backend. The zero value, or nil, means every default.
@@ -103,17 +103,17 @@ func (c *Config) check(n int) error {
 }
 
 // conf is what all clients of the nodes must agree on.
-func (c *Config) conf(nodes []Node) node.Conf {
+func (c *Config) conf(nodes []Node) protocol.Conf {
 	members := c.Cluster
 	if members == "" {
 		names := make([]string, len(nodes))
 		for i, n := range nodes {
 			names[i] = n.Name()
 		}
-		members = node.MembersHash(names)
+		members = protocol.MembersHash(names)
 	}
-	return node.Conf{
-		Epoch: 1, Protocol: node.ProtocolVersion, N: len(nodes), Q: c.Quorum,
+	return protocol.Conf{
+		Epoch: 1, Protocol: protocol.ProtocolVersion, N: len(nodes), Q: c.Quorum,
 		MaxTTL: c.MaxTTL.Milliseconds(), Plain: c.PlainKeys, Members: members,
 	}
 }

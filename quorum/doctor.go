@@ -9,7 +9,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // clockSpan is how long the nodes' clocks are watched.
@@ -32,7 +32,7 @@ type nodeFacts struct {
 	name string
 	// first and last are hellos, at least clockSpan apart.
 	first, last look
-	exam        node.ExamReply
+	exam        protocol.ExamReply
 	examErr     error
 	// quarantined is why the node does not vote, if it is in quarantine, and left for
 	// how long. blank tells that it has no configuration, fenced that no time ends it.
@@ -43,7 +43,7 @@ type nodeFacts struct {
 
 // look is a hello that changes nothing, and when it was on its way.
 type look struct {
-	reply          node.HelloReply
+	reply          protocol.HelloReply
 	err            error
 	sent, received core.Instant
 	wall           time.Time // at sent
@@ -86,8 +86,8 @@ func (b *Backend) gather(ctx context.Context) *facts {
 			}
 		})
 		wg.Go(func() {
-			n.exam, n.examErr = within(ctx, func(ctx context.Context) (node.ExamReply, error) {
-				return p.node.Examine(ctx, node.Exam{Keys: b.keys})
+			n.exam, n.examErr = within(ctx, func(ctx context.Context) (protocol.ExamReply, error) {
+				return p.node.Examine(ctx, protocol.Exam{Keys: b.keys})
 			})
 		})
 	}
@@ -118,8 +118,8 @@ func (b *Backend) gather(ctx context.Context) *facts {
 // look greets the node without changing anything.
 func (p *peer) look(ctx context.Context) look {
 	l := look{wall: p.backend.wall(), sent: p.backend.clock.Now()}
-	l.reply, l.err = within(ctx, func(ctx context.Context) (node.HelloReply, error) {
-		return p.node.Hello(ctx, node.Hello{Keys: p.backend.keys, Conf: p.backend.conf, Intent: node.Look, Nonce: newNonce()})
+	l.reply, l.err = within(ctx, func(ctx context.Context) (protocol.HelloReply, error) {
+		return p.node.Hello(ctx, protocol.Hello{Keys: p.backend.keys, Conf: p.backend.conf, Intent: protocol.Look, Nonce: newNonce()})
 	})
 	l.received = p.backend.clock.Now()
 	return l
@@ -127,7 +127,7 @@ func (p *peer) look(ctx context.Context) look {
 
 // quarantine works out how long the node will not vote.
 func (n *nodeFacts) quarantine(p *peer) {
-	if n.last.err == nil && n.last.reply.Standing == node.StandingQuarantined {
+	if n.last.err == nil && n.last.reply.Standing == protocol.StandingQuarantined {
 		q := p.newQuarantine(n.last.reply)
 		n.quarantined, n.left = p.backend.whyOut(q), q.Left(p.backend.clock.Awake())
 		n.blank, n.fenced = q.blank, q.fenced
@@ -199,7 +199,7 @@ func (f *facts) votesError(votes []backend.Vote) error {
 			reasons = append(reasons, reason)
 		}
 	}
-	if !slices.ContainsFunc(f.nodes, func(n *nodeFacts) bool { return !n.blank && n.standing() != node.StandingNew }) {
+	if !slices.ContainsFunc(f.nodes, func(n *nodeFacts) bool { return !n.blank && n.standing() != protocol.StandingNew }) {
 		reasons = append(reasons, backend.ErrUndeclared)
 	}
 	return f.backend.surveyError("doctor", "", votes, reasons...)

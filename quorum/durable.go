@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // hello says hello to the node. One that restarted and is marked as durable is
@@ -17,24 +17,24 @@ import (
 // see either leaves the node to those who can: without a vote, but without a
 // quarantine. One that has ceased to write loses the mark while it still votes: what
 // it does after the restart says nothing of what it did before.
-func (p *peer) hello(ctx context.Context, h node.Hello) (node.HelloReply, error) {
+func (p *peer) hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	reply, err := p.node.Hello(ctx, h)
 	if err != nil || !reply.Durable || reply.Unlogged {
 		return reply, err
 	}
 	switch {
-	case reply.Standing == node.StandingOK && h.Intent == node.Greet:
+	case reply.Standing == protocol.StandingOK && h.Intent == protocol.Greet:
 		why := p.notDurable(ctx)
 		if !isForgetful(why) {
 			return reply, nil
 		}
 		p.tellNotDurable(ctx, why)
-		h.Intent = node.Unvouch
-	case reply.Standing == node.StandingDurable && h.Intent != node.Look:
-		h.Intent, h.Suspect = node.Trust, reply.Guard
+		h.Intent = protocol.Unvouch
+	case reply.Standing == protocol.StandingDurable && h.Intent != protocol.Look:
+		h.Intent, h.Suspect = protocol.Trust, reply.Guard
 		if why := p.notDurable(ctx); isForgetful(why) {
 			p.tellNotDurable(ctx, why)
-			h.Intent = node.Suspect
+			h.Intent = protocol.Suspect
 		} else if why != nil {
 			return reply, why
 		}
@@ -57,7 +57,7 @@ func (p *peer) tellNotDurable(ctx context.Context, why error) {
 
 // notDurable asks the node whether it forgets.
 func (p *peer) notDurable(ctx context.Context) error {
-	exam, err := p.node.Examine(ctx, node.Exam{Keys: p.backend.keys})
+	exam, err := p.node.Examine(ctx, protocol.Exam{Keys: p.backend.keys})
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (p *peer) notDurable(ctx context.Context) error {
 // forgets returns why a restart of the node may forget something, or nil: it must
 // append every write to a file, and sync that, before it answers. What a node that
 // was promoted has on disk is not what it had granted as a master.
-func forgets(exam node.ExamReply) error {
+func forgets(exam protocol.ExamReply) error {
 	switch {
 	case exam.Config == nil:
 		return notPermitted(errors.New("CONFIG GET, which verifies that the node is durable"))
@@ -87,9 +87,9 @@ func forgets(exam node.ExamReply) error {
 func (p *peer) vouch(ctx context.Context, s backend.NodeState, durable bool) backend.NodeState {
 	ctx, cancel := context.WithTimeout(ctx, greetLimit)
 	defer cancel()
-	intent := node.Unvouch
+	intent := protocol.Unvouch
 	if durable {
-		intent = node.Vouch
+		intent = protocol.Vouch
 		if err := p.notDurable(ctx); err != nil {
 			s.Err = fmt.Errorf("not marked as durable: %w", err)
 			return s

@@ -8,12 +8,12 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // mismatchError is why a node with another configuration does not vote.
 type mismatchError struct {
-	conf node.Conf
+	conf protocol.Conf
 	backend.MismatchError
 	// missing are the settings of conf that this client lacks.
 	missing []string
@@ -31,13 +31,13 @@ func (e *mismatchError) Remedy() string {
 }
 
 // missing returns the settings with which a client that has mine would have theirs.
-func missing(mine, theirs node.Conf) (settings []string) {
+func missing(mine, theirs protocol.Conf) (settings []string) {
 	add := func(differs bool, format string, args ...any) {
 		if differs {
 			settings = append(settings, fmt.Sprintf(format, args...))
 		}
 	}
-	named := !node.IsMembersHash(theirs.Members)
+	named := !protocol.IsMembersHash(theirs.Members)
 	add(mine.N != theirs.N || mine.Members != theirs.Members && !named, "REDLOCK_NODES to the list of the %d nodes in use", theirs.N)
 	add(mine.Members != theirs.Members && named, "REDLOCK_CLUSTER=%s", theirs.Members)
 	add(mine.Q != theirs.Q && (mine.N == theirs.N || theirs.Q != core.Majority(theirs.N)), "REDLOCK_QUORUM=%d", theirs.Q)
@@ -57,12 +57,12 @@ func (e *outdatedError) Error() string {
 
 // learn takes in the configuration of a node that we accept. That of a fenced node
 // is not yet in force.
-func (b *Backend) learn(r node.HelloReply) {
-	if r.Standing == node.StandingMismatch || r.Was != "" {
+func (b *Backend) learn(r protocol.HelloReply) {
+	if r.Standing == protocol.StandingMismatch || r.Was != "" {
 		return
 	}
-	shown, _ := node.ParseGuard(r.Guard)
-	conf, err := node.ParseConf(shown.Conf)
+	shown, _ := protocol.ParseGuard(r.Guard)
+	conf, err := protocol.ParseConf(shown.Conf)
 	if err != nil {
 		return // it is blank, or has none
 	}
@@ -81,7 +81,7 @@ func (b *Backend) learn(r node.HelloReply) {
 
 // current is our configuration as it is in force on the nodes: theirs are the
 // epoch, and the protocol, so that clients who speak the older one go on.
-func (b *Backend) current() node.Conf {
+func (b *Backend) current() protocol.Conf {
 	if seen := b.seen.Load(); seen != nil {
 		return *seen
 	}
@@ -90,8 +90,8 @@ func (b *Backend) current() node.Conf {
 
 // mismatch returns why a node with this guard is not ours.
 func (b *Backend) mismatch(guard string) error {
-	shown, _ := node.ParseGuard(guard)
-	conf, err := node.ParseConf(shown.Conf)
+	shown, _ := protocol.ParseGuard(guard)
+	conf, err := protocol.ParseConf(shown.Conf)
 	if err != nil {
 		return fmt.Errorf("%w: %w", backend.ErrMismatch, err)
 	}
@@ -106,11 +106,11 @@ func (b *Backend) mismatch(guard string) error {
 
 // noteShown remembers the configuration that the node shows, if it is not ours, and in
 // force: a fenced node shows one that other nodes may have by now.
-func (p *peer) noteShown(r node.HelloReply) {
-	var shown *node.Conf
-	if r.Standing == node.StandingMismatch && r.Was == "" {
-		guard, _ := node.ParseGuard(r.Guard)
-		if conf, err := node.ParseConf(guard.Conf); err == nil {
+func (p *peer) noteShown(r protocol.HelloReply) {
+	var shown *protocol.Conf
+	if r.Standing == protocol.StandingMismatch && r.Was == "" {
+		guard, _ := protocol.ParseGuard(r.Guard)
+		if conf, err := protocol.ParseConf(guard.Conf); err == nil {
 			shown = &conf
 		}
 	}
@@ -121,7 +121,7 @@ func (p *peer) noteShown(r node.HelloReply) {
 // nothing but the name that conf has for the cluster. One other node, or one that does not
 // answer, may be a new one among the old. A client that took the name with such a list could
 // hold what others hold.
-func (b *Backend) renamed(conf node.Conf) bool {
+func (b *Backend) renamed(conf protocol.Conf) bool {
 	ours := b.conf
 	ours.Members = conf.Members
 	return !slices.ContainsFunc(b.peers, func(p *peer) bool {
@@ -131,8 +131,8 @@ func (b *Backend) renamed(conf node.Conf) bool {
 }
 
 // otherName says how the nodes were declared that differ from ours in their name only.
-func (b *Backend) otherName(conf node.Conf) string {
-	if b.cfg.Cluster == "" && node.IsMembersHash(conf.Members) {
+func (b *Backend) otherName(conf protocol.Conf) string {
+	if b.cfg.Cluster == "" && protocol.IsMembersHash(conf.Members) {
 		return "these servers were declared under other addresses"
 	}
 	return fmt.Sprintf("these servers were declared as cluster %q", conf.Members)

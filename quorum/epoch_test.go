@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // stale leaves node c with the configuration of before a change, and returns a
@@ -27,7 +27,7 @@ func stale(t *testing.T, c *cluster) (after *Backend) {
 		t.Fatal("not interrupted")
 	}
 	left := slices.DeleteFunc(strings.Split("abc", ""), func(name string) bool {
-		h, err := c.at[name].Hello(t.Context(), node.Hello{Keys: change.keys, Conf: change.conf, Intent: node.Look})
+		h, err := c.at[name].Hello(t.Context(), protocol.Hello{Keys: change.keys, Conf: change.conf, Intent: protocol.Look})
 		return err != nil || h.Was == ""
 	})
 	if len(left) != 1 {
@@ -37,7 +37,7 @@ func stale(t *testing.T, c *cluster) (after *Backend) {
 	last := c.at[left[0]]
 	last.Delete(change.keys.Quarantine())
 	old := first.conf
-	h, err := last.Hello(t.Context(), node.Hello{Keys: change.keys, Conf: change.conf, Intent: node.Look})
+	h, err := last.Hello(t.Context(), protocol.Hello{Keys: change.keys, Conf: change.conf, Intent: protocol.Look})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,9 +149,9 @@ func TestProtocolsSideBySide(t *testing.T) {
 // A client that a change has passed by is told which of its settings are out of date, and
 // with those of the nodes it is let in.
 func TestWhatAClientLacks(t *testing.T) {
-	hash := node.MembersHash([]string{"a"})
-	mine := node.Conf{N: 3, Q: 2, MaxTTL: 30_000, Members: "fedcba9876543210"}
-	for want, theirs := range map[string]node.Conf{
+	hash := protocol.MembersHash([]string{"a"})
+	mine := protocol.Conf{N: 3, Q: 2, MaxTTL: 30_000, Members: "fedcba9876543210"}
+	for want, theirs := range map[string]protocol.Conf{
 		"REDLOCK_NODES to the list of the 5 nodes in use":                   {N: 5, Q: 3, MaxTTL: 30_000, Members: hash},
 		"REDLOCK_NODES to the list of the 5 nodes in use, REDLOCK_QUORUM=4": {N: 5, Q: 4, MaxTTL: 30_000, Members: hash},
 		"REDLOCK_NODES to the list of the 3 nodes in use":                   {N: 3, Q: 2, MaxTTL: 30_000, Members: hash},
@@ -219,7 +219,7 @@ func TestReconfigureRefused(t *testing.T) {
 func (c *cluster) guards() map[string]string {
 	guards := make(map[string]string)
 	for name, m := range c.at {
-		guards[name], _, _ = m.Get(node.Keyspace{Namespace: "redlock"}.Guard())
+		guards[name], _, _ = m.Get(protocol.Keyspace{Namespace: "redlock"}.Guard())
 	}
 	return guards
 }

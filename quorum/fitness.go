@@ -9,7 +9,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 const (
@@ -49,7 +49,7 @@ func (p *peer) lookAgainUnasked(t *task) error {
 }
 
 // unfit returns what the node's own words have against its vote, or nil.
-func (b *Backend) unfit(r node.HelloReply) error {
+func (b *Backend) unfit(r protocol.HelloReply) error {
 	for _, e := range []*backend.UnfitError{tooOld(r.Version), wrongMode(r.Mode), b.replica(r), evicts(r), unlogged(r)} {
 		if e != nil {
 			return e
@@ -77,7 +77,7 @@ func wrongMode(mode string) *backend.UnfitError {
 	return nil
 }
 
-func (b *Backend) replica(r node.HelloReply) *backend.UnfitError {
+func (b *Backend) replica(r protocol.HelloReply) *backend.UnfitError {
 	if r.Role == "master" {
 		return nil
 	}
@@ -102,7 +102,7 @@ func (b *Backend) listed(address string) *peer {
 	return nil
 }
 
-func evicts(r node.HelloReply) *backend.UnfitError {
+func evicts(r protocol.HelloReply) *backend.UnfitError {
 	if r.MaxMemory > 0 && r.MaxMemoryPolicy != "noeviction" {
 		return unfit(backend.UnfitEviction, "server may evict leases: maxmemory-policy is %s", r.MaxMemoryPolicy)
 	}
@@ -111,7 +111,7 @@ func evicts(r node.HelloReply) *backend.UnfitError {
 
 // unlogged is about a durable node without a log. After a restart it would vote at once,
 // and nothing would tell that the log lacks what was granted meanwhile.
-func unlogged(r node.HelloReply) *backend.UnfitError {
+func unlogged(r protocol.HelloReply) *backend.UnfitError {
 	if r.Unlogged {
 		return unfit(backend.UnfitPersistence, "marked as durable, but writes no log: set appendonly yes, and it votes when the first rewrite has ended")
 	}

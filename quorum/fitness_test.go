@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -19,11 +19,11 @@ import (
 type liar struct {
 	Node
 	mu     sync.Mutex
-	lie    func(*node.HelloReply) error // nil for the truth
+	lie    func(*protocol.HelloReply) error // nil for the truth
 	hellos int
 }
 
-func (l *liar) Hello(ctx context.Context, h node.Hello) (node.HelloReply, error) {
+func (l *liar) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	r, err := l.Node.Hello(ctx, h)
 	l.mu.Lock()
 	l.hellos++
@@ -35,7 +35,7 @@ func (l *liar) Hello(ctx context.Context, h node.Hello) (node.HelloReply, error)
 	return r, err
 }
 
-func (l *liar) say(lie func(*node.HelloReply) error) {
+func (l *liar) say(lie func(*protocol.HelloReply) error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lie = lie
@@ -83,37 +83,39 @@ func threeWithALiar(t *testing.T) (*Backend, *liar, *memnode.Node, *eventLog) {
 	return q, l, c, events
 }
 
-func evicting(r *node.HelloReply) error {
+func evicting(r *protocol.HelloReply) error {
 	r.MaxMemory, r.MaxMemoryPolicy = 1<<20, "allkeys-lru"
 	return nil
 }
 
 func TestUnfitReasons(t *testing.T) {
-	says := func(change func(*node.HelloReply)) func(*node.HelloReply) error {
-		return func(r *node.HelloReply) error { change(r); return nil }
+	says := func(change func(*protocol.HelloReply)) func(*protocol.HelloReply) error {
+		return func(r *protocol.HelloReply) error { change(r); return nil }
 	}
 	for _, test := range []struct {
-		lie    func(*node.HelloReply) error
+		lie    func(*protocol.HelloReply) error
 		reason backend.UnfitReason
 		other  string
 		text   string
 	}{
-		{says(func(r *node.HelloReply) { r.Version = "6.2.14" }), backend.UnfitVersion, "", `server version "6.2.14" is too old: a node needs Redis 7.0 or later, or Valkey`},
-		{says(func(r *node.HelloReply) { r.Version = "" }), backend.UnfitVersion, "", `server version "" is too old: a node needs Redis 7.0 or later, or Valkey`},
-		{func(*node.HelloReply) error {
-			return &node.CallError{Version: "6.2.6", Err: errors.New("ERR syntax error")}
+		{says(func(r *protocol.HelloReply) { r.Version = "6.2.14" }), backend.UnfitVersion, "", `server version "6.2.14" is too old: a node needs Redis 7.0 or later, or Valkey`},
+		{says(func(r *protocol.HelloReply) { r.Version = "" }), backend.UnfitVersion, "", `server version "" is too old: a node needs Redis 7.0 or later, or Valkey`},
+		{func(*protocol.HelloReply) error {
+			return &protocol.CallError{Version: "6.2.6", Err: errors.New("ERR syntax error")}
 		},
 			backend.UnfitVersion, "", `server version "6.2.6" is too old: a node needs Redis 7.0 or later, or Valkey`},
-		{says(func(r *node.HelloReply) { r.Mode = "cluster" }), backend.UnfitMode, "", "server runs in cluster mode"},
-		{says(func(r *node.HelloReply) { r.Role, r.Master = "slave", "x:1" }), backend.UnfitReplica, "x:1", "server is a replica of x:1"},
-		{says(func(r *node.HelloReply) { r.Role, r.Master = "slave", "a:1" }), backend.UnfitReplica, "a:1/0", "server is a replica of a:1/0, which is a node itself"},
-		{says(func(r *node.HelloReply) { r.Role, r.Master = "slave", "::1:2" }), backend.UnfitReplica, "[::1]:2/0", "server is a replica of [::1]:2/0, which is a node itself"},
+		{says(func(r *protocol.HelloReply) { r.Mode = "cluster" }), backend.UnfitMode, "", "server runs in cluster mode"},
+		{says(func(r *protocol.HelloReply) { r.Role, r.Master = "slave", "x:1" }), backend.UnfitReplica, "x:1", "server is a replica of x:1"},
+		{says(func(r *protocol.HelloReply) { r.Role, r.Master = "slave", "a:1" }), backend.UnfitReplica, "a:1/0", "server is a replica of a:1/0, which is a node itself"},
+		{says(func(r *protocol.HelloReply) { r.Role, r.Master = "slave", "::1:2" }), backend.UnfitReplica, "[::1]:2/0", "server is a replica of [::1]:2/0, which is a node itself"},
 		{evicting, backend.UnfitEviction, "", "server may evict leases: maxmemory-policy is allkeys-lru"},
-		{func(*node.HelloReply) error {
-			return &node.CallError{Mode: "sentinel", Err: errors.New("ERR unknown command")}
+		{func(*protocol.HelloReply) error {
+			return &protocol.CallError{Mode: "sentinel", Err: errors.New("ERR unknown command")}
 		},
 			backend.UnfitMode, "", "server runs in sentinel mode: ERR unknown command"},
-		{func(*node.HelloReply) error { return &node.CallError{Denied: true, Err: errors.New("NOPERM eval")} },
+		{func(*protocol.HelloReply) error {
+			return &protocol.CallError{Denied: true, Err: errors.New("NOPERM eval")}
+		},
 			backend.UnfitPermission, "", "not permitted: NOPERM eval"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -137,7 +139,9 @@ func TestUnfitReasons(t *testing.T) {
 func TestReconfigureOfAnUnfitNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, l, _, _ := threeWithALiar(t)
-		l.say(func(*node.HelloReply) error { return &node.CallError{Denied: true, Err: errors.New("NOPERM eval")} })
+		l.say(func(*protocol.HelloReply) error {
+			return &protocol.CallError{Denied: true, Err: errors.New("NOPERM eval")}
+		})
 		_, err := b.Reconfigure(t.Context(), nil)
 		if !errors.Is(err, backend.ErrNoQuorum) || !errors.Is(err, backend.ErrNotPermitted) {
 			t.Error(err)
@@ -149,7 +153,7 @@ func TestReconfigureOfAnUnfitNode(t *testing.T) {
 // Room to evict in is no danger without a limit, and none with a policy that
 // evicts nothing.
 func TestFitMemory(t *testing.T) {
-	for _, r := range []node.HelloReply{
+	for _, r := range []protocol.HelloReply{
 		{MaxMemory: 0, MaxMemoryPolicy: "allkeys-lru"}, {MaxMemory: 1, MaxMemoryPolicy: "noeviction"},
 	} {
 		if err := evicts(r); err != nil {
@@ -162,7 +166,7 @@ func TestSameServerIsNamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, l, _, _ := threeWithALiar(t)
 		first := b.Nodes(t.Context())[0]
-		l.say(func(r *node.HelloReply) error { r.RunID = first.RunID; return nil })
+		l.say(func(r *protocol.HelloReply) error { r.RunID = first.RunID; return nil })
 		// Which of the two is the other depends on who answers first.
 		named := make(map[string]string)
 		for _, s := range b.Nodes(t.Context()) {
@@ -266,7 +270,7 @@ func TestVotesWhileAskedAgain(t *testing.T) {
 		_ = mustTake(t, b, "x", "").Release(t.Context())
 		time.Sleep(fitnessEvery)
 		begun, free := make(chan struct{}), make(chan struct{})
-		l.say(func(*node.HelloReply) error { close(begun); <-free; return nil })
+		l.say(func(*protocol.HelloReply) error { close(begun); <-free; return nil })
 		_ = mustTake(t, b, "y", "").Release(t.Context())
 		<-begun
 		z := mustTake(t, b, "z", "")

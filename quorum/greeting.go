@@ -8,7 +8,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 const (
@@ -27,9 +27,9 @@ type greeting struct {
 	ready bool
 	guard string
 	// suspect is a guard that is no longer to be trusted: the next greeting says so, as
-	// node.Suspect or node.Leapt.
+	// protocol.Suspect or protocol.Leapt.
 	suspect   string
-	suspectAs node.Intent
+	suspectAs protocol.Intent
 	// record, unless empty, is what the next greeting has the node keep of its clock, in
 	// place of former. No other is taken there before recordAfter.
 	record, former string
@@ -83,7 +83,7 @@ func (p *peer) kickLater() {
 func (p *peer) greet() {
 	ctx, cancel := context.WithTimeout(p.backend.ctx, greetLimit)
 	defer cancel()
-	h := node.Hello{Keys: p.backend.keys, Conf: p.backend.conf, Nonce: newNonce()}
+	h := protocol.Hello{Keys: p.backend.keys, Conf: p.backend.conf, Nonce: newNonce()}
 	p.mu.Lock()
 	behind := p.behind
 	if p.suspect != "" {
@@ -115,15 +115,15 @@ func (p *peer) greet() {
 		p.ready = false
 		p.backend.unidentify(p.index)
 		p.putOff(now, err)
-		hopeless = p.drop(node.Kind.Guarded)
+		hopeless = p.drop(protocol.Kind.Guarded)
 	} else {
 		p.clear(h, reply, behind)
 		p.welcome(reply)
 		if p.quarantine != nil {
 			err = p.whyOut()
-			hopeless = p.drop(func(k node.Kind) bool { return !p.quarantine.serves(k) })
+			hopeless = p.drop(func(k protocol.Kind) bool { return !p.quarantine.serves(k) })
 		} else if err = p.unsteady(now); err != nil {
-			hopeless = p.drop(node.Kind.Guarded)
+			hopeless = p.drop(protocol.Kind.Guarded)
 		}
 	}
 	if !p.isMet {
@@ -148,7 +148,7 @@ func (p *peer) greet() {
 
 // hear takes in which process has answered a greeting, and what its clock shows. It
 // returns an error if that does not let us use the node yet.
-func (p *peer) hear(sent core.Instant, r node.HelloReply) error {
+func (p *peer) hear(sent core.Instant, r protocol.HelloReply) error {
 	p.mu.Lock()
 	received := p.backend.clock.Now()
 	p.recognize(r)
@@ -162,8 +162,8 @@ func (p *peer) hear(sent core.Instant, r node.HelloReply) error {
 }
 
 // recognize takes in whether the node is still the process that it was.
-func (p *peer) recognize(r node.HelloReply) {
-	shown, ok := node.ParseGuard(p.guard)
+func (p *peer) recognize(r protocol.HelloReply) {
+	shown, ok := protocol.ParseGuard(p.guard)
 	another := ok && shown.Life != r.Life && !r.Durable
 	if another {
 		// And perhaps another machine. (The leases of a durable node were kept, and end
@@ -175,25 +175,25 @@ func (p *peer) recognize(r node.HelloReply) {
 
 // clear takes in what has come of suspicions by the answer to h. behind tells that
 // the counters were behind when it was sent.
-func (p *peer) clear(h node.Hello, r node.HelloReply, behind bool) {
+func (p *peer) clear(h protocol.Hello, r protocol.HelloReply, behind bool) {
 	if p.suspect == h.Suspect || p.suspect != r.Guard {
 		p.suspect = ""
 	}
 	if behind && p.behind {
 		p.behind = false
-		if r.Standing == node.StandingOK {
-			p.suspect, p.suspectAs = r.Guard, node.Suspect
+		if r.Standing == protocol.StandingOK {
+			p.suspect, p.suspectAs = r.Guard, protocol.Suspect
 		}
 	}
 }
 
 // judge returns why the node's vote cannot be accepted.
-func (p *peer) judge(r node.HelloReply) error {
+func (p *peer) judge(r protocol.HelloReply) error {
 	p.noteShown(r)
 	if err := p.backend.unfit(r); err != nil {
 		return err
 	}
-	if r.Standing == node.StandingMismatch {
+	if r.Standing == protocol.StandingMismatch {
 		return p.backend.mismatch(r.Guard)
 	}
 	if other := p.backend.identify(p.index, r.RunID); other != nil {
@@ -206,18 +206,18 @@ func (p *peer) judge(r node.HelloReply) error {
 }
 
 // welcome accepts the node.
-func (p *peer) welcome(r node.HelloReply) {
-	shown, _ := node.ParseGuard(r.Guard)
-	if shown.Conf == node.NoConf {
+func (p *peer) welcome(r protocol.HelloReply) {
+	shown, _ := protocol.ParseGuard(r.Guard)
+	if shown.Conf == protocol.NoConf {
 		shown.Conf = p.backend.current().String()
 	}
-	p.ready, p.guard = true, node.Guard{Life: r.Life, Conf: shown.Conf}.String()
-	if p.refusal != nil && r.Standing != node.StandingQuarantined {
+	p.ready, p.guard = true, protocol.Guard{Life: r.Life, Conf: shown.Conf}.String()
+	if p.refusal != nil && r.Standing != protocol.StandingQuarantined {
 		p.log(slog.LevelInfo, "redlock: node may vote again", "node", p.node.Name())
 		p.event(backend.EventNodeAccepted, nil)
 	}
 	p.failures, p.refusal, p.lastErr, p.greetAfter = 0, nil, nil, 0
-	if r.Standing == node.StandingQuarantined {
+	if r.Standing == protocol.StandingQuarantined {
 		p.enterQuarantine(r)
 	} else {
 		p.leaveQuarantine(r)
@@ -250,7 +250,7 @@ func (p *peer) putOff(now core.Instant, err error) {
 
 // asRefusal turns what a server cannot or may not do into an UnfitError.
 func asRefusal(err error) error {
-	var c *node.CallError
+	var c *protocol.CallError
 	switch {
 	case !errors.As(err, &c):
 	case c.Denied:
@@ -282,7 +282,7 @@ func (p *peer) noteDown(err error) {
 
 // drop removes from the queues what the node, as it stands, will not do, and
 // returns it.
-func (p *peer) drop(hopeless func(node.Kind) bool) []*task {
+func (p *peer) drop(hopeless func(protocol.Kind) bool) []*task {
 	var dropped []*task
 	for _, q := range p.queues() {
 		q.remove(func(t *task) bool {

@@ -10,7 +10,7 @@ import (
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/answer"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 var (
@@ -186,7 +186,7 @@ func (a *attempt) renewing() bool {
 }
 
 // renewed takes in the answer to an extension or a join.
-func (a *attempt) renewed(t *task, ans node.Answer, at core.Instant) {
+func (a *attempt) renewed(t *task, ans protocol.Answer, at core.Instant) {
 	if !a.holding.News(t.lane, t.sent) {
 		return
 	}
@@ -231,9 +231,9 @@ func (a *attempt) applyRenewal(effects []core.RenewalEffect) {
 		case core.Extend:
 			a.send(e.Node, a.extendOp())
 		case core.JoinNode:
-			a.send(e.Node, node.Op{
-				Kind: node.Join, Name: a.req.Name, ID: a.id, TTL: a.req.TTL.Milliseconds(),
-				Token: uint64(a.token), Owner: a.req.Owner, Mode: node.Mode(a.req.Mode),
+			a.send(e.Node, protocol.Op{
+				Kind: protocol.Join, Name: a.req.Name, ID: a.id, TTL: a.req.TTL.Milliseconds(),
+				Token: uint64(a.token), Owner: a.req.Owner, Mode: protocol.Mode(a.req.Mode),
 			})
 		case core.ReportVanished:
 			name := a.lanes[e.Node].vote.Node

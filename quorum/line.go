@@ -9,7 +9,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/answer"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 var errWaiting = errors.New("others are waiting for it")
@@ -36,7 +36,7 @@ func (b *Backend) standInLine(r backend.Request) *attempt {
 	defer a.unlock()
 	p := &place{
 		Place: answer.Place{
-			Name: r.Name, Mode: node.Mode(r.Mode), Owner: r.Owner, TTL: r.TTL,
+			Name: r.Name, Mode: protocol.Mode(r.Mode), Owner: r.Owner, TTL: r.TTL,
 			Waiter: newID(), Client: b.id, Stem: newID()[:answer.StemDigits], Arrival: b.propose(),
 		},
 		ahead: slices.Repeat([]int{-1}, len(b.peers)), news: make(chan struct{}, 1),
@@ -120,9 +120,9 @@ func (a *attempt) follow(effects []core.LineEffect) {
 }
 
 // placed takes in the answer to a Wait.
-func (a *attempt) placed(t *task, ans node.Answer, at core.Instant) {
+func (a *attempt) placed(t *task, ans protocol.Answer, at core.Instant) {
 	if a.phase != waiting {
-		if ans.Code == node.Granted {
+		if ans.Code == protocol.Granted {
 			a.gotLate(t.lane, t.op.ID, t.sent.Add(a.req.TTL))
 		}
 		return
@@ -135,10 +135,10 @@ func (a *attempt) placed(t *task, ans node.Answer, at core.Instant) {
 	}
 	number, _ := a.place.Own(t.op.ID)
 	ev := answer.Line(t.op, ans, t.lane, number, a.place.Own)
-	if ans.Code == node.Foreign && ans.Ahead == 0 {
+	if ans.Code == protocol.Foreign && ans.Ahead == 0 {
 		ev.Again = at.Add(askForeign + time.Duration(random()%uint64(askForeign)))
 	}
-	a.noteClock(t.op.ID, ans.Code == node.Granted && ans.ByClock)
+	a.noteClock(t.op.ID, ans.Code == protocol.Granted && ans.ByClock)
 	a.stepLine(at, ev)
 	a.despair()
 }
@@ -163,7 +163,7 @@ func (a *attempt) notInLine(t *task) core.LineEvent {
 }
 
 // pushed takes in that node i has handed the name over.
-func (a *attempt) pushed(i int, push node.Push, f faith) {
+func (a *attempt) pushed(i int, push protocol.Push, f faith) {
 	a.mu.Lock()
 	defer a.unlock()
 	now := a.backend.clock.Now()
@@ -210,7 +210,7 @@ func (a *attempt) gotLate(i int, id string, ends core.Instant) {
 
 // clearDead releases what an earlier id of the attempt still has at node i, by its answer:
 // what gave it back was lost, and no heartbeat will show that any more.
-func (a *attempt) clearDead(i int, ans node.Answer) {
+func (a *attempt) clearDead(i int, ans protocol.Answer) {
 	if a.phase == waiting || ans.Holder == a.id {
 		return
 	}

@@ -17,7 +17,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -247,7 +247,7 @@ type tap struct {
 
 type taps struct {
 	mu         sync.Mutex
-	asked      map[node.Kind]int
+	asked      map[protocol.Kind]int
 	dropPushes atomic.Bool
 	cutOff     atomic.Bool
 	calls      atomic.Int64
@@ -258,15 +258,15 @@ type taps struct {
 func (ts *taps) wrap(_ int, c *memnode.Client) Node { return tap{c, ts} }
 
 // count is how many operations of a kind were asked for.
-func (ts *taps) count(k node.Kind) int {
+func (ts *taps) count(k protocol.Kind) int {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	return ts.asked[k]
 }
 
-func (x tap) Call(ctx context.Context, c *node.Call) (*node.Reply, error) {
+func (x tap) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
 	if x.t.cutOff.Load() {
-		return nil, &node.CallError{Err: errors.New("cut off")}
+		return nil, &protocol.CallError{Err: errors.New("cut off")}
 	}
 	x.t.calls.Add(1)
 	x.t.mu.Lock()
@@ -277,28 +277,28 @@ func (x tap) Call(ctx context.Context, c *node.Call) (*node.Reply, error) {
 	return x.Client.Call(ctx, c)
 }
 
-func (x tap) Hello(ctx context.Context, h node.Hello) (node.HelloReply, error) {
+func (x tap) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	if x.t.cutOff.Load() {
-		return node.HelloReply{}, &node.CallError{Err: errors.New("cut off")}
+		return protocol.HelloReply{}, &protocol.CallError{Err: errors.New("cut off")}
 	}
 	return x.Client.Hello(ctx, h)
 }
 
-func (x tap) Listen(ctx context.Context, keys node.Keyspace, client string, ready func(), got func(node.Push)) error {
+func (x tap) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Push)) error {
 	x.t.opened.Add(1)
 	x.t.listening.Add(1)
 	defer x.t.listening.Add(-1)
 	if x.t.cutOff.Load() {
-		return &node.CallError{Err: errors.New("cut off")}
+		return &protocol.CallError{Err: errors.New("cut off")}
 	}
-	return x.Client.Listen(ctx, keys, client, ready, func(p node.Push) {
+	return x.Client.Listen(ctx, keys, client, ready, func(p protocol.Push) {
 		if !x.t.dropPushes.Load() {
 			got(p)
 		}
 	})
 }
 
-func newTaps() *taps { return &taps{asked: map[node.Kind]int{}} }
+func newTaps() *taps { return &taps{asked: map[protocol.Kind]int{}} }
 
 // While it waits a caller sends one heartbeat a second, and it holds as soon as the
 // name is given back.
@@ -321,7 +321,7 @@ func TestB67HandOverWithoutPolling(t *testing.T) {
 		synctest.Wait()
 		ts.mu.Lock()
 		defer ts.mu.Unlock()
-		if ts.asked[node.Acquire] > 3 || ts.asked[node.Wait] < 3*59 || ts.asked[node.Wait] > 3*63 {
+		if ts.asked[protocol.Acquire] > 3 || ts.asked[protocol.Wait] < 3*59 || ts.asked[protocol.Wait] > 3*63 {
 			t.Errorf("asked %v, want an acquire and a heartbeat a second on each node", ts.asked)
 		}
 	})
@@ -783,7 +783,7 @@ func TestASharedLeaseIsResumedAsOne(t *testing.T) {
 		s.ms[0].Thaw()
 		time.Sleep(30 * time.Second)
 		for _, m := range s.ms {
-			if value, _, _ := m.Get("redlock:{x}"); value != node.SharedHolder {
+			if value, _, _ := m.Get("redlock:{x}"); value != protocol.SharedHolder {
 				t.Errorf("stored: %q", value)
 			}
 		}
@@ -886,7 +886,7 @@ func TestAShortHoldIsNotExtended(t *testing.T) {
 		}
 		_ = held.Release(t.Context())
 		q.want(10)
-		if n := ts.count(node.Extend); n > 0 {
+		if n := ts.count(protocol.Extend); n > 0 {
 			t.Errorf("extended %d times", n)
 		}
 		s.wantNothing(10 * time.Second)
@@ -987,10 +987,10 @@ func TestNobodyTriesBesideOthersInLine(t *testing.T) {
 		q := &waiters{s: s}
 		q.wait(0, b, 0)
 		synctest.Wait()
-		tried := ts.count(node.Acquire)
+		tried := ts.count(protocol.Acquire)
 		q.wait(1, b, 0)
 		synctest.Wait()
-		if n := ts.count(node.Acquire) - tried; n > 0 {
+		if n := ts.count(protocol.Acquire) - tried; n > 0 {
 			t.Errorf("asked %d nodes without a line", n)
 		}
 		if _, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true}); !errors.Is(err, backend.ErrHeld) {
@@ -999,10 +999,10 @@ func TestNobodyTriesBesideOthersInLine(t *testing.T) {
 		_ = held.Release(t.Context())
 		q.want(2)
 		// Nobody is in line any more.
-		tried = ts.count(node.Acquire)
+		tried = ts.count(protocol.Acquire)
 		_ = s.take(b, ofTenSeconds).Release(t.Context())
 		synctest.Wait()
-		if n := ts.count(node.Acquire) - tried; n < 2 {
+		if n := ts.count(protocol.Acquire) - tried; n < 2 {
 			t.Errorf("asked %d nodes without a line, want a quorum", n)
 		}
 	})
@@ -1084,7 +1084,7 @@ func TestF15APushOfANodeThatWentBack(t *testing.T) {
 		q := &waiters{s: s}
 		q.wait(0, b, 20*time.Second)
 		b.peers[0].mu.Lock()
-		b.peers[0].counters[node.Shard("x")] = 1 << 52 // as if it had given that out
+		b.peers[0].counters[protocol.Shard("x")] = 1 << 52 // as if it had given that out
 		b.peers[0].mu.Unlock()
 		_ = held.Release(t.Context())
 		time.Sleep(100 * time.Millisecond)
@@ -1125,8 +1125,8 @@ func firstFaster(i int, c *memnode.Client) Node {
 // latePushes is a node whose pushes come later than its answers.
 type latePushes struct{ *memnode.Client }
 
-func (l latePushes) Listen(ctx context.Context, keys node.Keyspace, client string, ready func(), got func(node.Push)) error {
-	return l.Client.Listen(ctx, keys, client, ready, func(p node.Push) {
+func (l latePushes) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Push)) error {
+	return l.Client.Listen(ctx, keys, client, ready, func(p protocol.Push) {
 		time.Sleep(10 * time.Millisecond)
 		got(p)
 	})
@@ -1143,7 +1143,7 @@ func TestWhatComesForAnAttemptThatIsDeadGoesBack(t *testing.T) {
 		for _, waiter := range []string{newID(), lease.place.Waiter} {
 			dead := lease.place.ID(99)
 			s.ms[0].Set("redlock:{x}", dead+":5", 10*time.Second)
-			b.peers[0].pushed(node.Push{Name: "x", Waiter: waiter, ID: dead, Token: 5, Lease: 2000})
+			b.peers[0].pushed(protocol.Push{Name: "x", Waiter: waiter, ID: dead, Token: 5, Lease: 2000})
 			synctest.Wait()
 			if value, _, _ := s.ms[0].Get("redlock:{x}"); strings.HasPrefix(value, dead) {
 				t.Errorf("still stored: %q", value)
@@ -1161,7 +1161,7 @@ func (s *street) overtaken(b *Backend) (l *attempt, late func()) {
 	l = s.handedOver(b)
 	return l, func() {
 		for _, p := range b.peers {
-			p.pushed(node.Push{Name: "x", Waiter: l.place.Waiter, ID: l.id, Token: uint64(l.Token()), Beat: 1, Lease: 2000})
+			p.pushed(protocol.Push{Name: "x", Waiter: l.place.Waiter, ID: l.id, Token: uint64(l.Token()), Beat: 1, Lease: 2000})
 		}
 	}
 }
@@ -1279,7 +1279,7 @@ type distant struct {
 	away time.Duration
 }
 
-func (d distant) Call(ctx context.Context, c *node.Call) (*node.Reply, error) {
+func (d distant) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
 	time.Sleep(d.away)
 	return d.Client.Call(ctx, c)
 }
@@ -1428,7 +1428,7 @@ type slowToListen struct {
 	away time.Duration
 }
 
-func (n slowToListen) Listen(ctx context.Context, keys node.Keyspace, client string, ready func(), got func(node.Push)) error {
+func (n slowToListen) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Push)) error {
 	time.Sleep(n.away)
 	return n.Client.Listen(ctx, keys, client, func() {
 		time.Sleep(n.away)
@@ -1498,9 +1498,9 @@ func TestHeartbeatsShareCalls(t *testing.T) {
 			time.Sleep(time.Second / waiters)
 		}
 		time.Sleep(2 * time.Second)
-		calls, beats := ts.calls.Load(), ts.count(node.Wait)
+		calls, beats := ts.calls.Load(), ts.count(protocol.Wait)
 		time.Sleep(10 * time.Second)
-		calls, beats = ts.calls.Load()-calls, ts.count(node.Wait)-beats
+		calls, beats = ts.calls.Load()-calls, ts.count(protocol.Wait)-beats
 		// Twenty times a second: the first leaves at once, and the others together.
 		if most := int64(10 * 20 * 2); beats < 10*waiters || calls > most {
 			t.Errorf("%d heartbeats of %d waiters in ten seconds took %d calls, want %d at most", beats, waiters, calls, most)

@@ -9,7 +9,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 const (
@@ -40,7 +40,7 @@ func (b *Backend) List(ctx context.Context, pattern string) ([]backend.Status, e
 	if pattern == "" {
 		pattern = "*"
 	}
-	if _, err := node.ParsePattern(pattern); err != nil {
+	if _, err := protocol.ParsePattern(pattern); err != nil {
 		return nil, badOption("pattern %q: %v", pattern, err)
 	}
 	ctx, ended := b.asking(ctx)
@@ -82,9 +82,9 @@ func (l *listing) each(do func(i int) error) {
 // scan adds the names that node i has.
 func (l *listing) scan(ctx context.Context, i int, pattern string) error {
 	b := l.backend
-	page := node.Scan{Keys: b.keys, Pattern: pattern, Count: scanCount}
+	page := protocol.Scan{Keys: b.keys, Pattern: pattern, Count: scanCount}
 	for {
-		reply, err := within(ctx, func(ctx context.Context) (node.ScanReply, error) {
+		reply, err := within(ctx, func(ctx context.Context) (protocol.ScanReply, error) {
 			return b.peers[i].node.Scan(ctx, page)
 		})
 		if err != nil {
@@ -114,14 +114,14 @@ func within[T any](ctx context.Context, ask func(context.Context) (T, error)) (T
 // look asks all nodes who has the names, and appends what is to be listed.
 func (l *listing) look(ctx context.Context, names []string, found []backend.Status) []backend.Status {
 	b := l.backend
-	call := &node.Call{Keys: b.keys, MaxTTL: b.conf.MaxTTL}
+	call := &protocol.Call{Keys: b.keys, MaxTTL: b.conf.MaxTTL}
 	for _, name := range names {
-		call.Ops = append(call.Ops, node.Op{Kind: node.Inspect, Name: name})
+		call.Ops = append(call.Ops, protocol.Op{Kind: protocol.Inspect, Name: name})
 	}
 	sent := b.clock.Now()
-	replies, ends := make([]*node.Reply, len(b.peers)), make([]core.Instant, len(b.peers))
+	replies, ends := make([]*protocol.Reply, len(b.peers)), make([]core.Instant, len(b.peers))
 	l.each(func(i int) (err error) {
-		replies[i], err = within(ctx, func(ctx context.Context) (*node.Reply, error) {
+		replies[i], err = within(ctx, func(ctx context.Context) (*protocol.Reply, error) {
 			return b.peers[i].node.Call(ctx, call)
 		})
 		ends[i] = b.clock.Now()
@@ -149,9 +149,9 @@ func (l *listing) look(ctx context.Context, names []string, found []backend.Stat
 
 // firstFailure is why a node could not look at a name, such as a right that its
 // user lacks.
-func firstFailure(answers []node.Answer) error {
+func firstFailure(answers []protocol.Answer) error {
 	for _, a := range answers {
-		if a.Code == node.Failed {
+		if a.Code == protocol.Failed {
 			return vote("", a, 0).Err
 		}
 	}
@@ -161,7 +161,7 @@ func firstFailure(answers []node.Answer) error {
 // foreignOnly tells that no node shows a lease of ours. With plain keys such a
 // name is a key of the application's.
 func foreignOnly(views []view) bool {
-	return !slices.ContainsFunc(views, func(v view) bool { return v.Code == node.Held || v.Code == node.Broken })
+	return !slices.ContainsFunc(views, func(v view) bool { return v.Code == protocol.Held || v.Code == protocol.Broken })
 }
 
 // vote is what became of node i as a whole.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -127,7 +127,7 @@ type listSpy struct {
 	most                 *int
 }
 
-func (s listSpy) Scan(ctx context.Context, p node.Scan) (node.ScanReply, error) {
+func (s listSpy) Scan(ctx context.Context, p protocol.Scan) (protocol.ScanReply, error) {
 	*s.pages++
 	*s.most = max(*s.most, p.Count)
 	r, err := s.Node.Scan(ctx, p)
@@ -135,13 +135,13 @@ func (s listSpy) Scan(ctx context.Context, p node.Scan) (node.ScanReply, error) 
 	return r, err
 }
 
-func (s listSpy) Call(ctx context.Context, c *node.Call) (*node.Reply, error) {
+func (s listSpy) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
 	*s.calls++
 	*s.most = max(*s.most, len(c.Ops))
 	return s.Node.Call(ctx, c)
 }
 
-func (s listSpy) Hello(ctx context.Context, h node.Hello) (node.HelloReply, error) {
+func (s listSpy) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	*s.hellos++
 	return s.Node.Hello(ctx, h)
 }
@@ -238,17 +238,17 @@ type blind struct {
 	read bool
 }
 
-func (d blind) Scan(ctx context.Context, p node.Scan) (node.ScanReply, error) {
+func (d blind) Scan(ctx context.Context, p protocol.Scan) (protocol.ScanReply, error) {
 	if d.read {
 		return d.Node.Scan(ctx, p)
 	}
-	return node.ScanReply{}, &node.CallError{Denied: true, Err: errors.New("NOPERM scan")}
+	return protocol.ScanReply{}, &protocol.CallError{Denied: true, Err: errors.New("NOPERM scan")}
 }
 
-func (d blind) Call(_ context.Context, c *node.Call) (*node.Reply, error) {
-	r := &node.Reply{Answers: make([]node.Answer, len(c.Ops))}
+func (d blind) Call(_ context.Context, c *protocol.Call) (*protocol.Reply, error) {
+	r := &protocol.Reply{Answers: make([]protocol.Answer, len(c.Ops))}
 	for i := range r.Answers {
-		r.Answers[i] = node.Answer{Code: node.Failed, Denied: true, Err: "can't run this command"}
+		r.Answers[i] = protocol.Answer{Code: protocol.Failed, Denied: true, Err: "can't run this command"}
 	}
 	return r, nil
 }

@@ -11,7 +11,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/answer"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // lingerOn is how long a subscription outlives the last waiter: the next one mostly
@@ -156,7 +156,7 @@ const (
 )
 
 // pushed takes in that the node has handed a name to a waiter of ours.
-func (p *peer) pushed(push node.Push) {
+func (p *peer) pushed(push protocol.Push) {
 	p.backend.noticeSleep() // what was handed over before it may be long over
 	faith := p.believe(push)
 	p.backend.saw(push.Token)
@@ -171,11 +171,11 @@ func (p *peer) pushed(push node.Push) {
 // counter may be that of a node that went back; or it is on time, and an answer on the
 // other connection, which told of it, was faster. So the node is asked, with what was
 // seen. It is asked as well if its clock may have leapt: the name may still be held.
-func (p *peer) believe(push node.Push) faith {
+func (p *peer) believe(push protocol.Push) faith {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := p.backend.clock.Now()
-	shard := node.Shard(push.Name)
+	shard := protocol.Shard(push.Name)
 	switch {
 	case p.unsteady(now) != nil: // for longer than what was handed over lasts
 		return worthless
@@ -241,7 +241,7 @@ func (b *Backend) crowded(name string) bool {
 }
 
 // handBack releases what a node has handed to a waiter that is gone.
-func (b *Backend) handBack(i int, push node.Push) {
+func (b *Backend) handBack(i int, push protocol.Push) {
 	a := b.newAttempt(backend.Request{Name: push.Name, TTL: time.Duration(push.Lease) * time.Millisecond}, push.ID)
 	a.phase, a.told = undoing, true
 	a.place = &place{Place: answer.Place{Waiter: push.Waiter}}

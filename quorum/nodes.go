@@ -10,7 +10,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // Nodes implements backend.Backend.
@@ -26,7 +26,7 @@ func (b *Backend) Nodes(ctx context.Context) []backend.NodeState {
 
 // look tells what the nodes show.
 func (b *Backend) look(ctx context.Context) []backend.NodeState {
-	return b.introduceAll(ctx, func(int) node.Intent { return node.Look })
+	return b.introduceAll(ctx, func(int) protocol.Intent { return protocol.Look })
 }
 
 // Init implements backend.Backend. It looks first: a blank node among others that
@@ -42,14 +42,14 @@ func (b *Backend) Init(ctx context.Context, o backend.InitOptions) []backend.Nod
 			silent = append(silent, s.Node)
 		}
 	}
-	states = b.introduceAll(ctx, func(i int) node.Intent {
+	states = b.introduceAll(ctx, func(i int) protocol.Intent {
 		switch {
 		case states[i].Err != nil && states[i].Standing != standingQuarantined:
-			return node.Look
+			return protocol.Look
 		case records, len(silent) > 0:
-			return node.Greet // begins the quarantine of one that is blank
+			return protocol.Greet // begins the quarantine of one that is blank
 		}
-		return node.Declare
+		return protocol.Declare
 	})
 	for i, p := range b.peers {
 		s := &states[i]
@@ -98,7 +98,7 @@ func someBlank(states []backend.NodeState) bool {
 	blank, records := false, false
 	for _, s := range states {
 		records = records || s.HasRecords
-		blank = blank || !s.HasRecords && (s.Standing == string(node.StandingNew) || s.Standing == standingQuarantined)
+		blank = blank || !s.HasRecords && (s.Standing == string(protocol.StandingNew) || s.Standing == standingQuarantined)
 	}
 	return blank && records
 }
@@ -112,11 +112,11 @@ func areAll(nodes []string) string {
 }
 
 // introduceAll says hello to all nodes, with the intent for each.
-func (b *Backend) introduceAll(ctx context.Context, intent func(i int) node.Intent) []backend.NodeState {
+func (b *Backend) introduceAll(ctx context.Context, intent func(i int) protocol.Intent) []backend.NodeState {
 	ctx, cancel := context.WithTimeout(ctx, greetLimit)
 	defer cancel()
 	states := make([]backend.NodeState, len(b.peers))
-	replies := make([]node.HelloReply, len(b.peers))
+	replies := make([]protocol.HelloReply, len(b.peers))
 	var wg sync.WaitGroup
 	for i, p := range b.peers {
 		wg.Go(func() { states[i], replies[i] = p.introduceAs(ctx, intent(i)) })
@@ -131,9 +131,9 @@ func (b *Backend) introduceAll(ctx context.Context, intent func(i int) node.Inte
 	return states
 }
 
-// The standings of nodes, beside those that package node has.
+// The standings of nodes, beside those that package protocol has.
 const (
-	standingQuarantined = string(node.StandingQuarantined)
+	standingQuarantined = string(protocol.StandingQuarantined)
 	standingUnfit       = "unfit"
 	standingOutdated    = "outdated"
 	standingFenced      = "fenced"
@@ -141,19 +141,19 @@ const (
 )
 
 // introduceAs says hello to the node and describes what it finds.
-func (p *peer) introduceAs(ctx context.Context, intent node.Intent) (backend.NodeState, node.HelloReply) {
+func (p *peer) introduceAs(ctx context.Context, intent protocol.Intent) (backend.NodeState, protocol.HelloReply) {
 	s := backend.NodeState{Node: p.node.Name()}
-	reply, err := p.hello(ctx, node.Hello{
+	reply, err := p.hello(ctx, protocol.Hello{
 		Keys: p.backend.keys, Conf: p.backend.conf, Intent: intent, Nonce: newNonce(),
 	})
 	if err == nil {
 		s.Standing, s.RunID, s.Version, s.ByClock = string(reply.Standing), reply.RunID, reply.Version, reply.ByClock
 		s.Durable = reply.Durable
-		shown, known := node.ParseGuard(reply.Guard)
-		s.HasRecords = known && shown.Conf != node.NoConf && !(intent == node.Declare && reply.Changed)
+		shown, known := protocol.ParseGuard(reply.Guard)
+		s.HasRecords = known && shown.Conf != protocol.NoConf && !(intent == protocol.Declare && reply.Changed)
 		err = p.judge(reply)
 	}
-	if err == nil && reply.Standing == node.StandingQuarantined {
+	if err == nil && reply.Standing == protocol.StandingQuarantined {
 		p.describeQuarantine(&s, reply)
 		return s, reply
 	}
@@ -162,7 +162,7 @@ func (p *peer) introduceAs(ctx context.Context, intent node.Intent) (backend.Nod
 }
 
 // describeQuarantine says why and for how long the node does not vote.
-func (p *peer) describeQuarantine(s *backend.NodeState, r node.HelloReply) {
+func (p *peer) describeQuarantine(s *backend.NodeState, r protocol.HelloReply) {
 	q := p.newQuarantine(r)
 	s.Left, s.Err = q.Left(p.backend.clock.Awake()), p.backend.whyOut(q)
 	if q.fenced {
@@ -186,7 +186,7 @@ func describeError(s *backend.NodeState, err error) {
 	switch {
 	case err == nil, errors.Is(err, backend.ErrQuarantined), errors.Is(err, backend.ErrNoQuorum):
 	case errors.Is(err, backend.ErrMismatch):
-		s.Standing = string(node.StandingMismatch)
+		s.Standing = string(protocol.StandingMismatch)
 	case errors.Is(err, backend.ErrUnfit):
 		s.Standing = standingUnfit
 	case isOutdated(err):
@@ -203,13 +203,13 @@ func describeError(s *backend.NodeState, err error) {
 func (p *peer) forceVote(ctx context.Context) backend.NodeState {
 	ctx, cancel := context.WithTimeout(ctx, greetLimit)
 	defer cancel()
-	s, reply := p.introduceAs(ctx, node.Greet)
-	if reply.Standing != node.StandingQuarantined {
+	s, reply := p.introduceAs(ctx, protocol.Greet)
+	if reply.Standing != protocol.StandingQuarantined {
 		return s
 	}
 	q := p.newQuarantine(reply)
 	p.endQuarantine(ctx, q, 0, func(bool, []core.TokenReport) bool { return true })
-	s, _ = p.introduceAs(ctx, node.Look)
+	s, _ = p.introduceAs(ctx, protocol.Look)
 	if q.contested != nil {
 		describeError(&s, q.contested)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 const (
@@ -64,10 +64,10 @@ type peer struct {
 	moved    time.Duration // how the clock moved last
 	leapt    atomic.Int64  // the core.Instant at which it was last seen to have leapt ahead
 	counters counters
-	shown    atomic.Pointer[node.Conf] // by the node, if it is not ours
-	since    int64                     // when they began anew, by the node's clock
-	anew     core.Instant              // when that was noticed
-	wentBack core.Instant              // when the counters were last found to be behind
+	shown    atomic.Pointer[protocol.Conf] // by the node, if it is not ours
+	since    int64                         // when they began anew, by the node's clock
+	anew     core.Instant                  // when that was noticed
+	wentBack core.Instant                  // when the counters were last found to be behind
 	distance core.Distance
 	answers  core.RoundTrips
 	needs    atomic.Int64 // for how long to wait for its answer: a time.Duration, see noteNeeds
@@ -102,9 +102,9 @@ func (p *peer) queueOf(t *task) *queue {
 	switch {
 	case !t.guarded():
 		return &p.frees
-	case t.op.Kind == node.Wait && t.op.Place.Ticket != 0: // there is a place to keep
+	case t.op.Kind == protocol.Wait && t.op.Place.Ticket != 0: // there is a place to keep
 		return &p.beats
-	case t.op.Kind == node.Acquire && !t.hurries, t.op.Kind == node.Wait:
+	case t.op.Kind == protocol.Acquire && !t.hurries, t.op.Kind == protocol.Wait:
 		return &p.begins
 	}
 	return &p.keeps
@@ -131,7 +131,7 @@ func (p *peer) unavailable(now core.Instant, t *task) error {
 			return p.lastErr
 		}
 		return errSilent
-	case t.op.Kind == node.Wait:
+	case t.op.Kind == protocol.Wait:
 		return p.listener.whyDeaf()
 	}
 	return nil
@@ -241,7 +241,7 @@ func (p *peer) launch(f *flight) time.Duration {
 	for _, t := range f.tasks {
 		t.sent = now
 		if t.op.Kind.Counts() {
-			t.op.Seen = p.counters[node.Shard(t.op.Name)]
+			t.op.Seen = p.counters[protocol.Shard(t.op.Name)]
 		}
 		if latest := p.clock.Latest(now.Add(t.timeout)); latest != 0 && t.op.Kind.Votes() {
 			t.op.NotAfter = latest
@@ -253,12 +253,12 @@ func (p *peer) launch(f *flight) time.Duration {
 	return longest + giveUpAfter
 }
 
-func (p *peer) request(guard string, tasks []*task) *node.Call {
-	ops := make([]node.Op, len(tasks))
+func (p *peer) request(guard string, tasks []*task) *protocol.Call {
+	ops := make([]protocol.Op, len(tasks))
 	for i, t := range tasks {
 		ops[i] = t.op
 	}
-	return &node.Call{
+	return &protocol.Call{
 		Keys: p.backend.keys, Guard: guard, MaxTTL: p.backend.conf.MaxTTL,
 		Assign: lineTimes.Assign.Milliseconds(), Life: lineTimes.Life.Milliseconds(), Ops: ops,
 	}
@@ -324,7 +324,7 @@ const (
 
 // land takes in the end of a call and starts the next before it tells the
 // tasks, so that the node works while we do.
-func (p *peer) land(f *flight, reply *node.Reply, err error) {
+func (p *peer) land(f *flight, reply *protocol.Reply, err error) {
 	p.backend.noticeSleep() // what was sent before it may be long over
 	p.mu.Lock()
 	now := p.backend.clock.Now() // read with the lock held: ownClockMoved counts on it
@@ -362,7 +362,7 @@ func (p *peer) land(f *flight, reply *node.Reply, err error) {
 			}
 		case reply != nil:
 			t.sink.answer(t, reply.Answers[i], now)
-		case fates[i] == toTell, t.op.Kind == node.Release:
+		case fates[i] == toTell, t.op.Kind == protocol.Release:
 			t.sink.fail(t, err, wasSent(err), now)
 		}
 	}
@@ -371,11 +371,11 @@ func (p *peer) land(f *flight, reply *node.Reply, err error) {
 // fates settles the tasks of a call. Those that the node refused because it
 // does not show the guard we expect are queued once more, ahead of all others,
 // for the time after a new greeting.
-func (p *peer) fates(tasks []*task, reply *node.Reply) []fate {
+func (p *peer) fates(tasks []*task, reply *protocol.Reply) []fate {
 	fates := make([]fate, len(tasks))
 	var strangers []*task
 	for i, t := range tasks {
-		unknown := reply != nil && reply.Answers[i].Code == node.NoGuard
+		unknown := reply != nil && reply.Answers[i].Code == protocol.NoGuard
 		p.ready = p.ready && !unknown
 		switch {
 		case t.settled:
@@ -396,7 +396,7 @@ func (p *peer) fates(tasks []*task, reply *node.Reply) []fate {
 
 // wasSent reports whether a call that failed may have reached the node.
 func wasSent(err error) bool {
-	var c *node.CallError
+	var c *protocol.CallError
 	return !errors.As(err, &c) || c.Sent
 }
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // TestF60OneIsWoken: hundreds wait, and the release asks nothing of those that are not
@@ -35,11 +35,11 @@ func TestF60OneIsWoken(t *testing.T) {
 			})
 		}
 		time.Sleep(5*time.Second + 500*time.Millisecond) // between two heartbeats
-		before := ts.count(node.Wait)
+		before := ts.count(protocol.Wait)
 		_ = held.Release(t.Context())
 		l := <-got
 		time.Sleep(100 * time.Millisecond)
-		if asked := ts.count(node.Wait) - before; asked > 0 {
+		if asked := ts.count(protocol.Wait) - before; asked > 0 {
 			t.Errorf("the hand-over made those that wait ask %d times", asked)
 		}
 		cancel()
@@ -108,7 +108,7 @@ func TestB98FlushedUnderWaiters(t *testing.T) {
 		if served != callers || took > time.Minute {
 			t.Errorf("%d of %d were served within %v", served, callers, took)
 		}
-		if asked := ts.count(node.Wait) + ts.count(node.Acquire); asked > 3*callers*100 {
+		if asked := ts.count(protocol.Wait) + ts.count(protocol.Acquire); asked > 3*callers*100 {
 			t.Errorf("asked %d times", asked)
 		}
 		s.wantNothing(10 * time.Second)

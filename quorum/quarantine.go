@@ -14,7 +14,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 const (
@@ -167,7 +167,7 @@ func (q *quarantine) because() string {
 }
 
 // serves reports whether the node does what k asks for while it does not vote.
-func (q *quarantine) serves(k node.Kind) bool { return k.InQuarantine(q.blank) }
+func (q *quarantine) serves(k protocol.Kind) bool { return k.InQuarantine(q.blank) }
 
 // newNonce returns a name for a quarantine.
 func newNonce() string {
@@ -177,10 +177,10 @@ func newNonce() string {
 }
 
 // newQuarantine returns what a reply says of a quarantine.
-func (p *peer) newQuarantine(r node.HelloReply) *quarantine {
-	shown, _ := node.ParseGuard(r.Guard)
+func (p *peer) newQuarantine(r protocol.HelloReply) *quarantine {
+	shown, _ := protocol.ParseGuard(r.Guard)
 	q := &quarantine{
-		guard: r.Guard, blank: shown.Conf == node.NoConf, kept: r.Kept,
+		guard: r.Guard, blank: shown.Conf == protocol.NoConf, kept: r.Kept,
 		need: time.Duration(r.Need) * time.Millisecond, fenced: r.Was != "",
 	}
 	q.Quarantine = core.NewQuarantine(p.backend.quarantineTime(q))
@@ -199,7 +199,7 @@ func (b *Backend) quarantineTime(q *quarantine) time.Duration {
 }
 
 // enterQuarantine takes in that the node does not vote.
-func (p *peer) enterQuarantine(r node.HelloReply) {
+func (p *peer) enterQuarantine(r protocol.HelloReply) {
 	now := p.backend.clock.Awake()
 	if p.quarantine == nil || p.quarantine.guard != r.Guard {
 		p.quarantine = p.newQuarantine(r)
@@ -213,7 +213,7 @@ func (p *peer) enterQuarantine(r node.HelloReply) {
 }
 
 // leaveQuarantine takes in that the node votes.
-func (p *peer) leaveQuarantine(r node.HelloReply) {
+func (p *peer) leaveQuarantine(r protocol.HelloReply) {
 	if p.quarantine == nil {
 		return
 	}
@@ -272,11 +272,11 @@ func (p *peer) watch(ctx context.Context) {
 }
 
 // claim tells the node for how long its quarantine has lasted.
-func (p *peer) claim(ctx context.Context, q *quarantine) (node.WatchReply, error) {
+func (p *peer) claim(ctx context.Context, q *quarantine) (protocol.WatchReply, error) {
 	p.mu.Lock()
 	credit := q.Credit(p.backend.clock.Awake())
 	p.mu.Unlock()
-	reply, err := p.node.Watch(ctx, node.Watch{Keys: p.backend.keys, Guard: q.guard, Credit: credit.Milliseconds()})
+	reply, err := p.node.Watch(ctx, protocol.Watch{Keys: p.backend.keys, Guard: q.guard, Credit: credit.Milliseconds()})
 	if err == nil {
 		p.mu.Lock()
 		q.Saw(p.backend.clock.Awake(), time.Duration(reply.Credit)*time.Millisecond)
@@ -312,7 +312,7 @@ func (p *peer) endQuarantine(
 	if !may(sure || q.kept, reports) {
 		return false
 	}
-	reply, err := p.node.Watch(ctx, node.Watch{
+	reply, err := p.node.Watch(ctx, protocol.Watch{
 		Keys: p.backend.keys, Guard: q.guard, Lift: true, Need: lasted,
 		Conf: p.backend.current().String(), Floor: floor, ByClock: byClock,
 	})
@@ -392,7 +392,7 @@ func (b *Backend) tokenReports(ctx context.Context, p *peer) []core.TokenReport 
 // tokenReport asks the node for the largest number it has given out, as the
 // guard that it shows now allows.
 func (p *peer) tokenReport(ctx context.Context) core.TokenReport {
-	hello, err := p.node.Hello(ctx, node.Hello{Keys: p.backend.keys, Conf: p.backend.conf, Intent: node.Look})
+	hello, err := p.node.Hello(ctx, protocol.Hello{Keys: p.backend.keys, Conf: p.backend.conf, Intent: protocol.Look})
 	if err == nil {
 		err = p.judge(hello)
 	}
@@ -402,7 +402,7 @@ func (p *peer) tokenReport(ctx context.Context) core.TokenReport {
 	case err != nil:
 		return core.TokenReport{}
 	}
-	reply, err := p.node.Tokens(ctx, node.Tokens{Keys: p.backend.keys, Guard: hello.Guard})
+	reply, err := p.node.Tokens(ctx, protocol.Tokens{Keys: p.backend.keys, Guard: hello.Guard})
 	if err != nil {
 		return core.TokenReport{}
 	}

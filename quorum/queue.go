@@ -3,7 +3,7 @@ package quorum
 import (
 	"slices"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 const (
@@ -53,7 +53,7 @@ func (b *batch) take(q *queue, enough int) {
 		t := q.tasks[q.head]
 		q.tasks[q.head] = nil
 		b.tasks = append(b.tasks, t)
-		if t.op.Kind == node.Extend {
+		if t.op.Kind == protocol.Extend {
 			b.weight += extendWeight
 		} else {
 			b.weight += fullWeight

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // TestQueue compares the queue with a plain slice over random operations.
@@ -16,11 +16,11 @@ func TestQueue(t *testing.T) {
 	for step := range 20_000 {
 		switch rnd.IntN(4) {
 		case 0, 1:
-			kind := node.Acquire
+			kind := protocol.Acquire
 			if rnd.IntN(2) == 0 {
-				kind = node.Extend
+				kind = protocol.Extend
 			}
-			x := &task{op: node.Op{Kind: kind}, lane: step}
+			x := &task{op: protocol.Op{Kind: kind}, lane: step}
 			q.push(x)
 			want = append(want, x)
 		case 2:
@@ -56,10 +56,10 @@ func TestQueue(t *testing.T) {
 }
 
 func TestABatchCarries64OrMoreExtensions(t *testing.T) {
-	for kind, want := range map[node.Kind]int{node.Acquire: 64, node.Release: 64, node.Extend: 256} {
+	for kind, want := range map[protocol.Kind]int{protocol.Acquire: 64, protocol.Release: 64, protocol.Extend: 256} {
 		var q queue
 		for range 1000 {
-			q.push(&task{op: node.Op{Kind: kind}})
+			q.push(&task{op: protocol.Op{Kind: kind}})
 		}
 		var b batch
 		if b.take(&q, maxBatch); len(b.tasks) != want {
@@ -72,14 +72,14 @@ func TestABatchCarries64OrMoreExtensions(t *testing.T) {
 func TestEveryCallCarriesSomeOfAllKinds(t *testing.T) {
 	var p peer
 	p.ready = true
-	kinds := []node.Kind{node.Extend, node.Wait, node.Release, node.Acquire}
+	kinds := []protocol.Kind{protocol.Extend, protocol.Wait, protocol.Release, protocol.Acquire}
 	for range 1000 {
 		for _, kind := range kinds {
-			x := &task{op: node.Op{Kind: kind, Place: node.Place{Ticket: 1}}}
+			x := &task{op: protocol.Op{Kind: kind, Place: protocol.Place{Ticket: 1}}}
 			p.queueOf(x).push(x)
 		}
 	}
-	count := map[node.Kind]int{}
+	count := map[protocol.Kind]int{}
 	for _, x := range p.takeBatch() {
 		count[x.op.Kind]++
 	}

@@ -9,8 +9,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
 	"example.com/redlock/internal/oneline"
+	"example.com/redlock/internal/protocol"
 )
 
 // Reconfigure gives the nodes the configuration of b in place of the one that
@@ -52,7 +52,7 @@ type change struct {
 	sites   []*site // the nodes of the new configuration, then others
 	// target is the new configuration, old the one before: the zero Conf if no node
 	// has it any more.
-	target, old node.Conf
+	target, old protocol.Conf
 	// floor is the largest token of the old configuration.
 	floor   uint64
 	byClock bool
@@ -62,16 +62,16 @@ type change struct {
 type site struct {
 	node  Node
 	peer  *peer // nil for a node that is to be left behind
-	hello node.HelloReply
+	hello protocol.HelloReply
 	err   error
 	guard string // what it shows
 	// shows is the configuration in its guard, was the one that it votes under, or
 	// did before it was fenced. Nil for none.
-	shows, was *node.Conf
+	shows, was *protocol.Conf
 	fenced     bool
 	// whole: its counters have forgotten nothing.
 	whole, byClock bool
-	reply          node.ConfigureReply
+	reply          protocol.ConfigureReply
 	report         core.TokenReport
 }
 
@@ -138,7 +138,7 @@ func (c *change) look(ctx context.Context) error {
 }
 
 func (s *site) look(ctx context.Context, b *Backend) {
-	s.hello, s.err = s.node.Hello(ctx, node.Hello{Keys: b.keys, Conf: b.conf, Intent: node.Look})
+	s.hello, s.err = s.node.Hello(ctx, protocol.Hello{Keys: b.keys, Conf: b.conf, Intent: protocol.Look})
 	if s.err != nil {
 		s.err = fmt.Errorf("%w: %w", backend.ErrNoQuorum, asRefusal(s.err))
 		return
@@ -147,7 +147,7 @@ func (s *site) look(ctx context.Context, b *Backend) {
 	if s.hello.Changed {
 		s.guard = s.hello.Previous
 	}
-	if shown, ok := node.ParseGuard(s.guard); ok {
+	if shown, ok := protocol.ParseGuard(s.guard); ok {
 		s.shows = confOf(shown.Conf)
 		s.whole = shown.Life == s.hello.Life && (shown.Nonce == "" || s.hello.Kept)
 		s.byClock = s.hello.ByClock
@@ -165,8 +165,8 @@ func (s *site) look(ctx context.Context, b *Backend) {
 	}
 }
 
-func confOf(stored string) *node.Conf {
-	conf, err := node.ParseConf(stored)
+func confOf(stored string) *protocol.Conf {
+	conf, err := protocol.ParseConf(stored)
 	if err != nil {
 		return nil
 	}
@@ -190,7 +190,9 @@ func (s *site) state() backend.NodeState {
 }
 
 // inForce reports whether the node shows conf and is not fenced.
-func (s *site) inForce(conf node.Conf) bool { return s.shows != nil && *s.shows == conf && !s.fenced }
+func (s *site) inForce(conf protocol.Conf) bool {
+	return s.shows != nil && *s.shows == conf && !s.fenced
+}
 
 // errNothing tells that there is nothing to change.
 func errNothing(why string) error {
@@ -221,7 +223,7 @@ func (c *change) decide() error {
 
 // newest is the highest epoch of all, and the configuration of it if that is the
 // one we want: an earlier run has begun to change to it.
-func (c *change) newest() (epoch uint64, begun *node.Conf) {
+func (c *change) newest() (epoch uint64, begun *protocol.Conf) {
 	for _, s := range c.sites {
 		if s.shows != nil {
 			epoch = max(epoch, s.shows.Epoch)
@@ -265,7 +267,7 @@ func (c *change) findOld() (found bool, err error) {
 // carryOut makes the change.
 func (c *change) carryOut(ctx context.Context) error {
 	fresh := choose(c.sites, (*site).isNew)
-	voting := choose(fresh, func(s *site) bool { return s.inForce(c.target) && s.hello.Standing == node.StandingOK })
+	voting := choose(fresh, func(s *site) bool { return s.inForce(c.target) && s.hello.Standing == protocol.StandingOK })
 	if len(voting) >= c.target.Q {
 		// It was made before; some nodes were left out.
 		if err := c.askFloor(ctx, voting); err != nil {
@@ -291,7 +293,7 @@ func (c *change) fence(ctx context.Context) error {
 	inside := func(s *site) bool { return s.err == nil && s.was != nil && *s.was == c.old }
 	for _, chosen := range [][]*site{choose(c.sites, outside), choose(c.sites, inside)} {
 		each(ctx, chosen, func(ctx context.Context, s *site) {
-			s.configure(ctx, c, node.Configure{Fence: true})
+			s.configure(ctx, c, protocol.Configure{Fence: true})
 			if s.fenced = s.err == nil; s.fenced {
 				s.was, s.whole, s.byClock = confOf(s.reply.Was), s.reply.Whole, s.reply.ByClock
 			}
@@ -377,7 +379,7 @@ func (c *change) askFloor(ctx context.Context, voting []*site) error {
 func (c *change) configure(ctx context.Context, sites []*site) error {
 	longest := c.target.MaxTTL
 	for _, s := range c.sites {
-		for _, conf := range []*node.Conf{s.shows, s.was} {
+		for _, conf := range []*protocol.Conf{s.shows, s.was} {
 			if conf != nil {
 				longest = max(longest, conf.MaxTTL)
 			}
@@ -385,13 +387,13 @@ func (c *change) configure(ctx context.Context, sites []*site) error {
 	}
 	need := core.QuarantineTime(time.Duration(longest)*time.Millisecond, c.backend.cfg.DriftRate, true)
 	each(ctx, sites, func(ctx context.Context, s *site) {
-		s.configure(ctx, c, node.Configure{Need: need.Milliseconds(), Floor: c.floor, ByClock: c.byClock})
+		s.configure(ctx, c, protocol.Configure{Need: need.Milliseconds(), Floor: c.floor, ByClock: c.byClock})
 	})
 	return faults(sites)
 }
 
 // configure has the node do what how says.
-func (s *site) configure(ctx context.Context, c *change, how node.Configure) {
+func (s *site) configure(ctx context.Context, c *change, how protocol.Configure) {
 	how.Keys, how.Conf, how.Shown, how.Nonce = c.backend.keys, c.target, s.guard, newNonce()
 	s.reply, s.err = s.node.Configure(ctx, how)
 	switch {
@@ -402,6 +404,6 @@ func (s *site) configure(ctx context.Context, c *change, how node.Configure) {
 	case !s.reply.Done:
 		s.err = fmt.Errorf("%w: it keeps %q", backend.ErrMismatch, s.reply.Shown)
 	default:
-		s.guard = node.Guard{Life: s.hello.Life, Nonce: how.Nonce, Conf: c.target.String()}.String()
+		s.guard = protocol.Guard{Life: s.hello.Life, Nonce: how.Nonce, Conf: c.target.String()}.String()
 	}
 }

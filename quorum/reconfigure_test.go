@@ -13,7 +13,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -209,7 +209,7 @@ type failingNode struct {
 	*failing
 }
 
-func (f failingNode) Configure(ctx context.Context, c node.Configure) (node.ConfigureReply, error) {
+func (f failingNode) Configure(ctx context.Context, c protocol.Configure) (protocol.ConfigureReply, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.left--
@@ -219,7 +219,7 @@ func (f failingNode) Configure(ctx context.Context, c node.Configure) (node.Conf
 			return r, err
 		}
 	}
-	return node.ConfigureReply{}, &node.CallError{Sent: true, Err: errors.New("interrupted")}
+	return protocol.ConfigureReply{}, &protocol.CallError{Sent: true, Err: errors.New("interrupted")}
 }
 
 func (f *failing) wrap(nodes []Node) []Node {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -197,9 +197,9 @@ type cutOff struct {
 	t *taps
 }
 
-func (c cutOff) Call(ctx context.Context, call *node.Call) (*node.Reply, error) {
+func (c cutOff) Call(ctx context.Context, call *protocol.Call) (*protocol.Reply, error) {
 	if c.t.cutOff.Load() {
-		return nil, &node.CallError{Err: errors.New("cut off")}
+		return nil, &protocol.CallError{Err: errors.New("cut off")}
 	}
 	return c.Node.Call(ctx, call)
 }

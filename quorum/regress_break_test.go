@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -18,16 +18,16 @@ type far struct {
 	cut  bool
 }
 
-func (f far) Hello(ctx context.Context, h node.Hello) (node.HelloReply, error) {
+func (f far) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	if f.cut {
-		return node.HelloReply{}, &node.CallError{Err: errors.New("cut")}
+		return protocol.HelloReply{}, &protocol.CallError{Err: errors.New("cut")}
 	}
 	return f.Node.Hello(ctx, h)
 }
 
-func (f far) Call(ctx context.Context, c *node.Call) (*node.Reply, error) {
+func (f far) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
 	if f.cut {
-		return nil, &node.CallError{Err: errors.New("cut")}
+		return nil, &protocol.CallError{Err: errors.New("cut")}
 	}
 	time.Sleep(f.wait)
 	return f.Node.Call(ctx, c)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -100,7 +100,7 @@ type busy struct {
 	turn chan struct{} // a channel: who waits for a mutex keeps virtual time from passing
 }
 
-func (b busy) Call(ctx context.Context, c *node.Call) (*node.Reply, error) {
+func (b busy) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
 	select {
 	case b.turn <- struct{}{}:
 		defer func() { <-b.turn }()

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -18,8 +18,8 @@ import (
 // clients as it takes, for instance.
 type refusesListeners struct{ *memnode.Client }
 
-func (refusesListeners) Listen(context.Context, node.Keyspace, string, func(), func(node.Push)) error {
-	return &node.CallError{Err: errors.New("max number of clients reached")}
+func (refusesListeners) Listen(context.Context, protocol.Keyspace, string, func(), func(protocol.Push)) error {
+	return &protocol.CallError{Err: errors.New("max number of clients reached")}
 }
 
 // TestANodeThatCannotBeListenedTo is told of once, with the reason.

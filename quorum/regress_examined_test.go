@@ -6,15 +6,15 @@ import (
 	"testing/synctest"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
 // curt is a node that greets, and is too slow for what takes longer.
 type curt struct{ Node }
 
-func (curt) Examine(context.Context, node.Exam) (node.ExamReply, error) {
-	return node.ExamReply{}, context.DeadlineExceeded
+func (curt) Examine(context.Context, protocol.Exam) (protocol.ExamReply, error) {
+	return protocol.ExamReply{}, context.DeadlineExceeded
 }
 
 // Checks that were not made had no finding, as if all were well.

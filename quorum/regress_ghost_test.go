@@ -8,14 +8,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
 // lateNews is watched, and its pushes come later than its answers.
 type lateNews struct{ watched }
 
-func (n lateNews) Listen(ctx context.Context, keys node.Keyspace, client string, ready func(), got func(node.Push)) error {
+func (n lateNews) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Push)) error {
 	return latePushes{n.Client}.Listen(ctx, keys, client, ready, got)
 }
 
@@ -37,8 +37,8 @@ func readerGoesOn(t *testing.T, lost bool, bound time.Duration) {
 			if i != 0 {
 				return c
 			}
-			return lateNews{watched{c, func(op node.Op) error {
-				if op.Kind == node.Wait && strings.HasSuffix(op.ID, "00000001") {
+			return lateNews{watched{c, func(op protocol.Op) error {
+				if op.Kind == protocol.Wait && strings.HasSuffix(op.ID, "00000001") {
 					once.Do(func() { // the holder's release reaches this node first
 						s.ms[0].DropPushes(lost)
 						p := other.peers[0]

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -20,23 +20,23 @@ import (
 // error of meet loses the call.
 type watched struct {
 	*memnode.Client
-	meet func(node.Op) error
+	meet func(protocol.Op) error
 }
 
-func (w watched) Call(ctx context.Context, c *node.Call) (*node.Reply, error) {
+func (w watched) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
 	for _, op := range c.Ops {
 		if err := w.meet(op); err != nil {
-			return nil, &node.CallError{Sent: true, Err: err}
+			return nil, &protocol.CallError{Sent: true, Err: err}
 		}
 	}
 	return w.Client.Call(ctx, c)
 }
 
 // once calls f before the first operation that is of a kind.
-func once(k node.Kind, f func()) func(int, *memnode.Client) Node {
+func once(k protocol.Kind, f func()) func(int, *memnode.Client) Node {
 	var called sync.Once
 	return func(_ int, c *memnode.Client) Node {
-		return watched{c, func(op node.Op) error {
+		return watched{c, func(op protocol.Op) error {
 			if op.Kind == k {
 				called.Do(f)
 			}
@@ -83,7 +83,7 @@ func TestALeaseThatEndsBeforeItIsTheCallers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		var events ledger
-		b := s.with(&Config{Observer: events.observe}, once(node.Extend, func() {
+		b := s.with(&Config{Observer: events.observe}, once(protocol.Extend, func() {
 			for _, m := range s.ms {
 				m.Delete("redlock:{x}")
 			}
@@ -114,7 +114,7 @@ func TestALeaseThatIsGivenBackUnseen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		var events ledger
-		b := s.with(&Config{Observer: events.observe}, once(node.Extend, func() {
+		b := s.with(&Config{Observer: events.observe}, once(protocol.Extend, func() {
 			for _, m := range s.ms {
 				m.Freeze()
 			}
@@ -216,8 +216,8 @@ func loseGiveBack(t *testing.T, mode backend.Mode, wins bool) {
 func losesGiveBack(tell func()) func(int, *memnode.Client) Node {
 	var once sync.Once
 	return func(_ int, c *memnode.Client) Node {
-		return watched{c, func(op node.Op) (err error) {
-			if op.Kind == node.Release && op.NewID != "" {
+		return watched{c, func(op protocol.Op) (err error) {
+			if op.Kind == protocol.Release && op.NewID != "" {
 				once.Do(func() {
 					err = errors.New("connection reset")
 					tell()
@@ -260,10 +260,10 @@ type mute struct {
 	on *atomic.Bool
 }
 
-func (m mute) Call(ctx context.Context, c *node.Call) (*node.Reply, error) {
+func (m mute) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
 	reply, err := m.Client.Call(ctx, c)
 	if m.on.Load() {
-		return nil, &node.CallError{Sent: true, Err: errors.New("connection reset")}
+		return nil, &protocol.CallError{Sent: true, Err: errors.New("connection reset")}
 	}
 	return reply, err
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -18,7 +18,9 @@ import (
 func TestInitWhereANodeDoesNotPermitIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &liar{Node: memnode.New("c")}
-		l.say(func(*node.HelloReply) error { return &node.CallError{Denied: true, Err: errors.New("NOPERM eval")} })
+		l.say(func(*protocol.HelloReply) error {
+			return &protocol.CallError{Denied: true, Err: errors.New("NOPERM eval")}
+		})
 		b, err := New([]Node{memnode.New("a"), memnode.New("b"), l}, nil)
 		if err != nil {
 			t.Fatal(err)
@@ -73,7 +75,7 @@ type slowHello struct {
 	by time.Duration
 }
 
-func (s *slowHello) Hello(ctx context.Context, h node.Hello) (node.HelloReply, error) {
+func (s *slowHello) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	time.Sleep(s.by)
 	return s.Node.Hello(ctx, h)
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -20,9 +20,9 @@ type counting struct {
 	ops *atomic.Int64
 }
 
-func (c counting) Call(ctx context.Context, call *node.Call) (*node.Reply, error) {
+func (c counting) Call(ctx context.Context, call *protocol.Call) (*protocol.Reply, error) {
 	for _, op := range call.Ops {
-		if op.Kind == node.Release {
+		if op.Kind == protocol.Release {
 			c.ops.Add(1)
 		}
 	}
@@ -73,9 +73,9 @@ type denying struct {
 	on *atomic.Bool
 }
 
-func (d denying) Call(ctx context.Context, call *node.Call) (*node.Reply, error) {
+func (d denying) Call(ctx context.Context, call *protocol.Call) (*protocol.Reply, error) {
 	if d.on.Load() {
-		return nil, &node.CallError{Denied: true, Err: errors.New("NOPERM nope")}
+		return nil, &protocol.CallError{Denied: true, Err: errors.New("NOPERM nope")}
 	}
 	return d.Node.Call(ctx, call)
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -115,20 +115,20 @@ type unlucky struct {
 	late time.Duration // zero: it is not sent
 }
 
-func (u unlucky) Call(ctx context.Context, c *node.Call) (*node.Reply, error) {
-	takeover := slices.ContainsFunc(c.Ops, func(op node.Op) bool { return op.Kind == node.Replace })
+func (u unlucky) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
+	takeover := slices.ContainsFunc(c.Ops, func(op protocol.Op) bool { return op.Kind == protocol.Replace })
 	if !takeover || u.met.Swap(true) {
 		return u.Node.Call(ctx, c)
 	}
 	if u.late == 0 {
-		return nil, &node.CallError{Err: errors.New("cut off")}
+		return nil, &protocol.CallError{Err: errors.New("cut off")}
 	}
 	reply, err := u.Node.Call(ctx, c)
 	select {
 	case <-time.After(u.late):
 		return reply, err
 	case <-ctx.Done():
-		return nil, &node.CallError{Sent: true, Err: ctx.Err()}
+		return nil, &protocol.CallError{Sent: true, Err: ctx.Err()}
 	}
 }
 

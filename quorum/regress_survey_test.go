@@ -9,28 +9,28 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
 // greeted is a node that takes greetings as hello says.
 type greeted struct {
 	Node
-	hello func(context.Context, node.Hello) (node.HelloReply, error)
+	hello func(context.Context, protocol.Hello) (protocol.HelloReply, error)
 }
 
-func (g *greeted) Hello(ctx context.Context, h node.Hello) (node.HelloReply, error) {
+func (g *greeted) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	return g.hello(ctx, h)
 }
 
 // newcomer returns a client of ms whose greetings hello passes on.
 func newcomer(t *testing.T, ms []*memnode.Node, log *slog.Logger,
-	hello func(context.Context, Node, node.Hello) (node.HelloReply, error)) *Backend {
+	hello func(context.Context, Node, protocol.Hello) (protocol.HelloReply, error)) *Backend {
 	t.Helper()
 	var nodes []Node
 	for _, m := range ms {
 		client := m.Client()
-		nodes = append(nodes, &greeted{client, func(ctx context.Context, h node.Hello) (node.HelloReply, error) {
+		nodes = append(nodes, &greeted{client, func(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 			return hello(ctx, client, h)
 		}})
 	}
@@ -47,7 +47,7 @@ func TestARecordThatIsNotKeptIsNoReasonToHurry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := three(t, nil)
 		var asked atomic.Int64
-		late := newcomer(t, ms, slog.New(slog.DiscardHandler), func(ctx context.Context, n Node, h node.Hello) (node.HelloReply, error) {
+		late := newcomer(t, ms, slog.New(slog.DiscardHandler), func(ctx context.Context, n Node, h protocol.Hello) (protocol.HelloReply, error) {
 			time.Sleep(time.Millisecond)
 			if h.Record != "" {
 				asked.Add(1)
@@ -75,7 +75,7 @@ func TestAStuckLogHoldsUpNoGreeting(t *testing.T) {
 		ms[2].Delay(2 * time.Millisecond) // it is greeted when node 1 has been
 		log := stuckHandler{slog.DiscardHandler, new(atomic.Bool), make(chan struct{})}
 		log.stuck.Store(true)
-		late := newcomer(t, ms, slog.New(log), func(ctx context.Context, n Node, h node.Hello) (node.HelloReply, error) {
+		late := newcomer(t, ms, slog.New(log), func(ctx context.Context, n Node, h protocol.Hello) (protocol.HelloReply, error) {
 			return n.Hello(ctx, h)
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
@@ -104,10 +104,10 @@ func TestANewcomerThatCannotTellTakesNothing(t *testing.T) {
 		ms[1].ShiftClock(time.Minute)
 		var lost atomic.Bool
 		lost.Store(true)
-		late := newcomer(t, ms, slog.New(slog.DiscardHandler), func(ctx context.Context, n Node, h node.Hello) (node.HelloReply, error) {
-			if h.Intent == node.Look && lost.Load() {
+		late := newcomer(t, ms, slog.New(slog.DiscardHandler), func(ctx context.Context, n Node, h protocol.Hello) (protocol.HelloReply, error) {
+			if h.Intent == protocol.Look && lost.Load() {
 				<-ctx.Done()
-				return node.HelloReply{}, &node.CallError{Err: ctx.Err()}
+				return protocol.HelloReply{}, &protocol.CallError{Err: ctx.Err()}
 			}
 			return n.Hello(ctx, h)
 		})

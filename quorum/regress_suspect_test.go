@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -48,7 +48,7 @@ type lateHello struct {
 	by atomic.Int64
 }
 
-func (l *lateHello) Hello(ctx context.Context, h node.Hello) (node.HelloReply, error) {
+func (l *lateHello) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	r, err := l.Node.Hello(ctx, h)
 	time.Sleep(time.Duration(l.by.Load()))
 	return r, err

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -18,12 +18,12 @@ type disk struct {
 	off atomic.Bool
 }
 
-func (d *disk) Examine(context.Context, node.Exam) (node.ExamReply, error) {
+func (d *disk) Examine(context.Context, protocol.Exam) (protocol.ExamReply, error) {
 	fsync := "always"
 	if d.off.Load() {
 		fsync = "everysec"
 	}
-	return node.ExamReply{
+	return protocol.ExamReply{
 		Info: map[string]string{"aof_enabled": "1"}, Config: map[string]string{"appendfsync": fsync},
 	}, nil
 }

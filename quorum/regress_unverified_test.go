@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
 // unseeing is a node whose user may not run CONFIG GET.
 type unseeing struct{ Node }
 
-func (u unseeing) Examine(ctx context.Context, e node.Exam) (node.ExamReply, error) {
+func (u unseeing) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply, error) {
 	reply, err := u.Node.Examine(ctx, e)
 	reply.Config = nil
 	return reply, err

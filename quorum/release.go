@@ -10,7 +10,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/answer"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // release is the part of an attempt that gives back what it took. All of it is
@@ -124,9 +124,9 @@ func (a *attempt) noteDead(i int, id string) {
 }
 
 // freed takes in a node's answer to a release.
-func (a *attempt) freed(t *task, ans node.Answer, at core.Instant) {
+func (a *attempt) freed(t *task, ans protocol.Answer, at core.Instant) {
 	l := &a.lanes[t.lane]
-	if ans.Code == node.Failed {
+	if ans.Code == protocol.Failed {
 		a.notFreed(t, fmt.Errorf("node: %s", ans.Err), true, at)
 		return
 	}
@@ -138,7 +138,7 @@ func (a *attempt) freed(t *task, ans node.Answer, at core.Instant) {
 		return
 	case t.op.ID != a.id:
 		return
-	case ans.Code == node.Done:
+	case ans.Code == protocol.Done:
 		a.count(t.lane, confirmed)
 	default:
 		// After a release without an answer, it may be that one that freed it. And one that

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // alias is a node under another address.
@@ -28,9 +28,9 @@ func TestServersUnderOtherAddresses(t *testing.T) {
 		want    string // of the cluster
 		text    string
 	}{
-		"the same":            {want: node.MembersHash([]string{"a", "b", "c"}), text: "declared under other addresses"},
+		"the same":            {want: protocol.MembersHash([]string{"a", "b", "c"}), text: "declared under other addresses"},
 		"a name of their own": {declare: Config{Cluster: "prod"}, want: "prod", text: `declared as cluster "prod"`},
-		"another name":        {use: Config{Cluster: "test"}, want: node.MembersHash([]string{"a", "b", "c"}), text: "declared as cluster"},
+		"another name":        {use: Config{Cluster: "test"}, want: protocol.MembersHash([]string{"a", "b", "c"}), text: "declared as cluster"},
 		"another quorum":      {use: Config{Quorum: 3}, text: "quorum: 3 here, 2 on the node"},
 		"one replaced":        {nodes: "abd", text: "list of nodes: "},
 		"one down":            {before: func(c *cluster) { c.at["c"].Down(true) }, text: "list of nodes: "},

@@ -8,7 +8,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // Resume implements backend.Backend.
@@ -84,8 +84,8 @@ func (w *waiter) takeOver(ctx context.Context, h backend.Handle) *attempt {
 // tryTakeOver asks all nodes to hand the lease of h to an attempt with that id, and returns
 // it once it is decided, or ctx has ended.
 func (b *Backend) tryTakeOver(ctx context.Context, h backend.Handle, r backend.Request, id string) *attempt {
-	a := b.start(r, id, node.Op{
-		Kind: node.Replace, Name: r.Name, ID: h.ID, NewID: id, TTL: r.TTL.Milliseconds(),
+	a := b.start(r, id, protocol.Op{
+		Kind: protocol.Replace, Name: r.Name, ID: h.ID, NewID: id, TTL: r.TTL.Milliseconds(),
 		Proposal: b.propose(), Owner: r.Owner,
 	})
 	select {

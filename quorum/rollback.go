@@ -4,7 +4,7 @@ import (
 	"errors"
 	"log/slog"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // counters is what a peer has seen of its node's token counters, by shard. They
@@ -17,17 +17,17 @@ type counters map[int]uint64
 var errWentBack = errors.New("came back with older data")
 
 // saw notes what an answer tells of the counter that t moves.
-func (c counters) saw(t *task, a node.Answer) {
+func (c counters) saw(t *task, a protocol.Answer) {
 	counter := a.Token
 	switch {
 	case !t.op.Kind.Counts():
 		return
-	case a.Code == node.Done: // a join or a raise
+	case a.Code == protocol.Done: // a join or a raise
 		counter = t.op.Token
-	case a.Code != node.Granted && a.Code != node.Held && a.Code != node.Broken && a.Code != node.Foreign:
+	case a.Code != protocol.Granted && a.Code != protocol.Held && a.Code != protocol.Broken && a.Code != protocol.Foreign:
 		return
 	}
-	shard := node.Shard(t.op.Name)
+	shard := protocol.Shard(t.op.Name)
 	c[shard] = max(c[shard], counter)
 }
 
@@ -35,10 +35,10 @@ func (c counters) saw(t *task, a node.Answer) {
 // returns errWentBack if the node is behind, or was found to be behind since the call
 // was sent. Then it is greeted, which tells whether the counters began anew; if not, the
 // next greeting puts the node in quarantine.
-func (p *peer) checkCounters(tasks []*task, reply *node.Reply) error {
+func (p *peer) checkCounters(tasks []*task, reply *protocol.Reply) error {
 	back, news := false, false
 	for i, t := range tasks {
-		back = back || reply.Answers[i].Code == node.WentBack
+		back = back || reply.Answers[i].Code == protocol.WentBack
 		if t.sent > p.anew { // else what it tells is of before they began anew
 			news = true
 			p.counters.saw(t, reply.Answers[i])
@@ -62,7 +62,7 @@ func (p *peer) checkCounters(tasks []*task, reply *node.Reply) error {
 // after a quarantine that others have watched, above a floor that may be below what
 // they were. anotherLife tells that the process is another, whose node sat one out.
 // After FLUSHALL the process and its guard stay the same: only the time tells.
-func (p *peer) countAnew(r node.HelloReply, anotherLife bool) {
+func (p *peer) countAnew(r protocol.HelloReply, anotherLife bool) {
 	if anotherLife || r.Since > p.since {
 		clear(p.counters)
 		p.behind, p.anew = false, p.backend.clock.Now()

@@ -10,12 +10,12 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // view is what one node shows of a name.
 type view struct {
-	node.Answer
+	protocol.Answer
 	// time is the node's clock then, in microseconds, or a little more.
 	time int64
 }
@@ -34,9 +34,9 @@ func (b *Backend) status(name string, votes []backend.Vote, views []view) (s bac
 	holders := make(map[string][]view)
 	for _, v := range views {
 		switch v.Code {
-		case node.Absent:
+		case protocol.Absent:
 			answered++
-		case node.Held, node.Broken, node.Foreign, node.WrongType:
+		case protocol.Held, protocol.Broken, protocol.Foreign, protocol.WrongType:
 			answered++
 			holders[v.Holder] = append(holders[v.Holder], v)
 			s.NoTTL = s.NoTTL || v.Remaining < 0
@@ -60,13 +60,13 @@ func (b *Backend) status(name string, votes []backend.Vote, views []view) (s bac
 func (b *Backend) describe(s *backend.Status, views []view, n int) {
 	first := views[0]
 	s.Owner = first.Owner
-	s.Foreign = first.Code == node.Foreign || first.Code == node.WrongType
+	s.Foreign = first.Code == protocol.Foreign || first.Code == protocol.WrongType
 	ends := make([]time.Duration, 0, len(views))
 	tokens := make(map[uint64]int)
 	var number uint64
 	var now int64
 	for _, v := range views {
-		s.Broken = s.Broken || v.Code == node.Broken
+		s.Broken = s.Broken || v.Code == protocol.Broken
 		s.Readers = max(s.Readers, readers(v.Answer))
 		ends = append(ends, remaining(v.Answer))
 		number, now = max(number, v.Token), max(now, v.time)
@@ -98,8 +98,8 @@ const (
 )
 
 // readers is how many share the name at the node, at least one where it is shared.
-func readers(ans node.Answer) int {
-	if ans.Holder != node.SharedHolder {
+func readers(ans protocol.Answer) int {
+	if ans.Holder != protocol.SharedHolder {
 		return 0
 	}
 	return max(ans.Readers, 1)
@@ -123,15 +123,15 @@ const mostTold = 100
 func (b *Backend) lineOf(ctx context.Context, name string, votes []backend.Vote) (line []backend.Waiter, waiting int) {
 	ctx, ended := b.asking(ctx)
 	defer ended()
-	replies := make([]node.LineReply, len(b.peers))
+	replies := make([]protocol.LineReply, len(b.peers))
 	var wg sync.WaitGroup
 	for i, p := range b.peers {
 		if o := votes[i].Outcome; o == backend.OutcomeSilent || o == backend.OutcomeFailed {
 			continue
 		}
 		wg.Go(func() {
-			replies[i], _ = within(ctx, func(ctx context.Context) (node.LineReply, error) {
-				return p.node.Line(ctx, node.Line{Keys: b.keys, Name: name, Most: mostTold})
+			replies[i], _ = within(ctx, func(ctx context.Context) (protocol.LineReply, error) {
+				return p.node.Line(ctx, protocol.Line{Keys: b.keys, Name: name, Most: mostTold})
 			})
 		})
 	}
@@ -151,8 +151,8 @@ func (b *Backend) lineOf(ctx context.Context, name string, votes []backend.Vote)
 
 // together returns who stands at a quorum of nodes, in order. The ticket is the same at all
 // of them once it is agreed, and the largest is agreed on.
-func (b *Backend) together(replies []node.LineReply) []node.Entry {
-	places, entries := make(map[string]int), make(map[string]node.Entry)
+func (b *Backend) together(replies []protocol.LineReply) []protocol.Entry {
+	places, entries := make(map[string]int), make(map[string]protocol.Entry)
 	for _, r := range replies {
 		for _, e := range r.First {
 			places[e.Waiter]++
@@ -160,13 +160,13 @@ func (b *Backend) together(replies []node.LineReply) []node.Entry {
 			entries[e.Waiter] = e
 		}
 	}
-	var line []node.Entry
+	var line []protocol.Entry
 	for waiter, e := range entries {
 		if places[waiter] >= b.cfg.Quorum {
 			line = append(line, e)
 		}
 	}
-	slices.SortFunc(line, func(x, y node.Entry) int {
+	slices.SortFunc(line, func(x, y protocol.Entry) int {
 		return cmp.Or(cmp.Compare(x.Ticket, y.Ticket), cmp.Compare(x.Waiter, y.Waiter))
 	})
 	return line

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -18,13 +18,13 @@ import (
 // was left on a connection that was abandoned.
 type straggling struct{ Node }
 
-func (s straggling) Call(ctx context.Context, c *node.Call) (*node.Reply, error) {
-	if !slices.ContainsFunc(c.Ops, func(op node.Op) bool { return op.Kind == node.Acquire }) {
+func (s straggling) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
+	if !slices.ContainsFunc(c.Ops, func(op protocol.Op) bool { return op.Kind == protocol.Acquire }) {
 		return s.Node.Call(ctx, c)
 	}
 	time.AfterFunc(3*time.Second, func() { _, _ = s.Node.Call(context.Background(), c) })
 	<-ctx.Done()
-	return nil, &node.CallError{Sent: true, Err: ctx.Err()}
+	return nil, &protocol.CallError{Sent: true, Err: ctx.Err()}
 }
 
 // F33, F35: the node must not grant what its caller has given up and released.

@@ -4,12 +4,12 @@ import (
 	"time"
 
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // task is one operation on its way to one node.
 type task struct {
-	op   node.Op
+	op   protocol.Op
 	sink sink
 	// lane is what the sink knows the node by.
 	lane int
@@ -40,7 +40,7 @@ type sink interface {
 	// depart asks, just before t is written, whether it is still wanted.
 	depart(t *task) bool
 	// answer: the node answered.
-	answer(t *task, a node.Answer, at core.Instant)
+	answer(t *task, a protocol.Answer, at core.Instant)
 	// fail: no answer. sent tells whether the node may have received it. A nil
 	// err means silence.
 	fail(t *task, err error, sent bool, at core.Instant)

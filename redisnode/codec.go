@@ -8,13 +8,13 @@ import (
 	"strconv"
 	"strings"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // kindLetters are the kinds as call.lua reads them: capitals are guarded.
 var kindLetters = [...]string{
-	node.Acquire: "A", node.Extend: "X", node.Join: "J", node.Raise: "R", node.Replace: "P",
-	node.Release: "d", node.Break: "b", node.Inspect: "i", node.Wait: "W",
+	protocol.Acquire: "A", protocol.Extend: "X", protocol.Join: "J", protocol.Raise: "R", protocol.Replace: "P",
+	protocol.Release: "d", protocol.Break: "b", protocol.Inspect: "i", protocol.Wait: "W",
 }
 
 // fieldsPerOp is the stride of operations in ARGV.
@@ -22,7 +22,7 @@ const fieldsPerOp = 8
 
 // encodeCall returns the arguments of call.lua behind two free places for the
 // command and the script.
-func encodeCall(c *node.Call) []string {
+func encodeCall(c *protocol.Call) []string {
 	keys := len(c.Ops) + 3
 	args := make([]string, 3, 3+keys+5+fieldsPerOp*len(c.Ops))
 	args[2] = strconv.Itoa(keys)
@@ -38,33 +38,33 @@ func encodeCall(c *node.Call) []string {
 }
 
 // appendOp appends the eight fields that call.lua documents.
-func appendOp(args []string, op node.Op) []string {
+func appendOp(args []string, op protocol.Op) []string {
 	kind, amount, number, shard, extra, label, seen := kindLetters[op.Kind], "", "", "", "", "", ""
 	switch op.Kind {
-	case node.Acquire, node.Wait:
+	case protocol.Acquire, protocol.Wait:
 		amount, number, extra = formatInt(op.TTL), formatUint(op.Proposal), formatInt(op.NotAfter)
-	case node.Replace:
+	case protocol.Replace:
 		amount, number, extra = formatInt(op.TTL), formatUint(op.Proposal), op.NewID+formatInt(op.NotAfter)
-	case node.Join:
+	case protocol.Join:
 		amount, number, extra = formatInt(op.TTL), formatUint(op.Token), formatInt(op.NotAfter)
-	case node.Raise:
+	case protocol.Raise:
 		amount, number = formatUint(op.Stored), formatUint(op.Token)
-	case node.Extend:
+	case protocol.Extend:
 		amount = formatInt(op.TTL)
-	case node.Release:
+	case protocol.Release:
 		if op.Proposal != 0 {
 			number = formatUint(op.Proposal)
 		}
 		if op.Place.Waiter != "" {
 			extra = formatInt(op.Rest)
 		}
-	case node.Break:
+	case protocol.Break:
 		if op.Now {
 			kind = "n"
 		}
 	}
-	if op.Kind.Counts() || op.Kind == node.Release || op.Now {
-		shard = strconv.Itoa(node.Shard(op.Name))
+	if op.Kind.Counts() || op.Kind == protocol.Release || op.Now {
+		shard = strconv.Itoa(protocol.Shard(op.Name))
 		if op.Seen != 0 {
 			seen = formatUint(op.Seen)
 		}
@@ -77,9 +77,9 @@ func appendOp(args []string, op node.Op) []string {
 
 // queueing is how op is to hold the name, and its place in the line; empty if it
 // is alone and stands in none.
-func queueing(op node.Op) string {
+func queueing(op protocol.Op) string {
 	mode := " x"
-	if op.Mode == node.Shared {
+	if op.Mode == protocol.Shared {
 		mode = " s"
 	}
 	p := op.Place
@@ -94,7 +94,7 @@ func queueing(op node.Op) string {
 			}
 		}
 		return text
-	case op.Mode == node.Shared && (op.Kind == node.Acquire || op.Kind == node.Join):
+	case op.Mode == protocol.Shared && (op.Kind == protocol.Acquire || op.Kind == protocol.Join):
 		return mode
 	}
 	return ""
@@ -105,19 +105,19 @@ func formatInt(n int64) string { return strconv.FormatInt(n, 10) }
 func formatUint(n uint64) string { return strconv.FormatUint(n, 10) }
 
 // intentLetters are the intents as hello.lua reads them.
-var intentLetters = [...]string{node.Greet: "g", node.Look: "l", node.Declare: "d", node.Suspect: "s", node.Leapt: "c", node.Trust: "t", node.Vouch: "v", node.Unvouch: "u"}
+var intentLetters = [...]string{protocol.Greet: "g", protocol.Look: "l", protocol.Declare: "d", protocol.Suspect: "s", protocol.Leapt: "c", protocol.Trust: "t", protocol.Vouch: "v", protocol.Unvouch: "u"}
 
 // nobody is a client that no client is: what is published to it reaches nobody.
 const nobody = ""
 
-func encodeHello(h node.Hello) []string {
+func encodeHello(h protocol.Hello) []string {
 	return []string{
 		"", "", "6", h.Keys.Guard(), h.Keys.Quarantine(), h.Keys.Tokens(), h.Keys.Durable(), h.Keys.Clock(), h.Keys.Process(),
 		h.Conf.String(), intentLetters[h.Intent], h.Nonce, h.Suspect, h.Record, h.Former, h.Keys.Channel(nobody),
 	}
 }
 
-func encodeWatch(w node.Watch) []string {
+func encodeWatch(w protocol.Watch) []string {
 	need := ""
 	if w.Lift {
 		need = formatInt(w.Need)
@@ -128,11 +128,11 @@ func encodeWatch(w node.Watch) []string {
 	}
 }
 
-func encodeTokens(t node.Tokens) []string {
+func encodeTokens(t protocol.Tokens) []string {
 	return []string{"", "", "2", t.Keys.Guard(), t.Keys.Tokens(), t.Guard}
 }
 
-func encodeConfigure(c node.Configure) []string {
+func encodeConfigure(c protocol.Configure) []string {
 	need := ""
 	if !c.Fence {
 		need = formatInt(c.Need)
@@ -143,24 +143,24 @@ func encodeConfigure(c node.Configure) []string {
 	}
 }
 
-func encodeLine(l node.Line) []string {
+func encodeLine(l protocol.Line) []string {
 	return []string{"", "", "2", l.Keys.Line(l.Name), l.Keys.Waiters(l.Name), strconv.Itoa(l.Most)}
 }
 
 // decodeLine leaves out what nobody of ours stored.
-func decodeLine(reply any) (node.LineReply, error) {
+func decodeLine(reply any) (protocol.LineReply, error) {
 	texts, err := decodeList(reply)
 	if err != nil || len(texts)%3 != 1 {
-		return node.LineReply{}, malformed(fmt.Sprintf("%d entries for a line", len(texts)))
+		return protocol.LineReply{}, malformed(fmt.Sprintf("%d entries for a line", len(texts)))
 	}
-	var r node.LineReply
+	var r protocol.LineReply
 	if r.Waiting, err = parseCount(texts[0]); err != nil {
-		return node.LineReply{}, err
+		return protocol.LineReply{}, err
 	}
 	for place := range slices.Chunk(texts[1:], 3) {
-		e, ok := node.ParseEntry(place[0], place[2])
+		e, ok := protocol.ParseEntry(place[0], place[2])
 		if e.Ticket, err = parseToken(place[1]); err != nil {
-			return node.LineReply{}, err
+			return protocol.LineReply{}, err
 		}
 		if ok {
 			r.First = append(r.First, e)
@@ -180,7 +180,7 @@ func flag(b bool) string {
 // firstCursor is what begins a scan, and ends it.
 const firstCursor = "0"
 
-func encodeScan(s node.Scan) []string {
+func encodeScan(s protocol.Scan) []string {
 	cursor := s.Cursor
 	if cursor == "" {
 		cursor = firstCursor
@@ -220,12 +220,12 @@ func decodeList(reply any) ([]string, error) {
 
 // decodeCall reads the reply of call.lua to c. Whatever the server sent, it
 // returns a well-formed reply or an error.
-func decodeCall(c *node.Call, reply any) (*node.Reply, error) {
+func decodeCall(c *protocol.Call, reply any) (*protocol.Reply, error) {
 	texts, err := decodeTexts(reply, 2+len(c.Ops))
 	if err != nil {
 		return nil, err
 	}
-	r := &node.Reply{Guard: texts[1], Answers: make([]node.Answer, len(c.Ops))}
+	r := &protocol.Reply{Guard: texts[1], Answers: make([]protocol.Answer, len(c.Ops))}
 	if r.Time, err = parseInt(texts[0]); err != nil {
 		return nil, err
 	}
@@ -243,40 +243,40 @@ func malformed(text string) error { return fmt.Errorf("%w: %.100q", errMalformed
 
 // decodeAnswer reads one answer: a code, and behind blanks the fields it has.
 // The last field is the rest, blanks included.
-func decodeAnswer(kind node.Kind, text string) (node.Answer, error) {
+func decodeAnswer(kind protocol.Kind, text string) (protocol.Answer, error) {
 	head, rest, _ := strings.Cut(text, " ")
 	if len(head) != 1 {
-		return node.Answer{}, malformed(text)
+		return protocol.Answer{}, malformed(text)
 	}
-	a := node.Answer{Code: node.Code(head[0])}
+	a := protocol.Answer{Code: protocol.Code(head[0])}
 	if head == "g" {
-		a.Code, a.ByClock = node.Granted, true
+		a.Code, a.ByClock = protocol.Granted, true
 	}
 	switch a.Code {
-	case node.Absent, node.Stale, node.NoGuard, node.WrongType, node.WentBack:
+	case protocol.Absent, protocol.Stale, protocol.NoGuard, protocol.WrongType, protocol.WentBack:
 		return bare(a, text)
-	case node.Failed:
+	case protocol.Failed:
 		a.Err, a.Denied = rest, isDenied(rest)
 		return a, nil
-	case node.Done, node.Granted:
-		numbered := kind == node.Acquire || kind == node.Wait || kind == node.Replace
-		if numbered != (a.Code == node.Granted) {
-			return node.Answer{}, malformed(text)
+	case protocol.Done, protocol.Granted:
+		numbered := kind == protocol.Acquire || kind == protocol.Wait || kind == protocol.Replace
+		if numbered != (a.Code == protocol.Granted) {
+			return protocol.Answer{}, malformed(text)
 		}
 		if !numbered {
 			return bare(a, text)
 		}
-	case node.Held, node.Broken, node.Foreign, node.Waiting:
+	case protocol.Held, protocol.Broken, protocol.Foreign, protocol.Waiting:
 	default:
-		return node.Answer{}, malformed(text)
+		return protocol.Answer{}, malformed(text)
 	}
 	var err error
-	if kind == node.Wait {
+	if kind == protocol.Wait {
 		if rest, err = decodePlace(&a, rest); err != nil {
-			return node.Answer{}, err
+			return protocol.Answer{}, err
 		}
 	}
-	if a.Code == node.Granted || a.Code == node.Waiting {
+	if a.Code == protocol.Granted || a.Code == protocol.Waiting {
 		a.Token, err = parseToken(rest)
 		return a, err
 	}
@@ -284,15 +284,15 @@ func decodeAnswer(kind node.Kind, text string) (node.Answer, error) {
 }
 
 // bare accepts an answer that has no fields.
-func bare(a node.Answer, text string) (node.Answer, error) {
+func bare(a protocol.Answer, text string) (protocol.Answer, error) {
 	if len(text) != 1 {
-		return node.Answer{}, malformed(text)
+		return protocol.Answer{}, malformed(text)
 	}
 	return a, nil
 }
 
 // decodePlace reads the place in the line, and returns what comes behind it.
-func decodePlace(a *node.Answer, text string) (rest string, err error) {
+func decodePlace(a *protocol.Answer, text string) (rest string, err error) {
 	fields := strings.SplitN(text, " ", 3)
 	if len(fields) != 3 {
 		return "", malformed(text)
@@ -304,27 +304,27 @@ func decodePlace(a *node.Answer, text string) (rest string, err error) {
 	return fields[2], err
 }
 
-func decodeHolder(a node.Answer, text, rest string) (node.Answer, error) {
+func decodeHolder(a protocol.Answer, text, rest string) (protocol.Answer, error) {
 	fields := strings.SplitN(rest, " ", 6)
 	want := 6 // number, ms left, id, ticket, readers, owner
-	if a.Code == node.Foreign {
+	if a.Code == protocol.Foreign {
 		want = 3
 	}
 	if len(fields) != want || fields[2] == "" {
-		return node.Answer{}, malformed(text)
+		return protocol.Answer{}, malformed(text)
 	}
 	var err error
 	if a.Token, err = parseToken(fields[0]); err != nil {
-		return node.Answer{}, err
+		return protocol.Answer{}, err
 	}
 	if a.Remaining, err = parseInt(fields[1]); err != nil || a.Remaining < -1 {
-		return node.Answer{}, malformed(text)
+		return protocol.Answer{}, malformed(text)
 	}
-	if a.Holder = fields[2]; a.Code == node.Foreign {
+	if a.Holder = fields[2]; a.Code == protocol.Foreign {
 		return a, nil
 	}
 	if a.HolderTicket, err = parseToken(fields[3]); err != nil {
-		return node.Answer{}, err
+		return protocol.Answer{}, err
 	}
 	a.Readers, err = parseCount(fields[4])
 	a.Owner = fields[5]
@@ -332,18 +332,18 @@ func decodeHolder(a node.Answer, text, rest string) (node.Answer, error) {
 }
 
 // decodePush reads what a node publishes to the client.
-func decodePush(client, text string) (node.Push, error) {
+func decodePush(client, text string) (protocol.Push, error) {
 	f := strings.SplitN(text, " ", 7) // letter, number, id, waiter, beat, ms, name
 	if len(f) != 7 || f[0] != "G" && f[0] != "g" || f[2] == "" || f[3] == "" {
-		return node.Push{}, malformed(text)
+		return protocol.Push{}, malformed(text)
 	}
-	p := node.Push{Client: client, ByClock: f[0] == "g", ID: f[2], Waiter: f[3], Name: f[6]}
+	p := protocol.Push{Client: client, ByClock: f[0] == "g", ID: f[2], Waiter: f[3], Name: f[6]}
 	var err error
 	if p.Token, err = parseToken(f[1]); err != nil {
-		return node.Push{}, err
+		return protocol.Push{}, err
 	}
 	if p.Beat, err = parseToken(f[4]); err != nil {
-		return node.Push{}, err
+		return protocol.Push{}, err
 	}
 	p.Lease, err = parseInt(f[5])
 	return p, err
@@ -360,83 +360,83 @@ func decodePushTime(text string) int64 {
 	return micros
 }
 
-func decodeHello(reply any) (node.HelloReply, error) {
+func decodeHello(reply any) (protocol.HelloReply, error) {
 	t, err := decodeTexts(reply, 21)
 	if err != nil {
-		return node.HelloReply{}, err
+		return protocol.HelloReply{}, err
 	}
-	r := node.HelloReply{
-		Standing: node.Standing(t[1]), Guard: t[2], Changed: t[3] == "1", Previous: t[4],
+	r := protocol.HelloReply{
+		Standing: protocol.Standing(t[1]), Guard: t[2], Changed: t[3] == "1", Previous: t[4],
 		Kept: t[6] == "1", ByClock: t[7] == "1", Life: t[8], RunID: t[9],
 		Version: t[10], Role: t[11], Master: t[12], Mode: t[13], MaxMemoryPolicy: t[15], Was: t[17], Durable: t[18] != "", Unlogged: t[18] == "-", Record: t[20],
 	}
 	switch r.Standing {
-	case node.StandingOK, node.StandingNew, node.StandingDurable, node.StandingQuarantined, node.StandingMismatch:
+	case protocol.StandingOK, protocol.StandingNew, protocol.StandingDurable, protocol.StandingQuarantined, protocol.StandingMismatch:
 	default:
-		return node.HelloReply{}, malformed(t[1])
+		return protocol.HelloReply{}, malformed(t[1])
 	}
 	if r.RunID == "" {
-		return node.HelloReply{}, malformed("no run_id")
+		return protocol.HelloReply{}, malformed("no run_id")
 	}
 	if r.Time, err = parseInt(t[0]); err != nil {
-		return node.HelloReply{}, err
+		return protocol.HelloReply{}, err
 	}
 	if r.Credit, err = parseInt(t[5]); err != nil {
-		return node.HelloReply{}, err
+		return protocol.HelloReply{}, err
 	}
 	if r.MaxMemory, err = parseInt(t[14]); err != nil {
-		return node.HelloReply{}, err
+		return protocol.HelloReply{}, err
 	}
 	if r.Need, err = parseInt(t[16]); err != nil {
-		return node.HelloReply{}, err
+		return protocol.HelloReply{}, err
 	}
 	if r.Since, err = parseInt(t[19]); err != nil {
-		return node.HelloReply{}, err
+		return protocol.HelloReply{}, err
 	}
 	return r, nil
 }
 
-func decodeWatch(reply any) (node.WatchReply, error) {
+func decodeWatch(reply any) (protocol.WatchReply, error) {
 	t, err := decodeTexts(reply, 4)
 	if err != nil {
-		return node.WatchReply{}, err
+		return protocol.WatchReply{}, err
 	}
-	r := node.WatchReply{Known: t[1] == "1", Lifted: t[2] == "1"}
+	r := protocol.WatchReply{Known: t[1] == "1", Lifted: t[2] == "1"}
 	if r.Time, err = parseInt(t[0]); err != nil {
-		return node.WatchReply{}, err
+		return protocol.WatchReply{}, err
 	}
 	if r.Credit, err = parseInt(t[3]); err != nil {
-		return node.WatchReply{}, err
+		return protocol.WatchReply{}, err
 	}
 	return r, nil
 }
 
-func decodeTokens(reply any) (node.TokensReply, error) {
+func decodeTokens(reply any) (protocol.TokensReply, error) {
 	t, err := decodeTexts(reply, 4)
 	if err != nil {
-		return node.TokensReply{}, err
+		return protocol.TokensReply{}, err
 	}
-	r := node.TokensReply{Voting: t[1] == "1", ByClock: t[3] == "1"}
+	r := protocol.TokensReply{Voting: t[1] == "1", ByClock: t[3] == "1"}
 	if r.Highest, err = parseToken(t[2]); err != nil {
-		return node.TokensReply{}, err
+		return protocol.TokensReply{}, err
 	}
 	if r.Time, err = parseInt(t[0]); err != nil {
-		return node.TokensReply{}, err
+		return protocol.TokensReply{}, err
 	}
 	return r, nil
 }
 
-func decodeConfigure(reply any) (node.ConfigureReply, error) {
+func decodeConfigure(reply any) (protocol.ConfigureReply, error) {
 	t, err := decodeTexts(reply, 7)
 	if err != nil {
-		return node.ConfigureReply{}, err
+		return protocol.ConfigureReply{}, err
 	}
-	r := node.ConfigureReply{Done: t[1] == "1", Shown: t[2], Was: t[3], Whole: t[4] == "1", ByClock: t[6] == "1"}
+	r := protocol.ConfigureReply{Done: t[1] == "1", Shown: t[2], Was: t[3], Whole: t[4] == "1", ByClock: t[6] == "1"}
 	if r.Time, err = parseInt(t[0]); err != nil {
-		return node.ConfigureReply{}, err
+		return protocol.ConfigureReply{}, err
 	}
 	if r.Highest, err = parseToken(t[5]); err != nil {
-		return node.ConfigureReply{}, err
+		return protocol.ConfigureReply{}, err
 	}
 	return r, nil
 }
@@ -473,7 +473,7 @@ func parseCount(text string) (int, error) {
 
 func parseToken(text string) (uint64, error) {
 	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil || n >= node.MaxExact {
+	if err != nil || n >= protocol.MaxExact {
 		return 0, malformed(text)
 	}
 	return n, nil

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 const (
@@ -16,25 +16,25 @@ const (
 	idB = "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
 )
 
-var keyspace = node.Keyspace{Namespace: "redlock"}
+var keyspace = protocol.Keyspace{Namespace: "redlock"}
 
 func TestEncodeCall(t *testing.T) {
-	shard := formatUint(uint64(node.Shard("x y")))
-	place := node.Place{Waiter: "w", Client: "c", Ticket: 3, Beat: 4}
-	c := &node.Call{Keys: keyspace, Guard: "g", MaxTTL: 30000, Assign: 2000, Life: 5000, Ops: []node.Op{
-		{Kind: node.Acquire, Name: "x y", ID: idA, TTL: 10, Proposal: 7, NotAfter: 9, Owner: "o p", Seen: 6},
-		{Kind: node.Acquire, Name: "x y", ID: idA, TTL: 10, Proposal: 7, NotAfter: 9, Mode: node.Shared},
-		{Kind: node.Wait, Name: "x y", ID: idA, TTL: 10, Proposal: 7, NotAfter: 9, Place: place, Owner: "o"},
-		{Kind: node.Extend, Name: "x y", ID: idA, TTL: 11},
-		{Kind: node.Join, Name: "x y", ID: idA, TTL: 12, Token: 8},
-		{Kind: node.Raise, Name: "x y", ID: idA, Stored: 7, Token: 8},
-		{Kind: node.Replace, Name: "x y", ID: idA, NewID: idB, TTL: 13, Proposal: 9, NotAfter: 5},
-		{Kind: node.Release, Name: "x y", ID: idA},
-		{Kind: node.Release, Name: "x y", ID: idA, Place: place, Proposal: 5},
-		{Kind: node.Release, Name: "x y", ID: idA, NewID: idB, Mode: node.Shared, Place: place, Yield: true, Rest: 6, Owner: "o"},
-		{Kind: node.Break, Name: "x y", ID: idB},
-		{Kind: node.Break, Name: "x y", ID: idB, Now: true},
-		{Kind: node.Inspect, Name: "\x00"},
+	shard := formatUint(uint64(protocol.Shard("x y")))
+	place := protocol.Place{Waiter: "w", Client: "c", Ticket: 3, Beat: 4}
+	c := &protocol.Call{Keys: keyspace, Guard: "g", MaxTTL: 30000, Assign: 2000, Life: 5000, Ops: []protocol.Op{
+		{Kind: protocol.Acquire, Name: "x y", ID: idA, TTL: 10, Proposal: 7, NotAfter: 9, Owner: "o p", Seen: 6},
+		{Kind: protocol.Acquire, Name: "x y", ID: idA, TTL: 10, Proposal: 7, NotAfter: 9, Mode: protocol.Shared},
+		{Kind: protocol.Wait, Name: "x y", ID: idA, TTL: 10, Proposal: 7, NotAfter: 9, Place: place, Owner: "o"},
+		{Kind: protocol.Extend, Name: "x y", ID: idA, TTL: 11},
+		{Kind: protocol.Join, Name: "x y", ID: idA, TTL: 12, Token: 8},
+		{Kind: protocol.Raise, Name: "x y", ID: idA, Stored: 7, Token: 8},
+		{Kind: protocol.Replace, Name: "x y", ID: idA, NewID: idB, TTL: 13, Proposal: 9, NotAfter: 5},
+		{Kind: protocol.Release, Name: "x y", ID: idA},
+		{Kind: protocol.Release, Name: "x y", ID: idA, Place: place, Proposal: 5},
+		{Kind: protocol.Release, Name: "x y", ID: idA, NewID: idB, Mode: protocol.Shared, Place: place, Yield: true, Rest: 6, Owner: "o"},
+		{Kind: protocol.Break, Name: "x y", ID: idB},
+		{Kind: protocol.Break, Name: "x y", ID: idB, Now: true},
+		{Kind: protocol.Inspect, Name: "\x00"},
 	}}
 	want := []string{"", "", "16", "redlock:node", "redlock:tokens", "redlock:waiting"}
 	for range len(c.Ops) - 1 {
@@ -67,28 +67,28 @@ func TestEncodeCall(t *testing.T) {
 
 func TestDecodeAnswers(t *testing.T) {
 	tests := []struct {
-		kind node.Kind
+		kind protocol.Kind
 		text string
-		want node.Answer
+		want protocol.Answer
 	}{
-		{node.Acquire, "G 1785000000000000", node.Answer{Code: node.Granted, Token: 1785000000000000}},
-		{node.Extend, "Y", node.Answer{Code: node.Done}},
-		{node.Wait, "g 5 0 7", node.Answer{Code: node.Granted, Token: 7, ByClock: true, Ticket: 5}},
-		{node.Acquire, "Q 7", node.Answer{Code: node.Waiting, Token: 7}},
-		{node.Wait, "Q 5 2 7", node.Answer{Code: node.Waiting, Token: 7, Ticket: 5, Ahead: 2}},
-		{node.Acquire, "H 7 100 " + idA + " 0 0 ", node.Answer{Code: node.Held, Token: 7, Remaining: 100, Holder: idA}},
-		{node.Wait, "H 5 2 7 100 ~shared 3 4 ", node.Answer{
-			Code: node.Held, Token: 7, Remaining: 100, Holder: node.SharedHolder, HolderTicket: 3, Readers: 4, Ticket: 5, Ahead: 2,
+		{protocol.Acquire, "G 1785000000000000", protocol.Answer{Code: protocol.Granted, Token: 1785000000000000}},
+		{protocol.Extend, "Y", protocol.Answer{Code: protocol.Done}},
+		{protocol.Wait, "g 5 0 7", protocol.Answer{Code: protocol.Granted, Token: 7, ByClock: true, Ticket: 5}},
+		{protocol.Acquire, "Q 7", protocol.Answer{Code: protocol.Waiting, Token: 7}},
+		{protocol.Wait, "Q 5 2 7", protocol.Answer{Code: protocol.Waiting, Token: 7, Ticket: 5, Ahead: 2}},
+		{protocol.Acquire, "H 7 100 " + idA + " 0 0 ", protocol.Answer{Code: protocol.Held, Token: 7, Remaining: 100, Holder: idA}},
+		{protocol.Wait, "H 5 2 7 100 ~shared 3 4 ", protocol.Answer{
+			Code: protocol.Held, Token: 7, Remaining: 100, Holder: protocol.SharedHolder, HolderTicket: 3, Readers: 4, Ticket: 5, Ahead: 2,
 		}},
-		{node.Wait, "F 5 2 7 0 0badcafe", node.Answer{Code: node.Foreign, Token: 7, Holder: "0badcafe", Ticket: 5, Ahead: 2}},
-		{node.Wait, "S", node.Answer{Code: node.Stale}},
-		{node.Acquire, "B 7 -1 " + idA + " 0 0  a b ", node.Answer{Code: node.Broken, Token: 7, Remaining: -1, Holder: idA, Owner: " a b "}},
-		{node.Acquire, "F 7 0 0badcafe", node.Answer{Code: node.Foreign, Token: 7, Holder: "0badcafe"}},
-		{node.Extend, "A", node.Answer{Code: node.Absent}},
-		{node.Acquire, "S", node.Answer{Code: node.Stale}},
-		{node.Acquire, "N", node.Answer{Code: node.NoGuard}},
-		{node.Acquire, "W", node.Answer{Code: node.WrongType}},
-		{node.Acquire, "E OOM command not allowed", node.Answer{Code: node.Failed, Err: "OOM command not allowed"}},
+		{protocol.Wait, "F 5 2 7 0 0badcafe", protocol.Answer{Code: protocol.Foreign, Token: 7, Holder: "0badcafe", Ticket: 5, Ahead: 2}},
+		{protocol.Wait, "S", protocol.Answer{Code: protocol.Stale}},
+		{protocol.Acquire, "B 7 -1 " + idA + " 0 0  a b ", protocol.Answer{Code: protocol.Broken, Token: 7, Remaining: -1, Holder: idA, Owner: " a b "}},
+		{protocol.Acquire, "F 7 0 0badcafe", protocol.Answer{Code: protocol.Foreign, Token: 7, Holder: "0badcafe"}},
+		{protocol.Extend, "A", protocol.Answer{Code: protocol.Absent}},
+		{protocol.Acquire, "S", protocol.Answer{Code: protocol.Stale}},
+		{protocol.Acquire, "N", protocol.Answer{Code: protocol.NoGuard}},
+		{protocol.Acquire, "W", protocol.Answer{Code: protocol.WrongType}},
+		{protocol.Acquire, "E OOM command not allowed", protocol.Answer{Code: protocol.Failed, Err: "OOM command not allowed"}},
 	}
 	for _, test := range tests {
 		if got, err := decodeAnswer(test.kind, test.text); err != nil || got != test.want {
@@ -100,24 +100,24 @@ func TestDecodeAnswers(t *testing.T) {
 		"H", "H 1", "H 1 2", "H 1 2 ", "H 1 2 3", "H x 2 3 4", "H 1 x 3 4", "H 1 -2 3 4", "F 1 2", "F 1 2 3 4", "B 1 2  4",
 		"H 1 2 3 4 5", "H 1 2 3 x 5 ", "H 1 2 3 4 -5 ", "H 1 2 3 4 4294967296 ", "Q x", "Q 1 2 3",
 	} {
-		if got, err := decodeAnswer(node.Acquire, text); !errors.Is(err, errMalformed) {
+		if got, err := decodeAnswer(protocol.Acquire, text); !errors.Is(err, errMalformed) {
 			t.Errorf("%q is read as %+v, %v", text, got, err)
 		}
 	}
 	for _, text := range []string{"G 1", "Q 1", "Q 1 2", "Q x 2 3", "Q 1 -2 3", "H 1 2 3", "F 7 0 0badcafe"} {
-		if got, err := decodeAnswer(node.Wait, text); !errors.Is(err, errMalformed) {
+		if got, err := decodeAnswer(protocol.Wait, text); !errors.Is(err, errMalformed) {
 			t.Errorf("%q is read as %+v, %v", text, got, err)
 		}
 	}
 	// B25: "granted" is not taken for "done" or the other way round.
-	if got, err := decodeAnswer(node.Release, "G 1"); err == nil {
+	if got, err := decodeAnswer(protocol.Release, "G 1"); err == nil {
 		t.Errorf("a granted release is read as %+v", got)
 	}
 }
 
 func TestDecodePush(t *testing.T) {
 	got, err := decodePush("c", "g 7 "+idA+" w 3 2000 any \x00 name ")
-	want := node.Push{Client: "c", Waiter: "w", Name: "any \x00 name ", ID: idA, Token: 7, ByClock: true, Beat: 3, Lease: 2000}
+	want := protocol.Push{Client: "c", Waiter: "w", Name: "any \x00 name ", ID: idA, Token: 7, ByClock: true, Beat: 3, Lease: 2000}
 	if err != nil || got != want {
 		t.Errorf("got %+v, %v", got, err)
 	}
@@ -139,9 +139,9 @@ func TestDecodePushTime(t *testing.T) {
 }
 
 func TestDecodeCall(t *testing.T) {
-	c := &node.Call{Ops: []node.Op{{Kind: node.Acquire}, {Kind: node.Release}}}
+	c := &protocol.Call{Ops: []protocol.Op{{Kind: protocol.Acquire}, {Kind: protocol.Release}}}
 	got, err := decodeCall(c, []any{"1785", "guard", "G 1", "A"})
-	want := &node.Reply{Time: 1785, Guard: "guard", Answers: []node.Answer{{Code: node.Granted, Token: 1}, {Code: node.Absent}}}
+	want := &protocol.Reply{Time: 1785, Guard: "guard", Answers: []protocol.Answer{{Code: protocol.Granted, Token: 1}, {Code: protocol.Absent}}}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v", got, err)
 	}
@@ -160,8 +160,8 @@ func TestDecodeHello(t *testing.T) {
 		return []any{"5", "quarantined", "quarantine:r2:n|c", "1", "r1|c", "7", "1", "1", "r2.e", "r2", "7.0.15", "slave", "h:1",
 			"standalone", "1024", "noeviction", "9", "w", "1", "8", "5 6 7"}
 	}
-	want := node.HelloReply{
-		Time: 5, Standing: node.StandingQuarantined, Guard: "quarantine:r2:n|c", Changed: true, Previous: "r1|c", Credit: 7,
+	want := protocol.HelloReply{
+		Time: 5, Standing: protocol.StandingQuarantined, Guard: "quarantine:r2:n|c", Changed: true, Previous: "r1|c", Credit: 7,
 		Kept: true, ByClock: true, Life: "r2.e", RunID: "r2", Version: "7.0.15", Role: "slave", Master: "h:1",
 		Mode: "standalone", MaxMemory: 1024, MaxMemoryPolicy: "noeviction", Need: 9, Was: "w", Durable: true, Since: 8, Record: "5 6 7",
 	}
@@ -178,7 +178,7 @@ func TestDecodeHello(t *testing.T) {
 }
 
 func TestDecodeConfigure(t *testing.T) {
-	want := node.ConfigureReply{Time: 5, Done: true, Shown: "r1|c", Was: "c", Whole: true, Highest: 7, ByClock: true}
+	want := protocol.ConfigureReply{Time: 5, Done: true, Shown: "r1|c", Was: "c", Whole: true, Highest: 7, ByClock: true}
 	reply := func() []any { return []any{"5", "1", "r1|c", "c", "1", "7", "1"} }
 	if got, err := decodeConfigure(reply()); err != nil || got != want {
 		t.Errorf("got %+v, %v", got, err)
@@ -218,8 +218,8 @@ func TestDecodeScan(t *testing.T) {
 
 func TestDecodeLine(t *testing.T) {
 	got, err := decodeLine([]any{"7", "w1", "12", "3 1700 c " + idA + " s a label", "w2", "13", "junk", "w3", "14", "0 9 d " + idB + " x"})
-	want := node.LineReply{Waiting: 7, First: []node.Entry{
-		{Waiter: "w1", Client: "c", ID: idA, Ticket: 12, Beat: 3, Deadline: 1700, Mode: node.Shared, Owner: "a label"},
+	want := protocol.LineReply{Waiting: 7, First: []protocol.Entry{
+		{Waiter: "w1", Client: "c", ID: idA, Ticket: 12, Beat: 3, Deadline: 1700, Mode: protocol.Shared, Owner: "a label"},
 		{Waiter: "w3", Client: "d", ID: idB, Ticket: 14, Deadline: 9},
 	}}
 	if err != nil || !reflect.DeepEqual(got, want) {
@@ -239,13 +239,13 @@ func FuzzDecode(f *testing.F) {
 	f.Add(uint8(6), "Y")
 	f.Add(uint8(1), "G 1\x00E x")
 	f.Fuzz(func(t *testing.T, kind uint8, text string) {
-		c := &node.Call{Ops: []node.Op{{Kind: node.Kind(1 + kind%9)}}}
+		c := &protocol.Call{Ops: []protocol.Op{{Kind: protocol.Kind(1 + kind%9)}}}
 		r, err := decodeCall(c, []any{"1", "", text})
 		if err != nil {
 			return
 		}
 		a := r.Answers[0]
-		if a.Code.String() == "unknown" || a.Remaining < -1 || a.Token >= node.MaxExact {
+		if a.Code.String() == "unknown" || a.Remaining < -1 || a.Token >= protocol.MaxExact {
 			t.Errorf("%q is read as %+v", text, a)
 		}
 		decodePush("c", text)

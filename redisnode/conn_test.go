@@ -17,7 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // An idle connection that has ended costs its next user nothing.
@@ -210,9 +210,9 @@ func TestNoSurveyAfterClose(t *testing.T) {
 	c := serve(t, func(net.Conn) { connections.Add(1) })
 	c.Close()
 	n := New(c, "n")
-	_, err := n.Hello(t.Context(), node.Hello{Intent: node.Declare})
+	_, err := n.Hello(t.Context(), protocol.Hello{Intent: protocol.Declare})
 	wantCallError(t, err, false, false)
-	if _, err = n.Examine(t.Context(), node.Exam{}); !errors.Is(err, errClosed) {
+	if _, err = n.Examine(t.Context(), protocol.Exam{}); !errors.Is(err, errClosed) {
 		t.Error(err)
 	}
 	if got := connections.Load(); got != 0 {

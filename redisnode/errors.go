@@ -6,7 +6,7 @@ import (
 	"net"
 	"strings"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // ErrNotSent is what a Conn wraps in an error if it is certain that the
@@ -49,9 +49,9 @@ var (
 )
 
 // callError says what is known of a call that got no reply.
-func callError(err error) *node.CallError {
+func callError(err error) *protocol.CallError {
 	text := err.Error()
-	e := &node.CallError{Err: adviseLogin(withoutAdvice(err)), Denied: isDenied(text) || containsAny(text, unknownTexts)}
+	e := &protocol.CallError{Err: adviseLogin(withoutAdvice(err)), Denied: isDenied(text) || containsAny(text, unknownTexts)}
 	if containsAny(text, clusterCodes) {
 		e.Mode = "cluster"
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // probe is a command as the scripts and lists use it, with arguments that change
@@ -19,7 +19,7 @@ type probe struct {
 // anySHA is the name of a script that no server has.
 const anySHA = "0000000000000000000000000000000000000000"
 
-func (n *Node) probes(k node.Keyspace) []probe {
+func (n *Node) probes(k protocol.Keyspace) []probe {
 	key := k.Nothing()
 	probes := []probe{
 		{"EVAL", []string{"EVAL", "return 1", "0"}},
@@ -56,10 +56,10 @@ func (n *Node) probes(k node.Keyspace) []probe {
 	return probes
 }
 
-// Examine asks the server about itself. An error is a *node.CallError; a command
+// Examine asks the server about itself. An error is a *protocol.CallError; a command
 // that is not permitted is none.
-func (n *Node) Examine(ctx context.Context, e node.Exam) (node.ExamReply, error) {
-	r := node.ExamReply{Several: errors.Is(n.survey(ctx), errSeveral)}
+func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply, error) {
+	r := protocol.ExamReply{Several: errors.Is(n.survey(ctx), errSeveral)}
 	info, err := n.conn.Do(ctx, "INFO")
 	switch denial, denied := denialOf("INFO", err); {
 	case denied:
@@ -100,7 +100,7 @@ func (n *Node) Examine(ctx context.Context, e node.Exam) (node.ExamReply, error)
 
 // tryListening subscribes for a moment. It is no probe: a connection that has
 // subscribed is of no more use for commands.
-func (n *Node) tryListening(ctx context.Context, k node.Keyspace) error {
+func (n *Node) tryListening(ctx context.Context, k protocol.Keyspace) error {
 	ctx, heard := context.WithCancel(ctx)
 	defer heard()
 	return n.conn.Listen(ctx, k.Channel(nobody), heard, func(string) {})
@@ -128,11 +128,11 @@ func (n *Node) doAll(ctx context.Context, probes []probe) []error {
 
 // denialOf reads whether err means that a command may not be run. A login that
 // is refused is none.
-func denialOf(command string, err error) (node.Denial, bool) {
+func denialOf(command string, err error) (protocol.Denial, bool) {
 	if err == nil || !isRefusal(err) {
-		return node.Denial{}, false
+		return protocol.Denial{}, false
 	}
-	return node.Denial{Command: command, OnKeys: strings.Contains(err.Error(), "to access"), Err: err.Error()}, true
+	return protocol.Denial{Command: command, OnKeys: strings.Contains(err.Error(), "to access"), Err: err.Error()}, true
 }
 
 // infoFields reads the fields that INFO tells.

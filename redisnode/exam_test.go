@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // answeringConn answers commands, by their first word.
@@ -53,12 +53,12 @@ func TestExamine(t *testing.T) {
 			"HGETALL": onKeys, "HMGET": errors.New("WRONGTYPE Operation"), "SET": errors.New("MISCONF Redis is configured"),
 			"CONFIG": map[string]any{"save": "", "appendfsync": "everysec"},
 		}}
-		got, err := New(c, "a").Examine(t.Context(), node.Exam{Keys: node.Keyspace{Namespace: "n", Plain: plain}})
+		got, err := New(c, "a").Examine(t.Context(), protocol.Exam{Keys: protocol.Keyspace{Namespace: "n", Plain: plain}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := node.ExamReply{
-			Denied: []node.Denial{
+		want := protocol.ExamReply{
+			Denied: []protocol.Denial{
 				{Command: "EVALSHA", Err: unknown.Error()}, {Command: "PTTL", Err: denied.Error()},
 				{Command: "HGETALL", OnKeys: true, Err: onKeys.Error()},
 			},
@@ -68,9 +68,9 @@ func TestExamine(t *testing.T) {
 			Config:    map[string]string{"save": "", "appendfsync": "everysec"},
 		}
 		if plain {
-			want.Denied = append(want.Denied, node.Denial{Command: "GETRANGE", Err: denied.Error()})
+			want.Denied = append(want.Denied, protocol.Denial{Command: "GETRANGE", Err: denied.Error()})
 		}
-		want.Denied = append(want.Denied, node.Denial{Command: "SUBSCRIBE", OnKeys: true, Err: onChannels.Error()})
+		want.Denied = append(want.Denied, protocol.Denial{Command: "SUBSCRIBE", OnKeys: true, Err: onChannels.Error()})
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("plain %v:\ngot  %+v\nwant %+v", plain, got, want)
 		}
@@ -103,7 +103,7 @@ func TestEveryCommandIsAsked(t *testing.T) {
 		t.Errorf("hello.lua asks for %q, the scripts run %q", asked, want)
 	}
 	c := &answeringConn{}
-	if _, err := New(c, "a").Examine(t.Context(), node.Exam{}); err != nil {
+	if _, err := New(c, "a").Examine(t.Context(), protocol.Exam{}); err != nil {
 		t.Fatal(err)
 	}
 	for command := range runs {
@@ -115,8 +115,8 @@ func TestEveryCommandIsAsked(t *testing.T) {
 
 func TestExamineWhereNobodyIsLetIn(t *testing.T) {
 	c := &answeringConn{replies: map[string]any{"INFO": errors.New("NOAUTH Authentication required.")}}
-	_, err := New(c, "a").Examine(t.Context(), node.Exam{})
-	var call *node.CallError
+	_, err := New(c, "a").Examine(t.Context(), protocol.Exam{})
+	var call *protocol.CallError
 	if !errors.As(err, &call) || !call.Denied || len(c.sent) != 1 {
 		t.Errorf("%v after %q", err, c.sent)
 	}

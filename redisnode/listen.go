@@ -6,14 +6,14 @@ import (
 	"os"
 	"time"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // Listen hears what the node publishes to the client, on a connection of its own,
 // until ctx ends or the connection does: it returns why. It calls ready once the node
 // publishes to it, and then got for each name that is handed to one of the client's
 // waiters, in order. Neither may block: what answers the server's silence would wait.
-func (n *Node) Listen(ctx context.Context, keys node.Keyspace, client string, ready func(), got func(node.Push)) error {
+func (n *Node) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Push)) error {
 	var shown int64 // by the node's clock, for the push that follows
 	return callError(n.conn.Listen(ctx, keys.Channel(client), ready, func(message string) {
 		// Whoever may publish on the channel can say anything.

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"sync/atomic"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // Conn is one connection to a server. It may be made and made again as
@@ -97,14 +97,14 @@ func New(conn Conn, name string) *Node {
 func (n *Node) Name() string { return n.name }
 
 // Hello introduces the client to the node.
-func (n *Node) Hello(ctx context.Context, h node.Hello) (node.HelloReply, error) {
-	if h.Intent == node.Declare {
+func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
+	if h.Intent == protocol.Declare {
 		if err := n.survey(ctx); errors.Is(err, errSeveral) {
-			return node.HelloReply{}, callError(notSent(err))
+			return protocol.HelloReply{}, callError(notSent(err))
 		}
 	}
 	r, err := ask(ctx, n, &n.hello, encodeHello(h), decodeHello)
-	var failed *node.CallError
+	var failed *protocol.CallError
 	if errors.As(err, &failed) && cannotRun(err) {
 		n.explain(ctx, failed)
 	}
@@ -114,7 +114,7 @@ func (n *Node) Hello(ctx context.Context, h node.Hello) (node.HelloReply, error)
 // explain adds to a failure of a script what the server says of itself. A sentinel
 // knows no scripts, which alone would look like a lack of rights. A server that is too
 // old fails within the script, which alone would look like a fault of ours.
-func (n *Node) explain(ctx context.Context, failed *node.CallError) {
+func (n *Node) explain(ctx context.Context, failed *protocol.CallError) {
 	reply, err := n.conn.Do(ctx, "INFO", "server")
 	if err != nil {
 		return
@@ -128,31 +128,31 @@ func (n *Node) explain(ctx context.Context, failed *node.CallError) {
 }
 
 // Call carries out a batch.
-func (n *Node) Call(ctx context.Context, c *node.Call) (*node.Reply, error) {
-	return ask(ctx, n, &n.call, encodeCall(c), func(reply any) (*node.Reply, error) { return decodeCall(c, reply) })
+func (n *Node) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
+	return ask(ctx, n, &n.call, encodeCall(c), func(reply any) (*protocol.Reply, error) { return decodeCall(c, reply) })
 }
 
 // Watch says how long the node's quarantine has been watched, and may end it.
-func (n *Node) Watch(ctx context.Context, w node.Watch) (node.WatchReply, error) {
+func (n *Node) Watch(ctx context.Context, w protocol.Watch) (protocol.WatchReply, error) {
 	return ask(ctx, n, &n.watch, encodeWatch(w), decodeWatch)
 }
 
 // Tokens asks for the largest number given out.
-func (n *Node) Tokens(ctx context.Context, t node.Tokens) (node.TokensReply, error) {
+func (n *Node) Tokens(ctx context.Context, t protocol.Tokens) (protocol.TokensReply, error) {
 	return ask(ctx, n, &n.tokens, encodeTokens(t), decodeTokens)
 }
 
 // Configure gives the node another configuration.
-func (n *Node) Configure(ctx context.Context, c node.Configure) (node.ConfigureReply, error) {
+func (n *Node) Configure(ctx context.Context, c protocol.Configure) (protocol.ConfigureReply, error) {
 	return ask(ctx, n, &n.configure, encodeConfigure(c), decodeConfigure)
 }
 
 // Line tells who waits for a name.
-func (n *Node) Line(ctx context.Context, l node.Line) (node.LineReply, error) {
+func (n *Node) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error) {
 	return ask(ctx, n, &n.waiters, encodeLine(l), decodeLine)
 }
 
-// ask runs a script and reads its reply. An error is a *node.CallError.
+// ask runs a script and reads its reply. An error is a *protocol.CallError.
 func ask[T any](ctx context.Context, n *Node, s *script, args []string, decode func(any) (T, error)) (T, error) {
 	var none T
 	reply, err := n.run(ctx, s, args)
@@ -161,29 +161,29 @@ func ask[T any](ctx context.Context, n *Node, s *script, args []string, decode f
 	}
 	r, err := decode(reply)
 	if err != nil {
-		return none, &node.CallError{Sent: true, Err: err}
+		return none, &protocol.CallError{Sent: true, Err: err}
 	}
 	return r, nil
 }
 
 // Scan returns a page of the names of leases. It takes one command or, with plain
 // keys, whose values tell which are leases, two.
-func (n *Node) Scan(ctx context.Context, s node.Scan) (node.ScanReply, error) {
+func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, error) {
 	reply, err := n.conn.Do(ctx, encodeScan(s)...)
 	if err != nil {
-		return node.ScanReply{}, callError(err)
+		return protocol.ScanReply{}, callError(err)
 	}
 	keys, next, err := decodeScan(reply)
 	if err == nil && s.Keys.Plain && len(keys) > 0 {
 		if reply, err = n.run(ctx, &n.leases, encodeLeases(keys)); err != nil {
-			return node.ScanReply{}, callError(err)
+			return protocol.ScanReply{}, callError(err)
 		}
 		keys, err = decodeList(reply)
 	}
 	if err != nil {
-		return node.ScanReply{}, &node.CallError{Sent: true, Err: err}
+		return protocol.ScanReply{}, &protocol.CallError{Sent: true, Err: err}
 	}
-	r := node.ScanReply{Next: next}
+	r := protocol.ScanReply{Next: next}
 	for _, key := range keys {
 		if name, ok := s.Keys.Name(key); ok {
 			r.Names = append(r.Names, name)

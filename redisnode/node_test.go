@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/quorum"
 )
 
@@ -38,7 +38,7 @@ func (f *fakeConn) Close() error { return nil }
 
 var okReply = []any{"1", "", "A"}
 
-var oneRelease = &node.Call{Keys: keyspace, MaxTTL: 1, Ops: []node.Op{{Kind: node.Release, Name: "x", ID: idA}}}
+var oneRelease = &protocol.Call{Keys: keyspace, MaxTTL: 1, Ops: []protocol.Op{{Kind: protocol.Release, Name: "x", ID: idA}}}
 
 // server is a fakeConn that knows which scripts are loaded, and can refuse
 // commands.
@@ -133,7 +133,7 @@ func TestB79NothingAllowed(t *testing.T) {
 
 func wantCallError(t *testing.T, err error, sent, denied bool) {
 	t.Helper()
-	var call *node.CallError
+	var call *protocol.CallError
 	if !errors.As(err, &call) || call.Sent != sent || call.Denied != denied {
 		t.Errorf("%v: got %+v, want sent %v, denied %v", err, call, sent, denied)
 	}
@@ -170,7 +170,7 @@ func TestErrorsOfCalls(t *testing.T) {
 		n.evalOnly.Store(true)
 		_, err := n.Call(t.Context(), oneRelease)
 		wantCallError(t, err, test.sent, test.denied)
-		_, err = n.Hello(t.Context(), node.Hello{Keys: keyspace})
+		_, err = n.Hello(t.Context(), protocol.Hello{Keys: keyspace})
 		wantCallError(t, err, test.sent, test.denied)
 	}
 }
@@ -191,7 +191,7 @@ func TestMalformedReplyMayHaveRun(t *testing.T) {
 	f := &fakeConn{answer: func(string, []string) (any, error) { return "OK", nil }}
 	_, err := New(f, "n").Call(t.Context(), oneRelease)
 	wantCallError(t, err, true, false)
-	_, err = New(f, "n").Hello(t.Context(), node.Hello{})
+	_, err = New(f, "n").Hello(t.Context(), protocol.Hello{})
 	wantCallError(t, err, true, false)
 }
 
@@ -208,12 +208,12 @@ func TestB108EveryKeyComesFromTheKeyspace(t *testing.T) {
 	}
 	n := New(f, "n")
 	n.evalOnly.Store(true)
-	space := node.Keyspace{Namespace: "app"}
-	n.Call(t.Context(), &node.Call{Keys: space, Ops: []node.Op{{Kind: node.Acquire, Name: "a}{b"}, {Kind: node.Inspect, Name: ""}}})
-	n.Hello(t.Context(), node.Hello{Keys: space})
-	n.Watch(t.Context(), node.Watch{Keys: space})
-	n.Tokens(t.Context(), node.Tokens{Keys: space})
-	n.Line(t.Context(), node.Line{Keys: space, Name: "a"})
+	space := protocol.Keyspace{Namespace: "app"}
+	n.Call(t.Context(), &protocol.Call{Keys: space, Ops: []protocol.Op{{Kind: protocol.Acquire, Name: "a}{b"}, {Kind: protocol.Inspect, Name: ""}}})
+	n.Hello(t.Context(), protocol.Hello{Keys: space})
+	n.Watch(t.Context(), protocol.Watch{Keys: space})
+	n.Tokens(t.Context(), protocol.Tokens{Keys: space})
+	n.Line(t.Context(), protocol.Line{Keys: space, Name: "a"})
 	for _, key := range keys {
 		if !strings.HasPrefix(key, "app:") {
 			t.Errorf("key %q is outside the namespace", key)

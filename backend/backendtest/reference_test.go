@@ -12,7 +12,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // mistake is something a backend may get wrong. The reference makes none.
@@ -246,7 +246,7 @@ func (c *client) Inspect(_ context.Context, name string) (backend.Status, error)
 }
 
 func (c *client) List(ctx context.Context, pattern string) ([]backend.Status, error) {
-	p, err := node.ParsePattern(cmp.Or(pattern, "*"))
+	p, err := protocol.ParsePattern(cmp.Or(pattern, "*"))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", backend.ErrBadOption, err)
 	}

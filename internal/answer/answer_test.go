@@ -6,32 +6,32 @@ import (
 	"time"
 
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 const ours, theirs = "ours", "theirs"
 
 // codes are all answers there are.
-var codes = []node.Code{
-	node.Granted, node.Done, node.Held, node.Broken, node.Foreign, node.WrongType, node.Absent, node.Stale,
-	node.NoGuard, node.WentBack, node.Failed,
+var codes = []protocol.Code{
+	protocol.Granted, protocol.Done, protocol.Held, protocol.Broken, protocol.Foreign, protocol.WrongType, protocol.Absent, protocol.Stale,
+	protocol.NoGuard, protocol.WentBack, protocol.Failed,
 }
 
 func TestVote(t *testing.T) {
-	want := map[node.Code]core.EventKind{
-		node.Granted: core.Granted,
-		node.NoGuard: core.Unsent, node.Stale: core.Unsent, node.Failed: core.Unsent,
+	want := map[protocol.Code]core.EventKind{
+		protocol.Granted: core.Granted,
+		protocol.NoGuard: core.Unsent, protocol.Stale: core.Unsent, protocol.Failed: core.Unsent,
 	}
 	for _, code := range codes {
 		kind := want[code]
 		if kind == 0 {
 			kind = core.Refused
 		}
-		ev := Vote(node.Answer{Code: code, Token: 7}, 2, 5)
+		ev := Vote(protocol.Answer{Code: code, Token: 7}, 2, 5)
 		if ev.Kind != kind || ev.Node != 2 {
 			t.Errorf("%v is %+v", code, ev)
 		}
-		if code == node.Granted && (ev.Token != 7 || ev.Sent != 5) {
+		if code == protocol.Granted && (ev.Token != 7 || ev.Sent != 5) {
 			t.Errorf("a grant of 7, asked for at 5, is %+v", ev)
 		}
 	}
@@ -47,58 +47,58 @@ func TestRaise(t *testing.T) {
 }
 
 func TestRenewal(t *testing.T) {
-	extend := map[node.Code]core.RenewalEventKind{
-		node.Done: core.Extended, node.Absent: core.Missing,
-		node.Failed: core.Unanswered, node.NoGuard: core.Unanswered,
+	extend := map[protocol.Code]core.RenewalEventKind{
+		protocol.Done: core.Extended, protocol.Absent: core.Missing,
+		protocol.Failed: core.Unanswered, protocol.NoGuard: core.Unanswered,
 	}
 	for _, code := range codes {
 		kind := extend[code]
 		if kind == 0 {
 			kind = core.Taken
 		}
-		ans := node.Answer{Code: code, Holder: theirs}
-		if ev := Renewal(node.Op{Kind: node.Extend, ID: ours}, ans, 2, 5); ev != (core.RenewalEvent{Kind: kind, Node: 2, Sent: 5}) {
+		ans := protocol.Answer{Code: code, Holder: theirs}
+		if ev := Renewal(protocol.Op{Kind: protocol.Extend, ID: ours}, ans, 2, 5); ev != (core.RenewalEvent{Kind: kind, Node: 2, Sent: 5}) {
 			t.Errorf("%v to an extension is %+v", code, ev)
 		}
 		kind = core.NotJoined
-		if code == node.Done {
+		if code == protocol.Done {
 			kind = core.Joined
 		}
-		if ev := Renewal(node.Op{Kind: node.Join, ID: ours}, ans, 2, 5); ev != (core.RenewalEvent{Kind: kind, Node: 2, Sent: 5}) {
+		if ev := Renewal(protocol.Op{Kind: protocol.Join, ID: ours}, ans, 2, 5); ev != (core.RenewalEvent{Kind: kind, Node: 2, Sent: 5}) {
 			t.Errorf("%v to a join is %+v", code, ev)
 		}
 	}
-	broken := node.Answer{Code: node.Broken, Holder: ours}
-	if ev := Renewal(node.Op{Kind: node.Extend, ID: ours}, broken, 2, 5); ev.Kind != core.Refusing {
+	broken := protocol.Answer{Code: protocol.Broken, Holder: ours}
+	if ev := Renewal(protocol.Op{Kind: protocol.Extend, ID: ours}, broken, 2, 5); ev.Kind != core.Refusing {
 		t.Errorf("that our lease was broken is %+v", ev)
 	}
-	readers := node.Answer{Code: node.Broken, Holder: node.SharedHolder}
-	for mode, kind := range map[node.Mode]core.RenewalEventKind{node.Shared: core.Refusing, node.Exclusive: core.Taken} {
-		if ev := Renewal(node.Op{Kind: node.Extend, ID: ours, Mode: mode}, readers, 2, 5); ev.Kind != kind {
+	readers := protocol.Answer{Code: protocol.Broken, Holder: protocol.SharedHolder}
+	for mode, kind := range map[protocol.Mode]core.RenewalEventKind{protocol.Shared: core.Refusing, protocol.Exclusive: core.Taken} {
+		if ev := Renewal(protocol.Op{Kind: protocol.Extend, ID: ours, Mode: mode}, readers, 2, 5); ev.Kind != kind {
 			t.Errorf("that the readers' lease was broken is %+v with mode %v", ev, mode)
 		}
 	}
-	if ev := NoRenewal(node.Extend, 2); ev.Kind != core.Unanswered {
+	if ev := NoRenewal(protocol.Extend, 2); ev.Kind != core.Unanswered {
 		t.Errorf("no answer to an extension is %+v", ev)
 	}
-	if ev := NoRenewal(node.Join, 2); ev.Kind != core.NotJoined {
+	if ev := NoRenewal(protocol.Join, 2); ev.Kind != core.NotJoined {
 		t.Errorf("no answer to a join is %+v", ev)
 	}
 }
 
 // Of two waiters with the same ticket, each of which has the name on one node, one gives way.
 func TestOneOfTwoWithTheSameTicketIsOlder(t *testing.T) {
-	older := func(refused, holder node.Op) bool {
-		ans := node.Answer{Code: node.Held, Holder: holder.ID, Ticket: 7, HolderTicket: 7}
-		if holder.Mode == node.Shared {
-			ans.Holder = node.SharedHolder
+	older := func(refused, holder protocol.Op) bool {
+		ans := protocol.Answer{Code: protocol.Held, Holder: holder.ID, Ticket: 7, HolderTicket: 7}
+		if holder.Mode == protocol.Shared {
+			ans.Holder = protocol.SharedHolder
 		}
 		return Line(refused, ans, 0, 0, new(Place).Own).Older
 	}
-	for _, modes := range [][2]node.Mode{
-		{node.Exclusive, node.Exclusive}, {node.Shared, node.Exclusive}, {node.Exclusive, node.Shared},
+	for _, modes := range [][2]protocol.Mode{
+		{protocol.Exclusive, protocol.Exclusive}, {protocol.Shared, protocol.Exclusive}, {protocol.Exclusive, protocol.Shared},
 	} {
-		one, other := node.Op{Kind: node.Wait, ID: "1", Mode: modes[0]}, node.Op{Kind: node.Wait, ID: "2", Mode: modes[1]}
+		one, other := protocol.Op{Kind: protocol.Wait, ID: "1", Mode: modes[0]}, protocol.Op{Kind: protocol.Wait, ID: "2", Mode: modes[1]}
 		if older(one, other) == older(other, one) {
 			t.Errorf("with the modes %v, each finds the other older: %v", modes, older(one, other))
 		}
@@ -134,7 +134,7 @@ func TestThePresentAttemptGoesOn(t *testing.T) {
 }
 
 func TestPlace(t *testing.T) {
-	p := Place{Name: "n", Owner: "me", Mode: node.Shared, TTL: time.Second, Waiter: "w", Client: "c", Stem: "00ff00ff00ff00ff00ff00ff", Arrival: 7}
+	p := Place{Name: "n", Owner: "me", Mode: protocol.Shared, TTL: time.Second, Waiter: "w", Client: "c", Stem: "00ff00ff00ff00ff00ff00ff", Arrival: 7}
 	if number, own := p.Own(p.ID(300)); number != 300 || !own {
 		t.Errorf("%s is attempt %d, own: %v", p.ID(300), number, own)
 	}
@@ -147,17 +147,17 @@ func TestPlace(t *testing.T) {
 		t.Error("a place without a stem has attempts")
 	}
 	w, effects := core.NewWaiter(core.RoundConfig{Nodes: 3, Quorum: 2, TTL: time.Second}, core.DefaultLineTimes(0), 1)
-	place := node.Place{Waiter: "w", Client: "c", Beat: 1}
+	place := protocol.Place{Waiter: "w", Client: "c", Beat: 1}
 	for _, c := range []struct {
 		effect core.LineEffect
-		want   node.Op
+		want   protocol.Op
 	}{
-		{effects[0], node.Op{Kind: node.Wait, Mode: node.Shared, Owner: "me", TTL: 1000, Proposal: 7, Place: place}},
-		{core.LineEffect{Kind: core.GiveBack, Heir: 3, Beat: 1, Yield: true, Rest: time.Second}, node.Op{
-			Kind: node.Release, NewID: p.ID(3), Mode: node.Shared, Owner: "me", Yield: true, Rest: 1000, Proposal: 9, Place: place,
+		{effects[0], protocol.Op{Kind: protocol.Wait, Mode: protocol.Shared, Owner: "me", TTL: 1000, Proposal: 7, Place: place}},
+		{core.LineEffect{Kind: core.GiveBack, Heir: 3, Beat: 1, Yield: true, Rest: time.Second}, protocol.Op{
+			Kind: protocol.Release, NewID: p.ID(3), Mode: protocol.Shared, Owner: "me", Yield: true, Rest: 1000, Proposal: 9, Place: place,
 		}},
-		{core.LineEffect{Kind: core.LiftTo, Stored: 3, Token: 4}, node.Op{Kind: node.Raise, Stored: 3, Token: 4}},
-		{core.LineEffect{Kind: core.Leave}, node.Op{Kind: node.Release, Proposal: 9, Place: node.Place{Waiter: "w"}}},
+		{core.LineEffect{Kind: core.LiftTo, Stored: 3, Token: 4}, protocol.Op{Kind: protocol.Raise, Stored: 3, Token: 4}},
+		{core.LineEffect{Kind: core.Leave}, protocol.Op{Kind: protocol.Release, Proposal: 9, Place: protocol.Place{Waiter: "w"}}},
 	} {
 		c.want.Name, c.want.ID = "n", p.ID(0)
 		if got := p.Op(w, c.effect, 9); got != c.want {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // Place is a waiter's place in the line of a name, in the words of nodes. The waiter has
@@ -15,7 +15,7 @@ import (
 // to be remembered.
 type Place struct {
 	Name  string
-	Mode  node.Mode
+	Mode  protocol.Mode
 	Owner string
 	TTL   time.Duration
 	// Waiter names the place, the same all the time, and Client the process.
@@ -47,24 +47,24 @@ func (p *Place) Own(id string) (number int, own bool) {
 // Op is the operation that carries out what the waiter w wants at a node. The proposal
 // is for what the node may have to give out; it is the same for all that is wanted at
 // once, so that their numbers agree.
-func (p *Place) Op(w *core.Waiter, e core.LineEffect, proposal uint64) node.Op {
-	op := node.Op{Name: p.Name, ID: p.ID(e.Attempt), Proposal: proposal}
+func (p *Place) Op(w *core.Waiter, e core.LineEffect, proposal uint64) protocol.Op {
+	op := protocol.Op{Name: p.Name, ID: p.ID(e.Attempt), Proposal: proposal}
 	switch e.Kind {
 	case core.LiftTo:
-		return node.Op{Kind: node.Raise, Name: p.Name, ID: op.ID, Stored: e.Stored, Token: e.Token}
+		return protocol.Op{Kind: protocol.Raise, Name: p.Name, ID: op.ID, Stored: e.Stored, Token: e.Token}
 	case core.Leave:
-		op.Kind, op.Place.Waiter = node.Release, p.Waiter
+		op.Kind, op.Place.Waiter = protocol.Release, p.Waiter
 		return op
 	case core.Ask:
-		op.Kind, op.TTL = node.Wait, p.TTL.Milliseconds()
+		op.Kind, op.TTL = protocol.Wait, p.TTL.Milliseconds()
 		if w.Ticket() == 0 {
 			op.Proposal = p.Arrival
 		}
 	case core.GiveBack:
-		op.Kind, op.NewID = node.Release, p.ID(e.Heir)
+		op.Kind, op.NewID = protocol.Release, p.ID(e.Heir)
 		op.Yield, op.Rest = e.Yield, e.Rest.Milliseconds()
 	}
 	op.Mode, op.Owner = p.Mode, p.Owner
-	op.Place = node.Place{Waiter: p.Waiter, Client: p.Client, Ticket: w.TicketAt(e.Node), Beat: e.Beat}
+	op.Place = protocol.Place{Waiter: p.Waiter, Client: p.Client, Ticket: w.TicketAt(e.Node), Beat: e.Beat}
 	return op
 }

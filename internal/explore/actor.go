@@ -6,7 +6,7 @@ import (
 
 	"example.com/redlock/internal/answer"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // actor is a client to which something happens: the rules of package quorum, in line.go,
@@ -41,7 +41,7 @@ func (a *actor) start() {
 	a.phase, a.place.Arrival = waiting, a.proposer.Last()+1
 	w, effects := core.NewWaiter(core.RoundConfig{
 		Nodes: a.world.Nodes, Quorum: a.world.quorum(), TTL: ttl, Drift: drift,
-		Shared: a.place.Mode == node.Shared,
+		Shared: a.place.Mode == protocol.Shared,
 	}, times, a.now)
 	a.wait = w
 	a.follow(effects)
@@ -101,15 +101,15 @@ func (a *actor) clearShared() {
 	}
 }
 
-func (a *actor) releaseOf(id string) node.Op {
-	return node.Op{
-		Kind: node.Release, Name: name, ID: id, Proposal: a.proposer.Last() + 1, Place: node.Place{Waiter: a.place.Waiter},
+func (a *actor) releaseOf(id string) protocol.Op {
+	return protocol.Op{
+		Kind: protocol.Release, Name: name, ID: id, Proposal: a.proposer.Last() + 1, Place: protocol.Place{Waiter: a.place.Waiter},
 	}
 }
 
 // send has op carried out at node i, after what is under way there. It takes the place
 // of what asks for the same and has not left.
-func (a *actor) send(i int, op node.Op) {
+func (a *actor) send(i int, op protocol.Op) {
 	l := &a.lanes[i]
 	same := slices.IndexFunc(l.next, func(m *message) bool { return m.op.Kind == op.Kind && m.op.ID == op.ID })
 	switch {
@@ -124,7 +124,7 @@ func (a *actor) send(i int, op node.Op) {
 }
 
 // depart sends op, if it is still wanted.
-func (a *actor) depart(i int, op node.Op) {
+func (a *actor) depart(i int, op protocol.Op) {
 	switch {
 	case !a.wants(op):
 		return
@@ -140,13 +140,13 @@ func (a *actor) depart(i int, op node.Op) {
 	a.did.sent = append(a.did.sent, parcel{i, l.at})
 }
 
-func (a *actor) wants(op node.Op) bool {
+func (a *actor) wants(op protocol.Op) bool {
 	switch op.Kind {
-	case node.Wait:
+	case protocol.Wait:
 		return a.phase == waiting
-	case node.Raise:
+	case protocol.Raise:
 		return a.phase == waiting && op.ID == a.id
-	case node.Extend, node.Join:
+	case protocol.Extend, protocol.Join:
 		return a.phase == holding
 	}
 	return true
@@ -167,15 +167,15 @@ func (a *actor) answered(i int, m *message) {
 	sent := a.now.Add(-tick * time.Duration(m.age))
 	l := &a.lanes[i]
 	late := l.at == nil || l.at.op != m.op || l.sent != sent
-	if m.op.Kind == node.Wait && a.phase != over {
+	if m.op.Kind == protocol.Wait && a.phase != over {
 		a.proposer.Saw(m.answer.Token)
 	}
 	switch number, _ := a.place.Own(m.op.ID); {
 	case a.phase == waiting:
 		a.follow(a.wait.Step(a.now, answer.Line(m.op, m.answer, i, number, a.place.Own)))
-	case m.op.Kind == node.Wait && m.answer.Code == node.Granted:
+	case m.op.Kind == protocol.Wait && m.answer.Code == protocol.Granted:
 		a.gotLate(i, m.op.ID, sent.Add(ttl))
-	case a.phase == holding && (m.op.Kind == node.Extend || m.op.Kind == node.Join):
+	case a.phase == holding && (m.op.Kind == protocol.Extend || m.op.Kind == protocol.Join):
 		a.renewed(answer.Renewal(m.op, m.answer, i, sent))
 	}
 	if _, own := a.place.Own(m.answer.Holder); own && a.phase != waiting && m.answer.Holder != a.id {
@@ -192,14 +192,14 @@ func (a *actor) missed(i int) {
 	switch number, _ := a.place.Own(op.ID); {
 	case a.phase == waiting:
 		a.follow(a.wait.Step(a.now, answer.NotInLine(op, i, number)))
-	case a.phase == holding && (op.Kind == node.Extend || op.Kind == node.Join):
+	case a.phase == holding && (op.Kind == protocol.Extend || op.Kind == protocol.Join):
 		a.renewed(answer.NoRenewal(op.Kind, i))
 	}
 	a.proceed(i)
 }
 
 // pushed takes in that node i has handed the name over.
-func (a *actor) pushed(i int, push node.Push) {
+func (a *actor) pushed(i int, push protocol.Push) {
 	if a.phase != over {
 		a.proposer.Saw(push.Token)
 	}
@@ -279,10 +279,10 @@ func (a *actor) renew(effects []core.RenewalEffect) {
 	}
 }
 
-func (a *actor) renewalOp(kind core.RenewalEffectKind) node.Op {
-	op := node.Op{Kind: node.Extend, Name: name, ID: a.id, TTL: ttl.Milliseconds(), Mode: a.place.Mode}
+func (a *actor) renewalOp(kind core.RenewalEffectKind) protocol.Op {
+	op := protocol.Op{Kind: protocol.Extend, Name: name, ID: a.id, TTL: ttl.Milliseconds(), Mode: a.place.Mode}
 	if kind == core.JoinNode {
-		op.Kind, op.Token = node.Join, a.token
+		op.Kind, op.Token = protocol.Join, a.token
 	}
 	return op
 }

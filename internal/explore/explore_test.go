@@ -4,7 +4,7 @@ import (
 	"flag"
 	"testing"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/internal/soak"
 )
 
@@ -20,7 +20,7 @@ const (
 )
 
 func wants(process int) Client { return Client{Process: process} }
-func reads(process int) Client { return Client{Process: process, Mode: node.Shared} }
+func reads(process int) Client { return Client{Process: process, Mode: protocol.Shared} }
 
 var (
 	two   = []Client{wants(0), wants(1)}

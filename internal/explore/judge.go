@@ -3,7 +3,7 @@ package explore
 import (
 	"fmt"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // claims are what has to be known to judge a state.
@@ -51,7 +51,7 @@ func (s *state) judge(was *state) error {
 // larger than those of leases that were over before.
 func (s *state) judgeWin(i int) error {
 	c, least := s.clients[i], s.writer
-	if c.place.Mode != node.Shared {
+	if c.place.Mode != protocol.Shared {
 		least = max(least, s.reader)
 	}
 	switch {
@@ -69,7 +69,7 @@ func (s *state) judgeHolders() error {
 	for i, c := range s.clients[:len(s.world().Clients)] {
 		switch {
 		case c.phase != holding || s.freed>>i&1 == 1 || c.lease.Until() <= c.now:
-		case c.place.Mode == node.Shared:
+		case c.place.Mode == protocol.Shared:
 			readers++
 		default:
 			writers++
@@ -96,8 +96,8 @@ func (s *state) isBroken(c *client) bool {
 	left := s.world().Nodes
 	for n := range s.world().Nodes {
 		lease := s.inspect(n)
-		its := lease.Holder == c.id || lease.Holder == node.SharedHolder && c.place.Mode == node.Shared
-		if lease.Code == node.Broken && its {
+		its := lease.Holder == c.id || lease.Holder == protocol.SharedHolder && c.place.Mode == protocol.Shared
+		if lease.Code == protocol.Broken && its {
 			left--
 		}
 	}
@@ -113,7 +113,7 @@ func (s *state) forget(i int) {
 
 // noteOver notes the token of a lease that is over.
 func (s *state) noteOver(c *client) {
-	if c.place.Mode == node.Shared {
+	if c.place.Mode == protocol.Shared {
 		s.reader = max(s.reader, c.token)
 	} else {
 		s.writer = max(s.writer, c.token)
@@ -148,7 +148,7 @@ func (s *state) standsEverywhere(i int) bool {
 		return false
 	}
 	for _, n := range s.nodes[:s.world().Nodes] {
-		if n.model.Score(node.Keyspace{}.Line(name), c.place.Waiter) != c.wait.Ticket() {
+		if n.model.Score(protocol.Keyspace{}.Line(name), c.place.Waiter) != c.wait.Ticket() {
 			return false
 		}
 	}

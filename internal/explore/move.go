@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // move is one thing that can happen next.
@@ -253,7 +253,7 @@ func (s *state) happen(i int, ev event) {
 // begin has client i wait.
 func (s *state) begin(i int) {
 	for j := range s.world().Clients {
-		share := s.clients[i].place.Mode == node.Shared && s.clients[j].place.Mode == node.Shared
+		share := s.clients[i].place.Mode == protocol.Shared && s.clients[j].place.Mode == protocol.Shared
 		if s.world().Faults == 0 && !share && s.standsEverywhere(j) {
 			s.before[i] |= 1 << j
 		}
@@ -282,7 +282,7 @@ func (s *state) crash(process int, noticed bool) {
 }
 
 // inspect returns what node n tells of the name.
-func (s *state) inspect(n int) node.Answer {
+func (s *state) inspect(n int) protocol.Answer {
 	return s.parts.serve(s.nodes[n], s.parts.inspect).answer.answer
 }
 
@@ -310,11 +310,11 @@ func (s *state) breakLease(now bool) {
 			continue
 		}
 		// Without a proposal the node would number the next lease by its clock.
-		op := node.Op{Kind: node.Break, Name: name, ID: id, Now: now, Proposal: 1}
+		op := protocol.Op{Kind: protocol.Break, Name: name, ID: id, Now: now, Proposal: 1}
 		s.astray[n] = s.astray[n].push(s.parts.message(content{op: op}))
 		for i := range s.world().Clients {
 			c := s.clients[i]
-			if _, its := c.place.Own(id); now && (its || id == node.SharedHolder && c.place.Mode == node.Shared) {
+			if _, its := c.place.Own(id); now && (its || id == protocol.SharedHolder && c.place.Mode == protocol.Shared) {
 				s.freed |= 1 << i
 			}
 		}
@@ -358,7 +358,7 @@ func (s *state) due() int8 {
 			}
 		}
 		for _, m := range s.astray[n] {
-			if m.op.Kind == node.Break {
+			if m.op.Kind == protocol.Break {
 				count++
 			}
 		}

@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // parts are all states of nodes and clients that were met, and all messages. A world has
@@ -29,7 +29,7 @@ func newParts(w *World) *parts {
 		world: w, seed: maphash.MakeSeed(),
 		servers: map[uint64]*server{}, clients: map[uint64]*client{}, messages: map[content]*message{},
 	}
-	p.inspect = p.message(content{op: node.Op{Kind: node.Inspect, Name: name}})
+	p.inspect = p.message(content{op: protocol.Op{Kind: protocol.Inspect, Name: name}})
 	return p
 }
 
@@ -41,9 +41,9 @@ type message struct {
 }
 
 type content struct {
-	op     node.Op
-	answer node.Answer
-	push   node.Push
+	op     protocol.Op
+	answer protocol.Answer
+	push   protocol.Push
 	age    int // ticks since the request was sent
 }
 

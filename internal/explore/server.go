@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"example.com/redlock/internal/answer"
-	"example.com/redlock/internal/node"
 	"example.com/redlock/internal/nodemodel"
+	"example.com/redlock/internal/protocol"
 )
 
 // server is a node at one moment.
@@ -37,7 +37,7 @@ type service struct {
 func (p *parts) newServer() *server {
 	model := nodemodel.New("n")
 	s := &server{model: model}
-	model.Hello(node.Hello{Conf: conf, Intent: node.Declare}, s.clock())
+	model.Hello(protocol.Hello{Conf: conf, Intent: protocol.Declare}, s.clock())
 	for process := range maxClients {
 		model.Listen(processID(process), true)
 	}
@@ -85,9 +85,9 @@ func (p *parts) serve(s *server, m *message) *service {
 		return did
 	}
 	model := s.model.Clone()
-	reply := model.Apply(&node.Call{
+	reply := model.Apply(&protocol.Call{
 		Guard: conf.Guard(model.Life()), MaxTTL: conf.MaxTTL, Assign: times.Assign.Milliseconds(),
-		Life: times.Life.Milliseconds(), Ops: []node.Op{m.op},
+		Life: times.Life.Milliseconds(), Ops: []protocol.Op{m.op},
 	}, s.clock())
 	did := &service{answer: p.message(content{op: m.op, answer: reply.Answers[0], age: m.age})}
 	for _, push := range model.TakePushes() {
@@ -120,24 +120,24 @@ func (p *parts) unheard(s *server, process int) *server {
 }
 
 // notice notes what is remarkable about what a node does.
-func (s *server) notice(op node.Op, did *service) {
-	keys, now := node.Keyspace{}, s.clock()
+func (s *server) notice(op protocol.Op, did *service) {
+	keys, now := protocol.Keyspace{}, s.clock()
 	_, held := s.model.Get(keys.Lease(name), now)
 	handed, _ := s.model.Field(keys.Waiters(name), "assigned")
-	lapses := !held && handed != "" && (op.Kind == node.Wait || op.Kind == node.Release)
+	lapses := !held && handed != "" && (op.Kind == protocol.Wait || op.Kind == protocol.Release)
 	did.add(handOverLapses, lapses)
 	for waiter, text := range s.model.Fields(keys.Waiters(name)) {
-		e, ok := node.ParseEntry(waiter, text)
+		e, ok := protocol.ParseEntry(waiter, text)
 		other := ok && !strings.HasPrefix(handed, e.ID[:answer.StemDigits])
 		did.add(placesLapse, other && lapses && strings.Contains(handed, e.Client))
 		did.add(placeLapses, ok && !held && e.Deadline < now/1000)
 	}
-	ticket, done := s.model.Score(keys.Line(name), op.Place.Waiter), did.answer.answer.Code == node.Done
-	did.add(changesTicket, op.Kind == node.Wait && ticket != 0 && op.Place.Ticket != 0 && ticket != op.Place.Ticket)
+	ticket, done := s.model.Score(keys.Line(name), op.Place.Waiter), did.answer.answer.Code == protocol.Done
+	did.add(changesTicket, op.Kind == protocol.Wait && ticket != 0 && op.Place.Ticket != 0 && ticket != op.Place.Ticket)
 	did.add(handsOver, len(did.pushes) > 0)
-	did.add(liftsCounter, op.Kind == node.Raise && done)
-	did.add(joins, op.Kind == node.Join && done)
+	did.add(liftsCounter, op.Kind == protocol.Raise && done)
+	did.add(joins, op.Kind == protocol.Join && done)
 	_, rests := s.model.Field(keys.Waiters(name), "rest")
-	did.add(joinsAtRest, op.Kind == node.Join && done && rests && !held)
-	did.add(refusesToExtend, op.Kind == node.Extend && did.answer.answer.Code == node.Broken)
+	did.add(joinsAtRest, op.Kind == protocol.Join && done && rests && !held)
+	did.add(refusesToExtend, op.Kind == protocol.Extend && did.answer.answer.Code == protocol.Broken)
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // World says how big a world is, and what may happen in it.
@@ -26,7 +26,7 @@ type World struct {
 
 // Client is one that waits, once.
 type Client struct {
-	Mode node.Mode
+	Mode protocol.Mode
 	// Process is the index of the process that it belongs to.
 	Process int
 	// Cut are the nodes that it cannot reach, a bit for each.
@@ -112,7 +112,7 @@ const (
 
 var (
 	drift = core.Drift{Rate: 0.01}
-	conf  = node.Conf{Epoch: 1, Protocol: node.ProtocolVersion, N: 3, Q: 2, MaxTTL: ttl.Milliseconds(), Members: "m"}
+	conf  = protocol.Conf{Epoch: 1, Protocol: protocol.ProtocolVersion, N: 3, Q: 2, MaxTTL: ttl.Milliseconds(), Members: "m"}
 )
 
 // state is a world at one moment. It can be copied.

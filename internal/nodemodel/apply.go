@@ -6,15 +6,15 @@ import (
 	"strconv"
 	"strings"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // Apply carries out a call at now, the node's clock in microseconds since
 // 1970.
-func (n *Node) Apply(c *node.Call, now int64) node.Reply {
+func (n *Node) Apply(c *protocol.Call, now int64) protocol.Reply {
 	n.sweepSets(now)
 	r := run{node: n, call: c, now: now, named: map[string]nameKeys{}, high: map[string]uint64{}, given: make([]uint64, len(c.Ops))}
-	reply := node.Reply{Time: now, Answers: make([]node.Answer, len(c.Ops))}
+	reply := protocol.Reply{Time: now, Answers: make([]protocol.Answer, len(c.Ops))}
 	for _, op := range c.Ops {
 		if op.Kind.Guarded() {
 			guard, _ := n.get(c.Keys.Guard(), now)
@@ -25,7 +25,7 @@ func (n *Node) Apply(c *node.Call, now int64) node.Reply {
 	r.mayGrant = n.mayGrant(c.Keys)
 	r.votes = r.mayGrant && reply.Guard == c.Guard && n.votes(reply.Guard)
 	r.prolongs = r.votes || r.mayGrant && n.prolongs(reply.Guard, c.Guard)
-	_, r.byClock = n.Field(c.Keys.Tokens(), node.ClockField)
+	_, r.byClock = n.Field(c.Keys.Tokens(), protocol.ClockField)
 	// All counters go up before any lease is written: see call.lua.
 	for i, op := range c.Ops {
 		if op.Kind.Guarded() {
@@ -43,7 +43,7 @@ func (n *Node) Apply(c *node.Call, now int64) node.Reply {
 // run is one call under way.
 type run struct {
 	node *Node
-	call *node.Call
+	call *protocol.Call
 	now  int64
 	// votes: leases may be given; prolongs: they may be kept up.
 	votes, prolongs bool
@@ -57,51 +57,51 @@ type run struct {
 // votes reports whether the node, showing guard, may give leases: whether that
 // names this process, in its present term as a master.
 func (n *Node) votes(guard string) bool {
-	g, ok := node.ParseGuard(guard)
+	g, ok := protocol.ParseGuard(guard)
 	return ok && g.Nonce == "" && g.Life == n.Life()
 }
 
 // prolongs reports whether the node is in a quarantine of the configuration that
 // the caller wants: what it still has may be extended.
 func (n *Node) prolongs(shown, wanted string) bool {
-	g, ok := node.ParseGuard(shown)
-	want, wok := node.ParseGuard(wanted)
+	g, ok := protocol.ParseGuard(shown)
+	want, wok := protocol.ParseGuard(wanted)
 	return ok && wok && g.Nonce != "" && g.Life == n.Life() && g.Conf == want.Conf && want.Nonce == ""
 }
 
 // admit answers an operation that may not be carried out, and raises the
 // counter for one that may.
-func (r *run) admit(i int, op node.Op) node.Answer {
-	amount, number, proposes := uint64(op.TTL), op.Proposal, op.Kind == node.Acquire || op.Kind == node.Replace
+func (r *run) admit(i int, op protocol.Op) protocol.Answer {
+	amount, number, proposes := uint64(op.TTL), op.Proposal, op.Kind == protocol.Acquire || op.Kind == protocol.Replace
 	switch op.Kind {
-	case node.Raise:
+	case protocol.Raise:
 		amount, number = op.Stored, op.Token
-	case node.Join:
+	case protocol.Join:
 		number = op.Token
 	}
 	switch {
 	case !r.prolongs, op.Kind.Votes() && !r.votes:
-		return node.Answer{Code: node.NoGuard}
+		return protocol.Answer{Code: protocol.NoGuard}
 	case amount == 0 || !exact(amount) || !exact(number) || !exact(op.Seen) || op.Kind.Votes() && !exact(uint64(op.NotAfter)):
 		return failed("bad number")
 	case op.Kind.Votes() && op.NotAfter > 0 && r.now > op.NotAfter:
-		return node.Answer{Code: node.Stale}
+		return protocol.Answer{Code: protocol.Stale}
 	case !op.Kind.Counts():
-		return node.Answer{}
+		return protocol.Answer{}
 	}
-	shard := strconv.Itoa(node.Shard(op.Name))
+	shard := strconv.Itoa(protocol.Shard(op.Name))
 	top, ok := r.counter(shard)
 	if !ok {
 		return failed("bad counter")
 	}
 	if top < op.Seen {
-		return node.Answer{Code: node.WentBack}
+		return protocol.Answer{Code: protocol.WentBack}
 	}
-	if op.Kind == node.Wait {
-		return node.Answer{} // draws its number when it is given the name
+	if op.Kind == protocol.Wait {
+		return protocol.Answer{} // draws its number when it is given the name
 	}
 	if proposes {
-		number = max(top+1, min(number, uint64(r.now)+node.ClockSlack*1000))
+		number = max(top+1, min(number, uint64(r.now)+protocol.ClockSlack*1000))
 	}
 	if !exact(number) {
 		return failed("bad counter")
@@ -111,7 +111,7 @@ func (r *run) admit(i int, op node.Op) node.Answer {
 		r.high[shard] = number
 		r.node.SetField(r.call.Keys.Tokens(), shard, format(number))
 	}
-	return node.Answer{}
+	return protocol.Answer{}
 }
 
 // counter returns the highest number given out in the shard. It fails if what
@@ -125,9 +125,9 @@ func (r *run) counter(shard string) (uint64, bool) {
 		return 0, false
 	}
 	var top uint64
-	for _, field := range []string{node.FloorField, shard} {
+	for _, field := range []string{protocol.FloorField, shard} {
 		if text, ok := r.node.Field(tokens, field); ok {
-			number, ok := node.ParseNumber(text)
+			number, ok := protocol.ParseNumber(text)
 			if !ok {
 				return 0, false
 			}
@@ -151,25 +151,25 @@ func (r *run) keys(name string) nameKeys {
 	return keys
 }
 
-func (r *run) carryOut(i int, op node.Op) node.Answer {
+func (r *run) carryOut(i int, op protocol.Op) protocol.Answer {
 	switch {
 	case !exact(op.Place.Ticket) || !exact(op.Place.Beat) || !exact(uint64(op.Rest)):
 		return failed("bad number")
 	case r.mistyped(op):
-		return node.Answer{Code: node.WrongType}
+		return protocol.Answer{Code: protocol.WrongType}
 	}
 	switch op.Kind {
-	case node.Wait:
+	case protocol.Wait:
 		return r.wait(op)
-	case node.Acquire:
+	case protocol.Acquire:
 		return r.acquire(i, op)
-	case node.Join:
+	case protocol.Join:
 		return r.join(i, op)
-	case node.Release:
+	case protocol.Release:
 		return r.release(op)
-	case node.Break:
+	case protocol.Break:
 		return r.breakLease(op)
-	case node.Inspect:
+	case protocol.Inspect:
 		return r.refuse(op)
 	}
 	return r.change(i, op)
@@ -177,7 +177,7 @@ func (r *run) carryOut(i int, op node.Op) node.Answer {
 
 // mistyped reports whether a key that the operation reads holds something of another
 // type. Those of the readers are read where the name is held shared.
-func (r *run) mistyped(op node.Op) bool {
+func (r *run) mistyped(op protocol.Op) bool {
 	keys := r.keys(op.Name)
 	value, _ := r.node.get(keys.lease, r.now)
 	return r.node.holdsSet(keys.lease) ||
@@ -187,13 +187,13 @@ func (r *run) mistyped(op node.Op) bool {
 
 // lined reports whether the operation has to look at the line. Where there is no hash
 // of waiters nobody waits, and an acquire or release does without.
-func (r *run) lined(op node.Op) bool {
+func (r *run) lined(op protocol.Op) bool {
 	switch op.Kind {
-	case node.Wait:
+	case protocol.Wait:
 		return true
-	case node.Break:
+	case protocol.Break:
 		return op.Now && r.node.exists(r.keys(op.Name).waiters, r.now)
-	case node.Acquire, node.Release:
+	case protocol.Acquire, protocol.Release:
 		return op.Place.Waiter != "" || r.node.exists(r.keys(op.Name).waiters, r.now)
 	}
 	return false
@@ -201,7 +201,7 @@ func (r *run) lined(op node.Op) bool {
 
 // acquire gives the name to an attempt that does not stand in line: if it is free,
 // and nobody waits for it.
-func (r *run) acquire(i int, op node.Op) node.Answer {
+func (r *run) acquire(i int, op protocol.Op) protocol.Answer {
 	if number, ok := r.owned(op.Name, op.ID); ok {
 		r.prolong(op.Name, op.ID, op.TTL)
 		return r.granted(op, number)
@@ -215,61 +215,61 @@ func (r *run) acquire(i int, op node.Op) node.Answer {
 	case !r.free(op):
 		return r.refuse(op)
 	case lined && len(r.node.zsets[r.keys(op.Name).line]) > 0:
-		return node.Answer{Code: node.Waiting, Token: r.high[strconv.Itoa(node.Shard(op.Name))]}
+		return protocol.Answer{Code: protocol.Waiting, Token: r.high[strconv.Itoa(protocol.Shard(op.Name))]}
 	}
 	r.give(op.Name, op.ID, op.Mode, r.given[i], op.Owner, op.TTL)
 	return r.granted(op, r.given[i])
 }
 
 // free reports whether nobody has the name, or only such as share it do.
-func (r *run) free(op node.Op) bool {
+func (r *run) free(op protocol.Op) bool {
 	value, held := r.node.get(r.keys(op.Name).lease, r.now)
-	return !held || op.Mode == node.Shared && value.Text == node.SharedHolder
+	return !held || op.Mode == protocol.Shared && value.Text == protocol.SharedHolder
 }
 
 // join stores a lease that is held elsewhere: whoever waits.
-func (r *run) join(i int, op node.Op) node.Answer {
+func (r *run) join(i int, op protocol.Op) protocol.Answer {
 	if _, ok := r.owned(op.Name, op.ID); ok {
 		r.prolong(op.Name, op.ID, op.TTL)
-		return node.Answer{Code: node.Done}
+		return protocol.Answer{Code: protocol.Done}
 	}
 	if !r.free(op) {
 		return r.refuse(op)
 	}
 	r.give(op.Name, op.ID, op.Mode, r.given[i], op.Owner, op.TTL)
-	return node.Answer{Code: node.Done}
+	return protocol.Answer{Code: protocol.Done}
 }
 
 // change carries out what needs a lease that the caller owns: Extend, Raise and
 // Replace.
-func (r *run) change(i int, op node.Op) node.Answer {
-	if number, ok := r.owned(op.Name, op.NewID); ok && op.Kind == node.Replace {
+func (r *run) change(i int, op protocol.Op) protocol.Answer {
+	if number, ok := r.owned(op.Name, op.NewID); ok && op.Kind == protocol.Replace {
 		r.prolong(op.Name, op.NewID, op.TTL)
 		return r.granted(op, number)
 	}
 	number, ok := r.owned(op.Name, op.ID)
 	switch {
-	case !ok, op.Kind == node.Raise && number != op.Stored:
+	case !ok, op.Kind == protocol.Raise && number != op.Stored:
 		return r.refuse(op)
-	case op.Kind == node.Extend:
+	case op.Kind == protocol.Extend:
 		r.prolong(op.Name, op.ID, op.TTL)
-	case op.Kind == node.Replace:
+	case op.Kind == protocol.Replace:
 		r.replace(i, op)
 		return r.granted(op, r.given[i])
 	}
-	return node.Answer{Code: node.Done}
+	return protocol.Answer{Code: protocol.Done}
 }
 
 // replace hands the lease to the caller's new attempt.
-func (r *run) replace(i int, op node.Op) {
+func (r *run) replace(i int, op protocol.Op) {
 	keys := r.keys(op.Name)
 	value, _ := r.node.get(keys.lease, r.now)
-	if end, reads := r.node.zsets[keys.readers][op.ID]; value.Text == node.SharedHolder && reads {
+	if end, reads := r.node.zsets[keys.readers][op.ID]; value.Text == protocol.SharedHolder && reads {
 		r.removeReader(op.Name, op.ID)
-		r.give(op.Name, op.NewID, node.Shared, r.given[i], op.Owner, max(int64(end)-r.now/1000, op.TTL))
+		r.give(op.Name, op.NewID, protocol.Shared, r.given[i], op.Owner, max(int64(end)-r.now/1000, op.TTL))
 		return
 	}
-	r.give(op.Name, op.NewID, node.Exclusive, r.given[i], op.Owner, max(r.bounded(value), op.TTL))
+	r.give(op.Name, op.NewID, protocol.Exclusive, r.given[i], op.Owner, max(r.bounded(value), op.TTL))
 }
 
 // prolong raises the remaining time of a lease that the caller owns. It never
@@ -279,7 +279,7 @@ func (r *run) prolong(name, id string, ttl int64) {
 	value, _ := r.node.get(key, r.now)
 	end := r.now/1000 + ttl
 	switch {
-	case value.Text == node.SharedHolder:
+	case value.Text == protocol.SharedHolder:
 		r.prolongReader(name, id, end)
 	case value.Expires != 0 && end > value.Expires:
 		value.Expires = end
@@ -287,16 +287,16 @@ func (r *run) prolong(name, id string, ttl int64) {
 	}
 }
 
-func (r *run) breakLease(op node.Op) node.Answer {
+func (r *run) breakLease(op protocol.Op) protocol.Answer {
 	keys := r.keys(op.Name)
 	value, held := r.node.get(keys.lease, r.now)
 	if !held {
-		return node.Answer{Code: node.Absent}
+		return protocol.Answer{Code: protocol.Absent}
 	}
 	l, ours := parseLease(value.Text)
 	shared := isShared(value.Text)
 	switch broken := strings.HasPrefix(value.Text, brokenPrefix); {
-	case !(ours && l.id == op.ID || shared && op.ID == node.SharedHolder):
+	case !(ours && l.id == op.ID || shared && op.ID == protocol.SharedHolder):
 		return r.refuse(op)
 	case op.Now:
 		r.breakNow(op)
@@ -304,14 +304,14 @@ func (r *run) breakLease(op node.Op) node.Answer {
 		left := max(r.bounded(value), 1)
 		r.node.Set(keys.lease, Value{Text: brokenPrefix + value.Text, Expires: r.now/1000 + left})
 	}
-	return node.Answer{Code: node.Done}
+	return protocol.Answer{Code: protocol.Done}
 }
 
 // breakNow frees the name.
-func (r *run) breakNow(op node.Op) {
+func (r *run) breakNow(op protocol.Op) {
 	keys, lined := r.keys(op.Name), r.lined(op)
 	r.node.Delete(keys.lease)
-	if op.ID == node.SharedHolder {
+	if op.ID == protocol.SharedHolder {
 		r.node.Delete(keys.readers)
 		r.node.Delete(keys.numbers)
 	}
@@ -325,29 +325,29 @@ func (r *run) breakNow(op node.Op) {
 
 // refuse says who is in the way, and cuts what has more time left than any
 // lease is given.
-func (r *run) refuse(op node.Op) node.Answer {
+func (r *run) refuse(op protocol.Op) protocol.Answer {
 	key := r.keys(op.Name).lease
 	value, held := r.node.get(key, r.now)
 	if !held {
-		return node.Answer{Code: node.Absent}
+		return protocol.Answer{Code: protocol.Absent}
 	}
 	l, ours := parseLease(value.Text)
-	a := node.Answer{Code: node.Held, Token: l.number, Remaining: value.left(r.now), Holder: l.id, Owner: l.owner}
+	a := protocol.Answer{Code: protocol.Held, Token: l.number, Remaining: value.left(r.now), Holder: l.id, Owner: l.owner}
 	if isShared(value.Text) {
-		ours, l.broken = true, value.Text != node.SharedHolder
-		a.Holder, a.Readers = node.SharedHolder, r.readers(op.Name)
+		ours, l.broken = true, value.Text != protocol.SharedHolder
+		a.Holder, a.Readers = protocol.SharedHolder, r.readers(op.Name)
 	}
 	if op.Kind.Counts() {
-		a.Token = r.high[strconv.Itoa(node.Shard(op.Name))]
+		a.Token = r.high[strconv.Itoa(protocol.Shard(op.Name))]
 	}
 	switch {
 	case !ours:
-		a.Code, a.Holder = node.Foreign, HolderOf(value.Text)
+		a.Code, a.Holder = protocol.Foreign, HolderOf(value.Text)
 		return a
 	case l.broken:
-		a.Code = node.Broken
+		a.Code = protocol.Broken
 	case !r.node.fitsHash(r.keys(op.Name).waiters, r.now):
-		return node.Answer{Code: node.WrongType}
+		return protocol.Answer{Code: protocol.WrongType}
 	default:
 		if id, _, ticket := r.assigned(op.Name); id == a.Holder {
 			a.HolderTicket = ticket
@@ -365,20 +365,20 @@ func (r *run) refuse(op node.Op) node.Answer {
 // have: the clock went back, or somebody took the end away.
 func (r *run) bounded(value Value) int64 {
 	left := value.left(r.now)
-	if left < 0 || left > r.call.MaxTTL+node.ClockSlack {
+	if left < 0 || left > r.call.MaxTTL+protocol.ClockSlack {
 		return r.call.MaxTTL
 	}
 	return left
 }
 
-func (r *run) granted(op node.Op, number uint64) node.Answer {
-	if op.Kind == node.Acquire || op.Kind == node.Wait || op.Kind == node.Replace {
-		return node.Answer{Code: node.Granted, Token: number, ByClock: r.byClock}
+func (r *run) granted(op protocol.Op, number uint64) protocol.Answer {
+	if op.Kind == protocol.Acquire || op.Kind == protocol.Wait || op.Kind == protocol.Replace {
+		return protocol.Answer{Code: protocol.Granted, Token: number, ByClock: r.byClock}
 	}
-	return node.Answer{Code: node.Done}
+	return protocol.Answer{Code: protocol.Done}
 }
 
-func failed(why string) node.Answer { return node.Answer{Code: node.Failed, Err: why} }
+func failed(why string) protocol.Answer { return protocol.Answer{Code: protocol.Failed, Err: why} }
 
 const brokenPrefix = "~broken "
 
@@ -396,7 +396,7 @@ func parseLease(text string) (lease, bool) {
 	id, rest, _ := strings.Cut(text, ":")
 	digits := rest[:len(rest)-len(strings.TrimLeft(rest, "0123456789"))]
 	owner := rest[len(digits):]
-	number, ok := node.ParseNumber(digits)
+	number, ok := protocol.ParseNumber(digits)
 	if !ok || len(id) != 32 || strings.Trim(id, "0123456789abcdef") != "" || owner != "" && owner[0] != ' ' {
 		return lease{}, false
 	}
@@ -410,6 +410,6 @@ func HolderOf(value string) string {
 	return hex.EncodeToString(sum[:20])
 }
 
-func exact(n uint64) bool { return n < node.MaxExact }
+func exact(n uint64) bool { return n < protocol.MaxExact }
 
 func format(n uint64) string { return strconv.FormatUint(n, 10) }

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // The fields of a quarantine that a change of configuration sets.
@@ -16,10 +16,10 @@ const (
 
 // Configure gives the node another configuration, under which it is in
 // quarantine.
-func (n *Node) Configure(c node.Configure, now int64) node.ConfigureReply {
+func (n *Node) Configure(c protocol.Configure, now int64) protocol.ConfigureReply {
 	shown, ok := n.get(c.Keys.Guard(), now)
 	guard, known, same := n.current(c.Keys, shown.Text)
-	reply := node.ConfigureReply{Time: now, Shown: shown.Text, Was: node.NoConf}
+	reply := protocol.ConfigureReply{Time: now, Shown: shown.Text, Was: protocol.NoConf}
 	if known {
 		reply.Shown, reply.Was = guard.String(), guard.Conf
 		reply.Whole = same && (guard.Nonce == "" || n.kept(c.Keys))
@@ -32,7 +32,7 @@ func (n *Node) Configure(c node.Configure, now int64) node.ConfigureReply {
 		return reply
 	}
 	reply.Done = true
-	n.Set(c.Keys.Guard(), Value{Text: node.Guard{Life: n.Life(), Nonce: c.Nonce, Conf: c.Conf.String()}.String()})
+	n.Set(c.Keys.Guard(), Value{Text: protocol.Guard{Life: n.Life(), Nonce: c.Nonce, Conf: c.Conf.String()}.String()})
 	n.Set(c.Keys.Process(), Value{Text: n.process.note() + n.notedMark(c.Keys)})
 	n.Delete(c.Keys.Quarantine())
 	n.Delete(c.Keys.Clock()) // others may have another timeline
@@ -50,33 +50,33 @@ func (n *Node) Configure(c node.Configure, now int64) node.ConfigureReply {
 }
 
 // raiseFloor lets the counters go on above those of other nodes.
-func (n *Node) raiseFloor(c node.Configure) {
+func (n *Node) raiseFloor(c protocol.Configure) {
 	tokens := c.Keys.Tokens()
-	text, _ := n.Field(tokens, node.FloorField)
+	text, _ := n.Field(tokens, protocol.FloorField)
 	floor := c.Floor
-	if stored, ok := node.ParseNumber(text); ok {
+	if stored, ok := protocol.ParseNumber(text); ok {
 		floor = max(floor, stored)
 	}
-	n.SetField(tokens, node.FloorField, format(floor))
-	delete(n.hashes[tokens], node.ClockField)
+	n.SetField(tokens, protocol.FloorField, format(floor))
+	delete(n.hashes[tokens], protocol.ClockField)
 	if c.ByClock {
-		n.SetField(tokens, node.ClockField, "1")
+		n.SetField(tokens, protocol.ClockField, "1")
 	}
 }
 
 // newer reports whether a node that has the configuration stored may be given
 // conf.
-func newer(conf node.Conf, stored string) bool {
-	if stored == node.NoConf || stored == conf.String() {
+func newer(conf protocol.Conf, stored string) bool {
+	if stored == protocol.NoConf || stored == conf.String() {
 		return true
 	}
 	digits, _, _ := strings.Cut(stored, "|")
-	epoch, ok := node.ParseNumber(digits)
+	epoch, ok := protocol.ParseNumber(digits)
 	return ok && epoch < conf.Epoch
 }
 
 // setIf stores a field of the quarantine, if there is anything to store.
-func (n *Node) setIf(keys node.Keyspace, field, text string) {
+func (n *Node) setIf(keys protocol.Keyspace, field, text string) {
 	if text != "" {
 		n.SetField(keys.Quarantine(), field, text)
 	}

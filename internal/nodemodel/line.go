@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // The fields of the hash of waiters that are no waiter.
@@ -14,7 +14,7 @@ const (
 )
 
 // wait carries out a Wait: the waiter gets the lease, or a place.
-func (r *run) wait(op node.Op) node.Answer {
+func (r *run) wait(op protocol.Op) protocol.Answer {
 	r.settle(op.Name)
 	if number, ok := r.owned(op.Name, op.ID); ok {
 		r.prolong(op.Name, op.ID, op.TTL)
@@ -34,15 +34,15 @@ func (r *run) wait(op node.Op) node.Answer {
 		return ans
 	}
 	ans := r.refuse(op)
-	if ans.Code == node.Absent {
-		ans = node.Answer{Code: node.Waiting, Token: r.high[strconv.Itoa(node.Shard(op.Name))]}
+	if ans.Code == protocol.Absent {
+		ans = protocol.Answer{Code: protocol.Waiting, Token: r.high[strconv.Itoa(protocol.Shard(op.Name))]}
 	}
 	ans.Ticket, ans.Ahead = ticket, r.node.rank(r.keys(op.Name).line, op.Place.Waiter)
 	return ans
 }
 
 // enter gives the waiter its place, or renews it, and returns its ticket.
-func (r *run) enter(op node.Op) uint64 {
+func (r *run) enter(op protocol.Op) uint64 {
 	keys, p := r.keys(op.Name), op.Place
 	e, stood := r.entry(op.Name, p.Waiter)
 	if stood && e.Beat > p.Beat {
@@ -65,24 +65,24 @@ func (r *run) enter(op node.Op) uint64 {
 
 // draw returns a ticket for a waiter that has none yet: behind all in line, and
 // behind the one whose turn it is.
-func (r *run) draw(op node.Op) uint64 {
+func (r *run) draw(op protocol.Op) uint64 {
 	var last uint64
 	for _, ticket := range r.node.zsets[r.keys(op.Name).line] {
 		last = max(last, ticket)
 	}
 	_, _, turn := r.assigned(op.Name)
-	return min(max(r.proposal(op), last+1, turn+1), node.MaxExact-1)
+	return min(max(r.proposal(op), last+1, turn+1), protocol.MaxExact-1)
 }
 
 // entry returns what the node knows of a waiter in line.
-func (r *run) entry(name, waiter string) (node.Entry, bool) {
+func (r *run) entry(name, waiter string) (protocol.Entry, bool) {
 	keys := r.keys(name)
 	ticket, ok := r.node.zsets[keys.line][waiter]
 	if !ok {
-		return node.Entry{}, false
+		return protocol.Entry{}, false
 	}
 	text, _ := r.node.Field(keys.waiters, waiter)
-	e, ok := node.ParseEntry(waiter, text)
+	e, ok := protocol.ParseEntry(waiter, text)
 	e.Ticket = ticket
 	return e, ok
 }
@@ -131,20 +131,20 @@ func (r *run) assigned(name string) (id, clients string, ticket uint64) {
 	if len(f) != 3 || f[0] == "" {
 		return "", "", 0
 	}
-	ticket, _ = node.ParseNumber(f[2])
+	ticket, _ = protocol.ParseNumber(f[2])
 	return f[0], f[1], ticket
 }
 
 // noteAssigned notes to whom the name was handed. Of those that share it the oldest
 // ticket counts, and all clients.
-func (r *run) noteAssigned(name, id, client string, ticket uint64, mode node.Mode) {
+func (r *run) noteAssigned(name, id, client string, ticket uint64, mode protocol.Mode) {
 	keys := r.keys(name)
-	if mode == node.Shared {
-		if was, clients, older := r.assigned(name); was == node.SharedHolder {
+	if mode == protocol.Shared {
+		if was, clients, older := r.assigned(name); was == protocol.SharedHolder {
 			ticket = min(ticket, older)
 			client = addClient(clients, client)
 		}
-		id = node.SharedHolder
+		id = protocol.SharedHolder
 	}
 	r.node.SetField(keys.waiters, assignedField, id+" "+client+" "+format(ticket))
 	r.node.outlast(keys.waiters, r.now, r.call.Life)
@@ -167,7 +167,7 @@ func (r *run) settle(name string) {
 // serve hands the name over, while it is free for whoever is next: the first in line
 // alone, or all readers that lead it. It passes over the waiter but, who yields it.
 // It returns the number that the caller of a Wait was given, or 0.
-func (r *run) serve(op node.Op, but string) (own uint64) {
+func (r *run) serve(op protocol.Op, but string) (own uint64) {
 	for {
 		e, ok := r.next(op.Name, but)
 		if !ok {
@@ -188,7 +188,7 @@ func (r *run) serve(op node.Op, but string) (own uint64) {
 			return own
 		}
 		r.leave(op.Name, e.Waiter)
-		self := op.Kind == node.Wait && e.Waiter == op.Place.Waiter
+		self := op.Kind == protocol.Wait && e.Waiter == op.Place.Waiter
 		ttl := r.call.Assign
 		if self {
 			ttl = op.TTL
@@ -199,7 +199,7 @@ func (r *run) serve(op node.Op, but string) (own uint64) {
 		case self:
 			own = number
 		case r.node.listening[e.Client]:
-			r.node.pushes = append(r.node.pushes, node.Push{
+			r.node.pushes = append(r.node.pushes, protocol.Push{
 				Client: e.Client, Waiter: e.Waiter, Name: op.Name, ID: e.ID,
 				Token: number, ByClock: r.byClock, Beat: e.Beat, Lease: ttl, Time: r.now,
 			})
@@ -211,17 +211,17 @@ func (r *run) serve(op node.Op, but string) (own uint64) {
 }
 
 // next returns the first in line, if the name is free for it.
-func (r *run) next(name, but string) (node.Entry, bool) {
+func (r *run) next(name, but string) (protocol.Entry, bool) {
 	keys := r.keys(name)
 	value, held := r.node.get(keys.lease, r.now)
-	if held && value.Text != node.SharedHolder {
-		return node.Entry{}, false
+	if held && value.Text != protocol.SharedHolder {
+		return protocol.Entry{}, false
 	}
 	if text, rests := r.node.Field(keys.waiters, restField); !held && rests {
 		// Nobody asks for more than a place lives: then the clock went back.
-		until, _ := node.ParseNumber(text)
+		until, _ := protocol.ParseNumber(text)
 		if left := int64(until) - r.now/1000; left > 0 && left <= r.call.Life {
-			return node.Entry{}, false
+			return protocol.Entry{}, false
 		}
 		r.node.deleteField(keys.waiters, restField)
 	}
@@ -230,18 +230,18 @@ func (r *run) next(name, but string) (node.Entry, bool) {
 		switch {
 		case !ok:
 			r.leave(name, waiter) // somebody meddled
-		case held && e.Mode != node.Shared:
-			return node.Entry{}, false
+		case held && e.Mode != protocol.Shared:
+			return protocol.Entry{}, false
 		case waiter != but:
 			return e, true
 		}
 	}
-	return node.Entry{}, false
+	return protocol.Entry{}, false
 }
 
 // number draws the number of a lease that is handed over.
-func (r *run) number(op node.Op) (uint64, bool) {
-	shard := strconv.Itoa(node.Shard(op.Name))
+func (r *run) number(op protocol.Op) (uint64, bool) {
+	shard := strconv.Itoa(protocol.Shard(op.Name))
 	top, ok := r.counter(shard)
 	number := max(top+1, r.proposal(op))
 	if !ok || !exact(number) {
@@ -253,15 +253,15 @@ func (r *run) number(op node.Op) (uint64, bool) {
 }
 
 // proposal is the number that the caller proposes, or else the node's time.
-func (r *run) proposal(op node.Op) uint64 {
+func (r *run) proposal(op protocol.Op) uint64 {
 	if op.Proposal == 0 || !exact(op.Proposal) {
 		return uint64(r.now)
 	}
-	return min(op.Proposal, uint64(r.now)+node.ClockSlack*1000)
+	return min(op.Proposal, uint64(r.now)+protocol.ClockSlack*1000)
 }
 
 // release carries out a Release.
-func (r *run) release(op node.Op) node.Answer {
+func (r *run) release(op protocol.Op) protocol.Answer {
 	lined := r.lined(op)
 	if lined {
 		r.settle(op.Name)
@@ -286,13 +286,13 @@ func (r *run) release(op node.Op) node.Answer {
 		r.serve(op, but)
 	}
 	if owned {
-		return node.Answer{Code: node.Done}
+		return protocol.Answer{Code: protocol.Done}
 	}
 	return r.refuse(op)
 }
 
 // rest keeps the name from being handed over for a while, if it is free.
-func (r *run) rest(op node.Op) {
+func (r *run) rest(op protocol.Op) {
 	keys := r.keys(op.Name)
 	if _, held := r.node.get(keys.lease, r.now); !held {
 		r.node.SetField(keys.waiters, restField, strconv.FormatInt(r.now/1000+op.Rest, 10))
@@ -308,14 +308,14 @@ func (r *run) mayGive() bool {
 }
 
 // Line tells who waits for a name at now, in microseconds since 1970.
-func (n *Node) Line(l node.Line, now int64) node.LineReply {
+func (n *Node) Line(l protocol.Line, now int64) protocol.LineReply {
 	n.sweepSets(now)
 	line, waiters := l.Keys.Line(l.Name), l.Keys.Waiters(l.Name)
-	var reply node.LineReply
+	var reply protocol.LineReply
 	for _, waiter := range n.ordered(line) {
 		reply.Waiting++
 		text, _ := n.Field(waiters, waiter)
-		e, ok := node.ParseEntry(waiter, text)
+		e, ok := protocol.ParseEntry(waiter, text)
 		if e.Ticket = n.zsets[line][waiter]; ok && reply.Waiting <= l.Most {
 			reply.First = append(reply.First, e)
 		}

@@ -3,7 +3,7 @@ package nodemodel
 import (
 	"testing"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 const (
@@ -23,11 +23,11 @@ func newLine(t *testing.T) *line {
 	n.Set(keys.Guard(), Value{Text: guard})
 	n.Listen(clientA, true)
 	l := &line{t, n, now}
-	l.want(node.Granted, node.Op{Kind: node.Acquire, ID: idC, TTL: 800})
+	l.want(protocol.Granted, protocol.Op{Kind: protocol.Acquire, ID: idC, TTL: 800})
 	return l
 }
 
-func (l *line) want(code node.Code, op node.Op) node.Answer {
+func (l *line) want(code protocol.Code, op protocol.Op) protocol.Answer {
 	l.t.Helper()
 	c := call(op)
 	c.Assign, c.Life = 200, 500
@@ -38,14 +38,14 @@ func (l *line) want(code node.Code, op node.Op) node.Answer {
 	return a
 }
 
-func waits(waiter, client, id string, mode node.Mode, beat uint64) node.Op {
-	return node.Op{Kind: node.Wait, ID: id, TTL: 800, Mode: mode, Place: node.Place{Waiter: waiter, Client: client, Beat: beat}}
+func waits(waiter, client, id string, mode protocol.Mode, beat uint64) protocol.Op {
+	return protocol.Op{Kind: protocol.Wait, ID: id, TTL: 800, Mode: mode, Place: protocol.Place{Waiter: waiter, Client: client, Beat: beat}}
 }
 
-func release(id string) node.Op { return node.Op{Kind: node.Release, ID: id} }
+func release(id string) protocol.Op { return protocol.Op{Kind: protocol.Release, ID: id} }
 
-func shared(id string) node.Op {
-	return node.Op{Kind: node.Acquire, ID: id, TTL: 800, Mode: node.Shared}
+func shared(id string) protocol.Op {
+	return protocol.Op{Kind: protocol.Acquire, ID: id, TTL: 800, Mode: protocol.Shared}
 }
 
 func (l *line) wantPushed(ids ...string) {
@@ -65,33 +65,33 @@ func (l *line) wantPushed(ids ...string) {
 // wait for no longer.
 func TestAcquireDoesNotPassTheLine(t *testing.T) {
 	l := newLine(t)
-	l.want(node.Held, waits(waiterA, clientA, idA, node.Exclusive, 1))
+	l.want(protocol.Held, waits(waiterA, clientA, idA, protocol.Exclusive, 1))
 	l.node.Delete(leaseKey) // by somebody else, who hands nothing over
-	if a := l.want(node.Held, node.Op{Kind: node.Acquire, ID: idB, TTL: 800}); a.Holder != idA || a.HolderTicket == 0 {
+	if a := l.want(protocol.Held, protocol.Op{Kind: protocol.Acquire, ID: idB, TTL: 800}); a.Holder != idA || a.HolderTicket == 0 {
 		t.Errorf("%+v", a)
 	}
 	l.wantPushed(idA)
 
 	l = newLine(t)
-	l.want(node.Held, waits(waiterA, clientA, idA, node.Exclusive, 1))
+	l.want(protocol.Held, waits(waiterA, clientA, idA, protocol.Exclusive, 1))
 	l.now += 501_000
 	l.node.Delete(leaseKey)
-	l.want(node.Granted, node.Op{Kind: node.Acquire, ID: idB, TTL: 800})
+	l.want(protocol.Granted, protocol.Op{Kind: protocol.Acquire, ID: idB, TTL: 800})
 	l.wantPushed()
 }
 
 func TestReadersDoNotPassAWriter(t *testing.T) {
 	l := newLine(t)
-	l.want(node.Done, release(idC))
-	l.want(node.Granted, shared(idC))
-	l.want(node.Granted, shared(idB))
-	if a := l.want(node.Held, waits(waiterA, clientA, idA, node.Exclusive, 1)); a.Readers != 2 || a.Holder != node.SharedHolder {
+	l.want(protocol.Done, release(idC))
+	l.want(protocol.Granted, shared(idC))
+	l.want(protocol.Granted, shared(idB))
+	if a := l.want(protocol.Held, waits(waiterA, clientA, idA, protocol.Exclusive, 1)); a.Readers != 2 || a.Holder != protocol.SharedHolder {
 		t.Errorf("%+v", a)
 	}
-	l.want(node.Waiting, shared("dddddddddddddddddddddddddddddddd"))
-	l.want(node.Done, release(idC))
+	l.want(protocol.Waiting, shared("dddddddddddddddddddddddddddddddd"))
+	l.want(protocol.Done, release(idC))
 	l.wantPushed()
-	l.want(node.Done, release(idB))
+	l.want(protocol.Done, release(idB))
 	l.wantPushed(idA)
 }
 
@@ -99,21 +99,21 @@ func TestReadersDoNotPassAWriter(t *testing.T) {
 // its lease would be cut short. It may have joined, or given back what it was handed for an
 // attempt before.
 func TestAReaderInLineKeepsWhatItHas(t *testing.T) {
-	for what, also := range map[string]node.Op{
-		"joined":    {Kind: node.Join, ID: idA, Mode: node.Shared, TTL: 800, Token: 7},
-		"gave back": {Kind: node.Release, ID: idB, NewID: idA, Mode: node.Shared, Place: node.Place{Waiter: waiterA, Client: clientA, Beat: 2}},
+	for what, also := range map[string]protocol.Op{
+		"joined":    {Kind: protocol.Join, ID: idA, Mode: protocol.Shared, TTL: 800, Token: 7},
+		"gave back": {Kind: protocol.Release, ID: idB, NewID: idA, Mode: protocol.Shared, Place: protocol.Place{Waiter: waiterA, Client: clientA, Beat: 2}},
 	} {
 		l := newLine(t)
-		l.want(node.Held, waits(waiterA, clientA, idA, node.Shared, 1))
+		l.want(protocol.Held, waits(waiterA, clientA, idA, protocol.Shared, 1))
 		l.node.Delete(leaseKey)
-		if also.Kind == node.Release {
-			l.want(node.Granted, waits(waiterA, clientA, idA, node.Shared, 1))
-			l.want(node.Held, also)
+		if also.Kind == protocol.Release {
+			l.want(protocol.Granted, waits(waiterA, clientA, idA, protocol.Shared, 1))
+			l.want(protocol.Held, also)
 		} else {
-			l.want(node.Done, also)
+			l.want(protocol.Done, also)
 		}
 		end := l.node.Scores(keys.Readers("x"))[idA]
-		l.want(node.Granted, waits(waiterB, clientA, idC, node.Shared, 1))
+		l.want(protocol.Granted, waits(waiterB, clientA, idC, protocol.Shared, 1))
 		l.wantPushed()
 		if now := l.node.Scores(keys.Readers("x"))[idA]; now != end {
 			t.Errorf("%s: the lease ends %d ms sooner", what, end-now)
@@ -128,13 +128,13 @@ func TestAReaderInLineKeepsWhatItHas(t *testing.T) {
 func TestWhoGivesBackKeepsItsTurn(t *testing.T) {
 	for _, yields := range []bool{false, true} {
 		l := newLine(t)
-		l.want(node.Held, waits(waiterA, clientA, idA, node.Exclusive, 1))
-		l.want(node.Held, waits(waiterB, clientA, idB, node.Exclusive, 1))
-		l.want(node.Done, release(idC))
+		l.want(protocol.Held, waits(waiterA, clientA, idA, protocol.Exclusive, 1))
+		l.want(protocol.Held, waits(waiterB, clientA, idB, protocol.Exclusive, 1))
+		l.want(protocol.Done, release(idC))
 		l.wantPushed(idA)
 		back := release(idA)
-		back.NewID, back.Yield, back.Place = idC, yields, node.Place{Waiter: waiterA, Client: clientA, Ticket: 1, Beat: 2}
-		l.want(node.Done, back)
+		back.NewID, back.Yield, back.Place = idC, yields, protocol.Place{Waiter: waiterA, Client: clientA, Ticket: 1, Beat: 2}
+		l.want(protocol.Done, back)
 		l.wantPushed(map[bool]string{false: idC, true: idB}[yields])
 	}
 }
@@ -143,13 +143,13 @@ func TestWhoGivesBackKeepsItsTurn(t *testing.T) {
 func TestRest(t *testing.T) {
 	l := newLine(t)
 	back := release(idC)
-	back.NewID, back.Rest, back.Place = idA, 100, node.Place{Waiter: waiterA, Client: clientA, Beat: 1}
-	l.want(node.Done, back)
-	l.want(node.Waiting, waits(waiterB, clientA, idB, node.Exclusive, 1))
-	l.want(node.Waiting, node.Op{Kind: node.Acquire, ID: idC, TTL: 800})
+	back.NewID, back.Rest, back.Place = idA, 100, protocol.Place{Waiter: waiterA, Client: clientA, Beat: 1}
+	l.want(protocol.Done, back)
+	l.want(protocol.Waiting, waits(waiterB, clientA, idB, protocol.Exclusive, 1))
+	l.want(protocol.Waiting, protocol.Op{Kind: protocol.Acquire, ID: idC, TTL: 800})
 	l.wantPushed()
 	l.now += 101_000
-	l.want(node.Held, waits(waiterB, clientA, idB, node.Exclusive, 2))
+	l.want(protocol.Held, waits(waiterB, clientA, idB, protocol.Exclusive, 2))
 	l.wantPushed(idA)
 }
 
@@ -157,40 +157,40 @@ func TestRest(t *testing.T) {
 func TestRestWhenTheClockGoesBack(t *testing.T) {
 	l := newLine(t)
 	back := release(idC)
-	back.NewID, back.Rest, back.Place = idA, 100, node.Place{Waiter: waiterA, Client: clientA, Beat: 1}
-	l.want(node.Done, back)
+	back.NewID, back.Rest, back.Place = idA, 100, protocol.Place{Waiter: waiterA, Client: clientA, Beat: 1}
+	l.want(protocol.Done, back)
 	l.now -= 3600_000_000
-	l.want(node.Held, waits(waiterB, clientA, idB, node.Exclusive, 1))
+	l.want(protocol.Held, waits(waiterB, clientA, idB, protocol.Exclusive, 1))
 	l.wantPushed(idA)
 }
 
 // What a node cannot number it hands to nobody, and nobody loses a place.
 func TestCountersUsedUpInLine(t *testing.T) {
 	l := newLine(t)
-	l.want(node.Held, waits(waiterA, clientA, idA, node.Exclusive, 1))
-	l.node.SetField(keys.Tokens(), shard, format(node.MaxExact-1))
-	l.want(node.Done, release(idC))
+	l.want(protocol.Held, waits(waiterA, clientA, idA, protocol.Exclusive, 1))
+	l.node.SetField(keys.Tokens(), shard, format(protocol.MaxExact-1))
+	l.want(protocol.Done, release(idC))
 	l.wantPushed()
 	l.node.SetField(keys.Tokens(), shard, "5")
-	if a := l.want(node.Granted, waits(waiterA, clientA, idA, node.Exclusive, 2)); a.Ticket == 0 {
+	if a := l.want(protocol.Granted, waits(waiterA, clientA, idA, protocol.Exclusive, 2)); a.Ticket == 0 {
 		t.Errorf("%+v", a)
 	}
 }
 
 func TestNumbersOfALine(t *testing.T) {
 	l := newLine(t)
-	op := waits(waiterA, clientA, idA, node.Exclusive, node.MaxExact)
-	l.want(node.Failed, op)
-	op.Place.Beat, op.Place.Ticket = 1, node.MaxExact
-	l.want(node.Failed, op)
+	op := waits(waiterA, clientA, idA, protocol.Exclusive, protocol.MaxExact)
+	l.want(protocol.Failed, op)
+	op.Place.Beat, op.Place.Ticket = 1, protocol.MaxExact
+	l.want(protocol.Failed, op)
 	back := release(idC)
-	back.NewID, back.Rest, back.Place = idA, -1, node.Place{Waiter: waiterA, Client: clientA, Beat: 1}
-	l.want(node.Failed, back)
-	l.want(node.Held, node.Op{Kind: node.Inspect})
+	back.NewID, back.Rest, back.Place = idA, -1, protocol.Place{Waiter: waiterA, Client: clientA, Beat: 1}
+	l.want(protocol.Failed, back)
+	l.want(protocol.Held, protocol.Op{Kind: protocol.Inspect})
 	// No ticket is too large to come behind.
-	op.Place.Ticket = node.MaxExact - 1
-	l.want(node.Held, op)
-	if a := l.want(node.Held, waits(waiterB, clientA, idB, node.Exclusive, 1)); a.Ticket != node.MaxExact-1 {
+	op.Place.Ticket = protocol.MaxExact - 1
+	l.want(protocol.Held, op)
+	if a := l.want(protocol.Held, waits(waiterB, clientA, idB, protocol.Exclusive, 1)); a.Ticket != protocol.MaxExact-1 {
 		t.Errorf("%+v", a)
 	}
 }
@@ -198,15 +198,15 @@ func TestNumbersOfALine(t *testing.T) {
 func TestLineOfAnotherType(t *testing.T) {
 	l := newLine(t)
 	l.node.Set(keys.Waiters("x"), Value{Text: "no hash"})
-	for _, op := range []node.Op{release(idC), waits(waiterA, clientA, idA, node.Exclusive, 1), {Kind: node.Acquire, ID: idA, TTL: 800}} {
-		l.want(node.WrongType, op)
+	for _, op := range []protocol.Op{release(idC), waits(waiterA, clientA, idA, protocol.Exclusive, 1), {Kind: protocol.Acquire, ID: idA, TTL: 800}} {
+		l.want(protocol.WrongType, op)
 	}
-	l.want(node.Done, node.Op{Kind: node.Extend, ID: idC, TTL: 900})
-	l.want(node.WrongType, node.Op{Kind: node.Extend, ID: idA, TTL: 900}) // who held, waited with which ticket?
+	l.want(protocol.Done, protocol.Op{Kind: protocol.Extend, ID: idC, TTL: 900})
+	l.want(protocol.WrongType, protocol.Op{Kind: protocol.Extend, ID: idA, TTL: 900}) // who held, waited with which ticket?
 	l.node.Delete(keys.Waiters("x"))
-	l.want(node.Done, release(idC))
-	l.want(node.Granted, shared(idA))
+	l.want(protocol.Done, release(idC))
+	l.want(protocol.Granted, shared(idA))
 	l.node.Set(keys.Readers("x"), Value{Text: "no zset"})
-	l.want(node.WrongType, release(idA))
-	l.want(node.WrongType, node.Op{Kind: node.Inspect})
+	l.want(protocol.WrongType, release(idA))
+	l.want(protocol.WrongType, protocol.Op{Kind: protocol.Inspect})
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 const (
@@ -17,24 +17,24 @@ const (
 	now    = int64(1785000000_000_000) // µs
 	nowMS  = now / 1000
 	maxTTL = 1000 // ms
-	limit  = uint64(now + node.ClockSlack*1000)
+	limit  = uint64(now + protocol.ClockSlack*1000)
 )
 
 var (
-	keys     = node.Keyspace{Namespace: "redlock"}
-	conf     = node.Conf{Epoch: 1, Protocol: 1, N: 3, Q: 2, MaxTTL: maxTTL, Members: "m"}
+	keys     = protocol.Keyspace{Namespace: "redlock"}
+	conf     = protocol.Conf{Epoch: 1, Protocol: 1, N: 3, Q: 2, MaxTTL: maxTTL, Members: "m"}
 	guard    = conf.Guard("r1")
 	leaseKey = keys.Lease("x")
-	shard    = format(uint64(node.Shard("x")))
+	shard    = format(uint64(protocol.Shard("x")))
 )
 
-func call(ops ...node.Op) *node.Call {
+func call(ops ...protocol.Op) *protocol.Call {
 	for i := range ops {
 		if ops[i].Name == "" {
 			ops[i].Name = "x"
 		}
 	}
-	return &node.Call{Keys: keys, Guard: guard, MaxTTL: maxTTL, Ops: ops}
+	return &protocol.Call{Keys: keys, Guard: guard, MaxTTL: maxTTL, Ops: ops}
 }
 
 // state is a node's data in a form to compare: the lease of x with its
@@ -52,31 +52,31 @@ func state(n *Node) string {
 // The rules, one line each: what is stored for x, the operation, the answer,
 // what is stored then. A, B and C stand for attempt ids.
 func TestRules(t *testing.T) {
-	acquire := node.Op{Kind: node.Acquire, ID: idA, TTL: 300, Proposal: 50}
-	with := func(op node.Op, change func(*node.Op)) node.Op { change(&op); return op }
-	extend := node.Op{Kind: node.Extend, ID: idA, TTL: 300}
-	join := node.Op{Kind: node.Join, ID: idA, TTL: 300, Token: 50, Owner: "o p"}
-	raise := node.Op{Kind: node.Raise, ID: idA, Stored: 7, Token: 50}
-	replace := node.Op{Kind: node.Replace, ID: idA, NewID: idC, TTL: 300, Proposal: 50}
-	release := node.Op{Kind: node.Release, ID: idA}
-	breaks := node.Op{Kind: node.Break, ID: idA}
-	breakNow := node.Op{Kind: node.Break, ID: idA, Now: true}
-	inspect := node.Op{Kind: node.Inspect}
+	acquire := protocol.Op{Kind: protocol.Acquire, ID: idA, TTL: 300, Proposal: 50}
+	with := func(op protocol.Op, change func(*protocol.Op)) protocol.Op { change(&op); return op }
+	extend := protocol.Op{Kind: protocol.Extend, ID: idA, TTL: 300}
+	join := protocol.Op{Kind: protocol.Join, ID: idA, TTL: 300, Token: 50, Owner: "o p"}
+	raise := protocol.Op{Kind: protocol.Raise, ID: idA, Stored: 7, Token: 50}
+	replace := protocol.Op{Kind: protocol.Replace, ID: idA, NewID: idC, TTL: 300, Proposal: 50}
+	release := protocol.Op{Kind: protocol.Release, ID: idA}
+	breaks := protocol.Op{Kind: protocol.Break, ID: idA}
+	breakNow := protocol.Op{Kind: protocol.Break, ID: idA, Now: true}
+	inspect := protocol.Op{Kind: protocol.Inspect}
 
 	for _, test := range []struct {
 		rule   string
 		stored string // of x: value and remaining time, -1 for no end; empty for none
 		f      string // the shard's counter
-		op     node.Op
+		op     protocol.Op
 		answer string
 		after  string
 	}{
 		{"blank", "", "", acquire, "granted 50", "A:50 300 F50"},
 		{"the proposal was given out", "", "70", acquire, "granted 71", "A:71 300 F71"},
-		{"a proposal ahead of the clock is clamped", "", "", with(acquire, func(op *node.Op) { op.Proposal = 1 << 52 }), "granted limit", "A:limit 300 Flimit"},
+		{"a proposal ahead of the clock is clamped", "", "", with(acquire, func(op *protocol.Op) { op.Proposal = 1 << 52 }), "granted limit", "A:limit 300 Flimit"},
 		{"the counter may lead the clock", "", "8999999999999999", acquire, "granted 9000000000000000", "A:9000000000000000 300 F9000000000000000"},
 		{"a counter that is used up", "", "9007199254740991", acquire, "bad", "- F9007199254740991"},
-		{"owner label", "", "", with(acquire, func(op *node.Op) { op.Owner = "o p" }), "granted 50", "A:50 o p 300 F50"},
+		{"owner label", "", "", with(acquire, func(op *protocol.Op) { op.Owner = "o p" }), "granted 50", "A:50 o p 300 F50"},
 		{"own lease: its number, its time raised", "A:7 100", "7", acquire, "granted 7", "A:7 300 F50"},
 		{"own lease: never shortened", "A:7 500", "7", acquire, "granted 7", "A:7 500 F50"},
 		{"held", "B:7 o p 100", "7", acquire, "held 50 100 B o p", "B:7 o p 100 F50"},
@@ -85,13 +85,13 @@ func TestRules(t *testing.T) {
 		{"more time than a lease has is cut", "B:7 1251", "", acquire, "held 50 1000 B", "B:7 1000 F50"},
 		{"a little more is not", "B:7 1250", "", acquire, "held 50 1250 B", "B:7 1250 F50"},
 		{"no end is cut", "~broken B:7 -1", "", acquire, "broken 50 1000 B", "~broken B:7 1000 F50"},
-		{"stale", "", "", with(acquire, func(op *node.Op) { op.NotAfter = now - 1 }), "stale", "- F"},
-		{"just in time", "", "", with(acquire, func(op *node.Op) { op.NotAfter = now }), "granted 50", "A:50 300 F50"},
-		{"no ttl", "", "", with(acquire, func(op *node.Op) { op.TTL = 0 }), "bad", "- F"},
-		{"a number too large", "", "", with(acquire, func(op *node.Op) { op.Proposal = node.MaxExact }), "bad", "- F"},
-		{"a counter behind what was seen", "", "70", with(acquire, func(op *node.Op) { op.Seen = 71 }), "went back", "- F70"},
-		{"a counter as it was seen", "", "70", with(acquire, func(op *node.Op) { op.Seen = 70 }), "granted 71", "A:71 300 F71"},
-		{"a raise of a counter behind what was seen", "A:7 100", "7", with(raise, func(op *node.Op) { op.Seen = 9 }), "went back", "A:7 100 F7"},
+		{"stale", "", "", with(acquire, func(op *protocol.Op) { op.NotAfter = now - 1 }), "stale", "- F"},
+		{"just in time", "", "", with(acquire, func(op *protocol.Op) { op.NotAfter = now }), "granted 50", "A:50 300 F50"},
+		{"no ttl", "", "", with(acquire, func(op *protocol.Op) { op.TTL = 0 }), "bad", "- F"},
+		{"a number too large", "", "", with(acquire, func(op *protocol.Op) { op.Proposal = protocol.MaxExact }), "bad", "- F"},
+		{"a counter behind what was seen", "", "70", with(acquire, func(op *protocol.Op) { op.Seen = 71 }), "went back", "- F70"},
+		{"a counter as it was seen", "", "70", with(acquire, func(op *protocol.Op) { op.Seen = 70 }), "granted 71", "A:71 300 F71"},
+		{"a raise of a counter behind what was seen", "A:7 100", "7", with(raise, func(op *protocol.Op) { op.Seen = 9 }), "went back", "A:7 100 F7"},
 		{"a counter that is none", "", "0x10", acquire, "bad", "- F0x10"},
 
 		{"extend", "A:7 o 100", "", extend, "done", "A:7 o 300 F"},
@@ -160,7 +160,7 @@ func TestRules(t *testing.T) {
 func introduced(t *testing.T) *Node {
 	t.Helper()
 	n := New("r1")
-	if h := n.Hello(node.Hello{Keys: keys, Conf: conf, Intent: node.Declare}, now); h.Standing != node.StandingNew || h.Guard != guard {
+	if h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Intent: protocol.Declare}, now); h.Standing != protocol.StandingNew || h.Guard != guard {
 		t.Fatalf("%+v", h)
 	}
 	return n
@@ -170,16 +170,16 @@ func expand(text string) string {
 	return strings.NewReplacer("A:", idA+":", "B:", idB+":", "C:", idC+":").Replace(text)
 }
 
-func describe(a node.Answer) string {
+func describe(a protocol.Answer) string {
 	text := a.Code.String()
 	switch a.Code {
-	case node.Granted:
+	case protocol.Granted:
 		text += fmt.Sprintf(" %d", a.Token)
-	case node.Failed:
+	case protocol.Failed:
 		return "bad"
-	case node.Held, node.Broken:
+	case protocol.Held, protocol.Broken:
 		text += strings.TrimSuffix(fmt.Sprintf(" %d %d %s %s", a.Token, a.Remaining, a.Holder, a.Owner), " ")
-	case node.Foreign:
+	case protocol.Foreign:
 		text += fmt.Sprintf(" %d %d", a.Token, a.Remaining)
 	}
 	return strings.NewReplacer(idA, "A", idB, "B", idC, "C", fmt.Sprint(limit), "limit").Replace(text)
@@ -199,14 +199,14 @@ func TestValuesThatAreOurs(t *testing.T) {
 }
 
 func TestNoGuardNoGrant(t *testing.T) {
-	kinds := []node.Kind{node.Acquire, node.Extend, node.Join, node.Raise, node.Replace, node.Release, node.Break, node.Inspect}
-	for name, spoil := range map[string]func(*Node, *node.Call){
-		"blank":           func(n *Node, _ *node.Call) { n.Flush() },
-		"another process": func(n *Node, _ *node.Call) { n.Restart("r2", true) },
-		"a longer run id": func(n *Node, _ *node.Call) { n.Restart("r11", true) },
-		"another conf":    func(_ *Node, c *node.Call) { c.Guard += "x" },
-		"nothing wanted":  func(n *Node, c *node.Call) { n.Flush(); c.Guard = "" },
-		"no process": func(n *Node, c *node.Call) {
+	kinds := []protocol.Kind{protocol.Acquire, protocol.Extend, protocol.Join, protocol.Raise, protocol.Replace, protocol.Release, protocol.Break, protocol.Inspect}
+	for name, spoil := range map[string]func(*Node, *protocol.Call){
+		"blank":           func(n *Node, _ *protocol.Call) { n.Flush() },
+		"another process": func(n *Node, _ *protocol.Call) { n.Restart("r2", true) },
+		"a longer run id": func(n *Node, _ *protocol.Call) { n.Restart("r11", true) },
+		"another conf":    func(_ *Node, c *protocol.Call) { c.Guard += "x" },
+		"nothing wanted":  func(n *Node, c *protocol.Call) { n.Flush(); c.Guard = "" },
+		"no process": func(n *Node, c *protocol.Call) {
 			n.Restart("", true)
 			n.Set(keys.Guard(), Value{Text: "|x"})
 			c.Guard = "|x"
@@ -215,11 +215,11 @@ func TestNoGuardNoGrant(t *testing.T) {
 		for _, kind := range kinds {
 			n := introduced(t)
 			n.Set(leaseKey, Value{Text: idA + ":7", Expires: nowMS + 100})
-			c := call(node.Op{Kind: kind, ID: idA, NewID: idC, TTL: 300, Stored: 7, Token: 50})
+			c := call(protocol.Op{Kind: kind, ID: idA, NewID: idC, TTL: 300, Stored: 7, Token: 50})
 			spoil(n, c)
 			before := n.AppendState(nil, now)
 			r := n.Apply(c, now)
-			if (r.Answers[0].Code == node.NoGuard) != kind.Guarded() {
+			if (r.Answers[0].Code == protocol.NoGuard) != kind.Guarded() {
 				t.Errorf("%s: kind %d: %v", name, kind, r.Answers[0].Code)
 			}
 			if kind.Guarded() && !bytes.Equal(before, n.AppendState(nil, now)) {
@@ -232,15 +232,15 @@ func TestNoGuardNoGrant(t *testing.T) {
 // Tokens of one call differ, and what failed does not lower them.
 func TestCountersOfACall(t *testing.T) {
 	n := introduced(t)
-	n.SetField(keys.Tokens(), node.FloorField, "100")
+	n.SetField(keys.Tokens(), protocol.FloorField, "100")
 	a := n.Apply(call(
-		node.Op{Kind: node.Acquire, ID: idA, TTL: 300},
-		node.Op{Kind: node.Release, ID: idA},
-		node.Op{Kind: node.Acquire, ID: idB, TTL: 300},
-		node.Op{Kind: node.Raise, ID: idB, Stored: 102, Token: 200},
-		node.Op{Kind: node.Acquire, ID: idC, TTL: 300},
+		protocol.Op{Kind: protocol.Acquire, ID: idA, TTL: 300},
+		protocol.Op{Kind: protocol.Release, ID: idA},
+		protocol.Op{Kind: protocol.Acquire, ID: idB, TTL: 300},
+		protocol.Op{Kind: protocol.Raise, ID: idB, Stored: 102, Token: 200},
+		protocol.Op{Kind: protocol.Acquire, ID: idC, TTL: 300},
 	), now).Answers
-	if a[0].Token != 101 || a[2].Token != 102 || a[3].Code != node.Done || a[4].Code != node.Held || a[4].Token != 201 {
+	if a[0].Token != 101 || a[2].Token != 102 || a[3].Code != protocol.Done || a[4].Code != protocol.Held || a[4].Token != 201 {
 		t.Errorf("%+v", a)
 	}
 	if f, _ := n.Field(keys.Tokens(), shard); f != "201" {
@@ -251,16 +251,16 @@ func TestCountersOfACall(t *testing.T) {
 func TestWrongTypes(t *testing.T) {
 	n := introduced(t)
 	n.SetField(leaseKey, "a", "b")
-	for kind := node.Acquire; kind <= node.Inspect; kind++ {
-		a := n.Apply(call(node.Op{Kind: kind, ID: idA, NewID: idC, TTL: 300, Stored: 7}), now).Answers[0]
-		if a.Code != node.WrongType {
+	for kind := protocol.Acquire; kind <= protocol.Inspect; kind++ {
+		a := n.Apply(call(protocol.Op{Kind: kind, ID: idA, NewID: idC, TTL: 300, Stored: 7}), now).Answers[0]
+		if a.Code != protocol.WrongType {
 			t.Errorf("kind %d: %+v", kind, a)
 		}
 	}
 	n.Delete(leaseKey)
 	n.Set(keys.Tokens(), Value{Text: "x"})
-	a := n.Apply(call(node.Op{Kind: node.Acquire, ID: idA, TTL: 300}, node.Op{Kind: node.Inspect}), now).Answers
-	if a[0].Code != node.Failed || a[1].Code != node.Absent {
+	a := n.Apply(call(protocol.Op{Kind: protocol.Acquire, ID: idA, TTL: 300}, protocol.Op{Kind: protocol.Inspect}), now).Answers
+	if a[0].Code != protocol.Failed || a[1].Code != protocol.Absent {
 		t.Errorf("%+v", a)
 	}
 }
@@ -281,12 +281,12 @@ func TestExpiry(t *testing.T) {
 
 func TestCloneAndState(t *testing.T) {
 	n := introduced(t)
-	n.Apply(call(node.Op{Kind: node.Acquire, ID: idA, TTL: 300}), now)
+	n.Apply(call(protocol.Op{Kind: protocol.Acquire, ID: idA, TTL: 300}), now)
 	c := n.Clone()
 	if !bytes.Equal(n.AppendState(nil, now), c.AppendState(nil, now)) {
 		t.Error("a clone differs")
 	}
-	c.Apply(call(node.Op{Kind: node.Acquire, ID: idB, TTL: 300, Name: "y"}), now)
+	c.Apply(call(protocol.Op{Kind: protocol.Acquire, ID: idB, TTL: 300, Name: "y"}), now)
 	c.Restart("r2", true)
 	if bytes.Equal(n.AppendState(nil, now), c.AppendState(nil, now)) {
 		t.Error("different nodes look the same")
@@ -296,7 +296,7 @@ func TestCloneAndState(t *testing.T) {
 	}
 	// Only remaining times count, and what has expired does not.
 	late := introduced(t)
-	late.Apply(call(node.Op{Kind: node.Acquire, ID: idA, TTL: 300}), now+5000)
+	late.Apply(call(protocol.Op{Kind: protocol.Acquire, ID: idA, TTL: 300}), now+5000)
 	if !bytes.Equal(n.AppendState(nil, now), late.AppendState(nil, now+5000)) {
 		t.Error("the absolute time is part of the state")
 	}
@@ -315,7 +315,7 @@ func TestScanWhileKeysComeAndGo(t *testing.T) {
 		n.Set(keys.Lease(name), Value{Text: idA + ":1"})
 	}
 	n.Set(keys.Lease("b2"), Value{Text: idA + ":1", Expires: now / 1000})
-	scan := node.Scan{Keys: keys, Pattern: "*", Count: 2}
+	scan := protocol.Scan{Keys: keys, Pattern: "*", Count: 2}
 	var names []string
 	for pages := 0; ; pages++ {
 		r := n.Scan(scan, now+1e6)
@@ -329,7 +329,7 @@ func TestScanWhileKeysComeAndGo(t *testing.T) {
 	if got := strings.Join(names, " "); got != "a b d" && got != "b d e" {
 		t.Errorf("found %s", got)
 	}
-	if r := n.Scan(node.Scan{Keys: keys, Pattern: "[", Count: 2}, now); len(r.Names) > 0 {
+	if r := n.Scan(protocol.Scan{Keys: keys, Pattern: "[", Count: 2}, now); len(r.Names) > 0 {
 		t.Errorf("a pattern that is none matches %q", r.Names)
 	}
 }

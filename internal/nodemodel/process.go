@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // process is what a server says of itself, whatever data it has.
@@ -24,7 +24,7 @@ type process struct {
 }
 
 // life is the process in its present term as a master.
-func (p process) life() string { return node.Life(p.runID, p.replID2) }
+func (p process) life() string { return protocol.Life(p.runID, p.replID2) }
 
 // note is what a hello notes of the process.
 func (p process) note() string { return fmt.Sprintf("%s %s %d", p.life(), p.replID, p.received) }
@@ -81,7 +81,7 @@ const (
 )
 
 // notedMark is the last word of what is noted.
-func (n *Node) notedMark(keys node.Keyspace) string {
+func (n *Node) notedMark(keys protocol.Keyspace) string {
 	note := n.strings[keys.Process()].Text
 	if strings.HasSuffix(note, logged) || strings.HasSuffix(note, unlogged) {
 		return note[len(note)-2:]
@@ -91,14 +91,14 @@ func (n *Node) notedMark(keys node.Keyspace) string {
 
 // wasMarked reports whether the process was marked as durable when it was last greeted. An
 // earlier version of ours removes the mark also where the log does not take that in.
-func (n *Node) wasMarked(keys node.Keyspace) bool {
+func (n *Node) wasMarked(keys protocol.Keyspace) bool {
 	return strings.HasPrefix(n.strings[keys.Process()].Text, n.Life()+" ") && n.notedMark(keys) != notMarked
 }
 
 // current reads the guard, and whether the process still has the data that it was
 // written for: see process.lua.
-func (n *Node) current(keys node.Keyspace, shown string) (guard node.Guard, known, same bool) {
-	guard, known = node.ParseGuard(shown)
+func (n *Node) current(keys protocol.Keyspace, shown string) (guard protocol.Guard, known, same bool) {
+	guard, known = protocol.ParseGuard(shown)
 	noted := strings.SplitN(n.strings[keys.Process()].Text, " ", 3)
 	var at, had string
 	if len(noted) == 3 && noted[0] == guard.Life {
@@ -121,7 +121,7 @@ func (n *Node) current(keys node.Keyspace, shown string) (guard node.Guard, know
 // mayGrant tells whether a hello has seen the process in its present term as a master, and
 // that it writes its log if it is marked as durable. An earlier version of ours notes
 // nothing.
-func (n *Node) mayGrant(keys node.Keyspace) bool {
+func (n *Node) mayGrant(keys protocol.Keyspace) bool {
 	note, ok := n.strings[keys.Process()]
 	return !ok || strings.HasPrefix(note.Text, n.Life()+" "+n.process.replID+" ") &&
 		!strings.HasSuffix(note.Text, unlogged) && (n.process.logs || !strings.HasSuffix(note.Text, logged))

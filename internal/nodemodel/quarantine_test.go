@@ -3,15 +3,15 @@ package nodemodel
 import (
 	"testing"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 const nonce = "5f"
 
-var inQuarantine = node.Guard{Life: "r1", Nonce: nonce, Conf: conf.String()}.String()
+var inQuarantine = protocol.Guard{Life: "r1", Nonce: nonce, Conf: conf.String()}.String()
 
 func blankQuarantine(life string) string {
-	return node.Guard{Life: life, Nonce: nonce, Conf: node.NoConf}.String()
+	return protocol.Guard{Life: life, Nonce: nonce, Conf: protocol.NoConf}.String()
 }
 
 // What a hello finds and leaves, one line each.
@@ -23,45 +23,45 @@ func TestHello(t *testing.T) {
 	for _, test := range []struct {
 		rule     string
 		shown    string // empty for a blank node
-		intent   node.Intent
+		intent   protocol.Intent
 		suspect  string
-		standing node.Standing
+		standing protocol.Standing
 		after    string // empty for a blank node, "=" for no change
 	}{
-		{"blank", "", node.Greet, "", node.StandingQuarantined, blankQuarantine("r1")},
-		{"blank, a look", "", node.Look, "", node.StandingNew, ""},
-		{"blank, declared", "", node.Declare, "", node.StandingNew, guard},
-		{"known", guard, node.Greet, "", node.StandingOK, "="},
-		{"known, declared again", guard, node.Declare, "", node.StandingOK, "="},
-		{"the epoch is the node's to say", next.Guard("r1"), node.Greet, "", node.StandingOK, "="},
-		{"an older protocol", older.Guard("r1"), node.Greet, "", node.StandingOK, "="},
-		{"another configuration", other.Guard("r1"), node.Greet, "", node.StandingMismatch, "="},
-		{"another configuration, declared", other.Guard("r1"), node.Declare, "", node.StandingMismatch, "="},
-		{"another process", conf.Guard("r0"), node.Greet, "", node.StandingQuarantined, inQuarantine},
-		{"another process, a look", conf.Guard("r0"), node.Look, "", node.StandingQuarantined, "="},
-		{"another process is not declared", conf.Guard("r0"), node.Declare, "", node.StandingQuarantined, inQuarantine},
-		{"another process and configuration", other.Guard("r0"), node.Greet, "", node.StandingMismatch,
-			node.Guard{Life: "r1", Nonce: nonce, Conf: other.String()}.String()},
-		{"the quarantine of another process", node.Guard{Life: "r0", Nonce: "77", Conf: conf.String()}.String(), node.Greet, "",
-			node.StandingQuarantined, inQuarantine},
-		{"in quarantine: it keeps its name", node.Guard{Life: "r1", Nonce: "77", Conf: conf.String()}.String(), node.Greet, "",
-			node.StandingQuarantined, "="},
-		{"in quarantine, without configuration", node.Guard{Life: "r1", Nonce: "77", Conf: node.NoConf}.String(), node.Greet, "",
-			node.StandingQuarantined, "="},
-		{"in quarantine, without configuration, declared", node.Guard{Life: "r1", Nonce: "77", Conf: node.NoConf}.String(), node.Declare, "",
-			node.StandingNew, guard},
-		{"in quarantine with another configuration", node.Guard{Life: "r1", Nonce: "77", Conf: other.String()}.String(), node.Greet, "",
-			node.StandingMismatch, "="},
-		{"suspected", guard, node.Suspect, guard, node.StandingQuarantined, inQuarantine},
-		{"suspected too late", guard, node.Suspect, conf.Guard("r0"), node.StandingOK, "="},
-		{"junk", "junk", node.Greet, "", node.StandingMismatch, "="},
-		{"junk, declared", "junk", node.Declare, "", node.StandingMismatch, "="},
+		{"blank", "", protocol.Greet, "", protocol.StandingQuarantined, blankQuarantine("r1")},
+		{"blank, a look", "", protocol.Look, "", protocol.StandingNew, ""},
+		{"blank, declared", "", protocol.Declare, "", protocol.StandingNew, guard},
+		{"known", guard, protocol.Greet, "", protocol.StandingOK, "="},
+		{"known, declared again", guard, protocol.Declare, "", protocol.StandingOK, "="},
+		{"the epoch is the node's to say", next.Guard("r1"), protocol.Greet, "", protocol.StandingOK, "="},
+		{"an older protocol", older.Guard("r1"), protocol.Greet, "", protocol.StandingOK, "="},
+		{"another configuration", other.Guard("r1"), protocol.Greet, "", protocol.StandingMismatch, "="},
+		{"another configuration, declared", other.Guard("r1"), protocol.Declare, "", protocol.StandingMismatch, "="},
+		{"another process", conf.Guard("r0"), protocol.Greet, "", protocol.StandingQuarantined, inQuarantine},
+		{"another process, a look", conf.Guard("r0"), protocol.Look, "", protocol.StandingQuarantined, "="},
+		{"another process is not declared", conf.Guard("r0"), protocol.Declare, "", protocol.StandingQuarantined, inQuarantine},
+		{"another process and configuration", other.Guard("r0"), protocol.Greet, "", protocol.StandingMismatch,
+			protocol.Guard{Life: "r1", Nonce: nonce, Conf: other.String()}.String()},
+		{"the quarantine of another process", protocol.Guard{Life: "r0", Nonce: "77", Conf: conf.String()}.String(), protocol.Greet, "",
+			protocol.StandingQuarantined, inQuarantine},
+		{"in quarantine: it keeps its name", protocol.Guard{Life: "r1", Nonce: "77", Conf: conf.String()}.String(), protocol.Greet, "",
+			protocol.StandingQuarantined, "="},
+		{"in quarantine, without configuration", protocol.Guard{Life: "r1", Nonce: "77", Conf: protocol.NoConf}.String(), protocol.Greet, "",
+			protocol.StandingQuarantined, "="},
+		{"in quarantine, without configuration, declared", protocol.Guard{Life: "r1", Nonce: "77", Conf: protocol.NoConf}.String(), protocol.Declare, "",
+			protocol.StandingNew, guard},
+		{"in quarantine with another configuration", protocol.Guard{Life: "r1", Nonce: "77", Conf: other.String()}.String(), protocol.Greet, "",
+			protocol.StandingMismatch, "="},
+		{"suspected", guard, protocol.Suspect, guard, protocol.StandingQuarantined, inQuarantine},
+		{"suspected too late", guard, protocol.Suspect, conf.Guard("r0"), protocol.StandingOK, "="},
+		{"junk", "junk", protocol.Greet, "", protocol.StandingMismatch, "="},
+		{"junk, declared", "junk", protocol.Declare, "", protocol.StandingMismatch, "="},
 	} {
 		n := New("r1")
 		if test.shown != "" {
 			n.Set(keys.Guard(), Value{Text: test.shown})
 		}
-		h := n.Hello(node.Hello{Keys: keys, Conf: conf, Intent: test.intent, Nonce: nonce, Suspect: test.suspect}, now)
+		h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Intent: test.intent, Nonce: nonce, Suspect: test.suspect}, now)
 		v, _ := n.Get(keys.Guard(), now)
 		want := test.after
 		if want == "=" {
@@ -70,7 +70,7 @@ func TestHello(t *testing.T) {
 		if h.Standing != test.standing || v.Text != want {
 			t.Errorf("%s: %s, then %q, want %s, %q", test.rule, h.Standing, v.Text, test.standing, want)
 		}
-		if test.intent != node.Look && (h.Guard != want || h.Changed != (want != test.shown) || h.Changed && h.Previous != test.shown) {
+		if test.intent != protocol.Look && (h.Guard != want || h.Changed != (want != test.shown) || h.Changed && h.Previous != test.shown) {
 			t.Errorf("%s: %+v", test.rule, h)
 		}
 	}
@@ -81,69 +81,69 @@ const master = "abcdefabcdefabcdefabcdef"
 // A promoted replica may be behind itself. That is noticed once for each promotion,
 // however long nobody has looked, and not when a server frees its backlog.
 func TestPromotionIsANewLife(t *testing.T) {
-	hello := func(n *Node) node.HelloReply {
-		return n.Hello(node.Hello{Keys: keys, Conf: conf, Nonce: nonce}, now)
+	hello := func(n *Node) protocol.HelloReply {
+		return n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: nonce}, now)
 	}
-	acquire := func(n *Node) node.Code {
-		c := call(node.Op{Kind: node.Acquire, ID: idA, TTL: 300})
+	acquire := func(n *Node) protocol.Code {
+		c := call(protocol.Op{Kind: protocol.Acquire, ID: idA, TTL: 300})
 		c.Guard = conf.Guard(n.Life())
 		return n.Apply(c, now).Answers[0].Code
 	}
 	sitOut := func(n *Node) {
-		if r := n.Watch(node.Watch{Keys: keys, Guard: hello(n).Guard, Lift: true}, now); !r.Lifted {
+		if r := n.Watch(protocol.Watch{Keys: keys, Guard: hello(n).Guard, Lift: true}, now); !r.Lifted {
 			t.Errorf("%+v", r)
 		}
 	}
 	for name, test := range map[string]struct {
 		happens func(*Node)
-		want    node.Standing
+		want    protocol.Standing
 		life    string
 	}{
-		"promoted":                 {func(n *Node) { n.Promote(master) }, node.StandingQuarantined, "r1.abcdefabcdef"},
-		"promoted long ago":        {func(n *Node) { n.Promote(master); n.FreeBacklog() }, node.StandingQuarantined, "r1"},
-		"never promoted":           {(*Node).FreeBacklog, node.StandingOK, "r1"},
-		"promoted, and sat it out": {func(n *Node) { n.Promote(master); sitOut(n); n.FreeBacklog() }, node.StandingOK, "r1"},
+		"promoted":                 {func(n *Node) { n.Promote(master) }, protocol.StandingQuarantined, "r1.abcdefabcdef"},
+		"promoted long ago":        {func(n *Node) { n.Promote(master); n.FreeBacklog() }, protocol.StandingQuarantined, "r1"},
+		"never promoted":           {(*Node).FreeBacklog, protocol.StandingOK, "r1"},
+		"promoted, and sat it out": {func(n *Node) { n.Promote(master); sitOut(n); n.FreeBacklog() }, protocol.StandingOK, "r1"},
 		"promoted by the same master again": {func(n *Node) {
 			n.Promote(master)
 			sitOut(n)
 			n.Promote(master)
-		}, node.StandingQuarantined, "r1.abcdefabcdef"},
+		}, protocol.StandingQuarantined, "r1.abcdefabcdef"},
 		"and that long ago": {func(n *Node) {
 			n.Promote(master)
 			sitOut(n)
 			n.Promote(master)
 			n.FreeBacklog()
-		}, node.StandingQuarantined, "r1"},
+		}, protocol.StandingQuarantined, "r1"},
 		"a snapshot of a master with a replica": {func(n *Node) {
 			n.Restart("r2", true)
 			n.SetReplication("x", master, 0)
 			sitOut(n)
 			n.FreeBacklog()
-		}, node.StandingOK, "r2"},
+		}, protocol.StandingOK, "r2"},
 		"the same, by an earlier version": {func(n *Node) {
 			n.Restart("r2", true)
 			n.SetReplication("x", master, 0)
 			sitOut(n)
 			n.Delete(keys.Process())
 			n.FreeBacklog()
-		}, node.StandingOK, "r2"},
+		}, protocol.StandingOK, "r2"},
 		"promoted, by an earlier version": {func(n *Node) {
 			n.Promote(master)
 			sitOut(n)
 			n.Delete(keys.Process())
 			n.FreeBacklog()
-		}, node.StandingQuarantined, "r1"},
+		}, protocol.StandingQuarantined, "r1"},
 	} {
 		n := introduced(t)
 		test.happens(n)
-		if code := acquire(n); code != node.NoGuard {
+		if code := acquire(n); code != protocol.NoGuard {
 			t.Errorf("%s: %v before anybody has looked", name, code)
 		}
-		look := n.Hello(node.Hello{Keys: keys, Conf: conf, Nonce: nonce, Intent: node.Look}, now)
+		look := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: nonce, Intent: protocol.Look}, now)
 		if h := hello(n); h.Standing != test.want || h.Life != test.life || h.Guard != look.Guard {
 			t.Errorf("%s: %+v, looked like %+v", name, h, look)
 		}
-		if votes := acquire(n) == node.Granted; votes != (test.want == node.StandingOK) {
+		if votes := acquire(n) == protocol.Granted; votes != (test.want == protocol.StandingOK) {
 			t.Errorf("%s: votes: %v", name, votes)
 		}
 	}
@@ -153,10 +153,10 @@ func TestPromotionIsANewLife(t *testing.T) {
 func TestQuarantineOutlastsTheBacklog(t *testing.T) {
 	n := introduced(t)
 	n.Promote(master)
-	h := n.Hello(node.Hello{Keys: keys, Conf: conf, Nonce: nonce}, now)
-	n.Watch(node.Watch{Keys: keys, Guard: h.Guard, Credit: 500}, now)
+	h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: nonce}, now)
+	n.Watch(protocol.Watch{Keys: keys, Guard: h.Guard, Credit: 500}, now)
 	n.FreeBacklog()
-	if h := n.Hello(node.Hello{Keys: keys, Conf: conf, Nonce: "60"}, now); h.Credit != 500 || h.Guard != "quarantine:r1:"+nonce+"|"+conf.String() {
+	if h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: "60"}, now); h.Credit != 500 || h.Guard != "quarantine:r1:"+nonce+"|"+conf.String() {
 		t.Errorf("%+v", h)
 	}
 }
@@ -165,27 +165,27 @@ func TestQuarantineOutlastsTheBacklog(t *testing.T) {
 func TestQuarantineKeepsUpLeases(t *testing.T) {
 	for _, blank := range []bool{false, true} {
 		n := introduced(t)
-		n.Apply(call(node.Op{Kind: node.Acquire, ID: idA, TTL: 300, Proposal: 7}), now)
+		n.Apply(call(protocol.Op{Kind: protocol.Acquire, ID: idA, TTL: 300, Proposal: 7}), now)
 		n.Restart("r2", true)
 		if blank {
 			n.Delete(keys.Guard())
 		}
-		n.Hello(node.Hello{Keys: keys, Conf: conf, Nonce: nonce}, now)
+		n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: nonce}, now)
 		c := call(
-			node.Op{Kind: node.Extend, ID: idA, TTL: 500}, node.Op{Kind: node.Raise, ID: idA, Stored: 7, Token: 50},
-			node.Op{Kind: node.Acquire, ID: idB, TTL: 300, Name: "y"}, node.Op{Kind: node.Join, ID: idB, TTL: 300, Token: 9, Name: "y"},
-			node.Op{Kind: node.Replace, ID: idA, NewID: idC, TTL: 300}, node.Op{Kind: node.Inspect}, node.Op{Kind: node.Release, ID: idA},
+			protocol.Op{Kind: protocol.Extend, ID: idA, TTL: 500}, protocol.Op{Kind: protocol.Raise, ID: idA, Stored: 7, Token: 50},
+			protocol.Op{Kind: protocol.Acquire, ID: idB, TTL: 300, Name: "y"}, protocol.Op{Kind: protocol.Join, ID: idB, TTL: 300, Token: 9, Name: "y"},
+			protocol.Op{Kind: protocol.Replace, ID: idA, NewID: idC, TTL: 300}, protocol.Op{Kind: protocol.Inspect}, protocol.Op{Kind: protocol.Release, ID: idA},
 		)
 		c.Guard = conf.Guard("r2")
-		want := []node.Code{node.Done, node.Done, node.NoGuard, node.NoGuard, node.NoGuard, node.Held, node.Done}
+		want := []protocol.Code{protocol.Done, protocol.Done, protocol.NoGuard, protocol.NoGuard, protocol.NoGuard, protocol.Held, protocol.Done}
 		if blank { // it may have had another configuration
-			want[0], want[1] = node.NoGuard, node.NoGuard
+			want[0], want[1] = protocol.NoGuard, protocol.NoGuard
 		}
 		for i, a := range n.Apply(c, now).Answers {
 			if a.Code != want[i] {
 				t.Errorf("blank %v, operation %d: %v, want %v", blank, i, a.Code, want[i])
 			}
-			if k := c.Ops[i].Kind; k.InQuarantine(blank) != (a.Code != node.NoGuard) {
+			if k := c.Ops[i].Kind; k.InQuarantine(blank) != (a.Code != protocol.NoGuard) {
 				t.Errorf("blank %v, kind %d: %v, and clients expect otherwise", blank, k, a.Code)
 			}
 		}
@@ -194,45 +194,45 @@ func TestQuarantineKeepsUpLeases(t *testing.T) {
 
 func TestCreditAndLift(t *testing.T) {
 	n := introduced(t)
-	n.Apply(call(node.Op{Kind: node.Acquire, ID: idA, TTL: 300, Proposal: 7}), now)
+	n.Apply(call(protocol.Op{Kind: protocol.Acquire, ID: idA, TTL: 300, Proposal: 7}), now)
 	n.Restart("r2", true)
-	shown := n.Hello(node.Hello{Keys: keys, Conf: conf, Nonce: nonce}, now).Guard
-	watch := func(change func(*node.Watch)) node.WatchReply {
-		w := node.Watch{Keys: keys, Guard: shown, Need: 1000, Conf: conf.String(), Floor: 99, ByClock: true}
+	shown := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: nonce}, now).Guard
+	watch := func(change func(*protocol.Watch)) protocol.WatchReply {
+		w := protocol.Watch{Keys: keys, Guard: shown, Need: 1000, Conf: conf.String(), Floor: 99, ByClock: true}
 		change(&w)
 		return n.Watch(w, now)
 	}
-	if r := watch(func(w *node.Watch) { w.Credit = 400 }); !r.Known || r.Credit != 400 {
+	if r := watch(func(w *protocol.Watch) { w.Credit = 400 }); !r.Known || r.Credit != 400 {
 		t.Errorf("first claim: %+v", r)
 	}
-	if r := watch(func(w *node.Watch) { w.Credit = 300 }); r.Credit != 400 {
+	if r := watch(func(w *protocol.Watch) { w.Credit = 300 }); r.Credit != 400 {
 		t.Errorf("a smaller claim: %+v", r)
 	}
-	if r := watch(func(w *node.Watch) { w.Credit, w.Guard = 5000, inQuarantine }); r.Known || r.Credit != 0 {
+	if r := watch(func(w *protocol.Watch) { w.Credit, w.Guard = 5000, inQuarantine }); r.Known || r.Credit != 0 {
 		t.Errorf("of another process: %+v", r)
 	}
-	if r := watch(func(w *node.Watch) { w.Credit, w.Lift = 999, true }); r.Lifted {
+	if r := watch(func(w *protocol.Watch) { w.Credit, w.Lift = 999, true }); r.Lifted {
 		t.Error("lifted too early")
 	}
-	if h := n.Hello(node.Hello{Keys: keys, Conf: conf, Nonce: "77"}, now); h.Credit != 999 || h.Changed {
+	if h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: "77"}, now); h.Credit != 999 || h.Changed {
 		t.Errorf("%+v", h)
 	}
-	if r := watch(func(w *node.Watch) { w.Credit, w.Lift = 1000, true }); !r.Lifted {
+	if r := watch(func(w *protocol.Watch) { w.Credit, w.Lift = 1000, true }); !r.Lifted {
 		t.Fatalf("not lifted: %+v", r)
 	}
-	h := n.Hello(node.Hello{Keys: keys, Conf: conf}, now)
-	if h.Standing != node.StandingOK || !h.ByClock {
+	h := n.Hello(protocol.Hello{Keys: keys, Conf: conf}, now)
+	if h.Standing != protocol.StandingOK || !h.ByClock {
 		t.Errorf("%+v", h)
 	}
-	c := call(node.Op{Kind: node.Acquire, ID: idB, TTL: 300, Name: "y", Proposal: 5})
+	c := call(protocol.Op{Kind: protocol.Acquire, ID: idB, TTL: 300, Name: "y", Proposal: 5})
 	c.Guard = conf.Guard("r2")
 	if a := n.Apply(c, now).Answers[0]; a.Token != 100 || !a.ByClock {
 		t.Errorf("first number above the floor: %+v", a)
 	}
-	if r := n.Tokens(node.Tokens{Keys: keys, Guard: c.Guard}, now); !r.Voting || r.Highest != 100 || !r.ByClock {
+	if r := n.Tokens(protocol.Tokens{Keys: keys, Guard: c.Guard}, now); !r.Voting || r.Highest != 100 || !r.ByClock {
 		t.Errorf("%+v", r)
 	}
-	if r := n.Tokens(node.Tokens{Keys: keys, Guard: guard}, now); r.Voting || r.Highest != 100 {
+	if r := n.Tokens(protocol.Tokens{Keys: keys, Guard: guard}, now); r.Voting || r.Highest != 100 {
 		t.Errorf("%+v", r)
 	}
 }

@@ -3,7 +3,7 @@ package nodemodel
 import (
 	"strings"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // A name that is held shared stores SharedHolder in place of a lease, for as long as
@@ -17,7 +17,7 @@ func (r *run) owned(name, id string) (uint64, bool) {
 	if !ok || id == "" {
 		return 0, false
 	}
-	if value.Text != node.SharedHolder {
+	if value.Text != protocol.SharedHolder {
 		l, ours := parseLease(value.Text)
 		return l.number, ours && l.id == id && !l.broken
 	}
@@ -27,16 +27,16 @@ func (r *run) owned(name, id string) (uint64, bool) {
 	}
 	number, _ := r.node.Field(keys.numbers, id)
 	digits, _, _ := strings.Cut(number, " ")
-	return node.ParseNumber(digits)
+	return protocol.ParseNumber(digits)
 }
 
 // give writes the lease of an attempt that may have the name.
-func (r *run) give(name, id string, mode node.Mode, number uint64, owner string, ttl int64) {
+func (r *run) give(name, id string, mode protocol.Mode, number uint64, owner string, ttl int64) {
 	keys, text := r.keys(name), format(number)
 	if owner != "" {
 		text += " " + owner
 	}
-	if mode == node.Exclusive {
+	if mode == protocol.Exclusive {
 		r.node.Set(keys.lease, Value{Text: id + ":" + text, Expires: r.now/1000 + ttl})
 		return
 	}
@@ -76,7 +76,7 @@ func (r *run) removeReader(name, id string) {
 // isShared reports whether a value is that of a name that is held shared, broken or
 // not.
 func isShared(text string) bool {
-	return text == node.SharedHolder || text == brokenPrefix+node.SharedHolder
+	return text == protocol.SharedHolder || text == brokenPrefix+protocol.SharedHolder
 }
 
 // fitShared has the name be held for as long as the reader that has longest; with
@@ -90,7 +90,7 @@ func (r *run) fitShared(name string) {
 			r.removeReader(name, id)
 			continue
 		}
-		if most := r.now/1000 + r.call.MaxTTL; end > most+node.ClockSlack { // the clock went back
+		if most := r.now/1000 + r.call.MaxTTL; end > most+protocol.ClockSlack { // the clock went back
 			end = most
 			r.node.SetScore(keys.readers, id, uint64(end))
 		}
@@ -103,7 +103,7 @@ func (r *run) fitShared(name string) {
 	}
 	value, held := r.node.get(keys.lease, r.now)
 	if !held {
-		value.Text = node.SharedHolder
+		value.Text = protocol.SharedHolder
 	}
 	last = max(last, r.now/1000+1) // no server takes a remaining time of nothing
 	r.node.Set(keys.lease, Value{Text: value.Text, Expires: last})

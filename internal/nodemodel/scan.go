@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // Scan returns a page of the names of leases at now, in microseconds since
 // 1970. The cursor is the key at which the next page begins.
-func (n *Node) Scan(s node.Scan, now int64) node.ScanReply {
+func (n *Node) Scan(s protocol.Scan, now int64) protocol.ScanReply {
 	keys := slices.Collect(maps.Keys(n.hashes))
 	if s.Keys.Plain { // no lease of ours is a hash
 		keys = nil
@@ -19,12 +19,12 @@ func (n *Node) Scan(s node.Scan, now int64) node.ScanReply {
 	slices.Sort(keys)
 	first, _ := slices.BinarySearch(keys, s.Cursor)
 	keys = keys[first:]
-	var reply node.ScanReply
+	var reply protocol.ScanReply
 	if len(keys) > s.Count {
 		reply.Next = keys[s.Count]
 		keys = keys[:s.Count]
 	}
-	pattern, err := node.ParsePattern(s.Pattern)
+	pattern, err := protocol.ParsePattern(s.Pattern)
 	if err != nil {
 		return reply
 	}
@@ -37,7 +37,7 @@ func (n *Node) Scan(s node.Scan, now int64) node.ScanReply {
 	return reply
 }
 
-func (n *Node) mayBeLease(keys node.Keyspace, key string, now int64) bool {
+func (n *Node) mayBeLease(keys protocol.Keyspace, key string, now int64) bool {
 	value, ok := n.get(key, now)
 	if !keys.Plain {
 		return ok || n.holdsSet(key)

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strconv"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // Value is a string as a server stores it.
@@ -34,7 +34,7 @@ type Node struct {
 	// listening are the clients that hear what is published to them, and pushes what
 	// was published since TakePushes.
 	listening map[string]bool
-	pushes    []node.Push
+	pushes    []protocol.Push
 }
 
 // New returns a blank node.
@@ -264,7 +264,7 @@ func (n *Node) Listen(client string, on bool) {
 }
 
 // TakePushes returns what was published since it was called last.
-func (n *Node) TakePushes() []node.Push {
+func (n *Node) TakePushes() []protocol.Push {
 	pushes := n.pushes
 	n.pushes = nil
 	return pushes

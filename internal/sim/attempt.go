@@ -6,7 +6,7 @@ import (
 
 	"example.com/redlock/internal/answer"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // phase is where an attempt stands: see quorum/attempt.go.
@@ -25,7 +25,7 @@ const (
 // request is what a worker asks for.
 type request struct {
 	name        int
-	mode        node.Mode
+	mode        protocol.Mode
 	ttl         time.Duration
 	minValidity time.Duration
 	noRenew     bool
@@ -54,14 +54,14 @@ type attempt struct {
 
 // lane is an attempt at one node.
 type lane struct {
-	task *task     // under way
-	next []node.Op // wait for task to end
+	task *task         // under way
+	next []protocol.Op // wait for task to end
 	// touched: something that takes was sent. released: a release was handed on
 	// since.
 	touched, released bool
 	freed             bool // the node has answered since that it has no key of ours
 	void              bool // it is certain that the request for a vote was not carried out
-	vote              node.Answer
+	vote              protocol.Answer
 }
 
 func (c *client) newAttempt(r request, id string, decided func(won bool)) *attempt {
@@ -74,7 +74,7 @@ func (c *client) newAttempt(r request, id string, decided func(won bool)) *attem
 }
 
 // start asks all nodes for their votes, with the operation first.
-func (c *client) start(r request, id string, first node.Op, decided func(won bool)) *attempt {
+func (c *client) start(r request, id string, first protocol.Op, decided func(won bool)) *attempt {
 	a := c.newAttempt(r, id, decided)
 	a.round = core.NewRound(core.RoundConfig{
 		Nodes: len(c.peers), Quorum: c.cfg.Quorum, TTL: r.ttl, MinValidity: r.minValidity, Drift: c.cfg.Drift,
@@ -92,7 +92,7 @@ func (c *client) start(r request, id string, first node.Op, decided func(won boo
 }
 
 // refusing is how many nodes would not do what k asks for.
-func (c *client) refusing(k node.Kind) int {
+func (c *client) refusing(k protocol.Kind) int {
 	count := 0
 	for _, p := range c.peers {
 		if p.refuses(k) {
@@ -105,15 +105,15 @@ func (c *client) refusing(k node.Kind) int {
 // acquire begins an attempt with a fresh id.
 func (c *client) acquire(r request, decided func(won bool)) *attempt {
 	id := c.newID()
-	return c.start(r, id, node.Op{
-		Kind: node.Acquire, Name: lockNames[r.name], ID: id, Mode: r.mode, TTL: r.ttl.Milliseconds(), Proposal: c.propose(),
+	return c.start(r, id, protocol.Op{
+		Kind: protocol.Acquire, Name: lockNames[r.name], ID: id, Mode: r.mode, TTL: r.ttl.Milliseconds(), Proposal: c.propose(),
 	}, decided)
 }
 
 // handle is a lease that was moved out.
 type handle struct {
 	name  int
-	mode  node.Mode
+	mode  protocol.Mode
 	id    string
 	token uint64
 }
@@ -122,23 +122,23 @@ type handle struct {
 func (c *client) takeOver(h handle, r request, decided func(won bool)) *attempt {
 	id := c.newID()
 	c.proposer.Saw(h.token)
-	return c.start(r, id, node.Op{
-		Kind: node.Replace, Name: lockNames[h.name], ID: h.id, NewID: id, TTL: r.ttl.Milliseconds(), Proposal: c.propose(),
+	return c.start(r, id, protocol.Op{
+		Kind: protocol.Replace, Name: lockNames[h.name], ID: h.id, NewID: id, TTL: r.ttl.Milliseconds(), Proposal: c.propose(),
 	}, decided)
 }
 
 // send has op carried out at node i, after what is under way there, or waits to be. It
 // takes the place of what asks for the same and has not left.
-func (a *attempt) send(i int, op node.Op) {
+func (a *attempt) send(i int, op protocol.Op) {
 	l := &a.lanes[i]
-	if op.Kind == node.Release && op.ID == a.id && op.NewID == "" {
+	if op.Kind == protocol.Release && op.ID == a.id && op.NewID == "" {
 		l.released = true
 	}
 	if l.task == nil && len(l.next) == 0 {
 		a.submit(i, op)
 		return
 	}
-	same := func(other node.Op) bool { return other.Kind == op.Kind && other.ID == op.ID }
+	same := func(other protocol.Op) bool { return other.Kind == op.Kind && other.ID == op.ID }
 	if at := slices.IndexFunc(l.next, same); at >= 0 {
 		l.next[at] = op
 	} else {
@@ -146,7 +146,7 @@ func (a *attempt) send(i int, op node.Op) {
 	}
 }
 
-func (a *attempt) submit(i int, op node.Op) {
+func (a *attempt) submit(i int, op protocol.Op) {
 	t := &task{op: op, attempt: a, lane: i}
 	a.lanes[i].task = t
 	a.client.peers[i].submit(t)
@@ -157,7 +157,7 @@ func (a *attempt) proceed(i int) {
 	for l := &a.lanes[i]; l.task == nil && len(l.next) > 0; {
 		op := l.next[0]
 		l.next = l.next[1:]
-		if op.Kind == node.Release && !l.touched {
+		if op.Kind == protocol.Release && !l.touched {
 			a.freed(i)
 		} else {
 			a.submit(i, op)
@@ -170,13 +170,13 @@ func (a *attempt) proceed(i int) {
 func (a *attempt) depart(t *task) bool {
 	wanted := true
 	switch t.op.Kind {
-	case node.Acquire, node.Replace:
+	case protocol.Acquire, protocol.Replace:
 		wanted = a.phase == voting || a.phase == holding
-	case node.Raise:
+	case protocol.Raise:
 		wanted = a.phase == voting || a.phase == waiting && t.op.ID == a.id
-	case node.Wait:
+	case protocol.Wait:
 		wanted = a.phase == waiting
-	case node.Extend, node.Join:
+	case protocol.Extend, protocol.Join:
 		wanted = a.phase == holding
 	}
 	l := &a.lanes[t.lane]
@@ -194,7 +194,7 @@ func (a *attempt) depart(t *task) bool {
 }
 
 // answer takes in a node's answer.
-func (a *attempt) answer(t *task, ans node.Answer) {
+func (a *attempt) answer(t *task, ans protocol.Answer) {
 	l := &a.lanes[t.lane]
 	if l.task == t {
 		l.task = nil
@@ -202,17 +202,17 @@ func (a *attempt) answer(t *task, ans node.Answer) {
 		a.client.counts.add("task: answer after silence")
 	}
 	switch t.op.Kind {
-	case node.Acquire, node.Replace:
+	case protocol.Acquire, protocol.Replace:
 		a.client.proposer.Saw(ans.Token)
 		a.voted(t, ans)
-	case node.Wait:
+	case protocol.Wait:
 		a.client.proposer.Saw(ans.Token)
 		a.placed(t, ans)
-	case node.Raise:
-		a.raiseOver(t, ans.Code == node.Done)
-	case node.Extend, node.Join:
+	case protocol.Raise:
+		a.raiseOver(t, ans.Code == protocol.Done)
+	case protocol.Extend, protocol.Join:
 		a.renewed(t, ans)
-	case node.Release:
+	case protocol.Release:
 		a.gaveBack(t, ans)
 	}
 	a.clearDead(t.lane, ans)
@@ -227,36 +227,36 @@ func (a *attempt) fail(t *task, sent, again bool) {
 	}
 	l.task = nil
 	switch t.op.Kind {
-	case node.Acquire, node.Replace:
+	case protocol.Acquire, protocol.Replace:
 		l.void = !sent
 		a.step(answer.NoVote(t.lane, sent))
-	case node.Wait:
+	case protocol.Wait:
 		a.notPlaced(t)
-	case node.Raise:
+	case protocol.Raise:
 		a.raiseOver(t, false)
-	case node.Extend, node.Join:
+	case protocol.Extend, protocol.Join:
 		a.notRenewed(t)
-	case node.Release:
+	case protocol.Release:
 		a.notFreed(t, again)
 	}
 	a.proceed(t.lane)
 }
 
 // voted takes in the answer to the request for a vote.
-func (a *attempt) voted(t *task, ans node.Answer) {
+func (a *attempt) voted(t *task, ans protocol.Answer) {
 	l := &a.lanes[t.lane]
 	ev := answer.Vote(ans, t.lane, t.sent)
 	l.vote = ans
-	l.freed = ans.Code != node.Granted
+	l.freed = ans.Code != protocol.Granted
 	l.void = l.void || ev.Kind == core.Unsent
 	a.byClock = a.byClock || ans.ByClock
 	switch {
 	case a.phase == voting || a.phase == undoing:
-		if a.phase == undoing && ans.Code == node.Granted {
+		if a.phase == undoing && ans.Code == protocol.Granted {
 			a.client.counts.add("late grant: undone")
 		}
 		a.step(ev)
-	case ans.Code != node.Granted:
+	case ans.Code != protocol.Granted:
 	case a.phase == holding:
 		a.client.counts.add("late grant: kept")
 		a.holding.Ack(a.client.now, t.lane, t.sent, a.req.ttl)
@@ -319,8 +319,8 @@ func (a *attempt) apply(effects []core.Effect) {
 		switch e.Kind {
 		case core.Raise:
 			a.raised = true
-			a.send(e.Node, node.Op{
-				Kind: node.Raise, Name: lockNames[a.req.name], ID: a.id, Stored: e.Stored, Token: e.Token,
+			a.send(e.Node, protocol.Op{
+				Kind: protocol.Raise, Name: lockNames[a.req.name], ID: a.id, Stored: e.Stored, Token: e.Token,
 			})
 		case core.Undo:
 			a.send(e.Node, a.releaseOf(a.id))
@@ -333,11 +333,11 @@ func (a *attempt) apply(effects []core.Effect) {
 
 // releaseOf releases what the attempt, or one of the place's with that id, may have at
 // a node, and leaves the line there. All propose the same number for whoever is next.
-func (a *attempt) releaseOf(id string) node.Op {
+func (a *attempt) releaseOf(id string) protocol.Op {
 	if a.heir == 0 {
 		a.heir = a.client.propose()
 	}
-	op := node.Op{Kind: node.Release, Name: lockNames[a.req.name], ID: id, Proposal: a.heir}
+	op := protocol.Op{Kind: protocol.Release, Name: lockNames[a.req.name], ID: id, Proposal: a.heir}
 	if a.place != nil {
 		op.Place.Waiter = a.place.Waiter
 	}

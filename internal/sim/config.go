@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // Config is what one run is about. Draw makes it from a seed.
@@ -145,12 +145,12 @@ func (c Config) Patience(s Script) time.Duration {
 func (c Config) leftover() time.Duration { return c.MaxTTL + lineTimes.Life }
 
 // keyspace is where the locks live on the nodes.
-var keyspace = node.Keyspace{Namespace: "redlock"}
+var keyspace = protocol.Keyspace{Namespace: "redlock"}
 
 // conf is what all clients tell the nodes.
-func (c Config) conf() node.Conf {
-	return node.Conf{
-		Epoch: 1, Protocol: node.ProtocolVersion, N: c.Nodes, Q: c.Quorum,
+func (c Config) conf() protocol.Conf {
+	return protocol.Conf{
+		Epoch: 1, Protocol: protocol.ProtocolVersion, N: c.Nodes, Q: c.Quorum,
 		MaxTTL: c.MaxTTL.Milliseconds(), Members: "sim",
 	}
 }
@@ -174,7 +174,7 @@ var lockNames = sameShard(2)
 func sameShard(n int) []string {
 	names := []string{"x0"}
 	for i := 1; len(names) < n; i++ {
-		if name := fmt.Sprintf("x%d", i); node.Shard(name) == node.Shard(names[0]) {
+		if name := fmt.Sprintf("x%d", i); protocol.Shard(name) == protocol.Shard(names[0]) {
 			names = append(names, name)
 		}
 	}

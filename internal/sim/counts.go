@@ -6,14 +6,14 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // Counts is how often everything occurred: faults, what the nodes answered to
 // each kind of operation, and the branches that decisions took.
 type Counts struct {
 	of      map[string]int
-	answers [node.Wait + 1][256]int
+	answers [protocol.Wait + 1][256]int
 }
 
 func newCounts() *Counts { return &Counts{of: make(map[string]int)} }
@@ -41,9 +41,9 @@ func (c *Counts) Add(d *Counts) {
 	}
 }
 
-var kindNames = map[node.Kind]string{
-	node.Acquire: "acquire", node.Extend: "extend", node.Join: "join", node.Raise: "raise",
-	node.Replace: "replace", node.Release: "release", node.Break: "break", node.Inspect: "inspect", node.Wait: "wait",
+var kindNames = map[protocol.Kind]string{
+	protocol.Acquire: "acquire", protocol.Extend: "extend", protocol.Join: "join", protocol.Raise: "raise",
+	protocol.Replace: "replace", protocol.Release: "release", protocol.Break: "break", protocol.Inspect: "inspect", protocol.Wait: "wait",
 }
 
 // All returns the counts by what was counted.
@@ -52,7 +52,7 @@ func (c *Counts) All() map[string]int {
 	for kind := range c.answers {
 		for code, n := range c.answers[kind] {
 			if n > 0 {
-				all[fmt.Sprintf("answer: %s %v", kindNames[node.Kind(kind)], node.Code(code))] = n
+				all[fmt.Sprintf("answer: %s %v", kindNames[protocol.Kind(kind)], protocol.Code(code))] = n
 			}
 		}
 	}

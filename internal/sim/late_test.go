@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/locktest"
 	"example.com/redlock/memnode"
 	"example.com/redlock/quorum"
@@ -26,18 +26,18 @@ type lateUndo struct {
 
 const comesLate = 500 * time.Millisecond
 
-func (l lateUndo) Call(ctx context.Context, c *node.Call) (*node.Reply, error) {
+func (l lateUndo) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
 	if !l.breaks.Load() {
 		return l.Client.Call(ctx, c)
 	}
 	kept := *c
 	kept.Ops = slices.Clone(c.Ops)
-	if slices.ContainsFunc(c.Ops, func(op node.Op) bool { return op.Kind == node.Release }) {
+	if slices.ContainsFunc(c.Ops, func(op protocol.Op) bool { return op.Kind == protocol.Release }) {
 		time.AfterFunc(comesLate, func() { _, _ = l.Client.Call(context.Background(), &kept) })
 	} else if _, err := l.Client.Call(ctx, c); err != nil {
 		return nil, err
 	}
-	return nil, &node.CallError{Sent: true, Err: errReset}
+	return nil, &protocol.CallError{Sent: true, Err: errReset}
 }
 
 // TestTheUndoOfATryComesLate, when a later try of the same caller has won: that keeps what

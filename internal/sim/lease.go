@@ -6,7 +6,7 @@ import (
 
 	"example.com/redlock/internal/answer"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // lease is the part of an attempt that begins when its round is won, up to its
@@ -42,12 +42,12 @@ func (a *attempt) win() {
 	a.holding = a.round.Holding()
 	a.token = a.round.Token()
 	a.hold = &Hold{
-		Name: a.req.name, Client: c.index, Shared: a.req.mode == node.Shared, Token: a.token, ByClock: a.byClock,
+		Name: a.req.name, Client: c.index, Shared: a.req.mode == protocol.Shared, Token: a.token, ByClock: a.byClock,
 		Called: a.called, Start: c.now, Deadline: a.holding.Until(),
 	}
 	c.history = append(c.history, a.hold)
 	c.counts.either(a.place == nil, "round: won", "line: won")
-	c.counts.either(a.req.mode == node.Shared, "lease: shared", "lease: exclusive")
+	c.counts.either(a.req.mode == protocol.Shared, "lease: shared", "lease: exclusive")
 	c.counts.either(a.raised, "round: won after a raise", "round: won at once")
 	c.counts.either(a.byClock, "round: won by a clock", "round: won by counters")
 	c.tracef("c%d holds %s with token %d until %v", c.index, lockNames[a.req.name], a.token, time.Duration(a.holding.Until()))
@@ -158,7 +158,7 @@ func (a *attempt) extend(then func()) {
 }
 
 // renewed takes in the answer to an extension or a join.
-func (a *attempt) renewed(t *task, ans node.Answer) {
+func (a *attempt) renewed(t *task, ans protocol.Answer) {
 	if !a.holding.News(t.lane, t.sent) {
 		a.client.counts.add("renewal: answer overtaken")
 		return
@@ -211,15 +211,15 @@ func (a *attempt) applyRenewal(effects []core.RenewalEffect) {
 		case core.Extend:
 			a.send(e.Node, a.extendOp())
 		case core.JoinNode:
-			a.send(e.Node, node.Op{Kind: node.Join, Name: name, ID: a.id, Mode: a.req.mode, TTL: ttl, Token: a.token})
+			a.send(e.Node, protocol.Op{Kind: protocol.Join, Name: name, ID: a.id, Mode: a.req.mode, TTL: ttl, Token: a.token})
 		case core.ReportVanished:
 			a.client.counts.add("renewal: vanished")
 		}
 	}
 }
 
-func (a *attempt) extendOp() node.Op {
-	return node.Op{Kind: node.Extend, Name: lockNames[a.req.name], ID: a.id, TTL: a.req.ttl.Milliseconds(), Mode: a.req.mode}
+func (a *attempt) extendOp() protocol.Op {
+	return protocol.Op{Kind: protocol.Extend, Name: lockNames[a.req.name], ID: a.id, TTL: a.req.ttl.Milliseconds(), Mode: a.req.mode}
 }
 
 // release gives back what the lease has. then is told when that is settled.
@@ -244,7 +244,7 @@ func (a *attempt) sendReleases() {
 }
 
 // gaveBack takes in the answer to a release.
-func (a *attempt) gaveBack(t *task, ans node.Answer) {
+func (a *attempt) gaveBack(t *task, ans protocol.Answer) {
 	switch {
 	case a.phase == waiting:
 		number, _ := a.place.Own(t.op.ID)
@@ -269,7 +269,7 @@ const retryRelease = 50 * time.Millisecond
 // to give back.
 func (a *attempt) notFreed(t *task, again bool) {
 	if a.phase == waiting {
-		if a.req.mode == node.Shared { // the node is not asked before it has answered
+		if a.req.mode == protocol.Shared { // the node is not asked before it has answered
 			a.place.unheard(t.lane)
 		}
 		a.stepLine(a.notInLine(t))

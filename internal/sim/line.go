@@ -6,7 +6,7 @@ import (
 
 	"example.com/redlock/internal/answer"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // lineTimes are the times that do not depend on what is waited for.
@@ -40,7 +40,7 @@ func (c *client) standInLine(r request, decided func(won bool)) *attempt {
 	times := core.DefaultLineTimes(a.timeout)
 	times.Enough = min(times.Enough, r.ttl/2)
 	w, effects := core.NewWaiter(core.RoundConfig{
-		Nodes: len(c.peers), Quorum: c.cfg.Quorum, TTL: r.ttl, Drift: c.cfg.Drift, Shared: r.mode == node.Shared,
+		Nodes: len(c.peers), Quorum: c.cfg.Quorum, TTL: r.ttl, Drift: c.cfg.Drift, Shared: r.mode == protocol.Shared,
 	}, times, c.now)
 	p.wait = w
 	p.begin(a)
@@ -132,16 +132,16 @@ func (a *attempt) beats(t *task) {
 }
 
 // placed takes in the answer to a Wait.
-func (a *attempt) placed(t *task, ans node.Answer) {
+func (a *attempt) placed(t *task, ans protocol.Answer) {
 	number, _ := a.place.Own(t.op.ID)
 	if a.phase != waiting {
-		if ans.Code == node.Granted {
+		if ans.Code == protocol.Granted {
 			a.gotLate(t.lane, t.op.ID, t.sent.Add(a.req.ttl))
 		}
 		return
 	}
 	a.lanes[t.lane].vote = ans
-	a.byClock = a.byClock || ans.Code == node.Granted && ans.ByClock && t.op.ID == a.id
+	a.byClock = a.byClock || ans.Code == protocol.Granted && ans.ByClock && t.op.ID == a.id
 	ev := answer.Line(t.op, ans, t.lane, number, a.place.Own)
 	if ev.Kind == core.Answered {
 		a.place.heard(t.lane, a.client.now, ans.Ticket > 0)
@@ -159,7 +159,7 @@ func (a *attempt) notInLine(t *task) core.LineEvent {
 
 // pushed takes in that node i has handed the name over. inDoubt tells that it has to be
 // asked whether that is so.
-func (a *attempt) pushed(i int, push node.Push, inDoubt bool) {
+func (a *attempt) pushed(i int, push protocol.Push, inDoubt bool) {
 	c := a.client
 	number, own := a.place.Own(push.ID)
 	switch {
@@ -196,7 +196,7 @@ func (a *attempt) gotLate(i int, id string, ends core.Instant) {
 }
 
 // clearDead releases what a dead attempt of the place still has at node i, by its answer.
-func (a *attempt) clearDead(i int, ans node.Answer) {
+func (a *attempt) clearDead(i int, ans protocol.Answer) {
 	if a.place == nil || a.phase == waiting || ans.Holder == a.id {
 		return
 	}
@@ -266,7 +266,7 @@ func (a *attempt) dropRecipient() {
 }
 
 // handBack releases what a node has handed to a waiter that is gone.
-func (c *client) handBack(i int, push node.Push) {
+func (c *client) handBack(i int, push protocol.Push) {
 	c.counts.add("push: for nobody")
 	a := c.newAttempt(request{name: slices.Index(lockNames, push.Name), ttl: c.cfg.MaxTTL}, push.ID, nil)
 	a.phase, a.releaseUntil = undoing, c.now.Add(undoFor)

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // observed is what the checks know of a wait in line.
@@ -81,8 +81,8 @@ func (o *observed) withdraws(a *attempt) {
 
 // passesOver demands that a node hands nothing to whoever yields it in that call, with which
 // it would come and go at the speed of the network.
-func (s *server) passesOver(c *node.Call, push node.Push) {
-	var causes []node.Op
+func (s *server) passesOver(c *protocol.Call, push protocol.Push) {
+	var causes []protocol.Op
 	for _, op := range c.Ops {
 		if op.Name == push.Name {
 			causes = append(causes, op)
@@ -112,7 +112,7 @@ func (o *observed) overtakes(a *attempt) {
 		c.counts.add("line: others stood before")
 	}
 	for _, b := range o.before {
-		if b.phase == waiting && b.inLine() && !(a.req.mode == node.Shared && b.req.mode == node.Shared) {
+		if b.phase == waiting && b.inLine() && !(a.req.mode == protocol.Shared && b.req.mode == protocol.Shared) {
 			c.violation("order: c%d has %s, for which c%d stood in line before", c.index, a.place.Name, b.client.index)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // listener hears what a node hands to the waiters of a process: quorum/listen.go.
@@ -67,7 +67,7 @@ func (p *peer) subscribe() {
 	sub := &subscription{
 		conn:  conn,
 		ended: current(p.deaf),
-		publish: func(push node.Push) {
+		publish: func(push protocol.Push) {
 			c.send(pushes, current(func() { p.pushed(push) }))
 		},
 	}
@@ -129,7 +129,7 @@ func (p *peer) hangUp() {
 }
 
 // pushed takes in that the node has handed a name to a waiter of ours.
-func (p *peer) pushed(push node.Push) {
+func (p *peer) pushed(push protocol.Push) {
 	c := p.client
 	c.proposer.Saw(push.Token)
 	if a := c.recipients[push.Waiter]; a != nil {
@@ -142,7 +142,7 @@ func (p *peer) pushed(push node.Push) {
 // subscription is the node's end of a connection over which a process listens.
 type subscription struct {
 	conn    int
-	publish func(node.Push)
+	publish func(protocol.Push)
 	ended   func() // tells the process
 }
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // peer is a client's way to one node: quorum/peer.go with one difference, that
@@ -29,7 +29,7 @@ type peer struct {
 
 // task is one operation of an attempt on its way to one node.
 type task struct {
-	op        node.Op
+	op        protocol.Op
 	attempt   *attempt
 	lane      int
 	sent      core.Instant // zero before
@@ -53,7 +53,7 @@ func (p *peer) submit(t *task) {
 	switch {
 	case p.refuses(t.op.Kind):
 		why = "task: refused in quarantine"
-	case t.op.Kind == node.Wait && !p.hears:
+	case t.op.Kind == protocol.Wait && !p.hears:
 		why = "task: nobody listens to the node"
 	}
 	if why != "" {
@@ -102,7 +102,7 @@ func (p *peer) kick() {
 func (p *peer) launch(f *flight) {
 	c := p.client
 	p.flight = f
-	call := &node.Call{
+	call := &protocol.Call{
 		Guard: p.guard, MaxTTL: c.cfg.MaxTTL.Milliseconds(), Keys: c.keys,
 		Assign: lineTimes.Assign.Milliseconds(), Life: lineTimes.Life.Milliseconds(),
 	}
@@ -129,9 +129,9 @@ func (p *peer) launch(f *flight) {
 // maybeStall lets the process stand still now and then with a call under way:
 // ten times as often if it is one of the rare calls of those who have the name,
 // or almost.
-func (c *client) maybeStall(call *node.Call) {
+func (c *client) maybeStall(call *protocol.Call) {
 	p := c.stall
-	if slices.ContainsFunc(call.Ops, func(op node.Op) bool { return op.Kind != node.Acquire && op.Kind != node.Release }) {
+	if slices.ContainsFunc(call.Ops, func(op protocol.Op) bool { return op.Kind != protocol.Acquire && op.Kind != protocol.Release }) {
 		p *= 10
 	}
 	if p > 0 && c.rnd.Float64() < p {
@@ -158,7 +158,7 @@ func (p *peer) fail(t *task, sent, again bool) {
 
 // land takes in the end of a call; no reply means that the node refused the
 // connection. What a doubled call brings back once more is not looked at.
-func (p *peer) land(f *flight, reply *node.Reply) {
+func (p *peer) land(f *flight, reply *protocol.Reply) {
 	if f.answered {
 		return
 	}
@@ -176,7 +176,7 @@ func (p *peer) land(f *flight, reply *node.Reply) {
 			continue
 		}
 		p.clock.Observe(t.sent, reply.Time)
-		if reply.Answers[i].Code == node.NoGuard {
+		if reply.Answers[i].Code == protocol.NoGuard {
 			p.ready = false
 			if !t.settled && !t.regreeted {
 				p.client.counts.add("peer: greeted again")
@@ -222,8 +222,8 @@ func (p *peer) greet() {
 			p.kick()
 		}
 	})
-	hello := node.Hello{Keys: c.keys, Conf: c.conf, Nonce: c.newNonce()}
-	query(p, func(s *server) node.HelloReply { return s.hello(hello) }, func(r node.HelloReply) {
+	hello := protocol.Hello{Keys: c.keys, Conf: c.conf, Nonce: c.newNonce()}
+	query(p, func(s *server) protocol.HelloReply { return s.hello(hello) }, func(r protocol.HelloReply) {
 		if !over {
 			over, p.greeting = true, false
 			p.clock.Observe(sent, r.Time)
@@ -233,16 +233,16 @@ func (p *peer) greet() {
 }
 
 // welcome takes in who the node is, and gives up what it will not do.
-func (p *peer) welcome(r node.HelloReply) {
+func (p *peer) welcome(r protocol.HelloReply) {
 	c := p.client
 	c.counts.add("hello: " + string(r.Standing))
-	shown, _ := node.ParseGuard(r.Guard)
-	if shown.Conf == node.NoConf {
+	shown, _ := protocol.ParseGuard(r.Guard)
+	if shown.Conf == protocol.NoConf {
 		shown.Conf = c.conf.String()
 	}
-	p.ready, p.guard = true, node.Guard{Life: r.Life, Conf: shown.Conf}.String()
+	p.ready, p.guard = true, protocol.Guard{Life: r.Life, Conf: shown.Conf}.String()
 	switch {
-	case r.Standing == node.StandingQuarantined:
+	case r.Standing == protocol.StandingQuarantined:
 		p.enterQuarantine(r)
 	case p.quarantine != nil:
 		p.quarantine = nil

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // quarantine is what a peer knows of a node that does not vote: the rules of
@@ -24,16 +24,16 @@ const (
 )
 
 // refuses reports whether the node would not do what k asks for, as it stands.
-func (p *peer) refuses(k node.Kind) bool {
+func (p *peer) refuses(k protocol.Kind) bool {
 	return p.quarantine != nil && !k.InQuarantine(p.quarantine.blank)
 }
 
 // enterQuarantine takes in that the node does not vote.
-func (p *peer) enterQuarantine(r node.HelloReply) {
+func (p *peer) enterQuarantine(r protocol.HelloReply) {
 	c := p.client
 	if p.quarantine == nil || p.quarantine.guard != r.Guard {
-		shown, _ := node.ParseGuard(r.Guard)
-		blank := shown.Conf == node.NoConf
+		shown, _ := protocol.ParseGuard(r.Guard)
+		blank := shown.Conf == protocol.NoConf
 		need := core.QuarantineTime(c.cfg.MaxTTL, c.cfg.Drift.Rate, !blank)
 		p.quarantine = &quarantine{Quarantine: core.NewQuarantine(need), guard: r.Guard, blank: blank}
 	}
@@ -61,7 +61,7 @@ func (p *peer) watch() {
 		return
 	}
 	p.armWatcher()
-	p.claim(q, func(r node.WatchReply) {
+	p.claim(q, func(r protocol.WatchReply) {
 		switch {
 		case !r.Known:
 			p.greet()
@@ -72,15 +72,15 @@ func (p *peer) watch() {
 }
 
 // tell takes part in the quarantine of the node, as w says.
-func (p *peer) tell(w node.Watch, then func(node.WatchReply)) {
+func (p *peer) tell(w protocol.Watch, then func(protocol.WatchReply)) {
 	w.Keys = p.client.keys
-	query(p, func(s *server) node.WatchReply { return s.watch(w) }, then)
+	query(p, func(s *server) protocol.WatchReply { return s.watch(w) }, then)
 }
 
 // claim tells the node for how long its quarantine has lasted.
-func (p *peer) claim(q *quarantine, then func(node.WatchReply)) {
+func (p *peer) claim(q *quarantine, then func(protocol.WatchReply)) {
 	c := p.client
-	p.tell(node.Watch{Guard: q.guard, Credit: q.Credit(c.awake()).Milliseconds()}, func(r node.WatchReply) {
+	p.tell(protocol.Watch{Guard: q.guard, Credit: q.Credit(c.awake()).Milliseconds()}, func(r protocol.WatchReply) {
 		q.Saw(c.awake(), time.Duration(r.Credit)*time.Millisecond)
 		then(r)
 	})
@@ -90,17 +90,17 @@ func (p *peer) claim(q *quarantine, then func(node.WatchReply)) {
 // out, asked for only now, is where the node's counters begin.
 func (p *peer) lift(q *quarantine) {
 	c := p.client
-	p.claim(q, func(r node.WatchReply) { // for the time that the node has now
+	p.claim(q, func(r protocol.WatchReply) { // for the time that the node has now
 		p.tokenReports(func(reports []core.TokenReport) {
 			floor, sure, byClock := core.Floor(c.cfg.Nodes, c.cfg.Quorum, reports, r.Time)
 			if !p.mayLift(q, sure, reports) {
 				return
 			}
 			c.tracef("c%d lifts the quarantine of n%d: floor %d, by clock %v", c.index, p.index, floor, byClock)
-			p.tell(node.Watch{
+			p.tell(protocol.Watch{
 				Guard: q.guard, Lift: true, Need: q.Need().Milliseconds(),
 				Conf: c.conf.String(), Floor: floor, ByClock: byClock,
-			}, func(r node.WatchReply) {
+			}, func(r protocol.WatchReply) {
 				if r.Lifted || !r.Known {
 					p.greet()
 				}
@@ -165,12 +165,12 @@ func (p *peer) tokenReports(then func([]core.TokenReport)) {
 // guard that it shows now allows.
 func (p *peer) tokenReport(then func(core.TokenReport)) {
 	c := p.client
-	query(p, func(s *server) node.HelloReply {
-		return s.hello(node.Hello{Keys: c.keys, Conf: c.conf, Intent: node.Look})
-	}, func(shown node.HelloReply) {
-		query(p, func(s *server) node.TokensReply {
-			return s.tokens(node.Tokens{Keys: c.keys, Guard: shown.Guard})
-		}, func(r node.TokensReply) {
+	query(p, func(s *server) protocol.HelloReply {
+		return s.hello(protocol.Hello{Keys: c.keys, Conf: c.conf, Intent: protocol.Look})
+	}, func(shown protocol.HelloReply) {
+		query(p, func(s *server) protocol.TokensReply {
+			return s.tokens(protocol.Tokens{Keys: c.keys, Guard: shown.Guard})
+		}, func(r protocol.TokensReply) {
 			then(core.TokenReport{Ours: true, Voting: r.Voting, Highest: r.Highest, ByClock: r.ByClock})
 		})
 	})

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // world is everything in one run.
@@ -17,8 +17,8 @@ type world struct {
 	*queue
 	*network
 	counts    *Counts
-	keys      node.Keyspace
-	conf      node.Conf
+	keys      protocol.Keyspace
+	conf      protocol.Conf
 	servers   []*server
 	clients   []*client
 	registers []*register
@@ -203,11 +203,11 @@ func (w *world) operate(f Fault) {
 	for name := range w.cfg.Names {
 		for _, s := range w.servers {
 			if f.To.is(name) && !s.down && !s.frozen {
-				call := &node.Call{Keys: w.keys, MaxTTL: w.cfg.MaxTTL.Milliseconds(), Ops: []node.Op{
-					{Kind: node.Inspect, Name: lockNames[name]},
+				call := &protocol.Call{Keys: w.keys, MaxTTL: w.cfg.MaxTTL.Milliseconds(), Ops: []protocol.Op{
+					{Kind: protocol.Inspect, Name: lockNames[name]},
 				}}
 				holder := s.call(call).Answers[0].Holder // whom to break, nobody if empty
-				call.Ops[0] = node.Op{Kind: node.Break, Name: lockNames[name], ID: holder, Now: f.Verb == Free}
+				call.Ops[0] = protocol.Op{Kind: protocol.Break, Name: lockNames[name], ID: holder, Now: f.Verb == Free}
 				s.call(call)
 			}
 		}

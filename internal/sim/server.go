@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
 	"example.com/redlock/internal/nodemodel"
+	"example.com/redlock/internal/protocol"
 )
 
 // server is a node: the model, and the machine under it.
@@ -47,7 +47,7 @@ func newServer(q *queue, c Config, index int, counts *Counts) *server {
 		backups: map[Fault]*nodemodel.Node{}, subscriptions: map[string]*subscription{},
 	}
 	s.model = nodemodel.New(s.nextRunID())
-	s.hello(node.Hello{Keys: keyspace, Conf: c.conf(), Intent: node.Declare})
+	s.hello(protocol.Hello{Keys: keyspace, Conf: c.conf(), Intent: protocol.Declare})
 	return s
 }
 
@@ -116,20 +116,20 @@ func (s *server) promote(f Fault) {
 }
 
 // hello introduces a client.
-func (s *server) hello(h node.Hello) node.HelloReply {
+func (s *server) hello(h protocol.Hello) protocol.HelloReply {
 	r := s.model.Hello(h, s.clock())
-	if r.Changed && h.Intent == node.Greet {
+	if r.Changed && h.Intent == protocol.Greet {
 		s.counts.add("quarantine: begun after " + s.loss)
 		s.notef("is in quarantine after %s, and shows %s", s.loss, r.Guard)
 	}
-	if h.Intent == node.Declare {
+	if h.Intent == protocol.Declare {
 		s.counts.add("hello: " + string(r.Standing))
 	}
 	return r
 }
 
 // watch takes in a client's part in a quarantine.
-func (s *server) watch(w node.Watch) node.WatchReply {
+func (s *server) watch(w protocol.Watch) protocol.WatchReply {
 	r := s.model.Watch(w, s.clock())
 	s.counts.either(r.Known, "watch: known", "watch: unknown")
 	if w.Lift {
@@ -143,14 +143,14 @@ func (s *server) watch(w node.Watch) node.WatchReply {
 }
 
 // tokens says what the node has given out.
-func (s *server) tokens(t node.Tokens) node.TokensReply {
+func (s *server) tokens(t protocol.Tokens) protocol.TokensReply {
 	r := s.model.Tokens(t, s.clock())
 	s.counts.either(r.Voting, "tokens: voting", "tokens: not voting")
 	return r
 }
 
 // call carries out a call that arrives.
-func (s *server) call(c *node.Call) node.Reply {
+func (s *server) call(c *protocol.Call) protocol.Reply {
 	for _, op := range c.Ops {
 		s.noteGone(c, op)
 	}
@@ -173,8 +173,8 @@ func (s *server) call(c *node.Call) node.Reply {
 }
 
 // noteGone counts heartbeats whose waiter had lost its place.
-func (s *server) noteGone(c *node.Call, op node.Op) {
-	if op.Kind == node.Wait && op.Place.Ticket > 0 && s.model.Score(c.Keys.Line(op.Name), op.Place.Waiter) == 0 {
+func (s *server) noteGone(c *protocol.Call, op protocol.Op) {
+	if op.Kind == protocol.Wait && op.Place.Ticket > 0 && s.model.Score(c.Keys.Line(op.Name), op.Place.Waiter) == 0 {
 		s.counts.add("line: entered with a ticket")
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
 	"example.com/redlock/internal/nodemodel"
+	"example.com/redlock/internal/protocol"
 )
 
 // A walk looks at nothing but tokens, for which time does not matter: any
@@ -20,7 +20,7 @@ type walk struct {
 	rnd      *rand.Rand
 	now      core.Instant // counts steps
 	quorum   int
-	conf     node.Conf
+	conf     protocol.Conf
 	nodes    []*nodemodel.Node
 	backups  []*nodemodel.Node // what nodes may come back with
 	guards   []string          // that nodes have shown last, to all clients
@@ -44,7 +44,7 @@ type walker struct {
 	round  *core.Round
 	// waits is what each node owes an answer to; over tells that it is held, or
 	// lost.
-	waits []node.Kind
+	waits []protocol.Kind
 	over  bool
 }
 
@@ -53,7 +53,7 @@ type message struct {
 	from  *walker
 	node  int
 	guard string
-	op    node.Op
+	op    protocol.Op
 }
 
 // walkSteps is how long a walk is.
@@ -82,7 +82,7 @@ func Walk(seed uint64) (granted int, steps []string, err error) {
 	w.conf = Config{Nodes: n, Quorum: w.quorum, MaxTTL: time.Hour}.conf()
 	for i := range n {
 		model := nodemodel.New(fmt.Sprint("n", i))
-		w.guards = append(w.guards, model.Hello(node.Hello{Conf: w.conf, Intent: node.Declare}, epoch).Guard)
+		w.guards = append(w.guards, model.Hello(protocol.Hello{Conf: w.conf, Intent: protocol.Declare}, epoch).Guard)
 		w.nodes = append(w.nodes, model)
 		w.backups = append(w.backups, model.Clone())
 	}
@@ -119,7 +119,7 @@ func (w *walk) step() {
 // expire ends the lease on a node.
 func (w *walk) expire(i int) {
 	w.notef("n%d forgets the lease", i)
-	w.nodes[i].Delete(node.Keyspace{}.Lease(lockNames[0]))
+	w.nodes[i].Delete(protocol.Keyspace{}.Lease(lockNames[0]))
 }
 
 // beginSwiftly gives a client a new attempt, and lets most of what it sends arrive:
@@ -139,7 +139,7 @@ func (w *walk) begin(client int) {
 	w.giveUp(client)
 	n := len(w.nodes)
 	a := &walker{
-		client: client, id: fmt.Sprintf("%032x", w.now), begun: w.now, waits: make([]node.Kind, n),
+		client: client, id: fmt.Sprintf("%032x", w.now), begun: w.now, waits: make([]protocol.Kind, n),
 		round: core.NewRound(core.RoundConfig{Nodes: n, Quorum: w.quorum, TTL: time.Hour}),
 	}
 	w.current[client] = a
@@ -149,7 +149,7 @@ func (w *walk) begin(client int) {
 	proposal := w.proposers[client].Next(0)
 	w.notef("c%d begins %s and proposes %d", client, a.id[28:], proposal)
 	for i := range n {
-		w.send(a, i, node.Op{Kind: node.Acquire, TTL: time.Hour.Milliseconds(), Proposal: proposal})
+		w.send(a, i, protocol.Op{Kind: protocol.Acquire, TTL: time.Hour.Milliseconds(), Proposal: proposal})
 	}
 }
 
@@ -163,12 +163,12 @@ func (w *walk) giveUp(client int) {
 	w.apply(a, a.round.GiveUp())
 	for i := range a.waits {
 		if a.waits[i] == 0 {
-			w.send(a, i, node.Op{Kind: node.Release})
+			w.send(a, i, protocol.Op{Kind: protocol.Release})
 		}
 	}
 }
 
-func (w *walk) send(a *walker, i int, op node.Op) {
+func (w *walk) send(a *walker, i int, op protocol.Op) {
 	op.ID, op.Name = a.id, lockNames[0]
 	a.waits[i] = op.Kind
 	w.messages = append(w.messages, message{a, i, w.guards[i], op})
@@ -194,8 +194,8 @@ func (w *walk) move(i int) {
 	if w.rnd.IntN(5) != 0 { // else it arrives once more, later
 		w.messages = slices.Delete(w.messages, i, i+1)
 	}
-	reply := w.nodes[m.node].Apply(&node.Call{
-		Guard: m.guard, MaxTTL: time.Hour.Milliseconds(), Ops: []node.Op{m.op},
+	reply := w.nodes[m.node].Apply(&protocol.Call{
+		Guard: m.guard, MaxTTL: time.Hour.Milliseconds(), Ops: []protocol.Op{m.op},
 	}, epoch)
 	ans := reply.Answers[0]
 	w.notef("n%d answers %s's %s: %v %d", m.node, m.from.id[28:], kindNames[m.op.Kind], ans.Code, ans.Token)
@@ -208,29 +208,29 @@ func (w *walk) move(i int) {
 func (w *walk) fell(m message) {
 	m.from.waits[m.node] = 0
 	switch m.op.Kind {
-	case node.Acquire:
+	case protocol.Acquire:
 		w.tell(m.from, core.Event{Kind: core.Silent, Node: m.node})
-	case node.Raise:
+	case protocol.Raise:
 		w.tell(m.from, core.Event{Kind: core.RaiseFailed, Node: m.node})
 	}
 }
 
-func (w *walk) answered(m message, ans node.Answer) {
+func (w *walk) answered(m message, ans protocol.Answer) {
 	m.from.waits[m.node] = 0
 	switch m.op.Kind {
-	case node.Acquire:
+	case protocol.Acquire:
 		w.proposers[m.from.client].Saw(ans.Token)
 		ev := core.Event{Kind: core.Refused, Node: m.node}
 		switch ans.Code {
-		case node.Granted:
+		case protocol.Granted:
 			ev = core.Event{Kind: core.Granted, Node: m.node, Sent: w.now, Token: ans.Token}
-		case node.NoGuard:
+		case protocol.NoGuard:
 			ev.Kind = core.Unsent
 		}
 		w.tell(m.from, ev)
-	case node.Raise:
+	case protocol.Raise:
 		ev := core.Event{Kind: core.RaiseFailed, Node: m.node}
-		if ans.Code == node.Done {
+		if ans.Code == protocol.Done {
 			ev.Kind = core.Raised
 		}
 		w.tell(m.from, ev)
@@ -247,9 +247,9 @@ func (w *walk) tell(a *walker, ev core.Event) {
 func (w *walk) apply(a *walker, effects []core.Effect) {
 	for _, e := range effects {
 		if e.Kind == core.Raise {
-			w.send(a, e.Node, node.Op{Kind: node.Raise, Stored: e.Stored, Token: e.Token})
+			w.send(a, e.Node, protocol.Op{Kind: protocol.Raise, Stored: e.Stored, Token: e.Token})
 		} else {
-			w.send(a, e.Node, node.Op{Kind: node.Release})
+			w.send(a, e.Node, protocol.Op{Kind: protocol.Release})
 		}
 	}
 	if a.round.Verdict() == core.Won && !a.over {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // absence is the quarantine of a node in a walk. Without time it lasts until what
@@ -22,7 +22,7 @@ type absence struct {
 // that is still being agreed on.
 func (w *walk) victim() int {
 	for _, a := range w.current {
-		if a == nil || !slices.Contains(a.waits, node.Raise) || w.rnd.IntN(2) == 0 {
+		if a == nil || !slices.Contains(a.waits, protocol.Raise) || w.rnd.IntN(2) == 0 {
 			continue
 		}
 		if i := slices.Index(a.waits, 0); i >= 0 {
@@ -60,10 +60,10 @@ func (w *walk) meddle(i int) {
 
 // greet has all clients know what the node shows.
 func (w *walk) greet(i int) {
-	r := w.nodes[i].Hello(node.Hello{Conf: w.conf, Nonce: fmt.Sprint(w.now)}, epoch)
-	w.guards[i] = node.Guard{Life: r.Life, Conf: w.conf.String()}.String()
+	r := w.nodes[i].Hello(protocol.Hello{Conf: w.conf, Nonce: fmt.Sprint(w.now)}, epoch)
+	w.guards[i] = protocol.Guard{Life: r.Life, Conf: w.conf.String()}.String()
 	w.absences[i] = absence{}
-	if r.Standing == node.StandingQuarantined {
+	if r.Standing == protocol.StandingQuarantined {
 		w.absences[i] = absence{guard: r.Guard, since: w.now, reports: make([]core.TokenReport, len(w.nodes))}
 	}
 }
@@ -114,7 +114,7 @@ func (w *walk) report(i int, a *absence) {
 	if from == i || w.rnd.IntN(4) == 0 {
 		return
 	}
-	r := w.nodes[from].Tokens(node.Tokens{Guard: w.guards[from]}, epoch)
+	r := w.nodes[from].Tokens(protocol.Tokens{Guard: w.guards[from]}, epoch)
 	a.reports[from] = core.TokenReport{Voting: r.Voting, Highest: r.Highest, ByClock: r.ByClock}
 	w.notef("n%d tells n%d: %d, voting: %v", from, i, r.Highest, r.Voting)
 }
@@ -134,6 +134,6 @@ func (w *walk) lift(i int, a *absence) {
 		}
 	}
 	w.notef("n%d votes again, above %d", i, floor)
-	w.nodes[i].Watch(node.Watch{Guard: a.guard, Credit: 1, Lift: true, Need: 1, Conf: w.conf.String(), Floor: floor}, epoch)
+	w.nodes[i].Watch(protocol.Watch{Guard: a.guard, Credit: 1, Lift: true, Need: 1, Conf: w.conf.String(), Floor: floor}, epoch)
 	w.greet(i)
 }

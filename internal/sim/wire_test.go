@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -83,13 +83,13 @@ func (w *wire) upTo(d time.Duration) time.Duration {
 }
 
 // Hello carries a greeting.
-func (w *wire) Hello(ctx context.Context, h node.Hello) (node.HelloReply, error) {
-	return carry(ctx, w, func(ctx context.Context) (node.HelloReply, error) { return w.Client.Hello(ctx, h) })
+func (w *wire) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
+	return carry(ctx, w, func(ctx context.Context) (protocol.HelloReply, error) { return w.Client.Hello(ctx, h) })
 }
 
 // Watch carries a claim, or the end of a quarantine.
-func (w *wire) Watch(ctx context.Context, watch node.Watch) (node.WatchReply, error) {
-	return carry(ctx, w, func(ctx context.Context) (node.WatchReply, error) {
+func (w *wire) Watch(ctx context.Context, watch protocol.Watch) (protocol.WatchReply, error) {
+	return carry(ctx, w, func(ctx context.Context) (protocol.WatchReply, error) {
 		reply, err := w.Client.Watch(ctx, watch)
 		if err == nil && reply.Lifted {
 			w.mu.Lock()
@@ -101,15 +101,15 @@ func (w *wire) Watch(ctx context.Context, watch node.Watch) (node.WatchReply, er
 }
 
 // Tokens carries the question for the largest number.
-func (w *wire) Tokens(ctx context.Context, t node.Tokens) (node.TokensReply, error) {
-	return carry(ctx, w, func(ctx context.Context) (node.TokensReply, error) { return w.Client.Tokens(ctx, t) })
+func (w *wire) Tokens(ctx context.Context, t protocol.Tokens) (protocol.TokensReply, error) {
+	return carry(ctx, w, func(ctx context.Context) (protocol.TokensReply, error) { return w.Client.Tokens(ctx, t) })
 }
 
 // Call carries a call.
-func (w *wire) Call(ctx context.Context, c *node.Call) (*node.Reply, error) {
+func (w *wire) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
 	kept := *c // for what arrives when the caller is gone
 	kept.Ops = slices.Clone(c.Ops)
-	return carry(ctx, w, func(ctx context.Context) (*node.Reply, error) {
+	return carry(ctx, w, func(ctx context.Context) (*protocol.Reply, error) {
 		reply, err := w.Client.Call(ctx, &kept)
 		if err == nil {
 			w.tally(kept.Ops, reply.Answers)
@@ -120,7 +120,7 @@ func (w *wire) Call(ctx context.Context, c *node.Call) (*node.Reply, error) {
 
 // Listen carries a subscription, and what the node publishes. What gets lost of the first
 // ends it.
-func (w *wire) Listen(ctx context.Context, keys node.Keyspace, client string, ready func(), got func(node.Push)) error {
+func (w *wire) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Push)) error {
 	there := w.plan(toNode)
 	sleepUntil(there.arrives)
 	if there.lost || there.straggles {
@@ -136,7 +136,7 @@ func (w *wire) Listen(ctx context.Context, keys node.Keyspace, client string, re
 		}
 		sleepUntil(back.arrives)
 		ready()
-	}, func(push node.Push) {
+	}, func(push protocol.Push) {
 		w.count("push: sent")
 		if back := w.plan(toListener); !back.lost {
 			sleepUntil(back.arrives)
@@ -153,7 +153,7 @@ func (w *wire) count(what string) {
 	w.net.counts.add(what)
 }
 
-func (w *wire) tally(ops []node.Op, answers []node.Answer) {
+func (w *wire) tally(ops []protocol.Op, answers []protocol.Answer) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for i, op := range ops {
@@ -175,11 +175,11 @@ func carry[T any](ctx context.Context, w *wire, do func(context.Context) (T, err
 	var none T
 	lost := func() (T, error) {
 		<-ctx.Done()
-		return none, &node.CallError{Sent: true, Err: ctx.Err()}
+		return none, &protocol.CallError{Sent: true, Err: ctx.Err()}
 	}
 	switch {
 	case there.straggles: // what a connection carried that is no more
-		return none, &node.CallError{Sent: true, Err: errReset}
+		return none, &protocol.CallError{Sent: true, Err: errReset}
 	case there.lost:
 		return lost()
 	}

@@ -5,7 +5,7 @@ import (
 
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 )
 
 // worker is one task of a process: it takes a name, works on what the name
@@ -113,11 +113,11 @@ func (k *worker) want() {
 }
 
 // mode draws how to hold a name.
-func (k *worker) mode() node.Mode {
+func (k *worker) mode() protocol.Mode {
 	if k.chance(k.cfg.Readers) {
-		return node.Shared
+		return protocol.Shared
 	}
-	return node.Exclusive
+	return protocol.Exclusive
 }
 
 func (k *worker) chance(p float64) bool { return k.rnd.Float64() < p }
@@ -266,7 +266,7 @@ func (c *client) resumeLease(h handle) {
 // whether they still hold the name by then: that is what the gate is for.
 func (k *worker) work(a *attempt) {
 	r := k.registers[a.req.name]
-	claim := fence.Claim{Token: fence.Token(a.token), Shared: a.req.mode == node.Shared}
+	claim := fence.Claim{Token: fence.Token(a.token), Shared: a.req.mode == protocol.Shared}
 	careless := k.rnd.IntN(2) == 0
 	k.after(k.upTo(k.cfg.Hold/4), func() {
 		seen, ok := r.open(claim)

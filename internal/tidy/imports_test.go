@@ -21,9 +21,9 @@ var mayImport = map[string][]string{
 	"backend":                  {"fence"},
 	"backend/backendtest":      {"backend", "fence"},
 	"internal/core":            {"fence"},
-	"internal/node":            {"fence"},
-	"internal/answer":          {"internal/core", "internal/node"},
-	"internal/nodemodel":       {"fence", "internal/node"},
+	"internal/protocol":        {"fence"},
+	"internal/answer":          {"internal/core", "internal/protocol"},
+	"internal/nodemodel":       {"fence", "internal/protocol"},
 	"internal/monotime":        {"internal/core"},
 	"internal/tidy":            {},
 	"internal/rename":          {},
@@ -31,13 +31,13 @@ var mayImport = map[string][]string{
 	"internal/release":         {},
 	"internal/install":         {},
 	"internal/oneline":         {},
-	"quorum":                   {"fence", "backend", "internal/core", "internal/node", "internal/answer", "internal/monotime", "internal/oneline"},
-	"redisnode":                {"fence", "internal/node"},
-	"memnode":                  {"fence", "internal/node", "internal/nodemodel", "internal/core"},
-	"internal/explore":         {"internal/node", "internal/nodemodel", "internal/core", "internal/answer"},
+	"quorum":                   {"fence", "backend", "internal/core", "internal/protocol", "internal/answer", "internal/monotime", "internal/oneline"},
+	"redisnode":                {"fence", "internal/protocol"},
+	"memnode":                  {"fence", "internal/protocol", "internal/nodemodel", "internal/core"},
+	"internal/explore":         {"internal/protocol", "internal/nodemodel", "internal/core", "internal/answer"},
 	"internal/mutant":          {},
 	"internal/soak":            {},
-	"internal/sim":             {"fence", "internal/node", "internal/nodemodel", "internal/core", "internal/answer"},
+	"internal/sim":             {"fence", "internal/protocol", "internal/nodemodel", "internal/core", "internal/answer"},
 	".":                        {"fence", "backend", "quorum", "redisnode", "internal/oneline"},
 	"locktest":                 {".", "backend", "quorum", "memnode", "fence"},
 
@@ -114,7 +114,7 @@ func within(module, importPath string) (dir string, ours bool) {
 }
 
 // pure are the packages that decide and never do.
-var pure = []string{"internal/core", "internal/node", "internal/answer", "internal/nodemodel"}
+var pure = []string{"internal/core", "internal/protocol", "internal/answer", "internal/nodemodel"}
 
 // impure says why a pure package may not import a package, or anything below
 // it.

@@ -13,13 +13,13 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )
 
-func inspect() node.Op { return node.Op{Kind: node.Inspect, Name: "x"} }
+func inspect() protocol.Op { return protocol.Op{Kind: protocol.Inspect, Name: "x"} }
 
 func TestOneSocketPerNode(t *testing.T) {
 	f := setUp(t)
@@ -81,7 +81,7 @@ func TestFrozenServer(t *testing.T) {
 			wantRecovery(f)
 			// The call of the caller who gave up was carried out all the same.
 			if d < time.Second {
-				f.want(node.Held, acquire(idB, 100))
+				f.want(protocol.Held, acquire(idB, 100))
 			}
 		})
 	}
@@ -121,7 +121,7 @@ func TestCutConnectionMayHaveRun(t *testing.T) {
 	wantCallError(t, try(f, f.node, time.Second, acquire(idA, 1000)), true, false)
 	proxy.CutAfter(faultproxy.ToClient, -1)
 	// B06: nothing sent it again, and it is the caller's own when asked again.
-	f.want(node.Granted, acquire(idA, 1000))
+	f.want(protocol.Granted, acquire(idA, 1000))
 }
 
 func TestB59DeadServerHoldsNobodyUp(t *testing.T) {
@@ -145,7 +145,7 @@ func TestB59DeadServerHoldsNobodyUp(t *testing.T) {
 	}
 	f.server.Kill()
 	await.True(t, time.Second, "the connection's end is noticed", func() bool {
-		var call *node.CallError
+		var call *protocol.CallError
 		return errors.As(try(f, f.node, time.Second, inspect()), &call) && !call.Sent
 	})
 	if d := callAll(5 * time.Second); d > 500*time.Millisecond {
@@ -167,7 +167,7 @@ func TestB59DeadServerHoldsNobodyUp(t *testing.T) {
 func TestDownAtTheStart(t *testing.T) {
 	server := startServer(t)
 	server.Kill()
-	f := &fixture{t: t, keys: node.Keyspace{Namespace: "redlock"}}
+	f := &fixture{t: t, keys: protocol.Keyspace{Namespace: "redlock"}}
 	f.node = f.open(server.URL())
 	begin := time.Now()
 	wantCallError(t, try(f, f.node, 5*time.Second, inspect()), false, false)
@@ -306,14 +306,14 @@ func BenchmarkCall(b *testing.B) {
 	for _, size := range []int{1, 64} {
 		b.Run(map[int]string{1: "batch1", 64: "batch64"}[size], func(b *testing.B) {
 			f := setUp(b)
-			var acquires, releases []node.Op
+			var acquires, releases []protocol.Op
 			for i := range size {
 				name := string(rune('a'+i%26)) + string(rune('a'+i/26))
-				acquires = append(acquires, node.Op{Kind: node.Acquire, Name: name, ID: idA, TTL: 1000, Proposal: uint64(time.Now().UnixMicro())})
-				releases = append(releases, node.Op{Kind: node.Release, Name: name, ID: idA})
+				acquires = append(acquires, protocol.Op{Kind: protocol.Acquire, Name: name, ID: idA, TTL: 1000, Proposal: uint64(time.Now().UnixMicro())})
+				releases = append(releases, protocol.Op{Kind: protocol.Release, Name: name, ID: idA})
 			}
 			for b.Loop() {
-				if a := f.answers(acquires...); a[0].Code != node.Granted {
+				if a := f.answers(acquires...); a[0].Code != protocol.Granted {
 					b.Fatal(a[0])
 				}
 				f.answers(releases...)
@@ -329,7 +329,7 @@ func BenchmarkHandOver(b *testing.B) {
 	f := setUp(b)
 	l := listen(f, f.node)
 	id := func(n int) string { return fmt.Sprintf("%032x", n) }
-	wait := func(n int) node.Op {
+	wait := func(n int) protocol.Op {
 		op := waitFor("x", id(n), 1)
 		op.ID = id(n)
 		return op
@@ -341,7 +341,7 @@ func BenchmarkHandOver(b *testing.B) {
 	f.do("CONFIG", "RESETSTAT")
 	holder := 0
 	for b.Loop() {
-		f.answers(node.Op{Kind: node.Release, Name: "x", ID: id(holder), Place: node.Place{Waiter: id(holder)}})
+		f.answers(protocol.Op{Kind: protocol.Release, Name: "x", ID: id(holder), Place: protocol.Place{Waiter: id(holder)}})
 		f.answers(wait(holder + waiters))
 		holder++
 		if p := <-l.pushes; p.ID != id(holder) {

@@ -17,8 +17,8 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"example.com/redlock/internal/node"
 	"example.com/redlock/internal/nodemodel"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/internal/soak"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/testkit/await"
@@ -48,13 +48,13 @@ type world struct {
 	embedded bool
 
 	model *nodemodel.Node
-	keys  node.Keyspace
+	keys  protocol.Keyspace
 	// guard is what calls expect; shown is what the node showed last.
 	guard, shown string
 	foreign      map[string]string // SHA-1 of each foreign value, by the model's name for it
 
 	answers    map[string]int // by kind and code
-	standings  map[node.Standing]int
+	standings  map[protocol.Standing]int
 	watches    map[string]int
 	configured map[string]int
 	promotions int
@@ -68,7 +68,7 @@ type world struct {
 	branches map[string]int // of lines and readers
 
 	// called is the last call that was compared, before the state that it found.
-	called *node.Call
+	called *protocol.Call
 	before []byte
 
 	read map[string]rueidis.RedisMessage // see readAhead
@@ -169,7 +169,7 @@ func run(t *testing.T, url, addr string, isEmbedded bool, e extent, restart func
 	w := &world{
 		t: t, rnd: rand.New(rand.NewPCG(seed, 0)), raw: raw, node: n, restart: restart, embedded: isEmbedded,
 		model: nodemodel.New("?"), foreign: map[string]string{},
-		read: map[string]rueidis.RedisMessage{}, answers: map[string]int{}, standings: map[node.Standing]int{}, watches: map[string]int{},
+		read: map[string]rueidis.RedisMessage{}, answers: map[string]int{}, standings: map[protocol.Standing]int{}, watches: map[string]int{},
 		configured: map[string]int{}, ears: map[string]*ear{}, branches: map[string]int{"push": 0, "push by clock": 0, "2 told of a line": 0},
 	}
 	t.Cleanup(w.deafenAll)
@@ -227,9 +227,9 @@ func (w *world) report(e extent) {
 }
 
 // codes are the answers that each operation can have.
-var codes = map[node.Kind]string{
-	node.Wait: "GHBFQWSNET", node.Acquire: "GHBFQWSNET", node.Extend: "YHBFWANE", node.Join: "YHBFWSNET", node.Raise: "YHBFWANET",
-	node.Replace: "GHBFWASNET", node.Release: "YHBFWAE", node.Break: "YHBFWA", node.Inspect: "HBFWA",
+var codes = map[protocol.Kind]string{
+	protocol.Wait: "GHBFQWSNET", protocol.Acquire: "GHBFQWSNET", protocol.Extend: "YHBFWANE", protocol.Join: "YHBFWSNET", protocol.Raise: "YHBFWANET",
+	protocol.Replace: "GHBFWASNET", protocol.Release: "YHBFWAE", protocol.Break: "YHBFWA", protocol.Inspect: "HBFWA",
 }
 
 // missing is what has not occurred so far.
@@ -244,12 +244,12 @@ func (w *world) missing() (missing []string) {
 	}
 	for kind, possible := range codes {
 		for _, code := range []byte(possible) {
-			key := coverageKey(kind, node.Code(code))
+			key := coverageKey(kind, protocol.Code(code))
 			want(w.answers[key] > 0, key)
 		}
 	}
-	for _, s := range []node.Standing{node.StandingOK, node.StandingNew, node.StandingDurable, node.StandingQuarantined, node.StandingMismatch} {
-		want(w.standings[s] > 0 || w.embedded && s == node.StandingDurable, fmt.Sprint("hello ", s))
+	for _, s := range []protocol.Standing{protocol.StandingOK, protocol.StandingNew, protocol.StandingDurable, protocol.StandingQuarantined, protocol.StandingMismatch} {
+		want(w.standings[s] > 0 || w.embedded && s == protocol.StandingDurable, fmt.Sprint("hello ", s))
 	}
 	want(w.embedded || w.unlogged > 0, "a log that is switched off")
 	want(len(w.configured) == 9, "all that comes of configure")
@@ -259,12 +259,12 @@ func (w *world) missing() (missing []string) {
 	return missing
 }
 
-var kindNames = map[node.Kind]string{
-	node.Acquire: "acquire", node.Extend: "extend", node.Join: "join", node.Raise: "raise",
-	node.Replace: "replace", node.Release: "release", node.Break: "break", node.Inspect: "inspect", node.Wait: "wait",
+var kindNames = map[protocol.Kind]string{
+	protocol.Acquire: "acquire", protocol.Extend: "extend", protocol.Join: "join", protocol.Raise: "raise",
+	protocol.Replace: "replace", protocol.Release: "release", protocol.Break: "break", protocol.Inspect: "inspect", protocol.Wait: "wait",
 }
 
-func coverageKey(kind node.Kind, code node.Code) string {
+func coverageKey(kind protocol.Kind, code protocol.Code) string {
 	return kindNames[kind] + ": " + code.String()
 }
 
@@ -325,22 +325,22 @@ var (
 	records = []string{"-5 6 7", "another"}
 	owners  = []string{"", "", "host", "host 12 cron", " leading", "\x00\n\xfe end "}
 
-	maxExact = uint64(node.MaxExact)
+	maxExact = uint64(protocol.MaxExact)
 )
 
-var usualConf = node.Conf{Epoch: 1, Protocol: 1, N: 3, Q: 2, MaxTTL: maxTTL, Members: "m"}
+var usualConf = protocol.Conf{Epoch: 1, Protocol: 1, N: 3, Q: 2, MaxTTL: maxTTL, Members: "m"}
 
 // hello introduces the client with a conf that usually is the last one.
 func (w *world) hello() {
 	w.keys.Namespace = "redlock"
-	w.introduce(pick(w.rnd, node.Greet, node.Greet, node.Look, node.Declare, node.Declare, node.Suspect, node.Leapt, node.Trust, node.Vouch, node.Vouch, node.Unvouch))
+	w.introduce(pick(w.rnd, protocol.Greet, protocol.Greet, protocol.Look, protocol.Declare, protocol.Declare, protocol.Suspect, protocol.Leapt, protocol.Trust, protocol.Vouch, protocol.Vouch, protocol.Unvouch))
 }
 
-func (w *world) introduce(intent node.Intent) {
+func (w *world) introduce(intent protocol.Intent) {
 	conf := usualConf
 	conf.Epoch = pick[uint64](w.rnd, 1, 1, 2) // which is no difference
 	conf.N = pick(w.rnd, 3, 3, 3, 3, 5)
-	h := node.Hello{
+	h := protocol.Hello{
 		Keys: w.keys, Conf: conf, Nonce: pick(w.rnd, nonces...), Intent: intent, Suspect: pick(w.rnd, w.shown, w.shown, w.shown, "x"),
 		Record: pick(w.rnd, "", "", records[0], records[1]), Former: pick(w.rnd, append(records, "", "")...),
 	}
@@ -363,19 +363,19 @@ func (w *world) introduce(intent node.Intent) {
 	if h.Record != "" && h.Record != h.Former {
 		w.watches[fmt.Sprintf("hello: clock recorded: %v", got.Record == h.Record)]++
 	}
-	if got.Changed && intent == node.Leapt {
+	if got.Changed && intent == protocol.Leapt {
 		w.watches[fmt.Sprintf("hello: clock suspected, counters kept: %v", got.Kept)]++
 	}
-	if h.Intent == node.Look {
+	if h.Intent == protocol.Look {
 		return
 	}
 	w.shown = got.Guard
-	if got.Standing == node.StandingOK || got.Standing == node.StandingNew {
+	if got.Standing == protocol.StandingOK || got.Standing == protocol.StandingNew {
 		w.guard = got.Guard
 		return
 	}
-	if guard, ok := node.ParseGuard(got.Guard); ok && guard.Conf != node.NoConf {
-		w.guard = node.Guard{Life: guard.Life, Conf: guard.Conf}.String() // what it would show without quarantine
+	if guard, ok := protocol.ParseGuard(got.Guard); ok && guard.Conf != protocol.NoConf {
+		w.guard = protocol.Guard{Life: guard.Life, Conf: guard.Conf}.String() // what it would show without quarantine
 	}
 }
 
@@ -383,15 +383,15 @@ func (w *world) introduce(intent node.Intent) {
 func (w *world) declare() {
 	w.do("DEL", w.keys.Guard())
 	w.model.Delete(w.keys.Guard())
-	w.introduce(node.Declare)
+	w.introduce(protocol.Declare)
 }
 
 // watch sends a random claim, and compares what comes of it.
 func (w *world) watch() {
 	if w.shown == w.guard && w.rnd.IntN(5) > 0 {
-		w.introduce(pick(w.rnd, node.Suspect, node.Leapt))
+		w.introduce(pick(w.rnd, protocol.Suspect, protocol.Leapt))
 	}
-	claim := node.Watch{
+	claim := protocol.Watch{
 		Keys: w.keys, Guard: pick(w.rnd, w.shown, w.shown, w.shown, w.shown, w.guard, "x"), Credit: pick[int64](w.rnd, 0, 500, 999, 1000, 5000, 5000),
 		Lift: w.rnd.IntN(4) > 0, Need: 1000, Conf: usualConf.String(), Floor: uint64(w.rnd.IntN(2000)), ByClock: w.rnd.IntN(3) > 0,
 	}
@@ -407,8 +407,8 @@ func (w *world) watch() {
 		w.configured["no lift of a fenced node"]++
 	}
 	if got.Lifted {
-		guard, _ := node.ParseGuard(w.shown)
-		if guard.Conf == node.NoConf {
+		guard, _ := protocol.ParseGuard(w.shown)
+		if guard.Conf == protocol.NoConf {
 			guard.Conf = claim.Conf
 		}
 		guard.Nonce = ""
@@ -426,13 +426,13 @@ func (w *world) configure() {
 		return
 	}
 	if w.rnd.IntN(3) == 0 {
-		w.introduce(node.Suspect)
+		w.introduce(protocol.Suspect)
 	}
 	conf := usualConf
 	conf.Epoch = pick[uint64](w.rnd, 1, 1, 1, 2)
 	conf.N = pick(w.rnd, 3, 3, 3, 5)
 	shown, _ := w.model.Get(w.keys.Guard(), 0)
-	c := node.Configure{
+	c := protocol.Configure{
 		Keys: w.keys, Conf: conf, Nonce: pick(w.rnd, nonces...), Shown: pick(w.rnd, shown.Text, shown.Text, shown.Text, shown.Text, "x"),
 		Fence: w.rnd.IntN(2) == 0, Need: pick[int64](w.rnd, 0, 500, 5000), Floor: uint64(w.rnd.IntN(2000)), ByClock: w.rnd.IntN(3) == 0,
 	}
@@ -459,7 +459,7 @@ func (w *world) askTokens() {
 	if w.spoiled() {
 		return
 	}
-	ask := node.Tokens{Keys: w.keys, Guard: pick(w.rnd, w.guard, w.guard, w.guard, w.shown, w.shown, "x")}
+	ask := protocol.Tokens{Keys: w.keys, Guard: pick(w.rnd, w.guard, w.guard, w.guard, w.shown, w.shown, "x")}
 	tokens, err := w.node.Tokens(w.t.Context(), ask)
 	if err != nil {
 		w.t.Fatalf("tokens: %v", err)
@@ -533,7 +533,7 @@ func (w *world) leaseKeys() []string {
 	var keys []string
 	for _, name := range names {
 		for _, plain := range []bool{false, true} {
-			keys = append(keys, node.Keyspace{Namespace: w.keys.Namespace, Plain: plain}.Lease(name))
+			keys = append(keys, protocol.Keyspace{Namespace: w.keys.Namespace, Plain: plain}.Lease(name))
 		}
 	}
 	return keys
@@ -542,7 +542,7 @@ func (w *world) leaseKeys() []string {
 // batch sends a random call to both and compares the replies. It returns how many
 // operations were sent.
 func (w *world) batch() int {
-	call := &node.Call{Keys: w.keys, Guard: w.guard, MaxTTL: maxTTL, Assign: assign, Life: pick[int64](w.rnd, 60, life, life)}
+	call := &protocol.Call{Keys: w.keys, Guard: w.guard, MaxTTL: maxTTL, Assign: assign, Life: pick[int64](w.rnd, 60, life, life)}
 	if w.rnd.IntN(12) == 0 {
 		call.Guard = pick(w.rnd, "", "x", w.guard+"x", strings.Replace(w.guard, "|", "0|", 1))
 	}
@@ -581,11 +581,11 @@ func (w *world) batch() int {
 	return len(call.Ops)
 }
 
-func (w *world) sameAnswer(got, want node.Answer) bool {
-	if want.Code == node.Foreign {
+func (w *world) sameAnswer(got, want protocol.Answer) bool {
+	if want.Code == protocol.Foreign {
 		want.Holder = w.foreign[want.Holder]
 	}
-	if want.Code == node.Failed {
+	if want.Code == protocol.Failed {
 		want.Err = got.Err // the words are each engine's own
 	}
 	if delta := got.Remaining - want.Remaining; (got.Remaining < 0) != (want.Remaining < 0) || max(delta, -delta) > toleranceMS {
@@ -600,7 +600,7 @@ func (w *world) sameAnswer(got, want node.Answer) bool {
 func (w *world) expiring(now int64) bool {
 	for _, end := range w.ends() {
 		left := end - now/1000
-		over := left - (maxTTL + node.ClockSlack)
+		over := left - (maxTTL + protocol.ClockSlack)
 		if max(left, -left) <= toleranceMS || max(over, -over) <= toleranceMS {
 			return true
 		}
@@ -608,14 +608,14 @@ func (w *world) expiring(now int64) bool {
 	return false
 }
 
-func (w *world) op() node.Op {
-	op := node.Op{
-		Kind: node.Kind(1 + w.rnd.IntN(int(node.Wait))), Name: pick(w.rnd, names...), ID: pick(w.rnd, ids...),
+func (w *world) op() protocol.Op {
+	op := protocol.Op{
+		Kind: protocol.Kind(1 + w.rnd.IntN(int(protocol.Wait))), Name: pick(w.rnd, names...), ID: pick(w.rnd, ids...),
 	}
 	if w.crowded {
 		op.Name = names[0]
 		if w.rnd.IntN(2) == 0 {
-			op.Kind = pick(w.rnd, node.Wait, node.Wait, node.Release)
+			op.Kind = pick(w.rnd, protocol.Wait, protocol.Wait, protocol.Release)
 		}
 	}
 	op.TTL = pick[int64](w.rnd, shortestTTL, 30, 60, 500, 1000, 1500, maxTTL)
@@ -628,26 +628,26 @@ func (w *world) op() node.Op {
 	}
 	stored, _ := w.storedBy(op)
 	switch op.Kind {
-	case node.Acquire:
+	case protocol.Acquire:
 		op.Proposal, op.Owner, op.Mode = number, pick(w.rnd, owners...), w.mode()
-	case node.Wait:
+	case protocol.Wait:
 		op.Proposal = number
 		w.stand(&op)
-	case node.Join:
+	case protocol.Join:
 		op.Token, op.Owner, op.Mode = number, pick(w.rnd, owners...), w.mode()
-	case node.Raise:
+	case protocol.Raise:
 		op.TTL, op.Token, op.Stored = 0, number, stored
 		if w.rnd.IntN(3) == 0 {
 			op.Stored = pick(w.rnd, 0, 1, stored+1, maxExact)
 		}
-	case node.Replace:
+	case protocol.Replace:
 		op.Proposal, op.NewID, op.Owner = number, pick(w.rnd, ids...), pick(w.rnd, owners...)
-	case node.Break:
+	case protocol.Break:
 		op.TTL, op.Now = 0, w.rnd.IntN(3) == 0
 		if w.rnd.IntN(4) == 0 {
-			op.ID = node.SharedHolder
+			op.ID = protocol.SharedHolder
 		}
-	case node.Release:
+	case protocol.Release:
 		op.TTL, op.Proposal = 0, pick(w.rnd, 0, number)
 		if w.rnd.IntN(2) == 0 {
 			op.ID = w.holder(op.Name)
@@ -655,7 +655,7 @@ func (w *world) op() node.Op {
 		if w.rnd.IntN(2) == 0 {
 			w.stand(&op)
 		}
-	case node.Inspect:
+	case protocol.Inspect:
 		op.TTL = 0
 	}
 	if op.Kind.Counts() && w.rnd.IntN(8) == 0 {
@@ -665,19 +665,19 @@ func (w *world) op() node.Op {
 		op.NotAfter = time.Now().Add(pick(w.rnd, -time.Minute, time.Minute)).UnixMicro()
 	}
 	if op.Kind.Votes() && w.rnd.IntN(60) == 0 {
-		op.NotAfter = pick[int64](w.rnd, -1, node.MaxExact)
+		op.NotAfter = pick[int64](w.rnd, -1, protocol.MaxExact)
 	}
 	return op
 }
 
 // storedBy is the number in the lease of op.
-func (w *world) storedBy(op node.Op) (uint64, bool) {
+func (w *world) storedBy(op protocol.Op) (uint64, bool) {
 	v, ok := w.model.Get(w.keys.Lease(op.Name), 0)
 	if !ok {
 		return 1, false
 	}
 	rest, ok := strings.CutPrefix(v.Text, op.ID+":")
-	if v.Text == node.SharedHolder {
+	if v.Text == protocol.SharedHolder {
 		rest, ok = w.model.Field(w.keys.ReaderNumbers(op.Name), op.ID)
 	}
 	digits, _, _ := strings.Cut(rest, " ")

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -14,31 +14,31 @@ import (
 // does not take that in, and the mark comes back with it. So the node still grants nothing.
 func TestMarkRemovedWithoutALog(t *testing.T) {
 	f := setUpOn(t, startServer(t, "--appendonly", "yes"))
-	hello := func(intent node.Intent) node.HelloReply {
+	hello := func(intent protocol.Intent) protocol.HelloReply {
 		t.Helper()
-		h, err := f.node.Hello(t.Context(), node.Hello{Keys: f.keys, Conf: usualConf, Nonce: "5f", Intent: intent})
-		if err != nil || h.Standing != node.StandingOK {
+		h, err := f.node.Hello(t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf, Nonce: "5f", Intent: intent})
+		if err != nil || h.Standing != protocol.StandingOK {
 			t.Fatalf("%+v, %v", h, err)
 		}
 		return h
 	}
-	hello(node.Vouch)
+	hello(protocol.Vouch)
 	f.do("CONFIG", "SET", "appendonly", "no")
 	f.do("DEL", f.keys.Durable())
 	for range 2 {
-		if h := hello(node.Greet); !h.Durable || !h.Unlogged {
+		if h := hello(protocol.Greet); !h.Durable || !h.Unlogged {
 			t.Errorf("%+v", h)
 		}
-		f.want(node.NoGuard, acquire(idA, 500))
+		f.want(protocol.NoGuard, acquire(idA, 500))
 	}
 
 	f.do("CONFIG", "SET", "appendonly", "yes")
-	await.True(t, 20*time.Second, "the log has all", func() bool { return !hello(node.Greet).Durable })
+	await.True(t, 20*time.Second, "the log has all", func() bool { return !hello(protocol.Greet).Durable })
 	f.do("CONFIG", "SET", "appendonly", "no")
-	if h := hello(node.Greet); h.Durable {
+	if h := hello(protocol.Greet); h.Durable {
 		t.Errorf("%+v", h)
 	}
-	f.want(node.Granted, acquire(idA, 500))
+	f.want(protocol.Granted, acquire(idA, 500))
 }
 
 // A durable server is started without its log, on a snapshot, and gets a new log before
@@ -50,7 +50,7 @@ func TestDurableNodeFromASnapshot(t *testing.T) {
 		return redisserver.StartWith(t, redisserver.Options{Dir: dir, Args: []string{"--appendonly", appendonly}})
 	}
 	f := setUpOn(t, start("yes"))
-	vouch := node.Hello{Keys: f.keys, Conf: usualConf, Intent: node.Vouch}
+	vouch := protocol.Hello{Keys: f.keys, Conf: usualConf, Intent: protocol.Vouch}
 	if h, err := f.node.Hello(t.Context(), vouch); err != nil || !h.Durable {
 		t.Fatalf("%+v, %v", h, err)
 	}
@@ -64,8 +64,8 @@ func TestDurableNodeFromASnapshot(t *testing.T) {
 	await.True(t, 20*time.Second, "the server has a log", func() bool {
 		return strings.Contains(f.do("INFO", "persistence"), "aof_rewrite_in_progress:0")
 	})
-	h, err := f.node.Hello(t.Context(), node.Hello{Keys: f.keys, Conf: usualConf, Nonce: "5f"})
-	if err != nil || h.Standing != node.StandingQuarantined || !h.Durable {
+	h, err := f.node.Hello(t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf, Nonce: "5f"})
+	if err != nil || h.Standing != protocol.StandingQuarantined || !h.Durable {
 		t.Errorf("%+v, %v", h, err)
 	}
 }

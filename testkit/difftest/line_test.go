@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"example.com/redlock/internal/node"
 	"example.com/redlock/internal/nodemodel"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/testkit/await"
 )
 
@@ -35,7 +35,7 @@ const (
 
 // ear is a client that listens.
 type ear struct {
-	pushes chan node.Push
+	pushes chan protocol.Push
 	hangUp func()
 }
 
@@ -44,11 +44,11 @@ const sentinel = "G 1 sentinel sentinel 1 1 "
 
 func (w *world) listen(client string) {
 	ctx, cancel := context.WithCancel(w.t.Context())
-	e := &ear{pushes: make(chan node.Push, 100)}
+	e := &ear{pushes: make(chan protocol.Push, 100)}
 	ready := make(chan struct{})
 	var listening sync.WaitGroup
 	listening.Go(func() {
-		w.node.Listen(ctx, w.keys, client, func() { close(ready) }, func(p node.Push) { e.pushes <- p })
+		w.node.Listen(ctx, w.keys, client, func() { close(ready) }, func(p protocol.Push) { e.pushes <- p })
 	})
 	e.hangUp = func() {
 		cancel()
@@ -87,7 +87,7 @@ func (w *world) crowd() {
 	w.do("DEL", w.keys.Tokens())
 	w.model.Delete(w.keys.Tokens())
 	if w.rnd.IntN(2) == 0 {
-		w.setField(w.keys.Tokens(), node.ClockField, "1")
+		w.setField(w.keys.Tokens(), protocol.ClockField, "1")
 	}
 	w.declare()
 }
@@ -111,8 +111,8 @@ func (w *world) deafenAll() {
 }
 
 // heard returns what has been published, by client.
-func (w *world) heard() map[string][]node.Push {
-	got := map[string][]node.Push{}
+func (w *world) heard() map[string][]protocol.Push {
+	got := map[string][]protocol.Push{}
 	for client, e := range w.ears {
 		w.do("PUBLISH", w.keys.Channel(client), sentinel)
 		for more := true; more; {
@@ -130,8 +130,8 @@ func (w *world) heard() map[string][]node.Push {
 }
 
 // comparePushes compares what was published with what the model says.
-func (w *world) comparePushes(call *node.Call) {
-	got, want := w.heard(), map[string][]node.Push{}
+func (w *world) comparePushes(call *protocol.Call) {
+	got, want := w.heard(), map[string][]protocol.Push{}
 	for _, p := range w.model.TakePushes() {
 		want[p.Client] = append(want[p.Client], p)
 		w.branches["push"]++
@@ -145,9 +145,9 @@ func (w *world) comparePushes(call *node.Call) {
 }
 
 // place is a random place in the line.
-func (w *world) place() node.Place {
+func (w *world) place() protocol.Place {
 	waiter := pick(w.rnd, waiterA, waiterB, waiterC)
-	p := node.Place{Waiter: waiter, Client: clientOf[waiter], Beat: 1 + uint64(w.rnd.IntN(5))}
+	p := protocol.Place{Waiter: waiter, Client: clientOf[waiter], Beat: 1 + uint64(w.rnd.IntN(5))}
 	if w.rnd.IntN(3) == 0 {
 		p.Ticket = pick(w.rnd, 1, 5, 5, 1000, uint64(time.Now().UnixMicro()), maxExact-1)
 	}
@@ -157,15 +157,15 @@ func (w *world) place() node.Place {
 	return p
 }
 
-func (w *world) mode() node.Mode {
-	return pick(w.rnd, node.Exclusive, node.Exclusive, node.Shared)
+func (w *world) mode() protocol.Mode {
+	return pick(w.rnd, protocol.Exclusive, protocol.Exclusive, protocol.Shared)
 }
 
 // stand fills in what an operation of a waiter has.
-func (w *world) stand(op *node.Op) {
+func (w *world) stand(op *protocol.Op) {
 	op.Place = w.place()
 	op.Mode, op.Owner = w.mode(), pick(w.rnd, owners...)
-	if op.Kind != node.Release {
+	if op.Kind != protocol.Release {
 		return
 	}
 	if w.rnd.IntN(3) == 0 { // it leaves, and need not say whose it is
@@ -175,14 +175,14 @@ func (w *world) stand(op *node.Op) {
 	op.NewID = pick(w.rnd, ids...)
 	op.Yield, op.Rest = w.rnd.IntN(2) == 0, pick[int64](w.rnd, 0, 0, 40, 300)
 	if w.rnd.IntN(40) == 0 {
-		op.Rest = pick[int64](w.rnd, -1, node.MaxExact)
+		op.Rest = pick[int64](w.rnd, -1, protocol.MaxExact)
 	}
 }
 
 // holder is an attempt that has the name, or any.
 func (w *world) holder(name string) string {
 	v, _ := w.model.Get(w.keys.Lease(name), 0)
-	if v.Text == node.SharedHolder {
+	if v.Text == protocol.SharedHolder {
 		for id := range w.model.Scores(w.keys.Readers(name)) {
 			return id
 		}
@@ -298,7 +298,7 @@ func (w *world) compareLines() {
 
 // compareLine compares what the node and the model tell of a line.
 func (w *world) compareLine(name string) {
-	ask := node.Line{Keys: w.keys, Name: name, Most: 2}
+	ask := protocol.Line{Keys: w.keys, Name: name, Most: 2}
 	got, err := w.node.Line(w.t.Context(), ask)
 	if err != nil && strings.Contains(err.Error(), "WRONGTYPE") {
 		return // a key of another type
@@ -377,17 +377,17 @@ func (w *world) hash(key string) map[string]string {
 }
 
 // noteBranches counts what shows in the answers to the operations of lines.
-func (w *world) noteBranches(op node.Op, a node.Answer) {
+func (w *world) noteBranches(op protocol.Op, a protocol.Answer) {
 	for branch, occurred := range map[string]bool{
 		"stands behind another":          a.Ahead > 0,
 		"several readers":                a.Readers > 1,
 		"the holder waited":              a.HolderTicket > 0 && a.Readers == 0,
 		"a reader waited":                a.HolderTicket > 0 && a.Readers > 0,
-		"shared lease broken":            op.Kind == node.Break && op.ID == node.SharedHolder && a.Code == node.Done,
-		"given back":                     op.Kind == node.Release && op.NewID != "" && a.Code == node.Done,
-		"given back, to rest":            op.Kind == node.Release && op.NewID != "" && op.Rest > 0 && a.Code == node.Done,
-		"left":                           op.Kind == node.Release && op.Place.Waiter != "" && op.NewID == "",
-		"granted at once, with a ticket": op.Kind == node.Wait && a.Code == node.Granted && a.Ticket > 0,
+		"shared lease broken":            op.Kind == protocol.Break && op.ID == protocol.SharedHolder && a.Code == protocol.Done,
+		"given back":                     op.Kind == protocol.Release && op.NewID != "" && a.Code == protocol.Done,
+		"given back, to rest":            op.Kind == protocol.Release && op.NewID != "" && op.Rest > 0 && a.Code == protocol.Done,
+		"left":                           op.Kind == protocol.Release && op.Place.Waiter != "" && op.NewID == "",
+		"granted at once, with a ticket": op.Kind == protocol.Wait && a.Code == protocol.Granted && a.Ticket > 0,
 	} {
 		if occurred {
 			w.branches[branch]++

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
@@ -15,7 +15,7 @@ import (
 
 // listening is a Listen under way.
 type listening struct {
-	pushes chan node.Push
+	pushes chan protocol.Push
 	ended  chan error
 	stop   context.CancelFunc
 }
@@ -24,11 +24,11 @@ type listening struct {
 func listen(f *fixture, n *redisnode.Node) *listening {
 	f.t.Helper()
 	ctx, cancel := context.WithCancel(f.t.Context())
-	l := &listening{pushes: make(chan node.Push, 100), ended: make(chan error, 1), stop: cancel}
+	l := &listening{pushes: make(chan protocol.Push, 100), ended: make(chan error, 1), stop: cancel}
 	f.t.Cleanup(cancel)
 	ready := make(chan struct{})
 	go func() {
-		l.ended <- n.Listen(ctx, f.keys, clientA, func() { close(ready) }, func(p node.Push) { l.pushes <- p })
+		l.ended <- n.Listen(ctx, f.keys, clientA, func() { close(ready) }, func(p protocol.Push) { l.pushes <- p })
 	}()
 	select {
 	case <-ready:
@@ -58,8 +58,8 @@ func (l *listening) wantEnd(t *testing.T, d time.Duration) error {
 // TestWhoWaitsBehindARenewedHolder is told what that has by then, in the same call.
 func TestWhoWaitsBehindARenewedHolder(t *testing.T) {
 	f := setUp(t)
-	f.want(node.Granted, acquire(idB, 500))
-	again := node.Op{Kind: node.Wait, Name: "x", ID: idB, TTL: maxTTL, Place: node.Place{Waiter: waiterB, Client: clientB, Ticket: 5, Beat: 1}}
+	f.want(protocol.Granted, acquire(idB, 500))
+	again := protocol.Op{Kind: protocol.Wait, Name: "x", ID: idB, TTL: maxTTL, Place: protocol.Place{Waiter: waiterB, Client: clientB, Ticket: 5, Beat: 1}}
 	got := f.answers(waitFor("x", waiterA, 1), again, waitFor("x", waiterC, 1))
 	if a := got[0]; a.Holder != idB || a.Remaining > 500 || a.HolderTicket != 0 {
 		t.Errorf("before: %+v", a)
@@ -84,12 +84,12 @@ func TestTheLineLastsForPlacesRenewedTogether(t *testing.T) {
 			}
 		}
 	}
-	of := func(client, waiter string, beat uint64) node.Op {
+	of := func(client, waiter string, beat uint64) protocol.Op {
 		o := waitFor("x", waiter, beat)
 		o.Place.Client = client
 		return o
 	}
-	f.want(node.Granted, acquire(idB, maxTTL))
+	f.want(protocol.Granted, acquire(idB, maxTTL))
 	short := f.call(of(clientB, waiterA, 3))
 	short.Life = 900
 	if _, err := f.node.Call(t.Context(), short); err != nil {
@@ -109,31 +109,31 @@ func TestTheLineLastsForPlacesRenewedTogether(t *testing.T) {
 func TestReleaseHandsTheNameOver(t *testing.T) {
 	f := setUp(t)
 	l := listen(f, f.node)
-	f.want(node.Granted, acquire(idB, 1000))
-	first := f.want(node.Held, waitFor("x", waiterA, 3))
-	second := f.want(node.Held, waitFor("x", waiterC, 7))
+	f.want(protocol.Granted, acquire(idB, 1000))
+	first := f.want(protocol.Held, waitFor("x", waiterA, 3))
+	second := f.want(protocol.Held, waitFor("x", waiterC, 7))
 	if first.Ahead != 0 || second.Ahead != 1 || second.Ticket <= first.Ticket || first.HolderTicket != 0 {
 		t.Errorf("%+v, %+v", first, second)
 	}
 	f.do("PUBLISH", f.keys.Channel(clientA), "not ours") // must not end anything
-	f.want(node.Done, op(node.Release, idB))
+	f.want(protocol.Done, op(protocol.Release, idB))
 	p := <-l.pushes
 	if p.Token <= first.Token || p.Token == 0 {
 		t.Errorf("token %d after %d", p.Token, first.Token)
 	}
-	want := node.Push{Client: clientA, Waiter: waiterA, Name: "x", ID: waiterA, Token: p.Token, Beat: 3, Lease: 2000, Time: p.Time}
+	want := protocol.Push{Client: clientA, Waiter: waiterA, Name: "x", ID: waiterA, Token: p.Token, Beat: 3, Lease: 2000, Time: p.Time}
 	if p != want || time.Since(time.UnixMicro(p.Time)).Abs() > time.Minute {
 		t.Errorf("got  %+v\nwant %+v", p, want)
 	}
 	// The next is told with which ticket the holder waited, and a stranger waits.
-	if a := f.want(node.Held, waitFor("x", waiterC, 8)); a.Holder != waiterA || a.HolderTicket != first.Ticket || a.Ahead != 0 {
+	if a := f.want(protocol.Held, waitFor("x", waiterC, 8)); a.Holder != waiterA || a.HolderTicket != first.Ticket || a.Ahead != 0 {
 		t.Errorf("%+v", a)
 	}
-	f.want(node.Done, node.Op{Kind: node.Release, Name: "x", ID: waiterA})
+	f.want(protocol.Done, protocol.Op{Kind: protocol.Release, Name: "x", ID: waiterA})
 	if p := <-l.pushes; p.Waiter != waiterC || p.Beat != 8 {
 		t.Errorf("%+v", p)
 	}
-	f.want(node.Done, node.Op{Kind: node.Release, Name: "x", ID: waiterC})
+	f.want(protocol.Done, protocol.Op{Kind: protocol.Release, Name: "x", ID: waiterC})
 	for _, key := range []string{f.keys.Lease("x"), f.keys.Line("x"), f.keys.Waiters("x")} {
 		if f.do("EXISTS", key) != "0" {
 			t.Errorf("%s is left", key)
@@ -144,10 +144,10 @@ func TestReleaseHandsTheNameOver(t *testing.T) {
 // B69: whom nobody listens for is passed over at once.
 func TestADeafClientIsPassedOver(t *testing.T) {
 	f := setUp(t)
-	f.want(node.Granted, acquire(idB, 1000))
-	f.want(node.Held, waitFor("x", waiterA, 1))
-	f.want(node.Done, op(node.Release, idB))
-	f.want(node.Granted, acquire(idB, 1000))
+	f.want(protocol.Granted, acquire(idB, 1000))
+	f.want(protocol.Held, waitFor("x", waiterA, 1))
+	f.want(protocol.Done, op(protocol.Release, idB))
+	f.want(protocol.Granted, acquire(idB, 1000))
 }
 
 // A hand-over that cannot be told is taken back, and fails nobody.
@@ -155,14 +155,14 @@ func TestDeniedPublish(t *testing.T) {
 	f := setUp(t)
 	listen(f, f.node)
 	f.do("ACL", "SETUSER", "mute", "on", ">pw", "~*", "resetchannels", "+@all")
-	f.want(node.Granted, acquire(idB, 1000))
-	f.want(node.Held, waitFor("x", waiterA, 1))
+	f.want(protocol.Granted, acquire(idB, 1000))
+	f.want(protocol.Held, waitFor("x", waiterA, 1))
 	mute := f.open("redis://mute:pw@" + f.server.Addr())
-	r, err := mute.Call(t.Context(), f.call(op(node.Release, idB)))
-	if err != nil || r.Answers[0].Code != node.Done {
+	r, err := mute.Call(t.Context(), f.call(op(protocol.Release, idB)))
+	if err != nil || r.Answers[0].Code != protocol.Done {
 		t.Fatal(r, err)
 	}
-	f.want(node.Granted, acquire(idB, 1000))
+	f.want(protocol.Granted, acquire(idB, 1000))
 	err = mute.Listen(t.Context(), f.keys, clientA, func() { t.Error("ready") }, nil)
 	wantCallError(t, err, false, true)
 }
@@ -170,12 +170,12 @@ func TestDeniedPublish(t *testing.T) {
 // An operation on a line whose keys hold something else fails before it wrote.
 func TestALineOfAnotherType(t *testing.T) {
 	f := setUp(t)
-	f.want(node.Granted, acquire(idB, 1000))
-	f.want(node.Held, waitFor("x", waiterA, 1))
+	f.want(protocol.Granted, acquire(idB, 1000))
+	f.want(protocol.Held, waitFor("x", waiterA, 1))
 	f.do("SET", f.keys.Line("x"), "no line")
-	f.want(node.WrongType, op(node.Release, idB))
-	f.want(node.WrongType, waitFor("x", waiterC, 1))
-	if a := f.want(node.Held, node.Op{Kind: node.Inspect, Name: "x"}); a.Holder != idB {
+	f.want(protocol.WrongType, op(protocol.Release, idB))
+	f.want(protocol.WrongType, waitFor("x", waiterC, 1))
+	if a := f.want(protocol.Held, protocol.Op{Kind: protocol.Inspect, Name: "x"}); a.Holder != idB {
 		t.Errorf("%+v", a)
 	}
 }
@@ -184,11 +184,11 @@ func TestALineOfAnotherType(t *testing.T) {
 func TestOutOfMemoryInLine(t *testing.T) {
 	f := setUp(t)
 	l := listen(f, f.node)
-	f.want(node.Granted, acquire(idB, 1000))
-	f.want(node.Held, waitFor("x", waiterA, 1))
+	f.want(protocol.Granted, acquire(idB, 1000))
+	f.want(protocol.Held, waitFor("x", waiterA, 1))
 	f.do("CONFIG", "SET", "maxmemory", "1")
-	f.want(node.Failed, waitFor("x", waiterC, 1))
-	f.want(node.Done, op(node.Release, idB))
+	f.want(protocol.Failed, waitFor("x", waiterC, 1))
+	f.want(protocol.Done, op(protocol.Release, idB))
 	if p := <-l.pushes; p.Waiter != waiterA {
 		t.Errorf("%+v", p)
 	}
@@ -208,7 +208,7 @@ func TestListenEnds(t *testing.T) {
 		l := listen(f, f.node)
 		f.do("CLIENT", "KILL", "TYPE", "pubsub")
 		l.wantEnd(t, time.Second)
-		f.want(node.Absent, inspect())
+		f.want(protocol.Absent, inspect())
 	})
 	t.Run("with the node", func(t *testing.T) {
 		n := f.open(f.server.URL())

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"example.com/redlock/internal/node"
 	"example.com/redlock/internal/nodemodel"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/testkit/await"
 )
 
@@ -86,7 +86,7 @@ func (w *world) setForeign(key, text string) {
 	w.foreign[nodemodel.HolderOf(text)] = hex.EncodeToString(sum[:])
 	v := nodemodel.Value{Text: text}
 	// Below, above and far above what a lease may have; none.
-	ttl := pick[int64](w.rnd, 0, 60, 800, maxTTL-100, maxTTL+node.ClockSlack-100, maxTTL+node.ClockSlack+100, 3_600_000)
+	ttl := pick[int64](w.rnd, 0, 60, 800, maxTTL-100, maxTTL+protocol.ClockSlack-100, maxTTL+protocol.ClockSlack+100, 3_600_000)
 	w.do("SET", key, text)
 	if ttl > 0 {
 		w.do("PEXPIRE", key, strconv.FormatInt(ttl, 10))
@@ -104,9 +104,9 @@ func (w *world) spoilCounters() {
 		w.do("SET", tokens, "no hash")
 		w.model.Set(tokens, nodemodel.Value{Text: "no hash"})
 	case 1:
-		w.setField(tokens, node.FloorField, strconv.FormatInt(w.now()+1e6, 10))
+		w.setField(tokens, protocol.FloorField, strconv.FormatInt(w.now()+1e6, 10))
 	default:
-		field := pick(w.rnd, node.FloorField, node.SinceField, strconv.Itoa(node.Shard(pick(w.rnd, names...))))
+		field := pick(w.rnd, protocol.FloorField, protocol.SinceField, strconv.Itoa(protocol.Shard(pick(w.rnd, names...))))
 		w.setField(tokens, field, pick(w.rnd, "", "x", "-1", "12.5", "1e3", "0x10", " 7", "007", "9007199254740991",
 			"9007199254740992", "99999999999999999999"))
 	}
@@ -134,7 +134,7 @@ func (w *world) spoilGuard() {
 // promote makes the server a replica of nothing, and a master again.
 func (w *world) promote() {
 	// An embedded server is never a replica, and one that was is never durable.
-	if w.embedded || w.standings[node.StandingDurable] < 3 {
+	if w.embedded || w.standings[protocol.StandingDurable] < 3 {
 		return
 	}
 	w.do("REPLICAOF", "127.0.0.1", "1")
@@ -163,34 +163,34 @@ func (w *world) freeBacklog() {
 // process.
 func (w *world) restartDurable() {
 	w.declare()
-	w.introduce(node.Vouch)
+	w.introduce(protocol.Vouch)
 	w.shown = usualConf.Guard("another")
 	w.do("SET", w.keys.Guard(), w.shown)
 	w.model.Set(w.keys.Guard(), nodemodel.Value{Text: w.shown})
-	w.introduce(pick(w.rnd, node.Greet, node.Look, node.Trust, node.Trust, node.Trust, node.Suspect, node.Vouch))
+	w.introduce(pick(w.rnd, protocol.Greet, protocol.Look, protocol.Trust, protocol.Trust, protocol.Trust, protocol.Suspect, protocol.Vouch))
 }
 
 // switchLog has the server write no log for a while. After that it is not durable before it
 // starts anew.
 func (w *world) switchLog() {
-	if w.embedded || w.unlogged > 0 || w.standings[node.StandingDurable] < 3 {
+	if w.embedded || w.unlogged > 0 || w.standings[protocol.StandingDurable] < 3 {
 		return
 	}
 	w.unlogged++
 	for _, on := range []bool{false, true} {
 		w.declare()
-		w.introduce(node.Vouch)
+		w.introduce(protocol.Vouch)
 		w.do("CONFIG", "SET", "appendonly", map[bool]string{false: "no", true: "yes"}[on])
 		await.True(w.t, 20*time.Second, "the server has written its log anew", func() bool {
 			return w.info("persistence", "aof_rewrite_in_progress") == "0" && w.info("persistence", "aof_rewrite_scheduled") == "0"
 		})
 		w.model.SetLog(on)
 		if !on { // the released version removes the mark
-			w.introduce(node.Greet)
+			w.introduce(protocol.Greet)
 			w.do("DEL", w.keys.Durable())
 			w.model.Delete(w.keys.Durable())
 		}
-		for _, intent := range []node.Intent{node.Look, node.Unvouch, node.Greet, node.Vouch} {
+		for _, intent := range []protocol.Intent{protocol.Look, protocol.Unvouch, protocol.Greet, protocol.Vouch} {
 			w.introduce(intent)
 			for range 10 {
 				w.batch()
@@ -308,9 +308,9 @@ func (w *world) compareHash(key string, fields []string) {
 }
 
 func counterFields() []string {
-	fields := map[string]bool{node.FloorField: true, node.ClockField: true, node.SinceField: true}
+	fields := map[string]bool{protocol.FloorField: true, protocol.ClockField: true, protocol.SinceField: true}
 	for _, name := range names {
-		fields[strconv.Itoa(node.Shard(name))] = true
+		fields[strconv.Itoa(protocol.Shard(name))] = true
 	}
 	var list []string
 	for f := range fields {

@@ -4,29 +4,29 @@ import (
 	"fmt"
 	"testing"
 
-	"example.com/redlock/internal/node"
 	"example.com/redlock/internal/nodemodel"
+	"example.com/redlock/internal/protocol"
 )
 
 // TestB106ReadersThatFollowEachOther without end leave a note of bounded length of their
 // processes, the same on a server and in the model.
 func TestB106ReadersThatFollowEachOther(t *testing.T) {
 	f := setUp(t)
-	guard, _ := node.ParseGuard(f.guard)
+	guard, _ := protocol.ParseGuard(f.guard)
 	model := nodemodel.New(guard.Life)
 	model.Set(f.keys.Guard(), nodemodel.Value{Text: f.guard})
 	for i := range 100 {
 		id := fmt.Sprintf("%032x", i)
-		call := f.call(node.Op{
-			Kind: node.Wait, Name: "x", ID: id, TTL: 1000, Proposal: 1, Mode: node.Shared,
-			Place: node.Place{Waiter: id, Client: fmt.Sprintf("%032x", 1000+i), Beat: 1},
+		call := f.call(protocol.Op{
+			Kind: protocol.Wait, Name: "x", ID: id, TTL: 1000, Proposal: 1, Mode: protocol.Shared,
+			Place: protocol.Place{Waiter: id, Client: fmt.Sprintf("%032x", 1000+i), Beat: 1},
 		})
 		got, err := f.node.Call(t.Context(), call)
 		if err != nil {
 			t.Fatal(err)
 		}
 		want := model.Apply(call, got.Time)
-		if got.Answers[0].Code != node.Granted || want.Answers[0].Code != node.Granted {
+		if got.Answers[0].Code != protocol.Granted || want.Answers[0].Code != protocol.Granted {
 			t.Fatalf("reader %d: server %+v, model %+v", i, got.Answers[0], want.Answers[0])
 		}
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -63,9 +63,9 @@ func (r replicated) forget() {
 	})
 }
 
-func (r replicated) greet() node.HelloReply {
+func (r replicated) greet() protocol.HelloReply {
 	r.t.Helper()
-	h, err := r.node.Hello(r.t.Context(), node.Hello{Keys: r.keys, Conf: usualConf, Nonce: fmt.Sprintf("%x", time.Now().UnixNano())})
+	h, err := r.node.Hello(r.t.Context(), protocol.Hello{Keys: r.keys, Conf: usualConf, Nonce: fmt.Sprintf("%x", time.Now().UnixNano())})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -76,12 +76,12 @@ func (r replicated) greet() node.HelloReply {
 // sitOut ends the quarantine that the node has to be in.
 func (r replicated) sitOut(why string) {
 	r.t.Helper()
-	r.want(node.NoGuard, acquire(idA, 500))
+	r.want(protocol.NoGuard, acquire(idA, 500))
 	h := r.greet()
-	if h.Standing != node.StandingQuarantined {
+	if h.Standing != protocol.StandingQuarantined {
 		r.t.Fatalf("%s: %+v", why, h)
 	}
-	if w, err := r.node.Watch(r.t.Context(), node.Watch{Keys: r.keys, Guard: h.Guard, Lift: true}); err != nil || !w.Lifted {
+	if w, err := r.node.Watch(r.t.Context(), protocol.Watch{Keys: r.keys, Guard: h.Guard, Lift: true}); err != nil || !w.Lifted {
 		r.t.Fatalf("%+v, %v", w, err)
 	}
 }
@@ -89,11 +89,11 @@ func (r replicated) sitOut(why string) {
 // wantVote checks that the node votes, if need be after a hello.
 func (r replicated) wantVote(why string) {
 	r.t.Helper()
-	if h := r.greet(); h.Standing != node.StandingOK {
+	if h := r.greet(); h.Standing != protocol.StandingOK {
 		r.t.Fatalf("%s: %+v", why, h)
 	}
-	r.want(node.Granted, acquire(idA, 500))
-	r.want(node.Done, op(node.Release, idA))
+	r.want(protocol.Granted, acquire(idA, 500))
+	r.want(protocol.Done, op(protocol.Release, idA))
 }
 
 // A server that starts from a snapshot of a master with a replica looks like one that was

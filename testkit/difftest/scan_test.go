@@ -10,8 +10,8 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"example.com/redlock/internal/node"
 	"example.com/redlock/internal/nodemodel"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/testkit/embedded"
 )
@@ -63,7 +63,7 @@ func (s *scanner) setHash(key string) {
 }
 
 // pages reads all pages and returns the names, each once and sorted.
-func pages(t *testing.T, scan node.Scan, page func(node.Scan) (node.ScanReply, error)) (names []string, n int) {
+func pages(t *testing.T, scan protocol.Scan, page func(protocol.Scan) (protocol.ScanReply, error)) (names []string, n int) {
 	t.Helper()
 	for {
 		r, err := page(scan)
@@ -80,10 +80,10 @@ func pages(t *testing.T, scan node.Scan, page func(node.Scan) (node.ScanReply, e
 }
 
 // compare returns the names that both find, which must be the same.
-func (s *scanner) compare(scan node.Scan) []string {
+func (s *scanner) compare(scan protocol.Scan) []string {
 	s.t.Helper()
-	got, _ := pages(s.t, scan, func(p node.Scan) (node.ScanReply, error) { return s.node.Scan(s.t.Context(), p) })
-	want, _ := pages(s.t, scan, func(p node.Scan) (node.ScanReply, error) { return s.model.Scan(p, 0), nil })
+	got, _ := pages(s.t, scan, func(p protocol.Scan) (protocol.ScanReply, error) { return s.node.Scan(s.t.Context(), p) })
+	want, _ := pages(s.t, scan, func(p protocol.Scan) (protocol.ScanReply, error) { return s.model.Scan(p, 0), nil })
 	if !slices.Equal(got, want) {
 		s.t.Fatalf("%+v\nserver %q\n model %q", scan, got, want)
 	}
@@ -99,7 +99,7 @@ func TestDifferentialScan(t *testing.T) {
 	for _, namespace := range []string{"redlock", `a*b?[c]^\-`} {
 		t.Run(namespace, func(t *testing.T) {
 			bothServers(t, func(t *testing.T, s *scanner) {
-				keys := []node.Keyspace{{Namespace: namespace}, {Namespace: namespace, Plain: true}, {Namespace: "another"}}
+				keys := []protocol.Keyspace{{Namespace: namespace}, {Namespace: namespace, Plain: true}, {Namespace: "another"}}
 				for i, value := range values {
 					for j, k := range keys {
 						s.set(k.Lease(fmt.Sprintf("%d/%d", i, j)), value)
@@ -116,7 +116,7 @@ func TestDifferentialScan(t *testing.T) {
 				}
 				for _, k := range keys {
 					for _, count := range []int{1, 7, 1000} {
-						if got := s.compare(node.Scan{Keys: k, Pattern: "*", Count: count}); len(got) < 10 {
+						if got := s.compare(protocol.Scan{Keys: k, Pattern: "*", Count: count}); len(got) < 10 {
 							t.Errorf("%+v: only %q", k, got)
 						}
 					}
@@ -145,8 +145,8 @@ func TestDifferentialPatterns(t *testing.T) {
 	}
 	s := startServer(t)
 	sc := newScanner(t, s.URL(), s.Addr())
-	plain := node.Keyspace{Namespace: "redlock", Plain: true}
-	spaced := node.Keyspace{Namespace: `r*[x]\`}
+	plain := protocol.Keyspace{Namespace: "redlock", Plain: true}
+	spaced := protocol.Keyspace{Namespace: `r*[x]\`}
 	for range 300 {
 		name := text(5)
 		sc.set(plain.Lease(name), idA+":1")
@@ -155,12 +155,12 @@ func TestDifferentialPatterns(t *testing.T) {
 	matching, refused := 0, 0
 	for range 3000 {
 		pattern := text(8)
-		if _, err := node.ParsePattern(pattern); err != nil {
+		if _, err := protocol.ParsePattern(pattern); err != nil {
 			refused++
 			continue
 		}
-		for _, k := range []node.Keyspace{plain, spaced} {
-			if len(sc.compare(node.Scan{Keys: k, Pattern: pattern, Count: 10_000})) > 0 {
+		for _, k := range []protocol.Keyspace{plain, spaced} {
+			if len(sc.compare(protocol.Scan{Keys: k, Pattern: pattern, Count: 10_000})) > 0 {
 				matching++
 			}
 		}
@@ -193,7 +193,7 @@ func TestScanPagesAreBounded(t *testing.T) {
 	}
 	grow(others)
 	f.do("CONFIG", "RESETSTAT")
-	got, n := pages(t, node.Scan{Keys: f.keys, Pattern: "*", Count: count}, func(p node.Scan) (node.ScanReply, error) {
+	got, n := pages(t, protocol.Scan{Keys: f.keys, Pattern: "*", Count: count}, func(p protocol.Scan) (protocol.ScanReply, error) {
 		r, err := f.node.Scan(t.Context(), p)
 		if len(r.Names) > 2*count {
 			t.Errorf("a page of %d names", len(r.Names))
@@ -225,7 +225,7 @@ func TestScanDenied(t *testing.T) {
 	f.do("ACL", "SETUSER", "minimal", "on", ">pw", "~n", "~redlock:*", "+eval", "+scan", "+getrange")
 	scan := func(user string) ([]string, error) {
 		n := f.open("redis://" + user + ":pw@" + f.server.Addr())
-		r, err := n.Scan(t.Context(), node.Scan{Keys: node.Keyspace{Namespace: "redlock", Plain: true}, Pattern: "*", Count: 10})
+		r, err := n.Scan(t.Context(), protocol.Scan{Keys: protocol.Keyspace{Namespace: "redlock", Plain: true}, Pattern: "*", Count: 10})
 		return r.Names, err
 	}
 	for _, user := range []string{"noscan", "noread", "nokeys"} {

@@ -11,7 +11,7 @@ import (
 	"github.com/redis/rueidis"
 	"go.uber.org/goleak"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
@@ -30,7 +30,7 @@ type fixture struct {
 	server *redisserver.Server
 	raw    rueidis.Client
 	node   *redisnode.Node
-	keys   node.Keyspace
+	keys   protocol.Keyspace
 	guard  string
 }
 
@@ -45,7 +45,7 @@ func setUpOn(t testing.TB, server *redisserver.Server) *fixture {
 		t.Fatal(err)
 	}
 	t.Cleanup(raw.Close)
-	f := &fixture{t: t, server: server, raw: raw, keys: node.Keyspace{Namespace: "redlock"}}
+	f := &fixture{t: t, server: server, raw: raw, keys: protocol.Keyspace{Namespace: "redlock"}}
 	f.node = f.open(server.URL())
 	f.hello()
 	return f
@@ -73,19 +73,19 @@ func (f *fixture) open(url string) *redisnode.Node {
 
 func (f *fixture) hello() {
 	f.t.Helper()
-	h, err := f.node.Hello(f.t.Context(), node.Hello{Keys: f.keys, Conf: usualConf, Intent: node.Declare})
+	h, err := f.node.Hello(f.t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf, Intent: protocol.Declare})
 	if err != nil {
 		f.t.Fatal(err)
 	}
 	f.guard = h.Guard
 }
 
-func (f *fixture) call(ops ...node.Op) *node.Call {
-	return &node.Call{Keys: f.keys, Guard: f.guard, MaxTTL: maxTTL, Assign: 2000, Life: 5000, Ops: ops}
+func (f *fixture) call(ops ...protocol.Op) *protocol.Call {
+	return &protocol.Call{Keys: f.keys, Guard: f.guard, MaxTTL: maxTTL, Assign: 2000, Life: 5000, Ops: ops}
 }
 
 // answers carries ops out and fails the test if that is not possible.
-func (f *fixture) answers(ops ...node.Op) []node.Answer {
+func (f *fixture) answers(ops ...protocol.Op) []protocol.Answer {
 	f.t.Helper()
 	r, err := f.node.Call(f.t.Context(), f.call(ops...))
 	if err != nil {
@@ -95,7 +95,7 @@ func (f *fixture) answers(ops ...node.Op) []node.Answer {
 }
 
 // want carries one operation out and compares the code of its answer.
-func (f *fixture) want(code node.Code, op node.Op) node.Answer {
+func (f *fixture) want(code protocol.Code, op protocol.Op) protocol.Answer {
 	f.t.Helper()
 	a := f.answers(op)[0]
 	if a.Code != code {
@@ -105,7 +105,7 @@ func (f *fixture) want(code node.Code, op node.Op) node.Answer {
 }
 
 // try carries one operation out within d.
-func try(f *fixture, n *redisnode.Node, d time.Duration, op node.Op) error {
+func try(f *fixture, n *redisnode.Node, d time.Duration, op protocol.Op) error {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	defer cancel()
 	_, err := n.Call(ctx, f.call(op))
@@ -125,20 +125,22 @@ func (f *fixture) do(args ...string) string {
 	return s
 }
 
-func acquire(id string, ttl int64) node.Op {
-	return node.Op{Kind: node.Acquire, Name: "x", ID: id, TTL: ttl}
+func acquire(id string, ttl int64) protocol.Op {
+	return protocol.Op{Kind: protocol.Acquire, Name: "x", ID: id, TTL: ttl}
 }
 
-func op(kind node.Kind, id string) node.Op { return node.Op{Kind: kind, Name: "x", ID: id, TTL: 1000} }
+func op(kind protocol.Kind, id string) protocol.Op {
+	return protocol.Op{Kind: kind, Name: "x", ID: id, TTL: 1000}
+}
 
 // waitFor has a waiter of clientA stand in line for the name.
-func waitFor(name, waiter string, beat uint64) node.Op {
-	return node.Op{Kind: node.Wait, Name: name, ID: waiter, TTL: 1000, Place: node.Place{Waiter: waiter, Client: clientA, Beat: beat}}
+func waitFor(name, waiter string, beat uint64) protocol.Op {
+	return protocol.Op{Kind: protocol.Wait, Name: name, ID: waiter, TTL: 1000, Place: protocol.Place{Waiter: waiter, Client: clientA, Beat: beat}}
 }
 
 func wantCallError(t testing.TB, err error, sent, denied bool) {
 	t.Helper()
-	var call *node.CallError
+	var call *protocol.CallError
 	if !errors.As(err, &call) || call.Sent != sent || call.Denied != denied {
 		t.Errorf("%v: got %+v, want sent %v, denied %v", err, call, sent, denied)
 	}
@@ -146,9 +148,9 @@ func wantCallError(t testing.TB, err error, sent, denied bool) {
 
 func TestB77ScriptFlushBeforeEachOperation(t *testing.T) {
 	f := setUp(t)
-	for _, o := range []node.Op{acquire(idA, 1000), op(node.Extend, idA), op(node.Release, idA)} {
+	for _, o := range []protocol.Op{acquire(idA, 1000), op(protocol.Extend, idA), op(protocol.Release, idA)} {
 		f.do("SCRIPT", "FLUSH")
-		if a := f.answers(o)[0]; a.Code != node.Granted && a.Code != node.Done {
+		if a := f.answers(o)[0]; a.Code != protocol.Granted && a.Code != protocol.Done {
 			t.Errorf("%+v: got %+v", o, a)
 		}
 	}
@@ -158,14 +160,14 @@ func TestB77ScriptFlushBeforeEachOperation(t *testing.T) {
 
 func TestB05B06AcquireTwiceIsGrantedTwice(t *testing.T) {
 	f := setUp(t)
-	first := f.want(node.Granted, acquire(idA, 500))
-	second := f.want(node.Granted, acquire(idA, 1500))
+	first := f.want(protocol.Granted, acquire(idA, 500))
+	second := f.want(protocol.Granted, acquire(idA, 1500))
 	if first.Token != second.Token {
 		t.Errorf("tokens %d, %d", first.Token, second.Token)
 	}
 	// The caller counts from the second call on, with its ttl.
 	f.wantRemaining(1500)
-	f.want(node.Granted, acquire(idA, 100))
+	f.want(protocol.Granted, acquire(idA, 100))
 	f.wantRemaining(1500)
 }
 
@@ -186,41 +188,41 @@ func (f *fixture) wantRemaining(ms int64) {
 
 func TestB13OnlyTheOwnerReleasesAndExtends(t *testing.T) {
 	f := setUp(t)
-	f.want(node.Granted, acquire(idA, 20))
+	f.want(protocol.Granted, acquire(idA, 20))
 	f.awaitExpiry()
-	f.want(node.Granted, acquire(idB, 1000))
-	for _, kind := range []node.Kind{node.Release, node.Extend} {
-		if a := f.want(node.Held, op(kind, idA)); a.Holder != idB {
+	f.want(protocol.Granted, acquire(idB, 1000))
+	for _, kind := range []protocol.Kind{protocol.Release, protocol.Extend} {
+		if a := f.want(protocol.Held, op(kind, idA)); a.Holder != idB {
 			t.Errorf("holder %q", a.Holder)
 		}
 	}
-	f.want(node.Held, node.Op{Kind: node.Inspect, Name: "x"})
+	f.want(protocol.Held, protocol.Op{Kind: protocol.Inspect, Name: "x"})
 	// B104: an id that the holder's begins with is another id.
-	f.want(node.Held, op(node.Release, idB[:31]))
+	f.want(protocol.Held, op(protocol.Release, idB[:31]))
 }
 
 func TestB25ExtendAndReleaseOfAnExpiredLease(t *testing.T) {
 	f := setUp(t)
-	f.want(node.Granted, acquire(idA, 20))
+	f.want(protocol.Granted, acquire(idA, 20))
 	f.awaitExpiry()
-	f.want(node.Absent, op(node.Extend, idA))
-	f.want(node.Absent, op(node.Release, idA))
-	f.want(node.Absent, node.Op{Kind: node.Inspect, Name: "x"})
+	f.want(protocol.Absent, op(protocol.Extend, idA))
+	f.want(protocol.Absent, op(protocol.Release, idA))
+	f.want(protocol.Absent, protocol.Op{Kind: protocol.Inspect, Name: "x"})
 }
 
 func TestB32B34RemainingTimeIsInMilliseconds(t *testing.T) {
 	f := setUp(t)
-	f.want(node.Granted, acquire(idA, 1000))
+	f.want(protocol.Granted, acquire(idA, 1000))
 	f.wantRemaining(1000)
-	extend := op(node.Extend, idA)
+	extend := op(protocol.Extend, idA)
 	extend.TTL = 1800
-	f.want(node.Done, extend)
+	f.want(protocol.Done, extend)
 	f.wantRemaining(1800)
 	extend.TTL = 1 // never shortens
-	f.want(node.Done, extend)
+	f.want(protocol.Done, extend)
 	f.wantRemaining(1800)
 	for _, ttl := range []int64{0, -1} {
-		f.want(node.Failed, node.Op{Kind: node.Acquire, Name: "y", ID: idA, TTL: ttl})
+		f.want(protocol.Failed, protocol.Op{Kind: protocol.Acquire, Name: "y", ID: idA, TTL: ttl})
 	}
 	if f.do("EXISTS", f.keys.Lease("y")) != "0" {
 		t.Error("a refused ttl left a key")
@@ -233,11 +235,11 @@ func TestB32B34RemainingTimeIsInMilliseconds(t *testing.T) {
 func TestB35LeanPath(t *testing.T) {
 	f := setUp(t)
 	const n = 16
-	var acquires, releases []node.Op
+	var acquires, releases []protocol.Op
 	for i := range n {
 		name := fmt.Sprint("n", i)
-		acquires = append(acquires, node.Op{Kind: node.Acquire, Name: name, ID: idA, TTL: 1000})
-		releases = append(releases, node.Op{Kind: node.Release, Name: name, ID: idA})
+		acquires = append(acquires, protocol.Op{Kind: protocol.Acquire, Name: name, ID: idA, TTL: 1000})
+		releases = append(releases, protocol.Op{Kind: protocol.Release, Name: name, ID: idA})
 	}
 	f.answers(acquires[0], releases[0])
 
@@ -248,8 +250,8 @@ func TestB35LeanPath(t *testing.T) {
 	f.answers(releases...)
 	f.wantStats("del=16 evalsha=1 exists=1 get=16 time=1")
 
-	f.want(node.Granted, acquire(idB, 1000))
-	f.want(node.Held, waitFor("x", waiterA, 1))
+	f.want(protocol.Granted, acquire(idB, 1000))
+	f.want(protocol.Held, waitFor("x", waiterA, 1))
 	f.do("CONFIG", "RESETSTAT")
 	f.answers(acquires...)
 	f.wantStats("evalsha=1 exists=17 get=2 hmget=1 hset=1 info=1 set=16 time=1")
@@ -276,19 +278,19 @@ func (f *fixture) wantStats(want string) {
 
 func TestOutOfMemory(t *testing.T) {
 	f := setUp(t)
-	granted := f.want(node.Granted, acquire(idA, 500))
+	granted := f.want(protocol.Granted, acquire(idA, 500))
 	f.do("CONFIG", "SET", "maxmemory", "1")
-	if a := f.want(node.Failed, acquire(idB, 500)); !strings.Contains(a.Err, "OOM") {
+	if a := f.want(protocol.Failed, acquire(idB, 500)); !strings.Contains(a.Err, "OOM") {
 		t.Errorf("%+v", a)
 	}
-	f.want(node.Failed, node.Op{Kind: node.Acquire, Name: "y", ID: idB, TTL: 500})
-	f.want(node.Done, op(node.Extend, idA))
+	f.want(protocol.Failed, protocol.Op{Kind: protocol.Acquire, Name: "y", ID: idB, TTL: 500})
+	f.want(protocol.Done, op(protocol.Extend, idA))
 	f.wantRemaining(1000)
-	raise := node.Op{Kind: node.Raise, Name: "x", ID: idA, Stored: granted.Token, Token: granted.Token + 1000}
-	f.want(node.Done, raise)
-	f.want(node.Done, op(node.Release, idA))
+	raise := protocol.Op{Kind: protocol.Raise, Name: "x", ID: idA, Stored: granted.Token, Token: granted.Token + 1000}
+	f.want(protocol.Done, raise)
+	f.want(protocol.Done, op(protocol.Release, idA))
 	f.do("CONFIG", "SET", "maxmemory", "0")
-	if a := f.want(node.Granted, acquire(idB, 500)); a.Token <= raise.Token {
+	if a := f.want(protocol.Granted, acquire(idB, 500)); a.Token <= raise.Token {
 		t.Errorf("token %d after a raise to %d", a.Token, raise.Token)
 	}
 	if f.do("EXISTS", f.keys.Lease("y")) != "0" {
@@ -301,37 +303,37 @@ func TestOutOfMemory(t *testing.T) {
 func TestLeasesThatExistOutOfMemory(t *testing.T) {
 	const idC, idD = "cccccccccccccccccccccccccccccccc", "dddddddddddddddddddddddddddddddd"
 	f := setUp(t)
-	shared := func(kind node.Kind, id string) node.Op {
-		return node.Op{Kind: kind, Name: "shared", ID: id, TTL: 1000, Mode: node.Shared}
+	shared := func(kind protocol.Kind, id string) protocol.Op {
+		return protocol.Op{Kind: kind, Name: "shared", ID: id, TTL: 1000, Mode: protocol.Shared}
 	}
-	taken := f.want(node.Granted, shared(node.Acquire, idA))
-	f.want(node.Granted, shared(node.Acquire, idB))
+	taken := f.want(protocol.Granted, shared(protocol.Acquire, idA))
+	f.want(protocol.Granted, shared(protocol.Acquire, idB))
 	for _, name := range []string{"alone", "broken", "awaited"} {
-		f.want(node.Granted, node.Op{Kind: node.Acquire, Name: name, ID: idA, TTL: 1000})
+		f.want(protocol.Granted, protocol.Op{Kind: protocol.Acquire, Name: name, ID: idA, TTL: 1000})
 	}
-	f.want(node.Held, waitFor("awaited", waiterA, 1))
+	f.want(protocol.Held, waitFor("awaited", waiterA, 1))
 	f.do("CONFIG", "SET", "maxmemory", "1")
 
 	// One in a call: what one has written lets the next one write.
-	f.want(node.Done, shared(node.Extend, idA))
-	raise := shared(node.Raise, idA)
+	f.want(protocol.Done, shared(protocol.Extend, idA))
+	raise := shared(protocol.Raise, idA)
 	raise.Stored, raise.Token = taken.Token, taken.Token+1000
-	f.want(node.Done, raise)
-	replace := shared(node.Replace, idB)
+	f.want(protocol.Done, raise)
+	replace := shared(protocol.Replace, idB)
 	replace.NewID = idC
-	f.want(node.Granted, replace)
-	f.want(node.Granted, node.Op{Kind: node.Replace, Name: "alone", ID: idA, NewID: idD, TTL: 1000})
-	f.want(node.Done, node.Op{Kind: node.Break, Name: "broken", ID: idA})
-	f.want(node.Broken, node.Op{Kind: node.Extend, Name: "broken", ID: idA, TTL: 1000})
+	f.want(protocol.Granted, replace)
+	f.want(protocol.Granted, protocol.Op{Kind: protocol.Replace, Name: "alone", ID: idA, NewID: idD, TTL: 1000})
+	f.want(protocol.Done, protocol.Op{Kind: protocol.Break, Name: "broken", ID: idA})
+	f.want(protocol.Broken, protocol.Op{Kind: protocol.Extend, Name: "broken", ID: idA, TTL: 1000})
 	back := waitFor("awaited", waiterA, 2)
-	back.Kind, back.NewID = node.Release, idB // what it was not given
-	f.want(node.Held, back)
-	f.want(node.Done, shared(node.Release, idA))
-	f.want(node.Done, node.Op{Kind: node.Break, Name: "shared", ID: node.SharedHolder, Now: true})
-	f.want(node.Done, node.Op{Kind: node.Release, Name: "awaited", ID: idA})
+	back.Kind, back.NewID = protocol.Release, idB // what it was not given
+	f.want(protocol.Held, back)
+	f.want(protocol.Done, shared(protocol.Release, idA))
+	f.want(protocol.Done, protocol.Op{Kind: protocol.Break, Name: "shared", ID: protocol.SharedHolder, Now: true})
+	f.want(protocol.Done, protocol.Op{Kind: protocol.Release, Name: "awaited", ID: idA})
 
-	for _, op := range []node.Op{shared(node.Acquire, idD), acquire(idB, 500), waitFor("alone", waiterA, 1)} {
-		if a := f.want(node.Failed, op); !strings.Contains(a.Err, "OOM") {
+	for _, op := range []protocol.Op{shared(protocol.Acquire, idD), acquire(idB, 500), waitFor("alone", waiterA, 1)} {
+		if a := f.want(protocol.Failed, op); !strings.Contains(a.Err, "OOM") {
 			t.Errorf("%+v", a)
 		}
 	}
@@ -342,29 +344,29 @@ func TestLeasesThatExistOutOfMemory(t *testing.T) {
 func TestQuarantineOutOfMemory(t *testing.T) {
 	f := setUpOn(t, startServer(t, "--appendonly", "yes"))
 	f.do("CONFIG", "SET", "maxmemory", "1")
-	h, err := f.node.Hello(t.Context(), node.Hello{Keys: f.keys, Conf: usualConf, Intent: node.Suspect, Suspect: f.guard, Nonce: "5f"})
-	if err != nil || h.Standing != node.StandingQuarantined {
+	h, err := f.node.Hello(t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf, Intent: protocol.Suspect, Suspect: f.guard, Nonce: "5f"})
+	if err != nil || h.Standing != protocol.StandingQuarantined {
 		t.Fatalf("%+v, %v", h, err)
 	}
 	end := func(guard string) {
 		t.Helper()
-		if r, err := f.node.Watch(t.Context(), node.Watch{Keys: f.keys, Guard: guard, Credit: 1}); err != nil || r.Credit != 1 {
+		if r, err := f.node.Watch(t.Context(), protocol.Watch{Keys: f.keys, Guard: guard, Credit: 1}); err != nil || r.Credit != 1 {
 			t.Errorf("%+v, %v", r, err)
 		}
-		if r, err := f.node.Watch(t.Context(), node.Watch{Keys: f.keys, Guard: guard, Credit: 1, Need: 1, Lift: true, Floor: 7}); err != nil || !r.Lifted {
+		if r, err := f.node.Watch(t.Context(), protocol.Watch{Keys: f.keys, Guard: guard, Credit: 1, Need: 1, Lift: true, Floor: 7}); err != nil || !r.Lifted {
 			t.Errorf("%+v, %v", r, err)
 		}
 	}
 	end(h.Guard)
 	conf := usualConf
 	conf.Epoch++
-	c, err := f.node.Configure(t.Context(), node.Configure{Keys: f.keys, Conf: conf, Nonce: "60", Shown: f.guard, Need: 1})
+	c, err := f.node.Configure(t.Context(), protocol.Configure{Keys: f.keys, Conf: conf, Nonce: "60", Shown: f.guard, Need: 1})
 	if err != nil || !c.Done {
 		t.Fatalf("%+v, %v", c, err)
 	}
 	end(f.do("GET", f.keys.Guard()))
-	vouch := node.Hello{Keys: f.keys, Conf: conf, Intent: node.Vouch}
-	if h, err := f.node.Hello(t.Context(), vouch); err != nil || h.Standing != node.StandingOK || !h.Durable || h.Unlogged {
+	vouch := protocol.Hello{Keys: f.keys, Conf: conf, Intent: protocol.Vouch}
+	if h, err := f.node.Hello(t.Context(), vouch); err != nil || h.Standing != protocol.StandingOK || !h.Durable || h.Unlogged {
 		t.Errorf("%+v, %v", h, err)
 	}
 }
@@ -373,8 +375,8 @@ func TestQuarantineOutOfMemory(t *testing.T) {
 func TestHelloOutOfMemory(t *testing.T) {
 	f := setUp(t)
 	f.do("CONFIG", "SET", "maxmemory", "1")
-	r, err := f.node.Hello(t.Context(), node.Hello{Keys: f.keys, Conf: usualConf, Record: "-5 6 7"})
-	if err != nil || r.Standing != node.StandingOK || r.Record != "" {
+	r, err := f.node.Hello(t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf, Record: "-5 6 7"})
+	if err != nil || r.Standing != protocol.StandingOK || r.Record != "" {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
@@ -385,8 +387,8 @@ func TestFailingAlone(t *testing.T) {
 	f.do("HSET", f.keys.Lease("hash"), "a", "b")
 	codes := ""
 	for _, a := range f.answers(
-		acquire(idA, 500), node.Op{Kind: node.Acquire, Name: "hash", ID: idA, TTL: 500}, op(node.Extend, idA),
-		node.Op{Kind: node.Acquire, Name: "z", ID: idA, TTL: 0}, node.Op{Kind: node.Break, Name: "hash", Now: true}, op(node.Release, idA),
+		acquire(idA, 500), protocol.Op{Kind: protocol.Acquire, Name: "hash", ID: idA, TTL: 500}, op(protocol.Extend, idA),
+		protocol.Op{Kind: protocol.Acquire, Name: "z", ID: idA, TTL: 0}, protocol.Op{Kind: protocol.Break, Name: "hash", Now: true}, op(protocol.Release, idA),
 	) {
 		codes += string(a.Code)
 	}
@@ -397,12 +399,12 @@ func TestFailingAlone(t *testing.T) {
 
 func TestManyOperationsInOneCall(t *testing.T) {
 	f := setUp(t)
-	var ops []node.Op
+	var ops []protocol.Op
 	for i := range 1000 {
-		ops = append(ops, node.Op{Kind: node.Acquire, Name: fmt.Sprint("n", i), ID: idA, TTL: 1000})
+		ops = append(ops, protocol.Op{Kind: protocol.Acquire, Name: fmt.Sprint("n", i), ID: idA, TTL: 1000})
 	}
 	for i, a := range f.answers(ops...) {
-		if a.Code != node.Granted {
+		if a.Code != protocol.Granted {
 			t.Fatalf("%d: %+v", i, a)
 		}
 	}
@@ -411,7 +413,7 @@ func TestManyOperationsInOneCall(t *testing.T) {
 // A token is never given out twice, within a call neither.
 func TestTokensWithinACall(t *testing.T) {
 	f := setUp(t)
-	a := f.answers(acquire(idA, 500), op(node.Release, idA), acquire(idB, 500), op(node.Release, idB))
+	a := f.answers(acquire(idA, 500), op(protocol.Release, idA), acquire(idB, 500), op(protocol.Release, idB))
 	if a[0].Token == 0 || a[2].Token <= a[0].Token {
 		t.Errorf("%+v", a)
 	}
@@ -430,7 +432,7 @@ func TestF40B79Permissions(t *testing.T) {
 	of := func(user string) *redisnode.Node {
 		return f.open("redis://" + user + ":pw@" + f.server.Addr())
 	}
-	hello := node.Hello{Keys: f.keys, Conf: usualConf, Intent: node.Declare}
+	hello := protocol.Hello{Keys: f.keys, Conf: usualConf, Intent: protocol.Declare}
 	if _, err := of("minimal").Hello(t.Context(), hello); err != nil {
 		t.Error(err)
 	}
@@ -453,16 +455,16 @@ func TestF40B79Permissions(t *testing.T) {
 func TestOddPassword(t *testing.T) {
 	f := setUp(t)
 	f.do("ACL", "SETUSER", "b@b", "on", ">p@ss/w?#:%zz [é]", "~*", "+@all")
-	if err := try(f, f.open("redis://b@b:p%40ss%2Fw%3F%23%3A%25zz%20[é]@"+f.server.Addr()), time.Second, op(node.Release, idA)); err != nil {
+	if err := try(f, f.open("redis://b@b:p%40ss%2Fw%3F%23%3A%25zz%20[é]@"+f.server.Addr()), time.Second, op(protocol.Release, idA)); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestDatabase(t *testing.T) {
 	f := setUp(t)
-	f.want(node.Granted, acquire(idA, 1000))
+	f.want(protocol.Granted, acquire(idA, 1000))
 	f.node = f.open(f.server.URL() + "/3")
-	f.want(node.NoGuard, acquire(idB, 1000))
+	f.want(protocol.NoGuard, acquire(idB, 1000))
 	f.hello()
-	f.want(node.Granted, acquire(idB, 1000))
+	f.want(protocol.Granted, acquire(idB, 1000))
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/internal/node"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/redisserver"
@@ -53,7 +53,7 @@ func (a attempt) check(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.Close()
-	f := &fixture{t: t, keys: node.Keyspace{Namespace: "redlock"}}
+	f := &fixture{t: t, keys: protocol.Keyspace{Namespace: "redlock"}}
 	err = try(f, n, 2*time.Second, inspect())
 	if a.says == "" {
 		if err != nil {

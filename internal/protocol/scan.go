@@ -1,4 +1,4 @@
-package node
+package protocol
 
 // Scan asks a node for the names of its leases, a page at a time, and needs no
 // guard. A name whose key stays from the first page to the last is on one of

@@ -1,4 +1,4 @@
-package node
+package protocol
 
 // Intent says what a Hello may change on the node.
 type Intent uint8

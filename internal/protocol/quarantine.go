@@ -1,4 +1,4 @@
-package node
+package protocol
 
 // Watch is a client's part in ending a quarantine: it says how long it has
 // watched, and, once that is enough, lifts it.

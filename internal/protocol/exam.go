@@ -1,4 +1,4 @@
-package node
+package protocol
 
 // Exam asks a node about itself beyond what a Hello does, as an operator would.
 // It changes nothing and needs no guard.

@@ -1,4 +1,4 @@
-package node
+package protocol
 
 // Configure gives a node another configuration, under which it is in quarantine.
 // What it had granted may not be extended from then on.

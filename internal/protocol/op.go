@@ -1,10 +1,10 @@
-// Package node is the language spoken between a client and one node: the
+// Package protocol is the language spoken between a client and one node: the
 // operations of a call, the answers to them, the configuration both sides
 // must share, and the keys that a lock occupies. It decides nothing.
 //
 // The Lua scripts in redisnode/scripts and the model in internal/nodemodel
 // are two implementations of what this language means.
-package node
+package protocol
 
 // ProtocolVersion is the version of the language. It is part of Conf, so that
 // clients of different versions notice each other.

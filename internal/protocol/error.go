@@ -1,4 +1,4 @@
-package node
+package protocol
 
 // CallError is why a whole call, or a hello, got no reply.
 type CallError struct {
