@@ -218,6 +218,16 @@ func (p *process) line() string {
 	}
 }
 
+// ended tells whether the process has.
+func (p *process) ended() bool {
+	select {
+	case <-p.done:
+		return true
+	default:
+		return false
+	}
+}
+
 // wait returns the exit code.
 func (p *process) wait() int {
 	p.t.Helper()

@@ -158,11 +158,13 @@ func TestContinuedCommandHasItsLock(t *testing.T) {
 		await.True(t, patience, "the command has stopped", func() bool { return stopped(worker) })
 		_ = syscall.Kill(worker, syscall.SIGCONT)
 	}
-	await.True(t, patience, "both go on", func() bool {
-		_ = syscall.Kill(worker, syscall.SIGCONT) // the last may have come just before redlock stopped all
-		return !stopped(worker) && !stopped(p.cmd.Process.Pid)
-	})
 	touch(t, end)
+	await.True(t, patience, "both go on to their end", func() bool {
+		if stopped(worker) { // the last CONT may have come just before redlock stopped all
+			_ = syscall.Kill(worker, syscall.SIGCONT)
+		}
+		return p.ended()
+	})
 	p.wantExit(5)
 }
 
