@@ -164,8 +164,7 @@ func (s *Leases) givenUp(name string, err error) []NameError {
 }
 
 // freshen extends the leases that have too little left: those that were taken first
-// are somewhere between two renewals. And one that was just handed over lasts for a short
-// time, which nothing prolongs any more if the set is not renewed.
+// are somewhere between two renewals. If the set is not renewed, nothing prolongs them later.
 func (s *Leases) freshen(ctx context.Context, r backend.Request) []NameError {
 	least := r.MinValidity
 	if r.NoRenew {

@@ -137,17 +137,18 @@ func TestF48AllClocksAtOnce(t *testing.T) {
 			var log clockLog
 			lk, s := locktest.New(t, 3, &redlock.Options{Observer: log.observe})
 			l := acquire(t, lk, "x", nil)
+			unrenewed := acquire(t, lk, "z", &redlock.AcquireOptions{NoRenew: true})
 			synctest.Wait()
 			for _, n := range s.Nodes {
 				n.ShiftClock(stood)
 			}
-			end := l.Deadline()
-			err := l.Extend(t.Context()) // finds out; or some nodes are asked when it is known
+			end := unrenewed.Deadline()
+			_ = l.Extend(t.Context()) // finds out; or some nodes are asked when it is known
 			synctest.Wait()
 			if lost := errors.Is(context.Cause(l.Context()), redlock.ErrLost); lost != (stood > 10*time.Second) {
 				t.Errorf("stood still for %v: lost %v, %v", stood, lost, context.Cause(l.Context()))
 			}
-			if moved := end.Sub(l.Deadline()); err != nil && moved < stood-time.Second || moved > stood {
+			if moved := end.Sub(unrenewed.Deadline()); moved != stood {
 				t.Errorf("stood still for %v, and the lease ends %v earlier", stood, moved)
 			}
 			time.Sleep(20 * time.Second)

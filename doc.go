@@ -20,7 +20,7 @@
 // the resource: package fence.
 //
 // The algorithm is the one that the Redis documentation calls Redlock ("Distributed Locks
-// with Redis"), with fencing tokens, a check of the server's identity in every call that
+// with Redis"), with fencing tokens, a check of the server's identity behind all that
 // grants, and stricter arithmetic of time. docs/protocol.md describes all of it. With
 // Options.PlainKeys this library and Redlock clients in other languages exclude each other.
 package redlock

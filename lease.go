@@ -62,9 +62,6 @@ func (l *Lease) TokenByClock() bool { return l.held.TokenByClock() }
 
 // Deadline returns the end of the validity: the holder must not act after it. It carries a
 // monotonic reading and moves with each extension.
-//
-// A lease that was waited for in line begins with two seconds at most, and has its full TTL
-// a moment later. AcquireOptions.MinValidity asks for more from the start.
 func (l *Lease) Deadline() time.Time { return l.held.Deadline() }
 
 // Extend makes the lease last for its TTL from now. Only leases with NoRenew need it.

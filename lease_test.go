@@ -174,31 +174,6 @@ func TestF58B41MaxHoldEndsALeaseThatWasForgotten(t *testing.T) {
 	})
 }
 
-// TestMaxHoldEndsBeforeTheFirstExtension: what was handed over for a short time is not
-// prolonged after its context has ended.
-func TestMaxHoldEndsBeforeTheFirstExtension(t *testing.T) {
-	take := map[string]func(*testing.T, *redlock.Locker, *redlock.AcquireOptions) context.Context{
-		"lease": func(t *testing.T, lk *redlock.Locker, o *redlock.AcquireOptions) context.Context {
-			return acquire(t, lk, "x", o).Context()
-		},
-		"set": func(t *testing.T, lk *redlock.Locker, o *redlock.AcquireOptions) context.Context {
-			return acquireAll(t, lk, o, "a", "x").Context()
-		},
-	}
-	for what, take := range take {
-		synctest.Test(t, func(t *testing.T) {
-			lk, s := locktest.New(t, 3, nil)
-			held := acquire(t, s.Open(t, nil), "x", nil)
-			time.AfterFunc(2500*time.Millisecond, func() { _ = held.Release(context.Background()) })
-			<-take(t, lk, &redlock.AcquireOptions{MaxHold: 50 * time.Millisecond}).Done()
-			time.Sleep(2 * time.Second)
-			if got := stored(s, "x"); got != 0 {
-				t.Errorf("%s: %d nodes still store it", what, got)
-			}
-		})
-	}
-}
-
 // A handle acts on its own acquisition, whatever became of the name since.
 func TestF57B44ExtendAndReleaseActOnOneAcquisition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -3,7 +3,8 @@ package redlock
 import "example.com/redlock/backend"
 
 // Observer is called for every event in a Locker. It must not block and must not call the
-// Locker: the goroutine that calls it may have work to do for many leases.
+// Locker. EventAcquired, EventAttemptLost and EventReleased come from the goroutine of the call.
+// All others come in order from a goroutine of their own. Events are dropped if too many wait.
 type Observer func(Event)
 
 // Event is something an operator may want to count.

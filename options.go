@@ -93,12 +93,9 @@ type AcquireOptions struct {
 	// runs. Default 24 h: a leader that is to stay for longer needs a larger bound, or a
 	// negative one, which is none.
 	MaxHold time.Duration
-	// NoRenew leaves the lease to end after its TTL unless Extend is called. A lease that was
-	// waited for in line may last for two seconds if its TTL is shorter.
+	// NoRenew leaves the lease to end after its TTL unless Extend is called.
 	NoRenew bool
-	// MinValidity is how much of the TTL must be left when Acquire returns. Default TTL/2. For
-	// a lease that was waited for in line it is 200 ms, and the lease is extended within
-	// 100 ms after Acquire has returned.
+	// MinValidity is how much of the TTL must be left when Acquire returns. Default TTL/2.
 	MinValidity time.Duration
 	// OnWait is called while Acquire waits: before each pause, and in line about once a second
 	// and when the position changes. It must not block.

@@ -79,8 +79,7 @@ type Request struct {
 	// TTL is how long the lease outlives its holder. Whole milliseconds.
 	TTL time.Duration
 	// MinValidity is how much of the TTL must be left for a lease to be worth
-	// returning. 0 for half of it; and a lease that was handed to a waiter is then
-	// returned with as little as it was handed over with, while it is being extended.
+	// returning. 0 for half of it.
 	MinValidity time.Duration
 	// Owner labels the lease for people.
 	Owner string
@@ -173,8 +172,8 @@ type Status struct {
 	// nodes store the token that was agreed on.
 	Token fence.Token
 	// Since is about when the lease was taken, or zero if that is unknown. No node stores
-	// it. It is estimated from the token, which comes from the holder's wall clock, or from
-	// another clock if that was ahead. Resume sets it anew.
+	// it. It is estimated from the token, which comes from the nodes' clocks unless a
+	// counter was ahead of them. Resume sets it anew.
 	Since time.Time
 	// Remaining is the time until a quorum of nodes is free again, unless the lease is
 	// extended. It is -1 if they will never be.

@@ -10,6 +10,7 @@ import (
 // the others.
 type Client struct {
 	node *Node
+	conn connection
 	life context.Context
 	end  context.CancelFunc
 }
@@ -45,7 +46,12 @@ func (c *Client) Configure(ctx context.Context, conf protocol.Configure) (protoc
 	return through(ctx, c, (*Node).Configure, conf)
 }
 
-// Call carries out a batch.
+// Send writes a call on this connection: see Node.Send.
+func (c *Client) Send(call *protocol.Call, done func(*protocol.Reply, error)) {
+	c.node.sendOn(&c.conn, call, done)
+}
+
+// Call carries out a call, and waits for the reply.
 func (c *Client) Call(ctx context.Context, call *protocol.Call) (*protocol.Reply, error) {
 	return through(ctx, c, (*Node).Call, call)
 }
@@ -66,7 +72,7 @@ func (c *Client) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamRep
 }
 
 // Listen hears what the node publishes to the client: see Node.Listen.
-func (c *Client) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Push)) error {
+func (c *Client) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error {
 	ctx, stop := c.whileOpen(ctx)
 	defer stop()
 	return c.node.Listen(ctx, keys, client, ready, got)
@@ -76,6 +82,7 @@ func (c *Client) Listen(ctx context.Context, keys protocol.Keyspace, client stri
 // still carried out.
 func (c *Client) Close() error {
 	c.end()
+	c.node.closeConnection(&c.conn)
 	return nil
 }
 

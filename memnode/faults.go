@@ -52,11 +52,16 @@ func (n *Node) Down(down bool) {
 }
 
 // DropReplies lets the node carry calls out and the callers not hear of it
-// until their ctx ends.
+// until their ctx ends. Send has no ctx: its calls fail with ErrReset when the dropping ends.
 func (n *Node) DropReplies(drop bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.mute = drop
+	for r := range n.unanswered {
+		if !drop && r.dropped && r.conn != nil {
+			n.answer(r, ErrReset)
+		}
+	}
 }
 
 // DropPushes loses what the node publishes, unnoticed by it.

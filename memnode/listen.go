@@ -9,8 +9,8 @@ import (
 // listener is a connection over which a client hears of its waiters.
 type listener struct {
 	client string
-	coming []protocol.Push // on their way
-	heard  []protocol.Push // and not yet told
+	coming []protocol.Wake // on their way
+	heard  []protocol.Wake // and not yet told
 	wake   chan struct{}   // holds one, if there is something to tell
 	over   chan struct{}   // closed when the connection ends
 	err    error           // why it did
@@ -18,8 +18,8 @@ type listener struct {
 
 // Listen hears what the node publishes to the client until ctx ends or the connection
 // does, as by CutListeners: it returns why. It calls ready once the node publishes to
-// it, and then got for each name handed to one of the client's waiters, in order.
-func (n *Node) Listen(ctx context.Context, _ protocol.Keyspace, client string, ready func(), got func(protocol.Push)) error {
+// it, and then got for each wake, in order.
+func (n *Node) Listen(ctx context.Context, _ protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error {
 	l := &listener{client: client, wake: make(chan struct{}, 1), over: make(chan struct{})}
 	defer n.hangUpListener(l)
 	err := n.send(ctx, func() {
@@ -47,7 +47,7 @@ func (n *Node) Listen(ctx context.Context, _ protocol.Keyspace, client string, r
 }
 
 // take returns what the listener has not been told yet.
-func (n *Node) take(l *listener) []protocol.Push {
+func (n *Node) take(l *listener) []protocol.Wake {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	heard := l.heard
@@ -66,7 +66,7 @@ func (l *listener) hearNext() {
 
 // publish brings what the node has published to those who listen.
 func (n *Node) publish() {
-	for _, p := range n.model.TakePushes() {
+	for _, p := range n.model.TakeWakes() {
 		for l := range n.listeners {
 			if l.client != p.Client || n.dropPushes {
 				continue

@@ -9,46 +9,41 @@ import (
 	"example.com/redlock/internal/protocol"
 )
 
-const (
-	waiter = "11111111111111111111111111111111"
-	client = "22222222222222222222222222222222"
-)
+const client = "22222222222222222222222222222222"
+
+var place = protocol.Place{Waiter: idB[:protocol.WaiterDigits], Client: client}.String()
 
 // heard is what a Listen under way has said.
 type heard struct {
-	ready  int
-	pushes []protocol.Push
-	ended  error
+	ready int
+	wakes []protocol.Wake
+	ended error
 }
 
 // listen has the client listen until ctx ends.
 func listen(ctx context.Context, l interface {
-	Listen(context.Context, protocol.Keyspace, string, func(), func(protocol.Push)) error
+	Listen(context.Context, protocol.Keyspace, string, func(), func(protocol.Wake)) error
 }) *heard {
 	h := &heard{}
 	go func() {
-		h.ended = l.Listen(ctx, keys, client, func() { h.ready++ }, func(p protocol.Push) { h.pushes = append(h.pushes, p) })
+		h.ended = l.Listen(ctx, keys, client, func() { h.ready++ }, func(p protocol.Wake) { h.wakes = append(h.wakes, p) })
 	}()
 	synctest.Wait()
 	return h
 }
 
-// handOver has the waiter stand behind a holder, who releases. It returns who has
-// the name then.
-func handOver(t *testing.T, do func(context.Context, protocol.Op) (protocol.Answer, error)) string {
+// wakeWaiter has the waiter stand behind a holder, who releases. It reports whether the
+// node woke somebody.
+func wakeWaiter(t *testing.T, do func(context.Context, protocol.Op) (protocol.Answer, error)) bool {
 	t.Helper()
 	a, err := do(t.Context(), acquire(idA))
 	wantCode(t, a, err, protocol.Granted)
-	a, err = do(t.Context(), protocol.Op{Kind: protocol.Wait, ID: idB, TTL: 10_000, Place: protocol.Place{Waiter: waiter, Client: client, Beat: 1}})
+	a, err = do(t.Context(), protocol.Op{Kind: protocol.Enter, Place: place, Ticket: 1})
 	wantCode(t, a, err, protocol.Held)
 	a, err = do(t.Context(), protocol.Op{Kind: protocol.Release, ID: idA})
 	wantCode(t, a, err, protocol.Done)
 	synctest.Wait()
-	a, err = do(t.Context(), protocol.Op{Kind: protocol.Inspect})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return a.Holder
+	return a.Line
 }
 
 func TestListenHearsOfItsWaiters(t *testing.T) {
@@ -56,21 +51,19 @@ func TestListenHearsOfItsWaiters(t *testing.T) {
 		n, do := started(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		h, other := listen(ctx, n), listen(ctx, n)
-		if h.ready != 1 || handOver(t, do) != idB {
-			t.Error("the name was not handed over")
+		if h.ready != 1 || !wakeWaiter(t, do) {
+			t.Error("nobody was woken")
 		}
 		for _, h := range []*heard{h, other} {
-			if len(h.pushes) != 1 || h.pushes[0].Waiter != waiter || h.pushes[0].ID != idB || h.pushes[0].Name != "x" {
-				t.Errorf("heard %+v", h.pushes)
+			if len(h.wakes) != 1 || h.wakes[0].Place != place || h.wakes[0].Name != "x" {
+				t.Errorf("heard %+v", h.wakes)
 			}
 		}
 		cancel()
 		synctest.Wait()
 		wantError(t, h.ended, context.Canceled, true)
-		a, err := do(t.Context(), protocol.Op{Kind: protocol.Release, ID: idB})
-		wantCode(t, a, err, protocol.Done)
-		if holder := handOver(t, do); holder != "" {
-			t.Errorf("handed to %s, for whom nobody listens", holder)
+		if wakeWaiter(t, do) {
+			t.Error("woke a client that does not listen")
 		}
 	})
 }
@@ -82,8 +75,8 @@ func TestDroppedPushes(t *testing.T) {
 		defer cancel()
 		h := listen(ctx, n)
 		n.DropPushes(true)
-		if holder := handOver(t, do); holder != idB || len(h.pushes) != 0 {
-			t.Errorf("%s holds, heard %+v", holder, h.pushes)
+		if woke := wakeWaiter(t, do); !woke || len(h.wakes) != 0 {
+			t.Errorf("woke %v, heard %+v", woke, h.wakes)
 		}
 	})
 }

@@ -33,7 +33,8 @@ var (
 type Node struct {
 	name string
 
-	mu     sync.Mutex
+	mu     sync.Mutex // guards all below, and every request and connection
+	conn   connection
 	model  *nodemodel.Node
 	starts int // of the process
 	shift  time.Duration
@@ -50,9 +51,11 @@ type Node struct {
 // request is a call on its way to the node or waiting there.
 type request struct {
 	due  time.Time
-	run  func() // sets the caller's reply; called with the lock held
-	done chan struct{}
-	err  error // why there will be no reply
+	run  func()      // sets the caller's reply; called with the lock held
+	conn *connection // nil if the caller waits
+	// end is told why there is no reply, or nil. It is called once, with the lock held.
+	end     func(error)
+	dropped bool // its reply was lost
 }
 
 // New returns a blank node. Nodes of one lock need different names, of which
@@ -78,7 +81,7 @@ func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	return ask(ctx, n, func(now int64) protocol.HelloReply { return n.model.Hello(h, now) })
 }
 
-// Call carries out a batch.
+// Call carries out a call, and waits for the reply.
 func (n *Node) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
 	// The caller may be gone, and use c again, before this arrives.
 	sent := *c
@@ -149,13 +152,16 @@ func (n *Node) Close() error {
 
 // send lets run happen at the node and waits for that.
 func (n *Node) send(ctx context.Context, run func()) error {
-	r, err := n.enqueue(ctx, run)
+	ended := make(chan error, 1)
+	r := &request{run: run, end: func(err error) { ended <- err }}
+	n.mu.Lock()
+	err := n.enqueue(r, ctx.Err())
+	n.mu.Unlock()
 	if err != nil {
 		return &protocol.CallError{Err: err}
 	}
 	select {
-	case <-r.done:
-		err = r.err
+	case err = <-ended:
 	case <-ctx.Done():
 		n.mu.Lock()
 		delete(n.unanswered, r)
@@ -168,25 +174,24 @@ func (n *Node) send(ctx context.Context, run func()) error {
 	return nil
 }
 
-func (n *Node) enqueue(ctx context.Context, run func()) (*request, error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+// enqueue puts r on its way, unless the node refuses it or the caller is gone.
+func (n *Node) enqueue(r *request, gone error) error {
 	switch {
 	case n.closed:
-		return nil, ErrClosed
-	case ctx.Err() != nil:
-		return nil, ctx.Err()
+		return ErrClosed
+	case gone != nil:
+		return gone
 	case n.down:
-		return nil, ErrDown
+		return ErrDown
 	}
-	r := &request{due: time.Now().Add(n.delay), run: run, done: make(chan struct{})}
+	r.due = time.Now().Add(n.delay)
 	n.arriving = append(n.arriving, r)
 	n.unanswered[r] = struct{}{}
 	if n.delay > 0 {
 		time.AfterFunc(n.delay, n.arrive)
 	}
 	n.serve()
-	return r, nil
+	return nil
 }
 
 func (n *Node) arrive() {
@@ -199,10 +204,10 @@ func (n *Node) arrive() {
 func (n *Node) serve() {
 	for !n.frozen && len(n.arriving) > 0 && !n.arriving[0].due.After(time.Now()) {
 		r := n.arriving[0]
-		n.arriving = n.arriving[1:]
+		n.arriving[0], n.arriving = nil, n.arriving[1:]
 		r.run()
 		n.publish()
-		if !n.mute {
+		if r.dropped = n.mute; !r.dropped {
 			n.afterReply(func() { n.answer(r, nil) })
 		}
 	}
@@ -225,8 +230,7 @@ func (n *Node) afterReply(f func()) {
 func (n *Node) answer(r *request, err error) {
 	if _, waiting := n.unanswered[r]; waiting {
 		delete(n.unanswered, r)
-		r.err = err
-		close(r.done)
+		r.end(err)
 	}
 }
 

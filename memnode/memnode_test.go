@@ -16,7 +16,7 @@ var _ quorum.Node = (*Node)(nil)
 
 var (
 	keys = protocol.Keyspace{Namespace: "redlock"}
-	conf = protocol.Conf{Protocol: protocol.ProtocolVersion, N: 1, Q: 1, MaxTTL: 30_000}
+	conf = protocol.Conf{Protocol: protocol.Version, N: 1, Q: 1, MaxTTL: 30_000}
 )
 
 const (
@@ -35,7 +35,7 @@ func started(t *testing.T) (*Node, func(context.Context, protocol.Op) (protocol.
 	}
 	return n, func(ctx context.Context, op protocol.Op) (protocol.Answer, error) {
 		op.Name = "x"
-		r, err := n.Call(ctx, &protocol.Call{Keys: keys, Guard: h.Guard, MaxTTL: conf.MaxTTL, Assign: 2000, Life: 5000, Ops: []protocol.Op{op}})
+		r, err := n.Call(ctx, &protocol.Call{Keys: keys, Guard: h.Guard, MaxTTL: conf.MaxTTL, Ops: []protocol.Op{op}})
 		if err != nil {
 			return protocol.Answer{}, err
 		}
@@ -43,7 +43,9 @@ func started(t *testing.T) (*Node, func(context.Context, protocol.Op) (protocol.
 	}
 }
 
-func acquire(id string) protocol.Op { return protocol.Op{Kind: protocol.Acquire, ID: id, TTL: 10_000} }
+func acquire(id string) protocol.Op {
+	return protocol.Op{Kind: protocol.Acquire, ID: id, Expires: time.Now().UnixMilli() + 10_000}
+}
 
 func wantCode(t *testing.T, a protocol.Answer, err error, want protocol.Code) {
 	t.Helper()
@@ -82,7 +84,7 @@ func TestFrozenCallsRunWhenThawed(t *testing.T) {
 		synctest.Wait()
 		waiting.Go(func() {
 			a, err := do(t.Context(), acquire(idB))
-			wantCode(t, a, err, protocol.Held) // behind the one that gave up
+			wantCode(t, a, err, protocol.Refused) // behind the one that gave up
 		})
 		time.Sleep(2 * time.Second)
 		n.Thaw()
@@ -108,7 +110,7 @@ func TestDelayKeepsTheOrder(t *testing.T) {
 		synctest.Wait()
 		n.Delay(0)
 		a, err := do(t.Context(), acquire(idB))
-		wantCode(t, a, err, protocol.Held)
+		wantCode(t, a, err, protocol.Refused)
 		waiting.Wait()
 	})
 }
@@ -163,7 +165,7 @@ func TestDroppedRepliesAreCarriedOut(t *testing.T) {
 		})
 		n.DropReplies(false)
 		a, err := do(t.Context(), acquire(idB))
-		wantCode(t, a, err, protocol.Held)
+		wantCode(t, a, err, protocol.Refused)
 	})
 }
 
@@ -173,8 +175,13 @@ func TestRestart(t *testing.T) {
 		a, err := do(t.Context(), acquire(idA))
 		wantCode(t, a, err, protocol.Granted)
 		n.Restart(keep)
-		a, err = do(t.Context(), acquire(idA))
-		wantCode(t, a, err, protocol.NoGuard)
+		r, err := n.Call(t.Context(), inspect)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if g, ok := protocol.ParseGuard(r.Guard); ok != keep || g.Life == r.Life {
+			t.Errorf("keep %v: %+v", keep, r.Trailer)
+		}
 		_, _, ok := n.Get(keys.Lease("x"))
 		if ok != keep {
 			t.Errorf("keep %v, found %v", keep, ok)
@@ -186,12 +193,12 @@ func TestWipeAndMeddling(t *testing.T) {
 	n, do := started(t)
 	n.Set(keys.Lease("x"), "foreign", time.Minute)
 	a, err := do(t.Context(), acquire(idA))
-	wantCode(t, a, err, protocol.Foreign)
+	wantCode(t, a, err, protocol.Refused)
 	n.Delete(keys.Lease("x"))
 	a, err = do(t.Context(), acquire(idA))
 	wantCode(t, a, err, protocol.Granted)
 	n.Wipe()
-	a, err = do(t.Context(), acquire(idB))
+	a, err = do(t.Context(), protocol.Op{Kind: protocol.Extend, ID: idA, TTL: 10_000})
 	wantCode(t, a, err, protocol.NoGuard)
 }
 
@@ -208,7 +215,7 @@ func TestShiftedClockExpiresLeasesForGood(t *testing.T) {
 		a, err = do(t.Context(), acquire(idA))
 		wantCode(t, a, err, protocol.Granted)
 		n.ShiftClock(-time.Hour)
-		a, err = do(t.Context(), acquire(idB))
+		a, err = do(t.Context(), protocol.Op{Kind: protocol.Release, ID: idB})
 		if wantCode(t, a, err, protocol.Held); a.Remaining != conf.MaxTTL {
 			t.Errorf("%d ms left, want them cut to %d", a.Remaining, conf.MaxTTL)
 		}

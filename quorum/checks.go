@@ -120,7 +120,7 @@ func checkReachable(f *facts, n *nodeFacts) backend.Finding {
 	switch err := n.last.err; {
 	case err == nil:
 		took := n.took()
-		limit := f.cfg.timeout(f.cfg.MaxTTL, maxNodeTimeout)
+		limit := f.cfg.timeout(f.cfg.MaxTTL, core.UsualTimeout)
 		v := well("answers in %v", took.Round(10*time.Microsecond))
 		if took > limit {
 			v.Text += fmt.Sprintf(", but clients wait for its vote for %v at most", limit)
@@ -156,21 +156,13 @@ func checkLogin(_ *facts, n *nodeFacts) backend.Finding {
 	return well("the server lets the user in")
 }
 
-// lack is what the lack of a right means for those who use the node.
-type lack struct {
-	severity backend.Severity
-	means    string
-}
-
-// lacks has the commands without which a node votes all the same, if it has
-// greeted us. All others are needed for every lock.
-var lacks = map[string]lack{
-	"EVAL":        {backend.SeverityHint, "only EVALSHA is used"},
-	"EVALSHA":     {backend.SeverityHint, "each call sends the whole script"},
-	"SCRIPT LOAD": {backend.SeverityHint, "each call sends the whole script"},
-	"HGETALL":     {backend.SeverityWarning, "other nodes' quarantines cannot end with counters that are sure"},
-	"SCAN":        {backend.SeverityHint, "redlock list does not work"},
-	"GETRANGE":    {backend.SeverityHint, "redlock list does not work"},
+// lacks says what it means to lack a command without which a node votes all the same, if it
+// has greeted us. All others are needed for every lock.
+var lacks = map[string]string{
+	"EVAL":        "only EVALSHA is used",
+	"EVALSHA":     "each call sends the whole script",
+	"SCRIPT LOAD": "each call sends the whole script",
+	"SCAN":        "redlock list does not work",
 }
 
 func checkPermissions(_ *facts, n *nodeFacts) backend.Finding {
@@ -185,14 +177,10 @@ func checkPermissions(_ *facts, n *nodeFacts) backend.Finding {
 	v := backend.Finding{Severity: backend.SeverityHint}
 	var commands, onKeys, means []string
 	for _, d := range n.exam.Denied {
-		l, ok := lacks[d.Command]
-		if !ok || denied(n.last.err) {
+		if meaning, ok := lacks[d.Command]; !ok || denied(n.last.err) {
 			v.Severity, v.Err = backend.SeverityFailure, notPermitted(errors.New(d.Err))
-		} else if l.severity == backend.SeverityWarning && v.Severity == backend.SeverityHint {
-			v.Severity = l.severity
-		}
-		if ok && !denied(n.last.err) && !slices.Contains(means, l.means) {
-			means = append(means, l.means)
+		} else if !slices.Contains(means, meaning) {
+			means = append(means, meaning)
 		}
 		if d.OnKeys {
 			onKeys = append(onKeys, d.Command)
@@ -302,14 +290,17 @@ func checkKeys(f *facts, n *nodeFacts) backend.Finding {
 		return unknown
 	}
 	odd := n.exam.WrongType
-	if guard := n.last.reply.Guard; n.isMaster() && guard != "" {
-		if _, ok := protocol.ParseGuard(guard); !ok {
-			odd = append(slices.Clone(odd), f.backend.keys.Guard())
-		}
+	if n.isMaster() && isForeignGuard(n.last.reply.Guard) {
+		odd = append(slices.Clone(odd), f.backend.keys.Guard())
 	}
 	if len(odd) > 0 {
+		remove := "DEL the key"
+		if slices.Contains(odd, f.backend.keys.Counters()) || slices.Contains(odd, f.backend.keys.FormerCounters()) {
+			// With its guard, the node would vote without knowing its tokens.
+			remove += " together with " + f.backend.keys.Guard()
+		}
 		v := fails(fmt.Errorf("%w: %s", backend.ErrForeignKey, strings.Join(odd, ", ")),
-			"find out who writes there, give the locks a server or database of their own, and DEL the key; the node then sits out a quarantine")
+			"find out who writes there, give the locks a server or database of their own, and "+remove+"; the node then sits out a quarantine")
 		if n.says() && slices.Equal(odd, []string{f.backend.keys.Quarantine()}) {
 			v.Severity, v.Err = backend.SeverityWarning, nil // it votes, until it is in one
 		}
@@ -318,16 +309,18 @@ func checkKeys(f *facts, n *nodeFacts) backend.Finding {
 	return well("guard, quarantine and counters are as they should be")
 }
 
+// isForeignGuard reports whether something else than a version of ours has written the guard.
+func isForeignGuard(guard string) bool {
+	_, ours := protocol.ParseGuard(guard)
+	return guard != "" && !ours && formerConf(guard) == nil
+}
+
 // standing is how the node stands to our configuration, if that can be told.
 func (n *nodeFacts) standing() protocol.Standing {
-	if !n.isMaster() {
+	if !n.isMaster() || isForeignGuard(n.last.reply.Guard) {
 		return ""
 	}
-	r := n.last.reply
-	if _, ok := protocol.ParseGuard(r.Guard); r.Guard != "" && !ok {
-		return ""
-	}
-	return r.Standing
+	return n.last.reply.Standing
 }
 
 func checkConfiguration(f *facts, n *nodeFacts) backend.Finding {
@@ -336,6 +329,9 @@ func checkConfiguration(f *facts, n *nodeFacts) backend.Finding {
 		return unknown
 	case protocol.StandingMismatch:
 		err := f.backend.review(f.backend.mismatch(n.last.reply.Guard))
+		if isFormer(err) {
+			return fails(err, remedyOf(err, ""))
+		}
 		if isOutdated(err) {
 			return fails(err, "a change of configuration has passed the node by: run redlock init --reconfigure again")
 		}
@@ -371,7 +367,8 @@ func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 func (f *facts) others(n *nodeFacts) bool {
 	return slices.ContainsFunc(f.nodes, func(o *nodeFacts) bool {
 		s := o.standing()
-		return o != n && !o.blank && (s == protocol.StandingOK || s == protocol.StandingDurable || s == protocol.StandingQuarantined)
+		former := s == protocol.StandingMismatch && isFormer(f.backend.mismatch(o.last.reply.Guard))
+		return o != n && !o.blank && (former || s == protocol.StandingOK || s == protocol.StandingDurable || s == protocol.StandingQuarantined)
 	})
 }
 
@@ -432,11 +429,12 @@ func checkCounters(f *facts, n *nodeFacts) backend.Finding {
 	case n.standing() != protocol.StandingOK:
 		return unknown
 	case n.last.reply.ByClock:
+		shown, _ := protocol.ParseGuard(n.last.reply.Guard)
 		return backend.Finding{
 			Severity: backend.SeverityWarning,
 			Text:     "the node lost its counters, and too few others knew the latest tokens: their order depends on the node's clock",
-			Remedy: fmt.Sprintf("if the floor (HGET %[1]s floor) is above every token that your gates have seen, the order is right: "+
-				"HDEL %[1]s clock; if not, raise it first (HSET)", f.backend.keys.Tokens()),
+			Remedy: fmt.Sprintf("if the floor, %d, is above every token that your gates have seen, the order is right: DEL %s; "+
+				"if not, first put a larger number in its place in the key %s (GET, SET)", shown.Floor, f.backend.keys.ByClock(), f.backend.keys.Guard()),
 		}
 	}
 	return well("they are complete")

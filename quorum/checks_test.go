@@ -68,7 +68,7 @@ func TestTimeIsComparedWithTheMedian(t *testing.T) {
 }
 
 func TestQuarantineSaysWhyAndWhatToDo(t *testing.T) {
-	conf := protocol.Conf{Protocol: protocol.ProtocolVersion, N: 1, Q: 1, MaxTTL: 30_000}
+	conf := protocol.Conf{Protocol: protocol.Version, N: 1, Q: 1, MaxTTL: 30_000}
 	guard := protocol.Guard{Life: "r", Nonce: "n", Conf: conf.String()}.String()
 	for _, test := range []struct {
 		changed, blank, fenced, counterOnly bool

@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -25,6 +24,8 @@ const (
 	alikeBy     = 500 * time.Millisecond
 	alikeWithin = 10 * time.Second
 )
+
+func (m move) recent(now core.Instant) bool { return m.at != 0 && now.Sub(m.at) < alikeWithin }
 
 // lastReading is what was last read of a node's clock, and what the node had recorded
 // of it, in its own words.
@@ -50,21 +51,12 @@ func (b *Backend) readClock(sent, received core.Instant, r protocol.HelloReply) 
 // errUndecided is why a node is not welcome yet.
 var errUndecided error = &backend.ClockError{Reason: backend.ClockUndecided}
 
-// compareClocks takes in what a greeting tells of the clock of node i, and compares the
-// clocks of all by what was recorded of them: we may have begun after one moved. It
-// returns when that is decided, or cannot be, so that no node is welcome before.
-func (b *Backend) compareClocks(i int, l lastReading) error {
-	b.mu.Lock()
-	b.readings[i] = l
+// compareClocks compares the clocks of all nodes by what was recorded of them: we may have begun
+// after one moved. If one seems to have, it returns the survey that decides it. The lock is held.
+func (b *Backend) compareClocks() *clockSurvey {
 	verdicts := b.judgeClocks()
-	b.mu.Unlock()
 	if slices.ContainsFunc(verdicts, func(v core.ClockVerdict) bool { return v.Suspect }) {
-		s := b.surveyClocks() // what was read of the others may be old
-		<-s.over
-		if !s.decided {
-			return errUndecided
-		}
-		return nil
+		return b.surveyClocks() // what was read of the others may be old
 	}
 	b.keepRecords(verdicts)
 	return nil
@@ -72,24 +64,19 @@ func (b *Backend) compareClocks(i int, l lastReading) error {
 
 // judgeClocks compares the clocks of the nodes as they were last read. The lock is held.
 func (b *Backend) judgeClocks() []core.ClockVerdict {
-	readings := make([]core.ClockReading, len(b.readings))
-	for i, l := range b.readings {
-		readings[i] = l.ClockReading
+	readings := make([]core.ClockReading, len(b.peers))
+	for i, p := range b.peers {
+		readings[i] = p.reading.ClockReading
 	}
-	return core.CompareClocks(b.clock.Now(), readings, b.cfg.Quorum, b.cfg.MaxTTL, b.cfg.DriftRate)
+	return core.CompareClocks(b.now, readings, b.cfg.Quorum, b.cfg.MaxTTL, b.cfg.DriftRate)
 }
 
 // keepRecords has nodes keep what is to be recorded of their clocks.
 func (b *Backend) keepRecords(verdicts []core.ClockVerdict) {
 	for i, v := range verdicts {
-		if v.Record.At == 0 {
-			continue
+		if v.Record.At != 0 {
+			b.peers[i].keepRecord(v.Record)
 		}
-		b.mu.Lock()
-		former := b.readings[i].record
-		b.readings[i].Record = v.Record // asked once
-		b.mu.Unlock()
-		b.peers[i].keepRecord(former, v.Record.String())
 	}
 }
 
@@ -97,67 +84,33 @@ func (b *Backend) keepRecords(verdicts []core.ClockVerdict) {
 // Close waits for it: many clients live for a moment only. A node that does not keep it,
 // because it is out of memory for instance, is not asked again at once: each greeting
 // would begin the next.
-func (p *peer) keepRecord(former, record string) {
-	p.mu.Lock()
-	defer p.unlock()
-	now := p.backend.clock.Now()
-	if p.shut || p.backend.isClosed() || now < p.recordAfter {
+func (p *peer) keepRecord(record core.ClockRecord) {
+	b := p.backend
+	p.reading.Record = record // asked once
+	if b.isClosed() || b.now < p.recordAfter {
 		return
 	}
-	p.recordAfter = now.Add(refusalPause)
 	if p.record == "" {
-		p.backend.begun()
+		b.chores++
 	}
-	p.former, p.record = former, record
-	p.carryRecord()
+	p.former, p.record, p.recordAfter = p.reading.record, record.String(), b.now.Add(refusalPause)
+	p.greetNow()
 }
 
-// carryRecord begins a greeting if there is a record to take to the node.
-func (p *peer) carryRecord() {
-	if p.record != "" && !p.underWay {
-		p.underWay = true
-		go p.greet()
-	}
-}
-
-// suspectClock has the node put in quarantine, unless it shows another guard by now: its
-// clock has moved by so much at least, or may have. What it granted may have ended. The
-// function it returns says so.
-func (p *peer) suspectClock(guard string, by time.Duration) (tell func()) {
-	p.mu.Lock()
-	now := p.backend.clock.Now()
-	p.leapt.Store(int64(now))
-	p.backend.leaps.Add(1)
-	if p.shut || p.suspect != "" {
-		return p.release()
-	}
-	if p.steady.Suspect(now) == 0 { // else it was told
-		p.log(slog.LevelWarn, "redlock: the clock of a node jumped while nobody looked: the node is in quarantine",
-			"node", p.node.Name(), "by", by)
-		p.tell(backend.Event{Kind: backend.EventClockMoved, Took: by, Err: outForClock(p.clockFault(by), p.backend.cfg.MaxTTL)})
-	}
-	p.ready, p.suspect, p.suspectAs = false, guard, protocol.Leapt
-	p.startGreeting(now)
-	return p.release()
-}
-
-// observeClock takes in what the node's clock showed.
-func (p *peer) observeClock(sent, received core.Instant, micros int64) {
-	p.clock.Observe(sent, micros)
-	by := p.steady.Observe(sent, received, micros)
-	if by == 0 {
+// suspectClock has the node put in quarantine: its clock has moved by so much at least, or may
+// have. The lock is held.
+func (p *peer) suspectClock(guard string, by time.Duration) {
+	b := p.backend
+	b.client.Doubt(b.now, p.index)
+	if b.isShut() || p.suspect != "" {
 		return
 	}
-	p.moved = by
-	if by > 0 {
-		p.leapt.Store(int64(received))
-		p.backend.leaps.Add(1)
+	if p.link.Clock.Suspect(b.now) == 0 { // else it was told
+		b.cfg.Logger.Warn("redlock: the clock of a node jumped while nobody looked: the node is in quarantine",
+			"node", p.node.Name(), "by", by)
+		p.tell(backend.Event{Kind: backend.EventClockMoved, Took: by, Err: outForClock(p.clockFault(by), b.cfg.MaxTTL)})
 	}
-	// Under the lock of the peer, which a survey takes to look at this clock: what it finds
-	// taken in must be known as a movement, or the node would seem to have stood by.
-	if p.backend.noteMove(p.index, move{at: received, by: by}) {
-		p.after = append(p.after, func() { p.backend.surveyClocks() })
-	}
+	p.accuse(guard, protocol.Leapt)
 }
 
 // clockFault says what the node's clock did, which moved by so much. The lock is held.
@@ -168,36 +121,12 @@ func (p *peer) clockFault(by time.Duration) *backend.ClockError {
 		e.Reason = backend.ClockAhead
 	case by == 0:
 		e.Reason = backend.ClockMoved
-	case p.steady.Frozen():
+	case p.link.Clock.Frozen():
 		e.Reason = backend.ClockFrozen
 	default:
 		e.Reason = backend.ClockBehind
 	}
 	return e
-}
-
-// leaptSince reports whether what the node granted at that time may have ended.
-func (p *peer) leaptSince(at core.Instant) bool { return p.leapt.Load() > int64(at) }
-
-// unsteady returns why the node does not vote for its clock, or nil.
-func (p *peer) unsteady(now core.Instant) error {
-	if left := p.steady.Suspect(now); left > 0 {
-		return outForClock(p.clockFault(p.moved), left)
-	}
-	return nil
-}
-
-// noteMove notes that the clock of node i moved. It may be ours that stood still: that of
-// a machine that was paused from outside, for instance. The others tell. It reports
-// false if it was ours, as is known by now.
-func (b *Backend) noteMove(i int, m move) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if m.at <= b.ownMoved {
-		return false
-	}
-	b.moves[i] = m
-	return true
 }
 
 // clockSurvey is one question to all nodes for what their clocks show.
@@ -208,14 +137,13 @@ type clockSurvey struct {
 }
 
 // surveyClocks has all nodes say what their clocks show, and then decides which moved.
-// One survey runs at a time.
+// It may be ours: that of a machine that was paused from outside, for instance. One survey runs
+// at a time. The lock is held.
 //
 // Until then leases count on a node that seems to have leapt. That is sound: its vote
 // for a rival is not taken meanwhile, and who does not ask the node learns of a leap no
 // sooner than by the next renewal, which is later than this takes.
 func (b *Backend) surveyClocks() *clockSurvey {
-	b.mu.Lock()
-	defer b.mu.Unlock()
 	if b.survey == nil {
 		b.survey = &clockSurvey{over: make(chan struct{})}
 		go b.runSurvey(b.survey)
@@ -224,7 +152,7 @@ func (b *Backend) surveyClocks() *clockSurvey {
 }
 
 func (b *Backend) runSurvey(s *clockSurvey) {
-	ctx, cancel := context.WithTimeout(b.ctx, max(maxNodeTimeout, b.cfg.NodeTimeout))
+	ctx, cancel := context.WithTimeout(b.ctx, max(core.UsualTimeout, b.cfg.NodeTimeout))
 	defer cancel()
 	since := make([]core.Instant, len(b.peers))
 	readings := make([]lastReading, len(b.peers))
@@ -233,11 +161,11 @@ func (b *Backend) runSurvey(s *clockSurvey) {
 		wg.Go(func() { since[i], readings[i] = p.lookAtClock(ctx) })
 	}
 	wg.Wait()
-	after := b.decideClocks(s, since, readings)
-	close(s.over) // greetings wait: a log that is stuck must not keep them back
-	for _, f := range after {
-		f()
-	}
+	b.lock()
+	defer b.unlock()
+	b.survey = nil
+	s.decided = b.decideClocks(since, readings)
+	close(s.over)
 }
 
 // lookAtClock asks the node for its time. It returns since when its clock has been
@@ -245,25 +173,22 @@ func (b *Backend) runSurvey(s *clockSurvey) {
 func (p *peer) lookAtClock(ctx context.Context) (since core.Instant, l lastReading) {
 	sent := p.backend.clock.Now()
 	r, err := p.node.Hello(ctx, protocol.Hello{Keys: p.backend.keys, Conf: p.backend.conf, Intent: protocol.Look})
-	p.backend.noticeSleep()
-	p.mu.Lock()
-	defer p.unlock()
 	if err != nil {
 		return 0, l
 	}
-	now := p.backend.clock.Now()
-	if shown, ok := protocol.ParseGuard(p.guard); ok && shown.Life == r.Life {
-		since = p.steady.Since()
-		p.observeClock(sent, now, r.Time)
+	now := p.backend.lock()
+	defer p.backend.unlock()
+	if r.RunID == p.runID {
+		since = p.link.Clock.Since()
+		p.backend.client.ReadClock(now, p.index, sent, r.Time)
 	}
 	return since, p.backend.readClock(sent, now, r)
 }
 
-// decideClocks decides, now that the nodes have answered or are silent, which clocks
-// moved: against ours, or it was ours; and against their records. since and readings are
-// what lookAtClock has returned. The calls it returns tell others of it.
-func (b *Backend) decideClocks(s *clockSurvey, since []core.Instant, readings []lastReading) (after []func()) {
-	b.mu.Lock()
+// decideClocks decides which clocks moved: against ours, or it was ours; and against their
+// records. since and readings are what lookAtClock has returned. It reports whether a quorum has
+// answered. Otherwise a suspicion stands, and what it came from is not forgotten.
+func (b *Backend) decideClocks(since []core.Instant, readings []lastReading) (decided bool) {
 	var verdicts []core.ClockVerdict
 	heard := 0
 	for _, l := range readings {
@@ -271,55 +196,36 @@ func (b *Backend) decideClocks(s *clockSurvey, since []core.Instant, readings []
 			heard++
 		}
 	}
-	// If fewer answer, a suspicion stands, and what it came from is not forgotten.
-	if s.decided = heard >= b.cfg.Quorum; s.decided {
-		copy(b.readings, readings)
+	if decided = heard >= b.cfg.Quorum; decided {
+		for i, p := range b.peers {
+			p.reading = readings[i]
+		}
 		verdicts = b.judgeClocks()
 	}
-	by, own := b.ownMove(since)
-	var news map[int]move
-	if !own {
-		news = b.untoldMoves()
-		b.survey = nil // what comes up from now on is for the next
+	if by, own := b.ownMove(since); own {
+		b.ownClockMoved(max(by, 0))
 	}
-	b.mu.Unlock()
-	if own {
-		after = b.ownClockMoved(by)
-	}
-	for i, m := range news {
-		after = append(after, b.nodeMoved(b.peers[i], m))
+	for _, p := range b.peers {
+		p.tellMove()
 	}
 	for i, v := range verdicts {
 		if v.Suspect {
-			after = append(after, b.peers[i].suspectClock(readings[i].guard, v.Moved))
+			b.peers[i].suspectClock(readings[i].guard, v.Moved)
 		}
 	}
 	b.keepRecords(verdicts)
-	return after
-}
-
-// untoldMoves returns the movements that are told now. The lock is held.
-func (b *Backend) untoldMoves() map[int]move {
-	news := make(map[int]move)
-	for i, m := range b.moves {
-		if !m.told {
-			news[i] = m
-			m.told = true
-			b.moves[i] = m
-		}
-	}
-	return news
+	return decided
 }
 
 // ownMove reports whether our own clock moved, and by how much at least: if those of a
 // quorum of nodes moved alike, and none that answered did not. A single node tells
 // nothing.
 func (b *Backend) ownMove(since []core.Instant) (by time.Duration, own bool) {
-	now := b.clock.Now()
-	first, count := now, 0
+	first, count := b.now, 0
 	var least, most time.Duration
-	for _, m := range b.moves {
-		if now.Sub(m.at) >= alikeWithin {
+	for _, p := range b.peers {
+		m := p.move
+		if !m.recent(b.now) {
 			continue
 		}
 		if count == 0 {
@@ -329,82 +235,35 @@ func (b *Backend) ownMove(since []core.Instant) (by time.Duration, own bool) {
 		count++
 	}
 	for i, s := range since {
-		m, ok := b.moves[i]
-		moved := ok && now.Sub(m.at) < alikeWithin
-		if !moved && s != 0 && s < first {
+		if !b.peers[i].move.recent(b.now) && s != 0 && s < first {
 			return 0, false
 		}
 	}
 	return least, len(b.peers) > 1 && count >= b.cfg.Quorum && most-least < alikeBy
 }
 
-// nodeMoved takes in that the clock of a node moved, and not ours. The function it
-// returns says so.
-func (b *Backend) nodeMoved(p *peer, m move) (tell func()) {
-	if m.by > 0 { // else leases end later there: no rival gets the vote
-		for _, a := range b.leases() {
-			go a.distrust(p.index) // whoever is told that one is lost keeps no other back
-		}
-	}
-	p.mu.Lock()
-	err := outForClock(p.clockFault(m.by), b.cfg.MaxTTL)
-	p.mu.Unlock()
-	return func() {
-		b.cfg.Logger.Log(b.ctx, slog.LevelWarn, "redlock: the clock of a node jumped: the node does not vote until the clock is steady",
-			"node", p.node.Name(), "by", m.by, "for", b.cfg.MaxTTL)
-		b.emit(backend.Event{Kind: backend.EventClockMoved, Node: p.node.Name(), Took: m.by, Err: err})
-	}
-}
-
-// ownClockMoved takes in that our own clock lost time, against the clocks of the
-// nodes. No answer may be measured between its steps: the clock of its node would seem
-// to have moved once more. The calls it returns tell others of it.
-func (b *Backend) ownClockMoved(by time.Duration) (after []func()) {
-	for _, p := range b.peers {
-		p.mu.Lock()
-	}
-	if by > 0 {
-		b.clock.Skip(by)
-		after = append(after, func() { b.tellSlept(by) })
-	}
-	b.mu.Lock()
-	b.ownMoved = b.clock.Now()
-	b.survey = nil // the next one finds no move that was counted here
-	clear(b.moves)
-	clear(b.readings)
-	b.mu.Unlock()
-	for _, p := range b.peers {
-		p.steady.Forget()
-		after = append(after, p.release())
-	}
-	return after
-}
-
-// voidVotes takes back the votes of nodes whose clocks have leapt ahead since the
-// round began.
-func (a *attempt) voidVotes(at core.Instant) {
-	leaps := a.backend.leaps.Load()
-	if leaps == a.leaps {
+// tellMove takes in, once, that it was the node's clock that moved, and not ours.
+func (p *peer) tellMove() {
+	b, m := p.backend, &p.move
+	if m.at == 0 || m.told {
 		return
 	}
-	a.leaps = leaps
-	for i, p := range a.backend.peers {
-		switch {
-		case a.lanes[i].vote.Outcome != backend.OutcomeGranted || !p.leaptSince(a.begun):
-		case a.phase == waiting:
-			a.follow(a.place.wait.Step(at, core.LineEvent{Kind: core.Lapsed, Node: i}))
-		default:
-			a.apply(append([]core.Effect(nil), a.round.Step(at, core.Event{Kind: core.Void, Node: i})...))
-		}
+	if m.told = true; m.by > 0 { // else leases end later there: no rival gets the vote
+		b.client.Distrust(b.now, p.index)
 	}
+	b.cfg.Logger.Warn("redlock: the clock of a node jumped: the node does not vote until the clock is steady",
+		"node", p.node.Name(), "by", m.by, "for", b.cfg.MaxTTL)
+	p.tell(backend.Event{Kind: backend.EventClockMoved, Took: m.by, Err: outForClock(p.clockFault(m.by), b.cfg.MaxTTL)})
 }
 
-// distrust takes in that node i may have let the lease end.
-func (a *attempt) distrust(i int) {
-	a.mu.Lock()
-	defer a.unlock()
-	if a.lasts() {
-		a.holding.Vanish(a.backend.clock.Now(), i)
-		a.checkHeld()
+// ownClockMoved takes in that our own clock moved against those of the nodes, and lost so much.
+func (b *Backend) ownClockMoved(lost time.Duration) {
+	for _, p := range b.peers {
+		p.move, p.reading = move{}, lastReading{}
+	}
+	b.client.OwnClockMoved(b.now, lost)
+	if lost > 0 {
+		b.clock.Skip(lost)
+		b.slept(lost)
 	}
 }

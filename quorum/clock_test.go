@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -80,5 +81,46 @@ func TestAClockThatOnlyWeHaveSeenMove(t *testing.T) {
 		}
 		_ = late.Close(t.Context())
 		_ = b.Close(t.Context())
+	})
+}
+
+// The clock returns before the survey has ended. The lease has ended on its node all the same.
+func TestALeapThatIsTakenBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		b := s.open(nil)
+		s.ms[2].Down(true)
+		var lost atomic.Bool
+		s.take(b, backend.Request{Name: "x", TTL: 10 * time.Second, Lost: func(error) { lost.Store(true) }})
+		synctest.Wait()
+		s.ms[2].Down(false)
+		time.Sleep(time.Second)
+		s.take(b, backend.Request{Name: "y", TTL: 10 * time.Second})
+		synctest.Wait()
+		s.ms[0].Delay(2 * time.Millisecond)
+		s.ms[0].ShiftClock(time.Minute)
+		time.AfterFunc(3*time.Millisecond, func() { s.ms[0].ShiftClock(-time.Minute) })
+		s.take(b, backend.Request{Name: "z", TTL: 10 * time.Second})
+		if time.Sleep(time.Second); !lost.Load() {
+			t.Error("the lease lives on one node of three")
+		}
+	})
+}
+
+// After a small step of the clocks a frame is granted less than a third of its TTL.
+func TestAShortGrantIsRenewedInTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		b := s.open(nil)
+		s.take(b, backend.Request{Name: "y", TTL: 10 * time.Second})
+		synctest.Wait()
+		for _, n := range s.ms {
+			n.ShiftClock(200 * time.Millisecond)
+		}
+		l := s.take(b, backend.Request{Name: "x", TTL: 300 * time.Millisecond, MinValidity: 50 * time.Millisecond})
+		time.Sleep(time.Second)
+		if err := l.Release(t.Context()); err != nil {
+			t.Error(err)
+		}
 	})
 }

@@ -32,18 +32,11 @@ type Config struct {
 const (
 	// MinTTL is the shortest lease.
 	MinTTL = 20 * time.Millisecond
-	// minMaxTTL leaves room for what the nodes assign for two seconds.
+	// minMaxTTL keeps a quarantine well above the steps of a clock that go unnoticed.
 	minMaxTTL = 2 * time.Second
 	// longestMaxTTL keeps every time a script computes an exact number, with a
 	// wide margin.
 	longestMaxTTL = 24 * time.Hour
-
-	minNodeTimeout = 20 * time.Millisecond
-	// maxNodeTimeout is the longest wait for nodes that have not shown what they need.
-	maxNodeTimeout = 250 * time.Millisecond
-	// slowestAnswer is the longest answer that the timeout follows. On a machine with too much
-	// to do answers come late. That is no outage: a shorter timeout would never get a quorum.
-	slowestAnswer = 2 * time.Second
 
 	maxNameBytes      = 512
 	maxNamespaceBytes = 64
@@ -113,7 +106,7 @@ func (c *Config) conf(nodes []Node) protocol.Conf {
 		members = protocol.MembersHash(names)
 	}
 	return protocol.Conf{
-		Epoch: 1, Protocol: protocol.ProtocolVersion, N: len(nodes), Q: c.Quorum,
+		Epoch: 1, Protocol: protocol.Version, N: len(nodes), Q: c.Quorum,
 		MaxTTL: c.MaxTTL.Milliseconds(), Plain: c.PlainKeys, Members: members,
 	}
 }
@@ -121,9 +114,7 @@ func (c *Config) conf(nodes []Node) protocol.Conf {
 // timeout is how long to wait for one node in an attempt with this TTL. needed is how long a
 // quorum takes to answer; only the default timeout follows it.
 func (c *Config) timeout(ttl, needed time.Duration) time.Duration {
-	timeout := c.NodeTimeout
-	if timeout == 0 {
-		timeout = max(min(ttl/200, maxNodeTimeout), minNodeTimeout, needed)
-	}
-	return max(min(timeout, ttl/4), time.Millisecond)
+	return core.NodeTimeout(c.NodeTimeout, ttl, needed)
 }
+
+func (c *Config) drift() core.Drift { return core.Drift{Rate: c.DriftRate, Floor: c.DriftFloor} }

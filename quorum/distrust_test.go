@@ -1,6 +1,7 @@
 package quorum_test
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -18,6 +19,7 @@ func TestALateAnswerOfANodeWithAWrongClock(t *testing.T) {
 		wrong, down := s.Nodes[1], s.Nodes[2]
 		down.Down(true)
 		l := acquire(t, lk, "x", &redlock.AcquireOptions{NoRenew: true})
+		until := l.Deadline()
 		down.Down(false)
 		time.Sleep(8 * time.Second)
 		wrong.ShiftClock(-10 * time.Second)
@@ -26,6 +28,9 @@ func TestALateAnswerOfANodeWithAWrongClock(t *testing.T) {
 			t.Errorf("extended on one node of three: %v", err)
 		}
 		time.Sleep(time.Second)
+		if l.Deadline().After(until) {
+			t.Errorf("the late answer added %v", l.Deadline().Sub(until))
+		}
 		wrong.ShiftClock(10 * time.Second)
 		wrong.Delay(0)
 		acquire(t, s.Open(t, nil), "x", nil)
@@ -74,8 +79,42 @@ func TestAClockThatLeapsDuringARound(t *testing.T) {
 			_, _ = lk.Inspect(t.Context(), "y")
 		})
 		l, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{MaxAttempts: 1})
-		if !errors.Is(err, redlock.ErrNoQuorum) {
+		if !errors.Is(err, redlock.ErrQuarantined) {
 			t.Errorf("%v, %v", l, err)
+		}
+	})
+}
+
+// The clock of a node leaps ahead, so that a lease ends there, and the node wakes a waiter. That
+// one has not heard anything else of the node since.
+func TestWokenByANodeWhoseClockLeapt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, s := locktest.New(t, 3, nil)
+		leaps, other := s.Nodes[0], s.Nodes[2]
+		other.Down(true)
+		holder := acquire(t, lk, "x", &redlock.AcquireOptions{TTL: 4 * time.Second, NoRenew: true})
+		other.Down(false)
+		// What somebody left behind is over at the moment of the leap.
+		other.Set("redlock:{x}", "0123456789abcdef0123456789abcdef:9", 3100*time.Millisecond)
+		got := make(chan *redlock.Lease, 2)
+		wait := func(ctx context.Context) {
+			lk := s.Open(t, nil)
+			go func() {
+				if l, err := lk.Acquire(ctx, "x", nil); err == nil {
+					got <- l
+				}
+			}()
+		}
+		wait(t.Context())
+		time.Sleep(500 * time.Millisecond)
+		ctx, cancel := context.WithCancel(t.Context())
+		wait(ctx)
+		time.Sleep(2700 * time.Millisecond)
+		leaps.ShiftClock(time.Second) // so little that the waiter still counts as living
+		cancel()                      // and the nodes look who is next
+		time.Sleep(10 * time.Millisecond)
+		if len(got) > 0 && holder.Context().Err() == nil {
+			t.Error("two holders")
 		}
 	})
 }

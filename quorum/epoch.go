@@ -70,7 +70,7 @@ func (b *Backend) learn(r protocol.HelloReply) {
 	}
 	for {
 		seen := b.seen.Load()
-		if seen != nil && (conf.Epoch < seen.Epoch || conf.Epoch == seen.Epoch && conf.Protocol >= seen.Protocol) {
+		if seen != nil && conf.Epoch <= seen.Epoch {
 			return
 		}
 		if b.seen.CompareAndSwap(seen, &conf) {
@@ -79,8 +79,7 @@ func (b *Backend) learn(r protocol.HelloReply) {
 	}
 }
 
-// current is our configuration as it is in force on the nodes: theirs are the
-// epoch, and the protocol, so that clients who speak the older one go on.
+// current is our configuration as it is in force on the nodes: the epoch is theirs.
 func (b *Backend) current() protocol.Conf {
 	if seen := b.seen.Load(); seen != nil {
 		return *seen
@@ -90,6 +89,9 @@ func (b *Backend) current() protocol.Conf {
 
 // mismatch returns why a node with this guard is not ours.
 func (b *Backend) mismatch(guard string) error {
+	if conf := formerConf(guard); conf != nil && b.conf.Accepts(conf.String()) {
+		return newFormerError()
+	}
 	shown, _ := protocol.ParseGuard(guard)
 	conf, err := protocol.ParseConf(shown.Conf)
 	if err != nil {

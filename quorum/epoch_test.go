@@ -94,56 +94,6 @@ func TestOutdatedNodeCountsAsSilent(t *testing.T) {
 	})
 }
 
-// Clients of the protocol before and of this one exclude each other, and a node
-// that loses its memory is taken back in by either of them.
-func TestProtocolsSideBySide(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
-		open := func(protocol int) *Backend {
-			b := c.open("abc", Config{})
-			b.conf.Protocol = protocol
-			return b
-		}
-		before, after := open(4), open(5)
-		before.Init(t.Context(), backend.InitOptions{})
-		try := func(b *Backend) (backend.Lease, error) {
-			return b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: true})
-		}
-		for _, b := range []*Backend{before, after} {
-			other := before
-			if b == before {
-				other = after
-			}
-			l, err := try(b)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if _, err := try(other); !errors.Is(err, backend.ErrHeld) {
-				t.Errorf("got %v, want ErrHeld", err)
-			}
-			l.Release(t.Context())
-		}
-		c.at["c"].Wipe()
-		c.settle(after)
-		for _, s := range before.Nodes(t.Context()) {
-			if s.Standing != "ok" {
-				t.Errorf("the older client is shut out: %+v", s)
-			}
-		}
-		// When all clients are new, the nodes follow.
-		l := c.hold(after, "x", 10*time.Second)
-		c.reconfigure(open(5), "")
-		c.settle(after)
-		if err := l.Release(t.Context()); err != nil {
-			t.Errorf("the holder of the same quorums lost its lease: %v", err)
-		}
-		if _, err := try(before); !errors.Is(err, backend.ErrMismatch) || !strings.Contains(err.Error(), "protocol: 4 here, 5 on the node") {
-			t.Errorf("the older client gets %v", err)
-		}
-		c.take(after, "x").Release(t.Context())
-	})
-}
-
 // What cannot be changed, and what must not, is said, and no node is touched: one that
 // is fenced would not get its vote back before the change can be made.
 // A client that a change has passed by is told which of its settings are out of date, and
@@ -192,7 +142,7 @@ func TestReconfigureRefused(t *testing.T) {
 		{"two old ones", func(t *testing.T, c *cluster) {
 			c.open("ab", Config{}).Init(t.Context(), backend.InitOptions{})
 			c.open("cd", Config{}).Init(t.Context(), backend.InitOptions{})
-		}, "abc", "", backend.ErrMismatch, "different configurations of epoch 1: 1|1|2|2|30000|0|"},
+		}, "abc", "", backend.ErrMismatch, "different configurations of epoch 1: 1|2|2|2|30000|0|"},
 	} {
 		t.Run(test.rule, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

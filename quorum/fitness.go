@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/protocol"
 )
 
@@ -19,34 +18,6 @@ const (
 	// minVersion is the first with PEXPIRE … GT.
 	minVersion = 7
 )
-
-// lookAgain greets a node anew if the last time is long ago. The node goes on
-// voting meanwhile. It runs with the operations of callers: nobody asks a node
-// that is not used.
-func (p *peer) lookAgain(now core.Instant) {
-	if p.ready && !p.underWay && now.Sub(p.greeted) >= fitnessEvery {
-		p.underWay = true
-		go p.greet()
-	}
-}
-
-// lookAgainUnasked is lookAgain for a caller that does not send t, because other nodes have
-// decided it, and greets also a node that was lost: nobody else would. It returns why the
-// node would not have done what t asks for, if that is known.
-func (p *peer) lookAgainUnasked(t *task) error {
-	p.mu.Lock()
-	defer p.unlock()
-	now := p.backend.clock.Now()
-	switch {
-	case p.shut || p.backend.isClosed():
-		return errClosed
-	case p.ready:
-		p.lookAgain(now)
-	default:
-		p.startGreeting(now)
-	}
-	return p.unavailable(now, t)
-}
 
 // unfit returns what the node's own words have against its vote, or nil.
 func (b *Backend) unfit(r protocol.HelloReply) error {

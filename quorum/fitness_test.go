@@ -202,7 +202,7 @@ func TestUnfitLater(t *testing.T) {
 		l.say(evicting)
 		time.Sleep(3 * time.Second) // past the next check, and less than a TTL of what it still has
 		got := events.take()
-		if len(got) != 1 || got[0].Kind != backend.EventNodeRefused || got[0].Node != "c:3/0" || reasonOf(got[0].Err) != backend.UnfitEviction {
+		if len(got) != 1 || got[0].Kind != backend.EventNodeRefused || got[0].Node != "c:3/0" || whyUnfit(got[0].Err) != backend.UnfitEviction {
 			t.Errorf("events %+v", got)
 		}
 		other := mustTake(t, b, "other", "")
@@ -230,8 +230,8 @@ func TestUnfitLater(t *testing.T) {
 	})
 }
 
-// reasonOf is why a node is unfit.
-func reasonOf(err error) backend.UnfitReason {
+// whyUnfit is why a node is unfit.
+func whyUnfit(err error) backend.UnfitReason {
 	var u *backend.UnfitError
 	if !errors.As(err, &u) {
 		return ""

@@ -3,7 +3,6 @@ package quorum
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"time"
 
 	"example.com/redlock/backend"
@@ -23,9 +22,8 @@ const (
 
 // greeting is what a peer knows from introducing itself to its node.
 type greeting struct {
-	// ready: the node has our configuration. It votes if it shows guard.
-	ready bool
-	guard string
+	// runID is the process that was greeted last.
+	runID string
 	// suspect is a guard that is no longer to be trusted: the next greeting says so, as
 	// protocol.Suspect or protocol.Leapt.
 	suspect   string
@@ -34,13 +32,8 @@ type greeting struct {
 	// place of former. No other is taken there before recordAfter.
 	record, former string
 	recordAfter    core.Instant
-	// behind: the node's counters are behind what we have seen of them, and it is not
-	// known whether they began anew.
-	behind bool
-	// quarantine is set while the node does not vote, because it may have
-	// forgotten what it granted.
-	quarantine *quarantine
-	// underWay: a greeting is running. None begins before greetAfter.
+	// underWay: a greeting is running. None begins before greetAfter: greeter waits for that.
+	greeter    *time.Timer
 	underWay   bool
 	greetAfter core.Instant
 	greeted    core.Instant // when the last one began
@@ -50,141 +43,123 @@ type greeting struct {
 	refusal, lastErr error
 	// met is closed when the first greeting has ended.
 	met    chan struct{}
-	isMet  bool
 	isDown bool // reported as down, and not as up since
-	// after is what to do once the lock is released: calls into foreign code.
-	after []func()
 }
 
-// startGreeting begins a greeting if none is under way and it is time. It
-// reports whether sending has to wait for one.
-func (p *peer) startGreeting(now core.Instant) bool {
-	switch {
-	case p.underWay:
-	case now >= p.greetAfter:
-		p.underWay = true
-		p.stalled = now
-		go p.greet()
-	case p.kicker == nil:
-		p.kicker = time.AfterFunc(p.greetAfter.Sub(now), p.kickLater)
+// pauseAfter is how long to wait after so many failures to reach a node.
+func pauseAfter(failures int) time.Duration { return min(greetPause<<min(failures, 10), maxGreetPause) }
+
+// greetNow begins a greeting, unless one is under way. A node that votes goes on voting
+// meanwhile. The lock is held.
+func (p *peer) greetNow() {
+	if p.underWay || p.backend.isShut() {
+		return
 	}
-	return p.refusal == nil
-}
-
-// kickLater is what the kicker runs.
-func (p *peer) kickLater() {
-	p.mu.Lock()
-	defer p.unlock()
-	p.kicker = nil
-	p.kick(p.backend.clock.Now())
-}
-
-// greet introduces us to the node and takes in its answer.
-func (p *peer) greet() {
-	ctx, cancel := context.WithTimeout(p.backend.ctx, greetLimit)
-	defer cancel()
-	h := protocol.Hello{Keys: p.backend.keys, Conf: p.backend.conf, Nonce: newNonce()}
-	p.mu.Lock()
-	behind := p.behind
+	stopTimer(&p.greeter)
+	h := protocol.Hello{Keys: p.backend.keys, Conf: p.backend.conf, Nonce: newNonce(), Record: p.record, Former: p.former}
 	if p.suspect != "" {
 		h.Intent, h.Suspect = p.suspectAs, p.suspect
 	}
-	if p.record != "" {
-		defer p.backend.ended()
-		h.Record, h.Former, p.record = p.record, p.former, ""
+	p.underWay, p.record = true, ""
+	go p.greet(h)
+}
+
+// greetIfDue greets a node that is about to be used, if it was lost or the last time is long
+// ago. Nobody asks a node that is not used. The lock is held.
+func (p *peer) greetIfDue() {
+	if now := p.backend.now; now >= p.greetAfter && (!p.link.Ready() || now.Sub(p.greeted) >= fitnessEvery) {
+		p.greetNow()
 	}
-	p.mu.Unlock()
-	sent := p.backend.clock.Now()
+}
+
+// greetSoon greets the node as soon as its pause is over. The lock is held.
+func (p *peer) greetSoon() {
+	if pause := p.greetAfter.Sub(p.backend.now); pause <= 0 {
+		p.greetNow()
+	} else if p.greeter == nil && !p.underWay {
+		p.greeter = time.AfterFunc(pause, p.recheck)
+	}
+}
+
+// recheck is greetNow for a caller without the lock.
+func (p *peer) recheck() {
+	p.backend.lock()
+	defer p.backend.unlock()
+	p.greetNow()
+}
+
+// accuse has the node put in quarantine, unless it shows another guard by now. The lock is held.
+func (p *peer) accuse(guard string, as protocol.Intent) {
+	p.suspect, p.suspectAs = guard, as
+	p.link.Regreet(p.backend.now)
+	p.greetSoon() // it may be voting for others
+}
+
+// greet introduces us to the node and takes in its answer.
+func (p *peer) greet(h protocol.Hello) {
+	b := p.backend
+	ctx, cancel := context.WithTimeout(b.ctx, greetLimit)
+	defer cancel()
+	sent := b.clock.Now()
 	reply, err := p.hello(ctx, h)
-	p.backend.noticeSleep() // or the node's clock would seem to have leapt
 	if err == nil {
 		err = p.hear(sent, reply)
 	}
-	p.mu.Lock()
-	now := p.backend.clock.Now()
-	p.underWay, p.silent, p.stalled, p.greeted = false, false, 0, sent
-	if p.kicker != nil {
-		p.kicker.Stop() // it waited for the next greeting
-		p.kicker = nil
+
+	b.lock()
+	defer b.unlock()
+	if p.greeted == 0 {
+		close(p.met)
+	}
+	p.underWay, p.greeted = false, sent
+	if h.Record != "" {
+		b.chores--
 	}
 	if err == nil {
 		err = p.judge(reply)
 	}
-	var hopeless []*task
 	if err != nil {
-		p.ready = false
-		p.backend.unidentify(p.index)
-		p.putOff(now, err)
-		hopeless = p.drop(protocol.Kind.Guarded)
+		b.processes.identify(p, "")
+		p.putOff(b.now, err)
+		b.client.Refuse(b.now, p.index, p.refusal != nil)
 	} else {
-		p.clear(h, reply, behind)
 		p.welcome(reply)
-		if p.quarantine != nil {
-			err = p.whyOut()
-			hopeless = p.drop(func(k protocol.Kind) bool { return !p.quarantine.serves(k) })
-		} else if err = p.unsteady(now); err != nil {
-			hopeless = p.drop(protocol.Kind.Guarded)
+		if p.suspect == h.Suspect || p.suspect != reply.Guard {
+			p.suspect = ""
+		} else { // it came up while this greeting was under way
+			p.accuse(p.suspect, p.suspectAs)
 		}
 	}
-	if !p.isMet {
-		p.isMet = true
-		close(p.met)
+	if p.record != "" {
+		p.greetNow()
 	}
-	if (p.suspect != "" || p.behind) && err == nil {
-		// The node is to be put in quarantine, or what made us think so came up while
-		// this greeting was under way, which knew nothing of it.
-		p.ready = false
-		p.startGreeting(now)
-	}
-	p.carryRecord()
-	p.noteNeeds(now)
-	p.kick(now)
-	after := p.release()
-	for _, t := range hopeless {
-		t.sink.fail(t, err, false, now)
-	}
-	after()
 }
 
 // hear takes in which process has answered a greeting, and what its clock shows. It
 // returns an error if that does not let us use the node yet.
 func (p *peer) hear(sent core.Instant, r protocol.HelloReply) error {
-	p.mu.Lock()
-	received := p.backend.clock.Now()
-	p.recognize(r)
-	p.observeClock(sent, received, r.Time)
-	p.took(received.Sub(sent)) // so that the first call has time enough
+	b := p.backend
+	now := b.lock()
+	// Another process may be on another machine. But the leases of a durable node were kept,
+	// and end by its clock.
+	if r.RunID != p.runID && !r.Durable {
+		p.link.Clock.Forget()
+	}
+	p.runID = r.RunID
+	b.client.ReadClock(now, p.index, sent, r.Time)
+	p.link.Took(now.Sub(sent)) // so that the first call has time enough
 	if r.Changed {
 		p.recordAfter = 0 // what it has kept is gone
 	}
-	p.unlock()
-	return p.backend.compareClocks(p.index, p.backend.readClock(sent, received, r))
-}
-
-// recognize takes in whether the node is still the process that it was.
-func (p *peer) recognize(r protocol.HelloReply) {
-	shown, ok := protocol.ParseGuard(p.guard)
-	another := ok && shown.Life != r.Life && !r.Durable
-	if another {
-		// And perhaps another machine. (The leases of a durable node were kept, and end
-		// by its clock.)
-		p.steady.Forget()
-	}
-	p.countAnew(r, another)
-}
-
-// clear takes in what has come of suspicions by the answer to h. behind tells that
-// the counters were behind when it was sent.
-func (p *peer) clear(h protocol.Hello, r protocol.HelloReply, behind bool) {
-	if p.suspect == h.Suspect || p.suspect != r.Guard {
-		p.suspect = ""
-	}
-	if behind && p.behind {
-		p.behind = false
-		if r.Standing == protocol.StandingOK {
-			p.suspect, p.suspectAs = r.Guard, protocol.Suspect
+	p.reading = b.readClock(sent, now, r)
+	survey := b.compareClocks()
+	b.unlock()
+	if survey != nil {
+		if <-survey.over; !survey.decided {
+			return errUndecided
 		}
 	}
+	return nil
 }
 
 // judge returns why the node's vote cannot be accepted.
@@ -196,7 +171,7 @@ func (p *peer) judge(r protocol.HelloReply) error {
 	if r.Standing == protocol.StandingMismatch {
 		return p.backend.mismatch(r.Guard)
 	}
-	if other := p.backend.identify(p.index, r.RunID); other != nil {
+	if other := p.backend.processes.identify(p, r.RunID); other != nil {
 		// Or it was, and the two have changed places: the other one is to look.
 		go other.recheck()
 		return sameServer(other.node.Name())
@@ -207,14 +182,9 @@ func (p *peer) judge(r protocol.HelloReply) error {
 
 // welcome accepts the node.
 func (p *peer) welcome(r protocol.HelloReply) {
-	shown, _ := protocol.ParseGuard(r.Guard)
-	if shown.Conf == protocol.NoConf {
-		shown.Conf = p.backend.current().String()
-	}
-	p.ready, p.guard = true, protocol.Guard{Life: r.Life, Conf: shown.Conf}.String()
 	if p.refusal != nil && r.Standing != protocol.StandingQuarantined {
-		p.log(slog.LevelInfo, "redlock: node may vote again", "node", p.node.Name())
-		p.event(backend.EventNodeAccepted, nil)
+		p.backend.cfg.Logger.Info("redlock: node may vote again", "node", p.node.Name())
+		p.tell(backend.Event{Kind: backend.EventNodeAccepted})
 	}
 	p.failures, p.refusal, p.lastErr, p.greetAfter = 0, nil, nil, 0
 	if r.Standing == protocol.StandingQuarantined {
@@ -224,9 +194,10 @@ func (p *peer) welcome(r protocol.HelloReply) {
 	}
 	if p.isDown {
 		p.isDown = false
-		p.log(slog.LevelInfo, "redlock: node answers again", "node", p.node.Name())
-		p.event(backend.EventNodeUp, nil)
+		p.backend.cfg.Logger.Info("redlock: node answers again", "node", p.node.Name())
+		p.tell(backend.Event{Kind: backend.EventNodeUp})
 	}
+	p.backend.client.Admit(p.backend.now, p.index, core.Standing{Guard: r.Guard, Durable: r.Durable, ByClock: r.ByClock})
 }
 
 // putOff notes why the node does not vote, and when to greet it again.
@@ -235,14 +206,13 @@ func (p *peer) putOff(now core.Instant, err error) {
 	if !errors.Is(err, backend.ErrUnfit) && !errors.Is(err, backend.ErrMismatch) && !isOutdated(err) && err != errUndecided {
 		p.refusal = nil
 		p.noteDown(err)
-		pause := min(greetPause<<min(p.failures, 10), maxGreetPause)
+		p.greetAfter = now.Add(pauseAfter(p.failures))
 		p.failures++
-		p.greetAfter = now.Add(pause)
 		return
 	}
 	if p.refusal == nil || p.refusal.Error() != err.Error() {
-		p.log(slog.LevelWarn, "redlock: node does not vote", "node", p.node.Name(), "reason", err)
-		p.event(backend.EventNodeRefused, err)
+		p.backend.cfg.Logger.Warn("redlock: node does not vote", "node", p.node.Name(), "reason", err)
+		p.tell(backend.Event{Kind: backend.EventNodeRefused, Err: err})
 	}
 	p.refusal, p.lastErr = err, nil
 	p.greetAfter = now.Add(refusalPause)
@@ -276,72 +246,6 @@ func (p *peer) noteDown(err error) {
 		return
 	}
 	p.isDown = true
-	p.log(slog.LevelWarn, "redlock: node does not answer", "node", p.node.Name(), "err", err)
-	p.event(backend.EventNodeDown, err)
-}
-
-// drop removes from the queues what the node, as it stands, will not do, and
-// returns it.
-func (p *peer) drop(hopeless func(protocol.Kind) bool) []*task {
-	var dropped []*task
-	for _, q := range p.queues() {
-		q.remove(func(t *task) bool {
-			if !hopeless(t.op.Kind) {
-				return false
-			}
-			t.settled = true
-			dropped = append(dropped, t)
-			return true
-		})
-	}
-	return dropped
-}
-
-// event reports something about the node once the lock is released.
-func (p *peer) event(kind backend.EventKind, err error) { p.tell(backend.Event{Kind: kind, Err: err}) }
-
-func (p *peer) tell(e backend.Event) {
-	e.Node = p.node.Name()
-	p.after = append(p.after, func() { p.backend.emit(e) })
-}
-
-// log writes to the log once the lock is released: whoever reads it may be slow.
-func (p *peer) log(level slog.Level, msg string, args ...any) {
-	p.after = append(p.after, func() { p.backend.cfg.Logger.Log(context.Background(), level, msg, args...) })
-}
-
-// release releases the lock. The function it returns makes the calls that
-// waited for it; what waits for an answer comes before them.
-func (p *peer) release() func() {
-	after := p.after
-	p.after = nil
-	p.mu.Unlock()
-	return func() {
-		for _, f := range after {
-			f()
-		}
-	}
-}
-
-// unlock releases the lock and makes the calls that waited for it.
-func (p *peer) unlock() { p.release()() }
-
-// recheck greets the node. One that votes goes on voting meanwhile.
-func (p *peer) recheck() {
-	p.mu.Lock()
-	begin := !p.underWay && !p.shut
-	p.underWay = p.underWay || begin
-	p.unlock()
-	if begin {
-		p.greet()
-	}
-}
-
-// introduce greets the node if that was never done.
-func (p *peer) introduce() {
-	p.mu.Lock()
-	defer p.unlock()
-	if !p.isMet && !p.underWay {
-		p.startGreeting(p.backend.clock.Now())
-	}
+	p.backend.cfg.Logger.Warn("redlock: node does not answer", "node", p.node.Name(), "err", err)
+	p.tell(backend.Event{Kind: backend.EventNodeDown, Err: err})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/protocol"
 )
 
 // Somebody holds a name on nodes that have restarted with their data, and keeps it up
@@ -46,5 +47,36 @@ func TestTryAcquireOfANameHeldInQuarantine(t *testing.T) {
 				_ = b.Close(t.Context())
 			})
 		})
+	}
+}
+
+// A name that a quorum keeps is held, for readers too. A minority cannot keep it.
+func TestAKeptNameIsObeyed(t *testing.T) {
+	const keptFor = 20 * time.Second
+	for what, mode := range modes {
+		for keepers := 1; keepers <= 3; keepers++ {
+			synctest.Test(t, func(t *testing.T) {
+				s := newStreet(t, 3)
+				s.delay(time.Millisecond)
+				ts := newTaps()
+				b, began := s.open(ts.wrap), time.Now()
+				for _, m := range s.ms[:keepers] {
+					m.Set(b.keys.Kept("x"), "kept", keptFor)
+				}
+				try := forLong(mode)
+				try.NoWait = true
+				if keepers == 1 {
+					s.take(b, try)
+					return
+				}
+				if _, err := b.Acquire(t.Context(), try); !errors.Is(err, backend.ErrHeld) {
+					t.Fatalf("%s, kept on %d: %v", what, keepers, err)
+				}
+				s.take(b, forLong(mode))
+				if took, frames := time.Since(began), ts.count(protocol.Acquire); took < keptFor || took > keptFor+beat+10*time.Millisecond || frames > 3*3 {
+					t.Errorf("%s, kept on %d: taken after %v and %d frames", what, keepers, took, frames)
+				}
+			})
+		}
 	}
 }

@@ -60,9 +60,9 @@ func (b *Backend) List(ctx context.Context, pattern string) ([]backend.Status, e
 func (b *Backend) asking(ctx context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(b.closing, func() { cancel(context.Cause(b.closing)) })
-	b.begun()
+	b.addChores(1)
 	return ctx, func() {
-		b.ended()
+		b.addChores(-1)
 		stop()
 		cancel(nil)
 	}
@@ -138,7 +138,7 @@ func (l *listing) look(ctx context.Context, names []string, found []backend.Stat
 				continue
 			}
 			views[i] = view{r.Answers[k], r.Time}
-			votes[i] = vote(b.peers[i].node.Name(), r.Answers[k], ends[i].Sub(sent))
+			votes[i] = withHolder(backend.Vote{Node: b.peers[i].node.Name(), Took: ends[i].Sub(sent)}, &r.Answers[k])
 		}
 		if s, _ := b.status(name, votes, views); (s.Held || s.Partial) && !(b.keys.Plain && foreignOnly(views)) {
 			found = append(found, s)
@@ -152,7 +152,7 @@ func (l *listing) look(ctx context.Context, names []string, found []backend.Stat
 func firstFailure(answers []protocol.Answer) error {
 	for _, a := range answers {
 		if a.Code == protocol.Failed {
-			return vote("", a, 0).Err
+			return withHolder(backend.Vote{}, &a).Err
 		}
 	}
 	return nil

@@ -1,63 +1,59 @@
 package quorum
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
 	"time"
 )
 
-// longWait is how long a caller waits before the log says what for.
-const longWait = 5 * time.Second
+// longAfter is how long a caller waits before the log says what for.
+const longAfter = 5 * time.Second
 
-// blocked notes what a caller waits for: a holder, or what v says. The log tells it once, if
-// the wait is long. A caller with an OnWait is told already.
-func (w *waiter) blocked(v verdict) {
-	if w.req.OnWait != nil {
+// longWait has the log say once what a caller waits for. A caller with an OnWait is told already.
+type longWait struct {
+	// timer is nil unless the caller waits. counted tells that it is in Backend.long.
+	timer   *time.Timer
+	counted bool
+	// reason is what is in the way, nil for a holder.
+	reason error
+}
+
+// blocked notes what the caller waits for. The lock is held.
+func (w *waiter) blocked(l *lease) {
+	if w.reason = nil; !l.attempt.InLine() && !l.attempt.Verdict().Held {
+		w.reason = w.verdict(l)
+	}
+	if w.timer == nil {
+		w.timer = time.AfterFunc(longAfter-l.backend.now.Sub(w.begun), func() { w.sayLong(l) })
+	}
+}
+
+// unblock notes that the wait is over. The lock is held.
+func (w *waiter) unblock(l *lease) {
+	stopTimer(&w.timer)
+	if long, name := l.backend.long, l.attempt.Request().Name; w.counted {
+		if w.counted, long[name] = false, long[name]-1; long[name] == 0 {
+			delete(long, name)
+		}
+	}
+}
+
+// sayLong writes the line. One is enough for all callers that wait for a name at the same time.
+func (w *waiter) sayLong(l *lease) {
+	b, name := l.backend, l.attempt.Request().Name
+	b.lock()
+	first, reason := false, w.reason
+	if w.timer != nil && !w.counted {
+		b.long[name]++
+		w.counted, first = true, b.long[name] == 1
+	}
+	b.unlock()
+	if !first {
 		return
 	}
-	var reason error
-	if !v.held {
-		reason = w.failed(v, v.reason())
-	}
-	w.reason.Store(&reason)
-	if w.long == nil {
-		w.long = time.AfterFunc(longWait-w.backend.clock.Now().Sub(w.begun), w.sayLong)
-	}
-}
-
-// unblock notes that the wait is over.
-func (w *waiter) unblock() {
-	w.reason.Store(nil)
-	if w.long != nil && !w.long.Stop() {
-		w.backend.countLong(w.req.Name, -1)
-	}
-}
-
-// countLong counts who waits for name for long, and returns how many do.
-func (b *Backend) countLong(name string, more int) int {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.long[name] += more
-	count := b.long[name]
-	if count == 0 {
-		delete(b.long, name)
-	}
-	return count
-}
-
-// sayLong has the log say what a caller waits for. One line is enough for all callers that
-// wait for the same name at the same time.
-func (w *waiter) sayLong() {
-	b := w.backend
-	first, reason := b.countLong(w.req.Name, 1) == 1, w.reason.Load()
-	if !first || reason == nil {
-		return
-	}
-	args := []any{"name", w.req.Name}
-	if *reason != nil {
-		args = append(args, "reason", *reason)
-	} else if s, err := b.holderOf(w.limit, w.req.Name); err == nil && s.Held {
+	args := []any{"name", name}
+	if reason != nil {
+		args = append(args, "reason", reason)
+	} else if s, err := b.holderOf(w.limit, name); err == nil && s.Held {
 		switch {
 		case s.Readers > 0:
 			args = append(args, "held_by", fmt.Sprintf("%d readers", s.Readers))
@@ -68,7 +64,9 @@ func (w *waiter) sayLong() {
 			args = append(args, "since", s.Since)
 		}
 	}
-	if w.reason.Load() != nil {
-		b.cfg.Logger.Log(context.Background(), slog.LevelInfo, "redlock: still waiting for a lock", args...)
+	b.lock()
+	defer b.unlock()
+	if w.counted {
+		b.cfg.Logger.Info("redlock: still waiting for a lock", args...)
 	}
 }

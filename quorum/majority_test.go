@@ -42,10 +42,11 @@ type alias struct {
 
 func (a alias) Name() string { return a.name }
 
+// Nodes in memory with one name have one run_id, as two databases of a server do. Each would grant.
 func TestAServerUnderTwoAddressesHasOneVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, down := memnode.New("a"), memnode.New("c")
-		b, err := quorum.New([]quorum.Node{server.Client(), alias{server.Client(), "b"}, down}, &quorum.Config{Logger: slog.New(slog.DiscardHandler)})
+		b, err := quorum.New([]quorum.Node{server.Client(), alias{memnode.New("a"), "b"}, down}, &quorum.Config{Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,9 +16,13 @@ type Node interface {
 	Name() string
 	// Hello introduces the client. An error is a *protocol.CallError.
 	Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error)
-	// Call carries out a batch, in order, in one step. Calls that were begun
-	// in some order on one Node reach the server in that order while its
-	// connection lasts. An error is a *protocol.CallError.
+	// Send writes a call, and does not wait for the node. Calls reach the server in the order
+	// in which they were sent, while its connection lasts. done is called once, from any
+	// goroutine, perhaps before Send returns; if the node never answers, at Close at the latest.
+	// done must not block, but may call Send. An error is a *protocol.CallError. c is not
+	// changed, by either side.
+	Send(c *protocol.Call, done func(*protocol.Reply, error))
+	// Call is Send for a caller that waits for the reply, up to ctx.
 	Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error)
 	// Watch takes a client's part in ending a quarantine. An error is a
 	// *protocol.CallError.
@@ -37,10 +41,10 @@ type Node interface {
 	// Examine asks the node about itself, for Doctor. An error is a
 	// *protocol.CallError.
 	Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply, error)
-	// Listen subscribes to what the node hands to the waiters of client, on a
+	// Listen subscribes to the wakes of client, on a
 	// connection of its own. It calls ready once the node has acknowledged that, and
-	// got for each push, in order. It returns when ctx or the connection ends.
-	Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Push)) error
+	// got for each wake, in order. It returns when ctx or the connection ends.
+	Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error
 	// Close gives up the connection. Calls under way fail.
 	Close() error
 }

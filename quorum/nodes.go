@@ -149,8 +149,8 @@ func (p *peer) introduceAs(ctx context.Context, intent protocol.Intent) (backend
 	if err == nil {
 		s.Standing, s.RunID, s.Version, s.ByClock = string(reply.Standing), reply.RunID, reply.Version, reply.ByClock
 		s.Durable = reply.Durable
-		shown, known := protocol.ParseGuard(reply.Guard)
-		s.HasRecords = known && shown.Conf != protocol.NoConf && !(intent == protocol.Declare && reply.Changed)
+		shown, _ := protocol.ParseGuard(reply.Guard)
+		s.HasRecords = confOf(shown.Conf) != nil && !(intent == protocol.Declare && reply.Changed)
 		err = p.judge(reply)
 	}
 	if err == nil && reply.Standing == protocol.StandingQuarantined {
@@ -172,11 +172,10 @@ func (p *peer) describeQuarantine(s *backend.NodeState, r protocol.HelloReply) {
 
 // describeClock says whether we, who have watched the node's clock, take no vote of it.
 func (p *peer) describeClock(s *backend.NodeState) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	now := p.backend.clock.Now()
-	if err := p.unsteady(now); err != nil {
-		s.Standing, s.Left, s.Err = standingQuarantined, p.steady.Suspect(now), err
+	now := p.backend.lock()
+	defer p.backend.unlock()
+	if left := p.link.Clock.Suspect(now); left > 0 {
+		s.Standing, s.Left, s.Err = standingQuarantined, left, outForClock(p.clockFault(p.move.by), left)
 	}
 }
 

@@ -35,11 +35,11 @@ func TestF60OneIsWoken(t *testing.T) {
 			})
 		}
 		time.Sleep(5*time.Second + 500*time.Millisecond) // between two heartbeats
-		before := ts.count(protocol.Wait)
+		before := ts.count(protocol.Enter)
 		_ = held.Release(t.Context())
 		l := <-got
 		time.Sleep(100 * time.Millisecond)
-		if asked := ts.count(protocol.Wait) - before; asked > 0 {
+		if asked := ts.count(protocol.Enter) - before; asked > 0 {
 			t.Errorf("the hand-over made those that wait ask %d times", asked)
 		}
 		cancel()
@@ -62,8 +62,7 @@ func TestF63AClockThatIsBehindIsNotFirst(t *testing.T) {
 			off := []time.Duration{0, time.Hour, -time.Hour}[i%3]
 			b.wall = func() time.Time { return time.Now().Add(off) }
 			wg.Go(func() {
-				a := b.standInLine(ofTenSeconds)
-				<-a.settled
+				a := s.take(b, ofTenSeconds)
 				order = append(order, i) // one at a time: it is held
 				_ = a.Release(t.Context())
 			})
@@ -108,7 +107,7 @@ func TestB98FlushedUnderWaiters(t *testing.T) {
 		if served != callers || took > time.Minute {
 			t.Errorf("%d of %d were served within %v", served, callers, took)
 		}
-		if asked := ts.count(protocol.Wait) + ts.count(protocol.Acquire); asked > 3*callers*100 {
+		if asked := ts.count(protocol.Enter) + ts.count(protocol.Acquire); asked > 3*callers*100 {
 			t.Errorf("asked %d times", asked)
 		}
 		s.wantNothing(10 * time.Second)
@@ -159,7 +158,7 @@ func rounds(n int) int {
 
 // inLine are those of keys that belong to a line.
 func inLine(keys []string) []string {
-	return slices.DeleteFunc(keys, func(k string) bool { return !strings.HasSuffix(k, ":line") })
+	return slices.DeleteFunc(keys, func(k string) bool { return !strings.HasSuffix(k, ":queue") })
 }
 
 // TestB98TheLastWaiterGivesUp: the subscription ends some time after, or serves the one
@@ -189,8 +188,8 @@ func TestB98TheLastWaiterGivesUp(t *testing.T) {
 			}
 		}
 		time.Sleep(lingerOn + 100*time.Millisecond)
-		if lines, busy := left(b); lines > 0 || busy > 0 || ts.listening.Load() > 0 {
-			t.Errorf("left: %d waiters, %d operations, %d subscriptions", lines, busy, ts.listening.Load())
+		if waits, busy := left(b); waits || busy || ts.listening.Load() > 0 {
+			t.Errorf("left: waiters %v, operations %v, %d subscriptions", waits, busy, ts.listening.Load())
 		}
 	})
 }

@@ -12,8 +12,8 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// A wait in line ends when a node cannot be reached any more: the place stays there, and would
-// be handed the name. A place that could be left keeps nobody out.
+// A wait in line ends when a node cannot be reached any more: the place stays there, and holds
+// others up. A place that could be left keeps nobody out.
 func TestMayBeHeldTellsOfAPlaceThatWasNotLeft(t *testing.T) {
 	for how, c := range map[string]struct {
 		cut  func(*memnode.Node)

@@ -2,11 +2,8 @@ package quorum
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"log/slog"
 	mathrand "math/rand/v2"
 	"strings"
 	"sync"
@@ -79,12 +76,6 @@ func (e *quarantinedError) Unwrap() []error {
 		return []error{backend.ErrQuarantined, e.clock}
 	}
 	return []error{backend.ErrQuarantined}
-}
-
-// isStuck reports whether err is a quarantine that lasts until other nodes vote.
-func isStuck(err error) bool {
-	var q *quarantinedError
-	return errors.As(err, &q) && q.stuck
 }
 
 // inTheWay names the nodes whose quarantine keeps an attempt from a quorum, and says why
@@ -166,15 +157,8 @@ func (q *quarantine) because() string {
 	return "because it may have forgotten leases"
 }
 
-// serves reports whether the node does what k asks for while it does not vote.
-func (q *quarantine) serves(k protocol.Kind) bool { return k.InQuarantine(q.blank) }
-
 // newNonce returns a name for a quarantine.
-func newNonce() string {
-	var raw [8]byte
-	_, _ = rand.Read(raw[:]) // never fails (crypto/rand since Go 1.24)
-	return hex.EncodeToString(raw[:])
-}
+func newNonce() string { return newID()[:16] }
 
 // newQuarantine returns what a reply says of a quarantine.
 func (p *peer) newQuarantine(r protocol.HelloReply) *quarantine {
@@ -203,9 +187,8 @@ func (p *peer) enterQuarantine(r protocol.HelloReply) {
 	now := p.backend.clock.Awake()
 	if p.quarantine == nil || p.quarantine.guard != r.Guard {
 		p.quarantine = p.newQuarantine(r)
-		clear(p.counters) // they begin anew above a floor, which may be below what they were
 		err := p.whyOut()
-		p.log(slog.LevelWarn, "redlock: node does not vote, "+p.quarantine.because(), "node", p.node.Name(), "reason", err)
+		p.backend.cfg.Logger.Warn("redlock: node does not vote, "+p.quarantine.because(), "node", p.node.Name(), "reason", err)
 		p.tell(backend.Event{Kind: backend.EventNodeQuarantined, Took: p.quarantine.Left(now), Err: err})
 	}
 	p.quarantine.Saw(now, time.Duration(r.Credit)*time.Millisecond)
@@ -218,20 +201,19 @@ func (p *peer) leaveQuarantine(r protocol.HelloReply) {
 		return
 	}
 	p.quarantine = nil
-	clear(p.counters) // what an answer has told since it began is of before, too
 	var basis error
 	if r.ByClock {
 		basis = errByClock
 	}
-	p.log(slog.LevelInfo, "redlock: node votes again", "node", p.node.Name(), "tokens_by_clock", r.ByClock)
-	p.event(backend.EventNodeLifted, basis)
+	p.backend.cfg.Logger.Info("redlock: node votes again", "node", p.node.Name(), "tokens_by_clock", r.ByClock)
+	p.tell(backend.Event{Kind: backend.EventNodeLifted, Err: basis})
 }
 
 var errByClock = errors.New("too few nodes knew the latest tokens: the order of new ones depends on clocks")
 
 // armWatcher makes watch run in a while, or when the quarantine is over.
 func (p *peer) armWatcher() {
-	if p.watcher != nil || p.shut {
+	if p.watcher != nil || p.backend.isShut() {
 		return
 	}
 	// Clients that learned of it together must not look together for ever: where clocks are
@@ -247,17 +229,17 @@ func (p *peer) armWatcher() {
 // watch claims the time that the quarantine has lasted, and ends it if that is
 // enough.
 func (p *peer) watch(ctx context.Context) {
-	p.mu.Lock()
-	p.watcher = nil
+	p.backend.lock()
+	stopTimer(&p.watcher)
 	q := p.quarantine
-	if q == nil || p.shut {
-		p.mu.Unlock()
+	if q == nil || p.backend.isShut() {
+		p.backend.unlock()
 		return
 	}
 	p.armWatcher()
 	p.backend.watching.Add(1)
 	defer p.backend.watching.Done()
-	p.mu.Unlock()
+	p.backend.unlock()
 
 	ctx, cancel := context.WithTimeout(ctx, greetLimit)
 	defer cancel()
@@ -273,22 +255,22 @@ func (p *peer) watch(ctx context.Context) {
 
 // claim tells the node for how long its quarantine has lasted.
 func (p *peer) claim(ctx context.Context, q *quarantine) (protocol.WatchReply, error) {
-	p.mu.Lock()
+	p.backend.lock()
 	credit := q.Credit(p.backend.clock.Awake())
-	p.mu.Unlock()
+	p.backend.unlock()
 	reply, err := p.node.Watch(ctx, protocol.Watch{Keys: p.backend.keys, Guard: q.guard, Credit: credit.Milliseconds()})
 	if err == nil {
-		p.mu.Lock()
+		p.backend.lock()
 		q.Saw(p.backend.clock.Awake(), time.Duration(reply.Credit)*time.Millisecond)
-		p.mu.Unlock()
+		p.backend.unlock()
 	}
 	return reply, err
 }
 
 // over reports whether the quarantine has lasted long enough, and how long that is.
 func (q *quarantine) over(p *peer) (lasted time.Duration, over bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	p.backend.lock()
+	defer p.backend.unlock()
 	q.Require(p.backend.quarantineTime(q))
 	return q.Need(), q.Left(p.backend.clock.Awake()) == 0 && !q.fenced
 }
@@ -322,16 +304,15 @@ func (p *peer) endQuarantine(
 // mayLift reports whether the node may count on from its clock, if that is what
 // its floor rests on.
 func (p *peer) mayLift(sure bool, others []core.TokenReport) bool {
-	should := p.backend.votingBut(p) // looks at other peers, and so not under the lock of this one
-	p.mu.Lock()
-	defer p.unlock()
+	p.backend.lock()
+	defer p.backend.unlock()
 	if p.quarantine == nil {
 		return true // somebody else has lifted it; the node will say so
 	}
-	lift := p.quarantine.Lift(sure, p.backend.cfg.CounterOnly, p.backend.cfg.Quorum, others, should)
+	lift := p.quarantine.Lift(sure, p.backend.cfg.CounterOnly, p.backend.cfg.Quorum, others, p.backend.votingBut(p))
 	if lift == core.KeepUp && !p.quarantine.stuck {
 		p.quarantine.stuck = true
-		p.log(slog.LevelError, "redlock: node stays in quarantine: too few nodes know the latest tokens, and CounterOnly is set",
+		p.backend.cfg.Logger.Error("redlock: node stays in quarantine: too few nodes know the latest tokens, and CounterOnly is set",
 			"node", p.node.Name())
 	}
 	return lift == core.LiftNow
@@ -341,10 +322,10 @@ func (p *peer) mayLift(sure bool, others []core.TokenReport) bool {
 // depends on those that other nodes show. It says so if not.
 func (p *peer) mayAdopt(q *quarantine, others []core.TokenReport) bool {
 	err := p.backend.contested(others)
-	p.mu.Lock()
-	defer p.unlock()
+	p.backend.lock()
+	defer p.backend.unlock()
 	if err != nil && q.contested == nil {
-		p.log(slog.LevelWarn, "redlock: node stays in quarantine", "node", p.node.Name(), "reason", err)
+		p.backend.cfg.Logger.Warn("redlock: node stays in quarantine", "node", p.node.Name(), "reason", err)
 	}
 	q.contested = err
 	return err == nil
@@ -354,24 +335,12 @@ func (p *peer) mayAdopt(q *quarantine, others []core.TokenReport) bool {
 func (b *Backend) votingBut(p *peer) int {
 	count := 0
 	for _, other := range b.peers {
-		if other == p {
-			continue
-		}
-		if other.votes() {
+		if other != p && other.link.Votes(b.now) {
 			count++
 		}
 	}
 	return count
 }
-
-// votes reports whether, as far as is known, the node would vote.
-func (p *peer) votes() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.mayVote()
-}
-
-func (p *peer) mayVote() bool { return p.ready && p.quarantine == nil && p.stalled == 0 }
 
 // tokenReports asks all nodes but p for the largest number they have given out.
 func (b *Backend) tokenReports(ctx context.Context, p *peer) []core.TokenReport {
@@ -412,13 +381,13 @@ func (p *peer) tokenReport(ctx context.Context) core.TokenReport {
 // claimLast claims the time that has passed in all quarantines: a client that is
 // closed early has watched them, too.
 func (b *Backend) claimLast(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, maxNodeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, core.UsualTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, p := range b.peers {
-		p.mu.Lock()
+		p.backend.lock()
 		watching := p.quarantine != nil
-		p.mu.Unlock()
+		p.backend.unlock()
 		if watching {
 			wg.Go(func() { p.watch(ctx) })
 		}

@@ -18,6 +18,9 @@ import (
 // configuration are held, and again if it was interrupted. The states are those of
 // the nodes, then of old ones that are left behind.
 //
+// Nodes of an earlier version are taken over first. If only the version differs, that is
+// all, and nodes that voted go on voting.
+//
 // It is safe for these reasons. Clients of the old configuration need a quorum of
 // nodes that show it, and so many are fenced that the others are none. A fenced
 // node extends no lease of the old configuration either, so the last of them is
@@ -29,13 +32,7 @@ import (
 // all new nodes.
 func (b *Backend) Reconfigure(ctx context.Context, old []Node) ([]backend.NodeState, error) {
 	c := b.newChange(old)
-	err := c.look(ctx)
-	if err == nil {
-		err = c.decide()
-	}
-	if err == nil {
-		err = c.carryOut(ctx)
-	}
+	err := c.run(ctx)
 	states := b.Nodes(ctx)
 	for _, s := range c.sites[len(b.peers):] {
 		states = append(states, s.state())
@@ -89,6 +86,21 @@ func (b *Backend) newChange(old []Node) *change {
 		}
 	}
 	return c
+}
+
+// run changes the protocol, and then the rest of the configuration.
+func (c *change) run(ctx context.Context) error {
+	tookOver, err := c.takeOver(ctx)
+	if err != nil {
+		return err
+	}
+	switch err := c.decide(); {
+	case tookOver && errors.Is(err, errNothing):
+		return nil
+	case err != nil:
+		return err
+	}
+	return c.carryOut(ctx)
 }
 
 // each does something at many sites at once.
@@ -147,6 +159,7 @@ func (s *site) look(ctx context.Context, b *Backend) {
 	if s.hello.Changed {
 		s.guard = s.hello.Previous
 	}
+	s.shows, s.whole = formerConf(s.guard), false
 	if shown, ok := protocol.ParseGuard(s.guard); ok {
 		s.shows = confOf(shown.Conf)
 		s.whole = shown.Life == s.hello.Life && (shown.Nonce == "" || s.hello.Kept)
@@ -195,8 +208,10 @@ func (s *site) inForce(conf protocol.Conf) bool {
 }
 
 // errNothing tells that there is nothing to change.
-func errNothing(why string) error {
-	return fmt.Errorf("%w: %s: to declare blank nodes, use init without --reconfigure", backend.ErrBadOption, why)
+var errNothing = errors.New("to declare blank nodes, use init without --reconfigure")
+
+func nothingToChange(why string) error {
+	return fmt.Errorf("%w: %s: %w", backend.ErrBadOption, why, errNothing)
 }
 
 // decide finds out from what to what the configuration changes.
@@ -208,15 +223,12 @@ func (c *change) decide() error {
 		c.target.Epoch = newest + 1
 	case len(choose(c.sites, func(s *site) bool { return s.isNew() && !s.inForce(*begun) })) > 0:
 		c.target = *begun
-	case begun.Protocol == c.target.Protocol:
-		return errNothing("all nodes have this configuration")
 	default:
-		c.target.Epoch, c.old = newest+1, *begun
-		return nil
+		return nothingToChange("all nodes have this configuration")
 	}
 	found, err := c.findOld()
 	if err == nil && !found && len(choose(c.sites, func(s *site) bool { return s.fenced })) == 0 {
-		err = errNothing("no node has another configuration")
+		err = nothingToChange("no node has another configuration")
 	}
 	return err
 }
@@ -242,7 +254,7 @@ func (c *change) newest() (epoch uint64, begun *protocol.Conf) {
 }
 
 // findOld finds the configuration that is to be replaced: another one than the
-// target, or, if there is none, one of an earlier epoch or protocol.
+// target, or, if there is none, one of an earlier epoch.
 func (c *change) findOld() (found bool, err error) {
 	other := func(s *site) bool {
 		return s.was != nil && *s.was != c.target && !c.backend.conf.Accepts(s.was.String())
@@ -404,6 +416,6 @@ func (s *site) configure(ctx context.Context, c *change, how protocol.Configure)
 	case !s.reply.Done:
 		s.err = fmt.Errorf("%w: it keeps %q", backend.ErrMismatch, s.reply.Shown)
 	default:
-		s.guard = protocol.Guard{Life: s.hello.Life, Nonce: how.Nonce, Conf: c.target.String()}.String()
+		s.guard = s.reply.Guard
 	}
 }

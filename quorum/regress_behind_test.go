@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"testing"
@@ -10,7 +9,6 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -31,13 +29,12 @@ func slowFrom(first int, each time.Duration) func(int, *memnode.Client) Node {
 		if i < first {
 			return n
 		}
-		return busy{n, each, make(chan struct{}, 1)}
+		return slowed(n, 0, each)
 	}
 }
 
-// What is handed over to somebody behind a crowd of his own process is extended in time, and
-// given back at once: neither waits for a heartbeat that has not left.
-func TestHandedOverBehindACrowd(t *testing.T) {
+// A waiter is woken behind a crowd of its own process. It keeps its lease, and releases it in time.
+func TestWokenBehindACrowd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		b := s.open(slowFrom(0, time.Millisecond))
@@ -58,7 +55,7 @@ func TestHandedOverBehindACrowd(t *testing.T) {
 		select {
 		case err := <-lost:
 			t.Error(err)
-		case <-time.After(2500 * time.Millisecond): // longer than what is handed over lasts
+		case <-time.After(r.TTL):
 		}
 		began := time.Now()
 		if err := l.Release(t.Context()); err != nil || time.Since(began) > 500*time.Millisecond {
@@ -168,22 +165,22 @@ func TestAPlaceOutlivesAFailedHeartbeat(t *testing.T) {
 		s := newStreet(t, 3)
 		ts := newTaps()
 		slow := slowFrom(0, time.Millisecond)
-		b := s.open(func(i int, n *memnode.Client) Node { return cutOff{slow(i, n), ts} })
+		b := s.open(func(i int, n *memnode.Client) Node { return tap{slow(i, n), ts} })
 		held := s.take(s.open(nil), ofTenSeconds)
 		other := s.take(s.open(nil), backend.Request{Name: "y", TTL: 10 * time.Second})
 		q := &waiters{s: s}
 		q.wait(0, b, 0)
 		q.wait(1, s.open(nil), 0)
 		ts.cutOff.Store(true)
-		time.Sleep(lineTimes.Beat)
+		time.Sleep(beat)
 		ts.cutOff.Store(false)
-		time.Sleep(lineTimes.Beat / 2)
+		time.Sleep(beat / 2)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for range 9000 {
 			go func() { _, _ = b.Acquire(ctx, backend.Request{Name: "y", TTL: 10 * time.Second}) }()
 		}
-		time.Sleep(lineTimes.Life + lineTimes.Beat)
+		time.Sleep(lineLife + beat)
 		_ = held.Release(t.Context())
 		q.want(2)
 		cancel()
@@ -191,21 +188,8 @@ func TestAPlaceOutlivesAFailedHeartbeat(t *testing.T) {
 	})
 }
 
-// cutOff is a node whose calls fail while it is cut off.
-type cutOff struct {
-	Node
-	t *taps
-}
-
-func (c cutOff) Call(ctx context.Context, call *protocol.Call) (*protocol.Reply, error) {
-	if c.t.cutOff.Load() {
-		return nil, &protocol.CallError{Err: errors.New("cut off")}
-	}
-	return c.Node.Call(ctx, call)
-}
-
-// More heartbeats than the nodes can take hold up nobody who gives something back.
-func TestReleasesGoBeforeHeartbeats(t *testing.T) {
+// More callers wait than the nodes can serve in a second. Once in line, they hold up no release.
+func TestALongLineHoldsUpNoRelease(t *testing.T) {
 	const leases, waiters, each = 500, 1500, time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
@@ -220,7 +204,7 @@ func TestReleasesGoBeforeHeartbeats(t *testing.T) {
 		for range waiters {
 			go func() { _, _ = b.Acquire(ctx, ofTenSeconds) }()
 		}
-		time.Sleep(5 * time.Second)
+		time.Sleep(4 * waiters * each) // to arrive costs a frame, an undo, and two Enters at most
 		began := time.Now()
 		var wg sync.WaitGroup
 		for _, l := range held {
@@ -231,7 +215,7 @@ func TestReleasesGoBeforeHeartbeats(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		if took := time.Since(began); took > 2*leases*each {
+		if took := time.Since(began); took > leases*each*11/10 {
 			t.Errorf("%d leases were released within %v", leases, took)
 		}
 		cancel()

@@ -1,37 +1,14 @@
 package quorum
 
 import (
-	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
-
-type far struct {
-	Node
-	wait time.Duration
-	cut  bool
-}
-
-func (f far) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
-	if f.cut {
-		return protocol.HelloReply{}, &protocol.CallError{Err: errors.New("cut")}
-	}
-	return f.Node.Hello(ctx, h)
-}
-
-func (f far) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
-	if f.cut {
-		return nil, &protocol.CallError{Err: errors.New("cut")}
-	}
-	time.Sleep(f.wait)
-	return f.Node.Call(ctx, c)
-}
 
 // Break says nil, and the holder renews for ever.
 func TestBreakThatDoesNotBreak(t *testing.T) {
@@ -42,9 +19,11 @@ func TestBreakThatDoesNotBreak(t *testing.T) {
 			m := memnode.New(name)
 			ms = append(ms, m)
 			own = append(own, m.Client())
-			f := far{Node: m.Client(), cut: i < 2}
-			if i == 2 {
-				f.wait = 100 * time.Millisecond
+			var f Node = m.Client()
+			if i < 2 {
+				f = tap{f, unreachable()}
+			} else if i == 2 {
+				f = slowed(f, 100*time.Millisecond, 0)
 			}
 			op = append(op, f)
 		}

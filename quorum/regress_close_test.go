@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync/atomic"
 	"testing"
@@ -66,4 +67,22 @@ func TestCloseDoesNotWaitForAStuckLog(t *testing.T) {
 		}
 		close(log.free)
 	})
+}
+
+// The log hangs when it is told that a node is down. The others still grant. This runs in real
+// time, because a bubble stands still while a goroutine waits for a mutex.
+func TestTheLogIsNotCalledWithTheLockHeld(t *testing.T) {
+	gate := make(chan struct{})
+	b, ms := three(t, &Config{Logger: slog.New(stuck{slog.DiscardHandler, gate})})
+	ms[0].Down(true)
+	stalled := time.AfterFunc(5*time.Second, func() { close(gate) })
+	_, err := b.Acquire(t.Context(), ofTenSeconds)
+	if stalled.Stop() {
+		close(gate)
+	} else {
+		t.Error("Acquire waited for the log")
+	}
+	if err := errors.Join(err, b.Close(t.Context())); err != nil {
+		t.Error(err)
+	}
 }

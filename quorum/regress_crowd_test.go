@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -56,7 +55,7 @@ func TestAQueueAfterAnOutageIsNone(t *testing.T) {
 			}
 			s.delay(time.Second)
 			time.AfterFunc(300*time.Millisecond, func() { s.delay(delay) })
-			if took := crowd(t, b, 5000, r, want); took < connectWait+time.Second/4 {
+			if took := crowd(t, b, 10_000, r, want); took < connectWait+time.Second/4 {
 				t.Errorf("all were answered in %v: nobody had to wait for long", took)
 			}
 			_ = holder.Release(t.Context())
@@ -84,7 +83,7 @@ func TestAnOutageForSomeOnly(t *testing.T) {
 				}
 			}
 		})
-		took := crowd(t, b, 640, backend.Request{TTL: 160 * time.Millisecond}, backend.ErrNoQuorum)
+		took := crowd(t, b, 640, backend.Request{TTL: 160 * time.Millisecond, Wait: 10 * connectWait}, backend.ErrNoQuorum)
 		stop()
 		others.Wait()
 		if took > 4*connectWait {
@@ -93,35 +92,13 @@ func TestAnOutageForSomeOnly(t *testing.T) {
 	})
 }
 
-// busy is a node that needs time for each operation, and does one after the other.
-type busy struct {
-	Node
-	each time.Duration
-	turn chan struct{} // a channel: who waits for a mutex keeps virtual time from passing
-}
-
-func (b busy) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
-	select {
-	case b.turn <- struct{}{}:
-		defer func() { <-b.turn }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	select {
-	case <-time.After(time.Duration(len(c.Ops)) * b.each):
-		return b.Node.Call(ctx, c)
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
 // Those who come in a crowd, each to a name of its own, cost nobody a lease: what keeps
 // one does not wait behind thousands of calls that begin or end one.
 func TestACrowdCostsNobodyALease(t *testing.T) {
 	const ttl, each = time.Second, 200 * time.Microsecond
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
-		b := s.open(func(_ int, n *memnode.Client) Node { return busy{n, each, make(chan struct{}, 1)} })
+		b := s.open(func(_ int, n *memnode.Client) Node { return slowed(n, 0, each) })
 		lost := make(chan error, 1)
 		l := s.take(b, backend.Request{Name: "x", TTL: ttl, Lost: func(err error) { lost <- err }})
 		if took := crowd(t, b, 10_000, backend.Request{TTL: 10 * time.Second}, nil); took < 2*ttl {

@@ -18,7 +18,7 @@ import (
 // clients as it takes, for instance.
 type refusesListeners struct{ *memnode.Client }
 
-func (refusesListeners) Listen(context.Context, protocol.Keyspace, string, func(), func(protocol.Push)) error {
+func (refusesListeners) Listen(context.Context, protocol.Keyspace, string, func(), func(protocol.Wake)) error {
 	return &protocol.CallError{Err: errors.New("max number of clients reached")}
 }
 

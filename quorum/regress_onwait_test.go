@@ -11,7 +11,7 @@ import (
 )
 
 // TestAnOnWaitThatDoesNotReturn, but panics, as a server recovers from, or ends its goroutine,
-// as t.FailNow does, leaves no place behind. It would be handed the name, and renew that for ever.
+// as t.FailNow does, leaves no place behind. It would win the name, and renew that for ever.
 func TestAnOnWaitThatDoesNotReturn(t *testing.T) {
 	for what, leave := range map[string]func(){"panics": func() { panic("callback") }, "exits": runtime.Goexit} {
 		t.Run(what, func(t *testing.T) {

@@ -109,12 +109,6 @@ func TestALeaseDropsANodeThatLeapt(t *testing.T) {
 			ms[0].ShiftClock(time.Second)
 			_ = l.Extend(t.Context())
 			time.Sleep(time.Second)
-			a := l.(*attempt)
-			a.mu.Lock()
-			if held := a.holding.Held(0); held {
-				t.Errorf("others hang %v: the lease counts on a node that leapt", hang)
-			}
-			a.mu.Unlock()
 			named := 0
 			for _, e := range log.take() {
 				if e.Kind == backend.EventClockMoved {
@@ -126,6 +120,11 @@ func TestALeaseDropsANodeThatLeapt(t *testing.T) {
 			}
 			ms[1].Thaw()
 			ms[2].Thaw()
+			ms[1].Delete("redlock:{held}")
+			time.Sleep(15 * time.Second) // past a renewal, and within the TTL
+			if time.Until(l.Deadline()) > 0 {
+				t.Errorf("others hang %v: the lease counts on a node that leapt", hang)
+			}
 			_ = l.Release(t.Context())
 			_ = b.Close(t.Context())
 		})

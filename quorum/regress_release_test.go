@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,27 +13,12 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// counting counts operations that a node is asked.
-type counting struct {
-	Node
-	ops *atomic.Int64
-}
-
-func (c counting) Call(ctx context.Context, call *protocol.Call) (*protocol.Reply, error) {
-	for _, op := range call.Ops {
-		if op.Kind == protocol.Release {
-			c.ops.Add(1)
-		}
-	}
-	return c.Node.Call(ctx, call)
-}
-
 // Releases pile up for a node that is down.
 func TestReleasesPileUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var ops atomic.Int64
+		ts := newTaps()
 		ms := []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}
-		b, err := New([]Node{ms[0].Client(), ms[1].Client(), counting{ms[2].Client(), &ops}}, nil)
+		b, err := New([]Node{ms[0].Client(), ms[1].Client(), tap{ms[2].Client(), ts}}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -54,39 +38,21 @@ func TestReleasesPileUp(t *testing.T) {
 			}
 		}
 		time.Sleep(1900 * time.Millisecond)
-		p := b.peers[2]
-		p.mu.Lock()
-		queued := len(p.frees.tasks) - p.frees.head
-		p.mu.Unlock()
 		ms[2].Down(false)
 		time.Sleep(3 * time.Second)
-		t.Logf("queued %d, sent %d releases for %d leases", queued, ops.Load(), n)
-		if ops.Load() > 3*n {
-			t.Errorf("sent %d releases for %d leases", ops.Load(), n)
+		if sent := ts.count(protocol.Release); sent > 3*n {
+			t.Errorf("sent %d releases for %d leases", sent, n)
 		}
 		_ = b.Close(t.Context())
 	})
 }
 
-type denying struct {
-	Node
-	on *atomic.Bool
-}
-
-func (d denying) Call(ctx context.Context, call *protocol.Call) (*protocol.Reply, error) {
-	if d.on.Load() {
-		return nil, &protocol.CallError{Denied: true, Err: errors.New("NOPERM nope")}
-	}
-	return d.Node.Call(ctx, call)
-}
-
 // A denied call is not ErrNotPermitted.
 func TestDeniedCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var on atomic.Bool
-		on.Store(true)
+		deny := func(protocol.Op) error { return &protocol.CallError{Denied: true, Err: errors.New("NOPERM nope")} }
 		ms := []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}
-		b, err := New([]Node{denying{ms[0].Client(), &on}, denying{ms[1].Client(), &on}, denying{ms[2].Client(), &on}}, nil)
+		b, err := New([]Node{watched(ms[0].Client(), deny), watched(ms[1].Client(), deny), watched(ms[2].Client(), deny)}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -108,30 +107,6 @@ func (s *street) moveOut(ttl time.Duration) (handle string) {
 	return handle
 }
 
-// unlucky is a node whose first answer to a takeover comes late, or that never gets it.
-type unlucky struct {
-	Node
-	met  *atomic.Bool
-	late time.Duration // zero: it is not sent
-}
-
-func (u unlucky) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
-	takeover := slices.ContainsFunc(c.Ops, func(op protocol.Op) bool { return op.Kind == protocol.Replace })
-	if !takeover || u.met.Swap(true) {
-		return u.Node.Call(ctx, c)
-	}
-	if u.late == 0 {
-		return nil, &protocol.CallError{Err: errors.New("cut off")}
-	}
-	reply, err := u.Node.Call(ctx, c)
-	select {
-	case <-time.After(u.late):
-		return reply, err
-	case <-ctx.Done():
-		return nil, &protocol.CallError{Sent: true, Err: ctx.Err()}
-	}
-}
-
 // A lease that was taken over at the second try is released also where only the first has
 // reached.
 func TestResumedAtTheSecondTry(t *testing.T) {
@@ -139,7 +114,7 @@ func TestResumedAtTheSecondTry(t *testing.T) {
 		s := newStreet(t, 3)
 		handle := s.moveOut(10 * time.Second)
 		b := s.open(func(i int, n *memnode.Client) Node {
-			return []Node{n, unlucky{n, new(atomic.Bool), 0}, unlucky{n, new(atomic.Bool), 900 * time.Millisecond}}[i]
+			return []Node{n, unlucky(n, 0), unlucky(n, 900*time.Millisecond)}[i]
 		})
 		if err := s.resume(b, handle, 30*time.Second).Release(t.Context()); err != nil {
 			t.Error(err)
@@ -157,7 +132,7 @@ func TestResumeOfALostLease(t *testing.T) {
 		s.ms[2].Delete("redlock:{x}")
 		b := s.open(func(i int, n *memnode.Client) Node {
 			if i == 2 {
-				return unlucky{n, new(atomic.Bool), 200 * time.Millisecond}
+				return unlucky(n, 200*time.Millisecond)
 			}
 			return n
 		})
@@ -179,7 +154,7 @@ func TestResumedOnAQuorumOnly(t *testing.T) {
 			handle := s.moveOut(10 * time.Second)
 			l := s.resume(s.open(func(i int, n *memnode.Client) Node {
 				if i == 2 {
-					return unlucky{n, new(atomic.Bool), 0}
+					return unlucky(n, 0)
 				}
 				return n
 			}), handle, 10*time.Second)
@@ -189,7 +164,7 @@ func TestResumedOnAQuorumOnly(t *testing.T) {
 					t.Error(err)
 				}
 				time.Sleep(time.Second)
-				if value, _, _ := s.ms[2].Get("redlock:{x}"); !strings.HasPrefix(value, l.(*attempt).id) {
+				if value, _, _ := s.ms[2].Get("redlock:{x}"); !strings.HasPrefix(value, idOf(l)) {
 					t.Errorf("the third node has %q", value)
 				}
 			}
@@ -209,9 +184,9 @@ func TestLostAtTheSecondTry(t *testing.T) {
 		handle := s.moveOut(10 * time.Second)
 		b := s.open(func(i int, n *memnode.Client) Node {
 			if i == 0 {
-				return unlucky{n, new(atomic.Bool), 900 * time.Millisecond}
+				return unlucky(n, 900*time.Millisecond)
 			}
-			return unlucky{n, new(atomic.Bool), 0}
+			return unlucky(n, 0)
 		})
 		s.ms[1].Delete("redlock:{x}")
 		s.ms[2].Delete("redlock:{x}")
@@ -235,7 +210,7 @@ func TestResumedBehindACrowd(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second)
 		for i, m := range s.ms {
-			if value, _, _ := m.Get("redlock:{x}"); !strings.HasPrefix(value, l.(*attempt).id) {
+			if value, _, _ := m.Get("redlock:{x}"); !strings.HasPrefix(value, idOf(l)) {
 				t.Errorf("node %d has %q", i, value)
 			}
 		}
@@ -258,7 +233,7 @@ func TestResumeBesideAQuarantine(t *testing.T) {
 		s.ms[0].Restart(false)
 		b := s.open(func(i int, n *memnode.Client) Node {
 			if i == 1 {
-				return unlucky{n, new(atomic.Bool), 0}
+				return unlucky(n, 0)
 			}
 			return n
 		})
@@ -294,8 +269,10 @@ func TestResumeEndsWithItsBackend(t *testing.T) {
 			m.Down(true)
 		}
 		began := time.Now()
-		time.AfterFunc(time.Second, func() { _ = b.Close(context.Background()) })
+		closed := make(chan error)
+		time.AfterFunc(time.Second, func() { closed <- b.Close(context.Background()) })
 		_, err := b.Resume(t.Context(), handle, backend.Request{TTL: 10 * time.Second})
+		defer func() { <-closed }()
 		if took := time.Since(began); !errors.Is(err, backend.ErrClosed) || took > 1100*time.Millisecond {
 			t.Errorf("after %v: %v", took, err)
 		}
@@ -312,14 +289,14 @@ func TestResumedWhileANodeWasDown(t *testing.T) {
 			handle := s.moveOut(ttl)
 			s.ms[2].Down(true)
 			l := s.resume(s.open(nil), handle, ttl)
-			time.Sleep(undoFor + time.Second)
+			time.Sleep(ttl / 4)
 			s.ms[2].Down(false)
 			if extended {
 				_ = l.Extend(t.Context())
 				time.Sleep(time.Second)
 				_ = l.Extend(t.Context())
 				time.Sleep(time.Second)
-				if value, _, _ := s.ms[2].Get("redlock:{x}"); !strings.HasPrefix(value, l.(*attempt).id) {
+				if value, _, _ := s.ms[2].Get("redlock:{x}"); !strings.HasPrefix(value, idOf(l)) {
 					t.Errorf("the third node has %q", value)
 				}
 			}
@@ -329,4 +306,19 @@ func TestResumedWhileANodeWasDown(t *testing.T) {
 			s.wantNothing(3 * time.Second)
 		})
 	}
+}
+
+// unlucky is a node whose first answer to a takeover comes so late. With zero it never gets that takeover.
+func unlucky(n Node, late time.Duration) Node {
+	var met atomic.Bool
+	return hooked{n, func(c *protocol.Call, done landing) {
+		switch {
+		case !carries(c, protocol.Replace) || met.Swap(true):
+			n.Send(c, done)
+		case late == 0:
+			done(nil, errCutOff)
+		default:
+			n.Send(c, func(r *protocol.Reply, err error) { time.AfterFunc(late, func() { done(r, err) }) })
+		}
+	}}
 }

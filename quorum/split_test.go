@@ -25,7 +25,7 @@ func TestB71EachIsNearestToAnotherNode(t *testing.T) {
 				if i == near {
 					d = time.Millisecond
 				}
-				way = append(way, far{Node: m.Client(), wait: d})
+				way = append(way, slowed(m.Client(), d, 0))
 			}
 			b, err := New(way, &Config{NodeTimeout: 100 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)})
 			if err != nil {

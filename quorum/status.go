@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -16,15 +17,8 @@ import (
 // view is what one node shows of a name.
 type view struct {
 	protocol.Answer
-	// time is the node's clock then, in microseconds, or a little more.
+	// time is about what the node's clock showed then, in microseconds.
 	time int64
-}
-
-// latest is the latest that the node's clock can show at now.
-func (p *peer) latest(now core.Instant) int64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.clock.Latest(now)
 }
 
 // status says who has a name, from what every node shows of it, and how many
@@ -67,8 +61,8 @@ func (b *Backend) describe(s *backend.Status, views []view, n int) {
 	var now int64
 	for _, v := range views {
 		s.Broken = s.Broken || v.Code == protocol.Broken
-		s.Readers = max(s.Readers, readers(v.Answer))
-		ends = append(ends, remaining(v.Answer))
+		s.Readers = max(s.Readers, core.Readers(&v.Answer))
+		ends = append(ends, core.Remaining(&v.Answer))
 		number, now = max(number, v.Token), max(now, v.time)
 		if tokens[v.Token]++; !s.Foreign && tokens[v.Token] >= min(b.cfg.Quorum, len(views)) {
 			s.Token = fence.Token(v.Token)
@@ -97,14 +91,6 @@ const (
 	tokenSlack = time.Minute
 )
 
-// readers is how many share the name at the node, at least one where it is shared.
-func readers(ans protocol.Answer) int {
-	if ans.Holder != protocol.SharedHolder {
-		return 0
-	}
-	return max(ans.Readers, 1)
-}
-
 // takenAt is when a lease with the stored number was taken, if the number is a
 // time as seen from now, in microseconds, and zero otherwise.
 func takenAt(number uint64, now int64) time.Time {
@@ -120,7 +106,7 @@ const mostTold = 100
 // lineOf tells who waits for a name, as far as a quorum of nodes knows of them. Each node
 // is asked directly, and one that does not tell has none. One that did not answer just
 // now, when votes were asked for, is left out: it would be waited for as for a greeting.
-func (b *Backend) lineOf(ctx context.Context, name string, votes []backend.Vote) (line []backend.Waiter, waiting int) {
+func (b *Backend) lineOf(ctx context.Context, name string, held bool, votes []backend.Vote) (line []backend.Waiter, waiting int) {
 	ctx, ended := b.asking(ctx)
 	defer ended()
 	replies := make([]protocol.LineReply, len(b.peers))
@@ -144,19 +130,22 @@ func (b *Backend) lineOf(ctx context.Context, name string, votes []backend.Vote)
 	// So many stand at a quorum of nodes, if they are the same.
 	waiting = lengths[len(lengths)-b.cfg.Quorum]
 	for _, e := range b.together(replies) {
+		// A writer that has just won has not left yet.
+		if slices.ContainsFunc(votes, func(v backend.Vote) bool { return held && strings.HasPrefix(v.Holder, e.Waiter) }) {
+			waiting--
+			continue
+		}
 		line = append(line, backend.Waiter{Owner: e.Owner, Mode: backend.Mode(e.Mode), Since: takenAt(e.Ticket, b.wall().UnixMicro())})
 	}
 	return line, max(waiting, len(line))
 }
 
-// together returns who stands at a quorum of nodes, in order. The ticket is the same at all
-// of them once it is agreed, and the largest is agreed on.
+// together returns who stands at a quorum of nodes, in order.
 func (b *Backend) together(replies []protocol.LineReply) []protocol.Entry {
 	places, entries := make(map[string]int), make(map[string]protocol.Entry)
 	for _, r := range replies {
 		for _, e := range r.First {
 			places[e.Waiter]++
-			e.Ticket = max(e.Ticket, entries[e.Waiter].Ticket)
 			entries[e.Waiter] = e
 		}
 	}

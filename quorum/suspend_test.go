@@ -66,3 +66,23 @@ func TestF50ASuspendedMachineLosesItsLeases(t *testing.T) {
 		})
 	}
 }
+
+// The process is stopped between reading the time and setting the timer. The end of a lease is
+// told in time all the same.
+func TestStoppedBeforeTheTimerIsSet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 1)
+		b := s.open(nil)
+		lost := make(chan time.Time, 1)
+		l := s.take(b, backend.Request{Name: "x", TTL: time.Second, NoRenew: true, Lost: func(error) { lost <- time.Now() }})
+		until := l.Deadline()
+		time.Sleep(100 * time.Millisecond) // nothing else is due any more
+		b.catchUp(b.lock())
+		b.timer.Stop()
+		time.Sleep(500 * time.Millisecond)
+		b.unlock()
+		if late := (<-lost).Sub(until); late > 0 {
+			t.Errorf("told %v after the end", late)
+		}
+	})
+}

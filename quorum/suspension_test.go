@@ -11,9 +11,9 @@ import (
 	"example.com/redlock/quorum"
 )
 
-// The nodes hand the name to a waiter whose machine is suspended before it has read that.
+// The nodes grant the name to a waiter whose machine is suspended before it has read that.
 // When it wakes up, others have the name.
-func TestHandedOverBeforeASuspension(t *testing.T) {
+func TestGrantedBeforeASuspension(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		var nodes []quorum.Node
@@ -39,11 +39,11 @@ func TestHandedOverBeforeASuspension(t *testing.T) {
 			n.DelayReplies(10 * time.Millisecond)
 		}
 		go func() { _ = holder.Release(t.Context()) }()
-		time.Sleep(5 * time.Millisecond)
-		suspend(5 * time.Second)
+		time.Sleep(15 * time.Millisecond) // it was woken, and the grants are on their way
+		suspend(15 * time.Second)
 		for _, n := range s.Nodes {
 			n.DelayReplies(0)
-			n.ShiftClock(5 * time.Second)
+			n.ShiftClock(15 * time.Second)
 		}
 		next := acquire(t, s.Open(t, nil), "x", nil)
 		time.Sleep(50 * time.Millisecond)

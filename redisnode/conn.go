@@ -34,7 +34,7 @@ type reconn struct {
 	mu      sync.Mutex // guards what follows, up to early
 	pipe    *pipe      // the newest, nil before the first use
 	dialing bool       // the next one is on its way
-	early   []*early   // what has to wait for it
+	early   []request  // what has to wait for it
 	links   sync.WaitGroup
 	servers servers
 }
@@ -45,105 +45,64 @@ func newConn(t target) *reconn {
 	return c
 }
 
-// early is a command that was begun before there was a connection for it.
-type early struct {
-	args []string
-	done func(reply any, err error) // nil once it has been sent, or nobody waits for it
-}
-
-// Do implements Conn.
-func (c *reconn) Do(ctx context.Context, args ...string) (any, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, notSent(err)
-	}
-	type answer struct {
-		reply any
-		err   error
-	}
-	answers := make(chan answer, 1)
-	waits, err := c.send(args, func(reply any, err error) { answers <- answer{reply, err} })
-	if err != nil {
-		return nil, err
-	}
-	select {
-	case a := <-answers:
-		return a.reply, a.err
-	case <-ctx.Done():
-		if waits != nil && c.withdraw(waits) {
-			return nil, notSent(ctx.Err())
-		}
-		return nil, ctx.Err()
-	}
-}
-
-// send sends a command over the connection, or has it wait for the next one: then it returns
-// what waits. All that comes while a dial is under way shares that dial.
-func (c *reconn) send(args []string, done func(reply any, err error)) (*early, error) {
+// send sends r over the connection, or has it wait for the next one. All requests that come
+// while a dial is under way share that dial.
+func (c *reconn) send(r request) {
 	c.mu.Lock()
 	if c.life.Err() != nil {
 		c.mu.Unlock()
-		return nil, notSent(errClosed)
+		r.fail(notSent(errClosed))
+		return
 	}
 	if !c.dialing && (c.pipe == nil || c.pipe.over()) {
 		c.dialing = true
 		c.links.Go(c.open)
 	}
 	if c.dialing {
-		defer c.mu.Unlock()
-		e := &early{args, done}
-		c.early = append(c.early, e)
-		return e, nil
+		c.early = append(c.early, r)
+		c.mu.Unlock()
+		return
 	}
 	p := c.pipe
 	c.mu.Unlock()
-	return nil, p.send(args, done)
+	p.send(r)
 }
 
-// withdraw reports whether e has not been sent, and will not be.
-func (c *reconn) withdraw(e *early) bool {
+// withdraw reports whether r has not been sent, and will not be.
+func (c *reconn) withdraw(r request) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	waited := e.done != nil
-	*e = early{}
-	return waited
+	return remove(&c.early, r)
 }
 
 // open connects, and returns when that connection has ended.
 func (c *reconn) open() {
 	conn, err := c.reach(c.life)
 	if err != nil {
-		c.dialed(nil, err)
+		for _, r := range c.dialed(nil) {
+			r.fail(notSent(err))
+		}
 		return
 	}
 	defer c.servers.leave(conn)
 	p := newPipe(conn)
 	forget := context.AfterFunc(conn.life, func() { p.end(context.Cause(conn.life)) })
 	defer forget()
-	c.dialed(p, nil)
+	c.dialed(p)
 	p.read(conn.r)
 }
 
-// dialed is told how a dial has ended. What waited for it leaves in the order in which it was
-// begun, and before anything newer: what gives a lease back must not overtake what takes it.
-func (c *reconn) dialed(p *pipe, err error) {
+// dialed ends a dial, and returns the requests that waited for it. If there is a connection they
+// leave in order, and before anything newer: a release must not overtake its acquire.
+func (c *reconn) dialed(p *pipe) []request {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.pipe, c.dialing = p, false
-	for _, e := range c.early {
-		done := e.done
-		if done == nil {
-			continue
-		}
-		e.done = nil
-		failed := err
-		if p != nil {
-			failed = p.send(e.args, done)
-		}
-		if failed != nil {
-			done(nil, notSent(failed))
-		}
+	early := c.early
+	c.pipe, c.dialing, c.early = p, false, nil
+	if p != nil {
+		p.start(early)
 	}
-	c.early = nil
+	return early
 }
 
 // Close implements Conn.
@@ -226,8 +185,8 @@ func dial(ctx context.Context, t target, h *handshake) (net.Conn, error) {
 }
 
 // closedDoor is what a server says to a connection that it then ends: in protected mode, and
-// with as many clients as it takes.
-var closedDoor = []string{"DENIED ", "ERR max number of clients "}
+// with as many clients as it takes. Without a login it ends it at the first long command.
+var closedDoor = []string{"DENIED ", "NOAUTH ", "ERR max number of clients "}
 
 // greet logs in, chooses the database and asks who the server is. Only with an answer is
 // it known that the server reads what it is sent.

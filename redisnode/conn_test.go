@@ -89,7 +89,7 @@ func TestOrderBehindADial(t *testing.T) {
 			_, err := c.Do(ctx, strconv.Itoa(i))
 			ended <- err
 		})
-		for waiting := 0; waiting <= i; runtime.Gosched() {
+		for waiting := 0; waiting <= len(want); runtime.Gosched() {
 			c.mu.Lock()
 			waiting = len(c.early)
 			c.mu.Unlock()

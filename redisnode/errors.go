@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 
 	"example.com/redlock/internal/protocol"
@@ -44,12 +45,13 @@ var (
 	// What is said of a command of a script, by Redis up to 7.0 and from 7.2 on.
 	deniedTexts  = []string{"can't run this command", "can't access at least one of the keys", "ACL failure in script"}
 	unknownTexts = []string{"unknown command", "unsupported command"}
-	// How Redis up to 6.2 begins when a script fails. Later versions do not say it.
-	oldFailure = "Error running script"
 )
 
 // callError says what is known of a call that got no reply.
 func callError(err error) *protocol.CallError {
+	if known, ok := errors.AsType[*protocol.CallError](err); ok {
+		return new(*known)
+	}
 	text := err.Error()
 	e := &protocol.CallError{Err: adviseLogin(withoutAdvice(err)), Denied: isDenied(text) || containsAny(text, unknownTexts)}
 	if containsAny(text, clusterCodes) {
@@ -60,6 +62,16 @@ func callError(err error) *protocol.CallError {
 	dial := errors.As(err, &op) && op.Op == "dial"
 	e.Sent = !(e.Denied || dial || errors.Is(err, ErrNotSent) || containsAny(text, refusedCodes))
 	return e
+}
+
+// concernsServer reports whether the refusal of a plain command fails its whole call. A lack of
+// memory or of one right does not: the operations beside it may have worked.
+func concernsServer(refusal error) bool {
+	if refusal == nil {
+		return false
+	}
+	code, _, _ := strings.Cut(refusal.Error(), " ")
+	return code == "NOAUTH" || code != "OOM" && slices.Contains(refusedCodes, code+" ")
 }
 
 // withoutAdvice shortens the refusal of a server in protected mode, which goes on
@@ -79,9 +91,6 @@ func isDenied(text string) bool {
 func isNoScript(err error) bool { return strings.Contains(err.Error(), "NOSCRIPT") }
 
 func isUnknown(err error) bool { return containsAny(err.Error(), unknownTexts) }
-
-// cannotRun reports whether the server may be of a kind that cannot run our scripts.
-func cannotRun(err error) bool { return isUnknown(err) || strings.Contains(err.Error(), oldFailure) }
 
 // isRefusal reports whether the server does not let this user, or anybody,
 // use a command.

@@ -50,7 +50,7 @@ func TestExamine(t *testing.T) {
 	for _, plain := range []bool{false, true} {
 		c := &answeringConn{replies: map[string]any{
 			"INFO": "# Server\r\nredis_version:7.0.15\r\nodd:a:b\r\n\r\n", "EVALSHA": unknown, "PTTL": denied, "GETRANGE": denied, "SUBSCRIBE": onChannels,
-			"HGETALL": onKeys, "HMGET": errors.New("WRONGTYPE Operation"), "SET": errors.New("MISCONF Redis is configured"),
+			"ZSCORE": onKeys, "ZCARD": errors.New("WRONGTYPE Operation"), "HMGET": errors.New("WRONGTYPE Operation"), "SET": errors.New("MISCONF Redis is configured"),
 			"CONFIG": map[string]any{"save": "", "appendfsync": "everysec"},
 		}}
 		got, err := New(c, "a").Examine(t.Context(), protocol.Exam{Keys: protocol.Keyspace{Namespace: "n", Plain: plain}})
@@ -59,16 +59,13 @@ func TestExamine(t *testing.T) {
 		}
 		want := protocol.ExamReply{
 			Denied: []protocol.Denial{
-				{Command: "EVALSHA", Err: unknown.Error()}, {Command: "PTTL", Err: denied.Error()},
-				{Command: "HGETALL", OnKeys: true, Err: onKeys.Error()},
+				{Command: "EVALSHA", Err: unknown.Error()}, {Command: "GETRANGE", Err: denied.Error()}, {Command: "PTTL", Err: denied.Error()},
+				{Command: "ZSCORE", OnKeys: true, Err: onKeys.Error()},
 			},
-			WrongType: []string{"n:quarantine", "n:tokens"},
+			WrongType: []string{"n:quarantine", "n:counters", "n:tokens"},
 			NoWrites:  "MISCONF Redis is configured",
 			Info:      map[string]string{"redis_version": "7.0.15", "odd": "a:b"},
 			Config:    map[string]string{"save": "", "appendfsync": "everysec"},
-		}
-		if plain {
-			want.Denied = append(want.Denied, protocol.Denial{Command: "GETRANGE", Err: denied.Error()})
 		}
 		want.Denied = append(want.Denied, protocol.Denial{Command: "SUBSCRIBE", OnKeys: true, Err: onChannels.Error()})
 		if !reflect.DeepEqual(got, want) {
@@ -89,18 +86,21 @@ func TestExamine(t *testing.T) {
 // run, or that hears of a turn, and an exam names each.
 func TestEveryCommandIsAsked(t *testing.T) {
 	runs := map[string]bool{"SUBSCRIBE": true}
-	for _, name := range []string{"common", "lease", "line", "call", "hello", "watch", "tokens", "counters", "configure", "waiters"} {
-		for _, m := range regexp.MustCompile(`\bcall(?:\(|, )'([A-Z]+)'`).FindAllStringSubmatch(source(name), -1) {
+	files, _ := scripts.ReadDir("scripts")
+	for _, file := range files {
+		text, _ := scripts.ReadFile("scripts/" + file.Name())
+		for _, m := range regexp.MustCompile(`(?:call|try|typed)(?:\(|, )'([A-Z]+)'`).FindAllStringSubmatch(string(text), -1) {
 			runs[m[1]] = true
 		}
 	}
-	var asked []string
-	for _, m := range regexp.MustCompile(`\b([A-Z]+) [0-9]`).FindAllStringSubmatch(source("hello"), -1) {
-		asked = append(asked, m[1])
+	delete(runs, "HGETALL") // for nodes of protocol 1 only
+	asked := []string{"SUBSCRIBE", hsetProbe(protocol.Keyspace{})[0]}
+	for _, probe := range lockProbes(protocol.Keyspace{}) {
+		asked = append(asked, probe[0])
 	}
-	want := slices.DeleteFunc(slices.Sorted(maps.Keys(runs)), func(c string) bool { return c == "HGETALL" })
+	want := slices.Sorted(maps.Keys(runs))
 	if slices.Sort(asked); !slices.Equal(asked, want) {
-		t.Errorf("hello.lua asks for %q, the scripts run %q", asked, want)
+		t.Errorf("a hello asks for %q, the scripts run %q", asked, want)
 	}
 	c := &answeringConn{}
 	if _, err := New(c, "a").Examine(t.Context(), protocol.Exam{}); err != nil {

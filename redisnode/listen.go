@@ -11,19 +11,19 @@ import (
 
 // Listen hears what the node publishes to the client, on a connection of its own,
 // until ctx ends or the connection does: it returns why. It calls ready once the node
-// publishes to it, and then got for each name that is handed to one of the client's
-// waiters, in order. Neither may block: what answers the server's silence would wait.
-func (n *Node) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Push)) error {
-	var shown int64 // by the node's clock, for the push that follows
-	return callError(n.conn.Listen(ctx, keys.Channel(client), ready, func(message string) {
-		// Whoever may publish on the channel can say anything.
-		if p, err := decodePush(client, message); err == nil {
-			p.Time, shown = shown, 0
-			got(p)
-		} else {
-			shown = decodePushTime(message)
+// publishes to it, and then got for each wake, in order. Neither may block: the server's
+// silence would go unnoticed.
+func (n *Node) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error {
+	err := n.conn.Listen(ctx, keys.Channel(client), ready, func(message string) {
+		// Any user with the right to publish can say anything on the channel.
+		if wake, ok := decodeWake(client, message); ok {
+			got(wake)
 		}
-	}))
+	})
+	if isRefusal(err) { // the next hello tries the rights again
+		n.permitted.Store(false)
+	}
+	return callError(err)
 }
 
 // Listen implements Conn.

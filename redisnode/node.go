@@ -3,7 +3,6 @@ package redisnode
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"sync/atomic"
 
 	"example.com/redlock/internal/protocol"
@@ -41,16 +40,12 @@ type Options struct {
 
 // Node is a server as a node of a lock.
 type Node struct {
-	name      string
-	conn      Conn
-	call      script
-	hello     script
-	watch     script
-	tokens    script
-	configure script
-	leases    script
-	waiters   script
-	evalOnly  atomic.Bool
+	name     string
+	conn     Conn
+	relay    relay // carries the calls if conn is not our own
+	evalOnly atomic.Bool
+	// permitted tells that a hello has found all rights.
+	permitted atomic.Bool
 }
 
 // Open returns the node at rawURL. It does no I/O: the first use connects, and
@@ -83,73 +78,21 @@ func Open(rawURL string, o *Options) (*Node, error) {
 // without credentials. The Node closes conn.
 func New(conn Conn, name string) *Node {
 	n := &Node{name: name, conn: conn}
-	n.call.source = source("common", "lease", "line", "call")
-	n.hello.source = source("common", "process", "hello")
-	n.configure.source = source("common", "process", "counters", "configure")
-	n.tokens.source = source("common", "counters", "tokens")
-	for name, s := range map[string]*script{"watch": &n.watch, "leases": &n.leases, "waiters": &n.waiters} {
-		s.source = source("common", name)
-	}
+	n.relay.node = n
 	return n
 }
 
 // Name is the address without credentials: host:port/db, or path/db.
 func (n *Node) Name() string { return n.name }
 
-// Hello introduces the client to the node.
-func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
-	if h.Intent == protocol.Declare {
-		if err := n.survey(ctx); errors.Is(err, errSeveral) {
-			return protocol.HelloReply{}, callError(notSent(err))
-		}
-	}
-	r, err := ask(ctx, n, &n.hello, encodeHello(h), decodeHello)
-	var failed *protocol.CallError
-	if errors.As(err, &failed) && cannotRun(err) {
-		n.explain(ctx, failed)
-	}
-	return r, err
-}
-
-// explain adds to a failure of a script what the server says of itself. A sentinel
-// knows no scripts, which alone would look like a lack of rights. A server that is too
-// old fails within the script, which alone would look like a fault of ours.
-func (n *Node) explain(ctx context.Context, failed *protocol.CallError) {
-	reply, err := n.conn.Do(ctx, "INFO", "server")
-	if err != nil {
-		return
-	}
-	text, _ := reply.(string)
-	info := infoFields(text)
-	failed.Version = info["redis_version"]
-	if info["redis_mode"] == "sentinel" {
-		failed.Mode, failed.Denied = "sentinel", false
-	}
-}
-
-// Call carries out a batch.
-func (n *Node) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
-	return ask(ctx, n, &n.call, encodeCall(c), func(reply any) (*protocol.Reply, error) { return decodeCall(c, reply) })
-}
-
-// Watch says how long the node's quarantine has been watched, and may end it.
-func (n *Node) Watch(ctx context.Context, w protocol.Watch) (protocol.WatchReply, error) {
-	return ask(ctx, n, &n.watch, encodeWatch(w), decodeWatch)
-}
-
-// Tokens asks for the largest number given out.
-func (n *Node) Tokens(ctx context.Context, t protocol.Tokens) (protocol.TokensReply, error) {
-	return ask(ctx, n, &n.tokens, encodeTokens(t), decodeTokens)
-}
-
-// Configure gives the node another configuration.
-func (n *Node) Configure(ctx context.Context, c protocol.Configure) (protocol.ConfigureReply, error) {
-	return ask(ctx, n, &n.configure, encodeConfigure(c), decodeConfigure)
-}
+var (
+	waitersScript = newScript("waiters")
+	leasesScript  = newScript("leases")
+)
 
 // Line tells who waits for a name.
 func (n *Node) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error) {
-	return ask(ctx, n, &n.waiters, encodeLine(l), decodeLine)
+	return ask(ctx, n, waitersScript, encodeLine(l), decodeLine)
 }
 
 // ask runs a script and reads its reply. An error is a *protocol.CallError.
@@ -175,7 +118,7 @@ func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, e
 	}
 	keys, next, err := decodeScan(reply)
 	if err == nil && s.Keys.Plain && len(keys) > 0 {
-		if reply, err = n.run(ctx, &n.leases, encodeLeases(keys)); err != nil {
+		if reply, err = n.run(ctx, leasesScript, encodeLeases(keys)); err != nil {
 			return protocol.ScanReply{}, callError(err)
 		}
 		keys, err = decodeList(reply)
@@ -193,4 +136,8 @@ func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, e
 }
 
 // Close closes the connection. Calls under way fail.
-func (n *Node) Close() error { return n.conn.Close() }
+func (n *Node) Close() error {
+	n.relay.close()
+	defer n.relay.worker.Wait()
+	return n.conn.Close()
+}

@@ -2,6 +2,7 @@ package redisnode
 
 import (
 	"context"
+	"crypto/sha1"
 	"errors"
 	"fmt"
 	"net"
@@ -36,7 +37,7 @@ func (*fakeConn) Listen(ctx context.Context, _ string, _ func(), _ func(string))
 
 func (f *fakeConn) Close() error { return nil }
 
-var okReply = []any{"1", "", "A"}
+var okReply = []any{"A"}
 
 var oneRelease = &protocol.Call{Keys: keyspace, MaxTTL: 1, Ops: []protocol.Op{{Kind: protocol.Release, Name: "x", ID: idA}}}
 
@@ -51,7 +52,7 @@ func server(refuse map[string]error) *fakeConn {
 		}
 		switch command {
 		case "SCRIPT LOAD":
-			sha := fmt.Sprint("sha", len(args[2]))
+			sha := fmt.Sprintf("%x", sha1.Sum([]byte(args[2])))
 			loaded[sha] = true
 			return sha, nil
 		case "SCRIPT FLUSH":
@@ -86,7 +87,7 @@ func TestB77NoScriptLoadsAndRetriesOnce(t *testing.T) {
 	f := server(nil)
 	n := New(f, "n")
 	call(t, n)
-	wantLog(t, f, "SCRIPT LOAD, EVALSHA")
+	wantLog(t, f, "EVALSHA, SCRIPT LOAD, EVALSHA")
 	call(t, n)
 	wantLog(t, f, "EVALSHA")
 	f.Do(t.Context(), "SCRIPT", "FLUSH")
@@ -94,11 +95,10 @@ func TestB77NoScriptLoadsAndRetriesOnce(t *testing.T) {
 	call(t, n)
 	wantLog(t, f, "EVALSHA, SCRIPT LOAD, EVALSHA")
 
-	// A server that keeps forgetting is not asked for ever.
+	// A server that keeps forgetting is sent the script itself.
 	f = server(map[string]error{"EVALSHA": errors.New("NOSCRIPT No matching script")})
-	_, err := New(f, "n").Call(t.Context(), oneRelease)
-	wantCallError(t, err, false, false)
-	wantLog(t, f, "SCRIPT LOAD, EVALSHA, SCRIPT LOAD, EVALSHA")
+	call(t, New(f, "n"))
+	wantLog(t, f, "EVALSHA, SCRIPT LOAD, EVALSHA, EVAL")
 }
 
 func TestB79RefusedCommandsFallBackToEvalForGood(t *testing.T) {
@@ -162,7 +162,7 @@ func TestErrorsOfCalls(t *testing.T) {
 		{err: errors.New("NOAUTH Authentication required."), denied: true},
 		{err: notSent(errors.New("WRONGPASS invalid username-password pair")), denied: true},
 		{err: errors.New("ERR unknown command 'EVAL', with args beginning with: "), denied: true},
-		// INFO refused inside the script:
+		// A command that is refused inside the script:
 		{err: errors.New("ERR The user executing the script can't run this command or subcommand script: b1, on @user_script:1."), denied: true},
 	} {
 		f := &fakeConn{answer: func(string, []string) (any, error) { return nil, test.err }}
@@ -219,11 +219,13 @@ func TestB108EveryKeyComesFromTheKeyspace(t *testing.T) {
 			t.Errorf("key %q is outside the namespace", key)
 		}
 	}
-	if len(keys) != 18 {
+	if len(keys) != 29 {
 		t.Errorf("keys %q", keys)
 	}
-	for _, name := range []string{"common", "lease", "line", "call", "process", "hello", "watch", "tokens", "waiters"} {
-		if strings.Contains(source(name), "redlock:") {
+	files, _ := scripts.ReadDir("scripts")
+	for _, file := range files {
+		name := strings.TrimSuffix(file.Name(), ".lua")
+		if strings.Contains(newScript(name).source, "redlock:") {
 			t.Errorf("%s.lua builds keys of its own", name)
 		}
 	}

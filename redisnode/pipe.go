@@ -4,7 +4,7 @@ import (
 	"bufio"
 	"errors"
 	"net"
-	"runtime"
+	"slices"
 	"sync"
 	"time"
 )
@@ -14,8 +14,8 @@ const (
 	// row. Then the connection is given up: the kernel would wait for minutes where
 	// packets vanish.
 	quietLimit = time.Second
-	// maxUnanswered bounds the commands under way on one connection.
-	maxUnanswered = 1000
+	// maxUnanswered bounds the requests under way on one connection.
+	maxUnanswered = 1 << 14
 	// atOnce is how many unanswered bytes a connection takes without making its writer
 	// wait: the kernels at both ends have room for more, also if the server reads nothing.
 	atOnce = 16 << 10
@@ -29,24 +29,34 @@ var (
 	errBusy   = errors.New("redisnode: too many commands wait for an answer")
 )
 
+// request is one or more commands that leave together. It ends with one call of answered or
+// fail. No lock is held then, so both may send, but they must not block.
+type request interface {
+	encode(*encoder)
+	decode(*decoder)
+	answered(*pipe)
+	fail(error)
+}
+
 // pipe is one connection over which commands go out without waiting for the replies to
 // those before them. Replies come back in the same order. Commands that come together
 // leave in one write.
 type pipe struct {
 	conn net.Conn
 
-	mu         sync.Mutex // guards what follows
-	err        error      // why it has ended
-	out, spare []byte     // what is to be written, and room for what comes meanwhile
-	writing    bool       // somebody writes, and will take along what is in out
-	owed       replies
-	quiet      int   // how often in a row watch found that nothing had come
-	seen       int64 // the replies that watch knows of
-	watching   bool
-	watcher    *time.Timer
+	mu       sync.Mutex // guards what follows
+	err      error      // why it has ended
+	encoder             // has what is to be written
+	spare    []byte     // room for what comes during a write
+	writing  bool       // somebody writes, and will take along what is in out
+	owed     replies
+	quiet    int   // how often in a row watch found that nothing had come
+	seen     int64 // the replies that watch knows of
+	watching bool
+	watcher  *time.Timer
 }
 
-// replies are the commands that wait for an answer.
+// replies are the requests that wait for an answer.
 type replies struct {
 	queue []owed
 	first int
@@ -55,56 +65,67 @@ type replies struct {
 }
 
 type owed struct {
-	bytes int
-	done  func(reply any, err error)
+	bytes   int
+	request request
 }
 
 func (r *replies) len() int { return len(r.queue) - r.first }
 
 func (r *replies) push(o owed) {
 	if r.first > len(r.queue)/2 { // as much room as it has use for
-		r.queue = r.queue[:copy(r.queue, r.queue[r.first:])]
+		r.queue = slices.Delete(r.queue, 0, r.first)
 		r.first = 0
 	}
 	r.queue = append(r.queue, o)
 	r.bytes += o.bytes
 }
 
-func (r *replies) pop() owed {
-	o := r.queue[r.first]
+func (r *replies) pop() {
+	r.bytes -= r.queue[r.first].bytes
 	r.queue[r.first] = owed{}
 	r.first++
-	r.bytes -= o.bytes
 	r.had++
-	return o
 }
+
+func (r *replies) all() []owed { return r.queue[r.first:] }
 
 func newPipe(conn net.Conn) *pipe { return &pipe{conn: conn} }
 
-// send sends a command, and has done called with the reply, once, by another goroutine,
-// which done must not block. It does not wait for a server that reads nothing.
-func (p *pipe) send(args []string, done func(reply any, err error)) error {
+// start sends the first requests in one write. It comes before read, which ends them.
+func (p *pipe) start(requests []request) {
 	p.mu.Lock()
-	if err := p.refuses(); err != nil {
-		p.mu.Unlock()
-		return notSent(err)
-	}
-	before := len(p.out)
-	p.out = appendCommand(p.out, args)
-	p.owed.push(owed{len(p.out) - before, done})
-	p.watch()
-	if p.writing {
-		p.mu.Unlock()
-		return nil
-	}
-	p.writing = true
-	alone := p.owed.len() == 1
-	p.mu.Unlock()
-	if !alone { // others are at work: let those who are about to send join this write
-		runtime.Gosched()
+	defer p.mu.Unlock()
+	for _, r := range requests {
+		p.add(r)
 	}
 	p.write(true)
-	return nil
+}
+
+// send writes r at once. It does not wait for a server that reads nothing.
+func (p *pipe) send(r request) { p.sendBehind(func([]owed) request { return r }) }
+
+// sendBehind sends a request that depends on those under way. No other one comes between.
+func (p *pipe) sendBehind(build func(underWay []owed) request) {
+	p.mu.Lock()
+	r, err := build(p.owed.all()), p.refuses()
+	if err == nil {
+		p.add(r)
+		if !p.writing {
+			p.write(true)
+		}
+	}
+	p.mu.Unlock()
+	if err != nil {
+		r.fail(notSent(err))
+	}
+}
+
+// add has r leave with the next write. p.mu is held.
+func (p *pipe) add(r request) {
+	before := len(p.out)
+	r.encode(&p.encoder)
+	p.owed.push(owed{len(p.out) - before, r})
+	p.watch()
 }
 
 func (p *pipe) refuses() error {
@@ -115,13 +136,17 @@ func (p *pipe) refuses() error {
 }
 
 // write writes until nothing is left to write. A caller, who has no time to wait for
-// the server, leaves that to another goroutine once much is unanswered.
+// the server, leaves that to another goroutine once much is unanswered. p.mu is held,
+// except during each write.
 func (p *pipe) write(caller bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	p.writing = true
 	for len(p.out) > 0 && p.err == nil {
 		if caller && p.owed.bytes > atOnce {
-			go p.write(false)
+			go func() {
+				p.mu.Lock()
+				defer p.mu.Unlock()
+				p.write(false)
+			}()
 			return
 		}
 		out := p.out
@@ -139,31 +164,42 @@ func (p *pipe) write(caller bool) {
 
 // read hands out replies until the connection ends.
 func (p *pipe) read(r *bufio.Reader) {
-	for {
-		reply, err := readReply(r)
-		p.mu.Lock()
-		if err == nil && p.owed.len() == 0 {
-			err = errors.New("redisnode: the server said something without being asked")
-		}
-		if err != nil {
-			p.fail(err)
-			left := p.owed.queue[p.owed.first:]
-			p.owed = replies{}
-			err = p.err
-			p.mu.Unlock()
-			for _, o := range left {
-				o.done(nil, err)
-			}
-			return
-		}
-		o := p.owed.pop()
-		p.mu.Unlock()
-		if refusal, ok := reply.(serverError); ok {
-			o.done(nil, refusal)
-		} else {
-			o.done(reply, nil)
-		}
+	d := &decoder{r: r}
+	var err error
+	for err == nil {
+		err = p.readNext(d)
 	}
+	p.mu.Lock()
+	p.fail(err)
+	left, err := p.owed.all(), p.err
+	p.owed = replies{}
+	p.mu.Unlock()
+	for _, o := range left {
+		o.request.fail(err)
+	}
+}
+
+// readNext ends the oldest request. It stays owed until its last reply, because a server may
+// fall silent halfway.
+func (p *pipe) readNext(d *decoder) error {
+	if _, err := d.r.Peek(1); err != nil {
+		return err
+	}
+	p.mu.Lock()
+	if p.owed.len() == 0 {
+		p.mu.Unlock()
+		return errors.New("redisnode: the server said something without being asked")
+	}
+	r := p.owed.all()[0].request
+	p.mu.Unlock()
+	if err := d.read(r); err != nil {
+		return err
+	}
+	p.mu.Lock()
+	p.owed.pop()
+	p.mu.Unlock()
+	r.answered(p)
+	return nil
 }
 
 // watch looks after the server's silence while it owes an answer. p.mu is held.

@@ -27,11 +27,13 @@ func (e serverError) Error() string { return string(e) }
 func appendCommand(b []byte, args []string) []byte {
 	b = appendLength(b, '*', len(args))
 	for _, arg := range args {
-		b = appendLength(b, '$', len(arg))
-		b = append(b, arg...)
-		b = append(b, '\r', '\n')
+		b = appendBulk(b, arg)
 	}
 	return b
+}
+
+func appendBulk[T string | []byte](b []byte, text T) []byte {
+	return append(append(appendLength(b, '$', len(text)), text...), '\r', '\n')
 }
 
 func appendLength(b []byte, kind byte, n int) []byte {
@@ -75,10 +77,11 @@ func readValue(r *bufio.Reader, left *int, depth int) (any, error) {
 	case n == -1:
 		return nil, nil
 	case kind == '$':
-		if err := spend(left, n); err != nil {
+		bulk, err := readBulk(r, n, left)
+		if err != nil {
 			return nil, err
 		}
-		return readBulk(r, n)
+		return string(bulk), nil
 	case depth == maxDepth:
 		return nil, errors.New("redisnode: the reply has too many levels")
 	}
@@ -95,15 +98,24 @@ func spend(left *int, n int) error {
 	return nil
 }
 
-func readBulk(r *bufio.Reader, n int) (any, error) {
-	text := make([]byte, n+2)
-	if _, err := io.ReadFull(r, text); err != nil {
+// readBulk reads a string of n bytes. The result is good until the next read.
+func readBulk(r *bufio.Reader, n int, left *int) (text []byte, err error) {
+	if err := spend(left, n); err != nil {
+		return nil, err
+	}
+	if n+2 > r.Size() {
+		text = make([]byte, n+2)
+		_, err = io.ReadFull(r, text)
+	} else if text, err = r.Peek(n + 2); err == nil {
+		_, err = r.Discard(n + 2)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if text[n] != '\r' || text[n+1] != '\n' {
 		return nil, noRedis('$', text[n:])
 	}
-	return string(text[:n]), nil
+	return text[:n], nil
 }
 
 func readArray(r *bufio.Reader, n int, left *int, depth int) (any, error) {

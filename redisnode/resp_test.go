@@ -46,7 +46,7 @@ func TestReadBadReplies(t *testing.T) {
 		"*2\r\n$60000000\r\n":              "EOF",
 		strings.Repeat("*1\r\n", 100):      "too many levels",
 		strings.Repeat("*4000000\r\n", 2):  "larger than 64 MiB",
-		"$5\r\nabc":                        "unexpected EOF",
+		"$5\r\nabc":                        "EOF",
 		"":                                 "EOF",
 	} {
 		got, err := readReply(bufio.NewReader(strings.NewReader(text)))

@@ -2,16 +2,20 @@ package redisnode
 
 import (
 	"context"
+	"crypto/fips140"
+	"crypto/sha1"
 	"embed"
 	"fmt"
-	"sync/atomic"
 )
 
 //go:embed scripts/*.lua
 var scripts embed.FS
 
-// source returns a script: the last of names, after what it shares with others.
-func source(names ...string) string {
+// script is a Lua script and the name by which servers know it.
+type script struct{ source, sha string }
+
+// newScript joins the named files to one script.
+func newScript(names ...string) *script {
 	var text []byte
 	for _, name := range names {
 		part, err := scripts.ReadFile("scripts/" + name + ".lua")
@@ -20,61 +24,74 @@ func source(names ...string) string {
 		}
 		text = append(text, part...)
 	}
-	return string(text)
+	s := &script{source: string(text)}
+	// The digest is a name and protects nothing, so FIPS 140 does not apply to it.
+	fips140.WithoutEnforcement(func() { s.sha = fmt.Sprintf("%x", sha1.Sum(text)) })
+	return s
 }
 
-// script is a Lua script and the name by which this server knows it.
-type script struct {
-	source string
-	// sha is what SCRIPT LOAD answered: computing it here would need SHA-1,
-	// which FIPS forbids.
-	sha atomic.Pointer[string]
+// way is how a server is asked to run a script.
+type way int
+
+const (
+	byName       way = iota // EVALSHA
+	afterLoading            // SCRIPT LOAD, and EVALSHA behind it
+	bySource                // EVAL, this time
+	onlyBySource            // EVAL, because the other commands are refused
+)
+
+// next returns the way to try after the errors of SCRIPT LOAD and of the script. It reports
+// false if the script may have run, or if no way is left.
+func (w way) next(loading, running error) (way, bool) {
+	switch {
+	case running == nil || w >= bySource || !isNoScript(running) && !isRefusal(running):
+		return w, false
+	case isRefusal(running) || loading != nil && isRefusal(loading):
+		return onlyBySource, true
+	}
+	return w + 1, true
+}
+
+// command returns the first two words of the command that runs s.
+func (s *script) command(w way) (verb, name string) {
+	if w >= bySource {
+		return "EVAL", s.source
+	}
+	return "EVALSHA", s.sha
+}
+
+func (s *script) load() []string { return []string{"SCRIPT", "LOAD", s.source} }
+
+// firstWay is the way to try first.
+func (n *Node) firstWay() way {
+	if n.evalOnly.Load() {
+		return onlyBySource
+	}
+	return byName
+}
+
+// ran notes that a script has run in this way.
+func (n *Node) ran(w way) {
+	if w == onlyBySource {
+		n.evalOnly.Store(true)
+	}
 }
 
 // run runs s with args, which begins with two free places.
-func (n *Node) run(ctx context.Context, s *script, args []string) (any, error) {
-	if !n.evalOnly.Load() {
-		reply, err := n.runLoaded(ctx, s, args)
-		if err == nil || !isRefusal(err) {
-			return reply, err
+func (n *Node) run(ctx context.Context, s *script, args []string) (reply any, err error) {
+	for w, again := n.firstWay(), true; again; {
+		var loading error
+		args[0], args[1] = s.command(w)
+		if w == afterLoading {
+			replies, errs := n.doAll(ctx, s.load(), args)
+			reply, loading, err = replies[1], errs[0], errs[1]
+		} else {
+			reply, err = n.conn.Do(ctx, args...)
 		}
-	}
-	args[0], args[1] = "EVAL", s.source
-	reply, err := n.conn.Do(ctx, args...)
-	if err == nil {
-		// EVALSHA or SCRIPT is what was refused, and will be again.
-		n.evalOnly.Store(true)
+		if err == nil {
+			n.ran(w)
+		}
+		w, again = w.next(loading, err)
 	}
 	return reply, err
-}
-
-func (n *Node) runLoaded(ctx context.Context, s *script, args []string) (any, error) {
-	for try := 1; ; try++ {
-		sha := s.sha.Load()
-		if sha == nil {
-			var err error
-			if sha, err = n.load(ctx, s); err != nil {
-				return nil, err
-			}
-		}
-		args[0], args[1] = "EVALSHA", *sha
-		reply, err := n.conn.Do(ctx, args...)
-		if err == nil || !isNoScript(err) || try == 2 {
-			return reply, err
-		}
-		s.sha.Store(nil)
-	}
-}
-
-func (n *Node) load(ctx context.Context, s *script) (*string, error) {
-	reply, err := n.conn.Do(ctx, "SCRIPT", "LOAD", s.source)
-	if err != nil {
-		return nil, notSent(err)
-	}
-	sha, ok := reply.(string)
-	if !ok {
-		return nil, notSent(fmt.Errorf("redisnode: SCRIPT LOAD answered %T", reply))
-	}
-	s.sha.Store(&sha)
-	return &sha, nil
 }

@@ -16,6 +16,7 @@ import (
 // advice says, for people, what to do about err, if that is not plain from what it says.
 func (a *app) advice(cmd *cobra.Command, err error) string {
 	mismatch, _ := errors.AsType[*redlock.MismatchError](err)
+	_, former := nodeError[interface{ TakeoverDue() }](err)
 	switch {
 	case errors.Is(err, errUsage):
 		about := cmd
@@ -25,6 +26,8 @@ func (a *app) advice(cmd *cobra.Command, err error) string {
 		return "Try '" + about.CommandPath() + " --help'."
 	case errors.Is(err, redlock.ErrUndeclared):
 		return a.declareAdvice()
+	case former && errors.Is(err, redlock.ErrMismatch):
+		return "Stop the clients of the earlier version, then " + a.runAdvice("redlock init --reconfigure")
 	case mismatch != nil && mismatch.Cluster != "":
 		return "If they are the same servers, add --cluster " + shellWord(mismatch.Cluster)
 	case cmd.Name() == "doctor": // which has said it of each node
@@ -78,18 +81,19 @@ func (a *app) clientAdvice() string {
 // nodeRemedy is what to do about the first node that could not be connected to or logged in
 // at, if that is known.
 func nodeRemedy(err error) string {
-	var known interface{ Remedy() string }
-	if errors.As(err, &known) {
+	if known, ok := nodeError[interface{ Remedy() string }](err); ok {
 		return known.Remedy()
 	}
-	if q, ok := errors.AsType[*redlock.QuorumError](err); ok {
-		for _, v := range q.Votes {
-			if errors.As(v.Err, &known) {
-				return known.Remedy()
-			}
-		}
-	}
 	return ""
+}
+
+// nodeError finds the first T in err, or else in the errors of its nodes.
+func nodeError[T any](err error) (found T, ok bool) {
+	ok = errors.As(err, any(&found))
+	if q, asked := errors.AsType[*redlock.QuorumError](err); asked && !ok {
+		ok = slices.ContainsFunc(q.Votes, func(v redlock.Vote) bool { return errors.As(v.Err, any(&found)) })
+	}
+	return found, ok
 }
 
 // advise says what to do, once.
@@ -103,11 +107,15 @@ func (a *app) advise(text string) {
 // passwordHere stands where a password was: what is printed may be kept.
 const passwordHere = "PASSWORD"
 
-// declareAdvice ends with the command that declares the nodes, to be pasted into a shell. It
-// has the flags that say which nodes and how: settings from the environment and from a
-// file are found again.
+// declareAdvice ends with the command that declares the nodes.
 func (a *app) declareAdvice() string {
-	line, how := "redlock init", ""
+	return "If these servers have never held locks, " + a.runAdvice("redlock init")
+}
+
+// runAdvice ends with line, to be pasted into a shell. It adds the flags that say which nodes
+// and how: settings from the environment and from a file are found again.
+func (a *app) runAdvice(line string) string {
+	how := ""
 	for _, f := range a.nodeFlags {
 		if !f.Changed {
 			continue
@@ -120,7 +128,7 @@ func (a *app) declareAdvice() string {
 		}
 		line += " " + flagWords(f, value)
 	}
-	return "If these servers have never held locks, run" + how + ": " + line
+	return "run" + how + ": " + line
 }
 
 // flagWords writes a flag for a shell.

@@ -65,7 +65,7 @@ func TestDoctorExitCodes(t *testing.T) {
 	}{
 		{0, []string{"ACL", "SETUSER", "default", "-scan"}, 0,
 			"/0: votes\n  hint, permissions: not permitted: SCAN; redlock list does not work\n    to do: give the user the rights of ", ""},
-		{0, []string{"HSET", "redlock:tokens", "clock", "1"}, 1, "\n  warning, counters: ", ""},
+		{0, []string{"SET", "redlock:byclock", "1"}, 1, "\n  warning, counters: ", ""},
 		{1, evict, 1, "/0: does not vote\n  failure, eviction: server may evict leases: maxmemory-policy is allkeys-lru\n    to do: CONFIG SET ", ""},
 		{2, evict, 78, "all nodes: 1 of 3 nodes vote, 2 are needed\n  failure, votes: ",
 			"redlock: no quorum: 1 of 3 nodes vote, 2 are needed\n"},

@@ -15,12 +15,7 @@ type initFlags struct {
 	old         string
 }
 
-func (a *app) initCommand() *cobra.Command {
-	var f initFlags
-	cmd := &cobra.Command{
-		Use:   "init [flags]",
-		Short: "Declare new nodes, once: write the configuration to empty servers",
-		Long: `Run this once, when the servers are new. It writes the list of nodes, the quorum,
+const initHelp = `Run this once, when the servers are new. It writes the list of nodes, the quorum,
 the longest TTL and the kind of keys to empty servers, which vote from then on.
 Nodes that have the same configuration are left alone. Another configuration is a
 mismatch, exit code 78.
@@ -45,7 +40,18 @@ With --reconfigure the nodes get the configuration of the flags in place of the 
 they have. --old names nodes to leave behind. All nodes of the new configuration must be
 reachable, and fewer than a quorum of the old ones may be missing. Commands under a lock
 are stopped in time, because their locks cannot be renewed any more. For about one and a
-half times the larger max-ttl no lock can be taken. If it fails, run it again.`,
+half times the larger max-ttl no lock can be taken. If it fails, run it again.
+
+--reconfigure also takes over nodes that an earlier version has declared. Stop the clients
+of that version first, and give the settings that they had. Locks that are held stay held
+until they end. Nodes that voted go on voting at once.`
+
+func (a *app) initCommand() *cobra.Command {
+	var f initFlags
+	cmd := &cobra.Command{
+		Use:   "init [flags]",
+		Short: "Declare new nodes, once: write the configuration to empty servers",
+		Long:  initHelp,
 		Example: `  redlock init                                  # new nodes
   redlock init --reconfigure --max-ttl 60       # the same nodes
   redlock init --reconfigure --nodes $A,$B,$D --old $C`,

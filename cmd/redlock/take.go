@@ -53,9 +53,6 @@ func (f *takeFlags) options(set func(flag string) bool, c config) (*redlock.Acqu
 	if o.TTL == 0 {
 		o.TTL = c.leaseTTL()
 	}
-	// As the default, but also for a lease that was handed over: it lasts for two seconds
-	// only until it is extended, too short to start a command, or to print a handle.
-	o.MinValidity = o.TTL / 2
 	if f.nonblock || (set("wait") && f.wait == 0) {
 		o.Wait = redlock.NoWait
 	}

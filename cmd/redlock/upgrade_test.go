@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,61 +14,57 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// TestF77Upgrade runs the released version beside the one under test on the same
-// nodes, as a rolling upgrade does: they exclude each other, take over each other's
-// handles, and share one order of tokens.
+// TestF77Upgrade takes over the nodes of the released version while a client of that version
+// holds a lease. Nobody gets in before the lease ends, its holder is told, and tokens grow.
 func TestF77Upgrade(t *testing.T) {
 	t.Parallel()
-	old := buildOld(t)
-	versions := map[string]string{"old": old, "new": binary}
+	released := buildOld(t)
 	urls := ownServers(t, 3)
-	env := "REDLOCK_NODES=" + strings.Join(urls, ",")
-	use := func(version string, args ...string) (code int, stdout string) {
-		cmd := command(t, []string{env}, args...)
-		cmd.Path = versions[version]
-		var out, err bytes.Buffer
-		cmd.Stdout, cmd.Stderr = &out, &err
-		if e := cmd.Run(); e != nil && cmd.ProcessState == nil {
-			t.Fatal(e)
+	env := []string{"REDLOCK_NODES=" + strings.Join(urls, ",")}
+	old := func(args ...string) *process {
+		cmd := command(t, env, args...)
+		cmd.Path = released
+		return startCommand(t, cmd)
+	}
+	old("init").wantExit(0)
+	// Tokens follow the clock unless the counters are ahead of it, as here.
+	ahead := strconv.FormatInt(time.Now().Add(time.Hour).UnixMicro(), 10)
+	for _, url := range urls {
+		redisDo(t, url, "HSET", "redlock:tokens", "floor", ahead)
+	}
+	for _, args := range [][]string{{"init"}, {"init", "--force"}, {"doctor"}, {"run", "job", "true"}} {
+		r := runEnv(t, env, append([]string{"--quorum", "2"}, args...)...)
+		if r.code != 78 || !strings.HasSuffix(r.stderr, "run: redlock init --reconfigure --quorum 2\n") {
+			t.Errorf("%v before the takeover: %+v", args, r)
 		}
-		if code := cmd.ProcessState.ExitCode(); code > 79 {
-			t.Errorf("%s %v: %d, %s", version, args, code, err.String())
-		}
-		return cmd.ProcessState.ExitCode(), strings.TrimSpace(out.String())
 	}
 
-	// Tokens follow the clock unless the counters are ahead of it, as here: then
-	// only a version that reads the same counters goes on from the other's.
-	last := uint64(time.Now().Add(time.Hour).UnixMicro())
-	for _, url := range urls {
-		redisDo(t, url, "HSET", "redlock:tokens", "floor", strconv.FormatUint(last, 10))
+	handles := map[string]string{
+		"alone":  old("acquire", "--ttl", "30", "alone").line(),
+		"shared": old("acquire", "--ttl", "30", "--shared", "shared").line(),
 	}
-	for i := range 6 {
-		holder, other := "old", "new"
-		if i%2 == 1 {
-			holder, other = other, holder
-		}
-		code, handle := use(holder, "acquire", "--ttl", "20", "upgrade")
-		if code != 0 {
-			t.Fatalf("%s: acquire: %d", holder, code)
-		}
-		if code, _ := use(other, "run", "-n", "upgrade", "true"); code != exitHeld {
-			t.Errorf("%s, while %s holds: %d, want %d", other, holder, code, exitHeld)
-		}
-		code, handle = use(other, "extend", handle)
-		if code != 0 {
-			t.Errorf("%s extends a handle of %s: %d", other, holder, code)
-		}
-		if code, _ := use(holder, "release", handle); code != 0 {
-			t.Errorf("%s releases a handle of %s: %d", holder, other, code)
-		}
-		for _, version := range []string{holder, other} {
-			code, token := use(version, "run", "-n", "upgrade", "sh", "-c", "echo $REDLOCK_FENCE")
-			next, err := strconv.ParseUint(token, 10, 64)
-			if code != 0 || err != nil || next <= last {
-				t.Errorf("%s: code %d, token %q after %d", version, code, token, last)
-			}
-			last = next
+	holder := old("run", "--ttl", "6", "job", "--", "sh", "-c", "echo $REDLOCK_FENCE; echo $$; exec sleep 600")
+	token, pid := number(t, holder.line()), holder.line()
+	runEnv(t, env, "init", "--reconfigure").mustSucceed(t)
+	next := startEnv(t, env, "run", "job", "--", "sh", "-c", "echo $REDLOCK_FENCE; ! kill -0 "+pid)
+
+	for name, handle := range handles {
+		runEnv(t, env, "run", "-n", name, "true").want(t, exitHeld, "")
+		runEnv(t, env, "release", handle).mustSucceed(t)
+		runEnv(t, env, "run", "-n", name, "true").mustSucceed(t)
+	}
+	holder.wantExit(79)
+	if got := number(t, next.line()); got <= token {
+		t.Errorf("token %d after %d", got, token)
+	}
+	next.wantExit(0)
+	for _, args := range [][]string{{"run", "-n", "job", "true"}, {"init", "--force"}, {"init", "--reconfigure"}} {
+		old(args...).wantExit(78)
+	}
+	runEnv(t, env, "doctor").mustSucceed(t)
+	for _, url := range urls {
+		if left := redisDo(t, url, "EXISTS", "redlock:tokens", "redlock:waiting"); strings.TrimPrefix(left, ":") != "0" {
+			t.Errorf("%s keys of protocol 1 are left", left)
 		}
 	}
 }

@@ -14,12 +14,12 @@ const (
 	maxPauseHeld = 512 * time.Millisecond
 )
 
-// Backoff is how long to pause after attempt number try (from 0) before the
+// backoff is how long to pause after attempt number try (from 0) before the
 // next one: full jitter, uniform up to a limit that doubles from the time the
 // last round took. held tells that one holder has a quorum, and remaining how
 // long it would last without renewal: the pause does not go past that by more
 // than the last round took. rnd is a random number.
-func Backoff(try int, lastRound time.Duration, held bool, remaining time.Duration, rnd uint64) time.Duration {
+func backoff(try int, lastRound time.Duration, held bool, remaining time.Duration, rnd uint64) time.Duration {
 	limit := maxPauseSplit
 	if held {
 		limit = maxPauseHeld

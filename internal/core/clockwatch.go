@@ -77,13 +77,6 @@ func (w *ClockWatch) Observe(sent, received Instant, micros int64) time.Duration
 	return moved
 }
 
-// Leapt reports whether the node's clock, which showed micros at some time before received, may
-// have leapt ahead since the last reading. Without one, or if micros is zero, nobody knows.
-func (w *ClockWatch) Leapt(received Instant, micros int64) bool {
-	ahead := ReadClock(received, received, micros).Lo - w.hi
-	return w.at == 0 || micros == 0 || ahead > mayMove(received.Sub(w.at), w.window, w.rate)
-}
-
 // ReadClock returns by how much a node's clock is ahead of ours that showed micros, in
 // microseconds since 1970, at some time between sent and received.
 func ReadClock(sent, received Instant, micros int64) ClockReading {

@@ -1,8 +1,25 @@
-// Package core decides; it never does. What an attempt over N nodes comes to,
-// how long a lease is valid, which token it bears, when it is renewed and how
-// long a loser waits are computed here, from events and times that the caller
-// passes in. The package has no clock, no goroutine, no randomness and no I/O:
-// its results are verdicts and effects for the caller to carry out.
+// Package core has the rules of a client. It decides, and never does: it has no clock, no
+// goroutine, no randomness and no I/O. Package quorum runs it on sockets, the simulator on a
+// seeded network, and the explorer on every order of messages.
+//
+// An Attempt is one caller, from its first request to its last release:
+//
+//	attempt.go   its state; event.go has what goes in and comes out
+//	round.go     votes and the token
+//	verdict.go   what a lost round means; retry.go has what follows from it
+//	line.go      waiting to be woken
+//	validity.go  until when a lease is held
+//	renewal.go   keeping it
+//	release.go   giving back
+//
+// A Client is one process, with all its attempts:
+//
+//	client.go    runs attempts, and bounds the rounds under way; agenda.go has their timers
+//	lines.go     its callers that stand in line
+//	link.go      the way to a node: batches; silence.go has timeouts and repeated releases
+//	trust.go     which answers count; numbers.go proposes tokens
+//
+// The other files judge clocks and quarantines.
 package core
 
 import "time"
@@ -17,31 +34,16 @@ func (i Instant) Add(d time.Duration) Instant { return i + Instant(d) }
 // Sub returns how long i is after j.
 func (i Instant) Sub(j Instant) time.Duration { return time.Duration(i - j) }
 
+// reached reports whether i has come at now.
+func (i Instant) reached(now Instant) bool { return i != 0 && now >= i }
+
+// earlier returns the instant that comes first.
+func earlier(i, j Instant) Instant {
+	if i == 0 || j != 0 && j < i {
+		return j
+	}
+	return i
+}
+
 // Majority is the least quorum of n nodes: any two quorums share a node.
 func Majority(n int) int { return n/2 + 1 }
-
-// Verdict is what a round, or a renewal, has come to.
-type Verdict uint8
-
-// The verdicts.
-const (
-	// Pending: answers that are still outstanding could change the outcome.
-	Pending Verdict = 1 + iota
-	// Won: a quorum agreed, in time.
-	Won
-	// Lost: a quorum cannot agree any more, or not in time.
-	Lost
-)
-
-// String returns the verdict's name.
-func (v Verdict) String() string {
-	switch v {
-	case Pending:
-		return "pending"
-	case Won:
-		return "won"
-	case Lost:
-		return "lost"
-	}
-	return "invalid"
-}

@@ -1,129 +1,282 @@
 package core
 
-import "time"
+import (
+	"slices"
+	"time"
 
-// LineTimes are the times of waiting in line.
-type LineTimes struct {
-	// Beat is how often a waiter says that it lives, and how often it looks whether
-	// a name has become free without a push.
-	Beat time.Duration
-	// Share is what heartbeats are sent at multiples of, so that those of one process share
-	// calls: what a name costs a node hardly depends on how many wait for it.
-	Share time.Duration
-	// Life is for how long a node keeps a place without a heartbeat.
-	Life time.Duration
-	// Assign is for how long a node hands over a name.
-	Assign time.Duration
-	// AskAgain is how long after its first vote a waiter asks the nodes that have not
-	// pushed, and again when all have answered.
-	AskAgain time.Duration
-	// Patience is for how long a waiter keeps votes that are too few. It has to be
-	// longer than a node may be silent for: else two waiters can swap votes for ever.
-	Patience time.Duration
-	// Reach is for how long a waiter goes on that fewer than a quorum of nodes answer.
-	Reach time.Duration
-	// Enough is how much must be left of an assigned lease.
-	Enough time.Duration
+	"example.com/redlock/internal/protocol"
+)
+
+const (
+	// beatEvery is how often the first waiter of a name in a process enters again. That keeps
+	// the process alive, finds a name whose holder has died, and makes up for a lost wake.
+	beatEvery = time.Second
+	// beatGrid is what beats are sent at multiples of, so that those of many names share a write.
+	beatGrid = 50 * time.Millisecond
+	// askForeign, or up to twice as long, is how often the first in line asks for a name that a
+	// client of another kind holds. Such a client wakes nobody.
+	askForeign = 50 * time.Millisecond
+	// lineReach is for how long a waiter stays in a line that no quorum answers for.
+	lineReach = 2 * time.Second
+	// leaveAfter is when a writer that has won leaves the line. Where many wait, most have
+	// released before, which leaves it at no cost.
+	leaveAfter = 20 * time.Millisecond
+)
+
+// place is an attempt in the line. The line says when to try. Safety never depends on it.
+type place struct {
+	member string // as the nodes have it; empty if the caller never stood in line
+	ticket uint64
+	// beat is when to enter again. For a holder it is when to leave, or zero.
+	beat Instant
+	// below is since when no quorum has had the place, or zero.
+	below Instant
+	// shunned is until when the caller stays out of a line that was out of reach.
+	shunned Instant
+	inLine  bool
+	leads   bool
 }
 
-// DefaultLineTimes returns the times of the protocol, for nodes that are silent after
-// timeout.
-func DefaultLineTimes(timeout time.Duration) LineTimes {
-	return LineTimes{
-		Beat: time.Second, Share: 50 * time.Millisecond, Life: 5 * time.Second, Assign: 2 * time.Second,
-		AskAgain: 10 * time.Millisecond, Patience: patienceWith(timeout),
-		Reach: 2 * time.Second, Enough: 200 * time.Millisecond,
+// spot is the place at one node.
+type spot struct {
+	// ahead is how many stand before the caller there.
+	ahead int32
+	// placed tells that the node may have the place, and entering that an Enter waits to be written.
+	placed, entering bool
+	// lined tells that the node has answered the last Enter, and unreached that this has failed.
+	lined, unreached bool
+}
+
+// waiter names the caller in line. All its ids begin with it.
+func (a *Attempt) waiter() string { return a.req.ID[:protocol.WaiterDigits] }
+
+// InLine reports whether the caller stands in line, or wants to.
+func (a *Attempt) InLine() bool { return a.inLine }
+
+// Placed reports whether the attempt answers for its place. Otherwise its process leaves a place
+// that it is woken for.
+func (a *Attempt) Placed() bool { return a.inLine || a.lasts() && a.beat != 0 }
+
+// standing reports whether a quorum has the caller in line.
+func (a *Attempt) standing() bool {
+	return a.count(func(l *lane) bool { return l.lined }) >= a.cfg.Quorum
+}
+
+// Position is how many stand before the caller, at a quorum of nodes no more. It is -1 while
+// fewer have told.
+func (a *Attempt) Position() int {
+	known := make([]int32, 0, 16)
+	for i := range a.lanes {
+		if l := &a.lanes[i]; l.lined {
+			known = append(known, l.ahead)
+		}
+	}
+	if len(known) < a.cfg.Quorum {
+		return -1
+	}
+	slices.Sort(known)
+	return int(known[a.cfg.Quorum-1])
+}
+
+// mayStand reports whether the caller would wait in line. One that bounds its rounds makes
+// them one after the other.
+func (a *Attempt) mayStand(now Instant) bool {
+	return !a.req.NoWait && a.req.MaxAttempts == 0 && a.req.Former == "" && now >= a.shunned
+}
+
+// stand enters the line.
+func (a *Attempt) stand(now Instant) {
+	a.member = protocol.Place{Waiter: a.waiter(), Client: a.cfg.Client, Mode: a.req.Mode, Owner: a.req.Owner}.String()
+	a.phase, a.inLine, a.leads, a.below = waiting, true, false, 0
+	a.tell(Waits)
+	a.enterAll(now)
+}
+
+func (a *Attempt) enterAll(now Instant) {
+	a.beat = now.Add(beatEvery)
+	a.beat -= a.beat % Instant(beatGrid)
+	for i := range a.lanes {
+		a.enter(i)
 	}
 }
 
-func patienceWith(timeout time.Duration) time.Duration {
-	return max(200*time.Millisecond, timeout+timeout/2)
+// enter takes or renews the place at a node. The answer says anew whether it is our turn.
+func (a *Attempt) enter(node int) {
+	l := &a.lanes[node]
+	if l.woke = false; !l.entering { // else the beats would pile up before a slow node
+		l.entering = true
+		a.send(Ask{Kind: protocol.Enter, Node: node})
+	}
 }
 
-// LineEventKind says what happened to a waiter at one node.
-type LineEventKind uint8
-
-// The events of a waiter.
-const (
-	// Left: what the waiter asked was written, at LineEvent.Sent.
-	Left LineEventKind = 1 + iota
-	// Answered: the node answered what was asked. Granted tells that it gave its vote.
-	Answered
-	// Unheard: it did not answer in time, or could not.
-	Unheard
-	// Pushed: the node handed the name to the waiter.
-	Pushed
-	// LiftedTo: the node lifted its counter to the token, and NotLifted: it did not.
-	LiftedTo
-	NotLifted
-	// Returned: the node has answered what gave back a vote, and NotReturned: it has not.
-	Returned
-	NotReturned
-	// Lapsed: what the node granted may have ended.
-	Lapsed
-	// Stirred: the node is to be asked at once. It can be heard again, or has pushed
-	// what has to be asked for once more.
-	Stirred
-	// Distrusted: the node handed the name to the waiter, but has no vote.
-	Distrusted
-)
-
-// LineEvent is what happened at one node.
-type LineEvent struct {
-	Kind LineEventKind
-	Node int
-	// Attempt (all but Lapsed and Stirred) is the attempt that it is about.
-	Attempt int
-	// Beat is the number of what was asked, or of the last heartbeat that the node
-	// had seen when it pushed.
-	Beat uint64
-	// Sent (Left) is when.
-	Sent Instant
-	// Granted (Answered) tells that the node gave its vote, and Token is the number
-	// that came with it (Answered, Pushed). Lease (Pushed) is for how long.
-	Granted bool
-	Token   uint64
-	Lease   time.Duration
-	// Ticket (Answered) is the waiter's ticket at the node.
-	Ticket uint64
-	// Holder (Answered, not Granted) says who has the name there; Older that it
-	// waited with a smaller ticket; Remaining how long it would last.
-	Holder    string
-	Older     bool
-	Remaining time.Duration
-	// Again (Answered, not Granted) is when to ask the node again, if that is before
-	// the next heartbeat: its holder hands nothing over.
-	Again Instant
-	// Mine (Answered, not Granted) tells that the holder is a dead attempt of the
-	// waiter's own, Dead.
-	Mine bool
-	Dead int
+// entered takes in the outcome of an Enter.
+func (a *Attempt) entered(now Instant, l *lane, ev *Event) {
+	l.entering = l.entering && ev.Kind != Failed
+	if !a.inLine {
+		return
+	}
+	before := a.Position()
+	if l.lined = ev.Kind == Answered; l.lined {
+		l.ahead = int32(ev.Answer.Ahead)
+		if l.ahead > 0 || ev.Answer.Code.Taken() && a.phase == waiting {
+			a.outage = 0 // it is others that the caller waits for
+		}
+		l.woke = l.woke || ev.Answer.Code == protocol.Turn
+		a.highest = max(a.highest, ev.Highest)
+		if ev.Answer.Code == protocol.Foreign && l.ahead == 0 {
+			a.beat = min(a.beat, now.Add(askForeign+jitter(askForeign, a.dice())))
+		}
+	}
+	if l.unreached = !l.lined; a.standing() {
+		a.below, a.blocked = 0, true
+	} else if a.count(func(l *lane) bool { return l.unreached }) > a.cfg.spare() {
+		a.below = earlier(a.below, now)
+	}
+	if a.phase != waiting {
+		return
+	}
+	l.note(now, ev)
+	if a.req.Watched && a.Position() != before && a.standing() {
+		a.tell(Waits)
+	}
+	if !a.giveUpInLine() {
+		a.await()
+	}
 }
 
-// LineEffectKind says what a waiter wants done.
-type LineEffectKind uint8
+// giveUpInLine ends a wait that can come to nothing, and reports whether it did.
+func (a *Attempt) giveUpInLine() bool {
+	if !a.futile() {
+		return false
+	}
+	a.quitLine()
+	a.tell(Withdrew)
+	a.giveUp()
+	return true
+}
 
-// The effects of a waiter.
-const (
-	// Ask Node for its vote, or a place, with heartbeat Beat.
-	Ask LineEffectKind = 1 + iota
-	// GiveBack what Node gave to Attempt; the waiter goes on there.
-	GiveBack
-	// LiftTo: lift the counter of Node to Token, given that it stored Stored.
-	LiftTo
-	// Leave the line of Node, which has no vote, and what it gave to Attempt.
-	Leave
-)
+// stepLine takes in what the process has heard of the line.
+func (a *Attempt) stepLine(now Instant, ev *Event) {
+	if !a.inLine {
+		return
+	}
+	switch ev.Kind {
+	case Woken:
+		a.lanes[ev.Node].woke = true
+		a.highest = max(a.highest, ev.Highest)
+		if a.phase == waiting {
+			a.await()
+		}
+	case Stirred:
+		a.enter(ev.Node)
+	case Leads:
+		a.leads, a.beat = true, max(a.beat, ev.At)
+	case CutOff:
+		if a.phase == waiting {
+			a.withdraw(now, ev.At)
+		}
+	}
+}
 
-// LineEffect is what a waiter wants done at one node.
-type LineEffect struct {
-	Kind    LineEffectKind
-	Node    int
-	Attempt int // GiveBack, Leave: the dead one
-	Heir    int // GiveBack: the one that waits at the node from then on
-	Beat    uint64
-	// Yield (GiveBack): others get the name first. Rest is for how long nobody does.
-	Yield         bool
-	Rest          time.Duration
-	Stored, Token uint64
+// await waits until a quorum has woken the caller.
+func (a *Attempt) await() {
+	if a.phase = waiting; a.wakes() >= a.cfg.Quorum {
+		a.getReady()
+	}
+}
+
+func (a *Attempt) wakes() int { return a.count(func(l *lane) bool { return l.woke }) }
+
+// lineDue is when there is something to do about the place, or zero.
+func (a *Attempt) lineDue() Instant {
+	switch {
+	case !a.Placed():
+		return 0
+	case a.inLine && a.below != 0 && a.phase == waiting:
+		return min(a.beat, a.below.Add(lineReach))
+	case !a.inLine, a.leads, a.req.Watched, a.below != 0, a.wakes() > 0:
+		return a.beat
+	}
+	return 0
+}
+
+func (a *Attempt) tickLine(now Instant) {
+	switch {
+	case !a.lineDue().reached(now):
+	case !a.inLine:
+		a.leaveLine()
+	case a.phase == waiting && a.below != 0 && now.Sub(a.below) >= lineReach:
+		a.tell(Withdrew)
+		a.withdraw(now, now.Add(-lineReach))
+	default:
+		// The nodes may not agree on who is first. So a caller that some have woken tries,
+		// unless too many name a holder.
+		taken := a.count(func(l *lane) bool { return l.Holder != nil && !l.woke })
+		try := a.phase == waiting && a.wakes() > 0 && taken <= a.cfg.spare()
+		if a.req.Watched && a.standing() {
+			a.tell(Waits)
+		}
+		if a.enterAll(now); try {
+			a.getReady()
+		}
+	}
+}
+
+// withdraw goes on without the line: only a round shows whether there is an outage.
+func (a *Attempt) withdraw(now, since Instant) {
+	a.quitLine()
+	a.blocked, a.outage, a.shunned = false, since, now.Add(lineReach)
+	a.getReady()
+}
+
+// loseInLine goes on waiting after a lost round. The undo wakes again. If no rival was why, the
+// next round would fail alike, at the speed of the network: so the caller pauses first.
+func (a *Attempt) loseInLine(now Instant) {
+	rivals := a.count(func(l *lane) bool { return l.Said == No || l.Said == Behind })
+	errors := a.count(func(l *lane) bool { return l.raised != 0 && l.Fault != nil && l.Fault.Kind != Silent })
+	beaten := !a.late && (rivals > a.cfg.spare() || rivals > 0 && errors == 0)
+	_, quarantined := a.sitOut()
+	if a.outage = earlier(a.outage, now); quarantined || beaten {
+		a.outage = 0
+	}
+	switch {
+	case a.giveUpInLine():
+	case beaten:
+		a.await()
+	case a.outage != 0 && now.Sub(a.outage) >= a.cfg.ConnectWait: // the line answers, and frames fail
+		a.quitLine()
+		a.giveUp()
+	default:
+		a.pause(now, backoff(a.turn, now.Sub(a.begun), false, 0, a.dice()))
+	}
+}
+
+// winInLine ends the wait. A reader leaves at once, or it would be woken with those behind it.
+func (a *Attempt) winInLine(now Instant) {
+	switch {
+	case !a.inLine:
+	case a.req.Mode == protocol.Shared:
+		a.quitLine()
+	default:
+		a.inLine, a.beat = false, now.Add(leaveAfter)
+	}
+}
+
+func (a *Attempt) quitLine() {
+	a.inLine = false
+	a.leaveLine()
+}
+
+// leaveLine removes the place from the nodes, unless that was done, and keeps the lease.
+func (a *Attempt) leaveLine() {
+	if a.beat == 0 {
+		return
+	}
+	a.beat = 0
+	for i := range a.lanes {
+		l := &a.lanes[i]
+		if l.lined = false; l.placed {
+			a.send(Ask{Kind: protocol.Release, Node: i, Leave: true})
+		}
+	}
 }

@@ -10,11 +10,8 @@ var drift = Drift{Rate: 0.01, Floor: 2 * time.Millisecond}
 // The library that B17 was reported for added the drift to the validity.
 func TestB17DriftComesOffTheValidity(t *testing.T) {
 	const ttl, elapsed = 10 * time.Second, time.Second
-	h := NewHolding(1, 1, drift)
-	sent := Instant(5 * time.Second)
-	now := sent.Add(elapsed)
-	h.Ack(now, 0, sent, ttl)
-	left := h.Until().Sub(now)
+	s := tell(t, "begin nodes=1", "at 1s A acquire granted")
+	left := s.Until().Sub(s.now)
 	// 10 s - 1 s - (100 ms + 2 ms), and 250 ms for an unnoticed step.
 	if want := 8898*time.Millisecond - 250*time.Millisecond; left != want {
 		t.Errorf("validity %v, want %v", left, want)
@@ -38,22 +35,18 @@ func TestMarginOfShortTTLs(t *testing.T) {
 }
 
 func TestB19AQuorumThatCameAfterTheTTLIsLost(t *testing.T) {
-	for _, delay := range []time.Duration{600 * time.Millisecond, 950 * time.Millisecond, 1050 * time.Millisecond} {
-		r := NewRound(RoundConfig{Nodes: 3, Quorum: 2, TTL: time.Second, MinValidity: 500 * time.Millisecond, Drift: drift})
-		for i := range 3 {
-			r.Step(Instant(delay), Event{Kind: Granted, Node: i, Sent: 1, Token: 7})
-		}
-		if r.Verdict() != Lost || !r.Late() {
-			t.Errorf("all grants after %v of a TTL of 1 s: %v, late %v", delay, r.Verdict(), r.Late())
+	for _, delay := range []string{"600ms", "950ms", "1050ms"} {
+		s := tell(t, "begin ttl=1s min=500ms", "at "+delay+" ABC acquire granted")
+		if s.Held() || !s.Verdict().Late {
+			t.Errorf("all grants after %v of a TTL of 1 s: held %t, %+v", delay, s.Held(), s.Verdict())
 		}
 	}
 }
 
 func TestB48EachExtensionCountsFromItsOwnSend(t *testing.T) {
 	const ttl = 10 * time.Second
-	h := NewHolding(1, 1, drift)
-	h.Ack(1, 0, 1, ttl)
-	sent := Instant(1)
+	s := tell(t, "begin nodes=1", "A acquire granted")
+	sent := s.now
 	for i := range 100 {
 		// Some are late and some early, so that a count on from the last end,
 		// by whatever interval, strays.
@@ -61,8 +54,11 @@ func TestB48EachExtensionCountsFromItsOwnSend(t *testing.T) {
 		if i < 50 {
 			sent = sent.Add(300 * time.Millisecond)
 		}
-		h.Ack(sent.Add(time.Millisecond), 0, sent, ttl)
-		if left := h.Until().Sub(sent); left < ttl*95/100 || left >= ttl {
+		s.now = sent
+		s.do("extend")
+		s.now = sent.Add(time.Millisecond)
+		s.do("A extend done")
+		if left := s.Until().Sub(sent); left < ttl*95/100 || left >= ttl {
 			t.Fatalf("validity after extension %d is %v", i+1, left)
 		}
 	}
@@ -75,14 +71,8 @@ func TestB20QuorumIsOfAllNodes(t *testing.T) {
 		}
 	}
 	// Three of five cannot be reached: the two others are no quorum of those left.
-	r := NewRound(RoundConfig{Nodes: 5, Quorum: 3, TTL: time.Second, Drift: drift})
-	for i := range 3 {
-		r.Step(1, Event{Kind: Unsent, Node: i})
-	}
-	r.Step(2, Event{Kind: Granted, Node: 3, Sent: 1, Token: 1})
-	r.Step(2, Event{Kind: Granted, Node: 4, Sent: 1, Token: 1})
-	if r.Verdict() != Lost {
-		t.Errorf("two of five: %v", r.Verdict())
+	if s := tell(t, "begin nodes=5", "DE acquire granted", "ABC acquire down"); s.Held() || s.Tries() != 1 {
+		t.Errorf("two of five: held %t, %d rounds lost", s.Held(), s.Tries())
 	}
 }
 
@@ -93,7 +83,7 @@ func TestB36DerivedTimesAreNeverZero(t *testing.T) {
 		for _, d := range []time.Duration{0, 1, time.Millisecond, time.Hour} {
 			for try := range 70 {
 				for _, held := range []bool{false, true} {
-					if got := Backoff(try, d, held, d, rnd); got <= 0 {
+					if got := backoff(try, d, held, d, rnd); got <= 0 {
 						t.Fatalf("backoff(%d, %v, %v) = %v", try, d, held, got)
 					}
 				}
@@ -102,9 +92,14 @@ func TestB36DerivedTimesAreNeverZero(t *testing.T) {
 				t.Fatalf("renew again with %v left: %v", d, got)
 			}
 		}
-		if got := RenewEvery(20*time.Millisecond, rnd); got < 5*time.Millisecond {
-			t.Fatalf("renew every %v", got)
+	}
+	s := tell(t, "begin nodes=1 ttl=20ms min=1ms renews", "A acquire granted")
+	for range 100 {
+		if every := s.Due().Sub(s.now); every < 5*time.Millisecond || every > 20*time.Millisecond/3 {
+			t.Fatalf("renew every %v", every)
 		}
+		s.do("due")
+		s.do("A extend done")
 	}
 }
 
@@ -112,7 +107,7 @@ func TestB71PausesAreSpread(t *testing.T) {
 	const clients = 20
 	seen := map[time.Duration]bool{}
 	for i := range uint64(clients) {
-		seen[Backoff(6, time.Millisecond, false, 0, i*0x9E3779B97F4A7C15)] = true
+		seen[backoff(6, time.Millisecond, false, 0, i*0x9E3779B97F4A7C15)] = true
 	}
 	if len(seen) < clients-1 {
 		t.Errorf("%d clients that lose together pause for only %d different times", clients, len(seen))
@@ -124,9 +119,9 @@ func TestB71PausesAreSpread(t *testing.T) {
 func TestB72BackoffHasNoState(t *testing.T) {
 	const rnd = 0x9E3779B97F4A7C15 // large, so that the pause depends on the limit
 	for try := range 10 {
-		first := Backoff(try, time.Millisecond, false, 0, rnd)
-		Backoff(9, time.Second, true, time.Second, 7)
-		if again := Backoff(try, time.Millisecond, false, 0, rnd); again != first {
+		first := backoff(try, time.Millisecond, false, 0, rnd)
+		backoff(9, time.Second, true, time.Second, 7)
+		if again := backoff(try, time.Millisecond, false, 0, rnd); again != first {
 			t.Errorf("try %d: %v, then %v", try, first, again)
 		}
 	}
@@ -151,53 +146,10 @@ func TestB73BackoffGrowsToItsCap(t *testing.T) {
 	} {
 		var longest time.Duration
 		for i := range uint64(2000) {
-			longest = max(longest, Backoff(c.try, 0, c.held, c.remaining, i*(most/1999)))
+			longest = max(longest, backoff(c.try, 0, c.held, c.remaining, i*(most/1999)))
 		}
 		if longest > c.atMost || longest < c.atMost*9/10 {
 			t.Errorf("%+v: longest pause %v, want about %v", c, longest, c.atMost)
 		}
-	}
-}
-
-func TestProposer(t *testing.T) {
-	var p Proposer
-	if got := p.Next(1000); got != 1000 {
-		t.Errorf("first proposal %d, want the wall clock", got)
-	}
-	if got := p.Next(900); got != 1001 {
-		t.Errorf("clock went back: %d, want one more than the last", got)
-	}
-	p.Saw(5000)
-	if got := p.Next(1002); got != 5001 {
-		t.Errorf("after a node had given out 5000: %d", got)
-	}
-	if got := p.Next(-3); got != 5002 {
-		t.Errorf("wall clock before 1970: %d", got)
-	}
-	p.Saw(1<<53 - 2)
-	for range 3 {
-		if got := p.Next(0); got >= 1<<53 {
-			t.Errorf("proposal %d cannot be counted in Lua", got)
-		}
-	}
-}
-
-func TestNodeClockErrsLate(t *testing.T) {
-	var c NodeClock
-	if got := c.Latest(5); got != 0 {
-		t.Errorf("unknown clock: %d", got)
-	}
-	const base = int64(1_785_000_000_000_000)
-	sent := Instant(7 * time.Second)
-	// The node read its clock 3 ms after the send; nobody knows when exactly.
-	c.Observe(sent, base+3000)
-	truth := base + 10_000 // the node's clock 10 ms after the send
-	if got := c.Latest(sent.Add(10 * time.Millisecond)); got < truth || got > truth+3000+1001 {
-		t.Errorf("latest = %d, want %d and at most 3 ms and a tenth of 10 more", got, truth)
-	}
-	// An hour later the node's clock has gained a second: no reason to call an
-	// operation stale.
-	if got := c.Latest(sent.Add(time.Hour)); got < base+3_601_000_000 {
-		t.Errorf("an hour later: %d", got-base)
 	}
 }

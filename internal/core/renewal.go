@@ -1,178 +1,129 @@
 package core
 
-import "time"
+import (
+	"time"
 
-// RenewalEventKind says what happened to a renewal at one node.
-type RenewalEventKind uint8
-
-// The events of a renewal.
-const (
-	// Extended: the node prolonged the lease.
-	Extended RenewalEventKind = 1 + iota
-	// Missing: the node does not have the lease, and nobody else does.
-	Missing
-	// Taken: the node does not have the lease, and somebody else has.
-	Taken
-	// Refusing: the lease was broken there and cannot be prolonged.
-	Refusing
-	// Unanswered: no answer in time, or an error.
-	Unanswered
-	// Joined: the node has stored the lease that it did not have.
-	Joined
-	// NotJoined: it did not.
-	NotJoined
+	"example.com/redlock/internal/protocol"
 )
 
-// RenewalEvent is what happened at one node.
-type RenewalEvent struct {
-	Kind RenewalEventKind
-	Node int
-	// Sent (Extended, Joined) is when it was asked for.
-	Sent Instant
-}
-
-// Renewal is one extension of a lease over all nodes. It is won when a quorum
-// has extended before the old validity ended: then the old quorum and the new
-// one were held at once, and nobody was in between.
-type Renewal struct {
-	begun   Instant
-	ttl     time.Duration
-	nodes   []renewalNode
-	verdict Verdict
-	effects []RenewalEffect
-}
-
-type renewalNode struct {
-	answer RenewalEventKind // zero while the extension is outstanding
-}
-
-// RenewalEffectKind says what a renewal wants done.
-type RenewalEffectKind uint8
-
-// The effects of a renewal.
-const (
-	// Extend the lease at Node.
-	Extend RenewalEffectKind = 1 + iota
-	// JoinNode stores the lease at Node, which does not have it.
-	JoinNode
-	// ReportVanished tells that Node lost a lease before its time.
-	ReportVanished
-)
-
-// RenewalEffect is what a renewal wants done at one node.
-type RenewalEffect struct {
-	Kind RenewalEffectKind
-	Node int
-}
-
-// NewRenewal begins, at now, the renewal of a lease over n nodes: every node is asked to
-// extend, also those that are not known to have the lease, since a silent node
-// may have granted it. The effects say so.
-func NewRenewal(now Instant, n int, ttl time.Duration) (*Renewal, []RenewalEffect) {
-	r := &Renewal{begun: now, ttl: ttl, nodes: make([]renewalNode, n), verdict: Pending}
-	for i := range n {
-		r.effects = append(r.effects, RenewalEffect{Extend, i})
+// renew begins a renewal, unless one is under way. Every node is asked, because one that was
+// silent may have the lease, too.
+func (a *Attempt) renew(now Instant) {
+	if a.phase != holding || a.renewing {
+		return
 	}
-	return r, r.effects
+	a.beginTurn(now)
+	a.renewing = true
+	for i := range a.lanes {
+		a.ask(i, protocol.Extend)
+	}
 }
 
-// Begun returns when the renewal began.
-func (r *Renewal) Begun() Instant { return r.begun }
-
-// Verdict returns what the renewal has come to.
-func (r *Renewal) Verdict() Verdict { return r.verdict }
-
-// Step takes in what happened, updates the lease h, and returns what to do. The
-// slice is good until the next call.
-func (r *Renewal) Step(now Instant, h *Holding, ev RenewalEvent) []RenewalEffect {
-	r.effects = r.effects[:0]
-	n := &r.nodes[ev.Node]
-	switch ev.Kind {
-	case Extended:
-		n.answer = Extended
-		h.Ack(now, ev.Node, ev.Sent, r.ttl)
-	case Missing, Taken:
-		if h.Held(ev.Node) && h.Vanish(now, ev.Node) {
-			r.effects = append(r.effects, RenewalEffect{ReportVanished, ev.Node})
-		}
-		n.answer = ev.Kind
-	case Refusing:
-		h.Break(ev.Node)
-		n.answer = Refusing
-	case Joined:
-		h.Join(ev.Node, ev.Sent.Add(r.ttl))
-		n.answer = Joined
-		return r.effects
-	case NotJoined:
-		n.answer = NotJoined
-		return r.effects
-	case Unanswered:
-		if n.answer == 0 {
-			n.answer = Unanswered
-		}
+func (a *Attempt) stopRenewal() {
+	a.req.NoRenew = true
+	if a.lasts() {
+		a.next = 0
 	}
-	r.decide(now, h)
-	return r.effects
 }
 
-func (r *Renewal) decide(now Instant, h *Holding) {
-	extended, outstanding := 0, 0
-	for i := range r.nodes {
-		switch r.nodes[i].answer {
-		case Extended:
-			extended++
-		case 0:
-			outstanding++
-		}
+// renewed takes in the outcome of an extension or a join. An answer to an earlier renewal is
+// true of its node all the same, unless a newer one has overtaken it.
+func (a *Attempt) renewed(now Instant, l *lane, ev *Event) {
+	current := ev.Ask.Turn == a.turn
+	if !a.lasts() || ev.Kind == Failed && !current {
+		return
 	}
+	part := no
+	if ev.Kind == Failed {
+		l.note(now, ev)
+	} else if ev.Sent >= l.heard {
+		l.heard = ev.Sent
+		l.note(now, ev)
+		part = a.learn(now, l, ev)
+	}
+	if a.phase == holding && current && ev.Ask.Kind == protocol.Extend {
+		l.part = part
+		a.decideRenewal(now)
+	}
+}
+
+// learn takes in what the answer to an extension or a join says of the lease.
+func (a *Attempt) learn(now Instant, l *lane, ev *Event) part {
+	ans := ev.Answer
+	ours := ans.Holder == a.id || a.req.Mode == protocol.Shared && ans.Holder == protocol.SharedHolder
 	switch {
-	case r.verdict == Lost:
-	case extended >= h.quorum && !h.Lost(now):
-		r.verdict = Won
-		r.join()
-	case extended+outstanding < h.quorum:
-		r.verdict = Lost
+	case ev.Ask.Kind == protocol.Join:
+		// It counts from its next extension on. Until then only the quorum that extended
+		// proves that nobody held the name in between.
+		if ans.Code == protocol.Done {
+			l.held, l.expires = true, ev.Sent.Add(ev.Lasts)
+		}
+		return no
+	case ans.Code == protocol.Done:
+		l.key = possible
+		a.ack(l, ev)
+		a.prolong()
+		return yes
+	case ans.Code == protocol.Broken && ours:
+		if l.broken = true; a.count(func(l *lane) bool { return l.broken }) > a.cfg.spare() {
+			a.lose(Broken)
+		}
+		return no
+	}
+	if l.owed(now) {
+		a.effects = append(a.effects, Effect{Vanished, ev.Ask})
+	}
+	a.vanish(now, l)
+	if ans.Code == protocol.Absent || ours {
+		return missing
+	}
+	return no
+}
+
+// decideRenewal moves a renewal on. It is won when a quorum has extended before the old validity
+// ended: then the old quorum and the new one were held at once, and nobody was in between.
+func (a *Attempt) decideRenewal(now Instant) {
+	extended := a.parts(yes)
+	switch {
+	case !a.renewing:
+	case extended >= a.cfg.Quorum:
+		a.renewing = false
+		a.planRenewal()
+		a.tell(Extended)
+	case extended+a.parts(owing) < a.cfg.Quorum:
+		if a.renewing = false; !a.req.NoRenew {
+			a.next = now.Add(renewAgain(a.until.Sub(now), a.dice()))
+		}
+		a.tell(NotExtended)
+	}
+	if extended >= a.cfg.Quorum {
+		a.join()
 	}
 }
 
-// join asks the nodes that miss the lease to store it, once a quorum of
-// extensions has proved that it is still ours. A lease that lives on all nodes
-// it can reach survives one that forgets.
-func (r *Renewal) join() {
-	for i := range r.nodes {
-		if r.nodes[i].answer == Missing {
-			r.nodes[i].answer = NotJoined // asked; unknown until it answers
-			r.effects = append(r.effects, RenewalEffect{JoinNode, i})
+// join asks the nodes that miss the lease to store it. A lease that is on all nodes survives
+// one that forgets.
+func (a *Attempt) join() {
+	for i := range a.lanes {
+		if l := &a.lanes[i]; l.part == missing {
+			l.part = no
+			a.ask(i, protocol.Join)
 		}
 	}
 }
 
-// Next returns when, after a renewal of h that was decided at now, the next one
-// begins. rnd is any number.
-func (r *Renewal) Next(now Instant, h *Holding, rnd uint64) Instant {
-	if r.verdict == Lost {
-		return now.Add(renewAgain(h.Until().Sub(now), rnd))
+// planRenewal has the next renewal begin a third of the TTL after the last, which leaves time
+// for two more. Up to a tenth is taken off, so that leases taken together do not stay in step.
+// Renewals begin on a grid, so that those of many leases share a write.
+func (a *Attempt) planRenewal() {
+	if a.req.NoRenew {
+		return
 	}
-	return r.begun.Add(RenewEvery(r.ttl, rnd))
-}
-
-// RenewEvery is how long after a successful renewal the next one begins: a
-// third of the TTL leaves time for two more if it fails. rnd, any number,
-// takes up to a tenth off, so that leases taken together do not stay in step.
-func RenewEvery(ttl time.Duration, rnd uint64) time.Duration {
-	every := ttl / 3
-	return every - jitter(every/10, rnd)
-}
-
-// ExtendBrief is when, after now, a lease is extended that was handed over and lasts until
-// until: soon, but not at once. Many a holder has given it back before, and where many
-// wait the extension would cost as much as the hand-over.
-func ExtendBrief(now, until Instant) Instant {
-	const soon = 100 * time.Millisecond
-	if until.Sub(now) < 4*soon {
-		return now
-	}
-	return now.Add(soon)
+	every := a.req.TTL / 3
+	grid := every / 100
+	a.next = a.begun.Add(every - jitter(every/10-grid, a.dice()))
+	a.next -= a.next % Instant(grid)
+	a.next = min(a.next, a.begun.Add(a.until.Sub(a.begun)/2)) // a frame may have been granted less than the TTL
 }
 
 // renewAgain is how long after a failed renewal the next one begins, with left

@@ -1,29 +1,25 @@
-// Package explore looks at everything that can happen in small worlds: one to three nodes
-// (internal/nodemodel), two to four clients that wait in line for one name
-// (internal/core), and a network in which messages come in any order. In most worlds one or
-// two things go wrong: a message is slow, overtaken, doubled or lost, a process ends or
-// stands still, a node freezes, an operator interferes. It visits every state that can be
-// reached, and in each it checks that
+// Package explore runs the client that ships (core.Client) on every order of messages in small
+// worlds: up to three nodes (internal/nodemodel), and up to four callers that each take one name
+// once. It has no rule of its own for a client or a node. It checks that
 //
-//   - nobody believes to hold the name together with a writer;
-//   - tokens come in the order of the leases;
+//   - nobody holds the name together with a writer, and nobody wins a kept name;
+//   - a token is above those of all earlier writers, and a writer's above all earlier ones;
 //   - a lease that an operator has broken ends within its TTL;
-//   - if from now on nothing else fails, everybody that waits and reaches a quorum gets
-//     its turn, in bounded time, in whatever order messages arrive,
-//     and nobody who reaches a quorum leaves the line;
-//   - where nothing goes wrong, nobody is passed by who came later.
+//   - without a fault, nobody passes a rival that stood in line when it came;
+//   - every order has an end, and everybody is served within the time that the world allows;
+//   - no key of the name is left at the end, unless a process has died.
 //
-// A World has bounds: who waits, for how long anything may happen, and how much may go
-// wrong. Within these bounds nothing is left out, and a search that is too large fails for
-// want of memory rather than stop early. Nodes that have seen the same are interchangeable,
-// and states are told apart by sums of 64 bits.
+// Messages take no time, and those of one connection keep their order. The clock moves only when
+// nothing else can happen, or by the fault Delay. So a world that allows no time shows that nobody
+// waits for a free name, without any timer.
 //
-//	world.go   the bounds, and the state
-//	move.go    what can happen next
-//	actor.go   what a client does about it, as the shell in quorum does (client.go)
-//	server.go  what a node does
-//	parts.go   each of their states is computed once
-//	judge.go   what must never be
-//	occur.go   what has occurred: a search that missed something proves little
-//	search.go  all of it
+// A World says which orders it leaves out. A process writes as soon as it has something to write.
+// Quarantines and clocks that move are left to the simulator.
+//
+//	world.go    the bounds, and the state
+//	move.go     what can happen next
+//	process.go  the host around a client; mirror.go copies and compares clients
+//	server.go   the nodes
+//	judge.go    what must never be
+//	search.go   the search; trace.go tells how it came to a violation
 package explore

@@ -1,156 +1,111 @@
 package explore
 
 import (
-	"fmt"
+	"slices"
+	"strings"
 
 	"example.com/redlock/internal/protocol"
 )
 
-// claims are what has to be known to judge a state.
-type claims struct {
-	// writer and reader are the largest tokens of leases that are over.
-	writer, reader uint64
-	// freed has a bit for each client whose lease an operator has freed at once: it may
-	// still act, while another holds the name.
-	freed uint8
-	// before has, for each client, a bit for each that has to have its turn before: it
-	// stood in line everywhere when the other began to wait, and still does.
-	before [maxClients]uint8
-	// broken is for how many ticks each client has held a lease that an operator has broken.
-	broken [maxClients]uint8
-	// deserted has a bit for each client that left the line as one that too few nodes
-	// answer, although it reaches enough.
-	deserted uint8
-}
-
-// swaps is how often a waiter may give votes back.
-const swaps = 12
-
-// judge reports what must never be, in a state that came after another.
-func (s *state) judge(was *state) error {
-	for i, c := range s.clients[:len(s.world().Clients)] {
-		if c.phase == waiting && c.wait.Attempt() > swaps {
-			return fmt.Errorf("client %d gets votes and gives them back, again and again", i)
+// judge looks at the state that a move has led to.
+func (x *search) judge(before, s *state) {
+	for c := range x.Callers {
+		switch stage := x.caller(s, c).stage; {
+		case stage == holds && x.caller(before, c).stage != holds:
+			x.judgeTurn(s, c)
+			x.judgeToken(s, c)
+		case s.broken[c] != 0 && s.now.Sub(s.broken[c]) >= ttl && x.holds(s, c):
+			x.fail("caller %d holds a broken lease beyond its TTL", c)
+		case stage == refused && !x.Callers[c].Tries:
+			x.fail("caller %d has given up", c)
 		}
-		if s.broken[i] >= uint8(ttl/tick) {
-			return fmt.Errorf("client %d still holds a lease that was broken %d ticks ago", i, s.broken[i])
-		}
-		if c.phase == holding && was.clients[i].phase != holding && s.freed == 0 {
-			if err := s.judgeWin(i); err != nil {
-				return err
+		for other := range c {
+			if x.holds(s, c) && x.holds(s, other) && x.rivals(c, other) && !s.freed {
+				x.fail("two holders: callers %d and %d", other, c)
 			}
 		}
 	}
-	if s.deserted != 0 && s.world().Faults == 0 {
-		return fmt.Errorf("clients leave the line as if too few nodes answered: %b", s.deserted)
-	}
-	return s.judgeHolders()
-}
-
-// judgeWin reports that client i holds the name before its turn, or with a token that is not
-// larger than those of leases that were over before.
-func (s *state) judgeWin(i int) error {
-	c, least := s.clients[i], s.writer
-	if c.place.Mode != protocol.Shared {
-		least = max(least, s.reader)
-	}
-	switch {
-	case c.token <= least:
-		return fmt.Errorf("client %d has the token %d, after a lease with %d was over", i, c.token, least)
-	case s.before[i] != 0:
-		return fmt.Errorf("client %d has passed clients that stood in line before: %b", i, s.before[i])
-	}
-	return nil
-}
-
-// judgeHolders reports that a writer holds the name together with others.
-func (s *state) judgeHolders() error {
-	writers, readers := 0, 0
-	for i, c := range s.clients[:len(s.world().Clients)] {
-		switch {
-		case c.phase != holding || s.freed>>i&1 == 1 || c.lease.Until() <= c.now:
-		case c.place.Mode == protocol.Shared:
-			readers++
-		default:
-			writers++
-		}
-	}
-	if writers > 1 || writers == 1 && readers > 0 {
-		return fmt.Errorf("%d writers and %d readers hold the name at once", writers, readers)
-	}
-	return nil
-}
-
-// noteBroken counts, before a tick passes, for how long leases have been broken.
-func (s *state) noteBroken() {
-	for i, c := range s.clients[:len(s.world().Clients)] {
-		if s.broken[i] > 0 || c.phase == holding && s.isBroken(c) {
-			s.broken[i]++
+	if s.now != before.now && x.unserved(s) >= 0 {
+		if x.Longest = max(x.Longest, s.now.Sub(start)); x.Longest > x.Within {
+			x.fail("caller %d is not served within %v", x.unserved(s), x.Within)
 		}
 	}
 }
 
-// isBroken reports whether so many nodes have the lease of a holder broken that the others
-// are no quorum that could extend it.
-func (s *state) isBroken(c *client) bool {
-	left := s.world().Nodes
-	for n := range s.world().Nodes {
-		lease := s.inspect(n)
-		its := lease.Holder == c.id || lease.Holder == protocol.SharedHolder && c.place.Mode == protocol.Shared
-		if lease.Code == protocol.Broken && its {
-			left--
+// holds reports whether a caller counts itself as a holder. A handle holds until it is taken over.
+func (w *World) holds(s *state, index int) bool {
+	c := w.caller(s, index)
+	handle := c.stage == passing || c.stage == passed && w.caller(s, len(w.Callers)-1).stage < holds
+	return (c.stage == holds || handle) && s.now < c.attempt.Until()
+}
+
+func (w *World) rivals(a, b int) bool {
+	return w.Callers[a].Mode == protocol.Exclusive || w.Callers[b].Mode == protocol.Exclusive
+}
+
+// judgeTurn looks at whether a caller has won too early.
+func (x *search) judgeTurn(s *state, c int) {
+	if s.now.Sub(start) < x.Kept {
+		x.fail("caller %d has won a kept name", c)
+	}
+	for other := range c {
+		if s.behind[c]>>other&1 != 0 && x.caller(s, other).stage == waits && x.rivals(c, other) && s.faults == 0 {
+			x.fail("caller %d has passed caller %d", c, other)
 		}
 	}
-	return left < s.world().quorum()
+	s.behind[c] = 0
 }
 
-// forget lets client i be passed.
-func (s *state) forget(i int) {
-	for j := range s.before {
-		s.before[j] &^= 1 << i
+// judgeToken looks at the token of a caller that has won. A caller whose lease was deleted may
+// hear of its votes after the next holder does. A gate must still be able to tell the two apart.
+func (x *search) judgeToken(s *state, c int) {
+	token, last := x.caller(s, c).attempt.Token(), s.written
+	if x.Callers[c].Mode == protocol.Exclusive {
+		last, s.written = s.highest, max(s.written, token)
 	}
-}
-
-// noteOver notes the token of a lease that is over.
-func (s *state) noteOver(c *client) {
-	if c.place.Mode == protocol.Shared {
-		s.reader = max(s.reader, c.token)
-	} else {
-		s.writer = max(s.writer, c.token)
+	if token == last || token < last && !s.freed {
+		x.fail("caller %d has token %d after %d", c, token, last)
 	}
+	s.highest = max(s.highest, token)
 }
 
-// anybodyWaits reports whether somebody waits who reaches enough nodes.
-func (s *state) anybodyWaits() bool {
-	for i := range s.world().Clients {
-		if s.clients[i].phase == waiting && s.reachesQuorum(i) {
-			return true
+// judgeEnd looks at a state in which nothing more happens.
+func (x *search) judgeEnd(s *state) {
+	if c := x.unserved(s); c >= 0 {
+		x.fail("caller %d waits for ever", c)
+	}
+	if slices.Contains(s.dead[:], true) {
+		return
+	}
+	for n, server := range s.servers[:x.Nodes] {
+		for _, key := range server.node.Clone().Keys(micros(s.now)) {
+			if strings.HasPrefix(key, keys.Lease(name)) && key != keys.Kept(name) {
+				x.fail("%s is left behind on node %d", key, n)
+			}
 		}
 	}
-	return false
 }
 
-func (s *state) reachesQuorum(i int) bool {
-	reached := 0
-	for n := range s.world().Nodes {
-		if s.world().reaches(i, n) && s.paces[n] != stopped {
-			reached++
+// unserved returns a caller of a running process that has not had its turn, or -1.
+func (w *World) unserved(s *state) int {
+	for i, c := range w.Callers {
+		if s.runs(c.Process) && w.caller(s, i).stage < holds {
+			return i
 		}
 	}
-	return reached >= s.world().quorum()
+	return -1
 }
 
-// standsEverywhere reports whether all nodes have client i in line with the ticket that
-// was agreed on.
-func (s *state) standsEverywhere(i int) bool {
-	c := s.clients[i]
-	if c.phase != waiting || c.wait.Ticket() == 0 {
-		return false
-	}
-	for _, n := range s.nodes[:s.world().Nodes] {
-		if n.model.Score(protocol.Keyspace{}.Line(name), c.place.Waiter) != c.wait.Ticket() {
-			return false
+// inLine returns the set of callers that all nodes within their reach have in line.
+func (w *World) inLine(s *state) (set uint8) {
+	for i, c := range w.Callers {
+		place := protocol.Place{Waiter: firstID(i)[:protocol.WaiterDigits], Client: clients[c.Process], Mode: c.Mode}.String()
+		set |= 1 << i
+		for n, server := range s.servers[:w.Nodes] {
+			if w.reaches(c.Process, n) && server.node.Score(keys.Line(name), place) == 0 {
+				set &^= 1 << i
+			}
 		}
 	}
-	return true
+	return set
 }

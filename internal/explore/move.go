@@ -1,367 +1,247 @@
 package explore
 
 import (
-	"fmt"
 	"slices"
+	"time"
 
+	"example.com/redlock/internal/core"
+	"example.com/redlock/internal/nodemodel"
 	"example.com/redlock/internal/protocol"
 )
 
-// move is one thing that can happen next.
+// Kind is something that can happen.
+type Kind uint8
+
+// The moves. The exported ones are faults.
+const (
+	come Kind = iota
+	hear
+	wakeUp
+	read
+	readStray
+	tick
+	letGo
+	resume
+	wait
+
+	// Cancel: a caller gives up waiting.
+	Cancel
+	// LoseWake: a wake does not arrive.
+	LoseWake
+	// Reset: a connection breaks. The node may still read the next frame that was written to it.
+	Reset
+	// Delay: the next timer comes before the messages that are under way.
+	Delay
+	// Die: a process ends.
+	Die
+	// Stop: a process stands still until all others have been served.
+	Stop
+	// Break: an operator marks a holder's lease on all nodes.
+	Break
+	// Free: an operator deletes the lease that a node has.
+	Free
+)
+
 type move struct {
-	kind occurrence
-	// client is the index of the client, of the process (dies, hangs), or of the request
-	// among those that went astray.
-	client, node int8
+	kind                  Kind
+	process, node, caller uint8
 }
 
-// faultOf is the fault that a move is.
-var faultOf = [moveKinds]Fault{
-	answersSlowly: Delay, strays: Stray, doubles: Double, losesRequest: Loss, losesAnswer: Loss, losesPush: Loss,
-	crashes: Crash, hangs: Crash, cancels: Cancel, breaks: Break, frees: Free, freezes: Freeze,
-}
-
-func (m move) String() string {
-	return fmt.Sprintf("%s (client %d, node %d)", occurrenceNames[m.kind], m.client, m.node)
-}
-
-// moves appends all things that can happen next.
-func (s *state) moves(list []move) []move {
-	for i, about := range s.world().Clients {
-		switch s.clients[i].phase {
-		case idle:
-			list = s.offer(list, i, 0, begins)
-		case holding:
-			list = s.offer(list, i, 0, releases)
-		case waiting:
-			list = s.offer(list, i, 0, cancels)
-		}
-		if s.mayDie(i) {
-			list = s.offer(list, about.Process, 0, crashes, hangs)
-		}
-		for n := range s.world().Nodes {
-			list = s.messages(list, i, n)
-		}
-	}
-	for n := range s.world().Nodes {
-		if s.paces[n] == stopped {
-			list = s.offer(list, 0, n, thaws)
-			continue
-		}
-		list = s.offer(list, 0, n, freezes)
-		for i := range s.astray[n] {
-			list = s.offer(list, i, n, arrivesLate)
-		}
-	}
-	if s.left > 0 && s.world().Of&(Break|Free) != 0 && s.held() {
-		list = s.offer(list, 0, 0, breaks, frees)
-	}
-	if s.mayPass() {
-		list = s.offer(list, 0, 0, passes)
-	}
-	return list
-}
-
-// mayPass reports whether a tick can pass: what is due has been done, and the requests
-// that are on their way may be delayed.
-func (s *state) mayPass() bool {
-	for i := range s.world().Clients {
-		for n := range s.world().Nodes {
-			if s.clients[i].misses(n) {
-				return false
+// every lists the moves of the kinds, whether they can happen or not.
+func (w *World) every(kinds ...Kind) (moves []move) {
+	for _, k := range kinds {
+		processes, nodes := w.processes(), w.Nodes
+		switch k {
+		case come, letGo, Cancel, Break:
+			for i, c := range w.Callers {
+				moves = append(moves, move{kind: k, process: uint8(c.Process), caller: uint8(i)})
 			}
+			continue
+		case tick, resume, Die, Stop:
+			nodes = 1
+		case Free:
+			processes = 1
+		case Delay:
+			processes, nodes = 1, 1
+		}
+		for i := range processes * nodes {
+			moves = append(moves, move{kind: k, process: uint8(i % processes), node: uint8(i / processes)})
 		}
 	}
-	due := s.due()
-	return due == 0 || due <= s.left && s.world().Of&Delay != 0
+	return moves
 }
 
-// calm reports whether the move is one that happens if nothing goes wrong, nobody comes
-// and holders release at once.
-func (m move) calm() bool { return faultOf[m.kind] == 0 && m.kind != begins && m.kind != thaws }
+func (s *state) runs(process int) bool { return !s.dead[process] && !s.stopped[process] }
 
-// calmMoves appends what can happen next if all is calm: a tick passes when nothing else is
-// left.
-func (s *state) calmMoves(list []move) []move {
-	list = slices.DeleteFunc(s.moves(list), func(m move) bool { return !m.calm() })
-	if len(list) > 1 {
-		list = slices.DeleteFunc(list, func(m move) bool { return m.kind == passes })
-	}
-	return list
-}
+func (w *World) caller(s *state, c int) *caller { return &s.processes[w.Callers[c].Process].callers[c] }
 
-// offer appends those moves that may still happen.
-func (s *state) offer(list []move, i, n int, kinds ...occurrence) []move {
-	for _, kind := range kinds {
-		if fault := faultOf[kind]; fault == 0 || s.left > 0 && s.world().Of&fault != 0 {
-			list = append(list, move{kind, int8(i), int8(n)})
-		}
-	}
-	return list
-}
-
-// messages appends the moves of what is on its way between client i and node n.
-func (s *state) messages(list []move, i, n int) []move {
-	l := &s.links[i][n]
-	if len(l.answers) > 0 {
-		list = s.offer(list, i, n, answers)
-	}
-	if len(l.pushes) > 0 {
-		list = s.offer(list, i, n, pushes)
-	}
-	if s.clients[i].misses(n) {
-		list = s.offer(list, i, n, misses)
-	}
-	if len(l.requests) == 0 || s.paces[n] == stopped {
-		return list
-	}
-	list = s.offer(list, i, n, arrives, answersSlowly, losesRequest, losesAnswer, strays, doubles)
-	if s.left > 0 && len(s.parts.serve(s.nodes[n], l.requests[0]).pushes) > 0 {
-		list = s.offer(list, i, n, losesPush)
-	}
-	return list
-}
-
-// mayDie reports whether the process of client i can end now. It is asked once for each:
-// for the first of its clients that has begun.
-func (s *state) mayDie(i int) bool {
-	for j, about := range s.world().Clients[:i] {
-		if about.Process == s.world().Clients[i].Process && s.clients[j].phase != idle {
-			return false
-		}
-	}
-	return s.clients[i].phase != idle && s.clients[i].phase != dead
-}
-
-// make has the state become the one after the move.
-func (s *state) make(m move) {
-	if faultOf[m.kind] != 0 {
-		s.left--
-	}
-	i, n := int(m.client), int(m.node)
+// can reports whether a move can happen.
+func (w *World) can(s *state, m move) bool {
+	p, wire, runs := s.processes[m.process], &s.wires[m.process][m.node], s.runs(int(m.process))
 	switch m.kind {
-	case begins:
-		s.begin(i)
-	case releases, cancels:
-		s.happen(i, event{kind: leaves})
-	case answers:
-		s.takeAnswer(i, n)
-	case pushes:
-		s.takePush(i, n)
-	case misses:
-		s.happen(i, event{kind: missed, node: n})
-	case arrives, answersSlowly, losesAnswer, losesPush:
-		s.arrive(m, s.nextRequest(i, n))
-	case losesRequest:
-		s.nextRequest(i, n)
-	case strays:
-		s.astray[n] = s.astray[n].push(s.parts.message(content{op: s.nextRequest(i, n).op}))
-	case doubles:
-		s.astray[n] = s.astray[n].push(s.parts.message(content{op: s.links[i][n].requests[0].op}))
-	case arrivesLate:
-		request := s.astray[n][i]
-		s.astray[n] = s.astray[n].without(i)
-		s.arrive(m, request)
-	case crashes, hangs:
-		s.crash(i, m.kind == crashes)
-	case breaks, frees:
-		s.breakLease(m.kind == frees)
-	case freezes:
-		s.paces[n] = stopped
-	case thaws:
-		s.paces[n] = catchingUp
-	case passes:
-		s.pass()
+	case come:
+		return s.came == m.caller && (w.giver(int(m.caller)) < 0 || w.caller(s, w.giver(int(m.caller))).stage == passed)
+	case hear:
+		return runs && len(wire.answers) > 0 && len(wire.answers) >= len(p.requests[m.node][0].call.Ops)
+	case wakeUp, LoseWake:
+		return runs && len(wire.wakes) > 0
+	case read:
+		return len(wire.answers) < len(p.requests[m.node])
+	case readStray:
+		return wire.stray != nil
+	case tick:
+		return runs && p.due != 0 && p.due <= s.now
+	case letGo:
+		return runs && p.callers[m.caller].stage == holds && p.callers[m.caller].ends <= s.now
+	case resume:
+		return s.stopped[m.process] && w.unserved(s) < 0
+	case Cancel:
+		return runs && p.callers[m.caller].stage == waits
+	case Reset:
+		return runs && len(p.requests[m.node]) > 0
+	case Delay:
+		return w.nextTimer(s) > s.now
+	case Die, Stop:
+		return runs && p.due != 0 && int(s.came) == len(w.Callers)
+	case Break:
+		return p.callers[m.caller].stage == holds
 	}
+	return true
 }
 
-func (s *state) nextRequest(i, n int) *message {
-	l := &s.links[i][n]
-	request := l.requests[0]
-	l.requests = l.requests.without(0)
-	return request
-}
-
-// arrive has a request reach its node, and what comes of it those whom it is for: right
-// after, if nothing that was slow is on the same way.
-func (s *state) arrive(m move, request *message) {
-	n := int(m.node)
-	did := s.parts.serve(s.nodes[n], request)
-	s.nodes[n] = did.after
-	s.parts.occurred |= did.occurred
-	for _, p := range did.pushes {
-		i := whose(p.push.Waiter)
-		if s.clients[i].phase == dead || m.kind == losesPush {
-			continue
-		}
-		l := &s.links[i][n]
-		if l.pushes = l.pushes.push(p); len(l.pushes) == 1 && m.kind != answersSlowly {
-			s.takePush(i, n)
-		}
-	}
-	i := int(m.client)
-	if m.kind == arrivesLate || m.kind == losesAnswer || s.clients[i].phase == dead {
-		return
-	}
-	l := &s.links[i][n]
-	if l.answers = l.answers.push(did.answer); len(l.answers) == 1 && m.kind != answersSlowly {
-		s.takeAnswer(i, n)
-	}
-}
-
-func (s *state) takeAnswer(i, n int) {
-	l := &s.links[i][n]
-	answer := l.answers[0]
-	l.answers = l.answers.without(0)
-	s.happen(i, event{answered, n, answer})
-}
-
-func (s *state) takePush(i, n int) {
-	l := &s.links[i][n]
-	push := l.pushes[0]
-	l.pushes = l.pushes.without(0)
-	s.happen(i, event{pushed, n, push})
-}
-
-// happen has an event happen to client i, and sends what it wants sent.
-func (s *state) happen(i int, ev event) {
-	was := s.clients[i]
-	did := s.parts.react(was, ev)
-	s.clients[i] = did.after
-	s.parts.occurred |= did.occurred
-	for _, p := range did.sent {
-		if l := &s.links[i][p.node]; s.world().reaches(i, p.node) {
-			l.requests = l.requests.push(p.message)
-		}
-	}
-	if was.phase == holding && did.after.phase != holding {
-		s.noteOver(was)
-		s.broken[i] = 0
-	}
-	if did.has(withdraws) && s.reachesQuorum(i) {
-		s.deserted |= 1 << i
-	}
-	for j, about := range s.world().Clients {
-		// With a lease that lapses go the places of all who wait in that process.
-		stuck := did.has(leaseLapses) && about.Process == s.world().Clients[i].Process
-		if s.clients[j].phase != waiting || stuck {
-			s.forget(j)
-		}
-	}
-}
-
-// begin has client i wait.
-func (s *state) begin(i int) {
-	for j := range s.world().Clients {
-		share := s.clients[i].place.Mode == protocol.Shared && s.clients[j].place.Mode == protocol.Shared
-		if s.world().Faults == 0 && !share && s.standsEverywhere(j) {
-			s.before[i] |= 1 << j
-		}
-	}
-	s.happen(i, event{kind: starts})
-}
-
-// crash ends a process. What it has sent still arrives. Nodes that notice pass its
-// waiters over.
-func (s *state) crash(process int, noticed bool) {
-	for n := range s.world().Nodes {
-		if noticed {
-			s.nodes[n] = s.parts.unheard(s.nodes[n], process)
-		}
-		for i, about := range s.world().Clients {
-			if about.Process == process {
-				s.links[i][n].answers, s.links[i][n].pushes = nil, nil
+// nextTimer is when a process or a holder has something to do, or zero.
+func (w *World) nextTimer(s *state) (next core.Instant) {
+	for i, c := range w.Callers {
+		for _, at := range []core.Instant{s.processes[c.Process].due, w.caller(s, i).ends} {
+			if s.runs(c.Process) && at != 0 && (next == 0 || at < next) {
+				next = at
 			}
 		}
 	}
-	for i, about := range s.world().Clients {
-		if about.Process == process {
-			s.happen(i, event{kind: dies})
+	return next
+}
+
+// apply has a move happen.
+func (x *search) apply(s *state, m move) {
+	node, wire := int(m.node), &s.wires[m.process][m.node]
+	switch m.kind {
+	case come:
+		x.come(s, m)
+	case hear:
+		x.hear(s, m, wire)
+	case wakeUp:
+		x.run(s, m, wire.wakes[0].sum, func(p *machine) { p.client.Woken(s.now, node, *wire.wakes[0].Wake) })
+		fallthrough
+	case LoseWake:
+		wire.wakes = wire.wakes[1:]
+	case read:
+		r := s.processes[m.process].requests[node][len(wire.answers)]
+		split := x.Split && nodemodel.Plain(*r.op) && wire.half == nil
+		if wire.half = x.serve(s, node, r, split, wire.half); !split {
+			wire.answers, wire.half = appended(wire.answers, wire.half), nil
+		}
+	case readStray:
+		x.serve(s, node, *wire.stray, false, nil)
+		wire.stray = nil
+	case tick:
+		x.run(s, m, 0, func(p *machine) { p.client.Tick(s.now) })
+	case letGo, Cancel:
+		x.end(s, m)
+	case wait, Delay:
+		s.now = x.nextTimer(s)
+	case Stop, resume:
+		s.stopped[m.process] = m.kind == Stop
+	case Reset:
+		x.reset(s, m, wire)
+	case Die:
+		x.die(s, int(m.process))
+	case Break:
+		op := protocol.Op{Kind: protocol.Break, ID: x.caller(s, int(m.caller)).attempt.ID()}
+		if x.Callers[m.caller].Mode == protocol.Shared {
+			op.ID = protocol.SharedHolder
+		}
+		for n := range x.Nodes {
+			x.operate(s, n, op)
+		}
+		s.broken[m.caller] = s.now
+	case Free:
+		id := x.operate(s, node, protocol.Op{Kind: protocol.Inspect}).Holder
+		if x.operate(s, node, protocol.Op{Kind: protocol.Break, ID: id, Now: true}).Code == protocol.Done {
+			s.freed = true
 		}
 	}
 }
 
-// inspect returns what node n tells of the name.
-func (s *state) inspect(n int) protocol.Answer {
-	return s.parts.serve(s.nodes[n], s.parts.inspect).answer.answer
+func (x *search) come(s *state, m move) {
+	c := int(m.caller)
+	r := core.Request{
+		Name: name, ID: firstID(c), TTL: ttl, MinValidity: time.Millisecond, Mode: x.Callers[c].Mode, NoWait: x.Callers[c].Tries,
+	}
+	if giver := x.giver(c); giver >= 0 {
+		r.Former = x.caller(s, giver).attempt.ID()
+	} else if !x.Tie {
+		s.behind[c] = x.inLine(s)
+	}
+	s.came++
+	x.run(s, m, sumOf(r), func(p *machine) {
+		a := p.client.NewAttempt(r)
+		a.Caller, p.callers[c] = c, caller{attempt: a, stage: waits}
+		p.client.Do(s.now, a, core.Begin)
+	})
 }
 
-// held reports whether a quorum has given the name to the same.
-func (s *state) held() bool {
-	for n := range s.world().Nodes {
-		same := 0
-		for other := range s.world().Nodes {
-			if id := s.inspect(n).Holder; id != "" && id == s.inspect(other).Holder {
-				same++
-			}
-		}
-		if same >= s.world().quorum() {
-			return true
-		}
+func (x *search) hear(s *state, m move, w *wire) {
+	answers := w.answers[:len(s.processes[m.process].requests[m.node][0].call.Ops)]
+	w.answers = w.answers[len(answers):]
+	var input sum
+	for _, o := range answers {
+		input.add(o.sum)
 	}
-	return false
+	x.run(s, m, input, func(p *machine) {
+		var reply protocol.Reply
+		for _, o := range answers {
+			reply.Answers, reply.Trailer = append(reply.Answers, o.answer), o.trailer
+		}
+		if reply.Time != 0 {
+			reply.Time += host{x, int(m.process)}.skew()
+		}
+		p.client.Land(s.now, p.flights[m.node][0], &reply)
+		p.flights[m.node] = slices.Delete(p.flights[m.node], 0, 1)
+	})
 }
 
-// breakLease has an operator ask all nodes who has the name, and to break that lease.
-func (s *state) breakLease(now bool) {
-	for n := range s.world().Nodes {
-		id := s.inspect(n).Holder
-		if id == "" || s.paces[n] == stopped {
-			continue
-		}
-		// Without a proposal the node would number the next lease by its clock.
-		op := protocol.Op{Kind: protocol.Break, Name: name, ID: id, Now: now, Proposal: 1}
-		s.astray[n] = s.astray[n].push(s.parts.message(content{op: op}))
-		for i := range s.world().Clients {
-			c := s.clients[i]
-			if _, its := c.place.Own(id); now && (its || id == protocol.SharedHolder && c.place.Mode == protocol.Shared) {
-				s.freed |= 1 << i
-			}
-		}
+// end has a caller end its wait, or its lease.
+func (x *search) end(s *state, m move) {
+	next, event := done, core.Release
+	if m.kind == Cancel {
+		event = core.Cancel
+	} else if x.Callers[m.caller].Passes {
+		next, event = passing, core.Move
 	}
+	x.run(s, m, 0, func(p *machine) {
+		c := &p.callers[m.caller]
+		c.stage = next
+		p.client.Do(s.now, c.attempt, event)
+		c.ends = 0
+	})
 }
 
-// pass lets a tick pass.
-func (s *state) pass() {
-	s.left -= s.due()
-	s.noteBroken()
-	for n := range s.world().Nodes {
-		if s.paces[n] == catchingUp {
-			s.paces[n] = steady
-		}
-		s.nodes[n] = s.parts.later(s.nodes[n])
-		for i := range s.world().Clients {
-			l := &s.links[i][n]
-			l.requests, l.answers = s.parts.older(l.requests).fresh(), s.parts.older(l.answers)
-		}
-		s.astray[n] = s.parts.older(s.astray[n]).fresh()
+func (x *search) reset(s *state, m move, w *wire) {
+	if unread := s.processes[m.process].requests[m.node][len(w.answers):]; len(unread) > 0 && unread[0].op.Kind.Stores() {
+		w.stray = &unread[0]
 	}
-	for i := range s.world().Clients {
-		if s.clients[i].phase != dead {
-			s.happen(i, event{kind: ticks})
+	w.answers, w.half = nil, nil
+	x.run(s, m, 0, func(p *machine) {
+		for _, f := range p.flights[m.node] {
+			p.client.Fail(s.now, f, down, true)
 		}
-	}
+		p.flights[m.node] = nil
+	})
 }
 
-// due is how many requests another tick would delay.
-func (s *state) due() int8 {
-	count := int8(0)
-	for n := range s.world().Nodes {
-		if s.paces[n] == stopped {
-			continue
-		}
-		for i := range s.world().Clients {
-			for _, m := range s.links[i][n].requests {
-				if m.age == 0 || s.paces[n] == catchingUp {
-					count++
-				}
-			}
-		}
-		for _, m := range s.astray[n] {
-			if m.op.Kind == protocol.Break {
-				count++
-			}
-		}
+func (x *search) die(s *state, process int) {
+	s.dead[process], s.processes[process], s.wires[process] = true, x.first.processes[process], [maxNodes]wire{}
+	for n := range x.Nodes {
+		s.servers[n] = s.servers[n].without(process)
 	}
-	return count
 }

@@ -1,168 +1,187 @@
 package explore
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"example.com/redlock/internal/core"
+	"example.com/redlock/internal/protocol"
+)
+
+const (
+	// maxMoves is more than any order takes that has an end.
+	maxMoves = 2000
+	// maxKnown bounds the states of processes that are kept, at some kilobytes each.
+	maxKnown = 50_000
+)
 
 // Result is what a search has seen.
 type Result struct {
-	States, Moves int
-	Occurred      occurred
-	// Longest is for how many ticks somebody waits at most once all is calm.
-	Longest int
+	States int
+	// Longest is the latest that a caller was served.
+	Longest time.Duration
+	// Sent has the kinds of operations that occurred.
+	Sent map[protocol.Kind]bool
 }
 
-// Search visits every state of the world. The error of one that must not be tells the
-// moves that lead to it.
-func Search(w *World) (Result, error) {
-	s := &search{world: w, parts: newParts(w), seen: map[uint64]struct{}{}, waits: map[uint64]int8{}}
-	err := s.run()
-	s.result.States, s.result.Occurred = len(s.seen), s.result.Occurred|s.parts.occurred
-	return s.result, err
-}
-
+// search goes depth first.
 type search struct {
-	world *World
-	parts *parts
-	// seen are the states that were visited, by their sums.
-	seen map[uint64]struct{}
-	// waits is for how long somebody waits at most from a state on in which all is calm.
-	waits map[uint64]int8
-	// later are the states that the next tick begins with.
-	later  []visit
-	result Result
+	*World
+	Result
+	first         state
+	usual, faults []move
+	symmetric     bool
+
+	// visited has the states whose future was searched, with the detours that were left. A state
+	// is entered only then, so a cycle runs into maxMoves.
+	visited map[sum]int8
+	path    []move
+	err     error
+
+	// Most moves repeat what a process or a node has done in another state of the others.
+	steps    map[step]*process
+	known    map[fingerprint]*process
+	outcomes map[sum]*outcome
+	mirror   mirror
+	// running is the machine that takes a step.
+	running machine
 }
 
-// visit is a state, and how it was reached.
-type visit struct {
-	state
-	way *way
-}
-
-// way is the last of the moves that lead to a state, after others.
-type way struct {
-	before *way
-	move
-}
-
-func (w *way) String() string {
-	if w == nil {
-		return ""
+// Search visits every state of a world. The error has the moves that lead to a violation.
+func Search(w *World) (Result, error) {
+	x := newSearch(w)
+	x.visit(x.settle(), x.Detours)
+	if x.States = len(x.visited); x.err != nil {
+		return x.Result, fmt.Errorf("%w\n%s", x.err, x.trace())
 	}
-	return fmt.Sprintf("%v\n  %v", w.before, w.move)
+	return x.Result, nil
 }
 
-// run visits the states tick by tick. So each is met first when most time is left, and
-// what can come of it later is no news.
-func (s *search) run() error {
-	s.later = []visit{{state: s.parts.begin()}}
-	s.isNew(&s.later[0].state)
-	for range s.world.Ticks + 1 {
-		now := s.later
-		s.later = nil
-		for i := range now {
-			if err := s.explore(&now[i].state, now[i].way, 0); err != nil {
-				return err
-			}
+func newSearch(w *World) *search {
+	x := &search{
+		World: w, Result: Result{Sent: map[protocol.Kind]bool{}}, visited: map[sum]int8{},
+		usual: w.every(hear, come, wakeUp, read, readStray, tick, letGo, resume), faults: w.every(w.Of...),
+		symmetric: w.Detours == 0, // the fixed order prefers the first node
+		steps:     map[step]*process{}, known: map[fingerprint]*process{}, outcomes: map[sum]*outcome{}, mirror: mirror{},
+	}
+	x.first.now = start
+	for p := range w.processes() {
+		x.first.processes[p] = host{x, p}.newProcess()
+	}
+	var numbers []uint64
+	for n := range w.Nodes {
+		x.first.servers[n] = w.newServer(n)
+		numbers = append(numbers, max(w.Counters[n], w.Floors[n]))
+	}
+	// A number that a quorum has reached may have been a token.
+	slices.Sort(numbers)
+	if ahead := numbers[w.Nodes-core.Majority(w.Nodes)]; ahead > 0 {
+		x.first.highest = uint64(micros(start)) + ahead
+		x.first.written = x.first.highest
+	}
+	return x
+}
+
+// settle returns the state in which the search begins.
+func (x *search) settle() state {
+	s, messages := x.first, x.every(hear, wakeUp, read)
+	for _, m := range x.every(come)[:x.Settled] {
+		for next := []move{m}; len(next) > 0 && x.err == nil; next = x.possible(nil, &s, messages) {
+			s = x.after(&s, next[0])
+		}
+		if x.Callers[m.caller].Dies {
+			s = x.after(&s, move{kind: Die, process: m.process})
 		}
 	}
-	return nil
+	return s
 }
 
-func (s *search) isNew(at *state) bool {
-	sum := at.sum()
-	_, known := s.seen[sum]
-	s.seen[sum] = struct{}{}
-	return !known
-}
-
-// mostMoves is how many moves a tick has room for, several times what any needs. Clients and
-// nodes that answer each other without end, in ever new states, would have the search never
-// come to the next.
-const mostMoves = 200
-
-var errEndless = fmt.Errorf("more than %d moves, and no tick has passed", mostMoves)
-
-// explore visits all that can be reached from a state before its tick is over, in which so
-// many moves were made.
-func (s *search) explore(at *state, came *way, made int) error {
-	if made > mostMoves {
-		return fmt.Errorf("%w%v", errEndless, came)
+func (x *search) visit(s state, detours int8) {
+	key := s.sum(x.World, x.symmetric)
+	if had, seen := x.visited[key]; seen && had >= detours || x.err != nil {
+		return
 	}
-	var buffer [64]move
-	if list := at.calmMoves(buffer[:0]); len(list) == 1 && list[0].kind == passes {
-		if _, err := s.wait(at, came, 0, 0); err != nil {
-			return err
+	if len(x.known) > maxKnown {
+		clear(x.known)
+		clear(x.steps)
+		clear(x.outcomes)
+	}
+	for i, m := range x.moves(make([]move, 0, 32), &s) {
+		left := detours
+		if x.Detours > 0 && i > 0 && m.kind < Cancel {
+			left--
 		}
-	}
-	var to state // one for all moves: it is large, and on the heap
-	for _, m := range at.moves(buffer[:0]) {
-		s.result.Moves++
-		s.result.Occurred.add(m.kind, true)
-		to = *at
-		to.make(m)
-		if !s.isNew(&to) {
+		if left < 0 {
 			continue
 		}
-		went := &way{came, m}
-		if err := to.judge(at); err != nil {
-			return fmt.Errorf("%w%v", err, went)
+		if x.visit(x.after(&s, m), left); x.err != nil {
+			return
 		}
-		if m.kind == passes {
-			s.later = append(s.later, visit{to, went})
-		} else if err := s.explore(&to, went, made+1); err != nil {
-			return err
-		}
+		x.path = x.path[:len(x.path)-1]
 	}
-	return nil
+	x.visited[key] = detours
 }
 
-// wait returns for how many ticks somebody waits at most from now on, if nothing goes
-// wrong, nobody comes and holders release at once: whatever the order in which messages
-// arrive. So many have passed since that began, and so many moves were made in this one.
-func (s *search) wait(at *state, came *way, passed, made int) (int, error) {
-	if !at.anybodyWaits() {
-		return 0, nil
+// moves appends what can happen next. Time passes only when nothing else can, except by a fault.
+func (x *search) moves(moves []move, s *state) []move {
+	switch moves = x.possible(moves, s, x.usual); {
+	case len(moves) == 0 && x.nextTimer(s) == 0:
+		x.judgeEnd(s)
+		return nil
+	case len(moves) == 0:
+		moves = append(moves, move{kind: wait})
+	case x.Prompt && moves[0].kind == hear:
+		moves = moves[:1]
 	}
-	from := *at
-	from.left = 0
-	sum := from.sum()
-	if passed > 0 { // then more is demanded
-		sum = mix(sum, 1)
+	if int(s.faults) < x.Faults {
+		return x.possible(moves, s, x.faults)
 	}
-	longest, known := s.waits[sum]
-	switch {
-	case known && longest < 0:
-		return 0, fmt.Errorf("all is calm, and messages go round and round%v", came)
-	case passed+int(longest) > s.world.patience():
-		return 0, fmt.Errorf("all is calm, and somebody waits for %d ticks%v", passed+int(longest), came)
-	case known:
-		return int(longest), nil
-	case made > mostMoves:
-		return 0, fmt.Errorf("%w%v", errEndless, came)
+	if i := slices.IndexFunc(moves, func(m move) bool { return x.private(s, m) }); i >= 0 {
+		return moves[i : i+1]
 	}
-	s.waits[sum] = -1 // until it is known
-	var buffer [64]move
-	for _, m := range from.calmMoves(buffer[:0]) {
-		to := from
-		to.make(m)
-		cost, made := 0, made+1
-		if m.kind == passes {
-			cost, made = 1, 0
-		}
-		went := &way{came, m}
-		if err := to.judge(&from); err != nil {
-			return 0, fmt.Errorf("%w%v", err, went)
-		}
-		// In the first tick it may be for what went wrong before.
-		if passed > 0 && to.deserted != from.deserted {
-			return 0, fmt.Errorf("all is calm, and clients leave the line as if too few nodes answered: %b%v", to.deserted, went)
-		}
-		left, err := s.wait(&to, went, passed+cost, made)
-		if err != nil {
-			return 0, err
-		}
-		longest = max(longest, int8(left+cost))
+	return moves
+}
+
+// private reports whether no caller can tell when a move happens, so that one order stands for
+// all. That holds for a finished process: for what it hears, and for releases that find nothing.
+func (x *search) private(s *state, m move) bool {
+	p := s.processes[m.process]
+	if !p.finished || m.kind != read {
+		return p.finished && (m.kind == hear || m.kind == wakeUp)
 	}
-	s.waits[sum] = longest
-	s.result.Longest = max(s.result.Longest, int(longest))
-	return int(longest), nil
+	wire, trial := &s.wires[m.process][m.node], *s
+	r := p.requests[m.node][len(wire.answers)]
+	return r.op.Kind == protocol.Release && wire.stray == nil &&
+		x.serve(&trial, int(m.node), r, false, nil).after.sum == s.servers[m.node].sum
+}
+
+func (x *search) possible(moves []move, s *state, among []move) []move {
+	for _, m := range among {
+		if x.can(s, m) {
+			moves = append(moves, m)
+		}
+	}
+	return moves
+}
+
+// after adds a move to the path, and returns the state that it leads to.
+func (x *search) after(before *state, m move) state {
+	if x.path = append(x.path, m); len(x.path) > maxMoves {
+		x.fail("there is no end")
+	}
+	s := *before
+	if m.kind >= Cancel {
+		s.faults++
+	}
+	x.apply(&s, m)
+	x.judge(before, &s)
+	return s
+}
+
+// fail ends the search.
+func (x *search) fail(format string, args ...any) {
+	if x.err == nil {
+		x.err = fmt.Errorf(format, args...)
+	}
 }

@@ -1,143 +1,131 @@
 package explore
 
 import (
-	"fmt"
-	"hash/maphash"
-	"regexp"
 	"strconv"
-	"strings"
 
-	"example.com/redlock/internal/answer"
+	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/nodemodel"
 	"example.com/redlock/internal/protocol"
 )
 
-// server is a node at one moment.
+var keys = protocol.Keyspace{Namespace: "lock"}
+
+// server is one state of a node.
 type server struct {
-	model *nodemodel.Node
-	deaf  [maxClients]bool // processes that do not listen
-	ticks int              // of its clock
-	sum   uint64
-
-	served  map[*message]*service
-	next    *server // a tick later
-	without [maxClients]*server
+	node *nodemodel.Node
+	// deaf is the set of processes that have stopped listening.
+	deaf uint8
+	sum  sum
 }
 
-// service is what a node does with a request.
-type service struct {
-	after  *server
-	answer *message
-	pushes queue
-	occurred
+// request is an operation on its way to a node.
+type request struct {
+	call *protocol.Call
+	op   *protocol.Op
+	sum  sum
 }
 
-// newServer returns a blank node that knows its configuration. All have the same name,
-// because nodes that are in the same state are interchangeable.
-func (p *parts) newServer() *server {
-	model := nodemodel.New("n")
-	s := &server{model: model}
-	model.Hello(protocol.Hello{Conf: conf, Intent: protocol.Declare}, s.clock())
-	for process := range maxClients {
-		model.Listen(processID(process), true)
+// outcome is what a node makes of a request.
+type outcome struct {
+	after   *server
+	wakes   []wake
+	answer  protocol.Answer
+	trailer protocol.Trailer
+	sum     sum // of answer and trailer
+}
+
+type wake struct {
+	*protocol.Wake
+	sum sum
+}
+
+func (w *World) guard(node int) string {
+	g := protocol.Guard{Life: "life", Conf: "conf"}
+	if w.Floors[node] > 0 {
+		g.Floor = uint64(micros(start)) + w.Floors[node]
 	}
-	return p.server(s)
+	return g.String()
 }
 
-func processID(process int) string { return fmt.Sprintf("%032x", 0xc0+process) }
-
-// clock is the time that the node tells.
-func (s *server) clock() int64 { return epoch + int64(s.ticks)*nodeTick.Microseconds() }
-
-// server returns the one object for the state of s.
-func (p *parts) server(s *server) *server {
-	text := relative(s.model.AppendState(nil, s.clock()), s.clock()/1000)
-	for process, deaf := range s.deaf {
-		if deaf {
-			text = append(text, byte(process))
-		}
+func (w *World) newServer(node int) *server {
+	n := nodemodel.New("life")
+	n.Set(keys.Guard(), nodemodel.Value{Text: w.guard(node)})
+	if w.Counters[node] > 0 {
+		n.SetScore(keys.Counters(), strconv.Itoa(protocol.Shard(name)), uint64(micros(start))+w.Counters[node])
 	}
-	s.sum = maphash.Bytes(p.seed, text)
-	if met, ok := p.servers[s.sum]; ok {
-		return met
+	if w.Kept > 0 && node < core.Majority(w.Nodes) {
+		n.Set(keys.Kept(name), nodemodel.Value{Text: "kept", Expires: micros(start.Add(w.Kept)) / 1000})
 	}
-	s.served = map[*message]*service{}
-	p.servers[s.sum] = s
-	return s
+	for p := range w.processes() {
+		n.Listen(clients[p], true)
+	}
+	return serverOf(n, 0)
 }
 
-var digits = regexp.MustCompile(`\d+`)
-
-// relative has the state of a node tell its times from now. They are the only numbers in
-// it that are as large as the epoch.
-func relative(state []byte, now int64) []byte {
-	return digits.ReplaceAllFunc(state, func(number []byte) []byte {
-		if ms, err := strconv.ParseInt(string(number), 10, 64); err == nil && ms >= epoch/1000 {
-			return strconv.AppendInt([]byte("@"), ms-now, 10)
-		}
-		return number
-	})
+func serverOf(n *nodemodel.Node, deaf uint8) *server {
+	return &server{n, deaf, sumOf(string(n.AppendState([]byte{deaf}, 0)))}
 }
 
-// serve has a node carry out a request.
-func (p *parts) serve(s *server, m *message) *service {
-	if did, known := s.served[m]; known {
-		return did
-	}
-	model := s.model.Clone()
-	reply := model.Apply(&protocol.Call{
-		Guard: conf.Guard(model.Life()), MaxTTL: conf.MaxTTL, Assign: times.Assign.Milliseconds(),
-		Life: times.Life.Milliseconds(), Ops: []protocol.Op{m.op},
-	}, s.clock())
-	did := &service{answer: p.message(content{op: m.op, answer: reply.Answers[0], age: m.age})}
-	for _, push := range model.TakePushes() {
-		push.Time = 0 // no clock leaps here, and the states are fewer
-		did.pushes = did.pushes.push(p.message(content{push: push}))
-	}
-	s.notice(m.op, did)
-	did.after = p.server(&server{model: model, deaf: s.deaf, ticks: s.ticks})
-	s.served[m] = did
-	return did
+// without returns the node after a process has died.
+func (s *server) without(process int) *server {
+	n := s.node.Clone()
+	n.Listen(clients[process], false)
+	return serverOf(n, s.deaf|1<<process)
 }
 
-// later returns the node a tick later.
-func (p *parts) later(s *server) *server {
-	if s.next == nil {
-		s.next = p.server(&server{model: s.model.Clone(), deaf: s.deaf, ticks: s.ticks + 1})
-	}
-	return s.next
+func newRequest(call *protocol.Call, op *protocol.Op) request {
+	r := request{call, op, sumOf(*op)}
+	r.sum.add(sumOf(call.Guard))
+	r.sum.add(sumOf(call.Trailed()))
+	return r
 }
 
-// unheard returns the node once it has noticed that a process does not listen any more.
-func (p *parts) unheard(s *server, process int) *server {
-	if s.without[process] == nil {
-		c := &server{model: s.model.Clone(), deaf: s.deaf, ticks: s.ticks}
-		c.model.Listen(processID(process), false)
-		c.deaf[process] = true
-		s.without[process] = p.server(c)
+// serve has a node carry out a request. If split, it does the SET, or what follows half.
+func (x *search) serve(s *state, node int, r request, split bool, half *outcome) *outcome {
+	key := s.servers[node].sum
+	key.add(r.sum)
+	key.add(sum(s.now))
+	if half != nil {
+		key.add(half.sum)
+	} else if split {
+		key.add(0)
 	}
-	return s.without[process]
+	o := x.outcomes[key]
+	if o == nil {
+		o = s.servers[node].do(micros(s.now), r, split, half)
+		x.outcomes[key] = o
+	}
+	s.servers[node] = o.after
+	for _, w := range o.wakes {
+		to := &s.wires[w.Client[0]-'0'][node]
+		to.wakes = appended(to.wakes, w)
+	}
+	return o
 }
 
-// notice notes what is remarkable about what a node does.
-func (s *server) notice(op protocol.Op, did *service) {
-	keys, now := protocol.Keyspace{}, s.clock()
-	_, held := s.model.Get(keys.Lease(name), now)
-	handed, _ := s.model.Field(keys.Waiters(name), "assigned")
-	lapses := !held && handed != "" && (op.Kind == protocol.Wait || op.Kind == protocol.Release)
-	did.add(handOverLapses, lapses)
-	for waiter, text := range s.model.Fields(keys.Waiters(name)) {
-		e, ok := protocol.ParseEntry(waiter, text)
-		other := ok && !strings.HasPrefix(handed, e.ID[:answer.StemDigits])
-		did.add(placesLapse, other && lapses && strings.Contains(handed, e.Client))
-		did.add(placeLapses, ok && !held && e.Deadline < now/1000)
+func (s *server) do(now int64, r request, split bool, half *outcome) *outcome {
+	n, o := s.node.Clone(), &outcome{}
+	switch {
+	case half != nil:
+		o.answer = n.FrameCount(r.call, *r.op, half.answer, now)
+	case split:
+		o.answer = n.FrameSet(r.call, *r.op, now)
+	default:
+		o.answer = n.Do(r.call, *r.op, now)
 	}
-	ticket, done := s.model.Score(keys.Line(name), op.Place.Waiter), did.answer.answer.Code == protocol.Done
-	did.add(changesTicket, op.Kind == protocol.Wait && ticket != 0 && op.Place.Ticket != 0 && ticket != op.Place.Ticket)
-	did.add(handsOver, len(did.pushes) > 0)
-	did.add(liftsCounter, op.Kind == protocol.Raise && done)
-	did.add(joins, op.Kind == protocol.Join && done)
-	_, rests := s.model.Field(keys.Waiters(name), "rest")
-	did.add(joinsAtRest, op.Kind == protocol.Join && done && rests && !held)
-	did.add(refusesToExtend, op.Kind == protocol.Extend && did.answer.answer.Code == protocol.Broken)
+	for _, w := range n.TakeWakes() {
+		o.wakes = append(o.wakes, wake{&w, sumOf(w)})
+	}
+	o.trailer, o.after, o.sum = n.Trailer(r.call, now), serverOf(n, s.deaf), sumOf(o.answer)
+	o.sum.add(sumOf(o.trailer))
+	return o
 }
+
+// operate has a node carry out an operator's command.
+func (x *search) operate(s *state, node int, op protocol.Op) protocol.Answer {
+	op.Name = name
+	return x.serve(s, node, newRequest(&protocol.Call{Keys: keys}, &op), false, nil).answer
+}
+
+// appended is append for a slice that states share.
+func appended[T any](s []T, v T) []T { return append(s[:len(s):len(s)], v) }

@@ -8,214 +8,141 @@ import (
 	"example.com/redlock/internal/protocol"
 )
 
-// World says how big a world is, and what may happen in it.
+const (
+	maxNodes     = 3
+	maxProcesses = 3
+	maxCallers   = 4
+
+	name = "name"
+	ttl  = 2 * time.Second
+	// start is when a world begins.
+	start = core.Instant(time.Second)
+)
+
+// World says who wants the name, what may go wrong, and which orders are visited.
 type World struct {
-	Nodes   int
-	Clients []Client
-	// Ticks is for how long anything may happen; then all is calm. A tick is the unit of
-	// all times, and the longest that a node is waited for.
-	Ticks int
-	// Faults is how much may go wrong meanwhile, and Of what kinds.
-	Faults int8
-	Of     Fault
-	// Late worlds begin when the first client holds the name, and the others stand in line.
-	Late bool
-	// Renew has holders extend, and join, what they have.
-	Renew bool
+	Nodes int
+	// Callers come in this order, each at any moment. They are sorted by their processes.
+	Callers []Caller
+	// Settled is how many have come before the search begins, each when all was quiet.
+	Settled int
+	// Cut has for each process the set of nodes that it cannot reach.
+	Cut [maxProcesses]uint8
+	// Tie has all processes read the same microsecond, so that tickets and proposals are equal.
+	Tie bool
+	// Counters and Floors are by how much those of each node are ahead of the time, if it has any.
+	Counters, Floors [maxNodes]uint64
+	// Kept is for how long a bare quorum keeps the name.
+	Kept time.Duration
+
+	// Faults is how many things go wrong at most, each at any moment. Of has their kinds.
+	Faults int
+	Of     []Kind
+	// Within is by when everybody has been served. Zero demands that no timer is needed.
+	Within time.Duration
+
+	// Split lets others come between the SET of a frame and its counting.
+	Split bool
+	// Prompt leaves out the orders in which anything comes between an answer and its arrival.
+	Prompt bool
+	// Detours, unless zero, leaves out the orders that depart more often from a fixed one.
+	Detours int8
 }
 
-// Client is one that waits, once.
-type Client struct {
-	Mode protocol.Mode
-	// Process is the index of the process that it belongs to.
+// Caller takes the name once, and releases it.
+type Caller struct {
 	Process int
-	// Cut are the nodes that it cannot reach, a bit for each.
-	Cut uint8
+	Mode    protocol.Mode
+	// Holds is how long it keeps the lease.
+	Holds time.Duration
+	// Tries has it give up if the name is held.
+	Tries bool
+	// Passes has it move the lease out in place of a release. The last caller takes it over.
+	Passes bool
+	// Dies ends its process as soon as it has settled.
+	Dies bool
 }
 
-// Fault is a kind of what may go wrong, or several.
-type Fault uint16
-
-// The faults.
-const (
-	// Delay: a message takes longer than others. Without it, what is asked arrives in the
-	// tick in which it was sent, in any order, and the answer, and what the node
-	// publishes, right after.
-	Delay Fault = 1 << iota
-	// Stray: a request is overtaken by what is sent after it, as on a connection that was
-	// cut, and nobody hears the answer. Double: that happens to a copy of it.
-	Stray
-	Double
-	// Loss: a request, an answer or what a node publishes gets lost.
-	Loss
-	// Crash: a process ends, or stands still for ever.
-	Crash
-	// Cancel: a client gives up.
-	Cancel
-	// Break: an operator breaks a lease, which can no longer be extended. Free: he frees
-	// the name at once.
-	Break
-	Free
-	// Freeze: a node stands still, for as long as it likes.
-	Freeze
-	anything = 1<<iota - 1
-)
-
-const (
-	maxNodes   = 3
-	maxClients = 4
-)
-
-// orders are those of three nodes: worlds that differ by them only are the same.
-var orders = [...][maxNodes]int{{0, 1, 2}, {1, 0, 2}, {0, 2, 1}, {2, 1, 0}, {1, 2, 0}, {2, 0, 1}}
-
-// orders returns how many there are of the world's nodes.
-func (w *World) orders() int { return []int{0, 1, 2, 6}[w.Nodes] }
-
-// patience is for how many ticks somebody may wait once all is calm: for each of the others
-// once until votes that are too few are given back. What went wrong may have left a lease
-// behind, and then it takes a heartbeat to find that it is over; votes are given back
-// meanwhile. Whatever went wrong besides may have the name then be handed to somebody who
-// does not hear of it.
-func (w *World) patience() int {
-	ticks := times.Patience * time.Duration(len(w.Clients)-1)
-	if w.Faults > 0 {
-		ticks = max(ticks, ttl+times.Beat+time.Duration(w.Faults-1)*(times.Assign+times.Beat))
+// giver returns the caller whose lease c takes over, or -1.
+func (w *World) giver(c int) int {
+	if c < len(w.Callers)-1 {
+		return -1
 	}
-	return int(ticks / tick)
+	return slices.IndexFunc(w.Callers, func(c Caller) bool { return c.Passes })
 }
 
-func (w *World) quorum() int { return core.Majority(w.Nodes) }
+func (w *World) processes() int { return w.Callers[len(w.Callers)-1].Process + 1 }
 
-// reaches reports whether what client i sends comes to node n.
-func (w *World) reaches(i, n int) bool { return w.Clients[i].Cut>>n&1 == 0 }
+func (w *World) reaches(process, node int) bool { return w.Cut[process]>>node&1 == 0 }
 
-// tick is the unit of time. The clocks of nodes run a little faster than it, so that
-// what ends in the same tick ends at the node first.
-const (
-	tick     = 333 * time.Millisecond
-	nodeTick = 336 * time.Millisecond
-	epoch    = int64(1_000_000_000)
-	name     = "n"
-)
+// micros is what the nodes' clocks show at now.
+func micros(now core.Instant) int64 { return now.Sub(0).Microseconds() + 9_000_000 }
 
-// The times of the protocol: those that are real ones in ticks, but for the TTL.
-var times = core.LineTimes{
-	Beat: 3 * tick, Share: 1, Life: 7 * tick, Assign: 5 * tick, AskAgain: tick, Patience: 2 * tick,
-	Reach: 6 * tick, Enough: tick,
-}
-
-const (
-	ttl      = 8 * tick
-	patience = 1 // for how many ticks a node is waited for
-)
-
-var (
-	drift = core.Drift{Rate: 0.01}
-	conf  = protocol.Conf{Epoch: 1, Protocol: protocol.ProtocolVersion, N: 3, Q: 2, MaxTTL: ttl.Milliseconds(), Members: "m"}
-)
-
-// state is a world at one moment. It can be copied.
+// state is a world at one moment. Copies share what it points to, so that is never changed.
 type state struct {
-	parts   *parts
-	nodes   [maxNodes]*server
-	clients [maxClients]*client
-	links   [maxClients][maxNodes]link
-	// astray are the requests that were overtaken, or doubled, and an operator's, by node.
-	astray [maxNodes]queue
-	paces  [maxNodes]pace
-	// left is how much may still go wrong.
-	left int8
-	claims
+	processes [maxProcesses]*process
+	servers   [maxNodes]*server
+	wires     [maxProcesses][maxNodes]wire
+	facts
 }
 
-// pace is how a node works.
-type pace uint8
-
-const (
-	steady pace = iota
-	stopped
-	catchingUp // it goes on, and takes what has come meanwhile before time passes
-)
-
-// link is what is on its way between a client and a node, each in order.
-type link struct{ requests, answers, pushes queue }
-
-// begin returns the world before anything has happened.
-func (p *parts) begin() state {
-	s := state{parts: p, left: p.world.Faults}
-	for n := range p.world.Nodes {
-		s.nodes[n] = p.newServer()
-	}
-	for i := range p.world.Clients {
-		s.clients[i] = p.newClient(i)
-	}
-	if p.world.Late {
-		for i := range p.world.Clients {
-			s.make(move{kind: begins, client: int8(i)})
-			s.settle()
-		}
-	}
-	return s
+// facts is the part of a state that no process and no node has.
+type facts struct {
+	now core.Instant
+	// highest is the largest token so far, and written the largest of a writer.
+	highest, written uint64
+	// broken has for each caller when its lease was broken, or zero.
+	broken [maxCallers]core.Instant
+	// behind has for each caller the set of those that stood in line when it came.
+	behind        [maxCallers]uint8
+	dead, stopped [maxProcesses]bool
+	came, faults  uint8
+	// freed tells that an operator has deleted a lease.
+	freed bool
 }
 
-// settle has all requests arrive.
-func (s *state) settle() {
-	for {
-		list := slices.DeleteFunc(s.moves(nil), func(m move) bool { return m.kind != arrives })
-		if len(list) == 0 {
-			return
-		}
-		s.make(list[0])
+// wire is what is under way between a process and a node, beside the flights of the process.
+type wire struct {
+	// answers belong to the first operations of those flights. half is the SET of the next.
+	answers []*outcome
+	half    *outcome
+	wakes   []wake
+	// stray was written to a connection that has broken. The node will still read it.
+	stray *request
+}
+
+func (w *wire) addTo(s *sum) {
+	s.add(sum(len(w.answers)))
+	for _, o := range w.answers {
+		s.add(o.sum)
+	}
+	for i := range w.wakes {
+		s.add(w.wakes[i].sum)
+	}
+	if w.half != nil {
+		s.add(w.half.sum)
+	}
+	if w.stray != nil {
+		s.add(w.stray.sum)
 	}
 }
 
-func (s *state) world() *World { return s.parts.world }
-
-// sum stands for all that decides what can happen next, whatever the order of the nodes.
-func (s *state) sum() uint64 {
-	w := s.world()
-	begin := mix(s.writer, s.reader)
-	begin = mix(begin, uint64(s.freed)<<8|uint64(s.left))
-	for i := range w.Clients {
-		begin = mix(begin, uint64(s.broken[i])<<16|uint64(s.before[i])<<8|uint64(i))
-	}
-	var nodes [maxNodes]uint64
-	for n := range w.Nodes {
-		nodes[n] = s.sumOf(n)
-	}
-	least := ^uint64(0)
-	for k, order := range orders[:w.orders()] {
-		var sorted [maxNodes]uint64
-		for n, at := range order {
-			sorted[at] = nodes[n]
-		}
-		if !slices.IsSorted(sorted[:w.Nodes]) {
-			continue // only nodes that are alike can stand in several orders
-		}
-		sum := begin
-		for _, part := range sorted[:w.Nodes] {
-			sum = mix(sum, part)
-		}
-		for _, c := range s.clients[:len(w.Clients)] {
-			sum = mix(sum, s.parts.twin(c, k).sum)
-		}
-		least = min(least, sum)
-	}
-	return least
-}
-
-// sumOf stands for node n, and what is on its way to and from it.
-func (s *state) sumOf(n int) uint64 {
-	w := s.world()
-	sum := s.astray[n].addTo(s.nodes[n].sum)
-	sum = mix(sum, uint64(s.paces[n]))
-	for i := range w.Clients {
-		l := &s.links[i][n]
-		sum = l.pushes.addTo(l.answers.addTo(l.requests.addTo(sum)))
-		if !w.reaches(i, n) {
-			sum = mix(sum, uint64(i))
+// sum stands for the state. If symmetric, it is the same when nodes change places.
+func (s *state) sum(w *World, symmetric bool) sum {
+	all := sumOf(s.facts)
+	nodes := make([]sum, w.Nodes, maxNodes)
+	for i, p := range s.processes[:w.processes()] {
+		all.add(p.rest)
+		for n := range nodes {
+			nodes[n].add(p.nodes[n] ^ s.servers[n].sum)
+			s.wires[i][n].addTo(&nodes[n])
 		}
 	}
-	return sum
+	if symmetric {
+		slices.Sort(nodes)
+	}
+	for _, node := range nodes {
+		all.add(node)
+	}
+	return all
 }

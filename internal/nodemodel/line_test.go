@@ -1,212 +1,210 @@
 package nodemodel
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 
 	"example.com/redlock/internal/protocol"
 )
 
-const (
-	waiterA, waiterB = "0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a", "0b0b0b0b0b0b0b0b0b0b0b0b0b0b0b0b"
-	clientA, clientB = "a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1", "b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1"
+// placeOf is the place of the lease id, whose client has the same name.
+func placeOf(id string, mode protocol.Mode) string {
+	return protocol.Place{Waiter: id[:protocol.WaiterDigits], Client: id, Mode: mode}.String()
+}
+
+var (
+	writerA, readerA = placeOf(idA, protocol.Exclusive), placeOf(idA, protocol.Shared)
+	writerB, readerB = placeOf(idB, protocol.Exclusive), placeOf(idB, protocol.Shared)
+	writerC, readerC = placeOf(idC, protocol.Exclusive), placeOf(idC, protocol.Shared)
 )
 
-// line is a node on which C holds x, and what is done to it.
+// line is a node with a clock, to which the clients A, B and C listen.
 type line struct {
-	t    *testing.T
-	node *Node
-	now  int64
+	*Node
+	t   *testing.T
+	now int64
 }
 
 func newLine(t *testing.T) *line {
-	n := New("r1")
-	n.Set(keys.Guard(), Value{Text: guard})
-	n.Listen(clientA, true)
-	l := &line{t, n, now}
-	l.want(protocol.Granted, protocol.Op{Kind: protocol.Acquire, ID: idC, TTL: 800})
+	t.Helper()
+	l := &line{introduced(t), t, now}
+	for _, client := range []string{idA, idB, idC} {
+		l.Listen(client, true)
+	}
 	return l
 }
 
-func (l *line) want(code protocol.Code, op protocol.Op) protocol.Answer {
+// want carries out op, which must be answered with code and wake exactly those places.
+func (l *line) want(code protocol.Code, op protocol.Op, woken ...string) protocol.Answer {
 	l.t.Helper()
-	c := call(op)
-	c.Assign, c.Life = 200, 500
-	a := l.node.Apply(c, l.now).Answers[0]
-	if a.Code != code {
-		l.t.Fatalf("%+v: got %+v, want %v", op, a, code)
+	a := l.Apply(call(op), l.now).Answers[0]
+	var got []string
+	for _, w := range l.TakeWakes() {
+		got = append(got, w.Place)
+	}
+	if a.Code != code || !slices.Equal(got, woken) || op.Kind == protocol.Release && a.Line != (len(got) > 0) {
+		l.t.Fatalf("answered %+v and woke %q, want %v and %q", a, got, code, woken)
 	}
 	return a
 }
 
-func waits(waiter, client, id string, mode protocol.Mode, beat uint64) protocol.Op {
-	return protocol.Op{Kind: protocol.Wait, ID: id, TTL: 800, Mode: mode, Place: protocol.Place{Waiter: waiter, Client: client, Beat: beat}}
+func exclusive(id string) protocol.Op {
+	return protocol.Op{Kind: protocol.Acquire, ID: id, Expires: nowMS + 300, Token: 50}
 }
-
-func release(id string) protocol.Op { return protocol.Op{Kind: protocol.Release, ID: id} }
 
 func shared(id string) protocol.Op {
-	return protocol.Op{Kind: protocol.Acquire, ID: id, TTL: 800, Mode: protocol.Shared}
+	op := exclusive(id)
+	op.Mode, op.Place = protocol.Shared, placeOf(id, protocol.Shared)
+	return op
 }
 
-func (l *line) wantPushed(ids ...string) {
-	l.t.Helper()
-	pushes := l.node.TakePushes()
-	for i, p := range pushes {
-		if i >= len(ids) || p.ID != ids[i] {
-			l.t.Fatalf("pushed %+v, want %v", pushes, ids)
-		}
-	}
-	if len(pushes) != len(ids) {
-		l.t.Fatalf("pushed %+v, want %v", pushes, ids)
-	}
+func enter(place string, ticket uint64) protocol.Op {
+	return protocol.Op{Kind: protocol.Enter, Place: place, Ticket: ticket}
 }
 
-// Who does not stand in line takes no name that others wait for, and one that they
-// wait for no longer.
-func TestAcquireDoesNotPassTheLine(t *testing.T) {
+func release(id, place string) protocol.Op {
+	return protocol.Op{Kind: protocol.Release, ID: id, Place: place}
+}
+
+func TestWritersAreWokenByTicket(t *testing.T) {
 	l := newLine(t)
-	l.want(protocol.Held, waits(waiterA, clientA, idA, protocol.Exclusive, 1))
-	l.node.Delete(leaseKey) // by somebody else, who hands nothing over
-	if a := l.want(protocol.Held, protocol.Op{Kind: protocol.Acquire, ID: idB, TTL: 800}); a.Holder != idA || a.HolderTicket == 0 {
-		t.Errorf("%+v", a)
+	if a := l.want(protocol.Turn, enter(writerA, 1)); !a.Lapsed {
+		t.Errorf("a new client: %+v", a)
 	}
-	l.wantPushed(idA)
-
-	l = newLine(t)
-	l.want(protocol.Held, waits(waiterA, clientA, idA, protocol.Exclusive, 1))
-	l.now += 501_000
-	l.node.Delete(leaseKey)
-	l.want(protocol.Granted, protocol.Op{Kind: protocol.Acquire, ID: idB, TTL: 800})
-	l.wantPushed()
+	l.want(protocol.Waiting, enter(writerB, 3), writerA)
+	if a := l.want(protocol.Granted, exclusive(idA)); !a.Line {
+		t.Errorf("the frame shows no line: %+v", a)
+	}
+	l.want(protocol.Held, enter(writerC, 2))
+	if a := l.want(protocol.Held, enter(writerB, 3)); a.Ahead != 1 || a.Lapsed || a.Counter != 50 {
+		t.Errorf("behind the holder and one waiter: %+v", a)
+	}
+	l.want(protocol.Done, release(idA, ""), writerA) // an undo keeps its turn
+	l.want(protocol.Absent, release(idA, ""))
+	l.want(protocol.Absent, release("", writerA), writerC)
+	l.want(protocol.Granted, exclusive(idC))
+	l.want(protocol.Held, release("", writerC))
+	l.want(protocol.Done, protocol.Op{Kind: protocol.Break, ID: idC, Now: true}, writerB)
 }
 
 func TestReadersDoNotPassAWriter(t *testing.T) {
 	l := newLine(t)
-	l.want(protocol.Done, release(idC))
+	l.want(protocol.Turn, enter(writerB, 2))
+	if a := l.want(protocol.Refused, shared(idA), writerB); !a.Line {
+		t.Errorf("%+v", a)
+	}
+	l.want(protocol.Turn, enter(readerA, 1))
+	l.want(protocol.Granted, shared(idA))
+	l.want(protocol.Held, enter(readerC, 3))
+	l.want(protocol.Refused, shared(idC))
+	l.want(protocol.Held, release("", writerB), readerA, readerC)
 	l.want(protocol.Granted, shared(idC))
-	l.want(protocol.Granted, shared(idB))
-	if a := l.want(protocol.Held, waits(waiterA, clientA, idA, protocol.Exclusive, 1)); a.Readers != 2 || a.Holder != protocol.SharedHolder {
-		t.Errorf("%+v", a)
-	}
-	l.want(protocol.Waiting, shared("dddddddddddddddddddddddddddddddd"))
-	l.want(protocol.Done, release(idC))
-	l.wantPushed()
-	l.want(protocol.Done, release(idB))
-	l.wantPushed(idA)
+	l.want(protocol.Held, enter(writerB, 4))
+	l.want(protocol.Done, release(idA, readerA))
+	l.want(protocol.Done, release(idC, readerC), writerB)
 }
 
-// A reader that has the name, and stands in line with the same attempt, is not handed it:
-// its lease would be cut short. It may have joined, or given back what it was handed for an
-// attempt before.
-func TestAReaderInLineKeepsWhatItHas(t *testing.T) {
-	for what, also := range map[string]protocol.Op{
-		"joined":    {Kind: protocol.Join, ID: idA, Mode: protocol.Shared, TTL: 800, Token: 7},
-		"gave back": {Kind: protocol.Release, ID: idB, NewID: idA, Mode: protocol.Shared, Place: protocol.Place{Waiter: waiterA, Client: clientA, Beat: 2}},
-	} {
+func TestAClientThatDoesNotListenIsDropped(t *testing.T) {
+	l := newLine(t)
+	l.want(protocol.Granted, exclusive(idA))
+	l.want(protocol.Held, enter(writerB, 1))
+	l.want(protocol.Held, enter(writerC, 2))
+	l.want(protocol.Held, enter(readerB, 3))
+	l.SetScore(keys.Line("x"), "no place", 0)
+	l.Listen(idB, false)
+	l.want(protocol.Done, release(idA, ""), writerC)
+	if r := l.Line(protocol.Line{Keys: keys, Name: "x", Most: 5}, now); r.Waiting != 1 || len(r.First) != 1 || r.First[0].Ticket != 2 {
+		t.Errorf("%+v", r)
+	}
+	if a := l.want(protocol.Turn, enter(writerB, 1)); !a.Lapsed {
+		t.Errorf("%+v", a)
+	}
+}
+
+func TestAClientLapses(t *testing.T) {
+	for _, step := range []int64{protocol.LineLife, -protocol.ClockSlack} {
 		l := newLine(t)
-		l.want(protocol.Held, waits(waiterA, clientA, idA, protocol.Shared, 1))
-		l.node.Delete(leaseKey)
-		if also.Kind == protocol.Release {
-			l.want(protocol.Granted, waits(waiterA, clientA, idA, protocol.Shared, 1))
-			l.want(protocol.Held, also)
-		} else {
-			l.want(protocol.Done, also)
-		}
-		end := l.node.Scores(keys.Readers("x"))[idA]
-		l.want(protocol.Granted, waits(waiterB, clientA, idC, protocol.Shared, 1))
-		l.wantPushed()
-		if now := l.node.Scores(keys.Readers("x"))[idA]; now != end {
-			t.Errorf("%s: the lease ends %d ms sooner", what, end-now)
-		}
-		if l.node.Score(keys.Line("x"), waiterA) != 0 {
-			t.Errorf("%s: it stands in line for what it has", what)
+		l.want(protocol.Turn, enter(writerA, 1))
+		l.now += step * 1000
+		l.want(protocol.Waiting, enter(writerB, 2), writerA)
+		l.now += step * 10
+		l.want(protocol.Turn, enter(writerB, 2))
+		l.now += (protocol.LineLife + 1) * 1000
+		frame := exclusive(idC)
+		frame.Expires = l.now/1000 + 1000
+		if a := l.want(protocol.Granted, frame); a.Line {
+			t.Error("the line has not expired")
 		}
 	}
 }
 
-// Who gives back what came for a dead attempt keeps its turn, unless it yields that.
-func TestWhoGivesBackKeepsItsTurn(t *testing.T) {
-	for _, yields := range []bool{false, true} {
-		l := newLine(t)
-		l.want(protocol.Held, waits(waiterA, clientA, idA, protocol.Exclusive, 1))
-		l.want(protocol.Held, waits(waiterB, clientA, idB, protocol.Exclusive, 1))
-		l.want(protocol.Done, release(idC))
-		l.wantPushed(idA)
-		back := release(idA)
-		back.NewID, back.Yield, back.Place = idC, yields, protocol.Place{Waiter: waiterA, Client: clientA, Ticket: 1, Beat: 2}
-		l.want(protocol.Done, back)
-		l.wantPushed(map[bool]string{false: idC, true: idB}[yields])
-	}
-}
-
-// A name that rests is for nobody who waits; who stands in line alone gets it then.
-func TestRest(t *testing.T) {
+func TestAKeptNameWakesNobody(t *testing.T) {
 	l := newLine(t)
-	back := release(idC)
-	back.NewID, back.Rest, back.Place = idA, 100, protocol.Place{Waiter: waiterA, Client: clientA, Beat: 1}
-	l.want(protocol.Done, back)
-	l.want(protocol.Waiting, waits(waiterB, clientA, idB, protocol.Exclusive, 1))
-	l.want(protocol.Waiting, protocol.Op{Kind: protocol.Acquire, ID: idC, TTL: 800})
-	l.wantPushed()
-	l.now += 101_000
-	l.want(protocol.Held, waits(waiterB, clientA, idB, protocol.Exclusive, 2))
-	l.wantPushed(idA)
-}
-
-// A clock that went back does not let a name rest for as long as it jumped.
-func TestRestWhenTheClockGoesBack(t *testing.T) {
-	l := newLine(t)
-	back := release(idC)
-	back.NewID, back.Rest, back.Place = idA, 100, protocol.Place{Waiter: waiterA, Client: clientA, Beat: 1}
-	l.want(protocol.Done, back)
-	l.now -= 3600_000_000
-	l.want(protocol.Held, waits(waiterB, clientA, idB, protocol.Exclusive, 1))
-	l.wantPushed(idA)
-}
-
-// What a node cannot number it hands to nobody, and nobody loses a place.
-func TestCountersUsedUpInLine(t *testing.T) {
-	l := newLine(t)
-	l.want(protocol.Held, waits(waiterA, clientA, idA, protocol.Exclusive, 1))
-	l.node.SetField(keys.Tokens(), shard, format(protocol.MaxExact-1))
-	l.want(protocol.Done, release(idC))
-	l.wantPushed()
-	l.node.SetField(keys.Tokens(), shard, "5")
-	if a := l.want(protocol.Granted, waits(waiterA, clientA, idA, protocol.Exclusive, 2)); a.Ticket == 0 {
+	l.Set(keys.Kept("x"), Value{Text: "k", Expires: nowMS + 9000})
+	if a := l.want(protocol.Held, enter(writerB, 1)); a.Holder != protocol.KeptHolder || a.Remaining != 9000 {
 		t.Errorf("%+v", a)
 	}
-}
-
-func TestNumbersOfALine(t *testing.T) {
-	l := newLine(t)
-	op := waits(waiterA, clientA, idA, protocol.Exclusive, protocol.MaxExact)
-	l.want(protocol.Failed, op)
-	op.Place.Beat, op.Place.Ticket = 1, protocol.MaxExact
-	l.want(protocol.Failed, op)
-	back := release(idC)
-	back.NewID, back.Rest, back.Place = idA, -1, protocol.Place{Waiter: waiterA, Client: clientA, Beat: 1}
-	l.want(protocol.Failed, back)
-	l.want(protocol.Held, protocol.Op{Kind: protocol.Inspect})
-	// No ticket is too large to come behind.
-	op.Place.Ticket = protocol.MaxExact - 1
-	l.want(protocol.Held, op)
-	if a := l.want(protocol.Held, waits(waiterB, clientA, idB, protocol.Exclusive, 1)); a.Ticket != protocol.MaxExact-1 {
+	if a := l.want(protocol.Granted, exclusive(idA)); !a.Kept {
 		t.Errorf("%+v", a)
 	}
+	l.want(protocol.Done, release(idA, ""))
 }
 
 func TestLineOfAnotherType(t *testing.T) {
 	l := newLine(t)
-	l.node.Set(keys.Waiters("x"), Value{Text: "no hash"})
-	for _, op := range []protocol.Op{release(idC), waits(waiterA, clientA, idA, protocol.Exclusive, 1), {Kind: protocol.Acquire, ID: idA, TTL: 800}} {
-		l.want(protocol.WrongType, op)
+	l.Set(keys.Line("x"), Value{Text: "else"})
+	l.want(protocol.Granted, exclusive(idA))
+	l.want(protocol.Done, release(idA, writerA))
+	l.want(protocol.WrongType, enter(writerA, 1))
+}
+
+func TestALongLineKeepsItsOrder(t *testing.T) {
+	const waiters = 5000
+	place := func(i uint64) string {
+		return protocol.Place{Waiter: fmt.Sprintf("%024x", waiters-i), Client: idB}.String()
 	}
-	l.want(protocol.Done, protocol.Op{Kind: protocol.Extend, ID: idC, TTL: 900})
-	l.want(protocol.WrongType, protocol.Op{Kind: protocol.Extend, ID: idA, TTL: 900}) // who held, waited with which ticket?
-	l.node.Delete(keys.Waiters("x"))
-	l.want(protocol.Done, release(idC))
+	l := newLine(t)
+	l.want(protocol.Granted, exclusive(idA))
+	for i := range uint64(2 * waiters) {
+		ticket := i * 7 % waiters
+		l.want(protocol.Held, enter(place(ticket), ticket))
+	}
+	l.want(protocol.Done, release(idA, ""), place(0))
+	for i := range uint64(waiters - 1) {
+		l.want(protocol.Absent, release("", place(i)), place(i+1))
+	}
+}
+
+func TestASharedNameEndsWithItsLastReader(t *testing.T) {
+	l := newLine(t)
+	wantReaders := func(readers int, remaining int64) {
+		t.Helper()
+		if a := l.want(protocol.Held, release("", "")); a.Readers != readers || a.Remaining != remaining {
+			t.Fatalf("%+v, want %d readers for %d ms", a, readers, remaining)
+		}
+	}
 	l.want(protocol.Granted, shared(idA))
-	l.node.Set(keys.Readers("x"), Value{Text: "no zset"})
-	l.want(protocol.WrongType, release(idA))
-	l.want(protocol.WrongType, protocol.Op{Kind: protocol.Inspect})
+	l.want(protocol.Granted, shared(idB))
+	l.want(protocol.Done, protocol.Op{Kind: protocol.Extend, ID: idB, TTL: 900})
+	l.want(protocol.Granted, protocol.Op{Kind: protocol.Replace, ID: idB, NewID: idC, Expires: nowMS + 100})
+	wantReaders(2, 900)
+	l.now += 400_000
+	wantReaders(1, 500)
+	l.want(protocol.Held, protocol.Op{Kind: protocol.Extend, ID: idA, TTL: 900})
+	l.now -= 60e6
+	wantReaders(2, maxTTL)
+	l.want(protocol.Done, release(idA, ""))
+	l.want(protocol.Done, release(idC, ""))
+	l.want(protocol.Absent, release("", ""))
+}
+
+func TestReadersOfProtocol1(t *testing.T) {
+	l := newLine(t)
+	l.Set(leaseKey, Value{Text: protocol.FormerShared, Expires: nowMS + 300})
+	l.SetScore(keys.FormerReaders("x"), idA, uint64(nowMS+300))
+	l.want(protocol.Held, protocol.Op{Kind: protocol.Extend, ID: idA, TTL: 900})
+	l.want(protocol.Held, enter(readerB, 1))
+	l.want(protocol.Done, protocol.Op{Kind: protocol.Break, ID: protocol.FormerShared})
+	l.want(protocol.Done, release(idA, ""), readerB)
 }

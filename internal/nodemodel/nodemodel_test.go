@@ -17,13 +17,13 @@ const (
 	now    = int64(1785000000_000_000) // µs
 	nowMS  = now / 1000
 	maxTTL = 1000 // ms
-	limit  = uint64(now + protocol.ClockSlack*1000)
+
 )
 
 var (
 	keys     = protocol.Keyspace{Namespace: "redlock"}
-	conf     = protocol.Conf{Epoch: 1, Protocol: 1, N: 3, Q: 2, MaxTTL: maxTTL, Members: "m"}
-	guard    = conf.Guard("r1")
+	conf     = protocol.Conf{Epoch: 1, Protocol: protocol.Version, N: 3, Q: 2, MaxTTL: maxTTL, Members: "m"}
+	ourGuard = protocol.Guard{Life: New("r1").Life(), Conf: conf.String()}.String()
 	leaseKey = keys.Lease("x")
 	shard    = format(uint64(protocol.Shard("x")))
 )
@@ -34,7 +34,7 @@ func call(ops ...protocol.Op) *protocol.Call {
 			ops[i].Name = "x"
 		}
 	}
-	return &protocol.Call{Keys: keys, Guard: guard, MaxTTL: maxTTL, Ops: ops}
+	return &protocol.Call{Keys: keys, Guard: ourGuard, MaxTTL: maxTTL, Ops: ops}
 }
 
 // state is a node's data in a form to compare: the lease of x with its
@@ -45,19 +45,20 @@ func state(n *Node) string {
 	if ok {
 		text = fmt.Sprintf("%s %d", v.Text, v.left(now))
 	}
-	counter, _ := n.Field(keys.Tokens(), shard)
-	return strings.NewReplacer(idA, "A", idB, "B", idC, "C", fmt.Sprint(limit), "limit").Replace(text + " F" + counter)
+	counter := strings.TrimPrefix(format(n.Score(keys.Counters(), shard)), "0")
+	return strings.NewReplacer(idA, "A", idB, "B", idC, "C").Replace(text + " F" + counter)
 }
 
 // The rules, one line each: what is stored for x, the operation, the answer,
 // what is stored then. A, B and C stand for attempt ids.
 func TestRules(t *testing.T) {
-	acquire := protocol.Op{Kind: protocol.Acquire, ID: idA, TTL: 300, Proposal: 50}
+	acquire := protocol.Op{Kind: protocol.Acquire, ID: idA, Expires: nowMS + 300, Token: 50}
 	with := func(op protocol.Op, change func(*protocol.Op)) protocol.Op { change(&op); return op }
+	late := func(op *protocol.Op) { op.Expires = nowMS - 1 }
 	extend := protocol.Op{Kind: protocol.Extend, ID: idA, TTL: 300}
-	join := protocol.Op{Kind: protocol.Join, ID: idA, TTL: 300, Token: 50, Owner: "o p"}
-	raise := protocol.Op{Kind: protocol.Raise, ID: idA, Stored: 7, Token: 50}
-	replace := protocol.Op{Kind: protocol.Replace, ID: idA, NewID: idC, TTL: 300, Proposal: 50}
+	join := protocol.Op{Kind: protocol.Join, ID: idA, Expires: nowMS + 300, Token: 50, Owner: "o p"}
+	raise := protocol.Op{Kind: protocol.Raise, ID: idA, Token: 50}
+	replace := protocol.Op{Kind: protocol.Replace, ID: idA, NewID: idC, Expires: nowMS + 300, Token: 50}
 	release := protocol.Op{Kind: protocol.Release, ID: idA}
 	breaks := protocol.Op{Kind: protocol.Break, ID: idA}
 	breakNow := protocol.Op{Kind: protocol.Break, ID: idA, Now: true}
@@ -71,28 +72,21 @@ func TestRules(t *testing.T) {
 		answer string
 		after  string
 	}{
-		{"blank", "", "", acquire, "granted 50", "A:50 300 F50"},
-		{"the proposal was given out", "", "70", acquire, "granted 71", "A:71 300 F71"},
-		{"a proposal ahead of the clock is clamped", "", "", with(acquire, func(op *protocol.Op) { op.Proposal = 1 << 52 }), "granted limit", "A:limit 300 Flimit"},
-		{"the counter may lead the clock", "", "8999999999999999", acquire, "granted 9000000000000000", "A:9000000000000000 300 F9000000000000000"},
-		{"a counter that is used up", "", "9007199254740991", acquire, "bad", "- F9007199254740991"},
-		{"owner label", "", "", with(acquire, func(op *protocol.Op) { op.Owner = "o p" }), "granted 50", "A:50 o p 300 F50"},
-		{"own lease: its number, its time raised", "A:7 100", "7", acquire, "granted 7", "A:7 300 F50"},
-		{"own lease: never shortened", "A:7 500", "7", acquire, "granted 7", "A:7 500 F50"},
-		{"held", "B:7 o p 100", "7", acquire, "held 50 100 B o p", "B:7 o p 100 F50"},
-		{"broken, even by its owner", "~broken A:7 o 100", "7", acquire, "broken 50 100 A o", "~broken A:7 o 100 F50"},
-		{"foreign: not touched", "else -1", "", acquire, "foreign 50 -1", "else -1 F50"},
-		{"more time than a lease has is cut", "B:7 1251", "", acquire, "held 50 1000 B", "B:7 1000 F50"},
-		{"a little more is not", "B:7 1250", "", acquire, "held 50 1250 B", "B:7 1250 F50"},
-		{"no end is cut", "~broken B:7 -1", "", acquire, "broken 50 1000 B", "~broken B:7 1000 F50"},
-		{"stale", "", "", with(acquire, func(op *protocol.Op) { op.NotAfter = now - 1 }), "stale", "- F"},
-		{"just in time", "", "", with(acquire, func(op *protocol.Op) { op.NotAfter = now }), "granted 50", "A:50 300 F50"},
-		{"no ttl", "", "", with(acquire, func(op *protocol.Op) { op.TTL = 0 }), "bad", "- F"},
-		{"a number too large", "", "", with(acquire, func(op *protocol.Op) { op.Proposal = protocol.MaxExact }), "bad", "- F"},
-		{"a counter behind what was seen", "", "70", with(acquire, func(op *protocol.Op) { op.Seen = 71 }), "went back", "- F70"},
-		{"a counter as it was seen", "", "70", with(acquire, func(op *protocol.Op) { op.Seen = 70 }), "granted 71", "A:71 300 F71"},
-		{"a raise of a counter behind what was seen", "A:7 100", "7", with(raise, func(op *protocol.Op) { op.Seen = 9 }), "went back", "A:7 100 F7"},
-		{"a counter that is none", "", "0x10", acquire, "bad", "- F0x10"},
+		{"blank", "", "", acquire, "granted", "A:50 300 F50"},
+		{"the number was given out", "", "70", acquire, "granted after 70", "A:50 300 F70"},
+		{"a counter that is used up", "", "9007199254740991", acquire, "bad", "A:50 300 F9007199254740991"},
+		{"owner label", "", "", with(acquire, func(op *protocol.Op) { op.Owner = "o p" }), "granted", "A:50 o p 300 F50"},
+		{"own lease", "A:7 100", "7", acquire, "refused after 7", "A:7 100 F50"},
+		{"held", "B:7 o p 100", "7", acquire, "refused after 7", "B:7 o p 100 F50"},
+		{"foreign: not touched", "else -1", "", acquire, "refused", "else -1 F50"},
+		{"read late", "", "", with(acquire, late), "stale", "- F50"},
+		{"no end", "", "", with(acquire, func(op *protocol.Op) { op.Expires = 0 }), "bad", "- F50"},
+
+		{"a reader", "", "7", shared(idA), "granted after 7", "~readers 300 F50"},
+		{"a reader that is read late", "", "", with(shared(idA), late), "stale", "- F"},
+		{"a reader and a writer", "B:7 100", "", shared(idA), "refused", "B:7 100 F50"},
+		{"a reader and broken readers", "~broken ~readers 100", "", shared(idA), "refused", "~broken ~readers 100 F50"},
+		{"a reader and those of protocol 1", "~shared 100", "", shared(idA), "refused", "~shared 100 F50"},
 
 		{"extend", "A:7 o 100", "", extend, "done", "A:7 o 300 F"},
 		{"extend never shortens", "A:7 500", "", extend, "done", "A:7 500 F"},
@@ -100,26 +94,33 @@ func TestRules(t *testing.T) {
 		{"extend of a broken lease", "~broken A:7 100", "9", extend, "broken 7 100 A", "~broken A:7 100 F9"},
 		{"extend of another's", "B:7 100", "9", extend, "held 7 100 B", "B:7 100 F9"},
 
-		{"join", "", "7", join, "done", "A:50 o p 300 F50"},
-		{"join does not lower the counter", "", "70", join, "done", "A:50 o p 300 F70"},
+		{"join", "", "7", join, "done after 7", "A:50 o p 300 F50"},
+		{"join does not lower the counter", "", "70", join, "done after 70", "A:50 o p 300 F70"},
 		{"join of the own lease", "A:7 100", "", join, "done", "A:7 300 F50"},
-		{"join where another is", "B:7 100", "", join, "held 50 100 B", "B:7 100 F50"},
+		{"join never shortens", "A:7 500", "", join, "done", "A:7 500 F50"},
+		{"join where another is", "B:7 100", "", join, "held 7 100 B", "B:7 100 F"},
+		{"a late join", "", "", with(join, late), "stale", "- F"},
+		{"join with a counter that is used up", "", "9007199254740991", join, "bad", "- F9007199254740991"},
 
-		{"raise", "A:7 100", "7", raise, "done", "A:7 100 F50"},
-		{"raise of another grant", "A:8 100", "8", raise, "held 50 100 A", "A:8 100 F50"},
-		{"raise of another's", "B:7 100", "7", raise, "held 50 100 B", "B:7 100 F50"},
-		{"raise of none", "", "", raise, "absent", "- F50"},
+		{"raise", "A:7 o 100", "7", raise, "done after 7", "A:50 o 100 F50"},
+		{"raise of a broken lease", "~broken A:7 100", "7", raise, "broken 7 100 A", "~broken A:7 100 F7"},
+		{"raise of another's", "B:7 100", "7", raise, "held 7 100 B", "B:7 100 F7"},
+		{"raise of none", "", "", raise, "absent", "- F"},
 
-		{"replace", "A:7 o 100", "7", replace, "granted 50", "C:50 300 F50"},
-		{"replace keeps the time", "A:7 500", "7", replace, "granted 50", "C:50 500 F50"},
-		{"replace again", "C:50 100", "50", replace, "granted 50", "C:50 300 F51"},
-		{"replace of another's", "B:7 100", "7", replace, "held 50 100 B", "B:7 100 F50"},
-		{"replace of a broken lease", "~broken A:7 100", "", replace, "broken 50 100 A", "~broken A:7 100 F50"},
+		{"replace", "A:7 o 100", "7", replace, "granted after 7", "C:50 300 F50"},
+		{"replace keeps the time", "A:7 500", "7", replace, "granted after 7", "C:50 500 F50"},
+		{"replace again", "C:50 100", "50", replace, "granted after 50", "C:50 300 F50"},
+		{"replace of another's", "B:7 100", "7", replace, "held 7 100 B", "B:7 100 F7"},
+		{"replace of a broken lease", "~broken A:7 100", "", replace, "broken 7 100 A", "~broken A:7 100 F"},
+		{"a late replace", "A:7 100", "", with(replace, late), "stale", "A:7 100 F"},
 
 		{"release", "A:7 o 100", "", release, "done", "- F"},
 		{"release of a broken lease", "~broken A:7 100", "", release, "done", "- F"},
 		{"release of none", "", "", release, "absent", "- F"},
-		{"release of another's cuts nothing", "B:7 -1", "", release, "held 7 -1 B", "B:7 -1 F"},
+		{"more time than a lease has is cut", "B:7 1251", "", release, "held 7 1000 B", "B:7 1000 F"},
+		{"a little more is not", "B:7 1250", "", release, "held 7 1250 B", "B:7 1250 F"},
+		{"no end is cut", "~broken B:7 -1", "", release, "broken 7 1000 B", "~broken B:7 1000 F"},
+		{"a foreign value is not", "else -1", "", release, "foreign 0 -1", "else -1 F"},
 
 		{"break", "A:7 o 100", "", breaks, "done", "~broken A:7 o 100 F"},
 		{"break of a lease without end", "A:7 -1", "", breaks, "done", "~broken A:7 1000 F"},
@@ -144,8 +145,8 @@ func TestRules(t *testing.T) {
 			}
 			n.Set(leaseKey, v)
 		}
-		if test.f != "" {
-			n.SetField(keys.Tokens(), shard, test.f)
+		if counter, ok := protocol.ParseNumber(test.f); ok {
+			n.SetScore(keys.Counters(), shard, counter)
 		}
 		a := n.Apply(call(test.op), now).Answers[0]
 		if got := describe(a); got != test.answer {
@@ -160,7 +161,7 @@ func TestRules(t *testing.T) {
 func introduced(t *testing.T) *Node {
 	t.Helper()
 	n := New("r1")
-	if h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Intent: protocol.Declare}, now); h.Standing != protocol.StandingNew || h.Guard != guard {
+	if h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Intent: protocol.Declare}, now); h.Standing != protocol.StandingNew || h.Guard != ourGuard {
 		t.Fatalf("%+v", h)
 	}
 	return n
@@ -172,9 +173,10 @@ func expand(text string) string {
 
 func describe(a protocol.Answer) string {
 	text := a.Code.String()
+	if a.Counter > 0 {
+		text += fmt.Sprintf(" after %d", a.Counter)
+	}
 	switch a.Code {
-	case protocol.Granted:
-		text += fmt.Sprintf(" %d", a.Token)
 	case protocol.Failed:
 		return "bad"
 	case protocol.Held, protocol.Broken:
@@ -182,7 +184,7 @@ func describe(a protocol.Answer) string {
 	case protocol.Foreign:
 		text += fmt.Sprintf(" %d %d", a.Token, a.Remaining)
 	}
-	return strings.NewReplacer(idA, "A", idB, "B", idC, "C", fmt.Sprint(limit), "limit").Replace(text)
+	return strings.NewReplacer(idA, "A", idB, "B", idC, "C").Replace(text)
 }
 
 func TestValuesThatAreOurs(t *testing.T) {
@@ -198,14 +200,13 @@ func TestValuesThatAreOurs(t *testing.T) {
 	}
 }
 
-func TestNoGuardNoGrant(t *testing.T) {
-	kinds := []protocol.Kind{protocol.Acquire, protocol.Extend, protocol.Join, protocol.Raise, protocol.Replace, protocol.Release, protocol.Break, protocol.Inspect}
+func TestScriptsNeedTheGuard(t *testing.T) {
+	kinds := []protocol.Kind{protocol.Enter, protocol.Extend, protocol.Join, protocol.Raise, protocol.Replace, protocol.Release, protocol.Break, protocol.Inspect}
 	for name, spoil := range map[string]func(*Node, *protocol.Call){
-		"blank":           func(n *Node, _ *protocol.Call) { n.Flush() },
-		"another process": func(n *Node, _ *protocol.Call) { n.Restart("r2", true) },
-		"a longer run id": func(n *Node, _ *protocol.Call) { n.Restart("r11", true) },
-		"another conf":    func(_ *Node, c *protocol.Call) { c.Guard += "x" },
-		"nothing wanted":  func(n *Node, c *protocol.Call) { n.Flush(); c.Guard = "" },
+		"blank":          func(n *Node, _ *protocol.Call) { n.Flush() },
+		"another life":   func(n *Node, _ *protocol.Call) { n.Set(keys.Guard(), Value{Text: "x" + ourGuard}) },
+		"another conf":   func(_ *Node, c *protocol.Call) { c.Guard += "x" },
+		"nothing wanted": func(n *Node, c *protocol.Call) { n.Flush(); c.Guard = "" },
 		"no process": func(n *Node, c *protocol.Call) {
 			n.Restart("", true)
 			n.Set(keys.Guard(), Value{Text: "|x"})
@@ -215,7 +216,7 @@ func TestNoGuardNoGrant(t *testing.T) {
 		for _, kind := range kinds {
 			n := introduced(t)
 			n.Set(leaseKey, Value{Text: idA + ":7", Expires: nowMS + 100})
-			c := call(protocol.Op{Kind: kind, ID: idA, NewID: idC, TTL: 300, Stored: 7, Token: 50})
+			c := call(protocol.Op{Kind: kind, ID: idA, NewID: idC, TTL: 300, Expires: nowMS + 300, Token: 50})
 			spoil(n, c)
 			before := n.AppendState(nil, now)
 			r := n.Apply(c, now)
@@ -229,40 +230,56 @@ func TestNoGuardNoGrant(t *testing.T) {
 	}
 }
 
-// Tokens of one call differ, and what failed does not lower them.
-func TestCountersOfACall(t *testing.T) {
+func TestOnlyTheRightGuardCuts(t *testing.T) {
 	n := introduced(t)
-	n.SetField(keys.Tokens(), protocol.FloorField, "100")
-	a := n.Apply(call(
-		protocol.Op{Kind: protocol.Acquire, ID: idA, TTL: 300},
-		protocol.Op{Kind: protocol.Release, ID: idA},
-		protocol.Op{Kind: protocol.Acquire, ID: idB, TTL: 300},
-		protocol.Op{Kind: protocol.Raise, ID: idB, Stored: 102, Token: 200},
-		protocol.Op{Kind: protocol.Acquire, ID: idC, TTL: 300},
-	), now).Answers
-	if a[0].Token != 101 || a[2].Token != 102 || a[3].Code != protocol.Done || a[4].Code != protocol.Held || a[4].Token != 201 {
+	n.Set(leaseKey, Value{Text: idB + ":7", Expires: nowMS + 5000})
+	c := call(release(idA, ""))
+	c.Guard += "x"
+	if a := n.Apply(c, now).Answers[0]; a.Remaining != 5000 {
 		t.Errorf("%+v", a)
 	}
-	if f, _ := n.Field(keys.Tokens(), shard); f != "201" {
-		t.Errorf("counter %s", f)
+}
+
+func TestTrailer(t *testing.T) {
+	n := introduced(t)
+	n.Restart("r2", true)
+	c := call(exclusive(idA))
+	if got := n.Apply(c, now).Trailer; got != (protocol.Trailer{Time: now, Guard: ourGuard, Life: n.Life()}) {
+		t.Errorf("%+v", got)
+	}
+	c.Durable = true
+	for _, logs := range []bool{false, true} {
+		n.SetLog(logs)
+		if got := n.Trailer(c, now); (got.Life != "") != logs {
+			t.Errorf("logs %v: %+v", logs, got)
+		}
+	}
+	if got := n.Apply(call(release(idA, "")), now).Trailer; got != (protocol.Trailer{}) {
+		t.Errorf("behind a release: %+v", got)
+	}
+}
+
+func TestAnotherFrameBetweenSetAndCount(t *testing.T) {
+	n, c := introduced(t), call(exclusive(idA), exclusive(idB))
+	set := n.FrameSet(c, c.Ops[0], now)
+	b := describe(n.Do(c, c.Ops[1], now))
+	if a := describe(n.FrameCount(c, c.Ops[0], set, now)); a != "granted after 50" || b != "refused" {
+		t.Errorf("%s, and between: %s", a, b)
 	}
 }
 
 func TestWrongTypes(t *testing.T) {
-	n := introduced(t)
-	n.SetField(leaseKey, "a", "b")
-	for kind := protocol.Acquire; kind <= protocol.Inspect; kind++ {
-		a := n.Apply(call(protocol.Op{Kind: kind, ID: idA, NewID: idC, TTL: 300, Stored: 7}), now).Answers[0]
-		if a.Code != protocol.WrongType {
-			t.Errorf("kind %d: %+v", kind, a)
-		}
+	l := newLine(t)
+	l.SetField(leaseKey, "a", "b")
+	l.want(protocol.Refused, exclusive(idA))
+	l.want(protocol.Refused, shared(idA))
+	for kind := protocol.Extend; kind <= protocol.Enter; kind++ {
+		l.want(protocol.WrongType, protocol.Op{Kind: kind, ID: idA, NewID: idC, TTL: 300, Expires: nowMS + 300, Place: writerA})
 	}
-	n.Delete(leaseKey)
-	n.Set(keys.Tokens(), Value{Text: "x"})
-	a := n.Apply(call(protocol.Op{Kind: protocol.Acquire, ID: idA, TTL: 300}, protocol.Op{Kind: protocol.Inspect}), now).Answers
-	if a[0].Code != protocol.Failed || a[1].Code != protocol.Absent {
-		t.Errorf("%+v", a)
-	}
+	l.Delete(leaseKey)
+	l.Set(keys.Counters(), Value{Text: "x"})
+	l.want(protocol.Failed, exclusive(idA))
+	l.want(protocol.Done, release(idA, writerA))
 }
 
 func TestExpiry(t *testing.T) {
@@ -281,12 +298,12 @@ func TestExpiry(t *testing.T) {
 
 func TestCloneAndState(t *testing.T) {
 	n := introduced(t)
-	n.Apply(call(protocol.Op{Kind: protocol.Acquire, ID: idA, TTL: 300}), now)
+	n.Apply(call(exclusive(idA)), now)
 	c := n.Clone()
 	if !bytes.Equal(n.AppendState(nil, now), c.AppendState(nil, now)) {
 		t.Error("a clone differs")
 	}
-	c.Apply(call(protocol.Op{Kind: protocol.Acquire, ID: idB, TTL: 300, Name: "y"}), now)
+	c.Apply(call(protocol.Op{Kind: protocol.Acquire, ID: idB, Expires: nowMS + 300, Name: "y"}), now)
 	c.Restart("r2", true)
 	if bytes.Equal(n.AppendState(nil, now), c.AppendState(nil, now)) {
 		t.Error("different nodes look the same")
@@ -296,7 +313,7 @@ func TestCloneAndState(t *testing.T) {
 	}
 	// Only remaining times count, and what has expired does not.
 	late := introduced(t)
-	late.Apply(call(protocol.Op{Kind: protocol.Acquire, ID: idA, TTL: 300}), now+5000)
+	late.Apply(call(protocol.Op{Kind: protocol.Acquire, ID: idA, Expires: nowMS + 305, Token: 50}), now+5000)
 	if !bytes.Equal(n.AppendState(nil, now), late.AppendState(nil, now+5000)) {
 		t.Error("the absolute time is part of the state")
 	}

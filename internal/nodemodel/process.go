@@ -1,11 +1,9 @@
 package nodemodel
 
 import (
-	"fmt"
 	"strconv"
-	"strings"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/guard"
 )
 
 // process is what a server says of itself, whatever data it has.
@@ -23,17 +21,20 @@ type process struct {
 	logs, switched bool
 }
 
-// life is the process in its present term as a master.
-func (p process) life() string { return protocol.Life(p.runID, p.replID2) }
-
-// note is what a hello notes of the process.
-func (p process) note() string { return fmt.Sprintf("%s %s %d", p.life(), p.replID, p.received) }
+// describe is what INFO would tell.
+func (p process) describe() guard.Process {
+	return guard.Process{
+		RunID: p.runID, ReplID: p.replID, ReplID2: p.replID2, Received: strconv.FormatInt(p.received, 10),
+		Logs: p.logs, Rewrote: p.switched,
+		Version: "7.0.0", Role: "master", Mode: "standalone", MaxMemoryPolicy: "noeviction",
+	}
+}
 
 // RunID is the random id of the process.
 func (n *Node) RunID() string { return n.process.runID }
 
-// Life is the process in its present term as a master.
-func (n *Node) Life() string { return n.process.life() }
+// Life is master_replid, which guards name.
+func (n *Node) Life() string { return n.process.replID }
 
 // Restart puts a new process in the place of the old one. With keep it finds
 // the data of the old one.
@@ -72,57 +73,3 @@ func (n *Node) SetLog(on bool) {
 
 // Logs reports whether the node writes a log.
 func (n *Node) Logs() bool { return n.process.logs }
-
-// The last word of what is noted of the process.
-const (
-	notMarked = " 0"
-	logged    = " 1" // marked as durable
-	unlogged  = " -" // marked as durable, and the log does not have all
-)
-
-// notedMark is the last word of what is noted.
-func (n *Node) notedMark(keys protocol.Keyspace) string {
-	note := n.strings[keys.Process()].Text
-	if strings.HasSuffix(note, logged) || strings.HasSuffix(note, unlogged) {
-		return note[len(note)-2:]
-	}
-	return notMarked
-}
-
-// wasMarked reports whether the process was marked as durable when it was last greeted. An
-// earlier version of ours removes the mark also where the log does not take that in.
-func (n *Node) wasMarked(keys protocol.Keyspace) bool {
-	return strings.HasPrefix(n.strings[keys.Process()].Text, n.Life()+" ") && n.notedMark(keys) != notMarked
-}
-
-// current reads the guard, and whether the process still has the data that it was
-// written for: see process.lua.
-func (n *Node) current(keys protocol.Keyspace, shown string) (guard protocol.Guard, known, same bool) {
-	guard, known = protocol.ParseGuard(shown)
-	noted := strings.SplitN(n.strings[keys.Process()].Text, " ", 3)
-	var at, had string
-	if len(noted) == 3 && noted[0] == guard.Life {
-		at = noted[1]
-		had, _, _ = strings.Cut(noted[2], " ")
-	}
-	received := strconv.FormatInt(n.process.received, 10)
-	switch {
-	case !known:
-	case guard.Life == n.Life():
-		same = at == "" || at == n.process.replID || had == received
-	case n.Life() == n.RunID() && strings.HasPrefix(guard.Life, n.RunID()+"."):
-		if same = had == received || had == "" && received == "0"; same {
-			guard.Life = n.Life()
-		}
-	}
-	return guard, known, same
-}
-
-// mayGrant tells whether a hello has seen the process in its present term as a master, and
-// that it writes its log if it is marked as durable. An earlier version of ours notes
-// nothing.
-func (n *Node) mayGrant(keys protocol.Keyspace) bool {
-	note, ok := n.strings[keys.Process()]
-	return !ok || strings.HasPrefix(note.Text, n.Life()+" "+n.process.replID+" ") &&
-		!strings.HasSuffix(note.Text, unlogged) && (n.process.logs || !strings.HasSuffix(note.Text, logged))
-}

@@ -30,11 +30,15 @@ func TestHello(t *testing.T) {
 	}{
 		{"blank", "", protocol.Greet, "", protocol.StandingQuarantined, blankQuarantine("r1")},
 		{"blank, a look", "", protocol.Look, "", protocol.StandingNew, ""},
-		{"blank, declared", "", protocol.Declare, "", protocol.StandingNew, guard},
-		{"known", guard, protocol.Greet, "", protocol.StandingOK, "="},
-		{"known, declared again", guard, protocol.Declare, "", protocol.StandingOK, "="},
+		{"blank, declared", "", protocol.Declare, "", protocol.StandingNew, ourGuard},
+		{"known", ourGuard, protocol.Greet, "", protocol.StandingOK, "="},
+		{"known, declared again", ourGuard, protocol.Declare, "", protocol.StandingOK, "="},
 		{"the epoch is the node's to say", next.Guard("r1"), protocol.Greet, "", protocol.StandingOK, "="},
-		{"an older protocol", older.Guard("r1"), protocol.Greet, "", protocol.StandingOK, "="},
+		{"another protocol", older.Guard("r1"), protocol.Greet, "", protocol.StandingMismatch, "="},
+		{"protocol 1", "r1|" + older.String(), protocol.Greet, "", protocol.StandingMismatch, "="},
+		{"protocol 1, restarted", "r0|" + older.String(), protocol.Greet, "", protocol.StandingMismatch, "="},
+		{"protocol 1, declared", "r1|" + older.String(), protocol.Declare, "", protocol.StandingMismatch, "="},
+		{"junk, taken over", "a|b", protocol.TakeOver, "", protocol.StandingMismatch, "="},
 		{"another configuration", other.Guard("r1"), protocol.Greet, "", protocol.StandingMismatch, "="},
 		{"another configuration, declared", other.Guard("r1"), protocol.Declare, "", protocol.StandingMismatch, "="},
 		{"another process", conf.Guard("r0"), protocol.Greet, "", protocol.StandingQuarantined, inQuarantine},
@@ -49,11 +53,11 @@ func TestHello(t *testing.T) {
 		{"in quarantine, without configuration", protocol.Guard{Life: "r1", Nonce: "77", Conf: protocol.NoConf}.String(), protocol.Greet, "",
 			protocol.StandingQuarantined, "="},
 		{"in quarantine, without configuration, declared", protocol.Guard{Life: "r1", Nonce: "77", Conf: protocol.NoConf}.String(), protocol.Declare, "",
-			protocol.StandingNew, guard},
+			protocol.StandingNew, ourGuard},
 		{"in quarantine with another configuration", protocol.Guard{Life: "r1", Nonce: "77", Conf: other.String()}.String(), protocol.Greet, "",
 			protocol.StandingMismatch, "="},
-		{"suspected", guard, protocol.Suspect, guard, protocol.StandingQuarantined, inQuarantine},
-		{"suspected too late", guard, protocol.Suspect, conf.Guard("r0"), protocol.StandingOK, "="},
+		{"suspected", ourGuard, protocol.Suspect, ourGuard, protocol.StandingQuarantined, inQuarantine},
+		{"suspected too late", ourGuard, protocol.Suspect, conf.Guard("r0"), protocol.StandingOK, "="},
 		{"junk", "junk", protocol.Greet, "", protocol.StandingMismatch, "="},
 		{"junk, declared", "junk", protocol.Declare, "", protocol.StandingMismatch, "="},
 	} {
@@ -84,10 +88,10 @@ func TestPromotionIsANewLife(t *testing.T) {
 	hello := func(n *Node) protocol.HelloReply {
 		return n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: nonce}, now)
 	}
-	acquire := func(n *Node) protocol.Code {
-		c := call(protocol.Op{Kind: protocol.Acquire, ID: idA, TTL: 300})
-		c.Guard = conf.Guard(n.Life())
-		return n.Apply(c, now).Answers[0].Code
+	votes := func(n *Node) bool {
+		trailer := n.Apply(call(protocol.Op{Kind: protocol.Inspect}), now).Trailer
+		g, _ := protocol.ParseGuard(trailer.Guard)
+		return g.Life == trailer.Life && g.Nonce == ""
 	}
 	sitOut := func(n *Node) {
 		if r := n.Watch(protocol.Watch{Keys: keys, Guard: hello(n).Guard, Lift: true}, now); !r.Lifted {
@@ -97,53 +101,46 @@ func TestPromotionIsANewLife(t *testing.T) {
 	for name, test := range map[string]struct {
 		happens func(*Node)
 		want    protocol.Standing
-		life    string
 	}{
-		"promoted":                 {func(n *Node) { n.Promote(master) }, protocol.StandingQuarantined, "r1.abcdefabcdef"},
-		"promoted long ago":        {func(n *Node) { n.Promote(master); n.FreeBacklog() }, protocol.StandingQuarantined, "r1"},
-		"never promoted":           {(*Node).FreeBacklog, protocol.StandingOK, "r1"},
-		"promoted, and sat it out": {func(n *Node) { n.Promote(master); sitOut(n); n.FreeBacklog() }, protocol.StandingOK, "r1"},
+		"promoted":                 {func(n *Node) { n.Promote(master) }, protocol.StandingQuarantined},
+		"promoted long ago":        {func(n *Node) { n.Promote(master); n.FreeBacklog() }, protocol.StandingQuarantined},
+		"never promoted":           {(*Node).FreeBacklog, protocol.StandingOK},
+		"promoted, and sat it out": {func(n *Node) { n.Promote(master); sitOut(n); n.FreeBacklog() }, protocol.StandingOK},
 		"promoted by the same master again": {func(n *Node) {
 			n.Promote(master)
 			sitOut(n)
 			n.Promote(master)
-		}, protocol.StandingQuarantined, "r1.abcdefabcdef"},
+		}, protocol.StandingQuarantined},
 		"and that long ago": {func(n *Node) {
 			n.Promote(master)
 			sitOut(n)
 			n.Promote(master)
 			n.FreeBacklog()
-		}, protocol.StandingQuarantined, "r1"},
+		}, protocol.StandingQuarantined},
 		"a snapshot of a master with a replica": {func(n *Node) {
 			n.Restart("r2", true)
 			n.SetReplication("x", master, 0)
 			sitOut(n)
 			n.FreeBacklog()
-		}, protocol.StandingOK, "r2"},
-		"the same, by an earlier version": {func(n *Node) {
-			n.Restart("r2", true)
-			n.SetReplication("x", master, 0)
-			sitOut(n)
-			n.Delete(keys.Process())
-			n.FreeBacklog()
-		}, protocol.StandingOK, "r2"},
-		"promoted, by an earlier version": {func(n *Node) {
+		}, protocol.StandingOK},
+		"promoted, and was sent nothing": {func(n *Node) { n.SetReplication("x", "r1", 0) }, protocol.StandingQuarantined},
+		"the note is lost": {func(n *Node) {
 			n.Promote(master)
 			sitOut(n)
 			n.Delete(keys.Process())
 			n.FreeBacklog()
-		}, protocol.StandingQuarantined, "r1"},
+		}, protocol.StandingQuarantined},
 	} {
 		n := introduced(t)
 		test.happens(n)
-		if code := acquire(n); code != protocol.NoGuard {
-			t.Errorf("%s: %v before anybody has looked", name, code)
+		if votes(n) {
+			t.Errorf("%s: votes before anybody has looked", name)
 		}
 		look := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: nonce, Intent: protocol.Look}, now)
-		if h := hello(n); h.Standing != test.want || h.Life != test.life || h.Guard != look.Guard {
+		if h := hello(n); h.Standing != test.want || h.Life != n.Life() || h.Guard != look.Guard {
 			t.Errorf("%s: %+v, looked like %+v", name, h, look)
 		}
-		if votes := acquire(n) == protocol.Granted; votes != (test.want == protocol.StandingOK) {
+		if votes := votes(n); votes != (test.want == protocol.StandingOK) {
 			t.Errorf("%s: votes: %v", name, votes)
 		}
 	}
@@ -156,30 +153,30 @@ func TestQuarantineOutlastsTheBacklog(t *testing.T) {
 	h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: nonce}, now)
 	n.Watch(protocol.Watch{Keys: keys, Guard: h.Guard, Credit: 500}, now)
 	n.FreeBacklog()
-	if h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: "60"}, now); h.Credit != 500 || h.Guard != "quarantine:r1:"+nonce+"|"+conf.String() {
+	if h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: "60"}, now); h.Credit != 500 || h.Guard != quarantined(n.Life(), nonce, conf) {
 		t.Errorf("%+v", h)
 	}
 }
 
-// In quarantine a lease that the node still has is kept up, and none is given.
+// In quarantine a lease that the node still has is kept up, and no script gives one.
 func TestQuarantineKeepsUpLeases(t *testing.T) {
 	for _, blank := range []bool{false, true} {
 		n := introduced(t)
-		n.Apply(call(protocol.Op{Kind: protocol.Acquire, ID: idA, TTL: 300, Proposal: 7}), now)
+		n.Apply(call(protocol.Op{Kind: protocol.Acquire, ID: idA, Expires: nowMS + 300, Token: 7}), now)
 		n.Restart("r2", true)
 		if blank {
 			n.Delete(keys.Guard())
 		}
 		n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: nonce}, now)
 		c := call(
-			protocol.Op{Kind: protocol.Extend, ID: idA, TTL: 500}, protocol.Op{Kind: protocol.Raise, ID: idA, Stored: 7, Token: 50},
-			protocol.Op{Kind: protocol.Acquire, ID: idB, TTL: 300, Name: "y"}, protocol.Op{Kind: protocol.Join, ID: idB, TTL: 300, Token: 9, Name: "y"},
-			protocol.Op{Kind: protocol.Replace, ID: idA, NewID: idC, TTL: 300}, protocol.Op{Kind: protocol.Inspect}, protocol.Op{Kind: protocol.Release, ID: idA},
+			protocol.Op{Kind: protocol.Extend, ID: idA, TTL: 500}, protocol.Op{Kind: protocol.Raise, ID: idA, Token: 50},
+			protocol.Op{Kind: protocol.Join, ID: idB, Expires: nowMS + 300, Token: 9, Name: "y"},
+			protocol.Op{Kind: protocol.Replace, ID: idA, NewID: idC, Expires: nowMS + 300}, protocol.Op{Kind: protocol.Inspect}, protocol.Op{Kind: protocol.Release, ID: idA},
 		)
 		c.Guard = conf.Guard("r2")
-		want := []protocol.Code{protocol.Done, protocol.Done, protocol.NoGuard, protocol.NoGuard, protocol.NoGuard, protocol.Held, protocol.Done}
+		want := []protocol.Code{protocol.Done, protocol.NoGuard, protocol.NoGuard, protocol.NoGuard, protocol.Held, protocol.Done}
 		if blank { // it may have had another configuration
-			want[0], want[1] = protocol.NoGuard, protocol.NoGuard
+			want[0] = protocol.NoGuard
 		}
 		for i, a := range n.Apply(c, now).Answers {
 			if a.Code != want[i] {
@@ -194,7 +191,7 @@ func TestQuarantineKeepsUpLeases(t *testing.T) {
 
 func TestCreditAndLift(t *testing.T) {
 	n := introduced(t)
-	n.Apply(call(protocol.Op{Kind: protocol.Acquire, ID: idA, TTL: 300, Proposal: 7}), now)
+	n.Apply(call(protocol.Op{Kind: protocol.Acquire, ID: idA, Expires: nowMS + 300, Token: 7}), now)
 	n.Restart("r2", true)
 	shown := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: nonce}, now).Guard
 	watch := func(change func(*protocol.Watch)) protocol.WatchReply {
@@ -224,15 +221,14 @@ func TestCreditAndLift(t *testing.T) {
 	if h.Standing != protocol.StandingOK || !h.ByClock {
 		t.Errorf("%+v", h)
 	}
-	c := call(protocol.Op{Kind: protocol.Acquire, ID: idB, TTL: 300, Name: "y", Proposal: 5})
-	c.Guard = conf.Guard("r2")
-	if a := n.Apply(c, now).Answers[0]; a.Token != 100 || !a.ByClock {
-		t.Errorf("first number above the floor: %+v", a)
+	if r := n.Tokens(protocol.Tokens{Keys: keys, Guard: h.Guard}, now); r.Highest != 99 || h.Guard != "r2:99|"+conf.String() {
+		t.Errorf("the floor of %q: %+v", h.Guard, r)
 	}
-	if r := n.Tokens(protocol.Tokens{Keys: keys, Guard: c.Guard}, now); !r.Voting || r.Highest != 100 || !r.ByClock {
+	n.SetScore(keys.Counters(), shard, 100)
+	if r := n.Tokens(protocol.Tokens{Keys: keys, Guard: h.Guard}, now); !r.Voting || r.Highest != 100 || !r.ByClock {
 		t.Errorf("%+v", r)
 	}
-	if r := n.Tokens(protocol.Tokens{Keys: keys, Guard: guard}, now); r.Voting || r.Highest != 100 {
+	if r := n.Tokens(protocol.Tokens{Keys: keys, Guard: ourGuard}, now); r.Voting || r.Highest != 100 {
 		t.Errorf("%+v", r)
 	}
 }

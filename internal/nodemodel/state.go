@@ -31,10 +31,12 @@ type Node struct {
 	hashes  map[string]map[string]string
 	zsets   map[string]map[string]uint64
 	ends    map[string]int64 // as Value.Expires, of hashes and zsets that have an end
-	// listening are the clients that hear what is published to them, and pushes what
-	// was published since TakePushes.
+	// orders has the members of those sorted sets whose order was asked for.
+	orders map[string][]string
+	// listening are the clients that hear what is published to them, and wakes what
+	// was published since TakeWakes.
 	listening map[string]bool
-	pushes    []protocol.Push
+	wakes     []protocol.Wake
 }
 
 // New returns a blank node.
@@ -50,7 +52,7 @@ func (n *Node) Clone() *Node {
 	c := &Node{
 		process: n.process, strings: maps.Clone(n.strings),
 		hashes: make(map[string]map[string]string, len(n.hashes)), zsets: make(map[string]map[string]uint64, len(n.zsets)),
-		ends: maps.Clone(n.ends), listening: maps.Clone(n.listening), pushes: slices.Clone(n.pushes),
+		ends: maps.Clone(n.ends), listening: maps.Clone(n.listening), wakes: slices.Clone(n.wakes),
 	}
 	for key, fields := range n.hashes {
 		c.hashes[key] = maps.Clone(fields)
@@ -95,15 +97,20 @@ func (n *Node) AppendState(b []byte, now int64) []byte {
 
 // appendEnd appends the time that the hash or zset has left.
 func (n *Node) appendEnd(b []byte, key string, now int64) []byte {
-	return strconv.AppendInt(b, Value{Expires: n.ends[key]}.left(now), 10)
+	return strconv.AppendInt(b, n.left(key, now), 10)
 }
 
 // sweepSets deletes the hashes and zsets that have expired.
 func (n *Node) sweepSets(now int64) {
-	for key, end := range n.ends {
-		if (Value{Expires: end}).over(now) {
-			n.Delete(key)
-		}
+	for key := range n.ends {
+		n.expire(key, now)
+	}
+}
+
+// expire deletes a hash or zset if it has expired.
+func (n *Node) expire(key string, now int64) {
+	if (Value{Expires: n.ends[key]}).over(now) {
+		n.Delete(key)
 	}
 }
 
@@ -138,15 +145,17 @@ func (n *Node) holdsSet(key string) bool { return len(n.hashes[key]) > 0 || len(
 
 // exists reports whether anything is stored under key.
 func (n *Node) exists(key string, now int64) bool {
+	n.expire(key, now)
 	_, isString := n.get(key, now)
 	return isString || n.holdsSet(key)
 }
 
-// fitsHash and fitsZset report whether nothing of another type is stored under key.
-func (n *Node) fitsHash(key string, now int64) bool {
-	return !n.exists(key, now) || len(n.hashes[key]) > 0
+// left is the remaining time of a key of any type, as Value.left.
+func (n *Node) left(key string, now int64) int64 {
+	return Value{Expires: max(n.strings[key].Expires, n.ends[key])}.left(now)
 }
 
+// fitsZset reports whether nothing but a sorted set is stored under key.
 func (n *Node) fitsZset(key string, now int64) bool {
 	return !n.exists(key, now) || len(n.zsets[key]) > 0
 }
@@ -175,14 +184,6 @@ func (n *Node) SetField(key, field, text string) {
 	n.hashes[key][field] = text
 }
 
-// deleteField removes a field of a hash, and with the last one the hash.
-func (n *Node) deleteField(key, field string) {
-	delete(n.hashes[key], field)
-	if len(n.hashes[key]) == 0 {
-		n.Delete(key)
-	}
-}
-
 // Fields returns the hash stored under key.
 func (n *Node) Fields(key string) map[string]string { return maps.Clone(n.hashes[key]) }
 
@@ -204,54 +205,78 @@ func (n *Node) SetEnd(key string, ms int64) {
 // Score is the score of a member of the sorted set stored under key, 0 if it is none.
 func (n *Node) Score(key, member string) uint64 { return n.zsets[key][member] }
 
+// members reads a sorted set as a server does. The caller must not change it.
+func (n *Node) members(key string, now int64) map[string]uint64 {
+	n.expire(key, now)
+	return n.zsets[key]
+}
+
 // SetScore adds a member to a sorted set, or moves it.
 func (n *Node) SetScore(key, member string, score uint64) {
 	delete(n.strings, key)
 	if n.zsets[key] == nil {
 		n.zsets[key] = map[string]uint64{}
 	}
+	if n.orders[key] != nil {
+		n.unorder(key, member)
+		n.orders[key] = slices.Insert(n.orders[key], n.rank(key, member, score), member)
+	}
 	n.zsets[key][member] = score
 }
 
-// deleteMember removes a member of a sorted set, and with the last one the set.
-func (n *Node) deleteMember(key, member string) {
+// deleteMember removes a member of a sorted set, and with the last one the set. It reports
+// whether the member was there.
+func (n *Node) deleteMember(key, member string) bool {
+	if _, among := n.zsets[key][member]; !among {
+		return false
+	}
+	n.unorder(key, member)
 	delete(n.zsets[key], member)
 	if len(n.zsets[key]) == 0 {
 		n.Delete(key)
 	}
+	return true
 }
 
-// ordered are the members of a sorted set, in order.
-func (n *Node) ordered(key string) []string {
-	members := slices.Collect(maps.Keys(n.zsets[key]))
-	slices.SortFunc(members, func(a, b string) int {
-		return compareMembers(a, n.zsets[key][a], b, n.zsets[key][b])
-	})
-	return members
-}
-
-// rank is how many members of a sorted set come before one: all, if that is not among them.
-func (n *Node) rank(key, member string) int {
-	score, among := n.zsets[key][member]
-	before := 0
-	for other, its := range n.zsets[key] {
-		if !among || compareMembers(other, its, member, score) < 0 {
-			before++
-		}
+// deleteBelow removes the members that have a lower score.
+func (n *Node) deleteBelow(key string, score uint64) {
+	for range n.rank(key, "", score) {
+		n.deleteMember(key, n.ordered(key)[0])
 	}
-	return before
+}
+
+// unorder takes a member out of the order of its set.
+func (n *Node) unorder(key, member string) {
+	if score, among := n.zsets[key][member]; among && n.orders[key] != nil {
+		i := n.rank(key, member, score)
+		n.orders[key] = slices.Delete(n.orders[key], i, i+1)
+	}
+}
+
+// ordered are the members of a sorted set, in order. The slice is good until the set changes.
+func (n *Node) ordered(key string) []string {
+	if scores := n.zsets[key]; len(scores) > 0 && n.orders[key] == nil {
+		if n.orders == nil {
+			n.orders = map[string][]string{}
+		}
+		n.orders[key] = slices.SortedFunc(maps.Keys(scores), func(a, b string) int {
+			return compareMembers(a, scores[a], b, scores[b])
+		})
+	}
+	return n.orders[key]
+}
+
+// rank is how many members of a sorted set come before one with that score.
+func (n *Node) rank(key, member string, score uint64) int {
+	scores := n.zsets[key]
+	i, _ := slices.BinarySearchFunc(n.ordered(key), member, func(other, member string) int {
+		return compareMembers(other, scores[other], member, score)
+	})
+	return i
 }
 
 func compareMembers(a string, scoreA uint64, b string, scoreB uint64) int {
-	if c := cmp.Compare(scoreA, scoreB); c != 0 {
-		return c
-	}
-	return cmp.Compare(a, b)
-}
-
-// outlast has a hash or zset that exists last for ttl milliseconds at least.
-func (n *Node) outlast(key string, now, ttl int64) {
-	n.SetEnd(key, max(n.ends[key], now/1000+ttl))
+	return cmp.Or(cmp.Compare(scoreA, scoreB), cmp.Compare(a, b))
 }
 
 // Listen says whether the client hears what is published to it.
@@ -263,11 +288,11 @@ func (n *Node) Listen(client string, on bool) {
 	}
 }
 
-// TakePushes returns what was published since it was called last.
-func (n *Node) TakePushes() []protocol.Push {
-	pushes := n.pushes
-	n.pushes = nil
-	return pushes
+// TakeWakes returns what was published since it was called last.
+func (n *Node) TakeWakes() []protocol.Wake {
+	wakes := n.wakes
+	n.wakes = nil
+	return wakes
 }
 
 // Keys are the keys that are stored at now, in microseconds since 1970, in order.
@@ -286,6 +311,7 @@ func (n *Node) Delete(key string) {
 	delete(n.hashes, key)
 	delete(n.zsets, key)
 	delete(n.ends, key)
+	delete(n.orders, key)
 }
 
 // Flush removes all data; the process goes on.
@@ -294,6 +320,7 @@ func (n *Node) Flush() {
 	clear(n.hashes)
 	clear(n.zsets)
 	clear(n.ends)
+	clear(n.orders)
 }
 
 // Restore puts the data of was, an earlier state, in place of what the process
@@ -301,6 +328,7 @@ func (n *Node) Flush() {
 func (n *Node) Restore(was *Node) {
 	c := was.Clone()
 	n.strings, n.hashes, n.zsets, n.ends = c.strings, c.hashes, c.zsets, c.ends
+	clear(n.orders)
 }
 
 // Sweep deletes what has expired at now, in microseconds since 1970, as a

@@ -33,15 +33,15 @@ type ConfigureReply struct {
 	// Done tells that the node now shows the configuration. It refuses one that is
 	// not newer than another that it shows, and a replica refuses all.
 	Done bool
-	// Shown is what the node showed before.
-	Shown string
+	// Shown is what the node showed before, and Guard (Done) what it shows now.
+	Shown, Guard string
 	// Was is the configuration that it had, NoConf for none. Fenced once more, it
 	// is still the one of before the first time.
 	Was string
 	// Whole tells that its counters have forgotten nothing: it voted, or was
 	// reconfigured when it did.
 	Whole bool
-	// Highest is the largest number it has given out, 0 for none.
+	// Highest is the largest number it has given out, or its floor. It is read behind the change.
 	Highest uint64
 	// ByClock tells that its counters began, after a loss, at its clock.
 	ByClock bool

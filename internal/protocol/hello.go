@@ -26,6 +26,9 @@ const (
 	// and Unvouch takes that back: an operator says so.
 	Vouch
 	Unvouch
+	// TakeOver is Greet, but first brings a node of protocol 1 to this protocol. The rest of its
+	// configuration stays. To every other intent such a node is StandingMismatch.
+	TakeOver
 )
 
 // Hello introduces a client to a node: the node compares the configuration
@@ -48,7 +51,7 @@ type Hello struct {
 // Standing is how a node took a Hello.
 type Standing string
 
-// The standings. The words are those that the script sends.
+// The standings.
 const (
 	// StandingOK: the node votes under this configuration.
 	StandingOK Standing = "ok"
@@ -71,8 +74,9 @@ type HelloReply struct {
 	Standing Standing
 	// Guard is what the node shows now; empty if nothing.
 	Guard string
-	// Changed tells that this hello changed it, or would have (Look). Previous is
-	// what it showed before, empty for nothing.
+	// Changed tells that this hello declared or trusted the node, or began a quarantine, or
+	// would have (Look). Previous is what it showed before, empty for nothing. A guard also
+	// changes without that: when its life is renamed, and when Durable or Unlogged change.
 	Changed  bool
 	Previous string
 	// Credit (StandingQuarantined) is how many milliseconds clients have watched
@@ -90,16 +94,12 @@ type HelloReply struct {
 	Was string
 	// ByClock tells that the node's counters began, after a loss, at its clock.
 	ByClock bool
-	// Since is when, by the node's clock, its counters began anew after a quarantine,
-	// 0 for never: what was seen of them before says nothing of what they are now.
-	Since int64
 	// Record is what the node keeps of its clock, empty for nothing.
 	Record string
 	// Durable tells that the node is marked as one that forgets nothing. Unlogged tells
 	// that it is, and grants nothing, because its log does not have all of its data.
 	Durable, Unlogged bool
-	// Life is the identity that guards name: the process, and which of its terms
-	// as a master.
+	// Life is master_replid, which guards name. It is empty for a replica.
 	Life string
 	// RunID is the random id of the server process.
 	RunID string

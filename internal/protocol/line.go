@@ -5,15 +5,71 @@ import (
 	"strings"
 )
 
-// Line asks who waits for a name, and needs no guard.
+// LineLife is for how many milliseconds after an Enter its client counts as living, and its
+// line lasts.
+const LineLife = 3000
+
+// WaiterDigits is how many hexadecimal digits name a waiter. The ids of its leases begin with
+// them.
+const WaiterDigits = 24
+
+// Place is a caller in the line of a name.
+type Place struct {
+	// Waiter names the caller. Client names its process, in 32 hexadecimal digits.
+	Waiter, Client string
+	Mode           Mode
+	Owner          string
+}
+
+// String is the member of the line's sorted set: waiter, client, x or s, and the owner label
+// if there is one, with spaces between them.
+func (p Place) String() string {
+	mode := " x"
+	if p.Mode == Shared {
+		mode = " s"
+	}
+	if p.Owner != "" {
+		mode += " "
+	}
+	return p.Waiter + " " + p.Client + mode + p.Owner
+}
+
+// ParsePlace reads what String wrote.
+func ParsePlace(text string) (Place, bool) {
+	f := append(strings.SplitN(text, " ", 4), "")
+	if len(f) < 4 || f[0] == "" || f[1] == "" || f[2] != "x" && f[2] != "s" {
+		return Place{}, false
+	}
+	p := Place{Waiter: f[0], Client: f[1], Owner: f[3]}
+	if f[2] == "s" {
+		p.Mode = Shared
+	}
+	return p, true
+}
+
+// Wake is what a node publishes to a client when one of its places may take a name. It is
+// advice, and grants nothing.
+//
+// To wake, a node goes through the line from its head. It drops what is no place, and the
+// places of clients that do not live. It wakes the first if that is a writer and the name is
+// free. It wakes all readers that lead if the name is free or shared. A client that does not
+// listen no longer lives from then on. In a crowd of more than eight readers, a server need not
+// repeat a wake that it has published within the last 250 ms.
+type Wake struct {
+	Client, Name, Place string
+	// Counter is that of the name's shard.
+	Counter uint64
+}
+
+// Line asks who waits for a name. It needs no guard, and changes nothing.
 type Line struct {
 	Keys Keyspace
 	Name string
-	// Most is how many of the first to tell of.
+	// Most is how many of the first to look at.
 	Most int
 }
 
-// LineReply is what a node knows of a line.
+// LineReply is what a node knows of a line. Places of dead clients among the first are left out.
 type LineReply struct {
 	// Waiting is how many stand in it.
 	Waiting int
@@ -21,53 +77,10 @@ type LineReply struct {
 	First []Entry
 }
 
-// Entry is a place in a line.
+// Entry is a place with its ticket.
 type Entry struct {
-	Waiter, Client string
-	ID             string // its attempt now
-	Ticket         uint64
-	Beat           uint64
-	Deadline       int64 // in ms; without a heartbeat the place is gone then
-	Mode           Mode
-	Owner          string
-}
-
-// String is how a node stores e; the ticket is kept elsewhere.
-func (e Entry) String() string {
-	fields := []string{
-		strconv.FormatUint(e.Beat, 10), strconv.FormatInt(e.Deadline, 10), e.Client, e.ID, modeLetter(e.Mode),
-	}
-	text := strings.Join(fields, " ")
-	if e.Owner != "" {
-		text += " " + e.Owner
-	}
-	return text
-}
-
-func modeLetter(m Mode) string {
-	if m == Shared {
-		return "s"
-	}
-	return "x"
-}
-
-// ParseEntry reads what String wrote.
-func ParseEntry(waiter, text string) (Entry, bool) {
-	f := strings.SplitN(text, " ", 6)
-	if len(f) < 5 {
-		return Entry{}, false
-	}
-	e := Entry{Waiter: waiter, Client: f[2], ID: f[3]}
-	beat, ok := ParseNumber(f[0])
-	deadline, dok := ParseNumber(f[1])
-	e.Beat, e.Deadline = beat, int64(deadline)
-	if f[4] == "s" {
-		e.Mode = Shared
-	}
-	if len(f) == 6 {
-		e.Owner = f[5]
-	}
-	return e, ok && dok
+	Place
+	Ticket uint64
 }
 
 // ParseNumber reads a number of the protocol: digits only, below MaxExact.

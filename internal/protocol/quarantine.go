@@ -11,7 +11,8 @@ type Watch struct {
 	Credit int64
 	// Lift ends the quarantine if the credit has reached Need. From then on the
 	// node shows its configuration, or Conf if it has none, and gives out no
-	// number up to Floor, which may rest on a clock.
+	// number up to Floor, which may rest on a clock. Its floor always rises, at least to
+	// its own highest number.
 	Lift    bool
 	Need    int64
 	Conf    string
@@ -42,7 +43,7 @@ type TokensReply struct {
 	Time int64
 	// Voting tells that the node shows the guard and may grant.
 	Voting bool
-	// Highest is the largest number given out, 0 for none.
+	// Highest is the largest number given out, or the floor if that is larger.
 	Highest uint64
 	// ByClock tells that the node's counters began, after a loss, at its clock.
 	ByClock bool

@@ -50,7 +50,7 @@ type endurance struct {
 
 func (e *endurance) bears(f Fault) bool {
 	switch {
-	case f.Verb == Free:
+	case f.Verb == Free, f.Verb == Rewind:
 		return false
 	case f.Verb == Rate:
 		return max(f.Much, -f.Much) <= e.Drift.Rate

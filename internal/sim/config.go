@@ -16,7 +16,7 @@ type Config struct {
 	Clients, Names  int
 	Workers         int // of each client
 	MinTTL, MaxTTL  time.Duration
-	NodeTimeout     time.Duration // 0: by the TTL alone; the library's also adapts (TestShell)
+	NodeTimeout     time.Duration // 0: by the TTL and the round trips
 	Drift           core.Drift
 	Latency, Jitter time.Duration // of a link, one way
 	Hold            time.Duration // the longest time a worker wants a name
@@ -91,8 +91,7 @@ func Draw(seed uint64) Config {
 	}
 	switch rnd.IntN(8) {
 	case 0, 1:
-		// No client knows the time of day: proposals are one more than what was
-		// seen, so that those of different clients often are the same number.
+		// No client knows the time of day.
 		for i := range c.ClientOffset {
 			c.ClientOffset[i] = -60 * 365 * 24 * time.Hour
 		}
@@ -135,14 +134,14 @@ func (c Config) Patience(s Script) time.Duration {
 		}
 	}
 	if longest > 0 {
-		patience += 3*longest/2 + core.MaxLiftTries*(watchQuarantineEvery+2*reportLimit)
+		patience += 3*longest/2 + core.MaxLiftTries*(watchEvery+2*queryLimit)
 	}
 	return patience
 }
 
 // leftover is for how long nodes may keep what nobody has any more: the lease of a process
 // that has ended, and places in line.
-func (c Config) leftover() time.Duration { return c.MaxTTL + lineTimes.Life }
+func (c Config) leftover() time.Duration { return c.MaxTTL + lineLife }
 
 // keyspace is where the locks live on the nodes.
 var keyspace = protocol.Keyspace{Namespace: "redlock"}
@@ -150,7 +149,7 @@ var keyspace = protocol.Keyspace{Namespace: "redlock"}
 // conf is what all clients tell the nodes.
 func (c Config) conf() protocol.Conf {
 	return protocol.Conf{
-		Epoch: 1, Protocol: protocol.ProtocolVersion, N: c.Nodes, Q: c.Quorum,
+		Epoch: 1, Protocol: protocol.Version, N: c.Nodes, Q: c.Quorum,
 		MaxTTL: c.MaxTTL.Milliseconds(), Members: "sim",
 	}
 }
@@ -158,13 +157,17 @@ func (c Config) conf() protocol.Conf {
 // minTimeout is the shortest timeout of a node that nobody has configured.
 const minTimeout = 20 * time.Millisecond
 
-// timeout is how long to wait for one node.
+// timeout is how long a client waits for one node at least.
 func (c Config) timeout(ttl time.Duration) time.Duration {
-	t := c.NodeTimeout
-	if t == 0 {
-		t = min(max(ttl/200, minTimeout), 250*time.Millisecond)
+	return core.NodeTimeout(c.NodeTimeout, ttl, 0)
+}
+
+// machine is the configuration of the process with that name.
+func (c Config) machine(name string) core.Config {
+	return core.Config{
+		Client: name, Keys: keyspace, Nodes: c.Nodes, Quorum: c.Quorum, Drift: c.Drift, MaxTTL: c.MaxTTL,
+		NodeTimeout: c.NodeTimeout, ConnectWait: time.Second,
 	}
-	return max(min(t, ttl/4), time.Millisecond)
 }
 
 // lockNames are the names of locks. They count tokens in one shard, so that

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/protocol"
 )
 
@@ -13,7 +14,7 @@ import (
 // each kind of operation, and the branches that decisions took.
 type Counts struct {
 	of      map[string]int
-	answers [protocol.Wait + 1][256]int
+	answers [protocol.Enter + 1][256]int
 }
 
 func newCounts() *Counts { return &Counts{of: make(map[string]int)} }
@@ -43,7 +44,42 @@ func (c *Counts) Add(d *Counts) {
 
 var kindNames = map[protocol.Kind]string{
 	protocol.Acquire: "acquire", protocol.Extend: "extend", protocol.Join: "join", protocol.Raise: "raise",
-	protocol.Replace: "replace", protocol.Release: "release", protocol.Break: "break", protocol.Inspect: "inspect", protocol.Wait: "wait",
+	protocol.Replace: "replace", protocol.Release: "release", protocol.Break: "break", protocol.Inspect: "inspect", protocol.Enter: "enter",
+}
+
+var effectNames = map[core.EffectKind]string{
+	core.Won: "told: won", core.RoundLost: "told: round lost", core.Waits: "told: waits", core.GaveUp: "told: gave up",
+	core.Left: "told: left", core.Extended: "told: extended", core.NotExtended: "told: not extended",
+	core.Vanished: "told: vanished", core.Lost: "told: lost", core.Released: "told: released", core.Moved: "told: moved",
+}
+
+var endingNames = map[core.Ending]string{
+	core.Forgotten: ", forgotten", core.Passed: ", passed", core.Broken: ", broken", core.Unconfirmed: ", unconfirmed",
+}
+
+var faultNames = map[core.FaultKind]string{
+	core.Silent: "no vote: silent", core.Stalled: "no vote: stalled", core.Down: "no vote: down", core.Changed: "no vote: changed",
+	core.Stale: "no vote: stale", core.WentBack: "no vote: went back",
+	core.Unsteady: "no vote: unsteady", core.Quarantined: "no vote: quarantined",
+}
+
+// addRound counts why a round was lost.
+func (c *Counts) addRound(a *core.Attempt, nodes int) {
+	for i := range nodes {
+		if f := a.Ballot(i).Fault; f != nil {
+			c.add(faultNames[f.Kind])
+		}
+	}
+	switch v := a.Verdict(); {
+	case v.Late:
+		c.add("round: late")
+	case v.Held:
+		c.add("round: held")
+	case v.Quarantined:
+		c.add("round: quarantined")
+	default:
+		c.either(v.Answered, "round: split", "round: outage")
+	}
 }
 
 // All returns the counts by what was counted.

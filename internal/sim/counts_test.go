@@ -10,28 +10,32 @@ import (
 // Missing on purpose: what foreign clients and full servers answer, which no run
 // has.
 const expected = `
-answer: acquire broken
+acquire: lost
+acquire: won
 answer: acquire granted
-answer: acquire held
-answer: acquire no guard
+answer: acquire refused
 answer: acquire stale
-answer: acquire waiting
 answer: break absent
 answer: break done
+answer: enter broken
+answer: enter held
+answer: enter no guard
+answer: enter turn
+answer: enter waiting
 answer: extend absent
 answer: extend broken
 answer: extend done
 answer: extend held
 answer: extend no guard
+answer: inspect absent
+answer: inspect broken
+answer: inspect held
 answer: join done
 answer: join held
-answer: join no guard
-answer: join stale
 answer: raise absent
 answer: raise broken
 answer: raise done
 answer: raise held
-answer: raise no guard
 answer: release absent
 answer: release broken
 answer: release done
@@ -42,20 +46,16 @@ answer: replace granted
 answer: replace held
 answer: replace no guard
 answer: replace stale
-answer: wait broken
-answer: wait granted
-answer: wait held
-answer: wait no guard
-answer: wait stale
-answer: wait waiting
-backoff: held
-backoff: split
 beyond what clocks bear: tokens out of order
 beyond what counters bear: no progress
 beyond what leases bear: two holders
 beyond what leases bear: update lost without the gate
+cancelled: in line
+cancelled: outside the line
 client: quit while a node was in quarantine
 client: stalled after a send
+flight: failed
+flight: given up
 gate: accepted a write
 gate: admitted a reader
 gate: refused a reader
@@ -66,93 +66,76 @@ hello: ok
 hello: quarantined
 late grant: kept
 late grant: undone
-lease: broken
-lease: exclusive
-lease: forgotten
-lease: passed
-lease: shared
-line: began anew
-line: crowded
-line: entered with a ticket
-line: gave back
-line: gave back after the wait
-line: gave back, to rest
-line: given late, goes back
-line: given late, kept
-line: given up
-line: left by a dead attempt
-line: moved out while brief
-line: not extended in time
 line: others stood before
-line: out of reach
-line: perhaps left by a dead reader
-line: won
-line: won for too short
+line: passed by an earlier ticket
+line: withdrew
 network: cut off
 network: doubled
 network: lost
 network: overtaken
+network: read after the break
 network: refused
-peer: greeted again
-push: counted
-push: for a dead attempt
-push: for nobody
-push: in doubt
-push: sent
+network: split
+no vote: down
+no vote: quarantined
+no vote: silent
+no vote: stale
+no vote: stalled
+no vote: unsteady
+no vote: went back
+node: clock fell behind
+node: clock leapt
+node: data went back
 quarantine: begun after flush
 quarantine: begun after promote
 quarantine: begun after restart
 quarantine: begun after restart without data
 quarantine: begun after restore
+quarantine: begun after rewind
 quarantine: end left to others
 quarantine: end put off
 quarantine: kept up for want of counters
 quarantine: over, floor by a clock
 quarantine: over, floor by counters
-raise: done
-raise: failed
-release: confirmed
-release: no quorum
-release: repeated
-renewal: answer overtaken
-renewal: extended
-renewal: joined
-renewal: lost
-renewal: missing
-renewal: not joined
-renewal: refusing
-renewal: taken
-renewal: unanswered
-renewal: vanished
-renewal: won
 resume: lost
 resume: won
-round: given up
-round: hopeless
+round: held
 round: late
-round: lost
-round: won
-round: won after a raise
-round: won at once
-round: won by a clock
-round: won by counters
+round: outage
+round: quarantined
+round: split
 subscription: begun
 subscription: broken
-subscription: given up
-subscription: not to be had
-task: answer after silence
-task: dropped for a quarantine
-task: no longer wanted
-task: nobody listens to the node
-task: refused in quarantine
 tokens: by clocks that agree
 tokens: by clocks that do not
 tokens: not voting
+tokens: one for two readers
 tokens: voting
+told: extended
+told: gave up
+told: left
+told: lost, broken
+told: lost, forgotten
+told: lost, passed
+told: moved
+told: not extended
+told: released
+told: released, forgotten
+told: released, unconfirmed
+told: round lost
+told: vanished
+told: waits
+told: won
+wake: lost
+wake: sent
 watch: known
-watch: lifted
-watch: not lifted
 watch: unknown
+won: by a clock
+won: by counters
+won: exclusive
+won: in line
+won: outside the line
+won: shared
 `
 
 func expectAll(t *testing.T, c *Counts) {

@@ -12,12 +12,15 @@ func DrawScript(c Config) Script {
 	d := drawer{Config: c, rnd: stream(c.Seed, streamScript)}
 	d.clocks()
 	kinds := d.some(2,
-		d.partition, d.partition, d.loss, d.slow, d.pause, d.stall, d.crash, d.freeze, d.down, d.rate, d.step, d.wall, d.operator, d.hangUp)
+		d.partition, d.partition, d.loss, d.loss, d.slow, d.pause, d.stall, d.crash, d.freeze, d.down, d.rate, d.step, d.wall, d.operator, d.hangUp)
 	if d.rnd.IntN(2) == 0 {
 		kinds = append(kinds, d.some(1, d.restart, d.restart, d.restore, d.promote, d.forget, d.flush, d.boot)...)
 	}
 	if d.Wild {
 		kinds = append(kinds, d.operator, d.step, d.stall)
+		if d.rnd.IntN(4) == 0 {
+			kinds = append(kinds, d.rewind, d.rewind)
+		}
 	}
 	every := pick(d.rnd, c.MinTTL/2, c.MinTTL, c.MaxTTL/2)
 	for d.now < c.Turmoil {
@@ -111,14 +114,14 @@ func (d *drawer) slow() {
 }
 
 func (d *drawer) loss() {
-	d.add(0, Fault{Verb: pick(d.rnd, Drop, Dup, Reorder), Much: d.part(pick(d.rnd, 0, 0.02, 0.3))})
+	d.add(0, Fault{Verb: pick(d.rnd, Drop, Dup, Reorder, Split), Much: d.part(pick(d.rnd, 0, 0.02, 0.3))})
 }
 
 func (d *drawer) pause() {
 	d.add(0, Fault{Verb: Pause, To: d.client(), For: d.upTo(pick(d.rnd, d.MinTTL, d.MaxTTL, 2*d.MaxTTL))})
 }
 
-// hangUp breaks the connections over which a process, or all, listen to a node.
+// hangUp breaks the connections of a process, or of all, to a node.
 func (d *drawer) hangUp() {
 	from := d.client()
 	if d.rnd.IntN(3) == 0 {
@@ -169,6 +172,7 @@ func (d *drawer) restart() { d.lose(Fault{Verb: Restart}) }
 func (d *drawer) forget()  { d.lose(Fault{Verb: Restart, Forget: true}) }
 func (d *drawer) flush()   { d.lose(Fault{Verb: Flush}) }
 func (d *drawer) restore() { d.lose(Fault{Verb: Restore, For: d.ago()}) }
+func (d *drawer) rewind()  { d.lose(Fault{Verb: Rewind, For: d.ago()}) }
 func (d *drawer) promote() { d.lose(Fault{Verb: Promote, For: d.ago()}) }
 
 // ago draws how old the data is that a node comes back with.

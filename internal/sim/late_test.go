@@ -26,18 +26,18 @@ type lateUndo struct {
 
 const comesLate = 500 * time.Millisecond
 
-func (l lateUndo) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
+func (l lateUndo) Send(c *protocol.Call, done func(*protocol.Reply, error)) {
 	if !l.breaks.Load() {
-		return l.Client.Call(ctx, c)
+		l.Client.Send(c, done)
+		return
 	}
-	kept := *c
-	kept.Ops = slices.Clone(c.Ops)
+	read := func() { l.Client.Send(c, func(*protocol.Reply, error) {}) }
 	if slices.ContainsFunc(c.Ops, func(op protocol.Op) bool { return op.Kind == protocol.Release }) {
-		time.AfterFunc(comesLate, func() { _, _ = l.Client.Call(context.Background(), &kept) })
-	} else if _, err := l.Client.Call(ctx, c); err != nil {
-		return nil, err
+		time.AfterFunc(comesLate, read)
+	} else {
+		read()
 	}
-	return nil, &protocol.CallError{Sent: true, Err: errReset}
+	done(nil, &protocol.CallError{Sent: true, Err: errReset})
 }
 
 // TestTheUndoOfATryComesLate, when a later try of the same caller has won: that keeps what

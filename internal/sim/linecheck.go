@@ -8,112 +8,119 @@ import (
 	"example.com/redlock/internal/protocol"
 )
 
-// observed is what the checks know of a wait in line.
-type observed struct {
-	// told is when each node was last heard of, and stands whether it has answered that
-	// the waiter stands there, and was not silent since.
-	told   []core.Instant
-	stands []bool
-	// before are those that stood in line when this one began to wait, if all was settled.
-	before []*attempt
+const (
+	lineLife = protocol.LineLife * time.Millisecond
+	// withdrawWithin is how long a waiter may take to leave a line that is out of reach, timeouts aside.
+	withdrawWithin = 4 * time.Second
+	// handOverWithin is how long a name may be free while somebody stands in line and all is well.
+	// It is too short for the timer that makes up for a lost wake.
+	handOverWithin = 300 * time.Millisecond
+)
+
+// wait is what the checks know of a caller's wait.
+type wait struct {
+	began core.Instant
+	// stood is since when the caller stands in line, or zero.
+	stood  core.Instant
+	place  string
+	ticket uint64
+	// before are the callers that stood in line on all nodes when this one began.
+	before []*caller
 }
 
-// begin notes who waits already.
-func (o *observed) begin(a *attempt) {
-	c := a.client
-	o.stands = make([]bool, len(a.lanes))
-	o.told = slices.Repeat([]core.Instant{c.now}, len(a.lanes))
-	if !c.whole || c.now < c.settled || !c.everyNodeVotes() {
+// unsettle takes in that a node has only just begun to vote, or ceased to.
+func (w *world) unsettle() { w.settled = max(w.settled, w.now.Add(w.cfg.leftover())) }
+
+// quiet reports whether nothing has been left of the faults of the healed nodes since the caller began.
+func (k *caller) quiet() bool {
+	return k.calm && k.began >= k.settled && !slices.ContainsFunc(k.servers, func(s *server) bool { return s.forgetful }) &&
+		!slices.ContainsFunc(k.clients, func(c *client) bool {
+			return slices.ContainsFunc(c.running.peers, func(p *peer) bool { return p.quarantine != nil })
+		})
+}
+
+func (k *caller) beginWait() {
+	if k.began = k.now; !k.quiet() {
 		return
 	}
-	for _, other := range c.clients {
-		for _, b := range other.attempts {
-			if b != a && b.phase == waiting && b.req.name == a.req.name && b.inLine() {
-				o.before = append(o.before, b)
+	for _, c := range k.clients {
+		for _, other := range c.running.callers {
+			if other.lock == k.lock && other.standsEverywhere() {
+				k.before = append(k.before, other)
 			}
 		}
 	}
 }
 
-// everyNodeVotes reports whether all clients know all nodes to vote.
-func (w *world) everyNodeVotes() bool {
-	for _, c := range w.clients {
-		if slices.ContainsFunc(c.peers, func(p *peer) bool { return p.quarantine != nil }) {
-			return false
+func (k *caller) standsEverywhere() bool {
+	line := keyspace.Line(lockNames[k.lock])
+	return !k.dead && k.attempt.InLine() &&
+		!slices.ContainsFunc(k.servers, func(s *server) bool { return s.model.Score(line, k.place) == 0 })
+}
+
+// checkWait demands that a caller stays in a line that a quorum answers for, and in no other.
+func (k *caller) checkWait() {
+	switch inLine := k.attempt.InLine(); {
+	case inLine && k.stood == 0:
+		k.stood = k.now
+	case inLine:
+		k.checkReach()
+	case k.stood != 0 && k.hold == nil:
+		k.counts.add("line: withdrew")
+		if k.stood = 0; k.quiet() {
+			k.violation("line: %s withdrew although a quorum answers", short(k.attempt.ID()))
 		}
 	}
-	return true
 }
 
-// inLine reports whether a quorum of nodes has the waiter in line with the ticket that was
-// agreed on.
-func (a *attempt) inLine() bool {
-	ticket, count := a.place.wait.Ticket(), 0
-	for _, s := range a.client.servers {
-		if ticket > 0 && s.model.Score(keyspace.Line(a.place.Name), a.place.Waiter) == ticket {
-			count++
+// checkReach allows for each caller of the process to find out in turn.
+func (k *caller) checkReach() {
+	limit := time.Duration(k.cfg.Workers) * (withdrawWithin + k.cfg.MaxTTL/4)
+	since, answered := k.now.Add(-limit), 0
+	for _, p := range k.peers {
+		if max(p.entered, k.stood, k.pausedUntil) > since {
+			answered++
 		}
 	}
-	return count >= a.client.cfg.Quorum
+	if answered < k.cfg.Quorum {
+		k.violation("line: %s waits, and no quorum has answered for %v", short(k.attempt.ID()), limit)
+	}
 }
 
-// heard notes that a node was heard of, and unheard that it was not.
-func (o *observed) heard(i int, now core.Instant, stands bool) {
-	o.told[i] = now
-	o.stands[i] = o.stands[i] || stands
-}
-
-func (o *observed) unheard(i int) { o.stands[i] = false }
-
-// withdraws demands that who withdraws does not stand in line on a quorum of nodes, as
-// far as it can know.
-func (o *observed) withdraws(a *attempt) {
-	c, count := a.client, 0
-	for _, stands := range o.stands {
-		if stands {
-			count++
+// checkTurn demands, once all is well, that a winner has passed nobody and was woken in time.
+// Where a clock went back, the key of a dead holder may still block the name.
+func (k *caller) checkTurn() {
+	if !k.whole || !k.quiet() {
+		return
+	}
+	for _, other := range k.before {
+		k.counts.add("line: others stood before")
+		switch {
+		case !other.standsEverywhere(), k.shared() && other.shared():
+		case k.ticket != 0 && k.ticket <= other.ticket && k.began.Sub(other.began) < k.ticketError():
+			k.counts.add("line: passed by an earlier ticket")
+		default:
+			k.violation("order: %s has passed %s", short(k.attempt.ID()), short(other.attempt.ID()))
 		}
 	}
-	if count >= c.cfg.Quorum {
-		c.violation("line: c%d withdrew from %s, but %d nodes had answered", c.index, a.place.Name, count)
-	}
-}
-
-// passesOver demands that a node hands nothing to whoever yields it in that call, with which
-// it would come and go at the speed of the network.
-func (s *server) passesOver(c *protocol.Call, push protocol.Push) {
-	var causes []protocol.Op
-	for _, op := range c.Ops {
-		if op.Name == push.Name {
-			causes = append(causes, op)
+	free := k.stood
+	for _, h := range k.history {
+		if h.Name == k.lock {
+			free = max(free, h.Until())
 		}
 	}
-	if back := causes[0]; len(causes) == 1 && back.Yield && back.Place.Waiter == push.Waiter {
-		s.violation("line: n%d hands %s to the waiter that yields it", s.index, push.Name)
+	lingers := slices.ContainsFunc(k.servers, func(s *server) bool { return k.script.setsBack(s.index) })
+	if k.stood != 0 && !lingers && k.now.Sub(free) > handOverWithin {
+		k.violation("wake: %s has waited for a free name for %v", short(k.attempt.ID()), k.now.Sub(free))
 	}
 }
 
-// staysOn demands that who is out of the reach of a quorum withdraws in bounded time: that,
-// what it is giving back for as long as that is kept for a node that cannot be reached, or a
-// heartbeat, until it knows, and what that takes on its way.
-func (o *observed) staysOn(a *attempt) {
-	c := a.client
-	told := slices.Sorted(slices.Values(o.told))
-	last := max(told[len(told)-c.cfg.Quorum], c.pausedUntil)
-	if limit := lineTimes.Reach + max(lineTimes.Beat, undoFor) + 4*a.timeout + 100*time.Millisecond; c.now.Sub(last) > limit {
-		c.violation("line: c%d waits for %s, and no quorum has answered for %v", c.index, a.place.Name, c.now.Sub(last))
+// ticketError is by how much two processes may disagree on the nodes' time. A reading is as old
+// as the last greeting at most.
+func (w *world) ticketError() time.Duration {
+	var rate float64
+	for _, s := range w.servers {
+		rate = max(rate, s.rate, -s.rate)
 	}
-}
-
-// overtakes demands that who wins passes nobody who stood before it, and still does.
-func (o *observed) overtakes(a *attempt) {
-	c := a.client
-	if len(o.before) > 0 {
-		c.counts.add("line: others stood before")
-	}
-	for _, b := range o.before {
-		if b.phase == waiting && b.inLine() && !(a.req.mode == protocol.Shared && b.req.mode == protocol.Shared) {
-			c.violation("order: c%d has %s, for which c%d stood in line before", c.index, a.place.Name, b.client.index)
-		}
-	}
+	return 2*minTimeout + smallStep(w.cfg) + time.Duration(2*rate*float64(checkEvery))
 }

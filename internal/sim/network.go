@@ -3,85 +3,56 @@ package sim
 import (
 	"math/rand/v2"
 	"time"
-
-	"example.com/redlock/internal/core"
 )
 
-// network carries calls and replies between clients and nodes. What one client
-// sends to one node arrives in order, as on a connection, except for what a
-// fault holds back or doubles: that stands for what a former connection still
-// carries.
+// network is the links between clients and nodes, with their faults and their dice.
 type network struct {
-	*queue
-	rnd                *rand.Rand
-	counts             *Counts
-	latency, jitter    time.Duration
-	drop, dup, reorder float64
-	links              map[route]*link
+	rnd                       *rand.Rand
+	latency, jitter           time.Duration
+	drop, dup, reorder, split float64
+	routes                    [][]route // by client and node
 }
 
-// route is one direction between a client and a node.
-type route struct {
-	client, node int
-	way          way
-}
-
-// way is which connection of the two that a client has to a node, and whither.
-type way uint8
-
-const (
-	toNode     way = iota // calls
-	toClient              // answers
-	toListener            // what the node publishes, over the other connection
-)
+// route is both directions between a client and a node. All their connections share it.
+type route struct{ there, back link }
 
 type link struct {
-	cut  bool
+	cut  barrier
 	slow time.Duration
-	last core.Instant // when the latest message arrives
 }
 
-func newNetwork(q *queue, c Config, counts *Counts) *network {
-	n := &network{
-		queue: q, rnd: stream(c.Seed, streamNetwork), counts: counts,
-		latency: c.Latency, jitter: c.Jitter, links: make(map[route]*link),
-	}
-	for i := range c.Clients {
-		for j := range c.Nodes {
-			for _, way := range []way{toNode, toClient, toListener} {
-				n.links[route{i, j, way}] = &link{}
-			}
-		}
-	}
-	return n
+// barrier holds things up while it is shut.
+type barrier struct {
+	shut    bool
+	waiting []func()
 }
 
-// straggle is how much longer a message may take than its link's latency if
-// others overtake it.
+// holds reports whether the barrier is shut. If so, retry runs once it opens.
+func (b *barrier) holds(retry func()) bool {
+	if b.shut {
+		b.waiting = append(b.waiting, retry)
+	}
+	return b.shut
+}
+
+// open lets all go on, in any order.
+func (b *barrier) open(rnd *rand.Rand) {
+	waiting := b.waiting
+	*b = barrier{}
+	for _, i := range rnd.Perm(len(waiting)) {
+		waiting[i]()
+	}
+}
+
+// straggle is how late a node may read what a broken connection still carries.
 const straggle = time.Second
 
-// send has deliver happen at the other end, never, or twice.
-func (n *network) send(r route, deliver func()) {
-	l := n.links[r]
-	if l.cut {
-		n.counts.add("network: cut off")
-		return
+func newNetwork(c Config) *network {
+	n := &network{rnd: stream(c.Seed, streamNetwork), latency: c.Latency, jitter: c.Jitter}
+	for range c.Clients {
+		n.routes = append(n.routes, make([]route, c.Nodes))
 	}
-	if n.chance(n.drop) {
-		n.counts.add("network: lost")
-		return
-	}
-	if r.way == toNode && n.chance(n.dup) {
-		n.counts.add("network: doubled")
-		n.after(n.delay(l)+n.upTo(straggle), deliver)
-	}
-	if n.chance(n.reorder) {
-		n.counts.add("network: overtaken")
-		n.after(n.delay(l)+n.upTo(straggle), deliver)
-		return
-	}
-	l.last = max(l.last, n.now.Add(n.delay(l)))
-	n.at(l.last, deliver)
+	return n
 }
 
 func (n *network) delay(l *link) time.Duration { return n.latency + l.slow + n.upTo(n.jitter) }
@@ -90,19 +61,57 @@ func (n *network) upTo(d time.Duration) time.Duration {
 	return time.Duration(n.rnd.Int64N(int64(d) + 1))
 }
 
+// lag draws how long something is held up: about a round trip, or much longer.
+func (n *network) lag() time.Duration { return n.upTo(pick(n.rnd, 4*n.latency, straggle/20, straggle)) }
+
 // chance draws only for what can happen, so that faults that were struck out
 // of a script change no other draw.
 func (n *network) chance(p float64) bool { return p > 0 && n.rnd.Float64() < p }
 
+// strike makes a fault happen, and reports whether it is one of the network.
+func (n *network) strike(f Fault) bool {
+	switch f.Verb {
+	case Partition:
+		n.each(f.From, f.To, func(l *link) { l.cut.shut = true })
+	case Heal:
+		n.each(f.From, f.To, func(l *link) { l.cut.open(n.rnd) })
+	case Slow:
+		n.each(f.From, f.To, func(l *link) { l.slow = f.For })
+	case Drop:
+		n.drop = f.Much
+	case Dup:
+		n.dup = f.Much
+	case Reorder:
+		n.reorder = f.Much
+	case Split:
+		n.split = f.Much
+	default:
+		return false
+	}
+	return true
+}
+
+// heal ends the faults that strike by chance, and those of the links of a node.
+func (n *network) heal(node int) {
+	n.drop, n.dup, n.reorder, n.split = 0, 0, 0, 0
+	for _, routes := range n.routes {
+		for _, l := range []*link{&routes[node].there, &routes[node].back} {
+			l.slow = 0
+			l.cut.open(n.rnd)
+		}
+	}
+}
+
 // each calls f for the links that a fault is about.
 func (n *network) each(from, to End, f func(*link)) {
-	back := from.Kind == 'n'
-	if back {
-		from, to = to, from
-	}
-	for r, l := range n.links {
-		if (r.way != toNode) == back && from.is(r.client) && to.is(r.node) {
-			f(l)
+	for client, routes := range n.routes {
+		for node := range routes {
+			switch {
+			case from.Kind == 'c' && from.is(client) && to.is(node):
+				f(&routes[node].there)
+			case from.Kind == 'n' && from.is(node) && to.is(client):
+				f(&routes[node].back)
+			}
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"example.com/redlock/internal/core"
@@ -15,10 +16,9 @@ type world struct {
 	cfg    Config
 	script Script
 	*queue
-	*network
+	net       *network
 	counts    *Counts
-	keys      protocol.Keyspace
-	conf      protocol.Conf
+	byWaiter  map[string]*caller
 	servers   []*server
 	clients   []*client
 	registers []*register
@@ -32,7 +32,7 @@ type world struct {
 	end     core.Instant
 	missing int
 	// settled is when, in that phase, nothing is left of the faults, nor of the last
-	// quarantine, if whole: if all nodes were healed, and heartbeats reach them in time.
+	// quarantine. whole tells that all nodes were healed.
 	settled core.Instant
 	whole   bool
 	// stuck tells that in the second phase a node was kept out by CounterOnly.
@@ -56,8 +56,8 @@ type Result struct {
 	Progress time.Duration
 }
 
-// maxEvents is more than any run needs: the longest take a tenth of it.
-const maxEvents = 3_000_000
+// maxEvents is more than any run needs.
+const maxEvents = 1_000_000
 
 // Run runs a script. What happens is written to trace, which may be nil.
 func Run(c Config, s Script, trace io.Writer) *Result {
@@ -70,6 +70,9 @@ func Run(c Config, s Script, trace io.Writer) *Result {
 	if w.stuck && w.missing > 0 {
 		progress = 0 // there was none, and is none to be
 	}
+	if w.missing == 0 {
+		w.checkNothingLeft()
+	}
 	failures, sound := w.check() // counts, too
 	return &Result{
 		Config: c, Script: s, Failures: failures, Counts: w.counts, History: w.history, Sound: sound,
@@ -80,30 +83,25 @@ func Run(c Config, s Script, trace io.Writer) *Result {
 func newWorld(c Config, s Script, trace io.Writer) *world {
 	w := &world{
 		cfg: c, script: s, trace: trace, queue: &queue{now: 1}, counts: newCounts(),
-		keys: keyspace, conf: c.conf(),
+		net: newNetwork(c), byWaiter: map[string]*caller{},
 	}
-	w.network = newNetwork(w.queue, c, w.counts)
 	for i := range c.Nodes {
-		w.servers = append(w.servers, newServer(w.queue, c, i, w.counts))
-		w.servers[i].violation = w.violation
-		if trace != nil {
-			w.servers[i].tracef = w.tracef
-		}
+		w.servers = append(w.servers, newServer(w, i))
 	}
 	for range c.Names {
 		w.registers = append(w.registers, &register{})
 	}
 	for i := range c.Clients {
-		w.clients = append(w.clients, newClient(w, i))
+		w.clients = append(w.clients, &client{world: w, index: i, wall: c.ClientOffset[i], rnd: stream(c.Seed, streamClient+uint64(i))})
 	}
 	for _, f := range s {
-		if f.Verb == Restore || f.Verb == Promote {
+		if f.Verb == Restore || f.Verb == Promote || f.Verb == Rewind {
 			w.queue.after(f.At-f.For, func() { w.backUp(f) })
 		}
 		w.queue.after(f.At, func() { w.strike(f) })
 	}
 	for _, k := range w.clients {
-		k.employ()
+		k.boot().employ()
 	}
 	return w
 }
@@ -120,130 +118,45 @@ func (w *world) until(t core.Instant, done func() bool) {
 	}
 }
 
-// ask has atNode happen at node i, and what it returns at the client; or
-// refused, if the node is down.
-func (w *world) ask(c *client, i int, atNode func(*server) func(), refused func()) {
-	s := w.servers[i]
-	back := route{c.index, i, toClient}
-	w.send(route{c.index, i, toNode}, func() {
-		if s.down {
-			w.counts.add("network: refused")
-			w.send(back, refused)
-			return
-		}
-		s.arrive(func() { w.send(back, atNode(s)) })
-	})
-}
-
 // backUp has the nodes that f will strike keep the data that it will bring back.
 func (w *world) backUp(f Fault) {
-	for i, s := range w.servers {
-		if f.To.is(i) {
-			s.backUp(f)
-		}
-	}
+	each(f.To, w.servers, func(s *server) { s.backups[f] = s.model.Clone() })
 }
 
 // strike makes a fault happen.
 func (w *world) strike(f Fault) {
 	w.counts.add("fault: " + string(f.Verb))
 	w.tracef("%v", f)
-	switch f.Verb {
-	case Partition:
-		w.each(f.From, f.To, func(l *link) { l.cut = true })
-	case Heal:
-		w.each(f.From, f.To, func(l *link) { l.cut = false })
-	case Slow:
-		w.each(f.From, f.To, func(l *link) { l.slow = f.For })
-	case Drop:
-		w.drop = f.Much
-	case Dup:
-		w.dup = f.Much
-	case Reorder:
-		w.reorder = f.Much
-	case Stall:
+	switch {
+	case w.net.strike(f):
+	case f.Verb == Stall:
 		w.stall = f.Much
-	case Pause, Crash:
-		for i, c := range w.clients {
-			if f.To.is(i) {
-				if f.Verb == Pause {
-					c.pause(f.For)
-				} else {
-					c.crash()
-				}
-			}
-		}
-	case HangUp:
-		for i, c := range w.clients {
-			for j, s := range w.servers {
-				if f.From.is(i) && f.To.is(j) {
-					s.cut(c.channel())
-				}
-			}
-		}
-	case Wall:
-		for i, c := range w.clients {
-			if f.To.is(i) {
-				c.wall += f.For
-			}
-		}
-	case Break, Free:
-		w.operate(f)
+	case f.To.Kind == 'x':
+		each(f.To, lockNames[:w.cfg.Names], func(name string) { w.operate(name, f.Verb == Free) })
+	case f.To.Kind == 'c':
+		each(f.To, w.clients, func(c *client) { c.strike(f) })
 	default:
-		for i, s := range w.servers {
-			if f.To.is(i) {
-				s.strike(f)
-			}
+		each(f.To, w.servers, func(s *server) { s.strike(f) })
+	}
+}
+
+// each calls f for those of all that e stands for.
+func each[T any](e End, all []T, f func(T)) {
+	for i, one := range all {
+		if e.is(i) {
+			f(one)
 		}
 	}
 }
 
-// operate is an operator at work on the nodes that can be reached.
-func (w *world) operate(f Fault) {
-	for name := range w.cfg.Names {
-		for _, s := range w.servers {
-			if f.To.is(name) && !s.down && !s.frozen {
-				call := &protocol.Call{Keys: w.keys, MaxTTL: w.cfg.MaxTTL.Milliseconds(), Ops: []protocol.Op{
-					{Kind: protocol.Inspect, Name: lockNames[name]},
-				}}
-				holder := s.call(call).Answers[0].Holder // whom to break, nobody if empty
-				call.Ops[0] = protocol.Op{Kind: protocol.Break, Name: lockNames[name], ID: holder, Now: f.Verb == Free}
-				s.call(call)
-			}
+// operate is an operator who breaks a lease on the nodes that can be reached.
+func (w *world) operate(name string, now bool) {
+	for _, s := range w.servers {
+		call := &protocol.Call{Keys: keyspace, Ops: []protocol.Op{{Kind: protocol.Inspect, Name: name}}}
+		for _, a := range s.call(call) {
+			call.Ops[0] = protocol.Op{Kind: protocol.Break, Name: name, ID: a.Holder, Now: now}
+			s.call(call)
 		}
-	}
-}
-
-// strike makes a fault happen at a node.
-func (s *server) strike(f Fault) {
-	if loses, blank := f.loses(); loses {
-		s.loss = string(f.Verb)
-		if f.Verb == Restart && blank {
-			s.loss += " without data"
-		}
-	}
-	switch f.Verb {
-	case Freeze:
-		s.freeze()
-	case Thaw:
-		s.thaw()
-	case Down:
-		s.down = true
-		s.cutAll()
-	case Up:
-		s.down = false
-	case Restart:
-		s.restart(f.Forget)
-	case Restore:
-		s.restore(f)
-	case Promote:
-		s.promote(f)
-	case Flush:
-		s.model.Flush()
-	case Rate:
-		s.adjust(0, f.Much)
-	case Step:
-		s.adjust(f.For, s.rate)
 	}
 }
 
@@ -252,36 +165,48 @@ func (s *server) strike(f Fault) {
 // name. What is left of the nodes stays as it is.
 func (w *world) heal() {
 	rnd := stream(w.cfg.Seed, streamHeal)
-	w.drop, w.dup, w.reorder, w.stall = 0, 0, 0, 0
+	w.stall = 0
 	well := w.cfg.Quorum + rnd.IntN(w.cfg.Nodes-w.cfg.Quorum+1)
 	for _, i := range rnd.Perm(w.cfg.Nodes)[:well] {
-		w.each(End{'c', -1}, End{'n', i}, func(l *link) { *l = link{last: l.last} })
-		w.each(End{'n', i}, End{'c', -1}, func(l *link) { *l = link{last: l.last} })
+		w.net.heal(i)
 		w.servers[i].down = false
-		w.servers[i].thaw()
+		w.servers[i].frozen.open(rnd)
 	}
 	w.calm = true
 	w.end = w.now.Add(w.cfg.Patience(w.script))
-	// Clients allow for clocks that run a tenth faster. To others what they send seems late.
-	hasty := slices.ContainsFunc(w.servers, func(s *server) bool { return s.rate > 0.1 })
-	w.settled, w.whole = w.now.Add(w.cfg.leftover()), well == w.cfg.Nodes && !hasty
+	w.whole = well == w.cfg.Nodes
+	w.unsettle()
 	w.missing = len(w.clients)
 	for _, c := range w.clients {
-		c.pausedUntil = w.now
-		c.resume(c.life)
-		k := &worker{client: c, claiming: true}
+		c.running.resume()
+		k := &worker{process: c.running, claiming: true}
 		for name := range w.cfg.Names {
 			k.claims = append(k.claims, claim{name: name})
 		}
 		for name := range w.cfg.Names {
 			k.claims = append(k.claims, claim{name: name, settled: true})
 		}
-		c.after(c.upTo(w.cfg.Latency), k.claim)
+		k.rest()
 	}
 }
 
-// satisfied is told by a client that it has had all names.
-func (w *world) satisfied() { w.missing-- }
+// checkNothingLeft demands that nodes and machines come to rest once nobody wants a name. Keys
+// last longer where a clock went back.
+func (w *world) checkNothingLeft() {
+	w.until(w.now.Add(3*w.cfg.leftover()+w.cfg.Hold), func() bool { return false })
+	for _, s := range w.servers {
+		for _, key := range s.model.Keys(s.clock()) {
+			if strings.HasPrefix(key, keyspace.Namespace+":{") && !w.script.setsBack(s.index) {
+				w.violation("left behind: n%d keeps %s", s.index, key)
+			}
+		}
+	}
+	for _, c := range w.clients {
+		if m := c.running.machine; len(c.running.callers) > 0 || m.Busy() || m.Waits() || m.Due() != 0 {
+			w.violation("left behind: c%d has %d callers; busy %v, waits %v, due %d", c.index, len(c.running.callers), m.Busy(), m.Waits(), m.Due())
+		}
+	}
+}
 
 // check returns everything that must hold and does not, and whether the history
 // has to be that of a lock.
@@ -316,11 +241,6 @@ func (w *world) check() (found []string, sound bool) {
 			w.counts.add("beyond what leases bear: update lost without the gate")
 		}
 	}
-	for _, c := range w.clients {
-		for _, a := range c.attempts {
-			fail(checkUndone(a))
-		}
-	}
 	found = append(found, w.failures...)
 	switch {
 	case w.missing > 0 && w.stuck:
@@ -334,8 +254,10 @@ func (w *world) check() (found []string, sound bool) {
 
 // violation notes what must not happen, where it happens.
 func (w *world) violation(format string, args ...any) {
-	w.failures = append(w.failures, fmt.Sprintf(format, args...))
-	w.tracef(format, args...)
+	if text := fmt.Sprintf(format, args...); !slices.Contains(w.failures, text) {
+		w.failures = append(w.failures, text)
+		w.tracef("VIOLATION %s", text)
+	}
 }
 
 func (w *world) tracef(format string, args ...any) {

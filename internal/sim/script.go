@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -16,9 +17,10 @@ const (
 	Partition Verb = "partition" // (c1->n2) or (n2->c1): nothing arrives
 	Heal      Verb = "heal"      // (c1->n2): it arrives again, at once
 	Slow      Verb = "slow"      // (c1->n2,30ms): it takes longer
-	Drop      Verb = "drop"      // (0.1): each message is lost with this probability
-	Dup       Verb = "dup"       // (0.05): each call is delivered twice
-	Reorder   Verb = "reorder"   // (0.05): each call is overtaken by later ones
+	Drop      Verb = "drop"      // (0.1): each message is lost with this probability, and but for a wake its connection breaks
+	Dup       Verb = "dup"       // (0.05): each call without a frame is delivered twice
+	Reorder   Verb = "reorder"   // (0.05): the connection breaks under a call, which the node reads late
+	Split     Verb = "split"     // (0.1): time passes between the commands of a call
 	Pause     Verb = "pause"     // (c0,3s): the process stands still
 	Stall     Verb = "stall"     // (0.01): a process stands still with this probability each time it has sent a call
 	Crash     Verb = "crash"     // (c0): the process dies and is started anew
@@ -29,10 +31,11 @@ const (
 	Restart   Verb = "restart"   // (n1,keep): a new process; with forget, without data
 	Restore   Verb = "restore"   // (n1,3s): a new process, with the data of 3 s ago
 	Promote   Verb = "promote"   // (n1,3s): a master anew in the same process, with the data of 3 s ago
+	Rewind    Verb = "rewind"    // (n1,3s): the data of 3 s ago, in the same life
 	Flush     Verb = "flush"     // (n1): all data is deleted
 	Rate      Verb = "rate"      // (n1,+0.8%): the node's clock runs faster
 	Step      Verb = "step"      // (n1,+200ms): the node's clock jumps
-	HangUp    Verb = "hangup"    // (c0->n1): the connection breaks over which the node publishes
+	HangUp    Verb = "hangup"    // (c0->n1): the node closes the connections of the client
 	Wall      Verb = "wall"      // (c0,-1h): the client's time of day jumps
 	Break     Verb = "break"     // (x0): an operator has extensions refused
 	Free      Verb = "free"      // (x0): an operator takes the name from its holder
@@ -41,10 +44,10 @@ const (
 // shapes says which arguments a verb has.
 var shapes = map[Verb][]argument{
 	Partition: {ways}, Heal: {ways}, Slow: {ways, length}, HangUp: {ways},
-	Drop: {probability}, Dup: {probability}, Reorder: {probability}, Stall: {probability},
+	Drop: {probability}, Dup: {probability}, Reorder: {probability}, Split: {probability}, Stall: {probability},
 	Pause: {client1, length}, Crash: {client1},
 	Freeze: {node1}, Thaw: {node1}, Down: {node1}, Up: {node1},
-	Restart: {node1, memory}, Restore: {node1, length}, Promote: {node1, length}, Flush: {node1},
+	Restart: {node1, memory}, Restore: {node1, length}, Promote: {node1, length}, Rewind: {node1, length}, Flush: {node1},
 	Rate: {node1, percent}, Step: {node1, shift}, Wall: {client1, shift},
 	Break: {name1}, Free: {name1},
 }
@@ -71,7 +74,7 @@ func (f Fault) loses() (loses, blank bool) {
 		return true, f.Forget
 	case Flush:
 		return true, true
-	case Restore, Promote:
+	case Restore, Promote, Rewind:
 		return true, false
 	}
 	return false, false
@@ -103,6 +106,11 @@ func (s Script) String() string {
 		texts[i] = f.String()
 	}
 	return strings.Join(texts, " ")
+}
+
+// setsBack reports whether the clock of a node ever jumps back.
+func (s Script) setsBack(node int) bool {
+	return slices.ContainsFunc(s, func(f Fault) bool { return f.Verb == Step && f.For < 0 && f.To.is(node) })
 }
 
 func (f Fault) String() string {

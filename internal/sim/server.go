@@ -4,7 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"strings"
+	"slices"
 	"time"
 
 	"example.com/redlock/internal/core"
@@ -14,9 +14,8 @@ import (
 
 // server is a node: the model, and the machine under it.
 type server struct {
-	*queue
+	*world
 	index  int
-	counts *Counts
 	model  *nodemodel.Node
 	starts int
 	// The clock read micros at set and has run at 1 + rate since.
@@ -24,30 +23,27 @@ type server struct {
 	micros int64
 	rate   float64
 
-	frozen, down bool
-	waiting      []func() // what arrived at a frozen node
+	frozen barrier
+	down   bool
+	conns  []*conn
 	// backups is the data that faults bring back, by fault; loss, what the node last
 	// suffered, for the counts.
 	backups map[Fault]*nodemodel.Node
 	loss    string
-	// subscriptions are the connections over which processes listen, by channel.
-	subscriptions map[string]*subscription
-	// violation notes what must not happen.
-	violation func(format string, args ...any)
-	// tracef writes down what happens; nil if nobody wants to know.
-	tracef func(format string, args ...any)
+	// lost is when that was. forgetful tells that the node has sat out no quarantine since.
+	lost      core.Instant
+	forgetful bool
 }
 
 // epoch is the time of day at which runs begin, in microseconds since 1970.
 const epoch = 1_800_000_000_000_000
 
-func newServer(q *queue, c Config, index int, counts *Counts) *server {
+func newServer(w *world, index int) *server {
 	s := &server{
-		queue: q, index: index, counts: counts, micros: epoch + c.NodeOffset[index].Microseconds(),
-		backups: map[Fault]*nodemodel.Node{}, subscriptions: map[string]*subscription{},
+		world: w, index: index, micros: epoch + w.cfg.NodeOffset[index].Microseconds(), backups: map[Fault]*nodemodel.Node{},
 	}
 	s.model = nodemodel.New(s.nextRunID())
-	s.hello(protocol.Hello{Keys: keyspace, Conf: c.conf(), Intent: protocol.Declare})
+	s.hello(protocol.Hello{Keys: keyspace, Conf: w.cfg.conf(), Intent: protocol.Declare})
 	return s
 }
 
@@ -71,59 +67,68 @@ func (s *server) adjust(d time.Duration, rate float64) {
 	s.model.Sweep(s.clock())
 }
 
-// arrive has the node work on a message.
-func (s *server) arrive(work func()) {
-	if s.frozen {
-		s.waiting = append(s.waiting, work)
-		return
+// strike makes a fault happen at the node.
+func (s *server) strike(f Fault) {
+	if loses, blank := f.loses(); loses {
+		if s.loss = string(f.Verb); f.Verb == Restart && blank {
+			s.loss += " without data"
+		}
+		s.lost, s.forgetful = s.now, true
 	}
-	work()
-}
-
-func (s *server) freeze() { s.frozen = true }
-
-func (s *server) thaw() {
-	s.frozen = false
-	waiting := s.waiting
-	s.waiting = nil
-	for _, work := range waiting {
-		work()
+	if backup := s.backups[f]; backup != nil {
+		s.model.Restore(backup)
+	}
+	switch f.Verb {
+	case Freeze:
+		s.frozen.shut = true
+	case Thaw:
+		s.frozen.open(s.net.rnd)
+	case Down:
+		s.down = true
+		s.cut(End{'c', -1})
+	case Up:
+		s.down = false
+	case HangUp:
+		s.cut(f.From)
+	case Restart, Restore:
+		s.cut(End{'c', -1})
+		s.model.Restart(s.nextRunID(), !f.Forget)
+		s.frozen.open(s.net.rnd)
+	case Promote: // the connections stay
+		s.model.Promote(s.nextRunID())
+	case Rewind: // nothing on the node tells of it
+		s.forgetful = false
+	case Flush:
+		s.model.Flush()
+	case Rate:
+		s.adjust(0, f.Much)
+	case Step:
+		s.adjust(f.For, s.rate)
 	}
 }
 
-// restart puts a new process in place of the old one. What waited for that one
-// is gone.
-func (s *server) restart(forget bool) {
-	s.frozen, s.waiting = false, nil
-	s.cutAll()
-	s.model.Restart(s.nextRunID(), !forget)
+// cut closes the connections of some clients.
+func (s *server) cut(clients End) {
+	for _, c := range slices.Clone(s.conns) {
+		if clients.is(c.index) {
+			c.cut(0)
+		}
+	}
 }
 
-// backUp keeps the data as it is now for f to bring back.
-func (s *server) backUp(f Fault) { s.backups[f] = s.model.Clone() }
-
-// restore starts a new process on old data.
-func (s *server) restore(f Fault) {
-	s.model = s.backups[f].Clone()
-	s.restart(false)
-}
-
-// promote makes the process a master anew, after a time as a replica of one that
-// lagged behind. It keeps its run_id and its connections.
-func (s *server) promote(f Fault) {
-	s.model.Restore(s.backups[f])
-	s.model.Promote(s.nextRunID())
+// forget drops a connection that is closed.
+func (s *server) forget(c *conn) {
+	s.conns = slices.DeleteFunc(s.conns, func(other *conn) bool { return other == c })
+	s.model.Listen(c.name, slices.ContainsFunc(s.conns, func(other *conn) bool { return other.hears(c.name) }))
 }
 
 // hello introduces a client.
 func (s *server) hello(h protocol.Hello) protocol.HelloReply {
 	r := s.model.Hello(h, s.clock())
-	if r.Changed && h.Intent == protocol.Greet {
+	s.counts.add("hello: " + string(r.Standing))
+	if r.Changed && r.Standing == protocol.StandingQuarantined {
 		s.counts.add("quarantine: begun after " + s.loss)
 		s.notef("is in quarantine after %s, and shows %s", s.loss, r.Guard)
-	}
-	if h.Intent == protocol.Declare {
-		s.counts.add("hello: " + string(r.Standing))
 	}
 	return r
 }
@@ -132,10 +137,12 @@ func (s *server) hello(h protocol.Hello) protocol.HelloReply {
 func (s *server) watch(w protocol.Watch) protocol.WatchReply {
 	r := s.model.Watch(w, s.clock())
 	s.counts.either(r.Known, "watch: known", "watch: unknown")
-	if w.Lift {
-		s.counts.either(r.Lifted, "watch: lifted", "watch: not lifted")
-	}
 	if r.Lifted {
+		if away := s.now.Sub(s.lost); s.forgetful && away < s.cfg.MaxTTL {
+			s.violation("quarantine: n%d votes again %v after it forgot", s.index, away)
+		}
+		s.forgetful = false
+		s.unsettle()
 		s.counts.either(w.ByClock, "quarantine: over, floor by a clock", "quarantine: over, floor by counters")
 		s.notef("votes again: floor %d, by clock %v", w.Floor, w.ByClock)
 	}
@@ -143,57 +150,62 @@ func (s *server) watch(w protocol.Watch) protocol.WatchReply {
 }
 
 // tokens says what the node has given out.
-func (s *server) tokens(t protocol.Tokens) protocol.TokensReply {
-	r := s.model.Tokens(t, s.clock())
+func (s *server) tokens() core.TokenReport {
+	shown, _ := s.model.Get(keyspace.Guard(), s.clock())
+	r := s.model.Tokens(protocol.Tokens{Keys: keyspace, Guard: shown.Text}, s.clock())
 	s.counts.either(r.Voting, "tokens: voting", "tokens: not voting")
-	return r
+	return core.TokenReport{Ours: true, Voting: r.Voting, Highest: r.Highest, ByClock: r.ByClock}
 }
 
-// call carries out a call that arrives.
-func (s *server) call(c *protocol.Call) protocol.Reply {
-	for _, op := range c.Ops {
-		s.noteGone(c, op)
+// call carries out a call that comes over no connection of the run. A node that is down or
+// frozen gives no answers.
+func (s *server) call(c *protocol.Call) []protocol.Answer {
+	r := &reading{call: c, done: s.down || s.frozen.shut}
+	s.finish(r)
+	return r.reply.Answers
+}
+
+// finish takes all steps of a call at once.
+func (s *server) finish(r *reading) {
+	for !r.done {
+		s.advance(r)
 	}
-	reply := s.model.Apply(c, s.clock())
-	for _, push := range s.model.TakePushes() {
-		s.counts.add("push: sent")
-		s.notef("hands %s to %s, number %d, heartbeat %d", push.Name, tail(push.ID), push.Token, push.Beat)
-		s.passesOver(c, push)
-		s.subscriptions[push.Client].publish(push)
+}
+
+// advance takes one step of a call.
+func (s *server) advance(r *reading) {
+	op, a := r.step(s.model, s.clock())
+	if op == nil {
+		return
 	}
-	for i, op := range c.Ops {
-		a := reply.Answers[i]
-		s.counts.answers[op.Kind][a.Code]++
-		if s.tracef != nil { // the many calls need no words for nobody
-			s.notef("%s %s by %s: %v, number %d, holder %s, %d ms left",
-				kindNames[op.Kind], op.Name, tail(op.ID), a.Code, a.Token, tail(a.Holder), a.Remaining)
+	r.promises = append(r.promises, s.promise(op, a.Code))
+	s.counts.answers[op.Kind][a.Code]++
+	if s.trace != nil { // the many calls need no words for nobody
+		s.notef("%s %s by %s, place %q, number %d: %v, counter %d, line %v, holder %q", kindNames[op.Kind], op.Name,
+			short(leaseOf(op)), short(op.Place), op.Token+op.Ticket, a.Code, a.Counter, a.Line, short(a.Holder))
+	}
+	if op.Kind == protocol.Release && a.Code == protocol.Done {
+		s.checkReleased(op.ID)
+	}
+	for _, w := range s.model.TakeWakes() {
+		s.publish(w)
+	}
+}
+
+// publish sends a wake. Unlike a reply, it may get lost while its connection lasts.
+func (s *server) publish(w protocol.Wake) {
+	lost := s.net.chance(s.net.drop)
+	s.counts.either(lost, "wake: lost", "wake: sent")
+	s.notef("wakes %s, lost %v", short(w.Place), lost)
+	for _, c := range s.conns {
+		if c.hears(w.Client) && !lost {
+			c.tell(0, func() { c.woken(w) })
 		}
-	}
-	return reply
-}
-
-// noteGone counts heartbeats whose waiter had lost its place.
-func (s *server) noteGone(c *protocol.Call, op protocol.Op) {
-	if op.Kind == protocol.Wait && op.Place.Ticket > 0 && s.model.Score(c.Keys.Line(op.Name), op.Place.Waiter) == 0 {
-		s.counts.add("line: entered with a ticket")
 	}
 }
 
 func (s *server) notef(format string, args ...any) {
-	if s.tracef != nil {
+	if s.trace != nil {
 		s.tracef("n%d  %s", s.index, fmt.Sprintf(format, args...))
 	}
-}
-
-// tail shortens an attempt id to its client and number; that of one in line to the number
-// of its place, and its own.
-func tail(id string) string {
-	if len(id) < 32 {
-		return id
-	}
-	client := "c" + strings.TrimLeft(id[:7], "0") + id[7:8] + "."
-	if place := strings.TrimLeft(id[8:24], "0"); place != "" {
-		return client + place + "-" + id[30:]
-	}
-	return client + id[27:]
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/soak"
 	"example.com/redlock/quorum"
 )
 
@@ -24,14 +24,14 @@ const shellSeeds = 200
 // porcupine, progress once all is well; and that nothing stays on any node.
 // What goroutines do first, and the library's own dice, differ from run to run.
 func TestShell(t *testing.T) {
-	first, count, fixed := seedRange(shellSeeds / min(raceFactor, 4))
+	first, count, fixed := seedRange(shellSeeds / min(raceFactor, 5))
 	total := runShells(t, first, count)
 	if fixed && !t.Failed() {
 		all := total.All()
 		for _, what := range []string{
 			"granted", "held", "no quorum", "lost", "release failed", "moved", "claimed", "network: lost",
-			"network: doubled", "network: overtaken", "answer: wait granted", "answer: wait held", "answer: wait waiting",
-			"push: sent", "push: arrived", "granted shared", "answer: extend done", "answer: join done", "answer: raise done",
+			"network: doubled", "network: overtaken", "answer: enter turn", "answer: enter held", "answer: enter waiting",
+			"wake: sent", "wake: arrived", "granted shared", "answer: extend done", "answer: join done", "answer: raise done",
 			"quarantined", "quarantine: over, floor by a clock", "quarantine: over, floor by counters",
 		} {
 			if all[what] == 0 {
@@ -39,6 +39,11 @@ func TestShell(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestSoakShell(t *testing.T) {
+	soak.Only(t)
+	runShells(t, 1_000_000, 1000/raceFactor)
 }
 
 func runShells(t *testing.T, first, count uint64) *Counts {
@@ -57,7 +62,6 @@ type shell struct {
 	script Script
 	*wires
 	rnd     *rand.Rand // under mu, as are counts and history
-	counts  *Counts
 	history []*Hold
 	lockers []*redlock.Locker
 }
@@ -66,7 +70,7 @@ func runShell(t *testing.T, seed uint64) *Counts {
 	c := Draw(seed)
 	script := DrawScript(c)
 	counts := newCounts()
-	s := &shell{t: t, Config: c, script: script, wires: newWires(c, counts), rnd: stream(seed, streamClient), counts: counts}
+	s := &shell{t: t, Config: c, script: script, wires: newWires(c, counts), rnd: stream(seed, streamClient)}
 	for i := range c.Clients {
 		s.lockers = append(s.lockers, s.open(i))
 	}
@@ -289,6 +293,16 @@ func (s *shell) patience() time.Duration {
 	return s.Patience(s.script) + time.Duration(s.Nodes)*look
 }
 
+// insist asks again after an outage: the last faults may outlast ConnectWait, which is short.
+func insist(ctx context.Context, lk *redlock.Locker, name int) (*redlock.Lease, error) {
+	for {
+		l, err := lk.Acquire(ctx, lockNames[name], nil)
+		if ctx.Err() != nil || !errors.Is(err, redlock.ErrNoQuorum) && !errors.Is(err, redlock.ErrQuarantined) {
+			return l, err
+		}
+	}
+}
+
 // claimAll demands that, once all is well, every Locker gets every name.
 func (s *shell) claimAll() {
 	ctx, cancel := context.WithTimeout(s.t.Context(), s.patience())
@@ -298,12 +312,7 @@ func (s *shell) claimAll() {
 		wg.Go(func() {
 			for name := range s.Names {
 				called := s.now()
-				l, err := lk.Acquire(ctx, lockNames[name], nil)
-				for (errors.Is(err, redlock.ErrNoQuorum) || errors.Is(err, redlock.ErrQuarantined)) && ctx.Err() == nil {
-					// The last faults may outlast ConnectWait, which is short.
-					called = s.now()
-					l, err = lk.Acquire(ctx, lockNames[name], nil)
-				}
+				l, err := insist(ctx, lk, name)
 				if err != nil {
 					s.t.Errorf("seed %d failed: progress: c%d does not get %s once all is well: %v", s.Seed, i, lockNames[name], err)
 					return
@@ -328,7 +337,7 @@ func (s *shell) askEverywhere() {
 	ctx, cancel := context.WithTimeout(s.t.Context(), s.patience())
 	defer cancel()
 	for name := range s.Names {
-		l, err := s.lockers[0].Acquire(ctx, lockNames[name], nil)
+		l, err := insist(ctx, s.lockers[0], name)
 		if err != nil {
 			s.t.Errorf("seed %d failed: progress: c0 does not get %s: %v", s.Seed, lockNames[name], err)
 			continue
@@ -343,9 +352,9 @@ func (s *shell) askEverywhere() {
 // where the clock went back, and is good for nothing.
 func (s *shell) expectNothingLeft() {
 	s.askEverywhere()
-	time.Sleep(2*s.MaxTTL + lineTimes.Life + straggle)
+	time.Sleep(2*s.MaxTTL + lineLife + straggle)
 	for i, n := range s.nodes {
-		wentBack := slices.ContainsFunc(s.script, func(f Fault) bool { return f.Verb == Step && f.For < 0 && f.To.is(i) })
+		wentBack := s.script.setsBack(i)
 		for _, key := range n.Keys() {
 			if strings.HasPrefix(key, "redlock:{") && (!wentBack || strings.HasSuffix(key, "}")) {
 				s.t.Errorf("seed %d failed: n%d keeps %s", s.Seed, i, key)

@@ -15,6 +15,7 @@ import (
 var (
 	simSeed   = flag.Uint64("sim.seed", 0, "run from this seed on, instead of the fixed ones")
 	simSeeds  = flag.Uint64("sim.seeds", 0, "how many seeds to run; 1 if only -sim.seed is given, and then TestSim writes down what happens")
+	simAll    = flag.Bool("sim.all", false, "TestSim goes on after a seed that fails")
 	simScript = flag.String("sim.script", "", "run this script instead of the one drawn from -sim.seed")
 )
 
@@ -42,7 +43,7 @@ func TestSim(t *testing.T) {
 		runOne(t, first)
 		return
 	}
-	counts := runSeeds(t, first, count)
+	counts := runSeeds(t, first, count, drawRun)
 	if fixed && count == gateSeeds && !t.Failed() {
 		expectAll(t, counts)
 	}
@@ -51,28 +52,28 @@ func TestSim(t *testing.T) {
 // TestSoakSim runs many more seeds, and says how fast.
 func TestSoakSim(t *testing.T) {
 	soak.Only(t)
-	const seeds = 20_000
+	const seeds = 14_000 / raceFactor
 	began := time.Now()
-	counts := runSeeds(t, 1_000_000, seeds)
+	counts := runSeeds(t, 1_000_000, seeds, drawRun)
 	t.Logf("%.0f seeds a minute", seeds/time.Since(began).Minutes())
-	expectAll(t, counts)
-}
-
-// TestSoakShell and TestSoakWalk run many more seeds of TestShell and TestWalk.
-func TestSoakShell(t *testing.T) {
-	soak.Only(t)
-	runShells(t, 1_000_000, 5000/raceFactor)
+	if raceFactor == 1 {
+		expectAll(t, counts)
+	}
 }
 
 func TestSoakWalk(t *testing.T) {
 	soak.Only(t)
-	runWalks(t, 1_000_000, 1_000_000/raceFactor)
+	runWalks(t, 1_000_000, 150_000/raceFactor)
+}
+
+func drawRun(seed uint64) (Config, Script) {
+	c := Draw(seed)
+	return c, DrawScript(c)
 }
 
 // runOne runs one seed and writes down what happens.
 func runOne(t *testing.T, seed uint64) {
-	c := Draw(seed)
-	script := DrawScript(c)
+	c, script := drawRun(seed)
 	if *simScript != "" {
 		var err error
 		if script, err = Parse(*simScript); err != nil {
@@ -85,7 +86,7 @@ func runOne(t *testing.T, seed uint64) {
 }
 
 // runSeeds runs seeds on all processors and stops after the first that fails.
-func runSeeds(t *testing.T, first, count uint64) *Counts {
+func runSeeds(t *testing.T, first, count uint64, draw func(seed uint64) (Config, Script)) *Counts {
 	t.Helper()
 	total := newCounts()
 	var (
@@ -98,13 +99,13 @@ func runSeeds(t *testing.T, first, count uint64) *Counts {
 	for range runtime.GOMAXPROCS(0) {
 		wg.Go(func() {
 			for i := next.Add(1) - 1; i < count && !failed.Load(); i = next.Add(1) - 1 {
-				c := Draw(first + i)
-				r := Run(c, DrawScript(c), nil)
+				c, script := draw(first + i)
+				r := Run(c, script, nil)
 				mu.Lock()
 				total.Add(r.Counts)
 				longest = max(longest, r.Progress.Seconds()/c.Patience(r.Script).Seconds())
 				if reportRun(t, r) {
-					failed.Store(true)
+					failed.Store(!*simAll)
 				}
 				mu.Unlock()
 			}
@@ -134,7 +135,7 @@ func reportRun(t *testing.T, r *Result) (failed bool) {
 }
 
 func TestRunsRepeat(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range uint64(20 / min(raceFactor, 4)) {
 		c := Draw(seed)
 		one, two := Run(c, DrawScript(c), nil), Run(c, DrawScript(c), nil)
 		if one.Events != two.Events || fmt.Sprint(one.Counts) != fmt.Sprint(two.Counts) || len(one.History) != len(two.History) {

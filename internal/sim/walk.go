@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -13,14 +14,13 @@ import (
 
 // A walk looks at nothing but tokens, for which time does not matter: any
 // lease may be gone from any node at any moment, any message may arrive at any
-// later moment, or twice, or find its sender gone on; any node may forget, and
+// later moment, or find its sender gone on; any node may forget, and
 // then count again (walkloss.go). Each step is one of the things that could happen
 // next. It finds in milliseconds what takes whole runs minutes to meet.
 type walk struct {
 	rnd      *rand.Rand
 	now      core.Instant // counts steps
-	quorum   int
-	conf     protocol.Conf
+	cfg      Config
 	nodes    []*nodemodel.Node
 	backups  []*nodemodel.Node // what nodes may come back with
 	guards   []string          // that nodes have shown last, to all clients
@@ -29,35 +29,42 @@ type walk struct {
 	// the node that it is blind for, so that quorums share few nodes; -1 for none.
 	forgetful bool
 	blind     []int
-	proposers []core.Proposer
-	current   []*walker // by client
-	messages  []message
+	walkers   []*walker // by client
+	messages  []*message
 	history   []*Hold
-	steps     []string
+	steps     []step
+	err       error // of a floor
 }
 
-// walker is an attempt.
+// step is a line of a walk's story. Most are never printed.
+type step struct {
+	at     core.Instant
+	format string
+	args   []any
+}
+
+// walker is a process in a walk: a core.Host whose greetings take no time.
 type walker struct {
-	client int
-	id     string
-	begun  core.Instant
-	round  *core.Round
-	// waits is what each node owes an answer to; over tells that it is held, or
-	// lost.
-	waits []protocol.Kind
-	over  bool
+	*walk
+	client  int
+	machine *core.Client
+	attempt *core.Attempt // the last one
 }
 
-// message is an operation on its way to a node.
+// message is a flight on its way.
 type message struct {
-	from  *walker
-	node  int
-	guard string
-	op    protocol.Op
+	reading
+	from   *walker
+	node   int
+	flight *core.Flight
 }
+
+// walkClock is what all clocks show, always. So proposals are one more than what was seen, and
+// those of different clients often are the same number.
+const walkClock = 1
 
 // walkSteps is how long a walk is.
-const walkSteps = 200
+const walkSteps = 60
 
 // Walk makes one walk. It returns how many tokens were granted, and what must not
 // happen with the steps to it.
@@ -68,197 +75,159 @@ func Walk(seed uint64) (granted int, steps []string, err error) {
 		n = pick(rnd, n, 3)
 	}
 	w := &walk{
-		rnd: rnd, quorum: core.Majority(n), now: 1, forgetful: forgetful, absences: make([]absence, n),
-		proposers: make([]core.Proposer, 2+rnd.IntN(2)),
+		rnd: rnd, now: 1, forgetful: forgetful, absences: make([]absence, n),
+		cfg: Config{Nodes: n, Quorum: core.Majority(n), MaxTTL: time.Hour, Readers: pick(rnd, 0, 0, 0.3)},
 	}
-	w.current = make([]*walker, len(w.proposers))
-	for range w.current {
+	for client := range 2 + rnd.IntN(2) {
+		w.walkers = append(w.walkers, w.newWalker(client))
 		blind := -1
 		if w.forgetful {
 			blind = rnd.IntN(n+1) - 1
 		}
 		w.blind = append(w.blind, blind)
 	}
-	w.conf = Config{Nodes: n, Quorum: w.quorum, MaxTTL: time.Hour}.conf()
 	for i := range n {
 		model := nodemodel.New(fmt.Sprint("n", i))
-		w.guards = append(w.guards, model.Hello(protocol.Hello{Conf: w.conf, Intent: protocol.Declare}, epoch).Guard)
+		w.guards = append(w.guards, model.Hello(protocol.Hello{Keys: keyspace, Conf: w.cfg.conf(), Intent: protocol.Declare}, walkClock).Guard)
 		w.nodes = append(w.nodes, model)
 		w.backups = append(w.backups, model.Clone())
 	}
 	for range walkSteps {
 		w.now++
 		w.step()
-		if err := CheckTokens(w.history, false); err != nil {
-			return len(w.history), w.steps, err
+	}
+	if err = cmp.Or(CheckTokens(w.history, false), w.err); err != nil {
+		for _, s := range w.steps {
+			steps = append(steps, fmt.Sprintf("%d: ", s.at)+fmt.Sprintf(s.format, s.args...))
 		}
 	}
-	return len(w.history), nil, nil
+	return len(w.history), steps, err
 }
 
+// step lets one thing happen. Most of the messages that follow from it arrive at once: a walk
+// needs many leases, and few messages that are late.
 func (w *walk) step() {
-	switch what := w.rnd.IntN(20); {
-	case what == 0 && w.forgetful:
+	node, client := w.rnd.IntN(len(w.nodes)), w.rnd.IntN(len(w.walkers))
+	old := len(w.messages)
+	switch what := w.rnd.IntN(12); {
+	case what < 3:
 		for i := range w.nodes {
-			w.expire(i)
+			if what > 0 || i == node {
+				w.expire(i)
+			}
 		}
-	case what <= 1:
-		w.expire(w.rnd.IntN(len(w.nodes)))
-	case what == 2 && w.forgetful:
-		w.beginSwiftly(w.rnd.IntN(len(w.current)))
-	case what <= 3:
-		w.begin(w.rnd.IntN(len(w.current)))
-	case what == 4 && w.forgetful:
-		w.meddle(w.victim())
-	case what <= 6 && w.forgetful && w.readmit():
-	case len(w.messages) > 0:
-		w.move(w.rnd.IntN(len(w.messages)))
+		w.begin(client)
+	case what == 3 && w.forgetful:
+		w.meddle(node)
+	case what < 9 && w.readmit():
+	case old > 0:
+		w.move(w.messages[w.rnd.IntN(old)])
 	}
+	for i := old; i < len(w.messages); i++ {
+		if m := w.messages[i]; w.rnd.IntN(4) != 0 {
+			w.move(m)
+		}
+	}
+	w.messages = slices.DeleteFunc(w.messages, func(m *message) bool { return m.done })
 }
 
 // expire ends the lease on a node.
 func (w *walk) expire(i int) {
 	w.notef("n%d forgets the lease", i)
-	w.nodes[i].Delete(protocol.Keyspace{}.Lease(lockNames[0]))
-}
-
-// beginSwiftly gives a client a new attempt, and lets most of what it sends arrive:
-// walks in which nodes forget need many leases, before and after.
-func (w *walk) beginSwiftly(client int) {
-	before := len(w.messages)
-	w.begin(client)
-	for range 2 * len(w.nodes) {
-		if len(w.messages) > before {
-			w.move(len(w.messages) - 1)
-		}
-	}
+	w.nodes[i].Delete(keyspace.Lease(lockNames[0]))
 }
 
 // begin gives a client a new attempt. One that is under way is given up.
 func (w *walk) begin(client int) {
-	w.giveUp(client)
-	n := len(w.nodes)
-	a := &walker{
-		client: client, id: fmt.Sprintf("%032x", w.now), begun: w.now, waits: make([]protocol.Kind, n),
-		round: core.NewRound(core.RoundConfig{Nodes: n, Quorum: w.quorum, TTL: time.Hour}),
+	if w.walkers[client].giveUp(); w.rnd.IntN(2) == 0 {
+		w.walkers[client] = w.newWalker(client) // it has seen nothing
 	}
-	w.current[client] = a
-	if w.forgetful && w.rnd.IntN(2) == 0 {
-		w.proposers[client] = core.Proposer{} // of a process that has seen nothing
+	k := w.walkers[client]
+	r := core.Request{
+		Name: lockNames[0], ID: fmt.Sprintf("c%x%022d%08x", client, w.now, 0), TTL: time.Hour, MinValidity: 1, MaxAttempts: 1, NoRenew: true,
 	}
-	proposal := w.proposers[client].Next(0)
-	w.notef("c%d begins %s and proposes %d", client, a.id[28:], proposal)
-	for i := range n {
-		w.send(a, i, protocol.Op{Kind: protocol.Acquire, TTL: time.Hour.Milliseconds(), Proposal: proposal})
+	if w.rnd.Float64() < w.cfg.Readers {
+		r.Mode = protocol.Shared
+	}
+	k.attempt = k.machine.NewAttempt(r)
+	k.machine.Do(w.now, k.attempt, core.Begin)
+	k.serve()
+}
+
+// move has a node read a message or a part of it, or has its sender wait no longer.
+func (w *walk) move(m *message) {
+	defer m.from.serve()
+	if m.done = m.node == w.blind[m.from.client]; m.done || w.rnd.IntN(20) == 0 {
+		w.notef("c%d gives up a call to n%d", m.from.client, m.node)
+		m.from.machine.Fail(w.now, m.flight, &core.Fault{Kind: core.Down}, true)
+	} else {
+		w.read(m)
 	}
 }
 
-// giveUp ends what the client has under way.
-func (w *walk) giveUp(client int) {
-	a := w.current[client]
-	if a == nil {
-		return
-	}
-	w.current[client] = nil
-	w.apply(a, a.round.GiveUp())
-	for i := range a.waits {
-		if a.waits[i] == 0 {
-			w.send(a, i, protocol.Op{Kind: protocol.Release})
+func (w *walk) read(m *message) {
+	for !m.done && w.rnd.IntN(10) != 0 {
+		if op, a := m.step(w.nodes[m.node], walkClock); op != nil {
+			w.notef("n%d: %s %d by %s: %v, counter %d", m.node, kindNames[op.Kind], op.Token, short(op.ID), a.Code, a.Counter)
 		}
 	}
-}
-
-func (w *walk) send(a *walker, i int, op protocol.Op) {
-	op.ID, op.Name = a.id, lockNames[0]
-	a.waits[i] = op.Kind
-	w.messages = append(w.messages, message{a, i, w.guards[i], op})
-}
-
-// move has a message arrive, with or without the answer coming back, or has
-// its sender wait no longer.
-func (w *walk) move(i int) {
-	m := w.messages[i]
-	waits := m.from.waits[m.node] == m.op.Kind
-	blind := m.node == w.blind[m.from.client]
-	if blind {
-		w.messages = slices.Delete(w.messages, i, i+1)
-	}
-	if waits && (blind || w.rnd.IntN(10) == 0) {
-		w.notef("%s takes n%d for silent", m.from.id[28:], m.node)
-		w.fell(m)
-		return
-	}
-	if blind {
-		return
-	}
-	if w.rnd.IntN(5) != 0 { // else it arrives once more, later
-		w.messages = slices.Delete(w.messages, i, i+1)
-	}
-	reply := w.nodes[m.node].Apply(&protocol.Call{
-		Guard: m.guard, MaxTTL: time.Hour.Milliseconds(), Ops: []protocol.Op{m.op},
-	}, epoch)
-	ans := reply.Answers[0]
-	w.notef("n%d answers %s's %s: %v %d", m.node, m.from.id[28:], kindNames[m.op.Kind], ans.Code, ans.Token)
-	if waits {
-		w.answered(m, ans)
-	}
-}
-
-// fell takes in a silence.
-func (w *walk) fell(m message) {
-	m.from.waits[m.node] = 0
-	switch m.op.Kind {
-	case protocol.Acquire:
-		w.tell(m.from, core.Event{Kind: core.Silent, Node: m.node})
-	case protocol.Raise:
-		w.tell(m.from, core.Event{Kind: core.RaiseFailed, Node: m.node})
-	}
-}
-
-func (w *walk) answered(m message, ans protocol.Answer) {
-	m.from.waits[m.node] = 0
-	switch m.op.Kind {
-	case protocol.Acquire:
-		w.proposers[m.from.client].Saw(ans.Token)
-		ev := core.Event{Kind: core.Refused, Node: m.node}
-		switch ans.Code {
-		case protocol.Granted:
-			ev = core.Event{Kind: core.Granted, Node: m.node, Sent: w.now, Token: ans.Token}
-		case protocol.NoGuard:
-			ev.Kind = core.Unsent
-		}
-		w.tell(m.from, ev)
-	case protocol.Raise:
-		ev := core.Event{Kind: core.RaiseFailed, Node: m.node}
-		if ans.Code == protocol.Done {
-			ev.Kind = core.Raised
-		}
-		w.tell(m.from, ev)
-	}
-}
-
-func (w *walk) tell(a *walker, ev core.Event) {
-	if a.round.Verdict() != core.Won {
-		w.apply(a, a.round.Step(w.now, ev))
-	}
-}
-
-// apply carries out what a round wants, and notes that it is won.
-func (w *walk) apply(a *walker, effects []core.Effect) {
-	for _, e := range effects {
-		if e.Kind == core.Raise {
-			w.send(a, e.Node, protocol.Op{Kind: protocol.Raise, Stored: e.Stored, Token: e.Token})
-		} else {
-			w.send(a, e.Node, protocol.Op{Kind: protocol.Release})
-		}
-	}
-	if a.round.Verdict() == core.Won && !a.over {
-		a.over = true
-		w.notef("%s holds with token %d", a.id[28:], a.round.Token())
-		w.history = append(w.history, &Hold{Client: a.client, Token: a.round.Token(), Called: a.begun, Start: w.now})
+	if m.done {
+		m.from.machine.Land(w.now, m.flight, &m.reply)
+	} else if m.set.Code != 0 {
+		w.notef("n%d has read only the SET of c%d: %v", m.node, m.from.client, m.set.Code)
 	}
 }
 
 func (w *walk) notef(format string, args ...any) {
-	w.steps = append(w.steps, fmt.Sprintf("%d: ", w.now)+fmt.Sprintf(format, args...))
+	w.steps = append(w.steps, step{w.now, format, args})
 }
+
+func (w *walk) newWalker(client int) *walker {
+	k := &walker{walk: w, client: client}
+	k.machine = core.NewClient(w.cfg.machine(""), k)
+	return k
+}
+
+// giveUp ends the round or the lease.
+func (k *walker) giveUp() {
+	if k.attempt != nil {
+		k.machine.Do(k.now, k.attempt, core.Cancel)
+		k.machine.Do(k.now, k.attempt, core.Release)
+		k.serve()
+	}
+}
+
+// serve greets and writes, node by node: a number is drawn before all floors are known.
+func (k *walker) serve() {
+	first := k.rnd.IntN(len(k.nodes))
+	for i := range k.nodes {
+		node := (first + i) % len(k.nodes)
+		if k.machine.Link(node).WantsGreeting() {
+			k.machine.ReadClock(k.now, node, k.now, walkClock)
+			k.machine.Admit(k.now, node, core.Standing{Guard: k.guards[node]})
+		}
+		if f := k.machine.Take(k.now, node); f != nil {
+			k.messages = append(k.messages, &message{reading{call: &f.Call}, k, node, f})
+		}
+	}
+}
+
+// Tell implements core.Host.
+func (k *walker) Tell(now core.Instant, a *core.Attempt, e core.Effect) {
+	if e.Kind == core.Won {
+		k.notef("%s holds with token %d", short(a.ID()), a.Token())
+		k.history = append(k.history, &Hold{
+			Client: k.client, Shared: a.Request().Mode == protocol.Shared, Token: a.Token(), Called: a.Begun(), Start: now,
+		})
+	}
+}
+
+// Bar implements core.Host. It bars nothing: the trailer alone must keep a quarantine from voting.
+func (*walker) Bar(core.Instant, int, protocol.Kind) *core.Fault { return nil }
+
+// The rest of core.Host has nothing to do in a walk.
+
+func (*walker) ClockMoved(core.Instant, int, time.Duration) {}
+func (*walker) WentBack(core.Instant, int, string)          {}
+func (*walker) Broke(core.Instant, int, *core.Fault)        {}
+func (*walker) Wall() int64                                 { return walkClock }

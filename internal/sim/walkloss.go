@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"slices"
 
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/protocol"
@@ -16,20 +15,6 @@ type absence struct {
 	over    bool
 	reports []core.TokenReport
 	asked   int // how many of the others have been asked for a report
-}
-
-// victim draws a node to meddle with: often one that has done its part for a token
-// that is still being agreed on.
-func (w *walk) victim() int {
-	for _, a := range w.current {
-		if a == nil || !slices.Contains(a.waits, protocol.Raise) || w.rnd.IntN(2) == 0 {
-			continue
-		}
-		if i := slices.Index(a.waits, 0); i >= 0 {
-			return i
-		}
-	}
-	return w.rnd.IntN(len(w.nodes))
 }
 
 // meddle has a node keep its data for later, or lose what it has.
@@ -47,9 +32,7 @@ func (w *walk) meddle(i int) {
 		w.nodes[i] = w.backups[i].Clone()
 		w.nodes[i].Restart(life, true)
 	case Promote:
-		runID := w.nodes[i].RunID()
-		w.nodes[i] = w.backups[i].Clone()
-		w.nodes[i].Restart(runID, true)
+		w.nodes[i].Restore(w.backups[i])
 		w.nodes[i].Promote(life)
 	case Flush:
 		w.nodes[i].Flush()
@@ -60,8 +43,8 @@ func (w *walk) meddle(i int) {
 
 // greet has all clients know what the node shows.
 func (w *walk) greet(i int) {
-	r := w.nodes[i].Hello(protocol.Hello{Conf: w.conf, Nonce: fmt.Sprint(w.now)}, epoch)
-	w.guards[i] = protocol.Guard{Life: r.Life, Conf: w.conf.String()}.String()
+	r := w.nodes[i].Hello(protocol.Hello{Keys: keyspace, Conf: w.cfg.conf(), Nonce: fmt.Sprint(w.now)}, walkClock)
+	w.guards[i] = r.Guard
 	w.absences[i] = absence{}
 	if r.Standing == protocol.StandingQuarantined {
 		w.absences[i] = absence{guard: r.Guard, since: w.now, reports: make([]core.TokenReport, len(w.nodes))}
@@ -100,9 +83,9 @@ func (w *walk) readmit() bool {
 
 // outlive has the attempts that began before an instant be over.
 func (w *walk) outlive(since core.Instant) {
-	for client, a := range w.current {
-		if a != nil && a.begun <= since {
-			w.giveUp(client)
+	for _, k := range w.walkers {
+		if k.attempt != nil && k.attempt.Begun() <= since {
+			k.giveUp()
 		}
 	}
 }
@@ -114,7 +97,7 @@ func (w *walk) report(i int, a *absence) {
 	if from == i || w.rnd.IntN(4) == 0 {
 		return
 	}
-	r := w.nodes[from].Tokens(protocol.Tokens{Guard: w.guards[from]}, epoch)
+	r := w.nodes[from].Tokens(protocol.Tokens{Keys: keyspace, Guard: w.guards[from]}, walkClock)
 	a.reports[from] = core.TokenReport{Voting: r.Voting, Highest: r.Highest, ByClock: r.ByClock}
 	w.notef("n%d tells n%d: %d, voting: %v", from, i, r.Highest, r.Voting)
 }
@@ -122,7 +105,7 @@ func (w *walk) report(i int, a *absence) {
 // lift readmits a node if enough others have reported, or asks them anew. In the end
 // it rests on a clock: one that is right, and ahead of all tokens.
 func (w *walk) lift(i int, a *absence) {
-	floor, sure, _ := core.Floor(len(w.nodes), w.quorum, a.reports, 0)
+	floor, sure, _ := core.Floor(len(w.nodes), w.cfg.Quorum, a.reports, 0)
 	if !sure && w.rnd.IntN(3) != 0 {
 		a.asked, a.reports = 0, make([]core.TokenReport, len(w.nodes))
 		return
@@ -134,6 +117,17 @@ func (w *walk) lift(i int, a *absence) {
 		}
 	}
 	w.notef("n%d votes again, above %d", i, floor)
-	w.nodes[i].Watch(protocol.Watch{Guard: a.guard, Credit: 1, Lift: true, Need: 1, Conf: w.conf.String(), Floor: floor}, epoch)
+	w.nodes[i].Watch(protocol.Watch{Keys: keyspace, Guard: a.guard, Credit: 1, Lift: true, Need: 1, Conf: w.cfg.conf().String(), Floor: floor}, walkClock)
+	w.checkFloor(i, a.since)
 	w.greet(i)
+}
+
+// checkFloor demands that a node that votes again is above the tokens from before it forgot.
+func (w *walk) checkFloor(i int, forgot core.Instant) {
+	highest := w.nodes[i].Tokens(protocol.Tokens{Keys: keyspace}, walkClock).Highest
+	for _, h := range w.history {
+		if h.Called <= forgot && h.Token > highest {
+			w.err = fmt.Errorf("floor: n%d counts on from %d, below %v", i, highest, h)
+		}
+	}
 }

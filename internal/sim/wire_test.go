@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -18,7 +17,8 @@ import (
 type wires struct {
 	mu          sync.Mutex
 	began       time.Time
-	net         *network // its links and its dice; its queue is not used
+	net         *network
+	counts      *Counts
 	nodes       []*memnode.Node
 	rates       []float64
 	pausedUntil []time.Time // by client
@@ -26,7 +26,7 @@ type wires struct {
 
 func newWires(c Config, counts *Counts) *wires {
 	w := &wires{
-		began: time.Now(), net: newNetwork(&queue{}, c, counts),
+		began: time.Now(), net: newNetwork(c), counts: counts,
 		rates: make([]float64, c.Nodes), pausedUntil: make([]time.Time, c.Clients),
 	}
 	for i := range c.Nodes {
@@ -47,7 +47,18 @@ type wire struct {
 	*memnode.Client
 	*wires
 	client, node int
+	// last is when the latest message arrives, by way. mu guards it.
+	last [toListener + 1]core.Instant
 }
+
+// way is one direction of the connections that a client has to a node.
+type way uint8
+
+const (
+	toNode     way = iota // calls
+	toClient              // replies
+	toListener            // wakes
+)
 
 var errReset = errors.New("sim: connection reset")
 
@@ -61,16 +72,18 @@ type plan struct {
 func (w *wire) plan(way way) plan {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	n, l := w.net, w.net.links[route{w.client, w.node, way}]
-	n.now = w.now()
-	p := plan{lost: l.cut || n.chance(n.drop), doubled: way == toNode && n.chance(n.dup), straggles: way == toNode && n.chance(n.reorder)}
+	n, l := w.net, &w.net.routes[w.client][w.node].back
+	if way == toNode {
+		l = &n.routes[w.client][w.node].there
+	}
+	p := plan{lost: l.cut.shut || n.chance(n.drop), doubled: way == toNode && n.chance(n.dup), straggles: way == toNode && n.chance(n.reorder)}
 	held := w.instant(w.pausedUntil[w.client])
 	// Two messages never arrive at one instant: their order would be lost.
-	l.last = max(l.last+1, n.now.Add(n.delay(l)), held)
-	p.arrives = w.began.Add(time.Duration(l.last))
+	w.last[way] = max(w.last[way]+1, w.now().Add(n.delay(l)), held)
+	p.arrives = w.began.Add(time.Duration(w.last[way]))
 	for what, happens := range map[string]bool{"lost": p.lost, "doubled": p.doubled, "overtaken": p.straggles} {
 		if happens {
-			n.counts.add("network: " + what)
+			w.counts.add("network: " + what)
 		}
 	}
 	return p
@@ -94,7 +107,7 @@ func (w *wire) Watch(ctx context.Context, watch protocol.Watch) (protocol.WatchR
 		if err == nil && reply.Lifted {
 			w.mu.Lock()
 			defer w.mu.Unlock()
-			w.net.counts.either(watch.ByClock, "quarantine: over, floor by a clock", "quarantine: over, floor by counters")
+			w.counts.either(watch.ByClock, "quarantine: over, floor by a clock", "quarantine: over, floor by counters")
 		}
 		return reply, err
 	})
@@ -105,22 +118,39 @@ func (w *wire) Tokens(ctx context.Context, t protocol.Tokens) (protocol.TokensRe
 	return carry(ctx, w, func(ctx context.Context) (protocol.TokensReply, error) { return w.Client.Tokens(ctx, t) })
 }
 
-// Call carries a call.
-func (w *wire) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
-	kept := *c // for what arrives when the caller is gone
-	kept.Ops = slices.Clone(c.Ops)
-	return carry(ctx, w, func(ctx context.Context) (*protocol.Reply, error) {
-		reply, err := w.Client.Call(ctx, &kept)
+// Send carries a call. One that gets lost fails a while later, as its connection would.
+func (w *wire) Send(c *protocol.Call, done func(*protocol.Reply, error)) {
+	reset := func() { done(nil, &protocol.CallError{Sent: true, Err: errReset}) }
+	there := w.plan(toNode)
+	if there.straggles || there.doubled && repeatable(c) {
+		time.AfterFunc(w.upTo(straggle), func() { w.Client.Send(c, func(*protocol.Reply, error) {}) })
+	}
+	replied := func(reply *protocol.Reply, err error) {
 		if err == nil {
-			w.tally(kept.Ops, reply.Answers)
+			w.tally(c.Ops, reply.Answers)
 		}
-		return reply, err
-	})
+		if back := w.plan(toClient); back.lost {
+			time.AfterFunc(w.upTo(straggle), reset)
+		} else {
+			time.AfterFunc(time.Until(back.arrives), func() { done(reply, err) })
+		}
+	}
+	switch {
+	case there.straggles:
+		reset()
+	case there.lost:
+		time.AfterFunc(w.upTo(straggle), reset)
+	default:
+		time.AfterFunc(time.Until(there.arrives), func() {
+			// The node may reply within a fault, which holds mu.
+			w.Client.Send(c, func(reply *protocol.Reply, err error) { go replied(reply, err) })
+		})
+	}
 }
 
 // Listen carries a subscription, and what the node publishes. What gets lost of the first
 // ends it.
-func (w *wire) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Push)) error {
+func (w *wire) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error {
 	there := w.plan(toNode)
 	sleepUntil(there.arrives)
 	if there.lost || there.straggles {
@@ -136,12 +166,12 @@ func (w *wire) Listen(ctx context.Context, keys protocol.Keyspace, client string
 		}
 		sleepUntil(back.arrives)
 		ready()
-	}, func(push protocol.Push) {
-		w.count("push: sent")
+	}, func(wake protocol.Wake) {
+		w.count("wake: sent")
 		if back := w.plan(toListener); !back.lost {
 			sleepUntil(back.arrives)
-			w.count("push: arrived")
-			got(push)
+			w.count("wake: arrived")
+			got(wake)
 		}
 	})
 	return cmp.Or(context.Cause(ctx), err)
@@ -150,14 +180,14 @@ func (w *wire) Listen(ctx context.Context, keys protocol.Keyspace, client string
 func (w *wire) count(what string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.net.counts.add(what)
+	w.counts.add(what)
 }
 
 func (w *wire) tally(ops []protocol.Op, answers []protocol.Answer) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for i, op := range ops {
-		w.net.counts.answers[op.Kind][answers[i].Code]++
+		w.counts.answers[op.Kind][answers[i].Code]++
 	}
 }
 
@@ -201,19 +231,10 @@ func carry[T any](ctx context.Context, w *wire, do func(context.Context) (T, err
 func (w *wires) strike(f Fault) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.net.strike(f) {
+		return true
+	}
 	switch f.Verb {
-	case Partition:
-		w.net.each(f.From, f.To, func(l *link) { l.cut = true })
-	case Heal:
-		w.net.each(f.From, f.To, func(l *link) { l.cut = false })
-	case Slow:
-		w.net.each(f.From, f.To, func(l *link) { l.slow = f.For })
-	case Drop:
-		w.net.drop = f.Much
-	case Dup:
-		w.net.dup = f.Much
-	case Reorder:
-		w.net.reorder = f.Much
 	case HangUp: // of all processes
 		for i, n := range w.nodes {
 			if f.To.is(i) {
@@ -256,6 +277,8 @@ func (w *wires) strikeNode(i int, n *memnode.Node, f Fault) {
 	case Promote:
 		n.Promote()
 		keepOnlyGuard(n)
+	case Rewind:
+		keepOnlyGuard(n)
 	case Flush:
 		n.Wipe()
 	case Rate:
@@ -268,10 +291,10 @@ func (w *wires) strikeNode(i int, n *memnode.Node, f Fault) {
 // keepOnlyGuard leaves nothing to a node but its guard: the oldest data that it can
 // come back with.
 func keepOnlyGuard(n *memnode.Node) {
-	n.Delete(keyspace.Tokens())
+	n.Delete(keyspace.Counters())
 	for _, name := range lockNames {
 		for _, key := range []string{
-			keyspace.Lease(name), keyspace.Line(name), keyspace.Waiters(name), keyspace.Readers(name), keyspace.ReaderNumbers(name),
+			keyspace.Lease(name), keyspace.Line(name), keyspace.Readers(name),
 		} {
 			n.Delete(key)
 		}
@@ -282,11 +305,8 @@ func keepOnlyGuard(n *memnode.Node) {
 func (w *wires) heal() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.net.drop, w.net.dup, w.net.reorder = 0, 0, 0
-	for _, l := range w.net.links {
-		l.cut, l.slow = false, 0
-	}
-	for _, n := range w.nodes {
+	for i, n := range w.nodes {
+		w.net.heal(i)
 		n.Thaw()
 		n.Down(false)
 	}

@@ -20,10 +20,10 @@ var mayImport = map[string][]string{
 	"fence/filegate":           {"fence", "internal/oneline"},
 	"backend":                  {"fence"},
 	"backend/backendtest":      {"backend", "fence"},
-	"internal/core":            {"fence"},
+	"internal/core":            {"internal/protocol"},
 	"internal/protocol":        {"fence"},
-	"internal/answer":          {"internal/core", "internal/protocol"},
-	"internal/nodemodel":       {"fence", "internal/protocol"},
+	"internal/nodemodel":       {"internal/guard", "fence", "internal/protocol"},
+	"internal/guard":           {"internal/protocol"},
 	"internal/monotime":        {"internal/core"},
 	"internal/tidy":            {},
 	"internal/rename":          {},
@@ -31,13 +31,13 @@ var mayImport = map[string][]string{
 	"internal/release":         {},
 	"internal/install":         {},
 	"internal/oneline":         {},
-	"quorum":                   {"fence", "backend", "internal/core", "internal/protocol", "internal/answer", "internal/monotime", "internal/oneline"},
-	"redisnode":                {"fence", "internal/protocol"},
+	"quorum":                   {"fence", "backend", "internal/core", "internal/protocol", "internal/monotime", "internal/oneline"},
+	"redisnode":                {"internal/guard", "fence", "internal/protocol"},
 	"memnode":                  {"fence", "internal/protocol", "internal/nodemodel", "internal/core"},
-	"internal/explore":         {"internal/protocol", "internal/nodemodel", "internal/core", "internal/answer"},
+	"internal/explore":         {"internal/protocol", "internal/nodemodel", "internal/core"},
 	"internal/mutant":          {},
 	"internal/soak":            {},
-	"internal/sim":             {"fence", "internal/protocol", "internal/nodemodel", "internal/core", "internal/answer"},
+	"internal/sim":             {"fence", "internal/protocol", "internal/nodemodel", "internal/core"},
 	".":                        {"fence", "backend", "quorum", "redisnode", "internal/oneline"},
 	"locktest":                 {".", "backend", "quorum", "memnode", "fence"},
 
@@ -114,7 +114,7 @@ func within(module, importPath string) (dir string, ours bool) {
 }
 
 // pure are the packages that decide and never do.
-var pure = []string{"internal/core", "internal/protocol", "internal/answer", "internal/nodemodel"}
+var pure = []string{"internal/guard", "internal/core", "internal/protocol", "internal/nodemodel"}
 
 // impure says why a pure package may not import a package, or anything below
 // it.
@@ -212,7 +212,7 @@ import ("example.org/m/testkit/await"; "example.org/m/cmd/redlock/flags")
 		parse(t, "unheardof/e.go", `package unheardof`),
 	}
 	wantViolations(t, importDirections("example.org/m", planted),
-		"lease.go: only open.go", "redisnode may not import quorum",
+		"internal/core may not import fence", "lease.go: only open.go", "redisnode may not import quorum",
 		"testkit/deep may not import cmd/redlock/flags", "unheardof/e.go: its package is not in mayImport")
 	wantViolations(t, impurities("example.org/m", planted, []string{"internal/core"}),
 		"import context: ", "import log/slog: ", "import math/rand/v2: ", "import github.com/a/b: ",

@@ -67,3 +67,25 @@ func TestMissingContractIsFound(t *testing.T) {
 	shell := parse(t, "a.sh", "#!/bin/sh\n# Usage: a.sh\n# Changes nothing.\n# Exit status: 0\nset -eu\n")
 	wantViolations(t, shellContract.missing(shell))
 }
+
+// asksTheServer finds INFO and the ACL functions. Current servers and managed services refuse
+// them in scripts.
+var asksTheServer = regexp.MustCompile(`(?i)['"](info|acl)['"]|\bacl_\w+`)
+
+func questions(f *file) (violations []string) {
+	for _, found := range asksTheServer.FindAllString(f.text, -1) {
+		violations = append(violations, f.path+": a script must not use "+found)
+	}
+	return violations
+}
+
+func TestNoScriptAsksWhoTheServerIs(t *testing.T) {
+	for _, f := range files(t, func(f *file) bool { return path.Ext(f.path) == ".lua" }) {
+		report(t, questions(f))
+	}
+}
+
+func TestQuestionsAreFound(t *testing.T) {
+	lua := parse(t, "a.lua", "-- INFO follows.\ncall('info')\npcall(call, \"ACL\", 'WHOAMI')\nredis.acl_check_cmd('GET')\n")
+	wantViolations(t, questions(lua), "info", "ACL", "acl_check_cmd")
+}

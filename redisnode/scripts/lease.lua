@@ -1,71 +1,113 @@
--- Goes before line.lua and call.lua: what they share of the state of a call, and of
--- what leases look like. It reads KEYS and ARGV as call.lua describes them, and
--- gives no reply of its own.
+-- The lease of a name, its readers and its counter. KEYS, ARGV and reply are those of call.lua.
+--
+-- An exclusive lease is "<id>:<token>[ <owner>]". A shared name holds "~readers" until its last
+-- reader ends, and the readers are in a sorted set by their ends. "~broken " goes before either.
 
-local SLACK = 250 -- ms
-local maxttl = tonumber(ARGV[2])
-local time = call('TIME')
-local now = time[1] * 1000000 + time[2]
-local ms = math.floor(now / 1000)
-local votes, grant = false, 'G ' -- whether this process may give leases; how it says so
-local high, given = {}, {} -- the highest number by shard; the number of each operation
+-- The operation under way: the key of its lease, how its other keys begin, and its shard.
+local key, base, shard
+-- The key holds value, or false. code is A, H, B, F or W. readers is the key of the readers, if any.
+local value, code, holder, token, label, readers
 
--- The other keys of a name begin with that of its lease; or, where that is the plain
--- name, with what it would be otherwise. space is the namespace and its colon.
-local space = sub(KEYS[1], 1, -5)
-local before = ARGV[5] == '' and '' or space .. '{'
-local behind = ARGV[5] == '' and ':' or '}:'
+-- Lua itself would write a large number with an exponent. Some servers write scores so, and
+-- "+ 0" reads that on all of them, unlike tonumber.
+local function digits(n) return format('%.0f', n) end
 
--- The parts of a value of our own: id, number, label, whether it is broken. Those who
--- share a name have ~shared for an id, and their numbers elsewhere.
-local function parse(value)
-  local broken = sub(value, 1, 8) == '~broken '
-  if broken then value = sub(value, 9) end
-  if value == '~shared' then return value, '0', '', broken end
-  local id, f, label = match(value, '^([0-9a-f]+):(%d+)(.*)$')
-  if id and #id == 32 and num(f) and (label == '' or sub(label, 1, 1) == ' ') then
-    return id, f, label, broken
+-- Runs a command. The result is nil for a key of another type, and false for nothing.
+local function typed(...)
+  local result = try(...)
+  if type(result) ~= 'table' or not result.err then return result or false end
+  if not find(result.err, 'WRONGTYPE', 1, true) then error(result.err, 0) end
+  return nil
+end
+
+local function look()
+  value, code, holder, token, label, readers = typed('GET', key), 'H', nil, '0', '', nil
+  if not value then
+    code = value == nil and 'W' or 'A'
+    return
+  end
+  local text = value
+  if sub(text, 1, 8) == '~broken ' then code, text = 'B', sub(text, 9) end
+  if text == '~readers' or text == '~shared' then -- the second is of protocol 1
+    holder, readers = text, base .. (text == '~readers' and 'shared' or 'readers')
+    if not typed('ZCARD', readers) then code, holder, readers = 'W', nil, nil end
+    return
+  end
+  holder, token, label = match(text, '^([0-9a-f]+):(%d+)(.*)')
+  if not holder or #holder ~= 32 or #token > 16 or token + 0 >= EXACT or find(label, '^[^ ]') then
+    code, holder = 'F', nil
+  elseif label == ' ' then
+    label = ''
   end
 end
 
--- A closure costs as much as a command, so what only some calls need is made when the
--- first operation needs it.
-local bounded, assigned, refuse
-local function prepare()
-  -- The time left, or MaxTTL if it is more than any lease is given, or without end: the
-  -- clock went back, or somebody meddled.
-  bounded = function(left)
-    if left < 0 or left > maxttl + SLACK then return maxttl end
-    return left
-  end
+local function shared() return code == 'H' and holder == '~readers' end
 
-  -- To whom the name was handed last, unless that was given back since: the attempt,
-  -- its client, its ticket. Of readers ~shared, all their clients with commas between,
-  -- and the oldest ticket. Nil for nobody.
-  assigned = function(waiters)
-    local to, by, ticket = match(call('HGET', waiters, 'assigned') or '', '^([^ ]+) ([^ ]*) ([^ ]*)$')
-    return to, by, num(ticket) or 0
-  end
+local function owns(id)
+  if not readers then return code == 'H' and holder == id end
+  return shared() and (call('ZSCORE', readers, id) or -1) + 0 >= now
+end
 
-  -- Says who is in the way. What has too much time left is cut by operations that need
-  -- the guard; the others only report it.
-  refuse = function(kind, key, shard, value)
-    local holder, f, label, broken = parse(value)
-    local left, top, ticket, readers = call('PTTL', key), kind < 'a' and high[shard], 0, 0
-    local number = top and format('%.0f', top) or f or '0'
-    if not holder then return 'F ' .. number .. format(' %.0f ', left) .. redis.sha1hex(value) end
-    if not broken then
-      local to, _, with = assigned(before .. key .. behind .. 'waiters')
-      if to == holder then ticket = with end
-    end
-    if holder == '~shared' then
-      readers = call('ZCOUNT', before .. key .. behind .. 'readers', format('%.0f', ms), '+inf')
-    end
-    if kind < 'a' and bounded(left) ~= left then
-      left = maxttl
-      call('PEXPIRE', key, ARGV[2])
-    end
-    return (broken and 'B ' or 'H ') .. number .. format(' %.0f ', left) .. holder ..
-      format(' %.0f %.0f ', ticket, readers) .. sub(label, 2)
+-- Removes the members of a sorted set whose time is over.
+local function prune(set)
+  for _, member in ipairs(call('ZRANGEBYSCORE', set, '-inf', digits(now - 1))) do call('ZREM', set, member) end
+end
+
+-- Has a shared name end with its last reader.
+local function fit()
+  prune(readers)
+  local last = call('ZRANGE', readers, '-1', '-1', 'WITHSCORES')[2]
+  if last then
+    local left = digits(math.max(last - now, 1))
+    call('PEXPIRE', key, left)
+    call('PEXPIRE', readers, left)
+  else
+    call('DEL', key)
+    code = 'A'
   end
+end
+
+local function addReader(id, expires)
+  if code == 'A' then
+    call('SET', key, '~readers', 'PXAT', digits(expires + 1))
+    code, holder, readers = 'H', '~readers', base .. 'shared'
+    call('DEL', readers) -- they lost the name with its key
+  end
+  call('ZADD', readers, 'GT', expires, id)
+  fit()
+end
+
+-- Returns the ms that a lease of ours has left. More than any lease is given means that the clock
+-- went back. Only a caller whose guard the node shows is known to have the right MaxTTL.
+local function cut()
+  local left, most = call('PTTL', key), tonumber(ARGV[3])
+  if left >= 0 and left <= most + SLACK or ARGV[2] == '' or typed('GET', KEYS[1]) ~= ARGV[2] then return left end
+  call('PEXPIRE', key, ARGV[3])
+  if readers then
+    local expires = digits(now + most)
+    for _, id in ipairs(call('ZRANGEBYSCORE', readers, expires, '+inf')) do call('ZADD', readers, expires, id) end
+    call('PEXPIRE', readers, ARGV[3])
+  end
+  return most
+end
+
+-- Returns the code of what has the name, and the end of an answer that tells of it.
+local function occupant(orKept, uncut)
+  if code == 'F' then return code, format(' %.0f 0 0 ', call('PTTL', key)) .. redis.sha1hex(value) end
+  if code == 'H' or code == 'B' then
+    local left = uncut and call('PTTL', key) or cut()
+    local count = holder == '~readers' and digits(call('ZCOUNT', readers, digits(now), '+inf')) or '0'
+    return code, ' ' .. digits(left) .. ' ' .. token .. ' ' .. count .. ' ' .. holder .. label
+  end
+  local left = orKept and code == 'A' and call('PTTL', base .. 'kept') or -2
+  if left ~= -2 then return 'H', format(' %.0f 0 0 ~kept', left) end
+  return code, ''
+end
+
+-- Returns the counter of the shard as digits, or nil if it is no number of ours.
+local function counter()
+  local score = typed('ZSCORE', space .. 'counters', shard)
+  local n = score == false and 0 or score and score + 0
+  if n and n >= 0 and n < EXACT - 1 and n % 1 == 0 then return match(score or '0', '^%d+$') or digits(n) end
+  return nil
 end

@@ -6,7 +6,7 @@
 --
 -- It reads no more than that: a value of an application may be long.
 
-local found = {}
+local find, match, found = string.find, string.match, {}
 
 for i = 1, #KEYS do
   local head = redis.pcall('GETRANGE', KEYS[i], '0', '41') -- as far as the first digit of ~broken <id>:<f>

@@ -1,15 +1,22 @@
 -- Tells who waits for a name. It only reads.
 --
--- KEYS   1 the line, 2 the hash of its waiters
--- ARGV   1 how many of the first
--- REPLY  strings: how many wait in all, then of each of the first its id, its ticket and
---        what is stored of it (see line.lua)
+-- KEYS   1 the line, 2 the clients
+-- ARGV   1 how many of the first to look at, 2 how many ms the entry of a living client may lie ahead
+-- REPLY  strings: how many wait, then place and ticket of each of the first whose client lives
 
-local said = {format('%.0f', call('ZCARD', KEYS[1]))}
-local line = call('ZRANGE', KEYS[1], '0', ARGV[1] - 1, 'WITHSCORES')
+local waiting, time = redis.call('ZCARD', KEYS[1]), redis.call('TIME')
+local now = time[1] * 1000 + math.floor(time[2] / 1000)
+local line = tonumber(ARGV[1]) > 0 and redis.call('ZRANGE', KEYS[1], '0', ARGV[1] - 1, 'WITHSCORES') or {}
+local said = {''}
 for i = 1, #line, 2 do
-  said[#said + 1] = line[i]
-  said[#said + 1] = format('%.0f', tonumber(line[i + 1]))
-  said[#said + 1] = call('HGET', KEYS[2], line[i]) or ''
+  local client = string.match(line[i] .. ' ', '^[^ ]+ ([^ ]+) [xs] ')
+  local left = (client and redis.call('ZSCORE', KEYS[2], client) or -1) - now
+  if left >= 0 and left <= tonumber(ARGV[2]) then
+    said[#said + 1] = line[i]
+    said[#said + 1] = string.format('%.0f', line[i + 1] + 0)
+  else
+    waiting = waiting - 1
+  end
 end
+said[1] = string.format('%.0f', waiting)
 return said

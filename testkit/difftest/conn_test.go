@@ -3,7 +3,6 @@ package difftest
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"path/filepath"
@@ -33,7 +32,7 @@ func TestOneSocketPerNode(t *testing.T) {
 	}
 	callers.Wait()
 	f.hello()
-	if n := strings.Count(f.do("CLIENT", "LIST"), "cmd=evalsha"); n != 1 {
+	if n := strings.Count(f.do("CLIENT", "LIST"), "cmd=info"); n != 1 {
 		t.Errorf("%d connections:\n%s", n, f.do("CLIENT", "LIST"))
 	}
 }
@@ -81,7 +80,7 @@ func TestFrozenServer(t *testing.T) {
 			wantRecovery(f)
 			// The call of the caller who gave up was carried out all the same.
 			if d < time.Second {
-				f.want(protocol.Held, acquire(idB, 100))
+				f.want(protocol.Refused, acquire(idB, 100))
 			}
 		})
 	}
@@ -117,11 +116,15 @@ func (f *fixture) throughProxy() *faultproxy.Proxy {
 func TestCutConnectionMayHaveRun(t *testing.T) {
 	f := setUp(t)
 	proxy := f.throughProxy()
+	f.do("CONFIG", "RESETSTAT")
 	proxy.CutAfter(faultproxy.ToClient, 0)
 	wantCallError(t, try(f, f.node, time.Second, acquire(idA, 1000)), true, false)
 	proxy.CutAfter(faultproxy.ToClient, -1)
-	// B06: nothing sent it again, and it is the caller's own when asked again.
-	f.want(protocol.Granted, acquire(idA, 1000))
+	// B06: nothing sent it again, and its undo finds it.
+	f.want(protocol.Done, op(protocol.Release, idA))
+	if n := f.stats()["set"]; n != 1 {
+		t.Errorf("sent %d times", n)
+	}
 }
 
 func TestB59DeadServerHoldsNobodyUp(t *testing.T) {
@@ -300,62 +303,6 @@ func forward(t *testing.T, l net.Listener, addr string) (lose func()) {
 type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
-
-// BenchmarkCall measures acquire and release of batches, each in one call.
-func BenchmarkCall(b *testing.B) {
-	for _, size := range []int{1, 64} {
-		b.Run(map[int]string{1: "batch1", 64: "batch64"}[size], func(b *testing.B) {
-			f := setUp(b)
-			var acquires, releases []protocol.Op
-			for i := range size {
-				name := string(rune('a'+i%26)) + string(rune('a'+i/26))
-				acquires = append(acquires, protocol.Op{Kind: protocol.Acquire, Name: name, ID: idA, TTL: 1000, Proposal: uint64(time.Now().UnixMicro())})
-				releases = append(releases, protocol.Op{Kind: protocol.Release, Name: name, ID: idA})
-			}
-			for b.Loop() {
-				if a := f.answers(acquires...); a[0].Code != protocol.Granted {
-					b.Fatal(a[0])
-				}
-				f.answers(releases...)
-			}
-			b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N*2), "µs/call")
-		})
-	}
-}
-
-// BenchmarkHandOver measures what a turn costs a node where others wait: a release, which
-// hands the name over, and the place in line that the next call of who released gets.
-func BenchmarkHandOver(b *testing.B) {
-	f := setUp(b)
-	l := listen(f, f.node)
-	id := func(n int) string { return fmt.Sprintf("%032x", n) }
-	wait := func(n int) protocol.Op {
-		op := waitFor("x", id(n), 1)
-		op.ID = id(n)
-		return op
-	}
-	const waiters = 32
-	for n := range waiters {
-		f.answers(wait(n))
-	}
-	f.do("CONFIG", "RESETSTAT")
-	holder := 0
-	for b.Loop() {
-		f.answers(protocol.Op{Kind: protocol.Release, Name: "x", ID: id(holder), Place: protocol.Place{Waiter: id(holder)}})
-		f.answers(wait(holder + waiters))
-		holder++
-		if p := <-l.pushes; p.ID != id(holder) {
-			b.Fatalf("%s has it, not %s", p.ID, id(holder))
-		}
-	}
-	_, stats, _ := strings.Cut(f.do("INFO", "commandstats"), "cmdstat_evalsha:")
-	_, stats, _ = strings.Cut(stats, ",usec=")
-	var spent int
-	if _, err := fmt.Sscanf(stats, "%d", &spent); err != nil {
-		b.Fatal(err)
-	}
-	b.ReportMetric(float64(spent)/float64(b.N), "server-µs/op")
-}
 
 // TestAnAddressThatMoves to another server while the first one lives on, as when a replica
 // takes over, leads there at once: what still listens at the first is no reason to refuse it.

@@ -10,8 +10,8 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// A client of the released version removes the mark of a node that writes no log. The log
-// does not take that in, and the mark comes back with it. So the node still grants nothing.
+// Somebody removes the mark of a node that writes no log. The log
+// does not take that in, and the mark comes back with it. So the node still has no vote.
 func TestMarkRemovedWithoutALog(t *testing.T) {
 	f := setUpOn(t, startServer(t, "--appendonly", "yes"))
 	hello := func(intent protocol.Intent) protocol.HelloReply {
@@ -22,14 +22,13 @@ func TestMarkRemovedWithoutALog(t *testing.T) {
 		}
 		return h
 	}
-	hello(protocol.Vouch)
+	marked := hello(protocol.Vouch).Guard
 	f.do("CONFIG", "SET", "appendonly", "no")
 	f.do("DEL", f.keys.Durable())
 	for range 2 {
-		if h := hello(protocol.Greet); !h.Durable || !h.Unlogged {
+		if h := hello(protocol.Greet); !h.Durable || !h.Unlogged || h.Guard == marked {
 			t.Errorf("%+v", h)
 		}
-		f.want(protocol.NoGuard, acquire(idA, 500))
 	}
 
 	f.do("CONFIG", "SET", "appendonly", "yes")
@@ -38,7 +37,6 @@ func TestMarkRemovedWithoutALog(t *testing.T) {
 	if h := hello(protocol.Greet); h.Durable {
 		t.Errorf("%+v", h)
 	}
-	f.want(protocol.Granted, acquire(idA, 500))
 }
 
 // A durable server is started without its log, on a snapshot, and gets a new log before

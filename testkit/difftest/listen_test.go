@@ -3,7 +3,7 @@ package difftest
 import (
 	"context"
 	"errors"
-	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,20 +15,20 @@ import (
 
 // listening is a Listen under way.
 type listening struct {
-	pushes chan protocol.Push
-	ended  chan error
-	stop   context.CancelFunc
+	wakes chan protocol.Wake
+	ended chan error
+	stop  context.CancelFunc
 }
 
 // listen has clientA listen through n, and returns once it does.
 func listen(f *fixture, n *redisnode.Node) *listening {
 	f.t.Helper()
 	ctx, cancel := context.WithCancel(f.t.Context())
-	l := &listening{pushes: make(chan protocol.Push, 100), ended: make(chan error, 1), stop: cancel}
+	l := &listening{wakes: make(chan protocol.Wake, 100_000), ended: make(chan error, 1), stop: cancel}
 	f.t.Cleanup(cancel)
 	ready := make(chan struct{})
 	go func() {
-		l.ended <- n.Listen(ctx, f.keys, clientA, func() { close(ready) }, func(p protocol.Push) { l.pushes <- p })
+		l.ended <- n.Listen(ctx, f.keys, clientA, func() { close(ready) }, func(p protocol.Wake) { l.wakes <- p })
 	}()
 	select {
 	case <-ready:
@@ -38,6 +38,17 @@ func listen(f *fixture, n *redisnode.Node) *listening {
 		f.t.Fatal("not ready")
 	}
 	return l
+}
+
+func (l *listening) next(t testing.TB) protocol.Wake {
+	t.Helper()
+	select {
+	case wake := <-l.wakes:
+		return wake
+	case <-time.After(5 * time.Second):
+		t.Fatal("no wake")
+		return protocol.Wake{}
+	}
 }
 
 // wantEnd checks that l ends within d, with an error.
@@ -55,89 +66,23 @@ func (l *listening) wantEnd(t *testing.T, d time.Duration) error {
 	}
 }
 
-// TestWhoWaitsBehindARenewedHolder is told what that has by then, in the same call.
-func TestWhoWaitsBehindARenewedHolder(t *testing.T) {
-	f := setUp(t)
-	f.want(protocol.Granted, acquire(idB, 500))
-	again := protocol.Op{Kind: protocol.Wait, Name: "x", ID: idB, TTL: maxTTL, Place: protocol.Place{Waiter: waiterB, Client: clientB, Ticket: 5, Beat: 1}}
-	got := f.answers(waitFor("x", waiterA, 1), again, waitFor("x", waiterC, 1))
-	if a := got[0]; a.Holder != idB || a.Remaining > 500 || a.HolderTicket != 0 {
-		t.Errorf("before: %+v", a)
-	}
-	if a := got[2]; a.Holder != idB || a.Remaining < 1000 || a.HolderTicket != 5 {
-		t.Errorf("after: %+v", a)
-	}
-}
-
-// TestTheLineLastsForPlacesRenewedTogether, of which only the first makes it last: also where
-// that says nothing new, or lost its place again, and the line was gone with it.
-func TestTheLineLastsForPlacesRenewedTogether(t *testing.T) {
-	f := setUp(t)
-	listen(f, f.node)
-	lasts := func() {
-		t.Helper()
-		for _, key := range []string{f.keys.Line("x"), f.keys.Waiters("x")} {
-			var left int64
-			fmt.Sscan(f.do("PTTL", key), &left)
-			if left < 4000 || left > 5000 {
-				t.Errorf("%s lasts for %d ms", key, left)
-			}
-		}
-	}
-	of := func(client, waiter string, beat uint64) protocol.Op {
-		o := waitFor("x", waiter, beat)
-		o.Place.Client = client
-		return o
-	}
-	f.want(protocol.Granted, acquire(idB, maxTTL))
-	short := f.call(of(clientB, waiterA, 3))
-	short.Life = 900
-	if _, err := f.node.Call(t.Context(), short); err != nil {
-		t.Fatal(err)
-	}
-	f.answers(of(clientB, waiterA, 2), of(clientB, waiterB, 1), of(clientA, waiterC, 1))
-	lasts()
-
-	// Nobody listens for the first two: both lose their places, and the third has the name.
-	f.do("DEL", f.keys.Lease("x"))
-	if got := f.answers(of(clientB, waiterB, 2), of(clientB, waiterA, 4)); got[1].Holder != waiterC || got[1].Ahead != 0 {
-		t.Fatalf("%+v", got)
-	}
-	lasts()
-}
-
-func TestReleaseHandsTheNameOver(t *testing.T) {
+func TestReleaseWakesTheFirst(t *testing.T) {
 	f := setUp(t)
 	l := listen(f, f.node)
-	f.want(protocol.Granted, acquire(idB, 1000))
-	first := f.want(protocol.Held, waitFor("x", waiterA, 3))
-	second := f.want(protocol.Held, waitFor("x", waiterC, 7))
-	if first.Ahead != 0 || second.Ahead != 1 || second.Ticket <= first.Ticket || first.HolderTicket != 0 {
-		t.Errorf("%+v, %+v", first, second)
-	}
-	f.do("PUBLISH", f.keys.Channel(clientA), "not ours") // must not end anything
-	f.want(protocol.Done, op(protocol.Release, idB))
-	p := <-l.pushes
-	if p.Token <= first.Token || p.Token == 0 {
-		t.Errorf("token %d after %d", p.Token, first.Token)
-	}
-	want := protocol.Push{Client: clientA, Waiter: waiterA, Name: "x", ID: waiterA, Token: p.Token, Beat: 3, Lease: 2000, Time: p.Time}
-	if p != want || time.Since(time.UnixMicro(p.Time)).Abs() > time.Minute {
-		t.Errorf("got  %+v\nwant %+v", p, want)
-	}
-	// The next is told with which ticket the holder waited, and a stranger waits.
-	if a := f.want(protocol.Held, waitFor("x", waiterC, 8)); a.Holder != waiterA || a.HolderTicket != first.Ticket || a.Ahead != 0 {
+	holder, first, second := acquire(idB, maxTTL), waitFor("x", waiterB, 3), waitFor("x", waiterA, 7)
+	holder.Token = 12
+	if a := f.answers(holder, first, second); codesOf(a) != "GHH" || a[1].Ahead != 0 || a[2].Ahead != 1 {
 		t.Errorf("%+v", a)
 	}
-	f.want(protocol.Done, protocol.Op{Kind: protocol.Release, Name: "x", ID: waiterA})
-	if p := <-l.pushes; p.Waiter != waiterC || p.Beat != 8 {
-		t.Errorf("%+v", p)
-	}
-	f.want(protocol.Done, protocol.Op{Kind: protocol.Release, Name: "x", ID: waiterC})
-	for _, key := range []string{f.keys.Lease("x"), f.keys.Line("x"), f.keys.Waiters("x")} {
-		if f.do("EXISTS", key) != "0" {
-			t.Errorf("%s is left", key)
+	f.do("PUBLISH", f.keys.Channel(clientA), "not ours") // must not end anything
+	f.answers(op(protocol.Release, idB), as(protocol.Release, "", first), as(protocol.Release, "", second))
+	for _, o := range []protocol.Op{first, second} {
+		if got, want := l.next(t), (protocol.Wake{Client: clientA, Name: "x", Place: o.Place, Counter: 12}); got != want {
+			t.Errorf("got  %+v\nwant %+v", got, want)
 		}
+	}
+	if f.do("EXISTS", f.keys.Lease("x"), f.keys.Line("x"), f.keys.Writers("x")) != "0" || f.do("PTTL", f.keys.Clients()) == "-1" {
+		t.Error("a key is left")
 	}
 }
 
@@ -147,10 +92,12 @@ func TestADeafClientIsPassedOver(t *testing.T) {
 	f.want(protocol.Granted, acquire(idB, 1000))
 	f.want(protocol.Held, waitFor("x", waiterA, 1))
 	f.want(protocol.Done, op(protocol.Release, idB))
-	f.want(protocol.Granted, acquire(idB, 1000))
+	if f.want(protocol.Granted, acquire(idB, 1000)).Line {
+		t.Error("it still stands in line")
+	}
 }
 
-// A hand-over that cannot be told is taken back, and fails nobody.
+// A wake that is refused does not fail the release.
 func TestDeniedPublish(t *testing.T) {
 	f := setUp(t)
 	listen(f, f.node)
@@ -167,29 +114,32 @@ func TestDeniedPublish(t *testing.T) {
 	wantCallError(t, err, false, true)
 }
 
-// An operation on a line whose keys hold something else fails before it wrote.
-func TestALineOfAnotherType(t *testing.T) {
+func TestReleaseBesideAKeyOfAnotherType(t *testing.T) {
 	f := setUp(t)
-	f.want(protocol.Granted, acquire(idB, 1000))
-	f.want(protocol.Held, waitFor("x", waiterA, 1))
-	f.do("SET", f.keys.Line("x"), "no line")
-	f.want(protocol.WrongType, op(protocol.Release, idB))
-	f.want(protocol.WrongType, waitFor("x", waiterC, 1))
-	if a := f.want(protocol.Held, protocol.Op{Kind: protocol.Inspect, Name: "x"}); a.Holder != idB {
-		t.Errorf("%+v", a)
+	listen(f, f.node)
+	k, own := f.keys, waitFor("x", waiterA, 1)
+	for _, key := range []string{k.Line("x"), k.Writers("x"), k.Readers("x"), k.Kept("x"), k.Counters(), k.Clients(), k.Guard()} {
+		f.answers(acquire(idB, maxTTL), own, waitFor("x", waiterB, 2))
+		f.do("DEL", key)
+		f.do("LPUSH", key, "a list")
+		f.want(protocol.Done, as(protocol.Release, idB, own))
+		if f.do("EXISTS", k.Lease("x")) != "0" {
+			t.Errorf("%s keeps the lease", key)
+		}
+		f.do("DEL", key)
 	}
 }
 
-// Where memory is short nobody enters, but names are still handed over.
+// Where memory is short nobody enters, but waiters are still woken.
 func TestOutOfMemoryInLine(t *testing.T) {
 	f := setUp(t)
 	l := listen(f, f.node)
 	f.want(protocol.Granted, acquire(idB, 1000))
 	f.want(protocol.Held, waitFor("x", waiterA, 1))
 	f.do("CONFIG", "SET", "maxmemory", "1")
-	f.want(protocol.Failed, waitFor("x", waiterC, 1))
+	f.want(protocol.Failed, waitFor("x", waiterB, 1))
 	f.want(protocol.Done, op(protocol.Release, idB))
-	if p := <-l.pushes; p.Waiter != waiterA {
+	if p := l.next(t); !strings.HasPrefix(p.Place, waiterA) {
 		t.Errorf("%+v", p)
 	}
 }

@@ -3,10 +3,7 @@ package difftest
 import (
 	"crypto/sha1"
 	"encoding/hex"
-	"fmt"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"example.com/redlock/internal/nodemodel"
@@ -15,22 +12,25 @@ import (
 )
 
 // values are what other clients, operators and bugs may leave in a lease key:
-// leases with odd deadlines, near misses of leases, foreign values.
+// leases with odd deadlines, near misses of leases, foreign values. An extension or a release
+// reads no further than its own id and one digit, so what is wrong behind that has another id.
 func (w *world) value() string {
 	id := pick(w.rnd, ids...)
 	return pick(w.rnd,
 		id+":5", id+":5 somebody else", id+":007 zeros", "~broken "+id+":5", "~broken "+id+":9 owner", id+":5 ",
-		id+":", id+":5x", id+":12345678901234567", id+":9007199254740992", id+":9007199254740991", id+":-5",
-		id[1:]+":5", id+"0:5", "ABCDEF"+id[6:]+":5", "~broken", "~broken ~broken "+id+":5", "~shared",
+		id+":", idB+":5x", idB+":12345678901234567", idB+":9007199254740992", id+":9007199254740991", id+":-5",
+		id[1:]+":5", id+"0:5", "ABCDEF"+id[6:]+":5", "~broken", "~broken ~broken "+id+":5", "~shared", "~readers", "~broken ~readers",
 		"8f2d-foreign-client", "", "\x00\xff", "redlock:{a}",
 	)
 }
 
 // meddle does to both what no call of ours does.
-func (w *world) meddle(restartEvery int) {
-	if w.rnd.IntN(restartEvery) == 0 {
+func (w *world) meddle() {
+	if w.rnd.IntN(600) == 0 {
 		w.do("FLUSHALL") // it may come back with what it had
-		w.restart()
+		if err := w.restart(); err != nil {
+			w.t.Fatal(err)
+		}
 		w.deafenAll()
 		w.model.Restart(w.runID(), false)
 		w.replicate()
@@ -40,13 +40,9 @@ func (w *world) meddle(restartEvery int) {
 	key := w.keys.Lease(pick(w.rnd, names...))
 	switch w.rnd.IntN(20) {
 	case 0:
-		w.do("DEL", key)
-		w.model.Delete(key)
+		w.delete(key)
 	case 1:
-		w.do("DEL", key)
-		w.do("HSET", key, "x", "y")
-		w.model.Delete(key)
-		w.model.SetField(key, "x", "y")
+		w.setHash(key, "x", "y")
 	case 2:
 		w.do("FLUSHALL")
 		w.model.Flush()
@@ -55,6 +51,7 @@ func (w *world) meddle(restartEvery int) {
 		}
 	case 3:
 		w.do("SCRIPT", "FLUSH")
+		w.flushed = true
 	case 4:
 		w.hello()
 	case 5:
@@ -84,51 +81,42 @@ func (w *world) meddle(restartEvery int) {
 func (w *world) setForeign(key, text string) {
 	sum := sha1.Sum([]byte(text))
 	w.foreign[nodemodel.HolderOf(text)] = hex.EncodeToString(sum[:])
-	v := nodemodel.Value{Text: text}
 	// Below, above and far above what a lease may have; none.
-	ttl := pick[int64](w.rnd, 0, 60, 800, maxTTL-100, maxTTL+protocol.ClockSlack-100, maxTTL+protocol.ClockSlack+100, 3_600_000)
-	w.do("SET", key, text)
-	if ttl > 0 {
-		w.do("PEXPIRE", key, strconv.FormatInt(ttl, 10))
-		v.Expires = w.end(key)
-	}
-	w.model.Set(key, v)
+	ttl := pick[int64](w.rnd, 0, 60, 800, maxTTL-100, maxTTL+protocol.ClockSlack, maxTTL+protocol.ClockSlack+1, 3_600_000)
+	w.set(key, text, ttl)
 }
 
 func (w *world) spoilCounters() {
-	tokens := w.keys.Tokens()
-	w.do("DEL", tokens)
-	w.model.Delete(tokens)
-	switch w.rnd.IntN(5) {
+	counters := w.keys.Counters()
+	w.delete(counters)
+	switch w.rnd.IntN(4) {
 	case 0:
-		w.do("SET", tokens, "no hash")
-		w.model.Set(tokens, nodemodel.Value{Text: "no hash"})
+		w.set(counters, "no sorted set", 500)
 	case 1:
-		w.setField(tokens, protocol.FloorField, strconv.FormatInt(w.now()+1e6, 10))
+		w.setHash(w.keys.FormerCounters(), pick(w.rnd, "floor", "since", "clock", "17"), pick(w.rnd, "", "x", "-1", "1e3", "007", "5000", "9007199254740992"))
 	default:
-		field := pick(w.rnd, protocol.FloorField, protocol.SinceField, strconv.Itoa(protocol.Shard(pick(w.rnd, names...))))
-		w.setField(tokens, field, pick(w.rnd, "", "x", "-1", "12.5", "1e3", "0x10", " 7", "007", "9007199254740991",
-			"9007199254740992", "99999999999999999999"))
+		w.setScore(counters, strconv.Itoa(protocol.Shard(pick(w.rnd, names...))), pick(w.rnd, 7, maxExact-1, maxExact))
 	}
 }
 
-func (w *world) setField(key, field, text string) {
-	w.do("HSET", key, field, text)
-	w.model.SetField(key, field, text)
-}
+// anothersGuard is that of another process.
+var anothersGuard = protocol.Guard{Life: "another", Conf: usualConf.String()}.String()
 
-// spoilGuard stores a guard that is none, or one of another process: data
+// spoilGuard stores a guard that is none, one of protocol 1, or one of another process: data
 // that came from elsewhere.
 func (w *world) spoilGuard() {
-	text := pick(w.rnd, "junk", "", usualConf.Guard("another"), usualConf.Guard("another"), "quarantine:x", "quarantine:x|-",
-		"quarantine:"+w.model.Life()+":|-", "quarantine:"+w.model.Life()+":5f|-", "quarantine:"+w.model.Life()+":5f|"+usualConf.String(),
-		"quarantine:other:5f|-", "quarantine:other:5f|"+usualConf.String(), w.model.Life()+"|1|0|"+strings.SplitN(usualConf.String(), "|", 3)[2])
-	w.do("SET", w.keys.Guard(), text)
-	w.model.Set(w.keys.Guard(), nodemodel.Value{Text: text})
-	if w.rnd.IntN(4) == 0 {
-		return
+	life, conf, former := w.model.Life(), usualConf.String(), usualConf
+	former.Protocol = protocol.FormerVersion
+	w.shown = pick(w.rnd, "junk", "", anothersGuard, anothersGuard, "quarantine:x", "quarantine:x|-",
+		"quarantine:"+life+"::0|-", "quarantine:"+life+":5f:0|-", "quarantine:"+life+":5f:7|"+conf,
+		"quarantine:other:5f:0|-", "quarantine:other:5f:0|"+conf, w.model.RunID()+"|"+former.String(), "other|"+former.String())
+	w.set(w.keys.Guard(), w.shown, 0)
+	switch w.rnd.IntN(4) {
+	case 0:
+		w.introduce(protocol.TakeOver)
+	case 1, 2:
+		w.hello()
 	}
-	w.hello()
 }
 
 // promote makes the server a replica of nothing, and a master again.
@@ -142,7 +130,7 @@ func (w *world) promote() {
 	w.replicate()
 	w.promotions++
 	w.hello()
-	if w.freed < 2 {
+	if w.freed == 0 {
 		w.freeBacklog()
 	}
 }
@@ -150,10 +138,11 @@ func (w *world) promote() {
 // freeBacklog has the server do what it does when it has had no replica for long.
 func (w *world) freeBacklog() {
 	w.do("CONFIG", "SET", "repl-backlog-ttl", "1")
+	w.advance(int(3 * time.Second / tick))
 	await.True(w.t, 20*time.Second, "the server frees its replication backlog", func() bool {
 		return w.info("replication", "repl_backlog_active") == "0"
 	})
-	w.do("CONFIG", "SET", "repl-backlog-ttl", "3600")
+	w.do("CONFIG", "SET", "repl-backlog-ttl", "0")
 	w.replicate()
 	w.freed++
 	w.hello()
@@ -164,9 +153,9 @@ func (w *world) freeBacklog() {
 func (w *world) restartDurable() {
 	w.declare()
 	w.introduce(protocol.Vouch)
-	w.shown = usualConf.Guard("another")
-	w.do("SET", w.keys.Guard(), w.shown)
-	w.model.Set(w.keys.Guard(), nodemodel.Value{Text: w.shown})
+	w.set(w.keys.Process(), "another another 0 1", 0)
+	w.shown = anothersGuard
+	w.set(w.keys.Guard(), w.shown, 0)
 	w.introduce(pick(w.rnd, protocol.Greet, protocol.Look, protocol.Trust, protocol.Trust, protocol.Trust, protocol.Suspect, protocol.Vouch))
 }
 
@@ -187,8 +176,7 @@ func (w *world) switchLog() {
 		w.model.SetLog(on)
 		if !on { // the released version removes the mark
 			w.introduce(protocol.Greet)
-			w.do("DEL", w.keys.Durable())
-			w.model.Delete(w.keys.Durable())
+			w.delete(w.keys.Durable())
 		}
 		for _, intent := range []protocol.Intent{protocol.Look, protocol.Unvouch, protocol.Greet, protocol.Vouch} {
 			w.introduce(intent)
@@ -196,156 +184,6 @@ func (w *world) switchLog() {
 				w.batch()
 				w.compareState()
 			}
-		}
-	}
-}
-
-// compareState compares all keys and takes over the server's deadlines, so
-// that small differences do not add up.
-func (w *world) compareState() {
-	w.readState()
-	defer clear(w.read)
-	for _, key := range append(w.leaseKeys(), w.keys.Guard(), w.keys.Durable(), w.keys.Clock(), w.keys.Process()) {
-		kind, text := w.text("TYPE", key), ""
-		if kind == "string" {
-			text = w.text("GET", key)
-		}
-		end := w.end(key)
-		v, ok := w.model.Get(key, 0)
-		if ok && v.Expires != 0 && v.Expires-w.now()/1000 <= 2*toleranceMS {
-			continue // expiring, or just expired
-		}
-		if ok != (kind == "string") || !ok && (kind == "none") == w.isHash(key) {
-			w.fail(key, fmt.Sprintf("type %s, model has a string: %v", kind, ok))
-		}
-		if !ok {
-			continue
-		}
-		if text != v.Text {
-			w.fail(key, fmt.Sprintf("server %q, model %q", text, v.Text))
-		}
-		if (end == 0) != (v.Expires == 0) {
-			w.fail(key, fmt.Sprintf("end: server %d, model %d", end, v.Expires))
-		}
-		if v.Expires != 0 {
-			if delta := end - v.Expires; max(delta, -delta) > toleranceMS {
-				w.fail(key, fmt.Sprintf("end: server %d ms later than the model", delta))
-			}
-			v.Expires = end
-			w.model.Set(key, v)
-		}
-	}
-	w.compareLines()
-	w.compareHash(w.keys.Tokens(), counterFields())
-	w.compareHash(w.keys.Quarantine(), []string{"nonce", "credit", "kept", "need", "was"})
-}
-
-// readState reads what compareState needs, in two rounds instead of a hundred.
-func (w *world) readState() {
-	keys := w.allKeys()
-	var first [][]string
-	for _, key := range keys {
-		first = append(first, []string{"TYPE", key}, []string{"PEXPIRETIME", key})
-	}
-	first = append(first, []string{"PTTL", w.keys.Waiting()}) // before the others: a pause in between makes it no shorter
-	for _, name := range names {
-		first = append(first, []string{"PTTL", w.keys.Waiters(name)})
-	}
-	w.readAhead(first)
-	var second [][]string
-	for _, key := range keys {
-		switch w.text("TYPE", key) {
-		case "string":
-			second = append(second, []string{"GET", key})
-		case "hash":
-			second = append(second, []string{"HGETALL", key})
-		case "zset":
-			second = append(second, []string{"ZRANGE", key, "0", "-1", "WITHSCORES"})
-		}
-	}
-	w.readAhead(append(second, []string{"TIME"})) // after all that may have expired before
-}
-
-// allKeys are those that calls use, but for the mark of all lines.
-func (w *world) allKeys() []string {
-	zsets, hashes := w.lineKeys()
-	return slices.Concat(w.leaseKeys(), []string{w.keys.Guard(), w.keys.Durable(), w.keys.Clock(), w.keys.Process(), w.keys.Tokens(), w.keys.Quarantine()}, zsets, hashes)
-}
-
-// end is the millisecond at which a key ends on the server, zero for never.
-func (w *world) end(key string) int64 { return max(w.number("PEXPIRETIME", key), 0) }
-
-func (w *world) isHash(key string) bool {
-	_, ok := w.model.Field(key, "x")
-	return ok
-}
-
-func (w *world) compareHash(key string, fields []string) {
-	if text, ok := w.model.Get(key, 0); ok {
-		if got := w.text("GET", key); got != text.Text {
-			w.fail(key, got)
-		}
-		return
-	}
-	m := w.do("HGETALL", key)
-	got, err := m.AsStrMap()
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	n := 0
-	for _, field := range fields {
-		text, ok := w.model.Field(key, field)
-		if got[field] != text {
-			w.fail(key, fmt.Sprintf("%s: server %q, model %q", field, got[field], text))
-		}
-		if ok {
-			n++
-		}
-	}
-	if len(got) != n {
-		w.fail(key, fmt.Sprintf("server %q, model has %d", got, n))
-	}
-}
-
-func counterFields() []string {
-	fields := map[string]bool{protocol.FloorField: true, protocol.ClockField: true, protocol.SinceField: true}
-	for _, name := range names {
-		fields[strconv.Itoa(protocol.Shard(name))] = true
-	}
-	var list []string
-	for f := range fields {
-		list = append(list, f)
-	}
-	return list
-}
-
-func (w *world) fail(key, what string) {
-	w.t.Helper()
-	w.t.Fatalf("%q: %s\nafter %+v\non %q", key, what, w.called, w.before)
-}
-
-// adopt makes the model equal to the server after a batch that could not be
-// compared.
-func (w *world) adopt() {
-	for _, key := range w.allKeys() {
-		w.model.Delete(key)
-		ends := w.end(key)
-		kind := w.text("TYPE", key)
-		switch kind {
-		case "string":
-			w.model.Set(key, nodemodel.Value{Text: w.text("GET", key), Expires: ends})
-		case "hash":
-			for field, text := range w.hash(key) {
-				w.model.SetField(key, field, text)
-			}
-		case "zset":
-			for member, text := range w.zset(key) {
-				score, _ := strconv.ParseUint(text, 10, 64)
-				w.model.SetScore(key, member, score)
-			}
-		}
-		if ends != 0 && (kind == "hash" || kind == "zset") {
-			w.model.SetEnd(key, ends)
 		}
 	}
 }

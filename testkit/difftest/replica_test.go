@@ -69,14 +69,27 @@ func (r replicated) greet() protocol.HelloReply {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	r.guard = usualConf.Guard(h.Life)
+	r.guard = h.Guard
 	return h
+}
+
+// votes reports whether the trailer would make a vote of a grant.
+func (r replicated) votes() bool {
+	r.t.Helper()
+	reply, err := r.node.Call(r.t.Context(), r.call(protocol.Op{Kind: protocol.Inspect, Name: "x"}))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	g, _ := protocol.ParseGuard(reply.Guard)
+	return reply.Guard == r.guard && g.Life == reply.Life && g.Nonce == ""
 }
 
 // sitOut ends the quarantine that the node has to be in.
 func (r replicated) sitOut(why string) {
 	r.t.Helper()
-	r.want(protocol.NoGuard, acquire(idA, 500))
+	if r.votes() {
+		r.t.Fatalf("%s: it votes before anybody has looked", why)
+	}
 	h := r.greet()
 	if h.Standing != protocol.StandingQuarantined {
 		r.t.Fatalf("%s: %+v", why, h)
@@ -89,11 +102,9 @@ func (r replicated) sitOut(why string) {
 // wantVote checks that the node votes, if need be after a hello.
 func (r replicated) wantVote(why string) {
 	r.t.Helper()
-	if h := r.greet(); h.Standing != protocol.StandingOK {
+	if h := r.greet(); h.Standing != protocol.StandingOK || !r.votes() {
 		r.t.Fatalf("%s: %+v", why, h)
 	}
-	r.want(protocol.Granted, acquire(idA, 500))
-	r.want(protocol.Done, op(protocol.Release, idA))
 }
 
 // A server that starts from a snapshot of a master with a replica looks like one that was
@@ -115,8 +126,8 @@ func TestSnapshotOfAMasterWithAReplica(t *testing.T) {
 	}
 	r.raw, r.node = connect(t, r.server.URL(), r.server.Addr())
 	r.sitOut("restarted")
-	if life := r.greet().Life; !strings.Contains(life, ".") {
-		t.Fatalf("it was to look promoted: %s", life)
+	if info := r.do("INFO", "replication"); strings.Contains(info, "master_replid2:0000000000") {
+		t.Fatalf("it was to look promoted: %s", info)
 	}
 	r.wantVote("sat it out")
 	r.forget()
@@ -128,6 +139,7 @@ func TestSnapshotOfAMasterWithAReplica(t *testing.T) {
 func TestPromotionThatNobodySaw(t *testing.T) {
 	r := setUpReplicated(t)
 	r.follow(r.other, r.server)
+	r.wantVote("a replica has attached")
 	r.promote(r.other)
 	for range 2 {
 		r.follow(r.server, r.other)

@@ -111,7 +111,7 @@ func TestDifferentialScan(t *testing.T) {
 					}
 					s.setHash(k.Lease("hash"))
 					s.set(k.Guard(), "guard")
-					s.setHash(k.Tokens())
+					s.setHash(k.Counters())
 					s.set(k.Namespace+":{x}:waiters", "later")
 				}
 				for _, k := range keys {

@@ -1,9 +1,13 @@
 package difftest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -80,8 +84,13 @@ func (f *fixture) hello() {
 	f.guard = h.Guard
 }
 
+// call makes Expires of TTL, where it is missing.
 func (f *fixture) call(ops ...protocol.Op) *protocol.Call {
-	return &protocol.Call{Keys: f.keys, Guard: f.guard, MaxTTL: maxTTL, Assign: 2000, Life: 5000, Ops: ops}
+	ops = slices.Clone(ops)
+	for i := range ops {
+		ops[i].Expires = cmp.Or(ops[i].Expires, time.Now().UnixMilli()+ops[i].TTL)
+	}
+	return &protocol.Call{Keys: f.keys, Guard: f.guard, MaxTTL: maxTTL, Ops: ops}
 }
 
 // answers carries ops out and fails the test if that is not possible.
@@ -133,9 +142,22 @@ func op(kind protocol.Kind, id string) protocol.Op {
 	return protocol.Op{Kind: kind, Name: "x", ID: id, TTL: 1000}
 }
 
-// waitFor has a waiter of clientA stand in line for the name.
-func waitFor(name, waiter string, beat uint64) protocol.Op {
-	return protocol.Op{Kind: protocol.Wait, Name: name, ID: waiter, TTL: 1000, Place: protocol.Place{Waiter: waiter, Client: clientA, Beat: beat}}
+// waitFor has a writer of clientA stand in line for the name.
+func waitFor(name, waiter string, ticket uint64) protocol.Op {
+	return protocol.Op{Kind: protocol.Enter, Name: name, Place: protocol.Place{Waiter: waiter, Client: clientA}.String(), Ticket: ticket}
+}
+
+// as returns o as an operation of another kind, for the lease id.
+func as(kind protocol.Kind, id string, o protocol.Op) protocol.Op {
+	o.Kind, o.ID = kind, id
+	return o
+}
+
+func codesOf(answers []protocol.Answer) (codes string) {
+	for _, a := range answers {
+		codes += string(a.Code)
+	}
+	return codes
 }
 
 func wantCallError(t testing.TB, err error, sent, denied bool) {
@@ -158,17 +180,16 @@ func TestB77ScriptFlushBeforeEachOperation(t *testing.T) {
 	f.hello()
 }
 
-func TestB05B06AcquireTwiceIsGrantedTwice(t *testing.T) {
+// A frame that arrives twice is no second vote, and changes nothing. A replace may be repeated.
+func TestB05B06OperationsThatArriveTwice(t *testing.T) {
 	f := setUp(t)
-	first := f.want(protocol.Granted, acquire(idA, 500))
-	second := f.want(protocol.Granted, acquire(idA, 1500))
-	if first.Token != second.Token {
-		t.Errorf("tokens %d, %d", first.Token, second.Token)
+	f.want(protocol.Granted, acquire(idA, 1000))
+	f.want(protocol.Refused, acquire(idA, 1500))
+	f.wantRemaining(1000)
+	for _, ttl := range []int64{1400, 1900, 500} {
+		f.want(protocol.Granted, protocol.Op{Kind: protocol.Replace, Name: "x", ID: idA, NewID: idB, TTL: ttl})
 	}
-	// The caller counts from the second call on, with its ttl.
-	f.wantRemaining(1500)
-	f.want(protocol.Granted, acquire(idA, 100))
-	f.wantRemaining(1500)
+	f.wantRemaining(1901) // a script may read the clock in two milliseconds
 }
 
 func (f *fixture) awaitExpiry() {
@@ -188,7 +209,8 @@ func (f *fixture) wantRemaining(ms int64) {
 
 func TestB13OnlyTheOwnerReleasesAndExtends(t *testing.T) {
 	f := setUp(t)
-	f.want(protocol.Granted, acquire(idA, 20))
+	f.want(protocol.Granted, acquire(idA, 1000))
+	f.do("PEXPIRE", f.keys.Lease("x"), "20")
 	f.awaitExpiry()
 	f.want(protocol.Granted, acquire(idB, 1000))
 	for _, kind := range []protocol.Kind{protocol.Release, protocol.Extend} {
@@ -203,7 +225,8 @@ func TestB13OnlyTheOwnerReleasesAndExtends(t *testing.T) {
 
 func TestB25ExtendAndReleaseOfAnExpiredLease(t *testing.T) {
 	f := setUp(t)
-	f.want(protocol.Granted, acquire(idA, 20))
+	f.want(protocol.Granted, acquire(idA, 1000))
+	f.do("PEXPIRE", f.keys.Lease("x"), "20")
 	f.awaitExpiry()
 	f.want(protocol.Absent, op(protocol.Extend, idA))
 	f.want(protocol.Absent, op(protocol.Release, idA))
@@ -221,56 +244,57 @@ func TestB32B34RemainingTimeIsInMilliseconds(t *testing.T) {
 	extend.TTL = 1 // never shortens
 	f.want(protocol.Done, extend)
 	f.wantRemaining(1800)
-	for _, ttl := range []int64{0, -1} {
-		f.want(protocol.Failed, protocol.Op{Kind: protocol.Acquire, Name: "y", ID: idA, TTL: ttl})
-	}
+	f.want(protocol.Stale, protocol.Op{Kind: protocol.Acquire, Name: "y", ID: idA, TTL: -10})
 	if f.do("EXISTS", f.keys.Lease("y")) != "0" {
-		t.Error("a refused ttl left a key")
+		t.Error("a frame that was read late left a key")
 	}
 }
 
-// B35: the commands of a call are one step on the server, and no more of them
+// B35: a call costs the server no more commands
 // than the protocol needs: also for names that nobody waits for, while somebody
 // waits for another.
 func TestB35LeanPath(t *testing.T) {
 	f := setUp(t)
 	const n = 16
-	var acquires, releases []protocol.Op
+	var acquires, extensions, releases []protocol.Op
 	for i := range n {
 		name := fmt.Sprint("n", i)
 		acquires = append(acquires, protocol.Op{Kind: protocol.Acquire, Name: name, ID: idA, TTL: 1000})
+		extensions = append(extensions, as(protocol.Extend, idA, acquires[i]))
 		releases = append(releases, protocol.Op{Kind: protocol.Release, Name: name, ID: idA})
 	}
-	f.answers(acquires[0], releases[0])
+	listen(f, f.node)
+	f.answers(acquire(idB, maxTTL), waitFor("x", waiterA, 1))
+	costs := func(want string, ops ...protocol.Op) {
+		t.Helper()
+		f.do("CONFIG", "RESETSTAT")
+		f.answers(ops...)
+		f.wantStats(want)
+	}
+	costs("exists=16 get=1 getrange=16 info=1 set=16 time=1 zadd=16 zscore=16", acquires...)
+	costs("evalsha=1 get=18 info=1 pexpire=16 time=1", extensions...)
+	costs("del=16 evalsha=1 exists=1 get=16", releases...)
+	costs("del=1 evalsha=1 exists=2 get=1 publish=1 time=1 zrange=1 zscore=2", op(protocol.Release, idB))
+}
 
-	f.do("CONFIG", "RESETSTAT")
-	f.answers(acquires...)
-	f.wantStats("evalsha=1 exists=1 get=2 hmget=1 hset=1 info=1 set=16 time=1")
-	f.do("CONFIG", "RESETSTAT")
-	f.answers(releases...)
-	f.wantStats("del=16 evalsha=1 exists=1 get=16 time=1")
-
-	f.want(protocol.Granted, acquire(idB, 1000))
-	f.want(protocol.Held, waitFor("x", waiterA, 1))
-	f.do("CONFIG", "RESETSTAT")
-	f.answers(acquires...)
-	f.wantStats("evalsha=1 exists=17 get=2 hmget=1 hset=1 info=1 set=16 time=1")
+// stats returns how often the server ran each command since CONFIG RESETSTAT.
+func (f *fixture) stats() map[string]int {
+	calls := map[string]int{}
+	for _, m := range regexp.MustCompile(`cmdstat_(.*):calls=(\d+)`).FindAllStringSubmatch(f.do("INFO", "commandstats"), -1) {
+		calls[m[1]], _ = strconv.Atoi(m[2])
+	}
+	delete(calls, "config|resetstat")
+	delete(calls, "ping")
+	return calls
 }
 
 func (f *fixture) wantStats(want string) {
 	f.t.Helper()
-	got := map[string]string{}
-	for _, line := range strings.Split(f.do("INFO", "commandstats"), "\r\n") {
-		name, rest, _ := strings.Cut(strings.TrimPrefix(line, "cmdstat_"), ":calls=")
-		calls, _, _ := strings.Cut(rest, ",")
-		got[name] = calls
-	}
 	var list []string
-	for _, name := range []string{"del", "eval", "evalsha", "exists", "get", "hdel", "hmget", "hset", "info", "pexpire", "pttl", "set", "time", "zadd", "zcard"} {
-		if got[name] != "" {
-			list = append(list, name+"="+got[name])
-		}
+	for name, calls := range f.stats() {
+		list = append(list, fmt.Sprint(name, "=", calls))
 	}
+	slices.Sort(list)
 	if s := strings.Join(list, " "); s != want {
 		f.t.Errorf("commands %s\n    want %s", s, want)
 	}
@@ -278,7 +302,7 @@ func (f *fixture) wantStats(want string) {
 
 func TestOutOfMemory(t *testing.T) {
 	f := setUp(t)
-	granted := f.want(protocol.Granted, acquire(idA, 500))
+	f.want(protocol.Granted, acquire(idA, 500))
 	f.do("CONFIG", "SET", "maxmemory", "1")
 	if a := f.want(protocol.Failed, acquire(idB, 500)); !strings.Contains(a.Err, "OOM") {
 		t.Errorf("%+v", a)
@@ -286,12 +310,12 @@ func TestOutOfMemory(t *testing.T) {
 	f.want(protocol.Failed, protocol.Op{Kind: protocol.Acquire, Name: "y", ID: idB, TTL: 500})
 	f.want(protocol.Done, op(protocol.Extend, idA))
 	f.wantRemaining(1000)
-	raise := protocol.Op{Kind: protocol.Raise, Name: "x", ID: idA, Stored: granted.Token, Token: granted.Token + 1000}
+	raise := protocol.Op{Kind: protocol.Raise, Name: "x", ID: idA, Token: 1000}
 	f.want(protocol.Done, raise)
 	f.want(protocol.Done, op(protocol.Release, idA))
 	f.do("CONFIG", "SET", "maxmemory", "0")
-	if a := f.want(protocol.Granted, acquire(idB, 500)); a.Token <= raise.Token {
-		t.Errorf("token %d after a raise to %d", a.Token, raise.Token)
+	if a := f.want(protocol.Granted, acquire(idB, 500)); a.Counter != raise.Token {
+		t.Errorf("counter %d after a raise to %d", a.Counter, raise.Token)
 	}
 	if f.do("EXISTS", f.keys.Lease("y")) != "0" {
 		t.Error("a refused acquire left a key")
@@ -299,14 +323,14 @@ func TestOutOfMemory(t *testing.T) {
 }
 
 // Without memory the server refuses new leases. Those that exist are extended, handed over and
-// released, alone or shared, and a holder that had waited in line goes on.
+// released, alone or shared, and a waiter leaves the line.
 func TestLeasesThatExistOutOfMemory(t *testing.T) {
 	const idC, idD = "cccccccccccccccccccccccccccccccc", "dddddddddddddddddddddddddddddddd"
 	f := setUp(t)
 	shared := func(kind protocol.Kind, id string) protocol.Op {
 		return protocol.Op{Kind: kind, Name: "shared", ID: id, TTL: 1000, Mode: protocol.Shared}
 	}
-	taken := f.want(protocol.Granted, shared(protocol.Acquire, idA))
+	f.want(protocol.Granted, shared(protocol.Acquire, idA))
 	f.want(protocol.Granted, shared(protocol.Acquire, idB))
 	for _, name := range []string{"alone", "broken", "awaited"} {
 		f.want(protocol.Granted, protocol.Op{Kind: protocol.Acquire, Name: name, ID: idA, TTL: 1000})
@@ -317,7 +341,7 @@ func TestLeasesThatExistOutOfMemory(t *testing.T) {
 	// One in a call: what one has written lets the next one write.
 	f.want(protocol.Done, shared(protocol.Extend, idA))
 	raise := shared(protocol.Raise, idA)
-	raise.Stored, raise.Token = taken.Token, taken.Token+1000
+	raise.Token = 1000
 	f.want(protocol.Done, raise)
 	replace := shared(protocol.Replace, idB)
 	replace.NewID = idC
@@ -325,9 +349,7 @@ func TestLeasesThatExistOutOfMemory(t *testing.T) {
 	f.want(protocol.Granted, protocol.Op{Kind: protocol.Replace, Name: "alone", ID: idA, NewID: idD, TTL: 1000})
 	f.want(protocol.Done, protocol.Op{Kind: protocol.Break, Name: "broken", ID: idA})
 	f.want(protocol.Broken, protocol.Op{Kind: protocol.Extend, Name: "broken", ID: idA, TTL: 1000})
-	back := waitFor("awaited", waiterA, 2)
-	back.Kind, back.NewID = protocol.Release, idB // what it was not given
-	f.want(protocol.Held, back)
+	f.want(protocol.Held, as(protocol.Release, idB, waitFor("awaited", waiterA, 1)))
 	f.want(protocol.Done, shared(protocol.Release, idA))
 	f.want(protocol.Done, protocol.Op{Kind: protocol.Break, Name: "shared", ID: protocol.SharedHolder, Now: true})
 	f.want(protocol.Done, protocol.Op{Kind: protocol.Release, Name: "awaited", ID: idA})
@@ -360,7 +382,7 @@ func TestQuarantineOutOfMemory(t *testing.T) {
 	end(h.Guard)
 	conf := usualConf
 	conf.Epoch++
-	c, err := f.node.Configure(t.Context(), protocol.Configure{Keys: f.keys, Conf: conf, Nonce: "60", Shown: f.guard, Need: 1})
+	c, err := f.node.Configure(t.Context(), protocol.Configure{Keys: f.keys, Conf: conf, Nonce: "60", Shown: f.do("GET", f.keys.Guard()), Need: 1})
 	if err != nil || !c.Done {
 		t.Fatalf("%+v, %v", c, err)
 	}
@@ -371,12 +393,12 @@ func TestQuarantineOutOfMemory(t *testing.T) {
 	}
 }
 
-// A server without memory cannot keep what its clock shows. It is greeted all the same.
+// A server without memory is greeted, and keeps what its clock shows.
 func TestHelloOutOfMemory(t *testing.T) {
 	f := setUp(t)
 	f.do("CONFIG", "SET", "maxmemory", "1")
 	r, err := f.node.Hello(t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf, Record: "-5 6 7"})
-	if err != nil || r.Standing != protocol.StandingOK || r.Record != "" {
+	if err != nil || r.Standing != protocol.StandingOK || r.Record != "-5 6 7" {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
@@ -388,24 +410,26 @@ func TestFailingAlone(t *testing.T) {
 	codes := ""
 	for _, a := range f.answers(
 		acquire(idA, 500), protocol.Op{Kind: protocol.Acquire, Name: "hash", ID: idA, TTL: 500}, op(protocol.Extend, idA),
-		protocol.Op{Kind: protocol.Acquire, Name: "z", ID: idA, TTL: 0}, protocol.Op{Kind: protocol.Break, Name: "hash", Now: true}, op(protocol.Release, idA),
+		protocol.Op{Kind: protocol.Acquire, Name: "z", ID: idA, Expires: -1}, protocol.Op{Kind: protocol.Break, Name: "hash", Now: true}, op(protocol.Release, idA),
 	) {
 		codes += string(a.Code)
 	}
-	if codes != "GWYEWY" {
+	if codes != "GRYEWY" {
 		t.Error(codes)
 	}
 }
 
 func TestManyOperationsInOneCall(t *testing.T) {
 	f := setUp(t)
-	var ops []protocol.Op
-	for i := range 1000 {
-		ops = append(ops, protocol.Op{Kind: protocol.Acquire, Name: fmt.Sprint("n", i), ID: idA, TTL: 1000})
-	}
-	for i, a := range f.answers(ops...) {
-		if a.Code != protocol.Granted {
-			t.Fatalf("%d: %+v", i, a)
+	for i, kind := range []protocol.Kind{protocol.Acquire, protocol.Extend, protocol.Release} {
+		var ops []protocol.Op
+		for n := range 9000 { // more than Lua can unpack
+			ops = append(ops, protocol.Op{Kind: kind, Name: fmt.Sprint("n", n), ID: idA, TTL: 60_000})
+		}
+		for n, a := range f.answers(ops...) {
+			if a.Code != protocol.Code("GYY"[i]) {
+				t.Fatalf("%+v: %+v", ops[n], a)
+			}
 		}
 	}
 }
@@ -413,8 +437,10 @@ func TestManyOperationsInOneCall(t *testing.T) {
 // A token is never given out twice, within a call neither.
 func TestTokensWithinACall(t *testing.T) {
 	f := setUp(t)
-	a := f.answers(acquire(idA, 500), op(protocol.Release, idA), acquire(idB, 500), op(protocol.Release, idB))
-	if a[0].Token == 0 || a[2].Token <= a[0].Token {
+	first := acquire(idA, 500)
+	first.Token = 7
+	a := f.answers(first, op(protocol.Release, idA), acquire(idB, 500), acquire(idA, 500))
+	if codesOf(a) != "GYGR" || a[0].Counter != 0 || a[2].Counter != 7 || a[3].Counter != 7 {
 		t.Errorf("%+v", a)
 	}
 }
@@ -423,7 +449,7 @@ func TestF40B79Permissions(t *testing.T) {
 	f := setUp(t)
 	f.do("ACL", "SETUSER", "minimal", "on", ">pw", "~redlock:*", "&redlock:wake:*", "+eval", "+time", "+info", "+get", "+set",
 		"+del", "+exists", "+pttl", "+pexpire", "+hget", "+hmget", "+hset", "+hdel", "+hlen", "+publish", "+subscribe", "+zadd", "+zrem",
-		"+zcard", "+zcount", "+zrange", "+zrangebyscore", "+zrevrange", "+zrank", "+zscore")
+		"+zcard", "+zcount", "+zrange", "+zrangebyscore", "+zrevrange", "+zrank", "+zscore", "+getrange")
 	f.do("ACL", "SETUSER", "noinfo", "on", ">pw", "~*", "+@all", "-info")
 	f.do("ACL", "SETUSER", "nokeys", "on", ">pw", "~other:*", "+@all")
 	f.do("ACL", "SETUSER", "nochannels", "on", ">pw", "~*", "resetchannels", "+@all")
@@ -443,7 +469,15 @@ func TestF40B79Permissions(t *testing.T) {
 		n := of(user)
 		_, err := n.Hello(t.Context(), hello)
 		wantCallError(t, err, false, true)
-		wantCallError(t, try(f, n, time.Second, acquire(idA, 500)), false, true)
+		if user != "noinfo" {
+			wantCallError(t, try(f, n, time.Second, op(protocol.Extend, idA)), false, true)
+		}
+	}
+	if r, err := of("noinfo").Call(t.Context(), f.call(acquire(idA, 500))); err != nil || r.Life != "" || r.Guard != f.guard {
+		t.Errorf("%+v, %v", r, err)
+	}
+	if r, err := of("nokeys").Call(t.Context(), f.call(acquire(idA, 500))); err != nil || !r.Answers[0].Denied || r.Guard != "" {
+		t.Errorf("%+v, %v", r, err)
 	}
 	_, err := of("nochannels").Hello(t.Context(), hello)
 	wantCallError(t, err, false, true)
@@ -464,7 +498,7 @@ func TestDatabase(t *testing.T) {
 	f := setUp(t)
 	f.want(protocol.Granted, acquire(idA, 1000))
 	f.node = f.open(f.server.URL() + "/3")
-	f.want(protocol.NoGuard, acquire(idB, 1000))
+	f.want(protocol.NoGuard, op(protocol.Extend, idA))
 	f.hello()
 	f.want(protocol.Granted, acquire(idB, 1000))
 }

@@ -62,8 +62,6 @@ func TestScriptsFindWhatTheyNeed(t *testing.T) {
 	c := dial(t, s)
 	c.do("SET", "string", "x")
 	for name, tc := range map[string]struct{ script, want string }{
-		"run_id":      {`return string.match(redis.call('INFO', 'server'), 'run_id:(%x+)')`, s.RunID()},
-		"policy":      {`return string.match(redis.call('INFO', 'memory'), 'maxmemory_policy:(%a+)')`, "noeviction"},
 		"time":        {`local t = redis.call('TIME') return #t .. type(t[1])`, "2string"},
 		"set":         {`return redis.call('SET', 'k', 'v', 'NX', 'PX', '60000').ok`, "OK"},
 		"set refused": {`return tostring(redis.call('SET', 'string', 'v', 'NX', 'PX', '60000'))`, "false"},
@@ -86,6 +84,19 @@ func TestScriptsFindWhatTheyNeed(t *testing.T) {
 	}
 	if got := c.do("EVAL", "return {err = 'STALE 17'}", "0"); got != proto.Error("STALE 17") {
 		t.Errorf("error reply: %q", got)
+	}
+}
+
+func TestScriptsMayNotAskWhoTheServerIs(t *testing.T) {
+	c := dial(t, start(t))
+	for script, want := range map[string]string{
+		`return redis.call('info', 'server')`:    "not allowed from script",
+		`return redis.call('ACL', 'WHOAMI')`:     "not allowed from script",
+		`return redis.acl_check_cmd('GET', 'k')`: "non-function",
+	} {
+		if got := c.do("EVAL", script, "0"); !strings.HasPrefix(got, "-") || !strings.Contains(got, want) {
+			t.Errorf("%s: %q", script, got)
+		}
 	}
 }
 
@@ -236,7 +247,7 @@ func TestConcurrentScriptsRestartsAndClockChanges(t *testing.T) {
 				if err != nil {
 					continue // refused during a restart
 				}
-				_, _ = c.Do("EVAL", "return redis.call('INFO', 'server') .. redis.call('TIME')[1]", "0")
+				_, _ = c.Do("EVAL", "return redis.call('TIME')[1]", "0")
 				c.Close()
 			}
 		})
@@ -284,7 +295,7 @@ func TestRueidis(t *testing.T) {
 	if m := <-got; m != "up" {
 		t.Errorf("pushed %q", m)
 	}
-	id, err := rueidis.NewLuaScript(`return string.match(redis.call('INFO', 'server'), 'run_id:(%x+)')`).Exec(ctx, plain, nil, nil).ToString()
+	id, err := rueidis.NewLuaScript(`return ARGV[1]`).Exec(ctx, plain, nil, []string{s.RunID()}).ToString()
 	if err != nil || id != s.RunID() {
 		t.Errorf("run_id by script: %q, %v", id, err)
 	}

@@ -23,10 +23,15 @@ type hook struct {
 func (h *hook) run(c *server.Peer, cmd string, args ...string) bool {
 	// Miniredis is locked while a script runs: it must not be told the time by
 	// the script's own commands.
-	if h.fromClient(c) {
+	fromClient := h.fromClient(c)
+	if fromClient {
 		h.clock.tell(h.redis)
 	}
 	switch {
+	case !fromClient && (cmd == "INFO" || cmd == "ACL"):
+		// Managed services refuse these in scripts.
+		c.WriteError("ERR This Redis command is not allowed from script")
+		return true
 	case cmd == "INFO":
 		return h.answerInfo(c, args)
 	case cmd == "CLUSTER":

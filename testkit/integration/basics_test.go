@@ -57,8 +57,7 @@ func TestTokensOnlyGrow(t *testing.T) {
 				}
 				// A counter far ahead of the others and of the clock forces the
 				// agreement in two rounds.
-				ns.text(round*3%n, "EVAL", "for _, s in ipairs(redis.call('HKEYS', KEYS[1])) do "+
-					"redis.call('HINCRBY', KEYS[1], s, 1000000) end return ''", "1", "redlock:tokens")
+				ns.setCounter(round*3%n, "x", max(uint64(last), uint64(time.Now().UnixMicro()))+1_000_000)
 				ns.occupy("x", "e", time.Minute, away...)
 				l := take(t, clients[round%len(clients)], "x", nil)
 				if l.Token() <= last {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -109,7 +110,7 @@ func TestF13F20B91B92ANodeIsDemotedAndComesBack(t *testing.T) {
 			follow(ns, 0, start(t, 1, "--repl-diskless-sync-delay", "0").servers[0].Addr())
 		},
 		"F14 writable": func(ns *nodes) { // and with all its data
-			ns.text(0, "REPLICAOF", "127.0.0.1", "1")
+			followNobody(ns, 0)
 			ns.text(0, "CONFIG", "SET", "replica-read-only", "no")
 		},
 	} {
@@ -156,7 +157,7 @@ func TestF20RefusedWrites(t *testing.T) {
 		"NOREPLICAS": func(ns *nodes, i int) { ns.text(i, "CONFIG", "SET", "min-replicas-to-write", "1") },
 		"MASTERDOWN": func(ns *nodes, i int) {
 			ns.text(i, "CONFIG", "SET", "replica-serve-stale-data", "no")
-			ns.text(i, "REPLICAOF", "127.0.0.1", "1")
+			followNobody(ns, i)
 		},
 	} {
 		t.Run(want, func(t *testing.T) {
@@ -310,10 +311,12 @@ func TestF72NoIDIsUsedTwice(t *testing.T) {
 // leaseValue returns the ids of the leases that a file of commands stores.
 func leaseValue(aof []byte) (ids []string) {
 	lines := bytes.Split(aof, []byte("\r\n"))
-	for i := 2; i+4 < len(lines); i++ {
+	for i := 2; i+6 < len(lines); i++ {
 		if bytes.EqualFold(lines[i], []byte("SET")) && bytes.HasPrefix(lines[i+2], []byte("redlock:{")) {
-			id, _, _ := bytes.Cut(lines[i+4], []byte(":"))
-			ids = append(ids, string(id))
+			// A raise writes the same lease again, with another number.
+			if id, _, _ := bytes.Cut(lines[i+4], []byte(":")); string(lines[i+6]) != "KEEPTTL" {
+				ids = append(ids, string(id))
+			}
 		}
 	}
 	return ids
@@ -341,7 +344,7 @@ func TestF73DataOfOthersUnderOurKeys(t *testing.T) {
 		}
 	}
 	// The keys that are about the node itself: it does not vote, the others do.
-	for _, k := range []string{"redlock:tokens", "redlock:node"} {
+	for _, k := range []string{counters, "redlock:node"} {
 		// In one step: a client may write it anew in between.
 		if err := ns.do(0, "EVAL", "redis.call('DEL', KEYS[1]) return redis.call('RPUSH', KEYS[1], 'data')", "1", k).Error(); err != nil {
 			t.Fatal(err)
@@ -365,18 +368,19 @@ func TestF79CountersThatAreNone(t *testing.T) {
 	lk := ns.open(&redlock.Options{ConnectWait: 100 * time.Millisecond})
 	warm(t, lk)
 	const last = 1<<53 - 1
-	for _, bad := range []string{"1e+15", "nan", "inf", "-1", "1.5", "0x10", "", " 7", fmt.Sprint(last), fmt.Sprint(last + 1), "99999999999999999999"} {
-		_ = ns.do(0, "HSET", "redlock:tokens", "floor", bad)
-		_, err := lk.TryAcquire(t.Context(), "x", nil)
+	for _, bad := range []float64{math.Inf(-1), -1, 1.5, last, last + 1, 1e20, math.Inf(1)} {
+		ns.setCounter(0, "x", bad)
+		_, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{MaxAttempts: 1})
 		is(t, err, []error{redlock.ErrNoQuorum})
 		if !strings.Contains(fmt.Sprint(err), "bad counter") {
-			t.Errorf("%q: %v does not say why", bad, err)
+			t.Errorf("%v: %v does not say why", bad, err)
 		}
-		if got := ns.text(0, "HGET", "redlock:tokens", "floor"); got != bad {
-			t.Errorf("%q became %q", bad, got)
+		if got, err := ns.do(0, "ZSCORE", counters, shard("x")).AsFloat64(); err != nil || got < bad {
+			t.Errorf("%v was lowered to %v (%v)", bad, got, err)
 		}
+		ns.empty(undone, 0)
 	}
-	_ = ns.do(0, "HSET", "redlock:tokens", "floor", fmt.Sprint(last-1))
+	ns.setCounter(0, "x", last-1)
 	l := take(t, lk, "x", nil)
 	if l.Token() != last {
 		t.Errorf("token %d, want the last that there is", l.Token())
@@ -402,7 +406,7 @@ func TestF80CountersDoNotExpire(t *testing.T) {
 	if !(before.Token() < ahead.Token() && ahead.Token() < behind.Token()) {
 		t.Errorf("tokens %d, %d, %d", before.Token(), ahead.Token(), behind.Token())
 	}
-	for _, k := range []string{"redlock:tokens", "redlock:node"} {
+	for _, k := range []string{counters, "redlock:node"} {
 		if ttl, err := ns.do(0, "PTTL", k).AsInt64(); err != nil || ttl != -1 {
 			t.Errorf("%s has %d ms left (%v)", k, ttl, err)
 		}

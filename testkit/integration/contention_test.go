@@ -261,13 +261,8 @@ func TestB70WaitersDoNotStorm(t *testing.T) {
 	release(t, l)
 }
 
-// operations is how many operations on leases node i has carried out: each
-// acquire is one SET, each release that follows one GET; scripts are counted
-// too, as what goes over the wire.
-func (ns *nodes) operations(i int) int {
-	ns.t.Helper()
-	return max(2*ns.calls(i, "set"), ns.scripts(i))
-}
+// operations is how many frames and scripts node i has carried out.
+func (ns *nodes) operations(i int) int { return ns.calls(i, "set") + ns.scripts(i) }
 
 // scripts is how many scripts node i has run.
 func (ns *nodes) scripts(i int) int { return ns.calls(i, "evalsha") + ns.calls(i, "eval") }

@@ -256,7 +256,7 @@ func TestF34ResetAmidAPipeline(t *testing.T) {
 
 // An acquire that the network held back is followed by its release on the same
 // connection, and leaves nothing. (What happens where it is not: quorum's
-// TestF33F35AStragglerBehindItsReleaseIsStale.)
+// TestF33F35AStragglerBehindItsRelease.)
 func TestAHeldBackAcquireIsUndone(t *testing.T) {
 	t.Parallel()
 	ns := startProxied(t, 3)
@@ -279,7 +279,7 @@ func TestF75AnyNames(t *testing.T) {
 	ns := start(t, 3)
 	lk := ns.open(nil)
 	names := []string{
-		"a", "{a}", "a}b", "{a}b{c", "a b", "a\x00b", "a\r\nb", "\xff\xfe", "\xfe\xff", "~shared", "~broken", "redlock", "*", "héllo",
+		"a", "{a}", "a}b", "{a}b{c", "a b", "a\x00b", "a\r\nb", "\xff\xfe", "\xfe\xff", "~shared", "~readers", "~broken", "redlock", "*", "héllo",
 		strings.Repeat("n", 511), strings.Repeat("n", 512), strings.Repeat("\x00", 512),
 	}
 	var leases []*redlock.Lease
@@ -305,8 +305,7 @@ func TestF76B107FreeNamesLeaveNothing(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 1)
 	lk := ns.open(nil)
-	// Counters ahead of the clock: they alone make tokens grow.
-	_ = ns.do(0, "HSET", "redlock:tokens", "floor", fmt.Sprint(time.Now().Add(time.Hour).UnixMicro()))
+	ns.outrunClocks()
 	first := take(t, lk, "name 0", nil)
 	release(t, first)
 	for i := range 6000 {
@@ -322,8 +321,8 @@ func TestF76B107FreeNamesLeaveNothing(t *testing.T) {
 	if err != nil || keys != 4 {
 		t.Errorf("%d keys, want the guard, the process, the counters and the record of the clock (%v)", keys, err)
 	}
-	fields, err := ns.do(0, "HLEN", "redlock:tokens").AsInt64()
-	if err != nil || fields > 4097 {
+	fields, err := ns.do(0, "ZCARD", counters).AsInt64()
+	if err != nil || fields == 0 || fields > 4096 {
 		t.Errorf("%d counters (%v)", fields, err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -29,7 +30,7 @@ func unfitFor(err error) backend.UnfitReason {
 // word that programs can tell apart.
 func TestUnfitReasonsOfServers(t *testing.T) {
 	t.Parallel()
-	good := start(t, 2)
+	good, master := start(t, 2), deaf(t)
 	for name, tt := range map[string]struct {
 		url    func(t *testing.T) string
 		reason backend.UnfitReason
@@ -37,8 +38,8 @@ func TestUnfitReasonsOfServers(t *testing.T) {
 	}{
 		"cluster":  {serverURL("--cluster-enabled", "yes"), backend.UnfitMode, ""},
 		"sentinel": {startSentinel, backend.UnfitMode, ""},
-		"replica":  {serverURL("--replicaof", "127.0.0.1 1"), backend.UnfitReplica, "127.0.0.1:1"},
-		"replica of a node": {serverURL("--replicaof", replicaOf(good.servers[0])),
+		"replica":  {serverURL("--replicaof", replicaOf(master)), backend.UnfitReplica, master},
+		"replica of a node": {serverURL("--replicaof", replicaOf(good.servers[0].Addr())),
 			backend.UnfitReplica, good.servers[0].Addr() + "/0"},
 		"eviction": {serverURL("--maxmemory", "50mb", "--maxmemory-policy", "volatile-lru"), backend.UnfitEviction, ""},
 		"no EVAL":  {serverURL("--rename-command", "EVAL", "", "--rename-command", "EVALSHA", ""), backend.UnfitPermission, ""},
@@ -71,10 +72,7 @@ func serverURL(args ...string) func(*testing.T) string {
 	return func(t *testing.T) string { return redisserver.StartN(t, 1, args...)[0].URL() }
 }
 
-func replicaOf(s *redisserver.Server) string {
-	host, port, _ := net.SplitHostPort(s.Addr())
-	return host + " " + port
-}
+func replicaOf(addr string) string { return strings.Replace(addr, ":", " ", 1) }
 
 // userURL is a server's URL with a user who has all rights but these.
 func userURL(but ...string) func(*testing.T) string {
@@ -140,7 +138,7 @@ func TestUnfitLater(t *testing.T) {
 			backend.UnfitEviction, redlock.EventNodeAccepted,
 		},
 		"replica": {
-			[][]string{{"REPLICAOF", "127.0.0.1", "1"}}, [][]string{{"REPLICAOF", "NO", "ONE"}},
+			[][]string{strings.Fields("REPLICAOF " + replicaOf(deaf(t)))}, [][]string{{"REPLICAOF", "NO", "ONE"}},
 			backend.UnfitReplica, redlock.EventNodeQuarantined,
 		},
 		"permission": {
@@ -248,6 +246,9 @@ func TestALineThatCannotBeUsed(t *testing.T) {
 			held := take(t, lk, "x", nil)
 			w := standInLine(t, lk, "x", redlock.AcquireOptions{})
 			ns.deny("u", rights...)
+			if name == "subscribe" { // a subscription that stands needs no right
+				ns.cutSubscriptions()
+			}
 			events.await(t, redlock.EventNodeRefused, "", 2)
 			_ = held.Release(t.Context())
 			select {

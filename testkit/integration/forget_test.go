@@ -74,7 +74,7 @@ var amnesias = map[string]amnesia{
 		ns.text(i, "REPLICAOF", "NO", "ONE")
 	}},
 	"F13 replica of nothing for a moment": {keeps: true, forget: func(ns *nodes, i int, _ any) {
-		ns.text(i, "REPLICAOF", "127.0.0.1", "1")
+		followNobody(ns, i)
 		ns.text(i, "REPLICAOF", "NO", "ONE")
 	}},
 	"F68 replaced by an empty server": {forget: func(ns *nodes, i int, _ any) {
@@ -120,6 +120,13 @@ func follow(ns *nodes, i int, addr string) {
 	await.True(ns.t, patience, "the replica has the data", func() bool {
 		return strings.Contains(ns.text(i, "INFO", "replication"), "master_link_status:up")
 	})
+}
+
+// followNobody makes node i a replica that keeps its data, because its master never answers.
+func followNobody(ns *nodes, i int) {
+	ns.t.Helper()
+	host, port, _ := strings.Cut(deaf(ns.t), ":")
+	ns.text(i, "REPLICAOF", host, port)
 }
 
 // TestB28NoRivalWhileANodeForgets: somebody holds a name on three of five nodes and
@@ -198,7 +205,7 @@ func shownTo(ns *nodes, i int, name string) string {
 // process go on, which then is to notice its loss.
 func keepOnThree(ns *nodes) (token uint64, until time.Duration, cont func()) {
 	ns.t.Helper()
-	urls := []string{"redis://127.0.0.1:1", "redis://127.0.0.1:2"} // there is nobody
+	urls := []string{"redis://" + deaf(ns.t), "redis://" + deaf(ns.t)}
 	for _, s := range ns.servers[:3] {
 		urls = append(urls, s.URL())
 	}

@@ -21,6 +21,7 @@ import (
 	"go.uber.org/goleak"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 	"example.com/redlock/testkit/redisserver"
@@ -223,6 +224,34 @@ func (ns *nodes) text(i int, args ...string) string {
 }
 
 func key(name string) string { return "redlock:{" + name + "}" }
+
+// counters is the key of the token counters, and shard is the one that a name counts in.
+const counters = "redlock:counters"
+
+func shard(name string) string { return fmt.Sprint(protocol.Shard(name)) }
+
+// setCounter stores the highest number that node i has given out for a name.
+func (ns *nodes) setCounter(i int, name string, number any) {
+	ns.t.Helper()
+	if err := ns.do(i, "ZADD", counters, fmt.Sprint(number), shard(name)).Error(); err != nil {
+		ns.t.Fatal(err)
+	}
+}
+
+// outrunClocks raises the floor of all nodes far above what any clock would give. Then the
+// counters alone keep tokens in order.
+func (ns *nodes) outrunClocks() {
+	ns.t.Helper()
+	floor := uint64(time.Now().Add(time.Hour).UnixMicro())
+	for _, i := range ns.all() {
+		guard, ok := protocol.ParseGuard(ns.text(i, "GET", "redlock:node"))
+		if !ok {
+			ns.t.Fatalf("node %d is not declared", i+1)
+		}
+		guard.Floor = floor
+		ns.text(i, "SET", "redlock:node", guard.String())
+	}
+}
 
 // held is the lease that node i stores for a name.
 func (ns *nodes) held(i int, name string) string {

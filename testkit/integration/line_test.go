@@ -26,10 +26,8 @@ const (
 	// beat is how often a waiter looks whether the name is free: the timer behind
 	// whatever was lost.
 	beat = time.Second
-	// assign is for how long a name is handed over.
-	assign = 2 * time.Second
-	// reach is how long a waiter stays in line that fewer than a quorum of nodes answer.
-	reach = 2 * time.Second
+	// stalled is how long a process that does not hear its wakes holds up those behind it.
+	stalled = 4 * time.Second
 	// lineSlack is what a busy machine may add to a bound made of these.
 	lineSlack = time.Second
 )
@@ -102,24 +100,36 @@ func (ns *nodes) standing(n int, which ...int) {
 	ns.t.Helper()
 	for _, i := range which {
 		await.True(ns.t, patience, fmt.Sprintf("%d stand in line on node %d", n, i+1), func() bool {
-			stand, err := ns.do(i, "ZCARD", key("x")+":line").AsInt64()
+			stand, err := ns.do(i, "ZCARD", key("x")+":queue").AsInt64()
 			return err == nil && stand == int64(n)
 		})
 	}
 }
 
-// clean waits until the nodes store no lease and nobody's place, within a bound; and then
-// nothing of any name, and nobody is subscribed. That a name rested is noted for as long
-// as a place would be kept.
+// cutSubscriptions closes the connections on which clients hear wakes, and returns how many.
+func (ns *nodes) cutSubscriptions() (cut int64) {
+	ns.t.Helper()
+	for _, i := range ns.all() {
+		killed, err := ns.do(i, "CLIENT", "KILL", "TYPE", "pubsub").AsInt64()
+		if err != nil {
+			ns.t.Error(err)
+		}
+		cut += killed
+	}
+	return cut
+}
+
+// clean waits, within a bound, until the nodes store nothing of any name. Then it waits until
+// they know of no client, and nobody is subscribed.
 func (ns *nodes) clean(within time.Duration) {
 	ns.t.Helper()
 	for _, i := range ns.all() {
 		await.True(ns.t, within, fmt.Sprintf("node %d stores no lease and nobody's place", i+1), func() bool {
 			keys, err := ns.do(i, "KEYS", "redlock:{*").AsStrSlice()
-			return err == nil && !slices.ContainsFunc(keys, func(key string) bool { return !strings.HasSuffix(key, ":waiters") })
+			return err == nil && len(keys) == 0
 		})
 	}
-	own := []string{"redlock:node", "redlock:process", "redlock:tokens", "redlock:clock"}
+	own := []string{"redlock:node", "redlock:process", counters, "redlock:clock"}
 	for _, i := range ns.all() {
 		await.True(ns.t, patience, fmt.Sprintf("node %d stores only what is its own", i+1), func() bool {
 			keys, err := ns.do(i, "KEYS", "*").AsStrSlice()
@@ -133,8 +143,7 @@ func (ns *nodes) clean(within time.Duration) {
 }
 
 // TestSoakRequestsForAGrant: what a grant costs each node does not depend on how many
-// wait. A request is a script call. What heartbeats cost is left out, which is the more for each
-// grant the slower the machine: two calls a client, twenty times a second at most.
+// wait. A request is a frame or a script call.
 func TestSoakRequestsForAGrant(t *testing.T) { // not beside others, which would starve it
 	crowds := []int{32, 256}
 	if soak.On() {
@@ -143,26 +152,19 @@ func TestSoakRequestsForAGrant(t *testing.T) { // not beside others, which would
 	few := costOfGrants(t, crowds[0])
 	for _, crowd := range crowds[1:] {
 		c := costOfGrants(t, crowd)
-		if c.requests-c.beating > 1.5*few.requests || c.commands-perBeat*c.beats > 2*few.commands {
+		if c.requests > 1.5*few.requests || c.commands > 1.5*few.commands {
 			t.Errorf("a grant with %d waiters costs more than one with %d", crowd, crowds[0])
 		}
 	}
 }
 
-// perBeat is how many commands a heartbeat costs that comes with others.
-const perBeat = 4
-
 // cost is what a grant costs one node.
-type cost struct {
-	requests, commands float64
-	beats              float64 // heartbeats that were sent for each grant
-	beating            float64 // and the most calls that they can have needed
-}
+type cost struct{ requests, commands float64 }
 
 // costOfGrants measures where so many callers of four clients take one name by turns.
 func costOfGrants(t *testing.T, callers int) cost {
 	t.Helper()
-	const clients, grants = 4, 1000
+	const clients, grants = 4, 400
 	ns := start(t, 5)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -187,10 +189,9 @@ func costOfGrants(t *testing.T, callers int) cost {
 		ns.standing((i+1)*callers/clients, ns.all()...)
 	}
 	release(t, first)
-	count := func() (grants, requests, commands, places int) {
+	count := func() (grants, requests, commands int) {
 		for _, i := range ns.all() {
-			requests += ns.calls(i, "evalsha")
-			places += ns.calls(i, "zrank") // taken or renewed
+			requests += ns.operations(i)
 			_, text, _ := strings.Cut(ns.text(i, "INFO", "stats"), "total_commands_processed:")
 			digits, _, _ := strings.Cut(text, "\r\n")
 			n, err := strconv.Atoi(digits)
@@ -199,22 +200,20 @@ func costOfGrants(t *testing.T, callers int) cost {
 			}
 			commands += n
 		}
-		return int(granted.Load()), requests, commands, places
+		return int(granted.Load()), requests, commands
 	}
 	await.True(t, patience, "they take turns", func() bool { return granted.Load() > grants/10 })
 	began := time.Now()
-	g, r, c, p := count()
+	g, r, c := count()
 	await.True(t, 5*patience, "many grants", func() bool { return granted.Load() > int64(g+grants) })
-	g2, r2, c2, p2 := count()
+	g2, r2, c2 := count()
 	took := time.Since(began)
 	cancel()
 	wg.Wait()
 	n := float64(g2 - g)
-	// Each grant takes a place, too. What is more than one a second for each waiter is no heartbeat.
-	beats := min(float64(p2-p)/n/5-1, took.Seconds()*float64(callers)/n)
-	per := cost{float64(r2-r) / n / 5, float64(c2-c) / n / 5, beats, took.Seconds() * clients * 2 * 20 / n}
-	t.Logf("%4d waiters, %4.0f grants a second: %.1f requests and %.0f commands for a grant on each node, %.1f heartbeats in between",
-		callers, n/took.Seconds(), per.requests, per.commands, per.beats)
+	per := cost{float64(r2-r) / n / 5, float64(c2-c) / n / 5}
+	t.Logf("%4d waiters, %4.0f grants a second: %.1f requests and %.0f commands for a grant on each node",
+		callers, n/took.Seconds(), per.requests, per.commands)
 	return per
 }
 
@@ -234,11 +233,11 @@ func TestB99AKilledProcessAtTheHead(t *testing.T) {
 	_ = crowd.Wait() // its connections are closed
 	released := time.Now()
 	release(t, first)
-	q.soonerThan(time.Second, released)
+	q.soonerThan(0, released)
 	ns.clean(undone)
 }
 
-// TestB99AStoppedProcessAtTheHead costs one hand-over, however many wait in it. When it
+// TestB99AStoppedProcessAtTheHead costs four seconds, however many wait in it. When it
 // goes on, so do they.
 func TestB99AStoppedProcessAtTheHead(t *testing.T) {
 	t.Parallel()
@@ -252,7 +251,7 @@ func TestB99AStoppedProcessAtTheHead(t *testing.T) {
 	stop(t, crowd.Process)
 	released := time.Now()
 	release(t, first)
-	q.soonerThan(assign+beat, released)
+	q.soonerThan(stalled, released)
 	signalTo(t, crowd.Process, syscall.SIGCONT)
 	if got := line(t, out); got != "served" {
 		t.Error(got)
@@ -260,8 +259,8 @@ func TestB99AStoppedProcessAtTheHead(t *testing.T) {
 	ns.clean(undone)
 }
 
-// TestB99AHolderThatIsKilled, when it has just been handed the name, blocks for its TTL,
-// or for what it was handed the name for.
+// TestB99AHolderThatIsKilled, when it has just come out of the line, costs its TTL and a second,
+// however many wait.
 func TestB99AHolderThatIsKilled(t *testing.T) {
 	t.Parallel()
 	subtests := idling(t)
@@ -274,16 +273,42 @@ func TestB99AHolderThatIsKilled(t *testing.T) {
 			holder, out := ns.spawn(role)
 			ns.standing(1, ns.all()...)
 			q := &queue{ns: ns}
-			q.join(lk, 2, ns.all()...)
+			for i := range 20 {
+				q.join(lk, i+2, ns.all()...)
+			}
 			release(t, first)
 			line(t, out) // it has the name
 			killed := time.Now()
 			if err := holder.Process.Kill(); err != nil {
 				t.Fatal(err)
 			}
-			q.soonerThan(max(ttl, assign)+beat, killed)
+			q.soonerThan(ttl+beat, killed)
 		})
 	}
+}
+
+// TestAMovedLeaseLeavesNoPlace: a waiter wins and passes the lease on by its handle, while its
+// process goes on waiting. The place that it had does not hold up the line.
+func TestAMovedLeaseLeavesNoPlace(t *testing.T) {
+	t.Parallel()
+	ns := start(t, 3)
+	lk, other := ns.open(nil), ns.open(nil)
+	first := take(t, other, "x", nil)
+	w := standInLine(t, lk, "x", redlock.AcquireOptions{})
+	q := &queue{ns: ns}
+	q.join(lk, 2, ns.all()...)
+	release(t, first)
+	handle, err := w.want(t, slack).Handle()
+	if err != nil {
+		t.Fatal(err)
+	}
+	moved, err := other.Resume(t.Context(), handle, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	released := time.Now()
+	release(t, moved)
+	q.soonerThan(0, released)
 }
 
 // TestInOrderWhileNodesAreFrozen, one or two of five, before some come and after.
@@ -309,20 +334,20 @@ func TestInOrderWhileNodesAreFrozen(t *testing.T) {
 			released := time.Now()
 			release(t, first)
 			q.inOrder()
-			t.Logf("%d frozen: twelve hand-overs took %v", frozen, time.Since(released))
+			t.Logf("%d frozen: twelve were served in %v", frozen, time.Since(released))
 			ns.thaw(ns.all()[:frozen]...)
 		})
 	}
 }
 
 // TestF62AWaiterOnAMinority, which stood at the head and then reaches two of five nodes
-// only, withdraws, and costs those behind it one hand-over at most. If other nodes are
+// only, withdraws, and costs those behind it what a stopped one does. If other nodes are
 // frozen as well, they need these two, and have to wait until it has withdrawn.
 func TestF62AWaiterOnAMinority(t *testing.T) {
 	t.Parallel()
 	subtests := idling(t)
 	defer subtests.wait()
-	for frozen, bound := range map[int]time.Duration{0: assign + beat, 2: beat + generous + reach} {
+	for _, frozen := range []int{0, 2} {
 		subtests.run(fmt.Sprint(frozen), func(t *testing.T) {
 			ns := startProxied(t, 5)
 			var direct []string
@@ -349,7 +374,7 @@ func TestF62AWaiterOnAMinority(t *testing.T) {
 			ns.freeze(ns.all()[:frozen]...)
 			released := time.Now()
 			release(t, first)
-			q.soonerThan(bound, released)
+			q.soonerThan(stalled, released)
 			ns.standing(0, 3, 4) // they have withdrawn
 			cancel()
 			gone.Wait()
@@ -382,7 +407,7 @@ func TestB96ThousandsOfWaitersLeaveNothing(t *testing.T) {
 		})
 	}
 	lines := func(i int) int {
-		keys, err := ns.do(i, "KEYS", "redlock:{*}:line").AsStrSlice()
+		keys, err := ns.do(i, "KEYS", "redlock:{*}:queue").AsStrSlice()
 		if err != nil {
 			t.Error(err)
 		}
@@ -404,9 +429,9 @@ func TestB96ThousandsOfWaitersLeaveNothing(t *testing.T) {
 	await.True(t, patience, "no goroutine is left", func() bool { return runtime.NumGoroutine() <= before })
 }
 
-// TestB97SubscriptionsCutAtEachHandOver: whose turn it is does not wait for longer than the
+// TestB97SubscriptionsCutAtEachTurn: whose turn it is does not wait for longer than the
 // timer behind them.
-func TestB97SubscriptionsCutAtEachHandOver(t *testing.T) {
+func TestB97SubscriptionsCutAtEachTurn(t *testing.T) {
 	t.Parallel()
 	const callers = 40
 	ns := start(t, 5)
@@ -420,13 +445,7 @@ func TestB97SubscriptionsCutAtEachHandOver(t *testing.T) {
 	release(t, first)
 	cut := int64(0)
 	for n := range callers {
-		for _, i := range ns.all() {
-			killed, err := ns.do(i, "CLIENT", "KILL", "TYPE", "pubsub").AsInt64()
-			if err != nil {
-				t.Error(err)
-			}
-			cut += killed
-		}
+		cut += ns.cutSubscriptions()
 		await.True(t, patience, "the next gives it back", func() bool { return q.count() > n })
 	}
 	q.wg.Wait()
@@ -434,7 +453,7 @@ func TestB97SubscriptionsCutAtEachHandOver(t *testing.T) {
 	waited := q.longest(released)
 	t.Logf("%d subscriptions cut; whose turn it was waited for %v at most", cut, waited)
 	if cut < callers {
-		t.Errorf("%d subscriptions cut at %d hand-overs", cut, callers)
+		t.Errorf("%d subscriptions cut at %d turns", cut, callers)
 	}
 	if waited > beat+lineSlack {
 		t.Errorf("whose turn it was waited for %v", waited)

@@ -172,23 +172,29 @@ func TestAFlappingConnection(t *testing.T) {
 	ns.empty(undone, ns.all()...)
 }
 
-// TestF32DoubledRequests: a network that delivers each request twice changes
-// nothing for acquire and extend.
+// TestF32DoubledRequests: the caller hears the second answer to each command. A doubled SET NX
+// is refused, which costs a round, and the caller does not take itself for a rival. Nothing
+// changes for readers and extensions.
 func TestF32DoubledRequests(t *testing.T) {
 	t.Parallel()
 	ns := startProxied(t, 3)
 	lk := ns.open(nil)
 	warm(t, lk)
+	double := func(commands int) { each(ns, func(p *faultproxy.Proxy) { p.Duplicate(commands) }) }
 	for round := range 20 {
-		each(ns, func(p *faultproxy.Proxy) { p.Duplicate(1 << 20) })
-		l, err := lk.TryAcquire(t.Context(), fmt.Sprint("x", round), &redlock.AcquireOptions{TTL: longTTL, MaxAttempts: 1})
+		o := &redlock.AcquireOptions{TTL: longTTL}
+		if double(1 + round); round%2 == 1 {
+			o.Mode, o.MaxAttempts = redlock.Shared, 1
+		}
+		l, err := lk.TryAcquire(t.Context(), fmt.Sprint("x", round), o)
 		if err != nil {
 			t.Fatal(err)
 		}
+		double(1 << 20)
 		if err := l.Extend(t.Context()); err != nil {
 			t.Error(err)
 		}
-		each(ns, func(p *faultproxy.Proxy) { p.Duplicate(0) })
+		double(0)
 		release(t, l)
 	}
 	ns.empty(undone, ns.all()...)

@@ -139,7 +139,7 @@ func worksWithoutTheThird(t *testing.T, lk *redlock.Locker) {
 }
 
 // deaf returns the address of a port that takes connections and never answers.
-func deaf(t *testing.T) string {
+func deaf(t testing.TB) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -192,16 +192,17 @@ func TestF40AllWrongPassword(t *testing.T) {
 // a plain outage, and the error says what each node answered.
 func TestB86VotesAreVisible(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 5)
+	ns := startProxied(t, 5)
 	lk := ns.open(nil)
 	warm(t, lk)
+	ns.delay(20*time.Millisecond, 0, 1) // the verdict is clear before these have named the holder
 	ns.occupy("x", "e", time.Minute, 0, 1)
 	ns.kill(3, 4)
 	_, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{TTL: time.Second})
 	is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
 	for i, v := range votes(t, err) {
 		want := []string{"refused", "refused", "granted", "failed", "failed"}[i]
-		if string(v.Outcome) != want || !strings.HasPrefix(v.Node, ns.servers[i].Addr()) {
+		if string(v.Outcome) != want || !strings.HasPrefix(v.Node, ns.proxies[i].Addr()) {
 			t.Errorf("vote %d is %+v, want %s", i+1, v, want)
 		}
 		if want == "refused" && (v.Owner != "rival" || v.Remaining < 20*time.Second) {
@@ -434,7 +435,7 @@ func TestB81UnfitServers(t *testing.T) {
 		"evicts any":      {[]string{"--maxmemory", "50mb", "--maxmemory-policy", "allkeys-lru"}, "maxmemory-policy"},
 		"evicts volatile": {[]string{"--maxmemory", "50mb", "--maxmemory-policy", "volatile-ttl"}, "maxmemory-policy"},
 		"cluster":         {[]string{"--cluster-enabled", "yes"}, "cluster"},
-		"replica":         {[]string{"--replicaof", "127.0.0.1 1"}, "replica"},
+		"replica":         {[]string{"--replicaof", replicaOf(deaf(t))}, "replica"},
 		"no EVAL":         {[]string{"--rename-command", "EVAL", "", "--rename-command", "EVALSHA", ""}, "permitted"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -456,7 +457,7 @@ func TestB81UnfitServers(t *testing.T) {
 }
 
 // TestF15OldDataUnderTheSameProcess: DEBUG RELOAD brings a snapshot back, with
-// the same run_id and the same guard. The token counter gives it away.
+// the same life and the same guard. The token counter gives it away.
 func TestF15OldDataUnderTheSameProcess(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3, "--enable-debug-command", "yes")

@@ -36,19 +36,19 @@ func TestF51B26AHolderThatWasStopped(t *testing.T) {
 }
 
 // TestB78NoSHA1: a process that is allowed FIPS 140 algorithms only takes and
-// gives back leases. SHA-1 names scripts, but the server computes it.
+// gives back leases. SHA-1 names scripts, and protects nothing.
 func TestB78NoSHA1(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	ns.open(nil) // declares the nodes
+	ns := start(t, 2)            // both have to answer
+	closeLocker(t, ns.open(nil)) // declares the nodes
+	byName := []int{ns.calls(0, "evalsha"), ns.calls(1, "evalsha")}
 	_, out := ns.spawn(roleCycle, "GODEBUG=fips140=only")
 	if got := line(t, out); got != "done" {
 		t.Error(got)
 	}
-	for i := range 3 {
-		stats := ns.text(i, "INFO", "commandstats")
-		if !strings.Contains(stats, "cmdstat_evalsha:") || strings.Contains(stats, "cmdstat_eval:") {
-			t.Errorf("node %d: scripts were not called by their names:\n%s", i+1, stats)
+	for i := range byName {
+		if ns.calls(i, "evalsha") < byName[i]+2 {
+			t.Errorf("node %d: the scripts that extend and release were not called by their names", i+1)
 		}
 	}
 }

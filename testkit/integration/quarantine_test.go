@@ -293,12 +293,7 @@ func TestF05CountersComeFromTheOthers(t *testing.T) {
 	o := shortOptions()
 	o.CounterOnly = true
 	lk := ns.open(o)
-	ahead := uint64(time.Now().Add(time.Hour).UnixMicro())
-	for i := range 3 { // far from what any clock would give
-		if err := ns.do(i, "HSET", "redlock:tokens", "floor", fmt.Sprint(ahead)).Error(); err != nil {
-			t.Fatal(err)
-		}
-	}
+	ns.outrunClocks()
 	ns.freeze(2)
 	l := take(t, lk, "x", nil)
 	release(t, l)

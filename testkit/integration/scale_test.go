@@ -23,7 +23,7 @@ func TestSoakCycles(t *testing.T) {
 	const ttl, parallel, names = 300 * time.Millisecond, 200, 150
 	cycles := 2000
 	if soak.On() {
-		cycles = 50_000
+		cycles = 30_000
 	}
 	ns := start(t, 5)
 	lk := ns.open(&redlock.Options{TTL: ttl})

@@ -5,52 +5,88 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/faultproxy"
 )
 
-// TestB35OneCallPerAcquire: between a lease and its expiry there is no second step
-// in which a client can die.
-func TestB35OneCallPerAcquire(t *testing.T) {
+// TestB35AnAcquireIsOneRoundTripOfPlainCommands: a name that nobody else wants costs one write
+// and no script. Between a lease and its expiry there is no step in which a client can die.
+func TestB35AnAcquireIsOneRoundTripOfPlainCommands(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	lk := ns.open(nil)
+	ns := startProxied(t, 3)
+	lk := ns.open(&redlock.Options{Quorum: 3, NodeTimeout: longTTL / 4})
 	warm(t, lk)
-	ns.empty(undone, ns.all()...)
-	monitor := ns.monitor(1)
-	l := take(t, lk, "x", nil)
-	ns.reached("x", 1)
-	release(t, l)
-	ns.empty(undone, ns.all()...)
-	var client, writes []string
+	// A client also greets its nodes now and then, and such a try shows more.
+	var got, want string
+	for range 5 {
+		monitor := ns.monitor(1)
+		l := ns.takeInOneRoundTrip(lk, "x")
+		got = ns.carriedOut(1, monitor)
+		expires, err := ns.do(1, "PEXPIRETIME", key("x")).AsInt64()
+		if err != nil {
+			t.Fatal(err)
+		}
+		want = fmt.Sprintf(plainAcquire, ns.held(1, "x")[:32], uint64(l.Token()), expires, shard("x"))
+		if release(t, l); got == want {
+			return
+		}
+	}
+	t.Errorf("an acquire is\n%swant\n%s", got, want)
+}
+
+// plainAcquire is a frame and its trailer, given the id, the token, the expiry and the shard.
+const plainAcquire = `"SET" "redlock:{x}" "%[1]s:%[2]d me" "NX" "PXAT" "%[3]d"
+"ZSCORE" "redlock:counters" "%[4]s"
+"ZADD" "redlock:counters" "GT" "%[2]d" "%[4]s"
+"EXISTS" "redlock:{x}:kept" "redlock:{x}:kept" "redlock:{x}:queue"
+"GETRANGE" "redlock:{x}" "0" "31"
+"TIME"
+"GET" "redlock:node"
+"INFO" "replication"
+`
+
+// takeInOneRoundTrip takes a lease, although no node hears what the client sends after an answer.
+func (ns *nodes) takeInOneRoundTrip(lk *redlock.Locker, name string) (l *redlock.Lease) {
+	ns.t.Helper()
+	ns.mode(faultproxy.ToClient, faultproxy.Hold, ns.all()...)
+	result := make(chan error, 1)
+	go func() {
+		var err error
+		l, err = lk.TryAcquire(ns.t.Context(), name, &redlock.AcquireOptions{TTL: longTTL, Owner: "me", MaxAttempts: 1})
+		result <- err
+	}()
+	for _, i := range ns.all() {
+		await.True(ns.t, patience, "the node has the lease", func() bool { return len(ns.leases(i)) > 0 })
+	}
+	ns.mode(faultproxy.ToServer, faultproxy.Hold, ns.all()...)
+	defer ns.mode(faultproxy.ToServer, faultproxy.Pass, ns.all()...)
+	ns.mode(faultproxy.ToClient, faultproxy.Pass, ns.all()...)
+	if err := <-result; err != nil {
+		ns.t.Fatal(err)
+	}
+	return l
+}
+
+// carriedOut returns the commands that the monitor of node i has seen so far, one on a line.
+// Those of the test are left out.
+func (ns *nodes) carriedOut(i int, monitor *bufio.Reader) string {
+	ns.t.Helper()
+	ns.text(i, "ECHO", "end")
+	var commands strings.Builder
 	for {
-		text := line(t, monitor)
-		_, command, found := strings.Cut(text, "] ")
-		if !found || !strings.Contains(text, "redlock") {
-			continue
+		_, command, _ := strings.Cut(line(ns.t, monitor), "] ")
+		switch verb, _, _ := strings.Cut(command, " "); verb {
+		case `"ECHO"`:
+			return commands.String()
+		case `"KEYS"`, `"PING"`, `"HELLO"`:
+		default:
+			fmt.Fprintln(&commands, command)
 		}
-		switch lua := strings.Contains(text, " lua]"); {
-		case lua && strings.Contains(text, key("x")):
-			writes = append(writes, command)
-		case !lua && strings.HasPrefix(command, `"EVAL`):
-			client = append(client, command)
-		}
-		if strings.Contains(text, `"KEYS"`) { // ours, after the release
-			break
-		}
-	}
-	// A release that is answered late is sent once more.
-	acquires := slices.DeleteFunc(client, func(call string) bool { return strings.Contains(call, ` "d" `) })
-	if len(acquires) != 1 || !strings.Contains(acquires[0], ` "A" `) {
-		t.Errorf("an acquire and a release are the calls %q", client)
-	}
-	if len(writes) == 0 || !strings.Contains(writes[0], `"SET"`) ||
-		!strings.Contains(writes[0], `"NX" "PX"`) {
-		t.Errorf("the lease is written by %q", writes)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 // readers are how many share a name on node i.
 func (ns *nodes) readers(i int, name string) int64 {
 	ns.t.Helper()
-	n, err := ns.do(i, "ZCARD", key(name)+":readers").AsInt64()
+	n, err := ns.do(i, "ZCARD", key(name)+":shared").AsInt64()
 	if err != nil {
 		ns.t.Fatal(err)
 	}

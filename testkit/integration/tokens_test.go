@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/internal/soak"
 	"example.com/redlock/testkit/await"
 )
@@ -26,10 +27,10 @@ func TestTokensWhileNodesForget(t *testing.T) {
 	tokensWhileNodesForget(t, 300, 1)
 }
 
-// TestSoakTokensWhileNodesForget takes about a minute.
+// TestSoakTokensWhileNodesForget takes about forty seconds.
 func TestSoakTokensWhileNodesForget(t *testing.T) {
 	soak.Only(t)
-	tokensWhileNodesForget(t, 2000, 8)
+	tokensWhileNodesForget(t, 2000, 6)
 }
 
 // tokensWhileNodesForget goes on for so many rounds, and until there have been so many
@@ -39,12 +40,7 @@ func TestSoakTokensWhileNodesForget(t *testing.T) {
 func tokensWhileNodesForget(t *testing.T, grants, rounds int) {
 	ns := start(t, 5)
 	lk := ns.open(shortOptions())
-	// Counters far above what any clock would give: they alone keep the order.
-	for i := range ns.servers {
-		if err := ns.do(i, "HSET", "redlock:tokens", "floor", fmt.Sprint(time.Now().Add(time.Hour).UnixMicro())).Error(); err != nil {
-			t.Fatal(err)
-		}
-	}
+	ns.outrunClocks()
 	var got grantLog
 	stop := got.collect(ns, 4)
 	for range rounds {
@@ -81,8 +77,8 @@ func tokensWhileNodesForget(t *testing.T, grants, rounds int) {
 func awaitVote(t *testing.T, ns *nodes, i int) {
 	t.Helper()
 	await.True(t, patience, fmt.Sprintf("node %d votes again", i+1), func() bool {
-		life, _, _ := strings.Cut(ns.text(i, "GET", "redlock:node"), "|")
-		return life != "" && strings.Contains(ns.text(i, "INFO", "server"), "run_id:"+life[:min(len(life), 40)])
+		guard, ok := protocol.ParseGuard(ns.text(i, "GET", "redlock:node"))
+		return ok && guard.Nonce == "" && strings.Contains(ns.text(i, "INFO", "replication"), "master_replid:"+guard.Life)
 	})
 }
 

@@ -78,9 +78,9 @@ func TestB98AnyNamespace(t *testing.T) {
 		for _, w := range waits {
 			release(t, w.want(t, slack))
 		}
-		// Without the pushes, each would find its turn by the heartbeat of a second.
+		// Without the wakes, each would find its turn by the heartbeat of a second.
 		if took := time.Since(began); took > time.Second {
-			t.Errorf("%q: handed over within %v", namespace, took)
+			t.Errorf("%q: all were served after %v", namespace, took)
 		}
 	}
 }

@@ -1,0 +1,51 @@
+package explore
+
+import (
+	"maps"
+	"math/rand/v2"
+	"testing"
+)
+
+// A copy equals its original, and no later step changes a state that the search has kept.
+func TestCopiesShareNothing(t *testing.T) {
+	x := newSearch(&World{Nodes: 3, Callers: long, Faults: 2, Of: network, Within: 3 * lapse})
+	rnd := rand.New(rand.NewPCG(1, 2))
+	for range 10 {
+		s := x.first
+		for moves := x.moves(nil, &s); len(moves) > 0 && x.err == nil; moves = x.moves(nil, &s) {
+			s = x.after(&s, moves[rnd.IntN(len(moves))])
+		}
+		if x.err != nil {
+			t.Fatalf("%v\n%s", x.err, x.trace())
+		}
+		x.path = nil
+	}
+	for _, p := range x.known {
+		if twin := x.mirror.clone(p.machine); x.mirror.fingerprint(&twin) != p.fingerprint {
+			t.Fatalf("the copy of a known state has another fingerprint: %+v", p.machine)
+		}
+	}
+}
+
+// Two states that symmetry takes for one must have the same future. Otherwise the search would
+// miss some of the states that it finds without symmetry.
+func TestSymmetryHidesNothing(t *testing.T) {
+	w := &World{Nodes: 2, Callers: ww, Settled: 1}
+	reach := func(symmetric bool) (visited, classes map[sum]bool) {
+		x := newSearch(w)
+		visited, classes = map[sum]bool{}, map[sum]bool{}
+		for todo := []state{x.settle()}; len(todo) > 0; todo = todo[1:] {
+			for _, m := range x.possible(nil, &todo[0], x.usual) {
+				s := todo[0]
+				if x.apply(&s, m); !visited[s.sum(w, symmetric)] {
+					visited[s.sum(w, symmetric)], classes[s.sum(w, true)], todo = true, true, append(todo, s)
+				}
+			}
+		}
+		return visited, classes
+	}
+	all, want := reach(false)
+	if _, got := reach(true); !maps.Equal(got, want) || len(got) >= len(all) {
+		t.Errorf("%d states are of %d classes; with symmetry %d are found", len(all), len(want), len(got))
+	}
+}

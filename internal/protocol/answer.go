@@ -1,0 +1,115 @@
+package protocol
+
+// Code says how a node answered an operation. The characters are those that the scripts send.
+type Code byte
+
+// The answers.
+const (
+	// Granted: Acquire or Replace succeeded.
+	Granted Code = 'G'
+	// Refused: Acquire did not. The undo that follows says who has the name.
+	Refused Code = 'R'
+	// Done: another operation succeeded.
+	Done Code = 'Y'
+	// Turn: the place that entered may take the name.
+	Turn Code = 'T'
+	// Waiting: nobody has the name, but it is somebody else's turn.
+	Waiting Code = 'Q'
+	// Held: another lease of this library has the name.
+	Held Code = 'H'
+	// Broken: a broken lease blocks the name until it expires.
+	Broken Code = 'B'
+	// Foreign: the key holds a string that this library did not write.
+	Foreign Code = 'F'
+	// WrongType: the key holds something that is no string.
+	WrongType Code = 'W'
+	// Absent: no lease is stored.
+	Absent Code = 'A'
+	// Stale: the operation was read after Op.Expires.
+	Stale Code = 'S'
+	// NoGuard: the node does not show the guard that the call expects.
+	NoGuard Code = 'N'
+	// Failed: the node could not carry it out, or only in part. Answer.Err says why.
+	Failed Code = 'E'
+)
+
+var codeNames = map[Code]string{
+	Granted: "granted", Refused: "refused", Done: "done", Turn: "turn", Waiting: "waiting", Held: "held",
+	Broken: "broken", Foreign: "foreign", WrongType: "wrong type", Absent: "absent", Stale: "stale",
+	NoGuard: "no guard", Failed: "failed",
+}
+
+// String returns the answer's name.
+func (c Code) String() string {
+	if name, ok := codeNames[c]; ok {
+		return name
+	}
+	return "unknown"
+}
+
+// Taken reports whether the answer names something else that has the key.
+func (c Code) Taken() bool { return c == Held || c == Broken || c == Foreign || c == WrongType }
+
+// Holders that are no single lease.
+const (
+	// SharedHolder is the value of a name that readers share, and their Answer.Holder.
+	SharedHolder = "~readers"
+	// FormerShared is the same in protocol 1. It counts as somebody else's exclusive lease, but
+	// Release removes a reader from it, and Break breaks it.
+	FormerShared = "~shared"
+	// KeptHolder is the Answer.Holder of a name that has no lease, but is kept. Release, Inspect
+	// and Enter answer Held for it, and nobody is woken.
+	KeptHolder = "~kept"
+)
+
+// Answer is a node's answer to one operation.
+type Answer struct {
+	Code Code
+	// Line tells that others wait (Acquire), or that somebody was woken (Release).
+	Line bool
+	// Kept (Acquire) tells that the name is kept.
+	Kept bool
+	// Lapsed (Enter) tells that the client did not count as living: its entry was missing, had
+	// ended or lay too far ahead. Its other places may be gone.
+	Lapsed bool
+	// Denied (Failed) tells that the credentials do not allow the operation.
+	Denied bool
+	// Counter is the counter of the name's shard before the operation, 0 if there is none. It
+	// does not include the floor. One that is no whole number below MaxExact − 1 fails the
+	// operations that count.
+	Counter uint64
+	// Ahead (Enter) is how many stand before the place. The first in line is left out if it is
+	// the exclusive holder.
+	Ahead int
+
+	// Holder (Held, Broken) is the id of the lease, or (Foreign) the SHA-1 of the value.
+	Holder string
+	// Owner and Token (Held, Broken) are what the lease has stored.
+	Owner string
+	Token uint64
+	// Remaining (Held, Broken, Foreign) is in milliseconds, -1 if the key never expires.
+	Remaining int64
+	// Readers (Held, Broken) is how many share the name, 0 if one has it alone.
+	Readers int
+	// Err (Failed) is the node's own text.
+	Err string
+}
+
+// Reply is a node's reply to a Call.
+type Reply struct {
+	// Answers has one entry for each operation, in order.
+	Answers []Answer
+	Trailer
+}
+
+// Trailer is what a node says of itself after the operations of a call. It is zero for a call
+// that has none. A part that the node refuses to tell is zero, too.
+type Trailer struct {
+	// Time is the node's clock in microseconds since 1970.
+	Time int64
+	// Guard is what the node shows.
+	Guard string
+	// Life is master_replid. It is empty for a replica, and with Call.Durable for a node that
+	// writes no log.
+	Life string
+}

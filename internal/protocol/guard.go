@@ -1,0 +1,68 @@
+package protocol
+
+import (
+	"strconv"
+	"strings"
+)
+
+// Guard is what a node shows, taken apart: whose data it has, whether that is in quarantine,
+// the floor of its counters, and its configuration.
+type Guard struct {
+	// Life is the master_replid that the data belongs to. Each start and each promotion of a
+	// server draws a new one.
+	Life string
+	// Nonce names the quarantine. It is empty if there is none.
+	Nonce string
+	// Floor is the largest number that does not count on the node, whatever its counters say.
+	Floor uint64
+	// Conf is the configuration as it is stored, or NoConf.
+	Conf string
+}
+
+// NoConf stands for the configuration of a node in quarantine that had none to keep.
+const NoConf = "-"
+
+const quarantinePrefix = "quarantine:"
+
+// String returns the form that is stored on nodes and compared byte by byte. Scripts of
+// protocol 1 cannot take it apart, so they leave it alone.
+func (g Guard) String() string {
+	tail := ":" + strconv.FormatUint(g.Floor, 10) + "|" + g.Conf
+	if g.Nonce != "" {
+		return quarantinePrefix + g.Life + ":" + g.Nonce + tail
+	}
+	return g.Life + tail
+}
+
+// ParseGuard reads what String wrote. Conf is also set for a guard of protocol 1.
+func ParseGuard(s string) (Guard, bool) {
+	head, conf, ok := strings.Cut(s, "|")
+	head, quarantined := strings.CutPrefix(head, quarantinePrefix)
+	g := Guard{Conf: conf}
+	g.Life, head, _ = strings.Cut(head, ":")
+	if quarantined {
+		g.Nonce, head, _ = strings.Cut(head, ":")
+	}
+	var numbered bool
+	g.Floor, numbered = ParseNumber(head)
+	return g, ok && numbered && g.Life != "" && quarantined == (g.Nonce != "")
+}
+
+// FormerVersion is the protocol whose nodes are taken over.
+const FormerVersion = 1
+
+// ParseFormerGuard reads a guard of protocol 1. That has no floor, and its life begins with
+// the server's run_id.
+func ParseFormerGuard(s string) (Guard, bool) {
+	return ParseGuard(strings.Replace(s, "|", ":0|", 1))
+}
+
+// Serves reports whether a node that shows g carries out a guarded operation for a caller that
+// expects another guard. Both must be the same, and no quarantine. For an extension the same
+// life and configuration will do.
+func (g Guard) Serves(expected Guard, k Kind) bool {
+	if k == Extend {
+		return g.Life == expected.Life && g.Conf == expected.Conf && g.Conf != NoConf
+	}
+	return g == expected && g.Nonce == ""
+}

@@ -1,0 +1,114 @@
+package protocol
+
+import (
+	"hash/fnv"
+	"strings"
+)
+
+// Keyspace says which keys a lock occupies on a node. Every key and channel is
+// built here, or from what is built here by the scripts.
+type Keyspace struct {
+	// Namespace is the prefix of all keys.
+	Namespace string
+	// Plain makes the lock's own name the lease key, as other Redlock clients
+	// have it.
+	Plain bool
+}
+
+// Guard is the key of the node's guard.
+func (k Keyspace) Guard() string { return k.Namespace + ":node" }
+
+// Quarantine is the key of the hash that has the credit of a quarantine.
+func (k Keyspace) Quarantine() string { return k.Namespace + ":quarantine" }
+
+// Durable is the key of the mark of a node that forgets nothing.
+func (k Keyspace) Durable() string { return k.Namespace + ":durable" }
+
+// Clock is the key of what is kept of the node's clock.
+func (k Keyspace) Clock() string { return k.Namespace + ":clock" }
+
+// Process is the key of what is noted of the server process.
+func (k Keyspace) Process() string { return k.Namespace + ":process" }
+
+// Counters is the key of the sorted set that has, for each shard, the highest number given out.
+func (k Keyspace) Counters() string { return k.Namespace + ":counters" }
+
+// ByClock is the key of the mark of a node whose floor rests on a clock.
+func (k Keyspace) ByClock() string { return k.Namespace + ":byclock" }
+
+// FormerCounters is the key of the hash that had counters and floor in protocol 1.
+func (k Keyspace) FormerCounters() string { return k.Namespace + ":tokens" }
+
+// FormerWaiting is the key that told in protocol 1 that somebody may wait.
+func (k Keyspace) FormerWaiting() string { return k.Namespace + ":waiting" }
+
+// Clients is the key of the sorted set of the clients that wait for some name, by the node's
+// time in milliseconds until which they live.
+func (k Keyspace) Clients() string { return k.Namespace + ":clients" }
+
+// Nothing is a key under which never anything is stored.
+func (k Keyspace) Nothing() string { return k.Namespace + ":nothing" }
+
+// Lease is the key of the lease of name.
+func (k Keyspace) Lease(name string) string {
+	if k.Plain {
+		return name
+	}
+	return k.base(name)
+}
+
+// base is what the keys of a name begin with.
+func (k Keyspace) base(name string) string { return k.Namespace + ":{" + name + "}" }
+
+// Line is the key of the sorted set of a name's places, by ticket.
+func (k Keyspace) Line(name string) string { return k.base(name) + ":queue" }
+
+// Writers is the key of the sorted set that repeats the writers of Line, so that a script finds
+// the first of them at once.
+func (k Keyspace) Writers(name string) string { return k.base(name) + ":writers" }
+
+// Kept is the key that keeps a name although nobody holds it.
+func (k Keyspace) Kept(name string) string { return k.base(name) + ":kept" }
+
+// Readers is the key of the sorted set of the leases that share a name, by the node's time in
+// milliseconds at which they end.
+func (k Keyspace) Readers(name string) string { return k.base(name) + ":shared" }
+
+// FormerReaders is what Readers was in protocol 1.
+func (k Keyspace) FormerReaders(name string) string { return k.base(name) + ":readers" }
+
+// Channel is where a client hears its wakes.
+func (k Keyspace) Channel(client string) string { return k.Namespace + ":wake:" + client }
+
+// Name is the name of the lock whose lease key is key; false if it is the key of
+// something else. No name is empty.
+func (k Keyspace) Name(key string) (name string, ok bool) {
+	if k.Plain {
+		return key, key != "" && !strings.HasPrefix(key, k.Namespace+":")
+	}
+	inner, opened := strings.CutPrefix(key, k.Namespace+":{")
+	name, closed := strings.CutSuffix(inner, "}")
+	return name, opened && closed && name != ""
+}
+
+// Glob matches, as Redis understands it, the lease keys of the names that
+// pattern matches.
+func (k Keyspace) Glob(pattern string) string {
+	if k.Plain {
+		return pattern
+	}
+	return globEscaper.Replace(k.Namespace) + ":{" + pattern + "}"
+}
+
+var globEscaper = strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`)
+
+// Shards is the number of token counters on a node: a fixed number, so that
+// lock names leave nothing behind.
+const Shards = 4096
+
+// Shard is the token counter that name counts in.
+func Shard(name string) int {
+	h := fnv.New32a()
+	h.Write([]byte(name))
+	return int(h.Sum32() % Shards)
+}

@@ -1,0 +1,77 @@
+package memnode
+
+import "example.com/redlock/internal/protocol"
+
+// connection delivers the outcomes of Send in order. Node.mu guards it.
+type connection struct {
+	owed       []*outcome // in the order of sending
+	delivering bool       // a goroutine is at it
+	err        error      // why it takes no more calls
+}
+
+// outcome is what a caller of Send is to be told.
+type outcome struct {
+	done  func(*protocol.Reply, error)
+	known bool
+	reply *protocol.Reply
+	err   error
+}
+
+// Send writes a call, and does not wait for the node. done is called once, in the order of
+// sending, from a goroutine that holds no lock of the node.
+func (n *Node) Send(c *protocol.Call, done func(*protocol.Reply, error)) { n.sendOn(&n.conn, c, done) }
+
+func (n *Node) sendOn(conn *connection, c *protocol.Call, done func(*protocol.Reply, error)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	o := &outcome{done: done}
+	conn.owed = append(conn.owed, o)
+	var reply protocol.Reply
+	end := func(err error, sent bool) {
+		if o.known = true; err == nil {
+			o.reply = &reply
+		} else {
+			o.err = &protocol.CallError{Sent: sent, Err: err}
+		}
+		if !conn.delivering {
+			conn.delivering = true
+			go n.deliver(conn)
+		}
+	}
+	r := &request{conn: conn, run: func() { reply = n.model.Apply(c, n.now()) }, end: func(err error) { end(err, true) }}
+	if err := n.enqueue(r, conn.err); err != nil {
+		end(err, false)
+	}
+}
+
+// deliver tells outcomes until it comes to one that is not known yet.
+func (n *Node) deliver(conn *connection) {
+	for o := n.next(conn); o != nil; o = n.next(conn) {
+		o.done(o.reply, o.err)
+	}
+}
+
+// next takes the first outcome if that is known. Otherwise the delivery ends.
+func (n *Node) next(conn *connection) *outcome {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if len(conn.owed) == 0 || !conn.owed[0].known {
+		conn.delivering = false
+		return nil
+	}
+	o := conn.owed[0]
+	conn.owed[0], conn.owed = nil, conn.owed[1:]
+	return o
+}
+
+// closeConnection fails the unanswered calls of conn, and all further ones.
+func (n *Node) closeConnection(conn *connection) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	conn.err = ErrClosed
+	for r := range n.unanswered {
+		if r.conn == conn {
+			n.answer(r, ErrClosed)
+		}
+	}
+}

@@ -1,0 +1,206 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/protocol"
+)
+
+// While it waits a caller sends one heartbeat a second, and it holds as soon as the
+// name is given back.
+func TestB67HandOverWithoutPolling(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		ts := newTaps()
+		b := s.open(ts.wrap)
+		held := s.take(s.open(nil), ofTenSeconds)
+		time.Sleep(200 * time.Millisecond) // it has all nodes
+		q := &waiters{s: s}
+		q.wait(0, b, 0)
+		time.Sleep(60 * time.Second)
+		released := time.Now()
+		_ = held.Release(t.Context())
+		q.want(1)
+		if took := q.at[0].Sub(released); took > time.Millisecond {
+			t.Errorf("handed over after %v", took)
+		}
+		synctest.Wait()
+		ts.mu.Lock()
+		defer ts.mu.Unlock()
+		if ts.asked[protocol.Acquire] > 2*3 || ts.asked[protocol.Enter] < 3*59 || ts.asked[protocol.Enter] > 3*63 {
+			t.Errorf("asked %v, want two frames and a heartbeat a second on each node", ts.asked)
+		}
+	})
+}
+
+// TestB96FiveThousandWaitersLeaveNothing: a process subscribes once at each node, for
+// all its waiters, and that ends when nobody waits.
+func TestB96FiveThousandWaitersLeaveNothing(t *testing.T) {
+	const names = 5000
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		holder, ts := s.open(nil), newTaps()
+		b := s.open(ts.wrap)
+		var wg sync.WaitGroup
+		leases := make([]backend.Lease, names)
+		for i := range names {
+			wg.Go(func() { leases[i] = s.take(holder, backend.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second}) })
+		}
+		wg.Wait()
+		time.Sleep(100 * time.Millisecond) // each has all nodes
+		ctx, cancel := context.WithCancel(t.Context())
+		for i := range names {
+			wg.Go(func() {
+				_, err := b.Acquire(ctx, backend.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second})
+				if !errors.Is(err, context.Canceled) || !errors.Is(err, backend.ErrHeld) {
+					t.Error(err)
+				}
+			})
+		}
+		time.Sleep(3 * time.Second)
+		cancel()
+		wg.Wait()
+		if got := ts.opened.Load(); got != 3 {
+			t.Errorf("%d subscriptions, want one on each node", got)
+		}
+		for _, l := range leases {
+			_ = l.Release(t.Context())
+		}
+		s.wantNothing(time.Second)
+		time.Sleep(lingerOn + 100*time.Millisecond)
+		if waits, busy := left(b); waits || busy || ts.listening.Load() > 0 {
+			t.Errorf("left: waiters %v, operations %v, %d subscriptions", waits, busy, ts.listening.Load())
+		}
+	})
+}
+
+// A short hold costs no extension.
+func TestAShortHoldIsNotExtended(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		ts := newTaps()
+		b := s.open(ts.wrap)
+		held := s.take(s.open(nil), ofTenSeconds)
+		q := &waiters{s: s}
+		for i := range 10 {
+			q.wait(i, b, time.Millisecond)
+		}
+		_ = held.Release(t.Context())
+		q.want(10)
+		if n := ts.count(protocol.Extend); n > 0 {
+			t.Errorf("extended %d times", n)
+		}
+		s.wantNothing(10 * time.Second)
+	})
+}
+
+// TestNobodyTriesBesideOthersInLine: he would only be refused.
+func TestNobodyTriesBesideOthersInLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		ts := newTaps()
+		b := s.open(ts.wrap)
+		held := s.take(s.open(nil), ofTenSeconds)
+		q := &waiters{s: s}
+		q.wait(0, b, 0)
+		synctest.Wait()
+		tried := ts.count(protocol.Acquire)
+		q.wait(1, b, 0)
+		synctest.Wait()
+		if n := ts.count(protocol.Acquire) - tried; n > 0 {
+			t.Errorf("asked %d nodes without a line", n)
+		}
+		if _, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true}); !errors.Is(err, backend.ErrHeld) {
+			t.Errorf("who does not wait: %v", err)
+		}
+		_ = held.Release(t.Context())
+		q.want(2)
+		// Nobody is in line any more.
+		tried = ts.count(protocol.Acquire)
+		_ = s.take(b, ofTenSeconds).Release(t.Context())
+		synctest.Wait()
+		if n := ts.count(protocol.Acquire) - tried; n < 2 {
+			t.Errorf("asked %d nodes without a line, want a quorum", n)
+		}
+	})
+}
+
+// The heartbeats for many names share calls, whenever each waiter came.
+func TestHeartbeatsShareCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 1)
+		s.delay(time.Millisecond)
+		ts := newTaps()
+		b := s.open(ts.wrap)
+		holder := s.open(nil)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		const waiters = 700
+		for i := range waiters {
+			r := backend.Request{Name: fmt.Sprint(i), TTL: 10 * time.Second}
+			s.take(holder, r)
+			go func() { _, _ = b.Acquire(ctx, r) }()
+			time.Sleep(time.Second / waiters)
+		}
+		time.Sleep(longAfter + beat) // each has asked once, for the log, who has its name
+		calls, beats := ts.calls.Load(), ts.count(protocol.Enter)
+		time.Sleep(10 * time.Second)
+		calls, beats = ts.calls.Load()-calls, ts.count(protocol.Enter)-beats
+		// Twenty times a second: the first leaves at once, and the others together.
+		if most := int64(10 * 20 * 2); beats < 10*waiters || calls > most {
+			t.Errorf("%d heartbeats of %d waiters in ten seconds took %d calls, want %d at most", beats, waiters, calls, most)
+		}
+	})
+}
+
+// Only the first waiter of a name in a process enters again. The others keep their places.
+func TestOnlyTheFirstWaiterEntersAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		ts := newTaps()
+		processes := []*Backend{s.open(ts.wrap), s.open(nil)}
+		held := s.take(s.open(nil), ofTenSeconds)
+		q := &waiters{s: s}
+		for i := range 20 {
+			q.wait(i, processes[i%2], 2*lineLife) // the next has to take over the heartbeats
+		}
+		before := ts.count(protocol.Enter)
+		time.Sleep(60 * beat)
+		if n := ts.count(protocol.Enter) - before; n < 3*59 || n > 3*61 {
+			t.Errorf("entered %d times in a minute, want once a second on each node", n)
+		}
+		_ = held.Release(t.Context())
+		q.want(20)
+	})
+}
+
+// A process waits for more names than the node can enter in a second. The heartbeats do not pile
+// up before those who take and release a free name.
+func TestMoreHeartbeatsThanANodeCanTake(t *testing.T) {
+	const names, each = 1500, time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 1)
+		b, holder := s.open(slowFrom(0, each)), s.open(nil)
+		for i := range names {
+			r := backend.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second}
+			s.take(holder, r)
+			go func() { _, _ = b.Acquire(t.Context(), r) }()
+		}
+		time.Sleep(30 * time.Second)
+		began := time.Now()
+		l, err := b.Acquire(t.Context(), forLong(backend.Exclusive))
+		if err == nil {
+			err = l.Release(t.Context())
+		}
+		if took := time.Since(began); err != nil || took > time.Second {
+			t.Errorf("taken and released in %v: %v", took, err)
+		}
+	})
+}

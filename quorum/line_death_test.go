@@ -1,0 +1,173 @@
+package quorum
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/memnode"
+)
+
+// TestB99F61AProcessAtTheHead dies or stands still, with 50 waiters. One that died is
+// passed over at once. One that stands still is heard no more, though its connections
+// stand: all its waiters lose their places at once, when its entry ends.
+func TestB99F61AProcessAtTheHead(t *testing.T) {
+	for _, tt := range []struct {
+		what     string
+		ends     func(ts *taps, clients []*memnode.Client)
+		from, to time.Duration
+	}{
+		{"killed", func(_ *taps, clients []*memnode.Client) {
+			for _, c := range clients {
+				_ = c.Close()
+			}
+		}, 0, 10 * time.Millisecond},
+		{"stopped", func(ts *taps, _ []*memnode.Client) {
+			ts.dropWakes.Store(true)
+			ts.cutOff.Store(true)
+		}, lineLife - beat, lineLife + beat},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 3)
+			ts := newTaps()
+			var clients []*memnode.Client
+			doomed := s.open(func(i int, c *memnode.Client) Node {
+				clients = append(clients, c)
+				return ts.wrap(i, c)
+			})
+			alive := s.open(nil)
+			held := s.take(alive, ofTenSeconds)
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			for range 50 {
+				go func() { _, _ = doomed.Acquire(ctx, ofTenSeconds) }()
+			}
+			time.Sleep(500 * time.Millisecond)
+			q := &waiters{s: s}
+			q.wait(0, alive, 0)
+			synctest.Wait()
+			tt.ends(ts, clients)
+			synctest.Wait()
+			released := time.Now()
+			_ = held.Release(t.Context())
+			q.want(1)
+			if took := q.at[0].Sub(released); took < tt.from || took > tt.to {
+				t.Errorf("%s: served after %v", tt.what, took)
+			}
+		})
+	}
+}
+
+// TestB99AStoppedProcessOfReadersAndWriters costs what one of either costs, also if it shared
+// the name with others that came before: all its waiters lose their places at once.
+func TestB99AStoppedProcessOfReadersAndWriters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		ts := newTaps()
+		doomed, alive := s.open(ts.wrap), s.open(nil)
+		held := s.take(alive, ofTenSeconds)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go func() { _ = s.take(alive, shared("x")).Release(context.Background()) }()
+		time.Sleep(100 * time.Millisecond) // it stands in line before the next comes
+		for i := range 10 {
+			r := shared("x")
+			if i%2 == 1 {
+				r = ofTenSeconds
+			}
+			go func() { _, _ = doomed.Acquire(ctx, r) }()
+			time.Sleep(20 * time.Millisecond)
+		}
+		q := &waiters{s: s}
+		q.wait(0, alive, 0)
+		synctest.Wait()
+		ts.dropWakes.Store(true)
+		ts.cutOff.Store(true)
+		released := time.Now()
+		_ = held.Release(t.Context())
+		q.want(1)
+		if took := q.at[0].Sub(released); took < lineLife-beat || took > lineLife+beat {
+			t.Errorf("served after %v", took)
+		}
+	})
+}
+
+// TestF64AHolderThatDiesBlocksForItsTTL, and the first in line holds within a second.
+func TestF64AHolderThatDiesBlocksForItsTTL(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		died := time.Now()
+		s.take(s.open(nil), backend.Request{Name: "x", TTL: 5 * time.Second, NoRenew: true})
+		q := &waiters{s: s}
+		b := s.open(nil)
+		q.wait(0, b, 0)
+		q.wait(1, b, 0)
+		q.want(2)
+		if took := q.at[0].Sub(died); took < 5*time.Second || took > 6*time.Second {
+			t.Errorf("served after %v", took)
+		}
+	})
+}
+
+// A holder dies before it has left the line. It blocks the name for its TTL.
+func TestF64AHolderThatDiesOnceItHasWon(t *testing.T) {
+	for _, ttl := range []time.Duration{time.Second, 4 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 3)
+			doomed, alive := s.open(nil), s.open(nil)
+			held := s.take(alive, ofTenSeconds)
+			taken := make(chan bool)
+			go func() {
+				s.take(doomed, backend.Request{Name: "x", TTL: ttl})
+				close(taken)
+			}()
+			time.Sleep(100 * time.Millisecond) // it stands in line before the next comes
+			q := &waiters{s: s}
+			q.wait(0, alive, 0)
+			_ = held.Release(t.Context())
+			<-taken
+			kill(doomed)
+			died := time.Now()
+			q.want(1)
+			if took, most := q.at[0].Sub(died), ttl+beat; took > most {
+				t.Errorf("TTL %v: served after %v, want %v at most", ttl, took, most)
+			}
+		})
+	}
+}
+
+// TestB99HalfOfThoseInLineDie, the first among them. Those that live are served at once, in
+// their order.
+func TestB99HalfOfThoseInLineDie(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		alive := s.open(nil)
+		held := s.take(alive, ofTenSeconds)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var doomed []*memnode.Client
+		q := &waiters{s: s}
+		const living = 10
+		for i := range living {
+			b := s.open(func(_ int, c *memnode.Client) Node {
+				doomed = append(doomed, c)
+				return c
+			})
+			go func() { _, _ = b.Acquire(ctx, ofTenSeconds) }()
+			time.Sleep(100 * time.Millisecond) // it stands in line before the next comes
+			q.wait(i, s.open(nil), 0)
+		}
+		for _, c := range doomed {
+			_ = c.Close()
+		}
+		synctest.Wait()
+		released := time.Now()
+		_ = held.Release(t.Context())
+		q.want(living)
+		if took := q.at[living-1].Sub(released); took > 100*time.Millisecond {
+			t.Errorf("all were served after %v", took)
+		}
+	})
+}

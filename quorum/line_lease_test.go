@@ -1,0 +1,192 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/core"
+	"example.com/redlock/internal/protocol"
+	"example.com/redlock/memnode"
+)
+
+// A lease that was waited for has its whole TTL, without any renewal.
+func TestALeaseThatWasWaitedFor(t *testing.T) {
+	for _, least := range []time.Duration{0, 8 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 3)
+			s.delay(time.Millisecond)
+			b := s.open(nil)
+			held := s.take(b, ofTenSeconds)
+			time.AfterFunc(5500*time.Millisecond, func() { _ = held.Release(context.Background()) })
+			r := ofTenSeconds
+			r.MinValidity, r.NoRenew = least, true
+			l := s.take(b, r)
+			if left := time.Until(l.Deadline()); left < 9*time.Second {
+				t.Errorf("%v left, want all of the TTL", left)
+			}
+		})
+	}
+}
+
+// The handle of a lease that was waited for is good for the whole TTL.
+func TestAHandleOfALeaseThatWasWaitedFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		b := s.open(nil)
+		handle, err := s.waitedFor(b).Handle()
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(9 * time.Second)
+		l, err := s.open(nil).Resume(t.Context(), handle, ofTenSeconds)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = l.Release(t.Context())
+	})
+}
+
+// The former holder's release does not reach one node. That node joins the next lease once the
+// old key has ended, although somebody waits.
+func TestALateNodeIsJoined(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		ts := newTaps()
+		former := s.open(only(2, ts.wrap))
+		held := s.take(former, backend.Request{Name: "x", TTL: 2 * time.Second, NoRenew: true})
+		time.Sleep(100 * time.Millisecond) // it has all nodes
+		got := make(chan backend.Lease)
+		go func() { got <- s.take(s.open(nil), ofTenSeconds) }()
+		time.Sleep(100 * time.Millisecond)
+		q := &waiters{s: s}
+		q.wait(0, s.open(nil), 0)
+		ts.cutOff.Store(true)
+		_ = held.Release(t.Context())
+		l := <-got
+		time.Sleep(ofTenSeconds.TTL / 2) // past a renewal
+		if value, left, _ := s.ms[2].Get("redlock:{x}"); !strings.HasPrefix(value, idOf(l)) || left < 5*time.Second {
+			t.Errorf("the late node has %q for %v", value, left)
+		}
+		_ = l.Release(t.Context())
+		q.want(1)
+	})
+}
+
+// ledger is the events of leases: when they begin, and end.
+type ledger struct {
+	mu    sync.Mutex
+	kinds []backend.EventKind
+}
+
+func (l *ledger) observe(e backend.Event) {
+	switch e.Kind {
+	case backend.EventAcquired, backend.EventLost, backend.EventReleased:
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.kinds = append(l.kinds, e.Kind)
+	}
+}
+
+func (l *ledger) want(t *testing.T, kinds ...backend.EventKind) {
+	t.Helper()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !slices.Equal(l.kinds, kinds) {
+		t.Errorf("events %q, want %q", l.kinds, kinds)
+	}
+}
+
+// A lease is won and lost while its caller is busy in OnWait. The caller goes on waiting, and
+// hears of no loss: that would end the context of the lease that it gets next.
+func TestALeaseThatEndsBeforeItIsTheCallers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		var events ledger
+		b := s.with(&Config{Observer: events.observe}, nil)
+		s.holdFor(s.open(nil), betweenBeats)
+		lose := func() {
+			time.Sleep(2 * beat)
+			for _, m := range s.ms {
+				m.Delete("redlock:{x}")
+			}
+			time.Sleep(ofTenSeconds.TTL)
+		}
+		var once sync.Once
+		var lost atomic.Int64
+		r := ofTenSeconds
+		r.OnWait = func(backend.Wait) { once.Do(lose) }
+		r.Lost = func(error) { lost.Add(1) }
+		l := s.take(b, r)
+		time.Sleep(20 * time.Second)
+		if left := time.Until(l.Deadline()); lost.Load() > 0 || left < 5*time.Second {
+			t.Errorf("lost %d times, %v left", lost.Load(), left)
+		}
+		if lose(); lost.Load() != 1 {
+			t.Errorf("lost %d times", lost.Load())
+		}
+		_ = l.Release(t.Context())
+		synctest.Wait()
+		events.want(t, backend.EventAcquired, backend.EventLost)
+	})
+}
+
+// The nodes hang with the frames of a waiter whose turn has come. Its ctx bounds the wait, and
+// what they grant later is given back.
+func TestALeaseThatIsGivenBackUnseen(t *testing.T) {
+	const wait = betweenBeats + 100*time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		var events ledger
+		began := time.Now()
+		b := s.with(&Config{Observer: events.observe}, func(i int, n *memnode.Client) Node {
+			return watched(n, func(op protocol.Op) error {
+				if op.Kind == protocol.Acquire && time.Since(began) == betweenBeats {
+					s.ms[i].Freeze()
+				}
+				return nil
+			})
+		})
+		s.holdFor(s.open(nil), betweenBeats)
+		ctx, cancel := context.WithTimeout(t.Context(), wait)
+		defer cancel()
+		if _, err := b.Acquire(ctx, ofTenSeconds); !backend.MayBeHeld(err) || errors.Is(err, backend.ErrHeld) {
+			t.Errorf("may remain, and nobody holds it: %v", err)
+		}
+		if took := time.Since(began); took > wait+core.UsualTimeout { // it tries to leave the line
+			t.Errorf("failed after %v", took)
+		}
+		for _, m := range s.ms {
+			m.Thaw()
+		}
+		s.wantNothing(time.Second)
+		synctest.Wait()
+		events.want(t)
+	})
+}
+
+// The backend is closed between the last vote and the return of Acquire. The caller is not given
+// a lease that it could not release, and is told if keys remain.
+func TestClosedBeforeALeaseIsTheCallers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		b := s.open(nil)
+		s.holdFor(s.open(nil), betweenBeats)
+		r := ofTenSeconds
+		r.OnWait = func(backend.Wait) {
+			time.Sleep(2 * beat) // it has won
+			_ = b.Close(t.Context())
+		}
+		_, err := b.Acquire(t.Context(), r)
+		if _, _, has := s.ms[0].Get("redlock:{x}"); !errors.Is(err, backend.ErrClosed) || backend.MayBeHeld(err) != has {
+			t.Errorf("a key remains: %v, after %v", has, err)
+		}
+	})
+}

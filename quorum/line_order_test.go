@@ -1,0 +1,218 @@
+package quorum
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/memnode"
+)
+
+func TestB69FirstComeFirstServed(t *testing.T) {
+	for n := 1; n <= 5; n++ {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, n)
+			s.delay(time.Millisecond)
+			processes := []*Backend{s.open(nil), s.open(nil), s.open(nil)}
+			held := s.take(processes[0], ofTenSeconds)
+			q := &waiters{s: s}
+			for i := range 12 {
+				q.wait(i, processes[i%3], time.Millisecond)
+			}
+			released := time.Now()
+			_ = held.Release(t.Context())
+			q.want(12)
+			if took := time.Since(released); took > 300*time.Millisecond {
+				t.Errorf("%d nodes: twelve hand-overs took %v", n, took)
+			}
+			s.wantNothing(time.Second)
+		})
+	}
+}
+
+// Hundreds of callers take turns for half a minute: the name is never free for long, and nobody
+// waits for longer than until all others have had their turn.
+func TestB69HundredsTakeTurns(t *testing.T) {
+	const callers, hold, handOver = 500, 50 * time.Millisecond, 5 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		s.delay(time.Millisecond)
+		processes := []*Backend{s.open(nil), s.open(nil), s.open(nil), s.open(nil)}
+		var mu sync.Mutex
+		var idle, wait time.Duration // the longest
+		freed, end := time.Now(), time.Now().Add(30*time.Second)
+		var turns sync.WaitGroup
+		for i := range callers {
+			turns.Go(func() {
+				for time.Now().Before(end) {
+					asked := time.Now()
+					l := s.take(processes[i%len(processes)], ofTenSeconds)
+					if l == nil {
+						return
+					}
+					mu.Lock()
+					idle, wait = max(idle, time.Since(freed)), max(wait, time.Since(asked))
+					mu.Unlock()
+					time.Sleep(hold)
+					mu.Lock()
+					freed = time.Now()
+					mu.Unlock()
+					_ = l.Release(t.Context())
+				}
+			})
+		}
+		turns.Wait()
+		if most := callers * (hold + handOver); idle > 10*handOver || wait > most {
+			t.Errorf("the name was free for up to %v, and somebody waited for %v; want at most %v and %v", idle, wait, 10*handOver, most)
+		}
+	})
+}
+
+func TestInOrderWhileNodesAreFrozen(t *testing.T) {
+	for frozen := 1; frozen <= 2; frozen++ {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 5)
+			s.delay(time.Millisecond)
+			processes := []*Backend{s.open(nil), s.open(nil), s.open(nil)}
+			held := s.take(processes[0], ofTenSeconds)
+			q := &waiters{s: s}
+			for i := range 6 {
+				q.wait(i, processes[i%3], time.Millisecond)
+			}
+			for i := range frozen {
+				s.ms[i].Freeze()
+			}
+			for i := 6; i < 12; i++ {
+				q.wait(i, processes[i%3], time.Millisecond)
+			}
+			released := time.Now()
+			_ = held.Release(t.Context())
+			q.want(12)
+			if took := time.Since(released); took > 2*time.Second {
+				t.Errorf("%d frozen: twelve hand-overs took %v", frozen, took)
+			}
+			for i := range frozen {
+				s.ms[i].Thaw()
+			}
+			s.wantNothing(10 * time.Second)
+		})
+	}
+}
+
+// TestTryAcquireDoesNotBarge: who does not wait is refused while somebody does.
+func TestTryAcquireDoesNotBarge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		s.delay(time.Millisecond)
+		b := s.open(nil)
+		held := s.take(b, ofTenSeconds)
+		q := &waiters{s: s}
+		for i := range 5 {
+			q.wait(i, b, 5*time.Millisecond)
+		}
+		_ = held.Release(t.Context())
+		rival := s.open(nil)
+		for q.served() < 5 {
+			_, err := rival.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true})
+			if !errors.Is(err, backend.ErrHeld) {
+				t.Fatalf("a rival that does not wait: %v", err)
+			}
+			time.Sleep(time.Millisecond)
+		}
+		q.want(5)
+	})
+}
+
+// TestB71F65SplitVotesAreSettled: whoever comes first at which node, each is served in its
+// turn.
+func TestB71F65SplitVotesAreSettled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 5)
+		var wg sync.WaitGroup
+		var served []time.Time
+		began := time.Now()
+		for i := range 5 {
+			b := s.open(func(n int, c *memnode.Client) Node {
+				return slowed(c, time.Duration((n+i)%5)*time.Millisecond, 0)
+			})
+			wg.Go(func() {
+				for range 10 {
+					l := s.take(b, ofTenSeconds)
+					served = append(served, time.Now()) // one at a time: it is held
+					_ = l.Release(t.Context())
+				}
+			})
+		}
+		wg.Wait()
+		took := time.Since(began)
+		s.wantNothing(time.Second)
+		if len(served) != 50 || took > 5*time.Second {
+			t.Errorf("%d served in %v", len(served), took)
+		}
+	})
+}
+
+// Between two holds lie two round trips: the release with its wake, and the frame. If somebody
+// deletes the lease by hand, a heartbeat finds the name free.
+func TestB67ShortHoldsFollowEachOther(t *testing.T) {
+	const hold, rtt = 10 * time.Millisecond, time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		s.delay(rtt)
+		processes := []*Backend{s.open(nil), s.open(nil)}
+		held := s.take(processes[0], ofTenSeconds)
+		q := &waiters{s: s}
+		for i := range 8 {
+			q.wait(i, processes[i%2], hold)
+		}
+		released := time.Now()
+		_ = held.Release(t.Context())
+		q.want(8)
+		if took := time.Since(released); took > 8*(hold+2*rtt)+rtt {
+			t.Errorf("eight holds of %v took %v", hold, took)
+		}
+
+		s.waitedFor(processes[0])
+		q = &waiters{s: s}
+		q.wait(0, processes[0], 0)
+		q.wait(1, processes[1], 0)
+		deleted := time.Now()
+		for _, m := range s.ms {
+			m.Delete("redlock:{x}")
+		}
+		q.want(2)
+		if took := q.at[0].Sub(deleted); took > beat+rtt {
+			t.Errorf("noticed after %v that the lease was deleted", took)
+		}
+	})
+}
+
+// The name is free, and its waiter does not know yet. TryAcquire wakes it, and says held.
+// If that waiter has died, TryAcquire gets the name.
+func TestTryAcquireOfAFreeNameWithALine(t *testing.T) {
+	for dead, want := range map[bool]error{false: backend.ErrHeld, true: nil} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 3)
+			b, rival := s.open(nil), s.open(nil)
+			s.take(rival, backend.Request{Name: "x", TTL: betweenBeats, NoRenew: true})
+			var served atomic.Bool
+			go func() {
+				_, err := b.Acquire(t.Context(), ofTenSeconds)
+				served.Store(err == nil)
+			}()
+			time.Sleep(betweenBeats + 10*time.Millisecond)
+			if dead {
+				kill(b)
+			}
+			_, err := rival.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true})
+			synctest.Wait()
+			if !errors.Is(err, want) || served.Load() == dead {
+				t.Errorf("dead %v: %v, and the waiter was served: %v", dead, err, served.Load())
+			}
+		})
+	}
+}

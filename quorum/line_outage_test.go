@@ -1,0 +1,188 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/protocol"
+	"example.com/redlock/memnode"
+)
+
+// TestF62AWaiterOnAMinorityWithdraws, and keeps nobody from the name.
+func TestF62AWaiterOnAMinorityWithdraws(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 5)
+		ts := newTaps()
+		b := s.open(func(i int, c *memnode.Client) Node {
+			if i < 3 {
+				return ts.wrap(i, c)
+			}
+			return c
+		})
+		other := s.open(nil)
+		held := s.take(other, ofTenSeconds)
+		time.Sleep(100 * time.Millisecond) // it has all nodes
+		q := &waiters{s: s}
+		go func() { _, _ = b.Acquire(t.Context(), ofTenSeconds) }()
+		time.Sleep(100 * time.Millisecond)
+		ts.cutOff.Store(true)
+		for _, m := range s.ms[:3] {
+			m.CutListeners()
+		}
+		q.wait(1, other, 0)
+		released := time.Now()
+		_ = held.Release(t.Context())
+		q.want(1)
+		if took := q.at[0].Sub(released); took > time.Second {
+			t.Errorf("served after %v", took)
+		}
+		time.Sleep(3 * time.Second)
+		if waits, _ := left(b); waits {
+			t.Error("still in line")
+		}
+		s.wantNothing(10 * time.Second)
+	})
+}
+
+// TestF62AWaiterOnAMinorityWhileOthersAreDown, so that those behind it need every node
+// that is left, costs what a stopped process does, however many callers wait in its process.
+func TestF62AWaiterOnAMinorityWhileOthersAreDown(t *testing.T) {
+	for phase := time.Duration(0); phase < beat; phase += beat / 20 {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 5)
+			s.delay(time.Millisecond)
+			ts := newTaps()
+			minority := s.open(func(i int, c *memnode.Client) Node {
+				if i == 0 {
+					return c
+				}
+				return ts.wrap(i, c)
+			})
+			others := s.open(nil)
+			held := s.take(others, ofTenSeconds)
+			time.Sleep(100 * time.Millisecond) // it has all nodes
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			for range 10 {
+				go func() { _, _ = minority.Acquire(ctx, ofTenSeconds) }()
+			}
+			time.Sleep(200 * time.Millisecond)
+			q := &waiters{s: s}
+			for i := range 3 {
+				q.wait(i, others, 0)
+			}
+			time.Sleep(phase)
+			ts.cutOff.Store(true)
+			ts.dropWakes.Store(true)
+			s.ms[3].Freeze()
+			s.ms[4].Freeze()
+			released := time.Now()
+			_ = held.Release(t.Context())
+			q.wg.Wait()
+			bound := lineLife + beat
+			if waited := q.longest(released, 0); waited > bound {
+				t.Errorf("waited for %v, bound %v", waited, bound)
+			}
+			s.ms[3].Thaw()
+			s.ms[4].Thaw()
+		})
+	}
+}
+
+// Callers come back to the line after an outage. The next outage is a new one for all of them.
+func TestAnOutageThatALineOutlasted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		ts := newTaps()
+		b, rival := s.open(ts.wrap), s.open(nil)
+		held := s.take(rival, ofTenSeconds)
+		start := time.Now()
+		at := func(d time.Duration) { time.Sleep(d - time.Since(start)) }
+		q := &waiters{s: s}
+		q.wait(0, b, 0)
+		at(1500 * time.Millisecond)
+		ts.cutOff.Store(true)
+		// The first withdraws at 4 s, and tries until 6 s. Those that come meanwhile wait
+		// for two seconds, so that it finds somebody in line then.
+		at(3900 * time.Millisecond)
+		q.wait(0, b, 0)
+		at(5000 * time.Millisecond)
+		q.wait(0, b, 0)
+		at(6500 * time.Millisecond)
+		ts.cutOff.Store(false)
+		at(time.Minute)
+		ts.cutOff.Store(true)
+		at(time.Minute + 5*time.Second)
+		ts.cutOff.Store(false)
+		at(time.Minute + 10*time.Second)
+		_ = held.Release(t.Context())
+		q.want(3)
+	})
+}
+
+// A node whose clock moved during a wait gets no frame.
+func TestANodeLosesItsVoteUnderTheLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		b := s.open(nil)
+		held := s.take(s.open(nil), ofTenSeconds)
+		q := &waiters{s: s}
+		q.wait(0, b, 20*time.Second)
+		s.ms[0].ShiftClock(2 * time.Second)
+		time.Sleep(fitnessEvery + betweenBeats) // a greeting shows it
+		_ = held.Release(t.Context())
+		time.Sleep(100 * time.Millisecond)
+		if _, _, has := s.ms[0].Get("redlock:{x}"); has || q.served() != 1 {
+			t.Errorf("served %d, and the node whose clock moved has the name: %v", q.served(), has)
+		}
+		q.want(1)
+	})
+}
+
+// The data of a node goes back during a wait. The next frame shows it.
+func TestF15ANodeGoesBackUnderTheLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		b := s.open(nil)
+		held := s.take(s.open(nil), ofTenSeconds)
+		putBack := s.ms[0].Snapshot()
+		time.Sleep(time.Millisecond) // the next number is higher
+		q := &waiters{s: s}
+		q.wait(0, b, 20*time.Second)
+		putBack()
+		_ = held.Release(t.Context())
+		time.Sleep(100 * time.Millisecond)
+		if q.served() != 1 || votes(t, b, 0) || !votes(t, b, 1) {
+			t.Errorf("served %d, the node votes: %v", q.served(), votes(t, b, 0))
+		}
+		q.want(1)
+	})
+}
+
+// The line answers, and every frame fails. That is an outage, too.
+func TestFramesThatFailUnderTheLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		began := time.Now()
+		b := s.open(func(_ int, n *memnode.Client) Node {
+			return watched(n, func(op protocol.Op) error {
+				if op.Kind == protocol.Acquire && time.Since(began) >= betweenBeats {
+					return errReset
+				}
+				return nil
+			})
+		})
+		s.holdFor(s.open(nil), betweenBeats)
+		r := ofTenSeconds
+		r.Wait = time.Minute
+		_, err := b.Acquire(t.Context(), r)
+		if took := time.Since(began); !errors.Is(err, backend.ErrNoQuorum) || took > betweenBeats+b.cfg.ConnectWait+2*beat {
+			t.Errorf("after %v: %v", took, err)
+		}
+		s.wantNothing(time.Second)
+	})
+}

@@ -1,0 +1,129 @@
+package quorum
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/protocol"
+	"example.com/redlock/memnode"
+)
+
+// TestB63CancelledAtAnyMoment: whenever a wait ends, no lease is without an owner and no
+// place without a waiter.
+func TestB63CancelledAtAnyMoment(t *testing.T) {
+	rounds := 200
+	if testing.Short() {
+		rounds = 20
+	}
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		s.delay(time.Millisecond)
+		processes := []*Backend{s.open(nil), s.open(nil)}
+		rnd := rand.New(rand.NewPCG(1, 2))
+		won, cancelled := 0, 0
+		for range rounds {
+			var wg sync.WaitGroup
+			var mu sync.Mutex
+			for i := range 50 {
+				name, b := fmt.Sprint("n", i%10), processes[i%2]
+				ctx, cancel := context.WithTimeout(t.Context(), time.Duration(rnd.IntN(10_000))*time.Microsecond)
+				hold := time.Duration(rnd.IntN(2_000)) * time.Microsecond
+				wg.Go(func() {
+					defer cancel()
+					l, err := b.Acquire(ctx, backend.Request{Name: name, TTL: 10 * time.Second})
+					mu.Lock()
+					if err == nil {
+						won++
+					} else {
+						cancelled++
+					}
+					mu.Unlock()
+					if err == nil {
+						time.Sleep(hold)
+						_ = l.Release(context.Background())
+					}
+				})
+			}
+			wg.Wait()
+			s.wantNothing(time.Second)
+		}
+		t.Logf("%d won, %d cancelled", won, cancelled)
+		if won == 0 || cancelled == 0 {
+			t.Error("always the same")
+		}
+	})
+}
+
+// modes are those in which a name is waited for: of one that is shared no node says which
+// readers have it.
+var modes = map[string]backend.Mode{"alone": backend.Exclusive, "shared": backend.Shared}
+
+// forLong asks for a lease that outlasts what these tests wait for.
+func forLong(mode backend.Mode) backend.Request {
+	return backend.Request{Name: "x", TTL: 30 * time.Second, Mode: mode}
+}
+
+// takeAll takes the name on all nodes, for long.
+func (s *street) takeAll(b *Backend) backend.Lease {
+	l := s.take(b, forLong(backend.Exclusive))
+	time.Sleep(100 * time.Millisecond)
+	return l
+}
+
+// One node grants a round that is lost, and the connection breaks: with the grant unheard, or with
+// the undo unread. The node keeps no key that nobody knows of, whether the wait goes on or not.
+func TestAnUndoOverAConnectionThatBreaks(t *testing.T) {
+	for what, mode := range modes {
+		for lost, kind := range map[string]protocol.Kind{"grant": protocol.Acquire, "undo": protocol.Release} {
+			for _, wait := range []time.Duration{time.Millisecond, time.Minute} {
+				t.Run(fmt.Sprint(what, " ", lost, " ", wait), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) { breakDuringUndo(t, mode, kind, wait) })
+				})
+			}
+		}
+	}
+}
+
+func breakDuringUndo(t *testing.T, mode backend.Mode, at protocol.Kind, wait time.Duration) {
+	s := newStreet(t, 3)
+	var broken atomic.Bool
+	b := s.open(only(0, func(_ int, n *memnode.Client) Node {
+		return hooked{n, func(c *protocol.Call, done landing) {
+			switch {
+			case !carries(c, at) || broken.Swap(true):
+				n.Send(c, done)
+			case at == protocol.Acquire:
+				n.Send(c, func(*protocol.Reply, error) { done(nil, errReset) })
+			default:
+				done(nil, errReset)
+			}
+		}}
+	}))
+	held := s.takeAll(s.open(nil))
+	s.ms[0].Delete("redlock:{x}")
+	r := forLong(mode)
+	r.Wait = wait
+	got := make(chan backend.Lease, 1)
+	go func() {
+		l, _ := b.Acquire(t.Context(), r)
+		got <- l
+	}()
+	time.Sleep(betweenBeats)
+	if value, _, has := s.ms[0].Get("redlock:{x}"); has || !broken.Load() {
+		t.Errorf("the connection broke: %v, and the node has %q", broken.Load(), value)
+	}
+	_ = held.Release(t.Context())
+	if l := <-got; l != nil {
+		_ = l.Release(t.Context())
+	} else if wait > betweenBeats {
+		t.Error("the waiter was not served")
+	}
+	s.wantNothing(time.Second)
+}

@@ -1,0 +1,220 @@
+package quorum
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/protocol"
+	"example.com/redlock/memnode"
+)
+
+// TestB97F59PushesThatGetLost cost no more than the timer behind them.
+func TestB97F59PushesThatGetLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		ts := newTaps()
+		b := s.open(ts.wrap)
+		held := s.take(s.open(nil), ofTenSeconds)
+		q := &waiters{s: s}
+		for i := range 5 {
+			q.wait(i, b, 0)
+		}
+		ts.dropWakes.Store(true)
+		released := time.Now()
+		_ = held.Release(t.Context())
+		q.want(5)
+		if took := time.Since(released); took > 5*1100*time.Millisecond {
+			t.Errorf("five hand-overs took %v", took)
+		}
+	})
+}
+
+// TestB97ListenersCutAnyTime: whose turn it is does not wait for longer than the timer.
+func TestB97ListenersCutAnyTime(t *testing.T) {
+	const callers, hold, rtt = 60, 10 * time.Millisecond, time.Millisecond
+	for seed := range uint64(5) {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 3)
+			s.delay(rtt)
+			processes := []*Backend{s.open(nil), s.open(nil)}
+			held := s.take(processes[0], ofTenSeconds)
+			q := &waiters{s: s}
+			for i := range callers {
+				q.wait(i, processes[i%2], hold)
+			}
+			released := time.Now()
+			_ = held.Release(t.Context())
+			for rnd := rand.New(rand.NewPCG(3, seed)); q.served() < callers; time.Sleep(time.Duration(rnd.IntN(10)) * time.Millisecond) {
+				s.ms[rnd.IntN(3)].CutListeners()
+			}
+			q.wg.Wait()
+			if waited := q.longest(released, hold); waited > beat+rtt {
+				t.Errorf("seed %d: waited for %v", seed, waited)
+			}
+			s.wantNothing(10 * time.Second)
+		})
+	}
+}
+
+// TestB97SubscribedWhileTheHolderReleases: what the release publishes before the nodes
+// listen for a waiter does not reach it. So it asks when they do, and misses no turn.
+func TestB97SubscribedWhileTheHolderReleases(t *testing.T) {
+	const away = 200 * time.Millisecond // one way, of a subscription
+	for after := time.Duration(0); after <= 3*away; after += away / 8 {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 3)
+			b := s.open(func(_ int, c *memnode.Client) Node { return slowToListen{c, away} })
+			began := time.Now()
+			s.holdFor(s.open(nil), after)
+			_ = s.take(b, ofTenSeconds).Release(t.Context())
+			if took := time.Since(began); took > max(after, 2*away) {
+				t.Errorf("released after %v, served after %v", after, took)
+			}
+		})
+	}
+}
+
+// slowToListen is a node whose subscriptions take their time, each way.
+type slowToListen struct {
+	*memnode.Client
+	away time.Duration
+}
+
+func (n slowToListen) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error {
+	time.Sleep(n.away)
+	return n.Client.Listen(ctx, keys, client, func() {
+		time.Sleep(n.away)
+		ready()
+	}, got)
+}
+
+// TestForeignHoldersArePolled: they delete without waking anybody.
+func TestForeignHoldersArePolled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &street{t: t}
+		for i := range 3 {
+			s.ms = append(s.ms, memnode.New(fmt.Sprint("n", i)))
+		}
+		b := s.with(&Config{PlainKeys: true}, nil)
+		b.Init(t.Context(), backend.InitOptions{})
+		for _, m := range s.ms {
+			m.Set("x", "theirs", time.Minute)
+		}
+		q := &waiters{s: s}
+		q.wait(0, b, 0)
+		q.wait(1, b, 0)
+		time.Sleep(5 * time.Second)
+		deleted := time.Now()
+		for _, m := range s.ms {
+			m.Delete("x")
+		}
+		q.want(2)
+		if took := q.at[0].Sub(deleted); took > 100*time.Millisecond {
+			t.Errorf("noticed after %v", took)
+		}
+	})
+}
+
+// wake has the nodes' wakes for a place reach b, as if they had been under way for long.
+func wake(b *Backend, waiter string) {
+	for _, p := range b.peers {
+		p.woken(protocol.Wake{Client: b.id, Name: "x", Place: protocol.Place{Waiter: waiter, Client: b.id}.String()})
+	}
+	synctest.Wait()
+}
+
+// A late wake does not touch the lease of its waiter, whether that is held or moved out.
+func TestALateWakeCostsNoLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		b := s.open(nil)
+		l := s.waitedFor(b)
+		waiter := idOf(l)[:protocol.WaiterDigits]
+		wake(b, waiter)
+		time.Sleep(beat) // it has left the line
+		wake(b, waiter)
+		handle, err := l.Handle()
+		if err != nil {
+			t.Fatal(err)
+		}
+		wake(b, waiter)
+		if err := s.resume(b, handle, ofTenSeconds.TTL).Release(t.Context()); err != nil {
+			t.Error(err)
+		}
+		s.wantNothing(time.Second)
+	})
+}
+
+// The first place belongs to a living process, and to none of its callers. The process leaves
+// it when it is woken for it: by the release or, if that wake is lost, by the next heartbeat.
+func TestAPlaceThatNobodyNeedsIsLeft(t *testing.T) {
+	for lost, bound := range map[bool]time.Duration{false: time.Millisecond, true: beat} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 3)
+			ts := newTaps()
+			b := s.open(ts.wrap)
+			held := s.takeAll(s.open(nil))
+			place := protocol.Place{Waiter: newID()[:protocol.WaiterDigits], Client: b.id}
+			for _, m := range s.ms {
+				guard, _, _ := m.Get(b.keys.Guard())
+				r, err := m.Call(t.Context(), &protocol.Call{Keys: b.keys, Guard: guard, MaxTTL: b.conf.MaxTTL, Ops: []protocol.Op{
+					{Kind: protocol.Enter, Name: "x", Place: place.String(), Ticket: 1},
+				}})
+				if err != nil || r.Answers[0].Code != protocol.Held {
+					t.Fatal(r, err)
+				}
+			}
+			time.AfterFunc(betweenBeats, func() {
+				ts.dropWakes.Store(lost)
+				_ = held.Release(t.Context())
+				time.AfterFunc(time.Millisecond, func() { ts.dropWakes.Store(false) })
+			})
+			r := ofTenSeconds
+			r.Wait = betweenBeats + bound
+			s.take(b, r)
+		})
+	}
+}
+
+// All subscriptions of a process are cut for so long that the nodes drop its places. Each of its
+// waiters enters again, with the ticket that it had.
+func TestPlacesComeBackWithTheSubscription(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		ts := newTaps()
+		b, other := s.open(ts.wrap), s.open(nil)
+		held := s.take(other, ofTenSeconds)
+		q := &waiters{s: s}
+		for i, process := range []*Backend{b, b, b, other} {
+			q.wait(i, process, time.Millisecond)
+		}
+		ts.cutOff.Store(true)
+		for _, m := range s.ms {
+			m.CutListeners()
+		}
+		time.Sleep(lineLife + 2*beat)
+		if st, err := other.Inspect(t.Context(), "x"); err != nil || st.Waiting != 1 {
+			t.Errorf("%d wait, want one: %v", st.Waiting, err)
+		}
+		ts.cutOff.Store(false)
+		time.Sleep(2 * beat)
+		_ = held.Release(t.Context())
+		q.want(4)
+	})
+}
+
+// A process that cannot subscribe at all still gets the name.
+func TestAWaiterThatHearsNoWakes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		s.holdFor(s.open(nil), time.Minute)
+		r := ofTenSeconds
+		r.Wait = time.Minute + lineLife
+		s.take(s.open(func(_ int, c *memnode.Client) Node { return refusesListeners{c} }), r)
+	})
+}

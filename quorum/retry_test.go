@@ -1,0 +1,117 @@
+package quorum
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/protocol"
+	"example.com/redlock/memnode"
+)
+
+// The holder releases between the frame and its undo, so no node names it.
+func TestARefusalByAHolderThatIsGone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		b := s.open(nil)
+		s.take(b, backend.Request{Name: "y", TTL: 10 * time.Second})
+		s.holdFor(s.open(nil), time.Millisecond)
+		synctest.Wait()
+		s.delay(2 * time.Millisecond)
+		if _, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, MaxAttempts: 1}); !errors.Is(err, backend.ErrHeld) {
+			t.Errorf("%v, want ErrHeld", err)
+		}
+	})
+}
+
+func TestThePlaceOfADeadProcessCostsNoAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		b, dead := s.open(nil), s.open(nil)
+		s.take(b, backend.Request{Name: "x", TTL: time.Second / 2, NoRenew: true})
+		go func() { _, _ = dead.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second}) }()
+		synctest.Wait()
+		kill(dead)
+		time.Sleep(time.Second)
+		s.take(b, backend.Request{Name: "x", TTL: time.Second, MaxAttempts: 1})
+	})
+}
+
+// One node refuses, and on two the frame stores its key and then fails. Each undo wakes the caller.
+func TestFailingFramesInLineDoNotSpin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, ts := newStreet(t, 5), newTaps()
+		b := s.with(&Config{ConnectWait: time.Second}, only(0, ts.wrap))
+		s.holdFor(s.open(nil), 200*time.Millisecond)
+		s.delay(time.Millisecond)
+		time.AfterFunc(100*time.Millisecond, func() {
+			s.ms[0].Set("redlock:{x}", "other", time.Minute)
+			s.ms[3].Set("redlock:counters", "x", 0)
+			s.ms[4].Set("redlock:counters", "x", 0)
+		})
+		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: 3 * time.Second})
+		if rounds := ts.count(protocol.Acquire); rounds > 100 || !errors.Is(err, backend.ErrNoQuorum) {
+			t.Errorf("after %d rounds: %v", rounds, err)
+		}
+	})
+}
+
+func TestALeaseDoesNotWaitForOldNews(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		s.holdFor(s.open(nil), time.Second)
+		began := time.Now()
+		s.take(s.open(nil), backend.Request{
+			Name: "x", TTL: 10 * time.Second, MaxAttempts: 100, OnWait: func(backend.Wait) { time.Sleep(time.Second / 2) },
+		})
+		if took := time.Since(began); took > 2*time.Second {
+			t.Errorf("took %v, want the hold, a pause and one OnWait at most", took)
+		}
+	})
+}
+
+// Greetings that fail, and other calls, do not put off the timeout of a call.
+func TestTimeoutsDoNotSlide(t *testing.T) {
+	const timeout = time.Second / 2
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		b := s.with(&Config{NodeTimeout: timeout}, nil)
+		s.ms[2].Down(true)
+		var wg sync.WaitGroup
+		for range 300 {
+			wg.Go(func() {
+				began := time.Now()
+				if _, err := b.Inspect(t.Context(), "x"); err != nil || time.Since(began) > timeout {
+					t.Errorf("after %v: %v", time.Since(began), err)
+				}
+			})
+			time.Sleep(6100 * time.Microsecond)
+		}
+		wg.Wait()
+	})
+}
+
+func TestAForbiddenUndoIsNotRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var undos atomic.Int64
+		b := newStreet(t, 1).open(func(_ int, n *memnode.Client) Node {
+			return hooked{n, func(c *protocol.Call, done landing) {
+				n.Send(c, func(r *protocol.Reply, err error) {
+					if carries(c, protocol.Release) {
+						undos.Add(1)
+					}
+					r.Answers[0] = protocol.Answer{Code: protocol.Failed, Denied: true, Err: "NOPERM"}
+					done(r, err)
+				})
+			}}
+		})
+		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
+		if time.Sleep(time.Minute); undos.Load() != 1 || !errors.Is(err, backend.ErrNotPermitted) {
+			t.Errorf("%d undos after %v", undos.Load(), err)
+		}
+	})
+}

@@ -1,0 +1,210 @@
+package redisnode
+
+import (
+	"context"
+	"iter"
+
+	"example.com/redlock/internal/protocol"
+)
+
+// Send writes a call, and does not wait for the server. It calls done once, perhaps before it
+// returns. done must not block, but may call Send.
+func (n *Node) Send(c *protocol.Call, done func(*protocol.Reply, error)) {
+	n.send(&exchange{node: n, call: c, way: n.firstWay(), done: done})
+}
+
+// Call is Send for a caller that waits for the reply, up to ctx.
+func (n *Node) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
+	ended := make(chan error, 1)
+	x := &exchange{node: n, call: c, way: n.firstWay(), done: func(_ *protocol.Reply, err error) { ended <- err }}
+	if err := await(ctx, n.send, n.withdraw, x, ended); err != nil {
+		return nil, callError(err)
+	}
+	return &x.reply, nil
+}
+
+func (n *Node) send(x *exchange) {
+	switch c, ours := n.conn.(*reconn); {
+	case len(x.call.Ops) == 0: // no reply would come
+		x.done(&x.reply, nil)
+	case ours:
+		c.send(x)
+	default:
+		n.relay.send(x)
+	}
+}
+
+func (n *Node) withdraw(x *exchange) bool {
+	if c, ours := n.conn.(*reconn); ours {
+		return c.withdraw(x)
+	}
+	return n.relay.withdraw(x)
+}
+
+// exchange is a call on its way. It belongs to the sender until it is encoded, and then to the
+// goroutine that reads the connection.
+type exchange struct {
+	node  *Node
+	call  *protocol.Call
+	done  func(*protocol.Reply, error)
+	reply protocol.Reply
+
+	way     way
+	skipped []int // the operations whose script did not run, and may run in nextWay
+	nextWay way
+	refusal error // why the call fails as a whole
+	acted   bool  // the server may have carried out a part of it
+}
+
+// isFrame reports whether op travels as plain commands on our own connection.
+func isFrame(op *protocol.Op) bool {
+	return op.Kind == protocol.Acquire && op.Mode == protocol.Exclusive
+}
+
+// steps yields the bounds of each frame, and of each run of the script between frames.
+func steps(ops []protocol.Op) iter.Seq2[int, int] {
+	return func(yield func(from, to int) bool) {
+		for from, to := 0, 1; from < len(ops); from, to = to, to+1 {
+			for to < len(ops) && !isFrame(&ops[from]) && !isFrame(&ops[to]) {
+				to++
+			}
+			if !yield(from, to) {
+				return
+			}
+		}
+	}
+}
+
+func (x *exchange) encode(e *encoder) {
+	c := x.call
+	e.keys.use(c.Keys)
+	for from, to := range steps(c.Ops) {
+		if isFrame(&c.Ops[from]) {
+			e.frame(&c.Ops[from])
+			continue
+		}
+		// The first run on a connection brings the script along: the server may be new.
+		if !e.loaded {
+			e.loaded, x.way = true, max(x.way, afterLoading)
+		}
+		if x.way == afterLoading {
+			e.out = appendCommand(e.out, operations.load())
+		}
+		e.run(x.way, c, c.Ops[from:to], false)
+	}
+	if c.Trailed() {
+		e.trailer(c.Durable)
+	}
+}
+
+func (x *exchange) decode(d *decoder) {
+	c := x.call
+	x.reply.Answers = make([]protocol.Answer, len(c.Ops))
+	for from, to := range steps(c.Ops) {
+		if !isFrame(&c.Ops[from]) {
+			x.decodeRun(d, from, to)
+			continue
+		}
+		acted, err := d.frame(&x.reply.Answers[from], c.Ops[from].ID)
+		x.acted = x.acted || acted
+		if concernsServer(err) {
+			x.refusal = err
+		}
+	}
+	if c.Trailed() {
+		if err := d.trailer(&x.reply.Trailer, c.Durable); err != nil {
+			x.refusal = err
+		}
+	}
+}
+
+func (x *exchange) decodeRun(d *decoder, from, to int) {
+	var loading error
+	if x.way == afterLoading {
+		_, loading = d.text()
+	}
+	err := d.answers(x.reply.Answers[from:to], x.call.Ops[from:to])
+	switch next, again := x.way.next(loading, err); {
+	case again:
+		x.nextWay = next
+		for i := from; i < to; i++ {
+			x.skipped = append(x.skipped, i)
+		}
+	case err != nil:
+		x.refusal, x.acted = err, x.acted || callError(err).Sent
+	default:
+		x.acted = true
+		x.node.ran(x.way)
+	}
+}
+
+func (x *exchange) answered(p *pipe) {
+	switch {
+	case x.refusal != nil:
+		x.fail(x.refusal)
+	case len(x.skipped) > 0:
+		// The same connection is the same process, so the later trailer speaks for both parts.
+		p.sendBehind(x.repetition)
+	default:
+		x.done(&x.reply, nil)
+	}
+}
+
+func (x *exchange) fail(err error) {
+	failure := callError(err)
+	failure.Sent = failure.Sent || x.acted
+	x.done(nil, failure)
+}
+
+// repetition returns a request for the operations that were skipped. The requests under way have
+// overtaken them, so a release of what they store is sent once more behind them.
+func (x *exchange) repetition(underWay []owed) request {
+	again := *x.call
+	again.Ops = nil
+	for _, i := range x.skipped {
+		again.Ops = append(again.Ops, x.call.Ops[i])
+	}
+	for _, i := range x.skipped {
+		op := &x.call.Ops[i]
+		if !op.Kind.Stores() && op.Kind != protocol.Enter {
+			continue
+		}
+		for j := i + 1; j < len(x.call.Ops); j++ {
+			if ran := x.reply.Answers[j].Code != 0; ran {
+				again.Ops = appendReleases(again.Ops, op, x.call.Ops[j:j+1])
+			}
+		}
+		for _, o := range underWay {
+			if later, ok := o.request.(*exchange); ok {
+				again.Ops = appendReleases(again.Ops, op, later.call.Ops)
+			}
+		}
+	}
+	return &exchange{node: x.node, call: &again, way: x.nextWay, done: func(r *protocol.Reply, err error) {
+		if err != nil {
+			x.fail(err)
+			return
+		}
+		for at, i := range x.skipped {
+			x.reply.Answers[i] = r.Answers[at]
+		}
+		if again.Trailed() {
+			x.reply.Trailer = r.Trailer
+		}
+		x.done(&x.reply, nil)
+	}}
+}
+
+// appendReleases appends those of later that remove what op stores.
+func appendReleases(ops []protocol.Op, op *protocol.Op, later []protocol.Op) []protocol.Op {
+	for i := range later {
+		l := &later[i]
+		if l.Kind != protocol.Release || l.Name != op.Name {
+			continue
+		}
+		if op.Kind == protocol.Enter && l.Place == op.Place || op.Kind.Stores() && l.ID != "" && (l.ID == op.ID || l.ID == op.NewID) {
+			ops = append(ops, *l)
+		}
+	}
+	return ops
+}

@@ -1,0 +1,84 @@
+package redisnode
+
+import (
+	"context"
+	"slices"
+)
+
+// doAll sends the commands in order, and returns the reply and the error of each. On our own
+// connection they leave in one write.
+func (n *Node) doAll(ctx context.Context, commands ...[]string) ([]any, []error) {
+	if c, ours := n.conn.(*reconn); ours && len(commands) > 0 {
+		return c.doAll(ctx, commands)
+	}
+	replies, errs := make([]any, len(commands)), make([]error, len(commands))
+	for i, args := range commands {
+		replies[i], errs[i] = n.conn.Do(ctx, args...)
+	}
+	return replies, errs
+}
+
+// Do implements Conn.
+func (c *reconn) Do(ctx context.Context, args ...string) (any, error) {
+	replies, errs := c.doAll(ctx, [][]string{args})
+	return replies[0], errs[0]
+}
+
+func (c *reconn) doAll(ctx context.Context, commands [][]string) ([]any, []error) {
+	b := &commandBatch{commands: commands, ended: make(chan error, 1)}
+	if err := await(ctx, c.send, c.withdraw, request(b), b.ended); err != nil {
+		return make([]any, len(commands)), slices.Repeat([]error{err}, len(commands))
+	}
+	return b.replies, b.errs
+}
+
+// await sends r and waits for its end. If ctx ends first, the error says whether r was sent.
+func await[R any](ctx context.Context, send func(R), withdraw func(R) bool, r R, ended <-chan error) error {
+	if err := ctx.Err(); err != nil {
+		return notSent(err)
+	}
+	send(r)
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+		if withdraw(r) {
+			return notSent(ctx.Err())
+		}
+		return ctx.Err()
+	}
+}
+
+// remove takes r out of a queue, and reports whether it was there.
+func remove[R comparable](queue *[]R, r R) bool {
+	i := slices.Index(*queue, r)
+	if i >= 0 {
+		*queue = slices.Delete(*queue, i, i+1)
+	}
+	return i >= 0
+}
+
+// commandBatch is a request of any commands.
+type commandBatch struct {
+	commands [][]string
+	replies  []any
+	errs     []error
+	ended    chan error
+}
+
+func (b *commandBatch) encode(e *encoder) {
+	for _, args := range b.commands {
+		e.out = appendCommand(e.out, args)
+	}
+}
+
+func (b *commandBatch) decode(d *decoder) {
+	for range b.commands {
+		reply, err := d.value()
+		b.replies, b.errs = append(b.replies, reply), append(b.errs, err)
+	}
+}
+
+func (b *commandBatch) answered(*pipe) { b.ended <- nil }
+
+func (b *commandBatch) fail(err error) { b.ended <- err }

@@ -1,0 +1,205 @@
+package redisnode
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"example.com/redlock/internal/protocol"
+)
+
+// decoder reads the replies to calls where they lie in the buffer. The error that a method
+// returns is the server's refusal of a command.
+type decoder struct {
+	r *bufio.Reader
+	// broken says why the connection is of no more use. Nothing is read after it is set, and
+	// nothing that was read is valid.
+	broken error
+	left   int // what the replies to the request may still take in memory
+	// guard and life are those of the last trailer. The next one mostly has the same.
+	guard, life string
+}
+
+// read reads the replies to r. An error means that the connection is of no more use.
+func (d *decoder) read(r request) error {
+	d.left = maxReply
+	r.decode(d)
+	return d.broken
+}
+
+func (d *decoder) check(err error) {
+	if d.broken == nil {
+		d.broken = err
+	}
+}
+
+// value reads a reply of any form.
+func (d *decoder) value() (reply any, err error) {
+	if d.broken == nil {
+		reply, d.broken = readValue(d.r, &d.left, 0)
+	}
+	if refusal, ok := reply.(serverError); ok {
+		return nil, refusal
+	}
+	return reply, nil
+}
+
+// line reads the first line of a reply.
+func (d *decoder) line() (kind byte, text []byte, err error) {
+	if d.broken == nil {
+		kind, text, d.broken = readLine(d.r)
+	}
+	if kind == '-' {
+		err = serverError(text)
+	}
+	return kind, text, err
+}
+
+// text reads a reply that is no array. The result is good until the next read, and is nil for
+// the reply that means nothing.
+func (d *decoder) text() ([]byte, error) {
+	kind, text, err := d.line()
+	switch {
+	case err != nil || d.broken != nil:
+		return nil, err
+	case kind == '+' || kind == ':':
+		return text, nil
+	}
+	n, err := strconv.Atoi(string(text))
+	if kind != '$' || err != nil || n < -1 {
+		d.broken = noRedis(kind, text)
+	} else if n >= 0 {
+		text, d.broken = readBulk(d.r, n, &d.left)
+		return text, nil
+	}
+	return nil, nil
+}
+
+func (d *decoder) number() (int64, error) {
+	text, refusal := d.text()
+	if refusal != nil {
+		return 0, refusal
+	}
+	n, err := strconv.ParseInt(string(text), 10, 64)
+	if err != nil {
+		d.check(malformed(string(text)))
+	}
+	return n, nil
+}
+
+// array reads the head of an array that must have n entries.
+func (d *decoder) array(n int) error {
+	kind, text, refusal := d.line()
+	if got, _ := strconv.Atoi(string(text)); refusal == nil && (kind != '*' || got != n) {
+		d.check(malformed(fmt.Sprintf("%c%s for %d entries", kind, text, n)))
+	}
+	return refusal
+}
+
+// frame reads the five replies to a frame. It reports whether the server took one of the writes.
+func (d *decoder) frame(a *protocol.Answer, id string) (acted bool, err error) {
+	a.Code = protocol.Refused
+	stored, storing := d.text()
+	if string(stored) == "OK" {
+		a.Code = protocol.Granted
+	}
+	score, reading := d.text()
+	if score != nil {
+		a.Counter, reading = parseCounter(score)
+	}
+	_, raising := d.number()
+	flags, looking := d.number()
+	setFlags(a, flags&(flagLine|flagKept))
+	holder, checking := d.text()
+	if a.Code == protocol.Granted && string(holder) != id {
+		a.Code = protocol.Stale
+	}
+	if checking != nil && strings.HasPrefix(checking.Error(), "WRONGTYPE") { // the undo tells of it
+		checking = nil
+	}
+	if err = cmp.Or(storing, reading, raising, looking, checking); err != nil {
+		*a = failedAnswer(err.Error())
+	}
+	return storing == nil || raising == nil, err
+}
+
+var errBadCounter = errors.New("bad counter")
+
+// parseCounter reads a score, which some servers write with an exponent.
+func parseCounter(score []byte) (uint64, error) {
+	n, err := strconv.ParseFloat(string(score), 64)
+	if err != nil || n < 0 || n >= protocol.MaxExact-1 || n != math.Trunc(n) {
+		return 0, errBadCounter
+	}
+	return uint64(n), nil
+}
+
+// answers reads the reply to one run of the script.
+func (d *decoder) answers(answers []protocol.Answer, ops []protocol.Op) error {
+	if refusal := d.array(len(ops)); refusal != nil {
+		return refusal
+	}
+	for i := range ops {
+		text, _ := d.text() // an error in its place has no text, which is malformed
+		d.check(decodeAnswer(&answers[i], ops[i].Kind, text))
+	}
+	return nil
+}
+
+// trailer leaves out a part that is refused. It returns only a refusal that concerns the whole server.
+func (d *decoder) trailer(t *protocol.Trailer, durable bool) error {
+	var refusals [4]error
+	if refusals[0] = d.array(2); refusals[0] == nil {
+		seconds, first := d.number()
+		micros, second := d.number()
+		d.check(cmp.Or(first, second))
+		t.Time = seconds*1e6 + micros
+	}
+	var text []byte
+	text, refusals[1] = d.text()
+	t.Guard = reuse(&d.guard, text)
+	text, refusals[2] = d.text()
+	t.Life = reuse(&d.life, masterLife(text))
+	if durable {
+		if text, refusals[3] = d.text(); !writesLog(text) {
+			t.Life = ""
+		}
+	}
+	for _, refusal := range refusals {
+		if concernsServer(refusal) {
+			return refusal
+		}
+	}
+	return nil
+}
+
+// reuse returns text as a string. It allocates only if text differs from the last one.
+func reuse(last *string, text []byte) string {
+	if *last != string(text) {
+		*last = string(text)
+	}
+	return *last
+}
+
+var (
+	infoReplication = []string{"INFO", "replication"}
+	infoPersistence = []string{"INFO", "persistence"}
+)
+
+// masterLife finds master_replid in the reply to infoReplication. A replica has no life of its own.
+func masterLife(info []byte) []byte {
+	if !bytes.Contains(info, []byte("\nrole:master\r")) {
+		return nil
+	}
+	_, rest, _ := bytes.Cut(info, []byte("\nmaster_replid:"))
+	life, _, _ := bytes.Cut(rest, []byte("\r"))
+	return life
+}
+
+// writesLog reads the reply to infoPersistence.
+func writesLog(info []byte) bool { return bytes.Contains(info, []byte("\naof_enabled:1")) }

@@ -1,0 +1,190 @@
+package redisnode
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"example.com/redlock/internal/protocol"
+)
+
+// operations carries out everything in a call that is no plain command.
+var operations = newScript("call", "handover", "lease", "line", "operations")
+
+// encoder writes calls in the form that servers read, without allocating.
+type encoder struct {
+	out     []byte
+	words   int    // how many arguments were written since it was last reset
+	scratch []byte // an argument whose length is not yet known
+	keys    layout
+	loaded  bool // the connection has carried the script
+}
+
+// layout has the keys of a keyspace ready to be written.
+type layout struct {
+	of                protocol.Keyspace
+	guard, counters   string
+	lease, line, kept affixes
+}
+
+// affixes surround the name of a lock in a key.
+type affixes struct{ before, behind string }
+
+func (l *layout) use(k protocol.Keyspace) {
+	if l.of == k && l.guard != "" {
+		return
+	}
+	around := func(key func(name string) string) affixes {
+		sample := key("?")
+		at := strings.LastIndexByte(sample, '?')
+		return affixes{sample[:at], sample[at+1:]}
+	}
+	*l = layout{k, k.Guard(), k.Counters(), around(k.Lease), around(k.Line), around(k.Kept)}
+}
+
+func (e *encoder) raw(text string) { e.out = append(e.out, text...) }
+
+func (e *encoder) word(text string) {
+	e.words++
+	e.out = appendBulk(e.out, text)
+}
+
+// built writes an argument that was put together in e.scratch.
+func (e *encoder) built(text []byte) {
+	e.words++
+	e.out, e.scratch = appendBulk(e.out, text), text[:0]
+}
+
+func (e *encoder) number(n int64) { e.built(strconv.AppendInt(e.scratch, n, 10)) }
+
+func (e *encoder) key(a affixes, name string) {
+	e.built(append(append(append(e.scratch, a.before...), name...), a.behind...))
+}
+
+// lease writes the value of an exclusive lease.
+func (e *encoder) lease(id string, op *protocol.Op) {
+	value := strconv.AppendUint(append(append(e.scratch, id...), ':'), op.Token, 10)
+	if op.Owner != "" {
+		value = append(append(value, ' '), op.Owner...)
+	}
+	e.built(value)
+}
+
+// frame writes an exclusive Acquire. SET goes first and GETRANGE last: a number counts only if it
+// was taken while the key stood.
+func (e *encoder) frame(op *protocol.Op) {
+	shard := int64(protocol.Shard(op.Name))
+	e.raw("*6\r\n$3\r\nSET\r\n")
+	e.key(e.keys.lease, op.Name)
+	e.lease(op.ID, op)
+	e.raw("$2\r\nNX\r\n$4\r\nPXAT\r\n")
+	e.number(op.Expires)
+
+	e.raw("*3\r\n$6\r\nZSCORE\r\n")
+	e.word(e.keys.counters)
+	e.number(shard)
+
+	e.raw("*5\r\n$4\r\nZADD\r\n")
+	e.word(e.keys.counters)
+	e.word("GT")
+	e.number(int64(op.Token))
+	e.number(shard)
+
+	// EXISTS counts a key as often as it is named, so the sum has one bit for each.
+	e.raw("*4\r\n$6\r\nEXISTS\r\n")
+	e.key(e.keys.kept, op.Name)
+	e.key(e.keys.kept, op.Name)
+	e.key(e.keys.line, op.Name)
+
+	e.raw("*4\r\n$8\r\nGETRANGE\r\n")
+	e.key(e.keys.lease, op.Name)
+	e.raw("$1\r\n0\r\n$2\r\n31\r\n")
+}
+
+func (e *encoder) trailer(durable bool) {
+	e.raw("*1\r\n$4\r\nTIME\r\n*2\r\n$3\r\nGET\r\n")
+	e.word(e.keys.guard)
+	e.out = appendCommand(e.out, infoReplication)
+	if durable {
+		e.out = appendCommand(e.out, infoPersistence)
+	}
+}
+
+// run writes one run of the script, as call.lua describes it. If trailed, the script also
+// reads the clock and the guard.
+func (e *encoder) run(w way, c *protocol.Call, ops []protocol.Op, trailed bool) {
+	start := len(e.out)
+	e.words = 0
+	verb, name := operations.command(w)
+	e.word(verb)
+	e.word(name)
+	e.number(int64(1 + len(ops)))
+	e.word(e.keys.guard)
+	for i := range ops {
+		e.key(e.keys.lease, ops[i].Name)
+	}
+	letters := e.scratch
+	for i := range ops {
+		letters = append(letters, letter(&ops[i]))
+	}
+	if trailed {
+		letters = append(letters, 't')
+	}
+	e.built(letters)
+	e.word(c.Guard)
+	e.number(c.MaxTTL)
+	e.word(flag(c.Keys.Plain))
+	for i := range ops {
+		e.arguments(&ops[i])
+	}
+	e.out = slices.Insert(e.out, start, appendLength(e.scratch, '*', e.words)...)
+}
+
+var kindLetters = [...]byte{
+	protocol.Acquire: 'a', protocol.Extend: 'x', protocol.Join: 'j', protocol.Raise: 'r', protocol.Replace: 'p',
+	protocol.Release: 'd', protocol.Break: 'b', protocol.Inspect: 'i', protocol.Enter: 'e',
+}
+
+// letter names op for the script.
+func letter(op *protocol.Op) byte {
+	switch shared := op.Mode == protocol.Shared; {
+	case op.Kind == protocol.Acquire && shared:
+		return 'A'
+	case op.Kind == protocol.Join && shared:
+		return 'J'
+	case op.Kind == protocol.Release && (shared || op.Place != ""):
+		return 'D'
+	case op.Kind == protocol.Break && op.Now:
+		return 'B'
+	}
+	return kindLetters[op.Kind]
+}
+
+func (e *encoder) arguments(op *protocol.Op) {
+	if op.Kind == protocol.Extend {
+		e.number(op.TTL)
+		e.word(op.ID)
+		return
+	}
+	e.number(int64(protocol.Shard(op.Name)))
+	if op.Kind == protocol.Enter {
+		e.word(op.Place)
+		e.number(int64(op.Ticket))
+		return
+	}
+	e.word(op.ID)
+	if op.Kind.Stores() || op.Kind == protocol.Raise {
+		e.number(int64(op.Token))
+	}
+	if op.Kind.Stores() {
+		e.number(op.Expires)
+	}
+	switch letter(op) {
+	case 'a', 'j', 'J':
+		e.lease(op.ID, op)
+	case 'p':
+		e.lease(op.NewID, op)
+	case 'A', 'D':
+		e.word(op.Place)
+	}
+}

@@ -1,0 +1,184 @@
+package redisnode
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"slices"
+	"sync"
+
+	"example.com/redlock/internal/protocol"
+)
+
+const (
+	// relayOps bounds the operations of calls that share one run of the script.
+	relayOps = 256
+	// relayLimit is how long a run may hold up the calls behind it. Our own connection gives a
+	// silent server as long.
+	relayLimit = 2 * quietLimit
+)
+
+// relay carries calls over a user's Conn. Do does not tell when a command has left, so only one
+// at a time keeps the order. Calls that come meanwhile share the next one.
+//
+// Such a Conn may reconnect between any two commands. So the operations, the clock and the guard
+// are one script. INFO follows: another process would show a life that the guard does not name.
+type relay struct {
+	node   *Node
+	worker sync.WaitGroup
+
+	mu      sync.Mutex // guards what follows
+	queue   []*exchange
+	abandon context.CancelFunc // ends the worker's commands; nil if there is no worker
+	closed  bool
+}
+
+func (r *relay) send(x *exchange) {
+	if err := r.enqueue(x); err != nil {
+		x.fail(notSent(err))
+	}
+}
+
+func (r *relay) enqueue(x *exchange) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.closed:
+		return errClosed
+	case len(r.queue) >= maxUnanswered:
+		return errBusy
+	case r.abandon == nil:
+		var ctx context.Context
+		ctx, r.abandon = context.WithCancel(context.Background())
+		r.worker.Go(func() { r.work(ctx) })
+	}
+	r.queue = append(r.queue, x)
+	return nil
+}
+
+// withdraw reports whether x has not been sent, and will not be.
+func (r *relay) withdraw(x *exchange) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return remove(&r.queue, x)
+}
+
+// close fails the calls that wait, and has the worker end.
+func (r *relay) close() {
+	r.mu.Lock()
+	left := r.queue
+	r.queue, r.closed = nil, true
+	if r.abandon != nil {
+		r.abandon()
+	}
+	r.mu.Unlock()
+	for _, x := range left {
+		x.fail(notSent(errClosed))
+	}
+}
+
+func (r *relay) work(ctx context.Context) {
+	for batch, all := r.take(); len(batch) > 0; batch, all = r.take() {
+		reply, err := r.carry(ctx, &all)
+		for _, x := range batch {
+			if err != nil {
+				x.fail(err)
+				continue
+			}
+			n := len(x.call.Ops)
+			x.reply.Answers, reply.Answers = reply.Answers[:n:n], reply.Answers[n:]
+			if x.call.Trailed() {
+				x.reply.Trailer = reply.Trailer
+			}
+			x.done(&x.reply, nil)
+		}
+	}
+}
+
+// take returns the first calls that differ only in their operations, and one call for all. If
+// none waits, the worker must end.
+func (r *relay) take() (batch []*exchange, all protocol.Call) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.queue) == 0 {
+		r.abandon()
+		r.abandon = nil
+		return nil, all
+	}
+	all = *r.queue[0].call
+	all.Ops = nil
+	for _, x := range r.queue {
+		c := x.call
+		alike := c.Keys == all.Keys && c.Guard == all.Guard && c.Durable == all.Durable && c.MaxTTL == all.MaxTTL
+		if !alike || len(batch) > 0 && len(all.Ops)+len(c.Ops) > relayOps {
+			break
+		}
+		batch, all.Ops = append(batch, x), append(all.Ops, c.Ops...)
+	}
+	r.queue = slices.Delete(r.queue, 0, len(batch))
+	return batch, all
+}
+
+func (r *relay) carry(ctx context.Context, c *protocol.Call) (protocol.Reply, error) {
+	ctx, cancel := context.WithTimeout(ctx, relayLimit)
+	defer cancel()
+	args, err := encodeRelayed(c)
+	if err != nil {
+		return protocol.Reply{}, notSent(err)
+	}
+	reply, err := ask(ctx, r.node, operations, args, func(reply any) (protocol.Reply, error) { return decodeRelayed(c, reply) })
+	if err != nil || !c.Trailed() {
+		return reply, err
+	}
+	// The life is read last, so that it speaks for all that went before.
+	if c.Durable {
+		if info, err := r.info(ctx, infoPersistence); !writesLog(info) {
+			return reply, err
+		}
+	}
+	info, err := r.info(ctx, infoReplication)
+	reply.Life = string(masterLife(info))
+	return reply, err
+}
+
+// info asks for a part of the trailer. It is empty if the server refuses to tell.
+func (r *relay) info(ctx context.Context, command []string) ([]byte, error) {
+	reply, err := r.node.conn.Do(ctx, slices.Clone(command)...)
+	if err != nil && !isRefusal(err) {
+		failure := callError(err)
+		failure.Sent = true // the script has run
+		return nil, failure
+	}
+	text, _ := reply.(string)
+	return []byte(text), nil
+}
+
+// encodeRelayed returns the words of one run of the script for all of c. It reads back what our
+// own connection would write, so that there is one encoder.
+func encodeRelayed(c *protocol.Call) ([]string, error) {
+	var e encoder
+	e.keys.use(c.Keys)
+	e.run(byName, c, c.Ops, c.Trailed())
+	command, err := readReply(bufio.NewReaderSize(bytes.NewReader(e.out), len(e.out)))
+	if err != nil {
+		return nil, err
+	}
+	return decodeList(command)
+}
+
+func decodeRelayed(c *protocol.Call, reply any) (protocol.Reply, error) {
+	n, entries := len(c.Ops), len(c.Ops)
+	if c.Trailed() {
+		entries += 2
+	}
+	texts, err := decodeTexts(reply, entries)
+	r := protocol.Reply{Answers: make([]protocol.Answer, n)}
+	for i := 0; i < n && err == nil; i++ {
+		err = decodeAnswer(&r.Answers[i], c.Ops[i].Kind, []byte(texts[i]))
+	}
+	if err == nil && c.Trailed() {
+		r.Time, err = parseInt(texts[n])
+		r.Guard = texts[n+1]
+	}
+	return r, err
+}

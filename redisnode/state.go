@@ -1,0 +1,175 @@
+package redisnode
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"strconv"
+
+	"example.com/redlock/internal/guard"
+	"example.com/redlock/internal/protocol"
+)
+
+var (
+	stateScript = newScript("state")
+	swapScript  = newScript("swap")
+)
+
+// guardStore is a guard.Store for one request. Its errors are *protocol.CallError.
+type guardStore struct {
+	ctx  context.Context
+	node *Node
+	keys protocol.Keyspace
+	// trial goes with the first read.
+	trial trial
+}
+
+// readTries bounds the reads of a server whose life changes during each.
+const readTries = 3
+
+var errUnsettled = errors.New("redisnode: the server does not show a steady master_replid")
+
+// Read takes one round trip on our own connection.
+func (s *guardStore) Read() (guard.Node, error) {
+	info, reply, err := s.fetch()
+	for try := 1; err == errUnsettled && try < readTries; try++ {
+		info, reply, err = s.fetch()
+	}
+	n := guard.Node{Process: processOf(info)}
+	if err == nil {
+		err = s.decode(reply, &n)
+	}
+	if err != nil {
+		return guard.Node{}, explain(err, n.Process)
+	}
+	s.trial = trial{}
+	return n, nil
+}
+
+// fetch returns the fields of INFO and the reply of state.lua. The server may restart or be
+// promoted between any two commands. So INFO replication comes first and last: if both name the
+// same life, all between them belongs to it. The script is sent whole, because a client that
+// lives for one lock must not wait for SCRIPT LOAD.
+func (s *guardStore) fetch() (info map[string]string, reply any, err error) {
+	const script, last = 1, 6
+	replication, args := []string{"INFO", "replication"}, s.encodeRead()
+	replies, errs := s.node.doAll(s.ctx, replication, args,
+		[]string{"INFO", "server"}, []string{"INFO", "memory"}, []string{"INFO", "persistence"}, []string{"INFO", "stats"},
+		replication)
+	if errs[script] != nil && isRefusal(errs[script]) { // EVALSHA may be allowed
+		replies[script], errs[script] = s.node.run(s.ctx, stateScript, args)
+		replies[last], errs[last] = s.node.conn.Do(s.ctx, replication...)
+	}
+	info = make(map[string]string)
+	for _, section := range replies[:last] {
+		text, _ := section.(string)
+		maps.Copy(info, infoFields(text))
+	}
+	for _, err := range errs {
+		if err != nil {
+			return info, nil, err
+		}
+	}
+	text, _ := replies[last].(string)
+	after := infoFields(text)
+	if life := info["master_replid"]; life == "" || life != after["master_replid"] || info["role"] != after["role"] {
+		return info, nil, errUnsettled
+	}
+	return info, replies[script], nil
+}
+
+// explain adds to a failure what the server says of itself. A sentinel knows no scripts, which
+// alone would look like a lack of rights. A server that is too old would look like a fault of ours.
+func explain(err error, p guard.Process) *protocol.CallError {
+	failed := callError(err)
+	failed.Version = p.Version
+	if p.Mode == "sentinel" {
+		failed.Mode, failed.Denied = p.Mode, false
+	}
+	return failed
+}
+
+func processOf(info map[string]string) guard.Process {
+	p := guard.Process{
+		RunID: info["run_id"], ReplID: info["master_replid"], ReplID2: info["master_replid2"],
+		Received: cmp.Or(info["total_net_repl_input_bytes"], "0"),
+		Logs:     info["aof_enabled"] == "1",
+		Rewrites: info["aof_rewrite_in_progress"] != "0" || info["aof_rewrite_scheduled"] != "0",
+		Rewrote:  info["aof_last_rewrite_time_sec"] != "-1",
+		Version:  info["redis_version"], Role: info["role"], Mode: cmp.Or(info["redis_mode"], info["server_mode"]),
+		MaxMemoryPolicy: info["maxmemory_policy"],
+	}
+	p.MaxMemory, _ = strconv.ParseInt(info["maxmemory"], 10, 64) // 0 if the server does not tell
+	if p.Role == "slave" {
+		p.Master = info["master_host"] + ":" + info["master_port"]
+	}
+	return p
+}
+
+// stateArgs begins the arguments of state.lua or swap.lua: two free places, and the keys.
+func (s *guardStore) stateArgs(more ...string) []string {
+	slots := new(guard.State).Strings(s.keys)
+	args := []string{"", "", strconv.Itoa(len(slots) + 1 + len(more))}
+	for _, slot := range slots {
+		args = append(args, slot.Name)
+	}
+	return append(append(args, s.keys.Quarantine()), more...)
+}
+
+func (s *guardStore) encodeRead() []string {
+	args := append(s.stateArgs(s.keys.Counters(), s.keys.FormerCounters()), formatUint(guard.MaxCounter))
+	args[0], args[1] = "EVAL", stateScript.source
+	for _, slot := range new(guard.Quarantine).Fields() {
+		args = append(args, slot.Name)
+	}
+	for _, probe := range s.trial.probes {
+		args = append(append(args, strconv.Itoa(len(probe))), probe...)
+	}
+	return args
+}
+
+// decode reads the reply of state.lua into n.
+func (s *guardStore) decode(reply any, n *guard.Node) error {
+	probes := len(s.trial.probes)
+	if texts, err := decodeTexts(reply, probes+1); err == nil {
+		return cmp.Or(s.trial.judge(texts[:probes]), errors.New(texts[probes]))
+	}
+	slots := append(n.Strings(s.keys), n.Quarantine.Fields()...)
+	texts, err := decodeTexts(reply, len(slots)+4+probes)
+	if err != nil {
+		return err
+	}
+	for i, slot := range slots {
+		*slot.Text = texts[i]
+	}
+	texts = texts[len(slots):]
+	n.Spoiled, n.Former.Exists, n.Former.ByClock = texts[1] == "", texts[2] != "", texts[3] != ""
+	var errs [3]error
+	n.Time, errs[0] = parseInt(texts[0])
+	n.Counter, errs[1] = parseToken(cmp.Or(texts[1], "0"))
+	n.Former.Highest, errs[2] = parseToken(cmp.Or(texts[2], "0"))
+	return cmp.Or(cmp.Or(errs[:]...), s.trial.judge(texts[4:]))
+}
+
+func (s *guardStore) Swap(old, next guard.State) (bool, error) {
+	var useless []string
+	if next.Former != old.Former {
+		useless = []string{s.keys.FormerCounters(), s.keys.FormerWaiting()}
+	}
+	args := s.stateArgs(useless...)
+	for _, slot := range append(old.Strings(s.keys), next.Strings(s.keys)...) {
+		args = append(args, *slot.Text)
+	}
+	if next.Quarantine != old.Quarantine {
+		for _, slot := range next.Quarantine.Fields() {
+			args = append(args, slot.Name, *slot.Text)
+		}
+	}
+	return ask(s.ctx, s.node, swapScript, args, func(reply any) (bool, error) {
+		if reply != int64(0) && reply != int64(1) {
+			return false, errMalformed
+		}
+		return reply == int64(1), nil
+	})
+}

@@ -1,0 +1,58 @@
+package redisnode
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+
+	"example.com/redlock/internal/protocol"
+)
+
+// livesConn answers each INFO replication with the next of its lives.
+type livesConn struct {
+	answeringConn
+	lives string // one letter each
+}
+
+func (c *livesConn) Do(ctx context.Context, args ...string) (any, error) {
+	if !slices.Equal(args, []string{"INFO", "replication"}) {
+		return c.answeringConn.Do(ctx, args...)
+	}
+	life := c.lives[:1]
+	c.lives = c.lives[1:]
+	return "role:master\r\nmaster_replid:" + life + "\r\n", nil
+}
+
+const guardOfA = "a:0|c"
+
+func stateOfA() []any { return []any{guardOfA, "", "", "", "", "", "", "", "", "", "1", "70", "", ""} }
+
+func askTokens(t *testing.T, lives string, state any) (protocol.TokensReply, error) {
+	c := &livesConn{answeringConn{replies: map[string]any{"EVAL": state}}, lives}
+	return New(c, "n").Tokens(t.Context(), protocol.Tokens{Guard: guardOfA})
+}
+
+// A Conn may connect again between two commands. Data count only for the life that had them.
+func TestRestartDuringARead(t *testing.T) {
+	for lives, votes := range map[string]bool{"aa": true, "abbb": false} {
+		if r, err := askTokens(t, lives, stateOfA()); err != nil || r.Voting != votes || r.Highest != 70 {
+			t.Errorf("lives %s: %+v, %v", lives, r, err)
+		}
+	}
+	if _, err := askTokens(t, "ababab", stateOfA()); !errors.Is(err, errUnsettled) {
+		t.Errorf("two servers in turn: %v", err)
+	}
+}
+
+func TestMalformedState(t *testing.T) {
+	states := []any{nil, "OK", stateOfA()[1:]}
+	for i, odd := range map[int]any{0: int64(1), 10: "x", 11: "-1", 12: "9007199254740992"} {
+		states = append(states, slices.Replace(stateOfA(), i, i+1, odd))
+	}
+	for _, state := range states {
+		if r, err := askTokens(t, "aa", state); !errors.Is(err, errMalformed) {
+			t.Errorf("%v: %+v, %v", state, r, err)
+		}
+	}
+}

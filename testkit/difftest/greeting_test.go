@@ -1,0 +1,84 @@
+package difftest
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"example.com/redlock/internal/protocol"
+)
+
+// A crowd finds a blank node that is out of memory. All sit out the same quarantine, and the
+// largest claim counts.
+func TestCrowdGreetsAtOnce(t *testing.T) {
+	f := setUp(t)
+	f.do("FLUSHALL")
+	f.do("CONFIG", "SET", "maxmemory", "1")
+	guards := make([]string, 50)
+	var crowd sync.WaitGroup
+	for i := range guards {
+		n := f.open(f.server.URL())
+		crowd.Go(func() {
+			h, err := n.Hello(t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf, Nonce: fmt.Sprint(i)})
+			if guards[i] = h.Guard; err == nil {
+				_, err = n.Watch(t.Context(), protocol.Watch{Keys: f.keys, Guard: h.Guard, Credit: int64(len(guards) - i)})
+			}
+			if err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	crowd.Wait()
+	for _, guard := range guards {
+		if guard != guards[0] {
+			t.Fatalf("%q and %q", guards[0], guard)
+		}
+	}
+	lift := protocol.Watch{Keys: f.keys, Guard: guards[0], Lift: true, Need: int64(len(guards)), Conf: usualConf.String()}
+	if w, err := f.node.Watch(t.Context(), lift); err != nil || !w.Lifted {
+		t.Errorf("%+v, %v", w, err)
+	}
+}
+
+// Many clients live for one lock.
+func TestGreetingLoadsAndWritesNothing(t *testing.T) {
+	f := setUp(t)
+	f.do("SCRIPT", "FLUSH")
+	f.do("SAVE")
+	f.do("CONFIG", "RESETSTAT")
+	if _, err := f.open(f.server.URL()).Hello(t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf}); err != nil {
+		t.Fatal(err)
+	}
+	info := f.do("INFO", "commandstats", "persistence")
+	for text, want := range map[string]bool{
+		"cmdstat_eval:calls=1,": true, "rdb_changes_since_last_save:0": true, "cmdstat_script": false, "cmdstat_evalsha": false,
+	} {
+		if strings.Contains(info, text) != want {
+			t.Errorf("%q, want %v, in\n%s", text, want, info)
+		}
+	}
+}
+
+func TestGreetingNamesAMissingRight(t *testing.T) {
+	f := setUp(t)
+	greet := func(but string) error {
+		f.do("ACL", "SETUSER", "u", "reset", "on", ">pw", "~*", "&*", "+@all", but)
+		_, err := f.open("redis://u:pw@"+f.server.Addr()).Hello(t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf})
+		return err
+	}
+	for but, named := range map[string]string{
+		"-get": "GET", "-set": "SET", "-time": "TIME", "-hset": "HSET", "-hmget": "HMGET", "-zrange": "ZRANGE",
+		"-publish": "PUBLISH", "-subscribe": "SUBSCRIBE", "resetchannels": "PUBLISH, SUBSCRIBE",
+	} {
+		err := greet(but)
+		if wantCallError(t, err, false, true); !strings.Contains(fmt.Sprint(err), "run "+named+" on") {
+			t.Errorf("%s: %v", but, err)
+		}
+	}
+	for _, but := range []string{"-eval", "-evalsha", "-script", "-hgetall"} {
+		if err := greet(but); err != nil {
+			t.Errorf("%s: %v", but, err)
+		}
+	}
+}

@@ -1,0 +1,146 @@
+package difftest
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/redis/rueidis"
+
+	"example.com/redlock/internal/nodemodel"
+	"example.com/redlock/internal/protocol"
+)
+
+// stored is a key of any type. A string has one field without a name.
+type stored struct {
+	kind   string
+	left   int64
+	fields map[string]string
+}
+
+// dump answers key, type, remaining time and fields of all keys.
+var dump = rueidis.NewLuaScript(`local all = {}
+for _, key in ipairs(redis.call('KEYS', '*')) do
+  local kind = redis.call('TYPE', key).ok
+  local fields = kind == 'string' and {'', redis.call('GET', key)} or kind == 'hash' and redis.call('HGETALL', key) or
+    redis.call('ZRANGE', key, '0', '-1', 'WITHSCORES')
+  all[#all + 1] = {key, kind, tostring(redis.call('PTTL', key)), unpack(fields)}
+end
+return all`)
+
+func (w *world) serverState() map[string]stored {
+	keys, err := dump.Exec(w.t.Context(), w.raw, nil, nil).ToArray()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	all := map[string]stored{}
+	for _, key := range keys {
+		texts, _ := key.AsStrSlice()
+		s := stored{kind: texts[1], fields: map[string]string{}}
+		s.left, _ = strconv.ParseInt(texts[2], 10, 64)
+		for pair := range slices.Chunk(texts[3:], 2) {
+			if score, _ := strconv.ParseFloat(pair[1], 64); s.kind == "zset" { // it may have an exponent
+				pair[1] = strconv.FormatUint(uint64(score), 10)
+			}
+			s.fields[pair[0]] = pair[1]
+		}
+		all[texts[0]] = s
+	}
+	return all
+}
+
+func (w *world) modelState() map[string]stored {
+	all := map[string]stored{}
+	for _, key := range w.model.Keys(w.now) {
+		s, end := stored{kind: "hash", left: -1, fields: w.model.Fields(key)}, w.model.End(key)
+		if v, ok := w.model.Get(key, w.now); ok {
+			s.kind, s.fields, end = "string", map[string]string{"": v.Text}, v.Expires
+		} else if s.fields == nil {
+			s.kind, s.fields = "zset", map[string]string{}
+			for member, score := range w.model.Scores(key) {
+				s.fields[member] = strconv.FormatUint(score, 10)
+			}
+		}
+		if end != 0 {
+			s.left = end - w.now/1000
+		}
+		all[key] = s
+	}
+	return all
+}
+
+// compareState compares all keys. The model needs no index of writers, so that is compared
+// with the server's own line.
+func (w *world) compareState() {
+	got, want := w.serverState(), w.modelState()
+	for _, name := range names {
+		line, index := got[w.keys.Line(name)], got[w.keys.Writers(name)]
+		for member, ticket := range line.fields {
+			if isWriter(member) && (index.fields[member] != ticket || index.left != line.left) {
+				w.fail("line %#v, its writers %#v", line, index)
+			}
+		}
+		delete(got, w.keys.Writers(name))
+	}
+	for _, state := range []map[string]stored{got, want} {
+		for key := range state {
+			if g, m := got[key], want[key]; g.kind != m.kind || g.left != m.left || !maps.Equal(g.fields, m.fields) {
+				w.fail("%q\nserver %#v\n model %#v", key, g, m)
+			}
+		}
+	}
+}
+
+func isWriter(member string) bool {
+	p, ok := protocol.ParsePlace(member)
+	return ok && p.Mode == protocol.Exclusive
+}
+
+// fail ends the test, and shows the last call with the state that it found.
+func (w *world) fail(format string, args ...any) {
+	w.t.Helper()
+	w.t.Errorf(format, args...)
+	w.t.Logf("at %d ms, %+v, guard %q", w.now/1000, w.called.Keys, w.called.Guard)
+	for i, op := range w.called.Ops {
+		w.t.Logf("%d: %s %s", i, kindNames[op.Kind], strings.Trim(strconv.Quote(fmt.Sprintf("%+v", op)), `"`))
+	}
+	w.t.Fatalf("before: %q", w.before)
+}
+
+// The following change the server and the model alike.
+
+func (w *world) delete(key string) {
+	w.do("DEL", key)
+	w.model.Delete(key)
+}
+
+// set stores a string for ttl milliseconds, or for ever if that is 0.
+func (w *world) set(key, text string, ttl int64) {
+	if ttl == 0 {
+		w.do("SET", key, text)
+		w.do("PERSIST", key) // miniredis keeps the end of a frame that came too late
+		w.model.Set(key, nodemodel.Value{Text: text})
+		return
+	}
+	w.do("SET", key, text, "PX", strconv.FormatInt(ttl, 10))
+	w.model.Set(key, nodemodel.Value{Text: text, Expires: w.now/1000 + ttl})
+}
+
+// setHash stores a hash of one field, for a while.
+func (w *world) setHash(key, field, text string) {
+	w.delete(key)
+	w.do("HSET", key, field, text)
+	w.do("PEXPIRE", key, "300")
+	w.model.SetField(key, field, text)
+	w.model.SetEnd(key, w.now/1000+300)
+}
+
+func (w *world) setScore(key, member string, score uint64) {
+	if w.model.Scores(key) == nil {
+		w.delete(key)
+	}
+	w.do("ZADD", key, strconv.FormatUint(score, 10), member)
+	w.model.SetScore(key, member, score)
+}

@@ -1,0 +1,108 @@
+package integration
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/testkit/await"
+)
+
+// releasedUser is the rule in SECURITY.md of the released version. Operators have it on their
+// servers, so it must not be changed here.
+const releasedUser = "ACL SETUSER redlock on >PASSWORD resetkeys ~redlock:* resetchannels &redlock:wake:* -@all " +
+	"+eval +evalsha +script|load +info +time +exists +get +set +del +hset +hget +hmget +hgetall +hlen +hdel " +
+	"+zadd +zcard +zcount +zrange +zrangebyscore +zrank +zrem +zrevrange +zscore +pttl +pexpire " +
+	"+publish +subscribe +scan +getrange +hello +auth +ping +select +client|setname"
+
+// The user takes a node over, locks, waits, lists, breaks and ends a quarantine. The server
+// refuses nothing.
+func TestReleasedUserHasRightsEnough(t *testing.T) {
+	t.Parallel()
+	ns, ctx := start(t, 1), t.Context()
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	ns.text(0, strings.Fields(releasedUser)...)
+	runID := regexp.MustCompile(`run_id:(\w+)`).FindStringSubmatch(ns.text(0, "INFO", "server"))[1]
+	ns.text(0, "SET", "redlock:node", runID+"|1|1|1|1|30000|0|c")
+	must(ns.do(0, "HSET", "redlock:tokens", "7", "4000000000000000").AsInt64())
+	urls := []string{"redis://redlock:PASSWORD@" + ns.servers[0].Addr()}
+	o := &redlock.Options{Cluster: "c", NodeTimeout: generous, Logger: quiet}
+	must(redlock.Reconfigure(ctx, urls, o, nil))
+
+	lk := openBlank(t, urls, o)
+	for _, mode := range []redlock.Mode{redlock.Exclusive, redlock.Shared} {
+		l := take(t, lk, "x", &redlock.AcquireOptions{Mode: mode})
+		must(nil, l.Extend(ctx))
+		other, waited := openBlank(t, urls, o), make(chan error, 1)
+		go func() {
+			next, err := other.Acquire(ctx, "x", nil)
+			if err == nil {
+				err = next.Release(ctx)
+			}
+			waited <- err
+		}()
+		await.True(t, patience, "the other client waits", func() bool {
+			s, _ := lk.Inspect(ctx, "x")
+			return s.Waiting == 1
+		})
+		must(lk.List(ctx, ""))
+		release(t, l)
+		must(nil, <-waited)
+	}
+	ns.occupy("y", "a", longTTL, 0)
+	must(nil, lk.Break(ctx, "y", nil))
+	o.MaxTTL = 20 * time.Second
+	must(redlock.Reconfigure(ctx, urls, o, nil))
+	lk = openBlank(t, urls, o)
+	must(lk.Init(ctx, &redlock.InitOptions{Force: true}))
+	warm(t, lk)
+	if refused, err := ns.do(0, "ACL", "LOG").ToArray(); err != nil || len(refused) > 0 {
+		t.Errorf("refused: %v, %v", refused, err)
+	}
+}
+
+// The server keeps its process, its guard and its connections. Only master_replid tells.
+func TestReplicaForAMoment(t *testing.T) {
+	t.Parallel()
+	ns := start(t, 2)
+	lk := open(t, ns.urls()[:1], nil)
+	warm(t, lk)
+	ns.freeze(1) // it sends no data, so the guard stays
+	defer ns.thaw(1)
+	var connections []string
+	await.True(t, patience, "the client has one connection", func() bool {
+		connections = connected(ns)
+		return len(connections) == 1
+	})
+	host, port, _ := strings.Cut(ns.servers[1].Addr(), ":")
+	ns.text(0, "REPLICAOF", host, port)
+	ns.text(0, "REPLICAOF", "NO", "ONE")
+
+	ctx, cancel := context.WithTimeout(t.Context(), slack)
+	defer cancel()
+	_, err := lk.TryAcquire(ctx, "x", nil)
+	is(t, err, []error{redlock.ErrQuarantined})
+	if now := connected(ns); !slices.Contains(now, connections[0]) {
+		t.Errorf("the connection %s did not live through it: %v", connections[0], now)
+	}
+	ns.empty(undone, 0)
+}
+
+// connected returns the ids of the first node's connections, without those of the test.
+func connected(ns *nodes) (ids []string) {
+	for line := range strings.Lines(strings.TrimPrefix(ns.text(0, "CLIENT", "LIST"), "txt:")) {
+		if strings.Contains(line, " resp=2") {
+			ids = append(ids, strings.Fields(line)[0])
+		}
+	}
+	return ids
+}
