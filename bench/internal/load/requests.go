@@ -9,8 +9,9 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// requests is how many scripts the server at url has run for its clients since it started, by
-// its own statistics: one for each request of a lock.
+// requests is how many requests of a lock the server at url has had since it started. A request
+// is a script, or plain commands that begin with SET. The server's statistics also count a SET
+// within a script.
 func requests(ctx context.Context, url string) (int64, error) {
 	o, err := redis.ParseURL(url)
 	if err != nil {
@@ -22,10 +23,16 @@ func requests(ctx context.Context, url string) (int64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("statistics of a node: %w", err)
 	}
-	_, calls, found := strings.Cut(stats, "cmdstat_evalsha:calls=")
-	if !found {
-		return 0, nil
+	var sum int64
+	for _, command := range []string{"set", "eval", "evalsha"} {
+		if _, calls, found := strings.Cut(stats, "cmdstat_"+command+":calls="); found {
+			calls, _, _ = strings.Cut(calls, ",")
+			n, err := strconv.ParseInt(calls, 10, 64)
+			if err != nil {
+				return 0, fmt.Errorf("statistics of a node: %w", err)
+			}
+			sum += n
+		}
 	}
-	calls, _, _ = strings.Cut(calls, ",")
-	return strconv.ParseInt(calls, 10, 64)
+	return sum, nil
 }
