@@ -5,8 +5,10 @@ go 1.26.0
 require (
 	example.com/redlock v0.0.0
 	example.com/redlock/testkit v0.0.0
+	github.com/bsm/redislock v0.10.0
 	github.com/go-redsync/redsync/v4 v4.18.1
 	github.com/redis/go-redis/v9 v9.23.0
+	github.com/redis/rueidis v1.0.79
 	go.uber.org/goleak v1.3.0
 )
 

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"example.com/redlock/bench/internal/load"
+	"example.com/redlock/bench/internal/peers"
 	"example.com/redlock/bench/internal/table"
 )
 
@@ -77,17 +78,20 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	c := &a.config
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.SetOutput(stderr)
-	f.StringVar(&c.Peer, "peer", "redlock", "`lock` to measure: redlock, redsync, redsync-failfast, raw; naive locks nothing")
-	f.StringVar(&c.Workload, "workload", load.Solo, "solo (own names for each goroutine) or hot (one name for all)")
+	f.StringVar(&c.Peer, "peer", "redlock",
+		"`lock` to measure: redlock, redsync, redsync-failfast, raw; with -n 1 redislock, rueidislock; naive locks nothing")
+	f.StringVar(&c.Workload, "workload", load.Solo, "solo (own names for each goroutine), hot (one name for all) or keep (hold -leases)")
 	nodes := f.String("nodes", "", "`URLs` of the nodes, with commas; default: servers of its own")
 	f.IntVar(&c.N, "n", 5, "number of own servers")
 	f.IntVar(&c.C, "c", 1, "goroutines in each process")
 	f.IntVar(&c.Procs, "procs", 1, "processes")
 	f.DurationVar(&c.Hold, "hold", -1, "time a lock is held (default 1ms for hot, 0 for solo)")
 	f.IntVar(&c.Batch, "batch", 1, "locks that raw takes with one call")
+	f.IntVar(&c.Leases, "leases", 0, "leases that each process holds for keep")
 	f.IntVar(&c.Freeze, "freeze", 0, "own servers that are stopped, with SIGSTOP, during the measurement")
 	f.DurationVar(&c.Latency, "latency", 0, "time added to each round trip to a node")
-	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for each run of the table 2s)")
+	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for each run of the table 2s)")
+	f.StringVar(&c.CPUProfile, "cpuprofile", "", "write a profile of the first process, during the measurement, to `FILE`")
 	f.BoolVar(&a.json, "json", false, "print one line of JSON")
 	f.StringVar(&a.table, "table", "", "run the whole table and write it to `FILE`; of the other flags, -rounds and -d count")
 	f.IntVar(&a.rounds, "rounds", 5, "rounds of the table")
@@ -100,11 +104,14 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	if *nodes != "" {
 		c.Nodes = strings.Split(*nodes, ",")
 	}
-	if c.Duration == 0 {
+	switch {
+	case c.Duration != 0:
+	case a.table != "":
+		c.Duration = 2 * time.Second
+	case c.Workload == load.Keep:
+		c.Duration = peers.TTL
+	default:
 		c.Duration = 4 * time.Second
-		if a.table != "" {
-			c.Duration = 2 * time.Second
-		}
 	}
 	if a.rounds < 1 {
 		return a, fmt.Errorf("%d rounds", a.rounds)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -92,6 +93,48 @@ func TestEveryPeerRunsOnOwnNames(t *testing.T) {
 				t.Errorf("%+v makes no sense", r)
 			}
 		})
+	}
+}
+
+func TestLocksForOneNode(t *testing.T) {
+	for _, peer := range []string{"redlock", "redislock", "rueidislock"} {
+		r := measure(t, "-peer", peer, "-n", "1", "-workload", "hot", "-c", "2", "-procs", "2")
+		if r.Overlaps > 0 || r.CyclesPerS == 0 {
+			t.Errorf("%s: %d overlaps at %.0f cycles a second", peer, r.Overlaps, r.CyclesPerS)
+		}
+	}
+}
+
+func TestLeasesAreKept(t *testing.T) {
+	r := measure(t, "-workload", "keep", "-leases", "200", "-procs", "2")
+	if r.Leases != 400 || r.Lost != 0 || r.MemoryMB < 2 || r.MemoryMB > 2000 {
+		t.Errorf("%+v", r.Holding)
+	}
+}
+
+func TestLeasesThatCannotBeReleasedAreLost(t *testing.T) {
+	server := redisserver.StartN(t, 1, "--rename-command", "EVALSHA", "")[0]
+	line := output(t, "-peer", "raw", "-nodes", server.URL(), "-workload", "keep", "-leases", "200")
+	if !bytes.Contains(line, []byte(`"lost":200`)) {
+		t.Errorf("%s", line)
+	}
+}
+
+// TestPlainCommandsAreRequests: raw locks with SET, and unlocks with a script.
+func TestPlainCommandsAreRequests(t *testing.T) {
+	r, err := load.Run(t.Context(), load.Config{
+		Peer: "raw", Workload: load.Solo, N: 1, C: 1, Procs: 1, Batch: 1, Duration: 300 * time.Millisecond,
+	})
+	if err != nil || r.RequestsPerCycle < 2 || r.RequestsPerCycle >= 3 {
+		t.Errorf("%v requests a cycle, %v", r.RequestsPerCycle, err)
+	}
+}
+
+func TestAProfileIsWritten(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "cpu")
+	measure(t, "-peer", "naive", "-n", "1", "-cpuprofile", path)
+	if profile, err := os.ReadFile(path); len(profile) == 0 {
+		t.Error("no profile:", err)
 	}
 }
 
@@ -188,10 +231,12 @@ func TestWhatCannotBeRunIsSaid(t *testing.T) {
 	for args, says := range map[string]string{
 		"-peer etcd":             "not built yet",
 		"-peer zookeeper":        "not built yet",
-		"-peer redislock":        "not built yet",
-		"-peer rueidislock":      "not built yet",
-		"-peer chubby":           "there are naive, raw, redlock",
-		"-workload warm":         "there are solo and hot",
+		"-peer redislock":        "on one node",
+		"-peer rueidislock":      "on one node",
+		"-workload keep":         "number of -leases",
+		"-leases 5":              "number of -leases",
+		"-peer chubby":           "there are naive, raw, redislock, redlock",
+		"-workload warm":         "there are solo, hot and keep",
 		"-batch 2":               "only raw",
 		"-peer raw -c 0":         "at least 1",
 		"-freeze 6":              "cannot freeze 6 of 5",

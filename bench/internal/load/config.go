@@ -3,6 +3,7 @@
 package load
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 const (
 	Solo = "solo" // each goroutine has its own names
 	Hot  = "hot"  // one name for all
+	Keep = "keep" // many leases are held, and nothing else is done
 )
 
 // Config is one run.
@@ -32,12 +34,16 @@ type Config struct {
 	Hold time.Duration
 	// Batch is how many locks raw takes with one call.
 	Batch int
+	// Leases is how many each process holds for Keep.
+	Leases int
 	// Freeze is how many of its own servers stand still during the measurement.
 	Freeze int
 	// Latency is added to each round trip to a node.
 	Latency time.Duration
 	// Duration is the time of the measurement, after a warm-up.
 	Duration time.Duration
+	// CPUProfile is the file for a profile of the first process during the measurement.
+	CPUProfile string
 }
 
 const hotHold = time.Millisecond
@@ -54,8 +60,12 @@ func (c *Config) Check() error {
 		return err
 	}
 	switch {
-	case c.Workload != Solo && c.Workload != Hot:
-		return fmt.Errorf("no workload %q: there are %s and %s", c.Workload, Solo, Hot)
+	case c.Workload != Solo && c.Workload != Hot && c.Workload != Keep:
+		return fmt.Errorf("no workload %q: there are %s, %s and %s", c.Workload, Solo, Hot, Keep)
+	case c.Leases < 0 || (c.Leases > 0) != (c.Workload == Keep):
+		return errors.New("keep needs a number of -leases, and no other workload takes one")
+	case peers.SingleNode(c.Peer) && cmp.Or(len(c.Nodes), c.N) != 1:
+		return fmt.Errorf("%s locks on one node: give -n 1, or one URL", c.Peer)
 	case c.C < 1 || c.Procs < 1 || c.Batch < 1:
 		return errors.New("goroutines, processes and batch are at least 1")
 	case c.Duration <= 0:
@@ -116,12 +126,25 @@ type Result struct {
 	Errors int64 `json:"errors"`
 	// Overlaps counts locks that were taken while another holder had the name.
 	Overlaps int64 `json:"overlaps"`
+	// Holding is nil but for Keep.
+	*Holding
 
 	// FirstError says what the first of the errors was.
 	FirstError string `json:"-"`
 	// RequestsPerCycle is how many requests each node had for a cycle, by the statistics of
 	// one of them.
 	RequestsPerCycle float64 `json:"-"`
+}
+
+// Holding is what it cost all processes together to hold their leases.
+type Holding struct {
+	Leases int `json:"leases"`
+	// Cores is their processor time, as a share of one core.
+	Cores float64 `json:"cores"`
+	// MemoryMB is the most that they had resident until the measurement ended.
+	MemoryMB float64 `json:"memory_mb"`
+	// Lost counts leases that were not taken, or whose release failed. They are among the errors, too.
+	Lost int64 `json:"lost"`
 }
 
 // JSON returns r as one line.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/url"
 	"os"
 	"os/exec"
@@ -268,6 +269,11 @@ func (c Config) result(nodes int, reports []report, requests int64) Result {
 		Peer: c.Peer, Workload: c.Workload, Nodes: nodes, C: c.C, Procs: c.Procs, HoldUs: c.Hold.Microseconds(),
 		WorkerMin: slices.Min(sum.Cycles), WorkerMax: slices.Max(sum.Cycles),
 		Errors: sum.Errors, Overlaps: sum.Overlaps, FirstError: sum.FirstError,
+	}
+	if c.Workload == Keep {
+		r.Holding = &Holding{
+			Leases: c.Leases * c.Procs, Cores: math.Round(sum.Cores*1000) / 1000, MemoryMB: math.Round(sum.Memory / 1e6), Lost: sum.Lost,
+		}
 	}
 	cycles := int64(0)
 	for _, n := range sum.Cycles {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime/pprof"
 	"sync"
 	"time"
 
@@ -37,6 +38,9 @@ type report struct {
 	Errors       int64
 	FirstError   string
 	Overlaps     int64
+	// Cores, Memory (in bytes) and Lost are those of Holding.
+	Cores, Memory float64
+	Lost          int64
 }
 
 // IsWorker tells whether this process was started to be a worker. Then it is to
@@ -71,6 +75,7 @@ func work(in io.Reader, out io.Writer) error {
 		return err
 	}
 	w.warmUp(ctx)
+	w.takeLeases(ctx)
 	if _, err := fmt.Fprintln(out); err != nil {
 		return err
 	}
@@ -82,7 +87,12 @@ func work(in io.Reader, out io.Writer) error {
 			cancel()
 		}
 	}()
-	found, err := json.Marshal(w.measure(ctx))
+	measured, err := w.profile(ctx)
+	if err != nil {
+		return err
+	}
+	w.releaseLeases(ctx, &measured)
+	found, err := json.Marshal(measured)
 	if err != nil {
 		return err
 	}
@@ -96,6 +106,7 @@ type worker struct {
 	task
 	peer    peers.Peer
 	arbiter *arbiter
+	leases  []lease // of Keep
 }
 
 // openWithin bounds what a peer may need to begin.
@@ -114,7 +125,7 @@ func newWorker(ctx context.Context, t task) (*worker, error) {
 	if err != nil {
 		return nil, errors.Join(err, a.close())
 	}
-	return &worker{t, p, a}, nil
+	return &worker{task: t, peer: p, arbiter: a}, nil
 }
 
 func (w *worker) close() error { return errors.Join(w.peer.Close(), w.arbiter.close()) }
@@ -129,8 +140,28 @@ func (w *worker) warmUp(ctx context.Context) {
 	})
 }
 
+// profile measures, under the profiler if that is asked of this process.
+func (w *worker) profile(ctx context.Context) (report, error) {
+	if w.Config.CPUProfile == "" || w.Proc > 0 {
+		return w.measure(ctx), nil
+	}
+	f, err := os.Create(w.Config.CPUProfile)
+	if err != nil {
+		return report{}, err
+	}
+	if err := pprof.StartCPUProfile(f); err != nil {
+		return report{}, errors.Join(err, f.Close())
+	}
+	r := w.measure(ctx)
+	pprof.StopCPUProfile()
+	return r, f.Close()
+}
+
 func (w *worker) measure(ctx context.Context) report {
 	c := w.Config
+	if c.Workload == Keep {
+		return w.keep(ctx)
+	}
 	shared := []string{w.name("hot", 0)}
 	return w.all(ctx, c.Duration, func(ctx context.Context, g int, r *report) {
 		if c.Workload == Hot {
@@ -169,6 +200,9 @@ func (r *report) add(part *report) {
 	r.Lock.Merge(&part.Lock)
 	r.Unlock.Merge(&part.Unlock)
 	r.Errors += part.Errors
+	r.Cores += part.Cores
+	r.Memory += part.Memory
+	r.Lost += part.Lost
 	r.Overlaps += part.Overlaps
 	if r.FirstError == "" {
 		r.FirstError = part.FirstError

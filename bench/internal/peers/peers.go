@@ -46,12 +46,17 @@ var built = map[string]func(context.Context, Settings) (Peer, error){
 	"redlock":          openRedlock,
 	"redsync":          func(_ context.Context, s Settings) (Peer, error) { return openRedsync(s, false) },
 	"redsync-failfast": func(_ context.Context, s Settings) (Peer, error) { return openRedsync(s, true) },
+	"redislock":        openRedislock,
+	"rueidislock":      openRueidislock,
 	"raw":              openRaw,
 	"naive":            func(context.Context, Settings) (Peer, error) { return naivePeer{}, nil },
 }
 
 // planned are the names of the contract that are still to come.
-var planned = []string{"redislock", "rueidislock", "etcd", "zookeeper"}
+var planned = []string{"etcd", "zookeeper"}
+
+// SingleNode reports whether the peer locks on one node only.
+func SingleNode(name string) bool { return name == "redislock" || name == "rueidislock" }
 
 // Check reports whether there is a peer of that name.
 func Check(name string) error {

@@ -1,0 +1,38 @@
+package peers
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/bsm/redislock"
+	"github.com/redis/go-redis/v9"
+)
+
+// redislockPeer is bsm/redislock over go-redis, on one node.
+type redislockPeer struct {
+	locks  *redislock.Client
+	client *redis.Client
+}
+
+// redislockRetry is the pause of its documentation's example. By default it does not wait at all.
+const redislockRetry = 100 * time.Millisecond
+
+func openRedislock(_ context.Context, s Settings) (Peer, error) {
+	o, err := redis.ParseURL(s.Nodes[0])
+	if err != nil {
+		return nil, fmt.Errorf("redislock: %w", err)
+	}
+	c := redis.NewClient(o)
+	return redislockPeer{redislock.New(c), c}, nil
+}
+
+func (p redislockPeer) Lock(ctx context.Context, names []string) (Held, error) {
+	l, err := p.locks.Obtain(ctx, names[0], TTL, &redislock.Options{RetryStrategy: redislock.LinearBackoff(redislockRetry)})
+	if err != nil {
+		return Held{}, err
+	}
+	return Held{Unlock: l.Release}, nil
+}
+
+func (p redislockPeer) Close() error { return p.client.Close() }
