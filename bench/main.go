@@ -90,7 +90,7 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	f.IntVar(&c.Leases, "leases", 0, "leases that each process holds for keep")
 	f.IntVar(&c.Freeze, "freeze", 0, "own servers that are stopped, with SIGSTOP, during the measurement")
 	f.DurationVar(&c.Latency, "latency", 0, "time added to each round trip to a node")
-	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for each run of the table 2s)")
+	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for most runs of the table 1s)")
 	f.StringVar(&c.CPUProfile, "cpuprofile", "", "write a profile of the first process, during the measurement, to `FILE`")
 	f.BoolVar(&a.json, "json", false, "print one line of JSON")
 	f.StringVar(&a.table, "table", "", "run the whole table and write it to `FILE`; of the other flags, -rounds and -d count")
@@ -107,7 +107,7 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	switch {
 	case c.Duration != 0:
 	case a.table != "":
-		c.Duration = 2 * time.Second
+		c.Duration = table.Run
 	case c.Workload == load.Keep:
 		c.Duration = peers.TTL
 	default:

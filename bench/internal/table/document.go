@@ -16,13 +16,17 @@ func document(m machine, rounds int, d time.Duration, list []section) string {
 	b.WriteString("# Benchmarks\n\n" +
 		"Written by `make bench`; do not edit. What is compared, and how, is at the end.\n\n")
 	fmt.Fprintf(&b, "| | |\n|---|---|\n| processor | %s, %d cores |\n| system | %s, %s |\n| servers | %d × %s, on the same machine |\n"+
-		"| commit | %s |\n| modules | %s |\n| runs | rounds: %d, each run %v; medians |\n| load average before and after | %s, %s |\n",
+		"| commit | %s |\n| modules | %s |\n| runs | rounds: %d, each run %v unless said otherwise; medians |\n| load average before and after | %s, %s |\n",
 		m.cpu, m.cores, m.system, runtime.Version(), nodes, m.server, m.commit, strings.Join(m.modules, ", "),
 		rounds, d, m.loadBefore, m.loadAfter)
 	b.WriteString("\nClients and servers share the processors: the figures compare locks with each other, and say little " +
 		"about a network of machines.\n")
+	writeTargets(&b, list)
 	for _, s := range list {
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n", s.title, s.text)
+		if s.about == heldLeases {
+			b.WriteString("\n| leases | share of a core | memory in MB | lost |\n|---:|---:|---:|---:|\n")
+		}
 		for _, r := range s.rows {
 			switch s.about {
 			case peersBeside:
@@ -31,6 +35,8 @@ func document(m machine, rounds int, d time.Duration, list []section) string {
 				r.writeFrozen(&b)
 			case growingCrowds:
 				r.writeCrowds(&b)
+			case heldLeases:
+				r.writeHeld(&b)
 			}
 		}
 	}
@@ -82,6 +88,15 @@ func (r row) writeCrowds(b *strings.Builder) {
 	}
 }
 
+// writeHeld adds the line of a row in which leases are held.
+func (r row) writeHeld(b *strings.Builder) {
+	results, lost := r.of(ours, 0), int64(0)
+	for _, result := range results {
+		lost += result.Lost
+	}
+	fmt.Fprintf(b, "| %s | %.2f | %.0f | %d |\n", r.name, median(values(results, cores)), median(values(results, memory)), lost)
+}
+
 // line is the part of a table's line that all tables have.
 func line(name string, results []load.Result) string {
 	field := func(of func(load.Result) float64) float64 { return median(values(results, of)) }
@@ -103,6 +118,8 @@ func line(name string, results []load.Result) string {
 func cycles(r load.Result) float64    { return r.CyclesPerS }
 func lockP99(r load.Result) float64   { return r.LockP99Us }
 func unlockP99(r load.Result) float64 { return r.UnlockP99Us }
+func cores(r load.Result) float64     { return r.Cores }
+func memory(r load.Result) float64    { return r.MemoryMB }
 
 // ours is the number of the run that is this project's, or -1.
 func (r row) ours() int {
@@ -135,9 +152,9 @@ func verdict(list []section) string {
 	}
 	text := "\n## Where we are slower\n\n"
 	if len(slower) == 0 {
-		return text + "Nowhere in these tables than redsync. `raw` is a bound, not a lock to use.\n"
+		return text + "Nowhere in these tables, by rate or lock p99 with all nodes alive. `raw` is a yardstick, not a lock to use.\n"
 	}
-	return text + "* " + strings.Join(slower, "\n* ") + "\n\n`raw` is a bound, not a lock to use.\n"
+	return text + "* " + strings.Join(slower, "\n* ") + "\n\n`raw` is a yardstick, not a lock to use.\n"
 }
 
 // ratio is the median of the ratios of a to b, round by round: both runs of a
@@ -158,7 +175,11 @@ func ratios(a, b []load.Result, of func(load.Result) float64) []float64 {
 
 // ratioText is the median ratio, and between which it lay.
 func ratioText(a, b []load.Result, of func(load.Result) float64) string {
-	list := ratios(a, b, of)
+	return spread(ratios(a, b, of))
+}
+
+// spread is the median of the rounds, with the least and the greatest.
+func spread(list []float64) string {
 	if len(list) == 0 {
 		return "–"
 	}
@@ -203,15 +224,18 @@ const method = `
 ## What is compared
 
 * **redlock** is this project with default options, its log off. TTL 10 s, node timeout 50 ms at least, leases renewed, tokens and
-  the check of each node's identity included.
+  the check of each node's identity included. It takes a free name with plain commands, and releases it with a script.
 * **redsync** is go-redsync over go-redis, **redsync-failfast** the same with ` + "`WithFailFast(true)`" + `. Set besides its
   defaults: the same TTL of 10 s; as many tries as fit into the run, where its default of 32 would give up on a contended
   name; ` + "`ContextTimeoutEnabled`" + `, without which go-redis ignores the node timeout that redsync asks for (500 ms);
   the same timeout for Unlock, for which redsync has none of its own; go-redis's own pool of ten connections for each
-  core, but one for every goroutine where nodes are 20 ms away: whichever is the faster for redsync. Its retry delay is its
-  default of 50 to 250 ms, which is what its times on one name for all consist of.
+  core, but one for every goroutine where nodes are 20 ms away. Its retry delay is its
+  default of 50 to 250 ms.
+* **redislock** is bsm/redislock over go-redis, with the same TTL. It tries again every 100 ms; by default it would not wait.
+* **rueidislock** is the lock of rueidis, with the same TTL, one key for a lock and ` + "`NoLoopTracking`" + `. A try may take
+  500 ms in place of 20. It does not tell whether an unlock succeeded.
 * **raw** is the bare algorithm: SET NX PX on all nodes at once, a quorum, compare and delete, pipelined over one
-  connection a node; no tokens, renewal, timeouts or checks. It bounds from above what can be reached on this machine.
+  connection a node; no tokens, renewal, timeouts or checks.
 
 A cycle is a lock taken and given back. A lock that is held for 1 ms is held by a thread that the kernel puts to sleep:
 time.Sleep rounds to whole milliseconds again whenever something happens in the process. Times are those of calls that succeeded, from a histogram over all goroutines and
@@ -227,4 +251,5 @@ coming in that it is not alone has met another holder, and no two holders can mi
 that is not larger counts as an error.
 
 One run by hand: ` + "`go run ./bench -peer redsync -workload hot -c 8 -procs 4 -hold 1ms -d 4s -json`" + `.
+Add ` + "`-cpuprofile FILE`" + ` for a profile of the first process.
 `

@@ -37,7 +37,7 @@ func thisMachine(ctx context.Context) (machine, error) {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, d := range info.Deps {
 			switch d.Path {
-			case "github.com/go-redsync/redsync/v4", "github.com/redis/go-redis/v9":
+			case "github.com/go-redsync/redsync/v4", "github.com/redis/go-redis/v9", "github.com/bsm/redislock", "github.com/redis/rueidis":
 				m.modules = append(m.modules, strings.TrimPrefix(d.Path, "github.com/")+" "+d.Version)
 			}
 		}

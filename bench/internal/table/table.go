@@ -3,6 +3,7 @@
 package table
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -26,6 +27,7 @@ const (
 	peersBeside   subject = iota // each peer beside this project
 	frozenNodes                  // each lock with itself, without frozen nodes
 	growingCrowds                // this project with itself, with fewer callers
+	heldLeases                   // this project with itself, with fewer leases
 )
 
 // row is one load, and the runs that are compared under it.
@@ -34,6 +36,7 @@ type row struct {
 	runs []load.Config
 	// results are those of runs, by run and round.
 	results [][]load.Result
+	targets []target
 }
 
 const (
@@ -41,74 +44,113 @@ const (
 	raw             = "raw"
 	redsync         = "redsync"
 	redsyncFailfast = "redsync-failfast"
+	redislock       = "redislock"
+	rueidislock     = "rueidislock"
 	nodes           = 5
 	rtt             = 20 * time.Millisecond
 )
 
+// Run is the length of most runs, with which five rounds take less than twelve minutes.
+const Run = time.Second
+
 // sections is what the table has, for runs of length d.
-func sections(d time.Duration) []section {
-	// Who is unlucky waits for longer than d where a lock keeps no line, and a wait that the
-	// end of a run cuts off does not count.
-	long := 4 * d
+func sections(d time.Duration) []section { return append(besidePeers(d), besideItself(d)...) }
+
+func solo(goroutines int) load.Config { return load.Config{Workload: load.Solo, C: goroutines} }
+
+func hot(procs, goroutines int) load.Config {
+	return load.Config{Workload: load.Hot, C: goroutines, Procs: procs, Hold: time.Millisecond}
+}
+
+// besidePeers are the sections that compare this project with other locks.
+func besidePeers(d time.Duration) []section {
+	// Where a lock keeps no line some callers wait for longer than d, and a wait that the end of
+	// a run cuts off does not count.
+	long := 8 * d
 	all := []string{ours, redsync, redsyncFailfast, raw}
-	locks := all[:3]
-	batch := load.Config{Peer: raw, Workload: load.Solo, C: 4, Batch: 64}
+	oneNode := func(name string, c load.Config) row {
+		c.N = 1
+		return on(d, name, c, ours, redislock, rueidislock)
+	}
 	return []section{
 		{
 			title: "Own names",
 			text: "Each goroutine locks and unlocks names of its own and holds them for no time: what a lock costs " +
 				"where nobody is in the way.",
 			rows: []row{
-				on(d, "1 goroutine", load.Config{Workload: load.Solo, C: 1}, all...),
-				on(d, "16 goroutines", load.Config{Workload: load.Solo, C: 16}, all...),
-				on(d, "128 goroutines", load.Config{Workload: load.Solo, C: 128}, all...),
-				on(d, "4 processes × 8 goroutines", load.Config{Workload: load.Solo, C: 8, Procs: 4}, locks...),
-				plain(d, "64 locks a call, 4 goroutines", batch),
+				on(d, "1 goroutine", solo(1), all...).with(rateOver(redsync, 1.5), rateOver(raw, 0.6)),
+				on(d, "16 goroutines", solo(16), all...).with(rateOver(redsync, 4), rateOver(raw, 0.6)),
+				on(d, "128 goroutines", solo(128), all...).with(rateOver(redsync, 6), rateOver(raw, 0.6)),
+				on(d, "4 processes × 8 goroutines", load.Config{Workload: load.Solo, C: 8, Procs: 4}, ours, redsync),
 			},
 		},
 		{
 			title: "One name for all",
 			text: "All goroutines want the same name and hold it for 1 ms. Fewest and most are the locks that the " +
-				"least and the most successful goroutine got in one run. Runs of several processes are four times as long " +
-				"as others: with redsync some wait for seconds.",
+				"least and the most successful goroutine got in one run. Runs of several processes last " + long.String() +
+				", so that long waits end within them.",
 			rows: []row{
-				on(d, "8 goroutines", load.Config{Workload: load.Hot, C: 8, Hold: time.Millisecond}, locks...),
-				on(long, "4 processes × 8 goroutines", load.Config{Workload: load.Hot, C: 8, Procs: 4, Hold: time.Millisecond}, locks...),
-				on(long, "4 processes × 32 goroutines", load.Config{Workload: load.Hot, C: 32, Procs: 4, Hold: time.Millisecond}, locks...),
+				on(d, "8 goroutines", hot(1, 8), ours, redsync),
+				on(long, "4 processes × 8 goroutines", hot(4, 8), ours, redsync).with(rateOver(redsync, 1), waitUnder(redsync, 15)),
+				on(long, "4 processes × 32 goroutines", hot(4, 32), ours, redsync).with(rateOver(redsync, 1.2), waitUnder(redsync, 9)),
 			},
 		},
 		{
-			title: "What a lock costs where many wait", about: growingCrowds,
-			text: "Goroutines of four processes want the same name and hold it for 1 ms. A node's own statistics tell how " +
-				"many requests it had. Those of a heartbeat a second for each that waits are among them, many in one request.",
-			rows: []row{crowds(long, 32, 256, 2048)},
+			title: "One node",
+			text: "The same loads on a single server, beside two locks that are made for one. A wait that the end of the " +
+				"run cuts off shows under max, but not in the p99.",
+			rows: []row{
+				oneNode("own names, 1 goroutine", solo(1)),
+				oneNode("own names, 128 goroutines", solo(128)),
+				oneNode("one name for all, 4 processes × 8 goroutines", hot(4, 8)),
+			},
 		},
 		{
 			title: "Nodes 20 ms away",
 			text:  "Own names, with 20 ms added to each round trip by a proxy, which also takes its share of the processors.",
 			rows: []row{
-				on(d, "1 goroutine", load.Config{Workload: load.Solo, C: 1, Latency: rtt}, all...),
-				on(d, "128 goroutines", load.Config{Workload: load.Solo, C: 128, Latency: rtt}, all...),
+				on(d, "1 goroutine", load.Config{Workload: load.Solo, C: 1, Latency: rtt}, ours, redsync),
+				on(d, "128 goroutines", load.Config{Workload: load.Solo, C: 128, Latency: rtt}, ours, redsync),
 			},
+		},
+	}
+}
+
+// besideItself are the sections that compare a lock with itself, under a lighter load.
+func besideItself(d time.Duration) []section {
+	crowded, kept := 4*d, 10*d
+	steady := []target{frozenWithin("lock p99", lockP99, 1.5), frozenWithin("unlock p99", unlockP99, 1.5)}
+	return []section{
+		{
+			title: "What a lock costs where many wait", about: growingCrowds,
+			text: "Goroutines of four processes want the same name and hold it for 1 ms, in runs of " + crowded.String() +
+				". Requests are the scripts and the SET commands in a node's own statistics. The plain commands behind a SET " +
+				"are not counted; a SET within a script is. So are the requests of callers that still wait when the run ends.",
+			rows: []row{crowds(crowded, 32, 1024)},
 		},
 		{
 			title: "Two of five nodes frozen", about: frozenNodes,
 			text: "Own names; two servers are stopped (SIGSTOP) at the moment the measurement begins. " +
-				"The ratios are to the same load with all five alive, run beside it: wanted is at most 1.5 for the p99 " +
-				"of lock and of unlock.",
+				"The ratios are to the same load with all five alive, run beside it.",
 			rows: []row{
-				frozen(d, "1 goroutine", load.Config{Workload: load.Solo, C: 1}, []int{2}, ours, redsyncFailfast, redsync),
-				frozen(d, "16 goroutines", load.Config{Workload: load.Solo, C: 16}, []int{2}, ours, redsyncFailfast, redsync),
+				frozen(d, "1 goroutine", solo(1), []int{2}, ours).with(steady...),
+				frozen(d, "16 goroutines", solo(16), []int{2}, ours, redsyncFailfast, redsync).with(steady...),
 			},
 		},
 		{
 			title: "One name for all, one or two of five nodes frozen", about: frozenNodes,
-			text: "All goroutines want the same name and hold it for 1 ms; they wait in line. Wanted is at least half of " +
-				"the rate with all five alive.",
+			text: "All goroutines want the same name and hold it for 1 ms; they wait in line.",
+			rows: []row{frozen(d, "4 processes × 8 goroutines", hot(4, 8), []int{1, 2}, ours)},
+		},
+		{
+			title: "Holding leases", about: heldLeases,
+			text: "One process takes the leases, and then only holds them for " + kept.String() + ". The share of a core is its " +
+				"processor time meanwhile, without that of the servers. Memory is the most that the whole process had resident " +
+				"until then. A lease counts as lost unless its release is confirmed afterwards; those of all rounds are added up.",
 			rows: []row{
-				frozen(d, "8 goroutines", load.Config{Workload: load.Hot, C: 8, Hold: time.Millisecond}, []int{1, 2}, ours),
-				frozen(d, "4 processes × 8 goroutines",
-					load.Config{Workload: load.Hot, C: 8, Procs: 4, Hold: time.Millisecond}, []int{1, 2}, ours),
+				on(kept, "10,000", load.Config{Workload: load.Keep, C: 1, Leases: 10_000}, ours),
+				on(kept, "100,000", load.Config{Workload: load.Keep, C: 1, Leases: 100_000}, ours).
+					with(within("share of a core", cores, 0.5), within("memory in MB", memory, 300)),
 			},
 		},
 	}
@@ -118,7 +160,7 @@ func sections(d time.Duration) []section {
 func plain(d time.Duration, name string, runs ...load.Config) row {
 	for i := range runs {
 		c := &runs[i]
-		c.N, c.Procs, c.Batch, c.Duration = nodes, max(1, c.Procs), max(1, c.Batch), d
+		c.N, c.Procs, c.Batch, c.Duration = cmp.Or(c.N, nodes), max(1, c.Procs), max(1, c.Batch), d
 	}
 	return row{name: name, runs: runs, results: make([][]load.Result, len(runs))}
 }
@@ -148,12 +190,14 @@ func frozen(d time.Duration, name string, c load.Config, many []int, peers ...st
 func crowds(d time.Duration, callers ...int) row {
 	var runs []load.Config
 	for _, n := range callers {
-		runs = append(runs, load.Config{Peer: ours, Workload: load.Hot, C: n / 4, Procs: 4, Hold: time.Millisecond})
+		c := hot(4, n/4)
+		c.Peer = ours
+		runs = append(runs, c)
 	}
 	return plain(d, "", runs...)
 }
 
-// Write runs the table, each run for d, and writes it to the file at path. The
+// Write runs the table, most runs for d, and writes it to the file at path. The
 // runs of one row follow each other in each round, so that what else the machine
 // does falls on all of them. Progress goes to progress.
 func Write(ctx context.Context, path string, rounds int, d time.Duration, progress io.Writer) error {

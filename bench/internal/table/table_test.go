@@ -10,23 +10,65 @@ import (
 )
 
 func TestEveryRunOfTheTableCanBeRun(t *testing.T) {
-	runs, longer := 0, time.Duration(0)
-	for _, s := range sections(time.Second) {
+	var round time.Duration
+	for _, s := range sections(Run) {
 		for _, r := range s.rows {
 			for _, c := range r.runs {
-				runs++
-				longer += c.Duration - time.Second
+				// Servers and warm-up take half a second, and 10,000 leases a second to take and release.
+				round += c.Duration + time.Second/2 + time.Duration(c.Leases)*time.Second/10_000
 				if err := c.Check(); err != nil {
 					t.Errorf("%s: %s: %s: %v", s.title, r.name, c.Peer, err)
 				}
 			}
 		}
 	}
-	// A run of 2 s takes about 3 s with its servers and its warm-up, and one on a
-	// name with many waiters a little more.
-	const rounds = 5
-	if took := rounds * (time.Duration(runs*3)*time.Second + 2*longer); took > 20*time.Minute {
-		t.Errorf("%d runs take %v in %d rounds, more than the quarter of an hour that is promised", runs, took, rounds)
+	if took := 5 * round; took > 12*time.Minute {
+		t.Errorf("five rounds take %v, more than the twelve minutes that are promised", took)
+	}
+}
+
+// filled is the whole table, with one round in which all runs are alike but for change.
+func filled(change func(load.Config, *load.Result)) string {
+	list := sections(Run)
+	for _, s := range list {
+		for _, r := range s.rows {
+			for i, c := range r.runs {
+				r.results[i] = []load.Result{{CyclesPerS: 100, LockP99Us: 100, UnlockP99Us: 100, Holding: &load.Holding{}}}
+				change(c, &r.results[i][0])
+			}
+		}
+	}
+	return document(machine{}, 1, Run, list)
+}
+
+func TestTargetsAreJudgedByTheRun(t *testing.T) {
+	text := filled(func(c load.Config, r *load.Result) {
+		r.Cores, r.MemoryMB = 0.5, 301
+		switch {
+		case c.Peer == redsync:
+			r.CyclesPerS, r.LockP99Us = 25, 1000
+		case c.Freeze > 0 && c.C == 1:
+			r.LockP99Us = 200
+		case c.Freeze > 0:
+			r.CyclesPerS, r.LockP99Us = 0, 0
+		case c.C == 32:
+			r.Errors = 1
+		}
+	})
+	for _, says := range []string{
+		"16 goroutines | our rate ÷ that of redsync | at least 4 | **4.00** (4.00–4.00) | met |",
+		"128 goroutines | our rate ÷ that of redsync | at least 6 | **4.00** (4.00–4.00) | **missed** |",
+		"at least 15 | **10.00** (10.00–10.00) | **missed** |",
+		"at least 9 | **10.00** (10.00–10.00) | **missed**: a run went wrong |",
+		"at most 1.5 | **2.00** (2.00–2.00) | **missed** |",
+		"at most 1.5 | **0.00** (0.00–0.00) | **missed**: a run went wrong |",
+		"at most 0.5 | **0.50** (0.50–0.50) | met |",
+		"at most 300 | **301.00** (301.00–301.00) | **missed** |",
+		"| 100,000 | 0.50 | 301 | 0 |",
+	} {
+		if !strings.Contains(text, says) {
+			t.Fatalf("does not say %q:\n%s", says, text)
+		}
 	}
 }
 
@@ -72,16 +114,8 @@ func TestTheFrozenCaseIsComparedWithItself(t *testing.T) {
 // TestTablesHaveAsManyFieldsInEachLine: a line with one more would lose it when
 // it is shown.
 func TestTablesHaveAsManyFieldsInEachLine(t *testing.T) {
-	list := sections(time.Second)
-	for _, s := range list {
-		for _, r := range s.rows {
-			for i := range r.results {
-				r.results[i] = []load.Result{{CyclesPerS: 1, LockP99Us: 1, UnlockP99Us: 1}}
-			}
-		}
-	}
 	fields := 0
-	for line := range strings.Lines(document(machine{}, 1, time.Second, list)) {
+	for line := range strings.Lines(filled(func(load.Config, *load.Result) {})) {
 		n := strings.Count(line, "|")
 		if n > 0 && fields > 0 && n != fields {
 			t.Errorf("%d fields in place of %d: %s", n, fields, line)
