@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -12,8 +13,8 @@ import (
 const (
 	// keepers is how many goroutines take and release the leases of Keep.
 	keepers = 128
-	// keepersWithin bounds each of the two.
-	keepersWithin = 2 * time.Minute
+	// keepersWithin bounds each of the two, so that a lock that cannot keep up does not stall a table.
+	keepersWithin = 20 * time.Second
 )
 
 // lease is a lease of Keep, and why it could not be taken or released.
@@ -44,7 +45,7 @@ func (w *worker) keep(ctx context.Context) report {
 // releaseLeases counts a lease as lost unless its release is confirmed.
 func (w *worker) releaseLeases(ctx context.Context, r *report) {
 	w.eachLease(ctx, func(ctx context.Context, _ int, l *lease) {
-		if l.err == nil {
+		if l.err = cmp.Or(l.err, ctx.Err()); l.err == nil {
 			l.err = l.held.Unlock(ctx)
 		}
 	})
