@@ -99,6 +99,9 @@ func work(in io.Reader, out io.Writer) error {
 	if _, err := fmt.Fprintf(out, "%s\n", found); err != nil {
 		return err
 	}
+	if measured.Lost > 0 {
+		return nil // an overloaded peer may fail to close, which would discard the report
+	}
 	return w.close()
 }
 
