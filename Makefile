@@ -11,6 +11,9 @@ PACKAGES = $(addsuffix /...,$(MODULES))
 # What takes longest begins first, or one processor would wait for it at the end.
 LONGEST = $(addprefix $(firstword $(MODULES)),/testkit/integration /cmd/redlock /quorum /testkit/difftest /interop)
 
+# This test fills all processors, and starts a thousand commands. It runs after the others.
+ALONE = TestCrowdBesideLoad
+
 # The commit that was released first. Its users' programs, scripts and data go on working.
 RELEASED = cmd/redlock/testdata/released/commit
 
@@ -35,7 +38,8 @@ test: deps servers ## vet and run all tests with the race detector; installs red
 	$(VET) $(PACKAGES)
 	@git cat-file -e "$$(cat $(RELEASED))" 2>/dev/null || \
 		echo "LEFT OUT: TestF77Upgrade. This clone, or archive, does not have commit $$(cat $(RELEASED))"
-	$(GO) test -race -vet=off -timeout 12m $(LONGEST) $(PACKAGES)
+	$(GO) test -race -vet=off -timeout 12m -skip '$(ALONE)' $(LONGEST) $(PACKAGES)
+	$(GO) test -vet=off -timeout 5m -run '$(ALONE)' ./cmd/redlock
 
 check: deps ## formatting, staticcheck, tidy go.mod files, other systems; installs as test does
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then \
@@ -60,7 +64,7 @@ explore: ## every state of small worlds of waiters (internal/explore)
 mutants: ## planted mistakes, each of which a test, the simulator or the explorer must catch
 	$(GO) test ./quorum ./internal/sim ./internal/explore -count=1 -timeout 15m -v -run '^TestMutants$$'
 
-bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md: a quarter of an hour
+bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md: some twelve minutes
 	$(GO) run ./bench -table docs/benchmarks.md
 
 rename: ## set the module path everywhere: make rename MODULE=github.com/you/redlock

@@ -1,0 +1,73 @@
+//go:build linux
+
+package main
+
+import (
+	"os"
+	"os/exec"
+	"runtime"
+	"testing"
+
+	"example.com/redlock/testkit/await"
+)
+
+// Fifty hosts start the same job at the same instant, on a machine that has too much to do. One
+// runs it, and all others are told that it is held: late answers are no outage.
+//
+// `make test` runs this test by itself, because its load would starve the others.
+func TestCrowdBesideLoad(t *testing.T) {
+	for range 2 * runtime.NumCPU() {
+		startCommand(t, exec.Command("sh", "-c", "while :; do :; done"))
+	}
+	for round := 0; round < 20 && !t.Failed(); round++ {
+		t.Run("", func(t *testing.T) { runCrowd(t, 50) })
+	}
+}
+
+func runCrowd(t *testing.T, size int) {
+	begin, letBegin := gate(t)
+	end, letEnd := gate(t)
+	name, unconfigured := lockName(t), t.TempDir()
+	crowd := make([]*process, size)
+	for i := range crowd {
+		cmd := exec.Command("sh", "-c", `read _ <&3; exec "$@"`, "sh", binary, "run", "-n", name, "sh", "-c", "echo ran; exec cat")
+		cmd.Env, cmd.Dir, cmd.Stdin, cmd.ExtraFiles = command(t, nil).Env, unconfigured, end, []*os.File{begin}
+		crowd[i] = startCommand(t, cmd)
+	}
+	letBegin()
+	await.True(t, patience, "all but one have left", func() bool {
+		left := 0
+		for _, p := range crowd {
+			if p.ended() {
+				left++
+			}
+		}
+		return left >= size-1
+	})
+	letEnd()
+	ran := 0
+	for _, p := range crowd {
+		switch code, out := p.wait(), p.rest(); {
+		case code == 0 && out == "ran\n":
+			ran++
+		case code != 75 || out != "":
+			t.Errorf("exit code %d, output %q: %s", code, out, p.stderr)
+		}
+	}
+	if ran != 1 {
+		t.Errorf("%d commands ran, want 1", ran)
+	}
+}
+
+// gate returns a file whose readers all wait until open is called.
+func gate(t *testing.T) (r *os.File, open func()) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		r.Close()
+		w.Close()
+	})
+	return r, func() { w.Close() }
+}
