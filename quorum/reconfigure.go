@@ -397,9 +397,12 @@ func (c *change) configure(ctx context.Context, sites []*site) error {
 			}
 		}
 	}
-	need := core.QuarantineTime(time.Duration(longest)*time.Millisecond, c.backend.cfg.DriftRate, true)
+	need := core.QuarantineTime(time.Duration(longest)*time.Millisecond, c.backend.cfg.DriftRate, true).Milliseconds()
+	for _, s := range c.sites {
+		need = max(need, s.hello.Need) // leases from before an earlier change may still be held
+	}
 	each(ctx, sites, func(ctx context.Context, s *site) {
-		s.configure(ctx, c, protocol.Configure{Need: need.Milliseconds(), Floor: c.floor, ByClock: c.byClock})
+		s.configure(ctx, c, protocol.Configure{Need: need, Floor: c.floor, ByClock: c.byClock})
 	})
 	return faults(sites)
 }

@@ -37,3 +37,29 @@ func TestBlankNodesSitOutAChangeOfConfiguration(t *testing.T) {
 		})
 	}
 }
+
+// A second change waits for the leases from before the first, also if it is interrupted
+// behind its fences.
+func TestTwoChangesInARow(t *testing.T) {
+	for _, interrupted := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c, short := newCluster(t), Config{MaxTTL: 2 * time.Second}
+			before := c.open("abc", Config{MaxTTL: 30 * time.Second})
+			before.Init(t.Context(), backend.InitOptions{})
+			until := c.hold(before, "x", 30*time.Second).Deadline()
+			c.reconfigure(c.open("abc", short), "")
+			if interrupted {
+				f := &failing{left: 6}
+				if _, err := c.over(f.wrap(c.nodes("efg")), short).Reconfigure(t.Context(), f.wrap(c.nodes("abc"))); err == nil {
+					t.Fatal("not interrupted")
+				}
+			}
+			after := c.open("efg", short)
+			c.reconfigure(after, "abc")
+			c.take(after, "x")
+			if left := time.Until(until); left > 0 {
+				t.Errorf("interrupted %v: two holders for %v", interrupted, left)
+			}
+		})
+	}
+}

@@ -40,11 +40,11 @@ func (n *Node) configure(c protocol.Configure) protocol.ConfigureReply {
 	if next.Life == "" || v.text != c.Shown || v.foreign() || !newer(c.Conf, v.Conf) {
 		return r
 	}
-	n.begin(view{}, c.Nonce, r.Whole || !c.Fence)
+	n.begin(v, c.Nonce, r.Whole || !c.Fence)
 	if c.Fence {
 		n.Quarantine.Was = r.Was
 	} else {
-		n.Quarantine.Need = strconv.FormatInt(c.Need, 10)
+		n.Quarantine.Need, n.Quarantine.Was = strconv.FormatInt(c.Need, 10), ""
 		next.Floor, n.ByClock = max(next.Floor, c.Floor), mark(c.ByClock)
 	}
 	n.show(next, n.logState())

@@ -16,7 +16,8 @@ type Configure struct {
 	Shown string
 	// Nonce names the quarantine: a fresh random text of hexadecimal digits.
 	Nonce string
-	// Fence fences the node. What follows does not apply then.
+	// Fence fences the node. The fields below do not apply then, and the node keeps the Need
+	// of a quarantine under way.
 	Fence bool
 	// Need is how many milliseconds the quarantine has to last at least.
 	Need int64
