@@ -21,7 +21,7 @@ func examProbes(k protocol.Keyspace) [][]string {
 // Examine asks the server about itself. An error is a *protocol.CallError; a command
 // that is not permitted is none.
 func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply, error) {
-	r := protocol.ExamReply{Several: errors.Is(n.survey(ctx), errSeveral)}
+	r := protocol.ExamReply{Several: !e.SettingsOnly && errors.Is(n.survey(ctx), errSeveral)}
 	info, err := n.conn.Do(ctx, "INFO")
 	switch denial, denied := denialOf("INFO", err); {
 	case denied:
@@ -32,7 +32,18 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 		text, _ := info.(string)
 		r.Info = infoFields(text)
 	}
-	probes := examProbes(e.Keys)
+	if !e.SettingsOnly {
+		n.probe(ctx, e.Keys, &r)
+	}
+	if reply, err := n.conn.Do(ctx, "CONFIG", "GET", "appendfsync", "no-appendfsync-on-rewrite", "save"); err == nil {
+		r.Config = pairs(reply)
+	}
+	return r, callErrorOf(ctx)
+}
+
+// probe adds to r which commands are refused, and which keys have the wrong type.
+func (n *Node) probe(ctx context.Context, k protocol.Keyspace, r *protocol.ExamReply) {
+	probes := examProbes(k)
 	_, errs := n.doAll(ctx, probes...)
 	for i, probe := range probes {
 		command := probe[0]
@@ -45,11 +56,11 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 			r.NoWrites = errs[i].Error()
 		}
 	}
-	if denial, denied := denialOf("SUBSCRIBE", n.tryListening(ctx, e.Keys)); denied {
+	if denial, denied := denialOf("SUBSCRIBE", n.tryListening(ctx, k)); denied {
 		r.Denied = append(r.Denied, denial)
 	}
 	own := [][]string{
-		{"GET", e.Keys.Guard()}, {"HMGET", e.Keys.Quarantine(), ""}, {"ZCARD", e.Keys.Counters()}, {"HMGET", e.Keys.FormerCounters(), ""},
+		{"GET", k.Guard()}, {"HMGET", k.Quarantine(), ""}, {"ZCARD", k.Counters()}, {"HMGET", k.FormerCounters(), ""},
 	}
 	_, errs = n.doAll(ctx, own...)
 	for i, err := range errs {
@@ -57,10 +68,6 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 			r.WrongType = append(r.WrongType, own[i][1])
 		}
 	}
-	if reply, err := n.conn.Do(ctx, "CONFIG", "GET", "appendfsync", "no-appendfsync-on-rewrite", "save"); err == nil {
-		r.Config = pairs(reply)
-	}
-	return r, callErrorOf(ctx)
 }
 
 // callErrorOf is the error of an exam that ran out of time.

@@ -133,3 +133,11 @@ func TestPairs(t *testing.T) {
 		t.Errorf("%v", got)
 	}
 }
+
+func TestExamineSettingsOnly(t *testing.T) {
+	c := &answeringConn{replies: map[string]any{"INFO": "aof_enabled:1", "CONFIG": []any{"appendfsync", "always"}}}
+	r, err := New(c, "n").Examine(t.Context(), protocol.Exam{SettingsOnly: true})
+	if err != nil || len(c.sent) != 2 || r.Info["aof_enabled"] != "1" || r.Config["appendfsync"] != "always" {
+		t.Errorf("%d commands: %+v, %v", len(c.sent), r, err)
+	}
+}

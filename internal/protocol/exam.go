@@ -4,6 +4,8 @@ package protocol
 // It changes nothing and needs no guard.
 type Exam struct {
 	Keys Keyspace
+	// SettingsOnly asks for no more than Info and Config.
+	SettingsOnly bool
 }
 
 // ExamReply is what a node says of itself.
