@@ -18,7 +18,7 @@ import (
 // quarantine. One that has ceased to write loses the mark while it still votes: what
 // it does after the restart says nothing of what it did before.
 func (p *peer) hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
-	reply, err := p.node.Hello(ctx, h)
+	reply, err := askWithin(ctx, greetLimit, p.node.Hello, h)
 	if err != nil || !reply.Durable || reply.Unlogged {
 		return reply, err
 	}
@@ -41,7 +41,7 @@ func (p *peer) hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	default:
 		return reply, nil
 	}
-	return p.node.Hello(ctx, h)
+	return askWithin(ctx, greetLimit, p.node.Hello, h)
 }
 
 // isForgetful tells whether why says that the node was seen to forget.
@@ -57,7 +57,7 @@ func (p *peer) tellNotDurable(ctx context.Context, why error) {
 
 // notDurable asks the node whether it forgets.
 func (p *peer) notDurable(ctx context.Context) error {
-	exam, err := p.node.Examine(ctx, protocol.Exam{Keys: p.backend.keys})
+	exam, err := askWithin(ctx, greetLimit, p.node.Examine, protocol.Exam{SettingsOnly: true})
 	if err != nil {
 		return err
 	}
@@ -85,8 +85,6 @@ func forgets(exam protocol.ExamReply) error {
 
 // vouch marks the node as durable, or takes that back, for an operator.
 func (p *peer) vouch(ctx context.Context, s backend.NodeState, durable bool) backend.NodeState {
-	ctx, cancel := context.WithTimeout(ctx, greetLimit)
-	defer cancel()
 	intent := protocol.Unvouch
 	if durable {
 		intent = protocol.Vouch

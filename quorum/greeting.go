@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// greetLimit bounds one greeting: dialling, a TLS handshake, one script.
+	// greetLimit bounds one request about the guard: dialling, a TLS handshake, a read and a change.
 	greetLimit = 2 * time.Second
 	// greetPause and maxGreetPause space greetings of a node that is down.
 	greetPause    = 10 * time.Millisecond
@@ -44,6 +44,14 @@ type greeting struct {
 	// met is closed when the first greeting has ended.
 	met    chan struct{}
 	isDown bool // reported as down, and not as up since
+}
+
+// askWithin gives one request a deadline of its own. Under a shared one, a node that is far
+// away would never get to the last of several steps.
+func askWithin[Q, R any](ctx context.Context, limit time.Duration, ask func(context.Context, Q) (R, error), request Q) (R, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return ask(ctx, request)
 }
 
 // pauseAfter is how long to wait after so many failures to reach a node.
@@ -98,10 +106,8 @@ func (p *peer) accuse(guard string, as protocol.Intent) {
 // greet introduces us to the node and takes in its answer.
 func (p *peer) greet(h protocol.Hello) {
 	b := p.backend
-	ctx, cancel := context.WithTimeout(b.ctx, greetLimit)
-	defer cancel()
 	sent := b.clock.Now()
-	reply, err := p.hello(ctx, h)
+	reply, err := p.hello(b.ctx, h)
 	if err == nil {
 		err = p.hear(sent, reply)
 	}

@@ -7,6 +7,7 @@ import (
 	mathrand "math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/redlock/backend"
@@ -17,7 +18,8 @@ import (
 const (
 	// watchQuarantineEvery is the longest pause between two claims of the time that has passed.
 	watchQuarantineEvery = time.Second
-	// reportLimit bounds the wait for what other nodes say of their tokens.
+	// reportLimit bounds the wait for each answer of another node about its tokens. A silent
+	// node must leave time for the lift that an operator waits for.
 	reportLimit = greetLimit / 2
 )
 
@@ -33,6 +35,8 @@ type quarantine struct {
 	stuck  bool // it cannot be lifted, which was said
 	// contested is why the node, which is blank, is not lifted into our configuration.
 	contested error
+	// clock is the node's time in its latest answer.
+	clock atomic.Int64
 }
 
 // quarantinedError is why a node does not vote, and for how long.
@@ -167,6 +171,7 @@ func (p *peer) newQuarantine(r protocol.HelloReply) *quarantine {
 		guard: r.Guard, blank: shown.Conf == protocol.NoConf, kept: r.Kept,
 		need: time.Duration(r.Need) * time.Millisecond, fenced: r.Was != "",
 	}
+	q.clock.Store(r.Time)
 	q.Quarantine = core.NewQuarantine(p.backend.quarantineTime(q))
 	q.Saw(p.backend.clock.Awake(), time.Duration(r.Credit)*time.Millisecond)
 	return q
@@ -241,11 +246,9 @@ func (p *peer) watch(ctx context.Context) {
 	defer p.backend.watching.Done()
 	p.backend.unlock()
 
-	ctx, cancel := context.WithTimeout(ctx, greetLimit)
-	defer cancel()
 	reply, err := p.claim(ctx, q)
 	changed := err != nil || !reply.Known // it may have died: then it is no quarantine that it is waited for
-	if lasted, over := q.over(p); !changed && over {
+	if lasted, over := q.over(p); !changed && over && reply.Credit >= lasted.Milliseconds() {
 		changed = p.endQuarantine(ctx, q, lasted.Milliseconds(), p.mayLift)
 	}
 	if changed && !p.backend.isClosed() { // Close would wait
@@ -258,8 +261,9 @@ func (p *peer) claim(ctx context.Context, q *quarantine) (protocol.WatchReply, e
 	p.backend.lock()
 	credit := q.Credit(p.backend.clock.Awake())
 	p.backend.unlock()
-	reply, err := p.node.Watch(ctx, protocol.Watch{Keys: p.backend.keys, Guard: q.guard, Credit: credit.Milliseconds()})
+	reply, err := askWithin(ctx, greetLimit, p.node.Watch, protocol.Watch{Keys: p.backend.keys, Guard: q.guard, Credit: credit.Milliseconds()})
 	if err == nil {
+		q.clock.Store(reply.Time)
 		p.backend.lock()
 		q.Saw(p.backend.clock.Awake(), time.Duration(reply.Credit)*time.Millisecond)
 		p.backend.unlock()
@@ -282,19 +286,15 @@ func (q *quarantine) over(p *peer) (lasted time.Duration, over bool) {
 func (p *peer) endQuarantine(
 	ctx context.Context, q *quarantine, lasted int64, may func(sure bool, others []core.TokenReport) bool,
 ) bool {
-	clock, err := p.claim(ctx, q) // for the time that the node has now
-	if err != nil {
-		return false
-	}
 	reports := p.backend.tokenReports(ctx, p)
 	if q.blank && !p.mayAdopt(q, reports) {
 		return false // an operator's word does not tell either whose it is
 	}
-	floor, sure, byClock := core.Floor(len(p.backend.peers), p.backend.cfg.Quorum, reports, clock.Time)
+	floor, sure, byClock := core.Floor(len(p.backend.peers), p.backend.cfg.Quorum, reports, q.clock.Load())
 	if !may(sure || q.kept, reports) {
 		return false
 	}
-	reply, err := p.node.Watch(ctx, protocol.Watch{
+	reply, err := askWithin(ctx, greetLimit, p.node.Watch, protocol.Watch{
 		Keys: p.backend.keys, Guard: q.guard, Lift: true, Need: lasted,
 		Conf: p.backend.current().String(), Floor: floor, ByClock: byClock,
 	})
@@ -344,9 +344,6 @@ func (b *Backend) votingBut(p *peer) int {
 
 // tokenReports asks all nodes but p for the largest number they have given out.
 func (b *Backend) tokenReports(ctx context.Context, p *peer) []core.TokenReport {
-	// One that is silent must leave time for what follows.
-	ctx, cancel := context.WithTimeout(ctx, reportLimit)
-	defer cancel()
 	reports := make([]core.TokenReport, len(b.peers))
 	var wg sync.WaitGroup
 	for i, other := range b.peers {
@@ -361,7 +358,7 @@ func (b *Backend) tokenReports(ctx context.Context, p *peer) []core.TokenReport 
 // tokenReport asks the node for the largest number it has given out, as the
 // guard that it shows now allows.
 func (p *peer) tokenReport(ctx context.Context) core.TokenReport {
-	hello, err := p.node.Hello(ctx, protocol.Hello{Keys: p.backend.keys, Conf: p.backend.conf, Intent: protocol.Look})
+	hello, err := askWithin(ctx, reportLimit, p.node.Hello, protocol.Hello{Keys: p.backend.keys, Conf: p.backend.conf, Intent: protocol.Look})
 	if err == nil {
 		err = p.judge(hello)
 	}
@@ -371,7 +368,7 @@ func (p *peer) tokenReport(ctx context.Context) core.TokenReport {
 	case err != nil:
 		return core.TokenReport{}
 	}
-	reply, err := p.node.Tokens(ctx, protocol.Tokens{Keys: p.backend.keys, Guard: hello.Guard})
+	reply, err := askWithin(ctx, reportLimit, p.node.Tokens, protocol.Tokens{Keys: p.backend.keys, Guard: hello.Guard})
 	if err != nil {
 		return core.TokenReport{}
 	}

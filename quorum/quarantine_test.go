@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -136,4 +137,25 @@ func TestANodeThatIsNotAskedIsNoOutage(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A request takes three round trips over a user's Conn, here of 250 ms each.
+func TestQuarantineEndsFarAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, cfg := newCluster(t), Config{Quorum: 3}
+		c.open("abc", cfg).Init(t.Context(), backend.InitOptions{})
+		c.at["a"].Wipe()
+		for _, m := range c.at {
+			m.Delay(750 * time.Millisecond)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		l, err := c.open("abc", cfg).Acquire(ctx, backend.Request{Name: "x", TTL: 30 * time.Second})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if l.TokenByClock() {
+			t.Error("the other nodes had no time to tell their tokens")
+		}
+	})
 }

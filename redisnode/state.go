@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
+	"slices"
 	"strconv"
 
 	"example.com/redlock/internal/guard"
@@ -30,7 +30,7 @@ const readTries = 3
 
 var errUnsettled = errors.New("redisnode: the server does not show a steady master_replid")
 
-// Read takes one round trip on our own connection.
+// Read takes one round trip on our own connection, and three over a user's Conn.
 func (s *guardStore) Read() (guard.Node, error) {
 	info, reply, err := s.fetch()
 	for try := 1; err == errUnsettled && try < readTries; try++ {
@@ -48,32 +48,27 @@ func (s *guardStore) Read() (guard.Node, error) {
 }
 
 // fetch returns the fields of INFO and the reply of state.lua. The server may restart or be
-// promoted between any two commands. So INFO replication comes first and last: if both name the
+// promoted between any two commands. So INFO comes first and last: if both name the
 // same life, all between them belongs to it. The script is sent whole, because a client that
 // lives for one lock must not wait for SCRIPT LOAD.
 func (s *guardStore) fetch() (info map[string]string, reply any, err error) {
-	const script, last = 1, 6
-	replication, args := []string{"INFO", "replication"}, s.encodeRead()
-	replies, errs := s.node.doAll(s.ctx, replication, args,
-		[]string{"INFO", "server"}, []string{"INFO", "memory"}, []string{"INFO", "persistence"}, []string{"INFO", "stats"},
-		replication)
+	const first, script, last = 0, 1, 2
+	args := s.encodeRead()
+	replies, errs := s.node.doAll(s.ctx, slices.Clone(infoReplication), args, []string{"INFO"})
 	if errs[script] != nil && isRefusal(errs[script]) { // EVALSHA may be allowed
 		replies[script], errs[script] = s.node.run(s.ctx, stateScript, args)
-		replies[last], errs[last] = s.node.conn.Do(s.ctx, replication...)
+		replies[last], errs[last] = s.node.conn.Do(s.ctx, "INFO")
 	}
-	info = make(map[string]string)
-	for _, section := range replies[:last] {
-		text, _ := section.(string)
-		maps.Copy(info, infoFields(text))
-	}
+	text, _ := replies[last].(string)
+	info = infoFields(text)
 	for _, err := range errs {
 		if err != nil {
 			return info, nil, err
 		}
 	}
-	text, _ := replies[last].(string)
-	after := infoFields(text)
-	if life := info["master_replid"]; life == "" || life != after["master_replid"] || info["role"] != after["role"] {
+	text, _ = replies[first].(string)
+	before := infoFields(text)
+	if life := info["master_replid"]; life == "" || life != before["master_replid"] || info["role"] != before["role"] {
 		return info, nil, errUnsettled
 	}
 	return info, replies[script], nil

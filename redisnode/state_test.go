@@ -9,14 +9,14 @@ import (
 	"example.com/redlock/internal/protocol"
 )
 
-// livesConn answers each INFO replication with the next of its lives.
+// livesConn answers each INFO with the next of its lives.
 type livesConn struct {
 	answeringConn
 	lives string // one letter each
 }
 
 func (c *livesConn) Do(ctx context.Context, args ...string) (any, error) {
-	if !slices.Equal(args, []string{"INFO", "replication"}) {
+	if args[0] != "INFO" {
 		return c.answeringConn.Do(ctx, args...)
 	}
 	life := c.lives[:1]
@@ -54,5 +54,13 @@ func TestMalformedState(t *testing.T) {
 		if r, err := askTokens(t, "aa", state); !errors.Is(err, errMalformed) {
 			t.Errorf("%v: %+v, %v", state, r, err)
 		}
+	}
+}
+
+// Each command is a round trip over a user's Conn.
+func TestCommandsOfARead(t *testing.T) {
+	c := &answeringConn{replies: map[string]any{"EVAL": stateOfA(), "INFO": masterInfo}}
+	if _, err := New(c, "n").Tokens(t.Context(), protocol.Tokens{}); err != nil || len(c.sent) != 3 {
+		t.Errorf("%d commands, %v", len(c.sent), err)
 	}
 }
