@@ -25,6 +25,9 @@ type layout struct {
 	of                protocol.Keyspace
 	guard, counters   string
 	lease, line, kept affixes
+	// declared names a lock among the keys of a script. It is in the namespace even with plain
+	// keys, because a server refuses the whole run for one declared key that the user may not use.
+	declared affixes
 }
 
 // affixes surround the name of a lock in a key.
@@ -39,7 +42,8 @@ func (l *layout) use(k protocol.Keyspace) {
 		at := strings.LastIndexByte(sample, '?')
 		return affixes{sample[:at], sample[at+1:]}
 	}
-	*l = layout{k, k.Guard(), k.Counters(), around(k.Lease), around(k.Line), around(k.Kept)}
+	spaced := protocol.Keyspace{Namespace: k.Namespace}
+	*l = layout{k, k.Guard(), k.Counters(), around(k.Lease), around(k.Line), around(k.Kept), around(spaced.Lease)}
 }
 
 func (e *encoder) raw(text string) { e.out = append(e.out, text...) }
@@ -121,7 +125,7 @@ func (e *encoder) run(w way, c *protocol.Call, ops []protocol.Op, trailed bool) 
 	e.number(int64(1 + len(ops)))
 	e.word(e.keys.guard)
 	for i := range ops {
-		e.key(e.keys.lease, ops[i].Name)
+		e.key(e.keys.declared, ops[i].Name)
 	}
 	letters := e.scratch
 	for i := range ops {

@@ -1,6 +1,6 @@
 -- Carries out operations on names, in order. internal/protocol says what each one does.
 --
--- KEYS   1 the guard, 1+i the lease of operation i. All other keys are made from these.
+-- KEYS   1 the guard, 1+i <namespace>:{<name>} of operation i. All other keys are made from these.
 -- ARGV   1 a letter for each operation, and t behind them for a trailer, 2 the guard that the
 --        caller expects, 3 MaxTTL in ms, 4 not empty for plain keys, then for each operation:
 --          x    extend               TTL, id
@@ -26,9 +26,12 @@
 local KEYS, ARGV, call, try, find, sub = KEYS, ARGV, redis.call, redis.pcall, string.find, string.sub
 local letters, reply = ARGV[1], {}
 
--- The other keys of a name are before .. lease .. behind .. a word.
+-- Below, KEYS has the leases. The other keys of a name are before .. lease .. behind .. a word.
 local before, behind = '', ':'
-if ARGV[4] ~= '' then before, behind = sub(KEYS[1], 1, -5) .. '{', '}:' end
+if ARGV[4] ~= '' then
+  before, behind = sub(KEYS[1], 1, -5) .. '{', '}:'
+  for i = 2, #KEYS do KEYS[i] = sub(KEYS[i], #before + 1, -2) end
+end
 
 local _, extensions = find(letters, '^x*')
 local _, short = find(letters, '^x*d*')

@@ -23,3 +23,18 @@ func TestDeniedWithinAScript(t *testing.T) {
 		}
 	}
 }
+
+// With plain keys a caller may ask for a name that the user has no right to.
+func TestForbiddenNameFailsAlone(t *testing.T) {
+	f := setUp(t)
+	f.keys.Plain = true
+	forbidden := protocol.Op{Kind: protocol.Release, Name: "forbidden", ID: idB}
+	f.do("ACL", "SETUSER", "narrow", "on", ">pw", "~redlock:*", "~"+acquire(idA, 0).Name, "+@all")
+	f.node = f.open("redis://narrow:pw@" + f.server.Addr())
+	f.want(protocol.Granted, acquire(idA, 10_000))
+	a := f.answers(forbidden, op(protocol.Release, idA))
+	if a[0].Code != protocol.Failed || !a[0].Denied || a[1].Code != protocol.Done {
+		t.Errorf("%+v", a)
+	}
+	f.want(protocol.Failed, forbidden)
+}
