@@ -20,6 +20,9 @@ func (n *Node) Listen(ctx context.Context, keys protocol.Keyspace, client string
 			got(wake)
 		}
 	})
+	if err == nil { // a user's Conn need not say why
+		err = errors.New("redisnode: the subscription has ended")
+	}
 	if isRefusal(err) { // the next hello tries the rights again
 		n.permitted.Store(false)
 	}

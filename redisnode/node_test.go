@@ -244,3 +244,12 @@ func TestClosedNodeDoesNotConnect(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// curtConn ends a subscription without a reason.
+type curtConn struct{ Conn }
+
+func (curtConn) Listen(context.Context, string, func(), func(string)) error { return nil }
+
+func TestListenEndsWithoutAReason(t *testing.T) {
+	wantCallError(t, New(curtConn{}, "n").Listen(t.Context(), keyspace, "c", nil, nil), true, false)
+}
