@@ -49,6 +49,9 @@ func (n *Node) mayBeLease(keys protocol.Keyspace, key string, now int64) bool {
 // may be long: see leases.lua.
 func beginsAsLease(text string) bool {
 	text = strings.TrimPrefix(text, brokenPrefix)
+	if text == protocol.SharedHolder || text == protocol.FormerShared {
+		return true
+	}
 	return len(text) > 33 && strings.Trim(text[:32], "0123456789abcdef") == "" && text[32] == ':' &&
 		'0' <= text[33] && text[33] <= '9'
 }

@@ -14,8 +14,9 @@ for i = 1, #KEYS do
     -- Another type than a moment ago, when SCAN looked, is none of ours.
     if not find(head.err, 'WRONGTYPE', 1, true) then return head end
   else
-    local id = match(head, '^~broken ([0-9a-f]+):%d') or match(head, '^([0-9a-f]+):%d')
-    if id and #id == 32 then found[#found + 1] = KEYS[i] end
+    head = match(head, '^~broken (.*)') or head
+    local id = match(head, '^([0-9a-f]+):%d')
+    if id and #id == 32 or head == '~readers' or head == '~shared' then found[#found + 1] = KEYS[i] end
   end
 end
 return found

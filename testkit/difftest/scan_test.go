@@ -236,3 +236,17 @@ func TestScanDenied(t *testing.T) {
 		t.Errorf("%q, %v", names, err)
 	}
 }
+
+func TestScanFindsSharedPlainKeys(t *testing.T) {
+	bothServers(t, func(t *testing.T, s *scanner) {
+		want := []string{"~broken ~readers", "~broken ~shared", "~readers", "~shared"}
+		for _, value := range want {
+			s.set(value, value)
+			s.set(value+"!", value+"!")
+		}
+		plain := protocol.Keyspace{Namespace: "redlock", Plain: true}
+		if got := s.compare(protocol.Scan{Keys: plain, Pattern: "*", Count: 100}); !slices.Equal(got, want) {
+			t.Errorf("found %q", got)
+		}
+	})
+}
