@@ -22,7 +22,7 @@ func (a *app) breakCommand() *cobra.Command {
 		Use:   "break [flags] NAME",
 		Short: "Take a lock away from its holder",
 		Long: `Takes the lock NAME away from its holder: it cannot be renewed any more. The holder
-learns of it in time and stops. The lock is free when its time is over.
+learns of it in time and stops. The lock is free then, or when its time is over.
 
 With --now the lock is free at once, but the holder may still be at work for a while.
 Use it only if you know that the holder is dead.`,
