@@ -140,11 +140,18 @@ func (s *site) isNew() bool { return s.peer != nil }
 // look sees what every node is. All new ones have to be fit.
 func (c *change) look(ctx context.Context) error {
 	each(ctx, c.sites, func(ctx context.Context, s *site) { s.look(ctx, c.backend) })
-	seen := make(map[string]bool)
-	c.sites = choose(c.sites, func(s *site) bool { // an old one may have two addresses
-		again := s.err == nil && seen[s.hello.RunID]
-		seen[s.hello.RunID] = true
-		return s.isNew() || !again
+	seen := make(map[string]*site)
+	c.sites = choose(c.sites, func(s *site) bool {
+		switch first := seen[s.hello.RunID]; {
+		case s.err != nil:
+		case first == nil:
+			seen[s.hello.RunID] = s
+		case s.isNew():
+			s.err = sameServer(first.node.Name())
+		default:
+			return false // an old one may have two addresses
+		}
+		return true
 	})
 	return faults(choose(c.sites, (*site).isNew))
 }

@@ -307,3 +307,25 @@ func (c *cluster) settle(b *Backend) {
 		time.Sleep(10 * time.Second)
 	}
 }
+
+// secondAddress is a node under another name.
+type secondAddress struct{ Node }
+
+func (secondAddress) Name() string { return "second" }
+
+func TestReconfigureRefusesAServerListedTwice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		before := c.open("abc", Config{})
+		before.Init(t.Context(), backend.InitOptions{})
+		_, err := c.over(append(c.nodes("abc"), secondAddress{c.at["a"].Client()}), Config{}).Reconfigure(t.Context(), nil)
+		if u, ok := errors.AsType[*backend.UnfitError](err); !ok || u.Reason != backend.UnfitSameServer {
+			t.Errorf("got %v", err)
+		}
+		for _, s := range before.Nodes(t.Context()) {
+			if s.Standing != "ok" {
+				t.Errorf("%s is %s", s.Node, s.Standing)
+			}
+		}
+	})
+}
