@@ -9,7 +9,8 @@ import (
 )
 
 // Conn is one connection to a server. It may be made and made again as
-// needed.
+// needed. It must lead to one server only. Unlike Open, New does not check for several
+// servers behind a Conn, and each of them would vote for itself.
 type Conn interface {
 	// Do sends one command and returns the reply: nil, int64, string, or []any
 	// of these. A server's error reply is an error whose text contains the

@@ -12,7 +12,7 @@ const (
 	// maxReply bounds what one reply may take in memory. The largest are pages of
 	// names and INFO, some hundred kilobytes.
 	maxReply = 64 << 20
-	// maxDepth bounds arrays within arrays. The scripts answer with three levels.
+	// maxDepth bounds arrays within arrays. The deepest reply, that of SCAN, has two levels.
 	maxDepth = 8
 	// elementCost is what an element of an array takes, however short it is.
 	elementCost = 16

@@ -55,8 +55,8 @@ func (n *Node) watch(w protocol.Watch) protocol.WatchReply {
 	return r
 }
 
-// lift ends a quarantine. The floor always rises, so that a client that missed the whole
-// quarantine finds another guard than the one that it knew.
+// lift ends a quarantine. The floor rises above the stored one, so that a client that missed
+// the whole quarantine finds another guard. After a flush an earlier guard may come back.
 func (n *Node) lift(v view, w protocol.Watch) {
 	next := protocol.Guard{Life: v.Life, Floor: max(v.Floor+1, n.Counter), Conf: v.Conf}
 	if !n.whole(v) {

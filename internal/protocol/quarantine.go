@@ -11,7 +11,7 @@ type Watch struct {
 	Credit int64
 	// Lift ends the quarantine if the credit has reached Need. From then on the
 	// node shows its configuration, or Conf if it has none, and gives out no
-	// number up to Floor, which may rest on a clock. Its floor always rises, at least to
+	// number up to Floor, which may rest on a clock. Its floor rises, at least to
 	// its own highest number.
 	Lift    bool
 	Need    int64
