@@ -166,14 +166,11 @@ func (usersConn) Listen(context.Context, string, func(), func(string)) error {
 func (usersConn) Close() error { return nil }
 
 // extent is how many operations are compared at least.
-func (s subject) extent() int {
-	switch {
-	case !soak.On():
-		return 20_000
-	case s.embedded:
-		return 200_000
+func extent() int {
+	if soak.On() {
+		return 180_000 // four servers take about three minutes of one core
 	}
-	return 500_000
+	return 20_000
 }
 
 // run drives a server and the model with the same operations, until enough were compared and
@@ -202,7 +199,7 @@ func run(t *testing.T, s subject) {
 	w.model.Restart(w.runID(), true)
 	w.replicate()
 	w.hello()
-	for w.compared < s.extent() || w.compared < 200_000 && len(w.missing()) > 0 {
+	for w.compared < extent() || w.compared < 200_000 && len(w.missing()) > 0 {
 		w.advance(pick(w.rnd, 0, 1, 1, 3, 10, w.rnd.IntN(20), w.rnd.IntN(20), w.rnd.IntN(2)*w.rnd.IntN(480)))
 		if w.rnd.IntN(150) == 0 || w.crowded && w.rnd.IntN(75) == 0 {
 			w.crowd()
