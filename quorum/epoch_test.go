@@ -41,7 +41,7 @@ func stale(t *testing.T, c *cluster) (after *Backend) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	last.Set(change.keys.Guard(), old.Guard(h.Life), 0)
+	last.Set(change.keys.Guard(), protocol.Guard{Life: h.Life, Conf: old.String()}.String(), 0)
 	c.at["c"], c.at[left[0]] = last, c.at["c"]
 	return c.open("abc", to)
 }

@@ -120,8 +120,8 @@ func parseCount(text string) (int, error) {
 }
 
 func parseToken(text string) (uint64, error) {
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil || n >= protocol.MaxExact {
+	n, ok := protocol.ParseNumber(text)
+	if !ok {
 		return 0, malformed(text)
 	}
 	return n, nil

@@ -91,7 +91,7 @@ func TestEachLiftRaisesTheFloor(t *testing.T) {
 }
 
 func TestCountersAreReadBehindTheFence(t *testing.T) {
-	fence := protocol.Configure{Keys: keys, Conf: conf, Shown: conf.Guard("r1"), Nonce: "88", Fence: true}
+	fence := protocol.Configure{Keys: keys, Conf: conf, Shown: guardOf(conf, "r1"), Nonce: "88", Fence: true}
 	n := declared()
 	if r, _ := guard.Configure(race(n, func() { n.SetScore(keys.Counters(), "1", 70) }), fence); r.Highest != 70 || !r.Whole {
 		t.Errorf("a last grant: %+v", r)
@@ -105,14 +105,14 @@ func TestCountersAreReadBehindTheFence(t *testing.T) {
 func TestSpoiledCountersTellNothing(t *testing.T) {
 	n := declared()
 	n.Set(keys.Counters(), nodemodel.Value{Text: "x"})
-	if r := n.Tokens(protocol.Tokens{Keys: keys, Guard: conf.Guard("r1")}, now); r.Voting {
+	if r := n.Tokens(protocol.Tokens{Keys: keys, Guard: guardOf(conf, "r1")}, now); r.Voting {
 		t.Errorf("%+v", r)
 	}
 }
 
 func TestDurabilityChangesTheGuard(t *testing.T) {
 	n := declared()
-	seen := map[string]bool{conf.Guard("r1"): true}
+	seen := map[string]bool{guardOf(conf, "r1"): true}
 	for i, step := range []struct {
 		intent                 protocol.Intent
 		log, durable, unlogged bool
@@ -224,4 +224,9 @@ func TestBlankQuarantineOfProtocol1(t *testing.T) {
 			t.Errorf("intent %d: %+v", intent, r)
 		}
 	}
+}
+
+// guardOf returns what a node shows that was declared under c.
+func guardOf(c protocol.Conf, life string) string {
+	return protocol.Guard{Life: life, Conf: c.String()}.String()
 }

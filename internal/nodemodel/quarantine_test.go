@@ -33,18 +33,18 @@ func TestHello(t *testing.T) {
 		{"blank, declared", "", protocol.Declare, "", protocol.StandingNew, ourGuard},
 		{"known", ourGuard, protocol.Greet, "", protocol.StandingOK, "="},
 		{"known, declared again", ourGuard, protocol.Declare, "", protocol.StandingOK, "="},
-		{"the epoch is the node's to say", next.Guard("r1"), protocol.Greet, "", protocol.StandingOK, "="},
-		{"another protocol", older.Guard("r1"), protocol.Greet, "", protocol.StandingMismatch, "="},
+		{"the epoch is the node's to say", guardOf(next, "r1"), protocol.Greet, "", protocol.StandingOK, "="},
+		{"another protocol", guardOf(older, "r1"), protocol.Greet, "", protocol.StandingMismatch, "="},
 		{"protocol 1", "r1|" + older.String(), protocol.Greet, "", protocol.StandingMismatch, "="},
 		{"protocol 1, restarted", "r0|" + older.String(), protocol.Greet, "", protocol.StandingMismatch, "="},
 		{"protocol 1, declared", "r1|" + older.String(), protocol.Declare, "", protocol.StandingMismatch, "="},
 		{"junk, taken over", "a|b", protocol.TakeOver, "", protocol.StandingMismatch, "="},
-		{"another configuration", other.Guard("r1"), protocol.Greet, "", protocol.StandingMismatch, "="},
-		{"another configuration, declared", other.Guard("r1"), protocol.Declare, "", protocol.StandingMismatch, "="},
-		{"another process", conf.Guard("r0"), protocol.Greet, "", protocol.StandingQuarantined, inQuarantine},
-		{"another process, a look", conf.Guard("r0"), protocol.Look, "", protocol.StandingQuarantined, "="},
-		{"another process is not declared", conf.Guard("r0"), protocol.Declare, "", protocol.StandingQuarantined, inQuarantine},
-		{"another process and configuration", other.Guard("r0"), protocol.Greet, "", protocol.StandingMismatch,
+		{"another configuration", guardOf(other, "r1"), protocol.Greet, "", protocol.StandingMismatch, "="},
+		{"another configuration, declared", guardOf(other, "r1"), protocol.Declare, "", protocol.StandingMismatch, "="},
+		{"another process", guardOf(conf, "r0"), protocol.Greet, "", protocol.StandingQuarantined, inQuarantine},
+		{"another process, a look", guardOf(conf, "r0"), protocol.Look, "", protocol.StandingQuarantined, "="},
+		{"another process is not declared", guardOf(conf, "r0"), protocol.Declare, "", protocol.StandingQuarantined, inQuarantine},
+		{"another process and configuration", guardOf(other, "r0"), protocol.Greet, "", protocol.StandingMismatch,
 			protocol.Guard{Life: "r1", Nonce: nonce, Conf: other.String()}.String()},
 		{"the quarantine of another process", protocol.Guard{Life: "r0", Nonce: "77", Conf: conf.String()}.String(), protocol.Greet, "",
 			protocol.StandingQuarantined, inQuarantine},
@@ -57,7 +57,7 @@ func TestHello(t *testing.T) {
 		{"in quarantine with another configuration", protocol.Guard{Life: "r1", Nonce: "77", Conf: other.String()}.String(), protocol.Greet, "",
 			protocol.StandingMismatch, "="},
 		{"suspected", ourGuard, protocol.Suspect, ourGuard, protocol.StandingQuarantined, inQuarantine},
-		{"suspected too late", ourGuard, protocol.Suspect, conf.Guard("r0"), protocol.StandingOK, "="},
+		{"suspected too late", ourGuard, protocol.Suspect, guardOf(conf, "r0"), protocol.StandingOK, "="},
 		{"junk", "junk", protocol.Greet, "", protocol.StandingMismatch, "="},
 		{"junk, declared", "junk", protocol.Declare, "", protocol.StandingMismatch, "="},
 	} {
@@ -173,7 +173,7 @@ func TestQuarantineKeepsUpLeases(t *testing.T) {
 			protocol.Op{Kind: protocol.Join, ID: idB, Expires: nowMS + 300, Token: 9, Name: "y"},
 			protocol.Op{Kind: protocol.Replace, ID: idA, NewID: idC, Expires: nowMS + 300}, protocol.Op{Kind: protocol.Inspect}, protocol.Op{Kind: protocol.Release, ID: idA},
 		)
-		c.Guard = conf.Guard("r2")
+		c.Guard = guardOf(conf, "r2")
 		want := []protocol.Code{protocol.Done, protocol.NoGuard, protocol.NoGuard, protocol.NoGuard, protocol.Held, protocol.Done}
 		if blank { // it may have had another configuration
 			want[0] = protocol.NoGuard
@@ -231,4 +231,9 @@ func TestCreditAndLift(t *testing.T) {
 	if r := n.Tokens(protocol.Tokens{Keys: keys, Guard: ourGuard}, now); r.Voting || r.Highest != 100 {
 		t.Errorf("%+v", r)
 	}
+}
+
+// guardOf returns what a node shows that was declared under c.
+func guardOf(c protocol.Conf, life string) string {
+	return protocol.Guard{Life: life, Conf: c.String()}.String()
 }

@@ -71,9 +71,6 @@ func (c Conf) Diff(other Conf) []string {
 	return diff
 }
 
-// Guard returns what a node shows that was declared under c.
-func (c Conf) Guard(life string) string { return Guard{Life: life, Conf: c.String()}.String() }
-
 // Accepts reports whether a client with configuration c may use a node that
 // shows stored. The epoch is the node's to say.
 func (c Conf) Accepts(stored string) bool {

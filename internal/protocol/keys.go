@@ -63,10 +63,6 @@ func (k Keyspace) base(name string) string { return k.Namespace + ":{" + name + 
 // Line is the key of the sorted set of a name's places, by ticket.
 func (k Keyspace) Line(name string) string { return k.base(name) + ":queue" }
 
-// Writers is the key of the sorted set that repeats the writers of Line, so that a script finds
-// the first of them at once.
-func (k Keyspace) Writers(name string) string { return k.base(name) + ":writers" }
-
 // Kept is the key that keeps a name although nobody holds it.
 func (k Keyspace) Kept(name string) string { return k.base(name) + ":kept" }
 

@@ -81,7 +81,7 @@ func TestReleaseWakesTheFirst(t *testing.T) {
 			t.Errorf("got  %+v\nwant %+v", got, want)
 		}
 	}
-	if f.do("EXISTS", f.keys.Lease("x"), f.keys.Line("x"), f.keys.Writers("x")) != "0" || f.do("PTTL", f.keys.Clients()) == "-1" {
+	if f.do("EXISTS", f.keys.Lease("x"), f.keys.Line("x"), writersKey(f.keys, "x")) != "0" || f.do("PTTL", f.keys.Clients()) == "-1" {
 		t.Error("a key is left")
 	}
 }
@@ -118,7 +118,7 @@ func TestReleaseBesideAKeyOfAnotherType(t *testing.T) {
 	f := setUp(t)
 	listen(f, f.node)
 	k, own := f.keys, waitFor("x", waiterA, 1)
-	for _, key := range []string{k.Line("x"), k.Writers("x"), k.Readers("x"), k.Kept("x"), k.Counters(), k.Clients(), k.Guard()} {
+	for _, key := range []string{k.Line("x"), writersKey(k, "x"), k.Readers("x"), k.Kept("x"), k.Counters(), k.Clients(), k.Guard()} {
 		f.answers(acquire(idB, maxTTL), own, waitFor("x", waiterB, 2))
 		f.do("DEL", key)
 		f.do("LPUSH", key, "a list")

@@ -502,3 +502,8 @@ func TestDatabase(t *testing.T) {
 	f.hello()
 	f.want(protocol.Granted, acquire(idB, 1000))
 }
+
+// writersKey is where the scripts repeat the writers of a line.
+func writersKey(k protocol.Keyspace, name string) string {
+	return k.Namespace + ":{" + name + "}:writers"
+}

@@ -76,13 +76,13 @@ func (w *world) modelState() map[string]stored {
 func (w *world) compareState() {
 	got, want := w.serverState(), w.modelState()
 	for _, name := range names {
-		line, index := got[w.keys.Line(name)], got[w.keys.Writers(name)]
+		line, index := got[w.keys.Line(name)], got[writersKey(w.keys, name)]
 		for member, ticket := range line.fields {
 			if isWriter(member) && (index.fields[member] != ticket || index.left != line.left) {
 				w.fail("line %#v, its writers %#v", line, index)
 			}
 		}
-		delete(got, w.keys.Writers(name))
+		delete(got, writersKey(w.keys, name))
 	}
 	for _, state := range []map[string]stored{got, want} {
 		for key := range state {
