@@ -230,3 +230,13 @@ func TestBlankQuarantineOfProtocol1(t *testing.T) {
 func guardOf(c protocol.Conf, life string) string {
 	return protocol.Guard{Life: life, Conf: c.String()}.String()
 }
+
+func TestTheLargestFloorStaysReadable(t *testing.T) {
+	n := nodemodel.New("r1")
+	shown := protocol.Guard{Life: "r1", Nonce: "77", Floor: protocol.MaxExact - 1, Conf: conf.String()}.String()
+	n.Set(keys.Guard(), nodemodel.Value{Text: shown})
+	n.Watch(protocol.Watch{Keys: keys, Guard: shown, Lift: true}, now)
+	if r := n.Hello(protocol.Hello{Keys: keys, Conf: conf}, now); r.Standing != protocol.StandingOK {
+		t.Errorf("%s with the guard %s", r.Standing, r.Guard)
+	}
+}

@@ -139,6 +139,7 @@ func (v view) foreign() bool { return !v.known && v.text != "" }
 
 // show stores a guard that names the present life, and notes the process beside it.
 func (n *Node) show(g protocol.Guard, log logState) {
+	g.Floor = min(g.Floor, protocol.MaxExact-1) // nobody could read a larger one
 	n.Guard, n.Note, n.Former = g.String(), n.Process.note(log).String(), Former{}
 }
 
