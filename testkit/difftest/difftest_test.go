@@ -176,7 +176,10 @@ func extent() int {
 // run drives a server and the model with the same operations, until enough were compared and
 // every case has occurred.
 func run(t *testing.T, s subject) {
-	seed := uint64(time.Now().UnixNano())
+	seed := uint64(1)
+	if soak.On() {
+		seed = uint64(time.Now().UnixNano())
+	}
 	if s := os.Getenv("REDLOCK_SEED"); s != "" {
 		var err error
 		if seed, err = strconv.ParseUint(s, 10, 64); err != nil {
