@@ -113,8 +113,6 @@ func areAll(nodes []string) string {
 
 // introduceAll says hello to all nodes, with the intent for each.
 func (b *Backend) introduceAll(ctx context.Context, intent func(i int) protocol.Intent) []backend.NodeState {
-	ctx, cancel := context.WithTimeout(ctx, greetLimit)
-	defer cancel()
 	states := make([]backend.NodeState, len(b.peers))
 	replies := make([]protocol.HelloReply, len(b.peers))
 	var wg sync.WaitGroup
@@ -200,8 +198,6 @@ func describeError(s *backend.NodeState, err error) {
 // forceVote ends the quarantine of the node before its time, because an operator
 // says that nothing it has forgotten matters.
 func (p *peer) forceVote(ctx context.Context) backend.NodeState {
-	ctx, cancel := context.WithTimeout(ctx, greetLimit)
-	defer cancel()
 	s, reply := p.introduceAs(ctx, protocol.Greet)
 	if reply.Standing != protocol.StandingQuarantined {
 		return s
