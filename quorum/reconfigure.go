@@ -215,7 +215,7 @@ func (s *site) inForce(conf protocol.Conf) bool {
 }
 
 // errNothing tells that there is nothing to change.
-var errNothing = errors.New("to declare blank nodes, use init without --reconfigure")
+var errNothing = errors.New("nothing to change; only to declare servers that are all new, use init without --reconfigure")
 
 func nothingToChange(why string) error {
 	return fmt.Errorf("%w: %s: %w", backend.ErrBadOption, why, errNothing)

@@ -38,6 +38,11 @@ func TestF77Upgrade(t *testing.T) {
 			t.Errorf("%v before the takeover: %+v", args, r)
 		}
 	}
+	redisDo(t, urls[0], "ACL", "SETUSER", "default", "-hgetall")
+	if r := runEnv(t, env, "doctor"); !strings.Contains(r.stdout, "HGETALL") {
+		t.Errorf("the missing right is not named: %+v", r)
+	}
+	redisDo(t, urls[0], "ACL", "SETUSER", "default", "+hgetall")
 
 	handles := map[string]string{
 		"alone":  old("acquire", "--ttl", "30", "alone").line(),

@@ -27,7 +27,8 @@ local failed = failure(pcall(function()
   local ok, top = pcall(call, 'ZRANGE', KEYS[7], ARGV[1], '0', 'BYSCORE', 'REV', 'LIMIT', '0', '1', 'WITHSCORES')
   add(ok and digits((top[2] or 0) + 0))
 
-  local all = call('EXISTS', KEYS[8]) == 1 and call('HGETALL', KEYS[8]) or {}
+  local all = call('EXISTS', KEYS[8]) == 1 and redis.pcall('HGETALL', KEYS[8]) or {}
+  if all.err then error(all.err .. ' (HGETALL, for the counters of an earlier version)', 0) end
   local highest, clock = 0, ''
   for i = 1, #all, 2 do
     local n = string.find(all[i + 1], '^%d+$') and tonumber(all[i + 1]) or 0
