@@ -2,8 +2,10 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -217,4 +219,44 @@ func TestAWaiterThatHearsNoWakes(t *testing.T) {
 		r.Wait = time.Minute + lineLife
 		s.take(s.open(func(_ int, c *memnode.Client) Node { return refusesListeners{c} }), r)
 	})
+}
+
+// A line expires while its process lives on by another name. The first finds that out for all.
+func TestALineThatIsGoneComesBackWhole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		b := s.open(nil)
+		s.take(s.open(nil), backend.Request{Name: "x", TTL: 10 * time.Second})
+		for range 8 {
+			go func() { _, _ = b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second}) }()
+		}
+		time.Sleep(2500 * time.Millisecond)
+		for _, n := range s.ms {
+			n.Delete(b.keys.Line("x"))
+		}
+		time.Sleep(time.Second)
+		if status, err := b.Inspect(t.Context(), "x"); status.Waiting != 8 {
+			t.Errorf("%d wait, want 8: %v", status.Waiting, err)
+		}
+	})
+}
+
+// The name is free by then, or other readers still hold it.
+func TestAReaderPassesADeadWriter(t *testing.T) {
+	for _, held := range []time.Duration{time.Second / 2, 10 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 3)
+			b, dead := s.open(nil), s.open(nil)
+			read := backend.Request{Name: "x", Mode: backend.Shared, TTL: held, NoRenew: true, NoWait: true}
+			s.take(b, read)
+			go func() { _, _ = dead.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second}) }()
+			synctest.Wait()
+			if _, err := b.Acquire(t.Context(), read); !errors.Is(err, backend.ErrHeld) || !strings.Contains(err.Error(), " refused") {
+				t.Errorf("behind a living writer: %v", err)
+			}
+			kill(dead)
+			time.Sleep(time.Second)
+			s.take(b, read)
+		})
+	}
 }

@@ -14,10 +14,11 @@ const (
 	flagLine = 1 << iota
 	flagKept
 	flagLapsed
+	flagAdded
 )
 
 func setFlags(a *protocol.Answer, flags int64) {
-	a.Line, a.Kept, a.Lapsed = flags&flagLine != 0, flags&flagKept != 0, flags&flagLapsed != 0
+	a.Line, a.Kept, a.Lapsed, a.Added = flags&flagLine != 0, flags&flagKept != 0, flags&flagLapsed != 0, flags&flagAdded != 0
 }
 
 func failedAnswer(why string) protocol.Answer {
@@ -44,7 +45,7 @@ func decodeAnswer(a *protocol.Answer, kind protocol.Kind, text []byte) error {
 	}
 	a.Code = protocol.Code(code[0])
 	if len(text) > 1 || a.Code == protocol.Granted {
-		setFlags(a, f.number(0, flagLine|flagKept|flagLapsed))
+		setFlags(a, f.number(0, flagLine|flagKept|flagLapsed|flagAdded))
 		a.Counter = uint64(f.number(0, protocol.MaxExact-2))
 		a.Ahead = int(f.number(0, math.MaxInt32))
 	}

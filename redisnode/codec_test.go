@@ -68,7 +68,7 @@ func TestDecodeAnswers(t *testing.T) {
 			t.Errorf("%q is read as %+v, %v", text, got, err)
 		}
 	}
-	for _, text := range []string{"", "Y", "G", "GG", "G 0 1", "G 0 -1 0", "G 8 1 0", "G 0 9007199254740991 0", "G 0 1 0 x", "H", "H 0 0 0 -2 1 0 id", "H 0 0 0 5 1 0 "} {
+	for _, text := range []string{"", "Y", "G", "GG", "G 0 1", "G 0 -1 0", "G 16 1 0", "G 0 9007199254740991 0", "G 0 1 0 x", "H", "H 0 0 0 -2 1 0 id", "H 0 0 0 5 1 0 "} {
 		if err := decodeAnswer(new(protocol.Answer), protocol.Replace, []byte(text)); !errors.Is(err, errMalformed) {
 			t.Errorf("%q: %v", text, err)
 		}

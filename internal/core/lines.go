@@ -72,11 +72,26 @@ func (c *Client) Listens(now Instant, node int, hears bool) {
 // stir has all waiters but one enter again at a node that may have lost their places.
 func (c *Client) stir(l *Link, but *Attempt) {
 	for _, name := range slices.Sorted(maps.Keys(c.lines.byName)) {
-		for _, a := range c.lines.byName[name] {
-			if a != but {
-				c.post(a, Event{Kind: Stirred, Node: l.node})
-			}
+		c.stirLine(l, name, but)
+	}
+}
+
+func (c *Client) stirLine(l *Link, name string, but *Attempt) {
+	for _, a := range c.lines.byName[name] {
+		if a != but {
+			c.post(a, Event{Kind: Stirred, Node: l.node})
 		}
+	}
+}
+
+// recall has other waiters enter again if the answer to an Enter shows that their places may be
+// gone. Another name may keep the process alive while the line of this one expires.
+func (c *Client) recall(l *Link, a *Attempt, ans *protocol.Answer) {
+	switch at := &a.lanes[l.node]; {
+	case ans.Lapsed:
+		c.stir(l, a)
+	case ans.Added && a.leads && (at.lined || at.unreached):
+		c.stirLine(l, a.req.Name, a)
 	}
 }
 

@@ -16,6 +16,8 @@ type retry struct {
 	blocked bool
 	// late tells that the last round had its quorum too late.
 	late bool
+	// cleared tells that a round was repeated because of a line in which nobody waited.
+	cleared bool
 }
 
 // Tries is how many rounds were lost outside the line.
@@ -44,6 +46,13 @@ func (a *Attempt) judge(now Instant) {
 		return
 	}
 	v := a.Verdict()
+	// A quorum that granted, and whose undo woke nobody, had only the places of dead processes.
+	// Those are gone now, so the round does not count.
+	if !a.cleared && v.Answered && a.count(func(l *lane) bool { return l.Said == Yes }) >= a.cfg.Quorum && !a.futile() && !a.mayStand(now) {
+		a.cleared = true
+		a.getReady()
+		return
+	}
 	took := min(now.Sub(a.begun), a.cfg.ConnectWait/4) // a suspension of the machine is no outage
 	a.remember(now.Add(-took), &v)
 	a.tell(RoundLost)
@@ -82,9 +91,7 @@ func (a *Attempt) enough(now Instant, v *Verdict) bool {
 	case a.req.Former != "":
 		return a.count(func(l *lane) bool { return l.Said == No || l.Fault.Out() }) > a.cfg.spare()
 	case a.req.MaxAttempts > 0 && a.tries >= a.req.MaxAttempts:
-		// A quorum that granted, and whose undo woke nobody, had only the places of the dead.
-		cleared := v.Answered && a.count(func(l *lane) bool { return l.Said == Yes }) >= a.cfg.Quorum
-		return !cleared || a.tries > a.req.MaxAttempts
+		return true
 	}
 	patience := min(a.cfg.ConnectWait, max(a.req.MinValidity, minSplit))
 	return a.req.NoWait && (v.Held || v.Answered && a.split != 0 && now.Sub(a.split) >= patience)

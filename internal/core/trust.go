@@ -226,10 +226,8 @@ func (c *Client) answer(now Instant, f *Flight, i int, r *protocol.Reply) {
 		return
 	}
 	c.chase(now, f.link, t, op)
+	c.recall(f.link, t.attempt, ans)
 	c.step(now, t.attempt, &ev)
-	if ans.Lapsed {
-		c.stir(f.link, t.attempt)
-	}
 }
 
 // reject deals with a task whose answer does not count. If the node has changed, the task waits

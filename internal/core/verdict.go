@@ -75,7 +75,9 @@ func (a *Attempt) Ballot(node int) Ballot {
 }
 
 // unexplained reports whether the node has refused a frame, and its undo has yet to say for whom.
-func (l *lane) unexplained() bool { return l.part == owing && l.key == refused && l.Holder == nil }
+func (l *lane) unexplained() bool {
+	return l.part == owing && l.key == refused && l.Said == No && l.Holder == nil
+}
 
 // inquire notes whether a node has more to say of a lost round. The undo tells who has the
 // name. A node that got no frame is asked. So is one in quarantine, if the caller does not wait

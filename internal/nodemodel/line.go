@@ -34,11 +34,12 @@ func (r *run) enter() protocol.Answer {
 	case !r.renew(place.Client, lived) || !r.node.fitsZset(line, r.now):
 		return protocol.Answer{Code: protocol.WrongType}
 	}
+	_, stood := r.standing(r.op.Place)
 	r.node.SetScore(line, r.op.Place, r.op.Ticket)
 	r.node.SetEnd(line, r.ms()+protocol.LineLife)
 
 	_, first := r.next(0)
-	if first.Mode == protocol.Shared {
+	if first.Mode == protocol.Shared || place.Mode == protocol.Shared {
 		r.firstWriter() // a dead writer holds up the readers behind it
 	}
 	if r.vacant(protocol.Exclusive) || r.dropped {
@@ -56,7 +57,7 @@ func (r *run) enter() protocol.Answer {
 	case ahead > 0 && a.Code != protocol.Foreign && strings.HasPrefix(a.Holder, first.Waiter):
 		ahead--
 	}
-	a.Ahead, a.Lapsed = ahead, !lived
+	a.Ahead, a.Lapsed, a.Added = ahead, !lived, !stood
 	a.Counter, _ = r.counter()
 	return a
 }
@@ -106,14 +107,14 @@ func (r *run) next(rank int) (member string, p protocol.Place) {
 	return "", protocol.Place{}
 }
 
-// firstWriter returns the rank of the first living writer. It drops the dead writers before it.
+// firstWriter returns the rank of the first writer that listens. It drops the dead writers before it.
 func (r *run) firstWriter() (rank int, found bool) {
 	for line := r.line(); rank < len(r.node.ordered(line)); {
 		member := r.node.ordered(line)[rank]
 		switch p, lives := r.node.living(r.call.Keys, member, r.now); {
 		case p.Client == "" || p.Mode == protocol.Shared:
 			rank++
-		case lives:
+		case lives && r.listens(p.Client):
 			return rank, true
 		default:
 			r.dropped = r.node.deleteMember(line, member)
@@ -147,10 +148,17 @@ func (r *run) wake(except string) bool {
 	}
 }
 
-// publish wakes a place, and reports whether its client listens. If not, it is dead from then on.
+// listens reports whether a client does. If not, it is dead from then on.
+func (r *run) listens(client string) bool {
+	if !r.node.listening[client] {
+		r.node.deleteMember(r.call.Keys.Clients(), client)
+	}
+	return r.node.listening[client]
+}
+
+// publish wakes a place, and reports whether its client listens.
 func (r *run) publish(member string, p protocol.Place) bool {
-	if !r.node.listening[p.Client] {
-		r.node.deleteMember(r.call.Keys.Clients(), p.Client)
+	if !r.listens(p.Client) {
 		return false
 	}
 	counter, _ := r.counter()

@@ -72,6 +72,8 @@ type Answer struct {
 	// Lapsed (Enter) tells that the client did not count as living: its entry was missing, had
 	// ended or lay too far ahead. Its other places may be gone.
 	Lapsed bool
+	// Added (Enter) tells that the place was not in the line.
+	Added bool
 	// Denied (Failed) tells that the credentials do not allow the operation.
 	Denied bool
 	// Counter is the counter of the name's shard before the operation, 0 if there is none. It

@@ -29,7 +29,7 @@ const (
 	// reads the key again: a lease that is gone by then is Stale.
 	//
 	// Shared, it is a script, and is also granted beside other readers. It is refused, with
-	// Line, if a writer of a living client stands before Place in line, or anywhere in line if
+	// Line, if a writer whose client listens stands before Place in line, or anywhere in line if
 	// Place is not there. Then it wakes, if the name is free. Line is not set otherwise.
 	Acquire Kind = 1 + iota
 	// Extend raises the remaining time of the lease of ID to TTL: Done. It never creates and
@@ -55,8 +55,8 @@ const (
 	// Enter puts Place into the line with Ticket, and has the line and the place's client last
 	// for LineLife. It drops the places of dead clients that are in the way. It answers Turn if
 	// the place may take the name now, Waiting if the name is free for somebody else, and
-	// otherwise who has it. It sets Ahead, Lapsed and Counter. It wakes others than Place if the
-	// name is free, or if it dropped a place.
+	// otherwise who has it. It sets Ahead, Lapsed, Added and Counter. It wakes others than Place
+	// if the name is free, or if it dropped a place.
 	Enter
 )
 

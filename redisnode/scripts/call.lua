@@ -17,7 +17,7 @@
 -- REPLY  a string for each operation, then for a trailer TIME in microseconds and the guard:
 --          <code> [<flags> <counter> <ahead> [<ms left> <token> <readers> <holder> [<owner>]]]
 --          E <message>
---        The flags are 1 for Line, 2 for Kept and 4 for Lapsed.
+--        The flags are 1 for Line, 2 for Kept, 4 for Lapsed and 8 for Added.
 --
 -- This file is the short way for exclusive leases that are extended, or released with nobody
 -- waiting. It ends before any function is made, because a server makes them anew in each run.

@@ -33,9 +33,30 @@ local function living(set, rank)
   end
 end
 
+-- Publishes, and tells whether the client listens. If not, it is dead from then on.
+local function publish(client, message)
+  if call('PUBLISH', space .. 'wake:' .. client, message) > 0 then return true end
+  call('ZREM', clients, client)
+  ends[client] = -1
+  return false
+end
+
+-- Returns the first writer that listens. No wake finds that out while readers hold the name, so
+-- it is sent an empty message, once in a run.
+local probed
+local function firstWriter()
+  while true do
+    local place, client = living('writers', '0')
+    if not place or client == probed or publish(client, '') then
+      probed = client
+      return place
+    end
+  end
+end
+
 -- Tells whether a writer stands before a place, or anywhere if the place is not in line.
 local function writerAhead(place)
-  local writer = living('writers', '0')
+  local writer = firstWriter()
   if not writer then return false end
   return call('ZRANK', base .. 'queue', writer) < (call('ZRANK', base .. 'queue', place) or EXACT)
 end
@@ -55,12 +76,9 @@ local function wake(cleared, except)
   local number, name = counter() or '0', sub(base, #space + 2, -3)
   local rank, last, woken = 0, nil, nil
   while place and (not writer or code == 'A' and not last) do
-    if place == except or call('PUBLISH', space .. 'wake:' .. client, format('%s %d ', number, #place) .. place .. name) > 0 then
+    if place == except or publish(client, format('%s %d ', number, #place) .. place .. name) then
       if writer then return true end
       rank, last = rank + 1, place
-    else
-      call('ZREM', clients, client)
-      ends[client] = -1
     end
     if rank == CROWD and not woken then
       woken = tonumber(typed('GET', base .. 'woken') or 0) or 0
@@ -83,13 +101,14 @@ local function enter(place, ticket)
     ends[client] = now + LIFE
     if not lived then prune(clients) end -- the set grows only here
   end
-  if not typed('ZADD', line, ticket, place) then return 'W' end
+  local added = typed('ZADD', line, ticket, place)
+  if not added then return 'W' end
   call('PEXPIRE', line, LIFE)
   if writer then typed('ZADD', base .. 'writers', ticket, place) end
   call('PEXPIRE', base .. 'writers', LIFE)
 
   local first, _, writerLeads = living('queue', '0')
-  if not writerLeads then living('writers', '0') end -- a dead writer holds up the readers behind it
+  if not (writer and writerLeads) then firstWriter() end -- a dead writer holds up the readers behind it
   if code == 'A' or dropped then wake(EXACT, place) end
 
   -- The place is gone if its own client turned out not to listen.
@@ -101,5 +120,5 @@ local function enter(place, ticket)
   elseif ahead and ahead > 0 and holder and find(holder, match(first, '^[^ ]+'), 1, true) == 1 then
     ahead = ahead - 1
   end
-  return format('%s %d %s %d', said, lived and 0 or 4, counter() or '0', ahead or 0) .. details
+  return format('%s %d %s %d', said, (lived and 0 or 4) + 8 * added, counter() or '0', ahead or 0) .. details
 end
