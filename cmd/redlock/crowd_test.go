@@ -7,8 +7,10 @@ import (
 	"os/exec"
 	"runtime"
 	"testing"
+	"time"
 
 	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/faultproxy"
 )
 
 // Fifty hosts start the same job at the same instant, on a machine that has too much to do. One
@@ -22,15 +24,24 @@ func TestCrowdBesideLoad(t *testing.T) {
 	for round := 0; round < 20 && !t.Failed(); round++ {
 		t.Run("", func(t *testing.T) { runCrowd(t, 50) })
 	}
+	// A fast machine answers in time in spite of the load.
+	t.Run("every answer is late", func(t *testing.T) {
+		p := newPartition(t)
+		for _, proxy := range p.proxies {
+			proxy.SetDelay(faultproxy.ToClient, 300*time.Millisecond)
+		}
+		runCrowd(t, 50, p.victim()...)
+	})
 }
 
-func runCrowd(t *testing.T, size int) {
+func runCrowd(t *testing.T, size int, flags ...string) {
 	begin, letBegin := gate(t)
 	end, letEnd := gate(t)
 	name, unconfigured := lockName(t), t.TempDir()
 	crowd := make([]*process, size)
 	for i := range crowd {
-		cmd := exec.Command("sh", "-c", `read _ <&3; exec "$@"`, "sh", binary, "run", "-n", name, "sh", "-c", "echo ran; exec cat")
+		cmd := exec.Command("sh", "-c", `read _ <&3; exec "$@"`, "sh", binary)
+		cmd.Args = append(append(cmd.Args, flags...), "run", "-n", name, "sh", "-c", "echo ran; exec cat")
 		cmd.Env, cmd.Dir, cmd.Stdin, cmd.ExtraFiles = command(t, nil).Env, unconfigured, end, []*os.File{begin}
 		crowd[i] = startCommand(t, cmd)
 	}
