@@ -221,20 +221,18 @@ func TestARestartedNodeIsQuarantined(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	events := &log{}
-	var text lockedBuffer
-	lk := ns.open(&redlock.Options{
-		MaxTTL: 2 * time.Second, TTL: 2 * time.Second, Observer: events.observe, Logger: slog.New(slog.NewTextHandler(&text, nil)),
-	})
+	lk := ns.open(&redlock.Options{MaxTTL: 2 * time.Second, TTL: 2 * time.Second, Observer: events.observe})
 	l := take(t, lk, "long", &redlock.AcquireOptions{TTL: 2 * time.Second})
 	ns.kill(0)
 	warm(t, lk)
 	events.await(t, redlock.EventNodeDown, "", 0)
 	restarted := time.Now()
 	ns.restart(0)
-	events.await(t, redlock.EventNodeUp, "", 0)
-	if events.count(redlock.EventNodeQuarantined, "") == 0 {
-		t.Errorf("nothing told that the node does not vote; the log: %s", text.String())
-	}
+	events.await(t, redlock.EventNodeQuarantined, "", 0)
+	// An earlier "up" may come of a hello that was answered just before the kill.
+	await.True(t, patience, "the node is reported as up", func() bool {
+		return events.count(redlock.EventNodeUp, "") == events.count(redlock.EventNodeDown, "")
+	})
 	warm(t, lk)
 	await.True(t, patience, "the lease has joined the restarted node", func() bool { return ns.held(0, "long") != "" })
 	const q = 3020 * time.Millisecond // the longest lease, 1 % for clocks, and half of it for attempts
