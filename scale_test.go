@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -39,7 +40,7 @@ func TestB42ManyLeasesAreRenewedTogether(t *testing.T) {
 		}
 		s.Nodes[0].Freeze()
 		defer s.Nodes[0].Thaw()
-		before := runtime.NumGoroutine()
+		before := countGoroutines()
 		var wg sync.WaitGroup
 		for g := range takers {
 			wg.Go(func() {
@@ -55,7 +56,7 @@ func TestB42ManyLeasesAreRenewedTogether(t *testing.T) {
 		most := 0
 		for range 40 { // longer than a lease lasts
 			time.Sleep(time.Second)
-			most = max(most, runtime.NumGoroutine())
+			most = max(most, countGoroutines())
 		}
 		if n := lost.Load(); n > 0 {
 			t.Errorf("%d leases were lost", n)
@@ -87,13 +88,13 @@ func TestB106NothingIsKeptOfANameThatIsFree(t *testing.T) {
 			}
 		}
 		take(0, cycles/10)
-		heap, goroutines := heapInUse(), runtime.NumGoroutine()
+		heap, goroutines := heapInUse(), countGoroutines()
 		take(cycles/10, cycles)
 		// 4,096 counters a node at most; all else is gone.
 		if grown := heapInUse() - heap; grown > 8<<20 {
 			t.Errorf("the heap grew by %d bytes over %d names", grown, cycles)
 		}
-		if more := runtime.NumGoroutine() - goroutines; more > 20 {
+		if more := countGoroutines() - goroutines; more > 20 {
 			t.Errorf("%d more goroutines", more)
 		}
 	})
@@ -126,12 +127,12 @@ func TestAMillionOperationsLeaveNothing(t *testing.T) {
 			synctest.Wait()
 		}
 		run(cycles / 10)
-		heap, goroutines, files := heapInUse(), runtime.NumGoroutine(), openFiles(t)
+		heap, goroutines, files := heapInUse(), countGoroutines(), openFiles(t)
 		run(cycles * 9 / 10)
 		if grown := heapInUse() - heap; grown > 40*manyCycles {
 			t.Errorf("the heap grew by %d bytes", grown)
 		}
-		if more := runtime.NumGoroutine() - goroutines; more > 5 {
+		if more := countGoroutines() - goroutines; more > 5 {
 			t.Errorf("%d goroutines more", more)
 		}
 		if more := openFiles(t) - files; more > 0 {
@@ -224,10 +225,10 @@ func TestB94ThousandsCallAtOnce(t *testing.T) {
 		for _, n := range s.Nodes {
 			n.Delay(delay)
 		}
-		before := runtime.NumGoroutine()
+		before := countGoroutines()
 		added := func(when string) {
 			synctest.Wait()
-			if n := runtime.NumGoroutine() - before - callers; n > 5*goroutinesPerNode {
+			if n := countGoroutines() - before - callers; n > 5*goroutinesPerNode {
 				t.Errorf("%s: %d goroutines beside the callers, on five nodes", when, n)
 			}
 		}
@@ -273,7 +274,7 @@ func TestB94ThousandsWait(t *testing.T) {
 		for i := range (callers - crowd) / few {
 			callersOf[fmt.Sprint(i)] = few
 		}
-		heap, before := heapInUse(), runtime.NumGoroutine()
+		heap, before := heapInUse(), countGoroutines()
 		var working sync.WaitGroup
 		for name, n := range callersOf {
 			held := acquire(t, holder, name, nil)
@@ -290,7 +291,7 @@ func TestB94ThousandsWait(t *testing.T) {
 			time.AfterFunc(3*time.Second, func() { _ = held.Release(context.Background()) })
 		}
 		time.Sleep(2*time.Second + 500*time.Millisecond) // between two heartbeats
-		if added := runtime.NumGoroutine() - before - callers; added > 3*goroutinesPerNode {
+		if added := countGoroutines() - before - callers; added > 3*goroutinesPerNode {
 			t.Errorf("%d goroutines beside the callers, on three nodes", added)
 		}
 		if grown := (heapInUse() - heap) / callers; grown > 32<<10 {
@@ -298,7 +299,7 @@ func TestB94ThousandsWait(t *testing.T) {
 		}
 		working.Wait()
 		time.Sleep(10 * time.Second)
-		if more := runtime.NumGoroutine() - before; more > 20 {
+		if more := countGoroutines() - before; more > 20 {
 			t.Errorf("%d goroutines more", more)
 		}
 		if grown := heapInUse() - heap; grown > 16<<20 {
@@ -407,7 +408,7 @@ func TestB51EveryEndOfALeaseEndsItsRenewal(t *testing.T) {
 					}
 				}})
 				acquire(t, lk, "still held", nil) // so that the Locker itself is not idle
-				before := runtime.NumGoroutine()
+				before := countGoroutines()
 				for i := range 200 {
 					l := acquire(t, lk, fmt.Sprint("x", i), &redlock.AcquireOptions{MaxHold: 30 * time.Second})
 					end(t, lk, s, l)
@@ -420,10 +421,17 @@ func TestB51EveryEndOfALeaseEndsItsRenewal(t *testing.T) {
 					t.Errorf("%d renewals in a minute, want those of one lease", n)
 				}
 				synctest.Wait() // what falls on this very moment is over
-				if more := runtime.NumGoroutine() - before; more > 10 {
+				if more := countGoroutines() - before; more > 10 {
 					t.Errorf("%d goroutines more", more)
 				}
 			})
 		})
 	}
+}
+
+// countGoroutines counts while the collector rests. While that frees the stacks of goroutines
+// that have ended, runtime.NumGoroutine takes them for living.
+func countGoroutines() int {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	return runtime.NumGoroutine()
 }
