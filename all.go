@@ -46,7 +46,7 @@ const maxNames = 1024
 //   - o.MaxAttempts is for each name.
 //   - Every lease has at least o.MinValidity left when AcquireAll returns, and with o.NoRenew
 //     at least half of its TTL.
-//   - o.MaxHold counts from the return of AcquireAll.
+//   - o.MaxHold and o.MinHold count from the moment at which all names are held.
 //
 // On failure everything that was taken is released before AcquireAll returns. The error is a
 // LeasesError that says which name failed. It is an ErrLost if a name that was already held
@@ -73,11 +73,13 @@ func (lk *Locker) AcquireAll(ctx context.Context, names []string, o *AcquireOpti
 	failed := s.takeAll(ctx, requests)
 	returned = true
 	if failed == nil {
-		failed = s.freshen(ctx, requests[0])
-	}
-	if failed == nil {
-		s.hold(maxHold, requests[0].NoRenew)
-		failed = s.givenUp(requests[len(requests)-1].Name, nil)
+		failed = lk.keep(ctx, s.members, o.minHold(), func() []NameError {
+			if failed := freshen(ctx, s.members, requests[0]); failed != nil {
+				return failed
+			}
+			s.hold(maxHold, requests[0].NoRenew)
+			return s.givenUp(requests[len(requests)-1].Name, nil)
+		})
 	}
 	if failed == nil {
 		return s, nil
@@ -165,14 +167,14 @@ func (s *Leases) givenUp(name string, err error) []NameError {
 
 // freshen extends the leases that have too little left: those that were taken first
 // are somewhere between two renewals. If the set is not renewed, nothing prolongs them later.
-func (s *Leases) freshen(ctx context.Context, r backend.Request) []NameError {
+func freshen(ctx context.Context, leases []*Lease, r backend.Request) []NameError {
 	least := r.MinValidity
 	if r.NoRenew {
 		least = max(least, r.TTL/2)
 	}
 	short := func(l *Lease) bool { return time.Until(l.Deadline()) < least }
 	var stale []*Lease
-	for _, l := range s.members {
+	for _, l := range leases {
 		if short(l) {
 			stale = append(stale, l)
 		}

@@ -46,7 +46,14 @@ var (
 	ErrBadOption = backend.ErrBadOption
 	// ErrOverloaded: the context ended before the attempt could be sent.
 	ErrOverloaded = backend.ErrOverloaded
+	// ErrUnsupported: the store cannot do what was asked. Nothing was sent. It is
+	// errors.ErrUnsupported.
+	ErrUnsupported = backend.ErrUnsupported
 )
+
+// KeptError is an ErrHeld for a name whose holder has ended, and says until when the name is
+// kept: see AcquireOptions.MinHold. errors.As finds it.
+type KeptError = backend.KeptError
 
 // UnfitError is an ErrUnfit that says why, as a word that package backend lists.
 // errors.As finds it in the error of a Vote, NodeState, Finding or Event.

@@ -17,10 +17,11 @@ type Lease struct {
 	name   string
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	// held is set before Acquire returns the lease.
-	held backend.Lease
+	// held and keeper are set before Acquire returns the lease. keeper is nil without a MinHold.
+	held   backend.Lease
+	keeper backend.Keeper
 
-	mu      sync.Mutex
+	mu      sync.Mutex // guards what follows
 	maxHold *time.Timer
 	ended   bool // by Release, Handle or MaxHold: extensions are refused
 }

@@ -21,7 +21,7 @@ type Locker struct {
 	closing context.Context
 	close   context.CancelCauseFunc
 
-	mu     sync.Mutex
+	mu     sync.Mutex      // guards leases, which is nil once Close has begun
 	leases map[*Lease]bool // true while a body of Do runs under it
 	bodies sync.WaitGroup
 	calls  sync.WaitGroup // that may yield a lease
@@ -88,7 +88,11 @@ func (lk *Locker) acquire(ctx context.Context, name string, o *AcquireOptions, t
 	if err != nil {
 		return nil, err
 	}
-	return lk.takeNew(ctx, newLease(ctx, lk, name), r, maxHold)
+	l, err := lk.takeNew(ctx, newLease(ctx, lk, name), r, maxHold)
+	if err != nil || o.minHold() == 0 {
+		return l, err
+	}
+	return lk.keepOne(ctx, l, r, o.MinHold)
 }
 
 // Resume takes over the lease that Lease.Handle moved out of this or another process, under
@@ -102,6 +106,9 @@ func (lk *Locker) Resume(ctx context.Context, handle string, o *AcquireOptions) 
 	name, err := backend.HandleName(handle)
 	if err != nil {
 		return nil, err
+	}
+	if o.minHold() != 0 {
+		return nil, fmt.Errorf("redlock: %w: min hold for Resume: that of the first acquisition goes on", ErrUnsupported)
 	}
 	r, maxHold, err := lk.request(name, o, true)
 	if err != nil {
@@ -278,7 +285,7 @@ type BreakOptions struct {
 }
 
 // Break refuses the holder of name any further extension. The name is free at the holder's
-// deadline at the latest, and the holder learns of it in time.
+// deadline at the latest, and the holder learns of it in time. A minimum hold ends at once.
 func (lk *Locker) Break(ctx context.Context, name string, o *BreakOptions) error {
 	if err := lk.checkNameOpen(name); err != nil {
 		return err

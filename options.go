@@ -93,6 +93,15 @@ type AcquireOptions struct {
 	// runs. Default 24 h: a leader that is to stay for longer needs a larger bound, or a
 	// negative one, which is none.
 	MaxHold time.Duration
+	// MinHold has the store keep the name for so long from the acquisition on, up to a week,
+	// even if the lease is released or lost, or the process dies. Until then every caller is
+	// refused, in this process too, with a KeptError once the lease has ended. Locker.Break and
+	// Lease.EndMinHold free the name earlier. If Acquire fails, and MayBeHeld is true, the name
+	// may be kept all the same.
+	//
+	// It is ErrUnsupported for a shared lease, for Resume, and where Limits.MaxKeep is 0, as
+	// with PlainKeys.
+	MinHold time.Duration
 	// NoRenew leaves the lease to end after its TTL unless Extend is called.
 	NoRenew bool
 	// MinValidity is how much of the TTL must be left when Acquire returns. Default TTL/2.
@@ -186,5 +195,5 @@ func (lk *Locker) checkRequest(r backend.Request, o *AcquireOptions) error {
 	case r.MinValidity < 0 || r.MinValidity >= r.TTL:
 		return badOption("min validity %v is not between 0 and the TTL of %v", r.MinValidity, r.TTL)
 	}
-	return nil
+	return checkMinHold(o, lk.Limits())
 }

@@ -39,7 +39,7 @@ type Backend interface {
 	List(ctx context.Context, pattern string) ([]Status, error)
 	// Break refuses the holder of a name further extensions, so that the name
 	// is free by the holder's deadline. With now it frees the name at once: the
-	// holder may still act.
+	// holder may still act. Either way a name that is kept is so no longer.
 	Break(ctx context.Context, name string, now bool) error
 	// Nodes asks every node who it is and whether it accepts our configuration.
 	// It changes nothing.
@@ -112,6 +112,8 @@ type Wait struct {
 	// Readers is how many hold the name together, as far as any node knows. Then Owner is
 	// empty. It is 0 if one holder has the name alone, or if that is unknown.
 	Readers int
+	// Kept tells that the holder has ended, and the name is kept for Remaining.
+	Kept bool
 	// Remaining is how long the holder's lease lasts unless it is renewed, 0 if unknown.
 	Remaining time.Duration
 	// Quarantined are the nodes that do not vote, because they may have forgotten
@@ -147,6 +149,8 @@ type Lease interface {
 // Limits bounds what can be asked for.
 type Limits struct {
 	MinTTL, MaxTTL time.Duration
+	// MaxKeep is the longest minimum hold. It is 0 if the store cannot keep names: see Keeper.
+	MaxKeep time.Duration
 }
 
 // Status says who holds a name.
@@ -162,6 +166,10 @@ type Status struct {
 	Foreign bool
 	// Broken reports that the lease cannot be extended any more.
 	Broken bool
+	// Kept reports that the holder has ended, and the name is kept for the rest of a minimum
+	// hold: for Remaining. It comes with Held or Partial. Owner, Token and Since are those of
+	// the holder that was.
+	Kept bool
 	// Owner is the holder's owner label.
 	Owner string
 	// Readers is how many hold the name together, as far as any node knows, and 0 if one

@@ -25,6 +25,7 @@ var (
 	ErrForeignKey   = errors.New("key belongs to something else")
 	ErrBadOption    = errors.New("bad option")
 	ErrOverloaded   = errors.New("too many attempts at once")
+	ErrUnsupported  = errors.ErrUnsupported
 )
 
 // Outcome is what a node made of an attempt.
@@ -64,6 +65,8 @@ type Vote struct {
 	Owner     string
 	Readers   int
 	Remaining time.Duration
+	// Kept tells that the holder has ended, and the node keeps the name for Remaining.
+	Kept bool
 	// Err says more about a vote that was not granted, and may be nil.
 	Err error
 }
@@ -77,6 +80,8 @@ func (v Vote) String() string {
 	switch {
 	case v.Readers > 0:
 		s += fmt.Sprintf(", shared by %d", v.Readers)
+	case v.Kept:
+		s += fmt.Sprintf(", kept for %v", v.Remaining.Round(time.Millisecond))
 	case v.Owner != "":
 		s += fmt.Sprintf(", held by %q", v.Owner)
 	}
