@@ -37,7 +37,7 @@ help: ## print this
 test: deps servers ## vet and run all tests with the race detector; installs redis-server, gcc, node, npm and postgresql if they are missing
 	$(VET) $(PACKAGES)
 	@git cat-file -e "$$(cat $(RELEASED))" 2>/dev/null || \
-		echo "LEFT OUT: TestF77Upgrade. This clone, or archive, does not have commit $$(cat $(RELEASED))"
+		echo "LEFT OUT: TestUpgrade. This clone, or archive, does not have commit $$(cat $(RELEASED))"
 	$(GO) test -race -vet=off -timeout 12m -skip '$(ALONE)' $(LONGEST) $(PACKAGES)
 	$(GO) test -vet=off -timeout 5m -run '$(ALONE)' ./cmd/redlock
 

@@ -41,9 +41,10 @@ func TestChildEnvironment(t *testing.T) {
 	}
 }
 
-// TestF56TheJobInheritsNothing of ours but the three standard streams: no connection to a
+// TestTheJobInheritsNothing of ours but the three standard streams: no connection to a
 // node, and no file. It has what whoever started us let it have.
-func TestF56TheJobInheritsNothing(t *testing.T) {
+// Faults: F56.
+func TestTheJobInheritsNothing(t *testing.T) {
 	t.Parallel()
 	open := []string{"sh", "-c", "ls /proc/self/fd"}
 	direct, err := exec.Command(open[0], open[1:]...).Output()

@@ -36,7 +36,7 @@ var exitCodes = []struct {
 	means   string
 	reasons []error
 }{
-	{64, "wrong usage", []error{errUsage, redlock.ErrBadOption, errors.ErrUnsupported}},
+	{64, "wrong usage", []error{errUsage, redlock.ErrBadOption, redlock.ErrUnsupported}},
 	{77, "not permitted by a node", []error{redlock.ErrNotPermitted}},
 	{78, "configuration, or nodes that do not fit it", []error{errConfig, redlock.ErrMismatch, redlock.ErrUnfit, redlock.ErrForeignKey}},
 	{124, "--max-hold reached, command stopped", []error{redlock.ErrMaxHold}},

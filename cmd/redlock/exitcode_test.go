@@ -26,7 +26,7 @@ func TestExitCodeOfEveryReason(t *testing.T) {
 		{errors.New("anything else"), 125},
 		{usagef("x"), 64},
 		{configf("x"), 78},
-		{fmt.Errorf("x: %w", errors.ErrUnsupported), 64},
+		{fmt.Errorf("x: %w", redlock.ErrUnsupported), 64},
 		{redlock.ErrBadOption, 64},
 		{redlock.ErrHeld, 75},
 		{redlock.ErrNoQuorum, 69},
@@ -72,9 +72,10 @@ func TestHelpListsEveryExitCode(t *testing.T) {
 	}
 }
 
-// B121: the command's own code comes through, and no code of ours is
+// The command's own code comes through, and no code of ours is
 // mistaken for it.
-func TestB121ExitCodes(t *testing.T) {
+// Faults: B121.
+func TestExitCodes(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	notExecutable := filepath.Join(dir, "data")
@@ -92,7 +93,7 @@ func TestB121ExitCodes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	holder := start(t, "run", "B121", "sh", "-c", "echo; exec sleep 1000")
+	holder := start(t, "run", "taken", "sh", "-c", "echo; exec sleep 1000")
 	holder.line()
 
 	for _, c := range []struct {
@@ -110,18 +111,18 @@ func TestB121ExitCodes(t *testing.T) {
 		{"run free " + notExecutable, 126},
 		{"run free " + noFormat, 126},
 		{"run free " + dir, 126},
-		{"run -n B121 true", 75},
-		{"run -w 1 B121 true", 75},
-		{"run -n -E 33 B121 true", 33},
-		{"run -n -E 0 B121 true", 0},
+		{"run -n taken true", 75},
+		{"run -w 1 taken true", 75},
+		{"run -n -E 33 taken true", 33},
+		{"run -n -E 0 taken true", 0},
 		{"run -n -E 33 free /nonexistent", 127},
-		{"run -n --if-held skip B121 true", 0},
-		{"run -n --if-held fail B121 true", 75},
+		{"run -n --if-held skip taken true", 0},
+		{"run -n --if-held fail taken true", 75},
 		// The command's own 75 is not ours to change.
 		{"run -n -E 33 free sh -c exit\t75", 75},
 		{"run -n --if-held skip free sh -c exit\t75", 75},
-		{"acquire -n B121", 75},
-		{"acquire -n -E 3 B121", 3},
+		{"acquire -n taken", 75},
+		{"acquire -n -E 3 taken", 3},
 		{"run", 64},
 		{"run --nodes redis://127.0.0.1:1 --connect-wait 0.2 free true", 69},
 		{"run --max-ttl 29s --ttl 10 free true", 78}, // the nodes say 30s

@@ -93,9 +93,10 @@ func readBeats(t *testing.T, path string) (b beats) {
 	return b
 }
 
-// B123: cut off from a majority, the command gets TERM at V - grace, and by V
+// Cut off from a majority, the command gets TERM at V - grace, and by V
 // nothing of its group lives, also if it ignores TERM; exit 79.
-func TestB123PartitionStopsTheCommandInTime(t *testing.T) {
+// Faults: B123.
+func TestPartitionStopsTheCommandInTime(t *testing.T) {
 	t.Parallel()
 	net := newPartition(t)
 	file := filepath.Join(t.TempDir(), "beats")
@@ -142,8 +143,9 @@ func TestB123PartitionStopsTheCommandInTime(t *testing.T) {
 	t.Logf("cut at 0, TERM at %v, last sign at %v, V at %v, rival at %v", b.term.Sub(cutAt), b.last.Sub(cutAt), end.Sub(cutAt), time.Unix(0, took).Sub(cutAt))
 }
 
-// B123, the other half: what a lease rides out must not disturb the command.
-func TestB123BriefOutagesDoNotDisturb(t *testing.T) {
+// What a lease rides out must not disturb the command.
+// Faults: B123.
+func TestBriefOutagesDoNotDisturb(t *testing.T) {
 	t.Parallel()
 	net := newPartition(t)
 	file := filepath.Join(t.TempDir(), "end")
@@ -166,10 +168,11 @@ func TestB123BriefOutagesDoNotDisturb(t *testing.T) {
 	}
 }
 
-// B120: what the command has started goes as well. A lease that is broken leaves
+// What the command has started goes as well. A lease that is broken leaves
 // time for TERM, and a group that heeds it is spared KILL; one that is broken at
 // once leaves time for KILL only.
-func TestB120GrandchildrenAreKilledOnLoss(t *testing.T) {
+// Faults: B120.
+func TestGrandchildrenAreKilledOnLoss(t *testing.T) {
 	t.Parallel()
 	const heeding = "sleep 1000 & echo $!; wait"
 	for _, c := range []struct {

@@ -125,9 +125,10 @@ func TestMinHoldEndedByTERM(t *testing.T) {
 	}
 }
 
-// B126 and item 2: kill -9 of redlock takes its command along, and the next
+// kill -9 of redlock takes its command along, and the next
 // gets the lock within TTL + 1 s.
-func TestB126KillOfTheWrapper(t *testing.T) {
+// Faults: B126.
+func TestKilledWrapperTakesItsCommandAlong(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	p := start(t, "run", "--ttl", "2", name, "sh", "-c", "echo $$; exec sleep 1000")
@@ -144,7 +145,7 @@ func TestB126KillOfTheWrapper(t *testing.T) {
 	second.wantExit(0)
 }
 
-// Item 3: with three of five frozen there is no quorum, and what the attempt
+// With three of five frozen there is no quorum, and what the attempt
 // may have left on the other two is gone a second later.
 func TestThreeOfFiveFrozen(t *testing.T) {
 	t.Parallel()
@@ -181,7 +182,7 @@ func TestThreeOfFiveFrozen(t *testing.T) {
 	run(t, "run", list, "n", "true").want(t, 0, "")
 }
 
-// Item 8: of five that try at the same instant, the winner holding until the
+// Of five that try at the same instant, the winner holding until the
 // other four have exited, one gets it, each time, and never none.
 func TestOneOfFiveWins(t *testing.T) {
 	t.Parallel()
@@ -234,9 +235,10 @@ func TestOneOfFiveWins(t *testing.T) {
 	}
 }
 
-// B127: on a normal end the lock is released before the connections close, on
+// On a normal end the lock is released before the connections close, on
 // all nodes.
-func TestB127ReleasedBeforeClosed(t *testing.T) {
+// Faults: B127.
+func TestReleasedBeforeClosed(t *testing.T) {
 	t.Parallel()
 	for range 20 {
 		name := lockName(t)

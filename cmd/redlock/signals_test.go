@@ -15,9 +15,10 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-// B119: each signal reaches the command and what it has started; redlock waits
+// Each signal reaches the command and what it has started; redlock waits
 // for it, gives the lock back and leaves with 128+n. Nobody survives.
-func TestB119SignalsAreForwarded(t *testing.T) {
+// Faults: B119.
+func TestSignalsAreForwarded(t *testing.T) {
 	t.Parallel()
 	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2} {
 		t.Run(sig.String(), func(t *testing.T) {
@@ -243,9 +244,10 @@ func TestContinueAfterABreak(t *testing.T) {
 	p.wantExit(79)
 }
 
-// B118: redlock ends with its command, and a terminal or a reader that goes
+// redlock ends with its command, and a terminal or a reader that goes
 // away does not leave a lock behind that somebody renews for ever.
-func TestB118NobodyRenewsForTheDead(t *testing.T) {
+// Faults: B118.
+func TestNobodyRenewsForTheDead(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	cmd := command(t, nil, "run", name, "cat")
@@ -269,8 +271,9 @@ func TestB118NobodyRenewsForTheDead(t *testing.T) {
 	}
 }
 
-// B125: an orderly stop leaves no lock for its TTL.
-func TestB125StopFreesAtOnce(t *testing.T) {
+// An orderly stop leaves no lock for its TTL.
+// Faults: B125.
+func TestStopFreesAtOnce(t *testing.T) {
 	t.Parallel()
 	const holders = 10
 	name := lockName(t)

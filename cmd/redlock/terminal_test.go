@@ -279,8 +279,9 @@ func TestTerminalWithoutJobControl(t *testing.T) {
 	}
 }
 
-// B118: a terminal that goes away takes the command and the lock along.
-func TestB118Hangup(t *testing.T) {
+// A terminal that goes away takes the command and the lock along.
+// Faults: B118.
+func TestHangupEndsTheCommand(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	c := newConsole(t, command(t, nil, "run", name, "sh", "-c", `echo "pid<$$>"; exec sleep 1000`))

@@ -14,9 +14,10 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// TestF77Upgrade takes over the nodes of the released version while a client of that version
+// TestUpgrade takes over the nodes of the released version while a client of that version
 // holds a lease. Nobody gets in before the lease ends, its holder is told, and tokens grow.
-func TestF77Upgrade(t *testing.T) {
+// Faults: F77.
+func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	released := buildOld(t)
 	urls := ownServers(t, 3)
