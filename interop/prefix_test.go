@@ -10,10 +10,11 @@ import (
 	"example.com/redlock"
 )
 
-// TestB104AnOwnerIsNeverTakenForAnotherByAPrefix: a client that
+// TestAnOwnerIsNeverTakenForAnotherByAPrefix: a client that
 // compares only as many bytes as its own token has takes the lock of another
 // whose token begins with them.
-func TestB104AnOwnerIsNeverTakenForAnotherByAPrefix(t *testing.T) {
+// Faults: B104.
+func TestAnOwnerIsNeverTakenForAnotherByAPrefix(t *testing.T) {
 	onEachSize(t, func(t *testing.T, ns *nodes) {
 		lk := ns.openLocker(t)
 		// Others hold the name under a value that begins like ours, or that ours

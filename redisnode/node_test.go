@@ -83,7 +83,8 @@ func call(t *testing.T, n *Node) {
 	}
 }
 
-func TestB77NoScriptLoadsAndRetriesOnce(t *testing.T) {
+// Faults: B77.
+func TestNoScriptLoadsAndRetriesOnce(t *testing.T) {
 	f := server(nil)
 	n := New(f, "n")
 	call(t, n)
@@ -101,7 +102,8 @@ func TestB77NoScriptLoadsAndRetriesOnce(t *testing.T) {
 	wantLog(t, f, "EVALSHA, SCRIPT LOAD, EVALSHA, EVAL")
 }
 
-func TestB79RefusedCommandsFallBackToEvalForGood(t *testing.T) {
+// Faults: B79.
+func TestRefusedCommandsFallBackToEvalForGood(t *testing.T) {
 	for command, err := range map[string]error{
 		"EVALSHA":     errors.New("NOPERM this user has no permissions to run the 'evalsha' command"),
 		"SCRIPT LOAD": errors.New("ERR unknown command 'SCRIPT'"),
@@ -115,7 +117,8 @@ func TestB79RefusedCommandsFallBackToEvalForGood(t *testing.T) {
 	}
 }
 
-func TestB79NothingAllowed(t *testing.T) {
+// Faults: B79.
+func TestAnErrorIfNoScriptIsAllowed(t *testing.T) {
 	denied := errors.New("NOPERM this user has no permissions")
 	f := server(map[string]error{"EVALSHA": denied, "EVAL": denied, "SCRIPT LOAD": denied})
 	n := New(f, "n")
@@ -195,7 +198,8 @@ func TestMalformedReplyMayHaveRun(t *testing.T) {
 	wantCallError(t, err, true, false)
 }
 
-func TestB108EveryKeyComesFromTheKeyspace(t *testing.T) {
+// Faults: B108.
+func TestEveryKeyComesFromTheKeyspace(t *testing.T) {
 	f := &fakeConn{}
 	var keys []string
 	f.answer = func(command string, args []string) (any, error) {

@@ -70,9 +70,10 @@ func wantFile(t *testing.T, path, want string) {
 	}
 }
 
-// TestB26LateWriteIsRefused: A reads and is paused; B, who has the lock now,
+// TestLateWriteIsRefused: A reads and is paused; B, who has the lock now,
 // opens the gate, reads and writes; A's write comes too late.
-func TestB26LateWriteIsRefused(t *testing.T) {
+// Faults: B26.
+func TestLateWriteIsRefused(t *testing.T) {
 	ctx := t.Context()
 	path := filepath.Join(t.TempDir(), "stock")
 	a := mustOpen(t, New(path), 5)

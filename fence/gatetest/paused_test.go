@@ -173,10 +173,11 @@ func openLocker(ctx context.Context, nodes []string) (*redlock.Locker, error) {
 	return lk, err
 }
 
-// TestF52B26StoppedProcess: a holder's process is stopped for three TTLs. Another
+// TestAStoppedProcessCannotWriteLate: a holder's process is stopped for three TTLs. Another
 // takes the lock and opens the gates. The first one's writes, through each of
 // them, are refused.
-func TestF52B26StoppedProcess(t *testing.T) {
+// Faults: F52, B26.
+func TestAStoppedProcessCannotWriteLate(t *testing.T) {
 	t.Parallel()
 	ctx := bounded(t)
 	nodes := redisserver.StartN(t, 4)

@@ -64,9 +64,10 @@ func redisWriter(t *testing.T, g *redisgate.Gate, token fence.Token) *redisgate.
 	return w
 }
 
-// TestB26Redis: A reads and is paused; B, who has the lock now, opens the gate,
+// TestRedisRefusesALateWrite: A reads and is paused; B, who has the lock now, opens the gate,
 // reads and writes; A's write comes too late.
-func TestB26Redis(t *testing.T) {
+// Faults: B26.
+func TestRedisRefusesALateWrite(t *testing.T) {
 	t.Parallel()
 	ctx := bounded(t)
 	c := redis(t)
@@ -269,9 +270,10 @@ func TestRedisReadersDoNotWrite(t *testing.T) {
 	}
 }
 
-// TestF81RedisForgets: the server has lost its memory. Whoever had opened the gate
+// TestRedisForgets: the server has lost its memory. Whoever had opened the gate
 // must open it again.
-func TestF81RedisForgets(t *testing.T) {
+// Faults: F81.
+func TestRedisForgets(t *testing.T) {
 	t.Parallel()
 	ctx := bounded(t)
 	c := redis(t)

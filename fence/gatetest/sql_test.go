@@ -152,9 +152,10 @@ func (d database) read(ctx context.Context, c fence.Claim) (value string, err er
 	return value, err
 }
 
-// TestB26SQL: A reads and is paused; B, who has the lock now, reads; A's write
+// TestSQLRefusesALateWrite: A reads and is paused; B, who has the lock now, reads; A's write
 // comes too late, before B's.
-func TestB26SQL(t *testing.T) {
+// Faults: B26.
+func TestSQLRefusesALateWrite(t *testing.T) {
 	eachDatabase(t, func(t *testing.T, d database) {
 		ctx := bounded(t)
 		if err := d.write(ctx, 5, "10"); err != nil {
@@ -180,10 +181,11 @@ func TestB26SQL(t *testing.T) {
 	})
 }
 
-// TestF81SQLForgets: the row of the gate is deleted between two transactions. Each opens the
+// TestSQLForgets: the row of the gate is deleted between two transactions. Each opens the
 // gate, so the next is believed, whoever it is of: a late holder, too, until a newer one has
 // come. Nobody deletes the row while a transaction is inside.
-func TestF81SQLForgets(t *testing.T) {
+// Faults: F81.
+func TestSQLForgets(t *testing.T) {
 	eachDatabase(t, func(t *testing.T, d database) {
 		ctx := bounded(t)
 		forget := func() {

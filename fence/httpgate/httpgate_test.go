@@ -80,9 +80,10 @@ func call(c *http.Client, method, body string) (string, error) {
 	return string(text), err
 }
 
-// TestF53B26LateWriteIsRefused: A reads and is paused; B, who has the lock now,
+// TestLateWriteIsRefused: A reads and is paused; B, who has the lock now,
 // reads; A's write comes too late, before B's.
-func TestF53B26LateWriteIsRefused(t *testing.T) {
+// Faults: F53, B26.
+func TestLateWriteIsRefused(t *testing.T) {
 	server := httptest.NewServer(newGate(t, "stock", nil).Handler(&store{value: "10"}))
 	defer server.Close()
 	base := server.Client()

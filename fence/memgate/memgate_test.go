@@ -26,9 +26,10 @@ func set(g *memgate.Writer[int], n int) error {
 	})
 }
 
-// TestB26LateWriteIsRefused: A reads and is paused; B, who has the lock now,
+// TestLateWriteIsRefused: A reads and is paused; B, who has the lock now,
 // opens the gate, reads and writes; A's write comes too late.
-func TestB26LateWriteIsRefused(t *testing.T) {
+// Faults: B26.
+func TestLateWriteIsRefused(t *testing.T) {
 	ctx := context.Background()
 	g := memgate.New(10)
 	a, err := g.Open(ctx, 5)

@@ -8,7 +8,8 @@ import (
 var drift = Drift{Rate: 0.01, Floor: 2 * time.Millisecond}
 
 // The library that B17 was reported for added the drift to the validity.
-func TestB17DriftComesOffTheValidity(t *testing.T) {
+// Faults: B17.
+func TestDriftComesOffTheValidity(t *testing.T) {
 	const ttl, elapsed = 10 * time.Second, time.Second
 	s := tell(t, "begin nodes=1", "at 1s A acquire granted")
 	left := s.Until().Sub(s.now)
@@ -34,7 +35,8 @@ func TestMarginOfShortTTLs(t *testing.T) {
 	}
 }
 
-func TestB19AQuorumThatCameAfterTheTTLIsLost(t *testing.T) {
+// Faults: B19.
+func TestAQuorumThatCameAfterTheTTLIsLost(t *testing.T) {
 	for _, delay := range []string{"600ms", "950ms", "1050ms"} {
 		s := tell(t, "begin ttl=1s min=500ms", "at "+delay+" ABC acquire granted")
 		if s.Held() || !s.Verdict().Late {
@@ -43,7 +45,8 @@ func TestB19AQuorumThatCameAfterTheTTLIsLost(t *testing.T) {
 	}
 }
 
-func TestB48EachExtensionCountsFromItsOwnSend(t *testing.T) {
+// Faults: B48.
+func TestEachExtensionCountsFromItsOwnSend(t *testing.T) {
 	const ttl = 10 * time.Second
 	s := tell(t, "begin nodes=1", "A acquire granted")
 	sent := s.now
@@ -64,7 +67,8 @@ func TestB48EachExtensionCountsFromItsOwnSend(t *testing.T) {
 	}
 }
 
-func TestB20QuorumIsOfAllNodes(t *testing.T) {
+// Faults: B20.
+func TestQuorumIsOfAllNodes(t *testing.T) {
 	for n, want := range map[int]int{1: 1, 2: 2, 3: 2, 4: 3, 5: 3, 6: 4, 7: 4} {
 		if got := Majority(n); got != want {
 			t.Errorf("majority of %d is %d, want %d", n, got, want)
@@ -78,7 +82,8 @@ func TestB20QuorumIsOfAllNodes(t *testing.T) {
 
 // A derived time that comes out as zero must not turn into a busy loop, or into
 // a command that a server refuses.
-func TestB36DerivedTimesAreNeverZero(t *testing.T) {
+// Faults: B36.
+func TestDerivedTimesAreNeverZero(t *testing.T) {
 	for _, rnd := range []uint64{0, 1, 1 << 63, 1<<64 - 1} {
 		for _, d := range []time.Duration{0, 1, time.Millisecond, time.Hour} {
 			for try := range 70 {
@@ -103,7 +108,8 @@ func TestB36DerivedTimesAreNeverZero(t *testing.T) {
 	}
 }
 
-func TestB71PausesAreSpread(t *testing.T) {
+// Faults: B71.
+func TestPausesAreSpread(t *testing.T) {
 	const clients = 20
 	seen := map[time.Duration]bool{}
 	for i := range uint64(clients) {
@@ -114,9 +120,10 @@ func TestB71PausesAreSpread(t *testing.T) {
 	}
 }
 
-// TestB72BackoffHasNoState: the strategy is a function, so no call can use up
+// TestBackoffHasNoState: the strategy is a function, so no call can use up
 // the tries of another.
-func TestB72BackoffHasNoState(t *testing.T) {
+// Faults: B72.
+func TestBackoffHasNoState(t *testing.T) {
 	const rnd = 0x9E3779B97F4A7C15 // large, so that the pause depends on the limit
 	for try := range 10 {
 		first := backoff(try, time.Millisecond, false, 0, rnd)
@@ -127,7 +134,8 @@ func TestB72BackoffHasNoState(t *testing.T) {
 	}
 }
 
-func TestB73BackoffGrowsToItsCap(t *testing.T) {
+// Faults: B73.
+func TestBackoffGrowsToItsCap(t *testing.T) {
 	const most = 1<<64 - 1 // jitter at its longest is not at this rnd, but grows alike
 	for _, c := range []struct {
 		try       int
