@@ -127,7 +127,8 @@ func TestCutConnectionMayHaveRun(t *testing.T) {
 	}
 }
 
-func TestB59DeadServerHoldsNobodyUp(t *testing.T) {
+// Faults: B59.
+func TestDeadServerHoldsNobodyUp(t *testing.T) {
 	f := setUp(t)
 	callAll := func(wait time.Duration) (slowest time.Duration) {
 		var callers sync.WaitGroup

@@ -30,7 +30,8 @@ func crowd(first, last int, mode protocol.Mode, kinds ...protocol.Kind) (ops []p
 
 // The work of the server grows with a crowd, not with its square. The name is free after each
 // member, which is the worst case.
-func TestB106ACrowdCostsEachMemberLittle(t *testing.T) {
+// Faults: B106.
+func TestACrowdCostsEachMemberLittleAtScale(t *testing.T) {
 	for mode, size := range map[protocol.Mode]int{protocol.Shared: 1000, protocol.Exclusive: 5000} {
 		f := setUp(t)
 		listen(f, f.node)

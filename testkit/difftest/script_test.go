@@ -56,7 +56,8 @@ func TestARepeatedScriptKeepsItsOrder(t *testing.T) {
 	f.want(protocol.Held, inspect())
 }
 
-func TestB79EachWayToRunScripts(t *testing.T) {
+// Faults: B79.
+func TestEachWayToRunScriptsWorks(t *testing.T) {
 	f := setUp(t)
 	for lacks, uses := range map[string]string{"eval": "evalsha", "evalsha": "eval", "script": "eval"} {
 		f.do("ACL", "SETUSER", lacks, "on", ">pw", "~*", "&*", "+@all", "-"+lacks)

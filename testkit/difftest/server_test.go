@@ -168,7 +168,8 @@ func wantCallError(t testing.TB, err error, sent, denied bool) {
 	}
 }
 
-func TestB77ScriptFlushBeforeEachOperation(t *testing.T) {
+// Faults: B77.
+func TestEachOperationSurvivesAScriptFlush(t *testing.T) {
 	f := setUp(t)
 	for _, o := range []protocol.Op{acquire(idA, 1000), op(protocol.Extend, idA), op(protocol.Release, idA)} {
 		f.do("SCRIPT", "FLUSH")
@@ -181,7 +182,8 @@ func TestB77ScriptFlushBeforeEachOperation(t *testing.T) {
 }
 
 // A frame that arrives twice is no second vote, and changes nothing. A replace may be repeated.
-func TestB05B06OperationsThatArriveTwice(t *testing.T) {
+// Faults: B05, B06.
+func TestOperationsThatArriveTwice(t *testing.T) {
 	f := setUp(t)
 	f.want(protocol.Granted, acquire(idA, 1000))
 	f.want(protocol.Refused, acquire(idA, 1500))
@@ -207,7 +209,8 @@ func (f *fixture) wantRemaining(ms int64) {
 	}
 }
 
-func TestB13OnlyTheOwnerReleasesAndExtends(t *testing.T) {
+// Faults: B13.
+func TestOnlyTheOwnerReleasesAndExtends(t *testing.T) {
 	f := setUp(t)
 	f.want(protocol.Granted, acquire(idA, 1000))
 	f.do("PEXPIRE", f.keys.Lease("x"), "20")
@@ -223,7 +226,8 @@ func TestB13OnlyTheOwnerReleasesAndExtends(t *testing.T) {
 	f.want(protocol.Held, op(protocol.Release, idB[:31]))
 }
 
-func TestB25ExtendAndReleaseOfAnExpiredLease(t *testing.T) {
+// Faults: B25.
+func TestExtendAndReleaseOfAnExpiredLease(t *testing.T) {
 	f := setUp(t)
 	f.want(protocol.Granted, acquire(idA, 1000))
 	f.do("PEXPIRE", f.keys.Lease("x"), "20")
@@ -233,7 +237,8 @@ func TestB25ExtendAndReleaseOfAnExpiredLease(t *testing.T) {
 	f.want(protocol.Absent, protocol.Op{Kind: protocol.Inspect, Name: "x"})
 }
 
-func TestB32B34RemainingTimeIsInMilliseconds(t *testing.T) {
+// Faults: B32, B34.
+func TestRemainingTimeIsInMilliseconds(t *testing.T) {
 	f := setUp(t)
 	f.want(protocol.Granted, acquire(idA, 1000))
 	f.wantRemaining(1000)
@@ -253,7 +258,8 @@ func TestB32B34RemainingTimeIsInMilliseconds(t *testing.T) {
 // B35: a call costs the server no more commands
 // than the protocol needs: also for names that nobody waits for, while somebody
 // waits for another.
-func TestB35LeanPath(t *testing.T) {
+// Faults: B35.
+func TestTheLeanPathRunsNoScript(t *testing.T) {
 	f := setUp(t)
 	const n = 16
 	var acquires, extensions, releases []protocol.Op
@@ -445,7 +451,8 @@ func TestTokensWithinACall(t *testing.T) {
 	}
 }
 
-func TestF40B79Permissions(t *testing.T) {
+// Faults: F40, B79.
+func TestMissingPermissionsAreReported(t *testing.T) {
 	f := setUp(t)
 	f.do("ACL", "SETUSER", "minimal", "on", ">pw", "~redlock:*", "&redlock:wake:*", "+eval", "+time", "+info", "+get", "+set",
 		"+del", "+exists", "+pttl", "+pexpire", "+hget", "+hmget", "+hset", "+hdel", "+hlen", "+publish", "+subscribe", "+zadd", "+zrem",

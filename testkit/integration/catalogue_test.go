@@ -21,8 +21,9 @@ import (
 // quarantine_test.go) nor of connections (fault_test.go): what operators, other
 // programs and the servers themselves do to what a lock stores.
 
-// TestF07ACrashLoop of one node of three costs nobody a lease.
-func TestF07ACrashLoop(t *testing.T) {
+// One node of three crashes again and again.
+// Faults: F07.
+func TestACrashLoopCostsNoLease(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	lk := ns.open(shortOptions())
@@ -42,10 +43,11 @@ func TestF07ACrashLoop(t *testing.T) {
 	release(t, l)
 }
 
-// TestF10DeletedKeys: an operator deletes a lease that a quorum has, and no more, on as many
+// TestDeletedKeysLetNoRivalIn: an operator deletes a lease that a quorum has, and no more, on as many
 // nodes as a wider quorum leaves room for, and no rival gets the name. The holder hears of it, and
 // puts the lease back where a quorum still has it; where none has, he has lost it.
-func TestF10DeletedKeys(t *testing.T) {
+// Faults: F10.
+func TestDeletedKeysLetNoRivalIn(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 5)
 	events := &log{}
@@ -76,9 +78,10 @@ func TestF10DeletedKeys(t *testing.T) {
 	_ = l.Release(t.Context())
 }
 
-// TestF11F71AnotherDatabase: a client that is given another database of the same servers finds
+// TestAnotherDatabaseIsNotLetIn: a client that is given another database of the same servers finds
 // blank nodes. It is not let in, as it was before nodes had to be declared.
-func TestF11F71AnotherDatabase(t *testing.T) {
+// Faults: F11, F71.
+func TestAnotherDatabaseIsNotLetIn(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	l := take(t, ns.open(nil), "x", nil)
@@ -91,25 +94,26 @@ func TestF11F71AnotherDatabase(t *testing.T) {
 	if !strings.Contains(fmt.Sprint(err), "empty") {
 		t.Errorf("%v does not say that the nodes are blank", err)
 	}
-	// F71: nothing tells how long leases were, so ours are no measure.
+	// Nothing tells how long leases were, so ours are no measure.
 	if left := votes(t, err)[0].Remaining; left < 40*time.Second {
 		t.Errorf("the nodes are to vote in %v, want 45 s from the start", left)
 	}
 	release(t, l)
 }
 
-// TestF13F20B91B92ANodeIsDemotedAndComesBack while clients have connections to it: as a
+// TestANodeIsDemotedAndComesBack while clients have connections to it: as a
 // replica it does not vote, also if it can be written to, and later its vote counts again, for
 // the same clients.
-func TestF13F20B91B92ANodeIsDemotedAndComesBack(t *testing.T) {
+// Faults: F13, F14, F20, B91, B92.
+func TestANodeIsDemotedAndComesBack(t *testing.T) {
 	t.Parallel()
 	subtests := idling(t)
 	defer subtests.wait()
 	for name, demote := range map[string]func(ns *nodes){
-		"F20 READONLY": func(ns *nodes) {
+		"READONLY": func(ns *nodes) {
 			follow(ns, 0, start(t, 1, "--repl-diskless-sync-delay", "0").servers[0].Addr())
 		},
-		"F14 writable": func(ns *nodes) { // and with all its data
+		"writable": func(ns *nodes) { // and with all its data
 			followNobody(ns, 0)
 			ns.text(0, "CONFIG", "SET", "replica-read-only", "no")
 		},
@@ -149,9 +153,10 @@ func TestF13F20B91B92ANodeIsDemotedAndComesBack(t *testing.T) {
 	}
 }
 
-// TestF20RefusedWrites: a server that refuses to write, for whatever reason, has not granted,
+// TestARefusedWriteIsNoGrant: a server that refuses to write, for whatever reason, has not granted,
 // and the error says why.
-func TestF20RefusedWrites(t *testing.T) {
+// Faults: F20.
+func TestARefusedWriteIsNoGrant(t *testing.T) {
 	t.Parallel()
 	for want, spoil := range map[string]func(ns *nodes, i int){
 		"NOREPLICAS": func(ns *nodes, i int) { ns.text(i, "CONFIG", "SET", "min-replicas-to-write", "1") },
@@ -178,9 +183,10 @@ func TestF20RefusedWrites(t *testing.T) {
 	}
 }
 
-// TestF41TooManyConnections: a server that takes no more connections has no vote, and
+// TestAFullServerHasNoVote: a server that takes no more connections has no vote, and
 // its own words are in the error; who is connected goes on.
-func TestF41TooManyConnections(t *testing.T) {
+// Faults: F41.
+func TestAFullServerHasNoVote(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	old := ns.open(nil)
@@ -202,10 +208,11 @@ func TestF41TooManyConnections(t *testing.T) {
 	release(t, l)
 }
 
-// TestF16F17B83Eviction: a server that is told to evict while it runs, and does, is noticed
+// TestEvictionIsNoticed: a server that is told to evict while it runs, and does, is noticed
 // by whoever has a lease there: that the lease has vanished, or, where the guard is gone as
 // well, that the server is unfit.
-func TestF16F17B83Eviction(t *testing.T) {
+// Faults: F16, F17, B83.
+func TestEvictionIsNoticed(t *testing.T) {
 	t.Parallel()
 	for policy, tt := range map[string]struct {
 		evicted []string // what is evicted before the holder looks
@@ -239,9 +246,10 @@ func TestF16F17B83Eviction(t *testing.T) {
 	}
 }
 
-// TestF19B84MISCONF: servers that cannot save refuse the release, too. The error names the
+// TestANodeThatCannotSaveDoesNotVote: servers that cannot save refuse the release, too. The error names the
 // nodes and the cause, and says that a key may remain; it goes once they write again.
-func TestF19B84MISCONF(t *testing.T) {
+// Faults: F19, B84.
+func TestANodeThatCannotSaveDoesNotVote(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3, "--enable-protected-configs", "yes")
 	lk := ns.open(&redlock.Options{ConnectWait: 300 * time.Millisecond})
@@ -280,8 +288,9 @@ func TestF19B84MISCONF(t *testing.T) {
 	ns.empty(undone, ns.all()...)
 }
 
-// TestF72NoIDIsUsedTwice, by one process or several.
-func TestF72NoIDIsUsedTwice(t *testing.T) {
+// TestNoIDIsUsedTwice, by one process or several.
+// Faults: F72.
+func TestNoIDIsUsedTwice(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 1, "--appendonly", "yes", "--appendfsync", "no")
 	warm(t, ns.open(nil))
@@ -322,8 +331,9 @@ func leaseValue(aof []byte) (ids []string) {
 	return ids
 }
 
-// TestF73DataOfOthersUnderOurKeys is refused and stays as it is.
-func TestF73DataOfOthersUnderOurKeys(t *testing.T) {
+// TestDataOfOthersUnderOurKeys is refused and stays as it is.
+// Faults: F73.
+func TestDataOfOthersUnderOurKeys(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	lk := ns.open(&redlock.Options{ConnectWait: 300 * time.Millisecond})
@@ -361,8 +371,9 @@ func TestF73DataOfOthersUnderOurKeys(t *testing.T) {
 	}
 }
 
-// TestF79CountersThatAreNone: a counter that is no number below 2^53 gives out nothing.
-func TestF79CountersThatAreNone(t *testing.T) {
+// TestABadCounterGivesNoToken: a counter that is no number below 2^53 gives out nothing.
+// Faults: F79.
+func TestABadCounterGivesNoToken(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 1)
 	lk := ns.open(&redlock.Options{ConnectWait: 100 * time.Millisecond})
@@ -388,8 +399,9 @@ func TestF79CountersThatAreNone(t *testing.T) {
 	release(t, l)
 }
 
-// TestF80CountersDoNotExpire, and a clock that leaps forward and back takes no number away.
-func TestF80CountersDoNotExpire(t *testing.T) {
+// TestCountersDoNotExpire, and a clock that leaps forward and back takes no number away.
+// Faults: F80.
+func TestCountersDoNotExpire(t *testing.T) {
 	t.Parallel()
 	ns, clock := startWithClock(t, 1)
 	take2 := func() *redlock.Lease {
@@ -413,8 +425,9 @@ func TestF80CountersDoNotExpire(t *testing.T) {
 	}
 }
 
-// TestB30ReplicasAreNoNodes: two of three addresses are replicas of the first.
-func TestB30ReplicasAreNoNodes(t *testing.T) {
+// TestReplicasAreNoNodes: two of three addresses are replicas of the first.
+// Faults: B30.
+func TestReplicasAreNoNodes(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3, "--repl-diskless-sync-delay", "0")
 	var text lockedBuffer
@@ -435,9 +448,10 @@ func TestB30ReplicasAreNoNodes(t *testing.T) {
 	}
 }
 
-// TestB90AReplicaIsNotWaitedFor: no call waits for replicas, and one that hangs slows
+// TestAReplicaIsNotWaitedFor: no call waits for replicas, and one that hangs slows
 // nothing down.
-func TestB90AReplicaIsNotWaitedFor(t *testing.T) {
+// Faults: B90.
+func TestAReplicaIsNotWaitedFor(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3, "--repl-diskless-sync-delay", "0")
 	lk := ns.open(nil)
@@ -461,8 +475,9 @@ func TestB90AReplicaIsNotWaitedFor(t *testing.T) {
 	}
 }
 
-// TestB31EvenNumbers: a quorum of two is two, of four three; it is never lowered, and said.
-func TestB31EvenNumbers(t *testing.T) {
+// TestAnEvenNumberOfNodesNeedsMoreThanHalf: a quorum of two is two, of four three; it is never lowered, and said.
+// Faults: B31.
+func TestAnEvenNumberOfNodesNeedsMoreThanHalf(t *testing.T) {
 	t.Parallel()
 	for n, quorum := range map[int]int{2: 2, 4: 3} {
 		var text lockedBuffer
@@ -482,9 +497,10 @@ func TestB31EvenNumbers(t *testing.T) {
 	}
 }
 
-// TestB105TheListOfNodesIsTheCallers: clients opened with the same list at the same time
+// TestTheListOfNodesIsTheCallers: clients opened with the same list at the same time
 // neither change it nor race for it.
-func TestB105TheListOfNodesIsTheCallers(t *testing.T) {
+// Faults: B105.
+func TestTheListOfNodesIsTheCallers(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	urls := ns.urls()
@@ -500,9 +516,10 @@ func TestB105TheListOfNodesIsTheCallers(t *testing.T) {
 	}
 }
 
-// TestB108AUserOfOneNamespace: what a lock needs lies under its namespace, also while a
+// TestRightsToOneNamespaceAreEnough: what a lock needs lies under its namespace, also while a
 // node is in quarantine.
-func TestB108AUserOfOneNamespace(t *testing.T) {
+// Faults: B108.
+func TestRightsToOneNamespaceAreEnough(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	var urls []string

@@ -60,10 +60,11 @@ func (c *contenders) run(ctx context.Context, lk *redlock.Locker) {
 	})
 }
 
-// TestF42F44F45F46F47AClockOfOneNode: whatever the clock of one node of five does, there are
+// TestOneWrongClockIsNamedAndHarmless: whatever the clock of one node of five does, there are
 // never two holders, and no lease is lost; and the node is named, with what its clock did:
 // for a jump within one renewal, for a wrong rate once it is off by the threshold.
-func TestF42F44F45F46F47AClockOfOneNode(t *testing.T) {
+// Faults: F42, F44, F45, F46, F47.
+func TestOneWrongClockIsNamedAndHarmless(t *testing.T) {
 	t.Parallel()
 	const ttl = 3 * time.Second
 	for name, tt := range map[string]struct {
@@ -72,12 +73,12 @@ func TestF42F44F45F46F47AClockOfOneNode(t *testing.T) {
 		reason   backend.ClockReason
 		renewals int // within which it is
 	}{
-		"jumps ahead":       {jump(time.Minute), 0, backend.ClockAhead, 1},
-		"jumps back":        {jump(-100 * time.Second), 0, backend.ClockBehind, 1},
-		"jumps and returns": {jump(time.Hour), -time.Hour, backend.ClockAhead, 1},
-		"F47 leap second":   {jump(-time.Second), 0, backend.ClockBehind, 1},
-		"F47 undone":        {jump(time.Second), -time.Second, backend.ClockAhead, 1},
-		"freezes":           {(*clockshim.Clock).Freeze, 0, backend.ClockFrozen, 2}, // the first may come too soon to tell
+		"jumps ahead":        {jump(time.Minute), 0, backend.ClockAhead, 1},
+		"jumps back":         {jump(-100 * time.Second), 0, backend.ClockBehind, 1},
+		"jumps and returns":  {jump(time.Hour), -time.Hour, backend.ClockAhead, 1},
+		"leap second":        {jump(-time.Second), 0, backend.ClockBehind, 1},
+		"leap second undone": {jump(time.Second), -time.Second, backend.ClockAhead, 1},
+		"freezes":            {(*clockshim.Clock).Freeze, 0, backend.ClockFrozen, 2}, // the first may come too soon to tell
 		// 7 % more than is allowed make 250 ms in 3.6 s, from the first second's surest reading on,
 		// and a renewal comes after 0.9 s at least: the fourth or fifth. On a busy machine readings
 		// are less sure, which costs a second or two.
@@ -147,11 +148,12 @@ func (l *log) countUntil(end, kind redlock.EventKind, name string) int {
 	return n
 }
 
-// TestF43AClockThatJumpsAndReturns between two looks of the holder: nobody sees it move, but
+// TestAClockThatJumpsAndReturns between two looks of the holder: nobody sees it move, but
 // what was held there is gone. The lease is on all nodes, so that a rival still finds a
 // quorum in his way, and the holder hears of it at his next renewal. One that was on a quorum
 // and no more is lost, and he hears that.
-func TestF43AClockThatJumpsAndReturns(t *testing.T) {
+// Faults: F43.
+func TestAClockThatJumpsAndReturns(t *testing.T) {
 	t.Parallel()
 	ns, clock := startClocked(t, 5)
 	events := &log{}
@@ -189,11 +191,12 @@ func TestF43AClockThatJumpsAndReturns(t *testing.T) {
 	is(t, bare.Extend(t.Context()), []error{redlock.ErrLost})
 }
 
-// TestF42NewcomersAfterAJump: a lease is on three nodes of five, and the clock of one
+// TestNewcomersKnowOfAJump: a lease is on three nodes of five, and the clock of one
 // of them jumps ahead, so that it ends there. Those who begin only now, one after the
 // other and at once, know of the clock what the node has recorded of it, and without a record
 // would take the name.
-func TestF42NewcomersAfterAJump(t *testing.T) {
+// Faults: F42.
+func TestNewcomersKnowOfAJump(t *testing.T) {
 	t.Parallel()
 	ns, clock := startClocked(t, 5)
 	lk := ns.open(nil)

@@ -69,9 +69,10 @@ func (ts *tenures) check(t testing.TB) {
 	}
 }
 
-// TestB22NeverTwoHolders goes over the combinations of wait, TTL and renewal, which
+// TestNeverTwoHolders goes over the combinations of wait, TTL and renewal, which
 // contend for names with each other.
-func TestB22NeverTwoHolders(t *testing.T) {
+// Faults: B22.
+func TestNeverTwoHolders(t *testing.T) {
 	t.Parallel()
 	const short, names = 100 * time.Millisecond, 5
 	ns := start(t, 3)
@@ -131,8 +132,8 @@ func TestB22NeverTwoHolders(t *testing.T) {
 	ns.empty(undone, ns.all()...)
 }
 
-// TestB68AnswersByState.
-func TestB68AnswersByState(t *testing.T) {
+// Faults: B68.
+func TestHeldAndNoQuorumAreToldApart(t *testing.T) {
 	t.Parallel()
 	const occupied = 500 * time.Millisecond
 	for _, tt := range []struct {
@@ -219,9 +220,10 @@ func TestHeldIsToldWhateverTheOrderOfAnswers(t *testing.T) {
 	release(t, l)
 }
 
-// TestB70WaitersDoNotStorm: what 50 waiters ask of each node in a second, and what
+// TestWaitersDoNotStorm: what 50 waiters ask of each node in a second, and what
 // it costs their process, stays small.
-func TestB70WaitersDoNotStorm(t *testing.T) {
+// Faults: B70.
+func TestWaitersDoNotStorm(t *testing.T) {
 	const waiters, window, perSecond = 50, 4 * time.Second, 10
 	ns := start(t, 5)
 	lk := ns.open(nil)
@@ -292,9 +294,10 @@ func cpuTime(t testing.TB) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// TestB71AHerdIsServed: clients that start at the same instant split the votes at
+// TestAHerdIsServed: clients that start at the same instant split the votes at
 // first, and yet one of them wins soon, and all of them in the end.
-func TestB71AHerdIsServed(t *testing.T) {
+// Faults: B71.
+func TestAHerdIsServed(t *testing.T) {
 	t.Parallel()
 	const clients = 20
 	ns := startProxied(t, 3)
@@ -367,9 +370,10 @@ func TestOneWinnerOfManyTries(t *testing.T) {
 	}
 }
 
-// TestB66TriesOnLoadedServers: servers too busy to answer in time are an outage of
+// TestLoadedServersAreAnOutage: servers too busy to answer in time are an outage of
 // nodes, never the caller's deadline, and leave nothing.
-func TestB66TriesOnLoadedServers(t *testing.T) {
+// Faults: B66.
+func TestLoadedServersAreAnOutage(t *testing.T) {
 	const tries = 2000
 	ns := start(t, 5)
 	lk := openAsIs(t, ns.urls(), &redlock.Options{NodeTimeout: 20 * time.Millisecond})

@@ -13,9 +13,10 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// TestB93ANameThatMoves: a node is replaced by one at another address behind the
+// TestAHostNameIsLookedUpAgain: a node is replaced by one at another address behind the
 // same name. The next connection asks for the name anew.
-func TestB93ANameThatMoves(t *testing.T) {
+// Faults: B93.
+func TestAHostNameIsLookedUpAgain(t *testing.T) {
 	var addr atomic.Value
 	addr.Store(netip.MustParseAddr("127.0.0.1"))
 	serveNames(t, &addr)

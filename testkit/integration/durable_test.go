@@ -9,9 +9,10 @@ import (
 	"example.com/redlock"
 )
 
-// TestF03DurableServer: AOF always, declared durable: a kill and a restart cost no
+// TestADurableServerNeedsNoQuarantine: AOF always, declared durable: a kill and a restart cost no
 // quarantine, and the lease is still there. If it does not always sync, it is not declared.
-func TestF03DurableServer(t *testing.T) {
+// Faults: F03.
+func TestADurableServerNeedsNoQuarantine(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 1, "--appendonly", "yes", "--appendfsync", "always")
 	lk := ns.open(nil)
@@ -38,10 +39,11 @@ func TestF03DurableServer(t *testing.T) {
 	release(t, l)
 }
 
-// TestF03DurableServerWithoutItsLog: the log of a durable server is switched off, and the
+// TestADurableServerWithoutItsLogGrantsNothing: the log of a durable server is switched off, and the
 // server is killed. It comes back with its mark and without the leases since then, and votes
 // at once. So it must not have granted any, until a log that is switched on again has all.
-func TestF03DurableServerWithoutItsLog(t *testing.T) {
+// Faults: F03.
+func TestADurableServerWithoutItsLogGrantsNothing(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 1, "--appendonly", "yes", "--appendfsync", "always")
 	lk := ns.open(nil)

@@ -43,9 +43,10 @@ func (c *scripted) Close() error {
 	return nil
 }
 
-// TestB80AReleaseThatTheServerRefuses, whatever it says, is repeated, and
+// TestAReleaseThatTheServerRefuses, whatever it says, is repeated, and
 // reported if no quorum did it.
-func TestB80AReleaseThatTheServerRefuses(t *testing.T) {
+// Faults: B80.
+func TestAReleaseThatTheServerRefuses(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	var failures atomic.Int64

@@ -21,21 +21,22 @@ import (
 // fault does something to the given nodes and returns how to end it.
 type fault func(ns *nodes, which ...int) (heal func())
 
+// Faults: F22, F24, F25, F28, F29, F30, F36.
 func TestFaultsOfNodes(t *testing.T) {
 	t.Parallel()
 	for name, f := range map[string]fault{
-		"F22 busy script": busyScript,
-		"F24 sleeping":    sleeping,
-		"F25 stopped":     stopped,
-		"F29 black hole": func(ns *nodes, which ...int) func() {
+		"busy script": busyScript,
+		"sleeping":    sleeping,
+		"stopped":     stopped,
+		"black hole": func(ns *nodes, which ...int) func() {
 			return blackHole(ns, faultproxy.Swallow, which...)
 		},
-		"F30 replies lost": func(ns *nodes, which ...int) func() {
+		"replies lost": func(ns *nodes, which ...int) func() {
 			ns.mode(faultproxy.ToClient, faultproxy.Swallow, which...)
 			return func() { ns.mode(faultproxy.ToClient, faultproxy.Pass, which...) }
 		},
-		"F28 disk stall": diskStall,
-		"F36 half open": func(ns *nodes, which ...int) func() {
+		"disk stall": diskStall,
+		"half open": func(ns *nodes, which ...int) func() {
 			return blackHole(ns, faultproxy.Hold, which...)
 		},
 	} {
@@ -117,10 +118,11 @@ func diskStall(ns *nodes, which ...int) func() {
 	return func() { set("0") }
 }
 
-// TestF27ThrottledServers get a tenth of their processor, in turns of 5 ms: a
+// TestThrottledServers get a tenth of their processor, in turns of 5 ms: a
 // minority of them costs nothing, and with a majority there is never a second
 // holder and nothing stays behind.
-func TestF27ThrottledServers(t *testing.T) {
+// Faults: F27.
+func TestThrottledServers(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 5)
 	// Shorter than they stand still: some votes are given after we gave up on them.
@@ -197,9 +199,10 @@ func background(ns *nodes, start, stop []string, which ...int) func() {
 	}
 }
 
-// F21: a server that is reading its data answers LOADING. It is refused like a
+// A server that is reading its data answers LOADING. It is refused like a
 // server that is down, and back once it is done.
-func TestF21LoadingServer(t *testing.T) {
+// Faults: F21.
+func TestALoadingServerHasNoVote(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3, "--key-load-delay", "2000", "--loading-process-events-interval-bytes", "1024")
 	o := shortOptions() // they are in quarantine then
@@ -232,9 +235,10 @@ func TestF21LoadingServer(t *testing.T) {
 	}
 }
 
-// F31, F34: the connection is reset in the middle of a request, or of a reply.
+// The connection is reset in the middle of a request, or of a reply.
 // Whatever ran is undone, and the next attempt of the same caller wins.
-func TestF34ResetAmidAPipeline(t *testing.T) {
+// Faults: F31, F34.
+func TestAResetAmidAPipelineLeavesNothing(t *testing.T) {
 	t.Parallel()
 	ns := startProxied(t, 3)
 	lk := ns.open(nil)
@@ -255,8 +259,7 @@ func TestF34ResetAmidAPipeline(t *testing.T) {
 }
 
 // An acquire that the network held back is followed by its release on the same
-// connection, and leaves nothing. (What happens where it is not: quorum's
-// TestF33F35AStragglerBehindItsRelease.)
+// connection, and leaves nothing. Package quorum tests the other order.
 func TestAHeldBackAcquireIsUndone(t *testing.T) {
 	t.Parallel()
 	ns := startProxied(t, 3)
@@ -273,8 +276,9 @@ func TestAHeldBackAcquireIsUndone(t *testing.T) {
 	ns.empty(undone, ns.all()...)
 }
 
-// F75: names of any bytes and lengths up to the limit are different locks.
-func TestF75AnyNames(t *testing.T) {
+// Names of any bytes and lengths up to the limit are different locks.
+// Faults: F75.
+func TestAnyNameCanBeLocked(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	lk := ns.open(nil)
@@ -299,9 +303,10 @@ func TestF75AnyNames(t *testing.T) {
 	ns.empty(undone, ns.all()...)
 }
 
-// F76, B107: names that are free leave nothing but a bounded number of counters,
+// Names that are free leave nothing but a bounded number of counters,
 // and a name that comes again has a larger token.
-func TestF76B107FreeNamesLeaveNothing(t *testing.T) {
+// Faults: F76, B107.
+func TestFreeNamesLeaveNothing(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 1)
 	lk := ns.open(nil)
@@ -327,10 +332,11 @@ func TestF76B107FreeNamesLeaveNothing(t *testing.T) {
 	}
 }
 
-// TestF37F78AnotherServerBehindTheAddress: a load balancer behind one address, or a name
+// TestAnotherServerBehindTheAddress: a load balancer behind one address, or a name
 // that moved, sends calls to another server than the one that was greeted. It does not
 // have the guard, whatever it stores.
-func TestF37F78AnotherServerBehindTheAddress(t *testing.T) {
+// Faults: F37, F78.
+func TestAnotherServerBehindTheAddress(t *testing.T) {
 	t.Parallel()
 	ns := startProxied(t, 3)
 	stranger := start(t, 1)

@@ -37,11 +37,11 @@ type amnesia struct {
 }
 
 var amnesias = map[string]amnesia{
-	"F01 killed and restarted empty": {forget: func(ns *nodes, i int, _ any) {
+	"killed and restarted empty": {forget: func(ns *nodes, i int, _ any) {
 		ns.kill(i)
 		ns.restart(i)
 	}},
-	"F02 the tail of the AOF is lost": {
+	"the tail of the AOF is lost": {
 		args:   []string{"--appendonly", "yes", "--appendfsync", "everysec"},
 		before: func(ns *nodes, i int) any { return aofSize(ns, i) },
 		forget: func(ns *nodes, i int, before any) {
@@ -54,30 +54,30 @@ var amnesias = map[string]amnesia{
 			ns.restart(i)
 		},
 	},
-	"F04 an old dump is restored": {
+	"an old dump is restored": {
 		before: func(ns *nodes, i int) any { return ns.text(i, "SAVE") },
 		forget: func(ns *nodes, i int, _ any) {
 			ns.kill(i)
 			ns.restart(i)
 		},
 	},
-	"F09 FLUSHALL": {forget: func(ns *nodes, i int, _ any) { ns.text(i, "FLUSHALL") }},
-	"F09 FLUSHDB":  {forget: func(ns *nodes, i int, _ any) { ns.text(i, "FLUSHDB", "ASYNC") }},
-	"F11 SWAPDB":   {forget: func(ns *nodes, i int, _ any) { ns.text(i, "SWAPDB", "0", "1") }},
-	"F12 B89 failover to a stale replica": {before: staleCopy, forget: func(ns *nodes, i int, before any) {
+	"FLUSHALL": {forget: func(ns *nodes, i int, _ any) { ns.text(i, "FLUSHALL") }},
+	"FLUSHDB":  {forget: func(ns *nodes, i int, _ any) { ns.text(i, "FLUSHDB", "ASYNC") }},
+	"SWAPDB":   {forget: func(ns *nodes, i int, _ any) { ns.text(i, "SWAPDB", "0", "1") }},
+	"failover to a stale replica": {before: staleCopy, forget: func(ns *nodes, i int, before any) {
 		ns.kill(i)
 		ns.proxies[i].Retarget(before.(*nodes).servers[0].Addr())
 		ns.proxies[i].Cut()
 	}},
-	"F13 replica of a stale server for a moment": {before: staleCopy, forget: func(ns *nodes, i int, before any) {
+	"replica of a stale server for a moment": {before: staleCopy, forget: func(ns *nodes, i int, before any) {
 		follow(ns, i, before.(*nodes).servers[0].Addr())
 		ns.text(i, "REPLICAOF", "NO", "ONE")
 	}},
-	"F13 replica of nothing for a moment": {keeps: true, forget: func(ns *nodes, i int, _ any) {
+	"replica of nothing for a moment": {keeps: true, forget: func(ns *nodes, i int, _ any) {
 		followNobody(ns, i)
 		ns.text(i, "REPLICAOF", "NO", "ONE")
 	}},
-	"F68 replaced by an empty server": {forget: func(ns *nodes, i int, _ any) {
+	"replaced by an empty server": {forget: func(ns *nodes, i int, _ any) {
 		ns.kill(i)
 		ns.proxies[i].Retarget(start(ns.t, 1).servers[0].Addr())
 		ns.proxies[i].Cut()
@@ -129,10 +129,11 @@ func followNobody(ns *nodes, i int) {
 	ns.text(i, "REPLICAOF", host, port)
 }
 
-// TestB28NoRivalWhileANodeForgets: somebody holds a name on three of five nodes and
+// TestNoRivalWhileANodeForgets: somebody holds a name on three of five nodes and
 // is stopped. Two of them are out of reach for his rivals, and the third forgets:
 // with the two that never had the lease it would make a majority.
-func TestB28NoRivalWhileANodeForgets(t *testing.T) {
+// Faults: F01, F02, F04, F09, F11, F12, F13, F68, B28, B89.
+func TestNoRivalWhileANodeForgets(t *testing.T) {
 	t.Parallel()
 	subtests := idling(t)
 	defer subtests.wait()

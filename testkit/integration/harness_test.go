@@ -1,9 +1,9 @@
 // Package integration tests the library as its users meet it: real servers,
 // real sockets, and faults between them.
 //
-// The tests are named after what must not happen. B and a number is a bug that
-// users of other lock libraries have reported, F and a number a fault that a
-// lock has to live with.
+// The comment of a test may end with codes. B and a number is a bug that users
+// of other lock libraries have reported. F and a number is a fault that a lock
+// has to live with.
 package integration
 
 import (

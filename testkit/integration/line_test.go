@@ -217,8 +217,9 @@ func costOfGrants(t *testing.T, callers int) cost {
 	return per
 }
 
-// TestB99AKilledProcessAtTheHead with 50 waiters costs those behind it nothing.
-func TestB99AKilledProcessAtTheHead(t *testing.T) {
+// TestAKilledProcessAtTheHead with 50 waiters costs those behind it nothing.
+// Faults: B99.
+func TestAKilledProcessAtTheHead(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 5)
 	lk := ns.open(nil)
@@ -237,9 +238,10 @@ func TestB99AKilledProcessAtTheHead(t *testing.T) {
 	ns.clean(undone)
 }
 
-// TestB99AStoppedProcessAtTheHead costs four seconds, however many wait in it. When it
+// TestAStoppedProcessAtTheHead costs four seconds, however many wait in it. When it
 // goes on, so do they.
-func TestB99AStoppedProcessAtTheHead(t *testing.T) {
+// Faults: B99.
+func TestAStoppedProcessAtTheHead(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 5)
 	lk := ns.open(nil)
@@ -259,9 +261,10 @@ func TestB99AStoppedProcessAtTheHead(t *testing.T) {
 	ns.clean(undone)
 }
 
-// TestB99AHolderThatIsKilled, when it has just come out of the line, costs its TTL and a second,
+// TestAHolderThatIsKilled, when it has just come out of the line, costs its TTL and a second,
 // however many wait.
-func TestB99AHolderThatIsKilled(t *testing.T) {
+// Faults: B99.
+func TestAHolderThatIsKilled(t *testing.T) {
 	t.Parallel()
 	subtests := idling(t)
 	defer subtests.wait()
@@ -340,10 +343,11 @@ func TestInOrderWhileNodesAreFrozen(t *testing.T) {
 	}
 }
 
-// TestF62AWaiterOnAMinority, which stood at the head and then reaches two of five nodes
+// TestAWaiterOnAMinority, which stood at the head and then reaches two of five nodes
 // only, withdraws, and costs those behind it what a stopped one does. If other nodes are
 // frozen as well, they need these two, and have to wait until it has withdrawn.
-func TestF62AWaiterOnAMinority(t *testing.T) {
+// Faults: F62.
+func TestAWaiterOnAMinority(t *testing.T) {
 	t.Parallel()
 	subtests := idling(t)
 	defer subtests.wait()
@@ -386,9 +390,10 @@ func TestF62AWaiterOnAMinority(t *testing.T) {
 	}
 }
 
-// TestB96ThousandsOfWaitersLeaveNothing, once they are cancelled: no place, no
+// TestWaitersLeaveNothingAtScale, once they are cancelled: no place, no
 // subscription, no goroutine.
-func TestB96ThousandsOfWaitersLeaveNothing(t *testing.T) {
+// Faults: B96.
+func TestWaitersLeaveNothingAtScale(t *testing.T) {
 	const names = manyWaiters
 	ns := start(t, 5)
 	holder, lk := ns.open(nil), ns.open(nil)
@@ -429,9 +434,10 @@ func TestB96ThousandsOfWaitersLeaveNothing(t *testing.T) {
 	await.True(t, patience, "no goroutine is left", func() bool { return runtime.NumGoroutine() <= before })
 }
 
-// TestB97SubscriptionsCutAtEachTurn: whose turn it is does not wait for longer than the
+// TestSubscriptionsCutAtEachTurn: whose turn it is does not wait for longer than the
 // timer behind them.
-func TestB97SubscriptionsCutAtEachTurn(t *testing.T) {
+// Faults: B97.
+func TestSubscriptionsCutAtEachTurn(t *testing.T) {
 	t.Parallel()
 	const callers = 40
 	ns := start(t, 5)
@@ -461,9 +467,10 @@ func TestB97SubscriptionsCutAtEachTurn(t *testing.T) {
 	ns.clean(undone)
 }
 
-// TestB101NeitherReadersNorWritersStarve: one of the other kind is served within the TTL
+// TestNeitherReadersNorWritersStarve: one of the other kind is served within the TTL
 // of those who come all the time.
-func TestB101NeitherReadersNorWritersStarve(t *testing.T) {
+// Faults: B101.
+func TestNeitherReadersNorWritersStarve(t *testing.T) {
 	t.Parallel()
 	const ttl = 2 * time.Second
 	for _, tt := range []struct {
@@ -516,9 +523,10 @@ func TestB101NeitherReadersNorWritersStarve(t *testing.T) {
 	}
 }
 
-// TestB63CancelledAtAnyMoment of the first two round trips: no lease is without an owner,
+// TestCancelledAtAnyMoment of the first two round trips: no lease is without an owner,
 // no place without a waiter.
-func TestB63CancelledAtAnyMoment(t *testing.T) {
+// Faults: B63.
+func TestCancelledAtAnyMoment(t *testing.T) {
 	t.Parallel()
 	const calls, callers, names, rtt = 10_000, 20, 20, 10 * time.Millisecond
 	ns := startProxied(t, 5)

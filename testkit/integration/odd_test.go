@@ -47,8 +47,9 @@ func TestOddNames(t *testing.T) {
 	ns.empty(undone, ns.all()...)
 }
 
-// TestF74PlainKeys excludes, and is excluded by, clients that know nothing of us.
-func TestF74PlainKeys(t *testing.T) {
+// TestPlainKeys excludes, and is excluded by, clients that know nothing of us.
+// Faults: F74.
+func TestPlainKeys(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	lk := ns.open(&redlock.Options{PlainKeys: true})
@@ -87,9 +88,10 @@ func TestF74PlainKeys(t *testing.T) {
 	}
 }
 
-// TestF18OutOfMemory: what is held can be kept and given back on servers that can
+// TestLeasesAreKeptWithoutMemory: what is held can be kept and given back on servers that can
 // store nothing more.
-func TestF18OutOfMemory(t *testing.T) {
+// Faults: F18.
+func TestLeasesAreKeptWithoutMemory(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	lk := ns.open(&redlock.Options{ConnectWait: 300 * time.Millisecond})
@@ -172,10 +174,11 @@ func TestAFlappingConnection(t *testing.T) {
 	ns.empty(undone, ns.all()...)
 }
 
-// TestF32DoubledRequests: the caller hears the second answer to each command. A doubled SET NX
+// TestDoubledRequestsAreHarmless: the caller hears the second answer to each command. A doubled SET NX
 // is refused, which costs a round, and the caller does not take itself for a rival. Nothing
 // changes for readers and extensions.
-func TestF32DoubledRequests(t *testing.T) {
+// Faults: F32.
+func TestDoubledRequestsAreHarmless(t *testing.T) {
 	t.Parallel()
 	ns := startProxied(t, 3)
 	lk := ns.open(nil)

@@ -19,9 +19,10 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// TestB20QuorumIsOfTheNodesConfigured: a client that starts while two of five nodes
+// TestQuorumIsOfTheNodesConfigured: a client that starts while two of five nodes
 // are down needs three all the same.
-func TestB20QuorumIsOfTheNodesConfigured(t *testing.T) {
+// Faults: B20.
+func TestQuorumIsOfTheNodesConfigured(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 5)
 	ns.kill(3, 4)
@@ -54,8 +55,9 @@ func TestB20QuorumIsOfTheNodesConfigured(t *testing.T) {
 	}
 }
 
-// TestB85AMinorityThatCannotVote is data, not a failure.
-func TestB85AMinorityThatCannotVote(t *testing.T) {
+// TestAMinorityThatCannotVote is data, not a failure.
+// Faults: B85.
+func TestAMinorityThatCannotVote(t *testing.T) {
 	t.Parallel()
 	subtests := idling(t)
 	defer subtests.wait()
@@ -167,9 +169,10 @@ func (b *lockedBuffer) String() string {
 	return b.b.String()
 }
 
-// TestF40AllWrongPassword: credentials that no node takes end at once, with the
+// TestAWrongPasswordFailsAtOnce: credentials that no node takes end at once, with the
 // reason, and are told nowhere.
-func TestF40AllWrongPassword(t *testing.T) {
+// Faults: F40.
+func TestAWrongPasswordFailsAtOnce(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3, "--requirepass", "right")
 	var urls []string
@@ -188,9 +191,10 @@ func TestF40AllWrongPassword(t *testing.T) {
 	})
 }
 
-// TestB86VotesAreVisible: two taken, two down and one granted is neither held nor
+// TestVotesAreVisible: two taken, two down and one granted is neither held nor
 // a plain outage, and the error says what each node answered.
-func TestB86VotesAreVisible(t *testing.T) {
+// Faults: B86.
+func TestVotesAreVisible(t *testing.T) {
 	t.Parallel()
 	ns := startProxied(t, 5)
 	lk := ns.open(nil)
@@ -247,9 +251,10 @@ func TestARestartedNodeIsQuarantined(t *testing.T) {
 	ns.empty(undone, ns.all()...)
 }
 
-// TestF03ARestartWithItsDataIsQuarantined: the guard on the node names the process
+// TestARestartWithItsDataIsQuarantined: the guard on the node names the process
 // that wrote it, and nobody can tell what else it lost. The lease that it still has is kept up.
-func TestF03ARestartWithItsDataIsQuarantined(t *testing.T) {
+// Faults: F03.
+func TestARestartWithItsDataIsQuarantined(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3, "--appendonly", "yes", "--appendfsync", "always")
 	events := &log{}
@@ -309,8 +314,9 @@ func TestNodesOnlyLooks(t *testing.T) {
 	}
 }
 
-// TestF69F70F71Mismatch: clients that count differently would not exclude each other.
-func TestF69F70F71Mismatch(t *testing.T) {
+// TestAnotherConfigurationIsRefused: clients that count differently would not exclude each other.
+// Faults: F11, F69, F70, F71.
+func TestAnotherConfigurationIsRefused(t *testing.T) {
 	t.Parallel()
 	subtests := idling(t)
 	defer subtests.wait()
@@ -321,17 +327,17 @@ func TestF69F70F71Mismatch(t *testing.T) {
 		database      string // of the last of them
 		field         string
 	}{
-		"quorum":          {second: redlock.Options{Quorum: 3}, field: "quorum: 3 here, 2 on the node"},
-		"F71 max TTL":     {second: redlock.Options{MaxTTL: time.Minute}, field: "max TTL in ms: 60000 here, 30000 on the node"},
-		"lower max TTL":   {second: redlock.Options{MaxTTL: 10 * time.Second}, field: "max TTL"},
-		"plain keys":      {second: redlock.Options{PlainKeys: true}, field: "plain keys: true here, false on the node"},
-		"no plain keys":   {first: redlock.Options{PlainKeys: true}, field: "plain keys: false here, true on the node"},
-		"cluster":         {second: redlock.Options{Cluster: "other"}, field: "declared as cluster"},
-		"fewer":           {first: redlock.Options{Quorum: 3}, second: redlock.Options{Quorum: 2}, members: few, field: "list of nodes"},
-		"F70 other nodes": {members: others, field: "list of nodes"},
-		"F11 database":    {database: "/1", field: "list of nodes"},
-		"F69 two more":    {members: more, field: "number of nodes: 5 here, 3 on the node"},
-		"F69 two more, one cluster": {
+		"quorum":        {second: redlock.Options{Quorum: 3}, field: "quorum: 3 here, 2 on the node"},
+		"max TTL":       {second: redlock.Options{MaxTTL: time.Minute}, field: "max TTL in ms: 60000 here, 30000 on the node"},
+		"lower max TTL": {second: redlock.Options{MaxTTL: 10 * time.Second}, field: "max TTL"},
+		"plain keys":    {second: redlock.Options{PlainKeys: true}, field: "plain keys: true here, false on the node"},
+		"no plain keys": {first: redlock.Options{PlainKeys: true}, field: "plain keys: false here, true on the node"},
+		"cluster":       {second: redlock.Options{Cluster: "other"}, field: "declared as cluster"},
+		"fewer":         {first: redlock.Options{Quorum: 3}, second: redlock.Options{Quorum: 2}, members: few, field: "list of nodes"},
+		"other nodes":   {members: others, field: "list of nodes"},
+		"database":      {database: "/1", field: "list of nodes"},
+		"two more":      {members: more, field: "number of nodes: 5 here, 3 on the node"},
+		"two more, one cluster": {
 			first: redlock.Options{Cluster: "c"}, second: redlock.Options{Cluster: "c"}, members: more, field: "number of nodes",
 		},
 	} {
@@ -384,8 +390,9 @@ func refusedForItsField(t *testing.T, b *redlock.Locker, field string) {
 	}
 }
 
-// TestF38OneServerGivenTwice counts once, under whatever addresses.
-func TestF38OneServerGivenTwice(t *testing.T) {
+// TestOneServerGivenTwice counts once, under whatever addresses.
+// Faults: F38.
+func TestOneServerGivenTwice(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 2)
 	twin, err := faultproxy.Start(ns.servers[0].Addr())
@@ -422,9 +429,10 @@ func TestF38OneServerGivenTwice(t *testing.T) {
 	}
 }
 
-// TestB81UnfitServers are refused with the reason, a member of a cluster among
+// TestUnfitServers are refused with the reason, a member of a cluster among
 // them: the keys of a lock need not be in one slot.
-func TestB81UnfitServers(t *testing.T) {
+// Faults: B81.
+func TestUnfitServers(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		args   []string
@@ -454,9 +462,10 @@ func TestB81UnfitServers(t *testing.T) {
 	}
 }
 
-// TestF15OldDataUnderTheSameProcess: DEBUG RELOAD brings a snapshot back, with
+// TestOldDataUnderTheSameProcessIsNoticed: DEBUG RELOAD brings a snapshot back, with
 // the same life and the same guard. The token counter gives it away.
-func TestF15OldDataUnderTheSameProcess(t *testing.T) {
+// Faults: F15.
+func TestOldDataUnderTheSameProcessIsNoticed(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3, "--enable-debug-command", "yes")
 	events := &log{}

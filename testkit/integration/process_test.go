@@ -10,10 +10,11 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-// TestF51B26AHolderThatWasStopped: the process is stopped for longer than its TTL,
+// TestAStoppedHolderKnowsItsLoss: the process is stopped for longer than its TTL,
 // and somebody else takes the lock. On waking its context ends by itself, and no call
 // says that it still holds.
-func TestF51B26AHolderThatWasStopped(t *testing.T) {
+// Faults: F51, B26.
+func TestAStoppedHolderKnowsItsLoss(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	rival := ns.open(nil) // declares the nodes
@@ -35,9 +36,10 @@ func TestF51B26AHolderThatWasStopped(t *testing.T) {
 	release(t, l)
 }
 
-// TestB78NoSHA1: a process that is allowed FIPS 140 algorithms only takes and
+// TestLeasesWorkUnderFIPS140: a process that is allowed FIPS 140 algorithms only takes and
 // gives back leases. SHA-1 names scripts, and protects nothing.
-func TestB78NoSHA1(t *testing.T) {
+// Faults: B78.
+func TestLeasesWorkUnderFIPS140(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 2)            // both have to answer
 	closeLocker(t, ns.open(nil)) // declares the nodes
@@ -53,9 +55,10 @@ func TestB78NoSHA1(t *testing.T) {
 	}
 }
 
-// TestB95OneConnectionIsEnough: a hundred callers share one connection to each
+// TestOneConnectionIsEnough: a hundred callers share one connection to each
 // node, wait for each other's leases, and all get theirs.
-func TestB95OneConnectionIsEnough(t *testing.T) {
+// Faults: B95.
+func TestOneConnectionIsEnough(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	lk := ns.open(nil)

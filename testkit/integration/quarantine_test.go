@@ -54,10 +54,11 @@ func (ns *nodes) inQuarantine(i int, before string) (guard string) {
 	return guard
 }
 
-// TestF06F08AQuarantineIsMeasured: of three nodes one is dead and one restarts, so
+// TestAQuarantineIsMeasured: of three nodes one is dead and one restarts, so
 // that its vote decides. It votes again after the longest lease is over that it may have
 // granted, not before, and soon, whatever its clock says.
-func TestF06F08AQuarantineIsMeasured(t *testing.T) {
+// Faults: F06, F08.
+func TestAQuarantineIsMeasured(t *testing.T) {
 	t.Parallel()
 	subtests := idling(t)
 	defer subtests.wait()
@@ -69,11 +70,11 @@ func TestF06F08AQuarantineIsMeasured(t *testing.T) {
 		"clock an hour behind": func(ns *nodes, clock *clockshim.Clock) restarted {
 			return restartAndThen(ns, func() { clock.Jump(-time.Hour) })
 		},
-		"F08 booted a year ahead": func(ns *nodes, clock *clockshim.Clock) restarted {
+		"booted a year ahead": func(ns *nodes, clock *clockshim.Clock) restarted {
 			clock.Jump(year)
 			return restartAndThen(ns, func() { clock.Jump(-year) })
 		},
-		"F06 three restarts": func(ns *nodes, _ *clockshim.Clock) (last restarted) {
+		"three restarts": func(ns *nodes, _ *clockshim.Clock) (last restarted) {
 			guard := ""
 			for range 3 {
 				last = restartAndThen(ns, func() { guard = ns.inQuarantine(0, guard) })
@@ -131,9 +132,10 @@ func restartAndThen(ns *nodes, then func()) restarted {
 	return r
 }
 
-// TestF67AllNodesRestarted, as after a power cut: service is back after one
+// TestServiceReturnsAfterAllNodesRestart, as after a power cut: service is back after one
 // quarantine, and tokens go on from the clock.
-func TestF67AllNodesRestarted(t *testing.T) {
+// Faults: F67.
+func TestServiceReturnsAfterAllNodesRestart(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 5)
 	events := &log{}
@@ -284,10 +286,11 @@ func TestCounterOnly(t *testing.T) {
 	release(t, l)
 }
 
-// TestF05CountersComeFromTheOthers: a node that restarts when all its leases are over
+// TestCountersComeFromTheOthers: a node that restarts when all its leases are over
 // has still forgotten its counters. Where enough others vote, it goes on from theirs, and
 // no clock decides.
-func TestF05CountersComeFromTheOthers(t *testing.T) {
+// Faults: F05.
+func TestCountersComeFromTheOthers(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	o := shortOptions()
@@ -309,9 +312,10 @@ func TestF05CountersComeFromTheOthers(t *testing.T) {
 	release(t, again)
 }
 
-// TestB29EveryNodeRestartedInTurn: a lease that is kept up outlives the restart of
+// TestALeaseOutlivesRestartsInTurn: a lease that is kept up outlives the restart of
 // every node, one after the other.
-func TestB29EveryNodeRestartedInTurn(t *testing.T) {
+// Faults: B29.
+func TestALeaseOutlivesRestartsInTurn(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	events := &log{}

@@ -14,9 +14,10 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// TestB87WhatEndedTheLease: release and extend tell apart what became of a lease,
+// TestWhatEndedTheLease: release and extend tell apart what became of a lease,
 // through wrapping and joining.
-func TestB87WhatEndedTheLease(t *testing.T) {
+// Faults: B87.
+func TestWhatEndedTheLease(t *testing.T) {
 	t.Parallel()
 	for _, tt := range endings() {
 		for _, n := range []int{1, 5} {
@@ -116,9 +117,10 @@ func wantOnly(t testing.TB, what string, err, want error) {
 	}
 }
 
-// TestB102OwnershipIsTheHandle: whoever has the lease may release it, in another
+// TestOwnershipIsTheHandle: whoever has the lease may release it, in another
 // goroutine or another process.
-func TestB102OwnershipIsTheHandle(t *testing.T) {
+// Faults: B102.
+func TestOwnershipIsTheHandle(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 5)
 	lk := ns.open(nil)
@@ -149,9 +151,10 @@ func TestB102OwnershipIsTheHandle(t *testing.T) {
 	}
 }
 
-// TestB125CloseFreesAll: a hundred leases do not have to wait for their TTL, also if
+// TestCloseFreesAll: a hundred leases do not have to wait for their TTL, also if
 // a connection breaks under their releases.
-func TestB125CloseFreesAll(t *testing.T) {
+// Faults: B125.
+func TestCloseFreesAll(t *testing.T) {
 	t.Parallel()
 	const leases = 100
 	for name, disturb := range map[string]func(ns *nodes){
@@ -199,8 +202,9 @@ func each(ns *nodes, f func(*faultproxy.Proxy)) {
 	}
 }
 
-// TestB127CloseWaitsForBodies, and frees what they held after they have ended.
-func TestB127CloseWaitsForBodies(t *testing.T) {
+// TestCloseWaitsForBodies, and frees what they held after they have ended.
+// Faults: B127.
+func TestCloseWaitsForBodies(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	lk := ns.open(nil)

@@ -12,9 +12,10 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// TestB24ValidityNeedsNoNetwork: a lease that is not renewed ends by its own clock,
+// TestValidityNeedsNoNetwork: a lease that is not renewed ends by its own clock,
 // with every node answering or none, and before the nodes let go of it.
-func TestB24ValidityNeedsNoNetwork(t *testing.T) {
+// Faults: B24.
+func TestValidityNeedsNoNetwork(t *testing.T) {
 	t.Parallel()
 	const ttl = time.Second
 	for name, blocked := range map[string]bool{"nodes answer": false, "nodes are silent": true} {
@@ -60,8 +61,9 @@ func TestB24ValidityNeedsNoNetwork(t *testing.T) {
 	}
 }
 
-// TestB34RemainingTimeOnEveryNode: a TTL in the wrong unit shows here.
-func TestB34RemainingTimeOnEveryNode(t *testing.T) {
+// TestRemainingTimeOnEveryNode: a TTL in the wrong unit shows here.
+// Faults: B34.
+func TestRemainingTimeOnEveryNode(t *testing.T) {
 	t.Parallel()
 	for n := 1; n <= 5; n++ {
 		for _, ttl := range []time.Duration{5 * time.Second, longTTL} {
@@ -88,10 +90,11 @@ func TestB34RemainingTimeOnEveryNode(t *testing.T) {
 	}
 }
 
-// TestB39RenewalSurvivesABriefOutage: one renewal that fails ends neither the lease
+// TestRenewalSurvivesABriefOutage: one renewal that fails ends neither the lease
 // nor the renewing; and when a lease is lost for good, the next one on the same
 // name is renewed like any other.
-func TestB39RenewalSurvivesABriefOutage(t *testing.T) {
+// Faults: B39.
+func TestRenewalSurvivesABriefOutage(t *testing.T) {
 	t.Parallel()
 	const ttl = 3 * time.Second
 	ns := startProxied(t, 3)
@@ -125,9 +128,10 @@ func TestB39RenewalSurvivesABriefOutage(t *testing.T) {
 	ns.empty(undone, ns.all()...)
 }
 
-// TestB40BlackHole: where packets vanish without a reset the holder knows by its
+// TestALeaseEndsInTimeInABlackHole: where packets vanish without a reset the holder knows by its
 // deadline, long before any socket does, and not after one failure.
-func TestB40BlackHole(t *testing.T) {
+// Faults: B40.
+func TestALeaseEndsInTimeInABlackHole(t *testing.T) {
 	t.Parallel()
 	const ttl = 2 * time.Second
 	ns := startProxied(t, 5)

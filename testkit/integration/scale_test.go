@@ -67,7 +67,7 @@ func TestSoakCycles(t *testing.T) {
 
 // TestTenThousandCallers: each takes a name of its own, with default options but for a long
 // ConnectWait: a busy machine may keep the nodes from answering, and that is not the subject.
-// How many goroutines they cost is for TestB94ThousandsCallAtOnce to say, on virtual time:
+// How many goroutines they cost is for the root package to say, on virtual time:
 // here thousands of timers may fire while the processor is elsewhere.
 func TestTenThousandCallers(t *testing.T) {
 	const callers = 10_000

@@ -14,9 +14,10 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// TestB35AnAcquireIsOneRoundTripOfPlainCommands: a name that nobody else wants costs one write
+// TestAnAcquireIsOneRoundTripOfPlainCommands: a name that nobody else wants costs one write
 // and no script. Between a lease and its expiry there is no step in which a client can die.
-func TestB35AnAcquireIsOneRoundTripOfPlainCommands(t *testing.T) {
+// Faults: B35.
+func TestAnAcquireIsOneRoundTripOfPlainCommands(t *testing.T) {
 	t.Parallel()
 	ns := startProxied(t, 3)
 	lk := ns.open(&redlock.Options{Quorum: 3, NodeTimeout: longTTL / 4})
@@ -109,9 +110,10 @@ func (ns *nodes) monitor(i int) *bufio.Reader {
 	return r
 }
 
-// TestB35KilledClientsLeaveNothingForEver: whenever a client dies, each of its keys
+// TestKilledClientsLeaveNothingForEver: whenever a client dies, each of its keys
 // has an end.
-func TestB35KilledClientsLeaveNothingForEver(t *testing.T) {
+// Faults: B35.
+func TestKilledClientsLeaveNothingForEver(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	ns.open(nil) // declares the nodes
@@ -135,9 +137,10 @@ func TestB35KilledClientsLeaveNothingForEver(t *testing.T) {
 	ns.empty(time.Second+slack, ns.all()...)
 }
 
-// TestB77F23ScriptsAreLoadedAgain: a server that forgot the scripts costs one more
+// TestScriptsAreLoadedAgain: a server that forgot the scripts costs one more
 // call, in every operation, and no failure.
-func TestB77F23ScriptsAreLoadedAgain(t *testing.T) {
+// Faults: F23, B77.
+func TestScriptsAreLoadedAgain(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{1, 5} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {

@@ -31,8 +31,9 @@ func refused(t *testing.T, lk *redlock.Locker, name string) {
 	}
 }
 
-// TestB37AShorterReaderCutsNobodyShort: neither while it reads nor when it has died.
-func TestB37AShorterReaderCutsNobodyShort(t *testing.T) {
+// TestAShorterReaderCutsNobodyShort: neither while it reads nor when it has died.
+// Faults: B37.
+func TestAShorterReaderCutsNobodyShort(t *testing.T) {
 	t.Parallel()
 	const long, short = 5 * time.Second, time.Second
 	ns := start(t, 3)
@@ -55,8 +56,9 @@ func TestB37AShorterReaderCutsNobodyShort(t *testing.T) {
 	}
 }
 
-// TestB49ADeadReaderIsNotKept by one that lives.
-func TestB49ADeadReaderIsNotKept(t *testing.T) {
+// TestADeadReaderIsNotKept by one that lives.
+// Faults: B49.
+func TestADeadReaderIsNotKept(t *testing.T) {
 	t.Parallel()
 	const ttl = 2 * time.Second
 	ns := start(t, 3)
@@ -73,8 +75,9 @@ func TestB49ADeadReaderIsNotKept(t *testing.T) {
 	within(t, 0, "a writer", func() { release(t, take(t, lk, "x", nil)) })
 }
 
-// TestB49NothingIsRenewedAfterTheLastRelease, however often one process had the name.
-func TestB49NothingIsRenewedAfterTheLastRelease(t *testing.T) {
+// TestNothingIsRenewedAfterTheLastRelease, however often one process had the name.
+// Faults: B49.
+func TestNothingIsRenewedAfterTheLastRelease(t *testing.T) {
 	t.Parallel()
 	const ttl = time.Second
 	ns := start(t, 3)
@@ -110,8 +113,9 @@ func TestB49NothingIsRenewedAfterTheLastRelease(t *testing.T) {
 	}
 }
 
-// TestB50AReadLeaseIsRenewed, by itself and beside another.
-func TestB50AReadLeaseIsRenewed(t *testing.T) {
+// TestAReadLeaseIsRenewed, by itself and beside another.
+// Faults: B50.
+func TestAReadLeaseIsRenewed(t *testing.T) {
 	t.Parallel()
 	const ttl = 2 * time.Second
 	ns := start(t, 3)

@@ -12,9 +12,10 @@ import (
 	"example.com/redlock"
 )
 
-// TestB57OneFrozenOfFive: no operation waits for it, not the first one either, and
+// TestNobodyWaitsForOneFrozenNode: no operation waits for it, not the first one either, and
 // not without a deadline of the caller's.
-func TestB57OneFrozenOfFive(t *testing.T) {
+// Faults: B57.
+func TestNobodyWaitsForOneFrozenNode(t *testing.T) {
 	t.Parallel()
 	for _, connected := range []bool{true, false} {
 		t.Run(fmt.Sprintf("connected=%v", connected), func(t *testing.T) {
@@ -41,8 +42,9 @@ func TestB57OneFrozenOfFive(t *testing.T) {
 	}
 }
 
-// TestB58TheCallersDeadlineCutsASlowNode: whatever the node's timeout is.
-func TestB58TheCallersDeadlineCutsASlowNode(t *testing.T) {
+// TestTheCallersDeadlineCutsASlowNode: whatever the node's timeout is.
+// Faults: B58.
+func TestTheCallersDeadlineCutsASlowNode(t *testing.T) {
 	t.Parallel()
 	const deadline, answer = 50 * time.Millisecond, 4 * time.Second
 	ns := startProxied(t, 1)
@@ -72,9 +74,10 @@ func TestB58TheCallersDeadlineCutsASlowNode(t *testing.T) {
 	ns.empty(answer+undone, 0)
 }
 
-// TestB60WhyTheWaitWasOver: cancelled, timed out and held are told apart, and found
+// TestWhyTheWaitWasOver: cancelled, timed out and held are told apart, and found
 // together where both are true.
-func TestB60WhyTheWaitWasOver(t *testing.T) {
+// Faults: B60.
+func TestWhyTheWaitWasOver(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	lk := ns.open(nil)

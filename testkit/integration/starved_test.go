@@ -71,10 +71,11 @@ func (ns *nodes) stoppedOverGrants(env ...string) (child *exec.Cmd, out *bufio.R
 	return child, out
 }
 
-// TestF54StoppedWhileTheGrantsWaitToBeRead: all nodes grant a name, and the process is
+// TestStoppedWhileTheGrantsWaitToBeRead: all nodes grant a name, and the process is
 // stopped before it reads so, until somebody else has the name. The grants count from
 // when they were asked for, and are worth nothing.
-func TestF54StoppedWhileTheGrantsWaitToBeRead(t *testing.T) {
+// Faults: F54.
+func TestStoppedWhileTheGrantsWaitToBeRead(t *testing.T) {
 	t.Parallel()
 	ns := startProxied(t, 3)
 	var direct []string
@@ -102,9 +103,10 @@ func TestF54StoppedWhileTheGrantsWaitToBeRead(t *testing.T) {
 	}
 }
 
-// TestF55ACrowdedProcess: where thousands of goroutines of the caller's are ready to run,
+// TestACrowdedProcessHearsItsNodes: where thousands of goroutines of the caller's are ready to run,
 // what reads the answers has to wait for its turn. The nodes are not taken for silent.
-func TestF55ACrowdedProcess(t *testing.T) {
+// Faults: F55.
+func TestACrowdedProcessHearsItsNodes(t *testing.T) {
 	const each, turn = 100 * time.Microsecond, 100 * time.Millisecond
 	ns := start(t, 3)
 	lk := openAsIs(t, ns.urls(), &redlock.Options{NodeTimeout: turn / 5, ConnectWait: patience})
@@ -167,10 +169,11 @@ func starved(ctx context.Context, lk *redlock.Locker) error {
 	return nil
 }
 
-// TestF55AStarvedProcess hears of the end of a lease by a timer that depends on no
+// TestAStarvedProcess hears of the end of a lease by a timer that depends on no
 // renewal, and keeps up one with the two thirds of its TTL that renewal leaves it. It runs
 // alone: the work takes a processor that others count on.
-func TestF55AStarvedProcess(t *testing.T) {
+// Faults: F55.
+func TestAStarvedProcess(t *testing.T) {
 	ns := start(t, 3)
 	ns.open(nil) // declares the nodes
 	_, out := ns.spawn(roleStarved)

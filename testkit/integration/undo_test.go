@@ -15,10 +15,11 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// TestB01NoKeyAfterAFailedAcquire: a caller whose context ends while three of five
+// TestNoKeyAfterAFailedAcquire: a caller whose context ends while three of five
 // nodes are frozen leaves nothing on the other two, and nothing on the three
 // once they go on. (the undo must not use the dead context)
-func TestB01NoKeyAfterAFailedAcquire(t *testing.T) {
+// Faults: B01.
+func TestNoKeyAfterAFailedAcquire(t *testing.T) {
 	t.Parallel()
 	for _, warmed := range []bool{true, false} {
 		t.Run(fmt.Sprintf("connected=%v", warmed), func(t *testing.T) {
@@ -48,8 +49,8 @@ func TestB01NoKeyAfterAFailedAcquire(t *testing.T) {
 	}
 }
 
-// TestB01ReleaseOnADeadContext.
-func TestB01ReleaseOnADeadContext(t *testing.T) {
+// Faults: B01.
+func TestReleaseWorksOnADeadContext(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 5)
 	lk := ns.open(nil)
@@ -68,9 +69,10 @@ func TestB01ReleaseOnADeadContext(t *testing.T) {
 	ns.empty(undone, ns.all()...)
 }
 
-// TestF66ThreeOfFiveFrozen: an outage is ErrNoQuorum after ConnectWait, and leaves
+// TestAFrozenMajorityIsNoQuorum: an outage is ErrNoQuorum after ConnectWait, and leaves
 // no key on the live nodes.
-func TestF66ThreeOfFiveFrozen(t *testing.T) {
+// Faults: F66.
+func TestAFrozenMajorityIsNoQuorum(t *testing.T) {
 	t.Parallel()
 	const connectWait = time.Second
 	for name, acquire := range map[string]func(*redlock.Locker, context.Context, string, *redlock.AcquireOptions) (*redlock.Lease, error){
@@ -95,9 +97,10 @@ func TestF66ThreeOfFiveFrozen(t *testing.T) {
 	}
 }
 
-// TestB02F31SilentGrantIsUndone: a node that carried out the request but whose reply
+// TestSilentGrantIsUndone: a node that carried out the request but whose reply
 // is lost is undone like those that said yes.
-func TestB02F31SilentGrantIsUndone(t *testing.T) {
+// Faults: F31, B02.
+func TestSilentGrantIsUndone(t *testing.T) {
 	t.Parallel()
 	ns := startProxied(t, 5)
 	lk := ns.open(nil)
@@ -112,9 +115,10 @@ func TestB02F31SilentGrantIsUndone(t *testing.T) {
 	ns.empty(undone, 0, 1, 2)
 }
 
-// TestB03UndoSurvivesTheCallerLeaving: the early return on a refusal must not cut
+// TestUndoSurvivesTheCallerLeaving: the early return on a refusal must not cut
 // short the undo on nodes that answer late.
-func TestB03UndoSurvivesTheCallerLeaving(t *testing.T) {
+// Faults: B03.
+func TestUndoSurvivesTheCallerLeaving(t *testing.T) {
 	t.Parallel()
 	ns := startProxied(t, 5)
 	lk := ns.open(nil)
@@ -134,11 +138,12 @@ func TestB03UndoSurvivesTheCallerLeaving(t *testing.T) {
 	}
 }
 
-// TestB05ALostUndoIsRepeated: the request arrived, and both its reply and the undo
+// TestALostUndoIsRepeated: the request arrived, and both its reply and the undo
 // were lost with the connection. The next attempt, by whomever, must not find
 // the leftover in its way, whether or not the undo had been given up as silent
 // when the connection ended.
-func TestB05ALostUndoIsRepeated(t *testing.T) {
+// Faults: B05.
+func TestALostUndoIsRepeated(t *testing.T) {
 	t.Parallel()
 	const timeout = 200 * time.Millisecond
 	for _, outage := range []time.Duration{0, 3 * timeout} {
@@ -169,9 +174,10 @@ func TestB05ALostUndoIsRepeated(t *testing.T) {
 	}
 }
 
-// TestB06ConnectionCutAfterTheServerRanIt: nothing is sent twice, and the
+// TestConnectionCutAfterTheServerRanIt: nothing is sent twice, and the
 // caller does not hear of a rival that is itself.
-func TestB06ConnectionCutAfterTheServerRanIt(t *testing.T) {
+// Faults: B06.
+func TestConnectionCutAfterTheServerRanIt(t *testing.T) {
 	t.Parallel()
 	for cut := 1; cut <= 3; cut++ {
 		t.Run(fmt.Sprintf("%d of 3", cut), func(t *testing.T) {
@@ -197,9 +203,10 @@ func TestB06ConnectionCutAfterTheServerRanIt(t *testing.T) {
 	}
 }
 
-// TestB07CancelWhileTheGrantIsOnTheWire: an acquire that returns an error has left
+// TestCancelWhileTheGrantIsOnTheWire: an acquire that returns an error has left
 // no renewal and no key, whenever it was cancelled.
-func TestB07CancelWhileTheGrantIsOnTheWire(t *testing.T) {
+// Faults: B07.
+func TestCancelWhileTheGrantIsOnTheWire(t *testing.T) {
 	for _, rtt := range []time.Duration{0, 3 * time.Millisecond} {
 		t.Run(fmt.Sprint("latency ", rtt), func(t *testing.T) {
 			const rounds, parallel = 1000, 8
@@ -259,9 +266,10 @@ func inParallel(goroutines, n int, f func(int)) {
 	wg.Wait()
 }
 
-// TestB08ReleaseCancelledMidFlight: the context of a release does not reach the
+// TestReleaseCancelledMidFlight: the context of a release does not reach the
 // nodes, and a second call gets the result of the first.
-func TestB08ReleaseCancelledMidFlight(t *testing.T) {
+// Faults: B08.
+func TestReleaseCancelledMidFlight(t *testing.T) {
 	t.Parallel()
 	ns := startProxied(t, 5)
 	lk := ns.open(nil)
@@ -285,9 +293,10 @@ func TestB08ReleaseCancelledMidFlight(t *testing.T) {
 	ns.empty(undone, ns.all()...)
 }
 
-// TestB08ReleaseWithoutAQuorum says that a key may remain, says so again, and
+// TestReleaseWithoutAQuorum says that a key may remain, says so again, and
 // frees what it can reach: at once, or when the nodes go on.
-func TestB08ReleaseWithoutAQuorum(t *testing.T) {
+// Faults: B08.
+func TestReleaseWithoutAQuorum(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 5)
 	lk := ns.open(nil)
@@ -308,9 +317,10 @@ func TestB08ReleaseWithoutAQuorum(t *testing.T) {
 	ns.empty(undone, ns.all()...)
 }
 
-// TestB63ABodyNeverRunsWithoutTheLease fuzzes the instant at which a waiter's
+// TestABodyNeverRunsWithoutTheLease fuzzes the instant at which a waiter's
 // context ends around the instant at which the name becomes free.
-func TestB63ABodyNeverRunsWithoutTheLease(t *testing.T) {
+// Faults: B63.
+func TestABodyNeverRunsWithoutTheLease(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	a, b := ns.open(nil), ns.open(nil)

@@ -61,9 +61,10 @@ func (w *wait) want(t *testing.T, within time.Duration) *redlock.Lease {
 	return w.lease
 }
 
-// TestB98AnyNamespace: what a namespace is made of is nobody's business, on the channel of
+// TestWaitersAreWokenInAnyNamespace: what a namespace is made of is nobody's business, on the channel of
 // the line neither.
-func TestB98AnyNamespace(t *testing.T) {
+// Faults: B98.
+func TestWaitersAreWokenInAnyNamespace(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	for _, namespace := range []string{"a:b:", "a:b", ":", "a*", "wake:", "[a]"} {
@@ -85,8 +86,8 @@ func TestB98AnyNamespace(t *testing.T) {
 	}
 }
 
-// TestB62AWaitInLineIsBounded.
-func TestB62AWaitInLineIsBounded(t *testing.T) {
+// Faults: B62.
+func TestAWaitInLineIsBounded(t *testing.T) {
 	t.Parallel()
 	const bound = 250 * time.Millisecond
 	ns := start(t, 3)
@@ -106,9 +107,10 @@ func TestB62AWaitInLineIsBounded(t *testing.T) {
 	ns.empty(undone, ns.all()...)
 }
 
-// TestB64StoppedServersUnderTheLine: nothing waits for a server that does not answer,
+// TestStoppedServersUnderTheLine: nothing waits for a server that does not answer,
 // neither a caller that stands in line or comes to it, nor Close.
-func TestB64StoppedServersUnderTheLine(t *testing.T) {
+// Faults: B64.
+func TestStoppedServersUnderTheLine(t *testing.T) {
 	t.Parallel()
 	const bound = time.Second
 	for _, stopped := range []int{1, 3} {
