@@ -18,9 +18,10 @@ import (
 	"example.com/redlock/quorum"
 )
 
-// TestB38BadOptionsAreRefusedBeforeAnyIO: the nodes are frozen, so anything
+// TestBadOptionsAreRefusedBeforeAnyIO: the nodes are frozen, so anything
 // sent would not come back.
-func TestB38BadOptionsAreRefusedBeforeAnyIO(t *testing.T) {
+// Faults: B38.
+func TestBadOptionsAreRefusedBeforeAnyIO(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		for _, n := range s.Nodes {
@@ -125,9 +126,10 @@ func TestOpenRefusesBadOptions(t *testing.T) {
 	}
 }
 
-// TestB60EachEndOfAWaitHasItsOwnError: the caller's context and what stood in
+// TestEachEndOfAWaitHasItsOwnError: the caller's context and what stood in
 // the way are told apart, and both are there.
-func TestB60EachEndOfAWaitHasItsOwnError(t *testing.T) {
+// Faults: B60.
+func TestEachEndOfAWaitHasItsOwnError(t *testing.T) {
 	cause := errors.New("the caller's own cause")
 	for name, c := range map[string]struct {
 		end     func(context.Context) (context.Context, context.CancelFunc)
@@ -209,9 +211,10 @@ func TestB60EachEndOfAWaitHasItsOwnError(t *testing.T) {
 	}
 }
 
-// TestB62TheLastPauseIsCutShort: a wait ends when it was to end, at whatever
+// TestTheLastPauseIsCutShort: a wait ends when it was to end, at whatever
 // phase of the polling.
-func TestB62TheLastPauseIsCutShort(t *testing.T) {
+// Faults: B62.
+func TestTheLastPauseIsCutShort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		acquire(t, s.Open(t, nil), "x", nil)
@@ -225,9 +228,10 @@ func TestB62TheLastPauseIsCutShort(t *testing.T) {
 	})
 }
 
-// TestB62WithoutAWaitForEver: a caller that does not bound its wait waits as long as it
+// TestWithoutAWaitForEver: a caller that does not bound its wait waits as long as it
 // takes.
-func TestB62WithoutAWaitForEver(t *testing.T) {
+// Faults: B62.
+func TestWithoutAWaitForEver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		held := acquire(t, s.Open(t, nil), "x", nil)
@@ -244,8 +248,9 @@ func TestB62WithoutAWaitForEver(t *testing.T) {
 	})
 }
 
-// TestB22WaitAndTTLAreIndependent: whatever the two are, there is one holder.
-func TestB22WaitAndTTLAreIndependent(t *testing.T) {
+// TestWaitAndTTLAreIndependent: whatever the two are, there is one holder.
+// Faults: B22.
+func TestWaitAndTTLAreIndependent(t *testing.T) {
 	for _, ttl := range []time.Duration{20 * time.Millisecond, time.Second, 30 * time.Second} {
 		for _, wait := range []time.Duration{redlock.NoWait, 0, time.Millisecond, ttl / 2, 2 * ttl} {
 			synctest.Test(t, func(t *testing.T) {
@@ -338,8 +343,9 @@ func TestWaitIsReported(t *testing.T) {
 	})
 }
 
-// TestB86TakenAndDownAreToldApart shows every mixture in the error.
-func TestB86TakenAndDownAreToldApart(t *testing.T) {
+// TestTakenAndDownAreToldApart shows every mixture in the error.
+// Faults: B86.
+func TestTakenAndDownAreToldApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 5, &redlock.Options{ConnectWait: time.Second})
 		for _, n := range s.Nodes[:2] {
@@ -518,5 +524,53 @@ func TestALostAttemptLeavesNothing(t *testing.T) {
 		if got := stored(s, "x"); got != 0 {
 			t.Errorf("%d nodes store it after the thaw", got)
 		}
+	})
+}
+
+func TestTryAcquireEndsBesideAFlappingNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, s := locktest.New(t, 3, &redlock.Options{ConnectWait: time.Second})
+		// split for ever: two nodes with different holders
+		acquire(t, lk, "warm", nil)
+		id := func(c string) string {
+			r := ""
+			for range 32 {
+				r += c
+			}
+			return r + ":5"
+		}
+		s.Nodes[0].Set("redlock:{x}", id("a"), time.Hour)
+		s.Nodes[1].Set("redlock:{x}", id("b"), time.Hour)
+		stop := make(chan struct{})
+		go func() {
+			for i := 0; ; i++ {
+				select {
+				case <-stop:
+					return
+				case <-time.After(300 * time.Millisecond):
+				}
+				s.Nodes[1].Down(i%2 == 0)
+				s.Nodes[2].Down(i%2 == 0)
+				if i%2 == 0 {
+					s.Nodes[1].Set("redlock:{x}", id("b"), time.Hour)
+				}
+				s.Nodes[2].Set("redlock:{x}", id("c"), time.Hour)
+			}
+		}()
+		start := time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		_, err := lk.TryAcquire(ctx, "x", &redlock.AcquireOptions{TTL: 2 * time.Second})
+		took := time.Since(start)
+		close(stop)
+		if errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("TryAcquire took %v: %v", took, err)
+		} else {
+			t.Logf("%v %v", took, err)
+		}
+		for _, n := range s.Nodes {
+			n.Down(false)
+		}
+		time.Sleep(time.Second)
 	})
 }

@@ -118,8 +118,9 @@ func TestManyNamesAreHeldAsOne(t *testing.T) {
 	})
 }
 
-// TestB14: the release of a set does not stop at a name that was lost.
-func TestB14OneLostNameKeepsNoOtherFromBeingReleased(t *testing.T) {
+// The release of a set does not stop at a name that was lost.
+// Faults: B14.
+func TestOneLostNameKeepsNoOtherFromBeingReleased(t *testing.T) {
 	for _, gone := range []string{"a", "b", "c"} {
 		synctest.Test(t, func(t *testing.T) {
 			lk, s := locktest.New(t, 3, nil)
@@ -156,8 +157,9 @@ func TestReleaseOfASetWithoutAQuorum(t *testing.T) {
 	})
 }
 
-// TestB15 (a): who gives up between two names keeps none, at whatever moment.
-func TestB15CancelledBetweenTwoNamesNoneIsKept(t *testing.T) {
+// Who gives up between two names keeps none, at whatever moment.
+// Faults: B15.
+func TestCancelledBetweenTwoNamesNoneIsKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		held := acquire(t, s.Open(t, nil), "y", nil)
@@ -202,8 +204,9 @@ func TestB15CancelledBetweenTwoNamesNoneIsKept(t *testing.T) {
 // are woken: after a second a waiter looks for itself.
 const atOnce = time.Second
 
-// TestB15 (b): two callers who name the same in opposite order.
-func TestB15OppositeOrdersDoNotBlockEachOther(t *testing.T) {
+// Two callers name the same in opposite order.
+// Faults: B15.
+func TestOppositeOrdersDoNotBlockEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		for _, n := range s.Nodes { // so that one can come between the other's two names
@@ -276,9 +279,10 @@ func (r *room) leave(mode redlock.Mode, names []string) {
 	}
 }
 
-// TestB15AnyMixOfCallers: sets and single leases, to read and to write, of names that
+// TestAnyMixOfCallers: sets and single leases, to read and to write, of names that
 // overlap. None waits for long, and who writes is alone.
-func TestB15AnyMixOfCallers(t *testing.T) {
+// Faults: B15.
+func TestAnyMixOfCallers(t *testing.T) {
 	const workers, rounds = 12, 40
 	synctest.Test(t, func(t *testing.T) {
 		_, s := locktest.New(t, 3, nil)

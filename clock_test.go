@@ -39,9 +39,10 @@ func free(t *testing.T, l *redlock.Lease) {
 	}
 }
 
-// TestF42F43AClockThatJumps: within one renewal the node is named, and has no
+// TestAClockThatJumpsCostsItsVote: within one renewal the node is named, and has no
 // vote until its quarantine is over; the lease lives on with the others.
-func TestF42F43AClockThatJumps(t *testing.T) {
+// Faults: F42, F43.
+func TestAClockThatJumpsCostsItsVote(t *testing.T) {
 	for _, jump := range []time.Duration{time.Minute, -100 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			var log clockLog
@@ -79,10 +80,11 @@ func TestF42F43AClockThatJumps(t *testing.T) {
 	}
 }
 
-// TestF42TheVoteOfAJumpedNode: A holds on 1 and 2 of 3, and 2 jumps ahead. Who
+// TestTheVoteOfAJumpedNodeIsNotTaken: A holds on 1 and 2 of 3, and 2 jumps ahead. Who
 // has seen its clock before does not take its vote, and A, once it notices, knows
 // that its lease is over.
-func TestF42TheVoteOfAJumpedNode(t *testing.T) {
+// Faults: F42.
+func TestTheVoteOfAJumpedNodeIsNotTaken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		rival := s.Open(t, nil)
@@ -107,9 +109,10 @@ func TestF42TheVoteOfAJumpedNode(t *testing.T) {
 	})
 }
 
-// TestF46F47AClockAtAnotherRate: one that runs 8 % fast, or stands still, is
+// TestAClockAtAnotherRateIsNamed: one that runs 8 % fast, or stands still, is
 // named once it is off by the threshold.
-func TestF46F47AClockAtAnotherRate(t *testing.T) {
+// Faults: F46, F47.
+func TestAClockAtAnotherRateIsNamed(t *testing.T) {
 	for name, perSecond := range map[string]time.Duration{"fast": 80 * time.Millisecond, "standing still": -time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			var log clockLog
@@ -129,9 +132,10 @@ func TestF46F47AClockAtAnotherRate(t *testing.T) {
 	}
 }
 
-// TestF48AllClocksAtOnce: it was our own that stood still, and leases are as much
+// TestAllClocksAtOnce: it was our own that stood still, and leases are as much
 // older.
-func TestF48AllClocksAtOnce(t *testing.T) {
+// Faults: F48.
+func TestAllClocksAtOnce(t *testing.T) {
 	for _, stood := range []time.Duration{time.Second, 5 * time.Second, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
 			var log clockLog
@@ -164,10 +168,11 @@ func TestF48AllClocksAtOnce(t *testing.T) {
 	}
 }
 
-// TestF42ANewcomerAfterAJump: A holds on 1 and 2 of 3, and 2 jumps ahead. Who has only
+// TestANewcomerAfterAJump: A holds on 1 and 2 of 3, and 2 jumps ahead. Who has only
 // just begun knows what 2 has recorded of its clock, and does not take its vote, however
 // many there are and however short they live; once the leases are over, it votes again.
-func TestF42ANewcomerAfterAJump(t *testing.T) {
+// Faults: F42.
+func TestANewcomerAfterAJump(t *testing.T) {
 	for _, jump := range []time.Duration{2 * time.Second, time.Minute, -100 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			lk, s := locktest.New(t, 3, nil)

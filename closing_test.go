@@ -3,6 +3,8 @@ package redlock_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -50,4 +52,98 @@ func TestCloseWhileAcquireReturns(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestCloseIsBoundedByItsContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, s := locktest.New(t, 3, nil)
+		for i := range 2000 {
+			acquire(t, lk, fmt.Sprint("n", i), nil)
+		}
+		for _, n := range s.Nodes {
+			n.Freeze()
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		start := time.Now()
+		err := lk.Close(ctx)
+		if took := time.Since(start); took > 2*time.Second {
+			t.Errorf("Close with a ctx of 1 s took %v", took)
+		}
+		_ = err
+		for _, n := range s.Nodes {
+			n.Thaw()
+		}
+	})
+}
+
+func TestCloseWaitsForBodiesAndReleases(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, s := locktest.New(t, 3, nil)
+		for i := range 100 {
+			acquire(t, lk, fmt.Sprint(i), nil)
+		}
+		var wg sync.WaitGroup
+		started := make(chan struct{})
+		wg.Go(func() {
+			err := lk.Do(context.Background(), "body", nil, func(ctx context.Context, l *redlock.Lease) error {
+				close(started)
+				<-ctx.Done()
+				if !errors.Is(context.Cause(ctx), redlock.ErrClosed) {
+					t.Errorf("body ended with %v", context.Cause(ctx))
+				}
+				time.Sleep(25 * time.Second) // longer than the TTL: still renewed
+				if stored(s, "body") != 3 {
+					t.Error("the lease was released under its body")
+				}
+				return nil
+			})
+			if err != nil {
+				t.Errorf("Do: %v", err)
+			}
+		})
+		<-started
+		wg.Go(func() {
+			time.Sleep(time.Second)
+			if _, err := lk.Acquire(context.Background(), "late", nil); !errors.Is(err, redlock.ErrClosed) {
+				t.Errorf("Acquire while closing: %v", err)
+			}
+		})
+		if err := lk.Close(t.Context()); err != nil {
+			t.Errorf("Close: %v", err)
+		}
+		wg.Wait()
+		for _, name := range []string{"0", "57", "99", "body"} {
+			if got := stored(s, name); got != 0 {
+				t.Errorf("%d nodes still store %q", got, name)
+			}
+		}
+	})
+}
+
+func TestCloseThatRunsOutOfTimeReleasesNothingUnderABody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, s := locktest.New(t, 3, nil)
+		stop := make(chan struct{})
+		var wg sync.WaitGroup
+		started := make(chan struct{})
+		wg.Go(func() {
+			_ = lk.Do(context.Background(), "x", nil, func(context.Context, *redlock.Lease) error {
+				close(started)
+				<-stop // ignores its context
+				return nil
+			})
+		})
+		<-started
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		if err := lk.Close(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("Close: %v", err)
+		}
+		if got := stored(s, "x"); got != 3 {
+			t.Errorf("%d nodes store the lease of a running body, want 3", got)
+		}
+		close(stop)
+		wg.Wait()
+	})
 }

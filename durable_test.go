@@ -10,9 +10,10 @@ import (
 	"example.com/redlock/locktest"
 )
 
-// TestF03DurableNodes: a restart costs a durable node nothing, as long as it is
+// TestARestartCostsADurableNodeNothing: a restart costs a durable node nothing, as long as it is
 // seen to be one, and has its data.
-func TestF03DurableNodes(t *testing.T) {
+// Faults: F03.
+func TestARestartCostsADurableNodeNothing(t *testing.T) {
 	for name, test := range map[string]struct {
 		restart func(s *locktest.Service)
 		votes   bool // at once

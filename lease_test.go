@@ -3,8 +3,6 @@ package redlock_test
 import (
 	"context"
 	"errors"
-	"fmt"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -68,7 +66,8 @@ func TestALeaseLivesAsLongAsItIsRenewed(t *testing.T) {
 	}
 }
 
-func TestB18ALeaseWonAfterWaitingIsFresh(t *testing.T) {
+// Faults: B18.
+func TestALeaseWonAfterWaitingIsFresh(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		rival := s.Open(t, nil)
@@ -86,7 +85,8 @@ func TestB18ALeaseWonAfterWaitingIsFresh(t *testing.T) {
 	})
 }
 
-func TestB24ValidityEndsWithoutAnyAnswer(t *testing.T) {
+// Faults: B24.
+func TestValidityEndsWithoutAnyAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 5, nil)
 		plain := acquire(t, lk, "plain", &redlock.AcquireOptions{NoRenew: true})
@@ -112,7 +112,8 @@ func TestB24ValidityEndsWithoutAnyAnswer(t *testing.T) {
 	})
 }
 
-func TestB39OneFailedRenewalEndsNothing(t *testing.T) {
+// Faults: B39.
+func TestOneFailedRenewalEndsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failed atomic.Int64
 		lk, s := locktest.New(t, 3, &redlock.Options{Observer: func(e redlock.Event) {
@@ -150,7 +151,8 @@ func TestB39OneFailedRenewalEndsNothing(t *testing.T) {
 	})
 }
 
-func TestF58B41MaxHoldEndsALeaseThatWasForgotten(t *testing.T) {
+// Faults: F58, B41.
+func TestMaxHoldEndsALeaseThatWasForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		rival := s.Open(t, nil)
@@ -175,7 +177,8 @@ func TestF58B41MaxHoldEndsALeaseThatWasForgotten(t *testing.T) {
 }
 
 // A handle acts on its own acquisition, whatever became of the name since.
-func TestF57B44ExtendAndReleaseActOnOneAcquisition(t *testing.T) {
+// Faults: F57, B44.
+func TestExtendAndReleaseActOnOneAcquisition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		first := acquire(t, lk, "x", nil)
@@ -202,7 +205,8 @@ func TestF57B44ExtendAndReleaseActOnOneAcquisition(t *testing.T) {
 	})
 }
 
-func TestB45ExtendNeverTakesAnew(t *testing.T) {
+// Faults: B45.
+func TestExtendNeverTakesAnew(t *testing.T) {
 	for _, stolen := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			lk, s := locktest.New(t, 3, nil)
@@ -257,9 +261,10 @@ func TestTheLossOfAnotherLeaseIsNotThisOnes(t *testing.T) {
 	})
 }
 
-// TestF51WhoeverHearsOfALossFindsTheContextEnded, however late the backend tells of it: a
+// TestWhoeverHearsOfALossFindsTheContextEnded, however late the backend tells of it: a
 // process that wakes up asks at the moment in which the timers fire.
-func TestF51WhoeverHearsOfALossFindsTheContextEnded(t *testing.T) {
+// Faults: F51.
+func TestWhoeverHearsOfALossFindsTheContextEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for name, ask := range map[string]func(*redlock.Lease) error{
 			"Extend": func(l *redlock.Lease) error { return l.Extend(t.Context()) },
@@ -276,7 +281,8 @@ func TestF51WhoeverHearsOfALossFindsTheContextEnded(t *testing.T) {
 	})
 }
 
-func TestB46OneHandleForTheWholeLife(t *testing.T) {
+// Faults: B46.
+func TestOneHandleForTheWholeLife(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := locktest.New(t, 3, nil)
 		l := acquire(t, lk, "x", &redlock.AcquireOptions{NoRenew: true})
@@ -297,9 +303,10 @@ func TestB46OneHandleForTheWholeLife(t *testing.T) {
 	})
 }
 
-// TestB52 takes leases within one renewal period of each other, in sequence and
+// TestEachLeaseHasItsOwnRenewal takes leases within one renewal period of each other, in sequence and
 // side by side: each has its own renewal.
-func TestB52EachLeaseHasItsOwnRenewal(t *testing.T) {
+// Faults: B52.
+func TestEachLeaseHasItsOwnRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := locktest.New(t, 3, nil)
 		for range 5 {
@@ -320,7 +327,8 @@ func TestB52EachLeaseHasItsOwnRenewal(t *testing.T) {
 	})
 }
 
-func TestB53ReleaseOfALostLeaseIsPrompt(t *testing.T) {
+// Faults: B53.
+func TestReleaseOfALostLeaseIsPrompt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		bodyErr := errors.New("the body's own error")
@@ -350,7 +358,8 @@ func TestB53ReleaseOfALostLeaseIsPrompt(t *testing.T) {
 	})
 }
 
-func TestB54ALossInTheBackgroundIsNoPanic(t *testing.T) {
+// Faults: B54.
+func TestALossInTheBackgroundIsNoPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		err := lk.Do(t.Context(), "x", nil, func(ctx context.Context, l *redlock.Lease) error {
@@ -384,7 +393,8 @@ func TestDoReleasesWhenItsBodyPanics(t *testing.T) {
 	})
 }
 
-func TestB55ALockerHasNoStateOfALease(t *testing.T) {
+// Faults: B55.
+func TestALockerHasNoStateOfALease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		slow := acquire(t, lk, "x", &redlock.AcquireOptions{NoRenew: true})
@@ -400,7 +410,8 @@ func TestB55ALockerHasNoStateOfALease(t *testing.T) {
 	})
 }
 
-func TestB56TwoLeasesOfOneNameAreTwoLeases(t *testing.T) {
+// Faults: B56.
+func TestTwoLeasesOfOneNameAreTwoLeases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		first := acquire(t, lk, "x", nil)
@@ -490,76 +501,5 @@ func TestBreak(t *testing.T) {
 			t.Errorf("broken now: %v", err)
 		}
 		<-l.Context().Done()
-	})
-}
-
-func TestCloseWaitsForBodiesAndReleases(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		lk, s := locktest.New(t, 3, nil)
-		for i := range 100 {
-			acquire(t, lk, fmt.Sprint(i), nil)
-		}
-		var wg sync.WaitGroup
-		started := make(chan struct{})
-		wg.Go(func() {
-			err := lk.Do(context.Background(), "body", nil, func(ctx context.Context, l *redlock.Lease) error {
-				close(started)
-				<-ctx.Done()
-				if !errors.Is(context.Cause(ctx), redlock.ErrClosed) {
-					t.Errorf("body ended with %v", context.Cause(ctx))
-				}
-				time.Sleep(25 * time.Second) // longer than the TTL: still renewed
-				if stored(s, "body") != 3 {
-					t.Error("the lease was released under its body")
-				}
-				return nil
-			})
-			if err != nil {
-				t.Errorf("Do: %v", err)
-			}
-		})
-		<-started
-		wg.Go(func() {
-			time.Sleep(time.Second)
-			if _, err := lk.Acquire(context.Background(), "late", nil); !errors.Is(err, redlock.ErrClosed) {
-				t.Errorf("Acquire while closing: %v", err)
-			}
-		})
-		if err := lk.Close(t.Context()); err != nil {
-			t.Errorf("Close: %v", err)
-		}
-		wg.Wait()
-		for _, name := range []string{"0", "57", "99", "body"} {
-			if got := stored(s, name); got != 0 {
-				t.Errorf("%d nodes still store %q", got, name)
-			}
-		}
-	})
-}
-
-func TestCloseThatRunsOutOfTimeReleasesNothingUnderABody(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		lk, s := locktest.New(t, 3, nil)
-		stop := make(chan struct{})
-		var wg sync.WaitGroup
-		started := make(chan struct{})
-		wg.Go(func() {
-			_ = lk.Do(context.Background(), "x", nil, func(context.Context, *redlock.Lease) error {
-				close(started)
-				<-stop // ignores its context
-				return nil
-			})
-		})
-		<-started
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		if err := lk.Close(ctx); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("Close: %v", err)
-		}
-		if got := stored(s, "x"); got != 3 {
-			t.Errorf("%d nodes store the lease of a running body, want 3", got)
-		}
-		close(stop)
-		wg.Wait()
 	})
 }

@@ -13,7 +13,8 @@ import (
 
 // Whoever waits under a lease for its own name would wait for itself: an upgrade of a
 // shared lease, a helper that takes the lock which its caller has. It is told so at once.
-func TestB101NestedAcquireIsRefused(t *testing.T) {
+// Faults: B101.
+func TestNestedAcquireIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := locktest.New(t, 3, nil)
 		shared := &redlock.AcquireOptions{Mode: redlock.Shared}

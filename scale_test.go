@@ -19,10 +19,11 @@ import (
 	"example.com/redlock/locktest"
 )
 
-// TestB42ManyLeasesAreRenewedTogether holds thousands of leases for a minute
+// TestManyLeasesAreRenewedTogetherAtScale holds thousands of leases for a minute
 // over nodes 20 ms away, one of which hangs: none is lost, and no goroutine
 // belongs to a lease.
-func TestB42ManyLeasesAreRenewedTogether(t *testing.T) {
+// Faults: B42.
+func TestManyLeasesAreRenewedTogetherAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const takers = 200
 		leases := 1_000
@@ -67,9 +68,10 @@ func TestB42ManyLeasesAreRenewedTogether(t *testing.T) {
 	})
 }
 
-// TestB106NothingIsKeptOfANameThatIsFree takes very many different names, one
+// TestNothingIsKeptOfANameThatIsFreeAtScale takes very many different names, one
 // after the other.
-func TestB106NothingIsKeptOfANameThatIsFree(t *testing.T) {
+// Faults: B106.
+func TestNothingIsKeptOfANameThatIsFreeAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := locktest.New(t, 3, nil)
 		cycles := 10_000
@@ -100,10 +102,10 @@ func TestB106NothingIsKeptOfANameThatIsFree(t *testing.T) {
 	})
 }
 
-// TestAMillionOperationsLeaveNothing: manyCycles of acquire and release on
+// TestOperationsLeaveNothingAtScale: manyCycles of acquire and release on
 // five nodes. Goroutines, memory and open files at the end are those after the
 // first tenth.
-func TestAMillionOperationsLeaveNothing(t *testing.T) {
+func TestOperationsLeaveNothingAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const cycles, callers = manyCycles, 10
 		lk, _ := locktest.New(t, 5, nil)
@@ -150,8 +152,9 @@ func openFiles(t *testing.T) int {
 	return len(entries)
 }
 
-// TestB74AWaitOfAnyLengthKeepsNoHistory waits for a held name for hours.
-func TestB74AWaitOfAnyLengthKeepsNoHistory(t *testing.T) {
+// TestAWaitOfAnyLengthKeepsNoHistory waits for a held name for hours.
+// Faults: B74.
+func TestAWaitOfAnyLengthKeepsNoHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		acquire(t, s.Open(t, nil), "x", nil)
@@ -185,9 +188,10 @@ func TestB74AWaitOfAnyLengthKeepsNoHistory(t *testing.T) {
 // way, a few for the connection, and timers that fire.
 const goroutinesPerNode = 100
 
-// TestB94CleanUpIsTracked: thousands of attempts at once that lose leave nothing
+// TestCleanUpIsTrackedAtScale: thousands of attempts at once that lose leave nothing
 // behind, and Close waits for their undo.
-func TestB94CleanUpIsTracked(t *testing.T) {
+// Faults: B94.
+func TestCleanUpIsTrackedAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 5, nil)
 		for _, n := range s.Nodes {
@@ -215,9 +219,10 @@ func TestB94CleanUpIsTracked(t *testing.T) {
 	})
 }
 
-// TestB94ThousandsCallAtOnce: while their calls are under way, and while they hold, the
+// TestCallersCostNoGoroutinesAtScale: while their calls are under way, and while they hold, the
 // library adds goroutines for its nodes, none for a caller.
-func TestB94ThousandsCallAtOnce(t *testing.T) {
+// Faults: B94.
+func TestCallersCostNoGoroutinesAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const callers, delay = manyCallers, 20 * time.Millisecond
 		lk, s := locktest.New(t, 5, nil)
@@ -263,9 +268,10 @@ func TestB94ThousandsCallAtOnce(t *testing.T) {
 	})
 }
 
-// TestB94ThousandsWait: for many names that a few want, and for one that hundreds do.
+// TestWaitsLeaveNothingAtScale: for many names that a few want, and for one that hundreds do.
 // Nobody meets an error, and neither goroutines nor memory stay.
-func TestB94ThousandsWait(t *testing.T) {
+// Faults: B94.
+func TestWaitsLeaveNothingAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const callers, crowd, few = manyCallers, 500, 10
 		lk, s := locktest.New(t, 3, nil)
@@ -315,8 +321,8 @@ func TestB94ThousandsWait(t *testing.T) {
 	})
 }
 
-// TestB76ContentionAndOutageHaveTheirOwnPatience.
-func TestB76ContentionAndOutageHaveTheirOwnPatience(t *testing.T) {
+// Faults: B76.
+func TestContentionAndOutageHaveTheirOwnPatience(t *testing.T) {
 	const connectWait = 3 * time.Second
 	for _, c := range []struct {
 		contended bool
@@ -355,9 +361,10 @@ func heapInUse() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// TestB51EveryEndOfALeaseEndsItsRenewal: released, run out, lost, not released at
+// TestEveryEndOfALeaseEndsItsRenewal: released, run out, lost, not released at
 // all, failed to be released, or moved: no timer and no goroutine goes on.
-func TestB51EveryEndOfALeaseEndsItsRenewal(t *testing.T) {
+// Faults: B51.
+func TestEveryEndOfALeaseEndsItsRenewal(t *testing.T) {
 	ends := map[string]func(*testing.T, *redlock.Locker, *locktest.Service, *redlock.Lease){
 		"released": func(t *testing.T, _ *redlock.Locker, _ *locktest.Service, l *redlock.Lease) {
 			if err := l.Release(t.Context()); err != nil {

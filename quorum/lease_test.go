@@ -3,9 +3,17 @@ package quorum_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"log/slog"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/locktest"
+	"example.com/redlock/memnode"
+	"example.com/redlock/quorum"
 )
 
 // acquire takes name, which must succeed.
@@ -24,4 +32,209 @@ func isEnded(t *testing.T, l *redlock.Lease, cause error) {
 	if got := context.Cause(l.Context()); !errors.Is(got, cause) {
 		t.Errorf("the context of %s ended with %v, want %v", l.Name(), got, cause)
 	}
+}
+
+// held returns when the first of the nodes lets go of name, and how many store it.
+func held(s *locktest.Service, name string) (until time.Time, nodes int) {
+	for _, n := range s.Nodes {
+		if _, left, ok := n.Get("redlock:{" + name + "}"); ok {
+			if end := time.Now().Add(left); nodes == 0 || end.Before(until) {
+				until = end
+			}
+			nodes++
+		}
+	}
+	return until, nodes
+}
+
+// The answers travel for a while, and the nodes count from before that.
+func TestALeaseEndsBeforeTheNodesLetGoOfIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, s := locktest.New(t, 3, &redlock.Options{NodeTimeout: 2 * time.Second})
+		for _, n := range s.Nodes {
+			n.DelayReplies(time.Second)
+		}
+		l := acquire(t, lk, "x", &redlock.AcquireOptions{NoRenew: true})
+		if until, nodes := held(s, "x"); nodes != 3 || !l.Deadline().Before(until) {
+			t.Errorf("acquired until %v, and %d nodes have it until %v", l.Deadline(), nodes, until)
+		}
+		time.Sleep(5 * time.Second)
+		if err := l.Extend(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if until, nodes := held(s, "x"); nodes != 3 || !l.Deadline().Before(until) {
+			t.Errorf("extended until %v, and %d nodes have it until %v", l.Deadline(), nodes, until)
+		}
+	})
+}
+
+// The node answers extensions at the very moment at which the leases end. Others may have had
+// the names by then, for all that the holder knows. Which of the two is noticed first changes
+// with the number of leases.
+func TestAnExtensionAtTheEndIsTooLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, s := locktest.New(t, 1, &redlock.Options{NodeTimeout: 2 * time.Second})
+		for n := range 20 {
+			var leases []*redlock.Lease
+			for i := range n + 1 {
+				leases = append(leases, acquire(t, lk, fmt.Sprint(n, i), &redlock.AcquireOptions{NoRenew: true}))
+			}
+			until := leases[0].Deadline()
+			time.Sleep(9 * time.Second)
+			s.Nodes[0].Freeze()
+			for _, l := range leases {
+				go func() { _ = l.Extend(t.Context()) }()
+			}
+			time.Sleep(time.Until(until))
+			s.Nodes[0].Thaw()
+			synctest.Wait()
+			for _, l := range leases {
+				isEnded(t, l, redlock.ErrLost)
+			}
+		}
+	})
+}
+
+// The nodes grant the name to a waiter whose machine is suspended before it has read that.
+// When it wakes up, others have the name.
+func TestGrantedBeforeASuspension(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, s := locktest.New(t, 3, nil)
+		var nodes []quorum.Node
+		for _, n := range s.Nodes {
+			nodes = append(nodes, n.Client())
+		}
+		b, err := quorum.New(nodes, &quorum.Config{Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		suspend := quorum.Suspendable(b)
+		holder := acquire(t, lk, "x", nil)
+		got := make(chan backend.Lease, 1)
+		go func() {
+			l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
+			if err != nil {
+				t.Error(err)
+			}
+			got <- l
+		}()
+		time.Sleep(2500 * time.Millisecond)
+		for _, n := range s.Nodes {
+			n.DelayReplies(10 * time.Millisecond)
+		}
+		go func() { _ = holder.Release(t.Context()) }()
+		time.Sleep(15 * time.Millisecond) // it was woken, and the grants are on their way
+		suspend(15 * time.Second)
+		for _, n := range s.Nodes {
+			n.DelayReplies(0)
+			n.ShiftClock(15 * time.Second)
+		}
+		next := acquire(t, s.Open(t, nil), "x", nil)
+		time.Sleep(50 * time.Millisecond)
+		if len(got) > 0 && next.Context().Err() == nil {
+			t.Error("two holders")
+		}
+		_ = next.Release(t.Context())
+		_ = (<-got).Release(t.Context())
+		_ = b.Close(t.Context())
+	})
+}
+
+// Close leaves a lease that was not released to end by itself, and its holder is told.
+func TestALeaseEndsAfterItsBackendWasClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, err := quorum.New([]quorum.Node{memnode.New("a")}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.Init(t.Context(), backend.InitOptions{})
+		lost := make(chan error, 1)
+		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Lost: func(err error) { lost <- err }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		until := l.Deadline()
+		if err := b.Close(t.Context()); err != nil {
+			t.Error(err)
+		}
+		select {
+		case err := <-lost:
+			if !errors.Is(err, backend.ErrLost) || time.Now().Before(until) {
+				t.Errorf("%v, %v before its end", err, time.Until(until))
+			}
+		case <-time.After(time.Minute):
+			t.Error("nobody was told that it ended")
+		}
+	})
+}
+
+// An extension is under way to nodes that hang while the lease is to be moved out. Handle
+// waits for it, and the lease ends meanwhile.
+func TestALeaseEndsWhileHandleWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, s := locktest.New(t, 3, &redlock.Options{NodeTimeout: 2 * time.Second})
+		l := acquire(t, lk, "x", &redlock.AcquireOptions{NoRenew: true})
+		until := l.Deadline()
+		time.Sleep(9 * time.Second)
+		for _, n := range s.Nodes {
+			n.Freeze()
+			defer n.Thaw()
+		}
+		go func() { _ = l.Extend(t.Context()) }()
+		synctest.Wait()
+		moved := make(chan error, 1)
+		go func() {
+			_, err := l.Handle()
+			moved <- err
+		}()
+		time.Sleep(time.Until(until))
+		synctest.Wait()
+		isEnded(t, l, redlock.ErrLost)
+		if err := <-moved; !errors.Is(err, redlock.ErrLost) {
+			t.Errorf("moved out after its end: %v", err)
+		}
+	})
+}
+
+// The nodes answer an extension while Handle waits: the lease lasts as long as they say.
+func TestHandleOfALeaseThatIsBeingExtended(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, s := locktest.New(t, 3, &redlock.Options{NodeTimeout: 2 * time.Second})
+		l := acquire(t, lk, "x", &redlock.AcquireOptions{NoRenew: true})
+		time.Sleep(9 * time.Second)
+		s.Nodes[0].Freeze()
+		go func() { _ = l.Extend(t.Context()) }()
+		synctest.Wait()
+		handle, err := l.Handle()
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.Nodes[0].Thaw()
+		if _, err := s.Open(t, nil).Resume(t.Context(), handle, nil); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// An extension is on its way to the nodes. Once the handle is there, the lease is somebody
+// else's to prolong.
+func TestNothingFollowsAHandle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, s := locktest.New(t, 3, &redlock.Options{NodeTimeout: time.Second})
+		l := acquire(t, lk, "x", nil)
+		time.Sleep(time.Second)
+		for _, n := range s.Nodes {
+			n.Delay(500 * time.Millisecond)
+		}
+		go func() { _ = l.Extend(t.Context()) }()
+		synctest.Wait()
+		if _, err := l.Handle(); err != nil {
+			t.Fatal(err)
+		}
+		until, _ := held(s, "x")
+		time.Sleep(5 * time.Second)
+		if later, nodes := held(s, "x"); nodes != 3 || !later.Equal(until) {
+			t.Errorf("%d nodes have it, for %v longer than when it was moved out", nodes, later.Sub(until))
+		}
+	})
 }

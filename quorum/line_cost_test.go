@@ -15,7 +15,8 @@ import (
 
 // While it waits a caller sends one heartbeat a second, and it holds as soon as the
 // name is given back.
-func TestB67HandOverWithoutPolling(t *testing.T) {
+// Faults: B67.
+func TestHandOverWithoutPolling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		ts := newTaps()
@@ -40,9 +41,10 @@ func TestB67HandOverWithoutPolling(t *testing.T) {
 	})
 }
 
-// TestB96FiveThousandWaitersLeaveNothing: a process subscribes once at each node, for
+// TestWaitersLeaveNothingAtScale: a process subscribes once at each node, for
 // all its waiters, and that ends when nobody waits.
-func TestB96FiveThousandWaitersLeaveNothing(t *testing.T) {
+// Faults: B96.
+func TestWaitersLeaveNothingAtScale(t *testing.T) {
 	const names = 5000
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
@@ -202,5 +204,40 @@ func TestMoreHeartbeatsThanANodeCanTake(t *testing.T) {
 		if took := time.Since(began); err != nil || took > time.Second {
 			t.Errorf("taken and released in %v: %v", took, err)
 		}
+	})
+}
+
+// TestOneIsWoken: hundreds wait, and the release asks nothing of those that are not
+// next.
+// Faults: F60.
+func TestOneIsWoken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		ts := newTaps()
+		b := s.open(ts.wrap)
+		held := s.take(s.open(nil), ofTenSeconds)
+		time.Sleep(100 * time.Millisecond) // it has all nodes
+		ctx, cancel := context.WithCancel(t.Context())
+		var wg sync.WaitGroup
+		got := make(chan backend.Lease, 1)
+		for range 300 {
+			wg.Go(func() {
+				if l, err := b.Acquire(ctx, ofTenSeconds); err == nil {
+					got <- l
+				}
+			})
+		}
+		time.Sleep(5*time.Second + 500*time.Millisecond) // between two heartbeats
+		before := ts.count(protocol.Enter)
+		_ = held.Release(t.Context())
+		l := <-got
+		time.Sleep(100 * time.Millisecond)
+		if asked := ts.count(protocol.Enter) - before; asked > 0 {
+			t.Errorf("the hand-over made those that wait ask %d times", asked)
+		}
+		cancel()
+		wg.Wait()
+		_ = l.Release(t.Context())
+		s.wantNothing(time.Second)
 	})
 }

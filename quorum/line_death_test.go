@@ -10,10 +10,11 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// TestB99F61AProcessAtTheHead dies or stands still, with 50 waiters. One that died is
+// TestAProcessAtTheHead dies or stands still, with 50 waiters. One that died is
 // passed over at once. One that stands still is heard no more, though its connections
 // stand: all its waiters lose their places at once, when its entry ends.
-func TestB99F61AProcessAtTheHead(t *testing.T) {
+// Faults: B99, F61.
+func TestAProcessAtTheHead(t *testing.T) {
 	for _, tt := range []struct {
 		what     string
 		ends     func(ts *taps, clients []*memnode.Client)
@@ -60,9 +61,10 @@ func TestB99F61AProcessAtTheHead(t *testing.T) {
 	}
 }
 
-// TestB99AStoppedProcessOfReadersAndWriters costs what one of either costs, also if it shared
+// TestAStoppedProcessOfReadersAndWriters costs what one of either costs, also if it shared
 // the name with others that came before: all its waiters lose their places at once.
-func TestB99AStoppedProcessOfReadersAndWriters(t *testing.T) {
+// Faults: B99.
+func TestAStoppedProcessOfReadersAndWriters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		ts := newTaps()
@@ -94,8 +96,9 @@ func TestB99AStoppedProcessOfReadersAndWriters(t *testing.T) {
 	})
 }
 
-// TestF64AHolderThatDiesBlocksForItsTTL, and the first in line holds within a second.
-func TestF64AHolderThatDiesBlocksForItsTTL(t *testing.T) {
+// TestAHolderThatDiesBlocksForItsTTL, and the first in line holds within a second.
+// Faults: F64.
+func TestAHolderThatDiesBlocksForItsTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		died := time.Now()
@@ -112,7 +115,8 @@ func TestF64AHolderThatDiesBlocksForItsTTL(t *testing.T) {
 }
 
 // A holder dies before it has left the line. It blocks the name for its TTL.
-func TestF64AHolderThatDiesOnceItHasWon(t *testing.T) {
+// Faults: F64.
+func TestAHolderThatDiesOnceItHasWon(t *testing.T) {
 	for _, ttl := range []time.Duration{time.Second, 4 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newStreet(t, 3)
@@ -138,9 +142,10 @@ func TestF64AHolderThatDiesOnceItHasWon(t *testing.T) {
 	}
 }
 
-// TestB99HalfOfThoseInLineDie, the first among them. Those that live are served at once, in
+// TestHalfOfThoseInLineDie, the first among them. Those that live are served at once, in
 // their order.
-func TestB99HalfOfThoseInLineDie(t *testing.T) {
+// Faults: B99.
+func TestHalfOfThoseInLineDie(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		alive := s.open(nil)

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -9,10 +10,12 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
-func TestB69FirstComeFirstServed(t *testing.T) {
+// Faults: B69.
+func TestFirstComeFirstServed(t *testing.T) {
 	for n := 1; n <= 5; n++ {
 		synctest.Test(t, func(t *testing.T) {
 			s := newStreet(t, n)
@@ -36,7 +39,8 @@ func TestB69FirstComeFirstServed(t *testing.T) {
 
 // Hundreds of callers take turns for half a minute: the name is never free for long, and nobody
 // waits for longer than until all others have had their turn.
-func TestB69HundredsTakeTurns(t *testing.T) {
+// Faults: B69.
+func TestHundredsTakeTurns(t *testing.T) {
 	const callers, hold, handOver = 500, 50 * time.Millisecond, 5 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
@@ -127,9 +131,10 @@ func TestTryAcquireDoesNotBarge(t *testing.T) {
 	})
 }
 
-// TestB71F65SplitVotesAreSettled: whoever comes first at which node, each is served in its
+// TestSplitVotesAreSettled: whoever comes first at which node, each is served in its
 // turn.
-func TestB71F65SplitVotesAreSettled(t *testing.T) {
+// Faults: B71, F65.
+func TestSplitVotesAreSettled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 5)
 		var wg sync.WaitGroup
@@ -158,7 +163,8 @@ func TestB71F65SplitVotesAreSettled(t *testing.T) {
 
 // Between two holds lie two round trips: the release with its wake, and the frame. If somebody
 // deletes the lease by hand, a heartbeat finds the name free.
-func TestB67ShortHoldsFollowEachOther(t *testing.T) {
+// Faults: B67.
+func TestShortHoldsFollowEachOther(t *testing.T) {
 	const hold, rtt = 10 * time.Millisecond, time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
@@ -215,4 +221,120 @@ func TestTryAcquireOfAFreeNameWithALine(t *testing.T) {
 			}
 		})
 	}
+}
+
+func shared(name string) backend.Request {
+	return backend.Request{Name: name, TTL: 10 * time.Second, Mode: backend.Shared}
+}
+
+// TestReadersTogetherWritersAlone, in the order in which they came.
+// Faults: B101.
+func TestReadersTogetherWritersAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		b, c := s.open(nil), s.open(nil)
+		first, second := s.take(b, shared("x")), s.take(c, shared("x"))
+		got := make(chan string, 10)
+		leases := make(chan backend.Lease, 10)
+		want := func(text string) {
+			t.Helper()
+			time.Sleep(100 * time.Millisecond)
+			have := ""
+			for len(got) > 0 {
+				have += <-got
+			}
+			if have != text {
+				t.Errorf("served %q, want %q", have, text)
+			}
+		}
+		come := func(who string, b *Backend, r backend.Request) {
+			go func() {
+				l := s.take(b, r)
+				got <- who
+				leases <- l
+			}()
+			time.Sleep(100 * time.Millisecond)
+		}
+		come("w", b, ofTenSeconds)
+		come("r", c, shared("x"))
+		come("r", b, shared("x"))
+		want("")
+		if _, err := c.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, Mode: backend.Shared, NoWait: true}); !errors.Is(err, backend.ErrHeld) {
+			t.Errorf("a reader that does not wait passes a writer that does: %v", err)
+		}
+		_ = first.Release(t.Context())
+		want("")
+		_ = second.Release(t.Context())
+		want("w")
+		_ = (<-leases).Release(t.Context())
+		want("rr")
+		time.Sleep(30 * time.Second) // they are renewed
+		for range 2 {
+			if err := (<-leases).Release(t.Context()); err != nil {
+				t.Error(err)
+			}
+		}
+		s.wantNothing(time.Second)
+	})
+}
+
+// TestASharedLeaseIsResumedAsOne, and shares with those that come later.
+func TestASharedLeaseIsResumedAsOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		b := s.open(nil)
+		held := s.take(b, shared("x"))
+		time.Sleep(200 * time.Millisecond) // it has all nodes
+		handle, err := held.Handle()
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.ms[0].Freeze() // which has to be joined later
+		l, err := b.Resume(t.Context(), handle, backend.Request{TTL: 10 * time.Second})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.ms[0].Thaw()
+		time.Sleep(30 * time.Second)
+		for _, m := range s.ms {
+			if value, _, _ := m.Get("redlock:{x}"); value != protocol.SharedHolder {
+				t.Errorf("stored: %q", value)
+			}
+		}
+		other := shared("x")
+		other.NoWait = true
+		_ = s.take(b, other).Release(t.Context())
+		if err := l.Release(t.Context()); err != nil {
+			t.Error(err)
+		}
+		s.wantNothing(time.Second)
+	})
+}
+
+// TestAClockThatIsBehindIsNotFirst, nor last one that is ahead: whoever comes later
+// stands behind those that are there. Each is new, and has seen no number of the others.
+// Faults: F63.
+func TestAClockThatIsBehindIsNotFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		held := s.take(s.open(nil), ofTenSeconds)
+		var order []int
+		var wg sync.WaitGroup
+		for i := range 9 {
+			b := s.open(nil)
+			off := []time.Duration{0, time.Hour, -time.Hour}[i%3]
+			b.wall = func() time.Time { return time.Now().Add(off) }
+			wg.Go(func() {
+				a := s.take(b, ofTenSeconds)
+				order = append(order, i) // one at a time: it is held
+				_ = a.Release(t.Context())
+			})
+			time.Sleep(100 * time.Millisecond) // it stands in line before the next comes
+		}
+		_ = held.Release(t.Context())
+		wg.Wait()
+		if !slices.IsSorted(order) || len(order) != 9 {
+			t.Errorf("served in the order %v", order)
+		}
+	})
 }

@@ -3,6 +3,7 @@ package quorum
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,8 +13,9 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// TestF62AWaiterOnAMinorityWithdraws, and keeps nobody from the name.
-func TestF62AWaiterOnAMinorityWithdraws(t *testing.T) {
+// TestAWaiterOnAMinorityWithdraws, and keeps nobody from the name.
+// Faults: F62.
+func TestAWaiterOnAMinorityWithdraws(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 5)
 		ts := newTaps()
@@ -48,9 +50,10 @@ func TestF62AWaiterOnAMinorityWithdraws(t *testing.T) {
 	})
 }
 
-// TestF62AWaiterOnAMinorityWhileOthersAreDown, so that those behind it need every node
+// TestAWaiterOnAMinorityWhileOthersAreDown, so that those behind it need every node
 // that is left, costs what a stopped process does, however many callers wait in its process.
-func TestF62AWaiterOnAMinorityWhileOthersAreDown(t *testing.T) {
+// Faults: F62.
+func TestAWaiterOnAMinorityWhileOthersAreDown(t *testing.T) {
 	for phase := time.Duration(0); phase < beat; phase += beat / 20 {
 		synctest.Test(t, func(t *testing.T) {
 			s := newStreet(t, 5)
@@ -144,7 +147,8 @@ func TestANodeLosesItsVoteUnderTheLine(t *testing.T) {
 }
 
 // The data of a node goes back during a wait. The next frame shows it.
-func TestF15ANodeGoesBackUnderTheLine(t *testing.T) {
+// Faults: F15.
+func TestANodeGoesBackUnderTheLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		b := s.open(nil)
@@ -184,5 +188,44 @@ func TestFramesThatFailUnderTheLine(t *testing.T) {
 			t.Errorf("after %v: %v", took, err)
 		}
 		s.wantNothing(time.Second)
+	})
+}
+
+// TestFlushedUnderWaiters: all nodes lose their data while a hundred wait. Nobody
+// spins, and everybody is served once the nodes vote again.
+// Faults: B98.
+func TestFlushedUnderWaiters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		s.delay(time.Millisecond)
+		ts := newTaps()
+		b := s.open(ts.wrap)
+		held := s.take(b, ofTenSeconds)
+		const callers = 100
+		var wg sync.WaitGroup
+		served := 0
+		for range callers {
+			wg.Go(func() {
+				l := s.take(b, ofTenSeconds)
+				served++ // one at a time: it is held
+				_ = l.Release(t.Context())
+			})
+		}
+		time.Sleep(2 * time.Second)
+		for _, m := range s.ms {
+			m.Wipe()
+		}
+		flushed := time.Now()
+		_ = held.Release(t.Context())
+		wg.Wait()
+		took := time.Since(flushed)
+		// 45.3 s of quarantine, and as long again as is left of the last pause.
+		if served != callers || took > time.Minute {
+			t.Errorf("%d of %d were served within %v", served, callers, took)
+		}
+		if asked := ts.count(protocol.Enter) + ts.count(protocol.Acquire); asked > 3*callers*100 {
+			t.Errorf("asked %d times", asked)
+		}
+		s.wantNothing(10 * time.Second)
 	})
 }

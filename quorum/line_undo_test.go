@@ -15,9 +15,10 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// TestB63CancelledAtAnyMoment: whenever a wait ends, no lease is without an owner and no
+// TestCancelledAtAnyMoment: whenever a wait ends, no lease is without an owner and no
 // place without a waiter.
-func TestB63CancelledAtAnyMoment(t *testing.T) {
+// Faults: B63.
+func TestCancelledAtAnyMoment(t *testing.T) {
 	rounds := 200
 	if testing.Short() {
 		rounds = 20

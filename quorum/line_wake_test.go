@@ -1,9 +1,11 @@
 package quorum
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -15,8 +17,9 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// TestB97F59PushesThatGetLost cost no more than the timer behind them.
-func TestB97F59PushesThatGetLost(t *testing.T) {
+// TestPushesThatGetLost cost no more than the timer behind them.
+// Faults: B97, F59.
+func TestPushesThatGetLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		ts := newTaps()
@@ -36,8 +39,9 @@ func TestB97F59PushesThatGetLost(t *testing.T) {
 	})
 }
 
-// TestB97ListenersCutAnyTime: whose turn it is does not wait for longer than the timer.
-func TestB97ListenersCutAnyTime(t *testing.T) {
+// TestListenersCutAnyTime: whose turn it is does not wait for longer than the timer.
+// Faults: B97.
+func TestListenersCutAnyTime(t *testing.T) {
 	const callers, hold, rtt = 60, 10 * time.Millisecond, time.Millisecond
 	for seed := range uint64(5) {
 		synctest.Test(t, func(t *testing.T) {
@@ -63,9 +67,10 @@ func TestB97ListenersCutAnyTime(t *testing.T) {
 	}
 }
 
-// TestB97SubscribedWhileTheHolderReleases: what the release publishes before the nodes
+// TestSubscribedWhileTheHolderReleases: what the release publishes before the nodes
 // listen for a waiter does not reach it. So it asks when they do, and misses no turn.
-func TestB97SubscribedWhileTheHolderReleases(t *testing.T) {
+// Faults: B97.
+func TestSubscribedWhileTheHolderReleases(t *testing.T) {
 	const away = 200 * time.Millisecond // one way, of a subscription
 	for after := time.Duration(0); after <= 3*away; after += away / 8 {
 		synctest.Test(t, func(t *testing.T) {
@@ -259,4 +264,67 @@ func TestAReaderPassesADeadWriter(t *testing.T) {
 			s.take(b, read)
 		})
 	}
+}
+
+// refusesListeners is a node where a client can ask, but not subscribe: one with as many
+// clients as it takes, for instance.
+type refusesListeners struct{ *memnode.Client }
+
+func (refusesListeners) Listen(context.Context, protocol.Keyspace, string, func(), func(protocol.Wake)) error {
+	return &protocol.CallError{Err: errors.New("max number of clients reached")}
+}
+
+// TestANodeThatCannotBeListenedTo is told of once, with the reason.
+func TestANodeThatCannotBeListenedTo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 1)
+		var said bytes.Buffer
+		b, err := New([]Node{refusesListeners{s.ms[0].Client()}}, &Config{Logger: slog.New(slog.NewTextHandler(&said, nil))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		held := s.take(s.open(nil), ofTenSeconds)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		_, _ = b.Acquire(ctx, ofTenSeconds)
+		_ = b.Close(t.Context())
+		_ = held.Release(t.Context())
+		if n := strings.Count(said.String(), "max number of clients reached"); n != 1 {
+			t.Errorf("said %d times:\n%s", n, said.String())
+		}
+	})
+}
+
+// TestTheLastWaiterGivesUp: the subscription ends some time after, or serves the one
+// that comes just then.
+// Faults: B98.
+func TestTheLastWaiterGivesUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		ts := newTaps()
+		b, other := s.open(ts.wrap), s.open(nil)
+		rnd := rand.New(rand.NewPCG(7, 8))
+		for range rounds(1000) {
+			held := s.take(other, ofTenSeconds)
+			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+			if _, err := b.Acquire(ctx, ofTenSeconds); !errors.Is(err, context.DeadlineExceeded) {
+				t.Error(err)
+			}
+			cancel()
+			// Around the moment at which the subscription ends.
+			time.Sleep(lingerOn - 2*time.Millisecond + time.Duration(rnd.IntN(4000))*time.Microsecond)
+			q := &waiters{s: s}
+			q.wait(0, b, 0)
+			released := time.Now()
+			_ = held.Release(t.Context())
+			q.want(1)
+			if took := q.at[0].Sub(released); took > 10*time.Millisecond {
+				t.Fatalf("served after %v", took)
+			}
+		}
+		time.Sleep(lingerOn + 100*time.Millisecond)
+		if waits, busy := left(b); waits || busy || ts.listening.Load() > 0 {
+			t.Errorf("left: waiters %v, operations %v, %d subscriptions", waits, busy, ts.listening.Load())
+		}
+	})
 }

@@ -2,11 +2,13 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/fence"
 	"example.com/redlock/memnode"
 )
 
@@ -157,5 +159,99 @@ func TestQuarantineEndsFarAway(t *testing.T) {
 		if l.TokenByClock() {
 			t.Error("the other nodes had no time to tell their tokens")
 		}
+	})
+}
+
+// Two nodes stay in quarantine for want of others that can tell the tokens, as
+// CounterOnly asks. No time ends that, so it is an outage: nobody waits for longer than
+// ConnectWait, least of all a caller that does not wait for holders.
+func TestNobodyWaitsForAQuarantineThatDoesNotEnd(t *testing.T) {
+	for _, noWait := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			b, ms := three(t, &Config{CounterOnly: true})
+			_ = mustTake(t, b, "x", "").Release(t.Context())
+			ms[0].Restart(false)
+			ms[1].Restart(false)
+			begun := time.Now()
+			_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: noWait, Wait: time.Hour})
+			const q = 45300 * time.Millisecond
+			if took := time.Since(begun); !errors.Is(err, backend.ErrQuarantined) || took < q || took > q+b.cfg.ConnectWait+5*time.Second {
+				t.Errorf("NoWait %v: %v after %v", noWait, err, took)
+			}
+			_ = b.Close(t.Context())
+		})
+	}
+}
+
+// The quarantine is begun by another client: ours are told all the same.
+func TestRestartSeenByAnotherFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		told := 0
+		b, ms := three(t, &Config{Observer: func(e backend.Event) {
+			if e.Kind == backend.EventNodeQuarantined {
+				told++
+			}
+		}})
+		take := func(b *Backend) {
+			l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
+			if err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait() // all three were asked: two suffice to win
+			_ = l.Release(t.Context())
+			synctest.Wait()
+		}
+		o, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client()}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		take(b)
+		take(o)
+		ms[2].Restart(false)
+		take(o)
+		take(b)
+		if told != 1 {
+			t.Errorf("told %d times", told)
+		}
+		_ = b.Close(t.Context())
+		_ = o.Close(t.Context())
+	})
+}
+
+// TestDataThatWentBackCostsTheVote: a machine is put back to a snapshot, or DEBUG RELOAD
+// brings old data back, under the same process. Who has seen a larger number from
+// it puts it in quarantine instead of taking its vote.
+// Faults: F15.
+func TestDataThatWentBackCostsTheVote(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		quarantined := make(chan string, 9)
+		b, ms := three(t, &Config{Observer: func(e backend.Event) {
+			if e.Kind == backend.EventNodeQuarantined {
+				quarantined <- e.Node
+			}
+		}})
+		take := func(name string) fence.Token {
+			l, err := b.Acquire(t.Context(), backend.Request{Name: name, TTL: 10 * time.Second})
+			if err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			_ = l.Release(t.Context())
+			return l.Token()
+		}
+		restore := ms[1].Snapshot()
+		last := take("x")
+		restore()
+		for range 3 {
+			token := take("x")
+			if token <= last {
+				t.Errorf("token %v after %v", token, last)
+			}
+			last = token
+		}
+		if len(quarantined) != 1 || <-quarantined != "b" {
+			t.Error("the node that went back still votes")
+		}
+		_ = b.Close(t.Context())
 	})
 }

@@ -206,3 +206,33 @@ func kill(b *Backend) {
 	}
 	synctest.Wait()
 }
+
+func three(t *testing.T, c *Config) (*Backend, []*memnode.Node) {
+	t.Helper()
+	ms := []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}
+	if c == nil {
+		c = &Config{}
+	}
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	b, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client()}, c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.Init(t.Context(), backend.InitOptions{})
+	return b, ms
+}
+
+// rounds is how often to repeat what is random: n, or less of it in a short run.
+func rounds(n int) int {
+	if testing.Short() {
+		return n / 10
+	}
+	return n
+}
+
+// inLine are those of keys that belong to a line.
+func inLine(keys []string) []string {
+	return slices.DeleteFunc(keys, func(k string) bool { return !strings.HasSuffix(k, ":queue") })
+}

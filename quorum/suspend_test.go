@@ -14,10 +14,11 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// TestF50ASuspendedMachineLosesItsLeases: the process and its timers stand still
+// TestASuspendedMachineLosesItsLeases: the process and its timers stand still
 // for an hour, the nodes do not. Afterwards no call says that the lease is held,
 // and its end is told within a second.
-func TestF50ASuspendedMachineLosesItsLeases(t *testing.T) {
+// Faults: F50.
+func TestASuspendedMachineLosesItsLeases(t *testing.T) {
 	for _, slept := range []time.Duration{5 * time.Second, time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
 			var asleep atomic.Int64
@@ -84,5 +85,117 @@ func TestStoppedBeforeTheTimerIsSet(t *testing.T) {
 		if late := (<-lost).Sub(until); late > 0 {
 			t.Errorf("told %v after the end", late)
 		}
+	})
+}
+
+// The machine was suspended, and the first that is heard of a node is the answer to
+// a greeting: its connection broke, or it was time to ask again. Its clock has not
+// moved.
+func TestSleepNoticedByAGreeting(t *testing.T) {
+	for _, broken := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var asleep atomic.Int64
+			log := &eventLog{}
+			b, ms := three(t, &Config{Observer: log.observe})
+			b.clock = monotime.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
+			_ = mustTake(t, b, "warm", "").Release(t.Context())
+			time.Sleep(fitnessEvery)
+			each := func(do func(*memnode.Node)) {
+				for _, m := range ms {
+					do(m)
+				}
+			}
+			if broken {
+				each(func(m *memnode.Node) { m.Down(true) })
+				_, _ = b.Acquire(t.Context(), backend.Request{Name: "y", TTL: 10 * time.Second, MaxAttempts: 1})
+				each(func(m *memnode.Node) { m.Down(false) })
+				ms[2].Down(true) // so that not all clocks seem to have moved
+			}
+			asleep.Add(int64(time.Hour))
+			each(func(m *memnode.Node) { m.ShiftClock(time.Hour) })
+			time.Sleep(time.Second)
+			l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: 5 * time.Second})
+			if err != nil {
+				t.Errorf("connections broken %v: %v", broken, err)
+			} else {
+				_ = l.Release(t.Context())
+			}
+			synctest.Wait()
+			for _, e := range log.take() {
+				if e.Kind == backend.EventClockMoved {
+					t.Errorf("connections broken %v: %s: %v", broken, e.Node, e.Err)
+				}
+			}
+			_ = b.Close(t.Context())
+		})
+	}
+}
+
+func TestASleepThatOneLeaseNoticesEndsTheOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var asleep atomic.Int64
+		b, _ := three(t, nil)
+		b.clock = monotime.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
+		lostAt := make(chan time.Time, 2)
+		take := func(name string) backend.Lease {
+			l, err := b.Acquire(t.Context(), backend.Request{Name: name, TTL: 10 * time.Second, NoRenew: true,
+				Lost: func(error) { lostAt <- time.Now() }})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return l
+		}
+		x := take("x")
+		_ = take("y")
+		time.Sleep(100 * time.Millisecond)
+		asleep.Add(int64(time.Hour))
+		woke := time.Now()
+		_ = x.Release(t.Context()) // notices
+		<-lostAt                   // x
+		at := <-lostAt
+		t.Logf("y told %v after waking", at.Sub(woke))
+		if at.Sub(woke) > 1100*time.Millisecond {
+			t.Errorf("y told %v after waking, want at most a second", at.Sub(woke))
+		}
+		_ = b.Close(t.Context())
+	})
+}
+
+// The machine sleeps while the answers to an acquire are on their way.
+func TestSleepDuringAcquire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var asleep atomic.Int64
+		b, ms := three(t, nil)
+		b.clock = monotime.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
+		_ = mustTake(t, b, "warm", "").Release(t.Context())
+		time.Sleep(3 * time.Second)
+		for _, m := range ms {
+			m.Delay(10 * time.Millisecond)
+		}
+		time.AfterFunc(5*time.Millisecond, func() { asleep.Add(int64(time.Hour)) })
+		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoRenew: true, MinValidity: 5 * time.Second, MaxAttempts: 1})
+		if err == nil {
+			t.Errorf("a lease that ended an hour ago was returned; Deadline says %v left", time.Until(l.Deadline()))
+		} else {
+			t.Log(err)
+		}
+		_ = b.Close(t.Context())
+	})
+}
+
+func TestTheDeadlineIsRightAfterASleep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var asleep atomic.Int64
+		b, _ := three(t, nil)
+		b.clock = monotime.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
+		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoRenew: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		asleep.Add(int64(time.Hour))
+		if left := time.Until(l.Deadline()); left > 0 {
+			t.Errorf("Deadline says %v left after an hour asleep", left)
+		}
+		_ = b.Close(t.Context())
 	})
 }

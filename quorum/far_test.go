@@ -121,3 +121,25 @@ func TestNodesBecomeSlowUnderTheLine(t *testing.T) {
 		}
 	})
 }
+
+// Distant nodes, NodeTimeout set accordingly: Inspect and Break.
+func TestInspectOfDistantNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, ms := three(t, &Config{NodeTimeout: time.Second})
+		for _, m := range ms {
+			m.Delay(400 * time.Millisecond)
+		}
+		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := b.Inspect(t.Context(), "x"); err != nil {
+			t.Error(err)
+		}
+		if err := b.Break(t.Context(), "x", false); err != nil {
+			t.Error(err)
+		}
+		_ = l.Release(t.Context())
+		_ = b.Close(t.Context())
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -84,5 +85,54 @@ func TestCanceledAndClosed(t *testing.T) {
 			t.Errorf("%v", err)
 		}
 		b.cancel()
+	})
+}
+
+// A connection breaks, and the node reads a frame that was left on it after the undo. If that
+// is soon, a second undo removes the key. Otherwise it ends a TTL after the frame was sent.
+// Faults: F33, F35.
+func TestAStragglerBehindItsRelease(t *testing.T) {
+	const ttl = 10 * time.Second
+	for late, gone := range map[time.Duration]time.Duration{300 * time.Millisecond: time.Second, 3 * time.Second: ttl, 2 * ttl: 2 * ttl} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 1)
+			b := s.open(func(_ int, n *memnode.Client) Node {
+				return hooked{n, func(c *protocol.Call, done landing) {
+					if !carries(c, protocol.Acquire) {
+						n.Send(c, done)
+						return
+					}
+					time.AfterFunc(late, func() { _, _ = n.Call(t.Context(), c) })
+					done(nil, errReset)
+				}}
+			})
+			if _, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: ttl, MaxAttempts: 1}); !errors.Is(err, backend.ErrNoQuorum) {
+				t.Fatal(err)
+			}
+			time.Sleep(gone + time.Millisecond)
+			if value, left, ok := s.ms[0].Get("redlock:{x}"); ok {
+				t.Errorf("read %v late: %q stays for %v", late, value, left)
+			}
+		})
+	}
+}
+
+func TestMayBeHeldEndsWithTheTTL(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, ms := three(t, nil)
+		other, _ := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client()}, &Config{Logger: slog.New(slog.DiscardHandler)})
+		if _, err := other.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second}); err != nil {
+			t.Fatal(err)
+		}
+		// one warm up so that b has met all
+		b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true})
+		time.AfterFunc(500*time.Millisecond, func() { ms[2].DropReplies(true) })
+		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, Wait: time.Minute + time.Second/3})
+		if backend.MayBeHeld(err) {
+			t.Errorf("a minute later, TTL 1 s: MayBeHeld of %v", err)
+		}
+		ms[2].DropReplies(false)
+		_ = b.Close(t.Context())
+		_ = other.Close(t.Context())
 	})
 }

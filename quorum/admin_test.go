@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"errors"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -75,4 +76,52 @@ func TestABrokenLeaseLeavesTime(t *testing.T) {
 			_ = l.Release(t.Context())
 		})
 	}
+}
+
+func TestAFailedBreakSparesALaterHolder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, ms := three(t, nil)
+		other, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client()}, &Config{Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		req := backend.Request{Name: "x", TTL: 10 * time.Second}
+		old, err := other.Acquire(t.Context(), req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		// The operator's process cannot reach the nodes for a second.
+		for _, m := range ms {
+			m.Down(true)
+		}
+		go b.Nodes(t.Context())
+		err = b.Break(t.Context(), "x", true)
+		t.Log("break:", err)
+		if !errors.Is(err, backend.ErrNoQuorum) {
+			t.Fatal("break did not fail")
+		}
+		for _, m := range ms {
+			m.Down(false)
+		}
+		if err := old.Release(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		l, err := other.Acquire(t.Context(), req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Second)
+		stored := 0
+		for _, m := range ms {
+			if _, _, ok := m.Get("redlock:{x}"); ok {
+				stored++
+			}
+		}
+		t.Logf("stored on %d nodes", stored)
+		if stored != 3 {
+			t.Errorf("the new holder's lease is on %d nodes, deadline in %v", stored, time.Until(l.Deadline()))
+		}
+		_ = b.Close(t.Context())
+		_ = other.Close(t.Context())
+	})
 }

@@ -1,0 +1,322 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/memnode"
+)
+
+// watch has a client try to take x for longer than any quarantine lasts, which makes
+// it watch over the nodes in one. It returns what the client was told last.
+func (c *cluster) watch(b *Backend) (err error) {
+	for range 120 {
+		var l backend.Lease
+		if l, err = b.Acquire(c.t.Context(), backend.Request{Name: "x", TTL: time.Second, MaxAttempts: 1}); err == nil {
+			l.Release(c.t.Context())
+		}
+		time.Sleep(time.Second)
+	}
+	return err
+}
+
+// standings are those of the nodes, as b sees them.
+func (c *cluster) standings(b *Backend) string {
+	var all []string
+	for _, s := range b.Nodes(c.t.Context()) {
+		all = append(all, s.Standing)
+	}
+	return strings.Join(all, " ")
+}
+
+// Two of three nodes lose their data, and only a client of another configuration than
+// theirs watches over them: one that a change has passed by, or that was never right.
+// It must not take them for its own, or who is right would have no quorum any more.
+func TestABlankNodeIsNotTakenByTheWrongClient(t *testing.T) {
+	right, other := Config{MaxTTL: 2 * time.Second}, Config{MaxTTL: 30 * time.Second}
+	passedBy := func(t *testing.T, c *cluster) *Backend {
+		wrong := c.open("abc", other)
+		wrong.Init(t.Context(), backend.InitOptions{})
+		c.hold(wrong, "held", other.MaxTTL)
+		c.reconfigure(c.open("abc", right), "")
+		return wrong
+	}
+	neverRight := func(t *testing.T, c *cluster) *Backend {
+		c.open("abc", right).Init(t.Context(), backend.InitOptions{})
+		return c.open("abc", other)
+	}
+	for name, test := range map[string]struct {
+		begin func(t *testing.T, c *cluster) (wrong *Backend)
+		gone  func(a *memnode.Node) // the node that has its data, once the client has met it
+		back  func(a *memnode.Node)
+	}{
+		"passed by":       {begin: passedBy},
+		"never right":     {begin: neverRight},
+		"cannot ask":      {passedBy, func(a *memnode.Node) { a.Down(true) }, func(a *memnode.Node) { a.Down(false) }},
+		"nobody tells it": {passedBy, (*memnode.Node).Wipe, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t)
+				wrong := test.begin(t, c)
+				c.at["b"].Wipe()
+				c.at["c"].Wipe()
+				if s := c.standings(wrong); !strings.HasPrefix(s, "mismatch ") {
+					t.Fatalf("before: %s", s)
+				}
+				if test.gone != nil {
+					test.gone(c.at["a"])
+				}
+				if err := c.watch(wrong); !errors.Is(err, backend.ErrMismatch) {
+					t.Errorf("it is told %v", err)
+				}
+				if test.back != nil {
+					test.back(c.at["a"])
+				}
+				after := c.open("abc", right)
+				began := time.Now()
+				c.take(after, "x").Release(t.Context())
+				if took := time.Since(began); took > 5*time.Second {
+					t.Errorf("it took %v, as if nobody had watched", took)
+				}
+				c.settle(after)
+				if s := c.standings(after); s != "ok ok ok" {
+					t.Errorf("nodes: %s", s)
+				}
+			})
+		})
+	}
+}
+
+// Nor is it taken by an operator who has the wrong configuration, and insists.
+func TestABlankNodeIsNotForcedIntoTheWrongConfiguration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		right := c.open("abc", Config{})
+		right.Init(t.Context(), backend.InitOptions{})
+		c.at["b"].Wipe()
+		for _, s := range c.open("abc", Config{Quorum: 3}).Init(t.Context(), backend.InitOptions{Force: true}) {
+			want := backend.ErrMismatch
+			if s.Node == "b" {
+				want = backend.ErrQuarantined
+			}
+			if !errors.Is(s.Err, want) {
+				t.Errorf("%+v, want %v", s, want)
+			}
+		}
+		states := right.Init(t.Context(), backend.InitOptions{Force: true})
+		if slices.ContainsFunc(states, func(s backend.NodeState) bool { return s.Err != nil }) {
+			t.Errorf("%+v", states)
+		}
+	})
+}
+
+// A node that a change has passed by has no say in that: it is nobody's any more.
+func TestAnOutdatedNodeKeepsNoBlankNodeOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		after := stale(t, c)
+		c.take(after, "x").Release(t.Context())
+		c.at["a"].Wipe()
+		c.settle(after)
+		if s := c.standings(after); s != "ok ok outdated" {
+			t.Errorf("nodes: %s", s)
+		}
+	})
+}
+
+// While a quorum votes under the client's configuration, one node that shows another,
+// even a newer one, keeps nobody from taking back in a node that lost its data.
+func TestAQuorumTakesABlankNodeBackIn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		b := c.open("abcde", Config{})
+		b.Init(t.Context(), backend.InitOptions{})
+		stray := c.open("e", Config{})
+		c.at["e"].Wipe()
+		stray.Init(t.Context(), backend.InitOptions{})
+		c.reconfigure(c.open("e", Config{MaxTTL: 10 * time.Second}), "")
+		c.at["d"].Wipe()
+		if err := c.watch(b); !errors.Is(err, backend.ErrMismatch) {
+			t.Errorf("it is told %v", err)
+		}
+		if s := c.standings(b); s != "ok ok ok ok mismatch" {
+			t.Errorf("nodes: %s", s)
+		}
+		c.at["e"].Wipe()
+		c.watch(b)
+		if s := c.standings(b); s != "ok ok ok ok ok" {
+			t.Errorf("nodes: %s", s)
+		}
+	})
+}
+
+// declared is a client of three nodes that it has declared.
+func (c *cluster) declared(names string, cfg Config) *Backend {
+	c.t.Helper()
+	b := c.open(names, cfg)
+	for _, s := range b.Init(c.t.Context(), backend.InitOptions{}) {
+		if s.Err != nil {
+			c.t.Fatal(s.Err)
+		}
+	}
+	return b
+}
+
+// free takes a name and gives it back.
+func (c *cluster) free(b *Backend, name string) {
+	c.t.Helper()
+	l, err := b.Acquire(c.t.Context(), backend.Request{Name: name, TTL: time.Second, Wait: 10 * time.Second})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	_ = l.Release(context.Background())
+}
+
+// insist has a client that gets nothing try again and again.
+func (c *cluster) insist(b *Backend, times int) {
+	c.t.Helper()
+	for range times {
+		_, err := b.Acquire(c.t.Context(), backend.Request{Name: "y", TTL: time.Second, Wait: 100 * time.Millisecond})
+		if err == nil {
+			c.t.Fatal("a lease without a quorum")
+		}
+		time.Sleep(900 * time.Millisecond)
+	}
+}
+
+// Somebody runs a client with another MaxTTL, and gets nothing. One node loses its
+// data: the quarantine that he would wait for is the shorter one. If he gave the node
+// his configuration, nobody else would get a lease any more.
+func TestAClientWithAnotherConfigurationTakesNoBlankNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		b := c.declared("abc", Config{MaxTTL: time.Minute})
+		other := c.open("abc", Config{MaxTTL: 2 * time.Second})
+		c.insist(other, 1)
+		c.at["c"].Wipe()
+		c.insist(other, 60)
+		other.Init(t.Context(), backend.InitOptions{Force: true})
+		c.free(b, "x")
+		time.Sleep(2 * time.Minute)
+		if s := b.Nodes(t.Context())[2]; s.Err != nil {
+			t.Errorf("node c is lost: %v", s.Err)
+		}
+		c.free(b, "x")
+	})
+}
+
+// One who is cut off from all nodes but that which restarted does not make it count on
+// from its clock: for those who see the others its counters would be worth less from
+// then on.
+func TestWhoSeesOneNodeLeavesItToOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		b := c.declared("abc", Config{MaxTTL: 2 * time.Second})
+		c.free(b, "x")
+		cut := newCluster(t)
+		cut.at["c"] = c.at["c"]
+		for _, m := range []*memnode.Node{cut.at["a"], cut.at["b"]} {
+			m.Down(true)
+		}
+		c.at["c"].Restart(true)
+		c.insist(cut.open("abc", Config{MaxTTL: 2 * time.Second}), 10)
+		c.free(b, "x")
+		time.Sleep(10 * time.Second)
+		if s := b.Nodes(t.Context())[2]; s.Err != nil || s.ByClock {
+			t.Errorf("node c: %v, by its clock: %v", s.Err, s.ByClock)
+		}
+		c.free(b, "x")
+	})
+}
+
+// A change is interrupted when all nodes are fenced, and some of them lose their data,
+// the fence included. How long leases of the old configuration last only the others
+// know, and nobody votes before the change is carried out with one of them.
+func TestBlankNodesDoNotVoteBesideAFence(t *testing.T) {
+	for _, wiped := range []string{"c", "bc"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t)
+			before := c.declared("abc", Config{MaxTTL: 5 * time.Minute})
+			h := c.hold(before, "x", 5*time.Minute)
+			f := &failing{left: 3}
+			if _, err := c.over(f.wrap(c.nodes("abc")), Config{}).Reconfigure(t.Context(), nil); err == nil {
+				t.Fatal("not interrupted")
+			}
+			for _, name := range strings.Split(wiped, "") {
+				c.at[name].Wipe()
+			}
+			after := c.open("abc", Config{})
+			c.insist(after, 60) // before the holder's renewal
+			if wiped == "c" {   // else nobody can tell the tokens that were given out
+				c.reconfigure(after, "")
+				c.take(after, "x")
+				if len(h.lost) == 0 {
+					t.Errorf("two holders for %v", time.Until(h.Deadline()))
+				}
+			}
+		})
+	}
+}
+
+// A change to a shorter MaxTTL, and then two nodes restart without data: how long their
+// quarantine has to last for the sake of old leases only the third still knows.
+func TestBlankNodesSitOutAChangeOfConfiguration(t *testing.T) {
+	for _, restart := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t)
+			before := c.open("abc", Config{MaxTTL: 30 * time.Second})
+			for _, s := range before.Init(t.Context(), backend.InitOptions{}) {
+				if s.Err != nil {
+					t.Fatal(s.Err)
+				}
+			}
+			h := c.hold(before, "x", 30*time.Second)
+			after := c.open("abc", Config{MaxTTL: 2 * time.Second})
+			c.reconfigure(after, "")
+			for _, name := range []string{"b", "c"} {
+				if restart {
+					c.at[name].Restart(false)
+				} else {
+					c.at[name].Wipe()
+				}
+			}
+			c.take(after, "x")
+			if len(h.lost) == 0 && time.Until(h.Deadline()) > 0 {
+				t.Errorf("two holders for %v", time.Until(h.Deadline()))
+			}
+		})
+	}
+}
+
+// A second change waits for the leases from before the first, also if it is interrupted
+// behind its fences.
+func TestTwoChangesInARow(t *testing.T) {
+	for _, interrupted := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c, short := newCluster(t), Config{MaxTTL: 2 * time.Second}
+			before := c.open("abc", Config{MaxTTL: 30 * time.Second})
+			before.Init(t.Context(), backend.InitOptions{})
+			until := c.hold(before, "x", 30*time.Second).Deadline()
+			c.reconfigure(c.open("abc", short), "")
+			if interrupted {
+				f := &failing{left: 6}
+				if _, err := c.over(f.wrap(c.nodes("efg")), short).Reconfigure(t.Context(), f.wrap(c.nodes("abc"))); err == nil {
+					t.Fatal("not interrupted")
+				}
+			}
+			after := c.open("efg", short)
+			c.reconfigure(after, "abc")
+			c.take(after, "x")
+			if left := time.Until(until); left > 0 {
+				t.Errorf("interrupted %v: two holders for %v", interrupted, left)
+			}
+		})
+	}
+}

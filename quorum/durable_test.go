@@ -1,0 +1,141 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/protocol"
+	"example.com/redlock/memnode"
+)
+
+// A holds on 1 and 2 of 3. Node 2, which is durable, restarts, and comes back with a
+// clock that is a minute ahead: A's lease has ended there. Who has seen the clock
+// before does not take the vote.
+func TestTheClockOfADurableNodeJumpsWhileItRestarts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		holder, ms := three(t, nil)
+		ms[1].Durable(true)
+		holder.Init(t.Context(), backend.InitOptions{Durable: true})
+		rival, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client()}, &Config{Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = mustTake(t, rival, "y", "").Release(t.Context()) // it has met them
+		ms[2].Down(true)
+		mustTake(t, holder, "x", "")
+		ms[2].Down(false)
+		ms[1].Restart(true)
+		ms[1].ShiftClock(time.Minute)
+		if _, err := rival.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, MaxAttempts: 5}); err == nil {
+			t.Error("two holders")
+		}
+		_ = holder.Close(t.Context())
+		_ = rival.Close(t.Context())
+	})
+}
+
+// disk is a durable node, until somebody has it sync no more.
+type disk struct {
+	*memnode.Node
+	off atomic.Bool
+}
+
+func (d *disk) Examine(context.Context, protocol.Exam) (protocol.ExamReply, error) {
+	fsync := "always"
+	if d.off.Load() {
+		fsync = "everysec"
+	}
+	return protocol.ExamReply{
+		Info: map[string]string{"aof_enabled": "1"}, Config: map[string]string{"appendfsync": fsync},
+	}, nil
+}
+
+// CONFIG SET appendfsync everysec, and a restart that takes it back: the file may lack what
+// was written last.
+func TestADurableNodeThatSyncsNoMore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &disk{Node: memnode.New("a")}
+		d.Durable(true)
+		b, err := New([]Node{d}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s := b.Init(t.Context(), backend.InitOptions{Durable: true})[0]; !s.Durable {
+			t.Fatalf("%+v", s)
+		}
+		_ = mustTake(t, b, "x", "").Release(t.Context())
+		d.off.Store(true)
+		time.Sleep(fitnessEvery)
+		_ = mustTake(t, b, "x", "").Release(t.Context())
+		d.off.Store(false)
+		d.Restart(true)
+		if l, err := b.Acquire(t.Context(), backend.Request{Name: "y", TTL: time.Second, Wait: time.Second}); err == nil {
+			t.Errorf("it votes at once: %v", l)
+		}
+		_ = b.Close(t.Context())
+	})
+}
+
+// unseeing is a node whose user may not run CONFIG GET.
+type unseeing struct{ Node }
+
+func (u unseeing) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply, error) {
+	reply, err := u.Node.Examine(ctx, e)
+	reply.Config = nil
+	return reply, err
+}
+
+// A durable node restarts, and the first client that meets it may not look whether it
+// is durable. That is this client's trouble: the node does not vote for it, and says
+// why; the next client, who may look, does not have to wait, and then nobody has.
+func TestADurableNodeMetByAClientThatMayNotLook(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := memnode.New("a")
+		m.Durable(true)
+		open := func(n Node) *Backend {
+			b, err := New([]Node{n}, &Config{Logger: slog.New(slog.DiscardHandler)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return b
+		}
+		seeing, blind := open(m.Client()), open(unseeing{m.Client()})
+		if s := seeing.Init(t.Context(), backend.InitOptions{Durable: true})[0]; !s.Durable {
+			t.Fatalf("%+v", s)
+		}
+		m.Restart(true)
+		_, err := blind.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, Wait: time.Second})
+		var u *backend.UnfitError
+		if !errors.As(err, &u) || u.Reason != backend.UnfitPermission {
+			t.Errorf("who may not look is told %v", err)
+		}
+		findings, _ := blind.Doctor(t.Context())
+		if f := findingOf(findings, "quarantine"); f.Severity != backend.SeverityFailure || f.Remedy != lookAtDurable {
+			t.Errorf("doctor: %+v", f)
+		}
+		begun := time.Now()
+		_ = mustTake(t, seeing, "x", "").Release(t.Context())
+		time.Sleep(refusalPause)
+		_ = mustTake(t, blind, "x", "").Release(t.Context())
+		if took := time.Since(begun); took > refusalPause {
+			t.Errorf("it took %v", took)
+		}
+		_ = seeing.Close(t.Context())
+		_ = blind.Close(t.Context())
+	})
+}
+
+func findingOf(findings []backend.Finding, check string) (found backend.Finding) {
+	for _, f := range findings {
+		if f.Check == check {
+			found = f
+		}
+	}
+	return found
+}

@@ -1,0 +1,282 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/protocol"
+	"example.com/redlock/memnode"
+)
+
+// greeted is a node that takes greetings as hello says.
+type greeted struct {
+	Node
+	hello func(context.Context, protocol.Hello) (protocol.HelloReply, error)
+}
+
+func (g *greeted) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
+	return g.hello(ctx, h)
+}
+
+// newcomer returns a client of ms whose greetings hello passes on.
+func newcomer(t *testing.T, ms []*memnode.Node, log *slog.Logger,
+	hello func(context.Context, Node, protocol.Hello) (protocol.HelloReply, error)) *Backend {
+	t.Helper()
+	var nodes []Node
+	for _, m := range ms {
+		client := m.Client()
+		nodes = append(nodes, &greeted{client, func(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
+			return hello(ctx, client, h)
+		}})
+	}
+	b, err := New(nodes, &Config{Logger: log, ConnectWait: time.Second})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+// Nodes that cannot keep a record, for want of memory for instance, are asked to now and
+// then, and not at once again by each greeting.
+func TestARecordThatIsNotKeptIsNoReasonToHurry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, ms := three(t, nil)
+		var asked atomic.Int64
+		late := newcomer(t, ms, slog.New(slog.DiscardHandler), func(ctx context.Context, n Node, h protocol.Hello) (protocol.HelloReply, error) {
+			time.Sleep(time.Millisecond)
+			if h.Record != "" {
+				asked.Add(1)
+			}
+			h.Record = ""
+			return n.Hello(ctx, h)
+		})
+		_, _ = late.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoRenew: true})
+		time.Sleep(10 * time.Second)
+		if n := asked.Load(); n < 3 || n > 3*11 {
+			t.Errorf("three nodes were asked %d times in ten seconds", n)
+		}
+		_ = late.Close(t.Context())
+		_ = b.Close(t.Context())
+	})
+}
+
+// A holds on nodes 0 and 1, and the clock of node 1 leaps ahead. A newcomer sees that, but
+// is not answered when it asks all nodes once more: until it is, it takes nothing.
+func TestANewcomerThatCannotTellTakesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, ms := three(t, nil)
+		_ = mustTake(t, b, "y", "").Release(t.Context()) // clocks are recorded
+		ms[2].Down(true)
+		held := mustTake(t, b, "x", "")
+		ms[2].Down(false)
+		ms[1].ShiftClock(time.Minute)
+		var lost atomic.Bool
+		lost.Store(true)
+		late := newcomer(t, ms, slog.New(slog.DiscardHandler), func(ctx context.Context, n Node, h protocol.Hello) (protocol.HelloReply, error) {
+			if h.Intent == protocol.Look && lost.Load() {
+				<-ctx.Done()
+				return protocol.HelloReply{}, &protocol.CallError{Err: ctx.Err()}
+			}
+			return n.Hello(ctx, h)
+		})
+		request := backend.Request{Name: "x", TTL: time.Second, NoRenew: true, Wait: time.Second}
+		if _, err := late.Acquire(t.Context(), request); err == nil {
+			t.Error("two holders")
+		}
+		lost.Store(false)
+		_ = held.Release(t.Context())
+		request.Wait = 5 * time.Second
+		l, err := late.Acquire(t.Context(), request)
+		if err != nil {
+			t.Fatalf("it can tell by now: %v", err)
+		}
+		_ = l.Release(t.Context())
+		_ = late.Close(t.Context())
+		_ = b.Close(t.Context())
+	})
+}
+
+// A machine is put back to a snapshot while nobody uses the node. The first call
+// meets it, and goes together with the greeting that was due: what the call found
+// out must not be lost with the answer to the greeting.
+func TestSuspicionOutlivesAGreetingUnderWay(t *testing.T) {
+	for _, by := range []time.Duration{0, time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			a, b, c := memnode.New("a:1/0"), memnode.New("b:2/0"), memnode.New("c:3/0")
+			late := &lateHello{Node: a.Client()}
+			q, err := New([]Node{late, b.Client(), c.Client()}, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			q.Init(t.Context(), backend.InitOptions{})
+			putBack := a.Snapshot()
+			_ = mustTake(t, q, "x", "").Release(t.Context())
+			time.Sleep(fitnessEvery)
+			putBack()
+			a.Delay(time.Millisecond)
+			late.by.Store(int64(by))
+			l := mustTake(t, q, "x", "")
+			time.Sleep(time.Second)
+			if votes(t, q, 0) {
+				t.Errorf("the greeting late by %v: a node that went back in time votes", by)
+			}
+			_ = l.Release(t.Context())
+			_ = q.Close(t.Context())
+		})
+	}
+}
+
+// lateHello is a node whose answers to a hello are late.
+type lateHello struct {
+	Node
+	by atomic.Int64
+}
+
+func (l *lateHello) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
+	r, err := l.Node.Hello(ctx, h)
+	time.Sleep(time.Duration(l.by.Load()))
+	return r, err
+}
+
+// A node with another configuration is forgotten after a second.
+func TestMismatchIsForgotten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ms := []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}
+		foreign, b := mixed(t, ms)
+		ms[0].Delay(time.Millisecond)
+		ms[1].Delay(time.Millisecond)
+		ms[2].Delay(3 * time.Millisecond)
+		req := backend.Request{Name: "x", TTL: 10 * time.Second}
+		for i := range 3 {
+			l, err := b.Acquire(t.Context(), req)
+			if !errors.Is(err, backend.ErrMismatch) {
+				t.Errorf("acquire %d: %v, want ErrMismatch", i+1, err)
+			}
+			if l != nil {
+				_ = l.Release(t.Context())
+			}
+			time.Sleep(1500 * time.Millisecond)
+		}
+		// The operator puts it right.
+		ms[2].Wipe()
+		time.Sleep(1500 * time.Millisecond)
+		for range 3 {
+			l, err := b.Acquire(t.Context(), req)
+			if err == nil {
+				_ = l.Release(t.Context())
+				t.Log("recovered")
+				break
+			}
+			time.Sleep(1500 * time.Millisecond)
+		}
+		_ = b.Close(t.Context())
+		_ = foreign.Close(t.Context())
+	})
+}
+
+// ills are what may happen to a node.
+var ills = map[string]func(*memnode.Node){
+	"frozen":    func(m *memnode.Node) { m.Freeze() },
+	"mute":      func(m *memnode.Node) { m.DropReplies(true) },
+	"down":      func(m *memnode.Node) { m.Down(true) },
+	"slow":      func(m *memnode.Node) { m.Delay(greetLimit - time.Millisecond) },
+	"wiped":     func(m *memnode.Node) { m.Wipe() },
+	"restarted": func(m *memnode.Node) { m.Restart(true) },
+	"ahead":     func(m *memnode.Node) { m.ShiftClock(time.Hour) },
+	"behind":    func(m *memnode.Node) { m.ShiftClock(-time.Hour) },
+}
+
+// Whatever ails however many nodes, nothing that is asked of them hangs, with a context
+// that never ends, nor does Close. (A bubble ends with no goroutine left.)
+func TestIllNodesHoldNothingUp(t *testing.T) {
+	ctx := context.Background()
+	asks := map[string]func(*Backend, backend.Lease){
+		"doctor":  func(b *Backend, _ backend.Lease) { b.Doctor(ctx) },
+		"list":    func(b *Backend, _ backend.Lease) { _, _ = b.List(ctx, "*") },
+		"inspect": func(b *Backend, _ backend.Lease) { _, _ = b.Inspect(ctx, "x") },
+		"break":   func(b *Backend, _ backend.Lease) { _ = b.Break(ctx, "x", true) },
+		"nodes":   func(b *Backend, _ backend.Lease) { b.Nodes(ctx) },
+		"init":    func(b *Backend, _ backend.Lease) { b.Init(ctx, backend.InitOptions{Force: true, Durable: true}) },
+		"change":  func(b *Backend, _ backend.Lease) { _, _ = b.Reconfigure(ctx, nil) },
+		"release": func(_ *Backend, l backend.Lease) { _ = l.Release(ctx) },
+		"extend":  func(_ *Backend, l backend.Lease) { _ = l.Extend(ctx) },
+		"acquire": func(b *Backend, _ backend.Lease) {
+			_, _ = b.Acquire(ctx, backend.Request{Name: "y", TTL: time.Second, Wait: 2 * time.Second})
+		},
+		"close": func(*Backend, backend.Lease) {},
+	}
+	for ill, strike := range ills {
+		for struck := 1; struck <= 3; struck++ {
+			for name, ask := range asks {
+				synctest.Test(t, func(t *testing.T) {
+					b, ms := three(t, nil)
+					l := mustTake(t, b, "x", "")
+					for _, m := range ms[:struck] {
+						strike(m)
+					}
+					began := time.Now()
+					ask(b, l)
+					asked := time.Now()
+					_ = b.Close(ctx)
+					if took, closed := asked.Sub(began), time.Since(asked); took > 5*greetLimit || closed > 2*greetLimit {
+						t.Errorf("%d nodes %s: %s took %v, Close then %v", struck, ill, name, took, closed)
+					}
+				})
+			}
+		}
+	}
+}
+
+// mixed declares three nodes, the third of them for a backend of its own, and
+// returns that and the one of all three, which has met none yet.
+func mixed(t *testing.T, ms []*memnode.Node) (foreign, b *Backend) {
+	t.Helper()
+	open := func(ms ...*memnode.Node) *Backend {
+		var nodes []Node
+		for _, m := range ms {
+			nodes = append(nodes, m.Client())
+		}
+		b, err := New(nodes, &Config{Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return b
+	}
+	b, foreign = open(ms...), open(ms[2])
+	b.Init(t.Context(), backend.InitOptions{})
+	ms[2].Wipe()
+	foreign.Init(t.Context(), backend.InitOptions{})
+	return foreign, b
+}
+
+func TestAnImpatientCallerMarksNoNodeAsMet(t *testing.T) {
+	for _, impatient := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			ms := []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}
+			foreign, b := mixed(t, ms)
+			ms[0].Delay(2 * time.Millisecond)
+			ms[1].Delay(2 * time.Millisecond)
+			ms[2].Delay(10 * time.Millisecond)
+			req := backend.Request{Name: "x", TTL: 10 * time.Second, MaxAttempts: 1}
+			if impatient {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+				_, err := b.Acquire(ctx, req)
+				t.Log("first:", err)
+				cancel()
+			}
+			_, err := b.Acquire(t.Context(), req)
+			if !errors.Is(err, backend.ErrMismatch) {
+				t.Errorf("impatient first caller %v: second gets %v, want ErrMismatch", impatient, err)
+			}
+			time.Sleep(time.Second)
+			_ = b.Close(t.Context())
+			_ = foreign.Close(t.Context())
+		})
+	}
+}

@@ -1,0 +1,140 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/protocol"
+)
+
+type stuck struct {
+	slog.Handler
+	gate chan struct{}
+}
+
+func (s stuck) Enabled(context.Context, slog.Level) bool { return true }
+
+func (s stuck) Handle(context.Context, slog.Record) error { <-s.gate; return nil }
+
+func TestAStuckLogDoesNotHideTheEndOfALease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gate := make(chan struct{})
+		b, ms := three(t, &Config{Logger: slog.New(stuck{slog.DiscardHandler, gate})})
+		lost := make(chan error, 1)
+		l, err := b.Acquire(context.Background(), backend.Request{Name: "x", TTL: 400 * time.Millisecond, Lost: func(err error) { lost <- err }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		until := l.Deadline()
+		ms[2].Down(true) // one of three; somebody else notices first
+		go b.Acquire(context.Background(), backend.Request{Name: "other", TTL: 10 * time.Second})
+		time.Sleep(50 * time.Millisecond)
+		ms[0].Freeze()
+		ms[1].Freeze()
+		defer ms[0].Thaw()
+		defer ms[1].Thaw()
+		select {
+		case <-lost:
+			t.Logf("told %v after the deadline", time.Since(until))
+		case <-time.After(2 * time.Second):
+			if len(lost) == 0 {
+				t.Errorf("not told %v after the deadline", time.Since(until))
+			}
+		}
+		close(gate)
+		for _, m := range ms {
+			m.Down(false)
+		}
+		_ = b.Close(context.Background())
+	})
+}
+
+// stuckHandler is a log that does not return once it is stuck.
+type stuckHandler struct {
+	slog.Handler
+	stuck *atomic.Bool
+	free  chan struct{}
+}
+
+func (h stuckHandler) Enabled(context.Context, slog.Level) bool { return true }
+
+func (h stuckHandler) Handle(context.Context, slog.Record) error {
+	if h.stuck.Load() {
+		<-h.free
+	}
+	return nil
+}
+
+// A node leaves its quarantine, and whoever watched it cannot say so.
+func TestCloseDoesNotWaitForAStuckLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := stuckHandler{slog.DiscardHandler, new(atomic.Bool), make(chan struct{})}
+		b, ms := three(t, &Config{Logger: slog.New(log)})
+		ms[0].Restart(true)
+		_ = mustTake(t, b, "x", "").Release(t.Context())
+		log.stuck.Store(true)
+		time.Sleep(47 * time.Second)
+		if !votes(t, b, 0) {
+			t.Fatal("the node is still in quarantine")
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		begun := time.Now()
+		_ = b.Close(ctx)
+		if took := time.Since(begun); took > time.Second {
+			t.Errorf("Close took %v of the second it was given", took)
+		}
+		close(log.free)
+	})
+}
+
+// The log hangs when it is told that a node is down. The others still grant. This runs in real
+// time, because a bubble stands still while a goroutine waits for a mutex.
+func TestTheLogIsNotCalledWithTheLockHeld(t *testing.T) {
+	gate := make(chan struct{})
+	b, ms := three(t, &Config{Logger: slog.New(stuck{slog.DiscardHandler, gate})})
+	ms[0].Down(true)
+	stalled := time.AfterFunc(5*time.Second, func() { close(gate) })
+	_, err := b.Acquire(t.Context(), ofTenSeconds)
+	if stalled.Stop() {
+		close(gate)
+	} else {
+		t.Error("Acquire waited for the log")
+	}
+	if err := errors.Join(err, b.Close(t.Context())); err != nil {
+		t.Error(err)
+	}
+}
+
+// A newcomer's log is stuck when it is to say that a clock moved: the greetings that wait
+// for what the others say of it go on.
+func TestAStuckLogHoldsUpNoGreeting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, ms := three(t, nil)
+		_ = mustTake(t, b, "x", "").Release(t.Context()) // clocks are recorded
+		ms[1].ShiftClock(time.Minute)
+		ms[2].Delay(2 * time.Millisecond) // it is greeted when node 1 has been
+		log := stuckHandler{slog.DiscardHandler, new(atomic.Bool), make(chan struct{})}
+		log.stuck.Store(true)
+		late := newcomer(t, ms, slog.New(log), func(ctx context.Context, n Node, h protocol.Hello) (protocol.HelloReply, error) {
+			return n.Hello(ctx, h)
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		l, err := late.Acquire(ctx, backend.Request{Name: "x", TTL: time.Second, NoRenew: true})
+		if err != nil {
+			t.Errorf("two nodes of three are well: %v", err)
+		} else {
+			_ = l.Release(t.Context())
+		}
+		close(log.free)
+		_ = late.Close(t.Context())
+		_ = b.Close(t.Context())
+	})
+}
