@@ -52,7 +52,7 @@ check: deps ## formatting, staticcheck, tidy go.mod files, other systems; instal
 	$(GO) run ./internal/typecheck windows/amd64 $(SHIPPED)
 
 soak: deps ## the long tests: minutes to hours
-	REDLOCK_SOAK=1 $(GO) test -timeout 3h -count=1 -v -run 'Soak|Differential|AMillion|B42|B94|B96|B106' $(PACKAGES)
+	REDLOCK_SOAK=1 $(GO) test -timeout 3h -count=1 -v -run 'Soak|Differential|AtScale' $(PACKAGES)
 
 sim: ## the simulator: all fixed seeds, or SEED=17, with SEEDS=100 from there on; SCRIPT='freeze(n1)@1s'
 	$(GO) test ./internal/sim -count=1 -timeout 1h -v -run '^TestSim$$' \

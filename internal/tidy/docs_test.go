@@ -3,8 +3,6 @@ package tidy
 import (
 	"go/ast"
 	"go/token"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -221,12 +219,9 @@ func TestInternalInExampleIsFound(t *testing.T) {
 
 // TestSentinelsAreExplained keeps docs/errors.md complete.
 func TestSentinelsAreExplained(t *testing.T) {
-	table, err := os.ReadFile(filepath.Join(root, "docs", "errors.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	table := readText(t, "docs/errors.md")
 	for _, f := range files(t, func(f *file) bool { return f.path == "errors.go" }) {
-		report(t, unexplained(f, string(table)))
+		report(t, unexplained(f, table))
 	}
 }
 

@@ -177,6 +177,16 @@ func nonTestFiles(t *testing.T) []*file {
 	return files(t, func(f *file) bool { return f.ast != nil && !f.isTest() })
 }
 
+// readText reads a file of the repository that is no source.
+func readText(t *testing.T, name string) string {
+	t.Helper()
+	b, err := os.ReadFile(filepath.Join(root, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(b)
+}
+
 // byPackage groups files by folder.
 func byPackage(list []*file) map[string][]*file {
 	m := make(map[string][]*file)

@@ -113,6 +113,7 @@ func (f *fixture) throughProxy() *faultproxy.Proxy {
 	return proxy
 }
 
+// Faults: B06.
 func TestCutConnectionMayHaveRun(t *testing.T) {
 	f := setUp(t)
 	proxy := f.throughProxy()
@@ -120,7 +121,7 @@ func TestCutConnectionMayHaveRun(t *testing.T) {
 	proxy.CutAfter(faultproxy.ToClient, 0)
 	wantCallError(t, try(f, f.node, time.Second, acquire(idA, 1000)), true, false)
 	proxy.CutAfter(faultproxy.ToClient, -1)
-	// B06: nothing sent it again, and its undo finds it.
+	// Nothing sent it again, and its undo finds it.
 	f.want(protocol.Done, op(protocol.Release, idA))
 	if n := f.stats()["set"]; n != 1 {
 		t.Errorf("sent %d times", n)

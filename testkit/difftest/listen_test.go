@@ -86,7 +86,8 @@ func TestReleaseWakesTheFirst(t *testing.T) {
 	}
 }
 
-// B69: whom nobody listens for is passed over at once.
+// A client that does not listen is passed over at once.
+// Faults: B69.
 func TestADeafClientIsPassedOver(t *testing.T) {
 	f := setUp(t)
 	f.want(protocol.Granted, acquire(idB, 1000))

@@ -209,7 +209,7 @@ func (f *fixture) wantRemaining(ms int64) {
 	}
 }
 
-// Faults: B13.
+// Faults: B13, B104.
 func TestOnlyTheOwnerReleasesAndExtends(t *testing.T) {
 	f := setUp(t)
 	f.want(protocol.Granted, acquire(idA, 1000))
@@ -222,7 +222,7 @@ func TestOnlyTheOwnerReleasesAndExtends(t *testing.T) {
 		}
 	}
 	f.want(protocol.Held, protocol.Op{Kind: protocol.Inspect, Name: "x"})
-	// B104: an id that the holder's begins with is another id.
+	// An id that the holder's begins with is another id.
 	f.want(protocol.Held, op(protocol.Release, idB[:31]))
 }
 
@@ -255,7 +255,7 @@ func TestRemainingTimeIsInMilliseconds(t *testing.T) {
 	}
 }
 
-// B35: a call costs the server no more commands
+// A call costs the server no more commands
 // than the protocol needs: also for names that nobody waits for, while somebody
 // waits for another.
 // Faults: B35.

@@ -61,7 +61,7 @@ func (a attempt) check(t *testing.T) {
 		}
 		return
 	}
-	// F39: what cannot be trusted is not, and the error is no silence.
+	// What cannot be trusted is not, and the error is no silence.
 	wantCallError(t, err, false, false)
 	var known interface{ Remedy() string }
 	if err == nil || !strings.Contains(err.Error(), a.says) || !errors.As(err, &known) || !strings.Contains(known.Remedy(), a.remedy) {
@@ -73,6 +73,7 @@ const giveCertificate = "tls-cert and tls-key"
 
 // TestTLS: in TLS 1.3 a server refuses the client after the handshake, and that may be
 // found by reading or by writing. So that is tried more than once.
+// Faults: F39.
 func TestTLS(t *testing.T) {
 	t.Parallel()
 	later, before := time.Now().Add(time.Hour), time.Now().Add(-time.Hour)
