@@ -303,9 +303,9 @@ func (lk *Locker) checkNameOpen(name string) error {
 // Close ends the contexts of all leases with ErrClosed, waits for the bodies of Do, releases
 // all leases and closes the connections.
 //
-// ctx bounds it, except that the releases always have a second. If ctx ends while bodies
-// still run, their leases are not released but end with their TTL, and Close returns the
-// error of ctx.
+// ctx bounds it, except that the releases always have a second: at a shutdown ctx has often
+// ended already. If ctx ends while bodies still run, their leases are not released but end
+// with their TTL, and Close returns the error of ctx.
 func (lk *Locker) Close(ctx context.Context) error {
 	lk.close(ErrClosed)
 	lk.mu.Lock()

@@ -103,7 +103,8 @@ type QuorumError struct {
 	// Reasons are the sentinels, and whatever else ended the operation, such
 	// as the caller's context.Canceled. errors.Is finds all of them.
 	Reasons []error
-	// MayRemain tells that some node may still hold a key of the caller.
+	// MayRemain tells that some node may still hold a key of the caller. Votes cannot tell
+	// that: an earlier round may not be undone yet.
 	MayRemain bool
 }
 

@@ -1,6 +1,7 @@
 -- Carries out operations on names, in order. internal/protocol says what each one does.
 --
 -- KEYS   1 the guard, 1+i <namespace>:{<name>} of operation i. All other keys are made from these.
+--        To send them would double each call. A node is no cluster, and checks rights at each command.
 -- ARGV   1 a letter for each operation, and t behind them for a trailer, 2 the guard that the
 --        caller expects, 3 MaxTTL in ms, 4 not empty for plain keys, then for each operation:
 --          x    extend               TTL, id

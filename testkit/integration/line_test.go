@@ -21,7 +21,7 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// The times of the line that docs/protocol.md states.
+// The times of the line that docs/promises.md states.
 const (
 	// beat is how often a waiter looks whether the name is free: the timer behind
 	// whatever was lost.
