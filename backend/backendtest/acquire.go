@@ -3,7 +3,6 @@ package backendtest
 import (
 	"context"
 	"errors"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,9 +30,7 @@ func exclusion(f *fixture) {
 			f.Error("two holders at once")
 		}
 		seen := counter.Load()
-		for range 100 { // give a second holder time to come in
-			runtime.Gosched()
-		}
+		time.Sleep(time.Millisecond) // gives a second holder time to come in
 		counter.Store(seen + 1)
 		// Each holder follows the one before, so its token must be larger.
 		if before := last.Swap(uint64(h.Token())); uint64(h.Token()) <= before {
@@ -106,9 +103,7 @@ func waitsForRelease(f *fixture) {
 	if got.err != nil {
 		f.Fatalf("Acquire, after the holder released: %v", got.err)
 	}
-	if got.h.Token() <= h.Token() {
-		f.Errorf("token %d came after %d", got.h.Token(), h.Token())
-	}
+	f.wantOrder(h, got.h)
 	f.mustRelease(got.h)
 }
 

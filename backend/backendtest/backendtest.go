@@ -10,7 +10,8 @@
 //	}
 //
 // The cases run in parallel, use names that no other run uses, and take leases
-// of half a second to a second where one has to end by itself.
+// of half a second to a second where one has to end by itself. The cases of
+// kept names are skipped if Limits.MaxKeep is 0. They leave some names kept for ten minutes.
 package backendtest
 
 import (
@@ -68,6 +69,14 @@ var cases = []struct {
 	{"SharedOrUnsupported", sharedOrUnsupported},
 	{"Break", breakRefusesExtension},
 	{"BreakNow", breakNowFrees},
+	{"KeptAfterRelease", keptAfterRelease},
+	{"KeptAfterLoss", keptAfterLoss},
+	{"KeptIsSeen", keptIsSeen},
+	{"KeptEnds", keptEnds},
+	{"BreakFreesKept", breakFreesKept},
+	{"UnkeepFrees", unkeepFrees},
+	{"UnkeepSparesSuccessor", unkeepSparesSuccessor},
+	{"KeepTooLate", keepTooLate},
 	{"Inspect", inspect},
 	{"List", list},
 	{"Nodes", nodes},

@@ -7,12 +7,11 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/redlock/backend"
 )
-
-var errUnsupported = errors.ErrUnsupported
 
 // mistakeEnv names the mistake that TestReference makes in a process of its
 // own, where its failure is what is wanted.
@@ -20,10 +19,30 @@ const mistakeEnv = "BACKENDTEST_MISTAKE"
 
 func TestReference(t *testing.T) {
 	s := newService(mistake(os.Getenv(mistakeEnv)))
-	if s.mistake != "" {
-		patience = 4 * time.Second
+	runInBubbles(t, func(*testing.T) backend.Backend { return newClient(s) })
+}
+
+// runInBubbles is Run on the clock of testing/synctest, which no load disturbs.
+func runInBubbles(t *testing.T, open func(*testing.T) backend.Backend) {
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { c.run(newFixture(t, Harness{Open: open})) })
+		})
 	}
-	Run(t, Harness{Open: func(*testing.T) backend.Backend { return newClient(s) }})
+}
+
+// keepless is a backend that cannot keep names.
+type keepless struct{ backend.Backend }
+
+func (k keepless) Limits() backend.Limits {
+	l := k.Backend.Limits()
+	l.MaxKeep = 0
+	return l
+}
+
+func TestAStoreNeedNotKeepNames(t *testing.T) {
+	s := newService(keptIgnored)
+	runInBubbles(t, func(*testing.T) backend.Backend { return keepless{newClient(s)} })
 }
 
 // TestMistakesAreCaught runs the suite on backends that are wrong, each in the
@@ -50,6 +69,15 @@ func TestMistakesAreCaught(t *testing.T) {
 		{patternIgnored, "List", "names, want 0"},
 		{falseAlarm, "Doctor", "of a service that is well"},
 		{stopForbids, "StopRenewalEnds", "Extend of a lease whose renewal was stopped"},
+		{keptIgnored, "KeptAfterRelease", "kept name: got error <nil>"},
+		{keptIgnored, "KeptEnds", "a waiter got in after"},
+		{keptForTheTTL, "KeptAfterLoss", "kept name: got error <nil>"},
+		{keptForTheTTL, "KeptEnds", "deadline exceeded"},
+		{keptUnlisted, "KeptIsSeen", "List has the kept name"},
+		{keptUnbreakable, "BreakFreesKept", "kept until"},
+		{keepUnchecked, "KeepTooLate", "returned nil"},
+		{unkeepUnchecked, "UnkeepSparesSuccessor", "kept name: got error <nil>"},
+		{unkeepNeedsLease, "UnkeepFrees", "kept until"},
 	} {
 		t.Run(string(c.mistake), func(t *testing.T) {
 			t.Parallel()
@@ -65,13 +93,10 @@ func TestMistakesAreCaught(t *testing.T) {
 	}
 }
 
-// TestAnExtensionMayBeTriedAgain runs every case that extends by hand on a backend
-// whose nodes are late once.
+// TestAnExtensionMayBeTriedAgain runs the suite on a backend whose nodes are late once.
 func TestAnExtensionMayBeTriedAgain(t *testing.T) {
-	out, err := runWithMistake(t, hesitant, "(TokensGrow|StopRenewalEnds|ExtendProlongs|ReleaseOfLost|ResumeOnce)")
-	if err != nil || strings.Contains(out, "no tests to run") {
-		t.Errorf("%v:\n%s", err, out)
-	}
+	s := newService(hesitant)
+	runInBubbles(t, func(*testing.T) backend.Backend { return newClient(s) })
 }
 
 func runWithMistake(t *testing.T, m mistake, name string) (string, error) {

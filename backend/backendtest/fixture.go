@@ -14,9 +14,8 @@ import (
 
 // patience is how long a case waits for something that must happen. A backend
 // that works needs a fraction of it; only a broken one, or a machine that
-// stands still, uses it up. The suite's own tests, whose backends are broken
-// on purpose, cut it.
-var patience = 15 * time.Second
+// stands still, uses it up.
+const patience = 15 * time.Second
 
 // promptly is how soon a call must return that was told to stop. It is long
 // against any backend's round trip and short against the leases in its way.
@@ -30,7 +29,7 @@ type fixture struct {
 	// name is a lock name that nobody else uses.
 	name string
 
-	mu   sync.Mutex
+	mu   sync.Mutex // guards held
 	held []*holder
 }
 
@@ -87,7 +86,7 @@ func (f *fixture) try() backend.Request {
 // holder is a lease together with what its Lost has been told.
 type holder struct {
 	backend.Lease
-	mu   sync.Mutex
+	mu   sync.Mutex // guards lost
 	lost []error
 }
 
@@ -151,6 +150,22 @@ func (f *fixture) wantHeld(b backend.Backend) {
 	f.wantErr("Acquire with NoWait of a held name", err, backend.ErrHeld)
 	if h != nil {
 		f.mustRelease(h)
+	}
+}
+
+// wantUndisturbed demands that h still keeps b out and knows of no loss. Then it releases h.
+func (f *fixture) wantUndisturbed(h *holder, b backend.Backend) {
+	f.Helper()
+	f.wantHeld(b)
+	f.wantQuiet(h)
+	f.mustRelease(h)
+}
+
+// wantOrder demands that the later holder has the larger token.
+func (f *fixture) wantOrder(earlier, later *holder) {
+	f.Helper()
+	if later.Token() <= earlier.Token() {
+		f.Errorf("token %d came after %d", later.Token(), earlier.Token())
 	}
 }
 

@@ -19,9 +19,7 @@ func outlivesItsContext(f *fixture) {
 	f.eventually("the lease is renewed after the context of Acquire ended", func() bool {
 		return h.Deadline().After(begin.Add(2 * f.steady()))
 	})
-	f.wantHeld(b)
-	f.wantQuiet(h)
-	f.mustRelease(h)
+	f.wantUndisturbed(h, b)
 }
 
 func renewsItself(f *fixture) {
@@ -34,9 +32,7 @@ func renewsItself(f *fixture) {
 	if left := time.Until(h.Deadline()); left <= 0 {
 		f.Errorf("after three TTLs the deadline had passed by %v", -left)
 	}
-	f.wantHeld(b)
-	f.wantQuiet(h)
-	f.mustRelease(h)
+	f.wantUndisturbed(h, b)
 	f.mustRelease(f.must(b, f.try()))
 	f.wantQuiet(h)
 }
@@ -88,9 +84,7 @@ func extendProlongs(f *fixture) {
 		f.mustExtend("Extend", h)
 		return h.Deadline().After(first.Add(f.steady()))
 	})
-	f.wantHeld(b)
-	f.wantQuiet(h)
-	f.mustRelease(h)
+	f.wantUndisturbed(h, b)
 	if err := h.Extend(f.Context()); err == nil {
 		f.Error("Extend after Release returned nil")
 	}

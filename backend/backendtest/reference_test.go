@@ -3,6 +3,7 @@ package backendtest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -35,6 +36,13 @@ const (
 	falseAlarm       mistake = "a service that is well is found to be ill"
 	stopForbids      mistake = "a lease whose renewal was stopped is not extended"
 	lineHidden       mistake = "who waits is not told"
+	keptIgnored      mistake = "a kept name is given out"
+	keptForTheTTL    mistake = "a name is kept for the TTL of its lease"
+	keptUnlisted     mistake = "a list lacks the kept names"
+	keptUnbreakable  mistake = "a name stays kept after a break"
+	keepUnchecked    mistake = "a lease that has ended keeps its name"
+	unkeepUnchecked  mistake = "unkeep does not ask who keeps the name"
+	unkeepNeedsLease mistake = "unkeep does nothing once the lease has ended"
 	// hesitant is none: a lease that no quorum extended in time is still held.
 	hesitant mistake = "the first extension finds no quorum"
 )
@@ -47,28 +55,32 @@ type record struct {
 	broken    bool
 }
 
+// unexpired returns r if there is one and its time is not over, and nil otherwise.
+func (r *record) unexpired() *record {
+	if r != nil && time.Now().Before(r.expires) {
+		return r
+	}
+	return nil
+}
+
 // service is a coordination service with one node, one mutex and no faults.
 type service struct {
 	mistake mistake
-	mu      sync.Mutex
+	mu      sync.Mutex // guards what follows
 	records map[string]*record
+	kept    map[string]*record
 	line    []backend.Request
 	last    uint64
 	ids     int
 }
 
 func newService(m mistake) *service {
-	return &service{mistake: m, records: make(map[string]*record)}
+	return &service{mistake: m, records: make(map[string]*record), kept: make(map[string]*record)}
 }
 
 // at returns the record of name if its lease has not ended, and nil otherwise.
 // The caller holds mu.
-func (s *service) at(name string) *record {
-	if r := s.records[s.key(name)]; r != nil && time.Now().Before(r.expires) {
-		return r
-	}
-	return nil
-}
+func (s *service) at(name string) *record { return s.records[s.key(name)].unexpired() }
 
 func (s *service) key(name string) string {
 	if s.mistake == namesFolded {
@@ -105,7 +117,7 @@ func newClient(s *service) *client {
 }
 
 func (c *client) Limits() backend.Limits {
-	return backend.Limits{MinTTL: 20 * time.Millisecond, MaxTTL: 30 * time.Second}
+	return backend.Limits{MinTTL: 20 * time.Millisecond, MaxTTL: 30 * time.Second, MaxKeep: time.Hour}
 }
 
 func (c *client) CheckName(name string) error {
@@ -123,7 +135,7 @@ func (c *client) check(r backend.Request) error {
 	case r.TTL < l.MinTTL || r.TTL > l.MaxTTL || r.TTL%time.Millisecond != 0:
 		return fmt.Errorf("%w: TTL %v", backend.ErrBadOption, r.TTL)
 	case r.Mode != backend.Exclusive:
-		return fmt.Errorf("shared mode: %w", errUnsupported)
+		return fmt.Errorf("shared mode: %w", errors.ErrUnsupported)
 	}
 	return c.CheckName(r.Name)
 }
@@ -143,22 +155,25 @@ func (c *client) Acquire(ctx context.Context, r backend.Request) (backend.Lease,
 		if err := ctx.Err(); err != nil && c.service.mistake != waitDeaf {
 			return nil, fmt.Errorf("acquire: %w", err)
 		}
-		if l := c.attempt(ctx, r); l != nil {
+		l, refusal := c.attempt(ctx, r)
+		if refusal == nil {
 			return l, nil
 		}
 		if r.NoWait {
 			if c.service.mistake == nilNil {
 				return nil, nil
 			}
-			return nil, fmt.Errorf("acquire: %w", backend.ErrHeld)
+			return nil, fmt.Errorf("acquire: %w", refusal)
 		}
 		if r.OnWait != nil {
-			r.OnWait(backend.Wait{Attempts: attempts, Err: backend.ErrHeld})
+			r.OnWait(backend.Wait{Attempts: attempts, Err: refusal})
 		}
 		select {
 		case <-tick.C:
+		case <-c.closed.Done():
+			return nil, backend.ErrClosed
 		case <-bound:
-			return nil, fmt.Errorf("acquire: %w", backend.ErrHeld)
+			return nil, fmt.Errorf("acquire: %w", refusal)
 		}
 	}
 }
@@ -175,19 +190,18 @@ func (s *service) wait(r backend.Request) (done func()) {
 	}
 }
 
-// attempt returns nil if the name is held.
-func (c *client) attempt(ctx context.Context, r backend.Request) backend.Lease {
+func (c *client) attempt(ctx context.Context, r backend.Request) (backend.Lease, error) {
 	s := c.service
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.at(r.Name) != nil && s.mistake != heldIgnored {
-		return nil
+	if err := s.refusal(r.Name); err != nil {
+		return nil, err
 	}
 	l := c.lease(s.store(r.Name, r), r)
 	if s.mistake == ctxOwnsLease {
 		context.AfterFunc(ctx, l.StopRenewal)
 	}
-	return l
+	return l, nil
 }
 
 func (c *client) Resume(_ context.Context, handle string, r backend.Request) (backend.Lease, error) {
@@ -228,13 +242,13 @@ func (c *client) Inspect(_ context.Context, name string) (backend.Status, error)
 	s := c.service
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	rec := s.at(name)
+	rec := cmp.Or(s.at(name), s.keptAt(name))
 	if rec == nil {
 		return backend.Status{Name: name}, nil
 	}
 	st := backend.Status{
 		Name: name, Held: true, Broken: rec.broken, Owner: rec.owner, Token: rec.token,
-		Remaining: time.Until(rec.expires),
+		Remaining: time.Until(rec.expires), Kept: s.at(name) == nil,
 	}
 	for _, r := range s.line {
 		if r.Name == name && s.mistake != lineHidden {
@@ -251,10 +265,13 @@ func (c *client) List(ctx context.Context, pattern string) ([]backend.Status, er
 		return nil, fmt.Errorf("%w: %w", backend.ErrBadOption, err)
 	}
 	c.service.mu.Lock()
-	names := slices.Sorted(maps.Keys(c.service.records))
+	names := maps.Clone(c.service.records)
+	if c.service.mistake != keptUnlisted {
+		maps.Copy(names, c.service.kept)
+	}
 	c.service.mu.Unlock()
 	var list []backend.Status
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(names)) {
 		st, _ := c.Inspect(ctx, name)
 		if st.Held && (p.Match(name) || c.service.mistake == patternIgnored) {
 			list = append(list, st)
@@ -267,6 +284,9 @@ func (c *client) Break(_ context.Context, name string, now bool) error {
 	s := c.service
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.mistake != keptUnbreakable {
+		delete(s.kept, s.key(name))
+	}
 	rec := s.at(name)
 	if rec == nil || s.mistake == breakIgnored {
 		return nil
@@ -347,7 +367,7 @@ func (l *lease) Extend(context.Context) error {
 	s := l.client.service
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mistake == hesitant && !l.missed {
+	if s.mistake == hesitant && !l.missed && l.over == nil {
 		l.missed = true
 		return fmt.Errorf("extend: %w", backend.ErrNoQuorum)
 	}
@@ -365,7 +385,10 @@ func (l *lease) Extend(context.Context) error {
 }
 
 func (l *lease) renew() {
-	if l.client.closed.Err() != nil || l.Extend(context.Background()) != nil {
+	if l.client.closed.Err() != nil {
+		return
+	}
+	if err := l.Extend(context.Background()); err != nil && !errors.Is(err, backend.ErrNoQuorum) {
 		return
 	}
 	l.client.service.mu.Lock()

@@ -34,9 +34,7 @@ func resumeOnce(f *fixture) {
 	if err != nil {
 		f.Fatalf("Resume: %v", err)
 	}
-	if resumed.Token() <= h.Token() {
-		f.Errorf("the resumed lease has token %d, the one before had %d", resumed.Token(), h.Token())
-	}
+	f.wantOrder(h, resumed)
 	for _, client := range []backend.Backend{a, b} {
 		_, err := f.resume(client, handle)
 		f.wantErr("the second Resume", err, backend.ErrLost)
@@ -58,9 +56,7 @@ func releaseHandle(f *fixture) {
 			f.Fatalf("Handle: %v", err)
 		}
 		if broken {
-			if err := b.Break(f.Context(), f.name, false); err != nil {
-				f.Fatalf("Break: %v", err)
-			}
+			f.mustBreak(b, false)
 		}
 		f.wantHeld(b)
 		if err := b.ReleaseHandle(f.Context(), handle); err != nil {
@@ -129,7 +125,7 @@ func anyBytesInNames(f *fixture) {
 
 func badArguments(f *fixture) {
 	a := f.client()
-	if f.limits.MinTTL <= 0 || f.limits.MaxTTL < f.limits.MinTTL {
+	if f.limits.MinTTL <= 0 || f.limits.MaxTTL < f.limits.MinTTL || f.limits.MaxKeep < 0 {
 		f.Fatalf("Limits are %+v", f.limits)
 	}
 	for _, name := range []string{"", strings.Repeat("n", 513)} {
@@ -174,12 +170,17 @@ func sharedOrUnsupported(f *fixture) {
 	f.mustRelease(f.must(a, f.try()))
 }
 
+func (f *fixture) mustBreak(b backend.Backend, now bool) {
+	f.Helper()
+	if err := b.Break(f.Context(), f.name, now); err != nil {
+		f.Fatalf("Break: %v", err)
+	}
+}
+
 func breakRefusesExtension(f *fixture) {
 	a, b := f.client(), f.client()
 	h := f.must(a, f.request(f.steady()))
-	if err := b.Break(f.Context(), f.name, false); err != nil {
-		f.Fatalf("Break: %v", err)
-	}
+	f.mustBreak(b, false)
 	if err := h.Extend(f.Context()); err == nil {
 		f.Error("Extend of a broken lease returned nil")
 	}
@@ -189,39 +190,36 @@ func breakRefusesExtension(f *fixture) {
 func breakNowFrees(f *fixture) {
 	a, b := f.client(), f.client()
 	h := f.must(a, f.request(f.steady()))
-	if err := b.Break(f.Context(), f.name, true); err != nil {
-		f.Fatalf("Break: %v", err)
-	}
+	f.mustBreak(b, true)
 	rival := f.must(b, f.try())
-	if rival.Token() <= h.Token() {
-		f.Errorf("token %d came after %d", rival.Token(), h.Token())
-	}
+	f.wantOrder(h, rival)
 	f.wantLost(h)
 	f.wantErr("Release of a broken lease", h.Release(f.Context()), backend.ErrLost)
 	f.wantHeld(a)
 	f.mustRelease(rival)
 }
 
+func (f *fixture) mustInspect(b backend.Backend) backend.Status {
+	f.Helper()
+	s, err := b.Inspect(f.Context(), f.name)
+	if err != nil {
+		f.Fatalf("Inspect: %v", err)
+	}
+	if s.Name != f.name {
+		f.Errorf("Inspect of %q says it is about %q", f.name, s.Name)
+	}
+	return s
+}
+
 func inspect(f *fixture) {
 	a, b := f.client(), f.client()
-	look := func() backend.Status {
-		f.Helper()
-		s, err := b.Inspect(f.Context(), f.name)
-		if err != nil {
-			f.Fatalf("Inspect: %v", err)
-		}
-		if s.Name != f.name {
-			f.Errorf("Inspect of %q says it is about %q", f.name, s.Name)
-		}
-		return s
-	}
-	if s := look(); s.Held {
+	if s := f.mustInspect(b); s.Held {
 		f.Errorf("Inspect of a free name: %+v", s)
 	}
 	r := f.request(f.lasting())
 	r.Owner = "somebody on host-7"
 	h := f.must(a, r)
-	s := look()
+	s := f.mustInspect(b)
 	if !s.Held || s.Foreign || s.Broken || s.Owner != r.Owner || s.Readers != 0 {
 		f.Errorf("Inspect of a name held by %q: %+v", r.Owner, s)
 	}
@@ -237,8 +235,8 @@ func inspect(f *fixture) {
 	r = f.request(f.lasting())
 	r.Owner = "who waits"
 	w := f.wait(f.Context(), f.client(), r)
-	f.eventually("Inspect tells of who waits", func() bool { return len(look().Line) == 1 })
-	if s := look(); s.Waiting != 1 || s.Line[0].Owner != r.Owner || s.Line[0].Mode != backend.Exclusive {
+	f.eventually("Inspect tells of who waits", func() bool { return len(f.mustInspect(b).Line) == 1 })
+	if s := f.mustInspect(b); s.Waiting != 1 || s.Line[0].Owner != r.Owner || s.Line[0].Mode != backend.Exclusive {
 		f.Errorf("Inspect says of the line: %d, %+v", s.Waiting, s.Line)
 	}
 	f.mustRelease(h)
@@ -247,7 +245,7 @@ func inspect(f *fixture) {
 		f.Fatalf("who waited: %v", next.err)
 	}
 	f.mustRelease(next.h)
-	if s := look(); s.Held || len(s.Line) != 0 {
+	if s := f.mustInspect(b); s.Held || len(s.Line) != 0 {
 		f.Errorf("Inspect after Release: %+v", s)
 	}
 }
@@ -333,9 +331,7 @@ func nodes(f *fixture) {
 			f.Errorf("Nodes says that no node votes: %+v", states)
 		}
 	}
-	f.wantHeld(b)
-	f.wantQuiet(h)
-	f.mustRelease(h)
+	f.wantUndisturbed(h, b)
 }
 
 // doctor examines a service that is well.
@@ -355,9 +351,7 @@ func doctor(f *fixture) {
 		}
 		seen[about] = true
 	}
-	f.wantHeld(b)
-	f.wantQuiet(h)
-	f.mustRelease(h)
+	f.wantUndisturbed(h, b)
 }
 
 func closeEnds(f *fixture) {
