@@ -36,6 +36,7 @@ var mayImport = map[string][]string{
 	"memnode":                  {"fence", "internal/protocol", "internal/nodemodel", "internal/core"},
 	"internal/explore":         {"internal/protocol", "internal/nodemodel", "internal/core"},
 	"internal/mutant":          {},
+	"internal/testaid":         {},
 	"internal/soak":            {},
 	"internal/sim":             {"fence", "internal/protocol", "internal/nodemodel", "internal/core"},
 	".":                        {"fence", "backend", "quorum", "redisnode", "internal/oneline"},
