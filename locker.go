@@ -9,6 +9,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/oneline"
+	"example.com/redlock/internal/wait"
 )
 
 // Locker takes leases from one set of nodes. Many goroutines may use it: a process needs
@@ -320,7 +321,7 @@ func (lk *Locker) Close(ctx context.Context) error {
 		l.end(ErrClosed)
 	}
 	var waited error
-	if !await(ctx, &lk.bodies) {
+	if !wait.Group(ctx, &lk.bodies) {
 		waited = fmt.Errorf("redlock: close: bodies still run: %w", ctx.Err())
 	}
 	ctx, cancel := atLeast(ctx, closeGrace)
@@ -335,7 +336,7 @@ func (lk *Locker) Close(ctx context.Context) error {
 func (lk *Locker) awaitCalls() {
 	ctx, cancel := context.WithTimeout(context.Background(), closeGrace)
 	defer cancel()
-	await(ctx, &lk.calls)
+	wait.Group(ctx, &lk.calls)
 }
 
 // closeGrace is how long Close has for its releases although its ctx has ended:
@@ -349,21 +350,6 @@ func atLeast(ctx context.Context, d time.Duration) (context.Context, func()) {
 	return out, func() {
 		timer.Stop()
 		cancel()
-	}
-}
-
-// await reports whether all in wg were done before ctx ended.
-func await(ctx context.Context, wg *sync.WaitGroup) bool {
-	done := make(chan struct{})
-	go func() {
-		wg.Wait()
-		close(done)
-	}()
-	select {
-	case <-done:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 
@@ -397,7 +383,7 @@ func (lk *Locker) releaseAll(ctx context.Context, running map[*Lease]bool, bodie
 			}
 		})
 	}
-	if !await(ctx, &wg) {
+	if !wait.Group(ctx, &wg) {
 		errs <- fmt.Errorf("redlock: close: releases are still under way: %w", ctx.Err())
 	}
 	var all []error

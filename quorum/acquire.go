@@ -8,6 +8,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/roster"
 )
 
 // Acquire implements backend.Backend. While somebody holds the name, or votes are split, it goes
@@ -44,10 +45,10 @@ func (b *Backend) take(ctx context.Context, op string, r backend.Request, h back
 	defer w.abandon()
 	for {
 		if !b.meet(w.limit, r.TTL) {
-			return nil, b.surveyError(op, r.Name, nil, b.stopReasons(ctx, nil)...)
+			return nil, b.roster.Failure(op, r.Name, nil, b.stopReasons(ctx, nil)...)
 		}
 		l := &lease{backend: b, lost: r.Lost, waiter: w, attempt: b.client.NewAttempt(core.Request{
-			Name: r.Name, Owner: r.Owner, Mode: protocol.Mode(r.Mode), ID: newID(), Former: h.ID,
+			Name: r.Name, Owner: r.Owner, Mode: protocol.Mode(r.Mode), ID: roster.NewID(), Former: h.ID,
 			TTL: r.TTL, MinValidity: leastValidity(r), MaxAttempts: r.MaxAttempts,
 			NoWait: r.NoWait, NoRenew: r.NoRenew, Watched: r.OnWait != nil,
 		})}
@@ -69,10 +70,10 @@ func (b *Backend) checkRequest(r backend.Request) error {
 		return err
 	}
 	if limits := b.Limits(); r.TTL < limits.MinTTL || r.TTL > limits.MaxTTL || r.TTL%time.Millisecond != 0 {
-		return badOption("TTL %v is not between %v and %v in whole milliseconds", r.TTL, limits.MinTTL, limits.MaxTTL)
+		return roster.BadOption("TTL %v is not between %v and %v in whole milliseconds", r.TTL, limits.MinTTL, limits.MaxTTL)
 	}
 	if least, margin := leastValidity(r), b.cfg.drift().Margin(r.TTL); least < 0 || least+margin >= r.TTL {
-		return badOption("min validity %v and %v for drift leave nothing of the TTL of %v", least, margin, r.TTL)
+		return roster.BadOption("min validity %v and %v for drift leave nothing of the TTL of %v", least, margin, r.TTL)
 	}
 	return nil
 }

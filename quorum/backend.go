@@ -6,20 +6,16 @@
 // waiter.go and lease.go are the callers' side, votes.go words their errors, and listen.go hears
 // wakes. outbox.go keeps the user's Logger and Observer from holding anything up.
 //
-// Which nodes vote: greeting.go says hello to a node, fitness.go and clock.go say why one cannot
-// be trusted, quarantine.go and durable.go what follows when it may have forgotten something,
-// epoch.go whose configuration it has. For operators: nodes.go (Init), reconfigure.go,
-// takeover.go, list.go, admin.go (Inspect, Break), doctor.go gathers facts and checks.go judges
-// them.
+// internal/roster has the rules for which nodes vote. This package applies them over time:
+// greeting.go greets the nodes, clock.go watches their clocks, and quarantine.go their quarantines.
+//
+// internal/operator does what operators ask for. operator.go passes those methods on.
 package quorum
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"fmt"
 	"log/slog"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,20 +25,22 @@ import (
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/oneline"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/wait"
 )
 
 // Backend is a quorum of nodes. Make it with New.
 type Backend struct {
-	cfg       Config
-	log       *queuedLog // behind cfg.Logger
-	events    outbox[backend.Event]
-	keys      protocol.Keyspace
-	conf      protocol.Conf
-	peers     []*peer
-	processes processes
-	clock     *monotime.Clock
-	id        string           // that nodes wake
-	wall      func() time.Time // no lease depends on it
+	cfg    Config
+	log    *queuedLog // behind cfg.Logger
+	events outbox[backend.Event]
+	keys   protocol.Keyspace
+	conf   protocol.Conf
+	peers  []*peer
+	roster *roster.Roster
+	clock  *monotime.Clock
+	id     string           // that nodes wake
+	wall   func() time.Time // no lease depends on it
 	// watching has the watches over quarantines under way, and the subscriptions.
 	watching sync.WaitGroup
 	// ctx ends when the backend is closed, after everything else.
@@ -54,14 +52,6 @@ type Backend struct {
 
 	// met: the first caller has waited for every node to be greeted.
 	met atomic.Bool
-	// need is the longest quarantine, in milliseconds, that a change of configuration
-	// has asked a node of ours for.
-	need atomic.Int64
-	// seen is our configuration as nodes have shown it: that of the highest epoch.
-	seen atomic.Pointer[protocol.Conf]
-	// passed is the configuration of the highest epoch that is not ours, and was newer
-	// than ours when a node showed it.
-	passed atomic.Pointer[mismatchError]
 
 	// mu guards what follows, and the peers and leases. It is taken by lock and released by
 	// unlock. Nothing waits, and no callback of the user's runs, while it is held.
@@ -95,21 +85,20 @@ func New(nodes []Node, c *Config) (*Backend, error) {
 	seen := make(map[string]bool)
 	for _, n := range nodes {
 		if seen[n.Name()] {
-			return nil, badOption("node %s is given twice", n.Name())
+			return nil, roster.BadOption("node %s is given twice", n.Name())
 		}
 		seen[n.Name()] = true
 	}
 	b := &Backend{
-		cfg:       cfg,
-		log:       log,
-		keys:      protocol.Keyspace{Namespace: cfg.Namespace, Plain: cfg.PlainKeys},
-		conf:      cfg.conf(nodes),
-		clock:     monotime.New(),
-		wall:      time.Now,
-		events:    outbox[backend.Event]{deliver: cfg.Observer, most: maxEvents},
-		processes: processes{runIDs: make(map[*peer]string)},
-		long:      make(map[string]int),
-		id:        newID(),
+		cfg:    cfg,
+		log:    log,
+		keys:   protocol.Keyspace{Namespace: cfg.Namespace, Plain: cfg.PlainKeys},
+		conf:   cfg.conf(nodes),
+		clock:  monotime.New(),
+		wall:   time.Now,
+		events: outbox[backend.Event]{deliver: cfg.Observer, most: maxEvents},
+		long:   make(map[string]int),
+		id:     roster.NewID(),
 	}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.closing, b.close = context.WithCancelCause(context.Background())
@@ -119,8 +108,13 @@ func New(nodes []Node, c *Config) (*Backend, error) {
 	}, host{b})
 	b.timer = time.AfterFunc(time.Hour, b.tick)
 	b.timer.Stop()
+	b.roster = &roster.Roster{
+		Keys: b.keys, Conf: b.conf, Cluster: cfg.Cluster, MaxTTL: cfg.MaxTTL, DriftRate: cfg.DriftRate, Logger: cfg.Logger,
+	}
 	for i, n := range nodes {
-		b.peers = append(b.peers, &peer{index: i, node: n, backend: b, link: b.client.Link(i), greeting: greeting{met: make(chan struct{})}})
+		p := &peer{node: n, backend: b, link: b.client.Link(i), greeting: greeting{met: make(chan struct{})}}
+		p.Member = b.roster.Add(n, p.recheck)
+		b.peers = append(b.peers, p)
 	}
 	if len(nodes)%2 == 0 {
 		cfg.Logger.Info("redlock: with an even number of nodes no more may fail than with one node fewer",
@@ -132,17 +126,7 @@ func New(nodes []Node, c *Config) (*Backend, error) {
 // CheckName reports whether name can be locked: 1 to 512 bytes that do not
 // begin with the namespace and a colon, which is where the keys of the service
 // itself live.
-func (b *Backend) CheckName(name string) error {
-	switch {
-	case name == "":
-		return badOption("empty name")
-	case len(name) > maxNameBytes:
-		return badOption("name of %d bytes is longer than %d", len(name), maxNameBytes)
-	case strings.HasPrefix(name, b.cfg.Namespace+":"):
-		return badOption("name %q begins with the namespace %q", name, b.cfg.Namespace)
-	}
-	return nil
-}
+func (b *Backend) CheckName(name string) error { return b.roster.CheckName(name) }
 
 // Limits says which TTLs can be asked for.
 func (b *Backend) Limits() backend.Limits {
@@ -175,7 +159,7 @@ func (b *Backend) Close(ctx context.Context) error {
 	for _, p := range b.peers {
 		err = oneline.Join(err, p.node.Close())
 	}
-	awaitGroup(ctx, &b.watching) // their ctx has ended
+	wait.Group(ctx, &b.watching) // their ctx has ended
 	b.events.flush(ctx)
 	b.log.flush(ctx)
 	return err
@@ -204,19 +188,6 @@ func stopTimer(t **time.Timer) {
 	}
 }
 
-// awaitGroup waits for those in wg, but no longer than ctx.
-func awaitGroup(ctx context.Context, wg *sync.WaitGroup) {
-	done := make(chan struct{})
-	go func() {
-		wg.Wait()
-		close(done)
-	}()
-	select {
-	case <-done:
-	case <-ctx.Done():
-	}
-}
-
 func (b *Backend) isClosed() bool { return b.closing.Err() != nil }
 
 func (b *Backend) isShut() bool { return b.ctx.Err() != nil }
@@ -240,11 +211,4 @@ func (b *Backend) emit(e backend.Event) {
 	if b.cfg.Observer != nil {
 		b.events.put(e)
 	}
-}
-
-// newID returns a fresh attempt id: 128 random bits, as 32 hexadecimal digits.
-func newID() string {
-	var raw [16]byte
-	_, _ = rand.Read(raw[:]) // never fails (crypto/rand since Go 1.24)
-	return hex.EncodeToString(raw[:])
 }

@@ -3,12 +3,13 @@ package quorum
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/wait"
 )
 
 // move is a movement of a node's clock.
@@ -40,7 +41,7 @@ type lastReading struct {
 func (b *Backend) readClock(sent, received core.Instant, r protocol.HelloReply) lastReading {
 	shown, ok := protocol.ParseGuard(r.Guard)
 	serves := r.Standing == protocol.StandingOK || r.Standing == protocol.StandingQuarantined
-	if !ok || !serves || shown.Conf == protocol.NoConf || r.Was != "" || b.unfit(r) != nil {
+	if !ok || !serves || shown.Conf == protocol.NoConf || r.Was != "" || b.roster.Unfit(r) != nil {
 		return lastReading{}
 	}
 	l := lastReading{core.ReadClock(sent, received, r.Time), r.Record, r.Guard}
@@ -101,14 +102,14 @@ func (p *peer) keepRecord(record core.ClockRecord) {
 // have. The lock is held.
 func (p *peer) suspectClock(guard string, by time.Duration) {
 	b := p.backend
-	b.client.Doubt(b.now, p.index)
+	b.client.Doubt(b.now, p.Index)
 	if b.isShut() || p.suspect != "" {
 		return
 	}
 	if p.link.Clock.Suspect(b.now) == 0 { // else it was told
 		b.cfg.Logger.Warn("redlock: the clock of a node jumped while nobody looked: the node is in quarantine",
 			"node", p.node.Name(), "by", by)
-		p.tell(backend.Event{Kind: backend.EventClockMoved, Took: by, Err: outForClock(p.clockFault(by), b.cfg.MaxTTL)})
+		p.tell(backend.Event{Kind: backend.EventClockMoved, Took: by, Err: roster.OutForClock(p.clockFault(by), b.cfg.MaxTTL)})
 	}
 	p.accuse(guard, protocol.Leapt)
 }
@@ -154,63 +155,66 @@ func (b *Backend) surveyClocks() *clockSurvey {
 func (b *Backend) runSurvey(s *clockSurvey) {
 	ctx, cancel := context.WithTimeout(b.ctx, max(core.UsualTimeout, b.cfg.NodeTimeout))
 	defer cancel()
-	since := make([]core.Instant, len(b.peers))
-	readings := make([]lastReading, len(b.peers))
-	var wg sync.WaitGroup
-	for i, p := range b.peers {
-		wg.Go(func() { since[i], readings[i] = p.lookAtClock(ctx) })
-	}
-	wg.Wait()
+	looks := wait.Map(b.peers, func(p *peer) clockLook { return p.lookAtClock(ctx) })
 	b.lock()
 	defer b.unlock()
 	b.survey = nil
-	s.decided = b.decideClocks(since, readings)
+	s.decided = b.decideClocks(looks)
 	close(s.over)
 }
 
-// lookAtClock asks the node for its time. It returns since when its clock has been
-// watched, zero if there is nothing to compare with.
-func (p *peer) lookAtClock(ctx context.Context) (since core.Instant, l lastReading) {
+// clockLook is what one node has answered in a survey.
+type clockLook struct {
+	peer    *peer
+	reading lastReading
+	// since is from when its clock has been watched, zero if there is nothing to compare with.
+	since core.Instant
+}
+
+// lookAtClock asks the node for its time.
+func (p *peer) lookAtClock(ctx context.Context) clockLook {
+	l := clockLook{peer: p}
 	sent := p.backend.clock.Now()
 	r, err := p.node.Hello(ctx, protocol.Hello{Keys: p.backend.keys, Conf: p.backend.conf, Intent: protocol.Look})
 	if err != nil {
-		return 0, l
+		return l
 	}
 	now := p.backend.lock()
 	defer p.backend.unlock()
 	if r.RunID == p.runID {
-		since = p.link.Clock.Since()
-		p.backend.client.ReadClock(now, p.index, sent, r.Time)
+		l.since = p.link.Clock.Since()
+		p.backend.client.ReadClock(now, p.Index, sent, r.Time)
 	}
-	return since, p.backend.readClock(sent, now, r)
+	l.reading = p.backend.readClock(sent, now, r)
+	return l
 }
 
 // decideClocks decides which clocks moved: against ours, or it was ours; and against their
-// records. since and readings are what lookAtClock has returned. It reports whether a quorum has
-// answered. Otherwise a suspicion stands, and what it came from is not forgotten.
-func (b *Backend) decideClocks(since []core.Instant, readings []lastReading) (decided bool) {
+// records. It reports whether a quorum has answered. Otherwise a suspicion stands, and what it
+// came from is not forgotten.
+func (b *Backend) decideClocks(looks []clockLook) (decided bool) {
 	var verdicts []core.ClockVerdict
 	heard := 0
-	for _, l := range readings {
-		if l.At != 0 {
+	for _, l := range looks {
+		if l.reading.At != 0 {
 			heard++
 		}
 	}
 	if decided = heard >= b.cfg.Quorum; decided {
-		for i, p := range b.peers {
-			p.reading = readings[i]
+		for _, l := range looks {
+			l.peer.reading = l.reading
 		}
 		verdicts = b.judgeClocks()
 	}
-	if by, own := b.ownMove(since); own {
+	if by, own := b.ownMove(looks); own {
 		b.ownClockMoved(max(by, 0))
 	}
 	for _, p := range b.peers {
 		p.tellMove()
 	}
 	for i, v := range verdicts {
-		if v.Suspect {
-			b.peers[i].suspectClock(readings[i].guard, v.Moved)
+		if l := looks[i]; v.Suspect {
+			l.peer.suspectClock(l.reading.guard, v.Moved)
 		}
 	}
 	b.keepRecords(verdicts)
@@ -220,7 +224,7 @@ func (b *Backend) decideClocks(since []core.Instant, readings []lastReading) (de
 // ownMove reports whether our own clock moved, and by how much at least: if those of a
 // quorum of nodes moved alike, and none that answered did not. A single node tells
 // nothing.
-func (b *Backend) ownMove(since []core.Instant) (by time.Duration, own bool) {
+func (b *Backend) ownMove(looks []clockLook) (by time.Duration, own bool) {
 	first, count := b.now, 0
 	var least, most time.Duration
 	for _, p := range b.peers {
@@ -234,8 +238,8 @@ func (b *Backend) ownMove(since []core.Instant) (by time.Duration, own bool) {
 		least, most, first = min(least, m.by), max(most, m.by), min(first, m.at)
 		count++
 	}
-	for i, s := range since {
-		if !b.peers[i].move.recent(b.now) && s != 0 && s < first {
+	for _, l := range looks {
+		if !l.peer.move.recent(b.now) && l.since != 0 && l.since < first {
 			return 0, false
 		}
 	}
@@ -249,11 +253,11 @@ func (p *peer) tellMove() {
 		return
 	}
 	if m.told = true; m.by > 0 { // else leases end later there: no rival gets the vote
-		b.client.Distrust(b.now, p.index)
+		b.client.Distrust(b.now, p.Index)
 	}
 	b.cfg.Logger.Warn("redlock: the clock of a node jumped: the node does not vote until the clock is steady",
 		"node", p.node.Name(), "by", m.by, "for", b.cfg.MaxTTL)
-	p.tell(backend.Event{Kind: backend.EventClockMoved, Took: m.by, Err: outForClock(p.clockFault(m.by), b.cfg.MaxTTL)})
+	p.tell(backend.Event{Kind: backend.EventClockMoved, Took: m.by, Err: roster.OutForClock(p.clockFault(m.by), b.cfg.MaxTTL)})
 }
 
 // ownClockMoved takes in that our own clock moved against those of the nodes, and lost so much.

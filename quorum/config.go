@@ -1,7 +1,6 @@
 package quorum
 
 import (
-	"fmt"
 	"log/slog"
 	"strings"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/roster"
 )
 
 // Config configures a Backend. The zero value, or nil, means every default.
@@ -38,13 +38,8 @@ const (
 	// wide margin.
 	longestMaxTTL = 24 * time.Hour
 
-	maxNameBytes      = 512
 	maxNamespaceBytes = 64
 )
-
-func badOption(format string, args ...any) error {
-	return fmt.Errorf("redlock: %w: %s", backend.ErrBadOption, fmt.Sprintf(format, args...))
-}
 
 // withDefaults checks c for n nodes and fills in what it leaves out.
 func (c *Config) withDefaults(n int) (Config, error) {
@@ -72,25 +67,25 @@ func setDefault[T comparable](field *T, value T) {
 func (c *Config) check(n int) error {
 	switch {
 	case n < 1:
-		return badOption("no nodes")
+		return roster.BadOption("no nodes")
 	case len(c.Namespace) > maxNamespaceBytes || strings.ContainsAny(c.Namespace, "{}"):
-		return badOption("namespace %q is longer than %d bytes or has a brace", c.Namespace, maxNamespaceBytes)
+		return roster.BadOption("namespace %q is longer than %d bytes or has a brace", c.Namespace, maxNamespaceBytes)
 	case strings.ContainsFunc(c.Namespace+c.Cluster, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }):
-		return badOption("namespace %q or cluster %q has a space or an unprintable character", c.Namespace, c.Cluster)
+		return roster.BadOption("namespace %q or cluster %q has a space or an unprintable character", c.Namespace, c.Cluster)
 	case len(c.Cluster) > maxNamespaceBytes || strings.Contains(c.Cluster, "|"):
-		return badOption("cluster %q is longer than %d bytes or has a |", c.Cluster, maxNamespaceBytes)
+		return roster.BadOption("cluster %q is longer than %d bytes or has a |", c.Cluster, maxNamespaceBytes)
 	case c.MaxTTL < minMaxTTL || c.MaxTTL > longestMaxTTL || c.MaxTTL%time.Millisecond != 0:
-		return badOption("max TTL %v is not between %v and %v in whole milliseconds", c.MaxTTL, minMaxTTL, longestMaxTTL)
+		return roster.BadOption("max TTL %v is not between %v and %v in whole milliseconds", c.MaxTTL, minMaxTTL, longestMaxTTL)
 	case c.Quorum < core.Majority(n) || c.Quorum > n:
-		return badOption("quorum %d of %d nodes: must be from %d to %d", c.Quorum, n, core.Majority(n), n)
+		return roster.BadOption("quorum %d of %d nodes: must be from %d to %d", c.Quorum, n, core.Majority(n), n)
 	case c.NodeTimeout < 0 || c.NodeTimeout > c.MaxTTL/4:
-		return badOption("node timeout %v is not between 0 and a quarter of the max TTL of %v", c.NodeTimeout, c.MaxTTL)
+		return roster.BadOption("node timeout %v is not between 0 and a quarter of the max TTL of %v", c.NodeTimeout, c.MaxTTL)
 	case c.ConnectWait < 0:
-		return badOption("connect wait %v is negative", c.ConnectWait)
+		return roster.BadOption("connect wait %v is negative", c.ConnectWait)
 	case !(c.DriftRate >= 0 && c.DriftRate < 0.5): // also refuses NaN
-		return badOption("drift rate %v is not between 0 and 0.5", c.DriftRate)
+		return roster.BadOption("drift rate %v is not between 0 and 0.5", c.DriftRate)
 	case c.DriftFloor < 0:
-		return badOption("drift floor %v is negative", c.DriftFloor)
+		return roster.BadOption("drift floor %v is negative", c.DriftFloor)
 	}
 	return nil
 }

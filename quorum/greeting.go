@@ -1,23 +1,24 @@
 package quorum
 
 import (
-	"context"
 	"errors"
 	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/roster"
 )
 
 const (
-	// greetLimit bounds one request about the guard: dialling, a TLS handshake, a read and a change.
-	greetLimit = 2 * time.Second
 	// greetPause and maxGreetPause space greetings of a node that is down.
 	greetPause    = 10 * time.Millisecond
 	maxGreetPause = 250 * time.Millisecond
 	// refusalPause spaces greetings of a node that we do not accept.
 	refusalPause = time.Second
+	// fitnessEvery is how often a node that is used is asked whether it is still
+	// fit to vote: what makes it unfit, such as CONFIG SET, cuts no connection.
+	fitnessEvery = 10 * time.Second
 )
 
 // greeting is what a peer knows from introducing itself to its node.
@@ -46,14 +47,6 @@ type greeting struct {
 	isDown bool // reported as down, and not as up since
 }
 
-// askWithin gives one request a deadline of its own. Under a shared one, a node that is far
-// away would never get to the last of several steps.
-func askWithin[Q, R any](ctx context.Context, limit time.Duration, ask func(context.Context, Q) (R, error), request Q) (R, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	return ask(ctx, request)
-}
-
 // pauseAfter is how long to wait after so many failures to reach a node.
 func pauseAfter(failures int) time.Duration { return min(greetPause<<min(failures, 10), maxGreetPause) }
 
@@ -64,7 +57,7 @@ func (p *peer) greetNow() {
 		return
 	}
 	stopTimer(&p.greeter)
-	h := protocol.Hello{Keys: p.backend.keys, Conf: p.backend.conf, Nonce: newNonce(), Record: p.record, Former: p.former}
+	h := protocol.Hello{Keys: p.backend.keys, Conf: p.backend.conf, Nonce: roster.NewNonce(), Record: p.record, Former: p.former}
 	if p.suspect != "" {
 		h.Intent, h.Suspect = p.suspectAs, p.suspect
 	}
@@ -107,7 +100,7 @@ func (p *peer) accuse(guard string, as protocol.Intent) {
 func (p *peer) greet(h protocol.Hello) {
 	b := p.backend
 	sent := b.clock.Now()
-	reply, err := p.hello(b.ctx, h)
+	reply, err := p.Greet(b.ctx, h)
 	if err == nil {
 		err = p.hear(sent, reply)
 	}
@@ -122,12 +115,12 @@ func (p *peer) greet(h protocol.Hello) {
 		b.chores--
 	}
 	if err == nil {
-		err = p.judge(reply)
+		err = p.Judge(reply)
 	}
 	if err != nil {
-		b.processes.identify(p, "")
+		p.Forget()
 		p.putOff(b.now, err)
-		b.client.Refuse(b.now, p.index, p.refusal != nil)
+		b.client.Refuse(b.now, p.Index, p.refusal != nil)
 	} else {
 		p.welcome(reply)
 		if p.suspect == h.Suspect || p.suspect != reply.Guard {
@@ -152,7 +145,7 @@ func (p *peer) hear(sent core.Instant, r protocol.HelloReply) error {
 		p.link.Clock.Forget()
 	}
 	p.runID = r.RunID
-	b.client.ReadClock(now, p.index, sent, r.Time)
+	b.client.ReadClock(now, p.Index, sent, r.Time)
 	p.link.Took(now.Sub(sent)) // so that the first call has time enough
 	if r.Changed {
 		p.recordAfter = 0 // what it has kept is gone
@@ -165,24 +158,6 @@ func (p *peer) hear(sent core.Instant, r protocol.HelloReply) error {
 			return errUndecided
 		}
 	}
-	return nil
-}
-
-// judge returns why the node's vote cannot be accepted.
-func (p *peer) judge(r protocol.HelloReply) error {
-	p.noteShown(r)
-	if err := p.backend.unfit(r); err != nil {
-		return err
-	}
-	if r.Standing == protocol.StandingMismatch {
-		return p.backend.mismatch(r.Guard)
-	}
-	if other := p.backend.processes.identify(p, r.RunID); other != nil {
-		// Or it was, and the two have changed places: the other one is to look.
-		go other.recheck()
-		return sameServer(other.node.Name())
-	}
-	p.backend.learn(r)
 	return nil
 }
 
@@ -203,13 +178,13 @@ func (p *peer) welcome(r protocol.HelloReply) {
 		p.backend.cfg.Logger.Info("redlock: node answers again", "node", p.node.Name())
 		p.tell(backend.Event{Kind: backend.EventNodeUp})
 	}
-	p.backend.client.Admit(p.backend.now, p.index, core.Standing{Guard: r.Guard, Durable: r.Durable, ByClock: r.ByClock})
+	p.backend.client.Admit(p.backend.now, p.Index, core.Standing{Guard: r.Guard, Durable: r.Durable, ByClock: r.ByClock})
 }
 
 // putOff notes why the node does not vote, and when to greet it again.
 func (p *peer) putOff(now core.Instant, err error) {
-	err = asRefusal(err)
-	if !errors.Is(err, backend.ErrUnfit) && !errors.Is(err, backend.ErrMismatch) && !isOutdated(err) && err != errUndecided {
+	err = roster.AsRefusal(err)
+	if !errors.Is(err, backend.ErrUnfit) && !errors.Is(err, backend.ErrMismatch) && !roster.IsOutdated(err) && err != errUndecided {
 		p.refusal = nil
 		p.noteDown(err)
 		p.greetAfter = now.Add(pauseAfter(p.failures))
@@ -222,27 +197,6 @@ func (p *peer) putOff(now core.Instant, err error) {
 	}
 	p.refusal, p.lastErr = err, nil
 	p.greetAfter = now.Add(refusalPause)
-}
-
-// asRefusal turns what a server cannot or may not do into an UnfitError.
-func asRefusal(err error) error {
-	var c *protocol.CallError
-	switch {
-	case !errors.As(err, &c):
-	case c.Denied:
-		return notPermitted(err)
-	case c.Several:
-		return severalServers()
-	case c.Mode != "":
-		e := wrongMode(c.Mode)
-		e.Err = err
-		return e
-	case c.Version != "":
-		if e := tooOld(c.Version); e != nil {
-			return e
-		}
-	}
-	return err
 }
 
 // noteDown notes that the node could not be reached or did not answer.

@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/roster"
 )
 
 // lease is a core.Attempt as its caller sees it.
@@ -46,7 +47,7 @@ func (l *lease) hear(e core.Effect) {
 	case core.Extended:
 		l.renewed(backend.EventExtended, nil)
 	case core.NotExtended:
-		l.renewed(backend.EventExtendFailed, b.surveyError("extend", l.name(), b.votes(l.attempt, false), backend.ErrNoQuorum))
+		l.renewed(backend.EventExtendFailed, b.roster.Failure("extend", l.name(), b.votes(l.attempt, false), backend.ErrNoQuorum))
 	case core.Vanished:
 		node := b.peers[e.Ask.Node].node.Name()
 		b.cfg.Logger.Warn("redlock: a node lost a lease before it expired", "name", l.name(), "node", node)
@@ -116,7 +117,7 @@ func (l *lease) ending(op string) error {
 	case core.Passed:
 		why = fmt.Errorf("%w: %w", backend.ErrLost, l.backend.whyPassed())
 	case core.Broken:
-		why = fmt.Errorf("%w: %w", backend.ErrLost, errBroken)
+		why = fmt.Errorf("%w: %w", backend.ErrLost, roster.ErrBroken)
 	case core.Unconfirmed:
 		why = backend.ErrNoQuorum
 	default:
@@ -190,7 +191,7 @@ func (l *lease) Extend(ctx context.Context) error {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return &backend.QuorumError{Op: "extend", Name: l.name(), Reasons: ctxReasons(ctx)}
+		return &backend.QuorumError{Op: "extend", Name: l.name(), Reasons: roster.CtxReasons(ctx)}
 	}
 }
 

@@ -49,7 +49,7 @@ func (b *Backend) stopListening() {
 	l.hangUp = nil
 	for _, p := range b.peers {
 		p.deafErr = nil
-		b.client.Listens(now, p.index, false)
+		b.client.Listens(now, p.Index, false)
 	}
 }
 
@@ -81,11 +81,11 @@ func (p *peer) listens(ctx context.Context, hears bool, err error, failures int)
 			"node", p.node.Name(), "err", err)
 	}
 	p.deafErr = err
-	b.client.Listens(now, p.index, hears)
+	b.client.Listens(now, p.Index, hears)
 }
 
 func (p *peer) woken(w protocol.Wake) {
 	b := p.backend
-	b.client.Woken(b.lock(), p.index, w)
+	b.client.Woken(b.lock(), p.Index, w)
 	b.unlock()
 }

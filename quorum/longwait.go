@@ -53,7 +53,7 @@ func (w *waiter) sayLong(l *lease) {
 	args := []any{"name", name}
 	if reason != nil {
 		args = append(args, "reason", reason)
-	} else if s, err := b.holderOf(w.limit, name); err == nil && s.Held {
+	} else if s, err := b.operator().Holder(w.limit, name); err == nil && s.Held {
 		switch {
 		case s.Readers > 0:
 			args = append(args, "held_by", fmt.Sprintf("%d readers", s.Readers))

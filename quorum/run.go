@@ -7,6 +7,7 @@ import (
 
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/roster"
 )
 
 // lock takes the lock and returns the time. If the machine was suspended, the leases hear of
@@ -57,7 +58,7 @@ func (b *Backend) links() (loaded, idle bool) {
 func (b *Backend) write() (more bool) {
 	taken := false
 	for _, p := range b.peers {
-		p.flight = b.client.Take(b.now, p.index)
+		p.flight = b.client.Take(b.now, p.Index)
 		taken = taken || p.flight != nil
 	}
 	b.follow()
@@ -95,7 +96,7 @@ func (p *peer) send() {
 			return
 		}
 		c, known := errors.AsType[*protocol.CallError](err)
-		b.client.Fail(now, f, asFault(asRefusal(err)), !known || c.Sent)
+		b.client.Fail(now, f, asFault(roster.AsRefusal(err)), !known || c.Sent)
 	})
 }
 

@@ -2,27 +2,23 @@ package quorum
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/roster"
 )
 
 var (
-	errSilent        = errors.New("node does not answer")
-	errClosed        = errors.New("connection closed")
-	errDeaf          = errors.New("no push messages from it yet")
-	errWaiting       = errors.New("others are waiting for it")
-	errForeignHolder = errors.New("held by a client of another kind")
-	errBroken        = errors.New("lease broken by an operator")
-	errStale         = errors.New("the request reached the node too late")
-	errNoGuard       = errors.New("the node has changed since it was greeted")
-	errWentBack      = errors.New("came back with older data")
-	errPassed        = errors.New("not renewed in time")
-	errForgotten     = errors.New("too many nodes no longer have the lease")
+	errClosed    = errors.New("connection closed")
+	errDeaf      = errors.New("no push messages from it yet")
+	errWaiting   = errors.New("others are waiting for it")
+	errStale     = errors.New("the request reached the node too late")
+	errNoGuard   = errors.New("the node has changed since it was greeted")
+	errWentBack  = errors.New("came back with older data")
+	errPassed    = errors.New("not renewed in time")
+	errForgotten = errors.New("too many nodes no longer have the lease")
 )
 
 // asFault says in the machine's words why a node has no vote. It returns nil for nil.
@@ -31,12 +27,12 @@ func asFault(err error) *core.Fault {
 		return nil
 	}
 	f := &core.Fault{Kind: core.Down, Err: err}
-	switch q, out := errors.AsType[*quarantinedError](err); {
-	case out && q.stuck:
+	switch q, out := errors.AsType[*roster.QuarantinedError](err); {
+	case out && q.Stuck:
 		f.Kind = core.Stuck
 	case out:
-		f.Kind, f.Left = core.Quarantined, q.left
-	case isFormer(err), errors.Is(err, backend.ErrUnfit): // in nobody's way where a quorum votes
+		f.Kind, f.Left = core.Quarantined, q.Left
+	case roster.IsFormer(err), errors.Is(err, backend.ErrUnfit): // in nobody's way where a quorum votes
 		f.Kind = core.Unfit
 	case errors.Is(err, backend.ErrMismatch):
 		f.Kind = core.Mismatch
@@ -52,13 +48,13 @@ var faultErrors = map[core.FaultKind]error{
 func (p *peer) errorOf(f *core.Fault) error {
 	switch f.Kind {
 	case core.Stalled:
-		return cmp.Or(p.lastErr, errSilent)
+		return cmp.Or(p.lastErr, roster.ErrSilent)
 	case core.Deaf:
 		return cmp.Or(p.deafErr, errDeaf)
 	case core.Unsteady:
-		return outForClock(p.clockFault(p.move.by), f.Left)
+		return roster.OutForClock(p.clockFault(p.move.by), f.Left)
 	case core.Denied:
-		return notPermitted(f.Err)
+		return roster.NotPermitted(f.Err)
 	}
 	return cmp.Or(f.Err, faultErrors[f.Kind])
 }
@@ -83,29 +79,9 @@ func (p *peer) vote(b core.Ballot) backend.Vote {
 			v.Outcome = backend.OutcomeUnasked
 		}
 	case b.Holder != nil:
-		return withHolder(v, b.Holder)
+		return roster.WithHolder(v, b.Holder)
 	case b.Said == core.Behind:
 		v.Err = errWaiting
-	}
-	return v
-}
-
-// withHolder returns v with what a node says of the key of a name.
-func withHolder(v backend.Vote, ans *protocol.Answer) backend.Vote {
-	v.Outcome, v.Err = backend.OutcomeRefused, nil
-	v.Holder, v.Owner, v.Readers, v.Remaining = ans.Holder, ans.Owner, core.Readers(ans), core.Remaining(ans)
-	switch ans.Code {
-	case protocol.WrongType:
-		v.Err = fmt.Errorf("%w: it is not a string", backend.ErrForeignKey)
-	case protocol.Foreign:
-		v.Err = errForeignHolder
-	case protocol.Broken:
-		v.Err = errBroken
-	case protocol.Failed:
-		v.Outcome, v.Err = backend.OutcomeFailed, fmt.Errorf("node: %s", ans.Err)
-		if ans.Denied {
-			v.Err = notPermitted(v.Err)
-		}
 	}
 	return v
 }
@@ -128,7 +104,7 @@ func (b *Backend) votes(a *core.Attempt, held bool) []backend.Vote {
 func reasonOf(v core.Verdict, votes []backend.Vote) error {
 	switch {
 	case v.Fatal != nil && v.Fatal.Kind == core.Denied:
-		return notPermitted(v.Fatal.Err)
+		return roster.NotPermitted(v.Fatal.Err)
 	case v.Fatal != nil:
 		return v.Fatal.Err
 	case v.Foreign:
@@ -136,33 +112,9 @@ func reasonOf(v core.Verdict, votes []backend.Vote) error {
 	case v.Held, v.WasHeld:
 		return backend.ErrHeld
 	case v.Quarantined:
-		return inTheWay(votes, v.Remaining)
+		return roster.InTheWay(votes, v.Remaining)
 	case v.Late:
 		return fmt.Errorf("%w in time: too little of the TTL was left", backend.ErrNoQuorum)
 	}
 	return backend.ErrNoQuorum
-}
-
-// ctxReasons returns the error of a context that has ended, and its cause.
-func ctxReasons(ctx context.Context) []error {
-	err, cause := ctx.Err(), context.Cause(ctx)
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(cause, backend.ErrClosed):
-		return []error{cause} // our own doing, not the caller's
-	case errors.Is(cause, err):
-		return []error{cause}
-	}
-	return []error{err, cause}
-}
-
-func countOutcome(votes []backend.Vote, o backend.Outcome) int {
-	count := 0
-	for _, v := range votes {
-		if v.Outcome == o {
-			count++
-		}
-	}
-	return count
 }

@@ -7,6 +7,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
+	"example.com/redlock/internal/roster"
 )
 
 // maxReports bounds what waits for a caller whose OnWait or Observer is slow. The oldest goes.
@@ -111,7 +112,7 @@ func (w *waiter) stop(l *lease) error {
 	var obstacle error
 	switch {
 	case v.Quarantined:
-		obstacle = inTheWay(votes, v.Remaining)
+		obstacle = roster.InTheWay(votes, v.Remaining)
 	case a.Request().Former != "":
 	case a.Blocked():
 		obstacle = backend.ErrHeld
@@ -139,7 +140,7 @@ func (w *waiter) awaitLeft(l *lease) {
 // stopReasons says why a wait is over, and what stood in the way. The bound on the wait is no
 // error of the caller's.
 func (b *Backend) stopReasons(ctx context.Context, obstacle error) []error {
-	reasons := ctxReasons(ctx)
+	reasons := roster.CtxReasons(ctx)
 	switch {
 	case slices.Contains(reasons, backend.ErrClosed) && b.isClosed():
 		return reasons

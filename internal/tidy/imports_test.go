@@ -31,7 +31,10 @@ var mayImport = map[string][]string{
 	"internal/release":         {},
 	"internal/install":         {},
 	"internal/oneline":         {},
-	"quorum":                   {"fence", "backend", "internal/core", "internal/protocol", "internal/monotime", "internal/oneline"},
+	"internal/wait":            {},
+	"internal/roster":          {"backend", "internal/core", "internal/protocol", "internal/wait"},
+	"internal/operator":        {"fence", "backend", "internal/core", "internal/protocol", "internal/monotime", "internal/oneline", "internal/roster", "internal/wait"},
+	"quorum":                   {"fence", "backend", "internal/core", "internal/protocol", "internal/monotime", "internal/oneline", "internal/operator", "internal/roster", "internal/wait"},
 	"redisnode":                {"internal/guard", "fence", "internal/protocol"},
 	"memnode":                  {"fence", "internal/protocol", "internal/nodemodel", "internal/core"},
 	"internal/explore":         {"internal/protocol", "internal/nodemodel", "internal/core"},
@@ -39,7 +42,7 @@ var mayImport = map[string][]string{
 	"internal/testaid":         {},
 	"internal/soak":            {},
 	"internal/sim":             {"fence", "internal/protocol", "internal/nodemodel", "internal/core"},
-	".":                        {"fence", "backend", "quorum", "redisnode", "internal/oneline"},
+	".":                        {"fence", "backend", "quorum", "redisnode", "internal/oneline", "internal/wait"},
 	"locktest":                 {".", "backend", "quorum", "memnode", "fence"},
 
 	// Modules of their own stand on what is public.

@@ -1,27 +1,21 @@
-package quorum
+package roster
 
 import (
 	"fmt"
 	"net"
 	"strconv"
 	"strings"
-	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/protocol"
 )
 
-const (
-	// fitnessEvery is how often a node that is used is asked whether it is still
-	// fit to vote: what makes it unfit, such as CONFIG SET, cuts no connection.
-	fitnessEvery = 10 * time.Second
-	// minVersion is the first with PEXPIRE … GT.
-	minVersion = 7
-)
+// minVersion is the first with PEXPIRE … GT.
+const minVersion = 7
 
-// unfit returns what the node's own words have against its vote, or nil.
-func (b *Backend) unfit(r protocol.HelloReply) error {
-	for _, e := range []*backend.UnfitError{tooOld(r.Version), wrongMode(r.Mode), b.replica(r), evicts(r), unlogged(r)} {
+// Unfit returns what the node's own words have against its vote, or nil.
+func (ro *Roster) Unfit(r protocol.HelloReply) error {
+	for _, e := range []*backend.UnfitError{TooOld(r.Version), WrongMode(r.Mode), ro.Replica(r), Evicts(r), Unlogged(r)} {
 		if e != nil {
 			return e
 		}
@@ -33,7 +27,8 @@ func unfit(reason backend.UnfitReason, format string, args ...any) *backend.Unfi
 	return &backend.UnfitError{Reason: reason, Text: fmt.Sprintf(format, args...)}
 }
 
-func tooOld(version string) *backend.UnfitError {
+// TooOld refuses a version that lacks what the scripts need.
+func TooOld(version string) *backend.UnfitError {
 	major, _, _ := strings.Cut(version, ".")
 	if v, err := strconv.Atoi(major); err != nil || v < minVersion {
 		return unfit(backend.UnfitVersion, "server version %q is too old: a node needs Redis %d.0 or later, or Valkey", version, minVersion)
@@ -41,20 +36,22 @@ func tooOld(version string) *backend.UnfitError {
 	return nil
 }
 
-func wrongMode(mode string) *backend.UnfitError {
+// WrongMode refuses a cluster node and a sentinel.
+func WrongMode(mode string) *backend.UnfitError {
 	if mode != "standalone" {
 		return unfit(backend.UnfitMode, "server runs in %s mode", mode)
 	}
 	return nil
 }
 
-func (b *Backend) replica(r protocol.HelloReply) *backend.UnfitError {
+// Replica refuses a server that is no master.
+func (ro *Roster) Replica(r protocol.HelloReply) *backend.UnfitError {
 	if r.Role == "master" {
 		return nil
 	}
-	if p := b.listed(r.Master); p != nil {
-		e := unfit(backend.UnfitReplica, "server is a replica of %s, which is a node itself", p.node.Name())
-		e.Other = p.node.Name()
+	if m := ro.listed(r.Master); m != nil {
+		e := unfit(backend.UnfitReplica, "server is a replica of %s, which is a node itself", m.Node.Name())
+		e.Other = m.Node.Name()
 		return e
 	}
 	e := unfit(backend.UnfitReplica, "server is a replica of %s", r.Master)
@@ -63,42 +60,46 @@ func (b *Backend) replica(r protocol.HelloReply) *backend.UnfitError {
 }
 
 // listed returns the node with the address host:port, as INFO writes it, or nil.
-func (b *Backend) listed(address string) *peer {
-	for _, p := range b.peers {
-		named, _, _ := strings.Cut(p.node.Name(), "/")
+func (ro *Roster) listed(address string) *Member {
+	for _, m := range ro.Members {
+		named, _, _ := strings.Cut(m.Node.Name(), "/")
 		if host, port, err := net.SplitHostPort(named); err == nil && host+":"+port == address {
-			return p
+			return m
 		}
 	}
 	return nil
 }
 
-func evicts(r protocol.HelloReply) *backend.UnfitError {
+// Evicts refuses a server that may drop leases when memory is short.
+func Evicts(r protocol.HelloReply) *backend.UnfitError {
 	if r.MaxMemory > 0 && r.MaxMemoryPolicy != "noeviction" {
 		return unfit(backend.UnfitEviction, "server may evict leases: maxmemory-policy is %s", r.MaxMemoryPolicy)
 	}
 	return nil
 }
 
-// unlogged is about a durable node without a log. After a restart it would vote at once,
+// Unlogged is about a durable node without a log. After a restart it would vote at once,
 // and nothing would tell that the log lacks what was granted meanwhile.
-func unlogged(r protocol.HelloReply) *backend.UnfitError {
+func Unlogged(r protocol.HelloReply) *backend.UnfitError {
 	if r.Unlogged {
 		return unfit(backend.UnfitPersistence, "marked as durable, but writes no log: set appendonly yes, and it votes when the first rewrite has ended")
 	}
 	return nil
 }
 
-func sameServer(as string) *backend.UnfitError {
+// SameServer refuses the second address of a server.
+func SameServer(as string) *backend.UnfitError {
 	e := unfit(backend.UnfitSameServer, "it is the same server as %s", as)
 	e.Other = as
 	return e
 }
 
-func severalServers() *backend.UnfitError {
+// SeveralServers refuses an address that several servers share.
+func SeveralServers() *backend.UnfitError {
 	return unfit(backend.UnfitSeveralServers, "its address leads to several servers, and each would vote for itself")
 }
 
-func notPermitted(err error) *backend.UnfitError {
+// NotPermitted refuses a server at which the user lacks a right.
+func NotPermitted(err error) *backend.UnfitError {
 	return &backend.UnfitError{Reason: backend.UnfitPermission, Err: err}
 }

@@ -1,4 +1,4 @@
-package quorum
+package operator
 
 import (
 	"strings"
@@ -8,6 +8,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/roster"
 )
 
 // What real servers do not do to order; the rest is tested on them, in
@@ -80,15 +81,15 @@ func TestQuarantineSaysWhyAndWhatToDo(t *testing.T) {
 		{changed: true, left: time.Second, text: "restarted, or was given other data; votes in 1s from when the first client uses it", remedy: waitOut},
 		{blank: true, left: time.Second, text: "empty: new, or lost its data; votes in 1s", remedy: declare},
 		{counterOnly: true, text: "votes in 0s", remedy: "counter-only is set"},
-		{fenced: true, err: errFenced, text: "run init --reconfigure again", remedy: "run redlock init --reconfigure again"},
+		{fenced: true, err: roster.ErrFenced, text: "run init --reconfigure again", remedy: "run redlock init --reconfigure again"},
 	} {
 		if test.err == nil {
-			test.err = &quarantinedError{why: whyRestarted, left: test.left}
+			test.err = &roster.QuarantinedError{Why: roster.WhyRestarted, Left: test.left}
 			if test.blank {
-				test.err = &quarantinedError{why: whyBlank, left: test.left}
+				test.err = &roster.QuarantinedError{Why: roster.WhyBlank, Left: test.left}
 			}
 		}
-		f := &facts{cfg: &Config{CounterOnly: test.counterOnly}}
+		f := &facts{Operator: &Operator{CounterOnly: test.counterOnly}}
 		n := &nodeFacts{blank: test.blank, fenced: test.fenced, quarantined: test.err, left: test.left}
 		n.last.reply = protocol.HelloReply{Role: "master", Guard: guard, Standing: protocol.StandingQuarantined, Changed: test.changed}
 		f.nodes = []*nodeFacts{n}

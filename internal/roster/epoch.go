@@ -1,4 +1,4 @@
-package quorum
+package roster
 
 import (
 	"errors"
@@ -30,8 +30,8 @@ func (e *mismatchError) Remedy() string {
 	return "set " + strings.Join(e.missing, " and ") + " for all clients, or the same in their configuration files (in Go: Options)"
 }
 
-// missing returns the settings with which a client that has mine would have theirs.
-func missing(mine, theirs protocol.Conf) (settings []string) {
+// Missing returns the settings with which a client that has mine would have theirs.
+func Missing(mine, theirs protocol.Conf) (settings []string) {
 	add := func(differs bool, format string, args ...any) {
 		if differs {
 			settings = append(settings, fmt.Sprintf(format, args...))
@@ -57,7 +57,7 @@ func (e *outdatedError) Error() string {
 
 // learn takes in the configuration of a node that we accept. That of a fenced node
 // is not yet in force.
-func (b *Backend) learn(r protocol.HelloReply) {
+func (ro *Roster) learn(r protocol.HelloReply) {
 	if r.Standing == protocol.StandingMismatch || r.Was != "" {
 		return
 	}
@@ -66,30 +66,30 @@ func (b *Backend) learn(r protocol.HelloReply) {
 	if err != nil {
 		return // it is blank, or has none
 	}
-	for need := b.need.Load(); r.Need > need && !b.need.CompareAndSwap(need, r.Need); need = b.need.Load() {
+	for need := ro.need.Load(); r.Need > need && !ro.need.CompareAndSwap(need, r.Need); need = ro.need.Load() {
 	}
 	for {
-		seen := b.seen.Load()
+		seen := ro.seen.Load()
 		if seen != nil && conf.Epoch <= seen.Epoch {
 			return
 		}
-		if b.seen.CompareAndSwap(seen, &conf) {
+		if ro.seen.CompareAndSwap(seen, &conf) {
 			return
 		}
 	}
 }
 
 // current is our configuration as it is in force on the nodes: the epoch is theirs.
-func (b *Backend) current() protocol.Conf {
-	if seen := b.seen.Load(); seen != nil {
+func (ro *Roster) current() protocol.Conf {
+	if seen := ro.seen.Load(); seen != nil {
 		return *seen
 	}
-	return b.conf
+	return ro.Conf
 }
 
-// mismatch returns why a node with this guard is not ours.
-func (b *Backend) mismatch(guard string) error {
-	if conf := formerConf(guard); conf != nil && b.conf.Accepts(conf.String()) {
+// Mismatch returns why a node with this guard is not ours.
+func (ro *Roster) Mismatch(guard string) error {
+	if conf := FormerConf(guard); conf != nil && ro.Conf.Accepts(conf.String()) {
 		return newFormerError()
 	}
 	shown, _ := protocol.ParseGuard(guard)
@@ -97,18 +97,18 @@ func (b *Backend) mismatch(guard string) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", backend.ErrMismatch, err)
 	}
-	mine := b.current()
-	if b.seen.Load() == nil {
+	mine := ro.current()
+	if ro.seen.Load() == nil {
 		mine.Epoch = conf.Epoch // any would do
 	}
-	m := &mismatchError{conf, backend.MismatchError{Text: strings.Join(mine.Diff(conf), ", ")}, missing(mine, conf)}
-	b.passedBy(m)
-	return b.outdated(m)
+	m := &mismatchError{conf, backend.MismatchError{Text: strings.Join(mine.Diff(conf), ", ")}, Missing(mine, conf)}
+	ro.passedBy(m)
+	return ro.outdated(m)
 }
 
 // noteShown remembers the configuration that the node shows, if it is not ours, and in
 // force: a fenced node shows one that other nodes may have by now.
-func (p *peer) noteShown(r protocol.HelloReply) {
+func (m *Member) noteShown(r protocol.HelloReply) {
 	var shown *protocol.Conf
 	if r.Standing == protocol.StandingMismatch && r.Was == "" {
 		guard, _ := protocol.ParseGuard(r.Guard)
@@ -116,25 +116,25 @@ func (p *peer) noteShown(r protocol.HelloReply) {
 			shown = &conf
 		}
 	}
-	p.shown.Store(shown)
+	m.shown.Store(shown)
 }
 
 // renamed reports whether every node shows a configuration that differs from ours in
 // nothing but the name that conf has for the cluster. One other node, or one that does not
 // answer, may be a new one among the old. A client that took the name with such a list could
 // hold what others hold.
-func (b *Backend) renamed(conf protocol.Conf) bool {
-	ours := b.conf
+func (ro *Roster) renamed(conf protocol.Conf) bool {
+	ours := ro.Conf
 	ours.Members = conf.Members
-	return !slices.ContainsFunc(b.peers, func(p *peer) bool {
-		shown := p.shown.Load()
+	return !slices.ContainsFunc(ro.Members, func(m *Member) bool {
+		shown := m.shown.Load()
 		return shown == nil || *shown != conf || !ours.Accepts(conf.String())
 	})
 }
 
 // otherName says how the nodes were declared that differ from ours in their name only.
-func (b *Backend) otherName(conf protocol.Conf) string {
-	if b.cfg.Cluster == "" && protocol.IsMembersHash(conf.Members) {
+func (ro *Roster) otherName(conf protocol.Conf) string {
+	if ro.Cluster == "" && protocol.IsMembersHash(conf.Members) {
 		return "these servers were declared under other addresses"
 	}
 	return fmt.Sprintf("these servers were declared as cluster %q", conf.Members)
@@ -142,13 +142,13 @@ func (b *Backend) otherName(conf protocol.Conf) string {
 
 // passedBy remembers the configuration of m if it is newer than ours, and than others
 // that were.
-func (b *Backend) passedBy(m *mismatchError) {
+func (ro *Roster) passedBy(m *mismatchError) {
 	for {
-		passed := b.passed.Load()
-		if m.conf.Epoch <= b.current().Epoch || passed != nil && m.conf.Epoch <= passed.conf.Epoch {
+		passed := ro.passed.Load()
+		if m.conf.Epoch <= ro.current().Epoch || passed != nil && m.conf.Epoch <= passed.conf.Epoch {
 			return
 		}
-		if b.passed.CompareAndSwap(passed, m) {
+		if ro.passed.CompareAndSwap(passed, m) {
 			return
 		}
 	}
@@ -166,38 +166,48 @@ var errForeign = fmt.Errorf("%w: lost its data, and another node has another con
 // Therefore a newer one counts once it has been seen, whoever has forgotten it since or
 // cannot be reached. Where a quorum votes under ours, it is in force, and one node more
 // changes nothing.
-func (b *Backend) contested(others []core.TokenReport) error {
-	passed := b.passed.Load()
+func (ro *Roster) contested(others []core.TokenReport) error {
+	passed := ro.passed.Load()
 	switch {
-	case core.Voting(others) >= b.cfg.Quorum:
+	case core.Voting(others) >= ro.Conf.Q:
 		return nil
 	case core.Foreign(others):
 		return errForeign
-	case passed != nil && passed.conf.Epoch > b.current().Epoch:
+	case passed != nil && passed.conf.Epoch > ro.current().Epoch:
 		return fmt.Errorf("lost its data, and others had another configuration: %w", passed)
 	}
 	return nil
 }
 
-// review returns err as it is to be taken by now, when other nodes have been greeted: a
+// Review returns err as it is to be taken by now, when other nodes have been greeted: a
 // configuration may turn out to be outdated, or to be ours under another name.
-func (b *Backend) review(err error) error {
-	if m, ok := err.(*mismatchError); ok && b.renamed(m.conf) {
-		return &mismatchError{m.conf, backend.MismatchError{Text: b.otherName(m.conf), Cluster: m.conf.Members}, nil}
+func (ro *Roster) Review(err error) error {
+	if m, ok := err.(*mismatchError); ok && ro.renamed(m.conf) {
+		return &mismatchError{m.conf, backend.MismatchError{Text: ro.otherName(m.conf), Cluster: m.conf.Members}, nil}
 	}
-	return b.outdated(err)
+	return ro.outdated(err)
 }
 
 // outdated returns err, or that the configuration in it is not in force any more.
-func (b *Backend) outdated(err error) error {
+func (ro *Roster) outdated(err error) error {
 	var m *mismatchError
-	if seen := b.seen.Load(); seen != nil && errors.As(err, &m) && m.conf.Epoch < seen.Epoch {
+	if seen := ro.seen.Load(); seen != nil && errors.As(err, &m) && m.conf.Epoch < seen.Epoch {
 		return &outdatedError{m.conf.Epoch, seen.Epoch}
 	}
 	return err
 }
 
-func isOutdated(err error) bool {
+// IsOutdated reports whether a change of configuration has passed the node by.
+func IsOutdated(err error) bool {
 	var o *outdatedError
 	return errors.As(err, &o)
+}
+
+// ConfOf returns the configuration that a node has stored, or nil for none.
+func ConfOf(stored string) *protocol.Conf {
+	conf, err := protocol.ParseConf(stored)
+	if err != nil {
+		return nil
+	}
+	return &conf
 }

@@ -1,39 +1,39 @@
-package quorum
+package roster
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"strings"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/wait"
 )
 
-// hello says hello to the node. One that restarted and is marked as durable is
+// Greet says hello to the node. One that restarted and is marked as durable is
 // trusted, and votes at once, if it is seen to write everything to disk before it
 // answers; if it is seen not to, it is put in quarantine like any other. Who cannot
 // see either leaves the node to those who can: without a vote, but without a
 // quarantine. One that has ceased to write loses the mark while it still votes: what
 // it does after the restart says nothing of what it did before.
-func (p *peer) hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
-	reply, err := askWithin(ctx, greetLimit, p.node.Hello, h)
+func (m *Member) Greet(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
+	reply, err := wait.Within(ctx, GreetLimit, m.Node.Hello, h)
 	if err != nil || !reply.Durable || reply.Unlogged {
 		return reply, err
 	}
 	switch {
 	case reply.Standing == protocol.StandingOK && h.Intent == protocol.Greet:
-		why := p.notDurable(ctx)
+		why := m.NotDurable(ctx)
 		if !isForgetful(why) {
 			return reply, nil
 		}
-		p.tellNotDurable(ctx, why)
+		m.tellNotDurable(ctx, why)
 		h.Intent = protocol.Unvouch
 	case reply.Standing == protocol.StandingDurable && h.Intent != protocol.Look:
 		h.Intent, h.Suspect = protocol.Trust, reply.Guard
-		if why := p.notDurable(ctx); isForgetful(why) {
-			p.tellNotDurable(ctx, why)
+		if why := m.NotDurable(ctx); isForgetful(why) {
+			m.tellNotDurable(ctx, why)
 			h.Intent = protocol.Suspect
 		} else if why != nil {
 			return reply, why
@@ -41,7 +41,7 @@ func (p *peer) hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	default:
 		return reply, nil
 	}
-	return askWithin(ctx, greetLimit, p.node.Hello, h)
+	return wait.Within(ctx, GreetLimit, m.Node.Hello, h)
 }
 
 // isForgetful tells whether why says that the node was seen to forget.
@@ -50,27 +50,27 @@ func isForgetful(why error) bool {
 	return errors.As(why, &u) && u.Reason == backend.UnfitPersistence
 }
 
-func (p *peer) tellNotDurable(ctx context.Context, why error) {
-	p.backend.cfg.Logger.Log(ctx, slog.LevelWarn, "redlock: a node that is marked as durable is not",
-		"node", p.node.Name(), "reason", why)
+func (m *Member) tellNotDurable(ctx context.Context, why error) {
+	m.roster.Logger.Log(ctx, slog.LevelWarn, "redlock: a node that is marked as durable is not",
+		"node", m.Node.Name(), "reason", why)
 }
 
-// notDurable asks the node whether it forgets.
-func (p *peer) notDurable(ctx context.Context) error {
-	exam, err := askWithin(ctx, greetLimit, p.node.Examine, protocol.Exam{SettingsOnly: true})
+// NotDurable asks the node whether it forgets.
+func (m *Member) NotDurable(ctx context.Context) error {
+	exam, err := wait.Within(ctx, GreetLimit, m.Node.Examine, protocol.Exam{SettingsOnly: true})
 	if err != nil {
 		return err
 	}
-	return forgets(exam)
+	return Forgets(exam)
 }
 
-// forgets returns why a restart of the node may forget something, or nil: it must
+// Forgets returns why a restart of the node may forget something, or nil: it must
 // append every write to a file, and sync that, before it answers. What a node that
 // was promoted has on disk is not what it had granted as a master.
-func forgets(exam protocol.ExamReply) error {
+func Forgets(exam protocol.ExamReply) error {
 	switch {
 	case exam.Config == nil:
-		return notPermitted(errors.New("CONFIG GET, which verifies that the node is durable"))
+		return NotPermitted(errors.New("CONFIG GET, which verifies that the node is durable"))
 	case exam.Info["aof_enabled"] != "1":
 		return unfit(backend.UnfitPersistence, "appendonly is not yes")
 	case exam.Config["appendfsync"] != "always":
@@ -81,22 +81,4 @@ func forgets(exam protocol.ExamReply) error {
 		return unfit(backend.UnfitPersistence, "the server was a replica; restart it")
 	}
 	return nil
-}
-
-// vouch marks the node as durable, or takes that back, for an operator.
-func (p *peer) vouch(ctx context.Context, s backend.NodeState, durable bool) backend.NodeState {
-	intent := protocol.Unvouch
-	if durable {
-		intent = protocol.Vouch
-		if err := p.notDurable(ctx); err != nil {
-			s.Err = fmt.Errorf("not marked as durable: %w", err)
-			return s
-		}
-	}
-	was := s.Standing
-	s, _ = p.introduceAs(ctx, intent)
-	if s.Err == nil {
-		s.Standing = was // "new" is more to say than "ok"
-	}
-	return s
 }

@@ -1,0 +1,174 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"example.com/redlock/internal/core"
+	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/wait"
+)
+
+// clockSpan is how long the nodes' clocks are watched.
+const clockSpan = time.Second
+
+// facts are all that the checks know. They are gathered in one place, and nothing
+// is asked after that.
+type facts struct {
+	*Operator // for its settings, and what it makes of a hello; the checks ask nothing of it
+	nodes     []*nodeFacts
+	// endless are the names with a key that never expires, as far as they could be
+	// listed.
+	endless   []string
+	listError error
+}
+
+// nodeFacts is what is known of one node.
+type nodeFacts struct {
+	member *roster.Member
+	name   string
+	// first and last are hellos, at least clockSpan apart.
+	first, last look
+	exam        protocol.ExamReply
+	examErr     error
+	// quarantined is why the node does not vote, if it is in quarantine, and left for
+	// how long. blank tells that it has no configuration, fenced that no time ends it.
+	quarantined   error
+	left          time.Duration
+	blank, fenced bool
+}
+
+// look is a hello that changes nothing, and when it was on its way.
+type look struct {
+	reply          protocol.HelloReply
+	err            error
+	sent, received core.Instant
+	wall           time.Time // at sent
+}
+
+func (l *look) took() time.Duration { return l.received.Sub(l.sent) }
+
+// gather asks the nodes all that the checks need to know.
+func (o *Operator) gather(ctx context.Context) *facts {
+	f := &facts{Operator: o}
+	var wg sync.WaitGroup
+	for _, m := range o.Members {
+		n := &nodeFacts{member: m, name: m.Node.Name()}
+		f.nodes = append(f.nodes, n)
+		wg.Go(func() {
+			if n.first = o.look(ctx, m); n.first.err != nil {
+				return
+			}
+			// Once connected, it is surer when the clock was read.
+			if again := o.look(ctx, m); again.err == nil {
+				n.first = again
+			}
+		})
+		wg.Go(func() {
+			n.exam, n.examErr = wait.Within(ctx, roster.GreetLimit, m.Node.Examine, protocol.Exam{Keys: o.Keys})
+		})
+	}
+	wg.Go(func() { f.endless, f.listError = o.listEndless(ctx) })
+	wg.Wait()
+	select {
+	case <-time.After(clockSpan):
+	case <-ctx.Done():
+	}
+	wait.Each(f.nodes, func(n *nodeFacts) { n.last = o.look(ctx, n.member) })
+	for _, n := range f.nodes {
+		if n.says() {
+			n.member.Note(n.last.reply)
+		}
+	}
+	for _, n := range f.nodes { // only now it is known which configuration is in force
+		n.quarantine(o)
+	}
+	return f
+}
+
+// look greets the node without changing anything.
+func (o *Operator) look(ctx context.Context, m *roster.Member) look {
+	l := look{wall: o.Wall(), sent: o.Clock.Now()}
+	l.reply, l.err = wait.Within(ctx, roster.GreetLimit, m.Node.Hello, protocol.Hello{
+		Keys: o.Keys, Conf: o.Conf, Intent: protocol.Look, Nonce: roster.NewNonce(),
+	})
+	l.received = o.Clock.Now()
+	return l
+}
+
+// quarantine works out how long the node will not vote.
+func (n *nodeFacts) quarantine(o *Operator) {
+	if n.last.err == nil && n.last.reply.Standing == protocol.StandingQuarantined {
+		now := o.Clock.Awake()
+		q := o.NewQuarantine(n.last.reply, now)
+		n.quarantined, n.left = o.WhyOut(q, now), q.Left(now)
+		n.blank, n.fenced = q.Blank, q.Fenced
+	}
+}
+
+// listEndless returns the names with a key that never expires.
+func (o *Operator) listEndless(ctx context.Context) ([]string, error) {
+	list, err := o.List(ctx, "")
+	var names []string
+	for _, s := range list {
+		if s.NoTTL {
+			names = append(names, s.Name)
+		}
+	}
+	return names, err
+}
+
+// says tells whether the node says who it is.
+func (n *nodeFacts) says() bool { return n.last.err == nil }
+
+// mode is what the server runs as, empty if unknown.
+func (n *nodeFacts) mode() string {
+	var c *protocol.CallError
+	if errors.As(n.last.err, &c) && c.Mode != "" {
+		return c.Mode
+	}
+	if n.says() {
+		return n.last.reply.Mode
+	}
+	return cmp.Or(n.exam.Info["redis_mode"], n.exam.Info["server_mode"])
+}
+
+// version is the server's, empty if unknown.
+func (n *nodeFacts) version() string {
+	if n.says() {
+		return n.last.reply.Version
+	}
+	return n.exam.Info["redis_version"]
+}
+
+// isMaster tells that what the node says of itself is its own.
+func (n *nodeFacts) isMaster() bool { return n.says() && n.last.reply.Role == "master" }
+
+// nearest is the look of the shorter round trip.
+func (n *nodeFacts) nearest() *look {
+	if n.first.err == nil && (n.last.err != nil || n.first.took() < n.last.took()) {
+		return &n.first
+	}
+	return &n.last
+}
+
+// took is how long the node takes to answer.
+func (n *nodeFacts) took() time.Duration { return n.nearest().took() }
+
+// isSeveral tells that the node's address leads to several servers.
+func (n *nodeFacts) isSeveral() bool {
+	var c *protocol.CallError
+	return n.exam.Several || errors.As(n.last.err, &c) && c.Several
+}
+
+// standing is how the node stands to our configuration, if that can be told.
+func (n *nodeFacts) standing() protocol.Standing {
+	if !n.isMaster() || isForeignGuard(n.last.reply.Guard) {
+		return ""
+	}
+	return n.last.reply.Standing
+}

@@ -1,0 +1,94 @@
+package roster
+
+import (
+	"sync/atomic"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/core"
+	"example.com/redlock/internal/protocol"
+)
+
+// Quarantine is what a client knows of a node that does not vote. Whoever shares one
+// guards the embedded count and Stuck. Claim and Lift touch neither.
+type Quarantine struct {
+	*core.Quarantine
+	Guard string // what the node shows: the quarantine by name
+	Blank bool   // it has no configuration, and so no leases
+	kept  bool   // its counters have forgotten nothing
+	// need is how long it has to last at least because the configuration changed.
+	need   time.Duration
+	Fenced bool // the change has not come to its end
+	Stuck  bool // it cannot be lifted, which was said
+	// contested is why the node, which is blank, is not lifted into our configuration.
+	contested atomic.Pointer[error]
+	// clock is the node's time in its latest answer.
+	clock atomic.Int64
+}
+
+// NewQuarantine returns what a reply says of a quarantine. Its time is that of
+// monotime.Clock.Awake.
+func (ro *Roster) NewQuarantine(r protocol.HelloReply, awake core.Instant) *Quarantine {
+	shown, _ := protocol.ParseGuard(r.Guard)
+	q := &Quarantine{
+		Guard: r.Guard, Blank: shown.Conf == protocol.NoConf, kept: r.Kept,
+		need: time.Duration(r.Need) * time.Millisecond, Fenced: r.Was != "",
+	}
+	q.clock.Store(r.Time)
+	q.Quarantine = core.NewQuarantine(ro.QuarantineTime(q))
+	q.Saw(awake, time.Duration(r.Credit)*time.Millisecond)
+	return q
+}
+
+// QuarantineTime is how long q has to last. A node without configuration had ours,
+// if others have it, and was part of the change that they are sitting out.
+func (ro *Roster) QuarantineTime(q *Quarantine) time.Duration {
+	need := q.need
+	if q.Blank {
+		need = max(need, time.Duration(ro.need.Load())*time.Millisecond)
+	}
+	return max(core.QuarantineTime(ro.MaxTTL, ro.DriftRate, !q.Blank || ro.seen.Load() != nil), need)
+}
+
+// WhyOut returns why a node in the quarantine q does not vote.
+func (ro *Roster) WhyOut(q *Quarantine, awake core.Instant) error {
+	e := &QuarantinedError{Why: WhyRestarted, Left: q.Left(awake)}
+	switch contested := q.Contested(); {
+	case q.Fenced:
+		return ErrFenced
+	case contested != nil:
+		return contested
+	case q.Stuck && e.Left == 0:
+		e.Why, e.Stuck = whyStuck, true
+	case q.need > 0:
+		e.Why = whyConf
+	case q.kept: // what else begins one leaves counters that may have forgotten something
+		return OutForClock(&backend.ClockError{Reason: backend.ClockMoved}, e.Left)
+	case q.Blank && ro.seen.Load() != nil:
+		e.Why = WhyLost
+	case q.Blank:
+		e.Why, e.guessed = WhyBlank, true
+	}
+	return e
+}
+
+// Because says for the log what is waited for.
+func (q *Quarantine) Because() string {
+	switch {
+	case q.Fenced:
+		return "because its configuration is being changed"
+	case q.need > 0:
+		return "because leases of another configuration may still be held"
+	case q.kept:
+		return "because leases may have ended early on it"
+	}
+	return "because it may have forgotten leases"
+}
+
+// Contested returns why the last Lift did not give a blank node our configuration, or nil.
+func (q *Quarantine) Contested() error {
+	if err := q.contested.Load(); err != nil {
+		return *err
+	}
+	return nil
+}

@@ -1,0 +1,44 @@
+package quorum
+
+import (
+	"context"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/operator"
+	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/roster"
+)
+
+// ReleaseHandle implements backend.Backend.
+func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
+	h, err := backend.DecodeHandle(handle)
+	if err != nil {
+		return err
+	}
+	if err := b.CheckName(h.Name); err != nil {
+		return err
+	}
+	answers := desk{b}.Ask(ctx, operator.Everywhere(protocol.Op{Kind: protocol.Release, Name: h.Name, ID: h.ID}))
+	votes := operator.Votes(answers)
+	freed, free := 0, 0
+	for _, a := range answers {
+		switch a.Code {
+		case protocol.Done:
+			freed++
+			free++
+		case protocol.Absent, protocol.Held, protocol.Broken, protocol.Foreign, protocol.WrongType:
+			free++
+		}
+	}
+	switch {
+	case free < b.cfg.Quorum:
+		reasons := append(roster.CtxReasons(ctx), backend.ErrNoQuorum)
+		return &backend.QuorumError{
+			Op: "release", Name: h.Name, Need: b.cfg.Quorum, Votes: votes, Reasons: reasons, MayRemain: true,
+		}
+	case freed+len(answers)-free < b.cfg.Quorum:
+		// Also with the nodes that said nothing, no quorum had it any more.
+		return b.roster.Failure("release", h.Name, votes, backend.ErrLost)
+	}
+	return nil
+}

@@ -1,0 +1,30 @@
+package quorum
+
+import "example.com/redlock/internal/roster"
+
+// What the tests expect of the packages roster and operator.
+const (
+	greetLimit          = roster.GreetLimit
+	scanCount           = 1000
+	lookBatch           = 64
+	standingQuarantined = "quarantined"
+	standingUnfit       = "unfit"
+	standingOutdated    = "outdated"
+	standingUnreachable = "unreachable"
+	lookAtDurable       = "let the user run CONFIG GET (+config|get), or run redlock init as one who may: then the node votes"
+)
+
+var (
+	errBroken = roster.ErrBroken
+	isFormer  = roster.IsFormer
+	evicts    = roster.Evicts
+	newID     = roster.NewID
+	missing   = roster.Missing
+)
+
+func count(is bool) int {
+	if is {
+		return 1
+	}
+	return 0
+}

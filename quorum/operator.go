@@ -1,0 +1,122 @@
+package quorum
+
+import (
+	"context"
+	"sync"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/core"
+	"example.com/redlock/internal/operator"
+	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/roster"
+)
+
+// Inspect implements backend.Backend.
+func (b *Backend) Inspect(ctx context.Context, name string) (backend.Status, error) {
+	return b.operator().Inspect(ctx, name)
+}
+
+// List implements backend.Backend.
+func (b *Backend) List(ctx context.Context, pattern string) ([]backend.Status, error) {
+	return b.operator().List(ctx, pattern)
+}
+
+// Break implements backend.Backend.
+func (b *Backend) Break(ctx context.Context, name string, now bool) error {
+	return b.operator().Break(ctx, name, now)
+}
+
+// Nodes implements backend.Backend.
+func (b *Backend) Nodes(ctx context.Context) []backend.NodeState {
+	return b.operator().Nodes(ctx)
+}
+
+// Init implements backend.Backend.
+func (b *Backend) Init(ctx context.Context, o backend.InitOptions) []backend.NodeState {
+	return b.operator().Init(ctx, o)
+}
+
+// Doctor implements backend.Backend.
+func (b *Backend) Doctor(ctx context.Context) ([]backend.Finding, error) {
+	return b.operator().Doctor(ctx)
+}
+
+// Reconfigure gives the nodes the configuration of b in place of the one that
+// they, or the nodes of old, have. It may be run while leases of the old
+// configuration are held, and again if it was interrupted. The states are those of
+// the nodes, then of old ones that are left behind.
+//
+// Nodes of an earlier version are taken over first. If only the version differs, that is
+// all, and nodes that voted go on voting.
+func (b *Backend) Reconfigure(ctx context.Context, old []Node) ([]backend.NodeState, error) {
+	nodes := make([]roster.Node, len(old))
+	for i, n := range old {
+		nodes[i] = n
+	}
+	return b.operator().Reconfigure(ctx, nodes)
+}
+
+func (b *Backend) operator() *operator.Operator {
+	return &operator.Operator{
+		Roster: b.roster, Client: desk{b}, Clock: b.clock, Wall: b.wall,
+		VoteLimit: b.cfg.timeout(b.cfg.MaxTTL, core.UsualTimeout), CounterOnly: b.cfg.CounterOnly,
+	}
+}
+
+// desk is the Backend as an operator.Client. The lock is not held.
+type desk struct{ *Backend }
+
+func (b desk) Ask(ctx context.Context, plan operator.Plan) []operator.View {
+	views := make([]operator.View, len(b.peers))
+	var errands []*core.Errand
+	outcomes := make(chan struct{}, len(b.peers))
+	now := b.lock()
+	for i, p := range b.peers {
+		views[i].Vote = p.vote(core.Ballot{})
+		op, ask := plan(i)
+		if !ask {
+			continue
+		}
+		once := sync.OnceFunc(func() { outcomes <- struct{}{} }) // a late answer replaces a silence
+		e := &core.Errand{Op: op, Done: func(ballot core.Ballot, a protocol.Answer) {
+			views[i] = operator.View{Answer: a, Vote: p.vote(ballot), Time: p.link.Time(b.now)}
+			once()
+		}}
+		errands = append(errands, e)
+		b.client.Run(now, i, e)
+	}
+	b.unlock()
+	for range errands {
+		select {
+		case <-outcomes:
+		case <-ctx.Done():
+		}
+	}
+	b.lock()
+	defer b.unlock()
+	for _, e := range errands { // the caller is told that the rest was not done; a release is wanted all the same
+		e.Done, e.Dropped = nil, e.Op.Kind != protocol.Release
+	}
+	return views
+}
+
+func (b desk) OutForClock(node int) *roster.QuarantinedError {
+	now := b.lock()
+	defer b.unlock()
+	p := b.peers[node]
+	if left := p.link.Clock.Suspect(now); left > 0 {
+		return roster.OutForClock(p.clockFault(p.move.by), left)
+	}
+	return nil
+}
+
+func (b desk) Begin(ctx context.Context) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	stop := context.AfterFunc(b.closing, func() { cancel(context.Cause(b.closing)) })
+	b.addChores(1)
+	return ctx, func() {
+		b.addChores(-1)
+		stop()
+		cancel(nil)
+	}
+}
