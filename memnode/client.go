@@ -9,88 +9,115 @@ import (
 // Client is one of several connections to a Node: closing it leaves the node to
 // the others.
 type Client struct {
-	node *Node
-	conn connection
-	life context.Context
-	end  context.CancelFunc
+	node  *Node
+	name  string
+	hooks []Hook
+	conn  *connection
+	life  context.Context
+	end   context.CancelFunc
 }
 
 // Client returns a connection of its own to the node, for one Locker among
 // several.
 func (n *Node) Client() *Client {
-	c := &Client{node: n}
+	c := &Client{node: n, name: n.name, conn: &connection{}}
 	c.life, c.end = context.WithCancel(context.Background())
 	return c
 }
 
-// Name is the name of the node.
-func (c *Client) Name() string { return c.node.Name() }
+// Named returns the same connection under another name, as to a server with two addresses.
+func (c *Client) Named(name string) *Client {
+	named := *c
+	named.name = name
+	return &named
+}
+
+// Name is the name of the node, or the one that Named was given.
+func (c *Client) Name() string { return c.name }
 
 // Hello introduces the client to the node.
 func (c *Client) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
-	return through(ctx, c, (*Node).Hello, h)
+	return through(ctx, c, Hello, c.node.Hello, h)
 }
 
 // Watch says how long the node's quarantine has been watched, and may end it.
 func (c *Client) Watch(ctx context.Context, w protocol.Watch) (protocol.WatchReply, error) {
-	return through(ctx, c, (*Node).Watch, w)
+	return through(ctx, c, Watch, c.node.Watch, w)
 }
 
 // Tokens asks for the largest number given out.
 func (c *Client) Tokens(ctx context.Context, t protocol.Tokens) (protocol.TokensReply, error) {
-	return through(ctx, c, (*Node).Tokens, t)
+	return through(ctx, c, Tokens, c.node.Tokens, t)
 }
 
 // Configure gives the node another configuration.
 func (c *Client) Configure(ctx context.Context, conf protocol.Configure) (protocol.ConfigureReply, error) {
-	return through(ctx, c, (*Node).Configure, conf)
+	return through(ctx, c, Configure, c.node.Configure, conf)
 }
 
 // Send writes a call on this connection: see Node.Send.
 func (c *Client) Send(call *protocol.Call, done func(*protocol.Reply, error)) {
-	c.node.sendOn(&c.conn, call, done)
+	if len(c.hooks) == 0 || c.life.Err() != nil {
+		c.node.sendOn(c.conn, call, done)
+		return
+	}
+	arrive := func(r Request) {
+		c.node.sendOn(c.conn, r.Body.(*protocol.Call), func(reply *protocol.Reply, err error) { r.Answer(reply, err) })
+	}
+	start(c.life, Request{Kind: Send, Body: call, hooks: c.hooks, arrive: arrive}, done)
 }
 
 // Call carries out a call, and waits for the reply.
 func (c *Client) Call(ctx context.Context, call *protocol.Call) (*protocol.Reply, error) {
-	return through(ctx, c, (*Node).Call, call)
+	return through(ctx, c, Call, c.node.Call, call)
 }
 
 // Scan returns a page of the names of leases.
 func (c *Client) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, error) {
-	return through(ctx, c, (*Node).Scan, s)
+	return through(ctx, c, Scan, c.node.Scan, s)
 }
 
 // Line tells who waits for a name.
 func (c *Client) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error) {
-	return through(ctx, c, (*Node).Line, l)
+	return through(ctx, c, Line, c.node.Line, l)
 }
 
 // Examine asks the node about itself.
 func (c *Client) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply, error) {
-	return through(ctx, c, (*Node).Examine, e)
+	return through(ctx, c, Examine, c.node.Examine, e)
 }
 
 // Listen hears what the node publishes to the client: see Node.Listen.
 func (c *Client) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error {
-	ctx, stop := c.whileOpen(ctx)
-	defer stop()
-	return c.node.Listen(ctx, keys, client, ready, got)
+	_, err := through(ctx, c, Listen, func(ctx context.Context, s Subscription) (any, error) {
+		return nil, c.node.Listen(ctx, keys, client, s.Ready, s.Got)
+	}, Subscription{ready, got})
+	return err
 }
 
 // Close ends the calls of this client that are under way. What has been sent is
 // still carried out.
 func (c *Client) Close() error {
 	c.end()
-	c.node.closeConnection(&c.conn)
+	c.node.closeConnection(c.conn)
 	return nil
 }
 
-// through asks the node, and gives up when the connection is closed.
-func through[Q, R any](ctx context.Context, c *Client, ask func(*Node, context.Context, Q) (R, error), question Q) (R, error) {
+// through asks the node through the hooks, and gives up when the connection is closed.
+func through[Q, R any](ctx context.Context, c *Client, kind Kind, ask func(context.Context, Q) (R, error), question Q) (reply R, err error) {
 	ctx, stop := c.whileOpen(ctx)
 	defer stop()
-	return ask(c.node, ctx, question)
+	if len(c.hooks) == 0 || ctx.Err() != nil {
+		return ask(ctx, question)
+	}
+	arrive := func(r Request) { r.Answer(ask(ctx, r.Body.(Q))) }
+	answered := make(chan struct{})
+	start(ctx, Request{Kind: kind, Body: question, hooks: c.hooks, arrive: arrive}, func(r R, e error) {
+		reply, err = r, e
+		close(answered)
+	})
+	<-answered
+	return reply, err
 }
 
 // whileOpen returns a child of ctx that ends when the client is closed.

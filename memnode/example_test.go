@@ -41,3 +41,21 @@ func Example() {
 	// still held: true
 	// released: true
 }
+
+// One process is cut off from a node that another still reaches.
+func ExampleClient_On() {
+	ctx := context.Background()
+	node := memnode.New("a")
+	cutOff := node.Client().On(memnode.Any, func(r memnode.Request) { r.Fail(memnode.ErrDown, false) })
+	for _, client := range []*memnode.Client{node.Client(), cutOff} {
+		backend, err := quorum.New([]quorum.Node{client}, nil)
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println("cut off:", errors.Is(backend.Nodes(ctx)[0].Err, memnode.ErrDown))
+		_ = backend.Close(ctx)
+	}
+	// Output:
+	// cut off: false
+	// cut off: true
+}

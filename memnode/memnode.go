@@ -1,5 +1,6 @@
 // Package memnode is a node in memory, for tests. It follows the rules of a real one. A test
-// can freeze it, cut it off, restart it and set its clock.
+// can freeze it, cut it off, restart it and set its clock. With [Client.On] it can count, fail,
+// delay, hold or alter the requests of one client.
 //
 // It also works in a bubble of testing/synctest, where nothing takes real time and
 // everything happens in a fixed order.

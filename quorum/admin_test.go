@@ -22,9 +22,9 @@ func TestBreakThatDoesNotBreak(t *testing.T) {
 			own = append(own, m.Client())
 			var f Node = m.Client()
 			if i < 2 {
-				f = tap{f, unreachable()}
+				f = unreachable().wrap(i, m.Client())
 			} else if i == 2 {
-				f = slowed(f, 100*time.Millisecond, 0)
+				f = slowed(m.Client(), 100*time.Millisecond, 0)
 			}
 			op = append(op, f)
 		}

@@ -1,7 +1,6 @@
 package quorum
 
 import (
-	"context"
 	"errors"
 	"log/slog"
 	"sync/atomic"
@@ -40,29 +39,15 @@ func TestTheClockOfADurableNodeJumpsWhileItRestarts(t *testing.T) {
 	})
 }
 
-// disk is a durable node, until somebody has it sync no more.
-type disk struct {
-	*memnode.Node
-	off atomic.Bool
-}
-
-func (d *disk) Examine(context.Context, protocol.Exam) (protocol.ExamReply, error) {
-	fsync := "always"
-	if d.off.Load() {
-		fsync = "everysec"
-	}
-	return protocol.ExamReply{
-		Info: map[string]string{"aof_enabled": "1"}, Config: map[string]string{"appendfsync": fsync},
-	}, nil
-}
-
 // CONFIG SET appendfsync everysec, and a restart that takes it back: the file may lack what
 // was written last.
 func TestADurableNodeThatSyncsNoMore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := &disk{Node: memnode.New("a")}
+		var off atomic.Bool
+		syncsNoMore := alter(func(r *protocol.ExamReply) { r.Config["appendfsync"] = "everysec" })
+		d := memnode.New("a")
 		d.Durable(true)
-		b, err := New([]Node{d}, nil)
+		b, err := New([]Node{d.Client().On(memnode.Examine, while(&off, syncsNoMore))}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -70,25 +55,16 @@ func TestADurableNodeThatSyncsNoMore(t *testing.T) {
 			t.Fatalf("%+v", s)
 		}
 		_ = mustTake(t, b, "x", "").Release(t.Context())
-		d.off.Store(true)
+		off.Store(true)
 		time.Sleep(fitnessEvery)
 		_ = mustTake(t, b, "x", "").Release(t.Context())
-		d.off.Store(false)
+		off.Store(false)
 		d.Restart(true)
 		if l, err := b.Acquire(t.Context(), backend.Request{Name: "y", TTL: time.Second, Wait: time.Second}); err == nil {
 			t.Errorf("it votes at once: %v", l)
 		}
 		_ = b.Close(t.Context())
 	})
-}
-
-// unseeing is a node whose user may not run CONFIG GET.
-type unseeing struct{ Node }
-
-func (u unseeing) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply, error) {
-	reply, err := u.Node.Examine(ctx, e)
-	reply.Config = nil
-	return reply, err
 }
 
 // A durable node restarts, and the first client that meets it may not look whether it
@@ -105,7 +81,8 @@ func TestADurableNodeMetByAClientThatMayNotLook(t *testing.T) {
 			}
 			return b
 		}
-		seeing, blind := open(m.Client()), open(unseeing{m.Client()})
+		noConfigGet := alter(func(r *protocol.ExamReply) { r.Config = nil })
+		seeing, blind := open(m.Client()), open(m.Client().On(memnode.Examine, noConfigGet))
 		if s := seeing.Init(t.Context(), backend.InitOptions{Durable: true})[0]; !s.Durable {
 			t.Fatalf("%+v", s)
 		}

@@ -1,7 +1,6 @@
 package quorum
 
 import (
-	"context"
 	"errors"
 	"log/slog"
 	"strings"
@@ -15,24 +14,25 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// liar is a node that says something else of itself than it is.
+// liar has a node say something else of itself than it is.
 type liar struct {
-	Node
-	mu     sync.Mutex
+	mu     sync.Mutex                       // guards all below
 	lie    func(*protocol.HelloReply) error // nil for the truth
 	hellos int
 }
 
-func (l *liar) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
-	r, err := l.Node.Hello(ctx, h)
-	l.mu.Lock()
-	l.hellos++
-	lie := l.lie
-	l.mu.Unlock()
-	if err == nil && lie != nil {
-		err = lie(&r)
-	}
-	return r, err
+func (l *liar) hello(r memnode.Request) {
+	r.Ask(func(reply any, err error) {
+		l.mu.Lock()
+		l.hellos++
+		lie := l.lie
+		l.mu.Unlock()
+		said := reply.(protocol.HelloReply)
+		if err == nil && lie != nil {
+			err = lie(&said)
+		}
+		r.Answer(said, err)
+	})
 }
 
 func (l *liar) say(lie func(*protocol.HelloReply) error) {
@@ -74,8 +74,8 @@ func (l *eventLog) take() []backend.Event {
 func threeWithALiar(t *testing.T) (*Backend, *liar, *memnode.Node, *eventLog) {
 	t.Helper()
 	a, b, c := memnode.New("a:1/0"), memnode.New("[::1]:2/0"), memnode.New("c:3/0")
-	l, events := &liar{Node: c.Client()}, &eventLog{}
-	q, err := New([]Node{a.Client(), b.Client(), l}, &Config{Logger: slog.New(slog.DiscardHandler), Observer: events.observe})
+	l, events := &liar{}, &eventLog{}
+	q, err := New([]Node{a.Client(), b.Client(), c.Client().On(memnode.Hello, l.hello)}, &Config{Logger: slog.New(slog.DiscardHandler), Observer: events.observe})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,26 +14,12 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// greeted is a node that takes greetings as hello says.
-type greeted struct {
-	Node
-	hello func(context.Context, protocol.Hello) (protocol.HelloReply, error)
-}
-
-func (g *greeted) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
-	return g.hello(ctx, h)
-}
-
 // newcomer returns a client of ms whose greetings hello passes on.
-func newcomer(t *testing.T, ms []*memnode.Node, log *slog.Logger,
-	hello func(context.Context, Node, protocol.Hello) (protocol.HelloReply, error)) *Backend {
+func newcomer(t *testing.T, ms []*memnode.Node, log *slog.Logger, hello memnode.Hook) *Backend {
 	t.Helper()
 	var nodes []Node
 	for _, m := range ms {
-		client := m.Client()
-		nodes = append(nodes, &greeted{client, func(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
-			return hello(ctx, client, h)
-		}})
+		nodes = append(nodes, m.Client().On(memnode.Hello, hello))
 	}
 	b, err := New(nodes, &Config{Logger: log, ConnectWait: time.Second})
 	if err != nil {
@@ -48,13 +34,15 @@ func TestARecordThatIsNotKeptIsNoReasonToHurry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := three(t, nil)
 		var asked atomic.Int64
-		late := newcomer(t, ms, slog.New(slog.DiscardHandler), func(ctx context.Context, n Node, h protocol.Hello) (protocol.HelloReply, error) {
+		late := newcomer(t, ms, slog.New(slog.DiscardHandler), func(r memnode.Request) {
+			h := r.Body.(protocol.Hello)
 			time.Sleep(time.Millisecond)
 			if h.Record != "" {
 				asked.Add(1)
 			}
 			h.Record = ""
-			return n.Hello(ctx, h)
+			r.Body = h
+			r.Pass()
 		})
 		_, _ = late.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoRenew: true})
 		time.Sleep(10 * time.Second)
@@ -78,12 +66,11 @@ func TestANewcomerThatCannotTellTakesNothing(t *testing.T) {
 		ms[1].ShiftClock(time.Minute)
 		var lost atomic.Bool
 		lost.Store(true)
-		late := newcomer(t, ms, slog.New(slog.DiscardHandler), func(ctx context.Context, n Node, h protocol.Hello) (protocol.HelloReply, error) {
-			if h.Intent == protocol.Look && lost.Load() {
-				<-ctx.Done()
-				return protocol.HelloReply{}, &protocol.CallError{Err: ctx.Err()}
+		late := newcomer(t, ms, slog.New(slog.DiscardHandler), func(r memnode.Request) {
+			h := r.Body.(protocol.Hello)
+			if h.Intent != protocol.Look || !lost.Load() {
+				r.Pass()
 			}
-			return n.Hello(ctx, h)
 		})
 		request := backend.Request{Name: "x", TTL: time.Second, NoRenew: true, Wait: time.Second}
 		if _, err := late.Acquire(t.Context(), request); err == nil {
@@ -109,8 +96,8 @@ func TestSuspicionOutlivesAGreetingUnderWay(t *testing.T) {
 	for _, by := range []time.Duration{0, time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			a, b, c := memnode.New("a:1/0"), memnode.New("b:2/0"), memnode.New("c:3/0")
-			late := &lateHello{Node: a.Client()}
-			q, err := New([]Node{late, b.Client(), c.Client()}, nil)
+			var late atomic.Bool
+			q, err := New([]Node{a.Client().On(memnode.Hello, while(&late, delayReply(by))), b.Client(), c.Client()}, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -120,7 +107,7 @@ func TestSuspicionOutlivesAGreetingUnderWay(t *testing.T) {
 			time.Sleep(fitnessEvery)
 			putBack()
 			a.Delay(time.Millisecond)
-			late.by.Store(int64(by))
+			late.Store(by > 0)
 			l := mustTake(t, q, "x", "")
 			time.Sleep(time.Second)
 			if votes(t, q, 0) {
@@ -130,18 +117,6 @@ func TestSuspicionOutlivesAGreetingUnderWay(t *testing.T) {
 			_ = q.Close(t.Context())
 		})
 	}
-}
-
-// lateHello is a node whose answers to a hello are late.
-type lateHello struct {
-	Node
-	by atomic.Int64
-}
-
-func (l *lateHello) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
-	r, err := l.Node.Hello(ctx, h)
-	time.Sleep(time.Duration(l.by.Load()))
-	return r, err
 }
 
 // A node with another configuration is forgotten after a second.

@@ -19,11 +19,8 @@ import (
 // That may be records, and then the two have lost theirs.
 func TestInitWhereANodeDoesNotPermitIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &liar{Node: memnode.New("c")}
-		l.say(func(*protocol.HelloReply) error {
-			return &protocol.CallError{Denied: true, Err: errors.New("NOPERM eval")}
-		})
-		b, err := New([]Node{memnode.New("a"), memnode.New("b"), l}, nil)
+		denied := refuse(&protocol.CallError{Denied: true, Err: errors.New("NOPERM eval")})
+		b, err := New([]Node{memnode.New("a"), memnode.New("b"), memnode.New("c").Client().On(memnode.Hello, denied)}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -41,7 +38,7 @@ func TestInitWhereANodeDoesNotPermitIt(t *testing.T) {
 func TestTwoInitsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes := []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}
-		slow := &slowHello{Node: nodes[2].Client(), by: 300 * time.Millisecond}
+		slow := nodes[2].Client().On(memnode.Hello, func(r memnode.Request) { time.AfterFunc(300*time.Millisecond, r.Pass) })
 		first := open(t, nodes[0].Client(), nodes[1].Client(), slow)
 		second := open(t, nodes[0].Client(), nodes[1].Client(), nodes[2].Client())
 		var inits sync.WaitGroup
@@ -69,17 +66,6 @@ func TestInitBesideANodeThatHangs(t *testing.T) {
 		ms[2].Thaw()
 		_ = b.Close(t.Context())
 	})
-}
-
-// slowHello is a node to which introductions take long.
-type slowHello struct {
-	Node
-	by time.Duration
-}
-
-func (s *slowHello) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
-	time.Sleep(s.by)
-	return s.Node.Hello(ctx, h)
 }
 
 func open(t *testing.T, nodes ...Node) *Backend {

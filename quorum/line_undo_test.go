@@ -95,17 +95,15 @@ func TestAnUndoOverAConnectionThatBreaks(t *testing.T) {
 func breakDuringUndo(t *testing.T, mode backend.Mode, at protocol.Kind, wait time.Duration) {
 	s := newStreet(t, 3)
 	var broken atomic.Bool
+	breaks := refuse(errReset)
+	if at == protocol.Acquire {
+		breaks = loseReply
+	}
 	b := s.open(only(0, func(_ int, n *memnode.Client) Node {
-		return hooked{n, func(c *protocol.Call, done landing) {
-			switch {
-			case !carries(c, at) || broken.Swap(true):
-				n.Send(c, done)
-			case at == protocol.Acquire:
-				n.Send(c, func(*protocol.Reply, error) { done(nil, errReset) })
-			default:
-				done(nil, errReset)
-			}
-		}}
+		return n.On(memnode.Send, atFirst(at, func(r memnode.Request) {
+			broken.Store(true)
+			breaks(r)
+		}))
 	}))
 	held := s.takeAll(s.open(nil))
 	s.ms[0].Delete("redlock:{x}")

@@ -75,7 +75,7 @@ func TestSubscribedWhileTheHolderReleases(t *testing.T) {
 	for after := time.Duration(0); after <= 3*away; after += away / 8 {
 		synctest.Test(t, func(t *testing.T) {
 			s := newStreet(t, 3)
-			b := s.open(func(_ int, c *memnode.Client) Node { return slowToListen{c, away} })
+			b := s.open(func(_ int, c *memnode.Client) Node { return slowToListen(c, away) })
 			began := time.Now()
 			s.holdFor(s.open(nil), after)
 			_ = s.take(b, ofTenSeconds).Release(t.Context())
@@ -86,18 +86,17 @@ func TestSubscribedWhileTheHolderReleases(t *testing.T) {
 	}
 }
 
-// slowToListen is a node whose subscriptions take their time, each way.
-type slowToListen struct {
-	*memnode.Client
-	away time.Duration
-}
-
-func (n slowToListen) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error {
-	time.Sleep(n.away)
-	return n.Client.Listen(ctx, keys, client, func() {
-		time.Sleep(n.away)
-		ready()
-	}, got)
+// slowToListen is c with subscriptions that take their time, each way.
+func slowToListen(c *memnode.Client, away time.Duration) Node {
+	return c.On(memnode.Listen, func(r memnode.Request) {
+		s := r.Body.(memnode.Subscription)
+		r.Body = memnode.Subscription{Got: s.Got, Ready: func() {
+			time.Sleep(away)
+			s.Ready()
+		}}
+		time.Sleep(away)
+		r.Pass()
+	})
 }
 
 // TestForeignHoldersArePolled: they delete without waking anybody.
@@ -222,7 +221,7 @@ func TestAWaiterThatHearsNoWakes(t *testing.T) {
 		s.holdFor(s.open(nil), time.Minute)
 		r := ofTenSeconds
 		r.Wait = time.Minute + lineLife
-		s.take(s.open(func(_ int, c *memnode.Client) Node { return refusesListeners{c} }), r)
+		s.take(s.open(refusesListeners), r)
 	})
 }
 
@@ -268,10 +267,8 @@ func TestAReaderPassesADeadWriter(t *testing.T) {
 
 // refusesListeners is a node where a client can ask, but not subscribe: one with as many
 // clients as it takes, for instance.
-type refusesListeners struct{ *memnode.Client }
-
-func (refusesListeners) Listen(context.Context, protocol.Keyspace, string, func(), func(protocol.Wake)) error {
-	return &protocol.CallError{Err: errors.New("max number of clients reached")}
+func refusesListeners(_ int, c *memnode.Client) Node {
+	return c.On(memnode.Listen, refuse(&protocol.CallError{Err: errors.New("max number of clients reached")}))
 }
 
 // TestANodeThatCannotBeListenedTo is told of once, with the reason.
@@ -279,7 +276,7 @@ func TestANodeThatCannotBeListenedTo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 1)
 		var said bytes.Buffer
-		b, err := New([]Node{refusesListeners{s.ms[0].Client()}}, &Config{Logger: slog.New(slog.NewTextHandler(&said, nil))})
+		b, err := New([]Node{refusesListeners(0, s.ms[0].Client())}, &Config{Logger: slog.New(slog.NewTextHandler(&said, nil))})
 		if err != nil {
 			t.Fatal(err)
 		}

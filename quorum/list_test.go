@@ -120,39 +120,25 @@ func TestListOfPlainKeys(t *testing.T) {
 	})
 }
 
-// listSpy counts what a node is asked.
-type listSpy struct {
-	Node
-	pages, calls, hellos *int
-	most                 *int
-}
-
-func (s listSpy) Scan(ctx context.Context, p protocol.Scan) (protocol.ScanReply, error) {
-	*s.pages++
-	*s.most = max(*s.most, p.Count)
-	r, err := s.Node.Scan(ctx, p)
-	r.Names = append(r.Names, r.Names...) // as a server may
-	return r, err
-}
-
-func (s listSpy) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
-	*s.calls++
-	*s.most = max(*s.most, len(c.Ops))
-	return s.Node.Call(ctx, c)
-}
-
-func (s listSpy) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
-	*s.hellos++
-	return s.Node.Hello(ctx, h)
-}
-
 // TestListInPages: a node is never asked much at once, and to look at it does not
 // declare it.
 func TestListInPages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := memnode.New("a")
 		var pages, calls, hellos, most int
-		b, err := New([]Node{listSpy{m.Client(), &pages, &calls, &hellos, &most}}, &Config{Logger: slog.New(slog.DiscardHandler)})
+		twice := alter(func(r *protocol.ScanReply) { r.Names = append(r.Names, r.Names...) }) // as a server may
+		spied := m.Client().On(memnode.Scan, twice).On(memnode.Scan|memnode.Call|memnode.Hello, func(r memnode.Request) {
+			switch body := r.Body.(type) {
+			case protocol.Scan:
+				pages, most = pages+1, max(most, body.Count)
+			case *protocol.Call:
+				calls, most = calls+1, max(most, len(body.Ops))
+			case protocol.Hello:
+				hellos++
+			}
+			r.Pass()
+		})
+		b, err := New([]Node{spied}, &Config{Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -232,25 +218,15 @@ func TestListOnNodesThatDoNotVote(t *testing.T) {
 	})
 }
 
-// blind is a node whose user lacks a right: to scan, or to read.
-type blind struct {
-	Node
-	read bool
-}
-
-func (d blind) Scan(ctx context.Context, p protocol.Scan) (protocol.ScanReply, error) {
-	if d.read {
-		return d.Node.Scan(ctx, p)
+// blind is a node whose user may not read, and perhaps not scan either.
+func blind(c *memnode.Client, scans bool) Node {
+	if !scans {
+		c = c.On(memnode.Scan, refuse(&protocol.CallError{Denied: true, Err: errors.New("NOPERM scan")}))
 	}
-	return protocol.ScanReply{}, &protocol.CallError{Denied: true, Err: errors.New("NOPERM scan")}
-}
-
-func (d blind) Call(_ context.Context, c *protocol.Call) (*protocol.Reply, error) {
-	r := &protocol.Reply{Answers: make([]protocol.Answer, len(c.Ops))}
-	for i := range r.Answers {
-		r.Answers[i] = protocol.Answer{Code: protocol.Failed, Denied: true, Err: "can't run this command"}
-	}
-	return r, nil
+	return c.On(memnode.Call, func(r memnode.Request) {
+		denied := []protocol.Answer{{Code: protocol.Failed, Denied: true, Err: "can't run this command"}}
+		r.Answer(&protocol.Reply{Answers: slices.Repeat(denied, len(opsOf(r)))}, nil)
+	})
 }
 
 func TestListNotPermitted(t *testing.T) {
@@ -258,7 +234,7 @@ func TestListNotPermitted(t *testing.T) {
 		for _, read := range []bool{false, true} {
 			m := memnode.New("a")
 			m.Set("redlock:{x}", strings.Repeat("a", 32)+":1", time.Minute)
-			b, err := New([]Node{blind{m, read}}, &Config{Logger: slog.New(slog.DiscardHandler)})
+			b, err := New([]Node{blind(m.Client(), read)}, &Config{Logger: slog.New(slog.DiscardHandler)})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/memnode"
 )
 
 type stuck struct {
@@ -122,9 +122,7 @@ func TestAStuckLogHoldsUpNoGreeting(t *testing.T) {
 		ms[2].Delay(2 * time.Millisecond) // it is greeted when node 1 has been
 		log := stuckHandler{slog.DiscardHandler, new(atomic.Bool), make(chan struct{})}
 		log.stuck.Store(true)
-		late := newcomer(t, ms, slog.New(log), func(ctx context.Context, n Node, h protocol.Hello) (protocol.HelloReply, error) {
-			return n.Hello(ctx, h)
-		})
+		late := newcomer(t, ms, slog.New(log), memnode.Request.Pass)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		l, err := late.Acquire(ctx, backend.Request{Name: "x", TTL: time.Second, NoRenew: true})

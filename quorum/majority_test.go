@@ -34,19 +34,11 @@ func TestHalfOfTheNodesAreNoQuorum(t *testing.T) {
 	}
 }
 
-// alias is a node under another address.
-type alias struct {
-	quorum.Node
-	name string
-}
-
-func (a alias) Name() string { return a.name }
-
 // Nodes in memory with one name have one run_id, as two databases of a server do. Each would grant.
 func TestAServerUnderTwoAddressesHasOneVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, down := memnode.New("a"), memnode.New("c")
-		b, err := quorum.New([]quorum.Node{server.Client(), alias{memnode.New("a"), "b"}, down}, &quorum.Config{Logger: slog.New(slog.DiscardHandler)})
+		b, err := quorum.New([]quorum.Node{server.Client(), memnode.New("a").Client().Named("b"), down}, &quorum.Config{Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -165,8 +165,7 @@ func TestAPlaceOutlivesAFailedHeartbeat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		ts := newTaps()
-		slow := slowFrom(0, time.Millisecond)
-		b := s.open(func(i int, n *memnode.Client) Node { return tap{slow(i, n), ts} })
+		b := s.open(func(i int, n *memnode.Client) Node { return ts.wrap(i, slowed(n, 0, time.Millisecond)) })
 		held := s.take(s.open(nil), ofTenSeconds)
 		other := s.take(s.open(nil), backend.Request{Name: "y", TTL: 10 * time.Second})
 		q := &waiters{s: s}
@@ -335,7 +334,7 @@ func TestACrowdCostsNobodyALease(t *testing.T) {
 	const ttl, each = time.Second, 200 * time.Microsecond
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
-		b := s.open(func(_ int, n *memnode.Client) Node { return slowed(n, 0, each) })
+		b := s.open(slowFrom(0, each))
 		lost := make(chan error, 1)
 		l := s.take(b, backend.Request{Name: "x", TTL: ttl, Lost: func(err error) { lost <- err }})
 		if took := crowd(t, b, 10_000, backend.Request{TTL: 10 * time.Second}, nil); took < 2*ttl {

@@ -44,7 +44,7 @@ func TestAWaitNamesTheNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ms := []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}
 		lost := make(chan error, 100)
-		b, err := New([]Node{ms[0].Client(), ms[1].Client(), &liar{Node: ms[2].Client(), lie: evicting}}, &Config{
+		b, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client().On(memnode.Hello, (&liar{lie: evicting}).hello)}, &Config{
 			Logger: slog.New(slog.DiscardHandler),
 			Observer: func(e backend.Event) {
 				if e.Kind == backend.EventAttemptLost {

@@ -199,32 +199,27 @@ func TestReconfigureUnderALiveHolder(t *testing.T) {
 // failing are nodes of which, all together, the first so many configures go
 // through. lost lets one more through, and its answer not.
 type failing struct {
-	mu   sync.Mutex
+	mu   sync.Mutex // guards left
 	left int
 	lost bool
 }
 
-type failingNode struct {
-	Node
-	*failing
-}
-
-func (f failingNode) Configure(ctx context.Context, c protocol.Configure) (protocol.ConfigureReply, error) {
+func (f *failing) configure(r memnode.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.left--
-	if f.left >= 0 || f.left == -1 && f.lost {
-		r, err := f.Node.Configure(ctx, c)
-		if f.left >= 0 {
-			return r, err
-		}
+	switch f.left--; {
+	case f.left >= 0:
+		r.Pass()
+	case f.left == -1 && f.lost:
+		loseReply(r)
+	default:
+		r.Answer(nil, errReset)
 	}
-	return protocol.ConfigureReply{}, &protocol.CallError{Sent: true, Err: errors.New("interrupted")}
 }
 
 func (f *failing) wrap(nodes []Node) []Node {
 	for i, n := range nodes {
-		nodes[i] = failingNode{n, f}
+		nodes[i] = n.(*memnode.Client).On(memnode.Configure, f.configure)
 	}
 	return nodes
 }
@@ -308,17 +303,12 @@ func (c *cluster) settle(b *Backend) {
 	}
 }
 
-// secondAddress is a node under another name.
-type secondAddress struct{ Node }
-
-func (secondAddress) Name() string { return "second" }
-
 func TestReconfigureRefusesAServerListedTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		before := c.open("abc", Config{})
 		before.Init(t.Context(), backend.InitOptions{})
-		_, err := c.over(append(c.nodes("abc"), secondAddress{c.at["a"].Client()}), Config{}).Reconfigure(t.Context(), nil)
+		_, err := c.over(append(c.nodes("abc"), c.at["a"].Client().Named("second")), Config{}).Reconfigure(t.Context(), nil)
 		if u, ok := errors.AsType[*backend.UnfitError](err); !ok || u.Reason != backend.UnfitSameServer {
 			t.Errorf("got %v", err)
 		}
@@ -329,11 +319,6 @@ func TestReconfigureRefusesAServerListedTwice(t *testing.T) {
 		}
 	})
 }
-
-// alias is a node under another address.
-type alias struct{ Node }
-
-func (a alias) Name() string { return "other-" + a.Node.Name() }
 
 // Servers that were declared under other addresses are had with the name that their cluster
 // has, and the error says it. It does not where a server is not one of them, or may not be,
@@ -369,7 +354,7 @@ func TestServersUnderOtherAddresses(t *testing.T) {
 				}
 				nodes := c.nodes(test.nodes)
 				for i, n := range nodes {
-					nodes[i] = alias{n}
+					nodes[i] = n.(*memnode.Client).Named("other-" + n.Name())
 				}
 				request := backend.Request{Name: "x", TTL: time.Second, NoWait: true}
 				b := c.over(nodes, test.use)

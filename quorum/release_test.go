@@ -19,7 +19,7 @@ func TestReleasesPileUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts := newTaps()
 		ms := []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}
-		b, err := New([]Node{ms[0].Client(), ms[1].Client(), tap{ms[2].Client(), ts}}, nil)
+		b, err := New([]Node{ms[0].Client(), ms[1].Client(), ts.wrap(2, ms[2].Client())}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -97,14 +97,14 @@ func TestAStragglerBehindItsRelease(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newStreet(t, 1)
 			b := s.open(func(_ int, n *memnode.Client) Node {
-				return hooked{n, func(c *protocol.Call, done landing) {
-					if !carries(c, protocol.Acquire) {
-						n.Send(c, done)
+				return n.On(memnode.Send, func(r memnode.Request) {
+					if !carries(r, protocol.Acquire) {
+						r.Pass()
 						return
 					}
-					time.AfterFunc(late, func() { _, _ = n.Call(t.Context(), c) })
-					done(nil, errReset)
-				}}
+					r.Answer(nil, errReset)
+					time.AfterFunc(late, r.Pass)
+				})
 			})
 			if _, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: ttl, MaxAttempts: 1}); !errors.Is(err, backend.ErrNoQuorum) {
 				t.Fatal(err)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -309,16 +308,10 @@ func TestResumedWhileANodeWasDown(t *testing.T) {
 }
 
 // unlucky is a node whose first answer to a takeover comes so late. With zero it never gets that takeover.
-func unlucky(n Node, late time.Duration) Node {
-	var met atomic.Bool
-	return hooked{n, func(c *protocol.Call, done landing) {
-		switch {
-		case !carries(c, protocol.Replace) || met.Swap(true):
-			n.Send(c, done)
-		case late == 0:
-			done(nil, errCutOff)
-		default:
-			n.Send(c, func(r *protocol.Reply, err error) { time.AfterFunc(late, func() { done(r, err) }) })
-		}
-	}}
+func unlucky(n *memnode.Client, late time.Duration) Node {
+	luck := delayReply(late)
+	if late == 0 {
+		luck = refuse(errCutOff)
+	}
+	return n.On(memnode.Send, atFirst(protocol.Replace, luck))
 }

@@ -100,15 +100,15 @@ func TestAForbiddenUndoIsNotRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var undos atomic.Int64
 		b := newStreet(t, 1).open(func(_ int, n *memnode.Client) Node {
-			return hooked{n, func(c *protocol.Call, done landing) {
-				n.Send(c, func(r *protocol.Reply, err error) {
-					if carries(c, protocol.Release) {
-						undos.Add(1)
-					}
-					r.Answers[0] = protocol.Answer{Code: protocol.Failed, Denied: true, Err: "NOPERM"}
-					done(r, err)
+			return n.On(memnode.Send, func(r memnode.Request) {
+				if carries(r, protocol.Release) {
+					undos.Add(1)
+				}
+				r.Ask(func(reply any, err error) {
+					reply.(*protocol.Reply).Answers[0] = protocol.Answer{Code: protocol.Failed, Denied: true, Err: "NOPERM"}
+					r.Answer(reply, err)
 				})
-			}}
+			})
 		})
 		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
 		if time.Sleep(time.Minute); undos.Load() != 1 || !errors.Is(err, backend.ErrNotPermitted) {

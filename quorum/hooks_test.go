@@ -1,0 +1,175 @@
+package quorum
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"example.com/redlock/internal/protocol"
+	"example.com/redlock/memnode"
+)
+
+var (
+	errCutOff = &protocol.CallError{Err: errors.New("cut off")}
+	errReset  = &protocol.CallError{Sent: true, Err: errors.New("connection reset")}
+)
+
+// opsOf are the operations of a Send or a Call.
+func opsOf(r memnode.Request) []protocol.Op { return r.Body.(*protocol.Call).Ops }
+
+func carries(r memnode.Request, k protocol.Kind) bool {
+	return slices.ContainsFunc(opsOf(r), func(op protocol.Op) bool { return op.Kind == k })
+}
+
+// refuse fails each request with err. The node does not get it.
+func refuse(err error) memnode.Hook {
+	return func(r memnode.Request) { r.Answer(nil, err) }
+}
+
+// loseReply has the node carry the request out, and the connection break then.
+func loseReply(r memnode.Request) {
+	r.Ask(func(any, error) { r.Answer(nil, errReset) })
+}
+
+// delayReply has each answer come late.
+func delayReply(by time.Duration) memnode.Hook {
+	return func(r memnode.Request) {
+		r.Ask(func(reply any, err error) { time.AfterFunc(by, func() { r.Answer(reply, err) }) })
+	}
+}
+
+// alter has change rewrite each reply.
+func alter[R any](change func(*R)) memnode.Hook {
+	return func(r memnode.Request) {
+		r.Ask(func(reply any, err error) {
+			typed, _ := reply.(R)
+			if err == nil {
+				change(&typed)
+			}
+			r.Answer(typed, err)
+		})
+	}
+}
+
+// when gives hook the requests that meet a condition. The others pass.
+func when(meets func(memnode.Request) bool, hook memnode.Hook) memnode.Hook {
+	return func(r memnode.Request) {
+		if meets(r) {
+			hook(r)
+		} else {
+			r.Pass()
+		}
+	}
+}
+
+// while gives hook the requests that come while on is set.
+func while(on *atomic.Bool, hook memnode.Hook) memnode.Hook {
+	return when(func(memnode.Request) bool { return on.Load() }, hook)
+}
+
+// atFirst gives hook the first call with an operation of kind k.
+func atFirst(k protocol.Kind, hook memnode.Hook) memnode.Hook {
+	var met atomic.Bool
+	return when(func(r memnode.Request) bool { return carries(r, k) && !met.Swap(true) }, hook)
+}
+
+// watched shows each operation to meet before n gets it. An error loses the call.
+func watched(n *memnode.Client, meet func(protocol.Op) error) *memnode.Client {
+	return n.On(memnode.Send, func(r memnode.Request) {
+		for _, op := range opsOf(r) {
+			if err := meet(op); err != nil {
+				r.Answer(nil, err)
+				return
+			}
+		}
+		r.Pass()
+	})
+}
+
+// slowed is n for a process that is so far away, and with so much time for each operation.
+// Calls keep their order.
+func slowed(n *memnode.Client, away, each time.Duration) *memnode.Client {
+	var mu sync.Mutex // guards coming and free
+	var coming []func()
+	var free time.Time
+	return n.On(memnode.Send, func(r memnode.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		coming = append(coming, r.Pass)
+		free = time.Now().Add(max(away, time.Until(free)) + time.Duration(len(opsOf(r)))*each)
+		time.AfterFunc(time.Until(free), func() {
+			mu.Lock()
+			defer mu.Unlock()
+			coming[0]()
+			coming = coming[1:]
+		})
+	})
+}
+
+// only wraps one node of a process.
+func only(node int, wrap func(int, *memnode.Client) Node) func(int, *memnode.Client) Node {
+	return func(i int, c *memnode.Client) Node {
+		if i != node {
+			return c
+		}
+		return wrap(i, c)
+	}
+}
+
+// taps count what a process asks of its nodes. They can lose its wakes, and cut it off.
+type taps struct {
+	mu        sync.Mutex // guards asked
+	asked     map[protocol.Kind]int
+	dropWakes atomic.Bool
+	cutOff    atomic.Bool
+	calls     atomic.Int64
+	opened    atomic.Int64 // subscriptions
+	listening atomic.Int64 // of those, how many last
+}
+
+func (ts *taps) wrap(_ int, c *memnode.Client) Node {
+	return c.On(memnode.Send, ts.send).
+		On(memnode.Send|memnode.Hello|memnode.Listen, while(&ts.cutOff, refuse(errCutOff))).
+		On(memnode.Listen, ts.listen)
+}
+
+func (ts *taps) send(r memnode.Request) {
+	ts.calls.Add(1)
+	ts.mu.Lock()
+	for _, op := range opsOf(r) {
+		ts.asked[op.Kind]++
+	}
+	ts.mu.Unlock()
+	r.Pass()
+}
+
+func (ts *taps) listen(r memnode.Request) {
+	ts.opened.Add(1)
+	ts.listening.Add(1)
+	defer ts.listening.Add(-1)
+	s := r.Body.(memnode.Subscription)
+	r.Body = memnode.Subscription{Ready: s.Ready, Got: func(w protocol.Wake) {
+		if !ts.dropWakes.Load() {
+			s.Got(w)
+		}
+	}}
+	r.Pass()
+}
+
+// count is how many operations of a kind were asked for.
+func (ts *taps) count(k protocol.Kind) int {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	return ts.asked[k]
+}
+
+func newTaps() *taps { return &taps{asked: map[protocol.Kind]int{}} }
+
+// unreachable returns taps that are cut off.
+func unreachable() *taps {
+	ts := newTaps()
+	ts.cutOff.Store(true)
+	return ts
+}
