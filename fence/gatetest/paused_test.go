@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -196,7 +197,7 @@ func TestAStoppedProcessCannotWriteLate(t *testing.T) {
 	if err := db.QueryRow("SELECT current_database()").Scan(&dbname); err != nil {
 		t.Fatal(err)
 	}
-	p.dsn = server.dsn + "/" + dbname
+	p.dsn = server.URL(dbname)
 	p.url = serveStock(t)
 	if err := os.WriteFile(p.path, []byte("10"), 0o600); err != nil {
 		t.Fatal(err)
@@ -299,13 +300,14 @@ func stoppable(t *testing.T, nodes []string, p places) (*exec.Cmd, *bufio.Reader
 		t.Fatal(err)
 	}
 	cmd.Stdout = in
-	ended, err := start(cmd)
-	if err := errors.Join(err, in.Close()); err != nil {
+	runtime.LockOSThread() // Pdeathsig comes when this thread ends
+	if err := errors.Join(cmd.Start(), in.Close()); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
+		defer runtime.UnlockOSThread()
 		_ = cmd.Process.Kill()
-		<-ended
+		_ = cmd.Wait()
 		_ = out.Close()
 	})
 	return cmd, bufio.NewReader(out)

@@ -113,7 +113,7 @@ func TestTheTableOfAnother(t *testing.T) {
 	if err := conn.QueryRowContext(ctx, "SELECT current_database()").Scan(&name); err != nil {
 		t.Fatal(err)
 	}
-	as := openDB(t, "pgx", server.dsn+"/"+name+"?role="+user)
+	as := openDB(t, "pgx", server.URL(name)+"?role="+user)
 	if _, err := as.ExecContext(ctx, sqlgate.Schema); !hasCode(err, "42501") {
 		t.Errorf("it may create tables: %v", err)
 	}

@@ -30,7 +30,7 @@ type Options struct {
 // Server is an embedded node. Its methods may be called from any goroutine.
 type Server struct {
 	clock clock
-	port  int
+	port  loopback.Port
 
 	mu sync.Mutex
 	instance
@@ -39,20 +39,21 @@ type Server struct {
 
 // Start starts an empty server. It ends with Close.
 func Start(o Options) (*Server, error) {
-	l, err := loopback.Listen(o.Port)
+	port, l, err := loopback.Listen(o.Port)
 	if err != nil {
 		return nil, fmt.Errorf("embedded: start: %w", err)
 	}
-	s := &Server{port: l.Addr().(*net.TCPAddr).Port}
+	s := &Server{port: port}
 	s.clock.now = time.Now
 	if err := s.begin(newRedis(&s.clock), l); err != nil {
+		port.Release()
 		return nil, errors.Join(err, l.Close())
 	}
 	return s, nil
 }
 
 // Addr returns host:port.
-func (s *Server) Addr() string { return loopback.Addr(s.port) }
+func (s *Server) Addr() string { return s.port.Addr() }
 
 // URL returns the address in the form that redlock.Open takes.
 func (s *Server) URL() string { return "redis://" + s.Addr() }
@@ -100,7 +101,7 @@ func (s *Server) Restart(keep bool) error {
 		return fmt.Errorf("embedded: restart of %s: it was closed", s.Addr())
 	}
 	s.end()
-	l, err := loopback.Listen(s.port)
+	l, err := s.port.ListenAgain()
 	if err != nil {
 		return fmt.Errorf("embedded: restart: %w", err)
 	}
@@ -118,6 +119,7 @@ func (s *Server) Close() error {
 	if !s.closed {
 		s.closed = true
 		s.end()
+		s.port.Release()
 	}
 	return nil
 }

@@ -53,7 +53,7 @@ type Stats struct {
 
 // Proxy passes connections on to its upstream until told otherwise.
 type Proxy struct {
-	port int
+	port loopback.Port
 	work sync.WaitGroup // all goroutines but the accepting one
 
 	life      sync.Mutex // serializes Refuse and Close
@@ -80,12 +80,12 @@ type lane struct {
 // Start starts a proxy on a free loopback port, in front of the server at
 // upstream, a host:port. It ends with Close.
 func Start(upstream string) (*Proxy, error) {
-	l, err := loopback.Listen(0)
+	port, l, err := loopback.Listen(0)
 	if err != nil {
 		return nil, fmt.Errorf("faultproxy: start: %w", err)
 	}
 	p := &Proxy{
-		port:     l.Addr().(*net.TCPAddr).Port,
+		port:     port,
 		upstream: upstream,
 		sessions: map[*session]struct{}{},
 	}
@@ -97,7 +97,7 @@ func Start(upstream string) (*Proxy, error) {
 }
 
 // Addr returns host:port, for clients.
-func (p *Proxy) Addr() string { return loopback.Addr(p.port) }
+func (p *Proxy) Addr() string { return p.port.Addr() }
 
 // URL returns the address in the form that redlock.Open takes.
 func (p *Proxy) URL() string { return "redis://" + p.Addr() }
@@ -185,7 +185,7 @@ func (p *Proxy) Refuse(on bool) error {
 	case on:
 		p.stopAccepting()
 	case p.listener == nil:
-		l, err := loopback.Listen(p.port)
+		l, err := p.port.ListenAgain()
 		if err != nil {
 			return fmt.Errorf("faultproxy: accept again: %w", err)
 		}
@@ -202,6 +202,7 @@ func (p *Proxy) Close() error {
 	p.stopAccepting()
 	p.Cut()
 	p.work.Wait()
+	p.port.Release()
 	return nil
 }
 

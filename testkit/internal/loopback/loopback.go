@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"strconv"
+	"time"
 )
 
 // Ports are taken from below the range that Linux (from 32768), macOS and
@@ -20,41 +21,69 @@ const (
 
 const host = "127.0.0.1"
 
-// Listen listens on the port, or on a free one that it picks if port is 0.
-func Listen(port int) (*net.TCPListener, error) {
-	if port != 0 {
-		return listen(port)
+// Port is a TCP port on the loopback interface.
+//
+// A port that this package has picked is not picked again before Release, by any process. So the
+// clients of a killed server never reach the server of another test. The claim is the UDP port of
+// the same number, which the system frees when the process ends.
+type Port struct {
+	Number int
+	claim  net.PacketConn // nil if the caller chose the number
+}
+
+// Listen listens on the port, or on a free one that it picks if number is 0.
+func Listen(number int) (p Port, l net.Listener, err error) {
+	if number != 0 {
+		p.Number = number
+		l, err = net.Listen("tcp", p.Addr())
+		return p, l, err
 	}
 	const tries = 100
-	var last error
 	for range tries {
-		l, err := listen(lowestPort + rand.IntN(highestPort-lowestPort+1))
-		if err == nil {
-			return l, nil
+		if p, l, err = claim(lowestPort + rand.IntN(highestPort-lowestPort+1)); err == nil {
+			return p, l, nil
 		}
-		last = err
 	}
-	return nil, fmt.Errorf("no free loopback port in %d tries: %w", tries, last)
+	return Port{}, nil, fmt.Errorf("no free loopback port in %d tries: %w", tries, err)
 }
 
-// FreePort returns a port that was free a moment ago. Whoever binds it must be
-// ready to find it taken, and ask again.
-func FreePort() (int, error) {
-	l, err := Listen(0)
-	if err != nil {
-		return 0, err
+func claim(number int) (p Port, l net.Listener, err error) {
+	p.Number = number
+	if p.claim, err = net.ListenPacket("udp", p.Addr()); err != nil {
+		return p, nil, err
 	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port, nil
+	if l, err = net.Listen("tcp", p.Addr()); err != nil {
+		p.Release()
+	}
+	return p, l, err
 }
 
-// Addr returns host:port of a loopback port.
-func Addr(port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
-
-func listen(port int) (*net.TCPListener, error) {
-	l, err := net.Listen("tcp", Addr(port))
+// FreePort picks a port that was free a moment ago. Other programs know nothing of claims, so
+// whoever binds it must be ready to find it taken.
+func FreePort() (Port, error) {
+	p, l, err := Listen(0)
 	if err != nil {
-		return nil, err
+		return p, err
 	}
-	return l.(*net.TCPListener), nil
+	return p, l.Close()
+}
+
+// ListenAgain listens on a port whose listener was closed. A process that is just being started
+// has a copy of that listener until it runs its program, so the port may be busy for a moment.
+func (p Port) ListenAgain() (net.Listener, error) {
+	for end := time.Now().Add(2 * time.Second); ; time.Sleep(time.Millisecond) {
+		if l, err := net.Listen("tcp", p.Addr()); err == nil || time.Now().After(end) {
+			return l, err
+		}
+	}
+}
+
+// Addr returns host:port.
+func (p Port) Addr() string { return net.JoinHostPort(host, strconv.Itoa(p.Number)) }
+
+// Release lets others pick the port. Releasing twice is fine.
+func (p Port) Release() {
+	if p.claim != nil {
+		_ = p.claim.Close()
+	}
 }

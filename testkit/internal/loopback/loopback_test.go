@@ -1,7 +1,6 @@
 package loopback
 
 import (
-	"net"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -12,12 +11,13 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func TestListenPicksDistinctPortsBelowTheOutgoingRange(t *testing.T) {
 	seen := map[int]bool{}
 	for range 50 {
-		l, err := Listen(0)
+		p, l, err := Listen(0)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer l.Close()
-		port := l.Addr().(*net.TCPAddr).Port
+		defer p.Release()
+		port := p.Number
 		if port < lowestPort || port > highestPort || seen[port] {
 			t.Errorf("port %d: outside %d-%d, or picked twice", port, lowestPort, highestPort)
 		}
@@ -30,13 +30,30 @@ func TestListenOnAGivenPortSaysWhenItIsTaken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := Listen(port)
+	defer port.Release()
+	_, l, err := Listen(port.Number)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	if second, err := Listen(port); err == nil {
+	if _, second, err := Listen(port.Number); err == nil {
 		second.Close()
 		t.Error("two listeners on one port")
 	}
+}
+
+func TestAPortWithoutAListenerStaysClaimed(t *testing.T) {
+	port, err := FreePort()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer port.Release()
+	if _, _, err := claim(port.Number); err == nil {
+		t.Fatal("the port was picked twice")
+	}
+	l, err := port.ListenAgain()
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.Close()
 }

@@ -1,21 +1,34 @@
-package redisserver
+package child
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"runtime"
-	"strings"
 	"time"
 )
+
+const (
+	// An orderly stop of an idle server takes milliseconds, and longer while it
+	// saves; after this it is killed.
+	stopTimeout = 5 * time.Second
+	// pause is the time between two looks at a process.
+	pause = 2 * time.Millisecond
+)
+
+// Command is exec.Command for a process that has a group of its own and dies with this one.
+func Command(name string, args ...string) *exec.Cmd {
+	cmd := exec.Command(name, args...)
+	cmd.SysProcAttr = sysProcAttr()
+	return cmd
+}
 
 // process is a started command and the news of its end.
 type process struct {
 	cmd    *exec.Cmd
+	forks  bool          // as in Program
 	exited chan struct{} // closed once the process is gone and reaped
 }
 
@@ -24,9 +37,8 @@ type process struct {
 // The kernel ties that death to the thread that started the command, not to the
 // process, and the runtime ends threads as it likes. So the goroutine that
 // starts the command keeps its thread until the command has ended.
-func spawn(cmd *exec.Cmd) (*process, error) {
-	cmd.SysProcAttr = sysProcAttr()
-	p := &process{cmd: cmd, exited: make(chan struct{})}
+func spawn(cmd *exec.Cmd, forks bool) (*process, error) {
+	p := &process{cmd: cmd, forks: forks, exited: make(chan struct{})}
 	started := make(chan error)
 	go func() {
 		runtime.LockOSThread()
@@ -41,12 +53,11 @@ func spawn(cmd *exec.Cmd) (*process, error) {
 	return p, <-started
 }
 
-// ready returns nil once the server answers on its socket.
-func (p *process) ready(ctx context.Context, socket string) error {
-	const pause = 2 * time.Millisecond
+// await returns nil once the server is ready.
+func (p *process) await(ctx context.Context, ready func(context.Context, int) (bool, error)) error {
 	for {
-		if answers(ctx, socket) {
-			return nil
+		if ok, err := ready(ctx, p.cmd.Process.Pid); ok || err != nil {
+			return err
 		}
 		select {
 		case <-p.exited:
@@ -58,38 +69,25 @@ func (p *process) ready(ctx context.Context, socket string) error {
 	}
 }
 
-// answers tells whether a server on the socket replies to PING, be it to ask
-// for a password.
-func answers(ctx context.Context, socket string) bool {
-	var d net.Dialer
-	conn, err := d.DialContext(ctx, "unix", socket)
-	if err != nil {
-		return false
-	}
-	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(time.Second))
-	if _, err := conn.Write([]byte("PING\r\n")); err != nil {
-		return false
-	}
-	line, err := bufio.NewReader(conn).ReadString('\n')
-	return err == nil && (strings.HasPrefix(line, "+PONG") || strings.HasPrefix(line, "-NOAUTH"))
+// signal sends a signal, which leads to one of the states, to all processes of the server.
+func (p *process) signal(sig os.Signal, states string) error {
+	p.signalChildren(sig, states)
+	return p.cmd.Process.Signal(sig)
 }
 
 func (p *process) kill() error {
-	if err := p.cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
-		return fmt.Errorf("redisserver: kill process %d: %w", p.cmd.Process.Pid, err)
+	if err := p.signal(os.Kill, dead); err != nil && !errors.Is(err, os.ErrProcessDone) {
+		return err
 	}
 	<-p.exited
 	return nil
 }
 
 // terminate asks the process to end and kills it if it does not.
-func (p *process) terminate() error {
+func (p *process) terminate(quit os.Signal) error {
 	// A frozen process notices the request only when it is thawed.
-	for _, sig := range []os.Signal{sigTerminate, sigThaw} {
-		if err := p.cmd.Process.Signal(sig); err != nil {
-			return p.kill()
-		}
+	if p.signal(sigThaw, running) != nil || p.cmd.Process.Signal(quit) != nil {
+		return p.kill()
 	}
 	patience := time.NewTimer(stopTimeout)
 	defer patience.Stop()

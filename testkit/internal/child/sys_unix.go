@@ -1,0 +1,10 @@
+//go:build unix
+
+package child
+
+import "syscall"
+
+const (
+	sigFreeze = syscall.SIGSTOP
+	sigThaw   = syscall.SIGCONT
+)

@@ -1,0 +1,54 @@
+//go:build linux
+
+// Package pgserver runs real PostgreSQL servers on loopback ports, to be killed, frozen and
+// restarted by tests. A server dies with the process that started it. The caller brings the driver.
+package pgserver
+
+import (
+	"context"
+	"errors"
+	"os/exec"
+	"strconv"
+	"syscall"
+
+	"example.com/redlock/testkit/internal/child"
+)
+
+// ErrNotInstalled: the server program is neither on PATH nor where Debian puts it.
+var ErrNotInstalled = errors.New("pgserver: postgres is not installed: see scripts/install-deps.sh")
+
+// superuser needs no password.
+const superuser = "test"
+
+// Server is one server with all its processes. It has the methods Addr, Kill, Freeze, Thaw,
+// Restart and Stop. Its data last until Stop.
+type Server struct{ *child.Server }
+
+// URL returns the address of a database for a superuser. The database "postgres" always exists.
+func (s *Server) URL(database string) string {
+	return "postgres://" + superuser + "@" + s.Addr() + "/" + database
+}
+
+// Start starts an empty server and returns once it takes connections. ctx bounds the wait for
+// that. args are command line options of the server, which beat the defaults.
+func Start(ctx context.Context, args ...string) (*Server, error) {
+	c, err := newCluster()
+	if err != nil {
+		return nil, err
+	}
+	s, err := child.Start(ctx, child.Program{
+		Name: "pgserver", Dir: c.dir, Ready: c.ready, Forks: true,
+		Quit: syscall.SIGINT, // does not wait for clients to leave
+		Command: func(port int) *exec.Cmd {
+			return c.command("postgres", append([]string{
+				"-p", strconv.Itoa(port), "--listen_addresses=127.0.0.1", "--unix_socket_directories=",
+				"--fsync=off", "--max_connections=60",
+				"--dynamic_shared_memory_type=mmap", // a killed server leaves nothing in /dev/shm
+			}, args...)...)
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &Server{s}, nil
+}
