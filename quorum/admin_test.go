@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/roster"
 	"example.com/redlock/memnode"
 )
 
@@ -70,7 +71,7 @@ func TestABrokenLeaseLeavesTime(t *testing.T) {
 				t.Fatal(err)
 			}
 			err := <-lost
-			if left := time.Until(l.Deadline()); left < 4*time.Second || !errors.Is(err, errBroken) {
+			if left := time.Until(l.Deadline()); left < 4*time.Second || !errors.Is(err, roster.ErrBroken) {
 				t.Errorf("mode %v: %v left, %v", r.Mode, left, err)
 			}
 			_ = l.Release(t.Context())

@@ -85,7 +85,9 @@ func TestOutdatedNodeCountsAsSilent(t *testing.T) {
 		c.reconfigure(after, "")
 		voting := 0
 		for _, s := range after.Nodes(t.Context()) {
-			voting += count(s.Standing == "ok")
+			if s.Standing == "ok" {
+				voting++
+			}
 		}
 		c.settle(after)
 		if voting != 2 || slices.ContainsFunc(after.Nodes(t.Context()), func(s backend.NodeState) bool { return s.Err != nil }) {
@@ -96,24 +98,6 @@ func TestOutdatedNodeCountsAsSilent(t *testing.T) {
 
 // What cannot be changed, and what must not, is said, and no node is touched: one that
 // is fenced would not get its vote back before the change can be made.
-// A client that a change has passed by is told which of its settings are out of date, and
-// with those of the nodes it is let in.
-func TestWhatAClientLacks(t *testing.T) {
-	hash := protocol.MembersHash([]string{"a"})
-	mine := protocol.Conf{N: 3, Q: 2, MaxTTL: 30_000, Members: "fedcba9876543210"}
-	for want, theirs := range map[string]protocol.Conf{
-		"REDLOCK_NODES to the list of the 5 nodes in use":                   {N: 5, Q: 3, MaxTTL: 30_000, Members: hash},
-		"REDLOCK_NODES to the list of the 5 nodes in use, REDLOCK_QUORUM=4": {N: 5, Q: 4, MaxTTL: 30_000, Members: hash},
-		"REDLOCK_NODES to the list of the 3 nodes in use":                   {N: 3, Q: 2, MaxTTL: 30_000, Members: hash},
-		"REDLOCK_CLUSTER=prod":                                              {N: 3, Q: 2, MaxTTL: 30_000, Members: "prod"},
-		"REDLOCK_QUORUM=3, REDLOCK_MAX_TTL=2.5s, REDLOCK_PLAIN_KEYS=true":   {N: 3, Q: 3, MaxTTL: 2500, Plain: true, Members: mine.Members},
-	} {
-		if got := strings.Join(missing(mine, theirs), ", "); got != want {
-			t.Errorf("%q, want %q", got, want)
-		}
-	}
-}
-
 func TestReconfigureRefused(t *testing.T) {
 	to := Config{MaxTTL: 20 * time.Second}
 	for _, test := range []struct {

@@ -11,6 +11,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/roster"
 	"example.com/redlock/memnode"
 )
 
@@ -156,7 +157,7 @@ func TestFitMemory(t *testing.T) {
 	for _, r := range []protocol.HelloReply{
 		{MaxMemory: 0, MaxMemoryPolicy: "allkeys-lru"}, {MaxMemory: 1, MaxMemoryPolicy: "noeviction"},
 	} {
-		if err := evicts(r); err != nil {
+		if err := roster.Evicts(r); err != nil {
 			t.Errorf("%+v: %v", r, err)
 		}
 	}

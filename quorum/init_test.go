@@ -12,6 +12,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/roster"
 	"example.com/redlock/memnode"
 )
 
@@ -127,7 +128,7 @@ func TestInitTakesNothingOver(t *testing.T) {
 		}
 		findings, err := b.Doctor(t.Context())
 		due := func(f backend.Finding) bool {
-			return isFormer(f.Err) && strings.Contains(f.Remedy, "init --reconfigure")
+			return roster.IsFormer(f.Err) && strings.Contains(f.Remedy, "init --reconfigure")
 		}
 		if !slices.ContainsFunc(findings, due) || errors.Is(err, backend.ErrForeignKey) {
 			t.Errorf("%v\n%+v", err, findings)
@@ -167,7 +168,7 @@ func TestTakeOverAndChange(t *testing.T) {
 		before := c.open("abc", Config{})
 		c.declareFormer(before, "abc")
 		b := c.open("ade", Config{})
-		if err := b.Nodes(t.Context())[0].Err; isFormer(err) || !errors.Is(err, backend.ErrMismatch) {
+		if err := b.Nodes(t.Context())[0].Err; roster.IsFormer(err) || !errors.Is(err, backend.ErrMismatch) {
 			t.Errorf("more than the protocol differs: %v", err)
 		}
 		c.reconfigure(b, "bc")

@@ -14,6 +14,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/roster"
 	"example.com/redlock/memnode"
 )
 
@@ -165,7 +166,7 @@ func TestAPlaceThatNobodyNeedsIsLeft(t *testing.T) {
 			ts := newTaps()
 			b := s.open(ts.wrap)
 			held := s.takeAll(s.open(nil))
-			place := protocol.Place{Waiter: newID()[:protocol.WaiterDigits], Client: b.id}
+			place := protocol.Place{Waiter: roster.NewID()[:protocol.WaiterDigits], Client: b.id}
 			for _, m := range s.ms {
 				guard, _, _ := m.Get(b.keys.Guard())
 				r, err := m.Call(t.Context(), &protocol.Call{Keys: b.keys, Guard: guard, MaxTTL: b.conf.MaxTTL, Ops: []protocol.Op{

@@ -37,8 +37,7 @@ type source struct {
 	took  time.Duration
 }
 
-// List says who has the names that match.
-// It asks the nodes directly, without a
+// List says who has the names that match. It asks the nodes directly, without a
 // greeting and whatever their guard: it is to work where locks do not.
 //
 // First every node says which names it has. Pages are read one after the other,

@@ -30,8 +30,8 @@ func (e *mismatchError) Remedy() string {
 	return "set " + strings.Join(e.missing, " and ") + " for all clients, or the same in their configuration files (in Go: Options)"
 }
 
-// Missing returns the settings with which a client that has mine would have theirs.
-func Missing(mine, theirs protocol.Conf) (settings []string) {
+// missing returns the settings with which a client that has mine would have theirs.
+func missing(mine, theirs protocol.Conf) (settings []string) {
 	add := func(differs bool, format string, args ...any) {
 		if differs {
 			settings = append(settings, fmt.Sprintf(format, args...))
@@ -101,7 +101,7 @@ func (ro *Roster) Mismatch(guard string) error {
 	if ro.seen.Load() == nil {
 		mine.Epoch = conf.Epoch // any would do
 	}
-	m := &mismatchError{conf, backend.MismatchError{Text: strings.Join(mine.Diff(conf), ", ")}, Missing(mine, conf)}
+	m := &mismatchError{conf, backend.MismatchError{Text: strings.Join(mine.Diff(conf), ", ")}, missing(mine, conf)}
 	ro.passedBy(m)
 	return ro.outdated(m)
 }

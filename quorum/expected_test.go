@@ -13,18 +13,3 @@ const (
 	standingUnreachable = "unreachable"
 	lookAtDurable       = "let the user run CONFIG GET (+config|get), or run redlock init as one who may: then the node votes"
 )
-
-var (
-	errBroken = roster.ErrBroken
-	isFormer  = roster.IsFormer
-	evicts    = roster.Evicts
-	newID     = roster.NewID
-	missing   = roster.Missing
-)
-
-func count(is bool) int {
-	if is {
-		return 1
-	}
-	return 0
-}
