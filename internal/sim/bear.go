@@ -26,10 +26,10 @@ func Broken(c Config, s Script) string {
 // there is none. What a node forgets is none: that is what quarantine is for.
 func unbearable(c Config, s Script) int {
 	e := endurance{
-		Config: c, blankUntil: make([]time.Duration, c.Nodes), stepped: make([]time.Duration, c.Nodes),
+		Config: c, nodes: make([]struckNode, c.Nodes),
 	}
-	for i := range e.stepped {
-		e.stepped[i] = -stepApart(c)
+	for i := range e.nodes {
+		e.nodes[i].stepped = -stepApart(c)
 	}
 	for i, f := range s {
 		if !e.bears(f) {
@@ -42,10 +42,14 @@ func unbearable(c Config, s Script) int {
 // endurance is what has struck so far.
 type endurance struct {
 	Config
-	// blankUntil is until when a node certainly has no lease on it, stepped when its
-	// clock last jumped.
-	blankUntil, stepped []time.Duration
-	jumps               []Fault // beyond what is allowed for, one node each
+	nodes []struckNode
+	jumps []Fault // beyond what is allowed for, one node each
+}
+
+// struckNode is what has struck one node.
+type struckNode struct {
+	blankUntil time.Duration // until when it certainly has no lease on it
+	stepped    time.Duration // when its clock last jumped
 }
 
 func (e *endurance) bears(f Fault) bool {
@@ -62,10 +66,10 @@ func (e *endurance) bears(f Fault) bool {
 		switch {
 		case !f.To.is(i):
 		case blank:
-			e.blankUntil[i] = f.At + core.QuarantineTime(e.MaxTTL, e.Drift.Rate, false)
+			e.nodes[i].blankUntil = f.At + core.QuarantineTime(e.MaxTTL, e.Drift.Rate, false)
 		case loses && f.Verb != Restart:
-			e.blankUntil[i] = 0 // its old data is back
-		case f.Verb == Step && f.At >= e.blankUntil[i] && !e.bearsStep(i, f):
+			e.nodes[i].blankUntil = 0 // its old data is back
+		case f.Verb == Step && f.At >= e.nodes[i].blankUntil && !e.bearsStep(i, f):
 			return false
 		}
 	}
@@ -76,8 +80,8 @@ func (e *endurance) bears(f Fault) bool {
 // early on so many nodes at a time that what is left of their quorum does not
 // intersect every other.
 func (e *endurance) bearsStep(i int, f Fault) bool {
-	small := max(f.For, -f.For) <= smallStep(e.Config) && f.At-e.stepped[i] >= stepApart(e.Config)
-	e.stepped[i] = f.At
+	small := max(f.For, -f.For) <= smallStep(e.Config) && f.At-e.nodes[i].stepped >= stepApart(e.Config)
+	e.nodes[i].stepped = f.At
 	if small {
 		return true
 	}

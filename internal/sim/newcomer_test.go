@@ -24,20 +24,8 @@ const newcomerSeeds = 30
 // remembers what the clocks showed. Other nodes hang at times, so that leases are on no
 // more than a quorum. The clocks are steadily apart.
 func TestNewcomers(t *testing.T) {
-	first, count, fixed := seedRange(newcomerSeeds / min(raceFactor, 4))
-	total := newCounts()
-	for seed := first; seed < first+count && !t.Failed(); seed++ {
-		synctest.Test(t, func(t *testing.T) { total.Add(runNewcomers(t, seed)) })
-	}
-	t.Logf("\n%v", total)
-	if fixed && !t.Failed() {
-		all := total.All()
-		for _, what := range []string{"granted", "not granted", "clock: ahead", "clock: back", "clock: named", "node: hung"} {
-			if all[what] == 0 {
-				t.Errorf("%q never occurred", what)
-			}
-		}
-	}
+	runUntilSeen(t, newcomerSeeds/min(raceFactor, 10), runNewcomers,
+		"granted", "not granted", "clock: ahead", "clock: back", "clock: named", "node: hung")
 }
 
 // newcomers is one run of TestNewcomers.

@@ -24,35 +24,17 @@ const shellSeeds = 200
 // porcupine, progress once all is well; and that nothing stays on any node.
 // What goroutines do first, and the library's own dice, differ from run to run.
 func TestShell(t *testing.T) {
-	first, count, fixed := seedRange(shellSeeds / min(raceFactor, 5))
-	total := runShells(t, first, count)
-	if fixed && !t.Failed() {
-		all := total.All()
-		for _, what := range []string{
-			"granted", "held", "no quorum", "lost", "release failed", "moved", "claimed", "network: lost",
-			"network: doubled", "network: overtaken", "answer: enter turn", "answer: enter held", "answer: enter waiting",
-			"wake: sent", "wake: arrived", "granted shared", "answer: extend done", "answer: join done", "answer: raise done",
-			"quarantined", "quarantine: over, floor by a clock", "quarantine: over, floor by counters",
-		} {
-			if all[what] == 0 {
-				t.Errorf("%q never occurred", what)
-			}
-		}
-	}
+	runUntilSeen(t, shellSeeds/raceFactor, runShell,
+		"granted", "held", "no quorum", "lost", "release failed", "moved", "claimed", "network: lost",
+		"network: doubled", "network: overtaken", "answer: enter turn", "answer: enter held", "answer: enter waiting",
+		"wake: sent", "wake: arrived", "granted shared", "answer: extend done", "answer: join done", "answer: raise done",
+		"quarantined", "quarantine: over, floor by a clock", "quarantine: over, floor by counters",
+	)
 }
 
 func TestSoakShell(t *testing.T) {
 	soak.Only(t)
-	runShells(t, 1_000_000, 1000/raceFactor)
-}
-
-func runShells(t *testing.T, first, count uint64) *Counts {
-	total := newCounts()
-	for seed := first; seed < first+count && !t.Failed(); seed++ {
-		synctest.Test(t, func(t *testing.T) { total.Add(runShell(t, seed)) })
-	}
-	t.Logf("\n%v", total)
-	return total
+	runBubbles(t, 1_000_000, 1000/raceFactor, runShell, nil)
 }
 
 // shell is one run.

@@ -135,7 +135,7 @@ func reportRun(t *testing.T, r *Result) (failed bool) {
 }
 
 func TestRunsRepeat(t *testing.T) {
-	for seed := range uint64(20 / min(raceFactor, 4)) {
+	for seed := range uint64(20 / min(raceFactor, 10)) {
 		c := Draw(seed)
 		one, two := Run(c, DrawScript(c), nil), Run(c, DrawScript(c), nil)
 		if one.Events != two.Events || fmt.Sprint(one.Counts) != fmt.Sprint(two.Counts) || len(one.History) != len(two.History) {

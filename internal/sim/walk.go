@@ -18,22 +18,25 @@ import (
 // then count again (walkloss.go). Each step is one of the things that could happen
 // next. It finds in milliseconds what takes whole runs minutes to meet.
 type walk struct {
-	rnd      *rand.Rand
-	now      core.Instant // counts steps
-	cfg      Config
-	nodes    []*nodemodel.Node
-	backups  []*nodemodel.Node // what nodes may come back with
-	guards   []string          // that nodes have shown last, to all clients
-	absences []absence
-	// forgetful walks have nodes lose what they know. In them a client never reaches
-	// the node that it is blind for, so that quorums share few nodes; -1 for none.
+	rnd   *rand.Rand
+	now   core.Instant // counts steps
+	cfg   Config
+	nodes []walkNode
+	// forgetful walks have nodes lose what they know.
 	forgetful bool
-	blind     []int
 	walkers   []*walker // by client
 	messages  []*message
 	history   []*Hold
 	steps     []step
 	err       error // of a floor
+}
+
+// walkNode is a node in a walk.
+type walkNode struct {
+	*nodemodel.Node
+	backup  *nodemodel.Node // what it may come back with
+	guard   string          // that it has shown last, to all clients
+	absence absence
 }
 
 // step is a line of a walk's story. Most are never printed.
@@ -49,6 +52,8 @@ type walker struct {
 	client  int
 	machine *core.Client
 	attempt *core.Attempt // the last one
+	// blind is a node that it never reaches, so that quorums share few nodes; -1 for none.
+	blind int
 }
 
 // message is a flight on its way.
@@ -75,22 +80,20 @@ func Walk(seed uint64) (granted int, steps []string, err error) {
 		n = pick(rnd, n, 3)
 	}
 	w := &walk{
-		rnd: rnd, now: 1, forgetful: forgetful, absences: make([]absence, n),
+		rnd: rnd, now: 1, forgetful: forgetful,
 		cfg: Config{Nodes: n, Quorum: core.Majority(n), MaxTTL: time.Hour, Readers: pick(rnd, 0, 0, 0.3)},
 	}
 	for client := range 2 + rnd.IntN(2) {
-		w.walkers = append(w.walkers, w.newWalker(client))
 		blind := -1
 		if w.forgetful {
 			blind = rnd.IntN(n+1) - 1
 		}
-		w.blind = append(w.blind, blind)
+		w.walkers = append(w.walkers, w.newWalker(client, blind))
 	}
 	for i := range n {
 		model := nodemodel.New(fmt.Sprint("n", i))
-		w.guards = append(w.guards, model.Hello(protocol.Hello{Keys: keyspace, Conf: w.cfg.conf(), Intent: protocol.Declare}, walkClock).Guard)
-		w.nodes = append(w.nodes, model)
-		w.backups = append(w.backups, model.Clone())
+		hello := model.Hello(protocol.Hello{Keys: keyspace, Conf: w.cfg.conf(), Intent: protocol.Declare}, walkClock)
+		w.nodes = append(w.nodes, walkNode{Node: model, backup: model.Clone(), guard: hello.Guard})
 	}
 	for range walkSteps {
 		w.now++
@@ -140,7 +143,7 @@ func (w *walk) expire(i int) {
 // begin gives a client a new attempt. One that is under way is given up.
 func (w *walk) begin(client int) {
 	if w.walkers[client].giveUp(); w.rnd.IntN(2) == 0 {
-		w.walkers[client] = w.newWalker(client) // it has seen nothing
+		w.walkers[client] = w.newWalker(client, w.walkers[client].blind) // it has seen nothing
 	}
 	k := w.walkers[client]
 	r := core.Request{
@@ -157,7 +160,7 @@ func (w *walk) begin(client int) {
 // move has a node read a message or a part of it, or has its sender wait no longer.
 func (w *walk) move(m *message) {
 	defer m.from.serve()
-	if m.done = m.node == w.blind[m.from.client]; m.done || w.rnd.IntN(20) == 0 {
+	if m.done = m.node == m.from.blind; m.done || w.rnd.IntN(20) == 0 {
 		w.notef("c%d gives up a call to n%d", m.from.client, m.node)
 		m.from.machine.Fail(w.now, m.flight, &core.Fault{Kind: core.Down}, true)
 	} else {
@@ -167,7 +170,7 @@ func (w *walk) move(m *message) {
 
 func (w *walk) read(m *message) {
 	for !m.done && w.rnd.IntN(10) != 0 {
-		if op, a := m.step(w.nodes[m.node], walkClock); op != nil {
+		if op, a := m.step(w.nodes[m.node].Node, walkClock); op != nil {
 			w.notef("n%d: %s %d by %s: %v, counter %d", m.node, kindNames[op.Kind], op.Token, short(op.ID), a.Code, a.Counter)
 		}
 	}
@@ -182,8 +185,8 @@ func (w *walk) notef(format string, args ...any) {
 	w.steps = append(w.steps, step{w.now, format, args})
 }
 
-func (w *walk) newWalker(client int) *walker {
-	k := &walker{walk: w, client: client}
+func (w *walk) newWalker(client, blind int) *walker {
+	k := &walker{walk: w, client: client, blind: blind}
 	k.machine = core.NewClient(w.cfg.machine(""), k)
 	return k
 }
@@ -204,7 +207,7 @@ func (k *walker) serve() {
 		node := (first + i) % len(k.nodes)
 		if k.machine.Link(node).WantsGreeting() {
 			k.machine.ReadClock(k.now, node, k.now, walkClock)
-			k.machine.Admit(k.now, node, core.Standing{Guard: k.guards[node]})
+			k.machine.Admit(k.now, node, core.Standing{Guard: k.nodes[node].guard})
 		}
 		if f := k.machine.Take(k.now, node); f != nil {
 			k.messages = append(k.messages, &message{reading{call: &f.Call}, k, node, f})

@@ -20,7 +20,7 @@ type absence struct {
 // meddle has a node keep its data for later, or lose what it has.
 func (w *walk) meddle(i int) {
 	if w.rnd.IntN(2) == 0 {
-		w.backups[i] = w.nodes[i].Clone()
+		w.nodes[i].backup = w.nodes[i].Clone()
 		return
 	}
 	verb := pick(w.rnd, Restart, Restore, Promote, Flush)
@@ -29,10 +29,10 @@ func (w *walk) meddle(i int) {
 	case Restart:
 		w.nodes[i].Restart(life, true)
 	case Restore:
-		w.nodes[i] = w.backups[i].Clone()
+		w.nodes[i].Node = w.nodes[i].backup.Clone()
 		w.nodes[i].Restart(life, true)
 	case Promote:
-		w.nodes[i].Restore(w.backups[i])
+		w.nodes[i].Restore(w.nodes[i].backup)
 		w.nodes[i].Promote(life)
 	case Flush:
 		w.nodes[i].Flush()
@@ -44,10 +44,10 @@ func (w *walk) meddle(i int) {
 // greet has all clients know what the node shows.
 func (w *walk) greet(i int) {
 	r := w.nodes[i].Hello(protocol.Hello{Keys: keyspace, Conf: w.cfg.conf(), Nonce: fmt.Sprint(w.now)}, walkClock)
-	w.guards[i] = r.Guard
-	w.absences[i] = absence{}
+	w.nodes[i].guard = r.Guard
+	w.nodes[i].absence = absence{}
 	if r.Standing == protocol.StandingQuarantined {
-		w.absences[i] = absence{guard: r.Guard, since: w.now, reports: make([]core.TokenReport, len(w.nodes))}
+		w.nodes[i].absence = absence{guard: r.Guard, since: w.now, reports: make([]core.TokenReport, len(w.nodes))}
 	}
 }
 
@@ -56,8 +56,8 @@ func (w *walk) greet(i int) {
 // may happen in between.
 func (w *walk) readmit() bool {
 	var away []int
-	for i, a := range w.absences {
-		if a.guard != "" {
+	for i, n := range w.nodes {
+		if n.absence.guard != "" {
 			away = append(away, i)
 		}
 	}
@@ -65,7 +65,7 @@ func (w *walk) readmit() bool {
 		return false
 	}
 	i := pick(w.rnd, away...)
-	a := &w.absences[i]
+	a := &w.nodes[i].absence
 	switch {
 	case !a.over:
 		w.notef("n%d has been away for long enough", i)
@@ -97,7 +97,7 @@ func (w *walk) report(i int, a *absence) {
 	if from == i || w.rnd.IntN(4) == 0 {
 		return
 	}
-	r := w.nodes[from].Tokens(protocol.Tokens{Keys: keyspace, Guard: w.guards[from]}, walkClock)
+	r := w.nodes[from].Tokens(protocol.Tokens{Keys: keyspace, Guard: w.nodes[from].guard}, walkClock)
 	a.reports[from] = core.TokenReport{Voting: r.Voting, Highest: r.Highest, ByClock: r.ByClock}
 	w.notef("n%d tells n%d: %d, voting: %v", from, i, r.Highest, r.Voting)
 }

@@ -15,24 +15,29 @@ import (
 // wires are the links of a run of the whole library, with the faults of the
 // script. They stand between quorum and memnode.
 type wires struct {
-	mu          sync.Mutex
+	mu          sync.Mutex // guards net, counts, pausedUntil and the rates of the nodes
 	began       time.Time
 	net         *network
 	counts      *Counts
-	nodes       []*memnode.Node
-	rates       []float64
+	nodes       []*driftingNode
 	pausedUntil []time.Time // by client
+}
+
+// driftingNode is a node whose clock runs too fast by rate.
+type driftingNode struct {
+	*memnode.Node
+	rate float64
 }
 
 func newWires(c Config, counts *Counts) *wires {
 	w := &wires{
 		began: time.Now(), net: newNetwork(c), counts: counts,
-		rates: make([]float64, c.Nodes), pausedUntil: make([]time.Time, c.Clients),
+		pausedUntil: make([]time.Time, c.Clients),
 	}
 	for i := range c.Nodes {
 		n := memnode.New(End{'n', i}.String())
 		n.ShiftClock(c.NodeOffset[i])
-		w.nodes = append(w.nodes, n)
+		w.nodes = append(w.nodes, &driftingNode{Node: n})
 	}
 	return w
 }
@@ -252,14 +257,14 @@ func (w *wires) strike(f Fault) bool {
 	default:
 		for i, n := range w.nodes {
 			if f.To.is(i) {
-				w.strikeNode(i, n, f)
+				n.strike(f)
 			}
 		}
 	}
 	return true
 }
 
-func (w *wires) strikeNode(i int, n *memnode.Node, f Fault) {
+func (n *driftingNode) strike(f Fault) {
 	switch f.Verb {
 	case Freeze:
 		n.Freeze()
@@ -273,16 +278,16 @@ func (w *wires) strikeNode(i int, n *memnode.Node, f Fault) {
 		n.Restart(!f.Forget)
 	case Restore:
 		n.Restart(true)
-		keepOnlyGuard(n)
+		n.keepOnlyGuard()
 	case Promote:
 		n.Promote()
-		keepOnlyGuard(n)
+		n.keepOnlyGuard()
 	case Rewind:
-		keepOnlyGuard(n)
+		n.keepOnlyGuard()
 	case Flush:
 		n.Wipe()
 	case Rate:
-		w.rates[i] = f.Much
+		n.rate = f.Much
 	case Step:
 		n.ShiftClock(f.For)
 	}
@@ -290,7 +295,7 @@ func (w *wires) strikeNode(i int, n *memnode.Node, f Fault) {
 
 // keepOnlyGuard leaves nothing to a node but its guard: the oldest data that it can
 // come back with.
-func keepOnlyGuard(n *memnode.Node) {
+func (n *driftingNode) keepOnlyGuard() {
 	n.Delete(keyspace.Counters())
 	for _, name := range lockNames {
 		for _, key := range []string{
@@ -320,9 +325,9 @@ func (w *wires) runClocks(ctx context.Context) {
 	for ctx.Err() == nil {
 		sleepUntil(time.Now().Add(tick))
 		w.mu.Lock()
-		for i, rate := range w.rates {
-			if rate != 0 {
-				w.nodes[i].ShiftClock(time.Duration(float64(tick) * rate))
+		for _, n := range w.nodes {
+			if n.rate != 0 {
+				n.ShiftClock(time.Duration(float64(tick) * n.rate))
 			}
 		}
 		w.mu.Unlock()
