@@ -19,31 +19,52 @@ func TestMain(m *testing.M) {
 	if load.IsWorker() { // load.Run starts this test binary again
 		os.Exit(load.Work())
 	}
+	// The race detector would keep each worker for a second after its end.
+	if err := os.Setenv("GORACE", os.Getenv("GORACE")+" atexit_sleep_ms=0"); err != nil {
+		panic(err)
+	}
 	goleak.VerifyTestMain(m)
 }
 
-// measure runs the command with -json and a short time, and returns its line.
-func measure(t *testing.T, args ...string) load.Result {
+// durations are tried in turn: a busy machine may get nothing done in a short run.
+var durations = []time.Duration{100 * time.Millisecond, 500 * time.Millisecond, 2 * time.Second, 10 * time.Second}
+
+func someCycled(r load.Result) bool { return r.WorkerMax > 0 }
+func allCycled(r load.Result) bool  { return r.WorkerMin > 0 }
+
+// measure runs the command for longer and longer, until it has done enough. No run may have errors.
+func measure(t *testing.T, enough func(load.Result) bool, args ...string) (r load.Result) {
 	t.Helper()
-	line := output(t, args...)
-	var r load.Result
+	for _, d := range durations {
+		line, said := output(t, append(args, "-d", d.String())...)
+		if r = decode(t, line); r.Errors > 0 {
+			t.Fatalf("%v: %s%s", args, said, line)
+		}
+		if enough(r) {
+			return r
+		}
+	}
+	t.Fatalf("%v: even the longest run has only %s", args, r.JSON())
+	return r
+}
+
+func decode(t *testing.T, line []byte) (r load.Result) {
+	t.Helper()
 	if err := json.Unmarshal(line, &r); err != nil {
 		t.Fatalf("%v in %s", err, line)
-	}
-	if r.Errors > 0 {
-		t.Errorf("%d errors: %s", r.Errors, line)
 	}
 	return r
 }
 
-func output(t *testing.T, args ...string) []byte {
+// output runs the command with -json and a short time. It returns the line and the standard error.
+func output(t *testing.T, args ...string) (line []byte, said string) {
 	t.Helper()
 	requireServer(t)
 	var stdout, stderr bytes.Buffer
-	if code := run(t.Context(), append([]string{"-json", "-n", "3", "-d", "300ms"}, args...), &stdout, &stderr); code != 0 {
+	if code := run(t.Context(), append([]string{"-json", "-n", "3", "-d", "100ms"}, args...), &stdout, &stderr); code != 0 {
 		t.Fatalf("exit code %d: %s", code, stderr.String())
 	}
-	return stdout.Bytes()
+	return stdout.Bytes(), stderr.String()
 }
 
 func requireServer(t *testing.T) {
@@ -56,21 +77,19 @@ func requireServer(t *testing.T) {
 // TestALockThatLocksNothingIsSeen: a benchmark that cannot see it would call
 // every lock correct.
 func TestALockThatLocksNothingIsSeen(t *testing.T) {
-	for _, load := range [][]string{
+	overlapped := func(r load.Result) bool { return r.Overlaps > 0 }
+	for _, crowd := range [][]string{
 		{"-c", "4", "-procs", "1"},
 		{"-c", "1", "-procs", "2"}, // no two holders in one process
 	} {
-		r := measure(t, append(load, "-peer", "naive", "-workload", "hot", "-hold", "1ms")...)
-		if r.Overlaps == 0 {
-			t.Errorf("%v: no overlap in %.0f cycles a second", load, r.CyclesPerS)
-		}
+		measure(t, overlapped, append(crowd, "-peer", "naive", "-n", "1", "-workload", "hot", "-hold", "1ms")...)
 	}
 }
 
 func TestLocksDoNotOverlapOnAContendedName(t *testing.T) {
 	for _, peer := range []string{"redlock", "redsync", "redsync-failfast", "raw"} {
 		t.Run(peer, func(t *testing.T) {
-			r := measure(t, "-peer", peer, "-workload", "hot", "-c", "2", "-procs", "2")
+			r := measure(t, someCycled, "-peer", peer, "-workload", "hot", "-c", "2", "-procs", "2")
 			if r.Overlaps > 0 || r.CyclesPerS == 0 {
 				t.Errorf("%d overlaps at %.0f cycles a second", r.Overlaps, r.CyclesPerS)
 			}
@@ -84,11 +103,11 @@ func TestLocksDoNotOverlapOnAContendedName(t *testing.T) {
 func TestEveryPeerRunsOnOwnNames(t *testing.T) {
 	for _, peer := range []string{"redlock", "redsync", "redsync-failfast", "raw"} {
 		t.Run(peer, func(t *testing.T) {
-			r := measure(t, "-peer", peer, "-c", "3", "-procs", "2")
+			r := measure(t, allCycled, "-peer", peer, "-c", "3", "-procs", "2")
 			if r.Peer != peer || r.Workload != "solo" || r.Nodes != 3 || r.C != 3 || r.Procs != 2 || r.HoldUs != 0 {
 				t.Errorf("%+v is another run", r)
 			}
-			if r.WorkerMin == 0 || r.LockP50Us <= 0 || r.LockP50Us > r.LockP99Us || r.LockP99Us > r.LockMaxUs ||
+			if r.LockP50Us <= 0 || r.LockP50Us > r.LockP99Us || r.LockP99Us > r.LockMaxUs ||
 				r.UnlockP50Us <= 0 || r.UnlockP50Us > r.UnlockP99Us {
 				t.Errorf("%+v makes no sense", r)
 			}
@@ -98,7 +117,7 @@ func TestEveryPeerRunsOnOwnNames(t *testing.T) {
 
 func TestLocksForOneNode(t *testing.T) {
 	for _, peer := range []string{"redlock", "redislock", "rueidislock"} {
-		r := measure(t, "-peer", peer, "-n", "1", "-workload", "hot", "-c", "2", "-procs", "2")
+		r := measure(t, someCycled, "-peer", peer, "-n", "1", "-workload", "hot", "-c", "2", "-procs", "2")
 		if r.Overlaps > 0 || r.CyclesPerS == 0 {
 			t.Errorf("%s: %d overlaps at %.0f cycles a second", peer, r.Overlaps, r.CyclesPerS)
 		}
@@ -106,7 +125,7 @@ func TestLocksForOneNode(t *testing.T) {
 }
 
 func TestLeasesAreKept(t *testing.T) {
-	r := measure(t, "-workload", "keep", "-leases", "200", "-procs", "2")
+	r := measure(t, func(r load.Result) bool { return r.Holding != nil }, "-workload", "keep", "-leases", "200", "-procs", "2")
 	if r.Leases != 400 || r.Lost != 0 || r.MemoryMB < 2 || r.MemoryMB > 2000 {
 		t.Errorf("%+v", r.Holding)
 	}
@@ -114,7 +133,7 @@ func TestLeasesAreKept(t *testing.T) {
 
 func TestLeasesThatCannotBeReleasedAreLost(t *testing.T) {
 	server := redisserver.StartN(t, 1, "--rename-command", "EVALSHA", "")[0]
-	line := output(t, "-peer", "raw", "-nodes", server.URL(), "-workload", "keep", "-leases", "200")
+	line, _ := output(t, "-peer", "raw", "-nodes", server.URL(), "-workload", "keep", "-leases", "200")
 	if !bytes.Contains(line, []byte(`"lost":200`)) {
 		t.Errorf("%s", line)
 	}
@@ -122,24 +141,32 @@ func TestLeasesThatCannotBeReleasedAreLost(t *testing.T) {
 
 // TestPlainCommandsAreRequests: raw locks with SET, and unlocks with a script.
 func TestPlainCommandsAreRequests(t *testing.T) {
-	r, err := load.Run(t.Context(), load.Config{
-		Peer: "raw", Workload: load.Solo, N: 1, C: 1, Procs: 1, Batch: 1, Duration: 300 * time.Millisecond,
-	})
-	if err != nil || r.RequestsPerCycle < 2 || r.RequestsPerCycle >= 3 {
-		t.Errorf("%v requests a cycle, %v", r.RequestsPerCycle, err)
+	c := load.Config{Peer: "raw", Workload: load.Solo, N: 1, C: 1, Procs: 1, Batch: 1}
+	var r load.Result
+	for _, c.Duration = range durations {
+		var err error
+		if r, err = load.Run(t.Context(), c); err != nil {
+			t.Fatal(err)
+		}
+		if r.WorkerMin >= 20 { // the few requests outside of cycles no longer count
+			break
+		}
+	}
+	if r.RequestsPerCycle < 2 || r.RequestsPerCycle >= 3 {
+		t.Errorf("%v requests a cycle", r.RequestsPerCycle)
 	}
 }
 
 func TestAProfileIsWritten(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "cpu")
-	measure(t, "-peer", "naive", "-n", "1", "-cpuprofile", path)
+	measure(t, allCycled, "-peer", "naive", "-n", "1", "-cpuprofile", path)
 	if profile, err := os.ReadFile(path); len(profile) == 0 {
 		t.Error("no profile:", err)
 	}
 }
 
 func TestTheLineHasTheAgreedFields(t *testing.T) {
-	line := output(t, "-peer", "naive")
+	line, _ := output(t, "-peer", "naive")
 	if bytes.Count(line, []byte("\n")) != 1 {
 		t.Errorf("not one line: %q", line)
 	}
@@ -163,30 +190,22 @@ func TestTheLineHasTheAgreedFields(t *testing.T) {
 }
 
 func TestABatchCountsEveryLock(t *testing.T) {
-	r := measure(t, "-peer", "raw", "-batch", "50")
-	if r.WorkerMin == 0 || r.WorkerMin%50 != 0 {
+	r := measure(t, allCycled, "-peer", "raw", "-batch", "50")
+	if r.WorkerMin%50 != 0 {
 		t.Errorf("%d locks in batches of 50", r.WorkerMin)
 	}
 }
 
 func TestFrozenServersStandStill(t *testing.T) {
-	r := measure(t, "-peer", "redlock", "-freeze", "1", "-c", "2")
-	if r.WorkerMin == 0 {
-		t.Error("nothing was locked with one of three frozen")
-	}
-	var stdout, stderr bytes.Buffer
-	args := []string{"-peer", "redsync", "-n", "3", "-freeze", "2", "-d", "300ms", "-json"}
-	if code := run(t.Context(), args, &stdout, &stderr); code != 0 {
-		t.Fatal(stderr.String())
-	}
-	if !strings.Contains(stdout.String(), `"cycles_per_s":0,`) {
-		t.Errorf("locked without a quorum: %s", stdout.String())
+	measure(t, allCycled, "-peer", "redlock", "-freeze", "1", "-c", "2")
+	if line, _ := output(t, "-peer", "redsync", "-freeze", "2"); someCycled(decode(t, line)) {
+		t.Errorf("locked without a quorum: %s", line)
 	}
 }
 
 func TestLatencyIsThatOfARoundTrip(t *testing.T) {
 	const added = 20 * time.Millisecond
-	r := measure(t, "-peer", "raw", "-latency", added.String())
+	r := measure(t, allCycled, "-peer", "raw", "-latency", added.String())
 	if r.LockP50Us < float64(added.Microseconds()) {
 		t.Errorf("lock p50 %v µs with %v added", r.LockP50Us, added)
 	}
@@ -196,8 +215,8 @@ func TestServersOfOthersAreUsedAndKept(t *testing.T) {
 	servers := redisserver.StartN(t, 3)
 	urls := []string{servers[0].URL(), servers[1].Addr(), servers[2].URL()} // with scheme and without
 	for _, peer := range []string{"redlock", "redsync", "raw"} {
-		r := measure(t, "-peer", peer, "-nodes", strings.Join(urls, ","))
-		if r.Nodes != 3 || r.WorkerMin == 0 {
+		r := measure(t, allCycled, "-peer", peer, "-nodes", strings.Join(urls, ","))
+		if r.Nodes != 3 {
 			t.Errorf("%s: %+v", peer, r)
 		}
 	}
@@ -212,17 +231,17 @@ func TestServersOfOthersAreUsedAndKept(t *testing.T) {
 func TestErrorsOfAPeerAreCounted(t *testing.T) {
 	server := redisserver.StartN(t, 1, "--rename-command", "EVALSHA", "")[0]
 	for _, peer := range []string{"redsync", "raw"} {
-		var stdout, stderr bytes.Buffer
-		args := []string{"-json", "-peer", peer, "-nodes", server.URL(), "-d", "300ms"}
-		if code := run(t.Context(), args, &stdout, &stderr); code != 0 {
-			t.Fatal(stderr.String())
-		}
 		var r load.Result
-		if err := json.Unmarshal(stdout.Bytes(), &r); err != nil {
-			t.Fatal(err)
+		var said string
+		for _, d := range durations {
+			var line []byte
+			line, said = output(t, "-peer", peer, "-nodes", server.URL(), "-d", d.String())
+			if r = decode(t, line); r.Errors > 0 || someCycled(r) {
+				break
+			}
 		}
-		if r.Errors == 0 || r.WorkerMax > 0 || !strings.Contains(stderr.String(), "errors, the first: ") {
-			t.Errorf("%s: %d errors and %d cycles; standard error: %s", peer, r.Errors, r.WorkerMax, stderr.String())
+		if r.Errors == 0 || r.WorkerMax > 0 || !strings.Contains(said, "errors, the first: ") {
+			t.Errorf("%s: %d errors and %d cycles; standard error: %s", peer, r.Errors, r.WorkerMax, said)
 		}
 	}
 }
@@ -259,7 +278,7 @@ func TestWhatCannotBeRunIsSaid(t *testing.T) {
 // TestNothingIsLeftBehind: a server that was not stopped leaves its folder.
 func TestNothingIsLeftBehind(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
-	measure(t, "-peer", "redlock", "-procs", "2")
+	measure(t, allCycled, "-peer", "redlock", "-procs", "2")
 	left, err := os.ReadDir(os.TempDir())
 	if err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)

@@ -134,11 +134,11 @@ func newWorker(ctx context.Context, t task) (*worker, error) {
 func (w *worker) close() error { return errors.Join(w.peer.Close(), w.arbiter.close()) }
 
 // warmUpFor is how long connections are opened and caches filled, with names
-// that nobody contends for.
+// that nobody contends for. A shorter measurement has a warm-up of its own length.
 const warmUpFor = 300 * time.Millisecond
 
 func (w *worker) warmUp(ctx context.Context) {
-	w.all(ctx, warmUpFor, func(ctx context.Context, g int, r *report) {
+	w.all(ctx, min(warmUpFor, w.Config.Duration), func(ctx context.Context, g int, r *report) {
 		w.cycle(ctx, w.names("warm-up", g), 0, nil, r)
 	})
 }

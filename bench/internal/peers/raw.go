@@ -95,7 +95,7 @@ type call struct {
 	need, nodes int
 	done        chan struct{} // closed at the decision
 
-	mu      sync.Mutex
+	mu      sync.Mutex // guards what follows
 	yes, no int
 	decided bool
 	err     error // of a node, if one failed

@@ -33,7 +33,7 @@ type rawConn struct {
 	broken chan struct{} // closed when err is set
 	loops  sync.WaitGroup
 
-	mu      sync.Mutex
+	mu      sync.Mutex // guards what follows
 	unsent  []byte
 	waiting []waiting // for replies, in their order
 	err     error     // of the connection, once it is broken
