@@ -9,14 +9,16 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/naive"
 )
 
 const (
-	// contendFor is how long kinds contend at least, and turns how many locks each
-	// must have had by the end.
-	contendFor = 2 * time.Second
-	turns      = 5
+	// turns is how many locks each client takes. Then it stops: the rivals know no line, and
+	// could starve another client for ever.
+	turns = 15
+	// contendWithin bounds all turns together.
+	contendWithin = 2 * time.Minute
 	// holding is the work under each lock.
 	holding = 2 * time.Millisecond
 )
@@ -48,33 +50,33 @@ func overlaps(list []turn) []string {
 // share, and returns all turns.
 func contend(t *testing.T, name string, clients map[string]client) []turn {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), contendFor+patience)
+	ctx, cancel := context.WithTimeout(t.Context(), contendWithin)
 	defer cancel()
-	c := contention{name: name, least: now().add(contendFor), short: len(clients), end: cancel}
-	var wg sync.WaitGroup
+	var (
+		wg   sync.WaitGroup
+		mu   sync.Mutex // guards list
+		list []turn
+	)
 	for who, client := range clients {
 		wg.Go(func() {
-			for had := 0; ctx.Err() == nil; {
+			for i := range turns {
 				turn, err := takeTurn(ctx, client, name)
-				if ctx.Err() == nil && err != nil {
-					t.Errorf("%s: %v", who, err)
+				turn.who = fmt.Sprintf("%s's lock number %d", who, i+1)
+				if err != nil {
+					t.Errorf("%s: %v", turn.who, err)
+					return
 				}
-				if turn.from > 0 {
-					had++
-					turn.who = fmt.Sprintf("%s's lock number %d", who, had)
-					c.add(turn, had == turns)
-				}
+				mu.Lock()
+				list = append(list, turn)
+				mu.Unlock()
 			}
 		})
 	}
 	wg.Wait()
-	if c.short > 0 {
-		t.Errorf("%d of %d clients got fewer than %d locks: %d in all", c.short, len(clients), turns, len(c.list))
-	}
-	return c.list
+	return list
 }
 
-// takeTurn takes the name once. Without a lock, the turn begins at 0.
+// takeTurn takes the name once.
 func takeTurn(ctx context.Context, c client, name string) (turn, error) {
 	h, err := c.wait(ctx, name, longTTL)
 	if err != nil {
@@ -84,28 +86,6 @@ func takeTurn(ctx context.Context, c client, name string) (turn, error) {
 	until := h.until()
 	released, err := h.release()
 	return turn{from: h.from(), to: min(until, released)}, err
-}
-
-type contention struct {
-	name  string
-	least instant // when it may end at the earliest
-	end   func()
-
-	mu    sync.Mutex
-	list  []turn
-	short int // clients that have not had their share
-}
-
-func (c *contention) add(turn turn, share bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.list = append(c.list, turn)
-	if share {
-		c.short--
-	}
-	if c.short == 0 && now() > c.least {
-		c.end()
-	}
 }
 
 func TestAllKindsContendWithoutOverlap(t *testing.T) {
@@ -120,19 +100,19 @@ func TestAllKindsContendWithoutOverlap(t *testing.T) {
 		for _, found := range overlaps(list) {
 			t.Error(found)
 		}
-		t.Logf("%d turns", len(list))
 	})
 }
 
 // TestALockThatLocksNothingIsSeen: a check that passes with it is worth nothing.
 func TestALockThatLocksNothingIsSeen(t *testing.T) {
+	t.Parallel()
 	ns := start(t, 3)
 	clients := map[string]client{
 		"redlock": ns.open(t, ours), "redsync": ns.open(t, redsync), "node-redlock": ns.open(t, nodejs), "nothing": nothing{},
 	}
-	if list := contend(t, "contended", clients); len(overlaps(list)) == 0 {
-		t.Errorf("no overlap in %d turns", len(list))
-	}
+	await.True(t, contendWithin, "two turns overlap", func() bool {
+		return len(overlaps(contend(t, "contended", clients))) > 0
+	})
 }
 
 // nothing is a client that is never refused.

@@ -29,7 +29,7 @@ func TestTheSecondIsRefusedWhileTheFirstHolds(t *testing.T) {
 				t.Errorf("the holder cannot extend after others tried: %v", err)
 			}
 			mustRelease(t, h)
-			g := waitFor(t, b, name)
+			g := waitFor(t, b, name, longTTL)
 			if _, err := a.try(name, longTTL); !errors.Is(err, errRefused) {
 				t.Errorf("the first, while the second holds: %v, want it refused", err)
 			}
@@ -40,11 +40,12 @@ func TestTheSecondIsRefusedWhileTheFirstHolds(t *testing.T) {
 
 // waitFor waits until the name is had. A release has confirmed on a quorum of
 // nodes only, so that one attempt just after it may meet what is left of it.
-func waitFor(t *testing.T, c client, name string) held {
+// On a busy machine one attempt may also take too long for a short TTL.
+func waitFor(t *testing.T, c client, name string, ttl time.Duration) held {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	h, err := c.wait(ctx, name, longTTL)
+	h, err := c.wait(ctx, name, ttl)
 	if err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
@@ -103,7 +104,7 @@ func TestTheSecondWaitsUntilTheFirstHasExpired(t *testing.T) {
 		eachPair(t, ns, func(t *testing.T, name string, first, second kind) {
 			t.Parallel()
 			a, b := ns.open(t, first), ns.open(t, second)
-			h := mustTry(t, a, name, shortTTL)
+			h := waitFor(t, a, name, shortTTL)
 			got := <-inBackground(b, name)
 			if got.err != nil {
 				t.Fatal(got.err)
@@ -150,8 +151,9 @@ func TestTheLockOfACrashedHolderEndsAfterItsTTL(t *testing.T) {
 func crashHolding(t *testing.T, ns *nodes, k kind, name string) (until, killed instant) {
 	t.Helper()
 	if k.name == nodejs.name {
-		c := ns.open(t, k).(*nodeClient)
-		h := mustTry(t, c, name, shortTTL)
+		c := openNodeIn(t, startNode, ns.addrs())
+		defer c.stop()
+		h := waitFor(t, c, name, shortTTL)
 		c.kill()
 		return h.until(), now()
 	}
@@ -188,22 +190,24 @@ const holderEnv = "REDLOCK_INTEROP_HOLDER"
 
 func holdUntilKilled() int {
 	args := strings.Split(os.Getenv(holderEnv), ",")
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
 	var h held
 	var err error
 	if args[0] == ours.name {
 		var lk *redlock.Locker
-		if lk, err = redlock.Open(context.Background(), args[2:], options()); err == nil {
-			_, err = lk.Init(context.Background(), nil)
+		if lk, err = redlock.Open(ctx, args[2:], options()); err == nil {
+			_, err = lk.Init(ctx, nil)
 		}
 		if err == nil {
 			// Renewed, as a lease is by default: renewal must end with the process.
 			var l *redlock.Lease
-			if l, err = lk.Acquire(context.Background(), args[1], &redlock.AcquireOptions{TTL: shortTTL}); err == nil {
+			if l, err = lk.Acquire(ctx, args[1], &redlock.AcquireOptions{TTL: shortTTL}); err == nil {
 				h = &ourLease{l, now()}
 			}
 		}
 	} else {
-		h, err = newRedsync(args[2:]).try(args[1], shortTTL)
+		h, err = newRedsync(args[2:]).wait(ctx, args[1], shortTTL)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "holder:", err)

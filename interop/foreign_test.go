@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"example.com/redlock"
 )
@@ -36,8 +35,6 @@ var foreignKeys = []struct {
 // and calls after for each.
 func meddle(t *testing.T, lk *redlock.Locker, name string, after func(what string, err error)) {
 	t.Helper()
-	short, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
 	ctx := t.Context()
 	refused := func(what string, l *redlock.Lease, err error) {
 		if err == nil {
@@ -47,9 +44,15 @@ func meddle(t *testing.T, lk *redlock.Locker, name string, after func(what strin
 	}
 	l, err := lk.TryAcquire(ctx, name, nil)
 	refused("TryAcquire", l, err)
-	l, err = lk.TryAcquire(ctx, name, &redlock.AcquireOptions{TTL: shortTTL, Owner: "somebody"})
+	l, err = lk.TryAcquire(ctx, name, &redlock.AcquireOptions{TTL: longTTL / 2, Owner: "somebody"})
 	refused("TryAcquire with an owner", l, err)
-	l, err = lk.Acquire(short, name, nil)
+	waiting, giveUp := context.WithTimeout(ctx, patience)
+	defer giveUp()
+	l, err = lk.Acquire(waiting, name, &redlock.AcquireOptions{OnWait: func(w redlock.Wait) {
+		if w.Position >= 0 || w.Attempts > 1 { // it has done all that a waiter does
+			giveUp()
+		}
+	}})
 	refused("Acquire", l, err)
 	_, err = lk.Inspect(ctx, name)
 	after("Inspect", err)
@@ -95,7 +98,7 @@ func checkForeign(t *testing.T, what string, err error, endless bool) {
 			t.Errorf("%s: %v, want ErrHeld", what, err)
 		}
 	default:
-		if !errors.Is(err, context.DeadlineExceeded) {
+		if !errors.Is(err, context.Canceled) {
 			t.Errorf("%s: %v, want the end of its own wait", what, err)
 		}
 	}

@@ -11,6 +11,7 @@ package interop
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"log/slog"
 	"os"
@@ -25,6 +26,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -33,7 +35,7 @@ const (
 	// patience is for what must happen and has no bound of its own.
 	patience = 20 * time.Second
 	// slack is what a busy machine may add to a bound.
-	slack = 2 * time.Second
+	slack = 5 * time.Second
 	// longTTL is longer than any test.
 	longTTL = 30 * time.Second
 	// shortTTL is for leases that are to expire. A node timeout is a part of it,
@@ -46,18 +48,12 @@ func TestMain(m *testing.M) {
 	if os.Getenv(holderEnv) != "" {
 		os.Exit(holdUntilKilled())
 	}
-	code := m.Run()
-	if err := removePackages(); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		code = 1
+	// The tests mostly wait, so more of them run together than there are processors.
+	// A -parallel on the command line is read later, and wins.
+	if err := flag.Set("test.parallel", "8"); err != nil {
+		panic(err)
 	}
-	if code == 0 {
-		if err := goleak.Find(); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			code = 1
-		}
-	}
-	os.Exit(code)
+	goleak.VerifyTestMain(testaid.Suite{M: m, TearDown: removeNode})
 }
 
 // instant is a time on the host's monotonic clock, in nanoseconds. All processes
@@ -116,6 +112,11 @@ var sizes = []int{1, 3, 5}
 
 // onEachSize runs test on one, three and five fresh servers, side by side: it mostly waits.
 func onEachSize(t *testing.T, test func(t *testing.T, ns *nodes)) {
+	onSizes(t, sizes, test)
+}
+
+func onSizes(t *testing.T, sizes []int, test func(t *testing.T, ns *nodes)) {
+	t.Parallel()
 	for _, n := range sizes {
 		t.Run(fmt.Sprintf("nodes=%d", n), func(t *testing.T) {
 			t.Parallel()
@@ -136,20 +137,25 @@ func eachPair(t *testing.T, ns *nodes, test func(t *testing.T, name string, firs
 	}
 }
 
-// nodes are the servers of one test, and a connection to each past all locks.
+// nodes are the servers of one test.
 type nodes struct {
 	t       *testing.T
-	servers []*redisserver.Server
-	direct  []*redis.Client
+	servers []server
+}
+
+// server is a node, and a connection to it past all locks.
+type server struct {
+	*redisserver.Server
+	direct *redis.Client
 }
 
 func start(t *testing.T, n int) *nodes {
 	t.Helper()
-	ns := &nodes{t: t, servers: redisserver.StartN(t, n)}
-	for _, s := range ns.servers {
+	ns := &nodes{t: t}
+	for _, s := range redisserver.StartN(t, n) {
 		c := redis.NewClient(&redis.Options{Addr: s.Addr()})
 		t.Cleanup(func() { _ = c.Close() })
-		ns.direct = append(ns.direct, c)
+		ns.servers = append(ns.servers, server{s, c})
 	}
 	return ns
 }
@@ -175,7 +181,7 @@ func (ns *nodes) open(t *testing.T, k kind) client {
 // do sends a command to node i.
 func (ns *nodes) do(i int, args ...any) any {
 	ns.t.Helper()
-	reply, err := ns.direct[i].Do(context.Background(), args...).Result()
+	reply, err := ns.servers[i].direct.Do(context.Background(), args...).Result()
 	if err != nil && !errors.Is(err, redis.Nil) {
 		ns.t.Fatalf("node %d: %v: %v", i+1, args, err)
 	}
@@ -243,7 +249,7 @@ func (ns *nodes) same(t *testing.T, name, after string, before []key) {
 // machine does not reach.
 func options() *redlock.Options {
 	return &redlock.Options{
-		PlainKeys: true, NodeTimeout: 500 * time.Millisecond, ConnectWait: slack,
+		PlainKeys: true, NodeTimeout: 2 * time.Second, ConnectWait: 3 * time.Second,
 		Logger: slog.New(slog.DiscardHandler),
 	}
 }

@@ -57,7 +57,9 @@ func installPackages() (string, error) {
 	return dir, nil
 }
 
-func removePackages() error {
+// removeNode ends the shared process and removes the packages.
+func removeNode() error {
+	stopSharedNode()
 	if packagesDir == "" {
 		return nil
 	}
@@ -68,23 +70,25 @@ func removePackages() error {
 // that a few seconds of contention are many attempts.
 func jitter() time.Duration { return 5*time.Millisecond + rand.N(10*time.Millisecond) }
 
-// nodeClient is a process of Node.js that runs worker.js.
-type nodeClient struct {
+// nodeProcess is a process of Node.js that runs worker.js.
+type nodeProcess struct {
 	cmd   *exec.Cmd
 	in    io.WriteCloser
 	ended chan struct{} // closed when there is no more output
 
-	mu      sync.Mutex
+	mu      sync.Mutex // guards what follows, and writes to in
 	last    int
 	waiting map[int]chan reply
 }
 
 type request struct {
-	ID     int    `json:"id"`
-	Op     string `json:"op"`
-	Name   string `json:"name,omitempty"`
-	TTL    int64  `json:"ttl,omitempty"` // ms
-	Handle string `json:"handle,omitempty"`
+	ID     int      `json:"id"`
+	Op     string   `json:"op"`
+	Nodes  []string `json:"nodes,omitempty"`
+	Client int      `json:"client,omitempty"`
+	Name   string   `json:"name,omitempty"`
+	TTL    int64    `json:"ttl,omitempty"` // ms
+	Handle string   `json:"handle,omitempty"`
 }
 
 type reply struct {
@@ -96,40 +100,39 @@ type reply struct {
 	Error   string
 }
 
-func openNode(t *testing.T, addrs []string) client {
-	t.Helper()
+func startNode() (*nodeProcess, error) {
 	dir, err := packages()
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
-	c := &nodeClient{waiting: make(map[int]chan reply), ended: make(chan struct{})}
-	c.cmd = exec.Command("node", "worker.js", strings.Join(addrs, ","))
-	c.cmd.Dir, c.cmd.Stderr = dir, os.Stderr
-	out, err := c.cmd.StdoutPipe()
+	p := &nodeProcess{waiting: make(map[int]chan reply), ended: make(chan struct{})}
+	p.cmd = exec.Command("node", "worker.js")
+	p.cmd.Dir, p.cmd.Stderr = dir, os.Stderr
+	out, err := p.cmd.StdoutPipe()
 	if err == nil {
-		c.in, err = c.cmd.StdinPipe()
+		p.in, err = p.cmd.StdinPipe()
 	}
 	if err == nil {
-		err = c.cmd.Start()
+		err = p.cmd.Start()
 	}
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
-	go c.read(out)
-	return c
+	go p.read(out)
+	return p, nil
 }
 
-func (c *nodeClient) read(out io.Reader) {
-	defer close(c.ended)
+func (p *nodeProcess) read(out io.Reader) {
+	defer close(p.ended)
 	for s := bufio.NewScanner(out); s.Scan(); {
 		var r reply
 		if err := json.Unmarshal(s.Bytes(), &r); err != nil {
 			r.Error = err.Error()
 		}
-		c.mu.Lock()
-		to := c.waiting[r.ID]
-		delete(c.waiting, r.ID)
-		c.mu.Unlock()
+		p.mu.Lock()
+		to := p.waiting[r.ID]
+		delete(p.waiting, r.ID)
+		p.mu.Unlock()
 		if to != nil {
 			to <- r
 		}
@@ -138,9 +141,9 @@ func (c *nodeClient) read(out io.Reader) {
 
 // ask sends a request. When ctx ends it asks to stop, and still waits for the
 // reply: the lock may have been had.
-func (c *nodeClient) ask(ctx context.Context, r request) (reply, error) {
+func (p *nodeProcess) ask(ctx context.Context, r request) (reply, error) {
 	to := make(chan reply, 1)
-	if err := c.send(&r, to); err != nil {
+	if err := p.send(&r, to); err != nil {
 		return reply{}, err
 	}
 	done := ctx.Done()
@@ -158,31 +161,82 @@ func (c *nodeClient) ask(ctx context.Context, r request) (reply, error) {
 			return answer, nil
 		case <-done:
 			done = nil
-			if err := c.send(&request{Op: "stop", Handle: strconv.Itoa(r.ID)}, make(chan reply, 1)); err != nil {
+			if err := p.send(&request{Op: "stop", Handle: strconv.Itoa(r.ID)}, make(chan reply, 1)); err != nil {
 				return reply{}, err
 			}
-		case <-c.ended:
+		case <-p.ended:
 			return reply{}, errors.New("the process of Node.js has ended")
 		}
 	}
 }
 
-func (c *nodeClient) send(r *request, to chan reply) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.last++
-	r.ID = c.last
+func (p *nodeProcess) send(r *request, to chan reply) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.last++
+	r.ID = p.last
 	line, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
-	c.waiting[r.ID] = to
-	_, err = c.in.Write(append(line, '\n'))
+	p.waiting[r.ID] = to
+	_, err = p.in.Write(append(line, '\n'))
 	return err
 }
 
+func (p *nodeProcess) stop() {
+	_ = p.in.Close()
+	select {
+	case <-p.ended:
+	case <-time.After(patience):
+		p.kill()
+	}
+	_ = p.cmd.Wait() // killed or not, it is gone
+}
+
+// kill ends the process without giving it time to do anything.
+func (p *nodeProcess) kill() {
+	_ = p.cmd.Process.Kill()
+	<-p.ended
+}
+
+// nodeClient is a Redlock with connections of its own, in a process of Node.js.
+type nodeClient struct {
+	*nodeProcess
+	number int
+}
+
+// sharedNode has all clients that no test kills: Node.js takes long to start.
+var sharedNode = sync.OnceValues(func() (*nodeProcess, error) {
+	p, err := startNode()
+	if err == nil {
+		stopSharedNode = p.stop
+	}
+	return p, err
+})
+
+var stopSharedNode = func() {}
+
+func openNode(t *testing.T, addrs []string) client {
+	t.Helper()
+	return openNodeIn(t, sharedNode, addrs)
+}
+
+func openNodeIn(t *testing.T, process func() (*nodeProcess, error), addrs []string) *nodeClient {
+	t.Helper()
+	p, err := process()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := p.ask(context.Background(), request{Op: "open", Nodes: addrs})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &nodeClient{p, r.ID}
+}
+
 func (c *nodeClient) lock(ctx context.Context, op, name string, ttl time.Duration) (held, error) {
-	r, err := c.ask(ctx, request{Op: op, Name: name, TTL: ttl.Milliseconds()})
+	r, err := c.ask(ctx, request{Op: op, Client: c.number, Name: name, TTL: ttl.Milliseconds()})
 	if err != nil {
 		return nil, err
 	}
@@ -198,19 +252,7 @@ func (c *nodeClient) wait(ctx context.Context, name string, ttl time.Duration) (
 }
 
 func (c *nodeClient) close() {
-	_ = c.in.Close()
-	select {
-	case <-c.ended:
-	case <-time.After(patience):
-		c.kill()
-	}
-	_ = c.cmd.Wait() // killed or not, it is gone
-}
-
-// kill ends the process without giving it time to do anything.
-func (c *nodeClient) kill() {
-	_ = c.cmd.Process.Kill()
-	<-c.ended
+	_, _ = c.ask(context.Background(), request{Op: "close", Client: c.number}) // fails only if the process is gone
 }
 
 type nodeLock struct {

@@ -1,9 +1,11 @@
 // Takes and gives back locks with the npm packages redlock and ioredis, as it is
 // told.
 //
-// USAGE    node worker.js HOST:PORT[,HOST:PORT…]
-// INPUT    one JSON object a line: {id, op, name, ttl, handle, value}
-//            op  try      one attempt at name for ttl milliseconds
+// USAGE    node worker.js
+// INPUT    one JSON object a line: {id, op, nodes, client, name, ttl, handle}
+//            op  open     a client of nodes, each HOST:PORT; id is its number
+//                close    the client with that number
+//                try      one attempt of client at name for ttl milliseconds
 //                wait     attempts until one succeeds or a line says so
 //                stop     ends the wait whose id is handle
 //                extend   the lock with that handle, by ttl milliseconds
@@ -24,25 +26,25 @@ const { default: Redlock, ResourceLockedError } = require('redlock');
 
 // A node that is away counts as a no after this long, in milliseconds; both
 // packages would wait for it for ever.
-const nodeTimeout = 1000;
+const nodeTimeout = 5000;
 
-const clients = process.argv[2].split(',').map((address) => {
+// connect resolves once the server answers. After that a dead server fails at once.
+async function connect(address) {
   const [host, port] = address.split(':');
-  const client = new Redis({ host, port: Number(port), commandTimeout: nodeTimeout, maxRetriesPerRequest: 1 });
-  client.on('error', () => {}); // it votes against, which is all that matters
-  return client;
-});
+  const connection = new Redis({
+    host, port: Number(port), commandTimeout: nodeTimeout, maxRetriesPerRequest: 0, lazyConnect: true, enableOfflineQueue: false,
+  });
+  connection.on('error', () => {}); // it votes against, which is all that matters
+  await connection.connect();
+  return connection;
+}
 
-// One attempt a call. Between attempts of one call redlock keeps the nodes that
-// it got, under the value that it tries again with: after a split vote it would
-// wait for itself.
-const redlock = new Redlock(clients, { retryCount: 0, driftFactor: 0.01 });
-
+const clients = new Map();
 const locks = new Map();
 const stopped = new Set();
 
 const now = () => process.hrtime.bigint();
-const until = (lock) => String(now() + BigInt(Math.max(0, lock.expiration - Date.now())) * 1000000n);
+const until = (lock) => String(now() + BigInt(lock.expiration - Date.now()) * 1000000n);
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 // taken tells whether a quorum said no because the name is taken.
@@ -55,8 +57,8 @@ async function taken(error) {
   return false;
 }
 
-async function attempt(name, ttl) {
-  const lock = await redlock.acquire([name], ttl);
+async function attempt(client, name, ttl) {
+  const lock = await clients.get(client).acquire([name], ttl);
   const at = String(now());
   const handle = lock.value;
   locks.set(handle, lock);
@@ -64,18 +66,30 @@ async function attempt(name, ttl) {
 }
 
 const operations = {
-  async try({ name, ttl }) {
+  async open({ id, nodes }) {
+    // One attempt a call. Between attempts of one call redlock keeps the nodes that
+    // it got, under the value that it tries again with: after a split vote it would
+    // wait for itself.
+    clients.set(id, new Redlock(await Promise.all(nodes.map(connect)), { retryCount: 0, driftFactor: 0.01 }));
+    return {};
+  },
+  async close({ client }) {
+    clients.get(client).clients.forEach((connection) => connection.disconnect());
+    clients.delete(client);
+    return {};
+  },
+  async try({ client, name, ttl }) {
     try {
-      return await attempt(name, ttl);
+      return await attempt(client, name, ttl);
     } catch (error) {
       if (await taken(error)) return { refused: true };
       throw error;
     }
   },
-  async wait({ id, name, ttl }) {
-    while (!stopped.has(id)) {
+  async wait({ id, client, name, ttl }) {
+    while (clients.has(client) && !stopped.has(id)) {
       try {
-        return await attempt(name, ttl);
+        return await attempt(client, name, ttl);
       } catch (error) {
         await pause(5 + Math.random() * 10);
       }
