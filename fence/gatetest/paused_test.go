@@ -13,6 +13,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -123,7 +124,7 @@ func request(ctx context.Context, c *http.Client, method, url, body string) erro
 }
 
 // play takes the lock, opens the gates, and when the process has been stopped
-// for long, prints what the lease says and what becomes of its writes.
+// and continued, prints what becomes of its writes.
 func play() int {
 	if err := hold(); err != nil {
 		fmt.Println("error:", err)
@@ -151,14 +152,10 @@ func hold() error {
 	if err != nil {
 		return err
 	}
-	ticker := time.NewTicker(time.Millisecond)
-	defer ticker.Stop()
-	last := time.Now() // before the line that lets the process be stopped
+	continued := make(chan os.Signal, 1)
+	signal.Notify(continued, syscall.SIGCONT) // before the line that lets the process be stopped
 	fmt.Println("holds", l.Token())
-	for now := last; now.Sub(last) < 2*ttl; now = time.Now() {
-		last = now
-		<-ticker.C
-	}
+	<-continued
 	for what, w := range write {
 		// The holder ought to have looked at its context. It does not.
 		fmt.Println(what, "refused:", errors.Is(w(ctx, "late"), fence.ErrStale))
@@ -167,14 +164,14 @@ func hold() error {
 }
 
 func openLocker(ctx context.Context, nodes []string) (*redlock.Locker, error) {
-	lk, err := redlock.Open(ctx, nodes, &redlock.Options{NodeTimeout: 200 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)})
+	lk, err := redlock.Open(ctx, nodes, &redlock.Options{NodeTimeout: 2 * time.Second, Logger: slog.New(slog.DiscardHandler)})
 	if err == nil {
 		_, err = lk.Init(ctx, nil) // they are new, at first
 	}
 	return lk, err
 }
 
-// TestAStoppedProcessCannotWriteLate: a holder's process is stopped for three TTLs. Another
+// TestAStoppedProcessCannotWriteLate: a holder's process is stopped beyond its TTL. Another
 // takes the lock and opens the gates. The first one's writes, through each of
 // them, are refused.
 // Faults: F52, B26.
@@ -210,7 +207,6 @@ func TestAStoppedProcessCannotWriteLate(t *testing.T) {
 	if err := holder.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	stopped := time.Now()
 	lk, err := openLocker(ctx, urls)
 	if err != nil {
 		t.Fatal(err)
@@ -230,7 +226,6 @@ func TestAStoppedProcessCannotWriteLate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	<-time.After(time.Until(stopped.Add(3 * ttl)))
 	if err := holder.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}

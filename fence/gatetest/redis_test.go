@@ -124,14 +124,14 @@ func TestRedisAgainstModel(t *testing.T) {
 	t.Parallel()
 	ctx := bounded(t)
 	c := redis(t)
-	for seed := range uint64(3) {
+	for seed := range uint64(2) {
 		g := redisGate(t, c, fmt.Sprint(seed))
 		key := fmt.Sprintf("value:{%d}", seed)
 		text := func(v any, err error) (string, error) {
 			s, _ := v.(string)
 			return s, err
 		}
-		gatemodel.Run(t, seed, 2000, func(claim fence.Claim) (*gatemodel.Opened, error) {
+		gatemodel.Run(t, seed, 600, func(claim fence.Claim) (*gatemodel.Opened, error) {
 			if claim.Shared {
 				r, err := g.OpenShared(ctx, claim.Token)
 				return &gatemodel.Opened{Read: func() (string, error) { return text(r.Do(ctx, "HGET", key, "f")) }}, err

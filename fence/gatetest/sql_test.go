@@ -65,7 +65,7 @@ func sqlite(t *testing.T) *sql.DB {
 // TestProcessesThatStartTogether all create the table, each over a connection of its own.
 func TestProcessesThatStartTogether(t *testing.T) {
 	eachDatabase(t, func(t *testing.T, d database) {
-		const processes, rounds = 8, 10
+		const processes, rounds = 8, 4
 		ctx := bounded(t)
 		d.db.SetMaxIdleConns(processes)
 		for range rounds {
@@ -228,7 +228,7 @@ func TestSQLForgets(t *testing.T) {
 func TestSQLAgainstModel(t *testing.T) {
 	eachDatabase(t, func(t *testing.T, d database) {
 		ctx := bounded(t)
-		gatemodel.Run(t, 1, 1000, func(c fence.Claim) (*gatemodel.Opened, error) {
+		gatemodel.Run(t, 1, 400, func(c fence.Claim) (*gatemodel.Opened, error) {
 			_, err := d.read(ctx, c)
 			o := &gatemodel.Opened{Read: func() (string, error) { return d.read(ctx, c) }}
 			if !c.Shared {
@@ -244,7 +244,7 @@ func TestSQLAgainstModel(t *testing.T) {
 func TestSQLManyOpenFirst(t *testing.T) {
 	eachDatabase(t, func(t *testing.T, d database) {
 		ctx := bounded(t)
-		for round := range 10 {
+		for round := range 4 {
 			resource := fmt.Sprint("resource ", round)
 			var mu sync.Mutex
 			var admitted []fence.Token

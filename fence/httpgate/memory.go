@@ -12,7 +12,7 @@ import (
 // that was ever opened, in about 200 bytes and the name. The zero value is
 // ready.
 type Memory struct {
-	mu        sync.Mutex
+	mu        sync.Mutex // guards resources
 	resources map[string]*turn.Turn
 }
 

@@ -11,7 +11,7 @@ import (
 
 // Turn guards one resource. The zero value is a gate that nobody has opened.
 type Turn struct {
-	mu      sync.Mutex
+	mu      sync.Mutex // guards what follows
 	gate    fence.Gate
 	readers int
 	writing bool
