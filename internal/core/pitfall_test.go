@@ -7,7 +7,7 @@ import (
 
 var drift = Drift{Rate: 0.01, Floor: 2 * time.Millisecond}
 
-// The library that B17 was reported for added the drift to the validity.
+// Another library added the drift to the validity.
 // Faults: B17.
 func TestDriftComesOffTheValidity(t *testing.T) {
 	const ttl, elapsed = 10 * time.Second, time.Second

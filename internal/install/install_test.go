@@ -51,18 +51,23 @@ func main() {
 }
 `
 
+// asReleased compiles as the release does, so that the tools, the release and its users share
+// one build of the standard library. With -trimpath the cache also holds for the next snapshot.
+// A higher GOGC makes the compiler faster.
+var asReleased = []string{"GOFLAGS=-trimpath -ldflags=-s -modcacherw", "CGO_ENABLED=0", "GOGC=400"}
+
 // TestInstall makes a release of the work tree, and then installs and uses it as
 // others will: with an empty module cache, by `go install` and `go get`.
 func TestInstall(t *testing.T) {
 	t.Parallel()
 	repo := snapshot(t)
-	must(t, repo, nil, "make", "--silent", "rename", "MODULE="+modulePath)
+	must(t, repo, asReleased, "make", "--silent", "rename", "MODULE="+modulePath)
 	must(t, repo, nil, "git", "commit", "--quiet", "--all", "--message", "rename")
 	branches := must(t, repo, nil, "git", "for-each-ref", "refs/heads")
 
 	// The other platforms differ in nothing but the time that they take.
 	release := []string{"--silent", "release", "VERSION=v0.1.0", "PLATFORMS=linux/" + runtime.GOARCH}
-	if out := must(t, repo, nil, "make", release...); !strings.Contains(out, "git push --atomic origin v0.1.0 testkit/v0.1.0 cmd/redlock/v0.1.0") {
+	if out := must(t, repo, asReleased, "make", release...); !strings.Contains(out, "git push --atomic origin v0.1.0 testkit/v0.1.0 cmd/redlock/v0.1.0") {
 		t.Errorf("it does not say how to publish the release:\n%s", out)
 	}
 	if now := must(t, repo, nil, "git", "for-each-ref", "refs/heads"); now != branches {
@@ -71,7 +76,7 @@ func TestInstall(t *testing.T) {
 	if changes := must(t, repo, nil, "git", "status", "--porcelain"); changes != "" {
 		t.Errorf("the work tree has changes:\n%s", changes)
 	}
-	if out, err := command(repo, nil, "make", release...); err == nil || !strings.Contains(out, "v0.1.0 exists already") {
+	if out, err := command(repo, asReleased, "make", release...); err == nil || !strings.Contains(out, "v0.1.0 exists already") {
 		t.Errorf("the same version again: %v\n%s", err, out)
 	}
 	checkFiles(t, filepath.Join(repo, "dist", "v0.1.0"))
@@ -147,6 +152,8 @@ func snapshot(t *testing.T) string {
 		}
 		to := filepath.Join(repo, rel)
 		switch {
+		case rel == ".git" && !d.IsDir(): // of a linked work tree
+			return nil
 		case rel == ".git" || rel == "bin" || rel == "dist":
 			return filepath.SkipDir
 		case d.IsDir():
@@ -179,13 +186,12 @@ func snapshot(t *testing.T) string {
 func userSettings(t *testing.T, home, repo string) []string {
 	t.Helper()
 	proxies, cache, _ := strings.Cut(must(t, ".", nil, "go", "env", "GOPROXY", "GOMODCACHE"), "\n")
-	return []string{
+	return append([]string{
 		"GOPATH=" + home, "GOBIN=" + filepath.Join(home, "bin"), "GOMODCACHE=" + filepath.Join(home, "modules"),
-		"GOWORK=off", "GOFLAGS=-trimpath -modcacherw", "CGO_ENABLED=0",
-		"GOPRIVATE=redlock.test", "GOPROXY=" + "file://" + filepath.ToSlash(cache) + "/cache/download" + "," + proxies,
+		"GOWORK=off", "GOPRIVATE=redlock.test", "GOPROXY=" + "file://" + filepath.ToSlash(cache) + "/cache/download" + "," + proxies,
 		"GOSUMDB=off", // go.sum has checked them before
 		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url." + repo + ".insteadOf", "GIT_CONFIG_VALUE_0=https://redlock.test/redlock",
-	}
+	}, asReleased...)
 }
 
 func command(dir string, settings []string, name string, args ...string) (string, error) {

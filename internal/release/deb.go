@@ -63,18 +63,13 @@ func documents(b builder, native string, licences []byte) ([]entry, error) {
 		}
 		list = append(list, entry{c.name, 0o644, []byte(script + "\n")})
 	}
-	for _, pattern := range []string{"*.md", "docs/*.md", "cmd/redlock/*.md"} {
-		names, err := filepath.Glob(filepath.Join(b.clone, filepath.FromSlash(pattern)))
-		if err != nil {
-			return nil, err
-		}
-		for _, name := range names {
-			text, err := os.ReadFile(name)
-			if err != nil {
-				return nil, err
-			}
-			list = append(list, entry{docFolder + path.Join(path.Dir(pattern), filepath.Base(name)), 0o644, text})
-		}
+	texts, err := readMatches(b.clone, "*.md", "docs/*.md", "cmd/redlock/*.md")
+	if err != nil {
+		return nil, err
+	}
+	for _, text := range texts {
+		text.name = docFolder + text.name
+		list = append(list, text)
 	}
 	return list, nil
 }

@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"debug/buildinfo"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,26 +36,37 @@ func (b builder) licences(binary string) ([]byte, error) {
 	}
 	var all bytes.Buffer
 	for _, p := range parts {
-		found := false
-		for _, pattern := range []string{"LICENSE*", "COPYING*", "NOTICE*"} {
-			names, err := filepath.Glob(filepath.Join(p.dir, pattern))
-			if err != nil {
-				return nil, err
-			}
-			for _, name := range names {
-				text, err := os.ReadFile(name)
-				if err != nil {
-					return nil, err
-				}
-				fmt.Fprintf(&all, "==== %s: %s ====\n\n%s\n", p.name, filepath.Base(name), text)
-				found = true
-			}
+		texts, err := readMatches(p.dir, "LICENSE*", "COPYING*", "NOTICE*")
+		if err != nil {
+			return nil, err
 		}
-		if !found {
+		for _, text := range texts {
+			fmt.Fprintf(&all, "==== %s: %s ====\n\n%s\n", p.name, text.name, text.data)
+		}
+		if len(texts) == 0 {
 			return nil, fmt.Errorf("%s, which is part of the command, has no licence in %s", p.name, p.dir)
 		}
 	}
 	return all.Bytes(), nil
+}
+
+// readMatches returns the files below dir that match the patterns, named relative to dir.
+func readMatches(dir string, patterns ...string) ([]entry, error) {
+	var list []entry
+	for _, pattern := range patterns {
+		names, err := fs.Glob(os.DirFS(dir), pattern)
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range names {
+			text, err := os.ReadFile(filepath.Join(dir, filepath.FromSlash(name)))
+			if err != nil {
+				return nil, err
+			}
+			list = append(list, entry{name, 0o644, text})
+		}
+	}
+	return list, nil
 }
 
 // manual makes a page for man of what `redlock --help` and `redlock COMMAND
