@@ -151,11 +151,11 @@ func snapshot(t *testing.T) string {
 			return err
 		}
 		to := filepath.Join(repo, rel)
-		switch {
-		case rel == ".git" && !d.IsDir(): // of a linked work tree
-			return nil
-		case rel == ".git" || rel == "bin" || rel == "dist":
+		switch leftOut := rel == ".git" || rel == "bin" || rel == "dist"; {
+		case leftOut && d.IsDir():
 			return filepath.SkipDir
+		case leftOut: // a link or a file, for which SkipDir would skip the rest of the tree
+			return nil
 		case d.IsDir():
 			return os.MkdirAll(to, 0o755)
 		}
