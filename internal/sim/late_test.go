@@ -17,27 +17,24 @@ import (
 	"example.com/redlock/quorum"
 )
 
-// lateUndo is a connection that breaks under each call until breaks is false: an acquire has
-// been carried out then, and a release will be, after comesLate.
-type lateUndo struct {
-	*memnode.Client
-	breaks *atomic.Bool
-}
-
 const comesLate = 500 * time.Millisecond
 
-func (l lateUndo) Send(c *protocol.Call, done func(*protocol.Reply, error)) {
-	if !l.breaks.Load() {
-		l.Client.Send(c, done)
-		return
+// lateUndo breaks the connection under each call until breaks is false: an acquire has
+// been carried out then, and a release will be, after comesLate.
+func lateUndo(breaks *atomic.Bool) memnode.Hook {
+	return func(r memnode.Request) {
+		if !breaks.Load() {
+			r.Pass()
+			return
+		}
+		read := func() { r.Ask(func(any, error) {}) }
+		if slices.ContainsFunc(r.Body.(*protocol.Call).Ops, func(op protocol.Op) bool { return op.Kind == protocol.Release }) {
+			time.AfterFunc(comesLate, read)
+		} else {
+			read()
+		}
+		r.Fail(errReset, true)
 	}
-	read := func() { l.Client.Send(c, func(*protocol.Reply, error) {}) }
-	if slices.ContainsFunc(c.Ops, func(op protocol.Op) bool { return op.Kind == protocol.Release }) {
-		time.AfterFunc(comesLate, read)
-	} else {
-		read()
-	}
-	done(nil, &protocol.CallError{Sent: true, Err: errReset})
 }
 
 // TestTheUndoOfATryComesLate, when a later try of the same caller has won: that keeps what
@@ -48,7 +45,7 @@ func TestTheUndoOfATryComesLate(t *testing.T) {
 		var breaks atomic.Bool
 		var nodes []quorum.Node
 		for _, n := range service.Nodes {
-			nodes = append(nodes, lateUndo{n.Client(), &breaks})
+			nodes = append(nodes, n.Client().On(memnode.Send, lateUndo(&breaks)))
 		}
 		b, err := quorum.New(nodes, &quorum.Config{Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
