@@ -29,7 +29,7 @@ func failedAnswer(why string) protocol.Answer {
 var possibleCodes = [...]string{
 	protocol.Acquire: "GRS", protocol.Extend: "YNAHBFW", protocol.Join: "YNSHBFW", protocol.Raise: "YNAHBFW",
 	protocol.Replace: "GNSAHBFW", protocol.Release: "YAHBFW", protocol.Break: "YAHBFW", protocol.Inspect: "AHBFW",
-	protocol.Enter: "TQNHBFW",
+	protocol.Enter: "TQNHBFW", protocol.Keep: "YRNAHBFW", protocol.Copy: "YR", protocol.Free: "Y", protocol.Recall: "AH",
 }
 
 // decodeAnswer reads one answer of the script, as call.lua describes it.

@@ -1,6 +1,7 @@
 package redisnode
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -48,11 +49,7 @@ func flag(b bool) string {
 const firstCursor = "0"
 
 func encodeScan(s protocol.Scan) []string {
-	cursor := s.Cursor
-	if cursor == "" {
-		cursor = firstCursor
-	}
-	args := []string{"SCAN", cursor, "MATCH", s.Keys.Glob(s.Pattern), "COUNT", strconv.Itoa(s.Count)}
+	args := []string{"SCAN", cmp.Or(s.Cursor, firstCursor), "MATCH", s.Keys.Glob(s.Pattern), "COUNT", strconv.Itoa(s.Count)}
 	if s.Keys.Plain {
 		args = append(args, "TYPE", "string") // another type is the application's
 	}
@@ -77,6 +74,27 @@ func decodeScan(reply any) (keys []string, next string, err error) {
 	}
 	keys, err = decodeList(page[1])
 	return keys, next, err
+}
+
+func encodeRecords(s protocol.Scan) []string {
+	return []string{"", "", "2", s.Keys.Guard(), s.Keys.KeptIndex(), cmp.Or(s.Cursor, firstCursor), strconv.Itoa(s.Count)}
+}
+
+func decodeRecords(reply any) (protocol.ScanReply, error) {
+	texts, err := decodeList(reply)
+	if err != nil || len(texts)%4 != 2 {
+		return protocol.ScanReply{}, malformed(fmt.Sprintf("%d entries for kept names", len(texts)))
+	}
+	page := protocol.ScanReply{Guard: texts[0], Next: texts[1]}
+	for fields := range slices.Chunk(texts[2:], 4) {
+		r := protocol.ParseRecord(fields[3])
+		r.Name, r.Freed = fields[0], fields[1] == "freed"
+		if r.Left, err = parseInt(fields[2]); err != nil {
+			return protocol.ScanReply{}, err
+		}
+		page.Records = append(page.Records, r)
+	}
+	return page, nil
 }
 
 // decodeList reads strings, however many.

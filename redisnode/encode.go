@@ -9,7 +9,7 @@ import (
 )
 
 // operations carries out everything in a call that is no plain command.
-var operations = newScript("call", "handover", "lease", "line", "operations")
+var operations = newScript("call", "handover", "lease", "line", "kept", "operations")
 
 // encoder writes calls in the form that servers read, without allocating.
 type encoder struct {
@@ -147,6 +147,7 @@ func (e *encoder) run(w way, c *protocol.Call, ops []protocol.Op, trailed bool) 
 var kindLetters = [...]byte{
 	protocol.Acquire: 'a', protocol.Extend: 'x', protocol.Join: 'j', protocol.Raise: 'r', protocol.Replace: 'p',
 	protocol.Release: 'd', protocol.Break: 'b', protocol.Inspect: 'i', protocol.Enter: 'e',
+	protocol.Keep: 'k', protocol.Copy: 'c', protocol.Free: 'f', protocol.Recall: 'q',
 }
 
 // letter names op for the script.
@@ -177,7 +178,7 @@ func (e *encoder) arguments(op *protocol.Op) {
 		return
 	}
 	e.word(op.ID)
-	if op.Kind.Stores() || op.Kind == protocol.Raise {
+	if op.Kind.Counts() {
 		e.number(int64(op.Token))
 	}
 	if op.Kind.Stores() {
@@ -188,6 +189,10 @@ func (e *encoder) arguments(op *protocol.Op) {
 		e.lease(op.ID, op)
 	case 'p':
 		e.lease(op.NewID, op)
+	case 'k', 'c', 'f':
+		e.number(int64(op.Token))
+		e.number(op.TTL)
+		e.word(protocol.Record{Token: op.Token, Owner: op.Owner}.Value())
 	case 'A', 'D':
 		e.word(op.Place)
 	}

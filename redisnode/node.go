@@ -89,6 +89,7 @@ func (n *Node) Name() string { return n.name }
 var (
 	waitersScript = newScript("waiters")
 	leasesScript  = newScript("leases")
+	recordsScript = newScript("records")
 )
 
 // Line tells who waits for a name.
@@ -113,6 +114,9 @@ func ask[T any](ctx context.Context, n *Node, s *script, args []string, decode f
 // Scan returns a page of the names of leases. It takes one command or, with plain
 // keys, whose values tell which are leases, two.
 func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, error) {
+	if s.Kept {
+		return ask(ctx, n, recordsScript, encodeRecords(s), decodeRecords)
+	}
 	reply, err := n.conn.Do(ctx, encodeScan(s)...)
 	if err != nil {
 		return protocol.ScanReply{}, callError(err)

@@ -175,7 +175,7 @@ func (a *Attempt) hear(now Instant, ev *Event) {
 	case protocol.Release:
 		a.freed(now, l, ev)
 		a.explained(now, l, ev)
-	case protocol.Inspect:
+	case protocol.Inspect, protocol.Recall:
 		a.explained(now, l, ev)
 	}
 }
@@ -227,7 +227,7 @@ func (a *Attempt) Wants(now Instant, ask *Ask) bool {
 		return current && a.phase == holding
 	case protocol.Enter:
 		return a.inLine
-	case protocol.Inspect:
+	case protocol.Inspect, protocol.Recall:
 		return current && a.phase == judging
 	}
 	return a.owes(now, ask)

@@ -72,7 +72,7 @@ func randomRound(t *testing.T, rnd *rand.Rand) string {
 		}
 		node := open[rnd.IntN(len(open))].Ask.Node
 		ask := open[slices.IndexFunc(open, func(ev Event) bool { return ev.Ask.Node == node })].Ask
-		history = append(history, fmt.Sprintf("at %v %c %s %s", at, 'A'+node, kindNames[ask.Kind], votes[node].answer(rnd, ask)))
+		history = append(history, fmt.Sprintf("at %v %c %s %s", at, 'A'+node, ask.Kind.String(), votes[node].answer(rnd, ask)))
 		s.do(history[len(history)-1])
 		verdict, until := dumb(votes, quorum, s.Token(), at+s.req.MinValidity)
 		undone := slices.ContainsFunc(s.open, func(ev Event) bool { return ev.Ask.Kind == protocol.Release })

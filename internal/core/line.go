@@ -126,6 +126,9 @@ func (a *Attempt) entered(now Instant, l *lane, ev *Event) {
 		if ev.Answer.Code == protocol.Foreign && l.ahead == 0 {
 			a.beat = min(a.beat, now.Add(askForeign+jitter(askForeign, a.dice())))
 		}
+		if ev.Answer.Holder == protocol.KeptHolder && ev.Answer.Remaining >= 0 { // its end wakes nobody
+			a.beat = min(a.beat, now.Add(Remaining(ev.Answer)+beatGrid))
+		}
 	}
 	if l.unreached = !l.lined; a.standing() {
 		a.below, a.blocked = 0, true

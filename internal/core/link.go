@@ -58,7 +58,7 @@ type Link struct {
 	due deadline
 }
 
-// Errand is an operation that belongs to no attempt, and needs no guard.
+// Errand is an operation that belongs to no attempt.
 type Errand struct {
 	Op protocol.Op
 	// Done, unless nil, is told the outcome. An answer may follow a fault.
@@ -292,6 +292,8 @@ func rank(t *task) int {
 		return 1
 	case protocol.Acquire:
 		return 3
+	case protocol.Keep, protocol.Copy, protocol.Free: // behind the frame of their lease, and in their order
+		return 4
 	}
 	return 2
 }
@@ -314,7 +316,7 @@ func (c *Client) launch(now Instant, l *Link, tasks []task) *Flight {
 		if op.Kind.Stores() {
 			op.Expires = l.Time(now)/1000 + op.TTL
 		}
-		if op.Token != 0 {
+		if op.Kind.Counts() {
 			t.seen = l.seen[protocol.Shard(op.Name)]
 		}
 		l.sweepBy(now.Add(t.timeout))

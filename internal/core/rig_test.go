@@ -82,9 +82,9 @@ func (r *rig) take(node int, want string) *Flight {
 		case len(ops) > 1 && ops[1].Kind == ops[0].Kind:
 			run++
 		case run > 1:
-			got, run = fmt.Sprintf("%s %d*%s", got, run, kindNames[ops[0].Kind]), 1
+			got, run = fmt.Sprintf("%s %d*%s", got, run, ops[0].Kind.String()), 1
 		default:
-			got += " " + kindNames[ops[0].Kind]
+			got += " " + ops[0].Kind.String()
 		}
 	}
 	if got = got[min(1, len(got)):]; got != want {

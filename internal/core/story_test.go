@@ -46,10 +46,6 @@ var (
 	faults = map[string]FaultKind{
 		"silent": Silent, "down": Down, "quarantined": Quarantined, "unfit": Unfit, "mismatch": Mismatch,
 	}
-	kindNames = map[protocol.Kind]string{
-		protocol.Acquire: "acquire", protocol.Extend: "extend", protocol.Join: "join", protocol.Raise: "raise",
-		protocol.Replace: "replace", protocol.Release: "release", protocol.Inspect: "inspect", protocol.Enter: "enter",
-	}
 	effectNames = map[EffectKind]string{
 		Withdrew: "withdrew", Won: "won", RoundLost: "round lost", Waits: "waits", GaveUp: "gave up", Left: "left",
 		Extended: "extended", NotExtended: "not extended", Vanished: "vanished", Lost: "lost", Released: "released",
@@ -158,7 +154,7 @@ func (s *story) begin(o options) {
 func (s *story) outcome(node int, kind string, o options) Event {
 	at, late, newest := -1, o.has("late"), o.has("newest")
 	for i, ev := range s.open {
-		if ev.Ask.Node == node && kindNames[ev.Ask.Kind] == kind && ev.Again == late && (at < 0 || newest) {
+		if ev.Ask.Node == node && ev.Ask.Kind.String() == kind && ev.Again == late && (at < 0 || newest) {
 			at = i
 		}
 	}
@@ -225,7 +221,7 @@ func (s *story) write(ask Ask) {
 	}
 	op := s.Depart(s.now, &ask, s)
 	s.open = append(s.open, Event{Ask: ask, Sent: s.now})
-	text := kindNames[op.Kind]
+	text := op.Kind.String()
 	for _, id := range []string{op.ID, op.NewID} {
 		if id != "" {
 			text += " #" + id[31:]

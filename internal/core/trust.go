@@ -171,7 +171,7 @@ func (f *Flight) outdated(now Instant) {
 func (f *Flight) wentBack(r *protocol.Reply) (back bool) {
 	for i := range f.tasks {
 		op, ans := &f.Call.Ops[i], &r.Answers[i]
-		if op.Token == 0 || ans.Code != protocol.Granted && ans.Code != protocol.Refused && ans.Code != protocol.Done {
+		if !op.Kind.Counts() || ans.Code != protocol.Granted && ans.Code != protocol.Refused && ans.Code != protocol.Done {
 			continue
 		}
 		back = back || ans.Counter < f.tasks[i].seen

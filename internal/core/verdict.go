@@ -86,16 +86,27 @@ func (a *Attempt) inquire(node int) {
 	l := &a.lanes[node]
 	takeover := a.req.Former != ""
 	switch {
+	case l.keptForUnknown():
+		a.look(node, protocol.Recall)
 	case l.Fault.Out() && a.req.NoWait && !takeover, l.Fault == nil && l.Said == Nothing && l.raised == 0:
-		if l.part = owing; !l.inspected {
-			l.inspected = true
-			a.ask(node, protocol.Inspect)
-		}
+		a.look(node, protocol.Inspect)
 	case l.Fault != nil, l.part == yes:
 	case l.Said == Nothing, l.key != absent && !takeover:
 		l.part = owing
 	}
 }
+
+// look asks a node, once for a lost round, who has the name.
+func (a *Attempt) look(node int, k protocol.Kind) {
+	l := &a.lanes[node]
+	if l.part = owing; !l.inspected {
+		l.inspected = true
+		a.ask(node, k)
+	}
+}
+
+// keptForUnknown reports whether the node keeps the name, and has yet to say for whom and how long.
+func (l *lane) keptForUnknown() bool { return l.Holder != nil && *l.Holder == keeper }
 
 // explained takes in what an undo or a look says of a lost round.
 func (a *Attempt) explained(now Instant, l *lane, ev *Event) {
@@ -103,6 +114,8 @@ func (a *Attempt) explained(now Instant, l *lane, ev *Event) {
 		return
 	}
 	switch {
+	case l.keptForUnknown() && ev.Ask.Kind != protocol.Recall:
+		return // the undo has only found our own key
 	case ev.Kind == Failed:
 		if l.Said == Nothing && l.Fault == nil {
 			l.note(now, ev)
@@ -113,6 +126,8 @@ func (a *Attempt) explained(now Instant, l *lane, ev *Event) {
 		}
 	case l.Said == Nothing && (!ev.Answer.Code.Taken() || a.req.Former != ""):
 		l.Said = Free
+	case ev.Ask.Kind == protocol.Recall:
+		l.note(now, ev)
 	case l.held:
 	case ev.Answer.Code.Taken():
 		l.Said, l.Holder = No, new(*ev.Answer)
@@ -137,6 +152,8 @@ type Verdict struct {
 	// Owner is the holder's label. Readers is how many share the name, as far as any node knows.
 	Owner   string
 	Readers int
+	// Kept: the holder has ended, and the name is kept.
+	Kept bool
 	// Quarantined: the nodes that sit out some time would have made it a quorum.
 	Quarantined bool
 	// Remaining is how long it takes, if nobody renews, until the holder's last key is gone, or
@@ -167,7 +184,8 @@ func (a *Attempt) Verdict() Verdict {
 	holder, against := a.opposition()
 	v.Held = against >= a.cfg.Quorum || a.standing()
 	for i := range a.lanes {
-		if h := a.lanes[i].Holder; against >= a.cfg.Quorum && h != nil && h.Holder == holder {
+		if h := a.lanes[i].Holder; against >= a.cfg.Quorum && h != nil && h.Holder == holder && *h != keeper {
+			v.Kept = holder == protocol.KeptHolder
 			v.Owner, v.Readers, v.Remaining = h.Owner, max(v.Readers, Readers(h)), max(v.Remaining, Remaining(h))
 		}
 	}
@@ -245,11 +263,12 @@ func (a *Attempt) sitOut() (time.Duration, bool) {
 func (a *Attempt) heardEnough() bool {
 	open, quorum := a.parts(owing), a.cfg.Quorum
 	_, against := a.opposition()
+	unknown := a.count((*lane).keptForUnknown)
 	answered, forEver := a.count((*lane).answered), a.count((*lane).blockedForEver)
 	switch {
 	case open == 0, a.open == 0, a.futile():
 		return true
-	case forEver > 0, against < quorum && a.count((*lane).unexplained) > 0:
+	case forEver > 0, unknown > 0 && against-unknown < quorum, against < quorum && a.count((*lane).unexplained) > 0:
 		return false
 	}
 	return against >= quorum || answered+open < quorum || answered >= quorum && against+open < quorum

@@ -3,8 +3,6 @@ package explore
 import (
 	"fmt"
 	"strings"
-
-	"example.com/redlock/internal/protocol"
 )
 
 // phrases are formats for a process, a node, a caller and the time.
@@ -16,11 +14,6 @@ var phrases = map[Kind]string{
 	LoseWake: "process %[1]d misses a wake of node %[2]d", Reset: "process %[1]d loses its connection to node %[2]d",
 	Die: "process %[1]d dies", Stop: "process %[1]d stops", resume: "process %[1]d goes on",
 	Break: "the lease of caller %[3]d is broken", Free: "the lease on node %[2]d is deleted",
-}
-
-var operations = map[protocol.Kind]string{
-	protocol.Acquire: "acquire", protocol.Extend: "extend", protocol.Join: "join", protocol.Raise: "raise",
-	protocol.Replace: "replace", protocol.Release: "release", protocol.Inspect: "inspect", protocol.Enter: "enter",
 }
 
 // trace tells the path, one move a line.
@@ -37,7 +30,7 @@ func (x *search) trace() string {
 			last := len(wire.answers) - 1
 			op, a := s.processes[m.process].requests[m.node][last].op, wire.answers[last].answer
 			fmt.Fprintf(&b, ": %s id=%.1s%s place=%.1s token=%d: %v line=%t counter=%d",
-				operations[op.Kind], op.ID, op.ID[max(len(op.ID)-2, 0):], op.Place, op.Token, a.Code, a.Line, a.Counter)
+				op.Kind.String(), op.ID, op.ID[max(len(op.ID)-2, 0):], op.Place, op.Token, a.Code, a.Line, a.Counter)
 		}
 		for c := range x.Callers {
 			if x.holds(&s, c) && !x.holds(&before, c) {

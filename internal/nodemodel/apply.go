@@ -117,7 +117,7 @@ func (r *run) script() protocol.Answer {
 		return protocol.Answer{Code: protocol.NoGuard}
 	case kind.Stores() && r.ms() > r.op.Expires:
 		return protocol.Answer{Code: protocol.Stale}
-	case kind.Stores() || kind == protocol.Raise:
+	case kind.Counts():
 		if _, sound := r.counter(); !sound {
 			return failed("bad counter")
 		}
@@ -141,6 +141,14 @@ func (r *run) script() protocol.Answer {
 		return r.holder()
 	case protocol.Enter:
 		return r.enter()
+	case protocol.Keep:
+		return r.keep()
+	case protocol.Copy:
+		return r.copyRecord()
+	case protocol.Free:
+		return r.free()
+	case protocol.Recall:
+		return r.recall()
 	}
 	return failed("unknown operation")
 }

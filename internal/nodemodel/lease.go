@@ -36,8 +36,6 @@ func (r *run) mistyped() bool {
 	return readers != "" && !r.node.fitsZset(readers, r.now)
 }
 
-func (r *run) kept() bool { return r.node.exists(r.call.Keys.Kept(r.op.Name), r.now) }
-
 // store writes the lease id, with the operation's token and owner.
 func (r *run) store(id string, mode protocol.Mode, end int64) {
 	if mode == protocol.Shared {
@@ -98,9 +96,8 @@ func (r *run) found() protocol.Answer {
 // holder is found, except that a kept name counts as held.
 func (r *run) holder() protocol.Answer {
 	a := r.found()
-	if a.Code == protocol.Absent && r.kept() {
-		left := r.node.left(r.call.Keys.Kept(r.op.Name), r.now)
-		return protocol.Answer{Code: protocol.Held, Holder: protocol.KeptHolder, Remaining: left}
+	if a.Code == protocol.Absent {
+		return r.recall()
 	}
 	return a
 }

@@ -11,6 +11,9 @@ import (
 // Scan returns a page of the names of leases at now, in microseconds since
 // 1970. The cursor is the key at which the next page begins.
 func (n *Node) Scan(s protocol.Scan, now int64) protocol.ScanReply {
+	if s.Kept {
+		return n.scanKept(s, now)
+	}
 	keys := slices.Collect(maps.Keys(n.hashes))
 	if s.Keys.Plain { // no lease of ours is a hash
 		keys = nil

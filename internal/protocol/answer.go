@@ -7,7 +7,7 @@ type Code byte
 const (
 	// Granted: Acquire or Replace succeeded.
 	Granted Code = 'G'
-	// Refused: Acquire did not. The undo that follows says who has the name.
+	// Refused: Acquire did not. The undo that follows says who has the name. Or a record is outdated.
 	Refused Code = 'R'
 	// Done: another operation succeeded.
 	Done Code = 'Y'

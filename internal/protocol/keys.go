@@ -66,6 +66,13 @@ func (k Keyspace) Line(name string) string { return k.base(name) + ":queue" }
 // Kept is the key that keeps a name although nobody holds it.
 func (k Keyspace) Kept(name string) string { return k.base(name) + ":kept" }
 
+// Freed is the key of the mark that a name is no longer kept.
+func (k Keyspace) Freed(name string) string { return k.base(name) + ":freed" }
+
+// KeptIndex is the key of the sorted set of the names that have a record or a mark, by the node's
+// time in milliseconds at which both have ended.
+func (k Keyspace) KeptIndex() string { return k.Namespace + ":kept" }
+
 // Readers is the key of the sorted set of the leases that share a name, by the node's time in
 // milliseconds at which they end.
 func (k Keyspace) Readers(name string) string { return k.base(name) + ":shared" }

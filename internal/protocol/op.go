@@ -58,11 +58,32 @@ const (
 	// otherwise who has it. It sets Ahead, Lapsed, Added and Counter. It wakes others than Place
 	// if the name is free, or if it dropped a place.
 	Enter
+	// Keep is Copy for the holder: it needs the lease of ID, and goes before larger tokens.
+	Keep
+	// Copy stores the Record of Token and Owner for TTL: Done. It does not shorten that of the same
+	// token. It is Refused by a record of a larger token, and by a mark of Token or above.
+	Copy
+	// Free deletes a record up to Token, wakes if it did, and stores a mark: Done. A mark that is
+	// there only grows, in token and in time.
+	Free
+	// Recall reads the record, whoever has the lease: Held or Absent.
+	Recall
 )
+
+var kindNames = map[Kind]string{
+	Acquire: "acquire", Extend: "extend", Join: "join", Raise: "raise", Replace: "replace", Release: "release",
+	Break: "break", Inspect: "inspect", Enter: "enter", Keep: "keep", Copy: "copy", Free: "free", Recall: "recall",
+}
+
+// String returns the operation's name.
+func (k Kind) String() string { return kindNames[k] }
 
 // Guarded reports whether k is only for nodes that have the caller's configuration. Except for
 // Acquire, a node answers it with NoGuard unless its stored guard will do: see Guard.Serves.
-func (k Kind) Guarded() bool { return k != Release && k != Break && k != Inspect }
+func (k Kind) Guarded() bool { return k != Release && k != Break && k != Inspect && k < Copy }
+
+// Counts reports whether k counts Op.Token.
+func (k Kind) Counts() bool { return k.Stores() || k == Raise }
 
 // Trailed reports whether a call with k ends with the trailer.
 func (k Kind) Trailed() bool { return k != Release && k != Enter }
@@ -98,15 +119,15 @@ type Op struct {
 	Name string
 	// ID names a lease: 32 lower-case hexadecimal digits. NewID (Replace) is its successor.
 	ID, NewID string
-	// Owner (Acquire, Join, Replace) is the owner label. It may be empty.
+	// Owner (Acquire, Join, Replace, Keep, Copy) is the owner label. It may be empty.
 	Owner string
 	// Place (Enter, Release, a shared Acquire) is a Place, as a string.
 	Place string
 	// Ticket (Enter) orders the line.
 	Ticket uint64
-	// Token (Acquire, Join, Raise, Replace) is the number of the lease.
+	// Token (Acquire, Join, Raise, Replace, Keep, Copy, Free) is the number of the lease.
 	Token uint64
-	// TTL (Extend) is in milliseconds. The client also makes Expires of it.
+	// TTL (Extend, Keep, Copy, Free) is in milliseconds. The client also makes Expires of it.
 	TTL int64
 	// Expires (Acquire, Join, Replace) is in milliseconds since 1970, by the node's clock.
 	Expires int64

@@ -5,6 +5,8 @@ package protocol
 // them, or on several.
 type Scan struct {
 	Keys Keyspace
+	// Kept asks for the records of all kept names instead.
+	Kept bool
 	// Pattern is a glob that ParsePattern accepts.
 	Pattern string
 	// Cursor is empty for the first page, and then what the last one said.
@@ -20,6 +22,9 @@ type ScanReply struct {
 	// keys only strings that begin as a lease of ours does are taken for one:
 	// the others are the application's.
 	Names []string
+	// Records and Guard answer Scan.Kept. Guard is what the node showed at that moment.
+	Records []Record
+	Guard   string
 	// Next is the cursor of the next page, empty after the last.
 	Next string
 }

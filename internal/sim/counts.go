@@ -42,11 +42,6 @@ func (c *Counts) Add(d *Counts) {
 	}
 }
 
-var kindNames = map[protocol.Kind]string{
-	protocol.Acquire: "acquire", protocol.Extend: "extend", protocol.Join: "join", protocol.Raise: "raise",
-	protocol.Replace: "replace", protocol.Release: "release", protocol.Break: "break", protocol.Inspect: "inspect", protocol.Enter: "enter",
-}
-
 var effectNames = map[core.EffectKind]string{
 	core.Won: "told: won", core.RoundLost: "told: round lost", core.Waits: "told: waits", core.GaveUp: "told: gave up",
 	core.Left: "told: left", core.Extended: "told: extended", core.NotExtended: "told: not extended",
@@ -88,7 +83,7 @@ func (c *Counts) All() map[string]int {
 	for kind := range c.answers {
 		for code, n := range c.answers[kind] {
 			if n > 0 {
-				all[fmt.Sprintf("answer: %s %v", kindNames[protocol.Kind(kind)], protocol.Code(code))] = n
+				all[fmt.Sprintf("answer: %s %v", protocol.Kind(kind).String(), protocol.Code(code))] = n
 			}
 		}
 	}

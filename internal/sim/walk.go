@@ -171,7 +171,7 @@ func (w *walk) move(m *message) {
 func (w *walk) read(m *message) {
 	for !m.done && w.rnd.IntN(10) != 0 {
 		if op, a := m.step(w.nodes[m.node].Node, walkClock); op != nil {
-			w.notef("n%d: %s %d by %s: %v, counter %d", m.node, kindNames[op.Kind], op.Token, short(op.ID), a.Code, a.Counter)
+			w.notef("n%d: %s %d by %s: %v, counter %d", m.node, op.Kind.String(), op.Token, short(op.ID), a.Code, a.Counter)
 		}
 	}
 	if m.done {

@@ -15,6 +15,9 @@
 --          A    acquire shared       shard, id, token, expires, place
 --          j J  join, shared         shard, id, token, expires, value of the lease
 --          p    replace              shard, id, token, expires, value of the new lease
+--          q    recall               shard, id
+--          k c  keep, copy           shard, id, token, TTL, value of the record
+--          f    free                 the same
 -- REPLY  a string for each operation, then for a trailer TIME in microseconds and the guard:
 --          <code> [<flags> <counter> <ahead> [<ms left> <token> <readers> <holder> [<owner>]]]
 --          E <message>
@@ -22,7 +25,7 @@
 --
 -- This file is the short way for exclusive leases that are extended, or released with nobody
 -- waiting. It ends before any function is made, because a server makes them anew in each run.
--- handover.lua, lease.lua, line.lua and operations.lua follow, and go on where it stops.
+-- handover.lua, lease.lua, line.lua, kept.lua and operations.lua go on where it stops.
 
 local KEYS, ARGV, call, try, find, sub = KEYS, ARGV, redis.call, redis.pcall, string.find, string.sub
 local letters, reply = ARGV[1], {}

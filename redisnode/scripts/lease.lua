@@ -20,6 +20,10 @@ local function typed(...)
   return nil
 end
 
+-- Without memory, a server refuses a script's first write if it may need some, and lets all
+-- later ones pass. So an operation that keeps or ends a lease begins with one that needs none.
+local function spare() call('DEL', space .. 'nothing') end
+
 local function look()
   value, code, holder, token, label, readers = typed('GET', key), 'H', nil, '0', '', nil
   if not value then
@@ -91,6 +95,16 @@ local function cut()
   return most
 end
 
+-- Returns the ms left, the token and the label of a record or mark of kept.lua. The token is -1 if
+-- there is none, and 0 if it cannot be read.
+local function record(at)
+  local left = call('PTTL', at)
+  if left == -2 then return left, -1 end
+  local number, rest = match(typed('GET', at) or '', '^(%d+)(.*)')
+  if not number or #number > 16 or number + 0 >= EXACT or find(rest, '^[^ ]') then return left, 0, '' end
+  return left, number + 0, rest
+end
+
 -- Returns the code of what has the name, and the end of an answer that tells of it.
 local function occupant(orKept, uncut)
   if code == 'F' then return code, format(' %.0f 0 0 ', call('PTTL', key)) .. redis.sha1hex(value) end
@@ -99,8 +113,10 @@ local function occupant(orKept, uncut)
     local count = holder == '~readers' and digits(call('ZCOUNT', readers, digits(now), '+inf')) or '0'
     return code, ' ' .. digits(left) .. ' ' .. token .. ' ' .. count .. ' ' .. holder .. label
   end
-  local left = orKept and code == 'A' and call('PTTL', base .. 'kept') or -2
-  if left ~= -2 then return 'H', format(' %.0f 0 0 ~kept', left) end
+  if orKept and code == 'A' then
+    local left, number, rest = record(base .. 'kept')
+    if rest then return 'H', format(' %.0f %.0f 0 ~kept', left, number) .. rest end
+  end
   return code, ''
 end
 

@@ -5,10 +5,6 @@ local function found(orKept, uncut)
   return said .. ' 0 0 0' .. details
 end
 
--- Without memory, a server refuses a script's first write if it may need some, and lets all
--- later ones pass. So an operation that keeps or ends a lease begins with one that needs none.
-local function spare() call('DEL', space .. 'nothing') end
-
 local function prolong(id, expires)
   if readers then
     spare()
@@ -111,7 +107,7 @@ end
 local votes, extends -- protocol.Guard.Serves, once an operation has asked
 
 local function carryOut(letter, lease, first, id, third, fourth, fifth)
-  if find('xerjJp', letter, 1, true) then
+  if find('xerjJpk', letter, 1, true) then
     if votes == nil then
       local shown = typed('GET', KEYS[1]) or ''
       votes = shown == ARGV[2] and find(shown, '^[^:|]+:%d+|') ~= nil
@@ -126,14 +122,17 @@ local function carryOut(letter, lease, first, id, third, fourth, fifth)
   if letter == 'd' or letter == 'D' then return release(id, third or '') end
   if letter == 'e' then return enter(id, third) end
   if letter == 'b' or letter == 'B' then return breakLease(id, letter == 'B') end
-  if letter == 'i' then return found(true, true) end
+  if letter == 'q' then code = 'A' end -- it looks past the lease
+  if letter == 'i' or letter == 'q' then return found(true, true) end
+  if letter == 'k' and not owns(id) then return found() end
+  if letter == 'k' or letter == 'c' or letter == 'f' then return keep(letter, third + 0, fourth + 0, fifth) end
   return count(letter, id, third, fourth, fifth)
 end
 
 local at = 5 + 2 * #reply
 for i = #reply + 1, #KEYS - 1 do
   local letter = sub(letters, i, i)
-  local arguments = find('Der', letter, 1, true) and 3 or find('xdbBi', letter, 1, true) and 2 or 5
+  local arguments = find('Der', letter, 1, true) and 3 or find('xdbBiq', letter, 1, true) and 2 or 5
   local ok, said = pcall(carryOut, letter, KEYS[i + 1], unpack(ARGV, at, at + arguments - 1))
   -- An error is a table on some servers, and a string on others.
   reply[i] = ok and said or 'E ' .. (type(said) == 'table' and said.err or tostring(said))

@@ -88,13 +88,13 @@ func TestACrowdOfReadersIsWoken(t *testing.T) {
 func BenchmarkCall(b *testing.B) {
 	for _, size := range []int{1, 256} {
 		ops := map[protocol.Kind][]protocol.Op{}
-		for kind := range kindNames {
+		for kind := protocol.Acquire; kind <= protocol.Enter; kind++ {
 			for i := range size {
 				ops[kind] = append(ops[kind], protocol.Op{Kind: kind, Name: fmt.Sprint("n", i), ID: idA, TTL: maxTTL})
 			}
 		}
 		for _, kind := range []protocol.Kind{protocol.Release, protocol.Extend} {
-			b.Run(fmt.Sprint(kindNames[kind], size), func(b *testing.B) {
+			b.Run(fmt.Sprint(kind.String(), size), func(b *testing.B) {
 				setUp(b).measure(b, func(int) (before, measured []protocol.Op) { return ops[protocol.Acquire], ops[kind] })
 			})
 		}
@@ -105,7 +105,7 @@ func BenchmarkCall(b *testing.B) {
 func BenchmarkLine(b *testing.B) {
 	writer := func(n int, kind protocol.Kind) []protocol.Op { return crowd(n, n, protocol.Exclusive, kind) }
 	for _, kind := range []protocol.Kind{protocol.Release, protocol.Enter} {
-		b.Run(kindNames[kind], func(b *testing.B) {
+		b.Run(kind.String(), func(b *testing.B) {
 			f := setUp(b)
 			listen(f, f.node)
 			f.answers(crowd(0, 31, protocol.Exclusive, protocol.Enter)...)

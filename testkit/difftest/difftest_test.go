@@ -229,6 +229,7 @@ func run(t *testing.T, s subject) {
 		w.compareState()
 		if w.rnd.IntN(4) == 0 {
 			w.compareLine(pick(w.rnd, names...))
+			w.compareRecords()
 		}
 	}
 	w.report()
@@ -251,6 +252,7 @@ func (w *world) report() {
 var codes = map[protocol.Kind]string{
 	protocol.Enter: "TQHBFWNE", protocol.Acquire: "GRSE", protocol.Extend: "YHBFWAN", protocol.Join: "YHBFWSNE", protocol.Raise: "YHBFWANE",
 	protocol.Replace: "GHBFWASNE", protocol.Release: "YHBFWA", protocol.Break: "YHBFWA", protocol.Inspect: "HBFWA",
+	protocol.Keep: "YRNAHBFW", protocol.Copy: "YR", protocol.Free: "Y", protocol.Recall: "AH",
 }
 
 // missing is what has not occurred so far.
@@ -280,13 +282,8 @@ func (w *world) missing() (missing []string) {
 	return missing
 }
 
-var kindNames = map[protocol.Kind]string{
-	protocol.Acquire: "acquire", protocol.Extend: "extend", protocol.Join: "join", protocol.Raise: "raise",
-	protocol.Replace: "replace", protocol.Release: "release", protocol.Break: "break", protocol.Inspect: "inspect", protocol.Enter: "enter",
-}
-
 func coverageKey(kind protocol.Kind, code protocol.Code) string {
-	return kindNames[kind] + ": " + code.String()
+	return kind.String() + ": " + code.String()
 }
 
 func (w *world) do(args ...string) rueidis.RedisMessage {

@@ -2,6 +2,7 @@ package difftest
 
 import (
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -60,6 +61,20 @@ func (w *world) compare(call *protocol.Call) []protocol.Answer {
 	return got.Answers
 }
 
+// compareRecords compares all pages of kept names.
+func (w *world) compareRecords() {
+	for scan := (protocol.Scan{Keys: w.keys, Kept: true, Count: 1 + w.rnd.IntN(4)}); ; {
+		got, err := w.node.Scan(w.t.Context(), scan)
+		if want := w.model.Scan(scan, w.now); err != nil || !reflect.DeepEqual(got, want) {
+			w.fail("%+v: %v\nserver %+v\n model %+v", scan, err, got, want)
+		}
+		w.note("a later page of kept names", scan.Cursor != "" && len(got.Records) > 0)
+		if scan.Cursor = got.Next; scan.Cursor == "" {
+			return
+		}
+	}
+}
+
 func (w *world) sameAnswer(got, want protocol.Answer) bool {
 	if want.Code == protocol.Foreign {
 		want.Holder = w.foreign[want.Holder]
@@ -79,6 +94,9 @@ func (w *world) op() protocol.Op {
 		Token: pick(w.rnd, 0, 1, 100_000_000, uint64(w.now), uint64(w.now+3600e6)), Now: w.rnd.IntN(2) == 0,
 		TTL:     pick[int64](w.rnd, 1, 30, 60, 500, 1000, maxTTL),
 		Expires: w.now/1000 + pick[int64](w.rnd, -1, 1, 30, 60, 60, 500, 1000, maxTTL, maxTTL+protocol.ClockSlack+1),
+	}
+	if w.rnd.IntN(8) == 0 {
+		op.Kind = pick(w.rnd, protocol.Keep, protocol.Keep, protocol.Copy, protocol.Free, protocol.Free, protocol.Recall)
 	}
 	if w.crowded {
 		op.Name, op.Kind = names[0], pick(w.rnd, op.Kind, op.Kind, protocol.Acquire, protocol.Enter, protocol.Release, protocol.Release)

@@ -104,7 +104,7 @@ func (w *world) fail(format string, args ...any) {
 	w.t.Errorf(format, args...)
 	w.t.Logf("at %d ms, %+v, guard %q", w.now/1000, w.called.Keys, w.called.Guard)
 	for i, op := range w.called.Ops {
-		w.t.Logf("%d: %s %s", i, kindNames[op.Kind], strings.Trim(strconv.Quote(fmt.Sprintf("%+v", op)), `"`))
+		w.t.Logf("%d: %s %s", i, op.Kind.String(), strings.Trim(strconv.Quote(fmt.Sprintf("%+v", op)), `"`))
 	}
 	w.t.Fatalf("before: %q", w.before)
 }

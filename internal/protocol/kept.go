@@ -1,0 +1,53 @@
+package protocol
+
+import (
+	"strconv"
+	"strings"
+)
+
+// MaxKeep is for how many milliseconds a name can be kept: a week.
+const MaxKeep = 7 * 24 * 3600 * 1000
+
+// Record is what a node stores under Keyspace.Kept or, as a mark, under Keyspace.Freed.
+type Record struct {
+	Name string
+	// Freed makes it a mark: records up to Token no longer count.
+	Freed bool
+	// Token and Owner are those of the lease that has had the name kept.
+	Token uint64
+	Owner string
+	// Left is for how many more milliseconds it is stored.
+	Left int64
+}
+
+// Value is the stored form: the token, and behind a space the owner label if there is one.
+func (r Record) Value() string {
+	token := strconv.FormatUint(r.Token, 10)
+	if r.Owner == "" {
+		return token
+	}
+	return token + " " + r.Owner
+}
+
+// ParseRecord reads what Value wrote. Any other value has token 0, and keeps a name all the same.
+func ParseRecord(value string) Record {
+	digits, owner, _ := strings.Cut(value, " ")
+	token, ok := ParseNumber(digits)
+	if !ok {
+		return Record{}
+	}
+	return Record{Token: token, Owner: owner}
+}
+
+// Op returns the operation that gives a node the record. A time that is longer than any can be,
+// or endless, is cut.
+func (r Record) Op() Op {
+	op := Op{Kind: Copy, Name: r.Name, Token: r.Token, Owner: r.Owner, TTL: max(r.Left, 1)}
+	if r.Left < 0 || r.Left > MaxKeep {
+		op.TTL = MaxKeep
+	}
+	if r.Freed {
+		op.Kind = Free
+	}
+	return op
+}
