@@ -65,7 +65,7 @@ type Vote struct {
 	Owner     string
 	Readers   int
 	Remaining time.Duration
-	// Kept tells that the holder has ended, and the node keeps the name for Remaining.
+	// Kept tells that the holder has ended, and the node keeps the name.
 	Kept bool
 	// Err says more about a vote that was not granted, and may be nil.
 	Err error
@@ -81,7 +81,7 @@ func (v Vote) String() string {
 	case v.Readers > 0:
 		s += fmt.Sprintf(", shared by %d", v.Readers)
 	case v.Kept:
-		s += fmt.Sprintf(", kept for %v", v.Remaining.Round(time.Millisecond))
+		s += ", kept"
 	case v.Owner != "":
 		s += fmt.Sprintf(", held by %q", v.Owner)
 	}

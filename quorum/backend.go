@@ -128,9 +128,13 @@ func New(nodes []Node, c *Config) (*Backend, error) {
 // itself live.
 func (b *Backend) CheckName(name string) error { return b.roster.CheckName(name) }
 
-// Limits says which TTLs can be asked for.
+// Limits says what can be asked for. Plain keys are for clients of other kinds, which know no kept names.
 func (b *Backend) Limits() backend.Limits {
-	return backend.Limits{MinTTL: MinTTL, MaxTTL: b.cfg.MaxTTL}
+	limits := backend.Limits{MinTTL: MinTTL, MaxTTL: b.cfg.MaxTTL}
+	if !b.cfg.PlainKeys {
+		limits.MaxKeep = protocol.MaxKeep * time.Millisecond
+	}
+	return limits
 }
 
 // Close ends renewals and waits, up to ctx, until every operation under way has

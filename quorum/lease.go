@@ -24,6 +24,8 @@ type lease struct {
 	lost    func(error)
 	// waiter is nil once the caller has the lease. Until then nobody hears what becomes of it.
 	waiter *waiter
+	// keptUntil is when the name is no longer kept, at the latest.
+	keptUntil core.Instant
 	// extenders wait for the renewal under way.
 	extenders []chan error
 	// released and moved are made by Release and Handle, and closed when err is their result.

@@ -2,12 +2,10 @@ package quorum
 
 import (
 	"context"
-	"sync"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/operator"
-	"example.com/redlock/internal/protocol"
 	"example.com/redlock/internal/roster"
 )
 
@@ -67,37 +65,7 @@ func (b *Backend) operator() *operator.Operator {
 type desk struct{ *Backend }
 
 func (b desk) Ask(ctx context.Context, plan operator.Plan) []operator.View {
-	views := make([]operator.View, len(b.peers))
-	var errands []*core.Errand
-	outcomes := make(chan struct{}, len(b.peers))
-	now := b.lock()
-	for i, p := range b.peers {
-		views[i].Vote = p.vote(core.Ballot{})
-		op, ask := plan(i)
-		if !ask {
-			continue
-		}
-		once := sync.OnceFunc(func() { outcomes <- struct{}{} }) // a late answer replaces a silence
-		e := &core.Errand{Op: op, Done: func(ballot core.Ballot, a protocol.Answer) {
-			views[i] = operator.View{Answer: a, Vote: p.vote(ballot), Time: p.link.Time(b.now)}
-			once()
-		}}
-		errands = append(errands, e)
-		b.client.Run(now, i, e)
-	}
-	b.unlock()
-	for range errands {
-		select {
-		case <-outcomes:
-		case <-ctx.Done():
-		}
-	}
-	b.lock()
-	defer b.unlock()
-	for _, e := range errands { // the caller is told that the rest was not done; a release is wanted all the same
-		e.Done, e.Dropped = nil, e.Op.Kind != protocol.Release
-	}
-	return views
+	return b.ask(ctx, plan, len(b.peers))
 }
 
 func (b desk) OutForClock(node int) *roster.QuarantinedError {

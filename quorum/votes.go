@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
@@ -110,11 +111,19 @@ func reasonOf(v core.Verdict, votes []backend.Vote) error {
 	case v.Foreign:
 		return backend.ErrForeignKey
 	case v.Held, v.WasHeld:
-		return backend.ErrHeld
+		return errHeld(v)
 	case v.Quarantined:
 		return roster.InTheWay(votes, v.Remaining)
 	case v.Late:
 		return fmt.Errorf("%w in time: too little of the TTL was left", backend.ErrNoQuorum)
 	}
 	return backend.ErrNoQuorum
+}
+
+// errHeld is the ErrHeld of a verdict.
+func errHeld(v core.Verdict) error {
+	if v.Kept {
+		return &backend.KeptError{Owner: v.Owner, Until: time.Now().Add(v.Remaining)}
+	}
+	return backend.ErrHeld
 }

@@ -115,7 +115,7 @@ func (w *waiter) stop(l *lease) error {
 		obstacle = roster.InTheWay(votes, v.Remaining)
 	case a.Request().Former != "":
 	case a.Blocked():
-		obstacle = backend.ErrHeld
+		obstacle = errHeld(v)
 	}
 	reasons := b.stopReasons(w.ctx, obstacle)
 	if queued && !b.isClosed() {
@@ -220,7 +220,7 @@ func (w *waiter) describe(l *lease) backend.Wait {
 	v, err := l.attempt.Verdict(), w.verdict(l)
 	wait := backend.Wait{
 		Attempts: max(l.attempt.Tries(), 1), Position: l.attempt.Position(), Owner: v.Owner, Readers: v.Readers,
-		Remaining: v.Remaining, Err: err,
+		Kept: v.Kept, Remaining: v.Remaining, Err: err,
 	}
 	for _, vote := range err.Votes {
 		if vote.Outcome == backend.OutcomeQuarantined {

@@ -6,15 +6,25 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/protocol"
 	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/wait"
 )
 
-// Break ends the lease of a name. It looks first, and then breaks what it saw:
+// Break ends the lease of a name, and its keeping. It looks first, and then breaks what it saw:
 // a request that arrives late does not hit the next holder.
 func (o *Operator) Break(ctx context.Context, name string, now bool) error {
 	if err := o.CheckName(name); err != nil {
 		return err
 	}
-	seen := o.Client.Ask(ctx, Everywhere(protocol.Op{Kind: protocol.Inspect, Name: name}))
+	seen := wait.Map([]protocol.Kind{protocol.Inspect, protocol.Recall}, func(k protocol.Kind) []View {
+		return o.Client.Ask(ctx, Everywhere(protocol.Op{Kind: k, Name: name}))
+	})
+	if err := o.breakLease(ctx, name, now, seen[0]); err != nil {
+		return err
+	}
+	return o.free(ctx, name, seen[1])
+}
+
+func (o *Operator) breakLease(ctx context.Context, name string, now bool, seen []View) error {
 	breaks := o.Client.Ask(ctx, func(node int) (protocol.Op, bool) {
 		return protocol.Op{Kind: protocol.Break, Name: name, ID: seen[node].Holder, Now: now}, seen[node].breakable()
 	})
@@ -24,7 +34,7 @@ func (o *Operator) Break(ctx context.Context, name string, now bool) error {
 		case v.breakable():
 			seen[node] = breaks[node]
 			broken += count(breaks[node].Vote.Outcome == backend.OutcomeGranted)
-		case v.Code == protocol.Absent:
+		case v.Code == protocol.Absent, v.Holder == protocol.KeptHolder:
 			absent++
 		case v.Code == protocol.Foreign, v.Code == protocol.WrongType:
 			foreign++
@@ -43,5 +53,5 @@ func (o *Operator) Break(ctx context.Context, name string, now bool) error {
 
 // breakable tells that the node shows a lease of ours, and which.
 func (v View) breakable() bool {
-	return (v.Code == protocol.Held || v.Code == protocol.Broken) && v.Holder != ""
+	return (v.Code == protocol.Held || v.Code == protocol.Broken) && v.Holder != "" && v.Holder != protocol.KeptHolder
 }

@@ -30,6 +30,9 @@ func (c *change) carryOut(ctx context.Context) error {
 	if err := c.fence(ctx); err != nil {
 		return err
 	}
+	if err := c.carryKept(ctx, fresh); err != nil {
+		return err
+	}
 	return c.configure(ctx, fresh)
 }
 

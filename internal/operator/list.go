@@ -47,7 +47,8 @@ func (o *Operator) List(ctx context.Context, pattern string) ([]backend.Status, 
 	if pattern == "" {
 		pattern = "*"
 	}
-	if _, err := protocol.ParsePattern(pattern); err != nil {
+	glob, err := protocol.ParsePattern(pattern)
+	if err != nil {
 		return nil, roster.BadOption("pattern %q: %v", pattern, err)
 	}
 	ctx, ended := o.Client.Begin(ctx)
@@ -55,6 +56,7 @@ func (o *Operator) List(ctx context.Context, pattern string) ([]backend.Status, 
 
 	l := &listing{o, collect(o.Members, func(m *roster.Member) *source { return &source{node: m.Node} })}
 	l.each(func(s *source) error { return l.scan(ctx, s, pattern) })
+	l.each(func(s *source) error { return l.scanKept(ctx, s, glob.Match) })
 	all := slices.Concat(collect(l.sources, func(s *source) []string { return s.names })...)
 	slices.Sort(all)
 	var found []backend.Status

@@ -1,7 +1,8 @@
 // Package operator does what people do to the nodes of a quorum, apart from taking locks.
 // quorum.Backend hands it a roster and a Client, and passes its own methods on.
 //
-// Names: inspect.go, list.go and break.go ask, and status.go sums the answers up.
+// Names: inspect.go, list.go and break.go ask, and status.go sums the answers up. kept.go has
+// what kept names add to all of this.
 // Nodes: nodes.go describes them and init.go declares them. reconfigure.go changes their
 // configuration, in the steps of takeover.go, decide.go and carryout.go.
 // Doctor: facts.go gathers, the files checks_*.go judge, and doctor.go reports.
@@ -60,6 +61,9 @@ type View struct {
 func Votes(views []View) []backend.Vote {
 	return collect(views, func(v View) backend.Vote { return v.Vote })
 }
+
+// Granted is how many nodes did what they were asked.
+func Granted(views []View) int { return countOutcome(Votes(views), backend.OutcomeGranted) }
 
 func collect[T, R any](items []T, part func(T) R) []R {
 	parts := make([]R, len(items))

@@ -42,8 +42,8 @@ func (o *Operator) status(name string, views []View) (s backend.Status, answered
 
 // describe says who it is that the nodes of views, some of n, show.
 func (o *Operator) describe(s *backend.Status, views []View, n int) {
-	first := views[0]
-	s.Owner = first.Owner
+	first := slices.MaxFunc(views, func(x, y View) int { return cmp.Compare(x.Token, y.Token) }) // a node may keep an older record
+	s.Owner, s.Kept = first.Owner, first.Holder == protocol.KeptHolder
 	s.Foreign = first.Code == protocol.Foreign || first.Code == protocol.WrongType
 	ends := make([]time.Duration, 0, len(views))
 	tokens := make(map[uint64]int)

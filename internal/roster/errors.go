@@ -43,7 +43,7 @@ func CtxReasons(ctx context.Context) []error {
 
 // WithHolder returns v with what a node says of the key of a name.
 func WithHolder(v backend.Vote, ans *protocol.Answer) backend.Vote {
-	v.Outcome, v.Err = backend.OutcomeRefused, nil
+	v.Outcome, v.Err, v.Kept = backend.OutcomeRefused, nil, ans.Holder == protocol.KeptHolder
 	v.Holder, v.Owner, v.Readers, v.Remaining = ans.Holder, ans.Owner, core.Readers(ans), core.Remaining(ans)
 	switch ans.Code {
 	case protocol.WrongType:

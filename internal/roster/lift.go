@@ -26,7 +26,7 @@ func (m *Member) Claim(ctx context.Context, q *Quarantine, credit time.Duration)
 
 // Lift ends the quarantine of the node once it has a credit of lasted
 // milliseconds. What the others have given out, asked for only now, is where its
-// counters begin; may decides whether that will do. It reports whether the node
+// counters begin; may decides whether that will do. It gets their kept names, too. Lift reports whether the node
 // has been told, or says that it is in no such quarantine any more.
 func (m *Member) Lift(
 	ctx context.Context, q *Quarantine, lasted int64, may func(sure bool, others []core.TokenReport) bool,
@@ -35,14 +35,26 @@ func (m *Member) Lift(
 	if q.Blank && !m.mayAdopt(q, reports) {
 		return false // an operator's word does not tell either whose it is
 	}
+	// A clock that has leapt leaves the counters, but ends kept names. A client that sees a quorum can restore them.
+	if lasted > 0 && q.kept && q.need == 0 && !core.SeesQuorum(m.roster.Conf.Q, reports) {
+		return false
+	}
 	floor, sure, byClock := core.Floor(len(m.roster.Members), m.roster.Conf.Q, reports, q.clock.Load())
 	if !may(sure || q.kept, reports) {
+		return false
+	}
+	restored, whole := m.restore(ctx, reports)
+	if !restored {
 		return false
 	}
 	reply, err := wait.Within(ctx, GreetLimit, m.Node.Watch, protocol.Watch{
 		Keys: m.roster.Keys, Guard: q.Guard, Lift: true, Need: lasted,
 		Conf: m.roster.current().String(), Floor: floor, ByClock: byClock,
 	})
+	// A change of configuration has copied them before.
+	if reply.Lifted && !whole && !(q.kept && q.need > 0) && !m.roster.Keys.Plain {
+		m.roster.Logger.Warn("redlock: too few other nodes vote to restore kept names: a minimum hold may end early", "node", m.Node.Name())
+	}
 	return err == nil && (reply.Lifted || !reply.Known)
 }
 

@@ -1,0 +1,76 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/kept"
+	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/wait"
+)
+
+// free ends the keeping that the nodes have recalled. A later one has a larger token, and stays.
+func (o *Operator) free(ctx context.Context, name string, views []View) error {
+	mark := protocol.Record{Name: name, Freed: true}
+	answered, keepers := 0, 0
+	for _, v := range views {
+		answered += count(v.Code == protocol.Held || v.Code == protocol.Absent)
+		keepers += count(v.Code == protocol.Held)
+		mark.Token, mark.Left = max(mark.Token, v.Token), max(mark.Left, v.Remaining)
+	}
+	free := answered > len(views)-o.Conf.Q // else a quorum that we do not reach may keep it
+	if free && keepers > 0 {
+		views = o.Client.Ask(ctx, Everywhere(mark.Op()))
+		free = Granted(views) >= o.Conf.Q
+	}
+	if !free {
+		return o.Failure("break", name, Votes(views), append(roster.CtxReasons(ctx), backend.ErrNoQuorum)...)
+	}
+	return nil
+}
+
+// scanKept adds the names that the node keeps.
+func (l *listing) scanKept(ctx context.Context, s *source, match func(name string) bool) error {
+	records, _, err := kept.Read(ctx, s.node, l.Keys)
+	for _, r := range records {
+		if !r.Freed && match(r.Name) {
+			s.names = append(s.names, r.Name)
+		}
+	}
+	return roster.AsRefusal(err)
+}
+
+// carryKept gives the new nodes the kept names of all that are fenced. Those keep no further name,
+// and are enough to share a node with every quorum of before.
+func (c *change) carryKept(ctx context.Context, fresh []*site) error {
+	fenced := choose(c.sites, func(s *site) bool { return s.fenced && s.err == nil })
+	records := slices.Concat(wait.Map(fenced, func(s *site) (records []protocol.Record) {
+		records, s.err = c.readKept(ctx, s)
+		return records
+	})...)
+	err := faults(fenced)
+	if err == nil {
+		wait.Each(fresh, func(s *site) { s.err = kept.Write(ctx, s.node, c.Keys, records) })
+		err = faults(fresh)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: kept names were not copied: run it again: %w", backend.ErrNoQuorum, err)
+	}
+	return nil
+}
+
+// readKept reads a fenced node, and makes sure that it has not restarted or lost its data since.
+func (c *change) readKept(ctx context.Context, s *site) ([]protocol.Record, error) {
+	records, guard, err := kept.Read(ctx, s.node, c.Keys)
+	if err != nil {
+		return nil, err
+	}
+	hello, err := wait.Within(ctx, roster.GreetLimit, s.node.Hello, protocol.Hello{Keys: c.Keys, Conf: c.Conf, Intent: protocol.Look})
+	if err == nil && (guard != s.guard || hello.Life != s.hello.Life) {
+		err = kept.ErrChanged
+	}
+	return records, err
+}

@@ -1,0 +1,47 @@
+package quorum
+
+import (
+	"context"
+	"sync"
+
+	"example.com/redlock/internal/core"
+	"example.com/redlock/internal/operator"
+	"example.com/redlock/internal/protocol"
+)
+
+// ask carries a plan out, outside any attempt. It returns when enough nodes have done it, all have
+// answered or are silent, or ctx has ended.
+func (b *Backend) ask(ctx context.Context, plan operator.Plan, enough int) []operator.View {
+	views := make([]operator.View, len(b.peers))
+	var errands []*core.Errand
+	outcomes := make(chan struct{}, len(b.peers))
+	now := b.lock()
+	defer b.unlock()
+	for i, p := range b.peers {
+		views[i].Vote = p.vote(core.Ballot{})
+		op, ask := plan(i)
+		if !ask {
+			continue
+		}
+		once := sync.OnceFunc(func() { outcomes <- struct{}{} }) // a late answer replaces a silence
+		e := &core.Errand{Op: op, Done: func(ballot core.Ballot, a protocol.Answer) {
+			views[i] = operator.View{Answer: a, Vote: p.vote(ballot), Time: p.link.Time(b.now)}
+			once()
+		}}
+		errands = append(errands, e)
+		b.client.Run(now, i, e)
+	}
+	for open := len(errands); open > 0 && operator.Granted(views) < enough; open-- {
+		b.unlock()
+		select {
+		case <-outcomes:
+		case <-ctx.Done():
+		}
+		b.lock()
+	}
+	for _, e := range errands { // the caller is told that the rest was not done; some of it is wanted all the same
+		k := e.Op.Kind
+		e.Done, e.Dropped = nil, k != protocol.Release && k != protocol.Copy && k != protocol.Free
+	}
+	return views
+}

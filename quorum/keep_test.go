@@ -1,0 +1,208 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/testaid"
+	"example.com/redlock/memnode"
+)
+
+// keepFor has the name kept, and releases it.
+func keepFor(t *testing.T, b *Backend, name string, d time.Duration) {
+	t.Helper()
+	l, err := b.Acquire(t.Context(), backend.Request{Name: name, TTL: time.Second, Owner: "cron"})
+	if err == nil {
+		err = errors.Join(l.(backend.Keeper).Keep(t.Context(), d), l.Release(t.Context()))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Wait()
+}
+
+// tryOnce takes the name and gives it back.
+func tryOnce(t *testing.T, b *Backend, name string) error {
+	l, err := b.Acquire(t.Context(), backend.Request{Name: name, TTL: time.Second, NoWait: true})
+	if err != nil {
+		return err
+	}
+	return l.Release(t.Context())
+}
+
+func wantKept(t *testing.T, b *Backend, name string, until time.Time) {
+	t.Helper()
+	err := tryOnce(t, b, name)
+	if kept, ok := errors.AsType[*backend.KeptError](err); !ok || kept.Owner != "cron" || kept.Until.Sub(until).Abs() > time.Second {
+		t.Fatalf("%s: got %v, want it kept until %v", name, err, until)
+	}
+}
+
+// sitOut has b notice what has happened to nodes, and waits for longer than a quarantine.
+func sitOut(t *testing.T, b *Backend) {
+	for range 3 {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		_, _ = b.Acquire(ctx, backend.Request{Name: "another", TTL: time.Second, NoRenew: true})
+		cancel()
+		time.Sleep(time.Minute)
+	}
+}
+
+func TestKeptNamesOutliveNodesThatForgetOneAfterTheOther(t *testing.T) {
+	const names = 300 // more than a page
+	for what, forget := range map[string]func(m *memnode.Node, putBack func()){
+		"restart":  func(m *memnode.Node, _ func()) { m.Restart(false) },
+		"flush":    func(m *memnode.Node, _ func()) { m.Wipe() },
+		"snapshot": func(m *memnode.Node, putBack func()) { putBack(); m.Restart(true) },
+		"clock":    func(m *memnode.Node, _ func()) { m.ShiftClock(2 * time.Hour) },
+	} {
+		t.Run(what, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newStreet(t, 3)
+				b, until := s.open(nil), time.Now().Add(time.Hour)
+				snapshots := map[*memnode.Node]func(){}
+				for _, m := range s.ms {
+					snapshots[m] = m.Snapshot()
+				}
+				for i := range names {
+					keepFor(t, b, fmt.Sprint(i), time.Hour+time.Duration(i/3)*time.Millisecond)
+				}
+				for _, m := range s.ms {
+					forget(m, snapshots[m])
+					sitOut(t, b)
+					wantKept(t, b, "0", until)
+				}
+				if list, err := b.List(t.Context(), "[0-9]*"); err != nil || len(list) != names || !list[0].Kept {
+					t.Errorf("%d names are listed: %v", len(list), err)
+				}
+				time.Sleep(time.Until(until) + time.Second)
+				if err := tryOnce(t, b, "0"); err != nil {
+					t.Error(err)
+				}
+				s.wantNothing(time.Second)
+			})
+		})
+	}
+}
+
+// The node that has missed the break must not spread its record, also after a later hold is over.
+func TestAFreedNameStaysFree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		b := s.open(nil)
+		keepFor(t, b, "x", time.Hour)
+		s.ms[2].Down(true)
+		if err := b.Break(t.Context(), "x", false); err != nil {
+			t.Fatal(err)
+		}
+		keepFor(t, b, "x", time.Second)
+		time.Sleep(time.Minute)
+		s.ms[2].Down(false)
+		for _, m := range s.ms[:2] {
+			m.Restart(false)
+			sitOut(t, b)
+			if err := tryOnce(t, b, "x"); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}
+
+func TestAQuarantineLastsUntilKeptNamesAreRestored(t *testing.T) {
+	for _, failing := range []memnode.Kind{memnode.Scan, memnode.Call} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 3)
+			var fails atomic.Bool
+			b := s.open(func(_ int, c *memnode.Client) Node { return c.On(failing, while(&fails, refuse(errReset))) })
+			keepFor(t, b, "x", time.Hour)
+			s.ms[0].Restart(false)
+			for _, want := range []string{"quarantined", "ok"} {
+				fails.Store(want != "ok")
+				sitOut(t, b)
+				_, _, kept := s.ms[0].Get("redlock:{x}:kept")
+				if got := b.Nodes(t.Context())[0].Standing; got != want || kept != (want == "ok") {
+					t.Errorf("the node is %s, want %s; it keeps the name: %v", got, want, kept)
+				}
+			}
+		})
+	}
+}
+
+// The one node that remembers had no part in the lease.
+func TestTooFewNodesToRestoreFromAreWarnedOf(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		var log testaid.Buffer
+		b, until := s.open(nil), time.Now().Add(time.Hour)
+		b.roster.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		s.ms[2].Set("redlock:{x}", "another client's", time.Second)
+		keepFor(t, b, "x", time.Hour)
+		s.ms[0].Restart(false)
+		s.ms[1].Restart(false)
+		sitOut(t, b)
+		wantKept(t, b, "x", until)
+		if !strings.Contains(log.String(), "a minimum hold may end early") {
+			t.Errorf("the log says %q", log.String())
+		}
+	})
+}
+
+func TestKeptNamesMoveToOtherNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		old, until := c.open("abc", Config{}), time.Now().Add(time.Hour)
+		old.Init(t.Context(), backend.InitOptions{})
+		keepFor(t, old, "x", time.Hour)
+		c.at["a"].Down(true)
+		b := c.open("def", Config{})
+		c.reconfigure(b, "abc")
+		sitOut(t, b)
+		wantKept(t, b, "x", until)
+	})
+}
+
+func TestKeepNeedsAQuorum(t *testing.T) {
+	keeps := func(r memnode.Request) bool { return carries(r, protocol.Keep) }
+	for _, c := range []struct {
+		hook func() memnode.Hook
+		want error
+	}{
+		{func() memnode.Hook { return atFirst(protocol.Keep, refuse(errReset)) }, nil},
+		{func() memnode.Hook { return when(keeps, refuse(errReset)) }, backend.ErrNoQuorum},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 3)
+			l := s.take(s.open(func(i int, n *memnode.Client) Node {
+				if i == 0 {
+					return n
+				}
+				return n.On(memnode.Send, c.hook())
+			}), ofTenSeconds)
+			deadline := l.Deadline()
+			if err := l.(backend.Keeper).Keep(t.Context(), time.Hour); !errors.Is(err, c.want) || time.Now().After(deadline) {
+				t.Errorf("%v, %v before the deadline; want %v", err, time.Until(deadline), c.want)
+			}
+		})
+	}
+}
+
+func TestKeepDoesNotWaitForAFrozenNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		l := s.take(s.open(nil), ofTenSeconds)
+		s.ms[0].Freeze()
+		begun := time.Now()
+		if err := l.(backend.Keeper).Keep(t.Context(), time.Hour); err != nil || time.Since(begun) > 0 {
+			t.Errorf("%v after %v", err, time.Since(begun))
+		}
+	})
+}
