@@ -29,10 +29,13 @@ SHIPPED = ./... ./cmd/redlock/...
 # memory are not among these.
 check sim mutants: export GOGC = 400
 
-.PHONY: help test check soak sim explore mutants bench rename release deps servers
+.PHONY: help quick test check soak sim explore mutants bench rename release deps servers
 
 help: ## print this
 	@sed -n 's/^\([a-z]*\):.*## /\1	/p' $(MAKEFILE_LIST)
+
+quick: ## the tests that need no server, without the race detector: under a minute
+	$(GO) test $$($(GO) list ./... | grep -v /internal/install)
 
 test: deps servers ## vet and run all tests with the race detector; installs redis-server, gcc, node, npm and postgresql if they are missing
 	$(VET) $(PACKAGES)
