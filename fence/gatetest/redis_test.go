@@ -327,6 +327,19 @@ func TestRedisDamagedGate(t *testing.T) {
 	}
 }
 
+// opener makes one function of a gate's Open and OpenShared.
+func opener[W, R any](ctx context.Context, open func(context.Context, fence.Token) (W, error),
+	openShared func(context.Context, fence.Token) (R, error)) func(fence.Token, bool) error {
+	return func(token fence.Token, shared bool) (err error) {
+		if shared {
+			_, err = openShared(ctx, token)
+		} else {
+			_, err = open(ctx, token)
+		}
+		return err
+	}
+}
+
 // TestTooLargeTokenIsTakenBack: what docs/gates.md tells an operator to do. Late
 // holders stay out, and the next one gets in.
 func TestTooLargeTokenIsTakenBack(t *testing.T) {
@@ -338,28 +351,14 @@ func TestTooLargeTokenIsTakenBack(t *testing.T) {
 	}
 	inRedis, inSQL, inFile := redisGate(t, c, "x"), sqlgate.New(&sqlgate.Options{Placeholders: sqlgate.Question}), filegate.New(path)
 	open := map[string]func(fence.Token, bool) error{
-		"redis": func(token fence.Token, shared bool) (err error) {
-			if shared {
-				_, err = inRedis.OpenShared(ctx, token)
-			} else {
-				_, err = inRedis.Open(ctx, token)
-			}
-			return err
-		},
+		"redis": opener(ctx, inRedis.Open, inRedis.OpenShared),
+		"file":  opener(ctx, inFile.Open, inFile.OpenShared),
 		"sql": func(token fence.Token, shared bool) error {
 			do := inSQL.Do
 			if shared {
 				do = inSQL.DoShared
 			}
 			return do(ctx, db, "x", token, func(*sql.Tx) error { return nil })
-		},
-		"file": func(token fence.Token, shared bool) (err error) {
-			if shared {
-				_, err = inFile.OpenShared(ctx, token)
-			} else {
-				_, err = inFile.Open(ctx, token)
-			}
-			return err
 		},
 	}
 	for what, open := range open {
