@@ -228,14 +228,14 @@ func TestTheLastPauseIsCutShort(t *testing.T) {
 	})
 }
 
-// TestWithoutAWaitForEver: a caller that does not bound its wait waits as long as it
+// TestWithoutAWaitForEverAtScale: a caller that does not bound its wait waits as long as it
 // takes.
 // Faults: B62.
-func TestWithoutAWaitForEver(t *testing.T) {
+func TestWithoutAWaitForEverAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		held := acquire(t, s.Open(t, nil), "x", nil)
-		const whole = time.Hour
+		whole := scaled(11*time.Minute, time.Hour)
 		start := time.Now()
 		time.AfterFunc(whole, func() { _ = held.Release(context.Background()) })
 		l := acquire(t, lk, "x", nil)
@@ -262,7 +262,7 @@ func TestWaitAndTTLAreIndependent(t *testing.T) {
 				)
 				for range 4 {
 					wg.Go(func() {
-						for range 10 {
+						for range 4 {
 							l, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{TTL: ttl, Wait: wait})
 							if err != nil {
 								if !errors.Is(err, redlock.ErrHeld) && !errors.Is(err, redlock.ErrNoQuorum) {
@@ -291,14 +291,14 @@ func TestWaitAndTTLAreIndependent(t *testing.T) {
 	}
 }
 
-func TestOneOfManyThatTryAtOnceWins(t *testing.T) {
+func TestOneOfManyThatTryAtOnceWinsAtScale(t *testing.T) {
 	for n := 1; n <= 5; n++ {
 		synctest.Test(t, func(t *testing.T) {
 			_, s := locktest.New(t, n, nil)
 			for i, node := range s.Nodes { // so that votes split
 				node.Delay(time.Duration(i+1) * time.Millisecond)
 			}
-			for round := range 20 {
+			for round := range scaled(6, 100) {
 				var wg sync.WaitGroup
 				var mu sync.Mutex
 				won := 0

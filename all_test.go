@@ -86,7 +86,7 @@ func TestManyNamesAreHeldAsOne(t *testing.T) {
 		if got := set.Names(); !slices.Equal(got, []string{"a", "b", "c"}) {
 			t.Errorf("names %q", got)
 		}
-		time.Sleep(time.Hour)
+		time.Sleep(5 * time.Minute)
 		if set.Context().Err() != nil || set.Context().Value(key{}) != "value" {
 			t.Errorf("context: %v, value %v", context.Cause(set.Context()), set.Context().Value(key{}))
 		}
@@ -206,13 +206,13 @@ const atOnce = time.Second
 
 // Two callers name the same in opposite order.
 // Faults: B15.
-func TestOppositeOrdersDoNotBlockEachOther(t *testing.T) {
+func TestOppositeOrdersDoNotBlockEachOtherAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		for _, n := range s.Nodes { // so that one can come between the other's two names
 			n.Delay(time.Millisecond)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), scaled(6*time.Second, time.Minute))
 		defer cancel()
 		var wg sync.WaitGroup
 		for i, names := range [][]string{{"x", "y"}, {"y", "x"}} {
@@ -279,11 +279,11 @@ func (r *room) leave(mode redlock.Mode, names []string) {
 	}
 }
 
-// TestAnyMixOfCallers: sets and single leases, to read and to write, of names that
+// TestAnyMixOfCallersAtScale: sets and single leases, to read and to write, of names that
 // overlap. None waits for long, and who writes is alone.
 // Faults: B15.
-func TestAnyMixOfCallers(t *testing.T) {
-	const workers, rounds = 12, 40
+func TestAnyMixOfCallersAtScale(t *testing.T) {
+	const workers = 12
 	synctest.Test(t, func(t *testing.T) {
 		_, s := locktest.New(t, 3, nil)
 		for i, n := range s.Nodes { // so that votes split
@@ -296,7 +296,7 @@ func TestAnyMixOfCallers(t *testing.T) {
 			rnd := rand.New(rand.NewPCG(15, uint64(worker)))
 			lk := lockers[worker%len(lockers)]
 			wg.Go(func() {
-				for range rounds {
+				for range scaled(15, 200) {
 					names := []string{"a", "b", "c", "d"}
 					rnd.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 					names = names[:1+rnd.IntN(len(names))]

@@ -66,11 +66,10 @@ func TestCloseIsBoundedByItsContext(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		start := time.Now()
-		err := lk.Close(ctx)
+		_ = lk.Close(ctx)
 		if took := time.Since(start); took > 2*time.Second {
 			t.Errorf("Close with a ctx of 1 s took %v", took)
 		}
-		_ = err
 		for _, n := range s.Nodes {
 			n.Thaw()
 		}

@@ -42,14 +42,14 @@ func stored(s *locktest.Service, name string) int {
 	return count
 }
 
-func TestALeaseLivesAsLongAsItIsRenewed(t *testing.T) {
+func TestALeaseLivesAsLongAsItIsRenewedAtScale(t *testing.T) {
 	for n := 1; n <= 5; n++ {
 		synctest.Test(t, func(t *testing.T) {
 			lk, s := locktest.New(t, n, nil)
 			l := acquire(t, lk, "x", nil)
-			time.Sleep(time.Hour)
+			time.Sleep(scaled(5*time.Minute, time.Hour))
 			if err := l.Context().Err(); err != nil {
-				t.Fatalf("%d nodes: after an hour: %v", n, context.Cause(l.Context()))
+				t.Fatalf("%d nodes: %v", n, context.Cause(l.Context()))
 			}
 			if left := time.Until(l.Deadline()); left < 6*time.Second || left > 10*time.Second {
 				t.Errorf("%d nodes: %v left, want about two thirds of the TTL or more", n, left)

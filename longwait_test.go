@@ -1,7 +1,6 @@
 package redlock_test
 
 import (
-	"bytes"
 	"context"
 	"log/slog"
 	"strings"
@@ -11,26 +10,13 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testaid"
 	"example.com/redlock/locktest"
 )
 
-// lockedBuffer is a log that can be read while it is written.
-type lockedBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *lockedBuffer) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-// waits returns what the log says of waits.
-func (l *lockedBuffer) waits() (lines []string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for line := range strings.Lines(l.b.String()) {
+// waitsIn returns what the log says of waits.
+func waitsIn(log *testaid.Buffer) (lines []string) {
+	for line := range strings.Lines(log.String()) {
 		if strings.Contains(line, "waiting") {
 			lines = append(lines, line)
 		}
@@ -96,7 +82,7 @@ func TestALongWaitIsInTheLog(t *testing.T) {
 				if test.lasts == 0 {
 					test.lasts = 20 * time.Second
 				}
-				log := &lockedBuffer{}
+				log := &testaid.Buffer{}
 				lk := s.Open(t, &redlock.Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
 				ctx, cancel := context.WithTimeout(t.Context(), test.lasts)
 				defer cancel()
@@ -109,7 +95,7 @@ func TestALongWaitIsInTheLog(t *testing.T) {
 					})
 				}
 				wg.Wait()
-				said := log.waits()
+				said := waitsIn(log)
 				if len(said) != min(len(test.want), 1) {
 					t.Fatalf("said %q", said)
 				}

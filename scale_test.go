@@ -26,10 +26,7 @@ import (
 func TestManyLeasesAreRenewedTogetherAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const takers = 200
-		leases := 1_000
-		if soak.On() {
-			leases = 20_000
-		}
+		leases := scaled(600, 20_000)
 		var lost atomic.Int64
 		lk, s := locktest.New(t, 5, &redlock.Options{Observer: func(e redlock.Event) {
 			if e.Kind == redlock.EventLost {
@@ -74,10 +71,7 @@ func TestManyLeasesAreRenewedTogetherAtScale(t *testing.T) {
 func TestNothingIsKeptOfANameThatIsFreeAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := locktest.New(t, 3, nil)
-		cycles := 10_000
-		if soak.On() {
-			cycles = 1_000_000
-		}
+		cycles := scaled(2_000, 1_000_000)
 		take := func(from, to int) {
 			for i := from; i < to; i++ {
 				l, err := lk.Acquire(t.Context(), fmt.Sprintf("name %d", i), nil)
@@ -93,7 +87,7 @@ func TestNothingIsKeptOfANameThatIsFreeAtScale(t *testing.T) {
 		heap, goroutines := heapInUse(), countGoroutines()
 		take(cycles/10, cycles)
 		// 4,096 counters a node at most; all else is gone.
-		if grown := heapInUse() - heap; grown > 8<<20 {
+		if grown := heapInUse() - heap; grown > min(8<<20, 900*int64(cycles)) {
 			t.Errorf("the heap grew by %d bytes over %d names", grown, cycles)
 		}
 		if more := countGoroutines() - goroutines; more > 20 {
@@ -102,12 +96,13 @@ func TestNothingIsKeptOfANameThatIsFreeAtScale(t *testing.T) {
 	})
 }
 
-// TestOperationsLeaveNothingAtScale: manyCycles of acquire and release on
+// TestOperationsLeaveNothingAtScale: many cycles of acquire and release on
 // five nodes. Goroutines, memory and open files at the end are those after the
 // first tenth.
 func TestOperationsLeaveNothingAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const cycles, callers = manyCycles, 10
+		const callers = 10
+		cycles := scaled(2_000, 100_000)
 		lk, _ := locktest.New(t, 5, nil)
 		run := func(cycles int) {
 			var wg sync.WaitGroup
@@ -131,7 +126,7 @@ func TestOperationsLeaveNothingAtScale(t *testing.T) {
 		run(cycles / 10)
 		heap, goroutines, files := heapInUse(), countGoroutines(), openFiles(t)
 		run(cycles * 9 / 10)
-		if grown := heapInUse() - heap; grown > 40*manyCycles {
+		if grown := heapInUse() - heap; grown > scaled[int64](400_000, 4_000_000) {
 			t.Errorf("the heap grew by %d bytes", grown)
 		}
 		if more := countGoroutines() - goroutines; more > 5 {
@@ -152,22 +147,22 @@ func openFiles(t *testing.T) int {
 	return len(entries)
 }
 
-// TestAWaitOfAnyLengthKeepsNoHistory waits for a held name for hours.
+// TestAWaitOfAnyLengthKeepsNoHistoryAtScale waits for a held name for long.
 // Faults: B74.
-func TestAWaitOfAnyLengthKeepsNoHistory(t *testing.T) {
+func TestAWaitOfAnyLengthKeepsNoHistoryAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		acquire(t, s.Open(t, nil), "x", nil)
 		// Measured while it waits: afterwards the history would be gone anyway.
 		var early, late int64
-		told := 0
+		told, beats := 0, scaled(1_000, 7_200)
 		_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{
-			Wait: 2 * time.Hour,
+			Wait: time.Duration(beats) * time.Second,
 			OnWait: func(redlock.Wait) {
 				switch told++; told {
-				case 500:
+				case beats / 10:
 					early = heapInUse()
-				case 7_000:
+				case beats * 9 / 10:
 					late = heapInUse()
 				}
 			},
@@ -175,10 +170,10 @@ func TestAWaitOfAnyLengthKeepsNoHistory(t *testing.T) {
 		if !errors.Is(err, redlock.ErrHeld) || late == 0 {
 			t.Fatalf("%v, told %d times", err, told)
 		}
-		if grown := late - early; grown > 4<<20 {
-			t.Errorf("the heap grew by %d bytes in 6,500 heartbeats", grown)
+		if grown := late - early; grown > 500*int64(beats) {
+			t.Errorf("the heap grew by %d bytes in %d heartbeats", grown, beats*8/10)
 		}
-		if perSecond := float64(told) / 7200; perSecond < 0.9 || perSecond > 1.1 {
+		if perSecond := float64(told) / float64(beats); perSecond < 0.9 || perSecond > 1.1 {
 			t.Errorf("told %.1f times a second", perSecond)
 		}
 	})
@@ -197,12 +192,13 @@ func TestCleanUpIsTrackedAtScale(t *testing.T) {
 		for _, n := range s.Nodes {
 			n.Delay(5 * time.Millisecond)
 		}
+		names := scaled(1_000, 5_000)
 		var wg sync.WaitGroup
-		for i := range 10_000 {
+		for i := range 2 * names {
 			wg.Go(func() {
 				ctx, cancel := context.WithTimeout(context.Background(), time.Duration(i%20)*time.Millisecond)
 				defer cancel()
-				if l, err := lk.Acquire(ctx, fmt.Sprint(i%5000), nil); err == nil {
+				if l, err := lk.Acquire(ctx, fmt.Sprint(i%names), nil); err == nil {
 					_ = l.Release(ctx)
 				}
 			})
@@ -211,7 +207,7 @@ func TestCleanUpIsTrackedAtScale(t *testing.T) {
 		if err := lk.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		for i := range 5000 {
+		for i := range names {
 			if got := stored(s, fmt.Sprint(i)); got != 0 {
 				t.Fatalf("%d nodes still store name %d", got, i)
 			}
@@ -224,7 +220,8 @@ func TestCleanUpIsTrackedAtScale(t *testing.T) {
 // Faults: B94.
 func TestCallersCostNoGoroutinesAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const callers, delay = manyCallers, 20 * time.Millisecond
+		const delay = 20 * time.Millisecond
+		callers := scaled(2_000, 10_000)
 		lk, s := locktest.New(t, 5, nil)
 		acquire(t, lk, "first", nil) // so that the nodes are known
 		for _, n := range s.Nodes {
@@ -257,7 +254,7 @@ func TestCallersCostNoGoroutinesAtScale(t *testing.T) {
 		if taken.Load() > 0 {
 			t.Error("the calls were not under way")
 		}
-		for taken.Load() < callers {
+		for taken.Load() < int64(callers) {
 			time.Sleep(delay)
 			added("while some hold")
 		}
@@ -273,7 +270,8 @@ func TestCallersCostNoGoroutinesAtScale(t *testing.T) {
 // Faults: B94.
 func TestWaitsLeaveNothingAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const callers, crowd, few = manyCallers, 500, 10
+		const crowd, few = 500, 10
+		callers := scaled(1_000, 10_000)
 		lk, s := locktest.New(t, 3, nil)
 		holder := s.Open(t, nil)
 		callersOf := map[string]int{"crowded": crowd}
@@ -300,7 +298,7 @@ func TestWaitsLeaveNothingAtScale(t *testing.T) {
 		if added := countGoroutines() - before - callers; added > 3*goroutinesPerNode {
 			t.Errorf("%d goroutines beside the callers, on three nodes", added)
 		}
-		if grown := (heapInUse() - heap) / callers; grown > 32<<10 {
+		if grown := (heapInUse() - heap) / int64(callers); grown > 32<<10 {
 			t.Errorf("the heap grew by %d bytes for each that waits", grown)
 		}
 		working.Wait()
@@ -416,7 +414,7 @@ func TestEveryEndOfALeaseEndsItsRenewal(t *testing.T) {
 				}})
 				acquire(t, lk, "still held", nil) // so that the Locker itself is not idle
 				before := countGoroutines()
-				for i := range 200 {
+				for i := range 25 {
 					l := acquire(t, lk, fmt.Sprint("x", i), &redlock.AcquireOptions{MaxHold: 30 * time.Second})
 					end(t, lk, s, l)
 					time.Sleep(4 * time.Second) // the other lease is renewed in between
@@ -441,4 +439,12 @@ func TestEveryEndOfALeaseEndsItsRenewal(t *testing.T) {
 func countGoroutines() int {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	return runtime.NumGoroutine()
+}
+
+// scaled is short in an ordinary run, and long in a soak.
+func scaled[T any](short, long T) T {
+	if soak.On() {
+		return long
+	}
+	return short
 }

@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"errors"
-	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,7 +11,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// Break says nil, and the holder renews for ever.
+// A Break that reports success must not leave the holder renewing for ever.
 func TestBreakThatDoesNotBreak(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var ms []*memnode.Node
@@ -82,10 +81,7 @@ func TestABrokenLeaseLeavesTime(t *testing.T) {
 func TestAFailedBreakSparesALaterHolder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := three(t, nil)
-		other, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client()}, &Config{Logger: slog.New(slog.DiscardHandler)})
-		if err != nil {
-			t.Fatal(err)
-		}
+		other := (&street{t, ms}).open(nil)
 		req := backend.Request{Name: "x", TTL: 10 * time.Second}
 		old, err := other.Acquire(t.Context(), req)
 		if err != nil {

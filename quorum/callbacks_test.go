@@ -2,34 +2,21 @@ package quorum_test
 
 import (
 	"context"
-	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/locktest"
+	"example.com/redlock/quorum"
 )
-
-// stuckLog is a log that does not return before it is freed.
-type stuckLog struct {
-	slog.Handler
-	free chan struct{}
-}
-
-func (l stuckLog) Enabled(context.Context, slog.Level) bool { return true }
-
-func (l stuckLog) Handle(context.Context, slog.Record) error {
-	<-l.free
-	return nil
-}
 
 // Two leases vanish from a node each, which is logged. The answers to a third one come in the
 // same calls, behind them.
 func TestAStuckLogCostsNoOtherLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log := stuckLog{slog.DiscardHandler, make(chan struct{})}
-		lk, s := locktest.New(t, 3, &redlock.Options{Logger: slog.New(log), NodeTimeout: time.Second})
+		free := make(chan struct{})
+		lk, s := locktest.New(t, 3, &redlock.Options{Logger: quorum.StuckLog(free), NodeTimeout: time.Second})
 		first := acquire(t, lk, "first", nil)
 		gone, alsoGone, l := acquire(t, lk, "gone", nil), acquire(t, lk, "also gone", nil), acquire(t, lk, "x", nil)
 		time.Sleep(time.Second)
@@ -49,7 +36,7 @@ func TestAStuckLogCostsNoOtherLease(t *testing.T) {
 		if err := l.Context().Err(); err != nil {
 			t.Errorf("lost: %v", context.Cause(l.Context()))
 		}
-		close(log.free)
+		close(free)
 	})
 }
 

@@ -250,12 +250,11 @@ func TestALeaseDropsANodeThatLeapt(t *testing.T) {
 	}
 }
 
-// Clients that learned of a quarantine together looked after it together, each second, and
-// each began it anew over what another had just recorded of the clocks: nobody could lock any
-// more. A third of the runs came to that.
-func TestClientsInStepOverClocks(t *testing.T) {
-	const clients, runs = 20, 12
-	for range runs {
+// Clients that learned of a quarantine together look after it in step. None begins it anew over
+// what another has just recorded of the clocks. Such a fault shows in one run of three.
+func TestClientsInStepOverClocksAtScale(t *testing.T) {
+	const clients = 20
+	for range scaled(3, 30) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newStreet(t, 2)
 			s.delay(5 * time.Millisecond)

@@ -12,59 +12,33 @@ import (
 	"example.com/redlock/backend"
 )
 
-func TestCloseEndsAQueuedInspect(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, nil)
-		_ = mustTake(t, b, "x", "").Release(t.Context())
-		synctest.Wait()
-		for _, m := range ms {
-			m.Freeze()
-		}
-		first := make(chan struct{})
-		go func() { b.Inspect(context.Background(), "a"); close(first) }() // in flight
-		synctest.Wait()
-		done := make(chan struct{})
-		go func() { b.Inspect(context.Background(), "b"); close(done) }() // queued
-		synctest.Wait()
-		ctx, cancel := context.WithCancel(context.Background())
-		cancel() // or Close would wait for it
-		t.Log("close:", b.Close(ctx))
-		select {
-		case <-done:
-		case <-time.After(8 * time.Second):
-			t.Error("Inspect with no deadline hangs 8 s after Close")
-		}
-		for _, m := range ms {
-			m.Thaw()
-		}
-	})
-}
-
-func TestCloseOutOfTimeEndsAQueuedRelease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, nil)
-		l := mustTake(t, b, "x", "")
-		for _, m := range ms {
-			m.Freeze()
-		}
-		go b.Acquire(context.Background(), backend.Request{Name: "other", TTL: 10 * time.Second}) // in flight
-		synctest.Wait()
-		done := make(chan error, 1)
-		go func() { done <- l.Release(context.Background()) }() // queued
-		synctest.Wait()
-		ctx, cancel := context.WithCancel(context.Background())
-		cancel()
-		t.Log("close:", b.Close(ctx))
-		select {
-		case err := <-done:
-			t.Log(err)
-		case <-time.After(8 * time.Second):
-			t.Error("Release hangs 8 s after Close")
-		}
-		for _, m := range ms {
-			m.Thaw()
-		}
-	})
+func TestCloseOutOfTimeEndsWhatIsQueued(t *testing.T) {
+	for what, ask := range map[string]func(*Backend, backend.Lease){
+		"Inspect": func(b *Backend, _ backend.Lease) { _, _ = b.Inspect(context.Background(), "x") },
+		"Release": func(_ *Backend, l backend.Lease) { _ = l.Release(context.Background()) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b, ms := three(t, nil)
+			l := mustTake(t, b, "x", "")
+			for _, m := range ms {
+				m.Freeze()
+				defer m.Thaw()
+			}
+			go b.Acquire(context.Background(), backend.Request{Name: "other", TTL: 10 * time.Second}) // in flight
+			synctest.Wait()
+			done := make(chan struct{})
+			go func() { ask(b, l); close(done) }()
+			synctest.Wait()
+			ctx, cancel := context.WithCancel(t.Context())
+			cancel() // or Close would wait for it
+			_ = b.Close(ctx)
+			select {
+			case <-done:
+			case <-time.After(8 * time.Second):
+				t.Errorf("%s hangs 8 s after Close", what)
+			}
+		})
+	}
 }
 
 // A node freezes in quarantine. Close claims the time that has passed, and does not
@@ -87,16 +61,16 @@ func TestCloseDoesNotWaitForANodeInQuarantine(t *testing.T) {
 	})
 }
 
-// TestClosedWhileTheyWait, at any moment: each wait ends, with an error that says why,
+// TestClosedWhileTheyWaitAtScale, at any moment: each wait ends, with an error that says why,
 // and leaves nothing.
 // Faults: B98.
-func TestClosedWhileTheyWait(t *testing.T) {
+func TestClosedWhileTheyWaitAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		s.delay(time.Millisecond)
 		held := s.take(s.open(nil), ofTenSeconds)
 		rnd := rand.New(rand.NewPCG(5, 6))
-		for range rounds(1000) {
+		for range scaled(100, 1000) {
 			b := s.open(nil)
 			var wg sync.WaitGroup
 			for range 3 {

@@ -61,10 +61,7 @@ func TestCountersBegunAnewUnderTheSameGuard(t *testing.T) {
 func TestCountersOfAnotherLife(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := three(t, nil)
-		idle, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client()}, &Config{Logger: slog.New(slog.DiscardHandler)})
-		if err != nil {
-			t.Fatal(err)
-		}
+		idle := (&street{t, ms}).open(nil)
 		_ = mustTake(t, idle, "x", "").Release(t.Context())
 		countAt(t, idle, ms, 0)
 		time.Sleep(time.Minute)

@@ -21,10 +21,7 @@ func TestTheClockOfADurableNodeJumpsWhileItRestarts(t *testing.T) {
 		holder, ms := three(t, nil)
 		ms[1].Durable(true)
 		holder.Init(t.Context(), backend.InitOptions{Durable: true})
-		rival, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client()}, &Config{Logger: slog.New(slog.DiscardHandler)})
-		if err != nil {
-			t.Fatal(err)
-		}
+		rival := (&street{t, ms}).open(nil)
 		_ = mustTake(t, rival, "y", "").Release(t.Context()) // it has met them
 		ms[2].Down(true)
 		mustTake(t, holder, "x", "")

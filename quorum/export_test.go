@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -14,3 +15,6 @@ func Suspendable(b *Backend) (suspend func(d time.Duration)) {
 	b.clock = monotime.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
 	return func(d time.Duration) { asleep.Add(int64(d)) }
 }
+
+// StuckLog is a log that does not return before the channel is closed.
+func StuckLog(free <-chan struct{}) *slog.Logger { return logThat(func() { <-free }) }

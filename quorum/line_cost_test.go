@@ -19,8 +19,7 @@ import (
 func TestHandOverWithoutPolling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
-		ts := newTaps()
-		b := s.open(ts.wrap)
+		b, ts := s.tapped()
 		held := s.take(s.open(nil), ofTenSeconds)
 		time.Sleep(200 * time.Millisecond) // it has all nodes
 		q := &waiters{s: s}
@@ -45,7 +44,7 @@ func TestHandOverWithoutPolling(t *testing.T) {
 // all its waiters, and that ends when nobody waits.
 // Faults: B96.
 func TestWaitersLeaveNothingAtScale(t *testing.T) {
-	const names = 5000
+	names := scaled(600, 5000)
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		holder, ts := s.open(nil), newTaps()
@@ -87,8 +86,7 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 func TestAShortHoldIsNotExtended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
-		ts := newTaps()
-		b := s.open(ts.wrap)
+		b, ts := s.tapped()
 		held := s.take(s.open(nil), ofTenSeconds)
 		q := &waiters{s: s}
 		for i := range 10 {
@@ -107,8 +105,7 @@ func TestAShortHoldIsNotExtended(t *testing.T) {
 func TestNobodyTriesBesideOthersInLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
-		ts := newTaps()
-		b := s.open(ts.wrap)
+		b, ts := s.tapped()
 		held := s.take(s.open(nil), ofTenSeconds)
 		q := &waiters{s: s}
 		q.wait(0, b, 0)
@@ -139,8 +136,7 @@ func TestHeartbeatsShareCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 1)
 		s.delay(time.Millisecond)
-		ts := newTaps()
-		b := s.open(ts.wrap)
+		b, ts := s.tapped()
 		holder := s.open(nil)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -213,8 +209,7 @@ func TestMoreHeartbeatsThanANodeCanTake(t *testing.T) {
 func TestOneIsWoken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
-		ts := newTaps()
-		b := s.open(ts.wrap)
+		b, ts := s.tapped()
 		held := s.take(s.open(nil), ofTenSeconds)
 		time.Sleep(100 * time.Millisecond) // it has all nodes
 		ctx, cancel := context.WithCancel(t.Context())

@@ -50,11 +50,11 @@ func TestAWaiterOnAMinorityWithdraws(t *testing.T) {
 	})
 }
 
-// TestAWaiterOnAMinorityWhileOthersAreDown, so that those behind it need every node
+// TestAWaiterOnAMinorityWhileOthersAreDownAtScale, so that those behind it need every node
 // that is left, costs what a stopped process does, however many callers wait in its process.
 // Faults: F62.
-func TestAWaiterOnAMinorityWhileOthersAreDown(t *testing.T) {
-	for phase := time.Duration(0); phase < beat; phase += beat / 20 {
+func TestAWaiterOnAMinorityWhileOthersAreDownAtScale(t *testing.T) {
+	for phase := time.Duration(0); phase < beat; phase += scaled(beat/5, beat/20) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newStreet(t, 5)
 			s.delay(time.Millisecond)
@@ -191,17 +191,16 @@ func TestFramesThatFailUnderTheLine(t *testing.T) {
 	})
 }
 
-// TestFlushedUnderWaiters: all nodes lose their data while a hundred wait. Nobody
+// TestFlushedUnderWaitersAtScale: all nodes lose their data while many wait. Nobody
 // spins, and everybody is served once the nodes vote again.
 // Faults: B98.
-func TestFlushedUnderWaiters(t *testing.T) {
+func TestFlushedUnderWaitersAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		s.delay(time.Millisecond)
-		ts := newTaps()
-		b := s.open(ts.wrap)
+		b, ts := s.tapped()
 		held := s.take(b, ofTenSeconds)
-		const callers = 100
+		callers := scaled(25, 100)
 		var wg sync.WaitGroup
 		served := 0
 		for range callers {

@@ -15,21 +15,17 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// TestCancelledAtAnyMoment: whenever a wait ends, no lease is without an owner and no
+// TestCancelledAtAnyMomentAtScale: whenever a wait ends, no lease is without an owner and no
 // place without a waiter.
 // Faults: B63.
-func TestCancelledAtAnyMoment(t *testing.T) {
-	rounds := 200
-	if testing.Short() {
-		rounds = 20
-	}
+func TestCancelledAtAnyMomentAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		s.delay(time.Millisecond)
 		processes := []*Backend{s.open(nil), s.open(nil)}
 		rnd := rand.New(rand.NewPCG(1, 2))
 		won, cancelled := 0, 0
-		for range rounds {
+		for range scaled(20, 1000) {
 			var wg sync.WaitGroup
 			var mu sync.Mutex
 			for i := range 50 {

@@ -23,8 +23,7 @@ import (
 func TestPushesThatGetLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
-		ts := newTaps()
-		b := s.open(ts.wrap)
+		b, ts := s.tapped()
 		held := s.take(s.open(nil), ofTenSeconds)
 		q := &waiters{s: s}
 		for i := range 5 {
@@ -44,7 +43,7 @@ func TestPushesThatGetLost(t *testing.T) {
 // Faults: B97.
 func TestListenersCutAnyTime(t *testing.T) {
 	const callers, hold, rtt = 60, 10 * time.Millisecond, time.Millisecond
-	for seed := range uint64(5) {
+	for seed := range scaled[uint64](2, 20) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newStreet(t, 3)
 			s.delay(rtt)
@@ -163,8 +162,7 @@ func TestAPlaceThatNobodyNeedsIsLeft(t *testing.T) {
 	for lost, bound := range map[bool]time.Duration{false: time.Millisecond, true: beat} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newStreet(t, 3)
-			ts := newTaps()
-			b := s.open(ts.wrap)
+			b, ts := s.tapped()
 			held := s.takeAll(s.open(nil))
 			place := protocol.Place{Waiter: roster.NewID()[:protocol.WaiterDigits], Client: b.id}
 			for _, m := range s.ms {
@@ -293,16 +291,16 @@ func TestANodeThatCannotBeListenedTo(t *testing.T) {
 	})
 }
 
-// TestTheLastWaiterGivesUp: the subscription ends some time after, or serves the one
+// TestTheLastWaiterGivesUpAtScale: the subscription ends some time after, or serves the one
 // that comes just then.
 // Faults: B98.
-func TestTheLastWaiterGivesUp(t *testing.T) {
+func TestTheLastWaiterGivesUpAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		ts := newTaps()
 		b, other := s.open(ts.wrap), s.open(nil)
 		rnd := rand.New(rand.NewPCG(7, 8))
-		for range rounds(1000) {
+		for range scaled(100, 1000) {
 			held := s.take(other, ofTenSeconds)
 			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 			if _, err := b.Acquire(ctx, ofTenSeconds); !errors.Is(err, context.DeadlineExceeded) {

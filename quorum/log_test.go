@@ -13,19 +13,10 @@ import (
 	"example.com/redlock/memnode"
 )
 
-type stuck struct {
-	slog.Handler
-	gate chan struct{}
-}
-
-func (s stuck) Enabled(context.Context, slog.Level) bool { return true }
-
-func (s stuck) Handle(context.Context, slog.Record) error { <-s.gate; return nil }
-
 func TestAStuckLogDoesNotHideTheEndOfALease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
-		b, ms := three(t, &Config{Logger: slog.New(stuck{slog.DiscardHandler, gate})})
+		b, ms := three(t, &Config{Logger: StuckLog(gate)})
 		lost := make(chan error, 1)
 		l, err := b.Acquire(context.Background(), backend.Request{Name: "x", TTL: 400 * time.Millisecond, Lost: func(err error) { lost <- err }})
 		if err != nil {
@@ -55,30 +46,20 @@ func TestAStuckLogDoesNotHideTheEndOfALease(t *testing.T) {
 	})
 }
 
-// stuckHandler is a log that does not return once it is stuck.
-type stuckHandler struct {
-	slog.Handler
-	stuck *atomic.Bool
-	free  chan struct{}
-}
-
-func (h stuckHandler) Enabled(context.Context, slog.Level) bool { return true }
-
-func (h stuckHandler) Handle(context.Context, slog.Record) error {
-	if h.stuck.Load() {
-		<-h.free
-	}
-	return nil
-}
-
 // A node leaves its quarantine, and whoever watched it cannot say so.
 func TestCloseDoesNotWaitForAStuckLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log := stuckHandler{slog.DiscardHandler, new(atomic.Bool), make(chan struct{})}
-		b, ms := three(t, &Config{Logger: slog.New(log)})
+		var stuck atomic.Bool
+		free := make(chan struct{})
+		log := logThat(func() {
+			if stuck.Load() {
+				<-free
+			}
+		})
+		b, ms := three(t, &Config{Logger: log})
 		ms[0].Restart(true)
 		_ = mustTake(t, b, "x", "").Release(t.Context())
-		log.stuck.Store(true)
+		stuck.Store(true)
 		time.Sleep(47 * time.Second)
 		if !votes(t, b, 0) {
 			t.Fatal("the node is still in quarantine")
@@ -90,7 +71,7 @@ func TestCloseDoesNotWaitForAStuckLog(t *testing.T) {
 		if took := time.Since(begun); took > time.Second {
 			t.Errorf("Close took %v of the second it was given", took)
 		}
-		close(log.free)
+		close(free)
 	})
 }
 
@@ -98,7 +79,7 @@ func TestCloseDoesNotWaitForAStuckLog(t *testing.T) {
 // time, because a bubble stands still while a goroutine waits for a mutex.
 func TestTheLogIsNotCalledWithTheLockHeld(t *testing.T) {
 	gate := make(chan struct{})
-	b, ms := three(t, &Config{Logger: slog.New(stuck{slog.DiscardHandler, gate})})
+	b, ms := three(t, &Config{Logger: StuckLog(gate)})
 	ms[0].Down(true)
 	stalled := time.AfterFunc(5*time.Second, func() { close(gate) })
 	_, err := b.Acquire(t.Context(), ofTenSeconds)
@@ -120,9 +101,8 @@ func TestAStuckLogHoldsUpNoGreeting(t *testing.T) {
 		_ = mustTake(t, b, "x", "").Release(t.Context()) // clocks are recorded
 		ms[1].ShiftClock(time.Minute)
 		ms[2].Delay(2 * time.Millisecond) // it is greeted when node 1 has been
-		log := stuckHandler{slog.DiscardHandler, new(atomic.Bool), make(chan struct{})}
-		log.stuck.Store(true)
-		late := newcomer(t, ms, slog.New(log), memnode.Request.Pass)
+		free := make(chan struct{})
+		late := newcomer(t, ms, StuckLog(free), memnode.Request.Pass)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		l, err := late.Acquire(ctx, backend.Request{Name: "x", TTL: time.Second, NoRenew: true})
@@ -131,8 +111,23 @@ func TestAStuckLogHoldsUpNoGreeting(t *testing.T) {
 		} else {
 			_ = l.Release(t.Context())
 		}
-		close(log.free)
+		close(free)
 		_ = late.Close(t.Context())
 		_ = b.Close(t.Context())
 	})
+}
+
+// logThat is a log that calls do for each record, of any level.
+func logThat(do func()) *slog.Logger { return slog.New(callingLog{slog.DiscardHandler, do}) }
+
+type callingLog struct {
+	slog.Handler
+	do func()
+}
+
+func (callingLog) Enabled(context.Context, slog.Level) bool { return true }
+
+func (l callingLog) Handle(context.Context, slog.Record) error {
+	l.do()
+	return nil
 }

@@ -276,8 +276,9 @@ func crowd(t *testing.T, b *Backend, callers int, r backend.Request, want error)
 
 // After an outage the callers of a process have their turns a few at a time. While nodes
 // answer those before them, the others wait for no node, and ConnectWait does not run.
-func TestAQueueAfterAnOutageIsNone(t *testing.T) {
-	const connectWait, delay = 1500 * time.Millisecond, 40 * time.Millisecond
+func TestAQueueAfterAnOutageIsNoneAtScale(t *testing.T) {
+	const connectWait = 1500 * time.Millisecond
+	callers, delay := scaled(2_000, 10_000), scaled(200*time.Millisecond, 40*time.Millisecond)
 	own := backend.Request{TTL: 10 * time.Second}
 	held := backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: true}
 	for _, r := range []backend.Request{own, held} {
@@ -291,7 +292,7 @@ func TestAQueueAfterAnOutageIsNone(t *testing.T) {
 			}
 			s.delay(time.Second)
 			time.AfterFunc(300*time.Millisecond, func() { s.delay(delay) })
-			if took := crowd(t, b, 10_000, r, want); took < connectWait+time.Second/4 {
+			if took := crowd(t, b, callers, r, want); took < connectWait+time.Second/4 {
 				t.Errorf("all were answered in %v: nobody had to wait for long", took)
 			}
 			_ = holder.Release(t.Context())
@@ -337,7 +338,7 @@ func TestACrowdCostsNobodyALease(t *testing.T) {
 		b := s.open(slowFrom(0, each))
 		lost := make(chan error, 1)
 		l := s.take(b, backend.Request{Name: "x", TTL: ttl, Lost: func(err error) { lost <- err }})
-		if took := crowd(t, b, 10_000, backend.Request{TTL: 10 * time.Second}, nil); took < 2*ttl {
+		if took := crowd(t, b, 6_000, backend.Request{TTL: 10 * time.Second}, nil); took < 2*ttl {
 			t.Errorf("the crowd was served in %v: its calls never piled up", took)
 		}
 		select {

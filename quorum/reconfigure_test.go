@@ -116,6 +116,9 @@ func (c *cluster) take(b *Backend, name string) backend.Lease {
 	}
 }
 
+// briefTTL is the longest MaxTTL of the changes. A longer quarantine only repeats its claims.
+const briefTTL = 5 * time.Second
+
 // changes are those that an operator may make.
 var changes = []struct {
 	name     string
@@ -124,18 +127,21 @@ var changes = []struct {
 	from, to Config
 	differs  string // fields
 }{
-	{"longer max TTL", "abc", "abc", "", Config{MaxTTL: 10 * time.Second}, Config{MaxTTL: 20 * time.Second},
-		"epoch: 1 here, 2 on the node, max TTL in ms: 10000 here, 20000 on the node"},
-	{"shorter max TTL", "abc", "abc", "", Config{MaxTTL: 20 * time.Second}, Config{MaxTTL: 2 * time.Second},
-		"epoch: 1 here, 2 on the node, max TTL in ms: 20000 here, 2000 on the node"},
-	{"quorum", "abcde", "abcde", "", Config{}, Config{Quorum: 4}, "epoch: 1 here, 2 on the node, quorum: 3 here, 4 on the node"},
-	{"narrower quorum", "abcde", "abcde", "", Config{Quorum: 4}, Config{}, "epoch: 1 here, 2 on the node, quorum: 4 here, 3 on the node"},
-	{"plain keys", "abc", "abc", "", Config{}, Config{PlainKeys: true}, "epoch: 1 here, 2 on the node, plain keys: false here, true on the node"},
-	{"three to five", "abc", "abcde", "", Config{}, Config{}, "number of nodes: 3 here, 5 on the node"},
-	{"one to three", "a", "abc", "", Config{}, Config{}, "number of nodes: 1 here, 3 on the node"},
-	{"five to three", "abcde", "abc", "", Config{}, Config{}, "number of nodes: 5 here, 3 on the node"},
-	{"one replaced", "abc", "abd", "c", Config{}, Config{}, "list of nodes: "},
-	{"all replaced", "abc", "efg", "", Config{}, Config{}, "list of nodes: "},
+	{"longer max TTL", "abc", "abc", "", Config{MaxTTL: 2 * time.Second}, Config{MaxTTL: briefTTL},
+		"epoch: 1 here, 2 on the node, max TTL in ms: 2000 here, 5000 on the node"},
+	{"shorter max TTL", "abc", "abc", "", Config{MaxTTL: briefTTL}, Config{MaxTTL: 2 * time.Second},
+		"epoch: 1 here, 2 on the node, max TTL in ms: 5000 here, 2000 on the node"},
+	{"quorum", "abcde", "abcde", "", Config{MaxTTL: briefTTL}, Config{MaxTTL: briefTTL, Quorum: 4},
+		"epoch: 1 here, 2 on the node, quorum: 3 here, 4 on the node"},
+	{"narrower quorum", "abcde", "abcde", "", Config{MaxTTL: briefTTL, Quorum: 4}, Config{MaxTTL: briefTTL},
+		"epoch: 1 here, 2 on the node, quorum: 4 here, 3 on the node"},
+	{"plain keys", "abc", "abc", "", Config{MaxTTL: briefTTL}, Config{MaxTTL: briefTTL, PlainKeys: true},
+		"epoch: 1 here, 2 on the node, plain keys: false here, true on the node"},
+	{"three to five", "abc", "abcde", "", Config{MaxTTL: briefTTL}, Config{MaxTTL: briefTTL}, "number of nodes: 3 here, 5 on the node"},
+	{"one to three", "a", "abc", "", Config{MaxTTL: briefTTL}, Config{MaxTTL: briefTTL}, "number of nodes: 1 here, 3 on the node"},
+	{"five to three", "abcde", "abc", "", Config{MaxTTL: briefTTL}, Config{MaxTTL: briefTTL}, "number of nodes: 5 here, 3 on the node"},
+	{"one replaced", "abc", "abd", "c", Config{MaxTTL: briefTTL}, Config{MaxTTL: briefTTL}, "list of nodes: "},
+	{"all replaced", "abc", "efg", "", Config{MaxTTL: briefTTL}, Config{MaxTTL: briefTTL}, "list of nodes: "},
 }
 
 // eachChange runs a test for every change: of the nodes of the old configuration
@@ -224,14 +230,29 @@ func (f *failing) wrap(nodes []Node) []Node {
 	return nodes
 }
 
+// blankWatch outlasts the quarantine of blank nodes, which a short MaxTTL does not shorten.
+const blankWatch = time.Minute
+
+func TestBlankNodesVoteOnceTheyWereWatched(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		b := c.open("abc", Config{MaxTTL: briefTTL})
+		c.useFor(b, blankWatch)
+		if s := c.standings(b); s != "ok ok ok" {
+			t.Errorf("nodes: %s", s)
+		}
+	})
+}
+
 // A run that was interrupted after any step leaves no two holders, however long
 // that lasts and whoever comes, and is continued by another.
-func TestReconfigureInterrupted(t *testing.T) {
-	for _, lost := range []bool{false, true} {
+func TestReconfigureInterruptedAtScale(t *testing.T) {
+	// A lost answer leaves the nodes as one more step does. So one turn sees all their states.
+	for turn := range scaled(1, 2) {
 		for left := range 10 {
-			t.Run(fmt.Sprintf("after %d, answer lost %v", left, lost), func(t *testing.T) {
+			t.Run(fmt.Sprintf("after %d, turn %d", left, turn), func(t *testing.T) {
 				eachChange(t, func(t *testing.T, c *cluster, i int, before *Backend) {
-					interrupt(t, c, i, before, &failing{left: left, lost: lost})
+					interrupt(t, c, i, before, &failing{left: left, lost: (i+turn)%2 == 0})
 				})
 			})
 		}
@@ -245,14 +266,18 @@ func interrupt(t *testing.T, c *cluster, i int, before *Backend, f *failing) {
 	after := c.slow(ch.new, ch.to)
 	// Blank nodes vote when they have been watched for long, unless a node tells the
 	// clients that it has another configuration.
+	long := 4 * briefTTL
+	if !strings.Contains(ch.old, ch.new) {
+		long = blankWatch
+	}
 	warned := strings.ContainsAny(ch.old, ch.new)
 	if warned {
-		c.settle(after)
+		c.useFor(after, long)
 	}
 	_, err := first.Reconfigure(t.Context(), f.wrap(c.nodes(ch.old)))
 	last := c.oneQuorum(before, c.slow(ch.new, ch.to), h)
 	if warned || left >= len(ch.new) {
-		c.settle(after)
+		c.useFor(after, long)
 		last = c.oneQuorum(before, after, h)
 	}
 	if err != nil {
@@ -294,12 +319,15 @@ func (c *cluster) oneQuorum(before, after *Backend, h *holder) fence.Token {
 }
 
 // settle lets a client try for longer than any quarantine lasts.
-func (c *cluster) settle(b *Backend) {
+func (c *cluster) settle(b *Backend) { c.useFor(b, 2*time.Minute) }
+
+// useFor has b ask for a name now and then, for d.
+func (c *cluster) useFor(b *Backend, d time.Duration) {
 	for range 12 {
 		if l, err := b.Acquire(c.t.Context(), backend.Request{Name: "settle", TTL: time.Second, MaxAttempts: 1}); err == nil {
 			l.Release(c.t.Context())
 		}
-		time.Sleep(10 * time.Second)
+		time.Sleep(d / 12)
 	}
 }
 

@@ -3,7 +3,6 @@ package quorum
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -27,10 +26,7 @@ func TestResumeWhenAllNodesAreSlowToMeet(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		o, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client()}, &Config{Logger: slog.New(slog.DiscardHandler)})
-		if err != nil {
-			t.Fatal(err)
-		}
+		o := (&street{t, ms}).open(nil)
 		slow(ms, 300*time.Millisecond)
 		time.AfterFunc(100*time.Millisecond, func() { slow(ms, 0) })
 		next, err := o.Resume(t.Context(), handle, backend.Request{TTL: 10 * time.Second})

@@ -14,6 +14,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/soak"
 	"example.com/redlock/memnode"
 )
 
@@ -55,6 +56,13 @@ func (s *street) with(c *Config, wrap func(i int, n *memnode.Client) Node) *Back
 	}
 	s.t.Cleanup(func() { _ = b.Close(context.Background()) })
 	return b
+}
+
+// tapped returns a process with taps on all its nodes.
+func (s *street) tapped() (*Backend, *taps) {
+	s.t.Helper()
+	ts := newTaps()
+	return s.open(ts.wrap), ts
 }
 
 func (s *street) delay(d time.Duration) {
@@ -224,12 +232,12 @@ func three(t *testing.T, c *Config) (*Backend, []*memnode.Node) {
 	return b, ms
 }
 
-// rounds is how often to repeat what is random: n, or less of it in a short run.
-func rounds(n int) int {
-	if testing.Short() {
-		return n / 10
+// scaled is short in an ordinary run, and long in a soak.
+func scaled[T any](short, long T) T {
+	if soak.On() {
+		return long
 	}
-	return n
+	return short
 }
 
 // inLine are those of keys that belong to a line.
