@@ -3,6 +3,9 @@ package tidy
 import (
 	"go/ast"
 	"go/token"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -244,4 +247,29 @@ func unexplained(f *file, table string) (violations []string) {
 func TestUnexplainedSentinelIsFound(t *testing.T) {
 	f := parse(t, "errors.go", "package a\nvar (\n\tErrOne = 1\n\tErrTwo = 2\n)\n")
 	wantViolations(t, unexplained(f, "| |\n| `ErrOne` | |\n"), "ErrTwo")
+}
+
+func TestArchitectureNamesRealFiles(t *testing.T) {
+	report(t, missingFiles(readText(t, "docs/architecture.md")))
+}
+
+// missingFiles finds the files that a page names in vain. In a table they are in the row's folder.
+func missingFiles(page string) (violations []string) {
+	named := regexp.MustCompile("`([\\w/]+\\.(?:go|lua|md))`")
+	for line := range strings.Lines(page) {
+		folder := ""
+		if row, ok := strings.CutPrefix(line, "| `"); ok {
+			folder, _, _ = strings.Cut(row, "`")
+		}
+		for _, m := range named.FindAllStringSubmatch(line, -1) {
+			if _, err := os.Stat(filepath.Join(root, folder, m[1])); err != nil {
+				violations = append(violations, "docs/architecture.md: "+err.Error())
+			}
+		}
+	}
+	return violations
+}
+
+func TestMissingFileIsFound(t *testing.T) {
+	wantViolations(t, missingFiles("| `internal/tidy` | `docs_test.go`, `README.md` |\n`README.md`, `gone.go`\n"), "README.md", "gone.go")
 }
