@@ -43,7 +43,7 @@ func jsonAttr(groups []string, a slog.Attr) slog.Attr {
 
 // textHandler writes lines for people: "redlock: waiting (name=x owner=y)".
 type textHandler struct {
-	mu    *sync.Mutex
+	mu    *sync.Mutex // guards w
 	w     io.Writer
 	level slog.Level
 	attrs []string
@@ -104,7 +104,7 @@ func (h *textHandler) WithGroup(name string) slog.Handler {
 // the nodes have done what was asked: the error that they did not says it all.
 type nodeReports struct {
 	slog.Handler
-	mu      sync.Mutex
+	mu      sync.Mutex // guards kept and passing
 	kept    []slog.Record
 	passing bool
 }

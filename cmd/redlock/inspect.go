@@ -1,0 +1,70 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+)
+
+// inspected is what the nodes say of a name.
+type inspected struct {
+	redlock.Status
+	// mute is how many nodes cannot tell whether somebody has it: they do not answer, or
+	// may have forgotten it.
+	mute int
+}
+
+// inspect asks who holds a name. Nodes with another configuration are an error:
+// they keep locks under other keys, and would call a lock free that is held.
+func inspect(ctx context.Context, lk *redlock.Locker, name string) (inspected, error) {
+	nodes := lk.Nodes(ctx)
+	if err := mismatch(nodes); err != nil {
+		return inspected{}, err
+	}
+	if err := tooOld(nodes); err != nil {
+		return inspected{}, err
+	}
+	st, err := lk.Inspect(ctx, name)
+	mute := 0
+	for i, v := range st.Votes {
+		if v.Outcome != backend.OutcomeRefused || !holds(v) && !votes(nodes[i]) {
+			mute++
+		}
+	}
+	return inspected{st, mute}, err
+}
+
+// unknown tells that those who have some nodes may hold the name with others that cannot
+// tell.
+func (st inspected) unknown(quorum int) bool {
+	return !st.Held && st.mute > 0 && holding(st.Votes)+st.mute >= needed(len(st.Votes), quorum)
+}
+
+// notFree is nil if nobody holds the name. The rest has been printed.
+func (st inspected) notFree(quorum int) error {
+	switch {
+	case st.Held:
+		return coded{code: exitHeld}
+	case st.unknown(quorum):
+		return fmt.Errorf("%w: %d of %d nodes cannot tell whether %s is free", redlock.ErrNoQuorum, st.mute, len(st.Votes), printable(st.Name))
+	}
+	return nil
+}
+
+// holding is how many nodes the one has who has most of them.
+func holding(votes []redlock.Vote) int {
+	most, at := 0, make(map[string]int)
+	for _, v := range votes {
+		if holds(v) {
+			at[v.Holder]++
+			most = max(most, at[v.Holder])
+		}
+	}
+	return most
+}
+
+// holds tells that somebody has the name at a node.
+func holds(v redlock.Vote) bool { return v.Holder != "" || errors.Is(v.Err, redlock.ErrForeignKey) }

@@ -1,0 +1,125 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+)
+
+// nodeLine is what status and init print with --json, one for each node.
+type nodeLine struct {
+	Node     string `json:"node"`
+	Standing string `json:"standing"`
+	RunID    string `json:"run_id"`
+	Version  string `json:"version"`
+	LeftMS   int64  `json:"quarantine_ms"`
+	Durable  bool   `json:"durable"`
+	Error    string `json:"error"`
+}
+
+func (a *app) printNodes(nodes []redlock.NodeState) error {
+	inUse := slices.ContainsFunc(nodes, func(n redlock.NodeState) bool { return n.HasRecords })
+	for _, n := range nodes {
+		var err error
+		if a.json {
+			err = a.emit(nodeLine{n.Node, n.Standing, n.RunID, n.Version, n.Left.Milliseconds(), n.Durable, errorText(n.Err)})
+		} else {
+			_, err = fmt.Fprintln(a.out, nodeText(n, inUse))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nodeText says in a line how a node is. inUse tells that others have records.
+func nodeText(n redlock.NodeState, inUse bool) string {
+	text := n.Node + " "
+	if n.Durable && n.Standing != "durable" {
+		text += "(durable) "
+	}
+	text += n.Standing // last, for grep, if there is nothing to say of it
+	switch {
+	case n.Err != nil:
+		text += ": " + faultText(n.Err)
+	case n.Standing == "new" && inUse:
+		text += ": lost its data; its quarantine begins with the first lock that is taken"
+	case n.Standing == "new":
+		text += ": it has no data"
+	}
+	return text
+}
+
+// fitQuorum is an error if a lock could not be taken, as the nodes stand. For people its
+// text leaves out the nodes' own, which are printed, but they count for its code.
+func fitQuorum(nodes []redlock.NodeState, need int) error {
+	need = needed(len(nodes), need)
+	var reasons []error
+	for _, n := range nodes {
+		switch {
+		case n.Err != nil:
+			reasons = append(reasons, n.Err)
+		case n.Standing == "new": // the first client to use it puts it in quarantine
+			reasons = append(reasons, redlock.ErrQuarantined)
+		}
+	}
+	fit := len(nodes) - len(reasons)
+	if fit >= need {
+		return nil
+	}
+	err := fmt.Errorf("%w: %d of %d nodes vote, %d are needed", redlock.ErrNoQuorum, fit, len(nodes), need)
+	if !slices.ContainsFunc(nodes, func(n redlock.NodeState) bool { return !empty(n) }) {
+		reasons = append(reasons, redlock.ErrUndeclared)
+	}
+	return brief{err.Error(), errors.Join(append([]error{err}, reasons...)...)}
+}
+
+// needed is how many of n nodes a lock takes. quorum is what the configuration says.
+func needed(n, quorum int) int { return cmp.Or(quorum, n/2+1) }
+
+// mismatch is an error if a node has another configuration than we.
+func mismatch(nodes []redlock.NodeState) error {
+	_, err := refusals(nodes, func(err error) bool { return errors.Is(err, redlock.ErrMismatch) })
+	return err
+}
+
+// tooOld is an error if so many servers are too old that nobody can hold a lock on them.
+func tooOld(nodes []redlock.NodeState) error {
+	old, err := refusals(nodes, func(err error) bool {
+		unfit, ok := errors.AsType[*redlock.UnfitError](err)
+		return ok && unfit.Reason == backend.UnfitVersion
+	})
+	if len(nodes)-old >= needed(len(nodes), 0) {
+		return nil
+	}
+	return err
+}
+
+// refusals counts the nodes with an error that is one of those, and joins these errors.
+func refusals(nodes []redlock.NodeState, is func(error) bool) (int, error) {
+	f := newFaults(len(nodes))
+	var errs []error
+	for _, n := range nodes {
+		if is(n.Err) {
+			f.add(n.Node, n.Err)
+			errs = append(errs, fmt.Errorf("%s: %w", n.Node, n.Err))
+		}
+	}
+	if len(errs) == 0 {
+		return 0, nil
+	}
+	return len(errs), brief{f.String(), errors.Join(errs...)}
+}
+
+// votes tells that the node has forgotten nothing, as far as it is known.
+func votes(n redlock.NodeState) bool { return n.Err == nil && n.Standing != "new" }
+
+// empty tells that the node answers, and is new or has lost its data.
+func empty(n redlock.NodeState) bool {
+	return !n.HasRecords && (n.Standing == "new" || n.Standing == "quarantined")
+}

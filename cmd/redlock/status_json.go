@@ -1,0 +1,99 @@
+package main
+
+import (
+	"time"
+	"unicode/utf8"
+
+	"example.com/redlock"
+)
+
+// statusLine is what status NAME prints with --json, and list for each name.
+type statusLine struct {
+	Name string `json:"name"`
+	// NameBase64 is the name if it is not UTF-8, which JSON is.
+	NameBase64  []byte     `json:"name_base64,omitempty"`
+	Held        bool       `json:"held"`
+	Partial     bool       `json:"partial"`
+	Foreign     bool       `json:"foreign"`
+	Broken      bool       `json:"broken"`
+	Owner       string     `json:"owner"`
+	Readers     int        `json:"readers"`
+	Token       uint64     `json:"token"`
+	Since       string     `json:"since"`
+	RemainingMS int64      `json:"remaining_ms"`
+	NoTTL       bool       `json:"no_ttl"`
+	Nodes       []voteLine `json:"nodes"`
+	// Waiting is how many wait, and Line the first of them; list leaves both out.
+	Waiting *int         `json:"waiting,omitempty"`
+	Line    []waiterLine `json:"line,omitempty"`
+}
+
+// waiterLine is somebody who waits.
+type waiterLine struct {
+	Owner  string `json:"owner"`
+	Shared bool   `json:"shared"`
+	Since  string `json:"since"`
+}
+
+type voteLine struct {
+	Node        string `json:"node"`
+	Held        bool   `json:"held"`
+	Outcome     string `json:"outcome"`
+	TookUS      int64  `json:"took_us"`
+	Owner       string `json:"owner"`
+	Readers     int    `json:"readers"`
+	RemainingMS int64  `json:"remaining_ms"`
+	Error       string `json:"error"`
+}
+
+// statusOf is st for programs.
+func statusOf(st redlock.Status) statusLine {
+	line := statusLine{
+		Name: st.Name, Held: st.Held, Partial: st.Partial, Foreign: st.Foreign, Broken: st.Broken,
+		Owner: st.Owner, Readers: st.Readers, Token: uint64(st.Token), RemainingMS: milliseconds(st.Remaining),
+		NoTTL: st.NoTTL, Nodes: []voteLine{},
+	}
+	if !utf8.ValidString(st.Name) {
+		line.NameBase64 = []byte(st.Name)
+	}
+	line.Since = timeText(st.Since)
+	for _, v := range st.Votes {
+		line.Nodes = append(line.Nodes, voteLine{
+			Node: v.Node, Held: holds(v), Outcome: string(v.Outcome), TookUS: v.Took.Microseconds(),
+			Owner: v.Owner, Readers: v.Readers, RemainingMS: milliseconds(v.Remaining), Error: errorText(v.Err),
+		})
+	}
+	return line
+}
+
+// withLine adds to line who waits.
+func withLine(line statusLine, st redlock.Status) statusLine {
+	line.Waiting = &st.Waiting
+	for _, w := range st.Line {
+		line.Line = append(line.Line, waiterLine{Owner: w.Owner, Shared: w.Mode == redlock.Shared, Since: timeText(w.Since)})
+	}
+	return line
+}
+
+// timeText is t for programs, empty if it is not known.
+func timeText(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.UTC().Format(time.RFC3339Nano)
+}
+
+// milliseconds is d in milliseconds, -1 for ever.
+func milliseconds(d time.Duration) int64 {
+	if d < 0 {
+		return -1
+	}
+	return d.Milliseconds()
+}
+
+func errorText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return fullText(err)
+}
