@@ -6,18 +6,18 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
+	"os"
 	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // decode reads the one JSON object on a line.
@@ -34,15 +34,15 @@ func decode[T any](t *testing.T, line string) (v T) {
 func TestHandleGoesFromCommandToCommand(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
-	r := run(t, "acquire", "-n", "--ttl", "5", name)
+	r := run(t, "acquire", "-n", "--ttl", "25", name)
 	if r.code != 0 || strings.Count(r.stdout, "\n") != 1 {
 		t.Fatal(r)
 	}
 	first := strings.TrimSpace(r.stdout)
 	run(t, "run", "-n", name, "true").want(t, 75, "")
 
-	got := decode[handleLine](t, run(t, "extend", "--json", "--ttl", "6", "--owner", "next", first).stdout)
-	if got.Name != name || got.Token == 0 || got.TTLMS != 6000 || got.Owner != "next" || got.RemainingMS < 3000 || got.RemainingMS > 6000 || got.Handle == first {
+	got := decode[handleLine](t, run(t, "extend", "--json", "--ttl", "26", "--owner", "next", first).stdout)
+	if got.Name != name || got.Token == 0 || got.TTLMS != 26000 || got.Owner != "next" || got.RemainingMS < 13000 || got.RemainingMS > 26000 || got.Handle == first {
 		t.Errorf("%+v", got)
 	}
 	// The first is spent.
@@ -71,8 +71,8 @@ func TestAcquiredLockEndsWithItsTTL(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	begin := time.Now()
-	line := decode[handleLine](t, run(t, "acquire", "--json", "--ttl", "0.8", name).stdout)
-	run(t, "run", "-w", "5", name, "true").want(t, 0, "")
+	line := decode[handleLine](t, run(t, "acquire", "--json", "--ttl", shortTTL, name).stdout)
+	run(t, "run", "-w", "15", name, "true").want(t, 0, "")
 	if took := time.Since(begin); took < time.Duration(line.RemainingMS)*time.Millisecond {
 		t.Errorf("free after %v of %d ms", took, line.RemainingMS)
 	}
@@ -83,12 +83,19 @@ func TestAcquiredLockEndsWithItsTTL(t *testing.T) {
 func TestAcquireWithoutAReader(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
-	cmd := command(t, nil)
-	cmd.Path = "/bin/sh"
-	cmd.Args = []string{"sh", "-c", `{ sleep 0.2; "$0" acquire "$1"; echo $? >&2; } | true; true`, binary, name}
-	p := startCommand(t, cmd)
-	p.wantExit(0)
-	await.True(t, patience, "acquire has ended", func() bool { return strings.HasSuffix(p.stderr.String(), "125\n") })
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	r.Close()
+	// A process that another test forks has the other end for a moment.
+	await.True(t, patience, "the pipe has no reader", func() bool { _, err := w.WriteString("."); return err != nil })
+	cmd := command(t, nil, "acquire", name)
+	cmd.Stdout = w
+	if err := cmd.Run(); cmd.ProcessState.ExitCode() != exitInternal {
+		t.Error(err)
+	}
 	run(t, "run", "-n", name, "true").want(t, 0, "")
 }
 
@@ -133,10 +140,7 @@ func TestStatus(t *testing.T) {
 // are; status without a name changes nothing.
 func TestInit(t *testing.T) {
 	t.Parallel()
-	var urls []string
-	for _, s := range redisserver.StartN(t, 3) {
-		urls = append(urls, s.URL())
-	}
+	urls := ownServers(t, 3)
 	list := "--nodes=" + strings.Join(urls, ",")
 	for range 2 {
 		if r := run(t, "status", list); r.code != 69 || strings.Count(r.stdout, " new: it has no data\n") != 3 ||
@@ -411,12 +415,15 @@ func TestCompletionAndVersion(t *testing.T) {
 	}
 }
 
+// portsTried keeps two tests from choosing the same ports.
+var portsTried atomic.Int32
+
 // freePorts returns the first of six ports that were free a moment ago.
 func freePorts(t *testing.T) string {
 	t.Helper()
 	const lowest, highest = 10000, 19990 // no system takes these for outgoing connections
 	for {
-		first := lowest + rand.IntN(highest-lowest)
+		first := lowest + (os.Getpid()*100+int(portsTried.Add(6)))%(highest-lowest)
 		free := 0
 		for port := first; port < first+6; port++ {
 			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))

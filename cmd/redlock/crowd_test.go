@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/soak"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )
@@ -81,4 +82,17 @@ func gate(t *testing.T) (r *os.File, open func()) {
 		w.Close()
 	})
 	return r, func() { w.Close() }
+}
+
+// Of five that try at the same instant, the winner holding until the
+// other four have exited, one gets it, each time, and never none.
+func TestOneOfFiveWinsAtScale(t *testing.T) {
+	t.Parallel()
+	rounds := 10
+	if soak.On() {
+		rounds = 200
+	}
+	for round := 0; round < rounds && !t.Failed(); round++ {
+		t.Run("", func(t *testing.T) { runCrowd(t, 5) })
+	}
 }

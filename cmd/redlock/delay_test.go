@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"net"
-	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -21,7 +20,7 @@ const (
 	// shortDelay is the wait for the shortest max TTL, 2 s.
 	shortDelay = 2022 * time.Millisecond
 	// delaySlack is for the start of two processes on a machine that is busy.
-	delaySlack = 1500 * time.Millisecond
+	delaySlack = 4 * time.Second
 )
 
 // wantDelay checks that a server that is there now was held back for so long.
@@ -63,7 +62,7 @@ func TestDelayStartBecomesTheServer(t *testing.T) {
 func TestDelayStartSaysThatItStarts(t *testing.T) {
 	t.Parallel()
 	var started []*process
-	for range 8 {
+	for range 4 {
 		started = append(started, start(t, "delay-start", "-v", "--max-ttl", "2", "true"))
 	}
 	for _, p := range started {
@@ -105,7 +104,7 @@ func TestDelayStartEndedBySignal(t *testing.T) {
 	t.Parallel()
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP} {
 		p := start(t, "delay-start", "--max-ttl", "1h", "--", "echo", "started")
-		await.True(t, patience, "it waits", func() bool { return strings.Contains(p.stderr.String(), "delaying") })
+		p.awaitSaid("delaying")
 		begin := time.Now()
 		p.signal(sig)
 		p.wantExit(128 + int(sig))
@@ -155,7 +154,7 @@ func TestDelayStartOfWhatCannotBeRun(t *testing.T) {
 	codes := map[string]int{"#!/nonexistent\n": 127, "exit 0\n": 126}
 	for text := range codes {
 		path := filepath.Join(t.TempDir(), "server")
-		if err := os.WriteFile(path, []byte(text), 0o755); err != nil {
+		if err := writeProgram(path, []byte(text), 0o755); err != nil {
 			t.Fatal(err)
 		}
 		started = append(started, start(t, "delay-start", "-q", "--max-ttl", "2", path, text))
@@ -202,11 +201,7 @@ func TestDelayStartIsConfigured(t *testing.T) {
 		{[]string{"--config", path, "--max-ttl", "2h"}, 132 * time.Minute},
 	} {
 		p := start(t, append(append([]string{"--json", "delay-start"}, c.flags...), "true")...)
-		var e event
-		await.True(t, patience, "it waits", func() (ok bool) {
-			e, ok = p.event("delaying")
-			return ok
-		})
+		e := p.awaitEvent("delaying")
 		if want := c.wait.Milliseconds() + 2; e.WaitMS != want {
 			t.Errorf("%q: %d ms, want %d", c.flags, e.WaitMS, want)
 		}

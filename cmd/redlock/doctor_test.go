@@ -14,10 +14,7 @@ import (
 func patients(t *testing.T) (servers []*redisserver.Server, env []string) {
 	t.Helper()
 	servers = redisserver.StartN(t, 3)
-	var urls []string
-	for _, s := range servers {
-		urls = append(urls, s.URL())
-	}
+	urls := urlsOf(servers)
 	env = []string{"REDLOCK_NODES=" + strings.Join(urls, ",")}
 	runEnv(t, env, "init").mustSucceed(t)
 	return servers, env

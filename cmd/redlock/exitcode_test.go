@@ -89,12 +89,11 @@ func TestExitCodes(t *testing.T) {
 		noInterpreter: {"#!/nonexistent\n", 0o755},
 		noFormat:      {"exit 0\n", 0o755},
 	} {
-		if err := os.WriteFile(path, []byte(file.text), file.mode); err != nil {
+		if err := writeProgram(path, []byte(file.text), file.mode); err != nil {
 			t.Fatal(err)
 		}
 	}
-	holder := start(t, "run", "taken", "sh", "-c", "echo; exec sleep 1000")
-	holder.line()
+	holder := startHolder(t, "taken")
 
 	for _, c := range []struct {
 		args string

@@ -64,7 +64,7 @@ func TestWorkInItsOwnGroupIsStopped(t *testing.T) {
 
 // A process that has ended before it gets KILL may have forked another one.
 func TestProcessesThatForkAndEndAreStopped(t *testing.T) {
-	t.Parallel()
+	// Its processes would starve other tests, so none runs beside it.
 	const hoppers = 6
 	script := strings.Repeat("setsid '"+os.Args[0]+"' & ", hoppers) + "sleep 1000"
 	p := startEnv(t, []string{helperEnv + "=hop"}, "run", "--json", "--grace", "0.2", lockName(t), "sh", "-c", script)
@@ -82,7 +82,7 @@ func TestProcessesThatForkAndEndAreStopped(t *testing.T) {
 func TestHangingRedlockIsGuarded(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
-	p, worker, _ := startWorker(t, "setsid WORKER & wait", "run", "--json", "--ttl", "1", lock)
+	p, worker, _ := startWorker(t, "setsid WORKER & wait", "run", "--json", "--ttl", shortTTL, lock)
 	p.signal(syscall.SIGSTOP)
 	run(t, "run", lock, "true").want(t, 0, "")
 	if alive(worker) {
@@ -102,9 +102,7 @@ func TestGuardianIsKilled(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.wantExit(125)
-	if alive(worker) {
-		t.Error("the worker survived")
-	}
+	wantDead(t, worker)
 	run(t, "run", "-n", lock, "true").want(t, 0, "")
 }
 
@@ -118,9 +116,7 @@ func TestGuardianIsStopped(t *testing.T) {
 	}
 	run(t, "break", lock)
 	p.wantExit(79)
-	if alive(worker) {
-		t.Error("the worker survived")
-	}
+	wantDead(t, worker)
 }
 
 // A command that a signal has ended did not leave its children behind on purpose.
@@ -131,35 +127,29 @@ func TestKilledCommandLeavesNothingBehind(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.wantExit(137)
-	if alive(worker) {
-		t.Error("the worker survived")
-	}
+	wantDead(t, worker)
 }
 
 // Nor did one that ended because redlock had told it to.
 func TestEndedByTERMLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
-	p := start(t, "run", lockName(t), "sh", "-c", `trap 'exit 3' TERM; set -m
-		sh -c 'trap "" TERM; echo $$; while :; do sleep 0.01; done' & while :; do sleep 0.01; done`)
+	p := start(t, "run", "--grace", "0.5", lockName(t), "sh", "-c", `trap 'exit 3' TERM; set -m
+		sh -c 'trap "" TERM; echo $$; while :; do sleep 0.05; done' & while :; do sleep 0.05; done`)
 	worker := number(t, p.line())
 	p.signal(syscall.SIGTERM)
 	p.wantExit(3)
-	if alive(worker) {
-		t.Error("the worker survived")
-	}
+	wantDead(t, worker)
 }
 
 // Many programs take a second TERM for an order to drop everything at once.
 func TestTERMIsPassedOnOnce(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "beats")
-	p := startEnv(t, []string{helperEnv + "=beat", "CLI_TEST_FILE=" + file}, "run", lockName(t), "sh", "-c", "'"+os.Args[0]+"' & wait")
+	p := startEnv(t, []string{helperEnv + "=beat", "CLI_TEST_FILE=" + file}, "run", "--grace", "2", lockName(t), "sh", "-c", "'"+os.Args[0]+"' & wait")
 	worker := number(t, p.line())
 	p.signal(syscall.SIGTERM)
 	p.wantExit(143)
-	if alive(worker) {
-		t.Error("the worker survived")
-	}
+	wantDead(t, worker)
 	if text, err := os.ReadFile(file); err != nil || strings.Count(string(text), "term") != 1 {
 		t.Errorf("%v, %d times TERM", err, strings.Count(string(text), "term"))
 	}
@@ -170,7 +160,7 @@ func TestSlowEndIsSaid(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
 	p := startEnv(t, []string{helperEnv + "=beat", "CLI_TEST_FILE=" + filepath.Join(t.TempDir(), "beats")},
-		"run", "--json", "--ttl", "1.2", lock, os.Args[0])
+		"run", "--json", "--ttl", shortTTL, lock, os.Args[0])
 	worker := number(t, p.line())
 	p.signal(syscall.SIGTERM)
 	await.True(t, patience, "it says what it waits for", func() bool { return p.says("ending", worker, "told to end") })
@@ -185,9 +175,9 @@ func TestWaitAll(t *testing.T) {
 	t.Parallel()
 	const script = "setsid WORKER & exit 3"
 	lock := lockName(t)
-	p, worker, end := startWorker(t, script, "run", "--json", "--ttl", "0.6", "--wait-all", lock)
-	await.True(t, patience, "the command has ended", func() bool { _, ok := p.event("background"); return ok })
-	run(t, "run", "-w", "0.8", lock, "true").want(t, 75, "") // longer than the TTL
+	p, worker, end := startWorker(t, script, "run", "--json", "--ttl", shortTTL, "--wait-all", lock)
+	p.awaitEvent("background")
+	run(t, "run", "-w", "2.5", lock, "true").want(t, 75, "") // longer than the TTL
 	touch(t, end)
 	p.wantExit(3)
 	if alive(worker) {
@@ -196,12 +186,10 @@ func TestWaitAll(t *testing.T) {
 	run(t, "run", "-n", lock, "true").want(t, 0, "")
 
 	p, worker, _ = startWorker(t, script, "run", "--json", "--wait-all", lock)
-	await.True(t, patience, "the command has ended", func() bool { _, ok := p.event("background"); return ok })
+	p.awaitEvent("background")
 	p.signal(syscall.SIGTERM)
 	p.wantExit(143)
-	if alive(worker) {
-		t.Error("the worker survived TERM")
-	}
+	wantDead(t, worker)
 }
 
 // While redlock is stopped nobody renews the lock, so all of the command stops with it.
@@ -260,11 +248,11 @@ func TestDeletedProgram(t *testing.T) {
 	}
 	cmd := command(t, nil, "run", lock, "echo", "ran")
 	cmd.Path = filepath.Join(t.TempDir(), "redlock")
-	if err := os.WriteFile(cmd.Path, program, 0o700); err != nil {
+	if err := writeProgram(cmd.Path, program, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	waiter := startCommand(t, cmd)
-	await.True(t, patience, "it waits", func() bool { return strings.Contains(waiter.stderr.String(), "waiting") })
+	waiter.awaitSaid("waiting")
 	if err := os.Remove(cmd.Path); err != nil {
 		t.Fatal(err)
 	}
@@ -284,7 +272,7 @@ func TestCommandOfAnotherUserKeepsTheLock(t *testing.T) {
 		t.Skip("only root can give redlock another user than its command")
 	}
 	lock := lockName(t)
-	p, worker, end := startRootWorker(t, "run", "--json", "--ttl", "1", "--max-hold", "3", lock)
+	p, worker, end := startRootWorker(t, "run", "--json", "--ttl", shortTTL, "--max-hold", "3", lock)
 
 	p.signal(syscall.SIGTERM)
 	await.True(t, patience, "the refused signal is said", func() bool { return p.says("refused", worker, "operation not permitted") })
@@ -308,7 +296,7 @@ func TestSurvivorKeepsALockThatIsRenewedAfterAll(t *testing.T) {
 	net := newPartition(t)
 	p, worker, end := startRootWorker(t, net.victim("run", "--json", "--ttl", "4.5", "--grace", "1.5", "n")...)
 	net.cut(2)
-	await.True(t, patience, "it stops the command", func() bool { _, ok := p.event("stopping"); return ok })
+	p.awaitEvent("stopping")
 	net.cut(0)
 	await.True(t, patience, "the survivor is said", func() bool { return p.says("survived", worker, "another user") })
 	run(t, net.rival("run", "-w", "6", "n", "true")...).want(t, 75, "") // longer than the TTL, and than anybody waits for KILL to work
@@ -371,7 +359,7 @@ func setuidDir(t *testing.T) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(filepath.Join(dir, name), program, 0o700); err != nil {
+		if err := writeProgram(filepath.Join(dir, name), program, 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -388,7 +376,7 @@ func TestWaitingTakesOneProcess(t *testing.T) {
 	lock := lockName(t)
 	startWorker(t, "WORKER", "run", lock)
 	waiter := start(t, "run", lock, "true")
-	await.True(t, patience, "it waits", func() bool { return strings.Contains(waiter.stderr.String(), "waiting") })
+	waiter.awaitSaid("waiting")
 	self, _ := readProc(waiter.cmd.Process.Pid)
 	if started := (&family{root: self.pid, since: self.start}).members(); len(started) > 0 {
 		t.Errorf("it has started %+v", started)

@@ -26,6 +26,7 @@ func orderScript(t *testing.T, script string, until int64) *child {
 	c := &child{link: os.NewFile(uintptr(ends[0]), "guardian")}
 	cmd := exec.Command(binary)
 	cmd.Args = []string{guardianName, "3"}
+	cmd.Env = append(os.Environ(), exitAtOnce)
 	cmd.ExtraFiles = []*os.File{theirs}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -63,7 +64,7 @@ func TestNothingStartsAfterTheLease(t *testing.T) {
 // redlock may be stopped before it has told the guardian anything but the order.
 func TestTheOrderIsGuarded(t *testing.T) {
 	t.Parallel()
-	c := orderScript(t, "exec sleep 1000", monotonicNow()+int64(time.Second))
+	c := orderScript(t, "exec sleep 1000", monotonicNow()+int64(3*time.Second))
 	c.expect(t, cmdStarted)
 	if r := c.expect(t, cmdEnded); !r.Late {
 		t.Errorf("%+v", r)

@@ -35,7 +35,7 @@ func runHelper(kind string) {
 // until runs until the file path is there.
 func until(path string) {
 	fmt.Println(os.Getpid())
-	for range time.Tick(time.Millisecond) {
+	for range time.Tick(10 * time.Millisecond) {
 		if _, err := os.Stat(path); err == nil {
 			os.Exit(5)
 		}

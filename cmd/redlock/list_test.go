@@ -137,11 +137,9 @@ func TestListOfPlainKeys(t *testing.T) {
 
 // Exit codes are those of status.
 func TestListWithoutSomeNodes(t *testing.T) {
+	t.Parallel()
 	servers := redisserver.StartN(t, 3)
-	var urls []string
-	for _, s := range servers {
-		urls = append(urls, s.URL())
-	}
+	urls := urlsOf(servers)
 	env := []string{"REDLOCK_NODES=" + strings.Join(urls, ",")}
 	runEnv(t, env, "init").mustSucceed(t)
 	runEnv(t, env, "acquire", "x").mustSucceed(t)

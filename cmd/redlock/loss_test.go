@@ -37,9 +37,7 @@ func newPartition(t *testing.T) *partition {
 		p.direct = append(p.direct, s.URL())
 		p.proxies = append(p.proxies, proxy)
 	}
-	if r := run(t, p.rival("init")...); r.code != 0 {
-		t.Fatal(r)
-	}
+	run(t, p.rival("init")...).mustSucceed(t)
 	return p
 }
 
@@ -97,22 +95,20 @@ func readBeats(t *testing.T, path string) (b beats) {
 // nothing of its group lives, also if it ignores TERM; exit 79.
 // Faults: B123.
 func TestPartitionStopsTheCommandInTime(t *testing.T) {
-	t.Parallel()
+	// It measures hundredths of a second, so no other test runs beside it.
 	net := newPartition(t)
 	file := filepath.Join(t.TempDir(), "beats")
-	const ttl, grace = 3 * time.Second, 500 * time.Millisecond
+	const ttl, grace = 4 * time.Second, 800 * time.Millisecond
 	p := startEnv(t, []string{helperEnv + "=beat", "CLI_TEST_FILE=" + file},
-		net.victim("run", "--json", "--ttl", "3", "--grace", "0.5", "n", os.Args[0])...)
+		net.victim("run", "--json", "--ttl", "4", "--grace", "0.8", "n", os.Args[0])...)
 	child := number(t, p.line())
 	rival := startCommand(t, command(t, nil, net.rival("run", "n", "date", "+%s%N")...))
-	await.True(t, patience, "the rival waits", func() bool { return strings.Contains(rival.stderr.String(), "waiting") })
+	rival.awaitSaid("waiting")
 
 	cutAt := time.Now()
 	net.cut(2)
 	p.wantExit(79)
-	if alive(child) {
-		t.Error("the command survived")
-	}
+	wantDead(t, child)
 	rival.wantExit(0)
 	var took int64
 	fmt.Sscan(rival.rest(), &took)
@@ -122,7 +118,7 @@ func TestPartitionStopsTheCommandInTime(t *testing.T) {
 		t.Fatal("no event")
 	}
 	end := stopping.Time.Add(time.Duration(stopping.RemainingMS) * time.Millisecond) // V
-	b := readBeats(t, file)
+	b, killed := readBeats(t, file), p.awaitEvent("killed").Time
 	switch {
 	case b.term.IsZero():
 		t.Error("no TERM")
@@ -130,15 +126,12 @@ func TestPartitionStopsTheCommandInTime(t *testing.T) {
 		t.Errorf("TERM %v before the end of the validity, with a grace of %v", end.Sub(b.term), grace)
 	case !b.last.Before(end):
 		t.Errorf("it lived for %v after the end of the validity", b.last.Sub(end))
-	case b.last.Before(end.Add(-killMargin(grace) - 50*time.Millisecond)):
-		t.Errorf("KILL came %v before the end of the validity", end.Sub(b.last))
+	case killed.Before(end.Add(-killMargin(grace) - 50*time.Millisecond)):
+		t.Errorf("KILL came %v before the end of the validity", end.Sub(killed))
 	case !b.last.Before(time.Unix(0, took)):
 		t.Error("it lived when the rival had the lock")
 	case b.term.Before(cutAt.Add(ttl / 3)):
 		t.Error("TERM came although there was time for another renewal")
-	}
-	if _, killed := p.event("killed"); !killed {
-		t.Error("no event about KILL")
 	}
 	t.Logf("cut at 0, TERM at %v, last sign at %v, V at %v, rival at %v", b.term.Sub(cutAt), b.last.Sub(cutAt), end.Sub(cutAt), time.Unix(0, took).Sub(cutAt))
 }
@@ -175,27 +168,25 @@ func TestBriefOutagesDoNotDisturb(t *testing.T) {
 func TestGrandchildrenAreKilledOnLoss(t *testing.T) {
 	t.Parallel()
 	const heeding = "sleep 1000 & echo $!; wait"
+	const ignoring = `sh -c 'trap "" TERM; echo $$; exec sleep 1000' & wait`
 	for _, c := range []struct {
 		name, script string
 		flags        []string
 		killed       bool
 	}{
 		{"heeding TERM", heeding, nil, false},
-		{"ignoring TERM", "(trap '' TERM; while :; do sleep 0.01; done) & echo $!; wait", nil, true},
-		{"orphaned", "(trap '' TERM; while :; do sleep 0.01; done) & echo $!; trap 'exit 0' TERM; while :; do sleep 0.01; done", nil, true},
+		{"ignoring TERM", ignoring, nil, true},
+		{"orphaned", "trap 'exit 0' TERM; " + ignoring, nil, true},
 		{"without TERM", heeding, []string{"--now"}, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
 			lock := lockName(t)
-			p := start(t, "run", "--json", "--ttl", "1.5", "--grace", "0.5", lock, "sh", "-c", c.script)
+			p := start(t, "run", "--json", "--ttl", "4.5", "--grace", "1.5", lock, "sh", "-c", c.script)
 			grandchild := number(t, p.line())
-			if r := run(t, append([]string{"break", lock}, c.flags...)...); r.code != 0 {
-				t.Fatal(r)
-			}
+			run(t, append([]string{"break", lock}, c.flags...)...).mustSucceed(t)
 			p.wantExit(79)
-			if alive(grandchild) {
-				t.Error("it survived")
-			}
+			wantDead(t, grandchild)
 			if _, killed := p.event("killed"); killed != c.killed {
 				t.Errorf("killed: %v, want %v", killed, c.killed)
 			}
@@ -219,11 +210,9 @@ func TestBackgroundProcessesOutliveANormalEnd(t *testing.T) {
 func TestBreakStopsTheCommand(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
-	p := start(t, "run", "--json", "--ttl", "1.5", lock, "sh", "-c", "echo; trap 'echo told; exit 0' TERM; while :; do sleep 0.01; done")
+	p := start(t, "run", "--json", "--ttl", "4.5", "--grace", "1.5", lock, "sh", "-c", "trap 'echo told; exit 0' TERM; echo; while :; do sleep 0.05; done")
 	p.line()
-	if r := run(t, "break", lock); r.code != 0 {
-		t.Fatal(r)
-	}
+	run(t, "break", lock).mustSucceed(t)
 	if got := p.line(); got != "told" {
 		t.Error(got)
 	}
@@ -231,17 +220,16 @@ func TestBreakStopsTheCommand(t *testing.T) {
 	if _, killed := p.event("killed"); killed {
 		t.Error("killed, although it had ended at TERM")
 	}
-	run(t, "run", "-w", "5", lock, "true").want(t, 0, "")
+	run(t, "run", "-w", "15", lock, "true").want(t, 0, "")
 }
 
 func TestMaxHold(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
-	begin := time.Now()
-	p := start(t, "run", "--ttl", "3", "--max-hold", "0.7", lock, "sh", "-c", "trap '' TERM; while :; do sleep 0.01; done")
+	p := start(t, "run", "--json", "--ttl", "3", "--max-hold", "2", lock, "sh", "-c", "trap '' TERM; while :; do sleep 0.05; done")
 	p.wantExit(124)
-	// TERM at 0.7 s, KILL after a sixth of the TTL.
-	if took := time.Since(begin); took < 1100*time.Millisecond || took > 4*time.Second {
+	// TERM at 2 s, KILL after a sixth of the TTL.
+	if took := p.awaitEvent("killed").Time.Sub(p.awaitEvent("acquired").Time); took < 2400*time.Millisecond || took > 5*time.Second {
 		t.Errorf("took %v", took)
 	}
 	run(t, "run", "-n", lock, "true").want(t, 0, "")
@@ -251,15 +239,13 @@ func TestMaxHold(t *testing.T) {
 func TestWrapperStoppedPastItsLease(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
-	p := start(t, "run", "--json", "--ttl", "0.6", lock, "sh", "-c", "trap '' TERM; echo $$; while :; do sleep 0.01; done")
+	p := start(t, "run", "--json", "--ttl", shortTTL, lock, "sh", "-c", "trap '' TERM; echo $$; while :; do sleep 0.05; done")
 	child := number(t, p.line())
 	p.signal(syscall.SIGSTOP)
 	run(t, "run", lock, "true").want(t, 0, "")
 	p.signal(syscall.SIGCONT)
 	p.wantExit(79)
-	if alive(child) {
-		t.Error("the command survived")
-	}
+	wantDead(t, child)
 	if e, _ := p.event("stopping"); e.GraceMS != 0 || e.RemainingMS != 0 {
 		t.Errorf("a grace of %d ms, and %d ms left, without a lease", e.GraceMS, e.RemainingMS)
 	}

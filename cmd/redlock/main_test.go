@@ -4,10 +4,9 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -15,13 +14,16 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testaid"
+	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 	"go.uber.org/goleak"
 	"golang.org/x/sys/unix"
@@ -47,9 +49,22 @@ func TestMain(m *testing.M) {
 	os.Exit(testMain(m))
 }
 
+// atOnce is how many tests run at a time, unless -parallel says otherwise. Most of them wait
+// for a TTL or a quarantine, and need no processor for that.
+const atOnce = "6"
+
+// exitAtOnce spares each process the second that the race detector waits at its end.
+const exitAtOnce = "GORACE=atexit_sleep_ms=0"
+
 func testMain(m *testing.M) int {
-	if signal.Ignored(unix.SIGHUP) { // under nohup: what the tests start would ignore it, too
-		signal.Notify(make(chan os.Signal, 1), unix.SIGHUP)
+	if err := flag.Set("test.parallel", atOnce); err != nil {
+		panic(err)
+	}
+	// nohup and test2json have these ignored. What the tests start would ignore them, too.
+	for _, sig := range []os.Signal{unix.SIGHUP, unix.SIGINT} {
+		if signal.Ignored(sig) {
+			signal.Notify(make(chan os.Signal, 1), sig)
+		}
 	}
 	dir, err := os.MkdirTemp("", "redlock-cli-")
 	if err != nil {
@@ -57,7 +72,7 @@ func testMain(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	binary = filepath.Join(dir, "redlock")
-	if err := build(".", binary, buildFlags...); err != nil {
+	if err := build(".", binary); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
@@ -85,9 +100,10 @@ func testMain(m *testing.M) int {
 	return code
 }
 
-// build compiles the command whose source is in dir to path, with flags of go build.
-func build(dir, path string, flags ...string) error {
-	cmd := exec.Command("go", append([]string{"build", "-o", path}, flags...)...)
+// build compiles the command whose source is in dir to path. A test calls it before
+// t.Parallel, or the compiler would starve the others.
+func build(dir, path string) error {
+	cmd := exec.Command("go", append([]string{"build", "-ldflags=-w", "-buildvcs=false", "-o", path}, buildFlags...)...)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build: %w\n%s", err, out)
@@ -100,26 +116,8 @@ type process struct {
 	t      *testing.T
 	cmd    *exec.Cmd
 	stdout *bufio.Reader
-	stderr *buffer
+	stderr *testaid.Buffer
 	done   chan struct{}
-}
-
-// buffer is a bytes.Buffer that can be read while it is written to.
-type buffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (b *buffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.Write(p)
-}
-
-func (b *buffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.String()
 }
 
 // command returns a redlock that is about to be started, with the shared servers as its
@@ -132,8 +130,7 @@ func command(t *testing.T, env []string, args ...string) *exec.Cmd {
 		t.Fatal(err)
 	}
 	cmd.Env = append([]string{
-		"PATH=" + os.Getenv("PATH"), "HOME=/", "REDLOCK_NODES=" + strings.Join(nodes, ","),
-		"GORACE=atexit_sleep_ms=0", // the race detector's own wait, a second for each process
+		"PATH=" + os.Getenv("PATH"), "HOME=/", "REDLOCK_NODES=" + strings.Join(nodes, ","), exitAtOnce,
 	}, env...)
 	return cmd
 }
@@ -142,6 +139,14 @@ func command(t *testing.T, env []string, args ...string) *exec.Cmd {
 func start(t *testing.T, args ...string) *process {
 	t.Helper()
 	return startEnv(t, nil, args...)
+}
+
+// startHolder returns a run that holds its lock until the test ends. args end with the name.
+func startHolder(t *testing.T, args ...string) *process {
+	t.Helper()
+	p := start(t, slices.Concat([]string{"run"}, args, []string{"sh", "-c", "echo; exec sleep 1000"})...)
+	p.line()
+	return p
 }
 
 func startEnv(t *testing.T, env []string, args ...string) *process {
@@ -157,7 +162,7 @@ func startCommand(t *testing.T, cmd *exec.Cmd) *process {
 // startWith starts cmd with the given standard error, or one that is kept.
 func startWith(t *testing.T, cmd *exec.Cmd, stderr *os.File) *process {
 	t.Helper()
-	p := &process{t: t, cmd: cmd, stderr: &buffer{}, done: make(chan struct{})}
+	p := &process{t: t, cmd: cmd, stderr: &testaid.Buffer{}, done: make(chan struct{})}
 	cmd.Stderr = p.stderr
 	if stderr != nil {
 		cmd.Stderr = stderr
@@ -170,7 +175,7 @@ func startWith(t *testing.T, cmd *exec.Cmd, stderr *os.File) *process {
 	cmd.Stdout = w
 	p.stdout = bufio.NewReader(r)
 	// A command that outlives redlock keeps stderr open.
-	cmd.WaitDelay = 100 * time.Millisecond
+	cmd.WaitDelay = 2 * time.Second
 	err = cmd.Start()
 	w.Close()
 	if err != nil {
@@ -193,6 +198,9 @@ func startWith(t *testing.T, cmd *exec.Cmd, stderr *os.File) *process {
 
 // patience is for what should happen at once, on a machine that is busy.
 const patience = 20 * time.Second
+
+// shortTTL is for leases whose end a test waits for. It outlasts a stall of a second.
+const shortTTL = "2"
 
 // line returns the next line that the process, or its command, prints.
 func (p *process) line() string {
@@ -327,6 +335,22 @@ func (p *process) event(kind string) (event, bool) {
 	return event{}, false
 }
 
+// awaitEvent returns the first event of a kind, once there is one.
+func (p *process) awaitEvent(kind string) event {
+	p.t.Helper()
+	var e event
+	await.True(p.t, patience, "the event "+kind, func() (ok bool) {
+		e, ok = p.event(kind)
+		return ok
+	})
+	return e
+}
+
+func (p *process) awaitSaid(text string) {
+	p.t.Helper()
+	await.True(p.t, patience, "it says "+text, func() bool { return strings.Contains(p.stderr.String(), text) })
+}
+
 var lockNames atomic.Int64
 
 // lockName returns a name that no other test uses, nor an earlier run of this
@@ -374,13 +398,8 @@ func heldOn(t *testing.T, urls []string, name string) int {
 
 // alive tells whether a process lives that is not a zombie.
 func alive(pid int) bool {
-	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	if errors.Is(err, os.ErrNotExist) {
-		return false
-	}
-	// The state follows the name, which may hold anything, in parentheses.
-	_, after, _ := strings.Cut(string(stat[max(strings.LastIndexByte(string(stat), ')'), 0):]), " ")
-	return !strings.HasPrefix(after, "Z") && !strings.HasPrefix(after, "X")
+	stat := procStat(pid)
+	return stat != "" && stat[0] != 'Z' && stat[0] != 'X'
 }
 
 // stopped tells whether a process is stopped.
@@ -396,6 +415,7 @@ func parent(t *testing.T, pid int) int {
 // procStat is what the kernel tells of a process: its state, its parent, and more.
 func procStat(pid int) string {
 	stat, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
+	// The state follows the name, which may hold anything, in parentheses.
 	_, after, _ := strings.Cut(string(stat[max(strings.LastIndexByte(string(stat), ')'), 0):]), " ")
 	return after
 }
@@ -407,4 +427,29 @@ func number(t *testing.T, s string) int {
 		t.Fatal(err)
 	}
 	return n
+}
+
+func wantDead(t *testing.T, pid int) {
+	t.Helper()
+	if alive(pid) {
+		t.Errorf("process %d survived", pid)
+	}
+}
+
+// ownServers starts servers that no other test uses.
+func ownServers(t *testing.T, n int) []string { return urlsOf(redisserver.StartN(t, n)) }
+
+func urlsOf(servers []*redisserver.Server) (urls []string) {
+	for _, s := range servers {
+		urls = append(urls, s.URL())
+	}
+	return urls
+}
+
+// writeProgram is os.WriteFile for a file that will be run. A process that another test forks
+// meanwhile would have it open for writing, and the kernel would refuse to run it.
+func writeProgram(path string, text []byte, mode os.FileMode) error {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	return os.WriteFile(path, text, mode)
 }

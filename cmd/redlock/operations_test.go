@@ -38,7 +38,7 @@ func block(t *testing.T, file, kind, with string) string {
 func configDir(t *testing.T, urls []string, more ...string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	text := "max-ttl: 5s\nttl: 5s\nnode-timeout: 500ms\nnodes: [" + strings.Join(urls, ", ") + "]\n" + strings.Join(more, "\n")
+	text := "max-ttl: 3s\nttl: 3s\nnode-timeout: 500ms\nnodes: [" + strings.Join(urls, ", ") + "]\n" + strings.Join(more, "\n")
 	if err := os.WriteFile(filepath.Join(dir, "redlock.yaml"), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func shell(t *testing.T, dir, line string, env ...string) *process {
 	t.Helper()
 	cmd := command(t, nil)
 	cmd.Path, cmd.Args, cmd.Dir = "/bin/sh", []string{"sh", "-c", line}, dir
-	cmd.Env = append([]string{"PATH=" + filepath.Dir(binary) + ":" + os.Getenv("PATH"), "HOME=/"}, env...)
+	cmd.Env = append([]string{"PATH=" + filepath.Dir(binary) + ":" + os.Getenv("PATH"), "HOME=/", exitAtOnce}, env...)
 	return startCommand(t, cmd)
 }
 
@@ -81,12 +81,12 @@ func TestOperationsUser(t *testing.T) {
 			do := func(line string) { t.Helper(); shell(t, dir, line).wantExit(0) }
 			do("redlock init")
 			do(`h=$(redlock acquire x) && redlock status x && h=$(redlock extend "$h") && redlock release "$h"`)
-			do("redlock run x sleep 2.5 && redlock run x redlock list | grep -q '^x '")
+			do("redlock run x sleep 1.5 && redlock run x redlock list | grep -q '^x '")
 			do("redlock run x sh -c 'redlock break x; sleep 10'; test $? = 79")
 			do("test $(redlock doctor | wc -l) = 4")
 			// A quarantine ends as well, and with counters that are sure.
 			redisDo(t, servers[2].URL(), "FLUSHALL")
-			do("redlock run x sh -c 'until redlock doctor; do sleep 0.1; done'")
+			do("redlock run x sh -c 'until redlock doctor; do sleep 0.5; done'")
 		})
 	}
 }
@@ -135,10 +135,7 @@ func TestOperationsServers(t *testing.T) {
 func TestOperationsRestart(t *testing.T) {
 	t.Parallel()
 	servers := redisserver.StartN(t, 3)
-	var urls []string
-	for _, s := range servers {
-		urls = append(urls, s.URL())
-	}
+	urls := urlsOf(servers)
 	dir := configDir(t, urls)
 	shell(t, dir, "redlock init").wantExit(0)
 	if err := servers[1].Restart(t.Context()); err != nil {
@@ -153,11 +150,7 @@ func TestOperationsRestart(t *testing.T) {
 // been changed.
 func TestOperationsReplace(t *testing.T) {
 	t.Parallel()
-	servers := redisserver.StartN(t, 4)
-	var urls []string
-	for _, s := range servers {
-		urls = append(urls, s.URL())
-	}
+	urls := ownServers(t, 4)
 	dir := configDir(t, urls[:3])
 	shell(t, dir, "redlock init && redlock run x true").wantExit(0)
 	newer := "--nodes=" + strings.Join(urls[1:], ",")
@@ -196,11 +189,8 @@ func TestReadmeShell(t *testing.T) {
 	lines := strings.Replace(block(t, "README.md", "sh", "redlock run nightly"), "600", "60", 1) // not so long after a failure
 	lines += "\n" + strings.Join(commandsOfTable(t, "README.md"), "\n")
 	// A second is not enough for the first command on every machine.
-	lines = strings.Replace(lines, " & sleep 1 ", " & until redlock status nightly | grep -q held; do sleep 0.01; done ", 1)
-	var urls []string
-	for _, s := range redisserver.StartN(t, 3) { // other tests leave things for doctor to find
-		urls = append(urls, s.URL())
-	}
+	lines = strings.Replace(lines, " & sleep 1 ", " & until redlock status nightly | grep -q held; do sleep 0.1; done ", 1)
+	urls := ownServers(t, 3) // other tests leave things for doctor to find
 	env := "REDLOCK_NODES=" + strings.Join(urls, ",")
 	shell(t, t.TempDir(), "redlock init", env).wantExit(0)
 	p := shell(t, t.TempDir(), lines, env)

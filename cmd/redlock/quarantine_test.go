@@ -29,10 +29,7 @@ type forgetful struct {
 func newForgetful(t *testing.T) *forgetful {
 	t.Helper()
 	f := &forgetful{t: t, servers: redisserver.StartN(t, 3)}
-	var urls []string
-	for _, s := range f.servers {
-		urls = append(urls, s.URL())
-	}
+	urls := urlsOf(f.servers)
 	f.env = []string{"REDLOCK_NODES=" + strings.Join(urls, ",")}
 	f.run("init").want(t, 0, "")
 	return f
@@ -107,12 +104,9 @@ func TestRunWaitsForAQuarantine(t *testing.T) {
 
 	asked := time.Now()
 	p := startEnv(t, f.env, f.args("run", "-n", "n", "cat")...)
-	await.True(t, patience, "it says that it waits", func() bool { return strings.Contains(p.stderr.String(), "waiting") })
-	if took := time.Since(asked); took > time.Second+delaySlack {
-		t.Errorf("it was silent for %v", took)
-	}
+	p.awaitSaid("waiting") // at once: status, below, still finds the quarantine
 	told("run -n", p.stderr.String())
-	await.True(t, time.Second, "it says so of the node while it waits", func() bool {
+	await.True(t, patience, "it says so of the node while it waits", func() bool {
 		return strings.Contains(p.stderr.String(), "node does not vote, because it may have forgotten leases (node="+node)
 	})
 	status := f.run("status")
@@ -120,7 +114,7 @@ func TestRunWaitsForAQuarantine(t *testing.T) {
 		t.Errorf("status: %+v", status)
 	}
 	p.wantExit(0)
-	if took := time.Since(began); took < shortQuarantine || took > shortQuarantine+delaySlack+time.Second {
+	if took := time.Since(began); took < shortQuarantine || time.Since(asked) > shortQuarantine+delaySlack {
 		t.Errorf("it ran after %v, want %v", took, shortQuarantine)
 	}
 

@@ -23,19 +23,19 @@ func TestReconfigure(t *testing.T) {
 	run(t, on(before, "init")...).mustSucceed(t)
 	first := decode[handleLine](t, run(t, on(before, "acquire", "--json", "n")...).stdout)
 	holder := startCommand(t, command(t, nil, on(before, "run", "m", "sleep", "60")...))
-	await.True(t, 5*time.Second, "the command has its lock", func() bool {
+	await.True(t, patience, "the command has its lock", func() bool {
 		return strings.Contains(run(t, on(before, "status", "m")...).stdout, "held by")
 	})
 
-	r := run(t, on(after, "init", "--reconfigure", "--old", urls[0])...)
 	changed := time.Now()
+	r := run(t, on(after, "init", "--reconfigure", "--old", urls[0])...)
 	r.mustSucceed(t)
 	if strings.Count(r.stdout, " quarantined: was given another configuration; votes in ") != 3 || strings.Count(r.stdout, " fenced\n") != 1 {
 		t.Error(r)
 	}
 	holder.wantExit(79)
 	second := decode[handleLine](t, run(t, on(after, "acquire", "--json", "--wait", "20", "n")...).stdout)
-	if waited := time.Since(changed); second.Token <= first.Token || waited < 2*time.Second {
+	if waited := time.Since(changed); second.Token <= first.Token || waited < shortQuarantine {
 		t.Errorf("after %v: %+v, before %+v", waited, second, first)
 	}
 

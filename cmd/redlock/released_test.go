@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -18,35 +19,9 @@ import (
 // commit in testdata/released/commit. Their programs and scripts go on working, and later
 // versions open the data of its nodes.
 
-// TestReleasedNames builds and runs a program that uses every exported name.
-func TestReleasedNames(t *testing.T) {
-	t.Parallel()
-	program := filepath.Join(t.TempDir(), "api")
-	if err := build("./testdata/released/api", program, buildFlags...); err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.CommandContext(t.Context(), program)
-	cmd.Env = append(os.Environ(), "REDLOCK_NODES="+strings.Join(ownServers(t, 3), ","))
-	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "ok\n" {
-		t.Errorf("%v\n%s", err, out)
-	}
-}
-
-// TestReleasedCommandLine uses every subcommand and every flag.
-func TestReleasedCommandLine(t *testing.T) {
-	t.Parallel()
-	cmd := exec.CommandContext(t.Context(), "sh", "testdata/released/cli.sh", binary, freePorts(t))
-	cmd.Env = append(os.Environ(), "GORACE=atexit_sleep_ms=0")
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // it ends what it has started
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
-	}
-}
-
 // TestReleasedStore opens nodes that are durable and whose counters are ahead of the clock.
 // A later protocol may ask for a command to be run first. The message has to name it.
 func TestReleasedStore(t *testing.T) {
-	t.Parallel()
 	var urls []string
 	for _, dir := range []string{"n1", "n2", "n3"} {
 		data := filepath.Join(t.TempDir(), dir)
@@ -57,22 +32,43 @@ func TestReleasedStore(t *testing.T) {
 			Dir: data, Args: []string{"--appendonly", "yes", "--appendfsync", "always"},
 		}).URL())
 	}
-	use := func(args ...string) result {
-		p := startEnv(t, []string{"REDLOCK_NODES=" + strings.Join(urls, ",")}, args...)
-		select { // a quarantine may be part of it
-		case <-p.done:
-		case <-time.After(70 * time.Second):
-		}
-		return result{p.wait(), p.rest(), p.stderr.String()}
-	}
+	env := []string{"REDLOCK_NODES=" + strings.Join(urls, ",")}
 	work := []string{"run", "--cluster", "released", "job", "--", "sh", "-c", "echo $REDLOCK_FENCE"}
-	r := use(work...)
-	if r.code == 78 && strings.Contains(r.stderr, "init --reconfigure") {
-		use("init", "--reconfigure", "--cluster", "released").mustSucceed(t)
-		r = use(work...)
+	if r := runEnv(t, env, work...); r.code != 78 || !strings.Contains(r.stderr, "init --reconfigure") {
+		t.Fatal(r)
 	}
+	runEnv(t, env, "init", "--reconfigure", "--cluster", "released").mustSucceed(t)
+	p := startEnv(t, env, work...)
+	t.Parallel() // so late, because the quarantine of 45 s is to pass while the other tests run
+	await.True(t, 90*time.Second, "the quarantine is over", p.ended)
+	r := result{p.wait(), p.rest(), p.stderr.String()}
 	const stored = 2208988800000003 // the largest token that was given out
 	if token, err := strconv.ParseUint(strings.TrimSpace(r.stdout), 10, 64); r.code != 0 || err != nil || token <= stored {
 		t.Errorf("%+v, want a token above %d", r, uint64(stored))
+	}
+}
+
+// TestReleasedNames builds and runs a program that uses every exported name.
+func TestReleasedNames(t *testing.T) {
+	program := filepath.Join(t.TempDir(), "api")
+	if err := build("./testdata/released/api", program); err != nil {
+		t.Fatal(err)
+	}
+	t.Parallel()
+	cmd := exec.CommandContext(t.Context(), program)
+	cmd.Env = append(os.Environ(), exitAtOnce, "REDLOCK_NODES="+strings.Join(ownServers(t, 3), ","))
+	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "ok\n" {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// TestReleasedCommandLine uses every subcommand and every flag.
+func TestReleasedCommandLine(t *testing.T) {
+	t.Parallel()
+	cmd := exec.CommandContext(t.Context(), "sh", "testdata/released/cli.sh", binary, freePorts(t))
+	cmd.Env = append(os.Environ(), exitAtOnce)
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // it ends what it has started
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
 	}
 }

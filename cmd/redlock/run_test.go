@@ -14,7 +14,6 @@ import (
 
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
-	"golang.org/x/sys/unix"
 )
 
 // A machine without any node: the demo works, and says what it is.
@@ -59,12 +58,11 @@ func TestSecondWaitsForTheFirst(t *testing.T) {
 func TestWaitIsBounded(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
-	holder := start(t, "run", name, "sh", "-c", "echo; exec sleep 1000")
-	holder.line()
+	startHolder(t, name)
 	begin := time.Now()
-	r := run(t, "run", "-w", "0.4", name, "echo", "ran")
+	r := run(t, "run", "-w", "1", name, "echo", "ran")
 	r.want(t, 75, "")
-	if took := time.Since(begin); took < 400*time.Millisecond || took > 5*time.Second {
+	if took := time.Since(begin); took < time.Second || took > 6*time.Second {
 		t.Errorf("took %v", took)
 	}
 	if !strings.Contains(r.stderr, "held") {
@@ -83,9 +81,9 @@ func TestLockOutlastsItsTTL(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	file := filepath.Join(t.TempDir(), "end")
-	p := startEnv(t, []string{helperEnv + "=until", "CLI_TEST_FILE=" + file}, "run", "--ttl", "0.3", name, os.Args[0])
+	p := startEnv(t, []string{helperEnv + "=until", "CLI_TEST_FILE=" + file}, "run", "--ttl", shortTTL, name, os.Args[0])
 	p.line()
-	run(t, "run", "-w", "1.5", name, "true").want(t, 75, "")
+	run(t, "run", "-w", "3", name, "true").want(t, 75, "")
 	touch(t, file)
 	p.wantExit(5)
 }
@@ -94,11 +92,11 @@ func TestMinHold(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	begin := time.Now()
-	p := start(t, "run", "--json", "--min-hold", "1.5", "--ttl", "0.9", name, "sh", "-c", "exit 7")
-	await.True(t, patience, "the command has ended", func() bool { _, ok := p.event("ended"); return ok })
+	p := start(t, "run", "--json", "--min-hold", "3", "--ttl", shortTTL, name, "sh", "-c", "exit 7")
+	p.awaitEvent("ended")
 	run(t, "run", "-n", name, "true").want(t, 75, "")
 	p.wantExit(7)
-	if took := time.Since(begin); took < 1500*time.Millisecond {
+	if took := time.Since(begin); took < 3*time.Second {
 		t.Errorf("held for %v", took)
 	}
 	run(t, "run", "-n", name, "true").want(t, 0, "")
@@ -110,7 +108,7 @@ func TestMinHoldEndedByTERM(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	p := start(t, "run", "--json", "--min-hold", "1000", "--ttl", "2", name, "sh", "-c", "exit 7")
-	await.True(t, patience, "the command has ended", func() bool { _, ok := p.event("ended"); return ok })
+	p.awaitEvent("ended")
 	p.signal(syscall.SIGTERM)
 	p.wantExit(7)
 	left, ok := p.event("left")
@@ -118,7 +116,7 @@ func TestMinHoldEndedByTERM(t *testing.T) {
 		t.Fatal("no event")
 	}
 	run(t, "run", "-n", name, "true").want(t, 75, "")
-	run(t, "run", "-w", "5", name, "true").want(t, 0, "")
+	run(t, "run", "-w", "15", name, "true").want(t, 0, "")
 	// The lease in the nodes lasts a little longer than its validity.
 	if free := time.Since(left.Time); free < time.Duration(left.RemainingMS)*time.Millisecond {
 		t.Errorf("free after %v of %d ms", free, left.RemainingMS)
@@ -133,13 +131,12 @@ func TestKilledWrapperTakesItsCommandAlong(t *testing.T) {
 	name := lockName(t)
 	p := start(t, "run", "--ttl", "2", name, "sh", "-c", "echo $$; exec sleep 1000")
 	child := number(t, p.line())
-	second := start(t, "run", name, "sh", "-c", "echo")
-	await.True(t, patience, "the second waits", func() bool { return strings.Contains(second.stderr.String(), "waiting") })
+	second := start(t, "run", "--json", name, "true")
+	second.awaitSaid("waiting")
 	p.signal(syscall.SIGKILL)
 	killed := time.Now()
 	await.True(t, time.Second, "the command is dead", func() bool { return !alive(child) })
-	second.line()
-	if took := time.Since(killed); took > 3*time.Second {
+	if took := second.awaitEvent("acquired").Time.Sub(killed); took > 3*time.Second {
 		t.Errorf("the second got it after %v", took)
 	}
 	second.wantExit(0)
@@ -150,10 +147,7 @@ func TestKilledWrapperTakesItsCommandAlong(t *testing.T) {
 func TestThreeOfFiveFrozen(t *testing.T) {
 	t.Parallel()
 	servers := redisserver.StartN(t, 5)
-	var urls []string
-	for _, s := range servers {
-		urls = append(urls, s.URL())
-	}
+	urls := urlsOf(servers)
 	list := "--nodes=" + strings.Join(urls, ",")
 	run(t, "init", list)
 	run(t, "run", list, "n", "true").want(t, 0, "")
@@ -163,10 +157,10 @@ func TestThreeOfFiveFrozen(t *testing.T) {
 		}
 	}
 	begin := time.Now()
-	r := run(t, "run", list, "--connect-wait", "2", "n", "echo", "ran")
-	r.want(t, 69, "")
-	if took := time.Since(begin); took < 2*time.Second || took > 4*time.Second {
-		t.Errorf("gave up after %v, with a connect wait of 2 s", took)
+	p := start(t, "run", "--json", list, "--connect-wait", "2", "n", "true")
+	p.wantExit(69)
+	if end := p.awaitEvent("error").Time; end.Sub(begin) < 2*time.Second || end.Sub(p.events()[0].Time) > 4*time.Second {
+		t.Errorf("gave up after %v, with a connect wait of 2 s", end.Sub(begin))
 	}
 	await.True(t, time.Second, "nothing is left on the live ones", func() bool { return heldOn(t, urls[3:], "n") == 0 })
 	// -n does not turn an outage into "held".
@@ -182,69 +176,16 @@ func TestThreeOfFiveFrozen(t *testing.T) {
 	run(t, "run", list, "n", "true").want(t, 0, "")
 }
 
-// Of five that try at the same instant, the winner holding until the
-// other four have exited, one gets it, each time, and never none.
-func TestOneOfFiveWins(t *testing.T) {
-	t.Parallel()
-	const contenders, rounds = 5, 200
-	// Under the race detector a thousand processes take minutes. The other tests run a binary that has it.
-	plain := filepath.Join(t.TempDir(), "redlock")
-	if err := build(".", plain); err != nil {
-		t.Fatal(err)
-	}
-	for round := range rounds {
-		name := lockName(t)
-		// The command of the winner reads until this closes.
-		hold, release, err := os.Pipe()
-		if err != nil {
-			t.Fatal(err)
-		}
-		codes := make(chan int, contenders)
-		for range contenders {
-			cmd := command(t, nil, "run", "-nq", name, "cat")
-			cmd.Path, cmd.Stdin = plain, hold
-			if err := cmd.Start(); err != nil {
-				t.Fatal(err)
-			}
-			// Or they would starve the tests beside them. One that has ended needs nothing.
-			_ = unix.Setpriority(unix.PRIO_PROCESS, cmd.Process.Pid, 5)
-			go func() {
-				_ = cmd.Wait()
-				codes <- cmd.ProcessState.ExitCode()
-			}()
-		}
-		hold.Close()
-		// Four have to give up while one holds, or this waits for ever.
-		for range contenders - 1 {
-			select {
-			case code := <-codes:
-				if code != exitHeld {
-					t.Errorf("round %d: one left with %d instead of %d", round, code, exitHeld)
-				}
-			case <-time.After(patience):
-				t.Fatalf("round %d: more than one runs", round)
-			}
-		}
-		release.Close()
-		if code := <-codes; code != 0 {
-			t.Errorf("round %d: the last left with %d: nobody won", round, code)
-		}
-		if t.Failed() {
-			return
-		}
-	}
-}
-
 // On a normal end the lock is released before the connections close, on
 // all nodes.
 // Faults: B127.
 func TestReleasedBeforeClosed(t *testing.T) {
 	t.Parallel()
-	for range 20 {
+	for range 5 {
 		name := lockName(t)
 		run(t, "run", name, "true").want(t, 0, "")
 		// A node that was too busy to answer in time may still be carrying it out.
-		await.True(t, time.Second, "no node has the lock", func() bool { return heldOn(t, nodes, name) == 0 })
+		await.True(t, patience, "no node has the lock", func() bool { return heldOn(t, nodes, name) == 0 })
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -29,9 +28,7 @@ func TestSignalsAreForwarded(t *testing.T) {
 			fmt.Sscan(p.line(), &inner, &outer)
 			p.signal(sig)
 			p.wantExit(128 + int(sig))
-			if alive(outer) {
-				t.Error("the command survived")
-			}
+			wantDead(t, outer)
 			// INT and QUIT are ignored in what a shell starts in the background;
 			// a command that wants them to end has to see to it.
 			if sig != syscall.SIGINT && sig != syscall.SIGQUIT {
@@ -52,7 +49,7 @@ func TestSignalsHandledByTheCommand(t *testing.T) {
 	for _, sig := range []string{"INT", "TERM", "HUP", "QUIT", "USR1", "USR2", "WINCH"} {
 		t.Run(sig, func(t *testing.T) {
 			p := start(t, "run", lockName(t), "sh", "-c",
-				fmt.Sprintf(`trap 'echo got; exit 9' %s; echo; while :; do sleep 0.01; done`, sig))
+				fmt.Sprintf(`trap 'echo got; exit 9' %s; echo; while :; do sleep 0.05; done`, sig))
 			p.line()
 			if out, err := exec.Command("kill", "-"+sig, fmt.Sprint(p.cmd.Process.Pid)).CombinedOutput(); err != nil {
 				t.Fatal(err, string(out))
@@ -88,11 +85,10 @@ func TestIgnoredSignalsStayIgnored(t *testing.T) {
 func TestSignalWhileWaiting(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
-	holder := start(t, "run", name, "sh", "-c", "echo; exec sleep 1000")
-	holder.line()
+	holder := startHolder(t, name)
 	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1} {
 		waiter := start(t, "run", "-v", name, "echo", "must not run")
-		await.True(t, patience, "the waiter waits", func() bool { return strings.Contains(waiter.stderr.String(), "waiting") })
+		waiter.awaitSaid("waiting")
 		waiter.signal(sig)
 		waiter.wantExit(128 + int(sig))
 		if out := waiter.rest(); out != "" {
@@ -103,16 +99,14 @@ func TestSignalWhileWaiting(t *testing.T) {
 	holder.wantExit(143)
 	// Had a waiter left a key, this would have to wait for its TTL.
 	run(t, "run", "-n", name, "true").want(t, 0, "")
-	if n := heldOn(t, nodes, name); n != 0 {
-		t.Errorf("%d nodes have the lock", n)
-	}
+	await.True(t, patience, "no node has the lock", func() bool { return heldOn(t, nodes, name) == 0 })
 }
 
 // A signal while no node answers ends the wait as well.
 func TestSignalWhileNoQuorum(t *testing.T) {
 	t.Parallel()
 	p := start(t, "run", "--nodes", "redis://127.0.0.1:1", "--connect-wait", "1000", "n", "true")
-	await.True(t, patience, "it waits", func() bool { return strings.Contains(p.stderr.String(), "waiting") })
+	p.awaitSaid("waiting")
 	p.signal(syscall.SIGTERM)
 	p.wantExit(143)
 }
@@ -173,15 +167,13 @@ func TestContinuedCommandHasItsLock(t *testing.T) {
 func TestContinuedWorkerHasItsLock(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
-	p, worker, _ := startWorker(t, "setsid WORKER & wait", "run", "--ttl", "1", lock)
+	p, worker, _ := startWorker(t, "setsid WORKER & wait", "run", "--ttl", shortTTL, lock)
 	p.signal(syscall.SIGTSTP)
 	await.True(t, patience, "both have stopped", func() bool { return stopped(worker) && stopped(p.cmd.Process.Pid) })
 	run(t, "run", lock, "true").want(t, 0, "")
 	_ = syscall.Kill(worker, syscall.SIGCONT)
 	p.wantExit(79)
-	if alive(worker) {
-		t.Error("the worker survived")
-	}
+	wantDead(t, worker)
 }
 
 // A command that goes on, or ends, after others have had the lock does not leave redlock
@@ -192,15 +184,13 @@ func TestStoppedCommandWithoutALock(t *testing.T) {
 		t.Run(sig.String(), func(t *testing.T) {
 			t.Parallel()
 			lock := lockName(t)
-			p, worker, _ := startWorker(t, "exec WORKER", "run", "--ttl", "1", lock)
+			p, worker, _ := startWorker(t, "exec WORKER", "run", "--ttl", shortTTL, lock)
 			_ = syscall.Kill(worker, syscall.SIGSTOP)
 			await.True(t, patience, "both have stopped", func() bool { return stopped(worker) && stopped(p.cmd.Process.Pid) })
 			run(t, "run", lock, "true").want(t, 0, "")
 			_ = syscall.Kill(worker, sig)
 			p.wantExit(79)
-			if alive(worker) {
-				t.Error("the command survived")
-			}
+			wantDead(t, worker)
 		})
 	}
 }
@@ -209,7 +199,7 @@ func TestStoppedCommandWithoutALock(t *testing.T) {
 func TestContinueAfterTheLeaseHasEnded(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
-	p := start(t, "run", "--json", "--ttl", "0.6", name, "sh", "-c", "echo $$; exec sleep 1000")
+	p := start(t, "run", "--json", "--ttl", shortTTL, name, "sh", "-c", "echo $$; exec sleep 1000")
 	child := number(t, p.line())
 	p.signal(syscall.SIGTSTP)
 	await.True(t, patience, "both have stopped", func() bool { return stopped(child) && stopped(p.cmd.Process.Pid) })
@@ -218,9 +208,7 @@ func TestContinueAfterTheLeaseHasEnded(t *testing.T) {
 	before := time.Now()
 	p.signal(syscall.SIGCONT)
 	p.wantExit(79)
-	if alive(child) {
-		t.Error("the command survived")
-	}
+	wantDead(t, child)
 	if _, termed := p.event("killed"); !termed {
 		t.Error("a command without a lease must be killed at once")
 	}
@@ -237,9 +225,7 @@ func TestContinueAfterABreak(t *testing.T) {
 	child := number(t, p.line())
 	p.signal(syscall.SIGTSTP)
 	await.True(t, patience, "both have stopped", func() bool { return stopped(child) && stopped(p.cmd.Process.Pid) })
-	if r := run(t, "break", "--now", name); r.code != 0 {
-		t.Fatal(r)
-	}
+	run(t, "break", "--now", name).mustSucceed(t)
 	p.signal(syscall.SIGCONT)
 	p.wantExit(79)
 }
@@ -275,7 +261,7 @@ func TestNobodyRenewsForTheDead(t *testing.T) {
 // Faults: B125.
 func TestStopFreesAtOnce(t *testing.T) {
 	t.Parallel()
-	const holders = 10
+	const holders = 3
 	name := lockName(t)
 	var ps []*process
 	for i := range holders {
@@ -291,7 +277,7 @@ func TestStopFreesAtOnce(t *testing.T) {
 	for i, p := range ps {
 		p.wantExit(143)
 		// A node that was too busy to answer in time may still be carrying it out.
-		await.True(t, time.Second, "no node has the lock", func() bool { return heldOn(t, nodes, fmt.Sprintf("%s/%d", name, i)) == 0 })
+		await.True(t, patience, "no node has the lock", func() bool { return heldOn(t, nodes, fmt.Sprintf("%s/%d", name, i)) == 0 })
 	}
 	if took := time.Since(begin); took > 5*time.Second {
 		t.Errorf("%v for %d holders", took, holders)

@@ -15,7 +15,7 @@ import (
 type speaker struct {
 	w io.Writer
 
-	mu     sync.Mutex
+	mu     sync.Mutex // guards what follows
 	said   []byte
 	status string
 	// shown is the status that stands on the terminal.

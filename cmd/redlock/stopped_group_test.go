@@ -20,7 +20,7 @@ func TestStoppedLeaderStopsItsGroup(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
 	env := []string{helperEnv + "=until", "CLI_TEST_FILE=" + filepath.Join(t.TempDir(), "never")}
-	p := startEnv(t, env, "run", "--ttl", "1", lock, "sh", "-c", "echo $$; '"+os.Args[0]+"' & wait")
+	p := startEnv(t, env, "run", "--ttl", shortTTL, lock, "sh", "-c", "echo $$; '"+os.Args[0]+"' & wait")
 	leader, worker := number(t, p.line()), number(t, p.line())
 	if err := syscall.Kill(leader, syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
@@ -32,9 +32,7 @@ func TestStoppedLeaderStopsItsGroup(t *testing.T) {
 	}
 	p.signal(syscall.SIGCONT)
 	p.wantExit(79)
-	if alive(worker) {
-		t.Error("the worker survived")
-	}
+	wantDead(t, worker)
 }
 
 // The lease ended while redlock was stopped, and the command, too: --min-hold
@@ -44,7 +42,7 @@ func TestMinHoldDoesNotHideALoss(t *testing.T) {
 	lock := lockName(t)
 	end := filepath.Join(t.TempDir(), "end")
 	p := startEnv(t, []string{helperEnv + "=until", "CLI_TEST_FILE=" + end},
-		"run", "--ttl", "0.6", "--min-hold", "60", lock, os.Args[0])
+		"run", "--ttl", shortTTL, "--min-hold", "60", lock, os.Args[0])
 	child := number(t, p.line())
 	p.signal(syscall.SIGSTOP)
 	run(t, "run", lock, "true").want(t, 0, "")
@@ -64,11 +62,9 @@ func TestAReaderThatHangsDelaysNothing(t *testing.T) {
 	}
 	defer r.Close()
 	fill(t, w)
-	cmd := command(t, nil, "run", "-v", "--ttl", "1", lock, "sh", "-c", "echo $$; while :; do sleep 0.01; done")
+	cmd := command(t, nil, "run", "-v", "--ttl", shortTTL, lock, "sh", "-c", "echo $$; while :; do sleep 0.05; done")
 	child := number(t, startWith(t, cmd, w).line())
-	if r := run(t, "break", "--now", lock); r.code != 0 {
-		t.Fatal(r)
-	}
+	run(t, "break", "--now", lock).mustSucceed(t)
 	await.True(t, 1500*time.Millisecond+patience/10, "the command is gone", func() bool { return !alive(child) })
 }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testaid"
 	"example.com/redlock/testkit/await"
 	"github.com/creack/pty"
 	"golang.org/x/sys/unix"
@@ -22,7 +23,7 @@ type console struct {
 	t    *testing.T
 	cmd  *exec.Cmd
 	pty  *os.File
-	seen buffer
+	seen testaid.Buffer
 	from int // where expect goes on
 	done chan struct{}
 }
@@ -299,8 +300,7 @@ func TestHangupEndsTheCommand(t *testing.T) {
 func TestTerminalInterruptWhileWaiting(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
-	holder := start(t, "run", name, "sh", "-c", "echo; exec sleep 1000")
-	holder.line()
+	startHolder(t, name)
 	sh := newShell(t)
 	begin := time.Now()
 	sh.send(`"$R" run ` + name + " true\n")
@@ -319,11 +319,9 @@ func TestTerminalAfterALoss(t *testing.T) {
 	t.Parallel()
 	sh := newShell(t)
 	name := lockName(t)
-	sh.send(`"$R" run -q --ttl 0.9 ` + name + ` sh -c 'trap "" TERM; echo "pid<$$>"; while :; do read x; done'` + "\n")
+	sh.send(`"$R" run -q --ttl 2 ` + name + ` sh -c 'trap "" TERM; echo "pid<$$>"; while :; do read x; done'` + "\n")
 	sh.pid()
-	if r := run(t, "break", "--now", name); r.code != 0 {
-		t.Fatal(r)
-	}
+	run(t, "break", "--now", name).mustSucceed(t)
 	sh.expect("ready> ")
 	sh.send("echo code=$?\n")
 	sh.expect("code=79\r\n")

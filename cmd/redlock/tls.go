@@ -75,7 +75,7 @@ func verify(s tls.ConnectionState, roots *x509.CertPool) error {
 type renewed[T any] struct {
 	read func() (T, error)
 
-	mu   sync.Mutex
+	mu   sync.Mutex // guards last
 	last T
 }
 

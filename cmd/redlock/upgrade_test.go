@@ -10,16 +10,14 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"example.com/redlock/testkit/redisserver"
 )
 
 // TestUpgrade takes over the nodes of the released version while a client of that version
 // holds a lease. Nobody gets in before the lease ends, its holder is told, and tokens grow.
 // Faults: F77.
 func TestUpgrade(t *testing.T) {
-	t.Parallel()
 	released := buildOld(t)
+	t.Parallel()
 	urls := ownServers(t, 3)
 	env := []string{"REDLOCK_NODES=" + strings.Join(urls, ",")}
 	old := func(args ...string) *process {
@@ -75,14 +73,6 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-// ownServers starts servers that no other test uses.
-func ownServers(t *testing.T, n int) (urls []string) {
-	for _, s := range redisserver.StartN(t, n) {
-		urls = append(urls, s.URL())
-	}
-	return urls
-}
-
 // buildOld builds the released version. A shallow clone and a source archive do not have
 // its commit: then the test is left out, and `make test` says so.
 func buildOld(t *testing.T) string {
@@ -106,7 +96,7 @@ func buildOld(t *testing.T) string {
 		}
 	}
 	old := filepath.Join(dir, "old")
-	if err := build(filepath.Join(dir, "cmd", "redlock"), old, buildFlags...); err != nil {
+	if err := build(filepath.Join(dir, "cmd", "redlock"), old); err != nil {
 		t.Fatal(err)
 	}
 	return old

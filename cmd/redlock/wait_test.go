@@ -62,8 +62,7 @@ func TestALockThatIsHandedOverIsExtendedFirst(t *testing.T) {
 func TestStatusShowsTheLine(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
-	holder := start(t, "run", "--owner", "first", name, "sh", "-c", "echo; exec sleep 1000")
-	holder.line()
+	startHolder(t, "--owner", "first", name)
 	if r := run(t, "status", "--json", name); !strings.Contains(r.stdout, `"waiting":0`) {
 		t.Errorf("with nobody in line: %s", r.stdout)
 	}
@@ -154,8 +153,7 @@ func TestStatusOfAWaitOnATerminal(t *testing.T) {
 func TestNoStatusFromTheBackground(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
-	holder := start(t, "run", "--owner", "first", name, "sh", "-c", "echo; exec sleep 1000")
-	holder.line()
+	startHolder(t, "--owner", "first", name)
 	sh := newShell(t)
 	sh.send(`"$R" run ` + name + " true &\n")
 	sh.expect("redlock: waiting: " + name + ` is held by "first"`)
@@ -169,8 +167,7 @@ func TestNoStatusFromTheBackground(t *testing.T) {
 func TestAStatusEndsInTheBackground(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
-	holder := start(t, "run", "--owner", "first", name, "sh", "-c", "echo; exec sleep 1000")
-	holder.line()
+	startHolder(t, "--owner", "first", name)
 	sh := newShell(t)
 	sh.send(`"$R" run ` + name + " true\n")
 	sh.expect("redlock: waiting for " + name)
