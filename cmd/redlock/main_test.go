@@ -46,7 +46,7 @@ func TestMain(m *testing.M) {
 		runHelper(helper)
 		return
 	}
-	os.Exit(testMain(m))
+	goleak.VerifyTestMain(withServers{m})
 }
 
 // atOnce is how many tests run at a time, unless -parallel says otherwise. Most of them wait
@@ -56,7 +56,10 @@ const atOnce = "6"
 // exitAtOnce spares each process the second that the race detector waits at its end.
 const exitAtOnce = "GORACE=atexit_sleep_ms=0"
 
-func testMain(m *testing.M) int {
+// withServers runs the tests with the binary and the shared servers.
+type withServers struct{ m *testing.M }
+
+func (w withServers) Run() int {
 	if err := flag.Set("test.parallel", atOnce); err != nil {
 		panic(err)
 	}
@@ -89,15 +92,7 @@ func testMain(m *testing.M) int {
 		fmt.Fprintf(os.Stderr, "init: %v\n%s", err, out)
 		return 1
 	}
-	code := m.Run()
-	if code == 0 {
-		// The servers are still up: their keepers are no leak.
-		if err := goleak.Find(goleak.IgnoreAnyFunction("example.com/redlock/testkit/redisserver.spawn.func1")); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
-	}
-	return code
+	return w.m.Run()
 }
 
 // build compiles the command whose source is in dir to path. A test calls it before
