@@ -14,6 +14,7 @@ type breakLine struct {
 	Name  string `json:"name"`
 	Held  bool   `json:"held"`
 	Owner string `json:"owner"`
+	Kept  bool   `json:"kept"`
 }
 
 func (a *app) breakCommand() *cobra.Command {
@@ -23,6 +24,7 @@ func (a *app) breakCommand() *cobra.Command {
 		Short: "Take a lock away from its holder",
 		Long: `Takes the lock NAME away from its holder: it cannot be renewed any more. The holder
 learns of it in time and stops. The lock is free then, or when its time is over.
+A --min-hold ends at once.
 
 With --now the lock is free at once, but the holder may still be at work for a while.
 Use it only if you know that the holder is dead.`,
@@ -49,18 +51,20 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 			return err
 		}
 	}
-	if st.Held && now {
+	if st.Held && !st.Kept && now {
 		a.log.Warn("the lock is free, but a holder that still runs may go on for a while", "name", name)
 	}
 	if a.json {
 		line := breakLine{Name: name, Held: st.Held}
 		if st.Held {
-			line.Owner = st.Owner
+			line.Owner, line.Kept = st.Owner, st.Kept
 		}
 		return a.emit(line)
 	}
 	text := "free, nothing to break"
 	switch {
+	case st.Held && st.Kept:
+		text = "freed, was " + keptText(st.Owner, fromNow(st.Remaining))
 	case st.Held:
 		text = "broken"
 		if st.Owner != "" || st.Readers > 0 {

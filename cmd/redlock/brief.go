@@ -67,6 +67,9 @@ func mask(err error, text string) string {
 // briefQuorum says an error without its votes.
 func briefQuorum(e *redlock.QuorumError) string {
 	if held(e) {
+		if kept, ok := errors.AsType[*redlock.KeptError](e); ok {
+			return printable(e.Name) + " is " + keptText(kept.Owner, kept.Until)
+		}
 		return printable(e.Name) + " is " + holder(e.Votes)
 	}
 	votes := e.Votes

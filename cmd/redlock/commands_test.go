@@ -186,7 +186,7 @@ func TestBreakSaysWhoWasBroken(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	run(t, "acquire", "--owner", "me", name)
-	if got := decode[breakLine](t, run(t, "break", "--json", name).stdout); got != (breakLine{name, true, "me"}) {
+	if got := decode[breakLine](t, run(t, "break", "--json", name).stdout); got != (breakLine{Name: name, Held: true, Owner: "me"}) {
 		t.Errorf("%+v", got)
 	}
 	run(t, "break", name).want(t, 0, name+": broken, was held by \"me\"; free when its TTL is over, at the latest\n")

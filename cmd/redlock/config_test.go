@@ -340,3 +340,23 @@ func TestTTLOfTheFileIsReplaced(t *testing.T) {
 	run(t, "run", "--config", file, lockName(t), "true").want(t, 78, "")
 	run(t, "run", "--config", file, "--ttl", "2", lockName(t), "true").want(t, 0, "")
 }
+
+func TestConfigThatIsNoFile(t *testing.T) {
+	t.Parallel()
+	pipe := filepath.Join(t.TempDir(), "redlock.yaml")
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	good := writeConfig(t, "nodes: b:2\n")
+	c, said, err := configured(t, []string{pipe, good}, nil)
+	if err != nil || len(c.Nodes) != 1 || !strings.Contains(said, "no regular file") {
+		t.Errorf("%v, %v, said %q", c.Nodes, err, said)
+	}
+	two := writeConfig(t, "nodes: a:1\n---\nnodes: b:2\n")
+	if _, _, err := configured(t, []string{two}, nil); exitCode(err) != 78 {
+		t.Errorf("two documents: %v", err)
+	}
+	if _, _, err := configured(t, []string{good}, nil, "--nodes", ""); exitCode(err) != 78 {
+		t.Errorf("--nodes of an unset variable: %v", err)
+	}
+}

@@ -131,6 +131,8 @@ func notes(st redlock.Status) string {
 	allSaid := answered(st.Votes) == len(st.Votes)
 	note(st.Partial && allSaid, "partial")
 	note(st.Partial && !allSaid, "partial as far as known")
+	note(st.Kept, commandEnded)
+	note(st.Kept && st.Held, keptUntil(fromNow(st.Remaining)))
 	note(st.Broken, "broken")
 	note(st.Foreign, "no lease of ours")
 	note(st.NoTTL, "no TTL")

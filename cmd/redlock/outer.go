@@ -60,7 +60,7 @@ func outerLeases(env []string) []outerLease {
 // they are, and a token is not always known.
 func (o outerLease) holds(st redlock.Status) bool {
 	switch {
-	case !st.Held && !st.Partial, st.Foreign:
+	case !st.Held && !st.Partial, st.Foreign, st.Kept:
 		return false
 	case !st.Held && answered(st.Votes) == len(st.Votes):
 		return false // what is left of a lease, or an attempt

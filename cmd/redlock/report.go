@@ -163,7 +163,11 @@ func (a *app) fail(err error) {
 	}
 	log := newLogger(a.said, a.json, a.level())
 	if a.json {
-		log.Log(context.Background(), level, "error", "error", a.text(err), "code", exitCode(err))
+		attrs := []any{"error", a.text(err), "code", exitCode(err)}
+		if kept, ok := errors.AsType[*redlock.KeptError](err); ok {
+			attrs = append(attrs, "kept_until", timeText(kept.Until))
+		}
+		log.Log(context.Background(), level, "error", attrs...)
 		return
 	}
 	log.Log(context.Background(), level, a.text(err))

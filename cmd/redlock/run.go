@@ -42,6 +42,9 @@ releases it. If the lock cannot be kept, the command and all that it has started
 stopped before anybody else can hold it: TERM, then KILL after --grace.
 The command finds REDLOCK_FENCE, the fencing token, in its environment.
 
+With --min-hold the nodes keep the name, even if redlock is killed. 'redlock break' frees
+it. With --plain-keys, with --shared and after the first week only this process keeps it.
+
 Your shell takes && || ; and | for itself. Commands after them run without the lock:
   redlock run NAME a && b                 # b runs without the lock
   redlock run NAME -- sh -c 'a && b'      # both run under it

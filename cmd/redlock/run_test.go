@@ -88,41 +88,6 @@ func TestLockOutlastsItsTTL(t *testing.T) {
 	p.wantExit(5)
 }
 
-func TestMinHold(t *testing.T) {
-	t.Parallel()
-	name := lockName(t)
-	begin := time.Now()
-	p := start(t, "run", "--json", "--min-hold", "3", "--ttl", shortTTL, name, "sh", "-c", "exit 7")
-	p.awaitEvent("ended")
-	run(t, "run", "-n", name, "true").want(t, 75, "")
-	p.wantExit(7)
-	if took := time.Since(begin); took < 3*time.Second {
-		t.Errorf("held for %v", took)
-	}
-	run(t, "run", "-n", name, "true").want(t, 0, "")
-}
-
-// TERM ends the extra time: redlock leaves with the command's code, and the
-// lock ends with its TTL, not before.
-func TestMinHoldEndedByTERM(t *testing.T) {
-	t.Parallel()
-	name := lockName(t)
-	p := start(t, "run", "--json", "--min-hold", "1000", "--ttl", "2", name, "sh", "-c", "exit 7")
-	p.awaitEvent("ended")
-	p.signal(syscall.SIGTERM)
-	p.wantExit(7)
-	left, ok := p.event("left")
-	if !ok {
-		t.Fatal("no event")
-	}
-	run(t, "run", "-n", name, "true").want(t, 75, "")
-	run(t, "run", "-w", "15", name, "true").want(t, 0, "")
-	// The lease in the nodes lasts a little longer than its validity.
-	if free := time.Since(left.Time); free < time.Duration(left.RemainingMS)*time.Millisecond {
-		t.Errorf("free after %v of %d ms", free, left.RemainingMS)
-	}
-}
-
 // kill -9 of redlock takes its command along, and the next
 // gets the lock within TTL + 1 s.
 // Faults: B126.

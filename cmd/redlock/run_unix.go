@@ -7,7 +7,6 @@ import (
 	"errors"
 	"os"
 	"os/signal"
-	"slices"
 	"time"
 
 	"example.com/redlock"
@@ -34,6 +33,7 @@ func (a *app) execute(ctx context.Context, p plan, c config, demo bool) error {
 		return err
 	}
 	defer done()
+	p.acquire.MinHold = p.holdInStore(c, lk.Limits())
 	start := time.Now()
 	lease, err := a.take(ctx, lk, p, signals)
 	if err != nil {
@@ -45,7 +45,7 @@ func (a *app) execute(ctx context.Context, p plan, c config, demo bool) error {
 	}
 	a.log.Info("acquired", "name", g.name, "token", uint64(g.token), "owner", g.owner, "ttl", g.ttl, "waited", time.Since(start))
 	a.said.settle(time.Second) // before the command says anything
-	return a.runUnder(lease, p, path, g, signals)
+	return a.runUnder(lk, lease, p, path, g, signals)
 }
 
 // runLocker returns the Locker to use, and what to do when done with it.
@@ -79,14 +79,14 @@ func (a *app) take(ctx context.Context, lk *redlock.Locker, p plan, signals chan
 	case sig := <-signals:
 		cancel()
 		if r := <-results; r.lease != nil {
-			a.release(r.lease)
+			a.abandon(r.lease)
 		}
 		return nil, signalled(sig.(unix.Signal))
 	}
 }
 
 // runUnder runs the command under the lease, and ends the lease.
-func (a *app) runUnder(lease *redlock.Lease, p plan, path string, g grant, signals chan os.Signal) error {
+func (a *app) runUnder(lk *redlock.Locker, lease *redlock.Lease, p plan, path string, g grant, signals chan os.Signal) error {
 	taken := time.Now()
 	tty := openTerminal()
 	defer tty.close()
@@ -95,8 +95,12 @@ func (a *app) runUnder(lease *redlock.Lease, p plan, path string, g grant, signa
 	child, err := startChild(what, lease.Deadline)
 	signal.Ignore(unix.SIGTTOU) // we may have to handle the terminal from the background
 	if err != nil {
-		tty.takeBack(0) // from the process that was to become the command
-		a.release(lease)
+		tty.takeBack(0)                   // from the process that was to become the command
+		if errors.Is(err, errUnguarded) { // the command may have started
+			a.release(lease)
+		} else {
+			a.abandon(lease)
+		}
 		return err
 	}
 	a.log.Info("started", "name", p.name, "pid", child.pid)
@@ -106,66 +110,43 @@ func (a *app) runUnder(lease *redlock.Lease, p plan, path string, g grant, signa
 	if p.maxHold > 0 {
 		s.maxHold = time.After(time.Until(taken.Add(p.maxHold)))
 	}
+	h := &hold{app: a, locker: lk, lease: lease, plan: p, until: taken.Add(p.minHold), signals: signals}
 	ws, err := s.run()
 	if err != nil {
-		a.release(lease)
+		h.release()
 		return err
 	}
 	code := exitError(ws)
 	a.log.Info("ended", "name", p.name, "code", exitCode(code))
-	if left := time.Until(taken.Add(p.minHold)); left > 0 && lasts(lease) {
-		a.keep(lease, left, signals)
-		return code
-	}
-	if err := a.release(lease); errors.Is(err, redlock.ErrLost) {
+	if err := h.finish(); errors.Is(err, redlock.ErrLost) {
 		return err // others may have held the name while the command ran
 	}
 	return code
 }
 
-// keep holds the lease for d after the command has ended. A signal that would
-// end us ends that, and leaves the rest of the time to the TTL.
-func (a *app) keep(lease *redlock.Lease, d time.Duration, signals chan os.Signal) {
-	signal.Reset(unix.SIGTSTP) // there is only us to stop
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	for {
-		select {
-		case sig := <-signals:
-			if slices.Contains(endSignals, sig) {
-				a.leave(lease)
-				return
-			}
-		case <-timer.C:
-			a.release(lease)
-			return
-		case <-lease.Context().Done():
-			a.log.Warn("lost", "name", lease.Name(), "error", context.Cause(lease.Context()))
-			a.release(lease)
-			return
-		}
-	}
-}
-
-// leave ends the renewal and lets the TTL run out.
-func (a *app) leave(lease *redlock.Lease) {
-	remaining := max(time.Until(lease.Deadline()), 0)
-	if _, err := lease.Handle(); err == nil {
-		a.log.Info("left", "name", lease.Name(), "remaining", remaining)
-	}
-}
-
-// release gives the lease back. That a lost lease is lost was said before, or
-// is said by the caller.
+// release gives the lease back, and says so.
 func (a *app) release(lease *redlock.Lease) error {
+	err := a.giveBack(lease.Name(), lease.Release)
+	if err == nil {
+		a.log.Info("released", "name", lease.Name())
+	}
+	return err
+}
+
+// abandon frees the name of a command that never started. There is no run to protect.
+func (a *app) abandon(lease *redlock.Lease) {
+	a.giveBack(lease.Name(), lease.EndMinHold)
+	a.release(lease)
+}
+
+// giveBack ends a lease or a minimum hold, and warns if too few nodes confirmed. That a lost
+// lease is lost was said before, or is said by the caller.
+func (a *app) giveBack(name string, end func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), closeWait)
 	defer cancel()
-	err := lease.Release(ctx)
-	switch {
-	case err == nil:
-		a.log.Info("released", "name", lease.Name())
-	case !errors.Is(err, redlock.ErrLost):
-		a.log.Warn("release", "name", lease.Name(), "error", err)
+	err := end(ctx)
+	if err != nil && !errors.Is(err, redlock.ErrLost) {
+		a.log.Warn("release", "name", name, "error", err)
 	}
 	return err
 }

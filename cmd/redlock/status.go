@@ -108,6 +108,8 @@ func (st inspected) holderText(quorum int) string {
 		who = "a client of another kind"
 	}
 	switch {
+	case st.Held && st.Kept:
+		return keptText(st.Owner, fromNow(st.Remaining))
 	case st.Held:
 		text = "held by " + who
 		if st.Token != 0 {
@@ -122,7 +124,7 @@ func (st inspected) holderText(quorum int) string {
 	}
 	if st.Remaining > 0 {
 		text += fmt.Sprintf(", expires in %v", st.Remaining.Round(time.Millisecond))
-		if !st.Broken {
+		if !st.Broken && !st.Kept {
 			text += " unless renewed"
 		}
 	}
@@ -167,6 +169,8 @@ func voteText(v redlock.Vote) string {
 		return v.String() // it did not tell
 	case !holds(v):
 		return v.Node + " free"
+	case v.Kept:
+		return v.Node + " has it, " + keptText(v.Owner, fromNow(v.Remaining))
 	}
 	text := v.Node + " has it"
 	if v.Owner != "" || v.Readers > 0 {

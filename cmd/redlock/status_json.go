@@ -16,6 +16,8 @@ type statusLine struct {
 	Partial     bool       `json:"partial"`
 	Foreign     bool       `json:"foreign"`
 	Broken      bool       `json:"broken"`
+	Kept        bool       `json:"kept"`
+	KeptUntil   string     `json:"kept_until"`
 	Owner       string     `json:"owner"`
 	Readers     int        `json:"readers"`
 	Token       uint64     `json:"token"`
@@ -38,6 +40,7 @@ type waiterLine struct {
 type voteLine struct {
 	Node        string `json:"node"`
 	Held        bool   `json:"held"`
+	Kept        bool   `json:"kept"`
 	Outcome     string `json:"outcome"`
 	TookUS      int64  `json:"took_us"`
 	Owner       string `json:"owner"`
@@ -51,15 +54,18 @@ func statusOf(st redlock.Status) statusLine {
 	line := statusLine{
 		Name: st.Name, Held: st.Held, Partial: st.Partial, Foreign: st.Foreign, Broken: st.Broken,
 		Owner: st.Owner, Readers: st.Readers, Token: uint64(st.Token), RemainingMS: milliseconds(st.Remaining),
-		NoTTL: st.NoTTL, Nodes: []voteLine{},
+		NoTTL: st.NoTTL, Kept: st.Kept, Nodes: []voteLine{},
 	}
 	if !utf8.ValidString(st.Name) {
 		line.NameBase64 = []byte(st.Name)
 	}
+	if st.Kept && st.Held {
+		line.KeptUntil = timeText(fromNow(st.Remaining))
+	}
 	line.Since = timeText(st.Since)
 	for _, v := range st.Votes {
 		line.Nodes = append(line.Nodes, voteLine{
-			Node: v.Node, Held: holds(v), Outcome: string(v.Outcome), TookUS: v.Took.Microseconds(),
+			Node: v.Node, Held: holds(v), Kept: v.Kept, Outcome: string(v.Outcome), TookUS: v.Took.Microseconds(),
 			Owner: v.Owner, Readers: v.Readers, RemainingMS: milliseconds(v.Remaining), Error: errorText(v.Err),
 		})
 	}

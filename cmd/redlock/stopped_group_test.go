@@ -35,23 +35,6 @@ func TestStoppedLeaderStopsItsGroup(t *testing.T) {
 	wantDead(t, worker)
 }
 
-// The lease ended while redlock was stopped, and the command, too: --min-hold
-// must not hide the first behind the second.
-func TestMinHoldDoesNotHideALoss(t *testing.T) {
-	t.Parallel()
-	lock := lockName(t)
-	end := filepath.Join(t.TempDir(), "end")
-	p := startEnv(t, []string{helperEnv + "=until", "CLI_TEST_FILE=" + end},
-		"run", "--ttl", shortTTL, "--min-hold", "60", lock, os.Args[0])
-	child := number(t, p.line())
-	p.signal(syscall.SIGSTOP)
-	run(t, "run", lock, "true").want(t, 0, "")
-	touch(t, end)
-	await.True(t, patience, "the command has ended", func() bool { return !alive(child) })
-	p.signal(syscall.SIGCONT)
-	p.wantExit(79)
-}
-
 // Nobody reads redlock's standard error: the command is stopped in time all the same.
 func TestAReaderThatHangsDelaysNothing(t *testing.T) {
 	t.Parallel()
@@ -84,25 +67,5 @@ func fill(t *testing.T, w *os.File) {
 	}
 	if err := syscall.SetNonblock(fd, false); err != nil {
 		t.Fatal(err)
-	}
-}
-
-func TestConfigThatIsNoFile(t *testing.T) {
-	t.Parallel()
-	pipe := filepath.Join(t.TempDir(), "redlock.yaml")
-	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	good := writeConfig(t, "nodes: b:2\n")
-	c, said, err := configured(t, []string{pipe, good}, nil)
-	if err != nil || len(c.Nodes) != 1 || !strings.Contains(said, "no regular file") {
-		t.Errorf("%v, %v, said %q", c.Nodes, err, said)
-	}
-	two := writeConfig(t, "nodes: a:1\n---\nnodes: b:2\n")
-	if _, _, err := configured(t, []string{two}, nil); exitCode(err) != 78 {
-		t.Errorf("two documents: %v", err)
-	}
-	if _, _, err := configured(t, []string{good}, nil, "--nodes", ""); exitCode(err) != 78 {
-		t.Errorf("--nodes of an unset variable: %v", err)
 	}
 }

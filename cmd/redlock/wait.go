@@ -59,13 +59,13 @@ func (a *app) logWait(name string, w redlock.Wait) {
 type waitKind struct {
 	held, quarantined, undeclared bool
 	owner                         string
-	readers                       bool
+	readers, kept                 bool
 }
 
 func kindOf(w redlock.Wait) waitKind {
 	return waitKind{
 		held: errors.Is(w.Err, redlock.ErrHeld), quarantined: errors.Is(w.Err, redlock.ErrQuarantined),
-		undeclared: errors.Is(w.Err, redlock.ErrUndeclared), owner: w.Owner, readers: w.Readers > 0,
+		undeclared: errors.Is(w.Err, redlock.ErrUndeclared), owner: w.Owner, readers: w.Readers > 0, kept: w.Kept,
 	}
 }
 
@@ -83,6 +83,9 @@ func waitAttrs(name string, w redlock.Wait) []any {
 	}
 	if w.Remaining > 0 {
 		attrs = append(attrs, "remaining", w.Remaining)
+	}
+	if w.Kept {
+		attrs = append(attrs, "kept_until", timeText(fromNow(w.Remaining)))
 	}
 	return attrs
 }
@@ -104,7 +107,10 @@ func waitText(name string, w redlock.Wait) string {
 		text += fmt.Sprintf(", %d ahead", w.Position)
 	}
 	held, left := errors.Is(w.Err, redlock.ErrHeld), w.Remaining.Round(time.Second)
-	if held {
+	switch {
+	case w.Kept:
+		text += ", " + keptUntil(fromNow(w.Remaining)) + ": " + commandEnded
+	case held:
 		text += ", held by " + holderName(cmp.Or(w.Owner, "somebody"), w.Readers)
 		if w.Remaining > 0 {
 			text += fmt.Sprintf(", TTL %v", left) // short: the line is clipped

@@ -1,0 +1,309 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/faultproxy"
+)
+
+// minHold are the arguments of a run whose command leaves with 7 at once. more ends with the name.
+func minHold(d string, more ...string) []string {
+	return slices.Concat([]string{"run", "--json", "--owner", "me", "--ttl", shortTTL, "--min-hold", d}, more, []string{"sh", "-c", "exit 7"})
+}
+
+// startKept returns a run that waits for its hold, and a name of which no node has a lease.
+func startKept(t *testing.T, d string) (p *process, name string) {
+	t.Helper()
+	name = lockName(t)
+	p = start(t, minHold(d, name)...)
+	p.awaitEvent("kept")
+	awaitNoLease(t, nodes, name)
+	return p, name
+}
+
+func awaitNoLease(t *testing.T, urls []string, name string) {
+	t.Helper()
+	await.True(t, patience, "the lease has ended", func() bool { return heldOn(t, urls, name) == 0 })
+}
+
+func wantKept(t *testing.T, r result) {
+	t.Helper()
+	if r.code != exitHeld || !strings.Contains(r.stderr, "its command has ended") {
+		t.Fatalf("not refused as kept: %+v", r)
+	}
+}
+
+func keptKey(name string) string { return "redlock:{" + name + "}:kept" }
+
+// run waits until the hold is over, and the next in line begins no earlier.
+func TestMinHold(t *testing.T) {
+	t.Parallel()
+	name, begin := lockName(t), time.Now()
+	p := start(t, minHold("3", name)...)
+	p.awaitEvent("ended")
+	next := start(t, "run", "--json", name, "true")
+	p.wantExit(7)
+	next.wantExit(0)
+	for _, e := range []event{p.awaitEvent("released"), next.awaitEvent("acquired")} {
+		if took := e.Time.Sub(begin); took < 3*time.Second {
+			t.Errorf("%s after %v", e.Event, took)
+		}
+	}
+}
+
+// The name is free when run leaves, also on nodes whose clocks are slow.
+func TestMinHoldIsOverWhenRunLeaves(t *testing.T) {
+	t.Parallel()
+	for _, command := range []string{"true", "sleep 3"} {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			name := lockName(t)
+			p := start(t, "run", "--json", "--min-hold", "3", name, "sh", "-c", command)
+			p.awaitEvent("acquired")
+			for _, url := range nodes {
+				redisDo(t, url, "PEXPIRE", keptKey(name), "60000")
+			}
+			p.wantExit(0)
+			run(t, "run", "-n", name, "true").want(t, 0, "")
+		})
+	}
+}
+
+// TERM ends the wait, with the command's code. It does not end the hold.
+func TestMinHoldEndedByTERM(t *testing.T) {
+	t.Parallel()
+	p, name := startKept(t, "1000")
+	p.signal(syscall.SIGTERM)
+	p.wantExit(7)
+	if left := p.awaitEvent("left"); left.RemainingMS < 900_000 {
+		t.Errorf("%+v", left)
+	}
+	wantKept(t, run(t, "run", "-n", name, "true"))
+}
+
+// A hold of a minute outlasts its process, and then the data of each node in turn.
+func TestMinHoldOutlastsProcessAndNodes(t *testing.T) {
+	t.Parallel()
+	f := newForgetful(t)
+	urls, begin := urlsOf(f.servers), time.Now()
+	ends := map[string]syscall.Signal{"termed": syscall.SIGTERM, "killed": syscall.SIGKILL}
+	for name, sig := range ends {
+		p := startEnv(t, f.env, f.args("run", "--json", "--min-hold", "60", name, "sh", "-c", "echo; exec sleep 1000")...)
+		p.line()
+		if sig == syscall.SIGTERM { // the first one is for the command
+			p.signal(sig)
+			p.awaitEvent("kept")
+		}
+		p.signal(sig)
+		p.wait()
+		awaitNoLease(t, urls, name)
+	}
+	taken := time.Now()
+	for i := range f.servers {
+		f.restart(i)
+		rival := startEnv(t, f.env, f.args("run", "killed", "true")...) // it also watches the quarantine
+		await.True(t, patience, "the node votes again", func() bool { return f.votes(i) })
+		rival.signal(syscall.SIGTERM)
+		rival.wantExit(143)
+		wantKept(t, f.run("run", "-n", "termed", "true"))
+	}
+	for name := range ends {
+		wantKept(t, f.run("run", "-n", name, "true"))
+		for _, url := range urls {
+			most := time.Until(taken.Add(time.Minute + patience/2))
+			left := time.Duration(number(t, redisDo(t, url, "PTTL", keptKey(name))[1:])) * time.Millisecond
+			if least := time.Until(begin.Add(time.Minute)); left < least || left > most {
+				t.Errorf("%s keeps %s for %v, want %v to %v", url, name, left, least, most)
+			}
+			redisDo(t, url, "PEXPIRE", keptKey(name), "500") // the rest of the minute
+		}
+		f.run("run", name, "true").want(t, 0, "")
+	}
+}
+
+// Everybody who asks is told that the command has ended, and until when the name is kept.
+func TestAKeptNameIsExplained(t *testing.T) {
+	t.Parallel()
+	end := time.Now().Add(time.Hour)
+	p, name := startKept(t, "1h")
+	says := func(text, pattern string) {
+		t.Helper()
+		m := regexp.MustCompile(strings.Replace(pattern, "TIME", `(\d[-+:.\dT]+[\dZ])`, 1)).FindStringSubmatch(text)
+		if m == nil {
+			t.Fatalf("no %s in %s", pattern, text)
+		}
+		if until, err := time.Parse(time.RFC3339, m[1]); err != nil || until.Sub(end).Abs() > time.Minute {
+			t.Errorf("not until %v: %s", end, text)
+		}
+	}
+	const text, field = `kept until TIME for "me": its command has ended\n`, `"kept_until":"TIME"`
+	says(p.stderr.String(), field)
+	says(run(t, "run", "-n", name, "true").stderr, `^redlock: \S+ is `+text+`$`)
+	says(run(t, "acquire", "-ns", "--json", name).stderr, field)
+	status := run(t, "status", "-v", "--free", name)
+	says(status.stdout, `^\S+: `+text)
+	says(status.stdout, ` has it, `+text)
+	status.want(t, exitHeld, status.stdout)
+	says(run(t, "list", name).stdout, ` me .* its command has ended, kept until TIME\n`)
+	for _, command := range []string{"status", "list"} {
+		says(run(t, command, "--json", name).stdout, `"held":true,.*"kept":true,`+field+`,"owner":"me".*"held":true,"kept":true`)
+	}
+	for flag, pattern := range map[string]string{"--json": field, "--json=false": text} {
+		waiter := start(t, "run", flag, name, "true")
+		waiter.awaitSaid("until")
+		says(waiter.stderr.String(), "waiting.*"+pattern)
+	}
+	says(waitText(name, redlock.Wait{Err: redlock.ErrHeld, Kept: true, Remaining: time.Until(end)}), `kept until TIME: its command has ended$`)
+	// What the command has left in the background does not wait for itself.
+	wantKept(t, runEnv(t, []string{"REDLOCK_KEYS=" + name}, "run", "-n", name, "true"))
+	says(run(t, "break", name).stdout, `: freed, was `+text)
+}
+
+// Whoever waits is told when the command ends.
+func TestAWaiterHearsThatTheNameIsKept(t *testing.T) {
+	t.Parallel()
+	name := lockName(t)
+	holder := startHolder(t, "--min-hold", "1h", name)
+	waiter := start(t, "run", name, "true")
+	waiter.awaitSaid("is held by")
+	holder.signal(syscall.SIGTERM)
+	waiter.awaitSaid("its command has ended")
+	run(t, "break", name).mustSucceed(t)
+	waiter.wantExit(0)
+}
+
+// break frees the name at once. The run that waits notices, also if another keeps the name by then.
+func TestBreakFreesAKeptName(t *testing.T) {
+	t.Parallel()
+	for _, again := range []bool{false, true} {
+		p, name := startKept(t, "1h")
+		p.signal(syscall.SIGSTOP)
+		r := run(t, "break", "--json", fmt.Sprint("--now=", again), name)
+		if decode[breakLine](t, r.stdout) != (breakLine{Name: name, Held: true, Owner: "me", Kept: true}) || r.stderr != "" {
+			t.Error(r)
+		}
+		run(t, "run", "-n", name, "true").want(t, 0, "")
+		if again {
+			start(t, minHold("1h", name)...).awaitEvent("kept")
+		}
+		p.signal(syscall.SIGCONT)
+		p.wantExit(7)
+		p.awaitEvent("lost")
+		if st := statusJSON(t, name); st.Held != again {
+			t.Errorf("%+v", st)
+		}
+	}
+}
+
+// Nodes that cannot tell do not end the wait.
+func TestMinHoldWaitsThroughAnOutage(t *testing.T) {
+	t.Parallel()
+	f := newForgetful(t)
+	p := startEnv(t, f.env, f.args(minHold("5", "n")...)...)
+	p.awaitEvent("kept")
+	f.forget(2, 0)
+	p.wantExit(7)
+	if e, lost := p.event("lost"); lost {
+		t.Errorf("%+v", e)
+	}
+}
+
+func TestNoMinHoldForACommandThatNeverStarted(t *testing.T) {
+	t.Parallel()
+	name, path := lockName(t), filepath.Join(t.TempDir(), "script")
+	if err := writeProgram(path, []byte("#!/nonexistent\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	run(t, "run", "--min-hold", "1h", name, path).want(t, 127, "")
+	run(t, "run", "-n", name, "true").want(t, 0, "")
+
+	// A signal comes when the nodes keep the name, and their answers are on the way.
+	net := newPartition(t)
+	for _, proxy := range net.proxies {
+		proxy.SetDelay(faultproxy.ToClient, 200*time.Millisecond)
+	}
+	p := start(t, net.victim("run", "--json", "--min-hold", "1h", name, "true")...)
+	await.True(t, patience, "a node keeps it", func() bool { return redisDo(t, net.direct[0], "EXISTS", keptKey(name)) == ":1" })
+	p.signal(syscall.SIGTERM)
+	started := false
+	await.True(t, patience, "it ends or goes on", func() bool { _, started = p.event("acquired"); return started || p.ended() })
+	if r := run(t, net.rival("run", "-n", name, "true")...); (r.code == 0) == started {
+		t.Errorf("started: %v, then %+v", started, r)
+	}
+}
+
+// Where the nodes cannot keep all of a hold, the process renews its lease.
+func TestMinHoldOfTheProcess(t *testing.T) {
+	t.Parallel()
+	for flag, afterTERM := range map[string]int{"--plain-keys": 0, "--shared": 0, "--min-hold=200h": exitHeld} {
+		t.Run(flag, func(t *testing.T) {
+			t.Parallel()
+			env := []string{"REDLOCK_NODES=" + ownServers(t, 1)[0], fmt.Sprint("REDLOCK_PLAIN_KEYS=", flag == "--plain-keys")}
+			runEnv(t, env, "init").mustSucceed(t)
+			p := startEnv(t, env, minHold("1h", flag, "n")...)
+			p.awaitEvent("ended")
+			if r := runEnv(t, env, "run", "-w", "2.5", "n", "true"); r.code != exitHeld || !strings.Contains(lastLine(r.stderr), "is held by") {
+				t.Errorf("after more than a TTL: %+v", r)
+			}
+			p.signal(syscall.SIGTERM)
+			p.wantExit(7)
+			left := p.awaitEvent("left")
+			free := left.Time.Add(time.Duration(left.RemainingMS) * time.Millisecond)
+			runEnv(t, env, "run", "-w", "4", "n", "true").want(t, afterTERM, "")
+			want := map[int]time.Duration{exitHeld: 7 * 24 * time.Hour}[afterTERM]
+			if got := time.Until(free); got > want || got < want-time.Minute {
+				t.Errorf("said to be free in %v, want %v", got, want)
+			}
+		})
+	}
+}
+
+// A store that keeps no names is asked all the same, so that it refuses.
+func TestMinHoldIsNeverIgnored(t *testing.T) {
+	t.Parallel()
+	p := plan{minHold: time.Minute, acquire: &redlock.AcquireOptions{}}
+	if got := p.holdInStore(config{}, redlock.Limits{}); got != time.Minute {
+		t.Errorf("asked for %v", got)
+	}
+}
+
+func TestShortMinHolds(t *testing.T) {
+	t.Parallel()
+	for _, args := range [][]string{{"0.0001"}, {"0.3", "--demo"}, {"0.3", "--shared"}} {
+		run(t, slices.Concat([]string{"run", "--min-hold"}, args, []string{lockName(t), "true"})...).want(t, 0, "")
+	}
+}
+
+// The lease ended while redlock was stopped, and the command, too: --min-hold
+// must not hide the first behind the second.
+func TestMinHoldDoesNotHideALoss(t *testing.T) {
+	t.Parallel()
+	lock := lockName(t)
+	end := filepath.Join(t.TempDir(), "end")
+	p := startEnv(t, []string{helperEnv + "=until", "CLI_TEST_FILE=" + end},
+		"run", "--ttl", shortTTL, "--min-hold", "60", lock, os.Args[0])
+	child := number(t, p.line())
+	p.signal(syscall.SIGSTOP)
+	awaitNoLease(t, nodes, lock)
+	touch(t, end)
+	await.True(t, patience, "the command has ended", func() bool { return !alive(child) })
+	p.signal(syscall.SIGCONT)
+	p.wantExit(79)
+	wantKept(t, run(t, "run", "-n", lock, "true"))
+
+	// Only the release finds this loss.
+	lock = lockName(t)
+	start(t, "run", "--min-hold", "60", lock, binary, "break", "--now", lock).wantExit(79)
+}
