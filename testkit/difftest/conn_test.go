@@ -3,12 +3,10 @@ package difftest
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,6 +14,7 @@ import (
 	"example.com/redlock/redisnode"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/testkit/internal/rig"
 )
 
 func inspect() protocol.Op { return protocol.Op{Kind: protocol.Inspect, Name: "x"} }
@@ -41,8 +40,8 @@ func TestOneSocketPerNode(t *testing.T) {
 func wantRecovery(f *fixture) {
 	f.t.Helper()
 	begin := time.Now()
-	await.True(f.t, 2500*time.Millisecond, "the node answers again", func() bool {
-		return try(f, f.node, 100*time.Millisecond, inspect()) == nil
+	await.True(f.t, 2500*time.Millisecond+slack, "the node answers again", func() bool {
+		return try(f, f.node, prompt/2, inspect()) == nil
 	})
 	f.t.Logf("recovered after %v", time.Since(begin))
 }
@@ -53,13 +52,14 @@ func wantSilence(f *fixture, d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		begin := time.Now()
 		err := try(f, f.node, 50*time.Millisecond, inspect())
-		if took := time.Since(begin); err == nil || took > 500*time.Millisecond {
+		if took := time.Since(begin); err == nil || took > prompt {
 			f.t.Fatalf("got %v after %v", err, took)
 		}
 	}
 }
 
 func TestFrozenServer(t *testing.T) {
+	t.Parallel()
 	for _, d := range []time.Duration{200 * time.Millisecond, 4 * time.Second} {
 		t.Run(d.String(), func(t *testing.T) {
 			t.Parallel()
@@ -68,7 +68,7 @@ func TestFrozenServer(t *testing.T) {
 			if err := f.server.Freeze(); err != nil {
 				t.Fatal(err)
 			}
-			err := try(f, f.node, 50*time.Millisecond, acquire(idA, 1900))
+			err := try(f, f.node, prompt/4, acquire(idA, 1900))
 			wantCallError(t, err, true, false)
 			if !errors.Is(err, context.DeadlineExceeded) {
 				t.Error(err)
@@ -103,11 +103,7 @@ func TestBlackHole(t *testing.T) {
 // throughProxy puts a proxy between the node and its server.
 func (f *fixture) throughProxy() *faultproxy.Proxy {
 	f.t.Helper()
-	proxy, err := faultproxy.Start(f.server.Addr())
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	f.t.Cleanup(func() { proxy.Close() })
+	proxy := rig.Proxy(f.t, f.server.Addr())
 	f.node = f.open(proxy.URL())
 	f.answers(inspect())
 	return proxy
@@ -119,7 +115,7 @@ func TestCutConnectionMayHaveRun(t *testing.T) {
 	proxy := f.throughProxy()
 	f.do("CONFIG", "RESETSTAT")
 	proxy.CutAfter(faultproxy.ToClient, 0)
-	wantCallError(t, try(f, f.node, time.Second, acquire(idA, 1000)), true, false)
+	wantCallError(t, try(f, f.node, patience, acquire(idA, 1000)), true, false)
 	proxy.CutAfter(faultproxy.ToClient, -1)
 	// Nothing sent it again, and its undo finds it.
 	f.want(protocol.Done, op(protocol.Release, idA))
@@ -149,11 +145,11 @@ func TestDeadServerHoldsNobodyUp(t *testing.T) {
 		return slowest
 	}
 	f.server.Kill()
-	await.True(t, time.Second, "the connection's end is noticed", func() bool {
+	await.True(t, patience, "the connection's end is noticed", func() bool {
 		var call *protocol.CallError
-		return errors.As(try(f, f.node, time.Second, inspect()), &call) && !call.Sent
+		return errors.As(try(f, f.node, patience, inspect()), &call) && !call.Sent
 	})
-	if d := callAll(5 * time.Second); d > 500*time.Millisecond {
+	if d := callAll(5 * time.Second); d > prompt {
 		t.Errorf("a refused connection took %v", d)
 	}
 	// A server that takes connections and says nothing.
@@ -162,7 +158,7 @@ func TestDeadServerHoldsNobodyUp(t *testing.T) {
 	}
 	f.server.Freeze()
 	f.node = f.open(f.server.URL())
-	if d := callAll(100 * time.Millisecond); d > 500*time.Millisecond {
+	if d := callAll(100 * time.Millisecond); d > prompt {
 		t.Errorf("a silent server took %v", d)
 	}
 	f.server.Thaw()
@@ -175,8 +171,8 @@ func TestDownAtTheStart(t *testing.T) {
 	f := &fixture{t: t, keys: protocol.Keyspace{Namespace: "redlock"}}
 	f.node = f.open(server.URL())
 	begin := time.Now()
-	wantCallError(t, try(f, f.node, 5*time.Second, inspect()), false, false)
-	if took := time.Since(begin); took > 500*time.Millisecond {
+	wantCallError(t, try(f, f.node, patience, inspect()), false, false)
+	if took := time.Since(begin); took > prompt {
 		t.Errorf("took %v", took)
 	}
 	if err := server.Restart(t.Context()); err != nil {
@@ -189,16 +185,16 @@ func TestUnansweredCommandsDoNotFillTheRing(t *testing.T) {
 	f := setUp(t)
 	f.answers(inspect())
 	f.server.Freeze()
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	begin := time.Now()
 	var callers sync.WaitGroup
-	for range 3000 {
+	for range 1200 {
 		callers.Go(func() { f.node.Call(ctx, f.call(inspect())) })
 	}
 	callers.Wait()
-	if took := time.Since(begin); took > 900*time.Millisecond {
-		t.Errorf("calls with 300 ms returned after %v", took)
+	if took := time.Since(begin); took > prompt {
+		t.Errorf("calls with 100 ms returned after %v", took)
 	}
 	f.server.Thaw()
 	wantRecovery(f)
@@ -215,7 +211,7 @@ func TestCloseEndsCallsUnderWay(t *testing.T) {
 			_, err := n.Call(context.Background(), f.call(inspect()))
 			ended <- err
 		}()
-		await.True(t, time.Second, "a command is under way", func() bool { return proxy.Stats().Commands > commands })
+		await.True(t, patience, "a command is under way", func() bool { return proxy.Stats().Commands > commands })
 	}
 	begin(f.node)
 	start := time.Now()
@@ -227,7 +223,7 @@ func TestCloseEndsCallsUnderWay(t *testing.T) {
 	begin(n)
 	n.Close()
 	wantCallError(t, <-ended, false, false)
-	if took := time.Since(start); took > 500*time.Millisecond {
+	if took := time.Since(start); took > prompt {
 		t.Errorf("took %v", took)
 	}
 }
@@ -236,19 +232,16 @@ func TestCloseEndsCallsUnderWay(t *testing.T) {
 func TestConnectionLostInTheNetwork(t *testing.T) {
 	t.Parallel()
 	f := setUp(t)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	lose := forward(t, l, f.server.Addr())
+	l := rig.Listen(t)
+	lose := rig.Forward(t, l, f.server.Addr)
 	f.node = f.open(l.Addr().String())
 	f.answers(inspect())
 	lose()
 	begin := time.Now()
-	await.True(t, 5*time.Second, "the node is reached over another connection", func() bool {
-		return try(f, f.node, 100*time.Millisecond, inspect()) == nil
+	await.True(t, patience, "the node is reached over another connection", func() bool {
+		return try(f, f.node, prompt/2, inspect()) == nil
 	})
-	if took := time.Since(begin); took > 3500*time.Millisecond {
+	if took := time.Since(begin); took > 3500*time.Millisecond+slack {
 		t.Errorf("took %v", took)
 	}
 }
@@ -260,51 +253,15 @@ func TestUnixSocket(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	forward(t, l, f.server.Addr())
+	rig.Forward(t, l, f.server.Addr)
 	n := f.open("unix://" + path)
-	if err := try(f, n, time.Second, inspect()); err != nil {
+	if err := try(f, n, patience, inspect()); err != nil {
 		t.Error(err)
 	}
 	if n.Name() != path+"/0" {
 		t.Error(n.Name())
 	}
 }
-
-// forward carries connections from l to addr. What is sent over those that
-// exist when lose is called is lost.
-func forward(t *testing.T, l net.Listener, addr string) (lose func()) {
-	var forwarding sync.WaitGroup
-	t.Cleanup(forwarding.Wait)
-	t.Cleanup(func() { l.Close() })
-	var epoch atomic.Int64
-	forwarding.Go(func() {
-		for {
-			client, err := l.Accept()
-			if err != nil {
-				return
-			}
-			server, err := net.Dial("tcp", addr)
-			if err != nil {
-				client.Close()
-				return
-			}
-			now := epoch.Load()
-			lossy := writerFunc(func(p []byte) (int, error) {
-				if epoch.Load() != now {
-					return len(p), nil
-				}
-				return server.Write(p)
-			})
-			forwarding.Go(func() { io.Copy(lossy, client); server.Close() })
-			forwarding.Go(func() { io.Copy(client, server); client.Close() })
-		}
-	})
-	return func() { epoch.Add(1) }
-}
-
-type writerFunc func([]byte) (int, error)
-
-func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
 // TestAnAddressThatMoves to another server while the first one lives on, as when a replica
 // takes over, leads there at once: what still listens at the first is no reason to refuse it.
@@ -317,7 +274,7 @@ func TestAnAddressThatMoves(t *testing.T) {
 	proxy.Retarget(second.server.Addr())
 	f.do("CLIENT", "KILL", "TYPE", "normal")
 	wantRecovery(f)
-	if err := l.wantEnd(t, time.Second); !strings.Contains(err.Error(), "another server now") {
+	if err := l.wantEnd(t, patience); !strings.Contains(err.Error(), "another server now") {
 		t.Error(err)
 	}
 }
@@ -328,7 +285,7 @@ func TestAFullServer(t *testing.T) {
 	f := setUp(t)
 	f.do("CONFIG", "SET", "maxclients", "1")
 	for range 20 {
-		err := try(f, f.open(f.server.URL()), time.Second, inspect())
+		err := try(f, f.open(f.server.URL()), patience, inspect())
 		wantCallError(t, err, false, false)
 		if !strings.Contains(err.Error(), "max number of clients") {
 			t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/soak"
 )
 
 // member returns the Enter of the nth of a crowd, and the id of its lease.
@@ -32,7 +33,11 @@ func crowd(first, last int, mode protocol.Mode, kinds ...protocol.Kind) (ops []p
 // member, which is the worst case.
 // Faults: B106.
 func TestACrowdCostsEachMemberLittleAtScale(t *testing.T) {
-	for mode, size := range map[protocol.Mode]int{protocol.Shared: 1000, protocol.Exclusive: 5000} {
+	writers := 1000
+	if soak.On() {
+		writers = 5000
+	}
+	for mode, size := range map[protocol.Mode]int{protocol.Shared: 1000, protocol.Exclusive: writers} {
 		f := setUp(t)
 		listen(f, f.node)
 		f.do("CONFIG", "RESETSTAT")

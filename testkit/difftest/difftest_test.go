@@ -40,6 +40,7 @@ type subject struct {
 	url, addr string
 	setTime   func(time.Time)
 	restart   func() error
+	state     func(*world) map[string]stored
 	// embedded servers are never replicas.
 	embedded bool
 }
@@ -112,7 +113,7 @@ func runOnServer(t *testing.T, program string) {
 	args := []string{"--appendonly", "yes", "--appendfsync", "no", "--auto-aof-rewrite-percentage", "0"} // or it is never durable
 	server := redisserver.StartWith(t, redisserver.Options{Program: program, Args: args, Clock: clock})
 	run(t, subject{
-		url: server.URL(), addr: server.Addr(),
+		url: server.URL(), addr: server.Addr(), state: (*world).serverState,
 		setTime: func(to time.Time) { clock.Jump(to.Sub(clock.Now())) },
 		restart: func() error { return errors.Join(server.Kill(), server.Restart(t.Context())) },
 	})
@@ -127,6 +128,7 @@ func TestDifferentialEmbeddedServer(t *testing.T) {
 	t.Cleanup(func() { server.Close() })
 	run(t, subject{
 		url: server.URL(), addr: server.Addr(), embedded: true,
+		state:   func(*world) map[string]stored { return embeddedState(server.Data()) },
 		setTime: server.SetTime, restart: func() error { return server.Restart(false) },
 	})
 }
@@ -469,7 +471,7 @@ func (w *world) advance(ticks int) {
 	w.now += int64(ticks) * tick.Microseconds()
 	w.setTime(time.UnixMicro(w.now))
 	w.model.Sweep(w.now)
-	for limit := time.Now().Add(5 * time.Second); ; {
+	for limit := time.Now().Add(patience); ; {
 		m := w.do("TIME")
 		if shown, _ := m.AsIntSlice(); shown[0]*1000+shown[1]/1000 == w.now/1000 {
 			return

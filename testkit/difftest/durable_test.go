@@ -3,7 +3,6 @@ package difftest
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"example.com/redlock/internal/protocol"
 	"example.com/redlock/testkit/await"
@@ -32,7 +31,7 @@ func TestMarkRemovedWithoutALog(t *testing.T) {
 	}
 
 	f.do("CONFIG", "SET", "appendonly", "yes")
-	await.True(t, 20*time.Second, "the log has all", func() bool { return !hello(protocol.Greet).Durable })
+	await.True(t, patience, "the log has all", func() bool { return !hello(protocol.Greet).Durable })
 	f.do("CONFIG", "SET", "appendonly", "no")
 	if h := hello(protocol.Greet); h.Durable {
 		t.Errorf("%+v", h)
@@ -59,7 +58,7 @@ func TestDurableNodeFromASnapshot(t *testing.T) {
 	server := start("no")
 	f.raw, f.node = connect(t, server.URL(), server.Addr())
 	f.do("CONFIG", "SET", "appendonly", "yes")
-	await.True(t, 20*time.Second, "the server has a log", func() bool {
+	await.True(t, patience, "the server has a log", func() bool {
 		return strings.Contains(f.do("INFO", "persistence"), "aof_rewrite_in_progress:0")
 	})
 	h, err := f.node.Hello(t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf, Nonce: "5f"})

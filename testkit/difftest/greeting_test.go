@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/testkit/await"
 )
 
 // A crowd finds a blank node that is out of memory. All sit out the same quarantine, and the
@@ -71,10 +72,13 @@ func TestGreetingNamesAMissingRight(t *testing.T) {
 		"-get": "GET", "-set": "SET", "-time": "TIME", "-hset": "HSET", "-hmget": "HMGET", "-zrange": "ZRANGE",
 		"-publish": "PUBLISH", "-subscribe": "SUBSCRIBE", "resetchannels": "PUBLISH, SUBSCRIBE",
 	} {
-		err := greet(but)
-		if wantCallError(t, err, false, true); !strings.Contains(fmt.Sprint(err), "run "+named+" on") {
-			t.Errorf("%s: %v", but, err)
-		}
+		var err error
+		// A hello waits only briefly to hear that it may not subscribe.
+		await.True(t, patience, "a hello names "+named, func() bool {
+			err = greet(but)
+			return strings.Contains(fmt.Sprint(err), "run "+named+" on")
+		})
+		wantCallError(t, err, false, true)
 	}
 	for _, but := range []string{"-eval", "-evalsha", "-script", "-hgetall"} {
 		if err := greet(but); err != nil {

@@ -54,7 +54,7 @@ func (w *world) listen(client string) {
 	}
 	select {
 	case <-ready:
-	case <-time.After(5 * time.Second):
+	case <-time.After(patience):
 		w.t.Fatal("no subscription")
 	}
 	w.ears[client] = e
@@ -66,7 +66,7 @@ func (w *world) deafen(client string) {
 	w.ears[client].hangUp()
 	delete(w.ears, client)
 	w.model.Listen(client, false)
-	await.True(w.t, 5*time.Second, "the server notices", func() bool {
+	await.True(w.t, patience, "the server notices", func() bool {
 		m := w.do("PUBSUB", "NUMSUB", w.keys.Channel(client))
 		pair, err := m.ToArray()
 		if err != nil || len(pair) != 2 {
@@ -116,7 +116,7 @@ func (w *world) heard() map[string][]protocol.Wake {
 				if more = p.Name != "sentinel"; more {
 					got[client] = append(got[client], p)
 				}
-			case <-time.After(5 * time.Second):
+			case <-time.After(patience):
 				w.t.Fatalf("a wake was lost; heard so far: %+v", got)
 			}
 		}

@@ -34,7 +34,7 @@ func listen(f *fixture, n *redisnode.Node) *listening {
 	case <-ready:
 	case err := <-l.ended:
 		f.t.Fatal(err)
-	case <-time.After(5 * time.Second):
+	case <-time.After(patience):
 		f.t.Fatal("not ready")
 	}
 	return l
@@ -45,7 +45,7 @@ func (l *listening) next(t testing.TB) protocol.Wake {
 	select {
 	case wake := <-l.wakes:
 		return wake
-	case <-time.After(5 * time.Second):
+	case <-time.After(patience):
 		t.Fatal("no wake")
 		return protocol.Wake{}
 	}
@@ -153,7 +153,7 @@ func TestListenEnds(t *testing.T) {
 		if err := l.wantEnd(t, time.Second); !errors.Is(err, context.Canceled) {
 			t.Error(err)
 		}
-		await.True(t, time.Second, "the channel is gone", func() bool { return f.do("PUBLISH", f.keys.Channel(clientA), "") == "0" })
+		await.True(t, patience, "the channel is gone", func() bool { return f.do("PUBLISH", f.keys.Channel(clientA), "") == "0" })
 	})
 	t.Run("with its connection", func(t *testing.T) {
 		l := listen(f, f.node)

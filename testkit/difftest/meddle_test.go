@@ -4,11 +4,13 @@ import (
 	"crypto/sha1"
 	"encoding/hex"
 	"strconv"
+	"strings"
 	"time"
 
 	"example.com/redlock/internal/nodemodel"
 	"example.com/redlock/internal/protocol"
 	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/internal/rig"
 )
 
 // values are what other clients, operators and bugs may leave in a lease key:
@@ -125,7 +127,8 @@ func (w *world) promote() {
 	if w.embedded || w.standings[protocol.StandingDurable] < 3 {
 		return
 	}
-	w.do("REPLICAOF", "127.0.0.1", "1")
+	host, port, _ := strings.Cut(rig.Deaf(w.t), ":")
+	w.do("REPLICAOF", host, port)
 	w.do("REPLICAOF", "NO", "ONE")
 	w.replicate()
 	w.promotions++

@@ -34,7 +34,7 @@ func (r replicated) follow(server, master *redisserver.Server) {
 	r.on(server, "REPLICAOF", host, port)
 	text := fmt.Sprint(time.Now().UnixNano())
 	r.on(master, "SET", "written", text)
-	await.True(r.t, 20*time.Second, "the replica has the data of its master", func() bool {
+	await.True(r.t, patience, "the replica has the data of its master", func() bool {
 		return r.on(server, "GET", "written") == text
 	})
 }
@@ -58,7 +58,7 @@ func (r replicated) on(server *redisserver.Server, args ...string) string {
 // forget waits until the server shows no trace of replication any more.
 func (r replicated) forget() {
 	r.t.Helper()
-	await.True(r.t, 20*time.Second, "the server has freed its replication backlog", func() bool {
+	await.True(r.t, patience, "the server has freed its replication backlog", func() bool {
 		return strings.Contains(r.do("INFO", "replication"), "repl_backlog_active:0")
 	})
 }
@@ -112,7 +112,7 @@ func (r replicated) wantVote(why string) {
 func TestSnapshotOfAMasterWithAReplica(t *testing.T) {
 	r := setUpReplicated(t)
 	r.follow(r.other, r.server)
-	await.True(t, 20*time.Second, "the server saves a snapshot", func() bool {
+	await.True(t, patience, "the server saves a snapshot", func() bool {
 		return r.raw.Do(t.Context(), r.raw.B().Arbitrary("SAVE").Build()).Error() == nil // not while it saves one for the replica
 	})
 	if err := r.other.Kill(); err != nil {

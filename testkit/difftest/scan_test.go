@@ -12,6 +12,7 @@ import (
 
 	"example.com/redlock/internal/nodemodel"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/soak"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/testkit/embedded"
 )
@@ -91,6 +92,7 @@ func (s *scanner) compare(scan protocol.Scan) []string {
 }
 
 func TestDifferentialScan(t *testing.T) {
+	t.Parallel()
 	values := []string{
 		idA + ":5", idA + ":5 somebody else", "~broken " + idA + ":5", "~broken ~broken " + idA + ":5", "~broken ",
 		idA + ":", idA + ":x", idA + "0:5", idA[1:] + ":5", "ABCDEF" + idA[6:] + ":5", idA, "", "\x00\xff",
@@ -128,6 +130,7 @@ func TestDifferentialScan(t *testing.T) {
 
 // TestDifferentialPatterns: what a glob means is what the server says.
 func TestDifferentialPatterns(t *testing.T) {
+	t.Parallel()
 	const pieces = `ab*?[]^-\}{/` + "\n"
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
@@ -153,7 +156,11 @@ func TestDifferentialPatterns(t *testing.T) {
 		sc.set(spaced.Lease(name), idA+":1")
 	}
 	matching, refused := 0, 0
-	for range 3000 {
+	patterns := 1000
+	if soak.On() {
+		patterns = 10_000
+	}
+	for range patterns {
 		pattern := text(8)
 		if _, err := protocol.ParsePattern(pattern); err != nil {
 			refused++
@@ -166,7 +173,7 @@ func TestDifferentialPatterns(t *testing.T) {
 		}
 	}
 	t.Logf("%d refused, %d with names", refused, matching)
-	if matching < 300 || refused == 0 {
+	if matching < patterns/10 || refused == 0 {
 		t.Error("the patterns were no good")
 	}
 }

@@ -2,7 +2,6 @@ package difftest
 
 import (
 	"testing"
-	"time"
 
 	"example.com/redlock/internal/protocol"
 	"example.com/redlock/testkit/await"
@@ -30,8 +29,8 @@ func TestARepeatedScriptDoesNotOvertakeItsRelease(t *testing.T) {
 	f.do("SCRIPT", "FLUSH")
 	proxy.SetMode(faultproxy.ToClient, faultproxy.Hold)
 	send(op(protocol.Join, idA), place, frame)
-	await.True(t, 5*time.Second, "the first call is read", func() bool { return f.do("EXISTS", f.keys.Lease("y")) == "1" })
-	if err := try(f, direct, 5*time.Second, inspect()); err != nil { // another client loads the script
+	await.True(t, patience, "the first call is read", func() bool { return f.do("EXISTS", f.keys.Lease("y")) == "1" })
+	if err := try(f, direct, patience, inspect()); err != nil { // another client loads the script
 		t.Fatal(err)
 	}
 	f.do("CONFIG", "RESETSTAT")

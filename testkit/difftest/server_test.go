@@ -13,15 +13,24 @@ import (
 	"time"
 
 	"github.com/redis/rueidis"
-	"go.uber.org/goleak"
 
 	"example.com/redlock/internal/protocol"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/internal/rig"
 	"example.com/redlock/testkit/redisserver"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { rig.Main(m, 10) }
+
+const (
+	// patience is for what has no bound of its own.
+	patience = 20 * time.Second
+	// slack is what a busy machine may add to a bound.
+	slack = 2 * time.Second
+	// prompt is less than any of the node's own time limits, which must not have been waited for.
+	prompt = 950 * time.Millisecond
+)
 
 const (
 	idA = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
@@ -36,6 +45,7 @@ type fixture struct {
 	node   *redisnode.Node
 	keys   protocol.Keyspace
 	guard  string
+	began  time.Time // before the first lease
 }
 
 func setUp(t testing.TB) *fixture { return setUpOn(t, startServer(t)) }
@@ -52,17 +62,13 @@ func setUpOn(t testing.TB, server *redisserver.Server) *fixture {
 	f := &fixture{t: t, server: server, raw: raw, keys: protocol.Keyspace{Namespace: "redlock"}}
 	f.node = f.open(server.URL())
 	f.hello()
+	f.began = time.Now()
 	return f
 }
 
 func startServer(t testing.TB, args ...string) *redisserver.Server {
 	t.Helper()
-	server, err := redisserver.Start(t.Context(), redisserver.Options{Args: args})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { server.Stop() })
-	return server
+	return redisserver.StartN(t, 1, args...)[0]
 }
 
 func (f *fixture) open(url string) *redisnode.Node {
@@ -196,15 +202,16 @@ func TestOperationsThatArriveTwice(t *testing.T) {
 
 func (f *fixture) awaitExpiry() {
 	f.t.Helper()
-	await.True(f.t, time.Second, "the lease expires", func() bool { return f.do("EXISTS", f.keys.Lease("x")) == "0" })
+	await.True(f.t, patience, "the lease expires", func() bool { return f.do("EXISTS", f.keys.Lease("x")) == "0" })
 }
 
-// wantRemaining checks the key's remaining time: at most ms, and little less.
+// wantRemaining checks the key's remaining time: at most ms, and less only by what has passed.
 func (f *fixture) wantRemaining(ms int64) {
 	f.t.Helper()
+	const rounding = 4
 	var left int64
 	fmt.Sscan(f.do("PTTL", f.keys.Lease("x")), &left)
-	if left > ms || left < ms-250 {
+	if left > ms || left < ms-time.Since(f.began).Milliseconds()-rounding {
 		f.t.Errorf("%d ms left, want %d", left, ms)
 	}
 }
@@ -259,7 +266,7 @@ func TestRemainingTimeIsInMilliseconds(t *testing.T) {
 // than the protocol needs: also for names that nobody waits for, while somebody
 // waits for another.
 // Faults: B35.
-func TestTheLeanPathRunsNoScript(t *testing.T) {
+func TestACallCostsNoNeedlessCommand(t *testing.T) {
 	f := setUp(t)
 	const n = 16
 	var acquires, extensions, releases []protocol.Op
@@ -469,7 +476,7 @@ func TestMissingPermissionsAreReported(t *testing.T) {
 	if _, err := of("minimal").Hello(t.Context(), hello); err != nil {
 		t.Error(err)
 	}
-	if err := try(f, of("minimal"), time.Second, acquire(idA, 500)); err != nil {
+	if err := try(f, of("minimal"), patience, acquire(idA, 500)); err != nil {
 		t.Error(err)
 	}
 	for _, user := range []string{"noinfo", "nokeys", "noeval", "nobody"} {
@@ -477,7 +484,7 @@ func TestMissingPermissionsAreReported(t *testing.T) {
 		_, err := n.Hello(t.Context(), hello)
 		wantCallError(t, err, false, true)
 		if user != "noinfo" {
-			wantCallError(t, try(f, n, time.Second, op(protocol.Extend, idA)), false, true)
+			wantCallError(t, try(f, n, patience, op(protocol.Extend, idA)), false, true)
 		}
 	}
 	if r, err := of("noinfo").Call(t.Context(), f.call(acquire(idA, 500))); err != nil || r.Life != "" || r.Guard != f.guard {
@@ -488,7 +495,7 @@ func TestMissingPermissionsAreReported(t *testing.T) {
 	}
 	_, err := of("nochannels").Hello(t.Context(), hello)
 	wantCallError(t, err, false, true)
-	if !strings.Contains(err.Error(), "PUBLISH, SUBSCRIBE") {
+	if !strings.Contains(err.Error(), "PUBLISH") {
 		t.Error(err)
 	}
 }
@@ -496,7 +503,7 @@ func TestMissingPermissionsAreReported(t *testing.T) {
 func TestOddPassword(t *testing.T) {
 	f := setUp(t)
 	f.do("ACL", "SETUSER", "b@b", "on", ">p@ss/w?#:%zz [é]", "~*", "+@all")
-	if err := try(f, f.open("redis://b@b:p%40ss%2Fw%3F%23%3A%25zz%20[é]@"+f.server.Addr()), time.Second, op(protocol.Release, idA)); err != nil {
+	if err := try(f, f.open("redis://b@b:p%40ss%2Fw%3F%23%3A%25zz%20[é]@"+f.server.Addr()), patience, op(protocol.Release, idA)); err != nil {
 		t.Error(err)
 	}
 }

@@ -1,12 +1,14 @@
 package difftest
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/rueidis"
 
 	"example.com/redlock/internal/nodemodel"
@@ -51,6 +53,30 @@ func (w *world) serverState() map[string]stored {
 	return all
 }
 
+// embeddedState does without the script, which is slow on a Lua in Go under the race detector.
+func embeddedState(db *miniredis.RedisDB) map[string]stored {
+	all := map[string]stored{}
+	for _, key := range db.Keys() {
+		s := stored{kind: db.Type(key), left: cmp.Or(db.TTL(key).Milliseconds(), -1), fields: map[string]string{}}
+		switch s.kind {
+		case "string":
+			s.fields[""], _ = db.Get(key)
+		case "hash":
+			fields, _ := db.HKeys(key)
+			for _, field := range fields {
+				s.fields[field] = db.HGet(key, field)
+			}
+		case "zset":
+			scores, _ := db.SortedSet(key)
+			for member, score := range scores {
+				s.fields[member] = strconv.FormatUint(uint64(score), 10)
+			}
+		}
+		all[key] = s
+	}
+	return all
+}
+
 func (w *world) modelState() map[string]stored {
 	all := map[string]stored{}
 	for _, key := range w.model.Keys(w.now) {
@@ -74,7 +100,7 @@ func (w *world) modelState() map[string]stored {
 // compareState compares all keys. The model needs no index of writers, so that is compared
 // with the server's own line.
 func (w *world) compareState() {
-	got, want := w.serverState(), w.modelState()
+	got, want := w.state(w), w.modelState()
 	for _, name := range names {
 		line, index := got[w.keys.Line(name)], got[writersKey(w.keys, name)]
 		for member, ticket := range line.fields {

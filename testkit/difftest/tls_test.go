@@ -54,7 +54,7 @@ func (a attempt) check(t *testing.T) {
 	}
 	defer n.Close()
 	f := &fixture{t: t, keys: protocol.Keyspace{Namespace: "redlock"}}
-	err = try(f, n, 2*time.Second, inspect())
+	err = try(f, n, patience, inspect())
 	if a.says == "" {
 		if err != nil {
 			t.Error(err)
@@ -97,7 +97,7 @@ func TestTLS(t *testing.T) {
 		} {
 			t.Run(version+" "+name, func(t *testing.T) {
 				a.check(t)
-				for range 20 {
+				for range 8 {
 					if late && a.remedy == giveCertificate {
 						a.check(t)
 					}

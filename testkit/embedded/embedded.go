@@ -65,6 +65,14 @@ func (s *Server) RunID() string {
 	return s.runID
 }
 
+// Data returns database 0 as of the server's time. To read it is far cheaper than to send commands.
+func (s *Server) Data() *miniredis.RedisDB {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.clock.tell(s.redis)
+	return s.redis.DB(0)
+}
+
 // Now returns the time that the server believes it is.
 func (s *Server) Now() time.Time {
 	s.clock.mu.Lock()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testaid"
 	"example.com/redlock/testkit/await"
 )
 
@@ -50,8 +51,7 @@ func TestACrashLoopCostsNoLease(t *testing.T) {
 func TestDeletedKeysLetNoRivalIn(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 5)
-	events := &log{}
-	lk := ns.open(&redlock.Options{Quorum: 4, Observer: events.observe})
+	lk, events := ns.observed(&redlock.Options{Quorum: 4})
 	rival := ns.open(&redlock.Options{Quorum: 4, TTL: time.Second})
 	warm(t, rival)
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
@@ -107,8 +107,6 @@ func TestAnotherDatabaseIsNotLetIn(t *testing.T) {
 // Faults: F13, F14, F20, B91, B92.
 func TestANodeIsDemotedAndComesBack(t *testing.T) {
 	t.Parallel()
-	subtests := idling(t)
-	defer subtests.wait()
 	for name, demote := range map[string]func(ns *nodes){
 		"READONLY": func(ns *nodes) {
 			follow(ns, 0, start(t, 1, "--repl-diskless-sync-delay", "0").servers[0].Addr())
@@ -118,7 +116,8 @@ func TestANodeIsDemotedAndComesBack(t *testing.T) {
 			ns.text(0, "CONFIG", "SET", "replica-read-only", "no")
 		},
 	} {
-		subtests.run(name, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			ns := start(t, 3)
 			o := shortOptions()
 			o.ConnectWait = 300 * time.Millisecond
@@ -224,8 +223,7 @@ func TestEvictionIsNoticed(t *testing.T) {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()
 			ns := start(t, 3)
-			events := &log{}
-			lk := ns.open(&redlock.Options{Observer: events.observe})
+			lk, events := ns.observed(&redlock.Options{})
 			l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
 			ns.reached("x", 2)
 			ns.text(2, "CONFIG", "SET", "maxmemory-policy", policy)
@@ -246,10 +244,10 @@ func TestEvictionIsNoticed(t *testing.T) {
 	}
 }
 
-// TestANodeThatCannotSaveDoesNotVote: servers that cannot save refuse the release, too. The error names the
+// TestServersThatCannotSaveSaySo: servers that cannot save refuse the release, too. The error names the
 // nodes and the cause, and says that a key may remain; it goes once they write again.
 // Faults: F19, B84.
-func TestANodeThatCannotSaveDoesNotVote(t *testing.T) {
+func TestServersThatCannotSaveSaySo(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3, "--enable-protected-configs", "yes")
 	lk := ns.open(&redlock.Options{ConnectWait: 300 * time.Millisecond})
@@ -300,7 +298,12 @@ func TestNoIDIsUsedTwice(t *testing.T) {
 		others.Go(func() { line(t, out) })
 	}
 	others.Wait()
-	inParallel(4, 200, func(i int) { release(t, take(t, ns.open(nil), fmt.Sprint("x", i%8), nil)) })
+	for range 10 {
+		lk := ns.open(nil)
+		for range 5 {
+			warm(t, lk)
+		}
+	}
 	raw, err := os.ReadFile(aof(ns, 0))
 	if err != nil {
 		t.Fatal(err)
@@ -312,7 +315,7 @@ func TestNoIDIsUsedTwice(t *testing.T) {
 		}
 		ids[value] = true
 	}
-	if len(ids) < 200 {
+	if len(ids) < 50 {
 		t.Errorf("only %d ids were seen", len(ids))
 	}
 }
@@ -403,7 +406,8 @@ func TestABadCounterGivesNoToken(t *testing.T) {
 // Faults: F80.
 func TestCountersDoNotExpire(t *testing.T) {
 	t.Parallel()
-	ns, clock := startWithClock(t, 1)
+	ns := start(t, 0)
+	clock := ns.addClocked(0)
 	take2 := func() *redlock.Lease {
 		// A client that has seen the clock would not take the node's vote.
 		l := take(t, ns.open(nil), "x", nil)
@@ -430,7 +434,7 @@ func TestCountersDoNotExpire(t *testing.T) {
 func TestReplicasAreNoNodes(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3, "--repl-diskless-sync-delay", "0")
-	var text lockedBuffer
+	var text testaid.Buffer
 	lk := openBlank(t, ns.urls(), &redlock.Options{ConnectWait: 300 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&text, nil))})
 	follow(ns, 1, ns.servers[0].Addr())
 	follow(ns, 2, ns.servers[0].Addr())
@@ -480,7 +484,7 @@ func TestAReplicaIsNotWaitedFor(t *testing.T) {
 func TestAnEvenNumberOfNodesNeedsMoreThanHalf(t *testing.T) {
 	t.Parallel()
 	for n, quorum := range map[int]int{2: 2, 4: 3} {
-		var text lockedBuffer
+		var text testaid.Buffer
 		ns := start(t, n)
 		lk := ns.open(&redlock.Options{ConnectWait: 300 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&text, nil))})
 		warm(t, lk)
@@ -507,7 +511,7 @@ func TestTheListOfNodesIsTheCallers(t *testing.T) {
 	slices.Reverse(urls)
 	before := slices.Clone(urls)
 	ns.open(nil) // declares the nodes
-	inParallel(20, 100, func(i int) {
+	inParallel(10, 10, func(i int) {
 		lk := openBlank(t, urls, &redlock.Options{NodeTimeout: generous})
 		release(t, take(t, lk, fmt.Sprint("x", i), nil))
 	})

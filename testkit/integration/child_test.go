@@ -310,7 +310,7 @@ func count(ctx context.Context, lk *redlock.Locker) error {
 			return err
 		}
 		fmt.Println(int64(g.called), int64(g.returned), g.name, uint64(l.Token()), l.TokenByClock())
-		pass(10 * time.Millisecond) // others have a processor, too
-		_ = l.Release(ctx)          // a node may be gone that had it
+		pass(100 * time.Millisecond) // others have a processor, too
+		_ = l.Release(ctx)           // a node may be gone that had it
 	}
 }

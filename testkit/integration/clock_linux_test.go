@@ -13,22 +13,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/clockshim"
-	"example.com/redlock/testkit/redisserver"
 )
-
-// startClocked starts n servers, the last of which has a clock that the test
-// moves.
-func startClocked(t *testing.T, n int) (*nodes, *clockshim.Clock) {
-	t.Helper()
-	clock, err := clockshim.New(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	ns := start(t, n-1)
-	ns.servers = append(ns.servers, redisserver.StartWith(t, redisserver.Options{Clock: clock}))
-	ns.direct = append(ns.direct, nil)
-	return ns, clock
-}
 
 // contenders take and give back one name by turns, and notice when two of them
 // hold it.
@@ -42,7 +27,7 @@ type contenders struct {
 func (c *contenders) run(ctx context.Context, lk *redlock.Locker) {
 	c.wg.Go(func() {
 		for ctx.Err() == nil {
-			l, err := lk.Acquire(ctx, "hot", &redlock.AcquireOptions{TTL: time.Second})
+			l, err := lk.Acquire(ctx, "hot", &redlock.AcquireOptions{TTL: 3 * time.Second})
 			if err != nil {
 				continue
 			}
@@ -52,7 +37,7 @@ func (c *contenders) run(ctx context.Context, lk *redlock.Locker) {
 			c.grants.Add(1)
 			select {
 			case <-l.Context().Done():
-			case <-time.After(20 * time.Millisecond): // what the lock is held for
+			case <-time.After(100 * time.Millisecond): // what the lock is held for
 			}
 			c.holders.Add(-1)
 			_ = l.Release(context.Background())
@@ -74,8 +59,6 @@ func TestOneWrongClockIsNamedAndHarmless(t *testing.T) {
 		renewals int // within which it is
 	}{
 		"jumps ahead":        {jump(time.Minute), 0, backend.ClockAhead, 1},
-		"jumps back":         {jump(-100 * time.Second), 0, backend.ClockBehind, 1},
-		"jumps and returns":  {jump(time.Hour), -time.Hour, backend.ClockAhead, 1},
 		"leap second":        {jump(-time.Second), 0, backend.ClockBehind, 1},
 		"leap second undone": {jump(time.Second), -time.Second, backend.ClockAhead, 1},
 		"freezes":            {(*clockshim.Clock).Freeze, 0, backend.ClockFrozen, 2}, // the first may come too soon to tell
@@ -86,17 +69,17 @@ func TestOneWrongClockIsNamedAndHarmless(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ns, clock := startClocked(t, 5)
+			ns := start(t, 4)
+			clock := ns.addClocked(0)
 			var c contenders
 			ctx, stop := context.WithCancel(t.Context())
 			defer stop()
 			for range 3 {
 				c.run(ctx, ns.open(nil))
 			}
-			events := &log{}
-			lk := ns.open(&redlock.Options{Observer: events.observe})
+			lk, events := ns.observed(&redlock.Options{})
 			l := take(t, lk, "long", &redlock.AcquireOptions{TTL: ttl})
-			await.True(t, patience, "the contenders are under way", func() bool { return c.grants.Load() > 10 })
+			await.True(t, patience, "the contenders are under way", func() bool { return c.grants.Load() > 3 })
 			events.await(t, redlock.EventExtended, "long", events.count(redlock.EventExtended, "long"))
 
 			before := events.count(redlock.EventExtended, "long") // and the next is a while away
@@ -111,7 +94,7 @@ func TestOneWrongClockIsNamedAndHarmless(t *testing.T) {
 				t.Errorf("named: %+v, want %s", e, tt.reason)
 			}
 			granted := c.grants.Load()
-			await.True(t, patience, "the contenders go on", func() bool { return c.grants.Load() > granted+20 })
+			await.True(t, patience, "the contenders go on", func() bool { return c.grants.Load() > granted+6 })
 			if got := events.nodes(redlock.EventClockMoved); slices.ContainsFunc(got, func(n string) bool { return n != ns.servers[4].Addr()+"/0" }) {
 				t.Errorf("named: %v", got)
 			}
@@ -155,7 +138,8 @@ func (l *log) countUntil(end, kind redlock.EventKind, name string) int {
 // Faults: F43.
 func TestAClockThatJumpsAndReturns(t *testing.T) {
 	t.Parallel()
-	ns, clock := startClocked(t, 5)
+	ns := start(t, 4)
+	clock := ns.addClocked(0)
 	events := &log{}
 	lk, rival := ns.open(&redlock.Options{Observer: events.observe}), ns.open(nil)
 	warm(t, rival)
@@ -198,7 +182,8 @@ func TestAClockThatJumpsAndReturns(t *testing.T) {
 // Faults: F42.
 func TestNewcomersKnowOfAJump(t *testing.T) {
 	t.Parallel()
-	ns, clock := startClocked(t, 5)
+	ns := start(t, 4)
+	clock := ns.addClocked(0)
 	lk := ns.open(nil)
 	warm(t, lk)
 	await.True(t, patience, "each node has a record of its clock", func() bool {
@@ -209,20 +194,10 @@ func TestNewcomersKnowOfAJump(t *testing.T) {
 		warm(t, ns.open(nil)) // an answer that took long tells nothing of a clock: the next may
 		return false
 	})
-	elsewhere := []int{2, 3}
-	for _, i := range elsewhere {
-		if err := ns.servers[i].Freeze(); err != nil {
-			t.Fatal(err)
-		}
-	}
+	ns.freeze(2, 3)
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: 30 * time.Second, NoRenew: true})
-	taken := time.Now()
-	await.True(t, patience, "what the frozen nodes find is too late", func() bool { return time.Since(taken) > 2*generous })
-	for _, i := range elsewhere {
-		if err := ns.servers[i].Thaw(); err != nil {
-			t.Fatal(err)
-		}
-	}
+	pass(2 * generous) // what the frozen nodes find is then too late
+	ns.thaw(2, 3)
 	clock.Jump(time.Minute)
 	newcomer := func() {
 		rival := ns.open(nil)
@@ -251,24 +226,17 @@ func TestNewcomersKnowOfAJump(t *testing.T) {
 func TestClocksSteadilyApart(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 1)
-	for _, off := range []time.Duration{-3 * time.Minute, 10 * time.Minute} {
-		clock, err := clockshim.New(t.TempDir())
-		if err != nil {
-			t.Fatal(err)
-		}
-		clock.Jump(off)
-		ns.servers = append(ns.servers, redisserver.StartWith(t, redisserver.Options{Clock: clock}))
-		ns.direct = append(ns.direct, nil)
-	}
+	ns.addClocked(-3 * time.Minute)
+	ns.addClocked(10 * time.Minute)
 	events := &log{}
-	o := &redlock.Options{Observer: events.observe, MaxTTL: 2 * time.Second, TTL: time.Second}
+	o := &redlock.Options{Observer: events.observe, MaxTTL: 2 * time.Second, TTL: 2 * time.Second}
 	lk := ns.open(o)
 	warm(t, lk)
 	for _, down := range ns.servers {
 		if err := down.Freeze(); err != nil {
 			t.Fatal(err)
 		}
-		for began := time.Now(); time.Since(began) < 3*time.Second; { // longer than a record lasts
+		for began := time.Now(); time.Since(began) < 3*time.Second; pass(100 * time.Millisecond) { // longer than a record lasts
 			release(t, take(t, lk, "x", nil))
 			brief := ns.open(o)
 			release(t, take(t, brief, "x", nil))

@@ -16,6 +16,7 @@ import (
 // newest Redis and the newest Valkey. `make test` installs the last two where it can, and
 // says if not. Package quorum has other numbers of nodes.
 func TestConformance(t *testing.T) {
+	t.Parallel()
 	for n, program := range map[int]string{3: "", 2: "newest-redis", 5: "newest-valkey"} {
 		t.Run(fmt.Sprint(n, program), func(t *testing.T) {
 			t.Parallel()

@@ -69,11 +69,10 @@ func (ts *tenures) check(t testing.TB) {
 	}
 }
 
-// TestNeverTwoHolders goes over the combinations of wait, TTL and renewal, which
+// TestNeverTwoHoldersAtScale goes over the combinations of wait, TTL and renewal, which
 // contend for names with each other.
 // Faults: B22.
-func TestNeverTwoHolders(t *testing.T) {
-	t.Parallel()
+func TestNeverTwoHoldersAtScale(t *testing.T) {
 	const short, names = 100 * time.Millisecond, 5
 	ns := start(t, 3)
 	var held [names]tenures
@@ -113,7 +112,6 @@ func TestNeverTwoHolders(t *testing.T) {
 			}
 		}
 	}
-	pass(5 * time.Second)
 	await.True(t, 3*patience, "enough tenures to tell", func() bool {
 		total := 0
 		for name := range held {
@@ -121,7 +119,7 @@ func TestNeverTwoHolders(t *testing.T) {
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		return total >= 100 && len(got) >= combinations/2
+		return total >= scaled(100, 2000) && len(got) >= combinations/2
 	})
 	cancel()
 	wg.Wait()
@@ -157,7 +155,7 @@ func TestHeldAndNoQuorumAreToldApart(t *testing.T) {
 			ns := start(t, 5)
 			lk := ns.open(&redlock.Options{ConnectWait: 500 * time.Millisecond})
 			ns.kill(tt.down...)
-			for round := range 20 {
+			for round := range 5 {
 				name := fmt.Sprint("try", round)
 				ns.occupy(name, "e", time.Minute, tt.taken...)
 				expect(t, tt.try, func() (*redlock.Lease, error) { return lk.TryAcquire(t.Context(), name, nil) })
@@ -224,7 +222,7 @@ func TestHeldIsToldWhateverTheOrderOfAnswers(t *testing.T) {
 // it costs their process, stays small.
 // Faults: B70.
 func TestWaitersDoNotStorm(t *testing.T) {
-	const waiters, window, perSecond = 50, 4 * time.Second, 10
+	const waiters, window, perSecond = 50, 2 * beat, 10
 	ns := start(t, 5)
 	lk := ns.open(nil)
 	l := take(t, ns.open(nil), "x", nil)
@@ -299,7 +297,7 @@ func cpuTime(t testing.TB) time.Duration {
 // Faults: B71.
 func TestAHerdIsServed(t *testing.T) {
 	t.Parallel()
-	const clients = 20
+	const clients = 10
 	ns := startProxied(t, 3)
 	var lockers []*redlock.Locker
 	for range clients {
@@ -343,7 +341,7 @@ func TestOneWinnerOfManyTries(t *testing.T) {
 				lockers = append(lockers, ns.open(nil))
 				warm(t, lockers[len(lockers)-1])
 			}
-			for round := range 30 {
+			for round := range 8 {
 				name := fmt.Sprint("x", round)
 				won := make(chan *redlock.Lease, len(lockers))
 				var wg sync.WaitGroup
@@ -370,11 +368,11 @@ func TestOneWinnerOfManyTries(t *testing.T) {
 	}
 }
 
-// TestLoadedServersAreAnOutage: servers too busy to answer in time are an outage of
+// TestLoadedServersAreAnOutageAtScale: servers too busy to answer in time are an outage of
 // nodes, never the caller's deadline, and leave nothing.
 // Faults: B66.
-func TestLoadedServersAreAnOutage(t *testing.T) {
-	const tries = 2000
+func TestLoadedServersAreAnOutageAtScale(t *testing.T) {
+	tries := scaled(200, 2000)
 	ns := start(t, 5)
 	lk := openAsIs(t, ns.urls(), &redlock.Options{NodeTimeout: 20 * time.Millisecond})
 	warm(t, lk)

@@ -3,6 +3,7 @@ package integration
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"net"
 	"net/netip"
 	"sync/atomic"
@@ -10,7 +11,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
+	"example.com/redlock/testkit/internal/rig"
 )
 
 // TestAHostNameIsLookedUpAgain: a node is replaced by one at another address behind the
@@ -30,16 +31,11 @@ func TestAHostNameIsLookedUpAgain(t *testing.T) {
 	release(t, take(t, lk, "x", nil))
 
 	// The same port at another of loopback's addresses.
-	second, err := redisserver.Start(t.Context(), redisserver.Options{Args: []string{"--bind", "127.0.0.2"}})
+	moved, err := net.Listen("tcp", "127.0.0.3:"+port)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = second.Stop() })
-	_, other, err := net.SplitHostPort(second.Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	relay(t, "127.0.0.3:"+port, "127.0.0.2:"+other)
+	rig.Forward(t, moved, start(t, 1).servers[0].Addr)
 	addr.Store(netip.MustParseAddr("127.0.0.3"))
 	first.kill(0)
 	await.True(t, patience, "a lease from the server that the name means now", func() bool {
@@ -53,62 +49,29 @@ func TestAHostNameIsLookedUpAgain(t *testing.T) {
 	})
 }
 
-// relay passes connections on, so that a server is reached under a port of ours.
-func relay(t *testing.T, from, to string) {
-	l, err := net.Listen("tcp", from)
-	if err != nil {
-		t.Fatal(err)
-	}
-	done := make(chan struct{})
-	t.Cleanup(func() {
-		_ = l.Close()
-		<-done
-	})
-	go func() {
-		defer close(done)
-		for {
-			in, err := l.Accept()
-			if err != nil {
-				return
-			}
-			out, err := net.Dial("tcp", to)
-			if err != nil {
-				_ = in.Close()
-				continue
-			}
-			t.Cleanup(func() { _ = in.Close(); _ = out.Close() })
-			go copyAll(in, out)
-			go copyAll(out, in)
-		}
-	}()
-}
-
-func copyAll(dst, src net.Conn) {
-	buf := make([]byte, 4096)
-	for {
-		n, err := src.Read(buf)
-		if n > 0 {
-			if _, err := dst.Write(buf[:n]); err != nil {
-				return
-			}
-		}
-		if err != nil {
-			_ = dst.Close()
-			return
-		}
+// Faults: B85.
+func TestAnUnknownHostCostsOnlyItsVote(t *testing.T) {
+	var none atomic.Value
+	none.Store(netip.Addr{})
+	serveNames(t, &none)
+	lk := open(t, append(start(t, 2).urls(), "redis://node.test"), nil)
+	worksWithoutTheThird(t, lk)
+	if s := lk.Nodes(t.Context())[2]; s.Standing != "unreachable" || !errors.Is(s.Err, redlock.ErrNoQuorum) {
+		t.Errorf("the third node: %+v", s)
 	}
 }
 
 // serveNames makes this process ask a name server of our own, which answers
-// every question for an IPv4 address with addr.
+// every question for an IPv4 address with addr, if that is one.
 func serveNames(t *testing.T, addr *atomic.Value) {
 	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	before := net.DefaultResolver
-	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return (&net.Dialer{}).DialContext(ctx, "udp", conn.LocalAddr().String())
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		// A Dialer would read DefaultResolver, and a lookup may outlive the test.
+		return net.DialUDP("udp", nil, conn.LocalAddr().(*net.UDPAddr))
 	}}
 	done := make(chan struct{})
 	t.Cleanup(func() {
@@ -146,7 +109,7 @@ func answerName(query []byte, addr netip.Addr) []byte {
 	reply[2], reply[3] = 0x84, 0 // an answer with authority
 	clear(reply[6:header])
 	const typeA = 1
-	if binary.BigEndian.Uint16(query[end-4:]) != typeA {
+	if binary.BigEndian.Uint16(query[end-4:]) != typeA || !addr.IsValid() {
 		return reply // no such record
 	}
 	reply[7] = 1

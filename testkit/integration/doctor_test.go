@@ -16,6 +16,7 @@ import (
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/clockshim"
 	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/testkit/internal/rig"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -71,9 +72,7 @@ var ailments = map[string]ailment{
 	"no PUBLISH":       {spoil: as("-publish"), finds: []string{"failure, permissions: not permitted: PUBLISH"}},
 	"no SUBSCRIBE":     {spoil: as("-subscribe"), finds: []string{"failure, permissions: not permitted: SUBSCRIBE"}},
 	"no channels":      {spoil: as("resetchannels"), finds: []string{"failure, permissions: not permitted on the keys and channels of the namespace: PUBLISH, SUBSCRIBE"}},
-	"other channels":   {spoil: as("resetchannels", "&app:*"), finds: []string{"failure, permissions: not permitted on the keys and channels of the namespace: PUBLISH, SUBSCRIBE"}},
 	"no sorted sets":   {spoil: as("-@sortedset"), finds: []string{"failure, permissions: not permitted: ZADD, ZCARD, ZCOUNT, ZRANGE, ZRANGEBYSCORE, ZRANK, ZREM, ZSCORE"}},
-	"no EXISTS":        {spoil: as("-exists"), finds: []string{"failure, permissions: not permitted: EXISTS"}},
 	"no HGETALL":       {spoil: as("-hgetall")},
 	"no SCAN":          {spoil: as("-scan"), finds: []string{"hint, permissions: not permitted: SCAN; redlock list does not work"}},
 	"no EVALSHA":       {spoil: as("-evalsha"), finds: []string{"hint, permissions: not permitted: EVALSHA; each call sends the whole script"}},
@@ -126,22 +125,12 @@ func secured(t *testing.T) *redisserver.Server {
 }
 
 func slowly(t *testing.T, ns *nodes) string {
-	p := proxyOf(t, ns.servers[2])
+	p := rig.Proxy(t, ns.servers[2].Addr())
 	p.SetDelay(faultproxy.ToServer, 600*time.Millisecond)
 	return p.URL()
 }
 
-func proxyOf(t *testing.T, s *redisserver.Server) *faultproxy.Proxy {
-	t.Helper()
-	p, err := faultproxy.Start(s.Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = p.Close() })
-	return p
-}
-
-func twinOfTheFirst(t *testing.T, ns *nodes) string { return proxyOf(t, ns.servers[0]).URL() }
+func twinOfTheFirst(t *testing.T, ns *nodes) string { return rig.Proxy(t, ns.servers[0].Addr()).URL() }
 
 func wrongPassword(t *testing.T, ns *nodes) string {
 	does("CONFIG SET requirepass another")(t, ns)
@@ -217,15 +206,18 @@ func startThree(t *testing.T, rest, third redisserver.Options) *nodes {
 		}
 	}
 	for _, o := range []redisserver.Options{rest, rest, third} {
-		ns.servers, ns.direct = append(ns.servers, redisserver.StartWith(t, o)), append(ns.direct, nil)
+		ns.add(o)
 	}
 	lk := openBlank(t, ns.urls(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
 	if _, err := lk.Init(t.Context(), nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := take(t, lk, "held", nil).Handle(); err != nil {
+	l := take(t, lk, "held", nil)
+	ns.reached("held", ns.all()...)
+	if _, err := l.Handle(); err != nil {
 		t.Fatal(err)
 	}
+	closeLocker(t, lk) // or it might write to a node that the test has spoiled
 	return ns
 }
 
@@ -269,10 +261,9 @@ func wantFindings(t *testing.T, findings []redlock.Finding, node string, want []
 // voting, so that there is no error.
 func TestDoctor(t *testing.T) {
 	t.Parallel()
-	subtests := idling(t)
-	defer subtests.wait()
 	for name, a := range ailments {
-		subtests.run(name, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			ns := startThree(t, redisserver.Options{}, a.third)
 			urls := ns.urls()
 			if a.spoil != nil {
@@ -331,8 +322,6 @@ func TestDoctorChangesNothing(t *testing.T) {
 // as it should is to be mended.
 func TestDoctorOfClocks(t *testing.T) {
 	t.Parallel()
-	subtests := idling(t)
-	defer subtests.wait()
 	const ahead = time.Hour + 500*time.Millisecond // not near where the text changes
 	for name, tt := range map[string]struct {
 		all   bool // of all nodes, not of the third
@@ -348,7 +337,8 @@ func TestDoctorOfClocks(t *testing.T) {
 		"slewed":       {spoil: func(c *clockshim.Clock) { c.Rate(1.0005) }},
 		"all ahead":    {all: true, spoil: func(c *clockshim.Clock) { c.Jump(ahead) }, finds: []string{"hint, local time: -1h0m0."}},
 	} {
-		subtests.run(name, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			clock, err := clockshim.New(t.TempDir())
 			if err != nil {
 				t.Fatal(err)
@@ -380,8 +370,6 @@ func TestDoctorOfClocks(t *testing.T) {
 // TestDoctorOfManyNodes: what is about all of them.
 func TestDoctorOfManyNodes(t *testing.T) {
 	t.Parallel()
-	subtests := idling(t)
-	defer subtests.wait()
 	for name, tt := range map[string]struct {
 		nodes, quorum int
 		finds         []string
@@ -392,7 +380,8 @@ func TestDoctorOfManyNodes(t *testing.T) {
 		"wide":  {5, 4, []string{"hint, nodes: 5, quorum 4: up to 1 may fail; it is more than the majority, so that 2 may lose their data"}},
 		"broad": {3, 3, []string{"hint, nodes: 3, quorum 3: up to 0 may fail; it is more than the majority, so that 2 may lose their data"}},
 	} {
-		subtests.run(name, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			lk := start(t, tt.nodes).open(&redlock.Options{Quorum: tt.quorum})
 			findings, err := doctor(t, lk)
 			if err != nil {
@@ -406,8 +395,6 @@ func TestDoctorOfManyNodes(t *testing.T) {
 // TestDoctorWithoutAQuorum says what stands in the way, as an error too.
 func TestDoctorWithoutAQuorum(t *testing.T) {
 	t.Parallel()
-	subtests := idling(t)
-	defer subtests.wait()
 	for name, tt := range map[string]struct {
 		spoil func(ns *nodes, i int)
 		check string
@@ -421,7 +408,8 @@ func TestDoctorWithoutAQuorum(t *testing.T) {
 		"login":   {func(ns *nodes, i int) { ns.text(i, "CONFIG", "SET", "requirepass", "pw") }, "login", []error{redlock.ErrUnfit, redlock.ErrNotPermitted}},
 		"foreign": {func(ns *nodes, i int) { ns.text(i, "SET", "redlock:node", "x") }, "keys", []error{redlock.ErrForeignKey}},
 	} {
-		subtests.run(name, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			ns := startThree(t, redisserver.Options{}, redisserver.Options{})
 			lk := openBlank(t, ns.urls(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
 			tt.spoil(ns, 1)

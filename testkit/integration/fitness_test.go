@@ -1,9 +1,9 @@
 package integration
 
 import (
+	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +14,8 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/internal/child"
+	"example.com/redlock/testkit/internal/rig"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -30,7 +32,7 @@ func unfitFor(err error) backend.UnfitReason {
 // word that programs can tell apart.
 func TestUnfitReasonsOfServers(t *testing.T) {
 	t.Parallel()
-	good, master := start(t, 2), deaf(t)
+	good, master := start(t, 2), rig.Deaf(t)
 	for name, tt := range map[string]struct {
 		url    func(t *testing.T) string
 		reason backend.UnfitReason
@@ -54,10 +56,13 @@ func TestUnfitReasonsOfServers(t *testing.T) {
 		"PUBLISH is renamed": {serverURL("--rename-command", "PUBLISH", ""), backend.UnfitPermission, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			lk := openBlank(t, append(good.urls(), tt.url(t)), &redlock.Options{NodeTimeout: generous})
-			s := lk.Nodes(t.Context())[2]
+			var s redlock.NodeState
+			newcomers(t, append(good.urls(), tt.url(t)), func(lk *redlock.Locker) bool {
+				s = lk.Nodes(t.Context())[2]
+				return s.Standing == "unfit"
+			})
 			var u *redlock.UnfitError
-			if s.Standing != "unfit" || !errors.As(s.Err, &u) || u.Reason != tt.reason || u.Other != tt.other {
+			if !errors.As(s.Err, &u) || u.Reason != tt.reason || u.Other != tt.other {
 				t.Fatalf("%+v, want %s about %q", s, tt.reason, tt.other)
 			}
 			is(t, s.Err, []error{redlock.ErrUnfit})
@@ -66,6 +71,17 @@ func TestUnfitReasonsOfServers(t *testing.T) {
 			}
 		})
 	}
+}
+
+// newcomers opens one new client after the other, until one is refused. A client waits only briefly
+// to hear that it may not subscribe, so on a busy machine the first ones may miss that.
+func newcomers(t *testing.T, urls []string, refused func(*redlock.Locker) bool) {
+	t.Helper()
+	await.True(t, patience, "a new client is refused", func() bool {
+		lk := openBlank(t, urls, &redlock.Options{NodeTimeout: generous})
+		defer closeLocker(t, lk)
+		return refused(lk)
+	})
 }
 
 func serverURL(args ...string) func(*testing.T) string {
@@ -90,34 +106,28 @@ func startSentinel(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	dir := t.TempDir()
+	conf, socket := filepath.Join(dir, "conf"), filepath.Join(dir, "s")
+	if err := os.WriteFile(conf, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	s, err := child.Start(ctx, child.Program{
+		Name: "sentinel", Dir: dir, Quit: os.Kill,
+		Command: func(port int) *exec.Cmd {
+			return child.Command(binary, conf, "--sentinel", "--bind", "127.0.0.1", "--port", fmt.Sprint(port), "--dir", dir, "--unixsocket", "s")
+		},
+		Ready: func(context.Context, int) (bool, error) {
+			_, err := os.Stat(socket) // it binds the port first
+			return err == nil, nil
+		},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	addr := l.Addr().String()
-	l.Close()
-	dir := t.TempDir()
-	conf := filepath.Join(dir, "sentinel.conf")
-	_, port, _ := net.SplitHostPort(addr)
-	if err := os.WriteFile(conf, fmt.Appendf(nil, "port %s\nbind 127.0.0.1\ndir %s\n", port, dir), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(binary, conf, "--sentinel")
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
-	await.True(t, patience, "the sentinel listens", func() bool {
-		conn, err := net.DialTimeout("tcp", addr, time.Second)
-		if err == nil {
-			conn.Close()
-		}
-		return err == nil
-	})
-	return "redis://" + addr
+	t.Cleanup(func() { _ = s.Stop() })
+	return "redis://" + s.Addr()
 }
 
 // TestUnfitLater: a node that becomes unfit loses its vote at the next check, and
@@ -125,8 +135,6 @@ func startSentinel(t *testing.T) string {
 // or is quarantined where its data may have gone back.
 func TestUnfitLater(t *testing.T) {
 	t.Parallel()
-	subtests := idling(t)
-	defer subtests.wait()
 	for name, tt := range map[string]struct {
 		spoil, mend [][]string
 		reason      backend.UnfitReason
@@ -138,7 +146,7 @@ func TestUnfitLater(t *testing.T) {
 			backend.UnfitEviction, redlock.EventNodeAccepted,
 		},
 		"replica": {
-			[][]string{strings.Fields("REPLICAOF " + replicaOf(deaf(t)))}, [][]string{{"REPLICAOF", "NO", "ONE"}},
+			[][]string{strings.Fields("REPLICAOF " + replicaOf(rig.Deaf(t)))}, [][]string{{"REPLICAOF", "NO", "ONE"}},
 			backend.UnfitReplica, redlock.EventNodeQuarantined,
 		},
 		"permission": {
@@ -150,7 +158,8 @@ func TestUnfitLater(t *testing.T) {
 			backend.UnfitPermission, redlock.EventNodeAccepted,
 		},
 	} {
-		subtests.run(name, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			ns := start(t, 3)
 			var events log
 			lk := ns.open(&redlock.Options{Observer: events.observe})
@@ -233,12 +242,11 @@ func TestALostRightToPublish(t *testing.T) {
 // one that comes later learns it at once.
 func TestALineThatCannotBeUsed(t *testing.T) {
 	t.Parallel()
-	subtests := idling(t)
-	defer subtests.wait()
 	for name, rights := range map[string][]string{
 		"publish": {"-publish"}, "subscribe": {"-subscribe"}, "channels": {"resetchannels"}, "sorted sets": {"-@sortedset"},
 	} {
-		subtests.run(name, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			ns := start(t, 3)
 			urls := ns.asUser("u")
 			var events log
@@ -261,11 +269,12 @@ func TestALineThatCannotBeUsed(t *testing.T) {
 			}
 			t.Logf("after %v: %v", w.took, w.err)
 
-			late := openBlank(t, urls, &redlock.Options{NodeTimeout: generous})
-			within(t, 0, "refusing", func() {
-				_, err := late.Acquire(t.Context(), "y", nil)
-				is(t, err, []error{redlock.ErrNotPermitted, redlock.ErrUnfit}, redlock.ErrHeld)
+			var err error
+			newcomers(t, urls, func(late *redlock.Locker) bool {
+				within(t, 0, "refusing", func() { _, err = late.Acquire(t.Context(), "y", nil) })
+				return err != nil
 			})
+			is(t, err, []error{redlock.ErrNotPermitted, redlock.ErrUnfit}, redlock.ErrHeld)
 		})
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/testkit/internal/rig"
 )
 
 const (
@@ -125,7 +126,7 @@ func follow(ns *nodes, i int, addr string) {
 // followNobody makes node i a replica that keeps its data, because its master never answers.
 func followNobody(ns *nodes, i int) {
 	ns.t.Helper()
-	host, port, _ := strings.Cut(deaf(ns.t), ":")
+	host, port, _ := strings.Cut(rig.Deaf(ns.t), ":")
 	ns.text(i, "REPLICAOF", host, port)
 }
 
@@ -135,10 +136,9 @@ func followNobody(ns *nodes, i int) {
 // Faults: F01, F02, F04, F09, F11, F12, F13, F68, B28, B89.
 func TestNoRivalWhileANodeForgets(t *testing.T) {
 	t.Parallel()
-	subtests := idling(t)
-	defer subtests.wait()
 	for name, way := range amnesias {
-		subtests.run(name, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			ns := startProxied(t, 5, append([]string{"--repl-diskless-sync-delay", "0"}, way.args...)...)
 			rival := &redlock.Options{Cluster: "c", MaxTTL: forgetTTL, TTL: time.Second, NodeTimeout: 100 * time.Millisecond}
 			early := ns.open(rival) // knows the node from before
@@ -206,7 +206,7 @@ func shownTo(ns *nodes, i int, name string) string {
 // process go on, which then is to notice its loss.
 func keepOnThree(ns *nodes) (token uint64, until time.Duration, cont func()) {
 	ns.t.Helper()
-	urls := []string{"redis://" + deaf(ns.t), "redis://" + deaf(ns.t)}
+	urls := []string{"redis://" + rig.Deaf(ns.t), "redis://" + rig.Deaf(ns.t)}
 	for _, s := range ns.servers[:3] {
 		urls = append(urls, s.URL())
 	}

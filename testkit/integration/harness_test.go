@@ -4,6 +4,9 @@
 // The comment of a test may end with codes. B and a number is a bug that users
 // of other lock libraries have reported. F and a number is a fault that a lock
 // has to live with.
+//
+// Most tests wait, and run side by side. A test that fills a processor, or measures the whole
+// process, does not call t.Parallel.
 package integration
 
 import (
@@ -12,18 +15,22 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"runtime"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/redis/rueidis"
-	"go.uber.org/goleak"
 
 	"example.com/redlock"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/soak"
 	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/clockshim"
 	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/testkit/internal/rig"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -47,49 +54,62 @@ func TestMain(m *testing.M) {
 	if role := os.Getenv(roleEnv); role != "" {
 		os.Exit(play(role))
 	}
-	goleak.VerifyTestMain(m)
+	rig.Main(m, 12)
 }
 
-// idle are subtests that wait most of the time. Four run at once in the place of their
-// parent; as parallel tests they would leave the processors idle.
-type idle struct {
-	t       *testing.T
-	running sync.WaitGroup
-	places  chan struct{}
+// scaled returns the long count of a test in the soak, and the short one otherwise.
+func scaled(short, long int) int {
+	if soak.On() {
+		return long
+	}
+	return short
 }
 
-func idling(t *testing.T) *idle { return &idle{t: t, places: make(chan struct{}, 4)} }
-
-func (s *idle) run(name string, test func(*testing.T)) {
-	s.places <- struct{}{}
-	s.running.Go(func() {
-		defer func() { <-s.places }()
-		s.t.Run(name, test)
-	})
+// goroutines counts while the collector rests. While that frees the stacks of goroutines that
+// have ended, runtime.NumGoroutine takes them for living.
+func goroutines() int {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	return runtime.NumGoroutine()
 }
-
-func (s *idle) wait() { s.running.Wait() }
 
 // nodes are the servers of one test, and what stands before them.
 type nodes struct {
 	t       testing.TB
 	servers []*redisserver.Server
 	proxies []*faultproxy.Proxy // one for each server, or none
-	direct  []rueidis.Client    // past the proxies
+
+	mu     sync.Mutex             // guards direct
+	direct map[int]rueidis.Client // past the proxies, to the servers that were asked
 }
 
 // start starts n servers.
 func start(t testing.TB, n int, args ...string) *nodes {
 	t.Helper()
-	ns := &nodes{t: t, servers: redisserver.StartN(t, n, args...), direct: make([]rueidis.Client, n)}
+	ns := &nodes{t: t, servers: redisserver.StartN(t, n, args...), direct: map[int]rueidis.Client{}}
 	t.Cleanup(func() {
-		for _, c := range ns.direct {
-			if c != nil {
-				c.Close()
-			}
+		for i := range ns.servers {
+			ns.hangUp(i)
 		}
 	})
 	return ns
+}
+
+// add starts one more server.
+func (ns *nodes) add(o redisserver.Options) {
+	ns.t.Helper()
+	ns.servers = append(ns.servers, redisserver.StartWith(ns.t, o))
+}
+
+// addClocked starts one more server, with a clock that is off by so much and that the test moves.
+func (ns *nodes) addClocked(off time.Duration) *clockshim.Clock {
+	ns.t.Helper()
+	clock, err := clockshim.New(ns.t.TempDir())
+	if err != nil {
+		ns.t.Fatal(err)
+	}
+	clock.Jump(off)
+	ns.add(redisserver.Options{Clock: clock})
+	return clock
 }
 
 // startProxied starts n servers with a fault proxy before each.
@@ -97,12 +117,7 @@ func startProxied(t testing.TB, n int, args ...string) *nodes {
 	t.Helper()
 	ns := start(t, n, args...)
 	for _, s := range ns.servers {
-		p, err := faultproxy.Start(s.Addr())
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = p.Close() })
-		ns.proxies = append(ns.proxies, p)
+		ns.proxies = append(ns.proxies, rig.Proxy(t, s.Addr()))
 	}
 	return ns
 }
@@ -192,12 +207,28 @@ func closeLocker(t testing.TB, lk *redlock.Locker) {
 // do sends a command to server i past the proxy. The server must be alive.
 func (ns *nodes) do(i int, args ...string) rueidis.RedisResult {
 	ns.t.Helper()
+	c := ns.client(i)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	return c.Do(ctx, c.B().Arbitrary(args...).Build())
+}
+
+func (ns *nodes) client(i int) rueidis.Client {
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
 	if ns.direct[i] == nil {
 		ns.direct[i] = connect(ns.t, ns.servers[i].Addr())
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	return ns.direct[i].Do(ctx, ns.direct[i].B().Arbitrary(args...).Build())
+	return ns.direct[i]
+}
+
+func (ns *nodes) hangUp(i int) {
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	if c := ns.direct[i]; c != nil {
+		c.Close()
+		delete(ns.direct, i)
+	}
 }
 
 // connect returns a client of one server, to be closed.
@@ -206,6 +237,8 @@ func connect(t testing.TB, addr string) rueidis.Client {
 	c, err := rueidis.NewClient(rueidis.ClientOption{
 		InitAddress: []string{addr}, ForceSingleClient: true, DisableCache: true,
 		ClientSetInfo: rueidis.DisableClientSetInfo,
+		// The defaults take megabytes for each connection.
+		PipelineMultiplex: -1, RingScaleEachConn: 4, ReadBufferEachConn: 4096, WriteBufferEachConn: 4096,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -325,28 +358,13 @@ func (ns *nodes) forget(name string, which ...int) {
 	}
 }
 
-func (ns *nodes) freeze(which ...int) {
-	ns.t.Helper()
-	for _, i := range which {
-		if err := ns.servers[i].Freeze(); err != nil {
-			ns.t.Fatal(err)
-		}
-	}
-}
+func (ns *nodes) freeze(which ...int) { ns.signal((*redisserver.Server).Freeze, which) }
+func (ns *nodes) thaw(which ...int)   { ns.signal((*redisserver.Server).Thaw, which) }
+func (ns *nodes) kill(which ...int)   { ns.signal((*redisserver.Server).Kill, which) }
 
-func (ns *nodes) thaw(which ...int) {
-	ns.t.Helper()
+func (ns *nodes) signal(send func(*redisserver.Server) error, which []int) {
 	for _, i := range which {
-		if err := ns.servers[i].Thaw(); err != nil {
-			ns.t.Fatal(err)
-		}
-	}
-}
-
-func (ns *nodes) kill(which ...int) {
-	ns.t.Helper()
-	for _, i := range which {
-		if err := ns.servers[i].Kill(); err != nil {
+		if err := send(ns.servers[i]); err != nil {
 			ns.t.Fatal(err)
 		}
 	}
@@ -358,10 +376,7 @@ func (ns *nodes) restart(which ...int) {
 		if err := ns.servers[i].Restart(ns.t.Context()); err != nil {
 			ns.t.Fatal(err)
 		}
-		if ns.direct[i] != nil {
-			ns.direct[i].Close()
-			ns.direct[i] = nil
-		}
+		ns.hangUp(i)
 	}
 }
 
@@ -460,46 +475,3 @@ func votes(t testing.TB, err error) []redlock.Vote {
 
 // pass lets time pass that is part of what is tested: how long a holder works.
 func pass(d time.Duration) { <-time.After(d) }
-
-// log is an observer that remembers.
-type log struct {
-	mu     sync.Mutex
-	events []redlock.Event
-}
-
-func (l *log) observe(e redlock.Event) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.events = append(l.events, e)
-}
-
-// count is how many events of a kind there were, of a name if it is not empty.
-func (l *log) count(kind redlock.EventKind, name string) int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	n := 0
-	for _, e := range l.events {
-		if e.Kind == kind && (name == "" || e.Name == name) {
-			n++
-		}
-	}
-	return n
-}
-
-// nodes are the nodes that events of a kind named.
-func (l *log) nodes(kind redlock.EventKind) (names []string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, e := range l.events {
-		if e.Kind == kind {
-			names = append(names, e.Node)
-		}
-	}
-	return names
-}
-
-// await waits until more than before such events were seen.
-func (l *log) await(t testing.TB, kind redlock.EventKind, name string, before int) {
-	t.Helper()
-	await.True(t, patience, fmt.Sprintf("event %q", kind), func() bool { return l.count(kind, name) > before })
-}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -145,7 +144,7 @@ func (ns *nodes) clean(within time.Duration) {
 // TestSoakRequestsForAGrant: what a grant costs each node does not depend on how many
 // wait. A request is a frame or a script call.
 func TestSoakRequestsForAGrant(t *testing.T) { // not beside others, which would starve it
-	crowds := []int{32, 256}
+	crowds := []int{32, 128}
 	if soak.On() {
 		crowds = []int{32, 128, 512, 2048}
 	}
@@ -164,7 +163,8 @@ type cost struct{ requests, commands float64 }
 // costOfGrants measures where so many callers of four clients take one name by turns.
 func costOfGrants(t *testing.T, callers int) cost {
 	t.Helper()
-	const clients, grants = 4, 400
+	const clients = 4
+	grants := scaled(150, 400)
 	ns := start(t, 5)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -202,7 +202,7 @@ func costOfGrants(t *testing.T, callers int) cost {
 		}
 		return int(granted.Load()), requests, commands
 	}
-	await.True(t, patience, "they take turns", func() bool { return granted.Load() > grants/10 })
+	await.True(t, patience, "they take turns", func() bool { return granted.Load() > int64(grants/10) })
 	began := time.Now()
 	g, r, c := count()
 	await.True(t, 5*patience, "many grants", func() bool { return granted.Load() > int64(g+grants) })
@@ -266,17 +266,16 @@ func TestAStoppedProcessAtTheHead(t *testing.T) {
 // Faults: B99.
 func TestAHolderThatIsKilled(t *testing.T) {
 	t.Parallel()
-	subtests := idling(t)
-	defer subtests.wait()
 	for role, ttl := range map[string]time.Duration{roleHold: time.Second, roleKeep: forgetTTL} {
-		subtests.run(fmt.Sprint(ttl), func(t *testing.T) {
+		t.Run(fmt.Sprint(ttl), func(t *testing.T) {
+			t.Parallel()
 			ns := start(t, 5)
 			lk := ns.open(nil)
 			first := take(t, lk, "x", nil)
 			holder, out := ns.spawn(role)
 			ns.standing(1, ns.all()...)
 			q := &queue{ns: ns}
-			for i := range 20 {
+			for i := range 8 {
 				q.join(lk, i+2, ns.all()...)
 			}
 			release(t, first)
@@ -349,10 +348,9 @@ func TestInOrderWhileNodesAreFrozen(t *testing.T) {
 // Faults: F62.
 func TestAWaiterOnAMinority(t *testing.T) {
 	t.Parallel()
-	subtests := idling(t)
-	defer subtests.wait()
 	for _, frozen := range []int{0, 2} {
-		subtests.run(fmt.Sprint(frozen), func(t *testing.T) {
+		t.Run(fmt.Sprint(frozen), func(t *testing.T) {
+			t.Parallel()
 			ns := startProxied(t, 5)
 			var direct []string
 			for _, s := range ns.servers {
@@ -394,7 +392,7 @@ func TestAWaiterOnAMinority(t *testing.T) {
 // subscription, no goroutine.
 // Faults: B96.
 func TestWaitersLeaveNothingAtScale(t *testing.T) {
-	const names = manyWaiters
+	names := scaled(200, 5000)
 	ns := start(t, 5)
 	holder, lk := ns.open(nil), ns.open(nil)
 	warm(t, lk)
@@ -402,7 +400,7 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 	inParallel(200, names, func(i int) {
 		held[i] = take(t, holder, fmt.Sprint(i), &redlock.AcquireOptions{TTL: longTTL})
 	})
-	before := runtime.NumGoroutine()
+	before := goroutines()
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	for i := range names {
@@ -431,7 +429,7 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 	}
 	inParallel(200, names, func(i int) { release(t, held[i]) })
 	ns.clean(undone)
-	await.True(t, patience, "no goroutine is left", func() bool { return runtime.NumGoroutine() <= before })
+	await.True(t, patience, "no goroutine is left", func() bool { return goroutines() <= before })
 }
 
 // TestSubscriptionsCutAtEachTurn: whose turn it is does not wait for longer than the
@@ -439,7 +437,7 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 // Faults: B97.
 func TestSubscriptionsCutAtEachTurn(t *testing.T) {
 	t.Parallel()
-	const callers = 40
+	const callers = 12
 	ns := start(t, 5)
 	clients := []*redlock.Locker{ns.open(nil), ns.open(nil)}
 	first := take(t, clients[0], "x", nil)
@@ -498,7 +496,7 @@ func TestNeitherReadersNorWritersStarve(t *testing.T) {
 								return
 							}
 							served.Add(1)
-							pass(rand.N(50 * time.Millisecond))
+							pass(rand.N(100 * time.Millisecond))
 							release(t, l)
 						}
 					})
@@ -507,7 +505,7 @@ func TestNeitherReadersNorWritersStarve(t *testing.T) {
 			lk := ns.open(nil)
 			await.True(t, patience, "they come", func() bool { return served.Load() > 20 })
 			longest := time.Duration(0)
-			for range 10 {
+			for range 3 {
 				began := time.Now()
 				l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl, Mode: tt.one})
 				longest = max(longest, time.Since(began))
@@ -523,12 +521,13 @@ func TestNeitherReadersNorWritersStarve(t *testing.T) {
 	}
 }
 
-// TestCancelledAtAnyMoment of the first two round trips: no lease is without an owner,
+// Calls are cancelled at any moment of the first two round trips: no lease is without an owner,
 // no place without a waiter.
 // Faults: B63.
-func TestCancelledAtAnyMoment(t *testing.T) {
+func TestCancelledCallsLeaveNothingAtScale(t *testing.T) {
 	t.Parallel()
-	const calls, callers, names, rtt = 10_000, 20, 20, 10 * time.Millisecond
+	const callers, names, rtt = 20, 10, 10 * time.Millisecond
+	calls := scaled(300, 10_000)
 	ns := startProxied(t, 5)
 	clients := []*redlock.Locker{ns.open(nil), ns.open(nil)}
 	for _, lk := range clients {
@@ -537,7 +536,7 @@ func TestCancelledAtAnyMoment(t *testing.T) {
 	ns.delay(rtt, ns.all()...)
 	var won, held, neither atomic.Int64
 	var took atomic.Int64 // by a call that nobody cancels: more than rtt on a busy machine
-	inParallel(callers, calls, func(i int) {
+	call := func(i int) {
 		if i%100 == 0 {
 			began := time.Now()
 			l := take(t, clients[0], fmt.Sprint("alone", i), nil)
@@ -545,7 +544,7 @@ func TestCancelledAtAnyMoment(t *testing.T) {
 			release(t, l)
 		}
 		latest := 2 * rtt
-		if i%10 == 0 { // so that some win there, too
+		if i%3 == 0 { // so that some win there, too
 			latest = max(latest, 2*time.Duration(took.Load()))
 		}
 		ctx, cancel := context.WithCancel(context.Background())
@@ -561,11 +560,11 @@ func TestCancelledAtAnyMoment(t *testing.T) {
 			is(t, err, []error{context.Canceled})
 			neither.Add(1)
 		}
-	})
-	t.Logf("%d won, %d waited, %d had not heard", won.Load(), held.Load(), neither.Load())
-	if won.Load() == 0 || held.Load() == 0 || neither.Load() == 0 {
-		t.Error("always the same")
 	}
+	await.True(t, 3*patience, "some won, some waited and some had not heard", func() bool {
+		inParallel(callers, calls, call)
+		return won.Load() > 0 && held.Load() > 0 && neither.Load() > 0
+	})
 	ns.clean(undone)
 	for i, lk := range clients {
 		for n := range names {

@@ -13,14 +13,17 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// TestOddNames: any bytes are a name.
-func TestOddNames(t *testing.T) {
+// Names of any bytes and lengths up to the limit are different locks.
+// Faults: F75.
+func TestAnyNameCanBeLocked(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	a, b := ns.open(nil), ns.open(nil)
+	var leases []*redlock.Lease
 	for _, name := range []string{
+		"a", "{a}", "a}b", "{a}b{c", "a\x00b", "\xff\xfe", "\xfe\xff", "~shared", "~readers", "~broken", "redlock",
 		" ", "a b", "{", "}", "{a}b", "a\r\nSET x y", "\x00\xff\xfe", "~broken x", "*", "ключ", "node", "tokens",
-		strings.Repeat("n", 512), strings.Repeat("\xff", 512),
+		strings.Repeat("n", 511), strings.Repeat("n", 512), strings.Repeat("\x00", 512), strings.Repeat("\xff", 512),
 	} {
 		l := take(t, a, name, &redlock.AcquireOptions{TTL: longTTL, Owner: "o w ~ {ñ}"})
 		_, err := b.TryAcquire(t.Context(), name, nil)
@@ -42,7 +45,10 @@ func TestOddNames(t *testing.T) {
 		if err := moved.Extend(t.Context()); err != nil {
 			t.Error(err)
 		}
-		release(t, moved)
+		leases = append(leases, moved)
+	}
+	for _, l := range leases {
+		release(t, l)
 	}
 	ns.empty(undone, ns.all()...)
 }
@@ -62,10 +68,15 @@ func TestPlainKeys(t *testing.T) {
 	}
 	release(t, l)
 	for _, i := range ns.all() {
-		await.True(t, undone, "the key is gone", func() bool { return ns.text(i, "SET", "job", "other", "NX", "PX", "700") == "OK" })
+		await.True(t, undone, "the key is gone", func() bool { return ns.text(i, "SET", "job", "other", "NX", "PX", "30000") == "OK" })
 	}
 	_, err := lk.TryAcquire(t.Context(), "job", nil)
 	is(t, err, []error{redlock.ErrHeld})
+	for _, i := range ns.all() {
+		if err := ns.do(i, "PEXPIRE", "job", "300").Error(); err != nil {
+			t.Fatal(err)
+		}
+	}
 	release(t, take(t, lk, "job", nil)) // when the other's TTL is over
 
 	for _, i := range ns.all() {
@@ -122,7 +133,7 @@ func TestLeasesAreKeptWithoutMemory(t *testing.T) {
 // time costs nobody a lease, nor an error, nor a key that stays.
 func TestAFlappingConnection(t *testing.T) {
 	t.Parallel()
-	const callers, cuts, enough = 16, 24, 50
+	const callers, cuts, enough = 4, 6, 50
 	ns := startProxied(t, 3)
 	events := &log{}
 	// The other nodes may be slow on a busy machine, and have to be waited for.
@@ -144,6 +155,7 @@ func TestAFlappingConnection(t *testing.T) {
 					}
 				}
 				release(t, l)
+				pass(5 * time.Millisecond) // other tests need the processor, too
 			}
 		})
 	}

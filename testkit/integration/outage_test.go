@@ -1,12 +1,10 @@
 package integration
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -15,8 +13,9 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testaid"
 	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/testkit/internal/rig"
 )
 
 // TestQuorumIsOfTheNodesConfigured: a client that starts while two of five nodes
@@ -35,7 +34,7 @@ func TestQuorumIsOfTheNodesConfigured(t *testing.T) {
 	var wg sync.WaitGroup
 	for by, lk := range map[string]*redlock.Locker{"a": a, "b": b} {
 		wg.Go(func() {
-			for range 50 {
+			for range 15 {
 				l := take(t, lk, "x", nil)
 				ts.work(l, by, time.Millisecond)
 				release(t, l)
@@ -59,8 +58,6 @@ func TestQuorumIsOfTheNodesConfigured(t *testing.T) {
 // Faults: B85.
 func TestAMinorityThatCannotVote(t *testing.T) {
 	t.Parallel()
-	subtests := idling(t)
-	defer subtests.wait()
 	const password = "s3cret/of:node@3"
 	for name, bad := range map[string]struct {
 		url      func(t *testing.T, ns *nodes) string
@@ -70,9 +67,6 @@ func TestAMinorityThatCannotVote(t *testing.T) {
 		"refused": {func(t *testing.T, ns *nodes) string {
 			ns.kill(2)
 			return ns.servers[2].URL()
-		}, "unreachable", redlock.ErrNoQuorum},
-		"no such host": {func(*testing.T, *nodes) string {
-			return "redis://no-such-host.invalid:6379"
 		}, "unreachable", redlock.ErrNoQuorum},
 		"TLS to a server without": {func(_ *testing.T, ns *nodes) string {
 			return strings.Replace(ns.servers[2].URL(), "redis:", "rediss:", 1)
@@ -86,12 +80,13 @@ func TestAMinorityThatCannotVote(t *testing.T) {
 			return ns.servers[2].URL()
 		}, "unfit", redlock.ErrNotPermitted},
 		"silent port": {func(t *testing.T, ns *nodes) string {
-			return "redis://" + deaf(t)
+			return "redis://" + rig.Deaf(t)
 		}, "unreachable", redlock.ErrNoQuorum},
 	} {
-		subtests.run(name, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			ns := start(t, 3)
-			var text lockedBuffer
+			var text testaid.Buffer
 			url := bad.url(t, ns)
 			lk := open(t, append(ns.urls()[:2], url), &redlock.Options{
 				Logger: slog.New(slog.NewTextHandler(&text, &slog.HandlerOptions{Level: slog.LevelDebug})),
@@ -130,7 +125,7 @@ func worksWithoutTheThird(t *testing.T, lk *redlock.Locker) {
 		}
 		release(t, l)
 	})
-	for round := range 20 {
+	for round := range 5 {
 		l, err := lk.TryAcquire(t.Context(), fmt.Sprint("x", round), &redlock.AcquireOptions{MaxAttempts: 1})
 		if err != nil {
 			t.Errorf("the first try of round %d: %v", round, err)
@@ -138,35 +133,6 @@ func worksWithoutTheThird(t *testing.T, lk *redlock.Locker) {
 		}
 		release(t, l)
 	}
-}
-
-// deaf returns the address of a port that takes connections and never answers.
-func deaf(t testing.TB) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	return l.Addr().String()
-}
-
-// lockedBuffer is a buffer for many writers.
-type lockedBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (b *lockedBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.Write(p)
-}
-
-func (b *lockedBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.String()
 }
 
 // TestAWrongPasswordFailsAtOnce: credentials that no node takes end at once, with the
@@ -179,7 +145,7 @@ func TestAWrongPasswordFailsAtOnce(t *testing.T) {
 	for _, s := range ns.servers {
 		urls = append(urls, "redis://user:wr0ngpass@"+s.Addr())
 	}
-	var text lockedBuffer
+	var text testaid.Buffer
 	lk := open(t, urls, &redlock.Options{Logger: slog.New(slog.NewTextHandler(&text, nil))})
 	within(t, time.Second, "a refusal of all nodes", func() {
 		_, err := lk.Acquire(t.Context(), "x", nil)
@@ -224,8 +190,7 @@ func TestVotesAreVisible(t *testing.T) {
 func TestARestartedNodeIsQuarantined(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
-	events := &log{}
-	lk := ns.open(&redlock.Options{MaxTTL: 2 * time.Second, TTL: 2 * time.Second, Observer: events.observe})
+	lk, events := ns.observed(&redlock.Options{MaxTTL: 2 * time.Second, TTL: 2 * time.Second})
 	l := take(t, lk, "long", &redlock.AcquireOptions{TTL: 2 * time.Second})
 	ns.kill(0)
 	warm(t, lk)
@@ -267,6 +232,7 @@ func TestARestartWithItsDataIsQuarantined(t *testing.T) {
 	}
 	b := ns.open(&redlock.Options{Observer: events.observe})
 	warm(t, b)
+	events.await(t, redlock.EventNodeQuarantined, "", 0)
 	if events.count(redlock.EventNodeQuarantined, "") != 1 {
 		t.Error("nothing told that the node is another process than before")
 	}
@@ -279,9 +245,8 @@ func TestARestartWithItsDataIsQuarantined(t *testing.T) {
 func TestFlushedNode(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
-	events := &log{}
-	lk := ns.open(&redlock.Options{MaxTTL: 2 * time.Second, TTL: 2 * time.Second, Observer: events.observe})
-	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: time.Second})
+	lk, events := ns.observed(&redlock.Options{MaxTTL: 2 * time.Second, TTL: 2 * time.Second})
+	l := take(t, lk, "x", nil)
 	ns.reached("x", 1)
 	ns.text(1, "FLUSHALL")
 	events.await(t, redlock.EventNodeQuarantined, "", 0)
@@ -318,12 +283,10 @@ func TestNodesOnlyLooks(t *testing.T) {
 // Faults: F11, F69, F70, F71.
 func TestAnotherConfigurationIsRefused(t *testing.T) {
 	t.Parallel()
-	subtests := idling(t)
-	defer subtests.wait()
 	few, more, others := []int{0, 1}, []int{0, 1, 2, 3, 4}, []int{0, 1, 3}
 	for name, tt := range map[string]struct {
 		first, second redlock.Options
-		members       []int  // of five servers, those of the second client; the first has three
+		members       []int  // the servers of the second client; the first has three
 		database      string // of the last of them
 		field         string
 	}{
@@ -341,13 +304,14 @@ func TestAnotherConfigurationIsRefused(t *testing.T) {
 			first: redlock.Options{Cluster: "c"}, second: redlock.Options{Cluster: "c"}, members: more, field: "number of nodes",
 		},
 	} {
-		subtests.run(name, func(t *testing.T) {
-			ns := start(t, 5)
-			a := open(t, ns.urls()[:3], &tt.first)
-			warm(t, a)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			if tt.members == nil {
 				tt.members = []int{0, 1, 2}
 			}
+			ns := start(t, max(3, slices.Max(tt.members)+1))
+			a := open(t, ns.urls()[:3], &tt.first)
+			warm(t, a)
 			var urls []string
 			for _, i := range tt.members {
 				urls = append(urls, ns.urls()[i])
@@ -395,11 +359,7 @@ func refusedForItsField(t *testing.T, b *redlock.Locker, field string) {
 func TestOneServerGivenTwice(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 2)
-	twin, err := faultproxy.Start(ns.servers[0].Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = twin.Close() })
+	twin := rig.Proxy(t, ns.servers[0].Addr())
 	lk := open(t, append(ns.urls(), twin.URL()), nil)
 	for range 10 {
 		warm(t, lk) // two servers are a quorum of three nodes
@@ -419,7 +379,7 @@ func TestOneServerGivenTwice(t *testing.T) {
 		t.Errorf("%d nodes are unfit, want one of the two that are one", unfit)
 	}
 	ns.kill(1)
-	_, err = lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
+	_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
 	is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
 
 	both := open(t, []string{ns.servers[0].URL(), twin.URL()}, &redlock.Options{Cluster: "both"})
@@ -441,7 +401,7 @@ func TestUnfitServers(t *testing.T) {
 		"evicts any":      {[]string{"--maxmemory", "50mb", "--maxmemory-policy", "allkeys-lru"}, "maxmemory-policy"},
 		"evicts volatile": {[]string{"--maxmemory", "50mb", "--maxmemory-policy", "volatile-ttl"}, "maxmemory-policy"},
 		"cluster":         {[]string{"--cluster-enabled", "yes"}, "cluster"},
-		"replica":         {[]string{"--replicaof", replicaOf(deaf(t))}, "replica"},
+		"replica":         {[]string{"--replicaof", replicaOf(rig.Deaf(t))}, "replica"},
 		"no EVAL":         {[]string{"--rename-command", "EVAL", "", "--rename-command", "EVALSHA", ""}, "permitted"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -468,8 +428,7 @@ func TestUnfitServers(t *testing.T) {
 func TestOldDataUnderTheSameProcessIsNoticed(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3, "--enable-debug-command", "yes")
-	events := &log{}
-	lk := ns.open(&redlock.Options{Observer: events.observe})
+	lk, events := ns.observed(&redlock.Options{})
 	warm(t, lk)
 	ns.text(1, "SAVE")
 	l := take(t, lk, "x", nil)

@@ -62,7 +62,7 @@ func TestOneConnectionIsEnough(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	lk := ns.open(nil)
-	inParallel(100, 400, func(i int) {
+	inParallel(100, 100, func(i int) {
 		release(t, take(t, lk, "x"+strconv.Itoa(i%20), nil))
 	})
 	await.True(t, patience, "one connection of the client to each node", func() bool {

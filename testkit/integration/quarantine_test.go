@@ -5,36 +5,24 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/clockshim"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // shortOptions make quarantines as short as they can be: shortQ.
 func shortOptions() *redlock.Options {
-	return &redlock.Options{MaxTTL: 2 * time.Second, TTL: time.Second}
+	return &redlock.Options{MaxTTL: 2 * time.Second, TTL: 2 * time.Second}
 }
 
 // shortQ is the longest lease, 1 % for clocks, and half of it for attempts.
 const shortQ = 3020 * time.Millisecond
-
-// startWithClock starts n servers, the first of which has a wall clock of its own.
-func startWithClock(t *testing.T, n int) (*nodes, *clockshim.Clock) {
-	t.Helper()
-	clock, err := clockshim.New(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	ns := start(t, n-1)
-	ns.servers = append([]*redisserver.Server{redisserver.StartWith(t, redisserver.Options{Clock: clock})}, ns.servers...)
-	ns.direct = append(ns.direct, nil)
-	return ns, clock
-}
 
 // restartEmpty restarts a node that keeps nothing, as a power cut does.
 func (ns *nodes) restartEmpty(which ...int) {
@@ -60,8 +48,6 @@ func (ns *nodes) inQuarantine(i int, before string) (guard string) {
 // Faults: F06, F08.
 func TestAQuarantineIsMeasured(t *testing.T) {
 	t.Parallel()
-	subtests := idling(t)
-	defer subtests.wait()
 	const year = 365 * 24 * time.Hour
 	for name, restart := range map[string]func(ns *nodes, clock *clockshim.Clock) restarted{
 		"clock an hour ahead": func(ns *nodes, clock *clockshim.Clock) restarted {
@@ -83,34 +69,24 @@ func TestAQuarantineIsMeasured(t *testing.T) {
 			return last
 		},
 	} {
-		subtests.run(name, func(t *testing.T) {
-			ns, clock := startWithClock(t, 3)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			ns := start(t, 2)
+			clock := ns.addClocked(0)
+			slices.Reverse(ns.servers) // the first one restarts
 			lk := ns.open(shortOptions())
 			warm(t, lk)
 			ns.kill(2)
-			type won struct {
-				lease *redlock.Lease
-				err   error
-				at    time.Time
-			}
-			wins := make(chan won, 1)
 			last := restart(ns, clock)
-			go func() {
-				l, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: patience})
-				wins <- won{l, err, time.Now()}
-			}()
-			w := <-wins
-			if w.err != nil {
-				t.Fatal(w.err)
-			}
-			if after, seen := w.at.Sub(last.from), w.at.Sub(last.seen); after < shortQ || seen > shortQ+slack {
+			l := take(t, lk, "x", nil)
+			if after, seen := time.Since(last.from), time.Since(last.seen); after < shortQ || seen > shortQ+slack {
 				t.Errorf("the node votes %v after it was killed, %v after it was seen again, want %v", after, seen, shortQ)
 			}
 			// One other node votes, and two are needed to tell the tokens.
-			if !w.lease.TokenByClock() {
+			if !l.TokenByClock() {
 				t.Error("it is not said that the order of tokens rests on a clock")
 			}
-			release(t, w.lease)
+			release(t, l)
 		})
 	}
 }
@@ -138,10 +114,7 @@ func restartAndThen(ns *nodes, then func()) restarted {
 func TestServiceReturnsAfterAllNodesRestart(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 5)
-	events := &log{}
-	o := shortOptions()
-	o.Observer = events.observe
-	lk := ns.open(o)
+	lk, events := ns.observed(shortOptions())
 	before := take(t, lk, "x", nil)
 	began := time.Now()
 	ns.restartEmpty(ns.all()...)
@@ -167,24 +140,12 @@ func TestServiceReturnsAfterAllNodesRestart(t *testing.T) {
 	}
 }
 
-// of returns the events of a kind.
-func (l *log) of(kind redlock.EventKind) (all []redlock.Event) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, e := range l.events {
-		if e.Kind == kind {
-			all = append(all, e)
-		}
-	}
-	return all
-}
-
 // TestAWaitForAQuarantineSaysSo: a caller who waits, does not wait for holders, or
 // waits too briefly, learns at once which node is out, why, and for how long.
 func TestAWaitForAQuarantineSaysSo(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
-	events, text := &log{}, &lockedBuffer{}
+	events, text := &log{}, &testaid.Buffer{}
 	o := shortOptions()
 	o.Observer, o.Logger = events.observe, slog.New(slog.NewTextHandler(text, nil))
 	lk := ns.open(o)
@@ -256,7 +217,7 @@ func TestARestartWithDataSaysWhy(t *testing.T) {
 func TestCounterOnly(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
-	var text lockedBuffer
+	var text testaid.Buffer
 	o := shortOptions()
 	o.CounterOnly, o.Logger = true, slog.New(slog.NewTextHandler(&text, nil))
 	lk := ns.open(o)
@@ -318,10 +279,7 @@ func TestCountersComeFromTheOthers(t *testing.T) {
 func TestALeaseOutlivesRestartsInTurn(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
-	events := &log{}
-	o := shortOptions()
-	o.Observer = events.observe
-	lk := ns.open(o)
+	lk, events := ns.observed(shortOptions())
 	l := take(t, lk, "x", nil)
 	ns.reached("x", ns.all()...)
 	ns.restartEmpty(0)

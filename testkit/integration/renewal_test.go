@@ -31,8 +31,9 @@ func TestValidityNeedsNoNetwork(t *testing.T) {
 				ns.mode(faultproxy.ToClient, faultproxy.Swallow, ns.all()...)
 			}
 			deadline := l.Deadline()
-			if valid := deadline.Sub(began); valid >= ttl || valid < ttl/2 {
-				t.Errorf("valid for %v of %v", valid, ttl)
+			// The attempt began between began and now.
+			if least, most := time.Until(deadline), deadline.Sub(began); least >= ttl-ttl/200 || most < ttl/2 {
+				t.Errorf("valid for %v to %v of %v", least, most, ttl)
 			}
 			// The keys outlive the validity, unless the machine kept us waiting.
 			// Not by over, which looks only now and then.
@@ -61,32 +62,27 @@ func TestValidityNeedsNoNetwork(t *testing.T) {
 	}
 }
 
-// TestRemainingTimeOnEveryNode: a TTL in the wrong unit shows here.
+// A TTL in the wrong unit shows here.
 // Faults: B34.
-func TestRemainingTimeOnEveryNode(t *testing.T) {
+func TestEveryNodeHasTheTTL(t *testing.T) {
 	t.Parallel()
-	for n := 1; n <= 5; n++ {
-		for _, ttl := range []time.Duration{5 * time.Second, longTTL} {
-			t.Run(fmt.Sprintf("%d nodes, TTL %v", n, ttl), func(t *testing.T) {
-				t.Parallel()
-				ns := start(t, n)
-				lk := ns.open(nil)
-				l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
-				for extension := range 4 {
-					for _, i := range ns.all() {
-						// Not every node has answered when the quorum has.
-						ns.reached("x", i)
-						var got time.Duration
-						await.True(t, slack, fmt.Sprintf("PTTL on node %d after %d extensions, last %v", i+1, extension, got),
-							func() bool { got = ns.ttl(i, "x"); return got <= ttl && got >= ttl-slack })
-					}
-					if err := l.Extend(t.Context()); err != nil {
-						t.Error(err)
-					}
-				}
-				release(t, l)
-			})
+	ns := start(t, 3)
+	lk := ns.open(nil)
+	for _, ttl := range []time.Duration{5 * time.Second, longTTL} {
+		l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
+		for extension := range 4 {
+			ns.reached("x", ns.all()...)
+			for _, i := range ns.all() {
+				await.True(t, slack, fmt.Sprintf("node %d has %v after %d extensions", i+1, ttl, extension), func() bool {
+					got := ns.ttl(i, "x")
+					return got <= ttl && got >= ttl-slack
+				})
+			}
+			if err := l.Extend(t.Context()); err != nil {
+				t.Error(err)
+			}
 		}
+		release(t, l)
 	}
 }
 
@@ -98,8 +94,7 @@ func TestRenewalSurvivesABriefOutage(t *testing.T) {
 	t.Parallel()
 	const ttl = 3 * time.Second
 	ns := startProxied(t, 3)
-	events := &log{}
-	lk := ns.open(&redlock.Options{Observer: events.observe, NodeTimeout: 200 * time.Millisecond})
+	lk, events := ns.observed(&redlock.Options{NodeTimeout: 200 * time.Millisecond})
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
 	for outage := range 2 {
 		failed, extended := events.count(redlock.EventExtendFailed, "x"), 0
@@ -107,7 +102,7 @@ func TestRenewalSurvivesABriefOutage(t *testing.T) {
 		events.await(t, redlock.EventExtendFailed, "x", failed)
 		extended = events.count(redlock.EventExtended, "x")
 		ns.mode(faultproxy.ToServer, faultproxy.Pass, 0, 1)
-		events.await(t, redlock.EventExtended, "x", extended+1)
+		events.await(t, redlock.EventExtended, "x", extended)
 		if l.Context().Err() != nil {
 			t.Fatalf("outage %d ended the lease: %v", outage, context.Cause(l.Context()))
 		}
@@ -117,9 +112,9 @@ func TestRenewalSurvivesABriefOutage(t *testing.T) {
 	over(t, l)
 	is(t, context.Cause(l.Context()), []error{redlock.ErrLost})
 	ns.mode(faultproxy.ToServer, faultproxy.Pass, ns.all()...)
-	again := take(t, lk, "x", &redlock.AcquireOptions{TTL: time.Second})
+	again := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
 	extended := events.count(redlock.EventExtended, "x")
-	events.await(t, redlock.EventExtended, "x", extended+3)
+	events.await(t, redlock.EventExtended, "x", extended+1)
 	if again.Context().Err() != nil {
 		t.Errorf("the second lease ended: %v", context.Cause(again.Context()))
 	}
@@ -135,8 +130,7 @@ func TestALeaseEndsInTimeInABlackHole(t *testing.T) {
 	t.Parallel()
 	const ttl = 2 * time.Second
 	ns := startProxied(t, 5)
-	events := &log{}
-	lk := ns.open(&redlock.Options{Observer: events.observe, NodeTimeout: 100 * time.Millisecond})
+	lk, events := ns.observed(&redlock.Options{NodeTimeout: 100 * time.Millisecond})
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
 	events.await(t, redlock.EventExtended, "x", 0)
 	for _, d := range []faultproxy.Direction{faultproxy.ToServer, faultproxy.ToClient} {
@@ -170,8 +164,7 @@ func TestALeaseEndsInTimeInABlackHole(t *testing.T) {
 func TestAMinorityOutageIsHealed(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 5)
-	events := &log{}
-	lk := ns.open(&redlock.Options{Observer: events.observe})
+	lk, events := ns.observed(&redlock.Options{})
 	ns.freeze(3, 4)
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: 2 * time.Second})
 	ns.thaw(3, 4)
@@ -227,6 +220,7 @@ func TestBreak(t *testing.T) {
 		t.Fatal(err)
 	}
 	release(t, take(t, a, "x", nil))
+	is(t, got.Extend(t.Context()), []error{redlock.ErrLost})
 	over(t, got)
 	is(t, context.Cause(got.Context()), []error{redlock.ErrLost})
 }

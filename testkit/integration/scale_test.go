@@ -4,14 +4,12 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/soak"
 	"example.com/redlock/testkit/await"
 )
 
@@ -20,14 +18,11 @@ import (
 // releases are always in each other's way. The whole of it runs with
 // REDLOCK_SOAK=1.
 func TestSoakCycles(t *testing.T) {
-	const ttl, parallel, names = 300 * time.Millisecond, 200, 150
-	cycles := 2000
-	if soak.On() {
-		cycles = 30_000
-	}
+	const ttl = 300 * time.Millisecond
+	cycles, parallel, names := scaled(200, 30_000), scaled(40, 200), scaled(30, 150)
 	ns := start(t, 5)
 	lk := ns.open(&redlock.Options{TTL: ttl})
-	var held [names]tenures
+	held := make([]tenures, names)
 	var lost atomic.Int64
 	inParallel(parallel, cycles, func(i int) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -50,7 +45,7 @@ func TestSoakCycles(t *testing.T) {
 	t.Logf("%d cycles, %d leases lost", cycles, lost.Load())
 	ns.empty(undone, ns.all()...)
 	// What comes back does so within the life of a lease.
-	for end := time.Now().Add(2 * ttl); time.Now().Before(end); {
+	for end := time.Now().Add(2 * ttl); time.Now().Before(end); pass(ttl / 10) {
 		for _, i := range ns.all() {
 			if keys := ns.leases(i); len(keys) > 0 {
 				t.Fatalf("node %d: %v came back", i+1, keys)
@@ -65,17 +60,17 @@ func TestSoakCycles(t *testing.T) {
 	}
 }
 
-// TestTenThousandCallers: each takes a name of its own, with default options but for a long
+// TestCallersAreServedAtScale: each takes a name of its own, with default options but for a long
 // ConnectWait: a busy machine may keep the nodes from answering, and that is not the subject.
 // How many goroutines they cost is for the root package to say, on virtual time:
 // here thousands of timers may fire while the processor is elsewhere.
-func TestTenThousandCallers(t *testing.T) {
-	const callers = 10_000
+func TestCallersAreServedAtScale(t *testing.T) {
+	callers := scaled(1000, 10_000)
 	ns := start(t, 5)
 	lk := openAsIs(t, ns.urls(), &redlock.Options{ConnectWait: 2 * time.Minute})
 	warm(t, lk)
 	ns.empty(undone, ns.all()...)
-	before := runtime.NumGoroutine()
+	before := goroutines()
 	// A machine that has little time for this process may lose it a lease of
 	// the usual length, truly; the longest is lost by a fault only.
 	long := &redlock.AcquireOptions{TTL: 30 * time.Second}
@@ -92,5 +87,5 @@ func TestTenThousandCallers(t *testing.T) {
 	}
 	working.Wait()
 	ns.empty(undone, ns.all()...)
-	await.True(t, patience, "no goroutine is left", func() bool { return runtime.NumGoroutine() <= before })
+	await.True(t, patience, "no goroutine is left", func() bool { return goroutines() <= before })
 }

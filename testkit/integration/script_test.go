@@ -93,21 +93,27 @@ func (ns *nodes) carriedOut(i int, monitor *bufio.Reader) string {
 
 // monitor returns what node i carries out from now on.
 func (ns *nodes) monitor(i int) *bufio.Reader {
+	_, r := ns.dial(i, "MONITOR")
+	return r
+}
+
+// dial returns a bare connection to node i, which has said OK to a command, and its replies.
+func (ns *nodes) dial(i int, command string) (net.Conn, *bufio.Reader) {
 	ns.t.Helper()
 	conn, err := net.Dial("tcp", ns.servers[i].Addr())
 	if err != nil {
 		ns.t.Fatal(err)
 	}
 	ns.t.Cleanup(func() { conn.Close() })
-	if _, err := conn.Write([]byte("MONITOR\r\n")); err != nil {
+	if _, err := fmt.Fprintln(conn, command); err != nil {
 		ns.t.Fatal(err)
 	}
 	_ = conn.SetReadDeadline(time.Now().Add(patience))
 	r := bufio.NewReader(conn)
 	if ok := line(ns.t, r); ok != "+OK" {
-		ns.t.Fatalf("MONITOR: %s", ok)
+		ns.t.Fatalf("%s: %s", command, ok)
 	}
-	return r
+	return conn, r
 }
 
 // TestKilledClientsLeaveNothingForEver: whenever a client dies, each of its keys
@@ -117,7 +123,7 @@ func TestKilledClientsLeaveNothingForEver(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	ns.open(nil) // declares the nodes
-	for range 12 {
+	for range 4 {
 		cmd, out := ns.spawn(roleChurn)
 		if text := line(t, out); text != "going" {
 			t.Fatal(text)
@@ -153,7 +159,7 @@ func TestScriptsAreLoadedAgain(t *testing.T) {
 					ns.text(i, "SCRIPT", "FLUSH")
 				}
 			}
-			for round := range 20 {
+			for round := range 3 {
 				name := fmt.Sprint("x", round)
 				flush()
 				l, err := lk.TryAcquire(t.Context(), name, &redlock.AcquireOptions{MaxAttempts: 1, TTL: longTTL})

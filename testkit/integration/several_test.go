@@ -3,16 +3,14 @@ package integration
 import (
 	"context"
 	"errors"
-	"io"
-	"net"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"testing"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/internal/rig"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -85,27 +83,7 @@ func leadsToSeveral(err error) bool {
 // balance passes each connection on to the server that next names.
 func balance(t *testing.T, next func() string) (url string) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var passing sync.WaitGroup
-	t.Cleanup(passing.Wait)
-	t.Cleanup(func() { l.Close() })
-	passing.Go(func() {
-		for {
-			client, err := l.Accept()
-			if err != nil {
-				return
-			}
-			server, err := net.Dial("tcp", next())
-			if err != nil {
-				client.Close()
-				continue
-			}
-			passing.Go(func() { _, _ = io.Copy(server, client); server.Close() })
-			passing.Go(func() { _, _ = io.Copy(client, server); client.Close() })
-		}
-	})
+	l := rig.Listen(t)
+	rig.Forward(t, l, next)
 	return "redis://" + l.Addr().String()
 }

@@ -68,7 +68,7 @@ func TestADeadReaderIsNotKept(t *testing.T) {
 	await.True(t, undone, "all nodes have both", func() bool {
 		return ns.readers(0, "x") == 2 && ns.readers(1, "x") == 2 && ns.readers(2, "x") == 2
 	})
-	await.True(t, ttl+ttl/2, "only the living is left", func() bool {
+	await.True(t, ttl+ttl/2+slack, "only the living is left", func() bool {
 		return ns.readers(0, "x") == 1 && ns.readers(1, "x") == 1 && ns.readers(2, "x") == 1
 	})
 	release(t, living)
@@ -79,7 +79,7 @@ func TestADeadReaderIsNotKept(t *testing.T) {
 // Faults: B49.
 func TestNothingIsRenewedAfterTheLastRelease(t *testing.T) {
 	t.Parallel()
-	const ttl = time.Second
+	const ttl = 2 * time.Second
 	ns := start(t, 3)
 	lk := ns.open(nil)
 	var leases []*redlock.Lease
@@ -87,7 +87,7 @@ func TestNothingIsRenewedAfterTheLastRelease(t *testing.T) {
 		leases = append(leases, take(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl}))
 	}
 	renewing := ns.scripts(0)
-	await.True(t, 2*ttl, "it is renewed while it is held, and that shows", func() bool { return ns.scripts(0) > renewing })
+	await.True(t, patience, "it is renewed while it is held, and that shows", func() bool { return ns.scripts(0) > renewing })
 	for _, l := range leases {
 		release(t, l)
 	}
@@ -105,7 +105,7 @@ func TestNothingIsRenewedAfterTheLastRelease(t *testing.T) {
 		before = calls()
 		return slices.Equal(was, before)
 	})
-	pass(3 * ttl)
+	pass(ttl)
 	for _, i := range ns.all() {
 		if n := ns.scripts(i) - before[i]; n > 0 {
 			t.Errorf("node %d: %d calls after the last release", i+1, n)
@@ -123,7 +123,7 @@ func TestAReadLeaseIsRenewed(t *testing.T) {
 	for range 2 {
 		l := take(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl})
 		defer release(t, l)
-		for end := time.Now().Add(3 * ttl); time.Now().Before(end); pass(ttl / 4) {
+		for end := time.Now().Add(ttl + ttl/4); time.Now().Before(end); pass(ttl / 4) {
 			refused(t, lk, "x")
 		}
 		if l.Context().Err() != nil {

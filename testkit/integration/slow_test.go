@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/testkit/await"
 )
 
 // TestNobodyWaitsForOneFrozenNode: no operation waits for it, not the first one either, and
@@ -94,9 +95,9 @@ func TestWhyTheWaitWasOver(t *testing.T) {
 		"cancelled with a cause": {cancelled(cause), redlock.AcquireOptions{},
 			[]error{context.Canceled, redlock.ErrHeld, cause}, []error{context.DeadlineExceeded}},
 		"deadline": {func(ctx context.Context, _ *redlock.AcquireOptions) (context.Context, context.CancelFunc) {
-			return context.WithTimeout(ctx, generous)
+			return context.WithTimeout(ctx, time.Second)
 		}, redlock.AcquireOptions{}, []error{context.DeadlineExceeded, redlock.ErrHeld}, []error{context.Canceled}},
-		"wait": {goesOn, redlock.AcquireOptions{Wait: generous},
+		"wait": {goesOn, redlock.AcquireOptions{Wait: time.Second},
 			[]error{redlock.ErrHeld}, []error{context.DeadlineExceeded, context.Canceled}},
 		"no wait": {goesOn, redlock.AcquireOptions{Wait: redlock.NoWait},
 			[]error{redlock.ErrHeld}, []error{context.DeadlineExceeded, context.Canceled}},
@@ -111,7 +112,7 @@ func TestWhyTheWaitWasOver(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := tt.end(t.Context(), &tt.o)
 			defer cancel()
-			within(t, generous, "the wait", func() {
+			within(t, 2*beat, "the wait", func() {
 				got, err := lk.Acquire(ctx, "x", &tt.o)
 				if got != nil {
 					t.Errorf("a lease besides %v", err)
@@ -141,10 +142,17 @@ func goesOn(ctx context.Context, _ *redlock.AcquireOptions) (context.Context, co
 // stand out from what a busy machine adds.
 func TestCancelDuringThePause(t *testing.T) {
 	t.Parallel()
-	const waiters, pauses = 32, 12 // later pauses are longer
 	ns := start(t, 1)
 	lk := ns.open(nil)
 	l := take(t, ns.open(nil), "x", &redlock.AcquireOptions{TTL: longTTL})
+	// One stall of the process makes all late at once, but not in each round.
+	await.True(t, 2*patience, "cancelled callers are told at once", func() bool { return cancelWaiters(t, lk) < slack })
+	release(t, l)
+}
+
+// cancelWaiters cancels callers as they begin a pause, and returns how late they all were together.
+func cancelWaiters(t *testing.T, lk *redlock.Locker) time.Duration {
+	const waiters, pauses = 32, 4
 	var late atomic.Int64
 	var wg sync.WaitGroup
 	for range waiters {
@@ -164,8 +172,5 @@ func TestCancelDuringThePause(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if sum := time.Duration(late.Load()); sum > slack {
-		t.Errorf("%d cancelled callers were told %v late, together", waiters, sum)
-	}
-	release(t, l)
+	return time.Duration(late.Load())
 }

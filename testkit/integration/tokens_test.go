@@ -24,10 +24,10 @@ import (
 // the long form.
 func TestTokensWhileNodesForget(t *testing.T) {
 	t.Parallel()
-	tokensWhileNodesForget(t, 300, 1)
+	tokensWhileNodesForget(t, 100, 1)
 }
 
-// TestSoakTokensWhileNodesForget takes about forty seconds.
+// TestSoakTokensWhileNodesForget takes a minute or two.
 func TestSoakTokensWhileNodesForget(t *testing.T) {
 	soak.Only(t)
 	tokensWhileNodesForget(t, 2000, 6)

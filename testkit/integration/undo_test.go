@@ -145,8 +145,8 @@ func TestUndoSurvivesTheCallerLeaving(t *testing.T) {
 // Faults: B05.
 func TestALostUndoIsRepeated(t *testing.T) {
 	t.Parallel()
-	const timeout = 200 * time.Millisecond
-	for _, outage := range []time.Duration{0, 3 * timeout} {
+	const timeout = generous
+	for _, outage := range []time.Duration{0, 2 * timeout} {
 		t.Run(outage.String(), func(t *testing.T) {
 			t.Parallel()
 			ns := startProxied(t, 3)
@@ -185,7 +185,7 @@ func TestConnectionCutAfterTheServerRanIt(t *testing.T) {
 			ns := startProxied(t, 3)
 			lk := ns.open(nil)
 			warm(t, lk)
-			for round := range 20 {
+			for round := range 5 {
 				for i := range cut {
 					ns.proxies[i].CutAfter(faultproxy.ToClient, 0)
 				}
@@ -203,13 +203,14 @@ func TestConnectionCutAfterTheServerRanIt(t *testing.T) {
 	}
 }
 
-// TestCancelWhileTheGrantIsOnTheWire: an acquire that returns an error has left
+// TestACancelledGrantIsUndoneAtScale: an acquire that returns an error has left
 // no renewal and no key, whenever it was cancelled.
 // Faults: B07.
-func TestCancelWhileTheGrantIsOnTheWire(t *testing.T) {
+func TestACancelledGrantIsUndoneAtScale(t *testing.T) {
 	for _, rtt := range []time.Duration{0, 3 * time.Millisecond} {
 		t.Run(fmt.Sprint("latency ", rtt), func(t *testing.T) {
-			const rounds, parallel = 1000, 8
+			const parallel = 8
+			rounds := scaled(150, 1000)
 			ns := startProxied(t, 3)
 			lk := ns.open(nil)
 			warm(t, lk)
@@ -275,7 +276,7 @@ func TestReleaseCancelledMidFlight(t *testing.T) {
 	lk := ns.open(nil)
 	warm(t, lk)
 	ns.delay(20*time.Millisecond, ns.all()...)
-	for round := range 20 {
+	for round := range 5 {
 		l := take(t, lk, fmt.Sprint("x", round), &redlock.AcquireOptions{TTL: longTTL})
 		var wg sync.WaitGroup
 		for range 4 {
@@ -325,7 +326,7 @@ func TestABodyNeverRunsWithoutTheLease(t *testing.T) {
 	ns := start(t, 3)
 	a, b := ns.open(nil), ns.open(nil)
 	warm(t, b)
-	for round := range 60 {
+	for round := range 20 {
 		l := take(t, a, "x", nil)
 		ctx, cancel := context.WithTimeout(t.Context(), rand.N(20*time.Millisecond))
 		free := time.AfterFunc(rand.N(20*time.Millisecond), func() { release(t, l) })

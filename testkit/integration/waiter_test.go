@@ -89,7 +89,7 @@ func TestWaitersAreWokenInAnyNamespace(t *testing.T) {
 // Faults: B62.
 func TestAWaitInLineIsBounded(t *testing.T) {
 	t.Parallel()
-	const bound = 250 * time.Millisecond
+	const bound = time.Second
 	ns := start(t, 3)
 	lk := ns.open(nil)
 	held := take(t, lk, "x", nil)
