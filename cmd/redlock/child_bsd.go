@@ -4,6 +4,7 @@ package main
 
 import (
 	"os"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -31,3 +32,6 @@ func (f *family) members() []proc { return nil }
 func (p proc) signal(sig unix.Signal) error { return unix.Kill(p.pid, sig) }
 
 func readProc(int) (proc, bool) { return proc{}, false }
+
+// stopSelf stops this process.
+func stopSelf() { _ = unix.Kill(unix.Getpid(), unix.SIGSTOP) }

@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"os/exec"
+	"runtime"
 
 	"golang.org/x/sys/unix"
 )
@@ -31,4 +32,12 @@ func ownProgram() (string, error) {
 		return self, nil
 	}
 	return exec.LookPath(os.Args[0]) // a chroot without /proc
+}
+
+// stopSelf stops this process, and returns when it is continued. The signal goes to this thread.
+// One to the process may go to another, and the caller would run on for a while.
+func stopSelf() {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	_ = unix.Tgkill(unix.Getpid(), unix.Gettid(), unix.SIGSTOP)
 }

@@ -167,7 +167,7 @@ func guardTime(t time.Time) int64 {
 	return max(now+int64(time.Until(t)-killAtOnce), 1)
 }
 
-// letGo has the guardian leave alone what the command has left behind.
+// letGo ends the guardian. It leaves alone what the command has left behind.
 func (c *child) letGo() { c.tell(guardNoMore) }
 
 // tell never waits: there is room, unless the guardian hangs, which must not stop us.

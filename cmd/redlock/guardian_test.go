@@ -5,9 +5,11 @@ package main
 import (
 	"os"
 	"os/exec"
+	"os/signal"
 	"testing"
 	"time"
 
+	"example.com/redlock/testkit/await"
 	"golang.org/x/sys/unix"
 )
 
@@ -83,5 +85,23 @@ func TestTheRestIsKilledLate(t *testing.T) {
 	c.guardUntil(time.Now())
 	if r := c.expect(t, allGone); !r.Late {
 		t.Errorf("%+v", r)
+	}
+}
+
+// A stopped command may end just before redlock stops with it. Nobody else would continue redlock.
+func TestARedlockThatStopsTooLateIsContinued(t *testing.T) {
+	t.Parallel()
+	continued := make(chan os.Signal, 1)
+	signal.Notify(continued, unix.SIGCONT)
+	defer signal.Stop(continued)
+	c := orderScript(t, "kill -STOP $$", monotonicNow()+int64(time.Hour))
+	pid := int(c.expect(t, cmdStarted).PID)
+	c.expect(t, cmdStopped)
+	_ = unix.Kill(pid, unix.SIGKILL)
+	c.expect(t, cmdEnded)
+	c.tell(guardStopped)
+	for range 2 { // the first may come before redlock has stopped
+		await.True(t, patience, "CONT", func() bool { return len(continued) > 0 })
+		<-continued
 	}
 }

@@ -59,8 +59,10 @@ type guardian struct {
 	link    *os.File // to redlock
 	command family
 	late    atomic.Bool
-	// stopped tells that the command was stopped, and redlock with it.
-	stopped atomic.Bool
+	// mayStop tells that keep has reported something after which redlock may stop itself.
+	mayStop bool
+	// over tells that nothing is left of the command.
+	over atomic.Bool
 }
 
 // runGuardian is the whole life of this process if it was started as a guardian.
@@ -117,12 +119,14 @@ func (g *guardian) keep(o order, running chan<- struct{}) {
 			g.exit(report{What: allGone, Late: g.late.Load()})
 		case child != pid:
 		case ws.Stopped(), ws.Continued(): // on BSDs package unix takes a stop by SIGSTOP for the latter
+			g.mayStop = true
 			g.report(report{What: cmdStopped, Status: uint32(ws)})
 		default:
 			r := report{What: cmdEnded, Status: uint32(ws), Late: g.late.Load(), Left: reapDead() || !adopts && g.command.hasGroup()}
 			if !r.Left {
 				g.exit(r)
 			}
+			g.mayStop = true
 			g.report(r)
 		}
 	}
@@ -169,13 +173,15 @@ func (g *guardian) report(r report) {
 	_ = bytewise.Write(g.link, bytewise.NativeEndian, r) // if redlock is dead, watch notices
 }
 
-// exit reports that nothing is left, also to a redlock that stopped with the command.
+// exit reports that nothing is left, and does not return. A redlock that is about to stop would
+// not hear it. Then watch ends the process, once redlock has answered.
 func (g *guardian) exit(r report) {
 	g.report(r)
-	if g.stopped.Load() {
-		_ = unix.Kill(unix.Getppid(), unix.SIGCONT)
+	if !g.mayStop {
+		os.Exit(0)
 	}
-	os.Exit(0)
+	g.over.Store(true)
+	runtime.Goexit()
 }
 
 // watch ends the command when redlock has died, or has let the end of the validity
@@ -192,7 +198,10 @@ func (g *guardian) watch(fd int, until int64) {
 		switch {
 		case err != nil: // EINTR
 		case n == 0 && until == guardStopped:
-			g.wakeRedlock(stopped)
+			// redlock has to renew the lease, to stop a command that has none, or to leave.
+			if g.over.Load() || g.continued(stopped) {
+				_ = unix.Kill(unix.Getppid(), unix.SIGCONT)
+			}
 		case n == 0:
 			g.late.Store(true)
 			g.kill()
@@ -203,7 +212,6 @@ func (g *guardian) watch(fd int, until int64) {
 			if until == guardNoMore {
 				os.Exit(0)
 			}
-			g.stopped.Store(until == guardStopped)
 			if until == guardStopped {
 				stopped = g.command.members()
 			}
@@ -214,31 +222,31 @@ func (g *guardian) watch(fd int, until int64) {
 // lookEvery is how often, in milliseconds, a stopped command is looked at.
 const lookEvery = 100
 
-// wakeRedlock continues redlock if somebody has continued a process of the command, but not
-// redlock. It has to renew the lease, or to stop a command that has none.
-func (g *guardian) wakeRedlock(stopped []proc) {
+// continued tells that somebody has continued a process of the command.
+func (g *guardian) continued(stopped []proc) bool {
 	for i, was := range stopped {
 		switch p, ok := readProc(was.pid); {
 		case !ok || p.start != was.start || p.ended():
 		case p.halted():
 			stopped[i] = p
 		case was.halted() || p.pid == g.command.pid: // others may be about to stop
-			_ = unix.Kill(unix.Getppid(), unix.SIGCONT)
-			return
+			return true
 		}
 	}
+	return false
 }
 
-// kill ends all that is left of the command. It does not return: keep ends the
-// process when nothing is left. It waits for processes that it may not signal.
+// kill ends all that is left of the command, and then this process. It waits for processes
+// that it may not signal.
 func (g *guardian) kill() {
 	began := time.Now()
-	for wait := pollEvery; ; {
+	for wait := pollEvery; !g.over.Load(); {
 		if refused := g.command.signal(unix.SIGKILL, everybody); len(refused) > 0 || time.Since(began) > killPatience {
 			wait = min(2*wait, time.Second)
 		}
 		time.Sleep(wait)
 	}
+	os.Exit(0)
 }
 
 // monotonicNow reads the clock that redlock and its guardian have in common.

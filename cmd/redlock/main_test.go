@@ -51,7 +51,7 @@ func TestMain(m *testing.M) {
 
 // atOnce is how many tests run at a time, unless -parallel says otherwise. Most of them wait
 // for a TTL or a quarantine, and need no processor for that.
-const atOnce = "6"
+const atOnce = "8"
 
 // exitAtOnce spares each process the second that the race detector waits at its end.
 const exitAtOnce = "GORACE=atexit_sleep_ms=0"

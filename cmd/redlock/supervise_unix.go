@@ -135,6 +135,9 @@ func (s *supervisor) note(r report) {
 	case guardianKilled:
 		s.child.root = os.Getpid() // the children of the guardian are ours now
 	}
+	if s.over {
+		s.child.letGo()
+	}
 }
 
 // forward passes a signal on. An error means that the command must not go on.

@@ -62,7 +62,7 @@ func (s *supervisor) suspend() {
 		signal.Notify(s.signals, unix.SIGTSTP)
 	}
 	s.child.tell(guardStopped) // what is stopped does no harm, and may go on with us
-	_ = unix.Kill(unix.Getpid(), unix.SIGSTOP)
+	stopSelf()
 }
 
 // halted tells whether the command is still stopped. Somebody may have continued it, or it
