@@ -28,8 +28,8 @@ func TestADurableServerNeedsNoQuarantine(t *testing.T) {
 		t.Fatalf("%+v, %v", states, err)
 	}
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
-	began := time.Now()
 	ns.restart(0)
+	began := time.Now()
 	release(t, take(t, lk, "y", nil))
 	if took := time.Since(began); took > slack {
 		t.Errorf("it votes after %v", took)

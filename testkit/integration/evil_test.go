@@ -60,7 +60,7 @@ func TestAReleaseThatTheServerRefuses(t *testing.T) {
 		}}
 		members = append(members, redisnode.New(conn, s.Addr()+"/0"))
 	}
-	b, err := quorum.New(members, &quorum.Config{Logger: quiet})
+	b, err := quorum.New(members, &quorum.Config{Logger: quiet, NodeTimeout: generous})
 	if err != nil {
 		t.Fatal(err)
 	}

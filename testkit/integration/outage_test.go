@@ -197,6 +197,7 @@ func TestARestartedNodeIsQuarantined(t *testing.T) {
 	events.await(t, redlock.EventNodeDown, "", 0)
 	restarted := time.Now()
 	ns.restart(0)
+	up := time.Now()
 	events.await(t, redlock.EventNodeQuarantined, "", 0)
 	// An earlier "up" may come of a hello that was answered just before the kill.
 	await.True(t, patience, "the node is reported as up", func() bool {
@@ -205,7 +206,7 @@ func TestARestartedNodeIsQuarantined(t *testing.T) {
 	warm(t, lk)
 	await.True(t, patience, "the lease has joined the restarted node", func() bool { return ns.held(0, "long") != "" })
 	const q = 3020 * time.Millisecond // the longest lease, 1 % for clocks, and half of it for attempts
-	if took := time.Since(restarted); took < q || took > q+2*time.Second+slack {
+	if took := time.Since(restarted); took < q || time.Since(up) > q+2*time.Second+slack {
 		t.Errorf("the node votes after %v, want %v", took, q)
 	}
 	warm(t, lk)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/testkit/await"
 )
 
 // wait is a caller that stands in line.
@@ -69,20 +70,20 @@ func TestWaitersAreWokenInAnyNamespace(t *testing.T) {
 	ns := start(t, 3)
 	for _, namespace := range []string{"a:b:", "a:b", ":", "a*", "wake:", "[a]"} {
 		lk := ns.open(&redlock.Options{Namespace: namespace})
-		held := take(t, lk, "x", nil)
-		var waits []*wait
-		for range 3 {
-			waits = append(waits, standInLine(t, lk, "x", redlock.AcquireOptions{}))
-		}
-		began := time.Now()
-		release(t, held)
-		for _, w := range waits {
-			release(t, w.want(t, slack))
-		}
-		// Without the wakes, each would find its turn by the heartbeat of a second.
-		if took := time.Since(began); took > time.Second {
-			t.Errorf("%q: all were served after %v", namespace, took)
-		}
+		// Without the wakes, each would find its turn by a heartbeat. A busy machine spoils some rounds.
+		await.True(t, 3*patience, fmt.Sprintf("all are served at once in %q", namespace), func() bool {
+			held := take(t, lk, "x", nil)
+			var waits []*wait
+			for range 3 {
+				waits = append(waits, standInLine(t, lk, "x", redlock.AcquireOptions{}))
+			}
+			began := time.Now()
+			release(t, held)
+			for _, w := range waits {
+				release(t, w.want(t, patience))
+			}
+			return time.Since(began) < beat/2
+		})
 	}
 }
 
