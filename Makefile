@@ -35,7 +35,7 @@ help: ## print this
 	@sed -n 's/^\([a-z]*\):.*## /\1	/p' $(MAKEFILE_LIST)
 
 quick: ## the tests that need no server, without the race detector: under a minute
-	$(GO) test $$($(GO) list ./... | grep -v /internal/install)
+	$(GO) test -short -parallel 8 $$($(GO) list ./... | grep -v /internal/install)
 
 test: deps servers ## vet and run all tests with the race detector; installs redis-server, gcc, node, npm and postgresql if they are missing
 	$(VET) $(PACKAGES)
