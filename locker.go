@@ -209,7 +209,7 @@ func (lk *Locker) Do(ctx context.Context, name string, o *AcquireOptions,
 		return err
 	}
 	if !lk.enter(l) {
-		return oneline.Join(ErrClosed, l.Release(ctx))
+		return oneline.Join(ErrClosed, l.EndMinHold(context.WithoutCancel(ctx)), l.Release(ctx))
 	}
 	defer lk.bodies.Done()
 	bodyCtx, cancel := context.WithCancelCause(context.WithValue(ctx, holdingKey{}, holdingOf(l.ctx)))

@@ -18,7 +18,7 @@ func (lk *Locker) Limits() Limits { return lk.backend.Limits() }
 
 // EndMinHold ends the minimum hold of this lease early: for work that was not done after all.
 // It may be called before or after Release. It touches neither the lease nor the minimum hold
-// of a later holder. Without AcquireOptions.MinHold it does nothing.
+// of a later holder. Without AcquireOptions.MinHold it does nothing, so after Resume use Break.
 //
 // It fails with ErrNoQuorum if too few nodes confirmed, and may be tried again then.
 func (l *Lease) EndMinHold(ctx context.Context) error {

@@ -10,7 +10,7 @@ import (
 )
 
 // ask carries a plan out, outside any attempt. It returns when enough nodes have done it, all have
-// answered or are silent, or ctx has ended.
+// answered or are silent, or ctx has ended. So it waits for nothing if enough is 0.
 func (b *Backend) ask(ctx context.Context, plan operator.Plan, enough int) []operator.View {
 	views := make([]operator.View, len(b.peers))
 	var errands []*core.Errand
@@ -23,6 +23,7 @@ func (b *Backend) ask(ctx context.Context, plan operator.Plan, enough int) []ope
 		if !ask {
 			continue
 		}
+		views[i].Vote = p.vote(core.Ballot{Said: core.Open})
 		once := sync.OnceFunc(func() { outcomes <- struct{}{} }) // a late answer replaces a silence
 		e := &core.Errand{Op: op, Done: func(ballot core.Ballot, a protocol.Answer) {
 			views[i] = operator.View{Answer: a, Vote: p.vote(ballot), Time: p.link.Time(b.now)}
@@ -39,7 +40,7 @@ func (b *Backend) ask(ctx context.Context, plan operator.Plan, enough int) []ope
 		}
 		b.lock()
 	}
-	for _, e := range errands { // the caller is told that the rest was not done; some of it is wanted all the same
+	for _, e := range errands { // releases, copies and marks are still sent; the rest is dropped
 		k := e.Op.Kind
 		e.Done, e.Dropped = nil, k != protocol.Release && k != protocol.Copy && k != protocol.Free
 	}

@@ -20,8 +20,8 @@ const (
 
 var _ backend.Keeper = (*lease)(nil)
 
-// Keep implements backend.Keeper. A try counts by itself, and ends before the validity that the
-// lease had at the start. So a quorum has the record within one TTL, as internal/kept asks.
+// Keep implements backend.Keeper. It ends within the validity that the lease had at the start. So
+// a quorum has the record within one TTL, as internal/kept asks.
 func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 	b := l.backend
 	if most := b.Limits().MaxKeep; d <= 0 || d > most {
@@ -33,7 +33,7 @@ func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 		Kind: protocol.Keep, Name: r.Name, ID: l.attempt.ID(), Token: uint64(l.token), Owner: r.Owner,
 		TTL: (d + time.Millisecond - 1).Milliseconds(),
 	}
-	limit := min(l.attempt.Until().Sub(b.now), b.cfg.ConnectWait)
+	limit := min(l.attempt.Until().Sub(b.now), max(b.cfg.ConnectWait, roster.GreetLimit))
 	l.keptUntil = b.now.Add(d + limit)
 	b.unlock()
 	if err != nil {

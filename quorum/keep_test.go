@@ -13,6 +13,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/roster"
 	"example.com/redlock/internal/testaid"
 	"example.com/redlock/memnode"
 )
@@ -203,6 +204,85 @@ func TestKeepDoesNotWaitForAFrozenNode(t *testing.T) {
 		begun := time.Now()
 		if err := l.(backend.Keeper).Keep(t.Context(), time.Hour); err != nil || time.Since(begun) > 0 {
 			t.Errorf("%v after %v", err, time.Since(begun))
+		}
+	})
+}
+
+func TestAnOutdatedRecordIsNotToldOf(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		b := s.open(nil)
+		keepFor(t, b, "x", time.Minute)
+		s.ms[0].Set("redlock:{x}:kept", "17 before", time.Hour)
+		s.ms[2].Delay(time.Millisecond)
+		wantKept(t, b, "x", time.Now().Add(time.Minute))
+	})
+}
+
+func TestBreakFreesWhatIsKeptWhileItLooks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		b := s.open(nil)
+		l := s.take(b, ofTenSeconds)
+		for _, m := range s.ms {
+			m.DelayReplies(10 * time.Millisecond)
+		}
+		kept := make(chan error, 1)
+		time.AfterFunc(5*time.Millisecond, func() { kept <- l.(backend.Keeper).Keep(t.Context(), time.Hour) })
+		if err := errors.Join(b.Break(t.Context(), "x", true), <-kept, tryOnce(t, b, "x")); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// The only other node with the record misses one question.
+func TestKeptNamesAreWaitedForAfterALeap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		var missed atomic.Bool
+		b, until := s.open(only(1, func(_ int, c *memnode.Client) Node {
+			return c.On(memnode.Tokens, when(func(memnode.Request) bool { return !missed.Swap(true) }, refuse(errReset)))
+		})), time.Now().Add(time.Hour)
+		keepFor(t, b, "x", time.Hour)
+		s.ms[2].Delete("redlock:{x}:kept")
+		s.ms[0].ShiftClock(2 * time.Hour)
+		sitOut(t, b)
+		wantKept(t, b, "x", until)
+	})
+}
+
+func TestAChangeOfConfigurationWarnsOfALeap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		old, b := c.open("abc", Config{}), c.open("def", Config{})
+		var log testaid.Buffer
+		b.roster.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		old.Init(t.Context(), backend.InitOptions{})
+		keepFor(t, old, "x", time.Hour)
+		c.at["a"].ShiftClock(2 * time.Hour)
+		_ = tryOnce(t, old, "y")
+		time.Sleep(3 * time.Second)
+		c.at["b"].Down(true)
+		if c.reconfigure(b, "abc"); !strings.Contains(log.String(), roster.KeptInDoubt) {
+			t.Errorf("the log says %q", log.String())
+		}
+	})
+}
+
+func TestBriefClientsEndAQuarantineFromFarAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, cfg := newCluster(t), Config{MaxTTL: 2 * time.Second}
+		observer := c.open("abc", cfg)
+		observer.Init(t.Context(), backend.InitOptions{})
+		c.at["a"].Restart(false)
+		for _, m := range c.at {
+			m.Delay(70 * time.Millisecond)
+		}
+		for runs := 0; observer.Nodes(t.Context())[0].Standing != "ok"; runs++ {
+			b := c.open("abc", cfg)
+			if err := errors.Join(tryOnce(t, b, "x"), b.Close(t.Context())); err != nil || runs > 100 {
+				t.Fatalf("run %d: %v", runs, err)
+			}
 		}
 	})
 }

@@ -121,7 +121,7 @@ func (p *peer) mayLift(sure bool, others []core.TokenReport) bool {
 	if p.quarantine == nil {
 		return true // somebody else has lifted it; the node will say so
 	}
-	lift := p.quarantine.Lift(sure, p.backend.cfg.CounterOnly, p.backend.cfg.Quorum, others, p.backend.votingBut(p))
+	lift := p.quarantine.Lift(sure, p.backend.cfg.CounterOnly && !p.quarantine.Whole, p.backend.cfg.Quorum, others, p.backend.votingBut(p))
 	if lift == core.KeepUp && !p.quarantine.Stuck {
 		p.quarantine.Stuck = true
 		p.backend.cfg.Logger.Error("redlock: node stays in quarantine: too few nodes know the latest tokens, and CounterOnly is set",
@@ -141,19 +141,25 @@ func (b *Backend) votingBut(p *peer) int {
 	return count
 }
 
-// claimLast claims the time that has passed in all quarantines: a client that is
-// closed early has watched them, too.
+// claimLast claims the time that has passed in all quarantines: a client that is closed early
+// has watched them, too. To end one takes more round trips, and gets more time.
 func (b *Backend) claimLast(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, core.UsualTimeout)
-	defer cancel()
-	var wg sync.WaitGroup
-	for _, p := range b.peers {
-		p.backend.lock()
-		watching := p.quarantine != nil
-		p.backend.unlock()
-		if watching {
-			wg.Go(func() { p.watch(ctx) })
+	wait.Each(b.peers, func(p *peer) {
+		b.lock()
+		q := p.quarantine
+		stuck := q != nil && q.Stuck
+		b.unlock()
+		if q == nil {
+			return
 		}
-	}
-	wait.Group(ctx, &wg)
+		limit := core.UsualTimeout
+		if _, over := p.over(q); over && !stuck {
+			limit = roster.GreetLimit
+		}
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		var wg sync.WaitGroup // a Conn of the user's may not heed ctx
+		wg.Go(func() { p.watch(ctx) })
+		wait.Group(ctx, &wg)
+	})
 }

@@ -95,7 +95,7 @@ func (q *Quarantine) Lift(sure, counterOnly bool, quorum int, others []TokenRepo
 	switch {
 	case sure:
 		return LiftNow
-	case !SeesQuorum(quorum, others):
+	case 1+count(others, func(r TokenReport) bool { return r.Ours }) < quorum:
 		return LeaveToOthers
 	case counterOnly:
 		return KeepUp
@@ -121,11 +121,6 @@ type TokenReport struct {
 	Highest uint64
 	// ByClock tells that the counters began, after a loss, at the node's clock.
 	ByClock bool
-}
-
-// SeesQuorum reports whether the nodes that report are a quorum, with the one in quarantine.
-func SeesQuorum(quorum int, others []TokenReport) bool {
-	return 1+count(others, func(r TokenReport) bool { return r.Ours }) >= quorum
 }
 
 // Voting is how many of those that report vote.

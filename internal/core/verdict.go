@@ -183,11 +183,8 @@ func (a *Attempt) Verdict() Verdict {
 	}
 	holder, against := a.opposition()
 	v.Held = against >= a.cfg.Quorum || a.standing()
-	for i := range a.lanes {
-		if h := a.lanes[i].Holder; against >= a.cfg.Quorum && h != nil && h.Holder == holder && *h != keeper {
-			v.Kept = holder == protocol.KeptHolder
-			v.Owner, v.Readers, v.Remaining = h.Owner, max(v.Readers, Readers(h)), max(v.Remaining, Remaining(h))
-		}
+	if against >= a.cfg.Quorum {
+		a.describe(&v, holder)
 	}
 	if !v.Held {
 		freed := a.count(func(l *lane) bool { return l.Said == No && l.Holder == nil })
@@ -195,6 +192,21 @@ func (a *Attempt) Verdict() Verdict {
 		v.Remaining, v.Quarantined = a.sitOut()
 	}
 	return v
+}
+
+// describe says what the nodes know of the holder. A node that has missed a break has an older record.
+func (a *Attempt) describe(v *Verdict, holder string) {
+	var newest uint64
+	for i := range a.lanes {
+		h := a.lanes[i].Holder
+		if h == nil || h.Holder != holder || *h == keeper || h.Token < newest {
+			continue
+		}
+		if v.Kept = holder == protocol.KeptHolder; v.Kept && h.Token > newest {
+			newest, v.Remaining = h.Token, 0
+		}
+		v.Owner, v.Readers, v.Remaining = h.Owner, max(v.Readers, Readers(h)), max(v.Remaining, Remaining(h))
+	}
 }
 
 // answered reports whether the node is no part of an outage.

@@ -184,7 +184,7 @@ func TestTakeOver(t *testing.T) {
 		n.Set(keys.Process(), nodemodel.Value{Text: test.note})
 		for range 2 {
 			r := n.Hello(hello(protocol.TakeOver), now)
-			if r.Guard != test.want+conf.String() || !r.ByClock || r.Kept || len(n.Fields(keys.FormerCounters())) > 0 {
+			if r.Guard != test.want+conf.String() || !r.ByClock || r.Whole || len(n.Fields(keys.FormerCounters())) > 0 {
 				t.Errorf("%s: %+v, keys %q", rule, r, n.Keys(now))
 			}
 		}
@@ -195,7 +195,7 @@ func TestTakeOverKeepsAFence(t *testing.T) {
 	n := former("quarantine:r1:77|2|1|3|2|5000|0|m")
 	n.SetField(keys.Quarantine(), "was", formerConf)
 	n.SetField(keys.Quarantine(), "kept", "1")
-	if r := n.Hello(hello(protocol.TakeOver), now); r.Was != conf.String() || !r.Kept || r.Guard != "quarantine:life:5f:70|2|2|3|2|5000|0|m" {
+	if r := n.Hello(hello(protocol.TakeOver), now); r.Was != conf.String() || !r.Whole || r.Guard != "quarantine:life:5f:70|2|2|3|2|5000|0|m" {
 		t.Errorf("%+v", r)
 	}
 }

@@ -86,7 +86,7 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	n.show(next, log)
 	r.Guard, r.Record, r.Standing = n.Guard, n.Record, standing(h.Conf, next)
 	if next.Nonce != "" {
-		r.Kept, r.Need, r.Was = n.Quarantine.Kept != "", millis(n.Quarantine.Need), n.Quarantine.Was
+		r.Whole, r.Need, r.Was = n.Quarantine.Kept != "", millis(n.Quarantine.Need), n.Quarantine.Was
 	}
 	switch {
 	case r.Standing == protocol.StandingQuarantined:

@@ -82,10 +82,10 @@ func TestConfigure(t *testing.T) {
 			continue
 		}
 		h := n.Hello(protocol.Hello{Keys: keys, Conf: changed}, now)
-		if test.fence && (h.Was != test.before || h.Need != 0 || h.Kept != test.whole || h.ByClock) {
+		if test.fence && (h.Was != test.before || h.Need != 0 || h.Whole != test.whole || h.ByClock) {
 			t.Errorf("%s: %+v", test.rule, h)
 		}
-		if !test.fence && (h.Was != "" || h.Need != 5000 || !h.Kept || !h.ByClock) {
+		if !test.fence && (h.Was != "" || h.Need != 5000 || !h.Whole || !h.ByClock) {
 			t.Errorf("%s: %+v", test.rule, h)
 		}
 	}
@@ -121,7 +121,7 @@ func TestFencedUntilConfigured(t *testing.T) {
 		t.Errorf("fenced: %+v", r)
 	}
 	n.Restart("r2", true)
-	if h := n.Hello(protocol.Hello{Keys: keys, Conf: changed, Nonce: nonce}, now); h.Was != conf.String() || h.Kept || !h.Changed {
+	if h := n.Hello(protocol.Hello{Keys: keys, Conf: changed, Nonce: nonce}, now); h.Was != conf.String() || h.Whole || !h.Changed {
 		t.Errorf("restarted: %+v", h)
 	}
 	if r := lift(); !r.Known || r.Lifted {

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"slices"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/protocol"
@@ -15,13 +16,18 @@ func (o *Operator) Break(ctx context.Context, name string, now bool) error {
 	if err := o.CheckName(name); err != nil {
 		return err
 	}
-	seen := wait.Map([]protocol.Kind{protocol.Inspect, protocol.Recall}, func(k protocol.Kind) []View {
-		return o.Client.Ask(ctx, Everywhere(protocol.Op{Kind: k, Name: name}))
-	})
-	if err := o.breakLease(ctx, name, now, seen[0]); err != nil {
+	look := func(k protocol.Kind) []View { return o.Client.Ask(ctx, Everywhere(protocol.Op{Kind: k, Name: name})) }
+	seen := wait.Map([]protocol.Kind{protocol.Inspect, protocol.Recall}, look)
+	leases, records := seen[0], seen[1]
+	latest := slices.Max(collect(slices.Concat(seen...), func(v View) uint64 { return v.Token }))
+	held := slices.ContainsFunc(leases, View.breakable)
+	if err := o.breakLease(ctx, name, now, leases); err != nil {
 		return err
 	}
-	return o.free(ctx, name, seen[1])
+	if held { // the holder may have had the name kept since the look
+		records = look(protocol.Recall)
+	}
+	return o.free(ctx, name, records, latest)
 }
 
 func (o *Operator) breakLease(ctx context.Context, name string, now bool, seen []View) error {

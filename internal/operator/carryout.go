@@ -27,6 +27,7 @@ func (c *change) carryOut(ctx context.Context) error {
 	if err := c.checkMemory(); err != nil {
 		return err
 	}
+	c.warnOfLeaps()
 	if err := c.fence(ctx); err != nil {
 		return err
 	}

@@ -12,14 +12,16 @@ import (
 	"example.com/redlock/internal/wait"
 )
 
-// free ends the keeping that the nodes have recalled. A later one has a larger token, and stays.
-func (o *Operator) free(ctx context.Context, name string, views []View) error {
+// free ends the keeping that the nodes have recalled. One with a token above latest is a successor's, and stays.
+func (o *Operator) free(ctx context.Context, name string, views []View, latest uint64) error {
 	mark := protocol.Record{Name: name, Freed: true}
 	answered, keepers := 0, 0
 	for _, v := range views {
 		answered += count(v.Code == protocol.Held || v.Code == protocol.Absent)
-		keepers += count(v.Code == protocol.Held)
-		mark.Token, mark.Left = max(mark.Token, v.Token), max(mark.Left, v.Remaining)
+		if v.Code == protocol.Held && v.Token <= latest {
+			keepers++
+			mark.Token, mark.Left = max(mark.Token, v.Token), max(mark.Left, protocol.Record{Left: v.Remaining}.Op().TTL)
+		}
 	}
 	free := answered > len(views)-o.Conf.Q // else a quorum that we do not reach may keep it
 	if free && keepers > 0 {
@@ -41,6 +43,16 @@ func (l *listing) scanKept(ctx context.Context, s *source, match func(name strin
 		}
 	}
 	return roster.AsRefusal(err)
+}
+
+// warnOfLeaps says if nodes whose clocks have leapt leave too few that know the kept names. Their
+// counters are whole, so they count for the floor.
+func (c *change) warnOfLeaps() {
+	whole := choose(c.sites, func(s *site) bool { return s.err == nil && s.whole && s.was != nil && *s.was == c.old })
+	leapt := choose(whole, func(s *site) bool { return s.hello.Whole && s.hello.Need == 0 && !s.fenced })
+	if len(leapt) > 0 && len(whole)-len(leapt) <= c.old.N-c.old.Q {
+		c.Logger.Warn(roster.KeptInDoubt, "node", leapt[0].node.Name())
+	}
 }
 
 // carryKept gives the new nodes the kept names of all that are fenced. Those keep no further name,

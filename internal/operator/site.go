@@ -50,7 +50,7 @@ func (s *site) look(ctx context.Context, o *Operator) {
 	s.shows, s.whole = roster.FormerConf(s.guard), false
 	if shown, ok := protocol.ParseGuard(s.guard); ok {
 		s.shows = roster.ConfOf(shown.Conf)
-		s.whole = shown.Life == s.hello.Life && (shown.Nonce == "" || s.hello.Kept)
+		s.whole = shown.Life == s.hello.Life && (shown.Nonce == "" || s.hello.Whole)
 		s.byClock = s.hello.ByClock
 	}
 	s.was, s.fenced = s.shows, s.hello.Was != ""

@@ -82,10 +82,10 @@ type HelloReply struct {
 	// Credit (StandingQuarantined) is how many milliseconds clients have watched
 	// the quarantine.
 	Credit int64
-	// Kept tells that the node is in quarantine, also that of another configuration,
+	// Whole tells that the node is in quarantine, also that of another configuration,
 	// and still has its counters: it was reconfigured, or its clock moved, and it has
 	// forgotten nothing.
-	Kept bool
+	Whole bool
 	// Need is how many milliseconds the quarantine that the node shows has to last
 	// at least, 0 if it does not say.
 	Need int64

@@ -24,38 +24,60 @@ func (m *Member) Claim(ctx context.Context, q *Quarantine, credit time.Duration)
 	return reply, err
 }
 
-// Lift ends the quarantine of the node once it has a credit of lasted
-// milliseconds. What the others have given out, asked for only now, is where its
-// counters begin; may decides whether that will do. It gets their kept names, too. Lift reports whether the node
-// has been told, or says that it is in no such quarantine any more.
+// Lift ends the quarantine of the node once it has a credit of lasted milliseconds, or by force
+// if that is 0. What the others have given out, asked for only now, is where its counters begin;
+// may decides whether that will do. The node gets their kept names, too. Lift reports whether
+// the node has been told, or says that it is in no such quarantine any more.
 func (m *Member) Lift(
 	ctx context.Context, q *Quarantine, lasted int64, may func(sure bool, others []core.TokenReport) bool,
 ) bool {
-	reports := m.roster.tokenReports(ctx, m)
+	if !q.beginLift(ctx) {
+		return false
+	}
+	defer func() { <-q.lifting }()
+	ro := m.roster
+	reports := ro.tokenReports(ctx, m)
 	if q.Blank && !m.mayAdopt(q, reports) {
 		return false // an operator's word does not tell either whose it is
 	}
-	// A clock that has leapt leaves the counters, but ends kept names. A client that sees a quorum can restore them.
-	if lasted > 0 && q.kept && q.need == 0 && !core.SeesQuorum(m.roster.Conf.Q, reports) {
+	floor, sure, byClock := core.Floor(len(ro.Members), ro.Conf.Q, reports, q.clock.Load())
+	// A change of configuration has brought floor and kept names along. A clock that has leapt
+	// leaves the counters whole, too, but ends kept names.
+	provided := q.Whole && q.need > 0
+	if !may(sure || provided, reports) {
 		return false
 	}
-	floor, sure, byClock := core.Floor(len(m.roster.Members), m.roster.Conf.Q, reports, q.clock.Load())
-	if !may(sure || q.kept, reports) {
-		return false
-	}
-	restored, whole := m.restore(ctx, reports)
-	if !restored {
+	vouched, err := m.restore(ctx, reports)
+	if err != nil && lasted > 0 {
+		if ctx.Err() == nil && !q.unrestored {
+			q.unrestored = true
+			ro.Logger.Warn("redlock: node stays in quarantine until kept names can be copied", "node", m.Node.Name(), "reason", err)
+		}
 		return false
 	}
 	reply, err := wait.Within(ctx, GreetLimit, m.Node.Watch, protocol.Watch{
-		Keys: m.roster.Keys, Guard: q.Guard, Lift: true, Need: lasted,
-		Conf: m.roster.current().String(), Floor: floor, ByClock: byClock,
+		Keys: ro.Keys, Guard: q.Guard, Lift: true, Need: lasted, Conf: ro.current().String(), Floor: floor, ByClock: byClock,
 	})
-	// A change of configuration has copied them before.
-	if reply.Lifted && !whole && !(q.kept && q.need > 0) && !m.roster.Keys.Plain {
-		m.roster.Logger.Warn("redlock: too few other nodes vote to restore kept names: a minimum hold may end early", "node", m.Node.Name())
+	if reply.Lifted && !vouched && !provided {
+		ro.Logger.Warn(KeptInDoubt, "node", m.Node.Name())
 	}
 	return err == nil && (reply.Lifted || !reply.Known)
+}
+
+// beginLift reports whether no other Lift is under way. Otherwise it waits for that: many kept
+// names take longer than until the next watch, and a client that closes must not cut them off.
+func (q *Quarantine) beginLift(ctx context.Context) bool {
+	select {
+	case q.lifting <- struct{}{}:
+		return true
+	default:
+	}
+	select {
+	case q.lifting <- struct{}{}:
+		<-q.lifting
+	case <-ctx.Done():
+	}
+	return false
 }
 
 // mayAdopt reports whether a blank node may be given our configuration, as far as that

@@ -15,7 +15,7 @@ type Quarantine struct {
 	*core.Quarantine
 	Guard string // what the node shows: the quarantine by name
 	Blank bool   // it has no configuration, and so no leases
-	kept  bool   // its counters have forgotten nothing
+	Whole bool   // its counters have forgotten nothing
 	// need is how long it has to last at least because the configuration changed.
 	need   time.Duration
 	Fenced bool // the change has not come to its end
@@ -24,6 +24,9 @@ type Quarantine struct {
 	contested atomic.Pointer[error]
 	// clock is the node's time in its latest answer.
 	clock atomic.Int64
+	// lifting holds one while Lift runs, and guards unrestored: a restore has failed, which was said.
+	lifting    chan struct{}
+	unrestored bool
 }
 
 // NewQuarantine returns what a reply says of a quarantine. Its time is that of
@@ -31,7 +34,7 @@ type Quarantine struct {
 func (ro *Roster) NewQuarantine(r protocol.HelloReply, awake core.Instant) *Quarantine {
 	shown, _ := protocol.ParseGuard(r.Guard)
 	q := &Quarantine{
-		Guard: r.Guard, Blank: shown.Conf == protocol.NoConf, kept: r.Kept,
+		Guard: r.Guard, Blank: shown.Conf == protocol.NoConf, Whole: r.Whole, lifting: make(chan struct{}, 1),
 		need: time.Duration(r.Need) * time.Millisecond, Fenced: r.Was != "",
 	}
 	q.clock.Store(r.Time)
@@ -62,7 +65,7 @@ func (ro *Roster) WhyOut(q *Quarantine, awake core.Instant) error {
 		e.Why, e.Stuck = whyStuck, true
 	case q.need > 0:
 		e.Why = whyConf
-	case q.kept: // what else begins one leaves counters that may have forgotten something
+	case q.Whole: // what else begins one leaves counters that may have forgotten something
 		return OutForClock(&backend.ClockError{Reason: backend.ClockMoved}, e.Left)
 	case q.Blank && ro.seen.Load() != nil:
 		e.Why = WhyLost
@@ -79,7 +82,7 @@ func (q *Quarantine) Because() string {
 		return "because its configuration is being changed"
 	case q.need > 0:
 		return "because leases of another configuration may still be held"
-	case q.kept:
+	case q.Whole:
 		return "because leases may have ended early on it"
 	}
 	return "because it may have forgotten leases"

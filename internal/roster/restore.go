@@ -1,7 +1,9 @@
 package roster
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/kept"
@@ -9,36 +11,34 @@ import (
 	"example.com/redlock/internal/wait"
 )
 
+// KeptInDoubt is the warning where the rule of internal/kept cannot be met.
+const KeptInDoubt = "redlock: too few other nodes vote to restore kept names: a minimum hold may end early"
+
 // memory is what one node knows of kept names.
 type memory struct {
 	records []protocol.Record
-	// whole tells that it voted from the first record to the last.
-	whole bool
+	// err tells that it has reported to vote, but did not from the first record to the last.
+	err error
 }
 
-// restore gives the node the kept names of the others that have reported, by the rule of
-// internal/kept. It reports whether its quarantine may end, and whether enough of them vouched.
-func (m *Member) restore(ctx context.Context, reports []core.TokenReport) (done, sure bool) {
+// restore gives the node the kept names of the others that have reported, and tells whether
+// enough of them voted. It fails if another try may do better.
+func (m *Member) restore(ctx context.Context, reports []core.TokenReport) (vouched bool, err error) {
 	ro := m.roster
-	if !m.restoring.CompareAndSwap(false, true) { // many names take longer than until the next watch
-		return false, false
-	}
-	defer m.restoring.Store(false)
 	var records []protocol.Record
-	whole, need := 0, len(ro.Members)-ro.Conf.Q+1
+	var failures []error
 	for _, mem := range wait.Map(ro.Members, func(other *Member) memory { return other.recall(ctx, reports[other.Index]) }) {
-		if records = append(records, mem.records...); mem.whole {
-			whole++
+		if records = append(records, mem.records...); mem.err != nil {
+			failures = append(failures, mem.err)
 		}
 	}
-	if whole < min(need, core.Voting(reports)) {
-		return false, false // the next watch finds out who still votes
+	if err := kept.Write(ctx, m.Node, ro.Keys, records); err != nil {
+		return false, err
 	}
-	err := kept.Write(ctx, m.Node, ro.Keys, records)
-	if err != nil && ctx.Err() == nil {
-		ro.Logger.Warn("redlock: node stays in quarantine: it has not taken the kept names", "node", m.Node.Name(), "reason", err)
+	if ro.Keys.Plain || core.Voting(reports)-len(failures) > len(ro.Members)-ro.Conf.Q {
+		return true, nil
 	}
-	return err == nil, whole >= need
+	return false, cmp.Or(failures...)
 }
 
 func (m *Member) recall(ctx context.Context, report core.TokenReport) memory {
@@ -46,10 +46,15 @@ func (m *Member) recall(ctx context.Context, report core.TokenReport) memory {
 		return memory{}
 	}
 	records, guard, err := kept.Read(ctx, m.Node, m.roster.Keys)
-	if err != nil || !report.Voting {
+	if !report.Voting {
 		return memory{records: records}
 	}
-	// A server that has started from an old snapshot shows the same guard, but does not vote.
-	reply, err := wait.Within(ctx, reportLimit, m.Node.Tokens, protocol.Tokens{Keys: m.roster.Keys, Guard: guard})
-	return memory{records, err == nil && reply.Voting}
+	var reply protocol.TokensReply
+	if err == nil { // a server that has started from an old snapshot shows the same guard, but does not vote
+		reply, err = wait.Within(ctx, reportLimit, m.Node.Tokens, protocol.Tokens{Keys: m.roster.Keys, Guard: guard})
+	}
+	if !reply.Voting {
+		err = fmt.Errorf("%s: %w", m.Node.Name(), cmp.Or(err, kept.ErrChanged))
+	}
+	return memory{records, err}
 }

@@ -58,8 +58,6 @@ type Member struct {
 
 	roster  *Roster
 	recheck func()
-	// restoring tells that it is being given the kept names.
-	restoring atomic.Bool
 	// shown is the node's configuration, if it is not ours.
 	shown atomic.Pointer[protocol.Conf]
 	// runID is the server process that the node counts for, empty if that is not known.

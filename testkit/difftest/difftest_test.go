@@ -355,7 +355,7 @@ func (w *world) introduce(intent protocol.Intent) {
 		w.watches[fmt.Sprintf("hello: clock recorded: %v", got.Record == h.Record)]++
 	}
 	if got.Changed && intent == protocol.Leapt {
-		w.watches[fmt.Sprintf("hello: clock suspected, counters kept: %v", got.Kept)]++
+		w.watches[fmt.Sprintf("hello: clock suspected, counters kept: %v", got.Whole)]++
 	}
 	if h.Intent == protocol.Look {
 		return
