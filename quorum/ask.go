@@ -26,7 +26,7 @@ func (b *Backend) ask(ctx context.Context, plan operator.Plan, enough int) []ope
 		views[i].Vote = p.vote(core.Ballot{Said: core.Open})
 		once := sync.OnceFunc(func() { outcomes <- struct{}{} }) // a late answer replaces a silence
 		e := &core.Errand{Op: op, Done: func(ballot core.Ballot, a protocol.Answer) {
-			views[i] = operator.View{Answer: a, Vote: p.vote(ballot), Time: p.link.Time(b.now)}
+			views[i] = operator.View{Answer: a, Vote: p.vote(ballot), Time: p.link.Time(b.now), Out: p.quarantine != nil}
 			once()
 		}}
 		errands = append(errands, e)

@@ -286,3 +286,16 @@ func TestBriefClientsEndAQuarantineFromFarAway(t *testing.T) {
 		}
 	})
 }
+
+func TestBreakFailsIfOnlyASilentNodeMayKeepTheName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		keepFor(t, s.open(nil), "x", time.Hour)
+		s.ms[0].Restart(false)
+		s.ms[1].Down(true)
+		s.ms[2].Delete("redlock:{x}:kept")
+		if err := s.open(nil).Break(t.Context(), "x", false); !errors.Is(err, backend.ErrNoQuorum) {
+			t.Error(err)
+		}
+	})
+}

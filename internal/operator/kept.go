@@ -15,15 +15,20 @@ import (
 // free ends the keeping that the nodes have recalled. One with a token above latest is a successor's, and stays.
 func (o *Operator) free(ctx context.Context, name string, views []View, latest uint64) error {
 	mark := protocol.Record{Name: name, Freed: true}
-	answered, keepers := 0, 0
+	answered, blind, keepers := 0, 0, 0
 	for _, v := range views {
 		answered += count(v.Code == protocol.Held || v.Code == protocol.Absent)
+		blind += count(v.Code == protocol.Absent && v.Out)
 		if v.Code == protocol.Held && v.Token <= latest {
 			keepers++
 			mark.Token, mark.Left = max(mark.Token, v.Token), max(mark.Left, protocol.Record{Left: v.Remaining}.Op().TTL)
 		}
 	}
-	free := answered > len(views)-o.Conf.Q // else a quorum that we do not reach may keep it
+	// A node that does not answer may have the record that those in quarantine have forgotten.
+	free := answered == len(views) || answered-blind > len(views)-o.Conf.Q
+	if !free && latest > 0 { // the nodes that remember the holder would remember its record
+		free = answered > len(views)-o.Conf.Q
+	}
 	if free && keepers > 0 {
 		views = o.Client.Ask(ctx, Everywhere(mark.Op()))
 		free = Granted(views) >= o.Conf.Q

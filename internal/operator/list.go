@@ -141,7 +141,7 @@ func (s *source) viewOf(k int) View {
 		return View{Vote: s.vote()}
 	}
 	a := s.reply.Answers[k]
-	return View{a, roster.WithHolder(backend.Vote{Node: s.node.Name(), Took: s.took}, &a), s.reply.Time}
+	return View{Answer: a, Vote: roster.WithHolder(backend.Vote{Node: s.node.Name(), Took: s.took}, &a), Time: s.reply.Time}
 }
 
 // vote is what became of the node as a whole.

@@ -55,6 +55,8 @@ type View struct {
 	Vote backend.Vote
 	// Time is about what the node's clock showed then, in microseconds.
 	Time int64
+	// Out tells that the node is known to be in quarantine.
+	Out bool
 }
 
 // Votes returns the vote of each view.
