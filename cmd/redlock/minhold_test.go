@@ -307,3 +307,18 @@ func TestMinHoldDoesNotHideALoss(t *testing.T) {
 	lock = lockName(t)
 	start(t, "run", "--min-hold", "60", lock, binary, "break", "--now", lock).wantExit(79)
 }
+
+func TestARefusedCallerDoesNotEndTheWaitForAHold(t *testing.T) {
+	kept, rival := redlock.Status{Held: true, Kept: true, Token: 5}, redlock.Status{Held: true, Token: 6}
+	for _, c := range []struct {
+		before, now redlock.Status
+		gone        bool
+	}{
+		{kept, kept, false}, {kept, rival, false}, {kept, redlock.Status{Partial: true, Token: 6}, false},
+		{rival, redlock.Status{Held: true, Token: 7}, false}, {rival, rival, true}, {kept, redlock.Status{}, true},
+	} {
+		if got := holdIsGone(5, c.before, c.now); got != c.gone {
+			t.Errorf("%+v, then %+v: gone is %v", c.before, c.now, got)
+		}
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/fence"
 	"golang.org/x/sys/unix"
 )
 
@@ -134,6 +135,7 @@ var errNotKept = fmt.Errorf("%w: the name was broken, or the nodes have lost it"
 // watch returns when the nodes keep the name no longer, or ctx ends. It asks as often as the
 // lease was renewed. Nodes that cannot tell end no hold.
 func (h *hold) watch(ctx context.Context) error {
+	var before redlock.Status
 	for {
 		select {
 		case <-ctx.Done():
@@ -141,9 +143,18 @@ func (h *hold) watch(ctx context.Context) error {
 		case <-time.After(h.plan.acquire.TTL / 3):
 		}
 		st, err := inspect(ctx, h.locker, h.plan.name)
-		ours := st.Held && st.Readers == 0 && st.Token <= h.lease.Token()
-		if err == nil && !ours && !st.unknown(h.app.used.Quorum) && h.left() > headStart {
+		if err == nil && holdIsGone(h.lease.Token(), before, st.Status) && !st.unknown(h.app.used.Quorum) && h.left() > headStart {
 			return errNotKept
 		}
+		before = st.Status
 	}
+}
+
+// holdIsGone judges two looks in a row. A caller that is being refused has keys for a moment,
+// which hide the hold. So another holder counts only if it is seen twice.
+func holdIsGone(ours fence.Token, before, now redlock.Status) bool {
+	if !now.Held {
+		return !now.Partial
+	}
+	return before.Held && now.Token > ours && now.Token == before.Token
 }

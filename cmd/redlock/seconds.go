@@ -26,7 +26,7 @@ func parseSeconds(s string) (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(s)
 	if err != nil || d < 0 || d > maxSeconds*time.Second {
-		return 0, fmt.Errorf("%q is not a duration such as 30, 0.5 or 30s", s)
+		return 0, fmt.Errorf("%q is not a duration such as 30, 0.5, 30s or 24h", s)
 	}
 	return d, nil
 }
