@@ -29,6 +29,8 @@ SHIPPED = ./... ./cmd/redlock/...
 # memory are not among these.
 check sim mutants: export GOGC = 400
 
+test: export TMPDIR := $(shell sh scripts/scratch.sh)
+
 .PHONY: help quick test check soak sim explore mutants bench rename release deps servers
 
 help: ## print this
