@@ -66,16 +66,7 @@ func (b *Backend) take(ctx context.Context, op string, r backend.Request, h back
 
 // checkRequest reports what in r cannot be done, before anything is sent.
 func (b *Backend) checkRequest(r backend.Request) error {
-	if err := b.CheckName(r.Name); err != nil {
-		return err
-	}
-	if limits := b.Limits(); r.TTL < limits.MinTTL || r.TTL > limits.MaxTTL || r.TTL%time.Millisecond != 0 {
-		return roster.BadOption("TTL %v is not between %v and %v in whole milliseconds", r.TTL, limits.MinTTL, limits.MaxTTL)
-	}
-	if least, margin := leastValidity(r), b.cfg.drift().Margin(r.TTL); least < 0 || least+margin >= r.TTL {
-		return roster.BadOption("min validity %v and %v for drift leave nothing of the TTL of %v", least, margin, r.TTL)
-	}
-	return nil
+	return cmp.Or(b.CheckName(r.Name), roster.CheckTimes(r.TTL, leastValidity(r), b.Limits(), b.cfg.drift()))
 }
 
 // leastValidity is how much must be left of a lease that is returned.

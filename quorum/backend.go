@@ -4,7 +4,7 @@
 // The package is the shell around internal/core, which makes the decisions. run.go steps that
 // machine under one lock, writes what it wants written, and keeps its timer. acquire.go,
 // waiter.go and lease.go are the callers' side, votes.go words their errors, and listen.go hears
-// wakes. outbox.go keeps the user's Logger and Observer from holding anything up.
+// wakes. internal/outbox keeps the user's Logger and Observer from holding anything up.
 //
 // internal/roster has the rules for which nodes vote. This package applies them over time:
 // greeting.go greets the nodes, clock.go watches their clocks, and quarantine.go their quarantines.
@@ -24,6 +24,7 @@ import (
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/oneline"
+	"example.com/redlock/internal/outbox"
 	"example.com/redlock/internal/protocol"
 	"example.com/redlock/internal/roster"
 	"example.com/redlock/internal/wait"
@@ -32,8 +33,8 @@ import (
 // Backend is a quorum of nodes. Make it with New.
 type Backend struct {
 	cfg    Config
-	log    *queuedLog // behind cfg.Logger
-	events outbox[backend.Event]
+	log    *outbox.Log // behind cfg.Logger
+	events *outbox.Box[backend.Event]
 	keys   protocol.Keyspace
 	conf   protocol.Conf
 	peers  []*peer
@@ -80,7 +81,7 @@ func New(nodes []Node, c *Config) (*Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	log := newQueuedLog(cfg.Logger.Handler())
+	log := outbox.NewLog(cfg.Logger.Handler())
 	cfg.Logger = slog.New(log)
 	seen := make(map[string]bool)
 	for _, n := range nodes {
@@ -96,7 +97,7 @@ func New(nodes []Node, c *Config) (*Backend, error) {
 		conf:   cfg.conf(nodes),
 		clock:  monotime.New(),
 		wall:   time.Now,
-		events: outbox[backend.Event]{deliver: cfg.Observer, most: maxEvents},
+		events: outbox.New(cfg.Observer),
 		long:   make(map[string]int),
 		id:     roster.NewID(),
 	}
@@ -164,8 +165,8 @@ func (b *Backend) Close(ctx context.Context) error {
 		err = oneline.Join(err, p.node.Close())
 	}
 	wait.Group(ctx, &b.watching) // their ctx has ended
-	b.events.flush(ctx)
-	b.log.flush(ctx)
+	b.events.Flush(ctx)
+	b.log.Flush(ctx)
 	return err
 }
 
@@ -211,8 +212,4 @@ func (b *Backend) observe(e backend.Event) {
 }
 
 // emit has the Observer told, and does not wait for it.
-func (b *Backend) emit(e backend.Event) {
-	if b.cfg.Observer != nil {
-		b.events.put(e)
-	}
-}
+func (b *Backend) emit(e backend.Event) { b.events.Put(e) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
@@ -59,4 +60,15 @@ func WithHolder(v backend.Vote, ans *protocol.Answer) backend.Vote {
 		}
 	}
 	return v
+}
+
+// CheckTimes reports whether a lease can have this TTL, of which least is to be left when it is won.
+func CheckTimes(ttl, least time.Duration, limits backend.Limits, drift core.Drift) error {
+	if ttl < limits.MinTTL || ttl > limits.MaxTTL || ttl%time.Millisecond != 0 {
+		return BadOption("TTL %v is not between %v and %v in whole milliseconds", ttl, limits.MinTTL, limits.MaxTTL)
+	}
+	if margin := drift.Margin(ttl); least < 0 || least+margin >= ttl {
+		return BadOption("min validity %v and %v for drift leave nothing of the TTL of %v", least, margin, ttl)
+	}
+	return nil
 }

@@ -35,7 +35,9 @@ var mayImport = map[string][]string{
 	"internal/wait":            {},
 	"internal/roster":          {"internal/kept", "backend", "internal/core", "internal/protocol", "internal/wait"},
 	"internal/operator":        {"internal/kept", "fence", "backend", "internal/core", "internal/protocol", "internal/monotime", "internal/oneline", "internal/roster", "internal/wait"},
-	"quorum":                   {"fence", "backend", "internal/core", "internal/protocol", "internal/monotime", "internal/oneline", "internal/operator", "internal/roster", "internal/wait"},
+	"internal/outbox":          {},
+	"driver":                   {".", "fence", "backend", "internal/core", "internal/monotime", "internal/oneline", "internal/outbox", "internal/protocol", "internal/roster", "internal/wait"},
+	"quorum":                   {"internal/outbox", "fence", "backend", "internal/core", "internal/protocol", "internal/monotime", "internal/oneline", "internal/operator", "internal/roster", "internal/wait"},
 	"redisnode":                {"internal/guard", "fence", "internal/protocol"},
 	"memnode":                  {"fence", "internal/protocol", "internal/nodemodel", "internal/core"},
 	"internal/explore":         {"internal/protocol", "internal/nodemodel", "internal/core"},
@@ -55,7 +57,7 @@ var mayImport = map[string][]string{
 // public are the packages of the root module that anybody may import.
 var public = []string{
 	".", "fence", "fence/memgate", "fence/httpgate", "fence/sqlgate", "fence/redisgate", "fence/filegate",
-	"backend", "backend/backendtest", "quorum", "redisnode", "memnode", "locktest",
+	"backend", "backend/backendtest", "quorum", "redisnode", "memnode", "locktest", "driver",
 }
 
 func TestImportDirections(t *testing.T) {

@@ -1,4 +1,5 @@
-package quorum
+// Package outbox keeps the user's Logger and Observer from holding anything up.
+package outbox
 
 import (
 	"context"
@@ -16,9 +17,9 @@ const (
 	flushLimit = time.Second
 )
 
-// outbox passes things on to the user's code in a goroutine of its own, in order. While that
+// Box passes things on to the user's code in a goroutine of its own, in order. While that
 // code is slow or stuck, leases go on.
-type outbox[T any] struct {
+type Box[T any] struct {
 	deliver func(T)
 	most    int
 
@@ -27,7 +28,14 @@ type outbox[T any] struct {
 	empty   chan struct{} // closed when all is delivered; nil if it is
 }
 
-func (o *outbox[T]) put(v T) {
+// New returns a Box for events. deliver may be nil.
+func New[T any](deliver func(T)) *Box[T] { return &Box[T]{deliver: deliver, most: maxEvents} }
+
+// Put has v delivered, and does not wait.
+func (o *Box[T]) Put(v T) {
+	if o.deliver == nil {
+		return
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(o.waiting) < o.most {
@@ -39,7 +47,7 @@ func (o *outbox[T]) put(v T) {
 	}
 }
 
-func (o *outbox[T]) run() {
+func (o *Box[T]) run() {
 	for batch := o.take(); batch != nil; batch = o.take() {
 		for _, v := range batch {
 			o.deliver(v)
@@ -47,7 +55,7 @@ func (o *outbox[T]) run() {
 	}
 }
 
-func (o *outbox[T]) take() []T {
+func (o *Box[T]) take() []T {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	batch := o.waiting
@@ -58,8 +66,8 @@ func (o *outbox[T]) take() []T {
 	return batch
 }
 
-// flush waits until all is delivered, up to ctx and flushLimit.
-func (o *outbox[T]) flush(ctx context.Context) {
+// Flush waits until all is delivered, up to ctx and flushLimit.
+func (o *Box[T]) Flush(ctx context.Context) {
 	o.mu.Lock()
 	empty := o.empty
 	o.mu.Unlock()
@@ -73,14 +81,15 @@ func (o *outbox[T]) flush(ctx context.Context) {
 	}
 }
 
-// queuedLog is the user's handler behind an outbox.
-type queuedLog struct {
+// Log is the user's handler behind a Box.
+type Log struct {
 	slog.Handler
-	outbox[slog.Record]
+	Box[slog.Record]
 }
 
-func newQueuedLog(h slog.Handler) *queuedLog {
-	return &queuedLog{h, outbox[slog.Record]{most: maxRecords, deliver: func(r slog.Record) {
+// NewLog puts h behind a Box.
+func NewLog(h slog.Handler) *Log {
+	return &Log{h, Box[slog.Record]{most: maxRecords, deliver: func(r slog.Record) {
 		if ctx := context.Background(); h.Enabled(ctx, r.Level) {
 			_ = h.Handle(ctx, r) // there is nobody to tell
 		}
@@ -88,10 +97,10 @@ func newQueuedLog(h slog.Handler) *queuedLog {
 }
 
 // Enabled implements slog.Handler.
-func (*queuedLog) Enabled(context.Context, slog.Level) bool { return true }
+func (*Log) Enabled(context.Context, slog.Level) bool { return true }
 
 // Handle implements slog.Handler.
-func (l *queuedLog) Handle(_ context.Context, r slog.Record) error {
-	l.put(r.Clone())
+func (l *Log) Handle(_ context.Context, r slog.Record) error {
+	l.Put(r.Clone())
 	return nil
 }

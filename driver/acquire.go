@@ -1,0 +1,208 @@
+package driver
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/roster"
+)
+
+const (
+	// grace is how long a caller that gives up waits for its request under way, and then for the
+	// undo. A request that is cut off may take effect after its undo.
+	grace = 500 * time.Millisecond
+	// reportEvery is how often OnWait is called in line.
+	reportEvery = time.Second
+	// longAfter is how long a caller without an OnWait waits before the log says what for.
+	longAfter = 5 * time.Second
+)
+
+var errLate = errors.New("too little of the TTL was left")
+
+// Acquire implements backend.Backend. It fails with ErrLost if its place in line ends.
+func (b *Backend) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
+	return b.take(ctx, &attempt{op: "acquire"}, r, b.store.Claim)
+}
+
+// attempt is a caller of Acquire or Resume. Only its own goroutine uses it.
+type attempt struct {
+	*lease
+	op      string
+	resumes bool
+	begun   time.Time
+	// tries counts all. failures counts those of the present outage, which began at outage.
+	tries, failures int
+	outage          time.Time
+	// turn and err are what the last try has met.
+	turn     Turn
+	err      error
+	saidLong bool
+}
+
+func (b *Backend) take(ctx context.Context, a *attempt, r backend.Request, claim func(backend.Request, func()) Claim) (backend.Lease, error) {
+	r.MinValidity = cmp.Or(r.MinValidity, r.TTL/2)
+	if err := cmp.Or(b.CheckName(r.Name), roster.CheckTimes(r.TTL, r.MinValidity, b.Limits(), b.cfg.drift)); err != nil {
+		return nil, err
+	}
+	if ctx.Err() != nil || !b.begin() {
+		return nil, b.failure(ctx, a.op, r.Name, context.Cause(b.closing))
+	}
+	defer b.chores.Done()
+	a.lease, a.begun = b.newLease(r), time.Now()
+	a.claim = claim(r, a.wake)
+	var failure *backend.QuorumError
+	held := false
+	defer func() { // OnWait may panic, or end the goroutine
+		if remains := !held && a.undo(); failure != nil {
+			failure.MayRemain = remains
+		}
+	}()
+	if !a.run(ctx) {
+		failure = a.verdict(ctx)
+		return nil, failure
+	}
+	held = true
+	a.emit(backend.EventAcquired, time.Since(a.begun), nil)
+	a.hold()
+	return a.lease, nil
+}
+
+// run tries until the claim has won, or the caller gives up.
+func (a *attempt) run(ctx context.Context) bool {
+	limit, stop := context.WithCancel(ctx)
+	defer stop()
+	defer context.AfterFunc(a.backend.closing, stop)()
+	if a.request.Wait > 0 {
+		defer time.AfterFunc(a.request.Wait, stop).Stop()
+	}
+	requests, cut := withGrace(limit)
+	defer cut()
+	for {
+		if a.try(requests); a.err == nil {
+			return a.backend.closing.Err() == nil && (a.resumes || ctx.Err() == nil)
+		}
+		if pause, again := a.plan(); !again || !a.pause(limit, pause) {
+			return false
+		}
+	}
+}
+
+// withGrace returns a context that ends a grace after ctx.
+func withGrace(ctx context.Context) (context.Context, func()) {
+	later, cut := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(grace, cut) })
+	return later, func() {
+		stop()
+		cut()
+	}
+}
+
+// try asks the store once. A lease that came too late is renewed instead.
+func (a *attempt) try(ctx context.Context) {
+	b, began := a.backend, time.Now()
+	// Patience grows, because the first request may have to connect and to log in.
+	ctx, cancel := context.WithTimeout(ctx, b.cfg.patience(a.request.TTL)<<min(a.failures, 1))
+	defer cancel()
+	a.tries++
+	sent := b.now()
+	if a.token == 0 {
+		a.turn, a.err = a.claim.Try(ctx)
+	} else {
+		a.turn.Lasts, a.err = a.claim.Renew(ctx)
+	}
+	switch w := a.turn.Wait; {
+	case a.err != nil:
+	case a.turn.Token != 0:
+		a.token = a.turn.Token
+		if a.prolong(sent, a.turn.Lasts); a.until.Sub(b.now()) < a.request.MinValidity {
+			a.err = errLate
+		}
+	case w.Kept:
+		a.err = &backend.KeptError{Owner: w.Owner, Until: time.Now().Add(w.Remaining)}
+	default:
+		a.err = backend.ErrHeld
+	}
+	if !isOutage(a.err) {
+		a.failures = 0
+	} else if a.failures++; a.failures == 1 {
+		a.outage = began
+	}
+	if a.err != nil && (a.tries == 1 || a.failures > 0) && b.cfg.observer != nil {
+		a.emit(backend.EventAttemptLost, time.Since(began), a.verdict(context.Background()))
+	}
+}
+
+// plan says whether another try follows the last, and when at the latest.
+func (a *attempt) plan() (pause time.Duration, again bool) {
+	switch r := &a.request; {
+	case a.tries == r.MaxAttempts:
+		return 0, false
+	case a.failures > 0:
+		return backoff(a.failures - 1), time.Since(a.outage) < a.backend.cfg.connectWait
+	case r.NoWait || !errors.Is(a.err, backend.ErrHeld):
+		return 0, false
+	case r.MaxAttempts > 0:
+		return min(backoff(a.tries), r.TTL/3), true
+	default:
+		return min(cmp.Or(a.turn.Again, r.TTL), r.TTL/3), true
+	}
+}
+
+// pause waits for d or a wake, and reports whether the caller goes on.
+func (a *attempt) pause(limit context.Context, d time.Duration) bool {
+	over, woken := time.After(d), a.woken
+	if a.failures > 0 { // a store that wakes at every failure must not make the caller spin
+		woken = nil
+	}
+	for limit.Err() == nil {
+		a.report()
+		select {
+		case <-over:
+			return true
+		case <-woken:
+			return true
+		case <-time.After(reportEvery):
+		case <-limit.Done():
+		}
+	}
+	return false
+}
+
+// report says what the caller waits for.
+func (a *attempt) report() {
+	w := a.turn.Wait
+	if a.failures > 0 {
+		w = backend.Wait{Position: -1}
+	}
+	switch {
+	case a.request.OnWait != nil:
+		w.Attempts, w.Err = a.tries, a.verdict(context.Background())
+		a.request.OnWait(w)
+	case !a.saidLong && time.Since(a.begun) >= longAfter:
+		a.saidLong = true
+		a.backend.cfg.Logger.Info("redlock: still waiting for a lock", "name", a.request.Name, "held_by", w.Owner, "reason", a.err)
+	}
+}
+
+// verdict is the error of an attempt that has not won so far.
+func (a *attempt) verdict(ctx context.Context) *backend.QuorumError {
+	b := a.backend
+	e := b.failure(ctx, a.op, a.request.Name, cmp.Or(context.Cause(b.closing), a.err))
+	if errors.Is(a.err, backend.ErrHeld) {
+		e.Votes = b.refusal(a.turn.Wait, true)
+	}
+	return e
+}
+
+// undo gives back what the attempt has, and reports whether something may remain. A Resume gives
+// back nothing: the owner of the handle was told until when the name is taken.
+func (a *attempt) undo() bool {
+	if a.resumes {
+		a.claim.Close()
+		return a.err == nil || isOutage(a.err)
+	}
+	return isOutage(a.drop(grace))
+}

@@ -1,0 +1,64 @@
+package driver
+
+import (
+	"cmp"
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"regexp"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/core"
+	"example.com/redlock/internal/roster"
+)
+
+// Config is redlock.Options for a Store, checked and with the defaults. Make it with Configure.
+type Config struct {
+	// Namespace has 1 to 40 letters, digits, dots, dashes and underscores, and no dot in front.
+	Namespace string
+	// MaxTTL is a day by default: no quarantine depends on it.
+	MaxTTL time.Duration
+	TLS    *tls.Config
+	Logger *slog.Logger
+
+	ttl, timeout, connectWait time.Duration
+	drift                     core.Drift
+	observer                  func(backend.Event)
+}
+
+const longestTTL = 24 * time.Hour
+
+var namespaceForm = regexp.MustCompile(`^[\w-][\w.-]{0,39}$`)
+
+// Configure checks o, which may be nil. The options of a quorum are ErrUnsupported: Cluster,
+// PlainKeys, Quorum and CounterOnly.
+func Configure(o *redlock.Options) (Config, error) {
+	o = cmp.Or(o, &redlock.Options{})
+	c := Config{
+		Namespace: cmp.Or(o.Namespace, "redlock"), MaxTTL: cmp.Or(o.MaxTTL, longestTTL), TLS: o.TLS,
+		Logger: cmp.Or(o.Logger, slog.Default()), ttl: o.TTL, timeout: o.NodeTimeout,
+		connectWait: cmp.Or(o.ConnectWait, 10*time.Second), observer: o.Observer,
+		drift: core.Drift{Rate: cmp.Or(o.DriftRate, 0.01), Floor: cmp.Or(o.DriftFloor, 2*time.Millisecond)},
+	}
+	switch {
+	case o.Cluster != "" || o.PlainKeys || o.Quorum != 0 || o.CounterOnly:
+		return c, fmt.Errorf("redlock: %w: cluster, plain keys, quorum and counter only are for Redis", backend.ErrUnsupported)
+	case !namespaceForm.MatchString(c.Namespace):
+		return c, roster.BadOption("namespace %q is not 1 to 40 letters, digits, dots, dashes and underscores", c.Namespace)
+	case c.MaxTTL < 0 || c.MaxTTL > longestTTL:
+		return c, roster.BadOption("max TTL %v is not between 0 and %v", c.MaxTTL, longestTTL)
+	case min(c.timeout, c.connectWait, c.drift.Floor) < 0:
+		return c, roster.BadOption("node timeout, connect wait or drift floor is negative")
+	case !(c.drift.Rate >= 0 && c.drift.Rate < 0.5): // also refuses NaN
+		return c, roster.BadOption("drift rate %v is not between 0 and 0.5", c.drift.Rate)
+	}
+	return c, nil
+}
+
+// patience is how long one request of a lease with this TTL is waited for. It leaves time for a
+// second renewal, which may reach another member.
+func (c *Config) patience(ttl time.Duration) time.Duration {
+	return cmp.Or(c.timeout, min(max(ttl/4, time.Second), 5*time.Second))
+}

@@ -1,0 +1,96 @@
+// Package driver makes a backend of a store that is consistent by itself, such as PostgreSQL,
+// etcd or ZooKeeper. The store implements Store and Claim: single requests, without timers or
+// retries. This package adds what is the same for all: checks, waiting, retries, the validity,
+// renewal, the undo of what failed, errors and events.
+//
+// # Errors of a store
+//
+// An error that wraps backend.ErrLost, ErrNotPermitted, ErrUnfit, ErrMismatch, ErrForeignKey,
+// ErrBadOption or ErrUnsupported is final, and the caller gets it. Any other is an outage: the
+// request may have been carried out or not, and is repeated. The caller gets ErrNoQuorum in the
+// end. No error may have a password in its text.
+//
+// Every method returns when its ctx ends.
+package driver
+
+import (
+	"context"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/fence"
+)
+
+// Store is one client of a store. Its methods may be called from any goroutine. Names have 1 to
+// 512 bytes of any value, and requests are within Limits.
+type Store interface {
+	// Name is the store's address for people, without credentials.
+	Name() string
+	// Limits says what the store can be asked for. Config.MaxTTL may narrow it.
+	Limits() backend.Limits
+	// Claim returns a new claim for r, and sends nothing. It heeds Name, Mode, TTL, Owner and
+	// NoWait. The claim calls wake, from any goroutine, whenever it may have won or been lost: a Try
+	// or a Renew follows. wake does not block, and a needless call does no harm.
+	Claim(r backend.Request, wake func()) Claim
+	// Inspect says who has a name and who waits. Name and Votes are filled in for it.
+	Inspect(ctx context.Context, name string) (backend.Status, error)
+	// List is Inspect, with Name and without the line, for all names that match and that somebody
+	// has, in any order.
+	List(ctx context.Context, match func(name string) bool) ([]backend.Status, error)
+	// Break, Nodes, Init and Doctor are those of backend.Backend. Break is not repeated, because
+	// it might hit the next holder.
+	Break(ctx context.Context, name string, now bool) error
+	Nodes(ctx context.Context) []backend.NodeState
+	Init(ctx context.Context) []backend.NodeState
+	Doctor(ctx context.Context) ([]backend.Finding, error)
+	// Close ends the store's goroutines and connections. Claims that were not dropped must last
+	// for their time all the same: their holders may still act.
+	Close(ctx context.Context) error
+}
+
+// Claim is one caller in the store: a place in line, and then the lease. Its methods are called
+// one at a time. Each may be repeated after an error, and an earlier request may arrive late.
+type Claim interface {
+	// Try takes the name if it is this claim's turn. Otherwise it takes a place in line, or renews
+	// the place. A claim with NoWait needs no place. Try is called again after a wake, after
+	// Turn.Again, and after a third of the TTL. It fails with ErrLost if the place has ended.
+	Try(ctx context.Context) (Turn, error)
+	// Renew prolongs the lease, and returns what Turn.Lasts is for Try. It fails with ErrLost if
+	// the lease has ended or is broken. It never brings a lease back.
+	Renew(ctx context.Context) (lasts time.Duration, err error)
+	// Drop removes the lease or the place, also one that a failed Try has left, and never those of
+	// another claim. It fails with ErrLost if there was none. A lease that is not renewed is dropped
+	// when its time is over, so a store may keep all claims in one session.
+	Drop(ctx context.Context) error
+	// Close frees what the claim has in this process, and waits for nothing. It is the last call.
+	// No Drop has succeeded before it if the lease was moved, if the store is being closed, or if
+	// Drop has failed for longer than the TTL. The claim must end by itself then.
+	Close()
+}
+
+// Turn is what a Try has found.
+type Turn struct {
+	// Token is the token of a claim that has won, and 0 for one that has to wait.
+	Token fence.Token
+	// Lasts is for how long the store gives the name to nobody else, from the start of the call
+	// on, if nothing more reaches it. The margin for drift is taken off for the store.
+	Lasts time.Duration
+	// Wait says what is in the way: Position, Owner, Readers, Kept and Remaining.
+	Wait backend.Wait
+	// Again is when to try again without a wake, or 0.
+	Again time.Duration
+}
+
+// Keeper is a Claim of a store that has a Limits.MaxKeep. Keep and Unkeep may be repeated. Unkeep
+// may be called after Close.
+type Keeper = backend.Keeper
+
+// Mover is a Store whose leases can move to another process. Without it handles are ErrUnsupported.
+type Mover interface {
+	// Secret returns the Handle.ID of a claim that has won, and sends nothing.
+	Secret(c Claim) string
+	// Adopt returns a claim whose Try takes the lease of h over, under a larger token, or fails with
+	// ErrLost. Only one claim ever succeeds. A Drop without a Try removes the lease of h, broken or
+	// not. Adopt sends nothing.
+	Adopt(h backend.Handle, r backend.Request, wake func()) Claim
+}

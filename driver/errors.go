@@ -1,0 +1,80 @@
+package driver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/roster"
+)
+
+var (
+	errPassed    = fmt.Errorf("%w: not renewed in time", backend.ErrLost)
+	errNoHandles = fmt.Errorf("redlock: %w: this store has no handles", backend.ErrUnsupported)
+)
+
+var finals = []error{
+	backend.ErrLost, backend.ErrNotPermitted, backend.ErrUnfit, backend.ErrMismatch, backend.ErrForeignKey,
+	backend.ErrBadOption, backend.ErrUnsupported, backend.ErrHeld, backend.ErrReleased, backend.ErrClosed,
+}
+
+// isOutage reports whether err leaves open what the store has done.
+func isOutage(err error) bool {
+	return err != nil && !slices.ContainsFunc(finals, func(final error) bool { return errors.Is(err, final) })
+}
+
+// failure words err, and the end of ctx if it has ended. The error of an outage stands in the
+// vote: the timeout of a request is not the caller's DeadlineExceeded.
+func (b *Backend) failure(ctx context.Context, op, name string, err error) *backend.QuorumError {
+	if worded, is := err.(*backend.QuorumError); is {
+		return new(*worded)
+	}
+	e := &backend.QuorumError{Op: op, Name: name, Need: 1, Reasons: roster.CtxReasons(ctx)}
+	switch {
+	case isOutage(err):
+		vote := backend.Vote{Node: b.store.Name(), Outcome: backend.OutcomeFailed, Err: err}
+		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+			vote.Outcome = backend.OutcomeSilent
+		}
+		e.Votes, e.Reasons = []backend.Vote{vote}, append(e.Reasons, backend.ErrNoQuorum)
+	case err != nil && !slices.Contains(e.Reasons, err):
+		e.Reasons = append(e.Reasons, err)
+	}
+	return e
+}
+
+// explain is failure for an err that may be nil.
+func (b *Backend) explain(ctx context.Context, op, name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return b.failure(ctx, op, name, err)
+}
+
+// backoff is the pause after so many failures in a row: at random, from 10 ms to half a second.
+func backoff(failures int) time.Duration {
+	d := 8 * time.Millisecond << min(failures, 5)
+	return d + rand.N(d)
+}
+
+// insist repeats do during an outage, until ctx ends or limit is over. Each try has patience.
+func insist(ctx context.Context, limit, patience time.Duration, do func(context.Context) error) error {
+	for failures, end := 0, time.Now().Add(limit); ; failures++ {
+		try, cancel := context.WithTimeout(ctx, min(patience, time.Until(end)))
+		err := do(try)
+		cancel()
+		pause := backoff(failures)
+		if !isOutage(err) || pause >= time.Until(end) {
+			return err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}

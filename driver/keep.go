@@ -1,0 +1,40 @@
+package driver
+
+import (
+	"context"
+	"time"
+
+	"example.com/redlock/backend"
+)
+
+// Keep implements backend.Keeper.
+func (l *lease) Keep(ctx context.Context, d time.Duration) error {
+	keeper, keeps := l.claim.(Keeper)
+	err := backend.ErrUnsupported
+	if b := l.backend; keeps {
+		limit := min(time.Until(l.Deadline()), max(b.cfg.connectWait, askLimit))
+		// A request that is cut off might take effect after the Unkeep that follows.
+		requests, stop := withGrace(ctx)
+		defer stop()
+		err = insist(requests, limit, b.cfg.patience(l.request.TTL), func(ctx context.Context) error {
+			return l.use(ctx, func(ctx context.Context) error { return keeper.Keep(ctx, d) }, func() {})
+		})
+	}
+	if err == nil {
+		return nil
+	}
+	failure := l.backend.failure(ctx, "keep", l.request.Name, err)
+	failure.MayRemain = isOutage(err)
+	return failure
+}
+
+// Unkeep implements backend.Keeper.
+func (l *lease) Unkeep(ctx context.Context) error {
+	keeper, keeps := l.claim.(Keeper)
+	if !keeps {
+		return nil
+	}
+	return l.backend.releaseError(ctx, l.request.Name, insist(ctx, releaseLimit, releaseLimit, func(ctx context.Context) error {
+		return l.alone(ctx, func() error { return keeper.Unkeep(ctx) })
+	}))
+}

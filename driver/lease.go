@@ -1,0 +1,220 @@
+package driver
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/fence"
+	"example.com/redlock/internal/core"
+)
+
+// watchEvery is how often a lease looks at the clock at least. Timers stand still while the
+// machine is suspended, so only a look tells that it was.
+const watchEvery = time.Second
+
+// lease is a claim, and its validity once it has won. It has a timer and no goroutine.
+type lease struct {
+	backend *Backend
+	request backend.Request
+	claim   Claim
+	token   fence.Token // set before the caller has the lease
+	// woken holds one if the claim has asked for a Try or a Renew.
+	woken chan struct{}
+	// using holds one while a method of claim runs. It is taken before mu.
+	using chan struct{}
+	// lost tells the holder. Whoever else learns of a loss waits for that.
+	lost sync.Once
+	// gone has the claim dropped or moved, once. released is what came of it.
+	gone     sync.Once
+	released error
+
+	mu    sync.Mutex  // guards what follows, once the caller has the lease
+	timer *time.Timer // nil before
+	// until ends the validity, and expires the lease in the store. next begins a renewal.
+	until, expires, next core.Instant
+	// manual tells that only Extend renews, and renewing that tick is at it.
+	manual, renewing bool
+	// ended is an ErrLost or ErrReleased once the lease is not held any more.
+	ended error
+}
+
+func (b *Backend) newLease(r backend.Request) *lease {
+	return &lease{backend: b, request: r, manual: r.NoRenew, woken: make(chan struct{}, 1), using: make(chan struct{}, 1)}
+}
+
+func (b *Backend) now() core.Instant {
+	if slept := b.clock.Check(); slept > 0 {
+		b.events.Put(backend.Event{Kind: backend.EventSuspended, Took: slept})
+	}
+	return b.clock.Now()
+}
+
+func (l *lease) emit(kind backend.EventKind, took time.Duration, err error) {
+	l.backend.events.Put(backend.Event{Kind: kind, Name: l.request.Name, Token: l.token, Took: took, Err: err})
+}
+
+// prolong takes in what the store has promised. The time counts from the send: the store starts
+// later, so the holder's term ends first.
+func (l *lease) prolong(sent core.Instant, lasts time.Duration) {
+	lasts = min(lasts, l.request.TTL)
+	l.expires = max(l.expires, sent.Add(lasts))
+	l.until = l.expires.Add(-l.backend.cfg.drift.Margin(l.request.TTL))
+	l.next = sent.Add(lasts / 3)
+}
+
+// hold begins the life of a lease that was won.
+func (l *lease) hold() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.timer = time.AfterFunc(watchEvery, l.tick)
+	l.arm()
+}
+
+func (l *lease) wake() {
+	select {
+	case l.woken <- struct{}{}:
+	default: // nobody has looked since the last time
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.timer != nil {
+		l.arm()
+	}
+}
+
+// wakeAfter is how long a holder lets a wake rest. One that was meant for the wait costs nothing
+// then if the hold is brief, and a store that wakes at every failure makes nobody spin.
+const wakeAfter = 20 * time.Millisecond
+
+// arm sets the timer of a lease that is held. mu is held.
+func (l *lease) arm() {
+	if l.ended != nil {
+		return
+	}
+	now := l.backend.clock.Now()
+	due := min(l.until, now.Add(watchEvery))
+	if l.renews() {
+		select {
+		case <-l.woken:
+			l.next = min(l.next, now.Add(wakeAfter))
+		default:
+		}
+		due = min(due, l.next)
+	}
+	l.backend.clock.StartTimer(due, func(d time.Duration) { l.timer.Reset(d) })
+}
+
+func (l *lease) renews() bool { return !l.manual && !l.renewing && l.backend.closing.Err() == nil }
+
+// tick ends the lease or renews it. The timer goes on meanwhile, so a store that hangs delays no loss.
+func (l *lease) tick() {
+	if l.check(nil) != nil {
+		return
+	}
+	l.mu.Lock()
+	due := l.renews() && l.backend.now() >= l.next
+	l.renewing = l.renewing || due
+	l.arm()
+	l.mu.Unlock()
+	if !due {
+		return
+	}
+	err := l.Extend(l.backend.life)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now := l.backend.now(); err != nil { // sooner and sooner, as often as the time allows
+		l.next = now.Add(min(max(l.until.Sub(now)/16, time.Millisecond), time.Second))
+	}
+	l.renewing = false
+	l.arm()
+}
+
+// check returns why the lease is not held, or nil. If it is held it runs change, unless nil, with mu.
+func (l *lease) check(change func()) error {
+	l.mu.Lock()
+	if l.ended == nil && l.backend.now() >= l.until {
+		l.ended = l.backend.failure(context.Background(), "hold", l.request.Name, errPassed)
+	}
+	ended := l.ended
+	if ended == nil && change != nil {
+		change()
+	}
+	l.mu.Unlock()
+	if errors.Is(ended, backend.ErrLost) {
+		l.lost.Do(func() { l.tellLoss(ended) })
+	}
+	return ended
+}
+
+// tellLoss drops nothing before the lease's time is over: the holder may still be acting.
+func (l *lease) tellLoss(err error) {
+	if l.request.Lost != nil {
+		l.request.Lost(err)
+	}
+	l.emit(backend.EventLost, 0, err)
+	time.AfterFunc(l.expires.Sub(l.backend.now()), func() { _ = l.Release(context.Background()) })
+}
+
+// use runs a method of the claim while the lease is held. It calls done, with mu, if the method
+// has succeeded in time.
+func (l *lease) use(ctx context.Context, method func(context.Context) error, done func()) error {
+	err := l.alone(ctx, func() error {
+		if err := l.check(nil); err != nil {
+			return err
+		}
+		return method(ctx)
+	})
+	_ = l.check(func() {
+		if errors.Is(err, backend.ErrLost) {
+			l.ended = l.backend.failure(context.Background(), "hold", l.request.Name, err)
+		} else if err == nil {
+			done()
+		}
+	})
+	return cmp.Or(l.check(nil), err)
+}
+
+// Extend implements backend.Lease.
+func (l *lease) Extend(ctx context.Context) error {
+	b := l.backend
+	bounded, cancel := context.WithTimeout(ctx, b.cfg.patience(l.request.TTL))
+	defer cancel()
+	var lasts time.Duration
+	sent := b.now()
+	err := l.use(bounded, func(ctx context.Context) (err error) {
+		lasts, err = l.claim.Renew(ctx)
+		return err
+	}, func() { l.prolong(sent, lasts) })
+	switch err = b.explain(ctx, "extend", l.request.Name, err); {
+	case err == nil:
+		l.emit(backend.EventExtended, b.now().Sub(sent), nil)
+	case l.check(nil) == nil:
+		l.emit(backend.EventExtendFailed, b.now().Sub(sent), err)
+	}
+	return err
+}
+
+// StopRenewal implements backend.Lease.
+func (l *lease) StopRenewal() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.manual = true
+}
+
+// Token implements backend.Lease.
+func (l *lease) Token() fence.Token { return l.token }
+
+// TokenByClock implements backend.Lease. It is about nodes of a quorum.
+func (l *lease) TokenByClock() bool { return false }
+
+// Deadline implements backend.Lease.
+func (l *lease) Deadline() time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.backend.now() // a suspension moves it
+	return l.backend.clock.Time(l.until)
+}

@@ -1,0 +1,105 @@
+package driver
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"example.com/redlock/backend"
+)
+
+// releaseLimit is how long Release waits for the store. It goes on in the background then.
+const releaseLimit = 2500 * time.Millisecond
+
+// letGo ends a lease that is held, and otherwise returns why it is not.
+func (l *lease) letGo() error {
+	return l.check(func() {
+		l.ended = backend.ErrReleased
+		l.timer.Stop()
+	})
+}
+
+// Release implements backend.Lease. It does not look at ctx: a caller that is being cancelled
+// wants its lock given back all the same.
+func (l *lease) Release(context.Context) error {
+	l.gone.Do(func() {
+		b, begun := l.backend, time.Now()
+		if b.begin() {
+			defer b.chores.Done()
+		}
+		if l.released = l.letGo(); l.released != nil {
+			_ = l.drop(grace) // for the others' sake
+			return
+		}
+		l.released = b.releaseError(context.Background(), l.request.Name, l.drop(releaseLimit))
+		l.emit(backend.EventReleased, time.Since(begun), l.released)
+	})
+	return l.released
+}
+
+func (b *Backend) releaseError(ctx context.Context, name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	failure := b.failure(ctx, "release", name, err)
+	failure.MayRemain = !errors.Is(err, backend.ErrLost)
+	return failure
+}
+
+// drop removes the claim and closes it. After limit it returns the outage, and goes on for a TTL.
+func (l *lease) drop(limit time.Duration) error {
+	b, patience := l.backend, l.backend.cfg.patience(l.request.TTL)
+	drop := dropper(l.claim)
+	try := func(ctx context.Context) error {
+		return l.alone(ctx, func() error { return drop(ctx) })
+	}
+	err := insist(b.life, limit, patience, try)
+	if !isOutage(err) {
+		l.closeClaim()
+		return err
+	}
+	counted := b.begin()
+	go func() {
+		if counted {
+			defer b.chores.Done()
+		}
+		_ = insist(b.life, l.request.TTL+patience, patience, try)
+		l.closeClaim()
+	}()
+	return err
+}
+
+// dropper returns Drop for repeated use. A claim that is gone after an outage was dropped by the
+// request whose answer was lost.
+func dropper(c Claim) func(context.Context) error {
+	unsure := false
+	return func(ctx context.Context) error {
+		err := c.Drop(ctx)
+		if unsure && errors.Is(err, backend.ErrLost) {
+			return nil
+		}
+		unsure = true
+		return err
+	}
+}
+
+// alone runs do when no other method of the claim runs, unless the store is closed.
+func (l *lease) alone(ctx context.Context, do func() error) error {
+	select {
+	case l.using <- struct{}{}:
+		defer func() { <-l.using }()
+	case <-ctx.Done():
+		return cmp.Or(context.Cause(l.backend.life), ctx.Err())
+	}
+	if err := context.Cause(l.backend.life); err != nil {
+		return err
+	}
+	return do()
+}
+
+func (l *lease) closeClaim() {
+	l.using <- struct{}{}
+	defer func() { <-l.using }()
+	l.claim.Close()
+}
