@@ -39,7 +39,7 @@ help: ## print this
 quick: ## the tests that need no server, without the race detector: under a minute
 	$(GO) test -short -parallel 8 $$($(GO) list ./... | grep -v /internal/install)
 
-test: deps servers ## vet and run all tests with the race detector; installs redis-server, gcc, node, npm and postgresql if they are missing
+test: deps servers ## vet and run all tests with the race detector; installs the servers and tools that are missing
 	$(VET) $(PACKAGES)
 	@git cat-file -e "$$(cat $(RELEASED))" 2>/dev/null || \
 		echo "LEFT OUT: TestUpgrade. This clone, or archive, does not have commit $$(cat $(RELEASED))"

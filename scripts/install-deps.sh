@@ -1,15 +1,14 @@
 #!/bin/sh
 # Installs what the tests need and the machine does not have: redis-server, for
 # the clocks of testkit/clockshim/ a C compiler with the headers of libc, for the
-# tests of interop/ node and npm, and for those of fence/gatetest/ the PostgreSQL
-# server.
+# tests of interop/ node and npm, and for those of the other stores PostgreSQL,
+# PgBouncer, etcd with etcdctl, ZooKeeper and kazoo.
 #
 # Usage:    scripts/install-deps.sh
-# Changes:  nothing if all of them are on PATH (PostgreSQL: or where Debian has
-#           it). Otherwise installs the missing ones from Debian's (or Ubuntu's)
-#           packages redis-server, gcc, libc6-dev, nodejs, npm and postgresql, as
-#           root or through sudo. The services that come with redis-server and postgresql are
-#           neither started nor enabled: the tests start servers of their own.
+# Changes:  nothing if all of them are on PATH, or where Debian has them. Otherwise
+#           installs the missing ones from Debian's (or Ubuntu's) packages, as root or
+#           through sudo. The services that come with them are neither started nor
+#           enabled: the tests start servers of their own.
 # Exit:     0 when all are there; 1, with a message, when one cannot be
 #           installed.
 set -eu
@@ -25,13 +24,18 @@ command -v npm >/dev/null 2>&1 || missing="$missing npm"
 if ! command -v postgres >/dev/null 2>&1 && ! ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1; then
 	missing="$missing postgresql"
 fi
+command -v pgbouncer >/dev/null 2>&1 || [ -x /usr/sbin/pgbouncer ] || missing="$missing pgbouncer"
+command -v etcd >/dev/null 2>&1 || missing="$missing etcd-server"
+command -v etcdctl >/dev/null 2>&1 || missing="$missing etcd-client"
+[ -e /usr/share/java/zookeeper.jar ] && command -v java >/dev/null 2>&1 || missing="$missing zookeeper"
+/usr/bin/python3 -c 'import kazoo' 2>/dev/null || missing="$missing python3-kazoo"
 if [ -z "$missing" ]; then
 	exit 0
 fi
 
 fail() {
 	echo "install-deps: $*" >&2
-	echo "install-deps: install redis-server 7.0 or newer, a C compiler (cc) with the headers of libc, node 18 or newer, npm and PostgreSQL 15 or newer, so that they are on PATH, and run this again" >&2
+	echo "install-deps: install redis-server 7.0 or newer, a C compiler (cc) with the headers of libc, node 18 or newer, npm, PostgreSQL 15 or newer, PgBouncer, etcd and etcdctl so that they are on PATH, ZooKeeper and kazoo where Debian has them, and run this again" >&2
 	exit 1
 }
 
@@ -68,9 +72,10 @@ $sudo env DEBIAN_FRONTEND=noninteractive apt-get update -q </dev/null ||
 # Unquoted: it is a list of words.
 $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends $missing </dev/null ||
 	fail "apt-get install$missing failed"
-for service in redis-server postgresql; do
+for service in redis-server postgresql pgbouncer etcd-server; do
 	case $missing in
 	*"$service"*)
+		[ "$service" != etcd-server ] || service=etcd
 		$sudo update-rc.d "$service" disable >/dev/null ||
 			fail "the service $service could not be disabled"
 		;;
