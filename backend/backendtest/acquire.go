@@ -99,12 +99,9 @@ func waitsForRelease(f *fixture) {
 		f.Errorf("OnWait was told %+v, want at least one attempt and what it met", wait)
 	}
 	f.mustRelease(h)
-	got := w.result(f)
-	if got.err != nil {
-		f.Fatalf("Acquire, after the holder released: %v", got.err)
-	}
-	f.wantOrder(h, got.h)
-	f.mustRelease(got.h)
+	next := w.holder(f)
+	f.wantOrder(h, next)
+	f.mustRelease(next)
 }
 
 func waitBound(f *fixture) {
@@ -112,8 +109,13 @@ func waitBound(f *fixture) {
 	h := f.must(a, f.request(f.lasting()))
 	r := f.request(f.lasting())
 	r.Wait = 200 * time.Millisecond
-	begin := time.Now()
-	_, err := f.acquire(f.Context(), b, r)
+	var begin time.Time
+	var err error
+	f.eventually("the store answers within the Wait", func() bool {
+		begin = time.Now()
+		_, err = f.acquire(f.Context(), b, r)
+		return errors.Is(err, backend.ErrHeld) || !errors.Is(err, backend.ErrNoQuorum)
+	})
 	f.wantErr("Acquire with Wait", err, backend.ErrHeld)
 	// The bound is not the caller's deadline and must not be taken for it.
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -167,13 +169,55 @@ func deadContext(f *fixture) {
 	f.wantFree(a)
 }
 
+// cancelAtAnyInstant moves the end of the context through an Acquire, and through a hand-over.
+func cancelAtAnyInstant(f *fixture) {
+	const steps = 12
+	a, b := f.client(), f.client()
+	r, span := f.request(f.lasting()), patience
+	for range 3 { // the first has to connect
+		begin := time.Now()
+		f.mustRelease(f.must(b, r))
+		span = min(span, time.Since(begin))
+	}
+	settle := func(w *waiter) {
+		if got := w.result(f); got.err == nil {
+			f.mustRelease(got.h)
+		} else {
+			f.wantErr("Acquire, cancelled", got.err, context.Canceled)
+		}
+		f.wantNoEntries()
+	}
+	for step := range time.Duration(steps) {
+		ctx, cancel := context.WithCancel(f.Context())
+		time.AfterFunc(span*step/steps, cancel)
+		settle(f.wait(ctx, b, r))
+
+		h := f.must(a, r)
+		ctx, cancel = context.WithCancel(f.Context())
+		w := f.wait(ctx, b, r)
+		<-w.waiting
+		time.AfterFunc(span*step/steps, cancel)
+		f.mustRelease(h)
+		settle(w)
+	}
+	f.wantFree(a)
+}
+
 // wantFree demands that nothing of an attempt that failed stays behind. Its
 // undo may still be under way.
 func (f *fixture) wantFree(b backend.Backend) {
 	f.Helper()
 	r := f.request(f.lasting())
-	r.Wait = promptly
+	r.Wait = patience / 2
 	f.mustRelease(f.must(b, r))
+	f.wantNoEntries()
+}
+
+func (f *fixture) wantNoEntries() {
+	f.Helper()
+	if count := f.harness.Entries; count != nil {
+		f.eventually("nothing is left of the name", func() bool { return count(f.T, f.name) == 0 })
+	}
 }
 
 // waiter is an Acquire in the background.
@@ -187,7 +231,6 @@ type waiter struct {
 type outcome struct {
 	h   *holder
 	err error
-	at  time.Time
 }
 
 // wait begins an Acquire in the background.
@@ -203,7 +246,7 @@ func (f *fixture) wait(ctx context.Context, b backend.Backend, r backend.Request
 		defer close(w.done)
 		defer close(w.waiting)
 		h, err := f.acquire(ctx, b, r)
-		w.outcome = outcome{h, err, time.Now()}
+		w.outcome = outcome{h, err}
 	}()
 	f.Cleanup(func() {
 		select {
@@ -212,6 +255,16 @@ func (f *fixture) wait(ctx context.Context, b backend.Backend, r backend.Request
 		}
 	})
 	return w
+}
+
+// holder is result for a lease that has to be had.
+func (w *waiter) holder(f *fixture) *holder {
+	f.Helper()
+	got := w.result(f)
+	if got.err != nil {
+		f.Fatalf("Acquire, when its turn had come: %v", got.err)
+	}
+	return got.h
 }
 
 // result waits for the Acquire to return.

@@ -1,40 +1,106 @@
-// Package backendtest is the conformance suite of package backend: what every
-// coordination service must do before a redlock.Locker can stand on it. A
-// backend runs it from a test of its own:
+// Package backendtest is the conformance suite of package backend. It judges every store alike,
+// and a redlock.Locker can stand on one that passes.
+//
+// # Writing a store
+//
+// A store that is consistent by itself implements driver.Store and driver.Claim. A claim is one
+// caller. Its Try takes the name or a place in line, Renew prolongs the lease, and Drop removes
+// either. Each is a single request, such as this one:
+//
+//	func (c *claim) Renew(ctx context.Context) (time.Duration, error) {
+//		found, err := c.client.Touch(ctx, c.key, c.ttl)
+//		if err == nil && !found {
+//			err = backend.ErrLost
+//		}
+//		return c.ttl, err
+//	}
+//
+// driver.New adds waiting, retries, renewal and the undo of what failed. Any other store
+// implements backend.Backend itself. Either is tested against real servers:
 //
 //	func TestConformance(t *testing.T) {
-//		service := startService(t)
-//		backendtest.Run(t, backendtest.Harness{
-//			Open: func(t *testing.T) backend.Backend { return dial(t, service) },
+//		servers := start(t)
+//		h := backendtest.Harness{
+//			Open:    func(t *testing.T) backend.Backend { return driver.New(dial(t, servers), config) },
+//			Entries: servers.countKeys,
+//		}
+//		backendtest.Run(t, h)
+//		backendtest.Contend(t, h, func(progress func()) {
+//			servers.killLeader()
+//			progress()
 //		})
 //	}
 //
-// The cases run in parallel, use names that no other run uses, and take leases
-// of half a second to a second where one has to end by itself. The cases of
-// kept names are skipped if Limits.MaxKeep is 0. They leave some names kept for ten minutes.
+// # What a store may lack
+//
+// Shared mode, handles and a Break that is not at once may be backend.ErrUnsupported.
+// Limits.MaxKeep may be 0, and a Harness needs only Open. The cases that need more are skipped,
+// and Run lists what was lacking: see go test -v.
+//
+// The cases use names that no other run uses. They leave some names kept for ten minutes.
 package backendtest
 
 import (
+	"maps"
+	"slices"
+	"strings"
+	"sync"
 	"testing"
 
 	"example.com/redlock/backend"
 )
 
-// Harness gives the suite access to one running service.
+// Harness gives the suite access to one running service. Its functions are called from several
+// goroutines. The names that they get have only letters, digits and a slash.
 type Harness struct {
 	// Open connects a new client to the service: always the same service,
 	// never a client that was returned before. The suite closes it.
 	Open func(t *testing.T) backend.Backend
+	// Entries counts the leases and the places in line that the service has of a name. The line
+	// is judged only with it.
+	Entries func(t *testing.T, name string) int
+	// EndSessions ends the sessions or entries of a name behind the clients' backs: first those of
+	// the waiters, then that of the holder.
+	EndSessions func(t *testing.T, name string)
+	// Sessions tells that holder and waiters then get ErrLost at once. Otherwise the holder gets
+	// it with its next extension, and a waiter may go on.
+	Sessions bool
+	// Plant puts an entry of another program at a free name. remove takes it away, and fails t
+	// if it was gone.
+	Plant func(t *testing.T, name string) (remove func())
 }
 
-// Run runs every case against the service behind h.
+// abreast is how many cases run at a time. They mostly wait, so the number of cores is no measure.
+const abreast = 8
+
+// Run runs every case against the service behind h, and returns when all are done.
 func Run(t *testing.T, h Harness) {
 	t.Helper()
+	var (
+		wg      sync.WaitGroup
+		running = make(chan struct{}, abreast)
+		mu      sync.Mutex // guards skipped
+		skipped = make(map[string][]string)
+	)
 	for _, c := range cases {
-		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
-			c.run(newFixture(t, h))
+		running <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-running }()
+			t.Run(c.name, func(t *testing.T) {
+				f := newFixture(t, h)
+				f.lacks = func(what string) {
+					mu.Lock()
+					defer mu.Unlock()
+					skipped[what] = append(skipped[what], c.name)
+				}
+				c.run(f)
+			})
 		})
+	}
+	wg.Wait()
+	for _, what := range slices.Sorted(maps.Keys(skipped)) {
+		slices.Sort(skipped[what])
+		t.Logf("the store lacks %s: skipped %s", what, strings.Join(skipped[what], ", "))
 	}
 }
 
@@ -51,6 +117,14 @@ var cases = []struct {
 	{"CancelWhileWaiting", cancelWhileWaiting},
 	{"DeadlineWhileWaiting", deadlineWhileWaiting},
 	{"DeadContext", deadContext},
+	{"CancelAtAnyInstant", cancelAtAnyInstant},
+	{"LineOrder", lineOrder},
+	{"LineClosesUp", lineClosesUp},
+	{"ReadersAndWritersInLine", readersAndWritersInLine},
+	{"ResumeBeforeALine", resumeBeforeALine},
+	{"HolderLosesSession", holderLosesSession},
+	{"WaiterLosesSession", waiterLosesSession},
+	{"ForeignEntry", foreignEntry},
 	{"OutlivesItsContext", outlivesItsContext},
 	{"RenewsItself", renewsItself},
 	{"NoRenewEnds", noRenewEnds},
@@ -82,4 +156,5 @@ var cases = []struct {
 	{"Nodes", nodes},
 	{"Doctor", doctor},
 	{"Close", closeEnds},
+	{"CloseWhileWaiting", closeWhileWaiting},
 }

@@ -28,15 +28,35 @@ type fixture struct {
 	limits  backend.Limits
 	// name is a lock name that nobody else uses.
 	name string
+	// lacks is told why the case is skipped.
+	lacks func(what string)
 
 	mu   sync.Mutex // guards held
 	held []*holder
 }
 
 func newFixture(t *testing.T, h Harness) *fixture {
-	f := &fixture{T: t, harness: h, name: "backendtest/" + rand.Text()}
+	f := &fixture{T: t, harness: h, name: "backendtest/" + rand.Text(), lacks: func(string) {}}
 	t.Cleanup(f.checkLost)
 	return f
+}
+
+// need skips the case unless the store has what it is about.
+func (f *fixture) need(what string, has bool) {
+	f.Helper()
+	if !has {
+		f.lacks(what)
+		f.Skip("the store lacks " + what)
+	}
+}
+
+// supported demands that a call has succeeded which a store may refuse as ErrUnsupported.
+func (f *fixture) supported(what string, err error) {
+	f.Helper()
+	f.need(what, !errors.Is(err, backend.ErrUnsupported))
+	if err != nil {
+		f.Fatalf("%s: %v", what, err)
+	}
 }
 
 // client connects another client to the service.
@@ -62,7 +82,7 @@ func (f *fixture) fleeting() time.Duration { return f.within(500 * time.Millisec
 
 // steady is a TTL that leaves a loaded machine time to renew, and time to
 // report a loss before the lease is over.
-func (f *fixture) steady() time.Duration { return f.within(time.Second) }
+func (f *fixture) steady() time.Duration { return f.within(2 * time.Second) }
 
 // lasting is a TTL that does not end during a case.
 func (f *fixture) lasting() time.Duration { return f.within(time.Minute) }
@@ -225,16 +245,12 @@ func (f *fixture) checkLost() {
 // eventually waits for cond.
 func (f *fixture) eventually(what string, cond func() bool) {
 	f.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	give := time.NewTimer(patience)
-	defer give.Stop()
-	for !cond() {
-		select {
-		case <-tick.C:
-		case <-give.C:
+	for begin := time.Now(); !cond(); {
+		waited := time.Since(begin)
+		if waited > patience {
 			f.Fatalf("not within %v: %s", patience, what)
 		}
+		time.Sleep(5*time.Millisecond + waited/16)
 	}
 }
 

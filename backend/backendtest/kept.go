@@ -11,9 +11,7 @@ import (
 func (f *fixture) keepingClients() (a, b backend.Backend) {
 	f.Helper()
 	a = f.client()
-	if f.limits.MaxKeep == 0 {
-		f.Skip("the store does not keep names")
-	}
+	f.need("kept names", f.limits.MaxKeep > 0)
 	return a, f.client()
 }
 
@@ -79,9 +77,9 @@ func keptAfterRelease(f *fixture) {
 			f.Errorf("%q had the name kept until %v, and the error is %+v", r.Owner, begin.Add(d), *kept)
 		}
 	}
-	reader := f.try()
-	reader.Mode = backend.Shared
-	if _, err := f.acquire(f.Context(), b, reader); !errors.Is(err, errors.ErrUnsupported) {
+	shared := f.try()
+	shared.Mode = backend.Shared
+	if _, err := f.acquire(f.Context(), b, shared); !errors.Is(err, errors.ErrUnsupported) {
 		f.wantErr("Acquire, shared, of a kept name", err, backend.ErrHeld)
 	}
 }

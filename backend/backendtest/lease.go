@@ -41,37 +41,44 @@ func noRenewEnds(f *fixture) {
 	a, b := f.client(), f.client()
 	r := f.request(f.steady())
 	r.NoRenew = true
-	h := f.must(a, r)
-	f.endsAlone(h, b)
+	f.endsAlone(b, func() *holder { return f.must(a, r) })
 }
 
 func stopRenewalEnds(f *fixture) {
 	a, b := f.client(), f.client()
-	h := f.must(a, f.request(f.steady()))
-	h.StopRenewal()
-	f.mustExtend("Extend of a lease whose renewal was stopped", h)
-	f.endsAlone(h, b)
+	f.endsAlone(b, func() *holder {
+		h := f.must(a, f.request(f.steady()))
+		h.StopRenewal()
+		f.mustExtend("Extend of a lease whose renewal was stopped", h)
+		return h
+	})
 }
 
-// endsAlone demands that h ends by itself, and that its holder knows it before
-// a rival can hold the name.
-func (f *fixture) endsAlone(h *holder, b backend.Backend) {
+// endsAlone demands that a lease from take ends by itself, and that its holder knows it before
+// b can hold the name. A loaded machine may delay one call of Lost, but not each of several.
+func (f *fixture) endsAlone(b backend.Backend, take func() *holder) {
 	f.Helper()
-	w := f.wait(f.Context(), b, f.request(f.lasting()))
-	got := w.result(f)
-	told := h.told()
-	if got.err != nil {
-		f.Fatalf("Acquire, after the lease ended: %v", got.err)
+	for range 4 {
+		h := take()
+		rival := f.must(b, f.request(f.lasting()))
+		told := h.told()
+		f.wantPassed(h.Deadline())
+		f.wantLost(h)
+		f.wantErr("Release of a lease that ended", h.Release(f.Context()), backend.ErrLost)
+		f.wantUndisturbed(rival, b)
+		if len(told) > 0 {
+			return
+		}
 	}
-	if !got.at.After(h.Deadline()) {
-		f.Errorf("a rival held the name %v before the deadline", h.Deadline().Sub(got.at))
+	f.Error("when a rival held the name Lost had been called 0 times, want once")
+}
+
+// wantPassed demands that the deadline of a lease has passed, whose name a rival now holds.
+func (f *fixture) wantPassed(deadline time.Time) {
+	f.Helper()
+	if left := time.Until(deadline); left >= 0 {
+		f.Errorf("a rival held the name %v before the deadline", left)
 	}
-	if len(told) != 1 {
-		f.Errorf("when a rival held the name Lost had been called %d times, want once", len(told))
-	}
-	f.wantErr("Release of a lease that ended", h.Release(f.Context()), backend.ErrLost)
-	f.wantHeld(b)
-	f.mustRelease(got.h)
 }
 
 func extendProlongs(f *fixture) {

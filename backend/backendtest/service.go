@@ -16,13 +16,22 @@ func (f *fixture) resume(b backend.Backend, handle string) (*holder, error) {
 	})
 }
 
+// mustHandle moves h out. A store without handles must leave the lease as it was.
+func (f *fixture) mustHandle(h *holder) string {
+	f.Helper()
+	handle, err := h.Handle()
+	if errors.Is(err, backend.ErrUnsupported) {
+		f.mustExtend("Extend after a Handle that is unsupported", h)
+		f.mustRelease(h)
+	}
+	f.supported("handles", err)
+	return handle
+}
+
 func resumeOnce(f *fixture) {
 	a, b := f.client(), f.client()
 	h := f.must(a, f.request(f.lasting()))
-	handle, err := h.Handle()
-	if err != nil {
-		f.Fatalf("Handle: %v", err)
-	}
+	handle := f.mustHandle(h)
 	if name, err := backend.HandleName(handle); err != nil || name != f.name {
 		f.Errorf("HandleName of the handle is %q, %v, want %q", name, err, f.name)
 	}
@@ -51,10 +60,7 @@ func resumeOnce(f *fixture) {
 func releaseHandle(f *fixture) {
 	a, b := f.client(), f.client()
 	for _, broken := range []bool{false, true} {
-		handle, err := f.must(a, f.request(f.lasting())).Handle()
-		if err != nil {
-			f.Fatalf("Handle: %v", err)
-		}
+		handle := f.mustHandle(f.must(a, f.request(f.lasting())))
 		if broken {
 			f.mustBreak(b, false)
 		}
@@ -73,14 +79,11 @@ func releaseHandle(f *fixture) {
 
 func resumeTooLate(f *fixture) {
 	a, b := f.client(), f.client()
-	h := f.must(a, f.request(f.fleeting()))
-	handle, err := h.Handle()
-	if err != nil {
-		f.Fatalf("Handle: %v", err)
-	}
+	h := f.must(a, f.request(f.steady()))
+	handle := f.mustHandle(h)
 	// Renewal has ended, so the rival gets the name without anybody's help.
 	rival := f.must(b, f.request(f.lasting()))
-	_, err = f.resume(a, handle)
+	_, err := f.resume(a, handle)
 	f.wantErr("Resume while a successor holds the name", err, backend.ErrLost)
 	f.wantHeld(a)
 	f.mustRelease(rival)
@@ -94,6 +97,7 @@ func badHandle(f *fixture) {
 	a := f.client()
 	for _, handle := range []string{"", "no handle", "rl1.", "rl1.AAAA"} {
 		_, err := f.resume(a, handle)
+		f.need("handles", !errors.Is(err, backend.ErrUnsupported))
 		f.wantErr("Resume of a string that is no handle", err, backend.ErrBadOption)
 	}
 }
@@ -147,18 +151,19 @@ func badArguments(f *fixture) {
 	f.mustRelease(f.must(a, f.try()))
 }
 
-func sharedOrUnsupported(f *fixture) {
-	a, b := f.client(), f.client()
+// mustShare takes the name as a reader, without a wait.
+func (f *fixture) mustShare(b backend.Backend) *holder {
+	f.Helper()
 	r := f.try()
 	r.Mode = backend.Shared
-	first, err := f.acquire(f.Context(), a, r)
-	if errors.Is(err, errors.ErrUnsupported) {
-		return
-	}
-	if err != nil {
-		f.Fatalf("Acquire, shared: %v, want a lease or errors.ErrUnsupported", err)
-	}
-	second := f.must(b, r)
+	h, err := f.acquire(f.Context(), b, r)
+	f.supported("shared mode", err)
+	return h
+}
+
+func sharedOrUnsupported(f *fixture) {
+	a, b := f.client(), f.client()
+	first, second := f.mustShare(a), f.mustShare(b)
 	f.wantHeld(a)
 	f.eventually("Inspect counts who shares the name", func() bool {
 		s, err := a.Inspect(f.Context(), f.name)
@@ -172,19 +177,23 @@ func sharedOrUnsupported(f *fixture) {
 
 func (f *fixture) mustBreak(b backend.Backend, now bool) {
 	f.Helper()
-	if err := b.Break(f.Context(), f.name, now); err != nil {
+	if err := b.Break(f.Context(), f.name, now); !now {
+		f.supported("a Break that is not at once", err)
+	} else if err != nil {
 		f.Fatalf("Break: %v", err)
 	}
 }
 
 func breakRefusesExtension(f *fixture) {
 	a, b := f.client(), f.client()
-	h := f.must(a, f.request(f.steady()))
-	f.mustBreak(b, false)
-	if err := h.Extend(f.Context()); err == nil {
-		f.Error("Extend of a broken lease returned nil")
-	}
-	f.endsAlone(h, b)
+	f.endsAlone(b, func() *holder {
+		h := f.must(a, f.request(f.steady()))
+		f.mustBreak(b, false)
+		if err := h.Extend(f.Context()); err == nil {
+			f.Error("Extend of a broken lease returned nil")
+		}
+		return h
+	})
 }
 
 func breakNowFrees(f *fixture) {
@@ -240,11 +249,7 @@ func inspect(f *fixture) {
 		f.Errorf("Inspect says of the line: %d, %+v", s.Waiting, s.Line)
 	}
 	f.mustRelease(h)
-	next := w.result(f)
-	if next.err != nil {
-		f.Fatalf("who waited: %v", next.err)
-	}
-	f.mustRelease(next.h)
+	f.mustRelease(w.holder(f))
 	if s := f.mustInspect(b); s.Held || len(s.Line) != 0 {
 		f.Errorf("Inspect after Release: %+v", s)
 	}
@@ -354,20 +359,38 @@ func doctor(f *fixture) {
 	f.wantUndisturbed(h, b)
 }
 
-func closeEnds(f *fixture) {
-	a, b := f.client(), f.client()
-	f.must(a, f.request(f.steady()))
+func (f *fixture) mustClose(b backend.Backend) {
+	f.Helper()
 	ctx, cancel := context.WithTimeout(f.Context(), patience)
 	defer cancel()
-	if err := a.Close(ctx); err != nil {
+	if err := b.Close(ctx); err != nil {
 		f.Fatalf("Close: %v", err)
 	}
+}
+
+func closeWhileWaiting(f *fixture) {
+	a, b := f.client(), f.client()
+	h := f.must(a, f.request(f.lasting()))
+	w := f.wait(f.Context(), b, f.request(f.lasting()))
+	<-w.waiting
+	f.mustClose(b)
+	f.wantErr("Acquire, closed while waiting", w.result(f).err, backend.ErrClosed)
+	f.wantUndisturbed(h, a)
+	f.wantFree(a)
+}
+
+func closeEnds(f *fixture) {
+	a, b := f.client(), f.client()
+	deadline := f.must(a, f.request(f.steady())).Deadline()
+	f.mustClose(a)
 	begin := time.Now()
 	_, err := f.acquire(f.Context(), a, f.try())
 	f.wantErr("Acquire after Close", err, backend.ErrClosed)
 	if took := time.Since(begin); took > promptly {
 		f.Errorf("Acquire after Close returned after %v", took)
 	}
-	// Nobody renews what was not released.
-	f.mustRelease(f.must(b, f.request(f.lasting())))
+	// Nobody renews what was not released, but its holder may act until the deadline.
+	rival := f.must(b, f.request(f.lasting()))
+	f.wantPassed(deadline)
+	f.mustRelease(rival)
 }
