@@ -24,3 +24,18 @@ func Example() {
 	// exclusive token 34: <nil>
 	// fence: exclusive token 33 is stale: the gate was opened with exclusive token 34
 }
+
+// A lock has moved from Redis to etcd, whose tokens begin near 1.
+func ExampleToken_Plus() {
+	const lastOfRedis, firstOfEtcd = 1_800_000_000_000_000, 2
+	const offset = lastOfRedis - firstOfEtcd
+	gate := fence.Gate{Exclusive: lastOfRedis}
+
+	token := fence.Token(3) // lease.Token()
+	gate, err := gate.Open(fence.Claim{Token: token.Plus(offset)})
+	fmt.Println(err)
+	fmt.Println(gate.Check(fence.Claim{Token: lastOfRedis}))
+	// Output:
+	// <nil>
+	// fence: exclusive token 1800000000000000 is stale: the gate was opened with exclusive token 1800000000000001
+}

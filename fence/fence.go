@@ -23,3 +23,16 @@ const MaxToken Token = 1<<53 - 1
 
 // String returns the token in decimal digits.
 func (t Token) String() string { return strconv.FormatUint(uint64(t), 10) }
+
+// Plus returns t + offset, for a gate whose lock has moved to a store with smaller tokens. All
+// holders add the same offset from then on, which lifts their tokens above those of the old store.
+// The gate stays as it is, so it refuses late holders of the old store. docs/gates.md says how to
+// find the offset.
+//
+// If t or the sum is no valid token, Plus returns zero, which every gate refuses.
+func (t Token) Plus(offset uint64) Token {
+	if !t.Valid() || offset > uint64(MaxToken-t) {
+		return 0
+	}
+	return t + Token(offset)
+}

@@ -340,17 +340,15 @@ func opener[W, R any](ctx context.Context, open func(context.Context, fence.Toke
 	}
 }
 
-// TestTooLargeTokenIsTakenBack: what docs/gates.md tells an operator to do. Late
-// holders stay out, and the next one gets in.
-func TestTooLargeTokenIsTakenBack(t *testing.T) {
-	t.Parallel()
+// lastingGates returns an opener for each kind of gate that outlasts a process.
+func lastingGates(t *testing.T, c conn, db *sql.DB, path string) map[string]func(fence.Token, bool) error {
+	t.Helper()
 	ctx := bounded(t)
-	c, db, path := redis(t), sqlite(t), filepath.Join(t.TempDir(), "stock")
 	if _, err := db.Exec(sqlgate.Schema); err != nil {
 		t.Fatal(err)
 	}
 	inRedis, inSQL, inFile := redisGate(t, c, "x"), sqlgate.New(&sqlgate.Options{Placeholders: sqlgate.Question}), filegate.New(path)
-	open := map[string]func(fence.Token, bool) error{
+	return map[string]func(fence.Token, bool) error{
 		"redis": opener(ctx, inRedis.Open, inRedis.OpenShared),
 		"file":  opener(ctx, inFile.Open, inFile.OpenShared),
 		"sql": func(token fence.Token, shared bool) error {
@@ -361,6 +359,15 @@ func TestTooLargeTokenIsTakenBack(t *testing.T) {
 			return do(ctx, db, "x", token, func(*sql.Tx) error { return nil })
 		},
 	}
+}
+
+// TestTooLargeTokenIsTakenBack: what docs/gates.md tells an operator to do. Late
+// holders stay out, and the next one gets in.
+func TestTooLargeTokenIsTakenBack(t *testing.T) {
+	t.Parallel()
+	ctx := bounded(t)
+	c, db, path := redis(t), sqlite(t), filepath.Join(t.TempDir(), "stock")
+	open := lastingGates(t, c, db, path)
 	for what, open := range open {
 		if err := errors.Join(open(1_000_000, false), open(2_000_000, true)); err != nil {
 			t.Errorf("%s: %v", what, err)
