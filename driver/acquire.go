@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"example.com/redlock/backend"
@@ -24,7 +25,7 @@ var errLate = errors.New("too little of the TTL was left")
 
 // Acquire implements backend.Backend. It fails with ErrLost if its place in line ends.
 func (b *Backend) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
-	return b.take(ctx, &attempt{op: "acquire"}, r, b.store.Claim)
+	return b.take(ctx, &attempt{op: "acquire", newClaim: b.store.Claim}, r)
 }
 
 // attempt is a caller of Acquire or Resume. Only its own goroutine uses it.
@@ -32,7 +33,9 @@ type attempt struct {
 	*lease
 	op      string
 	resumes bool
-	begun   time.Time
+	// newClaim is Store.Claim or Mover.Adopt.
+	newClaim func(backend.Request, func()) Claim
+	begun    time.Time
 	// tries counts all. failures counts those of the present outage, which began at outage.
 	tries, failures int
 	outage          time.Time
@@ -42,7 +45,7 @@ type attempt struct {
 	saidLong bool
 }
 
-func (b *Backend) take(ctx context.Context, a *attempt, r backend.Request, claim func(backend.Request, func()) Claim) (backend.Lease, error) {
+func (b *Backend) take(ctx context.Context, a *attempt, r backend.Request) (backend.Lease, error) {
 	r.MinValidity = cmp.Or(r.MinValidity, r.TTL/2)
 	if err := cmp.Or(b.CheckName(r.Name), roster.CheckTimes(r.TTL, r.MinValidity, b.Limits(), b.cfg.drift)); err != nil {
 		return nil, err
@@ -51,12 +54,11 @@ func (b *Backend) take(ctx context.Context, a *attempt, r backend.Request, claim
 		return nil, b.failure(ctx, a.op, r.Name, context.Cause(b.closing))
 	}
 	defer b.chores.Done()
-	a.lease, a.begun = b.newLease(r), time.Now()
-	a.claim = claim(r, a.wake)
+	a.lease, a.begun = b.newLease(r, a.newClaim), time.Now()
 	var failure *backend.QuorumError
 	held := false
 	defer func() { // OnWait may panic, or end the goroutine
-		if remains := !held && a.undo(); failure != nil {
+		if remains := !held && a.undo(ctx); failure != nil {
 			failure.MayRemain = remains
 		}
 	}()
@@ -100,39 +102,69 @@ func withGrace(ctx context.Context) (context.Context, func()) {
 	}
 }
 
-// try asks the store once. A lease that came too late is renewed instead.
+// try is one round, and notes what it has met.
 func (a *attempt) try(ctx context.Context) {
 	b, began := a.backend, time.Now()
-	// Patience grows, because the first request may have to connect and to log in.
-	ctx, cancel := context.WithTimeout(ctx, b.cfg.patience(a.request.TTL)<<min(a.failures, 1))
-	defer cancel()
+	patience := b.cfg.patience(a.request.TTL)
+	if a.failures > 0 { // the request may have to connect and to log in
+		patience = min(max(b.cfg.connectWait-time.Since(a.outage), patience), 2*patience)
+	}
 	a.tries++
-	sent := b.now()
-	if a.token == 0 {
-		a.turn, a.err = a.claim.Try(ctx)
-	} else {
-		a.turn.Lasts, a.err = a.claim.Renew(ctx)
-	}
-	switch w := a.turn.Wait; {
-	case a.err != nil:
-	case a.turn.Token != 0:
-		a.token = a.turn.Token
-		if a.prolong(sent, a.turn.Lasts); a.until.Sub(b.now()) < a.request.MinValidity {
-			a.err = errLate
-		}
-	case w.Kept:
-		a.err = &backend.KeptError{Owner: w.Owner, Until: time.Now().Add(w.Remaining)}
-	default:
-		a.err = backend.ErrHeld
-	}
+	bounded, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	a.err = a.ask(bounded)
 	if !isOutage(a.err) {
 		a.failures = 0
 	} else if a.failures++; a.failures == 1 {
-		a.outage = began
+		// A process that was stopped during the request has not tried for that long.
+		a.outage = time.Now().Add(-min(time.Since(began), patience))
 	}
 	if a.err != nil && (a.tries == 1 || a.failures > 0) && b.cfg.observer != nil {
 		a.emit(backend.EventAttemptLost, time.Since(began), a.verdict(context.Background()))
 	}
+}
+
+// ask returns nil if the claim has won, and enough of the lease is left.
+func (a *attempt) ask(ctx context.Context) (err error) {
+	if a.token != 0 {
+		return a.refresh(ctx)
+	}
+	sent := a.backend.now()
+	if a.turn, err = a.claim.Try(ctx); err != nil {
+		return err
+	}
+	if a.token = a.turn.Token; a.token == 0 {
+		if w := a.turn.Wait; w.Kept {
+			return &backend.KeptError{Owner: w.Owner, Until: time.Now().Add(w.Remaining)}
+		}
+		return backend.ErrHeld
+	}
+	if a.prolong(sent, a.turn.Lasts); !a.worthwhile() {
+		return a.refresh(ctx)
+	}
+	return nil
+}
+
+func (a *attempt) worthwhile() bool { return a.until.Sub(a.backend.now()) >= a.request.MinValidity }
+
+// refresh renews a lease that was won with too little left: the answer was late, or the session is old.
+func (a *attempt) refresh(ctx context.Context) error {
+	b, r, sent := a.backend, a.request, a.backend.now()
+	lasts, err := a.claim.Renew(ctx)
+	switch {
+	case errors.Is(err, backend.ErrLost) && !a.resumes: // the caller never had it, and begins anew
+		_ = a.drop(grace)
+		a.lease = b.newLease(r, a.newClaim)
+		return errLate
+	case err != nil:
+		return err
+	case lasts-b.cfg.drift.Margin(r.TTL) < r.MinValidity:
+		return fmt.Errorf("%w: the store grants only %v of the TTL of %v", backend.ErrBadOption, lasts, r.TTL)
+	}
+	if a.prolong(sent, lasts); !a.worthwhile() {
+		return errLate
+	}
+	return nil
 }
 
 // plan says whether another try follows the last, and when at the latest.
@@ -147,24 +179,26 @@ func (a *attempt) plan() (pause time.Duration, again bool) {
 	case r.MaxAttempts > 0:
 		return min(backoff(a.tries), r.TTL/3), true
 	default:
-		return min(cmp.Or(a.turn.Again, r.TTL), r.TTL/3), true
+		return min(max(cmp.Or(a.turn.Again, r.TTL), time.Millisecond), r.TTL/3), true
 	}
 }
 
 // pause waits for d or a wake, and reports whether the caller goes on.
 func (a *attempt) pause(limit context.Context, d time.Duration) bool {
-	over, woken := time.After(d), a.woken
+	end, woken := time.Now().Add(d), a.woken
 	if a.failures > 0 { // a store that wakes at every failure must not make the caller spin
 		woken = nil
 	}
 	for limit.Err() == nil {
 		a.report()
+		left := time.Until(end)
 		select {
-		case <-over:
-			return true
 		case <-woken:
 			return true
-		case <-time.After(reportEvery):
+		case <-time.After(min(left, reportEvery)):
+			if left <= reportEvery {
+				return true
+			}
 		case <-limit.Done():
 		}
 	}
@@ -199,10 +233,13 @@ func (a *attempt) verdict(ctx context.Context) *backend.QuorumError {
 
 // undo gives back what the attempt has, and reports whether something may remain. A Resume gives
 // back nothing: the owner of the handle was told until when the name is taken.
-func (a *attempt) undo() bool {
+func (a *attempt) undo(ctx context.Context) bool {
 	if a.resumes {
 		a.claim.Close()
 		return a.err == nil || isOutage(a.err)
+	}
+	if ctx.Err() == nil && a.request.NoWait && errors.Is(a.err, backend.ErrHeld) { // its place must not refuse the caller's next try
+		return isOutage(a.drop(releaseLimit))
 	}
 	return isOutage(a.drop(grace))
 }

@@ -83,7 +83,7 @@ func (b *Backend) begin() bool {
 }
 
 // closeLimit is how long Close waits for drops. What is left ends with its TTL.
-const closeLimit = time.Second
+const closeLimit = 2 * time.Second
 
 // Close implements backend.Backend.
 func (b *Backend) Close(ctx context.Context) error {

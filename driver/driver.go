@@ -73,7 +73,8 @@ type Turn struct {
 	// Token is the token of a claim that has won, and 0 for one that has to wait.
 	Token fence.Token
 	// Lasts is for how long the store gives the name to nobody else, from the start of the call
-	// on, if nothing more reaches it. The margin for drift is taken off for the store.
+	// on, if nothing more reaches it. The margin for drift is taken off for the store. A Renew
+	// follows at once if that is too little, and the TTL is an ErrBadOption if it still is.
 	Lasts time.Duration
 	// Wait says what is in the way: Position, Owner, Readers, Kept and Remaining.
 	Wait backend.Wait

@@ -22,6 +22,14 @@ var finals = []error{
 	backend.ErrBadOption, backend.ErrUnsupported, backend.ErrHeld, backend.ErrReleased, backend.ErrClosed,
 }
 
+// passed is the loss of a lease whose time is over. trouble, which may be nil, only adds words.
+func passed(trouble error) error {
+	if trouble == nil {
+		return errPassed
+	}
+	return fmt.Errorf("%w: %v", errPassed, trouble)
+}
+
 // isOutage reports whether err leaves open what the store has done.
 func isOutage(err error) bool {
 	return err != nil && !slices.ContainsFunc(finals, func(final error) bool { return errors.Is(err, final) })
@@ -55,7 +63,7 @@ func (b *Backend) explain(ctx context.Context, op, name string, err error) error
 	return b.failure(ctx, op, name, err)
 }
 
-// backoff is the pause after so many failures in a row: at random, from 10 ms to half a second.
+// backoff is the pause after so many failures in a row: at random, from 8 ms to half a second.
 func backoff(failures int) time.Duration {
 	d := 8 * time.Millisecond << min(failures, 5)
 	return d + rand.N(d)

@@ -14,18 +14,14 @@ func (l *lease) Handle() (string, error) {
 		return "", errNoHandles
 	}
 	h := backend.Handle{Name: l.request.Name, Token: uint64(l.token), Shared: l.request.Mode == backend.Shared}
-	err := l.use(context.Background(), func(context.Context) error { // a renewal under way must not meet the next owner
+	err := l.alone(context.Background(), func() error { // a renewal under way must not meet the next owner
+		if err := l.letGo(); err != nil {
+			return err
+		}
 		h.ID = mover.Secret(l.claim)
+		l.claim.Close()
 		return nil
-	}, func() {})
-	if err == nil {
-		err = backend.ErrReleased
-		l.gone.Do(func() {
-			l.released = l.letGo()
-			err = l.released
-			l.closeClaim()
-		})
-	}
+	})
 	if err != nil {
 		return "", l.backend.failure(context.Background(), "handle", h.Name, err)
 	}
@@ -36,7 +32,7 @@ func (l *lease) Handle() (string, error) {
 func (b *Backend) adopt(handle string, r backend.Request) (backend.Request, func(backend.Request, func()) Claim, error) {
 	h, err := backend.DecodeHandle(handle)
 	mover, moves := b.store.(Mover)
-	if err = cmp.Or(err, b.CheckName(h.Name)); err != nil || !moves {
+	if err = cmp.Or(err, b.admit(h.Name)); err != nil || !moves {
 		return r, nil, cmp.Or(err, errNoHandles)
 	}
 	r.Name, r.Mode, r.NoWait, r.Wait, r.MaxAttempts, r.OnWait = h.Name, backend.Exclusive, true, 0, 0, nil
@@ -52,7 +48,7 @@ func (b *Backend) Resume(ctx context.Context, handle string, r backend.Request) 
 	if err != nil {
 		return nil, err
 	}
-	return b.take(ctx, &attempt{op: "resume", resumes: true}, r, claim)
+	return b.take(ctx, &attempt{op: "resume", resumes: true, newClaim: claim}, r)
 }
 
 // ReleaseHandle implements backend.Backend.

@@ -26,24 +26,26 @@ type lease struct {
 	woken chan struct{}
 	// using holds one while a method of claim runs. It is taken before mu.
 	using chan struct{}
-	// lost tells the holder. Whoever else learns of a loss waits for that.
-	lost sync.Once
-	// gone has the claim dropped or moved, once. released is what came of it.
+	// gone runs Release once. released is what came of it.
 	gone     sync.Once
 	released error
 
 	mu    sync.Mutex  // guards what follows, once the caller has the lease
-	timer *time.Timer // nil before
+	timer *time.Timer // nil before. It runs tick, and after a loss the drop.
 	// until ends the validity, and expires the lease in the store. next begins a renewal.
 	until, expires, next core.Instant
 	// manual tells that only Extend renews, and renewing that tick is at it.
 	manual, renewing bool
 	// ended is an ErrLost or ErrReleased once the lease is not held any more.
 	ended error
+	// trouble is why the last renewal has failed, or nil.
+	trouble error
 }
 
-func (b *Backend) newLease(r backend.Request) *lease {
-	return &lease{backend: b, request: r, manual: r.NoRenew, woken: make(chan struct{}, 1), using: make(chan struct{}, 1)}
+func (b *Backend) newLease(r backend.Request, newClaim func(backend.Request, func()) Claim) *lease {
+	l := &lease{backend: b, request: r, manual: r.NoRenew, woken: make(chan struct{}, 1), using: make(chan struct{}, 1)}
+	l.claim = newClaim(r, l.wake)
+	return l
 }
 
 func (b *Backend) now() core.Instant {
@@ -98,10 +100,8 @@ func (l *lease) arm() {
 	now := l.backend.clock.Now()
 	due := min(l.until, now.Add(watchEvery))
 	if l.renews() {
-		select {
-		case <-l.woken:
+		if len(l.woken) > 0 {
 			l.next = min(l.next, now.Add(wakeAfter))
-		default:
 		}
 		due = min(due, l.next)
 	}
@@ -136,27 +136,28 @@ func (l *lease) tick() {
 // check returns why the lease is not held, or nil. If it is held it runs change, unless nil, with mu.
 func (l *lease) check(change func()) error {
 	l.mu.Lock()
+	defer l.mu.Unlock()
 	if l.ended == nil && l.backend.now() >= l.until {
-		l.ended = l.backend.failure(context.Background(), "hold", l.request.Name, errPassed)
+		l.lose(passed(l.trouble))
 	}
 	ended := l.ended
 	if ended == nil && change != nil {
 		change()
 	}
-	l.mu.Unlock()
-	if errors.Is(ended, backend.ErrLost) {
-		l.lost.Do(func() { l.tellLoss(ended) })
-	}
 	return ended
 }
 
-// tellLoss drops nothing before the lease's time is over: the holder may still be acting.
-func (l *lease) tellLoss(err error) {
-	if l.request.Lost != nil {
-		l.request.Lost(err)
-	}
+// lose ends a lease that is held. mu is held, so Lost gets a goroutine: it may use the lease.
+// Nothing is dropped before the lease's time is over, because the holder may still be acting.
+func (l *lease) lose(why error) {
+	err := l.backend.failure(context.Background(), "hold", l.request.Name, why)
+	l.ended = err
 	l.emit(backend.EventLost, 0, err)
-	time.AfterFunc(l.expires.Sub(l.backend.now()), func() { _ = l.Release(context.Background()) })
+	l.timer.Stop()
+	l.timer = time.AfterFunc(l.expires.Sub(l.backend.now()), func() { _ = l.giveBack(grace) })
+	if l.request.Lost != nil {
+		go l.request.Lost(err)
+	}
 }
 
 // use runs a method of the claim while the lease is held. It calls done, with mu, if the method
@@ -170,7 +171,7 @@ func (l *lease) use(ctx context.Context, method func(context.Context) error, don
 	})
 	_ = l.check(func() {
 		if errors.Is(err, backend.ErrLost) {
-			l.ended = l.backend.failure(context.Background(), "hold", l.request.Name, err)
+			l.lose(err)
 		} else if err == nil {
 			done()
 		}
@@ -186,13 +187,21 @@ func (l *lease) Extend(ctx context.Context) error {
 	var lasts time.Duration
 	sent := b.now()
 	err := l.use(bounded, func(ctx context.Context) (err error) {
+		select {
+		case <-l.woken: // only a request that is sent after a wake answers it
+		default:
+		}
 		lasts, err = l.claim.Renew(ctx)
 		return err
-	}, func() { l.prolong(sent, lasts) })
+	}, func() {
+		l.prolong(sent, lasts)
+		l.arm()
+	})
+	held := l.check(func() { l.trouble = err }) == nil
 	switch err = b.explain(ctx, "extend", l.request.Name, err); {
 	case err == nil:
 		l.emit(backend.EventExtended, b.now().Sub(sent), nil)
-	case l.check(nil) == nil:
+	case held:
 		l.emit(backend.EventExtendFailed, b.now().Sub(sent), err)
 	}
 	return err

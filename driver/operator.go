@@ -21,9 +21,14 @@ const (
 	listLimit = time.Minute
 )
 
+// admit reports whether the store may be asked about a name.
+func (b *Backend) admit(name string) error {
+	return cmp.Or(b.CheckName(name), b.explain(context.Background(), "ask for", name, context.Cause(b.closing)))
+}
+
 // Inspect implements backend.Backend.
 func (b *Backend) Inspect(ctx context.Context, name string) (s backend.Status, err error) {
-	if err := b.CheckName(name); err != nil {
+	if err := b.admit(name); err != nil {
 		return s, err
 	}
 	err = insist(ctx, min(askLimit, max(b.cfg.connectWait, time.Second)), askLimit/2, func(ctx context.Context) (err error) {
@@ -34,8 +39,12 @@ func (b *Backend) Inspect(ctx context.Context, name string) (s backend.Status, e
 		failure := b.failure(ctx, "inspect", name, err)
 		return backend.Status{Name: name, Votes: failure.Votes}, failure
 	}
-	s.Name, s.Votes = name, b.refusal(backend.Wait{Owner: s.Owner, Readers: s.Readers, Kept: s.Kept, Remaining: s.Remaining}, s.Held)
+	s.Name, s.Votes = name, b.votes(s)
 	return s, nil
+}
+
+func (b *Backend) votes(s backend.Status) []backend.Vote {
+	return b.refusal(backend.Wait{Owner: s.Owner, Readers: s.Readers, Kept: s.Kept, Remaining: s.Remaining}, s.Held)
 }
 
 // refusal is the store's vote on a name, as a node of a quorum would give it.
@@ -55,14 +64,14 @@ func (b *Backend) List(ctx context.Context, pattern string) ([]backend.Status, e
 	if err != nil {
 		return nil, roster.BadOption("pattern %q: %v", pattern, err)
 	}
-	if _, err := b.Inspect(ctx, "list"); errors.Is(err, backend.ErrNoQuorum) { // an outage need not take listLimit
+	if _, err := b.Inspect(ctx, "list"); errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, backend.ErrClosed) { // an outage need not take listLimit
 		failure, _ := errors.AsType[*backend.QuorumError](err)
 		failure.Op, failure.Name = "list", pattern
 		return nil, failure
 	}
 	found, err := wait.Within(ctx, listLimit, b.store.List, glob.Match)
 	for i, s := range found {
-		found[i].Votes = b.refusal(backend.Wait{Owner: s.Owner, Readers: s.Readers, Kept: s.Kept, Remaining: s.Remaining}, s.Held)
+		found[i].Votes = b.votes(s)
 	}
 	slices.SortFunc(found, func(x, y backend.Status) int { return cmp.Compare(x.Name, y.Name) })
 	return found, b.explain(ctx, "list", pattern, err)
@@ -70,7 +79,7 @@ func (b *Backend) List(ctx context.Context, pattern string) ([]backend.Status, e
 
 // Break implements backend.Backend.
 func (b *Backend) Break(ctx context.Context, name string, now bool) error {
-	if err := b.CheckName(name); err != nil {
+	if err := b.admit(name); err != nil {
 		return err
 	}
 	bounded, cancel := context.WithTimeout(ctx, askLimit)

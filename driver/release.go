@@ -24,18 +24,29 @@ func (l *lease) letGo() error {
 // wants its lock given back all the same.
 func (l *lease) Release(context.Context) error {
 	l.gone.Do(func() {
-		b, begun := l.backend, time.Now()
-		if b.begin() {
-			defer b.chores.Done()
+		begun := time.Now()
+		switch err := l.letGo(); {
+		case err == nil:
+			l.released = l.backend.releaseError(context.Background(), l.request.Name, l.giveBack(releaseLimit))
+			l.emit(backend.EventReleased, time.Since(begun), l.released)
+		case errors.Is(err, backend.ErrLost):
+			if l.released = err; l.timer.Stop() { // the holder has stopped, so the others need not wait
+				_ = l.giveBack(grace)
+			}
+		default: // Handle has moved it
 		}
-		if l.released = l.letGo(); l.released != nil {
-			_ = l.drop(grace) // for the others' sake
-			return
-		}
-		l.released = b.releaseError(context.Background(), l.request.Name, l.drop(releaseLimit))
-		l.emit(backend.EventReleased, time.Since(begun), l.released)
 	})
 	return l.released
+}
+
+// giveBack is drop as a chore of its own.
+func (l *lease) giveBack(limit time.Duration) error {
+	if !l.backend.begin() {
+		l.closeClaim()
+		return backend.ErrClosed
+	}
+	defer l.backend.chores.Done()
+	return l.drop(limit)
 }
 
 func (b *Backend) releaseError(ctx context.Context, name string, err error) error {
@@ -48,6 +59,7 @@ func (b *Backend) releaseError(ctx context.Context, name string, err error) erro
 }
 
 // drop removes the claim and closes it. After limit it returns the outage, and goes on for a TTL.
+// Its caller is a chore.
 func (l *lease) drop(limit time.Duration) error {
 	b, patience := l.backend, l.backend.cfg.patience(l.request.TTL)
 	drop := dropper(l.claim)
@@ -59,14 +71,10 @@ func (l *lease) drop(limit time.Duration) error {
 		l.closeClaim()
 		return err
 	}
-	counted := b.begin()
-	go func() {
-		if counted {
-			defer b.chores.Done()
-		}
+	b.chores.Go(func() {
 		_ = insist(b.life, l.request.TTL+patience, patience, try)
 		l.closeClaim()
-	}()
+	})
 	return err
 }
 

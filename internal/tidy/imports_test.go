@@ -20,6 +20,7 @@ var mayImport = map[string][]string{
 	"fence/filegate":           {"fence", "internal/oneline"},
 	"backend":                  {"fence"},
 	"backend/backendtest":      {"backend", "fence"},
+	"internal/memstore":        {"backend", "driver", "fence"},
 	"internal/core":            {"internal/protocol"},
 	"internal/protocol":        {"fence"},
 	"internal/nodemodel":       {"internal/guard", "fence", "internal/protocol"},

@@ -1,0 +1,83 @@
+package driver_test
+
+import (
+	"context"
+	"errors"
+	"math"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/driver"
+	"example.com/redlock/internal/memstore"
+)
+
+func TestOperatorsGetAnErrorFromAHangingStore(t *testing.T) {
+	run(t, func(r *rig) {
+		r.next(always, "Inspect", hangs)
+		r.next(always, "Nodes", hangs)
+		r.next(1, "Break", hangs)
+		r.operatorsGet(backend.ErrNoQuorum)
+		_, err := r.b.Doctor(r.Context())
+		r.is(err, backend.ErrNoQuorum)
+		r.equal("standing", r.b.Nodes(r.Context())[0].Standing, "unreachable")
+		r.took(0, 5*5*time.Second)
+	})
+}
+
+func TestAClosedStoreIsNotAsked(t *testing.T) {
+	run(t, func(r *rig) {
+		l := r.acquire()
+		r.is(r.b.Close(r.Context()), nil)
+		r.operatorsGet(backend.ErrClosed)
+		r.is(l.Extend(r.Context()), backend.ErrClosed)
+		r.is(l.Release(r.Context()), backend.ErrClosed)
+		r.entries(1)
+	})
+}
+
+func TestALockerReleasesOnClose(t *testing.T) {
+	run(t, func(r *rig) {
+		lk, err := driver.NewLocker(r.store, r.config)
+		r.is(err, nil)
+		_, err = lk.Acquire(r.Context(), name, nil)
+		r.is(err, nil)
+		r.is(lk.Close(r.Context()), nil)
+		r.entries(0)
+	})
+}
+
+func (r *rig) operatorsGet(want error) {
+	_, err := r.b.Inspect(r.Context(), name)
+	r.is(err, want)
+	_, err = r.b.List(r.Context(), "")
+	r.is(err, want)
+	r.is(r.b.Break(r.Context(), name, true), want)
+}
+
+func TestConfigureRefusesWhatCannotWork(t *testing.T) {
+	for want, options := range map[error][]redlock.Options{
+		backend.ErrUnsupported: {{Cluster: "a"}, {PlainKeys: true}, {Quorum: 2}, {CounterOnly: true}},
+		backend.ErrBadOption:   {{Namespace: "a/b"}, {Namespace: ".."}, {MaxTTL: 25 * time.Hour}, {ConnectWait: -1}, {DriftRate: math.NaN()}},
+	} {
+		for _, o := range options {
+			if _, err := driver.Configure(&o); !errors.Is(err, want) {
+				t.Errorf("%+v: got error %v, want %v", o, err, want)
+			}
+		}
+	}
+}
+
+func BenchmarkAcquireRelease(b *testing.B) {
+	config, _ := driver.Configure(nil)
+	direct := func(_ context.Context, _ string, arrive func() error) error { return arrive() }
+	d := driver.New(&memstore.Client{Service: &memstore.Service{}, Way: direct}, config)
+	b.ReportAllocs()
+	for b.Loop() {
+		l, err := d.Acquire(b.Context(), backend.Request{Name: name, TTL: ttl})
+		if err != nil || l.Release(b.Context()) != nil {
+			b.Fatal("not acquired and released:", err)
+		}
+	}
+}

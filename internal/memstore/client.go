@@ -1,0 +1,118 @@
+package memstore
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"example.com/redlock/backend"
+)
+
+// Client is a driver.Store and a driver.Mover.
+type Client struct {
+	*Service
+	// Way carries a request, which is named as its method is. It may delay, skip or outlive
+	// arrive, which carries the request out.
+	Way func(ctx context.Context, request string, arrive func() error) error
+	// Claims counts those that have not been closed.
+	Claims atomic.Int64
+}
+
+// ask sends a request about a name.
+func ask[R any](ctx context.Context, c *Client, request, name string, do func(*lock) (R, error)) (none R, _ error) {
+	var reply R
+	err := c.Way(ctx, request, func() (err error) {
+		c.with(name, func(l *lock) { reply, err = do(l) })
+		return err
+	})
+	if err != nil {
+		return none, err
+	}
+	return reply, nil
+}
+
+// tell is ask without a reply.
+func (c *Client) tell(ctx context.Context, request, name string, do func(*lock) error) error {
+	_, err := ask(ctx, c, request, name, func(l *lock) (any, error) { return nil, do(l) })
+	return err
+}
+
+// Name implements driver.Store.
+func (*Client) Name() string { return "memory" }
+
+// Limits implements driver.Store.
+func (*Client) Limits() backend.Limits {
+	return backend.Limits{MinTTL: 20 * time.Millisecond, MaxTTL: time.Hour, MaxKeep: time.Hour}
+}
+
+// Inspect implements driver.Store.
+func (c *Client) Inspect(ctx context.Context, name string) (backend.Status, error) {
+	return ask(ctx, c, "Inspect", name, func(l *lock) (backend.Status, error) {
+		s := l.status()
+		if c.Mistake == LineHidden {
+			s.Line = nil
+		}
+		return s, nil
+	})
+}
+
+// List implements driver.Store.
+func (c *Client) List(_ context.Context, match func(string) bool) (found []backend.Status, _ error) {
+	c.mu.Lock()
+	names := slices.Collect(maps.Keys(c.locks))
+	c.mu.Unlock()
+	for _, name := range names {
+		c.with(name, func(l *lock) {
+			s := l.status()
+			s.Name, s.Line, s.Waiting = name, nil, 0
+			if s.Held && (match(name) || c.Mistake == PatternIgnored) && (!s.Kept || c.Mistake != KeptUnlisted) {
+				found = append(found, s)
+			}
+		})
+	}
+	return found, nil
+}
+
+// Break implements driver.Store.
+func (c *Client) Break(ctx context.Context, name string, now bool) error {
+	return c.tell(ctx, "Break", name, func(l *lock) error {
+		if c.Mistake != KeptUnbreakable {
+			l.kept = nil
+		}
+		for _, e := range l.line {
+			e.broken = e.token != 0 && c.Mistake != BreakIgnored
+		}
+		l.wake()
+		l.remove(func(e *entry) bool { return e.broken && now })
+		return nil
+	})
+}
+
+// Nodes implements driver.Store.
+func (c *Client) Nodes(ctx context.Context) []backend.NodeState {
+	return []backend.NodeState{{Node: c.Name(), Err: c.Way(ctx, "Nodes", func() error { return nil })}}
+}
+
+// Init implements driver.Store.
+func (c *Client) Init(ctx context.Context) []backend.NodeState { return c.Nodes(ctx) }
+
+// Doctor implements driver.Store.
+func (c *Client) Doctor(ctx context.Context) ([]backend.Finding, error) {
+	found := backend.Finding{Node: c.Name(), Check: "reachable", Severity: backend.SeverityOK, Text: "in this process"}
+	if c.Mistake == FalseAlarm {
+		found.Severity = backend.SeverityWarning
+	}
+	return []backend.Finding{found}, c.Nodes(ctx)[0].Err
+}
+
+// Close implements driver.Store.
+func (c *Client) Close(context.Context) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.Mistake == CloseFrees {
+		clear(c.locks)
+	}
+	return nil
+}

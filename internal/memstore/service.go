@@ -1,0 +1,128 @@
+// Package memstore is a driver.Store in memory, for the tests of driver and backendtest.
+package memstore
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/fence"
+)
+
+// Service is what the clients share. Its zero value is empty, and makes no mistake.
+type Service struct {
+	Mistake Mistake
+
+	mu    sync.Mutex // guards what follows, and all entries
+	locks map[string]*lock
+	last  fence.Token
+}
+
+// lock is what is stored of one name.
+type lock struct {
+	// line has the holders, and then the waiters.
+	line    []*entry
+	kept    *entry
+	foreign bool
+}
+
+// entry is a lease, or a place in line while it has no token.
+type entry struct {
+	id, owner      string
+	mode           backend.Mode
+	arrival, token fence.Token
+	expires        time.Time
+	broken         bool
+	wake           func()
+}
+
+func (e *entry) left() time.Duration { return time.Until(e.expires) }
+
+// with runs do on what has not expired of a name.
+func (s *Service) with(name string, do func(*lock)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.locks == nil {
+		s.locks = make(map[string]*lock)
+	}
+	l := s.locks[name]
+	if l == nil {
+		l = &lock{}
+		s.locks[name] = l
+	}
+	l.remove(func(e *entry) bool { return e.left() <= 0 })
+	if l.kept != nil && l.kept.left() <= 0 {
+		l.kept = nil
+	}
+	do(l)
+}
+
+// draw returns a new token. mu is held.
+func (s *Service) draw() fence.Token {
+	if s.Mistake == TokenReused {
+		return 1
+	}
+	s.last++
+	return s.last
+}
+
+// remove deletes the entries that match, and reports whether there were any.
+func (l *lock) remove(match func(*entry) bool) bool {
+	if !slices.ContainsFunc(l.line, match) {
+		return false
+	}
+	l.wake()
+	l.line = slices.DeleteFunc(l.line, match)
+	return true
+}
+
+func (l *lock) wake() {
+	for _, e := range l.line {
+		e.wake()
+	}
+}
+
+func (l *lock) status() backend.Status {
+	s := backend.Status{Held: l.foreign, Foreign: l.foreign}
+	alone := func(e *entry) {
+		s.Held, s.Owner, s.Token, s.Broken, s.Remaining = true, e.owner, e.token, e.broken, e.left()
+	}
+	for _, e := range l.line {
+		switch {
+		case e.token == 0:
+			s.Line = append(s.Line, backend.Waiter{Owner: e.owner, Mode: e.mode})
+		case e.mode == backend.Shared:
+			s.Held, s.Readers, s.Remaining = true, s.Readers+1, max(s.Remaining, e.left())
+		default:
+			alone(e)
+		}
+	}
+	if s.Kept = !s.Held && l.kept != nil; s.Kept {
+		alone(l.kept)
+	}
+	s.Waiting = len(s.Line)
+	return s
+}
+
+// Entries counts the leases and places of a name.
+func (s *Service) Entries(name string) (n int) {
+	s.with(name, func(l *lock) { n = len(l.line) })
+	return n
+}
+
+// EndSessions removes the leases and places of a name.
+func (s *Service) EndSessions(name string) {
+	s.with(name, func(l *lock) {
+		if s.Mistake != EndUnheard {
+			l.wake()
+		}
+		l.line = nil
+	})
+}
+
+// SetForeign says whether another program has the name, and returns whether one had it.
+func (s *Service) SetForeign(name string, foreign bool) (was bool) {
+	s.with(name, func(l *lock) { was, l.foreign = l.foreign, foreign })
+	return was
+}
