@@ -52,6 +52,7 @@ var mayImport = map[string][]string{
 	// Modules of their own stand on what is public.
 	"testkit/...":     append([]string{"testkit/..."}, public...),
 	"cmd/redlock/...": append([]string{"cmd/redlock/...", "testkit/..."}, public...),
+	"zookeeper":       public,
 	"bench/...":       append([]string{"bench/...", "testkit/..."}, public...),
 }
 

@@ -1,0 +1,94 @@
+package zkserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"example.com/redlock/testkit/internal/child"
+	"example.com/redlock/testkit/internal/loopback"
+)
+
+// Member is one server. It has the methods Addr, Kill, Freeze, Thaw and Restart. Restart returns
+// when the member listens, because it cannot serve without others: see Cluster.Whole.
+type Member struct {
+	*child.Server
+	id                       int
+	client, quorum, election loopback.Port
+}
+
+const defaults = `clientPortAddress=127.0.0.1
+admin.enableServer=false
+tickTime=200
+initLimit=50
+syncLimit=15
+maxSessionTimeout=3600000
+maxClientCnxns=0
+forceSync=no
+preAllocSize=1024
+fastleader.maxNotificationInterval=1000
+`
+
+func (m *Member) ports() []*loopback.Port { return []*loopback.Port{&m.client, &m.quorum, &m.election} }
+
+func (m *Member) start(ctx context.Context, cfg Config) error {
+	dir, err := os.MkdirTemp("", "zkserver")
+	if err != nil {
+		return err
+	}
+	write := func(name string, text []byte) error { return os.WriteFile(filepath.Join(dir, name), text, 0o600) }
+	err = errors.Join(write("myid", fmt.Append(nil, m.id)),
+		write("zoo.cfg", fmt.Appendf(nil, "%sdataDir=%s\nclientPort=%d\n%s\n", defaults, dir, m.client.Number, strings.Join(cfg.Settings, "\n"))))
+	if cfg.Snapshot != nil {
+		err = errors.Join(err, os.Mkdir(filepath.Join(dir, "version-2"), 0o700), write("version-2/snapshot.0", cfg.Snapshot))
+	}
+	if err != nil {
+		return errors.Join(err, os.RemoveAll(dir))
+	}
+	m.Server, err = child.Start(ctx, child.Program{
+		Name: "zkserver", Port: m.client.Number, Dir: dir, Quit: os.Kill,
+		Command: func(int) *exec.Cmd { return cfg.command(dir) },
+		Ready:   func(context.Context, int) (bool, error) { return m.says("Mode: ", "not currently serving"), nil },
+	})
+	return err
+}
+
+func jar(name string) string { return "/usr/share/java/" + name + ".jar" }
+
+func (cfg Config) command(dir string) *exec.Cmd {
+	jars := jar("zookeeper")
+	// Debian's manifest leaves out a logger, and a part of what TLS needs.
+	for _, name := range []string{"slf4j-simple", "netty-codec", "netty-resolver", "netty-transport-native-unix-common"} {
+		jars += ":" + jar(name)
+	}
+	args := []string{
+		"-cp", jars, "-XX:-UsePerfData", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
+		"-Dzookeeper.jmx.log4j.disable=true", "-Djava.net.preferIPv4Stack=true",
+	}
+	if !cfg.FullSpeed {
+		args = append(args, "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dznode.container.checkIntervalMs=1000")
+	}
+	return child.Command("java", append(args, "org.apache.zookeeper.server.quorum.QuorumPeerMain", filepath.Join(dir, "zoo.cfg"))...)
+}
+
+// says reports whether the member describes itself with one of the phrases.
+func (m *Member) says(phrases ...string) bool {
+	const patience = 500 * time.Millisecond // it may be frozen
+	conn, err := net.DialTimeout("tcp", m.client.Addr(), patience)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(patience))
+	_, _ = io.WriteString(conn, "srvr")
+	text, _ := io.ReadAll(conn)
+	return slices.ContainsFunc(phrases, func(p string) bool { return strings.Contains(string(text), p) })
+}

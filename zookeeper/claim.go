@@ -1,0 +1,100 @@
+package zookeeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/driver"
+)
+
+// claim is a driver.Claim. It bounds the requests of a place, and ties the place to a session.
+type claim struct {
+	store   *store
+	request backend.Request
+	wake    func()
+	place   *place // nil before the first Try, and after Drop
+	// queued tells that a Try has succeeded. Until then a new session is as good as the old one.
+	queued bool
+	// watch asks for the first Renew.
+	watch *time.Timer
+}
+
+// briefHold is how long a holder does without the watch on its node, which a Renew sets.
+const briefHold = 500 * time.Millisecond
+
+// Claim implements driver.Store.
+func (s *store) Claim(r backend.Request, wake func()) driver.Claim {
+	return &claim{store: s, request: r, wake: wake}
+}
+
+// Try implements driver.Claim.
+func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
+	if r := &c.request; c.place == nil {
+		seat, err := c.store.join(r.TTL, c.wake)
+		if err != nil {
+			return driver.Turn{}, err
+		}
+		c.place = &place{seat: seat, request: r, dir: pathOf(seat.base, r.Name), prefix: seat.dialect.newPrefix(r.Mode)}
+	}
+	turn, err := call(ctx, c.place.seat, c.place.try)
+	if c.queued = c.queued || err == nil; !c.queued && errors.Is(err, errExpired) {
+		c.forget()
+		return turn, err
+	}
+	if err == nil && turn.Token != 0 {
+		c.watch = time.AfterFunc(briefHold, c.wake)
+	}
+	return turn, lostIfExpired(err)
+}
+
+// Renew implements driver.Claim.
+func (c *claim) Renew(ctx context.Context) (time.Duration, error) {
+	lasts, err := call(ctx, c.place.seat, c.place.renew)
+	return lasts, lostIfExpired(err)
+}
+
+// Drop implements driver.Claim.
+func (c *claim) Drop(ctx context.Context) error {
+	p := c.place
+	if p == nil {
+		return errGone
+	}
+	err := errGone
+	if p.mayExist() {
+		_, err = call(ctx, p.seat, func() (any, error) { return nil, p.remove() })
+	}
+	if err = lostIfExpired(err); err == nil || errors.Is(err, backend.ErrLost) {
+		c.forget()
+	}
+	return err
+}
+
+// Close implements driver.Claim. A node lasts as long as its session, which others keep alive. So
+// Close goes on dropping it.
+func (c *claim) Close() {
+	if c.watch != nil {
+		c.watch.Stop()
+	}
+	if p := c.place; p != nil {
+		go func() {
+			for c.place != nil && sleep(p.life, time.Second) {
+				_ = c.Drop(p.life)
+			}
+		}()
+	}
+}
+
+func (c *claim) forget() {
+	c.place.leave()
+	c.place = nil
+}
+
+func lostIfExpired(err error) error {
+	if errors.Is(err, errExpired) {
+		return fmt.Errorf("%w: %v", backend.ErrLost, err)
+	}
+	return err
+}

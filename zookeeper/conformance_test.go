@@ -1,0 +1,72 @@
+package zookeeper
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/go-zookeeper/zk"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/testkit/await"
+)
+
+func (s *scene) harness() backendtest.Harness {
+	c := s.client()
+	// meddle repeats do until it gets through.
+	meddle := func(t *testing.T, name string, do func(z *session, dir string, q queue) error) (entries int) {
+		await.True(t, patience, "the ensemble answers", func() bool {
+			q, err := ask(t.Context(), c.store, func(z *session) (queue, error) {
+				q, err := z.readLatestQueue(pathOf(s.base, name))
+				if err == nil && do != nil {
+					err = do(z, pathOf(s.base, name), q)
+				}
+				return q, err
+			})
+			entries = len(q)
+			return err == nil
+		})
+		return entries
+	}
+	return backendtest.Harness{
+		Open:     func(t *testing.T) backend.Backend { return newScene(t).open(cluster.URL()+s.base, redlock.Options{}) },
+		Entries:  func(t *testing.T, name string) int { return meddle(t, name, nil) },
+		Sessions: true,
+		EndSessions: func(t *testing.T, name string) {
+			meddle(t, name, func(z *session, dir string, q queue) error {
+				var deletes []any
+				for _, e := range slices.Backward(q) {
+					deletes = append(deletes, &zk.DeleteRequest{Path: dir + "/" + e.node, Version: anyVersion})
+				}
+				_, err := z.conn.Multi(deletes...)
+				return err
+			})
+		},
+		Plant: func(t *testing.T, name string) func() {
+			return newScene(t).plant(pathOf(s.base, name)+"/_c_other-lock-", zk.FlagEphemeralSequential)
+		},
+	}
+}
+
+func TestConformance(t *testing.T) { backendtest.Run(t, newScene(t).harness()) }
+
+// Faults: B114.
+func TestMembersKilledAndFrozen(t *testing.T) {
+	s := newScene(t)
+	s.ctx = t.Context()
+	backendtest.Contend(t, s.harness(), func(progress func()) {
+		for _, pastLeader := range []int{1, 0} {
+			m := cluster.Members[(s.leader()+pastLeader)%3]
+			s.want(m.Freeze(), nil)
+			progress()
+			s.want(m.Thaw(), nil)
+
+			m = cluster.Members[(s.leader()+pastLeader)%3]
+			s.want(m.Kill(), nil)
+			progress()
+			s.want(m.Restart(s.ctx), nil)
+		}
+		s.leader()
+	})
+}

@@ -1,0 +1,100 @@
+package zookeeper
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/go-zookeeper/zk"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/driver"
+)
+
+// ensemble is what a URL and the options say.
+type ensemble struct {
+	name    string   // without credentials
+	members []string // host:port
+	tls     *tls.Config
+	login   string   // user:password, or empty
+	acl     []zk.ACL // of all nodes that we create
+	base    string
+	dialect *dialect
+}
+
+// Package url takes no list of hosts, and its errors quote passwords.
+var (
+	urlForm    = regexp.MustCompile(`^(zks?)://(?:([^/?#]*)@)?([^/?#@]+)(/[^?#@]*)?(?:\?names=(curator|kazoo))?$`)
+	memberForm = regexp.MustCompile(`^([\w.-]+|\[[[:xdigit:]:.]+\])(?::(\d+))?$`)
+)
+
+func badURL(why string) error {
+	return fmt.Errorf("redlock: %w: the URL of ZooKeeper %s", backend.ErrBadOption, why)
+}
+
+func parseURL(text string, cfg driver.Config) (e *ensemble, err error) {
+	parts := urlForm.FindStringSubmatch(text)
+	if parts == nil {
+		return nil, badURL("is not zk[s]://[user:password@]host[:port],...[/base][?names=curator|kazoo]")
+	}
+	scheme, login, hosts, base, names := parts[1], parts[2], parts[3], parts[4], parts[5]
+	e = &ensemble{acl: zk.WorldACL(zk.PermAll), dialect: curator}
+	if names == kazoo.name {
+		e.dialect = kazoo
+	}
+	if scheme == "zks" {
+		e.tls = cmp.Or(cfg.TLS, &tls.Config{})
+	} else if cfg.TLS != nil {
+		return nil, badURL("means plain text, but there are TLS settings: use zks://")
+	}
+	if login != "" {
+		if e.login, err = url.PathUnescape(login); err != nil || strings.Index(login, ":") < 1 {
+			return nil, badURL("has no user:password, in percent encoding, before the @")
+		}
+		e.acl = zk.AuthACL(zk.PermAll)
+	}
+	if e.members, err = parseMembers(hosts); err != nil {
+		return nil, err
+	}
+	e.name = strings.Join(e.members, ",")
+	e.base, err = url.PathUnescape(strings.TrimSuffix(base, "/"))
+	if e.base == "" || cfg.Namespace != "redlock" {
+		e.base += "/" + cfg.Namespace
+	}
+	if err != nil || pathOf("", e.base[1:]) != e.base {
+		return nil, badURL("has a base that is no plain path")
+	}
+	return e, nil
+}
+
+func parseMembers(hosts string) (members []string, err error) {
+	for host := range strings.SplitSeq(hosts, ",") {
+		parts := memberForm.FindStringSubmatch(host)
+		if parts == nil {
+			return nil, badURL("has a member that is not host[:port]")
+		}
+		port, err := strconv.ParseUint(cmp.Or(parts[2], "2181"), 10, 16)
+		if err != nil || port == 0 {
+			return nil, badURL("has a port that is not 1 to 65535")
+		}
+		if addr := fmt.Sprintf("%s:%d", parts[1], port); !slices.Contains(members, addr) {
+			members = append(members, addr)
+		}
+	}
+	return members, nil
+}
+
+// connect looks the member's name up anew, which the client would do only once.
+func (e *ensemble) connect(ctx context.Context, member string) (net.Conn, error) {
+	if e.tls != nil {
+		return (&tls.Dialer{Config: e.tls}).DialContext(ctx, "tcp", member)
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", member)
+}

@@ -1,0 +1,151 @@
+package zookeeper
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"time"
+)
+
+// These are operations of ZooKeeper's protocol.
+const (
+	opCreate  = 1
+	opGetData = 4
+	opCreate2 = 15
+)
+
+// Each packet begins with its length, which these sizes include.
+const (
+	replyHeader  = 20 // length, xid, zxid, error
+	largestReply = 64 << 20
+)
+
+var errNoZooKeeper = errors.New("the answer is not ZooKeeper's: does the port need zks://?")
+
+// link is one connection to one member. It stands under the client, and does three things that the
+// client does not offer:
+//
+//   - It reads the session timeout that the server has chosen.
+//   - It sends a create as create2, whose reply has the czxid. That saves a request for each lock.
+//   - It makes each Get a watch, of which only the event callback hears. The client's own watches
+//     cannot be called off, and it restores them after a reconnect with a data race.
+type link struct {
+	net.Conn
+	// handshake cuts a link whose member does not give it a session in time.
+	handshake *time.Timer
+	// in, packet and unread belong to the client's reader.
+	in             *bufio.Reader
+	packet, unread []byte
+
+	mu      sync.Mutex // guards what follows
+	timeout time.Duration
+	heard   time.Time // zero until the handshake is answered
+	broke   error
+	creates map[uint32]bool  // by xid, until the reply
+	czxids  map[string]int64 // by path, until czxid is called
+	touches touches
+}
+
+func newLink(conn net.Conn, patience time.Duration) *link {
+	l := &link{
+		Conn: conn, in: bufio.NewReader(conn), creates: map[uint32]bool{}, czxids: map[string]int64{},
+		touches: touches{known: time.Now()},
+	}
+	l.handshake = time.AfterFunc(patience, l.cut)
+	return l
+}
+
+// cut makes the client go to the next member. The session lives on.
+func (l *link) cut() { _ = l.Close() }
+
+// cutIfSilent cuts a link from which nothing has come since a time.
+func (l *link) cutIfSilent(since time.Time) {
+	l.mu.Lock()
+	silent := l.heard.Before(since)
+	l.mu.Unlock()
+	if silent {
+		l.cut()
+	}
+}
+
+// Write takes one whole packet: length, xid, operation and arguments.
+func (l *link) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	switch op := binary.BigEndian.Uint32(p[8:]); {
+	case l.heard.IsZero(): // the handshake has no operation
+	case op == opCreate:
+		l.creates[binary.BigEndian.Uint32(p[4:])] = true
+		p = slices.Clone(p)
+		binary.BigEndian.PutUint32(p[8:], opCreate2)
+	case op == opGetData:
+		p = slices.Clone(p)
+		p[len(p)-1] = 1
+	}
+	l.mu.Unlock()
+	return l.Conn.Write(p)
+}
+
+// Read passes on what the server has sent, unchanged.
+func (l *link) Read(p []byte) (int, error) {
+	if len(l.unread) == 0 {
+		err := l.readPacket()
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.broke = err; err != nil {
+			return 0, err
+		}
+		l.note(l.packet)
+		l.unread = l.packet
+	}
+	n := copy(p, l.unread)
+	l.unread = l.unread[n:]
+	return n, nil
+}
+
+func (l *link) readPacket() error {
+	length, err := l.in.Peek(4)
+	if err != nil {
+		return err
+	}
+	size := int(binary.BigEndian.Uint32(length)) + 4
+	if size < replyHeader || size > largestReply {
+		return errNoZooKeeper
+	}
+	l.packet = slices.Grow(l.packet[:0], size)[:size]
+	_, err = io.ReadFull(l.in, l.packet)
+	return err
+}
+
+// note looks at a packet from the server. mu is held.
+func (l *link) note(p []byte) {
+	if xid := binary.BigEndian.Uint32(p[4:]); l.heard.IsZero() {
+		l.handshake.Stop()
+		l.timeout = time.Duration(binary.BigEndian.Uint32(p[8:])) * time.Millisecond
+	} else if l.creates[xid] {
+		delete(l.creates, xid)
+		const pathAt, statSize = replyHeader + 4, 68 // the stat begins with the czxid
+		if statAt := len(p) - statSize; statAt > pathAt {
+			l.czxids[string(p[pathAt:statAt])] = int64(binary.BigEndian.Uint64(p[statAt:]))
+		}
+	}
+	l.heard = time.Now()
+}
+
+// czxid returns, once, the czxid of a node that was created over this link, and otherwise 0.
+func (l *link) czxid(path string) int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	defer delete(l.czxids, path)
+	return l.czxids[path]
+}
+
+// outcome returns the timeout of the session, and why the link has ended.
+func (l *link) outcome() (time.Duration, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.timeout, l.broke
+}

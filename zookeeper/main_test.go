@@ -1,0 +1,202 @@
+package zookeeper
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"log"
+	"os"
+	"path"
+	"testing"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+	"go.uber.org/goleak"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/driver"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/testkit/zkserver"
+)
+
+const (
+	// patience is how long a test waits for what must happen.
+	patience = 40 * time.Second
+	// lasting is a TTL whose timers never help a test.
+	lasting = 20 * time.Minute
+)
+
+var (
+	// cluster serves all tests. Those that harm it do not run in parallel.
+	cluster *zkserver.Cluster
+	anyone  = zk.WorldACL(zk.PermAll)
+)
+
+func TestMain(m *testing.M) {
+	ctx, cancel := context.WithTimeout(context.Background(), 3*patience)
+	var err error
+	cluster, err = zkserver.Config{Snapshot: wornSnapshot()}.Start(ctx, 3)
+	if cancel(); err != nil {
+		log.Fatal(err)
+	}
+	code := m.Run()
+	if err := errors.Join(cluster.Stop(), goleak.Find()); err != nil {
+		log.Fatal(err)
+	}
+	os.Exit(code)
+}
+
+// scene is a test with a base of its own. The lock that it is about is "job".
+type scene struct {
+	*testing.T
+	ctx  context.Context
+	base string
+}
+
+func newScene(t *testing.T) *scene {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	t.Cleanup(cancel)
+	return &scene{t, ctx, "/" + rand.Text()}
+}
+
+func parallelScene(t *testing.T) *scene {
+	t.Parallel()
+	return newScene(t)
+}
+
+func (s *scene) want(err, want error) {
+	s.Helper()
+	if !errors.Is(err, want) {
+		s.Fatalf("got error %v, want %v", err, want)
+	}
+}
+
+type client struct {
+	*driver.Backend
+	store *store
+}
+
+func (s *scene) open(url string, o redlock.Options) client {
+	s.Helper()
+	if o.ConnectWait == 0 {
+		o.ConnectWait = patience
+	}
+	store, cfg, err := newStore(url, &o)
+	s.want(err, nil)
+	b := driver.New(store, cfg)
+	s.Cleanup(func() { _ = b.Close(context.Background()) })
+	return client{b, store}
+}
+
+func (s *scene) client() client { return s.open(cluster.URL()+s.base, redlock.Options{}) }
+
+func (s *scene) proxied() (client, *faultproxy.Proxy) {
+	proxy, err := faultproxy.Start(cluster.Addrs()[0])
+	s.want(err, nil)
+	s.Cleanup(func() { _ = proxy.Close() })
+	return s.open("zk://"+proxy.Addr()+s.base, redlock.Options{}), proxy
+}
+
+func (c client) session(ttl time.Duration) *session {
+	c.store.mu.Lock()
+	defer c.store.mu.Unlock()
+	return c.store.sessions[ttl]
+}
+
+// raw returns a client that is not ours.
+func (s *scene) raw() *zk.Conn {
+	conn, _, err := zk.Connect(cluster.Addrs(), patience, zk.WithLogger(log.New(io.Discard, "", 0)))
+	s.want(err, nil)
+	s.Cleanup(conn.Close)
+	return conn
+}
+
+func job(ttl time.Duration) backend.Request {
+	return backend.Request{Name: "job", TTL: ttl, Owner: "ours"}
+}
+
+func (s *scene) hold(c client, r backend.Request) backend.Lease {
+	s.Helper()
+	l, err := c.Acquire(s.ctx, r)
+	s.want(err, nil)
+	return l
+}
+
+// release allows for a slow machine, on which the release goes on in the background.
+func (s *scene) release(l backend.Lease) {
+	s.Helper()
+	s.want(except(l.Release(s.ctx), backend.ErrNoQuorum), nil)
+}
+
+func (s *scene) refused(c client, r backend.Request, want error) {
+	s.Helper()
+	r.NoWait = true
+	_, err := c.Acquire(s.ctx, r)
+	s.want(err, want)
+}
+
+// line returns once a caller waits in line. The function waits for what its Acquire returns.
+func (s *scene) line(c client, r backend.Request) func(want error) backend.Lease {
+	s.Helper()
+	inLine, stands := context.WithCancel(s.ctx)
+	defer stands()
+	r.OnWait = func(w backend.Wait) {
+		if w.Position >= 0 {
+			stands()
+		}
+	}
+	var l backend.Lease
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		l, err = c.Acquire(s.ctx, r)
+		done <- err
+	}()
+	select {
+	case <-inLine.Done():
+	case err := <-done:
+		s.Fatalf("Acquire did not wait, and returned the error %v", err)
+	}
+	return func(want error) backend.Lease {
+		s.Helper()
+		s.want(<-done, want)
+		return l
+	}
+}
+
+// entries waits until the queue has n entries, and returns it.
+func (s *scene) entries(c client, n int) (q queue) {
+	s.Helper()
+	await.True(s, patience, "the queue has its length", func() bool {
+		var err error
+		q, err = ask(s.ctx, c.store, func(z *session) (queue, error) { return z.readLatestQueue(s.base + "/job") })
+		return err == nil && len(q) == n
+	})
+	return q
+}
+
+// plant has another client create a node and its parents.
+func (s *scene) plant(node string, flags int32) (remove func()) {
+	s.Helper()
+	z := &session{ensemble: &ensemble{acl: anyone}, conn: s.raw()}
+	var created string
+	s.want(z.withParents(path.Dir(node), func() (err error) {
+		created, err = z.conn.Create(node, []byte("theirs"), flags, anyone)
+		return err
+	}), nil)
+	return func() { s.want(z.conn.Delete(created, 0), nil) }
+}
+
+// leader waits until all members serve, and returns the index of one.
+func (s *scene) leader() int {
+	s.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	defer cancel()
+	s.want(cluster.Whole(ctx), nil)
+	i, err := cluster.Leader(ctx)
+	s.want(err, nil)
+	return i
+}

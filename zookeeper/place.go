@@ -1,0 +1,226 @@
+package zookeeper
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/driver"
+	"example.com/redlock/fence"
+)
+
+var (
+	errGone     = fmt.Errorf("%w: its node is gone", backend.ErrLost)
+	errBroken   = fmt.Errorf("%w: it was broken", backend.ErrLost)
+	errUnproven = errors.New("the leader may not have heard of the session for a whole timeout")
+)
+
+// briefWait is how long a waiter makes only the requests that a hand-over needs.
+const briefWait = 100 * time.Millisecond
+
+// place is the recipe: one node in one queue. Its methods block, and seat.busy guards its fields.
+type place struct {
+	*seat
+	request     *backend.Request
+	dir, prefix string
+	// node and czxid are zero until they are known.
+	node  string
+	czxid int64
+	// unsure tells that the reply to a create was lost. Only prefix finds what it has made.
+	unsure bool
+	waited bool
+}
+
+func (p *place) path() string { return p.dir + "/" + p.node }
+
+func (p *place) owns(e entry) bool { return strings.HasPrefix(e.node, p.prefix) }
+
+// mayExist reports whether there may be a node, now or later. It does not block.
+func (p *place) mayExist() bool {
+	select {
+	case p.busy <- struct{}{}:
+		defer func() { <-p.busy }()
+		return p.node != "" || p.unsure
+	default:
+		return true
+	}
+}
+
+func (p *place) try() (driver.Turn, error) {
+	for begun := time.Now(); ; {
+		q, err := p.enter()
+		if err := cmp.Or(err, p.checkTimeout(), q.checkDialect(p.dialect)); err != nil {
+			return driver.Turn{}, err
+		}
+		i := slices.IndexFunc(q, p.owns)
+		if i < 0 {
+			return driver.Turn{}, errGone
+		}
+		if q[i].node != p.node {
+			p.node, p.czxid = q[i].node, 0
+		}
+		if i < q.holders() {
+			return p.win(begun)
+		}
+		if turn, err := p.wait(q, i); !errors.Is(err, zk.ErrNoNode) {
+			return turn, err
+		}
+	}
+}
+
+// checkTimeout refuses a request that the servers' longest session is too short for.
+func (p *place) checkTimeout() error {
+	r, timeout := p.request, p.route.granted()
+	if timeout < r.TTL || reliable(timeout) <= r.MinValidity {
+		return fmt.Errorf("%w: a TTL of %v needs a session of %v, and ZooKeeper gives %v: lower the TTL, or raise maxSessionTimeout",
+			backend.ErrBadOption, r.TTL, timeoutFor(r.TTL), timeout)
+	}
+	return nil
+}
+
+// enter returns the queue, after creating the node if there has been none.
+func (p *place) enter() (q queue, err error) {
+	if p.node != "" {
+		return p.readQueue(p.dir)
+	}
+	if p.unsure {
+		if q, err = p.readLatestQueue(p.dir); err != nil || slices.ContainsFunc(q, p.owns) {
+			return q, err
+		}
+	}
+	// The read nearly always leaves behind the create, and shares its round trip.
+	var read sync.WaitGroup
+	read.Go(func() { q, _ = p.readQueue(p.dir) })
+	err = p.withParents(p.dir, p.create)
+	if read.Wait(); err != nil || slices.ContainsFunc(q, p.owns) {
+		return q, err
+	}
+	return p.readQueue(p.dir)
+}
+
+func (p *place) create() error {
+	data := fmt.Appendf(nil, labelForm, p.request.TTL.Milliseconds(), p.request.Owner)
+	return p.route.write(func() error {
+		created, err := p.conn.Create(p.dir+"/"+p.prefix, data, zk.FlagEphemeralSequential, p.acl)
+		if err != nil {
+			refusals := []error{zk.ErrNoNode, zk.ErrNoAuth, zk.ErrInvalidACL, zk.ErrNoChildrenForEphemerals}
+			p.unsure = p.unsure || !slices.Contains(refusals, err)
+			return err
+		}
+		p.node = path.Base(created)
+		if l := p.route.current(); l != nil {
+			p.czxid = l.czxid(created)
+		}
+		return nil
+	})
+}
+
+// withParents runs create, which makes a child of dir. It makes the parents that are missing, and
+// needs no right on the others. They are containers: the server removes empty ones at any time.
+func (s *session) withParents(dir string, create func() error) error {
+	for {
+		if err := create(); !errors.Is(err, zk.ErrNoNode) {
+			return err
+		}
+		if err := s.withParents(path.Dir(dir), func() error {
+			_, err := s.conn.CreateContainer(dir, []byte{}, zk.FlagContainer, s.acl)
+			return except(err, zk.ErrNodeExists)
+		}); err != nil {
+			return err
+		}
+	}
+}
+
+// win may follow a stale read: an entry that is gone never comes back, and only writes prove time.
+func (p *place) win(begun time.Time) (turn driver.Turn, err error) {
+	if p.czxid == 0 {
+		exists, stat, err := p.conn.Exists(p.path())
+		if err != nil || !exists || stat.EphemeralOwner != p.conn.SessionID() {
+			return turn, cmp.Or(err, errGone)
+		}
+		p.czxid = stat.Czxid
+	}
+	if turn.Token = fence.Token(p.czxid); turn.Token > fence.MaxToken {
+		return driver.Turn{}, fmt.Errorf("%w: zxid %#x is above the largest token", backend.ErrUnfit, p.czxid)
+	}
+	full := min(p.request.TTL, reliable(p.route.granted()))
+	if turn.Lasts = p.route.lasts(begun); turn.Lasts < full*9/10 {
+		turn.Lasts, err = p.renew()
+	}
+	return turn, err
+}
+
+// wait watches the entry that is in the way of the one at i. Unless the wait is brief it also
+// watches the place's own, and asks who holds. It fails with zk.ErrNoNode if q is out of date.
+func (p *place) wait(q queue, i int) (turn driver.Turn, err error) {
+	turn.Wait = backend.Wait{Position: i - q.holders(), Readers: q.readers()}
+	holder, blocker := p.dir+"/"+q[0].node, p.dir+"/"+q.blocker(i).node
+	p.listen(blocker, p.path())
+	reads := []string{holder, blocker, p.path()}
+	if r := p.request; r.NoWait {
+		reads = []string{holder}
+	} else if !p.waited && r.OnWait == nil {
+		reads, turn.Again = []string{blocker}, briefWait
+	}
+	for _, path := range slices.Compact(reads) {
+		data, _, err := p.conn.Get(path)
+		if err != nil {
+			return turn, err
+		}
+		if path == holder && turn.Wait.Readers == 0 {
+			l := parseLabel(data)
+			turn.Wait.Owner, turn.Wait.Remaining = l.owner, l.ttl
+		}
+	}
+	p.waited = true
+	return turn, nil
+}
+
+// renew watches the node, and proves that it lasts. Break raises the node's version.
+func (p *place) renew() (time.Duration, error) {
+	begun := time.Now()
+	p.listen(p.path())
+	_, _, err := p.conn.Get(p.path())
+	if err == nil {
+		err = p.check(p.path(), 0)
+	}
+	lasts := p.route.lasts(begun)
+	switch {
+	case errors.Is(err, zk.ErrNoNode):
+		return 0, errGone
+	case errors.Is(err, zk.ErrBadVersion):
+		return 0, errBroken
+	case err == nil && lasts <= 0:
+		return 0, errUnproven
+	}
+	return lasts, err
+}
+
+func (p *place) remove() (err error) {
+	q := queue{{node: p.node}}
+	if p.unsure {
+		if q, err = p.readLatestQueue(p.dir); err != nil {
+			return err
+		}
+	}
+	outcome := errGone
+	for _, e := range q {
+		if !p.owns(e) {
+			continue
+		}
+		if err := p.conn.Delete(p.dir+"/"+e.node, anyVersion); err == nil {
+			outcome = nil
+		} else if !errors.Is(err, zk.ErrNoNode) {
+			return err
+		}
+	}
+	return outcome
+}

@@ -1,0 +1,113 @@
+package zookeeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"example.com/redlock/backend"
+)
+
+// seat is one user of a session.
+type seat struct {
+	*session
+	notify func()
+	// busy holds one while requests are under way, also when their caller has given up. So no
+	// create that waits in the client can overtake its undo.
+	busy    chan struct{}
+	watched []string
+}
+
+func (s *session) newSeat(wake func()) *seat {
+	return &seat{session: s, notify: wake, busy: make(chan struct{}, 1)}
+}
+
+// join keeps the session from being idle, until leave.
+func (s *session) join(wake func()) *seat {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	seat := s.newSeat(wake)
+	s.seats[seat] = true
+	return seat
+}
+
+func (s *seat) leave() {
+	s.listen()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.seats, s)
+	s.lastUsed = time.Now()
+}
+
+// listen has the seat woken for these paths, and for no others. A Get then sets the watch.
+func (s *seat) listen(paths ...string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, path := range s.watched {
+		if delete(s.watchers[path], s); len(s.watchers[path]) == 0 {
+			delete(s.watchers, path)
+		}
+	}
+	s.watched = paths
+	for _, path := range paths {
+		if s.watchers[path] == nil {
+			s.watchers[path] = map[*seat]bool{}
+		}
+		s.watchers[path][s] = true
+	}
+}
+
+// frozenAfter is how long a member must have been silent for a caller that gives up to leave it.
+const frozenAfter = 900 * time.Millisecond
+
+// call runs requests of the client, which knows no context, and waits for them until ctx ends.
+func call[T any](ctx context.Context, s *seat, requests func() (T, error)) (none T, _ error) {
+	if err := s.route.await(ctx); err != nil {
+		return none, s.explain(err)
+	}
+	var result T
+	done, begun := make(chan error, 1), time.Now()
+	for turn := s.busy; ; turn = nil {
+		select {
+		case turn <- struct{}{}:
+			go func() {
+				err := s.logIn()
+				if err == nil {
+					result, err = requests()
+				}
+				<-s.busy
+				done <- err
+			}()
+		case err := <-done:
+			return result, s.explain(err)
+		case <-ctx.Done():
+			if l := s.route.current(); l != nil && time.Since(begun) >= frozenAfter {
+				l.cutIfSilent(begun)
+			}
+			return none, ctx.Err()
+		}
+	}
+}
+
+// explain turns an error of the client into one for package driver, and acts on those about the session.
+func (s *session) explain(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, zk.ErrNoAuth), errors.Is(err, zk.ErrAuthFailed), errors.Is(err, zk.ErrInvalidACL):
+		return fmt.Errorf("%w: an ACL at or below %s refuses this user or password: %v", backend.ErrNotPermitted, s.base, err)
+	case errors.Is(err, zk.ErrNoChildrenForEphemerals):
+		return fmt.Errorf("%w: %v", backend.ErrForeignKey, err)
+	case errors.Is(err, zk.ErrSessionExpired):
+		s.end(errExpired)
+	case errors.Is(err, zk.ErrSessionMoved): // a member that was frozen has taken an old handshake
+		s.route.cut()
+	}
+	if s.life.Err() != nil {
+		return context.Cause(s.life)
+	}
+	return err
+}

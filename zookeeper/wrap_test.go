@@ -1,0 +1,65 @@
+package zookeeper
+
+import (
+	"encoding/binary"
+	"hash/adler32"
+	"math"
+	"strings"
+	"testing"
+
+	"example.com/redlock/backend"
+)
+
+// wornSnapshot is a snapshot file in which /worn/job has all but used its sequence numbers up.
+func wornSnapshot() []byte {
+	file := []byte("ZKSN")
+	put := func(values ...any) {
+		for _, v := range values {
+			file, _ = binary.Append(file, binary.BigEndian, v)
+		}
+	}
+	put(int32(2), int64(-1), int32(0), int32(0)) // version, database, sessions, ACLs
+	for _, path := range []string{"", "/zookeeper", "/zookeeper/config", "/zookeeper/quota", "/worn", "/worn/job"} {
+		var stat struct {
+			Czxid, Mzxid, Ctime, Mtime  int64
+			Version, Cversion, Aversion int32
+			Owner, Pzxid                int64
+		}
+		if path == "/worn/job" {
+			stat.Cversion = math.MaxInt32 - 2
+		}
+		put(int32(len(path)), []byte(path), int32(0), int64(-1), stat) // no data, open to all
+	}
+	put(int32(1), byte('/'))
+	put(int64(adler32.Checksum(file)), int32(1), byte('/'))
+	return file
+}
+
+func TestOrderSurvivesTheEndOfTheSequence(t *testing.T) {
+	s := parallelScene(t)
+	s.base = "/worn"
+	c := s.client()
+	holder := s.hold(c, job(lasting))
+	var waiters []func(error) backend.Lease
+	for range 9 {
+		waiters = append(waiters, s.line(c, job(lasting)))
+	}
+	if last := s.entries(c, 10)[9].node; !strings.HasSuffix(last, "lock-2147483647") && !strings.Contains(last, "lock--") {
+		t.Fatalf("the sequence has not reached its end: %s", last)
+	}
+	for _, result := range waiters {
+		holder = s.handOver(holder, result)
+	}
+	s.release(holder)
+}
+
+// handOver releases a lease, and returns that of a waiter.
+func (s *scene) handOver(holder backend.Lease, result func(error) backend.Lease) backend.Lease {
+	s.Helper()
+	s.release(holder)
+	next := result(nil)
+	if next.Token() <= holder.Token() {
+		s.Errorf("token %d came after %d", next.Token(), holder.Token())
+	}
+	return next
+}
