@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"log/slog"
 	"testing"
+	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 	"example.com/redlock/quorum"
 )
@@ -17,22 +19,66 @@ func TestConformance(t *testing.T) {
 	for _, n := range []int{1, 4} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
-			servers := make([]*memnode.Node, n)
+			servers := make(judged, n)
 			for i := range servers {
 				servers[i] = memnode.New(fmt.Sprintf("node%d", i+1))
 			}
-			backendtest.Run(t, backendtest.Harness{Open: func(t *testing.T) backend.Backend {
-				nodes := make([]quorum.Node, n)
-				for i, s := range servers {
-					nodes[i] = s.Client()
-				}
-				b, err := quorum.New(nodes, &quorum.Config{Logger: slog.New(slog.DiscardHandler)})
-				if err != nil {
-					t.Fatal(err)
-				}
-				b.Init(t.Context(), backend.InitOptions{})
-				return b
-			}})
+			first := servers.open(t)
+			first.Init(t.Context(), backend.InitOptions{})
+			if err := first.Close(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			backendtest.Run(t, backendtest.Harness{Open: servers.open, Entries: servers.entries, EndSessions: servers.end, Plant: servers.plant})
 		})
+	}
+}
+
+// judged are the nodes behind a Harness.
+type judged []*memnode.Node
+
+var judgedKeys = protocol.Keyspace{Namespace: "redlock"}
+
+func (j judged) open(t *testing.T) backend.Backend {
+	nodes := make([]quorum.Node, len(j))
+	for i, s := range j {
+		nodes[i] = s.Client()
+	}
+	b, err := quorum.New(nodes, &quorum.Config{Logger: slog.New(slog.DiscardHandler), NodeTimeout: 2 * time.Second})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+func (j judged) entries(_ *testing.T, name string) (n int) {
+	for _, s := range j {
+		for _, key := range s.Keys() {
+			if key == judgedKeys.Lease(name) || key == judgedKeys.Line(name) || key == judgedKeys.Readers(name) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+func (j judged) end(_ *testing.T, name string) {
+	for _, s := range j {
+		s.Delete(judgedKeys.Line(name))
+		s.Delete(judgedKeys.Lease(name))
+	}
+}
+
+func (j judged) plant(t *testing.T, name string) func() {
+	key := judgedKeys.Lease(name)
+	for _, s := range j {
+		s.Set(key, "foreign", time.Hour)
+	}
+	return func() {
+		for _, s := range j {
+			if value, _, _ := s.Get(key); value != "foreign" {
+				t.Errorf("the foreign value has become %q", value)
+			}
+			s.Delete(key)
+		}
 	}
 }

@@ -23,13 +23,73 @@ func TestConformance(t *testing.T) {
 			if program != "" {
 				program = newest(t, program)
 			}
-			var urls []string
+			ns := start(t, 0)
 			for range n {
-				urls = append(urls, redisserver.StartWith(t, redisserver.Options{Program: program}).URL())
+				ns.add(redisserver.Options{Program: program})
 			}
-			backendtest.Run(t, backendtest.Harness{Open: func(t *testing.T) backend.Backend { return dial(t, urls) }})
+			backendtest.Run(t, ns.harness(t))
 		})
 	}
+}
+
+// TestContendersOutlastAMinority freezes a server, and then kills another.
+func TestContendersOutlastAMinority(t *testing.T) {
+	t.Parallel()
+	ns := start(t, 3)
+	backendtest.Contend(t, ns.harness(t), func(progress func()) {
+		ns.freeze(0)
+		progress()
+		ns.thaw(0)
+		if err := ns.servers[1].Kill(); err != nil {
+			t.Fatal(err)
+		}
+		progress()
+		if err := ns.servers[1].Restart(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	})
+}
+
+// harness declares the servers, and offers them to the suite.
+func (ns *nodes) harness(t *testing.T) backendtest.Harness {
+	first := dial(t, ns.urls())
+	for _, s := range first.Init(t.Context(), backend.InitOptions{}) {
+		if s.Err != nil {
+			t.Fatal(s.Err)
+		}
+	}
+	if err := first.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return backendtest.Harness{
+		Open: func(t *testing.T) backend.Backend { return dial(t, ns.urls()) },
+		Entries: func(t *testing.T, name string) int {
+			return ns.sum(t, "EXISTS", key(name), key(name)+":queue", key(name)+":shared")
+		},
+		EndSessions: func(t *testing.T, name string) { ns.sum(t, "DEL", key(name), key(name)+":queue", key(name)+":writers") },
+		Plant: func(t *testing.T, name string) func() {
+			planted := ns.sum(t, "APPEND", key(name), "foreign")
+			return func() {
+				if ns.sum(t, "STRLEN", key(name)) != planted {
+					t.Error("the foreign value was changed")
+				}
+				ns.sum(t, "DEL", key(name))
+			}
+		},
+	}
+}
+
+// sum adds up what all servers answer to a command.
+func (ns *nodes) sum(t *testing.T, command ...string) (sum int) {
+	t.Helper()
+	for i := range ns.servers {
+		n, err := ns.do(i, command...).AsInt64()
+		if err != nil {
+			t.Fatal(err)
+		}
+		sum += int(n)
+	}
+	return sum
 }
 
 // newest returns the path of a server that scripts/install-servers.sh has installed.
@@ -42,7 +102,7 @@ func newest(t *testing.T, folder string) string {
 	return program
 }
 
-// dial returns a backend over servers, and declares them if they are new.
+// dial returns a backend over servers.
 func dial(t *testing.T, urls []string) backend.Backend {
 	t.Helper()
 	nodes := make([]quorum.Node, len(urls))
@@ -57,6 +117,5 @@ func dial(t *testing.T, urls []string) backend.Backend {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.Init(t.Context(), backend.InitOptions{})
 	return b
 }
