@@ -53,6 +53,7 @@ var mayImport = map[string][]string{
 	"testkit/...":     append([]string{"testkit/..."}, public...),
 	"cmd/redlock/...": append([]string{"cmd/redlock/...", "testkit/..."}, public...),
 	"zookeeper":       public,
+	"postgres":        public,
 	"bench/...":       append([]string{"bench/...", "testkit/..."}, public...),
 }
 

@@ -23,14 +23,15 @@ type cluster struct {
 	owner *syscall.Credential // nil: the user of this process
 }
 
-func newCluster() (c cluster, err error) {
+// newCluster has fill write the files.
+func newCluster(fill func(*cluster) error) (c cluster, err error) {
 	server, err := find()
 	if err != nil {
 		return c, err
 	}
 	c.bin = filepath.Dir(server)
 	if c.dir, err = os.MkdirTemp("", "redlock-postgres-"); err == nil {
-		err = c.create()
+		err = c.create(fill)
 	}
 	if err != nil {
 		os.RemoveAll(c.dir)
@@ -51,17 +52,29 @@ func find() (string, error) {
 	return found[len(found)-1], nil
 }
 
-func (c *cluster) create() error {
+func (c *cluster) create(fill func(*cluster) error) error {
 	if os.Getuid() == 0 { // the server refuses to run as root
 		if err := c.giveTo("postgres"); err != nil {
 			return err
 		}
 	}
-	out, err := c.command("initdb", "-U", superuser, "-A", "trust", "-E", "UTF8", "--no-locale", "-N").CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("initdb: %w: %s", err, out)
+	return fill(c)
+}
+
+func (c *cluster) run(program string, args ...string) error {
+	if out, err := c.command(program, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", program, err, out)
 	}
 	return nil
+}
+
+// write makes a file that only the owner can read.
+func (c *cluster) write(name string, data []byte) error {
+	path := filepath.Join(c.dir, name)
+	if err := os.WriteFile(path, data, 0o600); err != nil || c.owner == nil {
+		return err
+	}
+	return os.Chown(path, int(c.owner.Uid), int(c.owner.Gid))
 }
 
 func (c *cluster) giveTo(name string) error {

@@ -22,7 +22,11 @@ const superuser = "test"
 
 // Server is one server with all its processes. It has the methods Addr, Kill, Freeze, Thaw,
 // Restart and Stop. Its data last until Stop.
-type Server struct{ *child.Server }
+type Server struct {
+	*child.Server
+	files cluster
+	args  []string
+}
 
 // URL returns the address of a database for a superuser. The database "postgres" always exists.
 func (s *Server) URL(database string) string {
@@ -32,7 +36,28 @@ func (s *Server) URL(database string) string {
 // Start starts an empty server and returns once it takes connections. ctx bounds the wait for
 // that. args are command line options of the server, which beat the defaults.
 func Start(ctx context.Context, args ...string) (*Server, error) {
-	c, err := newCluster()
+	return start(ctx, args, "initdb", "-U", superuser, "-A", "trust", "-E", "UTF8", "--no-locale", "-N")
+}
+
+// Copy starts a server from a backup of s that is taken now.
+func (s *Server) Copy(ctx context.Context) (*Server, error) { return s.backUp(ctx) }
+
+// Standby starts an asynchronous standby of s. SELECT pg_promote() promotes it.
+func (s *Server) Standby(ctx context.Context) (*Server, error) {
+	return s.backUp(ctx, "--write-recovery-conf")
+}
+
+func (s *Server) backUp(ctx context.Context, options ...string) (*Server, error) {
+	options = append(options, "-d", s.URL("postgres"), "--checkpoint=fast", "--no-sync", "--no-manifest")
+	return start(ctx, s.args, "pg_basebackup", options...)
+}
+
+// WriteFile puts a file into the data directory, such as pg_hba.conf or server.key.
+func (s *Server) WriteFile(name string, data []byte) error { return s.files.write("data/"+name, data) }
+
+// start starts a server with args, on the files that program makes.
+func start(ctx context.Context, args []string, program string, options ...string) (*Server, error) {
+	c, err := newCluster(func(c *cluster) error { return c.run(program, options...) })
 	if err != nil {
 		return nil, err
 	}
@@ -50,5 +75,5 @@ func Start(ctx context.Context, args ...string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Server{s}, nil
+	return &Server{s, c, args}, nil
 }

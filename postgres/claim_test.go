@@ -1,0 +1,159 @@
+//go:build linux
+
+package postgres
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/driver"
+	"example.com/redlock/testkit/await"
+)
+
+// caller drives a claim on "job" by hand, so that no timer hides a missing wake.
+type caller struct {
+	*claim
+	site  site
+	wakes atomic.Int64
+}
+
+func (s site) caller() *caller {
+	st, _ := s.store()
+	c := &caller{site: s}
+	c.claim = st.Claim(backend.Request{Name: "job", TTL: time.Hour}, func() { c.wakes.Add(1) }).(*claim)
+	return c
+}
+
+func (c *caller) try(wins bool) driver.Turn {
+	c.site.Helper()
+	turn, err := c.Try(c.site.Context())
+	if err != nil || wins != (turn.Token != 0) {
+		c.site.Fatalf("Try: %+v, %v; want a win: %v", turn, err, wins)
+	}
+	return turn
+}
+
+func (c *caller) awaitWake(n int64) {
+	c.site.Helper()
+	await.True(c.site, patience, "a wake", func() bool { return c.wakes.Load() >= n })
+}
+
+func TestWaiterIsNotifiedOnTheSecondURLAlsoAfterAReconnect(t *testing.T) {
+	s := newSite(t)
+	pooled := s.bounced()
+	pooled.finds("notifications", backend.SeverityHint)
+	listening := s.at(pooled.url + "?listen=postgres://" + server.Addr() + "/postgres")
+	listening.finds("notifications", backend.SeverityOK)
+	s.at(pooled.url+"?listen=postgres://"+server.Addr()+"/missing").finds("notifications", backend.SeverityWarning)
+
+	lease, waiter := s.take(pooled.open()), listening.caller()
+	waiter.try(false)
+	waiter.awaitWake(1) // it hears
+	s.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query = 'LISTEN @'")
+	waiter.awaitWake(3) // it is deaf, and hears again
+	if again := waiter.try(false).Again; again != heartbeat {
+		t.Errorf("a waiter who hears asks again after %v", again)
+	}
+	s.must(lease.Release(t.Context()))
+	waiter.awaitWake(4)
+	waiter.try(true)
+}
+
+func TestNothingListensBehindAPooler(t *testing.T) {
+	s := newSite(t).bounced()
+	s.caller().try(true)
+	waiter := s.caller()
+	_, err := waiter.store.listener.connect(t.Context(), patience)
+	s.want(err, errPooler)
+	if again := waiter.try(false).Again; again > longPoll {
+		t.Errorf("a waiter who cannot hear asks again after %v", again)
+	}
+}
+
+func TestNothingIsNotifiedUnlessSomebodyWaits(t *testing.T) {
+	s := newSite(t)
+	conn, err := s.caller().store.listener.connect(t.Context(), patience)
+	s.must(err)
+	defer hangUp(conn)
+	s.cycle(0)
+	s.sql("NOTIFY @, 'end'")
+	if n, err := conn.WaitForNotification(t.Context()); err != nil || n.Payload != "end" {
+		t.Errorf("heard %+v, %v", n, err)
+	}
+}
+
+func TestSilentWaiterIsPassedOverAndKeepsItsPlace(t *testing.T) {
+	s := newSite(t)
+	lease, silent, next := s.take(s.open()), s.caller(), s.caller()
+	silent.try(false)
+	s.sql("UPDATE @.leases SET renewed = renewed - interval '5 s'")
+	s.must(lease.Release(t.Context()))
+	next.try(true)
+	s.caller().try(false)
+	if position := silent.try(false).Wait.Position; position != 0 {
+		t.Errorf("it came back at position %d", position)
+	}
+}
+
+func TestPlaceThatHasExpiredIsLost(t *testing.T) {
+	s := newSite(t)
+	s.caller().try(true)
+	waiter := s.caller()
+	waiter.try(false)
+	s.sql("UPDATE @.leases SET expires = now()")
+	_, err := waiter.Try(t.Context())
+	s.want(err, redlock.ErrLost)
+	if n := s.sql("TABLE @.leases"); n != 0 {
+		t.Errorf("%d rows are left", n)
+	}
+}
+
+func TestRequestsMayBeRepeatedOrComeLate(t *testing.T) {
+	s := newSite(t)
+	c := s.caller()
+	if first, second := c.try(true), c.try(true); first.Token != second.Token {
+		t.Errorf("a repeated Try found %+v after %+v", second, first)
+	}
+	dead, cancel := context.WithCancel(t.Context())
+	cancel()
+	s.want(c.Keep(dead, time.Hour), context.Canceled)
+	s.must(errors.Join(c.Unkeep(t.Context()), c.Keep(t.Context(), time.Hour), c.Drop(t.Context())))
+	_, err := c.Try(t.Context())
+	s.want(err, redlock.ErrLost)
+	s.caller().try(true)
+}
+
+// The second caller's snapshot is older than the first one's grant.
+func TestCallerSeesWhatWasGrantedWhileItWaited(t *testing.T) {
+	s := newSite(t)
+	first, second := s.caller(), s.caller()
+	tx, err := first.store.pool.Begin(t.Context())
+	s.must(err)
+	defer func() { _ = tx.Rollback(t.Context()) }()
+	_, err = tx.Exec(t.Context(), first.store.schema.expand(first.trySQL()))
+	s.must(err)
+	var turn driver.Turn
+	var asking sync.WaitGroup
+	asking.Go(func() { turn, err = second.Try(t.Context()) })
+	s.await("SELECT FROM pg_locks WHERE NOT granted")
+	s.must(tx.Commit(t.Context()))
+	if asking.Wait(); err != nil || turn.Token != 0 {
+		t.Errorf("the second caller got %+v, %v", turn, err)
+	}
+}
+
+func TestNamesUsedOnceLeaveNoRows(t *testing.T) {
+	s := newSite(t)
+	s.sql("SELECT @.acquire(int4send(n), 'dead', '0 s', '', false, false, false) FROM generate_series(1, 1100) AS n")
+	s.sql("SELECT @.acquire('other', 'alive', '1 h', '', false, false, false)")
+	s.cycle(s.cycle(0))
+	if leases, counters := s.sql("TABLE @.leases"), s.sql("TABLE @.counters"); leases != 1 || counters > 1024 {
+		t.Errorf("%d leases and %d counters are left", leases, counters)
+	}
+}

@@ -1,0 +1,72 @@
+//go:build linux
+
+package postgres
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/driver"
+)
+
+// harness has the suite's clients connect to url.
+func (s site) harness(url string) backendtest.Harness {
+	rows := func(t *testing.T, verb, name, which string) int {
+		return s.in(t).sql(verb + " FROM @.leases WHERE name = '" + name + "' AND " + which)
+	}
+	return backendtest.Harness{
+		Open: func(t *testing.T) backend.Backend { return withoutFsync{driver.New(s.in(t).at(url).store())} },
+		Entries: func(t *testing.T, name string) int {
+			return rows(t, "SELECT", name, "state IN ('waiting', 'held', 'broken') AND expires > now()")
+		},
+		EndSessions: func(t *testing.T, name string) { rows(t, "DELETE", name, "true") },
+		Plant: func(t *testing.T, name string) func() {
+			s.in(t).sql("INSERT INTO @.leases (name, id, state, expires) VALUES ('" + name + "', '', 'foreign', 'infinity')")
+			return func() {
+				if rows(t, "DELETE", name, "state = 'foreign'") != 1 {
+					t.Error("the foreign row is gone")
+				}
+			}
+		},
+	}
+}
+
+// withoutFsync hides the warning that the test server deserves.
+type withoutFsync struct{ backend.Backend }
+
+func (b withoutFsync) Doctor(ctx context.Context) ([]backend.Finding, error) {
+	findings, err := b.Backend.Doctor(ctx)
+	return slices.DeleteFunc(findings, func(f backend.Finding) bool { return f.Check == "persistence" }), err
+}
+
+func TestConformance(t *testing.T) {
+	s := newSite(t)
+	backendtest.Run(t, s.harness(s.url))
+}
+
+func TestConformanceThroughPgBouncer(t *testing.T) {
+	s := newSite(t)
+	backendtest.Run(t, s.harness(s.bounced().url))
+}
+
+func TestContentionOutlastsRestartCrashAndFreeze(t *testing.T) {
+	s := newSite(t)
+	backendtest.Contend(t, s.harness(s.url), func(progress func()) {
+		s.must(server.Restart(t.Context()))
+		progress()
+		s.must(errors.Join(server.Kill(), server.Restart(t.Context())))
+		progress()
+		s.options.TTL = 2 * time.Second
+		lease := s.take(s.open())
+		s.must(server.Freeze())
+		<-lease.Context().Done()
+		s.must(server.Thaw())
+		s.want(context.Cause(lease.Context()), redlock.ErrLost)
+	})
+}

@@ -1,0 +1,89 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"example.com/redlock/backend"
+)
+
+// hearLimit is how long the doctor waits for a notification.
+const hearLimit = 3 * time.Second
+
+func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err error) {
+	f, err := s.examine(ctx)
+	if err != nil {
+		findings = []backend.Finding{s.diagnose(err)}
+	} else {
+		findings = []backend.Finding{
+			well("reachable", "PostgreSQL "+f.Version),
+			well("table", s.schema.expand("@.leases exists")),
+			well("permissions", "the user may read and write the tables"),
+			well("role", "the server takes writes"),
+			f.checkPersistence(), f.checkStandbys(), s.checkNotifications(ctx),
+		}
+	}
+	for i := range findings {
+		findings[i].Node = s.name
+	}
+	return findings, err
+}
+
+func well(check, text string) backend.Finding {
+	return backend.Finding{Check: check, Severity: backend.SeverityOK, Text: text}
+}
+
+func warning(check, text, remedy string) backend.Finding {
+	return backend.Finding{Check: check, Severity: backend.SeverityWarning, Text: text, Remedy: remedy}
+}
+
+// diagnose says why nothing can be locked.
+func (s *store) diagnose(err error) backend.Finding {
+	f := backend.Finding{Severity: backend.SeverityFailure, Text: err.Error(), Err: err}
+	switch {
+	case errors.Is(err, errNoSchema):
+		f.Check, f.Remedy = "table", "run: redlock init"
+	case errors.Is(err, errReadOnly):
+		f.Check, f.Remedy = "role", "name the primary in the URL, or all hosts"
+	case errors.Is(err, backend.ErrNotPermitted):
+		f.Check = "permissions"
+		f.Remedy = s.schema.expand("check user and password; grant USAGE on the schema @, and SELECT, INSERT, UPDATE, DELETE on its tables")
+	default:
+		f.Check, f.Remedy = "reachable", "check the URL, and that the server runs"
+	}
+	return f
+}
+
+func (f facts) checkPersistence() backend.Finding {
+	if !f.Fsync {
+		return warning("persistence", "fsync is off: a power cut may lose leases whose holders still act", "set fsync = on")
+	}
+	return well("persistence", "fsync is on; synchronous_commit is "+f.Commit+", and grants always wait for the disk")
+}
+
+func (f facts) checkStandbys() backend.Finding {
+	switch {
+	case f.Synchronous != "":
+		return well("standbys", "grants wait for "+f.Synchronous+": promote only a standby that was synchronous")
+	case f.Standbys > 0:
+		return warning("standbys", fmt.Sprintf("%d asynchronous: a promotion may lose leases whose holders still act", f.Standbys),
+			"set synchronous_standby_names, or wait for the longest TTL before a promotion, or check tokens at the resource")
+	}
+	return well("standbys", "none is connected")
+}
+
+func (s *store) checkNotifications(ctx context.Context) backend.Finding {
+	conn, err := s.listener.connect(ctx, hearLimit)
+	if err == nil {
+		hangUp(conn)
+		return well("notifications", "they arrive")
+	}
+	f := warning("notifications", fmt.Sprintf("none arrive, so waiters poll: %v", classify(err)),
+		"for a faster hand-over, give the URL a parameter listen, with a direct URL of the same database")
+	if s.listener.direct == s.pool { // nobody has asked for them
+		f.Severity = backend.SeverityHint
+	}
+	return f
+}

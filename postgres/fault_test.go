@@ -1,0 +1,99 @@
+//go:build linux
+
+package postgres
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/testkit/await"
+)
+
+func TestLeaseOutlastsACrash(t *testing.T) {
+	s := newSite(t)
+	// A crash loses an asynchronous commit only now and then.
+	s.sql("ALTER TABLE @.leases ADD CHECK (current_setting('synchronous_commit') = 'on')")
+	lease := s.take(s.open())
+	s.must(errors.Join(server.Kill(), server.Restart(t.Context())))
+	s.refused(redlock.ErrHeld)
+	await.True(t, patience, "the lease is extended", func() bool { return lease.Extend(t.Context()) == nil })
+}
+
+// Faults: B64.
+func TestNothingHangsOnAFrozenServer(t *testing.T) {
+	s := newSite(t)
+	lk := s.open()
+	s.must(s.take(lk).Release(t.Context()))
+	s.must(server.Freeze())
+	defer func() { s.must(server.Thaw()) }()
+	begun := time.Now()
+	_, err := lk.Acquire(t.Context(), "job", &redlock.AcquireOptions{Wait: time.Millisecond})
+	s.want(err, redlock.ErrNoQuorum)
+	s.must(lk.Close(t.Context()))
+	if took := time.Since(begun); took > 10*time.Second {
+		t.Errorf("Acquire and Close took %v", took)
+	}
+}
+
+// A cancel request can crash PgBouncer 1.18.
+func TestRequestThatIsGivenUpIsNotCancelled(t *testing.T) {
+	s := newSite(t)
+	st, _ := s.store()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	const sleeper = " FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
+	ended := make(chan error, 1)
+	go func() { ended <- st.ask(ctx, "SELECT pg_sleep(60)", nil) }()
+	s.await("SELECT" + sleeper)
+	cancel()
+	s.want(<-ended, context.Canceled)
+	s.must(st.Close(t.Context())) // it would wait for a cancel request
+	if s.sql("SELECT pg_terminate_backend(pid)"+sleeper) != 1 {
+		t.Error("the statement was cancelled")
+	}
+}
+
+func TestTokensGrowAfterDeletedRowsAndAStepBack(t *testing.T) {
+	s := newSite(t)
+	token := s.cycle(0)
+	s.sql("TRUNCATE @.leases, @.counters")
+	token = s.cycle(token)
+	s.sql("UPDATE @.counters SET token = token + 3600e6") // as a clock left it that was an hour ahead
+	s.cycle(s.cycle(token + 3600e6))
+}
+
+func TestTokensGrowAfterARestore(t *testing.T) {
+	s := newSite(t)
+	token := s.cycle(0)
+	restored := s.on(server.Copy)
+	restored.cycle(s.cycle(token))
+}
+
+func TestTokensGrowAfterThePromotionOfAStandbyThatLags(t *testing.T) {
+	s := newSite(t)
+	s.finds("standbys", backend.SeverityOK)
+	standby := s.on(server.Standby)
+	s.await("SELECT FROM pg_stat_replication WHERE application_name = 'walreceiver'")
+	s.finds("standbys", backend.SeverityWarning)
+	standby.finds("role", backend.SeverityFailure)
+	standby.refused(redlock.ErrUnfit)
+
+	standby.sql("ALTER SYSTEM SET primary_conninfo = ''")
+	standby.sql("SELECT pg_reload_conf()")
+	s.await("SELECT WHERE NOT EXISTS (SELECT FROM pg_stat_replication)")
+	both := s.at(strings.TrimSuffix(standby.url, "/postgres") + "," + server.Addr() + "/postgres")
+	lk := both.open()
+	forgotten := s.take(lk)
+	s.must(server.Kill())
+	defer func() { s.must(server.Restart(t.Context())) }()
+	standby.sql("SELECT pg_promote()")
+	both.cycle(forgotten.Token())
+	await.True(t, patience, "the holder finds the new primary", func() bool {
+		return errors.Is(forgotten.Extend(t.Context()), redlock.ErrLost)
+	})
+}

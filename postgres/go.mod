@@ -1,0 +1,24 @@
+module example.com/redlock/postgres
+
+go 1.26.0
+
+require (
+	example.com/redlock v0.0.0
+	example.com/redlock/testkit v0.0.0
+	github.com/jackc/pgx/v5 v5.13.0
+	go.uber.org/goleak v1.3.0
+)
+
+require (
+	github.com/jackc/pgpassfile v1.0.0 // indirect
+	github.com/jackc/pgservicefile v0.0.0-20240606120523-5a60cdf6a761 // indirect
+	github.com/jackc/puddle/v2 v2.2.3 // indirect
+	golang.org/x/sync v0.24.0 // indirect
+	golang.org/x/sys v0.49.0 // indirect
+	golang.org/x/text v0.41.0 // indirect
+)
+
+replace (
+	example.com/redlock => ../
+	example.com/redlock/testkit => ../testkit
+)

@@ -1,0 +1,124 @@
+//go:build linux
+
+package postgres
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"os"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/testkit/certs"
+	"example.com/redlock/testkit/pgserver"
+)
+
+func TestInitMayRunManyTimesAtOnce(t *testing.T) {
+	s := blankSite(t)
+	s.finds("table", backend.SeverityFailure)
+	if _, err := s.open().Acquire(t.Context(), "job", nil); !errors.Is(err, redlock.ErrUnfit) || !strings.Contains(err.Error(), "redlock init") {
+		t.Fatalf("Acquire without a table: %v", err)
+	}
+	for range 2 {
+		var inits sync.WaitGroup
+		for range 4 {
+			lk := s.open()
+			inits.Go(func() {
+				if _, err := lk.Init(t.Context(), nil); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		inits.Wait()
+		s.cycle(0)
+		s.finds("persistence", backend.SeverityWarning)
+		s.sql("DROP TABLE @.counters")
+	}
+}
+
+func TestPrintedSchemaAndItsGrantsSuffice(t *testing.T) {
+	s, role := blankSite(t), "u"+strings.ToLower(rand.Text())
+	user := s.as(role)
+	user.refused(redlock.ErrNotPermitted)
+	s.sql("CREATE USER " + role)
+	_, err := user.open().Init(t.Context(), nil)
+	s.want(err, redlock.ErrNotPermitted)
+
+	sql, err := Schema(s.options.Namespace)
+	s.must(err)
+	s.sql(sql + sql)
+	for _, grant := range regexp.MustCompile(`GRANT .* TO `).FindAllString(sql, -1) {
+		user.refused(redlock.ErrNotPermitted)
+		user.finds("permissions", backend.SeverityFailure)
+		s.sql(grant + role)
+	}
+	_, err = user.open().Init(t.Context(), nil)
+	s.must(err)
+	user.cycle(0)
+	user.finds("notifications", backend.SeverityOK)
+
+	_, err = Schema(`a"b`)
+	s.want(err, redlock.ErrBadOption)
+}
+
+func TestCallersPoolStaysOpen(t *testing.T) {
+	s := newSite(t)
+	pool := s.at(s.url + "?pool_max_conns=1").pool()
+	lk, err := New(pool, &s.options)
+	s.must(err)
+	s.take(lk)
+	_, err = lk.Acquire(t.Context(), "job", &redlock.AcquireOptions{MaxAttempts: 2})
+	s.want(err, redlock.ErrHeld)
+	s.await("SELECT FROM pg_stat_activity WHERE query = 'LISTEN @'")
+	s.must(errors.Join(lk.Close(t.Context()), pool.Ping(t.Context())))
+	_, err = New(nil, nil)
+	s.want(err, redlock.ErrBadOption)
+}
+
+func TestBadURLShowsNoPassword(t *testing.T) {
+	for _, form := range []string{
+		"host=ADDR password=secret", "redis://u:secret@ADDR", "postgres://u:secret@ADDRx/db", "postgres://u:secret%zz@ADDR",
+		"postgres://u:1/secret@ADDR/db", "postgres://u:a@secret@ADDR/db", "postgres://u:secret@ADDR?sslmode=maybe",
+		"postgres://u:secret@ADDR?sslmode=disable", "postgres://ADDR?listen=secret",
+		"postgres://u:secret@ADDR?sslmode=verify-full&sslrootcert=missing",
+	} {
+		_, err := Open(t.Context(), strings.ReplaceAll(form, "ADDR", server.Addr()), &redlock.Options{TLS: &tls.Config{}})
+		if !errors.Is(err, redlock.ErrBadOption) || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%s: %v", form, err)
+		}
+	}
+}
+
+func TestTLSAndPasswords(t *testing.T) {
+	s, ca := newSite(t), certs.New(t)
+	s.options.TLS = &tls.Config{RootCAs: ca.Pool(t), VerifyConnection: func(state tls.ConnectionState) error {
+		return state.PeerCertificates[0].VerifyHostname(state.ServerName)
+	}}
+	s.finds("reachable", backend.SeverityFailure) // the server offers plain text only
+
+	s = s.on(func(ctx context.Context) (*pgserver.Server, error) {
+		secure, err := server.Copy(ctx)
+		s.must(err)
+		s.at(secure.URL("postgres")).sql("ALTER USER test PASSWORD 'p/ss'")
+		pair := ca.Issue(t, time.Now().Add(time.Hour), "127.0.0.1")
+		cert, certErr := os.ReadFile(pair.Cert)
+		key, keyErr := os.ReadFile(pair.Key)
+		return secure, errors.Join(certErr, keyErr, secure.WriteFile("server.crt", cert), secure.WriteFile("server.key", key),
+			secure.WriteFile("pg_hba.conf", []byte("hostssl all all 127.0.0.1/32 scram-sha-256\n")),
+			secure.WriteFile("postgresql.auto.conf", []byte("ssl = on\n")), secure.Restart(ctx))
+	})
+	s.as("test:wrong").refused(redlock.ErrNotPermitted)
+	s = s.as("test:p%2Fss")
+	s.cycle(0)
+	s.options.TLS = &tls.Config{RootCAs: certs.New(t).Pool(t)}
+	s.finds("reachable", backend.SeverityFailure)
+	s.options.TLS = nil
+	s.at(s.url + "?sslmode=verify-full&sslrootcert=" + ca.File).cycle(0)
+}

@@ -1,0 +1,77 @@
+//go:build linux
+
+package postgres
+
+import (
+	"errors"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"example.com/redlock"
+	"example.com/redlock/fence"
+)
+
+func (s site) transact(lease *redlock.Lease, write func(pgx.Tx) error) error {
+	return Transact(s.Context(), s.pool(), s.options.Namespace, lease, write)
+}
+
+func (s site) insert(tx pgx.Tx) error {
+	_, err := tx.Exec(s.Context(), schemaOf(s.options.Namespace).expand("INSERT INTO @.work DEFAULT VALUES"))
+	return err
+}
+
+func TestNoSuccessorComesBeforeTheCommit(t *testing.T) {
+	for how, end := range map[string]func(site, *redlock.Lease){
+		"expiry":  func(s site, _ *redlock.Lease) { s.sql("UPDATE @.leases SET expires = now()") },
+		"release": func(s site, l *redlock.Lease) { s.must(l.Release(s.Context())) },
+		"break": func(s site, _ *redlock.Lease) {
+			s.must(s.open().Break(s.Context(), "job", &redlock.BreakOptions{Now: true}))
+		},
+		"resume": func(s site, l *redlock.Lease) {
+			handle, err := l.Handle()
+			s.must(err)
+			s.options.ConnectWait = time.Millisecond
+			_, err = s.open().Resume(s.Context(), handle, nil)
+			s.want(err, redlock.ErrNoQuorum)
+			s.must(s.open().ReleaseHandle(s.Context(), handle))
+		},
+	} {
+		t.Run(how, func(t *testing.T) {
+			s := newSite(t)
+			s.sql("CREATE TABLE @.work ()")
+			lease := s.take(s.open())
+			s.must(s.bounced().transact(lease, func(tx pgx.Tx) error {
+				s.must(lease.Extend(t.Context()))
+				end(s, lease)
+				s.refused(redlock.ErrHeld)
+				s.refused(redlock.ErrHeld) // after the first one's sweep
+				return s.insert(tx)
+			}))
+			s.want(s.transact(lease, s.insert), redlock.ErrLost)
+			successor := s.take(s.open())
+			s.want(s.transact(lease, s.insert), redlock.ErrLost)
+			s.want(s.transact(successor, func(tx pgx.Tx) error { return errors.Join(s.insert(tx), io.EOF) }), io.EOF)
+			if n := s.sql("TABLE @.work"); n != 1 {
+				t.Errorf("%d writes were committed, want the first alone", n)
+			}
+		})
+	}
+}
+
+func TestFrozenTransactionMakesWayAndCannotCommit(t *testing.T) {
+	s := newSite(t)
+	lease := s.take(s.open())
+	s.sql("UPDATE @.leases SET renewed = expires - interval '200 ms'") // a short TTL without its haste
+	var next fence.Token
+	err := s.transact(lease, func(pgx.Tx) error {
+		s.sql("UPDATE @.leases SET expires = now()")
+		next = s.cycle(lease.Token())
+		return nil
+	})
+	if err == nil || next == 0 {
+		t.Errorf("Transact returned %v, and the successor had token %d", err, next)
+	}
+}

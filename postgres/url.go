@@ -1,0 +1,92 @@
+package postgres
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+)
+
+// connectTimeout has a host that is silent make way for the next.
+const connectTimeout = 3 * time.Second
+
+// errURL quotes nothing: any part of a malformed URL may be a piece of the password.
+var errURL = badOption("not a URL like postgres://user:password@host:5432/database?sslmode=verify-full, " +
+	"with valid parameters, and with special characters percent-encoded")
+
+// parseURLs reads url, and then the URL in its parameter listen if there is one.
+func parseURLs(url string, secure *tls.Config) ([]*pgxpool.Config, error) {
+	first, err := parseURL(url, secure)
+	if err != nil {
+		return nil, err
+	}
+	listen, given := first.ConnConfig.RuntimeParams["listen"]
+	if !given {
+		return []*pgxpool.Config{first}, nil
+	}
+	delete(first.ConnConfig.RuntimeParams, "listen")
+	direct, err := parseURL(listen, secure)
+	if err != nil {
+		return nil, err
+	}
+	if !strings.Contains(listen, "@") {
+		direct.ConnConfig.User, direct.ConnConfig.Password = first.ConnConfig.User, first.ConnConfig.Password
+	}
+	return []*pgxpool.Config{first, direct}, nil
+}
+
+func parseURL(url string, secure *tls.Config) (*pgxpool.Config, error) {
+	if !strings.HasPrefix(url, "postgres://") && !strings.HasPrefix(url, "postgresql://") {
+		return nil, errURL
+	}
+	config, err := pgxpool.ParseConfig(url)
+	if file, is := errors.AsType[*fs.PathError](err); is {
+		return nil, badOption(file.Error())
+	} else if err != nil {
+		return nil, errURL
+	}
+	c := &config.ConnConfig.Config
+	if strings.Contains(c.Host+c.Database, "@") { // the rest of a password
+		return nil, errURL
+	}
+	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, connectTimeout)
+	c.RuntimeParams["application_name"] = cmp.Or(c.RuntimeParams["application_name"], "redlock")
+	elsewhere := func(f *pgconn.FallbackConfig) bool { return f.Host != c.Host || f.Port != c.Port }
+	if c.ValidateConnect == nil && slices.ContainsFunc(c.Fallbacks, elsewhere) {
+		c.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
+	}
+	if secure != nil {
+		err = requireTLS(c, secure)
+	}
+	return config, err
+}
+
+// requireTLS leaves c no way to connect but with secure.
+func requireTLS(c *pgconn.Config, secure *tls.Config) error {
+	if c.TLSConfig == nil {
+		return badOption("TLS is configured, but the URL asks for a connection without it")
+	}
+	forHost := func(host string) *tls.Config {
+		named := secure.Clone()
+		named.ServerName = cmp.Or(named.ServerName, host)
+		if verify := secure.VerifyConnection; verify != nil {
+			named.VerifyConnection = func(state tls.ConnectionState) error {
+				state.ServerName = named.ServerName // package tls leaves it empty for an IP address
+				return verify(state)
+			}
+		}
+		return named
+	}
+	c.TLSConfig = forHost(c.Host)
+	c.Fallbacks = slices.DeleteFunc(c.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
+	for _, f := range c.Fallbacks {
+		f.TLSConfig = forHost(f.Host)
+	}
+	return nil
+}
