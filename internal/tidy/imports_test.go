@@ -51,6 +51,7 @@ var mayImport = map[string][]string{
 
 	// Modules of their own stand on what is public.
 	"testkit/...":     append([]string{"testkit/..."}, public...),
+	"etcd":            public,
 	"cmd/redlock/...": append([]string{"cmd/redlock/...", "testkit/..."}, public...),
 	"zookeeper":       public,
 	"postgres":        public,

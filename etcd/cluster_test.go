@@ -1,0 +1,85 @@
+package etcd
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/etcdserver"
+)
+
+// Faults: F82, F84, B64.
+func TestMembersFail(t *testing.T) {
+	t.Parallel()
+	s := start()
+	defer s.stop()
+	t.Run("Contention", s.contention)
+	t.Run("LeaderAlone", s.leaderAlone)
+}
+
+// roles returns the leader, and then the others.
+func (s site) roles(t *testing.T) []*etcdserver.Member {
+	wantErr(t, s.Healthy(bounded(t)), nil)
+	leader := must(s.Leader(bounded(t)))
+	return slices.Concat(s.Members[leader:], s.Members[:leader])
+}
+
+func (s site) contention(t *testing.T) {
+	holder := take(t, s.locker(t), "lasting")
+	lk := s.locker(t)
+	next := make(waiter, 1)
+	go func() {
+		l, err := lk.Acquire(t.Context(), "lasting", nil)
+		next <- outcome{l, err}
+	}()
+	s.awaitKeys(t, "lasting", 2)
+	backendtest.Contend(t, s.harness(), func(progress func()) {
+		follower := s.roles(t)[1]
+		for _, step := range []func() error{follower.Freeze, follower.Thaw, follower.Kill} {
+			wantErr(t, step(), nil)
+			progress()
+		}
+		if i := slices.Index(s.Members, follower); lk.Nodes(bounded(t))[i].Standing != "unreachable" {
+			t.Error("Nodes does not miss the dead member")
+		}
+		wantErr(t, follower.Restart(bounded(t)), nil)
+		for _, harm := range []func(*etcdserver.Member) error{(*etcdserver.Member).Freeze, (*etcdserver.Member).Kill} {
+			leader := s.roles(t)[0]
+			wantErr(t, harm(leader), nil)
+			progress()
+			await.True(t, patience, "the holder finds another member", func() bool { return holder.Extend(bounded(t)) == nil })
+			// It is not thawed: before 3.4.31 it would revoke leases that its successor has renewed.
+			wantErr(t, leader.Kill(), nil)
+			wantErr(t, leader.Restart(bounded(t)), nil)
+		}
+		s.roles(t)
+	})
+	release(t, holder)
+	await.True(t, patience, "the waiter is woken", func() bool { return len(next) > 0 })
+	release(t, next.wins(t))
+}
+
+// leaderAlone has a leader that still answers keep-alives, though the others might have deposed it.
+func (s site) leaderAlone(t *testing.T) {
+	members := s.roles(t)
+	lk := closing(t, must(Open(t.Context(), "etcd://"+members[0].Addr(), nil)))
+	long := must(lk.Acquire(bounded(t), "long", &redlock.AcquireOptions{TTL: lasting}))
+	brief := must(lk.Acquire(bounded(t), "brief", &redlock.AcquireOptions{TTL: 2 * time.Second}))
+	for _, m := range members[1:] {
+		wantErr(t, m.Kill(), nil)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	wantErr(t, long.Extend(ctx), backend.ErrNoQuorum)
+	wantErr(t, members[0].Freeze(), nil)
+	await.True(t, patience, "the holder gives up by its own clock", func() bool { return brief.Context().Err() != nil })
+	wantErr(t, context.Cause(brief.Context()), backend.ErrLost)
+	wantErr(t, members[0].Kill(), nil)
+	_, err := lk.Doctor(bounded(t))
+	wantErr(t, err, backend.ErrNoQuorum)
+}

@@ -1,0 +1,82 @@
+// Package etcd keeps the leases of a redlock.Locker in etcd 3.4 or later.
+//
+// The keys are those of clientv3/concurrency, so the name NAME and `etcdctl lock redlock/NAME` are
+// one lock. README.md says what is stored, and what holds.
+package etcd
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/driver"
+)
+
+// Open returns a Locker for the cluster at etcd://[user:password@]host[:port][,host[:port]...], or
+// etcds:// for TLS. Keys begin with the namespace and a slash, or with what ?prefix= says. Open
+// sends nothing. o may be nil.
+func Open(_ context.Context, url string, o *redlock.Options) (*redlock.Locker, error) {
+	return newLocker(o, func(c driver.Config) (target, error) { return parseURL(url, c) })
+}
+
+// New is Open with the endpoints, TLS, dial options and user of a client, which must stay open
+// for as long as the Locker. The Locker has connections of its own, so wrappers around client.KV,
+// such as those of clientv3/namespace, do not apply.
+func New(client *clientv3.Client, o *redlock.Options) (*redlock.Locker, error) {
+	return newLocker(o, func(c driver.Config) (target, error) {
+		if client == nil || len(client.Endpoints()) == 0 || c.TLS != nil {
+			return target{}, badOption("New needs a client with endpoints, and takes TLS from it alone")
+		}
+		addrs := client.Endpoints()
+		return target{name: strings.Join(addrs, ","), addrs: addrs, prefix: c.Namespace + "/", dial: client.Dial}, nil
+	})
+}
+
+func newLocker(o *redlock.Options, find func(driver.Config) (target, error)) (*redlock.Locker, error) {
+	c, err := driver.Configure(o)
+	t, notFound := find(c)
+	if err = cmp.Or(err, notFound); err != nil {
+		return nil, err
+	}
+	s, err := newStore(t)
+	if err != nil {
+		return nil, err
+	}
+	return driver.NewLocker(s, c)
+}
+
+// store is a driver.Store and a driver.Mover.
+type store struct {
+	*cluster
+	idle pool
+}
+
+func newStore(t target) (*store, error) {
+	c, err := newCluster(t)
+	return &store{cluster: c}, err
+}
+
+func (s *store) Name() string { return s.name }
+
+// Limits has the shortest TTL that etcd grants with its default election timeout.
+func (s *store) Limits() backend.Limits {
+	return backend.Limits{MinTTL: 2 * time.Second, MaxTTL: 24 * time.Hour, MaxKeep: 7 * 24 * time.Hour}
+}
+
+// Close spends little time on idle leases: they hold no key, and end by themselves.
+func (s *store) Close(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+	defer cancel()
+	for _, l := range s.idle.drain() {
+		if s.revoke(ctx, l.id) != nil {
+			break
+		}
+	}
+	s.close()
+	return nil
+}

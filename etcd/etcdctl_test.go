@@ -1,0 +1,84 @@
+package etcd
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/testkit/await"
+)
+
+func TestEtcdctlStandsInOneLineWithUs(t *testing.T) {
+	name := fresh(t)
+	lk := calm.locker(t)
+	first := take(t, lk, name)
+
+	// etcdctl prints its key when it has the lock, and holds it until it is interrupted.
+	out := must(os.Create(filepath.Join(t.TempDir(), "out")))
+	defer out.Close()
+	holds := func() bool { return must(out.Stat()).Size() > 0 }
+	cmd := exec.CommandContext(bounded(t), "etcdctl", "--endpoints", calm.Addrs()[0], "--dial-timeout=30s", "lock", "--ttl=60", "redlock/"+name)
+	cmd.Stdout, cmd.Env = out, []string{"ETCDCTL_API=3"}
+	wantErr(t, cmd.Start(), nil)
+	calm.awaitKeys(t, name, 2)
+	third := queue(t, lk, name)
+	first = must(lk.Resume(bounded(t), must(first.Handle()), nil))
+	if s := must(lk.Inspect(bounded(t), name)); holds() || s.Waiting != 2 {
+		t.Fatalf("etcdctl does not wait: %+v", s)
+	}
+
+	release(t, first)
+	await.True(t, patience, "etcdctl has the lock", holds)
+	wantErr(t, lk.Break(bounded(t), name, &redlock.BreakOptions{Now: true}), backend.ErrForeignKey)
+	if s := must(lk.Inspect(bounded(t), name)); !s.Foreign || len(third) > 0 {
+		t.Fatalf("we do not wait: %+v", s)
+	}
+	wantErr(t, cmd.Process.Signal(os.Interrupt), nil)
+	wantErr(t, cmd.Wait(), nil)
+	if got := third.wins(t).Token(); got <= first.Token() {
+		t.Errorf("token %d follows %d", got, first.Token())
+	}
+}
+
+func mutex(t testing.TB, name string) *concurrency.Mutex {
+	session := must(concurrency.NewSession(calm.client))
+	t.Cleanup(func() { _ = session.Close() })
+	return concurrency.NewMutex(session, "redlock/"+name)
+}
+
+func TestMutexObeysReadersAndKeptNames(t *testing.T) {
+	name := fresh(t)
+	lk, m := calm.locker(t), mutex(t, name)
+	sharing := &redlock.AcquireOptions{Mode: redlock.Shared}
+	reader := must(lk.Acquire(bounded(t), name, sharing))
+	wantErr(t, m.TryLock(bounded(t)), concurrency.ErrLocked)
+	release(t, reader)
+	release(t, must(lk.Acquire(bounded(t), name, &redlock.AcquireOptions{MinHold: lasting})))
+	wantErr(t, m.TryLock(bounded(t)), concurrency.ErrLocked)
+	wantErr(t, lk.Break(bounded(t), name, nil), nil)
+	wantErr(t, m.TryLock(bounded(t)), nil)
+	_, err := lk.TryAcquire(bounded(t), name, sharing)
+	wantErr(t, err, backend.ErrHeld)
+}
+
+// BenchmarkCycle takes turns, so that a busy machine slows both alike.
+func BenchmarkCycle(b *testing.B) {
+	ctx := context.Background()
+	lk, m := closing(b, must(Open(ctx, calm.URL(), nil))), mutex(b, "theirs")
+	var ours time.Duration
+	for b.Loop() {
+		begun := time.Now()
+		wantErr(b, must(lk.Acquire(ctx, "ours", nil)).Release(ctx), nil)
+		ours += time.Since(begun)
+		wantErr(b, m.Lock(ctx), nil)
+		wantErr(b, m.Unlock(ctx), nil)
+	}
+	b.ReportMetric(float64(b.Elapsed()-ours)/float64(ours), "x-Mutex")
+}

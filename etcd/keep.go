@@ -1,0 +1,30 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// Keep writes a second key into the line, under a lease that nobody renews.
+func (c *claim) Keep(ctx context.Context, d time.Duration) error {
+	if err := c.store.ensure(ctx, &c.keeping, d); err != nil {
+		return err
+	}
+	r := c.record()
+	r.Kind, r.Token, r.Keeper = kept, c.token, c.place.created
+	unbroken := clientv3.Compare(clientv3.ModRevision(c.place.key), "=", c.token)
+	switch written, err := c.store.doIf(ctx, r.put(keyFor(c.dir, c.keeping.id), c.keeping.id), unbroken); {
+	case errors.Is(err, errExpired): // during an outage, which the claim's own lease has outlived
+		c.keeping = lease{}
+		return c.Keep(ctx, d)
+	case err == nil && !written:
+		return errGone
+	default:
+		return err
+	}
+}
+
+func (c *claim) Unkeep(ctx context.Context) error { return c.store.revoke(ctx, c.keeping.id) }

@@ -1,0 +1,181 @@
+package etcd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/fence"
+)
+
+// The kinds of keys. A foreign key excludes all others.
+const (
+	foreign   = ""
+	exclusive = "exclusive"
+	shared    = "shared"
+	kept      = "kept"
+)
+
+// record is the value of a key.
+type record struct {
+	Kind  string `json:"redlock"`
+	Owner string `json:"owner,omitempty"`
+	// Since is when the key was written, in milliseconds by its writer's clock. Queued tells that
+	// its writer may have had to wait from then on.
+	Since  int64 `json:"since"`
+	Queued bool  `json:"queued,omitempty"`
+	Broken bool  `json:"broken,omitempty"`
+	// Token is set in a kept or broken key, whose revision is not the token.
+	Token int64 `json:"token,omitempty"`
+	// Keeper is the create revision of the claim that wrote a kept key.
+	Keeper int64 `json:"keeper,omitempty"`
+}
+
+func (r record) put(key string, lease int64) clientv3.Op {
+	value, _ := json.Marshal(r) // strings and numbers cannot fail
+	return clientv3.OpPut(key, string(value), clientv3.WithLease(clientv3.LeaseID(lease)))
+}
+
+// place is what tells the key of one claim from all others, earlier and later ones too.
+type place struct {
+	key            string
+	created, lease int64
+}
+
+func (p place) exists() []clientv3.Cmp {
+	return []clientv3.Cmp{createdAt(p.key, p.created), clientv3.Compare(clientv3.LeaseValue(p.key), "=", p.lease)}
+}
+
+func createdAt(key string, revision int64) clientv3.Cmp {
+	return clientv3.Compare(clientv3.CreateRevision(key), "=", revision)
+}
+
+// entry is a key as it was read.
+type entry struct {
+	place
+	record
+	modified int64
+}
+
+func (e entry) token() int64 { return cmp.Or(e.Token, e.modified) }
+
+func (e entry) unchanged() clientv3.Cmp {
+	return clientv3.Compare(clientv3.ModRevision(e.key), "=", e.modified)
+}
+
+// dir begins the keys of a name.
+func (t *target) dir(name string) string { return t.prefix + name + "/" }
+
+func keyFor(dir string, lease int64) string { return dir + strconv.FormatInt(lease, 16) }
+
+// line has the keys of one name.
+type line struct {
+	// claims are the holders and then the waiters, in the order of their creation.
+	claims []entry
+	// kept keeps out all claims but the one that wrote it. It may be nil.
+	kept *entry
+}
+
+// newLine leaves out the keys of names below dir, and those without a lease, which are no locks.
+func newLine(dir string, keys []*mvccpb.KeyValue) (l line) {
+	for _, kv := range keys {
+		if kv.Lease == 0 || strings.Contains(string(kv.Key[len(dir):]), "/") {
+			continue
+		}
+		e := entry{place: place{string(kv.Key), kv.CreateRevision, kv.Lease}, modified: kv.ModRevision}
+		if json.Unmarshal(kv.Value, &e.record) != nil || e.Kind == foreign {
+			e.record = record{}
+		}
+		if e.Kind == kept {
+			l.kept = &e
+		} else {
+			l.claims = append(l.claims, e)
+		}
+	}
+	slices.SortStableFunc(l.claims, func(a, b entry) int { return cmp.Compare(a.created, b.created) })
+	return l
+}
+
+// index returns where a key stands, or -1.
+func (l line) index(key string) int {
+	return slices.IndexFunc(l.claims, func(e entry) bool { return e.key == key })
+}
+
+// blocker returns the nearest key in the way of a claim that stands at i, or nil.
+func (l line) blocker(i int, kind string) *entry {
+	for j, e := range slices.Backward(l.claims[:i]) {
+		if kind != shared || e.Kind != shared {
+			return &l.claims[j]
+		}
+	}
+	if i < len(l.claims) && l.kept != nil && l.kept.Keeper == l.claims[i].created {
+		return nil
+	}
+	return l.kept
+}
+
+// holders returns the claims that nothing is in the way of.
+func (l line) holders() []entry {
+	if len(l.claims) == 0 || l.claims[0].Kind != foreign && l.blocker(0, exclusive) != nil ||
+		l.kept != nil && l.kept.created < l.claims[0].created {
+		return nil
+	}
+	n := 1
+	for n < len(l.claims) && l.claims[0].Kind == shared && l.claims[n].Kind == shared {
+		n++
+	}
+	return l.claims[:n]
+}
+
+// occupants returns the holders, or else the key that keeps the name.
+func (l line) occupants() []entry {
+	if holders := l.holders(); len(holders) > 0 || l.kept == nil {
+		return holders
+	}
+	return []entry{*l.kept}
+}
+
+// status says who has the name, but not for how long.
+func (l line) status() backend.Status {
+	occupants := l.occupants()
+	if len(occupants) == 0 {
+		return backend.Status{}
+	}
+	first := occupants[0]
+	s := backend.Status{Held: true, Foreign: first.Kind == foreign, Kept: first.Kind == kept, Broken: first.Broken}
+	if first.Kind == shared {
+		s.Readers = len(occupants)
+	} else if !s.Foreign {
+		if s.Owner, s.Token = first.Owner, fence.Token(first.token()); !first.Queued {
+			s.Since = time.UnixMilli(first.Since)
+		}
+	}
+	return s
+}
+
+// view is a line, or a part of it, as one linearizable request has found it.
+type view struct {
+	line
+	sent   time.Time
+	header *pb.ResponseHeader
+}
+
+func getAll(dir string) clientv3.Op { return clientv3.OpGet(dir, clientv3.WithPrefix()) }
+
+func (c *cluster) read(ctx context.Context, dir string, get clientv3.Op) (view, error) {
+	sent := time.Now()
+	answer, err := c.do(ctx, get)
+	if err != nil {
+		return view{}, err
+	}
+	return view{newLine(dir, answer.Get().Kvs), sent, answer.Get().Header}, nil
+}

@@ -1,0 +1,199 @@
+package etcd
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"log"
+	"log/slog"
+	"os"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/goleak"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/driver"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/etcdserver"
+)
+
+const (
+	// patience is how long a test waits for what must happen.
+	patience = 30 * time.Second
+	// lasting is a TTL under which no timer of a claim fires during a test: only a watch wakes it.
+	lasting = time.Hour
+)
+
+// site is a cluster, and a plain client of it.
+type site struct {
+	*etcdserver.Cluster
+	client *clientv3.Client
+}
+
+// calm is the cluster of all tests that harm no member.
+var calm site
+
+func TestMain(m *testing.M) {
+	slog.SetDefault(slog.New(slog.DiscardHandler))
+	log.SetOutput(os.Stderr)
+	calm = start()
+	code := m.Run()
+	if err := errors.Join(calm.stop(), goleak.Find()); err != nil {
+		log.Fatal(err)
+	}
+	os.Exit(code)
+}
+
+func start() site {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	defer cancel()
+	cluster := must(etcdserver.Start(ctx, 3))
+	return site{cluster, must(clientv3.New(clientv3.Config{Endpoints: cluster.Addrs(), Logger: zap.NewNop()}))}
+}
+
+func (s site) stop() error { return errors.Join(s.client.Close(), s.Stop()) }
+
+// must is for the steps that set a test up.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func wantErr(t testing.TB, got, want error) {
+	t.Helper()
+	if !errors.Is(got, want) {
+		t.Fatalf("got error %v, want %v", got, want)
+	}
+}
+
+func bounded(t testing.TB) context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// store returns a store whose connections have these options, if there are any.
+func (s site) store(t *testing.T, options ...grpc.DialOption) *store {
+	target := must(parseURL(s.URL(), must(driver.Configure(nil))))
+	if len(options) > 0 {
+		options = append(options, grpc.WithTransportCredentials(insecure.NewCredentials()))
+		target.dial = func(addr string) (*grpc.ClientConn, error) { return grpc.NewClient(addr, options...) }
+	}
+	st := must(newStore(target))
+	t.Cleanup(st.close)
+	return st
+}
+
+func (s site) locker(t *testing.T, options ...grpc.DialOption) *redlock.Locker {
+	return lockerOf(t, s.store(t, options...))
+}
+
+func lockerOf(t *testing.T, s *store) *redlock.Locker {
+	return closing(t, must(driver.NewLocker(s, must(driver.Configure(&redlock.Options{TTL: lasting})))))
+}
+
+func closing(t testing.TB, lk *redlock.Locker) *redlock.Locker {
+	t.Cleanup(func() { _ = lk.Close(context.Background()) })
+	return lk
+}
+
+// keys returns all that is stored below a name, the newest first.
+func (s site) keys(t *testing.T, name string) *clientv3.GetResponse {
+	newest := clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortDescend)
+	return must(s.client.Get(bounded(t), "redlock/"+name+"/", clientv3.WithPrefix(), newest))
+}
+
+func (s site) awaitKeys(t *testing.T, name string, n int64) {
+	t.Helper()
+	await.True(t, patience, "the number of keys is right", func() bool { return s.keys(t, name).Count == n })
+}
+
+func (s site) harness() backendtest.Harness {
+	return backendtest.Harness{
+		Open:     func(t *testing.T) backend.Backend { return driver.New(s.store(t), must(driver.Configure(nil))) },
+		Entries:  func(t *testing.T, name string) int { return int(s.keys(t, name).Count) },
+		Sessions: true,
+		EndSessions: func(t *testing.T, name string) {
+			for _, kv := range s.keys(t, name).Kvs {
+				must(s.client.Revoke(bounded(t), clientv3.LeaseID(kv.Lease)))
+			}
+		},
+		Plant: func(t *testing.T, name string) func() {
+			key := "redlock/" + name + "/other"
+			must(s.client.Put(bounded(t), key, "no JSON", clientv3.WithLease(must(s.client.Grant(bounded(t), 600)).ID)))
+			return func() {
+				if must(s.client.Delete(bounded(t), key)).Deleted != 1 {
+					t.Error("the foreign key is gone")
+				}
+			}
+		},
+	}
+}
+
+// fresh lets the test run beside others, and returns a name of its own.
+func fresh(t *testing.T) string {
+	t.Parallel()
+	return rand.Text()
+}
+
+func take(t *testing.T, lk *redlock.Locker, name string) *redlock.Lease {
+	t.Helper()
+	l, err := lk.TryAcquire(bounded(t), name, nil)
+	wantErr(t, err, nil)
+	return l
+}
+
+func release(t *testing.T, l *redlock.Lease) {
+	t.Helper()
+	wantErr(t, l.Release(bounded(t)), nil)
+}
+
+type outcome struct {
+	lease *redlock.Lease
+	err   error
+}
+
+type waiter chan outcome
+
+// queue returns when a caller stands in line.
+func queue(t *testing.T, lk *redlock.Locker, name string) waiter {
+	t.Helper()
+	ctx, w := bounded(t), make(waiter, 1)
+	inLine, tell := context.WithCancel(context.Background())
+	defer tell()
+	go func() {
+		l, err := lk.Acquire(ctx, name, &redlock.AcquireOptions{OnWait: func(w redlock.Wait) {
+			if w.Position >= 0 {
+				tell()
+			}
+		}})
+		w <- outcome{l, err}
+	}()
+	select {
+	case <-inLine.Done():
+	case got := <-w:
+		t.Fatalf("the caller did not wait: %v", got.err)
+	}
+	return w
+}
+
+func (w waiter) wins(t *testing.T) *redlock.Lease {
+	t.Helper()
+	got := <-w
+	wantErr(t, got.err, nil)
+	return got.lease
+}
+
+func TestConformance(t *testing.T) {
+	t.Parallel()
+	backendtest.Run(t, calm.harness())
+}

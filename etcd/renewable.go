@@ -1,0 +1,54 @@
+package etcd
+
+import (
+	"context"
+	"sync"
+)
+
+// renewable is something that callers share. It is opened at the first use, and again after its end.
+type renewable[T interface{ ended() bool }] struct {
+	open func() (T, error)
+
+	mu   sync.Mutex // guards last
+	last *opening[T]
+}
+
+// opening is one call of open. Its results may be read when done is closed.
+type opening[T any] struct {
+	done  chan struct{}
+	value T
+	err   error
+}
+
+// get leaves open running if ctx ends, so that an impatient caller fails no other.
+func (r *renewable[T]) get(ctx context.Context) (none T, err error) {
+	o := r.latest()
+	select {
+	case <-o.done:
+		return o.value, o.err
+	case <-ctx.Done():
+		return none, ctx.Err()
+	}
+}
+
+func (r *renewable[T]) latest() *opening[T] {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if o := r.last; o != nil {
+		select {
+		case <-o.done:
+			if o.err == nil && !o.value.ended() {
+				return o
+			}
+		default:
+			return o
+		}
+	}
+	o := &opening[T]{done: make(chan struct{})}
+	r.last = o
+	go func() {
+		defer close(o.done)
+		o.value, o.err = r.open()
+	}()
+	return o
+}

@@ -1,0 +1,106 @@
+package etcd
+
+import (
+	"cmp"
+	"crypto/tls"
+	"net"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/keepalive"
+
+	"example.com/redlock/driver"
+)
+
+// target says where a cluster is, and where our keys are in it.
+type target struct {
+	name, prefix string
+	addrs        []string
+	user         *url.Userinfo // nil if there is none, or if dial logs in
+	// dial sends nothing.
+	dial func(addr string) (*grpc.ClientConn, error)
+}
+
+// parseURL quotes no part of a bad URL: any may belong to a password.
+func parseURL(text string, c driver.Config) (t target, err error) {
+	scheme, rest, _ := strings.Cut(text, "://")
+	switch scheme = strings.ToLower(scheme); {
+	case scheme == "etcds":
+		c.TLS = cmp.Or(c.TLS, &tls.Config{})
+	case scheme != "etcd":
+		return t, badOption("the URL begins with neither etcd:// nor etcds://")
+	case c.TLS != nil:
+		return t, badOption("TLS is set, but the URL is not etcds://")
+	}
+	// Package url takes no list of hosts.
+	end := strings.IndexAny(rest+"/", "/?#")
+	begin := strings.LastIndex(rest[:end], "@") + 1
+	u, err := url.Parse("//" + rest[:begin] + "hosts" + rest[end:])
+	if err != nil || len(u.Path) > 1 || u.Fragment != "" {
+		return t, badOption("the URL is not etcd://user:password@host:port,host:port, with special characters as %XX")
+	}
+	if password, _ := u.User.Password(); u.User != nil && (password == "" || u.User.Username() == "") {
+		return t, badOption("the URL needs both a user and a password, or neither")
+	}
+	query, err := url.ParseQuery(u.RawQuery)
+	if t.prefix = c.Namespace + "/"; len(query) == 1 && len(query["prefix"]) == 1 && err == nil {
+		t.prefix = query.Get("prefix")
+	} else if u.RawQuery != "" {
+		return t, badOption("the URL may have one parameter: prefix")
+	}
+	t.addrs, err = parseHosts(rest[begin:end])
+	t.name, t.user = scheme+"://"+strings.Join(t.addrs, ","), u.User
+	t.dial = func(addr string) (*grpc.ClientConn, error) { return dial(addr, c) }
+	return t, err
+}
+
+func parseHosts(list string) (addrs []string, err error) {
+	for host := range strings.SplitSeq(list, ",") {
+		u, err := url.Parse("//" + host)
+		if err != nil || u.Hostname() == "" {
+			return nil, badOption("a member in the URL is not host or host:port")
+		}
+		port := cmp.Or(u.Port(), "2379")
+		addr := net.JoinHostPort(u.Hostname(), port)
+		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || slices.Contains(addrs, addr) {
+			return nil, badOption("a member in the URL has a bad port, or is there twice")
+		}
+		addrs = append(addrs, addr)
+	}
+	return addrs, nil
+}
+
+// dial does without clientv3.New, which logs in at once.
+func dial(addr string, c driver.Config) (*grpc.ClientConn, error) {
+	transport := insecure.NewCredentials()
+	if c.TLS != nil {
+		transport = credentials.NewTLS(tlsFor(addr, c.TLS))
+	}
+	const window = 1 << 20 // a fixed one saves a ping for each answer
+	return grpc.NewClient("passthrough:///"+url.PathEscape(addr), grpc.WithTransportCredentials(transport),
+		grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 500 * time.Millisecond},
+			MinConnectTimeout: 5 * time.Second,
+		}))
+}
+
+// tlsFor tells VerifyConnection the host, which package tls leaves out if it is an IP address.
+func tlsFor(addr string, config *tls.Config) *tls.Config {
+	named := config.Clone()
+	if host, _, _ := net.SplitHostPort(addr); config.VerifyConnection != nil {
+		named.VerifyConnection = func(s tls.ConnectionState) error {
+			s.ServerName = cmp.Or(config.ServerName, host)
+			return config.VerifyConnection(s)
+		}
+	}
+	return named
+}

@@ -1,0 +1,109 @@
+package etcd
+
+import (
+	"crypto/tls"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/driver"
+	"example.com/redlock/testkit/certs"
+	"example.com/redlock/testkit/etcdserver"
+)
+
+func TestURLs(t *testing.T) {
+	c := must(driver.Configure(&redlock.Options{Namespace: "ns"}))
+	for url, want := range map[string]string{
+		"etcd://a":                       "etcd://a:2379 ns/ ",
+		"etcds://u:p%2F,@a:1,[::1],b:2/": "etcds://a:1,[::1]:2379,b:2 ns/ p/,",
+		"etcd://a?prefix=/locks/":        "etcd://a:2379 /locks/ ",
+		"etcd://a?prefix=":               "etcd://a:2379  ",
+	} {
+		target, err := parseURL(url, c)
+		password, _ := target.user.Password()
+		if got := target.name + " " + target.prefix + " " + password; err != nil || got != want {
+			t.Errorf("%s is %q, %v", url, got, err)
+		}
+	}
+	for _, url := range []string{
+		"", "http://u:secret@a", "etcd://", "etcd://a,", "etcd://a,a:2379", "etcd://a:0", "etcd://a:99999", "etcd://a/secret", "etcd://secret@a",
+		"etcd://u:secret", "etcd://u:secret/@a", "etcd://u:secret%@a", "etcd://u:1#secret@a", "etcd://a?secret=1", "etcd://a?prefix=a&prefix=b",
+	} {
+		if _, err := parseURL(url, c); !errors.Is(err, backend.ErrBadOption) || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%s: got error %v", url, err)
+		}
+	}
+	_, err := Open(t.Context(), calm.URL(), &redlock.Options{TLS: &tls.Config{}})
+	wantErr(t, err, backend.ErrBadOption)
+	_, err = New(nil, nil)
+	wantErr(t, err, backend.ErrBadOption)
+}
+
+// secured starts a server that wants TLS and a login. The user app has the rights of README.md.
+func secured(t *testing.T) (addr string, trust *tls.Config, login func(user string) *clientv3.Client) {
+	ca, ctx := certs.New(t), bounded(t)
+	pair := ca.Issue(t, time.Now().Add(time.Hour), "127.0.0.1")
+	cluster := must(etcdserver.Start(ctx, 1, "--cert-file", pair.Cert, "--key-file", pair.Key))
+	t.Cleanup(func() { _ = cluster.Stop() })
+	trust = &tls.Config{RootCAs: ca.Pool(t)}
+	login = func(user string) *clientv3.Client {
+		c := must(clientv3.New(clientv3.Config{Endpoints: cluster.Addrs(), TLS: trust, Username: user, Password: "secret", Logger: zap.NewNop()}))
+		t.Cleanup(func() { _ = c.Close() })
+		return c
+	}
+	admin := login("")
+	for _, user := range []string{"root", "app"} {
+		must(admin.UserAdd(ctx, user, "secret"))
+		must(admin.RoleAdd(ctx, user))
+		must(admin.UserGrantRole(ctx, user, user))
+	}
+	must(admin.RoleGrantPermission(ctx, "app", "redlock/", "redlock0", clientv3.PermissionType(clientv3.PermReadWrite)))
+	must(admin.AuthEnable(ctx))
+	return cluster.Addrs()[0], trust, login
+}
+
+func TestTLSAndUsers(t *testing.T) {
+	name := fresh(t)
+	addr, trust, login := secured(t)
+	o := &redlock.Options{TLS: trust.Clone(), TTL: lasting}
+	o.TLS.VerifyConnection = func(s tls.ConnectionState) error { return s.PeerCertificates[0].VerifyHostname(s.ServerName) }
+	use := func(lk *redlock.Locker) {
+		holder, w := take(t, lk, name), queue(t, lk, name)
+		wantErr(t, holder.Extend(bounded(t)), nil)
+		release(t, must(lk.Resume(bounded(t), must(holder.Handle()), nil)))
+		release(t, w.wins(t))
+		must(lk.List(bounded(t), ""))
+		must(lk.Doctor(bounded(t)))
+	}
+	lk := closing(t, must(Open(t.Context(), "etcds://app:secret@"+addr, o)))
+	use(lk)
+	must(login("root").UserChangePassword(bounded(t), "app", "secret")) // ends every login of app
+	use(lk)
+
+	own := login("app")
+	lk = closing(t, must(New(own, &redlock.Options{TTL: lasting})))
+	use(lk)
+	wantErr(t, lk.Close(bounded(t)), nil)
+	must(own.Get(bounded(t), "redlock/the client is still open"))
+
+	for _, url := range []string{addr, "app:secretly@" + addr, "app:secret@" + addr + "?prefix=other/"} {
+		lk := closing(t, must(Open(t.Context(), "etcds://"+url, o)))
+		_, err := lk.Acquire(bounded(t), name, nil)
+		if wantErr(t, err, backend.ErrNotPermitted); strings.Contains(err.Error(), "secret") {
+			t.Errorf("the password is in %v", err)
+		}
+		_, err = lk.Doctor(bounded(t))
+		wantErr(t, err, backend.ErrNotPermitted)
+	}
+	o.TLS = &tls.Config{RootCAs: certs.New(t).Pool(t)}
+	_, err := closing(t, must(Open(t.Context(), "etcds://"+addr, o))).Acquire(bounded(t), name, &redlock.AcquireOptions{MaxAttempts: 1})
+	if wantErr(t, err, backend.ErrNoQuorum); !strings.Contains(err.Error(), "certificate") {
+		t.Errorf("the reason is not in %v", err)
+	}
+}

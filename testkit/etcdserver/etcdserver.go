@@ -1,0 +1,121 @@
+// Package etcdserver runs real etcd clusters on loopback ports, whose members tests kill, freeze
+// and restart. A member dies with the process that started it. The caller brings the client.
+package etcdserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"strings"
+	"time"
+
+	"example.com/redlock/testkit/internal/loopback"
+)
+
+// ErrNotInstalled: the server program is not on PATH.
+var ErrNotInstalled = errors.New("etcdserver: etcd is not installed: see scripts/install-deps.sh")
+
+// Cluster is a set of members. Their data last until Stop.
+type Cluster struct {
+	Members []*Member
+	tls     bool
+}
+
+// Start starts an empty cluster and returns once every member serves. ctx bounds the wait for that.
+// args are command line options of each member, which beat the defaults. With --cert-file, clients
+// need TLS. Members sync no file unless there is --unsafe-no-fsync=false.
+func Start(ctx context.Context, members int, args ...string) (*Cluster, error) {
+	if _, err := exec.LookPath("etcd"); err != nil {
+		return nil, ErrNotInstalled
+	}
+	c := &Cluster{tls: strings.Contains(strings.Join(args, " "), "--cert-file")}
+	if err := c.start(ctx, members, args); err != nil {
+		_ = c.Stop() // the first error says more
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *Cluster) start(ctx context.Context, members int, args []string) (err error) {
+	var peers []string
+	for range members {
+		m := &Member{}
+		c.Members = append(c.Members, m)
+		for _, port := range []*loopback.Port{&m.peer, &m.metrics} {
+			if *port, err = loopback.FreePort(); err != nil {
+				return err
+			}
+		}
+		peers = append(peers, m.name()+"="+m.peerURL())
+	}
+	args = append([]string{"--initial-cluster", strings.Join(peers, ",")}, args...)
+	for _, m := range c.Members {
+		if err := m.start(ctx, c.scheme("http"), args); err != nil {
+			return err
+		}
+	}
+	return c.Healthy(ctx)
+}
+
+func (c *Cluster) scheme(plain string) string {
+	if c.tls {
+		return plain + "s://"
+	}
+	return plain + "://"
+}
+
+// Addrs returns host:port of each member.
+func (c *Cluster) Addrs() (addrs []string) {
+	for _, m := range c.Members {
+		addrs = append(addrs, m.Addr())
+	}
+	return addrs
+}
+
+// URL returns the address of the whole cluster.
+func (c *Cluster) URL() string { return c.scheme("etcd") + strings.Join(c.Addrs(), ",") }
+
+// Healthy waits until every member serves.
+func (c *Cluster) Healthy(ctx context.Context) error {
+	_, err := c.await(ctx, len(c.Members), "/health", `"health":"true"`)
+	return err
+}
+
+// Leader waits until just one member says that it leads, and returns its index.
+func (c *Cluster) Leader(ctx context.Context) (int, error) {
+	return c.await(ctx, 1, "/metrics", "\netcd_server_is_leader 1")
+}
+
+// await waits until so many members have a text on a page, and returns the last of them.
+func (c *Cluster) await(ctx context.Context, want int, path, text string) (last int, err error) {
+	for {
+		found := 0
+		for i, m := range c.Members {
+			if strings.Contains(m.page(ctx, path), text) {
+				found, last = found+1, i
+			}
+		}
+		if found == want {
+			return last, nil
+		}
+		select {
+		case <-ctx.Done():
+			return 0, fmt.Errorf("etcdserver: waiting for %d members with %q: %w", want, text, context.Cause(ctx))
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+}
+
+// Stop ends all members for good, and removes their data. Stopping twice is fine.
+func (c *Cluster) Stop() error {
+	var errs []error
+	for _, m := range c.Members {
+		if m.Server != nil {
+			errs = append(errs, m.Stop())
+		}
+		m.peer.Release()
+		m.metrics.Release()
+	}
+	return errors.Join(errs...)
+}
