@@ -51,7 +51,7 @@ func (s *scene) harness() backendtest.Harness {
 
 func TestConformance(t *testing.T) { backendtest.Run(t, newScene(t).harness()) }
 
-// Faults: B114.
+// Faults: F84, B114.
 func TestMembersKilledAndFrozen(t *testing.T) {
 	s := newScene(t)
 	s.ctx = t.Context()

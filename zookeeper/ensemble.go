@@ -93,8 +93,16 @@ func parseMembers(hosts string) (members []string, err error) {
 
 // connect looks the member's name up anew, which the client would do only once.
 func (e *ensemble) connect(ctx context.Context, member string) (net.Conn, error) {
-	if e.tls != nil {
-		return (&tls.Dialer{Config: e.tls}).DialContext(ctx, "tcp", member)
+	if e.tls == nil {
+		return new(net.Dialer).DialContext(ctx, "tcp", member)
 	}
-	return new(net.Dialer).DialContext(ctx, "tcp", member)
+	dialer := tls.Dialer{Config: e.tls.Clone()}
+	if e.tls.VerifyConnection != nil { // package tls does not tell it an IP address
+		dialer.Config.VerifyConnection = func(s tls.ConnectionState) error {
+			host, _, _ := net.SplitHostPort(member)
+			s.ServerName = cmp.Or(e.tls.ServerName, host)
+			return e.tls.VerifyConnection(s)
+		}
+	}
+	return dialer.DialContext(ctx, "tcp", member)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"log"
+	"log/slog"
 	"os"
 	"path"
 	"testing"
@@ -84,6 +85,7 @@ func (s *scene) open(url string, o redlock.Options) client {
 	if o.ConnectWait == 0 {
 		o.ConnectWait = patience
 	}
+	o.Logger = slog.New(slog.DiscardHandler)
 	store, cfg, err := newStore(url, &o)
 	s.want(err, nil)
 	b := driver.New(store, cfg)
@@ -199,4 +201,11 @@ func (s *scene) leader() int {
 	i, err := cluster.Leader(ctx)
 	s.want(err, nil)
 	return i
+}
+
+// catchUp has a client that is not ours see all writes so far.
+func (s *scene) catchUp(raw *zk.Conn) {
+	s.Helper()
+	_, err := raw.Multi(&zk.CheckVersionRequest{Path: "/", Version: anyVersion})
+	s.want(err, nil)
 }

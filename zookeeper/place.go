@@ -20,7 +20,7 @@ import (
 var (
 	errGone     = fmt.Errorf("%w: its node is gone", backend.ErrLost)
 	errBroken   = fmt.Errorf("%w: it was broken", backend.ErrLost)
-	errUnproven = errors.New("the leader may not have heard of the session for a whole timeout")
+	errUnproven = errors.New("the leader may not have heard of the session lately")
 )
 
 // briefWait is how long a waiter makes only the requests that a hand-over needs.
@@ -76,10 +76,13 @@ func (p *place) try() (driver.Turn, error) {
 	}
 }
 
+// term is what a renewal proves when all is well.
+func (p *place) term() time.Duration { return min(p.request.TTL, reliable(p.route.granted())) }
+
 // checkTimeout refuses a request that the servers' longest session is too short for.
 func (p *place) checkTimeout() error {
 	r, timeout := p.request, p.route.granted()
-	if timeout < r.TTL || reliable(timeout) <= r.MinValidity {
+	if timeout < r.TTL || p.term() <= r.MinValidity {
 		return fmt.Errorf("%w: a TTL of %v needs a session of %v, and ZooKeeper gives %v: lower the TTL, or raise maxSessionTimeout",
 			backend.ErrBadOption, r.TTL, timeoutFor(r.TTL), timeout)
 	}
@@ -151,8 +154,7 @@ func (p *place) win(begun time.Time) (turn driver.Turn, err error) {
 	if turn.Token = fence.Token(p.czxid); turn.Token > fence.MaxToken {
 		return driver.Turn{}, fmt.Errorf("%w: zxid %#x is above the largest token", backend.ErrUnfit, p.czxid)
 	}
-	full := min(p.request.TTL, reliable(p.route.granted()))
-	if turn.Lasts = p.route.lasts(begun); turn.Lasts < full*9/10 {
+	if turn.Lasts = p.route.lasts(begun); turn.Lasts < p.term()*9/10 {
 		turn.Lasts, err = p.renew()
 	}
 	return turn, err
@@ -198,7 +200,9 @@ func (p *place) renew() (time.Duration, error) {
 		return 0, errGone
 	case errors.Is(err, zk.ErrBadVersion):
 		return 0, errBroken
-	case err == nil && lasts <= 0:
+	case err == nil && lasts < (3*p.request.MinValidity+p.term())/4:
+		// Beats were missed, as in a pause of the process. A handshake proves a whole timeout at once.
+		p.route.cut()
 		return 0, errUnproven
 	}
 	return lasts, err

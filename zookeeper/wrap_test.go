@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/go-zookeeper/zk"
+
 	"example.com/redlock/backend"
 )
 
@@ -62,4 +64,18 @@ func (s *scene) handOver(holder backend.Lease, result func(error) backend.Lease)
 		s.Errorf("token %d came after %d", next.Token(), holder.Token())
 	}
 	return next
+}
+
+// Real servers give negative numbers only by a race, so the nodes are named by hand.
+func TestNegativeNumbersStandInOrderOfCreation(t *testing.T) {
+	s := parallelScene(t)
+	nodes := []string{"c-lock-2147483646", "b-lock--2147483647", "d-lock--000000001", "a-lock--2147483648"}
+	for _, node := range nodes {
+		s.plant(s.base+"/job/"+node, zk.FlagEphemeral)
+	}
+	for i, e := range s.entries(s.client(), len(nodes)) {
+		if e.node != nodes[i] {
+			t.Errorf("entry %d is %s, want %s", i, e.node, nodes[i])
+		}
+	}
 }

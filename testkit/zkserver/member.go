@@ -32,6 +32,7 @@ initLimit=50
 syncLimit=15
 maxSessionTimeout=3600000
 maxClientCnxns=0
+4lw.commands.whitelist=srvr,wchp
 forceSync=no
 preAllocSize=1024
 fastleader.maxNotificationInterval=1000
@@ -81,14 +82,20 @@ func (cfg Config) command(dir string) *exec.Cmd {
 
 // says reports whether the member describes itself with one of the phrases.
 func (m *Member) says(phrases ...string) bool {
+	text := m.Ask("srvr")
+	return slices.ContainsFunc(phrases, func(p string) bool { return strings.Contains(text, p) })
+}
+
+// Ask returns the answer to the four-letter word srvr or wchp. It is empty if none comes soon.
+func (m *Member) Ask(word string) string {
 	const patience = 500 * time.Millisecond // it may be frozen
 	conn, err := net.DialTimeout("tcp", m.client.Addr(), patience)
 	if err != nil {
-		return false
+		return ""
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(patience))
-	_, _ = io.WriteString(conn, "srvr")
+	_, _ = io.WriteString(conn, word)
 	text, _ := io.ReadAll(conn)
-	return slices.ContainsFunc(phrases, func(p string) bool { return strings.Contains(string(text), p) })
+	return string(text)
 }

@@ -1,0 +1,93 @@
+package zookeeper
+
+import (
+	"crypto/tls"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/testkit/certs"
+	"example.com/redlock/testkit/zkserver"
+)
+
+// Faults: B116.
+func TestUsers(t *testing.T) {
+	s := parallelScene(t)
+	raw, hers := s.raw(), zk.DigestACL(zk.PermAll, "ann", "p@ss")
+	s.want(raw.AddAuth("digest", []byte("ann:p@ss")), nil)
+	_, err := raw.Multi(&zk.CreateRequest{Path: s.base, Acl: anyone}, &zk.CreateRequest{Path: s.base + "/ann", Acl: hers})
+	s.want(err, nil)
+	_, err = raw.SetACL(s.base, zk.WorldACL(zk.PermRead), anyVersion)
+	s.want(err, nil)
+	s.base += "/ann/locks"
+	as := func(login string) client {
+		return s.open(strings.Replace(cluster.URL(), "//", "//"+login, 1)+s.base, redlock.Options{})
+	}
+
+	ann := as("ann:p%40ss@")
+	holder := s.hold(ann, job(lasting))
+	s.catchUp(raw)
+	for _, path := range []string{"", "/job", "/job/" + s.entries(ann, 1)[0].node} {
+		if acl, _, err := raw.GetACL(s.base + path); !slices.Equal(acl, hers) {
+			t.Errorf("the ACL of %q is %v, %v", path, acl, err)
+		}
+	}
+	for _, c := range []client{as(""), as("ann:mistyped@")} {
+		s.refused(c, job(lasting), backend.ErrNotPermitted)
+		s.want(c.Break(s.ctx, "job", true), backend.ErrNotPermitted)
+		_, err := c.Doctor(s.ctx)
+		s.want(err, backend.ErrNotPermitted)
+	}
+	ann.session(lasting).route.cut()
+	s.handOver(holder, s.line(ann, job(lasting)))
+}
+
+func TestTLS(t *testing.T) {
+	s := parallelScene(t)
+	ca := certs.New(t)
+	pair := ca.Issue(t, time.Now().Add(time.Hour), "127.0.0.1")
+	cert, err := os.ReadFile(pair.Cert)
+	s.want(err, nil)
+	key, err := os.ReadFile(pair.Key)
+	s.want(err, nil)
+	s.want(os.WriteFile(pair.Key, append(key, cert...), 0o600), nil)
+	server, err := zkserver.Config{Settings: []string{
+		"serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory", "client.portUnification=true",
+		"ssl.keyStore.location=" + pair.Key, "ssl.trustStore.location=" + ca.File, "ssl.clientAuth=none",
+	}}.Start(s.ctx, 1)
+	s.want(err, nil)
+	t.Cleanup(func() { _ = server.Stop() })
+
+	url := "zks://" + server.Addrs()[0]
+	s.release(s.hold(s.open(url, redlock.Options{TLS: &tls.Config{
+		RootCAs:          ca.Pool(t),
+		VerifyConnection: func(c tls.ConnectionState) error { return c.PeerCertificates[0].VerifyHostname(c.ServerName) },
+	}}), job(lasting)))
+	if _, err := s.open(url, redlock.Options{}).Doctor(s.ctx); err == nil || !strings.Contains(err.Error(), "unknown authority") {
+		t.Errorf("without the authority: %v", err)
+	}
+
+	// The port takes plain text too, so the server can stand for one that was named by mistake.
+	findings, _ := s.open(cluster.URL()+","+server.Addrs()[0], redlock.Options{}).Doctor(s.ctx)
+	s.want(findings[len(findings)-1].Err, backend.ErrMismatch)
+}
+
+func TestNoMemberAnswers(t *testing.T) {
+	s := parallelScene(t)
+	_, proxy := s.proxied()
+	s.want(proxy.Refuse(true), nil)
+	lk, err := Open(s.ctx, "zk://ann:secret@"+proxy.Addr(), &redlock.Options{ConnectWait: time.Millisecond})
+	s.want(err, nil)
+	_, err = lk.Acquire(s.ctx, "job", nil)
+	s.want(err, backend.ErrNoQuorum)
+	if text := err.Error(); !strings.Contains(text, "refused") || strings.Contains(text, "secret") || backend.MayBeHeld(err) {
+		t.Errorf("%v, may be held: %v", err, backend.MayBeHeld(err))
+	}
+	s.want(lk.Close(s.ctx), nil)
+}

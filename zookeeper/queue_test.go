@@ -1,0 +1,160 @@
+package zookeeper
+
+import (
+	"bufio"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/go-zookeeper/zk"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/zkserver"
+)
+
+// kazooScript holds a lock until its input ends, and prints who is first in the queue.
+const kazooScript = `
+import sys, kazoo.client
+client = kazoo.client.KazooClient(sys.argv[1], timeout=60)
+client.start(60)
+lock = client.WriteLock(sys.argv[2], "theirs")
+with lock:
+    print(lock.contenders()[0], flush=True)
+    sys.stdin.read()
+client.stop()
+`
+
+func TestOneQueueWithKazoo(t *testing.T) {
+	for name, mode := range map[string]backend.Mode{"writers": backend.Exclusive, "readers": backend.Shared} {
+		t.Run(name, func(t *testing.T) {
+			s := parallelScene(t)
+			c, r := s.open(cluster.URL()+s.base+"?names=kazoo", redlock.Options{}), job(lasting)
+			r.Mode, r.NoRenew = mode, true // a renewal would set a watch
+			first := s.hold(c, r)
+
+			python := exec.CommandContext(s.ctx, "/usr/bin/python3", "-c", kazooScript, strings.Join(cluster.Addrs(), ","), s.base+"/job")
+			python.Stderr = os.Stderr
+			in, err := python.StdinPipe()
+			s.want(err, nil)
+			out, err := python.StdoutPipe()
+			s.want(err, nil)
+			s.want(python.Start(), nil)
+			// kazoo watches our node only if it waits for it.
+			s.watched(s.entries(c, 2)[0])
+			last := s.line(c, r)
+
+			s.release(first)
+			if line, err := bufio.NewReader(out).ReadString('\n'); line != "theirs\n" {
+				t.Fatalf("kazoo holds the lock behind %q, %v", line, err)
+			}
+			if st := s.inspect(c); !st.Foreign || st.Owner != "theirs" || st.Waiting != 1 {
+				t.Errorf("while kazoo holds the lock: %+v", st)
+			}
+			s.want(c.Break(s.ctx, "job", false), backend.ErrForeignKey)
+			s.want(in.Close(), nil)
+			s.release(last(nil))
+			s.want(python.Wait(), nil)
+		})
+	}
+}
+
+// watched waits until the servers say that somebody watches an entry.
+func (s *scene) watched(e entry) {
+	s.Helper()
+	await.True(s, patience, "the node is watched", func() bool {
+		return slices.ContainsFunc(cluster.Members, func(m *zkserver.Member) bool { return strings.Contains(m.Ask("wchp"), e.node) })
+	})
+}
+
+func (s *scene) inspect(c client) backend.Status {
+	s.Helper()
+	st, err := c.Inspect(s.ctx, "job")
+	s.want(err, nil)
+	return st
+}
+
+func TestOneQueueWithTheClientsLock(t *testing.T) {
+	s := parallelScene(t)
+	c, r := s.client(), job(lasting)
+	r.Mode, r.NoRenew = backend.Shared, true
+	first := s.hold(c, r)
+	theirs, locked := zk.NewLock(s.raw(), s.base+"/job", anyone), make(chan error, 1)
+	go func() { locked <- theirs.Lock() }()
+	s.watched(s.entries(c, 2)[0])
+	s.release(first)
+	s.want(<-locked, nil)
+	last := s.line(c, r)
+	s.want(theirs.Unlock(), nil)
+	last(nil)
+}
+
+func TestMixedQueueIsRefused(t *testing.T) {
+	s := parallelScene(t)
+	c := s.client()
+	for _, theirs := range []string{"0a__lock__", "0a__rlock__", "_c_0a-__WRIT__", "_c_0a-__READ__"} {
+		remove := s.plant(s.base+"/job/"+theirs, zk.FlagEphemeralSequential)
+		s.refused(c, job(lasting), backend.ErrMismatch)
+		remove()
+		s.entries(c, 0)
+	}
+	s.hold(c, job(lasting))
+	s.refused(s.open(cluster.URL()+s.base+"?names=kazoo", redlock.Options{}), job(lasting), backend.ErrMismatch)
+}
+
+func TestForeignChildrenAreIgnored(t *testing.T) {
+	s := parallelScene(t)
+	c, r := s.client(), job(lasting)
+	for _, child := range []string{"config", "lock-", "lock-abcdefghij", "item-0000000000"} {
+		defer s.plant(s.base+"/job/"+child, zk.FlagPersistent)()
+	}
+	s.hold(c, backend.Request{Name: "job/lock-0000000000", TTL: lasting})
+	r.NoWait = true
+	s.release(s.hold(c, r))
+}
+
+// Faults: B112.
+func TestOnlyThePredecessorWakes(t *testing.T) {
+	s := parallelScene(t)
+	c := s.client()
+	holder := s.hold(c, job(lasting))
+	second := s.line(c, job(lasting))
+	var wakes atomic.Int32
+	third := s.client().store.Claim(job(lasting), func() { wakes.Add(1) })
+	defer third.Close()
+	try := func(position int) {
+		if turn, err := third.Try(s.ctx); err != nil || turn.Token != 0 || turn.Wait.Position != position {
+			t.Fatalf("Try: %+v, %v", turn, err)
+		}
+	}
+	try(1)
+	holder = s.handOver(holder, second)
+	s.want(third.(*claim).place.catchUp("/"), nil) // events come before later replies
+	if try(0); wakes.Load() != 0 {
+		t.Error("the third was woken for the second")
+	}
+	s.release(holder)
+	await.True(t, patience, "the third is woken", func() bool { return wakes.Load() > 0 })
+}
+
+// Faults: B117.
+func TestTokenIsTheCzxidAndOutlivesTheParents(t *testing.T) {
+	s := parallelScene(t)
+	c, raw := s.client(), s.raw()
+	first := s.hold(c, job(lasting))
+	if czxid := s.inspect(c).Token; czxid != first.Token() {
+		t.Errorf("token %d, czxid %d", first.Token(), czxid)
+	}
+	s.catchUp(raw)
+	s.handOver(first, func(error) backend.Lease {
+		await.True(t, patience, "the parents are gone", func() bool {
+			exists, _, err := raw.Exists(s.base)
+			return err == nil && !exists
+		})
+		return s.hold(c, job(lasting))
+	})
+}
