@@ -12,6 +12,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/tlshost"
 )
 
 // Config is redlock.Options for a Store, checked and with the defaults. Make it with Configure.
@@ -56,6 +57,10 @@ func Configure(o *redlock.Options) (Config, error) {
 	}
 	return c, nil
 }
+
+// TLSFor returns a copy of config, which may be nil, for the server at host:port. Its
+// VerifyConnection is told the host also if that is an IP address.
+func TLSFor(address string, config *tls.Config) *tls.Config { return tlshost.For(address, config) }
 
 // patience is how long one request of a lease with this TTL is waited for. It leaves time for a
 // second renewal, which may reach another member.
