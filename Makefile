@@ -9,7 +9,7 @@ MODULES = $(shell $(GO) list -m)
 PACKAGES = $(addsuffix /...,$(MODULES))
 
 # What takes longest begins first, or one processor would wait for it at the end.
-LONGEST = $(addprefix $(firstword $(MODULES)),/testkit/integration /cmd/redlock /quorum /testkit/difftest /interop)
+LONGEST = $(addprefix $(firstword $(MODULES)),/testkit/integration /cmd/redlock /quorum /zookeeper /etcd /postgres /testkit/difftest /interop)
 
 # This test fills all processors, and starts a thousand commands. It runs after the others.
 ALONE = TestCrowdBesideLoad
@@ -69,7 +69,7 @@ explore: ## every state of small worlds of waiters (internal/explore)
 mutants: ## planted mistakes, each of which a test, the simulator or the explorer must catch
 	$(GO) test ./quorum ./internal/sim ./internal/explore -count=1 -timeout 15m -v -run '^TestMutants$$'
 
-bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md: some twelve minutes
+bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md: some sixteen minutes
 	$(GO) run ./bench -table docs/benchmarks.md
 
 rename: ## set the module path everywhere: make rename MODULE=github.com/you/redlock
