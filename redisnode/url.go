@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"example.com/redlock/internal/tlshost"
 )
 
 const defaultPort = "6379"
@@ -47,7 +49,7 @@ func parseURL(raw string, config *tls.Config) (target, error) {
 		t, err = parseTCP(rest)
 	case "rediss":
 		if t, err = parseTCP(rest); err == nil {
-			t.tls = tlsFor(t.address, config)
+			t.tls = tlshost.For(t.address, config)
 		}
 	case "unix":
 		t, err = parseUnix(rest)
@@ -192,24 +194,4 @@ func splitHostPort(s string) (host, port string, err error) {
 		return "", "", errors.New("the host is no name or address")
 	}
 	return host, formatUint(n), nil
-}
-
-// tlsFor returns the configuration for a host, which it verifies unless config
-// names another. VerifyConnection is told that name also if it is an address: package tls
-// would leave it empty, as the server is not sent one.
-func tlsFor(address string, config *tls.Config) *tls.Config {
-	if config == nil {
-		config = &tls.Config{MinVersion: tls.VersionTLS12}
-	}
-	config = config.Clone()
-	if config.ServerName == "" {
-		config.ServerName, _, _ = net.SplitHostPort(address)
-	}
-	if verify, name := config.VerifyConnection, config.ServerName; verify != nil {
-		config.VerifyConnection = func(s tls.ConnectionState) error {
-			s.ServerName = name
-			return verify(s)
-		}
-	}
-	return config
 }
