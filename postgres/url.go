@@ -5,12 +5,15 @@ import (
 	"crypto/tls"
 	"errors"
 	"io/fs"
+	"net"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"example.com/redlock/driver"
 )
 
 // connectTimeout has a host that is silent make way for the next.
@@ -72,17 +75,7 @@ func requireTLS(c *pgconn.Config, secure *tls.Config) error {
 	if c.TLSConfig == nil {
 		return badOption("TLS is configured, but the URL asks for a connection without it")
 	}
-	forHost := func(host string) *tls.Config {
-		named := secure.Clone()
-		named.ServerName = cmp.Or(named.ServerName, host)
-		if verify := secure.VerifyConnection; verify != nil {
-			named.VerifyConnection = func(state tls.ConnectionState) error {
-				state.ServerName = named.ServerName // package tls leaves it empty for an IP address
-				return verify(state)
-			}
-		}
-		return named
-	}
+	forHost := func(host string) *tls.Config { return driver.TLSFor(net.JoinHostPort(host, ""), secure) }
 	c.TLSConfig = forHost(c.Host)
 	c.Fallbacks = slices.DeleteFunc(c.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
 	for _, f := range c.Fallbacks {
