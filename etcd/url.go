@@ -81,7 +81,7 @@ func parseHosts(list string) (addrs []string, err error) {
 func dial(addr string, c driver.Config) (*grpc.ClientConn, error) {
 	transport := insecure.NewCredentials()
 	if c.TLS != nil {
-		transport = credentials.NewTLS(tlsFor(addr, c.TLS))
+		transport = credentials.NewTLS(driver.TLSFor(addr, c.TLS))
 	}
 	const window = 1 << 20 // a fixed one saves a ping for each answer
 	return grpc.NewClient("passthrough:///"+url.PathEscape(addr), grpc.WithTransportCredentials(transport),
@@ -91,16 +91,4 @@ func dial(addr string, c driver.Config) (*grpc.ClientConn, error) {
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 500 * time.Millisecond},
 			MinConnectTimeout: 5 * time.Second,
 		}))
-}
-
-// tlsFor tells VerifyConnection the host, which package tls leaves out if it is an IP address.
-func tlsFor(addr string, config *tls.Config) *tls.Config {
-	named := config.Clone()
-	if host, _, _ := net.SplitHostPort(addr); config.VerifyConnection != nil {
-		named.VerifyConnection = func(s tls.ConnectionState) error {
-			s.ServerName = cmp.Or(config.ServerName, host)
-			return config.VerifyConnection(s)
-		}
-	}
-	return named
 }
