@@ -132,7 +132,7 @@ func checkTTL(ttl time.Duration, limits backend.Limits) error {
 		return badOption("TTL %v is below %v", ttl, limits.MinTTL)
 	case ttl > limits.MaxTTL:
 		return badOption("TTL %v is above MaxTTL, which is %v: to raise that, set REDLOCK_MAX_TTL=%gs for all clients (in Go: Options.MaxTTL) "+
-			"and run redlock init --reconfigure once", ttl, limits.MaxTTL, ttl.Seconds())
+			"and, on Redis, run redlock init --reconfigure once", ttl, limits.MaxTTL, ttl.Seconds())
 	case ttl%time.Millisecond != 0:
 		return badOption("TTL %v is not a whole number of milliseconds", ttl)
 	}

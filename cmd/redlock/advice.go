@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -24,6 +25,8 @@ func (a *app) advice(cmd *cobra.Command, err error) string {
 			about = cmd.Root()
 		}
 		return "Try '" + about.CommandPath() + " --help'."
+	case a.used.store() != nil:
+		return a.storeAdvice(cmd, err)
 	case errors.Is(err, redlock.ErrUndeclared):
 		return a.declareAdvice()
 	case former && errors.Is(err, redlock.ErrMismatch):
@@ -44,6 +47,18 @@ func (a *app) advice(cmd *cobra.Command, err error) string {
 		return "To do: " + todo
 	case errors.Is(err, redlock.ErrMismatch):
 		return "All clients of these nodes need the same nodes, quorum, max-ttl and kind of keys. 'redlock doctor' says what to do."
+	}
+	return ""
+}
+
+// storeAdvice is advice for a store, which knows its remedies itself.
+func (a *app) storeAdvice(cmd *cobra.Command, err error) string {
+	switch todo := nodeRemedy(err); {
+	case cmd.Name() == "doctor":
+	case todo != "":
+		return "To do: " + todo
+	case errors.Is(err, redlock.ErrUnfit), errors.Is(err, redlock.ErrNotPermitted):
+		return "To learn what to do, " + a.runAdvice("redlock doctor")
 	}
 	return ""
 }
@@ -142,10 +157,23 @@ func flagWords(f *pflag.Flag, value string) string {
 	return "--" + f.Name + "=" + shellWord(value)
 }
 
+// The query of a URL of PostgreSQL may have passwords, and a second URL with its own.
+var (
+	passwordParameter = regexp.MustCompile(`(?i)([?&](?:ssl)?password=)[^&]*`)
+	listenParameter   = regexp.MustCompile(`(?i)([?&]listen=)[^&]*(@|%40|password)[^&]*`)
+)
+
+func withoutQueryPasswords(text string) string {
+	text = listenParameter.ReplaceAllString(text, "${1}URL_WITH_"+passwordHere)
+	return passwordParameter.ReplaceAllString(text, "${1}"+passwordHere)
+}
+
 // withoutPasswords replaces the passwords in a list of URLs.
 func withoutPasswords(list string) string {
-	urls := strings.Split(list, ",")
+	urls := rejoin(strings.Split(strings.TrimSpace(list), ","))
 	for i, url := range urls {
+		url = withoutQueryPasswords(url)
+		urls[i] = url
 		begin := strings.Index(url, "://") + len("://")
 		if begin < len("://") {
 			begin = 0

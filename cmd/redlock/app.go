@@ -68,7 +68,7 @@ func (a *app) rootCommand() *cobra.Command {
 	a.said = &speaker{w: a.err}
 	root := &cobra.Command{
 		Use:   "redlock",
-		Short: "Run commands under a distributed lock on independent Redis servers",
+		Short: "Run commands under a distributed lock on Redis, PostgreSQL, etcd or ZooKeeper",
 		Example: `  redlock up                                    # in another terminal: five local nodes to try it with
   redlock run -n backup -- ./backup.sh          # exit 75 if somebody else runs it
   redlock run --demo hello -- sh -c 'echo "$REDLOCK_FENCE"'`,
@@ -163,11 +163,11 @@ func exactArgs(names ...string) cobra.PositionalArgs {
 }
 
 // refuseURLs refuses nodes where a NAME is expected. As the name of a lock a URL
-// would be printed, and stored on the nodes, with its password.
+// would be printed, and stored on the nodes, with its password. That of a store may be a name
+// if it has none: a lock is often about a database.
 func refuseURLs(args []string) error {
 	for _, arg := range args {
-		scheme, _, _ := strings.Cut(strings.ToLower(arg), "://")
-		if len(scheme) < len(arg) && slices.Contains([]string{"redis", "rediss", "unix"}, scheme) {
+		if slices.Contains([]string{"redis", "rediss", "unix"}, scheme(arg)) || storeOf(arg) != nil && withoutPasswords(arg) != arg {
 			return usagef("a URL is not a NAME: separate nodes with commas, after --nodes")
 		}
 	}
@@ -253,7 +253,7 @@ func (a *app) open(ctx context.Context, c config) (*redlock.Locker, error) {
 	if err != nil {
 		return nil, err
 	}
-	lk, err := redlock.Open(ctx, c.Nodes, o)
+	lk, err := openURLs(ctx, c.Nodes, o)
 	if errors.Is(err, redlock.ErrBadOption) {
 		return nil, configf("%s", strings.TrimPrefix(err.Error(), "redlock: "))
 	}

@@ -40,7 +40,7 @@ Use it only if you know that the holder is dead.`,
 }
 
 func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, now bool) error {
-	st, err := inspect(ctx, lk, name)
+	st, err := a.inspect(ctx, lk, name)
 	if err != nil {
 		return err
 	}

@@ -61,7 +61,7 @@ func mask(err error, text string) string {
 	if _, asked := errors.AsType[*redlock.QuorumError](err); asked {
 		return text
 	}
-	return credentials.ReplaceAllString(text, "://***@")
+	return credentials.ReplaceAllString(withoutQueryPasswords(text), "://***@")
 }
 
 // briefQuorum says an error without its votes.

@@ -93,7 +93,7 @@ func (l *nodeList) parse(s string) error {
 		}
 		urls = append(urls, url)
 	}
-	*l = urls
+	*l = rejoin(urls)
 	return nil
 }
 
@@ -106,7 +106,7 @@ func (l *nodeList) UnmarshalYAML(n *yaml.Node) error {
 	if err := n.Decode(&urls); err != nil {
 		return errors.New("nodes is not a list of URLs")
 	}
-	*l = urls
+	*l = rejoin(urls)
 	return nil
 }
 
@@ -119,12 +119,12 @@ type nodeFlags struct {
 }
 
 func (f *nodeFlags) bind(flags *pflag.FlagSet) {
-	flags.StringVar(&f.nodes, "nodes", "", "the nodes' `URLs`, comma-separated (or REDLOCK_NODES, or a file)")
+	flags.StringVar(&f.nodes, "nodes", "", "the nodes' `URLs`, comma-separated, or one postgres://, etcd:// or zk:// (or REDLOCK_NODES, or a file)")
 	flags.StringVar(&f.file, "config", "", "configuration `file` (default ./redlock.yaml, then /etc/redlock.yaml)")
 	flags.StringVar(&f.Namespace, "namespace", "", "prefix of all keys (default redlock)")
 	flags.StringVar(&f.Cluster, "cluster", "", "name of the set of nodes (default made from their addresses)")
 	flags.IntVar(&f.Quorum, "quorum", 0, "how many nodes must agree (default the majority)")
-	flags.Var(&f.MaxTTL, "max-ttl", "longest TTL of any client of these nodes (default 30s)")
+	flags.Var(&f.MaxTTL, "max-ttl", "longest TTL of any client of these nodes (default 30s on Redis)")
 	flags.BoolVar(&f.PlainKeys, "plain-keys", false, "use NAME itself as the key, as other Redlock clients do")
 	flags.Var(&f.ConnectWait, "connect-wait", "how long to try while too few nodes answer (default 10s)")
 	flags.StringVar(&f.TLSCA, "tls-ca", "", "`file` with the CA that signed the nodes' certificates (default the system's CAs)")

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -27,7 +28,7 @@ func (a *app) doctorCommand() *cobra.Command {
 		Use:   "doctor [flags]",
 		Short: "Examine every node: what is wrong, and what to do about it",
 		Long: fmt.Sprintf(`Examines every node, says what is wrong and what to do about it, and changes nothing.
-It takes a second or two, because it looks at the nodes' clocks twice. With -v it also
+On Redis it takes a second or two, because it looks at the clocks twice. With -v it also
 shows the checks that found nothing.
 
 The exit code is 0 if all is well, or if there are only hints. It is %d if locks can be
@@ -86,9 +87,9 @@ func (a *app) printFindings(findings []redlock.Finding) error {
 
 // printPatient prints the findings about one node, or about all of them.
 func (a *app) printPatient(findings []redlock.Finding) error {
-	name, sum := findings[0].Node, "votes"
-	if name == "" {
-		name = "all nodes"
+	all, sum, failed := "all nodes", "votes", "does not vote"
+	if s := a.used.store(); s != nil {
+		all, sum, failed = s.name, "works", "does not work"
 	}
 	var text strings.Builder
 	for _, f := range findings {
@@ -96,7 +97,7 @@ func (a *app) printPatient(findings []redlock.Finding) error {
 		case f.Check == "votes": // of all nodes
 			sum = f.Text
 		case f.Severity == redlock.SeverityFailure:
-			sum = "does not vote"
+			sum = failed
 		}
 		if f.Severity != redlock.SeverityOK || a.verbose {
 			fmt.Fprintf(&text, "  %s, %s: %s\n", f.Severity, f.Check, f.Text)
@@ -105,6 +106,6 @@ func (a *app) printPatient(findings []redlock.Finding) error {
 			fmt.Fprintf(&text, "    to do: %s\n", f.Remedy)
 		}
 	}
-	_, err := fmt.Fprintf(a.out, "%s: %s\n%s", name, sum, text.String())
+	_, err := fmt.Fprintf(a.out, "%s: %s\n%s", cmp.Or(findings[0].Node, all), sum, text.String())
 	return err
 }

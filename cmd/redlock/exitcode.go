@@ -42,7 +42,7 @@ var exitCodes = []struct {
 	{124, "--max-hold reached, command stopped", []error{redlock.ErrMaxHold}},
 	{79, "lease lost, command stopped", []error{redlock.ErrLost}},
 	{exitHeld, "held by others (-E changes it)", []error{redlock.ErrHeld}},
-	{69, "no quorum of nodes", []error{redlock.ErrNoQuorum, redlock.ErrQuarantined, redlock.ErrOverloaded, context.DeadlineExceeded}},
+	{69, "no quorum of nodes, or the store is unavailable", []error{redlock.ErrNoQuorum, redlock.ErrQuarantined, redlock.ErrOverloaded, context.DeadlineExceeded}},
 	{127, "command not found", []error{errNotFound}},
 	{126, "command cannot be run", []error{errCannotRun}},
 	{exitInternal, "redlock itself failed", nil},

@@ -32,13 +32,13 @@ func (a *app) acquireCommand() *cobra.Command {
 		Short:      "Take a lock for its TTL and print a handle for extend and release",
 		Long: `Takes the lock NAME and prints a handle. The lock is not renewed: it ends with its TTL
 unless you extend it. The handle is a secret: it is all that is needed to release the
-lock.`,
+lock. ZooKeeper has no handles.`,
 		Example: `  handle=$(redlock acquire -n --ttl 20 deploy) || exit
   handle=$(redlock extend "$handle") || exit
   redlock release "$handle"`,
 		Args: exactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return f.conflicted(a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config) error {
+			return f.conflicted(a.withHandles(cmd, func(ctx context.Context, lk *redlock.Locker, c config) error {
 				o, err := f.options(cmd.Flags().Changed, c)
 				if err != nil {
 					return err
@@ -78,7 +78,7 @@ input, where other users cannot see it.`,
 			if err != nil {
 				return err
 			}
-			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config) error {
+			return a.withHandles(cmd, func(ctx context.Context, lk *redlock.Locker, c config) error {
 				o := &redlock.AcquireOptions{TTL: time.Duration(ttl), Owner: owner, NoRenew: true, MaxHold: -1}
 				if o.TTL == 0 {
 					o.TTL = c.leaseTTL()
@@ -115,11 +115,21 @@ see it.`,
 			if err != nil {
 				return err
 			}
-			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, _ config) error {
+			return a.withHandles(cmd, func(ctx context.Context, lk *redlock.Locker, _ config) error {
 				return a.releaseHandle(ctx, lk, handle)
 			})
 		},
 	}
+}
+
+// withHandles is withLocker for the commands that need handles.
+func (a *app) withHandles(cmd *cobra.Command, fn func(context.Context, *redlock.Locker, config) error) error {
+	return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config) error {
+		if err := c.store().checkHandles(); err != nil {
+			return err
+		}
+		return fn(ctx, lk, c)
+	})
 }
 
 // releaseLine is what release prints with --json.
@@ -129,7 +139,7 @@ type releaseLine struct {
 
 func (a *app) releaseHandle(ctx context.Context, lk *redlock.Locker, handle string) error {
 	err := lk.ReleaseHandle(ctx, handle)
-	if errors.Is(err, redlock.ErrLost) {
+	if errors.Is(err, redlock.ErrLost) && a.used.store() == nil {
 		// Nodes with another configuration would not have it either.
 		if other := mismatch(lk.Nodes(ctx)); other != nil {
 			return other

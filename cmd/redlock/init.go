@@ -2,9 +2,12 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
+	"strings"
 
 	"example.com/redlock"
+	"example.com/redlock/postgres"
 	"github.com/spf13/cobra"
 )
 
@@ -13,6 +16,7 @@ type initFlags struct {
 	redlock.InitOptions
 	reconfigure bool
 	old         string
+	printSQL    bool
 }
 
 const initHelp = `Run this once, when the servers are new. It writes the list of nodes, the quorum,
@@ -44,7 +48,11 @@ half times the larger max-ttl no lock can be taken. If it fails, run it again.
 
 --reconfigure also takes over nodes that an earlier version has declared. Stop the clients
 of that version first, and give the settings that they had. Locks that are held stay held
-until they end. Nodes that voted go on voting at once.`
+until they end. Nodes that voted go on voting at once.
+
+All of that is about Redis. On PostgreSQL init makes the tables, and --print-sql prints
+the statements instead. etcd and ZooKeeper need no init. On these three it does no harm
+to run it again.`
 
 func (a *app) initCommand() *cobra.Command {
 	var f initFlags
@@ -62,7 +70,13 @@ func (a *app) initCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if f.printSQL {
+				return a.printSQL(cmd)
+			}
 			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config) error {
+				if s := c.store(); s != nil && f.forRedis() {
+					return usagef("--force, --durable and --reconfigure are for Redis, not for %s", s.name)
+				}
 				o, err := c.options(slog.New(a.reports))
 				if err != nil {
 					return err
@@ -89,12 +103,42 @@ func (a *app) initCommand() *cobra.Command {
 	flags.BoolVar(&f.Durable, "durable", false, "mark the nodes as ones that forget nothing when they restart")
 	flags.BoolVar(&f.reconfigure, "reconfigure", false, "put this configuration in the place of the one that the nodes have")
 	flags.StringVar(&f.old, "old", "", "`URLs` of nodes to leave behind, comma-separated (with --reconfigure)")
+	flags.BoolVar(&f.printSQL, "print-sql", false, "print what init would run on PostgreSQL, and connect to nothing")
 	return cmd
+}
+
+// forRedis tells whether a flag was given that only Redis has a use for.
+func (f *initFlags) forRedis() bool { return f.reconfigure || f.InitOptions != redlock.InitOptions{} }
+
+// sqlLine is what init --print-sql prints with --json.
+type sqlLine struct {
+	SQL string `json:"sql"`
+}
+
+func (a *app) printSQL(cmd *cobra.Command) error {
+	c, err := a.configure(cmd.Flags().Changed)
+	if err != nil {
+		return err
+	}
+	if len(c.Nodes) > 0 && c.store() != postgresStore {
+		return usagef("--print-sql is for PostgreSQL, and the nodes are of another kind")
+	}
+	sql, err := postgres.Schema(c.Namespace)
+	switch {
+	case err != nil:
+		return configf("%s", fullText(err))
+	case a.json:
+		return a.emit(sqlLine{sql})
+	}
+	_, err = fmt.Fprintln(a.out, strings.TrimSpace(sql))
+	return err
 }
 
 // check returns the nodes to leave behind.
 func (f *initFlags) check(hasOld bool) (old nodeList, err error) {
 	switch {
+	case f.printSQL && f.forRedis():
+		return nil, usagef("--print-sql is for PostgreSQL, and --force, --durable and --reconfigure are for Redis")
 	case f.reconfigure && f.Force:
 		return nil, usagef("--force with --reconfigure: locks of the old configuration would be forgotten")
 	case f.reconfigure && (f.Durable || f.Forgetful):

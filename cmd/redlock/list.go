@@ -55,6 +55,9 @@ func (a *app) list(ctx context.Context, lk *redlock.Locker, pattern string) erro
 	if err := a.printList(found); err != nil {
 		return err
 	}
+	if a.used.store() != nil {
+		return err
+	}
 	nodes := lk.Nodes(ctx)
 	if err := mismatch(nodes); err != nil {
 		return err
@@ -175,15 +178,17 @@ func (a *app) printEndless(found []redlock.Status) error {
 				at = append(at, v.Node)
 			}
 		}
-		fmt.Fprintf(&text, "  %s (on %s)\n", remedy(st, a.used.key(st.Name)), strings.Join(at, ", "))
+		fmt.Fprintf(&text, "  %s (on %s)\n", remedy(st, a.used), strings.Join(at, ", "))
 	}
 	_, err := io.WriteString(a.out, text.String())
 	return err
 }
 
 // remedy is how to get rid of what never ends by itself.
-func remedy(st redlock.Status, key string) string {
-	switch {
+func remedy(st redlock.Status, c config) string {
+	switch key := c.key(st.Name); {
+	case c.store() != nil && (st.Foreign || strings.Contains(st.Name, "\x00")):
+		return printable(st.Name) + ": find out who wrote it, and delete it with a client of " + c.store().name
 	case st.Foreign:
 		return printable(st.Name) + ": " + foreignRemedy(key)
 	case strings.Contains(st.Name, "\x00"):

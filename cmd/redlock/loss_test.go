@@ -29,13 +29,8 @@ func newPartition(t *testing.T) *partition {
 	t.Helper()
 	p := &partition{t: t}
 	for _, s := range redisserver.StartN(t, 3) {
-		proxy, err := faultproxy.Start(s.Addr())
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { proxy.Close() })
 		p.direct = append(p.direct, s.URL())
-		p.proxies = append(p.proxies, proxy)
+		p.proxies = append(p.proxies, startProxy(t, s.Addr()))
 	}
 	run(t, p.rival("init")...).mustSucceed(t)
 	return p

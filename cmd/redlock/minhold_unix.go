@@ -19,10 +19,10 @@ import (
 // holdInStore is how much of --min-hold the store is asked to keep.
 func (p plan) holdInStore(c config, limits redlock.Limits) time.Duration {
 	switch {
+	case limits.MaxKeep == 0 && !c.PlainKeys:
+		return p.minHold // the library refuses it
 	case c.PlainKeys, p.acquire.Mode == redlock.Shared:
 		return 0
-	case limits.MaxKeep == 0:
-		return p.minHold // the library refuses it
 	}
 	return min(p.minHold, limits.MaxKeep)
 }
@@ -142,7 +142,7 @@ func (h *hold) watch(ctx context.Context) error {
 			return ctx.Err()
 		case <-time.After(h.plan.acquire.TTL / 3):
 		}
-		st, err := inspect(ctx, h.locker, h.plan.name)
+		st, err := h.app.inspect(ctx, h.locker, h.plan.name)
 		if err == nil && holdIsGone(h.lease.Token(), before, st.Status) && !st.unknown(h.app.used.Quorum) && h.left() > headStart {
 			return errNotKept
 		}

@@ -81,7 +81,7 @@ func (a *app) checkOuter(ctx context.Context, lk *redlock.Locker, name string) e
 			continue
 		}
 		if st == nil {
-			now, err := inspect(ctx, lk, name)
+			now, err := a.inspect(ctx, lk, name)
 			if err != nil {
 				return brief{fmt.Sprintf("%s may still be held by a redlock that this one runs under (REDLOCK_KEYS), and the nodes do not say: %s",
 					printable(name), briefText(err)), err}

@@ -175,6 +175,7 @@ func (a *app) fail(err error) {
 
 // text is what is said of err.
 func (a *app) text(err error) string {
+	err = a.used.store().word(err)
 	if a.json || a.verbose {
 		return mask(err, fullText(err))
 	}

@@ -100,6 +100,24 @@ var redis62 = map[string]string{
 // address.
 func recorded(t *testing.T, replies map[string]string) string {
 	t.Helper()
+	return serve(t, func(conn net.Conn) {
+		for r := bufio.NewReader(conn); ; {
+			command, err := readCommand(r)
+			if err != nil {
+				return
+			}
+			reply, known := replies[command]
+			if !known {
+				reply = replies[""]
+			}
+			_, _ = io.WriteString(conn, reply)
+		}
+	})
+}
+
+// serve starts a server that calls talk for each connection, and returns its address.
+func serve(t *testing.T, talk func(net.Conn)) string {
+	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -113,17 +131,7 @@ func recorded(t *testing.T, replies map[string]string) string {
 			}
 			go func() {
 				defer conn.Close()
-				for r := bufio.NewReader(conn); ; {
-					command, err := readCommand(r)
-					if err != nil {
-						return
-					}
-					reply, known := replies[command]
-					if !known {
-						reply = replies[""]
-					}
-					_, _ = io.WriteString(conn, reply)
-				}
+				talk(conn)
 			}()
 		}
 	}()

@@ -45,9 +45,12 @@ take a lock.`,
 					if err := a.printNodes(nodes); err != nil {
 						return err
 					}
+					if s := c.store(); s != nil {
+						return s.usable(ctx, lk, nodes)
+					}
 					return fitQuorum(nodes, c.Quorum)
 				}
-				st, err := inspect(ctx, lk, args[0])
+				st, err := a.inspect(ctx, lk, args[0])
 				if err != nil {
 					return err
 				}

@@ -112,5 +112,6 @@ func (a *app) acquire(ctx context.Context, lk *redlock.Locker, name string, o *r
 	}
 	o.OnWait = a.sayWait(name)
 	defer a.said.show("")
-	return lk.Acquire(ctx, name, o)
+	lease, err := lk.Acquire(ctx, name, o)
+	return lease, a.used.store().waitError(name, err)
 }

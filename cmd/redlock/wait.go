@@ -17,6 +17,7 @@ import (
 func (a *app) sayWait(name string) func(redlock.Wait) {
 	var said *waitKind // last
 	return func(w redlock.Wait) {
+		w.Err = a.used.store().word(w.Err)
 		kind := kindOf(w)
 		switch {
 		case kind.undeclared:

@@ -53,7 +53,7 @@ var mayImport = map[string][]string{
 	// Modules of their own stand on what is public.
 	"testkit/...":     append([]string{"testkit/..."}, public...),
 	"etcd":            public,
-	"cmd/redlock/...": append([]string{"cmd/redlock/...", "testkit/..."}, public...),
+	"cmd/redlock/...": append([]string{"cmd/redlock/...", "testkit/...", "postgres", "etcd", "zookeeper"}, public...),
 	"zookeeper":       public,
 	"postgres":        public,
 	"bench/...":       append([]string{"bench/...", "testkit/..."}, public...),

@@ -1,0 +1,195 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/certs"
+	"example.com/redlock/testkit/faultproxy"
+)
+
+// sessionTTL is shortTTL for a store, whose first request has to connect and to open a session.
+const sessionTTL = "5"
+
+func TestEveryStore(t *testing.T) {
+	t.Parallel()
+	for name, start := range storeServers {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := start(t)
+			if name == "postgres" {
+				s.want(t, 78, "redlock init", "run", "n", "true")
+				s.want(t, 78, "redlock init", "doctor")
+				stranger := strings.Replace(s.url, "test@", "nobody:secret@", 1)
+				s.want(t, 77, "not permitted", "run", "--nodes", stranger, "n", "true")
+				s.want(t, 0, s.addr, "init")
+			}
+			// These mostly wait, so they take no turns from other tests.
+			var waiting sync.WaitGroup
+			defer waiting.Wait()
+			waiting.Go(func() { t.Run("cut off", s.stopsTheCommandInTime) })
+			waiting.Go(func() { t.Run("expired wait", s.endsAnExpiredWait) })
+			waiting.Go(func() { t.Run("min-hold", s.keepsAMinHoldOrRefuses) })
+			waiting.Go(func() { t.Run("unavailable", s.isUnavailable) })
+			t.Run("exclusion", s.excludes)
+			t.Run("operators", s.servesOperators)
+			t.Run("handles", s.hasHandlesOrRefuses)
+			t.Run("TLS", s.speaksTLS)
+		})
+	}
+}
+
+func (s served) excludes(t *testing.T) {
+	const job = `cd "$0" && mkdir inside && echo $REDLOCK_FENCE >>tokens && sleep 0.05 && rmdir inside`
+	name, dir := lockName(t), t.TempDir()
+	holder, last := s.hold(t, name)
+	s.want(t, 75, `held by "ann"`, "run", "-n", name, "true")
+	var jobs []*process
+	for range 3 {
+		p := s.via(s.addr+","+startProxy(t, s.addr).Addr()).start(t, "run", name, "sh", "-c", job, dir)
+		p.awaitSaid("is held by")
+		jobs = append(jobs, p)
+	}
+	s.want(t, 0, "3. in line", "status", name)
+	holder.signal(syscall.SIGTERM)
+	for _, p := range jobs {
+		p.wantExit(0)
+	}
+	tokens, err := os.ReadFile(filepath.Join(dir, "tokens"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(tokens)) {
+		if number(t, line) <= last {
+			t.Errorf("after %d: %s", last, line)
+		}
+		last = number(t, line)
+	}
+	s.want(t, 64, "would wait for itself", "run", name, binary, "run", name+".inner", binary, "run", name, "true")
+}
+
+func (s served) servesOperators(t *testing.T) {
+	name := lockName(t)
+	holder, token := s.hold(t, "--ttl", sessionTTL, name)
+	s.want(t, 0, s.addr, "init")
+	s.want(t, 75, fmt.Sprintf(`held by "ann", token %d`, token), "status", "--free", name)
+	s.want(t, 0, name+"  ann", "list", name+"*")
+	s.want(t, 0, `broken, was held by "ann"`, "break", name)
+	s.want(t, 0, " ok", "status")
+	if scheme(s.url) == "postgres" {
+		s.want(t, exitMend, "fsync", "doctor") // which tests turn off
+	} else {
+		s.want(t, 0, ": works", "doctor")
+	}
+	holder.wantExit(79)
+	s.want(t, 7, "", "run", name, "sh", "-c", "exit 7")
+	s.want(t, 0, ": free", "status", "--free", name)
+}
+
+func (s served) hasHandlesOrRefuses(t *testing.T) {
+	name := lockName(t)
+	if scheme(s.url) == "zk" {
+		s.want(t, 64, "no handles", "acquire", name)
+		return
+	}
+	first := decode[handleLine](t, s.want(t, 0, "", "acquire", "--json", name))
+	second := decode[handleLine](t, s.want(t, 0, "", "extend", "--json", first.Handle))
+	if second.Token <= first.Token {
+		t.Errorf("token %d after %d", second.Token, first.Token)
+	}
+	s.want(t, 79, "the handle has been used", "extend", first.Handle)
+	s.want(t, 79, "the handle has been used", "release", first.Handle)
+	s.want(t, 75, "is held by", "acquire", "--json", "-n", name)
+	s.want(t, 0, "", "release", second.Handle)
+	s.want(t, 0, ": free", "status", name)
+}
+
+func (s served) keepsAMinHoldOrRefuses(t *testing.T) {
+	name := lockName(t)
+	if scheme(s.url) == "zk" {
+		s.want(t, 64, "keeps no names", "run", "--min-hold", "1h", name, "true")
+		return
+	}
+	holder, _ := s.hold(t, "--ttl", sessionTTL, "--min-hold", "1h", name)
+	holder.signal(syscall.SIGKILL)
+	next := s.start(t, "run", "--ttl", sessionTTL, name, "true")
+	next.awaitSaid(commandEnded)
+	s.want(t, 75, "kept until", "run", "-n", name, "true")
+	s.want(t, 0, "freed, was kept until", "break", name)
+	next.wantExit(0)
+}
+
+// The command ignores TERM, and is gone all the same before the next one begins.
+func (s served) stopsTheCommandInTime(t *testing.T) {
+	name, proxy, file := lockName(t), startProxy(t, s.addr), filepath.Join(t.TempDir(), "beats")
+	env := append(s.via(proxy.Addr()).env(), helperEnv+"=beat", "CLI_TEST_FILE="+file)
+	victim := startEnv(t, env, "run", "--ttl", sessionTTL, name, os.Args[0])
+	child := number(t, victim.line())
+	rival := s.start(t, "run", name, "date", "+%s%N")
+	rival.awaitSaid("is held by")
+	proxy.SetMode(faultproxy.ToServer, faultproxy.Swallow)
+	proxy.SetMode(faultproxy.ToClient, faultproxy.Swallow)
+	victim.wantExit(79)
+	wantDead(t, child)
+	began := time.Unix(0, int64(number(t, rival.line())))
+	if last := readBeats(t, file).last; last.IsZero() || !last.Before(began) {
+		t.Errorf("the command worked until %v, and the next began at %v", last, began)
+	}
+	rival.wantExit(0)
+}
+
+func (s served) endsAnExpiredWait(t *testing.T) {
+	name := lockName(t)
+	s.hold(t, name)
+	waiter := s.start(t, "run", "--connect-wait", "1m", "--ttl", sessionTTL, name, "echo", "ran")
+	waiter.awaitSaid("is held by")
+	waiter.signal(syscall.SIGSTOP)
+	lk, err := openURLs(t.Context(), []string{s.url}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lk.Close(t.Context())
+	pace := time.Tick(200 * time.Millisecond)
+	await.True(t, patience, "the place has ended", func() bool {
+		<-pace
+		st, err := lk.Inspect(t.Context(), name)
+		return err == nil && st.Waiting == 0
+	})
+	waiter.signal(syscall.SIGCONT)
+	waiter.wantExit(69)
+	if out := waiter.rest(); out != "" || !strings.Contains(waiter.stderr.String(), "nothing was started") {
+		t.Errorf("printed %q", out)
+	}
+}
+
+func (s served) isUnavailable(t *testing.T) {
+	addr := serve(t, func(net.Conn) {})
+	gone := served{url: scheme(s.url) + "://user:secret@" + addr}
+	var all sync.WaitGroup
+	defer all.Wait()
+	for _, args := range []string{"run n true", "run --json n true", "status", "list", "break n", "init", "doctor"} {
+		all.Go(func() {
+			t.Run(args, func(t *testing.T) {
+				gone.want(t, 69, addr, strings.Fields("--connect-wait 0.1 "+args)...)
+			})
+		})
+	}
+}
+
+func (s served) speaksTLS(t *testing.T) {
+	ca, until := certs.New(t), time.Now().Add(time.Hour)
+	client := ca.Issue(t, until)
+	args := []string{"--tls-ca", ca.File, "--tls-cert", client.Cert, "--tls-key", client.Key, "run", lockName(t), "echo", "inside"}
+	s.behindTLS(t, ca, ca.Issue(t, until, "127.0.0.1")).want(t, 0, "inside", args...)
+	s.behindTLS(t, ca, ca.Issue(t, until, "other.example")).want(t, 69, "certificate", append([]string{"--connect-wait", "0.1"}, args...)...)
+}

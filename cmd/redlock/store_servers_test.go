@@ -1,0 +1,123 @@
+//go:build linux
+
+package main
+
+import (
+	"crypto/tls"
+	"io"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"example.com/redlock/testkit/certs"
+	"example.com/redlock/testkit/etcdserver"
+	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/testkit/pgserver"
+	"example.com/redlock/testkit/zkserver"
+)
+
+// served is a store of one member, and a way to it.
+type served struct{ url, addr string }
+
+var storeServers = map[string]func(*testing.T) served{
+	"postgres": func(t *testing.T) served {
+		s, err := pgserver.Start(t.Context())
+		stopAtEnd(t, s, err)
+		return served{s.URL("postgres"), s.Addr()}
+	},
+	"etcd": func(t *testing.T) served {
+		c, err := etcdserver.Start(t.Context(), 1)
+		stopAtEnd(t, c, err)
+		return served{c.URL(), c.Addrs()[0]}
+	},
+	"zk": func(t *testing.T) served {
+		c, err := zkserver.Start(t.Context(), 1)
+		stopAtEnd(t, c, err)
+		return served{c.URL(), c.Addrs()[0]}
+	},
+}
+
+func stopAtEnd(t *testing.T, server interface{ Stop() error }, started error) {
+	t.Helper()
+	if started != nil {
+		t.Fatal(started)
+	}
+	t.Cleanup(func() { server.Stop() })
+}
+
+func startProxy(t *testing.T, addr string) *faultproxy.Proxy {
+	t.Helper()
+	proxy, err := faultproxy.Start(addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { proxy.Close() })
+	return proxy
+}
+
+// via is the same store at other addresses.
+func (s served) via(addr string) served { return served{strings.Replace(s.url, s.addr, addr, 1), addr} }
+
+// env leaves it to the store how long a request may take.
+func (s served) env() []string { return []string{"REDLOCK_NODES=" + s.url, "REDLOCK_NODE_TIMEOUT=0"} }
+
+func (s served) start(t *testing.T, args ...string) *process {
+	t.Helper()
+	return startEnv(t, s.env(), args...)
+}
+
+// hold returns a run that holds its lock, and the token. args end with the name.
+func (s served) hold(t *testing.T, args ...string) (*process, int) {
+	t.Helper()
+	p := s.start(t, slices.Concat([]string{"run", "--owner", "ann"}, args, []string{"sh", "-c", "echo $REDLOCK_FENCE; exec sleep 1000"})...)
+	return p, number(t, p.line())
+}
+
+// outOfPlace are the words of Redis, and the password of the tests.
+var outOfPlace = regexp.MustCompile(`no quorum|quarantine\b|vote|redlock up|of 1 nodes|secret`)
+
+// want runs redlock, checks its exit code and what it says, and returns its output.
+func (s served) want(t *testing.T, code int, says string, args ...string) string {
+	t.Helper()
+	r := runEnv(t, s.env(), args...)
+	if said := r.stdout + r.stderr; r.code != code || !strings.Contains(said, says) || outOfPlace.MatchString(said) {
+		t.Fatalf("%q: %+v, want %d and %q", args, r, code, says)
+	}
+	return strings.TrimSpace(r.stdout)
+}
+
+// behindTLS is the same store behind a port that shows pair, and wants a certificate of ca.
+func (s served) behindTLS(t *testing.T, ca *certs.Authority, pair certs.Pair) served {
+	t.Helper()
+	cert, err := tls.LoadX509KeyPair(pair.Cert, pair.Key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := &tls.Config{
+		Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: ca.Pool(t),
+		NextProtos: []string{"h2", "postgresql"},
+	}
+	front := s.via(serve(t, func(conn net.Conn) { s.unwrap(conn, config) }))
+	front.url = strings.NewReplacer("etcd://", "etcds://", "zk://", "zks://").Replace(front.url)
+	return front
+}
+
+// unwrap passes on in plain text what a client says over TLS.
+func (s served) unwrap(conn net.Conn, config *tls.Config) {
+	if storeOf(s.url) == postgresStore { // its client asks first whether there is TLS
+		_, _ = io.CopyN(io.Discard, conn, 8)
+		_, _ = io.WriteString(conn, "S")
+	}
+	client := tls.Server(conn, config)
+	server, err := net.Dial("tcp", s.addr)
+	if err != nil {
+		return
+	}
+	go func() {
+		defer server.Close()
+		_, _ = io.Copy(server, client)
+	}()
+	_, _ = io.Copy(client, server)
+}
