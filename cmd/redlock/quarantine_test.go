@@ -71,9 +71,11 @@ func (f *forgetful) restart(which ...int) time.Time {
 	return before
 }
 
+// votes asks for the guard first. An empty node has no quarantine either, and may get both
+// between the two questions.
 func (f *forgetful) votes(i int) bool {
-	reply := redisDo(f.t, f.servers[i].URL(), "EXISTS", "redlock:quarantine")
-	return reply == ":0" && redisDo(f.t, f.servers[i].URL(), "EXISTS", "redlock:node") == ":1"
+	url := f.servers[i].URL()
+	return redisDo(f.t, url, "EXISTS", "redlock:node") == ":1" && redisDo(f.t, url, "EXISTS", "redlock:quarantine") == ":0"
 }
 
 // Commands wait for a quarantine, also those that do not wait for holders, and say at once for
