@@ -96,13 +96,6 @@ func (e *ensemble) connect(ctx context.Context, member string) (net.Conn, error)
 	if e.tls == nil {
 		return new(net.Dialer).DialContext(ctx, "tcp", member)
 	}
-	dialer := tls.Dialer{Config: e.tls.Clone()}
-	if e.tls.VerifyConnection != nil { // package tls does not tell it an IP address
-		dialer.Config.VerifyConnection = func(s tls.ConnectionState) error {
-			host, _, _ := net.SplitHostPort(member)
-			s.ServerName = cmp.Or(e.tls.ServerName, host)
-			return e.tls.VerifyConnection(s)
-		}
-	}
+	dialer := tls.Dialer{Config: driver.TLSFor(member, e.tls)}
 	return dialer.DialContext(ctx, "tcp", member)
 }
