@@ -112,7 +112,10 @@ func (a *attempt) try(ctx context.Context) {
 	a.tries++
 	bounded, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	a.err = a.ask(bounded)
+	turn, before := a.turn, a.err
+	if a.err = a.ask(bounded); ctx.Err() != nil && isOutage(a.err) && errors.Is(before, backend.ErrHeld) {
+		a.turn, a.err = turn, before // the caller has cut the request off, which shows no outage
+	}
 	if !isOutage(a.err) {
 		a.failures = 0
 	} else if a.failures++; a.failures == 1 {

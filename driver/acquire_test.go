@@ -133,6 +133,16 @@ func TestAWaiterKeepsItsPlaceAndReports(t *testing.T) {
 	})
 }
 
+func TestAWaitThatEndsDuringATrySaysHeld(t *testing.T) {
+	run(t, func(r *rig) {
+		r.acquire()
+		r.request.Wait = ttl/3 + time.Millisecond
+		time.AfterFunc(time.Second, func() { r.next(1, "Try", hangs) })
+		r.refused(r.Context(), backend.ErrHeld)
+		r.entries(1)
+	})
+}
+
 func TestMaxAttemptsBoundsTheTries(t *testing.T) {
 	run(t, func(r *rig) {
 		r.acquire()

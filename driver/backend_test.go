@@ -20,10 +20,8 @@ func TestOperatorsGetAnErrorFromAHangingStore(t *testing.T) {
 		r.next(always, "Nodes", hangs)
 		r.next(1, "Break", hangs)
 		r.operatorsGet(backend.ErrNoQuorum)
-		_, err := r.b.Doctor(r.Context())
-		r.is(err, backend.ErrNoQuorum)
 		r.equal("standing", r.b.Nodes(r.Context())[0].Standing, "unreachable")
-		r.took(0, 5*5*time.Second)
+		r.took(0, 6*5*time.Second)
 	})
 }
 
@@ -54,6 +52,9 @@ func (r *rig) operatorsGet(want error) {
 	r.is(err, want)
 	_, err = r.b.List(r.Context(), "")
 	r.is(err, want)
+	_, err = r.b.Doctor(r.Context())
+	r.is(err, want)
+	r.is(r.b.Nodes(r.Context())[0].Err, want)
 	r.is(r.b.Break(r.Context(), name, true), want)
 }
 

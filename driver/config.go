@@ -62,8 +62,9 @@ func Configure(o *redlock.Options) (Config, error) {
 // VerifyConnection is told the host also if that is an IP address.
 func TLSFor(address string, config *tls.Config) *tls.Config { return tlshost.For(address, config) }
 
-// patience is how long one request of a lease with this TTL is waited for. It leaves time for a
-// second renewal, which may reach another member.
+// patience is how long one request of a lease with this TTL is waited for. From a TTL of 2 s on
+// it leaves time for a second renewal, which may reach another member. Less than a second would
+// give up on a store that only waits for its disk.
 func (c *Config) patience(ttl time.Duration) time.Duration {
 	return cmp.Or(c.timeout, min(max(ttl/4, time.Second), 5*time.Second))
 }

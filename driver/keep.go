@@ -34,7 +34,7 @@ func (l *lease) Unkeep(ctx context.Context) error {
 	if !keeps {
 		return nil
 	}
-	return l.backend.releaseError(ctx, l.request.Name, insist(ctx, releaseLimit, releaseLimit, func(ctx context.Context) error {
+	return l.backend.releaseError(ctx, l.request.Name, insist(ctx, askLimit, askLimit/2, func(ctx context.Context) error {
 		return l.alone(ctx, func() error { return keeper.Unkeep(ctx) })
 	}))
 }

@@ -34,8 +34,10 @@ type lease struct {
 	timer *time.Timer // nil before. It runs tick, and after a loss the drop.
 	// until ends the validity, and expires the lease in the store. next begins a renewal.
 	until, expires, next core.Instant
-	// manual tells that only Extend renews, and renewing that tick is at it.
-	manual, renewing bool
+	// manual tells that only Extend renews.
+	manual bool
+	// cutRenewal ends the renewal that tick has under way, and is nil if there is none.
+	cutRenewal func()
 	// ended is an ErrLost or ErrReleased once the lease is not held any more.
 	ended error
 	// trouble is why the last renewal has failed, or nil.
@@ -108,7 +110,9 @@ func (l *lease) arm() {
 	l.backend.clock.StartTimer(due, func(d time.Duration) { l.timer.Reset(d) })
 }
 
-func (l *lease) renews() bool { return !l.manual && !l.renewing && l.backend.closing.Err() == nil }
+func (l *lease) renews() bool {
+	return !l.manual && l.cutRenewal == nil && l.backend.closing.Err() == nil
+}
 
 // tick ends the lease or renews it. The timer goes on meanwhile, so a store that hangs delays no loss.
 func (l *lease) tick() {
@@ -117,19 +121,23 @@ func (l *lease) tick() {
 	}
 	l.mu.Lock()
 	due := l.renews() && l.backend.now() >= l.next
-	l.renewing = l.renewing || due
+	ctx := l.backend.life
+	if due {
+		ctx, l.cutRenewal = context.WithCancel(ctx)
+	}
 	l.arm()
 	l.mu.Unlock()
 	if !due {
 		return
 	}
-	err := l.Extend(l.backend.life)
+	err := l.Extend(ctx)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if now := l.backend.now(); err != nil { // sooner and sooner, as often as the time allows
 		l.next = now.Add(min(max(l.until.Sub(now)/16, time.Millisecond), time.Second))
 	}
-	l.renewing = false
+	l.cutRenewal()
+	l.cutRenewal = nil
 	l.arm()
 }
 
@@ -147,13 +155,21 @@ func (l *lease) check(change func()) error {
 	return ended
 }
 
+// end stops the work for a lease that is held. A renewal that hangs must not hold up the drop. mu is held.
+func (l *lease) end(why error) {
+	l.ended = why
+	l.timer.Stop()
+	if l.cutRenewal != nil {
+		time.AfterFunc(grace, l.cutRenewal)
+	}
+}
+
 // lose ends a lease that is held. mu is held, so Lost gets a goroutine: it may use the lease.
 // Nothing is dropped before the lease's time is over, because the holder may still be acting.
 func (l *lease) lose(why error) {
 	err := l.backend.failure(context.Background(), "hold", l.request.Name, why)
-	l.ended = err
+	l.end(err)
 	l.emit(backend.EventLost, 0, err)
-	l.timer.Stop()
 	l.timer = time.AfterFunc(l.expires.Sub(l.backend.now()), func() { _ = l.giveBack(grace) })
 	if l.request.Lost != nil {
 		go l.request.Lost(err)

@@ -82,6 +82,16 @@ func TestAReleaseWhoseReplyIsLostSucceeds(t *testing.T) {
 	})
 }
 
+func TestAHangingRenewalDoesNotHoldUpRelease(t *testing.T) {
+	run(t, func(r *rig) {
+		l := r.acquire()
+		r.next(1, "Renew", hangs)
+		time.Sleep(ttl/3 + 1)
+		r.is(l.Release(r.Context()), nil)
+		r.entries(0)
+	})
+}
+
 func TestAReleaseGoesOnInTheBackground(t *testing.T) {
 	run(t, func(r *rig) {
 		r.next(2, "Drop", hangs)
@@ -126,7 +136,7 @@ func TestKeepAndUnkeepAreRepeated(t *testing.T) {
 		k := r.acquire().(backend.Keeper)
 		r.next(1, "Keep", hangs)
 		r.is(k.Keep(r.Context(), time.Minute), nil)
-		r.next(1, "Unkeep", losesReply)
+		r.next(1, "Unkeep", hangs)
 		r.is(k.Unkeep(r.Context()), nil)
 		r.next(always, "Keep", losesReply)
 		r.equal("may be held", backend.MayBeHeld(k.Keep(r.Context(), time.Minute)), true)

@@ -88,7 +88,9 @@ func (b *Backend) Break(ctx context.Context, name string, now bool) error {
 }
 
 // Nodes implements backend.Backend.
-func (b *Backend) Nodes(ctx context.Context) []backend.NodeState { return describe(ctx, b.store.Nodes) }
+func (b *Backend) Nodes(ctx context.Context) []backend.NodeState {
+	return b.describe(ctx, b.store.Nodes)
+}
 
 // Init implements backend.Backend. Its options are about quarantines, and ErrUnsupported.
 func (b *Backend) Init(ctx context.Context, o backend.InitOptions) []backend.NodeState {
@@ -96,11 +98,14 @@ func (b *Backend) Init(ctx context.Context, o backend.InitOptions) []backend.Nod
 		err := fmt.Errorf("%w: force, durable and forgetful are for Redis", backend.ErrUnsupported)
 		return []backend.NodeState{{Node: b.store.Name(), Standing: "unfit", Err: err}}
 	}
-	return describe(ctx, b.store.Init)
+	return b.describe(ctx, b.store.Init)
 }
 
 // describe bounds ask, and fills in the standing of a node from its error if the store has not.
-func describe(ctx context.Context, ask func(context.Context) []backend.NodeState) []backend.NodeState {
+func (b *Backend) describe(ctx context.Context, ask func(context.Context) []backend.NodeState) []backend.NodeState {
+	if err := context.Cause(b.closing); err != nil {
+		return []backend.NodeState{{Node: b.store.Name(), Standing: "unreachable", Err: err}}
+	}
 	ctx, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
 	states := ask(ctx)
@@ -120,6 +125,9 @@ func describe(ctx context.Context, ask func(context.Context) []backend.NodeState
 
 // Doctor implements backend.Backend.
 func (b *Backend) Doctor(ctx context.Context) ([]backend.Finding, error) {
+	if err := context.Cause(b.closing); err != nil {
+		return nil, b.failure(ctx, "doctor", "", err)
+	}
 	bounded, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
 	findings, err := b.store.Doctor(bounded)

@@ -14,10 +14,7 @@ const releaseLimit = 2500 * time.Millisecond
 
 // letGo ends a lease that is held, and otherwise returns why it is not.
 func (l *lease) letGo() error {
-	return l.check(func() {
-		l.ended = backend.ErrReleased
-		l.timer.Stop()
-	})
+	return l.check(func() { l.end(backend.ErrReleased) })
 }
 
 // Release implements backend.Lease. It does not look at ctx: a caller that is being cancelled
