@@ -7,11 +7,16 @@
 //
 //	go run ./bench -table docs/benchmarks.md
 //
-// Without -nodes it starts redis-server processes of its own and ends them.
+// or compares the stores, and rewrites the marked section of a page:
+//
+//	go run ./bench -stores docs/choosing.md
+//
+// Without -nodes it starts servers of its own and ends them.
 package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -23,6 +28,7 @@ import (
 
 	"example.com/redlock/bench/internal/load"
 	"example.com/redlock/bench/internal/peers"
+	"example.com/redlock/bench/internal/stores"
 	"example.com/redlock/bench/internal/table"
 )
 
@@ -46,6 +52,7 @@ type arguments struct {
 	config load.Config
 	json   bool
 	table  string
+	stores string
 	rounds int
 }
 
@@ -54,16 +61,19 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err == flag.ErrHelp {
 		return 0
 	}
-	if err == nil && a.table == "" {
+	if err == nil && a.table == "" && a.stores == "" {
 		err = a.config.Check()
 	}
 	if err != nil {
 		fmt.Fprintln(stderr, "bench:", err)
 		return exitUsage
 	}
-	if a.table != "" {
+	switch {
+	case a.table != "":
 		err = table.Write(ctx, a.table, a.rounds, a.config.Duration, stderr)
-	} else {
+	case a.stores != "":
+		err = table.WriteStores(ctx, a.stores, a.rounds, a.config.Duration, stderr)
+	default:
 		err = one(ctx, a, stdout, stderr)
 	}
 	if err != nil {
@@ -79,7 +89,9 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.SetOutput(stderr)
 	f.StringVar(&c.Peer, "peer", "redlock",
-		"`lock` to measure: redlock, redsync, redsync-failfast, raw; with -n 1 redislock, rueidislock; naive locks nothing")
+		"`lock` to measure: redlock, redsync, redsync-failfast, raw; with -n 1 redislock, rueidislock; naive locks nothing; "+
+			"on their stores sql, etcd, zookeeper")
+	f.StringVar(&c.Store, "store", "", "`kind` of own servers for redlock: redis (default), postgres, etcd, zookeeper")
 	f.StringVar(&c.Workload, "workload", load.Solo, "solo (own names for each goroutine), hot (one name for all) or keep (hold -leases)")
 	nodes := f.String("nodes", "", "`URLs` of the nodes, with commas; default: servers of its own")
 	f.IntVar(&c.N, "n", 5, "number of own servers")
@@ -90,10 +102,11 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	f.IntVar(&c.Leases, "leases", 0, "leases that each process holds for keep")
 	f.IntVar(&c.Freeze, "freeze", 0, "own servers that are stopped, with SIGSTOP, during the measurement")
 	f.DurationVar(&c.Latency, "latency", 0, "time added to each round trip to a node")
-	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for most runs of the table 1s)")
+	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for most runs of the table 1s; for -stores 500ms)")
 	f.StringVar(&c.CPUProfile, "cpuprofile", "", "write a profile of the first process, during the measurement, to `FILE`")
 	f.BoolVar(&a.json, "json", false, "print one line of JSON")
 	f.StringVar(&a.table, "table", "", "run the whole table and write it to `FILE`; of the other flags, -rounds and -d count")
+	f.StringVar(&a.stores, "stores", "", "like -table, but compare the stores, and rewrite only the marked section of `FILE`")
 	f.IntVar(&a.rounds, "rounds", 5, "rounds of the table")
 	if err := f.Parse(args); err != nil {
 		return a, err
@@ -101,13 +114,20 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	if f.NArg() > 0 {
 		return a, fmt.Errorf("unexpected argument %q", f.Arg(0))
 	}
-	if *nodes != "" {
+	if a.table != "" && a.stores != "" {
+		return a, errors.New("give -table or -stores, not both")
+	}
+	if stores.Of(*nodes) != stores.Redis {
+		c.Nodes = []string{*nodes} // its commas separate members
+	} else if *nodes != "" {
 		c.Nodes = strings.Split(*nodes, ",")
 	}
 	switch {
 	case c.Duration != 0:
 	case a.table != "":
 		c.Duration = table.Run
+	case a.stores != "":
+		c.Duration = table.StoreRun
 	case c.Workload == load.Keep:
 		c.Duration = peers.TTL
 	default:

@@ -12,6 +12,8 @@ import (
 	"go.uber.org/goleak"
 
 	"example.com/redlock/bench/internal/load"
+	"example.com/redlock/bench/internal/peers"
+	"example.com/redlock/bench/internal/stores"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -121,6 +123,24 @@ func TestLocksForOneNode(t *testing.T) {
 		if r.Overlaps > 0 || r.CyclesPerS == 0 {
 			t.Errorf("%s: %d overlaps at %.0f cycles a second", peer, r.Overlaps, r.CyclesPerS)
 		}
+	}
+}
+
+func TestLocksOnTheOtherStores(t *testing.T) {
+	for peer, workload := range map[string]string{"sql": load.Solo, "etcd": load.Hot, "zookeeper": load.Hot} {
+		t.Run(peer, func(t *testing.T) {
+			cluster, err := stores.Start(t.Context(), peers.Store(peer), 1)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer cluster.Stop()
+			for _, lock := range []string{peer, "redlock"} {
+				r := measure(t, allCycled, "-peer", lock, "-nodes", cluster.URL, "-workload", workload, "-c", "2")
+				if r.Overlaps > 0 || r.Nodes != 1 {
+					t.Error(r.JSON())
+				}
+			}
+		})
 	}
 }
 
@@ -248,22 +268,26 @@ func TestErrorsOfAPeerAreCounted(t *testing.T) {
 
 func TestWhatCannotBeRunIsSaid(t *testing.T) {
 	for args, says := range map[string]string{
-		"-peer etcd":             "not built yet",
-		"-peer zookeeper":        "not built yet",
-		"-peer redislock":        "on one node",
-		"-peer rueidislock":      "on one node",
-		"-workload keep":         "number of -leases",
-		"-leases 5":              "number of -leases",
-		"-peer chubby":           "there are naive, raw, redislock, redlock",
-		"-workload warm":         "there are solo, hot and keep",
-		"-batch 2":               "only raw",
-		"-peer raw -c 0":         "at least 1",
-		"-freeze 6":              "cannot freeze 6 of 5",
-		"-freeze 1 -nodes x:1":   "servers of its own",
-		"-latency 1s -nodes u:/": "latency needs",
-		"-d -1s":                 "not positive",
-		"solo":                   "unexpected argument",
-		"-rounds 0":              "0 rounds",
+		"-peer etcd -store redis": "does not lock on redis",
+		"-peer etcd -freeze 1":    "are for redis",
+		"-peer sql":               "one server",
+		"-store chubby":           "there are redis, postgres",
+		"-store etcd -nodes x:1":  "not those of etcd",
+		"-table a -stores b":      "not both",
+		"-peer redislock":         "on one node",
+		"-peer rueidislock":       "on one node",
+		"-workload keep":          "number of -leases",
+		"-leases 5":               "number of -leases",
+		"-peer chubby":            "there are etcd, naive, raw, redislock, redlock",
+		"-workload warm":          "there are solo, hot and keep",
+		"-batch 2":                "only raw",
+		"-peer raw -c 0":          "at least 1",
+		"-freeze 6":               "cannot freeze 6 of 5",
+		"-freeze 1 -nodes x:1":    "servers of its own",
+		"-latency 1s -nodes u:/":  "latency needs",
+		"-d -1s":                  "not positive",
+		"solo":                    "unexpected argument",
+		"-rounds 0":               "0 rounds",
 	} {
 		var stdout, stderr bytes.Buffer
 		if code := run(t.Context(), strings.Fields(args), &stdout, &stderr); code != exitUsage {

@@ -56,7 +56,7 @@ var mayImport = map[string][]string{
 	"cmd/redlock/...": append([]string{"cmd/redlock/...", "testkit/...", "postgres", "etcd", "zookeeper"}, public...),
 	"zookeeper":       public,
 	"postgres":        public,
-	"bench/...":       append([]string{"bench/...", "testkit/..."}, public...),
+	"bench/...":       append([]string{"bench/...", "testkit/...", "postgres", "etcd", "zookeeper"}, public...),
 }
 
 // public are the packages of the root module that anybody may import.

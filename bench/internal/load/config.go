@@ -8,10 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
 	"example.com/redlock/bench/internal/peers"
+	"example.com/redlock/bench/internal/stores"
 )
 
 // The workloads.
@@ -24,6 +26,8 @@ const (
 // Config is one run.
 type Config struct {
 	Peer, Workload string
+	// Store is the kind of the servers. The default is that of Nodes, or else that of the peer.
+	Store string
 	// Nodes are URLs; without any, N servers are started for the run.
 	Nodes []string
 	N     int
@@ -79,7 +83,31 @@ func (c *Config) Check() error {
 	case len(c.Nodes) == 0 && (c.N < 1 || c.Freeze < 0 || c.Freeze > c.N):
 		return fmt.Errorf("cannot freeze %d of %d servers", c.Freeze, c.N)
 	}
-	return c.checkNodes()
+	return c.checkStore()
+}
+
+func (c *Config) checkStore() error {
+	if len(c.Nodes) > 0 {
+		c.Store = cmp.Or(c.Store, stores.Of(c.Nodes[0]))
+	}
+	c.Store = cmp.Or(c.Store, peers.Store(c.Peer))
+	switch {
+	case !slices.Contains(stores.Kinds, c.Store):
+		return fmt.Errorf("no store %q: there are %s", c.Store, strings.Join(stores.Kinds, ", "))
+	case len(c.Nodes) > 0 && c.Store != stores.Of(c.Nodes[0]):
+		return fmt.Errorf("the nodes are not those of %s", c.Store)
+	case c.Peer != "redlock" && c.Store != peers.Store(c.Peer):
+		return fmt.Errorf("%s does not lock on %s", c.Peer, c.Store)
+	case c.Store == stores.Redis:
+		return c.checkNodes()
+	case c.Freeze > 0 || c.Latency > 0 || c.Workload == Keep:
+		return errors.New("-freeze, -latency and keep are for redis")
+	case c.Store == stores.Postgres && cmp.Or(len(c.Nodes), c.N) != 1:
+		return errors.New("postgres is one server: give -n 1, or one URL")
+	case c.Peer == "sql" && c.Workload != Solo:
+		return errors.New("sql does not wait: it runs on solo only")
+	}
+	return nil
 }
 
 func (c *Config) checkNodes() error {
@@ -132,7 +160,7 @@ type Result struct {
 	// FirstError says what the first of the errors was.
 	FirstError string `json:"-"`
 	// RequestsPerCycle is how many requests each node had for a cycle, by the statistics of
-	// one of them.
+	// one of them. Only Redis is asked.
 	RequestsPerCycle float64 `json:"-"`
 }
 

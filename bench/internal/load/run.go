@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"example.com/redlock/bench/internal/hist"
+	"example.com/redlock/bench/internal/stores"
 	"example.com/redlock/testkit/faultproxy"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -36,13 +37,14 @@ func Run(ctx context.Context, c Config) (Result, error) {
 	if err := errors.Join(err, s.stop()); err != nil {
 		return Result{}, err
 	}
-	return c.result(len(s.urls), reports, requests), nil
+	return c.result(s.nodes(), reports, requests), nil
 }
 
 // scene is what one run needs around its workers.
 type scene struct {
 	config  Config
 	servers []*redisserver.Server
+	cluster *stores.Cluster // in place of servers, for another store than Redis
 	proxies []*faultproxy.Proxy
 	urls    []string // as the workers see the nodes
 	arbiter string
@@ -54,13 +56,8 @@ type scene struct {
 func set(ctx context.Context, c Config) (*scene, error) {
 	s := &scene{config: c, urls: slices.Clone(c.Nodes)}
 	if len(s.urls) == 0 {
-		for range c.N {
-			server, err := redisserver.Start(ctx, redisserver.Options{})
-			if err != nil {
-				return s, err
-			}
-			s.servers = append(s.servers, server)
-			s.urls = append(s.urls, server.URL())
+		if err := s.startServers(ctx); err != nil {
+			return s, err
 		}
 	}
 	if c.Latency > 0 {
@@ -74,7 +71,7 @@ func set(ctx context.Context, c Config) (*scene, error) {
 	}
 	run := rand.Text()
 	for i := range c.Procs {
-		t := task{Config: c, Nodes: s.urls, Own: len(s.servers) > 0, Run: run, Proc: i, Arbiter: s.arbiter}
+		t := task{Config: c, Nodes: s.urls, Own: len(c.Nodes) == 0, Run: run, Proc: i, Arbiter: s.arbiter}
 		w, err := startWorker(ctx, t)
 		if err != nil {
 			return s, err
@@ -82,6 +79,32 @@ func set(ctx context.Context, c Config) (*scene, error) {
 		s.workers = append(s.workers, w)
 	}
 	return s, nil
+}
+
+func (s *scene) startServers(ctx context.Context) (err error) {
+	if s.config.Store != stores.Redis {
+		if s.cluster, err = stores.Start(ctx, s.config.Store, s.config.N); err == nil {
+			s.urls = []string{s.cluster.URL}
+		}
+		return err
+	}
+	for range s.config.N {
+		server, err := redisserver.Start(ctx, redisserver.Options{})
+		if err != nil {
+			return err
+		}
+		s.servers = append(s.servers, server)
+		s.urls = append(s.urls, server.URL())
+	}
+	return nil
+}
+
+// nodes is the number of servers.
+func (s *scene) nodes() int {
+	if s.config.Store != stores.Redis {
+		return len(stores.Addrs(s.urls[0]))
+	}
+	return len(s.urls)
 }
 
 // delay puts a proxy before each node: half of the latency on each way.
@@ -150,7 +173,7 @@ func (s *scene) measure(ctx context.Context) ([]report, int64, error) {
 
 // requests asks the last node, which is the last to be frozen.
 func (s *scene) requests(ctx context.Context) (int64, error) {
-	if s.config.Freeze == len(s.urls) {
+	if s.config.Store != stores.Redis || s.config.Freeze == len(s.urls) {
 		return 0, nil
 	}
 	return requests(ctx, s.urls[len(s.urls)-1])
@@ -182,6 +205,9 @@ func (s *scene) stop() error {
 	}
 	for _, server := range s.servers {
 		errs = append(errs, server.Stop())
+	}
+	if s.cluster != nil {
+		errs = append(errs, s.cluster.Stop())
 	}
 	if s.arbiter != "" {
 		errs = append(errs, os.Remove(s.arbiter))

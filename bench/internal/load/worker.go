@@ -14,6 +14,7 @@ import (
 
 	"example.com/redlock/bench/internal/hist"
 	"example.com/redlock/bench/internal/peers"
+	"example.com/redlock/bench/internal/stores"
 )
 
 // workerEnv makes a process a worker: the program starts itself again with it.
@@ -138,8 +139,16 @@ func (w *worker) close() error { return errors.Join(w.peer.Close(), w.arbiter.cl
 const warmUpFor = 300 * time.Millisecond
 
 func (w *worker) warmUp(ctx context.Context) {
-	w.all(ctx, min(warmUpFor, w.Config.Duration), func(ctx context.Context, g int, r *report) {
-		w.cycle(ctx, w.names("warm-up", g), 0, nil, r)
+	kind := "warm-up"
+	if w.Config.Store == stores.ZooKeeper {
+		kind = "solo" // the first lock of a name creates its parents
+	}
+	d := min(warmUpFor, w.Config.Duration)
+	// The last calls get time to finish: pgx closes the connection of a call that is cut off.
+	ctx, cancel := context.WithTimeout(ctx, 2*d)
+	defer cancel()
+	w.all(ctx, d, func(_ context.Context, g int, r *report) {
+		w.cycle(ctx, w.names(kind, g), 0, nil, r)
 	})
 }
 
@@ -228,7 +237,8 @@ func (w *worker) cycle(ctx context.Context, names []string, holdFor time.Duratio
 	held, err := w.peer.Lock(ctx, names)
 	locked := time.Now()
 	if err != nil {
-		if ctx.Err() != nil {
+		// A server that was told the deadline may act on it before ctx does.
+		if end, _ := ctx.Deadline(); ctx.Err() != nil || locked.After(end) {
 			r.Lock.AtLeast(locked.Sub(asked))
 			return
 		}

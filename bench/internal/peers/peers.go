@@ -5,9 +5,12 @@ package peers
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
+
+	"example.com/redlock/bench/internal/stores"
 )
 
 // TTL is the same for all that have one: the default of this project.
@@ -32,7 +35,7 @@ type Peer interface {
 
 // Settings say what to open.
 type Settings struct {
-	// Nodes are redis:// URLs.
+	// Nodes are redis:// URLs, or the one URL of another store.
 	Nodes []string
 	// Own tells that the nodes were started for this run, and are blank.
 	Own bool
@@ -49,11 +52,24 @@ var built = map[string]func(context.Context, Settings) (Peer, error){
 	"redislock":        openRedislock,
 	"rueidislock":      openRueidislock,
 	"raw":              openRaw,
+	"sql":              openSQL,
+	"etcd":             openEtcd,
+	"zookeeper":        openZooKeeper,
 	"naive":            func(context.Context, Settings) (Peer, error) { return naivePeer{}, nil },
 }
 
-// planned are the names of the contract that are still to come.
-var planned = []string{"etcd", "zookeeper"}
+// Store returns the kind of store that the peer locks on. For redlock it is the default.
+func Store(name string) string {
+	switch name {
+	case "sql":
+		return stores.Postgres
+	case "etcd":
+		return stores.Etcd
+	case "zookeeper":
+		return stores.ZooKeeper
+	}
+	return stores.Redis
+}
 
 // SingleNode reports whether the peer locks on one node only.
 func SingleNode(name string) bool { return name == "redislock" || name == "rueidislock" }
@@ -63,16 +79,7 @@ func Check(name string) error {
 	if built[name] != nil {
 		return nil
 	}
-	if slices.Contains(planned, name) {
-		return fmt.Errorf("peer %s is not built yet", name)
-	}
-	var names []string
-	for n := range built {
-		names = append(names, n)
-	}
-	slices.Sort(names)
-	return fmt.Errorf("no peer %q: there are %s; %s are to come", name,
-		strings.Join(names, ", "), strings.Join(planned, ", "))
+	return fmt.Errorf("no peer %q: there are %s", name, strings.Join(slices.Sorted(maps.Keys(built)), ", "))
 }
 
 // Open opens the peer of that name. ctx bounds the opening only.

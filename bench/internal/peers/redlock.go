@@ -1,10 +1,15 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 
 	"example.com/redlock"
+	"example.com/redlock/bench/internal/stores"
+	"example.com/redlock/etcd"
+	"example.com/redlock/postgres"
+	"example.com/redlock/zookeeper"
 )
 
 // redlockPeer is this project with default options. Only its log is off, as
@@ -12,7 +17,7 @@ import (
 type redlockPeer struct{ lk *redlock.Locker }
 
 func openRedlock(ctx context.Context, s Settings) (Peer, error) {
-	lk, err := redlock.Open(ctx, s.Nodes, &redlock.Options{TTL: TTL, Logger: slog.New(slog.DiscardHandler)})
+	lk, err := openLocker(ctx, s.Nodes)
 	if err != nil {
 		return nil, err
 	}
@@ -22,6 +27,19 @@ func openRedlock(ctx context.Context, s Settings) (Peer, error) {
 		return nil, err
 	}
 	return redlockPeer{lk}, nil
+}
+
+func openLocker(ctx context.Context, nodes []string) (*redlock.Locker, error) {
+	o := &redlock.Options{TTL: TTL, Logger: slog.New(slog.DiscardHandler)}
+	switch stores.Of(nodes[0]) {
+	case stores.Postgres:
+		return postgres.Open(ctx, nodes[0], o)
+	case stores.Etcd:
+		return etcd.Open(ctx, nodes[0], o)
+	case stores.ZooKeeper:
+		return zookeeper.Open(ctx, nodes[0], o)
+	}
+	return redlock.Open(ctx, nodes, o)
 }
 
 func (p redlockPeer) Lock(ctx context.Context, names []string) (Held, error) {
@@ -36,4 +54,13 @@ func (p redlockPeer) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), TTL)
 	defer cancel()
 	return p.lk.Close(ctx)
+}
+
+// ServerVersion asks the first of the nodes for its version, and says "unknown" without an answer.
+func ServerVersion(ctx context.Context, nodes []string) (string, error) {
+	lk, err := openLocker(ctx, nodes)
+	if err != nil {
+		return "", err
+	}
+	return cmp.Or(lk.Nodes(ctx)[0].Version, "unknown"), lk.Close(ctx)
 }

@@ -2,7 +2,6 @@ package table
 
 import (
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -15,12 +14,10 @@ func document(m machine, rounds int, d time.Duration, list []section) string {
 	var b strings.Builder
 	b.WriteString("# Benchmarks\n\n" +
 		"Written by `make bench`; do not edit. What is compared, and how, is at the end.\n\n")
-	fmt.Fprintf(&b, "| | |\n|---|---|\n| processor | %s, %d cores |\n| system | %s, %s |\n| servers | %d × %s, on the same machine |\n"+
-		"| commit | %s |\n| modules | %s |\n| runs | rounds: %d, each run %v unless said otherwise; medians |\n| load average before and after | %s, %s |\n",
-		m.cpu, m.cores, m.system, runtime.Version(), nodes, m.server, m.commit, strings.Join(m.modules, ", "),
-		rounds, d, m.loadBefore, m.loadAfter)
+	m.write(&b, fmt.Sprintf("%d × %s", nodes, m.server), rounds, d)
 	b.WriteString("\nClients and servers share the processors: the figures compare locks with each other, and say little " +
 		"about a network of machines.\n")
+	b.WriteString("\n## Targets\n")
 	writeTargets(&b, list)
 	for _, s := range list {
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n", s.title, s.text)

@@ -7,7 +7,9 @@ import (
 	"os/exec"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
+	"time"
 
 	"example.com/redlock/testkit/redisserver"
 )
@@ -21,7 +23,8 @@ type machine struct {
 	modules []string
 }
 
-func thisMachine(ctx context.Context) (machine, error) {
+// thisMachine looks up the versions of the modules with these paths, too.
+func thisMachine(ctx context.Context, modules ...string) (machine, error) {
 	binary, err := redisserver.Find()
 	if err != nil {
 		return machine{}, fmt.Errorf("%w (`make bench` installs redis-server)", err)
@@ -36,13 +39,20 @@ func thisMachine(ctx context.Context) (machine, error) {
 	}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, d := range info.Deps {
-			switch d.Path {
-			case "github.com/go-redsync/redsync/v4", "github.com/redis/go-redis/v9", "github.com/bsm/redislock", "github.com/redis/rueidis":
+			if slices.Contains(modules, d.Path) {
 				m.modules = append(m.modules, strings.TrimPrefix(d.Path, "github.com/")+" "+d.Version)
 			}
 		}
 	}
 	return m, nil
+}
+
+// write adds the table that says where and for how long the runs were made.
+func (m machine) write(b *strings.Builder, servers string, rounds int, d time.Duration) {
+	fmt.Fprintf(b, "| | |\n|---|---|\n| processor | %s, %d cores |\n| system | %s, %s |\n| servers | %s, on the same machine |\n"+
+		"| commit | %s |\n| modules | %s |\n| runs | rounds: %d, each run %v unless said otherwise; medians |\n| load average before and after | %s, %s |\n",
+		m.cpu, m.cores, m.system, runtime.Version(), servers, m.commit, strings.Join(m.modules, ", "),
+		rounds, d, m.loadBefore, m.loadAfter)
 }
 
 // serverVersion shortens "Redis server v=7.0.15 sha=… malloc=… …".
@@ -75,14 +85,14 @@ func loadAverage() string {
 	return strings.Fields(string(text))[0]
 }
 
-// commit names what was measured.
+// commit names what was measured. Changes in docs do not count, because an earlier run writes there.
 func commit(ctx context.Context) string {
 	head, err := exec.CommandContext(ctx, "git", "rev-parse", "--short=10", "HEAD").Output()
 	if err != nil {
 		return "unknown"
 	}
 	name := strings.TrimSpace(string(head))
-	changed, err := exec.CommandContext(ctx, "git", "status", "--porcelain").Output()
+	changed, err := exec.CommandContext(ctx, "git", "status", "--porcelain", "--", ":(top,exclude)docs").Output()
 	if err != nil || len(strings.TrimSpace(string(changed))) > 0 {
 		name += ", with changes"
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"example.com/redlock/bench/internal/load"
@@ -202,33 +203,49 @@ func crowds(d time.Duration, callers ...int) row {
 // runs of one row follow each other in each round, so that what else the machine
 // does falls on all of them. Progress goes to progress.
 func Write(ctx context.Context, path string, rounds int, d time.Duration, progress io.Writer) error {
-	m, err := thisMachine(ctx)
+	m, err := thisMachine(ctx, "github.com/go-redsync/redsync/v4", "github.com/redis/go-redis/v9", "github.com/bsm/redislock", "github.com/redis/rueidis")
 	if err != nil {
 		return err
 	}
 	list := sections(d)
+	if err := runRounds(ctx, list, rounds, progress); err != nil {
+		return err
+	}
+	m.loadAfter = loadAverage()
+	return os.WriteFile(path, []byte(document(m, rounds, d, list)), 0o644)
+}
+
+// runRounds fills the rows of all sections with results.
+func runRounds(ctx context.Context, list []section, rounds int, progress io.Writer) error {
 	began := time.Now()
 	for round := range rounds {
 		for _, s := range list {
 			for _, r := range s.rows {
 				fmt.Fprintf(progress, "%4.0f s  round %d of %d: %s: %s\n",
 					time.Since(began).Seconds(), round+1, rounds, s.title, r.name)
-				if err := r.run(ctx); err != nil {
+				if err := r.run(ctx, round, progress); err != nil {
 					return fmt.Errorf("%s: %s: %w", s.title, r.name, err)
 				}
 			}
 		}
 	}
-	m.loadAfter = loadAverage()
-	return os.WriteFile(path, []byte(document(m, rounds, d, list)), 0o644)
+	return nil
 }
 
-// run adds one round of results.
-func (r row) run(ctx context.Context) error {
-	for i, c := range r.runs {
+// run adds one round of results. Every other round goes backwards, so that no peer always
+// meets the servers as another has left them.
+func (r row) run(ctx context.Context, round int, progress io.Writer) error {
+	runs := slices.All(r.runs)
+	if round%2 == 1 {
+		runs = slices.Backward(r.runs)
+	}
+	for i, c := range runs {
 		result, err := load.Run(ctx, c)
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.Peer, err)
+		}
+		if result.Errors > 0 {
+			fmt.Fprintf(progress, "%s: %d errors, the first: %s\n", c.Peer, result.Errors, result.FirstError)
 		}
 		r.results[i] = append(r.results[i], result)
 	}

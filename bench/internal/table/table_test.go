@@ -30,6 +30,11 @@ func TestEveryRunOfTheTableCanBeRun(t *testing.T) {
 // filled is the whole table, with one round in which all runs are alike but for change.
 func filled(change func(load.Config, *load.Result)) string {
 	list := sections(Run)
+	fill(list, change)
+	return document(machine{}, 1, Run, list)
+}
+
+func fill(list []section, change func(load.Config, *load.Result)) {
 	for _, s := range list {
 		for _, r := range s.rows {
 			for i, c := range r.runs {
@@ -38,7 +43,6 @@ func filled(change func(load.Config, *load.Result)) string {
 			}
 		}
 	}
-	return document(machine{}, 1, Run, list)
 }
 
 func TestTargetsAreJudgedByTheRun(t *testing.T) {

@@ -88,7 +88,7 @@ func (t target) judge(r row) string {
 
 // writeTargets adds the table of all targets.
 func writeTargets(b *strings.Builder, list []section) {
-	b.WriteString("\n## Targets\n\nThe median decides, before it is rounded. A target is also missed if any of our runs under its " +
+	b.WriteString("\nThe median decides, before it is rounded. A target is also missed if any of our runs under its " +
 		"load had an error or an overlap, lost a lease, or locked nothing.\n\n" +
 		"| load | figure | target | measured | |\n|---|---|---:|---:|---|\n")
 	for _, s := range list {

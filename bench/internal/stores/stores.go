@@ -1,0 +1,43 @@
+// Package stores tells the kinds of store apart, and starts the servers of all but Redis.
+package stores
+
+import "strings"
+
+// The kinds of store.
+const (
+	Redis     = "redis"
+	Postgres  = "postgres"
+	Etcd      = "etcd"
+	ZooKeeper = "zookeeper"
+)
+
+// Kinds lists them all.
+var Kinds = []string{Redis, Postgres, Etcd, ZooKeeper}
+
+// Cluster is the running servers of one store.
+type Cluster struct {
+	URL  string
+	Stop func() error
+}
+
+// Of returns the kind of store that a URL names.
+func Of(url string) string {
+	switch scheme, _, _ := strings.Cut(url, "://"); scheme {
+	case "postgres", "postgresql":
+		return Postgres
+	case "etcd", "etcds":
+		return Etcd
+	case "zk", "zks":
+		return ZooKeeper
+	}
+	return Redis
+}
+
+// Addrs returns the host:port of each member in a URL.
+func Addrs(url string) []string {
+	_, hosts, _ := strings.Cut(url, "://")
+	if end := strings.IndexAny(hosts, "/?"); end >= 0 {
+		hosts = hosts[:end]
+	}
+	return strings.Split(hosts[strings.LastIndex(hosts, "@")+1:], ",")
+}

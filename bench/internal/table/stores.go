@@ -1,0 +1,107 @@
+package table
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"example.com/redlock/bench/internal/load"
+	"example.com/redlock/bench/internal/peers"
+	"example.com/redlock/bench/internal/stores"
+)
+
+// StoreRun is the length of a run on a store, with which five rounds take less than four minutes.
+const StoreRun = 500 * time.Millisecond
+
+// setup is a store with so many servers.
+type setup struct {
+	title, store string
+	servers      int
+	// peer is the lock that ours is compared with, if any. Ours is to have so many times its rate.
+	peer  string
+	times float64
+	// warmUp is for how many lengths of a run each lock warms the servers up.
+	warmUp int
+}
+
+var setups = []setup{
+	{title: "one Redis", store: stores.Redis, servers: 1},
+	{title: "five Redis", store: stores.Redis, servers: 5},
+	{title: "PostgreSQL", store: stores.Postgres, servers: 1, peer: byHand, times: 0.8, warmUp: 1},
+	{title: "etcd, one member", store: stores.Etcd, servers: 1, peer: "etcd", times: 1, warmUp: 1},
+	{title: "etcd, three members", store: stores.Etcd, servers: 3, peer: "etcd", times: 1, warmUp: 1},
+	{title: "ZooKeeper, one member", store: stores.ZooKeeper, servers: 1, peer: "zookeeper", times: 1, warmUp: 10},
+	{title: "ZooKeeper, three members", store: stores.ZooKeeper, servers: 3, peer: "zookeeper", times: 1, warmUp: 25},
+}
+
+// byHand is the peer that sends our SQL statements. It cannot wait for a holder.
+const byHand = "sql"
+
+// row is a load on the servers at nodes. Without nodes each run starts its own.
+func (s setup) row(nodes []string, d time.Duration, name string, c load.Config) row {
+	c.Store, c.N, c.Nodes = s.store, s.servers, nodes
+	if s.peer == "" || s.peer == byHand && c.Workload == load.Hot {
+		return on(d, name, c, ours)
+	}
+	return on(d, name, c, ours, s.peer).with(rateOver(s.peer, s.times))
+}
+
+// section has the loads that all stores get, in the order of the columns of storesHeader.
+func (s setup) section(nodes []string, d time.Duration) section {
+	return section{title: s.title, rows: []row{
+		s.row(nodes, d, "1 caller", solo(1)),
+		s.row(nodes, d, "16 callers", solo(16)),
+		s.row(nodes, d, "one name", hot(2, 4)),
+	}}
+}
+
+// measure starts the servers, runs all rounds on them, and stops them. It notes their version in m.
+func (s setup) measure(ctx context.Context, m *machine, rounds int, d time.Duration, progress io.Writer) (_ section, err error) {
+	var nodes []string
+	if s.store != stores.Redis {
+		var cluster *stores.Cluster
+		if cluster, err = stores.Start(ctx, s.store, s.servers); err != nil {
+			return section{}, err
+		}
+		defer func() { err = errors.Join(err, cluster.Stop()) }()
+		nodes = []string{cluster.URL}
+		crowd := load.Config{Workload: load.Solo, Procs: 6, C: 8} // processes spread over the members
+		if err := s.row(nodes, time.Duration(s.warmUp)*d, "warm-up", crowd).run(ctx, 0, progress); err != nil {
+			return section{}, fmt.Errorf("%s: warm-up: %w", s.title, err)
+		}
+		version, err := peers.ServerVersion(ctx, nodes)
+		if err != nil {
+			return section{}, err
+		}
+		if !strings.Contains(m.server, s.store) {
+			m.server += ", " + s.store + " " + version
+		}
+	}
+	measured := s.section(nodes, d)
+	return measured, runRounds(ctx, []section{measured}, rounds, progress)
+}
+
+// WriteStores puts the same loads on one store after the other, in runs of d. It rewrites the
+// marked section of the page at path. Progress goes to progress.
+func WriteStores(ctx context.Context, path string, rounds int, d time.Duration, progress io.Writer) error {
+	if _, _, err := aroundSection(path); err != nil { // before minutes are spent
+		return err
+	}
+	m, err := thisMachine(ctx, "github.com/jackc/pgx/v5", "go.etcd.io/etcd/client/v3", "github.com/go-zookeeper/zk")
+	if err != nil {
+		return err
+	}
+	var list []section
+	for _, s := range setups {
+		measured, err := s.measure(ctx, &m, rounds, d, progress)
+		if err != nil {
+			return err
+		}
+		list = append(list, measured)
+	}
+	m.loadAfter = loadAverage()
+	return rewriteSection(path, storesText(m, rounds, d, list))
+}
