@@ -25,6 +25,7 @@ type claim struct {
 	store   *store
 	request backend.Request
 	id      string
+	token   fence.Token // 0 until it has won
 	// adopts is the id of a handle's lease, until that is taken over.
 	adopts string
 	// position is the place in line since moved, which is zero without a place.
@@ -57,7 +58,7 @@ func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 		return driver.Turn{}, err
 	}
 	if a.Token != 0 {
-		c.adopts = ""
+		c.token, c.adopts = a.Token, ""
 		c.store.listener.remove(c.id)
 		return driver.Turn{Token: a.Token, Lasts: c.request.TTL}, nil
 	}
@@ -96,11 +97,17 @@ func (c *claim) pause(w backend.Wait) time.Duration {
 }
 
 func (c *claim) Renew(ctx context.Context) (time.Duration, error) {
-	_, err := c.ask(ctx, call("renew", c.request.Name, c.id, c.request.TTL))
+	a, err := c.ask(ctx, call("renew", c.request.Name, c.id, c.request.TTL))
+	if err == nil && a.Token != c.token { // a late Try has made the row anew, after a break
+		err = errEnded
+	}
 	return c.request.TTL, err
 }
 
 func (c *claim) Drop(ctx context.Context) error {
+	if c.token == 0 && c.moved.IsZero() && c.adopts == "" && !c.unsure { // there never was a row
+		return errEnded
+	}
 	_, err := c.ask(ctx, call("release", c.request.Name, cmp.Or(c.adopts, c.id), c.unsure))
 	return err
 }

@@ -129,6 +129,16 @@ func TestRequestsMayBeRepeatedOrComeLate(t *testing.T) {
 	s.caller().try(true)
 }
 
+func TestLateTryDoesNotBringABrokenLeaseBack(t *testing.T) {
+	s := newSite(t)
+	c := s.caller()
+	c.try(true)
+	s.must(c.store.Break(t.Context(), "job", true))
+	s.sql(c.trySQL())
+	_, err := c.Renew(t.Context())
+	s.want(err, redlock.ErrLost)
+}
+
 // The second caller's snapshot is older than the first one's grant.
 func TestCallerSeesWhatWasGrantedWhileItWaited(t *testing.T) {
 	s := newSite(t)

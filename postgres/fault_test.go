@@ -58,6 +58,23 @@ func TestRequestThatIsGivenUpIsNotCancelled(t *testing.T) {
 	}
 }
 
+func TestGrantThatNoSynchronousStandbyHasDoesNotCount(t *testing.T) {
+	s := newSite(t).on(server.Copy)
+	c := s.caller()
+	s.sql("ALTER SYSTEM SET synchronous_standby_names = 'absent'")
+	s.sql("SELECT pg_reload_conf()")
+	ended := make(chan error, 1)
+	go func() {
+		var err error
+		for err == nil { // the setting takes effect by and by
+			_, err = c.Try(t.Context())
+		}
+		ended <- err
+	}()
+	s.await("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND application_name = 'redlock'")
+	await.True(t, patience, "Try fails", func() bool { return len(ended) > 0 })
+}
+
 func TestTokensGrowAfterDeletedRowsAndAStepBack(t *testing.T) {
 	s := newSite(t)
 	token := s.cycle(0)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 
 	"example.com/redlock/backend"
 )
@@ -14,7 +15,7 @@ type facts struct {
 	ReadOnly, Fsync bool
 	// Commit is synchronous_commit, and Synchronous is synchronous_standby_names.
 	Commit, Synchronous string
-	Standbys            int
+	Standbys, Functions int
 	// Lacks lists the rights that the user needs and has not.
 	Lacks string
 }
@@ -24,6 +25,8 @@ func (s *store) examine(ctx context.Context) (f facts, err error) {
 	switch err = s.ask(ctx, call("facts"), &f); {
 	case f.ReadOnly:
 		err = errReadOnly
+	case err == nil && f.Functions < strings.Count(schemaSQL, "CREATE OR REPLACE FUNCTION"):
+		err = errNoSchema
 	case f.Lacks != "":
 		err = &backend.UnfitError{Reason: backend.UnfitPermission, Text: s.schema.expand("the user lacks " + f.Lacks + " on the tables in @")}
 	}

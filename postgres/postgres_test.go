@@ -26,7 +26,8 @@ func TestInitMayRunManyTimesAtOnce(t *testing.T) {
 	if _, err := s.open().Acquire(t.Context(), "job", nil); !errors.Is(err, redlock.ErrUnfit) || !strings.Contains(err.Error(), "redlock init") {
 		t.Fatalf("Acquire without a table: %v", err)
 	}
-	for range 2 {
+	for _, damage := range []string{"", "DROP TABLE @.counters", "DROP FUNCTION @.acquire"} {
+		s.sql(damage)
 		var inits sync.WaitGroup
 		for range 4 {
 			lk := s.open()
@@ -39,7 +40,6 @@ func TestInitMayRunManyTimesAtOnce(t *testing.T) {
 		inits.Wait()
 		s.cycle(0)
 		s.finds("persistence", backend.SeverityWarning)
-		s.sql("DROP TABLE @.counters")
 	}
 }
 
@@ -88,12 +88,20 @@ func TestBadURLShowsNoPassword(t *testing.T) {
 		"postgres://u:1/secret@ADDR/db", "postgres://u:a@secret@ADDR/db", "postgres://u:secret@ADDR?sslmode=maybe",
 		"postgres://u:secret@ADDR?sslmode=disable", "postgres://ADDR?listen=secret",
 		"postgres://u:secret@ADDR?sslmode=verify-full&sslrootcert=missing",
+		"postgres://127.0.0.1?password=secret&user=me@ADDR", "postgres://u:a@ADDR,secret@ADDR/db",
 	} {
 		_, err := Open(t.Context(), strings.ReplaceAll(form, "ADDR", server.Addr()), &redlock.Options{TLS: &tls.Config{}})
 		if !errors.Is(err, redlock.ErrBadOption) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v", form, err)
 		}
 	}
+}
+
+func TestSecondURLDoesNotSilentlyGoWithoutTLS(t *testing.T) {
+	s := blankSite(t)
+	_, err := Open(t.Context(), s.url+"?sslmode=require&listen="+s.url, nil)
+	s.want(err, redlock.ErrBadOption)
+	s.at(s.url + "?sslmode=require&listen=" + s.url + "%3Fsslmode%3Drequire").open()
 }
 
 func TestTLSAndPasswords(t *testing.T) {

@@ -199,8 +199,11 @@ BEGIN
   IF _mark THEN
     INSERT INTO @.leases (name, id, state, expires) VALUES (_name, _id, 'dropped', _now + interval '1 min') ON CONFLICT DO NOTHING;
   END IF;
+  IF NOT _lived THEN
+    RETURN NULL;
+  END IF;
   PERFORM @.wake(_name, _now);
-  RETURN CASE WHEN _lived THEN '{}'::json END;
+  RETURN '{}';
 END $$;
 
 -- pin reports whether a lease is held, and keeps its row until the transaction ends. KEY SHARE
@@ -248,7 +251,9 @@ CREATE OR REPLACE FUNCTION @.facts() RETURNS json LANGUAGE sql AS $$
     'fsync', current_setting('fsync')::boolean,
     'commit', current_setting('synchronous_commit'),
     'synchronous', current_setting('synchronous_standby_names'),
-    'standbys', (SELECT count(*) FROM pg_stat_replication),
+    'standbys', (SELECT count(*) FROM pg_stat_replication WHERE application_name <> 'pg_basebackup'
+      AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical' AND active_pid = pid)),
+    'functions', (SELECT count(*) FROM pg_proc WHERE pronamespace = '@'::regnamespace),
     'lacks', (SELECT string_agg(DISTINCT needed, ', ')
       FROM unnest(ARRAY['@.leases', '@.counters']) AS t, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) AS needed
       WHERE NOT has_table_privilege(t, needed)))

@@ -55,10 +55,15 @@ func (s *store) Adopt(h backend.Handle, r backend.Request, _ func()) driver.Clai
 	return &claim{store: s, request: r, id: newID(), adopts: h.ID}
 }
 
-func (s *store) Close(context.Context) error {
+func (s *store) Close(ctx context.Context) error {
 	s.end()
 	s.listener.wait()
-	s.closePools()
+	closed, done := context.WithCancel(ctx)
+	go func() { // pgx may take 15 s over a connection that broke
+		defer done()
+		s.closePools()
+	}()
+	<-closed.Done()
 	return nil
 }
 

@@ -21,7 +21,8 @@ type Beginner interface {
 // write is not called and the error is ErrLost.
 //
 // db leads to the Locker's database. namespace is that of its Options, and may be empty. If db is
-// a transaction, begin it after the Acquire. The guarantee then lasts until that one ends.
+// a transaction, its snapshot must be younger than the Acquire and than a TTL. If Transact returns
+// nil, the guarantee then lasts until that one ends. A shared lease keeps out no other reader.
 //
 // The server ends a transaction that is idle for the lease's TTL, unless it has an
 // idle_in_transaction_session_timeout already. So a frozen holder does not have the name for ever.

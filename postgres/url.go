@@ -38,7 +38,10 @@ func parseURLs(url string, secure *tls.Config) ([]*pgxpool.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !strings.Contains(listen, "@") {
+	if secure == nil && strings.Contains(url, "sslmode=") && !strings.Contains(listen, "sslmode=") {
+		return nil, badOption("the URL has an sslmode, so the URL in listen needs one, too")
+	}
+	if !strings.Contains(listen, "@") && !strings.Contains(listen, "user=") {
 		direct.ConnConfig.User, direct.ConnConfig.Password = first.ConnConfig.User, first.ConnConfig.Password
 	}
 	return []*pgxpool.Config{first, direct}, nil
@@ -55,7 +58,11 @@ func parseURL(url string, secure *tls.Config) (*pgxpool.Config, error) {
 		return nil, errURL
 	}
 	c := &config.ConnConfig.Config
-	if strings.Contains(c.Host+c.Database, "@") { // the rest of a password
+	shown := c.Host + c.Database
+	for _, f := range c.Fallbacks {
+		shown += f.Host
+	}
+	if strings.Contains(shown, "@") || strings.Contains(c.User, "?") { // a password has slipped into what errors show
 		return nil, errURL
 	}
 	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, connectTimeout)

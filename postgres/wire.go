@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -31,6 +32,10 @@ func exchange(ctx context.Context, conn *pgx.Conn, sql string) (value []byte, re
 			}
 		case *pgproto3.ErrorResponse:
 			refusal = pgconn.ErrorResponseToPgError(m)
+		case *pgproto3.NoticeResponse:
+			if m.Routine == "SyncRepWaitForLSN" { // somebody has cancelled the wait for the standby
+				refusal = errors.New(m.Message)
+			}
 		case *pgproto3.ReadyForQuery:
 			return value, refusal
 		}
