@@ -55,23 +55,31 @@ func (s *session) status(dir string, waiters int) (st backend.Status, err error)
 		} else if err != nil {
 			return st, err
 		}
-		l, since := parseLabel(data), time.UnixMilli(stat.Ctime)
+		l := parseLabel(data)
 		switch {
 		case !holds:
 			st.Waiting = max(st.Waiting, len(q)-i)
-			st.Line = append(st.Line, backend.Waiter{Owner: l.owner, Mode: e.mode, Since: since})
+			st.Line = append(st.Line, backend.Waiter{Owner: l.owner, Mode: e.mode, Since: time.UnixMilli(stat.Ctime)})
 			continue
 		case e.mode == backend.Shared:
 			st.Readers++
 		case l.foreign:
-			st.Owner, st.Since = l.owner, since
+			st.Owner, st.Since = l.owner, s.heldSince(dir, stat)
 		default:
-			st.Owner, st.Since, st.Token = l.owner, since, fence.Token(stat.Czxid)
+			st.Owner, st.Since, st.Token = l.owner, s.heldSince(dir, stat), fence.Token(stat.Czxid)
 		}
 		st.Held, st.Remaining = true, max(st.Remaining, l.ttl)
 		st.Foreign, st.Broken = st.Foreign || l.foreign, st.Broken || !l.foreign && stat.Version > 0
 	}
 	return st, err
+}
+
+// heldSince is zero if the queue has changed since the holder came, because the holder may have waited.
+func (s *session) heldSince(dir string, holder *zk.Stat) time.Time {
+	if _, parent, err := s.conn.Exists(dir); err != nil || parent.Pzxid != holder.Czxid {
+		return time.Time{}
+	}
+	return time.UnixMilli(holder.Ctime)
 }
 
 // List implements driver.Store.

@@ -52,7 +52,7 @@ func TestOneQueueWithKazoo(t *testing.T) {
 			if line, err := bufio.NewReader(out).ReadString('\n'); line != "theirs\n" {
 				t.Fatalf("kazoo holds the lock behind %q, %v", line, err)
 			}
-			if st := s.inspect(c); !st.Foreign || st.Owner != "theirs" || st.Waiting != 1 {
+			if st := s.inspect(c); !st.Foreign || st.Owner != "theirs" || st.Waiting != 1 || !st.Since.IsZero() {
 				t.Errorf("while kazoo holds the lock: %+v", st)
 			}
 			s.want(c.Break(s.ctx, "job", false), backend.ErrForeignKey)
@@ -127,14 +127,15 @@ func TestOnlyThePredecessorWakes(t *testing.T) {
 	third := s.client().store.Claim(job(lasting), func() { wakes.Add(1) })
 	defer third.Close()
 	try := func(position int) {
-		if turn, err := third.Try(s.ctx); err != nil || turn.Token != 0 || turn.Wait.Position != position {
-			t.Fatalf("Try: %+v, %v", turn, err)
-		}
+		await.True(t, patience, "the third has its position", func() bool {
+			turn, err := third.Try(s.ctx)
+			return err == nil && turn.Token == 0 && turn.Wait.Position == position
+		})
 	}
 	try(1)
+	wakes.Store(0)
 	holder = s.handOver(holder, second)
-	s.want(third.(*claim).place.catchUp("/"), nil) // events come before later replies
-	if try(0); wakes.Load() != 0 {
+	if try(0); wakes.Load() != 0 { // an event comes before the reply that shows its cause
 		t.Error("the third was woken for the second")
 	}
 	s.release(holder)
@@ -146,8 +147,8 @@ func TestTokenIsTheCzxidAndOutlivesTheParents(t *testing.T) {
 	s := parallelScene(t)
 	c, raw := s.client(), s.raw()
 	first := s.hold(c, job(lasting))
-	if czxid := s.inspect(c).Token; czxid != first.Token() {
-		t.Errorf("token %d, czxid %d", first.Token(), czxid)
+	if st := s.inspect(c); st.Token != first.Token() || st.Since.IsZero() {
+		t.Errorf("of the holder of token %d: %+v", first.Token(), st)
 	}
 	s.catchUp(raw)
 	s.handOver(first, func(error) backend.Lease {

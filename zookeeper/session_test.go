@@ -170,12 +170,40 @@ func TestRenewalNeedsAQuorum(t *testing.T) {
 func TestOnlyReportedBeatsCount(t *testing.T) {
 	at := func(second int64) time.Time { return time.Unix(second, 0) }
 	member := touches{known: at(0)}
-	member.add(beat{sent: at(1), answered: at(2)})
-	member.add(beat{sent: at(3), answered: at(6)})
+	member.add(beat{sent: at(1), answered: at(2)}, 12*time.Second)
+	member.add(beat{sent: at(3), answered: at(6)}, 12*time.Second)
 	for _, c := range []struct{ write, until int64 }{{4, 12}, {5, 13}, {8, 13}, {9, 15}, {99, 15}} {
 		if got := member.prove(at(c.write), 12*time.Second).Unix(); got != c.until {
 			t.Errorf("a write at %d proves the session until %d, want %d", c.write, got, c.until)
 		}
+	}
+}
+
+func TestBeatsOfALongSessionCount(t *testing.T) {
+	var member touches
+	now := time.Now()
+	for range 200 {
+		now = now.Add(idleLimit)
+		member.add(beat{now, now}, timeoutFor(lasting))
+	}
+	if lasts := member.prove(now, timeoutFor(lasting)).Sub(now); lasts < lasting {
+		t.Errorf("a write proves only %v", lasts)
+	}
+}
+
+func TestManyTTLsNeedFewSessions(t *testing.T) {
+	s := parallelScene(t)
+	c := s.client()
+	holder := s.hold(c, job(lasting-time.Millisecond))
+	if c.session(lasting) == nil {
+		t.Error("the TTL was not rounded up")
+	}
+	s.release(holder)
+	for i := range time.Duration(fewSessions) {
+		s.release(s.hold(c, job(time.Minute+i*time.Second)))
+	}
+	if first := c.session(lasting); first != nil && first.life.Err() == nil {
+		t.Error("an idle session is kept among many")
 	}
 }
 

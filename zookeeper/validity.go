@@ -2,6 +2,7 @@ package zookeeper
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -35,8 +36,9 @@ type touches struct {
 
 type beat struct{ sent, answered time.Time }
 
-func (t *touches) add(b beat) {
-	t.beats = append(t.beats[max(0, len(t.beats)-beatsPerTimeout):], b)
+// add forgets the beats that are too old to prove anything.
+func (t *touches) add(b beat, timeout time.Duration) {
+	t.beats = slices.DeleteFunc(append(t.beats, b), func(old beat) bool { return b.sent.Sub(old.sent) > timeout })
 }
 
 // prove returns until when the session lives at least, given a write that was sent at a time.
@@ -69,7 +71,7 @@ func (s *session) beat() {
 		return nil, s.route.timed(func() error {
 			_, _, err := s.conn.Exists(s.base)
 			return except(err, zk.ErrNoAuth)
-		}, func(l *link, sent time.Time) { l.touches.add(beat{sent, time.Now()}) })
+		}, func(l *link, sent time.Time) { l.touches.add(beat{sent, time.Now()}, l.timeout) })
 	})
 }
 
@@ -82,7 +84,8 @@ func (r *route) write(request func() error) error {
 func (r *route) lasts(from time.Time) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.safe.Sub(from)
+	// Only the wall clock goes on while the machine is suspended.
+	return min(r.safe.Sub(from), r.safe.Round(0).Sub(from))
 }
 
 // check is a write that changes nothing. It fails unless the node exists and has the version.

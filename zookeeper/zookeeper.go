@@ -35,7 +35,7 @@ type store struct {
 	life context.Context
 	end  context.CancelCauseFunc
 
-	mu       sync.Mutex // guards sessions, and orders their start and Close. session.mu is taken under it.
+	mu       sync.Mutex // guards sessions, and orders their start and Close. Their locks are taken under it.
 	sessions map[time.Duration]*session
 }
 
@@ -61,8 +61,12 @@ func (s *store) Limits() backend.Limits {
 	return backend.Limits{MinTTL: time.Second, MaxTTL: 24 * time.Hour}
 }
 
-// join returns a seat in the session for a TTL. The caller must leave it.
+// fewSessions is how many are kept although they are idle. A server takes 60 from one host by default.
+const fewSessions = 8
+
+// join returns a seat in the session for a TTL, rounded up to seconds. The caller must leave it.
 func (s *store) join(ttl time.Duration, wake func()) (*seat, error) {
+	ttl = (ttl + time.Second - 1).Truncate(time.Second)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.life.Err() != nil {
@@ -71,6 +75,11 @@ func (s *store) join(ttl time.Duration, wake func()) (*seat, error) {
 	if present := s.sessions[ttl]; present != nil {
 		if seat := present.join(wake); present.life.Err() == nil {
 			return seat, nil
+		}
+	}
+	if len(s.sessions) >= fewSessions {
+		for _, other := range s.sessions {
+			other.retire(0)
 		}
 	}
 	fresh, err := newSession(s.life, s.ensemble, s.members, timeoutFor(ttl))
