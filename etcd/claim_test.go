@@ -54,6 +54,7 @@ func TestRepeatedDeleteSparesTheNextUseOfTheKey(t *testing.T) {
 	}
 	<-sent
 	wantErr(t, replay(t, <-sent), nil)
+	wantErr(t, second.Extend(bounded(t)), nil)
 	release(t, second)
 }
 
