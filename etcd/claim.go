@@ -124,7 +124,7 @@ func (c *claim) join(ctx context.Context, queue bool) (view, error) {
 	}
 	txn := answer.Txn()
 	if v.header = txn.Header; txn.Succeeded {
-		v.claims = []entry{{place{key, v.header.Revision, c.lease.id}, r, v.header.Revision}}
+		v.claims = []entry{{place{key, v.header.Revision, c.lease.id}, r.Kind, nil, v.header.Revision}}
 	} else {
 		v.line = newLine(c.dir, txn.Responses[len(crowded)].GetResponseRange().Kvs)
 	}
@@ -139,7 +139,7 @@ func (c *claim) find(l line) (int, error) {
 	switch i := l.index(c.place.key); {
 	case i < 0 || l.claims[i].place != c.place:
 		return 0, errGone
-	case l.claims[i].Broken:
+	case l.claims[i].record().Broken:
 		return 0, errBroken
 	default:
 		return i, nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -107,6 +108,20 @@ func TestKeepAlivesShareAStreamAndNeedTheTerm(t *testing.T) {
 	}
 	if streams.Load() != 1 {
 		t.Errorf("%d streams", streams.Load())
+	}
+}
+
+func TestCancelledKeepAliveFailsNoOther(t *testing.T) {
+	t.Parallel()
+	l := must(calm.store(t).current.get(bounded(t)))
+	dead, cancel := context.WithCancel(t.Context())
+	cancel()
+	for range 50 {
+		var other sync.WaitGroup
+		other.Go(func() { _, _ = l.keepAlive(dead, 1) })
+		_, err := l.keepAlive(bounded(t), 2)
+		other.Wait()
+		wantErr(t, err, nil)
 	}
 }
 

@@ -19,6 +19,7 @@ func TestMembersFail(t *testing.T) {
 	s := start()
 	defer s.stop()
 	t.Run("Contention", s.contention)
+	t.Run("SilentWatch", s.silentWatch)
 	t.Run("LeaderAlone", s.leaderAlone)
 }
 
@@ -32,12 +33,6 @@ func (s site) roles(t *testing.T) []*etcdserver.Member {
 func (s site) contention(t *testing.T) {
 	holder := take(t, s.locker(t), "lasting")
 	lk := s.locker(t)
-	next := make(waiter, 1)
-	go func() {
-		l, err := lk.Acquire(t.Context(), "lasting", nil)
-		next <- outcome{l, err}
-	}()
-	s.awaitKeys(t, "lasting", 2)
 	backendtest.Contend(t, s.harness(), func(progress func()) {
 		follower := s.roles(t)[1]
 		for _, step := range []func() error{follower.Freeze, follower.Thaw, follower.Kill} {
@@ -60,8 +55,22 @@ func (s site) contention(t *testing.T) {
 		s.roles(t)
 	})
 	release(t, holder)
-	await.True(t, patience, "the waiter is woken", func() bool { return len(next) > 0 })
-	release(t, next.wins(t))
+}
+
+// silentWatch has a waiter whose member stays frozen.
+func (s site) silentWatch(t *testing.T) {
+	members, st := s.roles(t), s.store(t)
+	other := closing(t, must(Open(t.Context(), "etcd://"+members[0].Addr(), &redlock.Options{TTL: lasting})))
+	// The store is to begin with a follower.
+	st.current.open = func() (*link, error) {
+		st.current.open = st.connect
+		return st.login(bounded(t), st.members[slices.Index(s.Members, members[1])])
+	}
+	holder, w := take(t, other, "silent"), queue(t, lockerOf(t, st), "silent")
+	wantErr(t, members[1].Freeze(), nil)
+	defer members[1].Thaw()
+	release(t, holder)
+	release(t, w.wins(t))
 }
 
 // leaderAlone has a leader that still answers keep-alives, though the others might have deposed it.

@@ -69,15 +69,7 @@ func (c *cluster) remaining(ctx context.Context, id int64) (time.Duration, error
 // moment, and every later leader gives all leases their full time again.
 func (c *cluster) keepAlive(ctx context.Context, held *lease, read view) error {
 	answer, err := ask(ctx, c, func(ctx context.Context, l *link) (*pb.LeaseKeepAliveResponse, error) {
-		s, err := l.keepAlives.get(ctx)
-		if err != nil {
-			return nil, err
-		}
-		answer, err := s.exchange(ctx, held.id, &pb.LeaseKeepAliveRequest{ID: held.id}, func(*pb.LeaseKeepAliveResponse) bool { return true })
-		if err != nil {
-			s.end(err) // a late answer must not pass for that to the next request
-		}
-		return answer, err
+		return l.keepAlive(ctx, held.id)
 	})
 	switch {
 	case err != nil:
@@ -89,6 +81,24 @@ func (c *cluster) keepAlive(ctx context.Context, held *lease, read view) error {
 	}
 	held.renewed = read.sent
 	return nil
+}
+
+// keepAlive ends the stream if it gives up, or the late answer would pass for that to the lease's
+// next keep-alive. The other callers send theirs again.
+func (l *link) keepAlive(ctx context.Context, id int64) (*pb.LeaseKeepAliveResponse, error) {
+	for {
+		s, err := l.keepAlives.get(ctx)
+		if err != nil {
+			return nil, err
+		}
+		answer, err := s.exchange(ctx, id, &pb.LeaseKeepAliveRequest{ID: id}, func(*pb.LeaseKeepAliveResponse) bool { return true })
+		if err != nil {
+			s.end(errAbandoned)
+		}
+		if !errors.Is(err, errAbandoned) {
+			return answer, err
+		}
+	}
 }
 
 // pool has leases without a key, and without a request under way. It saves a claim two writes.

@@ -1,12 +1,12 @@
 package etcd
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -25,7 +25,7 @@ const (
 	kept      = "kept"
 )
 
-// record is the value of a key.
+// record is the value of a key. Kind must stay the first field.
 type record struct {
 	Kind  string `json:"redlock"`
 	Owner string `json:"owner,omitempty"`
@@ -62,11 +62,29 @@ func createdAt(key string, revision int64) clientv3.Cmp {
 // entry is a key as it was read.
 type entry struct {
 	place
-	record
+	kind     string
+	value    []byte
 	modified int64
 }
 
-func (e entry) token() int64 { return cmp.Or(e.Token, e.modified) }
+// kindOf looks only at the first field, because a waiter needs no more of most keys in its line.
+func kindOf(value []byte) string {
+	for _, kind := range []string{exclusive, shared, kept} {
+		if bytes.HasPrefix(value, []byte(`{"redlock":"`+kind+`"`)) {
+			return kind
+		}
+	}
+	return foreign
+}
+
+func (e entry) record() (r record) {
+	if e.kind != foreign && e.value != nil {
+		_ = json.Unmarshal(e.value, &r) // a damaged value still has its place
+	}
+	return r
+}
+
+func (e entry) token() int64 { return cmp.Or(e.record().Token, e.modified) }
 
 func (e entry) unchanged() clientv3.Cmp {
 	return clientv3.Compare(clientv3.ModRevision(e.key), "=", e.modified)
@@ -88,15 +106,12 @@ type line struct {
 // newLine leaves out the keys of names below dir, and those without a lease, which are no locks.
 func newLine(dir string, keys []*mvccpb.KeyValue) (l line) {
 	for _, kv := range keys {
-		if kv.Lease == 0 || strings.Contains(string(kv.Key[len(dir):]), "/") {
+		if kv.Lease == 0 || bytes.ContainsRune(kv.Key[len(dir):], '/') {
 			continue
 		}
-		e := entry{place: place{string(kv.Key), kv.CreateRevision, kv.Lease}, modified: kv.ModRevision}
-		if json.Unmarshal(kv.Value, &e.record) != nil || e.Kind == foreign {
-			e.record = record{}
-		}
-		if e.Kind == kept {
-			l.kept = &e
+		e := entry{place{string(kv.Key), kv.CreateRevision, kv.Lease}, kindOf(kv.Value), kv.Value, kv.ModRevision}
+		if e.kind == kept {
+			l.kept = new(e)
 		} else {
 			l.claims = append(l.claims, e)
 		}
@@ -113,11 +128,11 @@ func (l line) index(key string) int {
 // blocker returns the nearest key in the way of a claim that stands at i, or nil.
 func (l line) blocker(i int, kind string) *entry {
 	for j, e := range slices.Backward(l.claims[:i]) {
-		if kind != shared || e.Kind != shared {
+		if kind != shared || e.kind != shared {
 			return &l.claims[j]
 		}
 	}
-	if i < len(l.claims) && l.kept != nil && l.kept.Keeper == l.claims[i].created {
+	if i < len(l.claims) && l.kept != nil && l.kept.record().Keeper == l.claims[i].created {
 		return nil
 	}
 	return l.kept
@@ -125,12 +140,12 @@ func (l line) blocker(i int, kind string) *entry {
 
 // holders returns the claims that nothing is in the way of.
 func (l line) holders() []entry {
-	if len(l.claims) == 0 || l.claims[0].Kind != foreign && l.blocker(0, exclusive) != nil ||
+	if len(l.claims) == 0 || l.claims[0].kind != foreign && l.blocker(0, exclusive) != nil ||
 		l.kept != nil && l.kept.created < l.claims[0].created {
 		return nil
 	}
 	n := 1
-	for n < len(l.claims) && l.claims[0].Kind == shared && l.claims[n].Kind == shared {
+	for n < len(l.claims) && l.claims[0].kind == shared && l.claims[n].kind == shared {
 		n++
 	}
 	return l.claims[:n]
@@ -150,13 +165,13 @@ func (l line) status() backend.Status {
 	if len(occupants) == 0 {
 		return backend.Status{}
 	}
-	first := occupants[0]
-	s := backend.Status{Held: true, Foreign: first.Kind == foreign, Kept: first.Kind == kept, Broken: first.Broken}
-	if first.Kind == shared {
+	first, r := occupants[0], occupants[0].record()
+	s := backend.Status{Held: true, Foreign: first.kind == foreign, Kept: first.kind == kept, Broken: r.Broken}
+	if first.kind == shared {
 		s.Readers = len(occupants)
 	} else if !s.Foreign {
-		if s.Owner, s.Token = first.Owner, fence.Token(first.token()); !first.Queued {
-			s.Since = time.UnixMilli(first.Since)
+		if s.Owner, s.Token = r.Owner, fence.Token(first.token()); !r.Queued {
+			s.Since = time.UnixMilli(r.Since)
 		}
 	}
 	return s

@@ -22,6 +22,8 @@ const (
 	// doubtAfter is how long a request takes before the members are compared. The present one is
 	// left if it answers so much later than another.
 	doubtAfter = 400 * time.Millisecond
+	// doubtEvery is how often they are compared anyway: a watch on a frozen member is just silent.
+	doubtEvery = 5 * time.Second
 )
 
 // link is the use of one member under one login. Its end cuts off its requests and streams.
@@ -36,9 +38,11 @@ type link struct {
 	watches    renewable[*stream[pb.WatchRequest, pb.WatchResponse]]
 	lastWatch  atomic.Int64
 	doubted    atomic.Bool
+	// loggedOut keeps new requests away. Those under way still hear their own answers.
+	loggedOut atomic.Bool
 }
 
-func (l *link) ended() bool { return l.life.Err() != nil }
+func (l *link) ended() bool { return l.loggedOut.Load() || l.life.Err() != nil }
 
 func (c *cluster) connect() (*link, error) {
 	ctx, cancel := context.WithTimeout(c.life, connectLimit)
@@ -47,6 +51,10 @@ func (c *cluster) connect() (*link, error) {
 	if err != nil {
 		return nil, err
 	}
+	return c.login(ctx, m)
+}
+
+func (c *cluster) login(ctx context.Context, m *member) (*link, error) {
 	l := &link{member: m, leases: pb.NewLeaseClient(m.conn), kv: clientv3.NewKVFromKVClient(pb.NewKVClient(unlimited{m.conn}), nil)}
 	if password, has := c.user.Password(); has {
 		login, err := pb.NewAuthClient(m.conn).Authenticate(ctx, &pb.AuthenticateRequest{Name: c.user.Username(), Password: password})
@@ -59,7 +67,19 @@ func (c *cluster) connect() (*link, error) {
 	streams := clientv3.WithRequireLeader(l.sign(l.life)) // a member that is cut off ends them
 	l.keepAlives.open = opener(streams, l.leases.LeaseKeepAlive, (*pb.LeaseKeepAliveResponse).GetID)
 	l.watches.open = opener(streams, pb.NewWatchClient(m.conn).Watch, (*pb.WatchResponse).GetWatchId)
+	go c.patrol(l)
 	return l, nil
+}
+
+func (c *cluster) patrol(l *link) {
+	for {
+		select {
+		case <-time.After(doubtEvery):
+			c.doubt(l)
+		case <-l.life.Done():
+			return
+		}
+	}
 }
 
 // unlimited is a connection whose answers may be as long as a line is.
@@ -92,7 +112,9 @@ func ask[T any](ctx context.Context, c *cluster, request func(context.Context, *
 		doubt.Stop()
 		switch err = translate(ctx, err); {
 		case isAny(err, rpctypes.ErrInvalidAuthToken, rpctypes.ErrAuthOldRevision, rpctypes.ErrUserEmpty):
-			l.end()
+			if !l.loggedOut.Swap(true) {
+				time.AfterFunc(connectLimit, l.end)
+			}
 			continue
 		case answered(err):
 		case l.ended():

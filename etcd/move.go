@@ -61,7 +61,7 @@ func (c *claim) rewrite(ctx context.Context, e entry) error {
 		return err
 	}
 	r := c.record()
-	r.Kind = e.Kind
+	r.Kind = e.kind
 	_, err = c.store.doIf(ctx, r.put(e.key, c.lease.id), e.unchanged())
 	return err
 }
@@ -69,7 +69,7 @@ func (c *claim) rewrite(ctx context.Context, e entry) error {
 // outOfOrder returns our claims, from the first on whose token would be below that of the one
 // before it. There is such a claim only after a takeOver.
 func outOfOrder(claims []entry) []entry {
-	ours := slices.DeleteFunc(slices.Clone(claims), func(e entry) bool { return e.Kind == foreign })
+	ours := slices.DeleteFunc(slices.Clone(claims), func(e entry) bool { return e.kind == foreign })
 	for i := 1; i < len(ours); i++ {
 		if ours[i].modified < ours[i-1].modified {
 			return ours[i:]

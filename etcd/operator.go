@@ -47,12 +47,12 @@ func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error
 	waiters := l.claims[len(l.holders()):]
 	status.Waiting = len(waiters)
 	for _, e := range waiters[:min(len(waiters), maxLine)] {
-		w := backend.Waiter{Owner: e.Owner}
-		if e.Kind == shared {
+		w := backend.Waiter{Owner: e.record().Owner}
+		if e.kind == shared {
 			w.Mode = backend.Shared
 		}
-		if e.Kind != foreign {
-			w.Since = time.UnixMilli(e.Since)
+		if e.kind != foreign {
+			w.Since = time.UnixMilli(e.record().Since)
 		}
 		status.Line = append(status.Line, w)
 	}
@@ -100,7 +100,7 @@ func (s *store) Break(ctx context.Context, name string, now bool) error {
 	l, err := s.line(ctx, name)
 	var last int64
 	for _, e := range l.occupants() {
-		if last = cmp.Or(e.Keeper, e.created); e.Kind == foreign {
+		if last = cmp.Or(e.record().Keeper, e.created); e.kind == foreign {
 			return fmt.Errorf("%w: to end its lease, run: etcdctl lease revoke %x", backend.ErrForeignKey, e.lease)
 		}
 	}
@@ -110,7 +110,7 @@ func (s *store) Break(ctx context.Context, name string, now bool) error {
 		}
 		done := true
 		for _, e := range l.claims {
-			if cmp.Or(e.Keeper, e.created) > last || e.Broken && !now {
+			if cmp.Or(e.record().Keeper, e.created) > last || e.record().Broken && !now {
 				continue
 			}
 			done = false
@@ -126,9 +126,10 @@ func (s *store) Break(ctx context.Context, name string, now bool) error {
 }
 
 func breakOp(e entry, now bool) clientv3.Op {
-	if now || e.Kind == kept {
+	if now || e.kind == kept {
 		return clientv3.OpDelete(e.key)
 	}
-	e.Broken, e.Token = true, e.token()
-	return e.put(e.key, e.lease)
+	r := e.record()
+	r.Broken, r.Token = true, e.token()
+	return r.put(e.key, e.lease)
 }

@@ -5,11 +5,12 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 const (
 	// ownWatchAfter spares brief claims the watch on their own key.
-	ownWatchAfter = 50 * time.Millisecond
+	ownWatchAfter = 200 * time.Millisecond
 	// failedWatchRest keeps a claim from spinning if no watch works.
 	failedWatchRest = 50 * time.Millisecond
 )
@@ -38,7 +39,7 @@ func (w *watch) follow(c *claim, key string, read int64, delay time.Duration) {
 	w.stop()
 	ctx, cancel := context.WithCancel(context.Background())
 	*w = watch{key, ctx, cancel, time.AfterFunc(delay, func() {
-		if c.store.awaitChange(ctx, key, read, delay == 0, c.wake) != nil {
+		if c.store.awaitChange(ctx, key, read, delay == 0) != nil {
 			select {
 			case <-time.After(failedWatchRest):
 			case <-ctx.Done():
@@ -53,8 +54,8 @@ func (w *watch) follow(c *claim, key string, read int64, delay time.Duration) {
 // awaitChange returns when a key has changed since it was read, or etcd has ended the watch.
 //
 // etcd takes up to 100 ms to catch up from a past revision. So an urgent watch begins at the
-// present, and calls gap if it may have missed something.
-func (c *cluster) awaitChange(ctx context.Context, key string, read int64, urgent bool, gap func()) error {
+// present, and looks at the key if it may have missed something.
+func (c *cluster) awaitChange(ctx context.Context, key string, read int64, urgent bool) error {
 	l, err := c.current.get(ctx)
 	if err != nil {
 		return err
@@ -70,11 +71,15 @@ func (c *cluster) awaitChange(ctx context.Context, key string, read int64, urgen
 	}
 	request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}
 	_, err = s.exchange(ctx, id, request, func(a *pb.WatchResponse) bool {
-		if a.Created && urgent && a.Header.GetRevision() > read {
-			gap()
-		}
-		return !a.Created || a.Canceled
+		return !a.Created || a.Canceled || urgent && a.Header.GetRevision() > read && !c.untouched(ctx, key, read)
 	})
 	go s.send(c.life, &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}}})
 	return err
+}
+
+// untouched reports whether a key is known to be as it was at a revision.
+func (c *cluster) untouched(ctx context.Context, key string, read int64) bool {
+	// The member that has begun the watch has all up to that moment, so no other is asked.
+	answer, err := c.do(ctx, clientv3.OpGet(key, clientv3.WithSerializable()))
+	return err == nil && len(answer.Get().Kvs) == 1 && answer.Get().Kvs[0].ModRevision <= read
 }
