@@ -58,7 +58,7 @@ func (a *app) storeAdvice(cmd *cobra.Command, err error) string {
 	case todo != "":
 		return "To do: " + todo
 	case errors.Is(err, redlock.ErrUnfit), errors.Is(err, redlock.ErrNotPermitted):
-		return "To learn what to do, " + a.runAdvice("redlock doctor")
+		return "For details, " + a.runAdvice("redlock doctor")
 	}
 	return ""
 }

@@ -44,11 +44,8 @@ func (s *store) say(q *redlock.QuorumError) string {
 		}
 	}
 	for _, v := range q.Votes {
-		if v.Err == context.DeadlineExceeded {
-			v.Err = errSilent
-		}
 		if v.Err != nil {
-			parts = append(parts, v.Node, faultText(v.Err))
+			parts = append(parts, v.Node, strings.Replace(faultText(v.Err), context.DeadlineExceeded.Error(), errSilent.Error(), 1))
 		}
 	}
 	return strings.Join(parts, ": ")
