@@ -44,3 +44,19 @@ func Transact(ctx context.Context, db Beginner, namespace string, lease *redlock
 		return write(tx)
 	})
 }
+
+// Do waits for name, runs write under its lease as Transact does, and releases it. Unlike with
+// Locker.Do, a transaction that was committed gives nil, whatever has become of the lease: nobody
+// else had the name before the commit. A lease whose release fails ends with its TTL.
+func Do(ctx context.Context, lk *redlock.Locker, db Beginner, namespace, name string, write func(pgx.Tx) error) error {
+	committed := false
+	err := lk.Do(ctx, name, nil, func(_ context.Context, lease *redlock.Lease) error {
+		err := Transact(ctx, db, namespace, lease, write)
+		committed = err == nil
+		return err
+	})
+	if committed {
+		return nil
+	}
+	return err
+}

@@ -75,3 +75,18 @@ func TestFrozenTransactionMakesWayAndCannotCommit(t *testing.T) {
 		t.Errorf("Transact returned %v, and the successor had token %d", err, next)
 	}
 }
+
+func TestDoTellsWhetherItHasCommitted(t *testing.T) {
+	s := newSite(t)
+	s.sql("CREATE TABLE @.work ()")
+	for _, outcome := range []error{io.EOF, nil} {
+		s.want(Do(t.Context(), s.open(), s.pool(), s.options.Namespace, "job", func(tx pgx.Tx) error {
+			s.sql("UPDATE @.leases SET expires = now()")
+			s.refused(redlock.ErrHeld)
+			return errors.Join(s.insert(tx), outcome)
+		}), outcome)
+	}
+	if n := s.sql("TABLE @.work"); n != 1 {
+		t.Errorf("%d writes were committed, want the second alone", n)
+	}
+}
