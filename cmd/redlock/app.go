@@ -163,11 +163,11 @@ func exactArgs(names ...string) cobra.PositionalArgs {
 }
 
 // refuseURLs refuses nodes where a NAME is expected. As the name of a lock a URL
-// would be printed, and stored on the nodes, with its password. That of a store may be a name
-// if it has none: a lock is often about a database.
+// would be printed, and stored on the nodes, with its password. That of another store may be a name:
+// a lock is often about a database.
 func refuseURLs(args []string) error {
 	for _, arg := range args {
-		if slices.Contains([]string{"redis", "rediss", "unix"}, scheme(arg)) || storeOf(arg) != nil && withoutPasswords(arg) != arg {
+		if slices.Contains([]string{"redis", "rediss", "unix"}, scheme(arg)) {
 			return usagef("a URL is not a NAME: separate nodes with commas, after --nodes")
 		}
 	}

@@ -58,7 +58,6 @@ func TestWhatDoesNotFitAStoreIsRefused(t *testing.T) {
 		{"postgres://Hx/db?password=secret status", 78, "bad option"},
 		{"etcd://Hx status", 78, "bad option"},
 		{"zk://Hx status", 78, "bad option"},
-		{"etcd://H status etcd://H", 64, "a URL is not a NAME"},
 		{"etcd://H postgres:///db?password=secret", 64, "unknown command"},
 		{"zk://H/base acquire n", 64, "no handles: use 'redlock run'"},
 		{"zk://H/base extend HANDLE", 64, "no handles"},
