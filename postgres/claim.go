@@ -6,6 +6,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgconn"
+
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
 	"example.com/redlock/fence"
@@ -46,7 +48,8 @@ type answer struct {
 
 func (c *claim) ask(ctx context.Context, sql string) (a answer, err error) {
 	err = c.store.ask(ctx, sql, &a)
-	if _, is := errors.AsType[outage](err); is {
+	_, unsent := errors.AsType[*pgconn.ConnectError](err)
+	if _, is := errors.AsType[outage](err); is && !unsent {
 		c.unsure = true
 	}
 	return a, err

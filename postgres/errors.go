@@ -12,7 +12,7 @@ import (
 
 var (
 	errEnded    = fmt.Errorf("%w: its row has expired, or was broken or deleted", backend.ErrLost)
-	errNoSchema = fmt.Errorf("%w: the database lacks the tables or functions of this namespace; run: redlock init", backend.ErrUnfit)
+	errNoSchema = fmt.Errorf("%w: the database lacks the tables or functions of this namespace; run: redlock init (it needs CREATE on the database; --print-sql gives the SQL for its owner)", backend.ErrUnfit)
 	errReadOnly = &backend.UnfitError{Reason: backend.UnfitReplica, Text: "the server is a standby, or read-only"}
 )
 
@@ -29,7 +29,7 @@ func classify(err error) error {
 	switch said.Code {
 	case "3F000", "42P01", "42883": // no such schema, table, function
 		return errNoSchema
-	case "3D000", "42703": // no such database, column
+	case "3D000", "42703", "42704": // no such database, column, setting
 		return fmt.Errorf("%w: %w", backend.ErrUnfit, said)
 	case "25006":
 		return errReadOnly

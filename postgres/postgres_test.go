@@ -130,3 +130,17 @@ func TestTLSAndPasswords(t *testing.T) {
 	s.options.TLS = nil
 	s.at(s.url + "?sslmode=verify-full&sslrootcert=" + ca.File).cycle(0)
 }
+
+func TestAMisspeltSettingIsNoOutage(t *testing.T) {
+	s := newSite(t)
+	s.url += "&sslmod=require"
+	s.refused(redlock.ErrUnfit)
+}
+
+func TestNothingRemainsOfAnAcquireThatNeverConnected(t *testing.T) {
+	s := blankSite(t)
+	s.url, s.options.ConnectWait = "postgres://test@/postgres?host="+t.TempDir(), time.Millisecond
+	if _, err := s.open().Acquire(t.Context(), "job", nil); !errors.Is(err, redlock.ErrNoQuorum) || redlock.MayBeHeld(err) {
+		t.Errorf("%v; may be held: %v", err, redlock.MayBeHeld(err))
+	}
+}
