@@ -114,7 +114,9 @@ type InitOptions = backend.InitOptions
 // Init declares new nodes: empty ones take this Locker's configuration, and vote from now
 // on. The error has those of all nodes that do not vote.
 //
-// Call it once in the life of the nodes, as redlock init does, and never whenever a program
+// On PostgreSQL it makes the tables, and may run at every start. etcd and ZooKeeper need none.
+//
+// On Redis call it once in the life of the nodes, as redlock init does, and never whenever a program
 // starts. Servers that restarted without their data look new. If they were declared, they
 // would grant at once what somebody still holds, and two would hold one lock.
 //

@@ -130,6 +130,8 @@ func checkTTL(ttl time.Duration, limits backend.Limits) error {
 	switch {
 	case ttl < limits.MinTTL:
 		return badOption("TTL %v is below %v", ttl, limits.MinTTL)
+	case ttl > max(limits.MaxTTL, 24*time.Hour):
+		return badOption("TTL %v is above 24h, the longest MaxTTL: a lease is renewed, so its TTL need not cover the work", ttl)
 	case ttl > limits.MaxTTL:
 		return badOption("TTL %v is above MaxTTL, which is %v: to raise that, set REDLOCK_MAX_TTL=%gs for all clients (in Go: Options.MaxTTL) "+
 			"and, on Redis, run redlock init --reconfigure once", ttl, limits.MaxTTL, ttl.Seconds())

@@ -44,7 +44,7 @@ func parseURL(text string, c driver.Config) (t target, err error) {
 	begin := strings.LastIndex(rest[:end], "@") + 1
 	u, err := url.Parse("//" + rest[:begin] + "hosts" + rest[end:])
 	if err != nil || len(u.Path) > 1 || u.Fragment != "" {
-		return t, badOption("the URL is not etcd://user:password@host:port,host:port, with special characters as %XX")
+		return t, badOption("the URL is not etcd://host:port,host:port without a path (there is ?prefix=), with special characters as %XX")
 	}
 	if password, _ := u.User.Password(); u.User != nil && (password == "" || u.User.Username() == "") {
 		return t, badOption("the URL needs both a user and a password, or neither")

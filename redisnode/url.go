@@ -54,7 +54,7 @@ func parseURL(raw string, config *tls.Config) (target, error) {
 	case "unix":
 		t, err = parseUnix(rest)
 	default:
-		err = errors.New("the scheme is none of redis, rediss, unix")
+		err = errors.New("the scheme is none of redis, rediss, unix; other stores are postgres://, etcd:// and zk:// (in Go: their own packages)")
 	}
 	if err == nil && config != nil && t.tls == nil {
 		err = errors.New("TLS is configured, so it must begin with rediss://")

@@ -42,7 +42,7 @@ func badURL(why string) error {
 func parseURL(text string, cfg driver.Config) (e *ensemble, err error) {
 	parts := urlForm.FindStringSubmatch(text)
 	if parts == nil {
-		return nil, badURL("is not zk[s]://[user:password@]host[:port],...[/base][?names=curator|kazoo]")
+		return nil, badURL("is not zk[s]://host[:port],...[/base][?names=curator|kazoo]")
 	}
 	scheme, login, hosts, base, names := parts[1], parts[2], parts[3], parts[4], parts[5]
 	e = &ensemble{acl: zk.WorldACL(zk.PermAll), dialect: curator}
