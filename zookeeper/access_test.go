@@ -12,6 +12,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/zkserver"
 )
@@ -41,8 +42,7 @@ func TestUsers(t *testing.T) {
 	for _, c := range []client{as(""), as("ann:mistyped@")} {
 		s.refused(c, job(lasting), backend.ErrNotPermitted)
 		s.want(c.Break(s.ctx, "job", true), backend.ErrNotPermitted)
-		_, err := c.Doctor(s.ctx)
-		s.want(err, backend.ErrNotPermitted)
+		s.diagnosed(c, backend.ErrNotPermitted.Error())
 	}
 	ann.session(lasting).route.cut()
 	s.handOver(holder, s.line(ann, job(lasting)))
@@ -69,13 +69,20 @@ func TestTLS(t *testing.T) {
 		RootCAs:          ca.Pool(t),
 		VerifyConnection: func(c tls.ConnectionState) error { return c.PeerCertificates[0].VerifyHostname(c.ServerName) },
 	}}), job(lasting)))
-	if _, err := s.open(url, redlock.Options{}).Doctor(s.ctx); err == nil || !strings.Contains(err.Error(), "unknown authority") {
-		t.Errorf("without the authority: %v", err)
-	}
+	s.diagnosed(s.open(url, redlock.Options{}), "unknown authority")
 
 	// The port takes plain text too, so the server can stand for one that was named by mistake.
-	findings, _ := s.open(cluster.URL()+","+server.Addrs()[0], redlock.Options{}).Doctor(s.ctx)
-	s.want(findings[len(findings)-1].Err, backend.ErrMismatch)
+	s.diagnosed(s.open(cluster.URL()+","+server.Addrs()[0], redlock.Options{}), backend.ErrMismatch.Error())
+}
+
+// diagnosed waits for the doctor's verdict on all members. A slow member gives another at first.
+func (s *scene) diagnosed(c client, verdict string) {
+	s.Helper()
+	await.True(s, patience, "the doctor says "+verdict, func() bool {
+		findings, _ := c.Doctor(s.ctx)
+		err := findings[len(findings)-1].Err
+		return err != nil && strings.Contains(err.Error(), verdict)
+	})
 }
 
 func TestNoMemberAnswers(t *testing.T) {

@@ -24,7 +24,7 @@ var (
 )
 
 // briefWait is how long a waiter makes only the requests that a hand-over needs.
-const briefWait = 100 * time.Millisecond
+const briefWait = 500 * time.Millisecond
 
 // place is the recipe: one node in one queue. Its methods block, and seat.busy guards its fields.
 type place struct {

@@ -132,9 +132,14 @@ func (r *route) await(ctx context.Context) error {
 	case <-ctx.Done():
 	case <-r.life.Done():
 	}
+	return cmp.Or(r.life.Err(), ctx.Err(), r.refusal())
+}
+
+// refusal returns why no member is reached, unless that is slowness.
+func (r *route) refusal() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return cmp.Or(r.life.Err(), ctx.Err(), except(r.down, context.DeadlineExceeded))
+	return except(r.down, context.DeadlineExceeded)
 }
 
 // current returns the link if it is up, and otherwise nil.

@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -87,7 +88,7 @@ func call[T any](ctx context.Context, s *seat, requests func() (T, error)) (none
 			if l := s.route.current(); l != nil && time.Since(begun) >= frozenAfter {
 				l.cutIfSilent(begun)
 			}
-			return none, ctx.Err()
+			return none, cmp.Or(s.route.refusal(), ctx.Err())
 		}
 	}
 }
