@@ -113,8 +113,8 @@ func (a *attempt) try(ctx context.Context) {
 	bounded, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	turn, before := a.turn, a.err
-	if a.err = a.ask(bounded); ctx.Err() != nil && isOutage(a.err) && errors.Is(before, backend.ErrHeld) {
-		a.turn, a.err = turn, before // the caller has cut the request off, which shows no outage
+	if a.err = a.ask(bounded); ctx.Err() != nil && isOutage(a.err) && before != nil {
+		a.turn, a.err = turn, before // the caller has cut the request off, which says nothing new
 	}
 	if !isOutage(a.err) {
 		a.failures = 0

@@ -44,7 +44,7 @@ func TestALostLeaseIsDroppedWhenItsTimeIsOver(t *testing.T) {
 		r.equal("the loss says why", strings.Contains((<-r.lost).Error(), errDown.Error()), true)
 		time.Sleep(ttl - validity - 1)
 		r.entries(1)
-		time.Sleep(2)
+		time.Sleep(2 * time.Nanosecond)
 		r.entries(0)
 	})
 }

@@ -43,9 +43,10 @@ func (s *store) say(q *redlock.QuorumError) string {
 			parts = append(parts, faultText(reason))
 		}
 	}
+	silence := strings.NewReplacer(context.DeadlineExceeded.Error(), errSilent.Error(), context.Canceled.Error(), errSilent.Error())
 	for _, v := range q.Votes {
 		if v.Err != nil {
-			parts = append(parts, v.Node, strings.Replace(faultText(v.Err), context.DeadlineExceeded.Error(), errSilent.Error(), 1))
+			parts = append(parts, v.Node, silence.Replace(faultText(v.Err)))
 		}
 	}
 	return strings.Join(parts, ": ")
