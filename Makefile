@@ -11,7 +11,8 @@ PACKAGES = $(addsuffix /...,$(MODULES))
 # What takes longest begins first, or one processor would wait for it at the end.
 LONGEST = $(addprefix $(firstword $(MODULES)),/testkit/integration /cmd/redlock /quorum /zookeeper /etcd /postgres /testkit/difftest /interop)
 
-# This test fills all processors, and starts a thousand commands. It runs after the others.
+# This test fills all processors, and starts a thousand commands. It runs after the others,
+# on what the test of the release has compiled.
 ALONE = TestCrowdBesideLoad
 
 # The commit that was released first. Its users' programs, scripts and data go on working.
@@ -40,11 +41,11 @@ quick: ## the tests that need no server, without the race detector: under a minu
 	$(GO) test -short -parallel 8 $$($(GO) list ./... | grep -v /internal/install)
 
 test: deps servers ## vet and run all tests with the race detector; installs the servers and tools that are missing
-	$(VET) $(PACKAGES)
+	GOGC=400 $(VET) $(PACKAGES)
 	@git cat-file -e "$$(cat $(RELEASED))" 2>/dev/null || \
 		echo "LEFT OUT: TestUpgrade. This clone, or archive, does not have commit $$(cat $(RELEASED))"
 	$(GO) test -race -vet=off -timeout 12m -skip '$(ALONE)' $(LONGEST) $(PACKAGES)
-	$(GO) test -vet=off -timeout 5m -run '$(ALONE)' ./cmd/redlock
+	CGO_ENABLED=0 GOFLAGS=-trimpath $(GO) test -vet=off -timeout 5m -run '$(ALONE)' ./cmd/redlock
 
 check: deps ## formatting, staticcheck, tidy go.mod files, other systems; installs as test does
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then \
