@@ -37,8 +37,8 @@ test: export TMPDIR := $(shell sh scripts/scratch.sh)
 help: ## print this
 	@sed -n 's/^\([a-z]*\):.*## /\1	/p' $(MAKEFILE_LIST)
 
-quick: ## the tests that need no server, without the race detector: under a minute
-	$(GO) test -short -parallel 8 $$($(GO) list ./... | grep -v /internal/install)
+quick: ## the tests that need no server, without the race detector and the simulator's seeds: under a minute
+	$(GO) test -short -parallel 8 -skip '^Test(Sim|Shell|Newcomers)$$' $$($(GO) list ./... | grep -v /internal/install)
 
 test: deps servers ## vet and run all tests with the race detector; installs the servers and tools that are missing
 	GOGC=400 $(VET) $(PACKAGES)
