@@ -331,6 +331,12 @@ func TestInOrderWhileNodesAreFrozen(t *testing.T) {
 				if i == 6 {
 					ns.freeze(ns.all()[:frozen]...)
 				}
+				// A client's idea of the nodes' time lags by up to a round trip. An answer from
+				// after the last caller came puts its ticket behind that one's.
+				await.True(t, patience, "the client has read the clocks", func() bool {
+					_, err := clients[i%3].Inspect(t.Context(), "x")
+					return err == nil
+				})
 				q.join(clients[i%3], i+1, alive...)
 			}
 			released := time.Now()
