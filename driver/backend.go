@@ -16,8 +16,6 @@ import (
 	"example.com/redlock/internal/wait"
 )
 
-const maxNameBytes = 512
-
 // Backend is a backend.Backend over a Store. Make it with New.
 type Backend struct {
 	store  Store
@@ -58,8 +56,8 @@ func NewLocker(s Store, c Config) (*redlock.Locker, error) {
 
 // CheckName reports whether name has 1 to 512 bytes.
 func (b *Backend) CheckName(name string) error {
-	if name == "" || len(name) > maxNameBytes {
-		return roster.BadOption("name of %d bytes, not 1 to %d", len(name), maxNameBytes)
+	if name == "" || len(name) > roster.MaxNameBytes {
+		return roster.BadOption("name of %d bytes, not 1 to %d", len(name), roster.MaxNameBytes)
 	}
 	return nil
 }

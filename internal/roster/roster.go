@@ -22,8 +22,9 @@ import (
 
 const (
 	// GreetLimit bounds one question to a node: dialling, a TLS handshake, a read and a change.
-	GreetLimit   = 2 * time.Second
-	maxNameBytes = 512
+	GreetLimit = 2 * time.Second
+	// MaxNameBytes bounds a name, on every store.
+	MaxNameBytes = 512
 )
 
 // Roster is the nodes of one client, and what they have shown of their configuration.
@@ -77,8 +78,8 @@ func (ro *Roster) CheckName(name string) error {
 	switch {
 	case name == "":
 		return BadOption("empty name")
-	case len(name) > maxNameBytes:
-		return BadOption("name of %d bytes is longer than %d", len(name), maxNameBytes)
+	case len(name) > MaxNameBytes:
+		return BadOption("name of %d bytes is longer than %d", len(name), MaxNameBytes)
 	case strings.HasPrefix(name, ro.Keys.Namespace+":"):
 		return BadOption("name %q begins with the namespace %q", name, ro.Keys.Namespace)
 	}
