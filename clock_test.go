@@ -98,6 +98,7 @@ func TestTheVoteOfAJumpedNodeIsNotTaken(t *testing.T) {
 		if err == nil {
 			t.Error("two holders")
 		}
+		s.Nodes[2].Down(true) // or the lease may spread to it in time
 		select {
 		case <-l.Context().Done():
 		case <-time.After(4 * time.Second):

@@ -20,7 +20,6 @@ func TestALateAnswerOfANodeWithAWrongClock(t *testing.T) {
 		down.Down(true)
 		l := acquire(t, lk, "x", &redlock.AcquireOptions{NoRenew: true})
 		until := l.Deadline()
-		down.Down(false)
 		time.Sleep(8 * time.Second)
 		wrong.ShiftClock(-10 * time.Second)
 		wrong.Delay(300 * time.Millisecond)
@@ -33,6 +32,7 @@ func TestALateAnswerOfANodeWithAWrongClock(t *testing.T) {
 		}
 		wrong.ShiftClock(10 * time.Second)
 		wrong.Delay(0)
+		down.Down(false)
 		acquire(t, s.Open(t, nil), "x", nil)
 		if l.Context().Err() == nil {
 			t.Errorf("two holders for %v", time.Until(l.Deadline()))

@@ -40,6 +40,20 @@ func delayReply(by time.Duration) memnode.Hook {
 	}
 }
 
+// delayRequest has each request, which is no Send, reach the node late.
+func delayRequest(by time.Duration) memnode.Hook {
+	return func(r memnode.Request) {
+		<-time.After(by)
+		r.Pass()
+	}
+}
+
+// once gives hook the first request.
+func once(hook memnode.Hook) memnode.Hook {
+	var met atomic.Bool
+	return when(func(memnode.Request) bool { return !met.Swap(true) }, hook)
+}
+
 // alter has change rewrite each reply.
 func alter[R any](change func(*R)) memnode.Hook {
 	return func(r memnode.Request) {

@@ -16,6 +16,7 @@ var (
 	errDeaf      = errors.New("no push messages from it yet")
 	errWaiting   = errors.New("others are waiting for it")
 	errStale     = errors.New("the request reached the node too late")
+	errExpired   = errors.New("too little was left of its grant")
 	errNoGuard   = errors.New("the node has changed since it was greeted")
 	errWentBack  = errors.New("came back with older data")
 	errPassed    = errors.New("not renewed in time")
@@ -42,7 +43,7 @@ func asFault(err error) *core.Fault {
 }
 
 var faultErrors = map[core.FaultKind]error{
-	core.Changed: errNoGuard, core.Stale: errStale, core.WentBack: errWentBack, core.Closed: errClosed,
+	core.Changed: errNoGuard, core.Stale: errStale, core.Expired: errExpired, core.WentBack: errWentBack, core.Closed: errClosed,
 }
 
 // errorOf says a fault of the node for people. The lock is held.

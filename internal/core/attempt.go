@@ -61,6 +61,8 @@ type Attempt struct {
 	ending   Ending
 	renewing bool
 	byClock  bool
+	// tampered tells that a node has shown the lease broken or deleted, since a quorum last extended it.
+	tampered bool
 }
 
 // lane is an attempt at one node.
@@ -87,7 +89,7 @@ type lane struct {
 	held, broken, kept bool
 	// woke tells that it has said, since the last round, that it is our turn.
 	woke bool
-	// inspected tells that it was asked who has the name, after the last round.
+	// inspected tells that it was asked who has the name, in the present turn.
 	inspected bool
 }
 
@@ -176,6 +178,7 @@ func (a *Attempt) hear(now Instant, ev *Event) {
 		a.freed(now, l, ev)
 		a.explained(now, l, ev)
 	case protocol.Inspect, protocol.Recall:
+		a.explainedLoss(now, l, ev)
 		a.explained(now, l, ev)
 	}
 }
@@ -223,12 +226,14 @@ func (a *Attempt) Wants(now Instant, ask *Ask) bool {
 		return current && a.phase == voting || a.phase == holding && ask.ID == a.id
 	case protocol.Raise:
 		return current && a.phase == voting
-	case protocol.Extend, protocol.Join:
+	case protocol.Extend:
 		return current && a.phase == holding
+	case protocol.Join:
+		return current && a.lasts()
 	case protocol.Enter:
 		return a.inLine
 	case protocol.Inspect, protocol.Recall:
-		return current && a.phase == judging
+		return current && (a.phase == judging || a.phase == releasing)
 	}
 	return a.owes(now, ask)
 }
@@ -282,7 +287,7 @@ func (a *Attempt) beginTurn(now Instant) {
 	a.turn++
 	a.begun, a.next = now, 0
 	for i := range a.lanes {
-		a.lanes[i].part = owing
+		a.lanes[i].part, a.lanes[i].inspected = owing, false
 	}
 }
 

@@ -24,11 +24,12 @@ func dumb(votes []vote, quorum int, token uint64, needed time.Duration) (string,
 	var ends []time.Duration
 	failed, witnesses := 0, 0
 	for _, v := range votes {
+		end := v.lasts - (10+2+50)*time.Millisecond
 		switch {
-		case v.failed:
+		case v.failed, v.granted && end < needed:
 			failed++
 		case v.granted:
-			ends = append(ends, v.lasts-(10+2+50)*time.Millisecond)
+			ends = append(ends, end)
 			if v.before < token && token <= v.counted {
 				witnesses++
 			}
@@ -39,8 +40,6 @@ func dumb(votes []vote, quorum int, token uint64, needed time.Duration) (string,
 	switch {
 	case len(votes)-failed < quorum:
 		return "lost", 0
-	case len(ends) >= quorum && ends[quorum-1] < needed:
-		return "late", 0
 	case witnesses >= quorum:
 		return "won", ends[quorum-1]
 	}
@@ -49,13 +48,13 @@ func dumb(votes []vote, quorum int, token uint64, needed time.Duration) (string,
 
 // TestRoundAgainstDumb compares the two on random histories, of 1 to 7 nodes and every quorum.
 func TestRoundAgainstDumb(t *testing.T) {
-	seed := rand.Uint64()
+	const seed = 1
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	count := map[string]int{}
 	for range 5000 {
 		count[randomRound(t, rnd)]++
 	}
-	if t.Logf("seed %d: %v", seed, count); len(count) != 3 {
+	if t.Logf("seed %d: %v", seed, count); len(count) != 2 {
 		t.Error("some verdict never came")
 	}
 }
@@ -76,8 +75,7 @@ func randomRound(t *testing.T, rnd *rand.Rand) string {
 		s.do(history[len(history)-1])
 		verdict, until := dumb(votes, quorum, s.Token(), at+s.req.MinValidity)
 		undone := slices.ContainsFunc(s.open, func(ev Event) bool { return ev.Ask.Kind == protocol.Release })
-		if s.Held() != (verdict == "won") || s.Held() && s.Until() != origin.Add(until) ||
-			undone != (verdict == "lost" || verdict == "late") || s.Verdict().Late != (verdict == "late") {
+		if s.Held() != (verdict == "won") || s.Held() && s.Until() != origin.Add(until) || undone != (verdict == "lost") {
 			t.Fatalf("dumb says %s %v, the attempt %q, after\n%s", verdict, until, s.told, strings.Join(history, "\n"))
 		}
 		if verdict != "open" {

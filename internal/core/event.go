@@ -66,6 +66,9 @@ type Event struct {
 	Again bool
 	// ByClock (Answered) tells that the node's floor rests on its clock.
 	ByClock bool
+	// Restarted (Answered, with a trailer) tells that the node has restarted or lost all its data,
+	// and has not voted since.
+	Restarted bool
 	// Node (Distrusted, Woken, Stirred) is the one that it is about.
 	Node int
 	// At belongs to Leads and CutOff.
@@ -144,6 +147,8 @@ const (
 	Changed
 	// Stale: it read the request after the lease would have ended.
 	Stale
+	// Expired: it granted, but too little of that was left when the round was decided.
+	Expired
 	// WentBack: its counter is behind what was seen of it.
 	WentBack
 	// Unsteady: its clock has moved, or may have. It votes again after Left.

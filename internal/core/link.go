@@ -36,6 +36,8 @@ type Link struct {
 	ready, refused, hears bool
 	standing              Standing
 	guard                 protocol.Guard
+	// restarted tells that the node has shown a new life or no data, and has not voted since.
+	restarted bool
 	// seen has, by shard, what the node's counters are known to have reached.
 	seen map[int]uint64
 	// doubts counts how often the answers under way were distrusted. doubt is why, the last time.

@@ -102,7 +102,7 @@ func (a *Attempt) freed(now Instant, l *lane, ev *Event) {
 	case ev.Kind == Failed && ev.Fault.Kind != Unwanted: // else the key is gone, or its time is over
 		l.note(now, ev)
 		l.part = no
-	case ev.Kind == Answered && ev.Answer.Code != protocol.Done && l.owed(now) && !ev.Again:
+	case ev.Kind == Answered && ev.Answer.Code != protocol.Done && l.owed(now) && now < l.until && !ev.Again:
 		l.part = missing // else an earlier release may have deleted it, or it has expired
 	default:
 		l.part = yes
@@ -110,15 +110,43 @@ func (a *Attempt) freed(now Instant, l *lane, ev *Event) {
 	a.decideRelease(now)
 }
 
+// decideRelease moves a release on. The lease counts as lost if no quorum stood by it to the end.
 func (a *Attempt) decideRelease(now Instant) {
 	gone := a.parts(missing)
+	backers := a.count(func(l *lane) bool { return l.part != missing && l.until > a.begun })
 	switch {
-	case gone > 0 && a.holders()-gone < a.cfg.Quorum:
+	case gone > a.cfg.spare():
 		a.released(Forgotten)
+	case backers < a.cfg.Quorum:
+		a.inspectMissing()
 	case a.parts(yes)+gone >= a.cfg.Quorum:
 		a.released(0)
 	case a.parts(owing) == 0 && a.linger.at == 0:
 		a.linger.at = now.Add(lingerFor)
+	}
+}
+
+// inspectMissing asks the nodes that lacked the lease whether they have restarted. The answer to a
+// release has no trailer.
+func (a *Attempt) inspectMissing() {
+	for i := range a.lanes {
+		l := &a.lanes[i]
+		if l.part == missing && !l.inspected {
+			l.inspected = true
+			a.ask(i, protocol.Inspect)
+		}
+	}
+}
+
+// explainedLoss takes in the outcome of inspectMissing.
+func (a *Attempt) explainedLoss(now Instant, l *lane, ev *Event) {
+	switch {
+	case a.phase != releasing, ev.Ask.Turn != a.turn:
+	case ev.Kind == Answered && ev.keepsRivalsOut():
+		l.part = yes
+		a.decideRelease(now)
+	default:
+		a.released(Forgotten)
 	}
 }
 
@@ -132,9 +160,13 @@ func (a *Attempt) released(how Ending) {
 // move lets go of the lease without releasing it. An extension under way must not meet the next
 // owner, so it is waited for. The lease can still end meanwhile.
 func (a *Attempt) move() {
-	if a.phase == holding {
-		a.phase, a.next = moving, 0
-		a.leaveLine()
+	if a.phase != holding {
+		return
+	}
+	a.phase, a.next = moving, 0
+	a.leaveLine()
+	for i := range a.lanes {
+		a.joinIfRefused(i)
 	}
 }
 

@@ -41,7 +41,7 @@ func (a *Attempt) renewed(now Instant, l *lane, ev *Event) {
 		l.note(now, ev)
 		part = a.learn(now, l, ev)
 	}
-	if a.phase == holding && current && ev.Ask.Kind == protocol.Extend {
+	if a.phase == holding && current {
 		l.part = part
 		a.decideRenewal(now)
 	}
@@ -52,27 +52,31 @@ func (a *Attempt) learn(now Instant, l *lane, ev *Event) part {
 	ans := ev.Answer
 	ours := ans.Holder == a.id || a.req.Mode == protocol.Shared && ans.Holder == protocol.SharedHolder
 	switch {
-	case ev.Ask.Kind == protocol.Join:
-		// It counts from its next extension on. Until then only the quorum that extended
-		// proves that nobody held the name in between.
-		if ans.Code == protocol.Done {
-			l.held, l.expires = true, ev.Sent.Add(ev.Lasts)
-		}
-		return no
 	case ans.Code == protocol.Done:
 		l.key = possible
 		a.ack(l, ev)
 		a.prolong()
+		if l.until <= now {
+			return no
+		}
 		return yes
 	case ans.Code == protocol.Broken && ours:
-		if l.broken = true; a.count(func(l *lane) bool { return l.broken }) > a.cfg.spare() {
+		l.broken, a.tampered = true, true
+		if a.count(func(l *lane) bool { return l.broken }) > a.cfg.spare() {
 			a.lose(Broken)
 		}
+		return no
+	case ev.Ask.Kind == protocol.Join:
 		return no
 	}
 	if l.owed(now) {
 		a.effects = append(a.effects, Effect{Vanished, ev.Ask})
 	}
+	if ev.keepsRivalsOut() {
+		l.expires = 0
+		return no
+	}
+	a.tampered = a.tampered || now < l.until
 	a.vanish(now, l)
 	if ans.Code == protocol.Absent || ours {
 		return missing
@@ -80,35 +84,60 @@ func (a *Attempt) learn(now Instant, l *lane, ev *Event) part {
 	return no
 }
 
-// decideRenewal moves a renewal on. It is won when a quorum has extended before the old validity
-// ended: then the old quorum and the new one were held at once, and nobody was in between.
+// keepsRivalsOut reports whether a node that lacks the lease still stands by what it granted. It
+// does after a restart, because its quarantine outlasts the lease. Clients of other kinds heed none.
+func (ev *Event) keepsRivalsOut() bool {
+	return ev.Restarted && ev.Answer.Code != protocol.Foreign && ev.Answer.Code != protocol.WrongType
+}
+
+// decideRenewal moves a renewal on. It is won when a quorum has extended or joined before the old
+// validity ended: then the old quorum and the new one were held at once, and nobody was in between.
 func (a *Attempt) decideRenewal(now Instant) {
 	extended := a.parts(yes)
-	switch {
-	case !a.renewing:
-	case extended >= a.cfg.Quorum:
-		a.renewing = false
+	if a.renewing && extended >= a.cfg.Quorum {
+		a.renewing, a.tampered = false, false
 		a.planRenewal()
 		a.tell(Extended)
-	case extended+a.parts(owing) < a.cfg.Quorum:
-		if a.renewing = false; !a.req.NoRenew {
+	}
+	// A break by an earlier version bars no join. So without a quorum the holder first hears all
+	// nodes, and looks for signs of one itself.
+	if extended >= a.cfg.Quorum || extended > 0 && a.parts(owing) == 0 && !a.tampered {
+		a.join()
+	}
+	if a.renewing && !a.mayRenew() {
+		a.renewing = false
+		if !a.req.NoRenew {
 			a.next = now.Add(renewAgain(a.until.Sub(now), a.dice()))
 		}
 		a.tell(NotExtended)
 	}
-	if extended >= a.cfg.Quorum {
-		a.join()
-	}
 }
 
-// join asks the nodes that miss the lease to store it. A lease that is on all nodes survives
-// one that forgets.
+// mayRenew reports whether the renewal under way can still reach a quorum.
+func (a *Attempt) mayRenew() bool {
+	possible := a.parts(yes) + a.parts(owing)
+	if possible > 0 && !a.tampered {
+		possible += a.parts(missing)
+	}
+	return possible >= a.cfg.Quorum
+}
+
+// join asks the nodes that miss the lease to store it. So any quorum will do to keep it.
 func (a *Attempt) join() {
 	for i := range a.lanes {
 		if l := &a.lanes[i]; l.part == missing {
-			l.part = no
+			l.part = owing
 			a.ask(i, protocol.Join)
 		}
+	}
+}
+
+// joinIfRefused spreads a lease that is moved out. A handle is never renewed, and its next owner
+// cannot have nodes join: it does not know whether the lease is still valid.
+func (a *Attempt) joinIfRefused(node int) {
+	l := &a.lanes[node]
+	if l.Said == No && !l.held && !a.tampered {
+		a.ask(node, protocol.Join)
 	}
 }
 

@@ -106,16 +106,21 @@ func (a *Attempt) votedLate(now Instant, l *lane, ev *Event, granted bool) {
 	if !granted && !ev.Again && a.req.Former != "" {
 		a.releaseFormer(now, ev.Ask.Node)
 	}
+	if a.phase == moving {
+		a.joinIfRefused(ev.Ask.Node)
+	}
 }
 
 // raised takes in the outcome of a raise. A vote that cannot witness the token is of no use.
 func (a *Attempt) raised(now Instant, l *lane, ev *Event) {
-	if a.phase != voting || ev.Ask.Turn != a.turn || l.part != yes {
+	if a.phase != voting || ev.Ask.Turn != a.turn {
 		return
 	}
-	if ev.Kind == Answered && ev.Answer.Code == protocol.Done {
+	switch {
+	case l.part != yes:
+	case ev.Kind == Answered && ev.Answer.Code == protocol.Done:
 		l.counted = max(l.counted, ev.Ask.Token)
-	} else {
+	default:
 		l.note(now, ev)
 		l.part = no
 		l.forget()
@@ -133,18 +138,29 @@ func (a *Attempt) hopeless() bool {
 
 // decideRound moves an open round on.
 func (a *Attempt) decideRound(now Instant) {
+	a.dropShortVotes(now)
 	switch {
 	case a.hopeless():
 		a.loseRound(now)
 	case a.parts(yes) < a.cfg.Quorum:
 	case a.count(func(l *lane) bool { return l.part == yes && !l.kept }) <= a.cfg.spare():
-	case a.validity().Sub(now) < a.req.MinValidity:
-		a.late = true
-		a.loseRound(now)
 	case a.count(a.witnesses) < a.cfg.Quorum:
 		a.raise()
 	default:
 		a.win(now)
+	}
+}
+
+// dropShortVotes strikes out the votes of which too little is left. So the validity, the token and
+// "not kept" are all counted on the same nodes, and no rival has had one of these since it voted.
+func (a *Attempt) dropShortVotes(now Instant) {
+	for i := range a.lanes {
+		l := &a.lanes[i]
+		if l.part == yes && l.until.Sub(now) < a.req.MinValidity {
+			a.late = true
+			l.part, l.Ballot = no, Ballot{Fault: &Fault{Kind: Expired}, Took: l.Took}
+			l.forget()
+		}
 	}
 }
 

@@ -76,8 +76,6 @@ func (l *lane) forget() { l.held, l.broken, l.until, l.expires = false, false, 0
 // owed reports whether the node must still have the lease: it cannot have ended by itself.
 func (l *lane) owed(now Instant) bool { return l.held && now < l.expires }
 
-func (a *Attempt) holders() int { return a.count(func(l *lane) bool { return l.held }) }
-
 // vanish has the validity fall back to what the other nodes give: this one may vote for a rival.
 func (a *Attempt) vanish(now Instant, l *lane) {
 	l.forget()

@@ -79,7 +79,7 @@ func (x *search) judgeEnd(s *state) {
 	}
 	for n, server := range s.servers[:x.Nodes] {
 		for _, key := range server.node.Clone().Keys(micros(s.now)) {
-			if strings.HasPrefix(key, keys.Lease(name)) && key != keys.Kept(name) {
+			if strings.HasPrefix(key, keys.Lease(name)) && key != keys.Kept(name) && !strings.HasPrefix(key, keys.Barred(name, "")) {
 				x.fail("%s is left behind on node %d", key, n)
 			}
 		}

@@ -166,7 +166,7 @@ func (x *search) apply(s *state, m move) {
 		s.broken[m.caller] = s.now
 	case Free:
 		id := x.operate(s, node, protocol.Op{Kind: protocol.Inspect}).Holder
-		if x.operate(s, node, protocol.Op{Kind: protocol.Break, ID: id, Now: true}).Code == protocol.Done {
+		if id != "" && x.operate(s, node, protocol.Op{Kind: protocol.Break, ID: id, Now: true}).Code == protocol.Done {
 			s.freed = true
 		}
 	}

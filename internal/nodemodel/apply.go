@@ -201,12 +201,23 @@ func (r *run) join() protocol.Answer {
 	switch {
 	case r.owns(r.op.ID):
 		r.prolong(r.op.ID, r.op.Expires)
+	case r.barred():
+		return protocol.Answer{Code: protocol.Barred}
 	case r.vacant(r.op.Mode):
 		r.store(r.op.ID, r.op.Mode, r.op.Expires)
 	default:
 		return r.found()
 	}
 	return r.count(protocol.Done)
+}
+
+// barred reports whether an operator has broken the lease that is to join.
+func (r *run) barred() bool {
+	holder := r.op.ID
+	if r.op.Mode == protocol.Shared {
+		holder = protocol.SharedHolder
+	}
+	return r.node.exists(r.call.Keys.Barred(r.op.Name, holder), r.now)
 }
 
 func (r *run) raise() protocol.Answer {
@@ -251,6 +262,7 @@ func (r *run) release() protocol.Answer {
 }
 
 func (r *run) breakLease() protocol.Answer {
+	r.node.Set(r.call.Keys.Barred(r.op.Name, r.op.ID), Value{Text: "1", Expires: r.ms() + r.call.MaxTTL})
 	a := r.found()
 	if a.Code != protocol.Held && a.Code != protocol.Broken || a.Holder != r.op.ID {
 		return a

@@ -30,31 +30,50 @@ func (o *Operator) Break(ctx context.Context, name string, now bool) error {
 	return o.free(ctx, name, records, latest)
 }
 
+// breakLease breaks every lease that a node has shown. It succeeds once more than N − q nodes
+// have answered for each: they neither extend it nor let it join, so no quorum is left for it.
 func (o *Operator) breakLease(ctx context.Context, name string, now bool, seen []View) error {
-	breaks := o.Client.Ask(ctx, func(node int) (protocol.Op, bool) {
-		return protocol.Op{Kind: protocol.Break, Name: name, ID: seen[node].Holder, Now: now}, seen[node].breakable()
-	})
-	broken, absent, foreign := 0, 0, 0
-	for node, v := range seen {
-		switch {
-		case v.breakable():
-			seen[node] = breaks[node]
-			broken += count(breaks[node].Vote.Outcome == backend.OutcomeGranted)
-		case v.Code == protocol.Absent, v.Holder == protocol.KeptHolder:
-			absent++
-		case v.Code == protocol.Foreign, v.Code == protocol.WrongType:
-			foreign++
+	for _, holder := range breakableHolders(seen) {
+		breaks := o.Client.Ask(ctx, func(node int) (protocol.Op, bool) {
+			return protocol.Op{Kind: protocol.Break, Name: name, ID: holder, Now: now}, seen[node].answered()
+		})
+		for node, v := range breaks {
+			if seen[node].answered() && !v.answered() {
+				seen[node] = v
+			}
 		}
 	}
+	answered, blind, foreign := 0, 0, 0
+	for _, v := range seen {
+		answered += count(v.answered())
+		blind += count(v.Code == protocol.Absent && v.Out)
+		foreign += count(v.Code == protocol.Foreign || v.Code == protocol.WrongType)
+	}
+	spare := len(seen) - o.Conf.Q
 	switch {
-	case max(broken, absent) > len(seen)-o.Conf.Q:
-		// No quorum is left to extend at, whatever is joined meanwhile; or there
-		// was none that held it.
-		return nil
-	case foreign > len(seen)-o.Conf.Q:
+	case foreign > spare, answered > spare && answered-foreign <= spare:
 		return o.Failure("break", name, Votes(seen), backend.ErrForeignKey)
+	case answered == len(seen), answered-blind > spare:
+		return nil
+	case answered > spare && slices.ContainsFunc(seen, View.breakable):
+		return nil // the lease that the nodes in quarantine have forgotten is known, and barred there
 	}
 	return o.Failure("break", name, Votes(seen), append(roster.CtxReasons(ctx), backend.ErrNoQuorum)...)
+}
+
+// breakableHolders returns the leases that the nodes show, each once.
+func breakableHolders(seen []View) (holders []string) {
+	for _, v := range seen {
+		if v.breakable() && !slices.Contains(holders, v.Holder) {
+			holders = append(holders, v.Holder)
+		}
+	}
+	return holders
+}
+
+// answered tells that the node has carried out a look or a break.
+func (v View) answered() bool {
+	return v.Code == protocol.Done || v.Code == protocol.Absent || v.Code.Taken()
 }
 
 // breakable tells that the node shows a lease of ours, and which.

@@ -19,6 +19,8 @@ const (
 	Held Code = 'H'
 	// Broken: a broken lease blocks the name until it expires.
 	Broken Code = 'B'
+	// Barred: the lease may not join, because it was broken.
+	Barred Code = 'X'
 	// Foreign: the key holds a string that this library did not write.
 	Foreign Code = 'F'
 	// WrongType: the key holds something that is no string.
@@ -36,7 +38,7 @@ const (
 var codeNames = map[Code]string{
 	Granted: "granted", Refused: "refused", Done: "done", Turn: "turn", Waiting: "waiting", Held: "held",
 	Broken: "broken", Foreign: "foreign", WrongType: "wrong type", Absent: "absent", Stale: "stale",
-	NoGuard: "no guard", Failed: "failed",
+	Barred: "barred", NoGuard: "no guard", Failed: "failed",
 }
 
 // String returns the answer's name.

@@ -67,6 +67,7 @@ func (k *caller) told(e core.EffectKind) {
 	what := effectNames[e]
 	if e == core.Lost || e == core.Released {
 		what += endingNames[k.attempt.Ending()]
+		k.checkEnding()
 	}
 	k.counts.add(what)
 	if k.trace != nil {

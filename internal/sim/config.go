@@ -29,6 +29,8 @@ type Config struct {
 	Line, Readers float64
 	// Wild runs go beyond what leases can bear.
 	Wild bool
+	// Minority runs have no faults but those of N − q nodes at a time.
+	Minority bool
 	// NodeOffset and ClientOffset are how wrong the wall clocks are.
 	NodeOffset, ClientOffset []time.Duration
 }

@@ -30,6 +30,7 @@ answer: extend no guard
 answer: inspect absent
 answer: inspect broken
 answer: inspect held
+answer: join barred
 answer: join done
 answer: join held
 answer: raise absent

@@ -64,11 +64,7 @@
 //
 // # Mutants
 //
-// testdata/mutants has planted mistakes, and TestMutants demands that each is caught. Two are
-// missing because they do no harm:
-//
-//   - A join that counts towards the validity at once. It is acknowledged while the old quorum
-//     still has the lease, so the new quorum follows without a gap.
-//   - A quarantine without the time for rounds under way. Their votes were sent before the node
-//     forgot, so they end with the leases.
+// testdata/mutants has planted mistakes, and TestMutants demands that each is caught. One is
+// missing because it does no harm: a quarantine without the time for rounds under way. Their votes
+// were sent before the node forgot, so they end with the leases.
 package sim

@@ -45,11 +45,11 @@ func newLedger(nodes int) ledger { return ledger{promises: make([]promise, nodes
 // leaseOf is the id that op is to give the name to.
 func leaseOf(op *protocol.Op) string { return cmp.Or(op.NewID, op.ID) }
 
-// promise returns until when the node keeps what it has just granted or extended, or zero.
+// promise returns until when the node keeps what it has just stored or extended, or zero.
 func (s *server) promise(op *protocol.Op, code protocol.Code) core.Instant {
 	left := op.TTL * 1000
 	switch {
-	case code != protocol.Granted && (code != protocol.Done || op.Kind != protocol.Extend):
+	case code != protocol.Granted && (code != protocol.Done || op.Kind != protocol.Extend && op.Kind != protocol.Join):
 		return 0
 	case op.Kind == protocol.Extend:
 	case s.forgetful:
@@ -113,7 +113,7 @@ func (p *process) noteLanded(t *trip) {
 			p.erase(t.node, op.ID)
 		case until != 0 && !t.void:
 			k := p.callerOf(leaseOf(op))
-			if op.Kind != protocol.Extend && (k.hold != nil || k.over) {
+			if t.reply.Answers[i].Code == protocol.Granted && (k.hold != nil || k.over) {
 				p.counts.either(k.holds(), "late grant: kept", "late grant: undone")
 			}
 			if best := &k.promises[t.node]; best.id != leaseOf(op) || best.until < until {

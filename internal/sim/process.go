@@ -172,7 +172,11 @@ func (p *process) maybeStall(call *protocol.Call) {
 
 // Bar implements core.Host.
 func (p *process) Bar(now core.Instant, node int, k protocol.Kind) *core.Fault {
-	switch peer := p.peers[node]; {
+	peer := p.peers[node]
+	if !p.machine.Link(node).Ready() {
+		peer.greet()
+	}
+	switch {
 	case now < peer.downUntil:
 		return &core.Fault{Kind: core.Down}
 	case peer.quarantine != nil && !k.InQuarantine(peer.quarantine.blank):

@@ -75,7 +75,7 @@ func Run(c Config, s Script, trace io.Writer) *Result {
 	}
 	failures, sound := w.check() // counts, too
 	return &Result{
-		Config: c, Script: s, Failures: failures, Counts: w.counts, History: w.history, Sound: sound,
+		Config: c, Script: w.script, Failures: failures, Counts: w.counts, History: w.history, Sound: sound,
 		Events: w.queue.count, Progress: progress,
 	}
 }
@@ -102,6 +102,9 @@ func newWorld(c Config, s Script, trace io.Writer) *world {
 	}
 	for _, k := range w.clients {
 		k.boot().employ()
+	}
+	if c.Minority {
+		w.rotate()
 	}
 	return w
 }
@@ -152,7 +155,7 @@ func each[T any](e End, all []T, f func(T)) {
 // operate is an operator who breaks a lease on the nodes that can be reached.
 func (w *world) operate(name string, now bool) {
 	for _, s := range w.servers {
-		call := &protocol.Call{Keys: keyspace, Ops: []protocol.Op{{Kind: protocol.Inspect, Name: name}}}
+		call := &protocol.Call{Keys: keyspace, MaxTTL: w.cfg.MaxTTL.Milliseconds(), Ops: []protocol.Op{{Kind: protocol.Inspect, Name: name}}}
 		for _, a := range s.call(call) {
 			call.Ops[0] = protocol.Op{Kind: protocol.Break, Name: name, ID: a.Holder, Now: now}
 			s.call(call)

@@ -40,13 +40,25 @@ const gateSeeds = 2000
 func TestSim(t *testing.T) {
 	first, count, fixed := seedRange(gateSeeds / raceFactor)
 	if count == 1 {
-		runOne(t, first)
+		runOne(t, first, drawRun)
 		return
 	}
 	counts := runSeeds(t, first, count, drawRun)
 	if fixed && count == gateSeeds && !t.Failed() {
 		expectAll(t, counts)
 	}
+}
+
+// TestMinority demands that callers notice nothing while at most N − q nodes are out. It takes the
+// flags of TestSim.
+func TestMinority(t *testing.T) {
+	draw := func(seed uint64) (Config, Script) { return DrawMinority(seed), nil }
+	first, count, _ := seedRange(gateSeeds / 4 / raceFactor)
+	if count == 1 {
+		runOne(t, first, draw)
+		return
+	}
+	runSeeds(t, first, count, draw)
 }
 
 // TestSoakSim runs many more seeds, and says how fast.
@@ -72,8 +84,8 @@ func drawRun(seed uint64) (Config, Script) {
 }
 
 // runOne runs one seed and writes down what happens.
-func runOne(t *testing.T, seed uint64) {
-	c, script := drawRun(seed)
+func runOne(t *testing.T, seed uint64, draw func(seed uint64) (Config, Script)) {
+	c, script := draw(seed)
 	if *simScript != "" {
 		var err error
 		if script, err = Parse(*simScript); err != nil {
@@ -128,7 +140,11 @@ func reportRun(t *testing.T, r *Result) (failed bool) {
 			t.Errorf("seed %d failed: %s", r.Config.Seed, f)
 		}
 	}
-	if len(failures) > 0 {
+	switch {
+	case len(failures) == 0:
+	case r.Config.Minority:
+		t.Logf("%v\ngo test ./internal/sim -run TestMinority -sim.seed=%d", r.Config, r.Config.Seed)
+	default:
 		t.Logf("%v\nmake sim SEED=%d SCRIPT='%v'", r.Config, r.Config.Seed, r.Script)
 	}
 	return len(failures) > 0

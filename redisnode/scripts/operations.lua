@@ -38,6 +38,8 @@ local function release(id, place)
 end
 
 local function breakLease(id, atOnce)
+  spare()
+  call('SET', base .. 'barred:' .. id, '1', 'PX', ARGV[3])
   if holder ~= id then return found() end
   cut()
   if atOnce then
@@ -45,7 +47,6 @@ local function breakLease(id, atOnce)
     code = 'A'
     pcall(wake, 0)
   elseif code == 'H' then
-    spare()
     call('SET', key, '~broken ' .. value, 'KEEPTTL')
   end
   return 'Y'
@@ -83,6 +84,8 @@ local function count(letter, id, number, expires, text)
     said = 'G'
   elseif owns(id) then -- a join, from here on
     prolong(id, expires)
+  elseif call('EXISTS', base .. 'barred:' .. (letter == 'J' and '~readers' or id)) == 1 then
+    return 'X'
   elseif letter == 'J' and (code == 'A' or shared()) then
     addReader(id, expires)
   elseif code == 'A' then

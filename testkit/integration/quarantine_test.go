@@ -285,10 +285,8 @@ func TestALeaseOutlivesRestartsInTurn(t *testing.T) {
 	ns.reached("x", ns.all()...)
 	ns.restartEmpty(0)
 	await.True(t, patience, "it has joined the first node", func() bool { return ns.held(0, "x") != "" })
-	extended := events.count(redlock.EventExtended, "x")
-	events.await(t, redlock.EventExtended, "x", extended+1) // the join counts from then on
 	ns.restartEmpty(1)
-	extended = events.count(redlock.EventExtended, "x")
+	extended := events.count(redlock.EventExtended, "x")
 	events.await(t, redlock.EventExtended, "x", extended+2)
 	if err := l.Extend(t.Context()); err != nil {
 		t.Errorf("extend: %v", err)

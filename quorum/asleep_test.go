@@ -1,0 +1,87 @@
+package quorum
+
+import (
+	"errors"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/protocol"
+	"example.com/redlock/memnode"
+)
+
+// sleep suspends the machine of a process for d, while the clocks of the nodes go on.
+func (s *street) sleep(suspend func(time.Duration), d time.Duration) {
+	suspend(d)
+	for _, m := range s.ms {
+		m.ShiftClock(d)
+	}
+}
+
+// A caller has the vote of node 0, and sleeps while it still greets the others. Meanwhile the name
+// is kept on nodes 0 and 1.
+// Faults: F87.
+func TestAnExpiredVoteGivesNoKeptNameAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		b := s.with(&Config{NodeTimeout: 200 * time.Millisecond}, func(i int, c *memnode.Client) Node {
+			dial := []time.Duration{0, 220 * time.Millisecond, 230 * time.Millisecond}[i]
+			return c.On(memnode.Hello, once(delayRequest(dial)))
+		})
+		suspend := Suspendable(b)
+		time.AfterFunc(210*time.Millisecond, func() {
+			s.sleep(suspend, 1100*time.Millisecond)
+			keepFor(t, s.open(only(2, unreachable().wrap)), "x", time.Hour)
+		})
+		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true})
+		if _, kept := errors.AsType[*backend.KeptError](err); !kept {
+			t.Errorf("the name is kept, and the caller is told %v", err)
+		}
+	})
+}
+
+// A record that took longer than a TTL to store may have been missed by a node that was restored.
+func TestKeepCountsNoQuorumAfterItsLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		b := s.open(func(_ int, c *memnode.Client) Node {
+			return c.On(memnode.Send, atFirst(protocol.Keep, delayReply(10*time.Millisecond)))
+		})
+		suspend := Suspendable(b)
+		l := s.take(b, ofTenSeconds)
+		time.AfterFunc(5*time.Millisecond, func() { s.sleep(suspend, time.Minute) })
+		if err := l.(backend.Keeper).Keep(t.Context(), time.Hour); !errors.Is(err, backend.ErrLost) {
+			t.Errorf("a minute later Keep says %v", err)
+		}
+	})
+}
+
+// The time that a machine has slept is known only by a clock that may be wrong.
+func TestTimeAsleepIsNoCredit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		var mu sync.Mutex // guards most
+		var most time.Duration
+		b := s.open(func(_ int, c *memnode.Client) Node {
+			return c.On(memnode.Watch, func(r memnode.Request) {
+				mu.Lock()
+				most = max(most, time.Duration(r.Body.(protocol.Watch).Credit)*time.Millisecond)
+				mu.Unlock()
+				r.Pass()
+			})
+		})
+		suspend := Suspendable(b)
+		s.ms[0].Restart(true)
+		s.take(b, ofTenSeconds)
+		time.Sleep(time.Second)
+		s.sleep(suspend, time.Hour)
+		time.Sleep(2 * time.Second)
+		mu.Lock()
+		defer mu.Unlock()
+		if most <= time.Second || most > 3*time.Second {
+			t.Errorf("awake for 3 s, the client has claimed %v", most)
+		}
+	})
+}
