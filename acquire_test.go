@@ -356,7 +356,7 @@ func TestTakenAndDownAreToldApart(t *testing.T) {
 			defer n.Down(false)
 		}
 		_, err := lk.TryAcquire(t.Context(), "x", nil)
-		if !errors.Is(err, redlock.ErrNoQuorum) || errors.Is(err, redlock.ErrHeld) {
+		if errors.Is(err, redlock.ErrNoQuorum) || !errors.Is(err, redlock.ErrHeld) { // a quorum votes
 			t.Fatal(err)
 		}
 		var q *redlock.QuorumError

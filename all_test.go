@@ -356,14 +356,6 @@ func (c *checker) leave(set *redlock.Leases) {
 	}
 }
 
-// tooShort reports whether a wait was over before all nodes could say who has the name: of
-// a set, the last may be left no time.
-func tooShort(err error) bool {
-	var q *redlock.QuorumError
-	return errors.Is(err, redlock.ErrNoQuorum) && errors.As(err, &q) &&
-		slices.ContainsFunc(q.Votes, func(v redlock.Vote) bool { return v.Outcome == backend.OutcomeOpen })
-}
-
 // TestRandomSetsThatOverlap: each name has one holder at a time, nobody waits
 // for ever, and who fails has taken nothing, and is told that others hold a name.
 func TestRandomSetsThatOverlap(t *testing.T) {
@@ -395,7 +387,7 @@ func TestRandomSetsThatOverlap(t *testing.T) {
 					outcome := "held"
 					if err != nil {
 						outcome = "failed"
-						if wait == 0 || !errors.Is(err, redlock.ErrHeld) && !tooShort(err) {
+						if wait == 0 || !errors.Is(err, redlock.ErrHeld) {
 							t.Errorf("%q, wait %v: %v", names, wait, err)
 						}
 					} else {

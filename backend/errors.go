@@ -128,8 +128,8 @@ func (e *QuorumError) Error() string {
 			granted++
 		}
 	}
-	// A lease can be lost although the nodes had granted it: then they are not why.
-	if len(e.Votes) > 0 && !(granted >= e.Need && errors.Is(e, ErrLost)) {
+	// A lease can be lost, or a wait cancelled, although enough nodes had granted: then they are not why.
+	if len(e.Votes) > 0 && (granted < e.Need || errors.Is(e, ErrNoQuorum)) {
 		fmt.Fprintf(&b, ": %d of %d nodes granted, need %d", granted, len(e.Votes), e.Need)
 		for i, v := range e.Votes {
 			sep := "; "

@@ -44,7 +44,7 @@ func (b *Backend) take(ctx context.Context, op string, r backend.Request, h back
 	}
 	defer w.abandon()
 	for {
-		if !b.meet(w.limit, r.TTL) {
+		if !b.meet(ctx, r.TTL) {
 			return nil, b.roster.Failure(op, r.Name, nil, b.stopReasons(ctx, nil)...)
 		}
 		l := &lease{backend: b, lost: r.Lost, waiter: w, attempt: b.client.NewAttempt(core.Request{

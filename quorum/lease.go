@@ -49,7 +49,7 @@ func (l *lease) hear(e core.Effect) {
 	case core.Extended:
 		l.renewed(backend.EventExtended, nil)
 	case core.NotExtended:
-		l.renewed(backend.EventExtendFailed, b.roster.Failure("extend", l.name(), b.votes(l.attempt, false), backend.ErrNoQuorum))
+		l.renewed(backend.EventExtendFailed, b.roster.Failure("extend", l.name(), b.votes(l.attempt.Ballots(), false), backend.ErrNoQuorum))
 	case core.Vanished:
 		node := b.peers[e.Ask.Node].node.Name()
 		b.cfg.Logger.Warn("redlock: a node lost a lease before it expired", "name", l.name(), "node", node)
@@ -125,7 +125,7 @@ func (l *lease) ending(op string) error {
 	default:
 		return nil
 	}
-	return l.failure(op, l.backend.votes(l.attempt, false), why)
+	return l.failure(op, l.backend.votes(l.attempt.Ballots(), false), why)
 }
 
 func (l *lease) failure(op string, votes []backend.Vote, reasons ...error) *backend.QuorumError {

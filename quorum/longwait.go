@@ -3,6 +3,8 @@ package quorum
 import (
 	"fmt"
 	"time"
+
+	"example.com/redlock/internal/core"
 )
 
 // longAfter is how long a caller waits before the log says what for.
@@ -19,7 +21,7 @@ type longWait struct {
 
 // blocked notes what the caller waits for. The lock is held.
 func (w *waiter) blocked(l *lease) {
-	if w.reason = nil; !l.attempt.InLine() && !l.attempt.Verdict().Held {
+	if w.reason = nil; !l.attempt.InLine() && l.attempt.Verdict().Reason != core.Held {
 		w.reason = w.verdict(l)
 	}
 	if w.timer == nil {

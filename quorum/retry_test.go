@@ -55,7 +55,7 @@ func TestFailingFramesInLineDoNotSpin(t *testing.T) {
 			s.ms[4].Set("redlock:counters", "x", 0)
 		})
 		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: 3 * time.Second})
-		if rounds := ts.count(protocol.Acquire); rounds > 100 || !errors.Is(err, backend.ErrNoQuorum) {
+		if rounds := ts.count(protocol.Acquire); rounds > 100 || !errors.Is(err, backend.ErrHeld) {
 			t.Errorf("after %d rounds: %v", rounds, err)
 		}
 	})
@@ -159,6 +159,25 @@ func TestEachIsNearestToAnotherNode(t *testing.T) {
 		}
 		for _, b := range clients {
 			_ = b.Close(t.Context())
+		}
+	})
+}
+
+func TestAWaitShorterThanARoundTripIsNoOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		s.delay(10 * time.Millisecond)
+		short := backend.Request{Name: "x", TTL: 10 * time.Second, Wait: time.Millisecond}
+		s.take(s.open(nil), short)
+		b := s.open(nil)
+		for _, company := range []string{"alone", "behind a waiter of its process"} {
+			for short.Wait = time.Millisecond; short.Wait < 60*time.Millisecond; short.Wait += 3 * time.Millisecond {
+				if _, err := b.Acquire(t.Context(), short); !errors.Is(err, backend.ErrHeld) {
+					t.Errorf("%s, wait %v: %v", company, short.Wait, err)
+				}
+			}
+			go func() { _, _ = b.Acquire(t.Context(), ofTenSeconds) }()
+			time.Sleep(time.Second)
 		}
 	})
 }

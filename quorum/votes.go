@@ -64,6 +64,7 @@ func (p *peer) errorOf(f *core.Fault) error {
 var outcomes = [...]backend.Outcome{
 	core.Nothing: backend.OutcomeUnasked, core.Free: backend.OutcomeUnasked, core.Open: backend.OutcomeOpen,
 	core.Yes: backend.OutcomeGranted, core.No: backend.OutcomeRefused, core.Behind: backend.OutcomeRefused,
+	core.Yielded: backend.OutcomeRefused,
 }
 
 // vote says a ballot of the node in the public words. The lock is held.
@@ -82,49 +83,48 @@ func (p *peer) vote(b core.Ballot) backend.Vote {
 		}
 	case b.Holder != nil:
 		return roster.WithHolder(v, b.Holder)
-	case b.Said == core.Behind:
+	case b.Said == core.Behind, b.Said == core.Yielded:
 		v.Err = errWaiting
 	}
 	return v
 }
 
-// votes returns what each node has answered an attempt. With held, a node in quarantine names
-// the holder that it keeps up. The lock is held.
-func (b *Backend) votes(a *core.Attempt, held bool) []backend.Vote {
-	votes := make([]backend.Vote, len(b.peers))
-	for i, p := range b.peers {
-		ballot := a.Ballot(i)
+// votes says the ballots of all nodes. With held, a node in quarantine names the holder that it
+// keeps up. The lock is held.
+func (b *Backend) votes(ballots []core.Ballot, held bool) []backend.Vote {
+	votes := make([]backend.Vote, len(ballots))
+	for i, ballot := range ballots {
 		if held && ballot.Holder != nil {
 			ballot.Fault = nil
 		}
-		votes[i] = p.vote(ballot)
+		votes[i] = b.peers[i].vote(ballot)
 	}
 	return votes
 }
 
 // reasonOf is the sentinel for a verdict.
 func reasonOf(v core.Verdict, votes []backend.Vote) error {
-	switch {
-	case v.Fatal != nil && v.Fatal.Kind == core.Denied:
-		return roster.NotPermitted(v.Fatal.Err)
-	case v.Fatal != nil:
-		return v.Fatal.Err
-	case v.Foreign:
+	switch v.Reason {
+	case core.Fatal:
+		if v.Fault.Kind == core.Denied {
+			return roster.NotPermitted(v.Fault.Err)
+		}
+		return v.Fault.Err
+	case core.ForeignKey:
 		return backend.ErrForeignKey
-	case v.Held, v.WasHeld:
-		return errHeld(v)
-	case v.Quarantined:
+	case core.Gone:
+		return backend.ErrLost
+	case core.Held:
+		if v.Kept {
+			return &backend.KeptError{Owner: v.Owner, Until: time.Now().Add(v.Remaining)}
+		}
+		return backend.ErrHeld
+	case core.Contended:
+		return fmt.Errorf("%w, or others ask for it at the same time", backend.ErrHeld)
+	case core.InQuarantine:
 		return roster.InTheWay(votes, v.Remaining)
-	case v.Late:
+	case core.Late:
 		return fmt.Errorf("%w in time: too little of the TTL was left", backend.ErrNoQuorum)
 	}
 	return backend.ErrNoQuorum
-}
-
-// errHeld is the ErrHeld of a verdict.
-func errHeld(v core.Verdict) error {
-	if v.Kept {
-		return &backend.KeptError{Owner: v.Owner, Until: time.Now().Add(v.Remaining)}
-	}
-	return backend.ErrHeld
 }

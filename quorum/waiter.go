@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -40,13 +41,14 @@ func (w *waiter) wait(l *lease) (won bool, err error) {
 	b := l.backend
 	w.unreturned = l
 	l.do(core.Begin)
+	limit := w.limit
 	for {
 		select {
 		case <-w.news:
-		case <-w.limit.Done():
+		case <-limit.Done():
 		case <-b.closing.Done():
 		}
-		stopped := w.limit.Err() != nil || b.isClosed()
+		stopped := limit.Err() != nil || b.isClosed()
 		b.lock()
 		var wait *backend.Wait
 		decided := true
@@ -58,6 +60,8 @@ func (w *waiter) wait(l *lease) (won bool, err error) {
 			w.wake()
 		case w.err != nil:
 			err = w.err
+		case stopped && w.beginLastRound(l):
+			limit, decided = w.ctx, false
 		case stopped:
 			err = w.stop(l)
 		default:
@@ -99,26 +103,36 @@ func (w *waiter) accept(l *lease) (won bool, err error) {
 	return false, nil
 }
 
+// beginLastRound reports whether the caller stays for one round, although its wait is over. A wait
+// that is shorter than a round trip would else look like an outage. The lock is held.
+func (w *waiter) beginLastRound(l *lease) bool {
+	b := l.backend
+	if w.ctx.Err() != nil || b.isClosed() || !l.attempt.NeedsLastRound() {
+		return false
+	}
+	b.client.Do(b.now, l.attempt, core.LastRound)
+	return !l.attempt.Queued()
+}
+
 // stop ends the wait, and returns its error. The lock is held, except while the line is left:
 // the caller is told whether its place may remain.
 func (w *waiter) stop(l *lease) error {
 	b, a := l.backend, l.attempt
 	v, inLine, queued := a.Verdict(), a.InLine(), a.Queued()
-	votes := b.votes(a, v.Held)
+	votes := b.votes(v.Ballots, v.Reason == core.Held)
 	b.client.Do(b.now, a, core.Cancel)
 	if inLine {
 		w.awaitLeft(l)
 	}
-	var obstacle error
+	obstacle := reasonOf(v, votes)
 	switch {
-	case v.Quarantined:
-		obstacle = roster.InTheWay(votes, v.Remaining)
-	case a.Request().Former != "":
-	case a.Blocked():
-		obstacle = errHeld(v)
+	case queued && v.Reason == core.Undecided: // no node was asked
+		obstacle = backend.ErrOverloaded
+	case w.ctx.Err() != nil && errors.Is(obstacle, backend.ErrNoQuorum): // the nodes have not had their time
+		obstacle = nil
 	}
 	reasons := b.stopReasons(w.ctx, obstacle)
-	if queued && !b.isClosed() {
+	if queued && v.Reason != core.Undecided && !b.isClosed() {
 		reasons = append(reasons, backend.ErrOverloaded)
 	}
 	return l.failure(w.op, votes, reasons...)
@@ -208,10 +222,7 @@ func (w *waiter) wake() {
 // verdict is the error of an attempt that has not won so far. The lock is held.
 func (w *waiter) verdict(l *lease) *backend.QuorumError {
 	v := l.attempt.Verdict()
-	votes := l.backend.votes(l.attempt, v.Held)
-	if l.attempt.Request().Former != "" && v.Refused && v.Fatal == nil {
-		return l.failure(w.op, votes, backend.ErrLost)
-	}
+	votes := l.backend.votes(v.Ballots, v.Reason == core.Held)
 	return l.failure(w.op, votes, reasonOf(v, votes))
 }
 

@@ -140,6 +140,8 @@ func (a *Attempt) Step(now Instant, ev *Event, effects []Effect) []Effect {
 		a.tick(now)
 	case Cancel:
 		a.cancel()
+	case LastRound:
+		a.lastRound()
 	case Extend:
 		a.renew(now)
 	case StopRenewal:

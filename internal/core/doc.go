@@ -6,7 +6,8 @@
 //
 //	attempt.go   its state; event.go has what goes in and comes out
 //	round.go     votes and the token
-//	verdict.go   what a lost round means; retry.go has what follows from it
+//	ballot.go    what a node said; inquiry.go asks who has the name
+//	verdict.go   what a lost round means, as one table; retry.go has what follows from it
 //	line.go      waiting to be woken
 //	validity.go  until when a lease is held
 //	renewal.go   keeping it

@@ -48,6 +48,8 @@ const (
 	Timer
 	// Cancel ends the wait. It does not touch a lease.
 	Cancel
+	// LastRound ends the wait as soon as a round is won or lost.
+	LastRound
 	// Extend, StopRenewal, Release and Move are what a holder can ask for.
 	Extend
 	StopRenewal

@@ -131,7 +131,7 @@ func (a *Attempt) entered(now Instant, l *lane, ev *Event) {
 		}
 	}
 	if l.unreached = !l.lined; a.standing() {
-		a.below, a.blocked = 0, true
+		a.below = 0
 	} else if a.count(func(l *lane) bool { return l.unreached }) > a.cfg.spare() {
 		a.below = earlier(a.below, now)
 	}
@@ -149,7 +149,7 @@ func (a *Attempt) entered(now Instant, l *lane, ev *Event) {
 
 // giveUpInLine ends a wait that can come to nothing, and reports whether it did.
 func (a *Attempt) giveUpInLine() bool {
-	if !a.futile() {
+	if !a.reason().final() {
 		return false
 	}
 	a.quitLine()
@@ -228,7 +228,7 @@ func (a *Attempt) tickLine(now Instant) {
 // withdraw goes on without the line: only a round shows whether there is an outage.
 func (a *Attempt) withdraw(now, since Instant) {
 	a.quitLine()
-	a.blocked, a.outage, a.shunned = false, since, now.Add(lineReach)
+	a.judged, a.outage, a.shunned = nil, since, now.Add(lineReach)
 	a.getReady()
 }
 
@@ -237,9 +237,10 @@ func (a *Attempt) withdraw(now, since Instant) {
 func (a *Attempt) loseInLine(now Instant) {
 	rivals := a.count(func(l *lane) bool { return l.Said == No || l.Said == Behind })
 	errors := a.count(func(l *lane) bool { return l.raised != 0 && l.Fault != nil && l.Fault.Kind != Silent })
-	beaten := !a.late && (rivals > a.cfg.spare() || rivals > 0 && errors == 0)
-	_, quarantined := a.sitOut()
-	if a.outage = earlier(a.outage, now); quarantined || beaten {
+	beaten := rivals > a.cfg.spare() || rivals > 0 && errors == 0
+	if reason := a.reason(); reason == Outage || reason == Late {
+		a.outage = earlier(a.outage, now)
+	} else {
 		a.outage = 0
 	}
 	switch {

@@ -39,7 +39,7 @@ func TestMarginOfShortTTLs(t *testing.T) {
 func TestAQuorumThatCameAfterTheTTLIsLost(t *testing.T) {
 	for _, delay := range []string{"600ms", "950ms", "1050ms"} {
 		s := tell(t, "begin ttl=1s min=500ms", "at "+delay+" ABC acquire granted")
-		if s.Held() || !s.Verdict().Late {
+		if s.Held() || s.Verdict().Reason != Late {
 			t.Errorf("all grants after %v of a TTL of 1 s: held %t, %+v", delay, s.Held(), s.Verdict())
 		}
 	}

@@ -105,7 +105,7 @@ func (a *Attempt) freed(now Instant, l *lane, ev *Event) {
 	case ev.Kind == Answered && ev.Answer.Code != protocol.Done && l.owed(now) && now < l.until && !ev.Again:
 		l.part = missing // else an earlier release may have deleted it, or it has expired
 	default:
-		l.part = yes
+		l.part, l.Ballot = yes, Ballot{Said: Yes}
 	}
 	a.decideRelease(now)
 }

@@ -2,8 +2,12 @@ package core
 
 import "time"
 
-// minSplit is the least time that a caller spends on split votes, if it does not wait for holders.
-const minSplit = 100 * time.Millisecond
+// A caller that does not wait for holders spends at least minSplit and minSplitRounds on split
+// votes. Time alone would not do: on a busy machine all rivals could give up after one round.
+const (
+	minSplit       = 100 * time.Millisecond
+	minSplitRounds = 5
+)
 
 // retry is what an attempt remembers of its lost rounds.
 type retry struct {
@@ -12,19 +16,14 @@ type retry struct {
 	// outage is since when no quorum has answered, or zero. split is since when, outages aside,
 	// no quorum has named one holder.
 	outage, split Instant
-	// blocked tells that a quorum has said that others come first, and has answered ever since.
-	blocked bool
-	// late tells that the last round had its quorum too late.
-	late bool
+	// judged is the verdict of the last of them, unless the line has been out of reach since.
+	judged *Verdict
 	// cleared tells that a round was repeated because of a line in which nobody waited.
 	cleared bool
 }
 
 // Tries is how many rounds were lost outside the line.
 func (a *Attempt) Tries() int { return a.tries }
-
-// Blocked reports whether it is other callers that the attempt has waited for.
-func (a *Attempt) Blocked() bool { return a.blocked }
 
 // begin tries once, unless others of the process wait: then it would only be refused.
 func (a *Attempt) begin(now Instant, crowded bool) {
@@ -45,10 +44,11 @@ func (a *Attempt) judge(now Instant) {
 	if !a.heardEnough() {
 		return
 	}
-	v := a.Verdict()
+	v := a.readVerdict()
 	// A quorum that granted, and whose undo woke nobody, had only the places of dead processes.
 	// Those are gone now, so the round does not count.
-	if !a.cleared && v.Answered && a.count(func(l *lane) bool { return l.Said == Yes }) >= a.cfg.Quorum && !a.futile() && !a.mayStand(now) {
+	granted := a.count(func(l *lane) bool { return l.Said == Yes || l.Said == Yielded })
+	if !a.cleared && granted >= a.cfg.Quorum && !v.Reason.final() && !a.mayStand(now) {
 		a.cleared = true
 		a.getReady()
 		return
@@ -57,12 +57,12 @@ func (a *Attempt) judge(now Instant) {
 	a.remember(now.Add(-took), &v)
 	a.tell(RoundLost)
 	switch {
-	case a.enough(now, &v):
+	case a.enough(now, v.Reason):
 		a.giveUp()
-	case v.Answered && !v.Quarantined && a.mayStand(now):
+	case (v.Reason == Held || v.Reason == Contended) && a.mayStand(now):
 		a.stand(now)
 	default:
-		a.pause(now, backoff(a.tries-1, took, v.Held || v.Quarantined, v.Remaining, a.dice()))
+		a.pause(now, backoff(a.tries-1, took, v.Reason == Held || v.Reason == InQuarantine, v.Remaining, a.dice()))
 		a.tell(Waits)
 	}
 }
@@ -70,23 +70,24 @@ func (a *Attempt) judge(now Instant) {
 // remember takes in the verdict of a round that began at begun.
 func (a *Attempt) remember(begun Instant, v *Verdict) {
 	a.tries++
-	a.blocked = v.Answered && (a.blocked || v.Held)
-	if v.Answered && a.req.Former == "" {
+	a.judged = v
+	if a.count((*lane).answered) >= a.cfg.Quorum && a.req.Former == "" {
 		a.outage = 0
 	} else {
 		a.outage = earlier(a.outage, begun)
 	}
-	if v.Held || v.Quarantined {
+	switch v.Reason {
+	case Held, InQuarantine:
 		a.split = 0
-	} else if v.Answered {
+	case Contended:
 		a.split = earlier(a.split, begun)
 	}
 }
 
 // enough reports whether there is to be no other round.
-func (a *Attempt) enough(now Instant, v *Verdict) bool {
+func (a *Attempt) enough(now Instant, reason Reason) bool {
 	switch {
-	case a.futile(), a.outage != 0 && now.Sub(a.outage) >= a.cfg.ConnectWait:
+	case reason.final(), a.outage != 0 && now.Sub(a.outage) >= a.cfg.ConnectWait:
 		return true
 	case a.req.Former != "":
 		return a.count(func(l *lane) bool { return l.Said == No || l.Fault.Out() }) > a.cfg.spare()
@@ -94,16 +95,33 @@ func (a *Attempt) enough(now Instant, v *Verdict) bool {
 		return true
 	}
 	patience := min(a.cfg.ConnectWait, max(a.req.MinValidity, minSplit))
-	return a.req.NoWait && (v.Held || v.Answered && a.split != 0 && now.Sub(a.split) >= patience)
+	return a.req.NoWait && (reason == Held || reason == Contended && a.tries >= minSplitRounds && now.Sub(a.split) >= patience)
 }
 
 // giveUp ends the wait. A takeover gives back what it got only if the lease is known to be lost.
 func (a *Attempt) giveUp() {
 	a.phase, a.next = over, 0
-	if a.req.Former != "" && a.Verdict().Refused {
+	if a.reason() == Gone {
 		a.sendReleases()
 	}
 	a.tell(GaveUp)
+}
+
+// NeedsLastRound reports whether a wait that ended now would end without a reason, although the
+// nodes are about to give one.
+func (a *Attempt) NeedsLastRound() bool {
+	return a.req.Former == "" && !a.Queued() && a.Verdict().Reason == Undecided
+}
+
+// lastRound has the attempt give up after the round under way. A waiter begins one.
+func (a *Attempt) lastRound() {
+	a.req.MaxAttempts = a.tries + 1
+	if a.inLine {
+		a.quitLine()
+	}
+	if a.phase == waiting || a.phase == pausing {
+		a.getReady()
+	}
 }
 
 func (a *Attempt) pause(now Instant, d time.Duration) { a.phase, a.next = pausing, now.Add(d) }
@@ -121,8 +139,6 @@ func (a *Attempt) cancel() {
 	if a.until != 0 || a.phase == leaving || a.phase == over {
 		return
 	}
-	failing := a.count(func(l *lane) bool { return l.Fault != nil && l.Fault.Kind != Deaf && !l.Fault.Out() })
-	a.blocked = (a.Verdict().Held || a.blocked) && (!a.inLine || failing <= a.cfg.spare())
 	was := a.phase
 	a.phase, a.next = over, 0
 	switch {

@@ -14,7 +14,7 @@ func (a *Attempt) beginRound(now Instant, bars []*Fault) {
 		a.id = a.freshID()
 	}
 	a.beginTurn(now)
-	a.phase, a.token, a.late, a.byClock = voting, 0, false, false
+	a.phase, a.token, a.byClock = voting, 0, false
 	for i := range a.lanes {
 		l := &a.lanes[i]
 		*l = lane{key: l.key, unsure: l.unsure, ends: l.ends, spot: l.spot}
@@ -48,6 +48,9 @@ func (a *Attempt) voted(now Instant, l *lane, ev *Event) {
 	}
 	granted := ev.Kind == Answered && ev.Answer.Code == protocol.Granted
 	l.noteKey(ev)
+	if granted && ev.Again && a.phase != voting && a.until == 0 {
+		return // the round was lost without it, so the node stays silent in the verdict
+	}
 	if ev.Ask.Turn == a.turn {
 		l.note(now, ev)
 	}
@@ -55,7 +58,8 @@ func (a *Attempt) voted(now Instant, l *lane, ev *Event) {
 	case a.until != 0:
 		a.votedLate(now, l, ev, granted)
 	case a.phase == over && a.req.Former != "" && ev.Kind == Answered:
-		if l.note(now, ev); a.Verdict().Refused { // the caller is gone, and the lease turns out to be lost
+		l.note(now, ev)
+		if a.reason() == Gone { // the caller is gone, and the lease turns out to be lost
 			a.sendReleases()
 		}
 	case ev.Ask.Turn != a.turn:
@@ -94,6 +98,8 @@ func (a *Attempt) takeVote(l *lane, ev *Event, granted bool) {
 		l.part, l.kept, l.highest, l.counted = yes, ev.Answer.Kept, ev.Highest, l.raised
 		a.byClock = a.byClock || ev.ByClock
 		a.ack(l, ev)
+	case l.Said == Yes:
+		l.Said = Yielded
 	}
 }
 
@@ -157,7 +163,6 @@ func (a *Attempt) dropShortVotes(now Instant) {
 	for i := range a.lanes {
 		l := &a.lanes[i]
 		if l.part == yes && l.until.Sub(now) < a.req.MinValidity {
-			a.late = true
 			l.part, l.Ballot = no, Ballot{Fault: &Fault{Kind: Expired}, Took: l.Took}
 			l.forget()
 		}
@@ -186,7 +191,7 @@ func (a *Attempt) raise() {
 
 // win makes a lease of the round.
 func (a *Attempt) win(now Instant) {
-	a.phase, a.until = holding, a.validity()
+	a.phase, a.until, a.judged = holding, a.validity(), nil
 	a.planRenewal()
 	a.tell(Won)
 	a.winInLine(now)

@@ -51,6 +51,10 @@ var (
 		Extended: "extended", NotExtended: "not extended", Vanished: "vanished", Lost: "lost", Released: "released",
 		Moved: "moved",
 	}
+	reasonNames = map[Reason]string{
+		Undecided: "undecided", Fatal: "fatal", ForeignKey: "foreign", Gone: "gone", Held: "held", Late: "late", Outage: "outage",
+		InQuarantine: "quarantined", Contended: "contended",
+	}
 	endingNames = map[Ending]string{Forgotten: ": forgotten", Passed: ": passed", Broken: ": broken", Unconfirmed: ": unconfirmed"}
 )
 
@@ -248,15 +252,16 @@ func (s *story) say(format string, args ...any) {
 
 // describe names the fields of a verdict that are set.
 func describe(v Verdict) string {
-	var set []string
+	set := []string{reasonNames[v.Reason]}
+	v.Reason, v.Ballots, v.Fault = 0, nil, nil
 	for field, value := range reflect.ValueOf(v).Fields() {
 		switch name := strings.ToLower(field.Name); {
 		case value.IsZero():
-		case value.Kind() == reflect.Bool, value.Kind() == reflect.Pointer:
+		case value.Kind() == reflect.Bool:
 			set = append(set, name)
 		default:
 			set = append(set, fmt.Sprintf("%s=%v", name, value))
 		}
 	}
-	return cmp.Or(strings.Join(set, " "), "outage")
+	return strings.Join(set, " ")
 }

@@ -26,6 +26,8 @@ const (
 var roles = map[string]role{
 	"Client.cfg": ignored, "Client.host": ignored, "Client.effects": ignored, "Client.bars": ignored,
 	"Attempt.cfg": ignored, "Attempt.Caller": ignored, "Fault.Err": ignored, "Errand.Done": ignored,
+	"retry.judged": ignored, // it only words errors
+
 	"Call.Ops": fixed, "Ballot.Holder": fixed, "Ballot.Fault": fixed,
 	"Ask.Node": implied, "Flight.link": implied,
 	"Attempt.lanes": perNode, "machine.flights": perNode,

@@ -29,7 +29,7 @@ func (w *worker) call(lock int, r core.Request, limit core.Instant) {
 	w.callers = append(w.callers, k)
 	w.tracef("%s wants %+v", short(r.ID), r)
 	k.ask(core.Begin)
-	k.after(limit.Sub(k.now), k.cancel)
+	k.after(limit.Sub(k.now), pick(k.rnd, k.cancel, k.endWait))
 }
 
 // callerOf returns the caller that an id or a place belongs to, or nil.
@@ -42,6 +42,21 @@ func (k *caller) ask(what core.EventKind) { k.machine.Do(k.now, k.attempt, what)
 func (k *caller) shared() bool { return k.attempt.Request().Mode == protocol.Shared }
 
 func (k *caller) resumes() bool { return k.attempt.Request().Former != "" }
+
+// endWait is what the bound on a wait does. Unlike a context, it has to give a reason.
+func (k *caller) endWait() {
+	switch {
+	case k.hold != nil, k.over, k.resumes():
+		k.cancel()
+	case k.attempt.NeedsLastRound():
+		k.counts.add("wait: ended by a last round")
+		k.stood = 0
+		k.ask(core.LastRound)
+	default:
+		k.checkVerdict()
+		k.cancel()
+	}
+}
 
 func (k *caller) cancel() {
 	if k.hold == nil && !k.over {
@@ -77,8 +92,10 @@ func (k *caller) told(e core.EffectKind) {
 	case core.Won:
 		k.won()
 	case core.RoundLost:
-		k.counts.addRound(k.attempt, k.cfg.Nodes)
+		k.counts.addRound(k.attempt.Verdict())
+		k.checkVerdict()
 	case core.GaveUp:
+		k.checkVerdict()
 		k.counts.either(k.resumes(), "resume: lost", "acquire: lost")
 		k.finish(!k.resumes())
 	case core.Lost:

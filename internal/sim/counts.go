@@ -54,27 +54,23 @@ var endingNames = map[core.Ending]string{
 
 var faultNames = map[core.FaultKind]string{
 	core.Silent: "no vote: silent", core.Stalled: "no vote: stalled", core.Down: "no vote: down", core.Changed: "no vote: changed",
-	core.Stale: "no vote: stale", core.WentBack: "no vote: went back",
+	core.Stale: "no vote: stale", core.Expired: "no vote: expired", core.WentBack: "no vote: went back",
 	core.Unsteady: "no vote: unsteady", core.Quarantined: "no vote: quarantined",
 }
 
+var reasonNames = map[core.Reason]string{
+	core.Undecided: "undecided", core.Gone: "gone", core.Held: "held", core.Late: "late", core.Outage: "outage",
+	core.InQuarantine: "quarantined", core.Contended: "split",
+}
+
 // addRound counts why a round was lost.
-func (c *Counts) addRound(a *core.Attempt, nodes int) {
-	for i := range nodes {
-		if f := a.Ballot(i).Fault; f != nil {
-			c.add(faultNames[f.Kind])
+func (c *Counts) addRound(v core.Verdict) {
+	for _, b := range v.Ballots {
+		if b.Fault != nil {
+			c.add(faultNames[b.Fault.Kind])
 		}
 	}
-	switch v := a.Verdict(); {
-	case v.Late:
-		c.add("round: late")
-	case v.Held:
-		c.add("round: held")
-	case v.Quarantined:
-		c.add("round: quarantined")
-	default:
-		c.either(v.Answered, "round: split", "round: outage")
-	}
+	c.add("round: " + reasonNames[v.Reason])
 }
 
 // All returns the counts by what was counted.

@@ -78,6 +78,7 @@ network: read after the break
 network: refused
 network: split
 no vote: down
+no vote: expired
 no vote: quarantined
 no vote: silent
 no vote: stale
@@ -100,6 +101,7 @@ quarantine: over, floor by a clock
 quarantine: over, floor by counters
 resume: lost
 resume: won
+round: gone
 round: held
 round: late
 round: outage
@@ -127,6 +129,7 @@ told: round lost
 told: vanished
 told: waits
 told: won
+wait: ended by a last round
 wake: lost
 wake: sent
 watch: known

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/backend"
 	"example.com/redlock/internal/soak"
 	"example.com/redlock/quorum"
 )
@@ -240,7 +241,25 @@ func (s *shell) leave(h *Hold, l *redlock.Lease) {
 	h.End, h.Deadline = s.now(), s.instant(deadline)
 }
 
+// checkNumbers demands that an error of Acquire or Resume agrees with its votes.
+func (s *shell) checkNumbers(err error) {
+	e, ok := errors.AsType[*redlock.QuorumError](err)
+	if !ok || !errors.Is(err, redlock.ErrNoQuorum) {
+		return
+	}
+	voters := 0
+	for _, v := range e.Votes {
+		if v.Outcome == backend.OutcomeGranted || v.Outcome == backend.OutcomeRefused && e.Op == "acquire" {
+			voters++
+		}
+	}
+	if voters >= e.Need {
+		s.t.Errorf("seed %d failed: a quorum has voted: %v", s.Seed, err)
+	}
+}
+
 func (s *shell) countError(err error) {
+	s.checkNumbers(err)
 	switch {
 	case errors.Is(err, redlock.ErrHeld):
 		s.count("held")

@@ -1,0 +1,38 @@
+package sim
+
+import "example.com/redlock/internal/core"
+
+// checkVerdict demands that a caller is told a reason that its ballots bear out, and of no outage
+// while a quorum votes.
+func (k *caller) checkVerdict() {
+	v := k.attempt.Verdict()
+	granted, refused, failed, out := 0, 0, 0, 0
+	for _, b := range v.Ballots {
+		switch {
+		case b.Fault.Out():
+			out++
+		case b.Fault != nil:
+			failed++
+		case b.Said == core.Yes:
+			granted++
+		case b.Said != core.Nothing && b.Said != core.Free:
+			refused++
+		}
+	}
+	spare, sound := k.cfg.Nodes-k.cfg.Quorum, false
+	switch v.Reason {
+	case core.Outage, core.Late:
+		sound = failed > spare && !k.cfg.Minority
+		if k.resumes() { // a node without the lease has no vote for its takeover
+			sound = failed > 0 && failed+refused > spare
+		}
+	case core.InQuarantine:
+		sound = out > 0 && granted < k.cfg.Quorum
+	case core.Held, core.Contended, core.Gone:
+		sound = k.attempt.InLine() || refused+out > 0 && granted < k.cfg.Quorum
+	}
+	if !sound {
+		k.violation("verdict: %s is told %q: %d granted, %d refused, %d failed, %d out",
+			short(k.attempt.ID()), reasonNames[v.Reason], granted, refused, failed, out)
+	}
+}
