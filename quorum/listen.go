@@ -10,6 +10,9 @@ import (
 // lingerOn is how long the subscriptions outlive the last waiter: another often follows.
 const lingerOn = 3 * time.Second
 
+// subscribeWithin is how long waiters stay in line for a subscription that neither begins nor fails.
+const subscribeWithin = 500 * time.Millisecond
+
 // listener hears the wakes of this process, by one subscription at each node.
 type listener struct {
 	wanted bool
@@ -56,10 +59,12 @@ func (b *Backend) stopListening() {
 // keepListening subscribes, and again whenever the subscription has ended, until ctx ends.
 func (p *peer) keepListening(ctx context.Context) {
 	for failures := 0; ctx.Err() == nil; failures++ {
+		hangs := time.AfterFunc(subscribeWithin, func() { p.hangs(ctx) })
 		err := p.node.Listen(ctx, p.backend.keys, p.backend.id, func() {
 			failures = 0
 			p.listens(ctx, true, nil, 0)
 		}, p.woken)
+		hangs.Stop()
 		p.listens(ctx, false, err, failures)
 		select {
 		case <-time.After(pauseAfter(failures)):
@@ -81,7 +86,21 @@ func (p *peer) listens(ctx context.Context, hears bool, err error, failures int)
 			"node", p.node.Name(), "err", err)
 	}
 	p.deafErr = err
-	b.client.Listens(now, p.Index, hears)
+	if failures == 0 { // a subscription that was cut is mostly back at once
+		b.client.Listens(now, p.Index, hears)
+	} else {
+		b.client.CannotListen(now, p.Index)
+	}
+}
+
+// hangs takes in that a subscription should have begun by now.
+func (p *peer) hangs(ctx context.Context) {
+	b := p.backend
+	now := b.lock()
+	defer b.unlock()
+	if ctx.Err() == nil {
+		b.client.CannotListen(now, p.Index)
+	}
 }
 
 func (p *peer) woken(w protocol.Wake) {

@@ -62,7 +62,7 @@ func (p *peer) errorOf(f *core.Fault) error {
 }
 
 var outcomes = [...]backend.Outcome{
-	core.Nothing: backend.OutcomeUnasked, core.Free: backend.OutcomeUnasked, core.Open: backend.OutcomeOpen,
+	core.Nothing: backend.OutcomeUnasked, core.Free: backend.OutcomeGranted, core.Open: backend.OutcomeOpen,
 	core.Yes: backend.OutcomeGranted, core.No: backend.OutcomeRefused, core.Behind: backend.OutcomeRefused,
 	core.Yielded: backend.OutcomeRefused,
 }

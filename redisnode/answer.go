@@ -30,6 +30,7 @@ var possibleCodes = [...]string{
 	protocol.Acquire: "GRS", protocol.Extend: "YNAHBFW", protocol.Join: "YXNSHBFW", protocol.Raise: "YNAHBFW",
 	protocol.Replace: "GNSAHBFW", protocol.Release: "YAHBFW", protocol.Break: "YAHBFW", protocol.Inspect: "AHBFW",
 	protocol.Enter: "TQNHBFW", protocol.Keep: "YRNAHBFW", protocol.Copy: "YR", protocol.Free: "Y", protocol.Recall: "AH",
+	protocol.Probe: "TQHBFW",
 }
 
 // decodeAnswer reads one answer of the script, as call.lua describes it.

@@ -147,7 +147,7 @@ func (e *encoder) run(w way, c *protocol.Call, ops []protocol.Op, trailed bool) 
 var kindLetters = [...]byte{
 	protocol.Acquire: 'a', protocol.Extend: 'x', protocol.Join: 'j', protocol.Raise: 'r', protocol.Replace: 'p',
 	protocol.Release: 'd', protocol.Break: 'b', protocol.Inspect: 'i', protocol.Enter: 'e',
-	protocol.Keep: 'k', protocol.Copy: 'c', protocol.Free: 'f', protocol.Recall: 'q',
+	protocol.Keep: 'k', protocol.Copy: 'c', protocol.Free: 'f', protocol.Recall: 'q', protocol.Probe: 'o',
 }
 
 // letter names op for the script.
@@ -157,6 +157,8 @@ func letter(op *protocol.Op) byte {
 		return 'A'
 	case op.Kind == protocol.Join && shared:
 		return 'J'
+	case op.Kind == protocol.Probe && shared:
+		return 'O'
 	case op.Kind == protocol.Release && (shared || op.Place != ""):
 		return 'D'
 	case op.Kind == protocol.Break && op.Now:

@@ -14,7 +14,7 @@ type phase uint8
 const (
 	ready     phase = iota // waits for Go
 	voting                 // a round is open
-	judging                // the round is lost, and the undo tells why
+	judging                // the round is lost or only probes, and the nodes tell who has the name
 	pausing                // until the next round
 	waiting                // in line, until it is woken
 	holding                // the lease is held
@@ -125,16 +125,17 @@ func (a *Attempt) Step(now Instant, ev *Event, effects []Effect) []Effect {
 	case Begin:
 		a.begin(now, ev.Crowded)
 	case Go:
+		a.unheard = ev.Unheard
 		if ev.Crowded && a.turn == 0 && a.member == "" && a.mayStand(now) { // a line has formed since Begin
 			a.stand(now)
 		} else {
-			a.beginRound(now, ev.Bars)
+			a.beginRound(now, ev.Bars, ev.Contested)
 		}
 	case Answered, Failed:
 		a.hear(now, ev)
 	case Distrusted:
 		a.distrust(now, ev.Node)
-	case Woken, Stirred, Leads, CutOff:
+	case Woken, Stirred, Leads, CutOff, Unsubscribed:
 		a.stepLine(now, ev)
 	case Timer:
 		a.tick(now)
@@ -179,8 +180,9 @@ func (a *Attempt) hear(now Instant, ev *Event) {
 	case protocol.Release:
 		a.freed(now, l, ev)
 		a.explained(now, l, ev)
-	case protocol.Inspect, protocol.Recall:
+	case protocol.Inspect:
 		a.explainedLoss(now, l, ev)
+	case protocol.Probe, protocol.Recall:
 		a.explained(now, l, ev)
 	}
 }
@@ -234,8 +236,10 @@ func (a *Attempt) Wants(now Instant, ask *Ask) bool {
 		return current && a.lasts()
 	case protocol.Enter:
 		return a.inLine
-	case protocol.Inspect, protocol.Recall:
-		return current && (a.phase == judging || a.phase == releasing)
+	case protocol.Inspect:
+		return a.phase == releasing
+	case protocol.Probe, protocol.Recall:
+		return current && a.phase == judging
 	}
 	return a.owes(now, ask)
 }

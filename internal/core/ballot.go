@@ -15,7 +15,7 @@ const (
 	Nothing Said = iota
 	// Open: it was asked, and has not answered yet.
 	Open
-	// Free: it was not asked for its vote, and nobody has the name there.
+	// Free: it was only probed, and would grant.
 	Free
 	// Yes: it did what it was asked.
 	Yes

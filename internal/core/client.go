@@ -34,11 +34,12 @@ type Host interface {
 // use it. After each call the host writes what Take returns, greets the nodes whose link
 // WantsGreeting, and has Tick called at Due.
 type Client struct {
-	cfg    Config
-	host   Host
-	links  []Link
-	agenda agenda
-	lines  lines
+	cfg       Config
+	host      Host
+	links     []Link
+	agenda    agenda
+	lines     lines
+	contested contested
 
 	// rounds is how many are under way. The attempts in ready wait for one.
 	rounds int
@@ -63,8 +64,8 @@ type pendingEvent struct {
 
 // seat is what a Client notes on each of its attempts.
 type seat struct {
-	index                int32 // in the agenda, from 1; 0 if it is not there
-	round, lined, placed bool
+	index                         int32 // in the agenda, from 1; 0 if it is not there
+	round, lined, placed, polling bool
 }
 
 // NewClient returns a client that has greeted no node yet.
@@ -163,6 +164,7 @@ func (c *Client) step(now Instant, a *Attempt, ev *Event) {
 		case Withdrew:
 			c.cutOff(a)
 		default:
+			c.contested.note(now, a, e.Kind)
 			c.host.Tell(now, a, *e)
 		}
 	}
@@ -194,7 +196,11 @@ func (c *Client) settle(now Instant) {
 		for i := range c.links {
 			c.bars[i] = c.bar(now, &c.links[i], a.frame(), timeout)
 		}
-		c.step(now, a, &Event{Kind: Go, Bars: c.bars, Crowded: len(c.lines.byName[a.req.Name]) > 0})
+		crowded := len(c.lines.byName[a.req.Name]) > 0
+		c.step(now, a, &Event{
+			Kind: Go, Bars: c.bars, Crowded: crowded, Contested: crowded || c.contested.has(now, a.req.Name),
+			Unheard: c.unheard(now),
+		})
 	}
 }
 

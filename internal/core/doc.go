@@ -16,7 +16,7 @@
 // A Client is one process, with all its attempts:
 //
 //	client.go    runs attempts, and bounds the rounds under way; agenda.go has their timers
-//	lines.go     its callers that stand in line
+//	lines.go     its callers that stand in line; contested.go the names that it probes first
 //	link.go      the way to a node: batches; silence.go has timeouts and repeated releases
 //	trust.go     which answers count; numbers.go proposes tokens
 //

@@ -44,6 +44,8 @@ const (
 	Leads
 	// CutOff: the first of the process has found the line out of reach since At.
 	CutOff
+	// Unsubscribed: the process cannot subscribe at enough nodes.
+	Unsubscribed
 	// Timer: the time has moved on, mostly to Attempt.Due.
 	Timer
 	// Cancel ends the wait. It does not touch a lease.
@@ -64,6 +66,10 @@ type Event struct {
 	Kind EventKind
 	// Crowded (Begin, Go) tells that others of the process stand in line for the name.
 	Crowded bool
+	// Contested (Go) tells that a caller of the process has lately found the name taken.
+	Contested bool
+	// Unheard (Go) tells that the process cannot subscribe at enough nodes to stand in line.
+	Unheard bool
 	// Again (Answered, Failed) tells that Ask has failed before.
 	Again bool
 	// ByClock (Answered) tells that the node's floor rests on its clock.

@@ -17,7 +17,7 @@ func (a *Attempt) inquire(node int) {
 	case l.keptForUnknown():
 		a.look(node, protocol.Recall)
 	case l.Fault.Out() && a.req.NoWait && !takeover, l.Fault == nil && l.Said == Nothing && l.raised == 0:
-		a.look(node, protocol.Inspect)
+		a.look(node, protocol.Probe)
 	case l.Fault != nil, l.part == yes:
 	case l.Said == Nothing, l.key != absent && !takeover:
 		l.part = owing
@@ -52,6 +52,8 @@ func (a *Attempt) explained(now Instant, l *lane, ev *Event) {
 		if code := ev.Answer.Code; l.Fault.Out() && (code == protocol.Held || code == protocol.Broken) {
 			l.Holder = new(*ev.Answer)
 		}
+	case ev.Answer.Code == protocol.Waiting && a.req.Former == "":
+		l.Said = Behind
 	case l.Said == Nothing && (!ev.Answer.Code.Taken() || a.req.Former != ""):
 		l.Said = Free
 	case ev.Ask.Kind == protocol.Recall:
@@ -77,10 +79,17 @@ func (a *Attempt) heardEnough() bool {
 		return true
 	case reason == Undecided, t.endless > 0, unknown > 0 && t.against-unknown < quorum:
 		return false
-	case t.against < quorum && a.count((*lane).unexplained) > 0:
+	case t.against < quorum && a.count((*lane).unexplained) > 0, a.probing && a.looksFree(open):
 		return false
 	}
 	return t.against >= quorum || answered+open < quorum || answered >= quorum && t.against+open < quorum
+}
+
+// looksFree reports whether a round could be won, if so many more nodes are free than have said so.
+func (a *Attempt) looksFree(more int) bool {
+	free := more + a.count(func(l *lane) bool { return l.Said == Free })
+	kept := a.count(func(l *lane) bool { return l.Said == No && l.Holder.Holder == protocol.KeptHolder })
+	return free > a.cfg.spare() && free+kept >= a.cfg.Quorum
 }
 
 // answered reports whether the node is no part of an outage.

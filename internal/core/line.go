@@ -33,6 +33,8 @@ type place struct {
 	below Instant
 	// shunned is until when the caller stays out of a line that was out of reach.
 	shunned Instant
+	// unheard tells that it stays out because no quorum could wake it.
+	unheard bool
 	inLine  bool
 	leads   bool
 }
@@ -78,11 +80,17 @@ func (a *Attempt) Position() int {
 	return int(known[a.cfg.Quorum-1])
 }
 
-// mayStand reports whether the caller would wait in line. One that bounds its rounds makes
+// wouldStand reports whether the caller would wait in line. One that bounds its rounds makes
 // them one after the other.
-func (a *Attempt) mayStand(now Instant) bool {
-	return !a.req.NoWait && a.req.MaxAttempts == 0 && a.req.Former == "" && now >= a.shunned
+func (a *Attempt) wouldStand() bool {
+	return !a.req.NoWait && a.req.MaxAttempts == 0 && a.req.Former == ""
 }
+
+// mayStand reports whether the caller would wait in line, and the line is within its reach.
+func (a *Attempt) mayStand(now Instant) bool { return a.wouldStand() && now >= a.shunned && !a.unheard }
+
+// awaitsSubscription reports whether the caller polls only until its process can subscribe.
+func (a *Attempt) awaitsSubscription() bool { return a.unheard && a.wouldStand() && a.phase < holding }
 
 // stand enters the line.
 func (a *Attempt) stand(now Instant) {
@@ -177,6 +185,11 @@ func (a *Attempt) stepLine(now Instant, ev *Event) {
 	case CutOff:
 		if a.phase == waiting {
 			a.withdraw(now, ev.At)
+		}
+	case Unsubscribed:
+		if a.phase == waiting {
+			a.quitLine()
+			a.getReady()
 		}
 	}
 }

@@ -12,17 +12,26 @@ import (
 type lines struct {
 	byName  map[string][]*Attempt // in the order in which they came
 	byPlace map[string]*Attempt
+	// polling is how many would stand in line if the process could subscribe.
+	polling int
 }
 
 func newLines() lines {
 	return lines{byName: make(map[string][]*Attempt), byPlace: make(map[string]*Attempt)}
 }
 
-// Waits reports whether some caller stands in line, so that the host is to listen for wakes.
-func (c *Client) Waits() bool { return len(c.lines.byName) > 0 }
+// Waits reports whether some caller stands in line or wants to, so that the host is to listen for wakes.
+func (c *Client) Waits() bool { return len(c.lines.byName) > 0 || c.lines.polling > 0 }
 
 // updateLines takes in where an attempt stands after a step. beat is when it was to enter next.
 func (c *Client) updateLines(a *Attempt, beat Instant) {
+	if a.seat.polling {
+		c.lines.polling--
+	}
+	a.seat.polling = a.awaitsSubscription()
+	if a.seat.polling {
+		c.lines.polling++
+	}
 	if placed := a.Placed(); placed != a.seat.placed {
 		if a.seat.placed = placed; placed {
 			c.lines.byPlace[a.member] = a
@@ -63,10 +72,39 @@ func (c *Client) cutOff(first *Attempt) {
 // Listens takes in whether the node's wakes are heard. Nobody enters its lines otherwise: the
 // node would take the process for dead.
 func (c *Client) Listens(now Instant, node int, hears bool) {
-	if c.links[node].hears = hears; hears {
-		c.stir(&c.links[node], nil)
+	l := &c.links[node]
+	l.hears, l.unheard = hears, false
+	if hears {
+		c.stir(l, nil)
 		c.settle(now)
 	}
+}
+
+// CannotListen takes in that subscribing at a node has failed, or hangs. If no quorum is left to
+// wake the waiters, they poll. They keep their tickets.
+func (c *Client) CannotListen(now Instant, node int) {
+	l := &c.links[node]
+	l.unheard = !l.hears
+	if len(c.lines.byName) > 0 && c.unheard(now) {
+		c.postAll(Event{Kind: Unsubscribed})
+		c.settle(now)
+	}
+}
+
+// unheard reports whether a quorum votes, but too few of those nodes can wake the process.
+func (c *Client) unheard(now Instant) bool {
+	voters, wakers := 0, 0
+	for i := range c.links {
+		l := &c.links[i]
+		if !l.Votes(now) {
+			continue
+		}
+		voters++
+		if !l.unheard {
+			wakers++
+		}
+	}
+	return voters >= c.cfg.Quorum && wakers < c.cfg.Quorum
 }
 
 // stir has all waiters but one enter again at a node that may have lost their places.

@@ -34,8 +34,10 @@ type Link struct {
 	// ready tells that the node was greeted, and is as standing says. refused tells that it
 	// answered the greeting, but has no vote. hears tells that its wakes are heard.
 	ready, refused, hears bool
-	standing              Standing
-	guard                 protocol.Guard
+	// unheard tells that subscribing has failed, and has not succeeded since.
+	unheard  bool
+	standing Standing
+	guard    protocol.Guard
 	// restarted tells that the node has shown a new life or no data, and has not voted since.
 	restarted bool
 	// seen has, by shard, what the node's counters are known to have reached.

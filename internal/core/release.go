@@ -141,7 +141,7 @@ func (a *Attempt) inspectMissing() {
 // explainedLoss takes in the outcome of inspectMissing.
 func (a *Attempt) explainedLoss(now Instant, l *lane, ev *Event) {
 	switch {
-	case a.phase != releasing, ev.Ask.Turn != a.turn:
+	case a.phase != releasing:
 	case ev.Kind == Answered && ev.keepsRivalsOut():
 		l.part = yes
 		a.decideRelease(now)

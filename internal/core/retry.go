@@ -20,6 +20,8 @@ type retry struct {
 	judged *Verdict
 	// cleared tells that a round was repeated because of a line in which nobody waited.
 	cleared bool
+	// probing tells that the last round sent no frames, and has not been lost.
+	probing bool
 }
 
 // Tries is how many rounds were lost outside the line.
@@ -34,6 +36,9 @@ func (a *Attempt) begin(now Instant, crowded bool) {
 	}
 }
 
+// polls reports whether the caller makes round after round for a new lease, outside the line.
+func (a *Attempt) polls(now Instant) bool { return a.req.Former == "" && !a.inLine && !a.mayStand(now) }
+
 func (a *Attempt) getReady() {
 	a.phase = ready
 	a.tell(Ready)
@@ -41,9 +46,14 @@ func (a *Attempt) getReady() {
 
 // judge decides what follows a lost round, once it is known why it was lost.
 func (a *Attempt) judge(now Instant) {
+	if a.probing && a.looksFree(0) {
+		a.getReady()
+		return
+	}
 	if !a.heardEnough() {
 		return
 	}
+	a.probing = false
 	v := a.readVerdict()
 	// A quorum that granted, and whose undo woke nobody, had only the places of dead processes.
 	// Those are gone now, so the round does not count.

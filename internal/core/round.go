@@ -3,7 +3,11 @@ package core
 import "example.com/redlock/internal/protocol"
 
 // beginRound sends a frame to every node that may vote, if those can be a quorum.
-func (a *Attempt) beginRound(now Instant, bars []*Fault) {
+//
+// A frame takes the key for a round trip even if the round cannot be won. Callers that try again
+// and again would so keep the first in line from its turn, and a holder from joining. So they
+// probe a contested name first.
+func (a *Attempt) beginRound(now Instant, bars []*Fault, contested bool) {
 	if a.phase != ready {
 		return
 	}
@@ -22,7 +26,8 @@ func (a *Attempt) beginRound(now Instant, bars []*Fault) {
 			l.part = no
 		}
 	}
-	if a.hopeless() {
+	a.probing = contested && !a.probing && a.polls(now)
+	if a.probing || a.hopeless() {
 		a.loseRound(now)
 		return
 	}

@@ -156,6 +156,9 @@ func (c *Client) Fail(now Instant, f *Flight, why *Fault, sent bool) {
 func (c *Client) crash(now Instant, f *Flight, why *Fault) {
 	l := f.link
 	l.silent, l.refused, l.broke, l.nearest = false, false, now, 0
+	if l.waiting() == 0 { // no greeting follows, so the node would count as stalled long after it is back
+		l.stalled = 0
+	}
 	l.Regreet(now)
 	c.host.Broke(now, l.node, why)
 	for i := range f.tasks {

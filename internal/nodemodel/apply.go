@@ -149,6 +149,8 @@ func (r *run) script() protocol.Answer {
 		return r.free()
 	case protocol.Recall:
 		return r.recall()
+	case protocol.Probe:
+		return r.probe()
 	}
 	return failed("unknown operation")
 }

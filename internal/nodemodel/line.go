@@ -62,6 +62,37 @@ func (r *run) enter() protocol.Answer {
 	return a
 }
 
+func (r *run) probe() protocol.Answer {
+	a := r.holder()
+	if !r.open(r.op.Mode) {
+		return a
+	}
+	switch {
+	case !r.awaited():
+		a = protocol.Answer{Code: protocol.Turn}
+	case a.Code == protocol.Absent:
+		a.Code = protocol.Waiting
+	}
+	if r.dropped {
+		r.wake("")
+	}
+	return a
+}
+
+// awaited reports whether a waiter that listens comes before a newcomer.
+func (r *run) awaited() bool {
+	if r.op.Mode == protocol.Shared {
+		_, found := r.firstWriter()
+		return found
+	}
+	for {
+		member, p := r.next(0)
+		if member == "" || r.listens(p.Client) {
+			return member != ""
+		}
+	}
+}
+
 // standing returns how many stand before a member of the line, and whether it is one.
 func (r *run) standing(member string) (ahead int, stands bool) {
 	line := r.line()

@@ -11,7 +11,7 @@ const (
 	Refused Code = 'R'
 	// Done: another operation succeeded.
 	Done Code = 'Y'
-	// Turn: the place that entered may take the name.
+	// Turn: the caller that entered or probed may take the name.
 	Turn Code = 'T'
 	// Waiting: nobody has the name, but it is somebody else's turn.
 	Waiting Code = 'Q'

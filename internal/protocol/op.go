@@ -70,11 +70,16 @@ const (
 	Free
 	// Recall reads the record, whoever has the lease: Held or Absent.
 	Recall
+	// Probe says what a newcomer's frame would meet, and stores nothing: Turn if it could keep the
+	// name, Waiting if the name is free for somebody in line, and otherwise who has it. It drops
+	// the places of dead clients that are in the way, and wakes if it did.
+	Probe
 )
 
 var kindNames = map[Kind]string{
 	Acquire: "acquire", Extend: "extend", Join: "join", Raise: "raise", Replace: "replace", Release: "release",
 	Break: "break", Inspect: "inspect", Enter: "enter", Keep: "keep", Copy: "copy", Free: "free", Recall: "recall",
+	Probe: "probe",
 }
 
 // String returns the operation's name.
@@ -112,7 +117,7 @@ const (
 // Op is one operation on one name. A kind ignores the fields that do not name it.
 type Op struct {
 	Kind Kind
-	// Mode (Acquire, Join) is how the name is to be held. For Extend and Release it is a hint
+	// Mode (Acquire, Join, Probe) is how the name is to be held. For Extend and Release it is a hint
 	// that lets a node choose a cheaper script: the answer is the same.
 	Mode Mode
 	// Now (Break) frees the name at once.

@@ -33,6 +33,9 @@ answer: inspect held
 answer: join barred
 answer: join done
 answer: join held
+answer: probe held
+answer: probe turn
+answer: probe waiting
 answer: raise absent
 answer: raise broken
 answer: raise done

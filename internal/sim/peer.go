@@ -122,7 +122,11 @@ func (p *peer) listen() {
 	})
 	c.owed = append(c.owed, func() { // no reply ever settles this
 		p.counts.add("subscription: broken")
-		p.machine.Listens(p.now, p.node, false)
+		if c.woken == nil {
+			p.machine.CannotListen(p.now, p.node)
+		} else {
+			p.machine.Listens(p.now, p.node, false)
+		}
 		p.after(redialAfter, func() { p.listening = false })
 	})
 }

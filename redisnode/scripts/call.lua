@@ -9,6 +9,7 @@
 --          D    release and leave    shard, id, place
 --          b B  break, at once       shard, id
 --          i    inspect              shard, id
+--          o O  probe, shared        shard, id
 --          e    enter                shard, place, ticket
 --          r    raise                shard, id, token
 --          a    acquire              shard, id, token, expires, value of the lease

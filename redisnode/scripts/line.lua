@@ -41,12 +41,12 @@ local function publish(client, message)
   return false
 end
 
--- Returns the first writer that listens. No wake finds that out while readers hold the name, so
--- it is sent an empty message, once in a run.
+-- Returns the first place of a set that listens. To find that out without a wake, it is sent an
+-- empty message, once in a run.
 local probed
-local function firstWriter()
+local function listener(set)
   while true do
-    local place, client = living('writers', '0')
+    local place, client = living(set, '0')
     if not place or client == probed or publish(client, '') then
       probed = client
       return place
@@ -56,7 +56,7 @@ end
 
 -- Tells whether a writer stands before a place, or anywhere if the place is not in line.
 local function writerAhead(place)
-  local writer = firstWriter()
+  local writer = listener('writers')
   if not writer then return false end
   return call('ZRANK', base .. 'queue', writer) < (call('ZRANK', base .. 'queue', place) or EXACT)
 end
@@ -108,7 +108,7 @@ local function enter(place, ticket)
   call('PEXPIRE', base .. 'writers', LIFE)
 
   local first, _, writerLeads = living('queue', '0')
-  if not (writer and writerLeads) then firstWriter() end -- a dead writer holds up the readers behind it
+  if not (writer and writerLeads) then listener('writers') end -- a dead writer holds up the readers behind it
   if code == 'A' or dropped then wake(EXACT, place) end
 
   -- The place is gone if its own client turned out not to listen.

@@ -37,6 +37,14 @@ local function release(id, place)
   return said .. (ok and woke and ' 1 0 0' or ' 0 0 0') .. details
 end
 
+local function probe(reads)
+  local said = found(true)
+  if not open() or code ~= 'A' and not reads then return said end
+  local waiter = listener(reads and 'writers' or 'queue')
+  if dropped then wake(EXACT) end
+  return not waiter and 'T' or code == 'A' and 'Q' or said
+end
+
 local function breakLease(id, atOnce)
   spare()
   call('SET', base .. 'barred:' .. id, '1', 'PX', ARGV[3])
@@ -125,6 +133,7 @@ local function carryOut(letter, lease, first, id, third, fourth, fifth)
   if letter == 'd' or letter == 'D' then return release(id, third or '') end
   if letter == 'e' then return enter(id, third) end
   if letter == 'b' or letter == 'B' then return breakLease(id, letter == 'B') end
+  if letter == 'o' or letter == 'O' then return probe(letter == 'O') end
   if letter == 'q' then code = 'A' end -- it looks past the lease
   if letter == 'i' or letter == 'q' then return found(true, true) end
   if letter == 'k' and not owns(id) then return found() end
@@ -135,7 +144,7 @@ end
 local at = 5 + 2 * #reply
 for i = #reply + 1, #KEYS - 1 do
   local letter = sub(letters, i, i)
-  local arguments = find('Der', letter, 1, true) and 3 or find('xdbBiq', letter, 1, true) and 2 or 5
+  local arguments = find('Der', letter, 1, true) and 3 or find('xdbBiqoO', letter, 1, true) and 2 or 5
   local ok, said = pcall(carryOut, letter, KEYS[i + 1], unpack(ARGV, at, at + arguments - 1))
   -- An error is a table on some servers, and a string on others.
   reply[i] = ok and said or 'E ' .. (type(said) == 'table' and said.err or tostring(said))

@@ -255,6 +255,7 @@ var codes = map[protocol.Kind]string{
 	protocol.Enter: "TQHBFWNE", protocol.Acquire: "GRSE", protocol.Extend: "YHBFWAN", protocol.Join: "YXHBFWSNE", protocol.Raise: "YHBFWANE",
 	protocol.Replace: "GHBFWASNE", protocol.Release: "YHBFWA", protocol.Break: "YHBFWA", protocol.Inspect: "HBFWA",
 	protocol.Keep: "YRNAHBFW", protocol.Copy: "YR", protocol.Free: "Y", protocol.Recall: "AH",
+	protocol.Probe: "TQHBFW",
 }
 
 // missing is what has not occurred so far.

@@ -98,6 +98,9 @@ func (w *world) op() protocol.Op {
 	if w.rnd.IntN(8) == 0 {
 		op.Kind = pick(w.rnd, protocol.Keep, protocol.Keep, protocol.Copy, protocol.Free, protocol.Free, protocol.Recall)
 	}
+	if w.rnd.IntN(12) == 0 {
+		op.Kind = protocol.Probe
+	}
 	if w.crowded {
 		op.Name, op.Kind = names[0], pick(w.rnd, op.Kind, op.Kind, protocol.Acquire, protocol.Enter, protocol.Release, protocol.Release)
 	}

@@ -1,0 +1,114 @@
+package quorum
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/protocol"
+	"example.com/redlock/memnode"
+)
+
+// poll has a crowd try the name again and again, until the function that it returns is called.
+func (s *street) poll(b *Backend, r backend.Request) (stop func()) {
+	ctx, cancel := context.WithCancel(s.t.Context())
+	var wg sync.WaitGroup
+	r.NoWait = true
+	for range 16 {
+		wg.Go(func() {
+			for ctx.Err() == nil {
+				time.Sleep(rand.N(10 * time.Millisecond))
+				if l, err := b.Acquire(ctx, r); err == nil {
+					_ = l.Release(ctx)
+				}
+			}
+		})
+	}
+	time.Sleep(200 * time.Millisecond)
+	return func() {
+		cancel()
+		wg.Wait()
+	}
+}
+
+// Faults: F88.
+func TestCallersThatDoNotWaitDoNotStallTheLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const trip, count = 20 * time.Millisecond, 10
+		s := newStreet(t, 3)
+		s.delay(trip)
+		held, q := s.take(s.open(nil), ofTenSeconds), &waiters{s: s}
+		for i := range count {
+			q.wait(i, s.open(nil), 0)
+		}
+		stop := s.poll(s.open(nil), ofTenSeconds)
+		_ = held.Release(t.Context())
+		time.Sleep(count * 3 * trip) // a frame, a raise and a release
+		if q.served() != count {
+			t.Errorf("%d of %d waiters were served", q.served(), count)
+		}
+		stop()
+		q.want(count)
+	})
+}
+
+func TestCallersThatDoNotWaitLetALeaseSpread(t *testing.T) {
+	for _, rival := range []backend.Request{ofTenSeconds, shared("x")} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 3)
+			l := s.onTwo(s.open(nil), ofTenSeconds)
+			s.delay(20 * time.Millisecond)
+			defer s.poll(s.open(nil), rival)()
+			s.ms[1].Down(true)
+			if err := l.Extend(t.Context()); err != nil {
+				t.Errorf("%v: %v", rival.Mode, err)
+			}
+		})
+	}
+}
+
+// Faults: F89.
+func TestAWaiterThatCannotSubscribePolls(t *testing.T) {
+	for within, hook := range map[time.Duration]memnode.Hook{
+		200 * time.Millisecond: refuse(errCutOff),
+		subscribeWithin:        delayRequest(3 * time.Second),
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 3)
+			s.holdFor(s.open(nil), 50*time.Millisecond)
+			begun := time.Now()
+			s.take(s.open(func(_ int, c *memnode.Client) Node { return c.On(memnode.Listen, hook) }), ofTenSeconds)
+			if took := time.Since(begun); took > within {
+				t.Errorf("served after %v, want %v at most", took, within)
+			}
+		})
+	}
+}
+
+func TestAWaiterStopsPollingOnceItCanSubscribe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, ts := newStreet(t, 3), newTaps()
+		var full atomic.Bool
+		full.Store(true)
+		s.holdFor(s.open(nil), 20*time.Second)
+		q := &waiters{s: s}
+		q.wait(0, s.open(func(i int, c *memnode.Client) Node {
+			return ts.wrap(i, c.On(memnode.Listen, while(&full, refuse(errCutOff))))
+		}), 0)
+		time.Sleep(2 * lingerOn)
+		full.Store(false)
+		time.Sleep(time.Second)
+		polls := func() int { return ts.count(protocol.Probe) + ts.count(protocol.Acquire) }
+		before := polls()
+		time.Sleep(5 * time.Second)
+		if polls() != before {
+			t.Errorf("%d more polls", polls()-before)
+		}
+		q.want(1)
+	})
+}
