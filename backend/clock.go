@@ -19,8 +19,8 @@ const (
 	// ClockMoved: it moved, but this client has not seen how: the node is in
 	// quarantine for it.
 	ClockMoved ClockReason = "moved"
-	// ClockUndecided: it moved, or those of others did, and too few nodes answer to
-	// tell which.
+	// ClockUndecided: it may have moved, or those of others, and too few nodes answer in
+	// time to tell.
 	ClockUndecided ClockReason = "undecided"
 )
 
@@ -47,7 +47,7 @@ func (e *ClockError) Error() string {
 	case ClockFrozen:
 		return "clock stands still, so that leases do not end"
 	case ClockUndecided:
-		return "its clock or another one seems to have jumped, and too few nodes answer to tell which"
+		return "its clock or another one may have jumped, and too few nodes answer in time to tell"
 	}
 	return "clock moved, so that leases may have ended early"
 }

@@ -20,6 +20,8 @@ const (
 	UnfitSameServer UnfitReason = "same server"
 	// UnfitSeveralServers: connections to the node's address reach different servers.
 	UnfitSeveralServers UnfitReason = "several servers"
+	// UnfitInfo: the server's INFO lacks a field that a check needs.
+	UnfitInfo UnfitReason = "info"
 	// UnfitPermission: the credentials do not allow what a lock needs. The error
 	// is an ErrNotPermitted as well.
 	UnfitPermission UnfitReason = "permission"

@@ -136,8 +136,8 @@ func (n *Node) Examine(ctx context.Context, _ protocol.Exam) (protocol.ExamReply
 			enabled = "1"
 		}
 		return protocol.ExamReply{
-			Info:   map[string]string{"aof_enabled": enabled},
-			Config: map[string]string{"appendfsync": "always", "save": ""},
+			Info:   map[string]string{"aof_enabled": enabled, "master_replid2": "0"},
+			Config: map[string]string{"appendfsync": "always", "no-appendfsync-on-rewrite": "no", "save": ""},
 		}
 	})
 }

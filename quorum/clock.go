@@ -53,10 +53,10 @@ func (b *Backend) readClock(sent, received core.Instant, r protocol.HelloReply) 
 var errUndecided error = &backend.ClockError{Reason: backend.ClockUndecided}
 
 // compareClocks compares the clocks of all nodes by what was recorded of them: we may have begun
-// after one moved. If one seems to have, it returns the survey that decides it. The lock is held.
+// after one moved. If one may have, it returns the survey that decides it. The lock is held.
 func (b *Backend) compareClocks() *clockSurvey {
 	verdicts := b.judgeClocks()
-	if slices.ContainsFunc(verdicts, func(v core.ClockVerdict) bool { return v.Suspect }) {
+	if slices.ContainsFunc(verdicts, core.ClockVerdict.InDoubt) {
 		return b.surveyClocks() // what was read of the others may be old
 	}
 	b.keepRecords(verdicts)
@@ -135,6 +135,8 @@ type clockSurvey struct {
 	over chan struct{} // closed when it is known what is to be done
 	// decided tells, then, that so many have answered that it is known which moved.
 	decided bool
+	// unsure tells, by node, that its clock is still in doubt all the same.
+	unsure []bool
 }
 
 // surveyClocks has all nodes say what their clocks show, and then decides which moved.
@@ -147,19 +149,28 @@ type clockSurvey struct {
 func (b *Backend) surveyClocks() *clockSurvey {
 	if b.survey == nil {
 		b.survey = &clockSurvey{over: make(chan struct{})}
-		go b.runSurvey(b.survey)
+		go b.runSurvey(b.survey, max(core.UsualTimeout, b.cfg.NodeTimeout, b.client.Timeout(b.now, b.cfg.MaxTTL)))
 	}
 	return b.survey
 }
 
-func (b *Backend) runSurvey(s *clockSurvey) {
-	ctx, cancel := context.WithTimeout(b.ctx, max(core.UsualTimeout, b.cfg.NodeTimeout))
+func (b *Backend) runSurvey(s *clockSurvey, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(b.ctx, limit)
 	defer cancel()
 	looks := wait.Map(b.peers, func(p *peer) clockLook { return p.lookAtClock(ctx) })
 	b.lock()
 	defer b.unlock()
 	b.survey = nil
+	before := b.judgeClocks()
 	s.decided = b.decideClocks(looks)
+	for i, after := range b.judgeClocks() {
+		unsure := after.Unsure || before[i].InDoubt() && looks[i].reading.At == 0
+		s.unsure = append(s.unsure, unsure)
+		if unsure && s.decided { // it may have been welcomed before there was a quorum to compare it with
+			b.peers[i].link.Regreet(b.now)
+			b.client.Doubt(b.now, i)
+		}
+	}
 	close(s.over)
 }
 

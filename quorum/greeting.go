@@ -8,6 +8,7 @@ import (
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/protocol"
 	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/wait"
 )
 
 const (
@@ -102,7 +103,7 @@ func (p *peer) greet(h protocol.Hello) {
 	sent := b.clock.Now()
 	reply, err := p.Greet(b.ctx, h)
 	if err == nil {
-		err = p.hear(sent, reply)
+		err = p.hear(p.sharpen(sent, reply))
 	}
 
 	b.lock()
@@ -134,6 +135,22 @@ func (p *peer) greet(h protocol.Hello) {
 	}
 }
 
+// sharpen returns a reply with a clock reading that is worth comparing, and when that was asked for.
+// A first hello includes the dial and the login, so it reads the clock again on the open connection.
+func (p *peer) sharpen(sent core.Instant, r protocol.HelloReply) (core.Instant, protocol.HelloReply) {
+	b := p.backend
+	now := b.clock.Now()
+	if !core.ReadClock(sent, now, r.Time).Wide() {
+		return sent, r
+	}
+	again, err := wait.Within(b.ctx, roster.GreetLimit, p.node.Hello, protocol.Hello{Keys: b.keys, Conf: b.conf, Intent: protocol.Look})
+	if err != nil || again.RunID != r.RunID {
+		return sent, r
+	}
+	r.Time, r.Record = again.Time, again.Record
+	return now, r
+}
+
 // hear takes in which process has answered a greeting, and what its clock shows. It
 // returns an error if that does not let us use the node yet.
 func (p *peer) hear(sent core.Instant, r protocol.HelloReply) error {
@@ -153,10 +170,12 @@ func (p *peer) hear(sent core.Instant, r protocol.HelloReply) error {
 	p.reading = b.readClock(sent, now, r)
 	survey := b.compareClocks()
 	b.unlock()
-	if survey != nil {
-		if <-survey.over; !survey.decided {
-			return errUndecided
-		}
+	if survey == nil {
+		return nil
+	}
+	<-survey.over
+	if !survey.decided || survey.unsure[p.Index] {
+		return errUndecided
 	}
 	return nil
 }

@@ -63,6 +63,20 @@ func TestServerThatDoesNotAlwaysTellWhoItIs(t *testing.T) {
 	}
 }
 
+// One connection says nothing about where the others lead.
+func TestASurveyNeedsAllItsConnections(t *testing.T) {
+	var connections atomic.Int64
+	c := serve(t, func(conn net.Conn) {
+		if connections.Add(1) == 1 {
+			answer(conn, func([]any) string { return "+run_id:a\r\n" })
+		}
+	})
+	c.servers.set(true)
+	if err := c.survey(t.Context()); err == nil || !c.servers.differ() {
+		t.Errorf("the address counts as one server: %v", err)
+	}
+}
+
 // Commands that wait for a connection leave in the order in which they were begun, without
 // those that nobody waits for any more.
 func TestOrderBehindADial(t *testing.T) {

@@ -21,7 +21,14 @@ func examProbes(k protocol.Keyspace) [][]string {
 // Examine asks the server about itself. An error is a *protocol.CallError; a command
 // that is not permitted is none.
 func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply, error) {
-	r := protocol.ExamReply{Several: !e.SettingsOnly && errors.Is(n.survey(ctx), errSeveral)}
+	var r protocol.ExamReply
+	if !e.SettingsOnly {
+		err := n.survey(ctx)
+		r.Several = errors.Is(err, errSeveral)
+		if err != nil && !r.Several {
+			r.Unsurveyed = err.Error()
+		}
+	}
 	info, err := n.conn.Do(ctx, "INFO")
 	switch denial, denied := denialOf("INFO", err); {
 	case denied:

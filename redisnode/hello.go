@@ -2,7 +2,6 @@ package redisnode
 
 import (
 	"context"
-	"errors"
 
 	"example.com/redlock/internal/guard"
 	"example.com/redlock/internal/protocol"
@@ -11,7 +10,7 @@ import (
 // Hello introduces the client to the node. It fails if the user lacks a right that locks need.
 func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	if h.Intent == protocol.Declare {
-		if err := n.survey(ctx); errors.Is(err, errSeveral) {
+		if err := n.survey(ctx); err != nil {
 			return protocol.HelloReply{}, callError(notSent(err))
 		}
 	}

@@ -1,8 +1,10 @@
 package redisnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 )
 
@@ -104,40 +106,46 @@ func (n *Node) survey(ctx context.Context) error {
 	return c.survey(life)
 }
 
-// survey makes some connections at once, to see whether all reach the same server.
+// survey makes some connections at once, to see whether all reach the same server. It fails unless
+// all of them could be made.
 func (c *reconn) survey(ctx context.Context) error {
-	type result struct {
-		server string
-		err    error
+	var (
+		servers [surveyed]string
+		errs    [surveyed]error
+		wg      sync.WaitGroup
+	)
+	for i := range surveyed {
+		wg.Go(func() { servers[i], errs[i] = c.identify(ctx) })
 	}
-	results := make(chan result, surveyed)
-	for range surveyed {
-		go func() {
-			conn, err := connect(ctx, c.target)
-			if err != nil {
-				results <- result{err: err}
-				return
-			}
-			conn.Close()
-			results <- result{server: conn.server}
-		}()
+	wg.Wait()
+	if !slices.Contains(errs[:], nil) {
+		return errs[0]
 	}
 	found := make(map[string]bool)
-	var failed error
-	for range surveyed {
-		if r := <-results; r.err != nil {
-			failed = r.err
-		} else {
-			found[r.server] = true
+	for i := range surveyed {
+		if errs[i] != nil { // a server that is nearly full takes one at a time
+			servers[i], errs[i] = c.identify(ctx)
 		}
+		found[servers[i]] = true
 	}
-	if len(found) == 0 {
-		return failed
-	}
-	delete(found, "") // one that does not tell is no other one
-	c.servers.set(len(found) > 1)
+	delete(found, "") // a server without a run_id has no vote
 	if len(found) > 1 {
+		c.servers.set(true)
 		return errSeveral
 	}
+	if err := cmp.Or(errs[:]...); err != nil {
+		return err
+	}
+	c.servers.set(false)
 	return nil
+}
+
+// identify returns the server that a new connection reaches.
+func (c *reconn) identify(ctx context.Context) (string, error) {
+	conn, err := connect(ctx, c.target)
+	if err != nil {
+		return "", err
+	}
+	conn.Close()
+	return conn.server, nil
 }

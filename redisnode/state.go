@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -68,10 +69,35 @@ func (s *guardStore) fetch() (info map[string]string, reply any, err error) {
 	}
 	text, _ = replies[first].(string)
 	before := infoFields(text)
-	if life := info["master_replid"]; life == "" || life != before["master_replid"] || info["role"] != before["role"] {
+	if err := checkInfo(info); err != nil {
+		return info, nil, err
+	}
+	if info["master_replid"] != before["master_replid"] || info["role"] != before["role"] {
 		return info, nil, errUnsettled
 	}
 	return info, replies[script], nil
+}
+
+// checkInfo refuses a server that does not tell what the checks of a vote need.
+func checkInfo(info map[string]string) error {
+	lacks := func(field, unnoticed string) error {
+		err := fmt.Errorf("the server's INFO lacks %s, so %s would go unnoticed", field, unnoticed)
+		return &protocol.CallError{Sent: true, Lacks: field, Err: err}
+	}
+	limit, err := strconv.ParseUint(info["maxmemory"], 10, 63)
+	switch policy := info["maxmemory_policy"]; {
+	case info["run_id"] == "":
+		return lacks("run_id", "a restart")
+	case info["role"] == "":
+		return lacks("role", "a replica")
+	case info["master_replid"] == "":
+		return lacks("master_replid", "a failover")
+	case err != nil && policy != "noeviction":
+		return lacks("maxmemory", "eviction")
+	case limit > 0 && policy == "":
+		return lacks("maxmemory_policy", "eviction")
+	}
+	return nil
 }
 
 // explain adds to a failure what the server says of itself. A sentinel knows no scripts, which
@@ -89,13 +115,14 @@ func processOf(info map[string]string) guard.Process {
 	p := guard.Process{
 		RunID: info["run_id"], ReplID: info["master_replid"], ReplID2: info["master_replid2"],
 		Received: cmp.Or(info["total_net_repl_input_bytes"], "0"),
+		Untold:   info["master_replid2"] == "" || info["total_net_repl_input_bytes"] == "",
 		Logs:     info["aof_enabled"] == "1",
 		Rewrites: info["aof_rewrite_in_progress"] != "0" || info["aof_rewrite_scheduled"] != "0",
 		Rewrote:  info["aof_last_rewrite_time_sec"] != "-1",
 		Version:  info["redis_version"], Role: info["role"], Mode: cmp.Or(info["redis_mode"], info["server_mode"]),
 		MaxMemoryPolicy: info["maxmemory_policy"],
 	}
-	p.MaxMemory, _ = strconv.ParseInt(info["maxmemory"], 10, 64) // 0 if the server does not tell
+	p.MaxMemory, _ = strconv.ParseInt(info["maxmemory"], 10, 64) // checkInfo lets it be missing only if nothing is evicted
 	if p.Role == "slave" {
 		p.Master = info["master_host"] + ":" + info["master_port"]
 	}

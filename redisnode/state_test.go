@@ -21,8 +21,11 @@ func (c *livesConn) Do(ctx context.Context, args ...string) (any, error) {
 	}
 	life := c.lives[:1]
 	c.lives = c.lives[1:]
-	return "role:master\r\nmaster_replid:" + life + "\r\n", nil
+	return processInfo + "role:master\r\nmaster_replid:" + life + "\r\n", nil
 }
+
+// processInfo is what a fit server says beside its replication.
+const processInfo = "run_id:r\r\nmaxmemory:0\r\n"
 
 const guardOfA = "a:0|c"
 
@@ -59,8 +62,20 @@ func TestMalformedState(t *testing.T) {
 
 // Each command is a round trip over a user's Conn.
 func TestCommandsOfARead(t *testing.T) {
-	c := &answeringConn{replies: map[string]any{"EVAL": stateOfA(), "INFO": masterInfo}}
+	c := &answeringConn{replies: map[string]any{"EVAL": stateOfA(), "INFO": processInfo + masterInfo}}
 	if _, err := New(c, "n").Tokens(t.Context(), protocol.Tokens{}); err != nil || len(c.sent) != 3 {
 		t.Errorf("%d commands, %v", len(c.sent), err)
+	}
+}
+
+// A new replication id in the same process is harmless only if the server shows that it was no replica.
+func TestAPromotionIsAssumedWhereInfoCannotRuleItOut(t *testing.T) {
+	const neverPromoted, nothingReceived = "master_replid2:0000\r\n", "total_net_repl_input_bytes:0\r\n"
+	for told, votes := range map[string]bool{neverPromoted + nothingReceived: true, neverPromoted: false, nothingReceived: false} {
+		state := slices.Replace(stateOfA(), 4, 5, "r a 0 0")
+		c := &answeringConn{replies: map[string]any{"EVAL": state, "INFO": processInfo + masterInfo + told}}
+		if r, err := New(c, "n").Tokens(t.Context(), protocol.Tokens{Guard: "life:0|c"}); err != nil || r.Voting != votes {
+			t.Errorf("%q: %+v, %v", told, r, err)
+		}
 	}
 }

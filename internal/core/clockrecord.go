@@ -47,15 +47,26 @@ type ClockReading struct {
 	Record ClockRecord
 }
 
+// Wide reports whether the answer took so long that the clock should be read again.
+func (r ClockReading) Wide() bool { return r.Hi-r.Lo > clockStep }
+
+// noticedGain is the movement of a clock that a new client notices, however slow its readings are.
+const noticedGain = 1200 * time.Millisecond
+
 // ClockVerdict is what the clocks of the others say of one node's.
 type ClockVerdict struct {
 	// Suspect: it moved since its record was made, or may have; Moved by how much at
 	// least against most others, positive if it leapt ahead.
 	Suspect bool
 	Moved   time.Duration
+	// Unsure: it may not have moved, but was read too vaguely to rule that out.
+	Unsure bool
 	// Record is what the node should keep from now on, if it has a time.
 	Record ClockRecord
 }
+
+// InDoubt reports whether the node must not vote on this comparison.
+func (v ClockVerdict) InDoubt() bool { return v.Suspect || v.Unsure }
 
 // CompareClocks compares the clocks of nodes, read at about the same time, by what the
 // nodes have recorded of them. The median of what they give as the reference is right
@@ -75,19 +86,18 @@ func CompareClocks(now Instant, readings []ClockReading, quorum int, window time
 	if len(recorded) == 0 {
 		basis = heard
 	}
-	median, ok := medianOf(basis)
-	if !ok {
-		return verdicts
-	}
+	median := medianOf(basis)
 	// One clock may run fast by the rate, and the other slow, which the age is told by.
 	agree, drift := 0, 2*rate/(1-rate)
 	for _, c := range recorded {
 		moved := c.apart(median)
-		if max(moved, -moved) > mayMove(max(c.age(median), median.age(median), 0), window, drift) {
+		allowed := mayMove(max(c.age(median), median.age(median), 0), window, drift)
+		if moved.Abs() > allowed {
 			verdicts[c.node] = ClockVerdict{Suspect: true, Moved: moved}
-		} else {
-			agree++
+			continue
 		}
+		agree++
+		verdicts[c.node].Unsure = c.mayHide(median, max(allowed, noticedGain))
 	}
 	if len(recorded) > 0 && 2*agree <= len(recorded) {
 		for _, c := range recorded {
@@ -96,7 +106,7 @@ func CompareClocks(now Instant, readings []ClockReading, quorum int, window time
 		return verdicts
 	}
 	for _, c := range heard {
-		if v := &verdicts[c.node]; !v.Suspect && c.reading.wantsRecord(c.age(median), window) {
+		if v := &verdicts[c.node]; !v.InDoubt() && !median.vague() && c.reading.wantsRecord(c.age(median), window) {
 			v.Record = c.reading.record(median.middle())
 		}
 	}
@@ -127,15 +137,22 @@ func estimates(now Instant, readings []ClockReading, window time.Duration) (hear
 	return heard, recorded
 }
 
-// medianOf returns the median of those that are sure enough, the lower one of two, and
-// false if none is: what agrees with everything tells nothing.
-func medianOf(all []estimate) (estimate, bool) {
-	sure := slices.DeleteFunc(slices.Clone(all), func(e estimate) bool { return e.hi-e.lo > 2*clockStep })
-	if len(sure) == 0 {
-		return estimate{}, false
+// medianOf returns the median, the lower one of two. It leaves out vague estimates if there are
+// others, because they agree with too much.
+func medianOf(all []estimate) estimate {
+	best := slices.DeleteFunc(slices.Clone(all), estimate.vague)
+	if len(best) == 0 {
+		best = slices.Clone(all)
 	}
-	slices.SortFunc(sure, func(a, b estimate) int { return cmp.Compare(a.middle(), b.middle()) })
-	return sure[(len(sure)-1)/2], true
+	slices.SortFunc(best, func(a, b estimate) int { return cmp.Compare(a.middle(), b.middle()) })
+	return best[(len(best)-1)/2]
+}
+
+func (c estimate) vague() bool { return c.hi-c.lo > 2*clockStep }
+
+// mayHide reports whether a wide reading leaves open that c and o are more than limit apart.
+func (c estimate) mayHide(o estimate, limit time.Duration) bool {
+	return c.node != o.node && (c.reading.Wide() || o.reading.Wide()) && max(c.hi-o.lo, o.hi-c.lo) > limit
 }
 
 func (c estimate) middle() time.Duration { return c.lo + (c.hi-c.lo)/2 }
@@ -163,7 +180,7 @@ func (c estimate) age(o estimate) time.Duration {
 func (r ClockReading) wantsRecord(age, window time.Duration) bool {
 	had, doubt := r.Record.Hi-r.Record.Lo, r.Hi-r.Lo
 	switch {
-	case doubt > clockStep:
+	case r.Wide():
 		return false
 	case r.Record.At == 0 || age < -window: // or it would be none too old for as long as they went back
 		return true

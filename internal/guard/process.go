@@ -12,6 +12,8 @@ type Process struct {
 	ReplID2 string
 	// Received is how many bytes the process was sent as a replica, in digits.
 	Received string
+	// Untold tells that the server does not say ReplID2 or Received. It may have been promoted, then.
+	Untold bool
 	// Logs tells that the process writes a log, from which it comes back. Rewrites tells that it
 	// writes the log anew or is about to, and Rewrote that it has done so since it started.
 	Logs, Rewrites, Rewrote bool
@@ -30,7 +32,7 @@ func (p *Process) life() string {
 	return p.ReplID
 }
 
-func (p *Process) promoted() bool { return strings.Trim(p.ReplID2, "0") != "" }
+func (p *Process) promoted() bool { return p.Untold || strings.Trim(p.ReplID2, "0") != "" }
 
 // continues reports whether the process has the data that it had in the given life.
 //

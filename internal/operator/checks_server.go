@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -17,6 +18,9 @@ func checkVersion(_ *facts, n *nodeFacts) backend.Finding {
 	}
 	if e := roster.TooOld(version); e != nil {
 		return fails(e, "upgrade the server")
+	}
+	if e, ok := errors.AsType[*backend.UnfitError](roster.AsRefusal(n.last.err)); ok && e.Reason == backend.UnfitInfo {
+		return fails(e, "use Redis or Valkey, and no proxy that shortens INFO")
 	}
 	return well("%s", version)
 }
@@ -56,6 +60,10 @@ func checkDistinct(f *facts, n *nodeFacts) backend.Finding {
 		if other.says() && other.last.reply.RunID == n.last.reply.RunID {
 			return fails(roster.SameServer(other.name), "list each server once, under one address")
 		}
+	}
+	if why := n.exam.Unsurveyed; why != "" {
+		v := well("it is not known whether the address leads to several servers: %s", why)
+		return but(v, backend.SeverityWarning, "run doctor again when the server takes more connections")
 	}
 	return well("run_id %s", n.last.reply.RunID)
 }

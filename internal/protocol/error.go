@@ -14,6 +14,8 @@ type CallError struct {
 	// Version is the server's, if it failed to run a script: one that is too old
 	// does not know some of its commands.
 	Version string
+	// Lacks is a field that a check needs, and that the server's INFO does not have.
+	Lacks string
 	// Several tells that the address leads to several servers.
 	Several bool
 	// Err is the cause; its text holds no credentials.

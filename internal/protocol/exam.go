@@ -12,6 +12,8 @@ type Exam struct {
 type ExamReply struct {
 	// Several tells that the address leads to several servers.
 	Several bool
+	// Unsurveyed is why that could not be found out, or empty.
+	Unsurveyed string
 	// Denied has the commands that the credentials do not allow, of those that are
 	// used.
 	Denied []Denial

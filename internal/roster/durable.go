@@ -77,6 +77,10 @@ func Forgets(exam protocol.ExamReply) error {
 		return unfit(backend.UnfitPersistence, "appendfsync is %s, not always", exam.Config["appendfsync"])
 	case exam.Config["no-appendfsync-on-rewrite"] == "yes":
 		return unfit(backend.UnfitPersistence, "no-appendfsync-on-rewrite is yes: while the server writes a file anew, it syncs nothing")
+	case exam.Config["no-appendfsync-on-rewrite"] != "no":
+		return unfit(backend.UnfitPersistence, "CONFIG GET does not tell no-appendfsync-on-rewrite")
+	case exam.Info["master_replid2"] == "":
+		return unfit(backend.UnfitPersistence, "INFO lacks master_replid2, which tells whether the server was a replica")
 	case strings.Trim(exam.Info["master_replid2"], "0") != "":
 		return unfit(backend.UnfitPersistence, "the server was a replica; restart it")
 	}

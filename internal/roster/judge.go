@@ -3,6 +3,7 @@ package roster
 import (
 	"errors"
 
+	"example.com/redlock/backend"
 	"example.com/redlock/internal/protocol"
 )
 
@@ -63,10 +64,10 @@ func AsRefusal(err error) error {
 		e := WrongMode(c.Mode)
 		e.Err = err
 		return e
-	case c.Version != "":
-		if e := TooOld(c.Version); e != nil {
-			return e
-		}
+	case c.Version != "" && TooOld(c.Version) != nil:
+		return TooOld(c.Version)
+	case c.Lacks != "":
+		return unfit(backend.UnfitInfo, "%v", c.Err)
 	}
 	return err
 }

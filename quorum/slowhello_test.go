@@ -1,0 +1,60 @@
+package quorum
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/memnode"
+)
+
+// slowHellos has each hello of a process take so long, by node.
+func slowHellos(by ...time.Duration) func(int, *memnode.Client) Node {
+	return func(i int, c *memnode.Client) Node { return c.On(memnode.Hello, delayReply(by[i])) }
+}
+
+// slowDial has the first hello at each node take so long.
+func slowDial(by time.Duration) func(int, *memnode.Client) Node {
+	return func(_ int, c *memnode.Client) Node { return c.On(memnode.Hello, once(delayRequest(by))) }
+}
+
+// The holder has nodes 0 and 1, and the clock of node 0 leaps past the end of its lease.
+// Faults: F90.
+func TestASlowNewcomerNoticesALeap(t *testing.T) {
+	const ms = time.Millisecond
+	for name, test := range map[string]struct {
+		leap             time.Duration
+		holder, newcomer func(int, *memnode.Client) Node
+	}{
+		"slow to connect":          {time.Hour, nil, slowDial(550 * ms)},
+		"all are slow to connect":  {time.Hour, slowDial(550 * ms), slowDial(550 * ms)},
+		"far from all nodes":       {time.Hour, nil, slowHellos(600*ms, 600*ms, 600*ms)},
+		"far from that node":       {time.Hour, nil, slowHellos(400*ms, 0, 0)},
+		"the leap is in the doubt": {1900 * ms, nil, slowHellos(1800*ms, 1800*ms, 1800*ms)},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &street{t: t, ms: []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}}
+			operator := s.open(slowHellos(600*ms, 600*ms, 600*ms)) // too far to record the clocks
+			operator.Init(t.Context(), backend.InitOptions{})
+			s.take(s.open(test.holder), backend.Request{Name: "x", TTL: 30 * time.Second, NoRenew: true})
+			time.Sleep(time.Second)
+			s.ms[0].ShiftClock(test.leap)
+			s.ms[0].Delete(keyOfX)
+			s.ms[2].Delete(keyOfX)
+			if _, err := s.open(test.newcomer).Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: 9 * time.Second}); err == nil {
+				t.Errorf("%s: two holders", name)
+			}
+		})
+	}
+}
+
+func TestASlowNewcomerIsServed(t *testing.T) {
+	for _, slow := range []func(int, *memnode.Client) Node{slowDial(1900 * time.Millisecond), slowHellos(time.Second, time.Second, time.Second)} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 3)
+			s.holdFor(s.open(nil), time.Second)
+			s.take(s.open(slow), ofTenSeconds)
+		})
+	}
+}
