@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/backend"
 	"example.com/redlock/locktest"
 )
 
@@ -145,4 +146,38 @@ func TestCloseThatRunsOutOfTimeReleasesNothingUnderABody(t *testing.T) {
 		close(stop)
 		wg.Wait()
 	})
+}
+
+// lateCalls is a backend that notes whether a call could still have won a lease.
+type lateCalls struct {
+	backend.Backend
+	live int
+}
+
+func (*lateCalls) Limits() backend.Limits      { return backend.Limits{MaxTTL: time.Minute} }
+func (*lateCalls) CheckName(string) error      { return nil }
+func (*lateCalls) Close(context.Context) error { return nil }
+
+func (b *lateCalls) Acquire(ctx context.Context, _ backend.Request) (backend.Lease, error) {
+	if ctx.Err() == nil {
+		b.live++
+	}
+	return nil, redlock.ErrClosed
+}
+
+// Close does not wait for a call that begins after it, so that call must take nothing.
+// Faults: F92.
+func TestACallAfterCloseTakesNothing(t *testing.T) {
+	b := &lateCalls{}
+	lk, err := redlock.New(b, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = lk.Close(t.Context())
+	for range 100 {
+		_, _ = lk.Acquire(t.Context(), "x", nil)
+	}
+	if b.live > 0 {
+		t.Errorf("%d calls have reached the backend with a live context", b.live)
+	}
 }

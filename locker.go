@@ -151,6 +151,8 @@ func (lk *Locker) take(ctx context.Context, l *Lease, maxHold time.Duration,
 
 	if lk.begin() {
 		defer lk.calls.Done()
+	} else {
+		cancel(ErrClosed) // at once: Close would not wait for a lease that the call wins
 	}
 	held, err := call(waitCtx)
 	if err != nil {

@@ -149,6 +149,7 @@ func (b *Backend) Close(ctx context.Context) error {
 	}
 	b.close(backend.ErrClosed)
 	b.client.Close(now)
+	b.releaseUnclaimed()
 	idle := make(chan struct{})
 	b.idle = idle
 	b.unlock()
@@ -168,6 +169,16 @@ func (b *Backend) Close(ctx context.Context) error {
 	b.events.Flush(ctx)
 	b.log.Flush(ctx)
 	return err
+}
+
+// releaseUnclaimed releases the leases that were won for a caller that has not looked yet. It may
+// look only when the connections are closed. The lock is held.
+func (b *Backend) releaseUnclaimed() {
+	for _, a := range b.client.Holders() {
+		if a.Caller.(*lease).waiter != nil {
+			b.client.Do(b.now, a, core.Release)
+		}
+	}
 }
 
 // shut ends all that runs in the background. Only leases that were not released still have a timer.

@@ -95,3 +95,20 @@ func TestClosedWhileTheyWaitAtScale(t *testing.T) {
 		_ = held.Release(t.Context())
 	})
 }
+
+// Faults: F92.
+func TestCloseReleasesALeaseThatItsCallerHasNotSeen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		s.holdFor(s.open(nil), time.Second)
+		b, r := s.open(nil), ofTenSeconds
+		r.OnWait = func(backend.Wait) {
+			time.Sleep(2 * time.Second) // the lease is won meanwhile
+			_ = b.Close(t.Context())
+		}
+		if _, err := b.Acquire(t.Context(), r); !errors.Is(err, backend.ErrClosed) {
+			t.Error(err)
+		}
+		s.wantNothing(0)
+	})
+}

@@ -90,8 +90,7 @@ func (w *waiter) wait(l *lease) (won bool, err error) {
 func (w *waiter) accept(l *lease) (won bool, err error) {
 	b, r := l.backend, l.attempt.Request()
 	switch err := l.check(); {
-	case b.isClosed(): // the caller could neither keep it nor release it
-		b.client.Do(b.now, l.attempt, core.Release)
+	case b.isClosed(): // Close has released it
 		return false, l.failure(w.op, nil, b.stopReasons(w.ctx, nil)...)
 	case err == nil && (r.Former != "" || l.attempt.Until().Sub(b.now) >= r.MinValidity):
 		l.waiter = nil

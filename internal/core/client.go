@@ -128,6 +128,16 @@ func (c *Client) Close(now Instant) {
 	c.settle(now)
 }
 
+// Holders returns the attempts whose lease is held.
+func (c *Client) Holders() (holders []*Attempt) {
+	for _, item := range c.agenda {
+		if item.attempt.Held() {
+			holders = append(holders, item.attempt)
+		}
+	}
+	return holders
+}
+
 // Shut gives up all that is under way, after Close.
 func (c *Client) Shut(now Instant) {
 	c.shut = true
