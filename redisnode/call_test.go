@@ -123,6 +123,22 @@ func TestRefusalsOfTheWholeServer(t *testing.T) {
 	}
 }
 
+// The first trailer was read before the repeated script ran. The node may have been promoted since.
+func TestARepeatedScriptHasItsOwnTrailer(t *testing.T) {
+	var got *protocol.Reply
+	x := &exchange{
+		call:    &protocol.Call{Keys: keyspace, Ops: []protocol.Op{{Kind: protocol.Extend, Name: "x", ID: idA}}},
+		reply:   protocol.Reply{Answers: make([]protocol.Answer, 1), Trailer: protocol.Trailer{Time: 1, Life: "before"}},
+		skipped: []int{0},
+		done:    func(r *protocol.Reply, _ error) { got = r },
+	}
+	want := &protocol.Reply{Answers: []protocol.Answer{{Code: protocol.Done}}, Trailer: protocol.Trailer{Time: 2, Life: "after"}}
+	x.repetition(nil).(*exchange).done(want, nil)
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("%+v, want %+v", got, want)
+	}
+}
+
 func FuzzDecodeCall(f *testing.F) {
 	f.Add(releaseReply + frameReply + trailerReply)
 	f.Add(strings.Repeat("-OOM x\r\n", 9))

@@ -240,3 +240,16 @@ func TestTheLargestFloorStaysReadable(t *testing.T) {
 		t.Errorf("%s with the guard %s", r.Standing, r.Guard)
 	}
 }
+
+// A server that starts from an old snapshot shows the same guard, and has older counters.
+func TestARestartedNodeDoesNotReportThatItVotes(t *testing.T) {
+	n := declared()
+	ask := protocol.Tokens{Keys: keys, Guard: n.Hello(hello(protocol.Look), now).Guard}
+	if !n.Tokens(ask, now).Voting {
+		t.Fatal("it does not vote before the restart")
+	}
+	n.Restart("r2", true)
+	if n.Tokens(ask, now).Voting {
+		t.Error("it votes after the restart")
+	}
+}

@@ -23,11 +23,13 @@ import (
 //	--- new
 //	text in its place
 //
-// run names the test that must fail, and its flags. More texts may follow,
+// run names the test that must fail, and its flags. A line "in redisnode" names its folder, if that
+// is not the suite's. More texts may follow,
 // and another file with its own, after a line "--- file" with its path.
 type Mutant struct {
 	Test  string
 	Args  []string
+	Dir   string
 	edits []edit
 }
 
@@ -42,6 +44,8 @@ func Parse(text string) (Mutant, error) {
 		switch words := strings.Fields(line); {
 		case len(words) == 2 && words[0] == "file":
 			file = words[1]
+		case len(words) == 2 && words[0] == "in":
+			m.Dir = words[1]
 		case len(words) >= 2 && words[0] == "run":
 			m.Test, m.Args = words[1], words[2:]
 		}
@@ -117,7 +121,11 @@ func (s Suite) Run(t *testing.T) {
 
 func (s Suite) mustCatch(t *testing.T, m Mutant) {
 	args := []string{"test", "-vet=off", "-ldflags=-s -w", "-overlay=" + s.overlay(t, m), "-count=1", "-timeout=4m", "-run=" + m.pattern(), "."}
-	out, err := exec.Command("go", append(args, m.Args...)...).CombinedOutput()
+	cmd := exec.Command("go", append(args, m.Args...)...)
+	if m.Dir != "" {
+		cmd.Dir = filepath.Join(s.Root, m.Dir)
+	}
+	out, err := cmd.CombinedOutput()
 	caught := s.Caught.Find(out)
 	switch {
 	case err == nil:
