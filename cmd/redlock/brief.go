@@ -84,11 +84,7 @@ func briefQuorum(e *redlock.QuorumError) string {
 		}
 	}
 	if errors.Is(e, redlock.ErrNoQuorum) && len(e.Votes) > 0 {
-		n, most := answered(e.Votes), ""
-		if more := undecided(e.Votes); more > 0 { // decided without them
-			n, most = n+more, "at most "
-		}
-		said += fmt.Sprintf(": %s%d of %d nodes answered, need %d", most, n, len(e.Votes), e.Need)
+		said += ": " + shortfall(e)
 	}
 	if len(faults.texts) > 0 {
 		said += ": " + faults.String()
@@ -121,10 +117,32 @@ func holder(votes []redlock.Vote) string {
 	return text
 }
 
+// shortfall says how many nodes there were for a quorum. Where enough have answered, some of them
+// lacked the lease, so it counts those that agreed.
+func shortfall(e *redlock.QuorumError) string {
+	open := undecided(e.Votes)
+	n, verb := open+answered(e.Votes), "answered"
+	if n >= e.Need {
+		n, verb = open+withOutcome(e.Votes, backend.OutcomeGranted), "agreed"
+	}
+	most := ""
+	switch {
+	case n >= e.Need: // the call was cut short
+		n -= open
+	case open > 0: // it was decided without them
+		most = "at most "
+	}
+	return fmt.Sprintf("%s%d of %d nodes %s, need %d", most, n, len(e.Votes), verb, e.Need)
+}
+
 func answered(votes []redlock.Vote) int {
+	return withOutcome(votes, backend.OutcomeGranted) + withOutcome(votes, backend.OutcomeRefused)
+}
+
+func withOutcome(votes []redlock.Vote, outcome backend.Outcome) int {
 	n := 0
 	for _, v := range votes {
-		if v.Outcome == backend.OutcomeGranted || v.Outcome == backend.OutcomeRefused {
+		if v.Outcome == outcome {
 			n++
 		}
 	}

@@ -42,6 +42,8 @@ func TestBriefTextSaysEachThingOnce(t *testing.T) {
 			"acquire n: no quorum: 0 of 3 nodes answered, need 2: a, c: broken pipe; b: no answer in time"},
 		{ask("n", redlock.ErrNoQuorum, vote("a", backend.OutcomeFailed, broken), vote("b", backend.OutcomeUnasked, nil), vote("c", backend.OutcomeFailed, broken)),
 			"acquire n: no quorum: at most 1 of 3 nodes answered, need 2: a, c: broken pipe"},
+		{ask("n", redlock.ErrNoQuorum, vote("a", backend.OutcomeGranted, nil), vote("b", backend.OutcomeRefused, nil), vote("c", backend.OutcomeSilent, nil)),
+			"acquire n: no quorum: 1 of 3 nodes agreed, need 2: c: no answer in time"},
 		{ask("n", other, vote("a", backend.OutcomeFailed, other), vote("b", backend.OutcomeFailed, other)),
 			"acquire n: all 2 nodes: configuration differs from the node's: max TTL"},
 		{ask("n", fmt.Errorf("%w: %w", redlock.ErrLost, broken), vote("a", backend.OutcomeRefused, broken), vote("b", backend.OutcomeRefused, broken), vote("c", backend.OutcomeGranted, nil)),

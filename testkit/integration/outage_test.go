@@ -157,8 +157,8 @@ func TestAWrongPasswordFailsAtOnce(t *testing.T) {
 	})
 }
 
-// TestVotesAreVisible: two taken, two down and one granted is neither held nor
-// a plain outage, and the error says what each node answered.
+// TestVotesAreVisible: two taken, two down and one granted is no outage,
+// and the error says what each node answered.
 // Faults: B86.
 func TestVotesAreVisible(t *testing.T) {
 	t.Parallel()
@@ -169,7 +169,7 @@ func TestVotesAreVisible(t *testing.T) {
 	ns.occupy("x", "e", time.Minute, 0, 1)
 	ns.kill(3, 4)
 	_, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{TTL: time.Second})
-	is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
+	is(t, err, []error{redlock.ErrHeld}, redlock.ErrNoQuorum)
 	for i, v := range votes(t, err) {
 		want := []string{"refused", "refused", "granted", "failed", "failed"}[i]
 		if string(v.Outcome) != want || !strings.HasPrefix(v.Node, ns.proxies[i].Addr()) {

@@ -123,17 +123,19 @@ func TestUndoSurvivesTheCallerLeaving(t *testing.T) {
 	ns := startProxied(t, 5)
 	lk := ns.open(nil)
 	warm(t, lk)
-	ns.occupy("x", "e", time.Minute, 0, 1, 2)
 	ns.delay(50*time.Millisecond, 3, 4)
-	for _, i := range []int{3, 4} {
-		await.True(t, patience, "a grant that comes after the refusals", func() bool {
-			_, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{TTL: longTTL})
-			is(t, err, []error{redlock.ErrHeld})
-			return ns.held(i, "x") != ""
-		})
-	}
+	name := "x"
+	await.True(t, patience, "grants that come after the refusals", func() bool {
+		name += "x" // a name that was just found taken would only be probed
+		ns.occupy(name, "e", time.Minute, 0, 1, 2)
+		_, err := lk.TryAcquire(t.Context(), name, &redlock.AcquireOptions{TTL: longTTL})
+		is(t, err, []error{redlock.ErrHeld})
+		_, _ = lk.Inspect(t.Context(), name) // its answers come behind the grants
+		counted := func(i int) bool { return ns.text(i, "ZSCORE", "redlock:counters", shard(name)) != "" }
+		return counted(3) && counted(4)
+	})
 	ns.empty(undone, 3, 4)
-	if ns.held(0, "x") == "" {
+	if ns.held(0, name) == "" {
 		t.Error("the undo took the holder's key")
 	}
 }
