@@ -12,7 +12,7 @@ import (
 var (
 	// ErrHeld: somebody else holds the name, and the call was not to wait any longer.
 	ErrHeld = backend.ErrHeld
-	// ErrNoQuorum: too few nodes answered, or several callers shared their votes.
+	// ErrNoQuorum: too few nodes answered in time.
 	ErrNoQuorum = backend.ErrNoQuorum
 	// ErrQuarantined: too many nodes do not vote yet, because they may have forgotten leases.
 	ErrQuarantined = backend.ErrQuarantined

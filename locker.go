@@ -75,8 +75,8 @@ func (lk *Locker) Acquire(ctx context.Context, name string, o *AcquireOptions) (
 }
 
 // TryAcquire is like Acquire, but does not wait for holders. It fails with ErrHeld if a
-// quorum of nodes says that somebody else holds the name. Of several callers that try at the
-// same moment, one wins.
+// quorum of nodes says that somebody else holds the name, or if others keep some of the
+// votes through several tries. Of several callers that try at the same moment, one wins.
 func (lk *Locker) TryAcquire(ctx context.Context, name string, o *AcquireOptions) (*Lease, error) {
 	return lk.acquire(ctx, name, o, true)
 }

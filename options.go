@@ -84,7 +84,8 @@ type AcquireOptions struct {
 	Owner string
 	// Wait bounds the wait for other holders, and for nodes that do not vote yet. It is a
 	// duration or NoWait. With 0 Acquire waits until ctx ends, and TryAcquire does not wait
-	// for holders.
+	// for holders. On Redis a wait that ends before the nodes have answered lasts until they do,
+	// or until their timeout. Only ctx ends a call at once.
 	Wait time.Duration
 	// MaxAttempts bounds the tries. 0 for no bound.
 	MaxAttempts int

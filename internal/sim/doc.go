@@ -15,6 +15,7 @@
 //	process.go  the host, with pauses and crashes; peer.go and quarantine.go look after a node
 //	worker.go   what a process wants; caller.go is one attempt, register.go what a name guards
 //	checks.go   checks of the history; ledger.go has those of the wire, linecheck.go of the line
+//	minority.go runs in which a quorum always votes; verdictcheck.go checks what callers are told
 //	counts.go   how often everything occurred
 //	walk.go     tokens alone, without time: short and many; walkloss.go has nodes forget
 //
@@ -41,6 +42,8 @@
 //   - No release hits a lease that is held, and no lease is moved out under an extension.
 //   - A node that forgot stays away for MaxTTL. One that forgot nothing is not accused of it.
 //   - A release follows every key and every place. In the end nodes and clients are at rest.
+//   - Every verdict agrees with its ballots.
+//   - While only N − q nodes are out, no lease is lost and no verdict is an outage (TestMinority).
 //   - No caller hangs without a timer or a request under way.
 //   - A waiter leaves a line that no quorum answers for, and no other.
 //   - Once all is well, waiters are woken at once, and win in the order in which they came.
