@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bufio"
 	bytewise "encoding/binary"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -35,6 +37,18 @@ func findCommand(name string) (string, error) {
 		return "", notFoundError(name)
 	}
 	return "", fmt.Errorf("%w: %w", errCannotRun, err)
+}
+
+// isScript reports whether the first line of a file is text. A shell must not be given a
+// program for another machine.
+func isScript(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	line, _ := bufio.NewReader(f).ReadSlice('\n') // a part of the line is enough
+	return !slices.Contains(line, 0)
 }
 
 // notFoundError is the errNotFound of a name.

@@ -87,7 +87,7 @@ func TestExitCodes(t *testing.T) {
 	}{
 		notExecutable: {"", 0o644},
 		noInterpreter: {"#!/nonexistent\n", 0o755},
-		noFormat:      {"exit 0\n", 0o755},
+		noFormat:      {"\x7fELF\x00\n", 0o755},
 	} {
 		if err := writeProgram(path, []byte(file.text), file.mode); err != nil {
 			t.Fatal(err)

@@ -159,7 +159,11 @@ func (o order) start() (int, error) {
 			sys.Ctty = int(tty.Fd())
 		}
 	}
-	return fork(o.path, o.argv, o.env, sys)
+	pid, err := fork(o.path, o.argv, o.env, sys)
+	if err == unix.ENOEXEC && isScript(o.path) { // it has no #! line; execvp(3) does the same
+		return fork(defaultShell, append([]string{defaultShell, "--", o.path}, o.argv[1:]...), o.env, sys)
+	}
+	return pid, err
 }
 
 // fork starts a program with our own standard streams. It is faster than package os,

@@ -47,7 +47,7 @@ it. With --plain-keys, with --shared and after the first week only this process 
 
 Your shell takes && || ; and | for itself. Commands after them run without the lock:
   redlock run NAME a && b                 # b runs without the lock
-  redlock run NAME -- sh -c 'a && b'      # both run under it
+  redlock run NAME -c 'a && b'            # both run under it, in $SHELL or /bin/sh
 
 Exit code: the command's, or
 ` + exitHelp(),
@@ -58,6 +58,9 @@ Exit code: the command's, or
 			return checkRunArgs(args, cmd.ArgsLenAtDash() == 0)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if hasShellLine(args) {
+				return a.run(cmd, &f, args[0], shellCommand(args[2], a.env))
+			}
 			return a.run(cmd, &f, args[0], runArgs(args))
 		},
 	}
@@ -67,6 +70,7 @@ Exit code: the command's, or
 
 func (f *runFlags) bind(flags *pflag.FlagSet) {
 	f.takeFlags.bind(flags)
+	ignoreDescriptorFlags(flags)
 	flags.SetInterspersed(false) // what follows NAME belongs to the command
 	flags.Var(&f.maxHold, "max-hold", "stop the command after this time, exit 124 (default never)")
 	flags.Var(&f.minHold, "min-hold", "keep the lock for at least this time, even if the command ends earlier")
@@ -79,12 +83,16 @@ func (f *runFlags) bind(flags *pflag.FlagSet) {
 // checkRunArgs checks NAME and COMMAND. dashed tells that a -- came before both.
 func checkRunArgs(args []string, dashed bool) error {
 	if len(args) < 1 || len(runArgs(args)) < 1 {
-		return usagef("expected NAME and COMMAND")
+		return usagef("expected NAME and COMMAND ('redlock acquire' takes a lock without a command)")
 	}
 	if err := refuseURLs(args[:1]); err != nil {
 		return err
 	}
 	switch {
+	case hasShellLine(args) && !dashed:
+		if len(args) != 3 {
+			return usagef("%s takes exactly one argument: put the line in quotes", args[1])
+		}
 	case args[1] == "--" || !strings.HasPrefix(args[1], "-"):
 	case dashed:
 		return usagef("no NAME before the command: %q was taken for it", args[0])

@@ -26,10 +26,11 @@ type takeFlags struct {
 
 func (f *takeFlags) bind(flags *pflag.FlagSet) {
 	flags.SortFlags = false
-	flags.BoolVarP(&f.nonblock, "nonblock", "n", false, "fail at once if somebody holds the lock")
-	flags.VarP(&f.wait, "wait", "w", "wait at most this long for the lock: 30, 0.5 or 30s; 0 means -n (default for ever)")
+	flags.BoolVarP(&f.nonblock, "nonblock", "n", false, "fail at once if somebody holds the lock (also --nb, --nonblocking)")
+	flags.VarP(&f.wait, "wait", "w", "wait at most this long for the lock: 30, 0.5 or 30s; 0 means -n (also --timeout; default for ever)")
 	flags.Var(&f.ttl, "ttl", "how long the lock outlives a redlock that died (default 30s, or max-ttl if less)")
 	flags.BoolVarP(&f.shared, "shared", "s", false, "share the lock with other readers, which use -s as well")
+	f.bindFlock(flags)
 	flags.StringVar(&f.owner, "owner", "", "label of the holder, for people (default user@host:pid)")
 	flags.IntVarP(&f.conflict, "conflict-exit-code", "E", exitHeld, "exit `code` if somebody else holds the lock")
 }
