@@ -92,3 +92,16 @@ func (f *family) signal(sig unix.Signal, to reach) (refused []proc) {
 	}
 	return refused
 }
+
+// signalMain is signal for the command alone.
+func (f *family) signalMain(sig unix.Signal) (refused []proc) {
+	if !f.hasGroup() {
+		return nil // its id may be another process's by now
+	}
+	err := unix.Kill(f.pid, sig)
+	if err != unix.EPERM {
+		return nil
+	}
+	p, _ := readProc(f.pid)
+	return []proc{{pid: f.pid, name: p.name}}
+}

@@ -114,7 +114,7 @@ func (h *hold) wait(kept context.Context) holdEnd {
 	for {
 		select {
 		case sig := <-h.signals:
-			if slices.Contains(endSignals, sig) {
+			if slices.Contains(endSignals, sig) && !h.plan.isReload(sig) {
 				return holdLeft
 			}
 		case <-over:

@@ -12,23 +12,25 @@ import (
 // runFlags are the flags of run.
 type runFlags struct {
 	takeFlags
-	maxHold seconds
-	minHold seconds
-	grace   seconds
-	waitAll bool
-	ifHeld  string
-	demo    bool
+	maxHold    seconds
+	minHold    seconds
+	grace      seconds
+	waitAll    bool
+	signalMain bool
+	ifHeld     string
+	demo       bool
 }
 
 // plan is what run was asked to do, checked.
 type plan struct {
-	name    string
-	command []string
-	acquire *redlock.AcquireOptions
-	grace   time.Duration
-	maxHold time.Duration // 0: for ever
-	minHold time.Duration
-	waitAll bool
+	name       string
+	command    []string
+	acquire    *redlock.AcquireOptions
+	grace      time.Duration
+	maxHold    time.Duration // 0: for ever
+	minHold    time.Duration
+	waitAll    bool
+	signalMain bool
 }
 
 func (a *app) runCommand() *cobra.Command {
@@ -76,6 +78,7 @@ func (f *runFlags) bind(flags *pflag.FlagSet) {
 	flags.Var(&f.minHold, "min-hold", "keep the lock for at least this time, even if the command ends earlier")
 	flags.Var(&f.grace, "grace", "time from TERM to KILL, at most TTL/3 (default TTL/6, at most 5s)")
 	flags.BoolVar(&f.waitAll, "wait-all", false, "keep the lock until the background processes of the command have ended, too")
+	flags.BoolVar(&f.signalMain, "signal-main", false, "pass HUP, USR1 and USR2 to the command alone, not to its workers")
 	flags.StringVar(&f.ifHeld, "if-held", "fail", "with -n or -w, if somebody else holds the lock: fail, or skip (exit 0)")
 	flags.BoolVar(&f.demo, "demo", false, "try it without servers, on five nodes inside this process: excludes nobody else")
 }
@@ -141,7 +144,7 @@ func (f *runFlags) plan(set func(string) bool, c config, name string, command []
 		return plan{}, err
 	}
 	p := plan{name: name, command: command, acquire: o, grace: min(5*time.Second, o.TTL/6),
-		maxHold: time.Duration(f.maxHold), minHold: time.Duration(f.minHold), waitAll: f.waitAll}
+		maxHold: time.Duration(f.maxHold), minHold: time.Duration(f.minHold), waitAll: f.waitAll, signalMain: f.signalMain}
 	if set("grace") {
 		p.grace = time.Duration(f.grace)
 	}

@@ -60,7 +60,7 @@ func (a *app) runLocker(ctx context.Context, c config, demo bool) (*redlock.Lock
 	return lk, func() { a.close(lk) }, nil
 }
 
-// take waits for the lock. A signal ends the wait.
+// take waits for the lock. A signal ends the wait, unless it is a reload.
 func (a *app) take(ctx context.Context, lk *redlock.Locker, p plan, signals chan os.Signal) (*redlock.Lease, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -73,15 +73,20 @@ func (a *app) take(ctx context.Context, lk *redlock.Locker, p plan, signals chan
 		lease, err := a.acquire(ctx, lk, p.name, p.acquire)
 		results <- result{lease, err}
 	}()
-	select {
-	case r := <-results:
-		return r.lease, r.err
-	case sig := <-signals:
-		cancel()
-		if r := <-results; r.lease != nil {
-			a.abandon(r.lease)
+	for {
+		select {
+		case r := <-results:
+			return r.lease, r.err
+		case sig := <-signals:
+			if p.isReload(sig) {
+				continue // a standby has nothing to reload, and keeps its place in line
+			}
+			cancel()
+			if r := <-results; r.lease != nil {
+				a.abandon(r.lease)
+			}
+			return nil, signalled(sig.(unix.Signal))
 		}
-		return nil, signalled(sig.(unix.Signal))
 	}
 }
 
@@ -106,7 +111,7 @@ func (a *app) runUnder(lk *redlock.Locker, lease *redlock.Lease, p plan, path st
 	a.log.Info("started", "name", p.name, "pid", child.pid)
 
 	s := &supervisor{log: a.log.With("name", p.name), lease: lease, grace: p.grace, waitAll: p.waitAll,
-		child: child, tty: tty, signals: signals}
+		child: child, tty: tty, signals: signals, isReload: p.isReload}
 	if p.maxHold > 0 {
 		s.maxHold = time.After(time.Until(taken.Add(p.maxHold)))
 	}

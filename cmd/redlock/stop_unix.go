@@ -100,7 +100,7 @@ func (s *supervisor) awaitGone(limit func() time.Time) bool {
 		case r := <-s.child.reports:
 			s.note(r)
 		case sig := <-s.signals:
-			s.asked = s.asked || slices.Contains(endSignals, sig)
+			s.asked = s.asked || slices.Contains(endSignals, sig) && !s.isReload(sig)
 		case <-time.After(left):
 		}
 	}

@@ -24,6 +24,8 @@ type supervisor struct {
 	tty     *terminal
 	signals chan os.Signal
 	maxHold <-chan time.Time
+	// isReload tells the signals that are for the command alone.
+	isReload func(os.Signal) bool
 	// wanted tells that the command has asked for the terminal.
 	wanted bool
 	// resting are processes that had stopped before the whole command was suspended.
@@ -145,6 +147,10 @@ func (s *supervisor) forward(sig unix.Signal) error {
 	switch {
 	case sig == unix.SIGCONT:
 		return s.resume()
+	case s.isReload(sig):
+		if s.status == nil {
+			s.sayRefused(sig, s.child.signalMain(sig))
+		}
 	case s.status != nil && sig == unix.SIGTSTP:
 		s.suspend()
 	case s.status != nil && slices.Contains(endSignals, os.Signal(sig)):

@@ -1,0 +1,45 @@
+//go:build linux
+
+package main
+
+import (
+	"syscall"
+	"testing"
+)
+
+func TestSignalMainSparesTheWorkers(t *testing.T) {
+	t.Parallel()
+	// At TERM the daemon prints which signal has ended its worker.
+	const daemon = `trap 'echo reloaded' HUP USR1 USR2
+		trap 'wait $worker; echo $?; exit 0' TERM
+		sh -c 'echo; exec sleep 1000' & worker=$!
+		while :; do sleep 0.02; done`
+	p := start(t, "run", "--signal-main", lockName(t), "sh", "-c", daemon)
+	p.line()
+	for _, sig := range []syscall.Signal{syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2} {
+		p.signal(sig)
+		if got := p.line(); got != "reloaded" {
+			t.Fatalf("%v: %q", sig, got)
+		}
+	}
+	p.signal(syscall.SIGTERM)
+	if got := p.line(); got != "143" {
+		t.Errorf("the worker ended with %s, and not by TERM", got)
+	}
+	p.wantExit(0)
+}
+
+// A reload ends neither a standby, nor the workers that an ended command has left.
+func TestSignalMainWithoutACommand(t *testing.T) {
+	t.Parallel()
+	name := lockName(t)
+	ended := start(t, "run", "--json", "--signal-main", "--wait-all", name, "sh", "-c", "sleep 1000 &")
+	ended.awaitEvent("background")
+	standby := start(t, "run", "--json", "--signal-main", name, "true")
+	standby.awaitEvent("waiting")
+	for _, p := range []*process{standby, ended} {
+		p.signal(syscall.SIGHUP)
+		p.signal(syscall.SIGTERM)
+		p.wantExit(143)
+	}
+}
