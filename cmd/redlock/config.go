@@ -1,22 +1,15 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
-	"io"
-	"io/fs"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"example.com/redlock"
 	"github.com/spf13/pflag"
-	"go.yaml.in/yaml/v3"
 )
 
 // config says where and what the nodes are: every field of redlock.Options
@@ -97,19 +90,6 @@ func (l *nodeList) parse(s string) error {
 	return nil
 }
 
-// UnmarshalYAML never puts a value into an error: it may hold a password.
-func (l *nodeList) UnmarshalYAML(n *yaml.Node) error {
-	if n.Kind == yaml.ScalarNode {
-		return l.parse(n.Value)
-	}
-	var urls []string
-	if err := n.Decode(&urls); err != nil {
-		return errors.New("nodes is not a list of URLs")
-	}
-	*l = rejoin(urls)
-	return nil
-}
-
 // nodeFlags are the flags that every subcommand has.
 type nodeFlags struct {
 	config
@@ -172,92 +152,6 @@ func override[T any](given bool, dst *T, v T) {
 	if given {
 		*dst = v
 	}
-}
-
-// readConfig reads the file that was asked for, or else the first that is
-// there and can be trusted.
-func (a *app) readConfig() (config, error) {
-	if a.flags.file != "" {
-		text, distrust, err := readFile(a.flags.file)
-		switch {
-		case err != nil:
-			return config{}, configf("%v", err)
-		case distrust != "":
-			// To ignore a file that was asked for would be to lock elsewhere.
-			return config{}, configf("%s is not used: it is %s", a.flags.file, distrust)
-		}
-		return parseConfig(a.flags.file, text)
-	}
-	for _, path := range a.configPaths {
-		if abs, err := filepath.Abs(path); err == nil {
-			path = abs // for messages: nobody has named it
-		}
-		text, distrust, err := readFile(path)
-		switch {
-		case errors.Is(err, fs.ErrNotExist):
-			continue
-		case errors.Is(err, fs.ErrPermission) && a.passUnreadable:
-			a.log.Warn("configuration file ignored", "file", path, "because", "you may not read it")
-			continue
-		case errors.Is(err, fs.ErrPermission):
-			// It may name other nodes, or a namespace: to ignore it may be to lock elsewhere.
-			return config{}, configf("you may not read %s, which may say where to lock: "+
-				"get the right to read it, or give a file of your own with --config", path)
-		case err != nil:
-			return config{}, configf("%v", err)
-		case distrust != "":
-			a.log.Warn("configuration file ignored", "file", path, "because", "it is "+distrust)
-			continue
-		}
-		return parseConfig(path, text)
-	}
-	return config{}, nil
-}
-
-// readFile reads a configuration file, unless somebody else could have written
-// it: who says where the nodes are decides whom the lock excludes.
-func readFile(path string) (text []byte, distrust string, err error) {
-	// Opening a pipe would wait for somebody to write to it.
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
-	if errors.Is(err, fs.ErrPermission) {
-		if info, statErr := os.Stat(path); statErr == nil && distrustFile(info) != "" {
-			return nil, distrustFile(info), nil
-		}
-	}
-	if err != nil {
-		return nil, "", err
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	switch {
-	case err != nil:
-		return nil, "", err
-	case !info.Mode().IsRegular():
-		return nil, "no regular file", nil
-	case distrustFile(info) != "":
-		return nil, distrustFile(info), nil
-	}
-	text, err = io.ReadAll(f)
-	return text, "", err
-}
-
-func parseConfig(path string, text []byte) (config, error) {
-	var c config
-	dec := yaml.NewDecoder(bytes.NewReader(text))
-	dec.KnownFields(true)
-	if err := dec.Decode(&c); err != nil && !errors.Is(err, io.EOF) {
-		text := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "yaml: "), "unmarshal errors:\n")
-		return config{}, configf("%s: %s", path, strings.ReplaceAll(strings.TrimSpace(text), " in type main.config", ""))
-	}
-	if err := dec.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
-		return config{}, configf("%s: more than one document", path)
-	}
-	for _, file := range []*string{&c.TLSCA, &c.TLSCert, &c.TLSKey} {
-		if *file != "" && !filepath.IsAbs(*file) {
-			*file = filepath.Join(filepath.Dir(path), *file)
-		}
-	}
-	return c, nil
 }
 
 // getenv returns the last value of a variable, which is the one that counts.

@@ -24,6 +24,15 @@ func (c *config) keys(f func(key string, value any) error) error {
 	return nil
 }
 
+// configKeys returns the keys of the configuration file.
+func configKeys() []string {
+	var keys []string
+	for field := range reflect.TypeFor[config]().Fields() {
+		keys = append(keys, field.Tag.Get("yaml"))
+	}
+	return keys
+}
+
 // readEnv takes what env says of keys for which no flag was given. An empty variable
 // says nothing.
 func (c *config) readEnv(env []string, given func(flag string) bool) error {
@@ -42,6 +51,7 @@ func (c *config) readEnv(env []string, given func(flag string) bool) error {
 // setValue reads text into the value of a key. It returns what is wrong, without the text,
 // which may be a password that was meant for another variable.
 func setValue(value any, text string) (problem string) {
+	trimmed := strings.TrimSpace(text) // a file of variables from Windows leaves a CR
 	var err error
 	switch v := value.(type) {
 	case *string:
@@ -51,20 +61,23 @@ func setValue(value any, text string) (problem string) {
 			return "has " + err.Error()
 		}
 	case *bool:
-		*v, err = strconv.ParseBool(text)
+		*v, err = strconv.ParseBool(trimmed)
 		problem = "is not true or false"
 	case *int:
-		*v, err = strconv.Atoi(text)
+		*v, err = strconv.Atoi(trimmed)
 		problem = "is not a whole number"
 	case *float64:
-		*v, err = strconv.ParseFloat(text, 64)
+		*v, err = strconv.ParseFloat(trimmed, 64)
 		problem = "is not a number"
 	case *seconds:
-		err = v.Set(text)
+		err = v.Set(trimmed)
 		problem = "is not a duration such as 30, 0.5 or 30s"
 	}
 	if err == nil {
 		return ""
+	}
+	if strings.ContainsAny(text, `"'`) {
+		problem += ": remove the quotes from its value"
 	}
 	return problem
 }
@@ -76,10 +89,9 @@ var kubernetes = regexp.MustCompile(`^REDLOCK_([A-Z0-9_]+_)?(SERVICE_HOST|SERVIC
 // unknownVariables returns the names of variables that look like settings and are none.
 func unknownVariables(env []string) []string {
 	known := slices.Clone(toldVariables)
-	_ = new(config).keys(func(key string, _ any) error {
+	for _, key := range configKeys() {
 		known = append(known, variable(key))
-		return nil
-	})
+	}
 	var unknown []string
 	for _, kv := range env {
 		name, value, _ := strings.Cut(kv, "=")

@@ -5,8 +5,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"go.yaml.in/yaml/v3"
 )
 
 // seconds is a duration as people write it: 30, 0.5, 30s, 1m30s. A number
@@ -49,15 +47,3 @@ func (d *seconds) String() string {
 }
 
 func (d *seconds) Type() string { return "duration" }
-
-// UnmarshalYAML makes it a value in the configuration file.
-func (d *seconds) UnmarshalYAML(n *yaml.Node) error {
-	var s string
-	if err := n.Decode(&s); err != nil {
-		return err
-	}
-	if err := d.Set(s); err != nil {
-		return fmt.Errorf("line %d: %w", n.Line, err)
-	}
-	return nil
-}

@@ -1,0 +1,98 @@
+package main
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+)
+
+// readConfig reads the file that was asked for, or else the first that is
+// there and can be trusted.
+func (a *app) readConfig() (config, error) {
+	if a.flags.file != "" {
+		text, distrust, err := readFile(a.flags.file)
+		switch {
+		case err != nil:
+			return config{}, configf("%v", err)
+		case distrust != "":
+			// To ignore a file that was asked for would be to lock elsewhere.
+			return config{}, configf("%s is not used: it is %s", a.flags.file, distrust)
+		}
+		return parseConfig(a.flags.file, text)
+	}
+	for _, path := range a.configPaths {
+		if inClosedFolder(path) {
+			continue
+		}
+		text, distrust, err := readFile(path) // by its relative path: a folder above may be closed
+		if abs, err := filepath.Abs(path); err == nil {
+			path = abs // for messages: nobody has named it
+		}
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			a.warnOfYML(path)
+			continue
+		case errors.Is(err, fs.ErrPermission) && a.passUnreadable:
+			a.log.Warn("configuration file ignored", "file", path, "because", "you may not read it")
+			continue
+		case errors.Is(err, fs.ErrPermission):
+			// It may name other nodes, or a namespace: to ignore it may be to lock elsewhere.
+			return config{}, configf("you may not read %s, which may say where to lock: "+
+				"get the right to read it, or give a file of your own with --config", path)
+		case err != nil:
+			return config{}, configf("%v", err)
+		case distrust != "":
+			a.log.Warn("configuration file ignored", "file", path, "because", "it is "+distrust)
+			continue
+		}
+		return parseConfig(path, text)
+	}
+	return config{}, nil
+}
+
+// readFile reads a configuration file, unless somebody else could have written
+// it: who says where the nodes are decides whom the lock excludes.
+func readFile(path string) (text []byte, distrust string, err error) {
+	// Opening a pipe would wait for somebody to write to it.
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if errors.Is(err, fs.ErrPermission) {
+		if info, statErr := os.Stat(path); statErr == nil && distrustFile(info) != "" {
+			return nil, distrustFile(info), nil
+		}
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	switch {
+	case err != nil:
+		return nil, "", err
+	case !info.Mode().IsRegular():
+		return nil, "no regular file", nil
+	case distrustFile(info) != "":
+		return nil, distrustFile(info), nil
+	}
+	text, err = io.ReadAll(f)
+	return text, "", err
+}
+
+// inClosedFolder reports whether the user may not enter the folder of path, as after sudo -u in
+// another user's home. No file in there can be meant for this user.
+func inClosedFolder(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, fs.ErrPermission)
+}
+
+// warnOfYML names a .yml file in the place of the missing path. It is not read: it may belong to
+// another program.
+func (a *app) warnOfYML(path string) {
+	other := strings.TrimSuffix(path, ".yaml") + ".yml"
+	if _, err := os.Stat(other); err == nil {
+		a.log.Warn("configuration file ignored", "file", other, "because", "its name must end in .yaml")
+	}
+}

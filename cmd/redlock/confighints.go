@@ -1,0 +1,48 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// typos match lines that look right to people, and that package yaml refuses in its own terms.
+var typos = []struct {
+	line *regexp.Regexp
+	says string
+}{
+	{regexp.MustCompile("^ *```"), "is a Markdown fence: remove it"},
+	{regexp.MustCompile(`^ *\t`), "is indented with a tab: use spaces"},
+	{regexp.MustCompile(`^[^#]*[\x{a0}\x{2007}\x{202f}]`), "has a no-break space: use a plain one"},
+	{regexp.MustCompile(`^[\w-]+ *(:\S|=)`), "needs a colon and a space after its key"},
+}
+
+// explainYAML words the error of a file. The first typo in text comes before it, as the likely cause.
+func explainYAML(text string, err error) string {
+	said := strings.TrimPrefix(err.Error(), "yaml: ")
+	if all, ok := errors.AsType[*yaml.TypeError](err); ok {
+		said = all.Errors[0] // a repeated key has one for each pair
+	}
+	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
+		for _, typo := range typos {
+			if typo.line.MatchString(line) {
+				return fmt.Sprintf("line %d %s (%s)", i+1, typo.says, said)
+			}
+		}
+	}
+	return said
+}
+
+// unknownKey is the error for a key that is no setting.
+func unknownKey(key string) error {
+	letters := strings.NewReplacer("-", "", "_", "", " ", "")
+	for _, known := range configKeys() {
+		if strings.EqualFold(letters.Replace(key), letters.Replace(known)) {
+			return fmt.Errorf("unknown key %q: did you mean %s?", key, known)
+		}
+	}
+	return fmt.Errorf("unknown key %q: the keys are %s", key, strings.Join(configKeys(), ", "))
+}

@@ -1,0 +1,129 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"path/filepath"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// parseConfig returns what the text of the file at path says.
+func parseConfig(path string, text []byte) (config, error) {
+	var c config
+	err := c.readYAML(text)
+	if err != nil {
+		return config{}, configf("%s: %s", path, explainYAML(string(text), err))
+	}
+	for _, file := range []*string{&c.TLSCA, &c.TLSCert, &c.TLSKey} {
+		if *file != "" && !filepath.IsAbs(*file) {
+			*file = filepath.Join(filepath.Dir(path), *file)
+		}
+	}
+	return c, nil
+}
+
+func (c *config) readYAML(text []byte) error {
+	settings, err := decodeSettings(text)
+	if err != nil {
+		return err
+	}
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		if !slices.Contains(configKeys(), key) {
+			return unknownKey(key)
+		}
+	}
+	return c.keys(func(key string, value any) error {
+		node := settings[key]
+		problem := setFromNode(value, cmp.Or(node.Alias, &node))
+		if problem != "" {
+			return fmt.Errorf("line %d: %s %s", node.Line, key, problem)
+		}
+		return nil
+	})
+}
+
+// decodeSettings returns the values of the one document in text, by key.
+func decodeSettings(text []byte) (map[string]yaml.Node, error) {
+	dec := yaml.NewDecoder(bytes.NewReader(text))
+	var document yaml.Node
+	err := dec.Decode(&document)
+	switch {
+	case errors.Is(err, io.EOF):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	}
+	err = dec.Decode(new(yaml.Node))
+	if !errors.Is(err, io.EOF) {
+		return nil, errors.New("more than one document")
+	}
+	root := document.Content[0]
+	if root.Kind != yaml.MappingNode && !isNull(root) {
+		return nil, errors.New("expected lines of the form key: value")
+	}
+	var settings map[string]yaml.Node
+	err = root.Decode(&settings)
+	return settings, err
+}
+
+// setFromNode is setValue for a value in the file.
+func setFromNode(value any, n *yaml.Node) (problem string) {
+	if isNull(n) {
+		return ""
+	}
+	if list, ok := value.(*nodeList); ok {
+		return setNodeList(list, n)
+	}
+	if n.Kind != yaml.ScalarNode {
+		return "takes one value"
+	}
+	if hasYAMLSpelling(value, n) {
+		err := n.Decode(value)
+		if err == nil {
+			return ""
+		}
+	}
+	problem = setValue(value, n.Value) // templates put quotes around numbers and booleans
+	if problem != "" {
+		return fmt.Sprintf("%q %s", n.Value, problem)
+	}
+	return ""
+}
+
+// isNull reports whether a value is empty, or its key is missing.
+func isNull(n *yaml.Node) bool { return n.ShortTag() == "!!null" }
+
+// hasYAMLSpelling reports whether package yaml may read n into value, as it does yes or 0x2.
+// It would take a duration for nanoseconds, and drop the fraction of a number.
+func hasYAMLSpelling(value any, n *yaml.Node) bool {
+	switch value.(type) {
+	case *seconds:
+		return false
+	case *int:
+		var number float64
+		err := n.Decode(&number)
+		return err == nil && number == math.Trunc(number)
+	}
+	return true
+}
+
+// setNodeList never repeats the value: it may hold a password.
+func setNodeList(list *nodeList, n *yaml.Node) (problem string) {
+	if n.Kind == yaml.ScalarNode {
+		return setValue(list, n.Value)
+	}
+	var urls []string
+	err := n.Decode(&urls)
+	if err != nil {
+		return "is not a list of URLs"
+	}
+	*list = rejoin(urls)
+	return ""
+}

@@ -1,0 +1,61 @@
+//go:build linux
+
+package main
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestSpellingsOfSettings(t *testing.T) {
+	t.Parallel()
+	want := config{TTL: seconds(20 * time.Second), Quorum: 2, PlainKeys: true}
+	for _, text := range []string{
+		"ttl: ' 20s'\nquorum: '2'\nplain-keys: \"true\"\ncounter-only: \"false\"\n",
+		"ttl: 20s\u00a0\nquorum: 2.0\nplain-keys: yes\n",
+		"\ufeff---\r\nttl: 20\r\nquorum: 0x2\r\nplain-keys: on\r\nnodes:\r\nnamespace: ~\r\n",
+		"<<: {ttl: &two 2, plain-keys: true}\nttl: 20\nquorum: *two\n",
+	} {
+		if got, err := parseConfig("f", []byte(text)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: %+v, %v", text, got, err)
+		}
+	}
+	got, _, err := configured(t, nil, []string{"REDLOCK_TTL=20s\r", "REDLOCK_QUORUM= 2", "REDLOCK_PLAIN_KEYS=true "})
+	if err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("the environment: %+v, %v", got, err)
+	}
+	_, _, err = configured(t, nil, []string{`REDLOCK_TTL="20s"`})
+	if err == nil || !strings.Contains(err.Error(), "quotes") {
+		t.Errorf("quotes in the environment: %v", err)
+	}
+}
+
+func TestMistakesInTheFileAreNamed(t *testing.T) {
+	t.Parallel()
+	for text, says := range map[string]string{
+		"nodes:\n\t- a:1\n":           "line 2 is indented with a tab",
+		"```yaml\nttl: 1\n```\n":      "line 1 is a Markdown fence",
+		"quorum: 2\nttl:20s\n":        "line 2 needs a colon and a space",
+		"nodes=:hunter2@a\n":          "line 1 needs a colon and a space",
+		"# \u00a0\nttl:\u00a020s\n":   "line 2 has a no-break space",
+		"nodes:\n\u00a0\u00a0- a:1\n": "line 2 has a no-break space",
+		"max_ttl: 5\n":                `unknown key "max_ttl": did you mean max-ttl?`,
+		"Nodes: a:1\n":                "did you mean nodes?",
+		"TTL: 5\n":                    "did you mean ttl?",
+		"password: hunter2\n":         "the keys are nodes, namespace,",
+		"quorum: 2.5\n":               `line 1: quorum "2.5" is not a whole number`,
+		"ttl: &a 2.5\nquorum: *a\n":   "is not a whole number",
+		"plain-keys: perhaps\n":       "is not true or false",
+		"namespace: [a]\n":            "namespace takes one value",
+		"nodes: ':hunter2@a,'\n":      "empty URL",
+		"ttl: 1\nttl: 2\n":            "already defined at line 1",
+		"hunter2\n":                   "key: value",
+	} {
+		_, err := parseConfig("f", []byte(text))
+		if exitCode(err) != 78 || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%q: %v, want %q", text, err, says)
+		}
+	}
+}
