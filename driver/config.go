@@ -47,7 +47,7 @@ func Configure(o *redlock.Options) (Config, error) {
 	case o.Cluster != "" || o.PlainKeys || o.Quorum != 0 || o.CounterOnly:
 		return c, fmt.Errorf("redlock: %w: cluster, plain keys, quorum and counter only are for Redis", backend.ErrUnsupported)
 	case !namespaceForm.MatchString(c.Namespace):
-		return c, roster.BadOption("namespace %q is not 1 to 40 letters, digits, dots, dashes and underscores", c.Namespace)
+		return c, roster.BadOption("namespace %s is not 1 to 40 letters, digits, dots, dashes and underscores", roster.Quote(c.Namespace))
 	case c.MaxTTL < 0 || c.MaxTTL > longestTTL:
 		return c, roster.BadOption("max TTL %v is not between 0 and %v", c.MaxTTL, longestTTL)
 	case min(c.timeout, c.connectWait, c.drift.Floor) < 0:

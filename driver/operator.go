@@ -62,7 +62,7 @@ func (b *Backend) refusal(w backend.Wait, held bool) []backend.Vote {
 func (b *Backend) List(ctx context.Context, pattern string) ([]backend.Status, error) {
 	glob, err := protocol.ParsePattern(cmp.Or(pattern, "*"))
 	if err != nil {
-		return nil, roster.BadOption("pattern %q: %v", pattern, err)
+		return nil, roster.BadOption("pattern %s: %v", roster.Quote(pattern), err)
 	}
 	if _, err := b.Inspect(ctx, "list"); errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, backend.ErrClosed) { // an outage need not take listLimit
 		failure, _ := errors.AsType[*backend.QuorumError](err)

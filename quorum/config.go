@@ -69,11 +69,11 @@ func (c *Config) check(n int) error {
 	case n < 1:
 		return roster.BadOption("no nodes")
 	case len(c.Namespace) > maxNamespaceBytes || strings.ContainsAny(c.Namespace, "{}"):
-		return roster.BadOption("namespace %q is longer than %d bytes or has a brace", c.Namespace, maxNamespaceBytes)
+		return roster.BadOption("namespace %s is longer than %d bytes or has a brace", roster.Quote(c.Namespace), maxNamespaceBytes)
 	case strings.ContainsFunc(c.Namespace+c.Cluster, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }):
-		return roster.BadOption("namespace %q or cluster %q has a space or an unprintable character", c.Namespace, c.Cluster)
+		return roster.BadOption("namespace %s or cluster %s has a space or an unprintable character", roster.Quote(c.Namespace), roster.Quote(c.Cluster))
 	case len(c.Cluster) > maxNamespaceBytes || strings.Contains(c.Cluster, "|"):
-		return roster.BadOption("cluster %q is longer than %d bytes or has a |", c.Cluster, maxNamespaceBytes)
+		return roster.BadOption("cluster %s is longer than %d bytes or has a |", roster.Quote(c.Cluster), maxNamespaceBytes)
 	case c.MaxTTL < minMaxTTL || c.MaxTTL > longestMaxTTL || c.MaxTTL%time.Millisecond != 0:
 		return roster.BadOption("max TTL %v is not between %v and %v in whole milliseconds", c.MaxTTL, minMaxTTL, longestMaxTTL)
 	case c.Quorum < core.Majority(n) || c.Quorum > n:

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -77,7 +76,7 @@ func readFile(path string) (text []byte, distrust string, err error) {
 	case distrustFile(info) != "":
 		return nil, distrustFile(info), nil
 	}
-	text, err = io.ReadAll(f)
+	text, err = readAtMost(f, path, maxConfigBytes)
 	return text, "", err
 }
 

@@ -68,6 +68,9 @@ func decodeSettings(text []byte) (map[string]yaml.Node, error) {
 	if root.Kind != yaml.MappingNode && !isNull(root) {
 		return nil, errors.New("expected lines of the form key: value")
 	}
+	if err := checkExpandedSize(root); err != nil {
+		return nil, err
+	}
 	var settings map[string]yaml.Node
 	err = root.Decode(&settings)
 	return settings, err

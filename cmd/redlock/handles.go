@@ -188,6 +188,9 @@ func (a *app) readHandle(arg string) (string, error) {
 	if handle == "" {
 		return "", usagef("the HANDLE is empty")
 	}
+	if len(handle) > maxHandleBytes {
+		return "", usagef("%v", tooLarge("the HANDLE", maxHandleBytes))
+	}
 	if _, err := backend.HandleName(handle); err != nil {
 		return "", usagef("not a HANDLE, as acquire and extend print it; by NAME only break takes a lock away")
 	}
@@ -195,7 +198,7 @@ func (a *app) readHandle(arg string) (string, error) {
 }
 
 func (a *app) handleFromInput() (string, error) {
-	line, err := bufio.NewReader(a.in).ReadString('\n')
+	line, err := bufio.NewReader(io.LimitReader(a.in, maxHandleBytes+1)).ReadString('\n')
 	handle := strings.TrimSpace(line)
 	switch {
 	case err != nil && !errors.Is(err, io.EOF):

@@ -176,8 +176,28 @@ func (a *app) fail(err error) {
 // text is what is said of err.
 func (a *app) text(err error) string {
 	err = a.used.store().word(err)
+	word := briefText
 	if a.json || a.verbose {
-		return mask(err, fullText(err))
+		word = fullText
 	}
-	return mask(err, briefText(err))
+	text := mask(err, word(err)) // first: half of a URL would not be recognised
+	if repeatsInput(err) {
+		return elide(text)
+	}
+	return text
+}
+
+// repeatsInput reports whether err may quote an argument or a setting, of any length.
+func repeatsInput(err error) bool {
+	return errors.Is(err, errUsage) || errors.Is(err, errConfig) || errors.Is(err, errNotFound) || errors.Is(err, errCannotRun)
+}
+
+// elide cuts the middle out of a long message. Its ends say where the fault is, and which.
+func elide(text string) string {
+	const end = 400
+	runes := []rune(text)
+	if len(runes) <= 2*end {
+		return text
+	}
+	return string(runes[:end]) + "…" + string(runes[len(runes)-end:])
 }

@@ -22,7 +22,7 @@ func (c config) tlsConfig() (*tls.Config, error) {
 	}
 	t := &tls.Config{MinVersion: tls.VersionTLS12}
 	if c.TLSCert != "" {
-		pair, err := newRenewed(func() (tls.Certificate, error) { return tls.LoadX509KeyPair(c.TLSCert, c.TLSKey) })
+		pair, err := newRenewed(func() (tls.Certificate, error) { return readKeyPair(c.TLSCert, c.TLSKey) })
 		if err != nil {
 			return nil, configf("tls-cert, tls-key: %v", err)
 		}
@@ -43,8 +43,29 @@ func (c config) tlsConfig() (*tls.Config, error) {
 	return t, nil
 }
 
+func readPEM(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return readAtMost(f, path, maxPEMBytes)
+}
+
+func readKeyPair(certPath, keyPath string) (tls.Certificate, error) {
+	cert, err := readPEM(certPath)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := readPEM(keyPath)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
+}
+
 func readRoots(path string) (*x509.CertPool, error) {
-	text, err := os.ReadFile(path)
+	text, err := readPEM(path)
 	if err != nil {
 		return nil, err
 	}

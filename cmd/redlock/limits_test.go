@@ -1,0 +1,64 @@
+//go:build linux
+
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// runInProcess is run for a command line that starts no process.
+func runInProcess(stdin string, args ...string) result {
+	var stdout, stderr strings.Builder
+	env := []string{"REDLOCK_NODES=" + strings.Join(nodes, ","), "REDLOCK_NODE_TIMEOUT=5"}
+	a := &app{in: strings.NewReader(stdin), out: &stdout, err: &stderr, env: env}
+	code := a.main(args)
+	return result{code, stdout.String(), stderr.String()}
+}
+
+func TestOversizedInputIsRefusedInFewWords(t *testing.T) {
+	t.Parallel()
+	long := strings.Repeat("x", 50_000)
+	huge := writeConfig(t, "")
+	if err := os.Truncate(huge, 8<<20); err != nil {
+		t.Fatal(err)
+	}
+	withFile := func(text string) []string { return []string{"status", "--config", writeConfig(t, text)} }
+	for name, c := range map[string]struct {
+		args []string
+		code int
+		says string
+	}{
+		"handle":          {[]string{"release", long}, 64, "4 KiB"},
+		"handle on input": {[]string{"release", "-"}, 64, "4 KiB"},
+		"file":            {[]string{"status", "--config", huge}, 78, "64 KiB"},
+		"CA":              {[]string{"status", "--tls-ca", huge}, 78, "4096 KiB"},
+		"certificate":     {[]string{"status", "--tls-cert", huge, "--tls-key", huge}, 78, "4096 KiB"},
+		"keys":            {withFile(strings.Repeat("ttl: 1\n", 300)), 78, "256 keys and values"},
+		"repeated key":    {withFile(strings.Repeat("ttl: 1\n", 128)), 78, "already defined"},
+		"alias cycle":     {withFile("nodes: &a [*a]"), 78, "256 keys and values"},
+		"long aliases":    {withFile("nodes: [&a '%" + long + "', *a]"), 78, "64 KiB"},
+		"value":           {withFile("ttl: " + long), 78, "is not a duration"},
+		"password":        {withFile("ttl: redis://:" + long + "@a"), 78, "***@a"},
+		"flag":            {[]string{"status", "--max-ttl", long}, 64, "is not a duration"},
+		"pattern":         {[]string{"list", long}, 64, "pattern of 50000 bytes"},
+		"namespace":       {[]string{"status", "--namespace", long}, 78, "namespace of 50000 bytes"},
+		"cluster":         {[]string{"status", "--cluster", long + " "}, 78, "cluster of 50001 bytes"},
+		"schema":          {[]string{"status", "--nodes", "postgres://127.0.0.1:1/d", "--namespace", long}, 78, "namespace of 50000 bytes"},
+	} {
+		r := runInProcess(long, c.args...)
+		if r.code != c.code || !strings.Contains(r.stderr, c.says) || len(r.stderr) > 1200 {
+			t.Errorf("%s: exit %d, %d bytes: %.150s", name, r.code, len(r.stderr), r.stderr)
+		}
+	}
+}
+
+func TestInputAtTheLimitsWorks(t *testing.T) {
+	t.Parallel()
+	file := writeConfig(t, strings.Repeat("#", 64<<10))
+	name := (lockName(t) + strings.Repeat("n", 512))[:512]
+	r := runInProcess("", "acquire", "--config", file, "--owner", strings.Repeat("<", 128), name)
+	r.mustSucceed(t)
+	runInProcess(r.stdout, "release", "-").mustSucceed(t)
+}
