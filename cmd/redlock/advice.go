@@ -115,7 +115,7 @@ func nodeError[T any](err error) (found T, ok bool) {
 func (a *app) advise(text string) {
 	if text != "" && text != a.advised {
 		a.advised = text
-		_, _ = io.WriteString(a.said, text+"\n")
+		_, _ = io.WriteString(a.said, escape(text)+"\n")
 	}
 }
 

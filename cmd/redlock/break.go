@@ -76,6 +76,6 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 	case remains:
 		text = "free, remains on some nodes broken"
 	}
-	_, err = fmt.Fprintf(a.out, "%s: %s\n", name, text)
+	_, err = fmt.Fprintf(a.out, "%s: %s\n", escape(name), text)
 	return err
 }

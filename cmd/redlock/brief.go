@@ -6,7 +6,6 @@ import (
 	"net"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"example.com/redlock"
@@ -159,14 +158,6 @@ func undecided(votes []redlock.Vote) int {
 		}
 	}
 	return n
-}
-
-// printable is a name for a sentence: quoted only if it would not read well.
-func printable(name string) string {
-	if quoted := strconv.Quote(name); quoted != `"`+name+`"` || strings.Contains(name, " ") {
-		return quoted
-	}
-	return name
 }
 
 // faults are what nodes said or did that was no answer.

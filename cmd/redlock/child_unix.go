@@ -54,7 +54,7 @@ func isScript(path string) bool {
 // notFoundError is the errNotFound of a name.
 type notFoundError string
 
-func (e notFoundError) Error() string { return errNotFound.Error() + ": " + string(e) }
+func (e notFoundError) Error() string { return errNotFound.Error() + ": " + escape(string(e)) }
 
 func (e notFoundError) Unwrap() error { return errNotFound }
 

@@ -100,12 +100,12 @@ func (a *app) printPatient(findings []redlock.Finding) error {
 			sum = failed
 		}
 		if f.Severity != redlock.SeverityOK || a.verbose {
-			fmt.Fprintf(&text, "  %s, %s: %s\n", f.Severity, f.Check, f.Text)
+			fmt.Fprintf(&text, "  %s, %s: %s\n", f.Severity, f.Check, escape(f.Text))
 		}
 		if f.Remedy != "" {
-			fmt.Fprintf(&text, "    to do: %s\n", f.Remedy)
+			fmt.Fprintf(&text, "    to do: %s\n", escape(f.Remedy))
 		}
 	}
-	_, err := fmt.Fprintf(a.out, "%s: %s\n%s", cmp.Or(findings[0].Node, all), sum, text.String())
+	_, err := fmt.Fprintf(a.out, "%s: %s\n%s", escape(cmp.Or(findings[0].Node, all)), sum, text.String())
 	return err
 }

@@ -178,7 +178,7 @@ func (a *app) printEndless(found []redlock.Status) error {
 				at = append(at, v.Node)
 			}
 		}
-		fmt.Fprintf(&text, "  %s (on %s)\n", remedy(st, a.used), strings.Join(at, ", "))
+		fmt.Fprintf(&text, "  %s (on %s)\n", remedy(st, a.used), escape(strings.Join(at, ", ")))
 	}
 	_, err := io.WriteString(a.out, text.String())
 	return err

@@ -28,7 +28,7 @@ func (a *app) printNodes(nodes []redlock.NodeState) error {
 		if a.json {
 			err = a.emit(nodeLine{n.Node, n.Standing, n.RunID, n.Version, n.Left.Milliseconds(), n.Durable, errorText(n.Err)})
 		} else {
-			_, err = fmt.Fprintln(a.out, nodeText(n, inUse))
+			_, err = fmt.Fprintln(a.out, escape(nodeText(n, inUse)))
 		}
 		if err != nil {
 			return err

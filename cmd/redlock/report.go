@@ -59,7 +59,7 @@ func (h *textHandler) Handle(_ context.Context, r slog.Record) error {
 		return true
 	})
 	var line bytes.Buffer
-	line.WriteString("redlock: " + strings.TrimPrefix(r.Message, "redlock: "))
+	line.WriteString("redlock: " + escape(strings.TrimPrefix(r.Message, "redlock: ")))
 	if len(fields) > 0 {
 		fmt.Fprintf(&line, " (%s)", strings.Join(fields, " "))
 	}
@@ -79,7 +79,7 @@ func (h *textHandler) field(a slog.Attr) string {
 	if err, ok := v.Any().(error); ok && h.level > slog.LevelDebug {
 		s = briefText(err)
 	}
-	if s == "" || strings.ContainsAny(s, " \t\r\n\"()=") {
+	if s == "" || strings.ContainsAny(s, ` "()=`) || escape(s) != s {
 		s = fmt.Sprintf("%q", s)
 	}
 	return h.group + a.Key + "=" + s

@@ -74,7 +74,7 @@ func (a *app) printStatus(st inspected, quorum int) error {
 	if a.json {
 		return a.emit(withLine(statusOf(st.Status), st.Status))
 	}
-	if _, err := fmt.Fprintf(a.out, "%s: %s\n", st.Name, st.holderText(quorum)); err != nil {
+	if _, err := fmt.Fprintf(a.out, "%s: %s\n", escape(st.Name), st.holderText(quorum)); err != nil {
 		return err
 	}
 	if err := a.printLine(st.Status); err != nil {
@@ -157,7 +157,7 @@ func (a *app) printVotes(w io.Writer, votes []redlock.Vote) error {
 		return nil
 	}
 	for _, v := range votes {
-		if _, err := fmt.Fprintf(w, "  %s\n", voteText(v)); err != nil {
+		if _, err := fmt.Fprintf(w, "  %s\n", escape(voteText(v))); err != nil {
 			return err
 		}
 	}

@@ -27,7 +27,7 @@ func (a *app) sayWait(name string) func(redlock.Wait) {
 			a.reports.pass()
 		}
 		if columns := a.statusColumns(); columns > 0 {
-			a.said.show(clip("redlock: "+graphic(waitText(name, w)), columns))
+			a.said.show(clip("redlock: "+escape(waitText(name, w)), columns))
 		} else {
 			a.said.show("") // what was shown before the job went into the background
 			if said == nil || *said != kind {
