@@ -38,6 +38,9 @@ func parseURL(raw string, config *tls.Config) (target, error) {
 		return target{}, errors.New("redisnode: bad node URL: it contains white space (separate URLs with commas; " +
 			"in a password, write a space as %20)")
 	}
+	if secondURL.MatchString(raw) { // for the same reason
+		return target{}, fmt.Errorf("redisnode: bad node URL: %w", errSemicolon)
+	}
 	scheme, rest, ok := strings.Cut(raw, "://")
 	if !ok {
 		scheme, rest = "redis", raw
@@ -60,20 +63,9 @@ func parseURL(raw string, config *tls.Config) (target, error) {
 		err = errors.New("TLS is configured, so it must begin with rediss://")
 	}
 	if err != nil {
-		return target{}, fmt.Errorf("redisnode: bad node URL: %w%s", err, halfHint(raw))
+		return target{}, fmt.Errorf("redisnode: bad node URL: %w", explainList(raw, err))
 	}
 	return t, nil
-}
-
-// halfHint says what to do if raw is half of a URL, cut at a comma in the password: in a list
-// of URLs that ends one.
-func halfHint(raw string) string {
-	_, rest, first := strings.Cut(raw, "://")
-	second := strings.Contains(raw, "@")
-	if first && !second && strings.Contains(rest, ":") || second && !first {
-		return " (in a password, write a comma as %2C)"
-	}
-	return ""
 }
 
 func parseTCP(rest string) (target, error) {
@@ -133,7 +125,10 @@ func cutLast(s, sep string) (before, after string, found bool) {
 
 func (t *target) setCredentials(s string) error {
 	user, password, ok := strings.Cut(s, ":")
-	if !ok || password == "" {
+	if ok && password == "" {
+		return errors.New("the password is empty: fill it in, or leave out the credentials and the @")
+	}
+	if !ok {
 		// Other clients take user@host for a user, for a password, or for both.
 		return errors.New("credentials without a password: write user:password@ or :password@")
 	}

@@ -87,6 +87,28 @@ func TestACommaInAPassword(t *testing.T) {
 	}
 }
 
+func TestMistakesInAListAreNamed(t *testing.T) {
+	for url, says := range map[string]string{
+		"redis://a:1;redis://b:2":       "semicolon",
+		"redis://:p@a:1;redis://:p@b:2": "semicolon",
+		"a:1;b:2":                       "semicolon",
+		`"redis://a:1`:                  "quotes",
+		`['a:1'`:                        "quotes",
+		"[redis://a:1":                  "brackets around",
+		"redis://:@a:1":                 "password is empty",
+		"http://a:1":                    "scheme",
+		"redis://a:1/x":                 "database",
+	} {
+		_, err := parseURL(url, nil)
+		if err == nil || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "%2C") {
+			t.Errorf("%s: %v, want %q", url, err, says)
+		}
+	}
+	if got, err := parseURL(`redis://:a;"b@host`, nil); err != nil || got.password != `a;"b` {
+		t.Errorf("in a password: %+v, %v", got, err)
+	}
+}
+
 func TestTLS(t *testing.T) {
 	got, err := parseURL("rediss://host:1", nil)
 	if err != nil || got.tls.ServerName != "host" {
