@@ -41,6 +41,7 @@ var (
 	ErrNotPermitted = backend.ErrNotPermitted
 	// ErrForeignKey: the key holds something that this library did not write. It was not
 	// touched.
+	// With PlainKeys it may be the live lock of a client that sets no TTL, such as redis-py.
 	ErrForeignKey = backend.ErrForeignKey
 	// ErrBadOption: an argument or option is out of range. Nothing was sent.
 	ErrBadOption = backend.ErrBadOption

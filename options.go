@@ -134,8 +134,11 @@ func checkTTL(ttl time.Duration, limits backend.Limits) error {
 	case ttl > max(limits.MaxTTL, 24*time.Hour):
 		return badOption("TTL %v is above 24h, the longest MaxTTL: a lease is renewed, so its TTL need not cover the work", ttl)
 	case ttl > limits.MaxTTL:
-		return badOption("TTL %v is above MaxTTL, which is %v: to raise that, set REDLOCK_MAX_TTL=%gs for all clients (in Go: Options.MaxTTL) "+
-			"and, on Redis, run redlock init --reconfigure once", ttl, limits.MaxTTL, ttl.Seconds())
+		// Raising the MaxTTL of Redis nodes in use is not advised: it stops all their locks.
+		return badOption("TTL %v is above MaxTTL, which is %v: a lease is renewed (a handle by extend), so its TTL need not cover the work. "+
+			"If it must, on Redis move all users of this lock to a namespace of its own: "+
+			"set REDLOCK_NAMESPACE=long REDLOCK_MAX_TTL=%gs (in Go: Options), and run redlock init once. "+
+			"On other stores only raise MaxTTL", ttl, limits.MaxTTL, ttl.Seconds())
 	case ttl%time.Millisecond != 0:
 		return badOption("TTL %v is not a whole number of milliseconds", ttl)
 	}

@@ -40,9 +40,9 @@ func (a *app) advice(cmd *cobra.Command, err error) string {
 	asked, _ := errors.AsType[*redlock.QuorumError](err)
 	switch {
 	case asked != nil && asked.Name != "" && errors.Is(err, redlock.ErrForeignKey):
-		return "To do: " + foreignRemedy(a.used.key(asked.Name))
+		return "To do: " + a.used.foreignRemedy(asked.Name)
 	case todo != "" && errors.Is(err, redlock.ErrMismatch) && cmd.Name() == "init":
-		return "To do: " + todo + "; only to change the nodes instead: redlock init --reconfigure"
+		return "To do: " + todo + "; only to change the nodes instead: redlock init --reconfigure, which stops all locks for 1.5 times the larger max-ttl"
 	case todo != "":
 		return "To do: " + todo
 	case errors.Is(err, redlock.ErrMismatch):
@@ -64,7 +64,12 @@ func (a *app) storeAdvice(cmd *cobra.Command, err error) string {
 }
 
 // foreignRemedy is what to do about a key in the place of a lock.
-func foreignRemedy(key string) string {
+func (c config) foreignRemedy(name string) string {
+	key := c.key(name)
+	if c.PlainKeys {
+		return "the key " + key + " may be a live lock of another client (those of redis-py have no TTL by default), " +
+			"or an application's data. Wait for its release, or use another name. DEL it only if you know that nobody uses it"
+	}
 	return "find out who writes the key " + key + ", which is no lease, and DEL it"
 }
 
@@ -124,7 +129,11 @@ const passwordHere = "PASSWORD"
 
 // declareAdvice ends with the command that declares the nodes.
 func (a *app) declareAdvice() string {
-	return "If these servers have never held locks, " + a.runAdvice("redlock init")
+	advice := "If these servers have never held locks, " + a.runAdvice("redlock init")
+	if a.used.Namespace == "" {
+		return advice
+	}
+	return fmt.Sprintf("Check the spelling of the namespace %q: its locks exclude nobody in another. %s", a.used.Namespace, advice)
 }
 
 // runAdvice ends with line, to be pasted into a shell. It adds the flags that say which nodes

@@ -5,6 +5,7 @@ package main
 import (
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -15,7 +16,7 @@ import (
 func pasted(t *testing.T, stderr string) (condition, command string) {
 	t.Helper()
 	const begin = "If these servers have never held locks, run"
-	_, advice, _ := strings.Cut("\n"+stderr, "\n"+begin)
+	_, advice, _ := strings.Cut(stderr, begin)
 	advice, more, _ := strings.Cut(advice, "\n")
 	condition, command, ok := strings.Cut(advice, ": ")
 	if !ok || strings.Contains(more, begin) {
@@ -132,4 +133,26 @@ func TestTheSameServersUnderAnotherName(t *testing.T) {
 		flag = strings.Fields(advice)
 	}
 	run(t, append(flag, "--nodes", other, "run", "-n", "n", "echo", "ran")...).want(t, 0, "ran\n")
+}
+
+func TestAdviceForALongTTLStopsNobody(t *testing.T) {
+	t.Parallel()
+	said := run(t, "acquire", "--ttl", "15m", "n").stderr
+	if !regexp.MustCompile("renewed.*namespace").MatchString(said) || strings.Contains(said, "reconfigure") {
+		t.Fatal(said)
+	}
+	settings := regexp.MustCompile(`REDLOCK_\w+=\w+`).FindAllString(said, -1)
+	runEnv(t, settings, "init").mustSucceed(t)
+	runEnv(t, settings, "run", "--ttl", "15m", lockName(t), "true").mustSucceed(t)
+	run(t, "run", "-n", lockName(t), "true").mustSucceed(t)
+}
+
+func TestANewNamespaceIsNamed(t *testing.T) {
+	t.Parallel()
+	env := []string{`REDLOCK_NAMESPACE="redlock"`}
+	if r := runEnv(t, env, "status"); r.code != 69 || !strings.Contains(r.stderr, `namespace "\"redlock\""`) {
+		t.Error(r)
+	}
+	// With --json there is no advice: this is the library's error.
+	startEnv(t, nil, "run", "--json", "--namespace", lockName(t), "n", "true").awaitSaid(`namespace \"` + t.Name())
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/postgres"
@@ -45,6 +46,7 @@ they have. --old names nodes to leave behind. All nodes of the new configuration
 reachable, and fewer than a quorum of the old ones may be missing. Commands under a lock
 are stopped in time, because their locks cannot be renewed any more. For about one and a
 half times the larger max-ttl no lock can be taken. If it fails, run it again.
+For a few locks with a long TTL declare a namespace of their own instead: that stops nobody.
 
 --reconfigure also takes over nodes that an earlier version has declared. Stop the clients
 of that version first, and give the settings that they had. Locks that are held stay held
@@ -61,7 +63,7 @@ func (a *app) initCommand() *cobra.Command {
 		Short: "Declare new nodes, once: write the configuration to empty servers",
 		Long:  initHelp,
 		Example: `  redlock init                                  # new nodes
-  redlock init --reconfigure --max-ttl 60       # the same nodes
+  redlock init --namespace long --max-ttl 1h    # long TTLs on the same nodes
   redlock init --reconfigure --nodes $A,$B,$D --old $C`,
 		Args: exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -83,7 +85,9 @@ func (a *app) initCommand() *cobra.Command {
 				}
 				var nodes []redlock.NodeState
 				if f.reconfigure {
+					a.reports.pass() // the library says what the change costs before it begins
 					nodes, err = redlock.Reconfigure(ctx, c.Nodes, o, old)
+					a.said.settle(time.Second)
 				} else {
 					nodes, err = initNodes(ctx, lk, f.InitOptions)
 				}

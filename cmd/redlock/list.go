@@ -190,7 +190,7 @@ func remedy(st redlock.Status, c config) string {
 	case c.store() != nil && (st.Foreign || strings.Contains(st.Name, "\x00")):
 		return printable(st.Name) + ": find out who wrote it, and delete it with a client of " + c.store().name
 	case st.Foreign:
-		return printable(st.Name) + ": " + foreignRemedy(key)
+		return printable(st.Name) + ": " + c.foreignRemedy(st.Name)
 	case strings.Contains(st.Name, "\x00"):
 		return printable(st.Name) + ": no shell can pass this name: use Locker.Break, or DEL its key " + key
 	}

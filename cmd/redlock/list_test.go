@@ -188,14 +188,15 @@ func TestAForeignKeyIsNamed(t *testing.T) {
 	t.Parallel()
 	urls := ownServers(t, 1)
 	for _, c := range []struct{ flag, key, says string }{
-		{"--namespace=other", "other:{n}", "'other:{n}'"}, {"--plain-keys", "n", "n"},
+		{"--namespace=other", "other:{n}", "find out who writes the key 'other:{n}', which is no lease, and DEL it"},
+		{"--plain-keys", "n", "the key n may be a live lock of another client"},
 	} {
 		on := func(args ...string) []string { return append([]string{"--nodes", urls[0], c.flag}, args...) }
 		run(t, on("init")...).mustSucceed(t)
 		redisDo(t, urls[0], "SET", c.key, "by hand")
 		for _, args := range [][]string{{"run", "-n", "n", "true"}, {"run", "n", "true"}, {"acquire", "n"}, {"break", "--now", "n"}} {
 			r := run(t, on(args...)...)
-			if r.code != 78 || lastLine(r.stderr) != "To do: find out who writes the key "+c.says+", which is no lease, and DEL it" {
+			if r.code != 78 || !strings.HasPrefix(lastLine(r.stderr), "To do: "+c.says) {
 				t.Errorf("%q: %+v", args, r)
 			}
 		}

@@ -54,10 +54,12 @@ func TestRaisingTheLongestTTL(t *testing.T) {
 	env := []string{"REDLOCK_NODES=" + strings.Join(ownServers(t, 3), ","), "REDLOCK_MAX_TTL=2"}
 	runEnv(t, env, "init").mustSucceed(t)
 	const setting = "REDLOCK_MAX_TTL=3s"
-	if r := runEnv(t, env, "run", "--ttl", "3", "n", "true"); r.code != 64 || !strings.Contains(r.stderr, "set "+setting+" for all clients") {
-		t.Error(r)
+	r := runEnv(t, env, "init", "--reconfigure", "--max-ttl", "3")
+	cost, advice, _ := strings.Cut(r.stderr, "\n")
+	if !strings.Contains(cost, "stops all locks") || !strings.Contains(cost, "outage=4.53s") {
+		t.Errorf("the cost does not come first: %+v", r)
 	}
-	if r := runEnv(t, env, "init", "--reconfigure", "--max-ttl", "3"); r.code != 0 || r.stderr != "Now set "+setting+" for all clients, or the same in their configuration files.\n" {
+	if r.code != 0 || advice != "Now set "+setting+" for all clients, or the same in their configuration files.\n" {
 		t.Error(r)
 	}
 	if r := runEnv(t, env, "run", "n", "true"); r.code != 78 || !strings.Contains(r.stderr, "To do: set "+setting+" for all clients") {

@@ -27,6 +27,7 @@ func (c *change) carryOut(ctx context.Context) error {
 	if err := c.checkMemory(); err != nil {
 		return err
 	}
+	c.Logger.Warn("redlock: reconfiguring stops all locks", "namespace", c.Keys.Namespace, "outage", c.quarantine())
 	c.warnOfLeaps()
 	if err := c.fence(ctx); err != nil {
 		return err
@@ -121,6 +122,15 @@ func (c *change) askFloor(ctx context.Context, voting []*site) error {
 
 // configure gives sites the new configuration and the floor.
 func (c *change) configure(ctx context.Context, sites []*site) error {
+	need := c.quarantine().Milliseconds()
+	each(ctx, sites, func(ctx context.Context, s *site) {
+		s.configure(ctx, c, protocol.Configure{Need: need, Floor: c.floor, ByClock: c.byClock})
+	})
+	return faults(sites)
+}
+
+// quarantine is how long the nodes of the new configuration do not vote.
+func (c *change) quarantine() time.Duration {
 	longest := c.target.MaxTTL
 	for _, s := range c.sites {
 		for _, conf := range []*protocol.Conf{s.shows, s.was} {
@@ -133,8 +143,5 @@ func (c *change) configure(ctx context.Context, sites []*site) error {
 	for _, s := range c.sites {
 		need = max(need, s.hello.Need) // leases from before an earlier change may still be held
 	}
-	each(ctx, sites, func(ctx context.Context, s *site) {
-		s.configure(ctx, c, protocol.Configure{Need: need, Floor: c.floor, ByClock: c.byClock})
-	})
-	return faults(sites)
+	return time.Duration(need) * time.Millisecond
 }

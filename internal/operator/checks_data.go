@@ -60,7 +60,7 @@ func checkConfiguration(f *facts, n *nodeFacts) backend.Finding {
 			return v
 		}
 		return fails(err, remedyOf(err, "give all clients of these nodes the same list, quorum, max-ttl and kind of keys")+
-			"; only to change the nodes instead: redlock init --reconfigure")
+			"; only to change the nodes instead: redlock init --reconfigure, which stops all locks for 1.5 times the larger max-ttl")
 	}
 	if n.blank {
 		return unknown

@@ -71,6 +71,7 @@ func (ro *Roster) WhyOut(q *Quarantine, awake core.Instant) error {
 		e.Why = WhyLost
 	case q.Blank:
 		e.Why, e.guessed = WhyBlank, true
+		e.namespace = ro.Keys.Namespace
 	}
 	return e
 }

@@ -31,6 +31,8 @@ type QuarantinedError struct {
 	guessed bool
 	Stuck   bool                // it lasts until other nodes vote
 	clock   *backend.ClockError // set if the node's clock is why
+	// namespace is set if the node is empty: it may only be mistyped.
+	namespace string
 }
 
 // OutForClock is why a node does not vote whose clock did what fault says.
@@ -63,6 +65,7 @@ func InTheWay(votes []backend.Vote, left time.Duration) error {
 	var reasons []string
 	nodes := make(map[string][]string) // by reason
 	var stuck, guessed bool
+	var namespace string
 	for _, v := range votes {
 		var q *QuarantinedError
 		if errors.As(v.Err, &q) {
@@ -71,6 +74,7 @@ func InTheWay(votes []backend.Vote, left time.Duration) error {
 			}
 			nodes[q.Why] = append(nodes[q.Why], v.Node)
 			stuck, guessed = stuck || q.Stuck, guessed || q.guessed
+			namespace = q.namespace
 		}
 	}
 	for i, why := range reasons {
@@ -89,7 +93,7 @@ func InTheWay(votes []backend.Vote, left time.Duration) error {
 	}
 	err := fmt.Errorf("%w: %s; %s", backend.ErrQuarantined, strings.Join(reasons, ", "), end)
 	if len(nodes[WhyBlank]) == len(votes) {
-		return fmt.Errorf("%w; %w", err, backend.ErrUndeclared)
+		return fmt.Errorf("%w; no node knows the namespace %q; %w", err, namespace, backend.ErrUndeclared)
 	}
 	return err
 }
