@@ -20,6 +20,8 @@ type Lease struct {
 	// held and keeper are set before Acquire returns the lease. keeper is nil without a MinHold.
 	held   backend.Lease
 	keeper backend.Keeper
+	// owner is set before Acquire returns the lease, too.
+	owner string
 
 	mu      sync.Mutex // guards what follows
 	maxHold *time.Timer
@@ -46,6 +48,9 @@ func (l *Lease) hold(held backend.Lease, maxHold time.Duration) {
 
 // Name returns the name that is held.
 func (l *Lease) Name() string { return l.name }
+
+// Owner returns the owner label that others see.
+func (l *Lease) Owner() string { return l.owner }
 
 // Context returns a context that is cancelled when the lease ends, before anybody else can
 // hold the name. context.Cause tells why: ErrLost, ErrReleased, ErrMaxHold or ErrClosed.
@@ -116,7 +121,7 @@ func (l *Lease) Handle() (string, error) {
 	}
 	l.end(ErrReleased)
 	l.locker.forget(l)
-	return handle, nil
+	return withOwner(handle, l.owner), nil
 }
 
 // end cancels the context because of cause and refuses further extensions.

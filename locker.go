@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 type Locker struct {
 	backend backend.Backend
 	ttl     time.Duration
+	owner   string
 
 	// closing ends, with ErrClosed, when Close begins.
 	closing context.Context
@@ -28,20 +30,17 @@ type Locker struct {
 	calls  sync.WaitGroup // that may yield a lease
 }
 
-// New returns a Locker over a backend, which it then owns. Of o only TTL
-// counts; the other fields belong to the backend's own configuration, and one
+// New returns a Locker over a backend, which it then owns. Of o only TTL and Owner
+// count; the other fields belong to the backend's own configuration, and one
 // that is set here is an ErrBadOption.
 func New(b backend.Backend, o *Options) (*Locker, error) {
 	if o == nil {
 		o = &Options{}
 	}
-	ttl := o.TTL
-	rest := *o
-	rest.TTL = 0
-	if rest.Logger != nil || rest.Observer != nil || rest.hasBackendField() {
-		return nil, badOption("New takes only TTL: the other options belong to the backend")
+	if o.Logger != nil || o.Observer != nil || o.hasBackendField() {
+		return nil, badOption("New takes only TTL and Owner: the other options belong to the backend")
 	}
-	return newLocker(b, ttl)
+	return newLocker(b, o)
 }
 
 // hasBackendField reports whether a field that configures a quorum is set.
@@ -50,14 +49,18 @@ func (o Options) hasBackendField() bool {
 		o.NodeTimeout != 0 || o.ConnectWait != 0 || o.DriftRate != 0 || o.DriftFloor != 0 || o.CounterOnly || o.TLS != nil
 }
 
-func newLocker(b backend.Backend, ttl time.Duration) (*Locker, error) {
+func newLocker(b backend.Backend, o *Options) (*Locker, error) {
+	ttl := o.TTL
 	if ttl == 0 {
 		ttl = min(defaultTTL, b.Limits().MaxTTL)
 	}
 	if err := checkTTL(ttl, b.Limits()); err != nil {
 		return nil, err
 	}
-	lk := &Locker{backend: b, ttl: ttl, leases: make(map[*Lease]bool)}
+	if err := checkOwner(o.Owner); err != nil {
+		return nil, err
+	}
+	lk := &Locker{backend: b, ttl: ttl, owner: cmp.Or(o.Owner, defaultOwner()), leases: make(map[*Lease]bool)}
 	lk.closing, lk.close = context.WithCancelCause(context.Background())
 	return lk, nil
 }
@@ -98,27 +101,30 @@ func (lk *Locker) acquire(ctx context.Context, name string, o *AcquireOptions, t
 
 // Resume takes over the lease that Lease.Handle moved out of this or another process, under
 // a new token. While too few nodes answer, it tries again for up to Options.ConnectWait.
-// o.Wait and o.MaxAttempts do not apply.
+// o.Wait and o.MaxAttempts do not apply. The lease keeps its owner, unless o.Owner is set.
 //
 // A handle works once: a second Resume, or one after the lease has ended, fails with ErrLost.
 // If too few nodes answered, or ctx ended first, the handle may be used up, and the name
 // stays taken for up to a TTL (MayBeHeld).
 func (lk *Locker) Resume(ctx context.Context, handle string, o *AcquireOptions) (*Lease, error) {
-	name, err := backend.HandleName(handle)
+	h, err := backend.DecodeHandle(handle)
 	if err != nil {
 		return nil, err
 	}
 	if o.minHold() != 0 {
 		return nil, fmt.Errorf("redlock: %w: min hold for Resume: that of the first acquisition goes on", ErrUnsupported)
 	}
-	r, maxHold, err := lk.request(name, o, true)
+	resumed := *cmp.Or(o, &AcquireOptions{})
+	resumed.Owner = cmp.Or(resumed.Owner, h.Owner)
+	r, maxHold, err := lk.request(h.Name, &resumed, true)
 	if err != nil {
 		return nil, err
 	}
-	l := newLease(ctx, lk, name)
+	l := newLease(ctx, lk, h.Name)
+	l.owner = r.Owner
 	r.Lost = l.lost
 	return lk.take(ctx, l, maxHold, func(ctx context.Context) (backend.Lease, error) {
-		return lk.backend.Resume(ctx, handle, r)
+		return lk.backend.Resume(ctx, withOwner(handle, ""), r)
 	})
 }
 
@@ -130,11 +136,12 @@ func (lk *Locker) ReleaseHandle(ctx context.Context, handle string) error {
 	if lk.closing.Err() != nil {
 		return ErrClosed
 	}
-	return lk.backend.ReleaseHandle(ctx, handle)
+	return lk.backend.ReleaseHandle(ctx, withOwner(handle, ""))
 }
 
 // takeNew asks the backend for what r says, and makes l of it.
 func (lk *Locker) takeNew(ctx context.Context, l *Lease, r backend.Request, maxHold time.Duration) (*Lease, error) {
+	l.owner = r.Owner
 	r.Lost = l.lost
 	return lk.take(ctx, l, maxHold, func(ctx context.Context) (backend.Lease, error) {
 		return lk.backend.Acquire(ctx, r)

@@ -29,7 +29,7 @@ func Open(ctx context.Context, urls []string, o *Options) (*Locker, error) {
 	if err != nil {
 		return nil, err
 	}
-	lk, err := newLocker(b, o.TTL)
+	lk, err := newLocker(b, o)
 	if err != nil {
 		return nil, oneline.Join(err, b.Close(ctx))
 	}

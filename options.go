@@ -1,12 +1,11 @@
 package redlock
 
 import (
+	"cmp"
 	"crypto/tls"
 	"fmt"
 	"log/slog"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"example.com/redlock/backend"
 )
@@ -25,6 +24,8 @@ type Options struct {
 	// TTL is how long a lease outlives a holder that died, unless AcquireOptions says
 	// otherwise. Default 10 s.
 	TTL time.Duration
+	// Owner labels leases for people, unless AcquireOptions says otherwise. Default user@host:pid.
+	Owner string
 	// MaxTTL is the longest TTL that any client of these nodes may use: 2 s to 24 h, and the
 	// same for all clients. Default 30 s.
 	MaxTTL time.Duration
@@ -80,7 +81,8 @@ type AcquireOptions struct {
 	TTL time.Duration
 	// Mode is Exclusive or Shared.
 	Mode Mode
-	// Owner labels the lease for people: at most 128 bytes of printable UTF-8.
+	// Owner labels the lease for people: at most 128 bytes of printable UTF-8. The default is
+	// Options.Owner, and for Resume the owner that the lease had.
 	Owner string
 	// Wait bounds the wait for other holders, and for nodes that do not vote yet. It is a
 	// duration or NoWait. With 0 Acquire waits until ctx ends, and TryAcquire does not wait
@@ -118,7 +120,6 @@ type Wait = backend.Wait
 const (
 	defaultTTL     = 10 * time.Second
 	defaultMaxHold = 24 * time.Hour
-	maxOwnerBytes  = 128
 )
 
 // badOption returns an ErrBadOption with its explanation.
@@ -145,21 +146,6 @@ func checkTTL(ttl time.Duration, limits backend.Limits) error {
 	return nil
 }
 
-func checkOwner(owner string) error {
-	if len(owner) > maxOwnerBytes {
-		return badOption("owner label of %d bytes is longer than %d", len(owner), maxOwnerBytes)
-	}
-	if !utf8.ValidString(owner) {
-		return badOption("owner label %q is not UTF-8", owner)
-	}
-	for _, r := range owner {
-		if !unicode.IsPrint(r) {
-			return badOption("owner label %q has an unprintable character", owner)
-		}
-	}
-	return nil
-}
-
 // request checks o and turns it into what a backend is asked. try is what the
 // call means by a Wait of zero.
 func (lk *Locker) request(name string, o *AcquireOptions, try bool) (backend.Request, time.Duration, error) {
@@ -167,7 +153,7 @@ func (lk *Locker) request(name string, o *AcquireOptions, try bool) (backend.Req
 		o = &AcquireOptions{}
 	}
 	r := backend.Request{
-		Name: name, Mode: o.Mode, TTL: o.TTL, MinValidity: o.MinValidity, Owner: o.Owner,
+		Name: name, Mode: o.Mode, TTL: o.TTL, MinValidity: o.MinValidity, Owner: cmp.Or(o.Owner, lk.owner),
 		MaxAttempts: o.MaxAttempts, NoRenew: o.NoRenew, OnWait: o.OnWait,
 		NoWait: o.Wait == NoWait || (o.Wait == 0 && try), Wait: max(o.Wait, 0),
 	}

@@ -17,6 +17,8 @@ type Handle struct {
 	Token uint64 `json:"t"`
 	// Shared tells that it is held together with others.
 	Shared bool `json:"s,omitempty"`
+	// Owner is the owner label. A Locker fills it in; a Backend leaves it empty.
+	Owner string `json:"o,omitempty"`
 }
 
 const handlePrefix = "rl1."

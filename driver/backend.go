@@ -47,7 +47,7 @@ func New(s Store, c Config) *Backend {
 // NewLocker returns a Locker over s, which it then owns, also if it fails.
 func NewLocker(s Store, c Config) (*redlock.Locker, error) {
 	b := New(s, c)
-	lk, err := redlock.New(b, &redlock.Options{TTL: c.ttl})
+	lk, err := redlock.New(b, &redlock.Options{TTL: c.ttl, Owner: c.owner})
 	if err != nil {
 		return nil, oneline.Join(err, b.Close(context.Background()))
 	}

@@ -25,6 +25,7 @@ type Config struct {
 	Logger *slog.Logger
 
 	ttl, timeout, connectWait time.Duration
+	owner                     string
 	drift                     core.Drift
 	observer                  func(backend.Event)
 }
@@ -39,7 +40,7 @@ func Configure(o *redlock.Options) (Config, error) {
 	o = cmp.Or(o, &redlock.Options{})
 	c := Config{
 		Namespace: cmp.Or(o.Namespace, "redlock"), MaxTTL: cmp.Or(o.MaxTTL, longestTTL), TLS: o.TLS,
-		Logger: cmp.Or(o.Logger, slog.Default()), ttl: o.TTL, timeout: o.NodeTimeout,
+		Logger: cmp.Or(o.Logger, slog.Default()), ttl: o.TTL, owner: o.Owner, timeout: o.NodeTimeout,
 		connectWait: cmp.Or(o.ConnectWait, 10*time.Second), observer: o.Observer,
 		drift: core.Drift{Rate: cmp.Or(o.DriftRate, 0.01), Floor: cmp.Or(o.DriftFloor, 2*time.Millisecond)},
 	}

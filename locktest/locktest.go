@@ -62,7 +62,7 @@ func (s *Service) Open(t testing.TB, o *redlock.Options) *redlock.Locker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lk, err := redlock.New(b, &redlock.Options{TTL: o.TTL})
+	lk, err := redlock.New(b, &redlock.Options{TTL: o.TTL, Owner: o.Owner})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -109,6 +109,7 @@ func TestConfigHasEveryOption(t *testing.T) {
 	for i := range o.NumField() {
 		switch name := o.Type().Field(i).Name; name {
 		case "Logger", "Observer": // code, not data
+		case "Owner": // --owner; REDLOCK_OWNER is what a command is told, and no setting
 		default:
 			if o.Field(i).IsZero() {
 				t.Errorf("Options.%s cannot be configured", name)

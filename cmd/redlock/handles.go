@@ -83,9 +83,6 @@ input, where other users cannot see it.`,
 				if o.TTL == 0 {
 					o.TTL = c.leaseTTL()
 				}
-				if o.Owner == "" {
-					o.Owner = defaultOwner()
-				}
 				lease, err := lk.Resume(ctx, handle, o)
 				if err != nil {
 					return spent(asExtend(err))
@@ -97,7 +94,7 @@ input, where other users cannot see it.`,
 	flags := cmd.Flags()
 	flags.SortFlags = false
 	flags.Var(&ttl, "ttl", "how long the lock lasts from now (default 30s, or max-ttl if less)")
-	flags.StringVar(&owner, "owner", "", "label of the holder, for people (default user@host:pid)")
+	flags.StringVar(&owner, "owner", "", "label of the holder, for people (default the one that the lock has)")
 	return cmd
 }
 
@@ -213,7 +210,7 @@ func (a *app) handleFromInput() (string, error) {
 // given back: it would only be in the way.
 func (a *app) handOut(lk *redlock.Locker, lease *redlock.Lease, o *redlock.AcquireOptions) error {
 	line := handleLine{
-		Name: lease.Name(), Token: uint64(lease.Token()), Owner: o.Owner,
+		Name: lease.Name(), Token: uint64(lease.Token()), Owner: lease.Owner(),
 		TTLMS: o.TTL.Milliseconds(), RemainingMS: time.Until(lease.Deadline()).Milliseconds(),
 	}
 	handle, err := lease.Handle()

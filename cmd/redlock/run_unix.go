@@ -41,7 +41,7 @@ func (a *app) execute(ctx context.Context, p plan, c config, demo bool) error {
 	}
 	a.reports.pass()
 	g := grant{
-		name: p.name, owner: p.acquire.Owner, token: lease.Token(), shared: p.acquire.Mode == redlock.Shared, ttl: p.acquire.TTL,
+		name: p.name, owner: lease.Owner(), token: lease.Token(), shared: p.acquire.Mode == redlock.Shared, ttl: p.acquire.TTL,
 	}
 	a.log.Info("acquired", "name", g.name, "token", uint64(g.token), "owner", g.owner, "ttl", g.ttl, "waited", time.Since(start))
 	a.said.settle(time.Second) // before the command says anything

@@ -102,11 +102,15 @@ func (s served) hasHandlesOrRefuses(t *testing.T) {
 		s.want(t, 64, "no handles", "acquire", name)
 		return
 	}
-	first := decode[handleLine](t, s.want(t, 0, "", "acquire", "--json", name))
+	first := decode[handleLine](t, s.want(t, 0, "", "acquire", "--json", "--owner", "ann", name))
 	second := decode[handleLine](t, s.want(t, 0, "", "extend", "--json", first.Handle))
 	if second.Token <= first.Token {
 		t.Errorf("token %d after %d", second.Token, first.Token)
 	}
+	if second.Owner != "ann" {
+		t.Errorf("extend has made %q the owner", second.Owner)
+	}
+	s.want(t, 0, `held by "ann"`, "status", name)
 	s.want(t, 79, "the handle has been used", "extend", first.Handle)
 	s.want(t, 79, "the handle has been used", "release", first.Handle)
 	s.want(t, 75, "is held by", "acquire", "--json", "-n", name)

@@ -3,12 +3,7 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
-	"os/user"
-	"strings"
 	"time"
-	"unicode"
 
 	"example.com/redlock"
 	"github.com/spf13/pflag"
@@ -57,20 +52,7 @@ func (f *takeFlags) options(set func(flag string) bool, c config) (*redlock.Acqu
 	if f.nonblock || (set("wait") && f.wait == 0) {
 		o.Wait = redlock.NoWait
 	}
-	if o.Owner == "" {
-		o.Owner = defaultOwner()
-	}
 	return o, nil
-}
-
-// graphic is text with a ? for what cannot be shown, or would move the cursor.
-func graphic(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) && r != unicode.ReplacementChar {
-			return r
-		}
-		return '?'
-	}, text)
 }
 
 // held tells whether err means that others hold the lock, and nothing worse.
@@ -84,26 +66,6 @@ func (f *takeFlags) conflicted(err error) error {
 		return coded{f.conflict, err}
 	}
 	return err
-}
-
-// defaultOwner says who we are: user@host:pid.
-func defaultOwner() string {
-	who := "?"
-	if u, err := user.Current(); err == nil {
-		who = u.Username
-	}
-	host, err := os.Hostname()
-	if err != nil {
-		host = "?"
-	}
-	// A label is short, printable UTF-8; names of users and hosts need not be.
-	label := graphic(who + "@" + host)
-	const maxLabel = 100 // leaves room for the number
-	for len(label) > maxLabel {
-		r := []rune(label)
-		label = string(r[:len(r)-1])
-	}
-	return fmt.Sprintf("%s:%d", label, os.Getpid())
 }
 
 // acquire takes a lock, and says what it waits for.
