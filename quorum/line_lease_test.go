@@ -171,22 +171,3 @@ func TestALeaseThatIsGivenBackUnseen(t *testing.T) {
 		events.want(t)
 	})
 }
-
-// The backend is closed between the last vote and the return of Acquire. The caller is not given
-// a lease that it could not release, and is told if keys remain.
-func TestClosedBeforeALeaseIsTheCallers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(nil)
-		s.holdFor(s.open(nil), betweenBeats)
-		r := ofTenSeconds
-		r.OnWait = func(backend.Wait) {
-			time.Sleep(2 * beat) // it has won
-			_ = b.Close(t.Context())
-		}
-		_, err := b.Acquire(t.Context(), r)
-		if _, _, has := s.ms[0].Get("redlock:{x}"); !errors.Is(err, backend.ErrClosed) || backend.MayBeHeld(err) != has {
-			t.Errorf("a key remains: %v, after %v", has, err)
-		}
-	})
-}

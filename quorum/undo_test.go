@@ -72,9 +72,9 @@ func TestANodeThatHangsWithAReleaseThatWasKept(t *testing.T) {
 		hangs.Down(true)
 		_ = l.Release(t.Context())
 		time.Sleep(300 * time.Millisecond)
-		hangs.DelayReplies(260 * time.Millisecond)
+		hangs.DelayReplies(250 * time.Millisecond) // a slower greeting would be repeated
 		hangs.Down(false)
-		time.Sleep(255 * time.Millisecond) // the greeting is on its way back
+		time.Sleep(245 * time.Millisecond) // the greeting is on its way back
 		hangs.Freeze()
 		defer hangs.Thaw()
 		s.Nodes[1].Down(true)

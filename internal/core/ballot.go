@@ -36,6 +36,9 @@ type Ballot struct {
 	Said   Said
 }
 
+// failing reports whether the node has no vote. One whose wakes are not heard still has.
+func (b *Ballot) failing() bool { return b.Fault != nil && b.Fault.Kind != Deaf }
+
 // keeper stands for whoever keeps a name.
 var keeper = protocol.Answer{Code: protocol.Held, Holder: protocol.KeptHolder}
 

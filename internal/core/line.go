@@ -226,8 +226,8 @@ func (a *Attempt) tickLine(now Instant) {
 		a.withdraw(now, now.Add(-lineReach))
 	default:
 		// The nodes may not agree on who is first. So a caller that some have woken tries,
-		// unless too many name a holder.
-		taken := a.count(func(l *lane) bool { return l.Holder != nil && !l.woke })
+		// unless too many name a holder or fail. Its frames would keep that holder from joining.
+		taken := a.count(func(l *lane) bool { return (l.Holder != nil || l.failing()) && !l.woke })
 		try := a.phase == waiting && a.wakes() > 0 && taken <= a.cfg.spare()
 		if a.req.Watched && a.standing() {
 			a.tell(Waits)

@@ -81,7 +81,8 @@ func (a *Attempt) judge(now Instant) {
 func (a *Attempt) remember(begun Instant, v *Verdict) {
 	a.tries++
 	a.judged = v
-	if a.count((*lane).answered) >= a.cfg.Quorum && a.req.Former == "" {
+	answered := v.Reason == Contended || v.Reason != Late && a.count((*lane).answered) >= a.cfg.Quorum
+	if answered && a.req.Former == "" {
 		a.outage = 0
 	} else {
 		a.outage = earlier(a.outage, begun)

@@ -53,7 +53,11 @@ func (c *Client) Refuse(now Instant, node int, answered bool) {
 func (c *Client) greeted(now Instant, l *Link) {
 	l.silent, l.stalled = false, 0
 	l.filter(func(t *task) bool {
-		f := c.bar(now, l, t.ask.Kind, t.timeout)
+		kind := t.ask.Kind
+		if kind == protocol.Probe && !l.ready { // it fails as the frame would that it stands for
+			kind = protocol.Acquire
+		}
+		f := c.bar(now, l, kind, t.timeout)
 		if f != nil {
 			c.fail(now, t, f)
 		}
@@ -114,7 +118,7 @@ func (c *Client) Land(now Instant, f *Flight, r *protocol.Reply) {
 		return
 	}
 	l.heard, l.silent, l.due.extended = now, false, 0
-	if l.ready {
+	if l.ready || l.waiting() == 0 {
 		l.stalled = 0
 	}
 	l.Took(now.Sub(f.sent))

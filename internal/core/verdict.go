@@ -22,7 +22,7 @@ const (
 	Gone
 	// Held: somebody holds or keeps the name, or waits for it and comes first.
 	Held
-	// Late: too many nodes failed, and some of them only by granting too late.
+	// Late: enough nodes may have granted, but too little of the TTL was left.
 	Late
 	// Outage: too many nodes failed.
 	Outage
@@ -40,9 +40,10 @@ type tally struct {
 	// A node has failed, is out for some time, has voted, or has yet to answer.
 	failed, out, voted int
 	// Of those that failed: why.
-	mismatched, unfit, expired int
-	// Of those that voted: refused for whatever reason; named a holder; named a key without an end.
-	refused, taken, endless int
+	mismatched, unfit int
+	// Of those that voted: granted too little time; refused for whatever reason; named a holder;
+	// named a key without an end.
+	expired, refused, taken, endless int
 	// against is how many name holder, whom most do, or say that others come first.
 	against int
 	holder  string
@@ -63,16 +64,16 @@ func (t *tally) reason(cfg *Config) Reason {
 		{t.endless > spare, ForeignKey},
 		{t.against >= quorum, Held},
 
-		// No quorum votes.
-		{t.failed > spare && t.expired > 0, Late},
+		// No quorum votes in time.
 		{t.failed > spare, Outage},
 		{t.failed+t.out > spare, InQuarantine},
+		{t.failed+t.out+t.expired > spare && t.refused == 0, Late},
 
 		// A quorum votes, or still may.
 		{t.lined >= quorum, Held},
 		{t.failed+t.taken <= spare && t.failed+t.taken+t.out > spare, InQuarantine},
-		{t.voted < quorum || t.failed+t.out+t.refused <= spare, Undecided},
-		{t.takeover && t.failed+t.refused > spare, Outage}, // only the nodes that have a lease can hand it over
+		{t.voted < quorum || t.failed+t.out+t.expired+t.refused <= spare, Undecided},
+		{t.takeover && t.failed+t.expired+t.refused > spare, Outage}, // only the nodes that have a lease can hand it over
 		{t.takeover, InQuarantine},
 	} {
 		if row.fits {
@@ -89,7 +90,10 @@ func (a *Attempt) tally() tally {
 		switch l := &a.lanes[i]; {
 		case l.Fault.Out():
 			t.out++
-		case l.Fault != nil && l.Fault.Kind != Deaf:
+		case l.Fault != nil && l.Fault.Kind == Expired:
+			t.voted++
+			t.expired++
+		case l.failing():
 			t.addFailure(l.Fault.Kind)
 		case l.Said != Nothing:
 			t.addVote(&l.Ballot)
@@ -105,8 +109,6 @@ func (t *tally) addFailure(k FaultKind) {
 		t.mismatched++
 	case Unfit, Denied:
 		t.unfit++
-	case Expired:
-		t.expired++
 	}
 }
 

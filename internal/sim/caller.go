@@ -73,6 +73,8 @@ func (k *caller) finish(tidy bool) {
 	k.callers = slices.DeleteFunc(k.callers, func(other *caller) bool { return other == k })
 	if tidy {
 		k.after(k.upTo(k.cfg.MinTTL/4), k.checkUndone)
+	} else {
+		k.abandoned[k.lock] = k.now.Add(k.cfg.MaxTTL)
 	}
 	k.after(0, k.think)
 }

@@ -14,6 +14,7 @@ func DrawMinority(seed uint64) Config {
 	c := Draw(seed)
 	c.Minority, c.Wild, c.CounterOnly, c.Brief = true, false, false, 0
 	c.Hold = pick(stream(seed, streamScript), c.Hold, 8*c.MaxTTL)
+	c.NodeTimeout = 0 // a rival keeps a node for as long as it waits for a frozen one
 	c.Turmoil = 12 * c.MaxTTL
 	return c
 }
@@ -82,6 +83,11 @@ func (r *rotation) awaitReturn(s *server) {
 func (k *caller) checkEnding() {
 	a := k.attempt
 	if !k.cfg.Minority || a.Ending() == 0 || a.Ending() == core.Passed && a.Request().NoRenew {
+		return
+	}
+	taken := slices.ContainsFunc(a.Ballots(), func(b core.Ballot) bool { return b.Holder != nil })
+	if taken && k.now < k.abandoned[k.lock] { // a node with such a key cannot take the lease, so it is out, too
+		k.counts.add("beyond a minority: a key that was left behind")
 		return
 	}
 	k.violation("liveness: %s has ended%s, although a quorum votes", short(a.ID()), endingNames[a.Ending()])

@@ -37,6 +37,8 @@ type world struct {
 	whole   bool
 	// stuck tells that in the second phase a node was kept out by CounterOnly.
 	stuck bool
+	// abandoned is, by name, until when nodes may have a key that nobody is going to release.
+	abandoned []core.Instant
 }
 
 // Result is what came of a run.
@@ -83,7 +85,7 @@ func Run(c Config, s Script, trace io.Writer) *Result {
 func newWorld(c Config, s Script, trace io.Writer) *world {
 	w := &world{
 		cfg: c, script: s, trace: trace, queue: &queue{now: 1}, counts: newCounts(),
-		net: newNetwork(c), byWaiter: map[string]*caller{},
+		net: newNetwork(c), byWaiter: map[string]*caller{}, abandoned: make([]core.Instant, c.Names),
 	}
 	for i := range c.Nodes {
 		w.servers = append(w.servers, newServer(w, i))

@@ -21,7 +21,9 @@ func (k *caller) checkVerdict() {
 	}
 	spare, sound := k.cfg.Nodes-k.cfg.Quorum, false
 	switch v.Reason {
-	case core.Outage, core.Late:
+	case core.Late:
+		sound = failed > 0 && failed+out > spare && !k.cfg.Minority
+	case core.Outage:
 		sound = failed > spare && !k.cfg.Minority
 		if k.resumes() { // a node without the lease has no vote for its takeover
 			sound = failed > 0 && failed+refused > spare
