@@ -86,8 +86,8 @@ type AcquireOptions struct {
 	Owner string
 	// Wait bounds the wait for other holders, and for nodes that do not vote yet. It is a
 	// duration or NoWait. With 0 Acquire waits until ctx ends, and TryAcquire does not wait
-	// for holders. On Redis a wait that ends before the nodes have answered lasts until they do,
-	// or until their timeout. Only ctx ends a call at once.
+	// for holders. On Redis a short wait lasts until the nodes have answered or timed out, and up
+	// to a second while rivals compete for a free name. Only ctx ends a call at once.
 	Wait time.Duration
 	// MaxAttempts bounds the tries. 0 for no bound.
 	MaxAttempts int
@@ -137,8 +137,8 @@ func checkTTL(ttl time.Duration, limits backend.Limits) error {
 	case ttl > limits.MaxTTL:
 		// Raising the MaxTTL of Redis nodes in use is not advised: it stops all their locks.
 		return badOption("TTL %v is above MaxTTL, which is %v: a lease is renewed (a handle by extend), so its TTL need not cover the work. "+
-			"If it must, on Redis move all users of this lock to a namespace of its own: "+
-			"set REDLOCK_NAMESPACE=long REDLOCK_MAX_TTL=%gs (in Go: Options), and run redlock init once. "+
+			"If it must, on Redis move all users of this lock to a namespace of its own (with plain keys also to another name): "+
+			"set REDLOCK_NAMESPACE=ttl%[3]g REDLOCK_MAX_TTL=%[3]gs (in Go: Options), and run redlock init once. "+
 			"On other stores only raise MaxTTL", ttl, limits.MaxTTL, ttl.Seconds())
 	case ttl%time.Millisecond != 0:
 		return badOption("TTL %v is not a whole number of milliseconds", ttl)

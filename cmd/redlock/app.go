@@ -196,7 +196,7 @@ func badFlag(err error) error {
 
 // emit writes one JSON object to stdout.
 func (a *app) emit(v any) error {
-	enc := json.NewEncoder(a.out)
+	enc := json.NewEncoder(jsonEscaper{a.out})
 	enc.SetEscapeHTML(false)
 	return enc.Encode(v)
 }

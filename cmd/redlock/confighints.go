@@ -20,8 +20,16 @@ var typos = []struct {
 	{regexp.MustCompile(`^[\w-]+ *(:\S|=)`), "needs a colon and a space after its key"},
 }
 
+// valueError is about one value of a file that could be parsed. No typo elsewhere is its cause.
+type valueError string
+
+func (e valueError) Error() string { return string(e) }
+
 // explainYAML words the error of a file. The first typo in text comes before it, as the likely cause.
 func explainYAML(text string, err error) string {
+	if _, ok := errors.AsType[valueError](err); ok {
+		return err.Error()
+	}
 	said := strings.TrimPrefix(err.Error(), "yaml: ")
 	if all, ok := errors.AsType[*yaml.TypeError](err); ok {
 		said = all.Errors[0] // a repeated key has one for each pair

@@ -43,7 +43,7 @@ func (c *config) readYAML(text []byte) error {
 		node := settings[key]
 		problem := setFromNode(value, cmp.Or(node.Alias, &node))
 		if problem != "" {
-			return fmt.Errorf("line %d: %s %s", node.Line, key, problem)
+			return valueError(fmt.Sprintf("line %d: %s %s", node.Line, key, problem))
 		}
 		return nil
 	})

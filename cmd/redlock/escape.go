@@ -1,6 +1,9 @@
 package main
 
 import (
+	"fmt"
+	"io"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -26,4 +29,21 @@ func escape(line string) string {
 		b.WriteString(char)
 	}
 	return b.String()
+}
+
+// jsonEscaper escapes the control characters that JSON lets pass: DEL, and U+0080 to U+009F.
+// Each write must be whole JSON text.
+type jsonEscaper struct{ w io.Writer }
+
+var rawControl = regexp.MustCompile(`[\x{7f}-\x{9f}]`)
+
+func (e jsonEscaper) Write(text []byte) (int, error) {
+	_, err := e.w.Write(rawControl.ReplaceAllFunc(text, func(char []byte) []byte {
+		r, _ := utf8.DecodeRune(char)
+		return fmt.Appendf(nil, `\u%04x`, r)
+	}))
+	if err != nil {
+		return 0, err
+	}
+	return len(text), nil
 }

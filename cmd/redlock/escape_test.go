@@ -31,3 +31,10 @@ func TestControlCharactersAreEscaped(t *testing.T) {
 		}
 	}
 }
+
+func TestJSONEscapesAllControlCharacters(t *testing.T) {
+	t.Parallel()
+	if r := run(t, "status", "--json", "a\x7f\u009b"); !strings.Contains(r.stdout, `"a\u007f\u009b"`) {
+		t.Error(r)
+	}
+}

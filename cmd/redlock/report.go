@@ -18,7 +18,7 @@ import (
 // events of this command and what the library logs.
 func newLogger(w io.Writer, asJSON bool, level slog.Level) *slog.Logger {
 	if asJSON {
-		return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: level, ReplaceAttr: jsonAttr}))
+		return slog.New(slog.NewJSONHandler(jsonEscaper{w}, &slog.HandlerOptions{Level: level, ReplaceAttr: jsonAttr}))
 	}
 	return slog.New(&textHandler{mu: new(sync.Mutex), w: w, level: level})
 }
