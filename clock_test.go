@@ -178,6 +178,7 @@ func TestANewcomerAfterAJump(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			lk, s := locktest.New(t, 3, nil)
 			free(t, acquire(t, lk, "y", nil))
+			synctest.Wait() // the first client records the clocks in the background
 			s.Nodes[2].Down(true)
 			l := acquire(t, lk, "x", &redlock.AcquireOptions{TTL: min(max(jump, time.Second), 30*time.Second), NoRenew: true})
 			s.Nodes[2].Down(false)
