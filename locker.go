@@ -296,6 +296,7 @@ type BreakOptions struct {
 
 // Break refuses the holder of name any further extension. The name is free at the holder's
 // deadline at the latest, and the holder learns of it in time. A minimum hold ends at once.
+// On Redis it fails with ErrHeld if the lease changes hands during the call.
 func (lk *Locker) Break(ctx context.Context, name string, o *BreakOptions) error {
 	if err := lk.checkNameOpen(name); err != nil {
 		return err

@@ -33,7 +33,8 @@ type Outcome string
 
 // The outcomes.
 const (
-	// OutcomeGranted: the node gave its vote, or did what it was asked.
+	// OutcomeGranted: the node gave its vote, or did what it was asked. A node that was only asked
+	// whether it would vote has said yes.
 	OutcomeGranted Outcome = "granted"
 	// OutcomeRefused: the node answered that it cannot, because of a holder.
 	OutcomeRefused Outcome = "refused"

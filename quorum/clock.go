@@ -120,6 +120,8 @@ func (p *peer) clockFault(by time.Duration) *backend.ClockError {
 	switch {
 	case by > 0:
 		e.Reason = backend.ClockAhead
+	case by == 0 && p.unsure:
+		e.Reason = backend.ClockUndecided
 	case by == 0:
 		e.Reason = backend.ClockMoved
 	case p.link.Clock.Frozen():
@@ -135,8 +137,6 @@ type clockSurvey struct {
 	over chan struct{} // closed when it is known what is to be done
 	// decided tells, then, that so many have answered that it is known which moved.
 	decided bool
-	// unsure tells, by node, that its clock is still in doubt all the same.
-	unsure []bool
 }
 
 // surveyClocks has all nodes say what their clocks show, and then decides which moved.
@@ -164,10 +164,10 @@ func (b *Backend) runSurvey(s *clockSurvey, limit time.Duration) {
 	before := b.judgeClocks()
 	s.decided = b.decideClocks(looks)
 	for i, after := range b.judgeClocks() {
-		unsure := after.Unsure || before[i].InDoubt() && looks[i].reading.At == 0
-		s.unsure = append(s.unsure, unsure)
-		if unsure && s.decided { // it may have been welcomed before there was a quorum to compare it with
-			b.peers[i].link.Regreet(b.now)
+		p := b.peers[i]
+		p.unsure = after.Unsure || before[i].InDoubt() && looks[i].reading.At == 0
+		if p.unsure && s.decided { // it may have been welcomed before there was a quorum to compare it with
+			p.link.Regreet(b.now)
 			b.client.Doubt(b.now, i)
 		}
 	}

@@ -174,7 +174,9 @@ func (p *peer) hear(sent core.Instant, r protocol.HelloReply) error {
 		return nil
 	}
 	<-survey.over
-	if !survey.decided || survey.unsure[p.Index] {
+	b.lock()
+	defer b.unlock()
+	if !survey.decided || p.unsure {
 		return errUndecided
 	}
 	return nil

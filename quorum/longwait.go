@@ -21,7 +21,8 @@ type longWait struct {
 
 // blocked notes what the caller waits for. The lock is held.
 func (w *waiter) blocked(l *lease) {
-	if w.reason = nil; !l.attempt.InLine() && l.attempt.Verdict().Reason != core.Held {
+	w.reason = nil
+	if !l.attempt.InLine() && l.attempt.Verdict().Reason != core.Held {
 		w.reason = w.verdict(l)
 	}
 	if w.timer == nil {

@@ -28,6 +28,8 @@ type peer struct {
 	// reading is the last of the node's clock, and move how that moved last.
 	reading lastReading
 	move    move
+	// unsure tells that the last survey has left its clock in doubt.
+	unsure bool
 	// deafErr is why its wakes are not heard, nil if they are or that is not known.
 	deafErr error
 }

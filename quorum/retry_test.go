@@ -181,3 +181,56 @@ func TestAWaitShorterThanARoundTripIsNoOutage(t *testing.T) {
 		}
 	})
 }
+
+// Each rival is nearer to one node, and all wait for a frozen one.
+func TestOneOfRivalsWithShortWaitsWins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		s.ms[2].Freeze()
+		defer s.ms[2].Thaw()
+		results := make(chan error)
+		for far := range 2 {
+			b := s.open(only(far, func(_ int, c *memnode.Client) Node { return slowed(c, 5*time.Millisecond, 0) }))
+			go func() {
+				_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: time.Millisecond})
+				results <- err
+			}()
+		}
+		if first, second := <-results, <-results; (first == nil) == (second == nil) {
+			t.Errorf("%v; and %v", first, second)
+		}
+	})
+}
+
+// Nobody has the name in these cases, so a job must not be skipped as if it ran elsewhere.
+func TestOneStrayKeyHidesNoOutage(t *testing.T) {
+	for name, fault := range map[string]func(*street){
+		"late grants": func(s *street) { s.delay(30 * time.Millisecond) },
+		"a key without an end, and a node down": func(s *street) {
+			s.ms[0].Set(keyOfX, "stray", 0)
+			s.ms[1].Down(true)
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 3)
+			s.ms[0].Set(keyOfX, "stray", time.Hour)
+			fault(s)
+			begun := time.Now()
+			_, err := s.open(nil).Acquire(t.Context(), backend.Request{
+				Name: "x", TTL: 10 * time.Second, MinValidity: 9640 * time.Millisecond, Wait: time.Minute,
+			})
+			if took := time.Since(begun); !errors.Is(err, backend.ErrNoQuorum) || took > 11*time.Second {
+				t.Errorf("%s: after %v: %v", name, took, err)
+			}
+		})
+	}
+}
+
+func TestTheTimeoutFollowsAFarNodeThatIsNeeded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		s.ms[1].Delay(400 * time.Millisecond)
+		s.ms[2].Down(true)
+		s.take(s.open(nil), ofTenSeconds)
+	})
+}

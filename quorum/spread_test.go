@@ -1,13 +1,11 @@
 package quorum
 
 import (
-	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -60,63 +58,6 @@ func TestAHandleSpreads(t *testing.T) {
 		}
 		s.ms[1].Down(true)
 		if _, err := s.open(nil).Resume(t.Context(), handle, ofTenSeconds); err != nil {
-			t.Error(err)
-		}
-	})
-}
-
-// The operator misses one node of the lease, and the holder the other. So the holder sees no sign
-// of the break, and only the third node can refuse.
-// Faults: F86.
-func TestABrokenLeaseDoesNotSpread(t *testing.T) {
-	for _, r := range []backend.Request{ofTenSeconds, shared("x")} {
-		for _, now := range []bool{false, true} {
-			synctest.Test(t, func(t *testing.T) {
-				s := newStreet(t, 3)
-				l := s.onTwo(s.open(nil), r)
-				if err := s.open(only(0, unreachable().wrap)).Break(t.Context(), "x", now); err != nil {
-					t.Fatal(err)
-				}
-				s.ms[1].Down(true)
-				time.Sleep(r.TTL)
-				if _, _, stored := s.ms[2].Get(keyOfX); stored {
-					t.Errorf("%v, now %v: the lease has spread", r.Mode, now)
-				}
-				if err := l.Release(t.Context()); !errors.Is(err, backend.ErrLost) {
-					t.Errorf("%v, now %v: %v", r.Mode, now, err)
-				}
-			})
-		}
-	}
-}
-
-// The break of an earlier version only deletes.
-func TestADeletedLeaseIsNotPutBackWithoutAQuorum(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		l := s.take(s.open(nil), ofTenSeconds)
-		synctest.Wait()
-		s.ms[0].Delete(keyOfX)
-		s.ms[1].Delete(keyOfX)
-		s.ms[1].Down(true)
-		time.Sleep(ofTenSeconds.TTL)
-		if err := l.Release(t.Context()); !errors.Is(err, backend.ErrLost) {
-			t.Errorf("the lease has gone on: %v", err)
-		}
-	})
-}
-
-func TestBreakOfALeaseThatEndsMeanwhile(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		s.take(s.open(nil), ofTenSeconds)
-		operator := s.open(func(i int, c *memnode.Client) Node {
-			return c.On(memnode.Send, atFirst(protocol.Break, func(r memnode.Request) {
-				s.ms[i].Delete(keyOfX)
-				r.Pass()
-			}))
-		})
-		if err := operator.Break(t.Context(), "x", false); err != nil {
 			t.Error(err)
 		}
 	})

@@ -41,14 +41,16 @@ func (w *waiter) wait(l *lease) (won bool, err error) {
 	b := l.backend
 	w.unreturned = l
 	l.do(core.Begin)
-	limit := w.limit
+	ended := w.limit.Done()
+	var overtime <-chan time.Time
 	for {
 		select {
 		case <-w.news:
-		case <-limit.Done():
+		case <-ended:
+		case <-overtime:
 		case <-b.closing.Done():
 		}
-		stopped := limit.Err() != nil || b.isClosed()
+		stopped := w.limit.Err() != nil || b.isClosed()
 		b.lock()
 		var wait *backend.Wait
 		decided := true
@@ -60,8 +62,8 @@ func (w *waiter) wait(l *lease) (won bool, err error) {
 			w.wake()
 		case w.err != nil:
 			err = w.err
-		case stopped && w.beginLastRound(l):
-			limit, decided = w.ctx, false
+		case stopped && w.overtime(l) > 0:
+			ended, overtime, decided = w.ctx.Done(), time.After(w.overtime(l)), false
 		case stopped:
 			err = w.stop(l)
 		default:
@@ -102,15 +104,13 @@ func (w *waiter) accept(l *lease) (won bool, err error) {
 	return false, nil
 }
 
-// beginLastRound reports whether the caller stays for one round, although its wait is over. A wait
-// that is shorter than a round trip would else look like an outage. The lock is held.
-func (w *waiter) beginLastRound(l *lease) bool {
+// overtime returns how much longer the caller stays although its wait is over. The lock is held.
+func (w *waiter) overtime(l *lease) time.Duration {
 	b := l.backend
-	if w.ctx.Err() != nil || b.isClosed() || !l.attempt.NeedsLastRound() {
-		return false
+	if w.ctx.Err() != nil || b.isClosed() {
+		return 0
 	}
-	b.client.Do(b.now, l.attempt, core.LastRound)
-	return !l.attempt.Queued()
+	return l.attempt.Overtime(b.now.Sub(w.begun))
 }
 
 // stop ends the wait, and returns its error. The lock is held, except while the line is left:

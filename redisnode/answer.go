@@ -27,8 +27,8 @@ func failedAnswer(why string) protocol.Answer {
 
 // possibleCodes are the answers that each kind can get, besides Failed.
 var possibleCodes = [...]string{
-	protocol.Acquire: "GRS", protocol.Extend: "YNAHBFW", protocol.Join: "YXNSHBFW", protocol.Raise: "YNAHBFW",
-	protocol.Replace: "GNSAHBFW", protocol.Release: "YAHBFW", protocol.Break: "YAHBFW", protocol.Inspect: "AHBFW",
+	protocol.Acquire: "GRS", protocol.Extend: "YXNAHBFW", protocol.Join: "YXNSHBFW", protocol.Raise: "YNAHBFW",
+	protocol.Replace: "GXNSAHBFW", protocol.Release: "YAHBFW", protocol.Break: "YAHBFW", protocol.Inspect: "AHBFW",
 	protocol.Enter: "TQNHBFW", protocol.Keep: "YRNAHBFW", protocol.Copy: "YR", protocol.Free: "Y", protocol.Recall: "AH",
 	protocol.Probe: "TQHBFW",
 }

@@ -80,6 +80,8 @@ type lane struct {
 	unsure Instant
 	// ends is when the node has nothing of ours any more, whatever became of releases.
 	ends Instant
+	// restart is the Event.Restart under which it last granted or extended.
+	restart string
 	spot
 
 	part part
@@ -141,8 +143,6 @@ func (a *Attempt) Step(now Instant, ev *Event, effects []Effect) []Effect {
 		a.tick(now)
 	case Cancel:
 		a.cancel()
-	case LastRound:
-		a.lastRound()
 	case Extend:
 		a.renew(now)
 	case StopRenewal:

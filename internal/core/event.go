@@ -50,8 +50,6 @@ const (
 	Timer
 	// Cancel ends the wait. It does not touch a lease.
 	Cancel
-	// LastRound ends the wait as soon as a round is won or lost.
-	LastRound
 	// Extend, StopRenewal, Release and Move are what a holder can ask for.
 	Extend
 	StopRenewal
@@ -74,9 +72,9 @@ type Event struct {
 	Again bool
 	// ByClock (Answered) tells that the node's floor rests on its clock.
 	ByClock bool
-	// Restarted (Answered, with a trailer) tells that the node has restarted or lost all its data,
-	// and has not voted since.
-	Restarted bool
+	// Restart (Answered, with a trailer) names the quarantine of a node that has restarted or lost
+	// all its data, and has not voted since. Otherwise it is empty.
+	Restart string
 	// Node (Distrusted, Woken, Stirred) is the one that it is about.
 	Node int
 	// At belongs to Leads and CutOff.

@@ -27,7 +27,8 @@ func (a *Attempt) inquire(node int) {
 // look asks a node, once for a lost round, who has the name.
 func (a *Attempt) look(node int, k protocol.Kind) {
 	l := &a.lanes[node]
-	if l.part = owing; !l.inspected {
+	l.part = owing
+	if !l.inspected {
 		l.inspected = true
 		a.ask(node, k)
 	}
@@ -77,12 +78,18 @@ func (a *Attempt) heardEnough() bool {
 	switch reason := t.reason(a.cfg); {
 	case a.open == 0, open == 0 && reason != Undecided, reason.final():
 		return true
-	case reason == Undecided, t.endless > 0, unknown > 0 && t.against-unknown < quorum:
+	case reason == Undecided, t.endless > 0: // more keys without an end would be final
 		return false
-	case t.against < quorum && a.count((*lane).unexplained) > 0, a.probing && a.looksFree(open):
+	case unknown > 0 && t.against-unknown < quorum: // the caller is to hear until when the name is kept
+		return false
+	case t.against < quorum && a.count((*lane).unexplained) > 0: // an undo may still name the holder
+		return false
+	case a.probing && a.looksFree(open):
 		return false
 	}
-	return t.against >= quorum || answered+open < quorum || answered >= quorum && t.against+open < quorum
+	held, outage := t.against >= quorum, answered+open < quorum
+	neither := answered >= quorum && t.against+open < quorum
+	return held || outage || neither
 }
 
 // looksFree reports whether a round could be won, if so many more nodes are free than have said so.

@@ -251,7 +251,7 @@ func (a *Attempt) loseInLine(now Instant) {
 	rivals := a.count(func(l *lane) bool { return l.Said == No || l.Said == Behind })
 	errors := a.count(func(l *lane) bool { return l.raised != 0 && l.Fault != nil && l.Fault.Kind != Silent })
 	beaten := rivals > a.cfg.spare() || rivals > 0 && errors == 0
-	if reason := a.reason(); reason == Outage || reason == Late {
+	if a.reason().noQuorum() {
 		a.outage = earlier(a.outage, now)
 	} else {
 		a.outage = 0

@@ -142,7 +142,7 @@ func (a *Attempt) inspectMissing() {
 func (a *Attempt) explainedLoss(now Instant, l *lane, ev *Event) {
 	switch {
 	case a.phase != releasing:
-	case ev.Kind == Answered && ev.keepsRivalsOut():
+	case ev.Kind == Answered && l.keepsRivalsOut(ev):
 		l.part = yes
 		a.decideRelease(now)
 	default:

@@ -61,10 +61,7 @@ func (a *Attempt) learn(now Instant, l *lane, ev *Event) part {
 		}
 		return yes
 	case ans.Code == protocol.Broken && ours:
-		l.broken, a.tampered = true, true
-		if a.count(func(l *lane) bool { return l.broken }) > a.cfg.spare() {
-			a.lose(Broken)
-		}
+		a.noteBroken(l)
 		return no
 	case ev.Ask.Kind == protocol.Join:
 		return no
@@ -72,22 +69,34 @@ func (a *Attempt) learn(now Instant, l *lane, ev *Event) part {
 	if l.owed(now) {
 		a.effects = append(a.effects, Effect{Vanished, ev.Ask})
 	}
-	if ev.keepsRivalsOut() {
+	if l.keepsRivalsOut(ev) {
 		l.expires = 0
 		return no
 	}
 	a.tampered = a.tampered || now < l.until
 	a.vanish(now, l)
+	if ans.Code == protocol.Barred {
+		a.noteBroken(l)
+	}
 	if ans.Code == protocol.Absent || ours {
 		return missing
 	}
 	return no
 }
 
-// keepsRivalsOut reports whether a node that lacks the lease still stands by what it granted. It
-// does after a restart, because its quarantine outlasts the lease. Clients of other kinds heed none.
-func (ev *Event) keepsRivalsOut() bool {
-	return ev.Restarted && ev.Answer.Code != protocol.Foreign && ev.Answer.Code != protocol.WrongType
+// noteBroken takes in that a node will never extend the lease again.
+func (a *Attempt) noteBroken(l *lane) {
+	l.broken, a.tampered = true, true
+	if a.lasts() && a.count(func(l *lane) bool { return l.broken }) > a.cfg.spare() {
+		a.lose(Broken)
+	}
+}
+
+// keepsRivalsOut reports whether a node that lacks the lease still stands by what it granted. A
+// quarantine outlasts all that was granted before the restart, but not what was extended since.
+func (l *lane) keepsRivalsOut(ev *Event) bool {
+	code := ev.Answer.Code
+	return ev.Restart != "" && ev.Restart != l.restart && (code == protocol.Absent || code == protocol.Held || code == protocol.Broken)
 }
 
 // decideRenewal moves a renewal on. It is won when a quorum has extended or joined before the old

@@ -81,8 +81,8 @@ func (a *Attempt) judge(now Instant) {
 func (a *Attempt) remember(begun Instant, v *Verdict) {
 	a.tries++
 	a.judged = v
-	answered := v.Reason == Contended || v.Reason != Late && a.count((*lane).answered) >= a.cfg.Quorum
-	if answered && a.req.Former == "" {
+	stuck := v.Reason == InQuarantine && a.count((*lane).answered) < a.cfg.Quorum
+	if !v.Reason.noQuorum() && !stuck && a.req.Former == "" {
 		a.outage = 0
 	} else {
 		a.outage = earlier(a.outage, begun)
@@ -118,21 +118,20 @@ func (a *Attempt) giveUp() {
 	a.tell(GaveUp)
 }
 
-// NeedsLastRound reports whether a wait that ended now would end without a reason, although the
-// nodes are about to give one.
-func (a *Attempt) NeedsLastRound() bool {
-	return a.req.Former == "" && !a.Queued() && a.Verdict().Reason == Undecided
-}
+// minContest is how long a wait lasts at least while callers compete for a name that may be free.
+const minContest = time.Second
 
-// lastRound has the attempt give up after the round under way. A waiter begins one.
-func (a *Attempt) lastRound() {
-	a.req.MaxAttempts = a.tries + 1
-	if a.inLine {
-		a.quitLine()
+// Overtime returns how much longer a caller stays whose wait is over, before it asks again. Zero
+// lets it go. Without that a short wait would look like an outage, or all rivals would leave a
+// free name to each other.
+func (a *Attempt) Overtime(waited time.Duration) time.Duration {
+	reason := a.Verdict().Reason
+	first := reason == Held && a.inLine && a.Position() == 0 && a.tally().against < a.cfg.Quorum
+	competes := (first || reason == Contended) && waited < minContest
+	if a.Queued() || reason != Undecided && !competes {
+		return 0
 	}
-	if a.phase == waiting || a.phase == pausing {
-		a.getReady()
-	}
+	return min(max(waited/8, minPause), minTimeout)
 }
 
 func (a *Attempt) pause(now Instant, d time.Duration) { a.phase, a.next = pausing, now.Add(d) }

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -37,12 +38,16 @@ func NodeTimeout(set, ttl, needed time.Duration) time.Duration {
 
 // Timeout is the NodeTimeout as the nodes answer at present.
 func (c *Client) Timeout(now Instant, ttl time.Duration) time.Duration {
+	const noVote = math.MaxInt64
 	needed := c.quantile(c.cfg.Quorum-1, func(l *Link) time.Duration {
 		if !l.Votes(now) { // it must not make up a quorum of near ones
-			return max(UsualTimeout, l.trips.LateAfter())
+			return noVote
 		}
 		return l.trips.LateAfter()
 	})
+	if needed == noVote {
+		needed = max(UsualTimeout, c.quantile(c.cfg.Quorum-1, func(l *Link) time.Duration { return l.trips.LateAfter() }))
+	}
 	return NodeTimeout(c.cfg.NodeTimeout, ttl, min(needed, slowestAnswer))
 }
 

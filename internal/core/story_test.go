@@ -177,7 +177,7 @@ func (s *story) outcome(node int, kind string, o options) Event {
 	}
 	s.open = slices.Delete(s.open, at, at+1)
 	ev.Kind, ev.Lasts, ev.Highest = Answered, o.duration("lasts", s.req.TTL), uint64(o.number("highest", 0))
-	ev.Restarted = o.has("restarted")
+	ev.Restart = o.text("restarted", "")
 	ev.Answer = &protocol.Answer{
 		Line: o.has("line"), Kept: o.has("kept"), Ahead: o.number("ahead", 0), Holder: o.text("by", ""),
 		Remaining: o.duration("for", 0).Milliseconds(),

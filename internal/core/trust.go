@@ -29,15 +29,21 @@ func (c *Client) Admit(now Instant, node int, s Standing) {
 	if !l.ready || guard != l.guard {
 		c.stir(l, nil)
 	}
-	l.restarted = l.showsRestart(guard)
+	l.restarted = l.restartOf(guard) != ""
 	l.ready, l.refused, l.standing, l.guard = true, false, s, guard
 	c.greeted(now, l)
 }
 
-// showsRestart reports whether a guard is that of a node that has not voted since it restarted or
-// lost all its data. Every client notices that, unlike a clock that leapt or data that went back.
-func (l *Link) showsRestart(g protocol.Guard) bool {
-	return g == protocol.Guard{} || g.Nonce != "" && (l.restarted || g.Life != l.guard.Life || g.Conf == protocol.NoConf)
+// restartOf is the Event.Restart of a node that shows g. Every client notices a restart, unlike a
+// clock that leapt or data that went back.
+func (l *Link) restartOf(g protocol.Guard) string {
+	switch {
+	case g == protocol.Guard{}:
+		return "not begun"
+	case l.restarted, g.Life != l.guard.Life, g.Conf == protocol.NoConf:
+		return g.Nonce
+	}
+	return ""
 }
 
 // Refuse takes in a greeting after which the node has no vote: Host.Bar says why. answered tells
@@ -130,7 +136,7 @@ func (c *Client) Land(now Instant, f *Flight, r *protocol.Reply) {
 			fault = &Fault{Kind: Stale}
 		}
 		if fault == nil {
-			c.answer(now, f, i, r, l.showsRestart(shown))
+			c.answer(now, f, i, r, l.restartOf(shown))
 		} else {
 			c.reject(now, f, t, fault)
 		}
@@ -225,12 +231,12 @@ func lasts(op *protocol.Op, micros int64) time.Duration {
 }
 
 // answer passes on answer i of a reply, which counts.
-func (c *Client) answer(now Instant, f *Flight, i int, r *protocol.Reply, restarted bool) {
+func (c *Client) answer(now Instant, f *Flight, i int, r *protocol.Reply, restart string) {
 	t, op, ans := &f.tasks[i], &f.Call.Ops[i], &r.Answers[i]
 	c.await(t, false)
 	ev := Event{
 		Kind: Answered, Ask: t.ask, Answer: ans, Again: t.told, Sent: f.sent, Lasts: lasts(op, r.Time),
-		Highest: max(ans.Counter, f.guard.Floor), ByClock: f.byClock, Restarted: restarted,
+		Highest: max(ans.Counter, f.guard.Floor), ByClock: f.byClock, Restart: restart,
 	}
 	if t.errand != nil {
 		t.errand.tell(now, &ev, *ans)

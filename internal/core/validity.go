@@ -53,7 +53,7 @@ func (a *Attempt) lasts() bool { return a.phase == holding || a.phase == moving 
 // in Gray and Cheriton, "Leases" (1989): the node starts later, so the holder's term ends first.
 func (a *Attempt) ack(l *lane, ev *Event) {
 	expires := ev.Sent.Add(ev.Lasts)
-	l.held, l.expires = true, max(l.expires, expires)
+	l.held, l.restart, l.expires = true, ev.Restart, max(l.expires, expires)
 	l.until = max(l.until, expires.Add(-a.cfg.Drift.Margin(a.req.TTL)))
 }
 

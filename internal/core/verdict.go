@@ -10,7 +10,7 @@ import (
 // Reason says why a caller does not have a name. tally.reason has the table.
 type Reason uint8
 
-// The reasons. Only Outage and Late mean that there is no quorum.
+// The reasons.
 const (
 	// Undecided: too few nodes have answered so far to tell.
 	Undecided Reason = iota
@@ -35,6 +35,8 @@ const (
 // final reports whether no other round can do better.
 func (r Reason) final() bool { return r == Fatal || r == ForeignKey || r == Gone }
 
+func (r Reason) noQuorum() bool { return r == Outage || r == Late }
+
 // tally counts the nodes by their last answers.
 type tally struct {
 	// A node has failed, is out for some time, has voted, or has yet to answer.
@@ -55,6 +57,7 @@ type tally struct {
 // reason is the verdict. The first row that fits holds.
 func (t *tally) reason(cfg *Config) Reason {
 	quorum, spare := cfg.Quorum, cfg.spare()
+	missing := t.failed + t.out + t.refused
 	for _, row := range [...]struct {
 		fits   bool
 		reason Reason
@@ -65,15 +68,15 @@ func (t *tally) reason(cfg *Config) Reason {
 		{t.against >= quorum, Held},
 
 		// No quorum votes in time.
-		{t.failed > spare, Outage},
+		{t.failed+t.endless > spare, Outage}, // a key without an end takes its node out for this name
 		{t.failed+t.out > spare, InQuarantine},
-		{t.failed+t.out+t.expired > spare && t.refused == 0, Late},
+		{missing <= spare && missing+t.expired > spare, Late},
 
 		// A quorum votes, or still may.
 		{t.lined >= quorum, Held},
 		{t.failed+t.taken <= spare && t.failed+t.taken+t.out > spare, InQuarantine},
-		{t.voted < quorum || t.failed+t.out+t.expired+t.refused <= spare, Undecided},
-		{t.takeover && t.failed+t.expired+t.refused > spare, Outage}, // only the nodes that have a lease can hand it over
+		{t.voted < quorum || missing <= spare, Undecided},
+		{t.takeover && t.failed+t.refused > spare, Outage}, // only the nodes that have a lease can hand it over
 		{t.takeover, InQuarantine},
 	} {
 		if row.fits {

@@ -14,6 +14,8 @@ func TestVerdictTable(t *testing.T) {
 		{tally{voted: 2, refused: 2, taken: 2, endless: 2, against: 2}, ForeignKey},
 		{tally{out: 2, against: 2}, Held},
 		{tally{voted: 2, failed: 1, expired: 1}, Late},
+		{tally{voted: 2, refused: 1, expired: 1}, Late},
+		{tally{voted: 2, refused: 1, taken: 1, endless: 1, failed: 1}, Outage},
 		{tally{voted: 2, failed: 1, expired: 1, refused: 1}, Contended},
 		{tally{failed: 2, out: 1, lined: 3}, Outage},
 		{tally{failed: 1, out: 1}, InQuarantine},

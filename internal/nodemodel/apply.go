@@ -115,6 +115,8 @@ func (r *run) script() protocol.Answer {
 	switch {
 	case kind.Guarded() && kind != protocol.Acquire && !r.serves():
 		return protocol.Answer{Code: protocol.NoGuard}
+	case r.revives():
+		return protocol.Answer{Code: protocol.Barred}
 	case kind.Stores() && r.ms() > r.op.Expires:
 		return protocol.Answer{Code: protocol.Stale}
 	case kind.Counts():
@@ -203,7 +205,7 @@ func (r *run) join() protocol.Answer {
 	switch {
 	case r.owns(r.op.ID):
 		r.prolong(r.op.ID, r.op.Expires)
-	case r.barred():
+	case r.op.Mode == protocol.Shared && r.barred(protocol.SharedHolder):
 		return protocol.Answer{Code: protocol.Barred}
 	case r.vacant(r.op.Mode):
 		r.store(r.op.ID, r.op.Mode, r.op.Expires)
@@ -213,13 +215,21 @@ func (r *run) join() protocol.Answer {
 	return r.count(protocol.Done)
 }
 
-// barred reports whether an operator has broken the lease that is to join.
-func (r *run) barred() bool {
-	holder := r.op.ID
-	if r.op.Mode == protocol.Shared {
-		holder = protocol.SharedHolder
-	}
+// barred reports whether an operator has broken the lease of holder.
+func (r *run) barred(holder string) bool {
 	return r.node.exists(r.call.Keys.Barred(r.op.Name, holder), r.now)
+}
+
+// revives reports whether the operation would let a broken lease go on. One that is stored as
+// broken cannot, and says so itself.
+func (r *run) revives() bool {
+	kind := r.op.Kind
+	if kind != protocol.Extend && kind != protocol.Join && kind != protocol.Replace || !r.barred(r.op.ID) {
+		return false
+	}
+	value, _ := r.value()
+	l, _ := parseLease(value.Text)
+	return !l.broken || l.id != r.op.ID
 }
 
 func (r *run) raise() protocol.Answer {

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"example.com/redlock/backend"
@@ -9,6 +10,8 @@ import (
 	"example.com/redlock/internal/roster"
 	"example.com/redlock/internal/wait"
 )
+
+var errHolderChanged = fmt.Errorf("%w: the lease changed hands meanwhile, and the new one was not broken", backend.ErrHeld)
 
 // Break ends the lease of a name, and its keeping. It looks first, and then breaks what it saw:
 // a request that arrives late does not hit the next holder.
@@ -33,11 +36,13 @@ func (o *Operator) Break(ctx context.Context, name string, now bool) error {
 // breakLease breaks every lease that a node has shown. It succeeds once more than N − q nodes
 // have answered for each: they neither extend it nor let it join, so no quorum is left for it.
 func (o *Operator) breakLease(ctx context.Context, name string, now bool, seen []View) error {
+	changed := 0
 	for _, holder := range breakableHolders(seen) {
 		breaks := o.Client.Ask(ctx, func(node int) (protocol.Op, bool) {
 			return protocol.Op{Kind: protocol.Break, Name: name, ID: holder, Now: now}, seen[node].answered()
 		})
 		for node, v := range breaks {
+			changed += count(seen[node].Holder == holder && v.breakable())
 			if seen[node].answered() && !v.answered() {
 				seen[node] = v
 			}
@@ -46,17 +51,17 @@ func (o *Operator) breakLease(ctx context.Context, name string, now bool, seen [
 	answered, blind, foreign := 0, 0, 0
 	for _, v := range seen {
 		answered += count(v.answered())
-		blind += count(v.Code == protocol.Absent && v.Out)
+		blind += count(v.answered() && !v.breakable() && v.Out)
 		foreign += count(v.Code == protocol.Foreign || v.Code == protocol.WrongType)
 	}
 	spare := len(seen) - o.Conf.Q
 	switch {
 	case foreign > spare, answered > spare && answered-foreign <= spare:
 		return o.Failure("break", name, Votes(seen), backend.ErrForeignKey)
-	case answered == len(seen), answered-blind > spare:
+	case answered > spare && answered-changed <= spare: // a takeover gives the same holder another id
+		return o.Failure("break", name, Votes(seen), errHolderChanged)
+	case answered == len(seen), answered-blind > spare: // else a node that did not answer may have what these forgot
 		return nil
-	case answered > spare && slices.ContainsFunc(seen, View.breakable):
-		return nil // the lease that the nodes in quarantine have forgotten is known, and barred there
 	}
 	return o.Failure("break", name, Votes(seen), append(roster.CtxReasons(ctx), backend.ErrNoQuorum)...)
 }

@@ -19,7 +19,7 @@ const (
 	Held Code = 'H'
 	// Broken: a broken lease blocks the name until it expires.
 	Broken Code = 'B'
-	// Barred: the lease may not join, because it was broken.
+	// Barred: the lease may not go on here, because it was broken.
 	Barred Code = 'X'
 	// Foreign: the key holds a string that this library did not write.
 	Foreign Code = 'F'

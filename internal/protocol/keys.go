@@ -69,7 +69,7 @@ func (k Keyspace) Kept(name string) string { return k.base(name) + ":kept" }
 // Freed is the key of the mark that a name is no longer kept.
 func (k Keyspace) Freed(name string) string { return k.base(name) + ":freed" }
 
-// Barred is the key that keeps a broken lease from joining the node. holder is its id, or SharedHolder.
+// Barred is the key that keeps a broken lease from coming back to the node. holder is its id, or SharedHolder.
 func (k Keyspace) Barred(name, holder string) string { return k.base(name) + ":barred:" + holder }
 
 // KeptIndex is the key of the sorted set of the names that have a record or a mark, by the node's

@@ -37,7 +37,6 @@ const (
 	Extend
 	// Join stores, until Expires, a lease that ID holds on other nodes, and counts: Done. It
 	// goes before line, floor and kept names. If ID has the lease already, it is not shortened.
-	// Otherwise it is Barred after a Break.
 	Join
 	// Raise counts, and stores Token as the lease's number, if ID has the lease: Done.
 	Raise
@@ -50,7 +49,8 @@ const (
 	Release
 	// Break marks the lease of ID so that it cannot be extended: Done. With Now it deletes the
 	// lease and wakes. It names the lease, because a late one must not hit the next holder.
-	// Whatever it finds, it bars ID from joining for Call.MaxTTL. SharedHolder stands for all readers.
+	// Whatever it finds, Extend, Join and Replace of ID are Barred for Call.MaxTTL, unless they are
+	// Broken. SharedHolder bars only joins, those of all readers.
 	Break
 	// Inspect reads a lease.
 	Inspect

@@ -45,13 +45,12 @@ func (k *caller) resumes() bool { return k.attempt.Request().Former != "" }
 
 // endWait is what the bound on a wait does. Unlike a context, it has to give a reason.
 func (k *caller) endWait() {
-	switch {
+	switch overtime := k.attempt.Overtime(k.now.Sub(k.began)); {
 	case k.hold != nil, k.over, k.resumes():
 		k.cancel()
-	case k.attempt.NeedsLastRound():
-		k.counts.add("wait: ended by a last round")
-		k.stood = 0
-		k.ask(core.LastRound)
+	case overtime > 0:
+		k.counts.add("wait: overtime")
+		k.after(overtime, k.endWait)
 	default:
 		k.checkVerdict()
 		k.cancel()

@@ -23,6 +23,7 @@ answer: enter no guard
 answer: enter turn
 answer: enter waiting
 answer: extend absent
+answer: extend barred
 answer: extend broken
 answer: extend done
 answer: extend held
@@ -132,7 +133,7 @@ told: round lost
 told: vanished
 told: waits
 told: won
-wait: ended by a last round
+wait: overtime
 wake: lost
 wake: sent
 watch: known

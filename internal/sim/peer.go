@@ -28,6 +28,9 @@ type peer struct {
 	// entered is when the node last answered an Enter.
 	entered core.Instant
 
+	// wanted tells that the machine has asked for a greeting since the last one ended.
+	wanted bool
+
 	greeting, listening, watching bool
 }
 
@@ -42,7 +45,8 @@ func (p *peer) conn() *conn {
 // serve does what the machine wants of the node, and reports whether that may want more now.
 func (p *peer) serve() bool {
 	link := p.machine.Link(p.node)
-	if link.WantsGreeting() || p.suspect != "" {
+	p.wanted = !link.Ready() && (p.wanted || link.WantsGreeting())
+	if p.wanted || p.suspect != "" {
 		p.greet()
 	}
 	if p.machine.Waits() && !p.listening {
@@ -75,6 +79,7 @@ func (p *peer) greet() {
 		h.Intent = protocol.Suspect
 	}
 	query(p.conn(), func(s *server) protocol.HelloReply { return s.hello(h) }, func(r *protocol.HelloReply) {
+		p.wanted = false
 		if r == nil {
 			p.downUntil = p.now.Add(redialAfter)
 			p.after(redialAfter, func() { p.greeting = false })

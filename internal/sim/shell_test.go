@@ -247,9 +247,10 @@ func (s *shell) checkNumbers(err error) {
 	if !ok || !errors.Is(err, redlock.ErrNoQuorum) {
 		return
 	}
+	outage := e.Op == "acquire" && !strings.Contains(err.Error(), "in time")
 	voters := 0
 	for _, v := range e.Votes {
-		if v.Outcome == backend.OutcomeGranted || v.Outcome == backend.OutcomeRefused && e.Op == "acquire" {
+		if v.Outcome == backend.OutcomeGranted || v.Outcome == backend.OutcomeRefused && outage {
 			voters++
 		}
 	}

@@ -11,7 +11,7 @@ func (k *caller) checkVerdict() {
 		switch {
 		case b.Fault.Out():
 			out++
-		case b.Fault != nil:
+		case b.Fault != nil && b.Fault.Kind != core.Deaf:
 			failed++
 		case b.Said == core.Yes:
 			granted++
@@ -22,7 +22,7 @@ func (k *caller) checkVerdict() {
 	spare, sound := k.cfg.Nodes-k.cfg.Quorum, false
 	switch v.Reason {
 	case core.Late:
-		sound = failed > 0 && failed+out > spare && !k.cfg.Minority
+		sound = failed > 0 && granted < k.cfg.Quorum && !k.cfg.Minority
 	case core.Outage:
 		sound = failed > spare && !k.cfg.Minority
 		if k.resumes() { // a node without the lease has no vote for its takeover
@@ -31,7 +31,7 @@ func (k *caller) checkVerdict() {
 	case core.InQuarantine:
 		sound = out > 0 && granted < k.cfg.Quorum
 	case core.Held, core.Contended, core.Gone:
-		sound = k.attempt.InLine() || refused+out > 0 && granted < k.cfg.Quorum
+		sound = k.attempt.Position() >= 0 && failed+out <= spare || refused+out > 0 && granted < k.cfg.Quorum
 	}
 	if !sound {
 		k.violation("verdict: %s is told %q: %d granted, %d refused, %d failed, %d out",

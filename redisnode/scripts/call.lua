@@ -40,11 +40,13 @@ end
 
 local _, extensions = find(letters, '^x*')
 local _, short = find(letters, '^x*d*')
-if extensions > 0 and (try('GET', KEYS[1]) ~= ARGV[2] or not find(ARGV[2], '^[^:|]+:%d+|[^-]')) then
+short = math.min(short, 1000) -- unpack has a limit
+local bars = {}
+for i = 1, math.min(extensions, short) do bars[i] = before .. KEYS[i + 1] .. behind .. 'barred:' .. ARGV[2 * i + 4] end
+if extensions > 0 and (try('GET', KEYS[1]) ~= ARGV[2] or not find(ARGV[2], '^[^:|]+:%d+|[^-]') or try('EXISTS', unpack(bars)) ~= 0) then
   short = 0
 elseif short > extensions then
   local lines = {}
-  short = math.min(short, extensions + 1000) -- unpack has a limit
   for i = extensions + 1, short do lines[i - extensions] = before .. KEYS[i + 1] .. behind .. 'queue' end
   if try('EXISTS', unpack(lines)) ~= 0 then short = extensions end
 end

@@ -45,6 +45,8 @@ local function probe(reads)
   return not waiter and 'T' or code == 'A' and 'Q' or said
 end
 
+local function barred(id) return call('EXISTS', base .. 'barred:' .. id) == 1 end
+
 local function breakLease(id, atOnce)
   spare()
   call('SET', base .. 'barred:' .. id, '1', 'PX', ARGV[3])
@@ -92,7 +94,7 @@ local function count(letter, id, number, expires, text)
     said = 'G'
   elseif owns(id) then -- a join, from here on
     prolong(id, expires)
-  elseif call('EXISTS', base .. 'barred:' .. (letter == 'J' and '~readers' or id)) == 1 then
+  elseif letter == 'J' and barred('~readers') then
     return 'X'
   elseif letter == 'J' and (code == 'A' or shared()) then
     addReader(id, expires)
@@ -129,6 +131,7 @@ local function carryOut(letter, lease, first, id, third, fourth, fifth)
   -- The loop below must not set these: after an error, miniredis gives it variables of its own.
   key, base, shard, dropped = lease, before .. lease .. behind, first, false
   if letter ~= 'a' then look() end
+  if find('xjJp', letter, 1, true) and not (code == 'B' and holder == id) and barred(id) then return 'X' end
   if letter == 'x' then return owns(id) and prolong(id, digits(now + first)) or found() end
   if letter == 'd' or letter == 'D' then return release(id, third or '') end
   if letter == 'e' then return enter(id, third) end

@@ -252,8 +252,8 @@ func (w *world) report() {
 
 // codes are the answers that each operation can have.
 var codes = map[protocol.Kind]string{
-	protocol.Enter: "TQHBFWNE", protocol.Acquire: "GRSE", protocol.Extend: "YHBFWAN", protocol.Join: "YXHBFWSNE", protocol.Raise: "YHBFWANE",
-	protocol.Replace: "GHBFWASNE", protocol.Release: "YHBFWA", protocol.Break: "YHBFWA", protocol.Inspect: "HBFWA",
+	protocol.Enter: "TQHBFWNE", protocol.Acquire: "GRSE", protocol.Extend: "YXHBFWAN", protocol.Join: "YXHBFWSNE", protocol.Raise: "YHBFWANE",
+	protocol.Replace: "GXHBFWASNE", protocol.Release: "YHBFWA", protocol.Break: "YHBFWA", protocol.Inspect: "HBFWA",
 	protocol.Keep: "YRNAHBFW", protocol.Copy: "YR", protocol.Free: "Y", protocol.Recall: "AH",
 	protocol.Probe: "TQHBFW",
 }

@@ -285,7 +285,7 @@ func TestACallCostsNoNeedlessCommand(t *testing.T) {
 		f.wantStats(want)
 	}
 	costs("exists=16 get=1 getrange=16 info=1 set=16 time=1 zadd=16 zscore=16", acquires...)
-	costs("evalsha=1 get=18 info=1 pexpire=16 time=1", extensions...)
+	costs("evalsha=1 exists=1 get=18 info=1 pexpire=16 time=1", extensions...)
 	costs("del=16 evalsha=1 exists=1 get=16", releases...)
 	costs("del=1 evalsha=1 exists=2 get=1 publish=1 time=1 zrange=1 zscore=2", op(protocol.Release, idB))
 }

@@ -1,0 +1,135 @@
+package quorum
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/protocol"
+	"example.com/redlock/memnode"
+)
+
+// The operator misses one node of the lease, and the holder the other. So the holder sees no sign
+// of the break, and only the third node can refuse.
+// Faults: F86.
+func TestABrokenLeaseDoesNotSpread(t *testing.T) {
+	for _, r := range []backend.Request{ofTenSeconds, shared("x")} {
+		for _, now := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				s := newStreet(t, 3)
+				l := s.onTwo(s.open(nil), r)
+				if err := s.open(only(0, unreachable().wrap)).Break(t.Context(), "x", now); err != nil {
+					t.Fatal(err)
+				}
+				s.ms[1].Down(true)
+				time.Sleep(r.TTL)
+				if _, _, stored := s.ms[2].Get(keyOfX); stored {
+					t.Errorf("%v, now %v: the lease has spread", r.Mode, now)
+				}
+				if err := l.Release(t.Context()); !errors.Is(err, backend.ErrLost) {
+					t.Errorf("%v, now %v: %v", r.Mode, now, err)
+				}
+			})
+		}
+	}
+}
+
+// The break of an earlier version only deletes.
+func TestADeletedLeaseIsNotPutBackWithoutAQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		l := s.take(s.open(nil), ofTenSeconds)
+		synctest.Wait()
+		s.ms[0].Delete(keyOfX)
+		s.ms[1].Delete(keyOfX)
+		s.ms[1].Down(true)
+		time.Sleep(ofTenSeconds.TTL)
+		if err := l.Release(t.Context()); !errors.Is(err, backend.ErrLost) {
+			t.Errorf("the lease has gone on: %v", err)
+		}
+	})
+}
+
+func TestBreakOfALeaseThatEndsMeanwhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		s.take(s.open(nil), ofTenSeconds)
+		operator := s.open(func(i int, c *memnode.Client) Node {
+			return c.On(memnode.Send, atFirst(protocol.Break, func(r memnode.Request) {
+				s.ms[i].Delete(keyOfX)
+				r.Pass()
+			}))
+		})
+		if err := operator.Break(t.Context(), "x", false); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// lateAtFirst has the first call with an operation of kind k reach a node late.
+func lateAtFirst(k protocol.Kind, by time.Duration) func(int, *memnode.Client) Node {
+	return func(_ int, c *memnode.Client) Node {
+		return c.On(memnode.Send, atFirst(k, func(r memnode.Request) { time.AfterFunc(by, r.Pass) }))
+	}
+}
+
+// The frame reaches the third node after the break, which has missed the first.
+func TestALateGrantUndoesNoBreak(t *testing.T) {
+	for _, now := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 3)
+			l := s.take(s.open(only(2, lateAtFirst(protocol.Acquire, time.Second))), ofTenSeconds)
+			if err := s.open(only(0, unreachable().wrap)).Break(t.Context(), "x", now); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2 * time.Second)
+			if err := l.Extend(t.Context()); !errors.Is(err, backend.ErrLost) {
+				t.Errorf("now %v: the next renewal says %v", now, err)
+			}
+		})
+	}
+}
+
+func TestBreakFailsIfTheLeaseIsTakenOverMeanwhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		b := s.open(nil)
+		handle, _ := s.take(b, ofTenSeconds).Handle()
+		time.AfterFunc(5*time.Millisecond, func() { _, _ = b.Resume(t.Context(), handle, ofTenSeconds) })
+		err := s.open(lateAtFirst(protocol.Break, 10*time.Millisecond)).Break(t.Context(), "x", true)
+		if !errors.Is(err, backend.ErrHeld) {
+			t.Errorf("the lease goes on, and Break says %v", err)
+		}
+	})
+}
+
+// One node of the lease is out of reach, the other has forgotten it, and the third shows a loser's key.
+func TestBreakFailsIfItCannotSeeTheLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		s.onTwo(s.open(nil), ofTenSeconds)
+		s.ms[1].Restart(false)
+		s.ms[2].Set(keyOfX, strings.Repeat("a", 32)+":5", time.Second)
+		err := s.open(only(0, unreachable().wrap)).Break(t.Context(), "x", true)
+		if !errors.Is(err, backend.ErrNoQuorum) {
+			t.Errorf("the lease goes on, and Break says %v", err)
+		}
+	})
+}
+
+// A quarantine may end before a lease that the node has extended during it.
+func TestALeaseThatIsDeletedInQuarantineIsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 1)
+		l := s.take(s.open(nil), ofTenSeconds)
+		s.ms[0].Restart(true)
+		time.Sleep(44 * time.Second)
+		s.ms[0].Delete(keyOfX)
+		if err := l.Extend(t.Context()); !errors.Is(err, backend.ErrLost) {
+			t.Errorf("the next renewal says %v", err)
+		}
+	})
+}
