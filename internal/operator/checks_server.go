@@ -62,6 +62,9 @@ func checkDistinct(f *facts, n *nodeFacts) backend.Finding {
 		}
 	}
 	if why := n.exam.Unsurveyed; why != "" {
+		if n.examErr != nil {
+			return unknown // checkReachable says that the exam was not finished
+		}
 		v := well("it is not known whether the address leads to several servers: %s", why)
 		return but(v, backend.SeverityWarning, "run doctor again when the server takes more connections")
 	}

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -65,6 +66,19 @@ func TestTimeIsComparedWithTheMedian(t *testing.T) {
 	n.last = at(1000*ms, 2000*ms, 2900*ms)
 	if v := checkTime(f, n); v.Severity != backend.SeverityOK || n.took() != 10*ms {
 		t.Errorf("%+v", v)
+	}
+}
+
+// An exam that ran out of time is one finding, whichever of its parts was under way.
+func TestAnUnfinishedSurveyIsReportedOnce(t *testing.T) {
+	n := &nodeFacts{exam: protocol.ExamReply{Unsurveyed: "connection closed"}}
+	f := &facts{Operator: &Operator{}, nodes: []*nodeFacts{n}}
+	for _, n.examErr = range []error{nil, context.DeadlineExceeded} {
+		reachable := checkReachable(f, n).Severity == backend.SeverityWarning
+		distinct := checkDistinct(f, n)
+		if reachable == (distinct.Severity == backend.SeverityWarning) || distinct.Severity == backend.SeverityOK {
+			t.Errorf("exam error %v: a warning of reachable is %v, and distinct is %+v", n.examErr, reachable, distinct)
+		}
 	}
 }
 
