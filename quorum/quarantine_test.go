@@ -18,6 +18,33 @@ func votes(t *testing.T, b *Backend, i int) bool {
 	return b.Nodes(t.Context())[i].Err == nil
 }
 
+// The vote of the restarted node decides. A caller has it when the quarantine is over and it has
+// tried again, and never sooner.
+func TestAQuarantineLastsItsTime(t *testing.T) {
+	const (
+		q       = 3020 * time.Millisecond
+		nextTry = 520 * time.Millisecond // the longest pause, and the lift
+	)
+	for _, off := range []time.Duration{0, time.Hour, -time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			b, ms := three(t, &Config{MaxTTL: 2 * time.Second})
+			defer b.Close(t.Context())
+			ms[2].Down(true)
+			ms[0].ShiftClock(off)
+			ms[0].Restart(false)
+			restarted := time.Now()
+			l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 2 * time.Second})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if took := time.Since(restarted); took < q || took > q+nextTry {
+				t.Errorf("with a clock %v off the node votes after %v, want %v", off, took, q)
+			}
+			_ = l.Release(t.Context())
+		})
+	}
+}
+
 // A node that answers nothing must not keep another in quarantine: it cannot say
 // what it has given out, and must not use up the time for the others.
 func TestASilentNodeKeepsNobodyInQuarantine(t *testing.T) {

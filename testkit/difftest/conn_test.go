@@ -43,7 +43,7 @@ func wantRecovery(f *fixture) {
 	await.True(f.t, 2500*time.Millisecond+slack, "the node answers again", func() bool {
 		return try(f, f.node, prompt/2, inspect()) == nil
 	})
-	f.t.Logf("recovered after %v", time.Since(begin))
+	f.t.Logf("recovered after %v", rig.Since(begin))
 }
 
 // wantSilence checks for d that calls end when their ctx does.
@@ -52,7 +52,7 @@ func wantSilence(f *fixture, d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		begin := time.Now()
 		err := try(f, f.node, 50*time.Millisecond, inspect())
-		if took := time.Since(begin); err == nil || took > prompt {
+		if took := rig.Since(begin); err == nil || took > prompt {
 			f.t.Fatalf("got %v after %v", err, took)
 		}
 	}
@@ -134,7 +134,7 @@ func TestDeadServerHoldsNobodyUp(t *testing.T) {
 			callers.Go(func() {
 				begin := time.Now()
 				wantCallError(t, try(f, f.node, wait, inspect()), false, false)
-				times <- time.Since(begin)
+				times <- rig.Since(begin)
 			})
 		}
 		callers.Wait()
@@ -172,7 +172,7 @@ func TestDownAtTheStart(t *testing.T) {
 	f.node = f.open(server.URL())
 	begin := time.Now()
 	wantCallError(t, try(f, f.node, patience, inspect()), false, false)
-	if took := time.Since(begin); took > prompt {
+	if took := rig.Since(begin); took > prompt {
 		t.Errorf("took %v", took)
 	}
 	if err := server.Restart(t.Context()); err != nil {
@@ -193,7 +193,7 @@ func TestUnansweredCommandsDoNotFillTheRing(t *testing.T) {
 		callers.Go(func() { f.node.Call(ctx, f.call(inspect())) })
 	}
 	callers.Wait()
-	if took := time.Since(begin); took > prompt {
+	if took := rig.Since(begin); took > prompt {
 		t.Errorf("calls with 100 ms returned after %v", took)
 	}
 	f.server.Thaw()
@@ -223,7 +223,7 @@ func TestCloseEndsCallsUnderWay(t *testing.T) {
 	begin(n)
 	n.Close()
 	wantCallError(t, <-ended, false, false)
-	if took := time.Since(start); took > prompt {
+	if took := rig.Since(start); took > prompt {
 		t.Errorf("took %v", took)
 	}
 }
@@ -241,7 +241,7 @@ func TestConnectionLostInTheNetwork(t *testing.T) {
 	await.True(t, patience, "the node is reached over another connection", func() bool {
 		return try(f, f.node, prompt/2, inspect()) == nil
 	})
-	if took := time.Since(begin); took > 3500*time.Millisecond+slack {
+	if took := rig.Since(begin); took > 3500*time.Millisecond+slack {
 		t.Errorf("took %v", took)
 	}
 }

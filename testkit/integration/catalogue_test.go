@@ -16,6 +16,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/testaid"
 	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/internal/rig"
 )
 
 // The faults of the catalogue that are neither a loss of memory (forget_test.go,
@@ -144,7 +145,7 @@ func TestANodeIsDemotedAndComesBack(t *testing.T) {
 				}
 				return err == nil
 			})
-			if took := time.Since(back); took < shortQ || took > shortQ+1*time.Second+slack { // a refusal is looked at again each second
+			if took := time.Since(back); took < shortQ || rig.Since(back) > shortQ+time.Second+slack { // a refusal is looked at again each second
 				t.Errorf("its vote counts again after %v, want %v", took, shortQ)
 			}
 			ns.thaw(1)

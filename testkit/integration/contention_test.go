@@ -14,6 +14,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/internal/rig"
 )
 
 // tenure is how long somebody believed to hold a name: from the return of
@@ -174,7 +175,7 @@ func expect(t testing.TB, want error, acquire func() (*redlock.Lease, error)) {
 	t.Helper()
 	began := time.Now()
 	l, err := acquire()
-	if took := time.Since(began); took > time.Second+slack {
+	if took := rig.Since(began); took > time.Second+slack {
 		t.Errorf("took %v", took)
 	}
 	switch {
@@ -321,7 +322,7 @@ func TestAHerdIsServed(t *testing.T) {
 	if len(ts.all) != clients {
 		t.Fatalf("%d of %d served", len(ts.all), clients)
 	}
-	first := ts.all[0].from.Sub(began)
+	first := rig.Between(began, ts.all[0].from)
 	t.Logf("first after %v, last after %v", first, ts.all[clients-1].to.Sub(began))
 	if first > time.Second+slack {
 		t.Errorf("the first winner needed %v", first)

@@ -209,9 +209,7 @@ func startThree(t *testing.T, rest, third redisserver.Options) *nodes {
 		ns.add(o)
 	}
 	lk := openBlank(t, ns.urls(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
-	if _, err := lk.Init(t.Context(), nil); err != nil {
-		t.Fatal(err)
-	}
+	declare(t, lk)
 	l := take(t, lk, "held", nil)
 	ns.reached("held", ns.all()...)
 	if _, err := l.Handle(); err != nil {
@@ -224,9 +222,15 @@ func startThree(t *testing.T, rest, third redisserver.Options) *nodes {
 // doctor is what a Doctor finds, without what is well, and its error.
 func doctor(t *testing.T, lk *redlock.Locker) ([]redlock.Finding, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	findings, err := lk.Doctor(ctx)
+	var (
+		findings []redlock.Finding
+		err      error
+	)
+	rig.Undisturbed(func() {
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		findings, err = lk.Doctor(ctx)
+	})
 	return slices.DeleteFunc(findings, func(f redlock.Finding) bool { return f.Severity == redlock.SeverityOK }), err
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/testkit/internal/rig"
 )
 
 // TestADurableServerNeedsNoQuarantine: AOF always, declared durable: a kill and a restart cost no
@@ -31,7 +32,7 @@ func TestADurableServerNeedsNoQuarantine(t *testing.T) {
 	ns.restart(0)
 	began := time.Now()
 	release(t, take(t, lk, "y", nil))
-	if took := time.Since(began); took > slack {
+	if took := rig.Since(began); took > slack {
 		t.Errorf("it votes after %v", took)
 	}
 	_, err := lk.TryAcquire(t.Context(), "x", nil)

@@ -171,10 +171,12 @@ func openAsIs(t testing.TB, urls []string, o *redlock.Options) *redlock.Locker {
 func declare(t testing.TB, lk *redlock.Locker) {
 	t.Helper()
 	records := false
-	for _, s := range lk.Nodes(t.Context()) {
-		records = records || s.HasRecords
-	}
-	_, _ = lk.Init(t.Context(), &redlock.InitOptions{Force: !records})
+	rig.Undisturbed(func() {
+		for _, s := range lk.Nodes(t.Context()) {
+			records = records || s.HasRecords
+		}
+	})
+	rig.Undisturbed(func() { _, _ = lk.Init(t.Context(), &redlock.InitOptions{Force: !records}) })
 }
 
 // declared has the configurations that were opened, by test.
@@ -443,7 +445,7 @@ func within(t testing.TB, bound time.Duration, what string, f func()) {
 	t.Helper()
 	began := time.Now()
 	f()
-	if took := time.Since(began); took > bound+slack {
+	if took := rig.Since(began); took > bound+slack {
 		t.Errorf("%s took %v, bound %v", what, took, bound)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"example.com/redlock/internal/soak"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/testkit/internal/rig"
 )
 
 // The times of the line that docs/promises.md states.
@@ -73,7 +74,7 @@ func (q *queue) inOrder() {
 func (q *queue) soonerThan(bound time.Duration, after time.Time) {
 	q.ns.t.Helper()
 	q.wg.Wait()
-	took := q.all[0].from.Sub(after)
+	took := rig.Between(after, q.all[0].from)
 	q.ns.t.Logf("served after %v", took)
 	if took > bound+lineSlack {
 		q.ns.t.Errorf("served after %v, bound %v", took, bound)
@@ -86,7 +87,7 @@ func (q *queue) longest(released time.Time) (longest time.Duration) {
 	first := released
 	for _, by := range q.came {
 		t := q.all[slices.IndexFunc(q.all, func(t tenure) bool { return t.by == by })]
-		longest = max(longest, t.from.Sub(first))
+		longest = max(longest, rig.Between(first, t.from))
 		if t.to.After(first) {
 			first = t.to
 		}
@@ -514,7 +515,7 @@ func TestNeitherReadersNorWritersStarve(t *testing.T) {
 			for range 3 {
 				began := time.Now()
 				l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl, Mode: tt.one})
-				longest = max(longest, time.Since(began))
+				longest = max(longest, rig.Since(began))
 				release(t, l)
 			}
 			cancel()

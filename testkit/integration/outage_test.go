@@ -206,7 +206,7 @@ func TestARestartedNodeIsQuarantined(t *testing.T) {
 	warm(t, lk)
 	await.True(t, patience, "the lease has joined the restarted node", func() bool { return ns.held(0, "long") != "" })
 	const q = 3020 * time.Millisecond // the longest lease, 1 % for clocks, and half of it for attempts
-	if took := time.Since(restarted); took < q || time.Since(up) > q+2*time.Second+slack {
+	if took := time.Since(restarted); took < q || rig.Since(up) > q+2*time.Second+slack {
 		t.Errorf("the node votes after %v, want %v", took, q)
 	}
 	warm(t, lk)

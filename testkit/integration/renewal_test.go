@@ -10,6 +10,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/testkit/internal/rig"
 )
 
 // TestValidityNeedsNoNetwork: a lease that is not renewed ends by its own clock,
@@ -49,7 +50,7 @@ func TestValidityNeedsNoNetwork(t *testing.T) {
 					have++
 				}
 			}
-			if ended.After(deadline.Add(slack)) || ended.Before(deadline.Add(-time.Millisecond)) {
+			if rig.Between(deadline, ended) > slack || ended.Before(deadline.Add(-time.Millisecond)) {
 				t.Errorf("the context ended %v after the deadline", ended.Sub(deadline))
 			}
 			if have < 2 && time.Now().Before(began.Add(ttl)) {
@@ -143,7 +144,7 @@ func TestALeaseEndsInTimeInABlackHole(t *testing.T) {
 	}
 	deadline := l.Deadline()
 	over(t, l)
-	if late := time.Since(deadline); late > slack {
+	if late := rig.Since(deadline); late > slack {
 		t.Errorf("the holder heard of it %v after its deadline", late)
 	}
 	if failures := events.count(redlock.EventExtendFailed, "x"); failures < 2 {

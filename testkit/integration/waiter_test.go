@@ -8,6 +8,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/internal/rig"
 )
 
 // wait is a caller that stands in line.
@@ -101,7 +102,7 @@ func TestAWaitInLineIsBounded(t *testing.T) {
 		t.Fatal("it waits in vain")
 	}
 	is(t, w.err, []error{redlock.ErrHeld}, redlock.ErrNoQuorum)
-	if w.took < bound || w.took > bound+slack {
+	if w.took < bound || rig.Since(w.began) > bound+slack {
 		t.Errorf("waited for %v", w.took)
 	}
 	release(t, held)

@@ -4,6 +4,7 @@ package rig
 import (
 	"flag"
 	"net"
+	"os"
 	"runtime/debug"
 	"strconv"
 	"testing"
@@ -20,7 +21,21 @@ func Main(m *testing.M, parallel int) {
 		panic(err)
 	}
 	debug.SetGCPercent(400) // the heap is small, and would be collected all the time
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(watched{m})
+}
+
+// watched runs tests, and says after a failure when the process stood still.
+type watched struct{ m *testing.M }
+
+func (w watched) Run() int {
+	done := make(chan struct{})
+	defer close(done)
+	go stalls.watch(done)
+	code := w.m.Run()
+	if code != 0 {
+		stalls.report(os.Stderr)
+	}
+	return code
 }
 
 // Listen listens on a free loopback port for the time of the test.
