@@ -4,31 +4,34 @@
 # tests of interop/ node and npm, and for those of the other stores PostgreSQL,
 # PgBouncer, etcd with etcdctl, ZooKeeper and kazoo.
 #
-# Usage:    scripts/install-deps.sh
-# Changes:  nothing if all of them are on PATH, or where Debian has them. Otherwise
-#           installs the missing ones from Debian's (or Ubuntu's) packages, as root or
-#           through sudo. The services that come with them are neither started nor
-#           enabled: the tests start servers of their own.
-# Exit:     0 when all are there; 1, with a message, when one cannot be
-#           installed.
+# Usage:    scripts/install-deps.sh [PACKAGE...]     without packages: those that are missing
+# Changes:  nothing if all of them are on PATH, or where Debian has them. Otherwise it
+#           names the missing ones and installs them from Debian's (or Ubuntu's) packages,
+#           as root or through sudo. The services that come with them are neither started
+#           nor enabled: the tests start servers of their own.
+# Exit:     0 when all are there; 1, with a message, when one cannot be installed. A user
+#           without sudo is told the one line that root has to run.
 set -eu
 
-missing=
-command -v redis-server >/dev/null 2>&1 || missing="$missing redis-server"
-# A compiler is of no use without the headers, which are a package of their own.
-if ! echo '#include <time.h>' | cc -E - >/dev/null 2>&1; then
-	missing="$missing gcc libc6-dev"
-fi
-command -v node >/dev/null 2>&1 || missing="$missing nodejs"
-command -v npm >/dev/null 2>&1 || missing="$missing npm"
-if ! command -v postgres >/dev/null 2>&1 && ! ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1; then
-	missing="$missing postgresql"
-fi
-command -v pgbouncer >/dev/null 2>&1 || [ -x /usr/sbin/pgbouncer ] || missing="$missing pgbouncer"
-command -v etcd >/dev/null 2>&1 || missing="$missing etcd-server"
-command -v etcdctl >/dev/null 2>&1 || missing="$missing etcd-client"
-[ -e /usr/share/java/zookeeper.jar ] && command -v java >/dev/null 2>&1 || missing="$missing zookeeper"
-/usr/bin/python3 -c 'import kazoo' 2>/dev/null || missing="$missing python3-kazoo"
+has() { command -v "$1" >/dev/null 2>&1; }
+
+# find_missing prints the packages that the machine lacks.
+find_missing() {
+	has redis-server || echo redis-server
+	# A compiler is of no use without the headers, which are a package of their own.
+	echo '#include <time.h>' | cc -E - >/dev/null 2>&1 || echo gcc libc6-dev
+	has node || echo nodejs
+	has npm || echo npm
+	has postgres || ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || echo postgresql
+	has pgbouncer || [ -x /usr/sbin/pgbouncer ] || echo pgbouncer
+	has etcd || echo etcd-server
+	has etcdctl || echo etcd-client
+	{ has java && [ -e /usr/share/java/zookeeper.jar ]; } || echo zookeeper
+	/usr/bin/python3 -c 'import kazoo' 2>/dev/null || echo python3-kazoo
+}
+
+# Unquoted: that makes one line of the words.
+missing=$(echo ${*:-$(find_missing)})
 if [ -z "$missing" ]; then
 	exit 0
 fi
@@ -39,12 +42,22 @@ fail() {
 	exit 1
 }
 
-command -v apt-get >/dev/null 2>&1 || fail "missing:$missing, and this machine has no apt-get"
+# The line names the packages, because root may have on its PATH what the user lacks.
+ask_root() {
+	script=$(cd "$(dirname "$0")" && pwd | sed "s/'/'\\\\''/g")/install-deps.sh
+	echo "install-deps: installing takes root. Have root run this line, then try again:" >&2
+	echo "sh '$script' $missing" >&2
+	exit 1
+}
 
+has apt-get || fail "missing: $missing, and this machine has no apt-get"
+
+echo "install-deps: to be installed with apt-get: $missing"
 sudo=
 if [ "$(id -u)" -ne 0 ]; then
-	command -v sudo >/dev/null 2>&1 || fail "missing:$missing, and installing takes root or sudo"
 	sudo="sudo"
+	# This is where sudo asks for a password, so that a refusal changes nothing.
+	{ has sudo && sudo true; } || ask_root
 fi
 
 # Debian asks this file before a package may start a service; 101 means no. One
@@ -71,7 +84,7 @@ $sudo env DEBIAN_FRONTEND=noninteractive apt-get update -q </dev/null ||
 	fail "apt-get update failed"
 # Unquoted: it is a list of words.
 $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends $missing </dev/null ||
-	fail "apt-get install$missing failed"
+	fail "apt-get install $missing failed"
 for service in redis-server postgresql pgbouncer etcd-server; do
 	case $missing in
 	*"$service"*)
