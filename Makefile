@@ -11,16 +11,20 @@ PACKAGES = $(addsuffix /...,$(MODULES))
 # What takes longest begins first, or one processor would wait for it at the end.
 LONGEST = $(addprefix $(firstword $(MODULES)),/testkit/integration /cmd/redlock /quorum /zookeeper /etcd /postgres /testkit/difftest /interop)
 
-# This test fills all processors, and starts a thousand commands. It runs after the others,
-# on what the test of the release has compiled.
-ALONE = TestCrowdBesideLoad
+# These two tests have targets of their own. Each compiles the command once more, without the
+# race detector, and fills all processors.
+INSTALL = TestInstall
+CROWD = TestCrowdBesideLoad
+
+# What make test and make flaky pass to go test.
+SUITE = -vet=off -skip '^($(INSTALL)|$(CROWD))$$' $(LONGEST) $(PACKAGES)
+ROUNDS = 5
 
 # The commit that was released first. Its users' programs, scripts and data go on working.
 RELEASED = cmd/redlock/testdata/released/commit
 
 # vet and staticcheck look at what the race detector's build has compiled, as the tests use
 # it: once for all. The version is fixed so that a new check never fails an old commit.
-VET = $(GO) vet -race
 STATICCHECK = $(GO) run -exec "env GOFLAGS=-race" honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
 # What users run: the library and the command.
@@ -28,29 +32,39 @@ SHIPPED = ./... ./cmd/redlock/...
 
 # A compiler that collects its garbage less often is faster by a sixth. Tests that measure
 # memory are not among these.
-check sim mutants: export GOGC = 400
+check compiled sim mutants: export GOGC = 400
 
-test: export TMPDIR := $(shell sh scripts/scratch.sh)
+test flaky test-install test-crowd: export TMPDIR := $(shell sh scripts/scratch.sh)
 
-.PHONY: help quick test check soak sim explore mutants bench rename release deps servers
+# The race detector would keep every process for a second at its end.
+test flaky: export GORACE = atexit_sleep_ms=0
+
+.PHONY: help quick test test-install test-crowd flaky check soak sim explore mutants bench rename release deps servers compiled
 
 help: ## print this
-	@sed -n 's/^\([a-z]*\):.*## /\1	/p' $(MAKEFILE_LIST)
+	@sed -n 's/^\([a-z-]*\):.*## /\1	/p' $(MAKEFILE_LIST)
 
 quick: ## the tests that need no server, without the race detector and the simulator's seeds: under a minute
 	$(GO) test -short -parallel 8 -skip '^Test(Sim|Shell|Newcomers)$$' $$($(GO) list ./... | grep -v /internal/install)
 
-test: deps servers ## vet and run all tests with the race detector; installs the servers and tools that are missing
-	GOGC=400 $(VET) $(PACKAGES)
+test: deps servers compiled ## the tests, with the race detector; installs the servers and tools that are missing
 	@git cat-file -e "$$(cat $(RELEASED))" 2>/dev/null || \
 		echo "LEFT OUT: TestUpgrade. This clone, or archive, does not have commit $$(cat $(RELEASED))"
-	$(GO) test -race -vet=off -timeout 12m -skip '$(ALONE)' $(LONGEST) $(PACKAGES)
-	CGO_ENABLED=0 GOFLAGS=-trimpath $(GO) test -vet=off -timeout 5m -run '$(ALONE)' ./cmd/redlock
+	$(GO) test -race -timeout 12m $(SUITE)
 
-check: deps ## formatting, staticcheck, tidy go.mod files, other systems; installs as test does
+test-install: ## make a release of the work tree, and install it as users will
+	$(GO) test -vet=off -run '^$(INSTALL)$$' ./internal/install
+
+test-crowd: deps ## a thousand commands compete on a busy machine; uses what test-install has compiled
+	CGO_ENABLED=0 GOFLAGS=-trimpath $(GO) test -vet=off -timeout 5m -run '^$(CROWD)$$' ./cmd/redlock
+
+flaky: deps servers compiled ## the tests again and again, shuffled, on busy processors; lists what failed; ROUNDS=5
+	@GO='$(GO)' sh scripts/flaky.sh '$(ROUNDS)' bin/flaky -timeout 20m $(SUITE)
+
+check: deps ## formatting, vet, staticcheck, tidy go.mod files, other systems; installs as test does
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then \
 		echo "not formatted with gofmt:" $$unformatted >&2; exit 1; fi
-	$(VET) $(PACKAGES)
+	$(GO) vet -race $(PACKAGES)
 	$(STATICCHECK) $(PACKAGES)
 	@$(GO) list -m -f '{{.Dir}}' | while IFS= read -r dir; do \
 		echo "$(GO) mod tidy -diff ($$dir)"; (cd "$$dir" && $(GO) mod tidy -diff) || exit 1; done
@@ -85,3 +99,8 @@ deps:
 
 servers:
 	sh scripts/install-servers.sh
+
+# The tests begin when all is compiled, so that the compiler does not starve them.
+compiled: deps
+	@echo "compiling the tests"
+	@$(GO) list -race -export -test $(PACKAGES) >/dev/null

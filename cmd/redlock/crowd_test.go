@@ -17,7 +17,7 @@ import (
 // Fifty hosts start the same job at the same instant, on a machine that has too much to do. One
 // runs it, and all others are told that it is held: late answers are no outage.
 //
-// `make test` runs this test by itself, because its load would starve the others.
+// `make test-crowd` runs this test by itself, because its load would starve the others.
 func TestCrowdBesideLoad(t *testing.T) {
 	for range 2 * runtime.NumCPU() {
 		startCommand(t, exec.Command("sh", "-c", "while :; do :; done"))

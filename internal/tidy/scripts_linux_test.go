@@ -1,0 +1,73 @@
+package tidy
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// runShell runs a shell line, and returns its output and exit code. The commands in fakes, by name,
+// stand in for those on PATH: the tests must not install anything.
+func runShell(t *testing.T, line string, fakes map[string]string) (string, int) {
+	t.Helper()
+	bin := t.TempDir()
+	for name, body := range fakes {
+		if err := os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\n"+body+"\n"), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", line)
+	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "GO=go")
+	out, err := cmd.CombinedOutput()
+	if cmd.ProcessState == nil {
+		t.Fatal(err)
+	}
+	return string(out), cmd.ProcessState.ExitCode()
+}
+
+// copyOf returns the path of a copy of a script, in a folder whose name a shell needs quoted.
+func copyOf(t *testing.T, script string) string {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "Ann's clone")
+	if err := os.CopyFS(dir, os.DirFS("../../scripts")); err != nil {
+		t.Fatal(err)
+	}
+	return filepath.Join(dir, script)
+}
+
+func TestAUserWithoutSudoIsToldOneLine(t *testing.T) {
+	user := map[string]string{"id": "echo 1000", "cc": "exit 1", "sudo": "exit 1", "apt-get": "exit 1"}
+	out, code := runShell(t, `sh "`+copyOf(t, "install-deps.sh")+`"`, user)
+	if code != 1 || !strings.Contains(out, "Have root run this line") {
+		t.Fatalf("exit %d:\n%s", code, out)
+	}
+	lines := strings.Split(strings.TrimSpace(out), "\n")
+
+	// Whoever runs the line installs what the user lacks, although they have it themselves.
+	admin := map[string]string{"id": "echo 1000", "sudo": `echo "sudo $*"`, "apt-get": "exit 1"}
+	out, code = runShell(t, lines[len(lines)-1], admin)
+	said, did, _ := strings.Cut(out, "\n")
+	_, installed, _ := strings.Cut(did, "apt-get install")
+	if code != 0 || !strings.Contains(said, "gcc libc6-dev") || !strings.Contains(installed, "gcc libc6-dev") {
+		t.Errorf("exit %d:\n%s", code, out)
+	}
+}
+
+func TestFlakyListsWhatFailedInWhichRound(t *testing.T) {
+	failsWithoutRace := `case "$*" in *-race*) exit 0 ;; esac; printf 'noise\n--- FAIL: TestX (1s)\nFAIL\tpkg\t1s\n'; exit 1`
+	fakes := map[string]string{"go": failsWithoutRace}
+	logs := t.TempDir()
+	out, code := runShell(t, `sh "`+copyOf(t, "flaky.sh")+`" 3 `+logs, fakes)
+	_, list, _ := strings.Cut(out, "what failed:\n")
+	where, what, _ := strings.Cut(list, "\n")
+	if code != 1 || !strings.HasPrefix(where, logs+"/round-2.log (-shuffle=") || what != "--- FAIL: TestX (1s)\nFAIL\tpkg\t1s\n" {
+		t.Errorf("exit %d:\n%s", code, out)
+	}
+	for rounds, want := range map[string]int{"1": 0, "0": 2, "many": 2} {
+		if out, code := runShell(t, "sh ../../scripts/flaky.sh "+rounds+" "+logs, fakes); code != want {
+			t.Errorf("%s rounds: exit %d, want %d:\n%s", rounds, code, want, out)
+		}
+	}
+}
