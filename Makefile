@@ -21,7 +21,7 @@ SUITE = -vet=off -skip '^($(INSTALL)|$(CROWD))$$' $(LONGEST) $(PACKAGES)
 ROUNDS = 5
 
 # The commit that was released first. Its users' programs, scripts and data go on working.
-RELEASED = cmd/redlock/testdata/released/commit
+RELEASED = cmd/redlock/testdata/released/e7702b4/commit
 
 # vet and staticcheck look at what the race detector's build has compiled, as the tests use
 # it: once for all. The version is fixed so that a new check never fails an old commit.

@@ -77,7 +77,7 @@ func TestUpgrade(t *testing.T) {
 // its commit: then the test is left out, and `make test` says so.
 func buildOld(t *testing.T) string {
 	t.Helper()
-	raw, err := os.ReadFile("testdata/released/commit")
+	raw, err := os.ReadFile("testdata/released/e7702b4/commit")
 	if err != nil {
 		t.Fatal(err)
 	}
