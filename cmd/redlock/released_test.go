@@ -15,9 +15,23 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// These tests keep two promises to the users of the version that was released first, the
-// commit in testdata/released/e7702b4/commit. Their programs and scripts go on working, and later
-// versions open the data of its nodes.
+// The users of a released version have two promises. Their programs and scripts go on working,
+// and later versions open their data. These folders have what is tried of each version, and this
+// file has the tests of the first.
+const (
+	firstRelease  = "testdata/released/e7702b4"
+	secondRelease = "testdata/released/62b49af"
+)
+
+// readLines returns the lines of a file, which must have one at least.
+func readLines(t *testing.T, path string) []string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil || len(text) == 0 {
+		t.Fatalf("%s has no line: %v", path, err)
+	}
+	return strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
+}
 
 // TestReleasedStore opens nodes that are durable and whose counters are ahead of the clock.
 // A later protocol may ask for a command to be run first. The message has to name it.
@@ -25,7 +39,7 @@ func TestReleasedStore(t *testing.T) {
 	var urls []string
 	for _, dir := range []string{"n1", "n2", "n3"} {
 		data := filepath.Join(t.TempDir(), dir)
-		if err := os.CopyFS(data, os.DirFS("testdata/released/e7702b4/stored/"+dir)); err != nil {
+		if err := os.CopyFS(data, os.DirFS(firstRelease+"/stored/"+dir)); err != nil {
 			t.Fatal(err)
 		}
 		urls = append(urls, redisserver.StartWith(t, redisserver.Options{
@@ -51,7 +65,7 @@ func TestReleasedStore(t *testing.T) {
 // TestReleasedNames builds and runs a program that uses every exported name.
 func TestReleasedNames(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "api")
-	if err := build("./testdata/released/e7702b4/api", program); err != nil {
+	if err := build(firstRelease+"/api", program); err != nil {
 		t.Fatal(err)
 	}
 	t.Parallel()
@@ -65,7 +79,7 @@ func TestReleasedNames(t *testing.T) {
 // TestReleasedCommandLine uses every subcommand and every flag.
 func TestReleasedCommandLine(t *testing.T) {
 	t.Parallel()
-	cmd := exec.CommandContext(t.Context(), "sh", "testdata/released/e7702b4/cli.sh", binary, freePorts(t))
+	cmd := exec.CommandContext(t.Context(), "sh", firstRelease+"/cli.sh", binary, freePorts(t))
 	cmd.Env = append(os.Environ(), exitAtOnce)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // it ends what it has started
 	if out, err := cmd.CombinedOutput(); err != nil {
