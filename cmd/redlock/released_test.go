@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // The users of a released version have two promises. Their programs and scripts go on working,
@@ -36,17 +35,7 @@ func readLines(t *testing.T, path string) []string {
 // TestReleasedStore opens nodes that are durable and whose counters are ahead of the clock.
 // A later protocol may ask for a command to be run first. The message has to name it.
 func TestReleasedStore(t *testing.T) {
-	var urls []string
-	for _, dir := range []string{"n1", "n2", "n3"} {
-		data := filepath.Join(t.TempDir(), dir)
-		if err := os.CopyFS(data, os.DirFS(firstRelease+"/stored/"+dir)); err != nil {
-			t.Fatal(err)
-		}
-		urls = append(urls, redisserver.StartWith(t, redisserver.Options{
-			Dir: data, Args: []string{"--appendonly", "yes", "--appendfsync", "always"},
-		}).URL())
-	}
-	env := []string{"REDLOCK_NODES=" + strings.Join(urls, ",")}
+	env := []string{"REDLOCK_NODES=" + restoreRedis(t, firstRelease+"/stored").url}
 	work := []string{"run", "--cluster", "released", "job", "--", "sh", "-c", "echo $REDLOCK_FENCE"}
 	if r := runEnv(t, env, work...); r.code != 78 || !strings.Contains(r.stderr, "init --reconfigure") {
 		t.Fatal(r)
@@ -79,8 +68,14 @@ func TestReleasedNames(t *testing.T) {
 // TestReleasedCommandLine uses every subcommand and every flag.
 func TestReleasedCommandLine(t *testing.T) {
 	t.Parallel()
-	cmd := exec.CommandContext(t.Context(), "sh", firstRelease+"/cli.sh", binary, freePorts(t))
-	cmd.Env = append(os.Environ(), exitAtOnce)
+	runScript(t, os.Environ(), firstRelease+"/cli.sh", binary, freePorts(t))
+}
+
+// runScript runs a shell script, which has to succeed. args begin with its path.
+func runScript(t *testing.T, env []string, args ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "sh", args...)
+	cmd.Env = append(env, exitAtOnce)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // it ends what it has started
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)

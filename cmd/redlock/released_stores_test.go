@@ -1,0 +1,62 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock/testkit/certs"
+)
+
+// TestReleasedOnEveryStore tries what the users of 62b49af have: their data, a program and a script.
+// The parts share a server, which is costly to start.
+func TestReleasedOnEveryStore(t *testing.T) {
+	program := filepath.Join(t.TempDir(), "program")
+	if err := build(secondRelease+"/program", program); err != nil {
+		t.Fatal(err)
+	}
+	t.Parallel()
+	for name, restore := range restorers {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := restore(t, secondRelease+"/stored/"+name)
+			t.Run("stored", func(t *testing.T) { s.opensStored(t, secondRelease+"/stored/"+name) })
+			if s.isRedis() { // the restored nodes wait for the disk at each write
+				s = served{strings.Join(nodes[:3], ","), strings.TrimPrefix(nodes[0], "redis://")}
+			}
+			t.Run("program", func(t *testing.T) { s.runsProgram(t, program) })
+			t.Run("script", s.runsScript)
+		})
+	}
+}
+
+func (s served) isRedis() bool { return storeOf(s.url) == nil }
+
+// newNamespace returns a namespace that no other test uses.
+func newNamespace() string { return fmt.Sprintf("released%d", lockNames.Add(1)) }
+
+func (s served) runsProgram(t *testing.T, program string) {
+	cmd := exec.CommandContext(t.Context(), program, newNamespace(), s.url)
+	cmd.Env = []string{exitAtOnce}
+	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "ok\n" {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+func (s served) runsScript(t *testing.T) {
+	ca, until := certs.New(t), time.Now().Add(time.Hour)
+	pair := ca.Issue(t, until, "127.0.0.1")
+	front, store := s.behindTLS(t, ca, pair), s.url
+	if s.isRedis() {
+		front.url, store = "rediss://"+front.addr, freePorts(t)
+	}
+	env := slices.Concat(s.settings(newNamespace()), []string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir(), "REDLOCK_NODES="})
+	runScript(t, env, secondRelease+"/cli.sh", binary, store, front.url, ca.File, pair.Cert, pair.Key)
+}
