@@ -20,8 +20,8 @@ CROWD = TestCrowdBesideLoad
 SUITE = -vet=off -skip '^($(INSTALL)|$(CROWD))$$' $(LONGEST) $(PACKAGES)
 ROUNDS = 5
 
-# The commit that was released first. Its users' programs, scripts and data go on working.
-RELEASED = cmd/redlock/testdata/released/e7702b4/commit
+# The commits that were released. Their users' programs, scripts and data go on working.
+RELEASED = $(shell cat cmd/redlock/testdata/released/*/commit)
 
 # vet and staticcheck look at what the race detector's build has compiled, as the tests use
 # it: once for all. The version is fixed so that a new check never fails an old commit.
@@ -48,8 +48,8 @@ quick: ## the tests that need no server, without the race detector and the simul
 	$(GO) test -short -parallel 8 -skip '^Test(Sim|Shell|Newcomers)$$' $$($(GO) list ./... | grep -v /internal/install)
 
 test: deps servers compiled ## the tests, with the race detector; installs the servers and tools that are missing
-	@git cat-file -e "$$(cat $(RELEASED))" 2>/dev/null || \
-		echo "LEFT OUT: TestUpgrade. This clone, or archive, does not have commit $$(cat $(RELEASED))"
+	@for commit in $(RELEASED); do git cat-file -e $$commit 2>/dev/null || \
+		echo "LEFT OUT: the tests that run the command of $$commit. This clone, or archive, does not have that commit"; done
 	$(GO) test -race -timeout 12m $(SUITE)
 
 test-install: ## make a release of the work tree, and install it as users will

@@ -97,8 +97,8 @@ func (w withServers) Run() int {
 
 // build compiles the command whose source is in dir to path. A test calls it before
 // t.Parallel, or the compiler would starve the others.
-func build(dir, path string) error {
-	cmd := exec.Command("go", append([]string{"build", "-ldflags=-w", "-buildvcs=false", "-o", path}, buildFlags...)...)
+func build(dir, path string, flags ...string) error {
+	cmd := exec.Command("go", slices.Concat([]string{"build", "-ldflags=-w", "-buildvcs=false", "-o", path}, buildFlags, flags)...)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build: %w\n%s", err, out)

@@ -41,6 +41,20 @@ func (c client) want(t *testing.T, code int, args ...string) string {
 	return strings.TrimSpace(p.rest())
 }
 
+// queue starts a run that prints its token once it has the lock, and then keeps it. args end
+// with the name.
+func (c client) queue(t *testing.T, args ...string) *process {
+	t.Helper()
+	return c.start(t, slices.Concat([]string{"run", "--owner", "ann"}, args, []string{"sh", "-c", "echo $REDLOCK_FENCE; exec sleep 1000"})...)
+}
+
+// hold returns a run that holds its lock, and the token.
+func (c client) hold(t *testing.T, args ...string) (*process, uint64) {
+	t.Helper()
+	p := c.queue(t, args...)
+	return p, uint64(number(t, p.line()))
+}
+
 // takesAfter takes a lock, and wants a token above an earlier one. args end with the name.
 func (c client) takesAfter(t *testing.T, earlier uint64, args ...string) {
 	t.Helper()

@@ -9,19 +9,21 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"example.com/redlock/testkit/certs"
 )
 
-// TestReleasedOnEveryStore tries what the users of 62b49af have: their data, a program and a script.
-// The parts share a server, which is costly to start.
+// TestReleasedOnEveryStore tries what the users of 62b49af have: their data, a program, a script,
+// and clients that they have not replaced yet. The parts share a server, which is costly to start.
 func TestReleasedOnEveryStore(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "program")
 	if err := build(secondRelease+"/program", program); err != nil {
 		t.Fatal(err)
 	}
+	old := buildOld(t, secondRelease)
 	t.Parallel()
 	for name, restore := range restorers {
 		t.Run(name, func(t *testing.T) {
@@ -32,7 +34,15 @@ func TestReleasedOnEveryStore(t *testing.T) {
 				s = served{strings.Join(nodes[:3], ","), strings.TrimPrefix(nodes[0], "redis://")}
 			}
 			t.Run("program", func(t *testing.T) { s.runsProgram(t, program) })
-			t.Run("script", s.runsScript)
+			// These mostly wait, so they take no turns from other tests.
+			var waiting sync.WaitGroup
+			defer waiting.Wait()
+			waiting.Go(func() { t.Run("script", s.runsScript) })
+			t.Run("beside", func(t *testing.T) {
+				skipWithout(t, old)
+				t.Run("old first", func(t *testing.T) { s.servesBoth(t, old, binary) })
+				t.Run("new first", func(t *testing.T) { s.servesBoth(t, binary, old) })
+			})
 		})
 	}
 }

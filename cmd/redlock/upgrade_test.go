@@ -3,7 +3,6 @@
 package main
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
@@ -16,15 +15,12 @@ import (
 // holds a lease. Nobody gets in before the lease ends, its holder is told, and tokens grow.
 // Faults: F77.
 func TestUpgrade(t *testing.T) {
-	released := buildOld(t)
+	released := buildOld(t, firstRelease)
+	skipWithout(t, released)
 	t.Parallel()
 	urls := ownServers(t, 3)
 	env := []string{"REDLOCK_NODES=" + strings.Join(urls, ",")}
-	old := func(args ...string) *process {
-		cmd := command(t, env, args...)
-		cmd.Path = released
-		return startCommand(t, cmd)
-	}
+	old := func(args ...string) *process { return client{released, env}.start(t, args...) }
 	old("init").wantExit(0)
 	// Tokens follow the clock unless the counters are ahead of it, as here.
 	ahead := strconv.FormatInt(time.Now().Add(time.Hour).UnixMicro(), 10)
@@ -73,17 +69,21 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-// buildOld builds the released version. A shallow clone and a source archive do not have
-// its commit: then the test is left out, and `make test` says so.
-func buildOld(t *testing.T) string {
+// skipWithout leaves out a test whose command buildOld could not build. `make test` says so.
+func skipWithout(t *testing.T, old string) {
 	t.Helper()
-	raw, err := os.ReadFile("testdata/released/e7702b4/commit")
-	if err != nil {
-		t.Fatal(err)
+	if old == "" {
+		t.Skip("the released commit is not in this clone")
 	}
-	commit := strings.TrimSpace(string(raw))
+}
+
+// buildOld builds the command of a released version, and returns its path. That is empty in a
+// shallow clone or a source archive, which do not have the commit.
+func buildOld(t *testing.T, release string) string {
+	t.Helper()
+	commit := readLines(t, release+"/commit")[0]
 	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() != nil {
-		t.Skipf("commit %s is not in this clone", commit)
+		return ""
 	}
 	dir := t.TempDir()
 	archive := exec.Command("git", "archive", "--format=tar", "-o", filepath.Join(dir, "old.tar"), commit)
@@ -96,7 +96,9 @@ func buildOld(t *testing.T) string {
 		}
 	}
 	old := filepath.Join(dir, "old")
-	if err := build(filepath.Join(dir, "cmd", "redlock"), old); err != nil {
+	// Only the libraries are in the build cache. A compiler that does not optimise the rest, and
+	// seldom collects its garbage, needs little more than half the time.
+	if err := build(filepath.Join(dir, "cmd", "redlock"), old, "-gcflags=work=-N -l -dwarf=false", "-toolexec=env GOGC=400"); err != nil {
 		t.Fatal(err)
 	}
 	return old

@@ -1,0 +1,86 @@
+//go:build linux
+
+package main
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock/testkit/await"
+)
+
+// A waiter that nobody wakes still gets its lock, because it asks again after a time. So that it
+// has the lock shows no wake, unless that time is beyond the test's patience.
+
+// unhurried is the flag with which a waiter asks again as seldom as it can.
+func (v versions) unhurried() string {
+	if v.isRedis() {
+		return "--ttl=30s"
+	}
+	return "--ttl=10m"
+}
+
+// overhearWake is for the stores on which a waiter asks again within seconds, whatever its TTL. It
+// listens where the waiter for name does. What it returns waits until a wake has come there.
+func (v versions) overhearWake(t *testing.T, name string) (woken func()) {
+	switch {
+	case v.isRedis():
+		return v.overhearRedis(t, name)
+	case storeOf(v.url) == postgresStore:
+		return v.overhearPostgres(t)
+	}
+	return func() {}
+}
+
+func (v versions) overhearRedis(t *testing.T, name string) (woken func()) {
+	await.True(t, patience, "the waiter has a place on the first node", func() bool {
+		return redisDo(t, v.addr, "ZCARD", v.key(name)+":queue") == ":1"
+	})
+	conn, err := net.Dial("tcp", v.addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	lines := bufio.NewScanner(conn)
+	hear := func(pattern string) string {
+		_ = conn.SetDeadline(time.Now().Add(patience))
+		for wanted := regexp.MustCompile(pattern); lines.Scan(); {
+			if wanted.MatchString(lines.Text()) {
+				return lines.Text()
+			}
+		}
+		t.Fatalf("the node has not sent %s: %v", pattern, lines.Err())
+		return ""
+	}
+	fmt.Fprintf(conn, "ZRANGE %q 0 0\r\n", v.key(name)+":queue")
+	place := hear(`^\S+ \S+ x`)
+	channel := v.namespace + ":wake:" + strings.Fields(place)[1]
+	await.True(t, patience, "the waiter listens", func() bool { return redisDo(t, v.addr, "PUBSUB", "CHANNELS", channel) == "*1" })
+	fmt.Fprintf(conn, "SUBSCRIBE %s\r\n", channel)
+	hear(`^:1$`)
+	return func() { hear(fmt.Sprintf(`^\d+ %d %s$`, len(place), regexp.QuoteMeta(place+name))) }
+}
+
+func (v versions) overhearPostgres(t *testing.T) (woken func()) {
+	conn, listen := v.connectSQL(t), `LISTEN "locks_`+v.namespace+`"`
+	await.True(t, patience, "the waiter listens", func() bool {
+		found, err := conn.Exec(t.Context(), "SELECT FROM pg_stat_activity WHERE query = $1", listen)
+		return err == nil && found.RowsAffected() > 0
+	})
+	if _, err := conn.Exec(t.Context(), listen); err != nil {
+		t.Fatal(err)
+	}
+	return func() {
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		if _, err := conn.WaitForNotification(ctx); err != nil {
+			t.Fatalf("no wake: %v", err)
+		}
+	}
+}
