@@ -24,6 +24,7 @@ func (n *Node) Listen(ctx context.Context, keys protocol.Keyspace, client string
 		err = errors.New("redisnode: the subscription has ended")
 	}
 	if isRefusal(err) { // the next hello tries the rights again
+		n.wasDeaf.Store(true)
 		n.permitted.Store(false)
 	}
 	return callError(err)

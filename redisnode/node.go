@@ -47,6 +47,8 @@ type Node struct {
 	evalOnly atomic.Bool
 	// permitted tells that a hello has found all rights.
 	permitted atomic.Bool
+	// wasDeaf tells that the server has ever refused a subscription.
+	wasDeaf atomic.Bool
 }
 
 // Open returns the node at rawURL. It does no I/O: the first use connects, and

@@ -63,7 +63,7 @@ type trial struct {
 }
 
 // listenPatience is how long a hello waits for SUBSCRIBE after its other answers. Only a
-// refusal costs the vote.
+// refusal costs the vote. A later one is noticed when a waiter subscribes.
 const listenPatience = 100 * time.Millisecond
 
 // beginTrial tries SUBSCRIBE and HSET only until a trial has passed. The first costs a
@@ -92,12 +92,8 @@ func (t trial) judge(failures []string) error {
 		}
 	}
 	if t.listened != nil {
-		select {
-		case err := <-t.listened:
-			if err != nil && isRefusal(err) {
-				lacks = append(lacks, "SUBSCRIBE")
-			}
-		case <-time.After(listenPatience):
+		if t.listeningRefused() {
+			lacks = append(lacks, "SUBSCRIBE")
 		}
 		t.node.permitted.Store(len(lacks) == 0)
 	}
@@ -105,4 +101,23 @@ func (t trial) judge(failures []string) error {
 		return fmt.Errorf("NOPERM user may not run %s on the keys and channels of the namespace", strings.Join(lacks, ", "))
 	}
 	return nil
+}
+
+// listeningRefused waits for the outcome of SUBSCRIBE. A server that has refused it before gets
+// all the time of the hello, or a slow refusal would pass for a right that was given back.
+func (t trial) listeningRefused() bool {
+	var impatient <-chan time.Time
+	if !t.node.wasDeaf.Load() {
+		impatient = time.After(listenPatience)
+	}
+	select {
+	case err := <-t.listened:
+		refused := err != nil && isRefusal(err)
+		if refused {
+			t.node.wasDeaf.Store(true)
+		}
+		return refused
+	case <-impatient:
+		return false
+	}
 }
