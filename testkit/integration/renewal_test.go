@@ -53,7 +53,7 @@ func TestValidityNeedsNoNetwork(t *testing.T) {
 			if rig.Between(deadline, ended) > slack || ended.Before(deadline.Add(-time.Millisecond)) {
 				t.Errorf("the context ended %v after the deadline", ended.Sub(deadline))
 			}
-			if have < 2 && time.Now().Before(began.Add(ttl)) {
+			if have < 2 && time.Now().Before(deadline.Add(ttl/20)) { // that much of the margin is left
 				t.Error("the nodes let go before the holder knew")
 			}
 			is(t, context.Cause(l.Context()), []error{redlock.ErrLost})
