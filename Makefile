@@ -16,8 +16,8 @@ LONGEST = $(addprefix $(firstword $(MODULES)),/testkit/integration /cmd/redlock 
 INSTALL = TestInstall
 CROWD = TestCrowdBesideLoad
 
-# What make test and make flaky pass to go test.
-SUITE = -vet=off -skip '^($(INSTALL)|$(CROWD))$$' $(LONGEST) $(PACKAGES)
+# What make test and make flaky pass to go test. The mutants have a target of their own, too.
+SUITE = -vet=off -skip '^($(INSTALL)|$(CROWD)|TestMutants)$$' $(LONGEST) $(PACKAGES)
 ROUNDS = 5
 
 # The commits that were released. Their users' programs, scripts and data go on working.
