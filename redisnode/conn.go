@@ -89,7 +89,8 @@ func (c *reconn) open() {
 	forget := context.AfterFunc(conn.life, func() { p.end(context.Cause(conn.life)) })
 	defer forget()
 	c.dialed(p)
-	p.read(conn.r)
+	// Only a pipe gets the large buffer, and only while it reads. Most connections are for one question.
+	p.read(bufio.NewReaderSize(conn.r, bufferBytes))
 }
 
 // dialed ends a dial, and returns the requests that waited for it. If there is a connection they
@@ -159,7 +160,7 @@ func connect(ctx context.Context, t target) (*connection, error) {
 	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
-	c := &connection{Conn: conn, r: bufio.NewReaderSize(conn, bufferBytes)}
+	c := &connection{Conn: conn, r: bufio.NewReader(conn)}
 	if err = c.greet(t); err != nil {
 		conn.Close()
 		return nil, h.advise(t, err)

@@ -113,7 +113,7 @@ func (s *session) closeLocked(reset bool) {
 
 // carry moves one direction until its end, or that of the session.
 func (s *session) carry(d Direction, from, to *net.TCPConn) {
-	queue := make(chan sent, queueLength)
+	queue := make(chan *sent, queueLength)
 	var reader sync.WaitGroup
 	reader.Go(func() { s.read(d, from, queue) })
 	defer reader.Wait()
@@ -122,7 +122,7 @@ func (s *session) carry(d Direction, from, to *net.TCPConn) {
 		case <-s.ctx.Done():
 			return
 		case next := <-queue:
-			if !s.sleep(time.Until(next.due)) || !s.deliver(d, next, to) {
+			if !s.sleep(time.Until(next.due)) || !s.deliver(d, *next, to) {
 				return
 			}
 		}
@@ -130,7 +130,7 @@ func (s *session) carry(d Direction, from, to *net.TCPConn) {
 }
 
 // read queues what arrives, with the commands and replies in it counted.
-func (s *session) read(d Direction, from *net.TCPConn, queue chan<- sent) {
+func (s *session) read(d Direction, from *net.TCPConn, queue chan<- *sent) {
 	watch := s.watchReplies()
 	if d == ToServer {
 		watch = s.watchCommands()
@@ -174,9 +174,9 @@ func (s *session) watchReplies() func([]byte) []byte {
 	}
 }
 
-func (s *session) enqueue(queue chan<- sent, next sent) bool {
+func (s *session) enqueue(queue chan<- *sent, next sent) bool {
 	select {
-	case queue <- next:
+	case queue <- &next:
 		return true
 	case <-s.ctx.Done():
 		return false
