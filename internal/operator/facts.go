@@ -13,8 +13,12 @@ import (
 	"example.com/redlock/internal/wait"
 )
 
-// clockSpan is how long the nodes' clocks are watched.
-const clockSpan = time.Second
+const (
+	// clockSpan is how long the nodes' clocks are watched.
+	clockSpan = time.Second
+	// examLimit bounds the exam of a node that greets. It takes three times the round trips of a hello.
+	examLimit = 3 * roster.GreetLimit
+)
 
 // facts are all that the checks know. They are gathered in one place, and nothing
 // is asked after that.
@@ -59,18 +63,7 @@ func (o *Operator) gather(ctx context.Context) *facts {
 	for _, m := range o.Members {
 		n := &nodeFacts{member: m, name: m.Node.Name()}
 		f.nodes = append(f.nodes, n)
-		wg.Go(func() {
-			if n.first = o.look(ctx, m); n.first.err != nil {
-				return
-			}
-			// Once connected, it is surer when the clock was read.
-			if again := o.look(ctx, m); again.err == nil {
-				n.first = again
-			}
-		})
-		wg.Go(func() {
-			n.exam, n.examErr = wait.Within(ctx, roster.GreetLimit, m.Node.Examine, protocol.Exam{Keys: o.Keys})
-		})
+		wg.Go(func() { o.meet(ctx, n) })
 	}
 	wg.Go(func() { f.endless, f.listError = o.listEndless(ctx) })
 	wg.Wait()
@@ -88,6 +81,26 @@ func (o *Operator) gather(ctx context.Context) *facts {
 		n.quarantine(o)
 	}
 	return f
+}
+
+// meet takes the first look at a node, and examines it meanwhile. A node that does not answer the
+// look gets no more time for the exam.
+func (o *Operator) meet(ctx context.Context, n *nodeFacts) {
+	examCtx, cancel := context.WithTimeout(ctx, examLimit)
+	defer cancel()
+	var exam sync.WaitGroup
+	defer exam.Wait()
+	exam.Go(func() { n.exam, n.examErr = n.member.Node.Examine(examCtx, protocol.Exam{Keys: o.Keys}) })
+
+	n.first = o.look(ctx, n.member)
+	if n.first.err != nil {
+		time.AfterFunc(roster.GreetLimit-n.first.took(), cancel)
+		return
+	}
+	// Once connected, it is surer when the clock was read.
+	if again := o.look(ctx, n.member); again.err == nil {
+		n.first = again
+	}
 }
 
 // look greets the node without changing anything.
