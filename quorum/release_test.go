@@ -48,6 +48,36 @@ func TestReleasesPileUp(t *testing.T) {
 	})
 }
 
+// Release waits for its repetitions, so two refusals by each node are no error.
+// Faults: B80.
+func TestAReleaseSucceedsWhenRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var nodes []Node
+		for _, name := range []string{"a", "b", "c"} {
+			refusing := memnode.New(name).Client()
+			for range 2 {
+				refusing = refusing.On(memnode.Send, atFirst(protocol.Release, refuse(errCutOff)))
+			}
+			nodes = append(nodes, refusing)
+		}
+		b, err := New(nodes, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer b.Close(t.Context())
+		b.Init(t.Context(), backend.InitOptions{})
+		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
+		if err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		err = l.Release(t.Context())
+		if took := time.Since(began); err != nil || took != 150*time.Millisecond {
+			t.Errorf("after %v: %v", took, err)
+		}
+	})
+}
+
 // A denied call is not ErrNotPermitted.
 func TestDeniedCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/redis/rueidis"
 
@@ -49,11 +48,11 @@ func (c *scripted) Close() error {
 func TestAReleaseThatTheServerRefuses(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
-	var failures atomic.Int64
+	var refusing atomic.Bool
 	var members []quorum.Node
 	for _, s := range ns.servers {
 		conn := &scripted{client: connect(t, s.Addr()), fail: func(args []string) error {
-			if args[0] == "EVALSHA" && isRelease(args) && failures.Add(-1) >= 0 {
+			if args[0] == "EVALSHA" && isRelease(args) && refusing.Load() {
 				return errors.New("ERR Error compiling script (new function): user_script:1: unexpected symbol")
 			}
 			return nil
@@ -74,21 +73,14 @@ func TestAReleaseThatTheServerRefuses(t *testing.T) {
 	}
 
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
-	failures.Store(6) // two for each node
-	if err := l.Release(t.Context()); err != nil {
-		t.Errorf("a release that succeeded when repeated: %v", err)
-	}
-	ns.empty(undone, ns.all()...)
-
-	l = take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
-	failures.Store(1 << 30)
+	refusing.Store(true)
 	err = l.Release(t.Context())
 	is(t, err, []error{redlock.ErrNoQuorum})
 	if !redlock.MayBeHeld(err) || !strings.Contains(err.Error(), "Error compiling script") {
 		t.Errorf("it is not said that a key may remain, or why: %v", err)
 	}
-	failures.Store(0)
-	within(t, 2*time.Second, "the repetition", func() { ns.empty(undone, ns.all()...) })
+	refusing.Store(false)
+	ns.empty(patience, ns.all()...)
 }
 
 // isRelease reports whether a script call consists of a release.

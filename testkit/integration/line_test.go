@@ -477,7 +477,7 @@ func TestSubscriptionsCutAtEachTurn(t *testing.T) {
 // Faults: B101.
 func TestNeitherReadersNorWritersStarve(t *testing.T) {
 	t.Parallel()
-	const ttl = 2 * time.Second
+	const ttl = longTTL
 	for _, tt := range []struct {
 		name      string
 		one, many redlock.Mode
@@ -510,20 +510,19 @@ func TestNeitherReadersNorWritersStarve(t *testing.T) {
 				}
 			}
 			lk := ns.open(nil)
+			warm(t, lk)
 			await.True(t, patience, "they come", func() bool { return served.Load() > 20 })
-			longest := time.Duration(0)
 			for range 3 {
-				began := time.Now()
+				before := served.Load()
 				l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl, Mode: tt.one})
-				longest = max(longest, rig.Since(began))
+				// Each of the twelve may stand ahead of it, and pass again while it enters the line.
+				if ahead := served.Load() - before; ahead > 3*12 {
+					t.Errorf("served after %d of the others", ahead)
+				}
 				release(t, l)
 			}
 			cancel()
 			wg.Wait()
-			t.Logf("served after %v at most; %d of the others were", longest, served.Load())
-			if longest > ttl+lineSlack {
-				t.Errorf("served after %v", longest)
-			}
 		})
 	}
 }

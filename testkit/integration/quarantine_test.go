@@ -99,8 +99,10 @@ func restartAndThen(ns *nodes, then func()) time.Time {
 	killed := time.Now()
 	ns.restartEmpty(0)
 	look := ns.open(shortOptions())
-	_, _ = look.TryAcquire(context.Background(), "look", &redlock.AcquireOptions{MaxAttempts: 1})
-	ns.inQuarantine(0, "")
+	await.True(ns.t, patience, "a client has met the node", func() bool {
+		_, _ = look.TryAcquire(context.Background(), "look", &redlock.AcquireOptions{MaxAttempts: 1})
+		return strings.HasPrefix(ns.text(0, "GET", "redlock:node"), "quarantine:")
+	})
 	then()
 	return killed
 }
