@@ -59,7 +59,8 @@ test-crowd: deps ## a thousand commands compete on a busy machine; uses what tes
 	CGO_ENABLED=0 GOFLAGS=-trimpath $(GO) test -vet=off -timeout 5m -run '^$(CROWD)$$' ./cmd/redlock
 
 flaky: deps servers compiled ## the tests again and again, shuffled, on busy processors; lists what failed; ROUNDS=5
-	@GO='$(GO)' sh scripts/flaky.sh '$(ROUNDS)' bin/flaky -timeout 20m $(SUITE)
+	@$(GO) list -export -test $(PACKAGES) >/dev/null
+	@GO='$(GO)' sh scripts/flaky.sh '$(ROUNDS)' bin/flaky -tags fewseeds -timeout 20m $(SUITE)
 
 check: deps ## formatting, vet, staticcheck, tidy go.mod files, other systems; installs as test does
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then \

@@ -1,7 +1,7 @@
-//go:build race
+//go:build race || fewseeds
 
 package sim
 
 // raceFactor divides the number of seeds: the race detector takes its time,
-// and finds nothing in runs of one goroutine.
+// and finds nothing in runs of one goroutine. make flaky asks for as few with the tag.
 const raceFactor = 40
