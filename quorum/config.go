@@ -68,8 +68,10 @@ func (c *Config) check(n int) error {
 	switch {
 	case n < 1:
 		return roster.BadOption("no nodes")
-	case len(c.Namespace) > maxNamespaceBytes || strings.ContainsAny(c.Namespace, "{}"):
-		return roster.BadOption("namespace %s is longer than %d bytes or has a brace", roster.Quote(c.Namespace), maxNamespaceBytes)
+	case len(c.Namespace) > maxNamespaceBytes:
+		return roster.BadOption("namespace %s is longer than %d bytes", roster.Quote(c.Namespace), maxNamespaceBytes)
+	case strings.ContainsAny(c.Namespace, "{}"):
+		return roster.BadOption("namespace %s has a brace", roster.Quote(c.Namespace))
 	case strings.ContainsFunc(c.Namespace+c.Cluster, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }):
 		return roster.BadOption("namespace %s or cluster %s has a space or an unprintable character", roster.Quote(c.Namespace), roster.Quote(c.Cluster))
 	case len(c.Cluster) > maxNamespaceBytes || strings.Contains(c.Cluster, "|"):

@@ -149,7 +149,7 @@ func (t *target) setDB(path, query string) error {
 	text := path
 	if query != "" {
 		key, value, _ := strings.Cut(query, "=")
-		if key != "db" || path != "" && path != value {
+		if key != "db" || strings.Contains(value, "&") || path != "" && path != value {
 			return errors.New("the only parameter is db, once")
 		}
 		text = value

@@ -98,6 +98,7 @@ func TestMistakesInAListAreNamed(t *testing.T) {
 		"redis://:@a:1":                 "password is empty",
 		"http://a:1":                    "scheme",
 		"redis://a:1/x":                 "database",
+		"redis://a:1?db=0&pool_size=10": "only parameter",
 	} {
 		_, err := parseURL(url, nil)
 		if err == nil || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "%2C") {

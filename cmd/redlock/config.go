@@ -125,6 +125,10 @@ func (a *app) configure(set func(flag string) bool) (config, error) {
 	if unknown := unknownVariables(a.env); len(unknown) > 0 {
 		a.log.Warn("unknown settings in the environment are ignored", "variables", strings.Join(unknown, ","))
 	}
+	// A file of variables may pass its quotes on. Such a namespace is valid, but has other locks.
+	if !set("namespace") && strings.ContainsAny(getenv(a.env, variable("namespace")), `"'`) {
+		a.log.Warn("the quotes in " + variable("namespace") + " have become part of the namespace: remove them, or its locks exclude nobody else's")
+	}
 	f := &a.flags
 	if set("nodes") {
 		if f.nodes == "" {

@@ -169,6 +169,16 @@ func TestUnknownVariables(t *testing.T) {
 	}
 }
 
+func TestQuotesInANamespaceAreNamed(t *testing.T) {
+	t.Parallel()
+	for value, warns := range map[string]bool{`"redlock"`: true, `'ci'`: true, "ci": false} {
+		_, said, err := configured(t, nil, []string{"REDLOCK_NODES=redis://env", "REDLOCK_NAMESPACE=" + value})
+		if err != nil || strings.Contains(said, "the quotes in REDLOCK_NAMESPACE") != warns {
+			t.Errorf("%s: %v, said %q", value, err, said)
+		}
+	}
+}
+
 func TestConfigErrors(t *testing.T) {
 	t.Parallel()
 	const secret = "hunter2"

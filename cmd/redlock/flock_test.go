@@ -45,6 +45,7 @@ func TestLineForAShell(t *testing.T) {
 	for line, says := range map[string]string{
 		"run n -c":         "one argument",
 		"run n -c echo hi": "one argument",
+		"run -- n -c true": "leave out the --",
 		"run -n 9":         "redlock acquire",
 	} {
 		if r := run(t, strings.Fields(line)...); r.code != 64 || !strings.Contains(r.stderr, says) {

@@ -34,7 +34,8 @@ func (a *app) acquireCommand() *cobra.Command {
 unless you extend it. The handle is a secret: it is all that is needed to release the
 lock. ZooKeeper has no handles.`,
 		Example: `  handle=$(redlock acquire -n --ttl 20 deploy) || exit
-  handle=$(redlock extend "$handle") || exit
+  next=$(redlock extend "$handle") || exit
+  handle=$next
   redlock release "$handle"`,
 		Args: exactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -66,7 +67,7 @@ func (a *app) extendCommand() *cobra.Command {
 		Use:        "extend [flags] HANDLE",
 		SuggestFor: []string{"renew"},
 		Short:      "Make a lock last longer and print its new handle",
-		Long: `Makes the lock of HANDLE last for --ttl from now, under a new fencing token. Prints a
+		Long: `Makes the lock of HANDLE last at least --ttl from now, under a new fencing token. Prints a
 new handle: the old one does not work any more. Write - to pass the handle on standard
 input, where other users cannot see it.`,
 		Args: exactArgs("HANDLE"),
@@ -93,7 +94,7 @@ input, where other users cannot see it.`,
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.Var(&ttl, "ttl", "how long the lock lasts from now (default 30s, or max-ttl if less)")
+	flags.Var(&ttl, "ttl", "how long the lock lasts from now, at least (default 30s, or max-ttl if less)")
 	flags.StringVar(&owner, "owner", "", "label of the holder, for people (default the one that the lock has)")
 	return cmd
 }

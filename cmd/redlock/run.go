@@ -96,6 +96,8 @@ func checkRunArgs(args []string, dashed bool) error {
 		if len(args) != 3 {
 			return usagef("%s takes exactly one argument: put the line in quotes", args[1])
 		}
+	case hasShellLine(args):
+		return usagef("no NAME before the command: %q was taken for it (for NAME %s LINE, leave out the --)", args[0], args[1])
 	case args[1] == "--" || !strings.HasPrefix(args[1], "-"):
 	case dashed:
 		return usagef("no NAME before the command: %q was taken for it", args[0])
