@@ -106,6 +106,29 @@ func TestBreakFailsIfTheLeaseIsTakenOverMeanwhile(t *testing.T) {
 	})
 }
 
+// The operator sees the lease on one node. It is then moved to the node that showed nothing, and to
+// the one that is out of the operator's reach.
+func TestBreakFailsIfTheLeaseIsTakenOverOnOtherNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		l := s.onTwo(s.open(nil), ofTenSeconds)
+		next := s.open(only(1, unreachable().wrap))
+		operator := s.open(func(i int, c *memnode.Client) Node {
+			if i == 0 {
+				return unreachable().wrap(i, c)
+			}
+			return lateAtFirst(protocol.Break, 10*time.Millisecond)(i, c)
+		})
+		time.AfterFunc(5*time.Millisecond, func() {
+			handle, _ := l.Handle()
+			_, _ = next.Resume(t.Context(), handle, ofTenSeconds)
+		})
+		if err := operator.Break(t.Context(), "x", true); !errors.Is(err, backend.ErrHeld) {
+			t.Errorf("the lease goes on, and Break says %v", err)
+		}
+	})
+}
+
 // One node of the lease is out of reach, the other has forgotten it, and the third shows a loser's key.
 func TestBreakFailsIfItCannotSeeTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -36,13 +36,17 @@ func (o *Operator) Break(ctx context.Context, name string, now bool) error {
 // breakLease breaks every lease that a node has shown. It succeeds once more than N − q nodes
 // have answered for each: they neither extend it nor let it join, so no quorum is left for it.
 func (o *Operator) breakLease(ctx context.Context, name string, now bool, seen []View) error {
-	changed := 0
-	for _, holder := range breakableHolders(seen) {
+	holders := breakableHolders(seen)
+	// A node that shows a new holder bars nothing of use, whatever it showed at the look.
+	renamed := make(map[int]bool)
+	for _, holder := range holders {
 		breaks := o.Client.Ask(ctx, func(node int) (protocol.Op, bool) {
 			return protocol.Op{Kind: protocol.Break, Name: name, ID: holder, Now: now}, seen[node].answered()
 		})
 		for node, v := range breaks {
-			changed += count(seen[node].Holder == holder && v.breakable())
+			if v.breakable() && !slices.Contains(holders, v.Holder) {
+				renamed[node] = true
+			}
 			if seen[node].answered() && !v.answered() {
 				seen[node] = v
 			}
@@ -58,7 +62,7 @@ func (o *Operator) breakLease(ctx context.Context, name string, now bool, seen [
 	switch {
 	case foreign > spare, answered > spare && answered-foreign <= spare:
 		return o.Failure("break", name, Votes(seen), backend.ErrForeignKey)
-	case answered > spare && answered-changed <= spare: // a takeover gives the same holder another id
+	case answered > spare && answered-len(renamed) <= spare: // a takeover gives the same holder another id
 		return o.Failure("break", name, Votes(seen), errHolderChanged)
 	case answered == len(seen), answered-blind > spare: // else a node that did not answer may have what these forgot
 		return nil
