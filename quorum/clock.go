@@ -49,8 +49,26 @@ func (b *Backend) readClock(sent, received core.Instant, r protocol.HelloReply) 
 	return l
 }
 
-// errUndecided is why a node is not welcome yet.
+// errUndecided is why a node grants nothing yet.
 var errUndecided error = &backend.ClockError{Reason: backend.ClockUndecided}
+
+// setUnsure takes in whether the node's clock may have moved unnoticed. Such a node grants nothing,
+// because a rival's lease may have ended early there. It still extends: an extension has found
+// its key. The lock is held.
+func (p *peer) setUnsure(unsure bool) {
+	b := p.backend
+	if unsure == p.unsure {
+		return
+	}
+	p.unsure = unsure
+	if !unsure {
+		p.tellAccepted()
+		return
+	}
+	p.tellRefused(errUndecided)
+	b.client.Doubt(b.now, p.Index)
+	b.client.DropBarred(b.now, p.Index)
+}
 
 // compareClocks compares the clocks of all nodes by what was recorded of them: we may have begun
 // after one moved. If one may have, it returns the survey that decides it. The lock is held.
@@ -137,6 +155,8 @@ type clockSurvey struct {
 	over chan struct{} // closed when it is known what is to be done
 	// decided tells, then, that so many have answered that it is known which moved.
 	decided bool
+	// unsure tells by node that its clock is still in doubt.
+	unsure []bool
 }
 
 // surveyClocks has all nodes say what their clocks show, and then decides which moved.
@@ -164,11 +184,10 @@ func (b *Backend) runSurvey(s *clockSurvey, limit time.Duration) {
 	before := b.judgeClocks()
 	s.decided = b.decideClocks(looks)
 	for i, after := range b.judgeClocks() {
-		p := b.peers[i]
-		p.unsure = after.Unsure || before[i].InDoubt() && looks[i].reading.At == 0
-		if p.unsure && s.decided { // it may have been welcomed before there was a quorum to compare it with
-			p.link.Regreet(b.now)
-			b.client.Doubt(b.now, i)
+		unsure := after.Unsure || before[i].InDoubt() && looks[i].reading.At == 0
+		s.unsure = append(s.unsure, unsure)
+		if unsure && s.decided { // it may have been welcomed before there was a quorum to compare it with
+			b.peers[i].setUnsure(true)
 		}
 	}
 	close(s.over)

@@ -69,7 +69,11 @@ func (p *peer) greetNow() {
 // greetIfDue greets a node that is about to be used, if it was lost or the last time is long
 // ago. Nobody asks a node that is not used. The lock is held.
 func (p *peer) greetIfDue() {
-	if now := p.backend.now; now >= p.greetAfter && (!p.link.Ready() || now.Sub(p.greeted) >= fitnessEvery) {
+	every := fitnessEvery
+	if p.unsure {
+		every = refusalPause
+	}
+	if now := p.backend.now; now >= p.greetAfter && (!p.link.Ready() || now.Sub(p.greeted) >= every) {
 		p.greetNow()
 	}
 }
@@ -103,7 +107,7 @@ func (p *peer) greet(h protocol.Hello) {
 	sent := b.clock.Now()
 	reply, err := p.Greet(b.ctx, h)
 	if err == nil {
-		err = p.hear(p.sharpen(sent, reply))
+		p.hear(sent, reply)
 	}
 
 	b.lock()
@@ -152,13 +156,20 @@ func (p *peer) sharpen(sent core.Instant, r protocol.HelloReply) (core.Instant, 
 }
 
 // hear takes in which process has answered a greeting, and what its clock shows. It
-// returns an error if that does not let us use the node yet.
-func (p *peer) hear(sent core.Instant, r protocol.HelloReply) error {
+// waits for the survey that this may need.
+func (p *peer) hear(sent core.Instant, r protocol.HelloReply) {
 	b := p.backend
+	b.lock()
+	known := r.RunID == p.runID
+	b.unlock()
+	if !known { // else extensions may be waiting, and the next greeting is soon enough
+		sent, r = p.sharpen(sent, r)
+	}
 	now := b.lock()
+	defer b.unlock()
 	// Another process may be on another machine. But the leases of a durable node were kept,
 	// and end by its clock.
-	if r.RunID != p.runID && !r.Durable {
+	if !known && !r.Durable {
 		p.link.Clock.Forget()
 	}
 	p.runID = r.RunID
@@ -169,24 +180,23 @@ func (p *peer) hear(sent core.Instant, r protocol.HelloReply) error {
 	}
 	p.reading = b.readClock(sent, now, r)
 	survey := b.compareClocks()
-	b.unlock()
-	if survey == nil {
-		return nil
+	switch {
+	case survey == nil:
+		p.setUnsure(false)
+	case known && b.judgeClocks()[p.Index].Unsure:
+		p.setUnsure(true)
+	default:
+		b.unlock()
+		<-survey.over
+		b.lock()
+		p.setUnsure(!survey.decided || survey.unsure[p.Index])
 	}
-	<-survey.over
-	b.lock()
-	defer b.unlock()
-	if !survey.decided || p.unsure {
-		return errUndecided
-	}
-	return nil
 }
 
 // welcome accepts the node.
 func (p *peer) welcome(r protocol.HelloReply) {
-	if p.refusal != nil && r.Standing != protocol.StandingQuarantined {
-		p.backend.cfg.Logger.Info("redlock: node may vote again", "node", p.node.Name())
-		p.tell(backend.Event{Kind: backend.EventNodeAccepted})
+	if p.refusal != nil && !p.unsure && r.Standing != protocol.StandingQuarantined {
+		p.tellAccepted()
 	}
 	p.failures, p.refusal, p.lastErr, p.greetAfter = 0, nil, nil, 0
 	if r.Standing == protocol.StandingQuarantined {
@@ -205,7 +215,7 @@ func (p *peer) welcome(r protocol.HelloReply) {
 // putOff notes why the node does not vote, and when to greet it again.
 func (p *peer) putOff(now core.Instant, err error) {
 	err = roster.AsRefusal(err)
-	if !errors.Is(err, backend.ErrUnfit) && !errors.Is(err, backend.ErrMismatch) && !roster.IsOutdated(err) && err != errUndecided {
+	if !errors.Is(err, backend.ErrUnfit) && !errors.Is(err, backend.ErrMismatch) && !roster.IsOutdated(err) {
 		p.refusal = nil
 		p.noteDown(err)
 		p.greetAfter = now.Add(pauseAfter(p.failures))
@@ -213,11 +223,20 @@ func (p *peer) putOff(now core.Instant, err error) {
 		return
 	}
 	if p.refusal == nil || p.refusal.Error() != err.Error() {
-		p.backend.cfg.Logger.Warn("redlock: node does not vote", "node", p.node.Name(), "reason", err)
-		p.tell(backend.Event{Kind: backend.EventNodeRefused, Err: err})
+		p.tellRefused(err)
 	}
 	p.refusal, p.lastErr = err, nil
 	p.greetAfter = now.Add(refusalPause)
+}
+
+func (p *peer) tellRefused(why error) {
+	p.backend.cfg.Logger.Warn("redlock: node does not vote", "node", p.node.Name(), "reason", why)
+	p.tell(backend.Event{Kind: backend.EventNodeRefused, Err: why})
+}
+
+func (p *peer) tellAccepted() {
+	p.backend.cfg.Logger.Info("redlock: node may vote again", "node", p.node.Name())
+	p.tell(backend.Event{Kind: backend.EventNodeAccepted})
 }
 
 // noteDown notes that the node could not be reached or did not answer.

@@ -28,7 +28,7 @@ type peer struct {
 	// reading is the last of the node's clock, and move how that moved last.
 	reading lastReading
 	move    move
-	// unsure tells that the last survey has left its clock in doubt.
+	// unsure tells that a survey has left its clock in doubt. The node then only extends leases.
 	unsure bool
 	// deafErr is why its wakes are not heard, nil if they are or that is not known.
 	deafErr error
@@ -40,6 +40,8 @@ func (p *peer) unavailable(k protocol.Kind) error {
 	switch {
 	case p.link.Ready() && p.quarantine != nil && !k.InQuarantine(p.quarantine.Blank):
 		return p.whyOut()
+	case p.link.Ready() && p.unsure && k != protocol.Extend:
+		return errUndecided
 	case p.refusal != nil:
 		// A mismatch stands until the node has taken it back: the others would grant before.
 		if refusal := p.backend.roster.Review(p.refusal); pausing || errors.Is(refusal, backend.ErrMismatch) {

@@ -1,6 +1,8 @@
 package quorum
 
 import (
+	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -55,6 +57,35 @@ func TestASlowNewcomerIsServed(t *testing.T) {
 			s := newStreet(t, 3)
 			s.holdFor(s.open(nil), time.Second)
 			s.take(s.open(slow), ofTenSeconds)
+		})
+	}
+}
+
+// All nodes answer too late to check their clocks, for a minute. No clock moves.
+func TestLeasesOutlastNodesThatAreTooSlowToGrant(t *testing.T) {
+	for _, late := range []time.Duration{1300 * time.Millisecond, 1900 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 3)
+			b := s.open(nil)
+			l := s.take(b, backend.Request{Name: "x", TTL: 10 * time.Second})
+			time.Sleep(time.Second)
+			for _, m := range s.ms {
+				m.DelayReplies(late)
+			}
+			time.Sleep(time.Minute)
+			other := backend.Request{Name: "y", TTL: 30 * time.Second}
+			_, err := b.Acquire(t.Context(), other)
+			if !errors.Is(err, backend.ErrNoQuorum) || !strings.Contains(err.Error(), errUndecided.Error()) {
+				t.Errorf("%v late, a new lease: %v", late, err)
+			}
+			for _, m := range s.ms {
+				m.DelayReplies(0)
+			}
+			s.take(b, other)
+			if err := l.Release(t.Context()); err != nil {
+				t.Errorf("%v late: %v", late, err)
+			}
+			time.Sleep(2 * late) // for the answers that are on their way
 		})
 	}
 }

@@ -58,6 +58,12 @@ func (c *Client) Refuse(now Instant, node int, answered bool) {
 // greeted fails the tasks that have waited for a greeting in vain.
 func (c *Client) greeted(now Instant, l *Link) {
 	l.silent, l.stalled = false, 0
+	c.DropBarred(now, l.node)
+}
+
+// DropBarred fails the tasks that wait for a node, and that it may no longer be sent.
+func (c *Client) DropBarred(now Instant, node int) {
+	l := &c.links[node]
 	l.filter(func(t *task) bool {
 		kind := t.ask.Kind
 		if kind == protocol.Probe && !l.ready { // it fails as the frame would that it stands for
