@@ -20,7 +20,7 @@ func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 	}
 	answers := desk{b}.Ask(ctx, operator.Everywhere(protocol.Op{Kind: protocol.Release, Name: h.Name, ID: h.ID}))
 	votes := operator.Votes(answers)
-	freed, free := 0, 0
+	freed, free, forgetful := 0, 0, 0
 	for _, a := range answers {
 		switch a.Code {
 		case protocol.Done:
@@ -28,7 +28,15 @@ func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 			free++
 		case protocol.Absent, protocol.Held, protocol.Broken, protocol.Foreign, protocol.WrongType:
 			free++
+			if a.Out {
+				forgetful++
+			}
 		}
+	}
+	// A node that said nothing may have had the lease. So may one in quarantine, if another still did.
+	mayHaveHad := freed + len(answers) - free
+	if freed > 0 {
+		mayHaveHad += forgetful
 	}
 	switch {
 	case free < b.cfg.Quorum:
@@ -36,8 +44,7 @@ func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 		return &backend.QuorumError{
 			Op: "release", Name: h.Name, Need: b.cfg.Quorum, Votes: votes, Reasons: reasons, MayRemain: true,
 		}
-	case freed+len(answers)-free < b.cfg.Quorum:
-		// Also with the nodes that said nothing, no quorum had it any more.
+	case mayHaveHad < b.cfg.Quorum:
 		return b.roster.Failure("release", h.Name, votes, backend.ErrLost)
 	}
 	return nil

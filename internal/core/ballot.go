@@ -72,8 +72,11 @@ func (b *Ballot) note(now Instant, ev *Event) {
 func (a *Attempt) Ballot(node int) Ballot {
 	l := &a.lanes[node]
 	b := l.Ballot
-	if b.Said == Nothing && b.Fault == nil && (l.key != absent || l.placed) || a.phase != holding && l.unexplained() {
+	switch {
+	case b.Said == Nothing && b.Fault == nil && (l.key != absent || l.placed), a.phase != holding && l.unexplained():
 		b.Said = Open
+	case a.phase == holding && l.part == owing && b.Said == Yes: // to an earlier request
+		b = Ballot{Said: Open}
 	}
 	return b
 }

@@ -113,7 +113,9 @@ func (a *Attempt) decideRenewal(now Instant) {
 	if extended >= a.cfg.Quorum || extended > 0 && a.parts(owing) == 0 && !a.tampered {
 		a.join()
 	}
-	if a.renewing && !a.mayRenew() {
+	// After a sign of a break the other answers may show that the lease is lost, and not just short of votes.
+	mayBeLost := a.tampered && a.parts(owing) > 0
+	if a.renewing && !a.mayRenew() && !mayBeLost {
 		a.renewing = false
 		if !a.req.NoRenew {
 			a.next = now.Add(renewAgain(a.until.Sub(now), a.dice()))

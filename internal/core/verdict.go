@@ -74,7 +74,6 @@ func (t *tally) reason(cfg *Config) Reason {
 
 		// A quorum votes, or still may.
 		{t.lined >= quorum, Held},
-		{t.failed+t.taken <= spare && t.failed+t.taken+t.out > spare, InQuarantine},
 		{t.voted < quorum || missing <= spare, Undecided},
 		{t.takeover && t.failed+t.refused > spare, Outage}, // only the nodes that have a lease can hand it over
 		{t.takeover, InQuarantine},

@@ -20,7 +20,7 @@ func TestVerdictTable(t *testing.T) {
 		{tally{failed: 2, out: 1, lined: 3}, Outage},
 		{tally{failed: 1, out: 1}, InQuarantine},
 		{tally{voted: 3, lined: 3}, Held},
-		{tally{voted: 2, refused: 1, taken: 1, out: 1}, InQuarantine},
+		{tally{voted: 2, refused: 1, taken: 1, out: 1}, Contended},
 		{tally{out: 1}, Undecided},
 		{tally{voted: 3}, Undecided},
 		{tally{voted: 2, refused: 1, failed: 1, takeover: true}, Outage},

@@ -39,6 +39,7 @@ func (o *Operator) breakLease(ctx context.Context, name string, now bool, seen [
 	holders := breakableHolders(seen)
 	// A node that shows a new holder bars nothing of use, whatever it showed at the look.
 	renamed := make(map[int]bool)
+	votes := Votes(seen)
 	for _, holder := range holders {
 		breaks := o.Client.Ask(ctx, func(node int) (protocol.Op, bool) {
 			return protocol.Op{Kind: protocol.Break, Name: name, ID: holder, Now: now}, seen[node].answered()
@@ -48,26 +49,31 @@ func (o *Operator) breakLease(ctx context.Context, name string, now bool, seen [
 				renamed[node] = true
 			}
 			if seen[node].answered() && !v.answered() {
-				seen[node] = v
+				seen[node], votes[node] = v, v.Vote
+			} else if v.Code == protocol.Done {
+				votes[node] = v.Vote
 			}
 		}
 	}
 	answered, blind, foreign := 0, 0, 0
-	for _, v := range seen {
+	for node, v := range seen {
 		answered += count(v.answered())
-		blind += count(v.answered() && !v.breakable() && v.Out)
+		if v.answered() && !v.breakable() && v.Out {
+			blind++
+			votes[node].Outcome, votes[node].Err = backend.OutcomeQuarantined, backend.ErrQuarantined
+		}
 		foreign += count(v.Code == protocol.Foreign || v.Code == protocol.WrongType)
 	}
 	spare := len(seen) - o.Conf.Q
 	switch {
 	case foreign > spare, answered > spare && answered-foreign <= spare:
-		return o.Failure("break", name, Votes(seen), backend.ErrForeignKey)
+		return o.Failure("break", name, votes, backend.ErrForeignKey)
 	case answered > spare && answered-len(renamed) <= spare: // a takeover gives the same holder another id
-		return o.Failure("break", name, Votes(seen), errHolderChanged)
+		return o.Failure("break", name, votes, errHolderChanged)
 	case answered == len(seen), answered-blind > spare: // else a node that did not answer may have what these forgot
 		return nil
 	}
-	return o.Failure("break", name, Votes(seen), append(roster.CtxReasons(ctx), backend.ErrNoQuorum)...)
+	return o.Failure("break", name, votes, append(roster.CtxReasons(ctx), backend.ErrNoQuorum)...)
 }
 
 // breakableHolders returns the leases that the nodes show, each once.

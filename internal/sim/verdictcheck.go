@@ -29,7 +29,7 @@ func (k *caller) checkVerdict() {
 			sound = failed > 0 && failed+refused > spare
 		}
 	case core.InQuarantine:
-		sound = out > 0 && granted < k.cfg.Quorum
+		sound = out > 0 && (failed+out > spare || k.resumes() && granted < k.cfg.Quorum)
 	case core.Held, core.Contended, core.Gone:
 		sound = k.attempt.Position() >= 0 && failed+out <= spare || refused+out > 0 && granted < k.cfg.Quorum
 	}

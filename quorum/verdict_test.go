@@ -1,0 +1,111 @@
+package quorum
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/memnode"
+)
+
+// These tests have one of three nodes out, so that the other two are just a quorum.
+
+// outcomesOf returns what each node answered to a call that has failed.
+func outcomesOf(t *testing.T, err error) [3]backend.Outcome {
+	t.Helper()
+	e, ok := errors.AsType[*backend.QuorumError](err)
+	if !ok || len(e.Votes) != 3 {
+		t.Fatalf("%v has no three votes", err)
+	}
+	return [3]backend.Outcome{e.Votes[0].Outcome, e.Votes[1].Outcome, e.Votes[2].Outcome}
+}
+
+// handleBesideAQuarantine returns the handle of a lease that only the second node still has.
+func handleBesideAQuarantine(s *street) string {
+	s.t.Helper()
+	l := s.onTwo(s.open(nil), ofTenSeconds)
+	s.ms[2].Down(true)
+	handle, err := l.Handle()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.ms[2].Down(false)
+	s.ms[0].Restart(false)
+	return handle
+}
+
+func TestANameIsHeldWhileANodeOfItsLeaseIsInQuarantine(t *testing.T) {
+	for _, r := range []backend.Request{{Wait: time.Second}, {NoWait: true}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStreet(t, 3)
+			handleBesideAQuarantine(s)
+			r.Name, r.TTL = "x", 2*time.Second
+			_, err := s.open(nil).Acquire(t.Context(), r)
+			if !errors.Is(err, backend.ErrHeld) || errors.Is(err, backend.ErrQuarantined) {
+				t.Errorf("wait %v: %v", r.Wait, err)
+			}
+		})
+	}
+}
+
+func TestAHandleIsReleasedOnceBesideAQuarantine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		handle := handleBesideAQuarantine(s)
+		b := s.open(nil)
+		if err := b.ReleaseHandle(t.Context(), handle); err != nil {
+			t.Error(err)
+		}
+		if err := b.ReleaseHandle(t.Context(), handle); !errors.Is(err, backend.ErrLost) {
+			t.Errorf("again: %v", err)
+		}
+	})
+}
+
+func TestAFailedBreakSaysWhichNodeCarriedItOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		handleBesideAQuarantine(s)
+		s.ms[2].Down(true)
+		err := s.open(nil).Break(t.Context(), "x", false)
+		if outcomesOf(t, err) != [3]backend.Outcome{backend.OutcomeQuarantined, backend.OutcomeGranted, backend.OutcomeFailed} {
+			t.Error(err)
+		}
+	})
+}
+
+// lateThird has the third node's answers to operations come last.
+func lateThird() func(int, *memnode.Client) Node {
+	return only(2, func(_ int, c *memnode.Client) Node { return c.On(memnode.Send, delayReply(5*time.Millisecond)) })
+}
+
+func TestExtendOfABrokenLeaseWaitsForTheAnswerThatTells(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		l := s.take(s.open(lateThird()), ofTenSeconds)
+		time.Sleep(time.Second)
+		s.ms[0].Down(true)
+		if err := s.open(nil).Break(t.Context(), "x", false); err != nil {
+			t.Fatal(err)
+		}
+		if err := l.Extend(t.Context()); !errors.Is(err, backend.ErrLost) {
+			t.Error(err)
+		}
+	})
+}
+
+func TestAFailedExtendShowsNoEarlierGrant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStreet(t, 3)
+		l := s.take(s.open(lateThird()), ofTenSeconds)
+		time.Sleep(time.Second)
+		s.ms[0].Down(true)
+		s.ms[1].Down(true)
+		err := l.Extend(t.Context())
+		if outcomesOf(t, err) != [3]backend.Outcome{backend.OutcomeFailed, backend.OutcomeFailed, backend.OutcomeOpen} {
+			t.Error(err)
+		}
+	})
+}
