@@ -60,7 +60,10 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 	if err := checkOwner(o.Owner); err != nil {
 		return nil, err
 	}
-	lk := &Locker{backend: b, ttl: ttl, owner: cmp.Or(o.Owner, defaultOwner()), leases: make(map[*Lease]bool)}
+	lk := &Locker{backend: b, ttl: ttl, owner: o.Owner, leases: make(map[*Lease]bool)}
+	if lk.owner == "" { // the look-up of the user may ask a server
+		lk.owner = defaultOwner()
+	}
 	lk.closing, lk.close = context.WithCancelCause(context.Background())
 	return lk, nil
 }
