@@ -67,7 +67,8 @@ func TestServerThatDoesNotAlwaysTellWhoItIs(t *testing.T) {
 func TestASurveyNeedsAllItsConnections(t *testing.T) {
 	var connections atomic.Int64
 	c := serve(t, func(conn net.Conn) {
-		if connections.Add(1) == 1 {
+		nth := connections.Add(1)
+		if nth == 1 {
 			answer(conn, func([]any) string { return "+run_id:a\r\n" })
 		}
 	})

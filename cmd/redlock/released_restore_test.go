@@ -3,7 +3,6 @@
 package main
 
 import (
-	"cmp"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -104,8 +103,8 @@ func restoreEtcd(t *testing.T, folder string) served {
 			_, refused = clientv3.RetryLeaseClient(c).LeaseGrant(t.Context(), &etcdserverpb.LeaseGrantRequest{ID: k.Lease, TTL: 1800})
 		}
 		_, err := c.Put(t.Context(), string(k.Key), string(k.Value), clientv3.WithLease(clientv3.LeaseID(k.Lease)))
-		if err = cmp.Or(refused, err); err != nil {
-			t.Fatal(err)
+		if refused != nil || err != nil {
+			t.Fatal(refused, err)
 		}
 	}
 	return s

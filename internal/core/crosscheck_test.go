@@ -54,7 +54,8 @@ func TestRoundAgainstDumb(t *testing.T) {
 	for range 5000 {
 		count[randomRound(t, rnd)]++
 	}
-	if t.Logf("seed %d: %v", seed, count); len(count) != 2 {
+	t.Logf("seed %d: %v", seed, count)
+	if len(count) != 2 {
 		t.Error("some verdict never came")
 	}
 }
