@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -19,6 +20,12 @@ func slowHellos(by ...time.Duration) func(int, *memnode.Client) Node {
 // slowDial has the first hello at each node take so long.
 func slowDial(by time.Duration) func(int, *memnode.Client) Node {
 	return func(_ int, c *memnode.Client) Node { return c.On(memnode.Hello, once(delayRequest(by))) }
+}
+
+// slowLooks has the hellos of a survey take so long, and no others.
+func slowLooks(by time.Duration) func(int, *memnode.Client) Node {
+	looks := func(r memnode.Request) bool { return r.Body.(protocol.Hello).Intent == protocol.Look }
+	return func(_ int, c *memnode.Client) Node { return c.On(memnode.Hello, when(looks, delayReply(by))) }
 }
 
 // The holder has nodes 0 and 1, and the clock of node 0 leaps past the end of its lease.
@@ -33,6 +40,7 @@ func TestASlowNewcomerNoticesALeap(t *testing.T) {
 		"all are slow to connect":  {time.Hour, slowDial(550 * ms), slowDial(550 * ms)},
 		"far from all nodes":       {time.Hour, nil, slowHellos(600*ms, 600*ms, 600*ms)},
 		"far from that node":       {time.Hour, nil, slowHellos(400*ms, 0, 0)},
+		"the survey is slow":       {time.Hour, nil, slowLooks(100 * ms)},
 		"the leap is in the doubt": {1900 * ms, nil, slowHellos(1800*ms, 1800*ms, 1800*ms)},
 	} {
 		synctest.Test(t, func(t *testing.T) {
