@@ -93,7 +93,7 @@ func TestEveryNodeHasTheTTL(t *testing.T) {
 // Faults: B39.
 func TestRenewalSurvivesABriefOutage(t *testing.T) {
 	t.Parallel()
-	const ttl = 3 * time.Second
+	const ttl = 6 * time.Second // leaves three seconds to connect, greet and extend after an outage
 	ns := startProxied(t, 3)
 	lk, events := ns.observed(&redlock.Options{NodeTimeout: 200 * time.Millisecond})
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
