@@ -13,8 +13,10 @@ func TestSignalMainSparesTheWorkers(t *testing.T) {
 	const daemon = `trap 'echo reloaded' HUP USR1 USR2
 		trap 'wait $worker; echo $?; exit 0' TERM
 		sh -c 'echo; exec sleep 1000' & worker=$!
-		while :; do sleep 0.02; done`
+		echo; while :; do sleep 0.02; done`
 	p := start(t, "run", "--signal-main", lockName(t), "sh", "-c", daemon)
+	// Each shell says that it is ready: the worker may run long before the daemon has noted its id.
+	p.line()
 	p.line()
 	for _, sig := range []syscall.Signal{syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2} {
 		p.signal(sig)
