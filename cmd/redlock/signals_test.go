@@ -149,8 +149,13 @@ func TestContinuedCommandHasItsLock(t *testing.T) {
 	t.Parallel()
 	p, worker, end := startWorker(t, "exec WORKER", "run", lockName(t))
 	for range 10 {
-		_ = syscall.Kill(worker, syscall.SIGSTOP)
-		await.True(t, patience, "the command has stopped", func() bool { return stopped(worker) })
+		await.True(t, patience, "the command has stopped", func() bool {
+			if stopped(worker) {
+				return true
+			}
+			_ = syscall.Kill(worker, syscall.SIGSTOP) // redlock's answer to the last CONT may undo one
+			return false
+		})
 		_ = syscall.Kill(worker, syscall.SIGCONT)
 	}
 	touch(t, end)
