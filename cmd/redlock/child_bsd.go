@@ -30,6 +30,8 @@ func (f *family) members() []proc { return nil }
 
 func (p proc) signal(sig unix.Signal) error { return unix.Kill(p.pid, sig) }
 
+func (proc) aboutToStop() bool { return false }
+
 func readProc(int) (proc, bool) { return proc{}, false }
 
 // stopSelf stops this process.

@@ -88,6 +88,30 @@ func readProc(pid int) (p proc, ok bool) {
 	return p, true
 }
 
+// aboutToStop reports whether a STOP is on its way to p. A process heeds it only when it leaves the
+// kernel, and one thread takes it for all. So the order of the two looks leaves no gap.
+func (p proc) aboutToStop() bool {
+	dir := "/proc/" + strconv.Itoa(p.pid)
+	status, _ := os.ReadFile(dir + "/status")
+	if isPending(unix.SIGSTOP, string(status)) {
+		return true
+	}
+	threads, _ := os.ReadDir(dir + "/task")
+	return slices.ContainsFunc(threads, func(entry os.DirEntry) bool {
+		id, _ := strconv.Atoi(entry.Name())
+		thread, _ := readProc(id)
+		return thread.halted()
+	})
+}
+
+// isPending reports whether sig waits for a process with this status: proc_pid_status(5).
+func isPending(sig unix.Signal, status string) bool {
+	_, rest, _ := strings.Cut(status, "\nShdPnd:\t")
+	digits, _, _ := strings.Cut(rest, "\n")
+	mask, err := strconv.ParseUint(digits, 16, 64)
+	return err == nil && mask&(1<<(sig-1)) != 0
+}
+
 // signal sends sig to p, unless its id has passed to another process.
 func (p proc) signal(sig unix.Signal) error {
 	fd, openErr := unix.PidfdOpen(p.pid, 0)

@@ -6,6 +6,7 @@ import (
 	bytewise "encoding/binary"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"syscall"
@@ -203,7 +204,7 @@ func (g *guardian) watch(fd int, until int64) {
 		case err != nil: // EINTR
 		case n == 0 && until == guardStopped:
 			// redlock has to renew the lease, to stop a command that has none, or to leave.
-			if g.over.Load() || g.continued(stopped) {
+			if g.over.Load() || slices.ContainsFunc(stopped, continued) {
 				_ = unix.Kill(unix.Getppid(), unix.SIGCONT)
 			}
 		case n == 0:
@@ -226,18 +227,11 @@ func (g *guardian) watch(fd int, until int64) {
 // lookEvery is how often, in milliseconds, a stopped command is looked at.
 const lookEvery = 100
 
-// continued tells that somebody has continued a process of the command.
-func (g *guardian) continued(stopped []proc) bool {
-	for i, was := range stopped {
-		switch p, ok := readProc(was.pid); {
-		case !ok || p.start != was.start || p.ended():
-		case p.halted():
-			stopped[i] = p
-		case was.halted() || p.pid == g.command.pid: // others may be about to stop
-			return true
-		}
-	}
-	return false
+// continued reports whether somebody has continued a process that was sent STOP. It need not have
+// been seen stopped: CONT may follow at once.
+func continued(was proc) bool {
+	p, ok := readProc(was.pid)
+	return ok && p.start == was.start && !p.ended() && !p.halted() && !p.aboutToStop()
 }
 
 // kill ends all that is left of the command, and then this process. It waits for processes

@@ -6,10 +6,18 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 	"time"
 	"unsafe"
 )
+
+// /proc shows the state of a process's first thread. Only init is sure to run on that.
+func init() {
+	if os.Getenv(helperEnv) == "vfork" {
+		runtime.LockOSThread()
+	}
+}
 
 // runHelper is what the test binary does as a command under redlock.
 func runHelper(kind string) {
@@ -20,6 +28,8 @@ func runHelper(kind string) {
 		until(os.Getenv("CLI_TEST_FILE"))
 	case "hop":
 		hop()
+	case "vfork":
+		sitInKernel()
 	case "root": // a program with the setuid bit, as sudo is
 		if err := syscall.Setuid(0); err != nil {
 			fmt.Println("not root")
@@ -76,5 +86,18 @@ func hop() {
 			syscall.RawSyscall(syscall.SYS_EXIT_GROUP, 0, 0, 0)
 		}
 		syscall.RawSyscall(syscall.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&moment)), 0, 0)
+	}
+}
+
+// sitInKernel heeds no signal but KILL until its input ends: the caller of vfork(2) waits so
+// for its child.
+//
+//go:norace
+func sitInKernel() {
+	var input byte
+	child, _, _ := syscall.RawSyscall6(syscall.SYS_CLONE, syscall.CLONE_VFORK|uintptr(syscall.SIGCHLD), 0, 0, 0, 0, 0)
+	if child == 0 {
+		syscall.RawSyscall(syscall.SYS_READ, 0, uintptr(unsafe.Pointer(&input)), 1)
+		syscall.RawSyscall(syscall.SYS_EXIT_GROUP, 0, 0, 0)
 	}
 }
