@@ -30,7 +30,9 @@ func (f *family) members() []proc { return nil }
 
 func (p proc) signal(sig unix.Signal) error { return unix.Kill(p.pid, sig) }
 
-func (proc) aboutToStop() bool { return false }
+func (proc) works() bool { return false }
+
+func (proc) stopThreads() {}
 
 func readProc(int) (proc, bool) { return proc{}, false }
 

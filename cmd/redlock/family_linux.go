@@ -1,11 +1,9 @@
 package main
 
 import (
-	"bytes"
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -62,67 +60,4 @@ func (f *family) members() []proc {
 		found[i].among = groups[p.group] == 0
 	}
 	return found
-}
-
-// readProc returns what the kernel tells of a process: proc_pid_stat(5).
-func readProc(pid int) (p proc, ok bool) {
-	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	if err != nil {
-		return p, false
-	}
-	// The name stands in parentheses, and may hold any byte.
-	open, end := bytes.IndexByte(stat, '('), bytes.LastIndexByte(stat, ')')
-	if open < 0 || end < open {
-		return p, false
-	}
-	p.pid, p.name = pid, string(stat[open+1:end])
-	fields := strings.Fields(string(stat[end+1:]))
-	const state, parent, group, start = 0, 1, 2, 19
-	if len(fields) <= start {
-		return p, false
-	}
-	p.state = fields[state][0]
-	p.parent, _ = strconv.Atoi(fields[parent])
-	p.group, _ = strconv.Atoi(fields[group])
-	p.start, _ = strconv.ParseUint(fields[start], 10, 64)
-	return p, true
-}
-
-// aboutToStop reports whether a STOP is on its way to p. A process heeds it only when it leaves the
-// kernel, and one thread takes it for all. So the order of the two looks leaves no gap.
-func (p proc) aboutToStop() bool {
-	dir := "/proc/" + strconv.Itoa(p.pid)
-	status, _ := os.ReadFile(dir + "/status")
-	if isPending(unix.SIGSTOP, string(status)) {
-		return true
-	}
-	threads, _ := os.ReadDir(dir + "/task")
-	return slices.ContainsFunc(threads, func(entry os.DirEntry) bool {
-		id, _ := strconv.Atoi(entry.Name())
-		thread, _ := readProc(id)
-		return thread.halted()
-	})
-}
-
-// isPending reports whether sig waits for a process with this status: proc_pid_status(5).
-func isPending(sig unix.Signal, status string) bool {
-	_, rest, _ := strings.Cut(status, "\nShdPnd:\t")
-	digits, _, _ := strings.Cut(rest, "\n")
-	mask, err := strconv.ParseUint(digits, 16, 64)
-	return err == nil && mask&(1<<(sig-1)) != 0
-}
-
-// signal sends sig to p, unless its id has passed to another process.
-func (p proc) signal(sig unix.Signal) error {
-	fd, openErr := unix.PidfdOpen(p.pid, 0)
-	if openErr == nil {
-		defer unix.Close(fd)
-	}
-	if now, ok := readProc(p.pid); !ok || now.start != p.start {
-		return unix.ESRCH
-	}
-	if openErr != nil { // an old kernel, or a filter of system calls
-		return unix.Kill(p.pid, sig)
-	}
-	return unix.PidfdSendSignal(fd, sig, nil, 0)
 }

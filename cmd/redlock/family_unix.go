@@ -26,6 +26,7 @@ type proc struct {
 	name               string
 	state              byte
 	start              uint64 // tells it from a later process with the same id
+	exiting            bool   // it is giving up its memory and files, which may take seconds
 	hidden             bool   // it runs as another user, and /proc does not show it
 	among              bool   // its process group has no member outside the family
 }
@@ -35,6 +36,12 @@ func (p proc) halted() bool { return p.state == 'T' || p.state == 't' }
 
 // ended tells that p does nothing any more, though its parent has not waited for it.
 func (p proc) ended() bool { return p.state == 'Z' || p.state == 'X' }
+
+// gone reports whether p has ended since it was read.
+func (p proc) gone() bool {
+	now, ok := readProc(p.pid)
+	return !ok || now.start != p.start || now.ended()
+}
 
 // newFamily returns the family of the command pid, which the process guardian has started.
 func newFamily(guardian, pid int) family {
@@ -79,8 +86,11 @@ func (f *family) signal(sig unix.Signal, to reach) (refused []proc) {
 			if p.among && (sig == unix.SIGKILL || sig == unix.SIGSTOP) {
 				_ = unix.Kill(-p.group, sig) // also what it has forked since, if it has ended
 			}
-			if p.signal(send) == unix.EPERM {
+			switch err := p.signal(send); {
+			case err == unix.EPERM:
 				refused = append(refused, p)
+			case err == nil && sig == unix.SIGSTOP:
+				p.stopThreads()
 			}
 		}
 		if len(seen) == before {

@@ -104,9 +104,7 @@ func TestAStopOnItsWayIsNoContinuation(t *testing.T) {
 	defer input.Close()
 	pid := startCommand(t, cmd).cmd.Process.Pid
 	self, _ := readProc(pid)
-	await.True(t, patience, "it waits for its child", func() bool {
-		return len((&family{root: pid, since: self.start}).members()) > 0
-	})
+	await.True(t, patience, "it waits for its child", func() bool { return inVfork(pid) })
 	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
 	if err != nil {
 		t.Fatal(err)

@@ -203,6 +203,9 @@ func (g *guardian) watch(fd int, until int64) {
 		switch {
 		case err != nil: // EINTR
 		case n == 0 && until == guardStopped:
+			if slices.ContainsFunc(stopped, proc.gone) { // it may have left its work to a child
+				stopped = g.command.members()
+			}
 			// redlock has to renew the lease, to stop a command that has none, or to leave.
 			if g.over.Load() || slices.ContainsFunc(stopped, continued) {
 				_ = unix.Kill(unix.Getppid(), unix.SIGCONT)
@@ -231,7 +234,7 @@ const lookEvery = 100
 // been seen stopped: CONT may follow at once.
 func continued(was proc) bool {
 	p, ok := readProc(was.pid)
-	return ok && p.start == was.start && !p.ended() && !p.halted() && !p.aboutToStop()
+	return ok && p.start == was.start && !p.halted() && p.works()
 }
 
 // kill ends all that is left of the command, and then this process. It waits for processes

@@ -14,7 +14,7 @@ import (
 
 // /proc shows the state of a process's first thread. Only init is sure to run on that.
 func init() {
-	if os.Getenv(helperEnv) == "vfork" {
+	if kind := os.Getenv(helperEnv); kind == "vfork" || kind == "headless" {
 		runtime.LockOSThread()
 	}
 }
@@ -30,6 +30,9 @@ func runHelper(kind string) {
 		hop()
 	case "vfork":
 		sitInKernel()
+	case "headless": // as after pthread_exit(3) in main
+		go until(os.Getenv("CLI_TEST_FILE"))
+		syscall.Syscall(syscall.SYS_EXIT, 0, 0, 0)
 	case "root": // a program with the setuid bit, as sudo is
 		if err := syscall.Setuid(0); err != nil {
 			fmt.Println("not root")
@@ -94,6 +97,7 @@ func hop() {
 //
 //go:norace
 func sitInKernel() {
+	signal.Ignore(syscall.SIGCHLD) // it would wake another thread
 	var input byte
 	child, _, _ := syscall.RawSyscall6(syscall.SYS_CLONE, syscall.CLONE_VFORK|uintptr(syscall.SIGCHLD), 0, 0, 0, 0, 0)
 	if child == 0 {

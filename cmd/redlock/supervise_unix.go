@@ -28,8 +28,9 @@ type supervisor struct {
 	isReload func(os.Signal) bool
 	// wanted tells that the command has asked for the terminal.
 	wanted bool
-	// resting are processes that had stopped before the whole command was suspended.
-	resting []int
+	// suspended tells that we have stopped the whole command. resting had stopped before that.
+	suspended bool
+	resting   []int
 	// termed tells that TERM was passed on, and overdue when that has to be said.
 	termed  bool
 	overdue <-chan time.Time

@@ -35,15 +35,13 @@ func (s *supervisor) stopped(sig unix.Signal) {
 // suspend stops all of the command, and then us: while we are stopped nobody renews
 // the lease. If part of the command cannot be stopped, everything goes on.
 func (s *supervisor) suspend() {
-	s.resting = nil
-	for _, p := range s.child.members() {
-		if p.halted() && p.group != s.child.pid {
-			s.resting = append(s.resting, p.pid)
-		}
+	if !s.suspended { // else the command has stopped again before we have continued the rest
+		s.noteResting()
 	}
 	if !s.halted() {
 		return
 	}
+	s.suspended = true
 	refused := s.child.signal(unix.SIGSTOP, everybody)
 	if !allHalted(refused, s.stopTime()) {
 		s.sayRefused(unix.SIGSTOP, refused)
@@ -63,6 +61,16 @@ func (s *supervisor) suspend() {
 	}
 	s.child.tell(guardStopped) // what is stopped does no harm, and may go on with us
 	stopSelf()
+}
+
+// noteResting notes the processes that somebody else has stopped.
+func (s *supervisor) noteResting() {
+	s.resting = nil
+	for _, p := range s.child.members() {
+		if p.halted() && p.group != s.child.pid {
+			s.resting = append(s.resting, p.pid)
+		}
+	}
 }
 
 // halted tells whether the command is still stopped. Somebody may have continued it, or it
@@ -89,6 +97,7 @@ func allHalted(refused []proc, limit time.Time) bool {
 
 // wake continues the command, but for what had stopped before.
 func (s *supervisor) wake() {
+	s.suspended = false
 	s.child.signal(unix.SIGCONT, groupOnly)
 	for _, p := range s.child.members() {
 		if p.group != s.child.pid && !slices.Contains(s.resting, p.pid) {

@@ -1,0 +1,102 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"syscall"
+	"testing"
+
+	"example.com/redlock/testkit/await"
+)
+
+// threadStates has the state of each thread of a process that has not ended.
+func threadStates(t *testing.T, pid int) (states []byte) {
+	t.Helper()
+	threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
+	for _, thread := range threads {
+		stat := procStat(number(t, thread.Name()))
+		if stat != "" && stat[0] != 'Z' && stat[0] != 'X' {
+			states = append(states, stat[0])
+		}
+	}
+	return states
+}
+
+// The kernel leaves a STOP to the first thread, even if that cannot take it.
+func TestThreadsStopWhileTheFirstSitsInTheKernel(t *testing.T) {
+	t.Parallel()
+	// A signal of the runtime's would make the kernel choose another thread for STOP.
+	env := []string{helperEnv + "=vfork", "GODEBUG=asyncpreemptoff=1"}
+	p := startEnv(t, env, "run", lockName(t), "sh", "-c", "sleep 1000 | setsid '"+os.Args[0]+"' & echo $!; wait")
+	worker := number(t, p.line())
+	await.True(t, patience, "it waits for its child", func() bool { return inVfork(worker) })
+	p.signal(syscall.SIGTSTP)
+	await.True(t, patience, "the other threads have stopped", func() bool {
+		states := threadStates(t, worker)
+		return len(states) > 1 && !slices.ContainsFunc(states, func(s byte) bool { return s != 'T' && s != 'D' })
+	})
+}
+
+// inVfork reports whether the helper "vfork" has made its child.
+func inVfork(pid int) bool {
+	self, _ := readProc(pid)
+	return len((&family{root: pid, since: self.start}).members()) > 0
+}
+
+// A process whose first thread has ended looks like a zombie, but its other threads work.
+func TestWorkerWithoutItsFirstThread(t *testing.T) {
+	t.Parallel()
+	lock := lockName(t)
+	p := startEnv(t, []string{helperEnv + "=headless"}, "run", lock, "sh", "-c", "setsid '"+os.Args[0]+"' & wait")
+	worker := number(t, p.line())
+	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) }) // if redlock has not
+	await.True(t, patience, "the first thread has ended", func() bool { return !alive(worker) })
+	p.signal(syscall.SIGTSTP)
+	await.True(t, patience, "all have stopped", func() bool {
+		return slices.Contains(threadStates(t, worker), 'T') && stopped(p.cmd.Process.Pid)
+	})
+	run(t, "break", "--now", lock).mustSucceed(t)
+	_ = syscall.Kill(worker, syscall.SIGCONT)
+	p.wantExit(79)
+	if states := threadStates(t, worker); len(states) > 0 {
+		t.Errorf("threads are left: %s", states)
+	}
+}
+
+// A worker that is continued may leave its work to a child, and end before anybody looks.
+func TestContinuedWorkerThatForksAndEnds(t *testing.T) {
+	t.Parallel()
+	const script = `setsid sh -c 'trap "sleep 1000 & exit" USR1; sleep 1000 & echo $$; wait' & exec sleep 1000`
+	p := start(t, "run", lockName(t), "sh", "-c", script)
+	worker := number(t, p.line())
+	p.signal(syscall.SIGTSTP)
+	await.True(t, patience, "both have stopped", func() bool { return stopped(worker) && stopped(p.cmd.Process.Pid) })
+	guardian := parent(t, parent(t, worker))
+	await.True(t, patience, "the guardian has listed the processes", func() bool { return !slices.Contains(threadStates(t, guardian), 'R') })
+	_ = syscall.Kill(worker, syscall.SIGUSR1)
+	_ = syscall.Kill(worker, syscall.SIGCONT)
+	await.True(t, patience, "redlock goes on", func() bool { return !stopped(p.cmd.Process.Pid) })
+}
+
+// The command may stop again before redlock has continued the workers. These must not then pass for
+// processes that somebody else has stopped.
+func TestWorkersGoOnAfterASecondStop(t *testing.T) {
+	t.Parallel()
+	p, worker, _ := startWorker(t, "setsid WORKER & wait", "run", lockName(t))
+	command := parent(t, worker)
+	for range 8 {
+		await.True(t, patience, "all have stopped", func() bool {
+			_ = syscall.Kill(command, syscall.SIGSTOP)
+			return stopped(worker) && stopped(p.cmd.Process.Pid)
+		})
+		_ = syscall.Kill(command, syscall.SIGCONT)
+		_ = syscall.Kill(command, syscall.SIGSTOP)
+		await.True(t, patience, "all go on", func() bool {
+			p.signal(syscall.SIGCONT)
+			return !stopped(command) && !stopped(worker)
+		})
+	}
+}
