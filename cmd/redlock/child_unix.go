@@ -114,25 +114,45 @@ func startChild(o order, end func() time.Time) (*child, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: its guardian: %w", errCannotRun, err)
 	}
-	r, err := c.read()
-	if err == nil {
-		o.until = guardTime(end()) // now, as the lease may have been extended
-		err = o.write(c.link)
+	return c, c.start(o, end)
+}
+
+// start has the guardian carry out o. If the guardian is killed before it has said what became of
+// that, the command may run. So start succeeds, the pid stays 0, and the first report says why.
+func (c *child) start(o order, end func() time.Time) error {
+	c.family = newFamily(c.guardian)
+	if _, err := c.readAwake(); err != nil {
+		return errUnguarded
 	}
-	if err == nil {
-		r, err = c.read()
+	o.until = guardTime(end()) // now, as the lease may have been extended
+	if o.write(c.link) != nil {
+		return errUnguarded
 	}
-	switch {
+	switch r, err := c.readAwake(); {
 	case err != nil:
-		return nil, errUnguarded
 	case r.Late:
-		return nil, errNotExtended
+		return errNotExtended
 	case r.What == cmdFailed:
-		return nil, startError(o.argv[0], &fs.PathError{Op: "fork/exec", Path: o.path, Err: syscall.Errno(r.Errno)})
+		return startError(o.argv[0], &fs.PathError{Op: "fork/exec", Path: o.path, Err: syscall.Errno(r.Errno)})
+	default:
+		c.ledBy(int(r.PID))
 	}
-	c.family = newFamily(c.guardian, int(r.PID))
 	go c.listen()
-	return c, nil
+	return nil
+}
+
+// readAwake is read that continues a guardian which somebody has stopped. Nobody else watches the
+// lease meanwhile.
+func (c *child) readAwake() (report, error) {
+	defer c.link.SetReadDeadline(time.Time{})
+	for {
+		_ = c.link.SetReadDeadline(time.Now().Add(lookEvery * time.Millisecond))
+		r, err := c.read()
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			return r, err
+		}
+		_ = unix.Kill(c.guardian, unix.SIGCONT)
+	}
 }
 
 var errUnguarded = errors.New("the guardian of the command was killed")

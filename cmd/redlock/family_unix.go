@@ -10,7 +10,7 @@ import (
 
 // family is a command with all that descends from it.
 type family struct {
-	pid int // the command, leader of a process group of its own
+	pid int // the command, leader of a process group of its own; 0 if it is not known
 	// root is the process that orphans of the command fall to, and so the ancestor of
 	// all that is in the family; since is when the guardian was started.
 	root  int
@@ -43,11 +43,14 @@ func (p proc) gone() bool {
 	return !ok || now.start != p.start || now.ended()
 }
 
-// newFamily returns the family of the command pid, which the process guardian has started.
-func newFamily(guardian, pid int) family {
+// newFamily returns all that the process guardian starts.
+func newFamily(guardian int) family {
 	root, _ := readProc(guardian)
-	return family{pid: pid, root: guardian, since: root.start, hasGroup: groupWatch(pid)}
+	return family{root: guardian, since: root.start, hasGroup: func() bool { return false }}
 }
+
+// ledBy notes which process is the command.
+func (f *family) ledBy(pid int) { f.pid, f.hasGroup = pid, groupWatch(pid) }
 
 // reach is how far a signal goes.
 type reach int

@@ -4,6 +4,7 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -15,19 +16,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// orderScript has a guardian run a shell script, and returns our side of it.
-func orderScript(t *testing.T, script string, until int64) *child {
+// newLink returns our side of a link to a guardian, and the guardian's.
+func newLink(t *testing.T) (c *child, theirs *os.File) {
 	t.Helper()
 	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	theirs := os.NewFile(uintptr(ends[1]), "redlock")
-	defer theirs.Close()
 	if err := unix.SetNonblock(ends[0], true); err != nil {
 		t.Fatal(err)
 	}
-	c := &child{link: os.NewFile(uintptr(ends[0]), "guardian")}
+	c = &child{link: os.NewFile(uintptr(ends[0]), "guardian"), reports: make(chan report, 2)}
+	return c, os.NewFile(uintptr(ends[1]), "redlock")
+}
+
+// startGuardian returns our side of a guardian that waits for its order.
+func startGuardian(t *testing.T) *child {
+	t.Helper()
+	c, theirs := newLink(t)
+	defer theirs.Close()
 	cmd := exec.Command(binary)
 	cmd.Args = []string{guardianName, "3"}
 	cmd.Env = append(os.Environ(), exitAtOnce)
@@ -39,6 +46,14 @@ func orderScript(t *testing.T, script string, until int64) *child {
 		c.link.Close() // which ends the guardian, and what it has started
 		_ = cmd.Wait()
 	})
+	c.guardian = cmd.Process.Pid
+	return c
+}
+
+// orderScript has a guardian run a shell script, and returns our side of it.
+func orderScript(t *testing.T, script string, until int64) *child {
+	t.Helper()
+	c := startGuardian(t)
 	c.expect(t, guardianReady)
 	if err := (order{path: "/bin/sh", argv: []string{"sh", "-c", script}, until: until}).write(c.link); err != nil {
 		t.Fatal(err)
@@ -55,6 +70,43 @@ func (c *child) expect(t *testing.T, what news) report {
 		t.Fatalf("%+v, %v, want %d", r, err, what)
 	}
 	return r
+}
+
+func inAnHour() time.Time { return time.Now().Add(time.Hour) }
+
+// Until the guardian has told of the command, nobody would notice that the lock is lost.
+func TestAGuardianThatIsStoppedAtTheStartIsContinued(t *testing.T) {
+	t.Parallel()
+	c := startGuardian(t)
+	_ = unix.Kill(c.guardian, unix.SIGSTOP)
+	defer unix.Kill(c.guardian, unix.SIGCONT)
+	started := make(chan error, 1)
+	go func() { started <- c.start(order{path: "/bin/sh", argv: []string{"sh", "-c", ""}}, inAnHour) }()
+	await.True(t, patience, "the command has started", func() bool { return len(started) > 0 })
+	if err := <-started; err != nil || c.pid == 0 {
+		t.Errorf("pid %d, %v", c.pid, err)
+	}
+}
+
+// A guardian may be killed after it has started the command, and before it has said so. The
+// supervisor then has to stop what is left, or the lock would be released beside it.
+func TestAGuardianThatEndsWithoutAWordIsReported(t *testing.T) {
+	t.Parallel()
+	c, theirs := newLink(t)
+	defer c.link.Close()
+	c.guardian = math.MaxInt32 // no process has it
+	go func() {
+		defer theirs.Close()
+		(&guardian{link: theirs}).report(report{What: guardianReady})
+		_, _ = readOrder(theirs)
+	}()
+	if err := c.start(order{path: "p", argv: []string{"p"}}, inAnHour); err != nil {
+		t.Fatal(err)
+	}
+	await.True(t, patience, "a report", func() bool { return len(c.reports) > 0 })
+	if r := <-c.reports; r.What != guardianKilled {
+		t.Errorf("%+v", r)
+	}
 }
 
 // A redlock may be stopped between its lock and its command, until the lock is another's.

@@ -106,7 +106,8 @@ func (g *guardian) keep(o order, running chan<- struct{}) {
 		errno, _ := err.(syscall.Errno)
 		g.exit(report{What: cmdFailed, Errno: uint32(errno)})
 	}
-	g.command = newFamily(os.Getpid(), pid)
+	g.command = newFamily(os.Getpid())
+	g.command.ledBy(pid)
 	g.report(report{What: cmdStarted, PID: int32(pid)})
 	close(running)
 	for {

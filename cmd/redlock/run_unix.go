@@ -100,15 +100,13 @@ func (a *app) runUnder(lk *redlock.Locker, lease *redlock.Lease, p plan, path st
 	child, err := startChild(what, lease.Deadline)
 	signal.Ignore(unix.SIGTTOU) // we may have to handle the terminal from the background
 	if err != nil {
-		tty.takeBack(0)                   // from the process that was to become the command
-		if errors.Is(err, errUnguarded) { // the command may have started
-			a.release(lease)
-		} else {
-			a.abandon(lease)
-		}
+		tty.takeBack(0) // from the process that was to become the command
+		a.abandon(lease)
 		return err
 	}
-	a.log.Info("started", "name", p.name, "pid", child.pid)
+	if child.pid != 0 {
+		a.log.Info("started", "name", p.name, "pid", child.pid)
+	}
 
 	s := &supervisor{log: a.log.With("name", p.name), lease: lease, grace: p.grace, waitAll: p.waitAll,
 		child: child, tty: tty, signals: signals, isReload: p.isReload}
