@@ -17,6 +17,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -176,7 +177,19 @@ func declare(t testing.TB, lk *redlock.Locker) {
 			records = records || s.HasRecords
 		}
 	})
-	rig.Undisturbed(func() { _, _ = lk.Init(t.Context(), &redlock.InitOptions{Force: !records}) })
+	// On a crowded machine Init may time out on a node that answers a moment later.
+	const tries = 5
+	for range tries {
+		var err error
+		rig.Undisturbed(func() { _, err = lk.Init(t.Context(), &redlock.InitOptions{Force: !records}) })
+		if err == nil || records || !slices.ContainsFunc(lk.Nodes(t.Context()), isUndeclared) {
+			return
+		}
+	}
+}
+
+func isUndeclared(s redlock.NodeState) bool {
+	return !s.HasRecords && (s.Standing == string(protocol.StandingNew) || s.Standing == string(protocol.StandingQuarantined))
 }
 
 // declared has the configurations that were opened, by test.
