@@ -120,15 +120,18 @@ func startChild(o order, end func() time.Time) (*child, error) {
 // start has the guardian carry out o. If the guardian is killed before it has said what became of
 // that, the command may run. So start succeeds, the pid stays 0, and the first report says why.
 func (c *child) start(o order, end func() time.Time) error {
+	done := make(chan struct{})
+	defer close(done)
+	go c.keepAwake(done)
 	c.family = newFamily(c.guardian)
-	if _, err := c.readAwake(); err != nil {
+	if _, err := c.read(); err != nil {
 		return errUnguarded
 	}
 	o.until = guardTime(end()) // now, as the lease may have been extended
 	if o.write(c.link) != nil {
 		return errUnguarded
 	}
-	switch r, err := c.readAwake(); {
+	switch r, err := c.read(); {
 	case err != nil:
 	case r.Late:
 		return errNotExtended
@@ -141,17 +144,16 @@ func (c *child) start(o order, end func() time.Time) error {
 	return nil
 }
 
-// readAwake is read that continues a guardian which somebody has stopped. Nobody else watches the
-// lease meanwhile.
-func (c *child) readAwake() (report, error) {
-	defer c.link.SetReadDeadline(time.Time{})
+// keepAwake continues the guardian now and then until done is closed, in case somebody has stopped
+// it. Nobody watches the lease while the command is started.
+func (c *child) keepAwake(done <-chan struct{}) {
 	for {
-		_ = c.link.SetReadDeadline(time.Now().Add(lookEvery * time.Millisecond))
-		r, err := c.read()
-		if !errors.Is(err, os.ErrDeadlineExceeded) {
-			return r, err
+		select {
+		case <-time.After(lookEvery * time.Millisecond):
+			_ = unix.Kill(c.guardian, unix.SIGCONT)
+		case <-done:
+			return
 		}
-		_ = unix.Kill(c.guardian, unix.SIGCONT)
 	}
 }
 
@@ -181,7 +183,7 @@ func (c *child) listen() {
 	orphans.root = os.Getpid()
 	c.reports <- report{What: guardianKilled}
 	const seldom = 100 * time.Millisecond // to look through /proc takes milliseconds
-	for wait := pollEvery; orphans.hasGroup() || len(orphans.members()) > 0; wait = min(2*wait, seldom) {
+	for wait := pollEvery; orphans.hasGroup() || len(orphans.membersTwice()) > 0; wait = min(2*wait, seldom) {
 		time.Sleep(wait)
 	}
 	c.reports <- report{What: allGone}

@@ -52,6 +52,10 @@ func newFamily(guardian int) family {
 // ledBy notes which process is the command.
 func (f *family) ledBy(pid int) { f.pid, f.hasGroup = pid, groupWatch(pid) }
 
+// membersTwice lists the members two times over. One list misses a process whose parent ends while
+// it is made.
+func (f *family) membersTwice() []proc { return slices.Concat(f.members(), f.members()) }
+
 // reach is how far a signal goes.
 type reach int
 
@@ -86,7 +90,7 @@ func (f *family) signal(sig unix.Signal, to reach) (refused []proc) {
 			if hasGroup && p.group == f.pid {
 				send = 0 // it has got the signal, if it may
 			}
-			if p.among && (sig == unix.SIGKILL || sig == unix.SIGSTOP) {
+			if p.among && (send == unix.SIGKILL || send == unix.SIGSTOP) {
 				_ = unix.Kill(-p.group, sig) // also what it has forked since, if it has ended
 			}
 			switch err := p.signal(send); {

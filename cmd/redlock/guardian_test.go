@@ -84,8 +84,9 @@ func TestAGuardianThatIsStoppedAtTheStartIsContinued(t *testing.T) {
 	go func() { started <- c.start(order{path: "/bin/sh", argv: []string{"sh", "-c", ""}}, inAnHour) }()
 	await.True(t, patience, "the command has started", func() bool { return len(started) > 0 })
 	if err := <-started; err != nil || c.pid == 0 {
-		t.Errorf("pid %d, %v", c.pid, err)
+		t.Fatalf("pid %d, %v", c.pid, err)
 	}
+	await.True(t, patience, "the command has ended", func() bool { return len(c.reports) > 0 })
 }
 
 // A guardian may be killed after it has started the command, and before it has said so. The

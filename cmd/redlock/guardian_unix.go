@@ -205,7 +205,7 @@ func (g *guardian) watch(fd int, until int64) {
 		case err != nil: // EINTR
 		case n == 0 && until == guardStopped:
 			if slices.ContainsFunc(stopped, proc.gone) { // it may have left its work to a child
-				stopped = g.command.members()
+				stopped = g.command.membersTwice()
 			}
 			// redlock has to renew the lease, to stop a command that has none, or to leave.
 			if g.over.Load() || slices.ContainsFunc(stopped, continued) {
@@ -222,7 +222,7 @@ func (g *guardian) watch(fd int, until int64) {
 				os.Exit(0)
 			}
 			if until == guardStopped {
-				stopped = g.command.members()
+				stopped = g.command.membersTwice()
 			}
 		}
 	}

@@ -69,17 +69,17 @@ func readStat(dir string, pid int) (p proc, ok bool) {
 // process heeds STOP only when it leaves the kernel, and one thread takes it for all. So the order
 // of the two looks leaves no gap.
 func (p proc) works() bool {
-	status, _ := os.ReadFile("/proc/" + strconv.Itoa(p.pid) + "/status")
-	if isPending(unix.SIGSTOP, string(status)) {
+	if p.isPending(unix.SIGSTOP) || p.isPending(unix.SIGKILL) {
 		return false
 	}
 	threads := p.threads()
 	return !slices.ContainsFunc(threads, proc.halted) && slices.ContainsFunc(threads, func(t proc) bool { return !t.exiting })
 }
 
-// isPending reports whether sig waits for a process with this status: proc_pid_status(5).
-func isPending(sig unix.Signal, status string) bool {
-	_, rest, _ := strings.Cut(status, "\nShdPnd:\t")
+// isPending reports whether sig waits for a thread of p to take it: proc_pid_status(5).
+func (p proc) isPending(sig unix.Signal) bool {
+	status, _ := os.ReadFile("/proc/" + strconv.Itoa(p.pid) + "/status")
+	_, rest, _ := strings.Cut(string(status), "\nShdPnd:\t")
 	digits, _, _ := strings.Cut(rest, "\n")
 	mask, err := strconv.ParseUint(digits, 16, 64)
 	return err == nil && mask&(1<<(sig-1)) != 0
@@ -100,11 +100,11 @@ func (p proc) signal(sig unix.Signal) error {
 	return unix.PidfdSendSignal(fd, sig, nil, 0)
 }
 
-// stopThreads sends STOP to the threads of p behind the first. The kernel leaves a STOP for the whole
-// process to that one, even while it sits in the kernel and the others work.
+// stopThreads passes a pending STOP on to the other threads. Linux leaves it to the first, even while
+// that sits in the kernel and the others work. A STOP that CONT has discarded is not sent again.
 func (p proc) stopThreads() {
 	for _, thread := range p.threads() {
-		if thread.pid != p.pid && !thread.halted() {
+		if thread.pid != p.pid && !thread.halted() && p.isPending(unix.SIGSTOP) {
 			_ = unix.Tgkill(p.pid, thread.pid, unix.SIGSTOP)
 		}
 	}

@@ -74,8 +74,6 @@ func TestContinuedWorkerThatForksAndEnds(t *testing.T) {
 	worker := number(t, p.line())
 	p.signal(syscall.SIGTSTP)
 	await.True(t, patience, "both have stopped", func() bool { return stopped(worker) && stopped(p.cmd.Process.Pid) })
-	guardian := parent(t, parent(t, worker))
-	await.True(t, patience, "the guardian has listed the processes", func() bool { return !slices.Contains(threadStates(t, guardian), 'R') })
 	_ = syscall.Kill(worker, syscall.SIGUSR1)
 	_ = syscall.Kill(worker, syscall.SIGCONT)
 	await.True(t, patience, "redlock goes on", func() bool { return !stopped(p.cmd.Process.Pid) })
