@@ -180,9 +180,12 @@ func declare(t testing.TB, lk *redlock.Locker) {
 	// On a crowded machine Init may time out on a node that answers a moment later.
 	const tries = 5
 	for range tries {
-		var err error
-		rig.Undisturbed(func() { _, err = lk.Init(t.Context(), &redlock.InitOptions{Force: !records}) })
-		if err == nil || records || !slices.ContainsFunc(lk.Nodes(t.Context()), isUndeclared) {
+		var missed bool
+		rig.Undisturbed(func() {
+			_, err := lk.Init(t.Context(), &redlock.InitOptions{Force: !records})
+			missed = err != nil && !records && slices.ContainsFunc(lk.Nodes(t.Context()), isUndeclared)
+		})
+		if !missed {
 			return
 		}
 	}
