@@ -144,13 +144,17 @@ func (c *child) start(o order, end func() time.Time) error {
 	return nil
 }
 
-// keepAwake continues the guardian now and then until done is closed, in case somebody has stopped
-// it. Nobody watches the lease while the command is started.
+// wakeGuardian continues the guardian, in case somebody has stopped it. Only the guardian can tell
+// that the command has ended.
+func (c *child) wakeGuardian() { _ = unix.Kill(c.guardian, unix.SIGCONT) }
+
+// keepAwake wakes the guardian now and then until done is closed. Nobody watches the lease while the
+// command is started.
 func (c *child) keepAwake(done <-chan struct{}) {
 	for {
 		select {
 		case <-time.After(lookEvery * time.Millisecond):
-			_ = unix.Kill(c.guardian, unix.SIGCONT)
+			c.wakeGuardian()
 		case <-done:
 			return
 		}

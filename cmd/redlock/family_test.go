@@ -119,6 +119,18 @@ func TestGuardianIsStopped(t *testing.T) {
 	wantDead(t, worker)
 }
 
+// Nor does it keep the lock of a command that has ended.
+func TestGuardianIsStoppedWhenTheCommandEnds(t *testing.T) {
+	t.Parallel()
+	p, worker, end := startWorker(t, "exec WORKER", "run", "--json", "--ttl", "4", lockName(t))
+	p.awaitEvent("started")
+	if err := syscall.Kill(parent(t, worker), syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	touch(t, end)
+	p.wantExit(5)
+}
+
 // A command that a signal has ended did not leave its children behind on purpose.
 func TestKilledCommandLeavesNothingBehind(t *testing.T) {
 	t.Parallel()

@@ -37,7 +37,7 @@ func (s *supervisor) stop(cause error) error {
 	remaining := time.Until(s.lease.Deadline())
 	grace := time.Until(killAt())
 	s.log.Warn("stopping", "because", reason(cause), "grace", max(grace, 0), "remaining", max(remaining, 0))
-	_ = unix.Kill(s.child.guardian, unix.SIGCONT) // it has to tell when nothing is left
+	s.child.wakeGuardian()
 	if grace > 0 {
 		to := everybody
 		if cause == errLeftBehind && s.termed {

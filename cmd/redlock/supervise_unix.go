@@ -87,6 +87,7 @@ func (s *supervisor) run() (unix.WaitStatus, error) {
 				return 0, s.stop(errNotExtended)
 			}
 			s.child.guardUntil(s.lease.Deadline())
+			s.child.wakeGuardian()
 			check.Reset(max(left/2, min(left, pollEvery))) // an extension moves it
 		}
 	}
