@@ -26,7 +26,7 @@ type proc struct {
 	name               string
 	state              byte
 	start              uint64 // tells it from a later process with the same id
-	exiting            bool   // it is giving up its memory and files, which may take seconds
+	exiting            bool   // it is on its way to its end, which takes seconds with a core dump
 	hidden             bool   // it runs as another user, and /proc does not show it
 	among              bool   // its process group has no member outside the family
 }

@@ -51,16 +51,14 @@ func readStat(dir string, pid int) (p proc, ok bool) {
 	}
 	p.pid, p.name = pid, string(stat[open+1:end])
 	fields := strings.Fields(string(stat[end+1:]))
-	const state, parent, group, flags, start = 0, 1, 2, 6, 19
-	if len(fields) <= start {
+	const state, parent, group, flags, start, pending = 0, 1, 2, 6, 19, 28
+	if len(fields) <= pending {
 		return p, false
 	}
 	p.state = fields[state][0]
 	p.parent, _ = strconv.Atoi(fields[parent])
 	p.group, _ = strconv.Atoi(fields[group])
-	const exiting = 0x4 // PF_EXITING of linux/sched.h
-	bits, _ := strconv.ParseUint(fields[flags], 10, 64)
-	p.exiting = bits&exiting != 0
+	p.exiting = isExiting(fields[flags], fields[pending])
 	p.start, _ = strconv.ParseUint(fields[start], 10, 64)
 	return p, true
 }
@@ -82,8 +80,19 @@ func (p proc) isPending(sig unix.Signal) bool {
 	_, rest, _ := strings.Cut(string(status), "\nShdPnd:\t")
 	digits, _, _ := strings.Cut(rest, "\n")
 	mask, err := strconv.ParseUint(digits, 16, 64)
-	return err == nil && mask&(1<<(sig-1)) != 0
+	return err == nil && mask&maskOf(sig) != 0
 }
+
+// isExiting reads a thread's flags and pending signals. Linux drops a STOP for a process that is
+// ending, and gives all its threads KILL.
+func isExiting(flags, pending string) bool {
+	const exiting, signaled = 0x4, 0x400 // PF_EXITING and PF_SIGNALED of linux/sched.h
+	bits, _ := strconv.ParseUint(flags, 10, 64)
+	signals, _ := strconv.ParseUint(pending, 10, 64)
+	return bits&(exiting|signaled) != 0 || signals&maskOf(unix.SIGKILL) != 0
+}
+
+func maskOf(sig unix.Signal) uint64 { return 1 << (sig - 1) }
 
 // signal sends sig to p, unless its id has passed to another process.
 func (p proc) signal(sig unix.Signal) error {

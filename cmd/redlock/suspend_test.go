@@ -98,3 +98,22 @@ func TestWorkersGoOnAfterASecondStop(t *testing.T) {
 		})
 	}
 }
+
+// A process that is ending takes no STOP. If it passed for continued, ^Z would undo itself.
+func TestIsExiting(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name, flags, pending string
+		want                 bool
+	}{
+		{"at work", "4194304", "0", false},
+		{"TERM is pending", "4194304", "16384", false},
+		{"frees its memory", "4194308", "0", true},
+		{"dumps core", "12584448", "0", true},
+		{"another thread has called exit", "4194368", "256", true},
+	} {
+		if got := isExiting(c.flags, c.pending); got != c.want {
+			t.Errorf("%s: %v", c.name, got)
+		}
+	}
+}
