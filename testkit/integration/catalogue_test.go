@@ -123,12 +123,14 @@ func TestANodeIsDemotedAndComesBack(t *testing.T) {
 			o.ConnectWait = 300 * time.Millisecond
 			lk := ns.open(o)
 			warm(t, lk)
+			caughtUp(t, lk, 0)
 			demote(ns)
 			within(t, 0, "a lease without the node", func() { warm(t, lk) })
 			await.True(t, patience, "the node is unfit", func() bool {
 				s := lk.Nodes(t.Context())[0]
 				return errors.Is(s.Err, redlock.ErrUnfit) && strings.Contains(s.Err.Error(), "replica")
 			})
+			caughtUp(t, lk, 0)
 			if keys := ns.leases(0); len(keys) > 0 {
 				t.Errorf("the replica stores %v", keys)
 			}

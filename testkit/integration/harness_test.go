@@ -419,6 +419,16 @@ func warm(t testing.TB, lk *redlock.Locker) {
 	release(t, take(t, lk, "warm-up", nil))
 }
 
+// caughtUp waits until node i has carried out all that a client has for it. Acquire and Release
+// return when a quorum has, and Inspect follows them on each connection.
+func caughtUp(t testing.TB, lk *redlock.Locker, i int) {
+	t.Helper()
+	await.True(t, patience, fmt.Sprintf("node %d has caught up", i+1), func() bool {
+		s, err := lk.Inspect(t.Context(), "nothing")
+		return err == nil && s.Votes[i].Err == nil
+	})
+}
+
 // back waits until a client can take leases again after an outage, which its ConnectWait may
 // be too short for.
 func back(t testing.TB, lk *redlock.Locker) {
