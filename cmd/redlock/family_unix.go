@@ -37,10 +37,16 @@ func (p proc) halted() bool { return p.state == 'T' || p.state == 't' }
 // ended tells that p does nothing any more, though its parent has not waited for it.
 func (p proc) ended() bool { return p.state == 'Z' || p.state == 'X' }
 
+// reread returns p as it is now. It reports false if its id is free, or another process's.
+func (p proc) reread() (proc, bool) {
+	now, ok := readProc(p.pid)
+	return now, ok && now.start == p.start
+}
+
 // gone reports whether p has ended since it was read.
 func (p proc) gone() bool {
-	now, ok := readProc(p.pid)
-	return !ok || now.start != p.start || now.ended()
+	now, ok := p.reread()
+	return !ok || now.ended()
 }
 
 // newFamily returns all that the process guardian starts.

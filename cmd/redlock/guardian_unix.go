@@ -234,8 +234,8 @@ const lookEvery = 100
 // continued reports whether somebody has continued a process that was sent STOP. It need not have
 // been seen stopped: CONT may follow at once.
 func continued(was proc) bool {
-	p, ok := readProc(was.pid)
-	return ok && p.start == was.start && !p.halted() && p.works()
+	p, ok := was.reread()
+	return ok && !p.halted() && p.works()
 }
 
 // kill ends all that is left of the command, and then this process. It waits for processes

@@ -100,7 +100,7 @@ func (p proc) signal(sig unix.Signal) error {
 	if openErr == nil {
 		defer unix.Close(fd)
 	}
-	if now, ok := readProc(p.pid); !ok || now.start != p.start {
+	if _, ok := p.reread(); !ok {
 		return unix.ESRCH
 	}
 	if openErr != nil { // an old kernel, or a filter of system calls
