@@ -3,12 +3,10 @@
 package main
 
 import (
-	"fmt"
 	"math"
 	"os"
 	"os/exec"
 	"os/signal"
-	"slices"
 	"testing"
 	"time"
 
@@ -141,37 +139,6 @@ func TestTheRestIsKilledLate(t *testing.T) {
 	if r := c.expect(t, allGone); !r.Late {
 		t.Errorf("%+v", r)
 	}
-}
-
-// A process heeds STOP only when it leaves the kernel. If it passed for continued until then,
-// ^Z would undo itself.
-func TestAStopOnItsWayIsNoContinuation(t *testing.T) {
-	t.Parallel()
-	cmd := exec.Command(os.Args[0])
-	// A signal of the runtime's would make the kernel choose another thread for STOP.
-	cmd.Env = []string{helperEnv + "=vfork", "GODEBUG=asyncpreemptoff=1"}
-	input, err := cmd.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer input.Close()
-	pid := startCommand(t, cmd).cmd.Process.Pid
-	self, _ := readProc(pid)
-	await.True(t, patience, "it waits for its child", func() bool { return inVfork(pid) })
-	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
-	if err != nil {
-		t.Fatal(err)
-	}
-	other := slices.IndexFunc(threads, func(e os.DirEntry) bool { return number(t, e.Name()) != pid })
-
-	_ = unix.Kill(pid, unix.SIGSTOP)
-	if continued(self) {
-		t.Error("it passes for continued while STOP is pending")
-	}
-	_ = unix.Kill(pid, unix.SIGCONT)
-	await.True(t, patience, "CONT is noticed", func() bool { return continued(self) })
-	_ = unix.Tgkill(pid, number(t, threads[other].Name()), unix.SIGSTOP)
-	await.True(t, patience, "the stop of another thread counts", func() bool { return !continued(self) })
 }
 
 // A stopped command may end just before redlock stops with it. Nobody else would continue redlock.

@@ -181,25 +181,6 @@ func TestContinuedWorkerHasItsLock(t *testing.T) {
 	wantDead(t, worker)
 }
 
-// A worker may be continued before anybody has seen it stopped. It must not work on while
-// nobody renews the lease.
-func TestWorkerContinuedAtOnceHasItsLock(t *testing.T) {
-	t.Parallel()
-	p, worker, _ := startWorker(t, "setsid WORKER & wait", "run", lockName(t))
-	command := parent(t, worker)
-	p.signal(syscall.SIGTSTP)
-	limit := time.Now().Add(patience)
-	for !stopped(worker) { // a pause would let redlock look first
-		if time.Now().After(limit) {
-			t.Fatal("the worker has not stopped")
-		}
-	}
-	await.True(t, patience, "all go on", func() bool {
-		_ = syscall.Kill(worker, syscall.SIGCONT) // redlock may send a second STOP
-		return !stopped(command) && !stopped(p.cmd.Process.Pid)
-	})
-}
-
 // A command that goes on, or ends, after others have had the lock does not leave redlock
 // stopped, nor goes on itself.
 func TestStoppedCommandWithoutALock(t *testing.T) {

@@ -5,9 +5,11 @@ package main
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
 	"syscall"
 	"testing"
+	"time"
 
 	"example.com/redlock/testkit/await"
 )
@@ -40,6 +42,33 @@ func TestThreadsStopWhileTheFirstSitsInTheKernel(t *testing.T) {
 	})
 }
 
+// A process heeds STOP only when it leaves the kernel. If it passed for continued until then,
+// ^Z would undo itself.
+func TestAStopOnItsWayIsNoContinuation(t *testing.T) {
+	t.Parallel()
+	cmd := exec.Command(os.Args[0])
+	// A signal of the runtime's would make the kernel choose another thread for STOP.
+	cmd.Env = []string{helperEnv + "=vfork", "GODEBUG=asyncpreemptoff=1"}
+	input, err := cmd.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer input.Close()
+	pid := startCommand(t, cmd).cmd.Process.Pid
+	self, _ := readProc(pid)
+	await.True(t, patience, "it waits for its child", func() bool { return inVfork(pid) })
+	others := slices.DeleteFunc(self.threads(), func(thread proc) bool { return thread.pid == pid })
+
+	_ = syscall.Kill(pid, syscall.SIGSTOP)
+	if continued(self) {
+		t.Error("it passes for continued while STOP is pending")
+	}
+	_ = syscall.Kill(pid, syscall.SIGCONT)
+	await.True(t, patience, "CONT is noticed", func() bool { return continued(self) })
+	_ = syscall.Tgkill(pid, others[0].pid, syscall.SIGSTOP)
+	await.True(t, patience, "the stop of another thread counts", func() bool { return !continued(self) })
+}
+
 // inVfork reports whether the helper "vfork" has made its child.
 func inVfork(pid int) bool {
 	self, _ := readProc(pid)
@@ -64,6 +93,25 @@ func TestWorkerWithoutItsFirstThread(t *testing.T) {
 	if states := threadStates(t, worker); len(states) > 0 {
 		t.Errorf("threads are left: %s", states)
 	}
+}
+
+// A worker may be continued before anybody has seen it stopped. It must not work on while
+// nobody renews the lease.
+func TestWorkerContinuedAtOnceHasItsLock(t *testing.T) {
+	t.Parallel()
+	p, worker, _ := startWorker(t, "setsid WORKER & wait", "run", lockName(t))
+	command := parent(t, worker)
+	p.signal(syscall.SIGTSTP)
+	limit := time.Now().Add(patience)
+	for !stopped(worker) { // a pause would let redlock look first
+		if time.Now().After(limit) {
+			t.Fatal("the worker has not stopped")
+		}
+	}
+	await.True(t, patience, "all go on", func() bool {
+		_ = syscall.Kill(worker, syscall.SIGCONT) // redlock may send a second STOP
+		return !stopped(command) && !stopped(p.cmd.Process.Pid)
+	})
 }
 
 // A worker that is continued may leave its work to a child, and end before anybody looks.
