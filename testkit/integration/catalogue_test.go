@@ -61,9 +61,7 @@ func TestDeletedKeysLetNoRivalIn(t *testing.T) {
 		t.Errorf("extend: %v", err)
 	}
 	await.True(t, patience, "the lease is back", func() bool { return ns.held(4, "x") != "" })
-	if n := events.count(redlock.EventVanished, "x"); n != 1 {
-		t.Errorf("%d nodes were said to have lost the lease, want 1", n)
-	}
+	events.exactly(t, 1, redlock.EventVanished, "x")
 	release(t, l)
 
 	l = take(t, lk, "y", &redlock.AcquireOptions{TTL: longTTL, NoRenew: true})
@@ -449,9 +447,10 @@ func TestReplicasAreNoNodes(t *testing.T) {
 	}
 	_, err = lk.Acquire(t.Context(), "x", nil)
 	is(t, err, []error{redlock.ErrUnfit}, redlock.ErrHeld)
-	if !strings.Contains(fmt.Sprint(err), "replica") || !strings.Contains(text.String(), "replica") {
-		t.Errorf("not said: %v, %s", err, text.String())
+	if !strings.Contains(fmt.Sprint(err), "replica") {
+		t.Errorf("%v does not say why", err)
 	}
+	logged(t, &text, "replica")
 }
 
 // TestAReplicaIsNotWaitedFor: no call waits for replicas, and one that hangs slows
@@ -490,9 +489,7 @@ func TestAnEvenNumberOfNodesNeedsMoreThanHalf(t *testing.T) {
 		ns := start(t, n)
 		lk := ns.open(&redlock.Options{ConnectWait: 300 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&text, nil))})
 		warm(t, lk)
-		if !strings.Contains(text.String(), "even number of nodes") || !strings.Contains(text.String(), fmt.Sprint("quorum=", quorum)) {
-			t.Errorf("%d nodes: not said: %s", n, text.String())
-		}
+		logged(t, &text, "even number of nodes", fmt.Sprint("quorum=", quorum))
 		for i := range n - quorum {
 			ns.kill(i)
 			warm(t, lk)

@@ -3,14 +3,17 @@ package integration
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testaid"
 	"example.com/redlock/testkit/await"
 )
 
-// log is an observer that remembers.
+// log is an observer that remembers. Events reach it some time after the call that caused them has
+// returned, so a test awaits those that it expects.
 type log struct {
 	mu     sync.Mutex // guards events
 	events []redlock.Event
@@ -51,6 +54,23 @@ func (l *log) nodes(kind redlock.EventKind) (names []string) {
 func (l *log) await(t testing.TB, kind redlock.EventKind, name string, before int) {
 	t.Helper()
 	await.True(t, patience, fmt.Sprintf("event %q", kind), func() bool { return l.count(kind, name) > before })
+}
+
+// exactly waits for n such events, and fails the test if there are more.
+func (l *log) exactly(t testing.TB, n int, kind redlock.EventKind, name string) {
+	t.Helper()
+	l.await(t, kind, name, n-1)
+	if got := l.count(kind, name); got != n {
+		t.Errorf("%d events %q, want %d: %+v", got, kind, n, l.of(kind))
+	}
+}
+
+// logged waits until a client's log has each of the texts. Lines arrive as late as events do.
+func logged(t testing.TB, lines *testaid.Buffer, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		await.True(t, patience, fmt.Sprintf("the log says %q", text), func() bool { return strings.Contains(lines.String(), text) })
+	}
 }
 
 // observed is open with a log of the client's events.

@@ -104,6 +104,7 @@ func TestAMinorityThatCannotVote(t *testing.T) {
 			ns.occupy("held", "e", time.Minute, 0, 1)
 			_, err := lk.TryAcquire(t.Context(), "held", nil)
 			is(t, err, []error{redlock.ErrHeld})
+			logged(t, &text, "redlock: node does not")
 			told := fmt.Sprintf("%v %+v %v %v %s", err, err, votes(t, err), states, text.String())
 			for _, secret := range []string{password, "s3cret", "an0ther"} {
 				if strings.Contains(told, secret) {
@@ -147,14 +148,17 @@ func TestAWrongPasswordFailsAtOnce(t *testing.T) {
 	}
 	var text testaid.Buffer
 	lk := open(t, urls, &redlock.Options{Logger: slog.New(slog.NewTextHandler(&text, nil))})
+	var told string
 	within(t, time.Second, "a refusal of all nodes", func() {
 		_, err := lk.Acquire(t.Context(), "x", nil)
 		is(t, err, []error{redlock.ErrUnfit, redlock.ErrNotPermitted}, redlock.ErrHeld)
-		told := fmt.Sprintf("%v %+v %v %v %s", err, err, votes(t, err), lk.Nodes(t.Context()), text.String())
-		if strings.Contains(told, "wr0ngpass") {
-			t.Errorf("the password is told: %s", told)
-		}
+		told = fmt.Sprintf("%v %+v %v %v", err, err, votes(t, err), lk.Nodes(t.Context()))
 	})
+	logged(t, &text, "node does not vote")
+	told += text.String()
+	if strings.Contains(told, "wr0ngpass") {
+		t.Errorf("the password is told: %s", told)
+	}
 }
 
 // TestVotesAreVisible: two taken, two down and one granted is no outage,
@@ -233,10 +237,7 @@ func TestARestartWithItsDataIsQuarantined(t *testing.T) {
 	}
 	b := ns.open(&redlock.Options{Observer: events.observe})
 	warm(t, b)
-	events.await(t, redlock.EventNodeQuarantined, "", 0)
-	if events.count(redlock.EventNodeQuarantined, "") != 1 {
-		t.Error("nothing told that the node is another process than before")
-	}
+	events.exactly(t, 1, redlock.EventNodeQuarantined, "")
 	warm(t, a)
 	release(t, l)
 	ns.empty(undone, ns.all()...)

@@ -168,9 +168,11 @@ func TestAWaitForAQuarantineSaysSo(t *testing.T) {
 	if v := votes(t, err)[0]; v.Outcome != "quarantined" || v.Remaining <= 0 || v.Remaining > shortQ || !errors.Is(v.Err, redlock.ErrQuarantined) {
 		t.Errorf("the vote: %+v", v)
 	}
+	logged(t, text, "lost its data")
 	told("the log", strings.ReplaceAll(text.String(), "does not vote", "quarantine"))
-	if e := events.of(redlock.EventNodeQuarantined); len(e) != 1 || e[0].Took <= 0 || e[0].Took > shortQ+time.Millisecond {
-		t.Errorf("events: %+v", e)
+	events.exactly(t, 1, redlock.EventNodeQuarantined, "")
+	if e := events.of(redlock.EventNodeQuarantined)[0]; e.Took <= 0 || e.Took > shortQ+time.Millisecond {
+		t.Errorf("the event: %+v", e)
 	}
 
 	var first redlock.Wait
@@ -227,12 +229,11 @@ func TestCounterOnly(t *testing.T) {
 	ns.restartEmpty(0)
 	_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: shortQ + slack})
 	is(t, err, []error{redlock.ErrQuarantined}, redlock.ErrHeld)
-	for what, said := range map[string]string{"error": fmt.Sprint(err), "log": text.String()} {
-		for _, want := range []string{"too few", "CounterOnly"} {
-			if !strings.Contains(said, want) {
-				t.Errorf("the %s does not say %q: %s", what, want, said)
-			}
+	for _, want := range []string{"too few", "CounterOnly"} {
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("the error does not say %q: %v", want, err)
 		}
+		logged(t, &text, want)
 	}
 	if states, err := lk.Init(t.Context(), nil); err == nil || states[0].Standing != "quarantined" {
 		t.Errorf("init without force: %+v, %v", states[0], err)
@@ -294,8 +295,6 @@ func TestALeaseOutlivesRestartsInTurn(t *testing.T) {
 	is(t, err, []error{redlock.ErrHeld})
 	// Not that the lease has vanished: by the time that the node votes again, it would
 	// have ended there anyway.
-	if events.count(redlock.EventNodeQuarantined, "") != 2 {
-		t.Error("nothing told that two nodes may have forgotten the lease")
-	}
+	events.exactly(t, 2, redlock.EventNodeQuarantined, "")
 	release(t, l)
 }

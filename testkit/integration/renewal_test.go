@@ -147,6 +147,7 @@ func TestALeaseEndsInTimeInABlackHole(t *testing.T) {
 	if late := rig.Since(deadline); late > slack {
 		t.Errorf("the holder heard of it %v after its deadline", late)
 	}
+	events.await(t, redlock.EventLost, "x", 0) // and so all events before it
 	if failures := events.count(redlock.EventExtendFailed, "x"); failures < 2 {
 		t.Errorf("only %d renewals were tried", failures)
 	}
@@ -174,9 +175,7 @@ func TestAMinorityOutageIsHealed(t *testing.T) {
 	events.await(t, redlock.EventExtended, "x", events.count(redlock.EventExtended, "x")+1)
 	ns.forget("x", 0, 1)
 	ns.reached("x", 0, 1)
-	if n := events.count(redlock.EventVanished, "x"); n != 2 {
-		t.Errorf("%d of two nodes that forgot were reported", n)
-	}
+	events.exactly(t, 2, redlock.EventVanished, "x")
 	if l.Context().Err() != nil {
 		t.Errorf("the lease ended: %v", context.Cause(l.Context()))
 	}
