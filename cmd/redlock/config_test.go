@@ -329,9 +329,10 @@ func TestUnreadableConfig(t *testing.T) {
 		t.Errorf("%q, %s", out, demo.stderr)
 	}
 	up := start(nil, "up", "--nodes", "1", "--port", freePorts(t), "--engine", "embedded")
-	if line := up.line(); !strings.HasPrefix(line, "REDLOCK_NODES=") || !strings.Contains(up.stderr.String(), "ignored (file="+dir+"/redlock.yaml ") {
+	if line := up.line(); !strings.HasPrefix(line, "REDLOCK_NODES=") {
 		t.Errorf("%q, %s", line, up.stderr)
 	}
+	up.awaitSaid("ignored (file=" + dir + "/redlock.yaml ")
 	own := start(nil, "run", "n", "true") // which has REDLOCK_NODES
 	own.wantExit(78)
 	if said := own.stderr.String(); !strings.Contains(said, "you may not read "+dir+"/redlock.yaml") || !strings.Contains(said, "--config") {

@@ -246,6 +246,7 @@ func TestClocksSteadilyApart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	closeLocker(t, lk) // which delivers the last events
 	for _, kind := range []redlock.EventKind{redlock.EventClockMoved, redlock.EventNodeQuarantined} {
 		if got := events.nodes(kind); len(got) > 0 {
 			t.Errorf("%s: %v", kind, got)

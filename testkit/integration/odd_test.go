@@ -180,10 +180,11 @@ func TestAFlappingConnection(t *testing.T) {
 	}
 	stop()
 	working.Wait()
+	ns.empty(undone, ns.all()...)
+	closeLocker(t, lk) // which delivers the last events
 	if n := events.count(redlock.EventLost, ""); n > 0 {
 		t.Errorf("%d leases were lost", n)
 	}
-	ns.empty(undone, ns.all()...)
 }
 
 // TestDoubledRequestsAreHarmless: the caller hears the second answer to each command. A doubled SET NX

@@ -104,6 +104,7 @@ func TestAMinorityThatCannotVote(t *testing.T) {
 			ns.occupy("held", "e", time.Minute, 0, 1)
 			_, err := lk.TryAcquire(t.Context(), "held", nil)
 			is(t, err, []error{redlock.ErrHeld})
+			closeLocker(t, lk) // which delivers the rest of the log
 			logged(t, &text, "redlock: node does not")
 			told := fmt.Sprintf("%v %+v %v %v %s", err, err, votes(t, err), states, text.String())
 			for _, secret := range []string{password, "s3cret", "an0ther"} {
@@ -154,6 +155,7 @@ func TestAWrongPasswordFailsAtOnce(t *testing.T) {
 		is(t, err, []error{redlock.ErrUnfit, redlock.ErrNotPermitted}, redlock.ErrHeld)
 		told = fmt.Sprintf("%v %+v %v %v", err, err, votes(t, err), lk.Nodes(t.Context()))
 	})
+	closeLocker(t, lk) // which delivers the rest of the log
 	logged(t, &text, "node does not vote")
 	told += text.String()
 	if strings.Contains(told, "wr0ngpass") {
