@@ -51,6 +51,7 @@ test: deps servers compiled ## the tests, with the race detector; installs the s
 	@for commit in $(RELEASED); do git cat-file -e $$commit 2>/dev/null || \
 		echo "LEFT OUT: the tests that run the command of $$commit. This clone, or archive, does not have that commit"; done
 	@[ "$$(id -u)" = 0 ] || echo "LEFT OUT: the tests with processes and files of several users. They need root"
+	@! grep -qs '^NoNewPrivs:.1' /proc/self/status || echo "LEFT OUT: the tests with a setuid program. no_new_privs is set"
 	$(GO) test -race -timeout 12m $(SUITE)
 
 test-install: ## make a release of the work tree, and install it as users will

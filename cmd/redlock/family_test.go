@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"example.com/redlock/testkit/await"
+	"golang.org/x/sys/unix"
 )
 
 // startWorker starts a redlock whose command is script, in which WORKER stands for a
@@ -331,17 +332,16 @@ func (p *process) says(event string, pid int, text string) bool {
 // file end is there.
 func startRootWorker(t *testing.T, args ...string) (p *process, worker int, end string) {
 	t.Helper()
+	if barred, _ := unix.PrctlRetInt(unix.PR_GET_NO_NEW_PRIVS, 0, 0, 0, 0); barred == 1 {
+		t.Skip("no_new_privs bars setuid programs") // `make test` says so
+	}
 	dir := setuidDir(t)
 	end = filepath.Join(dir, "end")
 	cmd := command(t, []string{helperEnv + "=root", "CLI_TEST_FILE=" + end}, append(args, filepath.Join(dir, "becomes-root"))...)
 	cmd.Path, cmd.Dir = filepath.Join(dir, "redlock"), dir
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: strangers, Gid: strangers}}
 	p = startCommand(t, cmd)
-	line := p.line()
-	if line == "not root" {
-		t.Skip("the temporary folder is on a file system that ignores setuid programs")
-	}
-	worker = number(t, line)
+	worker = number(t, p.line())
 	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) }) // redlock may not
 	return p, worker, end
 }
@@ -349,11 +349,26 @@ func startRootWorker(t *testing.T, args ...string) (p *process, worker int, end 
 // strangers is a user and a group that nobody else has.
 const strangers = 1_987_654_321
 
+// setuidTemp returns a temporary folder that heeds the setuid bit. `make test` prefers /dev/shm, which
+// seldom does.
+func setuidTemp(t *testing.T) string {
+	t.Helper()
+	dirs := []string{os.TempDir(), "/tmp", "/var/tmp"}
+	for _, dir := range dirs {
+		var mount unix.Statfs_t
+		if unix.Statfs(dir, &mount) == nil && mount.Flags&(unix.ST_NOSUID|unix.ST_NOEXEC) == 0 {
+			return dir
+		}
+	}
+	t.Fatalf("none of %v runs setuid programs: set TMPDIR to a folder that does", dirs)
+	return ""
+}
+
 // setuidDir returns a folder for the group of strangers, with redlock in it and a program
 // that runs as root, whoever starts it: runHelper.
 func setuidDir(t *testing.T) string {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "redlock-setuid-")
+	dir, err := os.MkdirTemp(setuidTemp(t), "redlock-setuid-")
 	if err != nil {
 		t.Fatal(err)
 	}
