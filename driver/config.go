@@ -23,6 +23,10 @@ type Config struct {
 	MaxTTL time.Duration
 	TLS    *tls.Config
 	Logger *slog.Logger
+	// MaxTries is how many tries of new callers are under way at most, 64 by default. Callers that
+	// have a place in line get as many, and drops four times as many. Renewals pass them all. A store
+	// may set it before New.
+	MaxTries int
 
 	ttl, timeout, connectWait time.Duration
 	owner                     string
