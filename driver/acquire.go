@@ -36,6 +36,9 @@ type attempt struct {
 	// newClaim is Store.Claim or Mover.Adopt.
 	newClaim func(backend.Request, func()) Claim
 	begun    time.Time
+	// lane is that of the next try. asked tells that one has passed the gate.
+	lane  lane
+	asked bool
 	// tries counts all. failures counts those of the present outage, which began at outage.
 	tries, failures int
 	outage          time.Time
@@ -74,19 +77,27 @@ func (b *Backend) take(ctx context.Context, a *attempt, r backend.Request) (back
 
 // run tries until the claim has won, or the caller gives up.
 func (a *attempt) run(ctx context.Context) bool {
-	limit, stop := context.WithCancel(ctx)
+	// The wait at the gate ends with queue, and no try begins after limit.
+	queue, stop := context.WithCancel(ctx)
 	defer stop()
 	defer context.AfterFunc(a.backend.closing, stop)()
-	if a.request.Wait > 0 {
-		defer time.AfterFunc(a.request.Wait, stop).Stop()
+	limit := queue
+	if wait := a.request.Wait; wait > 0 {
+		var stopQueue, stopLimit func()
+		queue, stopQueue = context.WithTimeout(queue, max(wait, wait+grace)) // the sum may overflow
+		defer stopQueue()
+		limit, stopLimit = context.WithTimeout(queue, wait)
+		defer stopLimit()
 	}
 	requests, cut := withGrace(limit)
 	defer cut()
 	for {
-		if a.try(requests); a.err == nil {
+		a.try(queue, requests)
+		if a.err == nil {
 			return a.backend.closing.Err() == nil && (a.resumes || ctx.Err() == nil)
 		}
-		if pause, again := a.plan(); !again || !a.pause(limit, pause) {
+		pause, again := a.plan()
+		if !again || !a.pause(limit, pause) {
 			return false
 		}
 	}
@@ -103,24 +114,29 @@ func withGrace(ctx context.Context) (context.Context, func()) {
 }
 
 // try is one round, and notes what it has met.
-func (a *attempt) try(ctx context.Context) {
+func (a *attempt) try(queue, requests context.Context) {
 	b, began := a.backend, time.Now()
-	patience := b.cfg.patience(a.request.TTL)
+	timeout := b.cfg.timeout(a.request.TTL)
 	if a.failures > 0 { // the request may have to connect and to log in
-		patience = min(max(b.cfg.connectWait-time.Since(a.outage), patience), 2*patience)
+		timeout = min(max(b.cfg.connectWait-time.Since(a.outage), timeout), 2*timeout)
 	}
 	a.tries++
-	bounded, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
 	turn, before := a.turn, a.err
-	if a.err = a.ask(bounded); ctx.Err() != nil && isOutage(a.err) && before != nil {
-		a.turn, a.err = turn, before // the caller has cut the request off, which says nothing new
+	a.err = b.gate.pass(queue, a.lane, timeout, func() error { return within(requests, timeout, a.ask) })
+	cutOff := requests.Err() != nil || queue.Err() != nil && errors.Is(a.err, ErrUnsent)
+	switch {
+	case cutOff && isOutage(a.err) && before != nil: // that says nothing new
+		a.turn, a.err = turn, before
+	case a.err == errQueued && queue.Err() != nil:
+		a.err = backend.ErrOverloaded
 	}
-	if !isOutage(a.err) {
+	if isOutage(a.err) {
+		a.failures++
+	} else {
 		a.failures = 0
-	} else if a.failures++; a.failures == 1 {
-		// A process that was stopped during the request has not tried for that long.
-		a.outage = time.Now().Add(-min(time.Since(began), patience))
+	}
+	if a.failures == 1 { // a process that was stopped during the request has not tried for that long
+		a.outage = time.Now().Add(-min(time.Since(began), timeout))
 	}
 	if a.err != nil && (a.tries == 1 || a.failures > 0) && b.cfg.observer != nil {
 		a.emit(backend.EventAttemptLost, time.Since(began), a.verdict(context.Background()))
@@ -133,10 +149,14 @@ func (a *attempt) ask(ctx context.Context) (err error) {
 		return a.refresh(ctx)
 	}
 	sent := a.backend.now()
-	if a.turn, err = a.claim.Try(ctx); err != nil {
+	a.asked = true
+	a.turn, err = a.claim.Try(ctx)
+	if err != nil {
 		return err
 	}
-	if a.token = a.turn.Token; a.token == 0 {
+	a.token = a.turn.Token
+	if a.token == 0 {
+		a.lane = waiters
 		if w := a.turn.Wait; w.Kept {
 			return &backend.KeptError{Owner: w.Owner, Until: time.Now().Add(w.Remaining)}
 		}
@@ -237,9 +257,9 @@ func (a *attempt) verdict(ctx context.Context) *backend.QuorumError {
 // undo gives back what the attempt has, and reports whether something may remain. A Resume gives
 // back nothing: the owner of the handle was told until when the name is taken.
 func (a *attempt) undo(ctx context.Context) bool {
-	if a.resumes {
+	if a.resumes || !a.asked {
 		a.claim.Close()
-		return a.err == nil || isOutage(a.err)
+		return a.asked && (a.err == nil || isOutage(a.err))
 	}
 	if ctx.Err() == nil && a.request.NoWait && errors.Is(a.err, backend.ErrHeld) { // its place must not refuse the caller's next try
 		return isOutage(a.drop(releaseLimit))

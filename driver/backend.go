@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -20,6 +21,7 @@ import (
 type Backend struct {
 	store  Store
 	cfg    Config
+	gate   *gate
 	clock  *monotime.Clock
 	log    *outbox.Log
 	events *outbox.Box[backend.Event]
@@ -37,7 +39,7 @@ var _ backend.Backend = (*Backend)(nil)
 
 // New returns a backend over s, which it then owns. It sends nothing.
 func New(s Store, c Config) *Backend {
-	b := &Backend{store: s, cfg: c, clock: monotime.New(), log: outbox.NewLog(c.Logger.Handler()), events: outbox.New(c.observer)}
+	b := &Backend{store: s, cfg: c, gate: newGate(cmp.Or(max(c.MaxTries, 0), defaultTries)), clock: monotime.New(), log: outbox.NewLog(c.Logger.Handler()), events: outbox.New(c.observer)}
 	b.cfg.Logger = slog.New(b.log)
 	b.closing, b.close = context.WithCancelCause(context.Background())
 	b.life, b.shut = context.WithCancelCause(context.Background())

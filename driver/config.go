@@ -28,13 +28,17 @@ type Config struct {
 	// may set it before New.
 	MaxTries int
 
-	ttl, timeout, connectWait time.Duration
-	owner                     string
-	drift                     core.Drift
-	observer                  func(backend.Event)
+	ttl, nodeTimeout, connectWait time.Duration
+	owner                         string
+	drift                         core.Drift
+	observer                      func(backend.Event)
 }
 
-const longestTTL = 24 * time.Hour
+const (
+	longestTTL = 24 * time.Hour
+	// defaultTries allows 3,200 tries a second at a round trip of 20 ms.
+	defaultTries = 64
+)
 
 var namespaceForm = regexp.MustCompile(`^[\w-][\w.-]{0,39}$`)
 
@@ -44,7 +48,7 @@ func Configure(o *redlock.Options) (Config, error) {
 	o = cmp.Or(o, &redlock.Options{})
 	c := Config{
 		Namespace: cmp.Or(o.Namespace, "redlock"), MaxTTL: cmp.Or(o.MaxTTL, longestTTL), TLS: o.TLS,
-		Logger: cmp.Or(o.Logger, slog.Default()), ttl: o.TTL, owner: o.Owner, timeout: o.NodeTimeout,
+		Logger: cmp.Or(o.Logger, slog.Default()), ttl: o.TTL, owner: o.Owner, nodeTimeout: o.NodeTimeout,
 		connectWait: cmp.Or(o.ConnectWait, 10*time.Second), observer: o.Observer,
 		drift: core.Drift{Rate: cmp.Or(o.DriftRate, 0.01), Floor: cmp.Or(o.DriftFloor, 2*time.Millisecond)},
 	}
@@ -55,7 +59,7 @@ func Configure(o *redlock.Options) (Config, error) {
 		return c, roster.BadOption("namespace %s is not 1 to 40 letters, digits, dots, dashes and underscores", roster.Quote(c.Namespace))
 	case c.MaxTTL < 0 || c.MaxTTL > longestTTL:
 		return c, roster.BadOption("max TTL %v is not between 0 and %v", c.MaxTTL, longestTTL)
-	case min(c.timeout, c.connectWait, c.drift.Floor) < 0:
+	case min(c.nodeTimeout, c.connectWait, c.drift.Floor) < 0:
 		return c, roster.BadOption("node timeout, connect wait or drift floor is negative")
 	case !(c.drift.Rate >= 0 && c.drift.Rate < 0.5): // also refuses NaN
 		return c, roster.BadOption("drift rate %v is not between 0 and 0.5", c.drift.Rate)
@@ -67,9 +71,9 @@ func Configure(o *redlock.Options) (Config, error) {
 // VerifyConnection is told the host also if that is an IP address.
 func TLSFor(address string, config *tls.Config) *tls.Config { return tlshost.For(address, config) }
 
-// patience is how long one request of a lease with this TTL is waited for. From a TTL of 2 s on
+// timeout is how long one request of a lease with this TTL is waited for. From a TTL of 2 s on
 // it leaves time for a second renewal, which may reach another member. Less than a second would
 // give up on a store that only waits for its disk.
-func (c *Config) patience(ttl time.Duration) time.Duration {
-	return cmp.Or(c.timeout, min(max(ttl/4, time.Second), 5*time.Second))
+func (c *Config) timeout(ttl time.Duration) time.Duration {
+	return cmp.Or(c.nodeTimeout, min(max(ttl/4, time.Second), 5*time.Second))
 }

@@ -6,11 +6,18 @@
 // # Errors of a store
 //
 // An error that wraps backend.ErrLost, ErrNotPermitted, ErrUnfit, ErrMismatch, ErrForeignKey,
-// ErrBadOption or ErrUnsupported is final, and the caller gets it. Any other is an outage: the
-// request may have been carried out or not, and is repeated. The caller gets ErrNoQuorum in the
-// end. No error may have a password in its text.
+// ErrBadOption, ErrOverloaded or ErrUnsupported is final, and the caller gets it. Any other is an
+// outage: the request may have been carried out or not, and is repeated. The caller gets
+// ErrNoQuorum in the end. No error may have a password in its text.
 //
 // Every method returns when its ctx ends.
+//
+// # Load
+//
+// Tries and drops are bounded by Config.MaxTries, and wait for their turn here. Renewals pass them
+// and are not bounded, so a store must keep them apart from the tries, and send many in one request:
+// see Batcher. While the store gives no answer, a probe goes out every 5 to 200 ms for the renewals,
+// and one for the rest. All other requests wait until one of these is answered.
 package driver
 
 import (
@@ -63,8 +70,8 @@ type Claim interface {
 	// when its time is over, so a store may keep all claims in one session.
 	Drop(ctx context.Context) error
 	// Close frees what the claim has in this process, and waits for nothing. It is the last call.
-	// No Drop has succeeded before it if the lease was moved, if the store is being closed, or if
-	// Drop has failed for longer than the TTL. The claim must end by itself then.
+	// No Drop has succeeded before it if there was no Try, if the lease was moved, if the store is being
+	// closed, or if Drop has failed for longer than the TTL. The claim must end by itself then.
 	Close()
 }
 

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
-	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/roster"
@@ -19,7 +17,7 @@ var (
 
 var finals = []error{
 	backend.ErrLost, backend.ErrNotPermitted, backend.ErrUnfit, backend.ErrMismatch, backend.ErrForeignKey,
-	backend.ErrBadOption, backend.ErrUnsupported, backend.ErrHeld, backend.ErrReleased, backend.ErrClosed,
+	backend.ErrBadOption, backend.ErrUnsupported, backend.ErrHeld, backend.ErrReleased, backend.ErrClosed, backend.ErrOverloaded,
 }
 
 // passed is the loss of a lease whose time is over. trouble, which may be nil, only adds words.
@@ -61,28 +59,4 @@ func (b *Backend) explain(ctx context.Context, op, name string, err error) error
 		return nil
 	}
 	return b.failure(ctx, op, name, err)
-}
-
-// backoff is the pause after so many failures in a row: at random, from 8 ms to half a second.
-func backoff(failures int) time.Duration {
-	d := 8 * time.Millisecond << min(failures, 5)
-	return d + rand.N(d)
-}
-
-// insist repeats do during an outage, until ctx ends or limit is over. Each try has patience.
-func insist(ctx context.Context, limit, patience time.Duration, do func(context.Context) error) error {
-	for failures, end := 0, time.Now().Add(limit); ; failures++ {
-		try, cancel := context.WithTimeout(ctx, min(patience, time.Until(end)))
-		err := do(try)
-		cancel()
-		pause := backoff(failures)
-		if !isOutage(err) || pause >= time.Until(end) {
-			return err
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return err
-		}
-	}
 }

@@ -18,7 +18,7 @@ func (l *lease) Handle() (string, error) {
 		if err := l.letGo(); err != nil {
 			return err
 		}
-		h.ID = mover.Secret(l.claim)
+		h.ID = mover.Secret(l.claim.Claim)
 		l.claim.Close()
 		return nil
 	})
@@ -57,7 +57,7 @@ func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 	if err != nil {
 		return err
 	}
-	c := claim(r, func() {})
+	c := watched{claim(r, func() {}), b.gate.health}
 	defer c.Close()
-	return b.releaseError(ctx, r.Name, insist(ctx, askLimit, askLimit/2, dropper(c)))
+	return b.releaseError(ctx, r.Name, b.retryDrop(ctx, dropper(c)))
 }

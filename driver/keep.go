@@ -9,15 +9,17 @@ import (
 
 // Keep implements backend.Keeper.
 func (l *lease) Keep(ctx context.Context, d time.Duration) error {
-	keeper, keeps := l.claim.(Keeper)
+	keeper, keeps := l.claim.Claim.(Keeper)
 	err := backend.ErrUnsupported
 	if b := l.backend; keeps {
 		limit := min(time.Until(l.Deadline()), max(b.cfg.connectWait, askLimit))
 		// A request that is cut off might take effect after the Unkeep that follows.
 		requests, stop := withGrace(ctx)
 		defer stop()
-		err = insist(requests, limit, b.cfg.patience(l.request.TTL), func(ctx context.Context) error {
-			return l.use(ctx, func(ctx context.Context) error { return keeper.Keep(ctx, d) }, func() {})
+		err = retry(requests, limit, func(ctx context.Context) error {
+			return l.send(ctx, drops, func(ctx context.Context) error {
+				return l.use(ctx, func(ctx context.Context) error { return keeper.Keep(ctx, d) }, func() {})
+			})
 		})
 	}
 	if err == nil {
@@ -30,11 +32,11 @@ func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 
 // Unkeep implements backend.Keeper.
 func (l *lease) Unkeep(ctx context.Context) error {
-	keeper, keeps := l.claim.(Keeper)
+	keeper, keeps := l.claim.Claim.(Keeper)
 	if !keeps {
 		return nil
 	}
-	return l.backend.releaseError(ctx, l.request.Name, insist(ctx, askLimit, askLimit/2, func(ctx context.Context) error {
+	return l.backend.releaseError(ctx, l.request.Name, l.backend.retryDrop(ctx, func(ctx context.Context) error {
 		return l.alone(ctx, func() error { return keeper.Unkeep(ctx) })
 	}))
 }

@@ -20,7 +20,7 @@ const watchEvery = time.Second
 type lease struct {
 	backend *Backend
 	request backend.Request
-	claim   Claim
+	claim   watched
 	token   fence.Token // set before the caller has the lease
 	// woken holds one if the claim has asked for a Try or a Renew.
 	woken chan struct{}
@@ -46,7 +46,7 @@ type lease struct {
 
 func (b *Backend) newLease(r backend.Request, newClaim func(backend.Request, func()) Claim) *lease {
 	l := &lease{backend: b, request: r, manual: r.NoRenew, woken: make(chan struct{}, 1), using: make(chan struct{}, 1)}
-	l.claim = newClaim(r, l.wake)
+	l.claim = watched{newClaim(r, l.wake), b.gate.health}
 	return l
 }
 
@@ -91,7 +91,7 @@ func (l *lease) wake() {
 }
 
 // wakeAfter is how long a holder lets a wake rest. One that was meant for the wait costs nothing
-// then if the hold is brief, and a store that wakes at every failure makes nobody spin.
+// then if the hold is brief.
 const wakeAfter = 20 * time.Millisecond
 
 // arm sets the timer of a lease that is held. mu is held.
@@ -102,7 +102,7 @@ func (l *lease) arm() {
 	now := l.backend.clock.Now()
 	due := min(l.until, now.Add(watchEvery))
 	if l.renews() {
-		if len(l.woken) > 0 {
+		if len(l.woken) > 0 && l.trouble == nil { // a store that wakes at every failure must not hasten the retries
 			l.next = min(l.next, now.Add(wakeAfter))
 		}
 		due = min(due, l.next)
@@ -133,12 +133,19 @@ func (l *lease) tick() {
 	err := l.Extend(ctx)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now := l.backend.now(); err != nil { // sooner and sooner, as often as the time allows
-		l.next = now.Add(min(max(l.until.Sub(now)/16, time.Millisecond), time.Second))
+	if err != nil {
+		now := l.backend.now()
+		l.next = now.Add(l.retryPause(now))
 	}
 	l.cutRenewal()
 	l.cutRenewal = nil
 	l.arm()
+}
+
+// retryPause is the pause after a renewal that has failed. It shrinks as the end comes near, but
+// not so far that many leases would fill the processor just when their contexts must end. mu is held.
+func (l *lease) retryPause(now core.Instant) time.Duration {
+	return min(max(l.until.Sub(now)/16, l.request.TTL/100, time.Millisecond), time.Second)
 }
 
 // check returns why the lease is not held, or nil. If it is held it runs change, unless nil, with mu.
@@ -198,11 +205,28 @@ func (l *lease) use(ctx context.Context, method func(context.Context) error, don
 // Extend implements backend.Lease.
 func (l *lease) Extend(ctx context.Context) error {
 	b := l.backend
-	bounded, cancel := context.WithTimeout(ctx, b.cfg.patience(l.request.TTL))
-	defer cancel()
+	begun := b.now()
+	err := l.check(nil)
+	if err == nil {
+		err = l.send(ctx, renewals, l.renew)
+	}
+	err = cmp.Or(l.check(nil), err)
+	held := l.check(func() { l.trouble = err }) == nil
+	err = b.explain(ctx, "extend", l.request.Name, err)
+	switch {
+	case err == nil:
+		l.emit(backend.EventExtended, b.now().Sub(begun), nil)
+	case held:
+		l.emit(backend.EventExtendFailed, b.now().Sub(begun), err)
+	}
+	return err
+}
+
+// renew is one renewal.
+func (l *lease) renew(ctx context.Context) error {
 	var lasts time.Duration
-	sent := b.now()
-	err := l.use(bounded, func(ctx context.Context) (err error) {
+	sent := l.backend.now()
+	return l.use(ctx, func(ctx context.Context) (err error) {
 		select {
 		case <-l.woken: // only a request that is sent after a wake answers it
 		default:
@@ -210,17 +234,15 @@ func (l *lease) Extend(ctx context.Context) error {
 		lasts, err = l.claim.Renew(ctx)
 		return err
 	}, func() {
+		l.trouble = nil
 		l.prolong(sent, lasts)
 		l.arm()
 	})
-	held := l.check(func() { l.trouble = err }) == nil
-	switch err = b.explain(ctx, "extend", l.request.Name, err); {
-	case err == nil:
-		l.emit(backend.EventExtended, b.now().Sub(sent), nil)
-	case held:
-		l.emit(backend.EventExtendFailed, b.now().Sub(sent), err)
-	}
-	return err
+}
+
+// send runs a request of the lease when it is its turn.
+func (l *lease) send(ctx context.Context, via lane, request func(context.Context) error) error {
+	return l.backend.gate.send(ctx, via, l.backend.cfg.timeout(l.request.TTL), request)
 }
 
 // StopRenewal implements backend.Lease.

@@ -31,8 +31,8 @@ func (b *Backend) Inspect(ctx context.Context, name string) (s backend.Status, e
 	if err := b.admit(name); err != nil {
 		return s, err
 	}
-	err = insist(ctx, min(askLimit, max(b.cfg.connectWait, time.Second)), askLimit/2, func(ctx context.Context) (err error) {
-		s, err = b.store.Inspect(ctx, name)
+	err = retry(ctx, min(askLimit, max(b.cfg.connectWait, time.Second)), func(ctx context.Context) (err error) {
+		s, err = wait.Within(ctx, askLimit/2, b.store.Inspect, name)
 		return err
 	})
 	if err != nil {

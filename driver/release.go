@@ -58,21 +58,32 @@ func (b *Backend) releaseError(ctx context.Context, name string, err error) erro
 // drop removes the claim and closes it. After limit it returns the outage, and goes on for a TTL.
 // Its caller is a chore.
 func (l *lease) drop(limit time.Duration) error {
-	b, patience := l.backend, l.backend.cfg.patience(l.request.TTL)
-	drop := dropper(l.claim)
-	try := func(ctx context.Context) error {
-		return l.alone(ctx, func() error { return drop(ctx) })
+	b, drop := l.backend, dropper(l.claim)
+	via := drops
+	if l.token == 0 {
+		via = undos
 	}
-	err := insist(b.life, limit, patience, try)
+	try := func(ctx context.Context) error {
+		defer func() { via = drops }()
+		return l.send(ctx, via, func(ctx context.Context) error {
+			return l.alone(ctx, func() error { return drop(ctx) })
+		})
+	}
+	err := retry(b.life, limit, try)
 	if !isOutage(err) {
 		l.closeClaim()
 		return err
 	}
 	b.chores.Go(func() {
-		_ = insist(b.life, l.request.TTL+patience, patience, try)
+		_ = retry(b.life, l.request.TTL+b.cfg.timeout(l.request.TTL), try)
 		l.closeClaim()
 	})
 	return err
+}
+
+// retryDrop repeats a drop that does not go on in the background.
+func (b *Backend) retryDrop(ctx context.Context, drop func(context.Context) error) error {
+	return retry(ctx, askLimit, func(ctx context.Context) error { return b.gate.send(ctx, drops, askLimit/2, drop) })
 }
 
 // dropper returns Drop for repeated use. A claim that is gone after an outage was dropped by the

@@ -193,3 +193,9 @@ func (c stingyClaim) Renew(ctx context.Context) (time.Duration, error) {
 	_, err := c.Claim.Renew(ctx)
 	return c.store.byRenew, err
 }
+
+// boundTries lets only n tries of a lane be under way.
+func (r *rig) boundTries(n int) {
+	r.config.MaxTries = n
+	r.b = driver.New(r.store, r.config)
+}

@@ -126,3 +126,6 @@ func (s *Service) SetForeign(name string, foreign bool) (was bool) {
 	s.with(name, func(l *lock) { was, l.foreign = l.foreign, foreign })
 	return was
 }
+
+// Wake wakes all claims of a name for no reason.
+func (s *Service) Wake(name string) { s.with(name, (*lock).wake) }
