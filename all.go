@@ -100,7 +100,7 @@ func (lk *Locker) requestAll(names []string, o *AcquireOptions) ([]backend.Reque
 	slices.Sort(names)
 	names = slices.Compact(names)
 	if len(names) == 0 || len(names) > maxNames {
-		return nil, 0, badOption("%d names, not 1 to %d", len(names), maxNames)
+		return nil, 0, backend.BadOption("%d names, not 1 to %d", len(names), maxNames)
 	}
 	requests := make([]backend.Request, len(names))
 	var maxHold time.Duration

@@ -10,6 +10,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/oneline"
+	"example.com/redlock/internal/option"
 	"example.com/redlock/internal/wait"
 )
 
@@ -38,7 +39,7 @@ func New(b backend.Backend, o *Options) (*Locker, error) {
 		o = &Options{}
 	}
 	if o.Logger != nil || o.Observer != nil || o.hasBackendField() {
-		return nil, badOption("New takes only TTL and Owner: the other options belong to the backend")
+		return nil, backend.BadOption("New takes only TTL and Owner: the other options belong to the backend")
 	}
 	return newLocker(b, o)
 }
@@ -54,7 +55,7 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 	if ttl == 0 {
 		ttl = min(defaultTTL, b.Limits().MaxTTL)
 	}
-	if err := checkTTL(ttl, b.Limits()); err != nil {
+	if err := option.CheckTTL(ttl, b.Limits()); err != nil {
 		return nil, err
 	}
 	if err := checkOwner(o.Owner); err != nil {

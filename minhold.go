@@ -40,13 +40,13 @@ func checkMinHold(o *AcquireOptions, limits Limits) error {
 	switch {
 	case o.MinHold == 0:
 	case o.MinHold < 0:
-		return badOption("min hold %v is negative", o.MinHold)
+		return backend.BadOption("min hold %v is negative", o.MinHold)
 	case limits.MaxKeep == 0:
 		return errNoKeeper
 	case o.Mode == Shared:
 		return fmt.Errorf("redlock: %w: min hold of a shared lease", ErrUnsupported)
 	case o.MinHold > limits.MaxKeep:
-		return badOption("min hold %v is above %v", o.MinHold, limits.MaxKeep)
+		return backend.BadOption("min hold %v is above %v", o.MinHold, limits.MaxKeep)
 	}
 	return nil
 }

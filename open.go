@@ -40,7 +40,7 @@ func OpenNodes(nodes []*redisnode.Node, o *Options) (*Locker, error) {
 		o = &Options{}
 	}
 	if o.TLS != nil {
-		return nil, oneline.Join(badOption("TLS is an option of the nodes, which are open already"), closeNodes(nodes))
+		return nil, oneline.Join(backend.BadOption("TLS is an option of the nodes, which are open already"), closeNodes(nodes))
 	}
 	return newOverNodes(nodes, o)
 }
@@ -81,7 +81,7 @@ func openEach(urls []string, options func(url string) *redisnode.Options) ([]*re
 	for i, url := range urls {
 		nodes, err := redisnode.OpenAll(url, options(url))
 		if err != nil {
-			return nil, oneline.Join(badOption("node %d: %v", i+1, err), closeNodes(all))
+			return nil, oneline.Join(backend.BadOption("node %d: %v", i+1, err), closeNodes(all))
 		}
 		all = append(all, nodes...)
 	}

@@ -3,11 +3,11 @@ package redlock
 import (
 	"cmp"
 	"crypto/tls"
-	"fmt"
 	"log/slog"
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/option"
 )
 
 // Options configures a Locker. The zero value, or nil, means every default.
@@ -128,30 +128,6 @@ const (
 	defaultMaxHold = 24 * time.Hour
 )
 
-// badOption returns an ErrBadOption with its explanation.
-func badOption(format string, args ...any) error {
-	return fmt.Errorf("redlock: %w: %s", ErrBadOption, fmt.Sprintf(format, args...))
-}
-
-// checkTTL reports whether ttl can be the TTL of a lease under limits.
-func checkTTL(ttl time.Duration, limits backend.Limits) error {
-	switch {
-	case ttl < limits.MinTTL:
-		return badOption("TTL %v is below %v", ttl, limits.MinTTL)
-	case ttl > max(limits.MaxTTL, 24*time.Hour):
-		return badOption("TTL %v is above 24h, the longest MaxTTL: a lease is renewed, so its TTL need not cover the work", ttl)
-	case ttl > limits.MaxTTL:
-		// Raising the MaxTTL of Redis nodes in use is not advised: it stops all their locks.
-		return badOption("TTL %v is above MaxTTL, which is %v: a lease is renewed (a handle by extend), so its TTL need not cover the work. "+
-			"If it must, on Redis move all users of this lock to a namespace of its own (with plain keys also to another name): "+
-			"set REDLOCK_NAMESPACE=ttl%[3]g REDLOCK_MAX_TTL=%[3]gs (in Go: Options), and run redlock init once. "+
-			"On other stores only raise MaxTTL", ttl, limits.MaxTTL, ttl.Seconds())
-	case ttl%time.Millisecond != 0:
-		return badOption("TTL %v is not a whole number of milliseconds", ttl)
-	}
-	return nil
-}
-
 // request checks o and turns it into what a backend is asked. try is what the
 // call means by a Wait of zero.
 func (lk *Locker) request(name string, o *AcquireOptions, try bool) (backend.Request, time.Duration, error) {
@@ -177,7 +153,7 @@ func (lk *Locker) checkRequest(r backend.Request, o *AcquireOptions) error {
 	if err := lk.backend.CheckName(r.Name); err != nil {
 		return err
 	}
-	if err := checkTTL(r.TTL, lk.backend.Limits()); err != nil {
+	if err := option.CheckTTL(r.TTL, lk.backend.Limits()); err != nil {
 		return err
 	}
 	if err := checkOwner(r.Owner); err != nil {
@@ -185,13 +161,13 @@ func (lk *Locker) checkRequest(r backend.Request, o *AcquireOptions) error {
 	}
 	switch {
 	case r.Mode != Exclusive && r.Mode != Shared:
-		return badOption("mode %d", r.Mode)
+		return backend.BadOption("mode %d", r.Mode)
 	case o.Wait < 0 && o.Wait != NoWait:
-		return badOption("wait %v is negative", o.Wait)
+		return backend.BadOption("wait %v is negative", o.Wait)
 	case o.MaxAttempts < 0:
-		return badOption("%d attempts", o.MaxAttempts)
+		return backend.BadOption("%d attempts", o.MaxAttempts)
 	case r.MinValidity < 0 || r.MinValidity >= r.TTL:
-		return badOption("min validity %v is not between 0 and the TTL of %v", r.MinValidity, r.TTL)
+		return backend.BadOption("min validity %v is not between 0 and the TTL of %v", r.MinValidity, r.TTL)
 	}
 	return checkMinHold(o, lk.Limits())
 }

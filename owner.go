@@ -15,14 +15,14 @@ const maxOwnerBytes = 128
 
 func checkOwner(owner string) error {
 	if len(owner) > maxOwnerBytes {
-		return badOption("owner label of %d bytes is longer than %d", len(owner), maxOwnerBytes)
+		return backend.BadOption("owner label of %d bytes is longer than %d", len(owner), maxOwnerBytes)
 	}
 	if !utf8.ValidString(owner) {
-		return badOption("owner label %q is not UTF-8", owner)
+		return backend.BadOption("owner label %q is not UTF-8", owner)
 	}
 	for _, r := range owner {
 		if !unicode.IsPrint(r) {
-			return badOption("owner label %q has an unprintable character", owner)
+			return backend.BadOption("owner label %q has an unprintable character", owner)
 		}
 	}
 	return nil

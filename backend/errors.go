@@ -28,6 +28,11 @@ var (
 	ErrUnsupported  = errors.ErrUnsupported
 )
 
+// BadOption returns an ErrBadOption that says what is wrong.
+func BadOption(format string, args ...any) error {
+	return fmt.Errorf("redlock: %w: %s", ErrBadOption, fmt.Sprintf(format, args...))
+}
+
 // Outcome is what a node made of an attempt.
 type Outcome string
 

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/option"
+	"example.com/redlock/internal/report"
 )
 
 const (
@@ -17,8 +19,6 @@ const (
 	grace = 500 * time.Millisecond
 	// reportEvery is how often OnWait is called in line.
 	reportEvery = time.Second
-	// longAfter is how long a caller without an OnWait waits before the log says what for.
-	longAfter = 5 * time.Second
 )
 
 var errLate = errors.New("too little of the TTL was left")
@@ -43,14 +43,16 @@ type attempt struct {
 	tries, failures int
 	outage          time.Time
 	// turn and err are what the last try has met.
-	turn     Turn
-	err      error
-	saidLong bool
+	turn Turn
+	err  error
+	// long is nil unless the caller waits without an OnWait. Its timer reads obstacle.
+	long     *report.LongWait
+	obstacle atomic.Pointer[report.Obstacle]
 }
 
 func (b *Backend) take(ctx context.Context, a *attempt, r backend.Request) (backend.Lease, error) {
-	r.MinValidity = cmp.Or(r.MinValidity, r.TTL/2)
-	if err := cmp.Or(b.CheckName(r.Name), roster.CheckTimes(r.TTL, r.MinValidity, b.Limits(), b.cfg.drift)); err != nil {
+	r.MinValidity = option.LeastValidity(r)
+	if err := cmp.Or(b.CheckName(r.Name), option.CheckTimes(r, b.Limits(), b.cfg.common.Drift)); err != nil {
 		return nil, err
 	}
 	if ctx.Err() != nil || !b.begin() {
@@ -58,21 +60,38 @@ func (b *Backend) take(ctx context.Context, a *attempt, r backend.Request) (back
 	}
 	defer b.chores.Done()
 	a.lease, a.begun = b.newLease(r, a.newClaim), time.Now()
+	if err := a.win(ctx); err != nil {
+		return nil, err
+	}
+	a.hold()
+	returned := false
+	defer func() { // the Observer may panic, or end the goroutine
+		if !returned {
+			_, _ = a.release()
+		}
+	}()
+	a.emit(backend.EventAcquired, time.Since(a.begun), nil)
+	returned = true
+	return a.lease, nil
+}
+
+// win is run, with the undo and the error of a caller that gives up.
+func (a *attempt) win(ctx context.Context) error {
 	var failure *backend.QuorumError
-	held := false
-	defer func() { // OnWait may panic, or end the goroutine
-		if remains := !held && a.undo(ctx); failure != nil {
+	won := false
+	defer func() { // OnWait and the Observer may panic, or end the goroutine
+		a.long.Stop()
+		remains := !won && a.undo(ctx)
+		if failure != nil {
 			failure.MayRemain = remains
 		}
 	}()
-	if !a.run(ctx) {
-		failure = a.verdict(ctx)
-		return nil, failure
+	won = a.run(ctx)
+	if won {
+		return nil
 	}
-	held = true
-	a.emit(backend.EventAcquired, time.Since(a.begun), nil)
-	a.hold()
-	return a.lease, nil
+	failure = a.verdict(ctx)
+	return failure
 }
 
 // run tries until the claim has won, or the caller gives up.
@@ -118,7 +137,7 @@ func (a *attempt) try(queue, requests context.Context) {
 	b, began := a.backend, time.Now()
 	timeout := b.cfg.timeout(a.request.TTL)
 	if a.failures > 0 { // the request may have to connect and to log in
-		timeout = min(max(b.cfg.connectWait-time.Since(a.outage), timeout), 2*timeout)
+		timeout = min(max(b.cfg.common.ConnectWait-time.Since(a.outage), timeout), 2*timeout)
 	}
 	a.tries++
 	turn, before := a.turn, a.err
@@ -138,7 +157,7 @@ func (a *attempt) try(queue, requests context.Context) {
 	if a.failures == 1 { // a process that was stopped during the request has not tried for that long
 		a.outage = time.Now().Add(-min(time.Since(began), timeout))
 	}
-	if a.err != nil && (a.tries == 1 || a.failures > 0) && b.cfg.observer != nil {
+	if a.err != nil && (a.tries == 1 || a.failures > 0) && !a.resumes && b.report.Observed() {
 		a.emit(backend.EventAttemptLost, time.Since(began), a.verdict(context.Background()))
 	}
 }
@@ -181,7 +200,7 @@ func (a *attempt) refresh(ctx context.Context) error {
 		return errLate
 	case err != nil:
 		return err
-	case lasts-b.cfg.drift.Margin(r.TTL) < r.MinValidity:
+	case lasts-b.cfg.common.Drift.Margin(r.TTL) < r.MinValidity:
 		return fmt.Errorf("%w: the store grants only %v of the TTL of %v", backend.ErrBadOption, lasts, r.TTL)
 	}
 	if a.prolong(sent, lasts); !a.worthwhile() {
@@ -196,7 +215,7 @@ func (a *attempt) plan() (pause time.Duration, again bool) {
 	case a.tries == r.MaxAttempts:
 		return 0, false
 	case a.failures > 0:
-		return backoff(a.failures - 1), time.Since(a.outage) < a.backend.cfg.connectWait
+		return backoff(a.failures - 1), time.Since(a.outage) < a.backend.cfg.common.ConnectWait
 	case r.NoWait || !errors.Is(a.err, backend.ErrHeld):
 		return 0, false
 	case r.MaxAttempts > 0:
@@ -213,7 +232,7 @@ func (a *attempt) pause(limit context.Context, d time.Duration) bool {
 		woken = nil
 	}
 	for limit.Err() == nil {
-		a.report()
+		a.tell()
 		left := time.Until(end)
 		select {
 		case <-woken:
@@ -228,19 +247,22 @@ func (a *attempt) pause(limit context.Context, d time.Duration) bool {
 	return false
 }
 
-// report says what the caller waits for.
-func (a *attempt) report() {
+// tell says what the caller waits for: to its OnWait, or after a while to the log.
+func (a *attempt) tell() {
 	w := a.turn.Wait
+	obstacle := report.Obstacle{Holder: backend.Status{Owner: w.Owner, Readers: w.Readers}}
 	if a.failures > 0 {
 		w = backend.Wait{Position: -1}
+		obstacle = report.Obstacle{Reason: a.verdict(context.Background())}
 	}
-	switch {
-	case a.request.OnWait != nil:
+	if a.request.OnWait != nil {
 		w.Attempts, w.Err = a.tries, a.verdict(context.Background())
 		a.request.OnWait(w)
-	case !a.saidLong && time.Since(a.begun) >= longAfter:
-		a.saidLong = true
-		a.backend.cfg.Logger.Info("redlock: still waiting for a lock", "name", a.request.Name, "held_by", w.Owner, "reason", a.err)
+		return
+	}
+	a.obstacle.Store(&obstacle)
+	if a.long == nil {
+		a.long = a.backend.report.WatchWait(a.request.Name, time.Since(a.begun), func() report.Obstacle { return *a.obstacle.Load() })
 	}
 }
 

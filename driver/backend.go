@@ -1,10 +1,8 @@
 package driver
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"log/slog"
 	"sync"
 	"time"
 
@@ -12,8 +10,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/oneline"
-	"example.com/redlock/internal/outbox"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/option"
+	"example.com/redlock/internal/report"
 	"example.com/redlock/internal/wait"
 )
 
@@ -23,8 +21,7 @@ type Backend struct {
 	cfg    Config
 	gate   *gate
 	clock  *monotime.Clock
-	log    *outbox.Log
-	events *outbox.Box[backend.Event]
+	report *report.Reporter
 	// closing ends, with ErrClosed, when Close begins. life ends when it waits no longer.
 	closing, life context.Context
 	close, shut   context.CancelCauseFunc
@@ -39,8 +36,7 @@ var _ backend.Backend = (*Backend)(nil)
 
 // New returns a backend over s, which it then owns. It sends nothing.
 func New(s Store, c Config) *Backend {
-	b := &Backend{store: s, cfg: c, gate: newGate(cmp.Or(max(c.MaxTries, 0), defaultTries)), clock: monotime.New(), log: outbox.NewLog(c.Logger.Handler()), events: outbox.New(c.observer)}
-	b.cfg.Logger = slog.New(b.log)
+	b := &Backend{store: s, cfg: c, gate: newGate(max(c.MaxTries, 1)), clock: monotime.New(), report: report.New(c.Logger, c.observer)}
 	b.closing, b.close = context.WithCancelCause(context.Background())
 	b.life, b.shut = context.WithCancelCause(context.Background())
 	return b
@@ -57,12 +53,7 @@ func NewLocker(s Store, c Config) (*redlock.Locker, error) {
 }
 
 // CheckName reports whether name has 1 to 512 bytes.
-func (b *Backend) CheckName(name string) error {
-	if name == "" || len(name) > roster.MaxNameBytes {
-		return roster.BadOption("name of %d bytes, not 1 to %d", len(name), roster.MaxNameBytes)
-	}
-	return nil
-}
+func (b *Backend) CheckName(name string) error { return option.CheckName(name) }
 
 // Limits implements backend.Backend.
 func (b *Backend) Limits() backend.Limits {
@@ -102,7 +93,6 @@ func (b *Backend) Close(ctx context.Context) error {
 	}
 	b.shut(backend.ErrClosed)
 	err = oneline.Join(err, b.store.Close(ctx))
-	b.events.Flush(ctx)
-	b.log.Flush(ctx)
+	b.report.Flush(ctx)
 	return err
 }

@@ -11,6 +11,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
+	"example.com/redlock/internal/option"
 	"example.com/redlock/internal/roster"
 	"example.com/redlock/internal/tlshost"
 )
@@ -27,18 +28,17 @@ type Config struct {
 	// have a place in line get as many, and drops four times as many. Renewals pass them all. A store
 	// may set it before New.
 	MaxTries int
+	// Kind names the store in errors, as in "PostgreSQL". A store may set it before New.
+	Kind string
 
-	ttl, nodeTimeout, connectWait time.Duration
-	owner                         string
-	drift                         core.Drift
-	observer                      func(backend.Event)
+	common   option.Common
+	ttl      time.Duration
+	owner    string
+	observer func(backend.Event)
 }
 
-const (
-	longestTTL = 24 * time.Hour
-	// defaultTries allows 3,200 tries a second at a round trip of 20 ms.
-	defaultTries = 64
-)
+// defaultTries allows 3,200 tries a second at a round trip of 20 ms.
+const defaultTries = 64
 
 var namespaceForm = regexp.MustCompile(`^[\w-][\w.-]{0,39}$`)
 
@@ -46,25 +46,23 @@ var namespaceForm = regexp.MustCompile(`^[\w-][\w.-]{0,39}$`)
 // PlainKeys, Quorum, CounterOnly and BestEffort.
 func Configure(o *redlock.Options) (Config, error) {
 	o = cmp.Or(o, &redlock.Options{})
+	common, err := option.Common{
+		Namespace: o.Namespace, NodeTimeout: o.NodeTimeout, ConnectWait: o.ConnectWait,
+		Drift: core.Drift{Rate: o.DriftRate, Floor: o.DriftFloor},
+	}.Resolve()
 	c := Config{
-		Namespace: cmp.Or(o.Namespace, "redlock"), MaxTTL: cmp.Or(o.MaxTTL, longestTTL), TLS: o.TLS,
-		Logger: cmp.Or(o.Logger, slog.Default()), ttl: o.TTL, owner: o.Owner, nodeTimeout: o.NodeTimeout,
-		connectWait: cmp.Or(o.ConnectWait, 10*time.Second), observer: o.Observer,
-		drift: core.Drift{Rate: cmp.Or(o.DriftRate, 0.01), Floor: cmp.Or(o.DriftFloor, 2*time.Millisecond)},
+		Namespace: common.Namespace, MaxTTL: cmp.Or(o.MaxTTL, option.LongestTTL), TLS: o.TLS, Logger: cmp.Or(o.Logger, slog.Default()),
+		MaxTries: defaultTries, Kind: "the store", common: common, ttl: o.TTL, owner: o.Owner, observer: o.Observer,
 	}
 	switch {
 	case o.Cluster != "" || o.PlainKeys || o.Quorum != 0 || o.CounterOnly || o.BestEffort:
 		return c, fmt.Errorf("redlock: %w: cluster, plain keys, quorum, counter only and best effort are for Redis", backend.ErrUnsupported)
 	case !namespaceForm.MatchString(c.Namespace):
-		return c, roster.BadOption("namespace %s is not 1 to 40 letters, digits, dots, dashes and underscores", roster.Quote(c.Namespace))
-	case c.MaxTTL < 0 || c.MaxTTL > longestTTL:
-		return c, roster.BadOption("max TTL %v is not between 0 and %v", c.MaxTTL, longestTTL)
-	case min(c.nodeTimeout, c.connectWait, c.drift.Floor) < 0:
-		return c, roster.BadOption("node timeout, connect wait or drift floor is negative")
-	case !(c.drift.Rate >= 0 && c.drift.Rate < 0.5): // also refuses NaN
-		return c, roster.BadOption("drift rate %v is not between 0 and 0.5", c.drift.Rate)
+		return c, backend.BadOption("namespace %s is not 1 to 40 letters, digits, dots, dashes and underscores", roster.Quote(c.Namespace))
+	case c.MaxTTL < 0 || c.MaxTTL > option.LongestTTL:
+		return c, backend.BadOption("max TTL %v is not between 0 and %v", c.MaxTTL, option.LongestTTL)
 	}
-	return c, nil
+	return c, err
 }
 
 // TLSFor returns a copy of config, which may be nil, for the server at host:port. Its
@@ -75,5 +73,5 @@ func TLSFor(address string, config *tls.Config) *tls.Config { return tlshost.For
 // it leaves time for a second renewal, which may reach another member. Less than a second would
 // give up on a store that only waits for its disk.
 func (c *Config) timeout(ttl time.Duration) time.Duration {
-	return cmp.Or(c.nodeTimeout, min(max(ttl/4, time.Second), 5*time.Second))
+	return cmp.Or(c.common.NodeTimeout, min(max(ttl/4, time.Second), 5*time.Second))
 }

@@ -12,7 +12,7 @@ func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 	keeper, keeps := l.claim.Claim.(Keeper)
 	err := backend.ErrUnsupported
 	if b := l.backend; keeps {
-		limit := min(time.Until(l.Deadline()), max(b.cfg.connectWait, askLimit))
+		limit := min(time.Until(l.Deadline()), max(b.cfg.common.ConnectWait, askLimit))
 		// A request that is cut off might take effect after the Unkeep that follows.
 		requests, stop := withGrace(ctx)
 		defer stop()

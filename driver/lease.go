@@ -10,11 +10,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/core"
+	"example.com/redlock/internal/report"
 )
-
-// watchEvery is how often a lease looks at the clock at least. Timers stand still while the
-// machine is suspended, so only a look tells that it was.
-const watchEvery = time.Second
 
 // lease is a claim, and its validity once it has won. It has a timer and no goroutine.
 type lease struct {
@@ -52,13 +49,13 @@ func (b *Backend) newLease(r backend.Request, newClaim func(backend.Request, fun
 
 func (b *Backend) now() core.Instant {
 	if slept := b.clock.Check(); slept > 0 {
-		b.events.Put(backend.Event{Kind: backend.EventSuspended, Took: slept})
+		b.report.Suspended(slept)
 	}
 	return b.clock.Now()
 }
 
 func (l *lease) emit(kind backend.EventKind, took time.Duration, err error) {
-	l.backend.events.Put(backend.Event{Kind: kind, Name: l.request.Name, Token: l.token, Took: took, Err: err})
+	l.backend.report.Event(backend.Event{Kind: kind, Name: l.request.Name, Token: l.token, Took: took, Err: err})
 }
 
 // prolong takes in what the store has promised. The time counts from the send: the store starts
@@ -66,7 +63,7 @@ func (l *lease) emit(kind backend.EventKind, took time.Duration, err error) {
 func (l *lease) prolong(sent core.Instant, lasts time.Duration) {
 	lasts = min(lasts, l.request.TTL)
 	l.expires = max(l.expires, sent.Add(lasts))
-	l.until = l.expires.Add(-l.backend.cfg.drift.Margin(l.request.TTL))
+	l.until = l.expires.Add(-l.backend.cfg.common.Drift.Margin(l.request.TTL))
 	l.next = sent.Add(lasts / 3)
 }
 
@@ -74,7 +71,7 @@ func (l *lease) prolong(sent core.Instant, lasts time.Duration) {
 func (l *lease) hold() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.timer = time.AfterFunc(watchEvery, l.tick)
+	l.timer = time.AfterFunc(report.WatchEvery, l.tick)
 	l.arm()
 }
 
@@ -100,7 +97,7 @@ func (l *lease) arm() {
 		return
 	}
 	now := l.backend.clock.Now()
-	due := min(l.until, now.Add(watchEvery))
+	due := min(l.until, now.Add(report.WatchEvery))
 	if l.renews() {
 		if len(l.woken) > 0 && l.trouble == nil { // a store that wakes at every failure must not hasten the retries
 			l.next = min(l.next, now.Add(wakeAfter))

@@ -31,7 +31,7 @@ func (b *Backend) Inspect(ctx context.Context, name string) (s backend.Status, e
 	if err := b.admit(name); err != nil {
 		return s, err
 	}
-	err = retry(ctx, min(askLimit, max(b.cfg.connectWait, time.Second)), func(ctx context.Context) (err error) {
+	err = retry(ctx, min(askLimit, max(b.cfg.common.ConnectWait, time.Second)), func(ctx context.Context) (err error) {
 		s, err = wait.Within(ctx, askLimit/2, b.store.Inspect, name)
 		return err
 	})
@@ -62,7 +62,7 @@ func (b *Backend) refusal(w backend.Wait, held bool) []backend.Vote {
 func (b *Backend) List(ctx context.Context, pattern string) ([]backend.Status, error) {
 	glob, err := protocol.ParsePattern(cmp.Or(pattern, "*"))
 	if err != nil {
-		return nil, roster.BadOption("pattern %s: %v", roster.Quote(pattern), err)
+		return nil, backend.BadOption("pattern %s: %v", roster.Quote(pattern), err)
 	}
 	if _, err := b.Inspect(ctx, "list"); errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, backend.ErrClosed) { // an outage need not take listLimit
 		failure, _ := errors.AsType[*backend.QuorumError](err)

@@ -20,20 +20,30 @@ func (l *lease) letGo() error {
 // Release implements backend.Lease. It does not look at ctx: a caller that is being cancelled
 // wants its lock given back all the same.
 func (l *lease) Release(context.Context) error {
+	begun := time.Now()
+	held, err := l.release()
+	if held {
+		l.emit(backend.EventReleased, time.Since(begun), err)
+	}
+	return err
+}
+
+// release is Release without its event. held tells that this call has ended the lease.
+func (l *lease) release() (held bool, _ error) {
 	l.gone.Do(func() {
-		begun := time.Now()
 		switch err := l.letGo(); {
 		case err == nil:
+			held = true
 			l.released = l.backend.releaseError(context.Background(), l.request.Name, l.giveBack(releaseLimit))
-			l.emit(backend.EventReleased, time.Since(begun), l.released)
 		case errors.Is(err, backend.ErrLost):
-			if l.released = err; l.timer.Stop() { // the holder has stopped, so the others need not wait
+			l.released = err
+			if l.timer.Stop() { // the holder has stopped, so the others need not wait
 				_ = l.giveBack(grace)
 			}
 		default: // Handle has moved it
 		}
 	})
-	return l.released
+	return held, l.released
 }
 
 // giveBack is drop as a chore of its own.

@@ -7,6 +7,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
+	"example.com/redlock/internal/option"
 	"example.com/redlock/internal/protocol"
 	"example.com/redlock/internal/roster"
 )
@@ -49,7 +50,7 @@ func (b *Backend) take(ctx context.Context, op string, r backend.Request, h back
 		}
 		l := &lease{backend: b, lost: r.Lost, waiter: w, attempt: b.client.NewAttempt(core.Request{
 			Name: r.Name, Owner: r.Owner, Mode: protocol.Mode(r.Mode), ID: roster.NewID(), Former: h.ID,
-			TTL: r.TTL, MinValidity: leastValidity(r), MaxAttempts: r.MaxAttempts,
+			TTL: r.TTL, MinValidity: option.LeastValidity(r), MaxAttempts: r.MaxAttempts,
 			NoWait: r.NoWait, NoRenew: r.NoRenew, Watched: r.OnWait != nil,
 		})}
 		l.attempt.Caller = l
@@ -57,7 +58,7 @@ func (b *Backend) take(ctx context.Context, op string, r backend.Request, h back
 		case err != nil:
 			return nil, err
 		case won:
-			b.observe(backend.Event{Kind: backend.EventAcquired, Name: r.Name, Token: l.token, Took: b.clock.Now().Sub(begun)})
+			b.report.Event(backend.Event{Kind: backend.EventAcquired, Name: r.Name, Token: l.token, Took: b.clock.Now().Sub(begun)})
 			w.unreturned = nil
 			return l, nil
 		}
@@ -66,11 +67,8 @@ func (b *Backend) take(ctx context.Context, op string, r backend.Request, h back
 
 // checkRequest reports what in r cannot be done, before anything is sent.
 func (b *Backend) checkRequest(r backend.Request) error {
-	return cmp.Or(b.CheckName(r.Name), roster.CheckTimes(r.TTL, leastValidity(r), b.Limits(), b.cfg.drift()))
+	return cmp.Or(b.CheckName(r.Name), option.CheckTimes(r, b.Limits(), b.cfg.drift()))
 }
-
-// leastValidity is how much must be left of a lease that is returned.
-func leastValidity(r backend.Request) time.Duration { return cmp.Or(r.MinValidity, r.TTL/2) }
 
 // meet waits, the first time, until every node has been greeted or is silent. A node that would
 // refuse our configuration must have had the chance to say so before the others grant. It reports

@@ -4,7 +4,7 @@
 // The package is the shell around internal/core, which makes the decisions. run.go steps that
 // machine under one lock, writes what it wants written, and keeps its timer. acquire.go,
 // waiter.go and lease.go are the callers' side, votes.go words their errors, and listen.go hears
-// wakes. internal/outbox keeps the user's Logger and Observer from holding anything up.
+// wakes. internal/report keeps the user's Logger and Observer from holding anything up.
 //
 // internal/roster has the rules for which nodes vote. This package applies them over time:
 // greeting.go greets the nodes, clock.go watches their clocks, and quarantine.go their quarantines.
@@ -15,7 +15,6 @@ package quorum
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -25,8 +24,9 @@ import (
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/oneline"
-	"example.com/redlock/internal/outbox"
+	"example.com/redlock/internal/option"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/report"
 	"example.com/redlock/internal/roster"
 	"example.com/redlock/internal/wait"
 )
@@ -35,8 +35,7 @@ import (
 type Backend struct {
 	cfg     Config
 	longest time.Duration // of any lease
-	log     *outbox.Log   // behind cfg.Logger
-	events  *outbox.Box[backend.Event]
+	report  *report.Reporter
 	keys    protocol.Keyspace
 	peers   []*peer
 	roster  *roster.Roster
@@ -68,8 +67,7 @@ type Backend struct {
 	// writing tells that a goroutine is the writer. There is one at a time, so flights keep their order.
 	writing  bool
 	listener listener
-	long     map[string]int // by name: how many have waited for long
-	survey   *clockSurvey   // under way
+	survey   *clockSurvey // under way
 	// greetedOnce is how many nodes have had their first greeting.
 	greetedOnce int
 	// chores is how much Close waits for, beside what the machine does. idle is closed when all has ended.
@@ -89,22 +87,20 @@ func New(nodes []Node, c *Config) (*Backend, error) {
 	if err := checkNodes(nodes, cfg); err != nil {
 		return nil, err
 	}
-	log := outbox.NewLog(cfg.Logger.Handler())
-	cfg.Logger = slog.New(log)
+	reporter := report.New(cfg.Logger, cfg.Observer)
+	cfg.Logger = reporter.Logger
 	b := &Backend{
 		cfg:       cfg,
 		longest:   cfg.MaxTTL,
-		log:       log,
+		report:    reporter,
 		keys:      protocol.Keyspace{Namespace: cfg.Namespace, Plain: cfg.PlainKeys},
 		clock:     monotime.New(),
 		wall:      time.Now,
-		events:    outbox.New(cfg.Observer),
-		long:      make(map[string]int),
 		id:        roster.NewID(),
 		quorumMet: make(chan struct{}),
 	}
 	if cfg.BestEffort && c.MaxTTL == 0 {
-		b.longest = longestMaxTTL // no quarantine has to outlast it
+		b.longest = option.LongestTTL // no quarantine has to outlast it
 	}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.closing, b.close = context.WithCancelCause(context.Background())
@@ -173,8 +169,7 @@ func (b *Backend) Close(ctx context.Context) error {
 		err = oneline.Join(err, p.node.Close())
 	}
 	wait.Group(ctx, &b.watching) // their ctx has ended
-	b.events.Flush(ctx)
-	b.log.Flush(ctx)
+	b.report.Flush(ctx)
 	return err
 }
 
@@ -221,13 +216,3 @@ func (b *Backend) addChores(n int) {
 	b.chores += n
 	b.unlock()
 }
-
-// observe tells the Observer, in the caller's goroutine and without the lock.
-func (b *Backend) observe(e backend.Event) {
-	if b.cfg.Observer != nil {
-		b.cfg.Observer(e)
-	}
-}
-
-// emit has the Observer told, and does not wait for it.
-func (b *Backend) emit(e backend.Event) { b.events.Put(e) }

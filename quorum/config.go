@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"log/slog"
 	"strings"
 	"time"
@@ -8,6 +9,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
+	"example.com/redlock/internal/option"
 	"example.com/redlock/internal/protocol"
 	"example.com/redlock/internal/roster"
 )
@@ -35,9 +37,6 @@ const (
 	MinTTL = 20 * time.Millisecond
 	// minMaxTTL keeps a quarantine well above the steps of a clock that go unnoticed.
 	minMaxTTL = 2 * time.Second
-	// longestMaxTTL keeps every time a script computes an exact number, with a
-	// wide margin.
-	longestMaxTTL = 24 * time.Hour
 
 	maxNamespaceBytes = 64
 )
@@ -48,49 +47,36 @@ func (c *Config) withDefaults(n int) (Config, error) {
 	if c != nil {
 		out = *c
 	}
-	setDefault(&out.Namespace, "redlock")
-	setDefault(&out.MaxTTL, 30*time.Second)
-	setDefault(&out.Quorum, core.Majority(n))
-	setDefault(&out.ConnectWait, 10*time.Second)
-	setDefault(&out.DriftRate, 0.01)
-	setDefault(&out.DriftFloor, 2*time.Millisecond)
-	setDefault(&out.Logger, slog.Default())
-	return out, out.check(n)
-}
-
-func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
+	common, err := option.Common{
+		Namespace: out.Namespace, NodeTimeout: out.NodeTimeout, ConnectWait: out.ConnectWait, Drift: out.drift(),
+	}.Resolve()
+	out.Namespace, out.ConnectWait = common.Namespace, common.ConnectWait
+	out.DriftRate, out.DriftFloor = common.Drift.Rate, common.Drift.Floor
+	out.MaxTTL = cmp.Or(out.MaxTTL, 30*time.Second)
+	out.Quorum = cmp.Or(out.Quorum, core.Majority(n))
+	return out, cmp.Or(err, out.check(n))
 }
 
 func (c *Config) check(n int) error {
 	switch {
 	case n < 1:
-		return roster.BadOption("no nodes")
+		return backend.BadOption("no nodes")
 	case len(c.Namespace) > maxNamespaceBytes:
-		return roster.BadOption("namespace %s is longer than %d bytes", roster.Quote(c.Namespace), maxNamespaceBytes)
+		return backend.BadOption("namespace %s is longer than %d bytes", roster.Quote(c.Namespace), maxNamespaceBytes)
 	case strings.ContainsAny(c.Namespace, "{}"):
-		return roster.BadOption("namespace %s has a brace", roster.Quote(c.Namespace))
+		return backend.BadOption("namespace %s has a brace", roster.Quote(c.Namespace))
 	case strings.ContainsFunc(c.Namespace+c.Cluster, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }):
-		return roster.BadOption("namespace %s or cluster %s has a space or an unprintable character", roster.Quote(c.Namespace), roster.Quote(c.Cluster))
+		return backend.BadOption("namespace %s or cluster %s has a space or an unprintable character", roster.Quote(c.Namespace), roster.Quote(c.Cluster))
 	case len(c.Cluster) > maxNamespaceBytes || strings.Contains(c.Cluster, "|"):
-		return roster.BadOption("cluster %s is longer than %d bytes or has a |", roster.Quote(c.Cluster), maxNamespaceBytes)
-	case c.MaxTTL < minMaxTTL || c.MaxTTL > longestMaxTTL || c.MaxTTL%time.Millisecond != 0:
-		return roster.BadOption("max TTL %v is not between %v and %v in whole milliseconds", c.MaxTTL, minMaxTTL, longestMaxTTL)
+		return backend.BadOption("cluster %s is longer than %d bytes or has a |", roster.Quote(c.Cluster), maxNamespaceBytes)
+	case c.MaxTTL < minMaxTTL || c.MaxTTL > option.LongestTTL || c.MaxTTL%time.Millisecond != 0:
+		return backend.BadOption("max TTL %v is not between %v and %v in whole milliseconds", c.MaxTTL, minMaxTTL, option.LongestTTL)
 	case c.Quorum < core.Majority(n) || c.Quorum > n:
-		return roster.BadOption("quorum %d of %d nodes: must be from %d to %d", c.Quorum, n, core.Majority(n), n)
-	case c.NodeTimeout < 0 || c.NodeTimeout > c.MaxTTL/4:
-		return roster.BadOption("node timeout %v is not between 0 and a quarter of the max TTL of %v", c.NodeTimeout, c.MaxTTL)
-	case c.ConnectWait < 0:
-		return roster.BadOption("connect wait %v is negative", c.ConnectWait)
-	case !(c.DriftRate >= 0 && c.DriftRate < 0.5): // also refuses NaN
-		return roster.BadOption("drift rate %v is not between 0 and 0.5", c.DriftRate)
+		return backend.BadOption("quorum %d of %d nodes: must be from %d to %d", c.Quorum, n, core.Majority(n), n)
+	case c.NodeTimeout > c.MaxTTL/4:
+		return backend.BadOption("node timeout %v is not between 0 and a quarter of the max TTL of %v", c.NodeTimeout, c.MaxTTL)
 	case c.BestEffort && c.CounterOnly:
-		return roster.BadOption("best effort and counter only exclude each other: with best effort tokens rest on the clock after a loss")
-	case c.DriftFloor < 0:
-		return roster.BadOption("drift floor %v is negative", c.DriftFloor)
+		return backend.BadOption("best effort and counter only exclude each other: with best effort tokens rest on the clock after a loss")
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ var _ backend.Keeper = (*lease)(nil)
 func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 	b := l.backend
 	if most := b.Limits().MaxKeep; d <= 0 || d > most {
-		return roster.BadOption("min hold %v is not between 0 and %v", d, most)
+		return backend.BadOption("min hold %v is not between 0 and %v", d, most)
 	}
 	b.lock()
 	err, r := l.check(), l.attempt.Request()

@@ -73,7 +73,7 @@ func (l *lease) name() string { return l.attempt.Request().Name }
 func (l *lease) emit(e backend.Event) {
 	if l.waiter == nil {
 		e.Name, e.Token = l.name(), l.token
-		l.backend.emit(e)
+		l.backend.report.Event(e)
 	}
 }
 
@@ -220,7 +220,7 @@ func (l *lease) Release(context.Context) error {
 		return nil
 	}
 	if <-released; held {
-		b.observe(backend.Event{Kind: backend.EventReleased, Name: l.name(), Token: l.token, Err: l.err, Took: b.clock.Now().Sub(begun)})
+		b.report.Event(backend.Event{Kind: backend.EventReleased, Name: l.name(), Token: l.token, Err: l.err, Took: b.clock.Now().Sub(begun)})
 	}
 	return l.err
 }

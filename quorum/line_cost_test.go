@@ -11,6 +11,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/report"
 )
 
 // While it waits a caller sends one heartbeat a second, and it holds as soon as the
@@ -147,7 +148,7 @@ func TestHeartbeatsShareCalls(t *testing.T) {
 			go func() { _, _ = b.Acquire(ctx, r) }()
 			time.Sleep(time.Second / waiters)
 		}
-		time.Sleep(longAfter + beat) // each has asked once, for the log, who has its name
+		time.Sleep(report.LongAfter + beat) // each has asked once, for the log, who has its name
 		calls, beats := ts.calls.Load(), ts.count(protocol.Enter)
 		time.Sleep(10 * time.Second)
 		calls, beats = ts.calls.Load()-calls, ts.count(protocol.Enter)-beats

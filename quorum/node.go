@@ -3,6 +3,7 @@ package quorum
 import (
 	"context"
 
+	"example.com/redlock/backend"
 	"example.com/redlock/internal/protocol"
 	"example.com/redlock/internal/roster"
 )
@@ -41,11 +42,11 @@ func checkNodes(nodes []Node, c Config) error {
 	for _, n := range nodes {
 		switch {
 		case inCluster(n) && len(nodes) > slots:
-			return roster.BadOption("a Redis Cluster is three nodes by itself: give one URL with all its hosts, and no other")
+			return backend.BadOption("a Redis Cluster is three nodes by itself: give one URL with all its hosts, and no other")
 		case inCluster(n) && c.PlainKeys:
-			return roster.BadOption("plain keys cannot be used in a Redis Cluster: each would lie in another slot")
+			return backend.BadOption("plain keys cannot be used in a Redis Cluster: each would lie in another slot")
 		case seen[n.Name()]:
-			return roster.BadOption("node %s is given twice", n.Name())
+			return backend.BadOption("node %s is given twice", n.Name())
 		}
 		seen[n.Name()] = true
 	}

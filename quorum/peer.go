@@ -56,5 +56,5 @@ func (p *peer) unavailable(k protocol.Kind) error {
 // tell reports something about the node.
 func (p *peer) tell(e backend.Event) {
 	e.Node = p.node.Name()
-	p.backend.emit(e)
+	p.backend.report.Event(e)
 }

@@ -7,6 +7,7 @@ import (
 
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/report"
 	"example.com/redlock/internal/roster"
 )
 
@@ -115,7 +116,7 @@ func (b *Backend) follow() {
 	// The timer is only ever moved ahead. To fire in vain now and then costs less than to set it
 	// for every lease.
 	if due := b.client.Due(); due != 0 && (b.due == 0 || due < b.due) {
-		b.due = min(due, b.now.Add(watchEvery))
+		b.due = min(due, b.now.Add(report.WatchEvery))
 		b.clock.StartTimer(b.due, func(d time.Duration) { b.timer.Reset(d) })
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/report"
 	"example.com/redlock/memnode"
 )
 
@@ -49,7 +50,7 @@ func TestASuspendedMachineLosesItsLeases(t *testing.T) {
 				t.Fatal(err)
 			}
 			asleep.Add(int64(time.Hour))
-			time.Sleep(watchEvery + time.Millisecond)
+			time.Sleep(report.WatchEvery + time.Millisecond)
 			if left := time.Until(other.Deadline()); left > 0 {
 				t.Errorf("a second after waking, %v are left", left)
 			}

@@ -8,6 +8,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
+	"example.com/redlock/internal/report"
 	"example.com/redlock/internal/roster"
 )
 
@@ -32,7 +33,9 @@ type waiter struct {
 	events []backend.Event // for the Observer
 	err    error           // why the attempt has given up
 	left   bool            // the line, after a cancel
-	longWait
+	// long is nil unless the caller waits without an OnWait. reason is what is in the way then, nil for a holder.
+	long   *report.LongWait
+	reason error
 }
 
 // wait runs the attempt of l until it is won or fails. It returns neither if too little was left
@@ -70,13 +73,13 @@ func (w *waiter) wait(l *lease) (won bool, err error) {
 			decided = false
 		}
 		if decided {
-			w.unblock(l)
+			w.unblock()
 		}
 		events := w.events
 		w.events = nil
 		b.unlock()
 		for _, e := range events {
-			b.observe(e)
+			b.report.Event(e)
 		}
 		if decided {
 			return won, err
@@ -176,7 +179,7 @@ func (w *waiter) abandon() {
 	}
 	now := l.backend.lock()
 	defer l.backend.unlock()
-	w.unblock(l)
+	w.unblock()
 	l.backend.client.Do(now, l.attempt, core.Cancel)
 	l.backend.client.Do(now, l.attempt, core.Release)
 }
@@ -186,15 +189,15 @@ func (w *waiter) hear(l *lease, what core.EffectKind) {
 	b, a := l.backend, l.attempt
 	switch what {
 	case core.RoundLost:
-		if b.cfg.Observer != nil && a.Request().Former == "" {
+		if b.report.Observed() && a.Request().Former == "" {
 			e := backend.Event{Kind: backend.EventAttemptLost, Name: a.Request().Name, Took: b.now.Sub(a.Begun()), Err: w.verdict(l)}
-			w.events = report(w, w.events, e)
+			w.events = passOn(w, w.events, e)
 		}
 	case core.Waits:
 		if w.onWait == nil {
 			w.blocked(l)
 		} else if a.Tries() > 0 || a.Position() >= 0 {
-			w.waits = report(w, w.waits, w.describe(l))
+			w.waits = passOn(w, w.waits, w.describe(l))
 		}
 	case core.GaveUp:
 		w.err = w.verdict(l)
@@ -205,8 +208,8 @@ func (w *waiter) hear(l *lease, what core.EffectKind) {
 	}
 }
 
-// report appends to what the caller's goroutine is to pass on.
-func report[T any](w *waiter, reports []T, r T) []T {
+// passOn appends to what the caller's goroutine is to pass on.
+func passOn[T any](w *waiter, reports []T, r T) []T {
 	w.wake()
 	return append(reports[max(len(reports)+1-maxReports, 0):], r)
 }

@@ -60,7 +60,7 @@ func (o *Operator) initNothing(ctx context.Context, opts backend.InitOptions) []
 		return o.survey(ctx)
 	}
 	return collect(o.Members, func(m *roster.Member) backend.NodeState {
-		return backend.NodeState{Node: m.Node.Name(), Err: roster.BadOption("with best effort no node is marked as durable or not")}
+		return backend.NodeState{Node: m.Node.Name(), Err: backend.BadOption("with best effort no node is marked as durable or not")}
 	})
 }
 

@@ -51,7 +51,7 @@ func (o *Operator) List(ctx context.Context, pattern string) ([]backend.Status, 
 	}
 	glob, err := protocol.ParsePattern(pattern)
 	if err != nil {
-		return nil, roster.BadOption("pattern %s: %v", roster.Quote(pattern), err)
+		return nil, backend.BadOption("pattern %s: %v", roster.Quote(pattern), err)
 	}
 	ctx, ended := o.Client.Begin(ctx)
 	defer ended()

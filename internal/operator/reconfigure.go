@@ -24,7 +24,7 @@ import (
 // all new nodes.
 func (o *Operator) Reconfigure(ctx context.Context, old []roster.Node) ([]backend.NodeState, error) {
 	if o.BestEffort {
-		return nil, roster.BadOption("with best effort the nodes store no configuration: reconfigure them without it")
+		return nil, backend.BadOption("with best effort the nodes store no configuration: reconfigure them without it")
 	}
 	c := o.newChange(old)
 	err := c.run(ctx)

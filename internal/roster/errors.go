@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
@@ -17,11 +16,6 @@ var (
 	ErrBroken        = errors.New("lease broken by an operator")
 	errForeignHolder = errors.New("held by a client of another kind")
 )
-
-// BadOption returns an ErrBadOption that says what is wrong.
-func BadOption(format string, args ...any) error {
-	return fmt.Errorf("redlock: %w: %s", backend.ErrBadOption, fmt.Sprintf(format, args...))
-}
 
 // Failure returns the error of an operation that the nodes did not carry.
 func (ro *Roster) Failure(op, name string, votes []backend.Vote, reasons ...error) error {
@@ -60,15 +54,4 @@ func WithHolder(v backend.Vote, ans *protocol.Answer) backend.Vote {
 		}
 	}
 	return v
-}
-
-// CheckTimes reports whether a lease can have this TTL, of which least is to be left when it is won.
-func CheckTimes(ttl, least time.Duration, limits backend.Limits, drift core.Drift) error {
-	if ttl < limits.MinTTL || ttl > limits.MaxTTL || ttl%time.Millisecond != 0 {
-		return BadOption("TTL %v is not between %v and %v in whole milliseconds", ttl, limits.MinTTL, limits.MaxTTL)
-	}
-	if margin := drift.Margin(ttl); least < 0 || least+margin >= ttl {
-		return BadOption("min validity %v and %v for drift leave nothing of the TTL of %v", least, margin, ttl)
-	}
-	return nil
 }

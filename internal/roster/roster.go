@@ -17,14 +17,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/option"
 	"example.com/redlock/internal/protocol"
 )
 
 const (
 	// GreetLimit bounds one question to a node: dialling, a TLS handshake, a read and a change.
 	GreetLimit = 2 * time.Second
-	// MaxNameBytes bounds a name, on every store.
-	MaxNameBytes = 512
 )
 
 // Roster is the nodes of one client, and what they have shown of their configuration.
@@ -82,13 +82,11 @@ func (ro *Roster) Hello(intent protocol.Intent) protocol.Hello {
 
 // CheckName reports whether name can be locked.
 func (ro *Roster) CheckName(name string) error {
-	switch {
-	case name == "":
-		return BadOption("empty name")
-	case len(name) > MaxNameBytes:
-		return BadOption("name of %d bytes is longer than %d", len(name), MaxNameBytes)
+	switch err := option.CheckName(name); {
+	case err != nil:
+		return err
 	case strings.HasPrefix(name, ro.Keys.Namespace+":"):
-		return BadOption("name %q begins with the namespace %q", name, ro.Keys.Namespace)
+		return backend.BadOption("name %q begins with the namespace %q", name, ro.Keys.Namespace)
 	}
 	return nil
 }

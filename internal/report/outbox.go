@@ -1,5 +1,4 @@
-// Package outbox keeps the user's Logger and Observer from holding anything up.
-package outbox
+package report
 
 import (
 	"context"
@@ -17,9 +16,9 @@ const (
 	flushLimit = time.Second
 )
 
-// Box passes things on to the user's code in a goroutine of its own, in order. While that
+// outbox passes things on to the user's code in a goroutine of its own, in order. While that
 // code is slow or stuck, leases go on.
-type Box[T any] struct {
+type outbox[T any] struct {
 	deliver func(T)
 	most    int
 
@@ -28,14 +27,8 @@ type Box[T any] struct {
 	empty   chan struct{} // closed when all is delivered; nil if it is
 }
 
-// New returns a Box for events. deliver may be nil.
-func New[T any](deliver func(T)) *Box[T] { return &Box[T]{deliver: deliver, most: maxEvents} }
-
-// Put has v delivered, and does not wait.
-func (o *Box[T]) Put(v T) {
-	if o.deliver == nil {
-		return
-	}
+// put has v delivered, and does not wait.
+func (o *outbox[T]) put(v T) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(o.waiting) < o.most {
@@ -47,7 +40,7 @@ func (o *Box[T]) Put(v T) {
 	}
 }
 
-func (o *Box[T]) run() {
+func (o *outbox[T]) run() {
 	for batch := o.take(); batch != nil; batch = o.take() {
 		for _, v := range batch {
 			o.deliver(v)
@@ -55,19 +48,20 @@ func (o *Box[T]) run() {
 	}
 }
 
-func (o *Box[T]) take() []T {
+func (o *outbox[T]) take() []T {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	batch := o.waiting
-	if o.waiting = nil; batch == nil {
+	o.waiting = nil
+	if batch == nil {
 		close(o.empty)
 		o.empty = nil
 	}
 	return batch
 }
 
-// Flush waits until all is delivered, up to ctx and flushLimit.
-func (o *Box[T]) Flush(ctx context.Context) {
+// flush waits until all is delivered, up to ctx and flushLimit.
+func (o *outbox[T]) flush(ctx context.Context) {
 	o.mu.Lock()
 	empty := o.empty
 	o.mu.Unlock()
@@ -81,26 +75,23 @@ func (o *Box[T]) Flush(ctx context.Context) {
 	}
 }
 
-// Log is the user's handler behind a Box.
-type Log struct {
+// queuedHandler is the user's handler behind an outbox.
+type queuedHandler struct {
 	slog.Handler
-	Box[slog.Record]
+	records *outbox[slog.Record]
 }
 
-// NewLog puts h behind a Box.
-func NewLog(h slog.Handler) *Log {
-	return &Log{h, Box[slog.Record]{most: maxRecords, deliver: func(r slog.Record) {
+func newQueuedHandler(h slog.Handler) queuedHandler {
+	return queuedHandler{h, &outbox[slog.Record]{most: maxRecords, deliver: func(r slog.Record) {
 		if ctx := context.Background(); h.Enabled(ctx, r.Level) {
 			_ = h.Handle(ctx, r) // there is nobody to tell
 		}
 	}}}
 }
 
-// Enabled implements slog.Handler.
-func (*Log) Enabled(context.Context, slog.Level) bool { return true }
+func (queuedHandler) Enabled(context.Context, slog.Level) bool { return true }
 
-// Handle implements slog.Handler.
-func (l *Log) Handle(_ context.Context, r slog.Record) error {
-	l.Put(r.Clone())
+func (q queuedHandler) Handle(_ context.Context, r slog.Record) error {
+	q.records.put(r.Clone())
 	return nil
 }

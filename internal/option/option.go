@@ -1,0 +1,89 @@
+// Package option has the defaults and checks that are the same on every store.
+package option
+
+import (
+	"cmp"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/core"
+)
+
+const (
+	// LongestTTL bounds MaxTTL. It keeps every time that a store computes an exact number.
+	LongestTTL = 24 * time.Hour
+	// MaxNameBytes bounds the name of a lock.
+	MaxNameBytes = 512
+)
+
+// Common is the part of redlock.Options that means the same on every store.
+type Common struct {
+	Namespace   string
+	NodeTimeout time.Duration
+	ConnectWait time.Duration
+	Drift       core.Drift
+}
+
+// Resolve returns c with the defaults for what it leaves out, and checks it. The form of a
+// namespace and the default of NodeTimeout are left to the store.
+func (c Common) Resolve() (Common, error) {
+	c.Namespace = cmp.Or(c.Namespace, "redlock")
+	c.ConnectWait = cmp.Or(c.ConnectWait, 10*time.Second)
+	c.Drift.Rate = cmp.Or(c.Drift.Rate, 0.01)
+	c.Drift.Floor = cmp.Or(c.Drift.Floor, 2*time.Millisecond)
+	switch {
+	case c.NodeTimeout < 0:
+		return c, backend.BadOption("node timeout %v is negative", c.NodeTimeout)
+	case c.ConnectWait < 0:
+		return c, backend.BadOption("connect wait %v is negative", c.ConnectWait)
+	case !(c.Drift.Rate >= 0 && c.Drift.Rate < 0.5): // also refuses NaN
+		return c, backend.BadOption("drift rate %v is not between 0 and 0.5", c.Drift.Rate)
+	case c.Drift.Floor < 0:
+		return c, backend.BadOption("drift floor %v is negative", c.Drift.Floor)
+	}
+	return c, nil
+}
+
+// CheckName reports whether name has 1 to MaxNameBytes bytes.
+func CheckName(name string) error {
+	switch {
+	case name == "":
+		return backend.BadOption("empty name")
+	case len(name) > MaxNameBytes:
+		return backend.BadOption("name of %d bytes is longer than %d", len(name), MaxNameBytes)
+	}
+	return nil
+}
+
+// LeastValidity is how much must be left of the lease of r when it is returned.
+func LeastValidity(r backend.Request) time.Duration { return cmp.Or(r.MinValidity, r.TTL/2) }
+
+// CheckTimes reports whether a lease can have the TTL and the least validity of r.
+func CheckTimes(r backend.Request, limits backend.Limits, drift core.Drift) error {
+	if err := CheckTTL(r.TTL, limits); err != nil {
+		return err
+	}
+	if least, margin := LeastValidity(r), drift.Margin(r.TTL); least < 0 || least >= r.TTL-margin {
+		return backend.BadOption("min validity %v and %v for drift leave nothing of the TTL of %v", least, margin, r.TTL)
+	}
+	return nil
+}
+
+// CheckTTL reports whether ttl can be the TTL of a lease under limits.
+func CheckTTL(ttl time.Duration, limits backend.Limits) error {
+	switch {
+	case ttl < limits.MinTTL:
+		return backend.BadOption("TTL %v is below %v", ttl, limits.MinTTL)
+	case ttl > max(limits.MaxTTL, LongestTTL):
+		return backend.BadOption("TTL %v is above 24h, the longest MaxTTL: a lease is renewed, so its TTL need not cover the work", ttl)
+	case ttl > limits.MaxTTL:
+		// Raising the MaxTTL of Redis nodes in use is not advised: it stops all their locks.
+		return backend.BadOption("TTL %v is above MaxTTL, which is %v: a lease is renewed (a handle by extend), so its TTL need not cover the work. "+
+			"If it must, on Redis move all users of this lock to a namespace of its own (with plain keys also to another name): "+
+			"set REDLOCK_NAMESPACE=ttl%[3]g REDLOCK_MAX_TTL=%[3]gs (in Go: Options), and run redlock init once. "+
+			"On other stores only raise MaxTTL", ttl, limits.MaxTTL, ttl.Seconds())
+	case ttl%time.Millisecond != 0:
+		return backend.BadOption("TTL %v is not a whole number of milliseconds", ttl)
+	}
+	return nil
+}
