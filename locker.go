@@ -51,10 +51,7 @@ func (o Options) hasBackendField() bool {
 }
 
 func newLocker(b backend.Backend, o *Options) (*Locker, error) {
-	ttl := o.TTL
-	if ttl == 0 {
-		ttl = min(defaultTTL, b.Limits().MaxTTL)
-	}
+	ttl := cmp.Or(o.TTL, option.DefaultTTL(b.Limits()))
 	if err := option.CheckTTL(ttl, b.Limits()); err != nil {
 		return nil, err
 	}

@@ -10,9 +10,11 @@ import (
 	"example.com/redlock/internal/option"
 )
 
-// Options configures a Locker. The zero value, or nil, means every default.
+// Options configures a Locker. The zero value, or nil, means every default. Cluster, PlainKeys,
+// Quorum, CounterOnly and BestEffort are for Redis, and ErrUnsupported on other stores.
 type Options struct {
-	// Namespace is the prefix of all keys. Default "redlock".
+	// Namespace is the prefix of all keys. Default "redlock". On Redis it has up to 64 printable
+	// bytes without spaces and braces. Elsewhere it has up to 40 letters, digits, dots, dashes and underscores.
 	Namespace string
 	// Cluster names the set of nodes. By default the name is made from their addresses, so
 	// that clients with different lists are refused. Set it where clients reach the same
@@ -27,13 +29,15 @@ type Options struct {
 	// Owner labels leases for people, unless AcquireOptions says otherwise. Default user@host:pid.
 	Owner string
 	// MaxTTL is the longest TTL that any client of these nodes may use: 2 s to 24 h, and the
-	// same for all clients. Default 30 s.
+	// same for all clients. Default 30 s. On PostgreSQL, etcd and ZooKeeper it bounds only this
+	// client, and the default is 24 h.
 	MaxTTL time.Duration
 	// Quorum is how many nodes must agree. The default, and the least, is the majority. With a
 	// quorum of q, 2q - N - 1 nodes may forget leases unnoticed.
 	Quorum int
 	// NodeTimeout is how long to wait for one node's answer, at most TTL/4. The default is
-	// TTL/200, but 20 ms at least. It grows if the nodes need longer.
+	// TTL/200, but 20 ms at least. It grows if the nodes need longer. On PostgreSQL, etcd and
+	// ZooKeeper it bounds one request, and the default is TTL/4, but 1 s to 5 s.
 	NodeTimeout time.Duration
 	// ConnectWait is how long Acquire and Resume try while no quorum answers. Default 10 s.
 	ConnectWait time.Duration
@@ -60,8 +64,8 @@ type Options struct {
 	// so is VerifyConnection, with the name that is checked for. By default the system's
 	// roots count, and no client certificate is sent.
 	TLS *tls.Config
-	// Logger gets what an operator should know: also, once, what a call waits for that has
-	// waited for five seconds and has no OnWait. Default slog.Default().
+	// Logger gets what an operator should know: also, once for each name, what a call waits for
+	// that has waited for five seconds and has no OnWait. Default slog.Default().
 	Logger *slog.Logger
 	// Observer is told every event. Default none.
 	Observer Observer
@@ -123,10 +127,7 @@ type AcquireOptions struct {
 // Wait says what a waiting Acquire waits for.
 type Wait = backend.Wait
 
-const (
-	defaultTTL     = 10 * time.Second
-	defaultMaxHold = 24 * time.Hour
-)
+const defaultMaxHold = 24 * time.Hour
 
 // request checks o and turns it into what a backend is asked. try is what the
 // call means by a Wait of zero.

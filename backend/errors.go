@@ -83,18 +83,26 @@ func (v Vote) String() string {
 	if v.Took > 0 {
 		s += " " + v.Took.Round(10*time.Microsecond).String()
 	}
-	switch {
-	case v.Readers > 0:
-		s += fmt.Sprintf(", shared by %d", v.Readers)
-	case v.Kept:
-		s += ", kept"
-	case v.Owner != "":
-		s += fmt.Sprintf(", held by %q", v.Owner)
+	if holder := v.holder(); holder != "" {
+		s += ", " + holder
 	}
 	if v.Err != nil {
 		s += ", " + v.Err.Error()
 	}
 	return s
+}
+
+// holder says who has the name there, or is empty.
+func (v Vote) holder() string {
+	switch {
+	case v.Readers > 0:
+		return fmt.Sprintf("shared by %d", v.Readers)
+	case v.Kept:
+		return "kept"
+	case v.Owner != "":
+		return fmt.Sprintf("held by %q", v.Owner)
+	}
+	return ""
 }
 
 // QuorumError says why a quorum did not do what it was asked, node by node.
@@ -112,6 +120,9 @@ type QuorumError struct {
 	// MayRemain tells that some node may still hold a key of the caller. Votes cannot tell
 	// that: an earlier round may not be undone yet.
 	MayRemain bool
+	// Store is the kind of a store that is consistent by itself, such as "PostgreSQL", and empty for
+	// Redis nodes. Such a store has one vote, and ErrNoQuorum means that it is unavailable.
+	Store string
 }
 
 // Error says the whole of it in one line.
@@ -126,27 +137,47 @@ func (e *QuorumError) Error() string {
 		if i > 0 {
 			b.WriteString(", ")
 		}
-		b.WriteString(r.Error())
+		if r == ErrNoQuorum && e.Store != "" {
+			b.WriteString(e.Store + " is unavailable")
+		} else {
+			b.WriteString(r.Error())
+		}
 	}
-	granted := 0
-	for _, v := range e.Votes {
+	if e.Store != "" {
+		return b.String() + e.storeText()
+	}
+	return b.String() + e.quorumText()
+}
+
+// storeText says what a single store has answered, unless the reasons have all of it.
+func (e *QuorumError) storeText() string {
+	if len(e.Votes) == 0 {
+		return ""
+	}
+	switch v := e.Votes[0]; {
+	case v.Err != nil:
+		return ": " + v.Node + ": " + v.Err.Error()
+	case v.Kept || v.holder() == "":
+		return ""
+	default:
+		return " (" + v.holder() + ")"
+	}
+}
+
+// quorumText counts the votes. A lease can be lost, or a wait cancelled, although enough nodes had
+// granted: then they are not why.
+func (e *QuorumError) quorumText() string {
+	granted, votes := 0, make([]string, len(e.Votes))
+	for i, v := range e.Votes {
+		votes[i] = v.String()
 		if v.Outcome == OutcomeGranted {
 			granted++
 		}
 	}
-	// A lease can be lost, or a wait cancelled, although enough nodes had granted: then they are not why.
-	if len(e.Votes) > 0 && (granted < e.Need || errors.Is(e, ErrNoQuorum)) {
-		fmt.Fprintf(&b, ": %d of %d nodes granted, need %d", granted, len(e.Votes), e.Need)
-		for i, v := range e.Votes {
-			sep := "; "
-			if i == 0 {
-				sep = " ("
-			}
-			b.WriteString(sep + v.String())
-		}
-		b.WriteString(")")
+	if len(votes) == 0 || granted >= e.Need && !errors.Is(e, ErrNoQuorum) {
+		return ""
 	}
-	return b.String()
+	return fmt.Sprintf(": %d of %d nodes granted, need %d (%s)", granted, len(votes), e.Need, strings.Join(votes, "; "))
 }
 
 // Unwrap gives errors.Is and errors.As the reasons. The nodes' own errors stay

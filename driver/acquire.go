@@ -31,8 +31,9 @@ func (b *Backend) Acquire(ctx context.Context, r backend.Request) (backend.Lease
 // attempt is a caller of Acquire or Resume. Only its own goroutine uses it.
 type attempt struct {
 	*lease
-	op      string
-	resumes bool
+	op string
+	// resumes tells of a Resume, and rehearses of a Doctor.
+	resumes, rehearses bool
 	// newClaim is Store.Claim or Mover.Adopt.
 	newClaim func(backend.Request, func()) Claim
 	begun    time.Time
@@ -59,7 +60,8 @@ func (b *Backend) take(ctx context.Context, a *attempt, r backend.Request) (back
 		return nil, b.failure(ctx, a.op, r.Name, context.Cause(b.closing))
 	}
 	defer b.chores.Done()
-	a.lease, a.begun = b.newLease(r, a.newClaim), time.Now()
+	a.begun = time.Now()
+	a.begin(b, r)
 	if err := a.win(ctx); err != nil {
 		return nil, err
 	}
@@ -73,6 +75,12 @@ func (b *Backend) take(ctx context.Context, a *attempt, r backend.Request) (back
 	a.emit(backend.EventAcquired, time.Since(a.begun), nil)
 	returned = true
 	return a.lease, nil
+}
+
+// begin gives the attempt a new claim.
+func (a *attempt) begin(b *Backend, r backend.Request) {
+	a.lease = b.newLease(r, a.newClaim)
+	a.quiet, a.asked = a.rehearses, false
 }
 
 // win is run, with the undo and the error of a caller that gives up.
@@ -196,7 +204,7 @@ func (a *attempt) refresh(ctx context.Context) error {
 	switch {
 	case errors.Is(err, backend.ErrLost) && !a.resumes: // the caller never had it, and begins anew
 		_ = a.drop(grace)
-		a.lease = b.newLease(r, a.newClaim)
+		a.begin(b, r)
 		return errLate
 	case err != nil:
 		return err

@@ -4,7 +4,9 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"log/slog"
 	"math"
+	"strings"
 	"testing"
 	"time"
 
@@ -91,4 +93,85 @@ func BenchmarkAcquireRelease(b *testing.B) {
 			b.Fatal("not acquired and released:", err)
 		}
 	}
+}
+
+func TestDoctorRehearsesALock(t *testing.T) {
+	for _, c := range []struct {
+		request string
+		fault   fault
+		want    error
+		says    string
+	}{
+		{"Try", fails(backend.ErrUnfit), backend.ErrUnfit, "cannot take a lock: node unfit"},
+		{"Try", hangs, backend.ErrNoQuorum, "cannot take a lock: no answer in time"},
+		{"Renew", fails(backend.ErrNotPermitted), backend.ErrNotPermitted, "cannot renew a lock: not permitted"},
+		{"Drop", fails(errDown), backend.ErrNoQuorum, "cannot release a lock: connection refused"},
+	} {
+		run(t, func(r *rig) {
+			r.next(always, c.request, c.fault)
+			findings, err := r.b.Doctor(r.Context())
+			r.is(err, backend.ErrNoQuorum)
+			r.is(err, c.want)
+			r.equal("is the caller's deadline", errors.Is(err, context.DeadlineExceeded), false)
+			last := findings[len(findings)-1]
+			r.equal("severity", last.Severity, backend.SeverityFailure)
+			r.equal("text", last.Text, c.says)
+			r.equal("events", len(r.events), 0)
+		})
+	}
+}
+
+func TestDoctorWarnsOfATTLThatTheStoreRefuses(t *testing.T) {
+	run(t, func(r *rig) {
+		r.grant(3*time.Second, 3*time.Second)
+		findings, err := r.b.Doctor(r.Context())
+		r.is(err, nil)
+		r.equal("severity", findings[len(findings)-1].Severity, backend.SeverityWarning)
+		left, err := r.b.List(r.Context(), "")
+		r.is(err, nil)
+		r.equal("names left", len(left), 0)
+	})
+}
+
+func TestErrorsSpeakOfOneStore(t *testing.T) {
+	run(t, func(r *rig) {
+		r.config.Kind = "MemStore"
+		r.b = driver.New(r.store, r.config)
+		r.request.NoWait = true
+		r.acquire()
+		r.equal("held", r.refused(r.Context(), backend.ErrHeld).Error(), `redlock: acquire "job": held by somebody else (held by "me")`)
+		const unavailable = `redlock: acquire "job": MemStore is unavailable: memory: `
+		r.next(always, "Try", fails(errDown))
+		r.equal("refusing", r.refused(r.Context(), backend.ErrNoQuorum).Error(), unavailable+"connection refused")
+		r.next(always, "Try", hangs)
+		r.equal("silent", r.refused(r.Context(), backend.ErrNoQuorum).Error(), unavailable+"no answer in time")
+		r.next(always, "Nodes", fails(errDown))
+		r.equal("node", r.b.Nodes(r.Context())[0].Err.Error(), "connection refused")
+	})
+}
+
+func TestALongWaitIsLoggedOnceForAName(t *testing.T) {
+	run(t, func(r *rig) {
+		var log strings.Builder
+		r.config.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		r.b = driver.New(r.store, r.config)
+		r.acquire()
+		r.request.Wait = time.Minute
+		r.crowd(3, func(backend.Request) { _, _ = r.b.Acquire(r.Context(), r.request) })
+		r.is(r.b.Close(r.Context()), nil)
+		r.equal("lines", strings.Count(log.String(), `still waiting for a lock" name=job held_by=me`), 1)
+	})
+}
+
+func TestAPanicInTheObserverLeavesNoLease(t *testing.T) {
+	run(t, func(r *rig) {
+		config, err := driver.Configure(&redlock.Options{Observer: func(backend.Event) { panic("mine") }})
+		r.is(err, nil)
+		r.b = driver.New(r.store, config)
+		defer func() {
+			r.equal("panic", recover(), "mine")
+			r.entries(0)
+		}()
+		r.acquire()
+	})
 }

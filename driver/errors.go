@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/roster"
@@ -25,7 +26,7 @@ func passed(trouble error) error {
 	if trouble == nil {
 		return errPassed
 	}
-	return fmt.Errorf("%w: %v", errPassed, trouble)
+	return fmt.Errorf("%w: %v", errPassed, worded(trouble))
 }
 
 // isOutage reports whether err leaves open what the store has done.
@@ -33,17 +34,43 @@ func isOutage(err error) bool {
 	return err != nil && !slices.ContainsFunc(finals, func(final error) bool { return errors.Is(err, final) })
 }
 
+func isSilence(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
+}
+
+// silence is the error of a request that was given up. Its context was ours, so that goes unsaid.
+type silence struct{ error }
+
+var ownContexts = strings.NewReplacer(context.DeadlineExceeded.Error(), "no answer in time", context.Canceled.Error(), "no answer in time")
+
+func (s silence) Error() string { return ownContexts.Replace(s.error.Error()) }
+
+func (s silence) Unwrap() error { return s.error }
+
+// worded returns the error of a request as people are to read it.
+func worded(err error) error {
+	if isSilence(err) {
+		return silence{err}
+	}
+	return err
+}
+
+// unavailable is an ErrNoQuorum with the words of its cause alone: one store is no quorum.
+type unavailable struct{ error }
+
+func (u unavailable) Unwrap() []error { return []error{backend.ErrNoQuorum, u.error} }
+
 // failure words err, and the end of ctx if it has ended. The error of an outage stands in the
 // vote: the timeout of a request is not the caller's DeadlineExceeded.
 func (b *Backend) failure(ctx context.Context, op, name string, err error) *backend.QuorumError {
-	if worded, is := err.(*backend.QuorumError); is {
-		return new(*worded)
+	if failure, is := err.(*backend.QuorumError); is {
+		return new(*failure)
 	}
-	e := &backend.QuorumError{Op: op, Name: name, Need: 1, Reasons: roster.CtxReasons(ctx)}
+	e := &backend.QuorumError{Op: op, Name: name, Need: 1, Store: b.cfg.Kind, Reasons: roster.CtxReasons(ctx)}
 	switch {
 	case isOutage(err):
-		vote := backend.Vote{Node: b.store.Name(), Outcome: backend.OutcomeFailed, Err: err}
-		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+		vote := backend.Vote{Node: b.store.Name(), Outcome: backend.OutcomeFailed, Err: worded(err)}
+		if isSilence(err) {
 			vote.Outcome = backend.OutcomeSilent
 		}
 		e.Votes, e.Reasons = []backend.Vote{vote}, append(e.Reasons, backend.ErrNoQuorum)

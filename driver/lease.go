@@ -19,6 +19,8 @@ type lease struct {
 	request backend.Request
 	claim   watched
 	token   fence.Token // set before the caller has the lease
+	// quiet keeps the Observer from hearing of the lease.
+	quiet bool
 	// woken holds one if the claim has asked for a Try or a Renew.
 	woken chan struct{}
 	// using holds one while a method of claim runs. It is taken before mu.
@@ -55,7 +57,9 @@ func (b *Backend) now() core.Instant {
 }
 
 func (l *lease) emit(kind backend.EventKind, took time.Duration, err error) {
-	l.backend.report.Event(backend.Event{Kind: kind, Name: l.request.Name, Token: l.token, Took: took, Err: err})
+	if !l.quiet {
+		l.backend.report.Event(backend.Event{Kind: kind, Name: l.request.Name, Token: l.token, Took: took, Err: err})
+	}
 }
 
 // prolong takes in what the store has promised. The time counts from the send: the store starts

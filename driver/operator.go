@@ -115,24 +115,10 @@ func (b *Backend) describe(ctx context.Context, ask func(context.Context) []back
 		case s.Err == nil:
 			s.Standing = "ok"
 		case isOutage(s.Err):
-			s.Standing, s.Err = "unreachable", fmt.Errorf("%w: %v", backend.ErrNoQuorum, s.Err)
+			s.Standing, s.Err = "unreachable", unavailable{errors.New(worded(s.Err).Error())} // its timeout is not the caller's
 		default:
 			s.Standing = "unfit"
 		}
 	}
 	return states
-}
-
-// Doctor implements backend.Backend.
-func (b *Backend) Doctor(ctx context.Context) ([]backend.Finding, error) {
-	if err := context.Cause(b.closing); err != nil {
-		return nil, b.failure(ctx, "doctor", "", err)
-	}
-	bounded, cancel := context.WithTimeout(ctx, askLimit)
-	defer cancel()
-	findings, err := b.store.Doctor(bounded)
-	if err != nil && !isOutage(err) {
-		err = fmt.Errorf("%w: %w", backend.ErrNoQuorum, err)
-	}
-	return findings, b.explain(ctx, "doctor", "", err)
 }

@@ -78,6 +78,9 @@ func briefQuorum(e *redlock.QuorumError) string {
 		}
 		return printable(e.Name) + " is " + holder(e.Votes)
 	}
+	if e.Store != "" { // it has one vote
+		return fullText(e)
+	}
 	votes := e.Votes
 	if errors.Is(e, redlock.ErrQuarantined) { // which the reason has all of
 		votes = slices.DeleteFunc(slices.Clone(votes), func(v redlock.Vote) bool { return v.Outcome == backend.OutcomeQuarantined })

@@ -20,9 +20,9 @@ type inspected struct {
 // inspect asks who holds a name. Nodes with another configuration are an error:
 // they keep locks under other keys, and would call a lock free that is held.
 func (a *app) inspect(ctx context.Context, lk *redlock.Locker, name string) (inspected, error) {
-	if s := a.used.store(); s != nil { // it answers for all its members
+	if a.used.store() != nil { // it answers for all its members
 		st, err := lk.Inspect(ctx, name)
-		return inspected{Status: st}, s.word(err)
+		return inspected{Status: st}, err
 	}
 	nodes := lk.Nodes(ctx)
 	if err := mismatch(nodes); err != nil {

@@ -175,7 +175,6 @@ func (a *app) fail(err error) {
 
 // text is what is said of err.
 func (a *app) text(err error) string {
-	err = a.used.store().word(err)
 	word := briefText
 	if a.json || a.verbose {
 		word = fullText

@@ -149,7 +149,7 @@ func (a *app) giveBack(name string, end func(context.Context) error) error {
 	defer cancel()
 	err := end(ctx)
 	if err != nil && !errors.Is(err, redlock.ErrLost) {
-		a.log.Warn("release", "name", name, "error", a.used.store().word(err))
+		a.log.Warn("release", "name", name, "error", err)
 	}
 	return err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"example.com/redlock"
 )
@@ -19,39 +18,6 @@ func (r reworded) Error() string { return r.text }
 
 func (r reworded) Unwrap() error { return r.err }
 
-// word returns err in words that fit the store. The library counts it as a quorum of one node.
-func (s *store) word(err error) error {
-	if b, is := err.(brief); is {
-		return brief{b.text, s.word(b.err)}
-	}
-	q, asked := errors.AsType[*redlock.QuorumError](err)
-	if s == nil || !asked {
-		return err
-	}
-	return reworded{strings.Replace(err.Error(), q.Error(), s.say(q), 1), err}
-}
-
-func (s *store) say(q *redlock.QuorumError) string {
-	if held(q) {
-		return briefQuorum(q)
-	}
-	parts := []string{strings.TrimSpace(q.Op + " " + printable(q.Name))}
-	for _, reason := range q.Reasons {
-		if reason == redlock.ErrNoQuorum {
-			parts = append(parts, s.name+" is unavailable")
-		} else {
-			parts = append(parts, faultText(reason))
-		}
-	}
-	silence := strings.NewReplacer(context.DeadlineExceeded.Error(), errSilent.Error(), context.Canceled.Error(), errSilent.Error())
-	for _, v := range q.Votes {
-		if v.Err != nil {
-			parts = append(parts, v.Node, silence.Replace(faultText(v.Err)))
-		}
-	}
-	return strings.Join(parts, ": ")
-}
-
 // waitError is the error of a wait for name. A place in line that has ended leaves as an outage
 // does, because the code of a lost lease says that a command has run and was stopped.
 func (s *store) waitError(name string, err error) error {
@@ -59,7 +25,7 @@ func (s *store) waitError(name string, err error) error {
 		return err
 	}
 	text := fmt.Sprintf("the wait for %s has ended, and nothing was started: %s has dropped the place in line", printable(name), s.name)
-	return brief{text, reworded{text + ": " + fullText(s.word(err)), redlock.ErrNoQuorum}}
+	return brief{text, reworded{text + ": " + fullText(err), redlock.ErrNoQuorum}}
 }
 
 // usable is an error if no lock could be taken. Only the store knows how many of its members it

@@ -21,7 +21,6 @@ func (a *app) sayWait(name string) func(redlock.Wait) {
 	var said *waitKind // last
 	began := time.Now()
 	return func(w redlock.Wait) {
-		w.Err = a.used.store().word(w.Err)
 		kind := kindOf(w)
 		if kind.quarantined && w.Remaining == 0 && time.Since(began) < liftTakes {
 			return // its time has passed since the last job, and cron would mail the line

@@ -44,6 +44,9 @@ func (c Common) Resolve() (Common, error) {
 	return c, nil
 }
 
+// DefaultTTL is the TTL of a lease for which nobody has chosen one.
+func DefaultTTL(limits backend.Limits) time.Duration { return min(10*time.Second, limits.MaxTTL) }
+
 // CheckName reports whether name has 1 to MaxNameBytes bytes.
 func CheckName(name string) error {
 	switch {
