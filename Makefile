@@ -85,7 +85,7 @@ explore: ## every state of small worlds of waiters (internal/explore)
 	$(GO) test ./internal/explore -count=1 -timeout 15m -v -run '^TestWorlds$$' -explore.all
 
 mutants: ## planted mistakes, each of which a test, the simulator or the explorer must catch
-	$(GO) test ./quorum ./internal/sim ./internal/explore -count=1 -timeout 15m -v -run '^TestMutants$$'
+	$(GO) test ./quorum ./driver ./internal/sim ./internal/explore -count=1 -timeout 15m -v -run '^TestMutants$$'
 
 bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md and docs/choosing.md: some eighteen minutes
 	$(GO) run ./bench -table docs/benchmarks.md

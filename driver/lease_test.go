@@ -37,6 +37,16 @@ func TestALossIsToldAtTheDeadlineAndIsFinal(t *testing.T) {
 	}
 }
 
+func TestARenewalCountsFromTheSend(t *testing.T) {
+	run(t, func(r *rig) {
+		l := r.acquire()
+		time.Sleep(time.Second)
+		r.next(1, "Renew", answersAfter(time.Second))
+		r.is(l.Extend(r.Context()), nil)
+		r.equal("validity", l.Deadline().Sub(r.begun), time.Second+validity)
+	})
+}
+
 func TestALostLeaseIsDroppedWhenItsTimeIsOver(t *testing.T) {
 	run(t, func(r *rig) {
 		r.acquire()
