@@ -31,6 +31,8 @@
 //		})
 //	}
 //
+// Soak is for the long tests: it has ten thousand leases, and takes minutes.
+//
 // # What a store may lack
 //
 // Shared mode, handles and a Break that is not at once may be backend.ErrUnsupported.
@@ -68,6 +70,12 @@ type Harness struct {
 	// Plant puts an entry of another program at a free name. remove takes it away, and fails t
 	// if it was gone.
 	Plant func(t *testing.T, name string) (remove func())
+	// Dial is Open for a client with an Observer, which may be nil, and a network of its own. Load,
+	// outages and events are judged only with it.
+	Dial func(t *testing.T, observer func(backend.Event)) (backend.Backend, Network)
+	// DeadWaitersStay tells that a waiter which has died keeps its place, and then the name, for its
+	// TTL. Otherwise it must be passed over within seconds.
+	DeadWaitersStay bool
 }
 
 // abreast is how many cases run at a time. They mostly wait, so the number of cores is no measure.
@@ -109,6 +117,10 @@ var cases = []struct {
 	name string
 	run  func(*fixture)
 }{
+	{"DeadWaiter", deadWaiter}, // the longest cases begin first
+	{"CrowdBesideLeases", crowdBesideLeases},
+	{"OutageWithManyLeases", outageWithManyLeases},
+	{"Observer", observerPromise},
 	{"Exclusion", exclusion},
 	{"TokensGrow", tokensGrow},
 	{"NoWait", noWait},

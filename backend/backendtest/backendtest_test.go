@@ -112,6 +112,11 @@ func TestMistakesAreCaught(t *testing.T) {
 		{memstore.PlaceRevived, "WaiterLosesSession", "got error <nil>"},
 		{memstore.ForeignRemoved, "ForeignEntry", "the foreign entry is gone"},
 		{memstore.CloseFrees, "Close", "before the deadline"},
+		{renewalsQueue, "CrowdBesideLeases", "leases were lost"},
+		{lossHeldUp, "OutageWithManyLeases", "after the deadline"},
+		{renewalsSpin, "OutageWithManyLeases", "renewals in the outage"},
+		{deadWaiterStays, "DeadWaiter", "did not return"},
+		{eventsApart, "Observer", "the goroutine of the calls"},
 		{memstore.HeldIgnored, "Contend", "two holders at once"},
 		{memstore.TokenReused, "Contend", "token 1 came after 1"},
 	} {

@@ -62,9 +62,14 @@ func (f *fixture) supported(what string, err error) {
 // client connects another client to the service.
 func (f *fixture) client() backend.Backend {
 	f.Helper()
-	b := f.harness.Open(f.T)
+	return f.adopt(f.harness.Open(f.T))
+}
+
+// adopt has a new client checked, and closed in the end.
+func (f *fixture) adopt(b backend.Backend) backend.Backend {
+	f.Helper()
 	if b == nil {
-		f.Fatal("Open returned nil")
+		f.Fatal("the Harness returned no client")
 	}
 	f.limits = b.Limits()
 	f.Cleanup(func() {

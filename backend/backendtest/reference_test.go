@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,6 +28,12 @@ const (
 	stopForbids      memstore.Mistake = "a lease whose renewal was stopped is not extended"
 	keepUnchecked    memstore.Mistake = "a lease that has ended keeps its name"
 	releaseUnchecked memstore.Mistake = "release does not ask who holds the name"
+	lossHeldUp       memstore.Mistake = "many losses are told late"
+	renewalsSpin     memstore.Mistake = "renewals are repeated without a pause"
+	eventsApart      memstore.Mistake = "the events of a call come from another goroutine"
+	// These two are mistakes of the way and of the service.
+	renewalsQueue   memstore.Mistake = "renewals wait behind new callers"
+	deadWaiterStays memstore.Mistake = "a dead waiter keeps its place for its TTL"
 	// hesitant is none: a lease that no quorum extended in time is still held.
 	hesitant memstore.Mistake = "the first extension finds no quorum"
 	// plain is none either.
@@ -36,20 +43,31 @@ const (
 // reference returns the harness of a new service in memory, which is a millisecond away.
 func reference(m memstore.Mistake) Harness {
 	s := &memstore.Service{Mistake: m}
+	open := func(t *testing.T, observer func(backend.Event), stay time.Duration) (backend.Backend, Network) {
+		config, err := driver.Configure(&redlock.Options{Logger: slog.New(slog.DiscardHandler), Observer: flawedObserver(observer, m)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := &way{}
+		if m == renewalsQueue {
+			w.connection = make(chan struct{}, 1)
+		}
+		var store driver.Store = &memstore.Client{Service: s, Way: w.carry, Stay: stay}
+		if m == plain {
+			store = plainStore{store}
+		}
+		return flawed{driver.New(store, config), m}, w
+	}
 	return Harness{
+		Dial: func(t *testing.T, observer func(backend.Event)) (backend.Backend, Network) {
+			if m == deadWaiterStays {
+				return open(t, observer, 0)
+			}
+			return open(t, observer, 5*time.Second)
+		},
 		Open: func(t *testing.T) backend.Backend {
-			config, err := driver.Configure(&redlock.Options{Logger: slog.New(slog.DiscardHandler)})
-			if err != nil {
-				t.Fatal(err)
-			}
-			var store driver.Store = &memstore.Client{Service: s, Way: func(_ context.Context, _ string, arrive func() error) error {
-				<-time.After(time.Millisecond)
-				return arrive()
-			}}
-			if m == plain {
-				store = plainStore{store}
-			}
-			return flawed{driver.New(store, config), m}
+			b, _ := open(t, nil, 0)
+			return b
 		},
 		Entries:     func(_ *testing.T, name string) int { return s.Entries(name) },
 		EndSessions: func(_ *testing.T, name string) { s.EndSessions(name) },
@@ -63,6 +81,54 @@ func reference(m memstore.Mistake) Harness {
 			}
 		},
 	}
+}
+
+// way is a Network to a service in memory.
+type way struct {
+	roundTrip    atomic.Int64
+	down, silent atomic.Bool
+	// connection, unless nil, holds one while a request is under way.
+	connection chan struct{}
+}
+
+func (w *way) SetRoundTrip(d time.Duration) { w.roundTrip.Store(int64(d)) }
+
+func (w *way) SetSilent(silent bool) { w.silent.Store(silent) }
+
+func (w *way) SetDown(down bool) error {
+	w.down.Store(down)
+	return nil
+}
+
+func (w *way) carry(ctx context.Context, _ string, arrive func() error) error {
+	if w.connection != nil {
+		w.connection <- struct{}{}
+		defer func() { <-w.connection }()
+	}
+	<-time.After(time.Millisecond + time.Duration(w.roundTrip.Load()))
+	switch {
+	case w.down.Load():
+		return errors.New("connection refused")
+	case w.silent.Load():
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	return arrive()
+}
+
+func flawedObserver(observer func(backend.Event), m memstore.Mistake) func(backend.Event) {
+	switch {
+	case observer == nil:
+	case m == eventsApart:
+		return func(e backend.Event) { go observer(e) }
+	case m == renewalsSpin:
+		return func(e backend.Event) {
+			for range 100 {
+				observer(e)
+			}
+		}
+	}
+	return observer
 }
 
 // plainStore is no driver.Mover, and keeps no names.
@@ -84,6 +150,8 @@ func (b flawed) Acquire(ctx context.Context, r backend.Request) (backend.Lease, 
 		r.Lost = nil
 	case lossReportedLate:
 		r.Lost = func(err error) { time.AfterFunc(r.TTL/10, func() { lost(err) }) }
+	case lossHeldUp:
+		r.Lost = func(err error) { time.AfterFunc(2*time.Second, func() { lost(err) }) }
 	case waitDeaf, lateWinKept:
 		heard = context.WithoutCancel(ctx)
 	case namesFolded:

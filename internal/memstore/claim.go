@@ -1,6 +1,7 @@
 package memstore
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"slices"
@@ -51,7 +52,11 @@ func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 			}
 		}
 		s := l.status()
-		return driver.Turn{Token: c.token, Lasts: c.request.TTL, Again: s.Remaining, Wait: backend.Wait{
+		again := cmp.Or(s.Remaining, l.line[0].left()) // the first in line may be dead
+		if stay := c.client.Stay; c.token == 0 && stay > 0 {
+			c.expires, again = time.Now().Add(stay), min(again, stay/3)
+		}
+		return driver.Turn{Token: c.token, Lasts: c.request.TTL, Again: again, Wait: backend.Wait{
 			Position: place - (len(l.line) - s.Waiting), Owner: s.Owner, Readers: s.Readers, Kept: s.Kept, Remaining: s.Remaining,
 		}}, nil
 	})

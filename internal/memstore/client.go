@@ -16,6 +16,8 @@ type Client struct {
 	// Way carries a request, which is named as its method is. It may delay, skip or outlive
 	// arrive, which carries the request out.
 	Way func(ctx context.Context, request string, arrive func() error) error
+	// Stay is how long a place in line lasts without a Try, or 0 for the TTL.
+	Stay time.Duration
 	// Claims counts those that have not been closed.
 	Claims atomic.Int64
 }

@@ -1,14 +1,19 @@
 package integration
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"os"
+	"slices"
 	"testing"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/internal/soak"
 	"example.com/redlock/quorum"
 	"example.com/redlock/redisnode"
+	"example.com/redlock/testkit/faultproxy"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -27,9 +32,21 @@ func TestConformance(t *testing.T) {
 			for range n {
 				ns.add(redisserver.Options{Program: program})
 			}
-			backendtest.Run(t, ns.harness(t))
+			h := ns.harness(t)
+			if program == "" { // the cases of load judge the client
+				h.Dial = ns.dialFar
+			}
+			backendtest.Run(t, h)
 		})
 	}
+}
+
+func TestSoakConformance(t *testing.T) {
+	soak.Only(t)
+	ns := start(t, 3)
+	h := ns.harness(t)
+	h.Dial = ns.dialFar
+	backendtest.Soak(t, h)
 }
 
 // TestContendersOutlastAMinority freezes a server, and then kills another.
@@ -116,15 +133,37 @@ func newest(t *testing.T, folder string) string {
 // dial returns a backend over servers.
 func dial(t *testing.T, urls []string) backend.Backend {
 	t.Helper()
+	return dialWith(t, urls, redisnode.Hooks{}, nil)
+}
+
+// dialFar is backendtest.Harness.Dial. The nodes keep their names, which all clients must agree on.
+func (ns *nodes) dialFar(t *testing.T, observer func(backend.Event)) (backend.Backend, backendtest.Network) {
+	var addrs []string
+	for _, s := range ns.servers {
+		addrs = append(addrs, s.Addr())
+	}
+	network, err := faultproxy.StartNetwork(addrs...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = network.Close() })
+	hooks := redisnode.Hooks{Dial: func(ctx context.Context, kind, addr string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, kind, network[slices.Index(addrs, addr)].Addr())
+	}}
+	return dialWith(t, ns.urls(), hooks, observer), network
+}
+
+func dialWith(t *testing.T, urls []string, hooks redisnode.Hooks, observer func(backend.Event)) backend.Backend {
+	t.Helper()
 	nodes := make([]quorum.Node, len(urls))
 	for i, url := range urls {
-		n, err := redisnode.Open(url, nil)
+		n, err := redisnode.Open(url, &redisnode.Options{Hooks: &hooks})
 		if err != nil {
 			t.Fatal(err)
 		}
 		nodes[i] = n
 	}
-	b, err := quorum.New(nodes, &quorum.Config{Logger: quiet, NodeTimeout: generous})
+	b, err := quorum.New(nodes, &quorum.Config{Logger: quiet, NodeTimeout: generous, Observer: observer})
 	if err != nil {
 		t.Fatal(err)
 	}

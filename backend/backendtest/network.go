@@ -1,0 +1,67 @@
+package backendtest
+
+import (
+	"time"
+
+	"example.com/redlock/backend"
+)
+
+// Network is the way from one client to all servers of the service. At first it is sound and
+// has no delay. Package testkit/faultproxy has one for TCP.
+type Network interface {
+	// SetRoundTrip delays what is sent from now on, in both directions together by d.
+	SetRoundTrip(d time.Duration)
+	// SetDown resets all connections and refuses new ones, or accepts them again.
+	SetDown(down bool) error
+	// SetSilent loses all that is sent, or passes it again.
+	SetSilent(silent bool)
+}
+
+// remote is a client with a network of its own.
+type remote struct {
+	backend.Backend
+	Network
+	f *fixture
+}
+
+// dial connects a client whose network and Observer belong to the case. observer may be nil.
+func (f *fixture) dial(observer func(backend.Event)) remote {
+	f.Helper()
+	f.need("Harness.Dial", f.harness.Dial != nil)
+	b, network := f.harness.Dial(f.T, observer)
+	r := remote{f.adopt(b), network, f}
+	f.Cleanup(r.restore) // Close then need not wait for an outage
+	return r
+}
+
+func (r remote) setDown(down bool) {
+	r.f.Helper()
+	if err := r.SetDown(down); err != nil {
+		r.f.Fatalf("SetDown: %v", err)
+	}
+}
+
+func (r remote) restore() {
+	r.SetSilent(false)
+	r.setDown(false)
+}
+
+// deadWaiter cuts off the first in line for good, as the death of its process would.
+func deadWaiter(f *fixture) {
+	f.need("Harness.Entries", f.harness.Entries != nil)
+	dead, living := f.dial(nil), f.client()
+	h := f.must(living, f.try())
+	ttl := f.lasting()
+	if f.harness.DeadWaitersStay {
+		ttl = f.steady()
+	}
+	f.wait(f.Context(), dead, f.request(ttl))
+	f.eventually("the first waiter has a place", func() bool { return f.mustInspect(living).Waiting == 1 })
+	next := f.wait(f.Context(), living, f.request(f.lasting()))
+	f.eventually("the second waiter has a place", func() bool { return f.mustInspect(living).Waiting == 2 })
+	dead.setDown(true)
+	f.mustRelease(h)
+	got := next.holder(f)
+	f.wantOrder(h, got)
+	f.wantUndisturbed(got, living)
+}

@@ -1,0 +1,78 @@
+package backendtest
+
+import (
+	"bytes"
+	"runtime"
+	"slices"
+	"sync"
+
+	"example.com/redlock/backend"
+)
+
+// goroutine returns a text that tells the calling goroutine from all others.
+func goroutine() string {
+	stack := make([]byte, 64)
+	header, _, _ := bytes.Cut(stack[:runtime.Stack(stack, false)], []byte("["))
+	return string(header)
+}
+
+// witness is an Observer that notes the events of one name, by the goroutine that they come from.
+type witness struct {
+	name, caller string
+	// stuck blocks the events that come from other goroutines, until it is closed.
+	stuck chan struct{}
+
+	mu            sync.Mutex // guards what follows
+	inCall, apart []backend.EventKind
+}
+
+func (w *witness) observe(e backend.Event) {
+	kinds := &w.inCall
+	if goroutine() != w.caller {
+		kinds = &w.apart
+		<-w.stuck
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if e.Name == w.name && e.Kind != backend.EventExtendFailed { // a loaded machine may cause those
+		*kinds = append(*kinds, e.Kind)
+	}
+}
+
+// heard returns the events so far. Repeats count once.
+func (w *witness) heard() (inCall, apart []backend.EventKind) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Compact(slices.Clone(w.inCall)), slices.Compact(slices.Clone(w.apart))
+}
+
+// observerPromise demands what redlock.Observer promises. The events of a call come from its
+// goroutine. The others come in order from elsewhere, and hold up no lease if the Observer blocks.
+func observerPromise(f *fixture) {
+	w := &witness{name: f.name, caller: goroutine(), stuck: make(chan struct{})}
+	unstick := sync.OnceFunc(func() { close(w.stuck) })
+	defer unstick()
+	b := f.dial(w.observe)
+	wantLast := func(want ...backend.EventKind) {
+		f.Helper()
+		if got, _ := w.heard(); !slices.Equal(got[max(len(got)-len(want), 0):], want) {
+			f.Fatalf("the goroutine of the calls has told of %q, want %q at the end", got, want)
+		}
+	}
+	h := f.must(b, f.try())
+	wantLast(backend.EventAcquired)
+	f.wantHeld(b)
+	f.mustExtend("Extend while the Observer blocks", h)
+	f.mustRelease(h)
+	wantLast(backend.EventAcquired, backend.EventAttemptLost, backend.EventReleased)
+
+	r := f.request(f.steady())
+	r.NoRenew = true
+	f.wantLost(f.must(b, r))
+	unstick()
+	want := []backend.EventKind{backend.EventExtended, backend.EventLost}
+	f.eventually("the Observer hears of the extension and then of the loss", func() bool {
+		_, got := w.heard()
+		return slices.Equal(got, want)
+	})
+}
