@@ -147,6 +147,10 @@ func TestLocksOnTheOtherStores(t *testing.T) {
 					t.Error(r.JSON())
 				}
 			}
+			took, err := load.Listing{URL: cluster.URL, Names: 70, Rounds: 1, RoundTrip: 20 * time.Millisecond}.Run(t.Context())
+			if err != nil || took[0] < 20*time.Millisecond {
+				t.Errorf("a list a round trip away: %v, %v", took, err)
+			}
 		})
 	}
 }

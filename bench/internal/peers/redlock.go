@@ -17,7 +17,7 @@ import (
 type redlockPeer struct{ lk *redlock.Locker }
 
 func openRedlock(ctx context.Context, s Settings) (Peer, error) {
-	lk, err := openLocker(ctx, s.Nodes, s.BestEffort)
+	lk, err := OpenLocker(ctx, s.Nodes, s.BestEffort)
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +32,8 @@ func openRedlock(ctx context.Context, s Settings) (Peer, error) {
 	return redlockPeer{lk}, nil
 }
 
-func openLocker(ctx context.Context, nodes []string, bestEffort bool) (*redlock.Locker, error) {
+// OpenLocker returns this project's lock on the store at nodes.
+func OpenLocker(ctx context.Context, nodes []string, bestEffort bool) (*redlock.Locker, error) {
 	o := &redlock.Options{TTL: TTL, BestEffort: bestEffort, Logger: slog.New(slog.DiscardHandler)}
 	switch stores.Of(nodes[0]) {
 	case stores.Postgres:
@@ -61,7 +62,7 @@ func (p redlockPeer) Close() error {
 
 // ServerVersion asks the first of the nodes for its version, and says "unknown" without an answer.
 func ServerVersion(ctx context.Context, nodes []string) (string, error) {
-	lk, err := openLocker(ctx, nodes, false)
+	lk, err := OpenLocker(ctx, nodes, false)
 	if err != nil {
 		return "", err
 	}

@@ -13,16 +13,22 @@ import (
 	"example.com/redlock/bench/internal/stores"
 )
 
-// StoreRun is the length of a run on a store, with which five rounds take less than four minutes.
+// StoreRun is the length of a run on a store, with which five rounds take about five minutes.
 const StoreRun = 500 * time.Millisecond
+
+// A list of so many names, so far away, is to take less than listedWithin.
+const (
+	listedNames     = 10_000
+	listedRoundTrip = 2 * time.Millisecond
+	listedWithin    = 3 * time.Second
+)
 
 // setup is a store with so many servers.
 type setup struct {
 	title, store string
 	servers      int
-	// peer is the lock that ours is compared with, if any. Ours is to have so many times its rate.
-	peer  string
-	times float64
+	// peer is the lock that ours is compared with, if any. Ours is to have its rate at least.
+	peer string
 	// warmUp is for how many lengths of a run each lock warms the servers up.
 	warmUp int
 }
@@ -30,11 +36,11 @@ type setup struct {
 var setups = []setup{
 	{title: "one Redis", store: stores.Redis, servers: 1},
 	{title: "five Redis", store: stores.Redis, servers: 5},
-	{title: "PostgreSQL", store: stores.Postgres, servers: 1, peer: byHand, times: 0.8, warmUp: 1},
-	{title: "etcd, one member", store: stores.Etcd, servers: 1, peer: "etcd", times: 1, warmUp: 1},
-	{title: "etcd, three members", store: stores.Etcd, servers: 3, peer: "etcd", times: 1, warmUp: 1},
-	{title: "ZooKeeper, one member", store: stores.ZooKeeper, servers: 1, peer: "zookeeper", times: 1, warmUp: 10},
-	{title: "ZooKeeper, three members", store: stores.ZooKeeper, servers: 3, peer: "zookeeper", times: 1, warmUp: 25},
+	{title: "PostgreSQL", store: stores.Postgres, servers: 1, peer: byHand, warmUp: 1},
+	{title: "etcd, one member", store: stores.Etcd, servers: 1, peer: "etcd", warmUp: 1},
+	{title: "etcd, three members", store: stores.Etcd, servers: 3, peer: "etcd", warmUp: 1},
+	{title: "ZooKeeper, one member", store: stores.ZooKeeper, servers: 1, peer: "zookeeper", warmUp: 10},
+	{title: "ZooKeeper, three members", store: stores.ZooKeeper, servers: 3, peer: "zookeeper", warmUp: 25},
 }
 
 // byHand is the peer that sends our SQL statements. It cannot wait for a holder.
@@ -46,7 +52,7 @@ func (s setup) row(nodes []string, d time.Duration, name string, c load.Config) 
 	if s.peer == "" || s.peer == byHand && c.Workload == load.Hot {
 		return on(d, name, c, ours)
 	}
-	return on(d, name, c, ours, s.peer).with(rateOver(s.peer, s.times))
+	return on(d, name, c, ours, s.peer).with(rateOver(s.peer, 1))
 }
 
 // section has the loads that all stores get, in the order of the columns of storesHeader.
@@ -81,7 +87,11 @@ func (s setup) measure(ctx context.Context, m *machine, rounds int, d time.Durat
 		}
 	}
 	measured := s.section(nodes, d)
-	return measured, runRounds(ctx, []section{measured}, rounds, progress)
+	err = runRounds(ctx, []section{measured}, rounds, progress)
+	if err == nil && nodes != nil {
+		measured.listed, err = load.Listing{URL: nodes[0], Names: listedNames, Rounds: rounds, RoundTrip: listedRoundTrip}.Run(ctx)
+	}
+	return measured, err
 }
 
 // WriteStores puts the same loads on one store after the other, in runs of d. It rewrites the

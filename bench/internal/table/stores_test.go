@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"example.com/redlock/bench/internal/load"
 )
@@ -24,10 +25,12 @@ func TestStoresAreListedAndJudged(t *testing.T) {
 			r.CyclesPerS, r.Errors = 125, 1
 		}
 	})
+	list[2].listed, list[3].listed = []time.Duration{2 * time.Second}, []time.Duration{3 * time.Second}
 	text := storesText(machine{}, 1, StoreRun, list)
 	for _, says := range []string{
 		"| PostgreSQL | 100 | 1 µs | 100 | 16 µs | 100 | 4 µs | 9.0 ms | 2 |\n",
-		"of sql | at least 0.8 | **0.80** (0.80–0.80) | met |",
+		"of sql | at least 1 | **0.80** (0.80–0.80) | **missed** |",
+		"| PostgreSQL | 2000 ms | met |\n| etcd, one member | 3000 ms | **missed** |\n",
 		"of etcd | at least 1 | **0.80** (0.80–0.80) | **missed** |",
 		"of zookeeper | at least 1 | **0.80** (0.80–0.80) | **missed** |",
 	} {

@@ -52,6 +52,7 @@ func storesText(m machine, rounds int, d time.Duration, list []section) string {
 	}
 	b.WriteString(storesColumns + storesPeers)
 	writeTargets(&b, list)
+	writeLists(&b, list)
 	b.WriteString(storesMethod)
 	m.write(&b, m.server, rounds, d)
 	return b.String() + "\n"
@@ -70,6 +71,26 @@ func (s section) writeStore(b *strings.Builder) {
 		}
 	}
 	fmt.Fprintf(b, " %s | %d |\n", span(median(values(results, handOver))), faults)
+}
+
+// writeLists adds how long each store takes to list many names.
+func writeLists(b *strings.Builder, list []section) {
+	fmt.Fprintf(b, "\n### Listing\n\nA new client lists %d names at a round trip of %v, while another renews them. The target is less than %v.\n\n",
+		listedNames, listedRoundTrip, listedWithin)
+	b.WriteString("| store | time | |\n|---|---:|---|\n")
+	for _, s := range list {
+		var us []float64
+		for _, d := range s.listed {
+			us = append(us, float64(d.Microseconds()))
+		}
+		verdict := "met"
+		if median(us) >= float64(listedWithin.Microseconds()) {
+			verdict = "**missed**"
+		}
+		if len(us) > 0 {
+			fmt.Fprintf(b, "| %s | %s | %s |\n", s.title, span(median(us)), verdict)
+		}
+	}
 }
 
 // handOver is for how many microseconds a contended name is unused between two holders, on average.

@@ -22,6 +22,8 @@ type section struct {
 	rows        []row
 	// onCluster tells that the runs of a row share a Redis Cluster.
 	onCluster bool
+	// listed is how long the list of a store has taken in each round.
+	listed []time.Duration
 }
 
 // subject is what the runs of a section's rows are compared for.
