@@ -137,31 +137,28 @@ func (e *QuorumError) Error() string {
 		if i > 0 {
 			b.WriteString(", ")
 		}
-		if r == ErrNoQuorum && e.Store != "" {
-			b.WriteString(e.Store + " is unavailable")
-		} else {
-			b.WriteString(r.Error())
+		b.WriteString(e.reasonText(r))
+	}
+	if e.Store == "" {
+		return b.String() + e.quorumText()
+	}
+	for _, v := range e.Votes {
+		if v.Err != nil {
+			b.WriteString(": " + v.Node + ": " + v.Err.Error())
 		}
 	}
-	if e.Store != "" {
-		return b.String() + e.storeText()
-	}
-	return b.String() + e.quorumText()
+	return b.String()
 }
 
-// storeText says what a single store has answered, unless the reasons have all of it.
-func (e *QuorumError) storeText() string {
-	if len(e.Votes) == 0 {
-		return ""
+// reasonText has other words for a single store, which is no quorum and has one holder.
+func (e *QuorumError) reasonText(reason error) string {
+	switch {
+	case e.Store != "" && reason == ErrNoQuorum:
+		return e.Store + " is unavailable"
+	case e.Store != "" && reason == ErrHeld && len(e.Votes) > 0 && e.Votes[0].holder() != "":
+		return "the name is " + e.Votes[0].holder()
 	}
-	switch v := e.Votes[0]; {
-	case v.Err != nil:
-		return ": " + v.Node + ": " + v.Err.Error()
-	case v.Kept || v.holder() == "":
-		return ""
-	default:
-		return " (" + v.holder() + ")"
-	}
+	return reason.Error()
 }
 
 // quorumText counts the votes. A lease can be lost, or a wait cancelled, although enough nodes had

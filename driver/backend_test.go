@@ -139,7 +139,7 @@ func TestErrorsSpeakOfOneStore(t *testing.T) {
 		r.b = driver.New(r.store, r.config)
 		r.request.NoWait = true
 		r.acquire()
-		r.equal("held", r.refused(r.Context(), backend.ErrHeld).Error(), `redlock: acquire "job": held by somebody else (held by "me")`)
+		r.equal("held", r.refused(r.Context(), backend.ErrHeld).Error(), `redlock: acquire "job": the name is held by "me"`)
 		const unavailable = `redlock: acquire "job": MemStore is unavailable: memory: `
 		r.next(always, "Try", fails(errDown))
 		r.equal("refusing", r.refused(r.Context(), backend.ErrNoQuorum).Error(), unavailable+"connection refused")
