@@ -45,7 +45,7 @@ var (
 	ErrForeignKey = backend.ErrForeignKey
 	// ErrBadOption: an argument or option is out of range. Nothing was sent.
 	ErrBadOption = backend.ErrBadOption
-	// ErrOverloaded: the context ended before the attempt could be sent, or the Locker has as many
+	// ErrOverloaded: the context or the wait ended before the attempt could be sent, or the Locker has as many
 	// leases as ZooKeeper can bear.
 	ErrOverloaded = backend.ErrOverloaded
 	// ErrUnsupported: the store cannot do what was asked. Nothing was sent. It is

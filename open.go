@@ -128,7 +128,7 @@ const (
 )
 
 // Doctor puts every node to every check: what is wrong, and what to do about it.
-// It changes nothing, and takes a second or two: it looks at the nodes' clocks
+// On Redis it changes nothing, and takes a second or two: it looks at the nodes' clocks
 // twice. On PostgreSQL, etcd and ZooKeeper it takes and releases a lock with a random name.
 // If nothing could be locked, as the nodes are, the error is an ErrNoQuorum with the reasons;
 // the findings come with it.

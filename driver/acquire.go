@@ -61,7 +61,7 @@ func (b *Backend) take(ctx context.Context, a *attempt, r backend.Request) (back
 	}
 	defer b.chores.Done()
 	a.begun = time.Now()
-	a.begin(b, r)
+	a.newLease(b, r)
 	if err := a.win(ctx); err != nil {
 		return nil, err
 	}
@@ -77,8 +77,8 @@ func (b *Backend) take(ctx context.Context, a *attempt, r backend.Request) (back
 	return a.lease, nil
 }
 
-// begin gives the attempt a new claim.
-func (a *attempt) begin(b *Backend, r backend.Request) {
+// newLease gives the attempt a new claim.
+func (a *attempt) newLease(b *Backend, r backend.Request) {
 	a.lease = b.newLease(r, a.newClaim)
 	a.quiet, a.asked = a.rehearses, false
 }
@@ -104,7 +104,7 @@ func (a *attempt) win(ctx context.Context) error {
 
 // run tries until the claim has won, or the caller gives up.
 func (a *attempt) run(ctx context.Context) bool {
-	// The wait at the gate ends with queue, and no try begins after limit.
+	// The wait at the gate ends with queue, and no try joins it after limit.
 	queue, stop := context.WithCancel(ctx)
 	defer stop()
 	defer context.AfterFunc(a.backend.closing, stop)()
@@ -116,15 +116,13 @@ func (a *attempt) run(ctx context.Context) bool {
 		limit, stopLimit = context.WithTimeout(queue, wait)
 		defer stopLimit()
 	}
-	requests, cut := withGrace(limit)
-	defer cut()
 	for {
-		a.try(queue, requests)
+		a.try(queue, limit)
 		if a.err == nil {
 			return a.backend.closing.Err() == nil && (a.resumes || ctx.Err() == nil)
 		}
 		pause, again := a.plan()
-		if !again || !a.pause(limit, pause) {
+		if !again || !a.pause(limit, pause) || a.failures > 0 && !a.rest(limit) {
 			return false
 		}
 	}
@@ -141,33 +139,60 @@ func withGrace(ctx context.Context) (context.Context, func()) {
 }
 
 // try is one round, and notes what it has met.
-func (a *attempt) try(queue, requests context.Context) {
-	b, began := a.backend, time.Now()
-	timeout := b.cfg.timeout(a.request.TTL)
-	if a.failures > 0 { // the request may have to connect and to log in
-		timeout = min(max(b.cfg.common.ConnectWait-time.Since(a.outage), timeout), 2*timeout)
+func (a *attempt) try(queue, limit context.Context) {
+	b, began, timeout := a.backend, time.Now(), a.timeout()
+	if a.failures > 0 {
+		var stop func()
+		queue, stop = context.WithDeadline(queue, a.outageEnd())
+		defer stop()
+		// The request may have to connect and to log in.
+		timeout = min(max(time.Until(a.outageEnd()), timeout), 2*timeout)
 	}
 	a.tries++
-	turn, before := a.turn, a.err
-	a.err = b.gate.pass(queue, a.lane, timeout, func() error { return within(requests, timeout, a.ask) })
-	cutOff := requests.Err() != nil || queue.Err() != nil && errors.Is(a.err, ErrUnsent)
-	switch {
-	case cutOff && isOutage(a.err) && before != nil: // that says nothing new
+	turn, before, cutOff := a.turn, a.err, false
+	a.err = b.gate.pass(queue, a.nextLane(), timeout, func() error {
+		ctx, cut := withGrace(limit)
+		defer cut()
+		err := within(ctx, timeout, a.ask)
+		cutOff = ctx.Err() != nil
+		return err
+	})
+	switch queued := a.err == errQueued; {
+	case (cutOff || queued) && isOutage(a.err) && before != nil: // that says nothing new
 		a.turn, a.err = turn, before
-	case a.err == errQueued && queue.Err() != nil:
-		a.err = backend.ErrOverloaded
+	case queued:
+		a.err = overloaded{backend.ErrOverloaded}
 	}
 	if isOutage(a.err) {
 		a.failures++
 	} else {
 		a.failures = 0
 	}
-	if a.failures == 1 { // a process that was stopped during the request has not tried for that long
-		a.outage = time.Now().Add(-min(time.Since(began), timeout))
+	if a.failures == 1 {
+		// Only time without answers counts: not that behind other callers, nor that of a stopped process.
+		a.outage = time.Now().Add(-min(time.Since(began), b.health.downFor()+timeout))
 	}
 	if a.err != nil && (a.tries == 1 || a.failures > 0) && !a.resumes && b.report.Observed() {
 		a.emit(backend.EventAttemptLost, time.Since(began), a.verdict(context.Background()))
 	}
+}
+
+func (a *attempt) nextLane() lane {
+	if a.lane == newcomers && a.failures > 0 {
+		return retries
+	}
+	return a.lane
+}
+
+// outageEnd is when the caller gives up, if the present outage lasts.
+func (a *attempt) outageEnd() time.Time { return a.outage.Add(a.backend.cfg.common.ConnectWait) }
+
+// rest waits for the store after a failure, and reports whether the caller goes on.
+func (a *attempt) rest(limit context.Context) bool {
+	h := a.backend.health
+	ctx, cancel := context.WithDeadline(limit, a.outageEnd())
+	defer cancel()
+	return h.rest(ctx, &h.others, a.timeout())
 }
 
 // ask returns nil if the claim has won, and enough of the lease is left.
@@ -178,10 +203,13 @@ func (a *attempt) ask(ctx context.Context) (err error) {
 	sent := a.backend.now()
 	a.asked = true
 	a.turn, err = a.claim.Try(ctx)
+	if errors.Is(err, backend.ErrOverloaded) {
+		return overloaded{err}
+	}
 	if err != nil {
 		return err
 	}
-	a.token = a.turn.Token
+	a.token, a.lane = a.turn.Token, holders
 	if a.token == 0 {
 		a.lane = waiters
 		if w := a.turn.Wait; w.Kept {
@@ -203,8 +231,9 @@ func (a *attempt) refresh(ctx context.Context) error {
 	lasts, err := a.claim.Renew(ctx)
 	switch {
 	case errors.Is(err, backend.ErrLost) && !a.resumes: // the caller never had it, and begins anew
-		_ = a.drop(grace)
-		a.begin(b, r)
+		_ = a.drop(grace, nil)
+		a.newLease(b, r)
+		a.lane = newcomers
 		return errLate
 	case err != nil:
 		return err
@@ -223,7 +252,7 @@ func (a *attempt) plan() (pause time.Duration, again bool) {
 	case a.tries == r.MaxAttempts:
 		return 0, false
 	case a.failures > 0:
-		return backoff(a.failures - 1), time.Since(a.outage) < a.backend.cfg.common.ConnectWait
+		return backoff(a.failures - 1), time.Now().Before(a.outageEnd())
 	case r.NoWait || !errors.Is(a.err, backend.ErrHeld):
 		return 0, false
 	case r.MaxAttempts > 0:
@@ -258,15 +287,17 @@ func (a *attempt) pause(limit context.Context, d time.Duration) bool {
 // tell says what the caller waits for: to its OnWait, or after a while to the log.
 func (a *attempt) tell() {
 	w := a.turn.Wait
-	obstacle := report.Obstacle{Holder: backend.Status{Owner: w.Owner, Readers: w.Readers}}
 	if a.failures > 0 {
 		w = backend.Wait{Position: -1}
-		obstacle = report.Obstacle{Reason: a.verdict(context.Background())}
 	}
 	if a.request.OnWait != nil {
 		w.Attempts, w.Err = a.tries, a.verdict(context.Background())
 		a.request.OnWait(w)
 		return
+	}
+	obstacle := report.Obstacle{Holder: backend.Status{Owner: w.Owner, Readers: w.Readers}}
+	if a.failures > 0 {
+		obstacle.Reason = a.verdict(context.Background())
 	}
 	a.obstacle.Store(&obstacle)
 	if a.long == nil {
@@ -292,7 +323,7 @@ func (a *attempt) undo(ctx context.Context) bool {
 		return a.asked && (a.err == nil || isOutage(a.err))
 	}
 	if ctx.Err() == nil && a.request.NoWait && errors.Is(a.err, backend.ErrHeld) { // its place must not refuse the caller's next try
-		return isOutage(a.drop(releaseLimit))
+		return isOutage(a.drop(releaseLimit, nil))
 	}
-	return isOutage(a.drop(grace))
+	return isOutage(a.drop(grace, nil))
 }

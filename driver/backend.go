@@ -20,6 +20,7 @@ type Backend struct {
 	store  Store
 	cfg    Config
 	gate   *gate
+	health *health
 	clock  *monotime.Clock
 	report *report.Reporter
 	// closing ends, with ErrClosed, when Close begins. life ends when it waits no longer.
@@ -36,7 +37,8 @@ var _ backend.Backend = (*Backend)(nil)
 
 // New returns a backend over s, which it then owns. It sends nothing.
 func New(s Store, c Config) *Backend {
-	b := &Backend{store: s, cfg: c, gate: newGate(max(c.MaxTries, 1)), clock: monotime.New(), report: report.New(c.Logger, c.observer)}
+	b := &Backend{store: s, cfg: c, health: newHealth(), clock: monotime.New(), report: report.New(c.Logger, c.observer)}
+	b.gate = newGate(max(c.MaxTries, 1), b.health)
 	b.closing, b.close = context.WithCancelCause(context.Background())
 	b.life, b.shut = context.WithCancelCause(context.Background())
 	return b

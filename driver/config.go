@@ -24,9 +24,9 @@ type Config struct {
 	MaxTTL time.Duration
 	TLS    *tls.Config
 	Logger *slog.Logger
-	// MaxTries is how many tries of new callers are under way at most, 64 by default. Callers that
-	// have a place in line get as many, and drops four times as many. Renewals pass them all. A store
-	// may set it before New.
+	// MaxTries is how many tries of new callers are under way at most, 64 by default. Those that
+	// follow an outage get as many. Callers with a place in line get four times as many, and so do drops.
+	// Renewals pass them all. A store may set it before New.
 	MaxTries int
 	// Kind names the store in errors, as in "PostgreSQL". A store may set it before New.
 	Kind string

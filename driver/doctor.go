@@ -54,7 +54,7 @@ func (b *Backend) checkRehearsal(ctx context.Context) backend.Finding {
 // rehearse takes, renews and releases a lease. The Observer hears nothing of it.
 func (b *Backend) rehearse(ctx context.Context, ttl time.Duration) error {
 	r := backend.Request{Name: "redlock-doctor-" + rand.Text(), TTL: ttl, Owner: "redlock doctor", NoWait: true, NoRenew: true, Wait: askLimit}
-	a := &attempt{op: "acquire", newClaim: b.store.Claim, rehearses: true}
+	a := &attempt{op: "acquire", newClaim: b.store.Claim, rehearses: true, lane: holders} // a queue of callers says nothing of the store
 	l, err := b.take(ctx, a, r)
 	if err != nil {
 		return stepError("take", err)

@@ -6,9 +6,9 @@
 // # Errors of a store
 //
 // An error that wraps backend.ErrLost, ErrNotPermitted, ErrUnfit, ErrMismatch, ErrForeignKey,
-// ErrBadOption, ErrOverloaded or ErrUnsupported is final, and the caller gets it. Any other is an
-// outage: the request may have been carried out or not, and is repeated. The caller gets
-// ErrNoQuorum in the end. No error may have a password in its text.
+// ErrBadOption or ErrUnsupported is final, and the caller gets it. So is an ErrOverloaded of a Try.
+// Any other is an outage: the request may have been carried out or not, and is repeated. The caller
+// gets ErrNoQuorum in the end. No error may have a password in its text.
 //
 // Every method returns when its ctx ends.
 //
@@ -16,8 +16,8 @@
 //
 // Tries and drops are bounded by Config.MaxTries, and wait for their turn here. Renewals pass them
 // and are not bounded, so a store must keep them apart from the tries, and send many in one request:
-// see Batcher. While the store gives no answer, a probe goes out every 5 to 200 ms for the renewals,
-// and one for the rest. All other requests wait until one of these is answered.
+// see Batcher. While the store gives no answer, the requests that have failed are not all repeated.
+// One renewal and one other request go out every 5 to 200 ms as probes, and the rest wait for an answer.
 package driver
 
 import (

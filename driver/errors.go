@@ -16,9 +16,17 @@ var (
 	errNoHandles = fmt.Errorf("redlock: %w: this store has no handles", backend.ErrUnsupported)
 )
 
+// errRefused makes an ErrOverloaded final. It is so only for a try: a renewal or a drop is repeated.
+var errRefused = errors.New("refused")
+
+// overloaded is an ErrOverloaded that is final.
+type overloaded struct{ error }
+
+func (o overloaded) Unwrap() []error { return []error{o.error, errRefused} }
+
 var finals = []error{
 	backend.ErrLost, backend.ErrNotPermitted, backend.ErrUnfit, backend.ErrMismatch, backend.ErrForeignKey,
-	backend.ErrBadOption, backend.ErrUnsupported, backend.ErrHeld, backend.ErrReleased, backend.ErrClosed, backend.ErrOverloaded,
+	backend.ErrBadOption, backend.ErrUnsupported, backend.ErrHeld, backend.ErrReleased, backend.ErrClosed, errRefused,
 }
 
 // passed is the loss of a lease whose time is over. trouble, which may be nil, only adds words.

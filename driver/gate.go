@@ -1,9 +1,10 @@
 package driver
 
 import (
+	"container/list"
 	"context"
 	"fmt"
-	"sync/atomic"
+	"sync"
 	"time"
 )
 
@@ -11,39 +12,34 @@ import (
 type lane int
 
 const (
-	// newcomers are the tries of callers without a place in line, and waiters those with one.
+	// newcomers are the first tries of callers, and retries those after an outage.
 	newcomers lane = iota
+	retries
+	// waiters are the tries of callers with a place in line.
 	waiters
 	// drops end a lease or a place, or change how long a name is kept.
 	drops
-	// undos are the first drops of callers that give up. They do not wait for a probe: the store may
-	// know without a request that nothing was left.
-	undos
-	// renewals have no bound: a lease has one at a time, and the store sends them in batches.
-	renewals
+	// holders are the requests that prolong a lease. They have no bound: a lease has one at a time,
+	// and the store sends them in batches.
+	holders
 )
 
-// dropsPerTry lets Close release many leases of a store that is far away.
-const dropsPerTry = 4
+// wider is how many times the bound of newcomers is that of waiters and of drops. These must keep
+// up with the places and leases that newcomers add.
+const wider = 4
 
 var errQueued = fmt.Errorf("%w: too many others are under way", ErrUnsent)
 
-// gate decides when the request of a claim may go to the store.
+// gate bounds the requests under way.
 type gate struct {
-	// slots holds one for each request of a lane that is under way.
-	slots  [renewals]chan struct{}
+	lanes  [holders]slots
 	health *health
-	// took is about how long a try of a newcomer has taken lately, in nanoseconds.
-	took atomic.Int64
 }
 
-func newGate(tries int) *gate {
-	g := &gate{health: newHealth()}
-	g.slots[newcomers] = make(chan struct{}, tries)
-	g.slots[waiters] = make(chan struct{}, tries)
-	g.slots[drops] = make(chan struct{}, dropsPerTry*tries)
-	g.slots[undos] = g.slots[drops]
-	return g
+func newGate(tries int, h *health) *gate {
+	return &gate{health: h, lanes: [holders]slots{
+		newcomers: {free: tries}, retries: {free: tries}, waiters: {free: wider * tries}, drops: {free: wider * tries},
+	}}
 }
 
 // send runs request when it is its turn. The timeout counts from then on, because a wait behind
@@ -54,70 +50,105 @@ func (g *gate) send(ctx context.Context, l lane, timeout time.Duration, request 
 
 // pass is send for a request with a context of its own. ctx bounds only the wait.
 func (g *gate) pass(ctx context.Context, l lane, timeout time.Duration, request func() error) error {
-	if l != renewals {
-		if err := g.takeSlot(ctx, l, timeout); err != nil {
-			return err
-		}
-		defer func() { <-g.slots[l] }()
+	if l == holders {
+		return request()
 	}
-	if l != undos {
-		if err := g.health.admit(ctx, l == renewals, timeout); err != nil {
+	s := &g.lanes[l]
+	if t := s.take(ctx); t != nil {
+		if err := g.await(ctx, t, timeout); err != nil && s.leave(t) {
 			return err
 		}
 	}
 	began := time.Now()
-	err := request()
-	if l == newcomers {
-		g.took.Store((3*g.took.Load() + int64(time.Since(began))) / 4)
-	}
-	return err
+	defer func() { s.release(time.Since(began)) }()
+	return request()
 }
 
-// takeSlot waits until fewer requests of the lane are under way than its bound.
-func (g *gate) takeSlot(ctx context.Context, l lane, timeout time.Duration) error {
-	for {
+// await waits for a slot. It gives up when ctx ends, or when for a whole timeout requests have
+// failed and none was answered.
+func (g *gate) await(ctx context.Context, t *ticket, timeout time.Duration) error {
+	for ctx.Err() == nil {
+		since := g.health.mark()
 		select {
-		case g.slots[l] <- struct{}{}:
+		case <-t.served:
 			return nil
-		default:
+		case <-ctx.Done():
+		case <-time.After(timeout):
 		}
-		if !g.queue(ctx, g.slots[l], timeout) {
-			break
+		if err := g.health.failureSince(since); err != nil {
+			return heldBack{err}
 		}
-		// Under overload the head of the queue is always near its deadline. If such callers were
-		// served, all would be too late. So they stand back, and take a slot only if one is free.
-		took := time.Duration(g.took.Load())
-		deadline, bounded := ctx.Deadline()
-		if l != newcomers || !bounded || time.Until(deadline) > 2*took {
-			return nil
-		}
-		<-g.slots[l]
-		if !sleep(ctx, took) {
-			break
-		}
-	}
-	if err := g.health.refusal(); err != nil {
-		return err
 	}
 	return errQueued
 }
 
-// queue takes a slot in the order of arrival. It gives up when ctx ends, or if it finds the store
-// down after a timeout.
-func (g *gate) queue(ctx context.Context, slots chan<- struct{}, timeout time.Duration) bool {
-	ctx, giveUp := context.WithCancel(ctx)
-	defer giveUp()
-	go func() { // a select that is begun anew would lose its place
-		for sleep(ctx, timeout) {
-			if g.health.refusal() != nil {
-				giveUp()
-			}
-		}
-	}()
-	select {
-	case slots <- struct{}{}:
-		return true
-	case <-ctx.Done():
-		return false
+// heldBack is the failure of another request, which stands for one that was not sent.
+type heldBack struct{ error }
+
+func (e heldBack) Unwrap() []error { return []error{e.error, ErrUnsent} }
+
+// slots is the bound of one lane, and the queue before it.
+type slots struct {
+	mu    sync.Mutex // guards what follows, and ticket.place
+	free  int
+	queue list.List // of *ticket
+	// took is about how long a request has taken lately.
+	took time.Duration
+}
+
+// ticket is a request in a queue.
+type ticket struct {
+	deadline time.Time     // zero if there is none
+	place    *list.Element // nil once served is closed
+	served   chan struct{}
+}
+
+// take takes a slot and returns nil, or returns a ticket for one.
+func (s *slots) take(ctx context.Context) *ticket {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.free > 0 {
+		s.free--
+		return nil
 	}
+	t := &ticket{served: make(chan struct{})}
+	t.deadline, _ = ctx.Deadline()
+	t.place = s.queue.PushBack(t)
+	return t
+}
+
+// leave takes a ticket out of the queue. It reports false if the ticket has got a slot meanwhile.
+func (s *slots) leave(t *ticket) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if t.place != nil {
+		s.queue.Remove(t.place)
+	}
+	return t.place != nil
+}
+
+// release passes on the slot of a request that has taken so long.
+func (s *slots) release(took time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.took = (3*s.took + took) / 4
+	if s.queue.Len() == 0 {
+		s.free++
+		return
+	}
+	t := s.queue.Remove(s.next()).(*ticket)
+	t.place = nil
+	close(t.served)
+}
+
+// next is the first in the queue with time enough for a request, or else the last. Under overload
+// the very first is always near its deadline: if such were served, all would be too late. mu is held.
+func (s *slots) next() *list.Element {
+	enough := time.Now().Add(2 * s.took)
+	for e := s.queue.Front(); e != nil; e = e.Next() {
+		if deadline := e.Value.(*ticket).deadline; deadline.IsZero() || deadline.After(enough) {
+			return e
+		}
+	}
+	return s.queue.Back()
 }

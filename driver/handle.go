@@ -48,7 +48,7 @@ func (b *Backend) Resume(ctx context.Context, handle string, r backend.Request) 
 	if err != nil {
 		return nil, err
 	}
-	return b.take(ctx, &attempt{op: "resume", resumes: true, newClaim: claim}, r)
+	return b.take(ctx, &attempt{op: "resume", resumes: true, lane: holders, newClaim: claim}, r)
 }
 
 // ReleaseHandle implements backend.Backend.
@@ -57,7 +57,7 @@ func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 	if err != nil {
 		return err
 	}
-	c := watched{claim(r, func() {}), b.gate.health}
+	c := watched{claim(r, func() {}), b.health}
 	defer c.Close()
 	return b.releaseError(ctx, r.Name, b.retryDrop(ctx, dropper(c)))
 }

@@ -16,11 +16,9 @@ func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 		// A request that is cut off might take effect after the Unkeep that follows.
 		requests, stop := withGrace(ctx)
 		defer stop()
-		err = retry(requests, limit, func(ctx context.Context) error {
-			return l.send(ctx, drops, func(ctx context.Context) error {
-				return l.use(ctx, func(ctx context.Context) error { return keeper.Keep(ctx, d) }, func() {})
-			})
-		})
+		err = retry(requests, limit, b.dropping(l.timeout(), nil, func(ctx context.Context) error {
+			return l.use(ctx, func(ctx context.Context) error { return keeper.Keep(ctx, d) }, func() {})
+		}))
 	}
 	if err == nil {
 		return nil

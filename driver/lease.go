@@ -35,6 +35,8 @@ type lease struct {
 	until, expires, next core.Instant
 	// manual tells that only Extend renews.
 	manual bool
+	// retrying tells that the last renewal of tick has failed, and none has succeeded since.
+	retrying bool
 	// cutRenewal ends the renewal that tick has under way, and is nil if there is none.
 	cutRenewal func()
 	// ended is an ErrLost or ErrReleased once the lease is not held any more.
@@ -45,7 +47,7 @@ type lease struct {
 
 func (b *Backend) newLease(r backend.Request, newClaim func(backend.Request, func()) Claim) *lease {
 	l := &lease{backend: b, request: r, manual: r.NoRenew, woken: make(chan struct{}, 1), using: make(chan struct{}, 1)}
-	l.claim = watched{newClaim(r, l.wake), b.gate.health}
+	l.claim = watched{newClaim(r, l.wake), b.health}
 	return l
 }
 
@@ -103,7 +105,7 @@ func (l *lease) arm() {
 	now := l.backend.clock.Now()
 	due := min(l.until, now.Add(report.WatchEvery))
 	if l.renews() {
-		if len(l.woken) > 0 && l.trouble == nil { // a store that wakes at every failure must not hasten the retries
+		if len(l.woken) > 0 && !l.retrying { // a store that wakes at every failure must not hasten the retries
 			l.next = min(l.next, now.Add(wakeAfter))
 		}
 		due = min(due, l.next)
@@ -122,7 +124,7 @@ func (l *lease) tick() {
 	}
 	l.mu.Lock()
 	due := l.renews() && l.backend.now() >= l.next
-	ctx := l.backend.life
+	ctx, retrying := l.backend.life, l.retrying
 	if due {
 		ctx, l.cutRenewal = context.WithCancel(ctx)
 	}
@@ -131,12 +133,15 @@ func (l *lease) tick() {
 	if !due {
 		return
 	}
+	if health := l.backend.health; retrying {
+		health.rest(ctx, &health.renewals, l.timeout()) // ctx ends only after the lease
+	}
 	err := l.Extend(ctx)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
 		now := l.backend.now()
-		l.next = now.Add(l.retryPause(now))
+		l.retrying, l.next = true, now.Add(l.retryPause(now))
 	}
 	l.cutRenewal()
 	l.cutRenewal = nil
@@ -178,7 +183,11 @@ func (l *lease) lose(why error) {
 	err := l.backend.failure(context.Background(), "hold", l.request.Name, why)
 	l.end(err)
 	l.emit(backend.EventLost, 0, err)
-	l.timer = time.AfterFunc(l.expires.Sub(l.backend.now()), func() { _ = l.giveBack(grace) })
+	var trouble error
+	if errors.Is(why, errPassed) && isOutage(l.trouble) {
+		trouble = l.trouble
+	}
+	l.timer = time.AfterFunc(l.expires.Sub(l.backend.now()), func() { _ = l.giveBack(grace, trouble) })
 	if l.request.Lost != nil {
 		go l.request.Lost(err)
 	}
@@ -207,11 +216,7 @@ func (l *lease) use(ctx context.Context, method func(context.Context) error, don
 func (l *lease) Extend(ctx context.Context) error {
 	b := l.backend
 	begun := b.now()
-	err := l.check(nil)
-	if err == nil {
-		err = l.send(ctx, renewals, l.renew)
-	}
-	err = cmp.Or(l.check(nil), err)
+	err := within(ctx, l.timeout(), l.renew)
 	held := l.check(func() { l.trouble = err }) == nil
 	err = b.explain(ctx, "extend", l.request.Name, err)
 	switch {
@@ -235,16 +240,14 @@ func (l *lease) renew(ctx context.Context) error {
 		lasts, err = l.claim.Renew(ctx)
 		return err
 	}, func() {
-		l.trouble = nil
+		l.retrying = false
 		l.prolong(sent, lasts)
 		l.arm()
 	})
 }
 
-// send runs a request of the lease when it is its turn.
-func (l *lease) send(ctx context.Context, via lane, request func(context.Context) error) error {
-	return l.backend.gate.send(ctx, via, l.backend.cfg.timeout(l.request.TTL), request)
-}
+// timeout is how long one request of the lease is waited for.
+func (l *lease) timeout() time.Duration { return l.backend.cfg.timeout(l.request.TTL) }
 
 // StopRenewal implements backend.Lease.
 func (l *lease) StopRenewal() {

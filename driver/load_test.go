@@ -1,6 +1,7 @@
 package driver_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -162,7 +163,7 @@ func TestAnOutageCostsFewRequests(t *testing.T) {
 			})
 			r.equal("leases lost", lost.Load(), int64(400))
 			probes := int(time.Since(r.begun) / (200 * time.Millisecond))
-			r.between("requests", r.sent("Try")+r.sent("Renew")+r.sent("Drop"), 20, 3*probes)
+			r.between("requests", r.sent("Try")+r.sent("Renew")+r.sent("Drop"), 20, 3*400+3*probes) // first renewals, tries and undos
 		})
 	}
 }
@@ -218,5 +219,48 @@ func TestACrowdHearsOfASilentStoreInTime(t *testing.T) {
 			}
 		})
 		r.took(ttl/4, ttl+time.Second)
+	})
+}
+
+func TestTheConnectWaitBoundsACrowd(t *testing.T) {
+	run(t, func(r *rig) {
+		r.next(always, "Try", hangs)
+		r.request.TTL = time.Minute
+		r.crowd(400, func(request backend.Request) { _, _ = r.b.Acquire(r.Context(), request) })
+		r.took(10*time.Second, 15*time.Second)
+	})
+}
+
+func TestResumeAndDoctorPassTheQueue(t *testing.T) {
+	run(t, func(r *rig) {
+		r.boundTries(1)
+		handle, err := r.acquire().Handle()
+		r.is(err, nil)
+		r.next(1, "Try", answersAfter(time.Second))
+		go r.holdMany(1)
+		synctest.Wait()
+		_, err = r.b.Resume(r.Context(), handle, r.request)
+		r.is(err, nil)
+		_, err = r.b.Doctor(r.Context())
+		r.is(err, nil)
+		r.took(0, 0)
+		time.Sleep(time.Second)
+		synctest.Wait()
+	})
+}
+
+func TestAShortWaitUnderOverloadIsNoOutage(t *testing.T) {
+	run(t, func(r *rig) {
+		r.boundTries(1)
+		r.next(always, "Try", func(ctx context.Context, arrive func() error) error {
+			time.Sleep(100 * time.Millisecond)
+			return cmp.Or(ctx.Err(), arrive())
+		})
+		r.request.Wait, r.request.NoRenew, r.request.Lost = 50*time.Millisecond, true, nil
+		r.crowd(20, func(request backend.Request) {
+			if _, err := r.b.Acquire(r.Context(), request); err != nil && !errors.Is(err, backend.ErrOverloaded) {
+				r.Error(err)
+			}
+		})
 	})
 }

@@ -34,11 +34,11 @@ func (l *lease) release() (held bool, _ error) {
 		switch err := l.letGo(); {
 		case err == nil:
 			held = true
-			l.released = l.backend.releaseError(context.Background(), l.request.Name, l.giveBack(releaseLimit))
+			l.released = l.backend.releaseError(context.Background(), l.request.Name, l.giveBack(releaseLimit, nil))
 		case errors.Is(err, backend.ErrLost):
 			l.released = err
 			if l.timer.Stop() { // the holder has stopped, so the others need not wait
-				_ = l.giveBack(grace)
+				_ = l.giveBack(grace, nil)
 			}
 		default: // Handle has moved it
 		}
@@ -47,13 +47,13 @@ func (l *lease) release() (held bool, _ error) {
 }
 
 // giveBack is drop as a chore of its own.
-func (l *lease) giveBack(limit time.Duration) error {
+func (l *lease) giveBack(limit time.Duration, trouble error) error {
 	if !l.backend.begin() {
 		l.closeClaim()
 		return backend.ErrClosed
 	}
 	defer l.backend.chores.Done()
-	return l.drop(limit)
+	return l.drop(limit, trouble)
 }
 
 func (b *Backend) releaseError(ctx context.Context, name string, err error) error {
@@ -66,26 +66,19 @@ func (b *Backend) releaseError(ctx context.Context, name string, err error) erro
 }
 
 // drop removes the claim and closes it. After limit it returns the outage, and goes on for a TTL.
-// Its caller is a chore.
-func (l *lease) drop(limit time.Duration) error {
-	b, drop := l.backend, dropper(l.claim)
-	via := drops
-	if l.token == 0 {
-		via = undos
-	}
-	try := func(ctx context.Context) error {
-		defer func() { via = drops }()
-		return l.send(ctx, via, func(ctx context.Context) error {
-			return l.alone(ctx, func() error { return drop(ctx) })
-		})
-	}
+// Its caller is a chore. trouble is nil unless an outage has ended the lease.
+func (l *lease) drop(limit time.Duration, trouble error) error {
+	b, drop, timeout := l.backend, dropper(l.claim), l.timeout()
+	try := b.dropping(timeout, trouble, func(ctx context.Context) error {
+		return l.alone(ctx, func() error { return drop(ctx) })
+	})
 	err := retry(b.life, limit, try)
 	if !isOutage(err) {
 		l.closeClaim()
 		return err
 	}
 	b.chores.Go(func() {
-		_ = retry(b.life, l.request.TTL+b.cfg.timeout(l.request.TTL), try)
+		_ = retry(b.life, l.request.TTL+timeout, try)
 		l.closeClaim()
 	})
 	return err
@@ -93,7 +86,7 @@ func (l *lease) drop(limit time.Duration) error {
 
 // retryDrop repeats a drop that does not go on in the background.
 func (b *Backend) retryDrop(ctx context.Context, drop func(context.Context) error) error {
-	return retry(ctx, askLimit, func(ctx context.Context) error { return b.gate.send(ctx, drops, askLimit/2, drop) })
+	return retry(ctx, askLimit, b.dropping(askLimit/2, nil, drop))
 }
 
 // dropper returns Drop for repeated use. A claim that is gone after an outage was dropped by the

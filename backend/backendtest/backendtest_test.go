@@ -86,7 +86,7 @@ func TestMistakesAreCaught(t *testing.T) {
 		{waitDeaf, "CancelWhileWaiting", "did not return"},
 		{ctxOwnsLease, "OutlivesItsContext", "renewed after the context"},
 		{nilNil, "NoWait", "neither a lease nor an error"},
-		{namesFolded, "AnyBytesInNames", "held by somebody else"},
+		{namesFolded, "AnyBytesInNames", "is held by"},
 		{memstore.LineHidden, "Inspect", "Inspect tells of who waits"},
 		{memstore.BreakIgnored, "Break", "Extend of a broken lease returned nil"},
 		{memstore.PatternIgnored, "List", "names, want 0"},

@@ -117,16 +117,8 @@ func (w *way) carry(ctx context.Context, _ string, arrive func() error) error {
 }
 
 func flawedObserver(observer func(backend.Event), m memstore.Mistake) func(backend.Event) {
-	switch {
-	case observer == nil:
-	case m == eventsApart:
+	if observer != nil && m == eventsApart {
 		return func(e backend.Event) { go observer(e) }
-	case m == renewalsSpin:
-		return func(e backend.Event) {
-			for range 100 {
-				observer(e)
-			}
-		}
 	}
 	return observer
 }
@@ -171,6 +163,13 @@ func (b flawed) Acquire(ctx context.Context, r backend.Request) (backend.Lease, 
 		return nil, ctx.Err()
 	case b.mistake == ctxOwnsLease:
 		context.AfterFunc(ctx, l.StopRenewal)
+	}
+	if b.mistake == renewalsSpin {
+		go func() {
+			for err := error(nil); err == nil || errors.Is(err, backend.ErrNoQuorum); err = l.Extend(ctx) {
+				<-time.After(10 * time.Millisecond)
+			}
+		}()
 	}
 	free := func() { _ = b.Break(context.Background(), r.Name, true) }
 	return &flawedLease{free: free, Lease: l, Keeper: l.(backend.Keeper), mistake: b.mistake}, nil

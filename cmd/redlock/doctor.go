@@ -27,9 +27,9 @@ func (a *app) doctorCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "doctor [flags]",
 		Short: "Examine every node: what is wrong, and what to do about it",
-		Long: fmt.Sprintf(`Examines every node, says what is wrong and what to do about it, and changes nothing.
-On Redis it takes a second or two, because it looks at the clocks twice. On other stores it
-takes and releases a lock of its own. With -v it also shows the checks that found nothing.
+		Long: fmt.Sprintf(`Examines every node, says what is wrong and what to do about it. On Redis it changes nothing,
+and takes a second or two, because it looks at the clocks twice. On other stores it takes
+and releases a lock of its own. With -v it also shows the checks that found nothing.
 
 The exit code is 0 if all is well, or if there are only hints. It is %d if locks can be
 taken, but something should be mended. It is 69, 77 or 78, as for other commands, if no
