@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"example.com/redlock/backend"
@@ -20,7 +21,7 @@ func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err err
 		findings = []backend.Finding{
 			well("reachable", "PostgreSQL "+f.Version),
 			well("table", s.schema.expand("@.leases exists")),
-			well("permissions", "the user may read and write the tables"),
+			f.catalog.checkRevision(), f.catalog.checkRights(s.schema),
 			well("role", "the server takes writes"),
 			f.checkPersistence(), f.checkStandbys(), s.checkNotifications(ctx),
 		}
@@ -45,15 +46,46 @@ func (s *store) diagnose(err error) backend.Finding {
 	switch {
 	case errors.Is(err, errNoSchema):
 		f.Check, f.Remedy = "table", "run: redlock init"
+	case errors.Is(err, errTooOld):
+		f.Check, f.Remedy = "schema", "install a later version of Redlock"
 	case errors.Is(err, errReadOnly):
 		f.Check, f.Remedy = "role", "name the primary in the URL, or all hosts"
 	case errors.Is(err, backend.ErrNotPermitted):
 		f.Check = "permissions"
-		f.Remedy = s.schema.expand("check user and password; grant USAGE on the schema @, and SELECT, INSERT, UPDATE, DELETE on its tables")
+		f.Remedy = s.schema.expand("check user and password; grant USAGE on the schema @, " +
+			"SELECT, INSERT, UPDATE, DELETE on its tables, and EXECUTE on its functions")
 	default:
 		f.Check, f.Remedy = "reachable", "check the URL, and that the server runs"
 	}
 	return f
+}
+
+func (c catalog) checkRevision() backend.Finding {
+	install := "run: redlock init (locks may be held meanwhile)"
+	if !c.mayInstall() {
+		install = "as a user who owns the functions and may create in their schema, " + install
+	}
+	text := fmt.Sprintf("revision %d", c.revision())
+	f := backend.Finding{Check: "schema", Severity: backend.SeverityHint}
+	switch altered := c.altered(); {
+	case len(altered) > 0:
+		return warning("schema", "functions differ from those of "+text+", so locks may not exclude: "+strings.Join(altered, ", "), install)
+	case c.revision() < revision:
+		f.Text, f.Remedy = text+" works; "+upgradeBrings, install
+	case c.revision() > revision:
+		f.Text = fmt.Sprintf("%s is later than this client's %d, so its functions were not compared", text, revision)
+	default:
+		return well("schema", text)
+	}
+	return f
+}
+
+func (c catalog) checkRights(s schema) backend.Finding {
+	if denied := c.denied(); len(denied) > 0 {
+		return warning("permissions", "locks work, but the user lacks EXECUTE on "+strings.Join(denied, ", "),
+			s.expand("grant EXECUTE on all functions in the schema @"))
+	}
+	return well("permissions", "the user may read and write the tables, and execute the functions")
 }
 
 func (f facts) checkPersistence() backend.Finding {

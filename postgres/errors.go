@@ -5,38 +5,43 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"example.com/redlock/backend"
 )
 
 var (
 	errEnded    = fmt.Errorf("%w: its row has expired, or was broken or deleted", backend.ErrLost)
-	errNoSchema = fmt.Errorf("%w: the database lacks the tables or functions of this namespace; run: redlock init (it needs CREATE on the database; --print-sql gives the SQL for its owner)", backend.ErrUnfit)
+	errNoSchema = fmt.Errorf("%w: the database lacks the tables or functions of this namespace; run: redlock init (it needs CREATE on the database, or on a schema that was made for it; --print-sql gives the SQL for an administrator)", backend.ErrUnfit)
+	errTooOld   = fmt.Errorf("%w: the schema is of a later revision, which does not serve this version of Redlock", backend.ErrUnfit)
 	errReadOnly = &backend.UnfitError{Reason: backend.UnfitReplica, Text: "the server is a standby, or read-only"}
 )
+
+// serverError is what the server has said, by pgx or by lib/pq.
+type serverError interface {
+	error
+	SQLState() string
+}
 
 // classify makes final what no repetition mends. The rest is an outage.
 func classify(err error) error {
 	if err == nil {
 		return nil
 	}
-	said, is := errors.AsType[*pgconn.PgError](err)
+	said, is := errors.AsType[serverError](err)
 	if !is {
 		return outage{err}
 	}
 	denied := &backend.UnfitError{Reason: backend.UnfitPermission, Err: said}
-	switch said.Code {
+	switch said.SQLState() {
 	case "3F000", "42P01", "42883": // no such schema, table, function
 		return errNoSchema
-	case "3D000", "42703", "42704": // no such database, column, setting
+	case "3D000", "42703", "42704": // no such database, column, setting; or the schema refuses this client
 		return fmt.Errorf("%w: %w", backend.ErrUnfit, said)
 	case "25006":
 		return errReadOnly
 	case "28000", "28P01", "42501": // user, password, rights
 		return denied
 	case "08P01": // PgBouncer has one code for everything
-		if strings.Contains(said.Message, "authentication failed") {
+		if strings.Contains(said.Error(), "authentication failed") {
 			return denied
 		}
 	}

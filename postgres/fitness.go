@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 
 	"example.com/redlock/backend"
@@ -15,42 +17,72 @@ type facts struct {
 	ReadOnly, Fsync bool
 	// Commit is synchronous_commit, and Synchronous is synchronous_standby_names.
 	Commit, Synchronous string
-	Standbys, Functions int
-	// Lacks lists the rights that the user needs and has not.
+	Standbys            int
+	// Lacks lists the rights on tables that the user needs and has not.
 	Lacks string
+
+	// catalog is not of that function, which may be missing or altered.
+	catalog catalog
 }
 
 // examine fails if nothing can be locked.
 func (s *store) examine(ctx context.Context) (f facts, err error) {
-	switch err = s.ask(ctx, call("facts"), &f); {
+	f.catalog, err = s.readCatalog(ctx)
+	if err != nil {
+		return f, err
+	}
+	err = s.ask(ctx, call("facts"), &f)
+	denied := f.catalog.denied()
+	switch {
 	case f.ReadOnly:
 		err = errReadOnly
-	case err == nil && f.Functions < strings.Count(schemaSQL, "CREATE OR REPLACE FUNCTION"):
+	case f.catalog.revision() > revision && errors.Is(err, errNoSchema):
+		err = errTooOld // no Init of this client would help
+	case f.catalog.revision() > revision && errors.Is(err, backend.ErrUnfit) && !errors.Is(err, backend.ErrNotPermitted):
+		err = fmt.Errorf("%w: %v", errTooOld, err)
+	case err != nil:
+	case f.catalog.incomplete():
 		err = errNoSchema
 	case f.Lacks != "":
-		err = &backend.UnfitError{Reason: backend.UnfitPermission, Text: s.schema.expand("the user lacks " + f.Lacks + " on the tables in @")}
+		err = s.lacking(f.Lacks + " on the tables")
+	case slices.ContainsFunc(denied, isVital):
+		err = s.lacking("EXECUTE on " + strings.Join(denied, ", "))
 	}
 	return f, err
 }
 
-func (s *store) Nodes(ctx context.Context) []backend.NodeState {
-	f, err := s.examine(ctx)
-	return []backend.NodeState{{Node: s.name, Version: f.Version, Durable: f.Fsync, HasRecords: f.Version != "", Err: err}}
+func (s *store) lacking(rights string) error {
+	return &backend.UnfitError{Reason: backend.UnfitPermission, Text: s.schema.expand("the user lacks " + rights + " in @")}
 }
 
-// Init leaves a schema that exists alone, so it needs no right to create one then.
+func (s *store) Nodes(ctx context.Context) []backend.NodeState {
+	return []backend.NodeState{s.state(s.examine(ctx))}
+}
+
+func (s *store) state(f facts, err error) backend.NodeState {
+	return backend.NodeState{Node: s.name, Version: f.Version, Durable: f.Fsync, HasRecords: f.Version != "", Err: err}
+}
+
+// installSQL stops waiting for another installation before the driver gives Init up.
+var installSQL = "SET LOCAL lock_timeout = '3 s';\n" + schemaSQL
+
+// Init may run at every start of every user. So it does not fail over a schema that works, but
+// cannot be upgraded or mended. The doctor tells of that.
 func (s *store) Init(ctx context.Context) []backend.NodeState {
-	states := s.Nodes(ctx)
-	if !errors.Is(states[0].Err, errNoSchema) {
-		return states
+	f, err := s.examine(ctx)
+	state, missing := s.state(f, err), errors.Is(err, errNoSchema)
+	if missing || f.catalog.outdated() && f.catalog.mayInstall() && !f.ReadOnly {
+		failure := s.ask(ctx, installSQL, nil)
+		if state.Err == nil {
+			return []backend.NodeState{state}
+		}
+		// The outcome counts: another Init may have done the work.
+		state = s.state(s.examine(ctx))
+		if state.Err != nil {
+			state.Err = cmp.Or(failure, state.Err)
+		} else if missing && failure == nil {
+			state.Standing, state.HasRecords = "new", false
+		}
 	}
-	err := s.ask(ctx, "SELECT pg_advisory_xact_lock(hashtext('@'));\n"+schemaSQL, nil)
-	// The outcome counts: IF NOT EXISTS can fail over what another Init has just made.
-	states = s.Nodes(ctx)
-	if state := &states[0]; state.Err != nil {
-		state.Err = cmp.Or(err, state.Err)
-	} else if err == nil {
-		state.Standing, state.HasRecords = "new", false
-	}
-	return states
+	return []backend.NodeState{state}
 }

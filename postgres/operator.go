@@ -33,17 +33,38 @@ func (h *holder) status() backend.Status {
 	return s
 }
 
-func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error) {
+// peek returns what a function of the schema says, and whether rows that meet condition may be
+// pinned. Only then is more than reading needed.
+func peek[T any](ctx context.Context, s *store, function, condition string) (said T, doubt bool, err error) {
 	var found struct {
-		Holder  *holder
-		Waiting int
-		Line    []struct {
-			Owner  []byte
-			Shared bool
-			Since  time.Time
+		Said  T
+		Doubt bool
+	}
+	err = s.ask(ctx, "SELECT json_build_object('said', ("+function+"), "+
+		"'doubt', EXISTS (SELECT FROM @.leases WHERE "+maybePinned+" AND "+condition+"))", &found)
+	return found.Said, found.Doubt, err
+}
+
+// inspection is what the schema's function inspect returns.
+type inspection struct {
+	Holder  *holder
+	Waiting int
+	Line    []struct {
+		Owner  []byte
+		Shared bool
+		Since  time.Time
+	}
+}
+
+func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error) {
+	found, doubt, err := peek[inspection](ctx, s, call("inspect", name), named(name))
+	if doubt && found.Holder == nil {
+		var pins []holder
+		pins, err = s.visiblePins(ctx, named(name))
+		if len(pins) > 0 {
+			found.Holder = &pins[0]
 		}
 	}
-	err := s.ask(ctx, call("inspect", name), &found)
 	status := found.Holder.status()
 	status.Waiting = found.Waiting
 	for _, row := range found.Line {
@@ -57,10 +78,16 @@ func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error
 }
 
 func (s *store) List(ctx context.Context, match func(string) bool) (found []backend.Status, err error) {
-	var holders []holder
-	err = s.ask(ctx, call("list"), &holders)
+	holders, doubt, err := peek[[]holder](ctx, s, call("list"), "true")
+	if doubt {
+		var pins []holder
+		pins, err = s.visiblePins(ctx, "true")
+		holders = append(holders, pins...)
+	}
+	listed := make(map[string]bool)
 	for _, h := range holders {
-		if match(string(h.Name)) {
+		if name := string(h.Name); !listed[name] && match(name) {
+			listed[name] = true
 			found = append(found, h.status())
 		}
 	}
@@ -68,5 +95,10 @@ func (s *store) List(ctx context.Context, match func(string) bool) (found []back
 }
 
 func (s *store) Break(ctx context.Context, name string, now bool) error {
-	return s.ask(ctx, call("break", name, now), nil)
+	var last fence.Token
+	err := s.ask(ctx, "SELECT coalesce(max(token), 0) FROM @.leases WHERE "+named(name)+"; "+call("break", name, now), &last)
+	if err != nil || !now {
+		return err
+	}
+	return s.unpin(ctx, name, last)
 }

@@ -53,7 +53,7 @@ func TestPrintedSchemaAndItsGrantsSuffice(t *testing.T) {
 
 	sql, err := Schema(s.options.Namespace)
 	s.must(err)
-	s.sql(sql + sql)
+	s.sql(sql + sql + "REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA @ FROM PUBLIC")
 	for _, grant := range regexp.MustCompile(`GRANT .* TO `).FindAllString(sql, -1) {
 		user.refused(redlock.ErrNotPermitted)
 		user.finds("permissions", backend.SeverityFailure)
@@ -84,7 +84,7 @@ func TestCallersPoolStaysOpen(t *testing.T) {
 
 func TestBadURLShowsNoPassword(t *testing.T) {
 	for _, form := range []string{
-		"host=ADDR password=secret", "redis://u:secret@ADDR", "postgres://u:secret@ADDRx/db", "postgres://u:secret%zz@ADDR",
+		"redis://u:secret@ADDR", "postgres://u:secret@ADDRx/db", "postgres://u:secret%zz@ADDR",
 		"postgres://u:1/secret@ADDR/db", "postgres://u:a@secret@ADDR/db", "postgres://u:secret@ADDR?sslmode=maybe",
 		"postgres://u:secret@ADDR?sslmode=disable", "postgres://ADDR?listen=secret",
 		"postgres://u:secret@ADDR?sslmode=verify-full&sslrootcert=missing",

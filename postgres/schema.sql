@@ -1,9 +1,28 @@
--- The tables and functions of one Redlock namespace. Running this again does no harm.
--- A user who does not own them needs:
+-- Creates, mends or upgrades the tables and functions of one Redlock namespace, also while they
+-- are in use. Running this again does no harm. A user who does not own them needs:
 --   GRANT USAGE ON SCHEMA @ TO somebody;
 --   GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA @ TO somebody;
+--   GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA @ TO somebody;
+--
+-- The revision stands in the function facts. A new one replaces bodies, which keeps all grants and
+-- waits for no client. It drops no function, or the init of an old client would write its own.
+-- To refuse old clients, the functions that they call raise SQLSTATE 42704, whose text they show.
 
-CREATE SCHEMA IF NOT EXISTS @;
+DO $install$ BEGIN
+
+PERFORM pg_advisory_xact_lock(hashtext('@'));
+
+-- Unlike prosrc, pg_get_functiondef is not bound to a snapshot from before the wait.
+IF EXISTS (SELECT FROM pg_proc WHERE pronamespace = to_regnamespace('@') AND proname = 'facts'
+  AND substring(pg_get_functiondef(oid) FROM '''revision'', *([0-9]+)')::integer > 1) THEN
+  RAISE NOTICE '@ is of a later revision, and is left alone';
+  RETURN;
+END IF;
+
+-- IF NOT EXISTS would need the right to create schemas, also for one that exists.
+IF to_regnamespace('@') IS NULL THEN
+  CREATE SCHEMA @;
+END IF;
 
 -- A row is a place in line, a lease (held or broken), a minimum hold (kept), or the mark of a
 -- caller who has left while a request was under way (dropped).
@@ -61,6 +80,8 @@ BEGIN
   IF current_setting('synchronous_commit') IN ('off', 'local') THEN
     SET LOCAL synchronous_commit = on;
   END IF;
+  -- Only a warning tells that the wait for a synchronous standby was cancelled.
+  SET LOCAL client_min_messages = warning;
   -- The table looks empty to the planner, but is full of dead rows between two vacuums.
   PERFORM set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
     set_config('lock_timeout', '10 s', true); -- requests that were given up must not pile up
@@ -129,6 +150,7 @@ DECLARE
   _place bigint;
   _ahead bigint;
   _token bigint;
+  _holder json;
 BEGIN
   IF _placed OR EXISTS (SELECT FROM @.leases WHERE name = _name) THEN
     PERFORM @.reap(_name, _now);
@@ -154,7 +176,20 @@ BEGIN
     INSERT INTO @.leases SELECT _name, _id, 'waiting', _shared, _owner, 0, coalesce(max(place), 0) + 1, _now, _now, _now + _stay
     FROM @.leases WHERE name = _name;
   END IF;
-  RETURN json_build_object('position', CASE WHEN _waits THEN _ahead ELSE -1 END, 'holder', @.holder(_name, _now));
+  _holder := @.holder(_name, _now);
+  IF _holder IS NULL AND EXISTS (SELECT FROM @.leases WHERE name = _name AND token > 0) THEN -- it is pinned
+    _holder := @.holder(_name, 'epoch')::jsonb || '{"state": "broken", "remaining": 0}';
+    -- No timeout ends a holder that froze in a COPY, or amid a result on a Unix socket.
+    BEGIN
+      PERFORM pg_terminate_backend(a.pid) FROM @.leases AS l, pg_locks AS k, pg_stat_activity AS a
+      WHERE l.name = _name AND l.state = 'held' AND k.locktype = 'advisory' AND k.objsubid = 1
+        AND (k.classid::bigint << 32 | k.objid::bigint) = hashtextextended('@' || encode(_name, 'hex'), l.token)
+        AND a.pid = k.pid AND a.datname = current_database() AND a.state = 'active'
+        AND a.wait_event IN ('ClientRead', 'ClientWrite') AND a.query_start < _now - (l.expires - l.renewed);
+    EXCEPTION WHEN insufficient_privilege THEN -- the session is another user's
+    END;
+  END IF;
+  RETURN json_build_object('position', CASE WHEN _waits THEN _ahead ELSE -1 END, 'holder', _holder);
 END $$;
 
 -- adopt moves the lease of _from to _id. It fails while the lease is pinned.
@@ -214,11 +249,19 @@ DECLARE
 BEGIN
   SELECT expires - renewed INTO _ttl FROM @.leases
   WHERE name = _name AND token = _token AND state = 'held' AND expires > clock_timestamp() FOR KEY SHARE;
-  -- A holder that freezes must not have the name for ever.
-  IF FOUND AND current_setting('idle_in_transaction_session_timeout') = '0' THEN
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  -- Nobody waits for this lock. It is a label, by which pg_locks tells the session of a pin.
+  PERFORM pg_try_advisory_xact_lock_shared(hashtextextended('@' || encode(_name, 'hex'), _token));
+  -- A holder that freezes must not have the name for ever, whether it is to send or to read.
+  IF current_setting('idle_in_transaction_session_timeout') = '0' THEN
     PERFORM set_config('idle_in_transaction_session_timeout', ceil(extract(epoch FROM _ttl) * 1000)::text, true);
   END IF;
-  RETURN _ttl IS NOT NULL;
+  IF current_setting('tcp_user_timeout') = '0' THEN
+    PERFORM set_config('tcp_user_timeout', current_setting('idle_in_transaction_session_timeout'), true);
+  END IF;
+  RETURN true;
 END $$;
 
 CREATE OR REPLACE FUNCTION @.break(_name bytea, _at_once boolean) RETURNS json LANGUAGE plpgsql AS $$
@@ -246,6 +289,7 @@ $$;
 -- facts is what the doctor goes by.
 CREATE OR REPLACE FUNCTION @.facts() RETURNS json LANGUAGE sql AS $$
   SELECT json_build_object(
+    'revision', 1,
     'version', split_part(current_setting('server_version'), ' ', 1),
     'readOnly', current_setting('transaction_read_only')::boolean,
     'fsync', current_setting('fsync')::boolean,
@@ -258,3 +302,5 @@ CREATE OR REPLACE FUNCTION @.facts() RETURNS json LANGUAGE sql AS $$
       FROM unnest(ARRAY['@.leases', '@.counters']) AS t, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) AS needed
       WHERE NOT has_table_privilege(t, needed)))
 $$;
+
+END $install$;

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"encoding/hex"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
@@ -24,22 +25,17 @@ type Beginner interface {
 // a transaction, its snapshot must be younger than the Acquire and than a TTL. If Transact returns
 // nil, the guarantee then lasts until that one ends. A shared lease keeps out no other reader.
 //
-// The server ends a transaction that is idle for the lease's TTL, unless it has an
-// idle_in_transaction_session_timeout already. So a frozen holder does not have the name for ever.
+// A frozen holder does not have the name for ever. The server ends a transaction that is idle or
+// leaves a result unread for the lease's TTL, unless it has limits of its own for these. A break
+// with BreakOptions.Now ends it, too. README.md has the details.
 func Transact(ctx context.Context, db Beginner, namespace string, lease *redlock.Lease, write func(pgx.Tx) error) error {
-	cfg, err := driver.Configure(&redlock.Options{Namespace: namespace})
+	p, err := newPin(namespace, lease)
 	if err != nil {
 		return err
 	}
-	pin := schemaOf(cfg.Namespace).expand(call("pin", lease.Name(), lease.Token()))
 	return pgx.BeginFunc(ctx, db, func(tx pgx.Tx) error {
-		var held bool
-		err := classify(tx.QueryRow(ctx, pin, pgx.QueryExecModeExec).Scan(&held))
-		if err == nil && !held {
-			err = errEnded
-		}
-		if err != nil {
-			return fmt.Errorf("redlock: transact %q: %w", lease.Name(), err)
+		if err := p.check(tx.QueryRow(ctx, p.sql, pgx.QueryExecModeExec, p.name(), p.token())); err != nil {
+			return err
 		}
 		return write(tx)
 	})
@@ -49,9 +45,13 @@ func Transact(ctx context.Context, db Beginner, namespace string, lease *redlock
 // Locker.Do, a transaction that was committed gives nil, whatever has become of the lease: nobody
 // else had the name before the commit. A lease whose release fails ends with its TTL.
 func Do(ctx context.Context, lk *redlock.Locker, db Beginner, namespace, name string, write func(pgx.Tx) error) error {
+	return do(ctx, lk, name, func(lease *redlock.Lease) error { return Transact(ctx, db, namespace, lease, write) })
+}
+
+func do(ctx context.Context, lk *redlock.Locker, name string, transact func(*redlock.Lease) error) error {
 	committed := false
 	err := lk.Do(ctx, name, nil, func(_ context.Context, lease *redlock.Lease) error {
-		err := Transact(ctx, db, namespace, lease, write)
+		err := transact(lease)
 		committed = err == nil
 		return err
 	})
@@ -59,4 +59,41 @@ func Do(ctx context.Context, lk *redlock.Locker, db Beginner, namespace, name st
 		return nil
 	}
 	return err
+}
+
+// pinSQL calls pin, and does what that function leaves undone in revision 0.
+const pinSQL = `SELECT held, CASE WHEN held THEN concat(
+  pg_try_advisory_xact_lock_shared(` + label + `),
+  CASE WHEN current_setting('tcp_user_timeout') = '0'
+    THEN set_config('tcp_user_timeout', current_setting('idle_in_transaction_session_timeout'), true) END) END
+FROM (SELECT decode($1::text, 'hex') AS name, $2::bigint AS token) AS lease, @.pin(name, token) AS held`
+
+// pin is the statement that checks a lease. Its arguments are name and token.
+type pin struct {
+	sql   string
+	lease *redlock.Lease
+}
+
+func newPin(namespace string, lease *redlock.Lease) (pin, error) {
+	cfg, err := driver.Configure(&redlock.Options{Namespace: namespace})
+	return pin{schemaOf(cfg.Namespace).expand(pinSQL), lease}, err
+}
+
+// name is in hexadecimal, because drivers differ in how they send bytes.
+func (p pin) name() string { return hex.EncodeToString([]byte(p.lease.Name())) }
+
+func (p pin) token() int64 { return int64(p.lease.Token()) }
+
+// check reads the statement's row, which may also be a *sql.Row.
+func (p pin) check(row pgx.Row) error {
+	var held bool
+	var effects *string
+	err := classify(row.Scan(&held, &effects))
+	if err == nil && !held {
+		err = errEnded
+	}
+	if err != nil {
+		return fmt.Errorf("redlock: transact %q: %w", p.lease.Name(), err)
+	}
+	return nil
 }

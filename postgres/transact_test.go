@@ -28,7 +28,8 @@ func TestNoSuccessorComesBeforeTheCommit(t *testing.T) {
 		"expiry":  func(s site, _ *redlock.Lease) { s.sql("UPDATE @.leases SET expires = now()") },
 		"release": func(s site, l *redlock.Lease) { s.must(l.Release(s.Context())) },
 		"break": func(s site, _ *redlock.Lease) {
-			s.must(s.open().Break(s.Context(), "job", &redlock.BreakOptions{Now: true}))
+			s.must(s.open().Break(s.Context(), "job", nil))
+			s.sql("UPDATE @.leases SET expires = now()")
 		},
 		"resume": func(s site, l *redlock.Lease) {
 			handle, err := l.Handle()

@@ -52,9 +52,10 @@ For a few locks with a long TTL declare a namespace of their own instead: that s
 of that version first, and give the settings that they had. Locks that are held stay held
 until they end. Nodes that voted go on voting at once.
 
-All of that is about Redis. On PostgreSQL init makes the tables, and --print-sql prints
-the statements instead. etcd and ZooKeeper need no init. On these three it does no harm
-to run it again.`
+All of that is about Redis. On PostgreSQL init makes the tables and functions. Run by
+their owner, it also mends and upgrades them, while locks are held. --print-sql prints
+the SQL instead. etcd and ZooKeeper need no init. On these three it does no harm to run
+it again.`
 
 func (a *app) initCommand() *cobra.Command {
 	var f initFlags

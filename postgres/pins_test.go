@@ -1,0 +1,208 @@
+//go:build linux
+
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"example.com/redlock"
+	"example.com/redlock/testkit/pgserver"
+)
+
+// begin returns a transaction that stays open.
+func (s site) begin() pgx.Tx {
+	conn, err := pgx.Connect(s.Context(), s.url)
+	s.must(err)
+	s.Cleanup(func() { _ = conn.PgConn().Conn().Close() })
+	tx, err := conn.Begin(s.Context())
+	s.must(err)
+	return tx
+}
+
+// pinned returns an open transaction that has pinned lease.
+func (s site) pinned(lease *redlock.Lease) pgx.Tx {
+	tx := s.begin()
+	s.must(Transact(s.Context(), tx, s.options.Namespace, lease, func(pgx.Tx) error { return nil }))
+	return tx
+}
+
+// pinnedAsBefore is pinned by a client of 62b49af.
+func (s site) pinnedAsBefore(lease *redlock.Lease) pgx.Tx {
+	tx := s.begin()
+	_, err := tx.Exec(s.Context(), schemaOf(s.options.Namespace).expand(call("pin", lease.Name(), lease.Token())))
+	s.must(err)
+	return tx
+}
+
+// freezeIn sends a statement, and neither reads nor writes any more.
+func (s site) freezeIn(tx pgx.Tx, sql string) {
+	wire := tx.Conn().PgConn().Frontend()
+	wire.SendQuery(&pgproto3.Query{String: schemaOf(s.options.Namespace).expand(sql)})
+	s.must(wire.Flush())
+}
+
+func (s site) takeNamed(name string, mode redlock.Mode) *redlock.Lease {
+	lease, err := s.open().TryAcquire(s.Context(), name, &redlock.AcquireOptions{Mode: mode, Owner: "ann"})
+	s.must(err)
+	return lease
+}
+
+func (s site) breakNow() error {
+	return s.open().Break(s.Context(), "job", &redlock.BreakOptions{Now: true})
+}
+
+func sessionOf(tx pgx.Tx) string { return fmt.Sprintf("session %d", tx.Conn().PgConn().PID()) }
+
+const largeResult = "SELECT repeat('x', 1000) FROM generate_series(1, 100000)"
+
+func TestPinnedLeaseIsShownUntilItsTransactionEnds(t *testing.T) {
+	onEachRevision(t, func(s site) {
+		lease, lk := s.takeNamed("job", redlock.Exclusive), s.open()
+		tx := s.pinnedAsBefore(lease)
+		s.must(lease.Extend(t.Context()))
+		s.must(s.pinned(s.takeNamed("once pinned", redlock.Exclusive)).Commit(t.Context()))
+		s.sql("UPDATE @.leases SET expires = now()")
+		list, err := lk.List(t.Context(), "*")
+		s.must(err)
+		status, err := lk.Inspect(t.Context(), "job")
+		s.must(err)
+		if len(list) != 1 {
+			s.Fatalf("the list is %+v", list)
+		}
+		for _, got := range []redlock.Status{status, list[0]} {
+			if got.Name != "job" || !got.Held || !got.Broken || got.Owner != "ann" || got.Token != lease.Token() || got.Remaining != 0 {
+				s.Errorf("the status is %+v", got)
+			}
+		}
+		_, err = s.at(s.url+"?default_transaction_read_only=on").open().Inspect(t.Context(), "job")
+		s.must(err)
+
+		s.must(tx.Commit(t.Context()))
+		if status, err := lk.Inspect(t.Context(), "job"); err != nil || status.Held {
+			s.Errorf("after the commit: %+v, %v", status, err)
+		}
+	})
+}
+
+func TestWaiterIsToldWhoHasPinned(t *testing.T) {
+	s := newSite(t)
+	s.pinned(s.takeNamed("job", redlock.Exclusive))
+	s.sql("UPDATE @.leases SET expires = now()")
+	if wait := s.caller().try(false).Wait; wait.Owner != "ann" || wait.Remaining != 0 {
+		t.Errorf("the waiter is told %+v", wait)
+	}
+}
+
+func TestBreakNowEndsTheTransactionsOfItsNameAlone(t *testing.T) {
+	onEachRevision(t, func(s site) {
+		other := s.pinned(s.takeNamed("other", redlock.Exclusive))
+		idle, busy := s.pinned(s.takeNamed("job", redlock.Shared)), s.pinned(s.takeNamed("job", redlock.Shared))
+		s.freezeIn(busy, largeResult)
+		s.must(s.breakNow())
+		s.takeNamed("job", redlock.Exclusive)
+		s.must(other.Commit(t.Context()))
+		if idle.Commit(t.Context()) == nil {
+			s.Error("a transaction was committed after its successor had come")
+		}
+	})
+}
+
+func TestBreakNowSparesASuccessor(t *testing.T) {
+	s := newSite(t)
+	lease := s.take(s.open())
+	tx := s.pinned(lease)
+	s.must(lease.Release(t.Context()))
+	st, _ := s.store()
+	s.must(st.unpin(t.Context(), "job", lease.Token()-1))
+	s.must(tx.Commit(t.Context()))
+}
+
+func TestBreakNowNamesTheSessionThatItMayNotEnd(t *testing.T) {
+	s := newSite(t)
+	tx := s.pinnedAsBefore(s.take(s.open()))
+	err := s.as(s.newUser()).breakNow()
+	if s.want(err, redlock.ErrNotPermitted); !strings.Contains(err.Error(), "end "+sessionOf(tx)+" ") {
+		t.Error(err)
+	}
+	s.must(tx.Commit(t.Context()))
+}
+
+func TestBreakNowDoesNotGuessASession(t *testing.T) {
+	s := revision0Site(t)
+	tx, other := s.pinnedAsBefore(s.take(s.open())), s.pinnedAsBefore(s.takeNamed("other", redlock.Exclusive))
+	err := s.breakNow()
+	if s.want(err, redlock.ErrUnfit); !strings.Contains(err.Error(), sessionOf(tx)) {
+		t.Error(err)
+	}
+	s.must(tx.Commit(t.Context()))
+	s.must(other.Commit(t.Context()))
+}
+
+func TestServerEndsATransactionWhoseResultIsNotRead(t *testing.T) {
+	test := func(s site, pin func(site, *redlock.Lease) pgx.Tx) {
+		lease := s.take(s.open())
+		s.sql("UPDATE @.leases SET renewed = expires - interval '1 s'")
+		tx := pin(s, lease)
+		s.freezeIn(tx, largeResult)
+		s.await(fmt.Sprintf("SELECT WHERE NOT EXISTS (SELECT FROM pg_stat_activity WHERE pid = %d)", tx.Conn().PgConn().PID()))
+	}
+	test(revision0Site(t), site.pinned)
+	test(newSite(t), site.pinnedAsBefore)
+}
+
+func TestWaiterEndsAFrozenTransactionThatNoTimeoutEnds(t *testing.T) {
+	sockets, err := os.MkdirTemp("", "redlock-") // the server may run as another user
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(sockets) })
+	s := blankSite(t).on(func(ctx context.Context) (*pgserver.Server, error) {
+		if err := os.Chmod(sockets, 0o777); err != nil {
+			return nil, err
+		}
+		return pgserver.Start(ctx, "--unix_socket_directories="+sockets)
+	})
+	s.initialize()
+	s.sql("CREATE TABLE @.work (n integer)")
+	stranger := s.newUser()
+	s.sql("GRANT pg_read_all_stats TO " + stranger) // it sees that the session is frozen, and may not end it
+	for _, statement := range []string{largeResult, "COPY @.work FROM STDIN"} {
+		lease := s.take(s.open())
+		s.freezeIn(s.at(s.url+"?host="+sockets).pinned(lease), statement)
+		s.await("SELECT FROM pg_stat_activity WHERE state = 'active' AND wait_event_type = 'Client'")
+		s.sql("UPDATE @.leases SET expires = now(), renewed = now()")
+		s.as(stranger).refused(redlock.ErrHeld)
+		s.cycle(lease.Token())
+	}
+}
+
+func TestWaiterSparesATransactionThatIsNotFrozen(t *testing.T) {
+	s := newSite(t)
+	s.sql("CREATE TABLE @.work (n integer)")
+	for _, c := range []struct{ statement, event, change string }{
+		{"SELECT pg_sleep(60)", "PgSleep", "expires = now(), renewed = now()"},
+		{"SELECT", "ClientRead", "expires = now(), renewed = now()"},
+		{"COPY @.work FROM STDIN", "ClientRead", "expires = now(), renewed = now() - interval '1 h'"},
+		{"COPY @.work FROM STDIN", "ClientRead", "expires = now(), renewed = now(), state = 'broken'"}, // released
+		{"COPY @.work FROM STDIN", "ClientRead", "renewed = expires"},
+	} {
+		s.sql("DELETE FROM @.leases")
+		tx := s.pinned(s.take(s.open()))
+		session := fmt.Sprintf(" FROM pg_stat_activity WHERE pid = %d", tx.Conn().PgConn().PID())
+		s.freezeIn(tx, c.statement+" -- sent")
+		s.await("SELECT" + session + " AND query LIKE '%sent' AND wait_event = '" + c.event + "'")
+		s.sql("UPDATE @.leases SET " + c.change)
+		s.refused(redlock.ErrHeld)
+		s.refused(redlock.ErrHeld)
+		if s.sql("SELECT pg_terminate_backend(pid)"+session) != 1 {
+			t.Errorf("%+v: the session was ended", c)
+		}
+	}
+}

@@ -1,0 +1,127 @@
+package postgres
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+// revision is that of schema.sql. The first schema names none, and counts as 0.
+const revision = 1
+
+// upgradeBrings is what revision 0 lacks.
+const upgradeBrings = "after an upgrade waiters see a holder that is frozen in Transact and end its session, " +
+	"and clients of earlier versions are protected from such holders and from cancelled waits for a standby"
+
+// formerDigests has the functions of revision 0 that schema.sql has changed since.
+var formerDigests = map[string]string{
+	"acquire": "e286ee19ac935b23",
+	"enter":   "4920b941f30cf10c",
+	"facts":   "ee6f1214ac6915be",
+	"pin":     "94f31218aaf53446",
+}
+
+var (
+	definition   = regexp.MustCompile(`(?s)CREATE OR REPLACE FUNCTION @\.(\w+)\(.*?\$\$(.*?)\$\$`)
+	revisionMark = regexp.MustCompile(`'revision', *([0-9]+)`)
+	comment      = regexp.MustCompile(`--.*`)
+)
+
+// digests has the functions of schema.sql, by name.
+var digests = sync.OnceValue(func() map[string]string {
+	found := make(map[string]string)
+	for _, match := range definition.FindAllStringSubmatch(schemaSQL, -1) {
+		found[match[1]] = digest(match[2])
+	}
+	return found
+})
+
+// digest ignores comments and spacing, which tools for migrations change.
+func digest(body string) string {
+	words := strings.Fields(comment.ReplaceAllString(body, ""))
+	sum := sha256.Sum256([]byte(strings.Join(words, " ")))
+	return hex.EncodeToString(sum[:8])
+}
+
+// isVital reports whether no lock can be taken, held and released without a function.
+func isVital(name string) bool {
+	return !slices.Contains([]string{"adopt", "break", "inspect", "keep", "list", "pin"}, name)
+}
+
+// function is one of ours, as the database has it.
+type function struct {
+	// Body has an @ in place of the schema.
+	Name, Body string
+	// Executable and Replaceable are rights of the user.
+	Executable, Replaceable bool
+}
+
+// catalog is ordered by name.
+type catalog []function
+
+// catalogSQL needs no right to the schema, and nothing in it.
+const catalogSQL = `SELECT coalesce(json_agg(json_build_object('name', proname, 'body', replace(prosrc, '@', chr(64)),
+  'executable', has_function_privilege(oid, 'EXECUTE'),
+  'replaceable', pg_has_role(proowner, 'USAGE') AND has_schema_privilege(pronamespace, 'CREATE')) ORDER BY proname), '[]')
+FROM pg_proc WHERE pronamespace = to_regnamespace('@')`
+
+func (s *store) readCatalog(ctx context.Context) (catalog, error) {
+	var c catalog
+	err := s.ask(ctx, catalogSQL, &c)
+	return slices.DeleteFunc(c, func(f function) bool { return digests()[f.Name] == "" }), err
+}
+
+// revision reads the text of facts, as schema.sql does. A call fails where a table is missing.
+func (c catalog) revision() int {
+	latest := 0
+	for _, f := range c {
+		if mark := revisionMark.FindStringSubmatch(f.Body); f.Name == "facts" && mark != nil {
+			n, _ := strconv.Atoi(mark[1]) // too many digits give the largest int
+			latest = max(latest, n)
+		}
+	}
+	return latest
+}
+
+// names returns those of the functions that match, each once.
+func (c catalog) names(match func(function) bool) (names []string) {
+	for _, f := range c {
+		if match(f) {
+			names = append(names, f.Name)
+		}
+	}
+	return slices.Compact(names)
+}
+
+// incomplete tells that a function is missing, as far as this client can know.
+func (c catalog) incomplete() bool {
+	return c.revision() <= revision && len(c.names(func(function) bool { return true })) < len(digests())
+}
+
+// altered returns the functions that are not those of their revision, if this client knows that.
+func (c catalog) altered() []string {
+	found := c.revision()
+	return c.names(func(f function) bool {
+		want := digests()[f.Name]
+		if former, changed := formerDigests[f.Name]; changed && found == 0 {
+			want = former
+		}
+		return found <= revision && digest(f.Body) != want
+	})
+}
+
+// outdated tells that there are functions which schema.sql would change.
+func (c catalog) outdated() bool {
+	return len(c) > 0 && c.revision() < revision || len(c.altered()) > 0
+}
+
+func (c catalog) denied() []string { return c.names(func(f function) bool { return !f.Executable }) }
+
+func (c catalog) mayInstall() bool {
+	return !slices.ContainsFunc(c, func(f function) bool { return !f.Replaceable })
+}

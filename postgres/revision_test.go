@@ -1,0 +1,230 @@
+//go:build linux
+
+package postgres
+
+import (
+	"crypto/rand"
+	_ "embed"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+)
+
+// revision0SQL is schema.sql as it was released in 62b49af.
+//
+//go:embed testdata/revision0.sql
+var revision0SQL string
+
+func revision0Site(t *testing.T) site {
+	s := blankSite(t)
+	s.sql(revision0SQL)
+	return s
+}
+
+func onEachRevision(t *testing.T, test func(site)) {
+	t.Run("revision 0", func(t *testing.T) { test(revision0Site(t)) })
+	t.Run("today's", func(t *testing.T) { test(newSite(t)) })
+}
+
+// newUser returns a user who may lock, and owns nothing.
+func (s site) newUser() string {
+	role := "u" + strings.ToLower(rand.Text())
+	s.sql(strings.ReplaceAll(`CREATE USER somebody; GRANT USAGE ON SCHEMA @ TO somebody;
+		GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA @ TO somebody;
+		GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA @ TO somebody`, "somebody", role))
+	return role
+}
+
+func (s site) initialize() {
+	s.Helper()
+	_, err := s.open().Init(s.Context(), nil)
+	s.must(err)
+}
+
+func (s site) wantRevision(want int) {
+	s.Helper()
+	if s.sql(fmt.Sprintf("SELECT WHERE coalesce(@.facts()->>'revision', '0') = '%d'", want)) != 1 {
+		s.Fatalf("the revision is not %d", want)
+	}
+}
+
+func TestInitUpgradesUnderHoldersWaitersAndTransactions(t *testing.T) {
+	s := revision0Site(t)
+	// A function that is made anew would be of no use to the other user.
+	s.sql("REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA @ FROM PUBLIC")
+	user := s.as(s.newUser())
+	s.sql("CREATE TABLE @.before AS SELECT oid, proacl, proowner FROM pg_proc WHERE pronamespace = '@'::regnamespace")
+	user.initialize()
+	user.wantRevision(0)
+	user.finds("schema", backend.SeverityHint)
+
+	lease, waiter := user.take(user.open()), user.open()
+	waited := make(chan error, 1)
+	go func() {
+		_, err := waiter.Acquire(t.Context(), "job", &redlock.AcquireOptions{Wait: patience})
+		waited <- err
+	}()
+	s.await("SELECT FROM @.leases WHERE state = 'waiting'")
+	s.must(user.transact(lease, func(pgx.Tx) error {
+		var inits sync.WaitGroup
+		for range 3 {
+			lk := s.open()
+			inits.Go(func() {
+				if _, err := lk.Init(t.Context(), nil); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		inits.Wait()
+		s.wantRevision(revision)
+		return lease.Extend(t.Context())
+	}))
+	s.must(user.transact(lease, func(pgx.Tx) error { return nil }))
+	s.must(lease.Release(t.Context()))
+	s.must(<-waited)
+	user.finds("schema", backend.SeverityOK)
+	if s.sql("SELECT oid, proacl, proowner FROM pg_proc WHERE pronamespace = '@'::regnamespace EXCEPT TABLE @.before") != 0 {
+		t.Error("a function has other rights than before")
+	}
+}
+
+func TestOpenMigrationBlocksNoLock(t *testing.T) {
+	s := revision0Site(t)
+	sql, err := Schema(s.options.Namespace)
+	s.must(err)
+	s.must(pgx.BeginFunc(t.Context(), s.pool(), func(tx pgx.Tx) error {
+		_, err := tx.Exec(t.Context(), sql)
+		s.cycle(s.cycle(0))
+		return err
+	}))
+	s.wantRevision(revision)
+}
+
+func TestInitSucceedsWhereOnlyTheUpgradeIsRefused(t *testing.T) {
+	s := revision0Site(t)
+	s.sql(`CREATE FUNCTION @.forbid() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'no DDL'; END $$;
+		CREATE EVENT TRIGGER forbid ON ddl_command_start EXECUTE FUNCTION @.forbid()`)
+	defer s.sql("DROP EVENT TRIGGER forbid")
+	s.initialize()
+	s.wantRevision(0)
+}
+
+func TestAlteredFunctionIsReportedAndMended(t *testing.T) {
+	onEachRevision(t, func(s site) {
+		user := s.as(s.newUser())
+		s.sql("CREATE OR REPLACE FUNCTION @.enter(_name bytea) RETURNS timestamptz LANGUAGE sql AS 'SELECT now()'")
+		user.initialize()
+		user.finds("schema", backend.SeverityWarning)
+		s.initialize()
+		user.finds("schema", backend.SeverityOK)
+
+		s.sql("CREATE OR REPLACE FUNCTION @.facts() RETURNS json LANGUAGE sql AS 'SELECT to_json(1 / 0)'")
+		s.initialize()
+		user.finds("schema", backend.SeverityOK)
+	})
+}
+
+func TestCommentsAndLineEndsAlterNoFunction(t *testing.T) {
+	s := blankSite(t)
+	s.options.Namespace = "a--" + s.options.Namespace
+	s.sql(strings.ReplaceAll(comment.ReplaceAllString(schemaSQL, ""), "\n", "\r\n"))
+	s.finds("schema", backend.SeverityOK)
+}
+
+// laterSQL is that of a revision to come.
+var laterSQL = strings.Replace(schemaSQL, fmt.Sprintf("'revision', %d,", revision), fmt.Sprintf("'revision', %d,", revision+1), 1)
+
+func TestLaterRevisionIsLeftAloneAndMayRefuse(t *testing.T) {
+	s := blankSite(t)
+	s.sql(laterSQL)
+	s.initialize()
+	s.sql(schemaSQL)
+	s.wantRevision(revision + 1)
+	s.finds("schema", backend.SeverityHint)
+	s.cycle(0)
+
+	const refuse = "LANGUAGE plpgsql AS $$ BEGIN RAISE 'too old' USING ERRCODE = '42704'; /* 'revision', 99 */ END $$"
+	s.sql("CREATE OR REPLACE FUNCTION @.enter(_name bytea) RETURNS timestamptz " + refuse)
+	_, err := s.open().Acquire(t.Context(), "job", nil)
+	if s.want(err, redlock.ErrUnfit); !strings.Contains(err.Error(), "too old") {
+		t.Error(err)
+	}
+	for _, change := range []string{"DROP TABLE @.counters", "CREATE OR REPLACE FUNCTION @.facts() RETURNS json " + refuse} {
+		s.sql(change)
+		s.finds("schema", backend.SeverityFailure)
+		_, err = s.open().Init(t.Context(), nil)
+		s.want(err, errTooOld)
+	}
+}
+
+func TestInstallationThatHasWaitedDoesNotGoDown(t *testing.T) {
+	s := revision0Site(t)
+	expand, pool := schemaOf(s.options.Namespace).expand, s.pool()
+	waited := make(chan error, 1)
+	s.must(pgx.BeginFunc(t.Context(), pool, func(tx pgx.Tx) error {
+		_, err := tx.Exec(t.Context(), expand(laterSQL))
+		go func() {
+			_, err := pool.Exec(t.Context(), expand(schemaSQL)) // in repeatable read
+			waited <- err
+		}()
+		s.await("SELECT FROM pg_locks WHERE locktype = 'advisory' AND NOT granted")
+		return err
+	}))
+	s.must(<-waited)
+	s.wantRevision(revision + 1)
+}
+
+func TestInitFillsTheSchemaOfAnAdministrator(t *testing.T) {
+	s, role := blankSite(t), "u"+strings.ToLower(rand.Text())
+	s.sql("CREATE USER " + role + "; CREATE SCHEMA @; GRANT USAGE, CREATE ON SCHEMA @ TO " + role)
+	s.as(role).initialize()
+	s.as(role).cycle(0)
+}
+
+func TestDoctorMissesTheRightToAFunction(t *testing.T) {
+	onEachRevision(t, func(s site) {
+		role := s.newUser()
+		s.sql("REVOKE EXECUTE ON FUNCTION @.break FROM PUBLIC, " + role)
+		s.as(role).initialize()
+		s.as(role).finds("permissions", backend.SeverityWarning)
+		s.sql("REVOKE EXECUTE ON FUNCTION @.wake FROM PUBLIC, " + role)
+		s.as(role).finds("permissions", backend.SeverityFailure)
+	})
+}
+
+// The client is a bare one, like those that set no level themselves.
+func TestCancelledWaitForAStandbyIsToldWhateverTheLevel(t *testing.T) {
+	s := newSite(t).on(server.Copy)
+	s.sql("ALTER SYSTEM SET synchronous_standby_names = 'absent'")
+	s.sql("SELECT pg_reload_conf()")
+	config, err := pgx.ParseConfig(s.url + "?client_min_messages=error&application_name=bare")
+	s.must(err)
+	var warned, cancelled atomic.Bool
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { warned.Store(n.Routine == "SyncRepWaitForLSN") }
+	conn, err := pgx.ConnectConfig(t.Context(), config)
+	s.must(err)
+	defer conn.Close(t.Context())
+	acquire := schemaOf(s.options.Namespace).expand("SELECT @.acquire('job', 'id', '1 h', '', false, false, false); SELECT @.sweep()")
+	var asking sync.WaitGroup
+	asking.Go(func() {
+		for err == nil && !cancelled.Load() { // the setting takes effect by and by
+			_, err = conn.Exec(t.Context(), acquire)
+		}
+	})
+	const waiting = " FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND application_name = 'bare'"
+	s.await("SELECT" + waiting)
+	cancelled.Store(true)
+	s.sql("SELECT pg_cancel_backend(pid)" + waiting)
+	asking.Wait()
+	if err != nil || !warned.Load() {
+		t.Errorf("no warning has come, and the error is %v", err)
+	}
+}
