@@ -6,6 +6,7 @@ require (
 	example.com/redlock v0.0.0
 	example.com/redlock/testkit v0.0.0
 	github.com/jackc/pgx/v5 v5.13.0
+	github.com/lib/pq v1.12.3
 	go.uber.org/goleak v1.3.0
 )
 

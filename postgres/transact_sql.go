@@ -1,0 +1,78 @@
+package postgres
+
+import (
+	"context"
+	"database/sql"
+
+	"example.com/redlock"
+)
+
+// SQLBeginner is what package database/sql has for a Beginner. The driver is pgx's stdlib or lib/pq.
+type SQLBeginner interface {
+	*sql.DB | *sql.Conn | *sql.Tx
+}
+
+// TransactSQL is Transact for package database/sql. If db is a transaction, write runs under a
+// savepoint in it, and the commit is left to the caller. That is also the way to an isolation level.
+// If a write that has failed cannot be undone by itself, as when ctx has ended, all of db is rolled back.
+func TransactSQL[DB SQLBeginner](ctx context.Context, db DB, namespace string, lease *redlock.Lease, write func(*sql.Tx) error) error {
+	p, err := newPin(namespace, lease)
+	if err != nil {
+		return err
+	}
+	checked := func(tx *sql.Tx) error {
+		if err := p.check(tx.QueryRowContext(ctx, p.sql, p.name(), p.token())); err != nil {
+			return err
+		}
+		return write(tx)
+	}
+	if tx, nested := any(db).(*sql.Tx); nested {
+		return inSavepoint(ctx, tx, checked)
+	}
+	return inTransaction(ctx, any(db).(txBeginner), checked)
+}
+
+// DoSQL is Do for package database/sql.
+func DoSQL[DB SQLBeginner](ctx context.Context, lk *redlock.Locker, db DB, namespace, name string, write func(*sql.Tx) error) error {
+	return do(ctx, lk, name, func(lease *redlock.Lease) error { return TransactSQL(ctx, db, namespace, lease, write) })
+}
+
+// txBeginner is a *sql.DB or a *sql.Conn.
+type txBeginner interface {
+	BeginTx(ctx context.Context, o *sql.TxOptions) (*sql.Tx, error)
+}
+
+func inTransaction(ctx context.Context, db txBeginner, work func(*sql.Tx) error) error {
+	tx, err := db.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tx.Rollback() }() // also at a panic
+	if err := work(tx); err != nil {
+		return err
+	}
+	return tx.Commit()
+}
+
+// inSavepoint undoes work that fails or panics. If it cannot, it rolls all of tx back: the caller
+// must not commit half of the work.
+func inSavepoint(ctx context.Context, tx *sql.Tx, work func(*sql.Tx) error) error {
+	if _, err := tx.ExecContext(ctx, "SAVEPOINT redlock"); err != nil {
+		return err
+	}
+	done := false
+	defer func() {
+		if done {
+			return
+		}
+		if _, err := tx.ExecContext(ctx, "ROLLBACK TO redlock; RELEASE redlock"); err != nil {
+			_ = tx.Rollback()
+		}
+	}()
+	if err := work(tx); err != nil {
+		return err
+	}
+	_, err := tx.ExecContext(ctx, "RELEASE redlock")
+	done = err == nil
+	return err
+}
