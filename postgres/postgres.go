@@ -19,6 +19,7 @@ import (
 // Open returns a Locker on the database at url, with a pool of its own. It sends nothing. o may be nil.
 //
 // The URL begins with postgres:// or postgresql://, and has the parameters of pgxpool.ParseConfig.
+// Prisma's are understood, too. Keywords do as well as a URL: "host=db user=app dbname=shop".
 // The parameter listen is a second URL, which leads past a pooler: waiters are notified there.
 func Open(_ context.Context, url string, o *redlock.Options) (*redlock.Locker, error) {
 	cfg, err := driver.Configure(o)

@@ -19,13 +19,9 @@ import (
 // connectTimeout has a host that is silent make way for the next.
 const connectTimeout = 3 * time.Second
 
-// errURL quotes nothing: any part of a malformed URL may be a piece of the password.
-var errURL = badOption("not a URL like postgres://user:password@host:5432/database?sslmode=verify-full, " +
-	"with valid parameters, and with special characters percent-encoded")
-
-// parseURLs reads url, and then the URL in its parameter listen if there is one.
+// parseURLs reads url, and then the URL in its parameter listen if there is one. Each may be keywords instead.
 func parseURLs(url string, secure *tls.Config) ([]*pgxpool.Config, error) {
-	first, err := parseURL(url, secure)
+	source, first, err := parseURL(url, secure)
 	if err != nil {
 		return nil, err
 	}
@@ -34,28 +30,47 @@ func parseURLs(url string, secure *tls.Config) ([]*pgxpool.Config, error) {
 		return []*pgxpool.Config{first}, nil
 	}
 	delete(first.ConnConfig.RuntimeParams, "listen")
-	direct, err := parseURL(listen, secure)
+	second, direct, err := parseURL(listen, secure)
 	if err != nil {
 		return nil, err
 	}
-	if secure == nil && strings.Contains(url, "sslmode=") && !strings.Contains(listen, "sslmode=") {
-		return nil, badOption("the URL has an sslmode, so the URL in listen needs one, too")
+	if secure == nil && source.choosesTLS() && !second.choosesTLS() {
+		return nil, badOption("the URL has an sslmode, or Prisma's settings for TLS, so the URL in listen needs an sslmode, too")
 	}
-	if !strings.Contains(listen, "@") && !strings.Contains(listen, "user=") {
+	if hasLogin := second.params["user"] != "" || second.isURL && strings.Contains(listen, "@"); !hasLogin {
 		direct.ConnConfig.User, direct.ConnConfig.Password = first.ConnConfig.User, first.ConnConfig.Password
 	}
 	return []*pgxpool.Config{first, direct}, nil
 }
 
-func parseURL(url string, secure *tls.Config) (*pgxpool.Config, error) {
-	if !strings.HasPrefix(url, "postgres://") && !strings.HasPrefix(url, "postgresql://") {
-		return nil, errURL
+// choosesTLS reports whether d itself says how a connection is secured.
+func (d dsn) choosesTLS() bool {
+	_, hasMode := d.params["sslmode"]
+	return hasMode || d.prismaTLS()["sslmode"] != ""
+}
+
+func parseURL(url string, secure *tls.Config) (dsn, *pgxpool.Config, error) {
+	d, err := readDSN(url)
+	if err != nil {
+		return d, nil, err
 	}
-	config, err := pgxpool.ParseConfig(url)
+	config, err := d.configure(secure)
+	return d, config, err
+}
+
+func (d dsn) configure(secure *tls.Config) (*pgxpool.Config, error) {
+	translated, err := d.translatePrisma()
+	if err != nil {
+		return nil, err
+	}
+	config, err := pgxpool.ParseConfig(d.with(translated))
 	if file, is := errors.AsType[*fs.PathError](err); is {
 		return nil, badOption(file.Error())
 	} else if err != nil {
-		return nil, errURL
+		return nil, d.invalid()
+	}
+	for _, key := range prismaKeys {
+		delete(config.ConnConfig.RuntimeParams, key)
 	}
 	c := &config.ConnConfig.Config
 	shown := c.Host + c.Database
@@ -63,7 +78,7 @@ func parseURL(url string, secure *tls.Config) (*pgxpool.Config, error) {
 		shown += f.Host
 	}
 	if strings.Contains(shown, "@") || strings.Contains(c.User, "?") { // a password has slipped into what errors show
-		return nil, errURL
+		return nil, d.invalid()
 	}
 	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, connectTimeout)
 	c.RuntimeParams["application_name"] = cmp.Or(c.RuntimeParams["application_name"], "redlock")

@@ -1,0 +1,122 @@
+package postgres
+
+import (
+	"maps"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// dsn is a URL, or keywords with their values. pgx reads it in the end, but does not tell what it has found.
+type dsn struct {
+	text  string
+	isURL bool
+	// params are the keywords, or the parameters after the ? of a URL.
+	params map[string]string
+}
+
+// These errors quote nothing: any part of a malformed text may be a piece of the password.
+var (
+	errURL = badOption("not a URL like postgres://user:password@host:5432/database?sslmode=verify-full, " +
+		"with valid parameters, and with special characters percent-encoded")
+	errKeywords = badOption("neither a URL like postgres://user:password@host:5432/database, nor valid keywords like " +
+		"host=db user=app dbname=shop: put spaces between them, and single quotes around a value that is empty or has a space or a =")
+	errPasswordEnd = badOption("it is unclear where the password ends: put single quotes around it")
+)
+
+var (
+	// urlForm passes over the credentials, as pgx does.
+	urlForm  = regexp.MustCompile(`(?s)^postgres(?:ql)?://(?:[^@/]*@)?[^?]*(\?.*)?$`)
+	keyword  = regexp.MustCompile(`(?s)^([\w.]+)\s*=(\s*)('(?:[^'\\]|\\.)*'|(?:[^'\s\\]|\\.)(?:[^\s\\]|\\.)*)\s*`)
+	emptyEnd = regexp.MustCompile(`[^=\s]\s+\w+\s*=$`)
+	escaped  = regexp.MustCompile(`(?s)\\(.)`)
+	// runOn matches a value that has swallowed the next keyword, or the next entry of a list.
+	runOn = regexp.MustCompile(`=|://|,$`)
+	// usual matches the keywords that are surely no piece of a password before them.
+	usual = regexp.MustCompile(`(?i)^(host|port|user|dbname|database|password|passfile|service|servicefile|options|listen|` +
+		`ssl[a-z]+|pool_\w+|connect_timeout|target_session_attrs|channel_binding|require_auth|application_name|search_path|timezone)$`)
+)
+
+func readDSN(text string) (dsn, error) {
+	if match := urlForm.FindStringSubmatch(text); match != nil {
+		return dsn{text, true, readQuery(strings.TrimPrefix(match[1], "?"))}, nil
+	}
+	text = strings.TrimSpace(text)
+	if emptyEnd.MatchString(text) {
+		text += "''" // or it would swallow what is added
+	}
+	params, err := readKeywords(text)
+	return dsn{text, false, params}, err
+}
+
+// readQuery leaves what is malformed to pgx.
+func readQuery(text string) map[string]string {
+	params := make(map[string]string)
+	for pair := range strings.SplitSeq(text, "&") {
+		key, value, found := strings.Cut(pair, "=")
+		if found {
+			key, _ = url.PathUnescape(strings.Trim(key, " "))
+			params[key], _ = url.PathUnescape(strings.Trim(value, " "))
+		}
+	}
+	return params
+}
+
+// readKeywords is stricter than libpq, which takes "user= password=secret" for a user's name.
+// Errors and the server's log would show that.
+func readKeywords(text string) (map[string]string, error) {
+	params := make(map[string]string)
+	for afterPassword := false; text != ""; {
+		match := keyword.FindStringSubmatch(text)
+		if match == nil {
+			return nil, errKeywords
+		}
+		key, gap, value := match[1], match[2], match[3]
+		quoted, secret := strings.HasPrefix(value, "'"), key == "password" || key == "sslpassword"
+		switch {
+		case afterPassword && !usual.MatchString(key):
+			return nil, errPasswordEnd
+		case quoted:
+			value = value[1 : len(value)-1]
+		case runOn.MatchString(value) && (gap != "" || !secret && key != "listen"):
+			return nil, errKeywords
+		}
+		params[key] = escaped.ReplaceAllString(value, "$1")
+		text, afterPassword = text[len(match[0]):], secret && !quoted
+	}
+	// Any other text would lead to the default server.
+	for _, key := range []string{"host", "port", "user", "dbname", "database", "service"} {
+		if params[key] != "" {
+			return params, nil
+		}
+	}
+	return nil, errKeywords
+}
+
+// invalid is the error for a text that pgx refuses.
+func (d dsn) invalid() error {
+	if d.isURL {
+		return errURL
+	}
+	return errKeywords
+}
+
+// with returns the text with more parameters, which beat those that it has.
+func (d dsn) with(params map[string]string) string {
+	text := d.text
+	for _, key := range slices.Sorted(maps.Keys(params)) {
+		if !d.isURL {
+			text += " " + key + "='" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(params[key]) + "'"
+			continue
+		}
+		switch has := urlForm.FindStringSubmatch(text)[1]; {
+		case has == "":
+			text += "?"
+		case has != "?" && !strings.HasSuffix(has, "&"):
+			text += "&"
+		}
+		text += key + "=" + strings.ReplaceAll(url.QueryEscape(params[key]), "+", "%20")
+	}
+	return text
+}

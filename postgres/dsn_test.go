@@ -1,0 +1,137 @@
+//go:build linux
+
+package postgres
+
+import (
+	"errors"
+	"net"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"example.com/redlock"
+	"example.com/redlock/testkit/certs"
+)
+
+func mustParse(t *testing.T, text string) []*pgxpool.Config {
+	t.Helper()
+	configs, err := parseURLs(text, nil)
+	if err != nil {
+		t.Fatalf("%s: %v", text, err)
+	}
+	return configs
+}
+
+func TestKeywordsAndPrismasURLLeadToTheSameLocks(t *testing.T) {
+	s := newSite(t)
+	s.take(s.open())
+	host, port, _ := net.SplitHostPort(server.Addr())
+	s.at(" host=" + host + " port = " + port + "\tuser=test dbname='postgres' TimeZone=UTC\n").refused(redlock.ErrHeld)
+	s.at(s.url + "?schema=public&connection_limit=2&pool_timeout=0&connect_timeout=0&socket_timeout=5&pgbouncer=true" +
+		"&statement_cache_size=0&sslaccept=accept_invalid_certs&max_connection_lifetime=0&max_idle_connection_lifetime=300" +
+		"&application_name=shop&options=-c%20search_path%3Dshop").refused(redlock.ErrHeld)
+}
+
+func TestKeywordsAreReadAsLibpqReadsThem(t *testing.T) {
+	t.Setenv("PGPASSWORD", "")
+	for text, password := range map[string]string{
+		`password='a b, \'c=\\' host=db`: `a b, 'c=\`, `host=db password=a,b=@://`: "a,b=@://", `host=db password=a\ b TimeZone=UTC`: "a b",
+		`host=db password=YQ==`: "YQ==", `host=db password='' lock_timeout=1`: "", `host=db password=`: "",
+	} {
+		configs := mustParse(t, "connection_limit=7 "+text)
+		if got := configs[0].ConnConfig.Password; got != password || configs[0].MaxConns != 7 {
+			t.Errorf("%s: the password is %q, and the pool has %d", text, got, configs[0].MaxConns)
+		}
+	}
+	direct := mustParse(t, "host=a,b user=ann password=p sslmode=require listen='host=c sslmode=require'")[1].ConnConfig
+	if direct.Host != "c" || direct.User != "ann" || direct.Password != "p" {
+		t.Errorf("listen leads to %s as %s", direct.Host, direct.User)
+	}
+}
+
+func TestBadKeywordsShowNoPassword(t *testing.T) {
+	for _, text := range []string{
+		"", " ", "secret", "password=secret", "nodes=redis://:secret@db", "host=db password='secret", "host=db password=a secret",
+		"host=db password=a secret=b", "host=db user= password=secret", "host=db dbname= password=secret", "host= password=secret",
+		"host=db sslrootcert= password=secret", "host=db timezone= password=secret", "host=db;password=secret", "host=db,password=secret",
+		"host=db password= dbname=secret", "host=db password=secret port=x", "host=db dbname=postgres://u:secret@db",
+		"host=a dbname=x, host=b password=secret", "host=db password=secret sslmode = require listen='host=b'",
+		"host=db password=secret\\", "host=db sslidentity=a.p12 sslpassword=secret", "postgres://db?sslaccept=secret",
+		"postgres://db?connection_limit=secret", "prisma+postgres://db/?api_key=secret",
+		"postgres://u:secret@db?sslaccept=strict&listen=postgres://b",
+	} {
+		_, err := Open(t.Context(), text, nil)
+		if !errors.Is(err, redlock.ErrBadOption) || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+func TestPrismasPoolIsHonoured(t *testing.T) {
+	const pool = "connection_limit=3&max_connection_lifetime=60&max_idle_connection_lifetime=5"
+	for _, text := range []string{"postgres://db/shop?" + pool, "postgres://u:a?b@db?" + pool + "&", "postgres://db?connection_limit=9&" + pool} {
+		if c := mustParse(t, text)[0]; c.MaxConns != 3 || c.MaxConnLifetime != time.Minute || c.MaxConnIdleTime != 5*time.Second {
+			t.Errorf("%s: %+v", text, c)
+		}
+	}
+	if n := mustParse(t, "postgres://db?pool_max_conns=5&"+pool)[0].MaxConns; n != 5 {
+		t.Errorf("the pool has %d", n)
+	}
+}
+
+// security says in words what the weakest connection of a URL checks.
+func security(t *testing.T, text string) string {
+	c := mustParse(t, text)[0].ConnConfig
+	switch {
+	case c.TLSConfig == nil || len(c.Fallbacks) > 0:
+		return "plain"
+	case !c.TLSConfig.InsecureSkipVerify && c.TLSConfig.RootCAs == nil:
+		return "name by the system's CAs"
+	case !c.TLSConfig.InsecureSkipVerify:
+		return "name"
+	case c.TLSConfig.VerifyPeerCertificate != nil:
+		return "CA"
+	}
+	return "nothing"
+}
+
+func TestPrismasTLSIsNeverWeaker(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	ca := certs.New(t)
+	pem, err := os.ReadFile(ca.File)
+	file := filepath.Join(t.TempDir(), "a b&+.pem")
+	if err := errors.Join(err, os.WriteFile(file, pem, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	pair := ca.Issue(t, time.Now().Add(time.Hour), "client")
+	fill := strings.NewReplacer("FILE", strings.ReplaceAll(url.QueryEscape(file), "+", "%20"), "CERT", pair.Cert, "KEY", pair.Key)
+	for parameters, want := range map[string]string{
+		"sslaccept=strict":                                                "name by the system's CAs",
+		"sslaccept=strict&sslmode=disable":                                "plain",
+		"sslcert=FILE":                                                    "name",
+		"sslcert=FILE&sslmode=require":                                    "CA",
+		"sslcert=FILE&sslmode=require&sslaccept=strict":                   "name",
+		"sslcert=FILE&sslmode=require&sslaccept=accept_invalid_certs":     "nothing",
+		"sslcert=FILE&sslmode=verify-full&sslaccept=accept_invalid_certs": "name",
+		"sslcert=missing&sslmode=disable":                                 "plain",
+		"sslcert=CERT&sslkey=KEY&sslmode=require":                         "nothing",
+	} {
+		if got := security(t, "postgres://db/shop?"+fill.Replace(parameters)); got != want {
+			t.Errorf("%s checks %s, want %s", parameters, got, want)
+		}
+	}
+
+	// With a key from elsewhere, sslcert is the client's, as it always was.
+	services := filepath.Join(t.TempDir(), "services")
+	if err := os.WriteFile(services, []byte("[shop]\nsslkey="+pair.Key+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got := security(t, "postgres://db?sslmode=require&service=shop&servicefile="+services+"&sslcert="+pair.Cert); got != "nothing" {
+		t.Errorf("the client's certificate was taken for a CA: it checks %s", got)
+	}
+}

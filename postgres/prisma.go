@@ -1,0 +1,79 @@
+package postgres
+
+import (
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// prismaKeys are the parameters that Prisma knows and the server would refuse. Those that are not
+// translated have no use here: statements name their schema, none is prepared, a pooler is noticed,
+// and the TTL bounds each request.
+var prismaKeys = []string{
+	"schema", "pgbouncer", "statement_cache_size", "pool_timeout", "socket_timeout", "single_use_connections",
+	"connection_limit", "max_connection_lifetime", "max_idle_connection_lifetime", "sslaccept", "sslidentity",
+}
+
+// prismaPool has pgx's names and units for what Prisma says of the pool.
+var prismaPool = []struct{ prisma, pgx, unit string }{
+	{"connection_limit", "pool_max_conns", ""},
+	{"max_connection_lifetime", "pool_max_conn_lifetime", "s"},
+	{"max_idle_connection_lifetime", "pool_max_conn_idle_time", "s"},
+}
+
+const acceptInvalid = "accept_invalid_certs"
+
+// translatePrisma returns the parameters that tell pgx what d would tell Prisma.
+func (d dsn) translatePrisma() (map[string]string, error) {
+	if d.params["sslidentity"] != "" {
+		return nil, badOption("sslidentity is not supported: convert the file (openssl pkcs12 -nodes), and give sslcert and sslkey, with the CA in sslrootcert")
+	}
+	if accept, given := d.params["sslaccept"]; given && accept != "strict" && accept != acceptInvalid {
+		return nil, badOption("sslaccept is neither strict nor " + acceptInvalid)
+	}
+	translated := d.prismaTLS()
+	for _, p := range prismaPool {
+		text, given := d.params[p.prisma]
+		if !given || d.params[p.pgx] != "" {
+			continue
+		}
+		n, err := strconv.ParseUint(text, 10, 31)
+		if err != nil {
+			return nil, badOption(p.prisma + " is not a whole number")
+		}
+		if n > 0 { // 0 stands for no limit, and the default does no harm then
+			translated[p.pgx] = text + p.unit
+		}
+	}
+	return translated, nil
+}
+
+// prismaTLS only ever raises sslmode.
+func (d dsn) prismaTLS() map[string]string {
+	translated := make(map[string]string)
+	mode, accept := d.params["sslmode"], d.params["sslaccept"]
+	verify := accept == "strict"
+	if d.certIsCA() {
+		translated["sslcert"], translated["sslkey"] = "", ""
+		if accept != acceptInvalid || strings.HasPrefix(mode, "verify-") {
+			translated["sslrootcert"] = d.params["sslcert"]
+			verify = verify || mode != "require" && mode != "verify-ca" // these two check the CA
+		}
+	}
+	if verify && mode != "disable" {
+		translated["sslmode"] = "verify-full"
+	}
+	return translated
+}
+
+// certIsCA tells that sslcert is the server's CA, as in Prisma. To pgx it is the client's
+// certificate, whose key may also come from a variable, a service or the home directory.
+func (d dsn) certIsCA() bool {
+	if d.params["sslcert"] == "" || d.params["sslkey"]+d.params["sslrootcert"]+os.Getenv("PGSSLKEY") != "" {
+		return false
+	}
+	_, err := pgconn.ParseConfig(d.text)
+	return err != nil
+}
