@@ -175,7 +175,8 @@ const passwordName = `(?i)([?&]\w*password=)`
 // The query of a URL may have passwords, and with PostgreSQL a second URL with its own.
 var (
 	passwordParameter = regexp.MustCompile(passwordName + `[^&]*`)
-	listenParameter   = regexp.MustCompile(`(?i)([?&]listen=)[^&]*(@|%40|password)[^&]*`)
+	listenSecret      = regexp.MustCompile(`(?i)(@|%40|password)`)
+	listenParameter   = regexp.MustCompile(`(?i)([?&]listen=)[^&]*` + listenSecret.String() + `[^&]*`)
 )
 
 func withoutQueryPasswords(text string) string {
@@ -188,6 +189,9 @@ var lettuceMaster = regexp.MustCompile(`(?i)^rediss?-sentinel://.*(#[^#@]*)$`)
 
 // withoutPasswords replaces the passwords in a list of URLs.
 func withoutPasswords(list string) string {
+	if areKeywords(list) {
+		return withoutKeywordPasswords(list)
+	}
 	urls := rejoin(strings.Split(strings.TrimSpace(list), ","))
 	for i, url := range urls {
 		master := lettuceMaster.FindStringSubmatch(url)

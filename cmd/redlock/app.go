@@ -32,6 +32,8 @@ type app struct {
 	passUnreadable bool
 
 	flags nodeFlags
+	// args are those of the subcommand, without the flags.
+	args []string
 	// used is the configuration of the nodes that were opened.
 	used config
 	// nodeFlags are the flags that flags is read from.
@@ -83,7 +85,8 @@ func (a *app) rootCommand() *cobra.Command {
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-		PersistentPreRun: func(*cobra.Command, []string) {
+		PersistentPreRun: func(_ *cobra.Command, args []string) {
+			a.args = args
 			a.log = newLogger(a.said, a.json, a.level())
 			a.reports = &nodeReports{Handler: a.log.Handler(), passing: a.json || a.verbose}
 		},

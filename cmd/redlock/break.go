@@ -27,7 +27,8 @@ learns of it in time and stops. The lock is free then, or when its time is over.
 A --min-hold ends at once.
 
 With --now the lock is free at once, but the holder may still be at work for a while.
-Use it only if you know that the holder is dead.`,
+Use it only if you know that the holder is dead. On PostgreSQL it also ends the session
+of a transaction that keeps the lock, or fails and names that session.`,
 		Args: exactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, _ config) error {
@@ -70,7 +71,9 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 		if st.Owner != "" || st.Readers > 0 {
 			text += ", was held by " + holderName(fmt.Sprintf("%q", st.Owner), st.Readers)
 		}
-		if !now {
+		if !now && st.pinned {
+			text += "; an open transaction keeps it, which --now ends"
+		} else if !now {
 			text += "; free when its TTL is over, at the latest"
 		}
 	case remains:

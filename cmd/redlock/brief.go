@@ -61,7 +61,8 @@ func mask(err error, text string) string {
 	if asked || namesURL(err) {
 		return text
 	}
-	return credentials.ReplaceAllString(withoutQueryPasswords(text), "://***@")
+	text = credentials.ReplaceAllString(withoutQueryPasswords(text), "://***@")
+	return quotedPassword.ReplaceAllString(text, "${1}"+passwordHere)
 }
 
 // namesURL reports whether err may have a URL to paste, which has a word in the place of a password.

@@ -97,10 +97,14 @@ func (c config) leaseTTL() time.Duration {
 	return defaultTTL
 }
 
-// nodeList is a list of URLs, or one string with commas between them.
+// nodeList is a list of URLs, or one string with commas between them, or PostgreSQL's keywords.
 type nodeList []string
 
 func (l *nodeList) parse(s string) error {
+	if areKeywords(s) {
+		*l = nodeList{s}
+		return nil
+	}
 	var urls []string
 	for url := range strings.SplitSeq(s, ",") {
 		if url = strings.TrimSpace(url); url == "" {
@@ -157,6 +161,9 @@ func (a *app) configure(set func(flag string) bool) (config, error) {
 		if f.nodes == "" {
 			// An unset variable, most likely. The file may mean other nodes.
 			return config{}, configf("--nodes is empty")
+		}
+		if err := refuseStrayKeywords(f.nodes, a.args); err != nil {
+			return config{}, err
 		}
 		if err := c.Nodes.parse(f.nodes); err != nil {
 			return config{}, configf("--nodes: %v", err)

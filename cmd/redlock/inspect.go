@@ -15,14 +15,23 @@ type inspected struct {
 	// mute is how many nodes cannot tell whether somebody has it: they do not answer, or
 	// may have forgotten it.
 	mute int
+	// pinned tells that only a transaction on PostgreSQL keeps it.
+	pinned bool
+}
+
+const pinnedText = "kept past its end by an open transaction"
+
+// pins reports whether a lease that is over keeps its name: see postgres.Transact.
+func (s *store) pins(st redlock.Status) bool {
+	return s == postgresStore && st.Held && st.Broken && st.Remaining == 0
 }
 
 // inspect asks who holds a name. Nodes with another configuration are an error:
 // they keep locks under other keys, and would call a lock free that is held.
 func (a *app) inspect(ctx context.Context, lk *redlock.Locker, name string) (inspected, error) {
-	if a.used.store() != nil { // it answers for all its members
+	if s := a.used.store(); s != nil { // it answers for all its members
 		st, err := lk.Inspect(ctx, name)
-		return inspected{Status: st}, err
+		return inspected{Status: st, pinned: s.pins(st)}, err
 	}
 	nodes := lk.Nodes(ctx)
 	if err := mismatch(nodes); err != nil {
@@ -38,7 +47,7 @@ func (a *app) inspect(ctx context.Context, lk *redlock.Locker, name string) (ins
 			mute++
 		}
 	}
-	return inspected{st, mute}, err
+	return inspected{Status: st, mute: mute}, err
 }
 
 // unknown tells that those who have some nodes may hold the name with others that cannot

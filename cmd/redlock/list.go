@@ -82,7 +82,7 @@ func (a *app) printList(found []redlock.Status) error {
 	w := tabwriter.NewWriter(a.out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tOWNER\tTOKEN\tSINCE\tREMAINING\tNODES\tNOTE") // Flush has the error
 	for _, st := range found {
-		fmt.Fprintln(w, strings.Join(columns(st), "\t"))
+		fmt.Fprintln(w, strings.Join(columns(st, a.used.store()), "\t"))
 	}
 	if err := w.Flush(); err != nil {
 		return err
@@ -102,7 +102,7 @@ func (a *app) printList(found []redlock.Status) error {
 }
 
 // columns is one line of the table. A dash stands for a value that is missing or not known.
-func columns(st redlock.Status) []string {
+func columns(st redlock.Status, s *store) []string {
 	owner, token, since := holderName("", st.Readers), "", ""
 	if st.Owner != "" {
 		owner = printable(st.Owner)
@@ -115,7 +115,7 @@ func columns(st redlock.Status) []string {
 	}
 	columns := []string{
 		printable(st.Name), owner, token, since, left(st),
-		fmt.Sprintf("%d/%d", holding(st.Votes), len(st.Votes)), notes(st),
+		fmt.Sprintf("%d/%d", holding(st.Votes), len(st.Votes)), notes(st, s),
 	}
 	for i, text := range columns {
 		columns[i] = cmp.Or(text, "-")
@@ -124,7 +124,7 @@ func columns(st redlock.Status) []string {
 }
 
 // notes says what is out of the ordinary.
-func notes(st redlock.Status) string {
+func notes(st redlock.Status, s *store) string {
 	var notes []string
 	note := func(says bool, text string) {
 		if says {
@@ -137,6 +137,7 @@ func notes(st redlock.Status) string {
 	note(st.Kept, commandEnded)
 	note(st.Kept && st.Held, keptUntil(fromNow(st.Remaining)))
 	note(st.Broken, "broken")
+	note(s.pins(st), pinnedText)
 	note(st.Foreign, "no lease of ours")
 	note(st.NoTTL, "no TTL")
 	return strings.Join(notes, ", ")

@@ -43,6 +43,9 @@ func TestReleasedOnEveryStore(t *testing.T) {
 				skipWithout(t, old)
 				t.Run("old first", func(t *testing.T) { s.servesBoth(t, old, binary) })
 				t.Run("new first", func(t *testing.T) { s.servesBoth(t, binary, old) })
+				if storeOf(s.url) == postgresStore {
+					t.Run("schema", func(t *testing.T) { s.upgradesSchema(t, old) })
+				}
 			})
 		})
 	}

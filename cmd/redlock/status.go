@@ -134,7 +134,9 @@ func (st inspected) holderText(quorum int) string {
 	if st.NoTTL {
 		text += ", without a TTL"
 	}
-	if st.Broken {
+	if st.pinned {
+		text += ", " + pinnedText
+	} else if st.Broken {
 		text += ", broken: it will not be extended"
 	}
 	return text

@@ -50,6 +50,9 @@ func scheme(url string) string {
 // storeOf returns the first store that one of urls names.
 func storeOf(urls ...string) *store {
 	for _, url := range urls {
+		if areKeywords(url) {
+			return postgresStore
+		}
 		for _, s := range stores {
 			if slices.Contains(s.schemes, scheme(url)) {
 				return s
@@ -64,7 +67,7 @@ func (c config) store() *store { return storeOf(c.Nodes...) }
 // rejoin puts the URLs together again that were split at commas of their own.
 func rejoin(pieces []string) (urls []string) {
 	for _, piece := range pieces {
-		if last := len(urls) - 1; last >= 0 && scheme(piece) == "" && goesOn(urls[last]) {
+		if last := len(urls) - 1; last >= 0 && scheme(piece) == "" && goesOn(urls[last], piece) {
 			urls[last] += "," + piece
 		} else {
 			urls = append(urls, piece)
@@ -73,8 +76,11 @@ func rejoin(pieces []string) (urls []string) {
 	return urls
 }
 
-// goesOn reports whether what follows url and a comma is part of it, unless it has a scheme.
-func goesOn(url string) bool {
+// goesOn reports whether piece, which follows url and a comma and has no scheme, is part of url.
+func goesOn(url, piece string) bool {
+	if areKeywords(url) {
+		return !areKeywords(piece)
+	}
 	if storeOf(url) != nil {
 		// A host that was taken for part of the path would lock elsewhere.
 		return !endsInPath(url)

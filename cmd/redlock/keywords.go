@@ -1,0 +1,42 @@
+package main
+
+import (
+	"regexp"
+	"strings"
+)
+
+// PostgreSQL may be named by keywords in place of a URL: host=db user=app dbname=shop.
+var (
+	keywords = regexp.MustCompile(`(?is)^\s*([\w.]+\s*=.*\s)?(host|hostaddr|port|user|dbname|database|service)\s*=`)
+	// secretKeyword matches a value as libpq reads it. That of listen may have a password of its own.
+	secretKeyword = regexp.MustCompile(`(?is)(\b(?:\w*password|listen)\s*=\s*)(?:'(?:[^'\\]|\\.)*'|(?:[^\s\\]|\\.)*)`)
+	// quotedPassword matches from a password to the end of a message that quotes it: nothing tells
+	// where the password of a malformed text ends.
+	quotedPassword = regexp.MustCompile(`(?is)((?:^|[\s"',;=])\w*password\s*=).*`)
+	strayKeyword   = regexp.MustCompile(`(?i)^(host|port|user|dbname|\w*password|ssl[a-z]+)=`)
+)
+
+func areKeywords(nodes string) bool { return keywords.MatchString(nodes) }
+
+// withoutKeywordPasswords is for keywords that have been accepted.
+func withoutKeywordPasswords(nodes string) string {
+	return secretKeyword.ReplaceAllStringFunc(nodes, func(pair string) string {
+		key := secretKeyword.FindStringSubmatch(pair)[1]
+		switch {
+		case !strings.HasPrefix(key, "listen"):
+			return key + passwordHere
+		case listenSecret.MatchString(pair):
+			return key + "URL_WITH_" + passwordHere
+		}
+		return pair
+	})
+}
+
+// refuseStrayKeywords finds keywords that the shell has cut off from --nodes. The first would become
+// the name of a lock in another database, and be printed and stored even if it is the password.
+func refuseStrayKeywords(nodes string, args []string) error {
+	if areKeywords(nodes) && len(args) > 0 && strayKeyword.MatchString(args[0]) {
+		return usagef("put quotes around all keywords of --nodes")
+	}
+	return nil
+}

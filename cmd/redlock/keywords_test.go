@@ -1,0 +1,78 @@
+//go:build linux
+
+package main
+
+import (
+	"net"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestKeywordsAreOneNode(t *testing.T) {
+	t.Parallel()
+	const text = "host=a,b port=1,2 password=p,,q dbname=shop"
+	for _, c := range []struct{ paths, env, flags []string }{
+		{flags: []string{"--nodes", text}},
+		{env: []string{"REDLOCK_NODES=" + text}},
+		{paths: []string{writeConfig(t, "nodes: "+text)}},
+		{paths: []string{writeConfig(t, "nodes:\n  - "+text)}},
+		{paths: []string{writeConfig(t, "nodes: ['"+text+"']")}},
+	} {
+		got, _, err := configured(t, c.paths, c.env, c.flags...)
+		if err != nil || !slices.Equal(got.Nodes, nodeList{text}) || got.store() != postgresStore {
+			t.Errorf("%v: %q, %v", c, got.Nodes, err)
+		}
+	}
+	for list, want := range map[string]nodeList{"[host=a,b dbname=x]": {"host=a,b dbname=x"}, "[host=a, host=b]": {"host=a", "host=b"}} {
+		if got, _, err := configured(t, []string{writeConfig(t, "nodes: "+list)}, nil); err != nil || !slices.Equal(got.Nodes, want) {
+			t.Errorf("%s: %q, %v", list, got.Nodes, err)
+		}
+	}
+}
+
+func TestAdviceHasNoPasswordOfKeywords(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		`host=a password=s,e\ c@ret dbname=b`:                   "host=a password=PASSWORD dbname=b",
+		`password = 'se \' cret' host=a sslpassword=secret`:     "password = PASSWORD host=a sslpassword=PASSWORD",
+		`host=a listen='host=b password=secret' user=me@server`: "host=a listen=URL_WITH_PASSWORD user=me@server",
+		`host=a listen=postgres://u:secret@b`:                   "host=a listen=URL_WITH_PASSWORD",
+		`host=a listen=postgres://b`:                            "host=a listen=postgres://b",
+	} {
+		if got := withoutPasswords(text); got != want {
+			t.Errorf("%s: %s", text, got)
+		}
+	}
+}
+
+// Nothing is sent, and no password is shown. An underscore is a space that the shell has left alone.
+func TestKeywordsInTheWrongPlaceAreRefused(t *testing.T) {
+	t.Parallel()
+	proxy := startProxy(t, strings.TrimPrefix(nodes[0], "redis://"))
+	host, port, _ := net.SplitHostPort(proxy.Addr())
+	fill := strings.NewReplacer("HOST", "host="+host+" port="+port, "ADDR", proxy.Addr(), "_", " ")
+	for line, code := range map[string]int{
+		"--nodes HOST password=secret status":            64,
+		"run --nodes HOST password=secret job true":      64,
+		"status --nodes HOST password=secret":            64,
+		"HOST_password='a_secret' status":                64,
+		"run --ttl HOST_password=secret job true":        64,
+		"--nodes HOST_password=a_secret status":          78,
+		"--nodes HOST_user=_password=secret status":      78,
+		"--nodes HOST;password=secret status":            78,
+		"--nodes redis://ADDR,HOST_password=secret list": 78,
+		"--nodes HOST,redis://:secret@ADDR list":         78,
+	} {
+		args := strings.Fields(line)
+		for i := range args {
+			args[i] = fill.Replace(args[i])
+		}
+		if r := run(t, args...); r.code != code || strings.Contains(r.stdout+r.stderr, "secret") {
+			t.Errorf("%s: %+v", line, r)
+		}
+	}
+	if n := proxy.Stats().Accepted; n != 0 {
+		t.Errorf("%d connections", n)
+	}
+}
