@@ -33,11 +33,12 @@ func (s *store) Claim(r backend.Request, wake func()) driver.Claim {
 // Try implements driver.Claim.
 func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 	if r := &c.request; c.place == nil {
-		seat, err := c.store.join(r.TTL, c.wake)
+		dir, prefix := pathOf(c.store.base, r.Name), c.store.dialect.newPrefix(r.Mode)
+		seat, err := c.store.join(r.TTL, recordSize(dir, prefix), c.wake)
 		if err != nil {
 			return driver.Turn{}, err
 		}
-		c.place = &place{seat: seat, request: r, dir: pathOf(seat.base, r.Name), prefix: seat.dialect.newPrefix(r.Mode)}
+		c.place = &place{seat: seat, request: r, dir: dir, prefix: prefix}
 	}
 	turn, err := call(ctx, c.place.seat, c.place.try)
 	if c.queued = c.queued || err == nil; !c.queued && errors.Is(err, errExpired) {

@@ -44,7 +44,7 @@ func (s *store) examine(ctx context.Context) []exam {
 
 // probe rehearses a lock through one member, and returns the timeout of its longest session.
 func (s *store) probe(ctx context.Context, member string) (time.Duration, error) {
-	probe, err := newSession(s.life, s.ensemble, []string{member}, timeoutFor(s.Limits().MaxTTL))
+	probe, err := newSession(s.life, s.ensemble, []string{member}, s.Limits().MaxTTL)
 	if err != nil {
 		return 0, err
 	}

@@ -35,6 +35,9 @@ var (
 	memberForm = regexp.MustCompile(`^([\w.-]+|\[[[:xdigit:]:.]+\])(?::(\d+))?$`)
 )
 
+// longestBase keeps a path below 4 KiB, also if each byte of the name is escaped.
+const longestBase = 2048
+
 func badURL(why string) error {
 	return fmt.Errorf("redlock: %w: the URL of ZooKeeper %s", backend.ErrBadOption, why)
 }
@@ -70,6 +73,9 @@ func parseURL(text string, cfg driver.Config) (e *ensemble, err error) {
 	}
 	if err != nil || pathOf("", e.base[1:]) != e.base {
 		return nil, badURL("has a base that is no plain path")
+	}
+	if len(e.base) > longestBase {
+		return nil, badURL(fmt.Sprintf("has a base of more than %d bytes", longestBase))
 	}
 	return e, nil
 }

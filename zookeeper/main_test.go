@@ -102,10 +102,16 @@ func (s *scene) proxied() (client, *faultproxy.Proxy) {
 	return s.open("zk://"+proxy.Addr()+s.base, redlock.Options{}), proxy
 }
 
+// session returns the oldest for a TTL, or nil.
 func (c client) session(ttl time.Duration) *session {
 	c.store.mu.Lock()
 	defer c.store.mu.Unlock()
-	return c.store.sessions[ttl]
+	for _, z := range c.store.sessions {
+		if z.ttl == ttl && !z.ended() {
+			return z
+		}
+	}
+	return nil
 }
 
 // raw returns a client that is not ours.

@@ -22,7 +22,10 @@ func TestURLs(t *testing.T) {
 			t.Errorf("%s is not %s: %v", c.url, c.want, err)
 		}
 	}
-	for _, rest := range []string{"", "@", "@a,", "@a:0", "@a:65536", "@a//x", "@a/..", "@a/%", "@a?names=x", "@a#x", "/x@a", "%@a"} {
+	for _, rest := range []string{
+		"", "@", "@a,", "@a:0", "@a:65536", "@a//x", "@a/..", "@a/%", "@a?names=x", "@a#x", "/x@a", "%@a",
+		"@a/" + strings.Repeat("x", longestBase),
+	} {
 		if _, err := Open(t.Context(), "zk://u:secret"+rest, nil); !errors.Is(err, backend.ErrBadOption) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%q: %v", rest, err)
 		}

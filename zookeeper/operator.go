@@ -13,16 +13,12 @@ import (
 	"example.com/redlock/fence"
 )
 
-const (
-	// operatorTTL chooses the session of requests that hold nothing.
-	operatorTTL = 10 * time.Second
-	// lineShown is how many waiters Inspect names.
-	lineShown = 16
-)
+// lineShown is how many waiters Inspect names.
+const lineShown = 16
 
 // ask runs requests that belong to no claim.
 func ask[T any](ctx context.Context, s *store, requests func(*session) (T, error)) (none T, _ error) {
-	seat, err := s.join(operatorTTL, func() {})
+	seat, err := s.joinAny()
 	if err != nil {
 		return none, err
 	}

@@ -16,6 +16,8 @@ import (
 type seat struct {
 	*session
 	notify func()
+	// room is for the seat's node, from before its create until it is known to be gone.
+	room int
 	// busy holds one while requests are under way, also when their caller has given up. So no
 	// create that waits in the client can overtake its undo.
 	busy    chan struct{}
@@ -26,11 +28,17 @@ func (s *session) newSeat(wake func()) *seat {
 	return &seat{session: s, notify: wake, busy: make(chan struct{}, 1)}
 }
 
-// join keeps the session from being idle, until leave.
-func (s *session) join(wake func()) *seat {
+// join keeps the session from being idle, until leave. It returns nil if the session has ended, or
+// has no room for size bytes.
+func (s *session) join(size int, wake func()) *seat {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.ended() || s.size+size > sessionBytes {
+		return nil
+	}
 	seat := s.newSeat(wake)
+	seat.room = size
+	s.size += size
 	s.seats[seat] = true
 	return seat
 }
@@ -40,6 +48,7 @@ func (s *seat) leave() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.seats, s)
+	s.size -= s.room
 	s.lastUsed = time.Now()
 }
 
@@ -107,7 +116,7 @@ func (s *session) explain(err error) error {
 	case errors.Is(err, zk.ErrSessionMoved): // a member that was frozen has taken an old handshake
 		s.route.cut()
 	}
-	if s.life.Err() != nil {
+	if s.ended() {
 		return context.Cause(s.life)
 	}
 	return err

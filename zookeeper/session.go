@@ -25,6 +25,7 @@ var errExpired = errors.New("the session has expired")
 // session is one session of ZooKeeper, and never a second. So a node that it has created is its own.
 type session struct {
 	*ensemble
+	ttl    time.Duration // the longest that it is meant for
 	conn   *zk.Conn
 	events <-chan zk.Event // closed when the client's goroutines have ended
 	route  *route
@@ -38,14 +39,16 @@ type session struct {
 
 	mu       sync.Mutex // guards what follows, and seat.watched
 	seats    map[*seat]bool
+	size     int                       // of all seats, at most sessionBytes
 	watchers map[string]map[*seat]bool // by path
 	lastUsed time.Time
 }
 
 // newSession begins to connect. The caller must call run.
-func newSession(ctx context.Context, e *ensemble, members []string, timeout time.Duration) (s *session, err error) {
+func newSession(ctx context.Context, e *ensemble, members []string, ttl time.Duration) (s *session, err error) {
+	timeout := timeoutFor(ttl)
 	s = &session{
-		ensemble: e, parked: make(chan struct{}), seats: map[*seat]bool{}, watchers: map[string]map[*seat]bool{},
+		ensemble: e, ttl: ttl, parked: make(chan struct{}), seats: map[*seat]bool{}, watchers: map[string]map[*seat]bool{},
 		lastUsed: time.Now(),
 	}
 	s.life, s.end = context.WithCancelCause(ctx)
@@ -67,7 +70,7 @@ func (s *session) run() {
 		s.retire(idleLimit)
 	}
 	// A goodbye removes the session's nodes at once, while their holders may still act.
-	if s.wake("") == 0 && s.route.current() != nil {
+	if s.wake("") == 0 && s.connected() {
 		defer time.AfterFunc(goodbyeLimit, s.route.cut).Stop()
 	} else {
 		s.route.cut()
@@ -76,6 +79,16 @@ func (s *session) run() {
 	s.conn.Close()
 	for range s.events {
 	}
+}
+
+func (s *session) ended() bool { return s.life.Err() != nil }
+
+func (s *session) connected() bool { return s.route.current() != nil }
+
+func (s *session) idle() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.seats) == 0
 }
 
 // retire ends a session that has been idle for a time, or that no member takes.

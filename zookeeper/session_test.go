@@ -202,7 +202,7 @@ func TestManyTTLsNeedFewSessions(t *testing.T) {
 	for i := range time.Duration(fewSessions) {
 		s.release(s.hold(c, job(time.Minute+i*time.Second)))
 	}
-	if first := c.session(lasting); first != nil && first.life.Err() == nil {
+	if c.session(lasting) != nil {
 		t.Error("an idle session is kept among many")
 	}
 }

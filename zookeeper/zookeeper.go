@@ -26,7 +26,7 @@ func Open(ctx context.Context, url string, o *redlock.Options) (*redlock.Locker,
 	return driver.NewLocker(s, cfg)
 }
 
-// store is a driver.Store. It has one session for each TTL in use.
+// store is a driver.Store. It has sessions for the TTLs in use: see join.
 type store struct {
 	*ensemble
 	// running counts the sessions that have goroutines.
@@ -36,7 +36,7 @@ type store struct {
 	end  context.CancelCauseFunc
 
 	mu       sync.Mutex // guards sessions, and orders their start and Close. Their locks are taken under it.
-	sessions map[time.Duration]*session
+	sessions []*session // oldest first. Some may have ended.
 }
 
 func newStore(url string, o *redlock.Options) (*store, driver.Config, error) {
@@ -48,7 +48,7 @@ func newStore(url string, o *redlock.Options) (*store, driver.Config, error) {
 	if err != nil {
 		return nil, cfg, err
 	}
-	s := &store{ensemble: e, sessions: map[time.Duration]*session{}}
+	s := &store{ensemble: e}
 	s.life, s.end = context.WithCancelCause(context.Background())
 	return s, cfg, nil
 }
@@ -59,43 +59,6 @@ func (s *store) Name() string { return s.name }
 // Limits implements driver.Store. Only a session tells the servers' own limit.
 func (s *store) Limits() backend.Limits {
 	return backend.Limits{MinTTL: time.Second, MaxTTL: 24 * time.Hour}
-}
-
-// fewSessions is how many are kept although they are idle. A server takes 60 from one host by default.
-const fewSessions = 8
-
-// join returns a seat in the session for a TTL, rounded up to seconds. The caller must leave it.
-func (s *store) join(ttl time.Duration, wake func()) (*seat, error) {
-	ttl = (ttl + time.Second - 1).Truncate(time.Second)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.life.Err() != nil {
-		return nil, backend.ErrClosed
-	}
-	if present := s.sessions[ttl]; present != nil {
-		if seat := present.join(wake); present.life.Err() == nil {
-			return seat, nil
-		}
-	}
-	if len(s.sessions) >= fewSessions {
-		for _, other := range s.sessions {
-			other.retire(0)
-		}
-	}
-	fresh, err := newSession(s.life, s.ensemble, s.members, timeoutFor(ttl))
-	if err != nil {
-		return nil, err
-	}
-	s.sessions[ttl] = fresh
-	s.running.Go(func() {
-		fresh.run()
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.sessions[ttl] == fresh {
-			delete(s.sessions, ttl)
-		}
-	})
-	return fresh.join(wake), nil
 }
 
 // Close implements driver.Store.

@@ -1,0 +1,107 @@
+package zookeeper
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/zkserver"
+)
+
+// alone starts a server that no other test uses.
+func (s *scene) alone(settings ...string) *zkserver.Cluster {
+	s.Helper()
+	server, err := zkserver.Config{Settings: settings}.Start(s.ctx, 1)
+	s.want(err, nil)
+	s.Cleanup(func() { _ = server.Stop() })
+	return server
+}
+
+// holdAll takes n leases side by side.
+func (s *scene) holdAll(c client, n int, request func(i int) backend.Request) []backend.Lease {
+	s.Helper()
+	leases, errs := make([]backend.Lease, n), make(chan error, n)
+	turns := make(chan struct{}, 32)
+	for i := range n {
+		turns <- struct{}{}
+		go func() {
+			var err error
+			leases[i], err = c.Acquire(s.ctx, request(i))
+			errs <- err
+			<-turns
+		}()
+	}
+	for range n {
+		s.want(<-errs, nil)
+	}
+	return leases
+}
+
+// The paths are 2.5 MB in all, and the server reads a record of 2 MiB at most.
+func TestServerRestartsAfterTheDeathOfManyLeases(t *testing.T) {
+	s := parallelScene(t)
+	server := s.alone()
+	s.base += strings.Repeat("b", longestBase-len(s.base))
+	c := s.open(server.URL()+s.base, redlock.Options{})
+	s.holdAll(c, 700, func(i int) backend.Request {
+		return backend.Request{Name: fmt.Sprint(strings.Repeat("%", 500), i), TTL: lasting}
+	})
+	for _, z := range c.store.sessions { // a goodbye writes the record that an expiry writes
+		z.mu.Lock()
+		clear(z.seats)
+		z.mu.Unlock()
+		z.end(errExpired)
+	}
+	observer := s.open(server.URL()+s.base, redlock.Options{})
+	await.True(t, patience, "the sessions have ended", func() bool {
+		held, err := observer.List(s.ctx, "*")
+		return err == nil && len(held) == 0
+	})
+	s.want(c.Close(s.ctx), nil)
+	s.want(server.Members[0].Kill(), nil)
+	s.want(server.Members[0].Restart(s.ctx), nil)
+	s.hold(s.open(server.URL(), redlock.Options{}), job(lasting))
+}
+
+func TestFullSessionsRefuse(t *testing.T) {
+	s := parallelScene(t)
+	c, other := s.client(), s.client()
+	holder := s.hold(other, job(lasting))
+	size := recordSize(s.base+"/job", curator.newPrefix(backend.Exclusive))
+	for i := range maxSessions {
+		room := sessionBytes
+		if i == 0 {
+			room -= size
+		}
+		_, err := c.store.join(lasting, room, func() {})
+		s.want(err, nil)
+	}
+	waiter := s.line(c, job(lasting))
+	s.refused(c, job(lasting), backend.ErrOverloaded)
+	s.refused(c, job(time.Minute), backend.ErrOverloaded)
+	s.inspect(c)
+	s.release(s.handOver(holder, waiter))
+	await.True(t, patience, "the room is free again", func() bool {
+		_, err := c.Acquire(s.ctx, job(lasting))
+		return err == nil
+	})
+}
+
+func TestManyHeldTTLsShareSessions(t *testing.T) {
+	s := parallelScene(t)
+	c := s.client()
+	for i := range time.Duration(3 * maxSessions) {
+		ttl := lasting + i*time.Second
+		l := s.hold(c, backend.Request{Name: ttl.String(), TTL: ttl})
+		if left := time.Until(l.Deadline()); left > ttl {
+			t.Errorf("a lease of %v lasts for %v", ttl, left)
+		}
+	}
+	if n := len(c.store.sessions); n > fewSessions+1 {
+		t.Errorf("%d sessions", n)
+	}
+}
