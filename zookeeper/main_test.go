@@ -95,10 +95,15 @@ func (s *scene) open(url string, o redlock.Options) client {
 
 func (s *scene) client() client { return s.open(cluster.URL()+s.base, redlock.Options{}) }
 
-func (s *scene) proxied() (client, *faultproxy.Proxy) {
-	proxy, err := faultproxy.Start(cluster.Addrs()[0])
+func (s *scene) proxy(upstream string) *faultproxy.Proxy {
+	proxy, err := faultproxy.Start(upstream)
 	s.want(err, nil)
 	s.Cleanup(func() { _ = proxy.Close() })
+	return proxy
+}
+
+func (s *scene) proxied() (client, *faultproxy.Proxy) {
+	proxy := s.proxy(cluster.Addrs()[0])
 	return s.open("zk://"+proxy.Addr()+s.base, redlock.Options{}), proxy
 }
 

@@ -37,6 +37,8 @@ type place struct {
 	// unsure tells that the reply to a create was lost. Only prefix finds what it has made.
 	unsure bool
 	waited bool
+	// watchedOver is the link over which the holder watches its node.
+	watchedOver *link
 }
 
 func (p *place) path() string { return p.dir + "/" + p.node }
@@ -189,8 +191,7 @@ func (p *place) wait(q queue, i int) (turn driver.Turn, err error) {
 // renew watches the node, and proves that it lasts. Break raises the node's version.
 func (p *place) renew() (time.Duration, error) {
 	begun := time.Now()
-	p.listen(p.path())
-	_, _, err := p.conn.Get(p.path())
+	err := p.watch()
 	if err == nil {
 		err = p.check(p.path(), 0)
 	}
@@ -208,6 +209,20 @@ func (p *place) renew() (time.Duration, error) {
 	return lasts, err
 }
 
+// watch sets the holder's watch, unless it stands. Only the end of the link or of the lease ends it.
+func (p *place) watch() error {
+	l := p.route.current()
+	if l != nil && l == p.watchedOver {
+		return nil
+	}
+	p.listen(p.path())
+	_, _, err := p.conn.Get(p.path())
+	if err == nil {
+		p.watchedOver = l
+	}
+	return err
+}
+
 func (p *place) remove() (err error) {
 	q := queue{{node: p.node}}
 	if p.unsure {
@@ -220,7 +235,7 @@ func (p *place) remove() (err error) {
 		if !p.owns(e) {
 			continue
 		}
-		if err := p.conn.Delete(p.dir+"/"+e.node, anyVersion); err == nil {
+		if err := p.delete(p.dir + "/" + e.node); err == nil {
 			outcome = nil
 		} else if !errors.Is(err, zk.ErrNoNode) {
 			return err

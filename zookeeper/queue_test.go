@@ -66,9 +66,11 @@ func TestOneQueueWithKazoo(t *testing.T) {
 // watched waits until the servers say that somebody watches an entry.
 func (s *scene) watched(e entry) {
 	s.Helper()
-	await.True(s, patience, "the node is watched", func() bool {
-		return slices.ContainsFunc(cluster.Members, func(m *zkserver.Member) bool { return strings.Contains(m.Ask("wchp"), e.node) })
-	})
+	await.True(s, patience, "the node is watched", func() bool { return isWatched(e) })
+}
+
+func isWatched(e entry) bool {
+	return slices.ContainsFunc(cluster.Members, func(m *zkserver.Member) bool { return strings.Contains(m.Ask("wchp"), e.node) })
 }
 
 func (s *scene) inspect(c client) backend.Status {

@@ -45,8 +45,8 @@ func (r *route) Len() int { return len(r.members) }
 // Next implements zk.HostProvider. The client would rest for a second after each round, which is
 // longer than an election. It looks whether it is closed only in that rest.
 func (r *route) Next() (member string, rest bool) {
-	if rounds := r.failures / r.Len(); rounds > 0 && r.failures%r.Len() == 0 {
-		sleep(r.life, 25*time.Millisecond<<min(rounds, 4))
+	if r.next > 0 && r.failures%r.Len() == 0 { // also after a link, since a member may end each at once
+		sleep(r.life, 25*time.Millisecond<<min(r.failures/r.Len(), 4))
 	}
 	if rest = r.life.Err() != nil; rest {
 		r.park()

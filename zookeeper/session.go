@@ -25,14 +25,16 @@ var errExpired = errors.New("the session has expired")
 // session is one session of ZooKeeper, and never a second. So a node that it has created is its own.
 type session struct {
 	*ensemble
-	ttl    time.Duration // the longest that it is meant for
-	conn   *zk.Conn
-	events <-chan zk.Event // closed when the client's goroutines have ended
-	route  *route
-	parked chan struct{} // see route.park
-	pulse  *seat         // of the beats, which are no use of the session
-	life   context.Context
-	end    context.CancelCauseFunc
+	ttl     time.Duration // the longest that it is meant for
+	conn    *zk.Conn
+	events  <-chan zk.Event // closed when the client's goroutines have ended
+	route   *route
+	parked  chan struct{} // see route.park
+	pulse   *seat         // of the beats, which are no use of the session
+	checks  *batch[*zk.CheckVersionRequest]
+	deletes *batch[*zk.DeleteRequest]
+	life    context.Context
+	end     context.CancelCauseFunc
 
 	loginMu  sync.Mutex // guards loggedIn, and is held during the login
 	loggedIn bool
@@ -53,6 +55,8 @@ func newSession(ctx context.Context, e *ensemble, members []string, ttl time.Dur
 	}
 	s.life, s.end = context.WithCancelCause(ctx)
 	s.pulse = s.newSeat(nil)
+	s.checks = newBatch(s.life, checksAtOnce, s.sendChecks)
+	s.deletes = newBatch(s.life, deletesAtOnce, s.sendDeletes)
 	s.route = &route{
 		ensemble: e, life: s.life, park: sync.OnceFunc(func() { close(s.parked) }), settled: make(chan struct{}),
 		lastUp: time.Now(), timeout: timeout,

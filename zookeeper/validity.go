@@ -87,16 +87,3 @@ func (r *route) lasts(from time.Time) time.Duration {
 	// Only the wall clock goes on while the machine is suspended.
 	return min(r.safe.Sub(from), r.safe.Round(0).Sub(from))
 }
-
-// check is a write that changes nothing. It fails unless the node exists and has the version.
-func (s *session) check(path string, version int32) error {
-	return s.route.write(func() error {
-		_, err := s.conn.Multi(&zk.CheckVersionRequest{Path: path, Version: version})
-		return err
-	})
-}
-
-const anyVersion = -1
-
-// catchUp has the member learn of all writes so far, also those whose reply was lost.
-func (s *session) catchUp(dir string) error { return except(s.check(dir, anyVersion), zk.ErrNoNode) }

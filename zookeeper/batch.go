@@ -1,0 +1,85 @@
+package zookeeper
+
+import (
+	"context"
+	"errors"
+
+	"github.com/go-zookeeper/zk"
+
+	"example.com/redlock/driver"
+)
+
+const (
+	// batchSize keeps a transaction below 512 KiB, whatever the paths: see longestBase.
+	batchSize = 128
+	// checksAtOnce and deletesAtOnce are how many batches of a session are under way at most.
+	checksAtOnce  = 4
+	deletesAtOnce = 2
+)
+
+var errSpoiled = errors.New("an operation of the batch has failed")
+
+// batch lets operations that have nothing to do with each other share a transaction.
+type batch[Op any] struct {
+	life    context.Context // the session's
+	send    func(ops ...Op) error
+	batcher *driver.Batcher[Op, struct{}]
+}
+
+func newBatch[Op any](life context.Context, atOnce int, send func(ops ...Op) error) *batch[Op] {
+	together := func(_ context.Context, ops []Op) ([]struct{}, error) { return make([]struct{}, len(ops)), send(ops...) }
+	return &batch[Op]{life: life, send: send, batcher: driver.NewBatcher(batchSize, atOnce, together)}
+}
+
+// do blocks as a request of the client does. A transaction ends at its first failure and tells
+// nothing of the rest, so each operation goes alone then. That takes one more round trip, however
+// many fail.
+func (b *batch[Op]) do(op Op) error {
+	_, err := b.batcher.Do(b.life, op)
+	if errors.Is(err, errSpoiled) {
+		return b.send(op)
+	}
+	return err
+}
+
+// transact fails with errSpoiled if the server has refused one of several operations.
+func transact[Op any](conn *zk.Conn, ops []Op) error {
+	untyped := make([]any, len(ops))
+	for i, op := range ops {
+		untyped[i] = op
+	}
+	results, err := conn.Multi(untyped...)
+	if err != nil && len(results) > 1 {
+		return errSpoiled
+	}
+	return err
+}
+
+// sendChecks is a write that changes nothing.
+func (s *session) sendChecks(ops ...*zk.CheckVersionRequest) error {
+	return s.route.write(func() error { return transact(s.conn, ops) })
+}
+
+func (s *session) sendDeletes(ops ...*zk.DeleteRequest) error {
+	if len(ops) == 1 {
+		return s.conn.Delete(ops[0].Path, ops[0].Version)
+	}
+	return transact(s.conn, ops)
+}
+
+const anyVersion = -1
+
+// check fails unless the node exists and has the version. It passes the leader and a quorum.
+func (s *session) check(path string, version int32) error {
+	return s.checks.do(&zk.CheckVersionRequest{Path: path, Version: version})
+}
+
+// catchUp has the member learn of all writes so far, also those whose reply was lost. It goes alone,
+// because dir is often missing.
+func (s *session) catchUp(dir string) error {
+	return except(s.sendChecks(&zk.CheckVersionRequest{Path: dir, Version: anyVersion}), zk.ErrNoNode)
+}
+
+func (s *session) delete(path string) error {
+	return s.deletes.do(&zk.DeleteRequest{Path: path, Version: anyVersion})
+}

@@ -1,0 +1,87 @@
+package zookeeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/faultproxy"
+)
+
+func numbered(i int) backend.Request {
+	return backend.Request{Name: fmt.Sprint("job/", i), TTL: lasting, NoRenew: true}
+}
+
+// onAll runs do for all leases at once, and returns the errors in their order.
+func (s *scene) onAll(leases []backend.Lease, do func(backend.Lease, context.Context) error) []error {
+	errs := make([]error, len(leases))
+	var all sync.WaitGroup
+	for i, l := range leases {
+		all.Go(func() { errs[i] = do(l, s.ctx) })
+	}
+	all.Wait()
+	return errs
+}
+
+func TestRenewalsShareRequests(t *testing.T) {
+	s := parallelScene(t)
+	server := s.alone().Members[0]
+	received := func() (n int) {
+		await.True(t, patience, "the server tells its count", func() bool {
+			count := regexp.MustCompile(`Received: (\d+)`).FindStringSubmatch(server.Ask("srvr"))
+			if count != nil {
+				n, _ = strconv.Atoi(count[1])
+			}
+			return count != nil
+		})
+		return n
+	}
+	proxy := s.proxy(server.Addr())
+	leases := s.holdAll(s.open("zk://"+proxy.Addr(), redlock.Options{}), 300, numbered)
+	proxy.SetDelay(faultproxy.ToServer, 100*time.Millisecond)
+	await.True(t, patience, "all are renewed by few requests", func() bool { // the first round sets the watches
+		before := received()
+		err := errors.Join(s.onAll(leases, backend.Lease.Extend)...)
+		return err == nil && received()-before < len(leases)/10
+	})
+}
+
+func TestALostLeaseDoesNotFailItsBatch(t *testing.T) {
+	for name, do := range map[string]func(backend.Lease, context.Context) error{"renewals": backend.Lease.Extend, "releases": backend.Lease.Release} {
+		t.Run(name, func(t *testing.T) {
+			s := parallelScene(t)
+			c, proxy := s.proxied()
+			leases := s.holdAll(c, 40, numbered)
+			s.onAll(leases, backend.Lease.Extend)
+			for i := 0; i < len(leases); i += 4 {
+				s.want(c.Break(s.ctx, numbered(i).Name, true), nil)
+			}
+			proxy.SetDelay(faultproxy.ToServer, 100*time.Millisecond)
+			for i, err := range s.onAll(leases, do) {
+				if errors.Is(err, backend.ErrLost) != (i%4 == 0) || err != nil && i%4 != 0 {
+					t.Errorf("lease %d: %v", i, err)
+				}
+			}
+		})
+	}
+}
+
+func TestHolderWatchesAgainAfterAReconnect(t *testing.T) {
+	s := parallelScene(t)
+	c, proxy := s.proxied()
+	holder := s.hold(c, backend.Request{Name: "job", TTL: lasting, NoRenew: true})
+	node := s.entries(c, 1)[0]
+	s.want(holder.Extend(s.ctx), nil)
+	proxy.Cut()
+	await.True(t, patience, "the watch has ended", func() bool { return !isWatched(node) })
+	await.True(t, patience, "the lease is renewed", func() bool { return holder.Extend(s.ctx) == nil })
+	s.watched(node)
+}
