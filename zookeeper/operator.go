@@ -3,7 +3,6 @@ package zookeeper
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -33,83 +32,74 @@ func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error
 		if err := s.catchUp(dir); err != nil {
 			return backend.Status{}, err
 		}
-		return s.status(dir, lineShown)
+		l, err := s.list(dir)
+		if err != nil {
+			return backend.Status{}, err
+		}
+		return s.status(l, lineShown)
+	})
+}
+
+// details is what the node of an entry says. stat is nil if the node is gone.
+type details struct {
+	label
+	stat *zk.Stat
+}
+
+func (s *session) readDetails(dir string, q queue) ([]details, error) {
+	found := make([]details, len(q))
+	return found, s.sideBySide(len(q), func(i int) error {
+		data, stat, err := s.conn.Get(dir + "/" + q[i].node)
+		if err == nil {
+			found[i] = details{parseLabel(data), stat}
+		}
+		return except(err, zk.ErrNoNode)
 	})
 }
 
 // status describes the holders, and so many waiters. It passes over entries that go meanwhile.
-func (s *session) status(dir string, waiters int) (st backend.Status, err error) {
-	q, err := s.readQueue(dir)
+func (s *session) status(l listing, waiters int) (st backend.Status, err error) {
+	q, err := s.queueOf(l)
+	var read []details
 	for i, e := range q {
 		holds := !st.Held || st.Readers > 0 && st.Waiting == 0 && e.mode == backend.Shared
 		if !holds && len(st.Line) == waiters {
 			break
 		}
-		data, stat, err := s.conn.Get(dir + "/" + e.node)
-		if errors.Is(err, zk.ErrNoNode) {
-			continue
-		} else if err != nil {
-			return st, err
+		if rest := q[i:]; i == len(read) {
+			more, err := s.readDetails(l.dir, rest[:min(rest.holders()+waiters, len(rest))])
+			if err != nil {
+				return st, err
+			}
+			read = append(read, more...)
 		}
-		l := parseLabel(data)
+		d := read[i]
 		switch {
+		case d.stat == nil:
+			continue
 		case !holds:
 			st.Waiting = max(st.Waiting, len(q)-i)
-			st.Line = append(st.Line, backend.Waiter{Owner: l.owner, Mode: e.mode, Since: time.UnixMilli(stat.Ctime)})
+			st.Line = append(st.Line, backend.Waiter{Owner: d.owner, Mode: e.mode, Since: time.UnixMilli(d.stat.Ctime)})
 			continue
 		case e.mode == backend.Shared:
 			st.Readers++
-		case l.foreign:
-			st.Owner, st.Since = l.owner, s.heldSince(dir, stat)
+		case d.foreign:
+			st.Owner, st.Since = d.owner, l.heldSince(d.stat)
 		default:
-			st.Owner, st.Since, st.Token = l.owner, s.heldSince(dir, stat), fence.Token(stat.Czxid)
+			st.Owner, st.Since, st.Token = d.owner, l.heldSince(d.stat), fence.Token(d.stat.Czxid)
 		}
-		st.Held, st.Remaining = true, max(st.Remaining, l.ttl)
-		st.Foreign, st.Broken = st.Foreign || l.foreign, st.Broken || !l.foreign && stat.Version > 0
+		st.Held, st.Remaining = true, max(st.Remaining, d.ttl)
+		st.Foreign, st.Broken = st.Foreign || d.foreign, st.Broken || !d.foreign && d.stat.Version > 0
 	}
 	return st, err
 }
 
 // heldSince is zero if the queue has changed since the holder came, because the holder may have waited.
-func (s *session) heldSince(dir string, holder *zk.Stat) time.Time {
-	if _, parent, err := s.conn.Exists(dir); err != nil || parent.Pzxid != holder.Czxid {
+func (l listing) heldSince(holder *zk.Stat) time.Time {
+	if l.changed != holder.Czxid {
 		return time.Time{}
 	}
 	return time.UnixMilli(holder.Ctime)
-}
-
-// List implements driver.Store.
-func (s *store) List(ctx context.Context, match func(string) bool) ([]backend.Status, error) {
-	return ask(ctx, s, func(s *session) (found []backend.Status, err error) {
-		if err := s.catchUp(s.base); err != nil {
-			return nil, err
-		}
-		err = s.walk(ctx, s.base, "", func(name string) error {
-			if !match(name) {
-				return nil
-			}
-			st, err := s.status(pathOf(s.base, name), 0)
-			if st.Name = name; st.Held {
-				found = append(found, st)
-			}
-			return err
-		})
-		return found, err
-	})
-}
-
-// walk visits the names below dir, which begin with prefix. It goes on past what it may not read.
-func (s *session) walk(ctx context.Context, dir, prefix string, visit func(name string) error) error {
-	nodes, err := s.children(dir)
-	for _, node := range nodes {
-		if stop := cmp.Or(ctx.Err(), except(err, zk.ErrNoAuth)); stop != nil {
-			return stop
-		}
-		if part, ok := unescape(node); ok {
-			err = cmp.Or(visit(prefix+part), s.walk(ctx, dir+"/"+node, prefix+part+"/", visit), err)
-		}
-	}
-	return err
 }
 
 // Break implements driver.Store.
@@ -117,20 +107,17 @@ func (s *store) Break(ctx context.Context, name string, now bool) error {
 	dir := pathOf(s.base, name)
 	_, err := ask(ctx, s, func(s *session) (any, error) {
 		q, err := s.readLatestQueue(dir)
-		if ctx.Err() != nil { // the holder may be a later one than the caller meant
-			return nil, ctx.Err()
+		if err := cmp.Or(ctx.Err(), err); err != nil { // the holder may be a later one than the caller meant
+			return nil, err
 		}
-		for _, e := range q[:q.holders()] {
-			err = cmp.Or(err, except(s.breakNode(dir+"/"+e.node, now), zk.ErrNoNode))
-		}
-		return nil, err
+		return nil, s.sideBySide(q.holders(), func(i int) error { return except(s.breakNode(dir+"/"+q[i].node, now), zk.ErrNoNode) })
 	})
 	return err
 }
 
 func (s *session) breakNode(path string, now bool) error {
 	if now {
-		return s.conn.Delete(path, anyVersion)
+		return s.delete(path)
 	}
 	data, _, err := s.conn.Get(path)
 	if err != nil {

@@ -23,10 +23,20 @@ type entry struct {
 // queue has the entries of a lock, oldest first.
 type queue []entry
 
-// children is empty for a node that does not exist.
-func (s *session) children(dir string) ([]string, error) {
-	nodes, _, err := s.conn.Children(dir)
-	return nodes, except(err, zk.ErrNoNode)
+// listing is the children of a node. It is empty for a node that does not exist.
+type listing struct {
+	dir   string
+	nodes []string
+	// changed is the zxid of the last create or delete of a child.
+	changed int64
+}
+
+func (s *session) list(dir string) (listing, error) {
+	nodes, stat, err := s.conn.Children(dir)
+	if err != nil {
+		return listing{dir: dir}, except(err, zk.ErrNoNode)
+	}
+	return listing{dir, nodes, stat.Pzxid}, nil
 }
 
 // except returns nil in the place of one error.
@@ -37,9 +47,16 @@ func except(err, harmless error) error {
 	return err
 }
 
-func (s *session) readQueue(dir string) (q queue, err error) {
-	nodes, err := s.children(dir)
-	for _, node := range nodes {
+func (s *session) readQueue(dir string) (queue, error) {
+	l, err := s.list(dir)
+	if err != nil {
+		return nil, err
+	}
+	return s.queueOf(l)
+}
+
+func (s *session) queueOf(l listing) (q queue, err error) {
+	for _, node := range l.nodes {
 		if e, ok := parseNode(node); ok {
 			q = append(q, e)
 		}
@@ -47,7 +64,7 @@ func (s *session) readQueue(dir string) (q queue, err error) {
 	// The counter sticks at its largest value, and creates that overlap get negative numbers. Old
 	// servers go on with negative ones. Either way the numbers tell no order any more.
 	if slices.ContainsFunc(q, func(e entry) bool { return e.rank < 0 || e.rank == math.MaxInt32 }) {
-		q, err = s.rankByCreation(dir, q)
+		q, err = s.rankByCreation(l.dir, q)
 	}
 	slices.SortFunc(q, func(a, b entry) int { return cmp.Compare(a.rank, b.rank) })
 	return q, err
@@ -61,18 +78,21 @@ func (s *session) readLatestQueue(dir string) (queue, error) {
 	return s.readQueue(dir)
 }
 
-func (s *session) rankByCreation(dir string, q queue) (ranked queue, err error) {
-	for _, e := range q {
-		exists, stat, err := s.conn.Exists(dir + "/" + e.node)
-		if err != nil {
-			return nil, err
+// rankByCreation changes q, and leaves out the entries that are gone.
+func (s *session) rankByCreation(dir string, q queue) (queue, error) {
+	err := s.sideBySide(len(q), func(i int) error {
+		exists, stat, err := s.conn.Exists(dir + "/" + q[i].node)
+		if err == nil && exists {
+			q[i].rank = stat.Czxid
+		} else {
+			q[i] = entry{}
 		}
-		if exists {
-			e.rank = stat.Czxid
-			ranked = append(ranked, e)
-		}
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
-	return ranked, nil
+	return slices.DeleteFunc(q, func(e entry) bool { return e.node == "" }), nil
 }
 
 // readers is how many hold the lock together.

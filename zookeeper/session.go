@@ -30,6 +30,7 @@ type session struct {
 	events  <-chan zk.Event // closed when the client's goroutines have ended
 	route   *route
 	parked  chan struct{} // see route.park
+	lanes   chan struct{} // holds one for each goroutine of sideBySide
 	pulse   *seat         // of the beats, which are no use of the session
 	checks  *batch[*zk.CheckVersionRequest]
 	deletes *batch[*zk.DeleteRequest]
@@ -51,7 +52,7 @@ func newSession(ctx context.Context, e *ensemble, members []string, ttl time.Dur
 	timeout := timeoutFor(ttl)
 	s = &session{
 		ensemble: e, ttl: ttl, parked: make(chan struct{}), seats: map[*seat]bool{}, watchers: map[string]map[*seat]bool{},
-		lastUsed: time.Now(),
+		lanes: make(chan struct{}, fanOut), lastUsed: time.Now(),
 	}
 	s.life, s.end = context.WithCancelCause(ctx)
 	s.pulse = s.newSeat(nil)

@@ -1,0 +1,50 @@
+package zookeeper
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/faultproxy"
+)
+
+// One request after the other would take longer than an operator may.
+func TestOperatorsAskSideBySide(t *testing.T) {
+	const many = 400
+	s := parallelScene(t)
+	near := s.client()
+	s.holdAll(near, many, numbered)
+	s.holdAll(near, 100, func(int) backend.Request {
+		return backend.Request{Name: "job", Mode: backend.Shared, TTL: lasting, NoRenew: true}
+	})
+	far, proxy := s.proxied()
+	proxy.SetDelay(faultproxy.ToServer, 100*time.Millisecond)
+	await.True(t, patience, "the readers are counted", func() bool {
+		st, err := far.Inspect(s.ctx, "job")
+		return err == nil && st.Readers == 100
+	})
+	await.True(t, patience, "the readers are broken", func() bool { return far.Break(s.ctx, "job", false) == nil })
+	held, err := far.List(s.ctx, "job/*")
+	if err != nil || len(held) != many {
+		t.Errorf("%d names: %v", len(held), err)
+	}
+}
+
+func TestListGoesOnPastWhatItMayNotRead(t *testing.T) {
+	s := parallelScene(t)
+	c, raw := s.client(), s.raw()
+	s.holdAll(c, 10, numbered)
+	s.catchUp(raw)
+	for i := range 10 {
+		_, err := raw.Create(fmt.Sprint(s.base, "/job/closed", i), nil, 0, zk.WorldACL(zk.PermCreate))
+		s.want(err, nil)
+	}
+	held, err := c.store.List(s.ctx, func(string) bool { return true })
+	if s.want(err, backend.ErrNotPermitted); len(held) != 10 {
+		t.Errorf("%d names", len(held))
+	}
+}
