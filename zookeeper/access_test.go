@@ -57,12 +57,10 @@ func TestTLS(t *testing.T) {
 	key, err := os.ReadFile(pair.Key)
 	s.want(err, nil)
 	s.want(os.WriteFile(pair.Key, append(key, cert...), 0o600), nil)
-	server, err := zkserver.Config{Settings: []string{
+	server := s.start(zkserver.Config{Settings: []string{
 		"serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory", "client.portUnification=true",
 		"ssl.keyStore.location=" + pair.Key, "ssl.trustStore.location=" + ca.File, "ssl.clientAuth=none",
-	}}.Start(s.ctx, 1)
-	s.want(err, nil)
-	t.Cleanup(func() { _ = server.Stop() })
+	}})
 
 	url := "zks://" + server.Addrs()[0]
 	s.release(s.hold(s.open(url, redlock.Options{TLS: &tls.Config{

@@ -14,6 +14,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/testkit/zkserver"
 )
 
 func numbered(i int) backend.Request {
@@ -33,7 +34,7 @@ func (s *scene) onAll(leases []backend.Lease, do func(backend.Lease, context.Con
 
 func TestRenewalsShareRequests(t *testing.T) {
 	s := parallelScene(t)
-	server := s.alone().Members[0]
+	server := s.start(zkserver.Config{}).Members[0]
 	received := func() (n int) {
 		await.True(t, patience, "the server tells its count", func() bool {
 			count := regexp.MustCompile(`Received: (\d+)`).FindStringSubmatch(server.Ask("srvr"))

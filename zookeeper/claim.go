@@ -59,39 +59,43 @@ func (c *claim) Renew(ctx context.Context) (time.Duration, error) {
 
 // Drop implements driver.Claim.
 func (c *claim) Drop(ctx context.Context) error {
-	p := c.place
-	if p == nil {
+	if c.place == nil {
 		return errGone
 	}
-	err := errGone
-	if p.mayExist() {
-		_, err = call(ctx, p.seat, func() (any, error) { return nil, p.remove() })
-	}
-	if err = lostIfExpired(err); err == nil || errors.Is(err, backend.ErrLost) {
+	err := c.place.drop(ctx)
+	if isGone(err) {
 		c.forget()
 	}
 	return err
 }
 
 // Close implements driver.Claim. A node lasts as long as its session, which others keep alive. So
-// Close goes on dropping it.
+// the janitor goes on dropping it.
 func (c *claim) Close() {
 	if c.watch != nil {
 		c.watch.Stop()
 	}
-	if p := c.place; p != nil {
-		go func() {
-			for c.place != nil && sleep(p.life, time.Second) {
-				_ = c.Drop(p.life)
-			}
-		}()
+	if c.place != nil {
+		c.store.janitor.adopt(c.place)
 	}
 }
 
 func (c *claim) forget() {
-	c.place.leave()
+	c.store.janitor.clear(c.place)
 	c.place = nil
 }
+
+// drop is remove within ctx.
+func (p *place) drop(ctx context.Context) error {
+	if !p.mayExist() {
+		return errGone
+	}
+	_, err := call(ctx, p.seat, func() (any, error) { return nil, p.remove() })
+	return lostIfExpired(err)
+}
+
+// isGone reports whether a drop with this outcome has left no node.
+func isGone(err error) bool { return err == nil || errors.Is(err, backend.ErrLost) }
 
 func lostIfExpired(err error) error {
 	if errors.Is(err, errExpired) {

@@ -20,8 +20,9 @@ const (
 
 // Each packet begins with its length, which these sizes include.
 const (
-	replyHeader  = 20 // length, xid, zxid, error
-	largestReply = 64 << 20
+	replyHeader   = 20 // length, xid, zxid, error
+	pathInRequest = 16 // length, xid, operation, length of the path
+	largestReply  = 64 << 20
 )
 
 var errNoZooKeeper = errors.New("the answer is not ZooKeeper's: does the port need zks://?")
@@ -31,8 +32,8 @@ var errNoZooKeeper = errors.New("the answer is not ZooKeeper's: does the port ne
 //
 //   - It reads the session timeout that the server has chosen.
 //   - It sends a create as create2, whose reply has the czxid. That saves a request for each lock.
-//   - It makes each Get a watch, of which only the event callback hears. The client's own watches
-//     cannot be called off, and it restores them after a reconnect with a data race.
+//   - It makes each Get of an entry a watch, of which only the event callback hears. The client's
+//     own watches cannot be called off, and it restores them after a reconnect with a data race.
 type link struct {
 	net.Conn
 	// handshake cuts a link whose member does not give it a session in time.
@@ -81,12 +82,17 @@ func (l *link) Write(p []byte) (int, error) {
 		l.creates[binary.BigEndian.Uint32(p[4:])] = true
 		p = slices.Clone(p)
 		binary.BigEndian.PutUint32(p[8:], opCreate2)
-	case op == opGetData:
+	case op == opGetData && isEntry(p[pathInRequest:len(p)-1]):
 		p = slices.Clone(p)
 		p[len(p)-1] = 1
 	}
 	l.mu.Unlock()
 	return l.Conn.Write(p)
+}
+
+func isEntry(path []byte) bool {
+	_, is := parseNode(string(path))
+	return is
 }
 
 // Read passes on what the server has sent, unchanged.

@@ -119,9 +119,20 @@ func (c client) session(ttl time.Duration) *session {
 	return nil
 }
 
+// start starts a server that no other test uses.
+func (s *scene) start(cfg zkserver.Config) *zkserver.Cluster {
+	s.Helper()
+	server, err := cfg.Start(s.ctx, 1)
+	s.want(err, nil)
+	s.Cleanup(func() { _ = server.Stop() })
+	return server
+}
+
 // raw returns a client that is not ours.
-func (s *scene) raw() *zk.Conn {
-	conn, _, err := zk.Connect(cluster.Addrs(), patience, zk.WithLogger(log.New(io.Discard, "", 0)))
+func (s *scene) raw() *zk.Conn { return s.rawAt(cluster.Addrs()) }
+
+func (s *scene) rawAt(members []string) *zk.Conn {
+	conn, _, err := zk.Connect(members, patience, zk.WithLogger(log.New(io.Discard, "", 0)))
 	s.want(err, nil)
 	s.Cleanup(conn.Close)
 	return conn

@@ -129,14 +129,14 @@ func (p *place) create() error {
 }
 
 // withParents runs create, which makes a child of dir. It makes the parents that are missing, and
-// needs no right on the others. They are containers: the server removes empty ones at any time.
+// needs no right on the others. They are containers: servers and janitors remove empty ones at any time.
 func (s *session) withParents(dir string, create func() error) error {
 	for {
 		if err := create(); !errors.Is(err, zk.ErrNoNode) {
 			return err
 		}
 		if err := s.withParents(path.Dir(dir), func() error {
-			_, err := s.conn.CreateContainer(dir, []byte{}, zk.FlagContainer, s.acl)
+			_, err := s.conn.CreateContainer(dir, []byte(parentMark), zk.FlagContainer, s.acl)
 			return except(err, zk.ErrNodeExists)
 		}); err != nil {
 			return err

@@ -12,15 +12,6 @@ import (
 	"example.com/redlock/testkit/zkserver"
 )
 
-// alone starts a server that no other test uses.
-func (s *scene) alone(settings ...string) *zkserver.Cluster {
-	s.Helper()
-	server, err := zkserver.Config{Settings: settings}.Start(s.ctx, 1)
-	s.want(err, nil)
-	s.Cleanup(func() { _ = server.Stop() })
-	return server
-}
-
 // holdAll takes n leases side by side.
 func (s *scene) holdAll(c client, n int, request func(i int) backend.Request) []backend.Lease {
 	s.Helper()
@@ -44,7 +35,7 @@ func (s *scene) holdAll(c client, n int, request func(i int) backend.Request) []
 // The paths are 2.5 MB in all, and the server reads a record of 2 MiB at most.
 func TestServerRestartsAfterTheDeathOfManyLeases(t *testing.T) {
 	s := parallelScene(t)
-	server := s.alone()
+	server := s.start(zkserver.Config{})
 	s.base += strings.Repeat("b", longestBase-len(s.base))
 	c := s.open(server.URL()+s.base, redlock.Options{})
 	s.holdAll(c, 700, func(i int) backend.Request {

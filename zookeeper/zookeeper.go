@@ -29,7 +29,8 @@ func Open(ctx context.Context, url string, o *redlock.Options) (*redlock.Locker,
 // store is a driver.Store. It has sessions for the TTLs in use: see join.
 type store struct {
 	*ensemble
-	// running counts the sessions that have goroutines.
+	janitor *janitor
+	// running counts the goroutines of the sessions and the janitor.
 	running sync.WaitGroup
 	// life ends with Close, and all sessions with it.
 	life context.Context
@@ -49,6 +50,7 @@ func newStore(url string, o *redlock.Options) (*store, driver.Config, error) {
 		return nil, cfg, err
 	}
 	s := &store{ensemble: e}
+	s.janitor = newJanitor(s)
 	s.life, s.end = context.WithCancelCause(context.Background())
 	return s, cfg, nil
 }
@@ -61,8 +63,20 @@ func (s *store) Limits() backend.Limits {
 	return backend.Limits{MinTTL: time.Second, MaxTTL: 24 * time.Hour}
 }
 
+// spawn runs work in a goroutine that Close waits for, and reports whether the store is still open.
+func (s *store) spawn(work func()) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.life.Err() != nil {
+		return false
+	}
+	s.running.Go(work)
+	return true
+}
+
 // Close implements driver.Store.
 func (s *store) Close(ctx context.Context) error {
+	s.janitor.lastRound(ctx)
 	s.mu.Lock()
 	s.end(backend.ErrClosed)
 	s.mu.Unlock()

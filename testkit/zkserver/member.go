@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"os"
 	"os/exec"
@@ -76,6 +77,9 @@ func (cfg Config) command(dir string) *exec.Cmd {
 	}
 	if !cfg.FullSpeed {
 		args = append(args, "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dznode.container.checkIntervalMs=1000")
+	}
+	if cfg.KeepContainers { // the last value counts
+		args = append(args, fmt.Sprint("-Dznode.container.checkIntervalMs=", math.MaxInt32))
 	}
 	return child.Command("java", append(args, "org.apache.zookeeper.server.quorum.QuorumPeerMain", filepath.Join(dir, "zoo.cfg"))...)
 }

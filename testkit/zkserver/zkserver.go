@@ -24,6 +24,8 @@ var ErrNotInstalled = errors.New("zkserver: zookeeper is not installed: see scri
 type Config struct {
 	// FullSpeed runs the JVM with its defaults, for benchmarks. Otherwise it is set to start cheaply.
 	FullSpeed bool
+	// KeepContainers stops the servers from removing empty containers.
+	KeepContainers bool
 	// Settings are lines of zoo.cfg, which beat the defaults. One default is forceSync=no.
 	Settings []string
 	// Snapshot is a snapshot file with the data that the members begin with.

@@ -1,0 +1,54 @@
+package zookeeper
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/go-zookeeper/zk"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/zkserver"
+)
+
+// The server never removes a container here.
+func TestEmptyParentsAreRemoved(t *testing.T) {
+	s := parallelScene(t)
+	server := s.start(zkserver.Config{KeepContainers: true})
+	raw := s.rawAt(server.Addrs())
+	children := func(dir string) []string {
+		nodes, _, err := raw.Children(s.base + dir)
+		s.want(err, nil)
+		slices.Sort(nodes)
+		return nodes
+	}
+	use := func(c client, names ...string) {
+		for _, name := range names {
+			s.release(s.hold(c, backend.Request{Name: name, TTL: lasting}))
+		}
+	}
+	_, err := raw.Multi(&zk.CreateRequest{Path: s.base, Acl: anyone}, &zk.CreateRequest{Path: s.base + "/theirs", Acl: anyone})
+	s.want(err, nil)
+
+	c := s.open(server.URL()+s.base, redlock.Options{})
+	s.hold(c, backend.Request{Name: "held", TTL: lasting})
+	use(c, "theirs", "theirs/1", "held/1", "a/1", "a/2")
+	await.True(t, patience, "only what is in use or not ours is left", func() bool {
+		return slices.Equal(children(""), []string{"held", "theirs"}) && len(children("/held"))+len(children("/theirs")) == 1
+	})
+
+	use(c, "a/b/c")
+	s.want(c.Close(s.ctx), nil)
+	if left := children(""); slices.Contains(left, "a") {
+		t.Errorf("Close has left %v", left)
+	}
+
+	s.base += "/kazoo"
+	c = s.open(server.URL()+s.base+"?names=kazoo", redlock.Options{})
+	use(c, "once", "shared", "shared")
+	s.want(c.Close(s.ctx), nil)
+	if left := children(""); !slices.Equal(left, []string{"shared"}) {
+		t.Errorf("beside kazoo, Close has left %v", left)
+	}
+}
