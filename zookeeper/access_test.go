@@ -68,9 +68,6 @@ func TestTLS(t *testing.T) {
 		VerifyConnection: func(c tls.ConnectionState) error { return c.PeerCertificates[0].VerifyHostname(c.ServerName) },
 	}}), job(lasting)))
 	s.diagnosed(s.open(url, redlock.Options{}), "unknown authority")
-
-	// The port takes plain text too, so the server can stand for one that was named by mistake.
-	s.diagnosed(s.open(cluster.URL()+","+server.Addrs()[0], redlock.Options{}), backend.ErrMismatch.Error())
 }
 
 // diagnosed waits for the doctor's verdict on all members. A slow member gives another at first.

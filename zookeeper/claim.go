@@ -40,7 +40,17 @@ func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 		}
 		c.place = &place{seat: seat, request: r, dir: dir, prefix: prefix}
 	}
-	turn, err := call(ctx, c.place.seat, c.place.try)
+	p := c.place
+	turn, err := call(ctx, p.seat, func() (driver.Turn, error) {
+		turn, err := p.try()
+		if err == nil {
+			err = c.store.vouch(p)
+		}
+		if err != nil {
+			return driver.Turn{}, err
+		}
+		return turn, nil
+	})
 	if c.queued = c.queued || err == nil; !c.queued && errors.Is(err, errExpired) {
 		c.forget()
 		return turn, err

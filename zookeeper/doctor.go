@@ -44,15 +44,9 @@ func (s *store) examine(ctx context.Context) []exam {
 
 // probe rehearses a lock through one member, and returns the timeout of its longest session.
 func (s *store) probe(ctx context.Context, member string) (time.Duration, error) {
-	probe, err := newSession(s.life, s.ensemble, []string{member}, s.Limits().MaxTTL)
-	if err != nil {
-		return 0, err
-	}
-	defer probe.run()
-	defer probe.end(backend.ErrClosed)
-	return call(ctx, probe.pulse, func() (time.Duration, error) {
-		err := probe.rehearse(s.base)
-		return probe.route.granted(), err
+	return visit(ctx, s, []string{member}, s.Limits().MaxTTL, func(z *session) (time.Duration, error) {
+		err := z.rehearse(s.base)
+		return z.route.granted(), err
 	})
 }
 
@@ -85,6 +79,15 @@ func (s *store) describe(ctx context.Context, member string) (version, mode stri
 	return "", ""
 }
 
+// examineAll is examine, and examineUnity at the same time: a frozen member takes all the time there is.
+func (s *store) examineAll(ctx context.Context) (exams []exam, unity error) {
+	var wg sync.WaitGroup
+	wg.Go(func() { exams = s.examine(ctx) })
+	unity = s.examineUnity(ctx)
+	wg.Wait()
+	return exams, unity
+}
+
 // Nodes implements driver.Store.
 func (s *store) Nodes(ctx context.Context) (states []backend.NodeState) {
 	for _, e := range s.examine(ctx) {
@@ -93,12 +96,19 @@ func (s *store) Nodes(ctx context.Context) (states []backend.NodeState) {
 	return states
 }
 
-// Init implements driver.Store. Each lock makes the nodes that it needs.
-func (s *store) Init(ctx context.Context) []backend.NodeState { return s.Nodes(ctx) }
+// Init implements driver.Store. Each lock makes the nodes that it needs, so Init only checks.
+func (s *store) Init(ctx context.Context) (states []backend.NodeState) {
+	exams, unity := s.examineAll(ctx)
+	for _, e := range exams {
+		e.Err = cmp.Or(e.Err, unity)
+		states = append(states, e.NodeState)
+	}
+	return states
+}
 
 // Doctor implements driver.Store.
 func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err error) {
-	exams := s.examine(ctx)
+	exams, unity := s.examineAll(ctx)
 	for _, e := range exams {
 		findings = append(findings, e.findings()...)
 	}
@@ -110,9 +120,12 @@ func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err err
 	case len(exams) == 1:
 		all.Severity, all.Text = backend.SeverityHint, "locks stop with the one member that the URL names"
 		all.Remedy = "name three members of an ensemble"
-	case slices.ContainsFunc(exams, func(e exam) bool { return e.mode == "standalone" }):
-		all.Severity, all.Text = backend.SeverityFailure, "the servers are not one ensemble, so two clients can hold one name"
-		all.Remedy, all.Err = "name only members of one ensemble", backend.ErrMismatch
+	case errors.Is(unity, errSeparate):
+		err = unity
+		all.Severity, all.Text, all.Remedy, all.Err = backend.SeverityFailure, err.Error(), "name only members of one ensemble", err
+	case unity != nil:
+		all.Severity, all.Text = backend.SeverityFailure, "it is unknown whether the servers are one ensemble: "+unity.Error()
+		all.Remedy, all.Err = "mend the members, and try again", unity
 	}
 	return append(findings, all), err
 }

@@ -36,6 +36,7 @@ var errNoZooKeeper = errors.New("the answer is not ZooKeeper's: does the port ne
 //     own watches cannot be called off, and it restores them after a reconnect with a data race.
 type link struct {
 	net.Conn
+	member string // as the URL has it
 	// handshake cuts a link whose member does not give it a session in time.
 	handshake *time.Timer
 	// in, packet and unread belong to the client's reader.
@@ -51,9 +52,9 @@ type link struct {
 	touches touches
 }
 
-func newLink(conn net.Conn, patience time.Duration) *link {
+func newLink(conn net.Conn, member string, patience time.Duration) *link {
 	l := &link{
-		Conn: conn, in: bufio.NewReader(conn), creates: map[uint32]bool{}, czxids: map[string]int64{},
+		Conn: conn, member: member, in: bufio.NewReader(conn), creates: map[uint32]bool{}, czxids: map[string]int64{},
 		touches: touches{known: time.Now()},
 	}
 	l.handshake = time.AfterFunc(patience, l.cut)

@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -121,4 +122,17 @@ func (s *store) launch(members []string, ttl time.Duration, size int, wake func(
 	seat := z.join(size, wake)
 	s.running.Go(z.run)
 	return seat, nil
+}
+
+// visit runs requests in a session of their own, which is not in the pool and ends with them.
+func visit[T any](ctx context.Context, s *store, members []string, ttl time.Duration, requests func(*session) (T, error)) (none T, _ error) {
+	s.mu.Lock()
+	seat, err := s.launch(members, ttl, 0, func() {})
+	s.mu.Unlock()
+	if err != nil {
+		return none, err
+	}
+	defer seat.end(backend.ErrClosed)
+	defer seat.leave()
+	return call(ctx, seat, func() (T, error) { return requests(seat.session) })
 }

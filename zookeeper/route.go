@@ -76,7 +76,7 @@ func (r *route) dial(_, member string, _ time.Duration) (net.Conn, error) {
 		r.failed(err)
 		return nil, err
 	}
-	if r.link = newLink(conn, patience); r.life.Err() != nil {
+	if r.link = newLink(conn, member, patience); r.life.Err() != nil {
 		r.link.cut()
 	}
 	return r.link, nil

@@ -37,6 +37,8 @@ type session struct {
 	life    context.Context
 	end     context.CancelCauseFunc
 
+	unity unity
+
 	loginMu  sync.Mutex // guards loggedIn, and is held during the login
 	loggedIn bool
 

@@ -1,0 +1,143 @@
+package zookeeper
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"example.com/redlock/backend"
+)
+
+// The servers of a URL must be one ensemble, or each gives the lock to another client. Nothing that
+// they say of themselves proves that: an ensemble has no id, and its members may spell one
+// configuration in different ways. So a session has the other servers look for one of its nodes.
+// A session never gets into another ensemble, so once is enough.
+const (
+	// pollLimit is how long the other servers have to answer.
+	pollLimit = 2 * time.Second
+	// stragglerLimit is how long a lock waits for the rest, once most servers of the URL have the
+	// node. No client of the same URL finds most of them elsewhere.
+	stragglerLimit = 100 * time.Millisecond
+	// refusalLasts is how long a session that was refused does not ask again.
+	refusalLasts = 5 * time.Second
+)
+
+var errSeparate = fmt.Errorf("%w: the servers of the URL are not one ensemble, so two clients could hold one name", backend.ErrUnfit)
+
+// unity is what a session has found out about the servers.
+type unity struct {
+	mu      sync.Mutex // guards what follows, and is held while they are asked
+	passed  bool
+	refusal error
+	refused time.Time
+}
+
+// vouch is checkUnity for the first place of a session. It blocks as a request of the client does.
+func (s *store) vouch(p *place) error {
+	u := &p.unity
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.passed || len(s.members) == 1 {
+		return nil
+	}
+	if time.Since(u.refused) < refusalLasts {
+		return u.refusal
+	}
+	err := s.checkUnity(p.session, p.path(), stragglerLimit)
+	u.passed = err == nil
+	if errors.Is(err, errSeparate) {
+		u.refusal, u.refused = err, time.Now()
+	}
+	return err
+}
+
+// examineUnity is checkUnity for an operator, who waits for all servers. Its node ends with its session.
+func (s *store) examineUnity(ctx context.Context) error {
+	if len(s.members) == 1 {
+		return nil
+	}
+	_, err := visit(ctx, s, s.members, operatorTTL, func(z *session) (any, error) {
+		node := s.base + "/" + rand.Text()
+		err := z.withParents(s.base, func() error {
+			_, err := z.conn.Create(node, nil, zk.FlagEphemeral, z.acl)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		return nil, s.checkUnity(z, node, pollLimit)
+	})
+	return err
+}
+
+// checkUnity fails with errSeparate if a server does not have a node of z. One that gives no answer
+// may be a member that is down, unless z is at a server that has no fellows.
+func (s *store) checkUnity(z *session, node string, stragglers time.Duration) error {
+	l := z.route.current()
+	if l == nil {
+		return zk.ErrConnectionClosed
+	}
+	stranger, silent := s.poll(z.life, l.member, node, stragglers)
+	if stranger != "" {
+		if err := z.check(node, anyVersion); errors.Is(err, zk.ErrNoNode) { // so no server has it
+			return errGone
+		} else if err != nil {
+			return err
+		}
+		return fmt.Errorf("%w: %s does not have what was written to %s: name only members of one ensemble", errSeparate, stranger, l.member)
+	}
+	if len(silent) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(z.life, pollLimit)
+	defer cancel()
+	if _, mode := s.describe(ctx, l.member); mode == "standalone" {
+		return fmt.Errorf("%w: %s stands alone: take %s out of the URL", errSeparate, l.member, silent[0])
+	}
+	return z.life.Err()
+}
+
+// poll asks all servers but home for a node. It returns one that does not have it, if any, and those
+// that have not answered.
+func (s *store) poll(ctx context.Context, home, node string, stragglers time.Duration) (stranger string, silent []string) {
+	type answer struct {
+		member string
+		err    error
+	}
+	ctx, cancel := context.WithTimeout(ctx, pollLimit)
+	defer cancel()
+	without := func(members []string, one string) []string {
+		return slices.DeleteFunc(slices.Clone(members), func(m string) bool { return m == one })
+	}
+	silent = without(s.members, home)
+	answers := make(chan answer, len(silent))
+	for _, member := range silent {
+		go func() {
+			// A check is a write, so it is the leader who answers, and no follower that lags.
+			_, err := visit(ctx, s, []string{member}, operatorTTL, func(z *session) (any, error) {
+				return nil, except(z.check(node, anyVersion), zk.ErrNoAuth) // only a node that exists has an ACL
+			})
+			answers <- answer{member, err}
+		}()
+	}
+	for range len(silent) {
+		a := <-answers
+		if errors.Is(a.err, zk.ErrNoNode) {
+			return a.member, nil
+		}
+		if a.err != nil {
+			continue
+		}
+		silent = without(silent, a.member)
+		if 2*len(silent) < len(s.members) {
+			defer time.AfterFunc(stragglers, cancel).Stop()
+		}
+	}
+	return "", silent
+}

@@ -1,0 +1,63 @@
+package zookeeper
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/testkit/zkserver"
+)
+
+func (s *scene) openAt(members ...string) client {
+	return s.open("zk://"+strings.Join(members, ",")+s.base, redlock.Options{})
+}
+
+func TestSeparateServersAreRefused(t *testing.T) {
+	s := parallelScene(t)
+	lone, member := s.start(zkserver.Config{}).Addrs()[0], cluster.Addrs()[0]
+	down := s.proxy(lone)
+	s.want(down.Refuse(true), nil)
+	for name, members := range map[string][]string{
+		"a server and a member":    {lone, member},
+		"a server and an ensemble": append(cluster.Addrs(), lone),
+		"the other server is down": {lone, down.Addr()},
+	} {
+		await.True(t, patience, "a lock is refused with "+name, func() bool { // a slow server passes for one that is down
+			c := s.openAt(members...)
+			_, err := c.Acquire(s.ctx, backend.Request{Name: name, Mode: backend.Shared, TTL: lasting})
+			return errors.Is(err, backend.ErrUnfit) && strings.Contains(err.Error(), "not one ensemble")
+		})
+		c := s.openAt(members...)
+		s.diagnosed(c, errSeparate.Error())
+		await.True(t, patience, "init fails with "+name, func() bool {
+			return !slices.ContainsFunc(c.Init(s.ctx, backend.InitOptions{}), func(n backend.NodeState) bool { return n.Err == nil })
+		})
+	}
+	s.hold(s.openAt(lone, s.proxy(lone).Addr()), job(lasting)) // one server by two names
+}
+
+func TestAMemberThatIsDownIsNoStranger(t *testing.T) {
+	s := parallelScene(t)
+	members := cluster.Addrs()
+	dead, frozen := s.proxy(members[2]), s.proxy(members[2])
+	s.want(dead.Refuse(true), nil)
+	frozen.SetMode(faultproxy.ToClient, faultproxy.Hold)
+	for _, members := range [][]string{
+		{members[0], members[1], dead.Addr()}, {members[0], members[1], frozen.Addr()}, {members[0], frozen.Addr()},
+	} {
+		c := s.openAt(members...)
+		s.release(s.hold(c, job(lasting)))
+		await.True(t, patience, "the operator's check passes", func() bool {
+			err := c.store.examineUnity(s.ctx)
+			if errors.Is(err, backend.ErrUnfit) {
+				t.Fatal(err)
+			}
+			return err == nil
+		})
+	}
+}
