@@ -93,3 +93,15 @@ func TestNoMemberAnswers(t *testing.T) {
 	}
 	s.want(lk.Close(s.ctx), nil)
 }
+
+func TestLocalSessionsAreUnfit(t *testing.T) {
+	s := parallelScene(t)
+	servers, err := zkserver.Config{Settings: []string{"localSessionsEnabled=true"}}.Start(s.ctx, 2)
+	s.want(err, nil)
+	t.Cleanup(func() { _ = servers.Stop() })
+	for _, member := range servers.Addrs() { // the leader and a follower
+		c := s.openAt(member)
+		s.refused(c, job(lasting), backend.ErrUnfit)
+		s.diagnosed(c, "localSessionsUpgradingEnabled")
+	}
+}

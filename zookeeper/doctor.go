@@ -50,13 +50,18 @@ func (s *store) probe(ctx context.Context, member string) (time.Duration, error)
 	})
 }
 
-// rehearse creates a node in a transaction that is bound to fail after that. So it tries the rights
-// and the quorum, and changes nothing.
+// rehearse creates an ephemeral node in a transaction that is bound to fail after that. So it tries
+// the rights, the kind of session and the quorum, and changes nothing.
 func (s *session) rehearse(dir string) error {
 	node := path.Join(dir, s.dialect.newPrefix(backend.Exclusive))
-	_, err := s.conn.Multi(&zk.CreateRequest{Path: node, Acl: s.acl}, &zk.CheckVersionRequest{Path: node, Version: 1})
+	create := &zk.CreateRequest{Path: node, Acl: s.acl, Flags: zk.FlagEphemeral}
+	_, err := s.conn.Multi(create, &zk.CheckVersionRequest{Path: node, Version: 1})
 	if errors.Is(err, zk.ErrNoNode) && dir != "/" {
 		return s.rehearse(path.Dir(dir))
+	}
+	// Within a transaction, the leader calls a follower's local session expired. Other writes still pass.
+	if errors.Is(err, zk.ErrSessionExpired) {
+		return cmp.Or(s.catchUp(dir), errLocalSession)
 	}
 	return except(err, zk.ErrBadVersion)
 }
@@ -137,6 +142,8 @@ func (e exam) findings() []backend.Finding {
 		member.Remedy = "check the address and TLS, and that most members of the ensemble run"
 		if errors.Is(e.Err, backend.ErrNotPermitted) {
 			member.Remedy = "check the password, and give the user the rights cdrw on the base"
+		} else if errors.Is(e.Err, backend.ErrUnfit) {
+			member.Remedy = "change the server's settings"
 		}
 		return []backend.Finding{member}
 	}

@@ -3,13 +3,7 @@ package zookeeper
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"time"
-
-	"github.com/go-zookeeper/zk"
-
-	"example.com/redlock/backend"
 )
 
 // seat is one user of a session.
@@ -100,24 +94,4 @@ func call[T any](ctx context.Context, s *seat, requests func() (T, error)) (none
 			return none, cmp.Or(s.route.refusal(), ctx.Err())
 		}
 	}
-}
-
-// explain turns an error of the client into one for package driver, and acts on those about the session.
-func (s *session) explain(err error) error {
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, zk.ErrNoAuth), errors.Is(err, zk.ErrAuthFailed), errors.Is(err, zk.ErrInvalidACL):
-		return fmt.Errorf("%w: an ACL at or below %s refuses this user or password: %v", backend.ErrNotPermitted, s.base, err)
-	case errors.Is(err, zk.ErrNoChildrenForEphemerals):
-		return fmt.Errorf("%w: %v", backend.ErrForeignKey, err)
-	case errors.Is(err, zk.ErrSessionExpired):
-		s.end(errExpired)
-	case errors.Is(err, zk.ErrSessionMoved): // a member that was frozen has taken an old handshake
-		s.route.cut()
-	}
-	if s.ended() {
-		return context.Cause(s.life)
-	}
-	return err
 }

@@ -1,0 +1,52 @@
+package zookeeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/go-zookeeper/zk"
+
+	"example.com/redlock/backend"
+)
+
+var errLocalSession = fmt.Errorf(
+	"%w: the server has local sessions, which cannot have ephemeral nodes: set localSessionsUpgradingEnabled=true", backend.ErrUnfit)
+
+// unnamed words the codes of ZooKeeper that the client has no errors for.
+var unnamed = map[zk.ErrCode]error{
+	-6:   fmt.Errorf("%w: the server does not know a request: it takes ZooKeeper 3.5 or later", backend.ErrUnfit),
+	-120: errLocalSession,
+	-124: fmt.Errorf("%w: the server enforces a login, by SASL or another scheme that the URL does not give", backend.ErrNotPermitted),
+	-125: fmt.Errorf("%w: a hard quota on the base or above it is used up: raise it with setquota", backend.ErrUnfit),
+	-127: errors.New("the server is overloaded, and has turned the request away"),
+}
+
+// nameCode returns the words for a code in err, or err. The client has the code only in its text.
+func nameCode(err error) error {
+	var code zk.ErrCode
+	if _, noCode := fmt.Sscanf(err.Error(), "unknown error: %d", &code); noCode != nil || unnamed[code] == nil {
+		return err
+	}
+	return unnamed[code]
+}
+
+// explain turns an error of the client into one for package driver, and acts on those about the session.
+func (s *session) explain(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, zk.ErrNoAuth), errors.Is(err, zk.ErrAuthFailed), errors.Is(err, zk.ErrInvalidACL):
+		return fmt.Errorf("%w: an ACL at or below %s refuses this user or password: %v", backend.ErrNotPermitted, s.base, err)
+	case errors.Is(err, zk.ErrNoChildrenForEphemerals):
+		return fmt.Errorf("%w: %v", backend.ErrForeignKey, err)
+	case errors.Is(err, zk.ErrSessionExpired):
+		s.end(errExpired)
+	case errors.Is(err, zk.ErrSessionMoved): // a member that was frozen has taken an old handshake
+		s.route.cut()
+	}
+	if s.ended() {
+		return context.Cause(s.life)
+	}
+	return nameCode(err)
+}
