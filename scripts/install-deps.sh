@@ -2,7 +2,7 @@
 # Installs what the tests need and the machine does not have: redis-server, for
 # the clocks of testkit/clockshim/ a C compiler with the headers of libc, for the
 # tests of interop/ node and npm, and for those of the other stores PostgreSQL,
-# PgBouncer, etcd with etcdctl, ZooKeeper and kazoo.
+# PgBouncer, etcd with etcdctl, ZooKeeper, kazoo and Curator.
 #
 # Usage:    scripts/install-deps.sh [PACKAGE...]     without packages: those that are missing
 # Changes:  nothing if all of them are on PATH, or where Debian has them. Otherwise it
@@ -28,6 +28,7 @@ find_missing() {
 	has etcdctl || echo etcd-client
 	{ has java && [ -e /usr/share/java/zookeeper.jar ]; } || echo zookeeper
 	/usr/bin/python3 -c 'import kazoo' 2>/dev/null || echo python3-kazoo
+	[ -e /usr/share/java/curator-recipes.jar ] || echo libcurator-recipes-java
 }
 
 # Unquoted: that makes one line of the words.
@@ -38,7 +39,7 @@ fi
 
 fail() {
 	echo "install-deps: $*" >&2
-	echo "install-deps: install redis-server 7.0 or newer, a C compiler (cc) with the headers of libc, node 18 or newer, npm, PostgreSQL 15 or newer, PgBouncer, etcd and etcdctl so that they are on PATH, ZooKeeper and kazoo where Debian has them, and run this again" >&2
+	echo "install-deps: install redis-server 7.0 or newer, a C compiler (cc) with the headers of libc, node 18 or newer, npm, PostgreSQL 15 or newer, PgBouncer, etcd and etcdctl so that they are on PATH, ZooKeeper, kazoo and Curator where Debian has them, and run this again" >&2
 	exit 1
 }
 
