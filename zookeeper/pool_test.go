@@ -32,27 +32,25 @@ func (s *scene) holdAll(c client, n int, request func(i int) backend.Request) []
 	return leases
 }
 
-// The paths are 2.5 MB in all, and the server reads a record of 2 MiB at most.
+// The paths are 1.2 MB in all. The server has the least padding, so it reads a record of 1 MiB at most.
 func TestServerRestartsAfterTheDeathOfManyLeases(t *testing.T) {
 	s := parallelScene(t)
-	server := s.start(zkserver.Config{})
+	server := s.start(zkserver.Config{Settings: []string{"jute.maxbuffer.extrasize=1024"}})
 	s.base += strings.Repeat("b", longestBase-len(s.base))
 	c := s.open(server.URL()+s.base, redlock.Options{})
-	s.holdAll(c, 700, func(i int) backend.Request {
-		return backend.Request{Name: fmt.Sprint(strings.Repeat("%", 500), i), TTL: lasting}
+	s.holdAll(c, 330, func(i int) backend.Request {
+		return backend.Request{Name: fmt.Sprint(strings.Repeat("%", 500), i), TTL: lasting, NoRenew: true}
 	})
-	for _, z := range c.store.sessions { // a goodbye writes the record that an expiry writes
-		z.mu.Lock()
-		clear(z.seats)
-		z.mu.Unlock()
-		z.end(errExpired)
+	for _, z := range c.store.sessions {
+		z.conn.Close() // a goodbye writes the record that an expiry writes
+		z.route.park()
 	}
 	observer := s.open(server.URL()+s.base, redlock.Options{})
 	await.True(t, patience, "the sessions have ended", func() bool {
 		held, err := observer.List(s.ctx, "*")
 		return err == nil && len(held) == 0
 	})
-	s.want(c.Close(s.ctx), nil)
+	c.store.end(backend.ErrClosed)
 	s.want(server.Members[0].Kill(), nil)
 	s.want(server.Members[0].Restart(s.ctx), nil)
 	s.hold(s.open(server.URL(), redlock.Options{}), job(lasting))
