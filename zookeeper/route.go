@@ -24,6 +24,8 @@ type route struct {
 	link *link      // the latest
 	// settled is closed while the link is up, or down says why no member was reached.
 	settled chan struct{}
+	// refused is closed and replaced whenever there is a new refusal.
+	refused chan struct{}
 	up      bool
 	down    error
 	lastUp  time.Time
@@ -119,6 +121,17 @@ func (r *route) settle(down error) {
 		close(r.settled)
 	}
 	r.down = down
+	if except(down, context.DeadlineExceeded) != nil {
+		close(r.refused)
+		r.refused = make(chan struct{})
+	}
+}
+
+// nextRefusal is closed when every member has failed, and not by slowness.
+func (r *route) nextRefusal() <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.refused
 }
 
 // await waits for a link, or until every member has failed. A member that is merely slow gets more

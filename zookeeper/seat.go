@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"time"
+
+	"github.com/go-zookeeper/zk"
 )
 
 // seat is one user of a session.
@@ -73,6 +75,7 @@ func call[T any](ctx context.Context, s *seat, requests func() (T, error)) (none
 		return none, s.explain(err)
 	}
 	var result T
+	refused := s.route.nextRefusal()
 	done, begun := make(chan error, 1), time.Now()
 	for turn := s.busy; ; turn = nil {
 		select {
@@ -87,6 +90,8 @@ func call[T any](ctx context.Context, s *seat, requests func() (T, error)) (none
 			}()
 		case err := <-done:
 			return result, s.explain(err)
+		case <-refused: // a request that has just missed the link waits in the client until there is another
+			return none, s.explain(cmp.Or(s.route.refusal(), zk.ErrConnectionClosed))
 		case <-ctx.Done():
 			if l := s.route.current(); l != nil && time.Since(begun) >= frozenAfter {
 				l.cutIfSilent(begun)

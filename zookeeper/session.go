@@ -62,7 +62,7 @@ func newSession(ctx context.Context, e *ensemble, members []string, ttl time.Dur
 	s.deletes = newBatch(s.life, deletesAtOnce, s.sendDeletes)
 	s.route = &route{
 		ensemble: e, life: s.life, park: sync.OnceFunc(func() { close(s.parked) }), settled: make(chan struct{}),
-		lastUp: time.Now(), timeout: timeout,
+		refused: make(chan struct{}), lastUp: time.Now(), timeout: timeout,
 	}
 	s.conn, s.events, err = zk.Connect(members, timeout, zk.WithHostProvider(s.route), zk.WithDialer(s.route.dial),
 		zk.WithEventCallback(s.hear), zk.WithLogger(log.New(io.Discard, "", 0)))

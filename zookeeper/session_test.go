@@ -119,6 +119,22 @@ func TestUndroppedNodeGoesWhileTheSessionLives(t *testing.T) {
 	s.hold(c, job(lasting))
 }
 
+func TestRequestThatMissedTheLinkFailsWithTheOthers(t *testing.T) {
+	s := parallelScene(t)
+	c, proxy := s.proxied()
+	s.inspect(c)
+	_, err := ask(s.ctx, c.store, func(z *session) (listing, error) {
+		refused := z.route.nextRefusal()
+		_ = proxy.Refuse(true)
+		proxy.Cut()
+		<-refused
+		return z.list(s.base)
+	})
+	if err == nil || s.ctx.Err() != nil {
+		t.Errorf("the request ends with %v, and its context with %v", err, s.ctx.Err())
+	}
+}
+
 // Faults: B114.
 func TestWaiterWatchesAgainAfterAReconnect(t *testing.T) {
 	s := parallelScene(t)
