@@ -3,6 +3,7 @@ package zookeeper
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 
 	"github.com/go-zookeeper/zk"
 
@@ -12,17 +13,20 @@ import (
 const (
 	// batchSize keeps a transaction below 512 KiB, whatever the paths: see longestBase.
 	batchSize = 128
-	// checksAtOnce and deletesAtOnce are how many batches of a session are under way at most.
+	// checksAtOnce and deletesAtOnce are how many batches of a session are under way at most,
+	// beside an operation that came alone.
 	checksAtOnce  = 4
-	deletesAtOnce = 2
+	deletesAtOnce = 1
 )
 
 var errSpoiled = errors.New("an operation of the batch has failed")
 
 // batch lets operations that have nothing to do with each other share a transaction.
 type batch[Op any] struct {
-	life    context.Context // the session's
-	send    func(ops ...Op) error
+	life context.Context // the session's
+	send func(ops ...Op) error
+	// callers counts the calls of do that are under way.
+	callers atomic.Int32
 	batcher *driver.Batcher[Op, struct{}]
 }
 
@@ -35,6 +39,10 @@ func newBatch[Op any](life context.Context, atOnce int, send func(ops ...Op) err
 // nothing of the rest, so each operation goes alone then. That takes one more round trip, however
 // many fail.
 func (b *batch[Op]) do(op Op) error {
+	defer b.callers.Add(-1)
+	if b.callers.Add(1) == 1 { // one that is alone saves the way through another goroutine
+		return b.send(op)
+	}
 	_, err := b.batcher.Do(b.life, op)
 	if errors.Is(err, errSpoiled) {
 		return b.send(op)
