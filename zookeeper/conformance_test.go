@@ -2,6 +2,7 @@ package zookeeper
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/go-zookeeper/zk"
@@ -9,7 +10,9 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/internal/soak"
 	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/faultproxy"
 )
 
 func (s *scene) harness() backendtest.Harness {
@@ -30,9 +33,17 @@ func (s *scene) harness() backendtest.Harness {
 		return entries
 	}
 	return backendtest.Harness{
-		Open:     func(t *testing.T) backend.Backend { return newScene(t).open(cluster.URL()+s.base, redlock.Options{}) },
-		Entries:  func(t *testing.T, name string) int { return meddle(t, name, nil) },
-		Sessions: true,
+		Open:            func(t *testing.T) backend.Backend { return newScene(t).open(cluster.URL()+s.base, redlock.Options{}) },
+		Entries:         func(t *testing.T, name string) int { return meddle(t, name, nil) },
+		Sessions:        true,
+		DeadWaitersStay: true,
+		Dial: func(t *testing.T, observer func(backend.Event)) (backend.Backend, backendtest.Network) {
+			in := newScene(t)
+			network, err := faultproxy.StartNetwork(cluster.Addrs()...)
+			in.want(err, nil)
+			t.Cleanup(func() { _ = network.Close() })
+			return in.open("zk://"+strings.Join(network.Addrs(), ",")+s.base, redlock.Options{Observer: observer}), network
+		},
 		EndSessions: func(t *testing.T, name string) {
 			meddle(t, name, func(z *session, dir string, q queue) error {
 				var deletes []any
@@ -50,6 +61,11 @@ func (s *scene) harness() backendtest.Harness {
 }
 
 func TestConformance(t *testing.T) { backendtest.Run(t, newScene(t).harness()) }
+
+func TestSoakConformance(t *testing.T) {
+	soak.Only(t)
+	backendtest.Soak(t, newScene(t).harness())
+}
 
 // Faults: F84, B114.
 func TestMembersKilledAndFrozen(t *testing.T) {

@@ -45,6 +45,7 @@ func newStore(url string, o *redlock.Options) (*store, driver.Config, error) {
 	if err != nil {
 		return nil, cfg, err
 	}
+	cfg.Kind = "ZooKeeper"
 	e, err := parseURL(url, cfg)
 	if err != nil {
 		return nil, cfg, err
