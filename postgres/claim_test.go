@@ -3,12 +3,13 @@
 package postgres
 
 import (
-	"context"
 	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
@@ -55,8 +56,13 @@ func TestWaiterIsNotifiedOnTheSecondURLAlsoAfterAReconnect(t *testing.T) {
 	lease, waiter := s.take(pooled.open()), listening.caller()
 	waiter.try(false)
 	waiter.awaitWake(1) // it hears
-	s.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query = 'LISTEN @'")
-	waiter.awaitWake(3) // it is deaf, and hears again
+	s.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query LIKE '%*/ LISTEN @'")
+	waiter.awaitWake(2) // it is deaf
+	await.True(t, patience, "it hears again", func() bool {
+		waiter.try(false)
+		return waiter.store.listener.hears()
+	})
+	waiter.awaitWake(3)
 	if again := waiter.try(false).Again; again != heartbeat {
 		t.Errorf("a waiter who hears asks again after %v", again)
 	}
@@ -69,8 +75,7 @@ func TestNothingListensBehindAPooler(t *testing.T) {
 	s := newSite(t).bounced()
 	s.caller().try(true)
 	waiter := s.caller()
-	_, err := waiter.store.listener.connect(t.Context(), patience)
-	s.want(err, errPooler)
+	s.want(waiter.store.listener.check(t.Context(), patience), errPooler)
 	if again := waiter.try(false).Again; again > longPoll {
 		t.Errorf("a waiter who cannot hear asks again after %v", again)
 	}
@@ -78,9 +83,11 @@ func TestNothingListensBehindAPooler(t *testing.T) {
 
 func TestNothingIsNotifiedUnlessSomebodyWaits(t *testing.T) {
 	s := newSite(t)
-	conn, err := s.caller().store.listener.connect(t.Context(), patience)
+	conn, err := pgx.Connect(t.Context(), s.url)
 	s.must(err)
 	defer hangUp(conn)
+	_, err = conn.Exec(t.Context(), schemaOf(s.options.Namespace).expand("LISTEN @"))
+	s.must(err)
 	s.cycle(0)
 	s.sql("NOTIFY @, 'end'")
 	if n, err := conn.WaitForNotification(t.Context()); err != nil || n.Payload != "end" {
@@ -120,9 +127,7 @@ func TestRequestsMayBeRepeatedOrComeLate(t *testing.T) {
 	if first, second := c.try(true), c.try(true); first.Token != second.Token {
 		t.Errorf("a repeated Try found %+v after %+v", second, first)
 	}
-	dead, cancel := context.WithCancel(t.Context())
-	cancel()
-	s.want(c.Keep(dead, time.Hour), context.Canceled)
+	c.unsure = true // as after a Keep without an answer
 	s.must(errors.Join(c.Unkeep(t.Context()), c.Keep(t.Context(), time.Hour), c.Drop(t.Context())))
 	_, err := c.Try(t.Context())
 	s.want(err, redlock.ErrLost)
@@ -134,7 +139,7 @@ func TestLateTryDoesNotBringABrokenLeaseBack(t *testing.T) {
 	c := s.caller()
 	c.try(true)
 	s.must(c.store.Break(t.Context(), "job", true))
-	s.sql(c.trySQL())
+	s.sql("SELECT " + c.tryOrder().invocation())
 	_, err := c.Renew(t.Context())
 	s.want(err, redlock.ErrLost)
 }
@@ -143,10 +148,10 @@ func TestLateTryDoesNotBringABrokenLeaseBack(t *testing.T) {
 func TestCallerSeesWhatWasGrantedWhileItWaited(t *testing.T) {
 	s := newSite(t)
 	first, second := s.caller(), s.caller()
-	tx, err := first.store.pool.Begin(t.Context())
+	tx, err := s.pool().Begin(t.Context())
 	s.must(err)
 	defer func() { _ = tx.Rollback(t.Context()) }()
-	_, err = tx.Exec(t.Context(), first.store.schema.expand(first.trySQL()))
+	_, err = tx.Exec(t.Context(), first.store.schema.expand("SELECT "+first.tryOrder().invocation()))
 	s.must(err)
 	var turn driver.Turn
 	var asking sync.WaitGroup

@@ -50,6 +50,8 @@ func (s *store) diagnose(err error) backend.Finding {
 		f.Check, f.Remedy = "schema", "install a later version of Redlock"
 	case errors.Is(err, errReadOnly):
 		f.Check, f.Remedy = "role", "name the primary in the URL, or all hosts"
+	case errors.Is(err, errSeparate):
+		f.Check, f.Remedy = "hosts", "name only one primary and its standbys in the URL"
 	case errors.Is(err, backend.ErrNotPermitted):
 		f.Check = "permissions"
 		f.Remedy = s.schema.expand("check user and password; grant USAGE on the schema @, " +
@@ -107,14 +109,13 @@ func (f facts) checkStandbys() backend.Finding {
 }
 
 func (s *store) checkNotifications(ctx context.Context) backend.Finding {
-	conn, err := s.listener.connect(ctx, hearLimit)
+	err := s.listener.check(ctx, hearLimit)
 	if err == nil {
-		hangUp(conn)
 		return well("notifications", "they arrive")
 	}
 	f := warning("notifications", fmt.Sprintf("none arrive, so waiters poll: %v", classify(err)),
 		"for a faster hand-over, give the URL a parameter listen, with a direct URL of the same database")
-	if s.listener.direct == s.pool { // nobody has asked for them
+	if !s.listener.second { // nobody has asked for them
 		f.Severity = backend.SeverityHint
 	}
 	return f

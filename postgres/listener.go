@@ -3,38 +3,47 @@ package postgres
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
+	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
-
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgxpool"
 )
 
 const (
-	// listenLimit bounds the making of a connection that listens, and relisten is the pause before the next.
+	// listenLimit bounds the wait for the first notification.
 	listenLimit = 5 * time.Second
-	relisten    = time.Second
+	// relisten is the least time between two subscriptions. It is longRelisten if the last was refused.
+	relisten, longRelisten = time.Second, time.Minute
 )
 
 var (
 	errPooler   = errors.New("a pooler is in between")
-	errDiverted = errors.New("the pool's OnNotification takes them")
+	errBorrowed = errors.New("the Locker has only borrowed connections")
+	errCrowded  = errors.New("the server has no connection to spare")
 )
 
-// listener wakes waiters when they are notified. It connects when the first has to wait.
+// listener wakes waiters when they are notified. It has no connection to itself: one of a pool
+// listens beside its other work. A waiter that finds none listening has the next subscribe.
 type listener struct {
-	db     database
-	direct *pgxpool.Pool
-	once   sync.Once
-	runs   sync.WaitGroup
-	// hears tells that a notification has arrived on the present connection.
-	hears atomic.Bool
+	db database
+	// direct is where to listen. second tells that this was given apart from the database's URL or pool.
+	direct route
+	second bool
 
-	mu    sync.Mutex        // guards wakes
+	mu    sync.Mutex        // guards what follows
 	wakes map[string]func() // by tag
+	// latest is nil before the first subscription. The next is not made before notBefore.
+	latest    *subscription
+	notBefore time.Time
+}
+
+// subscription is one LISTEN.
+type subscription struct {
+	// heard is closed by the first notification.
+	heard chan struct{}
+	// life ends with the session, or when the subscription has failed.
+	life context.Context
+	end  context.CancelCauseFunc
 }
 
 func (l *listener) add(id string, wake func()) {
@@ -49,96 +58,141 @@ func (l *listener) remove(id string) {
 	delete(l.wakes, id[:tagBytes])
 }
 
-func (l *listener) start() { l.once.Do(func() { l.runs.Go(l.run) }) }
-
-// wait waits for the end that follows that of db.life.
-func (l *listener) wait() {
-	l.once.Do(func() {}) // nothing starts from here on
-	l.runs.Wait()
-}
-
-func (l *listener) run() {
-	for {
-		if err := l.serve(); errors.Is(err, errPooler) || errors.Is(err, errDiverted) {
-			return
-		}
-		select {
-		case <-time.After(relisten):
-		case <-l.db.life.Done():
-			return
-		}
-	}
-}
-
-// serve passes on the notifications of one connection, until that fails.
-func (l *listener) serve() error {
-	conn, err := l.connect(l.db.life, listenLimit)
-	if err != nil {
-		return err
-	}
-	defer hangUp(conn)
-	l.setHears(true)
-	defer l.setHears(false)
-	for {
-		n, err := conn.WaitForNotification(l.db.life)
-		if err != nil {
-			return err
-		}
-		l.mu.Lock()
-		wake := l.wakes[n.Payload]
-		l.mu.Unlock()
-		if wake != nil {
-			wake()
-		}
-	}
-}
-
-// setHears wakes all: they may have missed a notification, or be counting on one.
-func (l *listener) setHears(hears bool) {
-	l.hears.Store(hears)
+// hears reports whether a notification has arrived on a connection that still stands.
+func (l *listener) hears() bool {
 	l.mu.Lock()
-	wakes := maps.Clone(l.wakes)
+	defer l.mu.Unlock()
+	return l.latest != nil && l.latest.hasHeard() && l.latest.life.Err() == nil
+}
+
+func (s *subscription) hasHeard() bool {
+	select {
+	case <-s.heard:
+		return true
+	default:
+		return false
+	}
+}
+
+// start subscribes if that is due. On the pool that also asks, the caller does it: a request beside
+// the caller's next would open a second connection.
+func (l *listener) start(ctx context.Context) {
+	if l.direct.pool.frugal() && l.direct.pool == l.db.route.pool {
+		return
+	}
+	s, fresh := l.subscription(false)
+	switch {
+	case !fresh:
+	case l.direct.pool == l.db.route.pool:
+		l.subscribe(ctx, s)
+	default:
+		l.direct.pool.tasks.start(func() { l.subscribe(l.direct.pool.life, s) })
+	}
+}
+
+// check returns nil once notifications arrive.
+func (l *listener) check(ctx context.Context, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	s, fresh := l.subscription(true)
+	if fresh {
+		l.subscribe(ctx, s)
+	}
+	return s.await(ctx)
+}
+
+func (s *subscription) await(ctx context.Context) error {
+	select {
+	case <-s.heard:
+	case <-s.life.Done():
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	return context.Cause(s.life)
+}
+
+// subscription returns the latest. If fresh is set it is a new one, which the caller must subscribe.
+func (l *listener) subscription(now bool) (s *subscription, fresh bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.latest != nil && (l.latest.life.Err() == nil || !now && time.Now().Before(l.notBefore)) {
+		return l.latest, false
+	}
+	s = &subscription{heard: make(chan struct{})}
+	s.life, s.end = context.WithCancelCause(context.Background())
+	l.latest, l.notBefore = s, time.Now().Add(relisten)
+	return s, true
+}
+
+// subscribe listens, and sees that a notification through the database's own pool arrives.
+func (l *listener) subscribe(ctx context.Context, s *subscription) {
+	ctx, cancel := context.WithTimeout(ctx, listenLimit)
+	defer cancel()
+	_, err := l.direct.use(ctx, inquiry, func(link *link) (string, error) { return l.attach(link, s) })
+	if err == nil && l.second {
+		err = l.db.ask(ctx, "NOTIFY @", nil)
+	}
+	if err == nil {
+		err = s.await(ctx)
+	}
+	if err == nil {
+		return
+	}
+	if errors.Is(err, errPooler) || errors.Is(err, errBorrowed) || errors.Is(err, errCrowded) {
+		l.mu.Lock()
+		l.notBefore = time.Now().Add(longRelisten)
+		l.mu.Unlock()
+	}
+	s.end(err)
+}
+
+// attach has s get the notifications of link, and returns the statement that asks for them.
+func (l *listener) attach(link *link, s *subscription) (string, error) {
+	own, is := link.session.(*ownSession)
+	switch {
+	case !is:
+		return "", errBorrowed
+	case link.pooled && !l.second:
+		// LISTEN would stay in a session that others get. A second URL is trusted: it may be a
+		// pooler in session mode.
+		return "", errPooler
+	case l.direct.pool.frugal():
+		return "", errCrowded
+	}
+	l.direct.pool.change(func() { link.listens = true })
+	own.notified.Store(new(func(tag string) { l.notify(s, tag) }))
+	context.AfterFunc(own.life, func() {
+		s.end(context.Cause(own.life))
+		if s.hasHeard() { // they are counting on a notification
+			l.wakeAll()
+		}
+	})
+	if l.second {
+		return l.db.schema.expand("LISTEN @"), nil
+	}
+	return l.db.schema.expand("LISTEN @; NOTIFY @"), nil
+}
+
+// notify is called by the one goroutine that reads the session of s.
+func (l *listener) notify(s *subscription, tag string) {
+	if !s.hasHeard() { // all may have missed a notification
+		close(s.heard)
+		l.wakeAll()
+		return
+	}
+	l.mu.Lock()
+	wake := l.wakes[tag]
 	l.mu.Unlock()
-	for _, wake := range wakes {
+	if wake != nil {
 		wake()
 	}
 }
 
-// connect returns a connection that has heard a notification.
-func (l *listener) connect(ctx context.Context, limit time.Duration) (*pgx.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	pooled, err := l.direct.Acquire(ctx)
-	if err != nil {
-		return nil, err
+func (l *listener) wakeAll() {
+	l.mu.Lock()
+	wakes := slices.Collect(maps.Values(l.wakes))
+	l.mu.Unlock()
+	for _, wake := range wakes {
+		wake()
 	}
-	conn := pooled.Hijack()
-	if err := l.subscribe(ctx, conn); err != nil {
-		hangUp(conn)
-		return nil, err
-	}
-	return conn, nil
-}
-
-func (l *listener) subscribe(ctx context.Context, conn *pgx.Conn) error {
-	// A pooler makes up the process id that it tells at login. Behind one, LISTEN would stay in a
-	// session that others get. A second URL is trusted: it may be a pooler in session mode.
-	pid, err := exchange(ctx, conn, "SELECT pg_backend_pid()")
-	if err != nil {
-		return err
-	}
-	if l.direct == l.db.pool && string(pid) != fmt.Sprint(conn.PgConn().PID()) {
-		return errPooler
-	}
-	if _, err := exchange(ctx, conn, l.db.schema.expand("LISTEN @")); err != nil {
-		return err
-	}
-	if err := l.db.ask(ctx, "NOTIFY @", nil); err != nil {
-		return err
-	}
-	n, err := conn.WaitForNotification(ctx)
-	if n == nil && err == nil {
-		return errDiverted
-	}
-	return err
 }

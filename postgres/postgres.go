@@ -1,12 +1,13 @@
 // Package postgres keeps leases in PostgreSQL: a row for each, which expires by the database's
 // clock. It has no state in a session, so it works behind PgBouncer in transaction mode.
 //
-// Open and New return a redlock.Locker. Its Init makes the tables, or Schema has the SQL for them.
+// Open, New and NewDB return a redlock.Locker. Its Init makes the tables, or Schema has the SQL for them.
 // Transact checks a lease and writes in one transaction. README.md says what holds, and when not.
 package postgres
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -16,7 +17,7 @@ import (
 	"example.com/redlock/driver"
 )
 
-// Open returns a Locker on the database at url, with a pool of its own. It sends nothing. o may be nil.
+// Open returns a Locker on the database at url, with connections of its own. It sends nothing. o may be nil.
 //
 // The URL begins with postgres:// or postgresql://, and has the parameters of pgxpool.ParseConfig.
 // Prisma's are understood, too. Keywords do as well as a URL: "host=db user=app dbname=shop".
@@ -30,18 +31,19 @@ func Open(_ context.Context, url string, o *redlock.Options) (*redlock.Locker, e
 	if err != nil {
 		return nil, err
 	}
-	return driver.NewLocker(s, cfg)
+	return newLocker(s, cfg)
 }
 
 // New returns a Locker on the caller's pool, and never closes that. It sends nothing. o may be nil.
 //
-// Renewals need a free connection: leases are lost if other work exhausts the pool for long.
-// The first waiter takes one connection out of the pool for good, to listen on it.
+// It borrows up to three connections, each for one round trip. To renew and to listen it makes one
+// more, with the pool's configuration and hooks. So leases stay while other work exhausts the pool.
 func New(pool *pgxpool.Pool, o *redlock.Options) (*redlock.Locker, error) {
 	return NewListening(pool, pool, o)
 }
 
-// NewListening is New for a pool behind a pooler. Waiters are notified on a connection of direct.
+// NewListening is New for a pool behind a pooler. Waiters are notified on a connection with the
+// configuration of direct.
 func NewListening(pool, direct *pgxpool.Pool, o *redlock.Options) (*redlock.Locker, error) {
 	cfg, err := driver.Configure(o)
 	switch {
@@ -52,7 +54,37 @@ func NewListening(pool, direct *pgxpool.Pool, o *redlock.Options) (*redlock.Lock
 	case cfg.TLS != nil:
 		return nil, badOption("TLS belongs in the configuration of the pool")
 	}
-	return driver.NewLocker(newStore(pool, direct, cfg.Namespace, func() {}), cfg)
+	return newLocker(poolStore(pool, direct, cfg.Namespace), cfg)
+}
+
+// NewDB returns a Locker on the caller's database, and never closes that. It sends nothing. o may be nil.
+//
+// The driver is github.com/jackc/pgx/v5/stdlib or github.com/lib/pq, and any other is ErrUnsupported.
+// With lib/pq a server that has a synchronous standby is ErrUnfit. Waiters poll.
+//
+// The Locker borrows up to four connections, and fewer than SetMaxOpenConns allows at this moment.
+// It keeps one while it holds or awaits a lease, so leases stay while other work exhausts db. If only
+// one is allowed, it borrows that for each round trip.
+func NewDB(db *sql.DB, o *redlock.Options) (*redlock.Locker, error) {
+	cfg, err := driver.Configure(o)
+	switch {
+	case err != nil:
+		return nil, err
+	case db == nil:
+		return nil, badOption("the database is nil")
+	case cfg.TLS != nil:
+		return nil, badOption("TLS belongs in the configuration of the database")
+	}
+	s, err := dbStore(db, cfg.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	return newLocker(s, cfg)
+}
+
+func newLocker(s *store, cfg driver.Config) (*redlock.Locker, error) {
+	cfg.MaxTries = batchSize
+	return driver.NewLocker(s, cfg)
 }
 
 func badOption(text string) error { return fmt.Errorf("redlock: %w: %s", backend.ErrBadOption, text) }

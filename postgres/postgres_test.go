@@ -76,7 +76,7 @@ func TestCallersPoolStaysOpen(t *testing.T) {
 	s.take(lk)
 	_, err = lk.Acquire(t.Context(), "job", &redlock.AcquireOptions{MaxAttempts: 2})
 	s.want(err, redlock.ErrHeld)
-	s.await("SELECT FROM pg_stat_activity WHERE query = 'LISTEN @'")
+	s.await("SELECT FROM pg_stat_activity WHERE query LIKE '%*/ LISTEN @%'")
 	s.must(errors.Join(lk.Close(t.Context()), pool.Ping(t.Context())))
 	_, err = New(nil, nil)
 	s.want(err, redlock.ErrBadOption)

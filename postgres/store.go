@@ -3,37 +3,51 @@ package postgres
 import (
 	"context"
 	"crypto/rand"
-	"net"
-	"strconv"
 	"sync/atomic"
 	"time"
-
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
 )
 
+const (
+	// renewalBatches lets renewals go on beside one batch that is slow.
+	renewalBatches = 2
+	// closeWait bounds the wait for connections to end. A driver or a hook may not heed its context.
+	closeWait = time.Second
+)
+
 // store is the driver.Store. The rules are in schema.sql.
 type store struct {
 	database
-	name       string
-	listener   *listener
-	end        context.CancelFunc // ends life
-	closePools func()
+	*supply
+	name string
+	// renewals is the database's route, unless renewals have a connection apart.
+	renewals        route
+	changes, renews *driver.Batcher[order, *answer]
+	listener        *listener
 	// tries times the sweeps.
 	tries atomic.Uint64
 }
 
 var _ driver.Mover = (*store)(nil)
 
-func newStore(pool, direct *pgxpool.Pool, namespace string, closePools func()) *store {
-	life, end := context.WithCancel(context.Background())
-	db, c := database{pool, schemaOf(namespace), life}, pool.Config().ConnConfig
-	return &store{
-		database: db, listener: &listener{db: db, direct: direct, wakes: make(map[string]func())}, end: end, closePools: closePools,
-		name: "postgres://" + net.JoinHostPort(c.Host, strconv.Itoa(int(c.Port))) + "/" + c.Database,
-	}
+// routes say where each kind of request goes.
+type routes struct {
+	main, renewals, direct route
+	// second tells that direct was given apart from main. guard is what guardOf returns.
+	second bool
+	guard  string
+}
+
+func newStore(name, namespace string, from *supply, r routes) *store {
+	size := r.main.pool.size
+	db := database{route: r.main, schema: schemaOf(namespace), opening: begin + r.guard, singles: make(chan struct{}, max(size-2, 1))}
+	s := &store{database: db, supply: from, name: name, renewals: r.renewals}
+	s.listener = &listener{db: db, direct: r.direct, second: r.second, wakes: make(map[string]func())}
+	s.changes = driver.NewBatcher(batchSize, max(size-1, 1), s.sendChanges)
+	s.renews = driver.NewBatcher(batchSize, min(renewalBatches, r.renewals.pool.size), s.sendRenewals)
+	return s
 }
 
 func (s *store) Name() string { return s.name }
@@ -43,8 +57,13 @@ func (s *store) Limits() backend.Limits {
 	return backend.Limits{MinTTL: 20 * time.Millisecond, MaxTTL: day, MaxKeep: 7 * day}
 }
 
+func (s *store) newClaim(r backend.Request) *claim {
+	s.demand.claims.Add(1)
+	return &claim{store: s, request: r, id: newID()}
+}
+
 func (s *store) Claim(r backend.Request, wake func()) driver.Claim {
-	c := &claim{store: s, request: r, id: newID()}
+	c := s.newClaim(r)
 	s.listener.add(c.id, wake)
 	return c
 }
@@ -52,18 +71,17 @@ func (s *store) Claim(r backend.Request, wake func()) driver.Claim {
 func (s *store) Secret(c driver.Claim) string { return c.(*claim).id }
 
 func (s *store) Adopt(h backend.Handle, r backend.Request, _ func()) driver.Claim {
-	return &claim{store: s, request: r, id: newID(), adopts: h.ID}
+	c := s.newClaim(r)
+	c.adopts = h.ID
+	return c
 }
 
 func (s *store) Close(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, closeWait)
+	defer cancel()
 	s.end()
-	s.listener.wait()
-	closed, done := context.WithCancel(ctx)
-	go func() { // pgx may take 15 s over a connection that broke
-		defer done()
-		s.closePools()
-	}()
-	<-closed.Done()
+	s.review()
+	s.tasks.wait(ctx)
 	return nil
 }
 

@@ -82,10 +82,6 @@ func (d dsn) configure(secure *tls.Config) (*pgxpool.Config, error) {
 	}
 	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, connectTimeout)
 	c.RuntimeParams["application_name"] = cmp.Or(c.RuntimeParams["application_name"], "redlock")
-	elsewhere := func(f *pgconn.FallbackConfig) bool { return f.Host != c.Host || f.Port != c.Port }
-	if c.ValidateConnect == nil && slices.ContainsFunc(c.Fallbacks, elsewhere) {
-		c.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
-	}
 	if secure != nil {
 		err = requireTLS(c, secure)
 	}

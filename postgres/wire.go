@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -12,52 +14,160 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// exchange runs sql as one transaction, and returns the first value of the first row. It closes
-// the connection if that gives no complete answer.
+// session is one connection, for one request at a time.
 //
-// All is one message of the simple protocol. So nothing is prepared, which a pooler would mix up,
-// and a client that freezes halfway holds no lock.
+// A request is one message of the simple protocol. So nothing is prepared, which a pooler would mix
+// up, and a client that freezes halfway holds no lock.
 //
-// Conn.Exec would send a cancel request when ctx ends. PgBouncer 1.18 crashes if the sender of one
-// exits at once, and the pool's Close waits 15 s for one to a frozen server.
-func exchange(ctx context.Context, conn *pgx.Conn, sql string) (value []byte, refusal error) {
-	err := send(ctx, conn.PgConn(), sql)
-	for first := true; err == nil; {
-		var message pgproto3.BackendMessage
-		message, err = conn.PgConn().ReceiveMessage(ctx)
-		switch m := message.(type) {
-		case *pgproto3.DataRow:
-			if first && len(m.Values) > 0 {
-				value, first = bytes.Clone(m.Values[0]), false
-			}
-		case *pgproto3.ErrorResponse:
-			refusal = pgconn.ErrorResponseToPgError(m)
-		case *pgproto3.NoticeResponse:
-			if m.Routine == "SyncRepWaitForLSN" { // somebody has cancelled the wait for the standby
-				refusal = errors.New(m.Message)
-			}
-		case *pgproto3.ReadyForQuery:
-			return value, refusal
-		}
-	}
-	hangUp(conn)
-	return nil, cmp.Or(refusal, ctx.Err(), err)
-}
-
-func send(ctx context.Context, conn *pgconn.PgConn, sql string) error {
-	stop := context.AfterFunc(ctx, func() { _ = conn.Conn().Close() })
-	conn.Frontend().SendQuery(&pgproto3.Query{String: sql})
-	if err := conn.Frontend().Flush(); stop() {
-		return err
-	}
-	return ctx.Err()
+// A request that is given up is not cancelled. PgBouncer 1.18 crashes if the sender of a cancel
+// request exits at once, and pgx waits 15 s for one to a frozen server.
+type session interface {
+	// exchange returns the first value of each row. The session is broken if the answer is incomplete.
+	exchange(ctx context.Context, sql string) ([][]byte, error)
+	broken() bool
+	// end closes the connection. One that is borrowed goes back instead, unless discard is set.
+	end(discard bool)
 }
 
 // farewell is how long a connection gets to end in good order.
 const farewell = 200 * time.Millisecond
 
+// reply gathers the answer to one request.
+type reply struct {
+	rows     [][]byte
+	refusal  error
+	complete bool
+}
+
+func (r *reply) add(message pgproto3.BackendMessage) {
+	switch m := message.(type) {
+	case *pgproto3.DataRow:
+		if len(m.Values) > 0 {
+			r.rows = append(r.rows, bytes.Clone(m.Values[0]))
+		}
+	case *pgproto3.ErrorResponse:
+		r.refusal = pgconn.ErrorResponseToPgError(m)
+	case *pgproto3.NoticeResponse:
+		if m.Routine == "SyncRepWaitForLSN" { // somebody has cancelled the wait for the standby
+			r.refusal = errors.New(m.Message)
+		}
+	case *pgproto3.ReadyForQuery:
+		r.complete = true
+	}
+}
+
+// send closes conn if ctx ends first.
+func send(ctx context.Context, conn net.Conn, message pgproto3.FrontendMessage) error {
+	encoded, err := message.Encode(nil)
+	if err != nil {
+		return err
+	}
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	_, err = conn.Write(encoded)
+	inTime := stop()
+	if !inTime {
+		return ctx.Err()
+	}
+	return err
+}
+
+// exchange is session.exchange on a connection that pgx goes on to use.
+func exchange(ctx context.Context, conn *pgx.Conn, sql string) ([][]byte, error) {
+	var r reply
+	err := send(ctx, conn.PgConn().Conn(), &pgproto3.Query{String: sql})
+	for err == nil {
+		var message pgproto3.BackendMessage
+		message, err = conn.PgConn().ReceiveMessage(ctx)
+		r.add(message)
+		if r.complete {
+			return r.rows, r.refusal
+		}
+	}
+	hangUp(conn)
+	return nil, cmp.Or(r.refusal, ctx.Err(), err)
+}
+
 func hangUp(conn *pgx.Conn) {
 	ctx, cancel := context.WithTimeout(context.Background(), farewell)
 	defer cancel()
 	_ = conn.Close(ctx)
+}
+
+// ownSession is a connection that nobody else uses. It is always read, so it hears notifications
+// between requests, and knows without a ping that the server has hung up.
+type ownSession struct {
+	conn net.Conn
+	// pid is the process id that was told at login. A pooler makes one up.
+	pid     uint32
+	replies chan reply
+	// life ends when the connection does, with the reason.
+	life context.Context
+	die  context.CancelCauseFunc
+	// notified gets the payload of each notification, and must not block.
+	notified atomic.Pointer[func(string)]
+}
+
+// takeOver makes a session of conn, which is of no other use then.
+func takeOver(conn *pgx.Conn) (*ownSession, error) {
+	raw, err := conn.PgConn().Hijack()
+	if err != nil {
+		hangUp(conn)
+		return nil, err
+	}
+	s := &ownSession{conn: raw.Conn, pid: raw.PID, replies: make(chan reply, 1)}
+	s.life, s.die = context.WithCancelCause(context.Background())
+	go s.read(raw.Frontend)
+	return s, nil
+}
+
+func (s *ownSession) read(from *pgproto3.Frontend) {
+	var r reply
+	for {
+		message, err := from.Receive()
+		if err != nil {
+			s.die(cmp.Or(r.refusal, err))
+			return
+		}
+		if n, is := message.(*pgproto3.NotificationResponse); is {
+			if notified := s.notified.Load(); notified != nil {
+				(*notified)(n.Payload)
+			}
+		}
+		r.add(message)
+		if !r.complete {
+			continue
+		}
+		select {
+		case s.replies <- r:
+			r = reply{}
+		case <-s.life.Done():
+			return
+		}
+	}
+}
+
+func (s *ownSession) exchange(ctx context.Context, sql string) ([][]byte, error) {
+	err := send(ctx, s.conn, &pgproto3.Query{String: sql})
+	if err == nil {
+		select {
+		case r := <-s.replies:
+			return r.rows, r.refusal
+		case <-s.life.Done():
+			return nil, context.Cause(s.life)
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+	}
+	s.die(err)
+	return nil, err
+}
+
+func (s *ownSession) broken() bool { return s.life.Err() != nil }
+
+func (s *ownSession) end(bool) {
+	s.die(net.ErrClosed)
+	ctx, cancel := context.WithTimeout(context.Background(), farewell)
+	defer cancel()
+	_ = send(ctx, s.conn, &pgproto3.Terminate{})
+	_ = s.conn.Close()
 }

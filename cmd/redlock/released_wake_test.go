@@ -69,8 +69,10 @@ func (v versions) overhearRedis(t *testing.T, name string) (woken func()) {
 
 func (v versions) overhearPostgres(t *testing.T) (woken func()) {
 	conn, listen := v.connectSQL(t), `LISTEN "locks_`+v.namespace+`"`
+	// A waiter that listens on the connection that asks has done so before it asks from its place.
+	asksAgain := `/* redlock %"locks_` + v.namespace + `".acquire(%, true, true)%`
 	await.True(t, patience, "the waiter listens", func() bool {
-		found, err := conn.Exec(t.Context(), "SELECT FROM pg_stat_activity WHERE query = $1", listen)
+		found, err := conn.Exec(t.Context(), "SELECT FROM pg_stat_activity WHERE query = $1 OR query LIKE $2", listen, asksAgain)
 		return err == nil && found.RowsAffected() > 0
 	})
 	if _, err := conn.Exec(t.Context(), listen); err != nil {

@@ -1,0 +1,240 @@
+//go:build linux
+
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/driver"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/faultproxy"
+)
+
+func claimOf(st *store, name string) *claim {
+	return st.Claim(backend.Request{Name: name, TTL: time.Hour}, func() {}).(*claim)
+}
+
+// holders returns n claims that have won the names "0", "1" and so on.
+func (s site) holders(st *store, n int) []*claim {
+	s.Helper()
+	claims := make([]*claim, n)
+	var trying sync.WaitGroup
+	for i := range claims {
+		claims[i] = claimOf(st, fmt.Sprint(i))
+		trying.Go(func() {
+			if turn, err := claims[i].Try(s.Context()); err != nil || turn.Token == 0 {
+				s.Errorf("Try: %+v, %v", turn, err)
+			}
+		})
+	}
+	trying.Wait()
+	return claims
+}
+
+// uncommitted runs statements in a transaction that stays open.
+func (s site) uncommitted(statements string) pgx.Tx {
+	s.Helper()
+	tx, err := s.pool().BeginTx(s.Context(), pgx.TxOptions{IsoLevel: pgx.ReadCommitted})
+	s.must(err)
+	s.Cleanup(func() { _ = tx.Rollback(context.Background()) })
+	_, err = tx.Exec(s.Context(), schemaOf(s.options.Namespace).expand(statements))
+	s.must(err)
+	return tx
+}
+
+// forbid has a change of table fail if condition holds at the commit.
+func (s site) forbid(table, condition string) {
+	s.sql("CREATE FUNCTION @.forbid() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN IF " + condition +
+		" THEN RAISE 'forbidden'; END IF; RETURN NULL; END $$; CREATE CONSTRAINT TRIGGER forbid AFTER INSERT OR UPDATE ON " +
+		table + " INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION @.forbid()")
+}
+
+// together sends a try of each claim in one batch. A machine that is too busy for its timeout gets more chances.
+func (s site) together(claims ...*claim) []*answer {
+	s.Helper()
+	st, orders := claims[0].store, make([]order, len(claims))
+	for i, c := range claims {
+		orders[i] = c.tryOrder()
+		orders[i].Key = st.schema.key(c.request.Name)
+	}
+	var found []*answer
+	var err error
+	await.True(s, patience, "the batch ends in time", func() bool {
+		found, err = st.sendChanges(s.Context(), orders)
+		return sqlState(err) != queryCanceled
+	})
+	s.must(err)
+	return found
+}
+
+func TestRenewalsShareRoundTrips(t *testing.T) {
+	s, proxy := newSite(t).proxied()
+	st, _ := s.store()
+	claims := s.holders(st, 500)
+	proxy.SetDelay(faultproxy.ToServer, 20*time.Millisecond)
+	var renewing sync.WaitGroup
+	for _, c := range claims {
+		renewing.Go(func() {
+			if _, err := c.Renew(t.Context()); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	renewing.Wait()
+	if n := s.sql("SELECT DISTINCT xmin::text FROM @.leases WHERE renewed > since"); n == 0 || n > len(claims)/4 {
+		t.Errorf("%d renewals took %d transactions", len(claims), n)
+	}
+}
+
+func TestRenewalPassesRequestsThatHang(t *testing.T) {
+	s := newSite(t)
+	st, _ := s.at(s.url + "?pool_max_conns=2").store()
+	holder := s.holders(st, 1)[0]
+	tx := s.uncommitted("LOCK TABLE @.counters")
+	var asking sync.WaitGroup
+	for range 2 {
+		asking.Go(func() { _, _ = st.route.request(t.Context(), change, st.schema.expand("TABLE @.counters")) })
+	}
+	await.True(t, patience, "both are lent or queued", func() (both bool) {
+		st.route.pool.change(func() { both = st.route.pool.ordinary+len(st.route.pool.queue) == 2 })
+		return both
+	})
+	s.await("SELECT FROM pg_locks WHERE NOT granted")
+	s.renews(holder)
+	if n := s.sql("SELECT FROM pg_locks WHERE NOT granted"); n != 1 {
+		t.Errorf("%d of 2 connections hang", n)
+	}
+	s.must(tx.Commit(t.Context()))
+	asking.Wait()
+}
+
+func (s site) renews(c *claim) {
+	s.Helper()
+	ctx, cancel := context.WithTimeout(s.Context(), patience)
+	defer cancel()
+	_, err := c.Renew(ctx)
+	s.must(err)
+}
+
+func TestLeaseThatIsBlockedOrFailsTakesNoOtherRenewalWithIt(t *testing.T) {
+	s := newSite(t)
+	st, _ := s.store()
+	claims := s.holders(st, 7)
+	s.forbid("@.leases", "NEW.name = '0'")
+	s.sql("DELETE FROM @.leases WHERE name = '1'; UPDATE @.leases SET expires = now() WHERE name = '2'; SELECT @.break('3', false)")
+	tx := s.uncommitted("SELECT FROM @.leases WHERE name = '4' FOR UPDATE; SELECT @.enter('5')")
+	var orders []order
+	for _, c := range claims {
+		orders = append(orders, newOrder(c.request.Name, c.id, 2*time.Hour))
+	}
+	got, err := st.sendRenewals(t.Context(), orders)
+	s.must(err)
+	if got[0].failure == nil || got[1] != nil || got[2] != nil || got[3] != nil || !got[4].Busy ||
+		got[5].Token != claims[5].token || got[6].Token != claims[6].token {
+		t.Errorf("the answers are %+v", got)
+	}
+	if n := s.sql("SELECT FROM @.leases WHERE expires = renewed + interval '2 h'"); n != 2 {
+		t.Errorf("%d leases were renewed", n)
+	}
+	s.must(tx.Commit(t.Context()))
+	s.renews(claims[4])
+}
+
+// The rival finds the lease expired, because the renewal is not committed yet.
+func TestRivalSeesARenewalThatIsUnderWay(t *testing.T) {
+	s := newSite(t)
+	holder, rival := s.caller(), s.caller()
+	holder.try(true)
+	tx := s.uncommitted("SELECT")
+	await.True(t, patience, "a renewal comes in time", func() bool {
+		s.sql("UPDATE @.leases SET expires = now() + interval '0.2 s'")
+		_, err := tx.Exec(t.Context(), holder.store.fill(renewSQL, newOrder("job", holder.id, time.Hour)))
+		s.must(err)
+		return s.sql("SELECT FROM @.leases FOR UPDATE SKIP LOCKED") == 0
+	})
+	s.await("SELECT FROM @.leases WHERE expires < now()")
+	var turn driver.Turn
+	var err error
+	var asking sync.WaitGroup
+	asking.Go(func() { turn, err = rival.Try(t.Context()) })
+	s.await("SELECT FROM pg_locks WHERE NOT granted")
+	s.must(tx.Commit(t.Context()))
+	asking.Wait()
+	if err != nil || turn.Token != 0 {
+		t.Errorf("the rival got %+v, %v", turn, err)
+	}
+}
+
+func TestRenewalWaitsForTheDisk(t *testing.T) {
+	s := newSite(t)
+	holder := s.caller()
+	holder.try(true)
+	s.forbid("@.leases", "current_setting('synchronous_commit') <> 'on'")
+	s.renews(holder.claim)
+}
+
+func TestBusyNameDoesNotHoldUpItsBatch(t *testing.T) {
+	s := newSite(t)
+	st, _ := s.store()
+	s.uncommitted("SELECT @.enter('busy')")
+	if got := s.together(claimOf(st, "busy"), claimOf(st, "free")); !got[0].Busy || got[1].Token == 0 {
+		t.Errorf("the answers are %+v and %+v", got[0], got[1])
+	}
+}
+
+func TestTryThatFailsTakesNoOtherWithIt(t *testing.T) {
+	s, proxy := newSite(t).proxied()
+	st, _ := s.at(s.url + "?pool_max_conns=1").store()
+	s.forbid("@.leases", "NEW.name = 'bad'")
+	proxy.SetDelay(faultproxy.ToServer, 2*time.Millisecond)
+	var failing sync.WaitGroup
+	for range 20 {
+		failing.Go(func() { _, _ = claimOf(st, "bad").Try(t.Context()) })
+	}
+	s.holders(st, 20)
+	failing.Wait()
+}
+
+func TestGrantBesideAWaiterWaitsForTheDisk(t *testing.T) {
+	s := newSite(t)
+	s.caller().try(true)
+	waiter := s.caller()
+	waiter.try(false)
+	s.forbid("@.leases", "NEW.token > 0 AND current_setting('synchronous_commit') <> 'on'")
+	slot := func(name string) int64 { return waiter.store.schema.key(name) & (counters - 1) }
+	earlier := "a"
+	for i := 0; slot(earlier) > slot("job"); i++ {
+		earlier = fmt.Sprint(i)
+	}
+	s.together(claimOf(waiter.store, earlier), waiter.claim)
+}
+
+func manyClaimsOf(st *store) []*claim {
+	claims := make([]*claim, 100)
+	for i := range claims {
+		claims[i] = claimOf(st, fmt.Sprint(i))
+	}
+	return claims
+}
+
+func TestBatchKeepsToItsShareOfTheLockTable(t *testing.T) {
+	s := newSite(t)
+	st, _ := s.store()
+	s.forbid("@.leases", "(SELECT count(*) FROM pg_locks WHERE pid = pg_backend_pid()) > current_setting('max_locks_per_transaction')::int")
+	s.together(manyClaimsOf(st)...)
+}
+
+// Two batches would deadlock otherwise.
+func TestBatchTakesCountersInAscendingOrder(t *testing.T) {
+	s := newSite(t)
+	st, _ := s.store()
+	s.forbid("@.counters", "NEW.slot < nullif(current_setting('test.slot', true), '')::int OR set_config('test.slot', NEW.slot::text, true) IS NULL")
+	s.together(manyClaimsOf(st)...)
+}

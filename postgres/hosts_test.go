@@ -1,0 +1,102 @@
+//go:build linux
+
+package postgres
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/testkit/pgserver"
+)
+
+// and is the site with the host of other after its own.
+func (s site) and(other site) site {
+	return s.at(strings.Replace(s.url, s.address(), s.address()+","+other.address(), 1))
+}
+
+// separate awaits that request refuses the hosts. The first may be too early for a host that is slow.
+func (s site) separate(words string, request func() error) {
+	s.Helper()
+	await.True(s, patience, "the hosts are refused: "+words, func() bool {
+		err := request()
+		return errors.Is(err, redlock.ErrUnfit) && strings.Contains(err.Error(), words)
+	})
+}
+
+func (s site) inspects(lk *redlock.Locker, err error) func() error {
+	s.must(err)
+	s.Cleanup(func() { s.must(lk.Close(context.Background())) })
+	return func() error {
+		_, err := lk.Inspect(s.Context(), "job")
+		return err
+	}
+}
+
+func TestTwoPrimariesInOneURLAreRefused(t *testing.T) {
+	s := newSite(t)
+	user, _ := s.limited(20)
+	copied := s.on(server.Copy)
+	both := user.and(copied)
+	lk := both.open()
+	both.separate("both take writes", func() error {
+		_, err := lk.Init(t.Context(), nil)
+		return err
+	})
+	_, err := lk.TryAcquire(t.Context(), "job", nil)
+	s.want(err, redlock.ErrUnfit)
+	both.finds("hosts", backend.SeverityFailure)
+	both.separate("both take writes", both.inspects(New(both.pool(), &s.options)))
+	both.separate("both take writes", both.inspects(NewDB(both.database("pgx"), &s.options)))
+
+	late, proxy := copied.proxied()
+	proxy.SetMode(faultproxy.ToClient, faultproxy.Hold)
+	inspect := s.inspects(Open(t.Context(), user.and(late).url+"?connect_timeout=60", &s.options))
+	s.must(inspect())
+	proxy.SetMode(faultproxy.ToClient, faultproxy.Pass)
+	s.separate("both take writes", inspect)
+}
+
+func TestHostOfAnotherSystemIsRefusedEvenIfItTakesNoWrites(t *testing.T) {
+	s := newSite(t)
+	other := s.on(func(ctx context.Context) (*pgserver.Server, error) {
+		return pgserver.Start(ctx, "--default_transaction_read_only=on", "--shared_buffers=1MB")
+	})
+	s.separate("are independent servers", s.inspects(Open(t.Context(), other.and(s).url, &s.options)))
+}
+
+// Two ways to one server stand for a primary and the standby that takes its place.
+func TestSilentHostCostsOneRenewal(t *testing.T) {
+	s := newSite(t)
+	old, proxy := s.proxied()
+	next, nextProxy := s.proxied()
+	s.must(nextProxy.Refuse(true))
+	both := old.and(next)
+	st, _ := both.at(both.url + "?connect_timeout=600").store()
+	holder := s.holders(st, 100)[0]
+	proxy.SetMode(faultproxy.ToServer, faultproxy.Hold)
+	s.must(nextProxy.Refuse(false))
+	ctx, cancel := context.WithTimeout(t.Context(), answerWait)
+	defer cancel()
+	_, err := holder.Renew(ctx)
+	s.want(err, context.DeadlineExceeded)
+	await.True(t, patience, "the stale connections are given up", func() (none bool) {
+		st.route.pool.change(func() { none = st.route.pool.era > 0 })
+		return none
+	})
+	ctx, cancel = context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	_, err = holder.Renew(ctx)
+	s.must(err)
+}
+
+func TestOneServerUnderTwoAddressesIsAccepted(t *testing.T) {
+	s := newSite(t)
+	alias, _ := s.proxied()
+	s.and(alias).cycle(0)
+}

@@ -1,0 +1,230 @@
+//go:build linux
+
+package postgres
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"example.com/redlock"
+	"example.com/redlock/driver"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/faultproxy"
+)
+
+func (s site) address() string {
+	_, rest, _ := strings.Cut(s.url, "@")
+	address, _, _ := strings.Cut(rest, "/")
+	return address
+}
+
+func (s site) proxied() (site, *faultproxy.Proxy) {
+	proxy, err := faultproxy.Start(s.address())
+	s.must(err)
+	s.Cleanup(func() { s.must(proxy.Close()) })
+	return s.at(strings.Replace(s.url, s.address(), proxy.Addr(), 1)), proxy
+}
+
+// limited is the site for an ordinary user who may have n connections.
+func (s site) limited(n int) (user site, role string) {
+	role = "u" + strings.ToLower(rand.Text())
+	s.sql(fmt.Sprintf("CREATE USER %s CONNECTION LIMIT %d; GRANT USAGE ON SCHEMA @ TO %[1]s; GRANT ALL ON ALL TABLES IN SCHEMA @ TO %[1]s", role, n))
+	return s.as(role), role
+}
+
+// loseStandby has every commit wait for a standby that is not there.
+func (s site) loseStandby() {
+	s.sql("ALTER SYSTEM SET synchronous_standby_names = 'absent'")
+	s.sql("SELECT pg_reload_conf()")
+}
+
+func TestWaiterAndHolderHaveOneConnection(t *testing.T) {
+	s := newSite(t)
+	lease := s.take(s.open())
+	through, proxy := s.proxied()
+	proxy.SetDelay(faultproxy.ToServer, 2*shareWait)
+	waiter := through.at(through.url + "?sslmode=disable").caller()
+	waiter.try(false)
+	waiter.try(false)
+	waiter.awaitWake(1) // it hears
+	s.must(lease.Release(t.Context()))
+	waiter.awaitWake(2)
+	waiter.try(true)
+	s.renews(waiter.claim)
+	s.must(waiter.Drop(t.Context()))
+	if n := proxy.Stats().Accepted; n != 1 {
+		t.Errorf("%d connections were opened", n)
+	}
+}
+
+func TestWaitersLeaveMostConnectionsToTheApplication(t *testing.T) {
+	s := newSite(t)
+	lease := s.take(s.open())
+	user, role := s.limited(12)
+	var line []*caller
+	for range 14 {
+		waiter := user.caller()
+		waiter.try(false)
+		line = append(line, waiter)
+		s.await("SELECT FROM pg_stat_activity WHERE usename = '" + role + "' HAVING count(*) <= 3")
+	}
+	s.sql("UPDATE @.leases SET renewed = now() + interval '1 h'") // nobody falls silent
+	if again := line[len(line)-1].try(false).Again; again < 10*shortVisit {
+		t.Errorf("the last in line logs in again after %v", again)
+	}
+	s.must(lease.Release(t.Context()))
+	for _, waiter := range line {
+		waiter.try(true)
+		s.must(errors.Join(waiter.Drop(t.Context()), waiter.store.Close(t.Context())))
+	}
+}
+
+func TestIdleConnectionsGoButAHolderKeepsOne(t *testing.T) {
+	s, proxy := newSite(t).proxied()
+	st, _ := s.at(s.url + "?pool_max_conn_idle_time=10ms").store()
+	claims := s.holders(st, 50)
+	await.True(t, patience, "one connection is left", func() bool { return proxy.Stats().Open == 1 })
+	logins := proxy.Stats().Accepted
+	s.renews(claims[0])
+	if proxy.Stats().Accepted != logins {
+		t.Error("the renewal had to log in")
+	}
+	for _, c := range claims {
+		c.Close()
+	}
+	await.True(t, patience, "none is left", func() bool { return proxy.Stats().Open == 0 })
+}
+
+func TestRequestsShareAConnectionIfTheServerAllowsNoSecond(t *testing.T) {
+	user, _ := newSite(t).limited(1)
+	st, _ := user.store()
+	user.holders(st, 200)
+}
+
+func TestFailedLoginsAreSpacedOut(t *testing.T) {
+	s, proxy := blankSite(t).proxied()
+	st, _ := s.at(strings.TrimSuffix(s.url, "postgres") + "missing?sslmode=disable").store()
+	begun := time.Now()
+	for range 8 {
+		s.want(st.ask(t.Context(), "SELECT 1", nil), redlock.ErrUnfit)
+	}
+	if logins, took := proxy.Stats().Accepted, time.Since(begun); took < 2*maxRedial {
+		t.Errorf("%d logins in %v", logins, took)
+	}
+}
+
+func TestRequestThatWasGivenUpCountsUntilTheServerIsDoneWithIt(t *testing.T) {
+	s := newSite(t)
+	const hanging = "SELECT FROM pg_locks WHERE NOT granted"
+	tx := s.uncommitted("LOCK TABLE @.counters")
+	st, _ := s.at(s.url + "?pool_max_conns=1").store()
+	ctx, cancel := context.WithCancel(t.Context())
+	var asking sync.WaitGroup
+	asking.Go(func() { _ = st.ask(ctx, "TABLE @.counters", nil) })
+	s.await(hanging)
+	cancel()
+	asking.Wait()
+	err := st.ask(t.Context(), "SELECT 1", nil)
+	s.want(err, errBacklog)
+	s.want(err, driver.ErrUnsent)
+	s.must(tx.Commit(t.Context()))
+	await.True(t, patience, "requests are sent again", func() bool { return st.ask(t.Context(), "SELECT 1", nil) == nil })
+}
+
+func TestClientsOneAfterAnotherDoNotPileUpBehindAStandby(t *testing.T) {
+	s := newSite(t).on(server.Copy)
+	s.loseStandby()
+	const stuck = "SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
+	await.True(t, patience, "several writes hang", func() bool { // the setting takes effect by and by
+		st, _ := s.store()
+		before, ended := s.sql(stuck), make(chan error, 1)
+		go func() { ended <- st.ask(t.Context(), durably+"CREATE TABLE @.t"+rand.Text()+" ()", nil) }()
+		await.True(t, patience, "a write ends or hangs", func() bool { return len(ended) > 0 || s.sql(stuck) > before })
+		s.must(st.Close(t.Context()))
+		return s.sql(stuck) >= maxStuck
+	})
+	s.await(stuck + " HAVING max(query_start) < now() - interval '1 s'")
+	late := s.caller()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	_, err := late.Try(ctx)
+	if !errors.Is(err, driver.ErrUnsent) || !strings.Contains(err.Error(), "synchronous standby") {
+		t.Errorf("Try: %v", err)
+	}
+	_, err = late.store.Inspect(ctx, "job")
+	s.must(err)
+
+	s.sql("ALTER SYSTEM RESET synchronous_standby_names")
+	s.sql("SELECT pg_reload_conf()")
+	await.True(t, patience, "writes are sent again", func() bool {
+		turn, _ := late.Try(ctx)
+		return turn.Token != 0
+	})
+}
+
+func TestCancelledWaitIsNoticedWhereWarningsAreOff(t *testing.T) {
+	s := newSite(t).on(server.Copy)
+	holder := s.at(s.url + "?client_min_messages=error").caller()
+	holder.try(true)
+	s.loseStandby()
+	ended := make(chan error, 1)
+	go func() {
+		var err error
+		for err == nil { // the setting takes effect by and by
+			_, err = holder.Renew(t.Context())
+		}
+		ended <- err
+	}()
+	s.await("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
+	await.True(t, patience, "Renew fails", func() bool { return len(ended) > 0 })
+}
+
+func TestLeaseIsRenewedWhileTheCallersPoolIsExhausted(t *testing.T) {
+	s := newSite(t)
+	pool := s.at(s.url + "?pool_max_conns=1").pool()
+	lk, err := New(pool, &s.options)
+	s.must(err)
+	lease := s.take(lk)
+	conn, err := pool.Acquire(t.Context())
+	s.must(err)
+	err = lease.Extend(t.Context())
+	conn.Release()
+	s.must(errors.Join(err, lk.Close(t.Context())))
+}
+
+func TestRenewalsRunTheHooksOfTheCallersPool(t *testing.T) {
+	s := newSite(t)
+	_, role := s.limited(5)
+	s.sql("CREATE USER via" + role + " NOINHERIT IN ROLE " + role)
+	config := s.as("nobody").pool().Config()
+	config.BeforeConnect = func(_ context.Context, c *pgx.ConnConfig) error {
+		c.User = "via" + role
+		return nil
+	}
+	config.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
+		_, err := conn.Exec(ctx, "SET ROLE "+role)
+		return err
+	}
+	pool, err := pgxpool.NewWithConfig(t.Context(), config)
+	s.must(err)
+	defer pool.Close()
+	lk, err := New(pool, &s.options)
+	s.must(err)
+	s.must(errors.Join(s.take(lk).Extend(t.Context()), lk.Close(t.Context())))
+}
+
+func TestRenewalBorrowsIfTheServerAllowsNothingBesideThePool(t *testing.T) {
+	user, _ := newSite(t).limited(1)
+	lk, err := New(user.at(user.url+"?pool_max_conns=1").pool(), &user.options)
+	user.must(err)
+	user.must(errors.Join(user.take(lk).Extend(t.Context()), lk.Close(t.Context())))
+}

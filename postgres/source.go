@@ -1,0 +1,129 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+)
+
+// borrowLimit bounds a wait for the caller's pool, and so its ping of a connection that is dead.
+const borrowLimit = 3 * time.Second
+
+// source makes or borrows a session. It gives up by itself, and at the latest when life ends.
+type source func(life context.Context) (session, error)
+
+// dialer makes connections as a pool with its configuration would.
+type dialer struct {
+	config *pgxpool.Config
+	hosts  *hosts
+}
+
+func (d dialer) connConfig(life context.Context) (*pgx.ConnConfig, error) {
+	c := d.config.ConnConfig.Copy()
+	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, connectTimeout)
+	if d.config.BeforeConnect == nil {
+		return c, nil
+	}
+	ctx, cancel := context.WithTimeout(life, loginLimit)
+	defer cancel()
+	return c, d.config.BeforeConnect(ctx, c)
+}
+
+// dial is a source.
+func (d dialer) dial(life context.Context) (session, error) {
+	c, err := d.connConfig(life)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := d.hosts.connect(life, c)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.prepare(life, conn); err != nil {
+		hangUp(conn)
+		return nil, err
+	}
+	return takeOver(conn)
+}
+
+// prepare runs the hooks of the configuration, which may set a role.
+func (d dialer) prepare(life context.Context, conn *pgx.Conn) error {
+	ctx, cancel := context.WithTimeout(life, loginLimit)
+	defer cancel()
+	if d.config.AfterConnect != nil {
+		if err := d.config.AfterConnect(ctx, conn); err != nil {
+			return err
+		}
+	}
+	//lint:ignore SA1019 the pool still runs it where there is no PrepareConn
+	older := d.config.BeforeAcquire
+	var err error
+	fit := true
+	if d.config.PrepareConn != nil {
+		fit, err = d.config.PrepareConn(ctx, conn)
+	} else if older != nil {
+		fit = older(ctx, conn)
+	}
+	if err == nil && !fit {
+		return errors.New("a hook of the pool refuses a new connection")
+	}
+	return err
+}
+
+// borrowFrom returns the source for a pool that has the configuration of d.
+func (d dialer) borrowFrom(pool *pgxpool.Pool) source {
+	several := len(split(d.config.ConnConfig)) > 1
+	return func(life context.Context) (session, error) {
+		if several {
+			if err := d.hosts.vet(life, func() (*pgx.ConnConfig, error) { return d.connConfig(life) }); err != nil {
+				return nil, err
+			}
+		}
+		ctx, cancel := context.WithTimeout(life, borrowLimit)
+		defer cancel()
+		conn, err := pool.Acquire(ctx)
+		if err != nil {
+			return nil, borrowError(ctx, err)
+		}
+		return pooledSession{conn}, nil
+	}
+}
+
+func borrowError(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return fmt.Errorf("the pool has given no connection within %v: %w", borrowLimit, err)
+	}
+	return err
+}
+
+// or returns a source that turns to other if the server has no room for s.
+func (s source) or(other source) source {
+	return func(life context.Context) (session, error) {
+		got, err := s(life)
+		if sqlState(err) == tooManyConnections {
+			return other(life)
+		}
+		return got, err
+	}
+}
+
+// pooledSession is borrowed from a pgx pool.
+type pooledSession struct{ conn *pgxpool.Conn }
+
+func (s pooledSession) exchange(ctx context.Context, sql string) ([][]byte, error) {
+	return exchange(ctx, s.conn.Conn(), sql)
+}
+
+func (s pooledSession) broken() bool { return s.conn.Conn().IsClosed() }
+
+func (s pooledSession) end(discard bool) {
+	if discard {
+		hangUp(s.conn.Conn())
+	}
+	s.conn.Release()
+}

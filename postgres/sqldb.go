@@ -1,0 +1,182 @@
+package postgres
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"database/sql"
+	sqldriver "database/sql/driver"
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+
+	"github.com/jackc/pgx/v5"
+
+	"example.com/redlock/backend"
+)
+
+// The drivers are known by name, because an import would register them.
+const (
+	pgxDriver = "github.com/jackc/pgx/v5/stdlib"
+	pqDriver  = "github.com/lib/pq"
+)
+
+// noStandby fails a transaction that would wait for a standby. Only a warning tells that such a wait
+// was cancelled, and lib/pq shows warnings only to the one who has opened the database.
+const noStandby = `DO $$ BEGIN IF current_setting('synchronous_standby_names') <> '' THEN RAISE SQLSTATE '` +
+	standbyUnheard + `' USING MESSAGE = 'Redlock cannot use lib/pq with a synchronous standby'; END IF; END $$; `
+
+const standbyUnheard = "RLPQ1"
+
+var errStandbyUnheard = fmt.Errorf("%w: the server has a synchronous standby, and lib/pq does not tell if a commit has missed it; "+
+	"use pgx's driver for database/sql, or postgres.Open", backend.ErrUnfit)
+
+// guardOf returns what must come first in each transaction on db. It fails for a driver that is
+// not known to be safe: another may prepare statements, send cancel requests, or hide an error of the commit.
+func guardOf(db *sql.DB) (string, error) {
+	switch reflect.Indirect(reflect.ValueOf(db.Driver())).Type().PkgPath() {
+	case pgxDriver:
+		return "", nil
+	case pqDriver:
+		return noStandby, nil
+	}
+	return "", fmt.Errorf("redlock: %w: the driver %T is not that of %s or %s; use postgres.Open",
+		backend.ErrUnsupported, db.Driver(), pgxDriver, pqDriver)
+}
+
+// pgxConn is a connection of pgx's driver.
+type pgxConn interface{ Conn() *pgx.Conn }
+
+// borrowFromDB returns the source for db.
+func borrowFromDB(db *sql.DB, h *hosts) source {
+	return func(life context.Context) (session, error) {
+		ctx, cancel := context.WithTimeout(life, borrowLimit)
+		defer cancel()
+		conn, err := dbConn(ctx, db)
+		if err != nil {
+			return nil, borrowError(ctx, err)
+		}
+		s := &dbSession{conn: conn}
+		if err := s.vet(life, h); err != nil {
+			s.end(false)
+			return nil, err
+		}
+		return s, nil
+	}
+}
+
+// dbConn is db.Conn that returns when ctx ends. lib/pq does not look at it during a login.
+func dbConn(ctx context.Context, db *sql.DB) (*sql.Conn, error) {
+	type result struct {
+		conn *sql.Conn
+		err  error
+	}
+	results := make(chan result)
+	go func() {
+		conn, err := db.Conn(ctx)
+		select {
+		case results <- result{conn, err}:
+		case <-ctx.Done():
+			if err == nil {
+				_ = conn.Close()
+			}
+		}
+	}()
+	select {
+	case r := <-results:
+		return r.conn, r.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// dbSession is borrowed from a *sql.DB.
+type dbSession struct {
+	conn   *sql.Conn
+	failed bool
+}
+
+// vet has h look at the hosts of the connection's configuration. lib/pq does not show one.
+func (s *dbSession) vet(life context.Context, h *hosts) error {
+	return s.conn.Raw(func(raw any) error {
+		c, is := raw.(pgxConn)
+		if !is {
+			return nil
+		}
+		config := c.Conn().Config()
+		if len(split(config)) == 1 {
+			return nil
+		}
+		config.ConnectTimeout = cmp.Or(config.ConnectTimeout, connectTimeout)
+		return h.vet(life, func() (*pgx.ConnConfig, error) { return config, nil })
+	})
+}
+
+func (s *dbSession) exchange(ctx context.Context, sql string) (rows [][]byte, err error) {
+	s.failed = true
+	err = s.conn.Raw(func(raw any) (err error) {
+		if c, is := raw.(pgxConn); is {
+			rows, err = exchange(ctx, c.Conn(), sql)
+			s.failed = c.Conn().IsClosed()
+			return err
+		}
+		// lib/pq would send a cancel request when ctx ends, and wait on. It may be closed while it waits.
+		stop := context.AfterFunc(ctx, func() { _ = raw.(sqldriver.Conn).Close() })
+		rows, err = query(raw.(sqldriver.QueryerContext), sql)
+		inTime := stop()
+		s.failed = !inTime || err != nil && sqlState(err) == ""
+		return err
+	})
+	switch {
+	case s.failed:
+		return nil, cmp.Or(ctx.Err(), err)
+	case sqlState(err) == standbyUnheard:
+		return nil, errStandbyUnheard
+	}
+	return rows, err
+}
+
+// query reads all results of sql. Without arguments lib/pq uses the simple protocol.
+func query(conn sqldriver.QueryerContext, sql string) (values [][]byte, err error) {
+	rows, err := conn.QueryContext(context.Background(), sql, nil)
+	if err != nil {
+		return nil, err
+	}
+	results := rows.(sqldriver.RowsNextResultSet)
+	row := make([]sqldriver.Value, 1)
+	for {
+		err := results.Next(row)
+		switch {
+		case err == nil:
+			values = append(values, textOf(row[0]))
+		case !errors.Is(err, io.EOF):
+			_ = rows.Close()
+			return nil, err
+		case results.HasNextResultSet():
+			_ = results.NextResultSet() // it fails only without one
+		default:
+			return values, rows.Close()
+		}
+	}
+}
+
+// textOf undoes lib/pq's decoding of JSON, text and numbers.
+func textOf(value sqldriver.Value) []byte {
+	switch value := value.(type) {
+	case nil:
+		return nil
+	case []byte:
+		return bytes.Clone(value)
+	}
+	return fmt.Append(nil, value)
+}
+
+func (s *dbSession) broken() bool { return s.failed }
+
+func (s *dbSession) end(discard bool) {
+	if discard {
+		_ = s.conn.Raw(func(any) error { return sqldriver.ErrBadConn })
+	}
+	_ = s.conn.Close()
+}
