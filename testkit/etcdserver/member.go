@@ -36,7 +36,7 @@ func (m *Member) start(ctx context.Context, scheme string, args []string) error 
 		Quit: os.Kill, // an orderly end waits for clients, and for a successor
 		Command: func(port int) *exec.Cmd {
 			url := scheme + loopback.Port{Number: port}.Addr()
-			cmd := child.Command("etcd", append([]string{
+			return command(append([]string{
 				"--name", m.name(), "--data-dir", filepath.Join(dir, "data"),
 				"--listen-client-urls", url, "--advertise-client-urls", url,
 				"--listen-peer-urls", m.peerURL(), "--initial-advertise-peer-urls", m.peerURL(),
@@ -44,16 +44,24 @@ func (m *Member) start(ctx context.Context, scheme string, args []string) error 
 				"--unsafe-no-fsync", "--bcrypt-cost=4", "--logger=zap", "--log-level=error",
 				"--pre-vote", // a member that comes back deposes no leader
 			}, args...)...)
-			cmd.Env = []string{"ETCD_UNSUPPORTED_ARCH=" + runtime.GOARCH} // and none of the user's ETCD_ settings
-			return cmd
 		},
 	})
 	return err
 }
 
+func command(args ...string) *exec.Cmd {
+	cmd := child.Command("etcd", args...)
+	cmd.Env = []string{"ETCD_UNSUPPORTED_ARCH=" + runtime.GOARCH} // and none of the user's ETCD_ settings
+	return cmd
+}
+
 // listens tries the port that a member opens last.
 func (m *Member) listens(ctx context.Context, _ int) (bool, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", m.metrics.Addr())
+	return accepts(ctx, m.metrics.Addr())
+}
+
+func accepts(ctx context.Context, addr string) (bool, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return false, nil
 	}
