@@ -191,7 +191,10 @@ func (c *claim) Drop(ctx context.Context) (err error) {
 		if !c.adopted { // without a handle, nobody can have given the key another lease
 			conditions = conditions[:1]
 		}
-		deleted, err = c.store.doIf(ctx, clientv3.OpDelete(c.place.key), conditions...)
+		deleted, err = send(ctx, c.store.cluster, func(ctx context.Context, l *link) (bool, error) {
+			answer, err := l.kv.Do(ctx, clientv3.OpTxn(conditions, []clientv3.Op{clientv3.OpDelete(c.place.key)}, nil))
+			return err == nil && answer.Txn().Succeeded, err
+		})
 		c.unsure = c.unsure || !deleted
 	}
 	switch {

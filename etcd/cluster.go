@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -20,25 +22,42 @@ type cluster struct {
 	life    context.Context
 	end     context.CancelFunc
 	current renewable[*link]
+	census  census
 }
 
 // member is one server.
 type member struct {
 	addr string
 	conn *grpc.ClientConn
+	// clusterID is what the server has said last, or 0.
+	clusterID atomic.Uint64
+}
+
+func (m *member) noteCluster(h *pb.ResponseHeader) {
+	if id := h.GetClusterId(); id != 0 {
+		m.clusterID.Store(id)
+	}
+}
+
+// differs reports whether two servers are known to have different cluster ids.
+func (m *member) differs(other *member) bool {
+	ours, theirs := m.clusterID.Load(), other.clusterID.Load()
+	return ours != theirs && ours != 0 && theirs != 0
 }
 
 func newCluster(t target) (*cluster, error) {
 	c := &cluster{target: t}
 	c.life, c.end = context.WithCancel(context.Background())
 	c.current.open = c.connect
+	c.census.proven = make(map[*member]bool)
+	c.census.separate = make(map[*member]*separateError)
 	for _, addr := range t.addrs {
 		conn, err := t.dial(addr)
 		if err != nil {
 			c.close()
 			return nil, badOption(err.Error())
 		}
-		c.members = append(c.members, &member{addr, conn})
+		c.members = append(c.members, &member{addr: addr, conn: conn})
 	}
 	return c, nil
 }
@@ -52,8 +71,12 @@ func (c *cluster) close() {
 
 // choose returns a member that serves. It waits for a favourite until lag after the first other.
 func (c *cluster) choose(ctx context.Context, lag time.Duration, favourite func(context.Context, *member) bool) (best *member, err error) {
-	if len(c.members) == 1 {
-		return c.members[0], nil
+	members := slices.DeleteFunc(slices.Clone(c.members), c.census.isSeparate)
+	if len(members) == 0 { // the inquiries of two links have crossed
+		members = c.members
+	}
+	if len(members) == 1 {
+		return members[0], nil
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -62,14 +85,14 @@ func (c *cluster) choose(ctx context.Context, lag time.Duration, favourite func(
 		favoured bool
 		err      error
 	}
-	results := make(chan result, len(c.members))
-	for _, m := range c.members {
+	results := make(chan result, len(members))
+	for _, m := range members {
 		go func() {
 			err := m.probe(ctx, c.prefix)
 			results <- result{m, answered(err) && favourite(ctx, m), err}
 		}()
 	}
-	for range c.members {
+	for range members {
 		switch r := <-results; {
 		case r.favoured:
 			return r.member, nil
@@ -91,8 +114,10 @@ func (c *cluster) choose(ctx context.Context, lag time.Duration, favourite func(
 // probe reads linearizably, which only a member with a majority behind it can.
 func (m *member) probe(ctx context.Context, prefix string) error {
 	for {
-		_, err := pb.NewKVClient(m.conn).Range(clientv3.WithRequireLeader(ctx), &pb.RangeRequest{Key: []byte(prefix + "probe")})
-		if err = translate(ctx, err); !errors.Is(err, rpctypes.ErrLeaderChanged) {
+		answer, err := pb.NewKVClient(m.conn).Range(clientv3.WithRequireLeader(ctx), &pb.RangeRequest{Key: []byte(prefix + "probe")})
+		m.noteCluster(answer.GetHeader())
+		err = translate(ctx, err)
+		if !errors.Is(err, rpctypes.ErrLeaderChanged) {
 			return err
 		}
 	}

@@ -1,7 +1,9 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -33,8 +35,10 @@ func (s *store) examine(ctx context.Context) ([]exam, error) {
 	// etcd checks rights and space for a write even if its condition never holds.
 	key := s.prefix + "probe"
 	_, err := s.doIf(first, clientv3.OpPut(key, ""), createdAt(key, -1))
+	var inquiries []*inquiry
 	if l, err := s.current.get(first); err == nil {
 		ctx = l.sign(ctx)
+		inquiries = s.survey(l)
 	}
 	ctx, cancel = context.WithTimeout(ctx, examLimit)
 	defer cancel()
@@ -45,12 +49,22 @@ func (s *store) examine(ctx context.Context) ([]exam, error) {
 			e := &exams[i]
 			e.addr = m.addr
 			e.status, _ = m.status(ctx)
-			if e.err = m.probe(ctx, s.prefix); answered(e.err) && err != nil && answered(err) {
-				e.err = err
-			}
+			e.err = m.probe(ctx, s.prefix)
 		})
 	}
 	all.Wait()
+	for _, q := range inquiries {
+		select {
+		case <-q.done:
+		case <-ctx.Done():
+		}
+	}
+	err = cmp.Or(s.census.refusal(), err)
+	for i, e := range exams {
+		if answered(e.err) && err != nil && answered(err) {
+			exams[i].err = err
+		}
+	}
 	return exams, err
 }
 
@@ -71,34 +85,28 @@ func (s *store) Init(ctx context.Context) []backend.NodeState { return s.Nodes(c
 
 func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err error) {
 	exams, err := s.examine(ctx)
-	clusters := make(map[uint64]bool)
 	for _, e := range exams {
 		findings = append(findings, finding(e.addr, "member", "serves, with a majority behind it", e.err))
 		if e.status != nil {
-			clusters[e.status.Header.GetClusterId()] = true
 			findings = append(findings, checkVersion(e.addr, e.status.Version))
 		}
 	}
-	if len(clusters) > 1 {
-		err = errTwoClusters
-	}
 	return append(findings, finding("", "locks", fmt.Sprintf("keys below %q can be read and written", s.prefix), err)), err
 }
-
-var errTwoClusters = fmt.Errorf("%w: the members belong to different clusters", backend.ErrMismatch)
 
 func finding(node, check, well string, err error) backend.Finding {
 	if err == nil {
 		return backend.Finding{Node: node, Check: check, Severity: backend.SeverityOK, Text: well}
 	}
 	remedy := "check the address and TLS, and that most members run: etcdctl endpoint health --cluster"
+	_, lone := errors.AsType[*loneError](err)
 	switch {
+	case lone || isAny(err, backend.ErrMismatch):
+		remedy = "name only the members of one cluster: etcdctl member list"
 	case isAny(err, backend.ErrNotPermitted):
 		remedy = "check user and password, and run: etcdctl role grant-permission ROLE --prefix=true readwrite PREFIX"
 	case isAny(err, backend.ErrUnfit):
 		remedy = "see etcdctl alarm list; for space, compact, defragment and disarm, and set --auto-compaction-retention"
-	case isAny(err, backend.ErrMismatch):
-		remedy = "name only the members of one cluster: etcdctl member list"
 	}
 	return backend.Finding{Node: node, Check: check, Severity: backend.SeverityFailure, Text: err.Error(), Remedy: remedy, Err: err}
 }

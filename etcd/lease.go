@@ -46,7 +46,7 @@ func (c *cluster) revoke(ctx context.Context, id int64) error {
 	if id == 0 {
 		return nil
 	}
-	_, err := ask(ctx, c, func(ctx context.Context, l *link) (*pb.LeaseRevokeResponse, error) {
+	_, err := send(ctx, c, func(ctx context.Context, l *link) (*pb.LeaseRevokeResponse, error) {
 		return l.leases.LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: id})
 	})
 	if errors.Is(err, errExpired) {

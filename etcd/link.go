@@ -51,18 +51,39 @@ func (c *cluster) connect() (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.login(ctx, m)
+	l, err := c.login(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.admit(ctx, l); err != nil {
+		l.end()
+		return nil, err
+	}
+	return l, nil
+}
+
+// authenticate returns the token of a new login, or nothing if none is needed.
+func (c *cluster) authenticate(ctx context.Context, m *member) (string, error) {
+	password, has := c.user.Password()
+	if !has {
+		return "", nil
+	}
+	login, err := pb.NewAuthClient(m.conn).Authenticate(ctx, &pb.AuthenticateRequest{Name: c.user.Username(), Password: password})
+	err = translate(ctx, err)
+	if errors.Is(err, rpctypes.ErrAuthNotEnabled) {
+		return "", nil
+	}
+	m.noteCluster(login.GetHeader())
+	return login.GetToken(), err
 }
 
 func (c *cluster) login(ctx context.Context, m *member) (*link, error) {
-	l := &link{member: m, leases: pb.NewLeaseClient(m.conn), kv: clientv3.NewKVFromKVClient(pb.NewKVClient(unlimited{m.conn}), nil)}
-	if password, has := c.user.Password(); has {
-		login, err := pb.NewAuthClient(m.conn).Authenticate(ctx, &pb.AuthenticateRequest{Name: c.user.Username(), Password: password})
-		if err = translate(ctx, err); err != nil && !errors.Is(err, rpctypes.ErrAuthNotEnabled) {
-			return nil, err
-		}
-		l.token = login.GetToken()
+	token, err := c.authenticate(ctx, m)
+	if err != nil {
+		return nil, err
 	}
+	l := &link{member: m, token: token, leases: pb.NewLeaseClient(m.conn)}
+	l.kv = clientv3.NewKVFromKVClient(pb.NewKVClient(unlimited{m.conn}), nil)
 	l.life, l.end = context.WithCancel(c.life)
 	streams := clientv3.WithRequireLeader(l.sign(l.life)) // a member that is cut off ends them
 	l.keepAlives.open = opener(streams, l.leases.LeaseKeepAlive, (*pb.LeaseKeepAliveResponse).GetID)
@@ -76,6 +97,7 @@ func (c *cluster) patrol(l *link) {
 		select {
 		case <-time.After(doubtEvery):
 			c.doubt(l)
+			c.survey(l)
 		case <-l.life.Done():
 			return
 		}
@@ -89,16 +111,28 @@ func (u unlimited) Invoke(ctx context.Context, method string, request, reply any
 	return u.ClientConn.Invoke(ctx, method, request, reply, grpc.MaxCallRecvMsgSize(math.MaxInt32))
 }
 
-// sign adds the login to the requests under ctx.
-func (l *link) sign(ctx context.Context) context.Context {
-	if l.token == "" {
+// sign adds a login to the requests under ctx.
+func sign(ctx context.Context, token string) context.Context {
+	if token == "" {
 		return ctx
 	}
-	return metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, l.token)
+	return metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, token)
 }
 
-// ask sends a request over the current link. It repeats only what was refused for an old login.
-func ask[T any](ctx context.Context, c *cluster, request func(context.Context, *link) (T, error)) (answer T, err error) {
+func (l *link) sign(ctx context.Context) context.Context { return sign(ctx, l.token) }
+
+// ask is send, unless the addresses are known to be of several clusters.
+func ask[T any](ctx context.Context, c *cluster, request func(context.Context, *link) (T, error)) (T, error) {
+	return send(ctx, c, func(ctx context.Context, l *link) (none T, err error) {
+		if err := c.census.refusal(); err != nil {
+			return none, err
+		}
+		return request(ctx, l)
+	})
+}
+
+// send sends a request over the current link. It repeats only what was refused for an old login.
+func send[T any](ctx context.Context, c *cluster, request func(context.Context, *link) (T, error)) (answer T, err error) {
 	for range 2 {
 		var l *link
 		if l, err = c.current.get(ctx); err != nil {

@@ -81,9 +81,13 @@ func bounded(t testing.TB) context.Context {
 	return ctx
 }
 
-// store returns a store whose connections have these options, if there are any.
 func (s site) store(t *testing.T, options ...grpc.DialOption) *store {
-	target := must(parseURL(s.URL(), must(driver.Configure(nil))))
+	return storeAt(t, s.URL(), options...)
+}
+
+// storeAt returns a store whose connections have these options, if there are any.
+func storeAt(t *testing.T, url string, options ...grpc.DialOption) *store {
+	target := must(parseURL(url, must(driver.Configure(nil))))
 	if len(options) > 0 {
 		options = append(options, grpc.WithTransportCredentials(insecure.NewCredentials()))
 		target.dial = func(addr string) (*grpc.ClientConn, error) { return grpc.NewClient(addr, options...) }

@@ -1,0 +1,100 @@
+package etcd
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/etcdserver"
+	"example.com/redlock/testkit/faultproxy"
+)
+
+// single starts a cluster of one member.
+func single(t *testing.T, args ...string) *etcdserver.Cluster {
+	cluster := must(etcdserver.Start(bounded(t), 1, args...))
+	t.Cleanup(func() { _ = cluster.Stop() })
+	return cluster
+}
+
+// proxyOf returns another address of a server.
+func proxyOf(t *testing.T, addr string) *faultproxy.Proxy {
+	p := must(faultproxy.Start(addr))
+	t.Cleanup(func() { _ = p.Close() })
+	return p
+}
+
+func lockerAt(t *testing.T, addrs ...string) *redlock.Locker {
+	return lockerOf(t, storeAt(t, "etcd://"+strings.Join(addrs, ",")))
+}
+
+// wantRefused demands that nothing takes the addresses for one cluster.
+func wantRefused(t *testing.T, lk *redlock.Locker, words string) {
+	t.Helper()
+	_, err := lk.TryAcquire(bounded(t), "refused", nil)
+	wantErr(t, err, backend.ErrUnfit)
+	if !strings.Contains(err.Error(), words) {
+		t.Errorf("%q is not in: %v", words, err)
+	}
+	_, err = lk.Doctor(bounded(t))
+	wantErr(t, err, backend.ErrUnfit)
+	for _, state := range lk.Nodes(bounded(t)) {
+		if state.Err == nil {
+			t.Errorf("%s is said to be well", state.Node)
+		}
+	}
+}
+
+func TestIndependentServersAreRefused(t *testing.T) {
+	t.Parallel()
+	// Equal peer URLs give equal ids. Nobody dials that of a single member.
+	peer := "http://" + proxyOf(t, calm.Addrs()[0]).Addr()
+	twin := []string{"--name=twin", "--initial-advertise-peer-urls=" + peer, "--initial-cluster=twin=" + peer}
+	one, other := single(t, twin...).Addrs()[0], single(t, twin...).Addrs()[0]
+
+	t.Run("EqualIDs", func(t *testing.T) {
+		s := storeAt(t, "etcd://"+one+","+other)
+		wantRefused(t, lockerOf(t, s), "name only the members of one")
+		if a, b := s.members[0].clusterID.Load(), s.members[1].clusterID.Load(); a != b || a == 0 {
+			t.Errorf("the twins have the ids %x and %x", a, b)
+		}
+	})
+	t.Run("OtherIDs", func(t *testing.T) {
+		lk := lockerAt(t, append(calm.Addrs(), one)...)
+		await.True(t, patience, "the doctor has heard all", func() bool {
+			_, err := lk.Doctor(bounded(t))
+			return errors.Is(err, backend.ErrMismatch)
+		})
+		wantRefused(t, lk, "not members of one")
+	})
+	t.Run("OneIsDown", func(t *testing.T) {
+		down := proxyOf(t, other)
+		wantErr(t, down.Refuse(true), nil)
+		wantRefused(t, lockerAt(t, down.Addr(), one), "the only member")
+	})
+	t.Run("TwoAddressesOfOne", func(t *testing.T) {
+		a, b := proxyOf(t, one), proxyOf(t, one)
+		held := take(t, lockerAt(t, a.Addr(), b.Addr()), "alias")
+		for _, p := range []*faultproxy.Proxy{a, b} {
+			wantErr(t, p.Refuse(true), nil)
+			p.Cut()
+			await.True(t, patience, "the holder finds the other address", func() bool { return held.Extend(bounded(t)) == nil })
+			wantErr(t, p.Refuse(false), nil)
+		}
+	})
+	t.Run("OneAnswersLater", func(t *testing.T) {
+		late := proxyOf(t, one)
+		late.SetMode(faultproxy.ToServer, faultproxy.Hold)
+		lk := lockerAt(t, append(calm.Addrs(), late.Addr())...)
+		held := take(t, lk, t.Name())
+		late.SetMode(faultproxy.ToServer, faultproxy.Pass)
+		await.True(t, patience, "the lease is not renewed", func() bool { return errors.Is(held.Extend(bounded(t)), backend.ErrUnfit) })
+		wantErr(t, late.Refuse(true), nil)
+		late.Cut()
+		wantRefused(t, lk, "not members of one")
+		release(t, held)
+		calm.awaitKeys(t, t.Name(), 0)
+	})
+}
