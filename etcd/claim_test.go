@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -28,6 +27,28 @@ func afterTxn(hook func(*pb.TxnRequest) error) grpc.DialOption {
 			return hook(txn)
 		}
 		return err
+	})
+}
+
+// before calls hook before each request of a type.
+func before[Request any](hook func(*Request)) grpc.DialOption {
+	return grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, o ...grpc.CallOption) error {
+		if r, is := request.(*Request); is {
+			hook(r)
+		}
+		return invoke(ctx, method, request, reply, conn, o...)
+	})
+}
+
+// beforeStream calls hook before a stream of a method is opened. Its error refuses the stream.
+func beforeStream(of string, hook func() error) grpc.DialOption {
+	return grpc.WithChainStreamInterceptor(func(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
+		if method == of {
+			if err := hook(); err != nil {
+				return nil, err
+			}
+		}
+		return open(ctx, d, conn, method, o...)
 	})
 }
 
@@ -88,43 +109,6 @@ func TestIdleLeaseMayBeOldOrGone(t *testing.T) {
 	release(t, take(t, lk, name))
 }
 
-func TestKeepAlivesShareAStreamAndNeedTheTerm(t *testing.T) {
-	name := fresh(t)
-	var streams atomic.Int32
-	s := calm.store(t, grpc.WithStreamInterceptor(func(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
-		streams.Add(1)
-		return open(ctx, d, conn, method, o...)
-	}))
-	for _, want := range []error{nil, nil, errDeposed} {
-		var l lease
-		wantErr(t, s.ensure(bounded(t), &l, lasting), nil)
-		v := must(s.read(bounded(t), name, getAll(name)))
-		if want != nil {
-			v.header.RaftTerm += 100
-		}
-		if wantErr(t, s.keepAlive(bounded(t), &l, v), want); l.renewed.Equal(v.sent) != (want == nil) {
-			t.Errorf("a renewal that was sent at %v, with the error %v, counts from %v", v.sent, want, l.renewed)
-		}
-	}
-	if streams.Load() != 1 {
-		t.Errorf("%d streams", streams.Load())
-	}
-}
-
-func TestCancelledKeepAliveFailsNoOther(t *testing.T) {
-	t.Parallel()
-	l := must(calm.store(t).current.get(bounded(t)))
-	dead, cancel := context.WithCancel(t.Context())
-	cancel()
-	for range 50 {
-		var other sync.WaitGroup
-		other.Go(func() { _, _ = l.keepAlive(dead, 1) })
-		_, err := l.keepAlive(bounded(t), 2)
-		other.Wait()
-		wantErr(t, err, nil)
-	}
-}
-
 // Faults: F83, B113.
 func TestWaiterWhoseLeaseExpiresDoesNotWin(t *testing.T) {
 	name := fresh(t)
@@ -140,51 +124,15 @@ func TestWaiterWhoseLeaseExpiresDoesNotWin(t *testing.T) {
 	calm.awaitKeys(t, name, 0)
 }
 
-func TestTokensGrowBehindAResumedLease(t *testing.T) {
-	name := fresh(t)
-	lk := calm.locker(t)
-	l := take(t, lk, name)
-	waiters := []waiter{queue(t, lk, name), queue(t, lk, name), queue(t, lk, name), queue(t, lk, name)}
-	next := func(later *redlock.Lease) {
-		t.Helper()
-		if seen := must(lk.Inspect(bounded(t), name)).Token; later.Token() <= l.Token() || seen != later.Token() {
-			t.Fatalf("token %d follows %d, and Inspect says %d", later.Token(), l.Token(), seen)
-		}
-		l = later
-	}
-	next(must(lk.Resume(bounded(t), must(l.Handle()), nil)))
-	release(t, l)
-	next(waiters[0].wins(t))
-
-	// This one dies when it has written its own key and that of one waiter.
-	var writes atomic.Int32
-	dying := calm.locker(t, afterTxn(func(*pb.TxnRequest) error {
-		if writes.Add(1) == 2 {
-			return backend.ErrUnfit
-		}
-		return nil
-	}))
-	_, err := dying.Resume(bounded(t), must(l.Handle()), &redlock.AcquireOptions{TTL: time.Minute})
-	wantErr(t, err, backend.ErrUnfit)
-	if left := must(lk.Inspect(bounded(t), name)).Remaining; left <= time.Minute {
-		t.Errorf("a Resume that failed has cut the lease to %v", left)
-	}
-	wantErr(t, lk.Break(bounded(t), name, &redlock.BreakOptions{Now: true}), nil)
-	for _, w := range waiters[1:] {
-		next(w.wins(t))
-		release(t, l)
-	}
-}
-
 // It runs alone, because a compaction would hit the List of another test.
 //
 // Faults: F84.
 func TestCompactionHidesNoDelete(t *testing.T) {
 	// No watch begins before the deletes are compacted.
 	compacted, name := make(chan struct{}), t.Name()
-	lk := calm.locker(t, grpc.WithStreamInterceptor(func(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
+	lk := calm.locker(t, beforeStream(pb.Watch_Watch_FullMethodName, func() error {
 		<-compacted
-		return open(ctx, d, conn, method, o...)
+		return nil
 	}))
 	holder, w := take(t, lk, name), queue(t, lk, name)
 	wantErr(t, lk.Break(bounded(t), name, &redlock.BreakOptions{Now: true}), nil)
@@ -203,21 +151,4 @@ func TestOnlyLeasedChildrenCount(t *testing.T) {
 	wantErr(t, lk.Break(bounded(t), name, &redlock.BreakOptions{Now: true}), nil)
 	release(t, inner)
 	calm.awaitKeys(t, name, 1)
-}
-
-func TestListReadsAllPages(t *testing.T) {
-	prefix := fresh(t) + "/"
-	lk := closing(t, must(Open(t.Context(), calm.URL()+"?prefix="+prefix, nil)))
-	for batch := range pageSize / 100 {
-		var puts []clientv3.Op
-		for i := range 100 {
-			puts = append(puts, clientv3.OpPut(fmt.Sprint(prefix, "m", batch*100+i), ""))
-		}
-		must(calm.client.Txn(bounded(t)).Then(puts...).Commit())
-	}
-	take(t, lk, "a")
-	take(t, lk, "z")
-	if got := must(lk.List(bounded(t), "")); len(got) != 2 {
-		t.Errorf("got %+v", got)
-	}
 }

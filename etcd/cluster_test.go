@@ -33,11 +33,19 @@ func (s site) roles(t *testing.T) []*etcdserver.Member {
 func (s site) contention(t *testing.T) {
 	holder := take(t, s.locker(t), "lasting")
 	lk := s.locker(t)
+	waiting := make(chan error, 1)
+	go func() {
+		_, err := lk.Acquire(t.Context(), "lasting", nil)
+		waiting <- err
+	}()
+	s.awaitKeys(t, "lasting", 2)
+	place := s.keys(t, "lasting").Kvs[0].CreateRevision
 	backendtest.Contend(t, s.harness(), func(progress func()) {
 		follower := s.roles(t)[1]
 		for _, step := range []func() error{follower.Freeze, follower.Thaw, follower.Kill} {
 			wantErr(t, step(), nil)
 			progress()
+			release(t, take(t, s.locker(t), "newcomer"))
 		}
 		if i := slices.Index(s.Members, follower); lk.Nodes(bounded(t))[i].Standing != "unreachable" {
 			t.Error("Nodes does not miss the dead member")
@@ -54,7 +62,11 @@ func (s site) contention(t *testing.T) {
 		}
 		s.roles(t)
 	})
+	if now := s.keys(t, "lasting").Kvs[0].CreateRevision; now != place {
+		t.Errorf("the waiter's place was %d, and is %d", place, now)
+	}
 	release(t, holder)
+	wantErr(t, <-waiting, nil)
 }
 
 // silentWatch has a waiter whose member stays frozen.

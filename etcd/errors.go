@@ -13,12 +13,12 @@ import (
 )
 
 var (
-	errGone      = fmt.Errorf("%w: its key is gone, or was taken over", backend.ErrLost)
-	errExpired   = fmt.Errorf("%w: its etcd lease has ended", backend.ErrLost)
-	errBroken    = fmt.Errorf("%w: it was broken", backend.ErrLost)
-	errDeposed   = errors.New("the keep-alive was answered under a former leader")
-	errAbandoned = errors.New("another caller has given the stream up")
-	errLeft      = errors.New("the member was given up")
+	errGone       = fmt.Errorf("%w: its key is gone, or was taken over", backend.ErrLost)
+	errExpired    = fmt.Errorf("%w: its etcd lease has ended", backend.ErrLost)
+	errBroken     = fmt.Errorf("%w: it was broken", backend.ErrLost)
+	errDeposed    = errors.New("the keep-alive was answered under a former leader")
+	errNotRenewed = errors.New("the keep-alive has not renewed the lease")
+	errLeft       = errors.New("the member was given up")
 )
 
 func badOption(text string) error {

@@ -53,12 +53,24 @@ func newLocker(o *redlock.Options, find func(driver.Config) (target, error)) (*r
 // store is a driver.Store and a driver.Mover.
 type store struct {
 	*cluster
-	idle pool
+	idle     pool
+	tender   tender
+	renewals *driver.Batcher[renewal, renewed]
+	deletes  *driver.Batcher[clientv3.Op, result]
+	// recovery is the one wait of all failed watches for the store to answer again.
+	recovery renewable[recovered]
 }
 
 func newStore(t target) (*store, error) {
 	c, err := newCluster(t)
-	return &store{cluster: c}, err
+	if err != nil {
+		return nil, err
+	}
+	s := &store{cluster: c, idle: pool{cluster: c}, tender: tender{cluster: c, charges: make(map[int64]*charge)}}
+	s.renewals = driver.NewBatcher(batchSize, renewalBatches, c.renewAll)
+	s.deletes = driver.NewBatcher(batchSize, deleteBatches, c.deleteAll)
+	s.recovery.open = c.awaitAnswer
+	return s, nil
 }
 
 func (s *store) Name() string { return s.name }
@@ -68,15 +80,9 @@ func (s *store) Limits() backend.Limits {
 	return backend.Limits{MinTTL: 2 * time.Second, MaxTTL: 24 * time.Hour, MaxKeep: 7 * 24 * time.Hour}
 }
 
-// Close spends little time on idle leases: they hold no key, and end by themselves.
+// Close revokes the idle leases while etcd answers promptly. They hold no key, and end by themselves.
 func (s *store) Close(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
-	defer cancel()
-	for _, l := range s.idle.drain() {
-		if s.revoke(ctx, l.id) != nil {
-			break
-		}
-	}
+	s.idle.close(ctx)
 	s.close()
 	return nil
 }

@@ -14,7 +14,7 @@ func (c *claim) Keep(ctx context.Context, d time.Duration) error {
 		return err
 	}
 	r := c.record()
-	r.Kind, r.Token, r.Keeper = kept, c.token, c.place.created
+	r.Kind, r.Draws, r.Token, r.Keeper = kept, false, c.token, c.place.created
 	unbroken := clientv3.Compare(clientv3.ModRevision(c.place.key), "=", c.token)
 	switch written, err := c.store.doIf(ctx, r.put(keyFor(c.dir, c.keeping.id), c.keeping.id), unbroken); {
 	case errors.Is(err, errExpired): // during an outage, which the claim's own lease has outlived

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -25,9 +24,12 @@ const (
 	kept      = "kept"
 )
 
-// record is the value of a key. Kind must stay the first field.
+// record is the value of a key. Kind and Draws must stay the first fields.
 type record struct {
-	Kind  string `json:"redlock"`
+	Kind string `json:"redlock"`
+	// Draws tells that the claim writes its key when it wins, and so draws its token only then.
+	// Earlier releases take the key's revision as they find it.
+	Draws bool   `json:"draws,omitempty"`
 	Owner string `json:"owner,omitempty"`
 	// Since is when the key was written, in milliseconds by its writer's clock. Queued tells that
 	// its writer may have had to wait from then on.
@@ -67,10 +69,13 @@ type entry struct {
 	modified int64
 }
 
+// valueStart begins the values of a kind.
+func valueStart(kind string) string { return `{"redlock":"` + kind + `"` }
+
 // kindOf looks only at the first field, because a waiter needs no more of most keys in its line.
 func kindOf(value []byte) string {
 	for _, kind := range []string{exclusive, shared, kept} {
-		if bytes.HasPrefix(value, []byte(`{"redlock":"`+kind+`"`)) {
+		if bytes.HasPrefix(value, []byte(valueStart(kind))) {
 			return kind
 		}
 	}
@@ -82,6 +87,11 @@ func (e entry) record() (r record) {
 		_ = json.Unmarshal(e.value, &r) // a damaged value still has its place
 	}
 	return r
+}
+
+// draws is record().Draws, without the cost.
+func (e entry) draws() bool {
+	return bytes.HasPrefix(e.value, []byte(valueStart(e.kind)+`,"draws":true`))
 }
 
 func (e entry) token() int64 { return cmp.Or(e.record().Token, e.modified) }
@@ -123,6 +133,18 @@ func newLine(dir string, keys []*mvccpb.KeyValue) (l line) {
 // index returns where a key stands, or -1.
 func (l line) index(key string) int {
 	return slices.IndexFunc(l.claims, func(e entry) bool { return e.key == key })
+}
+
+// find returns where a claim stands, or why it is lost.
+func (l line) find(p place) (int, error) {
+	switch i := l.index(p.key); {
+	case i < 0 || l.claims[i].place != p:
+		return 0, errGone
+	case l.claims[i].record().Broken:
+		return 0, errBroken
+	default:
+		return i, nil
+	}
 }
 
 // blocker returns the nearest key in the way of a claim that stands at i, or nil.
@@ -180,17 +202,15 @@ func (l line) status() backend.Status {
 // view is a line, or a part of it, as one linearizable request has found it.
 type view struct {
 	line
-	sent   time.Time
-	header *pb.ResponseHeader
+	revision int64
 }
 
 func getAll(dir string) clientv3.Op { return clientv3.OpGet(dir, clientv3.WithPrefix()) }
 
 func (c *cluster) read(ctx context.Context, dir string, get clientv3.Op) (view, error) {
-	sent := time.Now()
 	answer, err := c.do(ctx, get)
 	if err != nil {
 		return view{}, err
 	}
-	return view{newLine(dir, answer.Get().Kvs), sent, answer.Get().Header}, nil
+	return view{newLine(dir, answer.Get().Kvs), answer.Get().Header.Revision}, nil
 }

@@ -29,15 +29,13 @@ const (
 // link is the use of one member under one login. Its end cuts off its requests and streams.
 type link struct {
 	*member
-	life       context.Context
-	end        context.CancelFunc
-	token      string
-	kv         clientv3.KV
-	leases     pb.LeaseClient
-	keepAlives renewable[*stream[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse]]
-	watches    renewable[*stream[pb.WatchRequest, pb.WatchResponse]]
-	lastWatch  atomic.Int64
-	doubted    atomic.Bool
+	life    context.Context
+	end     context.CancelFunc
+	token   string
+	kv      clientv3.KV
+	leases  pb.LeaseClient
+	watches renewable[*watchStream]
+	doubted atomic.Bool
 	// loggedOut keeps new requests away. Those under way still hear their own answers.
 	loggedOut atomic.Bool
 }
@@ -85,9 +83,7 @@ func (c *cluster) login(ctx context.Context, m *member) (*link, error) {
 	l := &link{member: m, token: token, leases: pb.NewLeaseClient(m.conn)}
 	l.kv = clientv3.NewKVFromKVClient(pb.NewKVClient(unlimited{m.conn}), nil)
 	l.life, l.end = context.WithCancel(c.life)
-	streams := clientv3.WithRequireLeader(l.sign(l.life)) // a member that is cut off ends them
-	l.keepAlives.open = opener(streams, l.leases.LeaseKeepAlive, (*pb.LeaseKeepAliveResponse).GetID)
-	l.watches.open = opener(streams, pb.NewWatchClient(m.conn).Watch, (*pb.WatchResponse).GetWatchId)
+	l.watches.open = l.openWatches
 	go c.patrol(l)
 	return l, nil
 }

@@ -7,6 +7,7 @@ import (
 	"log"
 	"log/slog"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -22,6 +23,7 @@ import (
 	"example.com/redlock/driver"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/etcdserver"
+	"example.com/redlock/testkit/faultproxy"
 )
 
 const (
@@ -123,7 +125,13 @@ func (s site) awaitKeys(t *testing.T, name string, n int64) {
 
 func (s site) harness() backendtest.Harness {
 	return backendtest.Harness{
-		Open:     func(t *testing.T) backend.Backend { return driver.New(s.store(t), must(driver.Configure(nil))) },
+		Open: func(t *testing.T) backend.Backend { return driver.New(s.store(t), must(driver.Configure(nil))) },
+		Dial: func(t *testing.T, observer func(backend.Event)) (backend.Backend, backendtest.Network) {
+			network := must(faultproxy.StartNetwork(s.Addrs()...))
+			t.Cleanup(func() { _ = network.Close() })
+			st := storeAt(t, "etcd://"+strings.Join(network.Addrs(), ","))
+			return driver.New(st, must(driver.Configure(&redlock.Options{Observer: observer}))), network
+		},
 		Entries:  func(t *testing.T, name string) int { return int(s.keys(t, name).Count) },
 		Sessions: true,
 		EndSessions: func(t *testing.T, name string) {
@@ -200,4 +208,11 @@ func (w waiter) wins(t *testing.T) *redlock.Lease {
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	backendtest.Run(t, calm.harness())
+}
+
+func TestSoak(t *testing.T) {
+	if os.Getenv("REDLOCK_SOAK") != "1" {
+		t.Skip("set REDLOCK_SOAK=1")
+	}
+	backendtest.Soak(t, calm.harness())
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,7 +19,7 @@ const (
 	// maxLine is how many waiters Inspect names.
 	maxLine = 100
 	// pageSize is how many keys List reads at once.
-	pageSize = 500
+	pageSize = 1000
 )
 
 func (s *store) line(ctx context.Context, name string) (line, error) {
@@ -25,17 +27,29 @@ func (s *store) line(ctx context.Context, name string) (line, error) {
 	return v.line, err
 }
 
-// describe is the status of a line, with the time that remains.
-func (s *store) describe(ctx context.Context, l line) (backend.Status, error) {
-	status := l.status()
-	for _, e := range l.occupants() {
-		left, err := s.remaining(ctx, e.lease)
-		if err != nil {
-			return status, err
-		}
-		status.Remaining = max(status.Remaining, left)
+// describe returns the status of each line, with the time that remains.
+func (s *store) describe(ctx context.Context, lines ...line) ([]backend.Status, error) {
+	type occupant struct {
+		line      int
+		lease     int64
+		remaining time.Duration
 	}
-	return status, nil
+	var occupants []occupant
+	statuses := make([]backend.Status, len(lines))
+	for i, l := range lines {
+		statuses[i] = l.status()
+		for _, e := range l.occupants() {
+			occupants = append(occupants, occupant{line: i, lease: e.lease})
+		}
+	}
+	err := sideBySide(ctx, len(occupants), fanOut, func(ctx context.Context, i int) (err error) {
+		occupants[i].remaining, err = s.remaining(ctx, occupants[i].lease)
+		return err
+	})
+	for _, o := range occupants {
+		statuses[o.line].Remaining = max(statuses[o.line].Remaining, o.remaining)
+	}
+	return statuses, err
 }
 
 func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error) {
@@ -43,7 +57,8 @@ func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error
 	if err != nil {
 		return backend.Status{}, err
 	}
-	status, err := s.describe(ctx, l)
+	statuses, err := s.describe(ctx, l)
+	status := statuses[0]
 	waiters := l.claims[len(l.holders()):]
 	status.Waiting = len(waiters)
 	for _, e := range waiters[:min(len(waiters), maxLine)] {
@@ -59,18 +74,24 @@ func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error
 	return status, err
 }
 
-func (s *store) List(ctx context.Context, match func(string) bool) (found []backend.Status, err error) {
-	names, err := s.scan(ctx, match)
-	for name, keys := range names {
-		status, err := s.describe(ctx, newLine(s.dir(name), keys))
-		if err != nil {
-			return found, err
-		}
-		if status.Name = name; status.Held {
-			found = append(found, status)
-		}
+func (s *store) List(ctx context.Context, match func(string) bool) ([]backend.Status, error) {
+	keys, err := s.scan(ctx, match)
+	if err != nil {
+		return nil, err
 	}
-	return found, err
+	names := slices.Collect(maps.Keys(keys))
+	lines := make([]line, len(names))
+	for i, name := range names {
+		lines[i] = newLine(s.dir(name), keys[name])
+	}
+	found, err := s.describe(ctx, lines...)
+	if err != nil {
+		return nil, err
+	}
+	for i, name := range names {
+		found[i].Name = name
+	}
+	return slices.DeleteFunc(found, func(s backend.Status) bool { return !s.Held }), nil
 }
 
 // scan returns the keys of all names that match, as they were at one revision.
@@ -108,18 +129,19 @@ func (s *store) Break(ctx context.Context, name string, now bool) error {
 		if l.kept != nil {
 			l.claims = append(l.claims, *l.kept)
 		}
-		done := true
-		for _, e := range l.claims {
-			if cmp.Or(e.record().Keeper, e.created) > last || e.record().Broken && !now {
-				continue
-			}
-			done = false
-			if _, err := s.doIf(ctx, breakOp(e, now), e.unchanged()); err != nil {
-				return err
-			}
+		due := slices.DeleteFunc(l.claims, func(e entry) bool {
+			r := e.record()
+			return cmp.Or(r.Keeper, e.created) > last || r.Broken && !now
+		})
+		if len(due) == 0 {
+			return nil
 		}
-		if done {
-			break
+		err := sideBySide(ctx, len(due), fanOut, func(ctx context.Context, i int) error {
+			_, err := s.doIf(ctx, breakOp(due[i], now), due[i].unchanged())
+			return err
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return err

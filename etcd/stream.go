@@ -5,99 +5,111 @@ import (
 	"errors"
 	"sync"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"google.golang.org/grpc"
 )
 
 var errRefused = errors.New("a watch was refused")
 
-// stream is a gRPC stream that callers share. Each gets the answers with its own id. The streams
-// of clientv3 hide when a keep-alive was sent, and when a watch was resumed.
-type stream[Request, Answer any] struct {
-	life      context.Context
-	end       context.CancelCauseFunc
-	requests  chan *Request
-	listeners sync.Map // from an id to a chan *Answer
+// watchStream carries all watches of a link. That of clientv3 hides when a watch was resumed, and
+// begins one watch at a time.
+type watchStream struct {
+	life         context.Context
+	end          context.CancelCauseFunc
+	begins, ends chan *subscription
+	answers      sync.Map // from the id of a watch to its subscription's channel
 }
 
-type wire[Request, Answer any] interface {
-	Send(*Request) error
-	Recv() (*Answer, error)
+// subscription is one watch on a stream.
+type subscription struct {
+	// create belongs to the stream once it is sent.
+	create *pb.WatchCreateRequest
+	// answers has room for the creation and the first event. Nobody reads more.
+	answers chan *pb.WatchResponse
 }
 
-// opener returns what opens a stream that lasts until it fails, or ctx ends.
-func opener[Request, Answer any, W wire[Request, Answer]](
-	ctx context.Context, open func(context.Context, ...grpc.CallOption) (W, error), id func(*Answer) int64,
-) func() (*stream[Request, Answer], error) {
-	return func() (*stream[Request, Answer], error) {
-		s := &stream[Request, Answer]{requests: make(chan *Request)}
-		s.life, s.end = context.WithCancelCause(ctx)
-		w, err := open(s.life)
-		if err != nil {
-			s.end(err)
-			return nil, err
-		}
-		go s.write(w)
-		go func() { s.end(s.read(w, id)) }()
-		return s, nil
+// openWatches opens a stream that lasts until it fails, or the link ends.
+func (l *link) openWatches() (*watchStream, error) {
+	s := &watchStream{begins: make(chan *subscription), ends: make(chan *subscription)}
+	s.life, s.end = context.WithCancelCause(clientv3.WithRequireLeader(l.sign(l.life))) // a member that is cut off ends it
+	wire, err := pb.NewWatchClient(l.conn).Watch(s.life)
+	if err != nil {
+		s.end(err)
+		return nil, err
 	}
+	go s.write(wire)
+	go func() { s.end(s.read(wire)) }()
+	return s, nil
 }
 
-func (s *stream[Request, Answer]) ended() bool { return s.life.Err() != nil }
+func (s *watchStream) ended() bool { return s.life.Err() != nil }
 
-func (s *stream[Request, Answer]) write(w wire[Request, Answer]) {
+// write numbers the watches from 0 on as it sends them. A grpc-proxy ignores the id that is asked
+// for, and numbers them in just that way. To etcd 0 means the first free id, which is 0.
+func (s *watchStream) write(wire pb.Watch_WatchClient) {
+	var next int64
 	for {
+		request := &pb.WatchRequest{}
 		select {
-		case r := <-s.requests:
-			_ = w.Send(r) // Recv has the reason
+		case sub := <-s.begins:
+			sub.create.WatchId = next
+			s.answers.Store(next, sub.answers)
+			next++
+			request.RequestUnion = &pb.WatchRequest_CreateRequest{CreateRequest: sub.create}
+		case sub := <-s.ends:
+			s.answers.Delete(sub.create.WatchId)
+			request.RequestUnion = &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: sub.create.WatchId}}
 		case <-s.life.Done():
 			return
 		}
+		_ = wire.Send(request) // Recv has the reason
 	}
 }
 
-func (s *stream[Request, Answer]) read(w wire[Request, Answer], id func(*Answer) int64) error {
+func (s *watchStream) read(wire pb.Watch_WatchClient) error {
 	for {
-		a, err := w.Recv()
+		a, err := wire.Recv()
 		if err != nil {
 			return err
 		}
-		if id(a) == clientv3.InvalidWatchID { // the stream's login is too old
+		if a.WatchId == clientv3.InvalidWatchID { // the stream's login is too old
 			return errRefused
 		}
-		if answers, listens := s.listeners.Load(id(a)); listens {
+		if answers, listens := s.answers.Load(a.WatchId); listens {
 			select {
-			case answers.(chan *Answer) <- a:
-			default: // nobody reads more than two
+			case answers.(chan *pb.WatchResponse) <- a:
+			default:
 			}
 		}
 	}
 }
 
-// send gives up when ctx or the stream ends.
-func (s *stream[Request, Answer]) send(ctx context.Context, r *Request) {
+// watch begins a watch, and ends it after the answer that is final: the first or the second.
+func (s *watchStream) watch(ctx context.Context, create *pb.WatchCreateRequest, final func(*pb.WatchResponse) bool) error {
+	sub := &subscription{create, make(chan *pb.WatchResponse, 2)}
 	select {
-	case s.requests <- r:
+	case s.begins <- sub:
 	case <-ctx.Done():
+		return ctx.Err()
 	case <-s.life.Done():
+		return context.Cause(s.life)
 	}
-}
-
-// exchange sends r, and returns the answer for id that is final: the first or the second.
-func (s *stream[Request, Answer]) exchange(ctx context.Context, id int64, r *Request, final func(*Answer) bool) (*Answer, error) {
-	answers := make(chan *Answer, 2)
-	s.listeners.Store(id, answers)
-	defer s.listeners.Delete(id)
-	for s.send(ctx, r); ; {
+	defer func() {
 		select {
-		case a := <-answers:
+		case s.ends <- sub:
+		case <-s.life.Done():
+		}
+	}()
+	for {
+		select {
+		case a := <-sub.answers:
 			if final(a) {
-				return a, nil
+				return nil
 			}
 		case <-ctx.Done():
-			return nil, ctx.Err()
+			return ctx.Err()
 		case <-s.life.Done():
-			return nil, context.Cause(s.life)
+			return context.Cause(s.life)
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 const (
 	// ownWatchAfter spares brief claims the watch on their own key.
 	ownWatchAfter = 200 * time.Millisecond
-	// failedWatchRest keeps a claim from spinning if no watch works.
-	failedWatchRest = 50 * time.Millisecond
+	// failedWatchRest keeps claims from spinning if no watch works, and spaces the probes of an outage.
+	failedWatchRest = 200 * time.Millisecond
 )
 
 // watch wakes a claim when a key has changed, or when the watch has failed. It is over then. It
@@ -31,31 +31,60 @@ func (w *watch) stop() {
 	}
 }
 
-// follow has w watch a key that was read at a revision, after a delay, unless it does so already.
-func (w *watch) follow(c *claim, key string, read int64, delay time.Duration) {
-	if w.key == key && w.life.Err() == nil {
+// over reports whether a watch was begun, and has ended.
+func (w *watch) over() bool { return w.life != nil && w.life.Err() != nil }
+
+// follow has w run await for a key after a delay, and then wake the claim, unless it does so already.
+func (w *watch) follow(key string, delay time.Duration, await func(context.Context), wake func()) {
+	if w.key == key && !w.over() {
 		return
 	}
 	w.stop()
 	ctx, cancel := context.WithCancel(context.Background())
 	*w = watch{key, ctx, cancel, time.AfterFunc(delay, func() {
-		if c.store.awaitChange(ctx, key, read, delay == 0) != nil {
-			select {
-			case <-time.After(failedWatchRest):
-			case <-ctx.Done():
-				return
-			}
+		await(ctx)
+		if ctx.Err() == nil {
+			cancel()
+			wake()
 		}
-		cancel()
-		c.wake()
 	})}
 }
 
-// awaitChange returns when a key has changed since it was read, or etcd has ended the watch.
+// watchOwn wakes the claim when its key has changed since it was read. If the watch fails, that
+// is only when the store answers again: a holder can do nothing about an outage.
+func (c *claim) watchOwn(read int64) {
+	s, key := c.store, c.place.key
+	c.own.follow(key, ownWatchAfter, func(ctx context.Context) {
+		err := s.watch(ctx, &pb.WatchCreateRequest{Key: []byte(key), StartRevision: read + 1}, eventful)
+		if err != nil && ctx.Err() == nil {
+			_, _ = s.recovery.get(ctx)
+		}
+	}, c.wake)
+}
+
+// watchBlocker wakes the claim when a key that was read is gone. If the watch fails it is woken
+// too, so that its caller learns of an outage.
 //
-// etcd takes up to 100 ms to catch up from a past revision. So an urgent watch begins at the
-// present, and looks at the key if it may have missed something.
-func (c *cluster) awaitChange(ctx context.Context, key string, read int64, urgent bool) error {
+// etcd takes up to 100 ms to catch up from a past revision. So this watch begins at the present,
+// and looks at the key if it may have missed something.
+func (c *claim) watchBlocker(p place, read int64) {
+	s := c.store
+	c.blocker.follow(p.key, 0, func(ctx context.Context) {
+		deletes := &pb.WatchCreateRequest{Key: []byte(p.key), Filters: []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT}}
+		err := s.watch(ctx, deletes, func(a *pb.WatchResponse) bool {
+			return eventful(a) || a.Header.GetRevision() != read && !s.stands(ctx, p)
+		})
+		if err != nil {
+			rest(ctx, failedWatchRest)
+		}
+	}, c.wake)
+}
+
+// eventful reports whether an answer tells of a change, or that etcd has ended the watch.
+func eventful(a *pb.WatchResponse) bool { return !a.Created || a.Canceled }
+
+// watch is watchStream.watch on the current link.
+func (c *cluster) watch(ctx context.Context, create *pb.WatchCreateRequest, final func(*pb.WatchResponse) bool) error {
 	l, err := c.current.get(ctx)
 	if err != nil {
 		return err
@@ -64,22 +93,40 @@ func (c *cluster) awaitChange(ctx context.Context, key string, read int64, urgen
 	if err != nil {
 		return err
 	}
-	id := l.lastWatch.Add(1)
-	create := &pb.WatchCreateRequest{Key: []byte(key), WatchId: id}
-	if !urgent {
-		create.StartRevision = read + 1
-	}
-	request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}
-	_, err = s.exchange(ctx, id, request, func(a *pb.WatchResponse) bool {
-		return !a.Created || a.Canceled || urgent && a.Header.GetRevision() > read && !c.untouched(ctx, key, read)
-	})
-	go s.send(c.life, &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}}})
-	return err
+	return s.watch(ctx, create, final)
 }
 
-// untouched reports whether a key is known to be as it was at a revision.
-func (c *cluster) untouched(ctx context.Context, key string, read int64) bool {
-	// The member that has begun the watch has all up to that moment, so no other is asked.
-	answer, err := c.do(ctx, clientv3.OpGet(key, clientv3.WithSerializable()))
-	return err == nil && len(answer.Get().Kvs) == 1 && answer.Get().Kvs[0].ModRevision <= read
+// stands reports whether a key is known to exist. The read is linearizable, because a grpc-proxy
+// answers others from its cache.
+func (c *cluster) stands(ctx context.Context, p place) bool {
+	answer, err := c.do(ctx, clientv3.OpGet(p.key, clientv3.WithKeysOnly()))
+	return err == nil && len(answer.Get().Kvs) == 1 && answer.Get().Kvs[0].CreateRevision == p.created
+}
+
+// recovered is the end of one wait for the store. The next failure begins another.
+type recovered struct{}
+
+func (recovered) ended() bool { return true }
+
+// awaitAnswer returns after a rest, when the store has answered a request.
+func (c *cluster) awaitAnswer() (recovered, error) {
+	for rest(c.life, failedWatchRest) {
+		ctx, cancel := context.WithTimeout(c.life, connectLimit)
+		_, err := c.do(ctx, clientv3.OpGet(c.prefix+"probe"))
+		cancel()
+		if answered(err) {
+			break
+		}
+	}
+	return recovered{}, nil
+}
+
+// rest reports whether d has passed before ctx has ended.
+func rest(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }

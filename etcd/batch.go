@@ -1,0 +1,89 @@
+package etcd
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+const (
+	// batchSize stays below etcd's default --max-txn-ops of 128, which counts nested operations too.
+	batchSize = 100
+	// renewalBatches are under way at once. etcd answers the keep-alives of one stream one by one.
+	renewalBatches = 16
+	// deleteBatches are under way at once. They are few, so that deletes meet.
+	deleteBatches = 4
+	// fanOut is how many single requests one call has under way.
+	fanOut = 64
+)
+
+// result is the answer to one operation of a batch.
+type result struct {
+	*pb.ResponseOp
+	header *pb.ResponseHeader
+	err    error
+}
+
+// doAll sends operations in one transaction. If etcd refuses that for its size, or for the rights
+// to one key, the halves are sent, so that no operation fails for another.
+func (c *cluster) doAll(ctx context.Context, ops []clientv3.Op) []result {
+	answer, err := send(ctx, c, func(ctx context.Context, l *link) (clientv3.OpResponse, error) {
+		return l.kv.Do(ctx, clientv3.OpTxn(nil, ops, nil))
+	})
+	if half := len(ops) / 2; half > 0 && isAny(err, rpctypes.ErrTooManyOps, rpctypes.ErrPermissionDenied) {
+		first := make(chan []result)
+		go func() { first <- c.doAll(ctx, ops[:half]) }()
+		second := c.doAll(ctx, ops[half:])
+		return append(<-first, second...)
+	}
+	results := make([]result, len(ops))
+	for i := range results {
+		results[i].err = err
+		if err == nil {
+			results[i].ResponseOp = answer.Txn().Responses[i]
+			results[i].header = answer.Txn().Header
+		}
+	}
+	return results
+}
+
+// deleteAll sends a batch of store.deletes.
+func (c *cluster) deleteAll(ctx context.Context, deletes []clientv3.Op) ([]result, error) {
+	return c.doAll(ctx, deletes), nil
+}
+
+// deleteIf deletes a key if all conditions hold, and reports whether they did.
+func (s *store) deleteIf(ctx context.Context, key string, conditions ...clientv3.Cmp) (bool, error) {
+	r, err := s.deletes.Do(ctx, clientv3.OpTxn(conditions, []clientv3.Op{clientv3.OpDelete(key)}, nil))
+	if err != nil {
+		return false, err
+	}
+	return r.GetResponseTxn().GetSucceeded(), r.err
+}
+
+// sideBySide calls do for 0 to n-1, at most width at a time. The first error ends it.
+func sideBySide(ctx context.Context, n, width int, do func(ctx context.Context, i int) error) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	var next atomic.Int64
+	var all sync.WaitGroup
+	for range min(n, width) {
+		all.Go(func() {
+			for ctx.Err() == nil {
+				i := int(next.Add(1)) - 1
+				if i >= n {
+					return
+				}
+				if err := do(ctx, i); err != nil {
+					fail(err)
+				}
+			}
+		})
+	}
+	all.Wait()
+	return context.Cause(ctx)
+}

@@ -1,0 +1,123 @@
+package etcd
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/testkit/await"
+)
+
+// succession follows the holders of a name.
+type succession struct {
+	*redlock.Lease
+	lk *redlock.Locker
+}
+
+// next demands a larger token of the next holder, and that Inspect tells it.
+func (s *succession) next(t *testing.T, later *redlock.Lease) {
+	t.Helper()
+	if seen := must(s.lk.Inspect(bounded(t), later.Name())).Token; later.Token() <= s.Token() || seen != later.Token() {
+		t.Fatalf("token %d follows %d, and Inspect says %d", later.Token(), s.Token(), seen)
+	}
+	s.Lease = later
+}
+
+func TestTokensGrowBehindAResumedLease(t *testing.T) {
+	name, lk := fresh(t), calm.locker(t)
+	s := succession{take(t, lk, name), lk}
+	first := calm.keys(t, name).Kvs[0].Lease
+	waiters := []waiter{queue(t, lk, name), queue(t, lk, name), queue(t, lk, name)}
+
+	// The answer to the one write is lost.
+	var writes atomic.Int32
+	resuming := calm.locker(t, afterTxn(func(txn *pb.TxnRequest) error {
+		if txn.Success[0].GetRequestPut() != nil && writes.Add(1) == 1 {
+			return errNoAnswer
+		}
+		return nil
+	}))
+	s.next(t, must(resuming.Resume(bounded(t), must(s.Handle()), nil)))
+	if writes.Load() != 1 {
+		t.Errorf("Resume took %d writes", writes.Load())
+	}
+	await.True(t, patience, "the handle's lease is revoked", func() bool { return calm.living(t, first) == 0 })
+	release(t, s.Lease)
+	s.next(t, waiters[0].wins(t))
+
+	// This one dies when it has written its key.
+	dying := calm.locker(t, afterTxn(func(*pb.TxnRequest) error { return backend.ErrUnfit }))
+	_, err := dying.Resume(bounded(t), must(s.Handle()), &redlock.AcquireOptions{TTL: time.Minute})
+	wantErr(t, err, backend.ErrUnfit)
+	if left := must(lk.Inspect(bounded(t), name)).Remaining; left <= time.Minute {
+		t.Errorf("a Resume that failed has cut the lease to %v", left)
+	}
+	wantErr(t, lk.Break(bounded(t), name, &redlock.BreakOptions{Now: true}), nil)
+	for _, w := range waiters[1:] {
+		s.next(t, w.wins(t))
+		release(t, s.Lease)
+	}
+}
+
+// Waiters of earlier releases take the revision of their key as their token, and any may be next.
+func TestTokensOfEarlierReleasesStayLarger(t *testing.T) {
+	name, lk := fresh(t), calm.locker(t)
+	s := succession{take(t, lk, name), lk}
+	w := queue(t, lk, name)
+	const earlier = 3
+	for range earlier {
+		id := must(calm.client.Grant(bounded(t), 600)).ID
+		must(calm.client.Put(bounded(t), keyFor("redlock/"+name+"/", int64(id)), `{"redlock":"exclusive","since":1,"queued":true}`, clientv3.WithLease(id)))
+	}
+	check := func() {
+		t.Helper()
+		seen := make(map[int64]bool)
+		for _, kv := range calm.keys(t, name).Kvs[:earlier] {
+			if kv.ModRevision <= int64(s.Token()) || seen[kv.ModRevision] {
+				t.Errorf("a waiter behind token %d has the revision %d", s.Token(), kv.ModRevision)
+			}
+			seen[kv.ModRevision] = true
+		}
+	}
+	s.next(t, must(lk.Resume(bounded(t), must(s.Handle()), nil)))
+	check()
+	release(t, s.Lease)
+	s.next(t, w.wins(t))
+	check()
+}
+
+func TestReadersJoinReadersWithOneWrite(t *testing.T) {
+	name := fresh(t)
+	var writes atomic.Int32
+	lk := calm.locker(t, before(func(*pb.TxnRequest) { writes.Add(1) }))
+	for range 3 {
+		must(lk.TryAcquire(bounded(t), name, &redlock.AcquireOptions{Mode: redlock.Shared}))
+	}
+	if writes.Load() != 3 {
+		t.Errorf("three readers took %d writes", writes.Load())
+	}
+}
+
+func TestWaiterObeysAHoldThatBeganBehindIt(t *testing.T) {
+	name, b := fresh(t), calm.harness().Open(t)
+	t.Cleanup(func() { _ = b.Close(context.Background()) })
+	holder := must(b.Acquire(bounded(t), backend.Request{Name: name, TTL: lasting}))
+	waiter := calm.store(t).newClaim(backend.Request{Name: name, TTL: lasting}, func() {})
+	defer waiter.Close()
+	must(waiter.Try(bounded(t)))
+	wantErr(t, holder.(backend.Keeper).Keep(bounded(t), lasting), nil)
+	wantErr(t, holder.Release(bounded(t)), nil)
+	await.True(t, patience, "the waiter has seen the release", waiter.blocker.over)
+	if turn := must(waiter.Try(bounded(t))); !turn.Wait.Kept {
+		t.Fatalf("got %+v", turn)
+	}
+	if kv := calm.keys(t, name).Kvs[1]; kv.Lease != waiter.waiting.id {
+		t.Errorf("the waiter has drawn a token before its turn: %v", kv)
+	}
+}

@@ -1,0 +1,84 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// enter writes the claim's key, and returns the line. The second lease is granted only when the
+// name has turned out to be in use.
+func (c *claim) enter(ctx context.Context) (view, error) {
+	patience := min(c.request.TTL, waitingTTL)
+	if c.lease.id == 0 {
+		c.lease = c.store.idle.take(c.request.TTL)
+	}
+	if c.waiting.id == 0 && !c.request.NoWait {
+		c.waiting = c.store.idle.take(patience)
+	}
+	for {
+		if err := c.store.ensure(ctx, &c.lease, c.request.TTL); err != nil {
+			return view{}, err
+		}
+		v, err := c.join(ctx)
+		switch {
+		case errors.Is(err, errExpired): // in the pool, or during an outage: no place is lost
+			c.startOver()
+			continue
+		case err != nil || c.place.created != 0:
+			return v, err
+		case c.request.NoWait && v.blocker(len(v.claims), c.kind()) != nil:
+			return v, nil
+		}
+		if err := c.store.ensure(ctx, &c.waiting, patience); err != nil {
+			return v, err
+		}
+	}
+}
+
+// join writes the key under the claim's lease if there is no other, or only readers beside a reader.
+// Otherwise it writes it under the waiting lease, if the claim has one.
+func (c *claim) join(ctx context.Context) (view, error) {
+	key, r := keyFor(c.dir, c.lease.id), c.record()
+	hold := []clientv3.Op{r.put(key, c.lease.id)}
+	var crowded []clientv3.Op
+	if c.waiting.id != 0 {
+		r.Queued = true
+		crowded = []clientv3.Op{r.put(key, c.waiting.id)}
+	}
+	if r.Kind == shared {
+		crowded = []clientv3.Op{clientv3.OpTxn(onlyReaders(c.dir), hold, crowded)}
+	}
+	if len(crowded) > 0 { // an earlier request may have written the key
+		crowded = []clientv3.Op{clientv3.OpTxn([]clientv3.Cmp{createdAt(key, 0)}, crowded, nil)}
+	}
+	get := getAll(c.dir)
+	if c.waiting.id == 0 && !c.request.NoWait && r.Kind != shared { // the line is read when the key is in it
+		get = clientv3.OpGet(key)
+	}
+	answer, err := c.store.do(ctx, clientv3.OpTxn([]clientv3.Cmp{createdAt(c.dir, 0).WithPrefix()}, hold, append(crowded, get)))
+	if err != nil {
+		return view{}, err
+	}
+	txn := answer.Txn()
+	v := view{revision: txn.Header.Revision}
+	if txn.Succeeded {
+		v.claims = []entry{{place{key, v.revision, c.lease.id}, r.Kind, nil, v.revision}}
+	} else {
+		v.line = newLine(c.dir, txn.Responses[len(crowded)].GetResponseRange().Kvs)
+	}
+	if i := v.index(key); i >= 0 {
+		c.place = v.claims[i].place
+	}
+	return v, nil
+}
+
+// onlyReaders holds if the values of all keys below dir begin as those of readers do.
+func onlyReaders(dir string) []clientv3.Cmp {
+	start := valueStart(shared)
+	return []clientv3.Cmp{
+		clientv3.Compare(clientv3.Value(dir), ">", start).WithPrefix(),
+		clientv3.Compare(clientv3.Value(dir), "<", clientv3.GetPrefixRangeEnd(start)).WithPrefix(),
+	}
+}

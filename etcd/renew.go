@@ -1,0 +1,112 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// renewal asks for a lease to be renewed, if its key still stands in its place.
+type renewal struct {
+	dir   string
+	place place
+	ttl   time.Duration
+}
+
+// renewed is the outcome of a renewal.
+type renewed struct {
+	// sent is from when the lease counts, and read the header of the read that has found the key.
+	sent time.Time
+	read *pb.ResponseHeader
+	err  error
+}
+
+// renewAll sends a batch of store.renewals: one linearizable read of all keys, and then the
+// keep-alives of those that are in order. The leases count from the sending of the read.
+//
+// A leader answers a keep-alive alone, even if it is deposed. The read proves who led after that
+// moment, and every later leader gives all leases their full time again.
+func (c *cluster) renewAll(ctx context.Context, renewals []renewal) ([]renewed, error) {
+	gets := make([]clientv3.Op, len(renewals))
+	for i, r := range renewals {
+		gets[i] = clientv3.OpGet(r.place.key)
+	}
+	sent := time.Now()
+	outcomes := make([]renewed, len(renewals))
+	var ids []int64
+	for i, found := range c.doAll(ctx, gets) {
+		r, err := renewals[i], found.err
+		if err == nil {
+			_, err = newLine(r.dir, found.GetResponseRange().GetKvs()).find(r.place)
+		}
+		if err == nil {
+			ids = append(ids, r.place.lease)
+		}
+		outcomes[i] = renewed{sent, found.header, err}
+	}
+	answers, err := c.keepAlive(ctx, ids)
+	for i, r := range renewals {
+		switch answer, o := answers[r.place.lease], &outcomes[i]; {
+		case o.err != nil:
+		case answer == nil:
+			o.err = err
+		case answer.Header.GetRaftTerm() < o.read.GetRaftTerm():
+			o.err = errDeposed
+		default:
+			o.err = keptAlive(answer, r.ttl)
+		}
+	}
+	return outcomes, nil
+}
+
+// keptAlive reports whether an answer gives a lease its full time.
+func keptAlive(answer *pb.LeaseKeepAliveResponse, ttl time.Duration) error {
+	switch left := time.Duration(answer.TTL) * time.Second; {
+	case left <= 0:
+		return errExpired
+	case left < ttl: // a grpc-proxy whose keep-alive has failed says what is left
+		return errNotRenewed
+	}
+	return nil
+}
+
+// keepAlive renews leases, and returns the answers by their ids. With an error some are missing.
+//
+// Each call has a stream of its own. On a shared one a late answer would pass for that to the next
+// keep-alive, and a grpc-proxy would renew the leases by itself, and answer only at its own pace.
+func (c *cluster) keepAlive(ctx context.Context, ids []int64) (map[int64]*pb.LeaseKeepAliveResponse, error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	return ask(ctx, c, func(ctx context.Context, l *link) (map[int64]*pb.LeaseKeepAliveResponse, error) {
+		stream, err := l.leases.LeaseKeepAlive(clientv3.WithRequireLeader(ctx)) // it ends with ctx
+		if err != nil {
+			return nil, err
+		}
+		for _, id := range ids {
+			if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: id}); errors.Is(err, io.EOF) {
+				break // Recv has the reason
+			} else if err != nil {
+				return nil, err
+			}
+		}
+		answers := make(map[int64]*pb.LeaseKeepAliveResponse, len(ids))
+		for range ids {
+			answer, err := stream.Recv()
+			if err != nil {
+				return answers, err
+			}
+			answers[answer.ID] = answer
+		}
+		for _, id := range ids {
+			if answers[id] == nil {
+				return answers, errNotRenewed
+			}
+		}
+		return answers, nil
+	})
+}

@@ -1,0 +1,150 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/testkit/await"
+)
+
+// claims returns n claims that have won. Nothing renews them, and wakes counts what they ask for.
+func claims(t *testing.T, s *store, prefix string, n int, wakes *atomic.Int32) []*claim {
+	won := make([]*claim, n)
+	wantErr(t, sideBySide(bounded(t), n, fanOut, func(ctx context.Context, i int) error {
+		won[i] = s.newClaim(backend.Request{Name: fmt.Sprint(prefix, i), TTL: lasting, NoWait: true}, func() { wakes.Add(1) })
+		t.Cleanup(won[i].Close)
+		_, err := won[i].Try(ctx)
+		return err
+	}), nil)
+	return won
+}
+
+func TestRenewalsAndDropsShareRequests(t *testing.T) {
+	const n = 300
+	name := fresh(t)
+	var started, sent atomic.Int32
+	started.Store(n)
+	s := calm.store(t, before(func(*pb.TxnRequest) {
+		sent.Add(1)
+		await.True(t, patience, "all calls have begun", func() bool { return started.Load() == n })
+	}))
+	won := claims(t, s, name, n, new(atomic.Int32))
+	wantErr(t, s.Break(bounded(t), won[n-1].request.Name, true), nil)
+	all := func(what string, call func(*claim) error) {
+		started.Store(0)
+		sent.Store(0)
+		errs := make([]error, n)
+		var calls sync.WaitGroup
+		for i, c := range won {
+			calls.Go(func() {
+				started.Add(1)
+				errs[i] = call(c)
+			})
+		}
+		calls.Wait()
+		wantErr(t, errors.Join(errs[:n-1]...), nil)
+		wantErr(t, errs[n-1], backend.ErrLost)
+		if sent.Load() > n/4 {
+			t.Errorf("%d %s took %d transactions", n, what, sent.Load())
+		}
+	}
+	ctx := bounded(t)
+	all("renewals", func(c *claim) error {
+		_, err := c.Renew(ctx)
+		return err
+	})
+	var ids []int64
+	for _, c := range won {
+		ids = append(ids, c.lease.id)
+	}
+	all("drops", func(c *claim) error { return c.Drop(ctx) })
+
+	await.True(t, patience, "no more leases are idle than the pool keeps", func() bool { return calm.living(t, ids...) == maxIdle })
+	pooled := slices.Clone(s.idle.leases)
+	await.True(t, patience, "close has revoked the rest", func() bool {
+		s.idle.leases = pooled // close gives up on a server that is slow
+		s.idle.close(ctx)
+		return calm.living(t, ids...) == 0
+	})
+}
+
+// living returns how many of the leases etcd has.
+func (s site) living(t *testing.T, ids ...int64) (n int) {
+	for _, l := range must(s.client.Leases(bounded(t))).Leases {
+		if slices.Contains(ids, int64(l.ID)) {
+			n++
+		}
+	}
+	return n
+}
+
+func renewalsOf(won []*claim) (all []renewal) {
+	for _, c := range won {
+		all = append(all, renewal{c.dir, c.place, c.lease.ttl})
+	}
+	return all
+}
+
+func TestBatchFitsASmallTransaction(t *testing.T) {
+	t.Parallel()
+	s := storeAt(t, single(t, "--max-txn-ops=8").URL())
+	won := claims(t, s, "small", 20, new(atomic.Int32))
+	wantErr(t, s.Break(bounded(t), "small3", false), nil)
+	for i, r := range must(s.renewAll(bounded(t), renewalsOf(won))) {
+		if errors.Is(r.err, errBroken) != (i == 3) || r.err != nil && i != 3 {
+			t.Errorf("renewal %d: got error %v", i, r.err)
+		}
+	}
+}
+
+// forgedStream changes the answers to keep-alives.
+type forgedStream struct {
+	grpc.ClientStream
+	forge func(*pb.LeaseKeepAliveResponse)
+}
+
+func (s forgedStream) RecvMsg(m any) error {
+	err := s.ClientStream.RecvMsg(m)
+	if answer, is := m.(*pb.LeaseKeepAliveResponse); is && err == nil {
+		s.forge(answer)
+	}
+	return err
+}
+
+func TestRenewalCountsFromItsReadAndNeedsProof(t *testing.T) {
+	name := fresh(t)
+	for i, c := range []struct {
+		forge func(*pb.LeaseKeepAliveResponse)
+		want  error
+	}{
+		{func(*pb.LeaseKeepAliveResponse) {}, nil},
+		{func(a *pb.LeaseKeepAliveResponse) { a.Header.RaftTerm-- }, errDeposed},
+		{func(a *pb.LeaseKeepAliveResponse) { a.TTL-- }, errNotRenewed},
+		{func(a *pb.LeaseKeepAliveResponse) { a.ID++ }, errNotRenewed},
+		{func(a *pb.LeaseKeepAliveResponse) { a.TTL = 0 }, errExpired},
+	} {
+		var read atomic.Pointer[time.Time]
+		s := calm.store(t, before(func(*pb.TxnRequest) { read.Store(new(time.Now())) }),
+			grpc.WithStreamInterceptor(func(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
+				stream, err := open(ctx, d, conn, method, o...)
+				return forgedStream{stream, c.forge}, err
+			}))
+		won := claims(t, s, fmt.Sprint(name, i), 1, new(atomic.Int32))[0]
+		granted := won.lease.renewed
+		_, err := won.Renew(bounded(t))
+		wantErr(t, err, c.want)
+		if renewed := won.lease.renewed; renewed.After(granted) != (err == nil) || renewed.After(*read.Load()) {
+			t.Errorf("a renewal that read at %v, with the error %v, counts from %v", read.Load(), err, renewed)
+		}
+	}
+}

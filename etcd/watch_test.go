@@ -1,0 +1,49 @@
+package etcd
+
+import (
+	"sync/atomic"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"example.com/redlock"
+	"example.com/redlock/testkit/await"
+)
+
+func TestFailedWatchesWaitForOneProbe(t *testing.T) {
+	const n = 50
+	name, p := fresh(t), proxyOf(t, calm.Addrs()[0])
+	var wakes, probes atomic.Int32
+	s := storeAt(t, "etcd://"+p.Addr(), before(func(*pb.RangeRequest) { probes.Add(1) }))
+	claims(t, s, name, n, &wakes)
+	wantErr(t, p.Refuse(true), nil)
+	p.Cut()
+	await.True(t, patience, "the store was probed", func() bool { return probes.Load() >= 3 || wakes.Load() > 0 })
+	if wakes.Load() > 0 {
+		t.Fatalf("%d claims were woken during the outage", wakes.Load())
+	}
+	wantErr(t, p.Refuse(false), nil)
+	await.True(t, patience, "each claim is woken once", func() bool { return wakes.Load() == n })
+}
+
+func TestBehindAGRPCProxy(t *testing.T) {
+	name := fresh(t)
+	p := must(calm.StartProxy(bounded(t)))
+	t.Cleanup(func() { _ = p.Stop() })
+	// The second address is a proxy that is down. The first one names only itself as a member.
+	down := proxyOf(t, p.Addr())
+	wantErr(t, down.Refuse(true), nil)
+	lk := lockerAt(t, p.Addr(), down.Addr())
+
+	holder := must(lk.Acquire(bounded(t), name, nil))
+	waiters := []waiter{queue(t, lk, name), queue(t, lk, name), queue(t, lk, name)}
+	for range 2 { // the proxy would answer the second keep-alive of a stream after a third of the TTL
+		wantErr(t, holder.Extend(bounded(t)), nil)
+	}
+	for _, w := range waiters {
+		release(t, holder)
+		holder = w.wins(t)
+	}
+	wantErr(t, calm.locker(t).Break(bounded(t), name, &redlock.BreakOptions{Now: true}), nil)
+	await.True(t, patience, "the holder learns of its loss", func() bool { return holder.Context().Err() != nil })
+}
