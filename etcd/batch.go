@@ -13,8 +13,10 @@ import (
 const (
 	// batchSize stays below etcd's default --max-txn-ops of 128, which counts nested operations too.
 	batchSize = 100
-	// renewalBatches are under way at once. etcd answers the keep-alives of one stream one by one.
+	// renewalBatches are under way at once.
 	renewalBatches = 16
+	// streamSize is how many keep-alives share a stream.
+	streamSize = 5
 	// deleteBatches are under way at once. They are few, so that deletes meet.
 	deleteBatches = 4
 	// fanOut is how many single requests one call has under way.

@@ -3,7 +3,6 @@ package etcd
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -64,9 +63,8 @@ func (c *claim) Try(ctx context.Context) (turn driver.Turn, err error) {
 		}
 		i, lost := c.find(v.line)
 		switch {
-		case errors.Is(lost, errGone) && c.store.tender.lapsed(c.waiting.id):
-			c.startOver()
-			v, err = c.look(ctx)
+		case c.mayStartOver(lost):
+			v, err = c.startOver(ctx)
 		case lost != nil:
 			return turn, lost
 		case v.blocker(i, c.kind()) != nil:
@@ -76,7 +74,11 @@ func (c *claim) Try(ctx context.Context) (turn driver.Turn, err error) {
 		case len(outOfOrder(v.claims[i:])) > 0:
 			v, err = c.renumber(ctx, outOfOrder(v.claims[i:]))
 		default:
-			return c.win(ctx, v, i, begun)
+			turn, err = c.win(ctx, v, i, begun)
+			if !c.mayStartOver(err) {
+				return turn, err
+			}
+			v, err = c.startOver(ctx)
 		}
 	}
 	return turn, err
@@ -110,8 +112,20 @@ func (c *claim) find(l line) (int, error) {
 	return l.find(c.place)
 }
 
-// startOver gives up a key that does not exist, and its leases.
-func (c *claim) startOver() {
+// mayStartOver reports whether err says that the key is gone, and the caller need not hear of it:
+// etcd was out of reach for longer than a waiter's lease lasts, or the claim has won unawares.
+func (c *claim) mayStartOver(err error) bool {
+	return isAny(err, errGone, errExpired) && !c.adopted && (c.place.lease == c.lease.id || c.store.tender.lapsed(c.waiting.id))
+}
+
+// startOver enters the line anew.
+func (c *claim) startOver(ctx context.Context) (view, error) {
+	c.forget()
+	return c.enter(ctx)
+}
+
+// forget gives up a key that does not exist, and its leases.
+func (c *claim) forget() {
 	c.Close()
 	c.store.idle.discard(&c.lease)
 	c.store.idle.discard(&c.waiting)

@@ -24,7 +24,7 @@ func (c *claim) enter(ctx context.Context) (view, error) {
 		v, err := c.join(ctx)
 		switch {
 		case errors.Is(err, errExpired): // in the pool, or during an outage: no place is lost
-			c.startOver()
+			c.forget()
 			continue
 		case err != nil || c.place.created != 0:
 			return v, err

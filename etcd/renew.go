@@ -1,9 +1,10 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"io"
+	"slices"
+	"sync"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -53,7 +54,7 @@ func (c *cluster) renewAll(ctx context.Context, renewals []renewal) ([]renewed, 
 		switch answer, o := answers[r.place.lease], &outcomes[i]; {
 		case o.err != nil:
 		case answer == nil:
-			o.err = err
+			o.err = cmp.Or(err, errNotRenewed)
 		case answer.Header.GetRaftTerm() < o.read.GetRaftTerm():
 			o.err = errDeposed
 		default:
@@ -76,37 +77,45 @@ func keptAlive(answer *pb.LeaseKeepAliveResponse, ttl time.Duration) error {
 
 // keepAlive renews leases, and returns the answers by their ids. With an error some are missing.
 //
-// Each call has a stream of its own. On a shared one a late answer would pass for that to the next
-// keep-alive, and a grpc-proxy would renew the leases by itself, and answer only at its own pace.
+// etcd answers the keep-alives of a stream one by one, and each may wait for the writes before it.
+// So a stream has only a few, or a server that is busy with tries would starve them.
 func (c *cluster) keepAlive(ctx context.Context, ids []int64) (map[int64]*pb.LeaseKeepAliveResponse, error) {
-	if len(ids) == 0 {
-		return nil, nil
+	var mu sync.Mutex // guards answers and failure
+	var failure error
+	answers := make(map[int64]*pb.LeaseKeepAliveResponse, len(ids))
+	var all sync.WaitGroup
+	for few := range slices.Chunk(ids, streamSize) {
+		all.Go(func() {
+			got, err := ask(ctx, c, func(ctx context.Context, l *link) ([]*pb.LeaseKeepAliveResponse, error) { return l.keepAlive(ctx, few) })
+			mu.Lock()
+			defer mu.Unlock()
+			failure = cmp.Or(failure, err)
+			for _, answer := range got {
+				answers[answer.ID] = answer
+			}
+		})
 	}
-	return ask(ctx, c, func(ctx context.Context, l *link) (map[int64]*pb.LeaseKeepAliveResponse, error) {
-		stream, err := l.leases.LeaseKeepAlive(clientv3.WithRequireLeader(ctx)) // it ends with ctx
+	all.Wait()
+	return answers, failure
+}
+
+// keepAlive sends keep-alives on a stream of their own, which ends with ctx. On a shared one a late
+// answer would pass for that to the next keep-alive, and a grpc-proxy would renew the leases by
+// itself, and answer only at its own pace.
+func (l *link) keepAlive(ctx context.Context, ids []int64) (answers []*pb.LeaseKeepAliveResponse, err error) {
+	stream, err := l.leases.LeaseKeepAlive(clientv3.WithRequireLeader(ctx))
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range ids {
+		_ = stream.Send(&pb.LeaseKeepAliveRequest{ID: id}) // Recv has the reason
+	}
+	for range ids {
+		answer, err := stream.Recv()
 		if err != nil {
-			return nil, err
+			return answers, err
 		}
-		for _, id := range ids {
-			if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: id}); errors.Is(err, io.EOF) {
-				break // Recv has the reason
-			} else if err != nil {
-				return nil, err
-			}
-		}
-		answers := make(map[int64]*pb.LeaseKeepAliveResponse, len(ids))
-		for range ids {
-			answer, err := stream.Recv()
-			if err != nil {
-				return answers, err
-			}
-			answers[answer.ID] = answer
-		}
-		for _, id := range ids {
-			if answers[id] == nil {
-				return answers, errNotRenewed
-			}
-		}
-		return answers, nil
-	})
+		answers = append(answers, answer)
+	}
+	return answers, nil
 }

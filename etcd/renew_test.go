@@ -11,6 +11,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
 	"example.com/redlock/backend"
@@ -146,5 +147,36 @@ func TestRenewalCountsFromItsReadAndNeedsProof(t *testing.T) {
 		if renewed := won.lease.renewed; renewed.After(granted) != (err == nil) || renewed.After(*read.Load()) {
 			t.Errorf("a renewal that read at %v, with the error %v, counts from %v", read.Load(), err, renewed)
 		}
+	}
+}
+
+func TestSlowKeepAliveHoldsUpFewOthers(t *testing.T) {
+	const streams = 4
+	name := fresh(t)
+	var opened atomic.Int32
+	s := calm.store(t, beforeStream(pb.Lease_LeaseKeepAlive_FullMethodName, func() error {
+		opened.Add(1)
+		await.True(t, patience, "the streams are opened side by side", func() bool { return opened.Load() == streams })
+		return nil
+	}))
+	for _, r := range must(s.renewAll(bounded(t), renewalsOf(claims(t, s, name, 20, new(atomic.Int32))))) {
+		wantErr(t, r.err, nil)
+	}
+}
+
+func TestWinnerWhoseLeaseEndsUnawaresBeginsAnew(t *testing.T) {
+	name := fresh(t)
+	var doomed atomic.Int64
+	s := calm.store(t, beforeStream(pb.Lease_LeaseKeepAlive_FullMethodName, func() error {
+		_, err := calm.client.Revoke(bounded(t), clientv3.LeaseID(doomed.Load()))
+		return err
+	}))
+	lk := lockerOf(t, s)
+	release(t, take(t, lk, name))
+	s.idle.leases[0].renewed = time.Now().Add(-lasting / 4) // it has to be renewed
+	doomed.Store(s.idle.leases[0].id)
+	release(t, take(t, lk, name))
+	if calm.living(t, doomed.Load()) > 0 {
+		t.Error("the lease was not renewed")
 	}
 }
