@@ -18,7 +18,7 @@ const (
 	// streamSize is how many keep-alives share a stream.
 	streamSize = 5
 	// deleteBatches are under way at once. They are few, so that deletes meet.
-	deleteBatches = 4
+	deleteBatches = 2
 	// fanOut is how many single requests one call has under way.
 	fanOut = 64
 )

@@ -17,19 +17,12 @@ func (c *claim) draw(ctx context.Context, e entry, conditions ...clientv3.Cmp) (
 	c.own.stop()
 	r := c.record()
 	r.Kind = e.kind
-	get := getAll(c.dir)
-	conditions = append([]clientv3.Cmp{e.unchanged()}, conditions...)
-	answer, err := c.store.do(ctx, clientv3.OpTxn(conditions, []clientv3.Op{r.put(e.key, c.lease.id), get}, []clientv3.Op{get}))
+	v, err := c.putAndRead(ctx, r.put(e.key, c.lease.id), append(conditions, e.unchanged())...)
 	if errors.Is(err, errExpired) { // during an outage
 		c.lease = lease{}
 		return c.look(ctx)
 	}
-	if err != nil {
-		return view{}, err
-	}
-	txn := answer.Txn()
-	keys := txn.Responses[len(txn.Responses)-1].GetResponseRange().Kvs
-	return view{newLine(c.dir, keys), txn.Header.Revision}, nil
+	return v, err
 }
 
 // firstInLine holds only if no key below dir is older than p, and none keeps the name. The values of

@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"errors"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -22,18 +23,13 @@ func (c *claim) enter(ctx context.Context) (view, error) {
 			return view{}, err
 		}
 		v, err := c.join(ctx)
-		switch {
-		case errors.Is(err, errExpired): // in the pool, or during an outage: no place is lost
-			c.forget()
-			continue
-		case err != nil || c.place.created != 0:
-			return v, err
-		case c.request.NoWait && v.blocker(len(v.claims), c.kind()) != nil:
-			return v, nil
+		if err == nil && c.place.created == 0 && (!c.request.NoWait || v.blocker(len(v.claims), c.kind()) == nil) {
+			v, err = c.queue(ctx, patience)
 		}
-		if err := c.store.ensure(ctx, &c.waiting, patience); err != nil {
+		if !errors.Is(err, errExpired) {
 			return v, err
 		}
+		c.forget() // a lease has ended in the pool, or during an outage: no place is lost
 	}
 }
 
@@ -44,8 +40,7 @@ func (c *claim) join(ctx context.Context) (view, error) {
 	hold := []clientv3.Op{r.put(key, c.lease.id)}
 	var crowded []clientv3.Op
 	if c.waiting.id != 0 {
-		r.Queued = true
-		crowded = []clientv3.Op{r.put(key, c.waiting.id)}
+		crowded = []clientv3.Op{c.putWaiting(key)}
 	}
 	if r.Kind == shared {
 		crowded = []clientv3.Op{clientv3.OpTxn(onlyReaders(c.dir), hold, crowded)}
@@ -62,16 +57,51 @@ func (c *claim) join(ctx context.Context) (view, error) {
 		return view{}, err
 	}
 	txn := answer.Txn()
-	v := view{revision: txn.Header.Revision}
+	v := c.viewOf(txn)
 	if txn.Succeeded {
 		v.claims = []entry{{place{key, v.revision, c.lease.id}, r.Kind, nil, v.revision}}
-	} else {
-		v.line = newLine(c.dir, txn.Responses[len(crowded)].GetResponseRange().Kvs)
 	}
+	c.notePlace(v, key)
+	return v, nil
+}
+
+// queue has a waiting lease granted, and writes the key under it.
+func (c *claim) queue(ctx context.Context, patience time.Duration) (view, error) {
+	if err := c.store.ensure(ctx, &c.waiting, patience); err != nil {
+		return view{}, err
+	}
+	key := keyFor(c.dir, c.lease.id)
+	v, err := c.putAndRead(ctx, c.putWaiting(key), createdAt(key, 0))
+	c.notePlace(v, key)
+	return v, err
+}
+
+func (c *claim) putWaiting(key string) clientv3.Op {
+	r := c.record()
+	r.Queued = true
+	return r.put(key, c.waiting.id)
+}
+
+func (c *claim) notePlace(v view, key string) {
 	if i := v.index(key); i >= 0 {
 		c.place = v.claims[i].place
 	}
-	return v, nil
+}
+
+// putAndRead carries put out if all conditions hold, and returns the line either way.
+func (c *claim) putAndRead(ctx context.Context, put clientv3.Op, conditions ...clientv3.Cmp) (view, error) {
+	get := getAll(c.dir)
+	answer, err := c.store.do(ctx, clientv3.OpTxn(conditions, []clientv3.Op{put, get}, []clientv3.Op{get}))
+	if err != nil {
+		return view{}, err
+	}
+	return c.viewOf(answer.Txn()), nil
+}
+
+// viewOf returns the keys that the last operation of a transaction has read, if it is a read.
+func (c *claim) viewOf(txn *clientv3.TxnResponse) view {
+	keys := txn.Responses[len(txn.Responses)-1].GetResponseRange().GetKvs()
+	return view{newLine(c.dir, keys), txn.Header.Revision}
 }
 
 // onlyReaders holds if the values of all keys below dir begin as those of readers do.
