@@ -12,6 +12,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
+
+	"example.com/redlock/backend"
 )
 
 // cluster sends all requests to one member, until another serves and that one does not. The round
@@ -55,7 +57,7 @@ func newCluster(t target) (*cluster, error) {
 		conn, err := t.dial(addr)
 		if err != nil {
 			c.close()
-			return nil, badOption(err.Error())
+			return nil, backend.BadOption("etcd: %v", err)
 		}
 		c.members = append(c.members, &member{addr: addr, conn: conn})
 	}

@@ -21,10 +21,6 @@ var (
 	errLeft       = errors.New("the member was given up")
 )
 
-func badOption(text string) error {
-	return fmt.Errorf("redlock: %w: etcd: %s", backend.ErrBadOption, text)
-}
-
 func isAny(err error, targets ...error) bool {
 	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }

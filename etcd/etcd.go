@@ -30,7 +30,7 @@ func Open(_ context.Context, url string, o *redlock.Options) (*redlock.Locker, e
 func New(client *clientv3.Client, o *redlock.Options) (*redlock.Locker, error) {
 	return newLocker(o, func(c driver.Config) (target, error) {
 		if client == nil || len(client.Endpoints()) == 0 || c.TLS != nil {
-			return target{}, badOption("New needs a client with endpoints, and takes TLS from it alone")
+			return target{}, backend.BadOption("etcd: New needs a client with endpoints, and takes TLS from it alone")
 		}
 		addrs := client.Endpoints()
 		return target{name: strings.Join(addrs, ","), addrs: addrs, prefix: c.Namespace + "/", dial: client.Dial}, nil
@@ -47,6 +47,7 @@ func newLocker(o *redlock.Options, find func(driver.Config) (target, error)) (*r
 	if err != nil {
 		return nil, err
 	}
+	c.Kind = "etcd"
 	return driver.NewLocker(s, c)
 }
 

@@ -21,6 +21,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/soak"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/etcdserver"
 	"example.com/redlock/testkit/faultproxy"
@@ -210,9 +211,7 @@ func TestConformance(t *testing.T) {
 	backendtest.Run(t, calm.harness())
 }
 
-func TestSoak(t *testing.T) {
-	if os.Getenv("REDLOCK_SOAK") != "1" {
-		t.Skip("set REDLOCK_SOAK=1")
-	}
+func TestSoakConformance(t *testing.T) {
+	soak.Only(t)
 	backendtest.Soak(t, calm.harness())
 }

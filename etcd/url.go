@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 
+	"example.com/redlock/backend"
 	"example.com/redlock/driver"
 )
 
@@ -35,25 +36,25 @@ func parseURL(text string, c driver.Config) (t target, err error) {
 	case scheme == "etcds":
 		c.TLS = cmp.Or(c.TLS, &tls.Config{})
 	case scheme != "etcd":
-		return t, badOption("the URL begins with neither etcd:// nor etcds://")
+		return t, backend.BadOption("etcd: the URL begins with neither etcd:// nor etcds://")
 	case c.TLS != nil:
-		return t, badOption("TLS is set, but the URL is not etcds://")
+		return t, backend.BadOption("etcd: TLS is set, but the URL is not etcds://")
 	}
 	// Package url takes no list of hosts.
 	end := strings.IndexAny(rest+"/", "/?#")
 	begin := strings.LastIndex(rest[:end], "@") + 1
 	u, err := url.Parse("//" + rest[:begin] + "hosts" + rest[end:])
 	if err != nil || len(u.Path) > 1 || u.Fragment != "" {
-		return t, badOption("the URL is not etcd://host:port,host:port without a path (there is ?prefix=), with special characters as %XX")
+		return t, backend.BadOption("etcd: the URL is not etcd://host:port,host:port without a path (there is ?prefix=), with special characters as %%XX")
 	}
 	if password, _ := u.User.Password(); u.User != nil && (password == "" || u.User.Username() == "") {
-		return t, badOption("the URL needs both a user and a password, or neither")
+		return t, backend.BadOption("etcd: the URL needs both a user and a password, or neither")
 	}
 	query, err := url.ParseQuery(u.RawQuery)
 	if t.prefix = c.Namespace + "/"; len(query) == 1 && len(query["prefix"]) == 1 && err == nil {
 		t.prefix = query.Get("prefix")
 	} else if u.RawQuery != "" {
-		return t, badOption("the URL may have one parameter: prefix")
+		return t, backend.BadOption("etcd: the URL may have one parameter: prefix")
 	}
 	t.addrs, err = parseHosts(rest[begin:end])
 	t.name, t.user = scheme+"://"+strings.Join(t.addrs, ","), u.User
@@ -65,12 +66,12 @@ func parseHosts(list string) (addrs []string, err error) {
 	for host := range strings.SplitSeq(list, ",") {
 		u, err := url.Parse("//" + host)
 		if err != nil || u.Hostname() == "" {
-			return nil, badOption("a member in the URL is not host or host:port")
+			return nil, backend.BadOption("etcd: a member in the URL is not host or host:port")
 		}
 		port := cmp.Or(u.Port(), "2379")
 		addr := net.JoinHostPort(u.Hostname(), port)
 		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || slices.Contains(addrs, addr) {
-			return nil, badOption("a member in the URL has a bad port, or is there twice")
+			return nil, backend.BadOption("etcd: a member in the URL has a bad port, or is there twice")
 		}
 		addrs = append(addrs, addr)
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,6 +14,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/soak"
+	"example.com/redlock/testkit/faultproxy"
 )
 
 // harness has the suite's clients connect to url.
@@ -37,6 +40,20 @@ func (s site) harness(url string) backendtest.Harness {
 	}
 }
 
+// farHarness is harness with the cases that need a network.
+func (s site) farHarness() backendtest.Harness {
+	h := s.harness(s.url)
+	h.Dial = func(t *testing.T, observer func(backend.Event)) (backend.Backend, backendtest.Network) {
+		far := s.in(t)
+		network, err := faultproxy.StartNetwork(server.Addr())
+		far.must(err)
+		t.Cleanup(func() { _ = network.Close() })
+		far.options.Observer = observer
+		return driver.New(far.at(strings.Replace(s.url, server.Addr(), network.Addrs()[0], 1)).store()), network
+	}
+	return h
+}
+
 // withoutFsync hides the warning that the test server deserves.
 type withoutFsync struct{ backend.Backend }
 
@@ -46,8 +63,12 @@ func (b withoutFsync) Doctor(ctx context.Context) ([]backend.Finding, error) {
 }
 
 func TestConformance(t *testing.T) {
-	s := newSite(t)
-	backendtest.Run(t, s.harness(s.url))
+	backendtest.Run(t, newSite(t).farHarness())
+}
+
+func TestSoakConformance(t *testing.T) {
+	soak.Only(t)
+	backendtest.Soak(t, newSite(t).farHarness())
 }
 
 func TestConformanceThroughPgBouncer(t *testing.T) {

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"example.com/redlock/backend"
 )
 
 // dsn is a URL, or keywords with their values. pgx reads it in the end, but does not tell what it has found.
@@ -18,11 +20,11 @@ type dsn struct {
 
 // These errors quote nothing: any part of a malformed text may be a piece of the password.
 var (
-	errURL = badOption("not a URL like postgres://user:password@host:5432/database?sslmode=verify-full, " +
+	errURL = backend.BadOption("not a URL like postgres://user:password@host:5432/database?sslmode=verify-full, " +
 		"with valid parameters, and with special characters percent-encoded")
-	errKeywords = badOption("neither a URL like postgres://user:password@host:5432/database, nor valid keywords like " +
+	errKeywords = backend.BadOption("neither a URL like postgres://user:password@host:5432/database, nor valid keywords like " +
 		"host=db user=app dbname=shop: put spaces between them, and single quotes around a value that is empty or has a space or a =")
-	errPasswordEnd = badOption("it is unclear where the password ends: put single quotes around it")
+	errPasswordEnd = backend.BadOption("it is unclear where the password ends: put single quotes around it")
 )
 
 var (

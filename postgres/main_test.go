@@ -116,7 +116,7 @@ func (s site) store() (*store, driver.Config) {
 	st, err := openStore(s.url, cfg)
 	s.must(err)
 	s.Cleanup(func() { s.must(st.Close(context.Background())) })
-	return st, cfg
+	return st, fitted(cfg)
 }
 
 func (s site) pool() *pgxpool.Pool {

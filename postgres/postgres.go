@@ -8,7 +8,6 @@ package postgres
 import (
 	"context"
 	"database/sql"
-	"fmt"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -50,9 +49,9 @@ func NewListening(pool, direct *pgxpool.Pool, o *redlock.Options) (*redlock.Lock
 	case err != nil:
 		return nil, err
 	case pool == nil || direct == nil:
-		return nil, badOption("the pool is nil")
+		return nil, backend.BadOption("the pool is nil")
 	case cfg.TLS != nil:
-		return nil, badOption("TLS belongs in the configuration of the pool")
+		return nil, backend.BadOption("TLS belongs in the configuration of the pool")
 	}
 	return newLocker(poolStore(pool, direct, cfg.Namespace), cfg)
 }
@@ -71,9 +70,9 @@ func NewDB(db *sql.DB, o *redlock.Options) (*redlock.Locker, error) {
 	case err != nil:
 		return nil, err
 	case db == nil:
-		return nil, badOption("the database is nil")
+		return nil, backend.BadOption("the database is nil")
 	case cfg.TLS != nil:
-		return nil, badOption("TLS belongs in the configuration of the database")
+		return nil, backend.BadOption("TLS belongs in the configuration of the database")
 	}
 	s, err := dbStore(db, cfg.Namespace)
 	if err != nil {
@@ -83,8 +82,11 @@ func NewDB(db *sql.DB, o *redlock.Options) (*redlock.Locker, error) {
 }
 
 func newLocker(s *store, cfg driver.Config) (*redlock.Locker, error) {
-	cfg.MaxTries = batchSize
-	return driver.NewLocker(s, cfg)
+	return driver.NewLocker(s, fitted(cfg))
 }
 
-func badOption(text string) error { return fmt.Errorf("redlock: %w: %s", backend.ErrBadOption, text) }
+// fitted returns cfg with what package driver is to know of this store.
+func fitted(cfg driver.Config) driver.Config {
+	cfg.Kind, cfg.MaxTries = "PostgreSQL", batchSize
+	return cfg
+}

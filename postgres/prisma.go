@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"example.com/redlock/backend"
 )
 
 // prismaKeys are the parameters that Prisma knows and the server would refuse. Those that are not
@@ -28,10 +30,10 @@ const acceptInvalid = "accept_invalid_certs"
 // translatePrisma returns the parameters that tell pgx what d would tell Prisma.
 func (d dsn) translatePrisma() (map[string]string, error) {
 	if d.params["sslidentity"] != "" {
-		return nil, badOption("sslidentity is not supported: convert the file (openssl pkcs12 -nodes), and give sslcert and sslkey, with the CA in sslrootcert")
+		return nil, backend.BadOption("sslidentity is not supported: convert the file (openssl pkcs12 -nodes), and give sslcert and sslkey, with the CA in sslrootcert")
 	}
 	if accept, given := d.params["sslaccept"]; given && accept != "strict" && accept != acceptInvalid {
-		return nil, badOption("sslaccept is neither strict nor " + acceptInvalid)
+		return nil, backend.BadOption("sslaccept is neither strict nor " + acceptInvalid)
 	}
 	translated := d.prismaTLS()
 	for _, p := range prismaPool {
@@ -41,7 +43,7 @@ func (d dsn) translatePrisma() (map[string]string, error) {
 		}
 		n, err := strconv.ParseUint(text, 10, 31)
 		if err != nil {
-			return nil, badOption(p.prisma + " is not a whole number")
+			return nil, backend.BadOption("%s is not a whole number", p.prisma)
 		}
 		if n > 0 { // 0 stands for no limit, and the default does no harm then
 			translated[p.pgx] = text + p.unit

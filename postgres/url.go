@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"example.com/redlock/backend"
 	"example.com/redlock/driver"
 )
 
@@ -35,7 +36,7 @@ func parseURLs(url string, secure *tls.Config) ([]*pgxpool.Config, error) {
 		return nil, err
 	}
 	if secure == nil && source.choosesTLS() && !second.choosesTLS() {
-		return nil, badOption("the URL has an sslmode, or Prisma's settings for TLS, so the URL in listen needs an sslmode, too")
+		return nil, backend.BadOption("the URL has an sslmode, or Prisma's settings for TLS, so the URL in listen needs an sslmode, too")
 	}
 	if hasLogin := second.params["user"] != "" || second.isURL && strings.Contains(listen, "@"); !hasLogin {
 		direct.ConnConfig.User, direct.ConnConfig.Password = first.ConnConfig.User, first.ConnConfig.Password
@@ -65,7 +66,7 @@ func (d dsn) configure(secure *tls.Config) (*pgxpool.Config, error) {
 	}
 	config, err := pgxpool.ParseConfig(d.with(translated))
 	if file, is := errors.AsType[*fs.PathError](err); is {
-		return nil, badOption(file.Error())
+		return nil, backend.BadOption("%v", file)
 	} else if err != nil {
 		return nil, d.invalid()
 	}
@@ -91,7 +92,7 @@ func (d dsn) configure(secure *tls.Config) (*pgxpool.Config, error) {
 // requireTLS leaves c no way to connect but with secure.
 func requireTLS(c *pgconn.Config, secure *tls.Config) error {
 	if c.TLSConfig == nil {
-		return badOption("TLS is configured, but the URL asks for a connection without it")
+		return backend.BadOption("TLS is configured, but the URL asks for a connection without it")
 	}
 	forHost := func(host string) *tls.Config { return driver.TLSFor(net.JoinHostPort(host, ""), secure) }
 	c.TLSConfig = forHost(c.Host)
