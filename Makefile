@@ -87,7 +87,7 @@ explore: ## every state of small worlds of waiters (internal/explore)
 mutants: ## planted mistakes, each of which a test, the simulator or the explorer must catch
 	$(GO) test ./quorum ./driver ./internal/sim ./internal/explore -count=1 -timeout 15m -v -run '^TestMutants$$'
 
-bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md and docs/choosing.md: some eighteen minutes
+bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md and docs/choosing.md: some twenty minutes
 	$(GO) run ./bench -table docs/benchmarks.md
 	$(GO) run ./bench -stores docs/choosing.md
 

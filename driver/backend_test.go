@@ -95,6 +95,7 @@ func BenchmarkAcquireRelease(b *testing.B) {
 	}
 }
 
+// Faults: F113.
 func TestDoctorRehearsesALock(t *testing.T) {
 	for _, c := range []struct {
 		request string

@@ -86,6 +86,7 @@ func TestTriesAndDropsAreBounded(t *testing.T) {
 	})
 }
 
+// Faults: F103.
 func TestAQueueIsNoOutageAndHoldersAndWaitersPassIt(t *testing.T) {
 	run(t, func(r *rig) {
 		r.boundTries(1)
@@ -148,6 +149,7 @@ func TestOverloadWithDeadlinesStillServes(t *testing.T) {
 	})
 }
 
+// Faults: F104.
 func TestAnOutageCostsFewRequests(t *testing.T) {
 	for _, f := range []fault{fails(errDown), losesReply} {
 		run(t, func(r *rig) {

@@ -43,6 +43,7 @@ func (c failingClaim) Renew(ctx context.Context) (time.Duration, error) {
 	return 0, c.store.fault(ctx, nil)
 }
 
+// Faults: F105.
 func TestLeasesThatFailCostNoOther(t *testing.T) {
 	for _, failing := range []int{30, 300} {
 		run(t, func(r *rig) {

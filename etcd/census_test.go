@@ -47,6 +47,7 @@ func wantRefused(t *testing.T, lk *redlock.Locker, words string) {
 	}
 }
 
+// Faults: F102.
 func TestIndependentServersAreRefused(t *testing.T) {
 	t.Parallel()
 	// Equal peer URLs give equal ids. Nobody dials that of a single member.

@@ -6,6 +6,7 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
+// Faults: F111.
 func TestWaiterHasItsPlaceWhileItLives(t *testing.T) {
 	name, p := fresh(t), proxyOf(t, calm.Addrs()[0])
 	lk, dying := calm.locker(t), calm.store(t)

@@ -10,6 +10,7 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
+// Faults: F104.
 func TestFailedWatchesWaitForOneProbe(t *testing.T) {
 	const n = 50
 	name, p := fresh(t), proxyOf(t, calm.Addrs()[0])
@@ -26,6 +27,7 @@ func TestFailedWatchesWaitForOneProbe(t *testing.T) {
 	await.True(t, patience, "each claim is woken once", func() bool { return wakes.Load() == n })
 }
 
+// Faults: F114.
 func TestBehindAGRPCProxy(t *testing.T) {
 	name := fresh(t)
 	p := must(calm.StartProxy(bounded(t)))

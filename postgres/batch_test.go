@@ -93,6 +93,7 @@ func TestRenewalsShareRoundTrips(t *testing.T) {
 	}
 }
 
+// Faults: F103.
 func TestRenewalPassesRequestsThatHang(t *testing.T) {
 	s := newSite(t)
 	st, _ := s.at(s.url + "?pool_max_conns=2").store()
@@ -123,6 +124,7 @@ func (s site) renews(c *claim) {
 	s.must(err)
 }
 
+// Faults: F105.
 func TestLeaseThatIsBlockedOrFailsTakesNoOtherRenewalWithIt(t *testing.T) {
 	s := newSite(t)
 	st, _ := s.store()

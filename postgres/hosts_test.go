@@ -38,6 +38,7 @@ func (s site) inspects(lk *redlock.Locker, err error) func() error {
 	}
 }
 
+// Faults: F102.
 func TestTwoPrimariesInOneURLAreRefused(t *testing.T) {
 	s := newSite(t)
 	user, _ := s.limited(20)
@@ -71,6 +72,8 @@ func TestHostOfAnotherSystemIsRefusedEvenIfItTakesNoWrites(t *testing.T) {
 }
 
 // Two ways to one server stand for a primary and the standby that takes its place.
+//
+// Faults: F110.
 func TestSilentHostCostsOneRenewal(t *testing.T) {
 	s := newSite(t)
 	old, proxy := s.proxied()

@@ -145,6 +145,7 @@ func TestBreakNowDoesNotGuessASession(t *testing.T) {
 	s.must(other.Commit(t.Context()))
 }
 
+// Faults: F106.
 func TestServerEndsATransactionWhoseResultIsNotRead(t *testing.T) {
 	test := func(s site, pin func(site, *redlock.Lease) pgx.Tx) {
 		lease := s.take(s.open())
@@ -157,6 +158,7 @@ func TestServerEndsATransactionWhoseResultIsNotRead(t *testing.T) {
 	test(newSite(t), site.pinnedAsBefore)
 }
 
+// Faults: F106.
 func TestWaiterEndsAFrozenTransactionThatNoTimeoutEnds(t *testing.T) {
 	sockets, err := os.MkdirTemp("", "redlock-") // the server may run as another user
 	if err != nil {

@@ -66,6 +66,7 @@ func TestWaiterAndHolderHaveOneConnection(t *testing.T) {
 	}
 }
 
+// Faults: F108.
 func TestWaitersLeaveMostConnectionsToTheApplication(t *testing.T) {
 	s := newSite(t)
 	lease := s.take(s.open())
@@ -110,6 +111,7 @@ func TestRequestsShareAConnectionIfTheServerAllowsNoSecond(t *testing.T) {
 	user.holders(st, 200)
 }
 
+// Faults: F104.
 func TestFailedLoginsAreSpacedOut(t *testing.T) {
 	s, proxy := blankSite(t).proxied()
 	st, _ := s.at(strings.TrimSuffix(s.url, "postgres") + "missing?sslmode=disable").store()
@@ -122,6 +124,7 @@ func TestFailedLoginsAreSpacedOut(t *testing.T) {
 	}
 }
 
+// Faults: F107.
 func TestRequestThatWasGivenUpCountsUntilTheServerIsDoneWithIt(t *testing.T) {
 	s := newSite(t)
 	const hanging = "SELECT FROM pg_locks WHERE NOT granted"
@@ -140,6 +143,7 @@ func TestRequestThatWasGivenUpCountsUntilTheServerIsDoneWithIt(t *testing.T) {
 	await.True(t, patience, "requests are sent again", func() bool { return st.ask(t.Context(), "SELECT 1", nil) == nil })
 }
 
+// Faults: F107.
 func TestClientsOneAfterAnotherDoNotPileUpBehindAStandby(t *testing.T) {
 	s := newSite(t).on(server.Copy)
 	s.loseStandby()
@@ -171,6 +175,7 @@ func TestClientsOneAfterAnotherDoNotPileUpBehindAStandby(t *testing.T) {
 	})
 }
 
+// Faults: F109.
 func TestCancelledWaitIsNoticedWhereWarningsAreOff(t *testing.T) {
 	s := newSite(t).on(server.Copy)
 	holder := s.at(s.url + "?client_min_messages=error").caller()

@@ -56,6 +56,7 @@ func (s site) wantRevision(want int) {
 	}
 }
 
+// Faults: F112.
 func TestInitUpgradesUnderHoldersWaitersAndTransactions(t *testing.T) {
 	s := revision0Site(t)
 	// A function that is made anew would be of no use to the other user.
@@ -117,6 +118,7 @@ func TestInitSucceedsWhereOnlyTheUpgradeIsRefused(t *testing.T) {
 	s.wantRevision(0)
 }
 
+// Faults: F112.
 func TestAlteredFunctionIsReportedAndMended(t *testing.T) {
 	onEachRevision(t, func(s site) {
 		user := s.as(s.newUser())
@@ -189,6 +191,7 @@ func TestInitFillsTheSchemaOfAnAdministrator(t *testing.T) {
 	s.as(role).cycle(0)
 }
 
+// Faults: F113.
 func TestDoctorMissesTheRightToAFunction(t *testing.T) {
 	onEachRevision(t, func(s site) {
 		role := s.newUser()
@@ -201,6 +204,8 @@ func TestDoctorMissesTheRightToAFunction(t *testing.T) {
 }
 
 // The client is a bare one, like those that set no level themselves.
+//
+// Faults: F109.
 func TestCancelledWaitForAStandbyIsToldWhateverTheLevel(t *testing.T) {
 	s := newSite(t).on(server.Copy)
 	s.sql("ALTER SYSTEM SET synchronous_standby_names = 'absent'")

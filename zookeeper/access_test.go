@@ -94,6 +94,7 @@ func TestNoMemberAnswers(t *testing.T) {
 	s.want(lk.Close(s.ctx), nil)
 }
 
+// Faults: F113.
 func TestLocalSessionsAreUnfit(t *testing.T) {
 	s := parallelScene(t)
 	servers, err := zkserver.Config{Settings: []string{"localSessionsEnabled=true"}}.Start(s.ctx, 2)

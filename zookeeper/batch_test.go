@@ -55,6 +55,7 @@ func TestRenewalsShareRequests(t *testing.T) {
 	})
 }
 
+// Faults: F105.
 func TestALostLeaseDoesNotFailItsBatch(t *testing.T) {
 	for name, do := range map[string]func(backend.Lease, context.Context) error{"renewals": backend.Lease.Extend, "releases": backend.Lease.Release} {
 		t.Run(name, func(t *testing.T) {

@@ -33,6 +33,8 @@ func (s *scene) holdAll(c client, n int, request func(i int) backend.Request) []
 }
 
 // The paths are 1.2 MB in all. The server has the least padding, so it reads a record of 1 MiB at most.
+//
+// Faults: F101.
 func TestServerRestartsAfterTheDeathOfManyLeases(t *testing.T) {
 	s := parallelScene(t)
 	server := s.start(zkserver.Config{Settings: []string{"jute.maxbuffer.extrasize=1024"}})

@@ -17,6 +17,7 @@ func (s *scene) openAt(members ...string) client {
 	return s.open("zk://"+strings.Join(members, ",")+s.base, redlock.Options{})
 }
 
+// Faults: F102.
 func TestSeparateServersAreRefused(t *testing.T) {
 	s := parallelScene(t)
 	lone, member := s.start(zkserver.Config{}).Addrs()[0], cluster.Addrs()[0]
