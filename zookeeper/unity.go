@@ -28,7 +28,10 @@ const (
 	refusalLasts = 5 * time.Second
 )
 
-var errSeparate = fmt.Errorf("%w: the servers of the URL are not one ensemble, so two clients could hold one name", backend.ErrUnfit)
+var (
+	errSeparate  = fmt.Errorf("%w: the servers of the URL are not one ensemble, so two clients could hold one name", backend.ErrUnfit)
+	errUnvouched = errors.New("only one server of the URL answers, and it does not say whether it stands alone")
+)
 
 // unity is what a session has found out about the servers.
 type unity struct {
@@ -77,7 +80,7 @@ func (s *store) examineUnity(ctx context.Context) error {
 }
 
 // checkUnity fails with errSeparate if a server does not have a node of z. One that gives no answer
-// may be a member that is down, unless z is at a server that has no fellows.
+// may be a member that is down, but only if z is at a server that is known to have fellows.
 func (s *store) checkUnity(z *session, node string, stragglers time.Duration) error {
 	l := z.route.current()
 	if l == nil {
@@ -97,8 +100,12 @@ func (s *store) checkUnity(z *session, node string, stragglers time.Duration) er
 	}
 	ctx, cancel := context.WithTimeout(z.life, pollLimit)
 	defer cancel()
-	if _, mode := s.describe(ctx, l.member); mode == "standalone" {
+	_, mode := s.describe(ctx, l.member)
+	switch {
+	case mode == "standalone":
 		return fmt.Errorf("%w: %s stands alone: take %s out of the URL", errSeparate, l.member, silent[0])
+	case mode == "" && len(silent) == len(s.members)-1:
+		return errUnvouched
 	}
 	return z.life.Err()
 }

@@ -42,6 +42,23 @@ func TestSeparateServersAreRefused(t *testing.T) {
 	s.hold(s.openAt(lone, s.proxy(lone).Addr()), job(lasting)) // one server by two names
 }
 
+// The session takes the only connection, so the server cannot be asked whether it stands alone.
+func TestNoLockWhileNoServerVouches(t *testing.T) {
+	s := parallelScene(t)
+	lone := s.start(zkserver.Config{Settings: []string{"maxClientCnxns=1"}}).Addrs()[0]
+	down := s.proxy(lone)
+	s.want(down.Refuse(true), nil)
+	claim := s.openAt(lone, down.Addr()).store.Claim(job(lasting), func() {})
+	defer claim.Close()
+	await.True(t, patience, "the check is put off", func() bool {
+		_, err := claim.Try(s.ctx)
+		if err == nil {
+			t.Fatal("the lock was granted")
+		}
+		return errors.Is(err, errUnvouched)
+	})
+}
+
 func TestAMemberThatIsDownIsNoStranger(t *testing.T) {
 	s := parallelScene(t)
 	members := cluster.Addrs()
