@@ -2,6 +2,7 @@ package zookeeper
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"path"
 	"sync"
@@ -144,8 +145,8 @@ func (j *janitor) sweep(ctx context.Context, idle time.Duration) bool {
 	defer cancel()
 	_, err := call(ctx, seat, func() (any, error) {
 		return nil, seat.sideBySide(len(dirs), func(i int) error {
-			removed := ctx.Err() == nil && seat.removeParent(dirs[i])
-			if above := path.Dir(dirs[i]); removed && above != seat.base {
+			gone := ctx.Err() == nil && seat.removeParent(dirs[i])
+			if above := path.Dir(dirs[i]); gone && above != seat.base {
 				j.vacate(above)
 			}
 			return nil
@@ -175,10 +176,13 @@ func (j *janitor) lastRound(ctx context.Context) {
 	}
 }
 
-// removeParent reports whether dir was ours and empty, and is gone now. The server refuses the
-// delete if a child has come meanwhile.
+// removeParent removes dir if it is ours and empty, and reports whether it is gone. The server
+// refuses the delete if a child has come meanwhile.
 func (s *session) removeParent(dir string) bool {
 	data, stat, err := s.conn.Get(dir)
+	if errors.Is(err, zk.ErrNoNode) { // the one above may never have had a child, and no server removes it then
+		return true
+	}
 	if err != nil || string(data) != parentMark || stat.NumChildren > 0 {
 		return false
 	}

@@ -38,6 +38,12 @@ func TestEmptyParentsAreRemoved(t *testing.T) {
 		return slices.Equal(children(""), []string{"held", "theirs"}) && len(children("/held"))+len(children("/theirs")) == 1
 	})
 
+	// A caller has given up between two parents. No server removes a container that has never had a child.
+	_, err = raw.CreateContainer(s.base+"/begun", []byte(parentMark), zk.FlagContainer, anyone)
+	s.want(err, nil)
+	c.store.janitor.vacate(s.base + "/begun/never/made")
+	await.True(t, patience, "the parent above a missing one is removed", func() bool { return !slices.Contains(children(""), "begun") })
+
 	use(c, "a/b/c")
 	s.want(c.Close(s.ctx), nil)
 	if left := children(""); slices.Contains(left, "a") {
