@@ -21,7 +21,7 @@ const (
 	lastRoundLimit = 2 * time.Second
 	// parentMark is the data of the parents that we make. ZooKeeper does not tell a container from a
 	// node that somebody has made to stay.
-	parentMark = "redlock"
+	parentMark = "redlock: removed when empty"
 )
 
 // janitor removes what claims leave behind. The server removes only 10,000 empty containers a

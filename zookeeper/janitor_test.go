@@ -28,7 +28,8 @@ func TestEmptyParentsAreRemoved(t *testing.T) {
 			s.release(s.hold(c, backend.Request{Name: name, TTL: lasting}))
 		}
 	}
-	_, err := raw.Multi(&zk.CreateRequest{Path: s.base, Acl: anyone}, &zk.CreateRequest{Path: s.base + "/theirs", Acl: anyone})
+	theirs := &zk.CreateRequest{Path: s.base + "/theirs", Data: []byte("redlock"), Acl: anyone} // a word that people may type
+	_, err := raw.Multi(&zk.CreateRequest{Path: s.base, Acl: anyone}, theirs)
 	s.want(err, nil)
 
 	c := s.open(server.URL()+s.base, redlock.Options{})
