@@ -39,7 +39,7 @@ var (
 const longestBase = 2048
 
 func badURL(why string) error {
-	return fmt.Errorf("redlock: %w: the URL of ZooKeeper %s", backend.ErrBadOption, why)
+	return backend.BadOption("the URL of ZooKeeper %s", why)
 }
 
 func parseURL(text string, cfg driver.Config) (e *ensemble, err error) {

@@ -186,8 +186,8 @@ func (s *session) removeParent(dir string) bool {
 	if err != nil || string(data) != parentMark || stat.NumChildren > 0 {
 		return false
 	}
-	// A Lock of kazoo fails once a parent that it has seen is gone. It has seen none whose only
-	// child was ours: the version counts each create and each delete.
+	// A Lock of kazoo fails once a parent that it has seen is gone. It has not stood in the queue of
+	// one whose only child was ours: the version counts each create and each delete.
 	if s.dialect == kazoo && stat.Cversion > 2 {
 		return false
 	}
