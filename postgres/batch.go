@@ -120,8 +120,7 @@ func (s *store) sendChanges(ctx context.Context, orders []order) ([]*answer, err
 	for part := range slices.Chunk(orders, locksPerTransaction) {
 		transactions = append(transactions, s.opening+briefly+s.changing(part))
 	}
-	// A BEGIN only before the COMMIT leaves no transaction open after an error.
-	sql := strings.Join(transactions, "BEGIN; COMMIT; ")
+	sql := strings.Join(transactions, nextTransaction)
 	if s.sweepIsDue(orders) {
 		sql += atLeisure + s.schema.expand(call("sweep"))
 	}

@@ -240,3 +240,24 @@ func TestBatchTakesCountersInAscendingOrder(t *testing.T) {
 	s.forbid("@.counters", "NEW.slot < nullif(current_setting('test.slot', true), '')::int OR set_config('test.slot', NEW.slot::text, true) IS NULL")
 	s.together(manyClaimsOf(st)...)
 }
+
+// A timeout or a cancel request may strike between the BEGIN and the COMMIT of a batch.
+func TestBatchThatFailsLeavesNoTransactionOpen(t *testing.T) {
+	test := func(s site, st *store) {
+		s.Helper()
+		claimOf(st, "job") // it keeps the connection
+		_, err := st.route.request(s.Context(), change, nextTransaction+"BEGIN; SELECT 1 / 0")
+		if sqlState(err) != "22012" {
+			s.Fatal(err)
+		}
+		s.must(st.ask(s.Context(), "SELECT 1", nil))
+	}
+	s := blankSite(t)
+	st, _ := s.at(s.url + "?pool_max_conns=1").store()
+	test(s, st)
+	withEachDriver(t, func(s site, driverName string) {
+		db := s.database(driverName)
+		db.SetMaxOpenConns(2)
+		test(s, s.storeOn(db))
+	})
+}

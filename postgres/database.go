@@ -12,6 +12,8 @@ const (
 	// begin opens each transaction, and counts on none of the server's defaults. Only a warning tells
 	// that the wait for a standby was cancelled.
 	begin = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL client_min_messages = warning; "
+	// nextTransaction stands between two in one request. Without its BEGIN the server would log a warning.
+	nextTransaction = "BEGIN; COMMIT; "
 	// briefly ends a wait for a lock before the driver gives the request up, so the connection stays.
 	// It does not end the wait for the disk or a standby.
 	briefly = "SET LOCAL statement_timeout = 500; "

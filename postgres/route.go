@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"example.com/redlock/backend"
@@ -90,10 +91,21 @@ func (r route) run(ctx, awaited context.Context, l *link, k kind, statement func
 	}
 	label := r.census.label()
 	rows, err := l.exchange(awaited, label+sql)
-	if l.broken() {
+	switch {
+	case l.broken():
 		r.census.orphan(label)
+	case err != nil && strings.Contains(sql, nextTransaction):
+		r.rollBack(awaited, l)
 	}
 	return rows, err
+}
+
+// rollBack ends the transaction that stays open if a timeout or a cancel request strikes after a
+// BEGIN. The server would refuse all later requests on l.
+func (r route) rollBack(ctx context.Context, l *link) {
+	if _, err := l.exchange(ctx, "ROLLBACK"); err != nil {
+		r.pool.distrust()
+	}
 }
 
 // judge is classify for an error that may be a verdict already.
