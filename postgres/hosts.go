@@ -44,7 +44,7 @@ const (
 
 // hosts finds the one primary among the hosts of a configuration.
 type hosts struct {
-	// distrust ends the use of all connections, when a late answer shows a second server.
+	// distrust ends the use of all connections, when a second server is found.
 	distrust func()
 	tasks    *tasks
 
@@ -197,20 +197,23 @@ func (s *survey) finish(inUse bool) {
 		if inUse && s.conflict != nil {
 			inUse = false
 			s.record()
-			s.hosts.distrust()
 		}
 	}
 }
 
+// record passes the verdict on to later surveys, and to the connections of earlier ones.
 func (s *survey) record() {
 	h := s.hosts
 	h.mu.Lock()
-	defer h.mu.Unlock()
 	switch {
 	case s.conflict != nil:
 		h.doubted = true
 	case s.primary.conn != nil:
 		h.chosen, h.surveyed, h.doubted = s.primary.address, time.Now(), false
+	}
+	h.mu.Unlock()
+	if s.conflict != nil {
+		h.distrust()
 	}
 }
 

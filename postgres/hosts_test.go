@@ -63,6 +63,24 @@ func TestTwoPrimariesInOneURLAreRefused(t *testing.T) {
 	s.separate("both take writes", inspect)
 }
 
+func TestSecondServerThatALaterLoginFindsEndsTheUseOfTheFirst(t *testing.T) {
+	s := newSite(t)
+	first, firstProxy := s.proxied()
+	second, secondProxy := s.on(func(ctx context.Context) (*pgserver.Server, error) {
+		return pgserver.Start(ctx, "--shared_buffers=1MB")
+	}).proxied()
+	s.must(secondProxy.Refuse(true))
+	st, _ := s.at(first.and(second).url + "?connect_timeout=60").store()
+	holder := s.holders(st, 1)[0]
+	s.must(secondProxy.Refuse(false))
+	firstProxy.SetMode(faultproxy.ToServer, faultproxy.Hold) // so the next login asks both
+	_, err := st.route.pool.source(t.Context())
+	s.want(err, errSeparate)
+	firstProxy.SetMode(faultproxy.ToServer, faultproxy.Pass)
+	_, err = holder.Renew(t.Context())
+	s.want(err, errSeparate)
+}
+
 func TestHostOfAnotherSystemIsRefusedEvenIfItTakesNoWrites(t *testing.T) {
 	s := newSite(t)
 	other := s.on(func(ctx context.Context) (*pgserver.Server, error) {
