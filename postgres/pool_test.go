@@ -233,3 +233,22 @@ func TestRenewalBorrowsIfTheServerAllowsNothingBesideThePool(t *testing.T) {
 	user.must(err)
 	user.must(errors.Join(user.take(lk).Extend(t.Context()), lk.Close(t.Context())))
 }
+
+// The pool's connections outlast a password or a token that has expired.
+func TestRenewalBorrowsIfTheLoginIsNoLongerValid(t *testing.T) {
+	s := newSite(t)
+	user, role := s.limited(5)
+	user, proxy := user.proxied()
+	lk, err := New(user.at(user.url+"?pool_max_conns=1&sslmode=disable").pool(), &s.options)
+	s.must(err)
+	defer func() { _ = lk.Close(context.Background()) }()
+	lease := s.take(lk)
+	s.sql("ALTER USER " + role + " NOLOGIN")
+	begun := time.Now()
+	for range 20 {
+		s.must(lease.Extend(t.Context()))
+	}
+	if refused, took := proxy.Stats().Accepted-1, time.Since(begun); int(refused) > 1+int(took/fullRedial) {
+		t.Errorf("%d logins were refused in %v", refused, took)
+	}
+}

@@ -101,14 +101,19 @@ func borrowError(ctx context.Context, err error) error {
 	return err
 }
 
-// or returns a source that turns to other if the server has no room for s.
+// or returns a source that turns to other for a while if a login of s is refused. A server or a pooler
+// that is full does that, and so does a password that has expired. Its pool asks one at a time.
 func (s source) or(other source) source {
+	var notBefore time.Time
 	return func(life context.Context) (session, error) {
-		got, err := s(life)
-		if sqlState(err) == tooManyConnections {
-			return other(life)
+		if time.Now().After(notBefore) {
+			got, err := s(life)
+			if sqlState(err) == "" {
+				return got, err
+			}
+			notBefore = time.Now().Add(fullRedial)
 		}
-		return got, err
+		return other(life)
 	}
 }
 
