@@ -95,9 +95,12 @@ func (s *store) List(ctx context.Context, match func(string) bool) (found []back
 }
 
 func (s *store) Break(ctx context.Context, name string, now bool) error {
-	var last fence.Token
-	err := s.ask(ctx, "SELECT coalesce(max(token), 0) FROM @.leases WHERE "+named(name)+"; "+call("break", name, now), &last)
+	rows, err := s.single(ctx, change, "SELECT coalesce(max(token), 0) FROM @.leases WHERE "+named(name)+"; "+call("break", name, now))
 	if err != nil || !now {
+		return err
+	}
+	var last fence.Token
+	if err := decode(first(rows), &last); err != nil {
 		return err
 	}
 	return s.unpin(ctx, name, last)

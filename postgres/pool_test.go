@@ -164,6 +164,7 @@ func TestClientsOneAfterAnotherDoNotPileUpBehindAStandby(t *testing.T) {
 	if !errors.Is(err, driver.ErrUnsent) || !strings.Contains(err.Error(), "synchronous standby") {
 		t.Errorf("Try: %v", err)
 	}
+	s.want(late.store.Break(ctx, "job", false), driver.ErrUnsent)
 	_, err = late.store.Inspect(ctx, "job")
 	s.must(err)
 

@@ -13,9 +13,9 @@ import (
 type kind int
 
 const (
-	// inquiry is what an operator or the listener asks. It is sent also while a standby is down.
+	// inquiry changes no lease that is in force. It is sent also while a standby is down.
 	inquiry kind = iota
-	// change takes, moves or ends a lease or a place.
+	// change takes, moves, breaks or ends a lease or a place.
 	change
 	// renewal goes before all others.
 	renewal
