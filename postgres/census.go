@@ -23,7 +23,7 @@ const (
 
 // censusSQL counts Redlock's sessions. A request is known by the label at its start, also behind a
 // pooler. Without track_activities there is only the application's name, and no time.
-const censusSQL = `/* redlock */ SELECT json_build_object('pid', pg_backend_pid(), 'sessions', count(*),
+const censusSQL = "/* redlock */ " + begin + `SELECT json_build_object('pid', pg_backend_pid(), 'sessions', count(*),
   'stuck', count(*) FILTER (WHERE wait_event = 'SyncRep' AND coalesce(query_start < now() - interval '1 s', true)),
   'running', json_agg(substring(query FROM '^/[*] redlock [A-Z0-9 ]+ [*]/ ')) FILTER (WHERE state = 'active'),
   'allowed', least(current_setting('max_connections')::integer,
@@ -107,7 +107,7 @@ func (c *census) take(ctx context.Context, l *link, orphans []string) error {
 	}
 	rows, err := l.exchange(ctx, censusSQL)
 	if sqlState(err) == insufficientPrivilege { // the user may lock all the same
-		rows, err = l.exchange(ctx, "SELECT json_build_object('pid', pg_backend_pid())")
+		rows, err = l.exchange(ctx, begin+"SELECT json_build_object('pid', pg_backend_pid())")
 	}
 	if err == nil {
 		err = json.Unmarshal(first(rows), &found)

@@ -37,7 +37,7 @@ type identity struct {
 }
 
 const (
-	identitySQL = `SELECT json_build_object('started', extract(epoch FROM pg_postmaster_start_time())::text,
+	identitySQL = begin + `SELECT json_build_object('started', extract(epoch FROM pg_postmaster_start_time())::text,
   'writes', NOT current_setting('transaction_read_only')::boolean, 'system', %s)`
 	systemSQL = "(SELECT system_identifier::text FROM pg_control_system())"
 )

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
+
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/testkit/await"
@@ -120,4 +122,16 @@ func TestOneServerUnderTwoAddressesIsAccepted(t *testing.T) {
 	s := newSite(t)
 	alias, _ := s.proxied()
 	s.and(alias).cycle(0)
+}
+
+func TestStandbyAnswersWhereTransactionsAreSerializable(t *testing.T) {
+	s := newSite(t).on(server.Standby)
+	lk := s.at(s.url + "?default_transaction_isolation=serializable").open()
+	_, err := lk.Inspect(t.Context(), "job")
+	s.must(err)
+	config, err := pgx.ParseConfig(s.url + "?default_transaction_isolation=serializable")
+	s.must(err)
+	if v := look(t.Context(), config); v.System == "" {
+		t.Errorf("it does not tell who it is: %v", v.err)
+	}
 }
