@@ -30,7 +30,7 @@ var (
 var (
 	// urlForm passes over the credentials, as pgx does.
 	urlForm  = regexp.MustCompile(`(?s)^postgres(?:ql)?://(?:[^@/]*@)?[^?]*(\?.*)?$`)
-	keyword  = regexp.MustCompile(`(?s)^([\w.]+)\s*=(\s*)('(?:[^'\\]|\\.)*'|(?:[^'\s\\]|\\.)(?:[^\s\\]|\\.)*)\s*`)
+	keyword  = regexp.MustCompile(`(?s)^([\w.]+)\s*=(\s*)('(?:[^'\\]|\\.)*'|(?:[^'\s\\]|\\.)(?:[^\s\\]|\\.)*)(?:\s+|$)`)
 	emptyEnd = regexp.MustCompile(`[^=\s]\s+\w+\s*=$`)
 	escaped  = regexp.MustCompile(`(?s)\\(.)`)
 	// runOn matches a value that has swallowed the next keyword, or the next entry of a list.

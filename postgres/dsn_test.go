@@ -63,7 +63,7 @@ func TestBadKeywordsShowNoPassword(t *testing.T) {
 		"host=a dbname=x, host=b password=secret", "host=db password=secret sslmode = require listen='host=b'",
 		"host=db password=secret\\", "host=db sslidentity=a.p12 sslpassword=secret", "postgres://db?sslaccept=secret",
 		"postgres://db?connection_limit=secret", "prisma+postgres://db/?api_key=secret",
-		"postgres://u:secret@db?sslaccept=strict&listen=postgres://b",
+		"postgres://u:secret@db?sslaccept=strict&listen=postgres://b", "host=db password='it'secret=1",
 	} {
 		_, err := Open(t.Context(), text, nil)
 		if !errors.Is(err, redlock.ErrBadOption) || strings.Contains(err.Error(), "secret") {
