@@ -153,7 +153,7 @@ func (c *claim) wait(ctx context.Context, v view, i int) (driver.Turn, error) {
 // win returns the turn of a claim that stands at i, under its lease. The Try began at begun.
 func (c *claim) win(ctx context.Context, v view, i int, begun time.Time) (driver.Turn, error) {
 	c.blocker.stop()
-	c.store.tender.release(&c.waiting)
+	c.store.tender.release(c.waiting.id)
 	if !c.unsure {
 		c.store.idle.put(&c.waiting)
 	}
@@ -209,5 +209,5 @@ func (c *claim) Drop(ctx context.Context) (err error) {
 func (c *claim) Close() {
 	c.own.stop()
 	c.blocker.stop()
-	c.store.tender.release(&c.waiting)
+	c.store.tender.release(c.waiting.id)
 }

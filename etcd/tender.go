@@ -17,7 +17,8 @@ const (
 )
 
 // tender renews the short leases of all waiters, so that these need not read their lines for it.
-// A place gives no right, so these renewals need no proof. Its goroutine runs while anybody waits.
+// A place gives no right, so these renewals need no proof. For that reason only the tender knows
+// of them: through the pool the lease may come to a holder. Its goroutine runs while anybody waits.
 type tender struct {
 	cluster *cluster
 
@@ -51,17 +52,11 @@ func (t *tender) tend(l lease, d time.Duration) {
 	}
 }
 
-// release ends the renewals of a lease, and notes in it when the last one was.
-func (t *tender) release(l *lease) {
-	if l.id == 0 {
-		return
-	}
+// release ends the renewals of a lease.
+func (t *tender) release(id int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if c := t.charges[l.id]; c != nil {
-		*l = c.lease
-		delete(t.charges, l.id)
-	}
+	delete(t.charges, id)
 }
 
 // lapsed reports whether a lease may have ended for want of renewals that its waiter had asked for.

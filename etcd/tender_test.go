@@ -3,6 +3,8 @@ package etcd
 import (
 	"testing"
 
+	"example.com/redlock/backend"
+	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )
 
@@ -29,5 +31,25 @@ func TestWaiterHasItsPlaceWhileItLives(t *testing.T) {
 		if left := must(lk.Inspect(bounded(t), name)).Remaining; left < lasting/2 {
 			t.Errorf("a waiter that has won has the name for %v", left)
 		}
+	}
+}
+
+// A deposed leader answers a keep-alive too, so the time that it promises is no time to hold a name for.
+func TestHolderDoesNotCountOnTheRenewalsOfAWaiter(t *testing.T) {
+	name, s := fresh(t), calm.store(t)
+	holder := take(t, calm.locker(t), name)
+	waiter := s.newClaim(backend.Request{Name: name, TTL: lasting}, func() {})
+	defer waiter.Close()
+	must(waiter.Try(bounded(t)))
+	granted := waiter.waiting
+	await.True(t, patience, "the waiter's lease is renewed", func() bool {
+		s.tender.mu.Lock()
+		defer s.tender.mu.Unlock()
+		return s.tender.charges[granted.id].renewed.After(granted.renewed)
+	})
+	release(t, holder)
+	must(waiter.Try(bounded(t)))
+	if idle := s.idle.take(waitingTTL); idle.renewed.After(granted.renewed) {
+		t.Errorf("the next holder would count from %v after the grant", idle.renewed.Sub(granted.renewed))
 	}
 }
