@@ -115,7 +115,7 @@ func (c *claim) find(l line) (int, error) {
 // mayStartOver reports whether err says that the key is gone, and the caller need not hear of it:
 // etcd was out of reach for longer than a waiter's lease lasts, or the claim has won unawares.
 func (c *claim) mayStartOver(err error) bool {
-	return isAny(err, errGone, errExpired) && !c.adopted && (c.place.lease == c.lease.id || c.store.tender.lapsed(c.waiting.id))
+	return isAny(err, errGone, errExpired) && !c.adopted && (c.place.lease == c.lease.id || c.store.tender.lapsed(c.waiting))
 }
 
 // startOver enters the line anew.

@@ -59,12 +59,17 @@ func (t *tender) release(id int64) {
 	delete(t.charges, id)
 }
 
-// lapsed reports whether a lease may have ended for want of renewals that its waiter had asked for.
-func (t *tender) lapsed(id int64) bool {
+// lapsed reports whether a lease may have ended for want of renewals, though its waiter is not overdue.
+func (t *tender) lapsed(l lease) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c := t.charges[id]
-	return c != nil && time.Now().Before(c.until) && c.age() > c.ttl*9/10 // etcd's clock may be faster
+	if c := t.charges[l.id]; c != nil {
+		if time.Now().After(c.until) {
+			return false
+		}
+		l = c.lease
+	}
+	return l.age() > l.ttl*9/10 // etcd's clock may be faster
 }
 
 func (t *tender) run() {

@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"testing"
+	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/testkit/await"
@@ -51,5 +52,23 @@ func TestHolderDoesNotCountOnTheRenewalsOfAWaiter(t *testing.T) {
 	must(waiter.Try(bounded(t)))
 	if idle := s.idle.take(waitingTTL); idle.renewed.After(granted.renewed) {
 		t.Errorf("the next holder would count from %v after the grant", idle.renewed.Sub(granted.renewed))
+	}
+}
+
+func TestCallerThatIsCutOffBeforeItsDrawBeginsAnew(t *testing.T) {
+	name := fresh(t)
+	// With a key below its name the caller queues, and draws at once without a wait.
+	take(t, calm.locker(t), name+"/below")
+	s := calm.store(t)
+	c := s.newClaim(backend.Request{Name: name, TTL: lasting}, func() {})
+	defer c.Close()
+	must(c.enter(bounded(t)))
+
+	// The outage outlasts the waiting lease.
+	wantErr(t, s.revoke(bounded(t), c.waiting.id), nil)
+	c.waiting.renewed = time.Now().Add(-waitingTTL)
+	turn, err := c.Try(bounded(t))
+	if err != nil || turn.Token == 0 {
+		t.Fatalf("got %+v and the error %v", turn, err)
 	}
 }
