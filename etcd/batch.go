@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -50,6 +51,26 @@ func (c *cluster) doAll(ctx context.Context, ops []clientv3.Op) []result {
 			results[i].header = answer.Txn().Header
 		}
 	}
+	return results
+}
+
+// readAll is doAll for reads. They go one by one to a server that is full and takes no transaction,
+// as etcd 3.4.16 does.
+func (c *cluster) readAll(ctx context.Context, gets []clientv3.Op) []result {
+	results := c.doAll(ctx, gets)
+	var all sync.WaitGroup
+	for i := range results {
+		if !errors.Is(results[i].err, rpctypes.ErrNoSpace) {
+			continue
+		}
+		all.Go(func() {
+			answer, err := c.do(ctx, gets[i])
+			found := (*pb.RangeResponse)(answer.Get())
+			op := &pb.ResponseOp{Response: &pb.ResponseOp_ResponseRange{ResponseRange: found}}
+			results[i] = result{op, found.GetHeader(), err}
+		})
+	}
+	all.Wait()
 	return results
 }
 

@@ -39,7 +39,7 @@ func (c *cluster) renewAll(ctx context.Context, renewals []renewal) ([]renewed, 
 	sent := time.Now()
 	outcomes := make([]renewed, len(renewals))
 	var ids []int64
-	for i, found := range c.doAll(ctx, gets) {
+	for i, found := range c.readAll(ctx, gets) {
 		r, err := renewals[i], found.err
 		if err == nil {
 			_, err = newLine(r.dir, found.GetResponseRange().GetKvs()).find(r.place)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
@@ -178,5 +179,23 @@ func TestWinnerWhoseLeaseEndsUnawaresBeginsAnew(t *testing.T) {
 	release(t, take(t, lk, name))
 	if calm.living(t, doomed.Load()) > 0 {
 		t.Error("the lease was not renewed")
+	}
+}
+
+// etcd 3.4.16 refuses every transaction when it is full, also one that only reads.
+func TestFullServerRenews(t *testing.T) {
+	name := fresh(t)
+	var full atomic.Bool
+	s := calm.store(t, afterTxn(func(*pb.TxnRequest) error {
+		if full.Load() {
+			return rpctypes.ErrGRPCNoSpace
+		}
+		return nil
+	}))
+	won := claims(t, s, name, 3, new(atomic.Int32))
+	wantErr(t, s.Break(bounded(t), won[1].request.Name, false), nil)
+	full.Store(true)
+	for i, r := range must(s.renewAll(bounded(t), renewalsOf(won))) {
+		wantErr(t, r.err, []error{nil, errBroken, nil}[i])
 	}
 }
