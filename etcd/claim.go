@@ -92,7 +92,7 @@ func (c *claim) look(ctx context.Context) (view, error) {
 		return c.enter(ctx)
 	case c.adopted && c.lease.id == 0:
 		return c.store.read(ctx, c.dir, clientv3.OpGet(c.place.key))
-	case c.place == c.waited.place && c.blocker.over(): // it is likely to be first, which saves a read
+	case c.place == c.waited.place && c.waited.kind == exclusive && c.blocker.over(): // it is likely to be first, which saves a read
 		return c.draw(ctx, c.waited, firstInLine(c.dir, c.place)...)
 	default:
 		return c.store.read(ctx, c.dir, getAll(c.dir))

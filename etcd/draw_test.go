@@ -121,3 +121,19 @@ func TestWaiterObeysAHoldThatBeganBehindIt(t *testing.T) {
 		t.Errorf("the waiter has drawn a token before its turn: %v", kv)
 	}
 }
+
+func TestReaderWinsWithOneWrite(t *testing.T) {
+	name := fresh(t)
+	holder := take(t, calm.locker(t), name)
+	var writes atomic.Int32
+	s := calm.store(t, before(func(*pb.TxnRequest) { writes.Add(1) }))
+	reader := s.newClaim(backend.Request{Name: name, TTL: lasting, Mode: backend.Shared}, func() {})
+	defer reader.Close()
+	must(reader.Try(bounded(t)))
+	release(t, holder)
+	await.True(t, patience, "the reader has seen the release", reader.blocker.over)
+	writes.Store(0)
+	if turn := must(reader.Try(bounded(t))); turn.Token == 0 || writes.Load() != 1 {
+		t.Errorf("got %+v after %d writes", turn, writes.Load())
+	}
+}
