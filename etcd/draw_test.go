@@ -137,3 +137,16 @@ func TestReaderWinsWithOneWrite(t *testing.T) {
 		t.Errorf("got %+v after %d writes", turn, writes.Load())
 	}
 }
+
+func TestWaiterHasNoTokenBeforeItsDraw(t *testing.T) {
+	name, lk := fresh(t), calm.locker(t)
+	holder := take(t, lk, name)
+	waiter := calm.store(t).newClaim(backend.Request{Name: name, TTL: lasting}, func() {})
+	defer waiter.Close()
+	must(waiter.Try(bounded(t)))
+	holder = must(lk.Resume(bounded(t), must(holder.Handle()), nil))
+	release(t, holder)
+	if s := must(lk.Inspect(bounded(t), name)); s.Token != 0 {
+		t.Errorf("Inspect has the token %d after %d", s.Token, holder.Token())
+	}
+}

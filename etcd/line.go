@@ -189,12 +189,16 @@ func (l line) status() backend.Status {
 	}
 	first, r := occupants[0], occupants[0].record()
 	s := backend.Status{Held: true, Foreign: first.kind == foreign, Kept: first.kind == kept, Broken: r.Broken}
-	if first.kind == shared {
+	switch {
+	case s.Foreign:
+	case first.kind == shared:
 		s.Readers = len(occupants)
-	} else if !s.Foreign {
-		if s.Owner, s.Token = r.Owner, fence.Token(first.token()); !r.Queued {
-			s.Since = time.UnixMilli(r.Since)
-		}
+	case !r.Queued:
+		s.Owner, s.Token, s.Since = r.Owner, fence.Token(first.token()), time.UnixMilli(r.Since)
+	case r.Draws: // its turn has come, but it has no token yet
+		s.Owner = r.Owner
+	default:
+		s.Owner, s.Token = r.Owner, fence.Token(first.token())
 	}
 	return s
 }
