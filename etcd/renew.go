@@ -11,6 +11,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
+// hangUpLimit is how long the server may take to end a stream of keep-alives.
+const hangUpLimit = 5 * time.Second
+
 // renewal asks for a lease to be renewed, if its key still stands in its place.
 type renewal struct {
 	dir   string
@@ -99,14 +102,18 @@ func (c *cluster) keepAlive(ctx context.Context, ids []int64) (map[int64]*pb.Lea
 	return answers, failure
 }
 
-// keepAlive sends keep-alives on a stream of their own, which ends with ctx. On a shared one a late
-// answer would pass for that to the next keep-alive, and a grpc-proxy would renew the leases by
-// itself, and answer only at its own pace.
+// keepAlive sends keep-alives on a stream of their own. On a shared one a late answer would pass for
+// that to the next keep-alive, and a grpc-proxy would renew the leases by itself, and answer only at
+// its own pace.
 func (l *link) keepAlive(ctx context.Context, ids []int64) (answers []*pb.LeaseKeepAliveResponse, err error) {
-	stream, err := l.leases.LeaseKeepAlive(clientv3.WithRequireLeader(ctx))
+	life, cut := context.WithCancel(l.sign(l.life))
+	defer context.AfterFunc(ctx, cut)()
+	stream, err := l.leases.LeaseKeepAlive(clientv3.WithRequireLeader(life))
 	if err != nil {
+		cut()
 		return nil, err
 	}
+	defer func() { go hangUp(stream, cut) }()
 	for _, id := range ids {
 		_ = stream.Send(&pb.LeaseKeepAliveRequest{ID: id}) // Recv has the reason
 	}
@@ -118,4 +125,13 @@ func (l *link) keepAlive(ctx context.Context, ids []int64) (answers []*pb.LeaseK
 		answers = append(answers, answer)
 	}
 	return answers, nil
+}
+
+// hangUp lets the server end a stream. One that is cut counts as a failed request in its metrics,
+// on etcd 3.4 even as Unavailable. This comes after the answers, or a grpc-proxy would give none.
+func hangUp(stream pb.Lease_LeaseKeepAliveClient, cut func()) {
+	defer cut()
+	defer time.AfterFunc(hangUpLimit, cut).Stop()
+	_ = stream.CloseSend() // never fails
+	_, _ = stream.Recv()
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -197,5 +198,37 @@ func TestFullServerRenews(t *testing.T) {
 	full.Store(true)
 	for i, r := range must(s.renewAll(bounded(t), renewalsOf(won))) {
 		wantErr(t, r.err, []error{nil, errBroken, nil}[i])
+	}
+}
+
+// endingStream tells how a stream has ended.
+type endingStream struct {
+	grpc.ClientStream
+	end chan<- error
+}
+
+func (s endingStream) RecvMsg(m any) error {
+	err := s.ClientStream.RecvMsg(m)
+	if err != nil {
+		s.end <- err
+	}
+	return err
+}
+
+func TestKeepAliveEndsAsASuccess(t *testing.T) {
+	name, end := fresh(t), make(chan error, 1)
+	s := calm.store(t, grpc.WithStreamInterceptor(func(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
+		stream, err := open(ctx, d, conn, method, o...)
+		if method == pb.Lease_LeaseKeepAlive_FullMethodName {
+			stream = endingStream{stream, end}
+		}
+		return stream, err
+	}))
+	must(claims(t, s, name, 1, new(atomic.Int32))[0].Renew(bounded(t)))
+	select {
+	case err := <-end:
+		wantErr(t, err, io.EOF)
+	case <-bounded(t).Done():
+		t.Error("the server has not ended the stream")
 	}
 }
