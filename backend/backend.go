@@ -176,8 +176,8 @@ type Status struct {
 	// holder has it alone. Each reader has its own owner label and token, so Owner, Token
 	// and Since are empty then.
 	Readers int
-	// Token is the holder's fencing token. It is 0 if the holder is foreign, or if only some
-	// nodes store the token that was agreed on.
+	// Token is the holder's fencing token. It is 0 if the holder is foreign or has not drawn one yet,
+	// or if only some nodes store the token that was agreed on.
 	Token fence.Token
 	// Since is about when the lease was taken, or zero if that is unknown. No node stores
 	// it. It is estimated from the token, which comes from the nodes' clocks unless a

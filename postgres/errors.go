@@ -38,7 +38,7 @@ func classify(err error) error {
 		return fmt.Errorf("%w: %w", backend.ErrUnfit, said)
 	case "25006":
 		return errReadOnly
-	case "28000", "28P01", "42501": // user, password, rights
+	case "28000", "28P01", insufficientPrivilege: // user, password, rights
 		return denied
 	case "08P01": // PgBouncer has one code for everything
 		if strings.Contains(said.Error(), "authentication failed") {
