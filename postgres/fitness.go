@@ -79,10 +79,18 @@ func (s *store) Init(ctx context.Context) []backend.NodeState {
 		// The outcome counts: another Init may have done the work.
 		state = s.state(s.examine(ctx))
 		if state.Err != nil {
-			state.Err = cmp.Or(failure, state.Err)
+			state.Err = cmp.Or(s.explainInstall(failure), state.Err)
 		} else if missing && failure == nil {
 			state.Standing, state.HasRecords = "new", false
 		}
 	}
 	return []backend.NodeState{state}
+}
+
+// explainInstall adds to the error of an installation what an administrator can do about it.
+func (s *store) explainInstall(err error) error {
+	if !errors.Is(err, backend.ErrNotPermitted) {
+		return err
+	}
+	return fmt.Errorf("%w: %s", err, s.schema.expand("ask an administrator for: CREATE SCHEMA @ AUTHORIZATION this_user"))
 }

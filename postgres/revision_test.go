@@ -186,7 +186,11 @@ func TestInstallationThatHasWaitedDoesNotGoDown(t *testing.T) {
 
 func TestInitFillsTheSchemaOfAnAdministrator(t *testing.T) {
 	s, role := blankSite(t), "u"+strings.ToLower(rand.Text())
-	s.sql("CREATE USER " + role + "; CREATE SCHEMA @; GRANT USAGE, CREATE ON SCHEMA @ TO " + role)
+	s.sql("CREATE USER " + role)
+	if _, err := s.as(role).open().Init(t.Context(), nil); !strings.Contains(fmt.Sprint(err), "ask an administrator for: CREATE SCHEMA") {
+		t.Errorf("without a right to create the schema: %v", err)
+	}
+	s.sql("CREATE SCHEMA @; GRANT USAGE, CREATE ON SCHEMA @ TO " + role)
 	s.as(role).initialize()
 	s.as(role).cycle(0)
 }

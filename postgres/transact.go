@@ -21,9 +21,10 @@ type Beginner interface {
 // is released or broken. The lease is renewed meanwhile. If the database does not have the lease,
 // write is not called and the error is ErrLost.
 //
-// db leads to the Locker's database. namespace is that of its Options, and may be empty. If db is
-// a transaction, its snapshot must be younger than the Acquire and than a TTL. If Transact returns
-// nil, the guarantee then lasts until that one ends. A shared lease keeps out no other reader.
+// db leads to the Locker's database. namespace must be that of its Options: an empty one is "redlock",
+// whatever the Locker has. If db is a transaction, its snapshot must be younger than the Acquire and
+// than a TTL. If Transact returns nil, the guarantee then lasts until that one ends. A shared lease
+// keeps out no other reader.
 //
 // A frozen holder does not have the name for ever. The server ends a transaction that is idle or
 // leaves a result unread for the lease's TTL, unless it has limits of its own for these. A break
@@ -70,13 +71,13 @@ FROM (SELECT decode($1::text, 'hex') AS name, $2::bigint AS token) AS lease, @.p
 
 // pin is the statement that checks a lease. Its arguments are name and token.
 type pin struct {
-	sql   string
-	lease *redlock.Lease
+	sql, namespace string
+	lease          *redlock.Lease
 }
 
 func newPin(namespace string, lease *redlock.Lease) (pin, error) {
 	cfg, err := driver.Configure(&redlock.Options{Namespace: namespace})
-	return pin{schemaOf(cfg.Namespace).expand(pinSQL), lease}, err
+	return pin{schemaOf(cfg.Namespace).expand(pinSQL), cfg.Namespace, lease}, err
 }
 
 // name is in hexadecimal, because drivers differ in how they send bytes.
@@ -93,7 +94,7 @@ func (p pin) check(row pgx.Row) error {
 		err = errEnded
 	}
 	if err != nil {
-		return fmt.Errorf("redlock: transact %q: %w", p.lease.Name(), err)
+		return fmt.Errorf("redlock: transact %q in namespace %q: %w", p.lease.Name(), p.namespace, err)
 	}
 	return nil
 }

@@ -85,8 +85,8 @@ func (p *place) term() time.Duration { return min(p.request.TTL, reliable(p.rout
 func (p *place) checkTimeout() error {
 	r, timeout := p.request, p.route.granted()
 	if timeout < r.TTL || p.term() <= r.MinValidity {
-		return fmt.Errorf("%w: a TTL of %v needs a session of %v, and ZooKeeper gives %v: lower the TTL, or raise maxSessionTimeout",
-			backend.ErrBadOption, r.TTL, timeoutFor(r.TTL), timeout)
+		return fmt.Errorf("%w: ZooKeeper gives sessions of %v at most, too short for a TTL of %v with %v left: lower the TTL, or raise maxSessionTimeout",
+			backend.ErrBadOption, timeout, r.TTL, r.MinValidity)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ type initFlags struct {
 	printSQL    bool
 }
 
-const initHelp = `Run this once, when the servers are new. It writes the list of nodes, the quorum,
+const initHelp = `On Redis run this once, when the servers are new. It writes the list of nodes, the quorum,
 the longest TTL and the kind of keys to empty servers, which vote from then on.
 Nodes that have the same configuration are left alone. Another configuration is a
 mismatch, exit code 78.
