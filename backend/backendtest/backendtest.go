@@ -81,6 +81,9 @@ type Harness struct {
 // abreast is how many cases run at a time. They mostly wait, so the number of cores is no measure.
 const abreast = 8
 
+// crowdCase runs last and alone. It may take the processor from the short leases of other cases.
+const crowdCase = "CrowdBesideLeases"
+
 // Run runs every case against the service behind h, and returns when all are done.
 func Run(t *testing.T, h Harness) {
 	t.Helper()
@@ -91,6 +94,9 @@ func Run(t *testing.T, h Harness) {
 		skipped = make(map[string][]string)
 	)
 	for _, c := range cases {
+		if c.name == crowdCase {
+			wg.Wait()
+		}
 		running <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-running }()
@@ -118,7 +124,6 @@ var cases = []struct {
 	run  func(*fixture)
 }{
 	{"DeadWaiter", deadWaiter}, // the longest cases begin first
-	{"CrowdBesideLeases", crowdBesideLeases},
 	{"OutageWithManyLeases", outageWithManyLeases},
 	{"Observer", observerPromise},
 	{"Exclusion", exclusion},
@@ -169,4 +174,5 @@ var cases = []struct {
 	{"Doctor", doctor},
 	{"Close", closeEnds},
 	{"CloseWhileWaiting", closeWhileWaiting},
+	{crowdCase, crowdBesideLeases},
 }

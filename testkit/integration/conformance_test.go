@@ -17,36 +17,29 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// TestConformance judges the backend by the public suite, over the server on PATH, the
-// newest Redis and the newest Valkey. `make test` installs the last two where it can, and
-// says if not. Package quorum has other numbers of nodes.
-func TestConformance(t *testing.T) {
+// TestConformance judges the backend by the public suite, over the server on PATH. Package quorum
+// has other numbers of nodes. It does not run in parallel: its crowd would starve the other tests.
+func TestConformance(t *testing.T) { backendtest.Run(t, start(t, 3).farHarness(t)) }
+
+// TestConformanceOnTheNewestServers has the newest Redis and Valkey. `make test` installs them
+// where it can, and says if not.
+func TestConformanceOnTheNewestServers(t *testing.T) {
 	t.Parallel()
-	for n, program := range map[int]string{3: "", 2: "newest-redis", 5: "newest-valkey"} {
+	for n, program := range map[int]string{2: "newest-redis", 5: "newest-valkey"} {
 		t.Run(fmt.Sprint(n, program), func(t *testing.T) {
 			t.Parallel()
-			if program != "" {
-				program = newest(t, program)
-			}
-			ns := start(t, 0)
+			options, ns := redisserver.Options{Program: newest(t, program)}, start(t, 0)
 			for range n {
-				ns.add(redisserver.Options{Program: program})
+				ns.add(options)
 			}
-			h := ns.harness(t)
-			if program == "" { // the cases of load judge the client
-				h.Dial = ns.dialFar
-			}
-			backendtest.Run(t, h)
+			backendtest.Run(t, ns.harness(t))
 		})
 	}
 }
 
 func TestSoakConformance(t *testing.T) {
 	soak.Only(t)
-	ns := start(t, 3)
-	h := ns.harness(t)
-	h.Dial = ns.dialFar
-	backendtest.Soak(t, h)
+	backendtest.Soak(t, start(t, 3).farHarness(t))
 }
 
 // TestContendersOutlastAMinority freezes a server, and then kills another.
@@ -72,6 +65,13 @@ func (ns *nodes) harness(t *testing.T) backendtest.Harness {
 	open := func(t *testing.T) backend.Backend { return dial(t, ns.urls()) }
 	declareFor(t, open)
 	return harnessOf(open, ns.sum)
+}
+
+// farHarness is harness with the cases that need a network.
+func (ns *nodes) farHarness(t *testing.T) backendtest.Harness {
+	h := ns.harness(t)
+	h.Dial = ns.dialFar
+	return h
 }
 
 // declareFor declares the nodes that open reaches.
