@@ -7,7 +7,6 @@ import (
 	"database/sql"
 	sqldriver "database/sql/driver"
 	"errors"
-	"os"
 	"sync"
 	"testing"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/soak"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )
@@ -159,9 +159,7 @@ func TestUnknownDriverIsRefused(t *testing.T) {
 }
 
 func TestSoakConformanceOnADatabase(t *testing.T) {
-	if os.Getenv("REDLOCK_SOAK") != "1" {
-		t.Skip("set REDLOCK_SOAK=1")
-	}
+	soak.Only(t)
 	withEachDriver(t, func(s site, driverName string) {
 		s.initOn(s.database(driverName))
 		cfg, err := driver.Configure(&s.options)
