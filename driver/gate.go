@@ -19,8 +19,8 @@ const (
 	waiters
 	// drops end a lease or a place, or change how long a name is kept.
 	drops
-	// holders are the requests that prolong a lease. They have no bound: a lease has one at a time,
-	// and the store sends them in batches.
+	// holders are the tries of a claim that has the name already, and those of the doctor. They have
+	// no bound. Nor have renewals, which do not come to the gate at all.
 	holders
 )
 

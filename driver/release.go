@@ -84,6 +84,17 @@ func (l *lease) drop(limit time.Duration, trouble error) error {
 	return err
 }
 
+// dropping returns a request of the lane of drops, for retry. It rests before each repetition, and
+// also before its first run if the claim has failed already, with the error trouble.
+func (b *Backend) dropping(timeout time.Duration, trouble error, request func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if trouble == nil || b.health.rest(ctx, &b.health.others, timeout) {
+			trouble = b.gate.send(ctx, drops, timeout, request)
+		}
+		return trouble
+	}
+}
+
 // retryDrop repeats a drop that does not go on in the background.
 func (b *Backend) retryDrop(ctx context.Context, drop func(context.Context) error) error {
 	return retry(ctx, askLimit, b.dropping(askLimit/2, nil, drop))

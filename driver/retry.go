@@ -26,17 +26,6 @@ func retry(ctx context.Context, limit time.Duration, do func(context.Context) er
 	}
 }
 
-// dropping returns a request of the lane of drops, for retry. It rests before each repetition, and
-// also before its first run if the claim has failed already, with the error trouble.
-func (b *Backend) dropping(timeout time.Duration, trouble error, request func(context.Context) error) func(context.Context) error {
-	return func(ctx context.Context) error {
-		if trouble == nil || b.health.rest(ctx, &b.health.others, timeout) {
-			trouble = b.gate.send(ctx, drops, timeout, request)
-		}
-		return trouble
-	}
-}
-
 // sleep reports whether d has passed before ctx has ended.
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
