@@ -105,7 +105,7 @@ less that 1 ms. Errors and overlaps are those of all runs, also of the locks bel
 const storesPeers = `
 ### Beside each store's usual lock
 
-* **sql** sends the statements of our own take and release through pgx, by hand. Like ours, they are not prepared.
+* **sql** calls our schema's functions to take and release through pgx, by hand and without batches. Like ours, its statements are not prepared.
   It cannot wait for a holder.
 * **etcd** is the Mutex of clientv3/concurrency, with a session for each caller that is reused.
 * **zookeeper** is the Lock of go-zookeeper/zk, with a session for each process. It has no tokens.
