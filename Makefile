@@ -34,12 +34,12 @@ SHIPPED = ./... ./cmd/redlock/...
 # memory are not among these.
 check compiled sim mutants: export GOGC = 400
 
-test flaky test-install test-crowd: export TMPDIR := $(shell sh scripts/scratch.sh)
+test flaky test-threads test-install test-crowd: export TMPDIR := $(shell sh scripts/scratch.sh)
 
 # The race detector would keep every process for a second at its end.
 test flaky: export GORACE = atexit_sleep_ms=0
 
-.PHONY: help quick test test-install test-crowd flaky check soak sim explore mutants bench rename release deps servers compiled
+.PHONY: help quick test test-threads test-install test-crowd flaky check soak sim explore mutants bench rename release deps servers compiled
 
 help: ## print this
 	@sed -n 's/^\([a-z-]*\):.*## /\1	/p' $(MAKEFILE_LIST)
@@ -53,6 +53,11 @@ test: deps servers compiled ## the tests, with the race detector; installs the s
 	@[ "$$(id -u)" = 0 ] || echo "LEFT OUT: the tests with processes and files of several users. They need root"
 	@! grep -qs '^NoNewPrivs:.1' /proc/self/status || echo "LEFT OUT: the tests with a setuid program. no_new_privs is set"
 	$(GO) test -race -timeout 12m $(SUITE)
+
+# With the race detector these packages get one thread: internal/testaid/bubbles.go says why.
+test-threads: ## the packages that use testing/synctest, on all threads and without the race detector
+	$(GO) test -tags fewseeds -vet=off -timeout 5m -skip '^TestMutants$$' $$($(GO) list \
+		-f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $(PACKAGES) | awk '/testing\/synctest/ { print $$1 }')
 
 test-install: ## make a release of the work tree, and install it as users will
 	$(GO) test -vet=off -run '^$(INSTALL)$$' ./internal/install

@@ -172,3 +172,33 @@ func TestSleepIsFound(t *testing.T) {
 	wantViolations(t, sleeps(parse(t, "quorum/b_test.go",
 		"package a\nimport (\"time\"; \"testing/synctest\")\nfunc TestA() {\nsynctest.Test(func() { time.Sleep(1) })\ntime.Sleep(1)\n}\n")), "b_test.go:5: ")
 }
+
+// TestBubblesAreProtected: a package that forgets the call crashes only now and then.
+func TestBubblesAreProtected(t *testing.T) {
+	for _, pkg := range byPackage(goFiles(t)) {
+		report(t, unprotectedBubbles(pkg, modulePath(t)))
+	}
+}
+
+// unprotectedBubbles looks at the files of one package.
+func unprotectedBubbles(pkg []*file, module string) (violations []string) {
+	protects := func(u use) bool { return u.name == "ProtectBubbles" }
+	for _, f := range pkg {
+		if slices.ContainsFunc(f.uses(module+"/internal/testaid"), protects) {
+			return nil
+		}
+		if slices.Contains(f.imports(), "testing/synctest") {
+			violations = append(violations, f.path+": uses testing/synctest, so TestMain must call testaid.ProtectBubbles")
+		}
+	}
+	return violations
+}
+
+func TestUnprotectedBubbleIsFound(t *testing.T) {
+	bubble := parse(t, "a/a_test.go", "package a\nimport \"testing/synctest\"\n")
+	plain := parse(t, "a/b_test.go", "package a\nimport \"m/internal/testaid\"\nvar b testaid.Buffer\n")
+	main := parse(t, "a/main_test.go", "package a\nimport \"m/internal/testaid\"\nfunc TestMain() { testaid.ProtectBubbles() }\n")
+	wantViolations(t, unprotectedBubbles([]*file{bubble, plain}, "m"), "a/a_test.go: uses testing/synctest")
+	wantViolations(t, unprotectedBubbles([]*file{bubble, main}, "m"))
+	wantViolations(t, unprotectedBubbles([]*file{plain}, "m"))
+}

@@ -9,10 +9,14 @@ import (
 
 	"go.uber.org/goleak"
 
+	"example.com/redlock/internal/testaid"
 	"example.com/redlock/testkit/await"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testaid.ProtectBubbles()
+	goleak.VerifyTestMain(m)
+}
 
 func TestTrueReturnsOnceTheConditionHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -1,0 +1,5 @@
+//go:build race
+
+package testaid
+
+const raceDetector = true
