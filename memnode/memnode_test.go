@@ -3,6 +3,7 @@ package memnode
 import (
 	"context"
 	"errors"
+	"runtime"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -239,6 +240,7 @@ func TestCloseEndsCalls(t *testing.T) {
 	})
 }
 
+// TestManyCallers feeds the race detector: faults are set while calls are served.
 func TestManyCallers(t *testing.T) {
 	n, do := started(t)
 	var callers sync.WaitGroup
@@ -253,10 +255,18 @@ func TestManyCallers(t *testing.T) {
 			}
 		})
 	}
-	for range 20 {
-		n.Freeze()
-		n.ShiftClock(time.Millisecond)
-		n.Thaw()
+	ctx, stop := context.WithCancel(t.Context())
+	shift := func() { n.ShiftClock(time.Millisecond) }
+	var faults sync.WaitGroup
+	for _, fault := range []func(){n.Freeze, n.Thaw, shift} {
+		faults.Go(func() {
+			for ctx.Err() == nil {
+				fault()
+				runtime.Gosched()
+			}
+		})
 	}
 	callers.Wait()
+	stop()
+	faults.Wait()
 }
