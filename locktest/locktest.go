@@ -2,7 +2,7 @@
 // memory, are declared from the start, and fail when a test tells them to.
 //
 // It also works in a bubble of testing/synctest, where a lease of ten seconds ends at once.
-// With -race, Go 1.26 can crash if several threads set timers in one bubble (golang/go#78156).
+// With -race, Go 1.26 can crash if several threads fire timers in one bubble (golang/go#78156).
 // The flag -cpu 1 avoids that.
 package locktest
 

@@ -2,8 +2,9 @@
 // can freeze it, cut it off, restart it and set its clock. With [Client.On] it can count, fail,
 // delay, hold or alter the requests of one client.
 //
-// It also works in a bubble of testing/synctest, where nothing takes real time and
-// everything happens in a fixed order.
+// It also works in a bubble of testing/synctest, where nothing takes real time.
+// With -race, Go 1.26 can crash if several threads fire timers in one bubble (golang/go#78156).
+// The flag -cpu 1 avoids that.
 package memnode
 
 import (

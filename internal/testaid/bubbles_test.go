@@ -15,8 +15,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// TestManyGoroutinesSetTimersThatAreDue crashes the race detector of Go 1.26 unless
-// ProtectBubbles was called. Once it passes without that call, ProtectBubbles can go.
+// TestManyGoroutinesSetTimersThatAreDue often crashes the race detector of Go 1.26 without
+// ProtectBubbles. To see whether a later Go needs it, use -race -cpu 4 -count 100 on several cores.
 func TestManyGoroutinesSetTimersThatAreDue(t *testing.T) {
 	const goroutines, timers = 50, 1000
 	synctest.Test(t, func(t *testing.T) {

@@ -176,29 +176,40 @@ func TestSleepIsFound(t *testing.T) {
 // TestBubblesAreProtected: a package that forgets the call crashes only now and then.
 func TestBubblesAreProtected(t *testing.T) {
 	for _, pkg := range byPackage(goFiles(t)) {
-		report(t, unprotectedBubbles(pkg, modulePath(t)))
+		report(t, unprotectedBubbles(pkg))
 	}
 }
 
-// unprotectedBubbles looks at the files of one package.
-func unprotectedBubbles(pkg []*file, module string) (violations []string) {
-	protects := func(u use) bool { return u.name == "ProtectBubbles" }
+// unprotectedBubbles looks at the files of one package. Only tests may use a bubble, because
+// the rule cannot see who calls a helper package.
+func unprotectedBubbles(pkg []*file) (violations []string) {
+	protected := slices.ContainsFunc(pkg, protectsBubbles)
 	for _, f := range pkg {
-		if slices.ContainsFunc(f.uses(module+"/internal/testaid"), protects) {
-			return nil
+		if !slices.Contains(f.imports(), "testing/synctest") {
+			continue
 		}
-		if slices.Contains(f.imports(), "testing/synctest") {
-			violations = append(violations, f.path+": uses testing/synctest, so TestMain must call testaid.ProtectBubbles")
+		if !f.isTest() {
+			violations = append(violations, f.path+": only tests may use testing/synctest")
+		} else if !protected {
+			violations = append(violations, f.path+": uses testing/synctest, so TestMain must begin with testaid.ProtectBubbles()")
 		}
 	}
 	return violations
 }
 
+func protectsBubbles(f *file) bool {
+	return strings.Contains(f.text, "\nfunc TestMain(m *testing.M) {\n\ttestaid.ProtectBubbles()\n")
+}
+
 func TestUnprotectedBubbleIsFound(t *testing.T) {
-	bubble := parse(t, "a/a_test.go", "package a\nimport \"testing/synctest\"\n")
-	plain := parse(t, "a/b_test.go", "package a\nimport \"m/internal/testaid\"\nvar b testaid.Buffer\n")
-	main := parse(t, "a/main_test.go", "package a\nimport \"m/internal/testaid\"\nfunc TestMain() { testaid.ProtectBubbles() }\n")
-	wantViolations(t, unprotectedBubbles([]*file{bubble, plain}, "m"), "a/a_test.go: uses testing/synctest")
-	wantViolations(t, unprotectedBubbles([]*file{bubble, main}, "m"))
-	wantViolations(t, unprotectedBubbles([]*file{plain}, "m"))
+	const uses = "package a\nimport \"testing/synctest\"\n"
+	bubble := parse(t, "a/a_test.go", uses)
+	helper := parse(t, "a/a.go", uses)
+	first := parse(t, "a/main_test.go", "package a\nfunc TestMain(m *testing.M) {\n\ttestaid.ProtectBubbles()\n\tm.Run()\n}\n")
+	late := parse(t, "a/main_test.go", "package a\nfunc TestMain(m *testing.M) {\n\tm.Run()\n\ttestaid.ProtectBubbles()\n}\n")
+	wantViolations(t, unprotectedBubbles([]*file{bubble}), "a/a_test.go: uses testing/synctest")
+	wantViolations(t, unprotectedBubbles([]*file{bubble, late}), "a/a_test.go: uses testing/synctest")
+	wantViolations(t, unprotectedBubbles([]*file{helper, first}), "a/a.go: only tests")
+	wantViolations(t, unprotectedBubbles([]*file{bubble, first}))
+	wantViolations(t, unprotectedBubbles([]*file{late}))
 }
