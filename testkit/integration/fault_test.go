@@ -45,7 +45,8 @@ func TestFaultsOfNodes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			ns := startProxied(t, 5, "--enable-debug-command", "yes", "--appendonly", "yes", "--appendfsync", "no", "--busy-reply-threshold", "500")
-			lk := ns.open(&redlock.Options{NodeTimeout: 100 * time.Millisecond, ConnectWait: time.Second})
+			// The busy scripts take the processors from the healthy nodes, which then need 100 ms.
+			lk := ns.open(&redlock.Options{NodeTimeout: 300 * time.Millisecond, ConnectWait: time.Second})
 			warm(t, lk)
 			await.True(t, patience, "all nodes know us", func() bool { return len(fitNodes(lk)) == 5 })
 
