@@ -21,6 +21,22 @@ type serverError interface {
 	SQLState() string
 }
 
+// The codes of the server's errors that have a meaning for the connection.
+const (
+	insufficientPrivilege = "42501"
+	tooManyConnections    = "53300"
+	queryCanceled         = "57014"
+)
+
+// sqlState returns the code of what the server has said, or nothing.
+func sqlState(err error) string {
+	said, is := errors.AsType[serverError](err)
+	if !is {
+		return ""
+	}
+	return said.SQLState()
+}
+
 // classify makes final what no repetition mends. The rest is an outage.
 func classify(err error) error {
 	if err == nil {
@@ -46,6 +62,14 @@ func classify(err error) error {
 		}
 	}
 	return outage{err}
+}
+
+// judge is classify for an error that may be a verdict already.
+func judge(err error) error {
+	if errors.Is(err, backend.ErrUnfit) {
+		return err
+	}
+	return classify(err)
 }
 
 // outage has a text of one line. pgx writes a line for each address that it has tried.

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"strings"
 	"time"
-
-	"example.com/redlock/backend"
 )
 
 // kind is what a request is for.
@@ -24,22 +22,6 @@ const (
 // answerWait is how long a request has for its answer even if nobody wants that any more. So a
 // caller's short deadline costs no connection.
 const answerWait = time.Second
-
-// The codes of the server's errors that have a meaning for the connection.
-const (
-	insufficientPrivilege = "42501"
-	tooManyConnections    = "53300"
-	queryCanceled         = "57014"
-)
-
-// sqlState returns the code of what the server has said, or nothing.
-func sqlState(err error) string {
-	said, is := errors.AsType[serverError](err)
-	if !is {
-		return ""
-	}
-	return said.SQLState()
-}
 
 // route sends requests through one pool.
 type route struct {
@@ -106,14 +88,6 @@ func (r route) rollBack(ctx context.Context, l *link) {
 	if _, err := l.exchange(ctx, "ROLLBACK"); err != nil {
 		r.pool.distrust()
 	}
-}
-
-// judge is classify for an error that may be a verdict already.
-func judge(err error) error {
-	if errors.Is(err, backend.ErrUnfit) {
-		return err
-	}
-	return classify(err)
 }
 
 // first returns the value of the first row, or nil.
