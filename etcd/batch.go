@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -20,8 +19,6 @@ const (
 	streamSize = 5
 	// deleteBatches are under way at once. They are few, so that deletes meet.
 	deleteBatches = 2
-	// fanOut is how many single requests one call has under way.
-	fanOut = 64
 )
 
 // result is the answer to one operation of a batch.
@@ -86,27 +83,4 @@ func (s *store) deleteIf(ctx context.Context, key string, conditions ...clientv3
 		return false, err
 	}
 	return r.GetResponseTxn().GetSucceeded(), r.err
-}
-
-// sideBySide calls do for 0 to n-1, at most width at a time. The first error ends it.
-func sideBySide(ctx context.Context, n, width int, do func(ctx context.Context, i int) error) error {
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	var next atomic.Int64
-	var all sync.WaitGroup
-	for range min(n, width) {
-		all.Go(func() {
-			for ctx.Err() == nil {
-				i := int(next.Add(1)) - 1
-				if i >= n {
-					return
-				}
-				if err := do(ctx, i); err != nil {
-					fail(err)
-				}
-			}
-		})
-	}
-	all.Wait()
-	return context.Cause(ctx)
 }
