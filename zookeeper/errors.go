@@ -50,3 +50,11 @@ func (s *session) explain(err error) error {
 	}
 	return nameCode(err)
 }
+
+// except returns nil in the place of one error.
+func except(err, harmless error) error {
+	if errors.Is(err, harmless) {
+		return nil
+	}
+	return err
+}

@@ -2,7 +2,6 @@ package zookeeper
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -37,14 +36,6 @@ func (s *session) list(dir string) (listing, error) {
 		return listing{dir: dir}, except(err, zk.ErrNoNode)
 	}
 	return listing{dir, nodes, stat.Pzxid}, nil
-}
-
-// except returns nil in the place of one error.
-func except(err, harmless error) error {
-	if errors.Is(err, harmless) {
-		return nil
-	}
-	return err
 }
 
 func (s *session) readQueue(dir string) (queue, error) {
