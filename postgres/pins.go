@@ -24,8 +24,8 @@ const (
 // maybePinned is true of rows that are over and were locked once. Reading cannot tell more.
 const maybePinned = "token > 0 AND expires <= now() AND xmax <> '0'"
 
-// label is the key of the advisory lock that pin takes, for a row of leases.
-const label = "hashtextextended('@' || encode(name, 'hex'), token)"
+// pinKey is the key of the advisory lock that pin takes, for a row of leases.
+const pinKey = "hashtextextended('@' || encode(name, 'hex'), token)"
 
 // named is the condition for the rows of one name.
 func named(name string) string { return fmt.Sprintf("name = decode('%x', 'hex')", name) }
@@ -80,15 +80,15 @@ func (s *store) unpin(ctx context.Context, name string, last fence.Token) error 
 // locksHere begins a query for the locks of this database. Other databases may have the same keys.
 const locksHere = "FROM pg_locks WHERE database = (SELECT oid FROM pg_database WHERE datname = current_database())"
 
-// labels is the end of a query for the locks that label the pins of the rows which meet condition.
-func labels(condition string) string {
+// pinLocks is the end of a query for the locks that label the pins of the rows which meet condition.
+func pinLocks(condition string) string {
 	return locksHere + ` AND locktype = 'advisory' AND objsubid = 1
-  AND (classid::bigint << 32 | objid::bigint) IN (SELECT ` + label + ` FROM @.leases WHERE ` + condition + `)`
+  AND (classid::bigint << 32 | objid::bigint) IN (SELECT ` + pinKey + ` FROM @.leases WHERE ` + condition + `)`
 }
 
 // terminate finds and ends in one statement: behind a pooler a session soon serves somebody else.
 func (s *store) terminate(ctx context.Context, condition string) error {
-	return s.ask(ctx, "SELECT count(pg_terminate_backend(pid)) "+labels(condition), nil)
+	return s.ask(ctx, "SELECT count(pg_terminate_backend(pid)) "+pinLocks(condition), nil)
 }
 
 // stillPinned adds the sessions to why. An earlier client on revision 0 sets no label. Its session
@@ -96,7 +96,7 @@ func (s *store) terminate(ctx context.Context, condition string) error {
 func (s *store) stillPinned(ctx context.Context, condition string, why error) error {
 	var sessions struct{ Known, Suspects []string }
 	const who = "SELECT DISTINCT coalesce('session ' || pid, 'a prepared transaction') "
-	err := s.ask(ctx, "SELECT json_build_object('known', ARRAY("+who+labels(condition)+"), 'suspects', ARRAY("+who+locksHere+
+	err := s.ask(ctx, "SELECT json_build_object('known', ARRAY("+who+pinLocks(condition)+"), 'suspects', ARRAY("+who+locksHere+
 		" AND relation = '@.leases'::regclass AND mode = 'RowShareLock'))", &sessions)
 	const broken = "the lease is broken, but an open transaction keeps the name"
 	switch {

@@ -64,7 +64,7 @@ func do(ctx context.Context, lk *redlock.Locker, name string, transact func(*red
 
 // pinSQL calls pin, and does what that function leaves undone in revision 0.
 const pinSQL = `SELECT held, CASE WHEN held THEN concat(
-  pg_try_advisory_xact_lock_shared(` + label + `),
+  pg_try_advisory_xact_lock_shared(` + pinKey + `),
   CASE WHEN current_setting('tcp_user_timeout') = '0'
     THEN set_config('tcp_user_timeout', current_setting('idle_in_transaction_session_timeout'), true) END) END
 FROM (SELECT decode($1::text, 'hex') AS name, $2::bigint AS token) AS lease, @.pin(name, token) AS held`
