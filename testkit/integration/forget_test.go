@@ -2,6 +2,7 @@ package integration
 
 import (
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 	"example.com/redlock/testkit/internal/rig"
@@ -141,6 +143,8 @@ func TestNoRivalWhileANodeForgets(t *testing.T) {
 			t.Parallel()
 			ns := startProxied(t, 5, append([]string{"--repl-diskless-sync-delay", "0"}, way.args...)...)
 			rival := &redlock.Options{Cluster: "c", MaxTTL: forgetTTL, TTL: time.Second, NodeTimeout: 100 * time.Millisecond}
+			var log testaid.Buffer
+			rival.Logger = slog.New(slog.NewTextHandler(&log, nil))
 			early := ns.open(rival) // knows the node from before
 			warm(t, early)
 			await.True(t, patience, "all nodes know us", func() bool { return len(fitNodes(early)) == 5 })
@@ -175,7 +179,7 @@ func TestNoRivalWhileANodeForgets(t *testing.T) {
 					case got < forgot+forgetQ:
 						t.Errorf("%s: the node voted %v after it forgot, want %v", by, got-forgot, forgetQ)
 					case got > forgot+2*forgetQ+slack:
-						t.Errorf("%s: no lease for %v", by, got-forgot)
+						t.Errorf("%s: no lease for %v; the rivals logged:\n%s", by, got-forgot, log.String())
 					}
 					if uint64(l.Token()) <= token {
 						t.Errorf("%s: token %d after %d", by, l.Token(), token)
