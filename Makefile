@@ -8,8 +8,12 @@ GO ?= go
 MODULES = $(shell $(GO) list -m)
 PACKAGES = $(addsuffix /...,$(MODULES))
 
+# Each of these runs dozens of servers and processes, so make test runs it alone. Side by side on
+# two processors they make healthy servers miss their timeouts.
+HEAVY = $(addprefix $(firstword $(MODULES)),/testkit/integration /cmd/redlock)
+
 # What takes longest begins first, or one processor would wait for it at the end.
-LONGEST = $(addprefix $(firstword $(MODULES)),/testkit/integration /cmd/redlock /quorum /zookeeper /etcd /postgres /testkit/difftest /interop /contrib/goredis)
+LONGEST = $(addprefix $(firstword $(MODULES)),/quorum /zookeeper /etcd /postgres /testkit/difftest /interop /contrib/goredis)
 
 # These two tests have targets of their own. Each compiles the command once more, without the
 # race detector, and fills all processors.
@@ -17,7 +21,7 @@ INSTALL = TestInstall
 CROWD = TestCrowdBesideLoad
 
 # What make test and make flaky pass to go test. The mutants have a target of their own, too.
-SUITE = -vet=off -skip '^($(INSTALL)|$(CROWD)|TestMutants)$$' $(LONGEST) $(PACKAGES)
+SUITE = -vet=off -skip '^($(INSTALL)|$(CROWD)|TestMutants)$$'
 ROUNDS = 5
 
 # The commits that were released. Their users' programs, scripts and data go on working.
@@ -52,7 +56,8 @@ test: deps servers compiled ## the tests, with the race detector; installs the s
 		echo "LEFT OUT: the tests that run the command of $$commit. This clone, or archive, does not have that commit"; done
 	@[ "$$(id -u)" = 0 ] || echo "LEFT OUT: the tests with processes and files of several users. They need root"
 	@! grep -qs '^NoNewPrivs:.1' /proc/self/status || echo "LEFT OUT: the tests with a setuid program. no_new_privs is set"
-	$(GO) test -race -timeout 12m $(SUITE)
+	$(GO) test -race -timeout 12m $(SUITE) -p 1 $(HEAVY)
+	@$(GO) test -race -timeout 12m $(SUITE) $(LONGEST) $(filter-out $(HEAVY),$(shell $(GO) list $(PACKAGES)))
 
 # With the race detector these packages get one thread: internal/testaid/bubbles.go says why.
 test-threads: ## the packages that use testing/synctest, on all threads and without the race detector
@@ -67,7 +72,7 @@ test-crowd: deps ## a thousand commands compete on a busy machine; uses what tes
 
 flaky: deps servers compiled ## the tests again and again, shuffled, on busy processors; lists what failed; ROUNDS=5
 	@$(GO) list -export -test $(PACKAGES) >/dev/null
-	@GO='$(GO)' sh scripts/flaky.sh '$(ROUNDS)' bin/flaky -tags fewseeds -timeout 20m $(SUITE)
+	@GO='$(GO)' sh scripts/flaky.sh '$(ROUNDS)' bin/flaky -tags fewseeds -timeout 20m $(SUITE) $(HEAVY) $(LONGEST) $(PACKAGES)
 
 check: deps ## formatting, vet, staticcheck, tidy go.mod files, other systems; installs as test does
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then \
