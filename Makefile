@@ -49,7 +49,7 @@ help: ## print this
 	@sed -n 's/^\([a-z-]*\):.*## /\1	/p' $(MAKEFILE_LIST)
 
 quick: ## the tests that need no server, without the race detector and the simulator's seeds: under a minute
-	$(GO) test -short -parallel 8 -skip '^Test(Sim|Shell|Newcomers)$$' $$($(GO) list ./... | grep -v /internal/install)
+	$(GO) test -short -parallel 8 -skip '^Test(Sim|Shell|Newcomers)$$' $$($(GO) list ./... | grep -v /internal/tools/install)
 
 test: deps servers compiled ## the tests, with the race detector; installs the servers and tools that are missing
 	@for commit in $(RELEASED); do git cat-file -e $$commit 2>/dev/null || \
@@ -65,7 +65,7 @@ test-threads: ## the packages that use testing/synctest, on all threads and with
 		-f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $(PACKAGES) | awk '/testing\/synctest/ { print $$1 }')
 
 test-install: ## make a release of the work tree, and install it as users will
-	$(GO) test -vet=off -run '^$(INSTALL)$$' ./internal/install
+	$(GO) test -vet=off -run '^$(INSTALL)$$' ./internal/tools/install
 
 test-crowd: deps ## a thousand commands compete on a busy machine; uses what test-install has compiled
 	CGO_ENABLED=0 GOFLAGS=-trimpath $(GO) test -vet=off -timeout 5m -run '^$(CROWD)$$' ./cmd/redlock
@@ -81,8 +81,8 @@ check: deps ## formatting, vet, staticcheck, tidy go.mod files, other systems; i
 	$(STATICCHECK) $(PACKAGES)
 	@$(GO) list -m -f '{{.Dir}}' | while IFS= read -r dir; do \
 		echo "$(GO) mod tidy -diff ($$dir)"; (cd "$$dir" && $(GO) mod tidy -diff) || exit 1; done
-	$(GO) run ./internal/typecheck darwin/arm64 $(SHIPPED)
-	$(GO) run ./internal/typecheck windows/amd64 $(SHIPPED)
+	$(GO) run ./internal/tools/typecheck darwin/arm64 $(SHIPPED)
+	$(GO) run ./internal/tools/typecheck windows/amd64 $(SHIPPED)
 
 soak: deps ## the long tests: minutes to hours
 	REDLOCK_SOAK=1 $(GO) test -timeout 3h -count=1 -v -run 'Soak|Differential|AtScale' $(PACKAGES)
@@ -102,10 +102,10 @@ bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md and d
 	$(GO) run ./bench -stores docs/choosing.md
 
 rename: ## set the module path everywhere: make rename MODULE=github.com/you/redlock
-	$(GO) run ./internal/rename -module "$(MODULE)"
+	$(GO) run ./internal/tools/rename -module "$(MODULE)"
 
 release: ## tag a version and build what users download: make release VERSION=v0.1.0; it publishes nothing
-	@$(GO) run ./internal/release "$(VERSION)" $(PLATFORMS)
+	@$(GO) run ./internal/tools/release "$(VERSION)" $(PLATFORMS)
 
 deps:
 	sh scripts/install-deps.sh

@@ -31,7 +31,7 @@ func runShell(t *testing.T, line string, fakes map[string]string) (string, int) 
 func copyOf(t *testing.T, script string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "Ann's clone")
-	if err := os.CopyFS(dir, os.DirFS("../../scripts")); err != nil {
+	if err := os.CopyFS(dir, os.DirFS("../../../scripts")); err != nil {
 		t.Fatal(err)
 	}
 	return filepath.Join(dir, script)

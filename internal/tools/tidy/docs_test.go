@@ -271,5 +271,5 @@ func missingFiles(page string) (violations []string) {
 }
 
 func TestMissingFileIsFound(t *testing.T) {
-	wantViolations(t, missingFiles("| `internal/tidy` | `docs_test.go`, `README.md` |\n`README.md`, `gone.go`\n"), "README.md", "gone.go")
+	wantViolations(t, missingFiles("| `internal/tools/tidy` | `docs_test.go`, `README.md` |\n`README.md`, `gone.go`\n"), "README.md", "gone.go")
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // root is the repository, seen from this package.
-const root = "../.."
+const root = "../../.."
 
 // file is one file of the repository. Path is relative to root, with slashes.
 type file struct {

@@ -142,7 +142,7 @@ func checkFiles(t *testing.T, dist string) {
 // test reads all files by itself: so `go test` knows when its result is outdated.
 func snapshot(t *testing.T) string {
 	t.Helper()
-	const root = "../.."
+	const root = "../../.."
 	repo := t.TempDir()
 	err := filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {
 		if err != nil {

@@ -1,5 +1,0 @@
-module example.com/redlock/internal/release
-
-go 1.26.0
-
-require golang.org/x/mod v0.44.0
