@@ -59,7 +59,7 @@ test: deps servers compiled ## the tests, with the race detector; installs the s
 	$(GO) test -race -timeout 12m $(SUITE) -p 1 $(HEAVY)
 	@$(GO) test -race -timeout 12m $(SUITE) $(LONGEST) $(filter-out $(HEAVY),$(shell $(GO) list $(PACKAGES)))
 
-# With the race detector these packages get one thread: internal/testaid/bubbles.go says why.
+# With the race detector these packages get one thread: internal/testutil/testaid/bubbles.go says why.
 test-threads: ## the packages that use testing/synctest, on all threads and without the race detector
 	$(GO) test -tags fewseeds -vet=off -timeout 5m -skip '^TestMutants$$' $$($(GO) list \
 		-f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $(PACKAGES) | awk '/testing\/synctest/ { print $$1 }')

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/testaid"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
 )
 

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/soak"
+	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/locktest"
 )
 

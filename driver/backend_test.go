@@ -13,7 +13,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
-	"example.com/redlock/internal/memstore"
+	"example.com/redlock/internal/testutil/memstore"
 )
 
 func TestOperatorsGetAnErrorFromAHangingStore(t *testing.T) {

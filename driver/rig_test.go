@@ -12,7 +12,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
-	"example.com/redlock/internal/memstore"
+	"example.com/redlock/internal/testutil/memstore"
 )
 
 // Package backendtest runs the conformance suite over this package. These tests add the faults.

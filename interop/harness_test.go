@@ -26,7 +26,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/testaid"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )

@@ -18,7 +18,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/driver"
-	"example.com/redlock/internal/soak"
+	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )

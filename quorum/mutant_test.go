@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"testing"
 
-	"example.com/redlock/internal/mutant"
+	"example.com/redlock/internal/testutil/mutant"
 )
 
 // TestMutants demands of each mutant that a test of the package catches it.

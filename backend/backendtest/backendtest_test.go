@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/internal/memstore"
+	"example.com/redlock/internal/testutil/memstore"
 )
 
 // mistakeEnv names the mistake that TestReference makes in a process of its

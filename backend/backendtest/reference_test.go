@@ -12,7 +12,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
-	"example.com/redlock/internal/memstore"
+	"example.com/redlock/internal/testutil/memstore"
 )
 
 // These are the mistakes that a store under package driver cannot make.

@@ -22,7 +22,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/internal/testaid"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 	"go.uber.org/goleak"

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/internal/testaid"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"github.com/creack/pty"
 	"golang.org/x/sys/unix"

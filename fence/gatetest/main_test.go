@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"example.com/redlock/internal/testaid"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 func TestMain(m *testing.M) {

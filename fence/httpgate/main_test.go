@@ -3,7 +3,7 @@ package httpgate_test
 import (
 	"testing"
 
-	"example.com/redlock/internal/testaid"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 func TestMain(m *testing.M) {

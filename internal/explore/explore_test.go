@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/soak"
+	"example.com/redlock/internal/testutil/soak"
 )
 
 var all = flag.Bool("explore.all", false, "also the worlds that take seconds")

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/redlock/internal/soak"
+	"example.com/redlock/internal/testutil/soak"
 )
 
 // This file checks the rule of the package comment in every order of events: one holder keeps

@@ -13,7 +13,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/soak"
+	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/quorum"
 )
 

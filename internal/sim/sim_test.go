@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/internal/soak"
+	"example.com/redlock/internal/testutil/soak"
 )
 
 var (

@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"example.com/redlock/internal/testaid"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 )
 

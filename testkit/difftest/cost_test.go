@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/soak"
+	"example.com/redlock/internal/testutil/soak"
 )
 
 // member returns the Enter of the nth of a crowd, and the id of its lease.

@@ -21,7 +21,7 @@ import (
 
 	"example.com/redlock/internal/nodemodel"
 	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/soak"
+	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/testkit/clockshim"
 	"example.com/redlock/testkit/embedded"

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/testaid"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 )
 

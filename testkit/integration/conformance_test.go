@@ -10,7 +10,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
-	"example.com/redlock/internal/soak"
+	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/quorum"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/testkit/faultproxy"

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/testaid"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/testaid"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 	"example.com/redlock/testkit/internal/rig"

@@ -27,7 +27,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/soak"
+	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/clockshim"
 	"example.com/redlock/testkit/faultproxy"

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/soak"
+	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 	"example.com/redlock/testkit/internal/rig"

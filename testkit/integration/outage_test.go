@@ -13,7 +13,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/testaid"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/internal/rig"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/testaid"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/clockshim"
 	"example.com/redlock/testkit/internal/rig"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/soak"
+	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )

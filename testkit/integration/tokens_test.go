@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/soak"
+	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/testkit/await"
 )
 

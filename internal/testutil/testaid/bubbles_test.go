@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/internal/testaid"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 func TestMain(m *testing.M) {
