@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/oneline"
-	"example.com/redlock/internal/option"
-	"example.com/redlock/internal/wait"
+	"example.com/redlock/internal/shared/oneline"
+	"example.com/redlock/internal/shared/option"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // Locker takes leases from one set of nodes. Many goroutines may use it: a process needs

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/oneline"
+	"example.com/redlock/internal/shared/oneline"
 )
 
 // Limits says what a store can be asked for.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/oneline"
+	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/quorum"
 	"example.com/redlock/redisnode"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/option"
+	"example.com/redlock/internal/shared/option"
 )
 
 // Options configures a Locker. The zero value, or nil, means every default. Cluster, PlainKeys,

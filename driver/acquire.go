@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/option"
-	"example.com/redlock/internal/report"
+	"example.com/redlock/internal/shared/option"
+	"example.com/redlock/internal/shared/report"
 )
 
 const (

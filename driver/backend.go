@@ -9,10 +9,10 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/monotime"
-	"example.com/redlock/internal/oneline"
-	"example.com/redlock/internal/option"
-	"example.com/redlock/internal/report"
-	"example.com/redlock/internal/wait"
+	"example.com/redlock/internal/shared/oneline"
+	"example.com/redlock/internal/shared/option"
+	"example.com/redlock/internal/shared/report"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // Backend is a backend.Backend over a Store. Make it with New.

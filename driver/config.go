@@ -11,9 +11,9 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/option"
 	"example.com/redlock/internal/roster"
-	"example.com/redlock/internal/tlshost"
+	"example.com/redlock/internal/shared/option"
+	"example.com/redlock/internal/shared/tlshost"
 )
 
 // Config is redlock.Options for a Store, checked and with the defaults. Make it with Configure.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/oneline"
-	"example.com/redlock/internal/option"
+	"example.com/redlock/internal/shared/oneline"
+	"example.com/redlock/internal/shared/option"
 )
 
 // briefTTL is that of a second rehearsal, on a store that refuses the default TTL.

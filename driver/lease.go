@@ -10,7 +10,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/report"
+	"example.com/redlock/internal/shared/report"
 )
 
 // lease is a claim, and its validity once it has won. It has a timer and no goroutine.

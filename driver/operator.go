@@ -11,7 +11,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/protocol"
 	"example.com/redlock/internal/roster"
-	"example.com/redlock/internal/wait"
+	"example.com/redlock/internal/shared/wait"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/option"
 	"example.com/redlock/internal/protocol"
 	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/shared/option"
 )
 
 // Acquire implements backend.Backend. While somebody holds the name, or votes are split, it goes

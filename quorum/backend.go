@@ -4,7 +4,7 @@
 // The package is the shell around internal/core, which makes the decisions. run.go steps that
 // machine under one lock, writes what it wants written, and keeps its timer. acquire.go,
 // waiter.go and lease.go are the callers' side, votes.go words their errors, and listen.go hears
-// wakes. internal/report keeps the user's Logger and Observer from holding anything up.
+// wakes. internal/shared/report keeps the user's Logger and Observer from holding anything up.
 //
 // internal/roster has the rules for which nodes vote. This package applies them over time:
 // greeting.go greets the nodes, clock.go watches their clocks, and quarantine.go their quarantines.
@@ -23,12 +23,12 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/monotime"
-	"example.com/redlock/internal/oneline"
-	"example.com/redlock/internal/option"
 	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/report"
 	"example.com/redlock/internal/roster"
-	"example.com/redlock/internal/wait"
+	"example.com/redlock/internal/shared/oneline"
+	"example.com/redlock/internal/shared/option"
+	"example.com/redlock/internal/shared/report"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // Backend is a quorum of nodes. Make it with New.

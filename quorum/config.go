@@ -9,9 +9,9 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/option"
 	"example.com/redlock/internal/protocol"
 	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/shared/option"
 )
 
 // Config configures a Backend. The zero value, or nil, means every default.

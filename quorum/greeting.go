@@ -8,7 +8,7 @@ import (
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/protocol"
 	"example.com/redlock/internal/roster"
-	"example.com/redlock/internal/wait"
+	"example.com/redlock/internal/shared/wait"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/report"
+	"example.com/redlock/internal/shared/report"
 )
 
 // While it waits a caller sends one heartbeat a second, and it holds as soon as the

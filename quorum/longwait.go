@@ -2,7 +2,7 @@ package quorum
 
 import (
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/report"
+	"example.com/redlock/internal/shared/report"
 )
 
 // blocked notes for the log what a caller without an OnWait waits for. The lock is held.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"example.com/redlock/internal/report"
+	"example.com/redlock/internal/shared/report"
 )
 
 // slept takes in that the clock has moved on by d without the timers. The lock is held.

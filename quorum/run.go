@@ -7,8 +7,8 @@ import (
 
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/report"
 	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/shared/report"
 )
 
 // lock takes the lock and returns the time. If the machine was suspended, the leases hear of

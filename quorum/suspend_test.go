@@ -11,7 +11,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/monotime"
-	"example.com/redlock/internal/report"
+	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/memnode"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/report"
 	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/shared/report"
 )
 
 // maxReports bounds what waits for a caller whose OnWait or Observer is slow. The oldest goes.

@@ -8,7 +8,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"example.com/redlock/internal/tlshost"
+	"example.com/redlock/internal/shared/tlshost"
 )
 
 // route finds the server of a node that moves between servers: sentinel.go and cluster.go have one each.

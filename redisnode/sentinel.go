@@ -16,7 +16,7 @@ import (
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/wait"
+	"example.com/redlock/internal/shared/wait"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"example.com/redlock/internal/tlshost"
+	"example.com/redlock/internal/shared/tlshost"
 )
 
 // target is where and as whom to connect.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"example.com/redlock/internal/oneline"
+	"example.com/redlock/internal/shared/oneline"
 )
 
 // The kernel does not wake a waiter whose ctx ends, so it is asked again and

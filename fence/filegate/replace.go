@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"example.com/redlock/internal/oneline"
+	"example.com/redlock/internal/shared/oneline"
 )
 
 // step is one of the things that have to happen in order, with a crash possible

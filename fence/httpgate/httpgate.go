@@ -35,7 +35,7 @@ import (
 	"net/http"
 
 	"example.com/redlock/fence"
-	"example.com/redlock/internal/oneline"
+	"example.com/redlock/internal/shared/oneline"
 )
 
 // Store remembers for each resource what it was opened with, and admits

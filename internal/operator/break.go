@@ -8,7 +8,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/protocol"
 	"example.com/redlock/internal/roster"
-	"example.com/redlock/internal/wait"
+	"example.com/redlock/internal/shared/wait"
 )
 
 var errHolderChanged = fmt.Errorf("%w: the lease changed hands meanwhile, and the new one was not broken", backend.ErrHeld)

@@ -9,7 +9,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/protocol"
 	"example.com/redlock/internal/roster"
-	"example.com/redlock/internal/wait"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // Inspect says who has a name, and who waits for it.

@@ -9,7 +9,7 @@ import (
 	"example.com/redlock/internal/kept"
 	"example.com/redlock/internal/protocol"
 	"example.com/redlock/internal/roster"
-	"example.com/redlock/internal/wait"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // free ends the keeping that the nodes have recalled. One with a token above latest is a successor's, and stays.

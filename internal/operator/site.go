@@ -7,10 +7,10 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/oneline"
 	"example.com/redlock/internal/protocol"
 	"example.com/redlock/internal/roster"
-	"example.com/redlock/internal/wait"
+	"example.com/redlock/internal/shared/oneline"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // site is one node in a change of configuration.

@@ -8,7 +8,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/wait"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // Greet says hello to the node. One that restarted and is marked as durable is

@@ -8,7 +8,7 @@ import (
 	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/kept"
 	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/wait"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // KeptInDoubt is the warning where the rule of internal/kept cannot be met.

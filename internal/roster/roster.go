@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/option"
 	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/shared/option"
 )
 
 const (

@@ -70,14 +70,14 @@ func TestJoinedErrorsAreOneLine(t *testing.T) {
 }
 
 func joinsOfLines(f *file) (violations []string) {
-	for _, other := range []string{"internal/oneline/", "cmd/", "testkit/", "bench/"} {
+	for _, other := range []string{"internal/shared/oneline/", "cmd/", "testkit/", "bench/"} {
 		if strings.HasPrefix(f.path, other) {
 			return nil
 		}
 	}
 	for _, u := range f.uses("errors") {
 		if u.name == "Join" {
-			violations = append(violations, u.at+": errors.Join has a text of several lines: use internal/oneline")
+			violations = append(violations, u.at+": errors.Join has a text of several lines: use internal/shared/oneline")
 		}
 	}
 	return violations
