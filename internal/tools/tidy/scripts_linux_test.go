@@ -66,7 +66,7 @@ func TestFlakyListsWhatFailedInWhichRound(t *testing.T) {
 		t.Errorf("exit %d:\n%s", code, out)
 	}
 	for rounds, want := range map[string]int{"1": 0, "0": 2, "many": 2} {
-		if out, code := runShell(t, "sh ../../scripts/flaky.sh "+rounds+" "+logs, fakes); code != want {
+		if out, code := runShell(t, "sh ../../../scripts/flaky.sh "+rounds+" "+logs, fakes); code != want {
 			t.Errorf("%s rounds: exit %d, want %d:\n%s", rounds, code, want, out)
 		}
 	}
