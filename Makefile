@@ -88,14 +88,14 @@ soak: deps ## the long tests: minutes to hours
 	REDLOCK_SOAK=1 $(GO) test -timeout 3h -count=1 -v -run 'Soak|Differential|AtScale' $(PACKAGES)
 
 sim: ## the simulator: all fixed seeds, or SEED=17, with SEEDS=100 from there on; SCRIPT='freeze(n1)@1s'
-	$(GO) test ./internal/sim -count=1 -timeout 1h -v -run '^TestSim$$' \
+	$(GO) test ./internal/redis/sim -count=1 -timeout 1h -v -run '^TestSim$$' \
 		-sim.seed="$(or $(SEED),0)" -sim.seeds="$(or $(SEEDS),0)" -sim.script="$(SCRIPT)"
 
-explore: ## every state of small worlds of waiters (internal/explore)
-	$(GO) test ./internal/explore -count=1 -timeout 15m -v -run '^TestWorlds$$' -explore.all
+explore: ## every state of small worlds of waiters (internal/redis/explore)
+	$(GO) test ./internal/redis/explore -count=1 -timeout 15m -v -run '^TestWorlds$$' -explore.all
 
 mutants: ## planted mistakes, each of which a test, the simulator or the explorer must catch
-	$(GO) test ./quorum ./driver ./internal/sim ./internal/explore -count=1 -timeout 15m -v -run '^TestMutants$$'
+	$(GO) test ./quorum ./driver ./internal/redis/sim ./internal/redis/explore -count=1 -timeout 15m -v -run '^TestMutants$$'
 
 bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md and docs/choosing.md: some twenty minutes
 	$(GO) run ./bench -table docs/benchmarks.md

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -62,7 +62,7 @@ func (b *Backend) refusal(w backend.Wait, held bool) []backend.Vote {
 func (b *Backend) List(ctx context.Context, pattern string) ([]backend.Status, error) {
 	glob, err := protocol.ParsePattern(cmp.Or(pattern, "*"))
 	if err != nil {
-		return nil, backend.BadOption("pattern %s: %v", roster.Quote(pattern), err)
+		return nil, backend.BadOption("pattern %s: %v", membership.Quote(pattern), err)
 	}
 	if _, err := b.Inspect(ctx, "list"); errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, backend.ErrClosed) { // an outage need not take listLimit
 		failure, _ := errors.AsType[*backend.QuorumError](err)

@@ -3,7 +3,7 @@ package memnode
 import (
 	"context"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // Client is one of several connections to a Node: closing it leaves the node to

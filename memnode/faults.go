@@ -3,7 +3,7 @@ package memnode
 import (
 	"time"
 
-	"example.com/redlock/internal/nodemodel"
+	"example.com/redlock/internal/redis/nodemodel"
 )
 
 // Freeze stops the node: calls arrive and wait.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // Kind is the method of Client by which a request was made. Kinds can be joined with |.

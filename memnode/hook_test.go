@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 func errorOf[R any](_ R, err error) error { return err }

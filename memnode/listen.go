@@ -3,7 +3,7 @@ package memnode
 import (
 	"context"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // listener is a connection over which a client hears of its waiters.

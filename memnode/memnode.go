@@ -17,8 +17,8 @@ import (
 	"sync"
 	"time"
 
-	"example.com/redlock/internal/nodemodel"
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/nodemodel"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // Errors of calls that a node in memory does not answer.

@@ -1,6 +1,6 @@
 package memnode
 
-import "example.com/redlock/internal/protocol"
+import "example.com/redlock/internal/redis/protocol"
 
 // connection delivers the outcomes of Send in order. Node.mu guards it.
 type connection struct {

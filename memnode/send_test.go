@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 var inspect = &protocol.Call{Keys: keys, Ops: []protocol.Op{{Kind: protocol.Inspect, Name: "x"}}}

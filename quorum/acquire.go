@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/option"
 )
 
@@ -48,8 +48,8 @@ func (b *Backend) take(ctx context.Context, op string, r backend.Request, h back
 		if !b.meet(ctx, r.TTL) {
 			return nil, b.roster.Failure(op, r.Name, nil, b.stopReasons(ctx, nil)...)
 		}
-		l := &lease{backend: b, lost: r.Lost, waiter: w, attempt: b.client.NewAttempt(core.Request{
-			Name: r.Name, Owner: r.Owner, Mode: protocol.Mode(r.Mode), ID: roster.NewID(), Former: h.ID,
+		l := &lease{backend: b, lost: r.Lost, waiter: w, attempt: b.client.NewAttempt(client.Request{
+			Name: r.Name, Owner: r.Owner, Mode: protocol.Mode(r.Mode), ID: membership.NewID(), Former: h.ID,
 			TTL: r.TTL, MinValidity: option.LeastValidity(r), MaxAttempts: r.MaxAttempts,
 			NoWait: r.NoWait, NoRenew: r.NoRenew, Watched: r.OnWait != nil,
 		})}

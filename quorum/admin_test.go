@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/memnode"
 )
 
@@ -70,7 +70,7 @@ func TestABrokenLeaseLeavesTime(t *testing.T) {
 				t.Fatal(err)
 			}
 			err := <-lost
-			if left := time.Until(l.Deadline()); left < 4*time.Second || !errors.Is(err, roster.ErrBroken) {
+			if left := time.Until(l.Deadline()); left < 4*time.Second || !errors.Is(err, membership.ErrBroken) {
 				t.Errorf("mode %v: %v left, %v", r.Mode, left, err)
 			}
 			_ = l.Release(t.Context())

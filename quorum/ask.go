@@ -4,35 +4,35 @@ import (
 	"context"
 	"sync"
 
-	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/operator"
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/admin"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // ask carries a plan out, outside any attempt. It returns when enough nodes have done it, all have
 // answered or are silent, or ctx has ended. So it waits for nothing if enough is 0.
-func (b *Backend) ask(ctx context.Context, plan operator.Plan, enough int) []operator.View {
-	views := make([]operator.View, len(b.peers))
-	var errands []*core.Errand
+func (b *Backend) ask(ctx context.Context, plan admin.Plan, enough int) []admin.View {
+	views := make([]admin.View, len(b.peers))
+	var errands []*client.Errand
 	outcomes := make(chan struct{}, len(b.peers))
 	now := b.lock()
 	defer b.unlock()
 	for i, p := range b.peers {
-		views[i].Vote = p.vote(core.Ballot{})
+		views[i].Vote = p.vote(client.Ballot{})
 		op, ask := plan(i)
 		if !ask {
 			continue
 		}
-		views[i].Vote = p.vote(core.Ballot{Said: core.Open})
+		views[i].Vote = p.vote(client.Ballot{Said: client.Open})
 		once := sync.OnceFunc(func() { outcomes <- struct{}{} }) // a late answer replaces a silence
-		e := &core.Errand{Op: op, Done: func(ballot core.Ballot, a protocol.Answer) {
-			views[i] = operator.View{Answer: a, Vote: p.vote(ballot), Time: p.link.Time(b.now), Out: p.quarantine != nil}
+		e := &client.Errand{Op: op, Done: func(ballot client.Ballot, a protocol.Answer) {
+			views[i] = admin.View{Answer: a, Vote: p.vote(ballot), Time: p.link.Time(b.now), Out: p.quarantine != nil}
 			once()
 		}}
 		errands = append(errands, e)
 		b.client.Run(now, i, e)
 	}
-	for open := len(errands); open > 0 && operator.Granted(views) < enough; open-- {
+	for open := len(errands); open > 0 && admin.Granted(views) < enough; open-- {
 		b.unlock()
 		select {
 		case <-outcomes:

@@ -1,15 +1,15 @@
 // Package quorum is the backend of redlock over N independent Redis masters: a
 // lease is held while a quorum of them agrees.
 //
-// The package is the shell around internal/core, which makes the decisions. run.go steps that
+// The package is the shell around internal/redis/client, which makes the decisions. run.go steps that
 // machine under one lock, writes what it wants written, and keeps its timer. acquire.go,
 // waiter.go and lease.go are the callers' side, votes.go words their errors, and listen.go hears
 // wakes. internal/shared/report keeps the user's Logger and Observer from holding anything up.
 //
-// internal/roster has the rules for which nodes vote. This package applies them over time:
+// internal/redis/membership has the rules for which nodes vote. This package applies them over time:
 // greeting.go greets the nodes, clock.go watches their clocks, and quarantine.go their quarantines.
 //
-// internal/operator does what operators ask for. operator.go passes those methods on.
+// internal/redis/admin does what operators ask for. operator.go passes those methods on.
 package quorum
 
 import (
@@ -21,10 +21,10 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/monotime"
-	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/internal/shared/report"
@@ -38,7 +38,7 @@ type Backend struct {
 	report  *report.Reporter
 	keys    protocol.Keyspace
 	peers   []*peer
-	roster  *roster.Roster
+	roster  *membership.Roster
 	clock   *monotime.Clock
 	id      string           // that nodes wake
 	wall    func() time.Time // no lease depends on it
@@ -59,11 +59,11 @@ type Backend struct {
 	// mu guards what follows, and the peers and leases. It is taken by lock and released by
 	// unlock. Nothing waits, and no callback of the user's runs, while it is held.
 	mu     sync.Mutex
-	now    core.Instant // when it was taken
-	client *core.Client
+	now    client.Instant // when it was taken
+	client *client.Client
 	// timer runs tick at due, unless that is zero.
 	timer *time.Timer
-	due   core.Instant
+	due   client.Instant
 	// writing tells that a goroutine is the writer. There is one at a time, so flights keep their order.
 	writing  bool
 	listener listener
@@ -96,7 +96,7 @@ func New(nodes []Node, c *Config) (*Backend, error) {
 		keys:      protocol.Keyspace{Namespace: cfg.Namespace, Plain: cfg.PlainKeys},
 		clock:     monotime.New(),
 		wall:      time.Now,
-		id:        roster.NewID(),
+		id:        membership.NewID(),
 		quorumMet: make(chan struct{}),
 	}
 	if cfg.BestEffort && c.MaxTTL == 0 {
@@ -104,14 +104,14 @@ func New(nodes []Node, c *Config) (*Backend, error) {
 	}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.closing, b.close = context.WithCancelCause(context.Background())
-	b.client = core.NewClient(core.Config{
+	b.client = client.NewClient(client.Config{
 		Client: b.id, Keys: b.keys, Nodes: len(nodes), Quorum: cfg.Quorum, Drift: cfg.drift(),
 		MaxTTL: cfg.MaxTTL, NodeTimeout: cfg.NodeTimeout, ConnectWait: cfg.ConnectWait, BestEffort: cfg.BestEffort,
 		InCluster: slices.ContainsFunc(nodes, inCluster),
 	}, host{b})
 	b.timer = time.AfterFunc(time.Hour, b.tick)
 	b.timer.Stop()
-	b.roster = &roster.Roster{
+	b.roster = &membership.Roster{
 		Keys: b.keys, Conf: cfg.conf(nodes), Cluster: cfg.Cluster, MaxTTL: cfg.MaxTTL, DriftRate: cfg.DriftRate,
 		CounterOnly: cfg.CounterOnly, BestEffort: cfg.BestEffort, Logger: cfg.Logger,
 	}
@@ -178,7 +178,7 @@ func (b *Backend) Close(ctx context.Context) error {
 func (b *Backend) releaseUnclaimed() {
 	for _, a := range b.client.Holders() {
 		if a.Caller.(*lease).waiter != nil {
-			b.client.Do(b.now, a, core.Release)
+			b.client.Do(b.now, a, client.Release)
 		}
 	}
 }

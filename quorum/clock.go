@@ -6,15 +6,15 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/wait"
 )
 
 // move is a movement of a node's clock.
 type move struct {
-	at   core.Instant
+	at   client.Instant
 	by   time.Duration
 	told bool // what follows from it was done
 }
@@ -26,26 +26,26 @@ const (
 	alikeWithin = 10 * time.Second
 )
 
-func (m move) recent(now core.Instant) bool { return m.at != 0 && now.Sub(m.at) < alikeWithin }
+func (m move) recent(now client.Instant) bool { return m.at != 0 && now.Sub(m.at) < alikeWithin }
 
 // lastReading is what was last read of a node's clock, and what the node had recorded
 // of it, in its own words.
 type lastReading struct {
-	core.ClockReading
+	client.ClockReading
 	record string
 	guard  string // what the node showed
 }
 
 // readClock returns what the answer to a hello tells of the node's clock: nothing if the
 // node serves no leases.
-func (b *Backend) readClock(sent, received core.Instant, r protocol.HelloReply) lastReading {
+func (b *Backend) readClock(sent, received client.Instant, r protocol.HelloReply) lastReading {
 	shown, ok := protocol.ParseGuard(r.Guard)
 	serves := r.Standing == protocol.StandingOK || r.Standing == protocol.StandingQuarantined
 	if !ok || !serves || shown.Conf == protocol.NoConf || r.Was != "" || b.roster.Unfit(r) != nil {
 		return lastReading{}
 	}
-	l := lastReading{core.ReadClock(sent, received, r.Time), r.Record, r.Guard}
-	l.Record = core.ParseClockRecord(r.Record)
+	l := lastReading{client.ReadClock(sent, received, r.Time), r.Record, r.Guard}
+	l.Record = client.ParseClockRecord(r.Record)
 	return l
 }
 
@@ -74,7 +74,7 @@ func (p *peer) setUnsure(unsure bool) {
 // after one moved. If one may have, it returns the survey that decides it. The lock is held.
 func (b *Backend) compareClocks() *clockSurvey {
 	verdicts := b.judgeClocks()
-	if slices.ContainsFunc(verdicts, core.ClockVerdict.InDoubt) {
+	if slices.ContainsFunc(verdicts, client.ClockVerdict.InDoubt) {
 		return b.surveyClocks() // what was read of the others may be old
 	}
 	b.keepRecords(verdicts)
@@ -82,16 +82,16 @@ func (b *Backend) compareClocks() *clockSurvey {
 }
 
 // judgeClocks compares the clocks of the nodes as they were last read. The lock is held.
-func (b *Backend) judgeClocks() []core.ClockVerdict {
-	readings := make([]core.ClockReading, len(b.peers))
+func (b *Backend) judgeClocks() []client.ClockVerdict {
+	readings := make([]client.ClockReading, len(b.peers))
 	for i, p := range b.peers {
 		readings[i] = p.reading.ClockReading
 	}
-	return core.CompareClocks(b.now, readings, b.cfg.Quorum, b.cfg.MaxTTL, b.cfg.DriftRate)
+	return client.CompareClocks(b.now, readings, b.cfg.Quorum, b.cfg.MaxTTL, b.cfg.DriftRate)
 }
 
 // keepRecords has nodes keep what is to be recorded of their clocks.
-func (b *Backend) keepRecords(verdicts []core.ClockVerdict) {
+func (b *Backend) keepRecords(verdicts []client.ClockVerdict) {
 	for i, v := range verdicts {
 		if v.Record.At != 0 {
 			b.peers[i].keepRecord(v.Record)
@@ -103,7 +103,7 @@ func (b *Backend) keepRecords(verdicts []core.ClockVerdict) {
 // Close waits for it: many clients live for a moment only. A node that does not keep it,
 // because it is out of memory for instance, is not asked again at once: each greeting
 // would begin the next.
-func (p *peer) keepRecord(record core.ClockRecord) {
+func (p *peer) keepRecord(record client.ClockRecord) {
 	b := p.backend
 	p.reading.Record = record // asked once
 	if b.isClosed() || b.now < p.recordAfter {
@@ -127,7 +127,7 @@ func (p *peer) suspectClock(guard string, by time.Duration) {
 	if p.link.Clock.Suspect(b.now) == 0 { // else it was told
 		b.cfg.Logger.Warn("redlock: the clock of a node jumped while nobody looked: the node is in quarantine",
 			"node", p.node.Name(), "by", by)
-		p.tell(backend.Event{Kind: backend.EventClockMoved, Took: by, Err: roster.OutForClock(p.clockFault(by), b.cfg.MaxTTL)})
+		p.tell(backend.Event{Kind: backend.EventClockMoved, Took: by, Err: membership.OutForClock(p.clockFault(by), b.cfg.MaxTTL)})
 	}
 	p.accuse(guard, protocol.Leapt)
 }
@@ -169,7 +169,7 @@ type clockSurvey struct {
 func (b *Backend) surveyClocks() *clockSurvey {
 	if b.survey == nil {
 		b.survey = &clockSurvey{over: make(chan struct{})}
-		go b.runSurvey(b.survey, max(core.UsualTimeout, b.cfg.NodeTimeout, b.client.Timeout(b.now, b.cfg.MaxTTL)))
+		go b.runSurvey(b.survey, max(client.UsualTimeout, b.cfg.NodeTimeout, b.client.Timeout(b.now, b.cfg.MaxTTL)))
 	}
 	return b.survey
 }
@@ -198,7 +198,7 @@ type clockLook struct {
 	peer    *peer
 	reading lastReading
 	// since is from when its clock has been watched, zero if there is nothing to compare with.
-	since core.Instant
+	since client.Instant
 }
 
 // lookAtClock asks the node for its time.
@@ -223,7 +223,7 @@ func (p *peer) lookAtClock(ctx context.Context) clockLook {
 // records. It reports whether a quorum has answered. Otherwise a suspicion stands, and what it
 // came from is not forgotten.
 func (b *Backend) decideClocks(looks []clockLook) (decided bool) {
-	var verdicts []core.ClockVerdict
+	var verdicts []client.ClockVerdict
 	heard := 0
 	for _, l := range looks {
 		if l.reading.At != 0 {
@@ -287,7 +287,7 @@ func (p *peer) tellMove() {
 	}
 	b.cfg.Logger.Warn("redlock: the clock of a node jumped: the node does not vote until the clock is steady",
 		"node", p.node.Name(), "by", m.by, "for", b.cfg.MaxTTL)
-	p.tell(backend.Event{Kind: backend.EventClockMoved, Took: m.by, Err: roster.OutForClock(p.clockFault(m.by), b.cfg.MaxTTL)})
+	p.tell(backend.Event{Kind: backend.EventClockMoved, Took: m.by, Err: membership.OutForClock(p.clockFault(m.by), b.cfg.MaxTTL)})
 }
 
 // ownClockMoved takes in that our own clock moved against those of the nodes, and lost so much.

@@ -8,9 +8,9 @@ import (
 	"unicode"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/option"
 )
 
@@ -53,7 +53,7 @@ func (c *Config) withDefaults(n int) (Config, error) {
 	out.Namespace, out.ConnectWait = common.Namespace, common.ConnectWait
 	out.DriftRate, out.DriftFloor = common.Drift.Rate, common.Drift.Floor
 	out.MaxTTL = cmp.Or(out.MaxTTL, 30*time.Second)
-	out.Quorum = cmp.Or(out.Quorum, core.Majority(n))
+	out.Quorum = cmp.Or(out.Quorum, client.Majority(n))
 	return out, cmp.Or(err, out.check(n))
 }
 
@@ -62,17 +62,17 @@ func (c *Config) check(n int) error {
 	case n < 1:
 		return backend.BadOption("no nodes")
 	case len(c.Namespace) > maxNamespaceBytes:
-		return backend.BadOption("namespace %s is longer than %d bytes", roster.Quote(c.Namespace), maxNamespaceBytes)
+		return backend.BadOption("namespace %s is longer than %d bytes", membership.Quote(c.Namespace), maxNamespaceBytes)
 	case strings.ContainsAny(c.Namespace, "{}"):
-		return backend.BadOption("namespace %s has a brace", roster.Quote(c.Namespace))
+		return backend.BadOption("namespace %s has a brace", membership.Quote(c.Namespace))
 	case strings.ContainsFunc(c.Namespace+c.Cluster, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }):
-		return backend.BadOption("namespace %s or cluster %s has a space or an unprintable character", roster.Quote(c.Namespace), roster.Quote(c.Cluster))
+		return backend.BadOption("namespace %s or cluster %s has a space or an unprintable character", membership.Quote(c.Namespace), membership.Quote(c.Cluster))
 	case len(c.Cluster) > maxNamespaceBytes || strings.Contains(c.Cluster, "|"):
-		return backend.BadOption("cluster %s is longer than %d bytes or has a |", roster.Quote(c.Cluster), maxNamespaceBytes)
+		return backend.BadOption("cluster %s is longer than %d bytes or has a |", membership.Quote(c.Cluster), maxNamespaceBytes)
 	case c.MaxTTL < minMaxTTL || c.MaxTTL > option.LongestTTL || c.MaxTTL%time.Millisecond != 0:
 		return backend.BadOption("max TTL %v is not between %v and %v in whole milliseconds", c.MaxTTL, minMaxTTL, option.LongestTTL)
-	case c.Quorum < core.Majority(n) || c.Quorum > n:
-		return backend.BadOption("quorum %d of %d nodes: must be from %d to %d", c.Quorum, n, core.Majority(n), n)
+	case c.Quorum < client.Majority(n) || c.Quorum > n:
+		return backend.BadOption("quorum %d of %d nodes: must be from %d to %d", c.Quorum, n, client.Majority(n), n)
 	case c.NodeTimeout > c.MaxTTL/4:
 		return backend.BadOption("node timeout %v is not between 0 and a quarter of the max TTL of %v", c.NodeTimeout, c.MaxTTL)
 	case c.BestEffort && c.CounterOnly:
@@ -100,7 +100,7 @@ func (c *Config) conf(nodes []Node) protocol.Conf {
 // timeout is how long to wait for one node in an attempt with this TTL. needed is how long a
 // quorum takes to answer; only the default timeout follows it.
 func (c *Config) timeout(ttl, needed time.Duration) time.Duration {
-	return core.NodeTimeout(c.NodeTimeout, ttl, needed)
+	return client.NodeTimeout(c.NodeTimeout, ttl, needed)
 }
 
-func (c *Config) drift() core.Drift { return core.Drift{Rate: c.DriftRate, Floor: c.DriftFloor} }
+func (c *Config) drift() client.Drift { return client.Drift{Rate: c.DriftRate, Floor: c.DriftFloor} }

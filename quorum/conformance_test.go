@@ -8,7 +8,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/memnode"
 	"example.com/redlock/quorum"
 )

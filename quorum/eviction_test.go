@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/memnode"
 )
 
@@ -41,7 +41,7 @@ func TestAGrantAfterAnEvictionIsNoVote(t *testing.T) {
 		s.ms[0].Evict()
 		evicted := time.Now()
 		_, err := try(t, rival)
-		if !errors.Is(err, backend.ErrQuarantined) || !strings.Contains(err.Error(), "evicted keys") || !strings.Contains(err.Error(), roster.OrBestEffort) {
+		if !errors.Is(err, backend.ErrQuarantined) || !strings.Contains(err.Error(), "evicted keys") || !strings.Contains(err.Error(), membership.OrBestEffort) {
 			t.Fatalf("after an eviction: %v", err)
 		}
 		next := s.take(rival, ofTenSeconds)
@@ -126,7 +126,7 @@ func TestNobodyWaitsForACacheThatKeepsEvicting(t *testing.T) {
 		synctest.Wait()
 		b, began := s.open(nil), time.Now()
 		_, err := b.Acquire(t.Context(), ofTenSeconds)
-		if whyUnfit(err) != backend.UnfitEviction || !strings.Contains(err.Error(), roster.OrBestEffort) || time.Since(began) > 3*time.Second {
+		if whyUnfit(err) != backend.UnfitEviction || !strings.Contains(err.Error(), membership.OrBestEffort) || time.Since(began) > 3*time.Second {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 		time.Sleep(10 * time.Second)

@@ -1,10 +1,10 @@
 package quorum
 
-import "example.com/redlock/internal/roster"
+import "example.com/redlock/internal/redis/membership"
 
 // What the tests expect of the packages roster and operator.
 const (
-	greetLimit          = roster.GreetLimit
+	greetLimit          = membership.GreetLimit
 	scanCount           = 1000
 	lookBatch           = 64
 	standingQuarantined = "quarantined"

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -109,7 +109,7 @@ func TestUnfitReasons(t *testing.T) {
 		{says(func(r *protocol.HelloReply) { r.Role, r.Master = "slave", "x:1" }), backend.UnfitReplica, "x:1", "server is a replica of x:1"},
 		{says(func(r *protocol.HelloReply) { r.Role, r.Master = "slave", "a:1" }), backend.UnfitReplica, "a:1/0", "server is a replica of a:1/0, which is a node itself"},
 		{says(func(r *protocol.HelloReply) { r.Role, r.Master = "slave", "::1:2" }), backend.UnfitReplica, "[::1]:2/0", "server is a replica of [::1]:2/0, which is a node itself"},
-		{evicting, backend.UnfitEviction, "", "server keeps evicting keys (maxmemory-policy is allkeys-lru), and votes only after a quarantine without any; " + roster.OrBestEffort},
+		{evicting, backend.UnfitEviction, "", "server keeps evicting keys (maxmemory-policy is allkeys-lru), and votes only after a quarantine without any; " + membership.OrBestEffort},
 		{func(*protocol.HelloReply) error {
 			return &protocol.CallError{Mode: "sentinel", Err: errors.New("ERR unknown command")}
 		},
@@ -157,7 +157,7 @@ func TestFitMemory(t *testing.T) {
 		{Limit: 0, Policy: "allkeys-lru"}: true, {Limit: 1, Policy: "noeviction"}: true,
 		{Limit: 1, Policy: "volatile-lru"}: false, {Limit: -1, Policy: "volatile-lru"}: false,
 	} {
-		if err := roster.NotAsMarked(protocol.HelloReply{Durable: true, Memory: memory}); (err == nil) != fit {
+		if err := membership.NotAsMarked(protocol.HelloReply{Durable: true, Memory: memory}); (err == nil) != fit {
 			t.Errorf("%+v: %v", memory, err)
 		}
 	}

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -18,7 +18,7 @@ const (
 	// refusalPause spaces greetings of a node that we do not accept.
 	refusalPause = time.Second
 	// fitnessEvery is how often a node that is used is asked whether it is still fit to vote.
-	fitnessEvery = core.GreetEvery
+	fitnessEvery = client.GreetEvery
 )
 
 // greeting is what a peer knows from introducing itself to its node.
@@ -32,12 +32,12 @@ type greeting struct {
 	// record, unless empty, is what the next greeting has the node keep of its clock, in
 	// place of former. No other is taken there before recordAfter.
 	record, former string
-	recordAfter    core.Instant
+	recordAfter    client.Instant
 	// underWay: a greeting is running. None begins before greetAfter: greeter waits for that.
 	greeter    *time.Timer
 	underWay   bool
-	greetAfter core.Instant
-	greeted    core.Instant // when the last one began
+	greetAfter client.Instant
+	greeted    client.Instant // when the last one began
 	failures   int
 	// outrun tells that the node has changed while a greeting was under way.
 	outrun bool
@@ -179,13 +179,13 @@ func (p *peer) noteMet() {
 
 // sharpen returns a reply with a clock reading that is worth comparing, and when that was asked for.
 // A first hello includes the dial and the login, so it reads the clock again on the open connection.
-func (p *peer) sharpen(sent core.Instant, r protocol.HelloReply) (core.Instant, protocol.HelloReply) {
+func (p *peer) sharpen(sent client.Instant, r protocol.HelloReply) (client.Instant, protocol.HelloReply) {
 	b := p.backend
 	now := b.clock.Now()
-	if !core.ReadClock(sent, now, r.Time).Wide() {
+	if !client.ReadClock(sent, now, r.Time).Wide() {
 		return sent, r
 	}
-	again, err := wait.Within(b.ctx, roster.GreetLimit, p.node.Hello, b.roster.Hello(protocol.Look))
+	again, err := wait.Within(b.ctx, membership.GreetLimit, p.node.Hello, b.roster.Hello(protocol.Look))
 	if err != nil || again.RunID != r.RunID {
 		return sent, r
 	}
@@ -195,7 +195,7 @@ func (p *peer) sharpen(sent core.Instant, r protocol.HelloReply) (core.Instant, 
 
 // hear takes in which process has answered a greeting, and what its clock shows. It
 // waits for the survey that this may need.
-func (p *peer) hear(sent core.Instant, r protocol.HelloReply) {
+func (p *peer) hear(sent client.Instant, r protocol.HelloReply) {
 	b := p.backend
 	b.lock()
 	known := r.RunID == p.runID
@@ -250,13 +250,13 @@ func (p *peer) welcome(r protocol.HelloReply) {
 		p.backend.cfg.Logger.Info("redlock: node answers again", "node", p.node.Name())
 		p.tell(backend.Event{Kind: backend.EventNodeUp})
 	}
-	p.backend.client.Admit(p.backend.now, p.Index, core.StandingOf(r))
+	p.backend.client.Admit(p.backend.now, p.Index, client.StandingOf(r))
 }
 
 // putOff notes why the node does not vote, and when to greet it again.
-func (p *peer) putOff(now core.Instant, err error) {
-	err = roster.AsRefusal(err)
-	if !roster.IsRefusal(err) {
+func (p *peer) putOff(now client.Instant, err error) {
+	err = membership.AsRefusal(err)
+	if !membership.IsRefusal(err) {
 		p.refusal = nil
 		p.noteDown(err)
 		p.greetAfter = now.Add(pauseAfter(p.failures))

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/operator"
-	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/admin"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // ReleaseHandle implements backend.Backend.
@@ -18,8 +18,8 @@ func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 	if err := b.CheckName(h.Name); err != nil {
 		return err
 	}
-	answers := desk{b}.Ask(ctx, operator.Everywhere(protocol.Op{Kind: protocol.Release, Name: h.Name, ID: h.ID}))
-	votes := operator.Votes(answers)
+	answers := desk{b}.Ask(ctx, admin.Everywhere(protocol.Op{Kind: protocol.Release, Name: h.Name, ID: h.ID}))
+	votes := admin.Votes(answers)
 	freed, free, forgetful := 0, 0, 0
 	for _, a := range answers {
 		switch a.Code {
@@ -40,7 +40,7 @@ func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 	}
 	switch {
 	case free < b.cfg.Quorum:
-		reasons := append(roster.CtxReasons(ctx), backend.ErrNoQuorum)
+		reasons := append(membership.CtxReasons(ctx), backend.ErrNoQuorum)
 		return &backend.QuorumError{
 			Op: "release", Name: h.Name, Need: b.cfg.Quorum, Votes: votes, Reasons: reasons, MayRemain: true,
 		}

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -128,7 +128,7 @@ func TestInitTakesNothingOver(t *testing.T) {
 		}
 		findings, err := b.Doctor(t.Context())
 		due := func(f backend.Finding) bool {
-			return roster.IsFormer(f.Err) && strings.Contains(f.Remedy, "init --reconfigure")
+			return membership.IsFormer(f.Err) && strings.Contains(f.Remedy, "init --reconfigure")
 		}
 		if !slices.ContainsFunc(findings, due) || errors.Is(err, backend.ErrForeignKey) {
 			t.Errorf("%v\n%+v", err, findings)
@@ -168,7 +168,7 @@ func TestTakeOverAndChange(t *testing.T) {
 		before := c.open("abc", Config{})
 		c.declareFormer(before, "abc")
 		b := c.open("ade", Config{})
-		if err := b.Nodes(t.Context())[0].Err; roster.IsFormer(err) || !errors.Is(err, backend.ErrMismatch) {
+		if err := b.Nodes(t.Context())[0].Err; membership.IsFormer(err) || !errors.Is(err, backend.ErrMismatch) {
 			t.Errorf("more than the protocol differs: %v", err)
 		}
 		c.reconfigure(b, "bc")

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/operator"
-	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/admin"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 const (
@@ -21,7 +21,7 @@ const (
 var _ backend.Keeper = (*lease)(nil)
 
 // Keep implements backend.Keeper. It ends within the validity that the lease had at the start. So
-// a quorum has the record within one TTL, as internal/kept asks.
+// a quorum has the record within one TTL, as internal/redis/minhold asks.
 func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 	b := l.backend
 	if most := b.Limits().MaxKeep; d <= 0 || d > most {
@@ -33,7 +33,7 @@ func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 		Kind: protocol.Keep, Name: r.Name, ID: l.attempt.ID(), Token: uint64(l.token), Owner: r.Owner,
 		TTL: (d + time.Millisecond - 1).Milliseconds(),
 	}
-	limit := min(l.attempt.Until().Sub(b.now), max(b.cfg.ConnectWait, roster.GreetLimit))
+	limit := min(l.attempt.Until().Sub(b.now), max(b.cfg.ConnectWait, membership.GreetLimit))
 	l.keptUntil = b.now.Add(d + limit)
 	b.unlock()
 	if err != nil {
@@ -65,13 +65,13 @@ func (l *lease) Unkeep(ctx context.Context) error {
 // it calls mend, and gives up if that finds the lease ended.
 func (b *Backend) insist(
 	ctx context.Context, what string, limit time.Duration, op protocol.Op, mend func(context.Context) error,
-) ([]operator.View, error) {
+) ([]admin.View, error) {
 	bounded, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	end := b.clock.Now().Add(limit) // timers do not count a suspension of the machine
 	for {
-		views := b.ask(bounded, operator.Everywhere(op), b.cfg.Quorum)
-		if operator.Granted(views) >= b.cfg.Quorum && b.clock.Now() < end {
+		views := b.ask(bounded, admin.Everywhere(op), b.cfg.Quorum)
+		if admin.Granted(views) >= b.cfg.Quorum && b.clock.Now() < end {
 			return views, nil
 		}
 		if err := mend(bounded); errors.Is(err, backend.ErrLost) || errors.Is(err, backend.ErrReleased) {
@@ -83,6 +83,6 @@ func (b *Backend) insist(
 		case <-bounded.Done():
 		case <-b.closing.Done():
 		}
-		return nil, b.roster.Failure(what, op.Name, operator.Votes(views), b.stopReasons(ctx, nil)...)
+		return nil, b.roster.Failure(what, op.Name, admin.Votes(views), b.stopReasons(ctx, nil)...)
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/memnode"
 )
@@ -263,7 +263,7 @@ func TestAChangeOfConfigurationWarnsOfALeap(t *testing.T) {
 		_ = tryOnce(t, old, "y")
 		time.Sleep(3 * time.Second)
 		c.at["b"].Down(true)
-		if c.reconfigure(b, "abc"); !strings.Contains(log.String(), roster.KeptInDoubt) {
+		if c.reconfigure(b, "abc"); !strings.Contains(log.String(), membership.KeptInDoubt) {
 			t.Errorf("the log says %q", log.String())
 		}
 	})

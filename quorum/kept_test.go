@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // Somebody holds a name on nodes that have restarted with their data, and keeps it up

@@ -7,12 +7,12 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
-	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
 )
 
-// lease is a core.Attempt as its caller sees it.
+// lease is a client.Attempt as its caller sees it.
 type lease struct {
 	backend *Backend
 	// token and byClock are set before the caller has the lease.
@@ -20,12 +20,12 @@ type lease struct {
 	byClock bool
 
 	// The backend's lock guards what follows.
-	attempt *core.Attempt
+	attempt *client.Attempt
 	lost    func(error)
 	// waiter is nil once the caller has the lease. Until then nobody hears what becomes of it.
 	waiter *waiter
 	// keptUntil is when the name is no longer kept, at the latest.
-	keptUntil core.Instant
+	keptUntil client.Instant
 	// extenders wait for the renewal under way.
 	extenders []chan error
 	// released and moved are made by Release and Handle, and closed when err is their result.
@@ -33,35 +33,35 @@ type lease struct {
 	err             error
 }
 
-func (l *lease) do(k core.EventKind) {
+func (l *lease) do(k client.EventKind) {
 	b := l.backend
 	b.client.Do(b.lock(), l.attempt, k)
 	b.unlock()
 }
 
 // hear takes in what the machine tells. The lock is held.
-func (l *lease) hear(e core.Effect) {
+func (l *lease) hear(e client.Effect) {
 	b := l.backend
 	switch e.Kind {
-	case core.Won:
+	case client.Won:
 		l.token, l.byClock = fence.Token(l.attempt.Token()), l.attempt.ByClock()
 		l.waiter.wake()
-	case core.Extended:
+	case client.Extended:
 		l.renewed(backend.EventExtended, nil)
-	case core.NotExtended:
+	case client.NotExtended:
 		l.renewed(backend.EventExtendFailed, b.roster.Failure("extend", l.name(), b.votes(l.attempt.Ballots(), false), backend.ErrNoQuorum))
-	case core.Vanished:
+	case client.Vanished:
 		node := b.peers[e.Ask.Node].node.Name()
 		b.cfg.Logger.Warn("redlock: a node lost a lease before it expired", "name", l.name(), "node", node)
 		l.emit(backend.Event{Kind: backend.EventVanished, Node: node})
-	case core.Lost:
+	case client.Lost:
 		l.lose()
-	case core.Released:
+	case client.Released:
 		l.err = l.ending("release")
 		if l.released != nil {
 			close(l.released)
 		}
-	case core.Moved:
+	case client.Moved:
 		close(l.moved)
 	default:
 		l.waiter.hear(l, e.Kind)
@@ -114,13 +114,13 @@ func (l *lease) lose() {
 func (l *lease) ending(op string) error {
 	var why error
 	switch l.attempt.Ending() {
-	case core.Forgotten:
+	case client.Forgotten:
 		why = fmt.Errorf("%w: %w", backend.ErrLost, errForgotten)
-	case core.Passed:
+	case client.Passed:
 		why = fmt.Errorf("%w: %w", backend.ErrLost, l.backend.whyPassed())
-	case core.Broken:
-		why = fmt.Errorf("%w: %w", backend.ErrLost, roster.ErrBroken)
-	case core.Unconfirmed:
+	case client.Broken:
+		why = fmt.Errorf("%w: %w", backend.ErrLost, membership.ErrBroken)
+	case client.Unconfirmed:
 		why = backend.ErrNoQuorum
 	default:
 		return nil
@@ -138,7 +138,7 @@ func (l *lease) failure(op string, votes []backend.Vote, reasons ...error) *back
 // check returns the error of a lease that is not held any more. The lock is held.
 func (l *lease) check() error {
 	if b := l.backend; b.now >= l.attempt.Until() {
-		b.client.Do(b.now, l.attempt, core.Timer)
+		b.client.Do(b.now, l.attempt, client.Timer)
 	}
 	switch {
 	case l.attempt.Held():
@@ -155,7 +155,7 @@ func (l *lease) goneErr() error {
 }
 
 // letGo begins a release or a move. The lock is held.
-func (l *lease) letGo(how core.EventKind) {
+func (l *lease) letGo(how client.EventKind) {
 	if len(l.extenders) > 0 {
 		tell(l.extenders, l.goneErr())
 		l.extenders = nil
@@ -185,7 +185,7 @@ func (l *lease) Extend(ctx context.Context) error {
 			done <- err
 		} else {
 			l.extenders = append(l.extenders, done)
-			l.backend.client.Do(now, l.attempt, core.Extend)
+			l.backend.client.Do(now, l.attempt, client.Extend)
 		}
 		l.backend.unlock()
 	}
@@ -193,12 +193,12 @@ func (l *lease) Extend(ctx context.Context) error {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return &backend.QuorumError{Op: "extend", Name: l.name(), Reasons: roster.CtxReasons(ctx)}
+		return &backend.QuorumError{Op: "extend", Name: l.name(), Reasons: membership.CtxReasons(ctx)}
 	}
 }
 
 // StopRenewal implements backend.Lease.
-func (l *lease) StopRenewal() { l.do(core.StopRenewal) }
+func (l *lease) StopRenewal() { l.do(client.StopRenewal) }
 
 // Release implements backend.Lease. It does not look at ctx: a caller that is being cancelled
 // wants its lock given back all the same. It returns half a second after the nodes have fallen
@@ -212,7 +212,7 @@ func (l *lease) Release(context.Context) error {
 		if l.released = make(chan struct{}); !held {
 			close(l.released) // it was lost, whatever the nodes answer
 		}
-		l.letGo(core.Release)
+		l.letGo(client.Release)
 	}
 	released := l.released
 	b.unlock()
@@ -233,7 +233,7 @@ func (l *lease) Handle() (string, error) {
 		return "", err
 	}
 	l.moved = make(chan struct{})
-	l.letGo(core.Move)
+	l.letGo(client.Move)
 	h := backend.Handle{Name: l.name(), ID: l.attempt.ID(), Token: uint64(l.token), Shared: l.attempt.Request().Mode == protocol.Shared}
 	l.backend.unlock()
 	if <-l.moved; l.err != nil {

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -160,7 +160,7 @@ func TestALeaseThatIsGivenBackUnseen(t *testing.T) {
 		if _, err := b.Acquire(ctx, ofTenSeconds); !backend.MayBeHeld(err) || errors.Is(err, backend.ErrHeld) {
 			t.Errorf("may remain, and nobody holds it: %v", err)
 		}
-		if took := time.Since(began); took > wait+core.UsualTimeout { // it tries to leave the line
+		if took := time.Since(began); took > wait+client.UsualTimeout { // it tries to leave the line
 			t.Errorf("failed after %v", took)
 		}
 		for _, m := range s.ms {

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -164,7 +164,7 @@ func TestAPlaceThatNobodyNeedsIsLeft(t *testing.T) {
 			s := newStreet(t, 3)
 			b, ts := s.tapped()
 			held := s.takeAll(s.open(nil))
-			place := protocol.Place{Waiter: roster.NewID()[:protocol.WaiterDigits], Client: b.id}
+			place := protocol.Place{Waiter: membership.NewID()[:protocol.WaiterDigits], Client: b.id}
 			for _, m := range s.ms {
 				guard, _, _ := m.Get(b.keys.Guard())
 				r, err := m.Call(t.Context(), &protocol.Call{Keys: b.keys, Guard: guard, MaxTTL: b.roster.Conf.MaxTTL, Ops: []protocol.Op{

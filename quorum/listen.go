@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // lingerOn is how long the subscriptions outlive the last waiter: another often follows.

@@ -1,14 +1,14 @@
 package quorum
 
 import (
-	"example.com/redlock/internal/core"
+	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/shared/report"
 )
 
 // blocked notes for the log what a caller without an OnWait waits for. The lock is held.
 func (w *waiter) blocked(l *lease) {
 	w.reason = nil
-	if !l.attempt.InLine() && l.attempt.Verdict().Reason != core.Held {
+	if !l.attempt.InLine() && l.attempt.Verdict().Reason != client.Held {
 		w.reason = w.verdict(l)
 	}
 	if w.long == nil {

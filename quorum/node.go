@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // Node is one master: redisnode has the real one, memnode one in memory. The
@@ -14,7 +14,7 @@ import (
 // redisnode.Conn.
 type Node interface {
 	// The embedded interface has Name, and the questions whose answers the caller waits for.
-	roster.Node
+	membership.Node
 	// Send writes a call, and does not wait for the node. Calls reach the server in the order
 	// in which they were sent, while its connection lasts. done is called once, from any
 	// goroutine, perhaps before Send returns; if the node never answers, at Close at the latest.

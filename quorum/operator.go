@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/operator"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/admin"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
 )
 
 // Inspect implements backend.Backend.
@@ -47,34 +47,34 @@ func (b *Backend) Doctor(ctx context.Context) ([]backend.Finding, error) {
 // Nodes of an earlier version are taken over first. If only the version differs, that is
 // all, and nodes that voted go on voting.
 func (b *Backend) Reconfigure(ctx context.Context, old []Node) ([]backend.NodeState, error) {
-	nodes := make([]roster.Node, len(old))
+	nodes := make([]membership.Node, len(old))
 	for i, n := range old {
 		nodes[i] = n
 	}
 	return b.operator().Reconfigure(ctx, nodes)
 }
 
-func (b *Backend) operator() *operator.Operator {
-	return &operator.Operator{
+func (b *Backend) operator() *admin.Operator {
+	return &admin.Operator{
 		Roster: b.roster, Client: desk{b}, Clock: b.clock, Wall: b.wall,
-		VoteLimit: b.cfg.timeout(b.cfg.MaxTTL, core.UsualTimeout),
+		VoteLimit: b.cfg.timeout(b.cfg.MaxTTL, client.UsualTimeout),
 	}
 }
 
-// desk is the Backend as an operator.Client. The lock is not held.
+// desk is the Backend as an admin.Client. The lock is not held.
 type desk struct{ *Backend }
 
-func (b desk) Ask(ctx context.Context, plan operator.Plan) []operator.View {
+func (b desk) Ask(ctx context.Context, plan admin.Plan) []admin.View {
 	b.meetQuorum(ctx)
 	return b.ask(ctx, plan, len(b.peers))
 }
 
-func (b desk) OutForClock(node int) *roster.QuarantinedError {
+func (b desk) OutForClock(node int) *membership.QuarantinedError {
 	now := b.lock()
 	defer b.unlock()
 	p := b.peers[node]
 	if left := p.link.Clock.Suspect(now); left > 0 {
-		return roster.OutForClock(p.clockFault(p.move.by), left)
+		return membership.OutForClock(p.clockFault(p.move.by), left)
 	}
 	return nil
 }

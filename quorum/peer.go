@@ -5,25 +5,25 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // peer is one node as the backend sees it.
 type peer struct {
-	*roster.Member
+	*membership.Member
 	node    Node // Member.Node, with what only locks need
 	backend *Backend
 	// flight is about to be written. It belongs to the writer.
-	flight *core.Flight
+	flight *client.Flight
 
 	// The backend's lock guards what follows.
-	link *core.Link
+	link *client.Link
 	greeting
 	// quarantine is set while the node does not vote, because it may have forgotten what it
 	// granted. watcher runs while that lasts.
-	quarantine *roster.Quarantine
+	quarantine *membership.Quarantine
 	watcher    *time.Timer
 	// reading is the last of the node's clock, and move how that moved last.
 	reading lastReading

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -40,7 +40,7 @@ func (p *peer) enterQuarantine(r protocol.HelloReply) {
 }
 
 // tellQuarantine is no warning if the time is over, and only the lift is left to do.
-func (p *peer) tellQuarantine(awake core.Instant) {
+func (p *peer) tellQuarantine(awake client.Instant) {
 	level, left, err := slog.LevelWarn, p.quarantine.ToGo(awake), p.whyOut()
 	if left == 0 && !p.quarantine.Reckoned {
 		level = slog.LevelInfo
@@ -110,7 +110,7 @@ func (p *peer) watch(ctx context.Context) {
 }
 
 // claim tells the node for how long its quarantine has lasted, and takes in what others claimed.
-func (p *peer) claim(ctx context.Context, q *roster.Quarantine) (protocol.WatchReply, error) {
+func (p *peer) claim(ctx context.Context, q *membership.Quarantine) (protocol.WatchReply, error) {
 	stamp, reckoned := p.reckon(ctx, q)
 	p.backend.lock()
 	credit := q.Credit(p.backend.clock.Awake())
@@ -127,7 +127,7 @@ func (p *peer) claim(ctx context.Context, q *roster.Quarantine) (protocol.WatchR
 
 // reckon takes in the time that has passed since the quarantine was stamped, or returns a stamp to
 // store. Once is enough: from then on this client watches.
-func (p *peer) reckon(ctx context.Context, q *roster.Quarantine) (stamp string, done bool) {
+func (p *peer) reckon(ctx context.Context, q *membership.Quarantine) (stamp string, done bool) {
 	b := p.backend
 	b.lock()
 	before, done := q.Credit(b.clock.Awake()), q.Reckoned
@@ -137,7 +137,7 @@ func (p *peer) reckon(ctx context.Context, q *roster.Quarantine) (stamp string, 
 	}
 	clocks := b.roster.ReadClocks(ctx, b.wall)
 	clocks.Credit = before
-	credit, stamp, done := core.Reckon(q.Stamp, clocks, b.cfg.Quorum, b.cfg.DriftRate)
+	credit, stamp, done := client.Reckon(q.Stamp, clocks, b.cfg.Quorum, b.cfg.DriftRate)
 	b.lock()
 	defer b.unlock()
 	q.Saw(b.clock.Awake(), credit)
@@ -145,7 +145,7 @@ func (p *peer) reckon(ctx context.Context, q *roster.Quarantine) (stamp string, 
 }
 
 // over reports whether the quarantine has lasted long enough, and how long that is.
-func (p *peer) over(q *roster.Quarantine) (lasted time.Duration, over bool) {
+func (p *peer) over(q *membership.Quarantine) (lasted time.Duration, over bool) {
 	p.backend.lock()
 	defer p.backend.unlock()
 	q.Require(p.backend.roster.QuarantineTime(q))
@@ -154,19 +154,19 @@ func (p *peer) over(q *roster.Quarantine) (lasted time.Duration, over bool) {
 
 // mayLift reports whether the node may count on from its clock, if that is what
 // its floor rests on.
-func (p *peer) mayLift(sure bool, others []core.TokenReport) bool {
+func (p *peer) mayLift(sure bool, others []client.TokenReport) bool {
 	p.backend.lock()
 	defer p.backend.unlock()
 	if p.quarantine == nil {
 		return true // somebody else has lifted it; the node will say so
 	}
 	lift := p.quarantine.Lift(sure, p.backend.cfg.CounterOnly && !p.quarantine.Whole, p.backend.cfg.Quorum, others, p.backend.votingBut(p))
-	if lift == core.KeepUp && !p.quarantine.Stuck {
+	if lift == client.KeepUp && !p.quarantine.Stuck {
 		p.quarantine.Stuck = true
 		p.backend.cfg.Logger.Error("redlock: node stays in quarantine: too few nodes know the latest tokens, and CounterOnly is set",
 			"node", p.node.Name())
 	}
-	return lift == core.LiftNow
+	return lift == client.LiftNow
 }
 
 // votingBut is how many other nodes vote, as far as is known.
@@ -191,11 +191,11 @@ func (b *Backend) claimLast(ctx context.Context) {
 		if q == nil {
 			return
 		}
-		limit := core.UsualTimeout
+		limit := client.UsualTimeout
 		if _, over := p.over(q); over && !stuck {
-			limit = roster.GreetLimit
+			limit = membership.GreetLimit
 		} else if !reckoned {
-			limit = roster.StampLimit
+			limit = membership.StampLimit
 		}
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()

@@ -5,15 +5,15 @@ import (
 	"runtime"
 	"time"
 
-	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/protocol"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/report"
 )
 
 // lock takes the lock and returns the time. If the machine was suspended, the leases hear of
 // that first: what was sent before may be long over.
-func (b *Backend) lock() core.Instant {
+func (b *Backend) lock() client.Instant {
 	b.mu.Lock()
 	if slept := b.clock.Check(); slept > 0 {
 		b.slept(slept)
@@ -97,7 +97,7 @@ func (p *peer) send() {
 			return
 		}
 		c, known := errors.AsType[*protocol.CallError](err)
-		b.client.Fail(now, f, asFault(roster.AsRefusal(err)), !known || c.Sent)
+		b.client.Fail(now, f, asFault(membership.AsRefusal(err)), !known || c.Sent)
 	})
 }
 
@@ -132,7 +132,7 @@ func (b *Backend) tick() {
 }
 
 // catchUp does what is due, and has the timer set anew.
-func (b *Backend) catchUp(now core.Instant) {
+func (b *Backend) catchUp(now client.Instant) {
 	b.client.Tick(now)
 	b.due = 0
 }
@@ -140,15 +140,15 @@ func (b *Backend) catchUp(now core.Instant) {
 // host is the Backend as the machine sees it. The lock is held.
 type host struct{ *Backend }
 
-func (h host) Bar(_ core.Instant, node int, k protocol.Kind) *core.Fault {
+func (h host) Bar(_ client.Instant, node int, k protocol.Kind) *client.Fault {
 	p := h.peers[node]
 	p.greetIfDue()
 	return asFault(p.unavailable(k))
 }
 
-func (h host) Tell(_ core.Instant, a *core.Attempt, e core.Effect) { a.Caller.(*lease).hear(e) }
+func (h host) Tell(_ client.Instant, a *client.Attempt, e client.Effect) { a.Caller.(*lease).hear(e) }
 
-func (h host) ClockMoved(now core.Instant, node int, by time.Duration) {
+func (h host) ClockMoved(now client.Instant, node int, by time.Duration) {
 	// A leap stands until it is dealt with: the leases that it has ended do not come back with the clock.
 	if m := &h.peers[node].move; m.told || m.by <= 0 || by > 0 {
 		*m = move{at: now, by: by}
@@ -156,13 +156,13 @@ func (h host) ClockMoved(now core.Instant, node int, by time.Duration) {
 	h.surveyClocks()
 }
 
-func (h host) WentBack(_ core.Instant, node int, guard string) {
+func (h host) WentBack(_ client.Instant, node int, guard string) {
 	p := h.peers[node]
 	h.cfg.Logger.Warn("redlock: a node came back with older data", "node", p.node.Name())
 	p.accuse(guard, protocol.Suspect)
 }
 
-func (h host) Broke(_ core.Instant, node int, f *core.Fault) {
+func (h host) Broke(_ client.Instant, node int, f *client.Fault) {
 	p := h.peers[node]
 	p.noteDown(p.errorOf(f))
 }

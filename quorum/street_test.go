@@ -13,7 +13,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/memnode"
 )

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
 )
 
 var (
@@ -24,67 +24,67 @@ var (
 )
 
 // asFault says in the machine's words why a node has no vote. It returns nil for nil.
-func asFault(err error) *core.Fault {
+func asFault(err error) *client.Fault {
 	if err == nil {
 		return nil
 	}
-	f := &core.Fault{Kind: core.Down, Err: err}
-	switch q, out := errors.AsType[*roster.QuarantinedError](err); {
+	f := &client.Fault{Kind: client.Down, Err: err}
+	switch q, out := errors.AsType[*membership.QuarantinedError](err); {
 	case out && q.Stuck:
-		f.Kind = core.Stuck
+		f.Kind = client.Stuck
 	case out:
-		f.Kind, f.Left = core.Quarantined, q.Left
-	case roster.IsFormer(err), errors.Is(err, backend.ErrUnfit): // in nobody's way where a quorum votes
-		f.Kind = core.Unfit
+		f.Kind, f.Left = client.Quarantined, q.Left
+	case membership.IsFormer(err), errors.Is(err, backend.ErrUnfit): // in nobody's way where a quorum votes
+		f.Kind = client.Unfit
 	case errors.Is(err, backend.ErrMismatch):
-		f.Kind = core.Mismatch
+		f.Kind = client.Mismatch
 	}
 	return f
 }
 
-var faultErrors = map[core.FaultKind]error{
-	core.Changed: errNoGuard, core.Stale: errStale, core.Expired: errExpired, core.WentBack: errWentBack, core.Closed: errClosed,
+var faultErrors = map[client.FaultKind]error{
+	client.Changed: errNoGuard, client.Stale: errStale, client.Expired: errExpired, client.WentBack: errWentBack, client.Closed: errClosed,
 }
 
 // errorOf says a fault of the node for people. The lock is held.
-func (p *peer) errorOf(f *core.Fault) error {
+func (p *peer) errorOf(f *client.Fault) error {
 	switch f.Kind {
-	case core.Stalled:
-		return cmp.Or(p.lastErr, roster.ErrSilent)
-	case core.Deaf:
+	case client.Stalled:
+		return cmp.Or(p.lastErr, membership.ErrSilent)
+	case client.Deaf:
 		return cmp.Or(p.deafErr, errDeaf)
-	case core.Unsteady:
-		return roster.OutForClock(p.clockFault(p.move.by), f.Left)
-	case core.Denied:
-		return roster.NotPermitted(f.Err)
-	case core.Mismatch:
+	case client.Unsteady:
+		return membership.OutForClock(p.clockFault(p.move.by), f.Left)
+	case client.Denied:
+		return membership.NotPermitted(f.Err)
+	case client.Mismatch:
 		return mismatchOf(f)
 	}
 	return cmp.Or(f.Err, faultErrors[f.Kind])
 }
 
 // mismatchOf says a mismatch in the public words, also one that the machine has found itself.
-func mismatchOf(f *core.Fault) error {
-	if long, ok := errors.AsType[*core.TooLongError](f.Err); ok {
+func mismatchOf(f *client.Fault) error {
+	if long, ok := errors.AsType[*client.TooLongError](f.Err); ok {
 		return &backend.MismatchError{Text: long.Error() + ": shorten it (a lease is renewed), or use another namespace"}
 	}
 	return f.Err
 }
 
 var outcomes = [...]backend.Outcome{
-	core.Nothing: backend.OutcomeUnasked, core.Free: backend.OutcomeGranted, core.Open: backend.OutcomeOpen,
-	core.Yes: backend.OutcomeGranted, core.No: backend.OutcomeRefused, core.Behind: backend.OutcomeRefused,
-	core.Yielded: backend.OutcomeRefused,
+	client.Nothing: backend.OutcomeUnasked, client.Free: backend.OutcomeGranted, client.Open: backend.OutcomeOpen,
+	client.Yes: backend.OutcomeGranted, client.No: backend.OutcomeRefused, client.Behind: backend.OutcomeRefused,
+	client.Yielded: backend.OutcomeRefused,
 }
 
 // vote says a ballot of the node in the public words. The lock is held.
-func (p *peer) vote(b core.Ballot) backend.Vote {
+func (p *peer) vote(b client.Ballot) backend.Vote {
 	v := backend.Vote{Node: p.node.Name(), Outcome: outcomes[b.Said], Took: b.Took}
 	switch {
 	case b.Fault != nil:
 		v.Outcome, v.Err = backend.OutcomeFailed, p.errorOf(b.Fault)
 		switch {
-		case b.Fault.Kind == core.Silent:
+		case b.Fault.Kind == client.Silent:
 			v.Outcome = backend.OutcomeSilent
 		case b.Fault.Out():
 			v.Outcome, v.Remaining = backend.OutcomeQuarantined, b.Fault.Left
@@ -92,8 +92,8 @@ func (p *peer) vote(b core.Ballot) backend.Vote {
 			v.Outcome = backend.OutcomeUnasked
 		}
 	case b.Holder != nil:
-		return roster.WithHolder(v, b.Holder)
-	case b.Said == core.Behind, b.Said == core.Yielded:
+		return membership.WithHolder(v, b.Holder)
+	case b.Said == client.Behind, b.Said == client.Yielded:
 		v.Err = errWaiting
 	}
 	return v
@@ -101,7 +101,7 @@ func (p *peer) vote(b core.Ballot) backend.Vote {
 
 // votes says the ballots of all nodes. With held, a node in quarantine names the holder that it
 // keeps up. The lock is held.
-func (b *Backend) votes(ballots []core.Ballot, held bool) []backend.Vote {
+func (b *Backend) votes(ballots []client.Ballot, held bool) []backend.Vote {
 	votes := make([]backend.Vote, len(ballots))
 	for i, ballot := range ballots {
 		if held && ballot.Holder != nil {
@@ -113,27 +113,27 @@ func (b *Backend) votes(ballots []core.Ballot, held bool) []backend.Vote {
 }
 
 // reasonOf is the sentinel for a verdict.
-func reasonOf(v core.Verdict, votes []backend.Vote) error {
+func reasonOf(v client.Verdict, votes []backend.Vote) error {
 	switch v.Reason {
-	case core.Fatal:
-		if v.Fault.Kind == core.Denied {
-			return roster.NotPermitted(v.Fault.Err)
+	case client.Fatal:
+		if v.Fault.Kind == client.Denied {
+			return membership.NotPermitted(v.Fault.Err)
 		}
 		return mismatchOf(v.Fault)
-	case core.ForeignKey:
+	case client.ForeignKey:
 		return backend.ErrForeignKey
-	case core.Gone:
+	case client.Gone:
 		return backend.ErrLost
-	case core.Held:
+	case client.Held:
 		if v.Kept {
 			return &backend.KeptError{Owner: v.Owner, Until: time.Now().Add(v.Remaining)}
 		}
 		return backend.ErrHeld
-	case core.Contended:
+	case client.Contended:
 		return fmt.Errorf("%w, or others ask for it at the same time", backend.ErrHeld)
-	case core.InQuarantine:
-		return roster.InTheWay(votes, v.Remaining)
-	case core.Late:
+	case client.InQuarantine:
+		return membership.InTheWay(votes, v.Remaining)
+	case client.Late:
 		return fmt.Errorf("%w in time: too little of the TTL was left", backend.ErrNoQuorum)
 	}
 	return backend.ErrNoQuorum

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/core"
-	"example.com/redlock/internal/roster"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/shared/report"
 )
 
@@ -22,7 +22,7 @@ type waiter struct {
 	// limit is ctx, with the wait bounded.
 	ctx, limit context.Context
 	onWait     func(backend.Wait)
-	begun      core.Instant
+	begun      client.Instant
 	// news holds one if something below has changed.
 	news chan struct{}
 	// unreturned is the attempt under way, or the lease until the caller has it.
@@ -43,7 +43,7 @@ type waiter struct {
 func (w *waiter) wait(l *lease) (won bool, err error) {
 	b := l.backend
 	w.unreturned = l
-	l.do(core.Begin)
+	l.do(client.Begin)
 	ended := w.limit.Done()
 	var overtime <-chan time.Time
 	for {
@@ -103,7 +103,7 @@ func (w *waiter) accept(l *lease) (won bool, err error) {
 	case r.Former != "":
 		return false, err
 	}
-	b.client.Do(b.now, l.attempt, core.Release)
+	b.client.Do(b.now, l.attempt, client.Release)
 	return false, nil
 }
 
@@ -121,20 +121,20 @@ func (w *waiter) overtime(l *lease) time.Duration {
 func (w *waiter) stop(l *lease) error {
 	b, a := l.backend, l.attempt
 	v, inLine, queued := a.Verdict(), a.InLine(), a.Queued()
-	votes := b.votes(v.Ballots, v.Reason == core.Held)
-	b.client.Do(b.now, a, core.Cancel)
+	votes := b.votes(v.Ballots, v.Reason == client.Held)
+	b.client.Do(b.now, a, client.Cancel)
 	if inLine {
 		w.awaitLeft(l)
 	}
 	obstacle := reasonOf(v, votes)
 	switch {
-	case queued && v.Reason == core.Undecided: // no node was asked
+	case queued && v.Reason == client.Undecided: // no node was asked
 		obstacle = backend.ErrOverloaded
 	case w.ctx.Err() != nil && errors.Is(obstacle, backend.ErrNoQuorum): // the nodes have not had their time
 		obstacle = nil
 	}
 	reasons := b.stopReasons(w.ctx, obstacle)
-	if queued && v.Reason != core.Undecided && !b.isClosed() {
+	if queued && v.Reason != client.Undecided && !b.isClosed() {
 		reasons = append(reasons, backend.ErrOverloaded)
 	}
 	return l.failure(w.op, votes, reasons...)
@@ -156,7 +156,7 @@ func (w *waiter) awaitLeft(l *lease) {
 // stopReasons says why a wait is over, and what stood in the way. The bound on the wait is no
 // error of the caller's.
 func (b *Backend) stopReasons(ctx context.Context, obstacle error) []error {
-	reasons := roster.CtxReasons(ctx)
+	reasons := membership.CtxReasons(ctx)
 	switch {
 	case slices.Contains(reasons, backend.ErrClosed) && b.isClosed():
 		return reasons
@@ -180,29 +180,29 @@ func (w *waiter) abandon() {
 	now := l.backend.lock()
 	defer l.backend.unlock()
 	w.unblock()
-	l.backend.client.Do(now, l.attempt, core.Cancel)
-	l.backend.client.Do(now, l.attempt, core.Release)
+	l.backend.client.Do(now, l.attempt, client.Cancel)
+	l.backend.client.Do(now, l.attempt, client.Release)
 }
 
 // hear takes in what the machine tells of the wait. The lock is held.
-func (w *waiter) hear(l *lease, what core.EffectKind) {
+func (w *waiter) hear(l *lease, what client.EffectKind) {
 	b, a := l.backend, l.attempt
 	switch what {
-	case core.RoundLost:
+	case client.RoundLost:
 		if b.report.Observed() && a.Request().Former == "" {
 			e := backend.Event{Kind: backend.EventAttemptLost, Name: a.Request().Name, Took: b.now.Sub(a.Begun()), Err: w.verdict(l)}
 			w.events = passOn(w, w.events, e)
 		}
-	case core.Waits:
+	case client.Waits:
 		if w.onWait == nil {
 			w.blocked(l)
 		} else if a.Tries() > 0 || a.Position() >= 0 {
 			w.waits = passOn(w, w.waits, w.describe(l))
 		}
-	case core.GaveUp:
+	case client.GaveUp:
 		w.err = w.verdict(l)
 		w.wake()
-	case core.Left:
+	case client.Left:
 		w.left = true
 		w.wake()
 	}
@@ -224,7 +224,7 @@ func (w *waiter) wake() {
 // verdict is the error of an attempt that has not won so far. The lock is held.
 func (w *waiter) verdict(l *lease) *backend.QuorumError {
 	v := l.attempt.Verdict()
-	votes := l.backend.votes(v.Ballots, v.Reason == core.Held)
+	votes := l.backend.votes(v.Ballots, v.Reason == client.Held)
 	return l.failure(w.op, votes, reasonOf(v, votes))
 }
 

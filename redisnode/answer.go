@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // The flags of an answer. The first two are also what the EXISTS of a frame counts.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"iter"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // Send writes a call, and does not wait for the server. It calls done once, perhaps before it

@@ -13,7 +13,7 @@ import (
 	"testing/iotest"
 	"time"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 var (

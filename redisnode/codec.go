@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 func formatInt(n int64) string { return strconv.FormatInt(n, 10) }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 const (

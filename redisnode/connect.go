@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // decoder reads the replies to calls where they lie in the buffer. The error that a method

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // operations carries out everything in a call that is no plain command.

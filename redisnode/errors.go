@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // ErrNotSent is what a Conn wraps in an error if it is certain that the

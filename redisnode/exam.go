@@ -5,7 +5,7 @@ import (
 	"errors"
 	"strings"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // anySHA is the name of a script that no server has.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // answeringConn answers commands, by their first word.

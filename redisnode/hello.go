@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"example.com/redlock/internal/guard"
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/guard"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // Hello introduces the client to the node. It fails if the user lacks a right that locks need.

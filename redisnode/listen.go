@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // Listen hears what the node publishes to the client, on a connection of its own,

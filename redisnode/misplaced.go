@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // misplaced is the error about a server that runs in another mode than its URL says.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // Conn is one connection to a server. It may be made and made again as

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/quorum"
 )
 

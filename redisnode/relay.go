@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // stepConn shows each command to the test, and waits for the reply from it.

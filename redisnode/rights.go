@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // nobody is a client that does not exist.

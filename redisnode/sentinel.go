@@ -13,9 +13,9 @@ import (
 	"sync"
 	"time"
 
-	"example.com/redlock/internal/core"
 	"example.com/redlock/internal/monotime"
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -45,7 +45,7 @@ type sentinels struct {
 	// master was named last, in answer to a question that left at asked. That is zero if
 	// less than a majority has answered.
 	master appointment
-	asked  core.Instant
+	asked  client.Instant
 	every  time.Duration
 }
 
@@ -69,7 +69,7 @@ func (s *sentinels) close() {
 	}
 }
 
-func (s *sentinels) now() core.Instant {
+func (s *sentinels) now() client.Instant {
 	s.clock.Check()
 	return s.clock.Now()
 }
@@ -113,7 +113,7 @@ func (s *sentinels) vouchFor(address string, t *protocol.Trailer) {
 func (s *sentinels) keepUpWith(maxTTL time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.every = min(namingEvery, max(core.NamingLasts(maxTTL)/4, 100*time.Millisecond))
+	s.every = min(namingEvery, max(client.NamingLasts(maxTTL)/4, 100*time.Millisecond))
 }
 
 // poll asks again and again, until ctx ends. A master does not tell that it has been replaced.
@@ -152,7 +152,7 @@ func (s *sentinels) confirm(ctx context.Context) (guess appointment, err error) 
 		heard = append(heard, <-votes)
 		var count int
 		guess, count = mostNamed(onceEach(heard))
-		if count >= core.Majority(len(s.listed)) {
+		if count >= client.Majority(len(s.listed)) {
 			s.named(guess, asked)
 			return guess, nil
 		}
@@ -193,7 +193,7 @@ func mostNamed(namings []protocol.Naming) (master appointment, count int) {
 }
 
 // named takes in the word of a majority, unless a later question has been answered.
-func (s *sentinels) named(master appointment, asked core.Instant) {
+func (s *sentinels) named(master appointment, asked client.Instant) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if asked > s.asked {
@@ -248,7 +248,7 @@ func (s *sentinels) noMajority(heard []protocol.Naming) error {
 		}
 	}
 	text := fmt.Sprintf("no majority of the %d sentinels names a master %s (%s)", len(heard), s.target.master, strings.Join(said, "; "))
-	spare := len(heard) - core.Majority(len(heard))
+	spare := len(heard) - client.Majority(len(heard))
 	switch {
 	case wrong > spare:
 		failure := misplaced("sentinel", text)

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"example.com/redlock/internal/guard"
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/guard"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 var (

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // livesConn answers each INFO with the next of its lives.

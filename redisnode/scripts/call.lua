@@ -1,4 +1,4 @@
--- Carries out operations on names, in order. internal/protocol says what each one does.
+-- Carries out operations on names, in order. internal/redis/protocol says what each one does.
 --
 -- KEYS   1 the guard, 1+i <namespace>:{<name>} of operation i. All other keys are made from these.
 --        To send them would double each call. A server checks rights at each command. In a cluster

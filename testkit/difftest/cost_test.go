@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/testutil/soak"
 )
 

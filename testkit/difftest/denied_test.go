@@ -3,7 +3,7 @@ package difftest
 import (
 	"testing"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // A user that may run scripts, but not what they do: the operation says so, and

@@ -1,5 +1,5 @@
 // Package difftest compares the Lua scripts of redisnode, on a real server and
-// on the embedded one, with their twin in Go, internal/nodemodel. The server's clock moves only
+// on the embedded one, with their twin in Go, internal/redis/nodemodel. The server's clock moves only
 // when the test moves it, so the comparison is exact and never waits.
 package difftest
 
@@ -19,8 +19,8 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"example.com/redlock/internal/nodemodel"
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/nodemodel"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/testkit/clockshim"

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/testkit/await"
 )
 

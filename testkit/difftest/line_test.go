@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/testkit/await"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"example.com/redlock/internal/nodemodel"
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/nodemodel"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/internal/rig"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/redlock/internal/nodemodel"
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/nodemodel"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // batch sends a random call.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"example.com/redlock/internal/nodemodel"
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/nodemodel"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/testkit/embedded"

@@ -14,7 +14,7 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/internal/rig"

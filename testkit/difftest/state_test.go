@@ -11,8 +11,8 @@ import (
 	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/rueidis"
 
-	"example.com/redlock/internal/nodemodel"
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/nodemodel"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // stored is a key of any type. A string has one field without a name.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/redisserver"

@@ -62,7 +62,7 @@ func TestOneWrongClockIsNamedAndHarmless(t *testing.T) {
 		"leap second":        {jump(-time.Second), 0, backend.ClockBehind, 1},
 		"leap second undone": {jump(time.Second), -time.Second, backend.ClockAhead, 1},
 		"freezes":            {(*clockshim.Clock).Freeze, 0, backend.ClockFrozen, 2}, // the first may come too soon to tell
-		// How soon a rate shows depends on the round trips. internal/core has the exact bound.
+		// How soon a rate shows depends on the round trips. internal/redis/client has the exact bound.
 		"runs 8 % fast": {func(c *clockshim.Clock) { c.Rate(1.08) }, 0, backend.ClockAhead, 0},
 	} {
 		t.Run(name, func(t *testing.T) {

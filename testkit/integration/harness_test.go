@@ -26,7 +26,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/clockshim"

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/internal/protocol"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/testkit/await"
 )

@@ -17,7 +17,7 @@ import (
 //
 //	# why it is one
 //	run TestSim -sim.seed=1 -sim.seeds=200
-//	file internal/core/round.go
+//	file internal/redis/client/round.go
 //	--- old
 //	text that is there exactly once
 //	--- new

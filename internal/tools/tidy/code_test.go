@@ -41,7 +41,7 @@ func impureCode(f *file) (violations []string) {
 }
 
 func TestImpureCodeIsFound(t *testing.T) {
-	f := parse(t, "internal/core/a.go", `package core
+	f := parse(t, "internal/redis/client/a.go", `package core
 
 import clock "time"
 

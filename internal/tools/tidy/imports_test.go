@@ -21,12 +21,12 @@ var mayImport = map[string][]string{
 	"backend":                    {"fence"},
 	"backend/backendtest":        {"backend", "fence"},
 	"internal/testutil/memstore": {"backend", "driver", "fence"},
-	"internal/core":              {"internal/protocol"},
-	"internal/protocol":          {"fence"},
-	"internal/nodemodel":         {"internal/guard", "fence", "internal/protocol"},
-	"internal/kept":              {"internal/protocol"},
-	"internal/guard":             {"internal/protocol"},
-	"internal/monotime":          {"internal/core"},
+	"internal/redis/client":      {"internal/redis/protocol"},
+	"internal/redis/protocol":    {"fence"},
+	"internal/redis/nodemodel":   {"internal/redis/guard", "fence", "internal/redis/protocol"},
+	"internal/redis/minhold":     {"internal/redis/protocol"},
+	"internal/redis/guard":       {"internal/redis/protocol"},
+	"internal/monotime":          {"internal/redis/client"},
 	"internal/tools/tidy":        {},
 	"internal/tools/rename":      {},
 	"internal/tools/typecheck":   {},
@@ -35,19 +35,19 @@ var mayImport = map[string][]string{
 	"internal/shared/oneline":    {},
 	"internal/shared/tlshost":    {},
 	"internal/shared/wait":       {},
-	"internal/roster":            {"internal/kept", "internal/shared/option", "backend", "internal/core", "internal/protocol", "internal/shared/wait"},
-	"internal/operator":          {"internal/kept", "fence", "backend", "internal/core", "internal/protocol", "internal/monotime", "internal/shared/oneline", "internal/roster", "internal/shared/wait"},
+	"internal/redis/membership":  {"internal/redis/minhold", "internal/shared/option", "backend", "internal/redis/client", "internal/redis/protocol", "internal/shared/wait"},
+	"internal/redis/admin":       {"internal/redis/minhold", "fence", "backend", "internal/redis/client", "internal/redis/protocol", "internal/monotime", "internal/shared/oneline", "internal/redis/membership", "internal/shared/wait"},
 	"internal/shared/report":     {"backend"},
-	"internal/shared/option":     {"backend", "internal/core"},
-	"driver":                     {".", "fence", "backend", "internal/core", "internal/monotime", "internal/shared/oneline", "internal/shared/option", "internal/shared/report", "internal/protocol", "internal/roster", "internal/shared/tlshost", "internal/shared/wait"},
-	"quorum":                     {"internal/shared/option", "internal/shared/report", "fence", "backend", "internal/core", "internal/protocol", "internal/monotime", "internal/shared/oneline", "internal/operator", "internal/roster", "internal/shared/wait"},
-	"redisnode":                  {"internal/shared/tlshost", "internal/guard", "fence", "internal/protocol", "internal/core", "internal/monotime", "internal/shared/wait"},
-	"memnode":                    {"fence", "internal/protocol", "internal/nodemodel", "internal/core"},
-	"internal/explore":           {"internal/protocol", "internal/nodemodel", "internal/core"},
+	"internal/shared/option":     {"backend", "internal/redis/client"},
+	"driver":                     {".", "fence", "backend", "internal/redis/client", "internal/monotime", "internal/shared/oneline", "internal/shared/option", "internal/shared/report", "internal/redis/protocol", "internal/redis/membership", "internal/shared/tlshost", "internal/shared/wait"},
+	"quorum":                     {"internal/shared/option", "internal/shared/report", "fence", "backend", "internal/redis/client", "internal/redis/protocol", "internal/monotime", "internal/shared/oneline", "internal/redis/admin", "internal/redis/membership", "internal/shared/wait"},
+	"redisnode":                  {"internal/shared/tlshost", "internal/redis/guard", "fence", "internal/redis/protocol", "internal/redis/client", "internal/monotime", "internal/shared/wait"},
+	"memnode":                    {"fence", "internal/redis/protocol", "internal/redis/nodemodel", "internal/redis/client"},
+	"internal/redis/explore":     {"internal/redis/protocol", "internal/redis/nodemodel", "internal/redis/client"},
 	"internal/testutil/mutant":   {},
 	"internal/testutil/testaid":  {},
 	"internal/testutil/soak":     {},
-	"internal/sim":               {"fence", "internal/protocol", "internal/nodemodel", "internal/core", "internal/guard", "internal/roster"},
+	"internal/redis/sim":         {"fence", "internal/redis/protocol", "internal/redis/nodemodel", "internal/redis/client", "internal/redis/guard", "internal/redis/membership"},
 	".":                          {"fence", "backend", "quorum", "redisnode", "internal/shared/oneline", "internal/shared/option", "internal/shared/wait"},
 	"locktest":                   {".", "backend", "quorum", "memnode", "fence"},
 
@@ -128,7 +128,7 @@ func within(module, importPath string) (dir string, ours bool) {
 }
 
 // pure are the packages that decide and never do.
-var pure = []string{"internal/guard", "internal/core", "internal/protocol", "internal/nodemodel"}
+var pure = []string{"internal/redis/guard", "internal/redis/client", "internal/redis/protocol", "internal/redis/nodemodel"}
 
 // impure says why a pure package may not import a package, or anything below
 // it.
@@ -205,7 +205,7 @@ func whyImpure(p string) string {
 
 func TestImportRulesFindPlantedViolations(t *testing.T) {
 	planted := []*file{
-		parse(t, "internal/core/a.go", `package core
+		parse(t, "internal/redis/client/a.go", `package core
 import ("context"; "log/slog"; "math/rand/v2"; "slices"; "example.org/m/fence"; "github.com/a/b")
 `),
 		parse(t, "fence/b.go", `package fence
@@ -226,9 +226,9 @@ import ("example.org/m/testkit/await"; "example.org/m/cmd/redlock/flags")
 		parse(t, "unheardof/e.go", `package unheardof`),
 	}
 	wantViolations(t, importDirections("example.org/m", planted),
-		"internal/core may not import fence", "lease.go: only open.go", "redisnode may not import quorum",
+		"internal/redis/client may not import fence", "lease.go: only open.go", "redisnode may not import quorum",
 		"testkit/deep may not import cmd/redlock/flags", "unheardof/e.go: its package is not in mayImport")
-	wantViolations(t, impurities("example.org/m", planted, []string{"internal/core"}),
+	wantViolations(t, impurities("example.org/m", planted, []string{"internal/redis/client"}),
 		"import context: ", "import log/slog: ", "import math/rand/v2: ", "import github.com/a/b: ",
 		"fence/b.go: a pure package may not import os: ")
 }

@@ -1,0 +1,111 @@
+package admin
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// denied tells that the server refused for want of a right.
+func denied(err error) bool {
+	var c *protocol.CallError
+	return errors.As(err, &c) && c.Denied
+}
+
+func checkReachable(f *facts, n *nodeFacts) backend.Finding {
+	const lost = "start the server, or check its address, its port, TLS (rediss://) and the network"
+	var late net.Error
+	switch err := n.last.err; {
+	case err == nil:
+		took := n.took()
+		limit := f.VoteLimit
+		v := well("answers in %v", took.Round(10*time.Microsecond))
+		if took > limit {
+			v.Text += fmt.Sprintf(", but clients wait for its vote for %v at most", limit)
+			v = but(v, backend.SeverityWarning, "raise the clients' node timeout, or use a node that is nearer or less busy")
+		}
+		if n.examErr != nil && !denied(n.examErr) {
+			v.Text += fmt.Sprintf("; further checks could not be made: %v", n.examErr)
+			v = but(v, backend.SeverityWarning, cmp.Or(v.Remedy, "run doctor again when the node and this machine are less busy"))
+		}
+		return v
+	case n.refusedFor(backend.UnfitMode) != nil, n.refusedFor(backend.UnfitInfo) != nil:
+		return well("answers")
+	case !denied(err) && remedyOf(err, "") != "":
+		return fails(err, remedyOf(err, ""))
+	case strings.Contains(err.Error(), "CLUSTERDOWN "):
+		return fails(err, "wait for the failover; if none comes, redis-cli --cluster check tells which slots have no master")
+	case errors.As(err, &late) && late.Timeout():
+		return fails(membership.ErrSilent, lost)
+	case n.examErr != nil && !denied(n.examErr):
+		return fails(n.examErr, lost)
+	case n.isSeveral(), denied(err), checkVersion(f, n).Err != nil, len(n.exam.WrongType) > 0:
+		return well("answers") // what it refuses, another check says
+	}
+	return fails(n.last.err, "read the server's log")
+}
+
+// rule is where the rights that a user needs are written down.
+const rule = "the rule in docs/operations.md"
+
+func checkLogin(_ *facts, n *nodeFacts) backend.Finding {
+	switch {
+	case denied(n.examErr):
+		return fails(membership.NotPermitted(n.examErr), remedyOf(n.examErr, "let the user in: "+rule))
+	case n.examErr != nil:
+		return unknown
+	}
+	return well("the server lets the user in")
+}
+
+// lacks says what it means to lack a command without which a node votes all the same, if it
+// has greeted us. All others are needed for every lock.
+var lacks = map[string]string{
+	"EVAL":        "only EVALSHA is used",
+	"EVALSHA":     "each call sends the whole script",
+	"SCRIPT LOAD": "each call sends the whole script",
+	"SCAN":        "redlock list does not work",
+}
+
+func checkPermissions(_ *facts, n *nodeFacts) backend.Finding {
+	switch {
+	case n.examErr != nil, n.refusedFor(backend.UnfitMode) != nil:
+		return unknown
+	case len(n.exam.Denied) == 0 && denied(n.last.err):
+		return fails(membership.NotPermitted(n.last.err), "give the user the rights of "+rule)
+	case len(n.exam.Denied) == 0:
+		return well("all commands that are used are permitted")
+	}
+	v := backend.Finding{Severity: backend.SeverityHint}
+	var commands, onKeys, means []string
+	for _, d := range n.exam.Denied {
+		if meaning, ok := lacks[d.Command]; !ok || denied(n.last.err) {
+			v.Severity, v.Err = backend.SeverityFailure, membership.NotPermitted(errors.New(d.Err))
+		} else if !slices.Contains(means, meaning) {
+			means = append(means, meaning)
+		}
+		if d.OnKeys {
+			onKeys = append(onKeys, d.Command)
+		} else {
+			commands = append(commands, d.Command)
+		}
+	}
+	var texts []string
+	if len(commands) > 0 {
+		texts = append(texts, "not permitted: "+strings.Join(commands, ", "))
+	}
+	if len(onKeys) > 0 {
+		texts = append(texts, "not permitted on the keys and channels of the namespace: "+strings.Join(onKeys, ", "))
+	}
+	v.Text = strings.Join(append(texts, means...), "; ")
+	v.Remedy = "give the user the rights of " + rule
+	return v
+}

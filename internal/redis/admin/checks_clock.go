@@ -1,0 +1,93 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"example.com/redlock/backend"
+)
+
+// farOff is how far a clock may be off before it is worth knowing.
+const farOff = 250 * time.Millisecond
+
+func checkTime(f *facts, n *nodeFacts) backend.Finding {
+	median, ok := f.medianOffset()
+	if !ok || n.nearest().err != nil {
+		return unknown
+	}
+	l := n.nearest()
+	off := l.offset() - median
+	v := well("%v off the median of all nodes", off.Round(time.Millisecond))
+	if off.Abs()-l.took()/2 > farOff {
+		return but(v, backend.SeverityHint, "no lock depends on the time of day, but logs do: synchronise the clock, slowly (chrony, NTP)")
+	}
+	return v
+}
+
+// offset is how far the node's clock, as time since 1970, is ahead of our own.
+func (l *look) offset() time.Duration {
+	return time.Duration(l.reply.Time)*time.Microsecond - time.Duration(l.sent+l.received)/2
+}
+
+// medianOffset is the middle of the nodes' offsets.
+func (f *facts) medianOffset() (time.Duration, bool) {
+	var all []time.Duration
+	for _, n := range f.nodes {
+		if l := n.nearest(); l.err == nil {
+			all = append(all, l.offset())
+		}
+	}
+	slices.Sort(all)
+	if len(all) == 0 {
+		return 0, false
+	}
+	low, high := all[(len(all)-1)/2], all[len(all)/2]
+	return low + (high-low)/2, true
+}
+
+// runsOff is by how much a clock may go faster or slower than ours.
+const runsOff = 0.01
+
+func checkClock(_ *facts, n *nodeFacts) backend.Finding {
+	if n.first.err != nil || n.last.err != nil {
+		return unknown
+	}
+	// When the node read its clocks is known up to the round trips.
+	passed := float64(n.last.reply.Time-n.first.reply.Time) * 1e3
+	least := passed / float64(n.last.received.Sub(n.first.sent))
+	most := passed / float64(n.last.sent.Sub(n.first.received))
+	v := well("runs as fast as this machine's")
+	switch {
+	case passed < 0:
+		v.Text = "went back"
+	case passed == 0:
+		v.Text = "stands still"
+	case least > 1+runsOff:
+		v.Text = fmt.Sprintf("runs fast, by %.1f %% at least: leases end early on this node", 100*(least-1))
+	case most < 1-runsOff:
+		v.Text = fmt.Sprintf("runs slow, by %.1f %% at least: leases end late on this node", 100*(1-most))
+	default:
+		return v
+	}
+	return but(v, backend.SeverityWarning, "check the clock of that machine before you rely on the node: its clock source, chrony or NTP, the host of a virtual machine")
+}
+
+func checkLocalTime(f *facts, _ []backend.Vote) backend.Finding {
+	var all []time.Duration
+	for _, n := range f.nodes {
+		if l := n.nearest(); l.err == nil {
+			all = append(all, time.UnixMicro(l.reply.Time).Sub(l.wall.Add(l.took()/2)))
+		}
+	}
+	if len(all) == 0 {
+		return unknown
+	}
+	slices.Sort(all)
+	off := -all[len(all)/2]
+	v := well("this machine is %v off the nodes", off.Round(time.Millisecond))
+	if off.Abs() > farOff {
+		return but(v, backend.SeverityHint, "no lock depends on the time of day, but logs do: synchronise the clock of this machine or those of the nodes")
+	}
+	return v
+}

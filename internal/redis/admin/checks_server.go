@@ -1,0 +1,140 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+func checkVersion(f *facts, n *nodeFacts) backend.Finding {
+	if e := n.refusedFor(backend.UnfitInfo); e != nil {
+		return fails(e, "use Redis or Valkey, and no proxy that shortens INFO")
+	}
+	if e := n.refusedFor(backend.UnfitVersion); e != nil {
+		return fails(e, "upgrade the server")
+	}
+	version := n.version()
+	if version == "" && (!n.says() || f.BestEffort) {
+		return unknown
+	}
+	if e := membership.TooOld(version); e != nil {
+		return fails(e, "upgrade the server")
+	}
+	return well("%s", version)
+}
+
+func checkRole(f *facts, n *nodeFacts) backend.Finding {
+	if !n.says() {
+		return unknown
+	}
+	if e := f.Replica(n.last.reply); e != nil {
+		return fails(e, "use an independent master instead: a replica lacks what its master had not sent yet")
+	}
+	return well("master")
+}
+
+func checkDistinct(f *facts, n *nodeFacts) backend.Finding {
+	if n.isSeveral() {
+		return fails(membership.SeveralServers(), "give each server an address of its own, and list those")
+	}
+	if !n.says() {
+		return unknown
+	}
+	for _, other := range f.nodes {
+		if other == n {
+			break
+		}
+		if other.says() && other.last.reply.Voter() == n.last.reply.Voter() {
+			return fails(membership.SameServer(other.name), "list each server once, under one address")
+		}
+	}
+	if why := n.exam.Unsurveyed; why != "" {
+		if n.examErr != nil {
+			return unknown // checkReachable says that the exam was not finished
+		}
+		v := well("it is not known whether the address leads to several servers: %s", why)
+		return but(v, backend.SeverityWarning, "run doctor again when the server takes more connections")
+	}
+	return well("run_id %s", n.last.reply.RunID)
+}
+
+func checkEviction(_ *facts, n *nodeFacts) backend.Finding {
+	if !n.says() {
+		return unknown
+	}
+	r := n.last.reply
+	if e := membership.Evicts(r); e != nil {
+		return fails(e, "give the server more memory, or the locks a server of their own")
+	}
+	switch m := r.Memory; {
+	case m.MayEvict():
+		return well("%s, %s keys evicted so far: that is watched, and the next one costs a quarantine", m.Policy, m.Evicted)
+	case m.Limit > 0:
+		return well("maxmemory %d bytes, %s", m.Limit, m.Policy)
+	}
+	return well("no maxmemory")
+}
+
+func checkWrites(_ *facts, n *nodeFacts) backend.Finding {
+	switch {
+	case n.examErr != nil, !n.isMaster(), deniedCommand(n, "SET"):
+		return unknown
+	case n.exam.NoWrites != "":
+		return fails(fmt.Errorf("server refuses to write: %s", n.exam.NoWrites),
+			"OOM: free memory or raise maxmemory; MISCONF: repair the disk; NOREPLICAS: lower min-replicas-to-write")
+	}
+	return well("the server takes writes")
+}
+
+func deniedCommand(n *nodeFacts, command string) bool {
+	return slices.ContainsFunc(n.exam.Denied, func(d protocol.Denial) bool { return d.Command == command })
+}
+
+func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
+	if e := membership.NeverDurable(n.last.reply); n.last.reply.Durable && e != nil {
+		return fails(e, "take the mark back: DEL "+n.keys(f).Durable())
+	}
+	if e := membership.NotAsMarked(n.last.reply); n.isMaster() && e != nil {
+		return fails(e, "CONFIG SET appendonly yes; to do without it, run redlock init --durable=false after that, and only then set it to no")
+	}
+	info := n.exam.Info
+	if n.examErr != nil || info["aof_enabled"] == "" {
+		return unknown
+	}
+	kept := "AOF off"
+	if info["aof_enabled"] == "1" {
+		kept = "AOF on"
+		if fsync := n.exam.Config["appendfsync"]; fsync != "" {
+			kept = "AOF " + fsync
+		}
+	}
+	switch save, ok := n.exam.Config["save"]; {
+	case !ok:
+		kept += ", snapshots unknown (CONFIG GET is not permitted)"
+	case save == "":
+		kept += ", no snapshots"
+	default:
+		kept += ", snapshots at " + save
+	}
+	v := well("%s; a restart costs a quarantine of %v", kept, client.QuarantineTime(f.MaxTTL, f.DriftRate, true))
+	if n.says() && n.last.reply.Durable {
+		if why := membership.Forgets(n.exam); why != nil {
+			v.Text += fmt.Sprintf(", although the node is marked as durable: %s", faultOf(why))
+			return but(v, backend.SeverityWarning, "set appendonly yes, appendfsync always and no-appendfsync-on-rewrite no, and let the user run CONFIG GET (+config|get); or redlock init --durable=false")
+		}
+		v.Text = kept + "; a restart costs nothing: the node is durable"
+	}
+	for field, what := range map[string]string{
+		"rdb_last_bgsave_status": "snapshot", "aof_last_write_status": "write to the AOF", "aof_last_bgrewrite_status": "rewrite of the AOF",
+	} {
+		if info[field] == "err" {
+			v.Text = fmt.Sprintf("the last %s failed; %s", what, v.Text)
+			return but(v, backend.SeverityWarning, "repair the disk, or switch persistence off (save '', appendonly no): a server that has only locks needs none")
+		}
+	}
+	return v
+}

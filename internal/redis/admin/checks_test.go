@@ -1,0 +1,115 @@
+package admin
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// What real servers do not do to order; the rest is tested on them, in
+// testkit/integration.
+
+// at is a look that took from sent to received, at which the node's clock read
+// clock.
+func at(sent, received, clock time.Duration) look {
+	return look{
+		sent: client.Instant(sent), received: client.Instant(received),
+		reply: protocol.HelloReply{Time: clock.Microseconds(), Role: "master"},
+	}
+}
+
+func TestClockIsJudgedByWhatIsSure(t *testing.T) {
+	const ms = time.Millisecond
+	for _, test := range []struct {
+		first, last look
+		says        string
+	}{
+		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 6000*ms), ""},
+		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 5000*ms), "stands still"},
+		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 4999*ms), "went back"},
+		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 6020*ms), "fast, by 1.9 %"},
+		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 5980*ms), "slow, by 1.9 %"},
+		// The answers were on their way so long that it may be their doing.
+		{at(0, 50*ms, 5000*ms), at(1000*ms, 1001*ms, 5980*ms), ""},
+		{at(0, ms, 5000*ms), at(1000*ms, 1050*ms, 6020*ms), ""},
+	} {
+		v := checkClock(nil, &nodeFacts{first: test.first, last: test.last})
+		if (v.Severity == backend.SeverityOK) != (test.says == "") || !strings.Contains(v.Text, test.says) {
+			t.Errorf("%+v, want %q", v, test.says)
+		}
+	}
+}
+
+func TestTimeIsComparedWithTheMedian(t *testing.T) {
+	const ms = time.Millisecond
+	f := &facts{}
+	for _, clock := range []time.Duration{1000 * ms, 1100 * ms, 5000 * ms, 1300 * ms} {
+		l := at(0, 10*ms, clock)
+		f.nodes = append(f.nodes, &nodeFacts{first: l, last: l})
+	}
+	if m, ok := f.medianOffset(); !ok || m != 1195*ms {
+		t.Errorf("the median of four is %v", m)
+	}
+	for i, want := range []backend.Severity{backend.SeverityOK, backend.SeverityOK, backend.SeverityHint, backend.SeverityOK} {
+		if v := checkTime(f, f.nodes[i]); v.Severity != want {
+			t.Errorf("node %d: %+v, want %s", i, v, want)
+		}
+	}
+	// The nearer of two looks is the surer one.
+	n := f.nodes[0]
+	n.last = at(1000*ms, 2000*ms, 2900*ms)
+	if v := checkTime(f, n); v.Severity != backend.SeverityOK || n.took() != 10*ms {
+		t.Errorf("%+v", v)
+	}
+}
+
+// An exam that ran out of time is one finding, whichever of its parts was under way.
+func TestAnUnfinishedSurveyIsReportedOnce(t *testing.T) {
+	n := &nodeFacts{exam: protocol.ExamReply{Unsurveyed: "connection closed"}}
+	f := &facts{Operator: &Operator{}, nodes: []*nodeFacts{n}}
+	for _, n.examErr = range []error{nil, context.DeadlineExceeded} {
+		reachable := checkReachable(f, n).Severity == backend.SeverityWarning
+		distinct := checkDistinct(f, n)
+		if reachable == (distinct.Severity == backend.SeverityWarning) || distinct.Severity == backend.SeverityOK {
+			t.Errorf("exam error %v: a warning of reachable is %v, and distinct is %+v", n.examErr, reachable, distinct)
+		}
+	}
+}
+
+func TestQuarantineSaysWhyAndWhatToDo(t *testing.T) {
+	conf := protocol.Conf{Protocol: protocol.Version, N: 1, Q: 1, MaxTTL: 30_000}
+	guard := protocol.Guard{Life: "r", Nonce: "n", Conf: conf.String()}.String()
+	for _, test := range []struct {
+		changed, blank, fenced, counterOnly bool
+		err                                 error
+		left                                time.Duration
+		text, remedy                        string
+	}{
+		{left: 1500 * time.Millisecond, text: "restarted, or was given other data; votes in 1.5s", remedy: waitOut},
+		{changed: true, left: time.Second, text: "restarted, or was given other data; votes in 1s from when the first client uses it", remedy: waitOut},
+		{blank: true, left: time.Second, text: "empty: new, or lost its data; votes in 1s", remedy: declare},
+		{counterOnly: true, text: "votes with the next lock", remedy: "counter-only is set"},
+		{fenced: true, err: membership.ErrFenced, text: "run init --reconfigure again", remedy: "run redlock init --reconfigure again"},
+	} {
+		if test.err == nil {
+			test.err = &membership.QuarantinedError{Why: membership.WhyRestarted, Left: test.left}
+			if test.blank {
+				test.err = &membership.QuarantinedError{Why: membership.WhyBlank, Left: test.left}
+			}
+		}
+		f := &facts{Operator: &Operator{Roster: &membership.Roster{CounterOnly: test.counterOnly}}}
+		n := &nodeFacts{blank: test.blank, fenced: test.fenced, quarantined: test.err, left: test.left}
+		n.last.reply = protocol.HelloReply{Role: "master", Guard: guard, Standing: protocol.StandingQuarantined, Changed: test.changed}
+		f.nodes = []*nodeFacts{n}
+		v := checkQuarantine(f, n)
+		if v.Severity != backend.SeverityFailure || !strings.HasSuffix(v.Text, test.text) || !strings.Contains(v.Remedy, test.remedy) {
+			t.Errorf("%+v: got %+v", test, v)
+		}
+	}
+}

@@ -1,0 +1,88 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// Doctor puts the nodes to all checks.
+func (o *Operator) Doctor(ctx context.Context) ([]backend.Finding, error) {
+	ctx, ended := o.Client.Begin(ctx)
+	defer ended()
+	f := o.gather(ctx)
+	if reasons := membership.CtxReasons(ctx); len(reasons) > 0 {
+		return nil, o.Failure("doctor", "", nil, reasons...)
+	}
+	var findings []backend.Finding
+	votes := make([]backend.Vote, len(f.nodes))
+	for i, n := range f.nodes {
+		found := f.examineNode(n)
+		votes[i] = examVote(n, found)
+		findings = append(findings, found...)
+	}
+	return append(findings, f.examineAll(votes)...), f.votesError(votes)
+}
+
+// examineNode puts a node to every check that has an outcome.
+func (f *facts) examineNode(n *nodeFacts) []backend.Finding {
+	var found []backend.Finding
+	for _, c := range nodeChecks {
+		if v := c.of(f, n); v.Severity != "" {
+			v.Node, v.Check = n.name, c.name
+			found = append(found, v)
+		}
+	}
+	return found
+}
+
+// examineAll makes the checks that are about all nodes together.
+func (f *facts) examineAll(votes []backend.Vote) []backend.Finding {
+	var found []backend.Finding
+	for _, c := range commonChecks {
+		if v := c.of(f, votes); v.Severity != "" {
+			v.Check = c.name
+			found = append(found, v)
+		}
+	}
+	return found
+}
+
+// examVote says whether a node votes: nothing that was found speaks against it.
+func examVote(n *nodeFacts, found []backend.Finding) backend.Vote {
+	v := backend.Vote{Node: n.name, Outcome: backend.OutcomeGranted, Took: n.took()}
+	for _, fd := range found {
+		if fd.Severity != backend.SeverityFailure {
+			continue
+		}
+		v.Outcome, v.Err = backend.OutcomeFailed, fd.Err
+		if errors.Is(fd.Err, backend.ErrQuarantined) {
+			v.Outcome, v.Remaining = backend.OutcomeQuarantined, n.left
+		}
+		break
+	}
+	return v
+}
+
+// votesError is an error if too few nodes vote.
+func (f *facts) votesError(votes []backend.Vote) error {
+	if countOutcome(votes, backend.OutcomeGranted) >= f.Conf.Q {
+		return nil
+	}
+	reasons := []error{backend.ErrNoQuorum}
+	for _, reason := range []error{
+		backend.ErrUnfit, backend.ErrNotPermitted, backend.ErrMismatch, backend.ErrForeignKey, backend.ErrQuarantined,
+	} {
+		if slices.ContainsFunc(votes, func(v backend.Vote) bool { return errors.Is(v.Err, reason) }) {
+			reasons = append(reasons, reason)
+		}
+	}
+	if !slices.ContainsFunc(f.nodes, func(n *nodeFacts) bool { return !n.blank && n.standing() != protocol.StandingNew }) {
+		reasons = append(reasons, backend.ErrUndeclared)
+	}
+	return f.Failure("doctor", "", votes, reasons...)
+}

@@ -1,0 +1,188 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/wait"
+)
+
+const (
+	// scanCount is how many keys a node looks at for a page: about a
+	// millisecond, in which it does nothing else.
+	scanCount = 1000
+	// lookBatch is how many names a node is asked about in one call.
+	lookBatch = 64
+)
+
+// listing is a List under way. A node that has failed once is not asked again:
+// each time would cost as much as the first.
+type listing struct {
+	*Operator
+	sources []*source
+}
+
+// source is one node in a listing.
+type source struct {
+	node   membership.Node
+	failed error
+	names  []string
+	// reply is about the latest batch of names, and nil if there was none.
+	reply *protocol.Reply
+	took  time.Duration
+}
+
+// List says who has the names that match. It asks the nodes directly, without a
+// greeting and whatever their guard: it is to work where locks do not.
+//
+// First every node says which names it has. Pages are read one after the other,
+// so two nodes' may differ only because a lease was taken or given back in
+// between. Therefore what is listed is asked afterwards, at all nodes at once.
+func (o *Operator) List(ctx context.Context, pattern string) ([]backend.Status, error) {
+	if pattern == "" {
+		pattern = "*"
+	}
+	glob, err := protocol.ParsePattern(pattern)
+	if err != nil {
+		return nil, backend.BadOption("pattern %s: %v", membership.Quote(pattern), err)
+	}
+	ctx, ended := o.Client.Begin(ctx)
+	defer ended()
+
+	l := &listing{o, collect(o.Members, func(m *membership.Member) *source { return &source{node: m.Node} })}
+	l.each(func(s *source) error { return l.scan(ctx, s, l.widened(pattern), glob.Match) })
+	l.each(func(s *source) error { return l.scanKept(ctx, s, glob.Match) })
+	all := slices.Concat(collect(l.sources, func(s *source) []string { return s.names })...)
+	slices.Sort(all)
+	var found []backend.Status
+	for names := range slices.Chunk(slices.Compact(all), lookBatch) {
+		found = l.look(ctx, names, found)
+	}
+	return found, l.err(ctx, pattern)
+}
+
+// each does something with every node that has not failed, side by side.
+func (l *listing) each(do func(*source) error) {
+	wait.Each(l.sources, func(s *source) {
+		if s.reply = nil; s.failed == nil {
+			s.failed = do(s)
+		}
+	})
+}
+
+// widened returns a pattern that matches at least as much, and that all servers read alike. Miniredis
+// matches characters in place of bytes, and panics at text that is no UTF-8. With plain keys the
+// pattern stays as it is, because it keeps the keys of the application out.
+func (l *listing) widened(pattern string) string {
+	odd := strings.IndexFunc(pattern, func(r rune) bool { return r >= utf8.RuneSelf || strings.ContainsRune(`?[\`, r) })
+	if odd < 0 || l.Keys.Plain {
+		return pattern
+	}
+	return pattern[:odd] + "*"
+}
+
+// scan finds the names that the node has, among those that it matches with pattern.
+func (l *listing) scan(ctx context.Context, s *source, pattern string, match func(string) bool) error {
+	page := protocol.Scan{Keys: l.Keys, Pattern: pattern, Count: scanCount}
+	for {
+		reply, err := wait.Within(ctx, membership.GreetLimit, s.node.Scan, page)
+		if err != nil {
+			return membership.AsRefusal(err)
+		}
+		for _, name := range reply.Names {
+			if l.CheckName(name) == nil && match(name) {
+				s.names = append(s.names, name)
+			}
+		}
+		if page.Cursor = reply.Next; page.Cursor == "" {
+			return nil
+		}
+	}
+}
+
+// look asks all nodes who has the names, and appends what is to be listed.
+func (l *listing) look(ctx context.Context, names []string, found []backend.Status) []backend.Status {
+	call := &protocol.Call{Keys: l.Keys, BestEffort: l.BestEffort, MaxTTL: l.Conf.MaxTTL}
+	for _, name := range names {
+		call.Ops = append(call.Ops, protocol.Op{Kind: protocol.Inspect, Name: name})
+	}
+	sent := l.Clock.Now()
+	l.each(func(s *source) (err error) {
+		s.reply, err = wait.Within(ctx, membership.GreetLimit, s.node.Call, call)
+		s.took = l.Clock.Now().Sub(sent)
+		if err != nil {
+			return membership.AsRefusal(err)
+		}
+		return firstFailure(s.reply.Answers)
+	})
+	for k, name := range names {
+		views := collect(l.sources, func(s *source) View { return s.viewOf(k) })
+		if s, _ := l.status(name, views); (s.Held || s.Partial) && !(l.Keys.Plain && foreignOnly(views)) {
+			found = append(found, s)
+		}
+	}
+	return found
+}
+
+// firstFailure is why a node could not look at a name, such as a right that its
+// user lacks.
+func firstFailure(answers []protocol.Answer) error {
+	for _, a := range answers {
+		if a.Code == protocol.Failed {
+			return membership.WithHolder(backend.Vote{}, &a).Err
+		}
+	}
+	return nil
+}
+
+// foreignOnly tells that no node shows a lease of ours. With plain keys such a
+// name is a key of the application's.
+func foreignOnly(views []View) bool {
+	return !slices.ContainsFunc(views, func(v View) bool { return v.Code == protocol.Held || v.Code == protocol.Broken })
+}
+
+// viewOf is what the node shows of name k of the batch.
+func (s *source) viewOf(k int) View {
+	if s.reply == nil {
+		return View{Vote: s.vote()}
+	}
+	a := s.reply.Answers[k]
+	return View{Answer: a, Vote: membership.WithHolder(backend.Vote{Node: s.node.Name(), Took: s.took}, &a), Time: s.reply.Time}
+}
+
+// vote is what became of the node as a whole.
+func (s *source) vote() backend.Vote {
+	v := backend.Vote{Node: s.node.Name(), Outcome: backend.OutcomeGranted}
+	switch err := s.failed; {
+	case errors.Is(err, context.DeadlineExceeded):
+		v.Outcome = backend.OutcomeSilent
+	case err != nil:
+		v.Outcome, v.Err = backend.OutcomeFailed, err
+	}
+	return v
+}
+
+// err says why the list may lack what others hold: too few nodes showed all
+// that they have.
+func (l *listing) err(ctx context.Context, pattern string) error {
+	votes := collect(l.sources, (*source).vote)
+	reasons := append(membership.CtxReasons(ctx), backend.ErrNoQuorum)
+	for _, v := range votes {
+		for _, reason := range []error{backend.ErrUnfit, backend.ErrNotPermitted} {
+			if errors.Is(v.Err, reason) && !slices.Contains(reasons, reason) {
+				reasons = append(reasons, reason)
+			}
+		}
+	}
+	if countOutcome(votes, backend.OutcomeGranted) >= l.Conf.Q {
+		return nil
+	}
+	return l.Failure("list", pattern, votes, reasons...)
+}

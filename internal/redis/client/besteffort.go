@@ -1,0 +1,35 @@
+package client
+
+import (
+	"time"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// readUnchecked is readTrailer with best effort.
+func (c *Client) readUnchecked(now Instant, f *Flight, r *protocol.Reply) protocol.Guard {
+	if r.Time == 0 {
+		f.outdated(now)
+		return protocol.Guard{}
+	}
+	c.ReadClock(now, f.link.node, f.sent, r.Time)
+	f.wentBack(r) // what was seen of the counters keeps this client's tokens in order
+	shown := protocol.Heeded(r.Guard)
+	if shown != f.guard {
+		f.outdated(now)
+	}
+	return shown
+}
+
+// TooLongError is why a lease with best effort gets no vote of a node that checked clients use.
+type TooLongError struct{ MaxTTL time.Duration }
+
+func (e *TooLongError) Error() string {
+	return "the TTL is above " + e.MaxTTL.String() + ", the max TTL that the node was declared with"
+}
+
+// tooLong reports whether a task would store or extend a lease that checked clients cut.
+func (l *Link) tooLong(t *task) bool {
+	lasts := t.ask.Kind.Stores() || t.ask.Kind == protocol.Extend
+	return l.longest != 0 && lasts && t.attempt != nil && t.attempt.req.TTL > l.longest
+}

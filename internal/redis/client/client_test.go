@@ -1,0 +1,246 @@
+package client
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+func TestCallersShareAFlight(t *testing.T) {
+	r := newRig(t, 0)
+	a, b := r.hold("a", 0), r.hold("b", 0)
+	r.begin("c")
+	r.Do(r.now, a, Release)
+	r.Do(r.now, r.begin("cancelled before it is written"), Cancel)
+	r.begin("d")
+	r.Do(r.now, b, Extend)
+	r.land(r.take(0, "extend release 2*acquire"))
+	if r.take(0, ""); r.Busy() {
+		t.Error("the client is busy although all is answered")
+	}
+}
+
+func TestRoundsAreBounded(t *testing.T) {
+	r := newRig(t, 0)
+	r.begin("first")
+	f := r.take(0, "acquire")
+	for i := range maxRounds - 1 {
+		r.begin(strconv.Itoa(i))
+	}
+	next, last := r.begin("next"), r.begin("last")
+	if !next.Queued() {
+		t.Error("a round too many has begun")
+	}
+	if r.land(f); next.Queued() || !last.Queued() {
+		t.Errorf("after one round has ended: next is queued %t, last %t", next.Queued(), last.Queued())
+	}
+}
+
+func TestFlightsAreBoundedAndExtensionsPassTheRest(t *testing.T) {
+	r := newRig(t, 0)
+	a, full := r.hold("a", 0), strconv.Itoa(maxOthers)+"*acquire"
+	for i := range maxRounds {
+		r.begin(strconv.Itoa(i))
+	}
+	first := r.take(0, full)
+	for range minFlights - 1 {
+		r.take(0, full)
+	}
+	r.take(0, "")
+	r.Do(r.now, a, Extend)
+	r.land(first)
+	r.take(0, "extend "+full)
+}
+
+func TestSilentNodeGetsOnlyReleases(t *testing.T) {
+	r := newRig(t, 0, 0, 0)
+	a := r.hold("a", 0, 1)
+	owed := r.take(2, "acquire")
+	if r.pass(rigTimeout - 1); !r.Busy() {
+		t.Error("the node is not waited for")
+	}
+	if r.pass(1); r.Busy() || a.Ballot(2).Fault.Kind != Silent {
+		t.Errorf("after the timeout: busy %t, %+v", r.Busy(), a.Ballot(2))
+	}
+	r.hold("b", 0, 1)
+	r.Do(r.now, a, Release)
+	r.take(2, "release")
+	r.land(owed)
+	r.take(2, "acquire")
+}
+
+func TestNodeThatStillAnswersIsNotSilent(t *testing.T) {
+	r := newRig(t, 0)
+	r.begin("a")
+	first := r.take(0, "acquire")
+	b := r.begin("b")
+	for _, f := range []*Flight{first, r.take(0, "acquire")} {
+		r.pass(rigTimeout - 1)
+		r.land(f)
+	}
+	if !b.Held() {
+		t.Errorf("the second caller has %+v", b.Ballot(0).Fault)
+	}
+}
+
+func TestReleaseIsRepeatedUntilTheKeyHasExpired(t *testing.T) {
+	r := newRig(t, 0)
+	a := r.hold("a", 0)
+	r.Do(r.now, a, Release)
+	for i := 0; a.MayRemain(r.now); i++ {
+		r.Fail(r.now, r.take(0, "release"), &Fault{Kind: Down}, true)
+		if r.Busy() != (i < awaitedRepeats) {
+			t.Errorf("after failure %d: busy %t", i, r.Busy())
+		}
+		r.greet(0)
+		r.pass(repeatAfter<<min(i, awaitedRepeats) - 1)
+		r.take(0, "")
+		r.pass(1)
+	}
+	if r.take(0, ""); r.now.Sub(origin) < a.Request().TTL || a.Ending() != Unconfirmed {
+		t.Errorf("given up after %v, with ending %d", r.now.Sub(origin), a.Ending())
+	}
+}
+
+func TestFrameOnABrokenConnectionIsReleasedTwice(t *testing.T) {
+	r := newRig(t, 0)
+	a := r.begin("a")
+	r.Fail(r.now, r.take(0, "acquire"), &Fault{Kind: Down}, true)
+	r.Do(r.now, a, Cancel)
+	r.take(0, "")
+	r.greet(0)
+	r.land(r.take(0, "release"))
+	r.pass(straggleFor)
+	if op := r.take(0, "release").Call.Ops[0]; op.ID != a.ID() {
+		t.Errorf("the second release is %+v", op)
+	}
+}
+
+func TestGrantIsNoVoteUnlessTheReplyIsSound(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*protocol.Reply)
+		want   FaultKind
+	}{
+		"no guard":              {func(r *protocol.Reply) { r.Guard = "" }, Changed},
+		"another floor":         {func(r *protocol.Reply) { r.Guard = "life:7|conf" }, Changed},
+		"another configuration": {func(r *protocol.Reply) { r.Guard = "life:0|other" }, Changed},
+		"a quarantine":          {func(r *protocol.Reply) { r.Guard = "quarantine:life:1:0|conf" }, Changed},
+		"another life":          {func(r *protocol.Reply) { r.Life = "other" }, Changed},
+		"a replica":             {func(r *protocol.Reply) { r.Life = "" }, Changed},
+		"no time":               {func(r *protocol.Reply) { r.Time = 0 }, Changed},
+		"the clock leapt":       {func(r *protocol.Reply) { r.Time += 1e6 }, Unsteady},
+		"the clock went back":   {func(r *protocol.Reply) { r.Time -= 1e6 }, Unsteady},
+		"the counter went back": {func(r *protocol.Reply) { r.Answers[0].Counter-- }, WentBack},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, 0)
+			r.hold("a", 0)
+			a := r.begin("a")
+			r.land(r.take(0, "acquire"), test.change)
+			r.greet(0)
+			r.take(0, "release") // and never the frame again
+			if f := a.Ballot(0).Fault; a.Held() || f == nil || f.Kind != test.want || r.wentBack != (test.want == WentBack) {
+				t.Errorf("held %t, fault %+v, went back %t", a.Held(), f, r.wentBack)
+			}
+		})
+	}
+}
+
+func TestAnswerUnderWayDoesNotCountAfterDistrust(t *testing.T) {
+	r := newRig(t, 0)
+	a := r.begin("a")
+	f := r.take(0, "acquire")
+	r.Distrust(r.now, 0)
+	if r.land(f); a.Held() {
+		t.Error("the lease is held")
+	}
+}
+
+func TestLeaseEndsByTheClockOfEachNode(t *testing.T) {
+	const late = 80 * time.Millisecond
+	r := newRig(t, time.Hour)
+	a := r.begin("a")
+	f, ttl := r.take(0, "acquire"), a.Request().TTL
+	if got, want := f.Call.Ops[0].Expires, clockAt(r.now, time.Hour+ttl)/1000; got != want {
+		t.Errorf("the key expires at %d, want %d", got, want)
+	}
+	r.pass(late)
+	if r.land(f); a.Until() != origin.Add(ttl-late-drift.Margin(ttl)) {
+		t.Errorf("a frame that was read %v late is valid until %v", late, a.Until().Sub(origin))
+	}
+}
+
+func TestProposalsFollowTheMajorityOfClocks(t *testing.T) {
+	r := newRig(t, 24*time.Hour, time.Hour, -time.Hour)
+	for i := range int64(3) { // callers of one microsecond keep their order
+		if got, _ := r.Propose(r.now, "a"); int64(got) != clockAt(r.now, time.Hour)+i {
+			t.Errorf("proposal %d is %d µs ahead", i, int64(got)-r.Wall())
+		}
+	}
+	r.Refuse(r.now, 1, false)
+	r.Refuse(r.now, 2, false)
+	if got, _ := r.Propose(r.now, "a"); int64(got) != r.Wall() {
+		t.Errorf("one clock of three has put the proposal %d µs ahead", int64(got)-r.Wall())
+	}
+}
+
+func TestProposalsAreAboveWhatWasSeen(t *testing.T) {
+	const high = protocol.MaxExact - 10
+	r := newRig(t, 0)
+	r.begin("a")
+	r.land(r.take(0, "acquire"), func(r *protocol.Reply) { r.Answers[0].Counter = high })
+	r.land(r.take(0, "raise"))
+	if same, other := r.hold("a", 0).Token(), r.hold("b", 0).Token(); same != high+2 || other >= high {
+		t.Errorf("after token %d the name has %d, and one of another shard %d", high+1, same, other)
+	}
+	for _, floor := range []uint64{high + 5, protocol.MaxExact - 1} {
+		r.Admit(r.now, 0, Standing{Guard: protocol.Guard{Life: "life", Floor: floor, Conf: "conf"}.String()})
+		r.begin("c")
+		if got := r.take(0, "acquire").Call.Ops[0].Token; got != min(floor+1, protocol.MaxExact-1) {
+			t.Errorf("over a floor of %d the proposal is %d", floor, got)
+		}
+	}
+}
+
+func TestOnlyTheFirstWaiterEntersAgain(t *testing.T) {
+	r := newRig(t, 0)
+	first := r.begin("a")
+	r.land(r.take(0, "acquire"), func(r *protocol.Reply) { r.Answers[0].Code = protocol.Refused })
+	r.land(r.take(0, "release"))
+	r.begin("a")
+	r.begin("a")
+	r.land(r.take(0, "3*enter"))
+	r.pass(beatEvery)
+	// The others enter only if the node has taken the process for dead.
+	r.land(r.take(0, "enter"), func(r *protocol.Reply) { r.Answers[0].Lapsed = true })
+	r.land(r.take(0, "2*enter"))
+	r.Do(r.now, first, Cancel)
+	r.land(r.take(0, "release"))
+	r.pass(beatEvery)
+	r.take(0, "enter")
+}
+
+func TestPlaceThatNobodyNeedsIsLeft(t *testing.T) {
+	r := newRig(t, 0)
+	r.Woken(r.now, 0, protocol.Wake{Name: "a", Place: "gone"})
+	if op := r.take(0, "release").Call.Ops[0]; op.Name != "a" || op.Place != "gone" || op.ID != "" {
+		t.Errorf("the release is %+v", op)
+	}
+}
+
+func TestClosedClientOnlyReleases(t *testing.T) {
+	r := newRig(t, 0)
+	a, b := r.hold("a", 0), r.begin("b")
+	f := r.take(0, "acquire")
+	r.Close(r.now)
+	r.land(f)
+	r.Do(r.now, a, Extend)
+	r.Do(r.now, a, Release)
+	r.take(0, "2*release")
+	r.Shut(r.now)
+	if b.Held() || !b.MayRemain(r.now) || a.Ending() != Unconfirmed || r.Busy() || r.Due() != 0 {
+		t.Errorf("held %t, may remain %t, ending %d, busy %t, due %d", b.Held(), b.MayRemain(r.now), a.Ending(), r.Busy(), r.Due())
+	}
+}

@@ -1,0 +1,102 @@
+package client
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// vote is what a node has done for a round, as the test has seen it.
+type vote struct {
+	granted, failed bool
+	before, counted uint64
+	lasts           time.Duration
+}
+
+// dumb decides a round of a TTL of 1 s from all that has happened, with the rules written down
+// one by one. It also returns the validity.
+func dumb(votes []vote, quorum int, token uint64, needed time.Duration) (string, time.Duration) {
+	var ends []time.Duration
+	failed, witnesses := 0, 0
+	for _, v := range votes {
+		end := v.lasts - (10+2+50)*time.Millisecond
+		switch {
+		case v.failed, v.granted && end < needed:
+			failed++
+		case v.granted:
+			ends = append(ends, end)
+			if v.before < token && token <= v.counted {
+				witnesses++
+			}
+		}
+	}
+	slices.Sort(ends)
+	slices.Reverse(ends)
+	switch {
+	case len(votes)-failed < quorum:
+		return "lost", 0
+	case witnesses >= quorum:
+		return "won", ends[quorum-1]
+	}
+	return "open", 0
+}
+
+// TestRoundAgainstDumb compares the two on random histories, of 1 to 7 nodes and every quorum.
+func TestRoundAgainstDumb(t *testing.T) {
+	const seed = 1
+	rnd := rand.New(rand.NewPCG(seed, 0))
+	count := map[string]int{}
+	for range 5000 {
+		count[randomRound(t, rnd)]++
+	}
+	t.Logf("seed %d: %v", seed, count)
+	if len(count) != 2 {
+		t.Error("some verdict never came")
+	}
+}
+
+func randomRound(t *testing.T, rnd *rand.Rand) string {
+	nodes := 1 + rnd.IntN(7)
+	quorum := Majority(nodes) + rnd.IntN(nodes-Majority(nodes)+1)
+	history := []string{fmt.Sprintf("begin nodes=%d quorum=%d ttl=1s min=%dms", nodes, quorum, 1+rnd.IntN(800))}
+	s, votes := tell(t, history...), make([]vote, nodes)
+	for at := time.Duration(0); ; at += time.Duration(rnd.IntN(50)) * time.Millisecond {
+		open := slices.DeleteFunc(slices.Clone(s.open), func(ev Event) bool { return ev.Again })
+		if len(open) == 0 {
+			t.Fatalf("the round is open, and no node owes an answer:\n%s", strings.Join(history, "\n"))
+		}
+		node := open[rnd.IntN(len(open))].Ask.Node
+		ask := open[slices.IndexFunc(open, func(ev Event) bool { return ev.Ask.Node == node })].Ask
+		history = append(history, fmt.Sprintf("at %v %c %s %s", at, 'A'+node, ask.Kind.String(), votes[node].answer(rnd, ask)))
+		s.do(history[len(history)-1])
+		verdict, until := dumb(votes, quorum, s.Token(), at+s.req.MinValidity)
+		undone := slices.ContainsFunc(s.open, func(ev Event) bool { return ev.Ask.Kind == protocol.Release })
+		if s.Held() != (verdict == "won") || s.Held() && s.Until() != origin.Add(until) || undone != (verdict == "lost") {
+			t.Fatalf("dumb says %s %v, the attempt %q, after\n%s", verdict, until, s.told, strings.Join(history, "\n"))
+		}
+		if verdict != "open" {
+			return verdict
+		}
+	}
+}
+
+// answer draws the outcome of an ask, in the words of a story.
+func (v *vote) answer(rnd *rand.Rand, ask Ask) string {
+	fails := rnd.IntN(6) == 0
+	switch v.failed = v.failed || fails; {
+	case fails && ask.Kind == protocol.Raise:
+		return []string{"silent", "absent"}[rnd.IntN(2)]
+	case fails:
+		return []string{"silent", "refused", "granted line"}[rnd.IntN(3)]
+	case ask.Kind == protocol.Raise:
+		v.counted = ask.Token
+		return "done"
+	}
+	*v = vote{granted: true, before: 97 + rnd.Uint64N(7), counted: 100, lasts: time.Duration(800+rnd.IntN(200)) * time.Millisecond}
+	return fmt.Sprintf("granted highest=%d lasts=%v", v.before, v.lasts)
+}

@@ -1,0 +1,62 @@
+package client
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+var update = flag.Bool("update", false, "rewrite the golden files with what the code does now")
+
+// TestGolden runs the command files in testdata. A file is a story: blocks of
+// one command, a line of dashes, and what the core made of it.
+func TestGolden(t *testing.T) {
+	files, err := filepath.Glob("testdata/*.txt")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no golden files: %v", err)
+	}
+	for _, file := range files {
+		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
+			raw, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := replay(t, string(raw))
+			if *update {
+				if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if got != string(raw) {
+				t.Errorf("differs; got:\n%s", got)
+			}
+		})
+	}
+}
+
+// replay carries out the commands of a file and returns the file with the
+// results that came out.
+func replay(t *testing.T, file string) string {
+	var out strings.Builder
+	s := story{t: t}
+	for block := range strings.SplitSeq(strings.TrimRight(file, "\n"), "\n\n") {
+		var command string
+		for line := range strings.SplitSeq(block, "\n") {
+			if line == "----" {
+				break
+			}
+			fmt.Fprintln(&out, line)
+			if !strings.HasPrefix(line, "#") {
+				command = line
+			}
+		}
+		if command != "" {
+			fmt.Fprintf(&out, "----\n%s\n", s.do(command))
+		}
+		out.WriteString("\n")
+	}
+	return strings.TrimRight(out.String(), "\n") + "\n"
+}

@@ -1,0 +1,103 @@
+package client
+
+import "example.com/redlock/internal/redis/protocol"
+
+// unexplained reports whether the node has refused a frame, and its undo has yet to say for whom.
+func (l *lane) unexplained() bool {
+	return l.part == owing && l.key == refused && l.Said == No && l.Holder == nil
+}
+
+// inquire notes whether a node has more to say of a lost round. The undo tells who has the
+// name. A node that got no frame is asked. So is one in quarantine, if the caller does not wait
+// for holders: it keeps up the leases that it has.
+func (a *Attempt) inquire(node int) {
+	l := &a.lanes[node]
+	takeover := a.req.Former != ""
+	switch {
+	case l.keptForUnknown():
+		a.look(node, protocol.Recall)
+	case l.Fault.Out() && a.req.NoWait && !takeover, l.Fault == nil && l.Said == Nothing && l.raised == 0:
+		a.look(node, protocol.Probe)
+	case l.Fault != nil, l.part == yes:
+	case l.Said == Nothing, l.key != absent && !takeover:
+		l.part = owing
+	}
+}
+
+// look asks a node, once for a lost round, who has the name.
+func (a *Attempt) look(node int, k protocol.Kind) {
+	l := &a.lanes[node]
+	l.part = owing
+	if !l.inspected {
+		l.inspected = true
+		a.ask(node, k)
+	}
+}
+
+// keptForUnknown reports whether the node keeps the name, and has yet to say for whom and how long.
+func (l *lane) keptForUnknown() bool { return l.Holder != nil && *l.Holder == keeper }
+
+// explained takes in what an undo or a look says of a lost round.
+func (a *Attempt) explained(now Instant, l *lane, ev *Event) {
+	if ev.Ask.Turn != a.turn || a.until != 0 || ev.Ask.ID != a.id || a.phase == voting {
+		return
+	}
+	switch {
+	case l.keptForUnknown() && ev.Ask.Kind != protocol.Recall:
+		return // the undo has only found our own key
+	case ev.Kind == Failed:
+		if l.Said == Nothing && l.Fault == nil {
+			l.note(now, ev)
+		}
+	case l.Fault != nil:
+		if code := ev.Answer.Code; l.Fault.Out() && (code == protocol.Held || code == protocol.Broken) {
+			l.Holder = new(*ev.Answer)
+		}
+	case ev.Answer.Code == protocol.Waiting && a.req.Former == "":
+		l.Said = Behind
+	case l.Said == Nothing && (!ev.Answer.Code.Taken() || a.req.Former != ""):
+		l.Said = Free
+	case ev.Ask.Kind == protocol.Recall:
+		l.note(now, ev)
+	case l.held:
+	case ev.Answer.Code.Taken():
+		l.Said, l.Holder = No, new(*ev.Answer)
+	case ev.Answer.Line:
+		l.Said = Behind
+	}
+	if a.phase == judging && l.part == owing {
+		l.part = no
+		a.judge(now)
+	}
+}
+
+// heardEnough reports whether further answers would not change the verdict of a lost round.
+func (a *Attempt) heardEnough() bool {
+	open, quorum, t := a.parts(owing), a.cfg.Quorum, a.tally()
+	unknown, answered := a.count((*lane).keptForUnknown), a.count((*lane).answered)
+	switch reason := t.reason(a.cfg); {
+	case a.open == 0, open == 0 && reason != Undecided, reason.final():
+		return true
+	case reason == Undecided, t.endless > 0: // more keys without an end would be final
+		return false
+	case unknown > 0 && t.against-unknown < quorum: // the caller is to hear until when the name is kept
+		return false
+	case t.against < quorum && a.count((*lane).unexplained) > 0: // an undo may still name the holder
+		return false
+	case a.probing && a.looksFree(open):
+		return false
+	}
+	held, outage := t.against >= quorum, answered+open < quorum
+	neither := answered >= quorum && t.against+open < quorum
+	return held || outage || neither
+}
+
+// looksFree reports whether a round could be won, if so many more nodes are free than have said so.
+func (a *Attempt) looksFree(more int) bool {
+	free := more + a.count(func(l *lane) bool { return l.Said == Free })
+	kept := a.count(func(l *lane) bool { return l.Said == No && l.Holder.Holder == protocol.KeptHolder })
+	return free > a.cfg.spare() && free+kept >= a.cfg.Quorum
+}
+
+// answered reports whether the node is no part of an outage.
+func (l *lane) answered() bool { return l.Said != Nothing || l.Fault.Out() && l.Fault.Kind != Stuck }

@@ -1,0 +1,145 @@
+package client
+
+import (
+	"maps"
+	"slices"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// lines are the callers of a process that stand in line. Only the first of each name enters
+// again and again, so a name costs a node the same however many wait for it.
+type lines struct {
+	byName  map[string][]*Attempt // in the order in which they came
+	byPlace map[string]*Attempt
+	// polling is how many would stand in line if the process could subscribe.
+	polling int
+}
+
+func newLines() lines {
+	return lines{byName: make(map[string][]*Attempt), byPlace: make(map[string]*Attempt)}
+}
+
+// Waits reports whether some caller stands in line or wants to, so that the host is to listen for wakes.
+func (c *Client) Waits() bool { return len(c.lines.byName) > 0 || c.lines.polling > 0 }
+
+// updateLines takes in where an attempt stands after a step. beat is when it was to enter next.
+func (c *Client) updateLines(a *Attempt, beat Instant) {
+	if a.seat.polling {
+		c.lines.polling--
+	}
+	a.seat.polling = a.awaitsSubscription()
+	if a.seat.polling {
+		c.lines.polling++
+	}
+	if placed := a.Placed(); placed != a.seat.placed {
+		if a.seat.placed = placed; placed {
+			c.lines.byPlace[a.member] = a
+		} else {
+			delete(c.lines.byPlace, a.member)
+		}
+	}
+	if a.inLine == a.seat.lined {
+		return
+	}
+	line := c.lines.byName[a.req.Name]
+	at := len(line)
+	if a.seat.lined = a.inLine; a.inLine {
+		line = append(line, a)
+	} else {
+		at = slices.Index(line, a)
+		line = slices.Delete(line, at, at+1)
+	}
+	if len(line) == 0 {
+		delete(c.lines.byName, a.req.Name)
+		return
+	}
+	if c.lines.byName[a.req.Name] = line; at == 0 {
+		c.post(line[0], Event{Kind: Leads, At: beat})
+	}
+}
+
+// cutOff tells those behind a first waiter that has withdrawn. They would not find out themselves.
+func (c *Client) cutOff(first *Attempt) {
+	if !first.leads {
+		return
+	}
+	for _, a := range c.lines.byName[first.req.Name] {
+		c.post(a, Event{Kind: CutOff, At: first.outage})
+	}
+}
+
+// Listens takes in whether the node's wakes are heard. Nobody enters its lines otherwise: the
+// node would take the process for dead.
+func (c *Client) Listens(now Instant, node int, hears bool) {
+	l := &c.links[node]
+	l.hears, l.unheard = hears, false
+	if hears {
+		c.stir(l, nil)
+		c.settle(now)
+	}
+}
+
+// CannotListen takes in that subscribing at a node has failed, or hangs. If no quorum is left to
+// wake the waiters, they poll. They keep their tickets.
+func (c *Client) CannotListen(now Instant, node int) {
+	l := &c.links[node]
+	l.unheard = !l.hears
+	if len(c.lines.byName) > 0 && c.unheard(now) {
+		c.postAll(Event{Kind: Unsubscribed})
+		c.settle(now)
+	}
+}
+
+// unheard reports whether a quorum votes, but too few of those nodes can wake the process.
+func (c *Client) unheard(now Instant) bool {
+	voters, wakers := 0, 0
+	for i := range c.links {
+		l := &c.links[i]
+		if !l.Votes(now) {
+			continue
+		}
+		voters++
+		if !l.unheard {
+			wakers++
+		}
+	}
+	return voters >= c.cfg.Quorum && wakers < c.cfg.Quorum
+}
+
+// stir has all waiters but one enter again at a node that may have lost their places.
+func (c *Client) stir(l *Link, but *Attempt) {
+	for _, name := range slices.Sorted(maps.Keys(c.lines.byName)) {
+		c.stirLine(l, name, but)
+	}
+}
+
+func (c *Client) stirLine(l *Link, name string, but *Attempt) {
+	for _, a := range c.lines.byName[name] {
+		if a != but {
+			c.post(a, Event{Kind: Stirred, Node: l.node})
+		}
+	}
+}
+
+// recall has other waiters enter again if the answer to an Enter shows that their places may be
+// gone. Another name may keep the process alive while the line of this one expires.
+func (c *Client) recall(l *Link, a *Attempt, ans *protocol.Answer) {
+	switch at := &a.lanes[l.node]; {
+	case ans.Lapsed:
+		c.stir(l, a)
+	case ans.Added && a.leads && (at.lined || at.unreached):
+		c.stirLine(l, a.req.Name, a)
+	}
+}
+
+// Woken takes in a wake. A place that nobody needs is left, which wakes the next.
+func (c *Client) Woken(now Instant, node int, w protocol.Wake) {
+	switch a := c.lines.byPlace[w.Place]; {
+	case a == nil:
+		c.Run(now, node, &Errand{Op: protocol.Op{Kind: protocol.Release, Name: w.Name, Place: w.Place}})
+	case c.links[node].Votes(now) && w.Counter < protocol.MaxExact-1:
+		c.step(now, a, &Event{Kind: Woken, Node: node, Highest: w.Counter})
+		c.settle(now)
+	}
+}

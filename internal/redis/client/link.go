@@ -1,0 +1,370 @@
+package client
+
+import (
+	"slices"
+	"time"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+const (
+	// maxBatch bounds the operations of a flight, so that no script holds a node up for long.
+	// maxOthers of them may be other than extensions: those cost a node more.
+	maxBatch  = 256
+	maxOthers = 64
+	// A near node has minFlights full flights under way at most. The rest waits here, where
+	// extensions can pass it. A far one gets one for each millisecond away, up to maxFlights.
+	minFlights, maxFlights = 4, 16
+)
+
+// Link is the way to one node, and what the client knows of it.
+type Link struct {
+	// Clock watches the node's clock.
+	Clock *ClockWatch
+
+	node int
+	// urgent are the extensions that wait to be written, enters the Enters, and queue all else.
+	// later are releases that wait to be repeated.
+	urgent, queue, enters, later queue[task]
+	flights                      []*Flight
+	unanswered                   int
+	// unguarded tells that queue may have a task that needs no guard.
+	unguarded bool
+
+	// ready tells that the node was greeted, and is as standing says. refused tells that it
+	// answered the greeting, but has no vote. hears tells that its wakes are heard.
+	ready, refused, hears bool
+	// unheard tells that subscribing has failed, and has not succeeded since.
+	unheard  bool
+	standing Standing
+	admitted Instant // when that was found
+	guard    protocol.Guard
+	// longest is the MaxTTL that the node shows to a client with best effort, or zero.
+	longest time.Duration
+	// restarted tells that the node has shown a new life or no data, and has not voted since.
+	restarted bool
+	// seen has, by shard, what the node's counters are known to have reached.
+	seen map[int]uint64
+	// doubts counts how often the answers under way were distrusted. doubt is why, the last time.
+	doubts int
+	doubt  *Fault
+	// offset is by how much the node's clock is ahead of ours, rather too little. Zero is unknown.
+	offset time.Duration
+
+	// silent tells that a flight is overdue. stalled is since when that is so, or a greeting has
+	// been waited for, or zero.
+	silent  bool
+	stalled Instant
+	// heard is when the last reply came, and broke when the last flight failed.
+	heard, broke Instant
+	trips        RoundTrips
+	// nearest is the shortest round trip since the last failure. A busy node is late at times, a
+	// far one always.
+	nearest time.Duration
+	// due is when to sweep.
+	due deadline
+}
+
+// Errand is an operation that belongs to no attempt.
+type Errand struct {
+	Op protocol.Op
+	// Done, unless nil, is told the outcome. An answer may follow a fault.
+	Done func(Ballot, protocol.Answer)
+	// Dropped may be set to keep the operation from being written.
+	Dropped bool
+
+	ends Instant
+}
+
+// task is an ask of an attempt, or an errand, on its way to a node.
+type task struct {
+	attempt *Attempt
+	errand  *Errand
+	ask     Ask
+	timeout time.Duration
+	// queued is when it began to wait. In Link.later it is when it will.
+	queued Instant
+	// sent is when it was written last, and seen what was known of its counter then.
+	sent Instant
+	seen uint64
+	// told tells that it has had an outcome. awaited tells that it counts in Client.busy.
+	told, awaited bool
+	// follows tells that it is an extension that must not pass the frame of its lease.
+	follows bool
+	// repeats is how often it was queued again.
+	repeats uint8
+}
+
+func (t *task) wanted(now Instant) bool {
+	if t.errand != nil {
+		return !t.errand.Dropped && now < t.errand.ends
+	}
+	return t.attempt.Wants(now, &t.ask)
+}
+
+// Flight is a call under way.
+type Flight struct {
+	Call protocol.Call
+
+	link  *Link
+	tasks []task
+	sent  Instant
+	// guard, standing and doubts are the link's when it was sent.
+	guard    protocol.Guard
+	standing Standing
+	doubts   int
+	// passed tells that a later flight has ended before it.
+	passed bool
+}
+
+// weight is what the flight counts in Link.unanswered. A full one of either kind counts the same.
+func (f *Flight) weight() int { return min(len(f.tasks)*(maxBatch/maxOthers), maxBatch) }
+
+// Run has a node carry out an errand.
+func (c *Client) Run(now Instant, node int, e *Errand) {
+	c.submit(now, c.errandTask(now, node, e))
+	c.settle(now)
+}
+
+func (c *Client) errandTask(now Instant, node int, e *Errand) task {
+	timeout := max(UsualTimeout, c.Timeout(now, c.cfg.MaxTTL))
+	e.ends = now.Add(timeout + slowestAnswer)
+	return task{errand: e, ask: Ask{Kind: e.Op.Kind, Node: node}, timeout: timeout}
+}
+
+// submit queues a task, unless it has no chance.
+func (c *Client) submit(now Instant, t task) {
+	l := &c.links[t.ask.Node]
+	c.await(&t, true)
+	if t.ask.Kind != protocol.Acquire { // Go has just looked
+		if f := c.bar(now, l, t.ask.Kind, t.timeout); f != nil {
+			c.fail(now, &t, f)
+			return
+		}
+	}
+	l.push(now, t)
+}
+
+// bar returns why a node gets no operation of this kind now, or nil. Releases may be sent even
+// to a silent or refused node: they cannot grant anything.
+func (c *Client) bar(now Instant, l *Link, k protocol.Kind, timeout time.Duration) *Fault {
+	switch {
+	case c.shut, c.closing && k.Guarded():
+		return &Fault{Kind: Closed}
+	case !k.Guarded():
+		return nil
+	}
+	switch f := c.host.Bar(now, l.node, k); {
+	case f != nil:
+		return f
+	case l.Clock.Suspect(now) > 0:
+		return &Fault{Kind: Unsteady, Left: l.Clock.Suspect(now)}
+	case l.stalled != 0 && now.Sub(l.stalled) > timeout:
+		return &Fault{Kind: Stalled}
+	case k == protocol.Enter && !l.hears:
+		return &Fault{Kind: Deaf}
+	}
+	return nil
+}
+
+func (l *Link) push(now Instant, t task) {
+	t.queued = now
+	switch t.ask.Kind {
+	case protocol.Extend:
+		t.follows = l.hurryFrame(t.attempt)
+		l.urgent.push(t)
+	case protocol.Enter:
+		l.enters.push(t)
+	default:
+		l.queue.push(t)
+		l.unguarded = l.unguarded || !t.ask.Kind.Guarded()
+	}
+	if !l.takes(t.ask.Kind) {
+		l.stalled = earlier(l.stalled, now)
+	}
+	l.sweepBy(now.Add(t.timeout))
+}
+
+func (l *Link) waiting() int { return l.urgent.len() + l.queue.len() + l.enters.len() }
+
+// dropUnwanted fails at once what an attempt has queued in vain. A slow node may be far behind.
+func (c *Client) dropUnwanted(now Instant, a *Attempt) {
+	for i := range c.links {
+		c.links[i].filter(func(t *task) bool {
+			stays := t.attempt != a || t.wanted(now)
+			if !stays {
+				c.fail(now, t, &Fault{Kind: Unwanted})
+			}
+			return stays
+		})
+	}
+}
+
+// takes reports whether an operation of this kind may be written now.
+func (l *Link) takes(k protocol.Kind) bool {
+	if k.Guarded() {
+		return l.ready && !l.silent
+	}
+	return l.ready || l.refused
+}
+
+// hurryFrame makes the frame of a lease urgent if it still waits, and reports whether it did. The
+// node has nothing to extend before.
+func (l *Link) hurryFrame(a *Attempt) (found bool) {
+	if at := &a.lanes[l.node]; at.raised != 0 || at.Said != Nothing || at.Fault != nil {
+		return false
+	}
+	l.queue.filterWhile(func() bool { return !found }, func(t *task) (stay bool) {
+		if found = t.attempt == a && t.ask.ID == a.id && t.ask.Kind == a.frame(); found {
+			l.urgent.push(*t)
+		}
+		return !found
+	})
+	return found
+}
+
+// Ready reports whether the node was greeted, and nothing has happened since that asks for
+// another greeting.
+func (l *Link) Ready() bool { return l.ready }
+
+// WantsGreeting reports whether something waits for the node to be greeted.
+func (l *Link) WantsGreeting() bool { return !l.ready && l.waiting() > 0 }
+
+// Loaded reports whether Take has something to do.
+func (l *Link) Loaded() bool {
+	switch {
+	case l.unanswered >= maxBatch*min(max(int(l.nearest/time.Millisecond), minFlights), maxFlights):
+		return false
+	case l.takes(protocol.Acquire):
+		return l.waiting() > 0
+	}
+	return l.takes(protocol.Release) && l.unguarded
+}
+
+// Idle reports whether the node owes no answer.
+func (l *Link) Idle() bool { return len(l.flights) == 0 }
+
+// Take returns what is to be written to a node now, or nil. The host writes flights in the order
+// in which it takes them, and calls Land for each.
+func (c *Client) Take(now Instant, node int) *Flight {
+	l := &c.links[node]
+	for l.Loaded() {
+		tasks := make([]task, 0, min(l.waiting(), maxBatch))
+		// Extensions leave some room, or a process with too many leases could release none.
+		tasks = c.takeFrom(now, l, &l.urgent, tasks, maxBatch-min(l.queue.len()+l.enters.len(), maxOthers))
+		most := min(len(tasks)+maxOthers, maxBatch)
+		// The line is advice, so it gets a small share, and what frames and releases leave.
+		tasks = c.takeFrom(now, l, &l.enters, tasks, most-min(l.queue.len(), maxOthers*3/4))
+		tasks = c.takeFrom(now, l, &l.queue, tasks, most)
+		l.unguarded = l.unguarded && len(tasks) == most
+		var f *Flight
+		if len(tasks) > 0 {
+			f = c.launch(now, l, tasks)
+		}
+		if c.settle(now); f != nil {
+			return f
+		}
+	}
+	return nil
+}
+
+// takeFrom moves what may be written from a queue to tasks, until those are most.
+func (c *Client) takeFrom(now Instant, l *Link, q *queue[task], tasks []task, most int) []task {
+	q.filterWhile(func() bool { return len(tasks) < most }, func(t *task) (stay bool) {
+		switch {
+		case t.ask.Kind == protocol.Acquire && t.sent != 0 && l.ready: // a frame is never sent twice
+			c.fail(now, t, &Fault{Kind: Changed})
+		case !l.takes(t.ask.Kind):
+			return true
+		case !t.wanted(now):
+			c.fail(now, t, &Fault{Kind: Unwanted})
+		case l.tooLong(t):
+			c.fail(now, t, &Fault{Kind: Mismatch, Err: &TooLongError{MaxTTL: l.longest}})
+		default:
+			tasks = append(tasks, *t)
+		}
+		return false
+	})
+	return tasks
+}
+
+// rank orders the operations of a flight so that those of one script stand together. No release
+// passes what it is to undo: that is not wanted any more.
+func rank(t *task) int {
+	switch t.ask.Kind {
+	case protocol.Extend:
+		if t.follows {
+			return 4
+		}
+		return 0
+	case protocol.Release:
+		return 1
+	case protocol.Acquire:
+		return 3
+	case protocol.Keep, protocol.Copy, protocol.Free: // behind the frame of their lease, and in their order
+		return 4
+	}
+	return 2
+}
+
+// launch makes a flight of tasks.
+func (c *Client) launch(now Instant, l *Link, tasks []task) *Flight {
+	slices.SortStableFunc(tasks, func(a, b task) int { return rank(&a) - rank(&b) })
+	f := &Flight{link: l, tasks: tasks, sent: now, guard: l.guard, standing: l.standing, doubts: l.doubts}
+	f.Call = protocol.Call{Keys: c.cfg.Keys, BestEffort: c.cfg.BestEffort, MaxTTL: c.cfg.MaxTTL.Milliseconds(), Ops: make([]protocol.Op, len(tasks))}
+	if l.ready {
+		f.Call.Guard, f.Call.Durable = l.standing.Guard, l.standing.Durable
+		f.Call.Evictions = l.watchesEvictions(now)
+	}
+	for i := range tasks {
+		t, op := &tasks[i], &f.Call.Ops[i]
+		if t.sent = now; t.errand != nil {
+			*op = t.errand.Op
+		} else {
+			*op = t.attempt.Depart(now, &t.ask, c)
+		}
+		if op.Kind.Stores() {
+			op.Expires = l.Time(now)/1000 + op.TTL
+		}
+		if op.Kind.Counts() {
+			t.seen = l.seen[protocol.Shard(op.Name)]
+		}
+		l.sweepBy(now.Add(t.timeout))
+	}
+	l.flights = append(l.flights, f)
+	l.unanswered += f.weight()
+	return f
+}
+
+// await notes whether a task is waited for.
+func (c *Client) await(t *task, awaited bool) {
+	switch {
+	case awaited && !t.awaited:
+		c.busy++
+	case !awaited && t.awaited:
+		c.busy--
+	}
+	t.awaited = awaited
+}
+
+// fail tells that a task has no answer, unless that was told before.
+func (c *Client) fail(now Instant, t *task, f *Fault) {
+	if c.await(t, false); t.told {
+		return
+	}
+	t.told = true
+	ev := Event{Kind: Failed, Ask: t.ask, Fault: f, Sent: t.sent}
+	if t.errand != nil {
+		t.errand.tell(now, &ev, protocol.Answer{})
+	} else {
+		c.post(t.attempt, ev)
+	}
+}
+
+func (e *Errand) tell(now Instant, ev *Event, ans protocol.Answer) {
+	if e.Done != nil {
+		var b Ballot
+		b.note(now, ev)
+		e.Done(b, ans)
+	}
+}

@@ -1,0 +1,174 @@
+package client
+
+import (
+	"time"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// renew begins a renewal, unless one is under way. Every node is asked, because one that was
+// silent may have the lease, too.
+func (a *Attempt) renew(now Instant) {
+	if a.phase != holding || a.renewing {
+		return
+	}
+	a.beginTurn(now)
+	a.renewing = true
+	for i := range a.lanes {
+		a.ask(i, protocol.Extend)
+	}
+}
+
+func (a *Attempt) stopRenewal() {
+	a.req.NoRenew = true
+	if a.lasts() {
+		a.next = 0
+	}
+}
+
+// renewed takes in the outcome of an extension or a join. An answer to an earlier renewal is
+// true of its node all the same, unless a newer one has overtaken it.
+func (a *Attempt) renewed(now Instant, l *lane, ev *Event) {
+	current := ev.Ask.Turn == a.turn
+	if !a.lasts() || ev.Kind == Failed && !current {
+		return
+	}
+	part := no
+	if ev.Kind == Failed {
+		l.note(now, ev)
+	} else if ev.Sent >= l.heard {
+		l.heard = ev.Sent
+		l.note(now, ev)
+		part = a.learn(now, l, ev)
+	}
+	if a.phase == holding && current {
+		l.part = part
+		a.decideRenewal(now)
+	}
+}
+
+// learn takes in what the answer to an extension or a join says of the lease.
+func (a *Attempt) learn(now Instant, l *lane, ev *Event) part {
+	ans := ev.Answer
+	ours := ans.Holder == a.id || a.req.Mode == protocol.Shared && ans.Holder == protocol.SharedHolder
+	switch {
+	case ans.Code == protocol.Done:
+		l.key = possible
+		a.ack(l, ev)
+		a.prolong()
+		if l.until <= now {
+			return no
+		}
+		return yes
+	case ans.Code == protocol.Broken && ours:
+		a.noteBroken(l)
+		return no
+	case ev.Ask.Kind == protocol.Join:
+		return no
+	}
+	if l.owed(now) {
+		a.effects = append(a.effects, Effect{Vanished, ev.Ask})
+	}
+	if l.keepsRivalsOut(ev) {
+		l.expires = 0
+		return no
+	}
+	a.tampered = a.tampered || now < l.until
+	a.vanish(now, l)
+	if ans.Code == protocol.Barred {
+		a.noteBroken(l)
+	}
+	if ans.Code == protocol.Absent || ours {
+		return missing
+	}
+	return no
+}
+
+// noteBroken takes in that a node will never extend the lease again.
+func (a *Attempt) noteBroken(l *lane) {
+	l.broken, a.tampered = true, true
+	if a.lasts() && a.count(func(l *lane) bool { return l.broken }) > a.cfg.spare() {
+		a.lose(Broken)
+	}
+}
+
+// keepsRivalsOut reports whether a node that lacks the lease still stands by what it granted. A
+// quarantine outlasts all that was granted before the restart, but not what was extended since.
+func (l *lane) keepsRivalsOut(ev *Event) bool {
+	code := ev.Answer.Code
+	return ev.Restart != "" && ev.Restart != l.restart && (code == protocol.Absent || code == protocol.Held || code == protocol.Broken)
+}
+
+// decideRenewal moves a renewal on. It is won when a quorum has extended or joined before the old
+// validity ended: then the old quorum and the new one were held at once, and nobody was in between.
+func (a *Attempt) decideRenewal(now Instant) {
+	extended := a.parts(yes)
+	if a.renewing && extended >= a.cfg.Quorum {
+		a.renewing, a.tampered = false, false
+		a.planRenewal()
+		a.tell(Extended)
+	}
+	// A break by an earlier version bars no join. So without a quorum the holder first hears all
+	// nodes, and looks for signs of one itself.
+	if extended >= a.cfg.Quorum || extended > 0 && a.parts(owing) == 0 && !a.tampered {
+		a.join()
+	}
+	// After a sign of a break the other answers may show that the lease is lost, and not just short of votes.
+	mayBeLost := a.tampered && a.parts(owing) > 0
+	if a.renewing && !a.mayRenew() && !mayBeLost {
+		a.renewing = false
+		if !a.req.NoRenew {
+			a.next = now.Add(renewAgain(a.until.Sub(now), a.dice()))
+		}
+		a.tell(NotExtended)
+	}
+}
+
+// mayRenew reports whether the renewal under way can still reach a quorum.
+func (a *Attempt) mayRenew() bool {
+	possible := a.parts(yes) + a.parts(owing)
+	if possible > 0 && !a.tampered {
+		possible += a.parts(missing)
+	}
+	return possible >= a.cfg.Quorum
+}
+
+// join asks the nodes that miss the lease to store it. So any quorum will do to keep it.
+func (a *Attempt) join() {
+	for i := range a.lanes {
+		if l := &a.lanes[i]; l.part == missing {
+			l.part = owing
+			a.ask(i, protocol.Join)
+		}
+	}
+}
+
+// joinIfRefused spreads a lease that is moved out. A handle is never renewed, and its next owner
+// cannot have nodes join: it does not know whether the lease is still valid.
+func (a *Attempt) joinIfRefused(node int) {
+	l := &a.lanes[node]
+	if l.Said == No && !l.held && !a.tampered {
+		a.ask(node, protocol.Join)
+	}
+}
+
+// planRenewal has the next renewal begin a third of the TTL after the last, which leaves time
+// for two more. Up to a tenth is taken off, so that leases taken together do not stay in step.
+// Renewals begin on a grid, so that those of many leases share a write.
+func (a *Attempt) planRenewal() {
+	if a.req.NoRenew {
+		return
+	}
+	every := a.req.TTL / 3
+	grid := every / 100
+	a.next = a.begun.Add(every - jitter(every/10-grid, a.dice()))
+	a.next -= a.next % Instant(grid)
+	a.next = min(a.next, a.begun.Add(a.until.Sub(a.begun)/2)) // a frame may have been granted less than the TTL
+}
+
+// renewAgain is how long after a failed renewal the next one begins, with left
+// of the validity remaining: sooner and sooner, as often as the time allows.
+func renewAgain(left time.Duration, rnd uint64) time.Duration {
+	pause := min(left/8, time.Second)
+	return max(pause-jitter(pause/4, rnd), time.Millisecond)
+}

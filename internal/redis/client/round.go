@@ -1,0 +1,230 @@
+package client
+
+import "example.com/redlock/internal/redis/protocol"
+
+// beginRound sends a frame to every node that may vote, if those can be a quorum.
+//
+// A frame takes the key for a round trip even if the round cannot be won. Callers that try again
+// and again would so keep the first in line from its turn, and a holder from joining. So they
+// probe a contested name first.
+func (a *Attempt) beginRound(now Instant, bars []*Fault, contested bool) {
+	if a.phase != ready {
+		return
+	}
+	// An id that was undone is dead: a late undo would hit what it is granted later. A takeover
+	// undoes nothing, and keeps its id for the nodes that have handed the lease over.
+	if a.turn > 0 && a.req.Former == "" {
+		a.retire(now)
+		a.id = a.freshID()
+	}
+	a.beginTurn(now)
+	a.phase, a.token, a.byClock = voting, 0, false
+	for i := range a.lanes {
+		l := &a.lanes[i]
+		*l = lane{key: l.key, unsure: l.unsure, ends: l.ends, spot: l.spot}
+		if l.Fault = bars[i]; l.Fault != nil {
+			l.part = no
+		}
+	}
+	a.probing = contested && !a.probing && a.polls(now)
+	if a.probing || a.hopeless() {
+		a.loseRound(now)
+		return
+	}
+	for i := range a.lanes {
+		if a.lanes[i].part == owing {
+			a.ask(i, a.frame())
+		}
+	}
+}
+
+// frame is what a round asks for.
+func (a *Attempt) frame() protocol.Kind {
+	if a.req.Former != "" {
+		return protocol.Replace
+	}
+	return protocol.Acquire
+}
+
+// voted takes in the outcome of a frame.
+func (a *Attempt) voted(now Instant, l *lane, ev *Event) {
+	if ev.Ask.ID != a.id {
+		return
+	}
+	granted := ev.Kind == Answered && ev.Answer.Code == protocol.Granted
+	l.noteKey(ev)
+	if granted && ev.Again && a.phase != voting && a.until == 0 {
+		return // the round was lost without it, so the node stays silent in the verdict
+	}
+	if ev.Ask.Turn == a.turn {
+		l.note(now, ev)
+	}
+	switch {
+	case a.until != 0:
+		a.votedLate(now, l, ev, granted)
+	case a.phase == over && a.req.Former != "" && ev.Kind == Answered:
+		l.note(now, ev)
+		if a.reason() == Gone { // the caller is gone, and the lease turns out to be lost
+			a.sendReleases()
+		}
+	case ev.Ask.Turn != a.turn:
+	case a.phase == voting:
+		a.takeVote(l, ev, granted)
+		a.decideRound(now)
+	case a.phase == judging:
+		a.takeVote(l, ev, granted)
+		a.inquire(ev.Ask.Node)
+		a.judge(now)
+	}
+}
+
+// noteKey takes in what the outcome of a frame says of the key.
+func (l *lane) noteKey(ev *Event) {
+	switch {
+	case l.key != possible, ev.Ask.Kind != protocol.Acquire, l.heard != 0:
+	case ev.Kind == Failed && ev.Sent == 0:
+		l.key = absent
+	case ev.Kind == Answered && ev.Answer.Code == protocol.Refused:
+		l.key = refused
+	}
+}
+
+// takeVote takes a grant for a vote, unless the caller is a newcomer and others wait.
+func (a *Attempt) takeVote(l *lane, ev *Event, granted bool) {
+	l.part = no
+	if ev.Kind == Failed {
+		return
+	}
+	a.highest = max(a.highest, ev.Highest)
+	switch {
+	case !granted && ev.Answer.Line && a.req.Mode == protocol.Shared:
+		l.Said = Behind
+	case granted && (a.inLine || !ev.Answer.Line):
+		l.part, l.kept, l.highest, l.counted = yes, ev.Answer.Kept, ev.Highest, l.raised
+		a.byClock = a.byClock || ev.ByClock
+		a.ack(l, ev)
+	case l.Said == Yes:
+		l.Said = Yielded
+	}
+}
+
+// votedLate takes in the outcome of a frame after the round was won.
+func (a *Attempt) votedLate(now Instant, l *lane, ev *Event, granted bool) {
+	if granted && a.lasts() && ev.Sent >= l.heard {
+		a.ack(l, ev)
+		a.prolong()
+	}
+	if !granted && !ev.Again && a.req.Former != "" {
+		a.releaseFormer(now, ev.Ask.Node)
+	}
+	if a.phase == moving {
+		a.joinIfRefused(ev.Ask.Node)
+	}
+}
+
+// raised takes in the outcome of a raise. A vote that cannot witness the token is of no use.
+func (a *Attempt) raised(now Instant, l *lane, ev *Event) {
+	if a.phase != voting || ev.Ask.Turn != a.turn {
+		return
+	}
+	switch {
+	case l.part != yes:
+	case ev.Kind == Answered && ev.Answer.Code == protocol.Done:
+		l.counted = max(l.counted, ev.Ask.Token)
+	default:
+		l.note(now, ev)
+		l.part = no
+		l.forget()
+	}
+	a.decideRound(now)
+}
+
+// hopeless reports whether the round cannot be won. Beside a node with another configuration
+// it must not be: the quorums of that configuration and ours need not share a node.
+func (a *Attempt) hopeless() bool {
+	return a.parts(no) > a.cfg.spare() ||
+		a.count(func(l *lane) bool { return l.part != no && !l.kept }) <= a.cfg.spare() ||
+		a.count(func(l *lane) bool { return l.Fault != nil && l.Fault.Kind == Mismatch }) > 0
+}
+
+// decideRound moves an open round on.
+func (a *Attempt) decideRound(now Instant) {
+	a.dropShortVotes(now)
+	switch {
+	case a.hopeless():
+		a.loseRound(now)
+	case a.parts(yes) < a.cfg.Quorum:
+	case a.count(func(l *lane) bool { return l.part == yes && !l.kept }) <= a.cfg.spare():
+	case a.count(a.witnesses) < a.cfg.Quorum:
+		a.raise()
+	default:
+		a.win(now)
+	}
+}
+
+// dropShortVotes strikes out the votes of which too little is left. So the validity, the token and
+// "not kept" are all counted on the same nodes, and no rival has had one of these since it voted.
+func (a *Attempt) dropShortVotes(now Instant) {
+	for i := range a.lanes {
+		l := &a.lanes[i]
+		if l.part == yes && l.until.Sub(now) < a.req.MinValidity {
+			l.part, l.Ballot = no, Ballot{Fault: &Fault{Kind: Expired}, Took: l.Took}
+			l.forget()
+		}
+	}
+}
+
+// witnesses reports whether a node vouches for the token: the token is above all numbers from
+// before our key stood, and the counter has reached it while our key stood. The quorums of two
+// holders share such a node, so the later one has the larger token.
+func (a *Attempt) witnesses(l *lane) bool { return a.mayWitness(l) && l.counted >= a.token }
+
+func (a *Attempt) mayWitness(l *lane) bool { return l.part == yes && l.highest < a.token }
+
+// raise chooses a token that a quorum can witness, and has the voters count it.
+func (a *Attempt) raise() {
+	if a.count(a.mayWitness) < a.cfg.Quorum {
+		a.token = a.highest + 1
+	}
+	for i := range a.lanes {
+		if l := &a.lanes[i]; a.mayWitness(l) && l.raised < a.token {
+			l.raised = a.token
+			a.send(Ask{Kind: protocol.Raise, Node: i, ID: a.id, Token: a.token})
+		}
+	}
+}
+
+// win makes a lease of the round.
+func (a *Attempt) win(now Instant) {
+	a.phase, a.until, a.judged = holding, a.validity(), nil
+	a.planRenewal()
+	a.tell(Won)
+	a.winInLine(now)
+	for i := range a.lanes {
+		if a.req.Former != "" && a.lanes[i].part == no {
+			a.releaseFormer(now, i)
+		}
+	}
+}
+
+// loseRound undoes the round. Outside the line it also finds out why it was lost.
+func (a *Attempt) loseRound(now Instant) {
+	a.undoRound()
+	if a.inLine {
+		a.loseInLine(now)
+		return
+	}
+	a.phase = judging
+	for i := range a.lanes {
+		a.inquire(i)
+	}
+	a.judge(now)
+}
+
+// undoRound gives back what the round has taken. A takeover gives back nothing: the owner of
+// the handle was told until when the name is taken.
+func (a *Attempt) undoRound() {
+	if a.req.Former == "" {
+		a.sendReleases()
+	}
+}

@@ -1,0 +1,92 @@
+package client
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// stampSlack is taken off the time since a stamp. It pays for steps of the clocks that are too
+// small to be noticed.
+const stampSlack = 250 * time.Millisecond
+
+// Stamp is what several clocks showed during a quarantine. With a later one it tells how much time
+// has passed while no client watched.
+type Stamp struct {
+	// Credit is how long the quarantine had lasted before any of the clocks was read.
+	Credit time.Duration
+	// Wall is the clock of the client, and Clocks those of the nodes by HelloReply.Voter. All are in
+	// microseconds since 1970.
+	Wall   int64
+	Clocks map[string]int64
+}
+
+// String returns the form that is stored on the node: "<credit in ms> <wall> <voter>=<time> …".
+func (s Stamp) String() string {
+	text := fmt.Sprintf("%d %d", s.Credit.Milliseconds(), s.Wall)
+	for _, voter := range slices.Sorted(maps.Keys(s.Clocks)) {
+		text += fmt.Sprintf(" %s=%d", voter, s.Clocks[voter])
+	}
+	return text
+}
+
+// ParseStamp reads what String wrote. Any other text is the zero Stamp, which proves nothing.
+func ParseStamp(text string) Stamp {
+	words := strings.Split(text, " ")
+	if len(words) < 3 {
+		return Stamp{}
+	}
+	sound := true
+	number := func(digits string, bits int) int64 {
+		n, err := strconv.ParseUint(digits, 10, bits)
+		sound = sound && err == nil
+		return int64(n)
+	}
+	// So few bits keep every sum and difference within a Duration.
+	s := Stamp{Credit: time.Duration(number(words[0], 36)) * time.Millisecond, Wall: number(words[1], 52), Clocks: map[string]int64{}}
+	for _, word := range words[2:] {
+		voter, micros, _ := strings.Cut(word, "=")
+		s.Clocks[voter] = number(micros, 52)
+	}
+	if !sound {
+		return Stamp{}
+	}
+	return s
+}
+
+// Lasted returns how long the quarantine has lasted at least, by the clock that has advanced least
+// between s and now. To make that too long, a quorum of the nodes' clocks must step ahead together,
+// and that of the client, too.
+//
+// It reports false if s is of no use: fewer than a quorum of its nodes were read again, or a clock
+// is behind what it showed.
+func (s Stamp) Lasted(now Stamp, quorum int, driftRate float64) (time.Duration, bool) {
+	least, read := now.Wall-s.Wall, 0
+	for voter, then := range s.Clocks {
+		if micros, ok := now.Clocks[voter]; ok {
+			least = min(least, micros-then)
+			read++
+		}
+	}
+	if read < quorum || least < 0 {
+		return 0, false
+	}
+	advance := time.Duration(least) * time.Microsecond
+	return s.Credit + max(advance-time.Duration(float64(advance)*driftRate)-stampSlack, 0), true
+}
+
+// Reckon decides what a client does that has read the clocks in now, and found the stamp stored.
+// It returns the credit that the client may claim, and a stamp to store or nothing. done is false
+// if too few nodes were read to do either.
+func Reckon(stored string, now Stamp, quorum int, driftRate float64) (credit time.Duration, stamp string, done bool) {
+	if lasted, usable := ParseStamp(stored).Lasted(now, quorum, driftRate); usable {
+		return lasted, "", true
+	}
+	if len(now.Clocks) < quorum {
+		return 0, "", false
+	}
+	return 0, now.String(), true
+}

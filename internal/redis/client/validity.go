@@ -1,0 +1,114 @@
+package client
+
+import (
+	"slices"
+	"time"
+)
+
+// Drift is what a lease gives up for clocks that do not run alike.
+type Drift struct {
+	// Rate is how much faster a node's clock may run, as a fraction.
+	Rate float64
+	// Floor covers the granularity of expiry on the nodes.
+	Floor time.Duration
+}
+
+// stepAllowance is the largest step of a node's clock that goes unnoticed.
+const stepAllowance = 250 * time.Millisecond
+
+// Margin is how much earlier than on the nodes a lease of ttl ends for its
+// holder: MIN_VALIDITY = TTL - elapsed - CLOCK_DRIFT of the Redis documentation
+// ("Distributed Locks with Redis"), and beyond it the step of a node's clock
+// that is too small to be noticed.
+func (d Drift) Margin(ttl time.Duration) time.Duration {
+	return time.Duration(float64(ttl)*d.Rate) + d.Floor + min(stepAllowance, ttl/20)
+}
+
+// Ending says why a lease was lost, or its release went wrong.
+type Ending uint8
+
+// The endings. Zero is none.
+const (
+	// Forgotten: fewer nodes than a quorum still had it.
+	Forgotten Ending = 1 + iota
+	// Passed: its validity has.
+	Passed
+	// Broken: so many nodes refuse that a quorum can never be extended again. The holder learns
+	// of it while its validity lasts.
+	Broken
+	// Unconfirmed: fewer nodes than a quorum have confirmed the release.
+	Unconfirmed
+)
+
+// Ending returns why the lease was lost, or its release went wrong, or zero.
+func (a *Attempt) Ending() Ending { return a.ending }
+
+// Until is the end of the validity. It is zero until a round is won.
+func (a *Attempt) Until() Instant { return a.until }
+
+// lasts reports whether the lease has neither ended nor been given back or moved out.
+func (a *Attempt) lasts() bool { return a.phase == holding || a.phase == moving }
+
+// ack notes that a node has granted or extended the lease. Its time counts from the send, as
+// in Gray and Cheriton, "Leases" (1989): the node starts later, so the holder's term ends first.
+func (a *Attempt) ack(l *lane, ev *Event) {
+	expires := ev.Sent.Add(ev.Lasts)
+	l.held, l.restart, l.expires = true, ev.Restart, max(l.expires, expires)
+	l.until = max(l.until, expires.Add(-a.cfg.Drift.Margin(a.req.TTL)))
+}
+
+// validity is until when a quorum has the lease, or zero.
+func (a *Attempt) validity() Instant {
+	ends := make([]Instant, 0, 16)
+	for i := range a.lanes {
+		ends = append(ends, a.lanes[i].until)
+	}
+	slices.Sort(ends)
+	return ends[a.cfg.spare()]
+}
+
+// prolong moves the end of a lease that lasts to what the nodes have acknowledged.
+func (a *Attempt) prolong() { a.until = max(a.until, a.validity()) }
+
+// forget notes that the node does not have the lease, or may not.
+func (l *lane) forget() { l.held, l.broken, l.until, l.expires = false, false, 0, 0 }
+
+// owed reports whether the node must still have the lease: it cannot have ended by itself.
+func (l *lane) owed(now Instant) bool { return l.held && now < l.expires }
+
+// vanish has the validity fall back to what the other nodes give: this one may vote for a rival.
+func (a *Attempt) vanish(now Instant, l *lane) {
+	l.forget()
+	a.until = max(a.validity(), 1) // zero would say that it was never held
+	a.checkEnd(now)
+}
+
+// distrust takes in that what a node has granted may have ended.
+func (a *Attempt) distrust(now Instant, node int) {
+	switch l := &a.lanes[node]; {
+	case a.lasts():
+		a.vanish(now, l)
+	case a.phase == voting && l.part == yes:
+		l.part, l.Ballot = no, Ballot{Fault: &Fault{Kind: Unsteady, Left: a.cfg.MaxTTL}}
+		l.forget()
+		a.decideRound(now)
+	}
+}
+
+// checkEnd ends the lease if its validity has passed.
+func (a *Attempt) checkEnd(now Instant) {
+	switch {
+	case !a.lasts() || now < a.until:
+	case a.validity() == 0:
+		a.lose(Forgotten)
+	default:
+		a.lose(Passed)
+	}
+}
+
+// lose ends the lease for good. Nothing is released: the holder may still be acting.
+func (a *Attempt) lose(why Ending) {
+	a.phase, a.ending, a.next = lost, why, 0
+	a.tell(Lost)
+	a.leaveLine()
+}

@@ -1,0 +1,235 @@
+package client
+
+import (
+	"slices"
+	"time"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// Reason says why a caller does not have a name. tally.reason has the table.
+type Reason uint8
+
+// The reasons.
+const (
+	// Undecided: too few nodes have answered so far to tell.
+	Undecided Reason = iota
+	// Fatal: a node has another configuration, or too many are unfit.
+	Fatal
+	// ForeignKey: too many nodes have a key that is not ours, and will never expire.
+	ForeignKey
+	// Gone: too many nodes lack the lease that was to be taken over.
+	Gone
+	// Held: somebody holds or keeps the name, or waits for it and comes first.
+	Held
+	// Late: enough nodes may have granted, but too little of the TTL was left.
+	Late
+	// Outage: too many nodes failed.
+	Outage
+	// InQuarantine: the nodes that sit out some time are missing for a quorum.
+	InQuarantine
+	// Contended: a quorum votes, but other callers have some of the votes.
+	Contended
+)
+
+// final reports whether no other round can do better.
+func (r Reason) final() bool { return r == Fatal || r == ForeignKey || r == Gone }
+
+func (r Reason) noQuorum() bool { return r == Outage || r == Late }
+
+// tally counts the nodes by their last answers.
+type tally struct {
+	// A node has failed, is out for some time, has voted, or has yet to answer.
+	failed, out, voted int
+	// Of those that failed: why.
+	mismatched, unfit int
+	// Of those that voted: granted too little time; refused for whatever reason; named a holder;
+	// named a key without an end.
+	expired, refused, taken, endless int
+	// against is how many name holder, whom most do, or say that others come first.
+	against int
+	holder  string
+	// lined is how many have the caller in line.
+	lined    int
+	takeover bool
+}
+
+// reason is the verdict. The first row that fits holds.
+func (t *tally) reason(cfg *Config) Reason {
+	quorum, spare := cfg.Quorum, cfg.spare()
+	missing := t.failed + t.out + t.refused
+	for _, row := range [...]struct {
+		fits   bool
+		reason Reason
+	}{
+		{t.mismatched > 0 || t.unfit > spare, Fatal},
+		{t.takeover && t.refused > spare, Gone},
+		{t.endless > spare, ForeignKey},
+		{t.against >= quorum, Held},
+
+		// No quorum votes in time.
+		{t.failed+t.endless > spare, Outage}, // a key without an end takes its node out for this name
+		{t.failed+t.out > spare, InQuarantine},
+		{missing <= spare && missing+t.expired > spare, Late},
+
+		// A quorum votes, or still may.
+		{t.lined >= quorum, Held},
+		{t.voted < quorum || missing <= spare, Undecided},
+		{t.takeover && t.failed+t.refused > spare, Outage}, // only the nodes that have a lease can hand it over
+		{t.takeover, InQuarantine},
+	} {
+		if row.fits {
+			return row.reason
+		}
+	}
+	return Contended
+}
+
+func (a *Attempt) tally() tally {
+	t := tally{takeover: a.req.Former != "", lined: a.count(func(l *lane) bool { return l.lined })}
+	t.holder, t.against = a.opposition()
+	for i := range a.lanes {
+		switch l := &a.lanes[i]; {
+		case l.Fault.Out():
+			t.out++
+		case l.Fault != nil && l.Fault.Kind == Expired:
+			t.voted++
+			t.expired++
+		case l.failing():
+			t.addFailure(l.Fault.Kind)
+		case l.Said != Nothing:
+			t.addVote(&l.Ballot)
+		}
+	}
+	return t
+}
+
+func (t *tally) addFailure(k FaultKind) {
+	t.failed++
+	switch k {
+	case Mismatch:
+		t.mismatched++
+	case Unfit, Denied:
+		t.unfit++
+	}
+}
+
+func (t *tally) addVote(b *Ballot) {
+	t.voted++
+	if b.Said != Yes && b.Said != Free {
+		t.refused++
+	}
+	if b.Holder == nil {
+		return
+	}
+	t.taken++
+	if h := b.Holder; h.Code == protocol.WrongType || h.Code == protocol.Foreign && h.Remaining < 0 {
+		t.endless++
+	}
+}
+
+// opposition returns the holder that most nodes name, and how many name it or say that others wait.
+func (a *Attempt) opposition() (holder string, nodes int) {
+	for i := range a.lanes {
+		h := a.lanes[i].Holder
+		if h == nil || h.Holder == "" {
+			continue
+		}
+		if n := a.count(func(l *lane) bool { return l.Holder != nil && l.Holder.Holder == h.Holder }); n > nodes {
+			holder, nodes = h.Holder, n
+		}
+	}
+	return holder, nodes + a.count(func(l *lane) bool { return l.Said == Behind })
+}
+
+// reason reads the nodes' last answers.
+func (a *Attempt) reason() Reason {
+	t := a.tally()
+	return t.reason(a.cfg)
+}
+
+// Verdict is why a name was not won, with the answers that this rests on.
+type Verdict struct {
+	Reason  Reason
+	Ballots []Ballot
+	// Owner (Held) is the holder's label. Readers is how many share the name, as far as any node knows.
+	Owner   string
+	Readers int
+	// Kept (Held) tells that the holder has ended, and the name is kept.
+	Kept bool
+	// Remaining (Held, InQuarantine) is how long it takes, if nobody renews, until the holder's
+	// last key is gone, or until enough nodes vote again.
+	Remaining time.Duration
+	// Fault (Fatal) is that of a node.
+	Fault *Fault
+}
+
+// Verdict says why the caller does not have the name. Half a round says nothing, so the round
+// before speaks for it.
+func (a *Attempt) Verdict() Verdict {
+	v := a.readVerdict()
+	if !a.inLine && (a.phase == voting || a.phase == judging) {
+		v = Verdict{Ballots: v.Ballots}
+	}
+	if v.Reason == Undecided && a.judged != nil {
+		return *a.judged
+	}
+	return v
+}
+
+// readVerdict is the verdict of the nodes' last answers.
+func (a *Attempt) readVerdict() Verdict {
+	t := a.tally()
+	v := Verdict{Reason: t.reason(a.cfg), Ballots: a.Ballots()}
+	switch {
+	case v.Reason == Fatal:
+		v.Fault = a.fatalFault(t.mismatched > 0)
+	case v.Reason == InQuarantine:
+		v.Remaining = a.quarantineLeft(&t)
+	case t.against >= a.cfg.Quorum:
+		a.describe(&v, t.holder)
+	}
+	return v
+}
+
+// describe says what the nodes know of the holder. A node that has missed a break has an older record.
+func (a *Attempt) describe(v *Verdict, holder string) {
+	var newest uint64
+	for i := range a.lanes {
+		h := a.lanes[i].Holder
+		if h == nil || h.Holder != holder || *h == keeper || h.Token < newest {
+			continue
+		}
+		if v.Kept = holder == protocol.KeptHolder; v.Kept && h.Token > newest {
+			newest, v.Remaining = h.Token, 0
+		}
+		v.Owner, v.Readers, v.Remaining = h.Owner, max(v.Readers, Readers(h)), max(v.Remaining, Remaining(h))
+	}
+}
+
+// fatalFault returns the first mismatch, or else why the first node is unfit.
+func (a *Attempt) fatalFault(mismatch bool) *Fault {
+	for i := range a.lanes {
+		f := a.lanes[i].Fault
+		if f != nil && (f.Kind == Mismatch || !mismatch && (f.Kind == Unfit || f.Kind == Denied)) {
+			return f
+		}
+	}
+	return nil
+}
+
+// quarantineLeft is how long it takes until the nodes that sit out make up a quorum.
+func (a *Attempt) quarantineLeft(t *tally) time.Duration {
+	left := []time.Duration{0}
+	for i := range a.lanes {
+		if f := a.lanes[i].Fault; f.Out() {
+			left = append(left, f.Left)
+		}
+	}
+	slices.Sort(left)
+	lacking := t.failed + t.out - a.cfg.spare()
+	if lacking <= 0 { // some have refused, and there is no telling for how long they will
+		lacking += t.refused
+	}
+	return left[min(max(lacking, 0), t.out)]
+}

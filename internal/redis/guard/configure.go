@@ -1,0 +1,63 @@
+package guard
+
+import (
+	"strconv"
+	"strings"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// Configure gives the node another configuration, under which it is in quarantine.
+func Configure(s Store, c protocol.Configure) (protocol.ConfigureReply, error) {
+	r, err := update(s, func(n *Node) protocol.ConfigureReply { return n.configure(c) })
+	if err != nil {
+		return protocol.ConfigureReply{}, err
+	}
+	if !r.Done {
+		return r, nil
+	}
+	// The node gave out numbers until its guard changed. It knows them unless it has lost its
+	// data since.
+	n, err := s.Read()
+	if err != nil {
+		return protocol.ConfigureReply{}, err
+	}
+	v := n.view()
+	r.Highest = max(r.Highest, n.Counter)
+	r.Whole = r.Whole && v.same && v.Nonce == c.Nonce && !n.Spoiled
+	return r, nil
+}
+
+func (n *Node) configure(c protocol.Configure) protocol.ConfigureReply {
+	v := n.view()
+	r := protocol.ConfigureReply{
+		Time: n.Time, Shown: v.text, Was: v.Conf, Whole: n.whole(v), Highest: n.highest(v), ByClock: n.ByClock != "",
+	}
+	if v.Nonce != "" && n.Quarantine.Was != "" {
+		r.Was = n.Quarantine.Was
+	}
+	next := protocol.Guard{Life: n.Process.life(), Nonce: c.Nonce, Floor: v.Floor, Conf: c.Conf.String()}
+	if next.Life == "" || v.text != c.Shown || v.foreign() || !newer(c.Conf, v.Conf) {
+		return r
+	}
+	n.begin(v, c.Nonce, r.Whole || !c.Fence)
+	if c.Fence {
+		n.Quarantine.Was = r.Was
+	} else {
+		n.Quarantine.Need, n.Quarantine.Was = strconv.FormatInt(c.Need, 10), ""
+		next.Floor, n.ByClock = max(next.Floor, c.Floor), mark(c.ByClock)
+	}
+	n.show(next, n.logState())
+	r.Done, r.Guard = true, n.Guard
+	return r
+}
+
+// newer reports whether a node that has the configuration stored may be given conf.
+func newer(conf protocol.Conf, stored string) bool {
+	if stored == protocol.NoConf || stored == conf.String() {
+		return true
+	}
+	digits, _, _ := strings.Cut(stored, "|")
+	epoch, ok := protocol.ParseNumber(digits)
+	return ok && epoch < conf.Epoch
+}

@@ -1,0 +1,255 @@
+package guard_test
+
+import (
+	"errors"
+	"testing"
+
+	"example.com/redlock/internal/redis/guard"
+	"example.com/redlock/internal/redis/nodemodel"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+const (
+	now        = int64(1785000000_000_000)
+	formerConf = "1|1|3|2|1000|0|m"
+)
+
+var (
+	keys = protocol.Keyspace{Namespace: "redlock"}
+	conf = protocol.Conf{Epoch: 1, Protocol: protocol.Version, N: 3, Q: 2, MaxTTL: 1000, Members: "m"}
+)
+
+func hello(intent protocol.Intent) protocol.Hello {
+	return protocol.Hello{Keys: keys, Conf: conf, Intent: intent, Nonce: "5f"}
+}
+
+// declared returns a node that votes, and writes a log.
+func declared() *nodemodel.Node {
+	n := nodemodel.New("r0")
+	n.SetLog(true)
+	n.Restart("r1", false)
+	n.Hello(hello(protocol.Declare), now)
+	return n
+}
+
+// raced is a store on which something happens between a read and the swap that rests on it.
+type raced struct {
+	guard.Store
+	before []func() error // one for each swap
+}
+
+func race(n *nodemodel.Node, happens func()) *raced {
+	return &raced{n.Store(keys, now), []func() error{func() error { happens(); return nil }}}
+}
+
+func (r *raced) Swap(old, next guard.State) (bool, error) {
+	if len(r.before) > 0 {
+		err := r.before[0]()
+		if r.before = r.before[1:]; err != nil {
+			return false, err
+		}
+	}
+	return r.Store.Swap(old, next)
+}
+
+func refuse() error { return errors.New("refused") }
+
+func TestTwoGreetingsBeginOneQuarantine(t *testing.T) {
+	n := declared()
+	n.Restart("r2", true)
+	var first protocol.HelloReply
+	h := hello(protocol.Greet)
+	h.Nonce = "77"
+	second, _ := guard.Hello(race(n, func() { first = n.Hello(hello(protocol.Greet), now) }), h)
+	if second.Guard != first.Guard || second.Changed {
+		t.Errorf("%+v, then %+v", first, second)
+	}
+}
+
+func TestALiftDoesNotCoverTheNextProcess(t *testing.T) {
+	n := declared()
+	n.Restart("r2", true)
+	lift := protocol.Watch{Keys: keys, Guard: n.Hello(hello(protocol.Greet), now).Guard, Lift: true}
+	guard.Watch(race(n, func() { n.Restart("r3", true) }), lift)
+	if r := n.Hello(hello(protocol.Greet), now); r.Standing != protocol.StandingQuarantined {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestEachLiftRaisesTheFloor(t *testing.T) {
+	n := declared()
+	n.SetScore(keys.Counters(), "1", 70)
+	for i, intent := range []protocol.Intent{protocol.Suspect, protocol.Leapt, protocol.Suspect} {
+		h := hello(intent)
+		h.Suspect = n.Hello(hello(protocol.Look), now).Guard
+		n.Watch(protocol.Watch{Keys: keys, Guard: n.Hello(h, now).Guard, Lift: true, Floor: 5}, now)
+		g, _ := protocol.ParseGuard(n.Hello(hello(protocol.Look), now).Guard)
+		if g.Nonce != "" || g.Floor != uint64(70+i) || n.Score(keys.Counters(), "1") != 70 {
+			t.Errorf("lift %d: %v, counters %v", i, g, n.Scores(keys.Counters()))
+		}
+	}
+}
+
+func TestCountersAreReadBehindTheFence(t *testing.T) {
+	fence := protocol.Configure{Keys: keys, Conf: conf, Shown: guardOf(conf, "r1"), Nonce: "88", Fence: true}
+	n := declared()
+	if r, _ := guard.Configure(race(n, func() { n.SetScore(keys.Counters(), "1", 70) }), fence); r.Highest != 70 || !r.Whole {
+		t.Errorf("a last grant: %+v", r)
+	}
+	n = declared()
+	if r, _ := guard.Configure(race(n, func() { n.Restart("r2", true) }), fence); r.Whole {
+		t.Errorf("a restart: %+v", r)
+	}
+}
+
+func TestSpoiledCountersTellNothing(t *testing.T) {
+	n := declared()
+	n.Set(keys.Counters(), nodemodel.Value{Text: "x"})
+	if r := n.Tokens(protocol.Tokens{Keys: keys, Guard: guardOf(conf, "r1")}, now); r.Voting {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestDurabilityChangesTheGuard(t *testing.T) {
+	n := declared()
+	seen := map[string]bool{guardOf(conf, "r1"): true}
+	for i, step := range []struct {
+		intent                 protocol.Intent
+		log, durable, unlogged bool
+	}{
+		{protocol.Vouch, true, true, false},
+		{protocol.Unvouch, false, true, true},
+		{protocol.Greet, true, true, false},
+		{protocol.Unvouch, true, false, false},
+	} {
+		n.SetLog(step.log)
+		r := n.Hello(hello(step.intent), now)
+		if seen[r.Guard] || r.Durable != step.durable || r.Unlogged != step.unlogged || n.Hello(hello(protocol.Greet), now) != r {
+			t.Errorf("step %d: %+v", i, r)
+		}
+		seen[r.Guard] = true
+	}
+}
+
+// The mark would come back with the log, which does not have its end.
+func TestLogEndsBeforeTheMark(t *testing.T) {
+	n := declared()
+	n.Hello(hello(protocol.Vouch), now)
+	if r, _ := guard.Hello(race(n, func() { n.SetLog(false) }), hello(protocol.Unvouch)); !r.Unlogged {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestOnlyTheRecordMayBeRefused(t *testing.T) {
+	n, h := declared(), hello(protocol.Greet)
+	h.Record = "1 2 3"
+	if r, err := guard.Hello(&raced{n.Store(keys, now), []func() error{refuse}}, h); err != nil || r.Record != "" {
+		t.Errorf("%+v, %v", r, err)
+	}
+	n.FreeBacklog()
+	if r, err := guard.Hello(&raced{n.Store(keys, now), []func() error{refuse}}, h); err == nil {
+		t.Errorf("a guard that is not stored: %+v", r)
+	}
+}
+
+// former returns a node of protocol 1 whose highest number is 70.
+func former(shown string) *nodemodel.Node {
+	n := nodemodel.New("r1")
+	n.SetReplication("life", "", 0)
+	n.Set(keys.Guard(), nodemodel.Value{Text: shown})
+	for field, text := range map[string]string{"floor": "30", "1": "70", "since": "9999", "clock": "1"} {
+		n.SetField(keys.FormerCounters(), field, text)
+	}
+	return n
+}
+
+func TestTakeOver(t *testing.T) {
+	const master, votes, waits = "abcdefabcdefabcdef", "life:70|", "quarantine:life:5f:70|"
+	for rule, test := range map[string]struct {
+		shown, note, replID2 string
+		received             int64
+		want                 string
+	}{
+		"it votes":                 {shown: "r1", want: votes},
+		"restarted":                {shown: "r0", want: waits},
+		"in quarantine":            {shown: "quarantine:r1:77", want: waits},
+		"promoted":                 {shown: "r1", replID2: master, want: waits},
+		"promoted long ago":        {shown: "r1", received: 9, want: waits},
+		"promoted since the note":  {shown: "r1", note: "r1 before 5 0", received: 9, want: waits},
+		"promoted before the note": {shown: "r1", note: "r1 before 9 0", received: 9, want: votes},
+		"promoted, and sat it out": {shown: "r1.abcdefabcdef", replID2: master, received: 9, want: votes},
+	} {
+		n := former(test.shown + "|" + formerConf)
+		n.SetReplication("life", test.replID2, test.received)
+		n.Set(keys.Process(), nodemodel.Value{Text: test.note})
+		for range 2 {
+			r := n.Hello(hello(protocol.TakeOver), now)
+			if r.Guard != test.want+conf.String() || !r.ByClock || r.Whole || len(n.Fields(keys.FormerCounters())) > 0 {
+				t.Errorf("%s: %+v, keys %q", rule, r, n.Keys(now))
+			}
+		}
+	}
+}
+
+func TestTakeOverKeepsAFence(t *testing.T) {
+	n := former("quarantine:r1:77|2|1|3|2|5000|0|m")
+	n.SetField(keys.Quarantine(), "was", formerConf)
+	n.SetField(keys.Quarantine(), "kept", "1")
+	if r := n.Hello(hello(protocol.TakeOver), now); r.Was != conf.String() || !r.Whole || r.Guard != "quarantine:life:5f:70|2|2|3|2|5000|0|m" {
+		t.Errorf("%+v", r)
+	}
+}
+
+// A client of protocol 1 gets a last number, and then the takeover is interrupted.
+func TestTakeOverGoesOn(t *testing.T) {
+	n := former("r1|" + formerConf)
+	s := race(n, func() { n.SetField(keys.FormerCounters(), "1", "71") })
+	s.before = append(s.before, refuse)
+	if _, err := guard.Hello(s, hello(protocol.TakeOver)); err == nil {
+		t.Fatal("not interrupted")
+	}
+	if r := n.Hello(hello(protocol.Declare), now); r.Standing != protocol.StandingMismatch || r.Guard == "r1|"+formerConf {
+		t.Errorf("half way: %+v", r)
+	}
+	if r := n.Hello(hello(protocol.TakeOver), now); r.Guard != "life:71|"+conf.String() {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestBlankQuarantineOfProtocol1(t *testing.T) {
+	for intent, want := range map[protocol.Intent]string{
+		protocol.Look: "", protocol.Greet: "quarantine:life:5f:70|-", protocol.Declare: "life:70|" + conf.String(),
+	} {
+		if r := former("quarantine:r1:77|-").Hello(hello(intent), now); r.Guard != want {
+			t.Errorf("intent %d: %+v", intent, r)
+		}
+	}
+}
+
+// guardOf returns what a node shows that was declared under c.
+func guardOf(c protocol.Conf, life string) string {
+	return protocol.Guard{Life: life, Conf: c.String()}.String()
+}
+
+func TestTheLargestFloorStaysReadable(t *testing.T) {
+	n := nodemodel.New("r1")
+	shown := protocol.Guard{Life: "r1", Nonce: "77", Floor: protocol.MaxExact - 1, Conf: conf.String()}.String()
+	n.Set(keys.Guard(), nodemodel.Value{Text: shown})
+	n.Watch(protocol.Watch{Keys: keys, Guard: shown, Lift: true}, now)
+	if r := n.Hello(protocol.Hello{Keys: keys, Conf: conf}, now); r.Standing != protocol.StandingOK {
+		t.Errorf("%s with the guard %s", r.Standing, r.Guard)
+	}
+}
+
+// A server that starts from an old snapshot shows the same guard, and has older counters.
+func TestARestartedNodeDoesNotReportThatItVotes(t *testing.T) {
+	n := declared()
+	ask := protocol.Tokens{Keys: keys, Guard: n.Hello(hello(protocol.Look), now).Guard}
+	if !n.Tokens(ask, now).Voting {
+		t.Fatal("it does not vote before the restart")
+	}
+	n.Restart("r2", true)
+	if n.Tokens(ask, now).Voting {
+		t.Error("it votes after the restart")
+	}
+}

@@ -1,0 +1,193 @@
+// Package guard has the rules by which a node's guard changes: when a quarantine begins and
+// ends, and how a node gets another configuration or protocol.
+//
+// A script must not ask who the server is, so the client decides. It reads the node, works out
+// the next state, and stores that unless somebody else was faster. The server may restart
+// between the read and the write. That is safe, because the new guard names the life that was
+// read: the next reader sees that it is over.
+//
+// The package has no clock, randomness or I/O of its own.
+package guard
+
+import (
+	"cmp"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// Store is the keys of one namespace on one node.
+type Store interface {
+	// Read returns the data of one instant, and the process that had them.
+	Read() (Node, error)
+	// Swap stores next in one step if the node still has old, and reports whether it did.
+	//
+	// Quarantine is not compared, so that clients who claim credit hold up nobody. If its nonce
+	// stays the same, the larger credit is kept. Former is not compared either.
+	// If it becomes zero, the keys of protocol 1 are deleted.
+	Swap(old, next State) (bool, error)
+}
+
+// Node is what is read of a node.
+type Node struct {
+	State
+	Process Process
+	// Time is the node's clock in microseconds since 1970.
+	Time int64
+	// Counter is the largest counter up to MaxCounter.
+	Counter uint64
+	// Spoiled tells that the key of the counters holds another type.
+	Spoiled bool
+}
+
+// MaxCounter is the largest counter that operations accept. A larger one is no token.
+const MaxCounter = protocol.MaxExact - 2
+
+// State is what a node stores about itself. An empty string stands for a missing key or field.
+type State struct {
+	Guard string
+	// Durable and ByClock are marks.
+	Durable, ByClock string
+	// Record is what clients keep of the node's clock.
+	Record string
+	// Note is what was seen of the process when the guard was last checked.
+	Note string
+	// Evictions is what was seen then of the keys that it has evicted.
+	Evictions string
+	// Term is the last one in which sentinels have named the server, if they have.
+	Term string
+	// Stamp is the nonce of a quarantine, a space, and what clocks showed during it.
+	Stamp      string
+	Quarantine Quarantine
+	Former     Former
+}
+
+// Quarantine is the hash that describes a quarantine.
+type Quarantine struct {
+	Nonce string
+	// Credit is how many milliseconds clients have watched, and Need how many a change of
+	// configuration asks for.
+	Credit, Need string
+	// Kept marks counters that have forgotten nothing.
+	Kept string
+	// Was is the configuration before the node was fenced.
+	Was string
+}
+
+// Former is what the counters of protocol 1 say.
+type Former struct {
+	Exists  bool
+	Highest uint64
+	ByClock bool
+}
+
+// Slot is a part of a State, and the name of the key or field that stores it.
+type Slot struct {
+	Name string
+	Text *string
+}
+
+// Strings returns the parts that are keys of their own, the guard first.
+func (s *State) Strings(k protocol.Keyspace) []Slot {
+	return []Slot{
+		{k.Guard(), &s.Guard}, {k.Durable(), &s.Durable}, {k.ByClock(), &s.ByClock},
+		{k.Clock(), &s.Record}, {k.Process(), &s.Note}, {k.Evictions(), &s.Evictions}, {k.Stamp(), &s.Stamp},
+		{k.Term(), &s.Term},
+	}
+}
+
+// Fields returns the fields of the hash, nonce and credit first.
+func (q *Quarantine) Fields() []Slot {
+	return []Slot{{"nonce", &q.Nonce}, {"credit", &q.Credit}, {"need", &q.Need}, {"kept", &q.Kept}, {"was", &q.Was}}
+}
+
+// update applies a rule to the node, and again for as long as others change it in between.
+// After an error the reply is the one for the change that failed.
+func update[R any](s Store, rule func(*Node) R) (reply R, err error) {
+	for {
+		n, err := s.Read()
+		if err != nil {
+			var none R
+			return none, err
+		}
+		old := n.State
+		if reply = rule(&n); n.State == old {
+			return reply, nil
+		}
+		if done, err := s.Swap(old, n.State); done || err != nil {
+			return reply, err
+		}
+	}
+}
+
+// view is a node's guard as it is to be understood.
+type view struct {
+	protocol.Guard
+	// text is the whole guard. It is empty for a blank node.
+	text string
+	// known tells that the guard is one of this protocol.
+	known bool
+	// same tells that the process still has the data that the guard was written for.
+	same bool
+	// evicted tells that only evicted keys speak against that.
+	evicted bool
+}
+
+// view reads the guard. A life that was only renamed appears under its present name.
+func (n *Node) view() view {
+	if g, ok := protocol.ParseGuard(n.Guard); ok {
+		continues := n.Process.continues(g.Life, parseNote(n.Note))
+		if continues {
+			g.Life = n.Process.ReplID
+		}
+		continues = continues && !n.cameBack()
+		evicted := continues && n.evicted()
+		return view{Guard: g, text: g.String(), known: true, same: continues && !evicted, evicted: evicted}
+	}
+	if g, ok := protocol.ParseFormerGuard(n.Guard); n.Guard == "" || ok && g.Conf == protocol.NoConf {
+		return view{Guard: protocol.Guard{Conf: protocol.NoConf, Floor: n.Former.Highest}}
+	}
+	return view{Guard: protocol.Guard{Conf: protocol.NoConf}, text: n.Guard}
+}
+
+// cameBack reports whether sentinels have had another master since the guard was last checked.
+// The server itself does not tell that, if it was named again before it ever became a replica.
+// Without a stored term, only the first will do.
+func (n *Node) cameBack() bool {
+	return n.Process.Term != "" && cmp.Or(n.Term, "0") != n.Process.Term
+}
+
+// foreign reports whether the guard was written by somebody else, or in another protocol.
+func (v view) foreign() bool { return !v.known && v.text != "" }
+
+// show stores a guard that names the present life, and notes the process beside it.
+func (n *Node) show(g protocol.Guard, log logState) {
+	g.Floor = min(g.Floor, protocol.MaxExact-1) // nobody could read a larger one
+	n.noteEvictions(g.Nonce)
+	n.Term = cmp.Or(n.Process.Term, n.Term)
+	if n.stamp(g.Nonce) == "" {
+		n.Stamp = ""
+	}
+	n.Guard, n.Note, n.Former = g.String(), n.Process.note(log).String(), Former{}
+}
+
+// whole reports whether the counters have forgotten nothing.
+func (n *Node) whole(v view) bool { return v.same && (v.Nonce == "" || n.Quarantine.Kept != "") }
+
+// highest is the largest number that the node may have given out.
+func (n *Node) highest(v view) uint64 { return max(n.Counter, v.Floor) }
+
+// mark is how a boolean is stored.
+func mark(set bool) string {
+	if set {
+		return "1"
+	}
+	return ""
+}
+
+// millis reads a stored duration. Anything else counts as 0.
+func millis(text string) int64 {
+	if number, ok := protocol.ParseNumber(text); ok {
+		return int64(number)
+	}
+	return 0
+}

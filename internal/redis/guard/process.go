@@ -1,0 +1,111 @@
+package guard
+
+import (
+	"strings"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// Process is what a server says of itself, whatever data it has.
+type Process struct {
+	RunID string
+	// ReplID is drawn anew at each start and each promotion. It is also drawn anew when the
+	// first replica attaches and when the replication backlog is freed.
+	ReplID string
+	// ReplID2 names the master that a promotion replaced. Any other new ReplID clears it.
+	ReplID2 string
+	// Received is how many bytes the process was sent as a replica, in digits.
+	Received string
+	// Untold tells that the server does not say ReplID2 or Received. It may have been promoted, then.
+	Untold bool
+	// Logs tells that the process writes a log, from which it comes back. Rewrites tells that it
+	// writes the log anew or is about to, and Rewrote that it has done so since it started.
+	Logs, Rewrites, Rewrote bool
+
+	// The rest is as in protocol.HelloReply.
+	Term                        string
+	Version, Role, Master, Mode string
+	Memory                      protocol.Memory
+}
+
+// life is empty for a replica.
+func (p *Process) life() string {
+	if p.Role != "master" {
+		return ""
+	}
+	return p.ReplID
+}
+
+func (p *Process) promoted() bool { return p.Untold || strings.Trim(p.ReplID2, "0") != "" }
+
+// continues reports whether the process has the data that it had in the given life.
+//
+// A new ReplID alone does not speak against that. But the sign of a promotion goes with the
+// backlog. After that, only Received tells that the process was given another's data.
+func (p *Process) continues(life string, seen note) bool {
+	switch {
+	case p.life() == "":
+		return false
+	case seen.replID != life:
+		return life == p.ReplID
+	}
+	return seen.runID == p.RunID && (life == p.ReplID || !p.promoted() && seen.received == p.Received)
+}
+
+// cameFromLog reports whether the process replaced the noted one, and has its data from the
+// log. A log that was switched on later shows as a rewrite. A process that was a replica may
+// be behind itself, whatever its disk has.
+func (p *Process) cameFromLog(seen note) bool {
+	return seen.runID != "" && seen.runID != p.RunID &&
+		p.Logs && !p.Rewrites && !p.Rewrote && !p.promoted() && p.Received == "0"
+}
+
+// logState says whether a node is marked as durable, and whether its log bears that out.
+type logState string
+
+const (
+	unmarked logState = "0"
+	logged   logState = "1"
+	unlogged logState = "-" // marked, but the log does not have all of the data
+)
+
+// logs reports whether the log has all of the data. A log that is switched on has them once
+// a rewrite has ended.
+func (n *Node) logs() bool {
+	return n.Process.Logs && !(n.Process.Rewrites && parseNote(n.Note).log == unlogged)
+}
+
+// logState is the present one.
+//
+// A marked node comes back with what its log has. If the log was switched off, the mark comes
+// back too, and nothing tells what was granted meanwhile. So a mark that was deleted counts
+// until the log is seen to have taken that in.
+func (n *Node) logState() logState {
+	seen := parseNote(n.Note)
+	switch {
+	case n.Durable != "" && n.logs():
+		return logged
+	case n.Durable != "", !n.logs() && seen.runID == n.Process.RunID && seen.log != unmarked:
+		return unlogged
+	}
+	return unmarked
+}
+
+// note is what was seen of a process.
+type note struct {
+	runID, replID, received string
+	log                     logState
+}
+
+func (p *Process) note(log logState) note { return note{p.RunID, p.ReplID, p.Received, log} }
+
+func (n note) String() string {
+	return n.runID + " " + n.replID + " " + n.received + " " + string(n.log)
+}
+
+func parseNote(text string) note {
+	if words := strings.Split(text, " "); len(words) == 4 {
+		return note{words[0], words[1], words[2], logState(words[3])}
+	}
+	return note{log: unmarked}
+}

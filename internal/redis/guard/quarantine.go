@@ -1,0 +1,95 @@
+package guard
+
+import (
+	"strconv"
+	"strings"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// begin replaces what belonged to the guard v, for the quarantine nonce or for none. The record
+// of the clock goes, because the clock may be another one. The demands of a change of
+// configuration hold for the next quarantine, too.
+func (n *Node) begin(v view, nonce string, whole bool) {
+	old := n.Quarantine
+	n.Record, n.Quarantine = "", Quarantine{}
+	if nonce == "" {
+		return
+	}
+	n.Quarantine = Quarantine{Nonce: nonce, Credit: "0", Kept: mark(whole)}
+	if v.Nonce != "" {
+		n.Quarantine.Need, n.Quarantine.Was = old.Need, old.Was
+	}
+}
+
+// credit is how many milliseconds the quarantine nonce was watched.
+func (n *Node) credit(nonce string) int64 {
+	if n.Quarantine.Nonce != nonce {
+		return 0
+	}
+	return millis(n.Quarantine.Credit)
+}
+
+// stamp is that of the quarantine nonce. Clients of earlier versions leave that of another behind.
+func (n *Node) stamp(nonce string) string {
+	if of, stamp, _ := strings.Cut(n.Stamp, " "); of == nonce {
+		return stamp
+	}
+	return ""
+}
+
+// Watch takes in how long a client has watched a quarantine. It lifts the quarantine if the
+// client wants that, the credit suffices, and the node is not fenced.
+func Watch(s Store, w protocol.Watch) (protocol.WatchReply, error) {
+	r, err := update(s, func(n *Node) protocol.WatchReply { return n.watch(w) })
+	if err != nil {
+		return protocol.WatchReply{}, err
+	}
+	return r, nil
+}
+
+func (n *Node) watch(w protocol.Watch) protocol.WatchReply {
+	r, v := protocol.WatchReply{Time: n.Time}, n.view()
+	if !v.same || v.Nonce == "" || v.text != w.Guard {
+		return r
+	}
+	r.Known, r.Credit = true, n.credit(v.Nonce)
+	if w.Credit > r.Credit {
+		r.Credit = w.Credit
+		n.Quarantine.Nonce, n.Quarantine.Credit = v.Nonce, strconv.FormatInt(w.Credit, 10)
+	}
+	if w.Stamp != "" {
+		n.Stamp = v.Nonce + " " + w.Stamp
+	}
+	if r.Lifted = w.Lift && r.Credit >= w.Need && n.Quarantine.Was == ""; r.Lifted {
+		n.lift(v, w)
+	}
+	return r
+}
+
+// lift ends a quarantine. The floor rises above the stored one, so that a client that missed
+// the whole quarantine finds another guard. After a flush an earlier guard may come back.
+func (n *Node) lift(v view, w protocol.Watch) {
+	next := protocol.Guard{Life: v.Life, Floor: max(v.Floor+1, n.Counter), Conf: v.Conf}
+	if !n.whole(v) {
+		next.Floor, n.ByClock = max(next.Floor, w.Floor), mark(w.ByClock)
+	}
+	if next.Conf == protocol.NoConf {
+		next.Conf = w.Conf
+	}
+	n.Quarantine = Quarantine{}
+	n.show(next, parseNote(n.Note).log)
+}
+
+// Tokens returns the largest number given out under any name.
+func Tokens(s Store, t protocol.Tokens) (protocol.TokensReply, error) {
+	n, err := s.Read()
+	if err != nil {
+		return protocol.TokensReply{}, err
+	}
+	v := n.view()
+	return protocol.TokensReply{
+		Time: n.Time, Voting: v.same && v.Nonce == "" && v.text == t.Guard && !n.Spoiled,
+		Highest: n.highest(v), ByClock: n.ByClock != "",
+	}, nil
+}

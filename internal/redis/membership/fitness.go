@@ -1,0 +1,141 @@
+package membership
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// minVersion is the first with PEXPIRE … GT.
+const minVersion = 7
+
+// Unfit returns what the node's own words have against its vote, or nil.
+func (ro *Roster) Unfit(r protocol.HelloReply) error {
+	objections := []*backend.UnfitError{TooOld(r.Version), Misplaced(r), ro.Replica(r), Evicts(r), NotAsMarked(r)}
+	if ro.BestEffort { // it is told nothing else
+		objections = []*backend.UnfitError{ro.Replica(r)}
+	}
+	for _, e := range objections {
+		if e != nil {
+			return e
+		}
+	}
+	return nil
+}
+
+func unfit(reason backend.UnfitReason, format string, args ...any) *backend.UnfitError {
+	return &backend.UnfitError{Reason: reason, Text: fmt.Sprintf(format, args...)}
+}
+
+// TooOld refuses a version that lacks what the scripts need.
+func TooOld(version string) *backend.UnfitError {
+	major, _, _ := strings.Cut(version, ".")
+	if v, err := strconv.Atoi(major); err != nil || v < minVersion {
+		return unfit(backend.UnfitVersion, "server version %q is too old: a node needs Redis %d.0 or later, or Valkey", version, minVersion)
+	}
+	return nil
+}
+
+// Misplaced refuses a server that runs in another mode than its URL says.
+func Misplaced(r protocol.HelloReply) *backend.UnfitError {
+	want := "standalone"
+	if r.Placement == protocol.InCluster {
+		want = "cluster"
+	}
+	if r.Mode != want {
+		return wrongMode(r.Mode)
+	}
+	return nil
+}
+
+func wrongMode(mode string) *backend.UnfitError {
+	return unfit(backend.UnfitMode, "server runs in %s mode", mode)
+}
+
+// Replica refuses a server that is no master.
+func (ro *Roster) Replica(r protocol.HelloReply) *backend.UnfitError {
+	if r.Role == "master" {
+		return nil
+	}
+	if r.Master == "" {
+		return unfit(backend.UnfitReplica, "server is a replica")
+	}
+	if m := ro.listed(r.Master); m != nil {
+		e := unfit(backend.UnfitReplica, "server is a replica of %s, which is a node itself", m.Node.Name())
+		e.Other = m.Node.Name()
+		return e
+	}
+	e := unfit(backend.UnfitReplica, "server is a replica of %s", r.Master)
+	e.Other = r.Master
+	return e
+}
+
+// listed returns the node with the address host:port, as INFO writes it, or nil.
+func (ro *Roster) listed(address string) *Member {
+	for _, m := range ro.Members {
+		named, _, _ := strings.Cut(m.Node.Name(), "/")
+		if host, port, err := net.SplitHostPort(named); err == nil && host+":"+port == address {
+			return m
+		}
+	}
+	return nil
+}
+
+// Evicts refuses a server whose evictions cannot be sat out.
+func Evicts(r protocol.HelloReply) *backend.UnfitError {
+	if r.Eviction == protocol.Evicting {
+		return unfit(backend.UnfitEviction, "server keeps evicting keys (maxmemory-policy is %s), and votes only after a quarantine without any; %s",
+			r.Memory.Policy, OrBestEffort)
+	}
+	return nil
+}
+
+// NotAsMarked refuses a node that is marked as durable, and cannot be.
+func NotAsMarked(r protocol.HelloReply) *backend.UnfitError {
+	if !r.Durable {
+		return nil
+	}
+	return cmp.Or(NeverDurable(r), unlogged(r))
+}
+
+// NeverDurable refuses to take a server for durable that may forget however it writes its log.
+func NeverDurable(r protocol.HelloReply) *backend.UnfitError {
+	switch {
+	case r.Placement != protocol.AtAddress:
+		return unfit(backend.UnfitPersistence, "behind Sentinel or in a cluster a node cannot be durable: a replica may take its place")
+	case r.Memory.MayEvict(): // a restart resets its count
+		return unfit(backend.UnfitEviction, "a durable node must not evict, but maxmemory-policy is %s", r.Memory.Policy)
+	}
+	return nil
+}
+
+// unlogged is about a durable node without a log. After a restart it would vote at once,
+// and nothing would tell that the log lacks what was granted meanwhile.
+func unlogged(r protocol.HelloReply) *backend.UnfitError {
+	if r.Unlogged {
+		return unfit(backend.UnfitPersistence, "marked as durable, but writes no log: set appendonly yes, and it votes when the first rewrite has ended")
+	}
+	return nil
+}
+
+// SameServer refuses the second address of a server.
+func SameServer(as string) *backend.UnfitError {
+	e := unfit(backend.UnfitSameServer, "it is the same server as %s", as)
+	e.Other = as
+	return e
+}
+
+// SeveralServers refuses an address that several servers share.
+func SeveralServers() *backend.UnfitError {
+	return unfit(backend.UnfitSeveralServers, "its address leads to several servers, and each would vote for itself")
+}
+
+// NotPermitted refuses a server at which the user lacks a right.
+func NotPermitted(err error) *backend.UnfitError {
+	return &backend.UnfitError{Reason: backend.UnfitPermission, Err: err}
+}

@@ -1,0 +1,298 @@
+package nodemodel
+
+import (
+	"strconv"
+	"strings"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// Apply carries out a whole call at now, the node's clock in microseconds since 1970. A real
+// server lets commands of others come between: Do and Trailer are the pieces for that.
+func (n *Node) Apply(c *protocol.Call, now int64) protocol.Reply {
+	reply := protocol.Reply{Answers: make([]protocol.Answer, len(c.Ops))}
+	for i, op := range c.Ops {
+		reply.Answers[i] = n.Do(c, op, now)
+	}
+	reply.Trailer = n.Trailer(c, now)
+	return reply
+}
+
+// Plain reports whether op is made of plain commands: FrameSet, then FrameCount. Any other
+// operation is one step.
+func Plain(op protocol.Op) bool { return op.Kind == protocol.Acquire && op.Mode == protocol.Exclusive }
+
+// Do carries out one operation of c.
+func (n *Node) Do(c *protocol.Call, op protocol.Op, now int64) protocol.Answer {
+	if Plain(op) {
+		return n.FrameCount(c, op, n.FrameSet(c, op, now), now)
+	}
+	return n.begin(c, op, now).script()
+}
+
+// FrameSet is the SET of an exclusive frame. Its answer is for FrameCount to complete.
+func (n *Node) FrameSet(c *protocol.Call, op protocol.Op, now int64) protocol.Answer {
+	r := n.begin(c, op, now)
+	switch {
+	case op.Expires <= 0:
+		return failed("invalid expire time")
+	case !r.vacant(protocol.Exclusive):
+		return protocol.Answer{Code: protocol.Refused}
+	case op.Expires >= r.ms():
+		r.store(op.ID, protocol.Exclusive, op.Expires)
+	}
+	return protocol.Answer{Code: protocol.Granted}
+}
+
+// FrameCount is the rest of an exclusive frame, whose SET was answered with set.
+func (n *Node) FrameCount(c *protocol.Call, op protocol.Op, set protocol.Answer, now int64) protocol.Answer {
+	r := n.begin(c, op, now)
+	_, sound := r.counter()
+	a := r.count(set.Code)
+	switch {
+	case set.Code == protocol.Failed:
+		return set
+	case !sound:
+		return failed("bad counter")
+	}
+	if value, _ := r.value(); a.Code == protocol.Granted && !strings.HasPrefix(value.Text, op.ID) {
+		a.Code = protocol.Stale
+	}
+	a.Line, a.Kept = n.exists(c.Keys.Line(op.Name), now), r.kept()
+	return a
+}
+
+// Trailer is what the node says of itself behind the operations of c.
+func (n *Node) Trailer(c *protocol.Call, now int64) protocol.Trailer {
+	if !c.Trailed() {
+		return protocol.Trailer{}
+	}
+	shown, _ := n.get(c.Keys.Guard(), now)
+	t := protocol.Trailer{Time: now, Guard: shown.Text, Term: n.process.term}
+	if !c.BestEffort && (!c.Durable || n.Logs()) {
+		t.Life = n.Life()
+	}
+	if c.Evictions {
+		t.Evicted = n.process.memory().Evicted
+	}
+	return t
+}
+
+// run is one operation under way.
+type run struct {
+	node *Node
+	call *protocol.Call
+	op   protocol.Op
+	key  string // of the lease
+	now  int64
+	// dropped tells that it has dropped a place from the line.
+	dropped bool
+}
+
+func (n *Node) begin(c *protocol.Call, op protocol.Op, now int64) *run {
+	return &run{node: n, call: c, op: op, key: c.Keys.Lease(op.Name), now: now}
+}
+
+// ms is the node's clock in milliseconds.
+func (r *run) ms() int64 { return r.now / 1000 }
+
+// value is the string under the key of the lease.
+func (r *run) value() (Value, bool) { return r.node.get(r.key, r.now) }
+
+// shown is the guard that the node shows.
+func (r *run) shown() string {
+	guard, _ := r.node.get(r.call.Keys.Guard(), r.now)
+	return guard.Text
+}
+
+// serves reports whether the stored guard will do for the operation.
+func (r *run) serves() bool {
+	shown, known := protocol.ParseGuard(r.shown())
+	expected, named := protocol.ParseGuard(r.call.Guard)
+	return named && (expected.Life == protocol.AnyLife || known && shown.Serves(expected, r.op.Kind))
+}
+
+// script carries out an operation that is one step.
+func (r *run) script() protocol.Answer {
+	kind := r.op.Kind
+	switch {
+	case kind.Guarded() && kind != protocol.Acquire && !r.serves():
+		return protocol.Answer{Code: protocol.NoGuard}
+	case r.revives():
+		return protocol.Answer{Code: protocol.Barred}
+	case kind.Stores() && r.ms() > r.op.Expires:
+		return protocol.Answer{Code: protocol.Stale}
+	case kind.Counts():
+		if _, sound := r.counter(); !sound {
+			return failed("bad counter")
+		}
+	}
+	switch kind {
+	case protocol.Acquire:
+		return r.share()
+	case protocol.Extend:
+		return r.extend()
+	case protocol.Join:
+		return r.join()
+	case protocol.Raise:
+		return r.raise()
+	case protocol.Replace:
+		return r.replace()
+	case protocol.Release:
+		return r.release()
+	case protocol.Break:
+		return r.breakLease()
+	case protocol.Inspect:
+		return r.holder()
+	case protocol.Enter:
+		return r.enter()
+	case protocol.Keep:
+		return r.keep()
+	case protocol.Copy:
+		return r.copyRecord()
+	case protocol.Free:
+		return r.free()
+	case protocol.Recall:
+		return r.recall()
+	case protocol.Probe:
+		return r.probe()
+	}
+	return failed("unknown operation")
+}
+
+func (r *run) shard() string { return strconv.Itoa(protocol.Shard(r.op.Name)) }
+
+// counter reads the counter of the name's shard. One that is not sound reads as 0.
+func (r *run) counter() (number uint64, sound bool) {
+	key := r.call.Keys.Counters()
+	number = r.node.members(key, r.now)[r.shard()]
+	if number >= protocol.MaxExact-1 || !r.node.fitsZset(key, r.now) {
+		return 0, false
+	}
+	return number, true
+}
+
+// count raises the counter to the operation's token, and answers with what it was before.
+func (r *run) count(code protocol.Code) protocol.Answer {
+	key, shard := r.call.Keys.Counters(), r.shard()
+	before := r.node.Score(key, shard)
+	if r.node.fitsZset(key, r.now) {
+		r.node.SetScore(key, shard, max(before, r.op.Token))
+	}
+	return protocol.Answer{Code: code, Counter: before}
+}
+
+// share is the frame of a reader.
+func (r *run) share() protocol.Answer {
+	a := r.count(protocol.Refused)
+	a.Line, a.Kept = r.writerAhead(), r.kept()
+	if !a.Line && r.vacant(protocol.Shared) {
+		r.addReader(r.op.ID, r.op.Expires)
+		a.Code = protocol.Granted
+	}
+	if r.dropped || a.Line && r.vacant(protocol.Exclusive) {
+		r.wake("")
+	}
+	return a
+}
+
+func (r *run) extend() protocol.Answer {
+	if !r.owns(r.op.ID) {
+		return r.found()
+	}
+	r.prolong(r.op.ID, r.ms()+r.op.TTL)
+	return protocol.Answer{Code: protocol.Done}
+}
+
+func (r *run) join() protocol.Answer {
+	switch {
+	case r.owns(r.op.ID):
+		r.prolong(r.op.ID, r.op.Expires)
+	case r.op.Mode == protocol.Shared && r.barred(protocol.SharedHolder):
+		return protocol.Answer{Code: protocol.Barred}
+	case r.vacant(r.op.Mode):
+		r.store(r.op.ID, r.op.Mode, r.op.Expires)
+	default:
+		return r.found()
+	}
+	return r.count(protocol.Done)
+}
+
+// barred reports whether an operator has broken the lease of holder.
+func (r *run) barred(holder string) bool {
+	return r.node.exists(r.call.Keys.Barred(r.op.Name, holder), r.now)
+}
+
+// revives reports whether the operation would let a broken lease go on. One that is stored as
+// broken cannot, and says so itself.
+func (r *run) revives() bool {
+	kind := r.op.Kind
+	if kind != protocol.Extend && kind != protocol.Join && kind != protocol.Replace || !r.barred(r.op.ID) {
+		return false
+	}
+	value, _ := r.value()
+	l, _ := parseLease(value.Text)
+	return !l.broken || l.id != r.op.ID
+}
+
+func (r *run) raise() protocol.Answer {
+	if !r.owns(r.op.ID) {
+		return r.found()
+	}
+	value, _ := r.value()
+	if l, exclusive := parseLease(value.Text); exclusive {
+		r.node.Set(r.key, Value{Text: leaseText(l.id, r.op.Token, l.owner), Expires: value.Expires})
+	}
+	return r.count(protocol.Done)
+}
+
+func (r *run) replace() protocol.Answer {
+	id := r.op.ID
+	if !r.owns(id) {
+		id = r.op.NewID
+	}
+	if !r.owns(id) {
+		return r.found()
+	}
+	value := r.cut()
+	mode, end := protocol.Exclusive, value.Expires
+	if readers := r.readersKey(value); readers != "" {
+		mode, end = protocol.Shared, int64(r.node.Score(readers, id))
+		r.node.deleteMember(readers, id)
+	}
+	r.store(r.op.NewID, mode, max(end, r.op.Expires))
+	return r.count(protocol.Granted)
+}
+
+func (r *run) release() protocol.Answer {
+	a := protocol.Answer{Code: protocol.Done}
+	removed := r.remove(r.op.ID)
+	if !removed {
+		a = r.holder()
+	}
+	if left, writer := r.leave(); writer || (removed || left) && r.vacant(protocol.Exclusive) {
+		a.Line = r.wake("")
+	}
+	return a
+}
+
+func (r *run) breakLease() protocol.Answer {
+	r.node.Set(r.call.Keys.Barred(r.op.Name, r.op.ID), Value{Text: "1", Expires: r.ms() + r.call.MaxTTL})
+	a := r.found()
+	if a.Code != protocol.Held && a.Code != protocol.Broken || a.Holder != r.op.ID {
+		return a
+	}
+	switch value, _ := r.value(); {
+	case r.op.Now:
+		r.node.Delete(r.key)
+		if readers := r.readersKey(value); readers != "" {
+			r.node.Delete(readers)
+		}
+		r.wake("")
+	case a.Code == protocol.Held:
+		r.node.Set(r.key, Value{Text: brokenPrefix + value.Text, Expires: value.Expires})
+	}
+	return protocol.Answer{Code: protocol.Done}
+}
+
+func failed(why string) protocol.Answer { return protocol.Answer{Code: protocol.Failed, Err: why} }

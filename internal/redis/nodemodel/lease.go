@@ -1,0 +1,159 @@
+package nodemodel
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"strconv"
+	"strings"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// owns reports whether the lease id has the name, and is not broken.
+func (r *run) owns(id string) bool {
+	value, _ := r.value()
+	if value.Text == protocol.SharedHolder {
+		end, reads := r.node.members(r.readersKey(value), r.now)[id]
+		return reads && int64(end) >= r.ms()
+	}
+	l, ours := parseLease(value.Text)
+	return ours && l.id == id && !l.broken
+}
+
+// vacant reports whether the key has room for a lease of the mode.
+func (r *run) vacant(mode protocol.Mode) bool {
+	value, held := r.value()
+	return !r.mistyped() && (!held || mode == protocol.Shared && value.Text == protocol.SharedHolder)
+}
+
+// mistyped reports whether the key of the lease, or that of its readers, has another type.
+func (r *run) mistyped() bool {
+	value, held := r.value()
+	if !held {
+		return r.node.exists(r.key, r.now)
+	}
+	readers := r.readersKey(value)
+	return readers != "" && !r.node.fitsZset(readers, r.now)
+}
+
+// store writes the lease id, with the operation's token and owner.
+func (r *run) store(id string, mode protocol.Mode, end int64) {
+	if mode == protocol.Shared {
+		r.addReader(id, end)
+		return
+	}
+	r.node.Set(r.key, Value{Text: leaseText(id, r.op.Token, r.op.Owner), Expires: end})
+}
+
+// prolong has a lease that the caller owns last until end at least.
+func (r *run) prolong(id string, end int64) {
+	switch value, _ := r.value(); {
+	case value.Text == protocol.SharedHolder:
+		r.addReader(id, end)
+	case value.Expires != 0 && end > value.Expires:
+		r.node.Set(r.key, Value{Text: value.Text, Expires: end})
+	}
+}
+
+// remove deletes the lease id, broken or not, and reports whether it was there.
+func (r *run) remove(id string) bool {
+	value, _ := r.value()
+	if readers := r.readersKey(value); readers != "" {
+		return r.removeReader(readers, id)
+	}
+	if l, ours := parseLease(value.Text); !ours || l.id != id {
+		return false
+	}
+	r.node.Delete(r.key)
+	return true
+}
+
+// found says what the key holds.
+func (r *run) found() protocol.Answer {
+	value, held := r.value()
+	switch {
+	case r.mistyped():
+		return protocol.Answer{Code: protocol.WrongType}
+	case !held:
+		return protocol.Answer{Code: protocol.Absent}
+	}
+	l, ours := parseLease(value.Text)
+	if r.readersKey(value) != "" {
+		l.id, l.broken = strings.CutPrefix(value.Text, brokenPrefix)
+	} else if !ours {
+		return protocol.Answer{Code: protocol.Foreign, Holder: HolderOf(value.Text), Remaining: value.left(r.now)}
+	}
+	a := protocol.Answer{Code: protocol.Held, Holder: l.id, Token: l.number, Owner: l.owner, Remaining: r.cut().left(r.now)}
+	if l.broken {
+		a.Code = protocol.Broken
+	}
+	if l.id == protocol.SharedHolder {
+		a.Readers = r.countReaders(r.readersKey(value))
+	}
+	return a
+}
+
+// holder is found, except that a kept name counts as held.
+func (r *run) holder() protocol.Answer {
+	a := r.found()
+	if a.Code == protocol.Absent {
+		return r.recall()
+	}
+	return a
+}
+
+// cut shortens a lease of ours that has more time than any is given, and returns its value.
+// Only a caller whose guard the node shows is known to have the right MaxTTL.
+func (r *run) cut() Value {
+	value, _ := r.value()
+	most := r.ms() + r.call.MaxTTL
+	if value.Expires != 0 && value.Expires <= most+protocol.ClockSlack ||
+		r.op.Kind == protocol.Inspect || r.call.Guard == "" || r.shown() != r.call.Guard {
+		return value
+	}
+	value.Expires = most
+	r.node.Set(r.key, value)
+	if readers := r.readersKey(value); readers != "" {
+		r.cutReaders(readers, most)
+	}
+	return value
+}
+
+func leaseText(id string, number uint64, owner string) string {
+	if owner != "" {
+		owner = " " + owner
+	}
+	return id + ":" + format(number) + owner
+}
+
+const brokenPrefix = "~broken "
+
+// lease is a value of our own, taken apart.
+type lease struct {
+	id     string
+	number uint64
+	owner  string
+	broken bool
+}
+
+// parseLease takes a value apart; false if it is not ours.
+func parseLease(text string) (lease, bool) {
+	text, broken := strings.CutPrefix(text, brokenPrefix)
+	id, rest, _ := strings.Cut(text, ":")
+	digits := rest[:len(rest)-len(strings.TrimLeft(rest, "0123456789"))]
+	owner := rest[len(digits):]
+	number, ok := protocol.ParseNumber(digits)
+	if !ok || len(id) != 32 || strings.Trim(id, "0123456789abcdef") != "" || owner != "" && owner[0] != ' ' {
+		return lease{}, false
+	}
+	return lease{id: id, number: number, owner: strings.TrimPrefix(owner, " "), broken: broken}, true
+}
+
+// HolderOf stands for the SHA-1 that a server computes of a foreign value: as
+// long and as good a name, without a SHA-1 of our own.
+func HolderOf(value string) string {
+	sum := sha256.Sum256([]byte(value))
+	return hex.EncodeToString(sum[:20])
+}
+
+func format(n uint64) string { return strconv.FormatUint(n, 10) }

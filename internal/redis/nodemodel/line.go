@@ -1,0 +1,213 @@
+package nodemodel
+
+import (
+	"strings"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// line is the key of the name's line, which is gone if it has expired.
+func (r *run) line() string {
+	key := r.call.Keys.Line(r.op.Name)
+	r.node.expire(key, r.now)
+	return key
+}
+
+// open reports whether the name is free, or for a reader shared. A kept name is neither.
+func (r *run) open(mode protocol.Mode) bool { return r.vacant(mode) && !r.kept() }
+
+// living takes a member of a line apart, and reports whether it is the place of a living client.
+// An entry that lies too far ahead is from before the clock went back.
+func (n *Node) living(keys protocol.Keyspace, member string, now int64) (protocol.Place, bool) {
+	p, ok := protocol.ParsePlace(member)
+	until, known := n.members(keys.Clients(), now)[p.Client]
+	left := int64(until) - now/1000
+	return p, ok && known && left >= 0 && left <= protocol.LineLife+protocol.ClockSlack
+}
+
+func (r *run) enter() protocol.Answer {
+	line := r.line()
+	place, lived := r.node.living(r.call.Keys, r.op.Place, r.now)
+	switch {
+	case place.Client == "":
+		return failed("bad place")
+	case !r.renew(place.Client, lived) || !r.node.fitsZset(line, r.now):
+		return protocol.Answer{Code: protocol.WrongType}
+	}
+	_, stood := r.standing(r.op.Place)
+	r.node.SetScore(line, r.op.Place, r.op.Ticket)
+	r.node.SetEnd(line, r.ms()+protocol.LineLife)
+
+	_, first := r.next(0)
+	if first.Mode == protocol.Shared || place.Mode == protocol.Shared {
+		r.firstWriter() // a dead writer holds up the readers behind it
+	}
+	if r.vacant(protocol.Exclusive) || r.dropped {
+		r.wake(r.op.Place)
+	}
+
+	a := r.holder()
+	// The place is gone if its own client turned out not to listen.
+	ahead, stands := r.standing(r.op.Place)
+	switch reader := place.Mode == protocol.Shared; {
+	case stands && r.open(place.Mode) && (reader && !r.writerAhead() || ahead == 0):
+		a = protocol.Answer{Code: protocol.Turn}
+	case a.Code == protocol.Absent:
+		a.Code = protocol.Waiting
+	case ahead > 0 && a.Code != protocol.Foreign && strings.HasPrefix(a.Holder, first.Waiter):
+		ahead--
+	}
+	a.Ahead, a.Lapsed, a.Added = ahead, !lived, !stood
+	a.Counter, _ = r.counter()
+	return a
+}
+
+func (r *run) probe() protocol.Answer {
+	a := r.holder()
+	if !r.open(r.op.Mode) {
+		return a
+	}
+	switch {
+	case !r.awaited():
+		a = protocol.Answer{Code: protocol.Turn}
+	case a.Code == protocol.Absent:
+		a.Code = protocol.Waiting
+	}
+	if r.dropped {
+		r.wake("")
+	}
+	return a
+}
+
+// awaited reports whether a waiter that listens comes before a newcomer.
+func (r *run) awaited() bool {
+	if r.op.Mode == protocol.Shared {
+		_, found := r.firstWriter()
+		return found
+	}
+	for {
+		member, p := r.next(0)
+		if member == "" || r.listens(p.Client) {
+			return member != ""
+		}
+	}
+}
+
+// standing returns how many stand before a member of the line, and whether it is one.
+func (r *run) standing(member string) (ahead int, stands bool) {
+	line := r.line()
+	if ticket, stands := r.node.members(line, r.now)[member]; stands {
+		return r.node.rank(line, member, ticket), true
+	}
+	return 0, false
+}
+
+// renew has the client live for LineLife, and reports whether the key allows that. The set grows
+// only by a client that did not live, so that one removes the clients whose time is over.
+func (r *run) renew(client string, lived bool) bool {
+	clients, until := r.call.Keys.Clients(), r.ms()+protocol.LineLife
+	if !r.node.fitsZset(clients, r.now) {
+		return false
+	}
+	r.node.SetScore(clients, client, uint64(until))
+	r.node.SetEnd(clients, until)
+	if !lived {
+		r.node.deleteBelow(clients, uint64(r.ms()))
+	}
+	return true
+}
+
+// leave removes the operation's place. It reports whether that was there, and a writer's.
+func (r *run) leave() (left, writer bool) {
+	if r.op.Place == "" || !r.node.deleteMember(r.line(), r.op.Place) {
+		return false, false
+	}
+	p, ok := protocol.ParsePlace(r.op.Place)
+	return true, ok && p.Mode == protocol.Exclusive
+}
+
+// next returns the first living place from a rank on, or no member. It drops the others on its way.
+func (r *run) next(rank int) (member string, p protocol.Place) {
+	for line := r.line(); rank < len(r.node.ordered(line)); {
+		member := r.node.ordered(line)[rank]
+		if p, lives := r.node.living(r.call.Keys, member, r.now); lives {
+			return member, p
+		}
+		r.dropped = r.node.deleteMember(line, member)
+	}
+	return "", protocol.Place{}
+}
+
+// firstWriter returns the rank of the first writer that listens. It drops the dead writers before it.
+func (r *run) firstWriter() (rank int, found bool) {
+	for line := r.line(); rank < len(r.node.ordered(line)); {
+		member := r.node.ordered(line)[rank]
+		switch p, lives := r.node.living(r.call.Keys, member, r.now); {
+		case p.Client == "" || p.Mode == protocol.Shared:
+			rank++
+		case lives && r.listens(p.Client):
+			return rank, true
+		default:
+			r.dropped = r.node.deleteMember(line, member)
+		}
+	}
+	return 0, false
+}
+
+// writerAhead reports whether a writer of a living client stands before the operation's place.
+func (r *run) writerAhead() bool {
+	writer, found := r.firstWriter()
+	ahead, stands := r.standing(r.op.Place)
+	return found && (!stands || writer < ahead)
+}
+
+// wake wakes the first writer, or the readers that lead, and reports whether there was one. The
+// place except needs no message.
+func (r *run) wake(except string) bool {
+	for woken := 0; ; {
+		member, p := r.next(woken)
+		writer := p.Mode == protocol.Exclusive
+		switch {
+		case member == "" || !r.open(p.Mode) || writer && woken > 0:
+			return woken > 0
+		case member != except && !r.publish(member, p): // next drops it
+		case writer:
+			return true
+		default:
+			woken++
+		}
+	}
+}
+
+// listens reports whether a client does. If not, it is dead from then on.
+func (r *run) listens(client string) bool {
+	if !r.node.listening[client] {
+		r.node.deleteMember(r.call.Keys.Clients(), client)
+	}
+	return r.node.listening[client]
+}
+
+// publish wakes a place, and reports whether its client listens.
+func (r *run) publish(member string, p protocol.Place) bool {
+	if !r.listens(p.Client) {
+		return false
+	}
+	counter, _ := r.counter()
+	r.node.wakes = append(r.node.wakes, protocol.Wake{Client: p.Client, Name: r.op.Name, Place: member, Counter: counter})
+	return true
+}
+
+// Line tells who waits for a name at now, in microseconds since 1970.
+func (n *Node) Line(l protocol.Line, now int64) protocol.LineReply {
+	line := l.Keys.Line(l.Name)
+	tickets := n.members(line, now)
+	reply := protocol.LineReply{Waiting: len(tickets)}
+	for _, member := range n.ordered(line)[:max(0, min(l.Most, len(tickets)))] {
+		if p, lives := n.living(l.Keys, member, now); lives {
+			reply.First = append(reply.First, protocol.Entry{Place: p, Ticket: tickets[member]})
+		} else {
+			reply.Waiting--
+		}
+	}
+	return reply
+}

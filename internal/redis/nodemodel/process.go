@@ -1,0 +1,112 @@
+package nodemodel
+
+import (
+	"strconv"
+
+	"example.com/redlock/internal/redis/guard"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// process is what a server says of itself, whatever data it has.
+type process struct {
+	runID string
+	// replID2 is, as Redis has it, of the master that the process replaced.
+	replID2 string
+	// replID is drawn anew at each start and each promotion, and when the replication
+	// backlog is freed, which clears replID2.
+	replID string
+	// received is how many bytes the process was sent as a replica.
+	received int64
+	// logs tells that it writes a log, from which it comes back, and switched that it was
+	// not so from the start.
+	logs, switched bool
+	// evicts tells that it may delete keys to make room, and evicted how many it has.
+	evicts  bool
+	evicted int64
+	// term is that in which sentinels name it, if they do.
+	term string
+}
+
+// describe is what INFO would tell.
+func (p process) describe() guard.Process {
+	return guard.Process{
+		RunID: p.runID, ReplID: p.replID, ReplID2: p.replID2, Received: strconv.FormatInt(p.received, 10),
+		Logs: p.logs, Rewrote: p.switched,
+		Version: "7.0.0", Role: "master", Mode: "standalone", Memory: p.memory(), Term: p.term,
+	}
+}
+
+func (p process) memory() protocol.Memory {
+	m := protocol.Memory{Policy: protocol.NoEviction, Evicted: strconv.FormatInt(p.evicted, 10)}
+	if p.evicts {
+		m.Limit, m.Policy = 1<<30, "volatile-lru"
+	}
+	return m
+}
+
+// NextTerm has sentinels name the server: for the first time, or after another master.
+func (n *Node) NextTerm() { n.process.term += "0" }
+
+// SetEviction says whether the server may evict keys. The setting outlasts a restart.
+func (n *Node) SetEviction(on bool) { n.process.evicts = on }
+
+// Evict deletes a key to make room, and counts that. The key may be an application's, which
+// the model does not have.
+func (n *Node) Evict(key string) {
+	n.Delete(key)
+	n.process.evicted++
+}
+
+// EvictExpiring evicts all keys that have an end, and one of an application.
+func (n *Node) EvictExpiring(now int64) {
+	n.process.evicted++
+	for _, key := range n.Keys(now) {
+		if n.left(key, now) >= 0 {
+			n.Evict(key)
+		}
+	}
+}
+
+// RunID is the random id of the process.
+func (n *Node) RunID() string { return n.process.runID }
+
+// Life is master_replid, which guards name.
+func (n *Node) Life() string { return n.process.replID }
+
+// Restart puts a new process in the place of the old one. With keep it finds
+// the data of the old one.
+func (n *Node) Restart(runID string, keep bool) {
+	n.process = process{runID: runID, replID: runID, logs: n.process.logs, evicts: n.process.evicts, term: n.process.term}
+	clear(n.listening) // their connections ended with it
+	if !keep {
+		n.Flush()
+	}
+}
+
+// Promote makes the process a master anew, after a time as a replica. replID2
+// names what it replaced.
+func (n *Node) Promote(replID2 string) {
+	n.process.replID2 = replID2
+	n.process.received++
+	n.process.replID += "+"
+}
+
+// FreeBacklog is what a server does that has had no replica for a while.
+func (n *Node) FreeBacklog() {
+	n.process.replID2 = ""
+	n.process.replID += "-"
+}
+
+// SetReplication makes the process say of its replication what a real one does.
+func (n *Node) SetReplication(replID, replID2 string, received int64) {
+	n.process.replID, n.process.replID2, n.process.received = replID, replID2, received
+}
+
+// SetLog switches the log on or off, from which the process comes back.
+func (n *Node) SetLog(on bool) {
+	n.process.switched = n.process.switched || on != n.process.logs
+	n.process.logs = on
+}
+
+// Logs reports whether the node writes a log.
+func (n *Node) Logs() bool { return n.process.logs }

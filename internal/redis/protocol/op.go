@@ -1,0 +1,171 @@
+// Package protocol is the language between a client and one node: the operations of a call,
+// their answers, the configuration that both sides must share, and the keys of a lock. It
+// decides nothing.
+//
+// Package redisnode and the model in internal/redis/nodemodel are two implementations of it.
+package protocol
+
+// Version is the version of the language. It is part of Conf, so that clients of different
+// versions notice each other.
+const Version = 2
+
+// MaxExact is the first number that Lua and sorted sets cannot count up from. No number of the
+// protocol reaches it.
+const MaxExact = 1 << 53
+
+// ClockSlack is by how many milliseconds a lease may outlast MaxTTL before it is cut.
+const ClockSlack = 250
+
+// Kind says what an operation does.
+type Kind uint8
+
+// The operations. To "count" is to read the counter of the name's shard into Answer.Counter,
+// and then to raise it to Op.Token. An operation that does not find the lease that it needs
+// says what it found instead: Absent, Held, Broken, Foreign or WrongType.
+const (
+	// Acquire is a frame. It stores the lease until Expires if the key is free: Granted or
+	// Refused. Then it counts, in both cases, and sets Line and Kept. It does not look at
+	// the guard. Exclusive, it is five plain commands. Others may come between them, so the last
+	// reads the key again: a lease that is gone by then is Stale.
+	//
+	// Shared, it is a script, and is also granted beside other readers. It is refused, with
+	// Line, if a writer whose client listens stands before Place in line, or anywhere in line if
+	// Place is not there. Then it wakes, if the name is free. Line is not set otherwise.
+	Acquire Kind = 1 + iota
+	// Extend raises the remaining time of the lease of ID to TTL: Done. It never creates and
+	// never shortens.
+	Extend
+	// Join stores, until Expires, a lease that ID holds on other nodes, and counts: Done. It
+	// goes before line, floor and kept names. If ID has the lease already, it is not shortened.
+	Join
+	// Raise counts, and stores Token as the lease's number, if ID has the lease: Done.
+	Raise
+	// Replace hands the lease of ID to NewID, with Token and Owner, until Expires at least, and
+	// counts: Granted. It may be repeated: it does the same to a lease of NewID.
+	Replace
+	// Release deletes the lease of ID, broken or not: Done. It also removes Place from the line.
+	// Either may be empty. It wakes if it removed something and the name is free now, or if it
+	// removed the place of a writer. Line tells that somebody was woken.
+	Release
+	// Break marks the lease of ID so that it cannot be extended: Done. With Now it deletes the
+	// lease and wakes. It names the lease, because a late one must not hit the next holder.
+	// Whatever it finds, Extend, Join and Replace of ID are Barred for Call.MaxTTL, unless they are
+	// Broken. SharedHolder bars only joins, those of all readers.
+	Break
+	// Inspect reads a lease.
+	Inspect
+	// Enter puts Place into the line with Ticket, and has the line and the place's client last
+	// for LineLife. It drops the places of dead clients that are in the way. It answers Turn if
+	// the place may take the name now, Waiting if the name is free for somebody else, and
+	// otherwise who has it. It sets Ahead, Lapsed, Added and Counter. It wakes others than Place
+	// if the name is free, or if it dropped a place.
+	Enter
+	// Keep is Copy for the holder: it needs the lease of ID, and goes before larger tokens.
+	Keep
+	// Copy stores the Record of Token and Owner for TTL: Done. It does not shorten that of the same
+	// token. It is Refused by a record of a larger token, and by a mark of Token or above.
+	Copy
+	// Free deletes a record up to Token, wakes if it did, and stores a mark: Done. A mark that is
+	// there only grows, in token and in time.
+	Free
+	// Recall reads the record, whoever has the lease: Held or Absent.
+	Recall
+	// Probe says what a newcomer's frame would meet, and stores nothing: Turn if it could keep the
+	// name, Waiting if the name is free for somebody in line, and otherwise who has it. It drops
+	// the places of dead clients that are in the way, and wakes if it did.
+	Probe
+)
+
+var kindNames = map[Kind]string{
+	Acquire: "acquire", Extend: "extend", Join: "join", Raise: "raise", Replace: "replace", Release: "release",
+	Break: "break", Inspect: "inspect", Enter: "enter", Keep: "keep", Copy: "copy", Free: "free", Recall: "recall",
+	Probe: "probe",
+}
+
+// String returns the operation's name.
+func (k Kind) String() string { return kindNames[k] }
+
+// Guarded reports whether k is only for nodes that have the caller's configuration. Except for
+// Acquire, a node answers it with NoGuard unless its stored guard will do: see Guard.Serves.
+func (k Kind) Guarded() bool { return k != Release && k != Break && k != Inspect && k < Copy }
+
+// Counts reports whether k counts Op.Token.
+func (k Kind) Counts() bool { return k.Stores() || k == Raise }
+
+// Trailed reports whether a call with k ends with the trailer.
+func (k Kind) Trailed() bool { return k != Release && k != Enter }
+
+// Stores reports whether k may store a lease until Op.Expires. A script that is read after
+// that answers Stale, and does nothing. Plain commands leave a key that has expired.
+func (k Kind) Stores() bool { return k == Acquire || k == Join || k == Replace }
+
+// InQuarantine reports whether a node in quarantine does what k asks for. extends tells that
+// its extensions count.
+func (k Kind) InQuarantine(extends bool) bool { return !k.Guarded() || k == Extend && extends }
+
+// Mode says who may hold a name together.
+type Mode uint8
+
+// The modes.
+const (
+	// Exclusive: nobody else.
+	Exclusive Mode = iota
+	// Shared: others that hold it shared.
+	Shared
+)
+
+// Op is one operation on one name. A kind ignores the fields that do not name it.
+type Op struct {
+	Kind Kind
+	// Mode (Acquire, Join, Probe) is how the name is to be held. For Extend and Release it is a hint
+	// that lets a node choose a cheaper script: the answer is the same.
+	Mode Mode
+	// Now (Break) frees the name at once.
+	Now bool
+	// Name is the lock's name, any bytes.
+	Name string
+	// ID names a lease: 32 lower-case hexadecimal digits. NewID (Replace) is its successor.
+	ID, NewID string
+	// Owner (Acquire, Join, Replace, Keep, Copy) is the owner label. It may be empty.
+	Owner string
+	// Place (Enter, Release, a shared Acquire) is a Place, as a string.
+	Place string
+	// Ticket (Enter) orders the line.
+	Ticket uint64
+	// Token (Acquire, Join, Raise, Replace, Keep, Copy, Free) is the number of the lease.
+	Token uint64
+	// TTL (Extend, Keep, Copy, Free) is in milliseconds. The client also makes Expires of it.
+	TTL int64
+	// Expires (Acquire, Join, Replace) is in milliseconds since 1970, by the node's clock.
+	Expires int64
+}
+
+// Call is one write: operations, which a node carries out in order, and one trailer for all.
+// Commands of other clients may come between them. An operation that fails, fails alone.
+type Call struct {
+	Keys Keyspace
+	// Guard is what the caller expects the node to show. It is empty if the node does not have
+	// the caller's configuration.
+	Guard string
+	// BestEffort leaves INFO out of the trailer.
+	BestEffort bool
+	// Durable has the trailer ask whether the node writes its log.
+	Durable bool
+	// Evictions has the trailer ask how many keys the server has evicted.
+	Evictions bool
+	// MaxTTL is in milliseconds. A script that tells of a lease of ours with more than this and
+	// ClockSlack left, or without an end, cuts it to MaxTTL: the node's clock went back. It does
+	// so only if the node shows Guard, and not for Inspect.
+	MaxTTL int64
+	Ops    []Op
+}
+
+// Trailed reports whether the call ends with the trailer.
+func (c *Call) Trailed() bool {
+	for i := range c.Ops {
+		if c.Ops[i].Kind.Trailed() {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,143 @@
+package sim
+
+import (
+	"slices"
+
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// caller is one client.Attempt of a worker, and what the checks know of it.
+type caller struct {
+	*worker
+	attempt *client.Attempt
+	lock    int // which of lockNames
+	// hold is nil until the lease is won.
+	hold *Hold
+	// over tells that the worker has gone on.
+	over bool
+	ledger
+	wait
+}
+
+// call begins an attempt, and cancels it at limit unless it has won.
+func (w *worker) call(lock int, r client.Request, limit client.Instant) {
+	r.Name, r.ID = lockNames[lock], w.newID()
+	k := &caller{worker: w, lock: lock, attempt: w.machine.NewAttempt(r), ledger: newLedger(w.cfg.Nodes)}
+	k.attempt.Caller, w.byWaiter[r.ID[:protocol.WaiterDigits]] = k, k
+	k.beginWait()
+	w.callers = append(w.callers, k)
+	w.tracef("%s wants %+v", short(r.ID), r)
+	k.ask(client.Begin)
+	k.after(limit.Sub(k.now), pick(k.rnd, k.cancel, k.endWait))
+}
+
+// callerOf returns the caller that an id or a place belongs to, or nil.
+func (w *world) callerOf(id string) *caller {
+	return w.byWaiter[id[:min(len(id), protocol.WaiterDigits)]]
+}
+
+func (k *caller) ask(what client.EventKind) { k.machine.Do(k.now, k.attempt, what) }
+
+func (k *caller) shared() bool { return k.attempt.Request().Mode == protocol.Shared }
+
+func (k *caller) resumes() bool { return k.attempt.Request().Former != "" }
+
+// endWait is what the bound on a wait does. Unlike a context, it has to give a reason.
+func (k *caller) endWait() {
+	switch overtime := k.attempt.Overtime(k.now.Sub(k.began)); {
+	case k.hold != nil, k.over, k.resumes():
+		k.cancel()
+	case overtime > 0:
+		k.counts.add("wait: overtime")
+		k.after(overtime, k.endWait)
+	default:
+		k.checkVerdict()
+		k.cancel()
+	}
+}
+
+func (k *caller) cancel() {
+	if k.hold == nil && !k.over {
+		k.counts.either(k.attempt.InLine(), "cancelled: in line", "cancelled: outside the line")
+		k.tracef("%s is cancelled", short(k.attempt.ID()))
+		k.ask(client.Cancel)
+		k.finish(!k.resumes())
+	}
+}
+
+// finish lets the worker go on. tidy tells that the caller is to leave nothing on the nodes.
+func (k *caller) finish(tidy bool) {
+	k.over = true
+	k.callers = slices.DeleteFunc(k.callers, func(other *caller) bool { return other == k })
+	if tidy {
+		k.after(k.upTo(k.cfg.MinTTL/4), k.checkUndone)
+	} else {
+		k.abandoned[k.lock] = k.now.Add(k.cfg.longestTTL())
+	}
+	k.after(0, k.think)
+}
+
+// told takes in an effect. It runs within the machine, so it puts off what it has to ask.
+func (k *caller) told(e client.EffectKind) {
+	what := effectNames[e]
+	if e == client.Lost || e == client.Released {
+		what += endingNames[k.attempt.Ending()]
+		k.checkEnding()
+	}
+	k.counts.add(what)
+	if k.trace != nil {
+		k.tracef("%s %s, token %d until %v", short(k.attempt.ID()), what, k.attempt.Token(), k.attempt.Until().Sub(0))
+	}
+	switch e {
+	case client.Won:
+		k.won()
+	case client.RoundLost:
+		k.counts.addRound(k.attempt.Verdict())
+		k.checkRound()
+	case client.GaveUp:
+		k.checkVerdict()
+		k.counts.either(k.resumes(), "resume: lost", "acquire: lost")
+		k.finish(!k.resumes())
+	case client.Lost:
+		k.endHold()
+		if k.chance(0.5) { // for the others' sake
+			k.after(0, func() { k.ask(client.Release) })
+		}
+		k.finish(false)
+	case client.Released:
+		k.finish(true)
+	case client.Moved:
+		k.checkMoved()
+		k.endHold()
+		k.passOn()
+		k.finish(false)
+	}
+}
+
+func (k *caller) won() {
+	a := k.attempt
+	k.hold = &Hold{
+		Name: k.lock, Client: k.index, Shared: k.shared(), Token: a.Token(), ByClock: a.ByClock(),
+		Called: a.Begun(), Start: k.now, Deadline: a.Until(),
+	}
+	k.checkValidity()
+	k.checkTurn()
+	k.checkHeeded()
+	k.history = append(k.history, k.hold)
+	k.counts.either(k.resumes(), "resume: won", "acquire: won")
+	k.counts.either(k.shared(), "won: shared", "won: exclusive")
+	k.counts.either(k.stood != 0, "won: in line", "won: outside the line")
+	k.counts.either(a.ByClock(), "won: by a clock", "won: by counters")
+	k.counts.either(k.cfg.bestEffort(k.index), "won: with best effort", "won: checked")
+	k.use()
+}
+
+// holds reports whether the caller counts itself as the holder, or would but for the time.
+func (k *caller) holds() bool { return k.hold != nil && k.hold.End == 0 }
+
+func (k *caller) endHold() {
+	if k.holds() {
+		k.hold.End = k.now
+	}
+}

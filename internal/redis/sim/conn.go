@@ -1,0 +1,193 @@
+package sim
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// pipe is one direction of a connection. It delivers in order, and only while the link is whole
+// and the reader runs.
+type pipe struct {
+	*world
+	link     *link
+	reader   *barrier
+	messages []event
+}
+
+// write has deliver happen at the other end, later than usual by lag.
+func (p *pipe) write(lag time.Duration, deliver func()) {
+	p.messages = append(p.messages, event{at: p.now.Add(p.net.delay(p.link) + lag), run: deliver})
+	if len(p.messages) == 1 {
+		p.at(p.messages[0].at, p.deliver)
+	}
+}
+
+func (p *pipe) deliver() {
+	if p.link.cut.holds(p.deliver) {
+		p.counts.add("network: cut off")
+		return
+	}
+	if p.reader.holds(p.deliver) {
+		return
+	}
+	p.messages[0].run()
+	if p.messages = slices.Delete(p.messages, 0, 1); len(p.messages) > 0 {
+		p.at(p.messages[0].at, p.deliver)
+	}
+}
+
+// conn is a connection of a process to a node. Each end closes by itself: the node may go on
+// reading what a process wrote that has long dialled again.
+type conn struct {
+	*process
+	server      *server
+	there, back pipe
+	// hungUp tells that the process has closed its end, and reset that the node has.
+	hungUp, reset bool
+	// refused tells that the node was down when the process dialled.
+	refused bool
+	// owed are the requests without a reply, in order. Each is told if the connection ends.
+	owed []func()
+	// woken, unless nil, makes the connection a subscription.
+	woken func(protocol.Wake)
+}
+
+func (p *process) dial(node int) *conn {
+	s, r := cmp.Or(p.formers[node], p.servers[node]), &p.net.routes[p.index][node]
+	c := &conn{
+		process: p, server: s, refused: s.down,
+		there: pipe{world: p.world, link: &r.there, reader: &s.frozen},
+		back:  pipe{world: p.world, link: &r.back, reader: &p.paused},
+	}
+	if s.conns = append(s.conns, c); s.down {
+		p.counts.add("network: refused")
+		c.cut(0)
+	}
+	return c
+}
+
+func (c *conn) hears(client string) bool { return c.woken != nil && c.name == client }
+
+// request has the node take the steps, and the process then run replied, or else failed.
+func (c *conn) request(steps []func(), replied, failed func()) {
+	c.owed = append(c.owed, failed)
+	var lag time.Duration
+	if c.net.chance(c.net.reorder) {
+		c.counts.add("network: overtaken")
+		lag = c.net.lag()
+		c.after(c.net.latency, c.hangUp)
+	}
+	for i, step := range steps {
+		if i > 0 && c.net.chance(0.5) {
+			lag += c.net.lag() / time.Duration(len(steps))
+		}
+		c.there.write(lag, func() {
+			if c.survives() {
+				if step(); i == len(steps)-1 {
+					c.reply(replied)
+				}
+			}
+		})
+	}
+}
+
+func (c *conn) reply(replied func()) {
+	if c.hungUp {
+		c.counts.add("network: read after the break")
+	}
+	if c.survives() {
+		c.tell(0, func() {
+			c.owed = slices.Delete(c.owed, 0, 1)
+			replied()
+		})
+	}
+}
+
+// survives reports whether the node's end is open. A lost message takes the connection with it.
+func (c *conn) survives() bool {
+	if !c.reset && c.net.chance(c.net.drop) {
+		c.counts.add("network: lost")
+		c.cut(c.net.lag())
+	}
+	return !c.reset
+}
+
+// tell has f happen in the process, unless that has hung up by then.
+func (c *conn) tell(lag time.Duration, f func()) {
+	c.back.write(lag, func() {
+		if !c.hungUp {
+			c.do(f)
+		}
+	})
+}
+
+// cut closes the node's end. The process learns of it, later than usual by lag.
+func (c *conn) cut(lag time.Duration) {
+	if !c.reset {
+		c.reset = true
+		c.server.forget(c)
+		c.tell(lag, c.hangUp)
+	}
+}
+
+// hangUp closes the end of the process. The node learns of it behind all that was written.
+func (c *conn) hangUp() {
+	if c.hungUp {
+		return
+	}
+	c.hungUp = true
+	c.there.write(0, func() { c.cut(0) })
+	for _, failed := range c.owed {
+		if !c.dead {
+			failed()
+		}
+	}
+}
+
+// queryLimit is how long a process waits for the reply to a query before it hangs up.
+const queryLimit = time.Second
+
+// query has work happen at the node. The process gets its reply, or nil.
+func query[T any](c *conn, work func(*server) T, then func(*T)) {
+	var reply T
+	replied := false
+	c.after(queryLimit, func() {
+		if !replied {
+			c.hangUp()
+		}
+	})
+	c.request([]func(){func() { reply = work(c.server) }}, func() {
+		replied = true
+		then(&reply)
+	}, func() { then(nil) })
+}
+
+// carry takes a flight to the node, and its outcome to the machine.
+func (c *conn) carry(f *client.Flight) {
+	s, t := c.server, c.noteWritten(c.server.index, &f.Call)
+	steps := []func(){func() { s.finish(t.reading) }}
+	if c.net.chance(c.net.split) {
+		c.counts.add("network: split")
+		steps = slices.Repeat([]func(){func() { s.advance(t.reading) }}, t.steps())
+	}
+	if c.net.chance(c.net.dup) && repeatable(&f.Call) {
+		c.counts.add("network: doubled")
+		c.queue.after(c.net.lag(), func() { s.call(&f.Call) })
+	}
+	c.request(steps, func() {
+		c.noteLanded(t)
+		c.machine.Land(c.now, f, &t.reply)
+	}, func() {
+		c.noteFailed(t, !c.refused)
+		c.machine.Fail(c.now, f, &client.Fault{Kind: client.Down}, !c.refused)
+	})
+}
+
+// repeatable reports whether a call may reach a node twice. A frame must not.
+func repeatable(c *protocol.Call) bool {
+	return !slices.ContainsFunc(c.Ops, func(op protocol.Op) bool { return op.Kind == protocol.Acquire })
+}

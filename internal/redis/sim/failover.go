@@ -1,0 +1,84 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// DrawFailover makes the configuration of a run in which replicas replace masters that live on:
+// one node behind Sentinel, or three slots of a cluster.
+func DrawFailover(seed uint64) Config {
+	c := Draw(seed)
+	c.Placement, c.Nodes = protocol.BehindSentinel, 1
+	if seed%2 == 0 {
+		c.Placement, c.Nodes = protocol.InCluster, 3
+	}
+	c.Quorum, c.NodeOffset = client.Majority(c.Nodes), slices.Repeat(c.NodeOffset, c.Nodes)[:c.Nodes]
+	return c
+}
+
+func (d *drawer) failover() { d.lose(Fault{Verb: Failover, From: d.client(), For: d.ago()}) }
+
+func (d *drawer) failback() { d.lose(Fault{Verb: Failback, For: d.ago()}) }
+
+// failOver returns the replica that takes the place of s. The clients that stay go on with s until
+// that stops: in a cluster by itself, and behind Sentinel when somebody tells it.
+func (s *server) failOver(stay End) *server {
+	s.frozen.open(s.net.rnd)
+	next := *s
+	next.model, next.conns = s.model.Clone(), nil
+	next.model.Restart(next.nextRunID(), true)
+	next.model.Promote(s.model.Life())
+	s.servers[s.index], s.replaced = &next, s.now
+	for _, c := range s.clients {
+		if !stay.is(c.index) {
+			s.cut(End{'c', c.index})
+		} else if c.formers[s.index] == nil {
+			c.formers[s.index] = s
+		}
+	}
+	longest := s.cfg.MaxTTL / 2
+	if s.cfg.Placement == protocol.BehindSentinel {
+		longest = 3 * s.cfg.MaxTTL
+	}
+	s.queue.after(min(pick(s.net.rnd, longest, s.net.upTo(longest)), s.cfg.Turmoil-s.now.Sub(0)), s.stepDown)
+	return &next
+}
+
+// stepDown ends an old master.
+func (s *server) stepDown() {
+	s.notef("steps down as the old master")
+	s.cut(End{'c', -1})
+	for _, c := range s.clients {
+		if c.formers[s.index] == s {
+			c.formers[s.index] = nil
+		}
+	}
+}
+
+// namedAgo is the Trailer.NamedAgo of the server. The sentinels have named an old master last
+// at the worst moment: as they replaced it.
+func (s *server) namedAgo() time.Duration {
+	if s.replaced == 0 || s.cfg.Placement != protocol.BehindSentinel {
+		return 0
+	}
+	return s.now.Sub(s.replaced)
+}
+
+// outlived cuts a promise of an old master to the time for which its successor keeps rivals out.
+func (s *server) outlived(until client.Instant) client.Instant {
+	if s.replaced == 0 {
+		return until
+	}
+	s.counts.add("failover: the old master has promised")
+	return min(until, s.replaced.Add(s.cfg.MaxTTL+s.cfg.MaxTTL/2))
+}
+
+// contested reports whether a master that the server has replaced may still grant its names. A
+// stamp that misleads may have ended the quarantine by then.
+func (s *server) contested() bool {
+	return s.loss == string(Failover) && s.now.Sub(s.lost) < s.cfg.MaxTTL/2 && !s.misled
+}

@@ -1,0 +1,76 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/locktest"
+	"example.com/redlock/memnode"
+	"example.com/redlock/quorum"
+)
+
+const comesLate = 500 * time.Millisecond
+
+// lateUndo breaks the connection under each call until breaks is false: an acquire has
+// been carried out then, and a release will be, after comesLate.
+func lateUndo(breaks *atomic.Bool) memnode.Hook {
+	return func(r memnode.Request) {
+		if !breaks.Load() {
+			r.Pass()
+			return
+		}
+		read := func() { r.Ask(func(any, error) {}) }
+		if slices.ContainsFunc(r.Body.(*protocol.Call).Ops, func(op protocol.Op) bool { return op.Kind == protocol.Release }) {
+			time.AfterFunc(comesLate, read)
+		} else {
+			read()
+		}
+		r.Fail(errReset, true)
+	}
+}
+
+// TestTheUndoOfATryComesLate, when a later try of the same caller has won: that keeps what
+// it has. TestShell comes upon this too seldom.
+func TestTheUndoOfATryComesLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, service := locktest.New(t, 3, nil)
+		var breaks atomic.Bool
+		var nodes []quorum.Node
+		for _, n := range service.Nodes {
+			nodes = append(nodes, n.Client().On(memnode.Send, lateUndo(&breaks)))
+		}
+		b, err := quorum.New(nodes, &quorum.Config{Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		lk, err := redlock.New(b, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer lk.Close(t.Context())
+		if err := lk.Do(t.Context(), "x", nil, func(context.Context, *redlock.Lease) error { return nil }); err != nil { // all know each other
+			t.Fatal(err)
+		}
+		breaks.Store(true)
+		time.AfterFunc(comesLate/5, func() { breaks.Store(false) })
+		l, err := lk.Acquire(t.Context(), "x", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * comesLate)
+		if _, err := service.Open(t, nil).TryAcquire(t.Context(), "x", nil); !errors.Is(err, redlock.ErrHeld) {
+			t.Errorf("two holders: while %s is held, another is told %v", l.Name(), err)
+		}
+		if err := l.Release(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}

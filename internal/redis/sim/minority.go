@@ -1,0 +1,94 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"example.com/redlock/internal/redis/client"
+)
+
+// DrawMinority makes the configuration of a run in which at most N − q nodes are out at any
+// time, and nothing else goes wrong. It needs no script.
+func DrawMinority(seed uint64) Config {
+	c := Draw(seed)
+	c.Minority, c.Wild, c.CounterOnly, c.Brief = true, false, false, 0
+	c.Hold = pick(stream(seed, streamScript), c.Hold, 8*c.MaxTTL)
+	c.NodeTimeout = 0 // a rival keeps a node for as long as it waits for a frozen one
+	c.Turmoil = 12 * c.MaxTTL
+	return c
+}
+
+// rotation takes one node after the other out, each as soon as the last is back. A script cannot
+// do that: only the run shows when a quarantine ends.
+type rotation struct {
+	*world
+	rnd *rand.Rand
+	// well are the nodes that are not out.
+	well []*server
+}
+
+// rotate keeps N − q nodes out, in turns, until the second phase.
+func (w *world) rotate() {
+	r := &rotation{world: w, rnd: stream(w.cfg.Seed, streamScript), well: slices.Clone(w.servers)}
+	for range w.cfg.Nodes - w.cfg.Quorum {
+		r.queue.after(r.net.upTo(w.cfg.MaxTTL), r.takeOut)
+	}
+}
+
+func (r *rotation) takeOut() {
+	if r.calm {
+		return
+	}
+	at := r.rnd.IntN(len(r.well))
+	s := r.well[at]
+	r.well = slices.Delete(r.well, at, at+1)
+	f := Fault{Verb: pick(r.rnd, Down, Freeze, Restart, Restore, Promote), To: End{'n', s.index}}
+	f.Forget = f.Verb == Restart && r.rnd.IntN(2) == 0
+	r.strike(f)
+	if f.Verb == Restore || f.Verb == Promote { // with data from before the leases
+		for _, name := range lockNames {
+			s.model.Delete(keyspace.Lease(name))
+		}
+	}
+	r.script = append(r.script, f) // the patience of the second phase depends on it
+	r.queue.after(r.net.upTo(2*r.cfg.MaxTTL), func() {
+		r.strike(Fault{Verb: Up, To: f.To})
+		r.strike(Fault{Verb: Thaw, To: f.To})
+		r.awaitReturn(s)
+	})
+}
+
+// awaitReturn goes on once all processes know that the node votes, and the rounds that have
+// missed it are over.
+func (r *rotation) awaitReturn(s *server) {
+	misses := func(c *computer) bool {
+		p := c.running.peers[s.index]
+		return p.quarantine != nil || p.greeting
+	}
+	switch {
+	case r.calm:
+	case s.forgetful || slices.ContainsFunc(r.clients, misses):
+		r.queue.after(10*time.Millisecond, func() { r.awaitReturn(s) })
+	default:
+		r.queue.after(2*redialAfter, func() {
+			r.well = append(r.well, s)
+			r.takeOut()
+		})
+	}
+}
+
+// checkEnding demands, while only a minority is out, that a lease that is renewed lasts until it
+// is released, and that the release succeeds.
+func (k *caller) checkEnding() {
+	a := k.attempt
+	if !k.cfg.Minority || a.Ending() == 0 || a.Ending() == client.Passed && a.Request().NoRenew {
+		return
+	}
+	taken := slices.ContainsFunc(a.Ballots(), func(b client.Ballot) bool { return b.Holder != nil })
+	if taken && k.now < k.abandoned[k.lock] { // a node with such a key cannot take the lease, so it is out, too
+		k.counts.add("beyond a minority: a key that was left behind")
+		return
+	}
+	k.violation("liveness: %s has ended%s, although a quorum votes", short(a.ID()), endingNames[a.Ending()])
+}

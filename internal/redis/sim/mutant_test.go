@@ -1,0 +1,15 @@
+//go:build !race
+
+package sim
+
+import (
+	"regexp"
+	"testing"
+
+	"example.com/redlock/internal/testutil/mutant"
+)
+
+// TestMutants demands of each mutant that some seed catches it.
+func TestMutants(t *testing.T) {
+	mutant.Suite{Root: "../../..", Caught: regexp.MustCompile(`(seed \d+ failed|two holders): .*`)}.Run(t)
+}

@@ -1,0 +1,141 @@
+package sim
+
+import (
+	"time"
+
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+const (
+	// redialAfter is the pause after a greeting or a subscription that has failed.
+	redialAfter = 100 * time.Millisecond
+	// checkEvery is how often a process looks whether nodes are what they were.
+	checkEvery = 10 * time.Second
+)
+
+// peer is what a host does about one node: it writes, greets and listens.
+type peer struct {
+	*process
+	node  int
+	calls *conn
+	// runID is the one that the last greeting found, and suspect a guard that the next denounces.
+	runID, suspect string
+	// downUntil is until when the node counts as down, after a greeting that has failed.
+	downUntil client.Instant
+	// quarantine is set while the node does not vote.
+	quarantine *quarantine
+	// entered is when the node last answered an Enter.
+	entered client.Instant
+
+	// wanted tells that the machine has asked for a greeting since the last one ended.
+	wanted bool
+
+	greeting, listening, watching bool
+}
+
+// conn returns the connection for calls. A new one may reach another server process, unseen.
+func (p *peer) conn() *conn {
+	if p.calls == nil || p.calls.hungUp {
+		p.calls = p.dial(p.node)
+	}
+	return p.calls
+}
+
+// serve does what the machine wants of the node, and reports whether that may want more now.
+func (p *peer) serve() bool {
+	link := p.machine.Link(p.node)
+	p.wanted = !link.Ready() && (p.wanted || link.WantsGreeting())
+	if p.wanted || p.suspect != "" {
+		p.greet()
+	}
+	if p.machine.Waits() && !p.listening {
+		p.listen()
+	}
+	loaded := link.Loaded()
+	if f := p.machine.Take(p.now, p.node); f != nil {
+		p.conn().carry(f)
+		p.maybeStall(&f.Call)
+	}
+	return loaded
+}
+
+// checkNodes greets all nodes. A process that waits for the quarantine of some would not notice
+// otherwise that others forget meanwhile, and would wait for those afterwards.
+func (p *process) checkNodes() {
+	for _, peer := range p.peers {
+		peer.greet()
+	}
+	p.after(checkEvery, p.checkNodes)
+}
+
+func (p *peer) greet() {
+	if p.greeting {
+		return
+	}
+	p.greeting = true
+	sent, h := p.now, protocol.Hello{Keys: keyspace, Conf: p.cfg.conf(), Nonce: p.newID(), Suspect: p.suspect}
+	h.BestEffort, h.Conf.MaxTTL = p.cfg.bestEffort(p.index), p.cfg.maxTTL(p.index).Milliseconds()
+	if h.Suspect != "" {
+		h.Intent = protocol.Suspect
+	}
+	query(p.conn(), func(s *server) protocol.HelloReply { return s.hello(h) }, func(r *protocol.HelloReply) {
+		p.wanted = false
+		if r == nil {
+			p.downUntil = p.now.Add(redialAfter)
+			p.after(redialAfter, func() { p.greeting = false })
+			p.machine.Refuse(p.now, p.node, false)
+			return
+		}
+		if p.greeting = false; p.suspect == h.Suspect { // else the next greeting has news for the node
+			p.suspect = ""
+			p.welcome(sent, r)
+		}
+	})
+}
+
+// welcome takes in who the node is.
+func (p *peer) welcome(sent client.Instant, r *protocol.HelloReply) {
+	link := p.machine.Link(p.node)
+	if r.Standing == protocol.StandingMismatch {
+		p.violation("hello: n%d does not take the configuration of c%d", p.node, p.index)
+	}
+	if r.RunID != p.runID {
+		p.runID = r.RunID
+		link.Clock.Forget()
+	}
+	if r.Standing == protocol.StandingQuarantined {
+		p.enterQuarantine(r)
+	} else if p.quarantine != nil {
+		p.quarantine = nil
+		p.unsettle()
+	}
+	link.Took(p.now.Sub(sent))
+	p.machine.ReadClock(p.now, p.node, sent, r.Time)
+	p.machine.Admit(p.now, p.node, client.StandingOf(*r))
+}
+
+// listen subscribes to the node's wakes, on a connection of its own.
+func (p *peer) listen() {
+	p.listening = true
+	c := p.dial(p.node)
+	query(c, func(s *server) bool {
+		c.woken = func(w protocol.Wake) { p.machine.Woken(p.now, p.node, w) }
+		s.model.Listen(p.name, true)
+		return true
+	}, func(subscribed *bool) {
+		if subscribed != nil {
+			p.counts.add("subscription: begun")
+			p.machine.Listens(p.now, p.node, true)
+		}
+	})
+	c.owed = append(c.owed, func() { // no reply ever settles this
+		p.counts.add("subscription: broken")
+		if c.woken == nil {
+			p.machine.CannotListen(p.now, p.node)
+		} else {
+			p.machine.Listens(p.now, p.node, false)
+		}
+		p.after(redialAfter, func() { p.listening = false })
+	})
+}

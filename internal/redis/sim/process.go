@@ -1,0 +1,225 @@
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// computer is a client that runs one process after the other.
+type computer struct {
+	*world
+	index   int
+	rnd     *rand.Rand
+	wall    time.Duration // how wrong its time of day is
+	ids     int
+	running *process
+	// formers has, by node, the old master that the client still reaches, or nil.
+	formers []*server
+}
+
+// newID returns an id that nothing else has. Its end seeds the pauses of an attempt.
+func (c *computer) newID() string {
+	c.ids++
+	return fmt.Sprintf("c%x%022x%08x", c.index, c.ids, c.rnd.Uint32())
+}
+
+// short is an id or a place for people: the client, the caller, and the end of the round's part.
+func short(id string) string {
+	if len(id) < 32 {
+		return id
+	}
+	return id[:2] + "." + id[21:24] + "." + id[30:32]
+}
+
+// upTo draws a length of time up to limit.
+func (c *computer) upTo(limit time.Duration) time.Duration {
+	return time.Duration(c.rnd.Int64N(max(int64(limit), 1)) + 1)
+}
+
+func (c *computer) chance(p float64) bool { return c.rnd.Float64() < p }
+
+// brief reports whether a process lives for one lease only.
+func (c *computer) brief() bool { return c.index < c.cfg.Brief }
+
+// strike makes a fault happen at the client.
+func (c *computer) strike(f Fault) {
+	switch f.Verb {
+	case Pause:
+		c.running.pause(f.For)
+	case Crash:
+		next := c.running.replace()
+		next.after(c.upTo(c.cfg.MaxTTL), next.employ)
+	case Wall:
+		c.wall += f.For
+	}
+}
+
+// process is the client.Host around one client.Client. Everything in it happens by way of do, so
+// that it can be paused and killed.
+type process struct {
+	*computer
+	name    string
+	machine *client.Client
+	peers   []*peer
+	// callers are those that wait or hold.
+	callers []*caller
+	// trips are the calls under way.
+	trips []*trip
+	// alarm is when the machine is ticked next, or zero.
+	alarm client.Instant
+
+	paused      barrier
+	pausedUntil client.Instant
+	dead        bool
+}
+
+// boot starts a process that knows nothing of the one before.
+func (c *computer) boot() *process {
+	p := &process{computer: c, name: c.newID()}
+	p.machine = client.NewClient(c.cfg.machine(c.index, p.name), p)
+	for i := range c.servers {
+		p.peers = append(p.peers, &peer{process: p, node: i})
+	}
+	p.after(checkEvery, p.checkNodes)
+	c.running = p
+	return p
+}
+
+// replace kills the process, and returns the one that takes its place.
+func (p *process) replace() *process {
+	p.dead = true
+	for _, k := range p.callers {
+		k.endHold()
+	}
+	for _, s := range p.servers {
+		for _, c := range s.conns {
+			if c.process == p {
+				c.hangUp()
+			}
+		}
+	}
+	return p.boot()
+}
+
+// do has f happen in the process: later, if it stands still.
+func (p *process) do(f func()) {
+	if p.dead || p.paused.shut && p.paused.holds(func() { p.do(f) }) {
+		return
+	}
+	f()
+	if !p.dead {
+		p.serve()
+	}
+}
+
+// after has f happen in the process once d has passed.
+func (p *process) after(d time.Duration, f func()) { p.queue.after(d, func() { p.do(f) }) }
+
+// serve does what a host owes the machine after each call.
+func (p *process) serve() {
+	for again := true; again; {
+		again = false
+		for _, peer := range p.peers {
+			again = peer.serve() || again
+		}
+	}
+	for _, k := range p.callers {
+		k.checkValidity()
+		k.checkWait()
+		k.checkAwake()
+	}
+	if due := p.machine.Due(); due != 0 && (p.alarm == 0 || due < p.alarm) {
+		p.alarm = due
+		p.after(due.Sub(p.now), func() {
+			if p.alarm == due {
+				p.alarm = 0
+				p.machine.Tick(p.now)
+			}
+		})
+	}
+}
+
+// pause lets the process stand still.
+func (p *process) pause(d time.Duration) {
+	p.paused.shut, p.pausedUntil = true, max(p.pausedUntil, p.now.Add(d))
+	p.at(p.pausedUntil, func() {
+		if p.now == p.pausedUntil {
+			p.resume()
+		}
+	})
+}
+
+func (p *process) resume() {
+	p.pausedUntil = min(p.pausedUntil, p.now)
+	p.paused.open(p.rnd)
+}
+
+// maybeStall lets the process stand still now and then with a call under way. The calls of
+// holders are rare, so they are struck more often.
+func (p *process) maybeStall(call *protocol.Call) {
+	odds := p.stall
+	if slices.ContainsFunc(call.Ops, func(op protocol.Op) bool { return op.Kind != protocol.Acquire && op.Kind.Trailed() }) {
+		odds *= 10
+	}
+	if odds > 0 && p.chance(odds) {
+		p.counts.add("client: stalled after a send")
+		p.pause(p.upTo(p.cfg.MaxTTL + p.cfg.MaxTTL/4))
+	}
+}
+
+// Bar implements client.Host.
+func (p *process) Bar(now client.Instant, node int, k protocol.Kind) *client.Fault {
+	peer := p.peers[node]
+	if !p.machine.Link(node).Ready() {
+		peer.greet()
+	}
+	switch {
+	case now < peer.downUntil:
+		return &client.Fault{Kind: client.Down}
+	case peer.quarantine != nil && !k.InQuarantine(!peer.quarantine.blank): // the machine has to mind the placement
+		return &client.Fault{Kind: client.Quarantined, Left: peer.quarantine.Left(now)}
+	}
+	return nil
+}
+
+// Tell implements client.Host.
+func (p *process) Tell(_ client.Instant, a *client.Attempt, e client.Effect) {
+	a.Caller.(*caller).told(e.Kind)
+}
+
+// ClockMoved implements client.Host. It takes a host a round trip to rule out its own clock.
+func (p *process) ClockMoved(_ client.Instant, node int, by time.Duration) {
+	p.counts.either(by > 0, "node: clock leapt", "node: clock fell behind")
+	p.tracef("c%d sees the clock of n%d move by %v", p.index, node, by)
+	if p.unsettle(); by > 0 {
+		p.voidPromises(node, false)
+		p.after(2*p.cfg.Latency, func() {
+			p.voidPromises(node, true)
+			p.machine.Distrust(p.now, node)
+		})
+	}
+}
+
+// WentBack implements client.Host.
+func (p *process) WentBack(_ client.Instant, node int, guard string) {
+	p.counts.add("node: data went back")
+	p.tracef("c%d sees that n%d went back", p.index, node)
+	if p.servers[node].loss == "" {
+		p.violation("suspicion: c%d says that n%d went back, which has lost nothing", p.index, node)
+	}
+	p.voidPromises(node, false)
+	p.peers[node].suspect = guard
+}
+
+// Broke implements client.Host.
+func (p *process) Broke(_ client.Instant, _ int, f *client.Fault) {
+	p.counts.either(f.Kind == client.Down, "flight: failed", "flight: given up")
+}
+
+// Wall implements client.Host.
+func (p *process) Wall() int64 { return epoch + (p.wall + p.now.Sub(0)).Microseconds() }

@@ -1,0 +1,125 @@
+package sim
+
+import (
+	"time"
+
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// quarantine is what a peer knows of a node that does not vote.
+type quarantine struct {
+	*client.Quarantine
+	guard string // what the node shows: the quarantine by name
+	blank bool   // it has no configuration, and so no leases
+	// stamp is the one that the node had. reckoned tells that nothing more is to be done about it.
+	stamp    string
+	reckoned bool
+}
+
+// watchEvery is how often the time that has passed is claimed.
+const watchEvery = time.Second
+
+// enterQuarantine takes in that the node does not vote.
+func (p *peer) enterQuarantine(r *protocol.HelloReply) {
+	if p.quarantine == nil || p.quarantine.guard != r.Guard {
+		shown, _ := protocol.ParseGuard(r.Guard)
+		blank := shown.Conf == protocol.NoConf
+		need := client.QuarantineTime(p.cfg.MaxTTL, p.cfg.Drift.Rate, !blank)
+		p.quarantine = &quarantine{Quarantine: client.NewQuarantine(need), guard: r.Guard, blank: blank, stamp: r.Stamp, reckoned: p.cfg.CounterOnly}
+		if !p.quarantine.reckoned { // it may be over already
+			p.after(0, p.watch)
+		}
+	}
+	p.quarantine.Saw(p.now, time.Duration(r.Credit)*time.Millisecond)
+	p.armWatcher()
+}
+
+// armWatcher makes watch run in a while.
+func (p *peer) armWatcher() {
+	if p.watching {
+		return
+	}
+	p.watching = true
+	p.after(watchEvery, func() {
+		p.watching = false
+		p.watch()
+	})
+}
+
+// watch claims the time that the quarantine has lasted, and ends it if that is enough.
+func (p *peer) watch() {
+	q := p.quarantine
+	if q == nil {
+		return
+	}
+	p.armWatcher()
+	p.reckon(q, func(stamp string, done bool) {
+		credit := q.Credit(p.now)
+		p.claim(q, protocol.Watch{Credit: credit.Milliseconds(), Stamp: stamp}, func(r *protocol.WatchReply) {
+			q.reckoned = q.reckoned || done
+			q.Saw(p.now, time.Duration(r.Credit)*time.Millisecond)
+			if credit >= q.Need() {
+				p.tokenReports(func(reports []client.TokenReport) { p.lift(q, reports, r.Time) })
+			}
+		})
+	})
+}
+
+// claim takes part in a quarantine. If that is over, the node is greeted instead of then.
+func (p *peer) claim(q *quarantine, w protocol.Watch, then func(*protocol.WatchReply)) {
+	w.Keys, w.Guard = keyspace, q.guard
+	query(p.conn(), func(s *server) protocol.WatchReply { return s.watch(w) }, func(r *protocol.WatchReply) {
+		switch {
+		case r == nil:
+		case r.Lifted || !r.Known:
+			p.greet()
+		default:
+			then(r)
+		}
+	})
+}
+
+// lift ends a quarantine that has lasted long enough, if the reports of the others allow that.
+func (p *peer) lift(q *quarantine, reports []client.TokenReport, micros int64) {
+	floor, sure, byClock := client.Floor(p.cfg.Nodes, p.cfg.Quorum, reports, micros)
+	should := 0
+	for i := range p.peers {
+		if i != p.node && p.machine.Link(i).Votes(p.now) {
+			should++
+		}
+	}
+	switch q.Lift(sure, p.cfg.CounterOnly, p.cfg.Quorum, reports, should) {
+	case client.LeaveToOthers:
+		p.counts.add("quarantine: end left to others")
+	case client.KeepUp:
+		p.counts.add("quarantine: kept up for want of counters")
+		p.stuck = p.stuck || p.calm
+	case client.PutOff:
+		p.counts.add("quarantine: end put off")
+	case client.LiftNow:
+		p.claim(q, protocol.Watch{
+			Lift: true, Need: q.Need().Milliseconds(), Conf: p.cfg.conf().String(), Floor: floor, ByClock: byClock,
+		}, func(*protocol.WatchReply) {})
+	}
+}
+
+// tokenReports asks all other nodes for the largest number that they have given out.
+func (p *peer) tokenReports(then func([]client.TokenReport)) {
+	var reports []client.TokenReport
+	collect := func(r *client.TokenReport) {
+		if r == nil {
+			r = &client.TokenReport{}
+		}
+		if reports = append(reports, *r); len(reports) == len(p.peers) {
+			then(reports)
+		}
+	}
+	for _, other := range p.peers {
+		if other == p {
+			collect(nil)
+		} else {
+			query(other.conn(), (*server).tokens, collect)
+		}
+	}
+}

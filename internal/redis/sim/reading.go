@@ -1,0 +1,50 @@
+package sim
+
+import (
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/nodemodel"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// reading is a call that a node carries out step by step. Anything may happen between two steps.
+type reading struct {
+	call  *protocol.Call
+	reply protocol.Reply
+	// set is the answer to the SET of the frame under way, or zero.
+	set  protocol.Answer
+	done bool
+	// promises has, for each answer of a server, until when that is sure to keep the lease.
+	promises []client.Instant
+}
+
+// steps is how many the call takes.
+func (r *reading) steps() int {
+	n := len(r.call.Ops) + 1
+	for _, op := range r.call.Ops {
+		if nodemodel.Plain(op) {
+			n++
+		}
+	}
+	return n
+}
+
+// step takes the next step at the node's time. It returns the operation that it has answered,
+// if any, and the answer.
+func (r *reading) step(n *nodemodel.Node, micros int64) (op *protocol.Op, a protocol.Answer) {
+	i := len(r.reply.Answers)
+	if r.done = i == len(r.call.Ops); r.done {
+		r.reply.Trailer = n.Trailer(r.call, micros)
+		return nil, a
+	}
+	switch op = &r.call.Ops[i]; {
+	case !nodemodel.Plain(*op):
+		a = n.Do(r.call, *op, micros)
+	case r.set.Code == 0:
+		r.set = n.FrameSet(r.call, *op, micros)
+		return nil, a
+	default:
+		a, r.set = n.FrameCount(r.call, *op, r.set, micros), a
+	}
+	r.reply.Answers = append(r.reply.Answers, a)
+	return op, a
+}

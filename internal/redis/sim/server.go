@@ -1,0 +1,244 @@
+package sim
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"time"
+
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/nodemodel"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// server is a node: the model, and the machine under it.
+type server struct {
+	*world
+	index  int
+	model  *nodemodel.Node
+	starts int
+	// The clock read micros at set and has run at 1 + rate since.
+	set    client.Instant
+	micros int64
+	rate   float64
+	// leapt is when it last jumped ahead, or zero.
+	leapt client.Instant
+
+	frozen barrier
+	down   bool
+	conns  []*conn
+	// backups is the data that faults bring back, by fault; loss, what the node last
+	// suffered, for the counts.
+	backups map[Fault]*nodemodel.Node
+	loss    string
+	// lost is when that was. forgetful tells that the node has sat out no quarantine since.
+	lost      client.Instant
+	forgetful bool
+	// began has, by guard, when each quarantine began.
+	began map[string]client.Instant
+	// replaced is when a replica took its place, or zero.
+	replaced client.Instant
+}
+
+// epoch is the time of day at which runs begin, in microseconds since 1970.
+const epoch = 1_800_000_000_000_000
+
+func newServer(w *world, index int) *server {
+	s := &server{
+		world: w, index: index, micros: epoch + w.cfg.NodeOffset[index].Microseconds(), backups: map[Fault]*nodemodel.Node{},
+		began: map[string]client.Instant{},
+	}
+	s.model = nodemodel.New(s.nextRunID())
+	s.model.SetEviction(w.script.evicts(index))
+	if w.cfg.Placement == protocol.BehindSentinel {
+		s.model.NextTerm()
+	}
+	s.setFloor(s.hello(protocol.Hello{Keys: keyspace, Conf: w.cfg.conf(), Intent: protocol.Declare}).Guard)
+	return s
+}
+
+func (s *server) nextRunID() string {
+	s.starts++
+	sum := sha256.Sum256(fmt.Appendf(nil, "n%d %d", s.index, s.starts))
+	return hex.EncodeToString(sum[:20])
+}
+
+// clock is the node's time of day in microseconds since 1970.
+func (s *server) clock() int64 {
+	passed := float64(s.now.Sub(s.set).Microseconds())
+	return s.micros + int64(passed*(1+s.rate))
+}
+
+// adjust lets the clock jump by d and run at 1 + rate from now on.
+func (s *server) adjust(d time.Duration, rate float64) {
+	s.micros, s.set, s.rate = s.clock()+d.Microseconds(), s.now, rate
+	if d > 0 {
+		s.leapt = s.now
+	}
+	// As a server does within a tenth of a second: if the clock then goes back,
+	// what had expired stays away.
+	s.model.Sweep(s.clock())
+}
+
+// strike makes a fault happen at the node.
+func (s *server) strike(f Fault) {
+	if loses, blank := f.loses(); loses {
+		if s.loss = string(f.Verb); f.Verb == Restart && blank {
+			s.loss += " without data"
+		}
+		s.lost, s.forgetful = s.now, true
+	}
+	if backup := s.backups[f]; backup != nil {
+		s.model.Restore(backup)
+	}
+	switch f.Verb {
+	case Freeze:
+		s.frozen.shut = true
+	case Thaw:
+		s.frozen.open(s.net.rnd)
+	case Down:
+		s.down = true
+		s.cut(End{'c', -1})
+	case Up:
+		s.down = false
+	case HangUp:
+		s.cut(f.From)
+	case Restart, Restore:
+		s.cut(End{'c', -1})
+		s.model.Restart(s.nextRunID(), !f.Forget)
+		s.frozen.open(s.net.rnd)
+	case Promote: // the connections stay
+		s.model.Promote(s.nextRunID())
+	case Failback:
+		s.cut(End{'c', -1})
+		s.model.NextTerm()
+	case Rewind: // nothing on the node tells of it
+		s.forgetful = false
+	case Flush:
+		s.model.Flush()
+	case Evict:
+		s.model.EvictExpiring(s.clock())
+	case Squeeze:
+		s.squeeze(f.Much)
+	case Rate:
+		s.adjust(0, f.Much)
+	case Step:
+		s.adjust(f.For, s.rate)
+	}
+}
+
+// cut closes the connections of some clients.
+func (s *server) cut(clients End) {
+	for _, c := range slices.Clone(s.conns) {
+		if clients.is(c.index) {
+			c.cut(0)
+		}
+	}
+}
+
+// forget drops a connection that is closed.
+func (s *server) forget(c *conn) {
+	s.conns = slices.DeleteFunc(s.conns, func(other *conn) bool { return other == c })
+	s.model.Listen(c.name, slices.ContainsFunc(s.conns, func(other *conn) bool { return other.hears(c.name) }))
+}
+
+// hello introduces a client.
+func (s *server) hello(h protocol.Hello) protocol.HelloReply {
+	if h.BestEffort {
+		defer s.checkPreserved(s.preserve())
+	}
+	r := s.model.Hello(h, s.clock())
+	r.Placement = s.cfg.Placement
+	s.counts.add("hello: " + string(r.Standing))
+	if r.Changed && r.Standing == protocol.StandingQuarantined {
+		s.began[r.Guard] = s.now
+		s.counts.add("quarantine: begun after " + s.loss)
+		s.notef("is in quarantine after %s, and shows %s", s.loss, r.Guard)
+	}
+	return r
+}
+
+// watch takes in a client's part in a quarantine.
+func (s *server) watch(w protocol.Watch) protocol.WatchReply {
+	r := s.model.Watch(w, s.clock())
+	s.counts.either(r.Known, "watch: known", "watch: unknown")
+	if r.Known {
+		s.checkCredit(w)
+	}
+	if r.Lifted {
+		if away := s.now.Sub(s.lost); s.forgetful && away < s.cfg.MaxTTL && !s.misled {
+			s.violation("quarantine: n%d votes again %v after it forgot", s.index, away)
+		}
+		s.forgetful = false
+		s.unsettle()
+		s.counts.either(w.ByClock, "quarantine: over, floor by a clock", "quarantine: over, floor by counters")
+		s.notef("votes again: floor %d, by clock %v", w.Floor, w.ByClock)
+	}
+	return r
+}
+
+// tokens says what the node has given out.
+func (s *server) tokens() client.TokenReport {
+	shown, _ := s.model.Get(keyspace.Guard(), s.clock())
+	r := s.model.Tokens(protocol.Tokens{Keys: keyspace, Guard: shown.Text}, s.clock())
+	s.counts.either(r.Voting, "tokens: voting", "tokens: not voting")
+	return client.TokenReport{Ours: true, Voting: r.Voting, Highest: r.Highest, ByClock: r.ByClock}
+}
+
+// call carries out a call that comes over no connection of the run. A node that is down or
+// frozen gives no answers.
+func (s *server) call(c *protocol.Call) []protocol.Answer {
+	r := &reading{call: c, done: s.down || s.frozen.shut}
+	s.finish(r)
+	return r.reply.Answers
+}
+
+// finish takes all steps of a call at once.
+func (s *server) finish(r *reading) {
+	for !r.done {
+		s.advance(r)
+	}
+}
+
+// advance takes one step of a call.
+func (s *server) advance(r *reading) {
+	if r.call.BestEffort {
+		defer s.checkPreserved(s.preserve())
+	}
+	op, a := r.step(s.model, s.clock())
+	if op == nil {
+		r.reply.NamedAgo = s.namedAgo()
+		return
+	}
+	r.promises = append(r.promises, s.promise(op, a.Code, r.call.BestEffort))
+	s.counts.answers[op.Kind][a.Code]++
+	if s.trace != nil { // the many calls need no words for nobody
+		s.notef("%s %s by %s, place %q, number %d: %v, counter %d, line %v, holder %q", op.Kind.String(), op.Name,
+			short(leaseOf(op)), short(op.Place), op.Token+op.Ticket, a.Code, a.Counter, a.Line, short(a.Holder))
+	}
+	if op.Kind == protocol.Release && a.Code == protocol.Done {
+		s.checkReleased(op.ID)
+	}
+	for _, w := range s.model.TakeWakes() {
+		s.publish(w)
+	}
+}
+
+// publish sends a wake. Unlike a reply, it may get lost while its connection lasts.
+func (s *server) publish(w protocol.Wake) {
+	lost := s.net.chance(s.net.drop)
+	s.counts.either(lost, "wake: lost", "wake: sent")
+	s.notef("wakes %s, lost %v", short(w.Place), lost)
+	for _, c := range s.conns {
+		if c.hears(w.Client) && !lost {
+			c.tell(0, func() { c.woken(w) })
+		}
+	}
+}
+
+func (s *server) notef(format string, args ...any) {
+	if s.trace != nil {
+		s.tracef("n%d  %s", s.index, fmt.Sprintf(format, args...))
+	}
+}

@@ -1,0 +1,181 @@
+package sim
+
+import (
+	"flag"
+	"fmt"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"example.com/redlock/internal/testutil/soak"
+)
+
+var (
+	simSeed   = flag.Uint64("sim.seed", 0, "run from this seed on, instead of the fixed ones")
+	simSeeds  = flag.Uint64("sim.seeds", 0, "how many seeds to run; 1 if only -sim.seed is given, and then TestSim writes down what happens")
+	simAll    = flag.Bool("sim.all", false, "TestSim goes on after a seed that fails")
+	simScript = flag.String("sim.script", "", "run this script instead of the one drawn from -sim.seed")
+)
+
+// seedRange returns the seeds that the flags ask for, or the fixed ones: the
+// first count.
+func seedRange(count uint64) (from, n uint64, fixed bool) {
+	if *simSeed == 0 && *simSeeds == 0 {
+		return 1, count, true
+	}
+	return *simSeed, max(*simSeeds, 1), false
+}
+
+// gateSeeds is how many seeds must pass before a change is merged.
+const gateSeeds = 2000
+
+// TestSim runs the fixed seeds, or those that the flags ask for:
+//
+//	make sim
+//	make sim SEED=17
+//	make sim SEED=17 SCRIPT='freeze(n1)@1s'
+//	make sim SEED=10000 SEEDS=5000
+func TestSim(t *testing.T) {
+	first, count, fixed := seedRange(gateSeeds / raceFactor)
+	if count == 1 {
+		runOne(t, first, drawRun)
+		return
+	}
+	counts := runSeeds(t, first, count, drawRun)
+	if fixed && count == gateSeeds && !t.Failed() {
+		expectAll(t, counts)
+	}
+}
+
+// TestMinority demands that callers notice nothing while at most N − q nodes are out. It takes the
+// flags of TestSim.
+func TestMinority(t *testing.T) {
+	draw := func(seed uint64) (Config, Script) { return DrawMinority(seed), nil }
+	first, count, _ := seedRange(gateSeeds / 4 / raceFactor)
+	if count == 1 {
+		runOne(t, first, draw)
+		return
+	}
+	runSeeds(t, first, count, draw)
+}
+
+// variantSeeds is how many seeds each variant of the world runs.
+const variantSeeds = 150
+
+// runVariant is TestSim for another kind of configuration. The fixed seeds must meet what is expected.
+func runVariant(t *testing.T, variant func(seed uint64) Config, expected ...string) {
+	draw := func(seed uint64) (Config, Script) {
+		c := variant(seed)
+		return c, DrawScript(c)
+	}
+	first, count, fixed := seedRange(variantSeeds / raceFactor)
+	if count == 1 {
+		runOne(t, first, draw)
+		return
+	}
+	counts := runSeeds(t, first, count, draw)
+	if fixed && count == variantSeeds && !t.Failed() {
+		expect(t, counts, expected)
+	}
+}
+
+// TestSoakSim runs many more seeds, and says how fast.
+func TestSoakSim(t *testing.T) {
+	soak.Only(t)
+	const seeds = 14_000 / raceFactor
+	began := time.Now()
+	counts := runSeeds(t, 1_000_000, seeds, drawRun)
+	t.Logf("%.0f seeds a minute", seeds/time.Since(began).Minutes())
+	if raceFactor == 1 {
+		expectAll(t, counts)
+	}
+}
+
+func TestSoakWalk(t *testing.T) {
+	soak.Only(t)
+	runWalks(t, 1_000_000, 150_000/raceFactor)
+}
+
+func drawRun(seed uint64) (Config, Script) {
+	c := Draw(seed)
+	return c, DrawScript(c)
+}
+
+// runOne runs one seed and writes down what happens.
+func runOne(t *testing.T, seed uint64, draw func(seed uint64) (Config, Script)) {
+	c, script := draw(seed)
+	if *simScript != "" {
+		var err error
+		if script, err = Parse(*simScript); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r := Run(c, script, t.Output())
+	reportRun(t, r)
+	t.Logf("%v\nscript: %v\n%v", c, script, r.Counts)
+}
+
+// runSeeds runs seeds on all processors and stops after the first that fails.
+func runSeeds(t *testing.T, first, count uint64, draw func(seed uint64) (Config, Script)) *Counts {
+	t.Helper()
+	total := newCounts()
+	var (
+		mu      sync.Mutex
+		wg      sync.WaitGroup
+		next    atomic.Uint64
+		failed  atomic.Bool
+		longest float64
+	)
+	for range runtime.GOMAXPROCS(0) {
+		wg.Go(func() {
+			for i := next.Add(1) - 1; i < count && !failed.Load(); i = next.Add(1) - 1 {
+				c, script := draw(first + i)
+				r := Run(c, script, nil)
+				mu.Lock()
+				total.Add(r.Counts)
+				longest = max(longest, r.Progress.Seconds()/c.Patience(r.Script).Seconds())
+				if reportRun(t, r) {
+					failed.Store(!*simAll)
+				}
+				mu.Unlock()
+			}
+		})
+	}
+	wg.Wait()
+	t.Logf("progress took at most %.2f of the time it may take\n%v", longest, total)
+	return total
+}
+
+// reportRun fails t with what went wrong in a run and how to run it again.
+func reportRun(t *testing.T, r *Result) (failed bool) {
+	t.Helper()
+	failures := r.Failures
+	if r.Sound {
+		failures = append(failures, checkLinearizable(r.History)...)
+	}
+	for i, f := range failures {
+		if i < 5 {
+			t.Errorf("seed %d failed: %s", r.Config.Seed, f)
+		}
+	}
+	switch {
+	case len(failures) == 0:
+	case t.Name() == "TestSim", t.Name() == "TestSoakSim":
+		t.Logf("%v\nmake sim SEED=%d SCRIPT='%v'", r.Config, r.Config.Seed, r.Script)
+	default:
+		t.Logf("%v\nscript: %v\ngo test ./internal/redis/sim -run %s -sim.seed=%d", r.Config, r.Script, t.Name(), r.Config.Seed)
+	}
+	return len(failures) > 0
+}
+
+func TestRunsRepeat(t *testing.T) {
+	for seed := range uint64(20 / min(raceFactor, 10)) {
+		c := Draw(seed)
+		one, two := Run(c, DrawScript(c), nil), Run(c, DrawScript(c), nil)
+		if one.Events != two.Events || fmt.Sprint(one.Counts) != fmt.Sprint(two.Counts) || len(one.History) != len(two.History) {
+			t.Errorf("seed %d: two runs differ: %d and %d events", seed, one.Events, two.Events)
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package sim
+
+import (
+	"slices"
+
+	"example.com/redlock/internal/redis/client"
+)
+
+// checkRound is checkVerdict for a round that was lost. That of a takeover may end undecided: a
+// frame that waited for a greeting is dropped with the round.
+func (k *caller) checkRound() {
+	v := k.attempt.Verdict()
+	open := slices.ContainsFunc(v.Ballots, func(b client.Ballot) bool { return b.Said == client.Open })
+	if !k.resumes() || v.Reason != client.Undecided || !open {
+		k.checkVerdict()
+	}
+}
+
+// checkVerdict demands that a caller is told a reason that its ballots bear out, and of no outage
+// while a quorum votes.
+func (k *caller) checkVerdict() {
+	v := k.attempt.Verdict()
+	granted, refused, failed, out := 0, 0, 0, 0
+	for _, b := range v.Ballots {
+		switch {
+		case b.Fault.Out():
+			out++
+		case b.Fault != nil && b.Fault.Kind != client.Deaf:
+			failed++
+		case b.Said == client.Yes:
+			granted++
+		case b.Said != client.Nothing && b.Said != client.Free:
+			refused++
+		}
+	}
+	spare, sound := k.cfg.Nodes-k.cfg.Quorum, false
+	switch v.Reason {
+	case client.Fatal:
+		sound = k.attempt.Request().TTL > k.cfg.MaxTTL
+	case client.Late:
+		sound = failed > 0 && granted < k.cfg.Quorum && !k.cfg.Minority
+	case client.Outage:
+		sound = failed > spare && !k.cfg.Minority
+		if k.resumes() { // a node without the lease has no vote for its takeover
+			sound = failed > 0 && failed+refused > spare
+		}
+	case client.InQuarantine:
+		sound = out > 0 && (failed+out > spare || k.resumes() && granted < k.cfg.Quorum)
+	case client.Held, client.Contended, client.Gone:
+		sound = k.attempt.Position() >= 0 && failed+out <= spare || refused+out > 0 && granted < k.cfg.Quorum
+	}
+	if !sound {
+		k.violation("verdict: %s is told %q: %d granted, %d refused, %d failed, %d out",
+			short(k.attempt.ID()), reasonNames[v.Reason], granted, refused, failed, out)
+	}
+}

@@ -1,0 +1,199 @@
+package sim
+
+import (
+	"time"
+
+	"example.com/redlock/fence"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// worker is one task of a process: it takes a name, works on what the name
+// guards, and gives the name back, in one of several ways.
+type worker struct {
+	*process
+	// heir marks a worker that ends with the lease that was passed on to it.
+	heir bool
+	// claiming marks a worker of the second phase. claims are the names that it has yet to get.
+	claiming bool
+	claims   []claim
+}
+
+// claim is a name that a client is to have once all is well; or once it is settled, too.
+type claim struct {
+	name    int
+	settled bool
+}
+
+// employ gives the process its workers.
+func (p *process) employ() {
+	for i := range p.cfg.Workers {
+		if i == 0 || !p.brief() {
+			(&worker{process: p}).rest()
+		}
+	}
+}
+
+// think is what follows a lease, or the failure to get one.
+func (w *worker) think() {
+	switch {
+	case w.heir:
+	case w.brief() && w.calm == w.claiming:
+		w.quit()
+	default:
+		w.rest()
+	}
+}
+
+// rest lets some time go by before the worker wants a name.
+func (w *worker) rest() {
+	switch {
+	case w.claiming:
+		w.after(w.upTo(minTimeout), w.claim)
+	case !w.calm:
+		w.after(w.upTo(w.cfg.MinTTL/2), w.want)
+	}
+}
+
+const (
+	// briefLife is how long a process that lives for one lease only tries to get it, and
+	// quitLimit how long its last words may take.
+	briefLife = 2500 * time.Millisecond
+	quitLimit = 250 * time.Millisecond
+)
+
+// quit ends the process in good order: it claims the time that it has seen of
+// quarantines. Another, with the same wishes, takes its place.
+func (w *worker) quit() {
+	for _, p := range w.peers {
+		if p.quarantine != nil {
+			w.counts.add("client: quit while a node was in quarantine")
+			p.watch()
+		}
+	}
+	w.after(quitLimit, func() {
+		if w.calm == w.claiming {
+			(&worker{process: w.replace(), claiming: w.claiming, claims: w.claims}).rest()
+		}
+	})
+}
+
+// claim makes a worker of the second phase want the next of its names, until it has had all.
+func (w *worker) claim() {
+	switch {
+	case len(w.claims) == 0:
+		w.missing--
+	case w.claims[0].settled && w.now < w.settled:
+		w.after(w.settled.Sub(w.now)+w.upTo(time.Second/2), w.claim)
+	case w.brief():
+		w.call(w.claims[0].name, w.request(w.cfg.MaxTTL), w.now.Add(briefLife))
+	default:
+		w.call(w.claims[0].name, w.request(w.cfg.MaxTTL), w.end)
+	}
+}
+
+func (w *worker) want() {
+	if w.calm {
+		return
+	}
+	ttl := (w.cfg.MinTTL + w.upTo(w.cfg.MaxTTL-w.cfg.MinTTL)).Truncate(time.Millisecond)
+	if w.cfg.bestEffort(w.index) && w.chance(0.1) {
+		ttl = w.cfg.longestTTL()
+	}
+	r := w.request(ttl)
+	r.MinValidity, r.NoRenew, r.NoWait = pick(w.rnd, ttl/2, ttl/2, ttl/8, 1), w.chance(0.3), w.chance(0.1)
+	patience := 2 * w.cfg.MaxTTL
+	if w.chance(0.1) { // the first round is cancelled
+		patience = 6 * w.cfg.Latency
+	}
+	w.call(w.rnd.IntN(w.cfg.Names), r, w.now.Add(w.upTo(patience)))
+}
+
+// request draws how to wait for a name, and how to hold it.
+func (w *worker) request(ttl time.Duration) client.Request {
+	r := client.Request{TTL: ttl, MinValidity: ttl / 2, Watched: w.chance(0.2)}
+	if w.chance(w.cfg.Readers) {
+		r.Mode = protocol.Shared
+	}
+	if !w.chance(w.cfg.Line) {
+		r.MaxAttempts = 100 // a caller that bounds its rounds stays out of the line
+	}
+	return r
+}
+
+// use works under the lease for a while.
+func (k *caller) use() {
+	k.work()
+	wanted := k.upTo(k.cfg.Hold)
+	switch {
+	case k.claiming:
+		wanted = k.upTo(k.cfg.MinTTL / 10)
+		if k.claims[0].settled { // for longer, so that others come meanwhile
+			wanted = k.upTo(time.Second / 2)
+		}
+		k.claims = k.claims[1:]
+	case k.calm, k.chance(0.1): // some nodes have not answered yet
+		wanted = 0
+	}
+	k.after(wanted, func() {
+		if k.chance(0.2) {
+			k.ask(client.Extend)
+		}
+		k.after(k.upTo(k.cfg.Latency), k.leave)
+	})
+}
+
+// leave gives the lease up in one of the ways there are.
+func (k *caller) leave() {
+	switch way := k.rnd.IntN(10); {
+	case k.over:
+	case k.calm || way < 7:
+		k.endHold()
+		k.ask(client.Release)
+	case way < 9:
+		k.ask(client.Move)
+	default:
+		k.ask(client.StopRenewal) // and the TTL does the rest
+	}
+}
+
+// passOn has some process resume a lease that was moved out. Now and then two try.
+func (k *caller) passOn() {
+	for range pick(k.rnd, 1, 1, 1, 2) {
+		heir := &worker{process: pick(k.rnd, k.clients...).running, heir: true}
+		ttl := pick(k.rnd, k.cfg.MinTTL, k.cfg.MaxTTL)
+		heir.after(k.upTo(4*k.cfg.Latency), func() {
+			heir.call(k.lock, client.Request{
+				Former: k.attempt.ID(), Mode: k.attempt.Request().Mode, TTL: ttl, MinValidity: ttl / 2,
+			}, k.now.Add(pick(k.rnd, k.upTo(ttl), time.Hour, time.Hour))) // it has to end by itself
+		})
+	}
+}
+
+// work opens the gate, reads, and writes, or reads once more what nobody may have
+// changed meanwhile. Half of the workers do not look
+// whether they still hold the name by then: that is what the gate is for.
+func (k *caller) work() {
+	r := k.registers[k.lock]
+	claim := fence.Claim{Token: fence.Token(k.hold.Token), Shared: k.shared()}
+	careless := k.rnd.IntN(2) == 0
+	k.after(k.upTo(k.cfg.Hold/4), func() {
+		seen, ok := r.open(claim)
+		loose := r.loose
+		if !ok {
+			k.counts.add("gate: refused to open")
+			return
+		}
+		k.after(k.upTo(k.cfg.Hold), func() {
+			if !k.holds() && !careless {
+				return
+			}
+			if claim.Shared {
+				k.counts.either(r.readAgain(claim, seen), "gate: admitted a reader", "gate: refused a reader")
+				return
+			}
+			r.writeLoose(loose + 1)
+			k.counts.either(r.write(claim, seen+1), "gate: accepted a write", "gate: refused a write")
+		})
+	})
+}
