@@ -8,7 +8,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/monotime/hostclock"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/internal/shared/report"
@@ -21,7 +21,7 @@ type Backend struct {
 	cfg    Config
 	gate   *gate
 	health *health
-	clock  *monotime.Clock
+	clock  *hostclock.Clock
 	report *report.Reporter
 	// closing ends, with ErrClosed, when Close begins. life ends when it waits no longer.
 	closing, life context.Context
@@ -37,7 +37,7 @@ var _ backend.Backend = (*Backend)(nil)
 
 // New returns a backend over s, which it then owns. It sends nothing.
 func New(s Store, c Config) *Backend {
-	b := &Backend{store: s, cfg: c, health: newHealth(), clock: monotime.New(), report: report.New(c.Logger, c.observer)}
+	b := &Backend{store: s, cfg: c, health: newHealth(), clock: hostclock.New(), report: report.New(c.Logger, c.observer)}
 	b.gate = newGate(max(c.MaxTries, 1), b.health)
 	b.closing, b.close = context.WithCancelCause(context.Background())
 	b.life, b.shut = context.WithCancelCause(context.Background())

@@ -10,8 +10,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/redis/client"
-	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/internal/shared/tlshost"
 )
@@ -48,7 +48,7 @@ func Configure(o *redlock.Options) (Config, error) {
 	o = cmp.Or(o, &redlock.Options{})
 	common, err := option.Common{
 		Namespace: o.Namespace, NodeTimeout: o.NodeTimeout, ConnectWait: o.ConnectWait,
-		Drift: client.Drift{Rate: o.DriftRate, Floor: o.DriftFloor},
+		Drift: monotime.Drift{Rate: o.DriftRate, Floor: o.DriftFloor},
 	}.Resolve()
 	c := Config{
 		Namespace: common.Namespace, MaxTTL: cmp.Or(o.MaxTTL, option.LongestTTL), TLS: o.TLS, Logger: cmp.Or(o.Logger, slog.Default()),
@@ -58,7 +58,7 @@ func Configure(o *redlock.Options) (Config, error) {
 	case o.Cluster != "" || o.PlainKeys || o.Quorum != 0 || o.CounterOnly || o.BestEffort:
 		return c, fmt.Errorf("redlock: %w: cluster, plain keys, quorum, counter only and best effort are for Redis", backend.ErrUnsupported)
 	case !namespaceForm.MatchString(c.Namespace):
-		return c, backend.BadOption("namespace %s is not 1 to 40 letters, digits, dots, dashes and underscores", membership.Quote(c.Namespace))
+		return c, backend.BadOption("namespace %s is not 1 to 40 letters, digits, dots, dashes and underscores", oneline.Quote(c.Namespace))
 	case c.MaxTTL < 0 || c.MaxTTL > option.LongestTTL:
 		return c, backend.BadOption("max TTL %v is not between 0 and %v", c.MaxTTL, option.LongestTTL)
 	}

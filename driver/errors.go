@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/shared/wait"
 )
 
 var (
@@ -74,7 +74,7 @@ func (b *Backend) failure(ctx context.Context, op, name string, err error) *back
 	if failure, is := err.(*backend.QuorumError); is {
 		return new(*failure)
 	}
-	e := &backend.QuorumError{Op: op, Name: name, Need: 1, Store: b.cfg.Kind, Reasons: membership.CtxReasons(ctx)}
+	e := &backend.QuorumError{Op: op, Name: name, Need: 1, Store: b.cfg.Kind, Reasons: wait.Reasons(ctx)}
 	switch {
 	case isOutage(err):
 		vote := backend.Vote{Node: b.store.Name(), Outcome: backend.OutcomeFailed, Err: worded(err)}

@@ -9,7 +9,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
-	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/shared/report"
 )
 
@@ -32,7 +32,7 @@ type lease struct {
 	mu    sync.Mutex  // guards what follows, once the caller has the lease
 	timer *time.Timer // nil before. It runs tick, and after a loss the drop.
 	// until ends the validity, and expires the lease in the store. next begins a renewal.
-	until, expires, next client.Instant
+	until, expires, next monotime.Instant
 	// manual tells that only Extend renews.
 	manual bool
 	// retrying tells that the last renewal of tick has failed, and none has succeeded since.
@@ -51,7 +51,7 @@ func (b *Backend) newLease(r backend.Request, newClaim func(backend.Request, fun
 	return l
 }
 
-func (b *Backend) now() client.Instant {
+func (b *Backend) now() monotime.Instant {
 	if slept := b.clock.Check(); slept > 0 {
 		b.report.Suspended(slept)
 	}
@@ -66,7 +66,7 @@ func (l *lease) emit(kind backend.EventKind, took time.Duration, err error) {
 
 // prolong takes in what the store has promised. The time counts from the send: the store starts
 // later, so the holder's term ends first.
-func (l *lease) prolong(sent client.Instant, lasts time.Duration) {
+func (l *lease) prolong(sent monotime.Instant, lasts time.Duration) {
 	lasts = min(lasts, l.request.TTL)
 	l.expires = max(l.expires, sent.Add(lasts))
 	l.until = l.expires.Add(-l.backend.cfg.common.Drift.Margin(l.request.TTL))
@@ -150,7 +150,7 @@ func (l *lease) tick() {
 
 // retryPause is the pause after a renewal that has failed. It shrinks as the end comes near, but
 // not so far that many leases would fill the processor just when their contexts must end. mu is held.
-func (l *lease) retryPause(now client.Instant) time.Duration {
+func (l *lease) retryPause(now monotime.Instant) time.Duration {
 	return min(max(l.until.Sub(now)/16, l.request.TTL/100, time.Millisecond), time.Second)
 }
 

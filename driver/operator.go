@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/redis/membership"
-	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/glob"
+	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -60,16 +60,16 @@ func (b *Backend) refusal(w backend.Wait, held bool) []backend.Vote {
 
 // List implements backend.Backend.
 func (b *Backend) List(ctx context.Context, pattern string) ([]backend.Status, error) {
-	glob, err := protocol.ParsePattern(cmp.Or(pattern, "*"))
+	matcher, err := glob.Parse(cmp.Or(pattern, "*"))
 	if err != nil {
-		return nil, backend.BadOption("pattern %s: %v", membership.Quote(pattern), err)
+		return nil, backend.BadOption("pattern %s: %v", oneline.Quote(pattern), err)
 	}
 	if _, err := b.Inspect(ctx, "list"); errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, backend.ErrClosed) { // an outage need not take listLimit
 		failure, _ := errors.AsType[*backend.QuorumError](err)
 		failure.Op, failure.Name = "list", pattern
 		return nil, failure
 	}
-	found, err := wait.Within(ctx, listLimit, b.store.List, glob.Match)
+	found, err := wait.Within(ctx, listLimit, b.store.List, matcher.Match)
 	for i, s := range found {
 		found[i].Votes = b.votes(s)
 	}

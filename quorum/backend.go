@@ -22,6 +22,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/monotime/hostclock"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
@@ -39,7 +40,7 @@ type Backend struct {
 	keys    protocol.Keyspace
 	peers   []*peer
 	roster  *membership.Roster
-	clock   *monotime.Clock
+	clock   *hostclock.Clock
 	id      string           // that nodes wake
 	wall    func() time.Time // no lease depends on it
 	// watching has the watches over quarantines under way, and the subscriptions.
@@ -59,11 +60,11 @@ type Backend struct {
 	// mu guards what follows, and the peers and leases. It is taken by lock and released by
 	// unlock. Nothing waits, and no callback of the user's runs, while it is held.
 	mu     sync.Mutex
-	now    client.Instant // when it was taken
+	now    monotime.Instant // when it was taken
 	client *client.Client
 	// timer runs tick at due, unless that is zero.
 	timer *time.Timer
-	due   client.Instant
+	due   monotime.Instant
 	// writing tells that a goroutine is the writer. There is one at a time, so flights keep their order.
 	writing  bool
 	listener listener
@@ -94,7 +95,7 @@ func New(nodes []Node, c *Config) (*Backend, error) {
 		longest:   cfg.MaxTTL,
 		report:    reporter,
 		keys:      protocol.Keyspace{Namespace: cfg.Namespace, Plain: cfg.PlainKeys},
-		clock:     monotime.New(),
+		clock:     hostclock.New(),
 		wall:      time.Now,
 		id:        membership.NewID(),
 		quorumMet: make(chan struct{}),

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
@@ -14,7 +15,7 @@ import (
 
 // move is a movement of a node's clock.
 type move struct {
-	at   client.Instant
+	at   monotime.Instant
 	by   time.Duration
 	told bool // what follows from it was done
 }
@@ -26,7 +27,7 @@ const (
 	alikeWithin = 10 * time.Second
 )
 
-func (m move) recent(now client.Instant) bool { return m.at != 0 && now.Sub(m.at) < alikeWithin }
+func (m move) recent(now monotime.Instant) bool { return m.at != 0 && now.Sub(m.at) < alikeWithin }
 
 // lastReading is what was last read of a node's clock, and what the node had recorded
 // of it, in its own words.
@@ -38,7 +39,7 @@ type lastReading struct {
 
 // readClock returns what the answer to a hello tells of the node's clock: nothing if the
 // node serves no leases.
-func (b *Backend) readClock(sent, received client.Instant, r protocol.HelloReply) lastReading {
+func (b *Backend) readClock(sent, received monotime.Instant, r protocol.HelloReply) lastReading {
 	shown, ok := protocol.ParseGuard(r.Guard)
 	serves := r.Standing == protocol.StandingOK || r.Standing == protocol.StandingQuarantined
 	if !ok || !serves || shown.Conf == protocol.NoConf || r.Was != "" || b.roster.Unfit(r) != nil {
@@ -198,7 +199,7 @@ type clockLook struct {
 	peer    *peer
 	reading lastReading
 	// since is from when its clock has been watched, zero if there is nothing to compare with.
-	since client.Instant
+	since monotime.Instant
 }
 
 // lookAtClock asks the node for its time.

@@ -8,9 +8,10 @@ import (
 	"unicode"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
-	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/option"
 )
 
@@ -62,13 +63,13 @@ func (c *Config) check(n int) error {
 	case n < 1:
 		return backend.BadOption("no nodes")
 	case len(c.Namespace) > maxNamespaceBytes:
-		return backend.BadOption("namespace %s is longer than %d bytes", membership.Quote(c.Namespace), maxNamespaceBytes)
+		return backend.BadOption("namespace %s is longer than %d bytes", oneline.Quote(c.Namespace), maxNamespaceBytes)
 	case strings.ContainsAny(c.Namespace, "{}"):
-		return backend.BadOption("namespace %s has a brace", membership.Quote(c.Namespace))
+		return backend.BadOption("namespace %s has a brace", oneline.Quote(c.Namespace))
 	case strings.ContainsFunc(c.Namespace+c.Cluster, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }):
-		return backend.BadOption("namespace %s or cluster %s has a space or an unprintable character", membership.Quote(c.Namespace), membership.Quote(c.Cluster))
+		return backend.BadOption("namespace %s or cluster %s has a space or an unprintable character", oneline.Quote(c.Namespace), oneline.Quote(c.Cluster))
 	case len(c.Cluster) > maxNamespaceBytes || strings.Contains(c.Cluster, "|"):
-		return backend.BadOption("cluster %s is longer than %d bytes or has a |", membership.Quote(c.Cluster), maxNamespaceBytes)
+		return backend.BadOption("cluster %s is longer than %d bytes or has a |", oneline.Quote(c.Cluster), maxNamespaceBytes)
 	case c.MaxTTL < minMaxTTL || c.MaxTTL > option.LongestTTL || c.MaxTTL%time.Millisecond != 0:
 		return backend.BadOption("max TTL %v is not between %v and %v in whole milliseconds", c.MaxTTL, minMaxTTL, option.LongestTTL)
 	case c.Quorum < client.Majority(n) || c.Quorum > n:
@@ -103,4 +104,6 @@ func (c *Config) timeout(ttl, needed time.Duration) time.Duration {
 	return client.NodeTimeout(c.NodeTimeout, ttl, needed)
 }
 
-func (c *Config) drift() client.Drift { return client.Drift{Rate: c.DriftRate, Floor: c.DriftFloor} }
+func (c *Config) drift() monotime.Drift {
+	return monotime.Drift{Rate: c.DriftRate, Floor: c.DriftFloor}
+}

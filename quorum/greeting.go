@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
@@ -32,12 +33,12 @@ type greeting struct {
 	// record, unless empty, is what the next greeting has the node keep of its clock, in
 	// place of former. No other is taken there before recordAfter.
 	record, former string
-	recordAfter    client.Instant
+	recordAfter    monotime.Instant
 	// underWay: a greeting is running. None begins before greetAfter: greeter waits for that.
 	greeter    *time.Timer
 	underWay   bool
-	greetAfter client.Instant
-	greeted    client.Instant // when the last one began
+	greetAfter monotime.Instant
+	greeted    monotime.Instant // when the last one began
 	failures   int
 	// outrun tells that the node has changed while a greeting was under way.
 	outrun bool
@@ -179,7 +180,7 @@ func (p *peer) noteMet() {
 
 // sharpen returns a reply with a clock reading that is worth comparing, and when that was asked for.
 // A first hello includes the dial and the login, so it reads the clock again on the open connection.
-func (p *peer) sharpen(sent client.Instant, r protocol.HelloReply) (client.Instant, protocol.HelloReply) {
+func (p *peer) sharpen(sent monotime.Instant, r protocol.HelloReply) (monotime.Instant, protocol.HelloReply) {
 	b := p.backend
 	now := b.clock.Now()
 	if !client.ReadClock(sent, now, r.Time).Wide() {
@@ -195,7 +196,7 @@ func (p *peer) sharpen(sent client.Instant, r protocol.HelloReply) (client.Insta
 
 // hear takes in which process has answered a greeting, and what its clock shows. It
 // waits for the survey that this may need.
-func (p *peer) hear(sent client.Instant, r protocol.HelloReply) {
+func (p *peer) hear(sent monotime.Instant, r protocol.HelloReply) {
 	b := p.backend
 	b.lock()
 	known := r.RunID == p.runID
@@ -254,7 +255,7 @@ func (p *peer) welcome(r protocol.HelloReply) {
 }
 
 // putOff notes why the node does not vote, and when to greet it again.
-func (p *peer) putOff(now client.Instant, err error) {
+func (p *peer) putOff(now monotime.Instant, err error) {
 	err = membership.AsRefusal(err)
 	if !membership.IsRefusal(err) {
 		p.refusal = nil

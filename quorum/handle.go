@@ -5,8 +5,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/admin"
-	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // ReleaseHandle implements backend.Backend.
@@ -40,7 +40,7 @@ func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 	}
 	switch {
 	case free < b.cfg.Quorum:
-		reasons := append(membership.CtxReasons(ctx), backend.ErrNoQuorum)
+		reasons := append(wait.Reasons(ctx), backend.ErrNoQuorum)
 		return &backend.QuorumError{
 			Op: "release", Name: h.Name, Need: b.cfg.Quorum, Votes: votes, Reasons: reasons, MayRemain: true,
 		}

@@ -7,9 +7,11 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // lease is a client.Attempt as its caller sees it.
@@ -25,7 +27,7 @@ type lease struct {
 	// waiter is nil once the caller has the lease. Until then nobody hears what becomes of it.
 	waiter *waiter
 	// keptUntil is when the name is no longer kept, at the latest.
-	keptUntil client.Instant
+	keptUntil monotime.Instant
 	// extenders wait for the renewal under way.
 	extenders []chan error
 	// released and moved are made by Release and Handle, and closed when err is their result.
@@ -193,7 +195,7 @@ func (l *lease) Extend(ctx context.Context) error {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return &backend.QuorumError{Op: "extend", Name: l.name(), Reasons: membership.CtxReasons(ctx)}
+		return &backend.QuorumError{Op: "extend", Name: l.name(), Reasons: wait.Reasons(ctx)}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
@@ -40,7 +41,7 @@ func (p *peer) enterQuarantine(r protocol.HelloReply) {
 }
 
 // tellQuarantine is no warning if the time is over, and only the lift is left to do.
-func (p *peer) tellQuarantine(awake client.Instant) {
+func (p *peer) tellQuarantine(awake monotime.Instant) {
 	level, left, err := slog.LevelWarn, p.quarantine.ToGo(awake), p.whyOut()
 	if left == 0 && !p.quarantine.Reckoned {
 		level = slog.LevelInfo

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
@@ -13,7 +14,7 @@ import (
 
 // lock takes the lock and returns the time. If the machine was suspended, the leases hear of
 // that first: what was sent before may be long over.
-func (b *Backend) lock() client.Instant {
+func (b *Backend) lock() monotime.Instant {
 	b.mu.Lock()
 	if slept := b.clock.Check(); slept > 0 {
 		b.slept(slept)
@@ -132,7 +133,7 @@ func (b *Backend) tick() {
 }
 
 // catchUp does what is due, and has the timer set anew.
-func (b *Backend) catchUp(now client.Instant) {
+func (b *Backend) catchUp(now monotime.Instant) {
 	b.client.Tick(now)
 	b.due = 0
 }
@@ -140,15 +141,15 @@ func (b *Backend) catchUp(now client.Instant) {
 // host is the Backend as the machine sees it. The lock is held.
 type host struct{ *Backend }
 
-func (h host) Bar(_ client.Instant, node int, k protocol.Kind) *client.Fault {
+func (h host) Bar(_ monotime.Instant, node int, k protocol.Kind) *client.Fault {
 	p := h.peers[node]
 	p.greetIfDue()
 	return asFault(p.unavailable(k))
 }
 
-func (h host) Tell(_ client.Instant, a *client.Attempt, e client.Effect) { a.Caller.(*lease).hear(e) }
+func (h host) Tell(_ monotime.Instant, a *client.Attempt, e client.Effect) { a.Caller.(*lease).hear(e) }
 
-func (h host) ClockMoved(now client.Instant, node int, by time.Duration) {
+func (h host) ClockMoved(now monotime.Instant, node int, by time.Duration) {
 	// A leap stands until it is dealt with: the leases that it has ended do not come back with the clock.
 	if m := &h.peers[node].move; m.told || m.by <= 0 || by > 0 {
 		*m = move{at: now, by: by}
@@ -156,13 +157,13 @@ func (h host) ClockMoved(now client.Instant, node int, by time.Duration) {
 	h.surveyClocks()
 }
 
-func (h host) WentBack(_ client.Instant, node int, guard string) {
+func (h host) WentBack(_ monotime.Instant, node int, guard string) {
 	p := h.peers[node]
 	h.cfg.Logger.Warn("redlock: a node came back with older data", "node", p.node.Name())
 	p.accuse(guard, protocol.Suspect)
 }
 
-func (h host) Broke(_ client.Instant, node int, f *client.Fault) {
+func (h host) Broke(_ monotime.Instant, node int, f *client.Fault) {
 	p := h.peers[node]
 	p.noteDown(p.errorOf(f))
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/monotime/hostclock"
 	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/memnode"
 )
@@ -29,7 +29,7 @@ func TestASuspendedMachineLosesItsLeases(t *testing.T) {
 				t.Fatal(err)
 			}
 			b.Init(t.Context(), backend.InitOptions{})
-			b.clock = monotime.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
+			b.clock = hostclock.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
 			lost := make(chan error, 2)
 			request := backend.Request{
 				Name: "x", TTL: 10 * time.Second, NoRenew: true, Lost: func(err error) { lost <- err },
@@ -98,7 +98,7 @@ func TestSleepNoticedByAGreeting(t *testing.T) {
 			var asleep atomic.Int64
 			log := &eventLog{}
 			b, ms := three(t, &Config{Observer: log.observe})
-			b.clock = monotime.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
+			b.clock = hostclock.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
 			_ = mustTake(t, b, "warm", "").Release(t.Context())
 			time.Sleep(fitnessEvery)
 			each := func(do func(*memnode.Node)) {
@@ -136,7 +136,7 @@ func TestASleepThatOneLeaseNoticesEndsTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asleep atomic.Int64
 		b, _ := three(t, nil)
-		b.clock = monotime.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
+		b.clock = hostclock.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
 		lostAt := make(chan time.Time, 2)
 		take := func(name string) backend.Lease {
 			l, err := b.Acquire(t.Context(), backend.Request{Name: name, TTL: 10 * time.Second, NoRenew: true,
@@ -167,7 +167,7 @@ func TestSleepDuringAcquire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asleep atomic.Int64
 		b, ms := three(t, nil)
-		b.clock = monotime.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
+		b.clock = hostclock.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
 		_ = mustTake(t, b, "warm", "").Release(t.Context())
 		time.Sleep(3 * time.Second)
 		for _, m := range ms {
@@ -188,7 +188,7 @@ func TestTheDeadlineIsRightAfterASleep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asleep atomic.Int64
 		b, _ := three(t, nil)
-		b.clock = monotime.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
+		b.clock = hostclock.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
 		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoRenew: true})
 		if err != nil {
 			t.Fatal(err)

@@ -7,9 +7,10 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
-	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/shared/report"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // maxReports bounds what waits for a caller whose OnWait or Observer is slow. The oldest goes.
@@ -22,7 +23,7 @@ type waiter struct {
 	// limit is ctx, with the wait bounded.
 	ctx, limit context.Context
 	onWait     func(backend.Wait)
-	begun      client.Instant
+	begun      monotime.Instant
 	// news holds one if something below has changed.
 	news chan struct{}
 	// unreturned is the attempt under way, or the lease until the caller has it.
@@ -156,7 +157,7 @@ func (w *waiter) awaitLeft(l *lease) {
 // stopReasons says why a wait is over, and what stood in the way. The bound on the wait is no
 // error of the caller's.
 func (b *Backend) stopReasons(ctx context.Context, obstacle error) []error {
-	reasons := membership.CtxReasons(ctx)
+	reasons := wait.Reasons(ctx)
 	switch {
 	case slices.Contains(reasons, backend.ErrClosed) && b.isClosed():
 		return reasons

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/monotime/hostclock"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/wait"
@@ -39,13 +40,13 @@ type sentinels struct {
 	listed []*reconn
 	// servers has the node's connections. They end when another master is named.
 	servers *servers
-	clock   *monotime.Clock
+	clock   *hostclock.Clock
 
 	mu sync.Mutex // guards what follows
 	// master was named last, in answer to a question that left at asked. That is zero if
 	// less than a majority has answered.
 	master appointment
-	asked  client.Instant
+	asked  monotime.Instant
 	every  time.Duration
 }
 
@@ -53,7 +54,7 @@ type sentinels struct {
 type appointment struct{ address, term string }
 
 func newSentinels(t target, s *servers) *sentinels {
-	all := &sentinels{target: t, servers: s, clock: monotime.New(), every: namingEvery}
+	all := &sentinels{target: t, servers: s, clock: hostclock.New(), every: namingEvery}
 	for _, host := range t.hosts {
 		one := t.at(host)
 		one.user, one.password, one.credentials, one.db = t.sentinelUser, t.sentinelPassword, nil, 0
@@ -69,7 +70,7 @@ func (s *sentinels) close() {
 	}
 }
 
-func (s *sentinels) now() client.Instant {
+func (s *sentinels) now() monotime.Instant {
 	s.clock.Check()
 	return s.clock.Now()
 }
@@ -193,7 +194,7 @@ func mostNamed(namings []protocol.Naming) (master appointment, count int) {
 }
 
 // named takes in the word of a majority, unless a later question has been answered.
-func (s *sentinels) named(master appointment, asked client.Instant) {
+func (s *sentinels) named(master appointment, asked monotime.Instant) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if asked > s.asked {

@@ -12,6 +12,7 @@ import (
 
 	"example.com/redlock/internal/redis/nodemodel"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/glob"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/testkit/embedded"
@@ -162,7 +163,7 @@ func TestDifferentialPatterns(t *testing.T) {
 	}
 	for range patterns {
 		pattern := text(8)
-		if _, err := protocol.ParsePattern(pattern); err != nil {
+		if _, err := glob.Parse(pattern); err != nil {
 			refused++
 			continue
 		}

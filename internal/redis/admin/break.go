@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/wait"
 )
@@ -73,7 +72,7 @@ func (o *Operator) breakLease(ctx context.Context, name string, now bool, seen [
 	case answered == len(seen), answered-blind > spare: // else a node that did not answer may have what these forgot
 		return nil
 	}
-	return o.Failure("break", name, votes, append(membership.CtxReasons(ctx), backend.ErrNoQuorum)...)
+	return o.Failure("break", name, votes, append(wait.Reasons(ctx), backend.ErrNoQuorum)...)
 }
 
 // breakableHolders returns the leases that the nodes show, each once.

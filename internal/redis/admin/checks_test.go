@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -19,7 +19,7 @@ import (
 // clock.
 func at(sent, received, clock time.Duration) look {
 	return look{
-		sent: client.Instant(sent), received: client.Instant(received),
+		sent: monotime.Instant(sent), received: monotime.Instant(received),
 		reply: protocol.HelloReply{Time: clock.Microseconds(), Role: "master"},
 	}
 }

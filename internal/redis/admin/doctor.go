@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // Doctor puts the nodes to all checks.
@@ -15,7 +15,7 @@ func (o *Operator) Doctor(ctx context.Context) ([]backend.Finding, error) {
 	ctx, ended := o.Client.Begin(ctx)
 	defer ended()
 	f := o.gather(ctx)
-	if reasons := membership.CtxReasons(ctx); len(reasons) > 0 {
+	if reasons := wait.Reasons(ctx); len(reasons) > 0 {
 		return nil, o.Failure("doctor", "", nil, reasons...)
 	}
 	var findings []backend.Finding

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
@@ -50,7 +51,7 @@ type nodeFacts struct {
 type look struct {
 	reply          protocol.HelloReply
 	err            error
-	sent, received client.Instant
+	sent, received monotime.Instant
 	wall           time.Time // at sent
 }
 

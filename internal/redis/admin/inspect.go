@@ -29,7 +29,7 @@ func (o *Operator) Holder(ctx context.Context, name string) (backend.Status, err
 	views := o.Client.Ask(ctx, Everywhere(protocol.Op{Kind: protocol.Inspect, Name: name}))
 	s, answered := o.status(name, views)
 	if answered < o.Conf.Q {
-		return s, o.Failure("inspect", name, s.Votes, append(membership.CtxReasons(ctx), backend.ErrNoQuorum)...)
+		return s, o.Failure("inspect", name, s.Votes, append(wait.Reasons(ctx), backend.ErrNoQuorum)...)
 	}
 	return s, nil
 }

@@ -34,7 +34,7 @@ func (o *Operator) free(ctx context.Context, name string, views []View, latest u
 		free = Granted(views) >= o.Conf.Q
 	}
 	if !free {
-		return o.Failure("break", name, Votes(views), append(membership.CtxReasons(ctx), backend.ErrNoQuorum)...)
+		return o.Failure("break", name, Votes(views), append(wait.Reasons(ctx), backend.ErrNoQuorum)...)
 	}
 	return nil
 }

@@ -11,6 +11,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/glob"
+	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -49,16 +51,16 @@ func (o *Operator) List(ctx context.Context, pattern string) ([]backend.Status, 
 	if pattern == "" {
 		pattern = "*"
 	}
-	glob, err := protocol.ParsePattern(pattern)
+	matcher, err := glob.Parse(pattern)
 	if err != nil {
-		return nil, backend.BadOption("pattern %s: %v", membership.Quote(pattern), err)
+		return nil, backend.BadOption("pattern %s: %v", oneline.Quote(pattern), err)
 	}
 	ctx, ended := o.Client.Begin(ctx)
 	defer ended()
 
 	l := &listing{o, collect(o.Members, func(m *membership.Member) *source { return &source{node: m.Node} })}
-	l.each(func(s *source) error { return l.scan(ctx, s, l.widened(pattern), glob.Match) })
-	l.each(func(s *source) error { return l.scanKept(ctx, s, glob.Match) })
+	l.each(func(s *source) error { return l.scan(ctx, s, l.widened(pattern), matcher.Match) })
+	l.each(func(s *source) error { return l.scanKept(ctx, s, matcher.Match) })
 	all := slices.Concat(collect(l.sources, func(s *source) []string { return s.names })...)
 	slices.Sort(all)
 	var found []backend.Status
@@ -173,7 +175,7 @@ func (s *source) vote() backend.Vote {
 // that they have.
 func (l *listing) err(ctx context.Context, pattern string) error {
 	votes := collect(l.sources, (*source).vote)
-	reasons := append(membership.CtxReasons(ctx), backend.ErrNoQuorum)
+	reasons := append(wait.Reasons(ctx), backend.ErrNoQuorum)
 	for _, v := range votes {
 		for _, reason := range []error{backend.ErrUnfit, backend.ErrNotPermitted} {
 			if errors.Is(v.Err, reason) && !slices.Contains(reasons, reason) {

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/monotime/hostclock"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -22,7 +22,7 @@ import (
 type Operator struct {
 	*membership.Roster
 	Client Client
-	Clock  *monotime.Clock
+	Clock  *hostclock.Clock
 	Wall   func() time.Time
 	// VoteLimit is how long the client waits for a vote at most.
 	VoteLimit time.Duration

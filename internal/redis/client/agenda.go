@@ -3,6 +3,8 @@ package client
 import (
 	"container/heap"
 	"math"
+
+	"example.com/redlock/internal/monotime"
 )
 
 // agenda is a heap of the attempts that have not ended, by when they are due.
@@ -26,7 +28,7 @@ func (g agenda) due() Instant {
 
 // update puts an attempt where it belongs after a step.
 func (g *agenda) update(a *Attempt) {
-	i, at := int(a.seat.index)-1, earlier(a.Due(), never)
+	i, at := int(a.seat.index)-1, monotime.Earlier(a.Due(), never)
 	switch ended := a.phase == over || a.phase == lost; {
 	case ended && i < 0:
 	case ended:
@@ -49,7 +51,7 @@ func (g agenda) Swap(i, j int) {
 
 func (g *agenda) Push(x any) {
 	a := x.(*Attempt)
-	*g = append(*g, appointment{earlier(a.Due(), never), a})
+	*g = append(*g, appointment{monotime.Earlier(a.Due(), never), a})
 	a.seat.index = int32(len(*g))
 }
 

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/protocol"
 )
 
@@ -189,10 +190,10 @@ func (a *Attempt) hear(now Instant, ev *Event) {
 
 // Due is when the attempt wants a Timer, or zero.
 func (a *Attempt) Due() Instant {
-	due := earlier(a.next, a.lineDue())
+	due := monotime.Earlier(a.next, a.lineDue())
 	switch a.phase {
 	case holding, moving:
-		return earlier(due, a.until)
+		return monotime.Earlier(due, a.until)
 	case releasing:
 		return a.linger.at
 	}
@@ -200,7 +201,7 @@ func (a *Attempt) Due() Instant {
 }
 
 func (a *Attempt) tick(now Instant) {
-	if a.next.reached(now) {
+	if a.next.Reached(now) {
 		a.next = 0
 		switch a.phase {
 		case pausing:
@@ -256,7 +257,7 @@ func (a *Attempt) Depart(now Instant, ask *Ask, p Proposer) protocol.Op {
 	switch ask.Kind {
 	case protocol.Acquire, protocol.Replace, protocol.Join:
 		op.Token, op.Place, l.raised = a.token, a.member, a.token
-		l.key, l.unsure = possible, earlier(l.unsure, now)
+		l.key, l.unsure = possible, monotime.Earlier(l.unsure, now)
 		l.outlast(now, a.req.TTL)
 		if ask.Kind == protocol.Replace {
 			op.ID, op.NewID = a.req.Former, ask.ID

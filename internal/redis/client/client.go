@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/protocol"
 )
 
@@ -100,7 +101,7 @@ func (c *Client) Do(now Instant, a *Attempt, k EventKind) {
 func (c *Client) Due() Instant {
 	due := c.agenda.due()
 	for i := range c.links {
-		due = earlier(due, c.links[i].due.at)
+		due = monotime.Earlier(due, c.links[i].due.at)
 	}
 	return due
 }
@@ -112,7 +113,7 @@ func (c *Client) Tick(now Instant) {
 			c.sweep(now, l)
 		}
 	}
-	for c.settle(now); c.agenda.due().reached(now); c.settle(now) {
+	for c.settle(now); c.agenda.due().Reached(now); c.settle(now) {
 		c.step(now, c.agenda[0].attempt, &Event{Kind: Timer})
 	}
 }

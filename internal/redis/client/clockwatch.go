@@ -1,11 +1,15 @@
 package client
 
-import "time"
+import (
+	"time"
+
+	"example.com/redlock/internal/monotime"
+)
 
 const (
 	// clockStep is the largest movement of a node's clock that is let pass. The
 	// validity of leases gives up as much (Drift.Margin).
-	clockStep = stepAllowance
+	clockStep = monotime.StepAllowance
 	// hostDrift is how far the clocks of two hosts run apart over long times that
 	// nobody watched, as a fraction.
 	hostDrift = 0.0005

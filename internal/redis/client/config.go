@@ -3,6 +3,7 @@ package client
 import (
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/protocol"
 )
 
@@ -12,7 +13,7 @@ type Config struct {
 	Client        string
 	Keys          protocol.Keyspace
 	Nodes, Quorum int
-	Drift         Drift
+	Drift         monotime.Drift
 	MaxTTL        time.Duration
 	// NodeTimeout is after how long a node is silent. Zero follows the TTL and the nodes.
 	NodeTimeout time.Duration

@@ -18,7 +18,7 @@ type deadline struct {
 
 // passed reports whether the time is up. It moves a deadline that is looked at late.
 func (d *deadline) passed(now Instant) bool {
-	if !d.at.reached(now) {
+	if !d.at.Reached(now) {
 		return false
 	}
 	late := now.Sub(d.at)

@@ -23,28 +23,10 @@
 // The other files judge clocks and quarantines.
 package client
 
-import "time"
+import "example.com/redlock/internal/monotime"
 
-// Instant is a point on the caller's own monotonic clock, in nanoseconds.
-// Zero means never.
-type Instant int64
-
-// Add returns i moved by d.
-func (i Instant) Add(d time.Duration) Instant { return i + Instant(d) }
-
-// Sub returns how long i is after j.
-func (i Instant) Sub(j Instant) time.Duration { return time.Duration(i - j) }
-
-// reached reports whether i has come at now.
-func (i Instant) reached(now Instant) bool { return i != 0 && now >= i }
-
-// earlier returns the instant that comes first.
-func earlier(i, j Instant) Instant {
-	if i == 0 || j != 0 && j < i {
-		return j
-	}
-	return i
-}
+// Instant is a point on the clock that the host passes in. Zero means never.
+type Instant = monotime.Instant
 
 // Majority is the least quorum of n nodes: any two quorums share a node.
 func Majority(n int) int { return n/2 + 1 }

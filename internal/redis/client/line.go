@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/protocol"
 )
 
@@ -141,7 +142,7 @@ func (a *Attempt) entered(now Instant, l *lane, ev *Event) {
 	if l.unreached = !l.lined; a.standing() {
 		a.below = 0
 	} else if a.count(func(l *lane) bool { return l.unreached }) > a.cfg.spare() {
-		a.below = earlier(a.below, now)
+		a.below = monotime.Earlier(a.below, now)
 	}
 	if a.phase != waiting {
 		return
@@ -218,7 +219,7 @@ func (a *Attempt) lineDue() Instant {
 
 func (a *Attempt) tickLine(now Instant) {
 	switch {
-	case !a.lineDue().reached(now):
+	case !a.lineDue().Reached(now):
 	case !a.inLine:
 		a.leaveLine()
 	case a.phase == waiting && a.below != 0 && now.Sub(a.below) >= lineReach:
@@ -252,7 +253,7 @@ func (a *Attempt) loseInLine(now Instant) {
 	errors := a.count(func(l *lane) bool { return l.raised != 0 && l.Fault != nil && l.Fault.Kind != Silent })
 	beaten := rivals > a.cfg.spare() || rivals > 0 && errors == 0
 	if a.reason().noQuorum() {
-		a.outage = earlier(a.outage, now)
+		a.outage = monotime.Earlier(a.outage, now)
 	} else {
 		a.outage = 0
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/protocol"
 )
 
@@ -180,7 +181,7 @@ func (l *Link) push(now Instant, t task) {
 		l.unguarded = l.unguarded || !t.ask.Kind.Guarded()
 	}
 	if !l.takes(t.ask.Kind) {
-		l.stalled = earlier(l.stalled, now)
+		l.stalled = monotime.Earlier(l.stalled, now)
 	}
 	l.sweepBy(now.Add(t.timeout))
 }

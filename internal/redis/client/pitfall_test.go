@@ -3,9 +3,11 @@ package client
 import (
 	"testing"
 	"time"
+
+	"example.com/redlock/internal/monotime"
 )
 
-var drift = Drift{Rate: 0.01, Floor: 2 * time.Millisecond}
+var drift = monotime.Drift{Rate: 0.01, Floor: 2 * time.Millisecond}
 
 // Another library added the drift to the validity.
 // Faults: B17.

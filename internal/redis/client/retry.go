@@ -1,6 +1,10 @@
 package client
 
-import "time"
+import (
+	"time"
+
+	"example.com/redlock/internal/monotime"
+)
 
 // A caller that does not wait for holders spends at least minSplit and minSplitRounds on split
 // votes. Time alone would not do: on a busy machine all rivals could give up after one round.
@@ -85,13 +89,13 @@ func (a *Attempt) remember(begun Instant, v *Verdict) {
 	if !v.Reason.noQuorum() && !stuck && a.req.Former == "" {
 		a.outage = 0
 	} else {
-		a.outage = earlier(a.outage, begun)
+		a.outage = monotime.Earlier(a.outage, begun)
 	}
 	switch v.Reason {
 	case Held, InQuarantine:
 		a.split = 0
 	case Contended:
-		a.split = earlier(a.split, begun)
+		a.split = monotime.Earlier(a.split, begun)
 	}
 }
 

@@ -113,7 +113,7 @@ func (r *rig) land(f *Flight, changes ...func(*protocol.Reply)) {
 // pass lets time go by, with every timer on time.
 func (r *rig) pass(d time.Duration) {
 	end := r.now.Add(d)
-	for r.Due().reached(end) {
+	for r.Due().Reached(end) {
 		r.now = max(r.now, r.Due())
 		r.Tick(r.now)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/protocol"
 )
 
@@ -59,7 +60,7 @@ func (l *Link) Took(d time.Duration) {
 	}
 }
 
-func (l *Link) sweepBy(at Instant) { l.due.at = earlier(l.due.at, at) }
+func (l *Link) sweepBy(at Instant) { l.due.at = monotime.Earlier(l.due.at, at) }
 
 // overdue reports whether a time has come. Otherwise it has the link swept then.
 func (l *Link) overdue(now, at Instant) bool {
@@ -113,7 +114,7 @@ func (c *Client) sweepFlight(now Instant, f *Flight) {
 		if last = max(last, at); l.overdue(now, at) {
 			c.fail(now, t, &Fault{Kind: Silent})
 			if now.Sub(l.heard) >= t.timeout {
-				l.silent, l.stalled = true, earlier(l.stalled, now)
+				l.silent, l.stalled = true, monotime.Earlier(l.stalled, now)
 			}
 		}
 	}

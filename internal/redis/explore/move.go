@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/nodemodel"
 	"example.com/redlock/internal/redis/protocol"
@@ -110,9 +111,9 @@ func (w *World) can(s *state, m move) bool {
 }
 
 // nextTimer is when a process or a holder has something to do, or zero.
-func (w *World) nextTimer(s *state) (next client.Instant) {
+func (w *World) nextTimer(s *state) (next monotime.Instant) {
 	for i, c := range w.Callers {
-		for _, at := range []client.Instant{s.processes[c.Process].due, w.caller(s, i).ends} {
+		for _, at := range []monotime.Instant{s.processes[c.Process].due, w.caller(s, i).ends} {
 			if s.runs(c.Process) && at != 0 && (next == 0 || at < next) {
 				next = at
 			}

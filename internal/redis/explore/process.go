@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -19,7 +20,7 @@ func firstID(caller int) string { return strings.Repeat("dcba"[caller:caller+1],
 type process struct {
 	machine
 	fingerprint
-	due      client.Instant
+	due      monotime.Instant
 	finished bool
 	// requests has for each node the operations of the flights.
 	requests [maxNodes][]request
@@ -40,7 +41,7 @@ type machine struct {
 type caller struct {
 	attempt *client.Attempt
 	// ends is when it lets go of its lease.
-	ends  client.Instant
+	ends  monotime.Instant
 	stage stage
 }
 
@@ -64,14 +65,14 @@ type host struct {
 
 var down = &client.Fault{Kind: client.Down}
 
-func (h host) Bar(_ client.Instant, node int, _ protocol.Kind) *client.Fault {
+func (h host) Bar(_ monotime.Instant, node int, _ protocol.Kind) *client.Fault {
 	if !h.reaches(h.index, node) {
 		return down
 	}
 	return nil
 }
 
-func (h host) Tell(now client.Instant, a *client.Attempt, e client.Effect) {
+func (h host) Tell(now monotime.Instant, a *client.Attempt, e client.Effect) {
 	index := a.Caller.(int)
 	switch c := &h.running.callers[index]; e.Kind {
 	case client.Won:
@@ -85,10 +86,12 @@ func (h host) Tell(now client.Instant, a *client.Attempt, e client.Effect) {
 	}
 }
 
-func (h host) ClockMoved(client.Instant, int, time.Duration) { h.fail("a steady clock is distrusted") }
-func (h host) WentBack(client.Instant, int, string)          { h.fail("a sound counter is distrusted") }
-func (h host) Broke(client.Instant, int, *client.Fault)      { h.running.hurt = true }
-func (h host) Wall() int64                                   { return micros(start) }
+func (h host) ClockMoved(monotime.Instant, int, time.Duration) {
+	h.fail("a steady clock is distrusted")
+}
+func (h host) WentBack(monotime.Instant, int, string)     { h.fail("a sound counter is distrusted") }
+func (h host) Broke(monotime.Instant, int, *client.Fault) { h.running.hurt = true }
+func (h host) Wall() int64                                { return micros(start) }
 
 // skew is added to the times that the process reads. Messages take no time here, so this is
 // what gives a later caller a later ticket.
@@ -99,7 +102,7 @@ func (h host) skew() int64 {
 	return 100 * int64(h.index)
 }
 
-func (h host) greet(c *client.Client, now client.Instant, node int) {
+func (h host) greet(c *client.Client, now monotime.Instant, node int) {
 	if h.reaches(h.index, node) {
 		c.ReadClock(now, node, now, micros(now)+h.skew())
 		c.Admit(now, node, client.Standing{Guard: h.guard(node)})
@@ -137,12 +140,12 @@ func (x *search) run(s *state, m move, input sum, act func(*machine)) {
 
 type step struct {
 	from  fingerprint
-	now   client.Instant
+	now   monotime.Instant
 	input sum
 	move
 }
 
-func (h host) write(m *machine, now client.Instant) {
+func (h host) write(m *machine, now monotime.Instant) {
 	for more := true; more; {
 		more = false
 		for n := range m.flights {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/protocol"
 )
 
@@ -16,7 +16,7 @@ const (
 	name = "name"
 	ttl  = 2 * time.Second
 	// start is when a world begins.
-	start = client.Instant(time.Second)
+	start = monotime.Instant(time.Second)
 )
 
 // World says who wants the name, what may go wrong, and which orders are visited.
@@ -76,7 +76,7 @@ func (w *World) processes() int { return w.Callers[len(w.Callers)-1].Process + 1
 func (w *World) reaches(process, node int) bool { return w.Cut[process]>>node&1 == 0 }
 
 // micros is what the nodes' clocks show at now.
-func micros(now client.Instant) int64 { return now.Sub(0).Microseconds() + 9_000_000 }
+func micros(now monotime.Instant) int64 { return now.Sub(0).Microseconds() + 9_000_000 }
 
 // state is a world at one moment. Copies share what it points to, so that is never changed.
 type state struct {
@@ -88,11 +88,11 @@ type state struct {
 
 // facts is the part of a state that no process and no node has.
 type facts struct {
-	now client.Instant
+	now monotime.Instant
 	// highest is the largest token so far, and written the largest of a writer.
 	highest, written uint64
 	// broken has for each caller when its lease was broken, or zero.
-	broken [maxCallers]client.Instant
+	broken [maxCallers]monotime.Instant
 	// behind has for each caller the set of those that stood in line when it came.
 	behind        [maxCallers]uint8
 	dead, stopped [maxProcesses]bool

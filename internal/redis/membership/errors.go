@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
@@ -20,20 +19,6 @@ var (
 // Failure returns the error of an operation that the nodes did not carry.
 func (ro *Roster) Failure(op, name string, votes []backend.Vote, reasons ...error) error {
 	return &backend.QuorumError{Op: op, Name: name, Need: ro.Conf.Q, Votes: votes, Reasons: reasons}
-}
-
-// CtxReasons returns the error of a context that has ended, and its cause.
-func CtxReasons(ctx context.Context) []error {
-	err, cause := ctx.Err(), context.Cause(ctx)
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(cause, backend.ErrClosed):
-		return []error{cause} // our own doing, not the caller's
-	case errors.Is(cause, err):
-		return []error{cause}
-	}
-	return []error{err, cause}
 }
 
 // WithHolder returns v with what a node says of the key of a name.

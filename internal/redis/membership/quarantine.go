@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -38,8 +39,8 @@ type Quarantine struct {
 }
 
 // NewQuarantine returns what a reply says of a quarantine. Its time is that of
-// monotime.Clock.Awake.
-func (ro *Roster) NewQuarantine(r protocol.HelloReply, awake client.Instant) *Quarantine {
+// hostclock.Clock.Awake.
+func (ro *Roster) NewQuarantine(r protocol.HelloReply, awake monotime.Instant) *Quarantine {
 	shown, _ := protocol.ParseGuard(r.Guard)
 	q := &Quarantine{
 		Guard: r.Guard, Blank: shown.Conf == protocol.NoConf, Whole: r.Whole, lifting: make(chan struct{}, 1),
@@ -64,7 +65,7 @@ func (ro *Roster) QuarantineTime(q *Quarantine) time.Duration {
 }
 
 // WhyOut returns why a node in the quarantine q does not vote.
-func (ro *Roster) WhyOut(q *Quarantine, awake client.Instant) error {
+func (ro *Roster) WhyOut(q *Quarantine, awake monotime.Instant) error {
 	e := &QuarantinedError{Why: WhyRestarted, Left: q.ToGo(awake)}
 	switch contested := q.Contested(); {
 	case q.Fenced:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -57,7 +58,7 @@ func StampOf(replies []protocol.HelloReply, wall time.Time) client.Stamp {
 
 // Presume guesses, from the reply of the node alone and the client's wall clock, what its stamp will
 // prove. Otherwise a cron job would announce a long wait, and have its lock a moment later.
-func (ro *Roster) Presume(q *Quarantine, r protocol.HelloReply, wall time.Time, awake client.Instant) {
+func (ro *Roster) Presume(q *Quarantine, r protocol.HelloReply, wall time.Time, awake monotime.Instant) {
 	lasted, usable := client.ParseStamp(r.Stamp).Lasted(StampOf([]protocol.HelloReply{r}, wall), 1, ro.DriftRate)
 	if usable {
 		q.presumed = new(*q.Quarantine)
@@ -66,7 +67,7 @@ func (ro *Roster) Presume(q *Quarantine, r protocol.HelloReply, wall time.Time, 
 }
 
 // ToGo is for how much longer people are told that the node does not vote.
-func (q *Quarantine) ToGo(awake client.Instant) time.Duration {
+func (q *Quarantine) ToGo(awake monotime.Instant) time.Duration {
 	if q.presumed != nil && !q.Reckoned {
 		return min(q.presumed.Left(awake), q.Left(awake))
 	}
@@ -75,7 +76,7 @@ func (q *Quarantine) ToGo(awake client.Instant) time.Duration {
 
 // Foresee returns what a reply says of a quarantine, with the time that the next client will claim
 // from its stamp. clocks were read together with the reply.
-func (ro *Roster) Foresee(r protocol.HelloReply, clocks client.Stamp, awake client.Instant) *Quarantine {
+func (ro *Roster) Foresee(r protocol.HelloReply, clocks client.Stamp, awake monotime.Instant) *Quarantine {
 	q := ro.NewQuarantine(r, awake)
 	if lasted, usable := client.ParseStamp(r.Stamp).Lasted(clocks, ro.Conf.Q, ro.DriftRate); usable && !ro.CounterOnly {
 		q.Saw(awake, lasted)

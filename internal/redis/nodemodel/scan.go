@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/glob"
 )
 
 // Scan returns a page of the names of leases at now, in microseconds since
@@ -27,7 +28,7 @@ func (n *Node) Scan(s protocol.Scan, now int64) protocol.ScanReply {
 		reply.Next = keys[s.Count]
 		keys = keys[:s.Count]
 	}
-	pattern, err := protocol.ParsePattern(s.Pattern)
+	pattern, err := glob.Parse(s.Pattern)
 	if err != nil {
 		return reply
 	}

@@ -7,7 +7,7 @@ type Scan struct {
 	Keys Keyspace
 	// Kept asks for the records of all kept names instead.
 	Kept bool
-	// Pattern is a glob that ParsePattern accepts.
+	// Pattern is a glob that glob.Parse accepts.
 	Pattern string
 	// Cursor is empty for the first page, and then what the last one said.
 	Cursor string

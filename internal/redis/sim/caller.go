@@ -3,6 +3,7 @@ package sim
 import (
 	"slices"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -21,7 +22,7 @@ type caller struct {
 }
 
 // call begins an attempt, and cancels it at limit unless it has won.
-func (w *worker) call(lock int, r client.Request, limit client.Instant) {
+func (w *worker) call(lock int, r client.Request, limit monotime.Instant) {
 	r.Name, r.ID = lockNames[lock], w.newID()
 	k := &caller{worker: w, lock: lock, attempt: w.machine.NewAttempt(r), ledger: newLedger(w.cfg.Nodes)}
 	k.attempt.Caller, w.byWaiter[r.ID[:protocol.WaiterDigits]] = k, k

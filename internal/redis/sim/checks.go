@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/monotime"
 )
 
 // Hold is what a client believes of one lease: that it held Name from Start,
@@ -15,15 +15,15 @@ type Hold struct {
 	Name, Client int
 	Shared       bool
 	Token        uint64
-	ByClock      bool           // the order of the token rests on a node's clock
-	Called       client.Instant // when the attempt began
-	Start        client.Instant
-	End          client.Instant // zero: never
-	Deadline     client.Instant
+	ByClock      bool             // the order of the token rests on a node's clock
+	Called       monotime.Instant // when the attempt began
+	Start        monotime.Instant
+	End          monotime.Instant // zero: never
+	Deadline     monotime.Instant
 }
 
 // Until is the end of the interval, which does not belong to it.
-func (h *Hold) Until() client.Instant {
+func (h *Hold) Until() monotime.Instant {
 	if h.End == 0 {
 		return h.Deadline
 	}

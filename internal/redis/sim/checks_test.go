@@ -6,11 +6,11 @@ import (
 	"testing"
 
 	"example.com/redlock/fence"
-	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/monotime"
 )
 
 func TestChecksFindPlantedFaults(t *testing.T) {
-	hold := func(token uint64, called, start, end client.Instant) *Hold {
+	hold := func(token uint64, called, start, end monotime.Instant) *Hold {
 		return &Hold{Token: token, Called: called, Start: start, End: end, Deadline: 100}
 	}
 	shared := func(h *Hold) *Hold { h.Shared = true; return h }
@@ -89,12 +89,12 @@ func TestQueueKeepsOrder(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 1))
 	q := &queue{}
 	type stamp struct {
-		at  client.Instant
+		at  monotime.Instant
 		seq int
 	}
 	var got []stamp
 	for seq := range 1000 {
-		at := client.Instant(rnd.IntN(100))
+		at := monotime.Instant(rnd.IntN(100))
 		q.at(at, func() { got = append(got, stamp{at, seq}) })
 	}
 	for q.step(99) {

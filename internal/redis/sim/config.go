@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -17,7 +18,7 @@ type Config struct {
 	Workers         int // of each client
 	MinTTL, MaxTTL  time.Duration
 	NodeTimeout     time.Duration // 0: by the TTL and the round trips
-	Drift           client.Drift
+	Drift           monotime.Drift
 	Latency, Jitter time.Duration // of a link, one way
 	Hold            time.Duration // the longest time a worker wants a name
 	Turmoil         time.Duration // how long faults strike
@@ -81,7 +82,7 @@ func Draw(seed uint64) Config {
 		c.MaxTTL, c.Clients, c.Names, c.Workers = 30*time.Second, 2, 1, 1
 	}
 	c.MinTTL = pick(rnd, c.MaxTTL/10, c.MaxTTL/3, c.MaxTTL).Truncate(time.Millisecond)
-	c.Drift = client.Drift{Rate: pick(rnd, 0.01, 0.01, 0.05, 0.1, 0.2), Floor: 2 * time.Millisecond}
+	c.Drift = monotime.Drift{Rate: pick(rnd, 0.01, 0.01, 0.05, 0.1, 0.2), Floor: 2 * time.Millisecond}
 	// Without faults every answer is in time.
 	c.Jitter = min(time.Duration(rnd.Int64N(int64(2*c.Latency))), minTimeout/2-c.Latency-time.Millisecond)
 	if rnd.IntN(3) == 0 {

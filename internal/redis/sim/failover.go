@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -69,7 +70,7 @@ func (s *server) namedAgo() time.Duration {
 }
 
 // outlived cuts a promise of an old master to the time for which its successor keeps rivals out.
-func (s *server) outlived(until client.Instant) client.Instant {
+func (s *server) outlived(until monotime.Instant) monotime.Instant {
 	if s.replaced == 0 {
 		return until
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/protocol"
 )
 
@@ -21,21 +21,21 @@ type ledger struct {
 // promise is until when a node is sure to keep a lease, if its clock is as good as assumed.
 type promise struct {
 	id    string
-	until client.Instant
+	until monotime.Instant
 }
 
 // trace is an id or a place that a node may have until some time.
 type trace struct {
 	node  int
 	text  string
-	until client.Instant
+	until monotime.Instant
 }
 
 // trip is a call under way.
 type trip struct {
 	*reading
 	node int
-	sent client.Instant
+	sent monotime.Instant
 	// void tells that the process has learned since that the node may have dropped leases.
 	void bool
 }
@@ -46,7 +46,7 @@ func newLedger(nodes int) ledger { return ledger{promises: make([]promise, nodes
 func leaseOf(op *protocol.Op) string { return cmp.Or(op.NewID, op.ID) }
 
 // promise returns until when the node keeps what it has just stored or extended, or zero.
-func (s *server) promise(op *protocol.Op, code protocol.Code, bestEffort bool) client.Instant {
+func (s *server) promise(op *protocol.Op, code protocol.Code, bestEffort bool) monotime.Instant {
 	left := op.TTL * 1000
 	switch {
 	case code != protocol.Granted && (code != protocol.Done || op.Kind != protocol.Extend && op.Kind != protocol.Join):

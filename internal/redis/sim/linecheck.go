@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/protocol"
 )
 
@@ -19,9 +19,9 @@ const (
 
 // wait is what the checks know of a caller's wait.
 type wait struct {
-	began client.Instant
+	began monotime.Instant
 	// stood is since when the caller stands in line, or zero.
-	stood  client.Instant
+	stood  monotime.Instant
 	place  string
 	ticket uint64
 	// before are the callers that stood in line on all nodes when this one began.

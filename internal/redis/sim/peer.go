@@ -3,6 +3,7 @@ package sim
 import (
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -22,11 +23,11 @@ type peer struct {
 	// runID is the one that the last greeting found, and suspect a guard that the next denounces.
 	runID, suspect string
 	// downUntil is until when the node counts as down, after a greeting that has failed.
-	downUntil client.Instant
+	downUntil monotime.Instant
 	// quarantine is set while the node does not vote.
 	quarantine *quarantine
 	// entered is when the node last answered an Enter.
-	entered client.Instant
+	entered monotime.Instant
 
 	// wanted tells that the machine has asked for a greeting since the last one ended.
 	wanted bool
@@ -95,7 +96,7 @@ func (p *peer) greet() {
 }
 
 // welcome takes in who the node is.
-func (p *peer) welcome(sent client.Instant, r *protocol.HelloReply) {
+func (p *peer) welcome(sent monotime.Instant, r *protocol.HelloReply) {
 	link := p.machine.Link(p.node)
 	if r.Standing == protocol.StandingMismatch {
 		p.violation("hello: n%d does not take the configuration of c%d", p.node, p.index)

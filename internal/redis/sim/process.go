@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -71,10 +72,10 @@ type process struct {
 	// trips are the calls under way.
 	trips []*trip
 	// alarm is when the machine is ticked next, or zero.
-	alarm client.Instant
+	alarm monotime.Instant
 
 	paused      barrier
-	pausedUntil client.Instant
+	pausedUntil monotime.Instant
 	dead        bool
 }
 
@@ -173,7 +174,7 @@ func (p *process) maybeStall(call *protocol.Call) {
 }
 
 // Bar implements client.Host.
-func (p *process) Bar(now client.Instant, node int, k protocol.Kind) *client.Fault {
+func (p *process) Bar(now monotime.Instant, node int, k protocol.Kind) *client.Fault {
 	peer := p.peers[node]
 	if !p.machine.Link(node).Ready() {
 		peer.greet()
@@ -188,12 +189,12 @@ func (p *process) Bar(now client.Instant, node int, k protocol.Kind) *client.Fau
 }
 
 // Tell implements client.Host.
-func (p *process) Tell(_ client.Instant, a *client.Attempt, e client.Effect) {
+func (p *process) Tell(_ monotime.Instant, a *client.Attempt, e client.Effect) {
 	a.Caller.(*caller).told(e.Kind)
 }
 
 // ClockMoved implements client.Host. It takes a host a round trip to rule out its own clock.
-func (p *process) ClockMoved(_ client.Instant, node int, by time.Duration) {
+func (p *process) ClockMoved(_ monotime.Instant, node int, by time.Duration) {
 	p.counts.either(by > 0, "node: clock leapt", "node: clock fell behind")
 	p.tracef("c%d sees the clock of n%d move by %v", p.index, node, by)
 	if p.unsettle(); by > 0 {
@@ -206,7 +207,7 @@ func (p *process) ClockMoved(_ client.Instant, node int, by time.Duration) {
 }
 
 // WentBack implements client.Host.
-func (p *process) WentBack(_ client.Instant, node int, guard string) {
+func (p *process) WentBack(_ monotime.Instant, node int, guard string) {
 	p.counts.add("node: data went back")
 	p.tracef("c%d sees that n%d went back", p.index, node)
 	if p.servers[node].loss == "" {
@@ -217,7 +218,7 @@ func (p *process) WentBack(_ client.Instant, node int, guard string) {
 }
 
 // Broke implements client.Host.
-func (p *process) Broke(_ client.Instant, _ int, f *client.Fault) {
+func (p *process) Broke(_ monotime.Instant, _ int, f *client.Fault) {
 	p.counts.either(f.Kind == client.Down, "flight: failed", "flight: given up")
 }
 

@@ -3,19 +3,19 @@ package sim
 import (
 	"time"
 
-	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/monotime"
 )
 
 // queue is virtual time: what is going to happen, in order. It is true time;
 // the clocks of nodes and the wall clocks of clients deviate from it.
 type queue struct {
-	now    client.Instant
+	now    monotime.Instant
 	events []event // a heap
 	count  uint64  // events ever queued: those of one instant keep their order
 }
 
 type event struct {
-	at  client.Instant
+	at  monotime.Instant
 	seq uint64
 	run func()
 }
@@ -23,7 +23,7 @@ type event struct {
 func (e event) before(f event) bool { return e.at < f.at || e.at == f.at && e.seq < f.seq }
 
 // at has run happen at t.
-func (q *queue) at(t client.Instant, run func()) {
+func (q *queue) at(t monotime.Instant, run func()) {
 	q.count++
 	q.events = append(q.events, event{max(t, q.now), q.count, run})
 	for i := len(q.events) - 1; i > 0; {
@@ -40,7 +40,7 @@ func (q *queue) at(t client.Instant, run func()) {
 func (q *queue) after(d time.Duration, run func()) { q.at(q.now.Add(max(d, 0)), run) }
 
 // step makes the next event happen, unless it is later than limit.
-func (q *queue) step(limit client.Instant) bool {
+func (q *queue) step(limit monotime.Instant) bool {
 	if len(q.events) == 0 || q.events[0].at > limit {
 		return false
 	}

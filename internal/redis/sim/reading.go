@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/nodemodel"
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -14,7 +14,7 @@ type reading struct {
 	set  protocol.Answer
 	done bool
 	// promises has, for each answer of a server, until when that is sure to keep the lease.
-	promises []client.Instant
+	promises []monotime.Instant
 }
 
 // steps is how many the call takes.

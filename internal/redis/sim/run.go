@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/protocol"
 )
 
@@ -29,18 +29,18 @@ type world struct {
 	// calm is the second phase, which ends at the latest at end. missing counts
 	// the clients that have not had all names.
 	calm    bool
-	end     client.Instant
+	end     monotime.Instant
 	missing int
 	// settled is when, in that phase, nothing is left of the faults, nor of the last
 	// quarantine. whole tells that all nodes were healed.
-	settled client.Instant
+	settled monotime.Instant
 	whole   bool
 	// stuck tells that in the second phase a node was kept out by CounterOnly.
 	stuck bool
 	// misled tells that so many clocks were wrong that a stamp has shortened a quarantine.
 	misled bool
 	// abandoned is, by name, until when nodes may have a key that nobody is going to release.
-	abandoned []client.Instant
+	abandoned []monotime.Instant
 }
 
 // Result is what came of a run.
@@ -87,7 +87,7 @@ func Run(c Config, s Script, trace io.Writer) *Result {
 func newWorld(c Config, s Script, trace io.Writer) *world {
 	w := &world{
 		cfg: c, script: s, trace: trace, queue: &queue{now: 1}, counts: newCounts(),
-		net: newNetwork(c), byWaiter: map[string]*caller{}, abandoned: make([]client.Instant, c.Names),
+		net: newNetwork(c), byWaiter: map[string]*caller{}, abandoned: make([]monotime.Instant, c.Names),
 	}
 	for i := range c.Nodes {
 		w.servers = append(w.servers, newServer(w, i))
@@ -116,7 +116,7 @@ func newWorld(c Config, s Script, trace io.Writer) *world {
 }
 
 // until lets time go by up to t, or until done.
-func (w *world) until(t client.Instant, done func() bool) {
+func (w *world) until(t monotime.Instant, done func() bool) {
 	for !done() && w.queue.count < maxEvents && w.step(t) {
 	}
 	if w.queue.count >= maxEvents {

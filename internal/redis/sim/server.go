@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/nodemodel"
 	"example.com/redlock/internal/redis/protocol"
@@ -19,11 +20,11 @@ type server struct {
 	model  *nodemodel.Node
 	starts int
 	// The clock read micros at set and has run at 1 + rate since.
-	set    client.Instant
+	set    monotime.Instant
 	micros int64
 	rate   float64
 	// leapt is when it last jumped ahead, or zero.
-	leapt client.Instant
+	leapt monotime.Instant
 
 	frozen barrier
 	down   bool
@@ -33,12 +34,12 @@ type server struct {
 	backups map[Fault]*nodemodel.Node
 	loss    string
 	// lost is when that was. forgetful tells that the node has sat out no quarantine since.
-	lost      client.Instant
+	lost      monotime.Instant
 	forgetful bool
 	// began has, by guard, when each quarantine began.
-	began map[string]client.Instant
+	began map[string]monotime.Instant
 	// replaced is when a replica took its place, or zero.
-	replaced client.Instant
+	replaced monotime.Instant
 }
 
 // epoch is the time of day at which runs begin, in microseconds since 1970.
@@ -47,7 +48,7 @@ const epoch = 1_800_000_000_000_000
 func newServer(w *world, index int) *server {
 	s := &server{
 		world: w, index: index, micros: epoch + w.cfg.NodeOffset[index].Microseconds(), backups: map[Fault]*nodemodel.Node{},
-		began: map[string]client.Instant{},
+		began: map[string]monotime.Instant{},
 	}
 	s.model = nodemodel.New(s.nextRunID())
 	s.model.SetEviction(w.script.evicts(index))

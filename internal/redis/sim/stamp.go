@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
@@ -82,7 +83,7 @@ func (s *server) checkCredit(w protocol.Watch) {
 
 // clocksMislead reports whether all clocks that a stamp rests on may show too much time since then.
 // That of the client need not jump for it: it may be ahead of the one that stamped.
-func (w *world) clocksMislead(since client.Instant) bool {
+func (w *world) clocksMislead(since monotime.Instant) bool {
 	ahead := 0
 	for _, s := range w.servers {
 		if s.leapt >= since {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/nodemodel"
 	"example.com/redlock/internal/redis/protocol"
@@ -19,7 +20,7 @@ import (
 // next. It finds in milliseconds what takes whole runs minutes to meet.
 type walk struct {
 	rnd   *rand.Rand
-	now   client.Instant // counts steps
+	now   monotime.Instant // counts steps
 	cfg   Config
 	nodes []walkNode
 	// forgetful walks have nodes lose what they know.
@@ -41,7 +42,7 @@ type walkNode struct {
 
 // step is a line of a walk's story. Most are never printed.
 type step struct {
-	at     client.Instant
+	at     monotime.Instant
 	format string
 	args   []any
 }
@@ -216,7 +217,7 @@ func (k *walker) serve() {
 }
 
 // Tell implements client.Host.
-func (k *walker) Tell(now client.Instant, a *client.Attempt, e client.Effect) {
+func (k *walker) Tell(now monotime.Instant, a *client.Attempt, e client.Effect) {
 	if e.Kind == client.Won {
 		k.notef("%s holds with token %d", short(a.ID()), a.Token())
 		k.history = append(k.history, &Hold{
@@ -226,11 +227,11 @@ func (k *walker) Tell(now client.Instant, a *client.Attempt, e client.Effect) {
 }
 
 // Bar implements client.Host. It bars nothing: the trailer alone must keep a quarantine from voting.
-func (*walker) Bar(client.Instant, int, protocol.Kind) *client.Fault { return nil }
+func (*walker) Bar(monotime.Instant, int, protocol.Kind) *client.Fault { return nil }
 
 // The rest of client.Host has nothing to do in a walk.
 
-func (*walker) ClockMoved(client.Instant, int, time.Duration) {}
-func (*walker) WentBack(client.Instant, int, string)          {}
-func (*walker) Broke(client.Instant, int, *client.Fault)      {}
-func (*walker) Wall() int64                                   { return walkClock }
+func (*walker) ClockMoved(monotime.Instant, int, time.Duration) {}
+func (*walker) WentBack(monotime.Instant, int, string)          {}
+func (*walker) Broke(monotime.Instant, int, *client.Fault)      {}
+func (*walker) Wall() int64                                     { return walkClock }

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -11,7 +12,7 @@ import (
 // was under way when it began is given up.
 type absence struct {
 	guard   string // the quarantine by name; empty while the node votes
-	since   client.Instant
+	since   monotime.Instant
 	over    bool
 	reports []client.TokenReport
 	asked   int // how many of the others have been asked for a report
@@ -82,7 +83,7 @@ func (w *walk) readmit() bool {
 }
 
 // outlive has the attempts that began before an instant be over.
-func (w *walk) outlive(since client.Instant) {
+func (w *walk) outlive(since monotime.Instant) {
 	for _, k := range w.walkers {
 		if k.attempt != nil && k.attempt.Begun() <= since {
 			k.giveUp()
@@ -123,7 +124,7 @@ func (w *walk) lift(i int, a *absence) {
 }
 
 // checkFloor demands that a node that votes again is above the tokens from before it forgot.
-func (w *walk) checkFloor(i int, forgot client.Instant) {
+func (w *walk) checkFloor(i int, forgot monotime.Instant) {
 	highest := w.nodes[i].Tokens(protocol.Tokens{Keys: keyspace}, walkClock).Highest
 	for _, h := range w.history {
 		if h.Called <= forgot && h.Token > highest {

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/memnode"
 )
@@ -43,9 +43,9 @@ func newWires(c Config, counts *Counts) *wires {
 }
 
 // now is the time since the beginning, for histories.
-func (w *wires) now() client.Instant { return w.instant(time.Now()) }
+func (w *wires) now() monotime.Instant { return w.instant(time.Now()) }
 
-func (w *wires) instant(t time.Time) client.Instant { return client.Instant(t.Sub(w.began)) + 1 }
+func (w *wires) instant(t time.Time) monotime.Instant { return monotime.Instant(t.Sub(w.began)) + 1 }
 
 // wire is a client's connection to a node.
 type wire struct {
@@ -53,7 +53,7 @@ type wire struct {
 	*wires
 	client, node int
 	// last is when the latest message arrives, by way. mu guards it.
-	last [toListener + 1]client.Instant
+	last [toListener + 1]monotime.Instant
 }
 
 // way is one direction of the connections that a client has to a node.

@@ -1,5 +1,5 @@
-// Package oneline joins errors in one line. Those of errors.Join have one each, and a log
-// would take them for messages of their own.
+// Package oneline keeps the text of an error to one short line. Errors of errors.Join have a line
+// each, and a log would take them for messages of their own.
 package oneline
 
 import (

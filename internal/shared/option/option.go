@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/monotime"
 )
 
 const (
@@ -21,7 +21,7 @@ type Common struct {
 	Namespace   string
 	NodeTimeout time.Duration
 	ConnectWait time.Duration
-	Drift       client.Drift
+	Drift       monotime.Drift
 }
 
 // Resolve returns c with the defaults for what it leaves out, and checks it. The form of a
@@ -62,7 +62,7 @@ func CheckName(name string) error {
 func LeastValidity(r backend.Request) time.Duration { return cmp.Or(r.MinValidity, r.TTL/2) }
 
 // CheckTimes reports whether a lease can have the TTL and the least validity of r.
-func CheckTimes(r backend.Request, limits backend.Limits, drift client.Drift) error {
+func CheckTimes(r backend.Request, limits backend.Limits, drift monotime.Drift) error {
 	if err := CheckTTL(r.TTL, limits); err != nil {
 		return err
 	}

@@ -3,8 +3,11 @@ package wait
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
+
+	"example.com/redlock/backend"
 )
 
 // Group reports whether all in wg were done before ctx ended.
@@ -47,4 +50,18 @@ func Within[Q, R any](ctx context.Context, limit time.Duration, ask func(context
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return ask(ctx, request)
+}
+
+// Reasons says why a wait under ctx is over: it returns the error of a context that has ended, and its cause.
+func Reasons(ctx context.Context) []error {
+	err, cause := ctx.Err(), context.Cause(ctx)
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(cause, backend.ErrClosed):
+		return []error{cause} // our own doing, not the caller's
+	case errors.Is(cause, err):
+		return []error{cause}
+	}
+	return []error{err, cause}
 }

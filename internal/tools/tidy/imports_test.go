@@ -10,46 +10,45 @@ import (
 // folder: imports point one way. Tests may import more. An entry that ends in
 // "/..." stands for everything below.
 var mayImport = map[string][]string{
-	"fence":                      {},
-	"fence/internal/turn":        {"fence"},
-	"fence/internal/gatemodel":   {"fence"},
-	"fence/memgate":              {"fence", "fence/internal/turn"},
-	"fence/httpgate":             {"fence", "fence/internal/turn", "internal/shared/oneline"},
-	"fence/sqlgate":              {"fence"},
-	"fence/redisgate":            {"fence"},
-	"fence/filegate":             {"fence", "internal/shared/oneline"},
-	"backend":                    {"fence"},
-	"backend/backendtest":        {"backend", "fence"},
+	"fence":                    {},
+	"fence/internal/turn":      {"fence"},
+	"fence/internal/gatemodel": {"fence"},
+	"fence/memgate":            {"fence", "fence/internal/turn"},
+	"fence/httpgate":           {"fence", "fence/internal/turn", "internal/shared/oneline"},
+	"fence/sqlgate":            {"fence"},
+	"fence/redisgate":          {"fence"},
+	"fence/filegate":           {"fence", "internal/shared/oneline"},
+	"backend":                  {"fence"},
+	"backend/backendtest":      {"backend", "fence"},
+	".":                        {"fence", "backend", "quorum", "redisnode", "internal/shared/..."},
+	"locktest":                 {".", "backend", "quorum", "memnode", "fence"},
+
+	// What both engines share knows neither of them.
+	"internal/monotime":           {},
+	"internal/monotime/hostclock": {"internal/monotime"},
+	"internal/shared/...":         {"backend", "internal/monotime"},
+
+	// The engine of consistent stores imports nothing of the Redis engine. It imports the API
+	// because NewLocker returns a Locker.
+	"driver": append([]string{"."}, shared...),
+
+	// The Redis engine, from the bottom up.
+	"internal/redis/protocol":   {"fence"},
+	"internal/redis/client":     {"internal/monotime", "internal/redis/protocol"},
+	"internal/redis/guard":      {"internal/redis/protocol"},
+	"internal/redis/minhold":    {"internal/redis/protocol"},
+	"internal/redis/nodemodel":  {"fence", "internal/shared/glob", "internal/redis/protocol", "internal/redis/guard"},
+	"internal/redis/membership": redis("client", "minhold"),
+	"internal/redis/admin":      redis("client", "minhold", "membership"),
+	"internal/redis/explore":    redis("client", "nodemodel"),
+	"internal/redis/sim":        redis("client", "nodemodel", "guard", "membership"),
+	"quorum":                    redis("client", "membership", "admin"),
+	"redisnode":                 redis("client", "guard"),
+	"memnode":                   redis("client", "nodemodel"),
+
 	"internal/testutil/memstore": {"backend", "driver", "fence"},
-	"internal/redis/client":      {"internal/redis/protocol"},
-	"internal/redis/protocol":    {"fence"},
-	"internal/redis/nodemodel":   {"internal/redis/guard", "fence", "internal/redis/protocol"},
-	"internal/redis/minhold":     {"internal/redis/protocol"},
-	"internal/redis/guard":       {"internal/redis/protocol"},
-	"internal/monotime":          {"internal/redis/client"},
-	"internal/tools/tidy":        {},
-	"internal/tools/rename":      {},
-	"internal/tools/typecheck":   {},
-	"internal/tools/release":     {},
-	"internal/tools/install":     {},
-	"internal/shared/oneline":    {},
-	"internal/shared/tlshost":    {},
-	"internal/shared/wait":       {},
-	"internal/redis/membership":  {"internal/redis/minhold", "internal/shared/option", "backend", "internal/redis/client", "internal/redis/protocol", "internal/shared/wait"},
-	"internal/redis/admin":       {"internal/redis/minhold", "fence", "backend", "internal/redis/client", "internal/redis/protocol", "internal/monotime", "internal/shared/oneline", "internal/redis/membership", "internal/shared/wait"},
-	"internal/shared/report":     {"backend"},
-	"internal/shared/option":     {"backend", "internal/redis/client"},
-	"driver":                     {".", "fence", "backend", "internal/redis/client", "internal/monotime", "internal/shared/oneline", "internal/shared/option", "internal/shared/report", "internal/redis/protocol", "internal/redis/membership", "internal/shared/tlshost", "internal/shared/wait"},
-	"quorum":                     {"internal/shared/option", "internal/shared/report", "fence", "backend", "internal/redis/client", "internal/redis/protocol", "internal/monotime", "internal/shared/oneline", "internal/redis/admin", "internal/redis/membership", "internal/shared/wait"},
-	"redisnode":                  {"internal/shared/tlshost", "internal/redis/guard", "fence", "internal/redis/protocol", "internal/redis/client", "internal/monotime", "internal/shared/wait"},
-	"memnode":                    {"fence", "internal/redis/protocol", "internal/redis/nodemodel", "internal/redis/client"},
-	"internal/redis/explore":     {"internal/redis/protocol", "internal/redis/nodemodel", "internal/redis/client"},
-	"internal/testutil/mutant":   {},
-	"internal/testutil/testaid":  {},
-	"internal/testutil/soak":     {},
-	"internal/redis/sim":         {"fence", "internal/redis/protocol", "internal/redis/nodemodel", "internal/redis/client", "internal/redis/guard", "internal/redis/membership"},
-	".":                          {"fence", "backend", "quorum", "redisnode", "internal/shared/oneline", "internal/shared/option", "internal/shared/wait"},
-	"locktest":                   {".", "backend", "quorum", "memnode", "fence"},
+	"internal/testutil/...":      {},
+	"internal/tools/...":         {},
 
 	// Modules of their own stand on what is public.
 	"testkit/...":     append([]string{"testkit/..."}, public...),
@@ -59,6 +58,18 @@ var mayImport = map[string][]string{
 	"postgres":        public,
 	"contrib/goredis": public,
 	"bench/...":       append([]string{"bench/...", "testkit/...", "postgres", "etcd", "zookeeper"}, public...),
+}
+
+// shared are the packages that both engines stand on.
+var shared = []string{"backend", "fence", "internal/monotime/...", "internal/shared/..."}
+
+// redis returns shared, the protocol, and the named packages of internal/redis.
+func redis(names ...string) []string {
+	allowed := append([]string{"internal/redis/protocol"}, shared...)
+	for _, name := range names {
+		allowed = append(allowed, "internal/redis/"+name)
+	}
+	return allowed
 }
 
 // public are the packages of the root module that anybody may import.

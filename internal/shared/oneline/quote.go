@@ -1,4 +1,4 @@
-package membership
+package oneline
 
 import (
 	"fmt"

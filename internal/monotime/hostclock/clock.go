@@ -1,13 +1,13 @@
-// Package monotime is the clock that leases are measured with: it only goes
+// Package hostclock is the clock that leases are measured with: it only goes
 // forward, and unlike the monotonic reading of package time it goes on while
 // the machine is suspended.
-package monotime
+package hostclock
 
 import (
 	"sync/atomic"
 	"time"
 
-	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/monotime"
 )
 
 // Clock measures the time since it was made. Make it with New.
@@ -34,15 +34,15 @@ func NewAsleep(asleep func() time.Duration) *Clock {
 
 // Awake returns the time on the clock without what the machine spent suspended,
 // which on some systems only the wall clock tells.
-func (c *Clock) Awake() client.Instant { return client.Instant(time.Since(c.base)) + 1 }
+func (c *Clock) Awake() monotime.Instant { return monotime.Instant(time.Since(c.base)) + 1 }
 
 // Skip moves the clock on by d, which is known to have passed unnoticed.
 func (c *Clock) Skip(d time.Duration) { c.skipped.Add(int64(d)) }
 
 // Now returns the time on the clock. It is never zero. It knows of time asleep
 // only what Check has seen.
-func (c *Clock) Now() client.Instant {
-	return client.Instant(time.Since(c.base)+c.unseen()) + 1
+func (c *Clock) Now() monotime.Instant {
+	return monotime.Instant(time.Since(c.base)+c.unseen()) + 1
 }
 
 // unseen is how much of the time the timers of this process have not seen pass.
@@ -50,13 +50,13 @@ func (c *Clock) unseen() time.Duration { return time.Duration(c.slept.Load() + c
 
 // Time returns when the clock shows t, if it does not move on by itself until
 // then: a time with a monotonic reading.
-func (c *Clock) Time(t client.Instant) time.Time {
+func (c *Clock) Time(t monotime.Instant) time.Time {
 	return c.base.Add(time.Duration(t-1) - c.unseen())
 }
 
 // StartTimer calls start with how long it is until the clock shows t. If the process is stopped
 // before start has set a timer, that would be late by as long, so start is called once more.
-func (c *Clock) StartTimer(t client.Instant, start func(time.Duration)) {
+func (c *Clock) StartTimer(t monotime.Instant, start func(time.Duration)) {
 	for {
 		now := c.Now()
 		start(max(t.Sub(now), 0))

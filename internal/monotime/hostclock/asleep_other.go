@@ -1,6 +1,6 @@
 //go:build !linux
 
-package monotime
+package hostclock
 
 import "time"
 

@@ -1,4 +1,5 @@
-package protocol
+// Package glob matches the names of locks against the patterns of List, on every store.
+package glob
 
 import "errors"
 
@@ -25,8 +26,8 @@ func (s *byteSet) invert() {
 	}
 }
 
-// MaxPatternBytes is enough for any name with each of its bytes escaped.
-const MaxPatternBytes = 1024
+// MaxBytes is enough for any name with each of its bytes escaped.
+const MaxBytes = 1024
 
 // Servers match these, but not all alike, or otherwise with a key around them.
 var (
@@ -36,10 +37,10 @@ var (
 	errPatternRange = errors.New("it has a range in brackets that is not ASCII")
 )
 
-// ParsePattern reads a glob. What Redis takes without an end, such as a bracket
+// Parse reads a glob. What Redis takes without an end, such as a bracket
 // that is not closed, is an error.
-func ParsePattern(text string) (Pattern, error) {
-	if len(text) > MaxPatternBytes {
+func Parse(text string) (Pattern, error) {
+	if len(text) > MaxBytes {
 		return nil, errPatternLong
 	}
 	var p Pattern

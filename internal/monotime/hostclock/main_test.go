@@ -1,4 +1,4 @@
-package monotime
+package hostclock
 
 import (
 	"testing"
