@@ -49,7 +49,7 @@ func (b *Backend) take(ctx context.Context, op string, r backend.Request, h back
 			return nil, b.roster.Failure(op, r.Name, nil, b.stopReasons(ctx, nil)...)
 		}
 		l := &lease{backend: b, lost: r.Lost, waiter: w, attempt: b.client.NewAttempt(client.Request{
-			Name: r.Name, Owner: r.Owner, Mode: protocol.Mode(r.Mode), ID: membership.NewID(), Former: h.ID,
+			Name: r.Name, Owner: r.Owner, Mode: protocol.Mode(r.Mode), ID: membership.NewID(), FormerID: h.ID,
 			TTL: r.TTL, MinValidity: option.LeastValidity(r), MaxAttempts: r.MaxAttempts,
 			NoWait: r.NoWait, NoRenew: r.NoRenew, Watched: r.OnWait != nil,
 		})}

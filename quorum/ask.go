@@ -13,19 +13,19 @@ import (
 // answered or are silent, or ctx has ended. So it waits for nothing if enough is 0.
 func (b *Backend) ask(ctx context.Context, plan admin.Plan, enough int) []admin.View {
 	views := make([]admin.View, len(b.peers))
-	var errands []*client.Errand
+	var errands []*client.StandaloneOp
 	outcomes := make(chan struct{}, len(b.peers))
 	now := b.lock()
 	defer b.unlock()
 	for i, p := range b.peers {
-		views[i].Vote = p.vote(client.Ballot{})
+		views[i].Vote = p.vote(client.Outcome{})
 		op, ask := plan(i)
 		if !ask {
 			continue
 		}
-		views[i].Vote = p.vote(client.Ballot{Said: client.Open})
+		views[i].Vote = p.vote(client.Outcome{Response: client.ResponsePending})
 		once := sync.OnceFunc(func() { outcomes <- struct{}{} }) // a late answer replaces a silence
-		e := &client.Errand{Op: op, Done: func(ballot client.Ballot, a protocol.Answer) {
+		e := &client.StandaloneOp{Op: op, Done: func(ballot client.Outcome, a protocol.Answer) {
 			views[i] = admin.View{Answer: a, Vote: p.vote(ballot), Time: p.link.Time(b.now), Out: p.quarantine != nil}
 			once()
 		}}

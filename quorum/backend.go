@@ -61,7 +61,7 @@ type Backend struct {
 	// unlock. Nothing waits, and no callback of the user's runs, while it is held.
 	mu     sync.Mutex
 	now    monotime.Instant // when it was taken
-	client *client.Client
+	client *client.Machine
 	// timer runs tick at due, unless that is zero.
 	timer *time.Timer
 	due   monotime.Instant
@@ -105,7 +105,7 @@ func New(nodes []Node, c *Config) (*Backend, error) {
 	}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.closing, b.close = context.WithCancelCause(context.Background())
-	b.client = client.NewClient(client.Config{
+	b.client = client.NewMachine(client.Config{
 		Client: b.id, Keys: b.keys, Nodes: len(nodes), Quorum: cfg.Quorum, Drift: cfg.drift(),
 		MaxTTL: cfg.MaxTTL, NodeTimeout: cfg.NodeTimeout, ConnectWait: cfg.ConnectWait, BestEffort: cfg.BestEffort,
 		InCluster: slices.ContainsFunc(nodes, inCluster),
@@ -179,7 +179,7 @@ func (b *Backend) Close(ctx context.Context) error {
 func (b *Backend) releaseUnclaimed() {
 	for _, a := range b.client.Holders() {
 		if a.Caller.(*lease).waiter != nil {
-			b.client.Do(b.now, a, client.Release)
+			b.client.Do(b.now, a, client.EventRelease)
 		}
 	}
 }
@@ -189,7 +189,7 @@ func (b *Backend) shut() {
 	now := b.lock()
 	defer b.unlock()
 	b.cancel()
-	b.client.Shut(now)
+	b.client.Shutdown(now)
 	b.timer.Stop()
 	b.due = 0
 	stopTimer(&b.listener.linger)

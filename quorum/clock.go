@@ -67,8 +67,8 @@ func (p *peer) setUnsure(unsure bool) {
 		return
 	}
 	p.tellRefused(errUndecided)
-	b.client.Doubt(b.now, p.Index)
-	b.client.DropBarred(b.now, p.Index)
+	b.client.DiscardVotes(b.now, p.Index)
+	b.client.DropBlocked(b.now, p.Index)
 }
 
 // compareClocks compares the clocks of all nodes by what was recorded of them: we may have begun
@@ -121,7 +121,7 @@ func (p *peer) keepRecord(record client.ClockRecord) {
 // have. The lock is held.
 func (p *peer) suspectClock(guard string, by time.Duration) {
 	b := p.backend
-	b.client.Doubt(b.now, p.Index)
+	b.client.DiscardVotes(b.now, p.Index)
 	if b.isShut() || p.suspect != "" {
 		return
 	}
@@ -170,7 +170,7 @@ type clockSurvey struct {
 func (b *Backend) surveyClocks() *clockSurvey {
 	if b.survey == nil {
 		b.survey = &clockSurvey{over: make(chan struct{})}
-		go b.runSurvey(b.survey, max(client.UsualTimeout, b.cfg.NodeTimeout, b.client.Timeout(b.now, b.cfg.MaxTTL)))
+		go b.runSurvey(b.survey, max(client.DefaultTimeout, b.cfg.NodeTimeout, b.client.Timeout(b.now, b.cfg.MaxTTL)))
 	}
 	return b.survey
 }

@@ -19,7 +19,7 @@ const (
 	// refusalPause spaces greetings of a node that we do not accept.
 	refusalPause = time.Second
 	// fitnessEvery is how often a node that is used is asked whether it is still fit to vote.
-	fitnessEvery = client.GreetEvery
+	fitnessEvery = client.HelloInterval
 )
 
 // greeting is what a peer knows from introducing itself to its node.
@@ -126,7 +126,7 @@ func (b *Backend) meetQuorum(ctx context.Context) {
 // accuse has the node put in quarantine, unless it shows another guard by now. The lock is held.
 func (p *peer) accuse(guard string, as protocol.Intent) {
 	p.suspect, p.suspectAs = guard, as
-	p.link.Regreet(p.backend.now)
+	p.link.RequireHello(p.backend.now)
 	p.greetSoon() // it may be voting for others
 }
 
@@ -213,7 +213,7 @@ func (p *peer) hear(sent monotime.Instant, r protocol.HelloReply) {
 	}
 	p.runID = r.RunID
 	b.client.ReadClock(now, p.Index, sent, r.Time)
-	p.link.Took(now.Sub(sent)) // so that the first call has time enough
+	p.link.ObserveRoundTrip(now.Sub(sent)) // so that the first call has time enough
 	if r.Changed {
 		p.recordAfter = 0 // what it has kept is gone
 	}
@@ -251,7 +251,7 @@ func (p *peer) welcome(r protocol.HelloReply) {
 		p.backend.cfg.Logger.Info("redlock: node answers again", "node", p.node.Name())
 		p.tell(backend.Event{Kind: backend.EventNodeUp})
 	}
-	p.backend.client.Admit(p.backend.now, p.Index, client.StandingOf(r))
+	p.backend.client.Admit(p.backend.now, p.Index, client.NodeInfoOf(r))
 }
 
 // putOff notes why the node does not vote, and when to greet it again.

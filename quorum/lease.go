@@ -45,25 +45,25 @@ func (l *lease) do(k client.EventKind) {
 func (l *lease) hear(e client.Effect) {
 	b := l.backend
 	switch e.Kind {
-	case client.Won:
+	case client.EffectWon:
 		l.token, l.byClock = fence.Token(l.attempt.Token()), l.attempt.ByClock()
 		l.waiter.wake()
-	case client.Extended:
+	case client.EffectExtended:
 		l.renewed(backend.EventExtended, nil)
-	case client.NotExtended:
-		l.renewed(backend.EventExtendFailed, b.roster.Failure("extend", l.name(), b.votes(l.attempt.Ballots(), false), backend.ErrNoQuorum))
-	case client.Vanished:
-		node := b.peers[e.Ask.Node].node.Name()
+	case client.EffectNotExtended:
+		l.renewed(backend.EventExtendFailed, b.roster.Failure("extend", l.name(), b.votes(l.attempt.Outcomes(), false), backend.ErrNoQuorum))
+	case client.EffectVanished:
+		node := b.peers[e.Msg.Node].node.Name()
 		b.cfg.Logger.Warn("redlock: a node lost a lease before it expired", "name", l.name(), "node", node)
 		l.emit(backend.Event{Kind: backend.EventVanished, Node: node})
-	case client.Lost:
+	case client.EffectLost:
 		l.lose()
-	case client.Released:
+	case client.EffectReleased:
 		l.err = l.ending("release")
 		if l.released != nil {
 			close(l.released)
 		}
-	case client.Moved:
+	case client.EffectMoved:
 		close(l.moved)
 	default:
 		l.waiter.hear(l, e.Kind)
@@ -80,7 +80,7 @@ func (l *lease) emit(e backend.Event) {
 }
 
 func (l *lease) renewed(kind backend.EventKind, err error) {
-	l.emit(backend.Event{Kind: kind, Err: err, Took: l.backend.now.Sub(l.attempt.Begun())})
+	l.emit(backend.Event{Kind: kind, Err: err, Took: l.backend.now.Sub(l.attempt.StartedAt())})
 	tell(l.extenders, err)
 	l.extenders = nil
 }
@@ -116,18 +116,18 @@ func (l *lease) lose() {
 func (l *lease) ending(op string) error {
 	var why error
 	switch l.attempt.Ending() {
-	case client.Forgotten:
+	case client.EndingForgotten:
 		why = fmt.Errorf("%w: %w", backend.ErrLost, errForgotten)
-	case client.Passed:
+	case client.EndingExpired:
 		why = fmt.Errorf("%w: %w", backend.ErrLost, l.backend.whyPassed())
-	case client.Broken:
+	case client.EndingBroken:
 		why = fmt.Errorf("%w: %w", backend.ErrLost, membership.ErrBroken)
-	case client.Unconfirmed:
+	case client.EndingUnconfirmed:
 		why = backend.ErrNoQuorum
 	default:
 		return nil
 	}
-	return l.failure(op, l.backend.votes(l.attempt.Ballots(), false), why)
+	return l.failure(op, l.backend.votes(l.attempt.Outcomes(), false), why)
 }
 
 func (l *lease) failure(op string, votes []backend.Vote, reasons ...error) *backend.QuorumError {
@@ -139,8 +139,8 @@ func (l *lease) failure(op string, votes []backend.Vote, reasons ...error) *back
 
 // check returns the error of a lease that is not held any more. The lock is held.
 func (l *lease) check() error {
-	if b := l.backend; b.now >= l.attempt.Until() {
-		b.client.Do(b.now, l.attempt, client.Timer)
+	if b := l.backend; b.now >= l.attempt.ValidUntil() {
+		b.client.Do(b.now, l.attempt, client.EventTimer)
 	}
 	switch {
 	case l.attempt.Held():
@@ -175,7 +175,7 @@ func (l *lease) TokenByClock() bool { return l.byClock }
 func (l *lease) Deadline() time.Time {
 	l.backend.lock()
 	defer l.backend.unlock()
-	return l.backend.clock.Time(l.attempt.Until())
+	return l.backend.clock.Time(l.attempt.ValidUntil())
 }
 
 // Extend implements backend.Lease. It joins a renewal that is under way.
@@ -187,7 +187,7 @@ func (l *lease) Extend(ctx context.Context) error {
 			done <- err
 		} else {
 			l.extenders = append(l.extenders, done)
-			l.backend.client.Do(now, l.attempt, client.Extend)
+			l.backend.client.Do(now, l.attempt, client.EventExtend)
 		}
 		l.backend.unlock()
 	}
@@ -200,7 +200,7 @@ func (l *lease) Extend(ctx context.Context) error {
 }
 
 // StopRenewal implements backend.Lease.
-func (l *lease) StopRenewal() { l.do(client.StopRenewal) }
+func (l *lease) StopRenewal() { l.do(client.EventStopRenewal) }
 
 // Release implements backend.Lease. It does not look at ctx: a caller that is being cancelled
 // wants its lock given back all the same. It returns half a second after the nodes have fallen
@@ -214,7 +214,7 @@ func (l *lease) Release(context.Context) error {
 		if l.released = make(chan struct{}); !held {
 			close(l.released) // it was lost, whatever the nodes answer
 		}
-		l.letGo(client.Release)
+		l.letGo(client.EventRelease)
 	}
 	released := l.released
 	b.unlock()
@@ -235,7 +235,7 @@ func (l *lease) Handle() (string, error) {
 		return "", err
 	}
 	l.moved = make(chan struct{})
-	l.letGo(client.Move)
+	l.letGo(client.EventMove)
 	h := backend.Handle{Name: l.name(), ID: l.attempt.ID(), Token: uint64(l.token), Shared: l.attempt.Request().Mode == protocol.Shared}
 	l.backend.unlock()
 	if <-l.moved; l.err != nil {

@@ -109,7 +109,7 @@ func TestInspectBesideAFrozenNode(t *testing.T) {
 		s.ms[1].Freeze()
 		began := time.Now()
 		st, err := b.Inspect(t.Context(), "x")
-		if took := time.Since(began); took > client.UsualTimeout || err != nil || !st.Held || st.Waiting != 1 || len(st.Line) != 1 {
+		if took := time.Since(began); took > client.DefaultTimeout || err != nil || !st.Held || st.Waiting != 1 || len(st.Line) != 1 {
 			t.Errorf("after %v: %+v, %v", took, st, err)
 		}
 		s.ms[1].Thaw()

@@ -52,7 +52,7 @@ func (b *Backend) stopListening() {
 	l.hangUp = nil
 	for _, p := range b.peers {
 		p.deafErr = nil
-		b.client.Listens(now, p.Index, false)
+		b.client.SetSubscribed(now, p.Index, false)
 	}
 }
 
@@ -87,9 +87,9 @@ func (p *peer) listens(ctx context.Context, hears bool, err error, failures int)
 	}
 	p.deafErr = err
 	if failures == 0 { // a subscription that was cut is mostly back at once
-		b.client.Listens(now, p.Index, hears)
+		b.client.SetSubscribed(now, p.Index, hears)
 	} else {
-		b.client.CannotListen(now, p.Index)
+		b.client.SubscribeFailed(now, p.Index)
 	}
 }
 
@@ -99,12 +99,12 @@ func (p *peer) hangs(ctx context.Context) {
 	now := b.lock()
 	defer b.unlock()
 	if ctx.Err() == nil {
-		b.client.CannotListen(now, p.Index)
+		b.client.SubscribeFailed(now, p.Index)
 	}
 }
 
 func (p *peer) woken(w protocol.Wake) {
 	b := p.backend
-	b.client.Woken(b.lock(), p.Index, w)
+	b.client.HandleWake(b.lock(), p.Index, w)
 	b.unlock()
 }

@@ -8,7 +8,7 @@ import (
 // blocked notes for the log what a caller without an OnWait waits for. The lock is held.
 func (w *waiter) blocked(l *lease) {
 	w.reason = nil
-	if !l.attempt.InLine() && l.attempt.Verdict().Reason != client.Held {
+	if !l.attempt.InLine() && l.attempt.Verdict().Reason != client.ReasonHeld {
 		w.reason = w.verdict(l)
 	}
 	if w.long == nil {

@@ -57,7 +57,7 @@ func (b *Backend) Reconfigure(ctx context.Context, old []Node) ([]backend.NodeSt
 func (b *Backend) operator() *admin.Operator {
 	return &admin.Operator{
 		Roster: b.roster, Client: desk{b}, Clock: b.clock, Wall: b.wall,
-		VoteLimit: b.cfg.timeout(b.cfg.MaxTTL, client.UsualTimeout),
+		VoteLimit: b.cfg.timeout(b.cfg.MaxTTL, client.DefaultTimeout),
 	}
 }
 

@@ -16,7 +16,7 @@ type peer struct {
 	node    Node // Member.Node, with what only locks need
 	backend *Backend
 	// flight is about to be written. It belongs to the writer.
-	flight *client.Flight
+	flight *client.Batch
 
 	// The backend's lock guards what follows.
 	link *client.Link

@@ -138,7 +138,7 @@ func (p *peer) reckon(ctx context.Context, q *membership.Quarantine) (stamp stri
 	}
 	clocks := b.roster.ReadClocks(ctx, b.wall)
 	clocks.Credit = before
-	credit, stamp, done := client.Reckon(q.Stamp, clocks, b.cfg.Quorum, b.cfg.DriftRate)
+	credit, stamp, done := client.ClaimCredit(q.Stamp, clocks, b.cfg.Quorum, b.cfg.DriftRate)
 	b.lock()
 	defer b.unlock()
 	q.Saw(b.clock.Awake(), credit)
@@ -162,7 +162,7 @@ func (p *peer) mayLift(sure bool, others []client.TokenReport) bool {
 		return true // somebody else has lifted it; the node will say so
 	}
 	lift := p.quarantine.Lift(sure, p.backend.cfg.CounterOnly && !p.quarantine.Whole, p.backend.cfg.Quorum, others, p.backend.votingBut(p))
-	if lift == client.KeepUp && !p.quarantine.Stuck {
+	if lift == client.LiftRefused && !p.quarantine.Stuck {
 		p.quarantine.Stuck = true
 		p.backend.cfg.Logger.Error("redlock: node stays in quarantine: too few nodes know the latest tokens, and CounterOnly is set",
 			"node", p.node.Name())
@@ -192,7 +192,7 @@ func (b *Backend) claimLast(ctx context.Context) {
 		if q == nil {
 			return
 		}
-		limit := client.UsualTimeout
+		limit := client.DefaultTimeout
 		if _, over := p.over(q); over && !stuck {
 			limit = membership.GreetLimit
 		} else if !reckoned {

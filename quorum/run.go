@@ -47,7 +47,7 @@ func (b *Backend) unlock() {
 func (b *Backend) links() (loaded, idle bool) {
 	idlers := 0
 	for _, p := range b.peers {
-		loaded = loaded || p.link.Loaded()
+		loaded = loaded || p.link.HasBatch()
 		if p.link.Idle() {
 			idlers++
 		}
@@ -60,7 +60,7 @@ func (b *Backend) links() (loaded, idle bool) {
 func (b *Backend) write() (more bool) {
 	taken := false
 	for _, p := range b.peers {
-		p.flight = b.client.Take(b.now, p.Index)
+		p.flight = b.client.NextBatch(b.now, p.Index)
 		taken = taken || p.flight != nil
 	}
 	b.follow()
@@ -94,22 +94,22 @@ func (p *peer) send() {
 		now := b.lock()
 		defer b.unlock()
 		if err == nil {
-			b.client.Land(now, f, r)
+			b.client.HandleReply(now, f, r)
 			return
 		}
 		c, known := errors.AsType[*protocol.CallError](err)
-		b.client.Fail(now, f, asFault(membership.AsRefusal(err)), !known || c.Sent)
+		b.client.HandleFailure(now, f, asFault(membership.AsRefusal(err)), !known || c.Sent)
 	})
 }
 
 // follow does all that the machine wants, except to write.
 func (b *Backend) follow() {
 	for _, p := range b.peers {
-		if p.link.WantsGreeting() {
+		if p.link.NeedsHello() {
 			p.greetSoon()
 		}
 	}
-	b.listenWhile(b.client.Waits())
+	b.listenWhile(b.client.HasWaiters())
 	if b.idle != nil && b.chores == 0 && !b.client.Busy() {
 		close(b.idle)
 		b.idle = nil
@@ -141,13 +141,15 @@ func (b *Backend) catchUp(now monotime.Instant) {
 // host is the Backend as the machine sees it. The lock is held.
 type host struct{ *Backend }
 
-func (h host) Bar(_ monotime.Instant, node int, k protocol.Kind) *client.Fault {
+func (h host) Blocked(_ monotime.Instant, node int, k protocol.Kind) *client.Fault {
 	p := h.peers[node]
 	p.greetIfDue()
 	return asFault(p.unavailable(k))
 }
 
-func (h host) Tell(_ monotime.Instant, a *client.Attempt, e client.Effect) { a.Caller.(*lease).hear(e) }
+func (h host) Notify(_ monotime.Instant, a *client.Attempt, e client.Effect) {
+	a.Caller.(*lease).hear(e)
+}
 
 func (h host) ClockMoved(now monotime.Instant, node int, by time.Duration) {
 	// A leap stands until it is dealt with: the leases that it has ended do not come back with the clock.
@@ -157,13 +159,13 @@ func (h host) ClockMoved(now monotime.Instant, node int, by time.Duration) {
 	h.surveyClocks()
 }
 
-func (h host) WentBack(_ monotime.Instant, node int, guard string) {
+func (h host) RolledBack(_ monotime.Instant, node int, guard string) {
 	p := h.peers[node]
 	h.cfg.Logger.Warn("redlock: a node came back with older data", "node", p.node.Name())
 	p.accuse(guard, protocol.Suspect)
 }
 
-func (h host) Broke(_ monotime.Instant, node int, f *client.Fault) {
+func (h host) BatchFailed(_ monotime.Instant, node int, f *client.Fault) {
 	p := h.peers[node]
 	p.noteDown(p.errorOf(f))
 }

@@ -201,7 +201,7 @@ const (
 func left(b *Backend) (waits, busy bool) {
 	b.lock()
 	defer b.unlock()
-	return b.client.Waits(), b.client.Busy()
+	return b.client.HasWaiters(), b.client.Busy()
 }
 
 // idOf is what the nodes know a lease by.

@@ -28,36 +28,36 @@ func asFault(err error) *client.Fault {
 	if err == nil {
 		return nil
 	}
-	f := &client.Fault{Kind: client.Down, Err: err}
+	f := &client.Fault{Kind: client.FaultDown, Err: err}
 	switch q, out := errors.AsType[*membership.QuarantinedError](err); {
 	case out && q.Stuck:
-		f.Kind = client.Stuck
+		f.Kind = client.FaultStuck
 	case out:
-		f.Kind, f.Left = client.Quarantined, q.Left
+		f.Kind, f.Left = client.FaultQuarantined, q.Left
 	case membership.IsFormer(err), errors.Is(err, backend.ErrUnfit): // in nobody's way where a quorum votes
-		f.Kind = client.Unfit
+		f.Kind = client.FaultUnfit
 	case errors.Is(err, backend.ErrMismatch):
-		f.Kind = client.Mismatch
+		f.Kind = client.FaultMismatch
 	}
 	return f
 }
 
 var faultErrors = map[client.FaultKind]error{
-	client.Changed: errNoGuard, client.Stale: errStale, client.Expired: errExpired, client.WentBack: errWentBack, client.Closed: errClosed,
+	client.FaultChanged: errNoGuard, client.FaultStale: errStale, client.FaultExpired: errExpired, client.FaultRolledBack: errWentBack, client.FaultClosed: errClosed,
 }
 
 // errorOf says a fault of the node for people. The lock is held.
 func (p *peer) errorOf(f *client.Fault) error {
 	switch f.Kind {
-	case client.Stalled:
+	case client.FaultStalled:
 		return cmp.Or(p.lastErr, membership.ErrSilent)
-	case client.Deaf:
+	case client.FaultNotSubscribed:
 		return cmp.Or(p.deafErr, errDeaf)
-	case client.Unsteady:
+	case client.FaultClockMoved:
 		return membership.OutForClock(p.clockFault(p.move.by), f.Left)
-	case client.Denied:
+	case client.FaultDenied:
 		return membership.NotPermitted(f.Err)
-	case client.Mismatch:
+	case client.FaultMismatch:
 		return mismatchOf(f)
 	}
 	return cmp.Or(f.Err, faultErrors[f.Kind])
@@ -72,28 +72,28 @@ func mismatchOf(f *client.Fault) error {
 }
 
 var outcomes = [...]backend.Outcome{
-	client.Nothing: backend.OutcomeUnasked, client.Free: backend.OutcomeGranted, client.Open: backend.OutcomeOpen,
-	client.Yes: backend.OutcomeGranted, client.No: backend.OutcomeRefused, client.Behind: backend.OutcomeRefused,
-	client.Yielded: backend.OutcomeRefused,
+	client.ResponseNone: backend.OutcomeUnasked, client.ResponseFree: backend.OutcomeGranted, client.ResponsePending: backend.OutcomeOpen,
+	client.ResponseYes: backend.OutcomeGranted, client.ResponseNo: backend.OutcomeRefused, client.ResponseBehind: backend.OutcomeRefused,
+	client.ResponseYielded: backend.OutcomeRefused,
 }
 
 // vote says a ballot of the node in the public words. The lock is held.
-func (p *peer) vote(b client.Ballot) backend.Vote {
-	v := backend.Vote{Node: p.node.Name(), Outcome: outcomes[b.Said], Took: b.Took}
+func (p *peer) vote(b client.Outcome) backend.Vote {
+	v := backend.Vote{Node: p.node.Name(), Outcome: outcomes[b.Response], Took: b.Took}
 	switch {
 	case b.Fault != nil:
 		v.Outcome, v.Err = backend.OutcomeFailed, p.errorOf(b.Fault)
 		switch {
-		case b.Fault.Kind == client.Silent:
+		case b.Fault.Kind == client.FaultTimeout:
 			v.Outcome = backend.OutcomeSilent
-		case b.Fault.Out():
+		case b.Fault.SitsOut():
 			v.Outcome, v.Remaining = backend.OutcomeQuarantined, b.Fault.Left
 		case v.Err == errDeaf:
 			v.Outcome = backend.OutcomeUnasked
 		}
 	case b.Holder != nil:
 		return membership.WithHolder(v, b.Holder)
-	case b.Said == client.Behind, b.Said == client.Yielded:
+	case b.Response == client.ResponseBehind, b.Response == client.ResponseYielded:
 		v.Err = errWaiting
 	}
 	return v
@@ -101,7 +101,7 @@ func (p *peer) vote(b client.Ballot) backend.Vote {
 
 // votes says the ballots of all nodes. With held, a node in quarantine names the holder that it
 // keeps up. The lock is held.
-func (b *Backend) votes(ballots []client.Ballot, held bool) []backend.Vote {
+func (b *Backend) votes(ballots []client.Outcome, held bool) []backend.Vote {
 	votes := make([]backend.Vote, len(ballots))
 	for i, ballot := range ballots {
 		if held && ballot.Holder != nil {
@@ -115,25 +115,25 @@ func (b *Backend) votes(ballots []client.Ballot, held bool) []backend.Vote {
 // reasonOf is the sentinel for a verdict.
 func reasonOf(v client.Verdict, votes []backend.Vote) error {
 	switch v.Reason {
-	case client.Fatal:
-		if v.Fault.Kind == client.Denied {
+	case client.ReasonFatal:
+		if v.Fault.Kind == client.FaultDenied {
 			return membership.NotPermitted(v.Fault.Err)
 		}
 		return mismatchOf(v.Fault)
-	case client.ForeignKey:
+	case client.ReasonForeignKey:
 		return backend.ErrForeignKey
-	case client.Gone:
+	case client.ReasonGone:
 		return backend.ErrLost
-	case client.Held:
+	case client.ReasonHeld:
 		if v.Kept {
 			return &backend.KeptError{Owner: v.Owner, Until: time.Now().Add(v.Remaining)}
 		}
 		return backend.ErrHeld
-	case client.Contended:
+	case client.ReasonContended:
 		return fmt.Errorf("%w, or others ask for it at the same time", backend.ErrHeld)
-	case client.InQuarantine:
+	case client.ReasonQuarantine:
 		return membership.InTheWay(votes, v.Remaining)
-	case client.Late:
+	case client.ReasonLate:
 		return fmt.Errorf("%w in time: too little of the TTL was left", backend.ErrNoQuorum)
 	}
 	return backend.ErrNoQuorum

@@ -44,7 +44,7 @@ type waiter struct {
 func (w *waiter) wait(l *lease) (won bool, err error) {
 	b := l.backend
 	w.unreturned = l
-	l.do(client.Begin)
+	l.do(client.EventBegin)
 	ended := w.limit.Done()
 	var overtime <-chan time.Time
 	for {
@@ -59,7 +59,7 @@ func (w *waiter) wait(l *lease) (won bool, err error) {
 		var wait *backend.Wait
 		decided := true
 		switch {
-		case l.attempt.Until() != 0:
+		case l.attempt.ValidUntil() != 0:
 			won, err = w.accept(l)
 		case len(w.waits) > 0 && !stopped: // one at a time: a lease that is won does not wait for the rest
 			wait, w.waits, decided = &w.waits[0], w.waits[1:], false
@@ -98,13 +98,13 @@ func (w *waiter) accept(l *lease) (won bool, err error) {
 	switch err := l.check(); {
 	case b.isClosed(): // Close has released it
 		return false, l.failure(w.op, nil, b.stopReasons(w.ctx, nil)...)
-	case err == nil && (r.Former != "" || l.attempt.Until().Sub(b.now) >= r.MinValidity):
+	case err == nil && (r.FormerID != "" || l.attempt.ValidUntil().Sub(b.now) >= r.MinValidity):
 		l.waiter = nil
 		return true, nil
-	case r.Former != "":
+	case r.FormerID != "":
 		return false, err
 	}
-	b.client.Do(b.now, l.attempt, client.Release)
+	b.client.Do(b.now, l.attempt, client.EventRelease)
 	return false, nil
 }
 
@@ -122,20 +122,20 @@ func (w *waiter) overtime(l *lease) time.Duration {
 func (w *waiter) stop(l *lease) error {
 	b, a := l.backend, l.attempt
 	v, inLine, queued := a.Verdict(), a.InLine(), a.Queued()
-	votes := b.votes(v.Ballots, v.Reason == client.Held)
-	b.client.Do(b.now, a, client.Cancel)
+	votes := b.votes(v.Outcomes, v.Reason == client.ReasonHeld)
+	b.client.Do(b.now, a, client.EventCancel)
 	if inLine {
 		w.awaitLeft(l)
 	}
 	obstacle := reasonOf(v, votes)
 	switch {
-	case queued && v.Reason == client.Undecided: // no node was asked
+	case queued && v.Reason == client.ReasonUndecided: // no node was asked
 		obstacle = backend.ErrOverloaded
 	case w.ctx.Err() != nil && errors.Is(obstacle, backend.ErrNoQuorum): // the nodes have not had their time
 		obstacle = nil
 	}
 	reasons := b.stopReasons(w.ctx, obstacle)
-	if queued && v.Reason != client.Undecided && !b.isClosed() {
+	if queued && v.Reason != client.ReasonUndecided && !b.isClosed() {
 		reasons = append(reasons, backend.ErrOverloaded)
 	}
 	return l.failure(w.op, votes, reasons...)
@@ -181,29 +181,29 @@ func (w *waiter) abandon() {
 	now := l.backend.lock()
 	defer l.backend.unlock()
 	w.unblock()
-	l.backend.client.Do(now, l.attempt, client.Cancel)
-	l.backend.client.Do(now, l.attempt, client.Release)
+	l.backend.client.Do(now, l.attempt, client.EventCancel)
+	l.backend.client.Do(now, l.attempt, client.EventRelease)
 }
 
 // hear takes in what the machine tells of the wait. The lock is held.
 func (w *waiter) hear(l *lease, what client.EffectKind) {
 	b, a := l.backend, l.attempt
 	switch what {
-	case client.RoundLost:
-		if b.report.Observed() && a.Request().Former == "" {
-			e := backend.Event{Kind: backend.EventAttemptLost, Name: a.Request().Name, Took: b.now.Sub(a.Begun()), Err: w.verdict(l)}
+	case client.EffectRoundLost:
+		if b.report.Observed() && a.Request().FormerID == "" {
+			e := backend.Event{Kind: backend.EventAttemptLost, Name: a.Request().Name, Took: b.now.Sub(a.StartedAt()), Err: w.verdict(l)}
 			w.events = passOn(w, w.events, e)
 		}
-	case client.Waits:
+	case client.EffectWaiting:
 		if w.onWait == nil {
 			w.blocked(l)
 		} else if a.Tries() > 0 || a.Position() >= 0 {
 			w.waits = passOn(w, w.waits, w.describe(l))
 		}
-	case client.GaveUp:
+	case client.EffectGaveUp:
 		w.err = w.verdict(l)
 		w.wake()
-	case client.Left:
+	case client.EffectLeftLine:
 		w.left = true
 		w.wake()
 	}
@@ -225,7 +225,7 @@ func (w *waiter) wake() {
 // verdict is the error of an attempt that has not won so far. The lock is held.
 func (w *waiter) verdict(l *lease) *backend.QuorumError {
 	v := l.attempt.Verdict()
-	votes := l.backend.votes(v.Ballots, v.Reason == client.Held)
+	votes := l.backend.votes(v.Outcomes, v.Reason == client.ReasonHeld)
 	return l.failure(w.op, votes, reasonOf(v, votes))
 }
 

@@ -68,7 +68,7 @@ type Attempt struct {
 
 // lane is an attempt at one node.
 type lane struct {
-	Ballot
+	Outcome
 	// highest is the node's highest number before our key stood. counted is the number that it
 	// has counted while our key stood, and raised the last that it was asked to count.
 	highest, counted, raised uint64
@@ -125,35 +125,35 @@ func (a *Attempt) Step(now Instant, ev *Event, effects []Effect) []Effect {
 	a.effects = effects
 	a.checkEnd(now) // nothing counts after the end: a rival may have held the name since
 	switch ev.Kind {
-	case Begin:
-		a.begin(now, ev.Crowded)
-	case Go:
-		a.unheard = ev.Unheard
-		if ev.Crowded && a.turn == 0 && a.member == "" && a.mayStand(now) { // a line has formed since Begin
+	case EventBegin:
+		a.begin(now, ev.LocalWaiters)
+	case EventStartRound:
+		a.unheard = ev.CannotSubscribe
+		if ev.LocalWaiters && a.turn == 0 && a.member == "" && a.mayStand(now) { // a line has formed since Begin
 			a.stand(now)
 		} else {
-			a.beginRound(now, ev.Bars, ev.Contested)
+			a.beginRound(now, ev.Blocked, ev.Contested)
 		}
-	case Answered, Failed:
+	case EventAnswered, EventFailed:
 		a.hear(now, ev)
-	case Distrusted:
+	case EventDistrusted:
 		a.distrust(now, ev.Node)
-	case Woken, Stirred, Leads, CutOff, Unsubscribed:
+	case EventWoken, EventReenter, EventFirstInProcess, EventLineUnreachable, EventUnsubscribed:
 		a.stepLine(now, ev)
-	case Timer:
+	case EventTimer:
 		a.tick(now)
-	case Cancel:
+	case EventCancel:
 		a.cancel()
-	case Extend:
+	case EventExtend:
 		a.renew(now)
-	case StopRenewal:
+	case EventStopRenewal:
 		a.stopRenewal()
-	case Release:
+	case EventRelease:
 		a.release(now)
-	case Move:
+	case EventMove:
 		a.move()
-	case Shut:
-		a.released(Unconfirmed)
+	case EventShutdown:
+		a.released(EndingUnconfirmed)
 	}
 	a.checkIdle(now)
 	effects, a.effects = a.effects, nil
@@ -162,14 +162,14 @@ func (a *Attempt) Step(now Instant, ev *Event, effects []Effect) []Effect {
 
 // hear takes in the outcome of an ask.
 func (a *Attempt) hear(now Instant, ev *Event) {
-	if !ev.Again {
+	if !ev.AfterFailure {
 		a.open--
 	}
-	l := &a.lanes[ev.Ask.Node]
-	if ev.Kind == Answered && ev.Ask.Kind.Stores() && ev.Ask.ID == a.id && ev.Sent == l.unsure {
+	l := &a.lanes[ev.Msg.Node]
+	if ev.Kind == EventAnswered && ev.Msg.Kind.Stores() && ev.Msg.ID == a.id && ev.Sent == l.unsure {
 		l.unsure = 0
 	}
-	switch ev.Ask.Kind {
+	switch ev.Msg.Kind {
 	case protocol.Acquire, protocol.Replace:
 		a.voted(now, l, ev)
 	case protocol.Raise:
@@ -211,7 +211,7 @@ func (a *Attempt) tick(now Instant) {
 		}
 	}
 	if a.phase == releasing && a.linger.passed(now) {
-		a.released(Unconfirmed)
+		a.released(EndingUnconfirmed)
 	}
 	a.tickLine(now)
 }
@@ -224,8 +224,8 @@ type Proposer interface {
 }
 
 // Wants reports whether ask, which has not been written, still serves a purpose.
-func (a *Attempt) Wants(now Instant, ask *Ask) bool {
-	current := ask.Turn == a.turn
+func (a *Attempt) Wants(now Instant, ask *Message) bool {
+	current := ask.Seq == a.turn
 	switch ask.Kind {
 	case protocol.Acquire, protocol.Replace: // a late grant is one node more for the lease
 		return current && a.phase == voting || a.phase == holding && ask.ID == a.id
@@ -245,9 +245,9 @@ func (a *Attempt) Wants(now Instant, ask *Ask) bool {
 	return a.owes(now, ask)
 }
 
-// Depart returns the operation for an ask that is wanted, and is written now. The caller sets
+// BuildOp returns the operation for an ask that is wanted, and is written now. The caller sets
 // its Expires.
-func (a *Attempt) Depart(now Instant, ask *Ask, p Proposer) protocol.Op {
+func (a *Attempt) BuildOp(now Instant, ask *Message, p Proposer) protocol.Op {
 	a.draw(now, ask.Kind, p)
 	op := protocol.Op{
 		Kind: ask.Kind, Mode: a.req.Mode, Name: a.req.Name, ID: ask.ID, Owner: a.req.Owner,
@@ -260,7 +260,7 @@ func (a *Attempt) Depart(now Instant, ask *Ask, p Proposer) protocol.Op {
 		l.key, l.unsure = possible, monotime.Earlier(l.unsure, now)
 		l.outlast(now, a.req.TTL)
 		if ask.Kind == protocol.Replace {
-			op.ID, op.NewID = a.req.Former, ask.ID
+			op.ID, op.NewID = a.req.FormerID, ask.ID
 		}
 	case protocol.Raise:
 		op.Token = ask.Token
@@ -299,12 +299,12 @@ func (a *Attempt) beginTurn(now Instant) {
 }
 
 // ask asks a node about the present id.
-func (a *Attempt) ask(node int, k protocol.Kind) { a.send(Ask{Kind: k, Node: node, ID: a.id}) }
+func (a *Attempt) ask(node int, k protocol.Kind) { a.send(Message{Kind: k, Node: node, ID: a.id}) }
 
-func (a *Attempt) send(ask Ask) {
-	ask.Turn = a.turn
+func (a *Attempt) send(ask Message) {
+	ask.Seq = a.turn
 	a.open++
-	a.effects = append(a.effects, Effect{Send, ask})
+	a.effects = append(a.effects, Effect{EffectSend, ask})
 }
 
 func (a *Attempt) tell(k EffectKind) { a.effects = append(a.effects, Effect{Kind: k}) }
@@ -351,8 +351,8 @@ func (a *Attempt) Token() uint64 { return a.token }
 // ByClock reports whether the order of the token rests on the clock of a node.
 func (a *Attempt) ByClock() bool { return a.byClock }
 
-// Begun is when the last round, renewal or release began.
-func (a *Attempt) Begun() Instant { return a.begun }
+// StartedAt is when the last round, renewal or release began.
+func (a *Attempt) StartedAt() Instant { return a.begun }
 
 // Held reports whether the lease was held at the last step, and is not being moved out.
 func (a *Attempt) Held() bool { return a.phase == holding }

@@ -6,86 +6,86 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Said is what a node said, in a word.
-type Said uint8
+// Response is what a node said, in a word.
+type Response uint8
 
 // What nodes say.
 const (
-	// Nothing: it was not asked, or has a Fault.
-	Nothing Said = iota
-	// Open: it was asked, and has not answered yet.
-	Open
-	// Free: it was only probed, and would grant.
-	Free
-	// Yes: it did what it was asked.
-	Yes
-	// No: it did not.
-	No
-	// Behind: others wait for the name, and come first.
-	Behind
-	// Yielded: it granted, but has a line, so a newcomer gives the name back.
-	Yielded
+	// ResponseNone: it was not asked, or has a Fault.
+	ResponseNone Response = iota
+	// ResponsePending: it was asked, and has not answered yet.
+	ResponsePending
+	// ResponseFree: it was only probed, and would grant.
+	ResponseFree
+	// ResponseYes: it did what it was asked.
+	ResponseYes
+	// ResponseNo: it did not.
+	ResponseNo
+	// ResponseBehind: others wait for the name, and come first.
+	ResponseBehind
+	// ResponseYielded: it granted, but has a line, so a newcomer gives the name back.
+	ResponseYielded
 )
 
-// Ballot is what one node answered last.
-type Ballot struct {
+// Outcome is what one node answered last.
+type Outcome struct {
 	// Holder says who has the name there, if that is known.
-	Holder *protocol.Answer
-	Fault  *Fault
-	Took   time.Duration
-	Said   Said
+	Holder   *protocol.Answer
+	Fault    *Fault
+	Took     time.Duration
+	Response Response
 }
 
 // failing reports whether the node has no vote. One whose wakes are not heard still has.
-func (b *Ballot) failing() bool { return b.Fault != nil && b.Fault.Kind != Deaf }
+func (b *Outcome) failing() bool { return b.Fault != nil && b.Fault.Kind != FaultNotSubscribed }
 
 // keeper stands for whoever keeps a name.
 var keeper = protocol.Answer{Code: protocol.Held, Holder: protocol.KeptHolder}
 
 // note takes in an outcome.
-func (b *Ballot) note(now Instant, ev *Event) {
-	if ev.Kind == Failed && ev.Fault.Kind == Unwanted {
+func (b *Outcome) note(now Instant, ev *Event) {
+	if ev.Kind == EventFailed && ev.Fault.Kind == FaultUnwanted {
 		return
 	}
-	*b = Ballot{Fault: ev.Fault}
+	*b = Outcome{Fault: ev.Fault}
 	if ev.Sent != 0 {
 		b.Took = now.Sub(ev.Sent)
 	}
-	if ev.Kind == Failed {
+	if ev.Kind == EventFailed {
 		return
 	}
 	switch code := ev.Answer.Code; {
 	case ev.Answer.Kept && code == protocol.Granted:
-		b.Said, b.Holder = No, &keeper
+		b.Response, b.Holder = ResponseNo, &keeper
 	case code == protocol.Granted, code == protocol.Done, code == protocol.Turn:
-		b.Said = Yes
+		b.Response = ResponseYes
 	case code == protocol.Waiting:
-		b.Said = Behind
+		b.Response = ResponseBehind
 	case code.Taken():
-		b.Said, b.Holder = No, new(*ev.Answer) // a copy, or a lease would keep the whole reply
+		b.Response, b.Holder = ResponseNo, new(*ev.Answer) // a copy, or a lease would keep the whole reply
 	default:
-		b.Said = No
+		b.Response = ResponseNo
 	}
 }
 
-// Ballot returns what a node answered last.
-func (a *Attempt) Ballot(node int) Ballot {
+// Outcome returns what a node answered last.
+func (a *Attempt) Outcome(node int) Outcome {
 	l := &a.lanes[node]
-	b := l.Ballot
+	b := l.Outcome
 	switch {
-	case b.Said == Nothing && b.Fault == nil && (l.key != absent || l.placed), a.phase != holding && l.unexplained():
-		b.Said = Open
-	case a.phase == holding && l.part == owing && b.Said == Yes: // to an earlier request
-		b = Ballot{Said: Open}
+	case b.Response == ResponseNone && b.Fault == nil && (l.key != absent || l.placed), a.phase != holding && l.unexplained():
+		b.Response = ResponsePending
+	case a.phase == holding && l.part == owing && b.Response == ResponseYes: // to an earlier request
+		b = Outcome{Response: ResponsePending}
 	}
 	return b
 }
 
-// Ballots returns what each node answered last.
-func (a *Attempt) Ballots() []Ballot {
-	ballots := make([]Ballot, len(a.lanes))
+// Outcomes returns what each node answered last.
+func (a *Attempt) Outcomes() []Outcome {
+	ballots := make([]Outcome, len(a.lanes))
 	for i := range ballots {
-		ballots[i] = a.Ballot(i)
+		ballots[i] = a.Outcome(i)
 	}
 	return ballots
 }

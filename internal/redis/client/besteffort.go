@@ -7,7 +7,7 @@ import (
 )
 
 // readUnchecked is readTrailer with best effort.
-func (c *Client) readUnchecked(now Instant, f *Flight, r *protocol.Reply) protocol.Guard {
+func (c *Machine) readUnchecked(now Instant, f *Batch, r *protocol.Reply) protocol.Guard {
 	if r.Time == 0 {
 		f.outdated(now)
 		return protocol.Guard{}

@@ -15,26 +15,26 @@ const maxRounds = 512
 // Host is the process around a Client. It greets the nodes, writes flights, and tells callers.
 // Its methods are called within those of the Client, so they must not call it in turn.
 type Host interface {
-	// Bar returns why a node gets no guarded operation of this kind now, or nil.
-	Bar(now Instant, node int, k protocol.Kind) *Fault
-	// Tell passes on an effect that is for the caller: Won, or one that is declared after it.
-	Tell(now Instant, a *Attempt, e Effect)
+	// Blocked returns why a node gets no guarded operation of this kind now, or nil.
+	Blocked(now Instant, node int, k protocol.Kind) *Fault
+	// Notify passes on an effect that is for the caller: Won, or one that is declared after it.
+	Notify(now Instant, a *Attempt, e Effect)
 	// ClockMoved says that a node's clock has moved against ours. If it was not ours that moved,
 	// and by is positive, the host is to call Distrust.
 	ClockMoved(now Instant, node int, by time.Duration)
-	// WentBack says that a node has older data than it had under that guard. The host is to have
+	// RolledBack says that a node has older data than it had under that guard. The host is to have
 	// it put in quarantine.
-	WentBack(now Instant, node int, guard string)
-	// Broke says that a flight has failed as a whole.
-	Broke(now Instant, node int, f *Fault)
+	RolledBack(now Instant, node int, guard string)
+	// BatchFailed says that a flight has failed as a whole.
+	BatchFailed(now Instant, node int, f *Fault)
 	// Wall is the time of day in microseconds since 1970.
 	Wall() int64
 }
 
-// Client is one process: its attempts, and its links to the nodes. One goroutine at a time may
+// Machine is one process: its attempts, and its links to the nodes. One goroutine at a time may
 // use it. After each call the host writes what Take returns, greets the nodes whose link
 // WantsGreeting, and has Tick called at Due.
-type Client struct {
+type Machine struct {
 	cfg       Config
 	host      Host
 	links     []Link
@@ -69,9 +69,9 @@ type seat struct {
 	round, lined, placed, polling bool
 }
 
-// NewClient returns a client that has greeted no node yet.
-func NewClient(cfg Config, host Host) *Client {
-	c := &Client{cfg: cfg, host: host, links: make([]Link, cfg.Nodes), bars: make([]*Fault, cfg.Nodes), lines: newLines()}
+// NewMachine returns a client that has greeted no node yet.
+func NewMachine(cfg Config, host Host) *Machine {
+	c := &Machine{cfg: cfg, host: host, links: make([]Link, cfg.Nodes), bars: make([]*Fault, cfg.Nodes), lines: newLines()}
 	for i := range c.links {
 		c.links[i] = Link{node: i, Clock: NewClockWatch(cfg.MaxTTL, cfg.Drift.Rate), seen: make(map[int]uint64)}
 	}
@@ -79,26 +79,26 @@ func NewClient(cfg Config, host Host) *Client {
 }
 
 // Link returns the way to a node.
-func (c *Client) Link(node int) *Link { return &c.links[node] }
+func (c *Machine) Link(node int) *Link { return &c.links[node] }
 
 // NewAttempt returns an attempt that waits for Begin.
-func (c *Client) NewAttempt(r Request) *Attempt { return NewAttempt(&c.cfg, r) }
+func (c *Machine) NewAttempt(r Request) *Attempt { return NewAttempt(&c.cfg, r) }
 
 // Do takes in what a caller wants: Begin, Cancel, Extend, StopRenewal, Release or Move. With
 // Timer it has the attempt look at the time.
-func (c *Client) Do(now Instant, a *Attempt, k EventKind) {
-	c.step(now, a, &Event{Kind: k, Crowded: k == Begin && len(c.lines.byName[a.req.Name]) > 0})
-	if k == Move {
+func (c *Machine) Do(now Instant, a *Attempt, k EventKind) {
+	c.step(now, a, &Event{Kind: k, LocalWaiters: k == EventBegin && len(c.lines.byName[a.req.Name]) > 0})
+	if k == EventMove {
 		c.dropUnwanted(now, a)
 	}
 	if c.shut {
-		c.post(a, Event{Kind: Shut})
+		c.post(a, Event{Kind: EventShutdown})
 	}
 	c.settle(now)
 }
 
 // Due is when Tick is to be called, or zero.
-func (c *Client) Due() Instant {
+func (c *Machine) Due() Instant {
 	due := c.agenda.due()
 	for i := range c.links {
 		due = monotime.Earlier(due, c.links[i].due.at)
@@ -107,30 +107,30 @@ func (c *Client) Due() Instant {
 }
 
 // Tick does what is due.
-func (c *Client) Tick(now Instant) {
+func (c *Machine) Tick(now Instant) {
 	for i := range c.links {
 		if l := &c.links[i]; l.due.passed(now) {
 			c.sweep(now, l)
 		}
 	}
 	for c.settle(now); c.agenda.due().Reached(now); c.settle(now) {
-		c.step(now, c.agenda[0].attempt, &Event{Kind: Timer})
+		c.step(now, c.agenda[0].attempt, &Event{Kind: EventTimer})
 	}
 }
 
 // Busy reports whether a node owes an answer that is still waited for.
-func (c *Client) Busy() bool { return c.busy > 0 }
+func (c *Machine) Busy() bool { return c.busy > 0 }
 
 // Close ends all waits and renewals. Releases go on, and leases end in their time.
-func (c *Client) Close(now Instant) {
+func (c *Machine) Close(now Instant) {
 	c.closing = true
-	c.postAll(Event{Kind: Cancel})
-	c.postAll(Event{Kind: StopRenewal})
+	c.postAll(Event{Kind: EventCancel})
+	c.postAll(Event{Kind: EventStopRenewal})
 	c.settle(now)
 }
 
 // Holders returns the attempts whose lease is held.
-func (c *Client) Holders() (holders []*Attempt) {
+func (c *Machine) Holders() (holders []*Attempt) {
 	for _, item := range c.agenda {
 		if item.attempt.Held() {
 			holders = append(holders, item.attempt)
@@ -139,18 +139,18 @@ func (c *Client) Holders() (holders []*Attempt) {
 	return holders
 }
 
-// Shut gives up all that is under way, after Close.
-func (c *Client) Shut(now Instant) {
+// Shutdown gives up all that is under way, after Close.
+func (c *Machine) Shutdown(now Instant) {
 	c.shut = true
 	for i := range c.links {
 		c.abandon(now, &c.links[i])
 	}
-	c.postAll(Event{Kind: Shut})
+	c.postAll(Event{Kind: EventShutdown})
 	c.settle(now)
 }
 
 // step moves an attempt on, and carries out its effects.
-func (c *Client) step(now Instant, a *Attempt, ev *Event) {
+func (c *Machine) step(now Instant, a *Attempt, ev *Event) {
 	beat := a.beat
 	c.effects = a.Step(now, ev, c.effects[:0])
 	if round := a.phase == voting; round != a.seat.round {
@@ -165,32 +165,32 @@ func (c *Client) step(now Instant, a *Attempt, ev *Event) {
 	var timeout time.Duration
 	for i := range c.effects {
 		switch e := &c.effects[i]; e.Kind {
-		case Send:
+		case EffectSend:
 			if timeout == 0 {
 				timeout = c.Timeout(now, a.req.TTL)
 			}
-			c.submit(now, task{attempt: a, ask: e.Ask, timeout: timeout})
-		case Ready:
+			c.submit(now, task{attempt: a, ask: e.Msg, timeout: timeout})
+		case EffectReady:
 			c.ready.push(a)
-		case Withdrew:
+		case EffectWithdrew:
 			c.cutOff(a)
 		default:
 			c.contested.note(now, a, e.Kind)
-			c.host.Tell(now, a, *e)
+			c.host.Notify(now, a, *e)
 		}
 	}
 }
 
-func (c *Client) post(a *Attempt, ev Event) { c.pending.push(pendingEvent{a, ev}) }
+func (c *Machine) post(a *Attempt, ev Event) { c.pending.push(pendingEvent{a, ev}) }
 
-func (c *Client) postAll(ev Event) {
+func (c *Machine) postAll(ev Event) {
 	for _, item := range c.agenda {
 		c.post(item.attempt, ev)
 	}
 }
 
 // settle takes in the events that have come up, and begins the rounds that there is room for.
-func (c *Client) settle(now Instant) {
+func (c *Machine) settle(now Instant) {
 	for {
 		for c.pending.len() > 0 {
 			p := c.pending.pop()
@@ -209,14 +209,14 @@ func (c *Client) settle(now Instant) {
 		}
 		crowded := len(c.lines.byName[a.req.Name]) > 0
 		c.step(now, a, &Event{
-			Kind: Go, Bars: c.bars, Crowded: crowded, Contested: crowded || c.contested.has(now, a.req.Name),
-			Unheard: c.unheard(now),
+			Kind: EventStartRound, Blocked: c.bars, LocalWaiters: crowded, Contested: crowded || c.contested.has(now, a.req.Name),
+			CannotSubscribe: c.unheard(now),
 		})
 	}
 }
 
 // quantile returns the k-th smallest, from 0, of what the links say.
-func (c *Client) quantile(k int, of func(*Link) time.Duration) time.Duration {
+func (c *Machine) quantile(k int, of func(*Link) time.Duration) time.Duration {
 	values := make([]time.Duration, 0, 16)
 	for i := range c.links {
 		values = append(values, of(&c.links[i]))

@@ -12,10 +12,10 @@ func TestCallersShareAFlight(t *testing.T) {
 	r := newRig(t, 0)
 	a, b := r.hold("a", 0), r.hold("b", 0)
 	r.begin("c")
-	r.Do(r.now, a, Release)
-	r.Do(r.now, r.begin("cancelled before it is written"), Cancel)
+	r.Do(r.now, a, EventRelease)
+	r.Do(r.now, r.begin("cancelled before it is written"), EventCancel)
 	r.begin("d")
-	r.Do(r.now, b, Extend)
+	r.Do(r.now, b, EventExtend)
 	r.land(r.take(0, "extend release 2*acquire"))
 	if r.take(0, ""); r.Busy() {
 		t.Error("the client is busy although all is answered")
@@ -49,7 +49,7 @@ func TestFlightsAreBoundedAndExtensionsPassTheRest(t *testing.T) {
 		r.take(0, full)
 	}
 	r.take(0, "")
-	r.Do(r.now, a, Extend)
+	r.Do(r.now, a, EventExtend)
 	r.land(first)
 	r.take(0, "extend "+full)
 }
@@ -61,11 +61,11 @@ func TestSilentNodeGetsOnlyReleases(t *testing.T) {
 	if r.pass(rigTimeout - 1); !r.Busy() {
 		t.Error("the node is not waited for")
 	}
-	if r.pass(1); r.Busy() || a.Ballot(2).Fault.Kind != Silent {
-		t.Errorf("after the timeout: busy %t, %+v", r.Busy(), a.Ballot(2))
+	if r.pass(1); r.Busy() || a.Outcome(2).Fault.Kind != FaultTimeout {
+		t.Errorf("after the timeout: busy %t, %+v", r.Busy(), a.Outcome(2))
 	}
 	r.hold("b", 0, 1)
-	r.Do(r.now, a, Release)
+	r.Do(r.now, a, EventRelease)
 	r.take(2, "release")
 	r.land(owed)
 	r.take(2, "acquire")
@@ -76,21 +76,21 @@ func TestNodeThatStillAnswersIsNotSilent(t *testing.T) {
 	r.begin("a")
 	first := r.take(0, "acquire")
 	b := r.begin("b")
-	for _, f := range []*Flight{first, r.take(0, "acquire")} {
+	for _, f := range []*Batch{first, r.take(0, "acquire")} {
 		r.pass(rigTimeout - 1)
 		r.land(f)
 	}
 	if !b.Held() {
-		t.Errorf("the second caller has %+v", b.Ballot(0).Fault)
+		t.Errorf("the second caller has %+v", b.Outcome(0).Fault)
 	}
 }
 
 func TestReleaseIsRepeatedUntilTheKeyHasExpired(t *testing.T) {
 	r := newRig(t, 0)
 	a := r.hold("a", 0)
-	r.Do(r.now, a, Release)
+	r.Do(r.now, a, EventRelease)
 	for i := 0; a.MayRemain(r.now); i++ {
-		r.Fail(r.now, r.take(0, "release"), &Fault{Kind: Down}, true)
+		r.HandleFailure(r.now, r.take(0, "release"), &Fault{Kind: FaultDown}, true)
 		if r.Busy() != (i < awaitedRepeats) {
 			t.Errorf("after failure %d: busy %t", i, r.Busy())
 		}
@@ -99,7 +99,7 @@ func TestReleaseIsRepeatedUntilTheKeyHasExpired(t *testing.T) {
 		r.take(0, "")
 		r.pass(1)
 	}
-	if r.take(0, ""); r.now.Sub(origin) < a.Request().TTL || a.Ending() != Unconfirmed {
+	if r.take(0, ""); r.now.Sub(origin) < a.Request().TTL || a.Ending() != EndingUnconfirmed {
 		t.Errorf("given up after %v, with ending %d", r.now.Sub(origin), a.Ending())
 	}
 }
@@ -107,8 +107,8 @@ func TestReleaseIsRepeatedUntilTheKeyHasExpired(t *testing.T) {
 func TestFrameOnABrokenConnectionIsReleasedTwice(t *testing.T) {
 	r := newRig(t, 0)
 	a := r.begin("a")
-	r.Fail(r.now, r.take(0, "acquire"), &Fault{Kind: Down}, true)
-	r.Do(r.now, a, Cancel)
+	r.HandleFailure(r.now, r.take(0, "acquire"), &Fault{Kind: FaultDown}, true)
+	r.Do(r.now, a, EventCancel)
 	r.take(0, "")
 	r.greet(0)
 	r.land(r.take(0, "release"))
@@ -123,16 +123,16 @@ func TestGrantIsNoVoteUnlessTheReplyIsSound(t *testing.T) {
 		change func(*protocol.Reply)
 		want   FaultKind
 	}{
-		"no guard":              {func(r *protocol.Reply) { r.Guard = "" }, Changed},
-		"another floor":         {func(r *protocol.Reply) { r.Guard = "life:7|conf" }, Changed},
-		"another configuration": {func(r *protocol.Reply) { r.Guard = "life:0|other" }, Changed},
-		"a quarantine":          {func(r *protocol.Reply) { r.Guard = "quarantine:life:1:0|conf" }, Changed},
-		"another life":          {func(r *protocol.Reply) { r.Life = "other" }, Changed},
-		"a replica":             {func(r *protocol.Reply) { r.Life = "" }, Changed},
-		"no time":               {func(r *protocol.Reply) { r.Time = 0 }, Changed},
-		"the clock leapt":       {func(r *protocol.Reply) { r.Time += 1e6 }, Unsteady},
-		"the clock went back":   {func(r *protocol.Reply) { r.Time -= 1e6 }, Unsteady},
-		"the counter went back": {func(r *protocol.Reply) { r.Answers[0].Counter-- }, WentBack},
+		"no guard":              {func(r *protocol.Reply) { r.Guard = "" }, FaultChanged},
+		"another floor":         {func(r *protocol.Reply) { r.Guard = "life:7|conf" }, FaultChanged},
+		"another configuration": {func(r *protocol.Reply) { r.Guard = "life:0|other" }, FaultChanged},
+		"a quarantine":          {func(r *protocol.Reply) { r.Guard = "quarantine:life:1:0|conf" }, FaultChanged},
+		"another life":          {func(r *protocol.Reply) { r.Life = "other" }, FaultChanged},
+		"a replica":             {func(r *protocol.Reply) { r.Life = "" }, FaultChanged},
+		"no time":               {func(r *protocol.Reply) { r.Time = 0 }, FaultChanged},
+		"the clock leapt":       {func(r *protocol.Reply) { r.Time += 1e6 }, FaultClockMoved},
+		"the clock went back":   {func(r *protocol.Reply) { r.Time -= 1e6 }, FaultClockMoved},
+		"the counter went back": {func(r *protocol.Reply) { r.Answers[0].Counter-- }, FaultRolledBack},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, 0)
@@ -141,7 +141,7 @@ func TestGrantIsNoVoteUnlessTheReplyIsSound(t *testing.T) {
 			r.land(r.take(0, "acquire"), test.change)
 			r.greet(0)
 			r.take(0, "release") // and never the frame again
-			if f := a.Ballot(0).Fault; a.Held() || f == nil || f.Kind != test.want || r.wentBack != (test.want == WentBack) {
+			if f := a.Outcome(0).Fault; a.Held() || f == nil || f.Kind != test.want || r.wentBack != (test.want == FaultRolledBack) {
 				t.Errorf("held %t, fault %+v, went back %t", a.Held(), f, r.wentBack)
 			}
 		})
@@ -167,8 +167,8 @@ func TestLeaseEndsByTheClockOfEachNode(t *testing.T) {
 		t.Errorf("the key expires at %d, want %d", got, want)
 	}
 	r.pass(late)
-	if r.land(f); a.Until() != origin.Add(ttl-late-drift.Margin(ttl)) {
-		t.Errorf("a frame that was read %v late is valid until %v", late, a.Until().Sub(origin))
+	if r.land(f); a.ValidUntil() != origin.Add(ttl-late-drift.Margin(ttl)) {
+		t.Errorf("a frame that was read %v late is valid until %v", late, a.ValidUntil().Sub(origin))
 	}
 }
 
@@ -196,7 +196,7 @@ func TestProposalsAreAboveWhatWasSeen(t *testing.T) {
 		t.Errorf("after token %d the name has %d, and one of another shard %d", high+1, same, other)
 	}
 	for _, floor := range []uint64{high + 5, protocol.MaxExact - 1} {
-		r.Admit(r.now, 0, Standing{Guard: protocol.Guard{Life: "life", Floor: floor, Conf: "conf"}.String()})
+		r.Admit(r.now, 0, NodeInfo{Guard: protocol.Guard{Life: "life", Floor: floor, Conf: "conf"}.String()})
 		r.begin("c")
 		if got := r.take(0, "acquire").Call.Ops[0].Token; got != min(floor+1, protocol.MaxExact-1) {
 			t.Errorf("over a floor of %d the proposal is %d", floor, got)
@@ -216,7 +216,7 @@ func TestOnlyTheFirstWaiterEntersAgain(t *testing.T) {
 	// The others enter only if the node has taken the process for dead.
 	r.land(r.take(0, "enter"), func(r *protocol.Reply) { r.Answers[0].Lapsed = true })
 	r.land(r.take(0, "2*enter"))
-	r.Do(r.now, first, Cancel)
+	r.Do(r.now, first, EventCancel)
 	r.land(r.take(0, "release"))
 	r.pass(beatEvery)
 	r.take(0, "enter")
@@ -224,7 +224,7 @@ func TestOnlyTheFirstWaiterEntersAgain(t *testing.T) {
 
 func TestPlaceThatNobodyNeedsIsLeft(t *testing.T) {
 	r := newRig(t, 0)
-	r.Woken(r.now, 0, protocol.Wake{Name: "a", Place: "gone"})
+	r.HandleWake(r.now, 0, protocol.Wake{Name: "a", Place: "gone"})
 	if op := r.take(0, "release").Call.Ops[0]; op.Name != "a" || op.Place != "gone" || op.ID != "" {
 		t.Errorf("the release is %+v", op)
 	}
@@ -236,11 +236,11 @@ func TestClosedClientOnlyReleases(t *testing.T) {
 	f := r.take(0, "acquire")
 	r.Close(r.now)
 	r.land(f)
-	r.Do(r.now, a, Extend)
-	r.Do(r.now, a, Release)
+	r.Do(r.now, a, EventExtend)
+	r.Do(r.now, a, EventRelease)
 	r.take(0, "2*release")
-	r.Shut(r.now)
-	if b.Held() || !b.MayRemain(r.now) || a.Ending() != Unconfirmed || r.Busy() || r.Due() != 0 {
+	r.Shutdown(r.now)
+	if b.Held() || !b.MayRemain(r.now) || a.Ending() != EndingUnconfirmed || r.Busy() || r.Due() != 0 {
 		t.Errorf("held %t, may remain %t, ending %d, busy %t, due %d", b.Held(), b.MayRemain(r.now), a.Ending(), r.Busy(), r.Due())
 	}
 }

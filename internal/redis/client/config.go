@@ -34,8 +34,8 @@ type Request struct {
 	// ID is the id of the first round: 32 random hexadecimal digits. The ids of later rounds
 	// and the lengths of pauses are derived from it.
 	ID string
-	// Former is the id of a lease that is to be taken over.
-	Former string
+	// FormerID is the id of a lease that is to be taken over.
+	FormerID string
 	// MinValidity is how much of the TTL must be left when a round is won. It is positive.
 	TTL, MinValidity time.Duration
 	// MaxAttempts bounds the rounds, 0 for no bound.

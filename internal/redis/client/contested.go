@@ -43,9 +43,9 @@ func (c *contested) age(now Instant) {
 // note takes in what an attempt tells its caller.
 func (c *contested) note(now Instant, a *Attempt, told EffectKind) {
 	switch {
-	case told == Won:
+	case told == EffectWon:
 		c.remove(a.req.Name)
-	case told == RoundLost && a.polls(now) && a.tally().refused > 0:
+	case told == EffectRoundLost && a.polls(now) && a.tally().refused > 0:
 		c.add(now, a.req.Name)
 	}
 }

@@ -66,17 +66,17 @@ func randomRound(t *testing.T, rnd *rand.Rand) string {
 	history := []string{fmt.Sprintf("begin nodes=%d quorum=%d ttl=1s min=%dms", nodes, quorum, 1+rnd.IntN(800))}
 	s, votes := tell(t, history...), make([]vote, nodes)
 	for at := time.Duration(0); ; at += time.Duration(rnd.IntN(50)) * time.Millisecond {
-		open := slices.DeleteFunc(slices.Clone(s.open), func(ev Event) bool { return ev.Again })
+		open := slices.DeleteFunc(slices.Clone(s.open), func(ev Event) bool { return ev.AfterFailure })
 		if len(open) == 0 {
 			t.Fatalf("the round is open, and no node owes an answer:\n%s", strings.Join(history, "\n"))
 		}
-		node := open[rnd.IntN(len(open))].Ask.Node
-		ask := open[slices.IndexFunc(open, func(ev Event) bool { return ev.Ask.Node == node })].Ask
+		node := open[rnd.IntN(len(open))].Msg.Node
+		ask := open[slices.IndexFunc(open, func(ev Event) bool { return ev.Msg.Node == node })].Msg
 		history = append(history, fmt.Sprintf("at %v %c %s %s", at, 'A'+node, ask.Kind.String(), votes[node].answer(rnd, ask)))
 		s.do(history[len(history)-1])
 		verdict, until := dumb(votes, quorum, s.Token(), at+s.req.MinValidity)
-		undone := slices.ContainsFunc(s.open, func(ev Event) bool { return ev.Ask.Kind == protocol.Release })
-		if s.Held() != (verdict == "won") || s.Held() && s.Until() != origin.Add(until) || undone != (verdict == "lost") {
+		undone := slices.ContainsFunc(s.open, func(ev Event) bool { return ev.Msg.Kind == protocol.Release })
+		if s.Held() != (verdict == "won") || s.Held() && s.ValidUntil() != origin.Add(until) || undone != (verdict == "lost") {
 			t.Fatalf("dumb says %s %v, the attempt %q, after\n%s", verdict, until, s.told, strings.Join(history, "\n"))
 		}
 		if verdict != "open" {
@@ -86,7 +86,7 @@ func randomRound(t *testing.T, rnd *rand.Rand) string {
 }
 
 // answer draws the outcome of an ask, in the words of a story.
-func (v *vote) answer(rnd *rand.Rand, ask Ask) string {
+func (v *vote) answer(rnd *rand.Rand, ask Message) string {
 	fails := rnd.IntN(6) == 0
 	switch v.failed = v.failed || fails; {
 	case fails && ask.Kind == protocol.Raise:

@@ -26,6 +26,6 @@ func (d *deadline) passed(now Instant) bool {
 		return true
 	}
 	d.extended++
-	d.at = now.Add(min(late, UsualTimeout))
+	d.at = now.Add(min(late, DefaultTimeout))
 	return false
 }

@@ -4,7 +4,7 @@ import "example.com/redlock/internal/redis/protocol"
 
 // unexplained reports whether the node has refused a frame, and its undo has yet to say for whom.
 func (l *lane) unexplained() bool {
-	return l.part == owing && l.key == refused && l.Said == No && l.Holder == nil
+	return l.part == owing && l.key == refused && l.Response == ResponseNo && l.Holder == nil
 }
 
 // inquire notes whether a node has more to say of a lost round. The undo tells who has the
@@ -12,14 +12,14 @@ func (l *lane) unexplained() bool {
 // for holders: it keeps up the leases that it has.
 func (a *Attempt) inquire(node int) {
 	l := &a.lanes[node]
-	takeover := a.req.Former != ""
+	takeover := a.req.FormerID != ""
 	switch {
 	case l.keptForUnknown():
 		a.look(node, protocol.Recall)
-	case l.Fault.Out() && a.req.NoWait && !takeover, l.Fault == nil && l.Said == Nothing && l.raised == 0:
+	case l.Fault.SitsOut() && a.req.NoWait && !takeover, l.Fault == nil && l.Response == ResponseNone && l.raised == 0:
 		a.look(node, protocol.Probe)
 	case l.Fault != nil, l.part == yes:
-	case l.Said == Nothing, l.key != absent && !takeover:
+	case l.Response == ResponseNone, l.key != absent && !takeover:
 		l.part = owing
 	}
 }
@@ -39,31 +39,31 @@ func (l *lane) keptForUnknown() bool { return l.Holder != nil && *l.Holder == ke
 
 // explained takes in what an undo or a look says of a lost round.
 func (a *Attempt) explained(now Instant, l *lane, ev *Event) {
-	if ev.Ask.Turn != a.turn || a.until != 0 || ev.Ask.ID != a.id || a.phase == voting {
+	if ev.Msg.Seq != a.turn || a.until != 0 || ev.Msg.ID != a.id || a.phase == voting {
 		return
 	}
 	switch {
-	case l.keptForUnknown() && ev.Ask.Kind != protocol.Recall:
+	case l.keptForUnknown() && ev.Msg.Kind != protocol.Recall:
 		return // the undo has only found our own key
-	case ev.Kind == Failed:
-		if l.Said == Nothing && l.Fault == nil {
+	case ev.Kind == EventFailed:
+		if l.Response == ResponseNone && l.Fault == nil {
 			l.note(now, ev)
 		}
 	case l.Fault != nil:
-		if code := ev.Answer.Code; l.Fault.Out() && (code == protocol.Held || code == protocol.Broken) {
+		if code := ev.Answer.Code; l.Fault.SitsOut() && (code == protocol.Held || code == protocol.Broken) {
 			l.Holder = new(*ev.Answer)
 		}
-	case ev.Answer.Code == protocol.Waiting && a.req.Former == "":
-		l.Said = Behind
-	case l.Said == Nothing && (!ev.Answer.Code.Taken() || a.req.Former != ""):
-		l.Said = Free
-	case ev.Ask.Kind == protocol.Recall:
+	case ev.Answer.Code == protocol.Waiting && a.req.FormerID == "":
+		l.Response = ResponseBehind
+	case l.Response == ResponseNone && (!ev.Answer.Code.Taken() || a.req.FormerID != ""):
+		l.Response = ResponseFree
+	case ev.Msg.Kind == protocol.Recall:
 		l.note(now, ev)
 	case l.held:
 	case ev.Answer.Code.Taken():
-		l.Said, l.Holder = No, new(*ev.Answer)
+		l.Response, l.Holder = ResponseNo, new(*ev.Answer)
 	case ev.Answer.Line:
-		l.Said = Behind
+		l.Response = ResponseBehind
 	}
 	if a.phase == judging && l.part == owing {
 		l.part = no
@@ -76,9 +76,9 @@ func (a *Attempt) heardEnough() bool {
 	open, quorum, t := a.parts(owing), a.cfg.Quorum, a.tally()
 	unknown, answered := a.count((*lane).keptForUnknown), a.count((*lane).answered)
 	switch reason := t.reason(a.cfg); {
-	case a.open == 0, open == 0 && reason != Undecided, reason.final():
+	case a.open == 0, open == 0 && reason != ReasonUndecided, reason.final():
 		return true
-	case reason == Undecided, t.endless > 0: // more keys without an end would be final
+	case reason == ReasonUndecided, t.endless > 0: // more keys without an end would be final
 		return false
 	case unknown > 0 && t.against-unknown < quorum: // the caller is to hear until when the name is kept
 		return false
@@ -94,10 +94,12 @@ func (a *Attempt) heardEnough() bool {
 
 // looksFree reports whether a round could be won, if so many more nodes are free than have said so.
 func (a *Attempt) looksFree(more int) bool {
-	free := more + a.count(func(l *lane) bool { return l.Said == Free })
-	kept := a.count(func(l *lane) bool { return l.Said == No && l.Holder.Holder == protocol.KeptHolder })
+	free := more + a.count(func(l *lane) bool { return l.Response == ResponseFree })
+	kept := a.count(func(l *lane) bool { return l.Response == ResponseNo && l.Holder.Holder == protocol.KeptHolder })
 	return free > a.cfg.spare() && free+kept >= a.cfg.Quorum
 }
 
 // answered reports whether the node is no part of an outage.
-func (l *lane) answered() bool { return l.Said != Nothing || l.Fault.Out() && l.Fault.Kind != Stuck }
+func (l *lane) answered() bool {
+	return l.Response != ResponseNone || l.Fault.SitsOut() && l.Fault.Kind != FaultStuck
+}

@@ -56,9 +56,9 @@ func (a *Attempt) waiter() string { return a.req.ID[:protocol.WaiterDigits] }
 // InLine reports whether the caller stands in line, or wants to.
 func (a *Attempt) InLine() bool { return a.inLine }
 
-// Placed reports whether the attempt answers for its place. Otherwise its process leaves a place
+// HasPlace reports whether the attempt answers for its place. Otherwise its process leaves a place
 // that it is woken for.
-func (a *Attempt) Placed() bool { return a.inLine || a.lasts() && a.beat != 0 }
+func (a *Attempt) HasPlace() bool { return a.inLine || a.lasts() && a.beat != 0 }
 
 // standing reports whether a quorum has the caller in line.
 func (a *Attempt) standing() bool {
@@ -84,7 +84,7 @@ func (a *Attempt) Position() int {
 // wouldStand reports whether the caller would wait in line. One that bounds its rounds makes
 // them one after the other.
 func (a *Attempt) wouldStand() bool {
-	return !a.req.NoWait && a.req.MaxAttempts == 0 && a.req.Former == ""
+	return !a.req.NoWait && a.req.MaxAttempts == 0 && a.req.FormerID == ""
 }
 
 // mayStand reports whether the caller would wait in line, and the line is within its reach.
@@ -97,7 +97,7 @@ func (a *Attempt) awaitsSubscription() bool { return a.unheard && a.wouldStand()
 func (a *Attempt) stand(now Instant) {
 	a.member = protocol.Place{Waiter: a.waiter(), Client: a.cfg.Client, Mode: a.req.Mode, Owner: a.req.Owner}.String()
 	a.phase, a.inLine, a.leads, a.below = waiting, true, false, 0
-	a.tell(Waits)
+	a.tell(EffectWaiting)
 	a.enterAll(now)
 }
 
@@ -114,18 +114,18 @@ func (a *Attempt) enter(node int) {
 	l := &a.lanes[node]
 	if l.woke = false; !l.entering { // else the beats would pile up before a slow node
 		l.entering = true
-		a.send(Ask{Kind: protocol.Enter, Node: node})
+		a.send(Message{Kind: protocol.Enter, Node: node})
 	}
 }
 
 // entered takes in the outcome of an Enter.
 func (a *Attempt) entered(now Instant, l *lane, ev *Event) {
-	l.entering = l.entering && ev.Kind != Failed
+	l.entering = l.entering && ev.Kind != EventFailed
 	if !a.inLine {
 		return
 	}
 	before := a.Position()
-	if l.lined = ev.Kind == Answered; l.lined {
+	if l.lined = ev.Kind == EventAnswered; l.lined {
 		l.ahead = int32(ev.Answer.Ahead)
 		if l.ahead > 0 || ev.Answer.Code.Taken() && a.phase == waiting {
 			a.outage = 0 // it is others that the caller waits for
@@ -149,7 +149,7 @@ func (a *Attempt) entered(now Instant, l *lane, ev *Event) {
 	}
 	l.note(now, ev)
 	if a.req.Watched && a.Position() != before && a.standing() {
-		a.tell(Waits)
+		a.tell(EffectWaiting)
 	}
 	if !a.giveUpInLine() {
 		a.await()
@@ -162,7 +162,7 @@ func (a *Attempt) giveUpInLine() bool {
 		return false
 	}
 	a.quitLine()
-	a.tell(Withdrew)
+	a.tell(EffectWithdrew)
 	a.giveUp()
 	return true
 }
@@ -173,21 +173,21 @@ func (a *Attempt) stepLine(now Instant, ev *Event) {
 		return
 	}
 	switch ev.Kind {
-	case Woken:
+	case EventWoken:
 		a.lanes[ev.Node].woke = true
 		a.highest = max(a.highest, ev.Highest)
 		if a.phase == waiting {
 			a.await()
 		}
-	case Stirred:
+	case EventReenter:
 		a.enter(ev.Node)
-	case Leads:
+	case EventFirstInProcess:
 		a.leads, a.beat = true, max(a.beat, ev.At)
-	case CutOff:
+	case EventLineUnreachable:
 		if a.phase == waiting {
 			a.withdraw(now, ev.At)
 		}
-	case Unsubscribed:
+	case EventUnsubscribed:
 		if a.phase == waiting {
 			a.quitLine()
 			a.getReady()
@@ -207,7 +207,7 @@ func (a *Attempt) wakes() int { return a.count(func(l *lane) bool { return l.wok
 // lineDue is when there is something to do about the place, or zero.
 func (a *Attempt) lineDue() Instant {
 	switch {
-	case !a.Placed():
+	case !a.HasPlace():
 		return 0
 	case a.inLine && a.below != 0 && a.phase == waiting:
 		return min(a.beat, a.below.Add(lineReach))
@@ -223,7 +223,7 @@ func (a *Attempt) tickLine(now Instant) {
 	case !a.inLine:
 		a.leaveLine()
 	case a.phase == waiting && a.below != 0 && now.Sub(a.below) >= lineReach:
-		a.tell(Withdrew)
+		a.tell(EffectWithdrew)
 		a.withdraw(now, now.Add(-lineReach))
 	default:
 		// The nodes may not agree on who is first. So a caller that some have woken tries,
@@ -231,7 +231,7 @@ func (a *Attempt) tickLine(now Instant) {
 		taken := a.count(func(l *lane) bool { return (l.Holder != nil || l.failing()) && !l.woke })
 		try := a.phase == waiting && a.wakes() > 0 && taken <= a.cfg.spare()
 		if a.req.Watched && a.standing() {
-			a.tell(Waits)
+			a.tell(EffectWaiting)
 		}
 		if a.enterAll(now); try {
 			a.getReady()
@@ -249,8 +249,8 @@ func (a *Attempt) withdraw(now, since Instant) {
 // loseInLine goes on waiting after a lost round. The undo wakes again. If no rival was why, the
 // next round would fail alike, at the speed of the network: so the caller pauses first.
 func (a *Attempt) loseInLine(now Instant) {
-	rivals := a.count(func(l *lane) bool { return l.Said == No || l.Said == Behind })
-	errors := a.count(func(l *lane) bool { return l.raised != 0 && l.Fault != nil && l.Fault.Kind != Silent })
+	rivals := a.count(func(l *lane) bool { return l.Response == ResponseNo || l.Response == ResponseBehind })
+	errors := a.count(func(l *lane) bool { return l.raised != 0 && l.Fault != nil && l.Fault.Kind != FaultTimeout })
 	beaten := rivals > a.cfg.spare() || rivals > 0 && errors == 0
 	if a.reason().noQuorum() {
 		a.outage = monotime.Earlier(a.outage, now)
@@ -294,7 +294,7 @@ func (a *Attempt) leaveLine() {
 	for i := range a.lanes {
 		l := &a.lanes[i]
 		if l.lined = false; l.placed {
-			a.send(Ask{Kind: protocol.Release, Node: i, Leave: true})
+			a.send(Message{Kind: protocol.Release, Node: i, Leave: true})
 		}
 	}
 }

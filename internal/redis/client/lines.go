@@ -20,11 +20,11 @@ func newLines() lines {
 	return lines{byName: make(map[string][]*Attempt), byPlace: make(map[string]*Attempt)}
 }
 
-// Waits reports whether some caller stands in line or wants to, so that the host is to listen for wakes.
-func (c *Client) Waits() bool { return len(c.lines.byName) > 0 || c.lines.polling > 0 }
+// HasWaiters reports whether some caller stands in line or wants to, so that the host is to listen for wakes.
+func (c *Machine) HasWaiters() bool { return len(c.lines.byName) > 0 || c.lines.polling > 0 }
 
 // updateLines takes in where an attempt stands after a step. beat is when it was to enter next.
-func (c *Client) updateLines(a *Attempt, beat Instant) {
+func (c *Machine) updateLines(a *Attempt, beat Instant) {
 	if a.seat.polling {
 		c.lines.polling--
 	}
@@ -32,7 +32,7 @@ func (c *Client) updateLines(a *Attempt, beat Instant) {
 	if a.seat.polling {
 		c.lines.polling++
 	}
-	if placed := a.Placed(); placed != a.seat.placed {
+	if placed := a.HasPlace(); placed != a.seat.placed {
 		if a.seat.placed = placed; placed {
 			c.lines.byPlace[a.member] = a
 		} else {
@@ -55,23 +55,23 @@ func (c *Client) updateLines(a *Attempt, beat Instant) {
 		return
 	}
 	if c.lines.byName[a.req.Name] = line; at == 0 {
-		c.post(line[0], Event{Kind: Leads, At: beat})
+		c.post(line[0], Event{Kind: EventFirstInProcess, At: beat})
 	}
 }
 
 // cutOff tells those behind a first waiter that has withdrawn. They would not find out themselves.
-func (c *Client) cutOff(first *Attempt) {
+func (c *Machine) cutOff(first *Attempt) {
 	if !first.leads {
 		return
 	}
 	for _, a := range c.lines.byName[first.req.Name] {
-		c.post(a, Event{Kind: CutOff, At: first.outage})
+		c.post(a, Event{Kind: EventLineUnreachable, At: first.outage})
 	}
 }
 
-// Listens takes in whether the node's wakes are heard. Nobody enters its lines otherwise: the
+// SetSubscribed takes in whether the node's wakes are heard. Nobody enters its lines otherwise: the
 // node would take the process for dead.
-func (c *Client) Listens(now Instant, node int, hears bool) {
+func (c *Machine) SetSubscribed(now Instant, node int, hears bool) {
 	l := &c.links[node]
 	l.hears, l.unheard = hears, false
 	if hears {
@@ -80,19 +80,19 @@ func (c *Client) Listens(now Instant, node int, hears bool) {
 	}
 }
 
-// CannotListen takes in that subscribing at a node has failed, or hangs. If no quorum is left to
+// SubscribeFailed takes in that subscribing at a node has failed, or hangs. If no quorum is left to
 // wake the waiters, they poll. They keep their tickets.
-func (c *Client) CannotListen(now Instant, node int) {
+func (c *Machine) SubscribeFailed(now Instant, node int) {
 	l := &c.links[node]
 	l.unheard = !l.hears
 	if len(c.lines.byName) > 0 && c.unheard(now) {
-		c.postAll(Event{Kind: Unsubscribed})
+		c.postAll(Event{Kind: EventUnsubscribed})
 		c.settle(now)
 	}
 }
 
 // unheard reports whether a quorum votes, but too few of those nodes can wake the process.
-func (c *Client) unheard(now Instant) bool {
+func (c *Machine) unheard(now Instant) bool {
 	voters, wakers := 0, 0
 	for i := range c.links {
 		l := &c.links[i]
@@ -108,23 +108,23 @@ func (c *Client) unheard(now Instant) bool {
 }
 
 // stir has all waiters but one enter again at a node that may have lost their places.
-func (c *Client) stir(l *Link, but *Attempt) {
+func (c *Machine) stir(l *Link, but *Attempt) {
 	for _, name := range slices.Sorted(maps.Keys(c.lines.byName)) {
 		c.stirLine(l, name, but)
 	}
 }
 
-func (c *Client) stirLine(l *Link, name string, but *Attempt) {
+func (c *Machine) stirLine(l *Link, name string, but *Attempt) {
 	for _, a := range c.lines.byName[name] {
 		if a != but {
-			c.post(a, Event{Kind: Stirred, Node: l.node})
+			c.post(a, Event{Kind: EventReenter, Node: l.node})
 		}
 	}
 }
 
 // recall has other waiters enter again if the answer to an Enter shows that their places may be
 // gone. Another name may keep the process alive while the line of this one expires.
-func (c *Client) recall(l *Link, a *Attempt, ans *protocol.Answer) {
+func (c *Machine) recall(l *Link, a *Attempt, ans *protocol.Answer) {
 	switch at := &a.lanes[l.node]; {
 	case ans.Lapsed:
 		c.stir(l, a)
@@ -133,13 +133,13 @@ func (c *Client) recall(l *Link, a *Attempt, ans *protocol.Answer) {
 	}
 }
 
-// Woken takes in a wake. A place that nobody needs is left, which wakes the next.
-func (c *Client) Woken(now Instant, node int, w protocol.Wake) {
+// HandleWake takes in a wake. A place that nobody needs is left, which wakes the next.
+func (c *Machine) HandleWake(now Instant, node int, w protocol.Wake) {
 	switch a := c.lines.byPlace[w.Place]; {
 	case a == nil:
-		c.Run(now, node, &Errand{Op: protocol.Op{Kind: protocol.Release, Name: w.Name, Place: w.Place}})
+		c.Run(now, node, &StandaloneOp{Op: protocol.Op{Kind: protocol.Release, Name: w.Name, Place: w.Place}})
 	case c.links[node].Votes(now) && w.Counter < protocol.MaxExact-1:
-		c.step(now, a, &Event{Kind: Woken, Node: node, Highest: w.Counter})
+		c.step(now, a, &Event{Kind: EventWoken, Node: node, Highest: w.Counter})
 		c.settle(now)
 	}
 }

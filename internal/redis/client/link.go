@@ -27,7 +27,7 @@ type Link struct {
 	// urgent are the extensions that wait to be written, enters the Enters, and queue all else.
 	// later are releases that wait to be repeated.
 	urgent, queue, enters, later queue[task]
-	flights                      []*Flight
+	flights                      []*Batch
 	unanswered                   int
 	// unguarded tells that queue may have a task that needs no guard.
 	unguarded bool
@@ -37,7 +37,7 @@ type Link struct {
 	ready, refused, hears bool
 	// unheard tells that subscribing has failed, and has not succeeded since.
 	unheard  bool
-	standing Standing
+	standing NodeInfo
 	admitted Instant // when that was found
 	guard    protocol.Guard
 	// longest is the MaxTTL that the node shows to a client with best effort, or zero.
@@ -66,11 +66,11 @@ type Link struct {
 	due deadline
 }
 
-// Errand is an operation that belongs to no attempt.
-type Errand struct {
+// StandaloneOp is an operation that belongs to no attempt.
+type StandaloneOp struct {
 	Op protocol.Op
 	// Done, unless nil, is told the outcome. An answer may follow a fault.
-	Done func(Ballot, protocol.Answer)
+	Done func(Outcome, protocol.Answer)
 	// Dropped may be set to keep the operation from being written.
 	Dropped bool
 
@@ -80,8 +80,8 @@ type Errand struct {
 // task is an ask of an attempt, or an errand, on its way to a node.
 type task struct {
 	attempt *Attempt
-	errand  *Errand
-	ask     Ask
+	errand  *StandaloneOp
+	ask     Message
 	timeout time.Duration
 	// queued is when it began to wait. In Link.later it is when it will.
 	queued Instant
@@ -103,8 +103,8 @@ func (t *task) wanted(now Instant) bool {
 	return t.attempt.Wants(now, &t.ask)
 }
 
-// Flight is a call under way.
-type Flight struct {
+// Batch is a call under way.
+type Batch struct {
 	Call protocol.Call
 
 	link  *Link
@@ -112,29 +112,29 @@ type Flight struct {
 	sent  Instant
 	// guard, standing and doubts are the link's when it was sent.
 	guard    protocol.Guard
-	standing Standing
+	standing NodeInfo
 	doubts   int
 	// passed tells that a later flight has ended before it.
 	passed bool
 }
 
 // weight is what the flight counts in Link.unanswered. A full one of either kind counts the same.
-func (f *Flight) weight() int { return min(len(f.tasks)*(maxBatch/maxOthers), maxBatch) }
+func (f *Batch) weight() int { return min(len(f.tasks)*(maxBatch/maxOthers), maxBatch) }
 
 // Run has a node carry out an errand.
-func (c *Client) Run(now Instant, node int, e *Errand) {
+func (c *Machine) Run(now Instant, node int, e *StandaloneOp) {
 	c.submit(now, c.errandTask(now, node, e))
 	c.settle(now)
 }
 
-func (c *Client) errandTask(now Instant, node int, e *Errand) task {
-	timeout := max(UsualTimeout, c.Timeout(now, c.cfg.MaxTTL))
+func (c *Machine) errandTask(now Instant, node int, e *StandaloneOp) task {
+	timeout := max(DefaultTimeout, c.Timeout(now, c.cfg.MaxTTL))
 	e.ends = now.Add(timeout + slowestAnswer)
-	return task{errand: e, ask: Ask{Kind: e.Op.Kind, Node: node}, timeout: timeout}
+	return task{errand: e, ask: Message{Kind: e.Op.Kind, Node: node}, timeout: timeout}
 }
 
 // submit queues a task, unless it has no chance.
-func (c *Client) submit(now Instant, t task) {
+func (c *Machine) submit(now Instant, t task) {
 	l := &c.links[t.ask.Node]
 	c.await(&t, true)
 	if t.ask.Kind != protocol.Acquire { // Go has just looked
@@ -148,22 +148,22 @@ func (c *Client) submit(now Instant, t task) {
 
 // bar returns why a node gets no operation of this kind now, or nil. Releases may be sent even
 // to a silent or refused node: they cannot grant anything.
-func (c *Client) bar(now Instant, l *Link, k protocol.Kind, timeout time.Duration) *Fault {
+func (c *Machine) bar(now Instant, l *Link, k protocol.Kind, timeout time.Duration) *Fault {
 	switch {
 	case c.shut, c.closing && k.Guarded():
-		return &Fault{Kind: Closed}
+		return &Fault{Kind: FaultClosed}
 	case !k.Guarded():
 		return nil
 	}
-	switch f := c.host.Bar(now, l.node, k); {
+	switch f := c.host.Blocked(now, l.node, k); {
 	case f != nil:
 		return f
 	case l.Clock.Suspect(now) > 0:
-		return &Fault{Kind: Unsteady, Left: l.Clock.Suspect(now)}
+		return &Fault{Kind: FaultClockMoved, Left: l.Clock.Suspect(now)}
 	case l.stalled != 0 && now.Sub(l.stalled) > timeout:
-		return &Fault{Kind: Stalled}
+		return &Fault{Kind: FaultStalled}
 	case k == protocol.Enter && !l.hears:
-		return &Fault{Kind: Deaf}
+		return &Fault{Kind: FaultNotSubscribed}
 	}
 	return nil
 }
@@ -189,12 +189,12 @@ func (l *Link) push(now Instant, t task) {
 func (l *Link) waiting() int { return l.urgent.len() + l.queue.len() + l.enters.len() }
 
 // dropUnwanted fails at once what an attempt has queued in vain. A slow node may be far behind.
-func (c *Client) dropUnwanted(now Instant, a *Attempt) {
+func (c *Machine) dropUnwanted(now Instant, a *Attempt) {
 	for i := range c.links {
 		c.links[i].filter(func(t *task) bool {
 			stays := t.attempt != a || t.wanted(now)
 			if !stays {
-				c.fail(now, t, &Fault{Kind: Unwanted})
+				c.fail(now, t, &Fault{Kind: FaultUnwanted})
 			}
 			return stays
 		})
@@ -212,7 +212,7 @@ func (l *Link) takes(k protocol.Kind) bool {
 // hurryFrame makes the frame of a lease urgent if it still waits, and reports whether it did. The
 // node has nothing to extend before.
 func (l *Link) hurryFrame(a *Attempt) (found bool) {
-	if at := &a.lanes[l.node]; at.raised != 0 || at.Said != Nothing || at.Fault != nil {
+	if at := &a.lanes[l.node]; at.raised != 0 || at.Response != ResponseNone || at.Fault != nil {
 		return false
 	}
 	l.queue.filterWhile(func() bool { return !found }, func(t *task) (stay bool) {
@@ -228,11 +228,11 @@ func (l *Link) hurryFrame(a *Attempt) (found bool) {
 // another greeting.
 func (l *Link) Ready() bool { return l.ready }
 
-// WantsGreeting reports whether something waits for the node to be greeted.
-func (l *Link) WantsGreeting() bool { return !l.ready && l.waiting() > 0 }
+// NeedsHello reports whether something waits for the node to be greeted.
+func (l *Link) NeedsHello() bool { return !l.ready && l.waiting() > 0 }
 
-// Loaded reports whether Take has something to do.
-func (l *Link) Loaded() bool {
+// HasBatch reports whether Take has something to do.
+func (l *Link) HasBatch() bool {
 	switch {
 	case l.unanswered >= maxBatch*min(max(int(l.nearest/time.Millisecond), minFlights), maxFlights):
 		return false
@@ -245,11 +245,11 @@ func (l *Link) Loaded() bool {
 // Idle reports whether the node owes no answer.
 func (l *Link) Idle() bool { return len(l.flights) == 0 }
 
-// Take returns what is to be written to a node now, or nil. The host writes flights in the order
+// NextBatch returns what is to be written to a node now, or nil. The host writes flights in the order
 // in which it takes them, and calls Land for each.
-func (c *Client) Take(now Instant, node int) *Flight {
+func (c *Machine) NextBatch(now Instant, node int) *Batch {
 	l := &c.links[node]
-	for l.Loaded() {
+	for l.HasBatch() {
 		tasks := make([]task, 0, min(l.waiting(), maxBatch))
 		// Extensions leave some room, or a process with too many leases could release none.
 		tasks = c.takeFrom(now, l, &l.urgent, tasks, maxBatch-min(l.queue.len()+l.enters.len(), maxOthers))
@@ -258,7 +258,7 @@ func (c *Client) Take(now Instant, node int) *Flight {
 		tasks = c.takeFrom(now, l, &l.enters, tasks, most-min(l.queue.len(), maxOthers*3/4))
 		tasks = c.takeFrom(now, l, &l.queue, tasks, most)
 		l.unguarded = l.unguarded && len(tasks) == most
-		var f *Flight
+		var f *Batch
 		if len(tasks) > 0 {
 			f = c.launch(now, l, tasks)
 		}
@@ -270,17 +270,17 @@ func (c *Client) Take(now Instant, node int) *Flight {
 }
 
 // takeFrom moves what may be written from a queue to tasks, until those are most.
-func (c *Client) takeFrom(now Instant, l *Link, q *queue[task], tasks []task, most int) []task {
+func (c *Machine) takeFrom(now Instant, l *Link, q *queue[task], tasks []task, most int) []task {
 	q.filterWhile(func() bool { return len(tasks) < most }, func(t *task) (stay bool) {
 		switch {
 		case t.ask.Kind == protocol.Acquire && t.sent != 0 && l.ready: // a frame is never sent twice
-			c.fail(now, t, &Fault{Kind: Changed})
+			c.fail(now, t, &Fault{Kind: FaultChanged})
 		case !l.takes(t.ask.Kind):
 			return true
 		case !t.wanted(now):
-			c.fail(now, t, &Fault{Kind: Unwanted})
+			c.fail(now, t, &Fault{Kind: FaultUnwanted})
 		case l.tooLong(t):
-			c.fail(now, t, &Fault{Kind: Mismatch, Err: &TooLongError{MaxTTL: l.longest}})
+			c.fail(now, t, &Fault{Kind: FaultMismatch, Err: &TooLongError{MaxTTL: l.longest}})
 		default:
 			tasks = append(tasks, *t)
 		}
@@ -309,9 +309,9 @@ func rank(t *task) int {
 }
 
 // launch makes a flight of tasks.
-func (c *Client) launch(now Instant, l *Link, tasks []task) *Flight {
+func (c *Machine) launch(now Instant, l *Link, tasks []task) *Batch {
 	slices.SortStableFunc(tasks, func(a, b task) int { return rank(&a) - rank(&b) })
-	f := &Flight{link: l, tasks: tasks, sent: now, guard: l.guard, standing: l.standing, doubts: l.doubts}
+	f := &Batch{link: l, tasks: tasks, sent: now, guard: l.guard, standing: l.standing, doubts: l.doubts}
 	f.Call = protocol.Call{Keys: c.cfg.Keys, BestEffort: c.cfg.BestEffort, MaxTTL: c.cfg.MaxTTL.Milliseconds(), Ops: make([]protocol.Op, len(tasks))}
 	if l.ready {
 		f.Call.Guard, f.Call.Durable = l.standing.Guard, l.standing.Durable
@@ -322,7 +322,7 @@ func (c *Client) launch(now Instant, l *Link, tasks []task) *Flight {
 		if t.sent = now; t.errand != nil {
 			*op = t.errand.Op
 		} else {
-			*op = t.attempt.Depart(now, &t.ask, c)
+			*op = t.attempt.BuildOp(now, &t.ask, c)
 		}
 		if op.Kind.Stores() {
 			op.Expires = l.Time(now)/1000 + op.TTL
@@ -338,7 +338,7 @@ func (c *Client) launch(now Instant, l *Link, tasks []task) *Flight {
 }
 
 // await notes whether a task is waited for.
-func (c *Client) await(t *task, awaited bool) {
+func (c *Machine) await(t *task, awaited bool) {
 	switch {
 	case awaited && !t.awaited:
 		c.busy++
@@ -349,12 +349,12 @@ func (c *Client) await(t *task, awaited bool) {
 }
 
 // fail tells that a task has no answer, unless that was told before.
-func (c *Client) fail(now Instant, t *task, f *Fault) {
+func (c *Machine) fail(now Instant, t *task, f *Fault) {
 	if c.await(t, false); t.told {
 		return
 	}
 	t.told = true
-	ev := Event{Kind: Failed, Ask: t.ask, Fault: f, Sent: t.sent}
+	ev := Event{Kind: EventFailed, Msg: t.ask, Fault: f, Sent: t.sent}
 	if t.errand != nil {
 		t.errand.tell(now, &ev, protocol.Answer{})
 	} else {
@@ -362,9 +362,9 @@ func (c *Client) fail(now Instant, t *task, f *Fault) {
 	}
 }
 
-func (e *Errand) tell(now Instant, ev *Event, ans protocol.Answer) {
+func (e *StandaloneOp) tell(now Instant, ev *Event, ans protocol.Answer) {
 	if e.Done != nil {
-		var b Ballot
+		var b Outcome
 		b.note(now, ev)
 		e.Done(b, ans)
 	}

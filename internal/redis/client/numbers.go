@@ -19,7 +19,7 @@ func (l *Link) readOffset(r ClockReading) {
 func (l *Link) Time(now Instant) int64 { return (now.Sub(0) + l.offset).Microseconds() }
 
 // OwnClockMoved takes in that it was our clock that moved, and that it was put forward by skipped.
-func (c *Client) OwnClockMoved(now Instant, skipped time.Duration) {
+func (c *Machine) OwnClockMoved(now Instant, skipped time.Duration) {
 	for i := range c.links {
 		l := &c.links[i]
 		if l.Clock.Suspect(now) > 0 { // its offset has followed the movement
@@ -32,7 +32,7 @@ func (c *Client) OwnClockMoved(now Instant, skipped time.Duration) {
 // Propose implements Proposer. The time is one that a majority of the nodes' clocks has reached.
 // So all clients agree on it, whatever their own clocks show, and a minority cannot make tokens
 // leap. While fewer clocks are known it is the earliest of them and ours.
-func (c *Client) Propose(now Instant, name string) (micros, highest uint64) {
+func (c *Machine) Propose(now Instant, name string) (micros, highest uint64) {
 	const unknown = math.MinInt64
 	shard, earliest := protocol.Shard(name), int64(math.MaxInt64)
 	offset := c.quantile(c.cfg.Nodes-Majority(c.cfg.Nodes), func(l *Link) time.Duration {

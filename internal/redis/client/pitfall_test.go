@@ -14,7 +14,7 @@ var drift = monotime.Drift{Rate: 0.01, Floor: 2 * time.Millisecond}
 func TestDriftComesOffTheValidity(t *testing.T) {
 	const ttl, elapsed = 10 * time.Second, time.Second
 	s := tell(t, "begin nodes=1", "at 1s A acquire granted")
-	left := s.Until().Sub(s.now)
+	left := s.ValidUntil().Sub(s.now)
 	// 10 s - 1 s - (100 ms + 2 ms), and 250 ms for an unnoticed step.
 	if want := 8898*time.Millisecond - 250*time.Millisecond; left != want {
 		t.Errorf("validity %v, want %v", left, want)
@@ -41,7 +41,7 @@ func TestMarginOfShortTTLs(t *testing.T) {
 func TestAQuorumThatCameAfterTheTTLIsLost(t *testing.T) {
 	for _, delay := range []string{"600ms", "950ms", "1050ms"} {
 		s := tell(t, "begin ttl=1s min=500ms", "at "+delay+" ABC acquire granted")
-		if s.Held() || s.Verdict().Reason != Late {
+		if s.Held() || s.Verdict().Reason != ReasonLate {
 			t.Errorf("all grants after %v of a TTL of 1 s: held %t, %+v", delay, s.Held(), s.Verdict())
 		}
 	}
@@ -63,7 +63,7 @@ func TestEachExtensionCountsFromItsOwnSend(t *testing.T) {
 		s.do("extend")
 		s.now = sent.Add(time.Millisecond)
 		s.do("A extend done")
-		if left := s.Until().Sub(sent); left < ttl*95/100 || left >= ttl {
+		if left := s.ValidUntil().Sub(sent); left < ttl*95/100 || left >= ttl {
 			t.Fatalf("validity after extension %d is %v", i+1, left)
 		}
 	}

@@ -75,12 +75,12 @@ type Lift uint8
 const (
 	// LiftNow: the node may vote.
 	LiftNow Lift = 1 + iota
-	// PutOff: another try may know the floor from counters.
-	PutOff
-	// LeaveToOthers: who sees more nodes than we do can do better.
-	LeaveToOthers
-	// KeepUp: too few nodes can tell the floor, and it must not rest on a clock.
-	KeepUp
+	// LiftLater: another try may know the floor from counters.
+	LiftLater
+	// LiftLeftToOthers: who sees more nodes than we do can do better.
+	LiftLeftToOthers
+	// LiftRefused: too few nodes can tell the floor, and it must not rest on a clock.
+	LiftRefused
 )
 
 // Lift decides, with the reports of the other nodes, whether the node may count on
@@ -96,15 +96,15 @@ func (q *Quarantine) Lift(sure, counterOnly bool, quorum int, others []TokenRepo
 	case sure:
 		return LiftNow
 	case 1+count(others, func(r TokenReport) bool { return r.Ours }) < quorum:
-		return LeaveToOthers
+		return LiftLeftToOthers
 	case counterOnly:
-		return KeepUp
-	case Voting(others) >= should:
+		return LiftRefused
+	case CountVoters(others) >= should:
 		return LiftNow
 	}
 	q.tries++
 	if q.tries < MaxLiftTries {
-		return PutOff
+		return LiftLater
 	}
 	return LiftNow
 }
@@ -123,8 +123,8 @@ type TokenReport struct {
 	ByClock bool
 }
 
-// Voting is how many of those that report vote.
-func Voting(reports []TokenReport) int {
+// CountVoters is how many of those that report vote.
+func CountVoters(reports []TokenReport) int {
 	return count(reports, func(r TokenReport) bool { return r.Voting })
 }
 
@@ -142,16 +142,16 @@ func Floor(n, quorum int, others []TokenReport, clock int64) (floor uint64, sure
 		floor = max(floor, r.Highest)
 		byClock = byClock || r.Voting && r.ByClock
 	}
-	if Voting(others) < n-quorum+1 {
+	if CountVoters(others) < n-quorum+1 {
 		return max(floor, uint64(max(clock, 0))+uint64(clockFloor.Microseconds())), false, true
 	}
 	return floor, true, byClock
 }
 
-// Foreign reports whether a node has another configuration than ours, or is fenced.
+// HasForeignConf reports whether a node has another configuration than ours, or is fenced.
 // Nobody can tell then which configuration a blank node has lost, or whether it was
 // fenced, so it is not to be given any.
-func Foreign(others []TokenReport) bool {
+func HasForeignConf(others []TokenReport) bool {
 	return count(others, func(r TokenReport) bool { return r.Foreign }) > 0
 }
 

@@ -11,12 +11,12 @@ func TestLift(t *testing.T) {
 	}{
 		"the counters are known":         {sure: true, want: []Lift{LiftNow}},
 		"and no clock may decide":        {sure: true, counterOnly: true, want: []Lift{LiftNow}},
-		"no clock may decide":            {counterOnly: true, voting: 2, want: []Lift{KeepUp, KeepUp, KeepUp, KeepUp}},
+		"no clock may decide":            {counterOnly: true, voting: 2, want: []Lift{LiftRefused, LiftRefused, LiftRefused, LiftRefused}},
 		"all that should can tell":       {voting: 2, want: []Lift{LiftNow}},
-		"one more should be able to":     {voting: 1, want: []Lift{PutOff, PutOff, LiftNow}},
-		"nobody tells, and two should":   {voting: 0, want: []Lift{PutOff, PutOff, LiftNow}},
+		"one more should be able to":     {voting: 1, want: []Lift{LiftLater, LiftLater, LiftNow}},
+		"nobody tells, and two should":   {voting: 0, want: []Lift{LiftLater, LiftLater, LiftNow}},
 		"more can tell than was thought": {voting: 3, want: []Lift{LiftNow}},
-		"no quorum is seen":              {alone: true, want: []Lift{LeaveToOthers, LeaveToOthers, LeaveToOthers, LeaveToOthers}},
+		"no quorum is seen":              {alone: true, want: []Lift{LiftLeftToOthers, LiftLeftToOthers, LiftLeftToOthers, LiftLeftToOthers}},
 	} {
 		q := NewQuarantine(0)
 		reports := make([]TokenReport, 4)

@@ -29,13 +29,13 @@ func (a *Attempt) MayRemain(now Instant) bool {
 }
 
 // owes reports whether the node may still have what a release is to remove.
-func (a *Attempt) owes(now Instant, ask *Ask) bool {
+func (a *Attempt) owes(now Instant, ask *Message) bool {
 	l := &a.lanes[ask.Node]
 	return now < l.ends && (ask.ID == a.id && l.key != absent || ask.Leave && l.placed && !a.inLine) ||
 		slices.ContainsFunc(a.debts, func(d debt) bool { return d.is(ask) && now < d.ends })
 }
 
-func (d debt) is(ask *Ask) bool { return d.node == ask.Node && d.id == ask.ID }
+func (d debt) is(ask *Message) bool { return d.node == ask.Node && d.id == ask.ID }
 
 // retire remembers where the present id, which was undone, may still stand.
 func (a *Attempt) retire(now Instant) {
@@ -52,8 +52,8 @@ func (a *Attempt) retire(now Instant) {
 // releaseFormer releases the id of the handle at a node that has not handed the lease over. It
 // would keep the lease from being stored there, and the name from being free in the end.
 func (a *Attempt) releaseFormer(now Instant, node int) {
-	a.debts = append(a.debts, debt{node, a.req.Former, now.Add(a.cfg.MaxTTL)})
-	a.send(Ask{Kind: protocol.Release, Node: node, ID: a.req.Former})
+	a.debts = append(a.debts, debt{node, a.req.FormerID, now.Add(a.cfg.MaxTTL)})
+	a.send(Message{Kind: protocol.Release, Node: node, ID: a.req.FormerID})
 }
 
 // sendReleases releases the present id at every node that was sent it, whatever it answered.
@@ -62,7 +62,7 @@ func (a *Attempt) sendReleases() {
 	for i := range a.lanes {
 		l := &a.lanes[i]
 		if leave := l.placed && !a.inLine; leave || l.key != absent {
-			a.send(Ask{Kind: protocol.Release, Node: i, ID: a.id, Leave: leave, Unsure: l.unsure})
+			a.send(Message{Kind: protocol.Release, Node: i, ID: a.id, Leave: leave, UnackedSince: l.unsure})
 		}
 	}
 }
@@ -87,25 +87,25 @@ func (a *Attempt) release(now Instant) {
 
 // freed takes in the outcome of a release.
 func (a *Attempt) freed(now Instant, l *lane, ev *Event) {
-	if ev.Kind == Answered {
-		l.placed = l.placed && (!ev.Ask.Leave || a.inLine)
-		if ev.Ask.ID == a.id {
+	if ev.Kind == EventAnswered {
+		l.placed = l.placed && (!ev.Msg.Leave || a.inLine)
+		if ev.Msg.ID == a.id {
 			l.key = absent
 		} else {
-			a.debts = slices.DeleteFunc(a.debts, func(d debt) bool { return d.is(&ev.Ask) })
+			a.debts = slices.DeleteFunc(a.debts, func(d debt) bool { return d.is(&ev.Msg) })
 		}
 	}
-	if a.phase != releasing || ev.Ask.ID != a.id || l.part == yes {
+	if a.phase != releasing || ev.Msg.ID != a.id || l.part == yes {
 		return
 	}
 	switch {
-	case ev.Kind == Failed && ev.Fault.Kind != Unwanted: // else the key is gone, or its time is over
+	case ev.Kind == EventFailed && ev.Fault.Kind != FaultUnwanted: // else the key is gone, or its time is over
 		l.note(now, ev)
 		l.part = no
-	case ev.Kind == Answered && ev.Answer.Code != protocol.Done && l.owed(now) && now < l.until && !ev.Again:
+	case ev.Kind == EventAnswered && ev.Answer.Code != protocol.Done && l.owed(now) && now < l.until && !ev.AfterFailure:
 		l.part = missing // else an earlier release may have deleted it, or it has expired
 	default:
-		l.part, l.Ballot = yes, Ballot{Said: Yes}
+		l.part, l.Outcome = yes, Outcome{Response: ResponseYes}
 	}
 	a.decideRelease(now)
 }
@@ -116,7 +116,7 @@ func (a *Attempt) decideRelease(now Instant) {
 	backers := a.count(func(l *lane) bool { return l.part != missing && l.until > a.begun })
 	switch {
 	case gone > a.cfg.spare():
-		a.released(Forgotten)
+		a.released(EndingForgotten)
 	case backers < a.cfg.Quorum:
 		a.inspectMissing()
 	case a.parts(yes)+gone >= a.cfg.Quorum:
@@ -151,18 +151,18 @@ func (a *Attempt) inspectMissing() {
 func (a *Attempt) explainedLoss(now Instant, l *lane, ev *Event) {
 	switch {
 	case a.phase != releasing:
-	case ev.Kind == Answered && l.keepsRivalsOut(ev):
+	case ev.Kind == EventAnswered && l.keepsRivalsOut(ev):
 		l.part = yes
 		a.decideRelease(now)
 	default:
-		a.released(Forgotten)
+		a.released(EndingForgotten)
 	}
 }
 
 func (a *Attempt) released(how Ending) {
 	if a.phase == releasing {
 		a.phase, a.ending = over, how
-		a.tell(Released)
+		a.tell(EffectReleased)
 	}
 }
 
@@ -187,9 +187,9 @@ func (a *Attempt) checkIdle(now Instant) {
 		a.judge(now)
 	case a.phase == moving:
 		a.phase = over
-		a.tell(Moved)
+		a.tell(EffectMoved)
 	case a.phase == leaving:
 		a.phase = over
-		a.tell(Left)
+		a.tell(EffectLeftLine)
 	}
 }

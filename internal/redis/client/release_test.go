@@ -11,16 +11,16 @@ func TestInAClusterAReleaseSitsOutAFailover(t *testing.T) {
 		want              Ending
 	}{
 		"a failover":              {time.Minute, 3 * time.Second, 0},
-		"longer than ConnectWait": {2 * time.Second, 3 * time.Second, Unconfirmed},
-		"longer than the lease":   {time.Minute, 10 * time.Second, Unconfirmed},
+		"longer than ConnectWait": {2 * time.Second, 3 * time.Second, EndingUnconfirmed},
+		"longer than the lease":   {time.Minute, 10 * time.Second, EndingUnconfirmed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, 0)
 			r.cfg.InCluster = true
 			r.cfg.ConnectWait = tt.connectWait
 			a := r.hold("a", 0)
-			r.Do(r.now, a, Release)
-			r.Fail(r.now, r.take(0, "release"), &Fault{Kind: Down}, false)
+			r.Do(r.now, a, EventRelease)
+			r.HandleFailure(r.now, r.take(0, "release"), &Fault{Kind: FaultDown}, false)
 			r.pass(tt.down)
 			r.greet(0)
 			r.land(r.take(0, "release"))

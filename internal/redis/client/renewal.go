@@ -29,12 +29,12 @@ func (a *Attempt) stopRenewal() {
 // renewed takes in the outcome of an extension or a join. An answer to an earlier renewal is
 // true of its node all the same, unless a newer one has overtaken it.
 func (a *Attempt) renewed(now Instant, l *lane, ev *Event) {
-	current := ev.Ask.Turn == a.turn
-	if !a.lasts() || ev.Kind == Failed && !current {
+	current := ev.Msg.Seq == a.turn
+	if !a.lasts() || ev.Kind == EventFailed && !current {
 		return
 	}
 	part := no
-	if ev.Kind == Failed {
+	if ev.Kind == EventFailed {
 		l.note(now, ev)
 	} else if ev.Sent >= l.heard {
 		l.heard = ev.Sent
@@ -63,11 +63,11 @@ func (a *Attempt) learn(now Instant, l *lane, ev *Event) part {
 	case ans.Code == protocol.Broken && ours:
 		a.noteBroken(l)
 		return no
-	case ev.Ask.Kind == protocol.Join:
+	case ev.Msg.Kind == protocol.Join:
 		return no
 	}
 	if l.owed(now) {
-		a.effects = append(a.effects, Effect{Vanished, ev.Ask})
+		a.effects = append(a.effects, Effect{EffectVanished, ev.Msg})
 	}
 	if l.keepsRivalsOut(ev) {
 		l.expires = 0
@@ -88,7 +88,7 @@ func (a *Attempt) learn(now Instant, l *lane, ev *Event) part {
 func (a *Attempt) noteBroken(l *lane) {
 	l.broken, a.tampered = true, true
 	if a.lasts() && a.count(func(l *lane) bool { return l.broken }) > a.cfg.spare() {
-		a.lose(Broken)
+		a.lose(EndingBroken)
 	}
 }
 
@@ -106,7 +106,7 @@ func (a *Attempt) decideRenewal(now Instant) {
 	if a.renewing && extended >= a.cfg.Quorum {
 		a.renewing, a.tampered = false, false
 		a.planRenewal()
-		a.tell(Extended)
+		a.tell(EffectExtended)
 	}
 	// A break by an earlier version bars no join. So without a quorum the holder first hears all
 	// nodes, and looks for signs of one itself.
@@ -120,7 +120,7 @@ func (a *Attempt) decideRenewal(now Instant) {
 		if !a.req.NoRenew {
 			a.next = now.Add(renewAgain(a.until.Sub(now), a.dice()))
 		}
-		a.tell(NotExtended)
+		a.tell(EffectNotExtended)
 	}
 }
 
@@ -147,7 +147,7 @@ func (a *Attempt) join() {
 // cannot have nodes join: it does not know whether the lease is still valid.
 func (a *Attempt) joinIfRefused(node int) {
 	l := &a.lanes[node]
-	if l.Said == No && !l.held && !a.tampered {
+	if l.Response == ResponseNo && !l.held && !a.tampered {
 		a.ask(node, protocol.Join)
 	}
 }

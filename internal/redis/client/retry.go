@@ -41,11 +41,13 @@ func (a *Attempt) begin(now Instant, crowded bool) {
 }
 
 // polls reports whether the caller makes round after round for a new lease, outside the line.
-func (a *Attempt) polls(now Instant) bool { return a.req.Former == "" && !a.inLine && !a.mayStand(now) }
+func (a *Attempt) polls(now Instant) bool {
+	return a.req.FormerID == "" && !a.inLine && !a.mayStand(now)
+}
 
 func (a *Attempt) getReady() {
 	a.phase = ready
-	a.tell(Ready)
+	a.tell(EffectReady)
 }
 
 // judge decides what follows a lost round, once it is known why it was lost.
@@ -61,7 +63,7 @@ func (a *Attempt) judge(now Instant) {
 	v := a.readVerdict()
 	// A quorum that granted, and whose undo woke nobody, had only the places of dead processes.
 	// Those are gone now, so the round does not count.
-	granted := a.count(func(l *lane) bool { return l.Said == Yes || l.Said == Yielded })
+	granted := a.count(func(l *lane) bool { return l.Response == ResponseYes || l.Response == ResponseYielded })
 	if !a.cleared && granted >= a.cfg.Quorum && !v.Reason.final() && !a.mayStand(now) {
 		a.cleared = true
 		a.getReady()
@@ -69,15 +71,15 @@ func (a *Attempt) judge(now Instant) {
 	}
 	took := min(now.Sub(a.begun), a.cfg.ConnectWait/4) // a suspension of the machine is no outage
 	a.remember(now.Add(-took), &v)
-	a.tell(RoundLost)
+	a.tell(EffectRoundLost)
 	switch {
 	case a.enough(now, v.Reason):
 		a.giveUp()
-	case (v.Reason == Held || v.Reason == Contended) && a.mayStand(now):
+	case (v.Reason == ReasonHeld || v.Reason == ReasonContended) && a.mayStand(now):
 		a.stand(now)
 	default:
-		a.pause(now, backoff(a.tries-1, took, v.Reason == Held || v.Reason == InQuarantine, v.Remaining, a.dice()))
-		a.tell(Waits)
+		a.pause(now, backoff(a.tries-1, took, v.Reason == ReasonHeld || v.Reason == ReasonQuarantine, v.Remaining, a.dice()))
+		a.tell(EffectWaiting)
 	}
 }
 
@@ -85,16 +87,16 @@ func (a *Attempt) judge(now Instant) {
 func (a *Attempt) remember(begun Instant, v *Verdict) {
 	a.tries++
 	a.judged = v
-	stuck := v.Reason == InQuarantine && a.count((*lane).answered) < a.cfg.Quorum
-	if !v.Reason.noQuorum() && !stuck && a.req.Former == "" {
+	stuck := v.Reason == ReasonQuarantine && a.count((*lane).answered) < a.cfg.Quorum
+	if !v.Reason.noQuorum() && !stuck && a.req.FormerID == "" {
 		a.outage = 0
 	} else {
 		a.outage = monotime.Earlier(a.outage, begun)
 	}
 	switch v.Reason {
-	case Held, InQuarantine:
+	case ReasonHeld, ReasonQuarantine:
 		a.split = 0
-	case Contended:
+	case ReasonContended:
 		a.split = monotime.Earlier(a.split, begun)
 	}
 }
@@ -104,22 +106,22 @@ func (a *Attempt) enough(now Instant, reason Reason) bool {
 	switch {
 	case reason.final(), a.outage != 0 && now.Sub(a.outage) >= a.cfg.ConnectWait:
 		return true
-	case a.req.Former != "":
-		return a.count(func(l *lane) bool { return l.Said == No || l.Fault.Out() }) > a.cfg.spare()
+	case a.req.FormerID != "":
+		return a.count(func(l *lane) bool { return l.Response == ResponseNo || l.Fault.SitsOut() }) > a.cfg.spare()
 	case a.req.MaxAttempts > 0 && a.tries >= a.req.MaxAttempts:
 		return true
 	}
 	patience := min(a.cfg.ConnectWait, max(a.req.MinValidity, minSplit))
-	return a.req.NoWait && (reason == Held || reason == Contended && a.tries >= minSplitRounds && now.Sub(a.split) >= patience)
+	return a.req.NoWait && (reason == ReasonHeld || reason == ReasonContended && a.tries >= minSplitRounds && now.Sub(a.split) >= patience)
 }
 
 // giveUp ends the wait. A takeover gives back what it got only if the lease is known to be lost.
 func (a *Attempt) giveUp() {
 	a.phase, a.next = over, 0
-	if a.reason() == Gone {
+	if a.reason() == ReasonGone {
 		a.sendReleases()
 	}
-	a.tell(GaveUp)
+	a.tell(EffectGaveUp)
 }
 
 // minContest is how long a wait lasts at least while callers compete for a name that may be free.
@@ -130,9 +132,9 @@ const minContest = time.Second
 // free name to each other.
 func (a *Attempt) Overtime(waited time.Duration) time.Duration {
 	reason := a.Verdict().Reason
-	first := reason == Held && a.inLine && a.Position() == 0 && a.tally().against < a.cfg.Quorum
-	competes := (first || reason == Contended) && waited < minContest
-	if a.Queued() || reason != Undecided && !competes {
+	first := reason == ReasonHeld && a.inLine && a.Position() == 0 && a.tally().against < a.cfg.Quorum
+	competes := (first || reason == ReasonContended) && waited < minContest
+	if a.Queued() || reason != ReasonUndecided && !competes {
 		return 0
 	}
 	return min(max(waited/8, minPause), minTimeout)

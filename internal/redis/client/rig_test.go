@@ -10,7 +10,7 @@ import (
 
 // rig is the Host of a client whose nodes do all that they are asked, when the test says so.
 type rig struct {
-	*Client
+	*Machine
 	t   *testing.T
 	now Instant
 	// ahead is by how much each node's clock is.
@@ -27,27 +27,27 @@ const rigTimeout = 100 * time.Millisecond
 // newRig has greeted a node for each clock.
 func newRig(t *testing.T, ahead ...time.Duration) *rig {
 	r := &rig{t: t, now: origin, ahead: ahead}
-	r.Client = NewClient(Config{
+	r.Machine = NewMachine(Config{
 		Client: "client", Nodes: len(ahead), Quorum: Majority(len(ahead)), Drift: drift,
 		MaxTTL: time.Minute, NodeTimeout: rigTimeout, ConnectWait: time.Second,
 	}, r)
 	for node := range ahead {
 		r.greet(node)
-		r.Listens(r.now, node, true)
+		r.SetSubscribed(r.now, node, true)
 	}
 	return r
 }
 
-func (r *rig) Bar(Instant, int, protocol.Kind) *Fault { return nil }
-func (r *rig) Tell(Instant, *Attempt, Effect)         {}
-func (r *rig) ClockMoved(Instant, int, time.Duration) {}
-func (r *rig) WentBack(Instant, int, string)          { r.wentBack = true }
-func (r *rig) Broke(Instant, int, *Fault)             {}
-func (r *rig) Wall() int64                            { return clockAt(r.now, 0) }
+func (r *rig) Blocked(Instant, int, protocol.Kind) *Fault { return nil }
+func (r *rig) Notify(Instant, *Attempt, Effect)           {}
+func (r *rig) ClockMoved(Instant, int, time.Duration)     {}
+func (r *rig) RolledBack(Instant, int, string)            { r.wentBack = true }
+func (r *rig) BatchFailed(Instant, int, *Fault)           {}
+func (r *rig) Wall() int64                                { return clockAt(r.now, 0) }
 
 func (r *rig) greet(node int) {
 	r.ReadClock(r.now, node, r.now, clockAt(r.now, r.ahead[node]))
-	r.Admit(r.now, node, Standing{Guard: rigGuard.String()})
+	r.Admit(r.now, node, NodeInfo{Guard: rigGuard.String()})
 }
 
 // begin has a caller ask for a name, for 10 s.
@@ -56,7 +56,7 @@ func (r *rig) begin(name string) *Attempt {
 	a := r.NewAttempt(Request{
 		Name: name, ID: fmt.Sprintf("%024x%08x", r.attempts, 0), TTL: 10 * time.Second, MinValidity: time.Second, NoRenew: true,
 	})
-	r.Do(r.now, a, Begin)
+	r.Do(r.now, a, EventBegin)
 	return a
 }
 
@@ -74,9 +74,9 @@ func (r *rig) hold(name string, nodes ...int) *Attempt {
 }
 
 // take demands the next flight to a node: its operations, as "extend 3*acquire", or "" for none.
-func (r *rig) take(node int, want string) *Flight {
+func (r *rig) take(node int, want string) *Batch {
 	r.t.Helper()
-	f, got := r.Take(r.now, node), ""
+	f, got := r.NextBatch(r.now, node), ""
 	for i, run := 0, 1; f != nil && i < len(f.Call.Ops); i++ {
 		switch ops := f.Call.Ops[i:]; {
 		case len(ops) > 1 && ops[1].Kind == ops[0].Kind:
@@ -94,7 +94,7 @@ func (r *rig) take(node int, want string) *Flight {
 }
 
 // land answers a flight with success, unless that is changed.
-func (r *rig) land(f *Flight, changes ...func(*protocol.Reply)) {
+func (r *rig) land(f *Batch, changes ...func(*protocol.Reply)) {
 	var reply protocol.Reply
 	reply.Time, reply.Guard, reply.Life = clockAt(r.now, r.ahead[f.link.node]), rigGuard.String(), rigGuard.Life
 	for _, op := range f.Call.Ops {
@@ -107,7 +107,7 @@ func (r *rig) land(f *Flight, changes ...func(*protocol.Reply)) {
 	for _, change := range changes {
 		change(&reply)
 	}
-	r.Land(r.now, f, &reply)
+	r.HandleReply(r.now, f, &reply)
 }
 
 // pass lets time go by, with every timer on time.

@@ -13,7 +13,7 @@ func (a *Attempt) beginRound(now Instant, bars []*Fault, contested bool) {
 	}
 	// An id that was undone is dead: a late undo would hit what it is granted later. A takeover
 	// undoes nothing, and keeps its id for the nodes that have handed the lease over.
-	if a.turn > 0 && a.req.Former == "" {
+	if a.turn > 0 && a.req.FormerID == "" {
 		a.retire(now)
 		a.id = a.freshID()
 	}
@@ -40,7 +40,7 @@ func (a *Attempt) beginRound(now Instant, bars []*Fault, contested bool) {
 
 // frame is what a round asks for.
 func (a *Attempt) frame() protocol.Kind {
-	if a.req.Former != "" {
+	if a.req.FormerID != "" {
 		return protocol.Replace
 	}
 	return protocol.Acquire
@@ -48,32 +48,32 @@ func (a *Attempt) frame() protocol.Kind {
 
 // voted takes in the outcome of a frame.
 func (a *Attempt) voted(now Instant, l *lane, ev *Event) {
-	if ev.Ask.ID != a.id {
+	if ev.Msg.ID != a.id {
 		return
 	}
-	granted := ev.Kind == Answered && ev.Answer.Code == protocol.Granted
+	granted := ev.Kind == EventAnswered && ev.Answer.Code == protocol.Granted
 	l.noteKey(ev)
-	if granted && ev.Again && a.phase != voting && a.until == 0 {
+	if granted && ev.AfterFailure && a.phase != voting && a.until == 0 {
 		return // the round was lost without it, so the node stays silent in the verdict
 	}
-	if ev.Ask.Turn == a.turn {
+	if ev.Msg.Seq == a.turn {
 		l.note(now, ev)
 	}
 	switch {
 	case a.until != 0:
 		a.votedLate(now, l, ev, granted)
-	case a.phase == over && a.req.Former != "" && ev.Kind == Answered:
+	case a.phase == over && a.req.FormerID != "" && ev.Kind == EventAnswered:
 		l.note(now, ev)
-		if a.reason() == Gone { // the caller is gone, and the lease turns out to be lost
+		if a.reason() == ReasonGone { // the caller is gone, and the lease turns out to be lost
 			a.sendReleases()
 		}
-	case ev.Ask.Turn != a.turn:
+	case ev.Msg.Seq != a.turn:
 	case a.phase == voting:
 		a.takeVote(l, ev, granted)
 		a.decideRound(now)
 	case a.phase == judging:
 		a.takeVote(l, ev, granted)
-		a.inquire(ev.Ask.Node)
+		a.inquire(ev.Msg.Node)
 		a.judge(now)
 	}
 }
@@ -81,10 +81,10 @@ func (a *Attempt) voted(now Instant, l *lane, ev *Event) {
 // noteKey takes in what the outcome of a frame says of the key.
 func (l *lane) noteKey(ev *Event) {
 	switch {
-	case l.key != possible, ev.Ask.Kind != protocol.Acquire, l.heard != 0:
-	case ev.Kind == Failed && ev.Sent == 0:
+	case l.key != possible, ev.Msg.Kind != protocol.Acquire, l.heard != 0:
+	case ev.Kind == EventFailed && ev.Sent == 0:
 		l.key = absent
-	case ev.Kind == Answered && ev.Answer.Code == protocol.Refused:
+	case ev.Kind == EventAnswered && ev.Answer.Code == protocol.Refused:
 		l.key = refused
 	}
 }
@@ -92,19 +92,19 @@ func (l *lane) noteKey(ev *Event) {
 // takeVote takes a grant for a vote, unless the caller is a newcomer and others wait.
 func (a *Attempt) takeVote(l *lane, ev *Event, granted bool) {
 	l.part = no
-	if ev.Kind == Failed {
+	if ev.Kind == EventFailed {
 		return
 	}
 	a.highest = max(a.highest, ev.Highest)
 	switch {
 	case !granted && ev.Answer.Line && a.req.Mode == protocol.Shared:
-		l.Said = Behind
+		l.Response = ResponseBehind
 	case granted && (a.inLine || !ev.Answer.Line):
 		l.part, l.kept, l.highest, l.counted = yes, ev.Answer.Kept, ev.Highest, l.raised
 		a.byClock = a.byClock || ev.ByClock
 		a.ack(l, ev)
-	case l.Said == Yes:
-		l.Said = Yielded
+	case l.Response == ResponseYes:
+		l.Response = ResponseYielded
 	}
 }
 
@@ -114,23 +114,23 @@ func (a *Attempt) votedLate(now Instant, l *lane, ev *Event, granted bool) {
 		a.ack(l, ev)
 		a.prolong()
 	}
-	if !granted && !ev.Again && a.req.Former != "" {
-		a.releaseFormer(now, ev.Ask.Node)
+	if !granted && !ev.AfterFailure && a.req.FormerID != "" {
+		a.releaseFormer(now, ev.Msg.Node)
 	}
 	if a.phase == moving {
-		a.joinIfRefused(ev.Ask.Node)
+		a.joinIfRefused(ev.Msg.Node)
 	}
 }
 
 // raised takes in the outcome of a raise. A vote that cannot witness the token is of no use.
 func (a *Attempt) raised(now Instant, l *lane, ev *Event) {
-	if a.phase != voting || ev.Ask.Turn != a.turn {
+	if a.phase != voting || ev.Msg.Seq != a.turn {
 		return
 	}
 	switch {
 	case l.part != yes:
-	case ev.Kind == Answered && ev.Answer.Code == protocol.Done:
-		l.counted = max(l.counted, ev.Ask.Token)
+	case ev.Kind == EventAnswered && ev.Answer.Code == protocol.Done:
+		l.counted = max(l.counted, ev.Msg.Token)
 	default:
 		l.note(now, ev)
 		l.part = no
@@ -144,7 +144,7 @@ func (a *Attempt) raised(now Instant, l *lane, ev *Event) {
 func (a *Attempt) hopeless() bool {
 	return a.parts(no) > a.cfg.spare() ||
 		a.count(func(l *lane) bool { return l.part != no && !l.kept }) <= a.cfg.spare() ||
-		a.count(func(l *lane) bool { return l.Fault != nil && l.Fault.Kind == Mismatch }) > 0
+		a.count(func(l *lane) bool { return l.Fault != nil && l.Fault.Kind == FaultMismatch }) > 0
 }
 
 // decideRound moves an open round on.
@@ -168,7 +168,7 @@ func (a *Attempt) dropShortVotes(now Instant) {
 	for i := range a.lanes {
 		l := &a.lanes[i]
 		if l.part == yes && l.until.Sub(now) < a.req.MinValidity {
-			l.part, l.Ballot = no, Ballot{Fault: &Fault{Kind: Expired}, Took: l.Took}
+			l.part, l.Outcome = no, Outcome{Fault: &Fault{Kind: FaultExpired}, Took: l.Took}
 			l.forget()
 		}
 	}
@@ -189,7 +189,7 @@ func (a *Attempt) raise() {
 	for i := range a.lanes {
 		if l := &a.lanes[i]; a.mayWitness(l) && l.raised < a.token {
 			l.raised = a.token
-			a.send(Ask{Kind: protocol.Raise, Node: i, ID: a.id, Token: a.token})
+			a.send(Message{Kind: protocol.Raise, Node: i, ID: a.id, Token: a.token})
 		}
 	}
 }
@@ -198,10 +198,10 @@ func (a *Attempt) raise() {
 func (a *Attempt) win(now Instant) {
 	a.phase, a.until, a.judged = holding, a.validity(), nil
 	a.planRenewal()
-	a.tell(Won)
+	a.tell(EffectWon)
 	a.winInLine(now)
 	for i := range a.lanes {
-		if a.req.Former != "" && a.lanes[i].part == no {
+		if a.req.FormerID != "" && a.lanes[i].part == no {
 			a.releaseFormer(now, i)
 		}
 	}
@@ -224,7 +224,7 @@ func (a *Attempt) loseRound(now Instant) {
 // undoRound gives back what the round has taken. A takeover gives back nothing: the owner of
 // the handle was told until when the name is taken.
 func (a *Attempt) undoRound() {
-	if a.req.Former == "" {
+	if a.req.FormerID == "" {
 		a.sendReleases()
 	}
 }

@@ -8,8 +8,8 @@ type RoundTrips struct {
 	mean, deviation time.Duration
 }
 
-// Took takes in that a call took d.
-func (r *RoundTrips) Took(d time.Duration) {
+// Observe takes in that a call took d.
+func (r *RoundTrips) Observe(d time.Duration) {
 	if r.mean == 0 {
 		r.mean, r.deviation = d, d/2
 	} else {

@@ -13,7 +13,7 @@ func TestRoundTrips(t *testing.T) {
 	}
 	after := func(n int, d time.Duration) time.Duration {
 		for range n {
-			r.Took(d)
+			r.Observe(d)
 		}
 		return r.LateAfter()
 	}

@@ -11,8 +11,8 @@ import (
 
 const (
 	minTimeout = 20 * time.Millisecond
-	// UsualTimeout is the longest wait for nodes that have not shown what they need.
-	UsualTimeout = 250 * time.Millisecond
+	// DefaultTimeout is the longest wait for nodes that have not shown what they need.
+	DefaultTimeout = 250 * time.Millisecond
 	// slowestAnswer is the longest answer that the timeout follows. On a machine with too much
 	// to do answers come late. That is no outage: a shorter timeout would never get a quorum.
 	slowestAnswer = 2 * time.Second
@@ -32,13 +32,13 @@ const (
 // has chosen, or zero. needed is how long a quorum takes to answer; only the default follows it.
 func NodeTimeout(set, ttl, needed time.Duration) time.Duration {
 	if set == 0 {
-		set = max(min(ttl/200, UsualTimeout), minTimeout, needed)
+		set = max(min(ttl/200, DefaultTimeout), minTimeout, needed)
 	}
 	return max(min(set, ttl/4), time.Millisecond)
 }
 
 // Timeout is the NodeTimeout as the nodes answer at present.
-func (c *Client) Timeout(now Instant, ttl time.Duration) time.Duration {
+func (c *Machine) Timeout(now Instant, ttl time.Duration) time.Duration {
 	const noVote = math.MaxInt64
 	needed := c.quantile(c.cfg.Quorum-1, func(l *Link) time.Duration {
 		if !l.Votes(now) { // it must not make up a quorum of near ones
@@ -47,14 +47,14 @@ func (c *Client) Timeout(now Instant, ttl time.Duration) time.Duration {
 		return l.trips.LateAfter()
 	})
 	if needed == noVote {
-		needed = max(UsualTimeout, c.quantile(c.cfg.Quorum-1, func(l *Link) time.Duration { return l.trips.LateAfter() }))
+		needed = max(DefaultTimeout, c.quantile(c.cfg.Quorum-1, func(l *Link) time.Duration { return l.trips.LateAfter() }))
 	}
 	return NodeTimeout(c.cfg.NodeTimeout, ttl, min(needed, slowestAnswer))
 }
 
-// Took takes in how long the node needed for an answer. One that hung for a while says little.
-func (l *Link) Took(d time.Duration) {
-	l.trips.Took(min(d, slowestAnswer))
+// ObserveRoundTrip takes in how long the node needed for an answer. One that hung for a while says little.
+func (l *Link) ObserveRoundTrip(d time.Duration) {
+	l.trips.Observe(min(d, slowestAnswer))
 	if l.nearest == 0 || d < l.nearest {
 		l.nearest = max(d, 1)
 	}
@@ -71,7 +71,7 @@ func (l *Link) overdue(now, at Instant) bool {
 }
 
 // sweep tells the tasks whose time is up, and queues the releases that are to be repeated.
-func (c *Client) sweep(now Instant, l *Link) {
+func (c *Machine) sweep(now Instant, l *Link) {
 	l.due = deadline{}
 	for _, f := range slices.Clone(l.flights) {
 		c.sweepFlight(now, f)
@@ -90,7 +90,7 @@ func (c *Client) sweep(now Instant, l *Link) {
 		if !l.overdue(now, max(l.heard, t.queued).Add(t.timeout)) {
 			return true
 		}
-		c.fail(now, t, &Fault{Kind: Stalled})
+		c.fail(now, t, &Fault{Kind: FaultStalled})
 		if t.ask.Kind != protocol.Release || !t.wanted(now) {
 			return false
 		}
@@ -101,7 +101,7 @@ func (c *Client) sweep(now Instant, l *Link) {
 
 // sweepFlight tells the tasks of a flight whose time is up. A node that is still answering
 // earlier flights is not silent.
-func (c *Client) sweepFlight(now Instant, f *Flight) {
+func (c *Machine) sweepFlight(now Instant, f *Batch) {
 	l := f.link
 	var last Instant
 	for i := range f.tasks {
@@ -112,7 +112,7 @@ func (c *Client) sweepFlight(now Instant, f *Flight) {
 		}
 		at := since.Add(t.timeout)
 		if last = max(last, at); l.overdue(now, at) {
-			c.fail(now, t, &Fault{Kind: Silent})
+			c.fail(now, t, &Fault{Kind: FaultTimeout})
 			if now.Sub(l.heard) >= t.timeout {
 				l.silent, l.stalled = true, monotime.Earlier(l.stalled, now)
 			}
@@ -120,7 +120,7 @@ func (c *Client) sweepFlight(now Instant, f *Flight) {
 	}
 	if l.overdue(now, last.Add(giveUpAfter)) {
 		l.remove(f)
-		c.crash(now, f, &Fault{Kind: Stalled})
+		c.crash(now, f, &Fault{Kind: FaultStalled})
 	}
 }
 
@@ -131,7 +131,7 @@ func (l *Link) filter(stay func(*task) bool) {
 }
 
 // remove ends a flight, and reports whether it was still under way.
-func (l *Link) remove(f *Flight) bool {
+func (l *Link) remove(f *Batch) bool {
 	i := slices.Index(l.flights, f)
 	if i < 0 {
 		return false
@@ -144,8 +144,8 @@ func (l *Link) remove(f *Flight) bool {
 	return true
 }
 
-// Fail takes in that a flight has no reply. sent tells that the node may have read it.
-func (c *Client) Fail(now Instant, f *Flight, why *Fault, sent bool) {
+// HandleFailure takes in that a flight has no reply. sent tells that the node may have read it.
+func (c *Machine) HandleFailure(now Instant, f *Batch, why *Fault, sent bool) {
 	if !f.link.remove(f) {
 		return
 	}
@@ -159,14 +159,14 @@ func (c *Client) Fail(now Instant, f *Flight, why *Fault, sent bool) {
 }
 
 // crash fails the tasks of a flight. The node is greeted before it gets the next.
-func (c *Client) crash(now Instant, f *Flight, why *Fault) {
+func (c *Machine) crash(now Instant, f *Batch, why *Fault) {
 	l := f.link
 	l.silent, l.refused, l.broke, l.nearest = false, false, now, 0
 	if l.waiting() == 0 { // no greeting follows, so the node would count as stalled long after it is back
 		l.stalled = 0
 	}
-	l.Regreet(now)
-	c.host.Broke(now, l.node, why)
+	l.RequireHello(now)
+	c.host.BatchFailed(now, l.node, why)
 	for i := range f.tasks {
 		c.fail(now, &f.tasks[i], why)
 		c.repeat(now, l, f.tasks[i], why)
@@ -174,8 +174,8 @@ func (c *Client) crash(now Instant, f *Flight, why *Fault) {
 }
 
 // repeat has a release that met an error sent again in a while. One that is forbidden would be again.
-func (c *Client) repeat(now Instant, l *Link, t task, why *Fault) {
-	if t.ask.Kind != protocol.Release || why.Kind == Denied {
+func (c *Machine) repeat(now Instant, l *Link, t task, why *Fault) {
+	if t.ask.Kind != protocol.Release || why.Kind == FaultDenied {
 		return
 	}
 	c.await(&t, t.repeats < awaitedRepeats)
@@ -191,19 +191,19 @@ func (l *Link) postpone(until Instant, t task) {
 }
 
 // chase releases once more, a little later, if a connection has broken with the frame unanswered.
-func (c *Client) chase(now Instant, l *Link, t *task, op *protocol.Op) {
-	if t.ask.Unsure != 0 && t.ask.Unsure <= l.broke {
+func (c *Machine) chase(now Instant, l *Link, t *task, op *protocol.Op) {
+	if t.ask.UnackedSince != 0 && t.ask.UnackedSince <= l.broke {
 		again := protocol.Op{Kind: protocol.Release, Mode: op.Mode, Name: op.Name, ID: op.ID}
-		second := c.errandTask(now, l.node, &Errand{Op: again})
+		second := c.errandTask(now, l.node, &StandaloneOp{Op: again})
 		c.await(&second, true)
 		l.postpone(now.Add(straggleFor), second)
 	}
 }
 
 // abandon fails all tasks of a link.
-func (c *Client) abandon(now Instant, l *Link) {
+func (c *Machine) abandon(now Instant, l *Link) {
 	fail := func(t *task) (stay bool) {
-		c.fail(now, t, &Fault{Kind: Closed})
+		c.fail(now, t, &Fault{Kind: FaultClosed})
 		return false
 	}
 	l.filter(fail)

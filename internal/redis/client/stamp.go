@@ -78,10 +78,10 @@ func (s Stamp) Lasted(now Stamp, quorum int, driftRate float64) (time.Duration, 
 	return s.Credit + max(advance-time.Duration(float64(advance)*driftRate)-stampSlack, 0), true
 }
 
-// Reckon decides what a client does that has read the clocks in now, and found the stamp stored.
+// ClaimCredit decides what a client does that has read the clocks in now, and found the stamp stored.
 // It returns the credit that the client may claim, and a stamp to store or nothing. done is false
 // if too few nodes were read to do either.
-func Reckon(stored string, now Stamp, quorum int, driftRate float64) (credit time.Duration, stamp string, done bool) {
+func ClaimCredit(stored string, now Stamp, quorum int, driftRate float64) (credit time.Duration, stamp string, done bool) {
 	if lasted, usable := ParseStamp(stored).Lasted(now, quorum, driftRate); usable {
 		return lasted, "", true
 	}

@@ -40,22 +40,22 @@ const origin = Instant(time.Hour)
 
 var (
 	events = map[string]EventKind{
-		"wakes": Woken, "stirs": Stirred, "leaps": Distrusted, "leads": Leads, "due": Timer, "cancel": Cancel,
-		"extend": Extend, "stop": StopRenewal, "release": Release, "move": Move,
+		"wakes": EventWoken, "stirs": EventReenter, "leaps": EventDistrusted, "leads": EventFirstInProcess, "due": EventTimer, "cancel": EventCancel,
+		"extend": EventExtend, "stop": EventStopRenewal, "release": EventRelease, "move": EventMove,
 	}
 	faults = map[string]FaultKind{
-		"silent": Silent, "down": Down, "quarantined": Quarantined, "unfit": Unfit, "mismatch": Mismatch,
+		"silent": FaultTimeout, "down": FaultDown, "quarantined": FaultQuarantined, "unfit": FaultUnfit, "mismatch": FaultMismatch,
 	}
 	effectNames = map[EffectKind]string{
-		Withdrew: "withdrew", Won: "won", RoundLost: "round lost", Waits: "waits", GaveUp: "gave up", Left: "left",
-		Extended: "extended", NotExtended: "not extended", Vanished: "vanished", Lost: "lost", Released: "released",
-		Moved: "moved",
+		EffectWithdrew: "withdrew", EffectWon: "won", EffectRoundLost: "round lost", EffectWaiting: "waits", EffectGaveUp: "gave up", EffectLeftLine: "left",
+		EffectExtended: "extended", EffectNotExtended: "not extended", EffectVanished: "vanished", EffectLost: "lost", EffectReleased: "released",
+		EffectMoved: "moved",
 	}
 	reasonNames = map[Reason]string{
-		Undecided: "undecided", Fatal: "fatal", ForeignKey: "foreign", Gone: "gone", Held: "held", Late: "late", Outage: "outage",
-		InQuarantine: "quarantined", Contended: "contended",
+		ReasonUndecided: "undecided", ReasonFatal: "fatal", ReasonForeignKey: "foreign", ReasonGone: "gone", ReasonHeld: "held", ReasonLate: "late", ReasonOutage: "outage",
+		ReasonQuarantine: "quarantined", ReasonContended: "contended",
 	}
-	endingNames = map[Ending]string{Forgotten: ": forgotten", Passed: ": passed", Broken: ": broken", Unconfirmed: ": unconfirmed"}
+	endingNames = map[Ending]string{EndingForgotten: ": forgotten", EndingExpired: ": passed", EndingBroken: ": broken", EndingUnconfirmed: ": unconfirmed"}
 )
 
 func tell(t *testing.T, commands ...string) *story {
@@ -122,9 +122,9 @@ func (s *story) do(command string) string {
 		}
 	}
 	if s.lasts() {
-		s.say("valid until %v", s.Until().Sub(origin))
+		s.say("valid until %v", s.ValidUntil().Sub(origin))
 	}
-	if due := s.Due(); due != 0 && due != s.Until() {
+	if due := s.Due(); due != 0 && due != s.ValidUntil() {
 		s.say("due at %v", due.Sub(origin).Round(time.Microsecond))
 	}
 	return cmp.Or(strings.Join(s.told, "\n"), "nothing")
@@ -144,7 +144,7 @@ func (s *story) begin(o options) {
 		r.Mode = protocol.Shared
 	}
 	if o.has("takeover") {
-		r.Former = strings.Repeat("f", 32)
+		r.FormerID = strings.Repeat("f", 32)
 	}
 	*s = story{Attempt: NewAttempt(cfg, r), t: s.t, now: origin, bars: make([]*Fault, nodes)}
 	for i := range s.bars {
@@ -152,13 +152,13 @@ func (s *story) begin(o options) {
 			s.bars[i] = &Fault{Kind: faults[why], Left: time.Duration(i) * time.Minute}
 		}
 	}
-	s.step(Event{Kind: Begin, Crowded: o.has("crowded")})
+	s.step(Event{Kind: EventBegin, LocalWaiters: o.has("crowded")})
 }
 
 func (s *story) outcome(node int, kind string, o options) Event {
 	at, late, newest := -1, o.has("late"), o.has("newest")
 	for i, ev := range s.open {
-		if ev.Ask.Node == node && ev.Ask.Kind.String() == kind && ev.Again == late && (at < 0 || newest) {
+		if ev.Msg.Node == node && ev.Msg.Kind.String() == kind && ev.AfterFailure == late && (at < 0 || newest) {
 			at = i
 		}
 	}
@@ -171,12 +171,12 @@ func (s *story) outcome(node int, kind string, o options) Event {
 			if o.has("unsent") {
 				ev.Sent = 0
 			}
-			ev.Kind, ev.Fault, s.open[at].Again = Failed, &Fault{Kind: fault}, true
+			ev.Kind, ev.Fault, s.open[at].AfterFailure = EventFailed, &Fault{Kind: fault}, true
 			return ev
 		}
 	}
 	s.open = slices.Delete(s.open, at, at+1)
-	ev.Kind, ev.Lasts, ev.Highest = Answered, o.duration("lasts", s.req.TTL), uint64(o.number("highest", 0))
+	ev.Kind, ev.Lasts, ev.Highest = EventAnswered, o.duration("lasts", s.req.TTL), uint64(o.number("highest", 0))
 	ev.Restart = o.text("restarted", "")
 	ev.Answer = &protocol.Answer{
 		Line: o.has("line"), Kept: o.has("kept"), Ahead: o.number("ahead", 0), Holder: o.text("by", ""),
@@ -198,19 +198,19 @@ func (s *story) Propose(Instant, string) (micros, highest uint64) { return 100, 
 func (s *story) step(ev Event) {
 	for _, e := range s.Step(s.now, &ev, nil) {
 		switch what := effectNames[e.Kind]; {
-		case e.Kind == Send:
-			s.write(e.Ask)
-		case e.Kind == Ready:
-			defer s.step(Event{Kind: Go, Bars: s.bars})
-		case e.Kind == Won:
+		case e.Kind == EffectSend:
+			s.write(e.Msg)
+		case e.Kind == EffectReady:
+			defer s.step(Event{Kind: EventStartRound, Blocked: s.bars})
+		case e.Kind == EffectWon:
 			s.say("won with token %d", s.Token())
-		case e.Kind == RoundLost:
+		case e.Kind == EffectRoundLost:
 			s.say("round lost: %s", describe(s.Verdict()))
-		case e.Kind == Waits && s.Position() >= 0:
+		case e.Kind == EffectWaiting && s.Position() >= 0:
 			s.say("waits behind %d", s.Position())
-		case e.Kind == Vanished:
-			s.say("vanished from %c", 'A'+e.Ask.Node)
-		case e.Kind == Lost, e.Kind == Released:
+		case e.Kind == EffectVanished:
+			s.say("vanished from %c", 'A'+e.Msg.Node)
+		case e.Kind == EffectLost, e.Kind == EffectReleased:
 			s.say("%s%s", what, endingNames[s.Ending()])
 		default:
 			s.say("%s", what)
@@ -219,13 +219,13 @@ func (s *story) step(ev Event) {
 }
 
 // write sends an ask that is still wanted. The same operation for several nodes is told in one line.
-func (s *story) write(ask Ask) {
+func (s *story) write(ask Message) {
 	if !s.Wants(s.now, &ask) {
-		s.step(Event{Kind: Failed, Ask: ask, Fault: &Fault{Kind: Unwanted}})
+		s.step(Event{Kind: EventFailed, Msg: ask, Fault: &Fault{Kind: FaultUnwanted}})
 		return
 	}
-	op := s.Depart(s.now, &ask, s)
-	s.open = append(s.open, Event{Ask: ask, Sent: s.now})
+	op := s.BuildOp(s.now, &ask, s)
+	s.open = append(s.open, Event{Msg: ask, Sent: s.now})
 	text := op.Kind.String()
 	for _, id := range []string{op.ID, op.NewID} {
 		if id != "" {
@@ -253,7 +253,7 @@ func (s *story) say(format string, args ...any) {
 // describe names the fields of a verdict that are set.
 func describe(v Verdict) string {
 	set := []string{reasonNames[v.Reason]}
-	v.Reason, v.Ballots, v.Fault = 0, nil, nil
+	v.Reason, v.Outcomes, v.Fault = 0, nil, nil
 	for field, value := range reflect.ValueOf(v).Fields() {
 		switch name := strings.ToLower(field.Name); {
 		case value.IsZero():

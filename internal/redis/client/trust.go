@@ -7,8 +7,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Standing is what a greeting has found of a node that has our configuration, or none.
-type Standing struct {
+// NodeInfo is what a greeting has found of a node that has our configuration, or none.
+type NodeInfo struct {
 	// Guard is what it shows. It may be a quarantine.
 	Guard string
 	// Durable tells that it is marked as durable, and ByClock that its floor rests on its clock.
@@ -21,16 +21,16 @@ type Standing struct {
 	Term string
 }
 
-// StandingOf returns what a reply says of a node that is accepted.
-func StandingOf(r protocol.HelloReply) Standing {
-	return Standing{
+// NodeInfoOf returns what a reply says of a node that is accepted.
+func NodeInfoOf(r protocol.HelloReply) NodeInfo {
+	return NodeInfo{
 		Guard: r.Guard, Durable: r.Durable, ByClock: r.ByClock, Memory: r.Memory,
 		Replaceable: r.Placement != protocol.AtAddress, Term: r.Term,
 	}
 }
 
 // Admit takes in a greeting. The host has called ReadClock for it.
-func (c *Client) Admit(now Instant, node int, s Standing) {
+func (c *Machine) Admit(now Instant, node int, s NodeInfo) {
 	l := &c.links[node]
 	guard, _ := protocol.ParseGuard(s.Guard)
 	if !c.cfg.BestEffort && guard.Life == l.guard.Life && guard.Nonce == "" && guard.Floor < l.guard.Floor {
@@ -66,21 +66,21 @@ func (l *Link) restartOf(g protocol.Guard) string {
 
 // Refuse takes in a greeting after which the node has no vote: Host.Bar says why. answered tells
 // that it can be reached, so that releases go there.
-func (c *Client) Refuse(now Instant, node int, answered bool) {
+func (c *Machine) Refuse(now Instant, node int, answered bool) {
 	l := &c.links[node]
-	l.Regreet(now)
+	l.RequireHello(now)
 	l.refused = answered
 	c.greeted(now, l)
 }
 
 // greeted fails the tasks that have waited for a greeting in vain.
-func (c *Client) greeted(now Instant, l *Link) {
+func (c *Machine) greeted(now Instant, l *Link) {
 	l.silent, l.stalled = false, 0
-	c.DropBarred(now, l.node)
+	c.DropBlocked(now, l.node)
 }
 
-// DropBarred fails the tasks that wait for a node, and that it may no longer be sent.
-func (c *Client) DropBarred(now Instant, node int) {
+// DropBlocked fails the tasks that wait for a node, and that it may no longer be sent.
+func (c *Machine) DropBlocked(now Instant, node int) {
 	l := &c.links[node]
 	l.filter(func(t *task) bool {
 		kind := t.ask.Kind
@@ -96,9 +96,9 @@ func (c *Client) DropBarred(now Instant, node int) {
 	c.settle(now)
 }
 
-// Regreet holds back what is for the node until it has been greeted.
-func (l *Link) Regreet(now Instant) {
-	if l.ready = false; l.WantsGreeting() {
+// RequireHello holds back what is for the node until it has been greeted.
+func (l *Link) RequireHello(now Instant) {
+	if l.ready = false; l.NeedsHello() {
 		l.sweepBy(now.Add(minTimeout))
 	}
 }
@@ -109,7 +109,7 @@ func (l *Link) Votes(now Instant) bool {
 }
 
 // ReadClock takes in that a node's clock showed micros at some time between sent and now.
-func (c *Client) ReadClock(now Instant, node int, sent Instant, micros int64) {
+func (c *Machine) ReadClock(now Instant, node int, sent Instant, micros int64) {
 	l := &c.links[node]
 	l.readOffset(ReadClock(sent, now, micros))
 	if c.cfg.BestEffort {
@@ -118,34 +118,34 @@ func (c *Client) ReadClock(now Instant, node int, sent Instant, micros int64) {
 	if by := l.Clock.Observe(sent, now, micros); by != 0 {
 		c.host.ClockMoved(now, node, by)
 		if by > 0 {
-			c.Doubt(now, node)
+			c.DiscardVotes(now, node)
 		}
 	}
 }
 
-// Doubt takes in that a node's clock may have leapt ahead. Its answers under way do not count,
+// DiscardVotes takes in that a node's clock may have leapt ahead. Its answers under way do not count,
 // nor its votes in the rounds under way.
-func (c *Client) Doubt(now Instant, node int) { c.doubt(now, &c.links[node], Unsteady) }
+func (c *Machine) DiscardVotes(now Instant, node int) { c.doubt(now, &c.links[node], FaultClockMoved) }
 
-func (c *Client) doubt(now Instant, l *Link, why FaultKind) {
+func (c *Machine) doubt(now Instant, l *Link, why FaultKind) {
 	l.doubts++
 	l.doubt = &Fault{Kind: why, Left: c.cfg.MaxTTL}
 	for _, item := range c.agenda {
 		if item.attempt.phase == voting {
-			c.post(item.attempt, Event{Kind: Distrusted, Node: l.node})
+			c.post(item.attempt, Event{Kind: EventDistrusted, Node: l.node})
 		}
 	}
 	c.settle(now)
 }
 
 // Distrust takes in that a node's clock has leapt ahead. Leases no longer count on it.
-func (c *Client) Distrust(now Instant, node int) {
-	c.postAll(Event{Kind: Distrusted, Node: node})
-	c.Doubt(now, node)
+func (c *Machine) Distrust(now Instant, node int) {
+	c.postAll(Event{Kind: EventDistrusted, Node: node})
+	c.DiscardVotes(now, node)
 }
 
-// Land takes in the reply to a flight.
-func (c *Client) Land(now Instant, f *Flight, r *protocol.Reply) {
+// HandleReply takes in the reply to a flight.
+func (c *Machine) HandleReply(now Instant, f *Batch, r *protocol.Reply) {
 	l := f.link
 	if !l.remove(f) {
 		return
@@ -154,7 +154,7 @@ func (c *Client) Land(now Instant, f *Flight, r *protocol.Reply) {
 	if l.ready || l.waiting() == 0 {
 		l.stalled = 0
 	}
-	l.Took(now.Sub(f.sent))
+	l.ObserveRoundTrip(now.Sub(f.sent))
 	shown := c.readTrailer(now, f, r)
 	for i := range f.tasks {
 		t, op, ans := &f.tasks[i], &f.Call.Ops[i], &r.Answers[i]
@@ -163,7 +163,7 @@ func (c *Client) Land(now Instant, f *Flight, r *protocol.Reply) {
 			fault = f.objection(r, shown, op)
 		}
 		if fault == nil && op.Kind.Stores() && lasts(op, r.Time) <= 0 {
-			fault = &Fault{Kind: Stale}
+			fault = &Fault{Kind: FaultStale}
 		}
 		if fault == nil {
 			c.answer(now, f, i, r, l.restartOf(shown))
@@ -176,7 +176,7 @@ func (c *Client) Land(now Instant, f *Flight, r *protocol.Reply) {
 
 // readTrailer takes in what a reply says of the node. It returns the guard that the node shows
 // as the master that the guard names, and the zero Guard if there is none.
-func (c *Client) readTrailer(now Instant, f *Flight, r *protocol.Reply) protocol.Guard {
+func (c *Machine) readTrailer(now Instant, f *Batch, r *protocol.Reply) protocol.Guard {
 	if !f.Call.Trailed() || f.Call.Guard == "" {
 		return f.guard
 	}
@@ -208,49 +208,49 @@ func (c *Client) readTrailer(now Instant, f *Flight, r *protocol.Reply) protocol
 func NamingLasts(maxTTL time.Duration) time.Duration { return maxTTL / 3 }
 
 // objection returns why the answer to a guarded operation does not count although the guard will do.
-func (f *Flight) objection(r *protocol.Reply, shown protocol.Guard, op *protocol.Op) *Fault {
+func (f *Batch) objection(r *protocol.Reply, shown protocol.Guard, op *protocol.Op) *Fault {
 	extends := op.Kind == protocol.Extend
 	switch {
 	case !extends && f.evicted(r): // the key of a rival may have made room for ours
-		return &Fault{Kind: Changed}
+		return &Fault{Kind: FaultChanged}
 	case extends && f.standing.Replaceable && shown.Nonce != "": // the old master may still grant the name
-		return &Fault{Kind: Changed}
+		return &Fault{Kind: FaultChanged}
 	}
 	return nil
 }
 
-// GreetEvery is how often a node that is used is greeted: CONFIG SET cuts no connection.
-const GreetEvery = 10 * time.Second
+// HelloInterval is how often a node that is used is greeted: CONFIG SET cuts no connection.
+const HelloInterval = 10 * time.Second
 
 // watchesEvictions reports whether a trailer is to ask for the count of evicted keys. After a pause
 // it does in any case, because the policy may have changed and the greeting is still under way.
 func (l *Link) watchesEvictions(now Instant) bool {
 	memory := l.standing.Memory
-	return memory.Evicted != "" && (memory.Watched() || now.Sub(l.admitted) >= GreetEvery)
+	return memory.Evicted != "" && (memory.Watched() || now.Sub(l.admitted) >= HelloInterval)
 }
 
 // evicted reports whether the node has evicted keys since it was greeted, or does not tell.
-func (f *Flight) evicted(r *protocol.Reply) bool {
+func (f *Batch) evicted(r *protocol.Reply) bool {
 	return f.Call.Evictions && f.Call.Trailed() && r.Evicted != f.standing.Memory.Evicted
 }
 
 // wentBack takes in that a node has older data than it had.
-func (c *Client) wentBack(now Instant, l *Link, guard string) {
-	l.Regreet(now)
-	c.host.WentBack(now, l.node, guard)
-	c.doubt(now, l, WentBack)
+func (c *Machine) wentBack(now Instant, l *Link, guard string) {
+	l.RequireHello(now)
+	c.host.RolledBack(now, l.node, guard)
+	c.doubt(now, l, FaultRolledBack)
 }
 
 // outdated has the node greeted, unless that was done since the flight left.
-func (f *Flight) outdated(now Instant) {
+func (f *Batch) outdated(now Instant) {
 	if f.guard == f.link.guard {
-		f.link.Regreet(now)
+		f.link.RequireHello(now)
 	}
 }
 
 // wentBack takes in what a reply says of the counters, and reports whether one is behind what
 // was seen of it. A machine that was put back to a snapshot has the same life and the same guard.
-func (f *Flight) wentBack(r *protocol.Reply) (back bool) {
+func (f *Batch) wentBack(r *protocol.Reply) (back bool) {
 	for i := range f.tasks {
 		op, ans := &f.Call.Ops[i], &r.Answers[i]
 		if !op.Kind.Counts() || ans.Code != protocol.Granted && ans.Code != protocol.Refused && ans.Code != protocol.Done {
@@ -265,23 +265,23 @@ func (f *Flight) wentBack(r *protocol.Reply) (back bool) {
 }
 
 // faultOf returns why an answer does not count, or nil.
-func (f *Flight) faultOf(now Instant, shown protocol.Guard, op *protocol.Op, ans *protocol.Answer) *Fault {
+func (f *Batch) faultOf(now Instant, shown protocol.Guard, op *protocol.Op, ans *protocol.Answer) *Fault {
 	l := f.link
 	switch {
 	case ans.Code == protocol.Failed && ans.Denied:
-		return &Fault{Kind: Denied, Err: errors.New("node: " + ans.Err)}
+		return &Fault{Kind: FaultDenied, Err: errors.New("node: " + ans.Err)}
 	case op.Kind.Guarded() && (ans.Code == protocol.NoGuard || !shown.Serves(f.guard, op.Kind)):
-		return &Fault{Kind: Changed}
+		return &Fault{Kind: FaultChanged}
 	case ans.Code == protocol.Failed:
-		return &Fault{Kind: Down, Err: errors.New("node: " + ans.Err)}
+		return &Fault{Kind: FaultDown, Err: errors.New("node: " + ans.Err)}
 	case !op.Kind.Guarded():
 		return nil
 	case l.Clock.Suspect(now) > 0:
-		return &Fault{Kind: Unsteady, Left: l.Clock.Suspect(now)}
+		return &Fault{Kind: FaultClockMoved, Left: l.Clock.Suspect(now)}
 	case f.doubts != l.doubts:
 		return l.doubt
 	case ans.Code == protocol.Stale:
-		return &Fault{Kind: Stale}
+		return &Fault{Kind: FaultStale}
 	}
 	return nil
 }
@@ -296,11 +296,11 @@ func lasts(op *protocol.Op, micros int64) time.Duration {
 }
 
 // answer passes on answer i of a reply, which counts.
-func (c *Client) answer(now Instant, f *Flight, i int, r *protocol.Reply, restart string) {
+func (c *Machine) answer(now Instant, f *Batch, i int, r *protocol.Reply, restart string) {
 	t, op, ans := &f.tasks[i], &f.Call.Ops[i], &r.Answers[i]
 	c.await(t, false)
 	ev := Event{
-		Kind: Answered, Ask: t.ask, Answer: ans, Again: t.told, Sent: f.sent, Lasts: lasts(op, r.Time),
+		Kind: EventAnswered, Msg: t.ask, Answer: ans, AfterFailure: t.told, Sent: f.sent, Lasts: lasts(op, r.Time),
 		Highest: max(ans.Counter, f.guard.Floor), ByClock: f.standing.ByClock, Restart: restart,
 	}
 	if t.errand != nil {
@@ -314,9 +314,9 @@ func (c *Client) answer(now Instant, f *Flight, i int, r *protocol.Reply, restar
 
 // reject deals with a task whose answer does not count. If the node has changed, the task waits
 // for the greeting, once: that lets it go on, or tells why not.
-func (c *Client) reject(now Instant, f *Flight, t *task, fault *Fault) {
+func (c *Machine) reject(now Instant, f *Batch, t *task, fault *Fault) {
 	l := f.link
-	if fault.Kind == Changed {
+	if fault.Kind == FaultChanged {
 		f.outdated(now)
 		if bar := c.bar(now, l, t.ask.Kind, t.timeout); bar != nil {
 			fault = bar

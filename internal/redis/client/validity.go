@@ -9,22 +9,22 @@ type Ending uint8
 
 // The endings. Zero is none.
 const (
-	// Forgotten: fewer nodes than a quorum still had it.
-	Forgotten Ending = 1 + iota
-	// Passed: its validity has.
-	Passed
-	// Broken: so many nodes refuse that a quorum can never be extended again. The holder learns
+	// EndingForgotten: fewer nodes than a quorum still had it.
+	EndingForgotten Ending = 1 + iota
+	// EndingExpired: its validity has.
+	EndingExpired
+	// EndingBroken: so many nodes refuse that a quorum can never be extended again. The holder learns
 	// of it while its validity lasts.
-	Broken
-	// Unconfirmed: fewer nodes than a quorum have confirmed the release.
-	Unconfirmed
+	EndingBroken
+	// EndingUnconfirmed: fewer nodes than a quorum have confirmed the release.
+	EndingUnconfirmed
 )
 
 // Ending returns why the lease was lost, or its release went wrong, or zero.
 func (a *Attempt) Ending() Ending { return a.ending }
 
-// Until is the end of the validity. It is zero until a round is won.
-func (a *Attempt) Until() Instant { return a.until }
+// ValidUntil is the end of the validity. It is zero until a round is won.
+func (a *Attempt) ValidUntil() Instant { return a.until }
 
 // lasts reports whether the lease has neither ended nor been given back or moved out.
 func (a *Attempt) lasts() bool { return a.phase == holding || a.phase == moving }
@@ -69,7 +69,7 @@ func (a *Attempt) distrust(now Instant, node int) {
 	case a.lasts():
 		a.vanish(now, l)
 	case a.phase == voting && l.part == yes:
-		l.part, l.Ballot = no, Ballot{Fault: &Fault{Kind: Unsteady, Left: a.cfg.MaxTTL}}
+		l.part, l.Outcome = no, Outcome{Fault: &Fault{Kind: FaultClockMoved, Left: a.cfg.MaxTTL}}
 		l.forget()
 		a.decideRound(now)
 	}
@@ -80,15 +80,15 @@ func (a *Attempt) checkEnd(now Instant) {
 	switch {
 	case !a.lasts() || now < a.until:
 	case a.validity() == 0:
-		a.lose(Forgotten)
+		a.lose(EndingForgotten)
 	default:
-		a.lose(Passed)
+		a.lose(EndingExpired)
 	}
 }
 
 // lose ends the lease for good. Nothing is released: the holder may still be acting.
 func (a *Attempt) lose(why Ending) {
 	a.phase, a.ending, a.next = lost, why, 0
-	a.tell(Lost)
+	a.tell(EffectLost)
 	a.leaveLine()
 }

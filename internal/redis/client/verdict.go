@@ -12,30 +12,30 @@ type Reason uint8
 
 // The reasons.
 const (
-	// Undecided: too few nodes have answered so far to tell.
-	Undecided Reason = iota
-	// Fatal: a node has another configuration, or too many are unfit.
-	Fatal
-	// ForeignKey: too many nodes have a key that is not ours, and will never expire.
-	ForeignKey
-	// Gone: too many nodes lack the lease that was to be taken over.
-	Gone
-	// Held: somebody holds or keeps the name, or waits for it and comes first.
-	Held
-	// Late: enough nodes may have granted, but too little of the TTL was left.
-	Late
-	// Outage: too many nodes failed.
-	Outage
-	// InQuarantine: the nodes that sit out some time are missing for a quorum.
-	InQuarantine
-	// Contended: a quorum votes, but other callers have some of the votes.
-	Contended
+	// ReasonUndecided: too few nodes have answered so far to tell.
+	ReasonUndecided Reason = iota
+	// ReasonFatal: a node has another configuration, or too many are unfit.
+	ReasonFatal
+	// ReasonForeignKey: too many nodes have a key that is not ours, and will never expire.
+	ReasonForeignKey
+	// ReasonGone: too many nodes lack the lease that was to be taken over.
+	ReasonGone
+	// ReasonHeld: somebody holds or keeps the name, or waits for it and comes first.
+	ReasonHeld
+	// ReasonLate: enough nodes may have granted, but too little of the TTL was left.
+	ReasonLate
+	// ReasonOutage: too many nodes failed.
+	ReasonOutage
+	// ReasonQuarantine: the nodes that sit out some time are missing for a quorum.
+	ReasonQuarantine
+	// ReasonContended: a quorum votes, but other callers have some of the votes.
+	ReasonContended
 )
 
 // final reports whether no other round can do better.
-func (r Reason) final() bool { return r == Fatal || r == ForeignKey || r == Gone }
+func (r Reason) final() bool { return r == ReasonFatal || r == ReasonForeignKey || r == ReasonGone }
 
-func (r Reason) noQuorum() bool { return r == Outage || r == Late }
+func (r Reason) noQuorum() bool { return r == ReasonOutage || r == ReasonLate }
 
 // tally counts the nodes by their last answers.
 type tally struct {
@@ -62,43 +62,43 @@ func (t *tally) reason(cfg *Config) Reason {
 		fits   bool
 		reason Reason
 	}{
-		{t.mismatched > 0 || t.unfit > spare, Fatal},
-		{t.takeover && t.refused > spare, Gone},
-		{t.endless > spare, ForeignKey},
-		{t.against >= quorum, Held},
+		{t.mismatched > 0 || t.unfit > spare, ReasonFatal},
+		{t.takeover && t.refused > spare, ReasonGone},
+		{t.endless > spare, ReasonForeignKey},
+		{t.against >= quorum, ReasonHeld},
 
 		// No quorum votes in time.
-		{t.failed+t.endless > spare, Outage}, // a key without an end takes its node out for this name
-		{t.failed+t.out > spare, InQuarantine},
-		{missing <= spare && missing+t.expired > spare, Late},
+		{t.failed+t.endless > spare, ReasonOutage}, // a key without an end takes its node out for this name
+		{t.failed+t.out > spare, ReasonQuarantine},
+		{missing <= spare && missing+t.expired > spare, ReasonLate},
 
 		// A quorum votes, or still may.
-		{t.lined >= quorum, Held},
-		{t.voted < quorum || missing <= spare, Undecided},
-		{t.takeover && t.failed+t.refused > spare, Outage}, // only the nodes that have a lease can hand it over
-		{t.takeover, InQuarantine},
+		{t.lined >= quorum, ReasonHeld},
+		{t.voted < quorum || missing <= spare, ReasonUndecided},
+		{t.takeover && t.failed+t.refused > spare, ReasonOutage}, // only the nodes that have a lease can hand it over
+		{t.takeover, ReasonQuarantine},
 	} {
 		if row.fits {
 			return row.reason
 		}
 	}
-	return Contended
+	return ReasonContended
 }
 
 func (a *Attempt) tally() tally {
-	t := tally{takeover: a.req.Former != "", lined: a.count(func(l *lane) bool { return l.lined })}
+	t := tally{takeover: a.req.FormerID != "", lined: a.count(func(l *lane) bool { return l.lined })}
 	t.holder, t.against = a.opposition()
 	for i := range a.lanes {
 		switch l := &a.lanes[i]; {
-		case l.Fault.Out():
+		case l.Fault.SitsOut():
 			t.out++
-		case l.Fault != nil && l.Fault.Kind == Expired:
+		case l.Fault != nil && l.Fault.Kind == FaultExpired:
 			t.voted++
 			t.expired++
 		case l.failing():
 			t.addFailure(l.Fault.Kind)
-		case l.Said != Nothing:
-			t.addVote(&l.Ballot)
+		case l.Response != ResponseNone:
+			t.addVote(&l.Outcome)
 		}
 	}
 	return t
@@ -107,16 +107,16 @@ func (a *Attempt) tally() tally {
 func (t *tally) addFailure(k FaultKind) {
 	t.failed++
 	switch k {
-	case Mismatch:
+	case FaultMismatch:
 		t.mismatched++
-	case Unfit, Denied:
+	case FaultUnfit, FaultDenied:
 		t.unfit++
 	}
 }
 
-func (t *tally) addVote(b *Ballot) {
+func (t *tally) addVote(b *Outcome) {
 	t.voted++
-	if b.Said != Yes && b.Said != Free {
+	if b.Response != ResponseYes && b.Response != ResponseFree {
 		t.refused++
 	}
 	if b.Holder == nil {
@@ -139,7 +139,7 @@ func (a *Attempt) opposition() (holder string, nodes int) {
 			holder, nodes = h.Holder, n
 		}
 	}
-	return holder, nodes + a.count(func(l *lane) bool { return l.Said == Behind })
+	return holder, nodes + a.count(func(l *lane) bool { return l.Response == ResponseBehind })
 }
 
 // reason reads the nodes' last answers.
@@ -150,8 +150,8 @@ func (a *Attempt) reason() Reason {
 
 // Verdict is why a name was not won, with the answers that this rests on.
 type Verdict struct {
-	Reason  Reason
-	Ballots []Ballot
+	Reason   Reason
+	Outcomes []Outcome
 	// Owner (Held) is the holder's label. Readers is how many share the name, as far as any node knows.
 	Owner   string
 	Readers int
@@ -169,9 +169,9 @@ type Verdict struct {
 func (a *Attempt) Verdict() Verdict {
 	v := a.readVerdict()
 	if !a.inLine && (a.phase == voting || a.phase == judging) {
-		v = Verdict{Ballots: v.Ballots}
+		v = Verdict{Outcomes: v.Outcomes}
 	}
-	if v.Reason == Undecided && a.judged != nil {
+	if v.Reason == ReasonUndecided && a.judged != nil {
 		return *a.judged
 	}
 	return v
@@ -180,11 +180,11 @@ func (a *Attempt) Verdict() Verdict {
 // readVerdict is the verdict of the nodes' last answers.
 func (a *Attempt) readVerdict() Verdict {
 	t := a.tally()
-	v := Verdict{Reason: t.reason(a.cfg), Ballots: a.Ballots()}
+	v := Verdict{Reason: t.reason(a.cfg), Outcomes: a.Outcomes()}
 	switch {
-	case v.Reason == Fatal:
+	case v.Reason == ReasonFatal:
 		v.Fault = a.fatalFault(t.mismatched > 0)
-	case v.Reason == InQuarantine:
+	case v.Reason == ReasonQuarantine:
 		v.Remaining = a.quarantineLeft(&t)
 	case t.against >= a.cfg.Quorum:
 		a.describe(&v, t.holder)
@@ -211,7 +211,7 @@ func (a *Attempt) describe(v *Verdict, holder string) {
 func (a *Attempt) fatalFault(mismatch bool) *Fault {
 	for i := range a.lanes {
 		f := a.lanes[i].Fault
-		if f != nil && (f.Kind == Mismatch || !mismatch && (f.Kind == Unfit || f.Kind == Denied)) {
+		if f != nil && (f.Kind == FaultMismatch || !mismatch && (f.Kind == FaultUnfit || f.Kind == FaultDenied)) {
 			return f
 		}
 	}
@@ -222,7 +222,7 @@ func (a *Attempt) fatalFault(mismatch bool) *Fault {
 func (a *Attempt) quarantineLeft(t *tally) time.Duration {
 	left := []time.Duration{0}
 	for i := range a.lanes {
-		if f := a.lanes[i].Fault; f.Out() {
+		if f := a.lanes[i].Fault; f.SitsOut() {
 			left = append(left, f.Left)
 		}
 	}

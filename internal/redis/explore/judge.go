@@ -36,7 +36,7 @@ func (x *search) judge(before, s *state) {
 func (w *World) holds(s *state, index int) bool {
 	c := w.caller(s, index)
 	handle := c.stage == passing || c.stage == passed && w.caller(s, len(w.Callers)-1).stage < holds
-	return (c.stage == holds || handle) && s.now < c.attempt.Until()
+	return (c.stage == holds || handle) && s.now < c.attempt.ValidUntil()
 }
 
 func (w *World) rivals(a, b int) bool {

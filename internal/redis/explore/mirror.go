@@ -24,12 +24,12 @@ const (
 )
 
 var roles = map[string]role{
-	"Client.cfg": ignored, "Client.host": ignored, "Client.effects": ignored, "Client.bars": ignored,
-	"Attempt.cfg": ignored, "Attempt.Caller": ignored, "Fault.Err": ignored, "Errand.Done": ignored,
+	"Machine.cfg": ignored, "Machine.host": ignored, "Machine.effects": ignored, "Machine.bars": ignored,
+	"Attempt.cfg": ignored, "Attempt.Caller": ignored, "Fault.Err": ignored, "StandaloneOp.Done": ignored,
 	"retry.judged": ignored, // it only words errors
 
-	"Call.Ops": fixed, "Ballot.Holder": fixed, "Ballot.Fault": fixed,
-	"Ask.Node": implied, "Flight.link": implied,
+	"Call.Ops": fixed, "Outcome.Holder": fixed, "Outcome.Fault": fixed,
+	"Message.Node": implied, "Batch.link": implied,
 	"Attempt.lanes": perNode, "machine.flights": perNode,
 	"Link.node": ofNode, "debt.node": ofNode,
 }

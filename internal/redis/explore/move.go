@@ -131,7 +131,7 @@ func (x *search) apply(s *state, m move) {
 	case hear:
 		x.hear(s, m, wire)
 	case wakeUp:
-		x.run(s, m, wire.wakes[0].sum, func(p *machine) { p.client.Woken(s.now, node, *wire.wakes[0].Wake) })
+		x.run(s, m, wire.wakes[0].sum, func(p *machine) { p.client.HandleWake(s.now, node, *wire.wakes[0].Wake) })
 		fallthrough
 	case LoseWake:
 		wire.wakes = wire.wakes[1:]
@@ -179,7 +179,7 @@ func (x *search) come(s *state, m move) {
 		Name: name, ID: firstID(c), TTL: ttl, MinValidity: time.Millisecond, Mode: x.Callers[c].Mode, NoWait: x.Callers[c].Tries,
 	}
 	if giver := x.giver(c); giver >= 0 {
-		r.Former = x.caller(s, giver).attempt.ID()
+		r.FormerID = x.caller(s, giver).attempt.ID()
 	} else if !x.Tie {
 		s.behind[c] = x.inLine(s)
 	}
@@ -187,7 +187,7 @@ func (x *search) come(s *state, m move) {
 	x.run(s, m, sumOf(r), func(p *machine) {
 		a := p.client.NewAttempt(r)
 		a.Caller, p.callers[c] = c, caller{attempt: a, stage: waits}
-		p.client.Do(s.now, a, client.Begin)
+		p.client.Do(s.now, a, client.EventBegin)
 	})
 }
 
@@ -206,18 +206,18 @@ func (x *search) hear(s *state, m move, w *wire) {
 		if reply.Time != 0 {
 			reply.Time += host{x, int(m.process)}.skew()
 		}
-		p.client.Land(s.now, p.flights[m.node][0], &reply)
+		p.client.HandleReply(s.now, p.flights[m.node][0], &reply)
 		p.flights[m.node] = slices.Delete(p.flights[m.node], 0, 1)
 	})
 }
 
 // end has a caller end its wait, or its lease.
 func (x *search) end(s *state, m move) {
-	next, event := done, client.Release
+	next, event := done, client.EventRelease
 	if m.kind == Cancel {
-		event = client.Cancel
+		event = client.EventCancel
 	} else if x.Callers[m.caller].Passes {
-		next, event = passing, client.Move
+		next, event = passing, client.EventMove
 	}
 	x.run(s, m, 0, func(p *machine) {
 		c := &p.callers[m.caller]
@@ -234,7 +234,7 @@ func (x *search) reset(s *state, m move, w *wire) {
 	w.answers, w.half = nil, nil
 	x.run(s, m, 0, func(p *machine) {
 		for _, f := range p.flights[m.node] {
-			p.client.Fail(s.now, f, down, true)
+			p.client.HandleFailure(s.now, f, down, true)
 		}
 		p.flights[m.node] = nil
 	})

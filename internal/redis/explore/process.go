@@ -32,8 +32,8 @@ type machine struct {
 	// callers are those of the world; those of other processes stay zero. They stand before the
 	// client, so that a fingerprint numbers the attempts in their order.
 	callers []caller
-	client  *client.Client
-	flights [][]*client.Flight
+	client  *client.Machine
+	flights [][]*client.Batch
 	// hurt tells that a connection has broken.
 	hurt bool
 }
@@ -63,25 +63,25 @@ type host struct {
 	index int
 }
 
-var down = &client.Fault{Kind: client.Down}
+var down = &client.Fault{Kind: client.FaultDown}
 
-func (h host) Bar(_ monotime.Instant, node int, _ protocol.Kind) *client.Fault {
+func (h host) Blocked(_ monotime.Instant, node int, _ protocol.Kind) *client.Fault {
 	if !h.reaches(h.index, node) {
 		return down
 	}
 	return nil
 }
 
-func (h host) Tell(now monotime.Instant, a *client.Attempt, e client.Effect) {
+func (h host) Notify(now monotime.Instant, a *client.Attempt, e client.Effect) {
 	index := a.Caller.(int)
 	switch c := &h.running.callers[index]; e.Kind {
-	case client.Won:
+	case client.EffectWon:
 		c.stage, c.ends = holds, now.Add(h.Callers[index].Holds)
-	case client.Lost:
+	case client.EffectLost:
 		c.ends = now
-	case client.Moved:
+	case client.EffectMoved:
 		c.stage = passed
-	case client.GaveUp:
+	case client.EffectGaveUp:
 		c.stage = refused
 	}
 }
@@ -89,9 +89,9 @@ func (h host) Tell(now monotime.Instant, a *client.Attempt, e client.Effect) {
 func (h host) ClockMoved(monotime.Instant, int, time.Duration) {
 	h.fail("a steady clock is distrusted")
 }
-func (h host) WentBack(monotime.Instant, int, string)     { h.fail("a sound counter is distrusted") }
-func (h host) Broke(monotime.Instant, int, *client.Fault) { h.running.hurt = true }
-func (h host) Wall() int64                                { return micros(start) }
+func (h host) RolledBack(monotime.Instant, int, string)         { h.fail("a sound counter is distrusted") }
+func (h host) BatchFailed(monotime.Instant, int, *client.Fault) { h.running.hurt = true }
+func (h host) Wall() int64                                      { return micros(start) }
 
 // skew is added to the times that the process reads. Messages take no time here, so this is
 // what gives a later caller a later ticket.
@@ -102,23 +102,23 @@ func (h host) skew() int64 {
 	return 100 * int64(h.index)
 }
 
-func (h host) greet(c *client.Client, now monotime.Instant, node int) {
+func (h host) greet(c *client.Machine, now monotime.Instant, node int) {
 	if h.reaches(h.index, node) {
 		c.ReadClock(now, node, now, micros(now)+h.skew())
-		c.Admit(now, node, client.Standing{Guard: h.guard(node)})
+		c.Admit(now, node, client.NodeInfo{Guard: h.guard(node)})
 	}
 }
 
 func (h host) newProcess() *process {
-	c := client.NewClient(client.Config{
+	c := client.NewMachine(client.Config{
 		Client: clients[h.index], Keys: keys, Nodes: h.Nodes, Quorum: client.Majority(h.Nodes),
 		MaxTTL: ttl, ConnectWait: time.Minute,
 	}, h)
 	for n := range h.Nodes {
 		h.greet(c, start, n)
-		c.Listens(start, n, true)
+		c.SetSubscribed(start, n, true)
 	}
-	return h.processOf(machine{index: h.index, callers: make([]caller, len(h.Callers)), client: c, flights: make([][]*client.Flight, h.Nodes)})
+	return h.processOf(machine{index: h.index, callers: make([]caller, len(h.Callers)), client: c, flights: make([][]*client.Batch, h.Nodes)})
 }
 
 // run has the process of a move act, and write what it has to. Each step is computed once, so
@@ -149,10 +149,10 @@ func (h host) write(m *machine, now monotime.Instant) {
 	for more := true; more; {
 		more = false
 		for n := range m.flights {
-			if m.client.Link(n).WantsGreeting() {
+			if m.client.Link(n).NeedsHello() {
 				h.greet(m.client, now, n)
 			}
-			if f := m.client.Take(now, n); f != nil {
+			if f := m.client.NextBatch(now, n); f != nil {
 				m.flights[n], more = append(m.flights[n], f), true
 			}
 		}
@@ -172,7 +172,7 @@ func (h host) finished(m *machine) bool {
 // retire gives a process that has nothing more to do a new client. States that differ only in
 // its past are one from then on.
 func (h host) retire(m *machine) {
-	flying := slices.ContainsFunc(m.flights, func(f []*client.Flight) bool { return len(f) > 0 })
+	flying := slices.ContainsFunc(m.flights, func(f []*client.Batch) bool { return len(f) > 0 })
 	if flying || m.hurt || m.client.Busy() || !h.finished(m) {
 		return
 	}

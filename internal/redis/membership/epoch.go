@@ -175,9 +175,9 @@ var errForeign = fmt.Errorf("%w: lost its data, and another node has another con
 func (ro *Roster) contested(others []client.TokenReport) error {
 	passed := ro.passed.Load()
 	switch {
-	case client.Voting(others) >= ro.Conf.Q:
+	case client.CountVoters(others) >= ro.Conf.Q:
 		return nil
-	case client.Foreign(others):
+	case client.HasForeignConf(others):
 		return errForeign
 	case passed != nil && passed.conf.Epoch > ro.current().Epoch:
 		return fmt.Errorf("lost its data, and others had another configuration: %w", passed)

@@ -35,7 +35,7 @@ func (m *Member) restore(ctx context.Context, reports []client.TokenReport) (vou
 	if err := minhold.Write(ctx, m.Node, ro.Keys, records); err != nil {
 		return false, err
 	}
-	if ro.Keys.Plain || client.Voting(reports)-len(failures) > len(ro.Members)-ro.Conf.Q {
+	if ro.Keys.Plain || client.CountVoters(reports)-len(failures) > len(ro.Members)-ro.Conf.Q {
 		return true, nil
 	}
 	return false, cmp.Or(failures...)

@@ -29,7 +29,7 @@ func (w *worker) call(lock int, r client.Request, limit monotime.Instant) {
 	k.beginWait()
 	w.callers = append(w.callers, k)
 	w.tracef("%s wants %+v", short(r.ID), r)
-	k.ask(client.Begin)
+	k.ask(client.EventBegin)
 	k.after(limit.Sub(k.now), pick(k.rnd, k.cancel, k.endWait))
 }
 
@@ -42,7 +42,7 @@ func (k *caller) ask(what client.EventKind) { k.machine.Do(k.now, k.attempt, wha
 
 func (k *caller) shared() bool { return k.attempt.Request().Mode == protocol.Shared }
 
-func (k *caller) resumes() bool { return k.attempt.Request().Former != "" }
+func (k *caller) resumes() bool { return k.attempt.Request().FormerID != "" }
 
 // endWait is what the bound on a wait does. Unlike a context, it has to give a reason.
 func (k *caller) endWait() {
@@ -62,7 +62,7 @@ func (k *caller) cancel() {
 	if k.hold == nil && !k.over {
 		k.counts.either(k.attempt.InLine(), "cancelled: in line", "cancelled: outside the line")
 		k.tracef("%s is cancelled", short(k.attempt.ID()))
-		k.ask(client.Cancel)
+		k.ask(client.EventCancel)
 		k.finish(!k.resumes())
 	}
 }
@@ -82,33 +82,33 @@ func (k *caller) finish(tidy bool) {
 // told takes in an effect. It runs within the machine, so it puts off what it has to ask.
 func (k *caller) told(e client.EffectKind) {
 	what := effectNames[e]
-	if e == client.Lost || e == client.Released {
+	if e == client.EffectLost || e == client.EffectReleased {
 		what += endingNames[k.attempt.Ending()]
 		k.checkEnding()
 	}
 	k.counts.add(what)
 	if k.trace != nil {
-		k.tracef("%s %s, token %d until %v", short(k.attempt.ID()), what, k.attempt.Token(), k.attempt.Until().Sub(0))
+		k.tracef("%s %s, token %d until %v", short(k.attempt.ID()), what, k.attempt.Token(), k.attempt.ValidUntil().Sub(0))
 	}
 	switch e {
-	case client.Won:
+	case client.EffectWon:
 		k.won()
-	case client.RoundLost:
+	case client.EffectRoundLost:
 		k.counts.addRound(k.attempt.Verdict())
 		k.checkRound()
-	case client.GaveUp:
+	case client.EffectGaveUp:
 		k.checkVerdict()
 		k.counts.either(k.resumes(), "resume: lost", "acquire: lost")
 		k.finish(!k.resumes())
-	case client.Lost:
+	case client.EffectLost:
 		k.endHold()
 		if k.chance(0.5) { // for the others' sake
-			k.after(0, func() { k.ask(client.Release) })
+			k.after(0, func() { k.ask(client.EventRelease) })
 		}
 		k.finish(false)
-	case client.Released:
+	case client.EffectReleased:
 		k.finish(true)
-	case client.Moved:
+	case client.EffectMoved:
 		k.checkMoved()
 		k.endHold()
 		k.passOn()
@@ -120,7 +120,7 @@ func (k *caller) won() {
 	a := k.attempt
 	k.hold = &Hold{
 		Name: k.lock, Client: k.index, Shared: k.shared(), Token: a.Token(), ByClock: a.ByClock(),
-		Called: a.Begun(), Start: k.now, Deadline: a.Until(),
+		Called: a.StartedAt(), Start: k.now, Deadline: a.ValidUntil(),
 	}
 	k.checkValidity()
 	k.checkTurn()

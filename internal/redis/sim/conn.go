@@ -167,7 +167,7 @@ func query[T any](c *conn, work func(*server) T, then func(*T)) {
 }
 
 // carry takes a flight to the node, and its outcome to the machine.
-func (c *conn) carry(f *client.Flight) {
+func (c *conn) carry(f *client.Batch) {
 	s, t := c.server, c.noteWritten(c.server.index, &f.Call)
 	steps := []func(){func() { s.finish(t.reading) }}
 	if c.net.chance(c.net.split) {
@@ -180,10 +180,10 @@ func (c *conn) carry(f *client.Flight) {
 	}
 	c.request(steps, func() {
 		c.noteLanded(t)
-		c.machine.Land(c.now, f, &t.reply)
+		c.machine.HandleReply(c.now, f, &t.reply)
 	}, func() {
 		c.noteFailed(t, !c.refused)
-		c.machine.Fail(c.now, f, &client.Fault{Kind: client.Down}, !c.refused)
+		c.machine.HandleFailure(c.now, f, &client.Fault{Kind: client.FaultDown}, !c.refused)
 	})
 }
 

@@ -43,29 +43,29 @@ func (c *Counts) Add(d *Counts) {
 }
 
 var effectNames = map[client.EffectKind]string{
-	client.Won: "told: won", client.RoundLost: "told: round lost", client.Waits: "told: waits", client.GaveUp: "told: gave up",
-	client.Left: "told: left", client.Extended: "told: extended", client.NotExtended: "told: not extended",
-	client.Vanished: "told: vanished", client.Lost: "told: lost", client.Released: "told: released", client.Moved: "told: moved",
+	client.EffectWon: "told: won", client.EffectRoundLost: "told: round lost", client.EffectWaiting: "told: waits", client.EffectGaveUp: "told: gave up",
+	client.EffectLeftLine: "told: left", client.EffectExtended: "told: extended", client.EffectNotExtended: "told: not extended",
+	client.EffectVanished: "told: vanished", client.EffectLost: "told: lost", client.EffectReleased: "told: released", client.EffectMoved: "told: moved",
 }
 
 var endingNames = map[client.Ending]string{
-	client.Forgotten: ", forgotten", client.Passed: ", passed", client.Broken: ", broken", client.Unconfirmed: ", unconfirmed",
+	client.EndingForgotten: ", forgotten", client.EndingExpired: ", passed", client.EndingBroken: ", broken", client.EndingUnconfirmed: ", unconfirmed",
 }
 
 var faultNames = map[client.FaultKind]string{
-	client.Silent: "no vote: silent", client.Stalled: "no vote: stalled", client.Down: "no vote: down", client.Changed: "no vote: changed",
-	client.Stale: "no vote: stale", client.Expired: "no vote: expired", client.WentBack: "no vote: went back",
-	client.Unsteady: "no vote: unsteady", client.Quarantined: "no vote: quarantined", client.Mismatch: "no vote: mismatch",
+	client.FaultTimeout: "no vote: silent", client.FaultStalled: "no vote: stalled", client.FaultDown: "no vote: down", client.FaultChanged: "no vote: changed",
+	client.FaultStale: "no vote: stale", client.FaultExpired: "no vote: expired", client.FaultRolledBack: "no vote: went back",
+	client.FaultClockMoved: "no vote: unsteady", client.FaultQuarantined: "no vote: quarantined", client.FaultMismatch: "no vote: mismatch",
 }
 
 var reasonNames = map[client.Reason]string{
-	client.Undecided: "undecided", client.Gone: "gone", client.Held: "held", client.Late: "late", client.Outage: "outage",
-	client.InQuarantine: "quarantined", client.Contended: "split", client.Fatal: "fatal",
+	client.ReasonUndecided: "undecided", client.ReasonGone: "gone", client.ReasonHeld: "held", client.ReasonLate: "late", client.ReasonOutage: "outage",
+	client.ReasonQuarantine: "quarantined", client.ReasonContended: "split", client.ReasonFatal: "fatal",
 }
 
 // addRound counts why a round was lost.
 func (c *Counts) addRound(v client.Verdict) {
-	for _, b := range v.Ballots {
+	for _, b := range v.Outcomes {
 		if b.Fault != nil {
 			c.add(faultNames[b.Fault.Kind])
 		}

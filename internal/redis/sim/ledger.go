@@ -146,7 +146,7 @@ func (k *caller) checkValidity() {
 	if !k.holds() {
 		return
 	}
-	until, backers := k.attempt.Until(), 0
+	until, backers := k.attempt.ValidUntil(), 0
 	if k.hold.Deadline <= k.now && until > k.hold.Deadline {
 		k.violation("revival: %v came back at %d", k.hold, k.now)
 	}
@@ -171,7 +171,7 @@ func (s *server) checkReleased(id string) {
 // checkUndone demands a release behind all that a caller wrote, at the nodes that can be reached.
 func (k *caller) checkUndone() {
 	for _, t := range k.traces {
-		if l := k.machine.Link(t.node); k.now < t.until && l.Ready() && !l.Loaded() {
+		if l := k.machine.Link(t.node); k.now < t.until && l.Ready() && !l.HasBatch() {
 			k.violation("undo: %s was not released on n%d", short(t.text), t.node)
 		}
 	}

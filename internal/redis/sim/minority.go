@@ -82,10 +82,10 @@ func (r *rotation) awaitReturn(s *server) {
 // is released, and that the release succeeds.
 func (k *caller) checkEnding() {
 	a := k.attempt
-	if !k.cfg.Minority || a.Ending() == 0 || a.Ending() == client.Passed && a.Request().NoRenew {
+	if !k.cfg.Minority || a.Ending() == 0 || a.Ending() == client.EndingExpired && a.Request().NoRenew {
 		return
 	}
-	taken := slices.ContainsFunc(a.Ballots(), func(b client.Ballot) bool { return b.Holder != nil })
+	taken := slices.ContainsFunc(a.Outcomes(), func(b client.Outcome) bool { return b.Holder != nil })
 	if taken && k.now < k.abandoned[k.lock] { // a node with such a key cannot take the lease, so it is out, too
 		k.counts.add("beyond a minority: a key that was left behind")
 		return

@@ -46,15 +46,15 @@ func (p *peer) conn() *conn {
 // serve does what the machine wants of the node, and reports whether that may want more now.
 func (p *peer) serve() bool {
 	link := p.machine.Link(p.node)
-	p.wanted = !link.Ready() && (p.wanted || link.WantsGreeting())
+	p.wanted = !link.Ready() && (p.wanted || link.NeedsHello())
 	if p.wanted || p.suspect != "" {
 		p.greet()
 	}
-	if p.machine.Waits() && !p.listening {
+	if p.machine.HasWaiters() && !p.listening {
 		p.listen()
 	}
-	loaded := link.Loaded()
-	if f := p.machine.Take(p.now, p.node); f != nil {
+	loaded := link.HasBatch()
+	if f := p.machine.NextBatch(p.now, p.node); f != nil {
 		p.conn().carry(f)
 		p.maybeStall(&f.Call)
 	}
@@ -111,9 +111,9 @@ func (p *peer) welcome(sent monotime.Instant, r *protocol.HelloReply) {
 		p.quarantine = nil
 		p.unsettle()
 	}
-	link.Took(p.now.Sub(sent))
+	link.ObserveRoundTrip(p.now.Sub(sent))
 	p.machine.ReadClock(p.now, p.node, sent, r.Time)
-	p.machine.Admit(p.now, p.node, client.StandingOf(*r))
+	p.machine.Admit(p.now, p.node, client.NodeInfoOf(*r))
 }
 
 // listen subscribes to the node's wakes, on a connection of its own.
@@ -121,21 +121,21 @@ func (p *peer) listen() {
 	p.listening = true
 	c := p.dial(p.node)
 	query(c, func(s *server) bool {
-		c.woken = func(w protocol.Wake) { p.machine.Woken(p.now, p.node, w) }
+		c.woken = func(w protocol.Wake) { p.machine.HandleWake(p.now, p.node, w) }
 		s.model.Listen(p.name, true)
 		return true
 	}, func(subscribed *bool) {
 		if subscribed != nil {
 			p.counts.add("subscription: begun")
-			p.machine.Listens(p.now, p.node, true)
+			p.machine.SetSubscribed(p.now, p.node, true)
 		}
 	})
 	c.owed = append(c.owed, func() { // no reply ever settles this
 		p.counts.add("subscription: broken")
 		if c.woken == nil {
-			p.machine.CannotListen(p.now, p.node)
+			p.machine.SubscribeFailed(p.now, p.node)
 		} else {
-			p.machine.Listens(p.now, p.node, false)
+			p.machine.SetSubscribed(p.now, p.node, false)
 		}
 		p.after(redialAfter, func() { p.listening = false })
 	})

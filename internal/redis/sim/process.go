@@ -65,7 +65,7 @@ func (c *computer) strike(f Fault) {
 type process struct {
 	*computer
 	name    string
-	machine *client.Client
+	machine *client.Machine
 	peers   []*peer
 	// callers are those that wait or hold.
 	callers []*caller
@@ -82,7 +82,7 @@ type process struct {
 // boot starts a process that knows nothing of the one before.
 func (c *computer) boot() *process {
 	p := &process{computer: c, name: c.newID()}
-	p.machine = client.NewClient(c.cfg.machine(c.index, p.name), p)
+	p.machine = client.NewMachine(c.cfg.machine(c.index, p.name), p)
 	for i := range c.servers {
 		p.peers = append(p.peers, &peer{process: p, node: i})
 	}
@@ -173,23 +173,23 @@ func (p *process) maybeStall(call *protocol.Call) {
 	}
 }
 
-// Bar implements client.Host.
-func (p *process) Bar(now monotime.Instant, node int, k protocol.Kind) *client.Fault {
+// Blocked implements client.Host.
+func (p *process) Blocked(now monotime.Instant, node int, k protocol.Kind) *client.Fault {
 	peer := p.peers[node]
 	if !p.machine.Link(node).Ready() {
 		peer.greet()
 	}
 	switch {
 	case now < peer.downUntil:
-		return &client.Fault{Kind: client.Down}
+		return &client.Fault{Kind: client.FaultDown}
 	case peer.quarantine != nil && !k.InQuarantine(!peer.quarantine.blank): // the machine has to mind the placement
-		return &client.Fault{Kind: client.Quarantined, Left: peer.quarantine.Left(now)}
+		return &client.Fault{Kind: client.FaultQuarantined, Left: peer.quarantine.Left(now)}
 	}
 	return nil
 }
 
-// Tell implements client.Host.
-func (p *process) Tell(_ monotime.Instant, a *client.Attempt, e client.Effect) {
+// Notify implements client.Host.
+func (p *process) Notify(_ monotime.Instant, a *client.Attempt, e client.Effect) {
 	a.Caller.(*caller).told(e.Kind)
 }
 
@@ -206,8 +206,8 @@ func (p *process) ClockMoved(_ monotime.Instant, node int, by time.Duration) {
 	}
 }
 
-// WentBack implements client.Host.
-func (p *process) WentBack(_ monotime.Instant, node int, guard string) {
+// RolledBack implements client.Host.
+func (p *process) RolledBack(_ monotime.Instant, node int, guard string) {
 	p.counts.add("node: data went back")
 	p.tracef("c%d sees that n%d went back", p.index, node)
 	if p.servers[node].loss == "" {
@@ -217,9 +217,9 @@ func (p *process) WentBack(_ monotime.Instant, node int, guard string) {
 	p.peers[node].suspect = guard
 }
 
-// Broke implements client.Host.
-func (p *process) Broke(_ monotime.Instant, _ int, f *client.Fault) {
-	p.counts.either(f.Kind == client.Down, "flight: failed", "flight: given up")
+// BatchFailed implements client.Host.
+func (p *process) BatchFailed(_ monotime.Instant, _ int, f *client.Fault) {
+	p.counts.either(f.Kind == client.FaultDown, "flight: failed", "flight: given up")
 }
 
 // Wall implements client.Host.

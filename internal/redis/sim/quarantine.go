@@ -90,12 +90,12 @@ func (p *peer) lift(q *quarantine, reports []client.TokenReport, micros int64) {
 		}
 	}
 	switch q.Lift(sure, p.cfg.CounterOnly, p.cfg.Quorum, reports, should) {
-	case client.LeaveToOthers:
+	case client.LiftLeftToOthers:
 		p.counts.add("quarantine: end left to others")
-	case client.KeepUp:
+	case client.LiftRefused:
 		p.counts.add("quarantine: kept up for want of counters")
 		p.stuck = p.stuck || p.calm
-	case client.PutOff:
+	case client.LiftLater:
 		p.counts.add("quarantine: end put off")
 	case client.LiftNow:
 		p.claim(q, protocol.Watch{

@@ -213,8 +213,8 @@ func (w *world) checkNothingLeft() {
 		}
 	}
 	for _, c := range w.clients {
-		if m := c.running.machine; len(c.running.callers) > 0 || m.Busy() || m.Waits() || m.Due() != 0 {
-			w.violation("left behind: c%d has %d callers; busy %v, waits %v, due %d", c.index, len(c.running.callers), m.Busy(), m.Waits(), m.Due())
+		if m := c.running.machine; len(c.running.callers) > 0 || m.Busy() || m.HasWaiters() || m.Due() != 0 {
+			w.violation("left behind: c%d has %d callers; busy %v, waits %v, due %d", c.index, len(c.running.callers), m.Busy(), m.HasWaiters(), m.Due())
 		}
 	}
 }

@@ -23,7 +23,7 @@ func (p *peer) reckon(q *quarantine, then func(stamp string, done bool)) {
 	before := q.Credit(p.now)
 	p.readClocks(func(clocks client.Stamp) {
 		clocks.Credit = before
-		credit, stamp, done := client.Reckon(q.stamp, clocks, p.cfg.Quorum, p.cfg.Drift.Rate)
+		credit, stamp, done := client.ClaimCredit(q.stamp, clocks, p.cfg.Quorum, p.cfg.Drift.Rate)
 		switch {
 		case !done:
 			p.counts.add("stamp: too few clocks")

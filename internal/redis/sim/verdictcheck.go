@@ -10,8 +10,8 @@ import (
 // frame that waited for a greeting is dropped with the round.
 func (k *caller) checkRound() {
 	v := k.attempt.Verdict()
-	open := slices.ContainsFunc(v.Ballots, func(b client.Ballot) bool { return b.Said == client.Open })
-	if !k.resumes() || v.Reason != client.Undecided || !open {
+	open := slices.ContainsFunc(v.Outcomes, func(b client.Outcome) bool { return b.Response == client.ResponsePending })
+	if !k.resumes() || v.Reason != client.ReasonUndecided || !open {
 		k.checkVerdict()
 	}
 }
@@ -21,32 +21,32 @@ func (k *caller) checkRound() {
 func (k *caller) checkVerdict() {
 	v := k.attempt.Verdict()
 	granted, refused, failed, out := 0, 0, 0, 0
-	for _, b := range v.Ballots {
+	for _, b := range v.Outcomes {
 		switch {
-		case b.Fault.Out():
+		case b.Fault.SitsOut():
 			out++
-		case b.Fault != nil && b.Fault.Kind != client.Deaf:
+		case b.Fault != nil && b.Fault.Kind != client.FaultNotSubscribed:
 			failed++
-		case b.Said == client.Yes:
+		case b.Response == client.ResponseYes:
 			granted++
-		case b.Said != client.Nothing && b.Said != client.Free:
+		case b.Response != client.ResponseNone && b.Response != client.ResponseFree:
 			refused++
 		}
 	}
 	spare, sound := k.cfg.Nodes-k.cfg.Quorum, false
 	switch v.Reason {
-	case client.Fatal:
+	case client.ReasonFatal:
 		sound = k.attempt.Request().TTL > k.cfg.MaxTTL
-	case client.Late:
+	case client.ReasonLate:
 		sound = failed > 0 && granted < k.cfg.Quorum && !k.cfg.Minority
-	case client.Outage:
+	case client.ReasonOutage:
 		sound = failed > spare && !k.cfg.Minority
 		if k.resumes() { // a node without the lease has no vote for its takeover
 			sound = failed > 0 && failed+refused > spare
 		}
-	case client.InQuarantine:
+	case client.ReasonQuarantine:
 		sound = out > 0 && (failed+out > spare || k.resumes() && granted < k.cfg.Quorum)
-	case client.Held, client.Contended, client.Gone:
+	case client.ReasonHeld, client.ReasonContended, client.ReasonGone:
 		sound = k.attempt.Position() >= 0 && failed+out <= spare || refused+out > 0 && granted < k.cfg.Quorum
 	}
 	if !sound {

@@ -51,7 +51,7 @@ type step struct {
 type walker struct {
 	*walk
 	client  int
-	machine *client.Client
+	machine *client.Machine
 	attempt *client.Attempt // the last one
 	// blind is a node that it never reaches, so that quorums share few nodes; -1 for none.
 	blind int
@@ -62,7 +62,7 @@ type message struct {
 	reading
 	from   *walker
 	node   int
-	flight *client.Flight
+	flight *client.Batch
 }
 
 // walkClock is what all clocks show, always. So proposals are one more than what was seen, and
@@ -154,7 +154,7 @@ func (w *walk) begin(index int) {
 		r.Mode = protocol.Shared
 	}
 	k.attempt = k.machine.NewAttempt(r)
-	k.machine.Do(w.now, k.attempt, client.Begin)
+	k.machine.Do(w.now, k.attempt, client.EventBegin)
 	k.serve()
 }
 
@@ -163,7 +163,7 @@ func (w *walk) move(m *message) {
 	defer m.from.serve()
 	if m.done = m.node == m.from.blind; m.done || w.rnd.IntN(20) == 0 {
 		w.notef("c%d gives up a call to n%d", m.from.client, m.node)
-		m.from.machine.Fail(w.now, m.flight, &client.Fault{Kind: client.Down}, true)
+		m.from.machine.HandleFailure(w.now, m.flight, &client.Fault{Kind: client.FaultDown}, true)
 	} else {
 		w.read(m)
 	}
@@ -176,7 +176,7 @@ func (w *walk) read(m *message) {
 		}
 	}
 	if m.done {
-		m.from.machine.Land(w.now, m.flight, &m.reply)
+		m.from.machine.HandleReply(w.now, m.flight, &m.reply)
 	} else if m.set.Code != 0 {
 		w.notef("n%d has read only the SET of c%d: %v", m.node, m.from.client, m.set.Code)
 	}
@@ -188,15 +188,15 @@ func (w *walk) notef(format string, args ...any) {
 
 func (w *walk) newWalker(index, blind int) *walker {
 	k := &walker{walk: w, client: index, blind: blind}
-	k.machine = client.NewClient(w.cfg.machine(0, ""), k)
+	k.machine = client.NewMachine(w.cfg.machine(0, ""), k)
 	return k
 }
 
 // giveUp ends the round or the lease.
 func (k *walker) giveUp() {
 	if k.attempt != nil {
-		k.machine.Do(k.now, k.attempt, client.Cancel)
-		k.machine.Do(k.now, k.attempt, client.Release)
+		k.machine.Do(k.now, k.attempt, client.EventCancel)
+		k.machine.Do(k.now, k.attempt, client.EventRelease)
 		k.serve()
 	}
 }
@@ -206,32 +206,32 @@ func (k *walker) serve() {
 	first := k.rnd.IntN(len(k.nodes))
 	for i := range k.nodes {
 		node := (first + i) % len(k.nodes)
-		if k.machine.Link(node).WantsGreeting() {
+		if k.machine.Link(node).NeedsHello() {
 			k.machine.ReadClock(k.now, node, k.now, walkClock)
-			k.machine.Admit(k.now, node, client.Standing{Guard: k.nodes[node].guard})
+			k.machine.Admit(k.now, node, client.NodeInfo{Guard: k.nodes[node].guard})
 		}
-		if f := k.machine.Take(k.now, node); f != nil {
+		if f := k.machine.NextBatch(k.now, node); f != nil {
 			k.messages = append(k.messages, &message{reading{call: &f.Call}, k, node, f})
 		}
 	}
 }
 
-// Tell implements client.Host.
-func (k *walker) Tell(now monotime.Instant, a *client.Attempt, e client.Effect) {
-	if e.Kind == client.Won {
+// Notify implements client.Host.
+func (k *walker) Notify(now monotime.Instant, a *client.Attempt, e client.Effect) {
+	if e.Kind == client.EffectWon {
 		k.notef("%s holds with token %d", short(a.ID()), a.Token())
 		k.history = append(k.history, &Hold{
-			Client: k.client, Shared: a.Request().Mode == protocol.Shared, Token: a.Token(), Called: a.Begun(), Start: now,
+			Client: k.client, Shared: a.Request().Mode == protocol.Shared, Token: a.Token(), Called: a.StartedAt(), Start: now,
 		})
 	}
 }
 
-// Bar implements client.Host. It bars nothing: the trailer alone must keep a quarantine from voting.
-func (*walker) Bar(monotime.Instant, int, protocol.Kind) *client.Fault { return nil }
+// Blocked implements client.Host. It bars nothing: the trailer alone must keep a quarantine from voting.
+func (*walker) Blocked(monotime.Instant, int, protocol.Kind) *client.Fault { return nil }
 
 // The rest of client.Host has nothing to do in a walk.
 
-func (*walker) ClockMoved(monotime.Instant, int, time.Duration) {}
-func (*walker) WentBack(monotime.Instant, int, string)          {}
-func (*walker) Broke(monotime.Instant, int, *client.Fault)      {}
-func (*walker) Wall() int64                                     { return walkClock }
+func (*walker) ClockMoved(monotime.Instant, int, time.Duration)  {}
+func (*walker) RolledBack(monotime.Instant, int, string)         {}
+func (*walker) BatchFailed(monotime.Instant, int, *client.Fault) {}
+func (*walker) Wall() int64                                      { return walkClock }

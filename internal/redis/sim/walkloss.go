@@ -85,7 +85,7 @@ func (w *walk) readmit() bool {
 // outlive has the attempts that began before an instant be over.
 func (w *walk) outlive(since monotime.Instant) {
 	for _, k := range w.walkers {
-		if k.attempt != nil && k.attempt.Begun() <= since {
+		if k.attempt != nil && k.attempt.StartedAt() <= since {
 			k.giveUp()
 		}
 	}

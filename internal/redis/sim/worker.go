@@ -137,7 +137,7 @@ func (k *caller) use() {
 	}
 	k.after(wanted, func() {
 		if k.chance(0.2) {
-			k.ask(client.Extend)
+			k.ask(client.EventExtend)
 		}
 		k.after(k.upTo(k.cfg.Latency), k.leave)
 	})
@@ -149,11 +149,11 @@ func (k *caller) leave() {
 	case k.over:
 	case k.calm || way < 7:
 		k.endHold()
-		k.ask(client.Release)
+		k.ask(client.EventRelease)
 	case way < 9:
-		k.ask(client.Move)
+		k.ask(client.EventMove)
 	default:
-		k.ask(client.StopRenewal) // and the TTL does the rest
+		k.ask(client.EventStopRenewal) // and the TTL does the rest
 	}
 }
 
@@ -164,7 +164,7 @@ func (k *caller) passOn() {
 		ttl := pick(k.rnd, k.cfg.MinTTL, k.cfg.MaxTTL)
 		heir.after(k.upTo(4*k.cfg.Latency), func() {
 			heir.call(k.lock, client.Request{
-				Former: k.attempt.ID(), Mode: k.attempt.Request().Mode, TTL: ttl, MinValidity: ttl / 2,
+				FormerID: k.attempt.ID(), Mode: k.attempt.Request().Mode, TTL: ttl, MinValidity: ttl / 2,
 			}, k.now.Add(pick(k.rnd, k.upTo(ttl), time.Hour, time.Hour))) // it has to end by itself
 		})
 	}
