@@ -13,17 +13,17 @@ import (
 type phase uint8
 
 const (
-	ready     phase = iota // waits for Go
-	voting                 // a round is open
-	judging                // the round is lost or only probes, and the nodes tell who has the name
-	pausing                // until the next round
-	waiting                // in line, until it is woken
-	holding                // the lease is held
-	moving                 // it is held, and is moved out once nothing is under way
-	lost                   // it has ended by itself
-	releasing              // too few nodes have confirmed the release so far
-	leaving                // cancelled in line, and nodes owe answers
-	over                   // only releases may be under way
+	phaseReady     phase = iota // waits for Go
+	phaseVoting                 // a round is open
+	phaseJudging                // the round is lost or only probes, and the nodes tell who has the name
+	phaseBackoff                // until the next round
+	phaseWaiting                // in line, until it is woken
+	phaseHolding                // the lease is held
+	phaseMoving                 // it is held, and is moved out once nothing is under way
+	phaseLost                   // it has ended by itself
+	phaseReleasing              // too few nodes have confirmed the release so far
+	phaseLeaving                // cancelled in line, and nodes owe answers
+	phaseDone                   // only releases may be under way
 )
 
 // Attempt is one caller on all nodes: rounds, a place in line between them, the lease, and its
@@ -34,7 +34,7 @@ type Attempt struct {
 
 	cfg   *Config
 	req   Request
-	lanes []lane
+	nodes []nodeState
 	// effects is what the step under way returns.
 	effects []Effect
 
@@ -42,21 +42,21 @@ type Attempt struct {
 	token uint64 // zero until the first frame of the round leaves
 	// highest is the highest number that a node has told of.
 	highest uint64
-	// turn counts rounds, renewals and the release. The last of them began at begun.
-	turn  int
-	begun Instant
-	// until is the end of the validity.
-	until Instant
-	// next ends a pause, or begins a renewal.
-	next Instant
-	// open is how many asks have had no outcome yet.
-	open   int
-	debts  []debt
-	linger deadline
-	seat   seat
+	// seq counts rounds, renewals and the release. The last of them began at begun.
+	seq       int
+	startedAt Instant
+	// validUntil is the end of the validity.
+	validUntil Instant
+	// timerAt ends a pause, or begins a renewal.
+	timerAt Instant
+	// unanswered is how many asks have had no outcome yet.
+	unanswered      int
+	staleKeys       []staleKey
+	releaseDeadline deadline
+	sched           schedulerState
 
-	retry
-	place
+	retryState
+	lineState
 
 	phase    phase
 	ending   Ending
@@ -66,27 +66,27 @@ type Attempt struct {
 	tampered bool
 }
 
-// lane is an attempt at one node.
-type lane struct {
+// nodeState is an attempt at one node.
+type nodeState struct {
 	Outcome
-	// highest is the node's highest number before our key stood. counted is the number that it
+	// highestBefore is the node's highest number before our key stood. counted is the number that it
 	// has counted while our key stood, and raised the last that it was asked to count.
-	highest, counted, raised uint64
-	// until is when the node's part in the validity ends, zero while it has none. expires is the
+	highestBefore, counted, askedToCount uint64
+	// validUntil is when the node's part in the validity ends, zero while it has none. expires is the
 	// earliest that the lease can end there by itself.
-	until, expires Instant
-	// heard is when the newest request was sent whose answer tells of the lease.
-	heard Instant
-	// unsure is since when the node owes the answer to something that takes, or zero.
-	unsure Instant
-	// ends is when the node has nothing of ours any more, whatever became of releases.
-	ends Instant
+	validUntil, earliestExpiry Instant
+	// newestSent is when the newest request was sent whose answer tells of the lease.
+	newestSent Instant
+	// unackedSince is since when the node owes the answer to something that takes, or zero.
+	unackedSince Instant
+	// latestExpiry is when the node has nothing of ours any more, whatever became of releases.
+	latestExpiry Instant
 	// restart is the Event.Restart under which it last granted or extended.
 	restart string
-	spot
+	nodeLineState
 
-	part part
-	key  presence
+	status nodeStatus
+	key    keyState
 	// held tells that the node has the lease, as far as is known. broken tells that it refuses
 	// extensions, and kept that it keeps the name for somebody else.
 	held, broken, kept bool
@@ -96,28 +96,28 @@ type lane struct {
 	inspected bool
 }
 
-// part is what a node has made of the present turn.
-type part uint8
+// nodeStatus is what a node has made of the present turn.
+type nodeStatus uint8
 
 const (
-	owing   part = iota // no outcome yet
-	yes                 // it did what was asked
-	no                  // it did not, or that is unknown
-	missing             // it does not have the lease
+	statusPending nodeStatus = iota // no outcome yet
+	statusOK                        // it did what was asked
+	statusFailed                    // it did not, or that is unknown
+	statusMissing                   // it does not have the lease
 )
 
-// presence says whether a node has a key with the present id.
-type presence uint8
+// keyState says whether a node has a key with the present id.
+type keyState uint8
 
 const (
-	absent   presence = iota // nothing was sent, or it was released
-	refused                  // the frame was refused, and is undone all the same
-	possible                 // it has, or may have
+	keyAbsent   keyState = iota // nothing was sent, or it was released
+	keyRefused                  // the frame was refused, and is undone all the same
+	keyPossible                 // it has, or may have
 )
 
 // NewAttempt returns an attempt that waits for Begin.
 func NewAttempt(cfg *Config, r Request) *Attempt {
-	return &Attempt{cfg: cfg, req: r, id: r.ID, lanes: make([]lane, cfg.Nodes)}
+	return &Attempt{cfg: cfg, req: r, id: r.ID, nodes: make([]nodeState, cfg.Nodes)}
 }
 
 // Step takes in what happened at now, and appends to effects what is to be done about it.
@@ -128,8 +128,8 @@ func (a *Attempt) Step(now Instant, ev *Event, effects []Effect) []Effect {
 	case EventBegin:
 		a.begin(now, ev.LocalWaiters)
 	case EventStartRound:
-		a.unheard = ev.CannotSubscribe
-		if ev.LocalWaiters && a.turn == 0 && a.member == "" && a.mayStand(now) { // a line has formed since Begin
+		a.cannotSubscribe = ev.CannotSubscribe
+		if ev.LocalWaiters && a.seq == 0 && a.place == "" && a.mayStand(now) { // a line has formed since Begin
 			a.stand(now)
 		} else {
 			a.beginRound(now, ev.Blocked, ev.Contested)
@@ -163,11 +163,11 @@ func (a *Attempt) Step(now Instant, ev *Event, effects []Effect) []Effect {
 // hear takes in the outcome of an ask.
 func (a *Attempt) hear(now Instant, ev *Event) {
 	if !ev.AfterFailure {
-		a.open--
+		a.unanswered--
 	}
-	l := &a.lanes[ev.Msg.Node]
-	if ev.Kind == EventAnswered && ev.Msg.Kind.Stores() && ev.Msg.ID == a.id && ev.Sent == l.unsure {
-		l.unsure = 0
+	l := &a.nodes[ev.Msg.Node]
+	if ev.Kind == EventAnswered && ev.Msg.Kind.Stores() && ev.Msg.ID == a.id && ev.Sent == l.unackedSince {
+		l.unackedSince = 0
 	}
 	switch ev.Msg.Kind {
 	case protocol.Acquire, protocol.Replace:
@@ -190,27 +190,27 @@ func (a *Attempt) hear(now Instant, ev *Event) {
 
 // Due is when the attempt wants a Timer, or zero.
 func (a *Attempt) Due() Instant {
-	due := monotime.Earlier(a.next, a.lineDue())
+	due := monotime.Earlier(a.timerAt, a.lineDue())
 	switch a.phase {
-	case holding, moving:
-		return monotime.Earlier(due, a.until)
-	case releasing:
-		return a.linger.at
+	case phaseHolding, phaseMoving:
+		return monotime.Earlier(due, a.validUntil)
+	case phaseReleasing:
+		return a.releaseDeadline.at
 	}
 	return due
 }
 
 func (a *Attempt) tick(now Instant) {
-	if a.next.Reached(now) {
-		a.next = 0
+	if a.timerAt.Reached(now) {
+		a.timerAt = 0
 		switch a.phase {
-		case pausing:
+		case phaseBackoff:
 			a.endPause()
-		case holding:
+		case phaseHolding:
 			a.renew(now)
 		}
 	}
-	if a.phase == releasing && a.linger.passed(now) {
+	if a.phase == phaseReleasing && a.releaseDeadline.passed(now) {
 		a.released(EndingUnconfirmed)
 	}
 	a.tickLine(now)
@@ -225,22 +225,22 @@ type Proposer interface {
 
 // Wants reports whether ask, which has not been written, still serves a purpose.
 func (a *Attempt) Wants(now Instant, ask *Message) bool {
-	current := ask.Seq == a.turn
+	current := ask.Seq == a.seq
 	switch ask.Kind {
 	case protocol.Acquire, protocol.Replace: // a late grant is one node more for the lease
-		return current && a.phase == voting || a.phase == holding && ask.ID == a.id
+		return current && a.phase == phaseVoting || a.phase == phaseHolding && ask.ID == a.id
 	case protocol.Raise:
-		return current && a.phase == voting
+		return current && a.phase == phaseVoting
 	case protocol.Extend:
-		return current && a.phase == holding
+		return current && a.phase == phaseHolding
 	case protocol.Join:
 		return current && a.lasts()
 	case protocol.Enter:
 		return a.inLine
 	case protocol.Inspect:
-		return a.phase == releasing
+		return a.phase == phaseReleasing
 	case protocol.Probe, protocol.Recall:
-		return current && a.phase == judging
+		return current && a.phase == phaseJudging
 	}
 	return a.owes(now, ask)
 }
@@ -253,11 +253,11 @@ func (a *Attempt) BuildOp(now Instant, ask *Message, p Proposer) protocol.Op {
 		Kind: ask.Kind, Mode: a.req.Mode, Name: a.req.Name, ID: ask.ID, Owner: a.req.Owner,
 		TTL: a.req.TTL.Milliseconds(),
 	}
-	l := &a.lanes[ask.Node]
+	l := &a.nodes[ask.Node]
 	switch ask.Kind {
 	case protocol.Acquire, protocol.Replace, protocol.Join:
-		op.Token, op.Place, l.raised = a.token, a.member, a.token
-		l.key, l.unsure = possible, monotime.Earlier(l.unsure, now)
+		op.Token, op.Place, l.askedToCount = a.token, a.place, a.token
+		l.key, l.unackedSince = keyPossible, monotime.Earlier(l.unackedSince, now)
 		l.outlast(now, a.req.TTL)
 		if ask.Kind == protocol.Replace {
 			op.ID, op.NewID = a.req.FormerID, ask.ID
@@ -267,11 +267,11 @@ func (a *Attempt) BuildOp(now Instant, ask *Message, p Proposer) protocol.Op {
 	case protocol.Extend:
 		l.outlast(now, a.req.TTL)
 	case protocol.Enter:
-		op.Place, op.Ticket, l.placed, l.entering = a.member, a.ticket, true, false
+		op.Place, op.Ticket, l.mayHavePlace, l.enterQueued = a.place, a.ticket, true, false
 		l.outlast(now, protocol.LineLife*time.Millisecond)
 	case protocol.Release:
 		if ask.Leave && !a.inLine {
-			op.Place = a.member
+			op.Place = a.place
 		}
 	}
 	return op
@@ -291,10 +291,10 @@ func (a *Attempt) draw(now Instant, k protocol.Kind, p Proposer) {
 
 // beginTurn has every node owe an outcome.
 func (a *Attempt) beginTurn(now Instant) {
-	a.turn++
-	a.begun, a.next = now, 0
-	for i := range a.lanes {
-		a.lanes[i].part, a.lanes[i].inspected = owing, false
+	a.seq++
+	a.startedAt, a.timerAt = now, 0
+	for i := range a.nodes {
+		a.nodes[i].status, a.nodes[i].inspected = statusPending, false
 	}
 }
 
@@ -302,30 +302,32 @@ func (a *Attempt) beginTurn(now Instant) {
 func (a *Attempt) ask(node int, k protocol.Kind) { a.send(Message{Kind: k, Node: node, ID: a.id}) }
 
 func (a *Attempt) send(ask Message) {
-	ask.Seq = a.turn
-	a.open++
+	ask.Seq = a.seq
+	a.unanswered++
 	a.effects = append(a.effects, Effect{EffectSend, ask})
 }
 
 func (a *Attempt) tell(k EffectKind) { a.effects = append(a.effects, Effect{Kind: k}) }
 
 // count is how many nodes are so.
-func (a *Attempt) count(is func(*lane) bool) int {
+func (a *Attempt) count(is func(*nodeState) bool) int {
 	n := 0
-	for i := range a.lanes {
-		if is(&a.lanes[i]) {
+	for i := range a.nodes {
+		if is(&a.nodes[i]) {
 			n++
 		}
 	}
 	return n
 }
 
-func (a *Attempt) parts(p part) int { return a.count(func(l *lane) bool { return l.part == p }) }
+func (a *Attempt) parts(p nodeStatus) int {
+	return a.count(func(l *nodeState) bool { return l.status == p })
+}
 
 // serial is the end of the first id, counted on by the turns.
 func (a *Attempt) serial() uint32 {
 	first, _ := strconv.ParseUint(a.req.ID[protocol.WaiterDigits:], 16, 32)
-	return uint32(first) + uint32(a.turn)
+	return uint32(first) + uint32(a.seq)
 }
 
 // freshID returns an id that no round before had.
@@ -352,10 +354,10 @@ func (a *Attempt) Token() uint64 { return a.token }
 func (a *Attempt) ByClock() bool { return a.byClock }
 
 // StartedAt is when the last round, renewal or release began.
-func (a *Attempt) StartedAt() Instant { return a.begun }
+func (a *Attempt) StartedAt() Instant { return a.startedAt }
 
 // Held reports whether the lease was held at the last step, and is not being moved out.
-func (a *Attempt) Held() bool { return a.phase == holding }
+func (a *Attempt) Held() bool { return a.phase == phaseHolding }
 
 // Queued reports whether the attempt waits for Go.
-func (a *Attempt) Queued() bool { return a.phase == ready }
+func (a *Attempt) Queued() bool { return a.phase == phaseReady }

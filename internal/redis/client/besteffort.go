@@ -30,6 +30,6 @@ func (e *TooLongError) Error() string {
 
 // tooLong reports whether a task would store or extend a lease that checked clients cut.
 func (l *Link) tooLong(t *task) bool {
-	lasts := t.ask.Kind.Stores() || t.ask.Kind == protocol.Extend
-	return l.longest != 0 && lasts && t.attempt != nil && t.attempt.req.TTL > l.longest
+	lasts := t.msg.Kind.Stores() || t.msg.Kind == protocol.Extend
+	return l.declaredMaxTTL != 0 && lasts && t.attempt != nil && t.attempt.req.TTL > l.declaredMaxTTL
 }

@@ -3,31 +3,31 @@ package client
 import "example.com/redlock/internal/redis/protocol"
 
 // unexplained reports whether the node has refused a frame, and its undo has yet to say for whom.
-func (l *lane) unexplained() bool {
-	return l.part == owing && l.key == refused && l.Response == ResponseNo && l.Holder == nil
+func (l *nodeState) unexplained() bool {
+	return l.status == statusPending && l.key == keyRefused && l.Response == ResponseNo && l.Holder == nil
 }
 
 // inquire notes whether a node has more to say of a lost round. The undo tells who has the
 // name. A node that got no frame is asked. So is one in quarantine, if the caller does not wait
 // for holders: it keeps up the leases that it has.
 func (a *Attempt) inquire(node int) {
-	l := &a.lanes[node]
+	l := &a.nodes[node]
 	takeover := a.req.FormerID != ""
 	switch {
 	case l.keptForUnknown():
 		a.look(node, protocol.Recall)
-	case l.Fault.SitsOut() && a.req.NoWait && !takeover, l.Fault == nil && l.Response == ResponseNone && l.raised == 0:
+	case l.Fault.SitsOut() && a.req.NoWait && !takeover, l.Fault == nil && l.Response == ResponseNone && l.askedToCount == 0:
 		a.look(node, protocol.Probe)
-	case l.Fault != nil, l.part == yes:
-	case l.Response == ResponseNone, l.key != absent && !takeover:
-		l.part = owing
+	case l.Fault != nil, l.status == statusOK:
+	case l.Response == ResponseNone, l.key != keyAbsent && !takeover:
+		l.status = statusPending
 	}
 }
 
 // look asks a node, once for a lost round, who has the name.
 func (a *Attempt) look(node int, k protocol.Kind) {
-	l := &a.lanes[node]
-	l.part = owing
+	l := &a.nodes[node]
+	l.status = statusPending
 	if !l.inspected {
 		l.inspected = true
 		a.ask(node, k)
@@ -35,11 +35,11 @@ func (a *Attempt) look(node int, k protocol.Kind) {
 }
 
 // keptForUnknown reports whether the node keeps the name, and has yet to say for whom and how long.
-func (l *lane) keptForUnknown() bool { return l.Holder != nil && *l.Holder == keeper }
+func (l *nodeState) keptForUnknown() bool { return l.Holder != nil && *l.Holder == keeper }
 
 // explained takes in what an undo or a look says of a lost round.
-func (a *Attempt) explained(now Instant, l *lane, ev *Event) {
-	if ev.Msg.Seq != a.turn || a.until != 0 || ev.Msg.ID != a.id || a.phase == voting {
+func (a *Attempt) explained(now Instant, l *nodeState, ev *Event) {
+	if ev.Msg.Seq != a.seq || a.validUntil != 0 || ev.Msg.ID != a.id || a.phase == phaseVoting {
 		return
 	}
 	switch {
@@ -65,24 +65,24 @@ func (a *Attempt) explained(now Instant, l *lane, ev *Event) {
 	case ev.Answer.Line:
 		l.Response = ResponseBehind
 	}
-	if a.phase == judging && l.part == owing {
-		l.part = no
+	if a.phase == phaseJudging && l.status == statusPending {
+		l.status = statusFailed
 		a.judge(now)
 	}
 }
 
 // heardEnough reports whether further answers would not change the verdict of a lost round.
 func (a *Attempt) heardEnough() bool {
-	open, quorum, t := a.parts(owing), a.cfg.Quorum, a.tally()
-	unknown, answered := a.count((*lane).keptForUnknown), a.count((*lane).answered)
+	open, quorum, t := a.parts(statusPending), a.cfg.Quorum, a.tally()
+	unknown, answered := a.count((*nodeState).keptForUnknown), a.count((*nodeState).answered)
 	switch reason := t.reason(a.cfg); {
-	case a.open == 0, open == 0 && reason != ReasonUndecided, reason.final():
+	case a.unanswered == 0, open == 0 && reason != ReasonUndecided, reason.final():
 		return true
 	case reason == ReasonUndecided, t.endless > 0: // more keys without an end would be final
 		return false
 	case unknown > 0 && t.against-unknown < quorum: // the caller is to hear until when the name is kept
 		return false
-	case t.against < quorum && a.count((*lane).unexplained) > 0: // an undo may still name the holder
+	case t.against < quorum && a.count((*nodeState).unexplained) > 0: // an undo may still name the holder
 		return false
 	case a.probing && a.looksFree(open):
 		return false
@@ -94,12 +94,12 @@ func (a *Attempt) heardEnough() bool {
 
 // looksFree reports whether a round could be won, if so many more nodes are free than have said so.
 func (a *Attempt) looksFree(more int) bool {
-	free := more + a.count(func(l *lane) bool { return l.Response == ResponseFree })
-	kept := a.count(func(l *lane) bool { return l.Response == ResponseNo && l.Holder.Holder == protocol.KeptHolder })
+	free := more + a.count(func(l *nodeState) bool { return l.Response == ResponseFree })
+	kept := a.count(func(l *nodeState) bool { return l.Response == ResponseNo && l.Holder.Holder == protocol.KeptHolder })
 	return free > a.cfg.spare() && free+kept >= a.cfg.Quorum
 }
 
 // answered reports whether the node is no part of an outage.
-func (l *lane) answered() bool {
+func (l *nodeState) answered() bool {
 	return l.Response != ResponseNone || l.Fault.SitsOut() && l.Fault.Kind != FaultStuck
 }

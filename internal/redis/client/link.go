@@ -15,7 +15,7 @@ const (
 	maxOthers = 64
 	// A near node has minFlights full flights under way at most. The rest waits here, where
 	// extensions can pass it. A far one gets one for each millisecond away, up to maxFlights.
-	minFlights, maxFlights = 4, 16
+	minInFlight, maxInFlight = 4, 16
 )
 
 // Link is the way to one node, and what the client knows of it.
@@ -24,46 +24,46 @@ type Link struct {
 	Clock *ClockWatch
 
 	node int
-	// urgent are the extensions that wait to be written, enters the Enters, and queue all else.
+	// extensions are the extensions that wait to be written, enters the Enters, and queue all else.
 	// later are releases that wait to be repeated.
-	urgent, queue, enters, later queue[task]
-	flights                      []*Batch
-	unanswered                   int
-	// unguarded tells that queue may have a task that needs no guard.
-	unguarded bool
+	extensions, others, enters, retries queue[task]
+	inFlight                            []*Batch
+	inFlightWeight                      int
+	// mayHaveUnguarded tells that queue may have a task that needs no guard.
+	mayHaveUnguarded bool
 
 	// ready tells that the node was greeted, and is as standing says. refused tells that it
 	// answered the greeting, but has no vote. hears tells that its wakes are heard.
-	ready, refused, hears bool
-	// unheard tells that subscribing has failed, and has not succeeded since.
-	unheard  bool
-	standing NodeInfo
-	admitted Instant // when that was found
-	guard    protocol.Guard
-	// longest is the MaxTTL that the node shows to a client with best effort, or zero.
-	longest time.Duration
+	ready, refused, subscribed bool
+	// subscribeFailed tells that subscribing has failed, and has not succeeded since.
+	subscribeFailed bool
+	info            NodeInfo
+	admittedAt      Instant // when that was found
+	guard           protocol.Guard
+	// declaredMaxTTL is the MaxTTL that the node shows to a client with best effort, or zero.
+	declaredMaxTTL time.Duration
 	// restarted tells that the node has shown a new life or no data, and has not voted since.
 	restarted bool
 	// seen has, by shard, what the node's counters are known to have reached.
 	seen map[int]uint64
-	// doubts counts how often the answers under way were distrusted. doubt is why, the last time.
-	doubts int
-	doubt  *Fault
+	// generation counts how often the answers under way were distrusted. doubt is why, the last time.
+	generation    int
+	discardReason *Fault
 	// offset is by how much the node's clock is ahead of ours, rather too little. Zero is unknown.
 	offset time.Duration
 
 	// silent tells that a flight is overdue. stalled is since when that is so, or a greeting has
 	// been waited for, or zero.
-	silent  bool
-	stalled Instant
-	// heard is when the last reply came, and broke when the last flight failed.
-	heard, broke Instant
-	trips        RoundTrips
-	// nearest is the shortest round trip since the last failure. A busy node is late at times, a
+	silent       bool
+	stalledSince Instant
+	// lastReply is when the last reply came, and broke when the last flight failed.
+	lastReply, lastFailure Instant
+	trips                  RoundTrips
+	// shortestTrip is the shortest round trip since the last failure. A busy node is late at times, a
 	// far one always.
-	nearest time.Duration
-	// due is when to sweep.
-	due deadline
+	shortestTrip time.Duration
+	// nextCheck is when to sweep.
+	nextCheck deadline
 }
 
 // StandaloneOp is an operation that belongs to no attempt.
@@ -74,33 +74,33 @@ type StandaloneOp struct {
 	// Dropped may be set to keep the operation from being written.
 	Dropped bool
 
-	ends Instant
+	deadline Instant
 }
 
 // task is an ask of an attempt, or an errand, on its way to a node.
 type task struct {
-	attempt *Attempt
-	errand  *StandaloneOp
-	ask     Message
-	timeout time.Duration
-	// queued is when it began to wait. In Link.later it is when it will.
-	queued Instant
+	attempt    *Attempt
+	standalone *StandaloneOp
+	msg        Message
+	timeout    time.Duration
+	// queuedAt is when it began to wait. In Link.later it is when it will.
+	queuedAt Instant
 	// sent is when it was written last, and seen what was known of its counter then.
 	sent Instant
 	seen uint64
-	// told tells that it has had an outcome. awaited tells that it counts in Client.busy.
-	told, awaited bool
-	// follows tells that it is an extension that must not pass the frame of its lease.
-	follows bool
-	// repeats is how often it was queued again.
-	repeats uint8
+	// reported tells that it has had an outcome. awaited tells that it counts in Client.busy.
+	reported, awaited bool
+	// afterFrame tells that it is an extension that must not pass the frame of its lease.
+	afterFrame bool
+	// retries is how often it was queued again.
+	retries uint8
 }
 
 func (t *task) wanted(now Instant) bool {
-	if t.errand != nil {
-		return !t.errand.Dropped && now < t.errand.ends
+	if t.standalone != nil {
+		return !t.standalone.Dropped && now < t.standalone.deadline
 	}
-	return t.attempt.Wants(now, &t.ask)
+	return t.attempt.Wants(now, &t.msg)
 }
 
 // Batch is a call under way.
@@ -111,11 +111,11 @@ type Batch struct {
 	tasks []task
 	sent  Instant
 	// guard, standing and doubts are the link's when it was sent.
-	guard    protocol.Guard
-	standing NodeInfo
-	doubts   int
-	// passed tells that a later flight has ended before it.
-	passed bool
+	guard      protocol.Guard
+	info       NodeInfo
+	generation int
+	// overtaken tells that a later flight has ended before it.
+	overtaken bool
 }
 
 // weight is what the flight counts in Link.unanswered. A full one of either kind counts the same.
@@ -129,16 +129,16 @@ func (c *Machine) Run(now Instant, node int, e *StandaloneOp) {
 
 func (c *Machine) errandTask(now Instant, node int, e *StandaloneOp) task {
 	timeout := max(DefaultTimeout, c.Timeout(now, c.cfg.MaxTTL))
-	e.ends = now.Add(timeout + slowestAnswer)
-	return task{errand: e, ask: Message{Kind: e.Op.Kind, Node: node}, timeout: timeout}
+	e.deadline = now.Add(timeout + slowestAnswer)
+	return task{standalone: e, msg: Message{Kind: e.Op.Kind, Node: node}, timeout: timeout}
 }
 
 // submit queues a task, unless it has no chance.
 func (c *Machine) submit(now Instant, t task) {
-	l := &c.links[t.ask.Node]
+	l := &c.links[t.msg.Node]
 	c.await(&t, true)
-	if t.ask.Kind != protocol.Acquire { // Go has just looked
-		if f := c.bar(now, l, t.ask.Kind, t.timeout); f != nil {
+	if t.msg.Kind != protocol.Acquire { // Go has just looked
+		if f := c.bar(now, l, t.msg.Kind, t.timeout); f != nil {
 			c.fail(now, &t, f)
 			return
 		}
@@ -150,7 +150,7 @@ func (c *Machine) submit(now Instant, t task) {
 // to a silent or refused node: they cannot grant anything.
 func (c *Machine) bar(now Instant, l *Link, k protocol.Kind, timeout time.Duration) *Fault {
 	switch {
-	case c.shut, c.closing && k.Guarded():
+	case c.shutDown, c.closing && k.Guarded():
 		return &Fault{Kind: FaultClosed}
 	case !k.Guarded():
 		return nil
@@ -160,33 +160,33 @@ func (c *Machine) bar(now Instant, l *Link, k protocol.Kind, timeout time.Durati
 		return f
 	case l.Clock.Suspect(now) > 0:
 		return &Fault{Kind: FaultClockMoved, Left: l.Clock.Suspect(now)}
-	case l.stalled != 0 && now.Sub(l.stalled) > timeout:
+	case l.stalledSince != 0 && now.Sub(l.stalledSince) > timeout:
 		return &Fault{Kind: FaultStalled}
-	case k == protocol.Enter && !l.hears:
+	case k == protocol.Enter && !l.subscribed:
 		return &Fault{Kind: FaultNotSubscribed}
 	}
 	return nil
 }
 
 func (l *Link) push(now Instant, t task) {
-	t.queued = now
-	switch t.ask.Kind {
+	t.queuedAt = now
+	switch t.msg.Kind {
 	case protocol.Extend:
-		t.follows = l.hurryFrame(t.attempt)
-		l.urgent.push(t)
+		t.afterFrame = l.hurryFrame(t.attempt)
+		l.extensions.push(t)
 	case protocol.Enter:
 		l.enters.push(t)
 	default:
-		l.queue.push(t)
-		l.unguarded = l.unguarded || !t.ask.Kind.Guarded()
+		l.others.push(t)
+		l.mayHaveUnguarded = l.mayHaveUnguarded || !t.msg.Kind.Guarded()
 	}
-	if !l.takes(t.ask.Kind) {
-		l.stalled = monotime.Earlier(l.stalled, now)
+	if !l.takes(t.msg.Kind) {
+		l.stalledSince = monotime.Earlier(l.stalledSince, now)
 	}
 	l.sweepBy(now.Add(t.timeout))
 }
 
-func (l *Link) waiting() int { return l.urgent.len() + l.queue.len() + l.enters.len() }
+func (l *Link) waiting() int { return l.extensions.len() + l.others.len() + l.enters.len() }
 
 // dropUnwanted fails at once what an attempt has queued in vain. A slow node may be far behind.
 func (c *Machine) dropUnwanted(now Instant, a *Attempt) {
@@ -212,12 +212,12 @@ func (l *Link) takes(k protocol.Kind) bool {
 // hurryFrame makes the frame of a lease urgent if it still waits, and reports whether it did. The
 // node has nothing to extend before.
 func (l *Link) hurryFrame(a *Attempt) (found bool) {
-	if at := &a.lanes[l.node]; at.raised != 0 || at.Response != ResponseNone || at.Fault != nil {
+	if at := &a.nodes[l.node]; at.askedToCount != 0 || at.Response != ResponseNone || at.Fault != nil {
 		return false
 	}
-	l.queue.filterWhile(func() bool { return !found }, func(t *task) (stay bool) {
-		if found = t.attempt == a && t.ask.ID == a.id && t.ask.Kind == a.frame(); found {
-			l.urgent.push(*t)
+	l.others.filterWhile(func() bool { return !found }, func(t *task) (stay bool) {
+		if found = t.attempt == a && t.msg.ID == a.id && t.msg.Kind == a.frame(); found {
+			l.extensions.push(*t)
 		}
 		return !found
 	})
@@ -234,16 +234,16 @@ func (l *Link) NeedsHello() bool { return !l.ready && l.waiting() > 0 }
 // HasBatch reports whether Take has something to do.
 func (l *Link) HasBatch() bool {
 	switch {
-	case l.unanswered >= maxBatch*min(max(int(l.nearest/time.Millisecond), minFlights), maxFlights):
+	case l.inFlightWeight >= maxBatch*min(max(int(l.shortestTrip/time.Millisecond), minInFlight), maxInFlight):
 		return false
 	case l.takes(protocol.Acquire):
 		return l.waiting() > 0
 	}
-	return l.takes(protocol.Release) && l.unguarded
+	return l.takes(protocol.Release) && l.mayHaveUnguarded
 }
 
 // Idle reports whether the node owes no answer.
-func (l *Link) Idle() bool { return len(l.flights) == 0 }
+func (l *Link) Idle() bool { return len(l.inFlight) == 0 }
 
 // NextBatch returns what is to be written to a node now, or nil. The host writes flights in the order
 // in which it takes them, and calls Land for each.
@@ -252,12 +252,12 @@ func (c *Machine) NextBatch(now Instant, node int) *Batch {
 	for l.HasBatch() {
 		tasks := make([]task, 0, min(l.waiting(), maxBatch))
 		// Extensions leave some room, or a process with too many leases could release none.
-		tasks = c.takeFrom(now, l, &l.urgent, tasks, maxBatch-min(l.queue.len()+l.enters.len(), maxOthers))
+		tasks = c.takeFrom(now, l, &l.extensions, tasks, maxBatch-min(l.others.len()+l.enters.len(), maxOthers))
 		most := min(len(tasks)+maxOthers, maxBatch)
 		// The line is advice, so it gets a small share, and what frames and releases leave.
-		tasks = c.takeFrom(now, l, &l.enters, tasks, most-min(l.queue.len(), maxOthers*3/4))
-		tasks = c.takeFrom(now, l, &l.queue, tasks, most)
-		l.unguarded = l.unguarded && len(tasks) == most
+		tasks = c.takeFrom(now, l, &l.enters, tasks, most-min(l.others.len(), maxOthers*3/4))
+		tasks = c.takeFrom(now, l, &l.others, tasks, most)
+		l.mayHaveUnguarded = l.mayHaveUnguarded && len(tasks) == most
 		var f *Batch
 		if len(tasks) > 0 {
 			f = c.launch(now, l, tasks)
@@ -273,14 +273,14 @@ func (c *Machine) NextBatch(now Instant, node int) *Batch {
 func (c *Machine) takeFrom(now Instant, l *Link, q *queue[task], tasks []task, most int) []task {
 	q.filterWhile(func() bool { return len(tasks) < most }, func(t *task) (stay bool) {
 		switch {
-		case t.ask.Kind == protocol.Acquire && t.sent != 0 && l.ready: // a frame is never sent twice
+		case t.msg.Kind == protocol.Acquire && t.sent != 0 && l.ready: // a frame is never sent twice
 			c.fail(now, t, &Fault{Kind: FaultChanged})
-		case !l.takes(t.ask.Kind):
+		case !l.takes(t.msg.Kind):
 			return true
 		case !t.wanted(now):
 			c.fail(now, t, &Fault{Kind: FaultUnwanted})
 		case l.tooLong(t):
-			c.fail(now, t, &Fault{Kind: FaultMismatch, Err: &TooLongError{MaxTTL: l.longest}})
+			c.fail(now, t, &Fault{Kind: FaultMismatch, Err: &TooLongError{MaxTTL: l.declaredMaxTTL}})
 		default:
 			tasks = append(tasks, *t)
 		}
@@ -292,9 +292,9 @@ func (c *Machine) takeFrom(now Instant, l *Link, q *queue[task], tasks []task, m
 // rank orders the operations of a flight so that those of one script stand together. No release
 // passes what it is to undo: that is not wanted any more.
 func rank(t *task) int {
-	switch t.ask.Kind {
+	switch t.msg.Kind {
 	case protocol.Extend:
-		if t.follows {
+		if t.afterFrame {
 			return 4
 		}
 		return 0
@@ -311,18 +311,18 @@ func rank(t *task) int {
 // launch makes a flight of tasks.
 func (c *Machine) launch(now Instant, l *Link, tasks []task) *Batch {
 	slices.SortStableFunc(tasks, func(a, b task) int { return rank(&a) - rank(&b) })
-	f := &Batch{link: l, tasks: tasks, sent: now, guard: l.guard, standing: l.standing, doubts: l.doubts}
+	f := &Batch{link: l, tasks: tasks, sent: now, guard: l.guard, info: l.info, generation: l.generation}
 	f.Call = protocol.Call{Keys: c.cfg.Keys, BestEffort: c.cfg.BestEffort, MaxTTL: c.cfg.MaxTTL.Milliseconds(), Ops: make([]protocol.Op, len(tasks))}
 	if l.ready {
-		f.Call.Guard, f.Call.Durable = l.standing.Guard, l.standing.Durable
+		f.Call.Guard, f.Call.Durable = l.info.Guard, l.info.Durable
 		f.Call.Evictions = l.watchesEvictions(now)
 	}
 	for i := range tasks {
 		t, op := &tasks[i], &f.Call.Ops[i]
-		if t.sent = now; t.errand != nil {
-			*op = t.errand.Op
+		if t.sent = now; t.standalone != nil {
+			*op = t.standalone.Op
 		} else {
-			*op = t.attempt.BuildOp(now, &t.ask, c)
+			*op = t.attempt.BuildOp(now, &t.msg, c)
 		}
 		if op.Kind.Stores() {
 			op.Expires = l.Time(now)/1000 + op.TTL
@@ -332,8 +332,8 @@ func (c *Machine) launch(now Instant, l *Link, tasks []task) *Batch {
 		}
 		l.sweepBy(now.Add(t.timeout))
 	}
-	l.flights = append(l.flights, f)
-	l.unanswered += f.weight()
+	l.inFlight = append(l.inFlight, f)
+	l.inFlightWeight += f.weight()
 	return f
 }
 
@@ -341,22 +341,22 @@ func (c *Machine) launch(now Instant, l *Link, tasks []task) *Batch {
 func (c *Machine) await(t *task, awaited bool) {
 	switch {
 	case awaited && !t.awaited:
-		c.busy++
+		c.awaited++
 	case !awaited && t.awaited:
-		c.busy--
+		c.awaited--
 	}
 	t.awaited = awaited
 }
 
 // fail tells that a task has no answer, unless that was told before.
 func (c *Machine) fail(now Instant, t *task, f *Fault) {
-	if c.await(t, false); t.told {
+	if c.await(t, false); t.reported {
 		return
 	}
-	t.told = true
-	ev := Event{Kind: EventFailed, Msg: t.ask, Fault: f, Sent: t.sent}
-	if t.errand != nil {
-		t.errand.tell(now, &ev, protocol.Answer{})
+	t.reported = true
+	ev := Event{Kind: EventFailed, Msg: t.msg, Fault: f, Sent: t.sent}
+	if t.standalone != nil {
+		t.standalone.tell(now, &ev, protocol.Answer{})
 	} else {
 		c.post(t.attempt, ev)
 	}

@@ -24,7 +24,7 @@ func TestInAClusterAReleaseSitsOutAFailover(t *testing.T) {
 			r.pass(tt.down)
 			r.greet(0)
 			r.land(r.take(0, "release"))
-			if a.phase != over || a.Ending() != tt.want {
+			if a.phase != phaseDone || a.Ending() != tt.want {
 				t.Errorf("phase %d, ending %d, want ending %d", a.phase, a.Ending(), tt.want)
 			}
 		})

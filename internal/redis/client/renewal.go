@@ -9,12 +9,12 @@ import (
 // renew begins a renewal, unless one is under way. Every node is asked, because one that was
 // silent may have the lease, too.
 func (a *Attempt) renew(now Instant) {
-	if a.phase != holding || a.renewing {
+	if a.phase != phaseHolding || a.renewing {
 		return
 	}
 	a.beginTurn(now)
 	a.renewing = true
-	for i := range a.lanes {
+	for i := range a.nodes {
 		a.ask(i, protocol.Extend)
 	}
 }
@@ -22,79 +22,79 @@ func (a *Attempt) renew(now Instant) {
 func (a *Attempt) stopRenewal() {
 	a.req.NoRenew = true
 	if a.lasts() {
-		a.next = 0
+		a.timerAt = 0
 	}
 }
 
 // renewed takes in the outcome of an extension or a join. An answer to an earlier renewal is
 // true of its node all the same, unless a newer one has overtaken it.
-func (a *Attempt) renewed(now Instant, l *lane, ev *Event) {
-	current := ev.Msg.Seq == a.turn
+func (a *Attempt) renewed(now Instant, l *nodeState, ev *Event) {
+	current := ev.Msg.Seq == a.seq
 	if !a.lasts() || ev.Kind == EventFailed && !current {
 		return
 	}
-	part := no
+	part := statusFailed
 	if ev.Kind == EventFailed {
 		l.note(now, ev)
-	} else if ev.Sent >= l.heard {
-		l.heard = ev.Sent
+	} else if ev.Sent >= l.newestSent {
+		l.newestSent = ev.Sent
 		l.note(now, ev)
 		part = a.learn(now, l, ev)
 	}
-	if a.phase == holding && current {
-		l.part = part
+	if a.phase == phaseHolding && current {
+		l.status = part
 		a.decideRenewal(now)
 	}
 }
 
 // learn takes in what the answer to an extension or a join says of the lease.
-func (a *Attempt) learn(now Instant, l *lane, ev *Event) part {
+func (a *Attempt) learn(now Instant, l *nodeState, ev *Event) nodeStatus {
 	ans := ev.Answer
 	ours := ans.Holder == a.id || a.req.Mode == protocol.Shared && ans.Holder == protocol.SharedHolder
 	switch {
 	case ans.Code == protocol.Done:
-		l.key = possible
+		l.key = keyPossible
 		a.ack(l, ev)
 		a.prolong()
-		if l.until <= now {
-			return no
+		if l.validUntil <= now {
+			return statusFailed
 		}
-		return yes
+		return statusOK
 	case ans.Code == protocol.Broken && ours:
 		a.noteBroken(l)
-		return no
+		return statusFailed
 	case ev.Msg.Kind == protocol.Join:
-		return no
+		return statusFailed
 	}
 	if l.owed(now) {
 		a.effects = append(a.effects, Effect{EffectVanished, ev.Msg})
 	}
 	if l.keepsRivalsOut(ev) {
-		l.expires = 0
-		return no
+		l.earliestExpiry = 0
+		return statusFailed
 	}
-	a.tampered = a.tampered || now < l.until
+	a.tampered = a.tampered || now < l.validUntil
 	a.vanish(now, l)
 	if ans.Code == protocol.Barred {
 		a.noteBroken(l)
 	}
 	if ans.Code == protocol.Absent || ours {
-		return missing
+		return statusMissing
 	}
-	return no
+	return statusFailed
 }
 
 // noteBroken takes in that a node will never extend the lease again.
-func (a *Attempt) noteBroken(l *lane) {
+func (a *Attempt) noteBroken(l *nodeState) {
 	l.broken, a.tampered = true, true
-	if a.lasts() && a.count(func(l *lane) bool { return l.broken }) > a.cfg.spare() {
+	if a.lasts() && a.count(func(l *nodeState) bool { return l.broken }) > a.cfg.spare() {
 		a.lose(EndingBroken)
 	}
 }
 
 // keepsRivalsOut reports whether a node that lacks the lease still stands by what it granted. A
 // quarantine outlasts all that was granted before the restart, but not what was extended since.
-func (l *lane) keepsRivalsOut(ev *Event) bool {
+func (l *nodeState) keepsRivalsOut(ev *Event) bool {
 	code := ev.Answer.Code
 	return ev.Restart != "" && ev.Restart != l.restart && (code == protocol.Absent || code == protocol.Held || code == protocol.Broken)
 }
@@ -102,7 +102,7 @@ func (l *lane) keepsRivalsOut(ev *Event) bool {
 // decideRenewal moves a renewal on. It is won when a quorum has extended or joined before the old
 // validity ended: then the old quorum and the new one were held at once, and nobody was in between.
 func (a *Attempt) decideRenewal(now Instant) {
-	extended := a.parts(yes)
+	extended := a.parts(statusOK)
 	if a.renewing && extended >= a.cfg.Quorum {
 		a.renewing, a.tampered = false, false
 		a.planRenewal()
@@ -110,15 +110,15 @@ func (a *Attempt) decideRenewal(now Instant) {
 	}
 	// A break by an earlier version bars no join. So without a quorum the holder first hears all
 	// nodes, and looks for signs of one itself.
-	if extended >= a.cfg.Quorum || extended > 0 && a.parts(owing) == 0 && !a.tampered {
+	if extended >= a.cfg.Quorum || extended > 0 && a.parts(statusPending) == 0 && !a.tampered {
 		a.join()
 	}
 	// After a sign of a break the other answers may show that the lease is lost, and not just short of votes.
-	mayBeLost := a.tampered && a.parts(owing) > 0
+	mayBeLost := a.tampered && a.parts(statusPending) > 0
 	if a.renewing && !a.mayRenew() && !mayBeLost {
 		a.renewing = false
 		if !a.req.NoRenew {
-			a.next = now.Add(renewAgain(a.until.Sub(now), a.dice()))
+			a.timerAt = now.Add(renewAgain(a.validUntil.Sub(now), a.dice()))
 		}
 		a.tell(EffectNotExtended)
 	}
@@ -126,18 +126,18 @@ func (a *Attempt) decideRenewal(now Instant) {
 
 // mayRenew reports whether the renewal under way can still reach a quorum.
 func (a *Attempt) mayRenew() bool {
-	possible := a.parts(yes) + a.parts(owing)
+	possible := a.parts(statusOK) + a.parts(statusPending)
 	if possible > 0 && !a.tampered {
-		possible += a.parts(missing)
+		possible += a.parts(statusMissing)
 	}
 	return possible >= a.cfg.Quorum
 }
 
 // join asks the nodes that miss the lease to store it. So any quorum will do to keep it.
 func (a *Attempt) join() {
-	for i := range a.lanes {
-		if l := &a.lanes[i]; l.part == missing {
-			l.part = owing
+	for i := range a.nodes {
+		if l := &a.nodes[i]; l.status == statusMissing {
+			l.status = statusPending
 			a.ask(i, protocol.Join)
 		}
 	}
@@ -146,7 +146,7 @@ func (a *Attempt) join() {
 // joinIfRefused spreads a lease that is moved out. A handle is never renewed, and its next owner
 // cannot have nodes join: it does not know whether the lease is still valid.
 func (a *Attempt) joinIfRefused(node int) {
-	l := &a.lanes[node]
+	l := &a.nodes[node]
 	if l.Response == ResponseNo && !l.held && !a.tampered {
 		a.ask(node, protocol.Join)
 	}
@@ -161,9 +161,9 @@ func (a *Attempt) planRenewal() {
 	}
 	every := a.req.TTL / 3
 	grid := every / 100
-	a.next = a.begun.Add(every - jitter(every/10-grid, a.dice()))
-	a.next -= a.next % Instant(grid)
-	a.next = min(a.next, a.begun.Add(a.until.Sub(a.begun)/2)) // a frame may have been granted less than the TTL
+	a.timerAt = a.startedAt.Add(every - jitter(every/10-grid, a.dice()))
+	a.timerAt -= a.timerAt % Instant(grid)
+	a.timerAt = min(a.timerAt, a.startedAt.Add(a.validUntil.Sub(a.startedAt)/2)) // a frame may have been granted less than the TTL
 }
 
 // renewAgain is how long after a failed renewal the next one begins, with left

@@ -13,17 +13,17 @@ const (
 	minSplitRounds = 5
 )
 
-// retry is what an attempt remembers of its lost rounds.
-type retry struct {
+// retryState is what an attempt remembers of its lost rounds.
+type retryState struct {
 	// tries is how many were lost outside the line.
 	tries int
-	// outage is since when no quorum has answered, or zero. split is since when, outages aside,
+	// outageSince is since when no quorum has answered, or zero. split is since when, outages aside,
 	// no quorum has named one holder.
-	outage, split Instant
-	// judged is the verdict of the last of them, unless the line has been out of reach since.
-	judged *Verdict
-	// cleared tells that a round was repeated because of a line in which nobody waited.
-	cleared bool
+	outageSince, splitSince Instant
+	// lastVerdict is the verdict of the last of them, unless the line has been out of reach since.
+	lastVerdict *Verdict
+	// retriedEmptyLine tells that a round was repeated because of a line in which nobody waited.
+	retriedEmptyLine bool
 	// probing tells that the last round sent no frames, and has not been lost.
 	probing bool
 }
@@ -46,7 +46,7 @@ func (a *Attempt) polls(now Instant) bool {
 }
 
 func (a *Attempt) getReady() {
-	a.phase = ready
+	a.phase = phaseReady
 	a.tell(EffectReady)
 }
 
@@ -63,13 +63,13 @@ func (a *Attempt) judge(now Instant) {
 	v := a.readVerdict()
 	// A quorum that granted, and whose undo woke nobody, had only the places of dead processes.
 	// Those are gone now, so the round does not count.
-	granted := a.count(func(l *lane) bool { return l.Response == ResponseYes || l.Response == ResponseYielded })
-	if !a.cleared && granted >= a.cfg.Quorum && !v.Reason.final() && !a.mayStand(now) {
-		a.cleared = true
+	granted := a.count(func(l *nodeState) bool { return l.Response == ResponseYes || l.Response == ResponseYielded })
+	if !a.retriedEmptyLine && granted >= a.cfg.Quorum && !v.Reason.final() && !a.mayStand(now) {
+		a.retriedEmptyLine = true
 		a.getReady()
 		return
 	}
-	took := min(now.Sub(a.begun), a.cfg.ConnectWait/4) // a suspension of the machine is no outage
+	took := min(now.Sub(a.startedAt), a.cfg.ConnectWait/4) // a suspension of the machine is no outage
 	a.remember(now.Add(-took), &v)
 	a.tell(EffectRoundLost)
 	switch {
@@ -86,38 +86,38 @@ func (a *Attempt) judge(now Instant) {
 // remember takes in the verdict of a round that began at begun.
 func (a *Attempt) remember(begun Instant, v *Verdict) {
 	a.tries++
-	a.judged = v
-	stuck := v.Reason == ReasonQuarantine && a.count((*lane).answered) < a.cfg.Quorum
+	a.lastVerdict = v
+	stuck := v.Reason == ReasonQuarantine && a.count((*nodeState).answered) < a.cfg.Quorum
 	if !v.Reason.noQuorum() && !stuck && a.req.FormerID == "" {
-		a.outage = 0
+		a.outageSince = 0
 	} else {
-		a.outage = monotime.Earlier(a.outage, begun)
+		a.outageSince = monotime.Earlier(a.outageSince, begun)
 	}
 	switch v.Reason {
 	case ReasonHeld, ReasonQuarantine:
-		a.split = 0
+		a.splitSince = 0
 	case ReasonContended:
-		a.split = monotime.Earlier(a.split, begun)
+		a.splitSince = monotime.Earlier(a.splitSince, begun)
 	}
 }
 
 // enough reports whether there is to be no other round.
 func (a *Attempt) enough(now Instant, reason Reason) bool {
 	switch {
-	case reason.final(), a.outage != 0 && now.Sub(a.outage) >= a.cfg.ConnectWait:
+	case reason.final(), a.outageSince != 0 && now.Sub(a.outageSince) >= a.cfg.ConnectWait:
 		return true
 	case a.req.FormerID != "":
-		return a.count(func(l *lane) bool { return l.Response == ResponseNo || l.Fault.SitsOut() }) > a.cfg.spare()
+		return a.count(func(l *nodeState) bool { return l.Response == ResponseNo || l.Fault.SitsOut() }) > a.cfg.spare()
 	case a.req.MaxAttempts > 0 && a.tries >= a.req.MaxAttempts:
 		return true
 	}
 	patience := min(a.cfg.ConnectWait, max(a.req.MinValidity, minSplit))
-	return a.req.NoWait && (reason == ReasonHeld || reason == ReasonContended && a.tries >= minSplitRounds && now.Sub(a.split) >= patience)
+	return a.req.NoWait && (reason == ReasonHeld || reason == ReasonContended && a.tries >= minSplitRounds && now.Sub(a.splitSince) >= patience)
 }
 
 // giveUp ends the wait. A takeover gives back what it got only if the lease is known to be lost.
 func (a *Attempt) giveUp() {
-	a.phase, a.next = over, 0
+	a.phase, a.timerAt = phaseDone, 0
 	if a.reason() == ReasonGone {
 		a.sendReleases()
 	}
@@ -140,7 +140,7 @@ func (a *Attempt) Overtime(waited time.Duration) time.Duration {
 	return min(max(waited/8, minPause), minTimeout)
 }
 
-func (a *Attempt) pause(now Instant, d time.Duration) { a.phase, a.next = pausing, now.Add(d) }
+func (a *Attempt) pause(now Instant, d time.Duration) { a.phase, a.timerAt = phaseBackoff, now.Add(d) }
 
 func (a *Attempt) endPause() {
 	if a.inLine {
@@ -152,16 +152,16 @@ func (a *Attempt) endPause() {
 
 // cancel ends the wait for reasons of the caller's.
 func (a *Attempt) cancel() {
-	if a.until != 0 || a.phase == leaving || a.phase == over {
+	if a.validUntil != 0 || a.phase == phaseLeaving || a.phase == phaseDone {
 		return
 	}
 	was := a.phase
-	a.phase, a.next = over, 0
+	a.phase, a.timerAt = phaseDone, 0
 	switch {
 	case a.inLine:
-		a.phase, a.inLine = leaving, false
+		a.phase, a.inLine = phaseLeaving, false
 		a.sendReleases()
-	case was == voting:
+	case was == phaseVoting:
 		a.undoRound()
 	}
 }

@@ -86,10 +86,10 @@ func (t *tally) reason(cfg *Config) Reason {
 }
 
 func (a *Attempt) tally() tally {
-	t := tally{takeover: a.req.FormerID != "", lined: a.count(func(l *lane) bool { return l.lined })}
+	t := tally{takeover: a.req.FormerID != "", lined: a.count(func(l *nodeState) bool { return l.placeConfirmed })}
 	t.holder, t.against = a.opposition()
-	for i := range a.lanes {
-		switch l := &a.lanes[i]; {
+	for i := range a.nodes {
+		switch l := &a.nodes[i]; {
 		case l.Fault.SitsOut():
 			t.out++
 		case l.Fault != nil && l.Fault.Kind == FaultExpired:
@@ -130,16 +130,16 @@ func (t *tally) addVote(b *Outcome) {
 
 // opposition returns the holder that most nodes name, and how many name it or say that others wait.
 func (a *Attempt) opposition() (holder string, nodes int) {
-	for i := range a.lanes {
-		h := a.lanes[i].Holder
+	for i := range a.nodes {
+		h := a.nodes[i].Holder
 		if h == nil || h.Holder == "" {
 			continue
 		}
-		if n := a.count(func(l *lane) bool { return l.Holder != nil && l.Holder.Holder == h.Holder }); n > nodes {
+		if n := a.count(func(l *nodeState) bool { return l.Holder != nil && l.Holder.Holder == h.Holder }); n > nodes {
 			holder, nodes = h.Holder, n
 		}
 	}
-	return holder, nodes + a.count(func(l *lane) bool { return l.Response == ResponseBehind })
+	return holder, nodes + a.count(func(l *nodeState) bool { return l.Response == ResponseBehind })
 }
 
 // reason reads the nodes' last answers.
@@ -168,11 +168,11 @@ type Verdict struct {
 // before speaks for it.
 func (a *Attempt) Verdict() Verdict {
 	v := a.readVerdict()
-	if !a.inLine && (a.phase == voting || a.phase == judging) {
+	if !a.inLine && (a.phase == phaseVoting || a.phase == phaseJudging) {
 		v = Verdict{Outcomes: v.Outcomes}
 	}
-	if v.Reason == ReasonUndecided && a.judged != nil {
-		return *a.judged
+	if v.Reason == ReasonUndecided && a.lastVerdict != nil {
+		return *a.lastVerdict
 	}
 	return v
 }
@@ -195,8 +195,8 @@ func (a *Attempt) readVerdict() Verdict {
 // describe says what the nodes know of the holder. A node that has missed a break has an older record.
 func (a *Attempt) describe(v *Verdict, holder string) {
 	var newest uint64
-	for i := range a.lanes {
-		h := a.lanes[i].Holder
+	for i := range a.nodes {
+		h := a.nodes[i].Holder
 		if h == nil || h.Holder != holder || *h == keeper || h.Token < newest {
 			continue
 		}
@@ -209,8 +209,8 @@ func (a *Attempt) describe(v *Verdict, holder string) {
 
 // fatalFault returns the first mismatch, or else why the first node is unfit.
 func (a *Attempt) fatalFault(mismatch bool) *Fault {
-	for i := range a.lanes {
-		f := a.lanes[i].Fault
+	for i := range a.nodes {
+		f := a.nodes[i].Fault
 		if f != nil && (f.Kind == FaultMismatch || !mismatch && (f.Kind == FaultUnfit || f.Kind == FaultDenied)) {
 			return f
 		}
@@ -221,8 +221,8 @@ func (a *Attempt) fatalFault(mismatch bool) *Fault {
 // quarantineLeft is how long it takes until the nodes that sit out make up a quorum.
 func (a *Attempt) quarantineLeft(t *tally) time.Duration {
 	left := []time.Duration{0}
-	for i := range a.lanes {
-		if f := a.lanes[i].Fault; f.SitsOut() {
+	for i := range a.nodes {
+		if f := a.nodes[i].Fault; f.SitsOut() {
 			left = append(left, f.Left)
 		}
 	}

@@ -24,14 +24,14 @@ const (
 )
 
 var roles = map[string]role{
-	"Machine.cfg": ignored, "Machine.host": ignored, "Machine.effects": ignored, "Machine.bars": ignored,
+	"Machine.cfg": ignored, "Machine.host": ignored, "Machine.effects": ignored, "Machine.blocked": ignored,
 	"Attempt.cfg": ignored, "Attempt.Caller": ignored, "Fault.Err": ignored, "StandaloneOp.Done": ignored,
-	"retry.judged": ignored, // it only words errors
+	"retryState.lastVerdict": ignored, // it only words errors
 
 	"Call.Ops": fixed, "Outcome.Holder": fixed, "Outcome.Fault": fixed,
 	"Message.Node": implied, "Batch.link": implied,
-	"Attempt.lanes": perNode, "machine.flights": perNode,
-	"Link.node": ofNode, "debt.node": ofNode,
+	"Attempt.nodes": perNode, "machine.flights": perNode,
+	"Link.node": ofNode, "staleKey.node": ofNode,
 }
 
 // layout has the fields of a type, and of the structs within it.

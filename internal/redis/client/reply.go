@@ -43,11 +43,11 @@ func (c *Machine) Admit(now Instant, node int, s NodeInfo) {
 	if !l.ready || guard != l.guard {
 		c.stir(l, nil)
 	}
-	l.admitted = now
+	l.admittedAt = now
 	l.restarted = l.restartOf(guard) != ""
-	l.ready, l.refused, l.standing, l.guard, l.longest = true, false, s, guard, 0
+	l.ready, l.refused, l.info, l.guard, l.declaredMaxTTL = true, false, s, guard, 0
 	if conf, err := protocol.ParseConf(guard.Conf); err == nil && c.cfg.BestEffort {
-		l.longest = time.Duration(conf.MaxTTL) * time.Millisecond
+		l.declaredMaxTTL = time.Duration(conf.MaxTTL) * time.Millisecond
 	}
 	c.greeted(now, l)
 }
@@ -75,7 +75,7 @@ func (c *Machine) Refuse(now Instant, node int, answered bool) {
 
 // greeted fails the tasks that have waited for a greeting in vain.
 func (c *Machine) greeted(now Instant, l *Link) {
-	l.silent, l.stalled = false, 0
+	l.silent, l.stalledSince = false, 0
 	c.DropBlocked(now, l.node)
 }
 
@@ -83,7 +83,7 @@ func (c *Machine) greeted(now Instant, l *Link) {
 func (c *Machine) DropBlocked(now Instant, node int) {
 	l := &c.links[node]
 	l.filter(func(t *task) bool {
-		kind := t.ask.Kind
+		kind := t.msg.Kind
 		if kind == protocol.Probe && !l.ready { // it fails as the frame would that it stands for
 			kind = protocol.Acquire
 		}
@@ -105,7 +105,7 @@ func (l *Link) RequireHello(now Instant) {
 
 // Votes reports whether the node would vote, as far as is known.
 func (l *Link) Votes(now Instant) bool {
-	return l.ready && l.guard.Nonce == "" && l.stalled == 0 && l.Clock.Suspect(now) == 0
+	return l.ready && l.guard.Nonce == "" && l.stalledSince == 0 && l.Clock.Suspect(now) == 0
 }
 
 // ReadClock takes in that a node's clock showed micros at some time between sent and now.
@@ -128,10 +128,10 @@ func (c *Machine) ReadClock(now Instant, node int, sent Instant, micros int64) {
 func (c *Machine) DiscardVotes(now Instant, node int) { c.doubt(now, &c.links[node], FaultClockMoved) }
 
 func (c *Machine) doubt(now Instant, l *Link, why FaultKind) {
-	l.doubts++
-	l.doubt = &Fault{Kind: why, Left: c.cfg.MaxTTL}
-	for _, item := range c.agenda {
-		if item.attempt.phase == voting {
+	l.generation++
+	l.discardReason = &Fault{Kind: why, Left: c.cfg.MaxTTL}
+	for _, item := range c.timers {
+		if item.attempt.phase == phaseVoting {
 			c.post(item.attempt, Event{Kind: EventDistrusted, Node: l.node})
 		}
 	}
@@ -150,9 +150,9 @@ func (c *Machine) HandleReply(now Instant, f *Batch, r *protocol.Reply) {
 	if !l.remove(f) {
 		return
 	}
-	l.heard, l.silent, l.due.extended = now, false, 0
+	l.lastReply, l.silent, l.nextCheck.extended = now, false, 0
 	if l.ready || l.waiting() == 0 {
-		l.stalled = 0
+		l.stalledSince = 0
 	}
 	l.ObserveRoundTrip(now.Sub(f.sent))
 	shown := c.readTrailer(now, f, r)
@@ -187,7 +187,7 @@ func (c *Machine) readTrailer(now Instant, f *Batch, r *protocol.Reply) protocol
 	if r.Guard != f.Call.Guard {
 		shown, ok = protocol.ParseGuard(r.Guard)
 	}
-	unnamed := r.NamedAgo > NamingLasts(c.cfg.MaxTTL) || r.Term != f.standing.Term
+	unnamed := r.NamedAgo > NamingLasts(c.cfg.MaxTTL) || r.Term != f.info.Term
 	if !ok || shown.Life != r.Life || r.Time == 0 || unnamed {
 		shown = protocol.Guard{}
 	}
@@ -197,7 +197,7 @@ func (c *Machine) readTrailer(now Instant, f *Batch, r *protocol.Reply) protocol
 	}
 	if shown != f.guard || f.evicted(r) {
 		f.outdated(now)
-	} else if f.wentBack(r) && f.doubts == l.doubts {
+	} else if f.wentBack(r) && f.generation == l.generation {
 		c.wentBack(now, l, f.Call.Guard)
 	}
 	return shown
@@ -213,7 +213,7 @@ func (f *Batch) objection(r *protocol.Reply, shown protocol.Guard, op *protocol.
 	switch {
 	case !extends && f.evicted(r): // the key of a rival may have made room for ours
 		return &Fault{Kind: FaultChanged}
-	case extends && f.standing.Replaceable && shown.Nonce != "": // the old master may still grant the name
+	case extends && f.info.Replaceable && shown.Nonce != "": // the old master may still grant the name
 		return &Fault{Kind: FaultChanged}
 	}
 	return nil
@@ -225,13 +225,13 @@ const HelloInterval = 10 * time.Second
 // watchesEvictions reports whether a trailer is to ask for the count of evicted keys. After a pause
 // it does in any case, because the policy may have changed and the greeting is still under way.
 func (l *Link) watchesEvictions(now Instant) bool {
-	memory := l.standing.Memory
-	return memory.Evicted != "" && (memory.Watched() || now.Sub(l.admitted) >= HelloInterval)
+	memory := l.info.Memory
+	return memory.Evicted != "" && (memory.Watched() || now.Sub(l.admittedAt) >= HelloInterval)
 }
 
 // evicted reports whether the node has evicted keys since it was greeted, or does not tell.
 func (f *Batch) evicted(r *protocol.Reply) bool {
-	return f.Call.Evictions && f.Call.Trailed() && r.Evicted != f.standing.Memory.Evicted
+	return f.Call.Evictions && f.Call.Trailed() && r.Evicted != f.info.Memory.Evicted
 }
 
 // wentBack takes in that a node has older data than it had.
@@ -278,8 +278,8 @@ func (f *Batch) faultOf(now Instant, shown protocol.Guard, op *protocol.Op, ans 
 		return nil
 	case l.Clock.Suspect(now) > 0:
 		return &Fault{Kind: FaultClockMoved, Left: l.Clock.Suspect(now)}
-	case f.doubts != l.doubts:
-		return l.doubt
+	case f.generation != l.generation:
+		return l.discardReason
 	case ans.Code == protocol.Stale:
 		return &Fault{Kind: FaultStale}
 	}
@@ -300,11 +300,11 @@ func (c *Machine) answer(now Instant, f *Batch, i int, r *protocol.Reply, restar
 	t, op, ans := &f.tasks[i], &f.Call.Ops[i], &r.Answers[i]
 	c.await(t, false)
 	ev := Event{
-		Kind: EventAnswered, Msg: t.ask, Answer: ans, AfterFailure: t.told, Sent: f.sent, Lasts: lasts(op, r.Time),
-		Highest: max(ans.Counter, f.guard.Floor), ByClock: f.standing.ByClock, Restart: restart,
+		Kind: EventAnswered, Msg: t.msg, Answer: ans, AfterFailure: t.reported, Sent: f.sent, Lasts: lasts(op, r.Time),
+		Highest: max(ans.Counter, f.guard.Floor), ByClock: f.info.ByClock, Restart: restart,
 	}
-	if t.errand != nil {
-		t.errand.tell(now, &ev, *ans)
+	if t.standalone != nil {
+		t.standalone.tell(now, &ev, *ans)
 		return
 	}
 	c.chase(now, f.link, t, op)
@@ -318,10 +318,10 @@ func (c *Machine) reject(now Instant, f *Batch, t *task, fault *Fault) {
 	l := f.link
 	if fault.Kind == FaultChanged {
 		f.outdated(now)
-		if bar := c.bar(now, l, t.ask.Kind, t.timeout); bar != nil {
+		if bar := c.bar(now, l, t.msg.Kind, t.timeout); bar != nil {
 			fault = bar
-		} else if !t.told && t.repeats == 0 {
-			t.repeats++
+		} else if !t.reported && t.retries == 0 {
+			t.retries++
 			l.push(now, *t)
 			return
 		}

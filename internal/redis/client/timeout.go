@@ -19,10 +19,10 @@ const (
 	// giveUpAfter is how long after its silence a flight is given up, and the node greeted anew.
 	giveUpAfter = time.Second
 
-	// repeatAfter is the first pause before a release is repeated. It doubles awaitedRepeats
+	// firstRetryDelay is the first pause before a release is repeated. It doubles awaitedRepeats
 	// times, and Close waits for these.
-	repeatAfter    = 50 * time.Millisecond
-	awaitedRepeats = 5
+	firstRetryDelay = 50 * time.Millisecond
+	awaitedRetries  = 5
 	// straggleFor is how long after a release the node may still read a frame that was written
 	// before it, to a connection that has broken.
 	straggleFor = 500 * time.Millisecond
@@ -55,12 +55,12 @@ func (c *Machine) Timeout(now Instant, ttl time.Duration) time.Duration {
 // ObserveRoundTrip takes in how long the node needed for an answer. One that hung for a while says little.
 func (l *Link) ObserveRoundTrip(d time.Duration) {
 	l.trips.Observe(min(d, slowestAnswer))
-	if l.nearest == 0 || d < l.nearest {
-		l.nearest = max(d, 1)
+	if l.shortestTrip == 0 || d < l.shortestTrip {
+		l.shortestTrip = max(d, 1)
 	}
 }
 
-func (l *Link) sweepBy(at Instant) { l.due.at = monotime.Earlier(l.due.at, at) }
+func (l *Link) sweepBy(at Instant) { l.nextCheck.at = monotime.Earlier(l.nextCheck.at, at) }
 
 // overdue reports whether a time has come. Otherwise it has the link swept then.
 func (l *Link) overdue(now, at Instant) bool {
@@ -72,12 +72,12 @@ func (l *Link) overdue(now, at Instant) bool {
 
 // sweep tells the tasks whose time is up, and queues the releases that are to be repeated.
 func (c *Machine) sweep(now Instant, l *Link) {
-	l.due = deadline{}
-	for _, f := range slices.Clone(l.flights) {
+	l.nextCheck = deadline{}
+	for _, f := range slices.Clone(l.inFlight) {
 		c.sweepFlight(now, f)
 	}
-	l.later.filter(func(t *task) bool {
-		if !l.overdue(now, t.queued) {
+	l.retries.filter(func(t *task) bool {
+		if !l.overdue(now, t.queuedAt) {
 			return true
 		}
 		l.push(now, *t)
@@ -87,11 +87,11 @@ func (c *Machine) sweep(now Instant, l *Link) {
 		return
 	}
 	l.filter(func(t *task) bool {
-		if !l.overdue(now, max(l.heard, t.queued).Add(t.timeout)) {
+		if !l.overdue(now, max(l.lastReply, t.queuedAt).Add(t.timeout)) {
 			return true
 		}
 		c.fail(now, t, &Fault{Kind: FaultStalled})
-		if t.ask.Kind != protocol.Release || !t.wanted(now) {
+		if t.msg.Kind != protocol.Release || !t.wanted(now) {
 			return false
 		}
 		l.sweepBy(now.Add(giveUpAfter)) // it is kept until the node reads again, or the key is gone
@@ -107,14 +107,14 @@ func (c *Machine) sweepFlight(now Instant, f *Batch) {
 	for i := range f.tasks {
 		t := &f.tasks[i]
 		since := f.sent
-		if !f.passed {
-			since = min(max(f.sent, l.heard), f.sent.Add(slowestAnswer))
+		if !f.overtaken {
+			since = min(max(f.sent, l.lastReply), f.sent.Add(slowestAnswer))
 		}
 		at := since.Add(t.timeout)
 		if last = max(last, at); l.overdue(now, at) {
 			c.fail(now, t, &Fault{Kind: FaultTimeout})
-			if now.Sub(l.heard) >= t.timeout {
-				l.silent, l.stalled = true, monotime.Earlier(l.stalled, now)
+			if now.Sub(l.lastReply) >= t.timeout {
+				l.silent, l.stalledSince = true, monotime.Earlier(l.stalledSince, now)
 			}
 		}
 	}
@@ -125,22 +125,22 @@ func (c *Machine) sweepFlight(now Instant, f *Batch) {
 }
 
 func (l *Link) filter(stay func(*task) bool) {
-	l.urgent.filter(stay)
+	l.extensions.filter(stay)
 	l.enters.filter(stay)
-	l.queue.filter(stay)
+	l.others.filter(stay)
 }
 
 // remove ends a flight, and reports whether it was still under way.
 func (l *Link) remove(f *Batch) bool {
-	i := slices.Index(l.flights, f)
+	i := slices.Index(l.inFlight, f)
 	if i < 0 {
 		return false
 	}
-	for _, before := range l.flights[:i] {
-		before.passed = true
+	for _, before := range l.inFlight[:i] {
+		before.overtaken = true
 	}
-	l.flights = slices.Delete(l.flights, i, i+1)
-	l.unanswered -= f.weight()
+	l.inFlight = slices.Delete(l.inFlight, i, i+1)
+	l.inFlightWeight -= f.weight()
 	return true
 }
 
@@ -161,9 +161,9 @@ func (c *Machine) HandleFailure(now Instant, f *Batch, why *Fault, sent bool) {
 // crash fails the tasks of a flight. The node is greeted before it gets the next.
 func (c *Machine) crash(now Instant, f *Batch, why *Fault) {
 	l := f.link
-	l.silent, l.refused, l.broke, l.nearest = false, false, now, 0
+	l.silent, l.refused, l.lastFailure, l.shortestTrip = false, false, now, 0
 	if l.waiting() == 0 { // no greeting follows, so the node would count as stalled long after it is back
-		l.stalled = 0
+		l.stalledSince = 0
 	}
 	l.RequireHello(now)
 	c.host.BatchFailed(now, l.node, why)
@@ -175,24 +175,24 @@ func (c *Machine) crash(now Instant, f *Batch, why *Fault) {
 
 // repeat has a release that met an error sent again in a while. One that is forbidden would be again.
 func (c *Machine) repeat(now Instant, l *Link, t task, why *Fault) {
-	if t.ask.Kind != protocol.Release || why.Kind == FaultDenied {
+	if t.msg.Kind != protocol.Release || why.Kind == FaultDenied {
 		return
 	}
-	c.await(&t, t.repeats < awaitedRepeats)
-	pause := repeatAfter << t.repeats
-	t.repeats = min(t.repeats+1, awaitedRepeats)
+	c.await(&t, t.retries < awaitedRetries)
+	pause := firstRetryDelay << t.retries
+	t.retries = min(t.retries+1, awaitedRetries)
 	l.postpone(now.Add(pause), t)
 }
 
 func (l *Link) postpone(until Instant, t task) {
-	t.queued = until
-	l.later.push(t)
+	t.queuedAt = until
+	l.retries.push(t)
 	l.sweepBy(until)
 }
 
 // chase releases once more, a little later, if a connection has broken with the frame unanswered.
 func (c *Machine) chase(now Instant, l *Link, t *task, op *protocol.Op) {
-	if t.ask.UnackedSince != 0 && t.ask.UnackedSince <= l.broke {
+	if t.msg.UnackedSince != 0 && t.msg.UnackedSince <= l.lastFailure {
 		again := protocol.Op{Kind: protocol.Release, Mode: op.Mode, Name: op.Name, ID: op.ID}
 		second := c.errandTask(now, l.node, &StandaloneOp{Op: again})
 		c.await(&second, true)
@@ -207,11 +207,11 @@ func (c *Machine) abandon(now Instant, l *Link) {
 		return false
 	}
 	l.filter(fail)
-	l.later.filter(fail)
-	for _, f := range l.flights {
+	l.retries.filter(fail)
+	for _, f := range l.inFlight {
 		for i := range f.tasks {
 			fail(&f.tasks[i])
 		}
 	}
-	l.flights, l.due = nil, deadline{}
+	l.inFlight, l.nextCheck = nil, deadline{}
 }

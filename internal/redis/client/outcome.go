@@ -70,12 +70,12 @@ func (b *Outcome) note(now Instant, ev *Event) {
 
 // Outcome returns what a node answered last.
 func (a *Attempt) Outcome(node int) Outcome {
-	l := &a.lanes[node]
+	l := &a.nodes[node]
 	b := l.Outcome
 	switch {
-	case b.Response == ResponseNone && b.Fault == nil && (l.key != absent || l.placed), a.phase != holding && l.unexplained():
+	case b.Response == ResponseNone && b.Fault == nil && (l.key != keyAbsent || l.mayHavePlace), a.phase != phaseHolding && l.unexplained():
 		b.Response = ResponsePending
-	case a.phase == holding && l.part == owing && b.Response == ResponseYes: // to an earlier request
+	case a.phase == phaseHolding && l.status == statusPending && b.Response == ResponseYes: // to an earlier request
 		b = Outcome{Response: ResponsePending}
 	}
 	return b
@@ -83,7 +83,7 @@ func (a *Attempt) Outcome(node int) Outcome {
 
 // Outcomes returns what each node answered last.
 func (a *Attempt) Outcomes() []Outcome {
-	ballots := make([]Outcome, len(a.lanes))
+	ballots := make([]Outcome, len(a.nodes))
 	for i := range ballots {
 		ballots[i] = a.Outcome(i)
 	}

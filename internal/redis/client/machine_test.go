@@ -45,7 +45,7 @@ func TestFlightsAreBoundedAndExtensionsPassTheRest(t *testing.T) {
 		r.begin(strconv.Itoa(i))
 	}
 	first := r.take(0, full)
-	for range minFlights - 1 {
+	for range minInFlight - 1 {
 		r.take(0, full)
 	}
 	r.take(0, "")
@@ -91,11 +91,11 @@ func TestReleaseIsRepeatedUntilTheKeyHasExpired(t *testing.T) {
 	r.Do(r.now, a, EventRelease)
 	for i := 0; a.MayRemain(r.now); i++ {
 		r.HandleFailure(r.now, r.take(0, "release"), &Fault{Kind: FaultDown}, true)
-		if r.Busy() != (i < awaitedRepeats) {
+		if r.Busy() != (i < awaitedRetries) {
 			t.Errorf("after failure %d: busy %t", i, r.Busy())
 		}
 		r.greet(0)
-		r.pass(repeatAfter<<min(i, awaitedRepeats) - 1)
+		r.pass(firstRetryDelay<<min(i, awaitedRetries) - 1)
 		r.take(0, "")
 		r.pass(1)
 	}
@@ -212,13 +212,13 @@ func TestOnlyTheFirstWaiterEntersAgain(t *testing.T) {
 	r.begin("a")
 	r.begin("a")
 	r.land(r.take(0, "3*enter"))
-	r.pass(beatEvery)
+	r.pass(heartbeatInterval)
 	// The others enter only if the node has taken the process for dead.
 	r.land(r.take(0, "enter"), func(r *protocol.Reply) { r.Answers[0].Lapsed = true })
 	r.land(r.take(0, "2*enter"))
 	r.Do(r.now, first, EventCancel)
 	r.land(r.take(0, "release"))
-	r.pass(beatEvery)
+	r.pass(heartbeatInterval)
 	r.take(0, "enter")
 }
 

@@ -38,8 +38,8 @@ type Machine struct {
 	cfg       Config
 	host      Host
 	links     []Link
-	agenda    agenda
-	lines     lines
+	timers    timerHeap
+	waiters   waiters
 	contested contested
 
 	// rounds is how many are under way. The attempts in ready wait for one.
@@ -47,15 +47,15 @@ type Machine struct {
 	ready  queue[*Attempt]
 	// pending are events that came up during a step, for after it.
 	pending queue[pendingEvent]
-	// busy is how many tasks are waited for.
-	busy int
+	// awaited is how many tasks are waited for.
+	awaited int
 	// proposed is the last time that Propose has returned.
 	proposed uint64
 	// closing tells that nothing is taken or extended any more, and shut that nothing is sent.
-	closing, shut bool
+	closing, shutDown bool
 
 	effects []Effect // room for one step
-	bars    []*Fault // room for one Go
+	blocked []*Fault // room for one Go
 }
 
 type pendingEvent struct {
@@ -63,15 +63,15 @@ type pendingEvent struct {
 	Event
 }
 
-// seat is what a Client notes on each of its attempts.
-type seat struct {
-	index                         int32 // in the agenda, from 1; 0 if it is not there
-	round, lined, placed, polling bool
+// schedulerState is what a Client notes on each of its attempts.
+type schedulerState struct {
+	heapIndex                          int32 // in the agenda, from 1; 0 if it is not there
+	inRound, inLine, hasPlace, polling bool
 }
 
 // NewMachine returns a client that has greeted no node yet.
 func NewMachine(cfg Config, host Host) *Machine {
-	c := &Machine{cfg: cfg, host: host, links: make([]Link, cfg.Nodes), bars: make([]*Fault, cfg.Nodes), lines: newLines()}
+	c := &Machine{cfg: cfg, host: host, links: make([]Link, cfg.Nodes), blocked: make([]*Fault, cfg.Nodes), waiters: newWaiters()}
 	for i := range c.links {
 		c.links[i] = Link{node: i, Clock: NewClockWatch(cfg.MaxTTL, cfg.Drift.Rate), seen: make(map[int]uint64)}
 	}
@@ -87,11 +87,11 @@ func (c *Machine) NewAttempt(r Request) *Attempt { return NewAttempt(&c.cfg, r) 
 // Do takes in what a caller wants: Begin, Cancel, Extend, StopRenewal, Release or Move. With
 // Timer it has the attempt look at the time.
 func (c *Machine) Do(now Instant, a *Attempt, k EventKind) {
-	c.step(now, a, &Event{Kind: k, LocalWaiters: k == EventBegin && len(c.lines.byName[a.req.Name]) > 0})
+	c.step(now, a, &Event{Kind: k, LocalWaiters: k == EventBegin && len(c.waiters.byName[a.req.Name]) > 0})
 	if k == EventMove {
 		c.dropUnwanted(now, a)
 	}
-	if c.shut {
+	if c.shutDown {
 		c.post(a, Event{Kind: EventShutdown})
 	}
 	c.settle(now)
@@ -99,9 +99,9 @@ func (c *Machine) Do(now Instant, a *Attempt, k EventKind) {
 
 // Due is when Tick is to be called, or zero.
 func (c *Machine) Due() Instant {
-	due := c.agenda.due()
+	due := c.timers.due()
 	for i := range c.links {
-		due = monotime.Earlier(due, c.links[i].due.at)
+		due = monotime.Earlier(due, c.links[i].nextCheck.at)
 	}
 	return due
 }
@@ -109,17 +109,17 @@ func (c *Machine) Due() Instant {
 // Tick does what is due.
 func (c *Machine) Tick(now Instant) {
 	for i := range c.links {
-		if l := &c.links[i]; l.due.passed(now) {
+		if l := &c.links[i]; l.nextCheck.passed(now) {
 			c.sweep(now, l)
 		}
 	}
-	for c.settle(now); c.agenda.due().Reached(now); c.settle(now) {
-		c.step(now, c.agenda[0].attempt, &Event{Kind: EventTimer})
+	for c.settle(now); c.timers.due().Reached(now); c.settle(now) {
+		c.step(now, c.timers[0].attempt, &Event{Kind: EventTimer})
 	}
 }
 
 // Busy reports whether a node owes an answer that is still waited for.
-func (c *Machine) Busy() bool { return c.busy > 0 }
+func (c *Machine) Busy() bool { return c.awaited > 0 }
 
 // Close ends all waits and renewals. Releases go on, and leases end in their time.
 func (c *Machine) Close(now Instant) {
@@ -131,7 +131,7 @@ func (c *Machine) Close(now Instant) {
 
 // Holders returns the attempts whose lease is held.
 func (c *Machine) Holders() (holders []*Attempt) {
-	for _, item := range c.agenda {
+	for _, item := range c.timers {
 		if item.attempt.Held() {
 			holders = append(holders, item.attempt)
 		}
@@ -141,7 +141,7 @@ func (c *Machine) Holders() (holders []*Attempt) {
 
 // Shutdown gives up all that is under way, after Close.
 func (c *Machine) Shutdown(now Instant) {
-	c.shut = true
+	c.shutDown = true
 	for i := range c.links {
 		c.abandon(now, &c.links[i])
 	}
@@ -151,16 +151,16 @@ func (c *Machine) Shutdown(now Instant) {
 
 // step moves an attempt on, and carries out its effects.
 func (c *Machine) step(now Instant, a *Attempt, ev *Event) {
-	beat := a.beat
+	beat := a.heartbeatAt
 	c.effects = a.Step(now, ev, c.effects[:0])
-	if round := a.phase == voting; round != a.seat.round {
-		if a.seat.round = round; round {
+	if round := a.phase == phaseVoting; round != a.sched.inRound {
+		if a.sched.inRound = round; round {
 			c.rounds++
 		} else {
 			c.rounds--
 		}
 	}
-	c.agenda.update(a)
+	c.timers.update(a)
 	c.updateLines(a, beat)
 	var timeout time.Duration
 	for i := range c.effects {
@@ -169,7 +169,7 @@ func (c *Machine) step(now Instant, a *Attempt, ev *Event) {
 			if timeout == 0 {
 				timeout = c.Timeout(now, a.req.TTL)
 			}
-			c.submit(now, task{attempt: a, ask: e.Msg, timeout: timeout})
+			c.submit(now, task{attempt: a, msg: e.Msg, timeout: timeout})
 		case EffectReady:
 			c.ready.push(a)
 		case EffectWithdrew:
@@ -184,7 +184,7 @@ func (c *Machine) step(now Instant, a *Attempt, ev *Event) {
 func (c *Machine) post(a *Attempt, ev Event) { c.pending.push(pendingEvent{a, ev}) }
 
 func (c *Machine) postAll(ev Event) {
-	for _, item := range c.agenda {
+	for _, item := range c.timers {
 		c.post(item.attempt, ev)
 	}
 }
@@ -205,11 +205,11 @@ func (c *Machine) settle(now Instant) {
 		}
 		timeout := c.Timeout(now, a.req.TTL)
 		for i := range c.links {
-			c.bars[i] = c.bar(now, &c.links[i], a.frame(), timeout)
+			c.blocked[i] = c.bar(now, &c.links[i], a.frame(), timeout)
 		}
-		crowded := len(c.lines.byName[a.req.Name]) > 0
+		crowded := len(c.waiters.byName[a.req.Name]) > 0
 		c.step(now, a, &Event{
-			Kind: EventStartRound, Blocked: c.bars, LocalWaiters: crowded, Contested: crowded || c.contested.has(now, a.req.Name),
+			Kind: EventStartRound, Blocked: c.blocked, LocalWaiters: crowded, Contested: crowded || c.contested.has(now, a.req.Name),
 			CannotSubscribe: c.unheard(now),
 		})
 	}
