@@ -7,20 +7,18 @@ import (
 	"time"
 )
 
-// ClockRecord is what a node keeps of its clock for clients that have only just begun
-// and know no difference of their own to compare with: by how much it was ahead of the
-// reference, and when.
+// ClockRecord is what a node stores about its own clock: by how much it was ahead of the reference,
+// and when. A client that has just started has no baseline of its own, and compares with this.
 //
-// The reference is a time line that clients carry on by these records. As long as no
-// clock moves, each node's clock less its record gives the same time, whichever nodes
-// answer. That is why the difference is kept: the median of the nodes' times is another
-// one for other nodes, if their clocks are steadily apart.
+// The reference is a time line that exists only in these records. As long as no clock moves, each
+// node's time less its record gives the same reference time, whichever nodes answer. The median of
+// the nodes' times would not do: if their clocks are steadily apart, it depends on which ones answer.
 type ClockRecord struct {
-	Lo, Hi time.Duration // as sure as its reading was
-	At     time.Duration // by the reference, since 1970; zero: there is no record
+	Lo, Hi time.Duration // the offset from the reference lies between these
+	At     time.Duration // by the reference, since 1970; zero if there is no record
 }
 
-// String returns the form that nodes keep, in microseconds.
+// String returns the form that nodes store, in microseconds.
 func (r ClockRecord) String() string {
 	return fmt.Sprintf("%d %d %d", r.Lo.Microseconds(), r.Hi.Microseconds(), r.At.Microseconds())
 }
@@ -39,102 +37,104 @@ func ParseClockRecord(text string) ClockRecord {
 	return r
 }
 
-// ClockReading is what a client has read of a node's clock: by how much it is ahead of
-// the client's own.
+// ClockReading is by how much a node's clock is ahead of the client's own.
 type ClockReading struct {
-	At     Instant // when; zero if the node was not heard of, or serves no leases
-	Lo, Hi time.Duration
+	At     Instant       // when it was read; zero if the node did not answer, or serves no leases
+	Lo, Hi time.Duration // the offset lies between these
 	Record ClockRecord
 }
 
 // Wide reports whether the answer took so long that the clock should be read again.
 func (r ClockReading) Wide() bool { return r.Hi-r.Lo > clockStep }
 
-// noticedGain is the movement of a clock that a new client notices, however slow its readings are.
-const noticedGain = 1200 * time.Millisecond
+// noticedJump is the smallest jump of a clock that a new client notices however wide its readings are.
+const noticedJump = 1200 * time.Millisecond
 
-// ClockVerdict is what the clocks of the others say of one node's.
+// ClockVerdict is the result of CompareClocks for one node.
 type ClockVerdict struct {
-	// Suspect: it moved since its record was made, or may have; Moved by how much at
-	// least against most others, positive if it leapt ahead.
+	// Suspect is true if the clock has moved since its record was made, or may have.
 	Suspect bool
-	Moved   time.Duration
-	// Unsure: it may not have moved, but was read too vaguely to rule that out.
+	// Moved is by how much at least, against most other clocks. It is positive for a jump ahead.
+	Moved time.Duration
+	// Unsure is true if the readings were too wide to rule out a jump.
 	Unsure bool
-	// Record is what the node should keep from now on, if it has a time.
+	// Record is what the node should store from now on. If it is zero, the old one stays.
 	Record ClockRecord
 }
 
-// InDoubt reports whether the node must not vote on this comparison.
+// InDoubt reports whether the node must not vote after this comparison.
 func (v ClockVerdict) InDoubt() bool { return v.Suspect || v.Unsure }
 
-// CompareClocks compares the clocks of nodes, read at about the same time, by what the
-// nodes have recorded of them. The median of what they give as the reference is right
-// if more than half of them agree with it; those that do not have moved. If so many do
-// not agree, nobody can tell which are right, and all are suspect. Without any record
-// the median of the clocks is where the reference begins.
+// CompareClocks finds the clocks that have moved since their records were made. The readings were
+// taken at about the same time.
 //
-// rate is by how much a clock may run fast or slow, window how long a record lasts.
-// Fewer nodes than a quorum tell nothing: nobody can take a lease with them either.
+// Each reading and its record give an estimate of the reference. The median estimate is right if
+// more than half agree with it, and then those that disagree have moved. If fewer agree, nobody can
+// tell which are right, and all are suspect. Without any record, the reference starts at the median
+// of the clocks.
+//
+// rate is how much a clock may run fast or slow, and window is how long a record lasts. With fewer
+// readings than a quorum nothing is decided: nobody can acquire a lease with those either.
 func CompareClocks(now Instant, readings []ClockReading, quorum int, window time.Duration, rate float64) []ClockVerdict {
 	verdicts := make([]ClockVerdict, len(readings))
-	heard, recorded := estimates(now, readings, window)
-	if len(heard) < quorum {
+	recent, recorded := estimates(now, readings, window)
+	if len(recent) < quorum {
 		return verdicts
 	}
 	basis := recorded
 	if len(recorded) == 0 {
-		basis = heard
+		basis = recent
 	}
 	median := medianOf(basis)
-	// One clock may run fast by the rate, and the other slow, which the age is told by.
-	agree, drift := 0, 2*rate/(1-rate)
-	for _, c := range recorded {
-		moved := c.apart(median)
-		allowed := mayMove(max(c.age(median), median.age(median), 0), window, drift)
+	// One clock may run fast by the rate, while the one that measures the age runs slow by it.
+	drift := 2 * rate / (1 - rate)
+	agree := 0
+	for _, e := range recorded {
+		moved := e.aheadOf(median)
+		allowed := allowedMovement(max(e.recordAge(median), median.recordAge(median), 0), window, drift)
 		if moved.Abs() > allowed {
-			verdicts[c.node] = ClockVerdict{Suspect: true, Moved: moved}
+			verdicts[e.node] = ClockVerdict{Suspect: true, Moved: moved}
 			continue
 		}
 		agree++
-		verdicts[c.node].Unsure = c.mayHide(median, max(allowed, noticedGain))
+		verdicts[e.node].Unsure = e.mayHideJump(median, max(allowed, noticedJump))
 	}
 	if len(recorded) > 0 && 2*agree <= len(recorded) {
-		for _, c := range recorded {
-			verdicts[c.node] = ClockVerdict{Suspect: true, Moved: c.apart(median)}
+		for _, e := range recorded {
+			verdicts[e.node] = ClockVerdict{Suspect: true, Moved: e.aheadOf(median)}
 		}
 		return verdicts
 	}
-	for _, c := range heard {
-		if v := &verdicts[c.node]; !v.InDoubt() && !median.vague() && c.reading.wantsRecord(c.age(median), window) {
-			v.Record = c.reading.record(median.middle())
+	for _, e := range recent {
+		v := &verdicts[e.node]
+		if !v.InDoubt() && !median.vague() && e.reading.replacesRecord(e.recordAge(median), window) {
+			v.Record = e.reading.newRecord(median.middle())
 		}
 	}
 	return verdicts
 }
 
-// estimate is by how much the reference is ahead of our own clock, by the clock and the
-// record of one node.
+// estimate is by how much the reference is ahead of our own clock, going by one node's clock and record.
 type estimate struct {
 	node    int
 	reading ClockReading
 	lo, hi  time.Duration
 }
 
-// estimates returns what the clocks that were read lately give, and those of them of
-// which there are records.
-func estimates(now Instant, readings []ClockReading, window time.Duration) (heard, recorded []estimate) {
+// estimates returns an estimate for each reading within the window, and those among them whose node
+// has a record.
+func estimates(now Instant, readings []ClockReading, window time.Duration) (recent, recorded []estimate) {
 	for i, r := range readings {
 		if r.At == 0 || now.Sub(r.At) > window {
 			continue
 		}
-		c := estimate{i, r, r.Lo - r.Record.Hi, r.Hi - r.Record.Lo}
-		heard = append(heard, c)
+		e := estimate{i, r, r.Lo - r.Record.Hi, r.Hi - r.Record.Lo}
+		recent = append(recent, e)
 		if r.Record.At != 0 {
-			recorded = append(recorded, c)
+			recorded = append(recorded, e)
 		}
 	}
-	return heard, recorded
+	return recent, recorded
 }
 
 // medianOf returns the median, the lower one of two. It leaves out vague estimates if there are
@@ -148,50 +148,45 @@ func medianOf(all []estimate) estimate {
 	return best[(len(best)-1)/2]
 }
 
-func (c estimate) vague() bool { return c.hi-c.lo > 2*clockStep }
+func (e estimate) vague() bool { return e.hi-e.lo > 2*clockStep }
 
-// mayHide reports whether a wide reading leaves open that c and o are more than limit apart.
-func (c estimate) mayHide(o estimate, limit time.Duration) bool {
-	return c.node != o.node && (c.reading.Wide() || o.reading.Wide()) && max(c.hi-o.lo, o.hi-c.lo) > limit
+func (e estimate) middle() time.Duration { return e.lo + (e.hi-e.lo)/2 }
+
+// mayHideJump reports whether a wide reading leaves open that e and other are more than limit apart.
+func (e estimate) mayHideJump(other estimate, limit time.Duration) bool {
+	wide := e.reading.Wide() || other.reading.Wide()
+	return e.node != other.node && wide && max(e.hi-other.lo, other.hi-e.lo) > limit
 }
 
-func (c estimate) middle() time.Duration { return c.lo + (c.hi-c.lo)/2 }
+// aheadOf is by how much at least e is ahead of other. It is negative if e is behind.
+func (e estimate) aheadOf(other estimate) time.Duration { return gap(e.lo, e.hi, other.lo, other.hi) }
 
-// apart is by how much at least c is ahead of o, or behind it.
-func (c estimate) apart(o estimate) time.Duration {
-	switch {
-	case c.lo > o.hi:
-		return c.lo - o.hi
-	case c.hi < o.lo:
-		return c.hi - o.lo
-	}
-	return 0
+// recordAge is the age of e's record, with the reference that ref gives. It is negative if most
+// clocks have gone back together since, and the reference with them.
+func (e estimate) recordAge(ref estimate) time.Duration {
+	return ref.middle() + e.reading.At.Sub(0) - e.reading.Record.At
 }
 
-// age is how old the record of c is by the reference of o. It is negative if that has
-// gone back since, because the clocks of most did, together.
-func (c estimate) age(o estimate) time.Duration {
-	return o.middle() + c.reading.At.Sub(0) - c.reading.Record.At
-}
-
-// wantsRecord reports whether another record is to be made. One that is not old is
-// replaced only by a much surer one, if it was a bad one: else it would follow a clock
-// that runs fast. The rule of ClockWatch.
-func (r ClockReading) wantsRecord(age, window time.Duration) bool {
-	had, doubt := r.Record.Hi-r.Record.Lo, r.Hi-r.Lo
+// replacesRecord reports whether the node should get a new record, if its present one has this age.
+// As with the baseline of a ClockWatch, a young record is replaced only if it was a bad one.
+// Otherwise the records would follow a clock that runs fast.
+func (r ClockReading) replacesRecord(age, window time.Duration) bool {
+	had, uncertainty := r.Record.Hi-r.Record.Lo, r.Hi-r.Lo
 	switch {
 	case r.Wide():
 		return false
-	case r.Record.At == 0 || age < -window: // or it would be none too old for as long as they went back
+	case r.Record.At == 0:
+		return true
+	case age < -window: // the clocks went back, and the record would count as young for that long
 		return true
 	case age <= window:
-		return 2*doubt < had && had > goodReading
+		return 2*uncertainty < had && had > goodReading
 	}
-	return doubt <= max(had, goodReading) || age >= 2*window
+	return uncertainty <= max(had, goodReading) || age >= 2*window
 }
 
-// record returns the record of a clock, given the difference of the reference from our
-// own clock.
-func (r ClockReading) record(reference time.Duration) ClockRecord {
+// newRecord returns the record for this reading. reference is by how much the reference is ahead of
+// our own clock.
+func (r ClockReading) newRecord(reference time.Duration) ClockRecord {
 	return ClockRecord{Lo: r.Lo - reference, Hi: r.Hi - reference, At: reference + r.At.Sub(0)}
 }

@@ -7,6 +7,12 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
+// Instant is a point on the clock that the host passes in. Zero means never.
+type Instant = monotime.Instant
+
+// Majority is the smallest quorum of n nodes: any two quorums share a node.
+func Majority(n int) int { return n/2 + 1 }
+
 // Config is what all attempts of a client have in common.
 type Config struct {
 	// Client names the process to the nodes: 32 random hexadecimal digits.
@@ -15,17 +21,23 @@ type Config struct {
 	Nodes, Quorum int
 	Drift         monotime.Drift
 	MaxTTL        time.Duration
-	// NodeTimeout is after how long a node is silent. Zero follows the TTL and the nodes.
+	// NodeTimeout is how long a node may take to answer. If it is zero, the timeout follows the
+	// TTL and the measured round trips.
 	NodeTimeout time.Duration
-	// ConnectWait is for how long a caller goes on while no quorum answers.
+	// ConnectWait is how long a caller goes on while no quorum answers.
 	ConnectWait time.Duration
-	// BestEffort takes the vote of a node whatever it may have forgotten, and watches no clocks.
+	// BestEffort counts the vote of a node whatever it may have forgotten, and watches no clocks.
 	BestEffort bool
-	// InCluster tells that the nodes are slots of a Redis Cluster. A failover takes all down for a moment.
+	// InCluster is true if the nodes are slots of a Redis Cluster, where a failover takes all of
+	// them down for a moment.
 	InCluster bool
+	// CheckTransitions makes an attempt panic at a change of phase that phase.go does not list.
+	// The tests, the simulator and the explorer set it.
+	CheckTransitions bool
 }
 
-// spare is how many nodes a quorum can do without.
+// spare is the number of nodes that a quorum can do without. Any set of more nodes than this
+// shares a node with every quorum.
 func (c *Config) spare() int { return c.Nodes - c.Quorum }
 
 // Request is what a caller wants.
@@ -34,15 +46,20 @@ type Request struct {
 	// ID is the id of the first round: 32 random hexadecimal digits. The ids of later rounds
 	// and the lengths of pauses are derived from it.
 	ID string
-	// FormerID is the id of a lease that is to be taken over.
+	// FormerID is the id of the lease that a takeover continues. It is empty for a new lease.
 	FormerID string
+	TTL      time.Duration
 	// MinValidity is how much of the TTL must be left when a round is won. It is positive.
-	TTL, MinValidity time.Duration
-	// MaxAttempts bounds the rounds, 0 for no bound.
+	MinValidity time.Duration
+	// MaxAttempts limits the rounds. Zero is no limit.
 	MaxAttempts int
 	Mode        protocol.Mode
-	// NoWait gives up if somebody holds the name. NoRenew extends only when asked to.
-	NoWait, NoRenew bool
-	// Watched tells that the caller wants to know its position in line.
+	// NoWait gives up if somebody holds the name.
+	NoWait bool
+	// NoRenew extends the lease only when the caller asks for it.
+	NoRenew bool
+	// Watched is true if the caller wants to know its position in line.
 	Watched bool
 }
+
+func (r *Request) isTakeover() bool { return r.FormerID != "" }

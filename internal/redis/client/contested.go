@@ -5,18 +5,19 @@ import "time"
 // contestedFor is how long a name counts as contested at least, unless the process wins it.
 const contestedFor = time.Second
 
-// contested are the names that callers of a process have lately found taken. It keeps two
+// contested is the set of names that callers of a process have recently found taken. It keeps two
 // generations, so that old names go without a search or a timer.
 type contested struct {
 	newer, older map[string]bool
-	// since is when newer was begun.
+	// since is when the first name was added to newer.
 	since Instant
 }
 
 func (c *contested) add(now Instant, name string) {
-	c.age(now)
+	c.rotate(now)
 	if c.newer == nil {
-		c.newer, c.since = make(map[string]bool), now
+		c.newer = make(map[string]bool)
+		c.since = now
 	}
 	c.newer[name] = true
 }
@@ -27,25 +28,27 @@ func (c *contested) remove(name string) {
 }
 
 func (c *contested) has(now Instant, name string) bool {
-	c.age(now)
+	c.rotate(now)
 	return c.newer[name] || c.older[name]
 }
 
-func (c *contested) age(now Instant) {
+// rotate drops the generations that are too old.
+func (c *contested) rotate(now Instant) {
 	switch age := now.Sub(c.since); {
 	case age >= 2*contestedFor:
 		*c = contested{}
 	case age >= contestedFor && c.newer != nil:
-		c.newer, c.older = nil, c.newer
+		c.older = c.newer
+		c.newer = nil
 	}
 }
 
-// note takes in what an attempt tells its caller.
-func (c *contested) note(now Instant, a *Attempt, told EffectKind) {
+// observe updates the set by an effect of an attempt.
+func (c *contested) observe(now Instant, a *Attempt, effect EffectKind) {
 	switch {
-	case told == EffectWon:
+	case effect == EffectWon:
 		c.remove(a.req.Name)
-	case told == EffectRoundLost && a.polls(now) && a.tally().refused > 0:
+	case effect == EffectRoundLost && a.polls(now) && a.tally().refused > 0:
 		c.add(now, a.req.Name)
 	}
 }

@@ -3,29 +3,26 @@ package client
 import "time"
 
 const (
-	// lateness is how late a timer may fire in a process that has enough of its processor.
-	lateness      = 5 * time.Millisecond
+	// lateness is how late a timer may fire in a process that has enough processor time.
+	lateness = 5 * time.Millisecond
+	// maxExtensions is how often a deadline is moved at most.
 	maxExtensions = 5
 )
 
-// deadline ends a wait for an answer. If its timer fires late, this process stood still, and
-// the answer may lie unread in the socket. So the wait goes on for as long as the timer was
-// late: UsualTimeout at most, and maxExtensions times.
+// deadline ends a wait for an answer.
 type deadline struct {
 	at       Instant
 	extended int
 }
 
-// passed reports whether the time is up. It moves a deadline that is looked at late.
-func (d *deadline) passed(now Instant) bool {
-	if !d.at.Reached(now) {
-		return false
-	}
+// extendIfLate moves a deadline that is checked late. The process then stood still, and the answer
+// may lie unread in the socket. So the wait goes on for as long as the timer was late, up to
+// DefaultTimeout.
+func (d *deadline) extendIfLate(now Instant) {
 	late := now.Sub(d.at)
-	if late <= lateness || d.extended == maxExtensions {
-		return true
+	if d.at == 0 || late <= lateness || d.extended == maxExtensions {
+		return
 	}
 	d.extended++
 	d.at = now.Add(min(late, DefaultTimeout))
-	return false
 }

@@ -22,7 +22,8 @@ func TestDeadline(t *testing.T) {
 		{20 * ms, 0}, // five times is enough
 	} {
 		now := d.at.Add(step.late)
-		if passed := d.passed(now); passed != (step.more == 0) {
+		d.extendIfLate(now)
+		if passed := d.at.Reached(now); passed != (step.more == 0) {
 			t.Errorf("step %d, %v late: passed is %t, want %v more", i, step.late, passed, step.more)
 		}
 		if step.more > 0 && d.at != now.Add(step.more) {

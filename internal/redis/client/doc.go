@@ -1,32 +1,41 @@
-// Package client has the rules of a client. It decides, and never does: it has no clock, no
-// goroutine, no randomness and no I/O. Package quorum runs it on sockets, the simulator on a
-// seeded network, and the explorer on every order of messages.
+// Package client is the state machine of a client of Redis nodes. It makes every decision about a
+// lease, but has no clock, no goroutine, no randomness and no I/O. Its host passes in the time and
+// what happened, and carries out what it returns. Package quorum is the host on real sockets. The
+// simulator and the explorer are hosts on made-up networks.
 //
-// An Attempt is one caller, from its first request to its last release:
+// An Attempt is one caller, from its first request to its last release. Events go in, and effects
+// come out:
 //
-//	attempt.go   its state; event.go has what goes in and comes out
-//	round.go     votes and the token
-//	ballot.go    what a node said; inquiry.go asks who has the name
-//	verdict.go   what a lost round means, as one table; retry.go has what follows from it
-//	line.go      waiting to be woken
-//	validity.go  until when a lease is held
-//	renewal.go   keeping it
-//	release.go   giving back
+//	phase.go      the phases and their transitions: read this first
+//	attempt.go    the state, and Step; nodestate.go has the state for each node
+//	event.go      what goes in; fault.go says why a node gave no usable answer
+//	effect.go     what comes out; message.go turns messages into operations
+//	round.go      collecting votes; token.go makes sure of the fencing token
+//	outcome.go    what one node said; inquiry.go asks who holds the name
+//	verdict.go    why a round was lost; retry.go and backoff.go decide what follows
+//	line.go       waiting in line
+//	validity.go   until when a lease is held
+//	renewal.go    keeping the lease
+//	release.go    releasing it; move.go hands it over instead
 //
-// A Client is one process, with all its attempts:
+// A Machine is one process, with all its attempts and a Link for each node:
 //
-//	client.go    runs attempts, and bounds the rounds under way; agenda.go has their timers
-//	lines.go     its callers that stand in line; contested.go the names that it probes first
-//	link.go      the way to a node: batches; silence.go has timeouts and repeated releases
-//	trust.go     which answers count; numbers.go proposes tokens
+//	machine.go    steps the attempts, and limits the open rounds; timers.go orders their timers
+//	waiters.go    its callers in line; contested.go has the names that it probes first
+//	task.go       an operation on its way to a node
+//	link.go       the queues of tasks for a node; batch.go makes a Batch of them
+//	hello.go      whether a node may be used
+//	reply.go      whether an answer counts; besteffort.go has the weaker checks
+//	distrust.go   discarding the votes of a node whose clock jumped or whose data went back
+//	timeout.go    when a node is silent; failure.go handles a failed batch, and retries releases
+//	propose.go    proposes tokens and tickets from the nodes' clocks
 //
-// The other files judge clocks and quarantines.
+// The remaining files are rules that the hosts apply to nodes:
+//
+//	clockwatch.go   whether a clock jumped while this client watched it
+//	clockrecord.go  whether a clock jumped before this client began
+//	quarantine.go   how long a quarantine lasts; stamp.go counts the time in which nobody watched
+//	floor.go        whether it may end, and from which number the node counts on
+//
+// docs/architecture.md has the glossary, and docs/protocol.md has the reasons for the rules.
 package client
-
-import "example.com/redlock/internal/monotime"
-
-// Instant is a point on the clock that the host passes in. Zero means never.
-type Instant = monotime.Instant
-
-// Majority is the least quorum of n nodes: any two quorums share a node.
-func Majority(n int) int { return n/2 + 1 }

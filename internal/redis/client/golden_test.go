@@ -12,7 +12,7 @@ import (
 var update = flag.Bool("update", false, "rewrite the golden files with what the code does now")
 
 // TestGolden runs the command files in testdata. A file is a story: blocks of
-// one command, a line of dashes, and what the core made of it.
+// one command, a line of dashes, and what the attempt made of it.
 func TestGolden(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {

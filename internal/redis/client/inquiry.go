@@ -2,104 +2,137 @@ package client
 
 import "example.com/redlock/internal/redis/protocol"
 
-// unexplained reports whether the node has refused a frame, and its undo has yet to say for whom.
-func (l *nodeState) unexplained() bool {
-	return l.status == statusPending && l.key == keyRefused && l.Response == ResponseNo && l.Holder == nil
+// A refused frame does not say who holds the name. So after a lost round the attempt collects that
+// from the answers to its undo, and asks the nodes that got no frame. This is the inquiry. During
+// it, statusPending means that a node has more to say.
+
+// awaitsHolder reports whether the node refused the frame, and its undo has yet to name the holder.
+func (n *nodeState) awaitsHolder() bool {
+	return n.status == statusPending && n.key == keyRefused && n.Response == ResponseNo && n.Holder == nil
 }
 
-// inquire notes whether a node has more to say of a lost round. The undo tells who has the
-// name. A node that got no frame is asked. So is one in quarantine, if the caller does not wait
-// for holders: it keeps up the leases that it has.
+// awaitsKeptRecord reports whether the node keeps the name, and has yet to say for whom and how long.
+func (n *nodeState) awaitsKeptRecord() bool { return n.Holder != nil && *n.Holder == unknownKeeper }
+
+// reachable reports whether the node has answered, or will vote again in time. Such a node is no
+// part of an outage.
+func (n *nodeState) reachable() bool {
+	votesLater := n.Fault.SitsOut() && n.Fault.Kind != FaultStuck
+	return n.Response != ResponseNone || votesLater
+}
+
+// inquire marks a node as pending if it has more to say about a lost round, and asks it if no
+// other answer will tell.
 func (a *Attempt) inquire(node int) {
-	l := &a.nodes[node]
-	takeover := a.req.FormerID != ""
+	n := &a.nodes[node]
+	takeover := a.req.isTakeover()
+	// A node in quarantine still has its leases. A caller that does not wait wants to know of them.
+	mayKnowHolder := n.Fault.SitsOut() && a.req.NoWait && !takeover
+	gotNoFrame := n.Fault == nil && n.Response == ResponseNone && !n.frameWritten()
 	switch {
-	case l.keptForUnknown():
-		a.look(node, protocol.Recall)
-	case l.Fault.SitsOut() && a.req.NoWait && !takeover, l.Fault == nil && l.Response == ResponseNone && l.askedToCount == 0:
-		a.look(node, protocol.Probe)
-	case l.Fault != nil, l.status == statusOK:
-	case l.Response == ResponseNone, l.key != keyAbsent && !takeover:
-		l.status = statusPending
+	case n.awaitsKeptRecord():
+		a.inquireOnce(node, protocol.Recall)
+	case mayKnowHolder, gotNoFrame:
+		a.inquireOnce(node, protocol.Probe)
+	case n.Fault == nil && n.status != statusOK:
+		undoSent := n.key != keyAbsent && !takeover
+		if n.Response == ResponseNone || undoSent {
+			n.status = statusPending
+		}
 	}
 }
 
-// look asks a node, once for a lost round, who has the name.
-func (a *Attempt) look(node int, k protocol.Kind) {
-	l := &a.nodes[node]
-	l.status = statusPending
-	if !l.inspected {
-		l.inspected = true
-		a.ask(node, k)
+// inquireOnce asks a node who holds the name, unless it was asked about this round before.
+func (a *Attempt) inquireOnce(node int, k protocol.Kind) {
+	n := &a.nodes[node]
+	n.status = statusPending
+	if !n.inquired {
+		n.inquired = true
+		a.request(node, k)
 	}
 }
 
-// keptForUnknown reports whether the node keeps the name, and has yet to say for whom and how long.
-func (l *nodeState) keptForUnknown() bool { return l.Holder != nil && *l.Holder == keeper }
-
-// explained takes in what an undo or a look says of a lost round.
-func (a *Attempt) explained(now Instant, l *nodeState, ev *Event) {
-	if ev.Msg.Seq != a.seq || a.validUntil != 0 || ev.Msg.ID != a.id || a.phase == phaseVoting {
+// handleInquiry handles the outcome of an undo, a Probe or a Recall after a lost round.
+func (a *Attempt) handleInquiry(now Instant, n *nodeState, ev *Event) {
+	aboutThisRound := ev.Msg.Seq == a.seq && ev.Msg.ID == a.id
+	if !aboutThisRound || a.hasWon() || a.phase == phaseVoting {
 		return
 	}
-	switch {
-	case l.keptForUnknown() && ev.Msg.Kind != protocol.Recall:
+	if n.awaitsKeptRecord() && ev.Msg.Kind != protocol.Recall {
 		return // the undo has only found our own key
-	case ev.Kind == EventFailed:
-		if l.Response == ResponseNone && l.Fault == nil {
-			l.note(now, ev)
-		}
-	case l.Fault != nil:
-		if code := ev.Answer.Code; l.Fault.SitsOut() && (code == protocol.Held || code == protocol.Broken) {
-			l.Holder = new(*ev.Answer)
-		}
-	case ev.Answer.Code == protocol.Waiting && a.req.FormerID == "":
-		l.Response = ResponseBehind
-	case l.Response == ResponseNone && (!ev.Answer.Code.Taken() || a.req.FormerID != ""):
-		l.Response = ResponseFree
-	case ev.Msg.Kind == protocol.Recall:
-		l.note(now, ev)
-	case l.held:
-	case ev.Answer.Code.Taken():
-		l.Response, l.Holder = ResponseNo, new(*ev.Answer)
-	case ev.Answer.Line:
-		l.Response = ResponseBehind
 	}
-	if a.phase == phaseJudging && l.status == statusPending {
-		l.status = statusFailed
+	if ev.Kind == EventAnswered {
+		a.recordHolder(now, n, ev)
+	} else if n.Response == ResponseNone && n.Fault == nil {
+		n.record(now, ev)
+	}
+	if a.phase == phaseJudging && n.status == statusPending {
+		n.status = statusFailed
 		a.judge(now)
 	}
 }
 
-// heardEnough reports whether further answers would not change the verdict of a lost round.
-func (a *Attempt) heardEnough() bool {
-	open, quorum, t := a.parts(statusPending), a.cfg.Quorum, a.tally()
-	unknown, answered := a.count((*nodeState).keptForUnknown), a.count((*nodeState).answered)
-	switch reason := t.reason(a.cfg); {
-	case a.unanswered == 0, open == 0 && reason != ReasonUndecided, reason.final():
+// recordHolder adds an answer of the inquiry to what the node said in the round.
+func (a *Attempt) recordHolder(now Instant, n *nodeState, ev *Event) {
+	ans := ev.Answer
+	if n.Fault != nil { // the node has no vote, so it keeps its fault
+		hasLease := ans.Code == protocol.Held || ans.Code == protocol.Broken
+		if hasLease && n.Fault.SitsOut() {
+			n.Holder = new(*ans)
+		}
+		return
+	}
+	// A takeover expects the name to be taken: by the lease that it continues.
+	noObstacle := !ans.Code.Taken() || a.req.isTakeover()
+	switch {
+	case ans.Code == protocol.Waiting && !a.req.isTakeover():
+		n.Response = ResponseBehind
+	case n.Response == ResponseNone && noObstacle:
+		n.Response = ResponseFree
+	case ev.Msg.Kind == protocol.Recall:
+		n.record(now, ev)
+	case !n.held && ans.Code.Taken():
+		n.Response = ResponseNo
+		n.Holder = new(*ans)
+	case !n.held && ans.Line:
+		n.Response = ResponseBehind
+	}
+}
+
+// inquiryComplete reports whether further answers would not change the verdict of a lost round.
+func (a *Attempt) inquiryComplete() bool {
+	quorum := a.cfg.Quorum
+	pending := a.countStatus(statusPending)
+	t := a.tally()
+	reason := t.reason(a.cfg)
+	unknownKeepers := a.count((*nodeState).awaitsKeptRecord)
+	switch {
+	case a.unanswered == 0, reason.final():
 		return true
-	case reason == ReasonUndecided, t.endless > 0: // more keys without an end would be final
+	case reason == ReasonUndecided:
 		return false
-	case unknown > 0 && t.against-unknown < quorum: // the caller is to hear until when the name is kept
+	case pending == 0:
+		return true
+	case t.endless > 0: // more keys without an expiry would make the verdict final
 		return false
-	case t.against < quorum && a.count((*nodeState).unexplained) > 0: // an undo may still name the holder
+	case unknownKeepers > 0 && t.against-unknownKeepers < quorum: // the caller must learn how long the name is kept
 		return false
-	case a.probing && a.looksFree(open):
+	case t.against < quorum && a.count((*nodeState).awaitsHolder) > 0: // an undo may still name the holder
+		return false
+	case a.probing && a.looksFree(pending):
 		return false
 	}
-	held, outage := t.against >= quorum, answered+open < quorum
-	neither := answered >= quorum && t.against+open < quorum
-	return held || outage || neither
+	reachable := a.count((*nodeState).reachable)
+	surelyHeld := t.against >= quorum
+	surelyOutage := reachable+pending < quorum
+	surelyNeither := reachable >= quorum && t.against+pending < quorum
+	return surelyHeld || surelyOutage || surelyNeither
 }
 
-// looksFree reports whether a round could be won, if so many more nodes are free than have said so.
-func (a *Attempt) looksFree(more int) bool {
-	free := more + a.count(func(l *nodeState) bool { return l.Response == ResponseFree })
-	kept := a.count(func(l *nodeState) bool { return l.Response == ResponseNo && l.Holder.Holder == protocol.KeptHolder })
+// looksFree reports whether a round could be won by the probes' answers, if so many pending nodes
+// turn out to be free as well. A node that keeps the name still votes, but too many must not.
+func (a *Attempt) looksFree(pending int) bool {
+	free := pending + a.count(func(n *nodeState) bool { return n.Response == ResponseFree })
+	kept := a.count(func(n *nodeState) bool { return n.Response == ResponseNo && n.Holder.Holder == protocol.KeptHolder })
 	return free > a.cfg.spare() && free+kept >= a.cfg.Quorum
-}
-
-// answered reports whether the node is no part of an outage.
-func (l *nodeState) answered() bool {
-	return l.Response != ResponseNone || l.Fault.SitsOut() && l.Fault.Kind != FaultStuck
 }

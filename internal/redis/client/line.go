@@ -9,69 +9,86 @@ import (
 )
 
 const (
-	// heartbeatInterval is how often the first waiter of a name in a process enters again. That keeps
-	// the process alive, finds a name whose holder has died, and makes up for a lost wake.
+	// heartbeatInterval is how often the first waiter of a name in a process repeats its Enter. That
+	// shows the process to be alive, finds a name whose holder has died, and makes up for a lost wake.
 	heartbeatInterval = time.Second
-	// heartbeatGrid is what beats are sent at multiples of, so that those of many names share a write.
+	// heartbeatGrid rounds the times of heartbeats, so that those of many names share a write.
 	heartbeatGrid = 50 * time.Millisecond
-	// foreignPollInterval, or up to twice as long, is how often the first in line asks for a name that a
-	// client of another kind holds. Such a client wakes nobody.
+	// foreignPollInterval, or up to twice as long, is how often the first in line asks for a name
+	// that a client of another library holds. Such a client wakes nobody.
 	foreignPollInterval = 50 * time.Millisecond
-	// lineTimeout is for how long a waiter stays in a line that no quorum answers for.
+	// lineTimeout is how long a waiter stays in a line that no quorum answers for.
 	lineTimeout = 2 * time.Second
-	// leaveAfter is when a writer that has won leaves the line. Where many wait, most have
-	// released before, which leaves it at no cost.
+	// leaveAfter is when a writer that has won removes its place. Where many wait, most have
+	// released before that, and the release removes the place at no cost.
 	leaveAfter = 20 * time.Millisecond
 )
 
-// lineState is an attempt in the line. The line says when to try. Safety never depends on it.
+// lineState is an attempt's part in the line of waiters. The line only says when to make a round.
+// Safety never depends on it.
 type lineState struct {
-	place  string // as the nodes have it; empty if the caller never stood in line
+	// place is the caller's entry as the nodes store it. It is empty if the caller never stood in line.
+	place string
+	// ticket orders the line. The caller keeps it if it has to enter again.
 	ticket uint64
-	// heartbeatAt is when to enter again. For a holder it is when to leave, or zero.
+	// heartbeatAt is when a waiter repeats its Enter, and when a holder removes its place. It is zero
+	// once the place is removed.
 	heartbeatAt Instant
-	// noQuorumSince is since when no quorum has had the place, or zero.
+	// noQuorumSince is since when too many nodes have failed the Enter, or zero.
 	noQuorumSince Instant
-	// avoidUntil is until when the caller stays out of a line that was out of reach.
+	// avoidUntil is until when the caller stays out of a line that was unreachable.
 	avoidUntil Instant
-	// cannotSubscribe tells that it stays out because no quorum could wake it.
+	// cannotSubscribe is true if the caller stays out of the line because no quorum could wake it.
 	cannotSubscribe bool
-	inLine          bool
-	firstInProcess  bool
+	// inLine is true if the caller stands in line, or has asked to. It stays true during its rounds.
+	inLine bool
+	// firstInProcess is true if the caller sends the heartbeats for all waiters of its process and name.
+	firstInProcess bool
 }
 
-// nodeLineState is the place at one node.
+// nodeLineState is the caller's place at one node.
 type nodeLineState struct {
-	// ahead is how many stand before the caller there.
+	// ahead is the number of waiters before the caller there.
 	ahead int32
-	// mayHavePlace tells that the node may have the place, and entering that an Enter waits to be written.
-	mayHavePlace, enterQueued bool
-	// placeConfirmed tells that the node has answered the last Enter, and unreached that this has failed.
-	placeConfirmed, enterFailed bool
+	// mayHavePlace is true from the write of an Enter until the node has confirmed the removal.
+	mayHavePlace bool
+	// enterQueued is true while an Enter waits to be written.
+	enterQueued bool
+	// placeConfirmed is true if the node has answered the last Enter.
+	placeConfirmed bool
+	// enterFailed is true if the last Enter has failed.
+	enterFailed bool
 }
 
-// waiter names the caller in line. All its ids begin with it.
-func (a *Attempt) waiter() string { return a.req.ID[:protocol.WaiterDigits] }
+// waiterID names the caller in line. All its ids begin with it.
+func (a *Attempt) waiterID() string { return a.req.ID[:protocol.WaiterDigits] }
 
-// InLine reports whether the caller stands in line, or wants to.
+// InLine reports whether the caller stands in line, or has asked to.
 func (a *Attempt) InLine() bool { return a.inLine }
 
-// HasPlace reports whether the attempt answers for its place. Otherwise its process leaves a place
-// that it is woken for.
-func (a *Attempt) HasPlace() bool { return a.inLine || a.lasts() && a.heartbeatAt != 0 }
-
-// standing reports whether a quorum has the caller in line.
-func (a *Attempt) standing() bool {
-	return a.count(func(l *nodeState) bool { return l.placeConfirmed }) >= a.cfg.Quorum
+// HasPlace reports whether the attempt is still responsible for its place. If the process is woken
+// for any other place, it removes that place.
+func (a *Attempt) HasPlace() bool {
+	leavesLater := a.hasLease() && a.heartbeatAt != 0
+	return a.inLine || leavesLater
 }
 
-// Position is how many stand before the caller, at a quorum of nodes no more. It is -1 while
-// fewer have told.
+func (a *Attempt) countPlaces() int {
+	return a.count(func(n *nodeState) bool { return n.placeConfirmed })
+}
+
+func (a *Attempt) countWakes() int { return a.count(func(n *nodeState) bool { return n.woke }) }
+
+// placedAtQuorum reports whether a quorum has the caller in line.
+func (a *Attempt) placedAtQuorum() bool { return a.countPlaces() >= a.cfg.Quorum }
+
+// Position is the number of waiters before the caller: a quorum of nodes has no more than that. It
+// is -1 until a quorum has answered.
 func (a *Attempt) Position() int {
 	known := make([]int32, 0, 16)
 	for i := range a.nodes {
-		if l := &a.nodes[i]; l.placeConfirmed {
-			known = append(known, l.ahead)
+		if n := &a.nodes[i]; n.placeConfirmed {
+			known = append(known, n.ahead)
 		}
 	}
 	if len(known) < a.cfg.Quorum {
@@ -81,30 +98,42 @@ func (a *Attempt) Position() int {
 	return int(known[a.cfg.Quorum-1])
 }
 
-// wouldStand reports whether the caller would wait in line. One that bounds its rounds makes
-// them one after the other.
-func (a *Attempt) wouldStand() bool {
-	return !a.req.NoWait && a.req.MaxAttempts == 0 && a.req.FormerID == ""
+// wantsLine reports whether the request is one that waits in line. A caller that limits its rounds
+// polls instead.
+func (a *Attempt) wantsLine() bool {
+	return !a.req.NoWait && a.req.MaxAttempts == 0 && !a.req.isTakeover()
 }
 
-// mayStand reports whether the caller would wait in line, and the line is within its reach.
-func (a *Attempt) mayStand(now Instant) bool {
-	return a.wouldStand() && now >= a.avoidUntil && !a.cannotSubscribe
+// canUseLine reports whether the caller wants to wait in line, and the line works for it.
+func (a *Attempt) canUseLine(now Instant) bool {
+	return a.wantsLine() && now >= a.avoidUntil && !a.cannotSubscribe
 }
 
 // awaitsSubscription reports whether the caller polls only until its process can subscribe.
 func (a *Attempt) awaitsSubscription() bool {
-	return a.cannotSubscribe && a.wouldStand() && a.phase < phaseHolding
+	return a.cannotSubscribe && a.wantsLine() && a.seeksLease()
 }
 
-// stand enters the line.
-func (a *Attempt) stand(now Instant) {
-	a.place = protocol.Place{Waiter: a.waiter(), Client: a.cfg.Client, Mode: a.req.Mode, Owner: a.req.Owner}.String()
-	a.phase, a.inLine, a.firstInProcess, a.noQuorumSince = phaseWaiting, true, false, 0
-	a.tell(EffectWaiting)
+// joinLine starts to wait in line.
+func (a *Attempt) joinLine(now Instant) {
+	a.setPhase(phaseWaiting)
+	a.place = protocol.Place{Waiter: a.waiterID(), Client: a.cfg.Client, Mode: a.req.Mode, Owner: a.req.Owner}.String()
+	a.inLine = true
+	a.firstInProcess = false
+	a.noQuorumSince = 0
+	a.emit(EffectWaiting)
 	a.enterAll(now)
 }
 
+// drawTicket chooses the ticket when the first Enter is written. Before that moment no node's clock
+// may be known.
+func (a *Attempt) drawTicket(now Instant, p Proposer) {
+	if a.ticket == 0 {
+		a.ticket, _ = p.Propose(now, a.req.Name)
+	}
+}
+
+// enterAll sends an Enter to every node, and schedules the next heartbeat.
 func (a *Attempt) enterAll(now Instant) {
 	a.heartbeatAt = now.Add(heartbeatInterval)
 	a.heartbeatAt -= a.heartbeatAt % Instant(heartbeatGrid)
@@ -113,65 +142,77 @@ func (a *Attempt) enterAll(now Instant) {
 	}
 }
 
-// enter takes or renews the place at a node. The answer says anew whether it is our turn.
+// enter takes or renews the place at a node. The answer says anew whether it is the caller's turn.
 func (a *Attempt) enter(node int) {
-	l := &a.nodes[node]
-	if l.woke = false; !l.enterQueued { // else the beats would pile up before a slow node
-		l.enterQueued = true
-		a.send(Message{Kind: protocol.Enter, Node: node})
+	n := &a.nodes[node]
+	n.woke = false
+	if n.enterQueued {
+		return // heartbeats must not pile up before a slow node
 	}
+	n.enterQueued = true
+	a.send(Message{Kind: protocol.Enter, Node: node})
 }
 
-// entered takes in the outcome of an Enter.
-func (a *Attempt) entered(now Instant, l *nodeState, ev *Event) {
-	l.enterQueued = l.enterQueued && ev.Kind != EventFailed
+// handleEnter handles the outcome of an Enter.
+func (a *Attempt) handleEnter(now Instant, n *nodeState, ev *Event) {
+	if ev.Kind == EventFailed {
+		n.enterQueued = false
+	}
 	if !a.inLine {
 		return
 	}
 	before := a.Position()
-	if l.placeConfirmed = ev.Kind == EventAnswered; l.placeConfirmed {
-		l.ahead = int32(ev.Answer.Ahead)
-		if l.ahead > 0 || ev.Answer.Code.Taken() && a.phase == phaseWaiting {
-			a.outageSince = 0 // it is others that the caller waits for
-		}
-		l.woke = l.woke || ev.Answer.Code == protocol.Turn
-		a.highest = max(a.highest, ev.Highest)
-		if ev.Answer.Code == protocol.Foreign && l.ahead == 0 {
-			a.heartbeatAt = min(a.heartbeatAt, now.Add(foreignPollInterval+jitter(foreignPollInterval, a.dice())))
-		}
-		if ev.Answer.Holder == protocol.KeptHolder && ev.Answer.Remaining >= 0 { // its end wakes nobody
-			a.heartbeatAt = min(a.heartbeatAt, now.Add(Remaining(ev.Answer)+heartbeatGrid))
-		}
+	n.placeConfirmed = ev.Kind == EventAnswered
+	n.enterFailed = !n.placeConfirmed
+	if n.placeConfirmed {
+		a.recordPlace(now, n, ev)
 	}
-	if l.enterFailed = !l.placeConfirmed; a.standing() {
+	if a.placedAtQuorum() {
 		a.noQuorumSince = 0
-	} else if a.count(func(l *nodeState) bool { return l.enterFailed }) > a.cfg.spare() {
+	} else if a.count(func(n *nodeState) bool { return n.enterFailed }) > a.cfg.spare() {
 		a.noQuorumSince = monotime.Earlier(a.noQuorumSince, now)
 	}
 	if a.phase != phaseWaiting {
 		return
 	}
-	l.note(now, ev)
-	if a.req.Watched && a.Position() != before && a.standing() {
-		a.tell(EffectWaiting)
+	n.record(now, ev)
+	if a.req.Watched && a.Position() != before && a.placedAtQuorum() {
+		a.emit(EffectWaiting)
 	}
-	if !a.giveUpInLine() {
-		a.await()
+	if a.reason().final() {
+		a.giveUpInLine()
+	} else {
+		a.awaitWakes()
 	}
 }
 
-// giveUpInLine ends a wait that can come to nothing, and reports whether it did.
-func (a *Attempt) giveUpInLine() bool {
-	if !a.reason().final() {
-		return false
+// recordPlace records the answer to an Enter. It brings the next heartbeat forward if the name will
+// become free without a wake.
+func (a *Attempt) recordPlace(now Instant, n *nodeState, ev *Event) {
+	ans := ev.Answer
+	n.ahead = int32(ans.Ahead)
+	n.woke = n.woke || ans.Code == protocol.Turn
+	a.highest = max(a.highest, ev.Highest)
+	waitsForHolder := ans.Code.Taken() && a.phase == phaseWaiting
+	if n.ahead > 0 || waitsForHolder {
+		a.outageSince = 0 // the caller waits for others, not for the nodes
 	}
-	a.quitLine()
-	a.tell(EffectWithdrew)
+	if ans.Code == protocol.Foreign && n.ahead == 0 {
+		a.heartbeatAt = min(a.heartbeatAt, now.Add(foreignPollInterval+jitter(foreignPollInterval, a.random())))
+	}
+	if ans.Holder == protocol.KeptHolder && ans.Remaining >= 0 {
+		a.heartbeatAt = min(a.heartbeatAt, now.Add(Remaining(ans)+heartbeatGrid))
+	}
+}
+
+// giveUpInLine ends a wait whose verdict is final. The other waiters of the process are told.
+func (a *Attempt) giveUpInLine() {
+	a.leaveLine()
+	a.emit(EffectWithdrew)
 	a.giveUp()
-	return true
 }
 
-// stepLine takes in what the process has heard of the line.
+// stepLine handles the events that the Machine has for a caller in line.
 func (a *Attempt) stepLine(now Instant, ev *Event) {
 	if !a.inLine {
 		return
@@ -181,123 +222,163 @@ func (a *Attempt) stepLine(now Instant, ev *Event) {
 		a.nodes[ev.Node].woke = true
 		a.highest = max(a.highest, ev.Highest)
 		if a.phase == phaseWaiting {
-			a.await()
+			a.awaitWakes()
 		}
 	case EventReenter:
 		a.enter(ev.Node)
 	case EventFirstInProcess:
-		a.firstInProcess, a.heartbeatAt = true, max(a.heartbeatAt, ev.At)
+		a.firstInProcess = true
+		a.heartbeatAt = max(a.heartbeatAt, ev.At)
 	case EventLineUnreachable:
 		if a.phase == phaseWaiting {
 			a.withdraw(now, ev.At)
 		}
 	case EventUnsubscribed:
 		if a.phase == phaseWaiting {
-			a.quitLine()
-			a.getReady()
+			a.leaveLine()
+			a.requestRound()
 		}
 	}
 }
 
-// await waits until a quorum has woken the caller.
-func (a *Attempt) await() {
-	if a.phase = phaseWaiting; a.wakes() >= a.cfg.Quorum {
-		a.getReady()
+// awaitWakes waits in line. It asks for a round as soon as a quorum has woken the caller.
+func (a *Attempt) awaitWakes() {
+	a.setPhase(phaseWaiting)
+	if a.countWakes() >= a.cfg.Quorum {
+		a.requestRound()
 	}
 }
 
-func (a *Attempt) wakes() int { return a.count(func(l *nodeState) bool { return l.woke }) }
-
-// lineDue is when there is something to do about the place, or zero.
+// lineDue is when tickLine has something to do, or zero.
 func (a *Attempt) lineDue() Instant {
 	switch {
 	case !a.HasPlace():
 		return 0
-	case a.inLine && a.noQuorumSince != 0 && a.phase == phaseWaiting:
+	case !a.inLine: // a holder removes its place then
+		return a.heartbeatAt
+	case a.noQuorumSince != 0 && a.phase == phaseWaiting:
 		return min(a.heartbeatAt, a.noQuorumSince.Add(lineTimeout))
-	case !a.inLine, a.firstInProcess, a.req.Watched, a.noQuorumSince != 0, a.wakes() > 0:
+	case a.needsHeartbeat():
 		return a.heartbeatAt
 	}
 	return 0
 }
 
+// needsHeartbeat reports whether a waiter repeats its Enter. Most waiters do not: the first of the
+// process keeps the places of all alive.
+func (a *Attempt) needsHeartbeat() bool {
+	return a.firstInProcess || a.req.Watched || a.noQuorumSince != 0 || a.countWakes() > 0
+}
+
+// tickLine does what is due about the place.
 func (a *Attempt) tickLine(now Instant) {
+	if !a.lineDue().Reached(now) {
+		return
+	}
 	switch {
-	case !a.lineDue().Reached(now):
 	case !a.inLine:
-		a.leaveLine()
+		a.removePlace()
 	case a.phase == phaseWaiting && a.noQuorumSince != 0 && now.Sub(a.noQuorumSince) >= lineTimeout:
-		a.tell(EffectWithdrew)
+		a.emit(EffectWithdrew)
 		a.withdraw(now, now.Add(-lineTimeout))
 	default:
-		// The nodes may not agree on who is first. So a caller that some have woken tries,
-		// unless too many name a holder or fail. Its frames would keep that holder from joining.
-		taken := a.count(func(l *nodeState) bool { return (l.Holder != nil || l.failing()) && !l.woke })
-		try := a.phase == phaseWaiting && a.wakes() > 0 && taken <= a.cfg.spare()
-		if a.req.Watched && a.standing() {
-			a.tell(EffectWaiting)
-		}
-		if a.enterAll(now); try {
-			a.getReady()
-		}
+		a.heartbeat(now)
 	}
 }
 
-// withdraw goes on without the line: only a round shows whether there is an outage.
-func (a *Attempt) withdraw(now, since Instant) {
-	a.quitLine()
-	a.lastVerdict, a.outageSince, a.avoidUntil = nil, since, now.Add(lineTimeout)
-	a.getReady()
+// heartbeat repeats the Enter at every node.
+//
+// The nodes may not agree on who is first. So a caller that only some have woken makes a round
+// now, unless too many others name a holder or fail: its frames would keep that holder from joining.
+func (a *Attempt) heartbeat(now Instant) {
+	unavailable := a.count(func(n *nodeState) bool {
+		wouldNotGrant := n.Holder != nil || n.failing()
+		return wouldNotGrant && !n.woke
+	})
+	worthARound := a.phase == phaseWaiting && a.countWakes() > 0 && unavailable <= a.cfg.spare()
+	if a.req.Watched && a.placedAtQuorum() {
+		a.emit(EffectWaiting)
+	}
+	a.enterAll(now)
+	if worthARound {
+		a.requestRound()
+	}
 }
 
-// loseInLine goes on waiting after a lost round. The undo wakes again. If no rival was why, the
-// next round would fail alike, at the speed of the network: so the caller pauses first.
+// withdraw leaves a line that has been unreachable since some time, and polls for a while. Only a
+// round shows whether there is an outage.
+func (a *Attempt) withdraw(now, since Instant) {
+	a.leaveLine()
+	a.lastVerdict = nil
+	a.outageSince = since
+	a.avoidUntil = now.Add(lineTimeout)
+	a.requestRound()
+}
+
+// loseInLine goes on waiting after a lost round. The undo makes the nodes wake the first in line
+// again. If errors lost the round, the next one would fail alike, as fast as the network allows,
+// so the caller backs off first.
 func (a *Attempt) loseInLine(now Instant) {
-	rivals := a.count(func(l *nodeState) bool { return l.Response == ResponseNo || l.Response == ResponseBehind })
-	errors := a.count(func(l *nodeState) bool { return l.askedToCount != 0 && l.Fault != nil && l.Fault.Kind != FaultTimeout })
-	beaten := rivals > a.cfg.spare() || rivals > 0 && errors == 0
-	if a.reason().noQuorum() {
+	reason := a.reason()
+	if reason.noQuorum() {
 		a.outageSince = monotime.Earlier(a.outageSince, now)
 	} else {
 		a.outageSince = 0
 	}
 	switch {
-	case a.giveUpInLine():
-	case beaten:
-		a.await()
-	case a.outageSince != 0 && now.Sub(a.outageSince) >= a.cfg.ConnectWait: // the line answers, and frames fail
-		a.quitLine()
+	case reason.final():
+		a.giveUpInLine()
+	case a.lostToRival():
+		a.awaitWakes()
+	case a.outageTooLong(now): // the line answers, but frames fail
+		a.leaveLine()
 		a.giveUp()
 	default:
-		a.pause(now, backoff(a.seq, now.Sub(a.startedAt), false, 0, a.dice()))
+		a.startBackoff(now, backoff(a.seq, now.Sub(a.startedAt), false, 0, a.random()))
 	}
 }
 
-// winInLine ends the wait. A reader leaves at once, or it would be woken with those behind it.
+// lostToRival reports whether refusals alone lost the round, or refusals and no error. A timeout is
+// no error here, because it already slows the rounds down.
+func (a *Attempt) lostToRival() bool {
+	refusals := a.count(func(n *nodeState) bool { return n.Response == ResponseNo || n.Response == ResponseBehind })
+	errors := a.count(func(n *nodeState) bool { return n.frameWritten() && n.Fault != nil && n.Fault.Kind != FaultTimeout })
+	if errors == 0 {
+		return refusals > 0
+	}
+	return refusals > a.cfg.spare()
+}
+
+// winInLine ends the wait of a caller that has won. A reader removes its place at once, or it would
+// be woken again with the readers behind it.
 func (a *Attempt) winInLine(now Instant) {
-	switch {
-	case !a.inLine:
-	case a.req.Mode == protocol.Shared:
-		a.quitLine()
-	default:
-		a.inLine, a.heartbeatAt = false, now.Add(leaveAfter)
+	if !a.inLine {
+		return
 	}
-}
-
-func (a *Attempt) quitLine() {
+	if a.req.Mode == protocol.Shared {
+		a.leaveLine()
+		return
+	}
 	a.inLine = false
-	a.leaveLine()
+	a.heartbeatAt = now.Add(leaveAfter)
 }
 
-// leaveLine removes the place from the nodes, unless that was done, and keeps the lease.
+// leaveLine stops waiting in line, and removes the place.
 func (a *Attempt) leaveLine() {
+	a.inLine = false
+	a.removePlace()
+}
+
+// removePlace asks the nodes to remove the place, unless that was done. The lease is not affected.
+func (a *Attempt) removePlace() {
 	if a.heartbeatAt == 0 {
 		return
 	}
 	a.heartbeatAt = 0
 	for i := range a.nodes {
-		l := &a.nodes[i]
-		if l.placeConfirmed = false; l.mayHavePlace {
+		n := &a.nodes[i]
+		n.placeConfirmed = false
+		if n.mayHavePlace {
 			a.send(Message{Kind: protocol.Release, Node: i, Leave: true})
 		}
 	}

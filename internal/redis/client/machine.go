@@ -8,32 +8,35 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// maxRounds bounds the rounds under way. More wait for their turn, so that the nodes are never
-// far behind.
+// maxRounds limits the open rounds of a process. Further attempts wait in phaseReady, so that the
+// nodes are never far behind.
 const maxRounds = 512
 
-// Host is the process around a Client. It greets the nodes, writes flights, and tells callers.
-// Its methods are called within those of the Client, so they must not call it in turn.
+// Host is the process around a Machine. It says hello to the nodes, writes batches, and wakes
+// callers. The Machine calls it from within its own methods, so the host must not call back.
 type Host interface {
-	// Blocked returns why a node gets no guarded operation of this kind now, or nil.
+	// Blocked returns why a node may not get a guarded operation of this kind now, or nil.
 	Blocked(now Instant, node int, k protocol.Kind) *Fault
-	// Notify passes on an effect that is for the caller: Won, or one that is declared after it.
+	// Notify passes on an effect that is for the caller.
 	Notify(now Instant, a *Attempt, e Effect)
-	// ClockMoved says that a node's clock has moved against ours. If it was not ours that moved,
-	// and by is positive, the host is to call Distrust.
+	// ClockMoved reports that a node's clock has moved against ours. If by is positive, and it was
+	// not our own clock that moved, the host must call Distrust.
 	ClockMoved(now Instant, node int, by time.Duration)
-	// RolledBack says that a node has older data than it had under that guard. The host is to have
-	// it put in quarantine.
+	// RolledBack reports that a node has older data than it had under that guard. The host must
+	// put the node in quarantine.
 	RolledBack(now Instant, node int, guard string)
-	// BatchFailed says that a flight has failed as a whole.
+	// BatchFailed reports that a batch has failed as a whole.
 	BatchFailed(now Instant, node int, f *Fault)
-	// Wall is the time of day in microseconds since 1970.
+	// Wall returns the time of day in microseconds since 1970.
 	Wall() int64
 }
 
-// Machine is one process: its attempts, and its links to the nodes. One goroutine at a time may
-// use it. After each call the host writes what Take returns, greets the nodes whose link
-// WantsGreeting, and has Tick called at Due.
+// Machine is one process: its attempts, and its links to the nodes. It is not safe for concurrent
+// use. After each call the host must
+//
+//  1. write the batches that NextBatch returns, for each node;
+//  2. say hello to each node whose link NeedsHello;
+//  3. arrange for Tick to be called at Due.
 type Machine struct {
 	cfg       Config
 	host      Host
@@ -42,20 +45,23 @@ type Machine struct {
 	waiters   waiters
 	contested contested
 
-	// rounds is how many are under way. The attempts in ready wait for one.
+	// rounds is the number of attempts in phaseVoting.
 	rounds int
-	ready  queue[*Attempt]
-	// pending are events that came up during a step, for after it.
+	// ready has the attempts that wait until rounds is below maxRounds.
+	ready queue[*Attempt]
+	// pending has the events that came up during a step. drain delivers them, so steps never nest.
 	pending queue[pendingEvent]
-	// awaited is how many tasks are waited for.
+	// awaited is the number of tasks that are still waited for.
 	awaited int
-	// proposed is the last time that Propose has returned.
+	// proposed is the last time that Propose returned.
 	proposed uint64
-	// closing tells that nothing is taken or extended any more, and shut that nothing is sent.
-	closing, shutDown bool
+	// closing is true after Close: nothing is acquired or extended any more.
+	closing bool
+	// shutDown is true after Shutdown: nothing is sent any more.
+	shutDown bool
 
-	effects []Effect // room for one step
-	blocked []*Fault // room for one Go
+	effects []Effect // a buffer for one step
+	blocked []*Fault // a buffer for one EventStartRound
 }
 
 type pendingEvent struct {
@@ -63,163 +69,186 @@ type pendingEvent struct {
 	Event
 }
 
-// schedulerState is what a Client notes on each of its attempts.
+// schedulerState records where the Machine has filed an attempt, so that it sees what a step has changed.
 type schedulerState struct {
-	heapIndex                          int32 // in the agenda, from 1; 0 if it is not there
-	inRound, inLine, hasPlace, polling bool
+	heapIndex int32 // its index in Machine.timers plus 1, or 0 if it is not there
+	inRound   bool  // it counts in Machine.rounds
+	inLine    bool  // it is in waiters.byName
+	hasPlace  bool  // it is in waiters.byPlace
+	polling   bool  // it counts in waiters.polling
 }
 
-// NewMachine returns a client that has greeted no node yet.
+// NewMachine returns a machine that has not said hello to any node yet.
 func NewMachine(cfg Config, host Host) *Machine {
-	c := &Machine{cfg: cfg, host: host, links: make([]Link, cfg.Nodes), blocked: make([]*Fault, cfg.Nodes), waiters: newWaiters()}
-	for i := range c.links {
-		c.links[i] = Link{node: i, Clock: NewClockWatch(cfg.MaxTTL, cfg.Drift.Rate), seen: make(map[int]uint64)}
+	m := &Machine{cfg: cfg, host: host, links: make([]Link, cfg.Nodes), blocked: make([]*Fault, cfg.Nodes), waiters: newWaiters()}
+	for i := range m.links {
+		m.links[i] = Link{node: i, Clock: NewClockWatch(cfg.MaxTTL, cfg.Drift.Rate), seen: make(map[int]uint64)}
 	}
-	return c
+	return m
 }
 
-// Link returns the way to a node.
-func (c *Machine) Link(node int) *Link { return &c.links[node] }
+// Link returns the link to a node.
+func (m *Machine) Link(node int) *Link { return &m.links[node] }
 
-// NewAttempt returns an attempt that waits for Begin.
-func (c *Machine) NewAttempt(r Request) *Attempt { return NewAttempt(&c.cfg, r) }
+// NewAttempt returns an attempt that waits for EventBegin.
+func (m *Machine) NewAttempt(r Request) *Attempt { return NewAttempt(&m.cfg, r) }
 
-// Do takes in what a caller wants: Begin, Cancel, Extend, StopRenewal, Release or Move. With
-// Timer it has the attempt look at the time.
-func (c *Machine) Do(now Instant, a *Attempt, k EventKind) {
-	c.step(now, a, &Event{Kind: k, LocalWaiters: k == EventBegin && len(c.waiters.byName[a.req.Name]) > 0})
+// Do handles what a caller asks for: EventBegin, EventCancel, EventExtend, EventStopRenewal,
+// EventRelease or EventMove. With EventTimer the attempt only checks the time.
+func (m *Machine) Do(now Instant, a *Attempt, k EventKind) {
+	m.step(now, a, &Event{Kind: k, LocalWaiters: k == EventBegin && m.waiters.has(a.req.Name)})
 	if k == EventMove {
-		c.dropUnwanted(now, a)
+		m.dropUnwanted(now, a)
 	}
-	if c.shutDown {
-		c.post(a, Event{Kind: EventShutdown})
+	if m.shutDown {
+		m.post(a, Event{Kind: EventShutdown})
 	}
-	c.settle(now)
+	m.drain(now)
 }
 
-// Due is when Tick is to be called, or zero.
-func (c *Machine) Due() Instant {
-	due := c.timers.due()
-	for i := range c.links {
-		due = monotime.Earlier(due, c.links[i].nextCheck.at)
+// Due is when Tick must be called, or zero.
+func (m *Machine) Due() Instant {
+	due := m.timers.due()
+	for i := range m.links {
+		due = monotime.Earlier(due, m.links[i].nextCheck.at)
 	}
 	return due
 }
 
-// Tick does what is due.
-func (c *Machine) Tick(now Instant) {
-	for i := range c.links {
-		if l := &c.links[i]; l.nextCheck.passed(now) {
-			c.sweep(now, l)
+// Tick does what is due: the timeouts of the links first, then the timers of the attempts.
+func (m *Machine) Tick(now Instant) {
+	for i := range m.links {
+		l := &m.links[i]
+		l.nextCheck.extendIfLate(now)
+		if l.nextCheck.at.Reached(now) {
+			m.checkTimeouts(now, l)
 		}
 	}
-	for c.settle(now); c.timers.due().Reached(now); c.settle(now) {
-		c.step(now, c.timers[0].attempt, &Event{Kind: EventTimer})
+	m.drain(now)
+	for m.timers.due().Reached(now) {
+		m.step(now, m.timers[0].attempt, &Event{Kind: EventTimer})
+		m.drain(now)
 	}
 }
 
 // Busy reports whether a node owes an answer that is still waited for.
-func (c *Machine) Busy() bool { return c.awaited > 0 }
+func (m *Machine) Busy() bool { return m.awaited > 0 }
 
-// Close ends all waits and renewals. Releases go on, and leases end in their time.
-func (c *Machine) Close(now Instant) {
-	c.closing = true
-	c.postAll(Event{Kind: EventCancel})
-	c.postAll(Event{Kind: EventStopRenewal})
-	c.settle(now)
+// Close ends all waits and renewals. Releases go on, and leases expire in their time.
+func (m *Machine) Close(now Instant) {
+	m.closing = true
+	m.postAll(Event{Kind: EventCancel})
+	m.postAll(Event{Kind: EventStopRenewal})
+	m.drain(now)
 }
 
 // Holders returns the attempts whose lease is held.
-func (c *Machine) Holders() (holders []*Attempt) {
-	for _, item := range c.timers {
-		if item.attempt.Held() {
-			holders = append(holders, item.attempt)
+func (m *Machine) Holders() (holders []*Attempt) {
+	for _, t := range m.timers {
+		if t.attempt.Held() {
+			holders = append(holders, t.attempt)
 		}
 	}
 	return holders
 }
 
-// Shutdown gives up all that is under way, after Close.
-func (c *Machine) Shutdown(now Instant) {
-	c.shutDown = true
-	for i := range c.links {
-		c.abandon(now, &c.links[i])
+// Shutdown gives up everything that is queued or in flight. It follows Close.
+func (m *Machine) Shutdown(now Instant) {
+	m.shutDown = true
+	for i := range m.links {
+		m.failAll(now, &m.links[i])
 	}
-	c.postAll(Event{Kind: EventShutdown})
-	c.settle(now)
+	m.postAll(Event{Kind: EventShutdown})
+	m.drain(now)
 }
 
-// step moves an attempt on, and carries out its effects.
-func (c *Machine) step(now Instant, a *Attempt, ev *Event) {
-	beat := a.heartbeatAt
-	c.effects = a.Step(now, ev, c.effects[:0])
-	if round := a.phase == phaseVoting; round != a.sched.inRound {
-		if a.sched.inRound = round; round {
-			c.rounds++
-		} else {
-			c.rounds--
-		}
-	}
-	c.timers.update(a)
-	c.updateLines(a, beat)
-	var timeout time.Duration
-	for i := range c.effects {
-		switch e := &c.effects[i]; e.Kind {
+// step gives an attempt one event, files the attempt by its new state, and carries out its effects.
+func (m *Machine) step(now Instant, a *Attempt, ev *Event) {
+	heartbeatAt := a.heartbeatAt
+	m.effects = a.Step(now, ev, m.effects[:0])
+	m.countRound(a)
+	m.timers.update(a)
+	m.updateWaiters(a, heartbeatAt)
+	var timeout time.Duration // computed once, and only if something is sent
+	for i := range m.effects {
+		switch e := &m.effects[i]; e.Kind {
 		case EffectSend:
 			if timeout == 0 {
-				timeout = c.Timeout(now, a.req.TTL)
+				timeout = m.Timeout(now, a.req.TTL)
 			}
-			c.submit(now, task{attempt: a, msg: e.Msg, timeout: timeout})
+			m.submit(now, task{attempt: a, msg: e.Msg, timeout: timeout})
 		case EffectReady:
-			c.ready.push(a)
+			m.ready.push(a)
 		case EffectWithdrew:
-			c.cutOff(a)
+			m.withdrawFollowers(a)
 		default:
-			c.contested.note(now, a, e.Kind)
-			c.host.Notify(now, a, *e)
+			m.contested.observe(now, a, e.Kind)
+			m.host.Notify(now, a, *e)
 		}
 	}
 }
 
-func (c *Machine) post(a *Attempt, ev Event) { c.pending.push(pendingEvent{a, ev}) }
+// countRound updates the number of open rounds after a step.
+func (m *Machine) countRound(a *Attempt) {
+	inRound := a.phase == phaseVoting
+	switch {
+	case inRound && !a.sched.inRound:
+		m.rounds++
+	case !inRound && a.sched.inRound:
+		m.rounds--
+	}
+	a.sched.inRound = inRound
+}
 
-func (c *Machine) postAll(ev Event) {
-	for _, item := range c.timers {
-		c.post(item.attempt, ev)
+// post queues an event for the next drain.
+func (m *Machine) post(a *Attempt, ev Event) { m.pending.push(pendingEvent{a, ev}) }
+
+// postAll posts an event to every attempt that has not ended.
+func (m *Machine) postAll(ev Event) {
+	for _, t := range m.timers {
+		m.post(t.attempt, ev)
 	}
 }
 
-// settle takes in the events that have come up, and begins the rounds that there is room for.
-func (c *Machine) settle(now Instant) {
+// drain delivers the pending events, and starts the rounds that there is room for. Each of these
+// can cause more of the other, so it goes on until there is nothing left to do.
+func (m *Machine) drain(now Instant) {
 	for {
-		for c.pending.len() > 0 {
-			p := c.pending.pop()
-			c.step(now, p.to, &p.Event)
+		for m.pending.len() > 0 {
+			p := m.pending.pop()
+			m.step(now, p.to, &p.Event)
 		}
-		if c.ready.len() == 0 || c.rounds >= maxRounds {
+		if m.ready.len() == 0 || m.rounds >= maxRounds {
 			return
 		}
-		a := c.ready.pop()
-		if !a.Queued() {
-			continue
+		a := m.ready.pop()
+		if a.Queued() { // it may have been cancelled meanwhile
+			m.startRound(now, a)
 		}
-		timeout := c.Timeout(now, a.req.TTL)
-		for i := range c.links {
-			c.blocked[i] = c.bar(now, &c.links[i], a.frame(), timeout)
-		}
-		crowded := len(c.waiters.byName[a.req.Name]) > 0
-		c.step(now, a, &Event{
-			Kind: EventStartRound, Blocked: c.blocked, LocalWaiters: crowded, Contested: crowded || c.contested.has(now, a.req.Name),
-			CannotSubscribe: c.unheard(now),
-		})
 	}
 }
 
-// quantile returns the k-th smallest, from 0, of what the links say.
-func (c *Machine) quantile(k int, of func(*Link) time.Duration) time.Duration {
+// startRound gives an attempt its EventStartRound, with what the process knows of the nodes and the name.
+func (m *Machine) startRound(now Instant, a *Attempt) {
+	timeout := m.Timeout(now, a.req.TTL)
+	for i := range m.links {
+		m.blocked[i] = m.whyBlocked(now, &m.links[i], a.frameKind(), timeout)
+	}
+	localWaiters := m.waiters.has(a.req.Name)
+	m.step(now, a, &Event{
+		Kind:            EventStartRound,
+		Blocked:         m.blocked,
+		LocalWaiters:    localWaiters,
+		Contested:       localWaiters || m.contested.has(now, a.req.Name),
+		CannotSubscribe: m.cannotSubscribe(now),
+	})
+}
+
+// kthSmallest returns the value at index k, from 0, of the sorted values of all links.
+func (m *Machine) kthSmallest(k int, value func(*Link) time.Duration) time.Duration {
 	values := make([]time.Duration, 0, 16)
-	for i := range c.links {
-		values = append(values, of(&c.links[i]))
+	for i := range m.links {
+		values = append(values, value(&m.links[i]))
 	}
 	slices.Sort(values)
 	return values[k]

@@ -6,28 +6,28 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Response is what a node said, in a word.
+// Response is a node's answer, reduced to what the verdict needs.
 type Response uint8
 
-// What nodes say.
+// The responses.
 const (
-	// ResponseNone: it was not asked, or has a Fault.
+	// ResponseNone means that the node was not asked, or has a Fault.
 	ResponseNone Response = iota
-	// ResponsePending: it was asked, and has not answered yet.
+	// ResponsePending means that it was asked, and has not answered yet.
 	ResponsePending
-	// ResponseFree: it was only probed, and would grant.
+	// ResponseFree means that it was only probed, and would grant.
 	ResponseFree
-	// ResponseYes: it did what it was asked.
+	// ResponseYes means that it did what it was asked.
 	ResponseYes
-	// ResponseNo: it did not.
+	// ResponseNo means that it refused.
 	ResponseNo
-	// ResponseBehind: others wait for the name, and come first.
+	// ResponseBehind means that others wait for the name there, and come first.
 	ResponseBehind
-	// ResponseYielded: it granted, but has a line, so a newcomer gives the name back.
+	// ResponseYielded means that it granted, but has a line, so the caller gives the name back.
 	ResponseYielded
 )
 
-// Outcome is what one node answered last.
+// Outcome is what one node answered last, or why it did not.
 type Outcome struct {
 	// Holder says who has the name there, if that is known.
 	Holder   *protocol.Answer
@@ -36,61 +36,67 @@ type Outcome struct {
 	Response Response
 }
 
-// failing reports whether the node has no vote. One whose wakes are not heard still has.
-func (b *Outcome) failing() bool { return b.Fault != nil && b.Fault.Kind != FaultNotSubscribed }
+// failing reports whether the node has no vote. A node without a subscription still has one.
+func (o *Outcome) failing() bool { return o.Fault != nil && o.Fault.Kind != FaultNotSubscribed }
 
-// keeper stands for whoever keeps a name.
-var keeper = protocol.Answer{Code: protocol.Held, Holder: protocol.KeptHolder}
+// unknownKeeper is the Holder of a kept name until a Recall has fetched its record.
+var unknownKeeper = protocol.Answer{Code: protocol.Held, Holder: protocol.KeptHolder}
 
-// note takes in an outcome.
-func (b *Outcome) note(now Instant, ev *Event) {
+// record replaces the outcome by that of ev. A message that was never needed changes nothing.
+func (o *Outcome) record(now Instant, ev *Event) {
 	if ev.Kind == EventFailed && ev.Fault.Kind == FaultUnwanted {
 		return
 	}
-	*b = Outcome{Fault: ev.Fault}
+	*o = Outcome{Fault: ev.Fault}
 	if ev.Sent != 0 {
-		b.Took = now.Sub(ev.Sent)
+		o.Took = now.Sub(ev.Sent)
 	}
 	if ev.Kind == EventFailed {
 		return
 	}
 	switch code := ev.Answer.Code; {
 	case ev.Answer.Kept && code == protocol.Granted:
-		b.Response, b.Holder = ResponseNo, &keeper
+		o.Response = ResponseNo
+		o.Holder = &unknownKeeper
 	case code == protocol.Granted, code == protocol.Done, code == protocol.Turn:
-		b.Response = ResponseYes
+		o.Response = ResponseYes
 	case code == protocol.Waiting:
-		b.Response = ResponseBehind
+		o.Response = ResponseBehind
 	case code.Taken():
-		b.Response, b.Holder = ResponseNo, new(*ev.Answer) // a copy, or a lease would keep the whole reply
+		o.Response = ResponseNo
+		o.Holder = new(*ev.Answer) // a copy, or a lease would keep the whole reply in memory
 	default:
-		b.Response = ResponseNo
+		o.Response = ResponseNo
 	}
 }
 
-// Outcome returns what a node answered last.
+// Outcome returns what a node answered last. It is ResponsePending if more is to come.
 func (a *Attempt) Outcome(node int) Outcome {
-	l := &a.nodes[node]
-	b := l.Outcome
+	n := &a.nodes[node]
+	o := n.Outcome
+	asked := n.key != keyAbsent || n.mayHavePlace
 	switch {
-	case b.Response == ResponseNone && b.Fault == nil && (l.key != keyAbsent || l.mayHavePlace), a.phase != phaseHolding && l.unexplained():
-		b.Response = ResponsePending
-	case a.phase == phaseHolding && l.status == statusPending && b.Response == ResponseYes: // to an earlier request
-		b = Outcome{Response: ResponsePending}
+	case asked && o.Response == ResponseNone && o.Fault == nil:
+		o.Response = ResponsePending
+	case a.phase != phaseHolding && n.awaitsHolder():
+		o.Response = ResponsePending
+	case a.phase == phaseHolding && n.status == statusPending && o.Response == ResponseYes:
+		o = Outcome{Response: ResponsePending} // that yes answered an earlier request
 	}
-	return b
+	return o
 }
 
 // Outcomes returns what each node answered last.
 func (a *Attempt) Outcomes() []Outcome {
-	ballots := make([]Outcome, len(a.nodes))
-	for i := range ballots {
-		ballots[i] = a.Outcome(i)
+	outcomes := make([]Outcome, len(a.nodes))
+	for i := range outcomes {
+		outcomes[i] = a.Outcome(i)
 	}
-	return ballots
+	return outcomes
 }
 
-// Readers is how many share a name by a node's answer: at least one where it is shared.
+// Readers returns how many readers share a name, by one node's answer. It is at least one if the
+// name is shared.
 func Readers(ans *protocol.Answer) int {
 	if ans.Holder != protocol.SharedHolder {
 		return 0
@@ -98,8 +104,8 @@ func Readers(ans *protocol.Answer) int {
 	return max(ans.Readers, 1)
 }
 
-// Remaining is how long a holder's lease lasts, -1 for ever. A foreign key may have longer than
-// a Duration can hold.
+// Remaining returns how long a holder's lease lasts, or -1 for ever. The result is capped, because
+// a foreign key may last longer than a Duration can hold.
 func Remaining(ans *protocol.Answer) time.Duration {
 	const longest = 100 * 365 * 24 * time.Hour
 	if ans.Remaining < 0 {

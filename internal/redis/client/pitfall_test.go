@@ -95,7 +95,7 @@ func TestDerivedTimesAreNeverZero(t *testing.T) {
 					}
 				}
 			}
-			if got := renewAgain(d, rnd); got < time.Millisecond {
+			if got := renewalRetryDelay(d, rnd); got < time.Millisecond {
 				t.Fatalf("renew again with %v left: %v", d, got)
 			}
 		}

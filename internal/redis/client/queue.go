@@ -2,55 +2,60 @@ package client
 
 import "slices"
 
-// keptRoom is for how many entries an empty queue keeps its room. That of a burst is freed.
-const keptRoom = 1 << 12
+// keptCapacity is the largest buffer that an empty queue keeps. That of a burst is freed.
+const keptCapacity = 1 << 12
 
-// queue is first in, first out. It uses its room again, so that a steady load allocates nothing.
+// queue is first in, first out. It reuses its buffer, so that a steady load allocates nothing.
 type queue[T any] struct {
-	room  []T
-	first int
+	buf  []T
+	head int // buf[head:] are the entries
 }
 
-func (q *queue[T]) len() int { return len(q.room) - q.first }
+func (q *queue[T]) len() int { return len(q.buf) - q.head }
 
-// all returns the entries in place. They are good until the next change.
-func (q *queue[T]) all() []T { return q.room[q.first:] }
+// all returns the entries in place. They are valid until the next change.
+func (q *queue[T]) all() []T { return q.buf[q.head:] }
 
 func (q *queue[T]) push(v T) {
-	if len(q.room) == cap(q.room) && q.first > len(q.room)/2 {
-		q.room, q.first = slices.Delete(q.room, 0, q.first), 0
+	if len(q.buf) == cap(q.buf) && q.head > len(q.buf)/2 {
+		q.buf = slices.Delete(q.buf, 0, q.head)
+		q.head = 0
 	}
-	q.room = append(q.room, v)
+	q.buf = append(q.buf, v)
 }
 
 func (q *queue[T]) pop() T {
-	v := q.room[q.first]
+	v := q.buf[q.head]
 	q.drop(1)
 	return v
 }
 
-// drop removes the first n.
+// drop removes the first n entries.
 func (q *queue[T]) drop(n int) {
 	clear(q.all()[:n])
-	switch q.first += n; {
-	case q.len() > 0:
-	case cap(q.room) > keptRoom:
-		*q = queue[T]{}
-	default:
-		q.room, q.first = q.room[:0], 0
+	q.head += n
+	if q.len() > 0 {
+		return
+	}
+	q.head = 0
+	q.buf = q.buf[:0]
+	if cap(q.buf) > keptCapacity {
+		q.buf = nil
 	}
 }
 
-// filter keeps the entries that stay says.
-func (q *queue[T]) filter(stay func(*T) bool) {
-	q.filterWhile(func() bool { return true }, stay)
+// filter removes the entries for which keep returns false.
+func (q *queue[T]) filter(keep func(*T) bool) {
+	q.filterWhile(func() bool { return true }, keep)
 }
 
-// filterWhile is filter for the first entries, as long as more says so.
-func (q *queue[T]) filterWhile(more func() bool, stay func(*T) bool) {
-	all, kept, seen := q.all(), 0, 0
+// filterWhile is filter for the first entries, as long as more returns true. It takes time only
+// for those.
+func (q *queue[T]) filterWhile(more func() bool, keep func(*T) bool) {
+	all := q.all()
+	kept, seen := 0, 0
 	for ; seen < len(all) && more(); seen++ {
-		if stay(&all[seen]) {
+		if keep(&all[seen]) {
 			all[kept] = all[seen]
 			kept++
 		}

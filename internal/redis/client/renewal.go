@@ -6,169 +6,183 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// renew begins a renewal, unless one is under way. Every node is asked, because one that was
-// silent may have the lease, too.
+// renew starts a renewal, unless one is in progress. Every node is asked, because one that never
+// answered its frame may have the lease, too.
 func (a *Attempt) renew(now Instant) {
 	if a.phase != phaseHolding || a.renewing {
 		return
 	}
-	a.beginTurn(now)
+	a.nextSeq(now)
 	a.renewing = true
 	for i := range a.nodes {
-		a.ask(i, protocol.Extend)
+		a.request(i, protocol.Extend)
 	}
 }
 
 func (a *Attempt) stopRenewal() {
 	a.req.NoRenew = true
-	if a.lasts() {
+	if a.hasLease() {
 		a.timerAt = 0
 	}
 }
 
-// renewed takes in the outcome of an extension or a join. An answer to an earlier renewal is
-// true of its node all the same, unless a newer one has overtaken it.
-func (a *Attempt) renewed(now Instant, l *nodeState, ev *Event) {
+// handleExtension handles the outcome of an Extend or a Join. The answer to an earlier renewal
+// still says something true about its node, unless a newer answer has overtaken it.
+func (a *Attempt) handleExtension(now Instant, n *nodeState, ev *Event) {
 	current := ev.Msg.Seq == a.seq
-	if !a.lasts() || ev.Kind == EventFailed && !current {
+	oldFailure := ev.Kind == EventFailed && !current
+	if !a.hasLease() || oldFailure {
 		return
 	}
-	part := statusFailed
+	status := statusFailed
 	if ev.Kind == EventFailed {
-		l.note(now, ev)
-	} else if ev.Sent >= l.newestSent {
-		l.newestSent = ev.Sent
-		l.note(now, ev)
-		part = a.learn(now, l, ev)
+		n.record(now, ev)
+	} else if ev.Sent >= n.newestSent {
+		n.newestSent = ev.Sent
+		n.record(now, ev)
+		status = a.applyExtension(now, n, ev)
 	}
 	if a.phase == phaseHolding && current {
-		l.status = part
+		n.status = status
 		a.decideRenewal(now)
 	}
 }
 
-// learn takes in what the answer to an extension or a join says of the lease.
-func (a *Attempt) learn(now Instant, l *nodeState, ev *Event) nodeStatus {
+// applyExtension updates the lease by the answer to an Extend or a Join. It returns the node's
+// status in the renewal: statusMissing if the node could be asked to join.
+func (a *Attempt) applyExtension(now Instant, n *nodeState, ev *Event) nodeStatus {
 	ans := ev.Answer
-	ours := ans.Holder == a.id || a.req.Mode == protocol.Shared && ans.Holder == protocol.SharedHolder
 	switch {
 	case ans.Code == protocol.Done:
-		l.key = keyPossible
-		a.ack(l, ev)
-		a.prolong()
-		if l.validUntil <= now {
+		n.key = keyPossible
+		a.ack(n, ev)
+		a.advanceValidity()
+		if n.validUntil <= now {
 			return statusFailed
 		}
 		return statusOK
-	case ans.Code == protocol.Broken && ours:
-		a.noteBroken(l)
+	case ans.Code == protocol.Broken && a.isOurs(ans):
+		a.markBroken(n)
 		return statusFailed
 	case ev.Msg.Kind == protocol.Join:
 		return statusFailed
 	}
-	if l.owed(now) {
+	return a.handleMissingLease(now, n, ev)
+}
+
+// handleMissingLease is applyExtension for a node that had nothing to extend.
+func (a *Attempt) handleMissingLease(now Instant, n *nodeState, ev *Event) nodeStatus {
+	if n.mustHaveLease(now) {
 		a.effects = append(a.effects, Effect{EffectVanished, ev.Msg})
 	}
-	if l.keepsRivalsOut(ev) {
-		l.earliestExpiry = 0
+	if n.keepsRivalsOut(ev) {
+		n.earliestExpiry = 0
 		return statusFailed
 	}
-	a.tampered = a.tampered || now < l.validUntil
-	a.vanish(now, l)
-	if ans.Code == protocol.Barred {
-		a.noteBroken(l)
+	if now < n.validUntil {
+		a.tampered = true // the key cannot have expired, so somebody deleted it
 	}
-	if ans.Code == protocol.Absent || ours {
+	a.stopRelyingOn(now, n)
+	if ev.Answer.Code == protocol.Barred {
+		a.markBroken(n)
+	}
+	if ev.Answer.Code == protocol.Absent || a.isOurs(ev.Answer) {
 		return statusMissing
 	}
 	return statusFailed
 }
 
-// noteBroken takes in that a node will never extend the lease again.
-func (a *Attempt) noteBroken(l *nodeState) {
-	l.broken, a.tampered = true, true
-	if a.lasts() && a.count(func(l *nodeState) bool { return l.broken }) > a.cfg.spare() {
-		a.lose(EndingBroken)
+// isOurs reports whether the key that an answer describes is this lease, or that of the readers
+// with whom it shares the name.
+func (a *Attempt) isOurs(ans *protocol.Answer) bool {
+	fellowReaders := a.req.Mode == protocol.Shared && ans.Holder == protocol.SharedHolder
+	return ans.Holder == a.id || fellowReaders
+}
+
+// markBroken records that a node will never extend the lease again. The lease ends if the other
+// nodes are no quorum.
+func (a *Attempt) markBroken(n *nodeState) {
+	n.broken = true
+	a.tampered = true
+	if a.hasLease() && a.count(func(n *nodeState) bool { return n.broken }) > a.cfg.spare() {
+		a.loseLease(EndingBroken)
 	}
 }
 
-// keepsRivalsOut reports whether a node that lacks the lease still stands by what it granted. A
-// quarantine outlasts all that was granted before the restart, but not what was extended since.
-func (l *nodeState) keepsRivalsOut(ev *Event) bool {
+// keepsRivalsOut reports whether a node that lacks the lease still counts for it, because the node
+// has restarted and its quarantine lets nobody else in. A quarantine outlasts all that was granted
+// before the restart, but not what was extended during that same quarantine.
+func (n *nodeState) keepsRivalsOut(ev *Event) bool {
+	restartedSinceAck := ev.Restart != "" && ev.Restart != n.restart
 	code := ev.Answer.Code
-	return ev.Restart != "" && ev.Restart != l.restart && (code == protocol.Absent || code == protocol.Held || code == protocol.Broken)
+	explainedByRestart := code == protocol.Absent || code == protocol.Held || code == protocol.Broken
+	return restartedSinceAck && explainedByRestart
 }
 
-// decideRenewal moves a renewal on. It is won when a quorum has extended or joined before the old
-// validity ended: then the old quorum and the new one were held at once, and nobody was in between.
+// decideRenewal ends a renewal if the answers so far allow it, and asks nodes to join. A renewal
+// succeeds if a quorum has extended or joined before the old validity ended. Then the old quorum
+// and the new one were held at the same time, and no rival came between them.
 func (a *Attempt) decideRenewal(now Instant) {
-	extended := a.parts(statusOK)
+	extended := a.countStatus(statusOK)
 	if a.renewing && extended >= a.cfg.Quorum {
-		a.renewing, a.tampered = false, false
-		a.planRenewal()
-		a.tell(EffectExtended)
+		a.renewing = false
+		a.tampered = false
+		a.scheduleRenewal()
+		a.emit(EffectExtended)
 	}
-	// A break by an earlier version bars no join. So without a quorum the holder first hears all
-	// nodes, and looks for signs of one itself.
-	if extended >= a.cfg.Quorum || extended > 0 && a.parts(statusPending) == 0 && !a.tampered {
-		a.join()
+	// A break by an earlier version of this library does not forbid joins. So without a quorum the
+	// holder first waits for all nodes, and looks for signs of a break itself.
+	intactMinority := extended > 0 && a.countStatus(statusPending) == 0 && !a.tampered
+	if extended >= a.cfg.Quorum || intactMinority {
+		a.joinMissing()
 	}
-	// After a sign of a break the other answers may show that the lease is lost, and not just short of votes.
-	mayBeLost := a.tampered && a.parts(statusPending) > 0
-	if a.renewing && !a.mayRenew() && !mayBeLost {
+	// After a sign of a break, the other answers may show that the lease is lost and not just short of votes.
+	mayBeLost := a.tampered && a.countStatus(statusPending) > 0
+	if a.renewing && !a.renewalCanSucceed() && !mayBeLost {
 		a.renewing = false
 		if !a.req.NoRenew {
-			a.timerAt = now.Add(renewAgain(a.validUntil.Sub(now), a.dice()))
+			a.timerAt = now.Add(renewalRetryDelay(a.validUntil.Sub(now), a.random()))
 		}
-		a.tell(EffectNotExtended)
+		a.emit(EffectNotExtended)
 	}
 }
 
-// mayRenew reports whether the renewal under way can still reach a quorum.
-func (a *Attempt) mayRenew() bool {
-	possible := a.parts(statusOK) + a.parts(statusPending)
+// renewalCanSucceed reports whether the current renewal can still reach a quorum, joins included.
+func (a *Attempt) renewalCanSucceed() bool {
+	possible := a.countStatus(statusOK) + a.countStatus(statusPending)
 	if possible > 0 && !a.tampered {
-		possible += a.parts(statusMissing)
+		possible += a.countStatus(statusMissing)
 	}
 	return possible >= a.cfg.Quorum
 }
 
-// join asks the nodes that miss the lease to store it. So any quorum will do to keep it.
-func (a *Attempt) join() {
+// joinMissing asks the nodes that lack the lease to store it. Then any quorum can renew it.
+func (a *Attempt) joinMissing() {
 	for i := range a.nodes {
-		if l := &a.nodes[i]; l.status == statusMissing {
-			l.status = statusPending
-			a.ask(i, protocol.Join)
+		if n := &a.nodes[i]; n.status == statusMissing {
+			n.status = statusPending
+			a.request(i, protocol.Join)
 		}
 	}
 }
 
-// joinIfRefused spreads a lease that is moved out. A handle is never renewed, and its next owner
-// cannot have nodes join: it does not know whether the lease is still valid.
-func (a *Attempt) joinIfRefused(node int) {
-	l := &a.nodes[node]
-	if l.Response == ResponseNo && !l.held && !a.tampered {
-		a.ask(node, protocol.Join)
-	}
-}
-
-// planRenewal has the next renewal begin a third of the TTL after the last, which leaves time
-// for two more. Up to a tenth is taken off, so that leases taken together do not stay in step.
-// Renewals begin on a grid, so that those of many leases share a write.
-func (a *Attempt) planRenewal() {
+// scheduleRenewal starts the next renewal a third of the TTL after the last, which leaves time for
+// retries. Up to a tenth is taken off, so that leases acquired together do not stay in step.
+// Renewals start on a grid, so that those of many leases share a write.
+func (a *Attempt) scheduleRenewal() {
 	if a.req.NoRenew {
 		return
 	}
 	every := a.req.TTL / 3
 	grid := every / 100
-	a.timerAt = a.startedAt.Add(every - jitter(every/10-grid, a.dice()))
+	a.timerAt = a.startedAt.Add(every - jitter(every/10-grid, a.random()))
 	a.timerAt -= a.timerAt % Instant(grid)
-	a.timerAt = min(a.timerAt, a.startedAt.Add(a.validUntil.Sub(a.startedAt)/2)) // a frame may have been granted less than the TTL
+	halfway := a.startedAt.Add(a.validUntil.Sub(a.startedAt) / 2) // a frame may have been granted less than the TTL
+	a.timerAt = min(a.timerAt, halfway)
 }
 
-// renewAgain is how long after a failed renewal the next one begins, with left
-// of the validity remaining: sooner and sooner, as often as the time allows.
-func renewAgain(left time.Duration, rnd uint64) time.Duration {
+// renewalRetryDelay is the pause after a failed renewal. It shrinks with the validity that is left.
+func renewalRetryDelay(left time.Duration, rnd uint64) time.Duration {
 	pause := min(left/8, time.Second)
 	return max(pause-jitter(pause/4, rnd), time.Millisecond)
 }

@@ -15,153 +15,172 @@ const (
 
 // retryState is what an attempt remembers of its lost rounds.
 type retryState struct {
-	// tries is how many were lost outside the line.
+	// tries is the number of rounds that were lost outside the line.
 	tries int
-	// outageSince is since when no quorum has answered, or zero. split is since when, outages aside,
-	// no quorum has named one holder.
-	outageSince, splitSince Instant
-	// lastVerdict is the verdict of the last of them, unless the line has been out of reach since.
+	// outageSince is since when no quorum has answered, or zero.
+	outageSince Instant
+	// splitSince is since when the votes have been split, outages aside, or zero.
+	splitSince Instant
+	// lastVerdict is the verdict of the last of those rounds. It is nil once it is out of date.
 	lastVerdict *Verdict
-	// retriedEmptyLine tells that a round was repeated because of a line in which nobody waited.
+	// retriedEmptyLine is true once a round was repeated because of a line in which nobody waited.
 	retriedEmptyLine bool
-	// probing tells that the last round sent no frames, and has not been lost.
+	// probing is true if the last round only probed, and has not been judged as lost.
 	probing bool
 }
 
-// Tries is how many rounds were lost outside the line.
+// Tries is the number of rounds that were lost outside the line.
 func (a *Attempt) Tries() int { return a.tries }
-
-// begin tries once, unless others of the process wait: then it would only be refused.
-func (a *Attempt) begin(now Instant, crowded bool) {
-	if crowded && a.mayStand(now) {
-		a.stand(now)
-	} else {
-		a.getReady()
-	}
-}
 
 // polls reports whether the caller makes round after round for a new lease, outside the line.
 func (a *Attempt) polls(now Instant) bool {
-	return a.req.FormerID == "" && !a.inLine && !a.mayStand(now)
+	return !a.req.isTakeover() && !a.inLine && !a.canUseLine(now)
 }
 
-func (a *Attempt) getReady() {
-	a.phase = phaseReady
-	a.tell(EffectReady)
-}
-
-// judge decides what follows a lost round, once it is known why it was lost.
+// judge decides what follows a round that was lost outside the line: giving up, waiting in line, or
+// a backoff. It does nothing until the inquiry has found out why the round was lost.
 func (a *Attempt) judge(now Instant) {
 	if a.probing && a.looksFree(0) {
-		a.getReady()
+		a.requestRound()
 		return
 	}
-	if !a.heardEnough() {
+	if !a.inquiryComplete() {
 		return
 	}
 	a.probing = false
-	v := a.readVerdict()
-	// A quorum that granted, and whose undo woke nobody, had only the places of dead processes.
-	// Those are gone now, so the round does not count.
-	granted := a.count(func(l *nodeState) bool { return l.Response == ResponseYes || l.Response == ResponseYielded })
-	if !a.retriedEmptyLine && granted >= a.cfg.Quorum && !v.Reason.final() && !a.mayStand(now) {
+	v := a.currentVerdict()
+	if !a.retriedEmptyLine && !v.Reason.final() && a.yieldedToEmptyLine(now) {
 		a.retriedEmptyLine = true
-		a.getReady()
+		a.requestRound()
 		return
 	}
 	took := min(now.Sub(a.startedAt), a.cfg.ConnectWait/4) // a suspension of the machine is no outage
-	a.remember(now.Add(-took), &v)
-	a.tell(EffectRoundLost)
+	a.recordLostRound(now.Add(-took), &v)
+	a.emit(EffectRoundLost)
 	switch {
-	case a.enough(now, v.Reason):
+	case a.shouldGiveUp(now, v.Reason):
 		a.giveUp()
-	case (v.Reason == ReasonHeld || v.Reason == ReasonContended) && a.mayStand(now):
-		a.stand(now)
+	case v.Reason.rivalry() && a.canUseLine(now):
+		a.joinLine(now)
 	default:
-		a.pause(now, backoff(a.tries-1, took, v.Reason == ReasonHeld || v.Reason == ReasonQuarantine, v.Remaining, a.dice()))
-		a.tell(EffectWaiting)
+		longWait := v.Reason == ReasonHeld || v.Reason == ReasonQuarantine
+		a.startBackoff(now, backoff(a.tries-1, took, longWait, v.Remaining, a.random()))
+		a.emit(EffectWaiting)
 	}
 }
 
-// remember takes in the verdict of a round that began at begun.
-func (a *Attempt) remember(begun Instant, v *Verdict) {
+// yieldedToEmptyLine reports whether a caller that cannot wait in line gave way to waiters that do
+// not exist. A quorum granted, and the undo woke nobody, so the line had only the places of dead
+// processes. The undo has removed those, so another round may win.
+func (a *Attempt) yieldedToEmptyLine(now Instant) bool {
+	granted := a.count(func(n *nodeState) bool { return n.Response == ResponseYes || n.Response == ResponseYielded })
+	return granted >= a.cfg.Quorum && !a.canUseLine(now)
+}
+
+// recordLostRound updates retryState with the verdict of a round that started at startedAt.
+func (a *Attempt) recordLostRound(startedAt Instant, v *Verdict) {
 	a.tries++
 	a.lastVerdict = v
-	stuck := v.Reason == ReasonQuarantine && a.count((*nodeState).answered) < a.cfg.Quorum
-	if !v.Reason.noQuorum() && !stuck && a.req.FormerID == "" {
-		a.outageSince = 0
+	stuck := v.Reason == ReasonQuarantine && a.count((*nodeState).reachable) < a.cfg.Quorum
+	// A takeover has no holder to wait for, so ConnectWait limits all its rounds.
+	if v.Reason.noQuorum() || stuck || a.req.isTakeover() {
+		a.outageSince = monotime.Earlier(a.outageSince, startedAt)
 	} else {
-		a.outageSince = monotime.Earlier(a.outageSince, begun)
+		a.outageSince = 0
 	}
 	switch v.Reason {
 	case ReasonHeld, ReasonQuarantine:
 		a.splitSince = 0
 	case ReasonContended:
-		a.splitSince = monotime.Earlier(a.splitSince, begun)
+		a.splitSince = monotime.Earlier(a.splitSince, startedAt)
 	}
 }
 
-// enough reports whether there is to be no other round.
-func (a *Attempt) enough(now Instant, reason Reason) bool {
+// outageTooLong reports whether no quorum has answered for ConnectWait.
+func (a *Attempt) outageTooLong(now Instant) bool {
+	return a.outageSince != 0 && now.Sub(a.outageSince) >= a.cfg.ConnectWait
+}
+
+// shouldGiveUp reports whether the round that was just lost, for this reason, is the last.
+func (a *Attempt) shouldGiveUp(now Instant, reason Reason) bool {
 	switch {
-	case reason.final(), a.outageSince != 0 && now.Sub(a.outageSince) >= a.cfg.ConnectWait:
+	case reason.final(), a.outageTooLong(now):
 		return true
-	case a.req.FormerID != "":
-		return a.count(func(l *nodeState) bool { return l.Response == ResponseNo || l.Fault.SitsOut() }) > a.cfg.spare()
+	case a.req.isTakeover():
+		cannotHandOver := a.count(func(n *nodeState) bool { return n.Response == ResponseNo || n.Fault.SitsOut() })
+		return cannotHandOver > a.cfg.spare()
 	case a.req.MaxAttempts > 0 && a.tries >= a.req.MaxAttempts:
 		return true
+	case a.req.NoWait && reason == ReasonContended:
+		splitLimit := min(a.cfg.ConnectWait, max(a.req.MinValidity, minSplit))
+		return a.tries >= minSplitRounds && now.Sub(a.splitSince) >= splitLimit
 	}
-	patience := min(a.cfg.ConnectWait, max(a.req.MinValidity, minSplit))
-	return a.req.NoWait && (reason == ReasonHeld || reason == ReasonContended && a.tries >= minSplitRounds && now.Sub(a.splitSince) >= patience)
+	return a.req.NoWait && reason == ReasonHeld
 }
 
-// giveUp ends the wait. A takeover gives back what it got only if the lease is known to be lost.
+// giveUp ends the wait without a lease.
 func (a *Attempt) giveUp() {
-	a.phase, a.timerAt = phaseDone, 0
+	a.setPhase(phaseDone)
+	a.timerAt = 0
+	a.releaseIfGone()
+	a.emit(EffectGaveUp)
+}
+
+// releaseIfGone releases what a failed takeover has acquired, if the lease is known to be lost.
+// Until then the owner of the handle may rely on these keys.
+func (a *Attempt) releaseIfGone() {
 	if a.reason() == ReasonGone {
 		a.sendReleases()
 	}
-	a.tell(EffectGaveUp)
 }
 
-// minContest is how long a wait lasts at least while callers compete for a name that may be free.
+// minContest is the shortest wait of callers that compete for a name that may be free.
 const minContest = time.Second
 
-// Overtime returns how much longer a caller stays whose wait is over, before it asks again. Zero
-// lets it go. Without that a short wait would look like an outage, or all rivals would leave a
-// free name to each other.
+// Overtime returns how much longer a caller should stay although its wait is over. The host then
+// asks again, until the result is zero. Without overtime a very short wait would look like an
+// outage, or all rivals would leave a free name to each other.
 func (a *Attempt) Overtime(waited time.Duration) time.Duration {
+	if a.Queued() {
+		return 0
+	}
 	reason := a.Verdict().Reason
-	first := reason == ReasonHeld && a.inLine && a.Position() == 0 && a.tally().against < a.cfg.Quorum
-	competes := (first || reason == ReasonContended) && waited < minContest
-	if a.Queued() || reason != ReasonUndecided && !competes {
+	nextInLine := reason == ReasonHeld && a.inLine && a.Position() == 0 && a.tally().against < a.cfg.Quorum
+	mayBeFree := nextInLine || reason == ReasonContended
+	competes := mayBeFree && waited < minContest
+	if reason != ReasonUndecided && !competes {
 		return 0
 	}
 	return min(max(waited/8, minPause), minTimeout)
 }
 
-func (a *Attempt) pause(now Instant, d time.Duration) { a.phase, a.timerAt = phaseBackoff, now.Add(d) }
+func (a *Attempt) startBackoff(now Instant, d time.Duration) {
+	a.setPhase(phaseBackoff)
+	a.timerAt = now.Add(d)
+}
 
-func (a *Attempt) endPause() {
+func (a *Attempt) endBackoff() {
 	if a.inLine {
-		a.await()
+		a.awaitWakes()
 	} else {
-		a.getReady()
+		a.requestRound()
 	}
 }
 
-// cancel ends the wait for reasons of the caller's.
+// cancel ends the wait at the caller's wish. It removes the place, and undoes an open round.
 func (a *Attempt) cancel() {
-	if a.validUntil != 0 || a.phase == phaseLeaving || a.phase == phaseDone {
+	if !a.seeksLease() {
 		return
 	}
-	was := a.phase
-	a.phase, a.timerAt = phaseDone, 0
-	switch {
-	case a.inLine:
-		a.phase, a.inLine = phaseLeaving, false
+	a.timerAt = 0
+	if a.inLine {
+		a.setPhase(phaseLeaving)
+		a.inLine = false
 		a.sendReleases()
-	case was == phaseVoting:
+		return
+	}
+	if a.phase == phaseVoting {
 		a.undoRound()
 	}
+	a.setPhase(phaseDone)
 }

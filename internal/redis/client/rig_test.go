@@ -29,7 +29,7 @@ func newRig(t *testing.T, ahead ...time.Duration) *rig {
 	r := &rig{t: t, now: origin, ahead: ahead}
 	r.Machine = NewMachine(Config{
 		Client: "client", Nodes: len(ahead), Quorum: Majority(len(ahead)), Drift: drift,
-		MaxTTL: time.Minute, NodeTimeout: rigTimeout, ConnectWait: time.Second,
+		MaxTTL: time.Minute, NodeTimeout: rigTimeout, ConnectWait: time.Second, CheckTransitions: true,
 	}, r)
 	for node := range ahead {
 		r.greet(node)
@@ -73,7 +73,7 @@ func (r *rig) hold(name string, nodes ...int) *Attempt {
 	return a
 }
 
-// take demands the next flight to a node: its operations, as "extend 3*acquire", or "" for none.
+// take demands the next batch to a node: its operations, as "extend 3*acquire", or "" for none.
 func (r *rig) take(node int, want string) *Batch {
 	r.t.Helper()
 	f, got := r.NextBatch(r.now, node), ""
@@ -93,7 +93,7 @@ func (r *rig) take(node int, want string) *Batch {
 	return f
 }
 
-// land answers a flight with success, unless that is changed.
+// land answers a batch with success, unless that is changed.
 func (r *rig) land(f *Batch, changes ...func(*protocol.Reply)) {
 	var reply protocol.Reply
 	reply.Time, reply.Guard, reply.Life = clockAt(r.now, r.ahead[f.link.node]), rigGuard.String(), rigGuard.Life

@@ -2,119 +2,157 @@ package client
 
 import "example.com/redlock/internal/redis/protocol"
 
-// beginRound sends a frame to every node that may vote, if those can be a quorum.
+// begin makes a first round, unless other callers of the process already wait: the round would
+// only be refused.
+func (a *Attempt) begin(now Instant, localWaiters bool) {
+	if localWaiters && a.canUseLine(now) {
+		a.joinLine(now)
+	} else {
+		a.requestRound()
+	}
+}
+
+// requestRound asks the Machine for an EventStartRound.
+func (a *Attempt) requestRound() {
+	a.setPhase(phaseReady)
+	a.emit(EffectReady)
+}
+
+// handleStartRound starts the round, unless a line has formed in the process since EventBegin.
+func (a *Attempt) handleStartRound(now Instant, ev *Event) {
+	a.cannotSubscribe = ev.CannotSubscribe
+	untried := a.seq == 0 && a.place == ""
+	if untried && ev.LocalWaiters && a.canUseLine(now) {
+		a.joinLine(now)
+	} else {
+		a.startRound(now, ev.Blocked, ev.Contested)
+	}
+}
+
+// startRound sends a frame to every node that may vote, if those can make a quorum.
 //
-// A frame takes the key for a round trip even if the round cannot be won. Callers that try again
-// and again would so keep the first in line from its turn, and a holder from joining. So they
-// probe a contested name first.
-func (a *Attempt) beginRound(now Instant, bars []*Fault, contested bool) {
+// A frame takes the key for a round trip even if the round cannot be won. Callers that poll would
+// thus keep the first in line from its turn, and a holder from joining. So they probe a contested
+// name first: that round sends no frames, and goes straight to the inquiry.
+func (a *Attempt) startRound(now Instant, blocked []*Fault, contested bool) {
 	if a.phase != phaseReady {
 		return
 	}
-	// An id that was undone is dead: a late undo would hit what it is granted later. A takeover
-	// undoes nothing, and keeps its id for the nodes that have handed the lease over.
-	if a.seq > 0 && a.req.FormerID == "" {
-		a.retire(now)
+	// An id that was undone is never used again: a late undo would delete a later grant. A takeover
+	// undoes nothing, and keeps its id for the nodes that have already handed the lease over.
+	if a.seq > 0 && !a.req.isTakeover() {
+		a.retireID(now)
 		a.id = a.freshID()
 	}
-	a.beginTurn(now)
-	a.phase, a.token, a.byClock = phaseVoting, 0, false
+	a.nextSeq(now)
+	a.setPhase(phaseVoting)
+	a.token = 0
+	a.byClock = false
 	for i := range a.nodes {
-		l := &a.nodes[i]
-		*l = nodeState{key: l.key, unackedSince: l.unackedSince, latestExpiry: l.latestExpiry, nodeLineState: l.nodeLineState}
-		if l.Fault = bars[i]; l.Fault != nil {
-			l.status = statusFailed
+		n := &a.nodes[i]
+		*n = nodeState{key: n.key, unackedSince: n.unackedSince, latestExpiry: n.latestExpiry, nodeLineState: n.nodeLineState}
+		n.Fault = blocked[i]
+		if n.Fault != nil {
+			n.status = statusFailed
 		}
 	}
 	a.probing = contested && !a.probing && a.polls(now)
-	if a.probing || a.hopeless() {
+	if a.probing || a.cannotWin() {
 		a.loseRound(now)
 		return
 	}
 	for i := range a.nodes {
 		if a.nodes[i].status == statusPending {
-			a.ask(i, a.frame())
+			a.request(i, a.frameKind())
 		}
 	}
 }
 
-// frame is what a round asks for.
-func (a *Attempt) frame() protocol.Kind {
-	if a.req.FormerID != "" {
+// frameKind is the operation that a round sends.
+func (a *Attempt) frameKind() protocol.Kind {
+	if a.req.isTakeover() {
 		return protocol.Replace
 	}
 	return protocol.Acquire
 }
 
-// voted takes in the outcome of a frame.
-func (a *Attempt) voted(now Instant, l *nodeState, ev *Event) {
+// handleVote handles the outcome of a frame.
+func (a *Attempt) handleVote(now Instant, n *nodeState, ev *Event) {
 	if ev.Msg.ID != a.id {
 		return
 	}
-	granted := ev.Kind == EventAnswered && ev.Answer.Code == protocol.Granted
-	l.noteKey(ev)
-	if granted && ev.AfterFailure && a.phase != phaseVoting && a.validUntil == 0 {
-		return // the round was lost without it, so the node stays silent in the verdict
+	n.updateKey(ev)
+	granted := ev.answeredWith(protocol.Granted)
+	roundLost := a.phase != phaseVoting && !a.hasWon()
+	if granted && ev.AfterFailure && roundLost {
+		return // the round was lost without this grant, so the verdict keeps the node's timeout
 	}
-	if ev.Msg.Seq == a.seq {
-		l.note(now, ev)
+	current := ev.Msg.Seq == a.seq
+	if current {
+		n.record(now, ev)
 	}
 	switch {
-	case a.validUntil != 0:
-		a.votedLate(now, l, ev, granted)
-	case a.phase == phaseDone && a.req.FormerID != "" && ev.Kind == EventAnswered:
-		l.note(now, ev)
-		if a.reason() == ReasonGone { // the caller is gone, and the lease turns out to be lost
-			a.sendReleases()
-		}
-	case ev.Msg.Seq != a.seq:
-	case a.phase == phaseVoting:
-		a.takeVote(l, ev, granted)
+	case a.hasWon():
+		a.handleLateVote(now, n, ev)
+	case a.phase == phaseDone && a.req.isTakeover() && ev.Kind == EventAnswered:
+		n.record(now, ev)
+		a.releaseIfGone()
+	case current && a.phase == phaseVoting:
+		a.countVote(n, ev)
 		a.decideRound(now)
-	case a.phase == phaseJudging:
-		a.takeVote(l, ev, granted)
+	case current && a.phase == phaseJudging:
+		a.countVote(n, ev)
 		a.inquire(ev.Msg.Node)
 		a.judge(now)
 	}
 }
 
-// noteKey takes in what the outcome of a frame says of the key.
-func (l *nodeState) noteKey(ev *Event) {
+// updateKey records that the node has no key of ours, if the outcome of an Acquire proves it.
+func (n *nodeState) updateKey(ev *Event) {
+	mayHaveJoined := n.newestSent != 0
+	if n.key != keyPossible || ev.Msg.Kind != protocol.Acquire || mayHaveJoined {
+		return
+	}
 	switch {
-	case l.key != keyPossible, ev.Msg.Kind != protocol.Acquire, l.newestSent != 0:
 	case ev.Kind == EventFailed && ev.Sent == 0:
-		l.key = keyAbsent
-	case ev.Kind == EventAnswered && ev.Answer.Code == protocol.Refused:
-		l.key = keyRefused
+		n.key = keyAbsent
+	case ev.answeredWith(protocol.Refused):
+		n.key = keyRefused
 	}
 }
 
-// takeVote takes a grant for a vote, unless the caller is a newcomer and others wait.
-func (a *Attempt) takeVote(l *nodeState, ev *Event, granted bool) {
-	l.status = statusFailed
+// countVote counts a grant as a vote, unless it would let the caller jump the node's line.
+func (a *Attempt) countVote(n *nodeState, ev *Event) {
+	n.status = statusFailed
 	if ev.Kind == EventFailed {
 		return
 	}
 	a.highest = max(a.highest, ev.Highest)
+	granted := ev.Answer.Code == protocol.Granted
+	jumpsLine := ev.Answer.Line && !a.inLine
 	switch {
 	case !granted && ev.Answer.Line && a.req.Mode == protocol.Shared:
-		l.Response = ResponseBehind
-	case granted && (a.inLine || !ev.Answer.Line):
-		l.status, l.kept, l.highestBefore, l.counted = statusOK, ev.Answer.Kept, ev.Highest, l.askedToCount
+		n.Response = ResponseBehind
+	case granted && !jumpsLine:
+		n.status = statusOK
+		n.kept = ev.Answer.Kept
+		n.highestBefore = ev.Highest
+		n.counted = n.askedToCount
 		a.byClock = a.byClock || ev.ByClock
-		a.ack(l, ev)
-	case l.Response == ResponseYes:
-		l.Response = ResponseYielded
+		a.ack(n, ev)
+	case n.Response == ResponseYes:
+		n.Response = ResponseYielded
 	}
 }
 
-// votedLate takes in the outcome of a frame after the round was won.
-func (a *Attempt) votedLate(now Instant, l *nodeState, ev *Event, granted bool) {
-	if granted && a.lasts() && ev.Sent >= l.newestSent {
-		a.ack(l, ev)
-		a.prolong()
+// handleLateVote handles the outcome of a frame after the round was won.
+func (a *Attempt) handleLateVote(now Instant, n *nodeState, ev *Event) {
+	granted := ev.answeredWith(protocol.Granted)
+	if granted && a.hasLease() && ev.Sent >= n.newestSent {
+		a.ack(n, ev)
+		a.advanceValidity()
 	}
-	if !granted && !ev.AfterFailure && a.req.FormerID != "" {
+	if !granted && !ev.AfterFailure && a.req.isTakeover() {
 		a.releaseFormer(now, ev.Msg.Node)
 	}
 	if a.phase == phaseMoving {
@@ -122,111 +160,89 @@ func (a *Attempt) votedLate(now Instant, l *nodeState, ev *Event, granted bool) 
 	}
 }
 
-// raised takes in the outcome of a raise. A vote that cannot witness the token is of no use.
-func (a *Attempt) raised(now Instant, l *nodeState, ev *Event) {
-	if a.phase != phaseVoting || ev.Msg.Seq != a.seq {
-		return
-	}
-	switch {
-	case l.status != statusOK:
-	case ev.Kind == EventAnswered && ev.Answer.Code == protocol.Done:
-		l.counted = max(l.counted, ev.Msg.Token)
-	default:
-		l.note(now, ev)
-		l.status = statusFailed
-		l.forget()
-	}
-	a.decideRound(now)
-}
-
-// hopeless reports whether the round cannot be won. Beside a node with another configuration
-// it must not be: the quorums of that configuration and ours need not share a node.
-func (a *Attempt) hopeless() bool {
-	return a.parts(statusFailed) > a.cfg.spare() ||
-		a.count(func(l *nodeState) bool { return l.status != statusFailed && !l.kept }) <= a.cfg.spare() ||
-		a.count(func(l *nodeState) bool { return l.Fault != nil && l.Fault.Kind == FaultMismatch }) > 0
-}
-
-// decideRound moves an open round on.
+// decideRound wins or loses an open round if the answers so far allow it. If only the token lacks
+// witnesses, it raises the token.
 func (a *Attempt) decideRound(now Instant) {
 	a.dropShortVotes(now)
-	switch {
-	case a.hopeless():
+	if a.cannotWin() {
 		a.loseRound(now)
-	case a.parts(statusOK) < a.cfg.Quorum:
-	case a.count(func(l *nodeState) bool { return l.status == statusOK && !l.kept }) <= a.cfg.spare():
-	case a.count(a.witnesses) < a.cfg.Quorum:
-		a.raise()
-	default:
-		a.win(now)
+		return
 	}
+	if a.countStatus(statusOK) < a.cfg.Quorum || !a.surelyNotKept() {
+		return // pending nodes can still change that
+	}
+	if a.count(a.isWitness) < a.cfg.Quorum {
+		a.raise()
+		return
+	}
+	a.win(now)
 }
 
-// dropShortVotes strikes out the votes of which too little is left. So the validity, the token and
-// "not kept" are all counted on the same nodes, and no rival has had one of these since it voted.
+// cannotWin reports whether the round is lost whatever the pending nodes answer. A node with
+// another configuration also loses it: that configuration's quorums need not overlap with ours.
+func (a *Attempt) cannotWin() bool {
+	mayVoteUnkept := a.count(func(n *nodeState) bool { return n.status != statusFailed && !n.kept })
+	mismatched := a.count(func(n *nodeState) bool { return n.Fault.is(FaultMismatch) })
+	return a.countStatus(statusFailed) > a.cfg.spare() || mayVoteUnkept <= a.cfg.spare() || mismatched > 0
+}
+
+// surelyNotKept reports whether so many voters lack a record of a kept name that no quorum can have one.
+func (a *Attempt) surelyNotKept() bool {
+	unkept := a.count(func(n *nodeState) bool { return n.status == statusOK && !n.kept })
+	return unkept > a.cfg.spare()
+}
+
+// dropShortVotes discards the votes that have less than MinValidity left. The validity, the token
+// and surelyNotKept then rest on the same nodes, and no rival has had one of them since it voted.
 func (a *Attempt) dropShortVotes(now Instant) {
 	for i := range a.nodes {
-		l := &a.nodes[i]
-		if l.status == statusOK && l.validUntil.Sub(now) < a.req.MinValidity {
-			l.status, l.Outcome = statusFailed, Outcome{Fault: &Fault{Kind: FaultExpired}, Took: l.Took}
-			l.forget()
+		n := &a.nodes[i]
+		if n.status == statusOK && n.validUntil.Sub(now) < a.req.MinValidity {
+			n.Outcome = Outcome{Fault: &Fault{Kind: FaultExpired}, Took: n.Took}
+			n.dropVote()
 		}
 	}
 }
 
-// witnesses reports whether a node vouches for the token: the token is above all numbers from
-// before our key stood, and the counter has reached it while our key stood. The quorums of two
-// holders share such a node, so the later one has the larger token.
-func (a *Attempt) witnesses(l *nodeState) bool { return a.mayWitness(l) && l.counted >= a.token }
-
-func (a *Attempt) mayWitness(l *nodeState) bool {
-	return l.status == statusOK && l.highestBefore < a.token
+// dropVote stops counting a node that had voted.
+func (n *nodeState) dropVote() {
+	n.status = statusFailed
+	n.forgetLease()
 }
 
-// raise chooses a token that a quorum can witness, and has the voters count it.
-func (a *Attempt) raise() {
-	if a.count(a.mayWitness) < a.cfg.Quorum {
-		a.token = a.highest + 1
-	}
-	for i := range a.nodes {
-		if l := &a.nodes[i]; a.mayWitness(l) && l.askedToCount < a.token {
-			l.askedToCount = a.token
-			a.send(Message{Kind: protocol.Raise, Node: i, ID: a.id, Token: a.token})
-		}
-	}
-}
-
-// win makes a lease of the round.
+// win turns the round into a lease.
 func (a *Attempt) win(now Instant) {
-	a.phase, a.validUntil, a.lastVerdict = phaseHolding, a.validity(), nil
-	a.planRenewal()
-	a.tell(EffectWon)
+	a.setPhase(phaseHolding)
+	a.validUntil = a.quorumValidity()
+	a.lastVerdict = nil
+	a.scheduleRenewal()
+	a.emit(EffectWon)
 	a.winInLine(now)
 	for i := range a.nodes {
-		if a.req.FormerID != "" && a.nodes[i].status == statusFailed {
+		if a.req.isTakeover() && a.nodes[i].status == statusFailed {
 			a.releaseFormer(now, i)
 		}
 	}
 }
 
-// loseRound undoes the round. Outside the line it also finds out why it was lost.
+// loseRound undoes the round. Outside the line it also finds out why the round was lost.
 func (a *Attempt) loseRound(now Instant) {
 	a.undoRound()
 	if a.inLine {
 		a.loseInLine(now)
 		return
 	}
-	a.phase = phaseJudging
+	a.setPhase(phaseJudging)
 	for i := range a.nodes {
 		a.inquire(i)
 	}
 	a.judge(now)
 }
 
-// undoRound gives back what the round has taken. A takeover gives back nothing: the owner of
-// the handle was told until when the name is taken.
+// undoRound releases what the round has acquired. A takeover releases nothing: the owner of the
+// handle was promised the name until a certain time.
 func (a *Attempt) undoRound() {
-	if a.req.FormerID == "" {
+	if !a.req.isTakeover() {
 		a.sendReleases()
 	}
 }

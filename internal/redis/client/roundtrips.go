@@ -2,25 +2,26 @@ package client
 
 import "time"
 
-// RoundTrips tells when an answer is late, from how long others took: their smoothed mean,
-// and four times the mean deviation from it, as TCP has it (RFC 6298, section 2).
+// RoundTrips estimates when a reply is late from how long others took. As in TCP, that is their
+// smoothed mean plus four times the mean deviation (RFC 6298, section 2).
 type RoundTrips struct {
 	mean, deviation time.Duration
 }
 
-// Observe takes in that a call took d.
+// Observe records that a call took d.
 func (r *RoundTrips) Observe(d time.Duration) {
 	if r.mean == 0 {
-		r.mean, r.deviation = d, d/2
-	} else {
-		r.deviation += ((r.mean - d).Abs() - r.deviation) / 4
-		r.mean += (d - r.mean) / 8
+		r.mean = d
+		r.deviation = d / 2
+		return
 	}
+	r.deviation += ((r.mean - d).Abs() - r.deviation) / 4
+	r.mean += (d - r.mean) / 8
 }
 
-// LateAfter is after how long the next call is late, zero before the first.
+// LateAfter is how long the next call may take before it is late. It is zero before the first call.
 func (r *RoundTrips) LateAfter() time.Duration {
-	// Where all take the same time the deviation vanishes: an eighth of the mean leaves half
+	// If all calls take the same time, the deviation vanishes. An eighth of the mean then leaves half
 	// a round trip of room. TCP leaves a whole second, which is more than we ever wait.
 	return r.mean + 4*max(r.deviation, r.mean/8)
 }

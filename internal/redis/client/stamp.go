@@ -13,7 +13,7 @@ import (
 // small to be noticed.
 const stampSlack = 250 * time.Millisecond
 
-// Stamp is what several clocks showed during a quarantine. With a later one it tells how much time
+// Stamp is what several clocks showed during a quarantine. With a later one it shows how much time
 // has passed while no client watched.
 type Stamp struct {
 	// Credit is how long the quarantine had lasted before any of the clocks was read.
@@ -78,9 +78,9 @@ func (s Stamp) Lasted(now Stamp, quorum int, driftRate float64) (time.Duration, 
 	return s.Credit + max(advance-time.Duration(float64(advance)*driftRate)-stampSlack, 0), true
 }
 
-// ClaimCredit decides what a client does that has read the clocks in now, and found the stamp stored.
-// It returns the credit that the client may claim, and a stamp to store or nothing. done is false
-// if too few nodes were read to do either.
+// ClaimCredit compares the stamp that is stored on a node with the clocks that were read now. It
+// returns the credit that the client may claim. If the stored stamp is of no use, it returns a new
+// one to store instead. done is false if too few nodes were read to do either.
 func ClaimCredit(stored string, now Stamp, quorum int, driftRate float64) (credit time.Duration, stamp string, done bool) {
 	if lasted, usable := ParseStamp(stored).Lasted(now, quorum, driftRate); usable {
 		return lasted, "", true

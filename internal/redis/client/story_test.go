@@ -121,7 +121,7 @@ func (s *story) do(command string) string {
 			s.t.Fatalf("%s: unknown words %v", command, o)
 		}
 	}
-	if s.lasts() {
+	if s.hasLease() {
 		s.say("valid until %v", s.ValidUntil().Sub(origin))
 	}
 	if due := s.Due(); due != 0 && due != s.ValidUntil() {
@@ -133,7 +133,8 @@ func (s *story) do(command string) string {
 func (s *story) begin(o options) {
 	nodes := o.number("nodes", 3)
 	cfg := &Config{
-		Client: "client", Nodes: nodes, Quorum: o.number("quorum", Majority(nodes)), Drift: drift,
+		CheckTransitions: true,
+		Client:           "client", Nodes: nodes, Quorum: o.number("quorum", Majority(nodes)), Drift: drift,
 		MaxTTL: time.Minute, ConnectWait: 3 * time.Second,
 	}
 	r := Request{

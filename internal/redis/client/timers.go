@@ -7,7 +7,8 @@ import (
 	"example.com/redlock/internal/monotime"
 )
 
-// timerHeap is a heap of the attempts that have not ended, by when they are due.
+// timerHeap has every attempt that has not ended, with the one that is due first on top. It is
+// also the Machine's only list of its attempts.
 type timerHeap []timer
 
 type timer struct {
@@ -15,50 +16,57 @@ type timer struct {
 	attempt *Attempt
 }
 
-// never sorts behind every instant.
+// never is the time of an attempt that needs no timer. It sorts behind every instant.
 const never Instant = math.MaxInt64
 
 // due is when the first attempt is due, or zero.
-func (g timerHeap) due() Instant {
-	if len(g) == 0 || g[0].at == never {
+func (h timerHeap) due() Instant {
+	if len(h) == 0 || h[0].at == never {
 		return 0
 	}
-	return g[0].at
+	return h[0].at
 }
 
-// update puts an attempt where it belongs after a step.
-func (g *timerHeap) update(a *Attempt) {
-	i, at := int(a.sched.heapIndex)-1, monotime.Earlier(a.Due(), never)
-	switch ended := a.phase == phaseDone || a.phase == phaseLost; {
-	case ended && i < 0:
-	case ended:
-		heap.Remove(g, i)
-	case i < 0:
-		heap.Push(g, a)
-	case (*g)[i].at != at:
-		(*g)[i].at = at
-		heap.Fix(g, i)
+// update adds, moves or removes an attempt after a step.
+func (h *timerHeap) update(a *Attempt) {
+	i := int(a.sched.heapIndex) - 1
+	if a.ended() {
+		if i >= 0 {
+			heap.Remove(h, i)
+		}
+		return
+	}
+	if i < 0 {
+		heap.Push(h, a)
+		return
+	}
+	if at := monotime.Earlier(a.Due(), never); (*h)[i].at != at {
+		(*h)[i].at = at
+		heap.Fix(h, i)
 	}
 }
 
-func (g timerHeap) Len() int           { return len(g) }
-func (g timerHeap) Less(i, j int) bool { return g[i].at < g[j].at }
+func (h timerHeap) Len() int           { return len(h) }
+func (h timerHeap) Less(i, j int) bool { return h[i].at < h[j].at }
 
-func (g timerHeap) Swap(i, j int) {
-	g[i], g[j] = g[j], g[i]
-	g[i].attempt.sched.heapIndex, g[j].attempt.sched.heapIndex = int32(i+1), int32(j+1)
+func (h timerHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].attempt.sched.heapIndex = int32(i + 1)
+	h[j].attempt.sched.heapIndex = int32(j + 1)
 }
 
-func (g *timerHeap) Push(x any) {
+// Push takes an *Attempt and not a timer, which would have to be allocated.
+func (h *timerHeap) Push(x any) {
 	a := x.(*Attempt)
-	*g = append(*g, timer{monotime.Earlier(a.Due(), never), a})
-	a.sched.heapIndex = int32(len(*g))
+	*h = append(*h, timer{monotime.Earlier(a.Due(), never), a})
+	a.sched.heapIndex = int32(len(*h))
 }
 
-func (g *timerHeap) Pop() any {
-	last := len(*g) - 1
-	a := (*g)[last].attempt
-	(*g)[last], a.sched.heapIndex = timer{}, 0
-	*g = (*g)[:last]
+func (h *timerHeap) Pop() any {
+	last := len(*h) - 1
+	a := (*h)[last].attempt
+	a.sched.heapIndex = 0
+	(*h)[last] = timer{}
+	*h = (*h)[:last]
 	return a
 }

@@ -1,44 +1,41 @@
 package client
 
-import (
-	"slices"
-)
+import "slices"
 
-// Ending says why a lease was lost, or its release went wrong.
+// Ending says why a lease was lost, or why its release went wrong.
 type Ending uint8
 
 // The endings. Zero is none.
 const (
-	// EndingForgotten: fewer nodes than a quorum still had it.
+	// EndingForgotten means that fewer nodes than a quorum still had the lease.
 	EndingForgotten Ending = 1 + iota
-	// EndingExpired: its validity has.
+	// EndingExpired means that its validity has passed.
 	EndingExpired
-	// EndingBroken: so many nodes refuse that a quorum can never be extended again. The holder learns
-	// of it while its validity lasts.
+	// EndingBroken means that so many nodes refuse to extend it that no renewal can succeed. The
+	// holder learns this while its validity lasts.
 	EndingBroken
-	// EndingUnconfirmed: fewer nodes than a quorum have confirmed the release.
+	// EndingUnconfirmed means that fewer nodes than a quorum have confirmed the release.
 	EndingUnconfirmed
 )
 
-// Ending returns why the lease was lost, or its release went wrong, or zero.
+// Ending returns why the lease was lost, or why its release went wrong, or zero.
 func (a *Attempt) Ending() Ending { return a.ending }
 
 // ValidUntil is the end of the validity. It is zero until a round is won.
 func (a *Attempt) ValidUntil() Instant { return a.validUntil }
 
-// lasts reports whether the lease has neither ended nor been given back or moved out.
-func (a *Attempt) lasts() bool { return a.phase == phaseHolding || a.phase == phaseMoving }
-
-// ack notes that a node has granted or extended the lease. Its time counts from the send, as
+// ack records that a node has granted or extended the lease. The time counts from the send, as
 // in Gray and Cheriton, "Leases" (1989): the node starts later, so the holder's term ends first.
-func (a *Attempt) ack(l *nodeState, ev *Event) {
+func (a *Attempt) ack(n *nodeState, ev *Event) {
 	expires := ev.Sent.Add(ev.Lasts)
-	l.held, l.restart, l.earliestExpiry = true, ev.Restart, max(l.earliestExpiry, expires)
-	l.validUntil = max(l.validUntil, expires.Add(-a.cfg.Drift.Margin(a.req.TTL)))
+	n.held = true
+	n.restart = ev.Restart
+	n.earliestExpiry = max(n.earliestExpiry, expires)
+	n.validUntil = max(n.validUntil, expires.Add(-a.cfg.Drift.Margin(a.req.TTL)))
 }
 
-// validity is until when a quorum has the lease, or zero.
-func (a *Attempt) validity() Instant {
+// quorumValidity is until when a quorum of nodes has the lease, or zero.
+func (a *Attempt) quorumValidity() Instant {
 	ends := make([]Instant, 0, 16)
 	for i := range a.nodes {
 		ends = append(ends, a.nodes[i].validUntil)
@@ -47,48 +44,58 @@ func (a *Attempt) validity() Instant {
 	return ends[a.cfg.spare()]
 }
 
-// prolong moves the end of a lease that lasts to what the nodes have acknowledged.
-func (a *Attempt) prolong() { a.validUntil = max(a.validUntil, a.validity()) }
+// advanceValidity moves the end of the lease forward to what a quorum has acknowledged.
+func (a *Attempt) advanceValidity() { a.validUntil = max(a.validUntil, a.quorumValidity()) }
 
-// forget notes that the node does not have the lease, or may not.
-func (l *nodeState) forget() { l.held, l.broken, l.validUntil, l.earliestExpiry = false, false, 0, 0 }
-
-// owed reports whether the node must still have the lease: it cannot have ended by itself.
-func (l *nodeState) owed(now Instant) bool { return l.held && now < l.earliestExpiry }
-
-// vanish has the validity fall back to what the other nodes give: this one may vote for a rival.
-func (a *Attempt) vanish(now Instant, l *nodeState) {
-	l.forget()
-	a.validUntil = max(a.validity(), 1) // zero would say that it was never held
-	a.checkEnd(now)
+// forgetLease records that the node does not have the lease, or may not have it.
+func (n *nodeState) forgetLease() {
+	n.held = false
+	n.broken = false
+	n.validUntil = 0
+	n.earliestExpiry = 0
 }
 
-// distrust takes in that what a node has granted may have ended.
+// mustHaveLease reports whether the node has acknowledged the lease, and its key cannot have expired yet.
+func (n *nodeState) mustHaveLease(now Instant) bool { return n.held && now < n.earliestExpiry }
+
+// stopRelyingOn shortens the validity to what the other nodes give, because n may now vote for a
+// rival. That can end the lease.
+func (a *Attempt) stopRelyingOn(now Instant, n *nodeState) {
+	n.forgetLease()
+	a.validUntil = max(a.quorumValidity(), 1) // zero would mean that no round was won
+	a.checkValidity(now)
+}
+
+// distrust handles a node whose keys may have expired early. It no longer counts for the lease, or
+// for the open round.
 func (a *Attempt) distrust(now Instant, node int) {
-	switch l := &a.nodes[node]; {
-	case a.lasts():
-		a.vanish(now, l)
-	case a.phase == phaseVoting && l.status == statusOK:
-		l.status, l.Outcome = statusFailed, Outcome{Fault: &Fault{Kind: FaultClockMoved, Left: a.cfg.MaxTTL}}
-		l.forget()
+	switch n := &a.nodes[node]; {
+	case a.hasLease():
+		a.stopRelyingOn(now, n)
+	case a.phase == phaseVoting && n.status == statusOK:
+		n.Outcome = Outcome{Fault: &Fault{Kind: FaultClockMoved, Left: a.cfg.MaxTTL}}
+		n.dropVote()
 		a.decideRound(now)
 	}
 }
 
-// checkEnd ends the lease if its validity has passed.
-func (a *Attempt) checkEnd(now Instant) {
-	switch {
-	case !a.lasts() || now < a.validUntil:
-	case a.validity() == 0:
-		a.lose(EndingForgotten)
-	default:
-		a.lose(EndingExpired)
+// checkValidity ends the lease if its validity has passed.
+func (a *Attempt) checkValidity(now Instant) {
+	if !a.hasLease() || now < a.validUntil {
+		return
+	}
+	if a.quorumValidity() == 0 {
+		a.loseLease(EndingForgotten)
+	} else {
+		a.loseLease(EndingExpired)
 	}
 }
 
-// lose ends the lease for good. Nothing is released: the holder may still be acting.
-func (a *Attempt) lose(why Ending) {
-	a.phase, a.ending, a.timerAt = phaseLost, why, 0
-	a.tell(EffectLost)
-	a.leaveLine()
+// loseLease ends the lease for good. It releases no key, because the holder may still be acting.
+func (a *Attempt) loseLease(why Ending) {
+	a.setPhase(phaseLost)
+	a.ending = why
+	a.timerAt = 0
+	a.emit(EffectLost)
+	a.removePlace()
 }

@@ -7,98 +7,109 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Reason says why a caller does not have a name. tally.reason has the table.
+// Reason says why a caller does not have a name. tally.reason decides which one holds.
 type Reason uint8
 
 // The reasons.
 const (
-	// ReasonUndecided: too few nodes have answered so far to tell.
+	// ReasonUndecided means that too few nodes have answered so far.
 	ReasonUndecided Reason = iota
-	// ReasonFatal: a node has another configuration, or too many are unfit.
+	// ReasonFatal means that a node has another configuration, or that too many are unfit.
 	ReasonFatal
-	// ReasonForeignKey: too many nodes have a key that is not ours, and will never expire.
+	// ReasonForeignKey means that too many nodes have a key that is not ours and never expires.
 	ReasonForeignKey
-	// ReasonGone: too many nodes lack the lease that was to be taken over.
+	// ReasonGone means that too many nodes lack the lease that was to be taken over.
 	ReasonGone
-	// ReasonHeld: somebody holds or keeps the name, or waits for it and comes first.
+	// ReasonHeld means that somebody holds or keeps the name, or waits for it and comes first.
 	ReasonHeld
-	// ReasonLate: enough nodes may have granted, but too little of the TTL was left.
+	// ReasonLate means that enough nodes may have granted, but too little of the TTL was left.
 	ReasonLate
-	// ReasonOutage: too many nodes failed.
+	// ReasonOutage means that too many nodes failed.
 	ReasonOutage
-	// ReasonQuarantine: the nodes that sit out some time are missing for a quorum.
+	// ReasonQuarantine means that a quorum needs nodes that sit out for some time.
 	ReasonQuarantine
-	// ReasonContended: a quorum votes, but other callers have some of the votes.
+	// ReasonContended means that a quorum votes, but the votes are split among several callers.
 	ReasonContended
 )
 
-// final reports whether no other round can do better.
+// final reports whether no further round can do better.
 func (r Reason) final() bool { return r == ReasonFatal || r == ReasonForeignKey || r == ReasonGone }
 
+// noQuorum reports whether too few nodes voted in time.
 func (r Reason) noQuorum() bool { return r == ReasonOutage || r == ReasonLate }
 
-// tally counts the nodes by their last answers.
+// rivalry reports whether other callers are the reason.
+func (r Reason) rivalry() bool { return r == ReasonHeld || r == ReasonContended }
+
+// tally counts the nodes by their last outcomes. A node that has answered is counted in exactly one
+// of failed, out and voted.
 type tally struct {
-	// A node has failed, is out for some time, has voted, or has yet to answer.
-	failed, out, voted int
-	// Of those that failed: why.
-	mismatched, unfit int
-	// Of those that voted: granted too little time; refused for whatever reason; named a holder;
-	// named a key without an end.
-	expired, refused, taken, endless int
-	// against is how many name holder, whom most do, or say that others come first.
-	against int
-	holder  string
-	// lined is how many have the caller in line.
-	lined    int
-	takeover bool
+	failed     int // they gave no answer that counts
+	mismatched int // of failed: they have another configuration
+	unfit      int // of failed: they cannot vote as they are set up
+
+	out int // they sit out for some time
+
+	voted   int // they gave an answer that counts
+	expired int // of voted: they granted, but too little time was left
+	refused int // of voted: they did not grant, for whatever reason
+	endless int // of voted: they have a foreign key that never expires
+
+	holder   string // the holder that most nodes name
+	against  int    // they name that holder, or say that other waiters come first
+	lined    int    // they have the caller in line
+	takeover bool   // the attempt is a takeover
 }
 
-// reason is the verdict. The first row that fits holds.
+// reason decides why the round was lost. The first case that fits holds.
 func (t *tally) reason(cfg *Config) Reason {
 	quorum, spare := cfg.Quorum, cfg.spare()
-	missing := t.failed + t.out + t.refused
-	for _, row := range [...]struct {
-		fits   bool
-		reason Reason
-	}{
-		{t.mismatched > 0 || t.unfit > spare, ReasonFatal},
-		{t.takeover && t.refused > spare, ReasonGone},
-		{t.endless > spare, ReasonForeignKey},
-		{t.against >= quorum, ReasonHeld},
+	unavailable := t.failed + t.out + t.refused
+	switch {
+	case t.mismatched > 0, t.unfit > spare:
+		return ReasonFatal
+	case t.takeover && t.refused > spare:
+		return ReasonGone
+	case t.endless > spare:
+		return ReasonForeignKey
+	case t.against >= quorum:
+		return ReasonHeld
 
-		// No quorum votes in time.
-		{t.failed+t.endless > spare, ReasonOutage}, // a key without an end takes its node out for this name
-		{t.failed+t.out > spare, ReasonQuarantine},
-		{missing <= spare && missing+t.expired > spare, ReasonLate},
+	// No quorum votes in time.
+	case t.failed+t.endless > spare: // a key that never expires takes its node out for this name
+		return ReasonOutage
+	case t.failed+t.out > spare:
+		return ReasonQuarantine
+	case unavailable <= spare && unavailable+t.expired > spare: // only the expired votes are lacking
+		return ReasonLate
 
-		// A quorum votes, or still may.
-		{t.lined >= quorum, ReasonHeld},
-		{t.voted < quorum || missing <= spare, ReasonUndecided},
-		{t.takeover && t.failed+t.refused > spare, ReasonOutage}, // only the nodes that have a lease can hand it over
-		{t.takeover, ReasonQuarantine},
-	} {
-		if row.fits {
-			return row.reason
-		}
+	// A quorum votes, or still may.
+	case t.lined >= quorum:
+		return ReasonHeld
+	case t.voted < quorum, unavailable <= spare:
+		return ReasonUndecided
+	case t.takeover && t.failed+t.refused > spare: // only the nodes that have a lease can hand it over
+		return ReasonOutage
+	case t.takeover:
+		return ReasonQuarantine
 	}
 	return ReasonContended
 }
 
 func (a *Attempt) tally() tally {
-	t := tally{takeover: a.req.FormerID != "", lined: a.count(func(l *nodeState) bool { return l.placeConfirmed })}
+	t := tally{takeover: a.req.isTakeover(), lined: a.countPlaces()}
 	t.holder, t.against = a.opposition()
 	for i := range a.nodes {
-		switch l := &a.nodes[i]; {
-		case l.Fault.SitsOut():
+		switch n := &a.nodes[i]; {
+		case n.Fault.SitsOut():
 			t.out++
-		case l.Fault != nil && l.Fault.Kind == FaultExpired:
+		case n.Fault.is(FaultExpired):
 			t.voted++
 			t.expired++
-		case l.failing():
-			t.addFailure(l.Fault.Kind)
-		case l.Response != ResponseNone:
-			t.addVote(&l.Outcome)
+		case n.failing():
+			t.addFailure(n.Fault.Kind)
+		case n.Response != ResponseNone:
+			t.addVote(&n.Outcome)
 		}
 	}
 	return t
@@ -114,61 +125,70 @@ func (t *tally) addFailure(k FaultKind) {
 	}
 }
 
-func (t *tally) addVote(b *Outcome) {
+func (t *tally) addVote(o *Outcome) {
 	t.voted++
-	if b.Response != ResponseYes && b.Response != ResponseFree {
+	if o.Response != ResponseYes && o.Response != ResponseFree {
 		t.refused++
 	}
-	if b.Holder == nil {
-		return
-	}
-	t.taken++
-	if h := b.Holder; h.Code == protocol.WrongType || h.Code == protocol.Foreign && h.Remaining < 0 {
+	if o.Holder != nil && neverExpires(o.Holder) {
 		t.endless++
 	}
 }
 
-// opposition returns the holder that most nodes name, and how many name it or say that others wait.
-func (a *Attempt) opposition() (holder string, nodes int) {
+// neverExpires reports whether an answer shows a foreign key that no wait will get rid of.
+func neverExpires(ans *protocol.Answer) bool {
+	if ans.Code == protocol.Foreign {
+		return ans.Remaining < 0
+	}
+	return ans.Code == protocol.WrongType
+}
+
+// opposition returns the holder that most nodes name, and the number of nodes that either name it
+// or say that other waiters come first.
+func (a *Attempt) opposition() (holder string, against int) {
 	for i := range a.nodes {
 		h := a.nodes[i].Holder
 		if h == nil || h.Holder == "" {
 			continue
 		}
-		if n := a.count(func(l *nodeState) bool { return l.Holder != nil && l.Holder.Holder == h.Holder }); n > nodes {
-			holder, nodes = h.Holder, n
+		naming := a.count(func(n *nodeState) bool { return n.Holder != nil && n.Holder.Holder == h.Holder })
+		if naming > against {
+			holder = h.Holder
+			against = naming
 		}
 	}
-	return holder, nodes + a.count(func(l *nodeState) bool { return l.Response == ResponseBehind })
+	return holder, against + a.count(func(n *nodeState) bool { return n.Response == ResponseBehind })
 }
 
-// reason reads the nodes' last answers.
+// reason is the Reason by the nodes' last outcomes.
 func (a *Attempt) reason() Reason {
 	t := a.tally()
 	return t.reason(a.cfg)
 }
 
-// Verdict is why a name was not won, with the answers that this rests on.
+// Verdict is why a name was not won, with the outcomes that this rests on.
 type Verdict struct {
 	Reason   Reason
 	Outcomes []Outcome
-	// Owner (Held) is the holder's label. Readers is how many share the name, as far as any node knows.
-	Owner   string
+	// Owner (ReasonHeld) is the holder's label.
+	Owner string
+	// Readers (ReasonHeld) is how many share the name, as far as any node knows.
 	Readers int
-	// Kept (Held) tells that the holder has ended, and the name is kept.
+	// Kept (ReasonHeld) is true if the holder has ended, and the name is kept.
 	Kept bool
-	// Remaining (Held, InQuarantine) is how long it takes, if nobody renews, until the holder's
-	// last key is gone, or until enough nodes vote again.
+	// Remaining is how long it takes until the holder's last key is gone if nobody renews
+	// (ReasonHeld), or until enough nodes vote again (ReasonQuarantine).
 	Remaining time.Duration
-	// Fault (Fatal) is that of a node.
+	// Fault (ReasonFatal) is the fault of one node.
 	Fault *Fault
 }
 
-// Verdict says why the caller does not have the name. Half a round says nothing, so the round
-// before speaks for it.
+// Verdict says why the caller does not have the name. Half a round proves nothing, so in the middle
+// of one the verdict of the round before is returned.
 func (a *Attempt) Verdict() Verdict {
-	v := a.readVerdict()
-	if !a.inLine && (a.phase == phaseVoting || a.phase == phaseJudging) {
+	v := a.currentVerdict()
+	midRound := a.phase == phaseVoting || a.phase == phaseJudging
+	if midRound && !a.inLine {
 		v = Verdict{Outcomes: v.Outcomes}
 	}
 	if v.Reason == ReasonUndecided && a.lastVerdict != nil {
@@ -177,50 +197,56 @@ func (a *Attempt) Verdict() Verdict {
 	return v
 }
 
-// readVerdict is the verdict of the nodes' last answers.
-func (a *Attempt) readVerdict() Verdict {
+// currentVerdict is the verdict by the nodes' last outcomes.
+func (a *Attempt) currentVerdict() Verdict {
 	t := a.tally()
 	v := Verdict{Reason: t.reason(a.cfg), Outcomes: a.Outcomes()}
 	switch {
+	case v.Reason == ReasonFatal && t.mismatched > 0:
+		v.Fault = a.firstFault(FaultMismatch)
 	case v.Reason == ReasonFatal:
-		v.Fault = a.fatalFault(t.mismatched > 0)
+		v.Fault = a.firstFault(FaultUnfit, FaultDenied)
 	case v.Reason == ReasonQuarantine:
 		v.Remaining = a.quarantineLeft(&t)
 	case t.against >= a.cfg.Quorum:
-		a.describe(&v, t.holder)
+		a.describeHolder(&v, t.holder)
 	}
 	return v
 }
 
-// describe says what the nodes know of the holder. A node that has missed a break has an older record.
-func (a *Attempt) describe(v *Verdict, holder string) {
+// describeHolder adds to v what the nodes know of the holder. Of a kept name only the newest
+// record counts: a node that has missed a break has an older one.
+func (a *Attempt) describeHolder(v *Verdict, holder string) {
 	var newest uint64
 	for i := range a.nodes {
 		h := a.nodes[i].Holder
-		if h == nil || h.Holder != holder || *h == keeper || h.Token < newest {
+		if h == nil || h.Holder != holder || *h == unknownKeeper || h.Token < newest {
 			continue
 		}
-		if v.Kept = holder == protocol.KeptHolder; v.Kept && h.Token > newest {
-			newest, v.Remaining = h.Token, 0
+		v.Kept = holder == protocol.KeptHolder
+		if v.Kept && h.Token > newest {
+			newest = h.Token
+			v.Remaining = 0
 		}
-		v.Owner, v.Readers, v.Remaining = h.Owner, max(v.Readers, Readers(h)), max(v.Remaining, Remaining(h))
+		v.Owner = h.Owner
+		v.Readers = max(v.Readers, Readers(h))
+		v.Remaining = max(v.Remaining, Remaining(h))
 	}
 }
 
-// fatalFault returns the first mismatch, or else why the first node is unfit.
-func (a *Attempt) fatalFault(mismatch bool) *Fault {
+// firstFault returns the fault of the first node that has one of these kinds, or nil.
+func (a *Attempt) firstFault(kinds ...FaultKind) *Fault {
 	for i := range a.nodes {
-		f := a.nodes[i].Fault
-		if f != nil && (f.Kind == FaultMismatch || !mismatch && (f.Kind == FaultUnfit || f.Kind == FaultDenied)) {
+		if f := a.nodes[i].Fault; slices.ContainsFunc(kinds, f.is) {
 			return f
 		}
 	}
 	return nil
 }
 
-// quarantineLeft is how long it takes until the nodes that sit out make up a quorum.
+// quarantineLeft is how long it takes until enough of the nodes that sit out vote again to make a quorum.
 func (a *Attempt) quarantineLeft(t *tally) time.Duration {
-	left := []time.Duration{0}
+	left := []time.Duration{0} // after sorting, left[k] is when k of them are back
 	for i := range a.nodes {
 		if f := a.nodes[i].Fault; f.SitsOut() {
 			left = append(left, f.Left)
@@ -228,7 +254,7 @@ func (a *Attempt) quarantineLeft(t *tally) time.Duration {
 	}
 	slices.Sort(left)
 	lacking := t.failed + t.out - a.cfg.spare()
-	if lacking <= 0 { // some have refused, and there is no telling for how long they will
+	if lacking <= 0 { // some have refused, and nobody knows for how long they will
 		lacking += t.refused
 	}
 	return left[min(max(lacking, 0), t.out)]

@@ -7,12 +7,12 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// waiters are the callers of a process that stand in line. Only the first of each name enters
-// again and again, so a name costs a node the same however many wait for it.
+// waiters are the callers of a process that stand in line. Only the first of each name sends
+// heartbeats, so a name costs a node the same however many callers wait for it.
 type waiters struct {
 	byName  map[string][]*Attempt // in the order in which they came
 	byPlace map[string]*Attempt
-	// polling is how many would stand in line if the process could subscribe.
+	// polling is the number of callers that would stand in line if the process could subscribe.
 	polling int
 }
 
@@ -20,82 +20,98 @@ func newWaiters() waiters {
 	return waiters{byName: make(map[string][]*Attempt), byPlace: make(map[string]*Attempt)}
 }
 
-// HasWaiters reports whether some caller stands in line or wants to, so that the host is to listen for wakes.
-func (c *Machine) HasWaiters() bool { return len(c.waiters.byName) > 0 || c.waiters.polling > 0 }
+func (w *waiters) has(name string) bool { return len(w.byName[name]) > 0 }
 
-// updateLines takes in where an attempt stands after a step. beat is when it was to enter next.
-func (c *Machine) updateLines(a *Attempt, beat Instant) {
-	if a.sched.polling {
-		c.waiters.polling--
-	}
-	a.sched.polling = a.awaitsSubscription()
-	if a.sched.polling {
-		c.waiters.polling++
-	}
-	if placed := a.HasPlace(); placed != a.sched.hasPlace {
-		if a.sched.hasPlace = placed; placed {
-			c.waiters.byPlace[a.place] = a
-		} else {
-			delete(c.waiters.byPlace, a.place)
-		}
-	}
+// HasWaiters reports whether some caller stands in line or wants to. The host must then subscribe to wakes.
+func (m *Machine) HasWaiters() bool { return len(m.waiters.byName) > 0 || m.waiters.polling > 0 }
+
+// updateWaiters files an attempt by its state after a step. If a name has a new first waiter, that
+// one takes over the heartbeats. heartbeatAt is when a's next one was due before the step.
+func (m *Machine) updateWaiters(a *Attempt, heartbeatAt Instant) {
+	m.waiters.updatePolling(a)
+	m.waiters.updatePlace(a)
 	if a.inLine == a.sched.inLine {
 		return
 	}
-	line := c.waiters.byName[a.req.Name]
-	at := len(line)
-	if a.sched.inLine = a.inLine; a.inLine {
+	a.sched.inLine = a.inLine
+	line := m.waiters.byName[a.req.Name]
+	index := len(line)
+	if a.inLine {
 		line = append(line, a)
 	} else {
-		at = slices.Index(line, a)
-		line = slices.Delete(line, at, at+1)
+		index = slices.Index(line, a)
+		line = slices.Delete(line, index, index+1)
 	}
 	if len(line) == 0 {
-		delete(c.waiters.byName, a.req.Name)
+		delete(m.waiters.byName, a.req.Name)
 		return
 	}
-	if c.waiters.byName[a.req.Name] = line; at == 0 {
-		c.post(line[0], Event{Kind: EventFirstInProcess, At: beat})
+	m.waiters.byName[a.req.Name] = line
+	if index == 0 {
+		m.post(line[0], Event{Kind: EventFirstInProcess, At: heartbeatAt})
 	}
 }
 
-// cutOff tells those behind a first waiter that has withdrawn. They would not find out themselves.
-func (c *Machine) cutOff(first *Attempt) {
-	if !first.firstInProcess {
+func (w *waiters) updatePolling(a *Attempt) {
+	if a.sched.polling {
+		w.polling--
+	}
+	a.sched.polling = a.awaitsSubscription()
+	if a.sched.polling {
+		w.polling++
+	}
+}
+
+func (w *waiters) updatePlace(a *Attempt) {
+	hasPlace := a.HasPlace()
+	switch {
+	case hasPlace && !a.sched.hasPlace:
+		w.byPlace[a.place] = a
+	case !hasPlace && a.sched.hasPlace:
+		delete(w.byPlace, a.place)
+	}
+	a.sched.hasPlace = hasPlace
+}
+
+// withdrawFollowers makes the other waiters of a name withdraw when the first of the process has.
+// They send no heartbeats, so they would not notice the outage themselves.
+func (m *Machine) withdrawFollowers(a *Attempt) {
+	if !a.firstInProcess {
 		return
 	}
-	for _, a := range c.waiters.byName[first.req.Name] {
-		c.post(a, Event{Kind: EventLineUnreachable, At: first.outageSince})
+	for _, follower := range m.waiters.byName[a.req.Name] {
+		m.post(follower, Event{Kind: EventLineUnreachable, At: a.outageSince})
 	}
 }
 
-// SetSubscribed takes in whether the node's wakes are heard. Nobody enters its lines otherwise: the
-// node would take the process for dead.
-func (c *Machine) SetSubscribed(now Instant, node int, hears bool) {
-	l := &c.links[node]
-	l.subscribed, l.subscribeFailed = hears, false
-	if hears {
-		c.stir(l, nil)
-		c.settle(now)
+// SetSubscribed records whether the process receives a node's wakes. Without a subscription nobody
+// enters a line there, because the node would take the process for dead.
+func (m *Machine) SetSubscribed(now Instant, node int, subscribed bool) {
+	l := &m.links[node]
+	l.subscribed = subscribed
+	l.subscribeFailed = false
+	if subscribed {
+		m.reenterAll(l, nil)
+		m.drain(now)
 	}
 }
 
-// SubscribeFailed takes in that subscribing at a node has failed, or hangs. If no quorum is left to
+// SubscribeFailed records that subscribing at a node has failed, or hangs. If no quorum is left to
 // wake the waiters, they poll. They keep their tickets.
-func (c *Machine) SubscribeFailed(now Instant, node int) {
-	l := &c.links[node]
+func (m *Machine) SubscribeFailed(now Instant, node int) {
+	l := &m.links[node]
 	l.subscribeFailed = !l.subscribed
-	if len(c.waiters.byName) > 0 && c.unheard(now) {
-		c.postAll(Event{Kind: EventUnsubscribed})
-		c.settle(now)
+	if len(m.waiters.byName) > 0 && m.cannotSubscribe(now) {
+		m.postAll(Event{Kind: EventUnsubscribed})
+		m.drain(now)
 	}
 }
 
-// unheard reports whether a quorum votes, but too few of those nodes can wake the process.
-func (c *Machine) unheard(now Instant) bool {
+// cannotSubscribe reports whether a quorum votes, but too few of those nodes can wake the process.
+func (m *Machine) cannotSubscribe(now Instant) bool {
 	voters, wakers := 0, 0
-	for i := range c.links {
-		l := &c.links[i]
+	for i := range m.links {
+		l := &m.links[i]
 		if !l.Votes(now) {
 			continue
 		}
@@ -104,42 +120,47 @@ func (c *Machine) unheard(now Instant) bool {
 			wakers++
 		}
 	}
-	return voters >= c.cfg.Quorum && wakers < c.cfg.Quorum
+	return voters >= m.cfg.Quorum && wakers < m.cfg.Quorum
 }
 
-// stir has all waiters but one enter again at a node that may have lost their places.
-func (c *Machine) stir(l *Link, but *Attempt) {
-	for _, name := range slices.Sorted(maps.Keys(c.waiters.byName)) {
-		c.stirLine(l, name, but)
+// reenterAll makes the waiters of all names enter again at a node that may have lost their places.
+// It skips the attempt except, which may be nil.
+func (m *Machine) reenterAll(l *Link, except *Attempt) {
+	for _, name := range slices.Sorted(maps.Keys(m.waiters.byName)) {
+		m.reenter(l, name, except)
 	}
 }
 
-func (c *Machine) stirLine(l *Link, name string, but *Attempt) {
-	for _, a := range c.waiters.byName[name] {
-		if a != but {
-			c.post(a, Event{Kind: EventReenter, Node: l.node})
+// reenter is reenterAll for one name.
+func (m *Machine) reenter(l *Link, name string, except *Attempt) {
+	for _, a := range m.waiters.byName[name] {
+		if a != except {
+			m.post(a, Event{Kind: EventReenter, Node: l.node})
 		}
 	}
 }
 
-// recall has other waiters enter again if the answer to an Enter shows that their places may be
-// gone. Another name may keep the process alive while the line of this one expires.
-func (c *Machine) recall(l *Link, a *Attempt, ans *protocol.Answer) {
-	switch at := &a.nodes[l.node]; {
-	case ans.Lapsed:
-		c.stir(l, a)
-	case ans.Added && a.firstInProcess && (at.placeConfirmed || at.enterFailed):
-		c.stirLine(l, a.req.Name, a)
+// reenterIfLost makes the other waiters enter again if the answer to a's Enter shows that the node
+// may have dropped their places.
+func (m *Machine) reenterIfLost(l *Link, a *Attempt, ans *protocol.Answer) {
+	n := &a.nodes[l.node]
+	enteredBefore := n.placeConfirmed || n.enterFailed
+	switch {
+	case ans.Lapsed: // the node took the whole process for dead
+		m.reenterAll(l, a)
+	case ans.Added && a.firstInProcess && enteredBefore: // this line expired, while another name kept the process alive
+		m.reenter(l, a.req.Name, a)
 	}
 }
 
-// HandleWake takes in a wake. A place that nobody needs is left, which wakes the next.
-func (c *Machine) HandleWake(now Instant, node int, w protocol.Wake) {
-	switch a := c.waiters.byPlace[w.Place]; {
+// HandleWake passes a wake to its waiter. If the place has no waiter any more, it is removed, and
+// that wakes the next in line.
+func (m *Machine) HandleWake(now Instant, node int, w protocol.Wake) {
+	switch a := m.waiters.byPlace[w.Place]; {
 	case a == nil:
-		c.Run(now, node, &StandaloneOp{Op: protocol.Op{Kind: protocol.Release, Name: w.Name, Place: w.Place}})
-	case c.links[node].Votes(now) && w.Counter < protocol.MaxExact-1:
-		c.step(now, a, &Event{Kind: EventWoken, Node: node, Highest: w.Counter})
-		c.settle(now)
+		m.Run(now, node, &StandaloneOp{Op: protocol.Op{Kind: protocol.Release, Name: w.Name, Place: w.Place}})
+	case m.links[node].Votes(now) && w.Counter < protocol.MaxExact-1:
+		m.step(now, a, &Event{Kind: EventWoken, Node: node, Highest: w.Counter})
+		m.drain(now)
 	}
 }

@@ -111,6 +111,7 @@ func (h host) greet(c *client.Machine, now monotime.Instant, node int) {
 
 func (h host) newProcess() *process {
 	c := client.NewMachine(client.Config{
+		CheckTransitions: true,
 		Client: clients[h.index], Keys: keys, Nodes: h.Nodes, Quorum: client.Majority(h.Nodes),
 		MaxTTL: ttl, ConnectWait: time.Minute,
 	}, h)

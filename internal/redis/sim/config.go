@@ -180,7 +180,7 @@ func (c Config) timeout(ttl time.Duration) time.Duration {
 func (c Config) machine(index int, name string) client.Config {
 	return client.Config{
 		Client: name, Keys: keyspace, Nodes: c.Nodes, Quorum: c.Quorum, Drift: c.Drift, MaxTTL: c.maxTTL(index),
-		NodeTimeout: c.NodeTimeout, ConnectWait: time.Second, BestEffort: c.bestEffort(index),
+		NodeTimeout: c.NodeTimeout, ConnectWait: time.Second, BestEffort: c.bestEffort(index), CheckTransitions: true,
 	}
 }
 

@@ -1,0 +1,178 @@
+package client
+
+import (
+	"slices"
+	"time"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+const (
+	// maxBatch limits the operations of a batch, so that no script holds a node up for long.
+	maxBatch = 256
+	// maxOthers is how many of them may be other than extensions, which cost a node least.
+	maxOthers = 64
+	// A near node has at most minInFlight full batches in flight. The rest waits in the queues,
+	// where extensions can pass it. A far node gets one batch for each millisecond of its round
+	// trip, up to maxInFlight.
+	minInFlight = 4
+	maxInFlight = 16
+)
+
+// Batch is the operations of one write to one node.
+type Batch struct {
+	Call protocol.Call
+
+	link *Link
+	// tasks[i] is the task of Call.Ops[i].
+	tasks []task
+	sent  Instant
+	// guard, info and generation are those of the link when the batch was sent.
+	guard      protocol.Guard
+	info       NodeInfo
+	generation int
+	// overtaken is true if a later batch has ended before this one.
+	overtaken bool
+}
+
+// weight is the batch's share of Link.inFlightWeight. A full batch weighs maxBatch, whatever it is full of.
+func (b *Batch) weight() int { return min(len(b.tasks)*(maxBatch/maxOthers), maxBatch) }
+
+// HasBatch reports whether NextBatch has something to do.
+func (l *Link) HasBatch() bool {
+	window := min(max(int(l.shortestTrip/time.Millisecond), minInFlight), maxInFlight)
+	switch {
+	case l.inFlightWeight >= maxBatch*window:
+		return false
+	case l.canWrite(protocol.Acquire):
+		return l.queued() > 0
+	}
+	return l.canWrite(protocol.Release) && l.mayHaveUnguarded
+}
+
+// NextBatch returns what is to be written to a node now, or nil. The host must write batches in
+// the order in which it gets them, and call HandleReply or HandleFailure for each.
+func (m *Machine) NextBatch(now Instant, node int) *Batch {
+	l := &m.links[node]
+	var b *Batch
+	for b == nil && l.HasBatch() {
+		tasks := m.dequeueBatch(now, l)
+		if len(tasks) > 0 {
+			b = m.startBatch(now, l, tasks)
+		}
+		m.drain(now) // the tasks that failed may cause new ones
+	}
+	return b
+}
+
+// dequeueBatch takes the tasks of one batch from the three queues.
+func (m *Machine) dequeueBatch(now Instant, l *Link) []task {
+	tasks := make([]task, 0, min(l.queued(), maxBatch))
+	// Extensions come first. They leave some room, or a process with too many leases could release none.
+	reserved := min(l.others.len()+l.enters.len(), maxOthers)
+	tasks = m.dequeue(now, l, &l.extensions, tasks, maxBatch-reserved)
+	// The line is only advice. So Enters get a quarter of the rest, and what frames and releases leave.
+	limit := min(len(tasks)+maxOthers, maxBatch)
+	reserved = min(l.others.len(), maxOthers*3/4)
+	tasks = m.dequeue(now, l, &l.enters, tasks, limit-reserved)
+	tasks = m.dequeue(now, l, &l.others, tasks, limit)
+	if len(tasks) != limit { // the whole queue was searched
+		l.mayHaveUnguarded = false
+	}
+	return tasks
+}
+
+// dequeue moves writable tasks from q to tasks, until those are limit. It fails the tasks that
+// will never be written, and leaves in q those that must wait for the node.
+func (m *Machine) dequeue(now Instant, l *Link, q *queue[task], tasks []task, limit int) []task {
+	q.filterWhile(func() bool { return len(tasks) < limit }, func(t *task) (keep bool) {
+		switch {
+		case t.msg.Kind == protocol.Acquire && t.sent != 0 && l.ready: // a frame is never sent twice
+			m.fail(now, t, &Fault{Kind: FaultChanged})
+		case !l.canWrite(t.msg.Kind):
+			return true
+		case !t.wanted(now):
+			m.fail(now, t, &Fault{Kind: FaultUnwanted})
+		case l.exceedsMaxTTL(t):
+			m.fail(now, t, &Fault{Kind: FaultMismatch, Err: &TooLongError{MaxTTL: l.declaredMaxTTL}})
+		default:
+			tasks = append(tasks, *t)
+		}
+		return false
+	})
+	return tasks
+}
+
+// rank is where an operation stands in its batch. The operations of one script stand together.
+// Releases come before frames, but never pass the frame that they undo: that one is no longer wanted.
+type rank int
+
+const (
+	rankExtend rank = iota
+	rankRelease
+	rankOther
+	rankFrame
+	rankAfterFrame // these need the frame of their lease, and keep their order
+)
+
+func (t *task) rank() rank {
+	switch t.msg.Kind {
+	case protocol.Extend:
+		if t.afterFrame {
+			return rankAfterFrame
+		}
+		return rankExtend
+	case protocol.Release:
+		return rankRelease
+	case protocol.Acquire:
+		return rankFrame
+	case protocol.Keep, protocol.Copy, protocol.Free:
+		return rankAfterFrame
+	}
+	return rankOther
+}
+
+// startBatch builds the call for tasks, and records the batch as in flight.
+func (m *Machine) startBatch(now Instant, l *Link, tasks []task) *Batch {
+	slices.SortStableFunc(tasks, func(a, b task) int { return int(a.rank() - b.rank()) })
+	b := &Batch{link: l, tasks: tasks, sent: now, guard: l.guard, info: l.info, generation: l.generation}
+	b.Call = protocol.Call{Keys: m.cfg.Keys, BestEffort: m.cfg.BestEffort, MaxTTL: m.cfg.MaxTTL.Milliseconds(), Ops: make([]protocol.Op, len(tasks))}
+	if l.ready {
+		b.Call.Guard = l.info.Guard
+		b.Call.Durable = l.info.Durable
+		b.Call.Evictions = l.watchesEvictions(now)
+	}
+	for i := range tasks {
+		t, op := &tasks[i], &b.Call.Ops[i]
+		t.sent = now
+		if t.standalone != nil {
+			*op = t.standalone.Op
+		} else {
+			*op = t.attempt.BuildOp(now, &t.msg, m)
+		}
+		if op.Kind.Stores() {
+			op.Expires = l.Time(now)/1000 + op.TTL // by the node's clock, so a request that is read late stores nothing
+		}
+		if op.Kind.Counts() {
+			t.seen = l.seen[protocol.Shard(op.Name)]
+		}
+		l.checkBy(now.Add(t.timeout))
+	}
+	l.inFlight = append(l.inFlight, b)
+	l.inFlightWeight += b.weight()
+	return b
+}
+
+// isInFlight reports whether the batch still awaits its reply. It does not once it was given up.
+func (b *Batch) isInFlight() bool { return slices.Contains(b.link.inFlight, b) }
+
+// finish removes a batch that is in flight from its link.
+func (b *Batch) finish() {
+	l := b.link
+	i := slices.Index(l.inFlight, b)
+	for _, earlier := range l.inFlight[:i] {
+		earlier.overtaken = true
+	}
+	l.inFlight = slices.Delete(l.inFlight, i, i+1)
+	l.inFlightWeight -= b.weight()
+}

@@ -1,0 +1,48 @@
+package client
+
+// EffectKind says what an attempt wants done, or has to report.
+type EffectKind uint8
+
+// The Machine carries out these effects itself.
+const (
+	// EffectSend sends Msg to its node. Each message gets an EventAnswered or an EventFailed.
+	EffectSend EffectKind = 1 + iota
+	// EffectReady asks for an EventStartRound.
+	EffectReady
+	// EffectWithdrew means that the caller has left a line that is unreachable or leads nowhere.
+	EffectWithdrew
+)
+
+// The Machine passes these effects to Host.Notify, for the caller.
+const (
+	// EffectWon means that the lease is held.
+	EffectWon EffectKind = EffectWithdrew + 1 + iota
+	// EffectRoundLost means that a round outside the line was lost. The Verdict says why.
+	EffectRoundLost
+	// EffectWaiting means that the caller goes on waiting, and that there is news of its wait.
+	EffectWaiting
+	// EffectGaveUp means that no further round will be made. The Verdict says why.
+	EffectGaveUp
+	// EffectLeftLine follows an EventCancel in line, once every node has answered or timed out.
+	EffectLeftLine
+	// EffectExtended ends a renewal that a quorum has confirmed.
+	EffectExtended
+	// EffectNotExtended ends a renewal that cannot reach a quorum. The lease lasts until ValidUntil.
+	EffectNotExtended
+	// EffectVanished means that Msg.Node lost the lease before it could have expired.
+	EffectVanished
+	// EffectLost means that the lease has ended without a release. Ending says why.
+	EffectLost
+	// EffectReleased means that the release is decided. Ending is zero if all went well.
+	EffectReleased
+	// EffectMoved means that a takeover may now continue the lease by its ID.
+	EffectMoved
+)
+
+// Effect is one result of Attempt.Step.
+type Effect struct {
+	Kind EffectKind
+	Msg  Message
+}
+
+func (a *Attempt) emit(k EffectKind) { a.effects = append(a.effects, Effect{Kind: k}) }

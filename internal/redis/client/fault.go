@@ -1,0 +1,58 @@
+package client
+
+import "time"
+
+// FaultKind says why a node gave no answer that counts.
+type FaultKind uint8
+
+// The faults.
+const (
+	// FaultTimeout means that the node did not answer in time.
+	FaultTimeout FaultKind = 1 + iota
+	// FaultStalled means that the node was not asked, because it owes earlier answers or a hello.
+	FaultStalled
+	// FaultDown means that the connection failed, or that the node answered with an error.
+	FaultDown
+	// FaultUnwanted means that the attempt no longer needed the message, so it was not written.
+	FaultUnwanted
+	// FaultNotSubscribed means that the process would not receive the node's wakes.
+	FaultNotSubscribed
+	// FaultChanged means that the node shows another guard or another life than at its hello.
+	FaultChanged
+	// FaultStale means that the node read the request after the lease would have ended.
+	FaultStale
+	// FaultExpired means that the node granted, but too little time was left when the round was decided.
+	FaultExpired
+	// FaultRolledBack means that the node's counter is lower than it was seen to be.
+	FaultRolledBack
+	// FaultClockMoved means that the node's clock has jumped, or may have. It votes again after Left.
+	FaultClockMoved
+	// FaultQuarantined means that the node is in quarantine. It votes again after Left.
+	FaultQuarantined
+	// FaultStuck means that the node is in a quarantine that time alone does not end.
+	FaultStuck
+	// FaultUnfit means that the node cannot vote as it is set up.
+	FaultUnfit
+	// FaultDenied means that the node refused the request because the user lacks a permission.
+	FaultDenied
+	// FaultMismatch means that the node has another configuration.
+	FaultMismatch
+	// FaultClosed means that the client has been closed.
+	FaultClosed
+)
+
+// Fault is why a node gave no answer that counts. It is not changed once it is made.
+type Fault struct {
+	Kind FaultKind
+	Left time.Duration
+	// Err says more, for people. It may be nil.
+	Err error
+}
+
+// SitsOut reports whether the node is reachable, but may not vote for some time. f may be nil.
+func (f *Fault) SitsOut() bool {
+	return f.is(FaultClockMoved) || f.is(FaultQuarantined) || f.is(FaultStuck)
+}
+
+// is reports whether f is a fault of this kind. f may be nil.
+func (f *Fault) is(k FaultKind) bool { return f != nil && f.Kind == k }

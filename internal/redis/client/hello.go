@@ -1,0 +1,128 @@
+package client
+
+import (
+	"time"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// HelloInterval is how often a node in use gets a hello. CONFIG SET can make a node unfit without
+// cutting a connection.
+const HelloInterval = 10 * time.Second
+
+// NodeInfo is what a hello has found out about a node that has our configuration, or none.
+type NodeInfo struct {
+	// Guard is the guard that it shows. It may be that of a quarantine.
+	Guard string
+	// Durable is true if it is marked as durable.
+	Durable bool
+	// ByClock is true if its floor rests on its clock.
+	ByClock bool
+	// Memory says how many keys it has evicted, and whether it may evict more.
+	Memory protocol.Memory
+	// Replaceable is true if it may have taken the place of a master that still runs.
+	Replaceable bool
+	// Term is the term in which sentinels have named it master.
+	Term string
+}
+
+// NodeInfoOf returns what the reply to a hello says about a node that is accepted.
+func NodeInfoOf(r protocol.HelloReply) NodeInfo {
+	return NodeInfo{
+		Guard: r.Guard, Durable: r.Durable, ByClock: r.ByClock, Memory: r.Memory,
+		Replaceable: r.Placement != protocol.AtAddress, Term: r.Term,
+	}
+}
+
+// Admit makes a link ready after a hello that accepted the node. The host has already passed the
+// time of that reply to ReadClock.
+func (m *Machine) Admit(now Instant, node int, info NodeInfo) {
+	l := &m.links[node]
+	guard, _ := protocol.ParseGuard(info.Guard)
+	inQuarantine := guard.Nonce != ""
+	// Only a quarantine changes the floor, and it never lowers it.
+	floorWentBack := guard.Life == l.guard.Life && !inQuarantine && guard.Floor < l.guard.Floor
+	if floorWentBack && !m.cfg.BestEffort {
+		m.handleRollback(now, l, info.Guard)
+		return
+	}
+	keptCounters := info.Durable && !inQuarantine && guard.Floor == l.guard.Floor
+	if guard != l.guard && !keptCounters {
+		clear(l.seen) // lower counters are no rollback then: its quarantine and floor make up for them
+	}
+	if !l.ready || guard != l.guard {
+		m.reenterAll(l, nil)
+	}
+	l.restarted = l.restartOf(guard) != ""
+	l.ready = true
+	l.refused = false
+	l.info = info
+	l.guard = guard
+	l.admittedAt = now
+	l.declaredMaxTTL = 0
+	if conf, err := protocol.ParseConf(guard.Conf); err == nil && m.cfg.BestEffort {
+		l.declaredMaxTTL = time.Duration(conf.MaxTTL) * time.Millisecond
+	}
+	m.finishHello(now, l)
+}
+
+// restartOf returns the Event.Restart of a node that now shows g. Only a restart counts, because
+// every client notices that. A jump of the clock or a rollback may be seen by this client alone.
+func (l *Link) restartOf(g protocol.Guard) string {
+	switch {
+	case g == protocol.Guard{}: // no client has said hello to it since, so its quarantine is yet to begin
+		return "not begun"
+	case l.restarted, g.Life != l.guard.Life, g.Conf == protocol.NoConf:
+		return g.Nonce
+	}
+	return ""
+}
+
+// Refuse handles a hello after which the node has no vote. Host.Blocked says why. answered is true
+// if the node is reachable, so that releases can go there.
+func (m *Machine) Refuse(now Instant, node int, answered bool) {
+	l := &m.links[node]
+	l.RequireHello(now)
+	l.refused = answered
+	m.finishHello(now, l)
+}
+
+// finishHello ends the wait for a hello, and fails the tasks that have waited in vain.
+func (m *Machine) finishHello(now Instant, l *Link) {
+	l.silent = false
+	l.stalledSince = 0
+	m.DropBlocked(now, l.node)
+}
+
+// DropBlocked fails the queued tasks that their node may no longer get.
+func (m *Machine) DropBlocked(now Instant, node int) {
+	l := &m.links[node]
+	l.filter(func(t *task) (keep bool) {
+		kind := t.msg.Kind
+		if kind == protocol.Probe && !l.ready { // a probe stands for a frame, so it fails as that would
+			kind = protocol.Acquire
+		}
+		f := m.whyBlocked(now, l, kind, t.timeout)
+		if f != nil {
+			m.fail(now, t, f)
+		}
+		return f == nil
+	})
+	m.drain(now)
+}
+
+// RequireHello holds back the tasks for the node until Admit or Refuse.
+func (l *Link) RequireHello(now Instant) {
+	l.ready = false
+	if l.NeedsHello() {
+		l.checkBy(now.Add(minTimeout))
+	}
+}
+
+// requireHello is RequireHello for a reply that shows a change, unless a hello since the batch was
+// sent has already found a new guard.
+func (b *Batch) requireHello(now Instant) {
+	if b.guard == b.link.guard {
+		b.link.RequireHello(now)
+	}
+}

@@ -1,0 +1,82 @@
+package client
+
+// nodeState is what an attempt knows about one node. A new round resets it, except for the line
+// and for what releases need to know: see startRound.
+type nodeState struct {
+	// Outcome is the node's last answer, for the verdict and for error messages.
+	Outcome
+
+	// highestBefore is the node's highest number before it stored our key.
+	highestBefore uint64
+	// counted is the number that its counter has reached while it had our key.
+	counted uint64
+	// askedToCount is the last token that it was sent. It is zero until the frame is written.
+	askedToCount uint64
+
+	// validUntil is until when the holder may rely on this node, or zero. It is earliestExpiry
+	// less the margin for drift.
+	validUntil Instant
+	// earliestExpiry is the earliest time at which the key can expire there.
+	earliestExpiry Instant
+	// latestExpiry is when our key and place are surely gone, even if no release gets through.
+	latestExpiry Instant
+	// newestSent is when the newest extension or join was sent that the node has answered. The
+	// answer to an older request is out of date.
+	newestSent Instant
+	// unackedSince is when a request that may store the key was sent and not yet answered, or zero.
+	unackedSince Instant
+	// restart is the Event.Restart under which the node last granted or extended the lease.
+	restart string
+
+	nodeLineState
+
+	status nodeStatus
+	key    keyState
+	// held is true if the node has the lease, as far as is known.
+	held bool
+	// broken is true if the node will never extend the lease again.
+	broken bool
+	// kept is true if the node granted the name, but keeps it for an earlier holder.
+	kept bool
+	// woke is true if the node has woken the caller since its last round or Enter.
+	woke bool
+	// inquired is true if the node was asked, during the current seq, who holds the name.
+	inquired bool
+}
+
+// nodeStatus is a node's part in the current round, renewal or release.
+type nodeStatus uint8
+
+const (
+	statusPending nodeStatus = iota // it has no outcome yet
+	statusOK                        // it did what was asked
+	statusFailed                    // it did not, or that is unknown
+	statusMissing                   // it does not have the lease
+)
+
+// keyState says whether a node has a key with the current id.
+type keyState uint8
+
+const (
+	keyAbsent   keyState = iota // nothing was sent, or the key was released
+	keyRefused                  // the frame was refused; it is undone all the same, to learn the holder
+	keyPossible                 // the node has the key, or may have it
+)
+
+// frameWritten reports whether the frame of the current round was written to the node.
+func (n *nodeState) frameWritten() bool { return n.askedToCount != 0 }
+
+// count returns the number of nodes that satisfy match.
+func (a *Attempt) count(match func(*nodeState) bool) int {
+	total := 0
+	for i := range a.nodes {
+		if match(&a.nodes[i]) {
+			total++
+		}
+	}
+	return total
+}
+
+func (a *Attempt) countStatus(s nodeStatus) int {
+	return a.count(func(n *nodeState) bool { return n.status == s })
+}

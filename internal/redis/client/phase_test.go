@@ -1,0 +1,19 @@
+package client
+
+import "testing"
+
+// The golden stories, the simulator and the explorer hold the code to the table of transitions.
+// That rests on this panic. A client in production must never panic there.
+func TestOnlyACheckedAttemptPanicsAtAnUnlistedTransition(t *testing.T) {
+	for _, check := range []bool{true, false} {
+		a := NewAttempt(&Config{CheckTransitions: check}, Request{})
+		func() {
+			defer func() {
+				if panicked := recover() != nil; panicked != check {
+					t.Errorf("with CheckTransitions %t, a lease without a round: panicked is %t", check, panicked)
+				}
+			}()
+			a.setPhase(phaseHolding)
+		}()
+	}
+}

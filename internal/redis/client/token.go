@@ -1,0 +1,61 @@
+package client
+
+import "example.com/redlock/internal/redis/protocol"
+
+// Proposer supplies the numbers from which an attempt makes its token and its ticket.
+type Proposer interface {
+	// Propose returns the nodes' time in microseconds, and the highest number that is known of
+	// the name's shard.
+	Propose(now Instant, name string) (micros, highest uint64)
+}
+
+// proposeToken chooses the token of a round when its first frame is written. Before that moment
+// no node's clock may be known. The time is usually above every counter, so no raise is needed.
+func (a *Attempt) proposeToken(now Instant, p Proposer) {
+	if a.token != 0 {
+		return
+	}
+	micros, highest := p.Propose(now, a.req.Name)
+	a.token = min(max(micros, highest+1, a.highest+1), protocol.MaxExact-1)
+}
+
+// isWitness reports whether a node vouches for the token: the token is above all its numbers from
+// before it stored our key, and its counter reached the token while it had our key. The quorums of
+// two holders share such a node, so the later holder has the larger token.
+func (a *Attempt) isWitness(n *nodeState) bool { return a.canWitness(n) && n.counted >= a.token }
+
+// canWitness reports whether a node is a witness, or a Raise would make it one.
+func (a *Attempt) canWitness(n *nodeState) bool {
+	return n.status == statusOK && n.highestBefore < a.token
+}
+
+// raise chooses a token that a quorum can witness, and asks the voters to count up to it.
+func (a *Attempt) raise() {
+	if a.count(a.canWitness) < a.cfg.Quorum {
+		a.token = a.highest + 1
+	}
+	for i := range a.nodes {
+		n := &a.nodes[i]
+		if a.canWitness(n) && n.askedToCount < a.token {
+			n.askedToCount = a.token
+			a.send(Message{Kind: protocol.Raise, Node: i, ID: a.id, Token: a.token})
+		}
+	}
+}
+
+// handleRaise handles the outcome of a Raise. A voter that fails it cannot witness the token, so
+// its vote is dropped.
+func (a *Attempt) handleRaise(now Instant, n *nodeState, ev *Event) {
+	if a.phase != phaseVoting || ev.Msg.Seq != a.seq {
+		return
+	}
+	if n.status == statusOK {
+		if ev.answeredWith(protocol.Done) {
+			n.counted = max(n.counted, ev.Msg.Token)
+		} else {
+			n.record(now, ev)
+			n.dropVote()
+		}
+	}
+	a.decideRound(now)
+}
