@@ -26,7 +26,8 @@ func (x *search) judge(before, s *state) {
 		}
 	}
 	if s.now != before.now && x.unserved(s) >= 0 {
-		if x.Longest = max(x.Longest, s.now.Sub(start)); x.Longest > x.Within {
+		x.Longest = max(x.Longest, s.now.Sub(start))
+		if x.Longest > x.Within {
 			x.fail("caller %d is not served within %v", x.unserved(s), x.Within)
 		}
 	}

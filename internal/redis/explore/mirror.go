@@ -8,7 +8,7 @@ import (
 	"unsafe"
 )
 
-// A mirror copies a client and takes its fingerprint by reflection. So core needs no code for
+// A mirror copies a client and takes its fingerprint by reflection. So package client needs no code for
 // either, and a field that is added there cannot be forgotten here.
 type mirror map[reflect.Type]*layout
 
@@ -30,7 +30,7 @@ var roles = map[string]role{
 
 	"Call.Ops": fixed, "Outcome.Holder": fixed, "Outcome.Fault": fixed,
 	"Message.Node": implied, "Batch.link": implied,
-	"Attempt.nodes": perNode, "machine.flights": perNode,
+	"Attempt.nodes": perNode, "machine.batches": perNode,
 	"Link.node": ofNode, "staleKey.node": ofNode,
 }
 
@@ -231,7 +231,8 @@ func (r *reader) pointer(s *sum, p unsafe.Pointer, l *layout) {
 		return
 	}
 	known := slices.Index(r.attempts, p)
-	if s.add(sum(known + 2)); known >= 0 {
+	s.add(sum(known + 2))
+	if known >= 0 {
 		return
 	}
 	if l.caller {

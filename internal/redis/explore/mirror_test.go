@@ -3,6 +3,7 @@ package explore
 import (
 	"maps"
 	"math/rand/v2"
+	"reflect"
 	"testing"
 )
 
@@ -24,6 +25,32 @@ func TestCopiesShareNothing(t *testing.T) {
 		if twin := x.mirror.clone(p.machine); x.mirror.fingerprint(&twin) != p.fingerprint {
 			t.Fatalf("the copy of a known state has another fingerprint: %+v", p.machine)
 		}
+	}
+}
+
+// The roles name fields of package client in strings, so the compiler does not notice a rename.
+func TestEveryRoleNamesAField(t *testing.T) {
+	unused := maps.Clone(roles)
+	seen := map[reflect.Type]bool{}
+	var visit func(typ reflect.Type)
+	visit = func(typ reflect.Type) {
+		if seen[typ] {
+			return
+		}
+		seen[typ] = true
+		switch typ.Kind() {
+		case reflect.Pointer, reflect.Slice, reflect.Map:
+			visit(typ.Elem())
+		case reflect.Struct:
+			for field := range typ.Fields() {
+				delete(unused, typ.Name()+"."+field.Name)
+				visit(field.Type)
+			}
+		}
+	}
+	visit(reflect.TypeFor[machine]())
+	for name := range unused {
+		t.Errorf("%s has a role, but is no field", name)
 	}
 }
 

@@ -138,7 +138,8 @@ func (x *search) apply(s *state, m move) {
 	case read:
 		r := s.processes[m.process].requests[node][len(wire.answers)]
 		split := x.Split && nodemodel.Plain(*r.op) && wire.half == nil
-		if wire.half = x.serve(s, node, r, split, wire.half); !split {
+		wire.half = x.serve(s, node, r, split, wire.half)
+		if !split {
 			wire.answers, wire.half = appended(wire.answers, wire.half), nil
 		}
 	case readStray:
@@ -206,8 +207,8 @@ func (x *search) hear(s *state, m move, w *wire) {
 		if reply.Time != 0 {
 			reply.Time += host{x, int(m.process)}.skew()
 		}
-		p.client.HandleReply(s.now, p.flights[m.node][0], &reply)
-		p.flights[m.node] = slices.Delete(p.flights[m.node], 0, 1)
+		p.client.HandleReply(s.now, p.batches[m.node][0], &reply)
+		p.batches[m.node] = slices.Delete(p.batches[m.node], 0, 1)
 	})
 }
 
@@ -233,10 +234,10 @@ func (x *search) reset(s *state, m move, w *wire) {
 	}
 	w.answers, w.half = nil, nil
 	x.run(s, m, 0, func(p *machine) {
-		for _, f := range p.flights[m.node] {
+		for _, f := range p.batches[m.node] {
 			p.client.HandleFailure(s.now, f, down, true)
 		}
-		p.flights[m.node] = nil
+		p.batches[m.node] = nil
 	})
 }
 

@@ -22,7 +22,7 @@ type process struct {
 	fingerprint
 	due      monotime.Instant
 	finished bool
-	// requests has for each node the operations of the flights.
+	// requests has for each node the operations of the batches.
 	requests [maxNodes][]request
 }
 
@@ -33,7 +33,7 @@ type machine struct {
 	// client, so that a fingerprint numbers the attempts in their order.
 	callers []caller
 	client  *client.Machine
-	flights [][]*client.Batch
+	batches [][]*client.Batch
 	// hurt tells that a connection has broken.
 	hurt bool
 }
@@ -112,14 +112,14 @@ func (h host) greet(c *client.Machine, now monotime.Instant, node int) {
 func (h host) newProcess() *process {
 	c := client.NewMachine(client.Config{
 		CheckTransitions: true,
-		Client: clients[h.index], Keys: keys, Nodes: h.Nodes, Quorum: client.Majority(h.Nodes),
+		Client:           clients[h.index], Keys: keys, Nodes: h.Nodes, Quorum: client.Majority(h.Nodes),
 		MaxTTL: ttl, ConnectWait: time.Minute,
 	}, h)
 	for n := range h.Nodes {
 		h.greet(c, start, n)
 		c.SetSubscribed(start, n, true)
 	}
-	return h.processOf(machine{index: h.index, callers: make([]caller, len(h.Callers)), client: c, flights: make([][]*client.Batch, h.Nodes)})
+	return h.processOf(machine{index: h.index, callers: make([]caller, len(h.Callers)), client: c, batches: make([][]*client.Batch, h.Nodes)})
 }
 
 // run has the process of a move act, and write what it has to. Each step is computed once, so
@@ -149,12 +149,12 @@ type step struct {
 func (h host) write(m *machine, now monotime.Instant) {
 	for more := true; more; {
 		more = false
-		for n := range m.flights {
+		for n := range m.batches {
 			if m.client.Link(n).NeedsHello() {
 				h.greet(m.client, now, n)
 			}
 			if f := m.client.NextBatch(now, n); f != nil {
-				m.flights[n], more = append(m.flights[n], f), true
+				m.batches[n], more = append(m.batches[n], f), true
 			}
 		}
 	}
@@ -173,8 +173,8 @@ func (h host) finished(m *machine) bool {
 // retire gives a process that has nothing more to do a new client. States that differ only in
 // its past are one from then on.
 func (h host) retire(m *machine) {
-	flying := slices.ContainsFunc(m.flights, func(f []*client.Batch) bool { return len(f) > 0 })
-	if flying || m.hurt || m.client.Busy() || !h.finished(m) {
+	inFlight := slices.ContainsFunc(m.batches, func(f []*client.Batch) bool { return len(f) > 0 })
+	if inFlight || m.hurt || m.client.Busy() || !h.finished(m) {
 		return
 	}
 	m.client = h.first.processes[h.index].client
@@ -189,8 +189,8 @@ func (h host) processOf(m machine) *process {
 		return p
 	}
 	p := &process{machine: m, fingerprint: f, due: m.client.Due(), finished: h.finished(&m)}
-	for n, flights := range m.flights {
-		for _, f := range flights {
+	for n, batches := range m.batches {
+		for _, f := range batches {
 			for i := range f.Call.Ops {
 				p.requests[n] = append(p.requests[n], newRequest(&f.Call, &f.Call.Ops[i]))
 				h.Sent[f.Call.Ops[i].Kind] = true

@@ -52,7 +52,8 @@ type search struct {
 func Search(w *World) (Result, error) {
 	x := newSearch(w)
 	x.visit(x.settle(), x.Detours)
-	if x.States = len(x.visited); x.err != nil {
+	x.States = len(x.visited)
+	if x.err != nil {
 		return x.Result, fmt.Errorf("%w\n%s", x.err, x.trace())
 	}
 	return x.Result, nil
@@ -115,7 +116,8 @@ func (x *search) visit(s state, detours int8) {
 		if left < 0 {
 			continue
 		}
-		if x.visit(x.after(&s, m), left); x.err != nil {
+		x.visit(x.after(&s, m), left)
+		if x.err != nil {
 			return
 		}
 		x.path = x.path[:len(x.path)-1]
@@ -125,7 +127,8 @@ func (x *search) visit(s state, detours int8) {
 
 // moves appends what can happen next. Time passes only when nothing else can, except by a fault.
 func (x *search) moves(moves []move, s *state) []move {
-	switch moves = x.possible(moves, s, x.usual); {
+	moves = x.possible(moves, s, x.usual)
+	switch {
 	case len(moves) == 0 && x.nextTimer(s) == 0:
 		x.judgeEnd(s)
 		return nil
@@ -167,7 +170,8 @@ func (x *search) possible(moves []move, s *state, among []move) []move {
 
 // after adds a move to the path, and returns the state that it leads to.
 func (x *search) after(before *state, m move) state {
-	if x.path = append(x.path, m); len(x.path) > maxMoves {
+	x.path = append(x.path, m)
+	if len(x.path) > maxMoves {
 		x.fail("there is no end")
 	}
 	s := *before

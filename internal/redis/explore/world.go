@@ -101,9 +101,9 @@ type facts struct {
 	freed bool
 }
 
-// wire is what is under way between a process and a node, beside the flights of the process.
+// wire is what is under way between a process and a node, beside the batches of the process.
 type wire struct {
-	// answers belong to the first operations of those flights. half is the SET of the next.
+	// answers belong to the first operations of those batches. half is the SET of the next.
 	answers []*outcome
 	half    *outcome
 	wakes   []wake

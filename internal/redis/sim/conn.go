@@ -35,7 +35,8 @@ func (p *pipe) deliver() {
 		return
 	}
 	p.messages[0].run()
-	if p.messages = slices.Delete(p.messages, 0, 1); len(p.messages) > 0 {
+	p.messages = slices.Delete(p.messages, 0, 1)
+	if len(p.messages) > 0 {
 		p.at(p.messages[0].at, p.deliver)
 	}
 }
@@ -63,7 +64,8 @@ func (p *process) dial(node int) *conn {
 		there: pipe{world: p.world, link: &r.there, reader: &s.frozen},
 		back:  pipe{world: p.world, link: &r.back, reader: &p.paused},
 	}
-	if s.conns = append(s.conns, c); s.down {
+	s.conns = append(s.conns, c)
+	if s.down {
 		p.counts.add("network: refused")
 		c.cut(0)
 	}
@@ -87,7 +89,8 @@ func (c *conn) request(steps []func(), replied, failed func()) {
 		}
 		c.there.write(lag, func() {
 			if c.survives() {
-				if step(); i == len(steps)-1 {
+				step()
+				if i == len(steps)-1 {
 					c.reply(replied)
 				}
 			}
@@ -166,7 +169,7 @@ func query[T any](c *conn, work func(*server) T, then func(*T)) {
 	}, func() { then(nil) })
 }
 
-// carry takes a flight to the node, and its outcome to the machine.
+// carry takes a batch to the node, and its outcome to the machine.
 func (c *conn) carry(f *client.Batch) {
 	s, t := c.server, c.noteWritten(c.server.index, &f.Call)
 	steps := []func(){func() { s.finish(t.reading) }}

@@ -51,6 +51,8 @@ answer: replace granted
 answer: replace held
 answer: replace no guard
 answer: replace stale
+batch: failed
+batch: given up
 beyond what clocks bear: tokens out of order
 beyond what counters bear: no progress
 beyond what leases bear: two holders
@@ -60,8 +62,6 @@ cancelled: in line
 cancelled: outside the line
 client: quit while a node was in quarantine
 client: stalled after a send
-flight: failed
-flight: given up
 gate: accepted a write
 gate: admitted a reader
 gate: refused a reader

@@ -168,7 +168,8 @@ func (d *drawer) lose(f Fault) {
 	d.spared = d.now + d.upTo(4*d.MaxTTL)
 	after := time.Duration(0)
 	for range pick(d.rnd, 1, 1, 1, 1, 2, d.Nodes) {
-		if f.To = d.node(); d.now+after < d.Turmoil {
+		f.To = d.node()
+		if d.now+after < d.Turmoil {
 			d.add(after, f)
 		}
 		after += d.upTo(d.MaxTTL / 4)

@@ -40,7 +40,8 @@ func (k *caller) quiet() bool {
 }
 
 func (k *caller) beginWait() {
-	if k.began = k.now; !k.quiet() {
+	k.began = k.now
+	if !k.quiet() {
 		return
 	}
 	for _, c := range k.clients {
@@ -67,7 +68,8 @@ func (k *caller) checkWait() {
 		k.checkReach()
 	case k.stood != 0 && k.hold == nil:
 		k.counts.add("line: withdrew")
-		if k.stood = 0; k.quiet() {
+		k.stood = 0
+		if k.quiet() {
 			k.violation("line: %s withdrew although a quorum answers", short(k.attempt.ID()))
 		}
 	}

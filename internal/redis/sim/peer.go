@@ -88,7 +88,8 @@ func (p *peer) greet() {
 			p.machine.Refuse(p.now, p.node, false)
 			return
 		}
-		if p.greeting = false; p.suspect == h.Suspect { // else the next greeting has news for the node
+		p.greeting = false
+		if p.suspect == h.Suspect { // else the next greeting has news for the node
 			p.suspect = ""
 			p.welcome(sent, r)
 		}

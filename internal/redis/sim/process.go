@@ -197,7 +197,8 @@ func (p *process) Notify(_ monotime.Instant, a *client.Attempt, e client.Effect)
 func (p *process) ClockMoved(_ monotime.Instant, node int, by time.Duration) {
 	p.counts.either(by > 0, "node: clock leapt", "node: clock fell behind")
 	p.tracef("c%d sees the clock of n%d move by %v", p.index, node, by)
-	if p.unsettle(); by > 0 {
+	p.unsettle()
+	if by > 0 {
 		p.voidPromises(node, false)
 		p.after(2*p.cfg.Latency, func() {
 			p.voidPromises(node, true)
@@ -219,7 +220,7 @@ func (p *process) RolledBack(_ monotime.Instant, node int, guard string) {
 
 // BatchFailed implements client.Host.
 func (p *process) BatchFailed(_ monotime.Instant, _ int, f *client.Fault) {
-	p.counts.either(f.Kind == client.FaultDown, "flight: failed", "flight: given up")
+	p.counts.either(f.Kind == client.FaultDown, "batch: failed", "batch: given up")
 }
 
 // Wall implements client.Host.

@@ -111,7 +111,8 @@ func (p *peer) tokenReports(then func([]client.TokenReport)) {
 		if r == nil {
 			r = &client.TokenReport{}
 		}
-		if reports = append(reports, *r); len(reports) == len(p.peers) {
+		reports = append(reports, *r)
+		if len(reports) == len(p.peers) {
 			then(reports)
 		}
 	}

@@ -32,11 +32,13 @@ func (r *reading) steps() int {
 // if any, and the answer.
 func (r *reading) step(n *nodemodel.Node, micros int64) (op *protocol.Op, a protocol.Answer) {
 	i := len(r.reply.Answers)
-	if r.done = i == len(r.call.Ops); r.done {
+	r.done = i == len(r.call.Ops)
+	if r.done {
 		r.reply.Trailer = n.Trailer(r.call, micros)
 		return nil, a
 	}
-	switch op = &r.call.Ops[i]; {
+	op = &r.call.Ops[i]
+	switch {
 	case !nodemodel.Plain(*op):
 		a = n.Do(r.call, *op, micros)
 	case r.set.Code == 0:

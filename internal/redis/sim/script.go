@@ -194,7 +194,8 @@ var (
 		print: func(f Fault) string { return f.From.String() + "->" + f.To.String() },
 		parse: func(s string, f *Fault) (err error) {
 			from, to, _ := strings.Cut(s, "->")
-			if f.From, err = parseEnd(from); err == nil {
+			f.From, err = parseEnd(from)
+			if err == nil {
 				f.To, err = parseEnd(to)
 			}
 			if err == nil && (f.From.Kind == f.To.Kind || f.From.Kind == 'x' || f.To.Kind == 'x') {

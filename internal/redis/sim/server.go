@@ -85,7 +85,8 @@ func (s *server) adjust(d time.Duration, rate float64) {
 // strike makes a fault happen at the node.
 func (s *server) strike(f Fault) {
 	if loses, blank := f.loses(); loses {
-		if s.loss = string(f.Verb); f.Verb == Restart && blank {
+		s.loss = string(f.Verb)
+		if f.Verb == Restart && blank {
 			s.loss += " without data"
 		}
 		s.lost, s.forgetful = s.now, true

@@ -57,12 +57,12 @@ type walker struct {
 	blind int
 }
 
-// message is a flight on its way.
+// message is a batch on its way.
 type message struct {
 	reading
-	from   *walker
-	node   int
-	flight *client.Batch
+	from  *walker
+	node  int
+	batch *client.Batch
 }
 
 // walkClock is what all clocks show, always. So proposals are one more than what was seen, and
@@ -100,7 +100,8 @@ func Walk(seed uint64) (granted int, steps []string, err error) {
 		w.now++
 		w.step()
 	}
-	if err = cmp.Or(CheckTokens(w.history, false), w.err); err != nil {
+	err = cmp.Or(CheckTokens(w.history, false), w.err)
+	if err != nil {
 		for _, s := range w.steps {
 			steps = append(steps, fmt.Sprintf("%d: ", s.at)+fmt.Sprintf(s.format, s.args...))
 		}
@@ -143,7 +144,8 @@ func (w *walk) expire(i int) {
 
 // begin gives a client a new attempt. One that is under way is given up.
 func (w *walk) begin(index int) {
-	if w.walkers[index].giveUp(); w.rnd.IntN(2) == 0 {
+	w.walkers[index].giveUp()
+	if w.rnd.IntN(2) == 0 {
 		w.walkers[index] = w.newWalker(index, w.walkers[index].blind) // it has seen nothing
 	}
 	k := w.walkers[index]
@@ -161,9 +163,10 @@ func (w *walk) begin(index int) {
 // move has a node read a message or a part of it, or has its sender wait no longer.
 func (w *walk) move(m *message) {
 	defer m.from.serve()
-	if m.done = m.node == m.from.blind; m.done || w.rnd.IntN(20) == 0 {
+	m.done = m.node == m.from.blind
+	if m.done || w.rnd.IntN(20) == 0 {
 		w.notef("c%d gives up a call to n%d", m.from.client, m.node)
-		m.from.machine.HandleFailure(w.now, m.flight, &client.Fault{Kind: client.FaultDown}, true)
+		m.from.machine.HandleFailure(w.now, m.batch, &client.Fault{Kind: client.FaultDown}, true)
 	} else {
 		w.read(m)
 	}
@@ -176,7 +179,7 @@ func (w *walk) read(m *message) {
 		}
 	}
 	if m.done {
-		m.from.machine.HandleReply(w.now, m.flight, &m.reply)
+		m.from.machine.HandleReply(w.now, m.batch, &m.reply)
 	} else if m.set.Code != 0 {
 		w.notef("n%d has read only the SET of c%d: %v", m.node, m.from.client, m.set.Code)
 	}

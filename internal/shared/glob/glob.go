@@ -55,7 +55,8 @@ func Parse(text string) (Pattern, error) {
 			e.set.invert()
 		case '[':
 			var err error
-			if e.set, text, err = parseClass(text); err != nil {
+			e.set, text, err = parseClass(text)
+			if err != nil {
 				return nil, err
 			}
 		case '\\':
