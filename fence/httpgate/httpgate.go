@@ -146,7 +146,8 @@ func (g *Gate) claim(r *http.Request, want string) (c fence.Claim, status int, e
 		return c, http.StatusBadRequest, fmt.Errorf("httpgate: %s is %q, but what the request is about is guarded by %q",
 			KeyHeader, key, encodeName(want))
 	}
-	if c.Token, err = fence.ParseToken(token); err != nil {
+	c.Token, err = fence.ParseToken(token)
+	if err != nil {
 		return c, http.StatusBadRequest, err
 	}
 	switch mode {

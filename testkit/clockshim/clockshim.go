@@ -87,10 +87,12 @@ func newClock(dir string) (*Clock, error) {
 		return nil, err
 	}
 	// A server may change its working directory.
-	if dir, err = filepath.Abs(dir); err != nil {
+	dir, err = filepath.Abs(dir)
+	if err != nil {
 		return nil, err
 	}
-	if dir, err = os.MkdirTemp(dir, "clock-"); err != nil {
+	dir, err = os.MkdirTemp(dir, "clock-")
+	if err != nil {
 		return nil, err
 	}
 	preload := filepath.Join(dir, "clockshim.so")

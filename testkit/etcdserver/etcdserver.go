@@ -43,7 +43,8 @@ func (c *Cluster) start(ctx context.Context, members int, args []string) (err er
 		m := &Member{}
 		c.Members = append(c.Members, m)
 		for _, port := range []*loopback.Port{&m.peer, &m.metrics} {
-			if *port, err = loopback.FreePort(); err != nil {
+			*port, err = loopback.FreePort()
+			if err != nil {
 				return err
 			}
 		}

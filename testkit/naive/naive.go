@@ -74,7 +74,8 @@ func (s SetNX) do(ctx context.Context, command ...string) (string, error) {
 		request = fmt.Appendf(request, "$%d\r\n%s\r\n", len(arg), arg)
 	}
 	line := ""
-	if _, err = conn.Write(request); err == nil {
+	_, err = conn.Write(request)
+	if err == nil {
 		line, err = bufio.NewReader(conn).ReadString('\n')
 	}
 	switch {

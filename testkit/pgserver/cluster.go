@@ -30,7 +30,8 @@ func newCluster(fill func(*cluster) error) (c cluster, err error) {
 		return c, err
 	}
 	c.bin = filepath.Dir(server)
-	if c.dir, err = os.MkdirTemp("", "redlock-postgres-"); err == nil {
+	c.dir, err = os.MkdirTemp("", "redlock-postgres-")
+	if err == nil {
 		err = c.create(fill)
 	}
 	if err != nil {

@@ -80,7 +80,8 @@ func Start(ctx context.Context, o Options) (*Server, error) { return start(ctx, 
 func start(ctx context.Context, o Options, k kind) (*Server, error) {
 	if o.Program == "" {
 		var err error
-		if o.Program, err = Find(); err != nil {
+		o.Program, err = Find()
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -57,7 +57,8 @@ func (c *Cluster) start(ctx context.Context, cfg Config, members int) (err error
 		m := &Member{id: i + 1}
 		c.Members = append(c.Members, m)
 		for _, port := range m.ports() {
-			if *port, err = loopback.FreePort(); err != nil {
+			*port, err = loopback.FreePort()
+			if err != nil {
 				return err
 			}
 		}

@@ -72,7 +72,8 @@ func (h *Hist) Percentile(p float64) time.Duration {
 	rank := max(1, uint64(float64(total)*p/100+0.999999))
 	seen := uint64(0)
 	for b := 0; ; b++ {
-		if seen += h.Counts[b]; seen >= rank {
+		seen += h.Counts[b]
+		if seen >= rank {
 			return min(upper(b), h.Longest)
 		}
 		if b > lastBucket {

@@ -45,7 +45,8 @@ func (w *worker) keep(ctx context.Context) report {
 // releaseLeases counts a lease as lost unless its release is confirmed.
 func (w *worker) releaseLeases(ctx context.Context, r *report) {
 	w.eachLease(ctx, func(ctx context.Context, _ int, l *lease) {
-		if l.err = cmp.Or(l.err, ctx.Err()); l.err == nil {
+		l.err = cmp.Or(l.err, ctx.Err())
+		if l.err == nil {
 			l.err = l.held.Unlock(ctx)
 		}
 	})

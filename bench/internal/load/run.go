@@ -66,7 +66,8 @@ func set(ctx context.Context, c Config) (*scene, error) {
 		}
 	}
 	var err error
-	if s.arbiter, err = newArbiterFile(); err != nil {
+	s.arbiter, err = newArbiterFile()
+	if err != nil {
 		return s, err
 	}
 	run := rand.Text()
@@ -83,7 +84,8 @@ func set(ctx context.Context, c Config) (*scene, error) {
 
 func (s *scene) startServers(ctx context.Context) (err error) {
 	if s.config.Store != stores.Redis {
-		if s.cluster, err = stores.Start(ctx, s.config.Store, s.config.N); err == nil {
+		s.cluster, err = stores.Start(ctx, s.config.Store, s.config.N)
+		if err == nil {
 			s.urls = []string{s.cluster.URL}
 		}
 		return err

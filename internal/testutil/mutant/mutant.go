@@ -74,7 +74,8 @@ func (m Mutant) Apply(read func(file string) (string, error)) (planted map[strin
 	for _, e := range m.edits {
 		source, ok := planted[e.file]
 		if !ok {
-			if source, err = read(e.file); err != nil {
+			source, err = read(e.file)
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -129,7 +129,8 @@ func pin(dir string, released []published) error {
 		lines = append(lines, released[i].sum, released[i].modSum)
 	}
 	file.Cleanup()
-	if text, err = file.Format(); err != nil {
+	text, err = file.Format()
+	if err != nil {
 		return err
 	}
 	if err := os.WriteFile(goMod, text, 0o644); err != nil {

@@ -44,10 +44,12 @@ const (
 
 // awaitState waits until a process is dead or in one of the states, for stopTimeout at most.
 func awaitState(pid int, states string) {
-	for end := time.Now().Add(stopTimeout); time.Now().Before(end); time.Sleep(pause) {
+	end := time.Now().Add(stopTimeout)
+	for time.Now().Before(end) {
 		if state, _ := status(pid); strings.ContainsAny(state, states+dead) {
 			return
 		}
+		time.Sleep(pause)
 	}
 }
 

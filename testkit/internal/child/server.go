@@ -54,11 +54,13 @@ func Start(ctx context.Context, p Program) (s *Server, err error) {
 	s = &Server{program: p, port: loopback.Port{Number: p.Port}}
 	for range tries {
 		if p.Port == 0 {
-			if s.port, err = loopback.FreePort(); err != nil {
+			s.port, err = loopback.FreePort()
+			if err != nil {
 				break
 			}
 		}
-		if err = s.launch(ctx); err == nil {
+		err = s.launch(ctx)
+		if err == nil {
 			return s, nil
 		}
 		s.port.Release()

@@ -40,7 +40,8 @@ func Listen(number int) (p Port, l net.Listener, err error) {
 	}
 	const tries = 100
 	for range tries {
-		if p, l, err = claim(lowestPort + rand.IntN(highestPort-lowestPort+1)); err == nil {
+		p, l, err = claim(lowestPort + rand.IntN(highestPort-lowestPort+1))
+		if err == nil {
 			return p, l, nil
 		}
 	}
@@ -49,10 +50,12 @@ func Listen(number int) (p Port, l net.Listener, err error) {
 
 func claim(number int) (p Port, l net.Listener, err error) {
 	p.Number = number
-	if p.claim, err = net.ListenPacket("udp", p.Addr()); err != nil {
+	p.claim, err = net.ListenPacket("udp", p.Addr())
+	if err != nil {
 		return p, nil, err
 	}
-	if l, err = net.Listen("tcp", p.Addr()); err != nil {
+	l, err = net.Listen("tcp", p.Addr())
+	if err != nil {
 		p.Release()
 	}
 	return p, l, err
@@ -71,10 +74,13 @@ func FreePort() (Port, error) {
 // ListenAgain listens on a port whose listener was closed. A process that is just being started
 // has a copy of that listener until it runs its program, so the port may be busy for a moment.
 func (p Port) ListenAgain() (net.Listener, error) {
-	for end := time.Now().Add(2 * time.Second); ; time.Sleep(time.Millisecond) {
-		if l, err := net.Listen("tcp", p.Addr()); err == nil || time.Now().After(end) {
+	end := time.Now().Add(2 * time.Second)
+	for {
+		l, err := net.Listen("tcp", p.Addr())
+		if err == nil || time.Now().After(end) {
 			return l, err
 		}
+		time.Sleep(time.Millisecond)
 	}
 }
 
