@@ -77,8 +77,8 @@ flaky: deps servers compiled ## the tests again and again, shuffled, on busy pro
 check: deps ## formatting, vet, staticcheck, tidy go.mod files, other systems; installs as test does
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then \
 		echo "not formatted with gofmt:" $$unformatted >&2; exit 1; fi
-	$(GO) vet -race $(PACKAGES)
-	$(STATICCHECK) $(PACKAGES)
+	$(GO) vet -race -tags manpage $(PACKAGES)
+	$(STATICCHECK) -tags manpage $(PACKAGES)
 	@$(GO) list -m -f '{{.Dir}}' | while IFS= read -r dir; do \
 		echo "$(GO) mod tidy -diff ($$dir)"; (cd "$$dir" && $(GO) mod tidy -diff) || exit 1; done
 	$(GO) run ./internal/tools/typecheck darwin/arm64 $(SHIPPED)
