@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -135,7 +136,84 @@ func checkFiles(t *testing.T, dist string) {
 		if got := must(t, content, nil, "usr/bin/redlock", "version"); got != "redlock v0.1.0" {
 			t.Errorf("the package's redlock calls itself %q", got)
 		}
+		checkAttributes(t, dist, deb)
+		checkManPages(t, content)
 	}
+}
+
+// checkAttributes checks that no mode, owner or time in the package depends on who built it, or when.
+func checkAttributes(t *testing.T, dist, deb string) {
+	t.Helper()
+	listing := must(t, dist, []string{"TZ=UTC"}, "sh", "-c", `dpkg-deb --fsys-tarfile "$0" | tar -tv --full-time`, deb)
+	date := must(t, dist, []string{"TZ=UTC"}, "git", "log", "-1", "--format=%cd", "--date=format-local:%F %T", "v0.1.0")
+	for line := range strings.SplitSeq(listing, "\n") {
+		mode := "-rw-r--r--"
+		if strings.HasSuffix(line, "/") {
+			mode = "drwxr-xr-x"
+		} else if strings.HasSuffix(line, " ./usr/bin/redlock") {
+			mode = "-rwxr-xr-x"
+		}
+		if !strings.HasPrefix(line, mode+" root/root ") || !strings.Contains(line, date) {
+			t.Errorf("the package has %q, want %s, root and %s", line, mode, date)
+		}
+	}
+}
+
+// checkManPages checks that redlock(1) names the page of each command, and that each page shows
+// the command's help, of which Markdown and roff must swallow nothing.
+func checkManPages(t *testing.T, content string) {
+	t.Helper()
+	if _, err := exec.LookPath("groff"); err != nil {
+		t.Log("the manual pages were not looked at: this machine has no groff")
+		return
+	}
+	help := func(args ...string) string {
+		return must(t, content, nil, "usr/bin/redlock", append(args, "--help")...)
+	}
+	before, rest, found := strings.Cut(help(), "Available Commands:\n")
+	if !found {
+		t.Fatalf("the help lists no commands:\n%s", before)
+	}
+	commands, after, _ := strings.Cut(rest, "\n\n")
+	front := helpTexts(before + after)
+	for line := range strings.Lines(commands) {
+		name, summary, _ := strings.Cut(strings.TrimSpace(line), " ")
+		front = append(front, "redlock-"+name+"(1)"+summary)
+		checkManPage(t, content, "redlock-"+name, helpTexts(help(name)))
+	}
+	checkManPage(t, content, "redlock", front)
+}
+
+// checkManPage checks that a page shows texts. Spaces do not count, because groff fills the lines.
+func checkManPage(t *testing.T, content, page string, texts []string) {
+	t.Helper()
+	squeeze := func(text string) string { return strings.Join(strings.Fields(text), "") }
+	const render = `gzip -dc "$0" | groff -man -Tascii -P-cbou -rcR=1` // plain text, on one long page
+	shown := squeeze(must(t, content, nil, "sh", "-c", render, "usr/share/man/man1/"+page+".1.gz"))
+	for _, text := range texts {
+		if !strings.Contains(shown, squeeze(text)) {
+			t.Errorf("%s(1) does not show %q", page, text)
+		}
+	}
+}
+
+var (
+	// cobraLine matches the lines that cobra adds to a help text and that a page has in other words.
+	cobraLine = regexp.MustCompile(`^(Usage:|Examples:|(Global )?Flags:|  redlock \[command\]|Use "redlock .*)$`)
+	// flagLine matches the line of a flag, with its name and its description.
+	flagLine = regexp.MustCompile(`^ +(?:-\w, )?(--[\w-]+).*?  +(.*)$`)
+)
+
+// helpTexts cuts the output of --help into pieces that a manual page must have.
+func helpTexts(help string) (texts []string) {
+	for line := range strings.SplitSeq(help, "\n") {
+		if flag := flagLine.FindStringSubmatch(line); flag != nil {
+			texts = append(texts, flag[1:]...)
+		} else if !cobraLine.MatchString(line) {
+			texts = append(texts, line)
+		}
+	}
+	return texts
 }
 
 // snapshot returns a repository whose only commit is the work tree as it is. The

@@ -20,6 +20,8 @@ func (p platform) String() string { return p.os + "/" + p.arch }
 
 var platforms = []platform{{"linux", "amd64"}, {"linux", "arm64"}, {"darwin", "amd64"}, {"darwin", "arm64"}}
 
+var host = platform{runtime.GOOS, runtime.GOARCH}
+
 // choose returns the platforms that names has, or all.
 func choose(names []string) ([]platform, error) {
 	if len(names) == 0 {
@@ -39,10 +41,12 @@ func choose(names []string) ([]platform, error) {
 
 // builder compiles the command as its tag has it.
 type builder struct {
-	clone, version string
-	proxies        string // where Go gets modules from; those of this release first
-	modules        string // a module cache of its own: the user's must not know versions that may never be published
-	goroot         string
+	tmp     string // a folder for work, which is removed after the release
+	clone   string // the repository, at the commit of the release
+	version string
+	proxies string // where Go gets modules from; those of this release first
+	modules string // a module cache of its own: the user's must not know versions that may never be published
+	goroot  string
 }
 
 func newBuilder(tmp, clone, version, proxy string) (builder, error) {
@@ -53,15 +57,19 @@ func newBuilder(tmp, clone, version, proxy string) (builder, error) {
 	lines := strings.Split(settings, "\n")
 	cache := filepath.Join(lines[1], "cache", "download")
 	return builder{
-		clone: clone, version: version, modules: filepath.Join(tmp, "modules"), goroot: lines[2],
+		tmp:     tmp,
+		clone:   clone,
+		version: version,
+		modules: filepath.Join(tmp, "modules"),
+		goroot:  lines[2],
 		proxies: strings.Join([]string{fileURL(proxy), fileURL(cache), lines[0]}, ","),
 	}, nil
 }
 
 // build compiles the command for p. Go finds the version in the tags of the
 // clone, and checks all modules against go.sum, those of this release too.
-func (b builder) build(p platform, to string) error {
-	cmd := exec.Command("go", "build", "-o", to)
+func (b builder) build(p platform, to string, flags ...string) error {
+	cmd := exec.Command("go", append([]string{"build", "-o", to}, flags...)...)
 	cmd.Dir = filepath.Join(b.clone, "cmd", "redlock")
 	cmd.Env = append(os.Environ(), "GOOS="+p.os, "GOARCH="+p.arch, "CGO_ENABLED=0", "GOAMD64=v1", "GOARM64=v8.0",
 		"GOFLAGS=-trimpath -ldflags=-s -buildvcs=true -modcacherw", "GOWORK=off", "GOMODCACHE="+b.modules,
@@ -94,10 +102,9 @@ func writeFiles(b builder, to string, platforms []platform, progress io.Writer) 
 			return err
 		}
 	}
-	host := platform{runtime.GOOS, runtime.GOARCH}
 	native := b.binary(to, host)
 	if !slices.Contains(platforms, host) {
-		native = filepath.Join(filepath.Dir(to), "native")
+		native = filepath.Join(b.tmp, "native")
 		if err := b.build(host, native); err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"golang.org/x/mod/module"
 )
@@ -63,51 +64,39 @@ func readMatches(dir string, patterns ...string) ([]entry, error) {
 			if err != nil {
 				return nil, err
 			}
-			list = append(list, entry{name, 0o644, text})
+			list = append(list, entry{name, text})
 		}
 	}
 	return list, nil
 }
 
-// manual makes a page for man of what `redlock --help` and `redlock COMMAND
-// --help` print.
-func manual(binary, version string) ([]byte, error) {
-	help, err := output(exec.Command(binary, "--help"))
+// manPages returns the manual pages, as the package has them. cmd/redlock/manpage.go writes them.
+func (b builder) manPages(date time.Time) ([]entry, error) {
+	dir := filepath.Join(b.tmp, "man")
+	generator := filepath.Join(dir, "generator")
+	if err := b.build(host, generator, "-tags=manpage"); err != nil {
+		return nil, err
+	}
+	cmd := exec.Command(generator)
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), sourceDate(date), "TZ=UTC")
+	if _, err := output(cmd); err != nil {
+		return nil, err
+	}
+	pages, err := readMatches(dir, "*.1")
 	if err != nil {
 		return nil, err
 	}
-	summary, _, _ := strings.Cut(help, "\n")
-	var page bytes.Buffer
-	fmt.Fprintf(&page, ".TH REDLOCK 1 \"\" \"redlock %s\"\n.SH NAME\nredlock \\- %s\n", version, roff(summary))
-	section := func(title, text string) {
-		fmt.Fprintf(&page, ".SH %s\n.nf\n%s\n.fi\n", title, roff(text))
+	for i, page := range pages {
+		pages[i] = entry{"man/man1/" + page.name + ".gz", compress(page.data)}
 	}
-	section("DESCRIPTION", help)
-	_, list, _ := strings.Cut(help, "Available Commands:\n")
-	list, _, _ = strings.Cut(list, "\n\n")
-	for line := range strings.Lines(list) {
-		name := strings.Fields(line)[0]
-		text, err := output(exec.Command(binary, name, "--help"))
-		if err != nil {
-			return nil, err
-		}
-		text, _, _ = strings.Cut(text, "\n\nGlobal Flags:")
-		section("redlock "+name, text)
-	}
-	return page.Bytes(), nil
+	return pages, nil
 }
 
-// roff escapes text, in which a backslash, a hyphen, and a dot or an apostrophe
-// at the beginning of a line mean something else.
-func roff(text string) string {
-	text = strings.NewReplacer(`\`, `\e`, "-", `\-`).Replace(text)
-	lines := strings.Split(text, "\n")
-	for i, line := range lines {
-		if strings.HasPrefix(line, ".") || strings.HasPrefix(line, "'") {
-			lines[i] = `\&` + line
-		}
-	}
-	return strings.Join(lines, "\n")
+// sourceDate is the variable that makes cobra/doc and nfpm write date in place of the current
+// time. So the same commit always gives the same package.
+func sourceDate(date time.Time) string {
+	return fmt.Sprintf("SOURCE_DATE_EPOCH=%d", date.Unix())
 }
 
 // compress is gzip without a time, as Debian wants it.
