@@ -31,8 +31,12 @@ RELEASED = $(shell cat cmd/redlock/testdata/released/*/commit)
 # it: once for all. The version is fixed so that a new check never fails an old commit.
 STATICCHECK = $(GO) run -exec "env GOFLAGS=-race" honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-# What users run: the library and the command.
-SHIPPED = ./... ./cmd/redlock/...
+# What users run: the library, its stores and the command.
+SHIPPED = ./... ./postgres/... ./etcd/... ./zookeeper/... ./cmd/redlock/...
+
+# For another system vet compiles every import, the standard library too, only to learn its
+# types. That code never runs, so it needs no optimisation and no debug information.
+CROSSVET = CGO_ENABLED=0 $(GO) vet -gcflags='all=-N -l -dwarf=false'
 
 # A compiler that collects its garbage less often is faster by a sixth. Tests that measure
 # memory are not among these.
@@ -81,8 +85,8 @@ check: deps ## formatting, vet, staticcheck, tidy go.mod files, other systems; i
 	$(STATICCHECK) -tags manpage $(PACKAGES)
 	@$(GO) list -m -f '{{.Dir}}' | while IFS= read -r dir; do \
 		echo "$(GO) mod tidy -diff ($$dir)"; (cd "$$dir" && $(GO) mod tidy -diff) || exit 1; done
-	$(GO) run ./internal/tools/typecheck darwin/arm64 $(SHIPPED)
-	$(GO) run ./internal/tools/typecheck windows/amd64 $(SHIPPED)
+	GOOS=darwin GOARCH=arm64 $(CROSSVET) $(SHIPPED)
+	GOOS=windows GOARCH=amd64 $(CROSSVET) $(SHIPPED)
 
 soak: deps ## the long tests: minutes to hours
 	REDLOCK_SOAK=1 $(GO) test -timeout 3h -count=1 -v -run 'Soak|Differential|AtScale' $(PACKAGES)
