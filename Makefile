@@ -31,6 +31,9 @@ RELEASED = $(shell cat cmd/redlock/testdata/released/*/commit)
 # it: once for all. The version is fixed so that a new check never fails an old commit.
 STATICCHECK = $(GO) run -exec "env GOFLAGS=-race" honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
+# Without shellcheck and pyflakes, which a machine may have in any version.
+ACTIONLINT = $(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 -shellcheck= -pyflakes=
+
 # What users run: the library, its stores and the command.
 SHIPPED = ./... ./postgres/... ./etcd/... ./zookeeper/... ./cmd/redlock/...
 
@@ -78,7 +81,7 @@ flaky: deps servers compiled ## the tests again and again, shuffled, on busy pro
 	@$(GO) list -export -test $(PACKAGES) >/dev/null
 	@GO='$(GO)' sh scripts/flaky.sh '$(ROUNDS)' bin/flaky -tags fewseeds -timeout 20m $(SUITE) $(HEAVY) $(LONGEST) $(PACKAGES)
 
-check: deps ## formatting, vet, staticcheck, tidy go.mod files, other systems; installs as test does
+check: deps ## formatting, vet, staticcheck, tidy go.mod files, other systems, the workflow; installs as test does
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then \
 		echo "not formatted with gofmt:" $$unformatted >&2; exit 1; fi
 	$(GO) vet -race -tags manpage $(PACKAGES)
@@ -87,6 +90,7 @@ check: deps ## formatting, vet, staticcheck, tidy go.mod files, other systems; i
 		echo "$(GO) mod tidy -diff ($$dir)"; (cd "$$dir" && $(GO) mod tidy -diff) || exit 1; done
 	GOOS=darwin GOARCH=arm64 $(CROSSVET) $(SHIPPED)
 	GOOS=windows GOARCH=amd64 $(CROSSVET) $(SHIPPED)
+	$(ACTIONLINT) .github/workflows/*.yml
 
 soak: deps ## the long tests: minutes to hours
 	REDLOCK_SOAK=1 $(GO) test -timeout 3h -count=1 -v -run 'Soak|Differential|AtScale' $(PACKAGES)

@@ -1,0 +1,44 @@
+# Runs .ci/run, which says what must pass. make check lints this file.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+# A new push to a pull request ends the run for the previous one.
+concurrency:
+  group: ${{ github.workflow }}-${{ github.event.pull_request.number || github.sha }}
+  cancel-in-progress: true
+
+jobs:
+  ci:
+    # The release is fixed, because its packages are the servers that the tests run.
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          fetch-depth: 0 # the tests build the released commits
+          persist-credentials: false
+
+      - uses: actions/setup-go@v7
+        with:
+          go-version-file: go.work
+          # The last two files have the versions of the tools.
+          cache-dependency-path: |
+            **/go.sum
+            Makefile
+            internal/tools/release/deb.go
+
+      # Without micromamba, scripts/install-servers.sh leaves out Valkey and the other versions of Redis.
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          init-shell: none
+
+      # The runner's user is not root. scripts/install-deps.sh uses sudo, and make test names the
+      # few tests that it leaves out.
+      - run: bash .ci/run
