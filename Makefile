@@ -105,9 +105,9 @@ explore: ## every state of small worlds of waiters (internal/redis/explore)
 mutants: ## planted mistakes, each of which a test, the simulator or the explorer must catch
 	$(GO) test ./quorum ./driver ./internal/redis/sim ./internal/redis/explore -count=1 -timeout 15m -v -run '^TestMutants$$'
 
-bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md and docs/choosing.md: some twenty minutes
+bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md: some twenty minutes
 	$(GO) run ./bench -table docs/benchmarks.md
-	$(GO) run ./bench -stores docs/choosing.md
+	$(GO) run ./bench -stores docs/benchmarks.md
 
 rename: ## set the module path everywhere: make rename MODULE=github.com/you/redlock
 	$(GO) run ./internal/tools/rename -module "$(MODULE)"

@@ -3,18 +3,19 @@
 //
 //	go run ./bench -peer redlock -workload hot -c 8 -procs 4 -hold 1ms -json
 //
-// or runs the whole table and writes it as a document:
+// or runs all loads on Redis (-table), or compares the stores (-stores):
 //
 //	go run ./bench -table docs/benchmarks.md
+//	go run ./bench -stores docs/benchmarks.md
 //
-// or compares the stores, and rewrites the marked section of a page:
-//
-//	go run ./bench -stores docs/choosing.md
+// Each of these two rewrites only its own marked parts of the page, and prints which of the
+// project's targets were met.
 //
 // Without -nodes it starts servers of its own and ends them.
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -69,11 +70,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stderr, "bench:", err)
 		return exitUsage
 	}
+	page := table.Config{Path: cmp.Or(a.table, a.stores), Rounds: a.rounds, Duration: a.config.Duration, Verdicts: stdout, Progress: stderr}
 	switch {
 	case a.table != "":
-		err = table.Write(ctx, a.table, a.only, a.rounds, a.config.Duration, stderr)
+		err = table.Write(ctx, page, a.only)
 	case a.stores != "":
-		err = table.WriteStores(ctx, a.stores, a.rounds, a.config.Duration, stderr)
+		err = table.WriteStores(ctx, page)
 	default:
 		err = one(ctx, a, stdout, stderr)
 	}
@@ -109,9 +111,9 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for most runs of the table 1s; for -stores 500ms)")
 	f.StringVar(&c.CPUProfile, "cpuprofile", "", "write a profile of the first process, during the measurement, to `FILE`")
 	f.BoolVar(&a.json, "json", false, "print one line of JSON")
-	f.StringVar(&a.table, "table", "", "run the whole table and write it to `FILE`; of the other flags, -only, -rounds and -d count")
-	f.StringVar(&a.only, "only", "", "with -table, run only the sections with this `text` in their title")
-	f.StringVar(&a.stores, "stores", "", "like -table, but compare the stores, and rewrite only the marked section of `FILE`")
+	f.StringVar(&a.table, "table", "", "run all loads on Redis and rewrite their marked parts of `FILE`, or make it; of the other flags, -only, -rounds and -d count")
+	f.StringVar(&a.only, "only", "", "with -table, run only the sections with this `text` in their title; the file loses the others")
+	f.StringVar(&a.stores, "stores", "", "like -table, but compare the stores, and rewrite their marked parts of `FILE`")
 	f.IntVar(&a.rounds, "rounds", 5, "rounds of the table")
 	if err := f.Parse(args); err != nil {
 		return a, err
@@ -127,21 +129,24 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	} else if *nodes != "" {
 		c.Nodes = strings.Split(*nodes, ",")
 	}
-	switch {
-	case c.Duration != 0:
-	case a.table != "":
-		c.Duration = table.Run
-	case a.stores != "":
-		c.Duration = table.StoreRun
-	case c.Workload == load.Keep:
-		c.Duration = peers.TTL
-	default:
-		c.Duration = 4 * time.Second
-	}
+	c.Duration = cmp.Or(c.Duration, a.defaultDuration())
 	if a.rounds < 1 {
 		return a, fmt.Errorf("%d rounds", a.rounds)
 	}
 	return a, nil
+}
+
+// defaultDuration is the length of a run without -d.
+func (a arguments) defaultDuration() time.Duration {
+	switch {
+	case a.table != "":
+		return table.Run
+	case a.stores != "":
+		return table.StoreRun
+	case a.config.Workload == load.Keep:
+		return peers.TTL
+	}
+	return 4 * time.Second
 }
 
 // one carries out one run and prints its result.

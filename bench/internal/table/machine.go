@@ -9,7 +9,6 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
-	"time"
 
 	"example.com/redlock/testkit/redisserver"
 )
@@ -47,12 +46,12 @@ func thisMachine(ctx context.Context, modules ...string) (machine, error) {
 	return m, nil
 }
 
-// write adds the table that says where and for how long the runs were made.
-func (m machine) write(b *strings.Builder, servers string, rounds int, d time.Duration) {
-	fmt.Fprintf(b, "| | |\n|---|---|\n| processor | %s, %d cores |\n| system | %s, %s |\n| servers | %s, on the same machine |\n"+
+// table says where and for how long the runs were made.
+func (m machine) table(c Config) string {
+	return fmt.Sprintf("| | |\n|---|---|\n| processor | %s, %d cores |\n| system | %s, %s |\n| servers | %s, on the same machine |\n"+
 		"| commit | %s |\n| modules | %s |\n| runs | rounds: %d, each run %v unless said otherwise; medians |\n| load average before and after | %s, %s |\n",
-		m.cpu, m.cores, m.system, runtime.Version(), servers, m.commit, strings.Join(m.modules, ", "),
-		rounds, d, m.loadBefore, m.loadAfter)
+		m.cpu, m.cores, m.system, runtime.Version(), m.server, m.commit, strings.Join(m.modules, ", "),
+		c.Rounds, c.Duration, m.loadBefore, m.loadAfter)
 }
 
 // serverVersion shortens "Redis server v=7.0.15 sha=… malloc=… …".

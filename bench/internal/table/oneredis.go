@@ -31,7 +31,7 @@ func onOneRedis(d time.Duration) []section {
 			rows: []row{policies(d, "1 goroutine", solo(1)), policies(d, "128 goroutines", solo(128))},
 		},
 		{
-			title: "Redis Cluster", onCluster: true,
+			title: "Redis Cluster", servers: "Cluster of three", onCluster: true,
 			text: "Own names on a cluster of three masters, which both locks use in turn. Ours is a Redlock of three slots, " +
 				"and asks three masters for each lock. redsync has the cluster client of go-redis, and asks one.",
 			rows: []row{on(d, "1 goroutine", solo(1), ours, redsync), on(d, "128 goroutines", solo(128), ours, redsync)},
@@ -41,9 +41,11 @@ func onOneRedis(d time.Duration) []section {
 
 // policies is a row that compares a server that never evicts with one that may.
 func policies(d time.Duration, name string, c load.Config) row {
-	c.Peer, c.N = ours, 1
+	c.Peer = ours
+	c.N = 1
 	never, may := c, c
-	never.Policy, may.Policy = "noeviction", "volatile-lru"
+	never.Policy = "noeviction"
+	may.Policy = "volatile-lru"
 	return plain(d, name, never, may).with(target{
 		figure: "rate with volatile-lru ÷ with noeviction", bound: 0.85,
 		rounds: func(r row) []float64 { return ratios(r.results[1], r.results[0], cycles) },

@@ -48,8 +48,11 @@ const byHand = "sql"
 
 // row is a load on the servers at nodes. Without nodes each run starts its own.
 func (s setup) row(nodes []string, d time.Duration, name string, c load.Config) row {
-	c.Store, c.N, c.Nodes = s.store, s.servers, nodes
-	if s.peer == "" || s.peer == byHand && c.Workload == load.Hot {
+	c.Store = s.store
+	c.N = s.servers
+	c.Nodes = nodes
+	peerCannotWait := s.peer == byHand && c.Workload == load.Hot
+	if s.peer == "" || peerCannotWait {
 		return on(d, name, c, ours)
 	}
 	return on(d, name, c, ours, s.peer).with(rateOver(s.peer, 1))
@@ -69,7 +72,8 @@ func (s setup) measure(ctx context.Context, m *machine, rounds int, d time.Durat
 	var nodes []string
 	if s.store != stores.Redis {
 		var cluster *stores.Cluster
-		if cluster, err = stores.Start(ctx, s.store, s.servers); err != nil {
+		cluster, err = stores.Start(ctx, s.store, s.servers) // not :=, or the deferred call would set another err
+		if err != nil {
 			return section{}, err
 		}
 		defer func() { err = errors.Join(err, cluster.Stop()) }()
@@ -94,10 +98,9 @@ func (s setup) measure(ctx context.Context, m *machine, rounds int, d time.Durat
 	return measured, err
 }
 
-// WriteStores puts the same loads on one store after the other, in runs of d. It rewrites the
-// marked section of the page at path. Progress goes to progress.
-func WriteStores(ctx context.Context, path string, rounds int, d time.Duration, progress io.Writer) error {
-	if _, _, err := aroundSection(path); err != nil { // before minutes are spent
+// WriteStores puts the same loads on one store after the other, and rewrites its parts of the page.
+func WriteStores(ctx context.Context, c Config) error {
+	if err := checkPage(c.Path, storesParts(machine{}, c, nil)); err != nil { // before minutes are spent
 		return err
 	}
 	m, err := thisMachine(ctx, "github.com/jackc/pgx/v5", "go.etcd.io/etcd/client/v3", "github.com/go-zookeeper/zk")
@@ -106,12 +109,13 @@ func WriteStores(ctx context.Context, path string, rounds int, d time.Duration, 
 	}
 	var list []section
 	for _, s := range setups {
-		measured, err := s.measure(ctx, &m, rounds, d, progress)
+		measured, err := s.measure(ctx, &m, c.Rounds, c.Duration, c.Progress)
 		if err != nil {
 			return err
 		}
 		list = append(list, measured)
 	}
 	m.loadAfter = loadAverage()
-	return rewriteSection(path, storesText(m, rounds, d, list))
+	fmt.Fprint(c.Verdicts, verdicts(list))
+	return rewritePage(c.Path, storesParts(m, c, list))
 }

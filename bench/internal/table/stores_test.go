@@ -1,10 +1,6 @@
 package table
 
 import (
-	"io"
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -26,48 +22,19 @@ func TestStoresAreListedAndJudged(t *testing.T) {
 		}
 	})
 	list[2].listed, list[3].listed = []time.Duration{2 * time.Second}, []time.Duration{3 * time.Second}
-	text := storesText(machine{}, 1, StoreRun, list)
-	for _, says := range []string{
+	page := joinParts(storesParts(machine{}, Config{}, list))
+	wantAll(t, page,
 		"| PostgreSQL | 100 | 1 µs | 100 | 16 µs | 100 | 4 µs | 9.0 ms | 2 |\n",
+		"| PostgreSQL | 1 caller | sql | **0.80** (0.80–0.80) |\n",
+		"* etcd, three members, one name: 0.80 times the rate of etcd.\n",
+		"| PostgreSQL | 2000 ms |\n| etcd, one member | 3000 ms |\n",
+	)
+	wantNoTargets(t, page)
+	wantAll(t, verdicts(list),
 		"of sql | at least 1 | **0.80** (0.80–0.80) | **missed** |",
-		"| PostgreSQL | 2000 ms | met |\n| etcd, one member | 3000 ms | **missed** |\n",
+		"| PostgreSQL, listing | time | less than 3s | 2000 ms | met |\n",
+		"| etcd, one member, listing | time | less than 3s | 3000 ms | **missed** |\n",
 		"of etcd | at least 1 | **0.80** (0.80–0.80) | **missed** |",
 		"of zookeeper | at least 1 | **0.80** (0.80–0.80) | **missed** |",
-	} {
-		if !strings.Contains(text, says) {
-			t.Errorf("does not say %q:\n%s", says, text)
-		}
-	}
-}
-
-func pageWith(t *testing.T, text string) (path string) {
-	t.Helper()
-	path = filepath.Join(t.TempDir(), "page.md")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
-func TestOnlyTheMarkedSectionIsRewritten(t *testing.T) {
-	const before, after = "before\n" + beginMark, endMark + "after\n"
-	path := pageWith(t, before+"old\n"+after)
-	if err := rewriteSection(path, "new\n"); err != nil {
-		t.Fatal(err)
-	}
-	if got, err := os.ReadFile(path); string(got) != before+"new\n"+after {
-		t.Errorf("%q, %v", got, err)
-	}
-}
-
-func TestAPageNeedsBothMarks(t *testing.T) {
-	for _, text := range []string{"", beginMark, endMark, endMark + beginMark} {
-		err := WriteStores(t.Context(), pageWith(t, text), 1, 0, io.Discard)
-		if err == nil || !strings.Contains(err.Error(), "has no section") {
-			t.Errorf("%q: %v", text, err)
-		}
-	}
-	if _, _, err := aroundSection("../../../docs/choosing.md"); err != nil {
-		t.Error(err)
-	}
+	)
 }

@@ -1,5 +1,5 @@
-// Package table runs the benchmark's whole table, each peer beside this project
-// in the same run, and writes it as a document.
+// Package table runs the whole benchmark, each peer beside this project in the same run. It
+// writes the figures into the marked parts of docs/benchmarks.md, and prints which targets were met.
 package table
 
 import (
@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -15,12 +14,28 @@ import (
 	"example.com/redlock/bench/internal/load"
 )
 
-// section is one table of the document.
+// Config says how long Write and WriteStores measure, and where their output goes.
+type Config struct {
+	// Path is the page whose marked parts are rewritten. It is made if it does not exist.
+	Path string
+	// Rounds is how often each run is repeated.
+	Rounds int
+	// Duration is the length of most runs.
+	Duration time.Duration
+	// Verdicts gets the targets at the end, each as met or missed.
+	Verdicts io.Writer
+	// Progress gets a line for each load as it begins, and the errors of runs.
+	Progress io.Writer
+}
+
+// section is a group of loads under one heading.
 type section struct {
 	title, text string
-	about       subject
-	rows        []row
-	// onCluster tells that the runs of a row share a Redis Cluster.
+	// servers describes the servers in the summary, which has the sections about peersBeside.
+	servers string
+	about   subject
+	rows    []row
+	// onCluster reports whether the runs of a row share a Redis Cluster.
 	onCluster bool
 	// listed is how long the list of a store has taken in each round.
 	listed []time.Duration
@@ -80,11 +95,11 @@ func besidePeers(d time.Duration) []section {
 	all := []string{ours, redsync, redsyncFailfast, raw}
 	oneNode := func(name string, c load.Config) row {
 		c.N = 1
-		return on(d, name, c, ours, redislock, rueidislock)
+		return on(d, name, c, ours, redsync, redislock, rueidislock)
 	}
 	return []section{
 		{
-			title: "Own names",
+			title: "Own names", servers: "five",
 			text: "Each goroutine locks and unlocks names of its own and holds them for no time: what a lock costs " +
 				"where nobody is in the way.",
 			rows: []row{
@@ -95,7 +110,7 @@ func besidePeers(d time.Duration) []section {
 			},
 		},
 		{
-			title: "One name for all",
+			title: "One name for all", servers: "five",
 			text: "All goroutines want the same name and hold it for 1 ms. Fewest and most are the locks that the " +
 				"least and the most successful goroutine got in one run. Runs of several processes last " + long.String() +
 				", so that long waits end within them.",
@@ -106,8 +121,8 @@ func besidePeers(d time.Duration) []section {
 			},
 		},
 		{
-			title: "One node",
-			text: "The same loads on a single server, beside two locks that are made for one. A wait that the end of the " +
+			title: "One node", servers: "one",
+			text: "The same loads on a single server, beside redsync and two locks that are made for one. A wait that the end of the " +
 				"run cuts off shows under max, but not in the p99.",
 			rows: []row{
 				oneNode("own names, 1 goroutine", solo(1)),
@@ -116,8 +131,8 @@ func besidePeers(d time.Duration) []section {
 			},
 		},
 		{
-			title: "Nodes 20 ms away",
-			text:  "Own names, with 20 ms added to each round trip by a proxy, which also takes its share of the processors.",
+			title: "Nodes 20 ms away", servers: "five, 20 ms away",
+			text: "Own names, with 20 ms added to each round trip by a proxy, which also takes its share of the processors.",
 			rows: []row{
 				on(d, "1 goroutine", load.Config{Workload: load.Solo, C: 1, Latency: rtt}, ours, redsync),
 				on(d, "128 goroutines", load.Config{Workload: load.Solo, C: 128, Latency: rtt}, ours, redsync),
@@ -171,7 +186,10 @@ func besideItself(d time.Duration) []section {
 func plain(d time.Duration, name string, runs ...load.Config) row {
 	for i := range runs {
 		c := &runs[i]
-		c.N, c.Procs, c.Batch, c.Duration = cmp.Or(c.N, nodes), max(1, c.Procs), max(1, c.Batch), d
+		c.N = cmp.Or(c.N, nodes)
+		c.Procs = max(1, c.Procs)
+		c.Batch = max(1, c.Batch)
+		c.Duration = d
 	}
 	return row{name: name, runs: runs, results: make([][]load.Result, len(runs))}
 }
@@ -189,8 +207,10 @@ func on(d time.Duration, name string, c load.Config, peers ...string) row {
 // frozen is a row that compares, for each peer, no frozen node with so many.
 func frozen(d time.Duration, name string, c load.Config, many []int, peers ...string) row {
 	var runs []load.Config
-	for _, c.Peer = range peers {
-		for _, c.Freeze = range append([]int{0}, many...) {
+	for _, peer := range peers {
+		for _, freeze := range append([]int{0}, many...) {
+			c.Peer = peer
+			c.Freeze = freeze
 			runs = append(runs, c)
 		}
 	}
@@ -208,24 +228,27 @@ func crowds(d time.Duration, callers ...int) row {
 	return plain(d, "", runs...)
 }
 
-// Write runs the table, most runs for d, and writes it to the file at path. The
-// runs of one row follow each other in each round, so that what else the machine
-// does falls on all of them. Progress goes to progress. Only sections are run whose title
-// contains only.
-func Write(ctx context.Context, path, only string, rounds int, d time.Duration, progress io.Writer) error {
-	list := slices.DeleteFunc(sections(d), func(s section) bool { return !strings.Contains(s.title, only) })
+// Write measures on Redis, and rewrites its parts of the page. It runs only the sections whose
+// title contains only, and the parts then have no others. The runs of one row follow each other
+// in each round, so that other load on the machine falls on all of them.
+func Write(ctx context.Context, c Config, only string) error {
+	list := slices.DeleteFunc(sections(c.Duration), func(s section) bool { return !strings.Contains(s.title, only) })
 	if len(list) == 0 {
 		return fmt.Errorf("no section has %q in its title", only)
+	}
+	if err := checkPage(c.Path, redisParts(machine{}, c, nil)); err != nil { // before minutes are spent
+		return err
 	}
 	m, err := thisMachine(ctx, "github.com/go-redsync/redsync/v4", "github.com/redis/go-redis/v9", "github.com/bsm/redislock", "github.com/redis/rueidis")
 	if err != nil {
 		return err
 	}
-	if err := runRounds(ctx, list, rounds, progress); err != nil {
+	if err := runRounds(ctx, list, c.Rounds, c.Progress); err != nil {
 		return err
 	}
 	m.loadAfter = loadAverage()
-	return os.WriteFile(path, []byte(document(m, rounds, d, list)), 0o644)
+	fmt.Fprint(c.Verdicts, verdicts(list))
+	return rewritePage(c.Path, redisParts(m, c, list))
 }
 
 // runRounds fills the rows of all sections with results.

@@ -31,10 +31,29 @@ func TestEveryRunOfTheTableCanBeRun(t *testing.T) {
 }
 
 // filled is the whole table, with one round in which all runs are alike but for change.
-func filled(change func(load.Config, *load.Result)) string {
+func filled(change func(load.Config, *load.Result)) []section {
 	list := sections(Run)
 	fill(list, change)
-	return document(machine{}, 1, Run, list)
+	return list
+}
+
+// redisPage is all that Write puts on the page.
+func redisPage(list []section) string { return joinParts(redisParts(machine{}, Config{}, list)) }
+
+func wantAll(t *testing.T, text string, wanted ...string) {
+	t.Helper()
+	for _, says := range wanted {
+		if !strings.Contains(text, says) {
+			t.Fatalf("does not say %q:\n%s", says, text)
+		}
+	}
+}
+
+func wantNoTargets(t *testing.T, page string) {
+	t.Helper()
+	if strings.Contains(page, "target") || strings.Contains(page, "missed") {
+		t.Errorf("the page speaks of targets:\n%s", page)
+	}
 }
 
 func fill(list []section, change func(load.Config, *load.Result)) {
@@ -49,7 +68,7 @@ func fill(list []section, change func(load.Config, *load.Result)) {
 }
 
 func TestTargetsAreJudgedByTheRun(t *testing.T) {
-	text := filled(func(c load.Config, r *load.Result) {
+	list := filled(func(c load.Config, r *load.Result) {
 		r.Cores, r.MemoryMB = 0.5, 301
 		switch {
 		case c.Peer == redsync:
@@ -66,7 +85,7 @@ func TestTargetsAreJudgedByTheRun(t *testing.T) {
 			r.Errors = 1
 		}
 	})
-	for _, says := range []string{
+	wantAll(t, verdicts(list),
 		"16 goroutines | our rate ÷ that of redsync | at least 4 | **4.00** (4.00–4.00) | met |",
 		"128 goroutines | our rate ÷ that of redsync | at least 6 | **4.00** (4.00–4.00) | **missed** |",
 		"at least 15 | **10.00** (10.00–10.00) | **missed** |",
@@ -77,11 +96,40 @@ func TestTargetsAreJudgedByTheRun(t *testing.T) {
 		"at most 300 | **301.00** (301.00–301.00) | **missed** |",
 		"÷ with noeviction | at least 0.85 | **0.80** (0.80–0.80) | **missed** |",
 		"time in ms | at most 20 | **19.00** (19.00–19.00) | met |",
-		"| 100,000 | 0.50 | 301 | 0 |",
-	} {
-		if !strings.Contains(text, says) {
-			t.Fatalf("does not say %q:\n%s", says, text)
+	)
+	wantAll(t, redisPage(list), "| 100,000 | 0.50 | 301 | 0 |")
+	wantNoTargets(t, redisPage(list))
+}
+
+func TestTheSummaryHasRedsyncOnEachKindOfServers(t *testing.T) {
+	list := filled(func(c load.Config, r *load.Result) {
+		if c.Peer == redsync {
+			r.CyclesPerS, r.LockP99Us = 25, 1000
 		}
+	})
+	const figures = " | 100 | 100 µs | 25.0 | 1.0 ms | **4.00** (4.00–4.00) |\n"
+	wantAll(t, redisSummary(list),
+		"| five | own names, 1 caller"+figures,
+		"| five | one name, 32 callers in 4 processes"+figures,
+		"| one | own names, 128 callers"+figures,
+		"| five, 20 ms away | own names, 1 caller"+figures,
+		"| Cluster of three | own names, 1 caller"+figures,
+	)
+}
+
+func TestASlowerFirstLockIsListedAndRawIsNot(t *testing.T) {
+	list := filled(func(c load.Config, r *load.Result) {
+		r.LockMaxUs = 2000
+		switch c.Peer {
+		case redsync:
+			r.LockMaxUs = 1000
+		case raw:
+			r.CyclesPerS = 1000
+		}
+	})
+	const want = "* The first lock on an empty server, one node: redsync needs 0.50 times our time.\n"
+	if got := slowerList(list); got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
@@ -95,11 +143,11 @@ func TestTheDocumentSaysWhatIsSlower(t *testing.T) {
 		}
 		return r
 	}
-	faster := document(machine{}, 3, time.Second, []section{{title: "Own names", rows: []row{peers(40, 100)}}})
+	faster := redisPage([]section{{title: "Own names", rows: []row{peers(40, 100)}}})
 	if !strings.Contains(faster, "Nowhere in these tables") || !strings.Contains(faster, "**2.50** (2.50–2.50) | **2.00**") {
 		t.Errorf("2.5 times the rate at half the p99 gives:\n%s", faster)
 	}
-	slower := document(machine{}, 3, time.Second, []section{{title: "Own names", rows: []row{peers(200, 25)}}})
+	slower := redisPage([]section{{title: "Own names", rows: []row{peers(200, 25)}}})
 	for _, says := range []string{"0.50 times the rate of redsync", "lock p99 2.00 times that of redsync"} {
 		if !strings.Contains(slower, says) {
 			t.Errorf("does not say %q:\n%s", says, slower)
@@ -113,7 +161,7 @@ func TestTheFrozenCaseIsComparedWithItself(t *testing.T) {
 		k := float64(i % 3)
 		r.results[i] = []load.Result{{CyclesPerS: 100 - 20*k, LockP99Us: 100 + 30*k, UnlockP99Us: 100 + 60*k}}
 	}
-	text := document(machine{}, 1, time.Second, []section{{about: frozenNodes, rows: []row{r}}})
+	text := redisPage([]section{{about: frozenNodes, rows: []row{r}}})
 	for _, says := range []string{
 		"| **0.80** (0.80–0.80) | **1.30** (1.30–1.30) | **1.60** (1.60–1.60) |",
 		"| **0.60** (0.60–0.60) | **1.60** (1.60–1.60) | **2.20** (2.20–2.20) |",
@@ -128,7 +176,7 @@ func TestTheFrozenCaseIsComparedWithItself(t *testing.T) {
 // it is shown.
 func TestTablesHaveAsManyFieldsInEachLine(t *testing.T) {
 	fields := 0
-	for line := range strings.Lines(filled(func(load.Config, *load.Result) {})) {
+	for line := range strings.Lines(redisPage(filled(func(load.Config, *load.Result) {}))) {
 		n := strings.Count(line, "|")
 		if n > 0 && fields > 0 && n != fields {
 			t.Errorf("%d fields in place of %d: %s", n, fields, line)

@@ -61,7 +61,8 @@ func within(figure string, of func(load.Result) float64, most float64) target {
 func (r row) faulty() bool {
 	for i, c := range r.runs {
 		if c.Peer == ours && slices.ContainsFunc(r.results[i], func(got load.Result) bool {
-			return got.Errors > 0 || got.Overlaps > 0 || got.CyclesPerS == 0 && c.Workload != load.Keep
+			lockedNothing := got.CyclesPerS == 0 && c.Workload != load.Keep
+			return got.Errors > 0 || got.Overlaps > 0 || lockedNothing
 		}) {
 			return true
 		}
@@ -74,7 +75,8 @@ func (t target) judge(r row) string {
 	rounds := t.rounds(r)
 	wanted, reached := "at least", median(rounds) >= t.bound
 	if t.atMost {
-		wanted, reached = "at most", median(rounds) <= t.bound
+		wanted = "at most"
+		reached = median(rounds) <= t.bound
 	}
 	outcome := "met"
 	switch {
@@ -86,16 +88,31 @@ func (t target) judge(r row) string {
 	return fmt.Sprintf("%s %g | %s | %s", wanted, t.bound, spread(rounds), outcome)
 }
 
-// writeTargets adds the table of all targets.
-func writeTargets(b *strings.Builder, list []section) {
-	b.WriteString("\nThe median decides, before it is rounded. A target is also missed if any of our runs under its " +
+// verdicts returns the table of all targets, each as met or missed. The targets are the project's
+// own goals, so the benchmark prints them and the page leaves them out.
+func verdicts(list []section) string {
+	var b strings.Builder
+	b.WriteString("The median decides, before it is rounded. A target is also missed if any of our runs under its " +
 		"load had an error or an overlap, lost a lease, or locked nothing.\n\n" +
 		"| load | figure | target | measured | |\n|---|---|---:|---:|---|\n")
 	for _, s := range list {
 		for _, r := range s.rows {
 			for _, t := range r.targets {
-				fmt.Fprintf(b, "| %s, %s | %s | %s |\n", s.title, r.name, t.figure, t.judge(r))
+				fmt.Fprintf(&b, "| %s, %s | %s | %s |\n", s.title, r.name, t.figure, t.judge(r))
 			}
 		}
+		if len(s.listed) > 0 {
+			fmt.Fprintf(&b, "| %s, listing | time | %s |\n", s.title, judgeListing(s.listingMicros()))
+		}
 	}
+	return b.String()
+}
+
+// judgeListing is judge for the time of a listing.
+func judgeListing(us float64) string {
+	outcome := "met"
+	if us >= float64(listedWithin.Microseconds()) {
+		outcome = "**missed**"
+	}
+	return fmt.Sprintf("less than %v | %s | %s", listedWithin, span(us), outcome)
 }
