@@ -235,8 +235,8 @@ func (s *Leases) Names() []string {
 }
 
 // Context returns a context that is cancelled when the first of the leases ends, before
-// anybody else can hold its name. context.Cause tells why: ErrLost, ErrReleased, ErrMaxHold
-// or ErrClosed. It has the values of the context given to AcquireAll.
+// anybody else can hold its name. context.Cause returns the reason: ErrLost, ErrReleased,
+// ErrMaxHold or ErrClosed. It has the values of the context given to AcquireAll.
 //
 // After ErrLost or ErrMaxHold none of the leases is renewed, and none is released before you
 // call Release. So the other names stay taken for up to a TTL, while your work stops.
@@ -335,7 +335,7 @@ func leasesError(op string, failed []NameError) error {
 	return &LeasesError{Op: op, Failed: failed}
 }
 
-// Error says the whole of it in one line.
+// Error lists all failures in one line.
 func (e *LeasesError) Error() string {
 	texts := make([]string, len(e.Failed))
 	for i := range e.Failed {
@@ -344,7 +344,7 @@ func (e *LeasesError) Error() string {
 	return "redlock: " + e.Op + " all: " + strings.Join(texts, "; ")
 }
 
-// Unwrap gives errors.Is and errors.As what failed for each name.
+// Unwrap returns the error of each name, for errors.Is and errors.As.
 func (e *LeasesError) Unwrap() []error {
 	errs := make([]error, len(e.Failed))
 	for i := range e.Failed {
@@ -353,7 +353,7 @@ func (e *LeasesError) Unwrap() []error {
 	return errs
 }
 
-// Error names the name, once.
+// Error returns the text of Err, and puts the name in front unless the text has it.
 func (e *NameError) Error() string {
 	text := strings.TrimPrefix(e.Err.Error(), "redlock: ")
 	var q *QuorumError
@@ -363,5 +363,5 @@ func (e *NameError) Error() string {
 	return fmt.Sprintf("%q: %s", e.Name, text)
 }
 
-// Unwrap returns what failed.
+// Unwrap returns Err.
 func (e *NameError) Unwrap() error { return e.Err }

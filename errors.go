@@ -12,7 +12,7 @@ import (
 var (
 	// ErrHeld: somebody else holds the name, and the call was not to wait any longer.
 	ErrHeld = backend.ErrHeld
-	// ErrNoQuorum: too few nodes answered in time.
+	// ErrNoQuorum: too few nodes answered in time, or the store is unavailable.
 	ErrNoQuorum = backend.ErrNoQuorum
 	// ErrQuarantined: too many nodes do not vote yet, because they may have forgotten leases.
 	ErrQuarantined = backend.ErrQuarantined
@@ -40,13 +40,12 @@ var (
 	// together with ErrUnfit.
 	ErrNotPermitted = backend.ErrNotPermitted
 	// ErrForeignKey: the key holds something that this library did not write. It was not
-	// touched.
-	// With PlainKeys it may be the live lock of a client that sets no TTL, such as redis-py.
+	// touched. With PlainKeys it may be the live lock of a client that sets no TTL, such as redis-py.
 	ErrForeignKey = backend.ErrForeignKey
 	// ErrBadOption: an argument or option is out of range. Nothing was sent.
 	ErrBadOption = backend.ErrBadOption
-	// ErrOverloaded: the context or the wait ended before the attempt could be sent, or the Locker has as many
-	// leases as ZooKeeper can bear.
+	// ErrOverloaded: the context or the wait ended before the attempt could be sent, or all
+	// sessions of a Locker on ZooKeeper are full.
 	ErrOverloaded = backend.ErrOverloaded
 	// ErrUnsupported: the store cannot do what was asked. Nothing was sent. It is
 	// errors.ErrUnsupported.

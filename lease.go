@@ -10,8 +10,8 @@ import (
 	"example.com/redlock/fence"
 )
 
-// Lease is a lock that is held. Each acquisition has its own. Many goroutines may use it,
-// and any of them may release it.
+// Lease is a lock that is held. Each acquisition has its own. It is safe for concurrent use,
+// and any goroutine may release it.
 type Lease struct {
 	locker *Locker
 	name   string
@@ -53,17 +53,18 @@ func (l *Lease) Name() string { return l.name }
 func (l *Lease) Owner() string { return l.owner }
 
 // Context returns a context that is cancelled when the lease ends, before anybody else can
-// hold the name. context.Cause tells why: ErrLost, ErrReleased, ErrMaxHold or ErrClosed.
+// hold the name. context.Cause returns the reason: ErrLost, ErrReleased, ErrMaxHold or ErrClosed.
 // It has the values of the context given to Acquire, but does not end with that.
 func (l *Lease) Context() context.Context { return l.ctx }
 
 // Token returns the fencing token, for the guarded resource to check.
 func (l *Lease) Token() fence.Token { return l.held.Token() }
 
-// TokenByClock reports that the order of the tokens may depend on clocks. A node that voted
-// for this lease had lost its counters, too few others could tell it where to go on, and it
-// went on from its own clock. Tokens from before the loss are smaller only if no clock was
-// wrong by more than the length of the outage. Options.CounterOnly keeps such nodes out.
+// TokenByClock reports whether the order of the tokens may depend on the clock of a Redis node.
+// That is so if a node that voted for this lease had lost its counters, too few others could
+// restore them, and it went on from its own clock. Tokens from before the loss are smaller only
+// if no clock was wrong by more than the length of the outage. Options.CounterOnly keeps such
+// nodes out. The result is always true with Options.BestEffort, and always false on other stores.
 func (l *Lease) TokenByClock() bool { return l.held.TokenByClock() }
 
 // Deadline returns the end of the validity: the holder must not act after it. It carries a
@@ -114,7 +115,7 @@ func (l *Lease) Release(ctx context.Context) error {
 // Handle moves the lease out of this process. Renewal stops, and the context ends with
 // ErrReleased. Until the TTL is over, one Locker.Resume, here or elsewhere, can take the
 // lease over with the returned string. Keep that secret: it also serves to release the name.
-// Release does nothing after Handle.
+// Release does nothing after Handle. On ZooKeeper Handle fails with ErrUnsupported.
 func (l *Lease) Handle() (string, error) {
 	handle, err := l.held.Handle()
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// Locker takes leases from one set of nodes. Many goroutines may use it: a process needs
-// one for each set.
+// Locker takes leases from one store. It is safe for concurrent use, so a process needs
+// only one for each store.
 type Locker struct {
 	backend backend.Backend
 	ttl     time.Duration
@@ -31,9 +31,9 @@ type Locker struct {
 	calls  sync.WaitGroup // that may yield a lease
 }
 
-// New returns a Locker over a backend, which it then owns. Of o only TTL and Owner
-// count; the other fields belong to the backend's own configuration, and one
-// that is set here is an ErrBadOption.
+// New returns a Locker over a backend, which it then owns. Only TTL and Owner may be
+// set in o. The other fields belong to the backend's own configuration, and are
+// ErrBadOption here.
 func New(b backend.Backend, o *Options) (*Locker, error) {
 	if o == nil {
 		o = &Options{}
@@ -69,7 +69,8 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 // Acquire takes the lease of name, and waits while others hold it. ctx bounds the wait only:
 // the lease goes on when ctx ends. If no quorum of nodes answers, Acquire fails with
 // ErrNoQuorum after Options.ConnectWait. After a failure a key may remain for the short time
-// in which the attempt is undone (see MayBeHeld).
+// in which the attempt is undone (see MayBeHeld). On PostgreSQL, etcd and ZooKeeper Acquire fails
+// with ErrLost if the store has dropped its place in line, and may be called again.
 //
 // Locks are not reentrant, and a shared lease cannot be turned into an exclusive one. With
 // the context of a lease of the same name the call fails with ErrNested at once. With an
@@ -204,13 +205,13 @@ func (lk *Locker) forget(l *Lease) {
 	delete(lk.leases, l)
 }
 
-// Do takes the lease of name, runs body under it and gives it back, also when
+// Do takes the lease of name, runs body under it and releases it, also when
 // body panics. The body's context is a child of ctx and of the lease: it is
 // cancelled, with the cause, when the lease ends. Do returns the error of body,
 // joined with ErrLost or ErrMaxHold if the lease did not last as long as the
 // body, and with the error of the release if there was one.
 //
-// After AcquireOptions.MaxHold, a day by default, the lease ends although all is well. A
+// After AcquireOptions.MaxHold, a day by default, the lease ends even without a fault. A
 // leader that is to stay for longer sets it to a negative duration.
 func (lk *Locker) Do(ctx context.Context, name string, o *AcquireOptions,
 	body func(ctx context.Context, l *Lease) error) (err error) {
@@ -270,15 +271,15 @@ func (lk *Locker) Inspect(ctx context.Context, name string) (Status, error) {
 	return lk.backend.Inspect(ctx, name)
 }
 
-// List says who holds the names that match pattern, sorted by name. It has the Status of each,
-// without those waiting. Names that nobody holds are left out. A lease on too few nodes to be
+// List says who holds the names that match pattern, sorted by name. It returns the Status of each,
+// without the waiters. Names that nobody holds are left out. A lease on too few nodes to be
 // held is listed as Partial, and a key that never expires as NoTTL.
 //
 // pattern is a glob over the bytes of a name, as in Redis. * stands for any number of bytes, ?
-// for one, and [abc], [a-z] and [^a-z] for one of a class. A backslash takes away the meaning
-// of the next byte. An empty pattern matches all names.
+// for one, and [abc], [a-z] and [^a-z] for one of a class. A backslash escapes
+// the next byte. An empty pattern matches all names.
 //
-// The nodes look through all their keys, a page at a time, so that other clients need not
+// Redis nodes look through all their keys, a page at a time, so that other clients need not
 // wait. With millions of keys this takes seconds; ctx bounds it. Names that are taken or
 // released meanwhile may be listed or not. Votes shows nodes that do not answer. If too many
 // do not, the error is ErrNoQuorum, and what was found is returned with it.

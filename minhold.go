@@ -13,7 +13,7 @@ import (
 // Limits says what a store can be asked for.
 type Limits = backend.Limits
 
-// Limits says which TTLs and minimum holds can be asked for.
+// Limits returns the TTLs and minimum holds that can be asked for.
 func (lk *Locker) Limits() Limits { return lk.backend.Limits() }
 
 // EndMinHold ends the minimum hold of this lease early: for work that was not done after all.

@@ -3,8 +3,10 @@ package redlock
 import "example.com/redlock/backend"
 
 // Observer is called for every event in a Locker. It must not block and must not call the
-// Locker. EventAcquired, EventAttemptLost and EventReleased come from the goroutine of the call.
-// All others come in order from a goroutine of their own. Events are dropped if too many wait.
+// Locker. EventAcquired, EventAttemptLost and EventReleased come from the goroutine of the call,
+// so the Observer may run in several goroutines at once. All other events come in order from one
+// goroutine, and are dropped if too many wait. EventVanished and the events about nodes and their
+// clocks occur only on Redis.
 type Observer func(Event)
 
 // Event is something an operator may want to count.

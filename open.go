@@ -16,8 +16,8 @@ import (
 // redis+cluster://h1,h2 is a Redis Cluster, and must be the only URL. Package redisnode
 // describes them.
 //
-// Open checks urls and o, and sends nothing: nodes that are down are no error
-// here. ctx bounds nothing else than that.
+// Open checks urls and o, and sends nothing, so a node that is down is not an error
+// here. Open fails if ctx has ended, and does not use it otherwise.
 func Open(ctx context.Context, urls []string, o *Options) (*Locker, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("redlock: open: %w", context.Cause(ctx))
@@ -107,7 +107,7 @@ func closeNodes(nodes []*redisnode.Node) error {
 // NodeState is what one node says of itself.
 type NodeState = backend.NodeState
 
-// Nodes asks every node who it is and whether it accepts this Locker's
+// Nodes asks every node for its state, and whether it accepts this Locker's
 // configuration. It changes nothing.
 func (lk *Locker) Nodes(ctx context.Context) []NodeState {
 	return lk.backend.Nodes(ctx)
@@ -127,11 +127,11 @@ const (
 	SeverityFailure = backend.SeverityFailure
 )
 
-// Doctor puts every node to every check: what is wrong, and what to do about it.
+// Doctor runs every check on every node, and reports what is wrong and what to do about it.
 // On Redis it changes nothing, and takes a second or two: it looks at the nodes' clocks
 // twice. On PostgreSQL, etcd and ZooKeeper it takes and releases a lock with a random name.
-// If nothing could be locked, as the nodes are, the error is an ErrNoQuorum with the reasons;
-// the findings come with it.
+// If the nodes could grant no lock at present, the error is an ErrNoQuorum with the reasons.
+// The findings are returned with it.
 func (lk *Locker) Doctor(ctx context.Context) ([]Finding, error) {
 	if lk.closing.Err() != nil {
 		return nil, ErrClosed
@@ -143,16 +143,17 @@ func (lk *Locker) Doctor(ctx context.Context) ([]Finding, error) {
 // new ones.
 type InitOptions = backend.InitOptions
 
-// Init declares new nodes: empty ones take this Locker's configuration, and vote from now
-// on. The error has those of all nodes that do not vote.
+// Init prepares a new store. The error joins those of all nodes that do not vote.
 //
-// On PostgreSQL it makes the tables, and may run at every start. etcd and ZooKeeper need none.
+// On PostgreSQL it makes or upgrades the schema, and may run at every start. etcd and ZooKeeper
+// need no Init.
 //
-// On Redis call it once in the life of the nodes, as redlock init does, and never whenever a program
+// On Redis it declares new nodes: empty ones take this Locker's configuration, and vote from now
+// on. Call it once in the life of the nodes, as redlock init does, and never whenever a program
 // starts. Servers that restarted without their data look new. If they were declared, they
-// would grant at once what somebody still holds, and two would hold one lock.
+// would grant a lease that somebody still holds.
 //
-// Some cases can be told apart. An empty node among others that are in use has lost its
+// Init recognises some such servers. An empty node among others that are in use has lost its
 // data, and one among others that do not answer may have. Such a node is put in quarantine,
 // and votes when that is over.
 func (lk *Locker) Init(ctx context.Context, o *InitOptions) ([]NodeState, error) {
@@ -169,12 +170,12 @@ func (lk *Locker) Init(ctx context.Context, o *InitOptions) ([]NodeState, error)
 	return states, oneline.Join(errs...)
 }
 
-// Reconfigure gives the nodes at urls the configuration that Open with o would
-// expect of them, in place of the one that they, or the nodes at oldURLs, have:
-// another number of nodes, other members, another quorum, MaxTTL or kind of keys.
-// oldURLs has the nodes that are to be left behind; those that cannot be reached
-// may be missing, as long as a quorum of the old configuration cannot be made of
-// them alone. Options.TLS is for those of them whose URL is rediss://.
+// Reconfigure changes the configuration of Redis nodes: their list, the quorum, MaxTTL or the
+// kind of keys. Afterwards they accept a Locker that is opened with urls and o.
+//
+// oldURLs has the nodes that are left behind. Nodes that cannot be reached may be left out,
+// as long as they are too few for a quorum of the old configuration. Options.TLS applies to
+// the old nodes whose URL is rediss://.
 //
 // Leases may be held meanwhile. Their holders cannot extend them any more, and get
 // ErrLost at the end of their validity. Clients of the old configuration get

@@ -10,64 +10,84 @@ import (
 	"example.com/redlock/internal/shared/option"
 )
 
-// Options configures a Locker. The zero value, or nil, means every default. Cluster, PlainKeys,
-// Quorum, CounterOnly and BestEffort are for Redis, and ErrUnsupported on other stores.
+// Options configures a Locker on any store. The zero value, or nil, means every default.
+// A field that is marked "Redis only" is ErrUnsupported on PostgreSQL, etcd and ZooKeeper.
 type Options struct {
-	// Namespace is the prefix of all keys. Default "redlock". On Redis it has up to 64 printable
-	// bytes without spaces and braces. Elsewhere it has up to 40 letters, digits, dots, dashes and underscores.
+	// Namespace separates one set of locks from others in the same store. Default "redlock".
+	// On Redis it is the prefix of the keys: up to 64 printable bytes without spaces and braces.
+	// On the other stores it has up to 40 letters, digits, dots, dashes and underscores, and no
+	// dot in front.
 	Namespace string
-	// Cluster names the set of nodes. By default the name is made from their addresses, so
-	// that clients with different lists are refused. Set it where clients reach the same
-	// nodes under different addresses.
+	// Cluster (Redis only) names the set of nodes. It has nothing to do with Redis Cluster. By
+	// default the name is made from the addresses, so that clients with different lists are
+	// refused. Set it where clients reach the same nodes under different addresses.
 	Cluster string
-	// PlainKeys uses the lock's name itself as the key, as Redlock clients in other
-	// languages do.
+	// PlainKeys (Redis only) uses the lock's name itself as the key, as other Redlock clients do.
+	// This library and those clients then exclude each other. It does not work on a Redis Cluster.
 	PlainKeys bool
 	// TTL is how long a lease outlives a holder that died, unless AcquireOptions says
-	// otherwise. Default 10 s.
+	// otherwise. Default 10 s, or MaxTTL if that is less. On ZooKeeper a dead holder blocks the
+	// name for 1.5 times as long.
 	TTL time.Duration
 	// Owner labels leases for people, unless AcquireOptions says otherwise. Default user@host:pid.
 	Owner string
-	// MaxTTL is the longest TTL that any client of these nodes may use: 2 s to 24 h, and the
-	// same for all clients. Default 30 s. On PostgreSQL, etcd and ZooKeeper it bounds only this
-	// client, and the default is 24 h.
+	// MaxTTL is the longest TTL that may be asked for, 24 h at most.
+	//
+	// On Redis all clients of the nodes must have the same, because it sets the length of a
+	// quarantine. It is 2 s at least, and 30 s by default (but see BestEffort).
+	//
+	// On the other stores it bounds only this client, and the default is 24 h. ZooKeeper's
+	// servers also have a bound of their own.
 	MaxTTL time.Duration
-	// Quorum is how many nodes must agree. The default, and the least, is the majority. With a
-	// quorum of q, 2q - N - 1 nodes may forget leases unnoticed.
+	// Quorum (Redis only) is how many nodes must agree. The default, and the least, is the
+	// majority. With a quorum of q out of N, 2q - N - 1 nodes may forget leases unnoticed.
 	Quorum int
-	// NodeTimeout is how long to wait for one node's answer, at most TTL/4. The default is
-	// TTL/200, but 20 ms at least. It grows if the nodes need longer. On PostgreSQL, etcd and
-	// ZooKeeper it bounds one request, and the default is TTL/4, but 1 s to 5 s.
+	// NodeTimeout is how long to wait for the answer to one request.
+	//
+	// On Redis the default is TTL/200, within 20 ms to 250 ms, and grows up to 2 s if the nodes
+	// need longer. The wait is never longer than TTL/4, and a value above MaxTTL/4 is ErrBadOption.
+	//
+	// On the other stores the default is TTL/4, within 1 s to 5 s.
 	NodeTimeout time.Duration
-	// ConnectWait is how long Acquire and Resume try while no quorum answers. Default 10 s.
+	// ConnectWait is how long Acquire and Resume keep trying while too few nodes answer, or the
+	// store is unavailable. Default 10 s.
 	ConnectWait time.Duration
-	// DriftRate is how much faster a node's clock may run than this machine's, as a fraction.
-	// It shortens the validity of every lease. Default 0.01.
+	// DriftRate is how much faster a server's clock may run than this machine's, as a fraction
+	// below 0.5. It shortens the validity of every lease. Default 0.01.
 	DriftRate float64
-	// DriftFloor shortens the validity, too. Default 2 ms, which the Redis documentation
-	// takes for the granularity of expiry.
+	// DriftFloor shortens the validity by a fixed time, for the granularity with which a server
+	// expires leases. Default 2 ms.
 	DriftFloor time.Duration
-	// CounterOnly never lets the order of tokens depend on a node's clock. If a node has lost
-	// its token counters, and too few others can tell it where to go on, it stays out for
-	// good. Otherwise it goes on from its clock, and Lease.TokenByClock says so. Set it for
-	// all clients of the nodes: one without it lets the node in.
+	// CounterOnly (Redis only) never lets the order of tokens depend on a node's clock. It
+	// matters when a node has lost its token counters, and too few others can restore them. With
+	// CounterOnly that node stays out until an operator forces it in. Without it the node goes on
+	// from its clock, and Lease.TokenByClock reports that. Set it for all clients of the nodes:
+	// a client without it lets the node in.
 	CounterOnly bool
-	// BestEffort is the plain algorithm of the Redis documentation, for locks that only save work,
-	// for caches, and for tests. It needs no Init and sends no INFO. A server that is new, restarted,
-	// flushed, promoted or evicting votes at once, so two may hold a lock for up to a TTL after it
-	// has lost keys. Lease.TokenByClock is always true. Any TTL up to a day will do, unless MaxTTL
-	// is set or the nodes were declared with one. It excludes CounterOnly.
+	// BestEffort (Redis only) is the plain algorithm of the Redis documentation. It suits locks
+	// that only save work, caches, and tests. It needs no Init and sends no INFO.
+	//
+	// A server that is new, restarted, flushed, promoted or evicting votes at once. So two may hold
+	// a lock for up to a TTL after the server has lost keys, and Lease.TokenByClock is always true.
+	//
+	// Any TTL up to a day is allowed, unless MaxTTL is set or the nodes were declared with one.
+	// BestEffort together with CounterOnly is ErrBadOption.
 	BestEffort bool
-	// TLS applies to all nodes, whose URLs must be rediss:// then: any other is an
-	// ErrBadOption. If ServerName is set, every node's certificate is checked for that name
-	// instead of the URL's host. GetClientCertificate is called for each new connection, and
-	// so is VerifyConnection, with the name that is checked for. By default the system's
-	// roots count, and no client certificate is sent.
+	// TLS configures the connections to all servers. By default the system's roots are trusted,
+	// and no client certificate is sent.
+	//
+	// On Redis, etcd and ZooKeeper the URLs must ask for TLS (rediss://, etcds://, zks://), or
+	// the field is ErrBadOption. On PostgreSQL it replaces the URL's TLS settings, and rules out
+	// plain text. With nodes, a pool or a client that the caller has opened it is ErrBadOption.
+	//
+	// If ServerName is set, every certificate is checked for that name instead of the URL's host.
+	// GetClientCertificate is called for each new connection. So is VerifyConnection, with the
+	// name that is checked.
 	TLS *tls.Config
-	// Logger gets what an operator should know: also, once for each name, what a call waits for
-	// that has waited for five seconds and has no OnWait. Default slog.Default().
+	// Logger gets the messages for operators. A call without OnWait that has waited for five
+	// seconds also logs why, once for each name. Default slog.Default().
 	Logger *slog.Logger
-	// Observer is told every event. Default none.
+	// Observer is called for every event. Default none.
 	Observer Observer
 }
 
@@ -86,8 +106,8 @@ const NoWait time.Duration = -1
 // AcquireOptions says how one lease is taken. The zero value, or nil, means
 // every default.
 type AcquireOptions struct {
-	// TTL of this lease. Whole milliseconds, 20 ms to Options.MaxTTL. Default
-	// Options.TTL.
+	// TTL is that of this lease, in whole milliseconds up to Options.MaxTTL. The least is 20 ms on
+	// Redis and PostgreSQL, 2 s on etcd, and 1 s on ZooKeeper. Default Options.TTL.
 	TTL time.Duration
 	// Mode is Exclusive or Shared.
 	Mode Mode
@@ -99,23 +119,23 @@ type AcquireOptions struct {
 	// for holders. On Redis a short wait lasts until the nodes have answered or timed out, and up
 	// to a second while rivals compete for a free name. Only ctx ends a call at once.
 	Wait time.Duration
-	// MaxAttempts bounds the tries. 0 for no bound.
+	// MaxAttempts bounds the number of tries. The default, 0, is no bound.
 	MaxAttempts int
 	// MaxHold bounds the whole life of the lease. When it is over, the lease's context
 	// ends with ErrMaxHold, and renewal stops. Nothing is released while a body of Do still
 	// runs. Default 24 h: a leader that is to stay for longer needs a larger bound, or a
 	// negative one, which is none.
 	MaxHold time.Duration
-	// MinHold has the store keep the name for so long from the acquisition on, up to a week,
+	// MinHold makes the store keep the name for so long after the acquisition, up to a week,
 	// even if the lease is released or lost, or the process dies. Until then every caller is
 	// refused, in this process too, with a KeptError once the lease has ended. Locker.Break and
 	// Lease.EndMinHold free the name earlier. If Acquire fails, and MayBeHeld is true, the name
 	// may be kept all the same.
 	//
-	// It is ErrUnsupported for a shared lease, for Resume, and where Limits.MaxKeep is 0, as
-	// with PlainKeys.
+	// It is ErrUnsupported for a shared lease, for Resume, and where Limits.MaxKeep is 0:
+	// with PlainKeys, and on ZooKeeper.
 	MinHold time.Duration
-	// NoRenew leaves the lease to end after its TTL unless Extend is called.
+	// NoRenew lets the lease expire after its TTL unless Extend is called.
 	NoRenew bool
 	// MinValidity is how much of the TTL must be left when Acquire returns. Default TTL/2.
 	MinValidity time.Duration
