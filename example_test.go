@@ -16,21 +16,19 @@ import (
 // charge stands for work that must not be done twice.
 func charge(context.Context, string, fence.Token) error { return nil }
 
-// This is the example of the README. It needs servers, so it only compiles here.
+// This is the example of the README. It needs servers, so it only compiles here. New servers
+// need redlock init once.
 func ExampleOpen() {
 	pay := func(ctx context.Context) error {
 		// README begin
-		// Once, while the servers are new, in a shell:
-		//   redlock init --nodes redis://a:6379,redis://b:6379,redis://c:6379
 		lk, err := redlock.Open(ctx, []string{"redis://a:6379", "redis://b:6379", "redis://c:6379"}, nil)
 		if err != nil {
 			return err
 		}
 		defer lk.Close(ctx)
-
 		return lk.Do(ctx, "invoice/42", nil, func(ctx context.Context, l *redlock.Lease) error {
-			// ctx ends, with the reason, before anybody else can hold invoice/42.
-			// The token, a fence.Token, lets the database refuse whoever comes late.
+			// ctx ends before anybody else can hold invoice/42.
+			// The token lets the database refuse a late write.
 			return charge(ctx, "invoice/42", l.Token())
 		})
 		// README end

@@ -5,7 +5,7 @@
 // Open connects by URL, also through sentinels, and OpenAll to the three slots of a Redis Cluster.
 // New takes any client that can offer a Conn.
 //
-// The server must let its user run the commands that SECURITY.md lists, on the keys and the
+// The server must let its user run the commands that docs/operations.md lists, on the keys and the
 // channels of the namespace. If one of them is denied, the node does not vote. Some can be
 // missing: SCAN serves lists alone, and EVALSHA and SCRIPT LOAD save bandwidth.
 package redisnode

@@ -14,7 +14,7 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// These tests try the commands that docs/operations.md and README.md tell people to paste.
+// These tests try the commands that docs/operations.md and the two READMEs tell people to paste.
 
 // block returns the block of a kind that has some text in a document.
 func block(t *testing.T, file, kind, with string) string {
@@ -59,9 +59,6 @@ func shell(t *testing.T, dir, line string, env ...string) *process {
 func TestOperationsUser(t *testing.T) {
 	t.Parallel()
 	rule := block(t, "docs/operations.md", "", "ACL SETUSER")
-	if other := block(t, "SECURITY.md", "", "ACL SETUSER"); other != rule {
-		t.Errorf("SECURITY.md has another rule:\n%s\n%s", other, rule)
-	}
 	for _, plain := range []bool{false, true} {
 		t.Run(fmt.Sprint("plain keys ", plain), func(t *testing.T) {
 			t.Parallel()
@@ -96,10 +93,8 @@ func TestOperationsUser(t *testing.T) {
 func TestOperationsUserInTheFile(t *testing.T) {
 	t.Parallel()
 	text := block(t, "docs/operations.md", "conf", "user default")
-	_, commands, _ := strings.Cut(block(t, "docs/operations.md", "", "ACL SETUSER"), "-@all")
-	if !strings.HasSuffix(text, "-@all"+commands) {
-		t.Errorf("other commands than the rule has:\n%s\n%s", text, commands)
-	}
+	_, rest, _ := strings.Cut(block(t, "docs/operations.md", "", "ACL SETUSER"), ">PASSWORD ")
+	text = strings.Replace(text, "…", rest, 1)
 	var args []string
 	for line := range strings.Lines(strings.Replace(text, "PASSWORD", "pw", 1)) {
 		words := strings.Fields(line)
@@ -183,11 +178,25 @@ func commandsOfTable(t *testing.T, file string) (commands []string) {
 	return commands
 }
 
-// TestReadmeShell: the commands of the README work, in the order they stand in.
+// TestReadmeShell: the commands of the README work, with this test's binary and server.
 func TestReadmeShell(t *testing.T) {
 	t.Parallel()
-	lines := strings.Replace(block(t, "README.md", "sh", "redlock run nightly"), "600", "60", 1) // not so long after a failure
-	lines += "\n" + strings.Join(commandsOfTable(t, "README.md"), "\n")
+	dir := t.TempDir()
+	demo, _, _ := strings.Cut(block(t, "README.md", "sh", "--demo"), "\nmake test")
+	shell(t, dir, strings.Replace(demo, "go run ./cmd/redlock", "redlock", 1)).wantExit(0)
+
+	const nodes = "export REDLOCK_NODES=redis://host:6379\n"
+	_, setup, _ := strings.Cut(block(t, "README.md", "sh", nodes), nodes)
+	job := strings.Replace(block(t, "README.md", "sh", "redlock run nightly"), "./backup.sh", "true", 1)
+	shell(t, dir, "set -e\n"+setup+"\n"+job, "REDLOCK_NODES="+ownServers(t, 1)[0]).wantExit(0)
+}
+
+// TestManualTour: the commands of the manual's tour work, in the order they stand in.
+func TestManualTour(t *testing.T) {
+	t.Parallel()
+	const manual = "cmd/redlock/README.md"
+	lines := strings.Replace(block(t, manual, "sh", "sleep 600"), "600", "60", 1) // not so long after a failure
+	lines += "\n" + strings.Join(commandsOfTable(t, manual), "\n")
 	// A second is not enough for the first command on every machine.
 	lines = strings.Replace(lines, " & sleep 1 ", " & until redlock status nightly | grep -q held; do sleep 0.1; done ", 1)
 	urls := ownServers(t, 3) // other tests leave things for doctor to find
