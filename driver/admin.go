@@ -15,45 +15,55 @@ import (
 )
 
 const (
-	// askLimit bounds what an operator asks, so that a frozen store gives an error.
-	askLimit = 5 * time.Second
-	// listLimit is the same for List, which may have many pages.
-	listLimit = time.Minute
+	// adminTimeout bounds a request that no TTL applies to, so that a frozen store gives an error.
+	adminTimeout = 5 * time.Second
+	// listTimeout is the same for List, which may have many pages.
+	listTimeout = time.Minute
 )
 
-// admit reports whether the store may be asked about a name.
-func (b *Backend) admit(name string) error {
-	return cmp.Or(b.CheckName(name), b.explain(context.Background(), "ask for", name, context.Cause(b.closing)))
+// checkNameAndOpen returns an error if name is invalid, or if Close has started.
+func (b *Backend) checkNameAndOpen(name string) error {
+	return cmp.Or(b.CheckName(name), b.opErrorOrNil(context.Background(), "ask for", name, context.Cause(b.closing)))
 }
 
 // Inspect implements backend.Backend.
 func (b *Backend) Inspect(ctx context.Context, name string) (s backend.Status, err error) {
-	if err := b.admit(name); err != nil {
+	if err := b.checkNameAndOpen(name); err != nil {
 		return s, err
 	}
-	err = retry(ctx, min(askLimit, max(b.cfg.common.ConnectWait, time.Second)), func(ctx context.Context) (err error) {
-		s, err = wait.Within(ctx, askLimit/2, b.store.Inspect, name)
+	timeout := min(adminTimeout, max(b.cfg.common.ConnectWait, time.Second))
+	err = retry(ctx, timeout, func(ctx context.Context) (err error) {
+		s, err = wait.Within(ctx, adminTimeout/2, b.store.Inspect, name)
 		return err
 	})
 	if err != nil {
-		failure := b.failure(ctx, "inspect", name, err)
+		failure := b.opError(ctx, "inspect", name, err)
 		return backend.Status{Name: name, Votes: failure.Votes}, failure
 	}
-	s.Name, s.Votes = name, b.votes(s)
+	s.Name = name
+	s.Votes = b.statusVotes(s)
 	return s, nil
 }
 
-func (b *Backend) votes(s backend.Status) []backend.Vote {
-	return b.refusal(backend.Wait{Owner: s.Owner, Readers: s.Readers, Kept: s.Kept, Remaining: s.Remaining}, s.Held)
+// statusVotes returns the Votes for a status that the store has reported.
+func (b *Backend) statusVotes(s backend.Status) []backend.Vote {
+	w := backend.Wait{Owner: s.Owner, Readers: s.Readers, Kept: s.Kept, Remaining: s.Remaining}
+	return b.refusedVotes(w, s.Held)
 }
 
-// refusal is the store's vote on a name, as a node of a quorum would give it.
-func (b *Backend) refusal(w backend.Wait, held bool) []backend.Vote {
+// refusedVotes describes the holder in w as the single vote of the store. Callers can then read
+// statuses and errors in the same way as those of a quorum of Redis nodes.
+func (b *Backend) refusedVotes(w backend.Wait, held bool) []backend.Vote {
 	v := backend.Vote{
-		Node: b.store.Name(), Outcome: backend.OutcomeRefused, Owner: w.Owner, Readers: w.Readers, Kept: w.Kept, Remaining: w.Remaining,
+		Node:      b.store.Name(),
+		Outcome:   backend.OutcomeRefused,
+		Owner:     w.Owner,
+		Readers:   w.Readers,
+		Kept:      w.Kept,
+		Remaining: w.Remaining,
 	}
 	if held {
-		v.Holder = "holder" // its id is a secret
+		v.Holder = "holder" // a placeholder: the holder's real id is a secret
 	}
 	return []backend.Vote{v}
 }
@@ -64,32 +74,35 @@ func (b *Backend) List(ctx context.Context, pattern string) ([]backend.Status, e
 	if err != nil {
 		return nil, backend.BadOption("pattern %s: %v", oneline.Quote(pattern), err)
 	}
-	if _, err := b.Inspect(ctx, "list"); errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, backend.ErrClosed) { // an outage need not take listLimit
+	// A quick request for an arbitrary name comes first, so that an outage need not take listTimeout to show.
+	_, err = b.Inspect(ctx, "list")
+	if errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, backend.ErrClosed) {
 		failure, _ := errors.AsType[*backend.QuorumError](err)
-		failure.Op, failure.Name = "list", pattern
+		failure.Op = "list"
+		failure.Name = pattern
 		return nil, failure
 	}
-	found, err := wait.Within(ctx, listLimit, b.store.List, matcher.Match)
+	found, err := wait.Within(ctx, listTimeout, b.store.List, matcher.Match)
 	for i, s := range found {
-		found[i].Votes = b.votes(s)
+		found[i].Votes = b.statusVotes(s)
 	}
 	slices.SortFunc(found, func(x, y backend.Status) int { return cmp.Compare(x.Name, y.Name) })
-	return found, b.explain(ctx, "list", pattern, err)
+	return found, b.opErrorOrNil(ctx, "list", pattern, err)
 }
 
 // Break implements backend.Backend.
 func (b *Backend) Break(ctx context.Context, name string, now bool) error {
-	if err := b.admit(name); err != nil {
+	if err := b.checkNameAndOpen(name); err != nil {
 		return err
 	}
-	bounded, cancel := context.WithTimeout(ctx, askLimit)
+	bounded, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
-	return b.explain(ctx, "break", name, b.store.Break(bounded, name, now))
+	return b.opErrorOrNil(ctx, "break", name, b.store.Break(bounded, name, now))
 }
 
 // Nodes implements backend.Backend.
 func (b *Backend) Nodes(ctx context.Context) []backend.NodeState {
-	return b.describe(ctx, b.store.Nodes)
+	return b.nodeStates(ctx, b.store.Nodes)
 }
 
 // Init implements backend.Backend. Its options are about quarantines, and ErrUnsupported.
@@ -98,27 +111,36 @@ func (b *Backend) Init(ctx context.Context, o backend.InitOptions) []backend.Nod
 		err := fmt.Errorf("%w: force, durable and forgetful are for Redis", backend.ErrUnsupported)
 		return []backend.NodeState{{Node: b.store.Name(), Standing: "unfit", Err: err}}
 	}
-	return b.describe(ctx, b.store.Init)
+	return b.nodeStates(ctx, b.store.Init)
 }
 
-// describe bounds ask, and fills in the standing of a node from its error if the store has not.
-func (b *Backend) describe(ctx context.Context, ask func(context.Context) []backend.NodeState) []backend.NodeState {
+// nodeStates calls query, which is Store.Nodes or Store.Init, with a timeout. It fills in each
+// Standing that the store has left empty.
+func (b *Backend) nodeStates(ctx context.Context, query func(context.Context) []backend.NodeState) []backend.NodeState {
 	if err := context.Cause(b.closing); err != nil {
 		return []backend.NodeState{{Node: b.store.Name(), Standing: "unreachable", Err: err}}
 	}
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
-	states := ask(ctx)
+	states := query(ctx)
 	for i := range states {
-		switch s := &states[i]; {
-		case s.Standing != "":
-		case s.Err == nil:
-			s.Standing = "ok"
-		case isOutage(s.Err):
-			s.Standing, s.Err = "unreachable", unavailable{errors.New(worded(s.Err).Error())} // its timeout is not the caller's
-		default:
-			s.Standing = "unfit"
+		if states[i].Standing == "" {
+			deriveStanding(&states[i])
 		}
 	}
 	return states
+}
+
+// deriveStanding sets s.Standing according to s.Err.
+func deriveStanding(s *backend.NodeState) {
+	switch {
+	case s.Err == nil:
+		s.Standing = "ok"
+	case isOutage(s.Err):
+		s.Standing = "unreachable"
+		// Only the text is passed on, so that errors.Is does not take our timeout for the caller's.
+		s.Err = noQuorumError{errors.New(rewordTimeout(s.Err).Error())}
+	default:
+		s.Standing = "unfit"
+	}
 }

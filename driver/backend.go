@@ -8,6 +8,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/monotime/hostclock"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/option"
@@ -17,30 +18,42 @@ import (
 
 // Backend is a backend.Backend over a Store. Make it with New.
 type Backend struct {
-	store  Store
-	cfg    Config
-	gate   *gate
-	health *health
-	clock  *hostclock.Clock
-	report *report.Reporter
-	// closing ends, with ErrClosed, when Close begins. life ends when it waits no longer.
-	closing, life context.Context
-	close, shut   context.CancelCauseFunc
+	store   Store
+	cfg     Config
+	limiter *limiter
+	health  *health
+	clock   *hostclock.Clock
+	report  *report.Reporter
 
-	// mu orders the start of chores and of Close. No other lock is taken under it.
+	// closing ends, with ErrClosed, when Close starts. Attempts fail then, and no renewal starts.
+	closing      context.Context
+	startClosing context.CancelCauseFunc
+	// closed ends, with ErrClosed, when Close stops waiting for inFlight. That cancels the releases
+	// and renewals that are left.
+	closed     context.Context
+	markClosed context.CancelCauseFunc
+
+	// mu makes sure that track adds nothing to inFlight once closing has ended. No other lock is
+	// taken under it.
 	mu sync.Mutex
-	// chores are the callers, and what they have left to be dropped.
-	chores sync.WaitGroup
+	// inFlight counts the work that Close waits for: attempts and releases.
+	inFlight sync.WaitGroup
 }
 
 var _ backend.Backend = (*Backend)(nil)
 
 // New returns a backend over s, which it then owns. It sends nothing.
 func New(s Store, c Config) *Backend {
-	b := &Backend{store: s, cfg: c, health: newHealth(), clock: hostclock.New(), report: report.New(c.Logger, c.observer)}
-	b.gate = newGate(max(c.MaxTries, 1), b.health)
-	b.closing, b.close = context.WithCancelCause(context.Background())
-	b.life, b.shut = context.WithCancelCause(context.Background())
+	b := &Backend{
+		store:  s,
+		cfg:    c,
+		health: newHealth(),
+		clock:  hostclock.New(),
+		report: report.New(c.Logger, c.observer),
+	}
+	b.limiter = newLimiter(max(c.MaxTries, 1), b.health)
+	b.closing, b.startClosing = context.WithCancelCause(context.Background())
+	b.closed, b.markClosed = context.WithCancelCause(context.Background())
 	return b
 }
 
@@ -64,36 +77,48 @@ func (b *Backend) Limits() backend.Limits {
 	return limits
 }
 
-// begin has Close wait for a chore, unless it has begun.
-func (b *Backend) begin() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	open := b.closing.Err() == nil
-	if open {
-		b.chores.Add(1)
+// now returns the time that leases are measured in. It first checks whether the machine was
+// suspended, so that the time asleep counts against them.
+func (b *Backend) now() monotime.Instant {
+	if slept := b.clock.Check(); slept > 0 {
+		b.report.Suspended(slept)
 	}
-	return open
+	return b.clock.Now()
 }
 
-// closeLimit is how long Close waits for drops. What is left ends with its TTL.
-const closeLimit = 2 * time.Second
+// track registers a call that Close must wait for. The call ends with b.inFlight.Done. Once Close
+// has started, track registers nothing and returns ErrClosed.
+func (b *Backend) track() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if err := context.Cause(b.closing); err != nil {
+		return err
+	}
+	b.inFlight.Add(1)
+	return nil
+}
+
+// closeTimeout is how long Close waits for the work in flight. A claim that is left expires after its TTL.
+const closeTimeout = 2 * time.Second
 
 // Close implements backend.Backend.
 func (b *Backend) Close(ctx context.Context) error {
 	b.mu.Lock()
-	again := b.closing.Err() != nil
-	b.close(backend.ErrClosed)
+	alreadyClosing := b.closing.Err() != nil
+	b.startClosing(backend.ErrClosed)
 	b.mu.Unlock()
-	if again {
+	if alreadyClosing {
 		return nil
 	}
-	bounded, cancel := context.WithTimeout(ctx, closeLimit)
+
+	waitCtx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
+	finished := wait.Group(waitCtx, &b.inFlight)
 	var err error
-	if !wait.Group(bounded, &b.chores) && ctx.Err() != nil {
+	if !finished && ctx.Err() != nil { // our own closeTimeout is no error
 		err = fmt.Errorf("redlock: close: operations have not ended: %w", ctx.Err())
 	}
-	b.shut(backend.ErrClosed)
+	b.markClosed(backend.ErrClosed)
 	err = oneline.Join(err, b.store.Close(ctx))
 	b.report.Flush(ctx)
 	return err

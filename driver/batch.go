@@ -13,34 +13,35 @@ var ErrUnsent = errors.New("the request was not sent")
 
 // Batcher lets the requests of many claims share a round trip. A request leaves at once if it can.
 // Otherwise it goes with the next batch, so a batch is always sent after its requests were made.
-// Make it with NewBatcher. It has goroutines only while batches are under way.
+// Make it with NewBatcher. It has goroutines only while batches are in flight.
 type Batcher[Request, Answer any] struct {
-	size, parallel int
-	send           func(context.Context, []Request) ([]Answer, error)
+	size     int // the most requests in one batch
+	parallel int // the most batches in flight
+	send     func(context.Context, []Request) ([]Answer, error)
 
-	mu      sync.Mutex // guards what follows, call.queued, call.batch and batch.callers
-	queue   list.List  // of *call
-	senders int
+	mu      sync.Mutex // guards the fields below, call.elem, call.batch and batch.callers
+	queue   list.List  // of *call: those that are in no batch yet
+	senders int        // the goroutines in sendLoop, at most parallel
 }
 
-// call is one request. Its answer and err may be read when done is closed.
+// call is one request. Its answer and err may be read once done is closed.
 type call[Request, Answer any] struct {
 	request Request
-	queued  *list.Element
-	batch   *batch // nil while the call is queued
+	elem    *list.Element // the call's element of the queue
+	batch   *batch        // nil while the call is queued
 	done    chan struct{}
 	answer  Answer
 	err     error
 }
 
-// batch counts the callers that still wait for one send.
+// batch is one send in flight.
 type batch struct {
-	callers int
-	cancel  context.CancelFunc
+	callers int                // how many still wait for it
+	cancel  context.CancelFunc // ends the context of the send
 }
 
 // NewBatcher returns a Batcher with at most size requests in a batch, and at most parallel batches
-// under way. send returns an answer for each request, in their order, or one error for all. Its
+// in flight. send returns an answer for each request, in their order, or one error for all. Its
 // context ends when all callers of the batch have given up.
 func NewBatcher[Request, Answer any](
 	size, parallel int, send func(ctx context.Context, requests []Request) ([]Answer, error),
@@ -53,7 +54,7 @@ func NewBatcher[Request, Answer any](
 func (b *Batcher[Request, Answer]) Do(ctx context.Context, r Request) (Answer, error) {
 	var none Answer
 	if ctx.Err() != nil {
-		return none, unsent(ctx)
+		return none, unsentContextError(ctx)
 	}
 	c := b.enqueue(r)
 	select {
@@ -64,27 +65,30 @@ func (b *Batcher[Request, Answer]) Do(ctx context.Context, r Request) (Answer, e
 	}
 }
 
-func unsent(ctx context.Context) error { return fmt.Errorf("%w: %w", ErrUnsent, ctx.Err()) }
+// unsentContextError returns the error of a request whose ctx has ended before it was in a batch.
+func unsentContextError(ctx context.Context) error { return fmt.Errorf("%w: %w", ErrUnsent, ctx.Err()) }
 
+// enqueue queues a call for r, and starts another sender if the limit allows.
 func (b *Batcher[Request, Answer]) enqueue(r Request) *call[Request, Answer] {
 	c := &call[Request, Answer]{request: r, done: make(chan struct{})}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	c.queued = b.queue.PushBack(c)
+	c.elem = b.queue.PushBack(c)
 	if b.senders < b.parallel {
 		b.senders++
-		go b.drain()
+		go b.sendLoop()
 	}
 	return c
 }
 
-// abandon returns the error of a caller whose ctx has ended.
+// abandon withdraws a call whose ctx has ended, and returns the error for its caller. The last
+// caller to leave a batch cancels it.
 func (b *Batcher[Request, Answer]) abandon(ctx context.Context, c *call[Request, Answer]) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if c.batch == nil {
-		b.queue.Remove(c.queued)
-		return unsent(ctx)
+		b.queue.Remove(c.elem)
+		return unsentContextError(ctx)
 	}
 	c.batch.callers--
 	if c.batch.callers == 0 {
@@ -93,22 +97,23 @@ func (b *Batcher[Request, Answer]) abandon(ctx context.Context, c *call[Request,
 	return ctx.Err()
 }
 
-// drain sends batches until the queue is empty.
-func (b *Batcher[Request, Answer]) drain() {
+// sendLoop sends batches until the queue is empty.
+func (b *Batcher[Request, Answer]) sendLoop() {
 	for {
 		ctx, cancel := context.WithCancel(context.Background())
-		calls := b.take(cancel)
+		calls := b.nextBatch(cancel)
 		if len(calls) == 0 {
 			cancel()
 			return
 		}
-		b.answer(ctx, calls)
+		b.sendBatch(ctx, calls)
 		cancel()
 	}
 }
 
-// take returns the next batch. The sender ends if there is none.
-func (b *Batcher[Request, Answer]) take(cancel context.CancelFunc) []*call[Request, Answer] {
+// nextBatch moves the oldest calls from the queue into a batch that cancel ends, and returns them.
+// If the queue is empty it returns nil, and no longer counts the sender, which must then return.
+func (b *Batcher[Request, Answer]) nextBatch(cancel context.CancelFunc) []*call[Request, Answer] {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	calls := make([]*call[Request, Answer], min(b.queue.Len(), b.size))
@@ -116,15 +121,16 @@ func (b *Batcher[Request, Answer]) take(cancel context.CancelFunc) []*call[Reque
 		b.senders--
 		return nil
 	}
-	together := &batch{callers: len(calls), cancel: cancel}
+	next := &batch{callers: len(calls), cancel: cancel}
 	for i := range calls {
 		calls[i] = b.queue.Remove(b.queue.Front()).(*call[Request, Answer])
-		calls[i].batch = together
+		calls[i].batch = next
 	}
 	return calls
 }
 
-func (b *Batcher[Request, Answer]) answer(ctx context.Context, calls []*call[Request, Answer]) {
+// sendBatch sends the requests of calls together, and completes each call with its answer or the error.
+func (b *Batcher[Request, Answer]) sendBatch(ctx context.Context, calls []*call[Request, Answer]) {
 	requests := make([]Request, len(calls))
 	for i, c := range calls {
 		requests[i] = c.request

@@ -24,40 +24,52 @@ type Config struct {
 	MaxTTL time.Duration
 	TLS    *tls.Config
 	Logger *slog.Logger
-	// MaxTries is how many tries of new callers are under way at most, 64 by default. Those that
-	// follow an outage get as many. Callers with a place in line get four times as many, and so do drops.
-	// Renewals pass them all. A store may set it before New.
+	// MaxTries limits the first tries of callers that are in flight at a time, 64 by default. Retries
+	// after an outage have a limit of the same size. Tries of waiters and releases each have four
+	// times as much. Renewals have no limit. A store may set it before New.
 	MaxTries int
 	// Kind names the store in errors, as in "PostgreSQL". A store may set it before New.
 	Kind string
 
-	common   option.Common
+	// common has the timeouts and the clock drift, which both engines resolve alike.
+	common option.Common
+	// The rest are Options.TTL, Owner and Observer, as given.
 	ttl      time.Duration
 	owner    string
 	observer func(backend.Event)
 }
 
-// defaultTries allows 3,200 tries a second at a round trip of 20 ms.
-const defaultTries = 64
+// defaultMaxTries allows 3,200 tries a second at a round trip of 20 ms.
+const defaultMaxTries = 64
 
-var namespaceForm = regexp.MustCompile(`^[\w-][\w.-]{0,39}$`)
+var namespacePattern = regexp.MustCompile(`^[\w-][\w.-]{0,39}$`)
 
 // Configure checks o, which may be nil. The options of a quorum are ErrUnsupported: Cluster,
 // PlainKeys, Quorum, CounterOnly and BestEffort.
 func Configure(o *redlock.Options) (Config, error) {
 	o = cmp.Or(o, &redlock.Options{})
 	common, err := option.Common{
-		Namespace: o.Namespace, NodeTimeout: o.NodeTimeout, ConnectWait: o.ConnectWait,
-		Drift: monotime.Drift{Rate: o.DriftRate, Floor: o.DriftFloor},
+		Namespace:   o.Namespace,
+		NodeTimeout: o.NodeTimeout,
+		ConnectWait: o.ConnectWait,
+		Drift:       monotime.Drift{Rate: o.DriftRate, Floor: o.DriftFloor},
 	}.Resolve()
 	c := Config{
-		Namespace: common.Namespace, MaxTTL: cmp.Or(o.MaxTTL, option.LongestTTL), TLS: o.TLS, Logger: cmp.Or(o.Logger, slog.Default()),
-		MaxTries: defaultTries, Kind: "the store", common: common, ttl: o.TTL, owner: o.Owner, observer: o.Observer,
+		Namespace: common.Namespace,
+		MaxTTL:    cmp.Or(o.MaxTTL, option.LongestTTL),
+		TLS:       o.TLS,
+		Logger:    cmp.Or(o.Logger, slog.Default()),
+		MaxTries:  defaultMaxTries,
+		Kind:      "the store",
+		common:    common,
+		ttl:       o.TTL,
+		owner:     o.Owner,
+		observer:  o.Observer,
 	}
 	switch {
 	case o.Cluster != "" || o.PlainKeys || o.Quorum != 0 || o.CounterOnly || o.BestEffort:
 		return c, fmt.Errorf("redlock: %w: cluster, plain keys, quorum, counter only and best effort are for Redis", backend.ErrUnsupported)
-	case !namespaceForm.MatchString(c.Namespace):
+	case !namespacePattern.MatchString(c.Namespace):
 		return c, backend.BadOption("namespace %s is not 1 to 40 letters, digits, dots, dashes and underscores", oneline.Quote(c.Namespace))
 	case c.MaxTTL < 0 || c.MaxTTL > option.LongestTTL:
 		return c, backend.BadOption("max TTL %v is not between 0 and %v", c.MaxTTL, option.LongestTTL)
@@ -69,9 +81,10 @@ func Configure(o *redlock.Options) (Config, error) {
 // VerifyConnection is told the host also if that is an IP address.
 func TLSFor(address string, config *tls.Config) *tls.Config { return tlshost.For(address, config) }
 
-// timeout is how long one request of a lease with this TTL is waited for. From a TTL of 2 s on
-// it leaves time for a second renewal, which may reach another member. Less than a second would
+// requestTimeout returns the timeout of one request for a lease with this TTL. It is NodeTimeout if
+// that is set, and otherwise a quarter of the TTL, within 1 to 5 s. From a TTL of 2 s on, that leaves
+// time for a second renewal, which may reach another member of the cluster. Less than a second would
 // give up on a store that only waits for its disk.
-func (c *Config) timeout(ttl time.Duration) time.Duration {
+func (c *Config) requestTimeout(ttl time.Duration) time.Duration {
 	return cmp.Or(c.common.NodeTimeout, min(max(ttl/4, time.Second), 5*time.Second))
 }

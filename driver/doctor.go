@@ -13,65 +13,84 @@ import (
 	"example.com/redlock/internal/shared/option"
 )
 
-// briefTTL is that of a second rehearsal, on a store that refuses the default TTL.
-const briefTTL = 2 * time.Second
+// fallbackTTL is the TTL of a second test lock, on a store that refuses the default TTL.
+const fallbackTTL = 2 * time.Second
 
-// Doctor implements backend.Backend. If the store finds itself well, Doctor rehearses a lock on a
-// name of its own, because a server that answers may still refuse or hold up a write.
+// Doctor implements backend.Backend. If the store's own checks pass, Doctor also acquires a test
+// lock, because a server that answers may still refuse or hold up a write.
 func (b *Backend) Doctor(ctx context.Context) ([]backend.Finding, error) {
 	if err := context.Cause(b.closing); err != nil {
-		return nil, b.failure(ctx, "doctor", "", err)
+		return nil, b.opError(ctx, "doctor", "", err)
 	}
-	bounded, cancel := context.WithTimeout(ctx, askLimit)
+	bounded, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
 	findings, err := b.store.Doctor(bounded)
 	if err == nil {
-		rehearsal := b.checkRehearsal(ctx)
-		findings, err = append(findings, rehearsal), rehearsal.Err
+		locking := b.checkLocking(ctx)
+		findings = append(findings, locking)
+		err = locking.Err
 	}
+	// Every failure of Doctor is an ErrNoQuorum. opError makes one of an outage, but not of a final error.
 	if err != nil && !isOutage(err) {
-		err = unavailable{err}
+		err = noQuorumError{err}
 	}
-	return findings, b.explain(ctx, "doctor", "", err)
+	return findings, b.opErrorOrNil(ctx, "doctor", "", err)
 }
 
-func (b *Backend) checkRehearsal(ctx context.Context) backend.Finding {
+// checkLocking returns the finding on whether a lock with the default TTL works. If the store refuses
+// only that TTL, and a shorter one works, the finding is a warning.
+func (b *Backend) checkLocking(ctx context.Context) backend.Finding {
 	limits := b.Limits()
 	ttl := cmp.Or(b.cfg.ttl, option.DefaultTTL(limits))
+	shortTTL := max(fallbackTTL, limits.MinTTL)
 	f := backend.Finding{Node: b.store.Name(), Check: "lock", Severity: backend.SeverityOK, Text: "one was taken, renewed and released"}
-	err := b.rehearse(ctx, ttl)
-	if brief := max(briefTTL, limits.MinTTL); errors.Is(err, backend.ErrBadOption) && brief < ttl {
-		f.Severity, f.Text, f.Remedy = backend.SeverityWarning, err.Error(), "give every lock a shorter TTL, or allow this one"
-		err = b.rehearse(ctx, brief)
+	err := b.runTestLock(ctx, ttl)
+	if errors.Is(err, backend.ErrBadOption) && shortTTL < ttl {
+		f.Severity = backend.SeverityWarning
+		f.Text = err.Error()
+		f.Remedy = "give every lock a shorter TTL, or allow this one"
+		err = b.runTestLock(ctx, shortTTL)
 	}
 	if err != nil {
-		f.Severity, f.Text, f.Err = backend.SeverityFailure, err.Error(), err
+		f.Severity = backend.SeverityFailure
+		f.Text = err.Error()
+		f.Err = err
 		f.Remedy = "check that the server can commit a write, and that this user may make one"
 	}
 	return f
 }
 
-// rehearse takes, renews and releases a lease. The Observer hears nothing of it.
-func (b *Backend) rehearse(ctx context.Context, ttl time.Duration) error {
-	r := backend.Request{Name: "redlock-doctor-" + rand.Text(), TTL: ttl, Owner: "redlock doctor", NoWait: true, NoRenew: true, Wait: askLimit}
-	a := &attempt{op: "acquire", newClaim: b.store.Claim, rehearses: true, lane: holders} // a queue of callers says nothing of the store
-	l, err := b.take(ctx, a, r)
-	if err != nil {
-		return stepError("take", err)
+// runTestLock acquires, extends and releases a lock with a random name. The Observer does not see it.
+func (b *Backend) runTestLock(ctx context.Context, ttl time.Duration) error {
+	r := backend.Request{
+		Name:    "redlock-doctor-" + rand.Text(),
+		TTL:     ttl,
+		Owner:   "redlock doctor",
+		NoWait:  true,
+		NoRenew: true,
+		Wait:    adminTimeout,
 	}
-	err = retry(ctx, askLimit, l.Extend)
-	return cmp.Or(stepError("renew", err), stepError("release", l.Release(ctx)))
+	// The test skips the limiter's queue, because a queue of callers says nothing about the store.
+	a := &attempt{backend: b, op: "acquire", quiet: true, newClaim: b.store.Claim, class: classUnlimited}
+	l, err := a.acquire(ctx, r)
+	if err != nil {
+		return testLockError("take", err)
+	}
+	extendErr := retry(ctx, adminTimeout, l.Extend)
+	releaseErr := l.Release(ctx)
+	return cmp.Or(testLockError("renew", extendErr), testLockError("release", releaseErr))
 }
 
-// stepError words the failure of a step by its cause, so that it is final or an outage as that is.
-func stepError(step string, err error) error {
-	failure, failed := errors.AsType[*backend.QuorumError](err)
-	if !failed {
+// testLockError names the step of the test lock that has failed with err, and returns nil for nil.
+// It wraps the store's own error in place of the QuorumError, so that isOutage judges the cause.
+func testLockError(step string, err error) error {
+	failure, ok := errors.AsType[*backend.QuorumError](err)
+	if !ok {
 		return err
 	}
 	cause := oneline.Join(failure.Reasons...)
 	if len(failure.Votes) > 0 && failure.Votes[0].Err != nil {
 		cause = failure.Votes[0].Err
 	}
-	return fmt.Errorf("cannot %s a lock: %w", step, worded(cause))
+	return fmt.Errorf("cannot %s a lock: %w", step, rewordTimeout(cause))
 }

@@ -1,7 +1,7 @@
 // Package driver makes a backend of a store that is consistent by itself, such as PostgreSQL,
 // etcd or ZooKeeper. The store implements Store and Claim: single requests, without timers or
-// retries. This package adds what is the same for all: checks, waiting, retries, the validity,
-// renewal, the undo of what failed, errors and events.
+// retries. This package adds the parts that all stores share: checks, waiting, retries, the
+// validity, renewal, the undo of failed attempts, errors and events.
 //
 // # Errors of a store
 //
@@ -14,10 +14,36 @@
 //
 // # Load
 //
-// Tries and drops are bounded by Config.MaxTries, and wait for their turn here. Renewals pass them
-// and are not bounded, so a store must keep them apart from the tries, and send many in one request:
-// see Batcher. While the store gives no answer, the requests that have failed are not all repeated.
-// One renewal and one other request go out every 5 to 200 ms as probes, and the rest wait for an answer.
+// Config.MaxTries limits the calls of Try and Drop in flight, and the others queue here. Renewals
+// bypass the queue and have no limit. A store must therefore keep them apart from the tries, and
+// send many in one request: see Batcher. While the store does not answer, failed requests are not
+// all retried. One renewal and one other request go out every 5 to 200 ms as probes, and the rest
+// wait for an answer.
+//
+// # Files
+//
+// A call of Acquire is an attempt. It makes a Claim and repeats Try until the claim wins. The caller
+// then has a lease, which is extended with Renew and released with Drop.
+//
+//	driver.go   the interfaces that a store implements
+//	config.go   options and defaults
+//	backend.go  Backend, New and Close
+//	attempt.go  the phases of an attempt and their transitions
+//	try.go      one try of an attempt
+//	wait.go     the wait between two tries
+//	lease.go    the states of a lease and their transitions; its validity
+//	renew.go    the timer of a lease, and Extend
+//	release.go  Release, and its retries
+//	keep.go     the minimum hold
+//	handle.go   the takeover of a lease by another process
+//	claim.go    how a lease calls its Claim
+//	limiter.go  the limits on requests in flight
+//	health.go   outages and probes
+//	retry.go    backoff and timeouts
+//	errors.go   which errors are final, and the errors that callers get
+//	batch.go    Batcher, for use by stores
+//	admin.go    Inspect, List, Break, Nodes and Init
+//	doctor.go   Doctor and its test lock
 package driver
 
 import (
@@ -35,7 +61,7 @@ type Store interface {
 	Name() string
 	// Limits says what the store can be asked for. Config.MaxTTL may narrow it.
 	Limits() backend.Limits
-	// Claim returns a new claim for r, and sends nothing. It heeds Name, Mode, TTL, Owner and
+	// Claim returns a new claim for r, and sends nothing. It uses Name, Mode, TTL, Owner and
 	// NoWait. The claim calls wake, from any goroutine, whenever it may have won or been lost: a Try
 	// or a Renew follows. wake does not block, and a needless call does no harm.
 	Claim(r backend.Request, wake func()) Claim
@@ -58,32 +84,32 @@ type Store interface {
 // Claim is one caller in the store: a place in line, and then the lease. Its methods are called
 // one at a time. Each may be repeated after an error, and an earlier request may arrive late.
 type Claim interface {
-	// Try takes the name if it is this claim's turn. Otherwise it takes a place in line, or renews
+	// Try acquires the name if it is this claim's turn. Otherwise it takes a place in line, or renews
 	// the place. A claim with NoWait needs no place. Try is called again after a wake, after
 	// Turn.Again, and after a third of the TTL. It fails with ErrLost if the place has ended.
 	Try(ctx context.Context) (Turn, error)
-	// Renew prolongs the lease, and returns what Turn.Lasts is for Try. It fails with ErrLost if
+	// Renew extends the lease. lasts has the meaning of Turn.Lasts. It fails with ErrLost if
 	// the lease has ended or is broken. It never brings a lease back.
 	Renew(ctx context.Context) (lasts time.Duration, err error)
 	// Drop removes the lease or the place, also one that a failed Try has left, and never those of
 	// another claim. It fails with ErrLost if there was none. A lease that is not renewed is dropped
 	// when its time is over, so a store may keep all claims in one session.
 	Drop(ctx context.Context) error
-	// Close frees what the claim has in this process, and waits for nothing. It is the last call.
+	// Close frees the claim's resources in this process, and waits for nothing. It is the last call.
 	// No Drop has succeeded before it if there was no Try, if the lease was moved, if the store is being
 	// closed, or if Drop has failed for longer than the TTL. The claim must end by itself then.
 	Close()
 }
 
-// Turn is what a Try has found.
+// Turn is the result of a Try.
 type Turn struct {
 	// Token is the token of a claim that has won, and 0 for one that has to wait.
 	Token fence.Token
 	// Lasts is for how long the store gives the name to nobody else, from the start of the call
-	// on, if nothing more reaches it. The margin for drift is taken off for the store. A Renew
-	// follows at once if that is too little, and the TTL is an ErrBadOption if it still is.
+	// on, if nothing more reaches it. This package subtracts the margin for drift. If too little
+	// is left, a Renew follows at once. If that grants too little as well, the TTL is an ErrBadOption.
 	Lasts time.Duration
-	// Wait says what is in the way: Position, Owner, Readers, Kept and Remaining.
+	// Wait describes the obstacle of a claim that has to wait: Position, Owner, Readers, Kept and Remaining.
 	Wait backend.Wait
 	// Again is when to try again without a wake, or 0.
 	Again time.Duration

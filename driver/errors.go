@@ -6,92 +6,114 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/wait"
 )
 
 var (
-	errPassed    = fmt.Errorf("%w: not renewed in time", backend.ErrLost)
+	errExpired   = fmt.Errorf("%w: not renewed in time", backend.ErrLost)
 	errNoHandles = fmt.Errorf("redlock: %w: this store has no handles", backend.ErrUnsupported)
+	// errRejected marks a rejectedError as final. Its text is never shown.
+	errRejected = errors.New("refused")
 )
 
-// errRefused makes an ErrOverloaded final. It is so only for a try: a renewal or a drop is repeated.
-var errRefused = errors.New("refused")
-
-// overloaded is an ErrOverloaded that is final.
-type overloaded struct{ error }
-
-func (o overloaded) Unwrap() []error { return []error{o.error, errRefused} }
-
-var finals = []error{
+// finalErrors are the errors that a retry cannot change. Every other error is an outage.
+var finalErrors = []error{
 	backend.ErrLost, backend.ErrNotPermitted, backend.ErrUnfit, backend.ErrMismatch, backend.ErrForeignKey,
-	backend.ErrBadOption, backend.ErrUnsupported, backend.ErrHeld, backend.ErrReleased, backend.ErrClosed, errRefused,
+	backend.ErrBadOption, backend.ErrUnsupported, backend.ErrHeld, backend.ErrReleased, backend.ErrClosed, errRejected,
 }
 
-// passed is the loss of a lease whose time is over. trouble, which may be nil, only adds words.
-func passed(trouble error) error {
-	if trouble == nil {
-		return errPassed
-	}
-	return fmt.Errorf("%w: %v", errPassed, worded(trouble))
-}
-
-// isOutage reports whether err leaves open what the store has done.
+// isOutage reports whether err leaves open whether the store has carried the request out. Such a
+// request is retried.
 func isOutage(err error) bool {
-	return err != nil && !slices.ContainsFunc(finals, func(final error) bool { return errors.Is(err, final) })
+	return err != nil && !slices.ContainsFunc(finalErrors, func(final error) bool { return errors.Is(err, final) })
 }
 
-func isSilence(err error) bool {
+// rejectedError wraps the ErrOverloaded of a try, and makes it final. A bare ErrOverloaded counts
+// as an outage, because an extension or a release must be retried.
+type rejectedError struct{ error }
+
+func (e rejectedError) Unwrap() []error { return []error{e.error, errRejected} }
+
+// noQuorumError is an ErrNoQuorum that has only the text of its cause. The usual text is about a
+// quorum of nodes, which makes no sense for one store.
+type noQuorumError struct{ error }
+
+func (e noQuorumError) Unwrap() []error { return []error{backend.ErrNoQuorum, e.error} }
+
+// timeoutError wraps the error of a request that we gave up on. Its text says "no answer in time"
+// and does not mention the context, which was ours and not the caller's.
+type timeoutError struct{ error }
+
+var contextErrorReplacer = strings.NewReplacer(
+	context.DeadlineExceeded.Error(), "no answer in time",
+	context.Canceled.Error(), "no answer in time",
+)
+
+func (e timeoutError) Error() string { return contextErrorReplacer.Replace(e.error.Error()) }
+
+func (e timeoutError) Unwrap() error { return e.error }
+
+// isTimeout reports whether the context of a request has ended before the store answered.
+func isTimeout(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }
 
-// silence is the error of a request that was given up. Its context was ours, so that goes unsaid.
-type silence struct{ error }
-
-var ownContexts = strings.NewReplacer(context.DeadlineExceeded.Error(), "no answer in time", context.Canceled.Error(), "no answer in time")
-
-func (s silence) Error() string { return ownContexts.Replace(s.error.Error()) }
-
-func (s silence) Unwrap() error { return s.error }
-
-// worded returns the error of a request as people are to read it.
-func worded(err error) error {
-	if isSilence(err) {
-		return silence{err}
+// rewordTimeout wraps a timeout in a timeoutError, and returns any other error as it is.
+func rewordTimeout(err error) error {
+	if isTimeout(err) {
+		return timeoutError{err}
 	}
 	return err
 }
 
-// unavailable is an ErrNoQuorum with the words of its cause alone: one store is no quorum.
-type unavailable struct{ error }
+// expiredError returns the ErrLost of a lease whose validity has passed. extendErr is the error of
+// its last extension, or nil. It is quoted in the text, but not wrapped.
+func expiredError(extendErr error) error {
+	if extendErr == nil {
+		return errExpired
+	}
+	return fmt.Errorf("%w: %v", errExpired, rewordTimeout(extendErr))
+}
 
-func (u unavailable) Unwrap() []error { return []error{backend.ErrNoQuorum, u.error} }
+// heldError returns the ErrHeld of a try that has to wait for w. It is a KeptError if the name is kept.
+func heldError(w backend.Wait) error {
+	if w.Kept {
+		return &backend.KeptError{Owner: w.Owner, Until: time.Now().Add(w.Remaining)}
+	}
+	return backend.ErrHeld
+}
 
-// failure words err, and the end of ctx if it has ended. The error of an outage stands in the
-// vote: the timeout of a request is not the caller's DeadlineExceeded.
-func (b *Backend) failure(ctx context.Context, op, name string, err error) *backend.QuorumError {
-	if failure, is := err.(*backend.QuorumError); is {
-		return new(*failure)
+// opError returns the error that a caller gets when the operation op on name fails with err. It has
+// the type of the Redis engine's errors, with the store as the only node. If the caller's ctx has
+// ended, that is among its reasons. err may be nil then.
+func (b *Backend) opError(ctx context.Context, op, name string, err error) *backend.QuorumError {
+	if failure, ok := err.(*backend.QuorumError); ok {
+		return new(*failure) // a copy, because the caller may set fields
 	}
 	e := &backend.QuorumError{Op: op, Name: name, Need: 1, Store: b.cfg.Kind, Reasons: wait.Reasons(ctx)}
 	switch {
 	case isOutage(err):
-		vote := backend.Vote{Node: b.store.Name(), Outcome: backend.OutcomeFailed, Err: worded(err)}
-		if isSilence(err) {
+		// err goes into the vote and not among the reasons. Otherwise errors.Is would take the
+		// timeout of one request for the caller's own DeadlineExceeded.
+		vote := backend.Vote{Node: b.store.Name(), Outcome: backend.OutcomeFailed, Err: rewordTimeout(err)}
+		if isTimeout(err) {
 			vote.Outcome = backend.OutcomeSilent
 		}
-		e.Votes, e.Reasons = []backend.Vote{vote}, append(e.Reasons, backend.ErrNoQuorum)
+		e.Votes = []backend.Vote{vote}
+		e.Reasons = append(e.Reasons, backend.ErrNoQuorum)
 	case err != nil && !slices.Contains(e.Reasons, err):
 		e.Reasons = append(e.Reasons, err)
 	}
 	return e
 }
 
-// explain is failure for an err that may be nil.
-func (b *Backend) explain(ctx context.Context, op, name string, err error) error {
+// opErrorOrNil is opError, but returns nil if err is nil.
+func (b *Backend) opErrorOrNil(ctx context.Context, op, name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return b.failure(ctx, op, name, err)
+	return b.opError(ctx, op, name, err)
 }

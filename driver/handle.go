@@ -1,21 +1,21 @@
 package driver
 
 import (
-	"cmp"
 	"context"
 
 	"example.com/redlock/backend"
 )
 
-// Handle implements backend.Lease. The lease goes on if the store has no handles.
+// Handle implements backend.Lease. If the store has no handles, it fails and the lease stays held.
 func (l *lease) Handle() (string, error) {
-	mover, moves := l.backend.store.(Mover)
-	if !moves {
+	mover, ok := l.backend.store.(Mover)
+	if !ok {
 		return "", errNoHandles
 	}
 	h := backend.Handle{Name: l.request.Name, Token: uint64(l.token), Shared: l.request.Mode == backend.Shared}
-	err := l.alone(context.Background(), func() error { // a renewal under way must not meet the next owner
-		if err := l.letGo(); err != nil {
+	// The lock waits for a renewal in flight, which must not reach the store after the takeover.
+	err := l.withClaimLock(context.Background(), func() error {
+		if _, err := l.endIfHeld(leaseMoved); err != nil {
 			return err
 		}
 		h.ID = mover.Secret(l.claim.Claim)
@@ -23,41 +23,59 @@ func (l *lease) Handle() (string, error) {
 		return nil
 	})
 	if err != nil {
-		return "", l.backend.failure(context.Background(), "handle", h.Name, err)
+		return "", l.backend.opError(context.Background(), "handle", h.Name, err)
 	}
 	return h.Encode()
 }
 
-// adopt reads a handle. It returns r for its lease, and what makes the claim.
-func (b *Backend) adopt(handle string, r backend.Request) (backend.Request, func(backend.Request, func()) Claim, error) {
-	h, err := backend.DecodeHandle(handle)
-	mover, moves := b.store.(Mover)
-	if err = cmp.Or(err, b.admit(h.Name)); err != nil || !moves {
-		return r, nil, cmp.Or(err, errNoHandles)
-	}
-	r.Name, r.Mode, r.NoWait, r.Wait, r.MaxAttempts, r.OnWait = h.Name, backend.Exclusive, true, 0, 0, nil
-	if h.Shared {
-		r.Mode = backend.Shared
-	}
-	return r, func(r backend.Request, wake func()) Claim { return mover.Adopt(h, r, wake) }, nil
-}
-
 // Resume implements backend.Backend.
 func (b *Backend) Resume(ctx context.Context, handle string, r backend.Request) (backend.Lease, error) {
-	r, claim, err := b.adopt(handle, r)
+	r, newClaim, err := b.prepareTakeover(handle, r)
 	if err != nil {
 		return nil, err
 	}
-	return b.take(ctx, &attempt{op: "resume", resumes: true, lane: holders, newClaim: claim}, r)
+	// The lease is running out meanwhile, so a takeover does not queue behind new callers.
+	a := &attempt{backend: b, op: "resume", isResume: true, newClaim: newClaim, class: classUnlimited}
+	return a.acquire(ctx, r)
 }
 
 // ReleaseHandle implements backend.Backend.
 func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
-	r, claim, err := b.adopt(handle, backend.Request{TTL: b.Limits().MinTTL})
+	r, newClaim, err := b.prepareTakeover(handle, backend.Request{TTL: b.Limits().MinTTL})
 	if err != nil {
 		return err
 	}
-	c := watched{claim(r, func() {}), b.health}
+	// A Drop without a Try removes the lease of the handle: see Mover.Adopt.
+	c := monitoredClaim{newClaim(r, func() {}), b.health}
 	defer c.Close()
-	return b.releaseError(ctx, r.Name, b.retryDrop(ctx, dropper(c)))
+	err = b.retryRelease(ctx, idempotentDrop(c))
+	return b.releaseError(ctx, r.Name, err)
+}
+
+// prepareTakeover decodes handle, and sends nothing. It returns r with the handle's name and mode,
+// and a function that makes a claim on the handle's lease.
+func (b *Backend) prepareTakeover(handle string, r backend.Request) (backend.Request, claimFunc, error) {
+	h, err := backend.DecodeHandle(handle)
+	if err != nil {
+		return r, nil, err
+	}
+	if err := b.checkNameAndOpen(h.Name); err != nil {
+		return r, nil, err
+	}
+	mover, ok := b.store.(Mover)
+	if !ok {
+		return r, nil, errNoHandles
+	}
+
+	r.Name = h.Name
+	r.Mode = backend.Exclusive
+	if h.Shared {
+		r.Mode = backend.Shared
+	}
+	// A takeover never waits in line: the lease is either there or lost.
+	r.NoWait = true
+	r.Wait = 0
+	r.MaxAttempts = 0
+	r.OnWait = nil
+	return r, func(r backend.Request, wake func()) Claim { return mover.Adopt(h, r, wake) }, nil
 }

@@ -11,165 +11,168 @@ import (
 )
 
 const (
-	// The pause between two probes is a quarter of the outage so far, within these bounds.
-	minProbePause = 5 * time.Millisecond
-	maxProbePause = 200 * time.Millisecond
-	// fewFailing is how many claims may be failing for reasons of their own. More are an outage of the store.
-	fewFailing = 64
+	// The interval between two probes is a quarter of the outage so far, within these bounds.
+	minProbeInterval = 5 * time.Millisecond
+	maxProbeInterval = 200 * time.Millisecond
+	// maxIsolatedFailures is how many claims may be failing for reasons of their own. If more are
+	// failing, the store itself is taken to be down.
+	maxIsolatedFailures = 64
 )
 
-// health knows whether the store is down. While it is, the claims that have failed do not all try
-// again: one at a time is a probe, and the others rest until a request is answered. A claim that
-// has not failed never rests, so names that are in trouble cannot harm the others.
+// health tracks whether the store is down, and works like a circuit breaker for retries. While the
+// store is down, one failed claim at a time retries as a probe. The others wait until any request
+// is answered. A claim that has not failed never waits, so names in trouble cannot harm the others.
 type health struct {
-	// Renewals probe by themselves. Tries may fail where renewals work, as on a store that is full.
-	renewals, others prober
+	// renewalProbes paces the retries of renewals. They have probes of their own, because tries may
+	// fail where renewals work, as on a store that is full.
+	renewalProbes prober
+	// otherProbes paces the retries of tries and releases.
+	otherProbes prober
 
-	mu     sync.Mutex // guards what follows
-	count  tally
-	outage *outage // nil while the store is up
-	// failure is the latest one.
-	failure error
+	mu     sync.Mutex // guards the fields below
+	counts requestCounts
+	// outage is nil while the store is up.
+	outage *outage
+	// lastFailure is the error of the latest request that counts.failures includes.
+	lastFailure error
 }
 
-// tally counts the requests that have ended.
-type tally struct{ answers, failures uint64 }
+// requestCounts counts the requests that have ended. Two snapshots show what has happened in between.
+type requestCounts struct {
+	answers  uint64 // requests that have succeeded, or failed with a final error
+	failures uint64 // requests that have failed because of the store: see health.record
+}
 
-// outage is one time without answers.
+// outage is one period in which the store does not answer.
 type outage struct {
-	began time.Time
+	start time.Time
 	// over is closed by the first answer.
 	over chan struct{}
 }
 
-// prober spaces the probes of one kind of request.
+// prober lets the retries of one kind of request through one at a time, at intervals.
 type prober struct {
-	// turn holds one while a claim waits to be the next probe. It guards next.
-	turn    chan struct{}
-	next    time.Time
-	resting atomic.Int64
+	// lock is held by the claim that will be the next probe. It is a channel, for use in a select.
+	lock chan struct{}
+	// nextProbe is the earliest time for the next probe. lock guards it.
+	nextProbe time.Time
+	// waiting counts the claims in awaitRetry.
+	waiting atomic.Int64
 }
 
 func newHealth() *health {
-	return &health{renewals: prober{turn: make(chan struct{}, 1)}, others: prober{turn: make(chan struct{}, 1)}}
-}
-
-func (h *health) mark() tally {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.count
-}
-
-// failureSince returns the latest failure if there was one since a mark, and no answer.
-func (h *health) failureSince(mark tally) error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.count.answers != mark.answers || h.count.failures == mark.failures {
-		return nil
+	return &health{
+		renewalProbes: prober{lock: make(chan struct{}, 1)},
+		otherProbes:   prober{lock: make(chan struct{}, 1)},
 	}
-	return h.failure
 }
 
-// downFor is how long ago the present outage was noticed, or 0.
+// snapshot returns the counts so far, for a later call of record or failureSince.
+func (h *health) snapshot() requestCounts {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.counts
+}
+
+// failureSince returns the latest failure if, since the snapshot before, some request has failed and
+// none was answered. Otherwise it returns nil.
+func (h *health) failureSince(before requestCounts) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	answered := h.counts.answers != before.answers
+	failed := h.counts.failures != before.failures
+	if failed && !answered {
+		return h.lastFailure
+	}
+	return nil
+}
+
+// downFor returns how long ago the present outage was noticed, or 0 if the store is up.
 func (h *health) downFor() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.outage == nil {
 		return 0
 	}
-	return time.Since(h.outage.began)
+	return time.Since(h.outage.start)
 }
 
-// note learns from a request that has begun at a mark. A failure is not the store's if other
-// requests were answered meanwhile, or if the caller has cancelled it.
-func (h *health) note(ctx context.Context, begun tally, err error) {
+// record counts a request that has ended with err. An answer ends the outage, and a failure starts
+// one. ctx is the request's context, and before is the snapshot from when it was sent.
+func (h *health) record(ctx context.Context, before requestCounts, err error) {
+	if errors.Is(err, backend.ErrOverloaded) {
+		return // a Store finds that out without a request, so it says nothing about the server
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	switch {
-	case errors.Is(err, backend.ErrOverloaded): // a store knows that without asking
-	case !isOutage(err):
-		h.count.answers++
+	if !isOutage(err) {
+		h.counts.answers++
 		if h.outage != nil {
 			close(h.outage.over)
 			h.outage = nil
 		}
-	case h.count.answers == begun.answers && !errors.Is(ctx.Err(), context.Canceled):
-		h.count.failures++
-		h.failure = err
-		if h.outage == nil {
-			h.outage = &outage{began: time.Now(), over: make(chan struct{})}
-		}
+		return
+	}
+
+	othersAnswered := h.counts.answers != before.answers
+	cancelled := errors.Is(ctx.Err(), context.Canceled)
+	if othersAnswered || cancelled {
+		return // the failure does not show that the store is down
+	}
+	h.counts.failures++
+	h.lastFailure = err
+	if h.outage == nil {
+		h.outage = &outage{start: time.Now(), over: make(chan struct{})}
 	}
 }
 
-// rest holds back a claim that has failed, until the store is up or the claim is to be the probe.
-// One of few failing claims rests for timeout at most. rest reports false if ctx has ended first.
-func (h *health) rest(ctx context.Context, p *prober, timeout time.Duration) bool {
+// awaitRetry blocks a claim whose request has failed until it may retry. That is when:
+//   - the store is up,
+//   - the claim is the next probe of p, or
+//   - timeout has passed and only a few claims wait, which may each fail for a reason of its own.
+//
+// It returns ctx.Err() if ctx ends first.
+func (h *health) awaitRetry(ctx context.Context, p *prober, timeout time.Duration) error {
 	h.mu.Lock()
 	o := h.outage
 	h.mu.Unlock()
 	if o == nil {
-		return true
+		return nil
 	}
-	p.resting.Add(1)
-	defer p.resting.Add(-1)
-	for enough := time.After(timeout); ; {
+	p.waiting.Add(1)
+	defer p.waiting.Add(-1)
+	timedOut := time.After(timeout)
+	for {
 		select {
-		case p.turn <- struct{}{}:
-			return p.probe(ctx, o)
 		case <-o.over:
-			return true
-		case <-enough:
-			if p.resting.Load() <= fewFailing {
-				return true
+			return nil
+		case p.lock <- struct{}{}:
+			err := p.awaitProbeLocked(ctx, o)
+			<-p.lock
+			return err
+		case <-timedOut:
+			if p.waiting.Load() <= maxIsolatedFailures {
+				return nil
 			}
 		case <-ctx.Done():
-			return false
+			return ctx.Err()
 		}
 	}
 }
 
-// probe waits until the next probe is due, and gives up the turn.
-func (p *prober) probe(ctx context.Context, o *outage) bool {
-	defer func() { <-p.turn }()
-	if pause := time.Until(p.next); pause > 0 {
+// awaitProbeLocked waits until the next probe is due, and schedules the one after it. It returns
+// early if the outage o or ctx ends. The caller holds p.lock.
+func (p *prober) awaitProbeLocked(ctx context.Context, o *outage) error {
+	if delay := time.Until(p.nextProbe); delay > 0 {
 		select {
-		case <-time.After(pause):
+		case <-time.After(delay):
 		case <-o.over:
-			return true
+			return nil
 		case <-ctx.Done():
-			return false
+			return ctx.Err()
 		}
 	}
-	p.next = time.Now().Add(min(max(time.Since(o.began)/4, minProbePause), maxProbePause))
-	return true
-}
-
-// watched is a claim whose requests tell health how the store is.
-type watched struct {
-	Claim
-	health *health
-}
-
-func (w watched) Try(ctx context.Context) (Turn, error) {
-	begun := w.health.mark()
-	turn, err := w.Claim.Try(ctx)
-	w.health.note(ctx, begun, err)
-	return turn, err
-}
-
-func (w watched) Renew(ctx context.Context) (time.Duration, error) {
-	begun := w.health.mark()
-	lasts, err := w.Claim.Renew(ctx)
-	w.health.note(ctx, begun, err)
-	return lasts, err
-}
-
-func (w watched) Drop(ctx context.Context) error {
-	begun := w.health.mark()
-	err := w.Claim.Drop(ctx)
-	if !errors.Is(err, backend.ErrLost) { // a store may know without asking that there is nothing to drop
-		w.health.note(ctx, begun, err)
-	}
-	return err
+	interval := min(max(time.Since(o.start)/4, minProbeInterval), maxProbeInterval)
+	p.nextProbe = time.Now().Add(interval)
+	return nil
 }

@@ -9,32 +9,41 @@ import (
 
 // Keep implements backend.Keeper.
 func (l *lease) Keep(ctx context.Context, d time.Duration) error {
-	keeper, keeps := l.claim.Claim.(Keeper)
-	err := backend.ErrUnsupported
-	if b := l.backend; keeps {
-		limit := min(time.Until(l.Deadline()), max(b.cfg.common.ConnectWait, askLimit))
-		// A request that is cut off might take effect after the Unkeep that follows.
-		requests, stop := withGrace(ctx)
-		defer stop()
-		err = retry(requests, limit, b.dropping(l.timeout(), nil, func(ctx context.Context) error {
-			return l.use(ctx, func(ctx context.Context) error { return keeper.Keep(ctx, d) }, func() {})
-		}))
-	}
+	err := l.sendKeep(ctx, d)
 	if err == nil {
 		return nil
 	}
-	failure := l.backend.failure(ctx, "keep", l.request.Name, err)
+	failure := l.backend.opError(ctx, "keep", l.request.Name, err)
 	failure.MayRemain = isOutage(err)
 	return failure
 }
 
+// sendKeep asks the store to keep the name for d. It retries during an outage, but not beyond the
+// lease's deadline.
+func (l *lease) sendKeep(ctx context.Context, d time.Duration) error {
+	keeper, ok := l.claim.Claim.(Keeper)
+	if !ok {
+		return backend.ErrUnsupported
+	}
+	b := l.backend
+	timeout := min(time.Until(l.Deadline()), max(b.cfg.common.ConnectWait, adminTimeout))
+	// A request that is cancelled might take effect after the Unkeep that follows, so it may finish.
+	ctx, cancel := withGracePeriod(ctx)
+	defer cancel()
+	send := b.throttleRelease(l.requestTimeout(), nil, func(ctx context.Context) error {
+		return l.sendWhileHeld(ctx, func() error { return keeper.Keep(ctx, d) }, func() {})
+	})
+	return retry(ctx, timeout, send)
+}
+
 // Unkeep implements backend.Keeper.
 func (l *lease) Unkeep(ctx context.Context) error {
-	keeper, keeps := l.claim.Claim.(Keeper)
-	if !keeps {
+	keeper, ok := l.claim.Claim.(Keeper)
+	if !ok {
 		return nil
 	}
-	return l.backend.releaseError(ctx, l.request.Name, l.backend.retryDrop(ctx, func(ctx context.Context) error {
-		return l.alone(ctx, func() error { return keeper.Unkeep(ctx) })
-	}))
+	err := l.backend.retryRelease(ctx, func(ctx context.Context) error {
+		return l.withClaimLock(ctx, func() error { return keeper.Unkeep(ctx) })
+	})
+	return l.backend.releaseError(ctx, l.request.Name, err)
 }

@@ -1,7 +1,6 @@
 package driver
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -13,259 +12,192 @@ import (
 	"example.com/redlock/internal/shared/report"
 )
 
-// lease is a claim, and its validity once it has won. It has a timer and no goroutine.
+// leaseState is where a lease is in its life cycle. This file makes every transition:
+//
+//	from            to             by          when
+//	leaseAcquiring  leaseHeld      becomeHeld  the attempt has won
+//	leaseHeld       leaseLost      loseLocked  the validity has passed, or the store answers ErrLost
+//	leaseHeld       leaseReleased  endIfHeld   the holder calls Release
+//	leaseHeld       leaseMoved     endIfHeld   the holder calls Handle
+//
+// The last three states are final. The lease of a failed attempt never leaves leaseAcquiring.
+type leaseState uint8
+
+const (
+	leaseAcquiring leaseState = iota // only the attempt uses the lease
+	leaseHeld                        // the caller has it, and the timer renews it: see renew.go
+	leaseLost                        // its claim is released at expiry, or by an earlier Release
+	leaseReleased                    // its claim is released at once: see release.go
+	leaseMoved                       // it stays in the store for a takeover: see handle.go
+)
+
+// lease implements backend.Lease over one Claim. It has a timer, but no goroutine of its own.
+// A method whose name ends in Locked must be called with mu held.
 type lease struct {
 	backend *Backend
 	request backend.Request
-	claim   watched
-	token   fence.Token // set before the caller has the lease
-	// quiet keeps the Observer from hearing of the lease.
+	claim   monitoredClaim
+	// token is 0 until the claim wins. It does not change once the lease is held.
+	token fence.Token
+	// quiet hides the lease from the Observer.
 	quiet bool
-	// woken holds one if the claim has asked for a Try or a Renew.
+	// woken holds a signal from the claim's wake until a Try or a Renew answers it.
 	woken chan struct{}
-	// using holds one while a method of claim runs. It is taken before mu.
-	using chan struct{}
-	// gone runs Release once. released is what came of it.
-	gone     sync.Once
-	released error
+	// claimLock lets one method of claim run at a time. It is a channel, so that a context can end
+	// the wait for it. It is locked before mu.
+	claimLock chan struct{}
 
-	mu    sync.Mutex  // guards what follows, once the caller has the lease
-	timer *time.Timer // nil before. It runs tick, and after a loss the drop.
-	// until ends the validity, and expires the lease in the store. next begins a renewal.
-	until, expires, next monotime.Instant
-	// manual tells that only Extend renews.
-	manual bool
-	// retrying tells that the last renewal of tick has failed, and none has succeeded since.
-	retrying bool
-	// cutRenewal ends the renewal that tick has under way, and is nil if there is none.
-	cutRenewal func()
-	// ended is an ErrLost or ErrReleased once the lease is not held any more.
-	ended error
-	// trouble is why the last renewal has failed, or nil.
-	trouble error
+	releaseOnce sync.Once
+	// releaseErr is the result of the first Release. releaseOnce guards it.
+	releaseErr error
+
+	// mu guards the fields below. In leaseAcquiring the attempt sets the three instants without it.
+	mu    sync.Mutex
+	state leaseState
+	// endErr is nil until the state is final. Then it is an ErrLost or ErrReleased.
+	endErr error
+	// timer runs onTimer in leaseHeld, and the release of the claim in leaseLost.
+	timer *time.Timer
+
+	// expiry is the earliest instant at which the store may grant the lock to another claim,
+	// if its clock runs like ours.
+	expiry monotime.Instant
+	// validUntil is expiry less the margin for clock drift. The holder may act until then.
+	validUntil monotime.Instant
+	// renewAt is when the next renewal is due.
+	renewAt monotime.Instant
+
+	// noRenew turns the renewal off. Only the holder's calls of Extend move the expiry then.
+	noRenew bool
+	// renewalFailed is set if the timer's last renewal has failed, and no extension has succeeded since.
+	renewalFailed bool
+	// cancelRenewal cancels the timer's renewal in flight. It is nil if there is none.
+	cancelRenewal func()
+	// extendErr is the result of the last extension. It explains an expiry.
+	extendErr error
 }
 
-func (b *Backend) newLease(r backend.Request, newClaim func(backend.Request, func()) Claim) *lease {
-	l := &lease{backend: b, request: r, manual: r.NoRenew, woken: make(chan struct{}, 1), using: make(chan struct{}, 1)}
-	l.claim = watched{newClaim(r, l.wake), b.health}
+// newLease returns a lease in leaseAcquiring, with a new claim for r.
+func (b *Backend) newLease(r backend.Request, newClaim claimFunc) *lease {
+	l := &lease{
+		backend:   b,
+		request:   r,
+		noRenew:   r.NoRenew,
+		woken:     make(chan struct{}, 1),
+		claimLock: make(chan struct{}, 1),
+	}
+	l.claim = monitoredClaim{newClaim(r, l.wake), b.health}
 	return l
 }
 
-func (b *Backend) now() monotime.Instant {
-	if slept := b.clock.Check(); slept > 0 {
-		b.report.Suspended(slept)
-	}
-	return b.clock.Now()
+// becomeHeld moves a lease that was won to leaseHeld, and starts its timer.
+func (l *lease) becomeHeld() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.state = leaseHeld
+	l.timer = time.AfterFunc(report.WatchEvery, l.onTimer)
+	l.resetTimerLocked()
 }
 
+// checkHeld is checkHeldLocked for a caller that does not hold mu.
+func (l *lease) checkHeld() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.checkHeldLocked()
+}
+
+// checkHeldLocked returns nil if the lease is still held, and otherwise the reason why it is not.
+// A lease whose validity has passed is lost here, so that nothing depends on a punctual timer.
+func (l *lease) checkHeldLocked() error {
+	if l.state == leaseHeld && l.backend.now() >= l.validUntil {
+		l.loseLocked(expiredError(l.extendErr))
+	}
+	return l.endErr
+}
+
+// loseLocked moves a held lease to leaseLost, and informs the Observer and the holder.
+func (l *lease) loseLocked(cause error) {
+	err := l.backend.opError(context.Background(), "hold", l.request.Name, cause)
+	l.endLocked(leaseLost, err)
+	l.emit(backend.EventLost, 0, err)
+
+	// If an outage has let the lease expire, the release waits for the store like any retry.
+	var outageErr error
+	if errors.Is(cause, errExpired) && isOutage(l.extendErr) {
+		outageErr = l.extendErr
+	}
+	// The claim is not released before its expiry, because the holder may still be acting.
+	untilExpiry := l.expiry.Sub(l.backend.now())
+	l.timer = time.AfterFunc(untilExpiry, func() { _ = l.releaseClaimUnlessClosed(gracePeriod, outageErr) })
+
+	if l.request.Lost != nil {
+		go l.request.Lost(err) // on its own goroutine: it may use the lease, and we hold mu
+	}
+}
+
+// endIfHeld moves a held lease to final, which is leaseReleased or leaseMoved, and sends nothing.
+// It returns the state that it has found. If that is not leaseHeld, err says why the lease has ended.
+func (l *lease) endIfHeld(final leaseState) (found leaseState, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.checkHeldLocked(); err != nil {
+		return l.state, err
+	}
+	l.endLocked(final, backend.ErrReleased)
+	return leaseHeld, nil
+}
+
+// endLocked moves a held lease to a final state, and stops its renewal. Later calls get err.
+func (l *lease) endLocked(final leaseState, err error) {
+	l.state = final
+	l.endErr = err
+	l.timer.Stop()
+	if l.cancelRenewal != nil {
+		// A renewal in flight has claimLock. If it hangs, it must not hold up the release for long.
+		time.AfterFunc(gracePeriod, l.cancelRenewal)
+	}
+}
+
+// recordGrant records that the store has granted the lock for lasts, in answer to a request that
+// was sent at sent. The time counts from the send. The store starts to count later, so the holder's
+// validity ends before the store's lease. The caller holds mu, or the lease is in leaseAcquiring.
+func (l *lease) recordGrant(sent monotime.Instant, lasts time.Duration) {
+	lasts = min(lasts, l.request.TTL)
+	l.expiry = max(l.expiry, sent.Add(lasts))
+	l.validUntil = l.expiry.Add(-l.driftMargin())
+	l.renewAt = sent.Add(lasts / 3)
+}
+
+// driftMargin returns the part of the TTL that is set aside, because the store's clock may run faster than ours.
+func (l *lease) driftMargin() time.Duration {
+	return l.backend.cfg.common.Drift.Margin(l.request.TTL)
+}
+
+// hasMinValidity reports whether enough is left of a lease in leaseAcquiring to return it to the caller.
+func (l *lease) hasMinValidity() bool {
+	return l.validUntil.Sub(l.backend.now()) >= l.request.MinValidity
+}
+
+// requestTimeout returns the timeout of one request for this lease.
+func (l *lease) requestTimeout() time.Duration { return l.backend.cfg.requestTimeout(l.request.TTL) }
+
+// emit reports an event of this lease to the Observer, unless the lease is quiet.
 func (l *lease) emit(kind backend.EventKind, took time.Duration, err error) {
 	if !l.quiet {
 		l.backend.report.Event(backend.Event{Kind: kind, Name: l.request.Name, Token: l.token, Took: took, Err: err})
 	}
 }
 
-// prolong takes in what the store has promised. The time counts from the send: the store starts
-// later, so the holder's term ends first.
-func (l *lease) prolong(sent monotime.Instant, lasts time.Duration) {
-	lasts = min(lasts, l.request.TTL)
-	l.expires = max(l.expires, sent.Add(lasts))
-	l.until = l.expires.Add(-l.backend.cfg.common.Drift.Margin(l.request.TTL))
-	l.next = sent.Add(lasts / 3)
-}
-
-// hold begins the life of a lease that was won.
-func (l *lease) hold() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.timer = time.AfterFunc(report.WatchEvery, l.tick)
-	l.arm()
-}
-
-func (l *lease) wake() {
-	select {
-	case l.woken <- struct{}{}:
-	default: // nobody has looked since the last time
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.timer != nil {
-		l.arm()
-	}
-}
-
-// wakeAfter is how long a holder lets a wake rest. One that was meant for the wait costs nothing
-// then if the hold is brief.
-const wakeAfter = 20 * time.Millisecond
-
-// arm sets the timer of a lease that is held. mu is held.
-func (l *lease) arm() {
-	if l.ended != nil {
-		return
-	}
-	now := l.backend.clock.Now()
-	due := min(l.until, now.Add(report.WatchEvery))
-	if l.renews() {
-		if len(l.woken) > 0 && !l.retrying { // a store that wakes at every failure must not hasten the retries
-			l.next = min(l.next, now.Add(wakeAfter))
-		}
-		due = min(due, l.next)
-	}
-	l.backend.clock.StartTimer(due, func(d time.Duration) { l.timer.Reset(d) })
-}
-
-func (l *lease) renews() bool {
-	return !l.manual && l.cutRenewal == nil && l.backend.closing.Err() == nil
-}
-
-// tick ends the lease or renews it. The timer goes on meanwhile, so a store that hangs delays no loss.
-func (l *lease) tick() {
-	if l.check(nil) != nil {
-		return
-	}
-	l.mu.Lock()
-	due := l.renews() && l.backend.now() >= l.next
-	ctx, retrying := l.backend.life, l.retrying
-	if due {
-		ctx, l.cutRenewal = context.WithCancel(ctx)
-	}
-	l.arm()
-	l.mu.Unlock()
-	if !due {
-		return
-	}
-	if health := l.backend.health; retrying {
-		health.rest(ctx, &health.renewals, l.timeout()) // ctx ends only after the lease
-	}
-	err := l.Extend(ctx)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err != nil {
-		now := l.backend.now()
-		l.retrying, l.next = true, now.Add(l.retryPause(now))
-	}
-	l.cutRenewal()
-	l.cutRenewal = nil
-	l.arm()
-}
-
-// retryPause is the pause after a renewal that has failed. It shrinks as the end comes near, but
-// not so far that many leases would fill the processor just when their contexts must end. mu is held.
-func (l *lease) retryPause(now monotime.Instant) time.Duration {
-	return min(max(l.until.Sub(now)/16, l.request.TTL/100, time.Millisecond), time.Second)
-}
-
-// check returns why the lease is not held, or nil. If it is held it runs change, unless nil, with mu.
-func (l *lease) check(change func()) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.ended == nil && l.backend.now() >= l.until {
-		l.lose(passed(l.trouble))
-	}
-	ended := l.ended
-	if ended == nil && change != nil {
-		change()
-	}
-	return ended
-}
-
-// end stops the work for a lease that is held. A renewal that hangs must not hold up the drop. mu is held.
-func (l *lease) end(why error) {
-	l.ended = why
-	l.timer.Stop()
-	if l.cutRenewal != nil {
-		time.AfterFunc(grace, l.cutRenewal)
-	}
-}
-
-// lose ends a lease that is held. mu is held, so Lost gets a goroutine: it may use the lease.
-// Nothing is dropped before the lease's time is over, because the holder may still be acting.
-func (l *lease) lose(why error) {
-	err := l.backend.failure(context.Background(), "hold", l.request.Name, why)
-	l.end(err)
-	l.emit(backend.EventLost, 0, err)
-	var trouble error
-	if errors.Is(why, errPassed) && isOutage(l.trouble) {
-		trouble = l.trouble
-	}
-	l.timer = time.AfterFunc(l.expires.Sub(l.backend.now()), func() { _ = l.giveBack(grace, trouble) })
-	if l.request.Lost != nil {
-		go l.request.Lost(err)
-	}
-}
-
-// use runs a method of the claim while the lease is held. It calls done, with mu, if the method
-// has succeeded in time.
-func (l *lease) use(ctx context.Context, method func(context.Context) error, done func()) error {
-	err := l.alone(ctx, func() error {
-		if err := l.check(nil); err != nil {
-			return err
-		}
-		return method(ctx)
-	})
-	_ = l.check(func() {
-		if errors.Is(err, backend.ErrLost) {
-			l.lose(err)
-		} else if err == nil {
-			done()
-		}
-	})
-	return cmp.Or(l.check(nil), err)
-}
-
-// Extend implements backend.Lease.
-func (l *lease) Extend(ctx context.Context) error {
-	b := l.backend
-	begun := b.now()
-	err := within(ctx, l.timeout(), l.renew)
-	held := l.check(func() { l.trouble = err }) == nil
-	err = b.explain(ctx, "extend", l.request.Name, err)
-	switch {
-	case err == nil:
-		l.emit(backend.EventExtended, b.now().Sub(begun), nil)
-	case held:
-		l.emit(backend.EventExtendFailed, b.now().Sub(begun), err)
-	}
-	return err
-}
-
-// renew is one renewal.
-func (l *lease) renew(ctx context.Context) error {
-	var lasts time.Duration
-	sent := l.backend.now()
-	return l.use(ctx, func(ctx context.Context) (err error) {
-		select {
-		case <-l.woken: // only a request that is sent after a wake answers it
-		default:
-		}
-		lasts, err = l.claim.Renew(ctx)
-		return err
-	}, func() {
-		l.retrying = false
-		l.prolong(sent, lasts)
-		l.arm()
-	})
-}
-
-// timeout is how long one request of the lease is waited for.
-func (l *lease) timeout() time.Duration { return l.backend.cfg.timeout(l.request.TTL) }
-
-// StopRenewal implements backend.Lease.
-func (l *lease) StopRenewal() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.manual = true
-}
-
 // Token implements backend.Lease.
 func (l *lease) Token() fence.Token { return l.token }
 
-// TokenByClock implements backend.Lease. It is about nodes of a quorum.
+// TokenByClock implements backend.Lease. Only a token of Redis nodes can depend on a clock in that way.
 func (l *lease) TokenByClock() bool { return false }
 
 // Deadline implements backend.Lease.
 func (l *lease) Deadline() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.backend.now() // a suspension moves it
-	return l.backend.clock.Time(l.until)
+	l.backend.now() // notices a suspension of the machine, which brings the deadline forward
+	return l.backend.clock.Time(l.validUntil)
 }

@@ -8,145 +8,169 @@ import (
 	"time"
 )
 
-// lane is a kind of request. Each has its own bound, so no kind can crowd out another.
-type lane int
+// requestClass is a kind of request. Each class has its own limit, so none can starve another.
+type requestClass int
 
 const (
-	// newcomers are the first tries of callers, and retries those after an outage.
-	newcomers lane = iota
-	retries
-	// waiters are the tries of callers with a place in line.
-	waiters
-	// drops end a lease or a place, or change how long a name is kept.
-	drops
-	// holders are the tries of a claim that has the name already, and those of the doctor. They have
-	// no bound. Nor have renewals, which do not come to the gate at all.
-	holders
+	// classNew is the first try of a caller.
+	classNew requestClass = iota
+	// classRetry is a further try of a caller that has met an outage before it had a place in line.
+	classRetry
+	// classWaiter is a try of a caller that has a place in line.
+	classWaiter
+	// classRelease removes a lease or a place, or changes how long a name is kept.
+	classRelease
+	// classUnlimited has no limit. It is for a claim that already has the lock, a takeover and Doctor.
+	// Extensions of a held lease have no class, because they bypass the limiter altogether.
+	classUnlimited
 )
 
-// wider is how many times the bound of newcomers is that of waiters and of drops. These must keep
-// up with the places and leases that newcomers add.
-const wider = 4
+// followUpFactor is the limit of classWaiter and of classRelease, as a multiple of that of classNew.
+// These two must keep up with the places and leases that new callers add.
+const followUpFactor = 4
 
-var errQueued = fmt.Errorf("%w: too many others are under way", ErrUnsent)
+// errQueueTimeout means that the context of a request ended while it was still queued in the limiter.
+var errQueueTimeout = fmt.Errorf("%w: too many others are under way", ErrUnsent)
 
-// gate bounds the requests under way.
-type gate struct {
-	lanes  [holders]slots
-	health *health
+// unsentError is the error of a queued request that was given up because the store is down. It
+// wraps the failure of another request, and ErrUnsent.
+type unsentError struct{ error }
+
+func (e unsentError) Unwrap() []error { return []error{e.error, ErrUnsent} }
+
+// limiter bounds the number of requests in flight, for each class. The others wait in a queue.
+type limiter struct {
+	classes [classUnlimited]semaphore
+	health  *health
 }
 
-func newGate(tries int, h *health) *gate {
-	return &gate{health: h, lanes: [holders]slots{
-		newcomers: {free: tries}, retries: {free: tries}, waiters: {free: wider * tries}, drops: {free: wider * tries},
-	}}
+// newLimiter returns a limiter that allows maxTries requests of classNew at a time.
+func newLimiter(maxTries int, h *health) *limiter {
+	return &limiter{
+		health: h,
+		classes: [classUnlimited]semaphore{
+			classNew:     {free: maxTries},
+			classRetry:   {free: maxTries},
+			classWaiter:  {free: followUpFactor * maxTries},
+			classRelease: {free: followUpFactor * maxTries},
+		},
+	}
 }
 
-// send runs request when it is its turn. The timeout counts from then on, because a wait behind
-// others says nothing of the store. The error of a request that has not run is an ErrUnsent.
-func (g *gate) send(ctx context.Context, l lane, timeout time.Duration, request func(context.Context) error) error {
-	return g.pass(ctx, l, timeout, func() error { return within(ctx, timeout, request) })
+// runWithTimeout is run for a request that ends with ctx, or after timeout. The timeout starts when
+// the request has a slot, because time in the queue says nothing about the store.
+func (lim *limiter) runWithTimeout(ctx context.Context, class requestClass, timeout time.Duration, request requestFunc) error {
+	return lim.run(ctx, class, timeout, func() error { return callWithTimeout(ctx, timeout, request) })
 }
 
-// pass is send for a request with a context of its own. ctx bounds only the wait.
-func (g *gate) pass(ctx context.Context, l lane, timeout time.Duration, request func() error) error {
-	if l == holders {
+// run calls request as soon as its class has a free slot. ctx and timeout bound only the wait for
+// the slot: see awaitSlot. The error wraps ErrUnsent if request was not called.
+func (lim *limiter) run(ctx context.Context, class requestClass, timeout time.Duration, request func() error) error {
+	if class == classUnlimited {
 		return request()
 	}
-	s := &g.lanes[l]
-	if t := s.take(ctx); t != nil {
-		if err := g.await(ctx, t, timeout); err != nil && s.leave(t) {
-			return err
+	s := &lim.classes[class]
+	queued := s.acquireOrEnqueue(ctx)
+	if queued != nil {
+		if err := lim.awaitSlot(ctx, queued, timeout); err != nil {
+			removed := s.cancel(queued)
+			if removed {
+				return err
+			}
+			// The request has got a slot at the last moment, and uses it.
 		}
 	}
-	began := time.Now()
-	defer func() { s.release(time.Since(began)) }()
+	start := time.Now()
+	defer func() { s.release(time.Since(start)) }()
 	return request()
 }
 
-// await waits for a slot. It gives up when ctx ends, or when for a whole timeout requests have
-// failed and none was answered.
-func (g *gate) await(ctx context.Context, t *ticket, timeout time.Duration) error {
+// awaitSlot waits until q has a slot. A long queue alone is no reason to give up. It gives up when
+// ctx ends, or when the store is down: for a whole timeout, requests have failed and none was answered.
+func (lim *limiter) awaitSlot(ctx context.Context, q *queuedRequest, timeout time.Duration) error {
 	for ctx.Err() == nil {
-		since := g.health.mark()
+		before := lim.health.snapshot()
 		select {
-		case <-t.served:
+		case <-q.ready:
 			return nil
 		case <-ctx.Done():
 		case <-time.After(timeout):
 		}
-		if err := g.health.failureSince(since); err != nil {
-			return heldBack{err}
+		if err := lim.health.failureSince(before); err != nil {
+			return unsentError{err}
 		}
 	}
-	return errQueued
+	return errQueueTimeout
 }
 
-// heldBack is the failure of another request, which stands for one that was not sent.
-type heldBack struct{ error }
-
-func (e heldBack) Unwrap() []error { return []error{e.error, ErrUnsent} }
-
-// slots is the bound of one lane, and the queue before it.
-type slots struct {
-	mu    sync.Mutex // guards what follows, and ticket.place
+// semaphore has the slots of one class, and the queue of requests that wait for one.
+type semaphore struct {
+	mu sync.Mutex // guards the fields below, and queuedRequest.elem
+	// free is the number of unused slots. It is 0 unless the queue is empty.
 	free  int
-	queue list.List // of *ticket
-	// took is about how long a request has taken lately.
-	took time.Duration
+	queue list.List // of *queuedRequest, oldest first
+	// latency is a moving average of the time for which a request has used its slot.
+	latency time.Duration
 }
 
-// ticket is a request in a queue.
-type ticket struct {
-	deadline time.Time     // zero if there is none
-	place    *list.Element // nil once served is closed
-	served   chan struct{}
+// queuedRequest is a request that waits for a slot.
+type queuedRequest struct {
+	// deadline is that of the request's context, or zero if it has none.
+	deadline time.Time
+	// elem is the request's element of the queue. It is nil once the request has a slot.
+	elem *list.Element
+	// ready is closed when the request gets a slot.
+	ready chan struct{}
 }
 
-// take takes a slot and returns nil, or returns a ticket for one.
-func (s *slots) take(ctx context.Context) *ticket {
+// acquireOrEnqueue takes a free slot and returns nil. If none is free, it queues a request and returns it.
+func (s *semaphore) acquireOrEnqueue(ctx context.Context) *queuedRequest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.free > 0 {
 		s.free--
 		return nil
 	}
-	t := &ticket{served: make(chan struct{})}
-	t.deadline, _ = ctx.Deadline()
-	t.place = s.queue.PushBack(t)
-	return t
+	q := &queuedRequest{ready: make(chan struct{})}
+	q.deadline, _ = ctx.Deadline()
+	q.elem = s.queue.PushBack(q)
+	return q
 }
 
-// leave takes a ticket out of the queue. It reports false if the ticket has got a slot meanwhile.
-func (s *slots) leave(t *ticket) bool {
+// cancel removes q from the queue. It returns false if q has got a slot meanwhile, which the caller
+// must then release.
+func (s *semaphore) cancel(q *queuedRequest) (removed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if t.place != nil {
-		s.queue.Remove(t.place)
+	if q.elem == nil {
+		return false
 	}
-	return t.place != nil
+	s.queue.Remove(q.elem)
+	return true
 }
 
-// release passes on the slot of a request that has taken so long.
-func (s *slots) release(took time.Duration) {
+// release frees a slot that was used for took, or passes it to a queued request.
+func (s *semaphore) release(took time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.took = (3*s.took + took) / 4
+	s.latency = (3*s.latency + took) / 4
 	if s.queue.Len() == 0 {
 		s.free++
 		return
 	}
-	t := s.queue.Remove(s.next()).(*ticket)
-	t.place = nil
-	close(t.served)
+	q := s.queue.Remove(s.nextLocked()).(*queuedRequest)
+	q.elem = nil
+	close(q.ready)
 }
 
-// next is the first in the queue with time enough for a request, or else the last. Under overload
-// the very first is always near its deadline: if such were served, all would be too late. mu is held.
-func (s *slots) next() *list.Element {
-	enough := time.Now().Add(2 * s.took)
+// nextLocked picks the request that gets the next slot: the oldest that can still finish before its
+// deadline, or else the newest. Plain first-in, first-out fails under overload. The oldest request
+// is then always close to its deadline, so every request would be served too late.
+func (s *semaphore) nextLocked() *list.Element {
+	finish := time.Now().Add(2 * s.latency)
 	for e := s.queue.Front(); e != nil; e = e.Next() {
-		if deadline := e.Value.(*ticket).deadline; deadline.IsZero() || deadline.After(enough) {
+		deadline := e.Value.(*queuedRequest).deadline
+		if deadline.IsZero() || deadline.After(finish) {
 			return e
 		}
 	}

@@ -1,7 +1,6 @@
 package driver
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -9,127 +8,122 @@ import (
 	"example.com/redlock/backend"
 )
 
-// releaseLimit is how long Release waits for the store. It goes on in the background then.
-const releaseLimit = 2500 * time.Millisecond
+// releaseTimeout is how long Release waits for the store. The release goes on in the background then.
+const releaseTimeout = 2500 * time.Millisecond
 
-// letGo ends a lease that is held, and otherwise returns why it is not.
-func (l *lease) letGo() error {
-	return l.check(func() { l.end(backend.ErrReleased) })
-}
-
-// Release implements backend.Lease. It does not look at ctx: a caller that is being cancelled
-// wants its lock given back all the same.
+// Release implements backend.Lease. It ignores ctx, because a caller that is being cancelled still
+// wants its lock released.
 func (l *lease) Release(context.Context) error {
-	begun := time.Now()
-	held, err := l.release()
-	if held {
-		l.emit(backend.EventReleased, time.Since(begun), err)
+	start := time.Now()
+	wasHeld, err := l.release()
+	if wasHeld {
+		l.emit(backend.EventReleased, time.Since(start), err)
 	}
 	return err
 }
 
-// release is Release without its event. held tells that this call has ended the lease.
-func (l *lease) release() (held bool, _ error) {
-	l.gone.Do(func() {
-		switch err := l.letGo(); {
-		case err == nil:
-			held = true
-			l.released = l.backend.releaseError(context.Background(), l.request.Name, l.giveBack(releaseLimit, nil))
-		case errors.Is(err, backend.ErrLost):
-			l.released = err
-			if l.timer.Stop() { // the holder has stopped, so the others need not wait
-				_ = l.giveBack(grace, nil)
+// release is Release without the event. wasHeld reports whether this very call has ended the lease.
+// Every later call returns the error of the first.
+func (l *lease) release() (wasHeld bool, err error) {
+	l.releaseOnce.Do(func() {
+		found, endErr := l.endIfHeld(leaseReleased)
+		switch found {
+		case leaseHeld:
+			wasHeld = true
+			err := l.releaseClaimUnlessClosed(releaseTimeout, nil)
+			l.releaseErr = l.backend.releaseError(context.Background(), l.request.Name, err)
+		case leaseLost:
+			l.releaseErr = endErr
+			// The timer would release the claim at its expiry. The holder has stopped acting, so the
+			// waiters need not wait that long.
+			wasPending := l.timer.Stop()
+			if wasPending {
+				_ = l.releaseClaimUnlessClosed(gracePeriod, nil)
 			}
-		default: // Handle has moved it
+		case leaseMoved:
+			// The lease belongs to the owner of the handle now.
 		}
 	})
-	return held, l.released
+	return wasHeld, l.releaseErr
 }
 
-// giveBack is drop as a chore of its own.
-func (l *lease) giveBack(limit time.Duration, trouble error) error {
-	if !l.backend.begin() {
+// releaseClaimUnlessClosed is releaseClaim for a caller that Close does not wait for yet. Once Close
+// has started, it only closes the claim and returns ErrClosed. The lease expires in the store then.
+func (l *lease) releaseClaimUnlessClosed(timeout time.Duration, outageErr error) error {
+	if err := l.backend.track(); err != nil {
 		l.closeClaim()
-		return backend.ErrClosed
+		return err
 	}
-	defer l.backend.chores.Done()
-	return l.drop(limit, trouble)
+	defer l.backend.inFlight.Done()
+	return l.releaseClaim(timeout, outageErr)
 }
 
-func (b *Backend) releaseError(ctx context.Context, name string, err error) error {
-	if err == nil {
-		return nil
-	}
-	failure := b.failure(ctx, "release", name, err)
-	failure.MayRemain = !errors.Is(err, backend.ErrLost)
-	return failure
-}
-
-// drop removes the claim and closes it. After limit it returns the outage, and goes on for a TTL.
-// Its caller is a chore. trouble is nil unless an outage has ended the lease.
-func (l *lease) drop(limit time.Duration, trouble error) error {
-	b, drop, timeout := l.backend, dropper(l.claim), l.timeout()
-	try := b.dropping(timeout, trouble, func(ctx context.Context) error {
-		return l.alone(ctx, func() error { return drop(ctx) })
+// releaseClaim removes the claim's lease or place from the store, and closes the claim. If an outage
+// outlasts timeout, it returns that error and retries in the background for a TTL. By then the claim
+// has expired anyway.
+//
+// outageErr is nil unless an outage has ended the lease. The caller must be counted in Backend.inFlight.
+func (l *lease) releaseClaim(timeout time.Duration, outageErr error) error {
+	b := l.backend
+	drop := idempotentDrop(l.claim)
+	requestTimeout := l.requestTimeout()
+	send := b.throttleRelease(requestTimeout, outageErr, func(ctx context.Context) error {
+		return l.withClaimLock(ctx, func() error { return drop(ctx) })
 	})
-	err := retry(b.life, limit, try)
+	err := retry(b.closed, timeout, send)
 	if !isOutage(err) {
 		l.closeClaim()
 		return err
 	}
-	b.chores.Go(func() {
-		_ = retry(b.life, l.request.TTL+timeout, try)
+	b.inFlight.Go(func() {
+		_ = retry(b.closed, l.request.TTL+requestTimeout, send)
 		l.closeClaim()
 	})
 	return err
 }
 
-// dropping returns a request of the lane of drops, for retry. It rests before each repetition, and
-// also before its first run if the claim has failed already, with the error trouble.
-func (b *Backend) dropping(timeout time.Duration, trouble error, request func(context.Context) error) func(context.Context) error {
+// throttleRelease wraps request for use with retry. Each call of the result goes through the limiter
+// in classRelease, and has the given timeout. A call that follows a failure first waits until the
+// store is up or a probe is due. lastErr is the failure that precedes the first call, or nil.
+func (b *Backend) throttleRelease(timeout time.Duration, lastErr error, request requestFunc) requestFunc {
 	return func(ctx context.Context) error {
-		if trouble == nil || b.health.rest(ctx, &b.health.others, timeout) {
-			trouble = b.gate.send(ctx, drops, timeout, request)
+		if lastErr != nil {
+			if err := b.health.awaitRetry(ctx, &b.health.otherProbes, timeout); err != nil {
+				return lastErr // it says more than the end of ctx
+			}
 		}
-		return trouble
+		lastErr = b.limiter.runWithTimeout(ctx, classRelease, timeout, request)
+		return lastErr
 	}
 }
 
-// retryDrop repeats a drop that does not go on in the background.
-func (b *Backend) retryDrop(ctx context.Context, drop func(context.Context) error) error {
-	return retry(ctx, askLimit, b.dropping(askLimit/2, nil, drop))
+// retryRelease sends request, and retries it during an outage for adminTimeout at most. Unlike
+// releaseClaim it leaves nothing running in the background.
+func (b *Backend) retryRelease(ctx context.Context, request requestFunc) error {
+	return retry(ctx, adminTimeout, b.throttleRelease(adminTimeout/2, nil, request))
 }
 
-// dropper returns Drop for repeated use. A claim that is gone after an outage was dropped by the
-// request whose answer was lost.
-func dropper(c Claim) func(context.Context) error {
-	unsure := false
+// idempotentDrop returns c.Drop in a form that can be retried. An ErrLost counts as success on a
+// retry, because an earlier request whose answer was lost may have removed the claim.
+func idempotentDrop(c Claim) requestFunc {
+	isRetry := false
 	return func(ctx context.Context) error {
 		err := c.Drop(ctx)
-		if unsure && errors.Is(err, backend.ErrLost) {
+		if isRetry && errors.Is(err, backend.ErrLost) {
 			return nil
 		}
-		unsure = true
+		isRetry = true
 		return err
 	}
 }
 
-// alone runs do when no other method of the claim runs, unless the store is closed.
-func (l *lease) alone(ctx context.Context, do func() error) error {
-	select {
-	case l.using <- struct{}{}:
-		defer func() { <-l.using }()
-	case <-ctx.Done():
-		return cmp.Or(context.Cause(l.backend.life), ctx.Err())
+// releaseError returns the caller's error for a release that has ended with err, or nil for nil.
+// The lock may remain in the store, unless the store has said that it is gone.
+func (b *Backend) releaseError(ctx context.Context, name string, err error) error {
+	if err == nil {
+		return nil
 	}
-	if err := context.Cause(l.backend.life); err != nil {
-		return err
-	}
-	return do()
-}
-
-func (l *lease) closeClaim() {
-	l.using <- struct{}{}
-	defer func() { <-l.using }()
-	l.claim.Close()
+	failure := b.opError(ctx, "release", name, err)
+	failure.MayRemain = !errors.Is(err, backend.ErrLost)
+	return failure
 }

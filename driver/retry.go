@@ -6,38 +6,55 @@ import (
 	"time"
 )
 
-// backoff is the pause after so many failures in a row: at random, from 8 ms to half a second.
-func backoff(failures int) time.Duration {
-	d := 8 * time.Millisecond << min(failures, 5)
+// gracePeriod is how long a caller that gives up still waits for its request in flight, and then
+// for the undo. Cancelling at once is worse: the request might take effect after its undo.
+const gracePeriod = 500 * time.Millisecond
+
+// requestFunc sends one request to the store.
+type requestFunc func(context.Context) error
+
+// backoff returns a random delay that doubles with n: 8 to 16 ms for 0, and 256 to 512 ms from 5 on.
+func backoff(n int) time.Duration {
+	d := 8 * time.Millisecond << min(n, 5)
 	return d + rand.N(d)
 }
 
-// retry repeats do during an outage, until ctx ends or limit is over.
-func retry(ctx context.Context, limit time.Duration, do func(context.Context) error) error {
-	end := time.Now().Add(limit)
-	ctx, cancel := context.WithDeadline(ctx, end)
+// retry calls request until its result is no outage, ctx ends or timeout is over. It backs off
+// between the calls, and returns the last result.
+func retry(ctx context.Context, timeout time.Duration, request requestFunc) error {
+	deadline := time.Now().Add(timeout)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	for failures := 0; ; failures++ {
-		err := do(ctx)
-		pause := backoff(failures)
-		if !isOutage(err) || pause >= time.Until(end) || !sleep(ctx, pause) {
+		err := request(ctx)
+		if !isOutage(err) {
+			return err
+		}
+		delay := backoff(failures)
+		if delay >= time.Until(deadline) {
+			return err
+		}
+		select {
+		case <-time.After(delay):
+		case <-ctx.Done():
 			return err
 		}
 	}
 }
 
-// sleep reports whether d has passed before ctx has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-func within(ctx context.Context, timeout time.Duration, do func(context.Context) error) error {
+// callWithTimeout calls request with a context that ends after timeout, or with ctx.
+func callWithTimeout(ctx context.Context, timeout time.Duration, request requestFunc) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return do(ctx)
+	return request(ctx)
+}
+
+// withGracePeriod returns a context that ends a gracePeriod after ctx, and a function that ends it at once.
+func withGracePeriod(ctx context.Context) (context.Context, func()) {
+	delayed, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(gracePeriod, cancel) })
+	return delayed, func() {
+		stop()
+		cancel()
+	}
 }

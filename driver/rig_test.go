@@ -194,7 +194,7 @@ func (c stingyClaim) Renew(ctx context.Context) (time.Duration, error) {
 	return c.store.byRenew, err
 }
 
-// boundTries lets only n tries of a lane be under way.
+// boundTries lets only n tries of a class be in flight.
 func (r *rig) boundTries(n int) {
 	r.config.MaxTries = n
 	r.b = driver.New(r.store, r.config)

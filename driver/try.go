@@ -1,0 +1,151 @@
+package driver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"example.com/redlock/backend"
+)
+
+// errWonTooLate means that the store granted the lock, but less than MinValidity was left of it.
+// It counts as an outage, so the attempt tries again.
+var errWonTooLate = errors.New("too little of the TTL was left")
+
+// try asks the store for the lock once, and leaves the result in a.turn and a.err. queueCtx bounds
+// the wait in the limiter. The request itself is cancelled a grace period after waitCtx ends.
+func (a *attempt) try(queueCtx, waitCtx context.Context) {
+	start := time.Now()
+	timeout := a.lease.requestTimeout()
+	if a.inOutage() {
+		var cancel func()
+		queueCtx, cancel = context.WithDeadline(queueCtx, a.outageDeadline())
+		defer cancel()
+		// The request may have to connect and log in first, so it gets up to twice the time.
+		timeout = min(max(time.Until(a.outageDeadline()), timeout), 2*timeout)
+	}
+
+	a.tries++
+	previousTurn := a.turn
+	cancelled := false
+	err := a.backend.limiter.run(queueCtx, a.tryClass(), timeout, func() error {
+		ctx, cancel := withGracePeriod(waitCtx)
+		defer cancel()
+		err := callWithTimeout(ctx, timeout, a.sendTry)
+		cancelled = ctx.Err() != nil
+		return err
+	})
+
+	neverSent := err == errQueueTimeout
+	abandoned := cancelled || neverSent
+	switch {
+	case abandoned && isOutage(err) && a.err != nil:
+		// We gave this try up ourselves, so it says nothing about the store. The caller is better
+		// served by the result of the try before, which stays in a.err.
+		a.turn = previousTurn
+	case neverSent:
+		a.err = rejectedError{backend.ErrOverloaded}
+	default:
+		a.err = err
+	}
+	a.updateOutage(start, timeout)
+	a.emitFailedTry(start)
+}
+
+// tryClass returns the limiter's class for the next try. A new caller that has met an outage moves
+// to classRetry, so that names whose requests hang cannot use up the slots of classNew.
+func (a *attempt) tryClass() requestClass {
+	if a.class == classNew && a.inOutage() {
+		return classRetry
+	}
+	return a.class
+}
+
+// updateOutage starts, continues or ends the attempt's outage, according to a.err. The try that
+// set a.err began at start, and its request had the given timeout.
+func (a *attempt) updateOutage(start time.Time, timeout time.Duration) {
+	if !isOutage(a.err) {
+		a.failures = 0
+		return
+	}
+	a.failures++
+	if a.failures == 1 {
+		// The outage is dated back, but only by time in which the store did not answer. Time in the
+		// queue behind other callers does not count, nor does time in which this process was stopped.
+		unanswered := min(time.Since(start), a.backend.health.downFor()+timeout)
+		a.outageStart = time.Now().Add(-unanswered)
+	}
+}
+
+// emitFailedTry reports a failed try to the Observer, if it was the first or has met an outage.
+// The later tries of a waiter only renew its place, and are not reported. Nor is a takeover.
+func (a *attempt) emitFailedTry(start time.Time) {
+	if a.err == nil || a.isResume || !a.backend.report.Observed() {
+		return
+	}
+	if a.tries == 1 || a.inOutage() {
+		a.lease.emit(backend.EventAttemptLost, time.Since(start), a.currentError(context.Background()))
+	}
+}
+
+// sendTry calls Claim.Try. It returns nil if the claim has won with at least MinValidity left, and
+// an ErrHeld if the claim has to wait.
+func (a *attempt) sendTry(ctx context.Context) error {
+	l := a.lease
+	if l.token != 0 {
+		// An earlier try has won, but too late, and its extension has failed.
+		return a.extendLateWin(ctx)
+	}
+	sent := a.backend.now()
+	a.claimSent = true
+	turn, err := l.claim.Try(ctx)
+	a.turn = turn
+	if errors.Is(err, backend.ErrOverloaded) {
+		return rejectedError{err}
+	}
+	if err != nil {
+		return err
+	}
+	if turn.Token == 0 {
+		a.class = classWaiter
+		return heldError(turn.Wait)
+	}
+
+	a.class = classUnlimited
+	l.token = turn.Token
+	l.recordGrant(sent, turn.Lasts)
+	if !l.hasMinValidity() {
+		return a.extendLateWin(ctx)
+	}
+	return nil
+}
+
+// extendLateWin extends a lease that was won with less than MinValidity left. That happens if the
+// answer was slow, or if the lease is bound to a session that was last renewed a while ago.
+// It returns nil if enough is left afterwards.
+func (a *attempt) extendLateWin(ctx context.Context) error {
+	l := a.lease
+	r := &l.request
+	sent := a.backend.now()
+	lasts, err := l.claim.Renew(ctx)
+	if errors.Is(err, backend.ErrLost) && !a.isResume {
+		// The lease ended before the caller had it, so the attempt starts over with a new claim.
+		_ = l.releaseClaim(gracePeriod, nil)
+		a.startClaim(*r)
+		a.class = classNew
+		return errWonTooLate
+	}
+	if err != nil {
+		return err
+	}
+	if lasts-l.driftMargin() < r.MinValidity {
+		// Even an instant answer would leave too little, so another try cannot help.
+		return fmt.Errorf("%w: the store grants only %v of the TTL of %v", backend.ErrBadOption, lasts, r.TTL)
+	}
+	l.recordGrant(sent, lasts)
+	if !l.hasMinValidity() {
+		return errWonTooLate
+	}
+	return nil
+}

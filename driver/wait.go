@@ -1,0 +1,96 @@
+package driver
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/report"
+)
+
+// onWaitInterval is how often a waiting attempt calls Request.OnWait.
+const onWaitInterval = time.Second
+
+// waitForTurn waits in line until the claim is woken or the next try is due. It returns the next phase.
+func (a *attempt) waitForTurn(ctx context.Context) phase {
+	if err := a.sleep(ctx, a.pollInterval(), a.lease.woken); err != nil {
+		return phaseFailed
+	}
+	return phaseTrying
+}
+
+// pollInterval returns how long a waiter that is not woken waits before its next try.
+func (a *attempt) pollInterval() time.Duration {
+	r := &a.lease.request
+	// Each try renews the place in line, which would expire after a TTL.
+	renewPlace := r.TTL / 3
+	if r.MaxAttempts > 0 {
+		// A caller that limits its tries expects them in short succession.
+		return min(backoff(a.tries), renewPlace)
+	}
+	suggested := max(cmp.Or(a.turn.Again, r.TTL), time.Millisecond)
+	return min(suggested, renewPlace)
+}
+
+// waitForStore backs off after a try that has met an outage. Then it waits until the store is up,
+// or the next try may be the probe. It returns the next phase.
+func (a *attempt) waitForStore(ctx context.Context) phase {
+	// Wakes are ignored here: a store that wakes the claim at every failure would make it spin.
+	if err := a.sleep(ctx, backoff(a.failures-1), nil); err != nil {
+		return phaseFailed
+	}
+	ctx, cancel := context.WithDeadline(ctx, a.outageDeadline())
+	defer cancel()
+	h := a.backend.health
+	if err := h.awaitRetry(ctx, &h.otherProbes, a.lease.requestTimeout()); err != nil {
+		return phaseFailed
+	}
+	return phaseTrying
+}
+
+// sleep waits for d, or for a signal on woken, which may be nil. It reports the wait at the start
+// and at every onWaitInterval. It returns ctx.Err() if ctx ends first.
+func (a *attempt) sleep(ctx context.Context, d time.Duration, woken <-chan struct{}) error {
+	end := time.Now().Add(d)
+	for ctx.Err() == nil {
+		a.reportWait()
+		left := time.Until(end)
+		select {
+		case <-woken:
+			return nil
+		case <-time.After(min(left, onWaitInterval)):
+			if left <= onWaitInterval {
+				return nil
+			}
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
+
+// reportWait passes the reason for the wait to the caller's OnWait. Without an OnWait it leaves
+// the reason for longWait, which logs it if the wait takes long.
+func (a *attempt) reportWait() {
+	r := &a.lease.request
+	w := a.turn.Wait
+	if a.inOutage() {
+		w = backend.Wait{Position: -1} // neither the holder nor the position is known now
+	}
+	if r.OnWait != nil {
+		w.Attempts = a.tries
+		w.Err = a.currentError(context.Background())
+		r.OnWait(w)
+		return
+	}
+
+	obstacle := report.Obstacle{Holder: backend.Status{Owner: w.Owner, Readers: w.Readers}}
+	if a.inOutage() {
+		obstacle.Reason = a.currentError(context.Background())
+	}
+	a.obstacle.Store(&obstacle)
+	if a.longWait == nil {
+		latest := func() report.Obstacle { return *a.obstacle.Load() }
+		a.longWait = a.backend.report.WatchWait(r.Name, time.Since(a.start), latest)
+	}
+}
