@@ -28,21 +28,23 @@ func (h *holder) status() backend.Status {
 		Readers: h.Readers, Remaining: time.Duration(h.Remaining) * time.Microsecond,
 	}
 	if h.Readers == 0 {
-		s.Owner, s.Token, s.Since = string(h.Owner), h.Token, h.Since
+		s.Owner = string(h.Owner)
+		s.Token = h.Token
+		s.Since = h.Since
 	}
 	return s
 }
 
-// peek returns what a function of the schema says, and whether rows that meet condition may be
-// pinned. Only then is more than reading needed.
-func peek[T any](ctx context.Context, s *store, function, condition string) (said T, doubt bool, err error) {
+// peek returns the result of a function of the schema, and reports whether rows that meet condition may
+// be pinned. Only then is more than reading needed.
+func peek[T any](ctx context.Context, s *store, function, condition string) (result T, mayHavePins bool, err error) {
 	var found struct {
-		Said  T
-		Doubt bool
+		Result      T    `json:"said"`
+		MayHavePins bool `json:"doubt"`
 	}
-	err = s.ask(ctx, "SELECT json_build_object('said', ("+function+"), "+
+	err = s.queryJSON(ctx, "SELECT json_build_object('said', ("+function+"), "+
 		"'doubt', EXISTS (SELECT FROM @.leases WHERE "+maybePinned+" AND "+condition+"))", &found)
-	return found.Said, found.Doubt, err
+	return found.Result, found.MayHavePins, err
 }
 
 // inspection is what the schema's function inspect returns.
@@ -57,8 +59,8 @@ type inspection struct {
 }
 
 func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error) {
-	found, doubt, err := peek[inspection](ctx, s, call("inspect", name), named(name))
-	if doubt && found.Holder == nil {
+	found, mayHavePins, err := peek[inspection](ctx, s, call("inspect", name), named(name))
+	if mayHavePins && found.Holder == nil {
 		var pins []holder
 		pins, err = s.visiblePins(ctx, named(name))
 		if len(pins) > 0 {
@@ -78,8 +80,8 @@ func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error
 }
 
 func (s *store) List(ctx context.Context, match func(string) bool) (found []backend.Status, err error) {
-	holders, doubt, err := peek[[]holder](ctx, s, call("list"), "true")
-	if doubt {
+	holders, mayHavePins, err := peek[[]holder](ctx, s, call("list"), "true")
+	if mayHavePins {
 		var pins []holder
 		pins, err = s.visiblePins(ctx, "true")
 		holders = append(holders, pins...)
@@ -95,7 +97,7 @@ func (s *store) List(ctx context.Context, match func(string) bool) (found []back
 }
 
 func (s *store) Break(ctx context.Context, name string, now bool) error {
-	rows, err := s.single(ctx, change, "SELECT coalesce(max(token), 0) FROM @.leases WHERE "+named(name)+"; "+call("break", name, now))
+	rows, err := s.runSingle(ctx, kindChange, "SELECT coalesce(max(token), 0) FROM @.leases WHERE "+named(name)+"; "+call("break", name, now))
 	if err != nil || !now {
 		return err
 	}

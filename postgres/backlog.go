@@ -15,15 +15,17 @@ import (
 const (
 	// maxStuck is how many sessions of Redlock may wait for a standby before writes are refused.
 	maxStuck = 3
-	// crowdShare is the part of the allowed connections from which on Redlock's sessions are a crowd.
+	// crowdShare is the share of the allowed connections above which Redlock's sessions crowd the server.
 	crowdShare = 0.25
-	// A census counts for censusLasts. It does so for only recount if it has found trouble.
-	censusLasts, recount = time.Minute, 100 * time.Millisecond
+	// countMaxAge is how long a count of the sessions is used.
+	countMaxAge = time.Minute
+	// shortCountMaxAge is the same while requests are stuck or orphaned.
+	shortCountMaxAge = 100 * time.Millisecond
 )
 
-// censusSQL counts Redlock's sessions. A request is known by the label at its start, also behind a
+// countSessionsSQL counts Redlock's sessions. A request is known by the label at its start, also behind a
 // pooler. Without track_activities there is only the application's name, and no time.
-const censusSQL = "/* redlock */ " + begin + `SELECT json_build_object('pid', pg_backend_pid(), 'sessions', count(*),
+const countSessionsSQL = "/* redlock */ " + beginSQL + `SELECT json_build_object('pid', pg_backend_pid(), 'sessions', count(*),
   'stuck', count(*) FILTER (WHERE wait_event = 'SyncRep' AND coalesce(query_start < now() - interval '1 s', true)),
   'running', json_agg(substring(query FROM '^/[*] redlock [A-Z0-9 ]+ [*]/ ')) FILTER (WHERE state = 'active'),
   'allowed', least(current_setting('max_connections')::integer,
@@ -33,12 +35,12 @@ FROM pg_stat_activity WHERE application_name = 'redlock' OR query LIKE '/* redlo
 
 var errBacklog = errors.New("the server is still working on requests that were given up, so no more are sent")
 
-// census keeps a client from piling up sessions on the server.
+// backlog keeps a client from piling up sessions on the server.
 //
-// A request that waits for a standby or a disk outlives its connection. So one that was given up
-// counts against the pool until the server no longer shows it. Waiting for its answer instead would
-// not do: after a failover that never comes.
-type census struct {
+// A request that waits for a standby or a disk outlives its connection. So a request that was given up,
+// an orphan, counts against the pool until the server no longer shows it. We cannot wait for its answer
+// instead, because after a failover the answer never comes.
+type backlog struct {
 	pool *pool
 	// tag and requests make the labels.
 	tag      string
@@ -47,67 +49,73 @@ type census struct {
 	mu sync.Mutex // guards what follows. It is taken before pool.mu.
 	// orphans are the labels of the requests that were given up, and may still run.
 	orphans []string
-	// stuck is how many sessions of any client wait for a standby, as counted at taken.
+	// stuck is how many sessions of any client wait for a standby, as of countedAt.
 	stuck int
-	taken time.Time
+	// countedAt is zero if the next request must count first.
+	countedAt time.Time
 }
 
-func newCensus(p *pool) *census { return &census{pool: p, tag: rand.Text()[:10]} }
+func newBacklog(p *pool) *backlog { return &backlog{pool: p, tag: rand.Text()[:10]} }
 
-// label returns a comment to begin a request with.
-func (c *census) label() string { return fmt.Sprintf("/* redlock %s %d */ ", c.tag, c.requests.Add(1)) }
+// newLabel returns a comment to begin a request with.
+func (c *backlog) newLabel() string {
+	return fmt.Sprintf("/* redlock %s %d */ ", c.tag, c.requests.Add(1))
+}
 
-// orphan notes a request whose answer will not be read.
-func (c *census) orphan(label string) {
+// addOrphan records a request whose answer will not be read.
+func (c *backlog) addOrphan(label string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.orphans, c.taken = append(c.orphans, label), time.Time{}
+	c.orphans = append(c.orphans, label)
+	c.countedAt = time.Time{}
 }
 
-// admit returns nil if a request of this kind may be sent on l. It asks the server if need be.
-func (c *census) admit(ctx context.Context, l *link, k kind) error {
-	if orphans, due := c.due(l); due {
-		if err := c.take(ctx, l, orphans); err != nil {
+// admit returns nil if a request of this kind may be sent on l. It first counts the sessions if that is due.
+func (c *backlog) admit(ctx context.Context, l *link, k requestKind) error {
+	if orphans, due := c.countDue(l); due {
+		if err := c.countSessions(ctx, l, orphans); err != nil {
 			return err
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	places := c.pool.size
-	if k != renewal {
-		places = max(places-1, 1)
+	limit := c.pool.size
+	if k != kindRenewal { // the last connection is left to renewals
+		limit = max(limit-1, 1)
 	}
 	switch {
-	case c.stuck >= maxStuck && k != inquiry:
+	case c.stuck >= maxStuck && k != kindQuery:
 		return fmt.Errorf("%d sessions of Redlock wait for a synchronous standby, so nothing more is written until that is back", c.stuck)
-	case len(c.orphans) >= places:
+	case len(c.orphans) >= limit:
 		return errBacklog
 	}
 	return nil
 }
 
-// due reports whether a census is needed, and returns the orphans so far.
-func (c *census) due(l *link) ([]string, bool) {
+// countDue reports whether the sessions must be counted, and returns the orphans so far.
+func (c *backlog) countDue(l *link) ([]string, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	lasts := censusLasts
+	maxAge := countMaxAge
 	if c.stuck >= maxStuck || len(c.orphans) > 0 {
-		lasts = recount
+		maxAge = shortCountMaxAge
 	}
 	_, own := l.session.(*ownSession)
-	return slices.Clone(c.orphans), own && !l.counted || time.Since(c.taken) > lasts
+	firstUse := own && !l.counted
+	return slices.Clone(c.orphans), firstUse || time.Since(c.countedAt) > maxAge
 }
 
-// take counts, and forgets those of orphans that have ended.
-func (c *census) take(ctx context.Context, l *link, orphans []string) error {
+// countSessions counts Redlock's sessions on the server, and forgets those of orphans that have ended. It also finds
+// out whether l leads through a pooler, and whether the server is crowded.
+func (c *backlog) countSessions(ctx context.Context, l *link, orphans []string) error {
 	var found struct {
 		PID                      uint32
 		Sessions, Stuck, Allowed int
 		Running                  []string
 	}
-	rows, err := l.exchange(ctx, censusSQL)
+	rows, err := l.exchange(ctx, countSessionsSQL)
 	if sqlState(err) == insufficientPrivilege { // the user may lock all the same
-		rows, err = l.exchange(ctx, begin+"SELECT json_build_object('pid', pg_backend_pid())")
+		rows, err = l.exchange(ctx, beginSQL+"SELECT json_build_object('pid', pg_backend_pid())")
 	}
 	if err == nil {
 		err = json.Unmarshal(first(rows), &found)
@@ -125,7 +133,8 @@ func (c *census) take(ctx context.Context, l *link, orphans []string) error {
 	c.orphans = slices.DeleteFunc(c.orphans, func(label string) bool {
 		return slices.Contains(orphans, label) && !slices.Contains(found.Running, label)
 	})
-	c.stuck, c.taken = found.Stuck, time.Now()
-	c.pool.change(func() { c.pool.withheld = len(c.orphans) })
+	c.stuck = found.Stuck
+	c.countedAt = time.Now()
+	c.pool.update(func() { c.pool.orphans = len(c.orphans) })
 	return nil
 }

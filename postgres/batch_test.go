@@ -59,15 +59,15 @@ func (s site) forbid(table, condition string) {
 // together sends a try of each claim in one batch. A machine that is too busy for its timeout gets more chances.
 func (s site) together(claims ...*claim) []*answer {
 	s.Helper()
-	st, orders := claims[0].store, make([]order, len(claims))
+	st, ops := claims[0].store, make([]operation, len(claims))
 	for i, c := range claims {
-		orders[i] = c.tryOrder()
-		orders[i].Key = st.schema.key(c.request.Name)
+		ops[i] = c.tryOperation()
+		ops[i].Key = st.schema.key(c.request.Name)
 	}
 	var found []*answer
 	var err error
-	await.True(s, patience, "the batch ends in time", func() bool {
-		found, err = st.sendChanges(s.Context(), orders)
+	await.True(s, testTimeout, "the batch ends in time", func() bool {
+		found, err = st.sendChanges(s.Context(), ops)
 		return sqlState(err) != queryCanceled
 	})
 	s.must(err)
@@ -101,10 +101,10 @@ func TestRenewalPassesRequestsThatHang(t *testing.T) {
 	tx := s.uncommitted("LOCK TABLE @.counters")
 	var asking sync.WaitGroup
 	for range 2 {
-		asking.Go(func() { _, _ = st.route.request(t.Context(), change, st.schema.expand("TABLE @.counters")) })
+		asking.Go(func() { _, _ = st.route.request(t.Context(), kindChange, st.schema.expand("TABLE @.counters")) })
 	}
-	await.True(t, patience, "both are lent or queued", func() (both bool) {
-		st.route.pool.change(func() { both = st.route.pool.ordinary+len(st.route.pool.queue) == 2 })
+	await.True(t, testTimeout, "both are lent or queued", func() (both bool) {
+		st.route.pool.update(func() { both = st.route.pool.ordinary+len(st.route.pool.queue) == 2 })
 		return both
 	})
 	s.await("SELECT FROM pg_locks WHERE NOT granted")
@@ -118,7 +118,7 @@ func TestRenewalPassesRequestsThatHang(t *testing.T) {
 
 func (s site) renews(c *claim) {
 	s.Helper()
-	ctx, cancel := context.WithTimeout(s.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.Context(), testTimeout)
 	defer cancel()
 	_, err := c.Renew(ctx)
 	s.must(err)
@@ -132,11 +132,11 @@ func TestLeaseThatIsBlockedOrFailsTakesNoOtherRenewalWithIt(t *testing.T) {
 	s.forbid("@.leases", "NEW.name = '0'")
 	s.sql("DELETE FROM @.leases WHERE name = '1'; UPDATE @.leases SET expires = now() WHERE name = '2'; SELECT @.break('3', false)")
 	tx := s.uncommitted("SELECT FROM @.leases WHERE name = '4' FOR UPDATE; SELECT @.enter('5')")
-	var orders []order
+	var ops []operation
 	for _, c := range claims {
-		orders = append(orders, newOrder(c.request.Name, c.id, 2*time.Hour))
+		ops = append(ops, newOperation(c.request.Name, c.id, 2*time.Hour))
 	}
-	got, err := st.sendRenewals(t.Context(), orders)
+	got, err := st.sendRenewals(t.Context(), ops)
 	s.must(err)
 	if got[0].failure == nil || got[1] != nil || got[2] != nil || got[3] != nil || !got[4].Busy ||
 		got[5].Token != claims[5].token || got[6].Token != claims[6].token {
@@ -155,9 +155,9 @@ func TestRivalSeesARenewalThatIsUnderWay(t *testing.T) {
 	holder, rival := s.caller(), s.caller()
 	holder.try(true)
 	tx := s.uncommitted("SELECT")
-	await.True(t, patience, "a renewal comes in time", func() bool {
+	await.True(t, testTimeout, "a renewal comes in time", func() bool {
 		s.sql("UPDATE @.leases SET expires = now() + interval '0.2 s'")
-		_, err := tx.Exec(t.Context(), holder.store.fill(renewSQL, newOrder("job", holder.id, time.Hour)))
+		_, err := tx.Exec(t.Context(), holder.store.fill(renewSQL, newOperation("job", holder.id, time.Hour)))
 		s.must(err)
 		return s.sql("SELECT FROM @.leases FOR UPDATE SKIP LOCKED") == 0
 	})
@@ -246,11 +246,11 @@ func TestBatchThatFailsLeavesNoTransactionOpen(t *testing.T) {
 	test := func(s site, st *store) {
 		s.Helper()
 		claimOf(st, "job") // it keeps the connection
-		_, err := st.route.request(s.Context(), change, nextTransaction+"BEGIN; SELECT 1 / 0")
+		_, err := st.route.request(s.Context(), kindChange, nextTransactionSQL+"BEGIN; SELECT 1 / 0")
 		if sqlState(err) != "22012" {
 			s.Fatal(err)
 		}
-		s.must(st.ask(s.Context(), "SELECT 1", nil))
+		s.must(st.queryJSON(s.Context(), "SELECT 1", nil))
 	}
 	s := blankSite(t)
 	st, _ := s.at(s.url + "?pool_max_conns=1").store()

@@ -13,13 +13,16 @@ import (
 )
 
 const (
-	// A waiter who cannot count on a notification asks after shortPoll, and slows down to longPoll.
-	shortPoll, longPoll = 5 * time.Millisecond, 250 * time.Millisecond
-	// heartbeat is the longest pause of a waiter. One who misses three is passed over.
+	// A waiter that cannot count on a notification polls after shortPoll, and slows down to longPoll.
+	shortPoll = 5 * time.Millisecond
+	longPoll  = 250 * time.Millisecond
+	// heartbeat is the longest interval between two tries of a waiter. A waiter that misses three is skipped.
 	heartbeat = 1500 * time.Millisecond
-	// A waiter who logs in for each try pauses from shortVisit to longVisit for each place in line up to
-	// its own, and for slowHeartbeat at most.
-	shortVisit, longVisit, slowHeartbeat = 25 * time.Millisecond, time.Second, 3 * time.Second
+	// A waiter that logs in for each try waits between shortLoginPoll and longLoginPoll for each place in
+	// line up to its own, and for slowHeartbeat at most.
+	shortLoginPoll = 25 * time.Millisecond
+	longLoginPoll  = time.Second
+	slowHeartbeat  = 3 * time.Second
 )
 
 var errRowLocked = errors.New("another transaction has locked the lease's row")
@@ -32,61 +35,66 @@ type claim struct {
 	token   fence.Token // 0 until it has won
 	// adopts is the id of a handle's lease, until that is taken over.
 	adopts string
-	// position is the place in line since moved, which is zero without a place. pace is how long the
-	// line has taken for each place before that.
+	// position is the claim's position in line.
 	position int
-	moved    time.Time
-	pace     time.Duration
-	// unsure tells that a request has got no answer, and may yet arrive.
-	unsure bool
-	// waiting and closed tell how the claim is counted in the store's demand.
-	waiting, closed bool
+	// movedAt is when the claim got to position. It is zero until the claim has a place.
+	movedAt time.Time
+	// pace is how long the line took to advance by one place, when it last did.
+	pace time.Duration
+	// unanswered is set once a request has got no answer. It may still reach the server.
+	unanswered bool
+	// waiting is set while the claim is counted in demand.waiters.
+	waiting bool
+	// closed is set once it is no longer counted in demand.claims.
+	closed bool
 }
 
 var _ driver.Keeper = (*claim)(nil)
 
-// answer is what the functions of the schema tell a claim.
+// answer is the result of one of the schema's functions for a claim.
 type answer struct {
 	Token    fence.Token
 	Position int
 	Holder   *holder
-	// Busy tells that nothing was done, because the batch would have had to wait.
+	// Busy means that nothing was done, because the batch would have had to wait.
 	Busy bool
-	// failure is an error of this order alone.
+	// failure is an error of this operation alone.
 	failure error
 }
 
-// note returns err, and remembers if the server may still act on the request.
-func (c *claim) note(err error) error {
+// recordErr returns err, and records whether the server may still act on the request.
+func (c *claim) recordErr(err error) error {
 	if _, is := errors.AsType[outage](err); is && !errors.Is(err, driver.ErrUnsent) {
-		c.unsure = true
+		c.unanswered = true
 	}
 	return err
 }
 
-// batched returns the answer to o, which is nil if the lease or the place has ended.
-func (c *claim) batched(ctx context.Context, b *driver.Batcher[order, *answer], o order) (*answer, error) {
+// sendBatched sends o in a batch of b. The answer is nil if the lease or the place has ended.
+func (c *claim) sendBatched(ctx context.Context, b *driver.Batcher[operation, *answer], o operation) (*answer, error) {
 	a, err := b.Do(ctx, o)
 	if err != nil && errors.Is(err, ctx.Err()) {
 		err = classify(err)
 	}
-	return a, c.note(err)
+	return a, c.recordErr(err)
 }
 
-// alone runs sql by itself. It waits for the name's lock again and again, and each time briefly.
-func (c *claim) alone(ctx context.Context, sql string) ([][]byte, error) {
+// sendAlone runs sql outside any batch, under the name's advisory lock. It waits for that lock in short, repeated
+// requests, so that giving up costs no connection.
+func (c *claim) sendAlone(ctx context.Context, sql string) ([][]byte, error) {
 	lock := fmt.Sprintf("SELECT 1 WHERE pg_advisory_xact_lock(%d) IS NULL; ", c.store.schema.key(c.request.Name))
 	for {
-		rows, err := c.store.single(ctx, change, briefly+lock+atLeisure+sql)
+		rows, err := c.store.runSingle(ctx, kindChange, shortTimeoutSQL+lock+defaultTimeoutSQL+sql)
 		if sqlState(err) != queryCanceled {
-			return rows, c.note(err)
+			return rows, c.recordErr(err)
 		}
 	}
 }
 
-// ask is alone for a statement whose answer is null if the lease or the place has ended.
-func (c *claim) ask(ctx context.Context, sql string) (*answer, error) {
-	rows, err := c.alone(ctx, sql)
+// queryAlone is sendAlone for a statement that returns an answer. A null answer is errEnded: the lease or the place
+// has ended.
+func (c *claim) queryAlone(ctx context.Context, sql string) (*answer, error) {
+	rows, err := c.sendAlone(ctx, sql)
 	if err != nil {
 		return nil, err
 	}
@@ -94,15 +102,16 @@ func (c *claim) ask(ctx context.Context, sql string) (*answer, error) {
 	return &a, decode(first(rows), &a)
 }
 
-// change carries out a try or a drop in a batch. It goes alone if its name is busy, or if the
-// server has refused the batch, which may be over another name.
-func (c *claim) change(ctx context.Context, o order) (*answer, error) {
+// sendChange sends a try or a drop in a batch. It sends it again alone if its name was busy, or if the server has
+// refused the batch, possibly because of another name.
+func (c *claim) sendChange(ctx context.Context, o operation) (*answer, error) {
 	o.Key = c.store.schema.key(c.request.Name)
-	a, err := c.batched(ctx, c.store.changes, o)
+	a, err := c.sendBatched(ctx, c.store.changes, o)
 	refused := sqlState(err) != "" && !errors.Is(err, driver.ErrUnsent) && !errors.Is(err, backend.ErrUnfit)
+	busy := err == nil && a != nil && a.Busy
 	switch {
-	case refused || err == nil && a != nil && a.Busy:
-		a, err = c.ask(ctx, "SELECT "+o.invocation())
+	case refused || busy:
+		a, err = c.queryAlone(ctx, "SELECT "+o.invocation())
 		if refused && o.Drops && errors.Is(err, errEnded) { // an earlier transaction of the batch may have done it
 			return a, nil
 		}
@@ -118,7 +127,8 @@ func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 		return driver.Turn{}, err
 	}
 	if a.Token != 0 {
-		c.token, c.adopts = a.Token, ""
+		c.token = a.Token
+		c.adopts = ""
 		c.stopWaiting()
 		return driver.Turn{Token: a.Token, Lasts: c.request.TTL}, nil
 	}
@@ -127,7 +137,7 @@ func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 	if !c.request.NoWait {
 		c.startWaiting()
 		c.store.listener.start(ctx)
-		turn.Again = c.pause(turn.Wait)
+		turn.Again = c.nextPoll(turn.Wait)
 	}
 	return turn, nil
 }
@@ -135,15 +145,18 @@ func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 func (c *claim) try(ctx context.Context) (*answer, error) {
 	r := &c.request
 	if c.adopts != "" {
-		return c.ask(ctx, call("adopt", r.Name, c.id, r.TTL, r.Owner, r.Mode == backend.Shared, c.adopts))
+		return c.queryAlone(ctx, call("adopt", r.Name, c.id, r.TTL, r.Owner, r.Mode == backend.Shared, c.adopts))
 	}
-	return c.change(ctx, c.tryOrder())
+	return c.sendChange(ctx, c.tryOperation())
 }
 
-func (c *claim) tryOrder() order {
+func (c *claim) tryOperation() operation {
 	r := &c.request
-	o := newOrder(r.Name, c.id, r.TTL)
-	o.Owner, o.Shared, o.Waits, o.Placed = hexText(r.Owner), r.Mode == backend.Shared, !r.NoWait, !c.moved.IsZero()
+	o := newOperation(r.Name, c.id, r.TTL)
+	o.Owner = hexText(r.Owner)
+	o.Shared = r.Mode == backend.Shared
+	o.Waits = !r.NoWait
+	o.Placed = !c.movedAt.IsZero()
 	return o
 }
 
@@ -151,7 +164,7 @@ func (c *claim) startWaiting() {
 	if !c.waiting {
 		c.waiting = true
 		c.store.demand.waiters.Add(1)
-		c.store.review()
+		c.store.rebalance()
 	}
 }
 
@@ -160,34 +173,37 @@ func (c *claim) stopWaiting() {
 	if c.waiting {
 		c.waiting = false
 		c.store.demand.waiters.Add(-1)
-		c.store.review()
+		c.store.rebalance()
 	}
 }
 
-// pause notes the place in line, and returns when to ask again. Nobody notifies of what ends by
-// itself: a lease, the place of a dead waiter, or a pin. Without a holder it is one of the last two.
-func (c *claim) pause(w backend.Wait) time.Duration {
-	if !c.moved.IsZero() && w.Position < c.position {
-		c.pace = time.Since(c.moved) / time.Duration(c.position-w.Position)
+// nextPoll records the position in line, and returns when to try again. No notification comes for the things that
+// end by themselves: a lease, the place of a dead waiter, or a pin. If w has no holder, one of the last two is
+// in the way.
+func (c *claim) nextPoll(w backend.Wait) time.Duration {
+	if !c.movedAt.IsZero() && w.Position < c.position {
+		c.pace = time.Since(c.movedAt) / time.Duration(c.position-w.Position)
 	}
-	if c.moved.IsZero() || w.Position != c.position {
-		c.position, c.moved = w.Position, time.Now()
+	if c.movedAt.IsZero() || w.Position != c.position {
+		c.position = w.Position
+		c.movedAt = time.Now()
 	}
-	places, still := time.Duration(w.Position+1), time.Since(c.moved)
-	if c.store.route.pool.frugal() {
-		return min(max(max(c.pace, still)/4, shortVisit)*places, longVisit*places, slowHeartbeat)
+	places := time.Duration(w.Position + 1)
+	stalled := time.Since(c.movedAt)
+	if c.store.route.pool.savesConnections() {
+		return min(max(max(c.pace, stalled)/4, shortLoginPoll)*places, longLoginPoll*places, slowHeartbeat)
 	}
 	pause := heartbeat
-	if !c.store.listener.hears() {
-		pause = max(min(still/4, longPoll), shortPoll*places)
+	if !c.store.listener.isListening() {
+		pause = max(min(stalled/4, longPoll), shortPoll*places)
 	}
 	return min(pause, heartbeat, cmp.Or(w.Remaining, longPoll))
 }
 
 func (c *claim) Renew(ctx context.Context) (time.Duration, error) {
-	o := newOrder(c.request.Name, c.id, c.request.TTL)
+	o := newOperation(c.request.Name, c.id, c.request.TTL)
 	for pause := shortPoll; ; pause = min(2*pause, longPoll) {
-		a, err := c.batched(ctx, c.store.renews, o)
+		a, err := c.sendBatched(ctx, c.store.renews, o)
 		switch {
 		case err != nil:
 			return 0, err
@@ -209,12 +225,13 @@ func (c *claim) Renew(ctx context.Context) (time.Duration, error) {
 }
 
 func (c *claim) Drop(ctx context.Context) error {
-	if c.token == 0 && c.moved.IsZero() && c.adopts == "" && !c.unsure { // there never was a row
+	if c.token == 0 && c.movedAt.IsZero() && c.adopts == "" && !c.unanswered { // there never was a row
 		return errEnded
 	}
-	o := newOrder(c.request.Name, cmp.Or(c.adopts, c.id), 0)
-	o.Drops, o.Mark = true, c.unsure
-	_, err := c.change(ctx, o)
+	o := newOperation(c.request.Name, cmp.Or(c.adopts, c.id), 0)
+	o.Drops = true
+	o.Mark = c.unanswered
+	_, err := c.sendChange(ctx, o)
 	return err
 }
 
@@ -225,19 +242,19 @@ func (c *claim) Close() {
 	c.closed = true
 	c.stopWaiting()
 	left := c.store.demand.claims.Add(-1)
-	if left <= 1 { // the pools go by none, and by a lone waiter
-		c.store.review()
+	if left <= 1 { // the pools act only on no claim, or on a lone waiter
+		c.store.rebalance()
 	}
 }
 
 func (c *claim) keptID() string { return c.id + " kept" }
 
 func (c *claim) Keep(ctx context.Context, d time.Duration) error {
-	_, err := c.ask(ctx, call("keep", c.request.Name, c.id, c.keptID(), d))
+	_, err := c.queryAlone(ctx, call("keep", c.request.Name, c.id, c.keptID(), d))
 	return err
 }
 
 func (c *claim) Unkeep(ctx context.Context) error {
-	_, err := c.alone(ctx, call("release", c.request.Name, c.keptID(), c.unsure))
+	_, err := c.sendAlone(ctx, call("release", c.request.Name, c.keptID(), c.unanswered))
 	return err
 }

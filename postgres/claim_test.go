@@ -42,7 +42,7 @@ func (c *caller) try(wins bool) driver.Turn {
 
 func (c *caller) awaitWake(n int64) {
 	c.site.Helper()
-	await.True(c.site, patience, "a wake", func() bool { return c.wakes.Load() >= n })
+	await.True(c.site, testTimeout, "a wake", func() bool { return c.wakes.Load() >= n })
 }
 
 func TestWaiterIsNotifiedOnTheSecondURLAlsoAfterAReconnect(t *testing.T) {
@@ -58,9 +58,9 @@ func TestWaiterIsNotifiedOnTheSecondURLAlsoAfterAReconnect(t *testing.T) {
 	waiter.awaitWake(1) // it hears
 	s.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query LIKE '%*/ LISTEN @'")
 	waiter.awaitWake(2) // it is deaf
-	await.True(t, patience, "it hears again", func() bool {
+	await.True(t, testTimeout, "it hears again", func() bool {
 		waiter.try(false)
-		return waiter.store.listener.hears()
+		return waiter.store.listener.isListening()
 	})
 	waiter.awaitWake(3)
 	if again := waiter.try(false).Again; again != heartbeat {
@@ -75,7 +75,7 @@ func TestNothingListensBehindAPooler(t *testing.T) {
 	s := newSite(t).bounced()
 	s.caller().try(true)
 	waiter := s.caller()
-	s.want(waiter.store.listener.check(t.Context(), patience), errPooler)
+	s.want(waiter.store.listener.check(t.Context(), testTimeout), errPooler)
 	if again := waiter.try(false).Again; again > longPoll {
 		t.Errorf("a waiter who cannot hear asks again after %v", again)
 	}
@@ -127,7 +127,7 @@ func TestRequestsMayBeRepeatedOrComeLate(t *testing.T) {
 	if first, second := c.try(true), c.try(true); first.Token != second.Token {
 		t.Errorf("a repeated Try found %+v after %+v", second, first)
 	}
-	c.unsure = true // as after a Keep without an answer
+	c.unanswered = true // as after a Keep without an answer
 	s.must(errors.Join(c.Unkeep(t.Context()), c.Keep(t.Context(), time.Hour), c.Drop(t.Context())))
 	_, err := c.Try(t.Context())
 	s.want(err, redlock.ErrLost)
@@ -139,7 +139,7 @@ func TestLateTryDoesNotBringABrokenLeaseBack(t *testing.T) {
 	c := s.caller()
 	c.try(true)
 	s.must(c.store.Break(t.Context(), "job", true))
-	s.sql("SELECT " + c.tryOrder().invocation())
+	s.sql("SELECT " + c.tryOperation().invocation())
 	_, err := c.Renew(t.Context())
 	s.want(err, redlock.ErrLost)
 }
@@ -151,7 +151,7 @@ func TestCallerSeesWhatWasGrantedWhileItWaited(t *testing.T) {
 	tx, err := s.pool().Begin(t.Context())
 	s.must(err)
 	defer func() { _ = tx.Rollback(t.Context()) }()
-	_, err = tx.Exec(t.Context(), first.store.schema.expand("SELECT "+first.tryOrder().invocation()))
+	_, err = tx.Exec(t.Context(), first.store.schema.expand("SELECT "+first.tryOperation().invocation()))
 	s.must(err)
 	var turn driver.Turn
 	var asking sync.WaitGroup

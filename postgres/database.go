@@ -9,18 +9,19 @@ import (
 )
 
 const (
-	// begin opens each transaction, and counts on none of the server's defaults. Only a warning tells
-	// that the wait for a standby was cancelled.
-	begin = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL client_min_messages = warning; "
-	// nextTransaction stands between two in one request. Without its BEGIN the server would log a warning.
-	nextTransaction = "BEGIN; COMMIT; "
-	// briefly ends a wait for a lock before the driver gives the request up, so the connection stays.
+	// beginSQL opens each transaction, and relies on none of the server's defaults. Warnings must reach us,
+	// because only a warning reports that the wait for a standby was cancelled.
+	beginSQL = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL client_min_messages = warning; "
+	// nextTransactionSQL separates two transactions in one request. Without its BEGIN the server would log a
+	// warning.
+	nextTransactionSQL = "BEGIN; COMMIT; "
+	// shortTimeoutSQL ends a wait for a lock before the driver gives the request up, so the connection stays.
 	// It does not end the wait for the disk or a standby.
-	briefly = "SET LOCAL statement_timeout = 500; "
-	// atLeisure undoes briefly, for work that may be slow and would then never get done.
-	atLeisure = "SET LOCAL statement_timeout TO DEFAULT; "
-	// durably has the commit wait for the disk and the standby. It returns no row.
-	durably = "SELECT 1 WHERE CASE WHEN current_setting('synchronous_commit') IN ('off', 'local') " +
+	shortTimeoutSQL = "SET LOCAL statement_timeout = 500; "
+	// defaultTimeoutSQL undoes shortTimeoutSQL, for work that may be slow and would otherwise never get done.
+	defaultTimeoutSQL = "SET LOCAL statement_timeout TO DEFAULT; "
+	// syncCommitSQL makes the commit wait for the disk and the standby. It returns no row.
+	syncCommitSQL = "SELECT 1 WHERE CASE WHEN current_setting('synchronous_commit') IN ('off', 'local') " +
 		"THEN set_config('synchronous_commit', 'on', true) IS NULL END; "
 )
 
@@ -28,16 +29,18 @@ const (
 type database struct {
 	route  route
 	schema schema
-	// opening is begin, and what the driver of a *sql.DB needs after it.
+	// opening starts each transaction. It is beginSQL, followed by the guard that the driver of a *sql.DB may
+	// need.
 	opening string
-	// singles holds one for each request under way that is not a batch. They leave room for those.
+	// singles is a semaphore for the requests in flight that are not batches. It leaves connections free for
+	// batches.
 	singles chan struct{}
 }
 
-// ask runs sql as one transaction. It decodes the JSON that the first statement returns into
+// queryJSON runs sql as one transaction. It decodes the JSON that the first statement returns into
 // answer, unless that is nil. A null is errEnded.
-func (d database) ask(ctx context.Context, sql string, answer any) error {
-	rows, err := d.single(ctx, inquiry, sql)
+func (d database) queryJSON(ctx context.Context, sql string, answer any) error {
+	rows, err := d.runSingle(ctx, kindQuery, sql)
 	if err != nil || answer == nil {
 		return err
 	}
@@ -51,8 +54,8 @@ func decode(value []byte, answer any) error {
 	return json.Unmarshal(value, answer)
 }
 
-// single runs sql as one transaction.
-func (d database) single(ctx context.Context, k kind, sql string) ([][]byte, error) {
+// runSingle runs sql as one transaction, outside any batch.
+func (d database) runSingle(ctx context.Context, k requestKind, sql string) ([][]byte, error) {
 	select {
 	case d.singles <- struct{}{}:
 		defer func() { <-d.singles }()

@@ -28,7 +28,7 @@ var (
 )
 
 var (
-	// urlForm passes over the credentials, as pgx does.
+	// urlForm skips the credentials, as pgx does.
 	urlForm  = regexp.MustCompile(`(?s)^postgres(?:ql)?://(?:[^@/]*@)?[^?]*(\?.*)?$`)
 	keyword  = regexp.MustCompile(`(?s)^([\w.]+)\s*=(\s*)('(?:[^'\\]|\\.)*'|(?:[^'\s\\]|\\.)(?:[^\s\\]|\\.)*)(?:\s+|$)`)
 	emptyEnd = regexp.MustCompile(`[^=\s]\s+\w+\s*=$`)
@@ -75,17 +75,22 @@ func readKeywords(text string) (map[string]string, error) {
 			return nil, errKeywords
 		}
 		key, gap, value := match[1], match[2], match[3]
-		quoted, secret := strings.HasPrefix(value, "'"), key == "password" || key == "sslpassword"
+		quoted := strings.HasPrefix(value, "'")
+		secret := key == "password" || key == "sslpassword"
+		// A password or a URL may contain anything, if it follows its = directly.
+		freeForm := secret || key == "listen"
+		mayRunOn := gap != "" || !freeForm
 		switch {
 		case afterPassword && !usual.MatchString(key):
 			return nil, errPasswordEnd
 		case quoted:
 			value = value[1 : len(value)-1]
-		case runOn.MatchString(value) && (gap != "" || !secret && key != "listen"):
+		case runOn.MatchString(value) && mayRunOn:
 			return nil, errKeywords
 		}
 		params[key] = escaped.ReplaceAllString(value, "$1")
-		text, afterPassword = text[len(match[0]):], secret && !quoted
+		text = text[len(match[0]):]
+		afterPassword = secret && !quoted
 	}
 	// Any other text would lead to the default server.
 	for _, key := range []string{"host", "port", "user", "dbname", "database", "service"} {
@@ -104,7 +109,7 @@ func (d dsn) invalid() error {
 	return errKeywords
 }
 
-// with returns the text with more parameters, which beat those that it has.
+// with returns the text with more parameters, which override those that it has.
 func (d dsn) with(params map[string]string) string {
 	text := d.text
 	for _, key := range slices.Sorted(maps.Keys(params)) {

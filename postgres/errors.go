@@ -15,7 +15,7 @@ var (
 	errReadOnly = &backend.UnfitError{Reason: backend.UnfitReplica, Text: "the server is a standby, or read-only"}
 )
 
-// serverError is what the server has said, by pgx or by lib/pq.
+// serverError is an error from the server, as pgx or lib/pq returns it.
 type serverError interface {
 	error
 	SQLState() string
@@ -28,7 +28,7 @@ const (
 	queryCanceled         = "57014"
 )
 
-// sqlState returns the code of what the server has said, or nothing.
+// sqlState returns the code of the server's error in err, or an empty string if there is none.
 func sqlState(err error) string {
 	said, is := errors.AsType[serverError](err)
 	if !is {
@@ -37,7 +37,8 @@ func sqlState(err error) string {
 	return said.SQLState()
 }
 
-// classify makes final what no repetition mends. The rest is an outage.
+// classify turns an error that no retry can mend into a final error of package backend. Any other is an
+// outage.
 func classify(err error) error {
 	if err == nil {
 		return nil
@@ -64,15 +65,16 @@ func classify(err error) error {
 	return outage{err}
 }
 
-// judge is classify for an error that may be a verdict already.
-func judge(err error) error {
+// classifyOnce is classify for an error that may be an ErrUnfit already.
+func classifyOnce(err error) error {
 	if errors.Is(err, backend.ErrUnfit) {
 		return err
 	}
 	return classify(err)
 }
 
-// outage has a text of one line. pgx writes a line for each address that it has tried.
+// outage is an error that is not final. Its text is one line, whereas pgx writes a line for each address that
+// it has tried.
 type outage struct{ error }
 
 func (o outage) Error() string { return strings.Join(strings.Fields(o.error.Error()), " ") }

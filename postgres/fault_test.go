@@ -21,7 +21,7 @@ func TestLeaseOutlastsACrash(t *testing.T) {
 	lease := s.take(s.open())
 	s.must(errors.Join(server.Kill(), server.Restart(t.Context())))
 	s.refused(redlock.ErrHeld)
-	await.True(t, patience, "the lease is extended", func() bool { return lease.Extend(t.Context()) == nil })
+	await.True(t, testTimeout, "the lease is extended", func() bool { return lease.Extend(t.Context()) == nil })
 }
 
 // Faults: B64.
@@ -48,7 +48,7 @@ func TestRequestThatIsGivenUpIsNotCancelled(t *testing.T) {
 	defer cancel()
 	const sleeper = " FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
 	ended := make(chan error, 1)
-	go func() { ended <- st.ask(ctx, "SELECT pg_sleep(60)", nil) }()
+	go func() { ended <- st.queryJSON(ctx, "SELECT pg_sleep(60)", nil) }()
 	s.await("SELECT" + sleeper)
 	cancel()
 	s.want(<-ended, context.Canceled)
@@ -72,7 +72,7 @@ func TestGrantThatNoSynchronousStandbyHasDoesNotCount(t *testing.T) {
 		ended <- err
 	}()
 	s.await("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND application_name = 'redlock'")
-	await.True(t, patience, "Try fails", func() bool { return len(ended) > 0 })
+	await.True(t, testTimeout, "Try fails", func() bool { return len(ended) > 0 })
 }
 
 func TestTokensGrowAfterDeletedRowsAndAStepBack(t *testing.T) {
@@ -110,7 +110,7 @@ func TestTokensGrowAfterThePromotionOfAStandbyThatLags(t *testing.T) {
 	defer func() { s.must(server.Restart(t.Context())) }()
 	standby.sql("SELECT pg_promote()")
 	both.cycle(forgotten.Token())
-	await.True(t, patience, "the holder finds the new primary", func() bool {
+	await.True(t, testTimeout, "the holder finds the new primary", func() bool {
 		return errors.Is(forgotten.Extend(t.Context()), redlock.ErrLost)
 	})
 }

@@ -25,13 +25,13 @@ type facts struct {
 	catalog catalog
 }
 
-// examine fails if nothing can be locked.
-func (s *store) examine(ctx context.Context) (f facts, err error) {
+// checkFitness reads the facts about the server and the schema. It fails if nothing can be locked.
+func (s *store) checkFitness(ctx context.Context) (f facts, err error) {
 	f.catalog, err = s.readCatalog(ctx)
 	if err != nil {
 		return f, err
 	}
-	err = s.ask(ctx, call("facts"), &f)
+	err = s.queryJSON(ctx, call("facts"), &f)
 	denied := f.catalog.denied()
 	switch {
 	case f.ReadOnly:
@@ -41,11 +41,12 @@ func (s *store) examine(ctx context.Context) (f facts, err error) {
 	case f.catalog.revision() > revision && errors.Is(err, backend.ErrUnfit) && !errors.Is(err, backend.ErrNotPermitted):
 		err = fmt.Errorf("%w: %v", errTooOld, err)
 	case err != nil:
+		return f, err
 	case f.catalog.incomplete():
 		err = errNoSchema
 	case f.Lacks != "":
 		err = s.lacking(f.Lacks + " on the tables")
-	case slices.ContainsFunc(denied, isVital):
+	case slices.ContainsFunc(denied, isRequired):
 		err = s.lacking("EXECUTE on " + strings.Join(denied, ", "))
 	}
 	return f, err
@@ -56,7 +57,7 @@ func (s *store) lacking(rights string) error {
 }
 
 func (s *store) Nodes(ctx context.Context) []backend.NodeState {
-	return []backend.NodeState{s.state(s.examine(ctx))}
+	return []backend.NodeState{s.state(s.checkFitness(ctx))}
 }
 
 func (s *store) state(f facts, err error) backend.NodeState {
@@ -67,21 +68,24 @@ func (s *store) state(f facts, err error) backend.NodeState {
 var installSQL = "SET LOCAL lock_timeout = '3 s';\n" + schemaSQL
 
 // Init may run at every start of every user. So it does not fail over a schema that works, but
-// cannot be upgraded or mended. The doctor tells of that.
+// cannot be upgraded or mended. Doctor reports that.
 func (s *store) Init(ctx context.Context) []backend.NodeState {
-	f, err := s.examine(ctx)
-	state, missing := s.state(f, err), errors.Is(err, errNoSchema)
-	if missing || f.catalog.outdated() && f.catalog.mayInstall() && !f.ReadOnly {
-		failure := s.ask(ctx, installSQL, nil)
+	f, err := s.checkFitness(ctx)
+	state := s.state(f, err)
+	missing := errors.Is(err, errNoSchema)
+	upgradable := f.catalog.outdated() && f.catalog.mayInstall() && !f.ReadOnly
+	if missing || upgradable {
+		failure := s.queryJSON(ctx, installSQL, nil)
 		if state.Err == nil {
 			return []backend.NodeState{state}
 		}
 		// The outcome counts: another Init may have done the work.
-		state = s.state(s.examine(ctx))
+		state = s.state(s.checkFitness(ctx))
 		if state.Err != nil {
 			state.Err = cmp.Or(s.explainInstall(failure), state.Err)
 		} else if missing && failure == nil {
-			state.Standing, state.HasRecords = "new", false
+			state.Standing = "new"
+			state.HasRecords = false
 		}
 	}
 	return []backend.NodeState{state}

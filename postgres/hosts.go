@@ -17,14 +17,15 @@ import (
 )
 
 const (
-	// loginLimit bounds the making of a connection, where the configuration allows no more.
-	loginLimit = 10 * time.Second
-	// surveyLasts is for how long the other hosts are left alone if the chosen one answers within headStart.
-	surveyLasts = time.Minute
-	headStart   = 200 * time.Millisecond
-	// A survey that has found the primary waits for the other hosts for as long again as that took, and
-	// for a grace. Later surveys hurry: they know the hosts, and leases wait for them after a failover.
-	firstGrace, laterGrace = 500 * time.Millisecond, 50 * time.Millisecond
+	// loginTimeout bounds the making of a connection, where the configuration allows no more.
+	loginTimeout = 10 * time.Second
+	// discoveryMaxAge is how long the other hosts are left alone, if the chosen one answers within headStart.
+	discoveryMaxAge = time.Minute
+	headStart       = 200 * time.Millisecond
+	// A discovery that has found the primary waits for the other hosts for as long again as that took, plus
+	// a grace period. Later discoveries hurry: they know the hosts, and leases wait for them after a failover.
+	firstGrace = 500 * time.Millisecond
+	laterGrace = 50 * time.Millisecond
 )
 
 var errSeparate = &backend.UnfitError{Reason: backend.UnfitSeveralServers, Text: "the hosts are not one database"}
@@ -37,29 +38,30 @@ type identity struct {
 }
 
 const (
-	identitySQL = begin + `SELECT json_build_object('started', extract(epoch FROM pg_postmaster_start_time())::text,
+	identitySQL = beginSQL + `SELECT json_build_object('started', extract(epoch FROM pg_postmaster_start_time())::text,
   'writes', NOT current_setting('transaction_read_only')::boolean, 'system', %s)`
 	systemSQL = "(SELECT system_identifier::text FROM pg_control_system())"
 )
 
 // hosts finds the one primary among the hosts of a configuration.
 type hosts struct {
-	// distrust ends the use of all connections, when a second server is found.
-	distrust func()
-	tasks    *tasks
+	// invalidate ends the use of all connections, when a second server is found.
+	invalidate func()
+	tasks      *tasks
 
 	mu sync.Mutex // guards what follows
-	// systems has the identity.System that each address has told last.
+	// systems has the identity.System that each address has reported last.
 	systems map[string]string
-	// chosen is the address of the primary, as the survey at surveyed has found it.
-	chosen   string
-	surveyed time.Time
-	// doubted tells that the last survey has found a second server. The next waits for all hosts.
-	doubted bool
+	// chosen is the address of the primary, as the last successful discovery has found it.
+	chosen string
+	// chosenAt is the time of that discovery, or zero.
+	chosenAt time.Time
+	// conflictSeen is set if the last discovery has found a second server. The next one waits for all hosts.
+	conflictSeen bool
 }
 
-// visit is what a login at one host has found.
-type visit struct {
+// probeResult is the result of a login at one host.
+type probeResult struct {
 	address string
 	identity
 	conn *pgx.Conn // nil unless the host takes writes
@@ -76,7 +78,10 @@ func split(config *pgx.ConnConfig) (each []*pgx.ConnConfig) {
 			continue
 		}
 		c := config.Copy()
-		c.Host, c.Port, c.TLSConfig, c.Fallbacks = f.Host, f.Port, f.TLSConfig, nil
+		c.Host = f.Host
+		c.Port = f.Port
+		c.TLSConfig = f.TLSConfig
+		c.Fallbacks = nil
 		each = append(each, c)
 	}
 	return each
@@ -85,15 +90,15 @@ func split(config *pgx.ConnConfig) (each []*pgx.ConnConfig) {
 func addressOf(c *pgx.ConnConfig) string { return net.JoinHostPort(c.Host, strconv.Itoa(int(c.Port))) }
 
 // connect returns a connection to the host that takes writes. It fails with ErrUnfit if the hosts
-// are not one database. Hosts that are late are still heard after it has returned, until life ends.
-func (h *hosts) connect(life context.Context, config *pgx.ConnConfig) (*pgx.Conn, error) {
-	ctx, cancel := context.WithTimeout(life, max(config.ConnectTimeout, loginLimit))
+// are not one database. The answers of slow hosts are still checked after it has returned, until lifeCtx ends.
+func (h *hosts) connect(lifeCtx context.Context, config *pgx.ConnConfig) (*pgx.Conn, error) {
+	ctx, cancel := context.WithTimeout(lifeCtx, max(config.ConnectTimeout, loginTimeout))
 	each := split(config)
 	if len(each) == 1 {
 		defer cancel()
 		return pgx.ConnectConfig(ctx, config)
 	}
-	s := h.newSurvey(each)
+	s := h.newDiscovery(each)
 	conn, err := s.choose(ctx)
 	h.tasks.start(func() {
 		defer cancel()
@@ -102,80 +107,91 @@ func (h *hosts) connect(life context.Context, config *pgx.ConnConfig) (*pgx.Conn
 	return conn, err
 }
 
-// vet is connect for one who has connections from elsewhere, and needs only the verdict.
-func (h *hosts) vet(life context.Context, config func() (*pgx.ConnConfig, error)) error {
+// verify checks that the hosts are one database, for a caller that gets its connections elsewhere. It does
+// nothing if an earlier discovery has shown that.
+func (h *hosts) verify(lifeCtx context.Context, config func() (*pgx.ConnConfig, error)) error {
 	h.mu.Lock()
-	vetted := !h.surveyed.IsZero() && !h.doubted
+	verified := !h.chosenAt.IsZero() && !h.conflictSeen
 	h.mu.Unlock()
-	if vetted {
+	if verified {
 		return nil
 	}
 	c, err := config()
 	if err != nil {
 		return err
 	}
-	conn, err := h.connect(life, c)
+	conn, err := h.connect(lifeCtx, c)
 	if err == nil {
 		hangUp(conn)
 	}
 	return err
 }
 
-// survey is one search for the primary. One goroutine at a time uses it.
-type survey struct {
+// discovery is one search for the primary. One goroutine at a time uses it.
+type discovery struct {
 	hosts *hosts
-	// unasked are the hosts that were not visited yet. The first has a head start if there is no need
-	// to ask all. pending counts the visits under way.
-	unasked []*pgx.ConnConfig
-	askAll  bool
+	// unprobed are the hosts that were not probed yet.
+	unprobed []*pgx.ConnConfig
+	// probeAll is false if the first host was the primary a moment ago. It gets a head start then.
+	probeAll bool
+	// pending counts the probes in flight.
 	pending int
+	// grace is the extra time for the other hosts, once the primary is found.
 	grace   time.Duration
-	visits  chan visit
-	primary visit
-	// failure says why hosts were of no use, and conflict why all are of none.
-	failure, conflict error
+	results chan probeResult
+	primary probeResult
+	// failure says why single hosts were of no use.
+	failure error
+	// conflict says why the hosts are not one database. None of them may be used then.
+	conflict error
 }
 
-func (h *hosts) newSurvey(each []*pgx.ConnConfig) *survey {
+func (h *hosts) newDiscovery(each []*pgx.ConnConfig) *discovery {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s := &survey{hosts: h, unasked: each, askAll: true, grace: laterGrace, visits: make(chan visit, len(each))}
+	s := &discovery{hosts: h, unprobed: each, probeAll: true, grace: laterGrace, results: make(chan probeResult, len(each))}
 	switch i := slices.IndexFunc(each, func(c *pgx.ConnConfig) bool { return addressOf(c) == h.chosen }); {
-	case h.doubted:
+	case h.conflictSeen:
 		s.grace = each[0].ConnectTimeout
 	case i < 0:
 		s.grace = firstGrace
-	case time.Since(h.surveyed) < surveyLasts:
+	case time.Since(h.chosenAt) < discoveryMaxAge:
 		each[0], each[i] = each[i], each[0]
-		s.askAll = false
+		s.probeAll = false
 	}
 	return s
 }
 
-func (s *survey) ask(ctx context.Context, n int) {
-	for _, config := range s.unasked[:n] {
-		go func() { s.visits <- look(ctx, config) }()
+// startProbes starts to probe the next n hosts.
+func (s *discovery) startProbes(ctx context.Context, n int) {
+	for _, config := range s.unprobed[:n] {
+		go func() { s.results <- probeHost(ctx, config) }()
 	}
-	s.unasked, s.pending = s.unasked[n:], s.pending+n
+	s.unprobed = s.unprobed[n:]
+	s.pending = s.pending + n
 }
 
-func (s *survey) choose(ctx context.Context) (*pgx.Conn, error) {
+// choose returns a connection to the primary, unless the hosts that answer in time are in conflict.
+func (s *discovery) choose(ctx context.Context) (*pgx.Conn, error) {
 	begun := time.Now()
-	if !s.askAll {
-		s.ask(ctx, 1)
-		s.hear(time.After(headStart))
+	if !s.probeAll {
+		s.startProbes(ctx, 1)
+		s.collect(time.After(headStart))
 		if s.primary.conn != nil && s.conflict == nil {
 			return s.primary.conn, nil
 		}
 		begun = time.Now()
 	}
-	s.ask(ctx, len(s.unasked))
+	s.startProbes(ctx, len(s.unprobed))
 	for s.pending > 0 && s.primary.conn == nil {
-		s.hear(nil)
+		s.collect(nil)
 	}
 	over := time.After(time.Since(begun) + s.grace)
-	for inTime := true; inTime && s.pending > 0 && s.conflict == nil; {
-		inTime = s.hear(over)
+	for s.pending > 0 && s.conflict == nil {
+		inTime := s.collect(over)
+		if !inTime {
+			break
+		}
 	}
 	s.record()
 	switch {
@@ -190,10 +206,11 @@ func (s *survey) choose(ctx context.Context) (*pgx.Conn, error) {
 	return s.primary.conn, nil
 }
 
-// finish hears the hosts that were late.
-func (s *survey) finish(inUse bool) {
+// finish collects the results of the slow hosts. If the connection that choose has returned is in use, a late
+// conflict invalidates it.
+func (s *discovery) finish(inUse bool) {
 	for s.pending > 0 {
-		s.hear(nil)
+		s.collect(nil)
 		if inUse && s.conflict != nil {
 			inUse = false
 			s.record()
@@ -201,27 +218,29 @@ func (s *survey) finish(inUse bool) {
 	}
 }
 
-// record passes the verdict on to later surveys, and to the connections of earlier ones.
-func (s *survey) record() {
+// record stores the result for later discoveries. A conflict also invalidates the connections of earlier ones.
+func (s *discovery) record() {
 	h := s.hosts
 	h.mu.Lock()
 	switch {
 	case s.conflict != nil:
-		h.doubted = true
+		h.conflictSeen = true
 	case s.primary.conn != nil:
-		h.chosen, h.surveyed, h.doubted = s.primary.address, time.Now(), false
+		h.chosen = s.primary.address
+		h.chosenAt = time.Now()
+		h.conflictSeen = false
 	}
 	h.mu.Unlock()
 	if s.conflict != nil {
-		h.distrust()
+		h.invalidate()
 	}
 }
 
-// hear takes in the next visit, and reports whether that came before over.
-func (s *survey) hear(over <-chan time.Time) bool {
-	var v visit
+// collect waits for the next result of a probe, and records it. It returns false if over fires first.
+func (s *discovery) collect(over <-chan time.Time) bool {
+	var v probeResult
 	select {
-	case v = <-s.visits:
+	case v = <-s.results:
 		s.pending--
 	case <-over:
 		return false
@@ -231,24 +250,31 @@ func (s *survey) hear(over <-chan time.Time) bool {
 	} else if v.err != nil {
 		s.failure = fmt.Errorf("%w; %w", s.failure, v.err)
 	}
-	if other := s.hosts.stranger(v); other != "" {
-		s.conflict = separate(other, v.address, "are independent servers")
+	if other := s.hosts.recordSystem(v); other != "" {
+		s.conflict = separateError(other, v.address, "are independent servers")
 	}
-	switch {
-	case v.conn == nil:
-	case s.primary.conn == nil:
-		s.primary = v
-	default:
-		hangUp(v.conn)
-		if s.conflict == nil && v.Started != s.primary.Started {
-			s.conflict = separate(s.primary.address, v.address, "both take writes")
-		}
+	if v.conn != nil {
+		s.addWritable(v)
 	}
 	return true
 }
 
-// stranger notes the system of v, and returns the address of a host with another, if there is one.
-func (h *hosts) stranger(v visit) string {
+// addWritable records a host that takes writes. The first is the primary. A second is a conflict, unless
+// it is the same server under another address.
+func (s *discovery) addWritable(v probeResult) {
+	if s.primary.conn == nil {
+		s.primary = v
+		return
+	}
+	hangUp(v.conn)
+	if s.conflict == nil && v.Started != s.primary.Started {
+		s.conflict = separateError(s.primary.address, v.address, "both take writes")
+	}
+}
+
+// recordSystem records the system identifier of v. It returns the address of a host with a different one, if there
+// is any.
+func (h *hosts) recordSystem(v probeResult) string {
 	if v.System == "" {
 		return ""
 	}
@@ -263,15 +289,15 @@ func (h *hosts) stranger(v visit) string {
 	return ""
 }
 
-func separate(one, other, how string) error {
+func separateError(one, other, how string) error {
 	return fmt.Errorf("%w: %s and %s %s, so a lock could have two holders; name only one primary and its standbys",
 		errSeparate, min(one, other), max(one, other), how)
 }
 
-// look logs in at one host, and keeps the connection if that takes writes.
-func look(ctx context.Context, config *pgx.ConnConfig) visit {
-	v := visit{address: addressOf(config)}
-	config.ValidateConnect = nil // a standby, too, must tell who it is
+// probeHost logs in at one host, and keeps the connection if that takes writes.
+func probeHost(ctx context.Context, config *pgx.ConnConfig) probeResult {
+	v := probeResult{address: addressOf(config)}
+	config.ValidateConnect = nil // a standby, too, must identify itself
 	conn, err := pgx.ConnectConfig(ctx, config)
 	if err != nil {
 		v.err = err

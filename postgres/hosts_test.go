@@ -25,7 +25,7 @@ func (s site) and(other site) site {
 // separate awaits that request refuses the hosts. The first may be too early for a host that is slow.
 func (s site) separate(words string, request func() error) {
 	s.Helper()
-	await.True(s, patience, "the hosts are refused: "+words, func() bool {
+	await.True(s, testTimeout, "the hosts are refused: "+words, func() bool {
 		err := request()
 		return errors.Is(err, redlock.ErrUnfit) && strings.Contains(err.Error(), words)
 	})
@@ -108,11 +108,11 @@ func TestSilentHostCostsOneRenewal(t *testing.T) {
 	defer cancel()
 	_, err := holder.Renew(ctx)
 	s.want(err, context.DeadlineExceeded)
-	await.True(t, patience, "the stale connections are given up", func() (none bool) {
-		st.route.pool.change(func() { none = st.route.pool.era > 0 })
+	await.True(t, testTimeout, "the stale connections are given up", func() (none bool) {
+		st.route.pool.update(func() { none = st.route.pool.generation > 0 })
 		return none
 	})
-	ctx, cancel = context.WithTimeout(t.Context(), patience)
+	ctx, cancel = context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	_, err = holder.Renew(ctx)
 	s.must(err)
@@ -131,7 +131,7 @@ func TestStandbyAnswersWhereTransactionsAreSerializable(t *testing.T) {
 	s.must(err)
 	config, err := pgx.ParseConfig(s.url + "?default_transaction_isolation=serializable")
 	s.must(err)
-	if v := look(t.Context(), config); v.System == "" {
+	if v := probeHost(t.Context(), config); v.System == "" {
 		t.Errorf("it does not tell who it is: %v", v.err)
 	}
 }

@@ -10,10 +10,12 @@ import (
 )
 
 const (
-	// listenLimit bounds the wait for the first notification.
-	listenLimit = 5 * time.Second
-	// relisten is the least time between two subscriptions. It is longRelisten if the last was refused.
-	relisten, longRelisten = time.Second, time.Minute
+	// listenTimeout bounds the wait for the first notification.
+	listenTimeout = 5 * time.Second
+	// relisten is the least time between two subscriptions.
+	relisten = time.Second
+	// longRelisten is the same after a subscription that was refused.
+	longRelisten = time.Minute
 )
 
 var (
@@ -22,13 +24,14 @@ var (
 	errCrowded  = errors.New("the server has no connection to spare")
 )
 
-// listener wakes waiters when they are notified. It has no connection to itself: one of a pool
-// listens beside its other work. A waiter that finds none listening has the next subscribe.
+// listener wakes waiters when they are notified. It has no connection to itself: a link of a pool listens
+// beside its other work. If no link listens, the next waiter subscribes.
 type listener struct {
 	db database
-	// direct is where to listen. second tells that this was given apart from the database's URL or pool.
+	// direct is where to listen.
 	direct route
-	second bool
+	// separateDirect is set if the user has given a second URL or pool for direct.
+	separateDirect bool
 
 	mu    sync.Mutex        // guards what follows
 	wakes map[string]func() // by tag
@@ -39,11 +42,11 @@ type listener struct {
 
 // subscription is one LISTEN.
 type subscription struct {
-	// heard is closed by the first notification.
-	heard chan struct{}
-	// life ends with the session, or when the subscription has failed.
-	life context.Context
-	end  context.CancelCauseFunc
+	// confirmed is closed by the first notification.
+	confirmed chan struct{}
+	// lifeCtx ends with the session, or when the subscription has failed.
+	lifeCtx context.Context
+	end     context.CancelCauseFunc
 }
 
 func (l *listener) add(id string, wake func()) {
@@ -58,36 +61,37 @@ func (l *listener) remove(id string) {
 	delete(l.wakes, id[:tagBytes])
 }
 
-// hears reports whether a notification has arrived on a connection that still stands.
-func (l *listener) hears() bool {
+// isListening reports whether a notification has arrived on a connection that is still open.
+func (l *listener) isListening() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.latest != nil && l.latest.hasHeard() && l.latest.life.Err() == nil
+	return l.latest != nil && l.latest.isConfirmed() && l.latest.lifeCtx.Err() == nil
 }
 
-func (s *subscription) hasHeard() bool {
+func (s *subscription) isConfirmed() bool {
 	select {
-	case <-s.heard:
+	case <-s.confirmed:
 		return true
 	default:
 		return false
 	}
 }
 
-// start subscribes if that is due. On the pool that also asks, the caller does it: a request beside
-// the caller's next would open a second connection.
+// start subscribes if that is due. If the listener shares the pool of the tries, the caller subscribes itself:
+// a request in parallel with the caller's next one would open a second connection.
 func (l *listener) start(ctx context.Context) {
-	if l.direct.pool.frugal() && l.direct.pool == l.db.route.pool {
+	if l.direct.pool.savesConnections() && l.direct.pool == l.db.route.pool {
 		return
 	}
 	s, fresh := l.subscription(false)
-	switch {
-	case !fresh:
-	case l.direct.pool == l.db.route.pool:
-		l.subscribe(ctx, s)
-	default:
-		l.direct.pool.tasks.start(func() { l.subscribe(l.direct.pool.life, s) })
+	if !fresh {
+		return
 	}
+	if l.direct.pool == l.db.route.pool {
+		l.subscribe(ctx, s)
+		return
+	}
+	l.direct.pool.tasks.start(func() { l.subscribe(l.direct.pool.lifeCtx, s) })
 }
 
 // check returns nil once notifications arrive.
@@ -103,34 +107,40 @@ func (l *listener) check(ctx context.Context, limit time.Duration) error {
 
 func (s *subscription) await(ctx context.Context) error {
 	select {
-	case <-s.heard:
-	case <-s.life.Done():
+	case <-s.confirmed:
+	case <-s.lifeCtx.Done():
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	return context.Cause(s.life)
+	return context.Cause(s.lifeCtx)
 }
 
-// subscription returns the latest. If fresh is set it is a new one, which the caller must subscribe.
+// subscription returns the latest subscription, or a new one if that has ended and notBefore has passed. With
+// now, notBefore is ignored. If fresh is set, the caller must subscribe the result.
 func (l *listener) subscription(now bool) (s *subscription, fresh bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.latest != nil && (l.latest.life.Err() == nil || !now && time.Now().Before(l.notBefore)) {
-		return l.latest, false
+	if l.latest != nil {
+		active := l.latest.lifeCtx.Err() == nil
+		tooSoon := !now && time.Now().Before(l.notBefore)
+		if active || tooSoon {
+			return l.latest, false
+		}
 	}
-	s = &subscription{heard: make(chan struct{})}
-	s.life, s.end = context.WithCancelCause(context.Background())
-	l.latest, l.notBefore = s, time.Now().Add(relisten)
+	s = &subscription{confirmed: make(chan struct{})}
+	s.lifeCtx, s.end = context.WithCancelCause(context.Background())
+	l.latest = s
+	l.notBefore = time.Now().Add(relisten)
 	return s, true
 }
 
-// subscribe listens, and sees that a notification through the database's own pool arrives.
+// subscribe listens, and checks that a notification through the database's own pool arrives.
 func (l *listener) subscribe(ctx context.Context, s *subscription) {
-	ctx, cancel := context.WithTimeout(ctx, listenLimit)
+	ctx, cancel := context.WithTimeout(ctx, listenTimeout)
 	defer cancel()
-	_, err := l.direct.use(ctx, inquiry, func(link *link) (string, error) { return l.attach(link, s) })
-	if err == nil && l.second {
-		err = l.db.ask(ctx, "NOTIFY @", nil)
+	_, err := l.direct.use(ctx, kindQuery, func(link *link) (string, error) { return l.attach(link, s) })
+	if err == nil && l.separateDirect {
+		err = l.db.queryJSON(ctx, "NOTIFY @", nil)
 	}
 	if err == nil {
 		err = s.await(ctx)
@@ -146,28 +156,28 @@ func (l *listener) subscribe(ctx context.Context, s *subscription) {
 	s.end(err)
 }
 
-// attach has s get the notifications of link, and returns the statement that asks for them.
+// attach directs the notifications of link to s, and returns the statement that asks for them.
 func (l *listener) attach(link *link, s *subscription) (string, error) {
 	own, is := link.session.(*ownSession)
 	switch {
 	case !is:
 		return "", errBorrowed
-	case link.pooled && !l.second:
+	case link.pooled && !l.separateDirect:
 		// LISTEN would stay in a session that others get. A second URL is trusted: it may be a
 		// pooler in session mode.
 		return "", errPooler
-	case l.direct.pool.frugal():
+	case l.direct.pool.savesConnections():
 		return "", errCrowded
 	}
-	l.direct.pool.change(func() { link.listens = true })
+	l.direct.pool.update(func() { link.listens = true })
 	own.notified.Store(new(func(tag string) { l.notify(s, tag) }))
-	context.AfterFunc(own.life, func() {
-		s.end(context.Cause(own.life))
-		if s.hasHeard() { // they are counting on a notification
+	context.AfterFunc(own.lifeCtx, func() {
+		s.end(context.Cause(own.lifeCtx))
+		if s.isConfirmed() { // the waiters are counting on a notification
 			l.wakeAll()
 		}
 	})
-	if l.second {
+	if l.separateDirect {
 		return l.db.schema.expand("LISTEN @"), nil
 	}
 	return l.db.schema.expand("LISTEN @; NOTIFY @"), nil
@@ -175,8 +185,8 @@ func (l *listener) attach(link *link, s *subscription) (string, error) {
 
 // notify is called by the one goroutine that reads the session of s.
 func (l *listener) notify(s *subscription, tag string) {
-	if !s.hasHeard() { // all may have missed a notification
-		close(s.heard)
+	if !s.isConfirmed() { // every waiter may have missed a notification
+		close(s.confirmed)
 		l.wakeAll()
 		return
 	}

@@ -27,7 +27,7 @@ import (
 // server is shared by all tests, which run one after the other.
 var server *pgserver.Server
 
-const patience = time.Minute
+const testTimeout = time.Minute
 
 func TestMain(m *testing.M) {
 	var err error
@@ -116,7 +116,7 @@ func (s site) store() (*store, driver.Config) {
 	st, err := openStore(s.url, cfg)
 	s.must(err)
 	s.Cleanup(func() { s.must(st.Close(context.Background())) })
-	return st, fitted(cfg)
+	return st, withStoreSettings(cfg)
 }
 
 func (s site) pool() *pgxpool.Pool {
@@ -141,13 +141,13 @@ func (s site) sql(statements string) int {
 // await waits until query finds a row.
 func (s site) await(query string) {
 	s.Helper()
-	await.True(s, patience, query, func() bool { return s.sql(query) > 0 })
+	await.True(s, testTimeout, query, func() bool { return s.sql(query) > 0 })
 }
 
 // take takes the name "job".
 func (s site) take(lk *redlock.Locker) *redlock.Lease {
 	s.Helper()
-	lease, err := lk.Acquire(s.Context(), "job", &redlock.AcquireOptions{Wait: patience})
+	lease, err := lk.Acquire(s.Context(), "job", &redlock.AcquireOptions{Wait: testTimeout})
 	s.must(err)
 	return lease
 }

@@ -13,12 +13,12 @@ import (
 const (
 	// poolSize is how many connections a store uses at most. Batches need no more.
 	poolSize = 4
-	// idleLimit is how long a connection stays that no claim needs, unless the URL says otherwise.
-	idleLimit = 10 * time.Second
+	// defaultIdleTimeout is how long a connection stays that no claim needs, unless the URL says otherwise.
+	defaultIdleTimeout = 10 * time.Second
 )
 
-// beside is the terms of one connection beside the main pool.
-var beside = terms{size: 1, idle: idleLimit}
+// extraPoolLimits are the limits of a pool of one connection, in addition to the main pool.
+var extraPoolLimits = poolLimits{size: 1, idleTimeout: defaultIdleTimeout}
 
 // openStore returns a store that makes its own connections.
 func openStore(url string, cfg driver.Config) (*store, error) {
@@ -26,20 +26,21 @@ func openStore(url string, cfg driver.Config) (*store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := newSupply()
-	main := s.newRoute(dialer{configs[0], s.newHosts()}.dial, termsOf(configs[0]))
-	r := routes{main: main, renewals: main, direct: main, second: len(configs) > 1}
-	if r.second {
-		r.direct = s.newRoute(dialer{configs[1], s.newHosts()}.dial, beside)
+	s := newPoolSet()
+	main := s.newRoute(dialer{configs[0], s.newHosts()}.dial, poolLimitsOf(configs[0]))
+	r := routes{main: main, renewals: main, direct: main, separateDirect: len(configs) > 1}
+	if r.separateDirect {
+		r.direct = s.newRoute(dialer{configs[1], s.newHosts()}.dial, extraPoolLimits)
 	}
 	return newStore(nameOf(configs[0]), cfg.Namespace, s, r), nil
 }
 
-// termsOf heeds the pool parameters of a URL. pgx's own idle time is for an application, and too long.
-func termsOf(c *pgxpool.Config) terms {
-	t := terms{size: min(poolSize, int(c.MaxConns)), idle: idleLimit, lifetime: c.MaxConnLifetime, least: int(c.MinConns)}
+// poolLimitsOf applies the pool parameters of a URL. pgx's default idle time is meant for an application, and is
+// too long here.
+func poolLimitsOf(c *pgxpool.Config) poolLimits {
+	t := poolLimits{size: min(poolSize, int(c.MaxConns)), idleTimeout: defaultIdleTimeout, lifetime: c.MaxConnLifetime, minConns: int(c.MinConns)}
 	if strings.Contains(c.ConnString(), "pool_max_conn_idle_time") {
-		t.idle = c.MaxConnIdleTime
+		t.idleTimeout = c.MaxConnIdleTime
 	}
 	return t
 }
@@ -51,13 +52,13 @@ func nameOf(c *pgxpool.Config) string {
 // poolStore returns a store that borrows from the caller's pool. It renews and listens on a connection
 // of its own, so that leases outlast a pool that is exhausted.
 func poolStore(pool, direct *pgxpool.Pool, namespace string) *store {
-	s := newSupply()
+	s := newPoolSet()
 	d := dialer{pool.Config(), s.newHosts()}
 	borrow := d.borrowFrom(pool)
-	own := s.newRoute(source(d.dial).or(borrow), beside)
-	r := routes{main: s.newRoute(borrow, terms{size: min(poolSize, int(d.config.MaxConns))}), renewals: own, direct: own, second: direct != pool}
-	if r.second {
-		r.direct = s.newRoute(dialer{direct.Config(), s.newHosts()}.dial, beside)
+	own := s.newRoute(source(d.dial).or(borrow), extraPoolLimits)
+	r := routes{main: s.newRoute(borrow, poolLimits{size: min(poolSize, int(d.config.MaxConns))}), renewals: own, direct: own, separateDirect: direct != pool}
+	if r.separateDirect {
+		r.direct = s.newRoute(dialer{direct.Config(), s.newHosts()}.dial, extraPoolLimits)
 	}
 	return newStore(nameOf(d.config), namespace, s, r)
 }
@@ -69,11 +70,11 @@ func dbStore(db *sql.DB, namespace string) (*store, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := terms{size: poolSize, keeps: true}
+	t := poolLimits{size: poolSize, keepsLast: true}
 	if most := db.Stats().MaxOpenConnections; most > 0 {
-		t = terms{size: min(poolSize, max(most-1, 1)), keeps: most > 1}
+		t = poolLimits{size: min(poolSize, max(most-1, 1)), keepsLast: most > 1}
 	}
-	s := newSupply()
+	s := newPoolSet()
 	main := s.newRoute(borrowFromDB(db, s.newHosts()), t)
 	return newStore("postgres (database/sql)", namespace, s, routes{main: main, renewals: main, direct: main, guard: guard}), nil
 }

@@ -15,10 +15,11 @@ import (
 // statements here are no functions of the schema, because they must serve revision 0, too.
 
 const (
-	// pinGrace is the time that a break leaves a transaction to end by itself, and pinLimit is when
-	// it stops waiting for the end of the session.
-	pinGrace, pinLimit = 500 * time.Millisecond, 3 * time.Second
-	pinPoll            = 50 * time.Millisecond
+	// pinGrace is the time that a break leaves a transaction to end by itself.
+	pinGrace = 500 * time.Millisecond
+	// pinTimeout is when the break stops waiting for the end of the session.
+	pinTimeout = 3 * time.Second
+	pinPoll    = 50 * time.Millisecond
 )
 
 // maybePinned is true of rows that are over and were locked once. Reading cannot tell more.
@@ -34,7 +35,7 @@ func named(name string) string { return fmt.Sprintf("name = decode('%x', 'hex')"
 // rows that are over and not pinned, as a sweep would, and waits neither for a lock nor for a standby.
 func (s *store) pinned(ctx context.Context, condition string) (holders []holder, err error) {
 	over := "@.leases WHERE " + maybePinned + " AND " + condition
-	err = s.ask(ctx, `WITH swept AS (
+	err = s.queryJSON(ctx, `WITH swept AS (
   DELETE FROM @.leases WHERE ctid = ANY (ARRAY(SELECT ctid FROM `+over+` FOR UPDATE SKIP LOCKED)) RETURNING name, id
 ), pins AS (
   SELECT DISTINCT ON (name) encode(name, 'base64') AS name, encode(owner, 'base64') AS owner, 'broken' AS state, token, since,
@@ -44,7 +45,7 @@ func (s *store) pinned(ctx context.Context, condition string) (holders []holder,
 	return holders, err
 }
 
-// visiblePins is pinned for status and list, which also serve those who can only read.
+// visiblePins is pinned for status and list, which also serve users that can only read.
 func (s *store) visiblePins(ctx context.Context, condition string) ([]holder, error) {
 	holders, err := s.pinned(ctx, condition)
 	if errors.Is(err, errReadOnly) || errors.Is(err, backend.ErrNotPermitted) {
@@ -56,18 +57,20 @@ func (s *store) visiblePins(ctx context.Context, condition string) ([]holder, er
 // unpin ends the transactions that pin name under a token up to last. Successors are spared.
 func (s *store) unpin(ctx context.Context, name string, last fence.Token) error {
 	broken := fmt.Sprintf("%s AND token <= %d", named(name), last)
-	for begun, told := time.Now(), false; ; {
+	begun := time.Now()
+	terminated := false
+	for {
 		holders, err := s.pinned(ctx, broken)
 		switch waited := time.Since(begun); {
 		case err != nil || len(holders) == 0:
 			return err
-		case told && waited > pinLimit:
+		case terminated && waited > pinTimeout:
 			return s.stillPinned(ctx, broken, fmt.Errorf("%w: it has not ended", backend.ErrUnfit))
-		case !told && waited > pinGrace:
+		case !terminated && waited > pinGrace:
 			if err := s.terminate(ctx, broken); err != nil {
 				return s.stillPinned(ctx, broken, err)
 			}
-			told = true
+			terminated = true
 		}
 		select {
 		case <-time.After(pinPoll):
@@ -88,7 +91,7 @@ func pinLocks(condition string) string {
 
 // terminate finds and ends in one statement: behind a pooler a session soon serves somebody else.
 func (s *store) terminate(ctx context.Context, condition string) error {
-	return s.ask(ctx, "SELECT count(pg_terminate_backend(pid)) "+pinLocks(condition), nil)
+	return s.queryJSON(ctx, "SELECT count(pg_terminate_backend(pid)) "+pinLocks(condition), nil)
 }
 
 // stillPinned adds the sessions to why. An earlier client on revision 0 sets no label. Its session
@@ -96,7 +99,7 @@ func (s *store) terminate(ctx context.Context, condition string) error {
 func (s *store) stillPinned(ctx context.Context, condition string, why error) error {
 	var sessions struct{ Known, Suspects []string }
 	const who = "SELECT DISTINCT coalesce('session ' || pid, 'a prepared transaction') "
-	err := s.ask(ctx, "SELECT json_build_object('known', ARRAY("+who+pinLocks(condition)+"), 'suspects', ARRAY("+who+locksHere+
+	err := s.queryJSON(ctx, "SELECT json_build_object('known', ARRAY("+who+pinLocks(condition)+"), 'suspects', ARRAY("+who+locksHere+
 		" AND relation = '@.leases'::regclass AND mode = 'RowShareLock'))", &sessions)
 	const broken = "the lease is broken, but an open transaction keeps the name"
 	switch {

@@ -16,69 +16,83 @@ const (
 	// claims make do with one. From manyClaims on nobody waits.
 	shareWait  = 50 * time.Millisecond
 	manyClaims = 8
-	// briefIdle is how long a lone waiter keeps its connection on a server that is crowded.
-	briefIdle = 20 * time.Millisecond
-	// The pause after a failed login doubles from minRedial to maxRedial. It is fullRedial at once if
-	// the server is full.
-	minRedial, maxRedial, fullRedial = 10 * time.Millisecond, 200 * time.Millisecond, time.Second
+	// crowdedIdleTimeout is how long a lone waiter keeps its connection on a server that is crowded.
+	crowdedIdleTimeout = 20 * time.Millisecond
+	// The delay after a failed login doubles from minRedial to maxRedial.
+	minRedial = 10 * time.Millisecond
+	maxRedial = 200 * time.Millisecond
+	// fullRedial is the delay if the server has no free connection.
+	fullRedial = time.Second
 )
 
 // demand counts the claims of a store that are open, and those of them that stand in line.
 type demand struct{ claims, waiters atomic.Int64 }
 
-// terms say how many connections a pool has, and for how long.
-type terms struct {
+// poolLimits say how many connections a pool has, and for how long.
+type poolLimits struct {
 	size int
-	// idle is how long a connection of its own stays unused, if there are more than least. lifetime is
-	// how long one is used, if above 0.
-	idle, lifetime time.Duration
-	least          int
-	// keeps tells that the last connection stays while there are claims, although it is borrowed.
-	keeps bool
+	// idleTimeout is how long a connection of the pool's own stays unused, if there are more than minConns.
+	idleTimeout time.Duration
+	minConns    int
+	// lifetime is how long a connection is used, or 0 for no limit.
+	lifetime time.Duration
+	// keepsLast makes the last connection stay while there are claims, although it is borrowed.
+	keepsLast bool
 }
 
 // pool lends connections, to renewals first. It opens one at a time, and none without a request.
 type pool struct {
-	terms
+	poolLimits
 	source source
 	demand *demand
-	// life ends all requests and logins. tasks are the goroutines.
-	life  context.Context
-	tasks *tasks
-	// crowded tells that Redlock has more than its share of the server's connections.
+	// lifeCtx and tasks are those of the poolSet.
+	lifeCtx context.Context
+	tasks   *tasks
+	// crowded is set while Redlock has more than its share of the server's connections.
 	crowded atomic.Bool
 
-	mu sync.Mutex // guards what follows, link.rested and link.listens
-	// spare are the links that are not lent, the longest unused first.
-	spare []*link
-	queue []*ticket
-	// links counts all. ordinary counts those lent to anything but renewals.
-	links, ordinary int
-	// withheld is how many places are taken by requests that were given up, and still run.
-	withheld int
-	// era counts the times that all links were distrusted.
-	era     int
+	mu sync.Mutex // guards the fields below, link.idleSince and link.listens
+	// idle are the links that are not lent, the longest unused first.
+	idle  []*link
+	queue []*linkRequest
+	// links counts all links.
+	links int
+	// ordinary counts the links that are lent to anything but renewals.
+	ordinary int
+	// orphans counts the requests that were given up and still run. Each reduces the capacity by one.
+	orphans int
+	// generation grows whenever all links are invalidated. A link of an earlier generation is closed.
+	generation int
+	// opening is set while a link is being opened.
 	opening bool
-	// redial is the pause after the last failed login, which is over at notBefore.
-	redial    time.Duration
+	// redial is the delay after the last failed login.
+	redial time.Duration
+	// notBefore is when that delay is over.
 	notBefore time.Time
-	timer     *time.Timer // runs review
+	timer     *time.Timer // runs rebalance
 }
 
 // link is a session of a pool.
 type link struct {
 	session
-	era          int
-	born, rested time.Time
-	listens      bool
-	// Who has borrowed the link may use these. counted tells that a census was taken on it, and pooled
-	// that this has found a pooler in between.
-	counted, pooled bool
-	renews          bool
+	generation int
+	created    time.Time
+	idleSince  time.Time
+	// listens is set once LISTEN was sent on the link.
+	listens bool
+
+	// The fields below belong to the request that has borrowed the link.
+
+	// counted is set once the sessions were counted on this link: see backlog.
+	counted bool
+	// pooled is set if that count has found a pooler in between.
+	pooled bool
+	// renews is set while the link is lent to a renewal.
+	renews bool
 }
 
-// ticket is a request that waits for a link. link or err is set when ready is closed.
-type ticket struct {
+// linkRequest is a request that waits for a link. Either link or err is set when ready is closed.
+type linkRequest struct {
 	renews bool
 	since  time.Time
 	ready  chan struct{}
@@ -91,76 +105,81 @@ type unsent struct{ error }
 
 func (u unsent) Unwrap() []error { return []error{u.error, driver.ErrUnsent} }
 
-// take returns a link, which must be given back.
-func (p *pool) take(ctx context.Context, renews bool) (*link, error) {
+// borrow waits for a link. The caller must return it with put.
+func (p *pool) borrow(ctx context.Context, renews bool) (*link, error) {
 	if ctx.Err() != nil {
 		return nil, unsent{ctx.Err()}
 	}
-	t := &ticket{renews: renews, since: time.Now(), ready: make(chan struct{})}
-	p.change(func() { p.queue = append(p.queue, t) })
+	t := &linkRequest{renews: renews, since: time.Now(), ready: make(chan struct{})}
+	p.update(func() { p.queue = append(p.queue, t) })
 	select {
 	case <-t.ready:
 		return t.link, t.err
 	case <-ctx.Done():
 	}
 	var late *link
-	p.change(func() {
-		p.queue = slices.DeleteFunc(p.queue, func(other *ticket) bool { return other == t })
+	p.update(func() {
+		p.queue = slices.DeleteFunc(p.queue, func(other *linkRequest) bool { return other == t })
 		late = t.link
 	})
 	if late != nil {
-		p.giveBack(late, false)
+		p.put(late, false)
 	}
 	return nil, unsent{ctx.Err()}
 }
 
-// giveBack ends a loan. With distrust no present link is used again: a server that has fallen
-// silent or become a standby has done so for all.
-func (p *pool) giveBack(l *link, distrust bool) {
-	p.change(func() {
+// put returns a borrowed link. With invalidate, none of the present links is used again: a server
+// that has fallen silent or become a standby has done so for all.
+func (p *pool) put(l *link, invalidate bool) {
+	p.update(func() {
 		if !l.renews {
 			p.ordinary--
 		}
-		if distrust && l.era == p.era {
-			p.era++
+		if invalidate && l.generation == p.generation {
+			p.generation++
 		}
-		l.rested = time.Now()
-		p.spare = append(p.spare, l)
+		l.idleSince = time.Now()
+		p.idle = append(p.idle, l)
 	})
 }
 
-func (p *pool) distrust() { p.change(func() { p.era++ }) }
+// invalidate makes sure that none of the present links is used again.
+func (p *pool) invalidate() { p.update(func() { p.generation++ }) }
 
-func (p *pool) review() { p.change(func() {}) }
+// rebalance lends, opens and closes links as is due now.
+func (p *pool) rebalance() { p.update(func() {}) }
 
-// change runs do with mu, and then does whatever is due.
-func (p *pool) change(do func()) {
+// update runs do with mu held. Then it closes the links that are unusable, lends links to the queue, and grows
+// or shrinks the pool.
+func (p *pool) update(do func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	do()
 	now := time.Now()
-	p.spare = slices.DeleteFunc(p.spare, func(l *link) bool {
-		bad := l.broken() || l.era != p.era
-		over := bad || p.life.Err() != nil || p.lifetime > 0 && l.counted && now.Sub(l.born) > p.lifetime
+	p.idle = slices.DeleteFunc(p.idle, func(l *link) bool {
+		bad := l.broken() || l.generation != p.generation
+		tooOld := p.lifetime > 0 && l.counted && now.Sub(l.created) > p.lifetime
+		over := bad || tooOld || p.lifeCtx.Err() != nil
 		if over {
 			p.end(l, bad)
 		}
 		return over
 	})
-	if p.life.Err() != nil {
-		p.refuse(p.life.Err())
+	if p.lifeCtx.Err() != nil {
+		p.failQueue(p.lifeCtx.Err())
 	}
 	p.lend()
-	p.wakeIn(min(p.grow(now), p.shrink(now)))
+	p.setTimer(min(p.grow(now), p.shrink(now)))
 }
 
 // never is a time that needs no timer.
 const never = time.Duration(1<<63 - 1)
 
-func (p *pool) wakeIn(d time.Duration) {
+// setTimer sets the timer to run rebalance after d, or stops it if d is never.
+func (p *pool) setTimer(d time.Duration) {
 	switch {
 	case d < never && p.timer == nil:
-		p.timer = time.AfterFunc(d, p.review)
+		p.timer = time.AfterFunc(d, p.rebalance)
 	case d < never:
 		p.timer.Reset(d)
 	case p.timer != nil:
@@ -168,25 +187,33 @@ func (p *pool) wakeIn(d time.Duration) {
 	}
 }
 
-// room is how many links there may be. One is always allowed, to see whether the withheld places are free.
-func (p *pool) room() int { return max(p.size-p.withheld, 1) }
+// capacity returns how many links there may be. One is always allowed, to see whether the orphans have ended.
+func (p *pool) capacity() int { return max(p.size-p.orphans, 1) }
 
-// next returns the index of the ticket whose turn it is, or -1. The last place is left to renewals.
+// next returns the index of the queued request whose turn it is, or -1. Renewals come first, and the last link
+// is left to them.
 func (p *pool) next() int {
-	if i := slices.IndexFunc(p.queue, func(t *ticket) bool { return t.renews }); i >= 0 {
+	if i := slices.IndexFunc(p.queue, func(t *linkRequest) bool { return t.renews }); i >= 0 {
 		return i
 	}
-	if len(p.queue) == 0 || p.ordinary >= max(p.room()-1, 1) {
+	if len(p.queue) == 0 || p.ordinary >= max(p.capacity()-1, 1) {
 		return -1
 	}
 	return 0
 }
 
-// lend hands out the links that were used last, so that the others can go.
+// lend hands idle links to queued requests. It picks the links that were used last, so that the others can
+// time out.
 func (p *pool) lend() {
-	for i := p.next(); i >= 0 && len(p.spare) > 0; i = p.next() {
-		t, last := p.queue[i], len(p.spare)-1
-		t.link, p.spare = p.spare[last], p.spare[:last]
+	for len(p.idle) > 0 {
+		i := p.next()
+		if i < 0 {
+			return
+		}
+		t := p.queue[i]
+		last := len(p.idle) - 1
+		t.link = p.idle[last]
+		p.idle = p.idle[:last]
 		p.queue = slices.Delete(p.queue, i, i+1)
 		t.link.renews = t.renews
 		if !t.renews {
@@ -199,7 +226,7 @@ func (p *pool) lend() {
 // grow opens a link if one is needed. It returns when to look again.
 func (p *pool) grow(now time.Time) time.Duration {
 	i := p.next()
-	if i < 0 || p.opening || p.links >= p.room() {
+	if i < 0 || p.opening || p.links >= p.capacity() {
 		return never
 	}
 	wait := p.notBefore.Sub(now)
@@ -210,21 +237,22 @@ func (p *pool) grow(now time.Time) time.Duration {
 		return wait
 	}
 	p.opening = true
-	era := p.era
+	generation := p.generation
 	p.tasks.start(func() {
-		s, err := p.source(p.life)
-		p.change(func() { p.opened(s, era, err) })
+		s, err := p.source(p.lifeCtx)
+		p.update(func() { p.opened(s, generation, err) })
 	})
 	return never
 }
 
-func (p *pool) opened(s session, era int, err error) {
+// opened records the result of a login that began in the given generation.
+func (p *pool) opened(s session, generation int, err error) {
 	now := time.Now()
 	p.opening = false
 	if err == nil {
 		p.links++
 		p.redial = 0
-		p.spare = append(p.spare, &link{session: s, era: era, born: now, rested: now})
+		p.idle = append(p.idle, &link{session: s, generation: generation, created: now, idleSince: now})
 		return
 	}
 	p.redial = min(max(2*p.redial, minRedial), maxRedial)
@@ -233,11 +261,12 @@ func (p *pool) opened(s session, era int, err error) {
 	}
 	p.notBefore = now.Add(p.redial/2 + rand.N(p.redial))
 	if p.links == 0 { // otherwise the requests share what there is
-		p.refuse(err)
+		p.failQueue(err)
 	}
 }
 
-func (p *pool) refuse(err error) {
+// failQueue fails all queued requests with err.
+func (p *pool) failQueue(err error) {
 	for _, t := range p.queue {
 		t.err = unsent{err}
 		close(t.ready)
@@ -245,15 +274,15 @@ func (p *pool) refuse(err error) {
 	p.queue = nil
 }
 
-// shrink ends the links that have rested for long enough. It returns when to look again.
+// shrink closes the links that have been idle for long enough. It returns when to look again.
 func (p *pool) shrink(now time.Time) time.Duration {
 	again := never
-	p.spare = slices.DeleteFunc(p.spare, func(l *link) bool {
-		rest := p.rest(l)
-		if rest == never {
+	p.idle = slices.DeleteFunc(p.idle, func(l *link) bool {
+		limit := p.maxIdle(l)
+		if limit == never {
 			return false
 		}
-		left := rest - now.Sub(l.rested)
+		left := limit - now.Sub(l.idleSince)
 		if left > 0 {
 			again = min(again, left)
 			return false
@@ -264,23 +293,31 @@ func (p *pool) shrink(now time.Time) time.Duration {
 	return again
 }
 
-// rest returns how long l may stay unused.
-func (p *pool) rest(l *link) time.Duration {
+// maxIdle returns how long l may stay unused.
+func (p *pool) maxIdle(l *link) time.Duration {
 	_, own := l.session.(*ownSession)
-	needed := p.links == 1 && p.demand.claims.Load() > 0 || l.listens && p.demand.waiters.Load() > 0
-	switch {
-	case own && p.frugal():
-		return briefIdle
-	case needed && (own || p.keeps), own && p.links <= p.least:
-		return never
-	case own:
-		return p.idle
+	lastOne := p.links == 1 && p.demand.claims.Load() > 0
+	listening := l.listens && p.demand.waiters.Load() > 0
+	needed := lastOne || listening
+	if !own {
+		// A borrowed connection goes back to the application as soon as possible.
+		if needed && p.keepsLast {
+			return never
+		}
+		return 0
 	}
-	return 0
+	switch {
+	case p.savesConnections():
+		return crowdedIdleTimeout
+	case needed || p.links <= p.minConns:
+		return never
+	}
+	return p.idleTimeout
 }
 
-// frugal tells that the store is a lone waiter, as a command is, on a server that has enough of those.
-func (p *pool) frugal() bool {
+// savesConnections reports whether the store is a lone waiter, as a command is, on a server that is crowded. It then
+// closes its connection between two tries.
+func (p *pool) savesConnections() bool {
 	return p.crowded.Load() && p.demand.claims.Load() == 1 && p.demand.waiters.Load() == 1
 }
 

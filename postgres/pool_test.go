@@ -79,7 +79,7 @@ func TestWaitersLeaveMostConnectionsToTheApplication(t *testing.T) {
 		s.await("SELECT FROM pg_stat_activity WHERE usename = '" + role + "' HAVING count(*) <= 3")
 	}
 	s.sql("UPDATE @.leases SET renewed = now() + interval '1 h'") // nobody falls silent
-	if again := line[len(line)-1].try(false).Again; again < 10*shortVisit {
+	if again := line[len(line)-1].try(false).Again; again < 10*shortLoginPoll {
 		t.Errorf("the last in line logs in again after %v", again)
 	}
 	s.must(lease.Release(t.Context()))
@@ -93,7 +93,7 @@ func TestIdleConnectionsGoButAHolderKeepsOne(t *testing.T) {
 	s, proxy := newSite(t).proxied()
 	st, _ := s.at(s.url + "?pool_max_conn_idle_time=10ms").store()
 	claims := s.holders(st, 50)
-	await.True(t, patience, "one connection is left", func() bool { return proxy.Stats().Open == 1 })
+	await.True(t, testTimeout, "one connection is left", func() bool { return proxy.Stats().Open == 1 })
 	logins := proxy.Stats().Accepted
 	s.renews(claims[0])
 	if proxy.Stats().Accepted != logins {
@@ -102,7 +102,7 @@ func TestIdleConnectionsGoButAHolderKeepsOne(t *testing.T) {
 	for _, c := range claims {
 		c.Close()
 	}
-	await.True(t, patience, "none is left", func() bool { return proxy.Stats().Open == 0 })
+	await.True(t, testTimeout, "none is left", func() bool { return proxy.Stats().Open == 0 })
 }
 
 func TestRequestsShareAConnectionIfTheServerAllowsNoSecond(t *testing.T) {
@@ -117,7 +117,7 @@ func TestFailedLoginsAreSpacedOut(t *testing.T) {
 	st, _ := s.at(strings.TrimSuffix(s.url, "postgres") + "missing?sslmode=disable").store()
 	begun := time.Now()
 	for range 8 {
-		s.want(st.ask(t.Context(), "SELECT 1", nil), redlock.ErrUnfit)
+		s.want(st.queryJSON(t.Context(), "SELECT 1", nil), redlock.ErrUnfit)
 	}
 	if logins, took := proxy.Stats().Accepted, time.Since(begun); took < 2*maxRedial {
 		t.Errorf("%d logins in %v", logins, took)
@@ -132,15 +132,15 @@ func TestRequestThatWasGivenUpCountsUntilTheServerIsDoneWithIt(t *testing.T) {
 	st, _ := s.at(s.url + "?pool_max_conns=1").store()
 	ctx, cancel := context.WithCancel(t.Context())
 	var asking sync.WaitGroup
-	asking.Go(func() { _ = st.ask(ctx, "TABLE @.counters", nil) })
+	asking.Go(func() { _ = st.queryJSON(ctx, "TABLE @.counters", nil) })
 	s.await(hanging)
 	cancel()
 	asking.Wait()
-	err := st.ask(t.Context(), "SELECT 1", nil)
+	err := st.queryJSON(t.Context(), "SELECT 1", nil)
 	s.want(err, errBacklog)
 	s.want(err, driver.ErrUnsent)
 	s.must(tx.Commit(t.Context()))
-	await.True(t, patience, "requests are sent again", func() bool { return st.ask(t.Context(), "SELECT 1", nil) == nil })
+	await.True(t, testTimeout, "requests are sent again", func() bool { return st.queryJSON(t.Context(), "SELECT 1", nil) == nil })
 }
 
 // Faults: F107.
@@ -148,17 +148,17 @@ func TestClientsOneAfterAnotherDoNotPileUpBehindAStandby(t *testing.T) {
 	s := newSite(t).on(server.Copy)
 	s.loseStandby()
 	const stuck = "SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
-	await.True(t, patience, "several writes hang", func() bool { // the setting takes effect by and by
+	await.True(t, testTimeout, "several writes hang", func() bool { // the setting takes effect by and by
 		st, _ := s.store()
 		before, ended := s.sql(stuck), make(chan error, 1)
-		go func() { ended <- st.ask(t.Context(), durably+"CREATE TABLE @.t"+rand.Text()+" ()", nil) }()
-		await.True(t, patience, "a write ends or hangs", func() bool { return len(ended) > 0 || s.sql(stuck) > before })
+		go func() { ended <- st.queryJSON(t.Context(), syncCommitSQL+"CREATE TABLE @.t"+rand.Text()+" ()", nil) }()
+		await.True(t, testTimeout, "a write ends or hangs", func() bool { return len(ended) > 0 || s.sql(stuck) > before })
 		s.must(st.Close(t.Context()))
 		return s.sql(stuck) >= maxStuck
 	})
 	s.await(stuck + " HAVING max(query_start) < now() - interval '1 s'")
 	late := s.caller()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	_, err := late.Try(ctx)
 	if !errors.Is(err, driver.ErrUnsent) || !strings.Contains(err.Error(), "synchronous standby") {
@@ -170,7 +170,7 @@ func TestClientsOneAfterAnotherDoNotPileUpBehindAStandby(t *testing.T) {
 
 	s.sql("ALTER SYSTEM RESET synchronous_standby_names")
 	s.sql("SELECT pg_reload_conf()")
-	await.True(t, patience, "writes are sent again", func() bool {
+	await.True(t, testTimeout, "writes are sent again", func() bool {
 		turn, _ := late.Try(ctx)
 		return turn.Token != 0
 	})
@@ -191,7 +191,7 @@ func TestCancelledWaitIsNoticedWhereWarningsAreOff(t *testing.T) {
 		ended <- err
 	}()
 	s.await("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
-	await.True(t, patience, "Renew fails", func() bool { return len(ended) > 0 })
+	await.True(t, testTimeout, "Renew fails", func() bool { return len(ended) > 0 })
 }
 
 func TestLeaseIsRenewedWhileTheCallersPoolIsExhausted(t *testing.T) {

@@ -4,40 +4,41 @@ import (
 	"context"
 )
 
-// supply is the connections of one store. Its pools are all made before the first request.
-type supply struct {
-	// life ends all requests and logins.
-	life   context.Context
-	end    context.CancelFunc
-	tasks  tasks
-	demand demand
-	pools  []*pool
+// poolSet has the pools of one store, and the state that they share. All pools are made before the first
+// request.
+type poolSet struct {
+	// lifeCtx ends all requests and logins.
+	lifeCtx context.Context
+	end     context.CancelFunc
+	tasks   tasks
+	demand  demand
+	pools   []*pool
 }
 
-func newSupply() *supply {
-	s := &supply{}
-	s.life, s.end = context.WithCancel(context.Background())
+func newPoolSet() *poolSet {
+	s := &poolSet{}
+	s.lifeCtx, s.end = context.WithCancel(context.Background())
 	return s
 }
 
-func (s *supply) newRoute(from source, t terms) route {
-	p := &pool{terms: t, source: from, demand: &s.demand, life: s.life, tasks: &s.tasks}
+func (s *poolSet) newRoute(from source, t poolLimits) route {
+	p := &pool{poolLimits: t, source: from, demand: &s.demand, lifeCtx: s.lifeCtx, tasks: &s.tasks}
 	s.pools = append(s.pools, p)
-	return route{pool: p, census: newCensus(p)}
+	return route{pool: p, backlog: newBacklog(p)}
 }
 
-func (s *supply) newHosts() *hosts {
-	distrust := func() {
+func (s *poolSet) newHosts() *hosts {
+	invalidate := func() {
 		for _, p := range s.pools {
-			p.distrust()
+			p.invalidate()
 		}
 	}
-	return &hosts{distrust: distrust, tasks: &s.tasks, systems: make(map[string]string)}
+	return &hosts{invalidate: invalidate, tasks: &s.tasks, systems: make(map[string]string)}
 }
 
-// review has the pools go by a demand that has changed.
-func (s *supply) review() {
+// rebalance lets the pools react to a change of demand.
+func (s *poolSet) rebalance() {
 	for _, p := range s.pools {
-		p.review()
+		p.rebalance()
 	}
 }

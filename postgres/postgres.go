@@ -3,6 +3,41 @@
 //
 // Open, New and NewDB return a redlock.Locker. Its Init makes the tables, or Schema has the SQL for them.
 // Transact checks a lease and writes in one transaction. README.md says what holds, and when not.
+//
+// # Files
+//
+// The rules of the lock are SQL functions in schema.sql. Package driver does the waiting, the retries and
+// the renewal. The code here gets each request to the server: a claim adds an operation to a batch, and
+// the batch goes through a route, which borrows a connection from a pool.
+//
+//	The API
+//	  postgres.go      Open, New and NewDB
+//	  transact.go      Transact and Do; transact_sql.go has them for database/sql
+//	  schema.go        Schema, and the name of a namespace's schema
+//	The lock
+//	  store.go         the driver.Store
+//	  claim.go         the driver.Claim: Try, Renew and Drop; how often a waiter polls
+//	  batch.go         many operations in one round trip
+//	  listener.go      notifications, which wake waiters
+//	  database.go      the text of statements; requests outside a batch
+//	  errors.go        which errors of the server are final
+//	Connections
+//	  open.go          which pools each kind of Locker has
+//	  poolset.go       the pools of one store, and their shared state
+//	  pool.go          when connections are opened, lent and closed
+//	  route.go         one request on a borrowed connection
+//	  backlog.go       the limit on requests that pile up on the server
+//	  source.go        dialling, and borrowing from a pgx pool; sqldb.go borrows from a *sql.DB
+//	  hosts.go         the search for the one primary among several hosts
+//	  wire.go          the simple query protocol
+//	  tasks.go         the goroutines that Close waits for
+//	  url.go           from a URL to pgx's configuration, with dsn.go for the syntax and prisma.go for Prisma's
+//	Administration
+//	  admin.go         Inspect, List and Break
+//	  pins.go          leases that an open transaction keeps
+//	  fitness.go       Nodes and Init
+//	  revision.go      the comparison of the installed functions with schema.sql
+//	  doctor.go        Doctor
 package postgres
 
 import (
@@ -82,11 +117,12 @@ func NewDB(db *sql.DB, o *redlock.Options) (*redlock.Locker, error) {
 }
 
 func newLocker(s *store, cfg driver.Config) (*redlock.Locker, error) {
-	return driver.NewLocker(s, fitted(cfg))
+	return driver.NewLocker(s, withStoreSettings(cfg))
 }
 
-// fitted returns cfg with what package driver is to know of this store.
-func fitted(cfg driver.Config) driver.Config {
-	cfg.Kind, cfg.MaxTries = "PostgreSQL", batchSize
+// withStoreSettings returns cfg with the settings that package driver needs for this store.
+func withStoreSettings(cfg driver.Config) driver.Config {
+	cfg.Kind = "PostgreSQL"
+	cfg.MaxTries = batchSize
 	return cfg
 }

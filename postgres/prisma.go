@@ -58,10 +58,12 @@ func (d dsn) prismaTLS() map[string]string {
 	mode, accept := d.params["sslmode"], d.params["sslaccept"]
 	verify := accept == "strict"
 	if d.certIsCA() {
-		translated["sslcert"], translated["sslkey"] = "", ""
+		translated["sslcert"] = ""
+		translated["sslkey"] = ""
 		if accept != acceptInvalid || strings.HasPrefix(mode, "verify-") {
 			translated["sslrootcert"] = d.params["sslcert"]
-			verify = verify || mode != "require" && mode != "verify-ca" // these two check the CA
+			checksCA := mode == "require" || mode == "verify-ca"
+			verify = verify || !checksCA
 		}
 	}
 	if verify && mode != "disable" {
@@ -70,7 +72,7 @@ func (d dsn) prismaTLS() map[string]string {
 	return translated
 }
 
-// certIsCA tells that sslcert is the server's CA, as in Prisma. To pgx it is the client's
+// certIsCA reports whether sslcert is the server's CA, as in Prisma. To pgx it is the client's
 // certificate, whose key may also come from a variable, a service or the home directory.
 func (d dsn) certIsCA() bool {
 	if d.params["sslcert"] == "" || d.params["sslkey"]+d.params["sslrootcert"]+os.Getenv("PGSSLKEY") != "" {

@@ -48,8 +48,8 @@ func digest(body string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// isVital reports whether no lock can be taken, held and released without a function.
-func isVital(name string) bool {
+// isRequired reports whether no lock can be taken, held and released without a function.
+func isRequired(name string) bool {
 	return !slices.Contains([]string{"adopt", "break", "inspect", "keep", "list", "pin"}, name)
 }
 
@@ -72,7 +72,7 @@ FROM pg_proc WHERE pronamespace = to_regnamespace('@')`
 
 func (s *store) readCatalog(ctx context.Context) (catalog, error) {
 	var c catalog
-	err := s.ask(ctx, catalogSQL, &c)
+	err := s.queryJSON(ctx, catalogSQL, &c)
 	return slices.DeleteFunc(c, func(f function) bool { return digests()[f.Name] == "" }), err
 }
 
@@ -88,7 +88,7 @@ func (c catalog) revision() int {
 	return latest
 }
 
-// names returns those of the functions that match, each once.
+// names returns the names of the functions that match, each once.
 func (c catalog) names(match func(function) bool) (names []string) {
 	for _, f := range c {
 		if match(f) {
@@ -98,7 +98,7 @@ func (c catalog) names(match func(function) bool) (names []string) {
 	return slices.Compact(names)
 }
 
-// incomplete tells that a function is missing, as far as this client can know.
+// incomplete reports whether a function is missing, as far as this client can know.
 func (c catalog) incomplete() bool {
 	return c.revision() <= revision && len(c.names(func(function) bool { return true })) < len(digests())
 }
@@ -115,9 +115,10 @@ func (c catalog) altered() []string {
 	})
 }
 
-// outdated tells that there are functions which schema.sql would change.
+// outdated reports whether there are functions which schema.sql would change.
 func (c catalog) outdated() bool {
-	return len(c) > 0 && c.revision() < revision || len(c.altered()) > 0
+	older := len(c) > 0 && c.revision() < revision
+	return older || len(c.altered()) > 0
 }
 
 func (c catalog) denied() []string { return c.names(func(f function) bool { return !f.Executable }) }

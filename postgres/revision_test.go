@@ -70,7 +70,7 @@ func TestInitUpgradesUnderHoldersWaitersAndTransactions(t *testing.T) {
 	lease, waiter := user.take(user.open()), user.open()
 	waited := make(chan error, 1)
 	go func() {
-		_, err := waiter.Acquire(t.Context(), "job", &redlock.AcquireOptions{Wait: patience})
+		_, err := waiter.Acquire(t.Context(), "job", &redlock.AcquireOptions{Wait: testTimeout})
 		waited <- err
 	}()
 	s.await("SELECT FROM @.leases WHERE state = 'waiting'")

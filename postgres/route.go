@@ -7,61 +7,61 @@ import (
 	"time"
 )
 
-// kind is what a request is for.
-type kind int
+// requestKind is what a request is for.
+type requestKind int
 
 const (
-	// inquiry changes no lease that is in force. It is sent also while a standby is down.
-	inquiry kind = iota
-	// change takes, moves, breaks or ends a lease or a place.
-	change
-	// renewal goes before all others.
-	renewal
+	// kindQuery changes no lease that is in force. It is sent also while a standby is down.
+	kindQuery requestKind = iota
+	// kindChange takes, moves, breaks or ends a lease or a place.
+	kindChange
+	// kindRenewal goes before all others.
+	kindRenewal
 )
 
-// answerWait is how long a request has for its answer even if nobody wants that any more. So a
+// answerWait is how long the answer to a request is still read after its caller has gone. So a
 // caller's short deadline costs no connection.
 const answerWait = time.Second
 
 // route sends requests through one pool.
 type route struct {
-	pool   *pool
-	census *census
+	pool    *pool
+	backlog *backlog
 }
 
 // request returns the first value of each row that sql returns.
-func (r route) request(ctx context.Context, k kind, sql string) ([][]byte, error) {
+func (r route) request(ctx context.Context, k requestKind, sql string) ([][]byte, error) {
 	return r.use(ctx, k, func(*link) (string, error) { return sql, nil })
 }
 
 // use is request for a statement that depends on the link. Its errors are classified.
-func (r route) use(ctx context.Context, k kind, statement func(*link) (string, error)) ([][]byte, error) {
-	l, err := r.pool.take(ctx, k == renewal)
+func (r route) use(ctx context.Context, k requestKind, statement func(*link) (string, error)) ([][]byte, error) {
+	l, err := r.pool.borrow(ctx, k == kindRenewal)
 	if err != nil {
-		return nil, judge(err)
+		return nil, classifyOnce(err)
 	}
 	replies := make(chan reply, 1)
-	awaited, giveUp := context.WithCancel(r.pool.life)
+	readCtx, giveUp := context.WithCancel(r.pool.lifeCtx)
 	begun := time.Now()
 	r.pool.tasks.start(func() {
 		defer giveUp()
-		rows, err := r.run(ctx, awaited, l, k, statement)
-		err = judge(err)
-		r.pool.giveBack(l, l.broken() || errors.Is(err, errReadOnly)) // the next may reach a new primary
-		replies <- reply{rows: rows, refusal: err}
+		rows, err := r.run(ctx, readCtx, l, k, statement)
+		err = classifyOnce(err)
+		r.pool.put(l, l.broken() || errors.Is(err, errReadOnly)) // the next may reach a new primary
+		replies <- reply{rows: rows, err: err}
 	})
 	select {
 	case got := <-replies:
-		return got.rows, got.refusal
+		return got.rows, got.err
 	case <-ctx.Done():
 		time.AfterFunc(answerWait-time.Since(begun), giveUp)
-		return nil, judge(ctx.Err())
+		return nil, classifyOnce(ctx.Err())
 	}
 }
 
-// run sends nothing more once ctx has ended, and reads until awaited ends.
-func (r route) run(ctx, awaited context.Context, l *link, k kind, statement func(*link) (string, error)) ([][]byte, error) {
-	if err := r.census.admit(awaited, l, k); err != nil {
+// run sends one statement on l. It sends nothing once ctx has ended, and reads the answer until readCtx ends.
+func (r route) run(ctx, readCtx context.Context, l *link, k requestKind, statement func(*link) (string, error)) ([][]byte, error) {
+	if err := r.backlog.admit(readCtx, l, k); err != nil {
 		return nil, unsent{err}
 	}
 	if ctx.Err() != nil {
@@ -71,13 +71,13 @@ func (r route) run(ctx, awaited context.Context, l *link, k kind, statement func
 	if err != nil {
 		return nil, err
 	}
-	label := r.census.label()
-	rows, err := l.exchange(awaited, label+sql)
+	label := r.backlog.newLabel()
+	rows, err := l.exchange(readCtx, label+sql)
 	switch {
 	case l.broken():
-		r.census.orphan(label)
-	case err != nil && strings.Contains(sql, nextTransaction):
-		r.rollBack(awaited, l)
+		r.backlog.addOrphan(label)
+	case err != nil && strings.Contains(sql, nextTransactionSQL):
+		r.rollBack(readCtx, l)
 	}
 	return rows, err
 }
@@ -86,7 +86,7 @@ func (r route) run(ctx, awaited context.Context, l *link, k kind, statement func
 // BEGIN. The server would refuse all later requests on l.
 func (r route) rollBack(ctx context.Context, l *link) {
 	if _, err := l.exchange(ctx, "ROLLBACK"); err != nil {
-		r.pool.distrust()
+		r.pool.invalidate()
 	}
 }
 

@@ -11,11 +11,11 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// borrowLimit bounds a wait for the caller's pool, and so its ping of a connection that is dead.
-const borrowLimit = 3 * time.Second
+// borrowTimeout bounds a wait for the caller's pool, and so its ping of a connection that is dead.
+const borrowTimeout = 3 * time.Second
 
-// source makes or borrows a session. It gives up by itself, and at the latest when life ends.
-type source func(life context.Context) (session, error)
+// source makes or borrows a session. It gives up by itself, and at the latest when lifeCtx ends.
+type source func(lifeCtx context.Context) (session, error)
 
 // dialer makes connections as a pool with its configuration would.
 type dialer struct {
@@ -23,37 +23,37 @@ type dialer struct {
 	hosts  *hosts
 }
 
-func (d dialer) connConfig(life context.Context) (*pgx.ConnConfig, error) {
+func (d dialer) connConfig(lifeCtx context.Context) (*pgx.ConnConfig, error) {
 	c := d.config.ConnConfig.Copy()
 	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, connectTimeout)
 	if d.config.BeforeConnect == nil {
 		return c, nil
 	}
-	ctx, cancel := context.WithTimeout(life, loginLimit)
+	ctx, cancel := context.WithTimeout(lifeCtx, loginTimeout)
 	defer cancel()
 	return c, d.config.BeforeConnect(ctx, c)
 }
 
 // dial is a source.
-func (d dialer) dial(life context.Context) (session, error) {
-	c, err := d.connConfig(life)
+func (d dialer) dial(lifeCtx context.Context) (session, error) {
+	c, err := d.connConfig(lifeCtx)
 	if err != nil {
 		return nil, err
 	}
-	conn, err := d.hosts.connect(life, c)
+	conn, err := d.hosts.connect(lifeCtx, c)
 	if err != nil {
 		return nil, err
 	}
-	if err := d.prepare(life, conn); err != nil {
+	if err := d.prepare(lifeCtx, conn); err != nil {
 		hangUp(conn)
 		return nil, err
 	}
-	return takeOver(conn)
+	return hijack(conn)
 }
 
 // prepare runs the hooks of the configuration, which may set a role.
-func (d dialer) prepare(life context.Context, conn *pgx.Conn) error {
-	ctx, cancel := context.WithTimeout(life, loginLimit)
+func (d dialer) prepare(lifeCtx context.Context, conn *pgx.Conn) error {
+	ctx, cancel := context.WithTimeout(lifeCtx, loginTimeout)
 	defer cancel()
 	if d.config.AfterConnect != nil {
 		if err := d.config.AfterConnect(ctx, conn); err != nil {
@@ -78,13 +78,13 @@ func (d dialer) prepare(life context.Context, conn *pgx.Conn) error {
 // borrowFrom returns the source for a pool that has the configuration of d.
 func (d dialer) borrowFrom(pool *pgxpool.Pool) source {
 	several := len(split(d.config.ConnConfig)) > 1
-	return func(life context.Context) (session, error) {
+	return func(lifeCtx context.Context) (session, error) {
 		if several {
-			if err := d.hosts.vet(life, func() (*pgx.ConnConfig, error) { return d.connConfig(life) }); err != nil {
+			if err := d.hosts.verify(lifeCtx, func() (*pgx.ConnConfig, error) { return d.connConfig(lifeCtx) }); err != nil {
 				return nil, err
 			}
 		}
-		ctx, cancel := context.WithTimeout(life, borrowLimit)
+		ctx, cancel := context.WithTimeout(lifeCtx, borrowTimeout)
 		defer cancel()
 		conn, err := pool.Acquire(ctx)
 		if err != nil {
@@ -96,24 +96,25 @@ func (d dialer) borrowFrom(pool *pgxpool.Pool) source {
 
 func borrowError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
-		return fmt.Errorf("the pool has given no connection within %v: %w", borrowLimit, err)
+		return fmt.Errorf("the pool has given no connection within %v: %w", borrowTimeout, err)
 	}
 	return err
 }
 
-// or returns a source that turns to other for a while if a login of s is refused. A server or a pooler
-// that is full does that, and so does a password that has expired. Its pool asks one at a time.
+// or returns a source that falls back to other for a while if a login of s is refused. A server or a pooler
+// that is full refuses logins, and so does one whose password has expired. The pool opens one link at a time,
+// so notBefore needs no lock.
 func (s source) or(other source) source {
 	var notBefore time.Time
-	return func(life context.Context) (session, error) {
+	return func(lifeCtx context.Context) (session, error) {
 		if time.Now().After(notBefore) {
-			got, err := s(life)
+			got, err := s(lifeCtx)
 			if sqlState(err) == "" {
 				return got, err
 			}
 			notBefore = time.Now().Add(fullRedial)
 		}
-		return other(life)
+		return other(lifeCtx)
 	}
 }
 

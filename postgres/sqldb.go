@@ -22,18 +22,19 @@ const (
 	pqDriver  = "github.com/lib/pq"
 )
 
-// noStandby fails a transaction that would wait for a standby. Only a warning tells that such a wait
-// was cancelled, and lib/pq shows warnings only to the one who has opened the database.
+// noStandby fails a transaction that would wait for a standby. Only a warning reports that such a wait
+// was cancelled, and lib/pq shows warnings only to the code that has opened the database.
 const noStandby = `DO $$ BEGIN IF current_setting('synchronous_standby_names') <> '' THEN RAISE SQLSTATE '` +
-	standbyUnheard + `' USING MESSAGE = 'Redlock cannot use lib/pq with a synchronous standby'; END IF; END $$; `
+	pqStandbyCode + `' USING MESSAGE = 'Redlock cannot use lib/pq with a synchronous standby'; END IF; END $$; `
 
-const standbyUnheard = "RLPQ1"
+const pqStandbyCode = "RLPQ1"
 
-var errStandbyUnheard = fmt.Errorf("%w: the server has a synchronous standby, and lib/pq does not tell if a commit has missed it; "+
+var errPQStandby = fmt.Errorf("%w: the server has a synchronous standby, and lib/pq does not tell if a commit has missed it; "+
 	"use pgx's driver for database/sql, or postgres.Open", backend.ErrUnfit)
 
-// guardOf returns what must come first in each transaction on db. It fails for a driver that is
-// not known to be safe: another may prepare statements, send cancel requests, or hide an error of the commit.
+// guardOf returns the SQL that must come first in each transaction on db. It fails for a driver that is not
+// known to be safe: such a driver may prepare statements, send cancel requests, or hide an error of the
+// commit.
 func guardOf(db *sql.DB) (string, error) {
 	switch reflect.Indirect(reflect.ValueOf(db.Driver())).Type().PkgPath() {
 	case pgxDriver:
@@ -50,15 +51,15 @@ type pgxConn interface{ Conn() *pgx.Conn }
 
 // borrowFromDB returns the source for db.
 func borrowFromDB(db *sql.DB, h *hosts) source {
-	return func(life context.Context) (session, error) {
-		ctx, cancel := context.WithTimeout(life, borrowLimit)
+	return func(lifeCtx context.Context) (session, error) {
+		ctx, cancel := context.WithTimeout(lifeCtx, borrowTimeout)
 		defer cancel()
 		conn, err := dbConn(ctx, db)
 		if err != nil {
 			return nil, borrowError(ctx, err)
 		}
 		s := &dbSession{conn: conn}
-		if err := s.vet(life, h); err != nil {
+		if err := s.verifyHosts(lifeCtx, h); err != nil {
 			s.end(false)
 			return nil, err
 		}
@@ -97,8 +98,9 @@ type dbSession struct {
 	failed bool
 }
 
-// vet has h look at the hosts of the connection's configuration. lib/pq does not show one.
-func (s *dbSession) vet(life context.Context, h *hosts) error {
+// verifyHosts checks that the hosts of the connection's configuration are one database. lib/pq does not expose its
+// configuration.
+func (s *dbSession) verifyHosts(lifeCtx context.Context, h *hosts) error {
 	return s.conn.Raw(func(raw any) error {
 		c, is := raw.(pgxConn)
 		if !is {
@@ -109,7 +111,7 @@ func (s *dbSession) vet(life context.Context, h *hosts) error {
 			return nil
 		}
 		config.ConnectTimeout = cmp.Or(config.ConnectTimeout, connectTimeout)
-		return h.vet(life, func() (*pgx.ConnConfig, error) { return config, nil })
+		return h.verify(lifeCtx, func() (*pgx.ConnConfig, error) { return config, nil })
 	})
 }
 
@@ -125,14 +127,15 @@ func (s *dbSession) exchange(ctx context.Context, sql string) (rows [][]byte, er
 		stop := context.AfterFunc(ctx, func() { _ = raw.(sqldriver.Conn).Close() })
 		rows, err = query(raw.(sqldriver.QueryerContext), sql)
 		inTime := stop()
-		s.failed = !inTime || err != nil && sqlState(err) == ""
+		connectionErr := err != nil && sqlState(err) == ""
+		s.failed = !inTime || connectionErr
 		return err
 	})
 	switch {
 	case s.failed:
 		return nil, cmp.Or(ctx.Err(), err)
-	case sqlState(err) == standbyUnheard:
-		return nil, errStandbyUnheard
+	case sqlState(err) == pqStandbyCode:
+		return nil, errPQStandby
 	}
 	return rows, err
 }

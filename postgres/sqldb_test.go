@@ -94,12 +94,12 @@ func TestLeaseIsRenewedWhileTheCallersDatabaseIsExhausted(t *testing.T) {
 				_ = second.Close()
 			}
 		})
-		await.True(s, patience, "the application waits for a connection", func() bool { return db.Stats().WaitCount > 0 })
+		await.True(s, testTimeout, "the application waits for a connection", func() bool { return db.Stats().WaitCount > 0 })
 		err = errors.Join(lease.Extend(s.Context()), lease.Extend(s.Context()))
 		cancel()
 		greedy.Wait()
 		s.must(errors.Join(err, conn.Close(), lease.Release(s.Context())))
-		await.True(s, patience, "all are given back", func() bool { return db.Stats().InUse == 0 })
+		await.True(s, testTimeout, "all are given back", func() bool { return db.Stats().InUse == 0 })
 	})
 }
 
@@ -127,7 +127,7 @@ func TestConnectionOfADatabaseThatFallsSilentIsGivenUp(t *testing.T) {
 		_, err := holder.Renew(ctx)
 		s.want(err, context.DeadlineExceeded)
 		s.must(holder.store.Close(s.Context()))
-		await.True(s, patience, "the connection is given back", func() bool { return db.Stats().InUse == 0 })
+		await.True(s, testTimeout, "the connection is given back", func() bool { return db.Stats().InUse == 0 })
 		if proxy.Stats().Accepted != logins {
 			s.Error("a cancel request was sent")
 		}
@@ -139,7 +139,7 @@ func TestLibPQIsRefusedWithASynchronousStandby(t *testing.T) {
 	s.loseStandby()
 	s.await("SELECT WHERE current_setting('synchronous_standby_names') <> ''")
 	_, err := s.lockerOn(s.database("postgres")).TryAcquire(t.Context(), "job", nil)
-	s.want(err, errStandbyUnheard)
+	s.want(err, errPQStandby)
 }
 
 // wrapped is a connector whose driver is of another package.

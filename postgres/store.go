@@ -13,20 +13,23 @@ import (
 const (
 	// renewalBatches lets renewals go on beside one batch that is slow.
 	renewalBatches = 2
-	// closeWait bounds the wait for connections to end. A driver or a hook may not heed its context.
-	closeWait = time.Second
+	// closeTimeout bounds the wait for connections to end. A driver or a hook may ignore its context.
+	closeTimeout = time.Second
 )
 
 // store is the driver.Store. The rules are in schema.sql.
 type store struct {
 	database
-	*supply
+	*poolSet
 	name string
-	// renewals is the database's route, unless renewals have a connection apart.
-	renewals        route
-	changes, renews *driver.Batcher[order, *answer]
-	listener        *listener
-	// tries times the sweeps.
+	// renewals is the database's route, unless renewals have a connection of their own.
+	renewals route
+	// changes batches tries and drops.
+	changes *driver.Batcher[operation, *answer]
+	// renews batches renewals, so that they never wait behind tries.
+	renews   *driver.Batcher[operation, *answer]
+	listener *listener
+	// tries counts the tries, to decide when a sweep is due.
 	tries atomic.Uint64
 }
 
@@ -34,17 +37,20 @@ var _ driver.Mover = (*store)(nil)
 
 // routes say where each kind of request goes.
 type routes struct {
-	main, renewals, direct route
-	// second tells that direct was given apart from main. guard is what guardOf returns.
-	second bool
-	guard  string
+	main     route // tries, drops and queries
+	renewals route
+	direct   route // LISTEN
+	// separateDirect is set if the user has given a second URL or pool for direct.
+	separateDirect bool
+	// guard is SQL that must come first in each transaction: see guardOf.
+	guard string
 }
 
-func newStore(name, namespace string, from *supply, r routes) *store {
+func newStore(name, namespace string, from *poolSet, r routes) *store {
 	size := r.main.pool.size
-	db := database{route: r.main, schema: schemaOf(namespace), opening: begin + r.guard, singles: make(chan struct{}, max(size-2, 1))}
-	s := &store{database: db, supply: from, name: name, renewals: r.renewals}
-	s.listener = &listener{db: db, direct: r.direct, second: r.second, wakes: make(map[string]func())}
+	db := database{route: r.main, schema: schemaOf(namespace), opening: beginSQL + r.guard, singles: make(chan struct{}, max(size-2, 1))}
+	s := &store{database: db, poolSet: from, name: name, renewals: r.renewals}
+	s.listener = &listener{db: db, direct: r.direct, separateDirect: r.separateDirect, wakes: make(map[string]func())}
 	s.changes = driver.NewBatcher(batchSize, max(size-1, 1), s.sendChanges)
 	s.renews = driver.NewBatcher(batchSize, min(renewalBatches, r.renewals.pool.size), s.sendRenewals)
 	return s
@@ -77,10 +83,10 @@ func (s *store) Adopt(h backend.Handle, r backend.Request, _ func()) driver.Clai
 }
 
 func (s *store) Close(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, closeWait)
+	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
 	s.end()
-	s.review()
+	s.rebalance()
 	s.tasks.wait(ctx)
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 	"example.com/redlock/driver"
 )
 
-// connectTimeout has a host that is silent make way for the next.
+// connectTimeout bounds the wait for a silent host, so that the next one gets its turn.
 const connectTimeout = 3 * time.Second
 
 // parseURLs reads url, and then the URL in its parameter listen if there is one. Each may be keywords instead.
@@ -38,8 +38,10 @@ func parseURLs(url string, secure *tls.Config) ([]*pgxpool.Config, error) {
 	if secure == nil && source.choosesTLS() && !second.choosesTLS() {
 		return nil, backend.BadOption("the URL has an sslmode, or Prisma's settings for TLS, so the URL in listen needs an sslmode, too")
 	}
-	if hasLogin := second.params["user"] != "" || second.isURL && strings.Contains(listen, "@"); !hasLogin {
-		direct.ConnConfig.User, direct.ConnConfig.Password = first.ConnConfig.User, first.ConnConfig.Password
+	hasUserinfo := second.isURL && strings.Contains(listen, "@")
+	if !hasUserinfo && second.params["user"] == "" {
+		direct.ConnConfig.User = first.ConnConfig.User
+		direct.ConnConfig.Password = first.ConnConfig.Password
 	}
 	return []*pgxpool.Config{first, direct}, nil
 }

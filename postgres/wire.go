@@ -29,13 +29,13 @@ type session interface {
 	end(discard bool)
 }
 
-// farewell is how long a connection gets to end in good order.
-const farewell = 200 * time.Millisecond
+// hangUpTimeout is how long a connection gets to end in good order.
+const hangUpTimeout = 200 * time.Millisecond
 
 // reply gathers the answer to one request.
 type reply struct {
 	rows     [][]byte
-	refusal  error
+	err      error
 	complete bool
 }
 
@@ -46,10 +46,10 @@ func (r *reply) add(message pgproto3.BackendMessage) {
 			r.rows = append(r.rows, bytes.Clone(m.Values[0]))
 		}
 	case *pgproto3.ErrorResponse:
-		r.refusal = pgconn.ErrorResponseToPgError(m)
+		r.err = pgconn.ErrorResponseToPgError(m)
 	case *pgproto3.NoticeResponse:
 		if m.Routine == "SyncRepWaitForLSN" { // somebody has cancelled the wait for the standby
-			r.refusal = errors.New(m.Message)
+			r.err = errors.New(m.Message)
 		}
 	case *pgproto3.ReadyForQuery:
 		r.complete = true
@@ -80,42 +80,43 @@ func exchange(ctx context.Context, conn *pgx.Conn, sql string) ([][]byte, error)
 		message, err = conn.PgConn().ReceiveMessage(ctx)
 		r.add(message)
 		if r.complete {
-			return r.rows, r.refusal
+			return r.rows, r.err
 		}
 	}
 	hangUp(conn)
-	return nil, cmp.Or(r.refusal, ctx.Err(), err)
+	return nil, cmp.Or(r.err, ctx.Err(), err)
 }
 
 func hangUp(conn *pgx.Conn) {
-	ctx, cancel := context.WithTimeout(context.Background(), farewell)
+	ctx, cancel := context.WithTimeout(context.Background(), hangUpTimeout)
 	defer cancel()
 	_ = conn.Close(ctx)
 }
 
-// ownSession is a connection that nobody else uses. It is always read, so it hears notifications
+// ownSession is a connection that nobody else uses. It is always read, so it receives notifications
 // between requests, and knows without a ping that the server has hung up.
 type ownSession struct {
 	conn net.Conn
-	// pid is the process id that was told at login. A pooler makes one up.
+	// pid is the process id that the server gave at login. A pooler makes one up.
 	pid     uint32
 	replies chan reply
-	// life ends when the connection does, with the reason.
-	life context.Context
-	die  context.CancelCauseFunc
+	// lifeCtx ends when the connection does, with the reason.
+	lifeCtx context.Context
+	fail    context.CancelCauseFunc
 	// notified gets the payload of each notification, and must not block.
 	notified atomic.Pointer[func(string)]
 }
 
-// takeOver makes a session of conn, which is of no other use then.
-func takeOver(conn *pgx.Conn) (*ownSession, error) {
+// hijack takes the network connection away from pgx, and makes a session of it. conn is of no other use
+// then.
+func hijack(conn *pgx.Conn) (*ownSession, error) {
 	raw, err := conn.PgConn().Hijack()
 	if err != nil {
 		hangUp(conn)
 		return nil, err
 	}
 	s := &ownSession{conn: raw.Conn, pid: raw.PID, replies: make(chan reply, 1)}
-	s.life, s.die = context.WithCancelCause(context.Background())
+	s.lifeCtx, s.fail = context.WithCancelCause(context.Background())
 	go s.read(raw.Frontend)
 	return s, nil
 }
@@ -125,7 +126,7 @@ func (s *ownSession) read(from *pgproto3.Frontend) {
 	for {
 		message, err := from.Receive()
 		if err != nil {
-			s.die(cmp.Or(r.refusal, err))
+			s.fail(cmp.Or(r.err, err))
 			return
 		}
 		if n, is := message.(*pgproto3.NotificationResponse); is {
@@ -140,7 +141,7 @@ func (s *ownSession) read(from *pgproto3.Frontend) {
 		select {
 		case s.replies <- r:
 			r = reply{}
-		case <-s.life.Done():
+		case <-s.lifeCtx.Done():
 			return
 		}
 	}
@@ -151,22 +152,22 @@ func (s *ownSession) exchange(ctx context.Context, sql string) ([][]byte, error)
 	if err == nil {
 		select {
 		case r := <-s.replies:
-			return r.rows, r.refusal
-		case <-s.life.Done():
-			return nil, context.Cause(s.life)
+			return r.rows, r.err
+		case <-s.lifeCtx.Done():
+			return nil, context.Cause(s.lifeCtx)
 		case <-ctx.Done():
 			err = ctx.Err()
 		}
 	}
-	s.die(err)
+	s.fail(err)
 	return nil, err
 }
 
-func (s *ownSession) broken() bool { return s.life.Err() != nil }
+func (s *ownSession) broken() bool { return s.lifeCtx.Err() != nil }
 
 func (s *ownSession) end(bool) {
-	s.die(net.ErrClosed)
-	ctx, cancel := context.WithTimeout(context.Background(), farewell)
+	s.fail(net.ErrClosed)
+	ctx, cancel := context.WithTimeout(context.Background(), hangUpTimeout)
 	defer cancel()
 	_ = send(ctx, s.conn, &pgproto3.Terminate{})
 	_ = s.conn.Close()
