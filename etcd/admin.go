@@ -42,7 +42,7 @@ func (s *store) describe(ctx context.Context, lines ...line) ([]backend.Status, 
 			occupants = append(occupants, occupant{line: i, lease: e.lease})
 		}
 	}
-	err := sideBySide(ctx, len(occupants), fanOut, func(ctx context.Context, i int) (err error) {
+	err := parallel(ctx, len(occupants), fanOut, func(ctx context.Context, i int) (err error) {
 		occupants[i].remaining, err = s.remaining(ctx, occupants[i].lease)
 		return err
 	})
@@ -63,10 +63,10 @@ func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error
 	status.Waiting = len(waiters)
 	for _, e := range waiters[:min(len(waiters), maxLine)] {
 		w := backend.Waiter{Owner: e.record().Owner}
-		if e.kind == shared {
+		if e.kind == kindShared {
 			w.Mode = backend.Shared
 		}
-		if e.kind != foreign {
+		if e.kind != kindForeign {
 			w.Since = time.UnixMilli(e.record().Since)
 		}
 		status.Line = append(status.Line, w)
@@ -97,7 +97,9 @@ func (s *store) List(ctx context.Context, match func(string) bool) ([]backend.St
 // scan returns the keys of all names that match, as they were at one revision.
 func (s *store) scan(ctx context.Context, match func(string) bool) (map[string][]*mvccpb.KeyValue, error) {
 	names, end := make(map[string][]*mvccpb.KeyValue), clientv3.WithRange(clientv3.GetPrefixRangeEnd(s.prefix))
-	for last, revision := s.prefix, int64(0); ; {
+	last := s.prefix
+	var revision int64 // 0 for the first page, which fixes it
+	for {
 		answer, err := s.do(ctx, clientv3.OpGet(last+"\x00", end, clientv3.WithLimit(pageSize), clientv3.WithRev(revision)))
 		if err != nil {
 			return names, err
@@ -109,49 +111,60 @@ func (s *store) scan(ctx context.Context, match func(string) bool) (map[string][
 				names[name] = append(names[name], kv)
 			}
 		}
-		if revision = cmp.Or(revision, page.Header.Revision); !page.More {
+		revision = cmp.Or(revision, page.Header.Revision)
+		if !page.More {
 			return names, nil
 		}
 	}
 }
 
-// Break goes on until those who held the name at its first look are broken or gone: they may be
-// resumed meanwhile, or keep the name. It spares whoever comes after them.
+// Break goes on until the claims that held the name at its first read are broken or gone. They may be
+// resumed meanwhile, or keep the name. Claims that come after them are spared.
 func (s *store) Break(ctx context.Context, name string, now bool) error {
 	l, err := s.line(ctx, name)
-	var last int64
+	if err != nil {
+		return err
+	}
+	var last int64 // the create revision of the last claim to break
 	for _, e := range l.occupants() {
-		if last = cmp.Or(e.record().Keeper, e.created); e.kind == foreign {
+		if e.kind == kindForeign {
 			return fmt.Errorf("%w: to end its lease, run: etcdctl lease revoke %x", backend.ErrForeignKey, e.lease)
 		}
+		last = cmp.Or(e.record().Keeper, e.created)
 	}
-	for ; err == nil; l, err = s.line(ctx, name) {
+	for {
 		if l.kept != nil {
 			l.claims = append(l.claims, *l.kept)
 		}
 		due := slices.DeleteFunc(l.claims, func(e entry) bool {
 			r := e.record()
-			return cmp.Or(r.Keeper, e.created) > last || r.Broken && !now
+			later := cmp.Or(r.Keeper, e.created) > last
+			done := r.Broken && !now
+			return later || done
 		})
 		if len(due) == 0 {
 			return nil
 		}
-		err := sideBySide(ctx, len(due), fanOut, func(ctx context.Context, i int) error {
+		err = parallel(ctx, len(due), fanOut, func(ctx context.Context, i int) error {
 			_, err := s.doIf(ctx, breakOp(due[i], now), due[i].unchanged())
 			return err
 		})
 		if err != nil {
 			return err
 		}
+		l, err = s.line(ctx, name)
+		if err != nil {
+			return err
+		}
 	}
-	return err
 }
 
 func breakOp(e entry, now bool) clientv3.Op {
-	if now || e.kind == kept {
+	if now || e.kind == kindKept {
 		return clientv3.OpDelete(e.key)
 	}
 	r := e.record()
-	r.Broken, r.Token = true, e.token()
+	r.Broken = true
+	r.Token = e.token()
 	return r.put(e.key, e.lease)
 }

@@ -13,11 +13,11 @@ import (
 const (
 	// batchSize stays below etcd's default --max-txn-ops of 128, which counts nested operations too.
 	batchSize = 100
-	// renewalBatches are under way at once.
+	// renewalBatches is how many batches of renewals may be in flight.
 	renewalBatches = 16
 	// streamSize is how many keep-alives share a stream.
 	streamSize = 5
-	// deleteBatches are under way at once. They are few, so that deletes meet.
+	// deleteBatches is the same for deletes. It is small, so that deletes share a transaction.
 	deleteBatches = 2
 )
 

@@ -19,21 +19,28 @@ type claim struct {
 	dir     string
 	wake    func()
 
-	// The key comes under lease only by a write that is made when nothing is in its way. Until
-	// then it is under waiting, which is short, or under the lease of a handle.
-	lease, waiting lease
+	// lease has the request's TTL. The key is attached to it only by a write that is made when nothing
+	// is in its way.
+	lease lease
+	// waiting is a short lease, which the key is attached to until then. The key of a takeover is
+	// attached to the lease of its handle instead.
+	waiting lease
 	// place is zero until the key is known to exist.
 	place place
 	// waited is the key as it was when the claim last had to wait.
 	waited entry
-	// adopted tells that the place comes from a handle.
+	// adopted is set if the place comes from a handle.
 	adopted bool
-	// unsure tells that a write has failed. It may arrive late, so the leases serve nobody else.
-	unsure bool
-	token  int64
+	// mayWriteLate is set once a request has failed. A write may arrive late then, so the leases must serve no other
+	// claim.
+	mayWriteLate bool
+	token        int64
 	// keeping is the lease of the key that keeps the name.
-	keeping      lease
-	own, blocker watch
+	keeping lease
+	// own watches the claim's key.
+	own watch
+	// blocker watches the nearest key that is in the way.
+	blocker watch
 }
 
 func (s *store) Claim(r backend.Request, wake func()) driver.Claim { return s.newClaim(r, wake) }
@@ -44,21 +51,23 @@ func (s *store) newClaim(r backend.Request, wake func()) *claim {
 
 func (c *claim) kind() string {
 	if c.request.Mode == backend.Shared {
-		return shared
+		return kindShared
 	}
-	return exclusive
+	return kindExclusive
 }
 
 func (c *claim) record() record {
 	return record{Kind: c.kind(), Draws: true, Owner: c.request.Owner, Since: time.Now().UnixMilli()}
 }
 
+// Try reads the line, and takes one step after another until the claim has to wait or has won. Each step that
+// writes returns the line anew.
 func (c *claim) Try(ctx context.Context) (turn driver.Turn, err error) {
-	defer func() { c.unsure = c.unsure || err != nil }()
+	defer func() { c.mayWriteLate = c.mayWriteLate || err != nil }()
 	begun := time.Now()
-	v, err := c.look(ctx)
+	v, err := c.readLine(ctx)
 	for err == nil {
-		if c.place.created == 0 {
+		if c.place.created == 0 { // a claim with NoWait has stayed out
 			return c.wait(ctx, v, len(v.claims))
 		}
 		i, lost := c.find(v.line)
@@ -69,7 +78,7 @@ func (c *claim) Try(ctx context.Context) (turn driver.Turn, err error) {
 			return turn, lost
 		case v.blocker(i, c.kind()) != nil:
 			return c.wait(ctx, v, i)
-		case c.place.lease != c.lease.id:
+		case c.place.lease != c.lease.id: // its turn has come, but it has no token yet
 			v, err = c.draw(ctx, v.claims[i])
 		case len(outOfOrder(v.claims[i:])) > 0:
 			v, err = c.renumber(ctx, outOfOrder(v.claims[i:]))
@@ -84,38 +93,47 @@ func (c *claim) Try(ctx context.Context) (turn driver.Turn, err error) {
 	return turn, err
 }
 
-// look returns the line with the claim in it, or as the winner. A claim with NoWait stays out if it cannot win.
-// Of a handle's line only its own key matters so far.
-func (c *claim) look(ctx context.Context) (view, error) {
+// readLine returns the line, and enters it first if the claim has no key yet. A claim with NoWait stays out if it
+// cannot win. For a takeover it reads only the handle's key at first.
+func (c *claim) readLine(ctx context.Context) (view, error) {
 	switch {
 	case c.place.created == 0:
 		return c.enter(ctx)
 	case c.adopted && c.lease.id == 0:
 		return c.store.read(ctx, c.dir, clientv3.OpGet(c.place.key))
-	case c.place == c.waited.place && c.waited.kind == exclusive && c.blocker.over(): // it is likely to be first, which saves a read
+	case c.place == c.waited.place && c.waited.kind == kindExclusive && c.blocker.over(): // it is likely to be first, which saves a read
 		return c.draw(ctx, c.waited, firstInLine(c.dir, c.place)...)
 	default:
 		return c.store.read(ctx, c.dir, getAll(c.dir))
 	}
 }
 
-// find returns where the claim stands, or why it is lost. It notes a move of the key to the claim's
-// lease, whose answer may have been lost. Without a handle nobody else can have moved it.
+// find returns the claim's index in l, or why it is lost. It records a move of the key to the claim's
+// lease, because the answer to that write may have been lost.
 func (c *claim) find(l line) (int, error) {
 	i := l.index(c.place.key)
-	if i >= 0 && (!c.adopted || l.claims[i].lease == c.lease.id) {
+	if i < 0 {
+		return l.find(c.place)
+	}
+	// Only the key of a handle can have been moved by somebody else.
+	ours := !c.adopted || l.claims[i].lease == c.lease.id
+	if ours {
 		if c.adopted && c.place.lease != c.lease.id {
-			c.store.idle.discard(&lease{id: c.place.lease}) // that of the handle has no key any more
+			c.store.idle.discard(&lease{id: c.place.lease}) // the handle's lease has no key any more
 		}
 		c.place.lease = l.claims[i].lease
 	}
 	return l.find(c.place)
 }
 
-// mayStartOver reports whether err says that the key is gone, and the caller need not hear of it:
-// etcd was out of reach for longer than a waiter's lease lasts, or the claim has won unawares.
+// mayStartOver reports whether err says that the key is gone, and the caller need not learn of it.
+// That is so if the claim had won without knowing, or if etcd was out of reach for longer than a
+// waiter's lease lasts.
 func (c *claim) mayStartOver(err error) bool {
-	return isAny(err, errGone, errExpired) && !c.adopted && (c.place.lease == c.lease.id || c.store.tender.lapsed(c.waiting))
+	if c.adopted || !isAny(err, errGone, errExpired) {
+		return false
+	}
+	return c.place.lease == c.lease.id || c.store.waiters.lapsed(c.waiting)
 }
 
 // startOver enters the line anew.
@@ -132,14 +150,15 @@ func (c *claim) forget() {
 	c.place = place{}
 }
 
-// wait says what is in the way of a claim that stands at i, and watches it.
+// wait describes the obstacle of a claim that stands at index i. If the claim may wait, it watches the key
+// that is in the way, and keeps its place alive.
 func (c *claim) wait(ctx context.Context, v view, i int) (driver.Turn, error) {
 	s := v.status()
 	w := backend.Wait{Position: -1, Owner: s.Owner, Readers: s.Readers, Kept: s.Kept}
 	if !c.request.NoWait {
 		w.Position = i - len(v.holders())
 		c.waited = v.claims[i]
-		c.store.tender.tend(c.waiting, c.request.TTL)
+		c.store.waiters.add(c.waiting, c.request.TTL)
 		c.watchOwn(v.revision)
 		c.watchBlocker(v.blocker(i, c.kind()).place, v.revision)
 	}
@@ -150,11 +169,12 @@ func (c *claim) wait(ctx context.Context, v view, i int) (driver.Turn, error) {
 	return driver.Turn{Wait: w}, err
 }
 
-// win returns the turn of a claim that stands at i, under its lease. The Try began at begun.
+// win returns the turn of a claim that stands at index i and has won, with its key attached to its lease. The
+// Try began at begun.
 func (c *claim) win(ctx context.Context, v view, i int, begun time.Time) (driver.Turn, error) {
 	c.blocker.stop()
-	c.store.tender.release(c.waiting.id)
-	if !c.unsure {
+	c.store.waiters.remove(c.waiting.id)
+	if !c.mayWriteLate {
 		c.store.idle.put(&c.waiting)
 	}
 	c.watchOwn(v.revision)
@@ -187,16 +207,17 @@ func (c *claim) Drop(ctx context.Context) (err error) {
 			conditions = conditions[:1]
 		}
 		deleted, err = c.store.deleteIf(ctx, c.place.key, conditions...)
-		c.unsure = c.unsure || !deleted
+		c.mayWriteLate = c.mayWriteLate || !deleted
 	}
 	if deleted && c.adopted && c.place.lease != c.lease.id {
 		c.store.idle.discard(&lease{id: c.place.lease})
 	}
-	switch {
-	case err != nil:
-	case c.unsure:
+	if err != nil {
+		return err
+	}
+	if c.mayWriteLate { // only a revocation stops a write that is still on its way
 		err = cmp.Or(c.store.revoke(ctx, c.lease.id), c.store.revoke(ctx, c.waiting.id))
-	default:
+	} else {
 		c.store.idle.put(&c.lease)
 		c.store.idle.put(&c.waiting)
 	}
@@ -209,5 +230,5 @@ func (c *claim) Drop(ctx context.Context) (err error) {
 func (c *claim) Close() {
 	c.own.stop()
 	c.blocker.stop()
-	c.store.tender.release(c.waiting.id)
+	c.store.waiters.remove(c.waiting.id)
 }

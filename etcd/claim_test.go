@@ -139,7 +139,7 @@ func TestCompactionHidesNoDelete(t *testing.T) {
 	must(calm.client.Compact(bounded(t), must(calm.client.Put(bounded(t), "other", "")).Header.Revision, clientv3.WithCompactPhysical()))
 	close(compacted)
 	release(t, w.wins(t))
-	await.True(t, patience, "the holder learns of its loss", func() bool { return holder.Context().Err() != nil })
+	await.True(t, testTimeout, "the holder learns of its loss", func() bool { return holder.Context().Err() != nil })
 }
 
 func TestOnlyLeasedChildrenCount(t *testing.T) {

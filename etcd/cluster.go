@@ -20,22 +20,22 @@ import (
 // robin of clientv3 would send every third request to a frozen member.
 type cluster struct {
 	target
-	members []*member
-	life    context.Context
-	end     context.CancelFunc
-	current renewable[*link]
-	census  census
+	members    []*member
+	lifeCtx    context.Context
+	end        context.CancelFunc
+	current    lazy[*link]
+	membership membership
 }
 
 // member is one server.
 type member struct {
 	addr string
 	conn *grpc.ClientConn
-	// clusterID is what the server has said last, or 0.
+	// clusterID is the id that the server has reported last, or 0.
 	clusterID atomic.Uint64
 }
 
-func (m *member) noteCluster(h *pb.ResponseHeader) {
+func (m *member) recordClusterID(h *pb.ResponseHeader) {
 	if id := h.GetClusterId(); id != 0 {
 		m.clusterID.Store(id)
 	}
@@ -49,10 +49,10 @@ func (m *member) differs(other *member) bool {
 
 func newCluster(t target) (*cluster, error) {
 	c := &cluster{target: t}
-	c.life, c.end = context.WithCancel(context.Background())
+	c.lifeCtx, c.end = context.WithCancel(context.Background())
 	c.current.open = c.connect
-	c.census.proven = make(map[*member]bool)
-	c.census.separate = make(map[*member]*separateError)
+	c.membership.verified = make(map[*member]bool)
+	c.membership.separate = make(map[*member]*separateError)
 	for _, addr := range t.addrs {
 		conn, err := t.dial(addr)
 		if err != nil {
@@ -71,10 +71,11 @@ func (c *cluster) close() {
 	}
 }
 
-// choose returns a member that serves. It waits for a favourite until lag after the first other.
+// choose returns a member that serves, and prefers one that favourite accepts. Once another member has
+// answered, it waits for such a favourite for lag at most.
 func (c *cluster) choose(ctx context.Context, lag time.Duration, favourite func(context.Context, *member) bool) (best *member, err error) {
-	members := slices.DeleteFunc(slices.Clone(c.members), c.census.isSeparate)
-	if len(members) == 0 { // the inquiries of two links have crossed
+	members := slices.DeleteFunc(slices.Clone(c.members), c.membership.isSeparate)
+	if len(members) == 0 { // the comparisons of two links have crossed
 		members = c.members
 	}
 	if len(members) == 1 {
@@ -117,7 +118,7 @@ func (c *cluster) choose(ctx context.Context, lag time.Duration, favourite func(
 func (m *member) probe(ctx context.Context, prefix string) error {
 	for {
 		answer, err := pb.NewKVClient(m.conn).Range(clientv3.WithRequireLeader(ctx), &pb.RangeRequest{Key: []byte(prefix + "probe")})
-		m.noteCluster(answer.GetHeader())
+		m.recordClusterID(answer.GetHeader())
 		err = translate(ctx, err)
 		if !errors.Is(err, rpctypes.ErrLeaderChanged) {
 			return err

@@ -55,7 +55,7 @@ func (s site) contention(t *testing.T) {
 			leader := s.roles(t)[0]
 			wantErr(t, harm(leader), nil)
 			progress()
-			await.True(t, patience, "the holder finds another member", func() bool { return holder.Extend(bounded(t)) == nil })
+			await.True(t, testTimeout, "the holder finds another member", func() bool { return holder.Extend(bounded(t)) == nil })
 			// It is not thawed: before 3.4.31 it would revoke leases that its successor has renewed.
 			wantErr(t, leader.Kill(), nil)
 			wantErr(t, leader.Restart(bounded(t)), nil)
@@ -98,7 +98,7 @@ func (s site) leaderAlone(t *testing.T) {
 	defer cancel()
 	wantErr(t, long.Extend(ctx), backend.ErrNoQuorum)
 	wantErr(t, members[0].Freeze(), nil)
-	await.True(t, patience, "the holder gives up by its own clock", func() bool { return brief.Context().Err() != nil })
+	await.True(t, testTimeout, "the holder gives up by its own clock", func() bool { return brief.Context().Err() != nil })
 	wantErr(t, context.Cause(brief.Context()), backend.ErrLost)
 	wantErr(t, members[0].Kill(), nil)
 	_, err := lk.Doctor(bounded(t))

@@ -17,63 +17,64 @@ import (
 	"example.com/redlock/backend"
 )
 
-// examLimit bounds each of the two steps of examine.
-const examLimit = 2400 * time.Millisecond
+// checkTimeout bounds each of the two steps of checkMembers.
+const checkTimeout = 2400 * time.Millisecond
 
-// exam is what one member has said.
-type exam struct {
+// memberReport is the result of the check of one member.
+type memberReport struct {
 	addr string
-	// status may be nil: some versions tell only root.
+	// status may be nil: some versions give it only to root.
 	status *pb.StatusResponse
 	err    error
 }
 
-// examine asks every member. The error says why nothing can be locked.
-func (s *store) examine(ctx context.Context) ([]exam, error) {
-	first, cancel := context.WithTimeout(ctx, examLimit)
+// checkMembers asks every member. The error says why nothing can be locked.
+func (s *store) checkMembers(ctx context.Context) ([]memberReport, error) {
+	first, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	// etcd checks rights and space for a write even if its condition never holds.
 	key := s.prefix + "probe"
 	_, err := s.doIf(first, clientv3.OpPut(key, ""), createdAt(key, -1))
-	var inquiries []*inquiry
+	var comparisons []*comparison
 	if l, err := s.current.get(first); err == nil {
-		ctx = l.sign(ctx)
-		inquiries = s.survey(l)
+		ctx = l.withToken(ctx)
+		comparisons = s.compareAll(l)
 	}
-	ctx, cancel = context.WithTimeout(ctx, examLimit)
+	ctx, cancel = context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	exams := make([]exam, len(s.members))
+	reports := make([]memberReport, len(s.members))
 	var all sync.WaitGroup
 	for i, m := range s.members {
 		all.Go(func() {
-			e := &exams[i]
+			e := &reports[i]
 			e.addr = m.addr
 			e.status, _ = m.status(ctx)
 			e.err = m.probe(ctx, s.prefix)
 		})
 	}
 	all.Wait()
-	for _, q := range inquiries {
+	for _, q := range comparisons {
 		select {
 		case <-q.done:
 		case <-ctx.Done():
 		}
 	}
-	err = cmp.Or(s.census.refusal(), err)
-	for i, e := range exams {
+	err = cmp.Or(s.membership.conflict(), err)
+	for i, e := range reports {
 		if answered(e.err) && err != nil && answered(err) {
-			exams[i].err = err
+			reports[i].err = err
 		}
 	}
-	return exams, err
+	return reports, err
 }
 
 func (s *store) Nodes(ctx context.Context) (states []backend.NodeState) {
-	exams, _ := s.examine(ctx) // each member has its own error
-	for _, e := range exams {
+	reports, _ := s.checkMembers(ctx) // each member has its own error
+	for _, e := range reports {
 		state := backend.NodeState{Node: e.addr, Err: e.err, HasRecords: e.err == nil}
 		if e.status != nil {
-			state.RunID, state.Version = strconv.FormatUint(e.status.Header.GetMemberId(), 16), e.status.Version
+			state.RunID = strconv.FormatUint(e.status.Header.GetMemberId(), 16)
+			state.Version = e.status.Version
 		}
 		states = append(states, state)
 	}
@@ -84,8 +85,8 @@ func (s *store) Nodes(ctx context.Context) (states []backend.NodeState) {
 func (s *store) Init(ctx context.Context) []backend.NodeState { return s.Nodes(ctx) }
 
 func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err error) {
-	exams, err := s.examine(ctx)
-	for _, e := range exams {
+	reports, err := s.checkMembers(ctx)
+	for _, e := range reports {
 		findings = append(findings, finding(e.addr, "member", "serves, with a majority behind it", e.err))
 		if e.status != nil {
 			findings = append(findings, checkVersion(e.addr, e.status.Version))
@@ -94,12 +95,12 @@ func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err err
 	return append(findings, finding("", "locks", fmt.Sprintf("keys below %q can be read and written", s.prefix), err)), err
 }
 
-func finding(node, check, well string, err error) backend.Finding {
+func finding(node, check, okText string, err error) backend.Finding {
 	if err == nil {
-		return backend.Finding{Node: node, Check: check, Severity: backend.SeverityOK, Text: well}
+		return backend.Finding{Node: node, Check: check, Severity: backend.SeverityOK, Text: okText}
 	}
 	remedy := "check the address and TLS, and that most members run: etcdctl endpoint health --cluster"
-	_, lone := errors.AsType[*loneError](err)
+	_, lone := errors.AsType[*standaloneError](err)
 	switch {
 	case lone || isAny(err, backend.ErrMismatch):
 		remedy = "name only the members of one cluster: etcdctl member list"
@@ -118,12 +119,16 @@ func checkVersion(node, version string) backend.Finding {
 		numbers = append(numbers, n)
 	}
 	before := func(other ...int) bool { return slices.Compare(numbers, other) < 0 }
+	unpatched35 := !before(3, 5) && before(3, 5, 13)
 	f := finding(node, "version", "etcd "+version, nil)
 	switch {
 	case before(3, 4):
-		f.Severity, f.Text, f.Remedy = backend.SeverityWarning, f.Text+" wakes no waiter", "upgrade to 3.5.13 or later"
-	case before(3, 4, 31) || !before(3, 5) && before(3, 5, 13):
-		f.Severity, f.Text = backend.SeverityHint, f.Text+": a leader that has stood still may end leases early"
+		f.Severity = backend.SeverityWarning
+		f.Text = f.Text + " wakes no waiter"
+		f.Remedy = "upgrade to 3.5.13 or later"
+	case before(3, 4, 31) || unpatched35:
+		f.Severity = backend.SeverityHint
+		f.Text = f.Text + ": a leader that has stood still may end leases early"
 		f.Remedy = "upgrade to 3.4.31, 3.5.13 or later"
 	}
 	return f

@@ -20,7 +20,7 @@ func (c *claim) draw(ctx context.Context, e entry, conditions ...clientv3.Cmp) (
 	v, err := c.putAndRead(ctx, r.put(e.key, c.lease.id), append(conditions, e.unchanged())...)
 	if errors.Is(err, errExpired) { // during an outage
 		c.lease = lease{}
-		return c.look(ctx)
+		return c.readLine(ctx)
 	}
 	return v, err
 }
@@ -30,11 +30,11 @@ func (c *claim) draw(ctx context.Context, e entry, conditions ...clientv3.Cmp) (
 func firstInLine(dir string, p place) []clientv3.Cmp {
 	return []clientv3.Cmp{
 		clientv3.Compare(clientv3.CreateRevision(dir), ">", p.created-1).WithPrefix(),
-		clientv3.Compare(clientv3.Value(dir), "<", valueStart(kept)).WithPrefix(),
+		clientv3.Compare(clientv3.Value(dir), "<", valueStart(kindKept)).WithPrefix(),
 	}
 }
 
-// prepareLease sees to it that the claim has a lease for the key e.
+// prepareLease makes sure that the claim has a lease for the key e.
 func (c *claim) prepareLease(ctx context.Context, e entry) error {
 	ttl := c.request.TTL
 	switch {
@@ -45,17 +45,17 @@ func (c *claim) prepareLease(ctx context.Context, e entry) error {
 			return err
 		}
 		ttl = max(ttl, left)
-	case !c.adopted && !c.unsure && c.lease.worn(): // nobody has renewed it during the wait
+	case !c.adopted && !c.mayWriteLate && c.lease.halfSpent(): // nobody has renewed it during the wait
 		c.store.idle.discard(&c.lease)
 	}
-	return c.store.ensure(ctx, &c.lease, ttl)
+	return c.store.ensureLease(ctx, &c.lease, ttl)
 }
 
 // outOfOrder returns the claims behind the first that would win with a smaller token. They are
 // those of earlier releases, which draw none.
 func outOfOrder(claims []entry) (behind []entry) {
 	for _, e := range claims[1:] {
-		if e.kind != foreign && e.modified < claims[0].modified && !e.draws() {
+		if e.kind != kindForeign && e.modified < claims[0].modified && !e.draws() {
 			behind = append(behind, e)
 		}
 	}
@@ -65,7 +65,7 @@ func outOfOrder(claims []entry) (behind []entry) {
 // renumber writes keys again as they are, and returns the line. Each needs a revision of its own,
 // and so a request. Their order does not matter: the first of them that wins restores it.
 func (c *claim) renumber(ctx context.Context, behind []entry) (view, error) {
-	err := sideBySide(ctx, len(behind), fanOut, func(ctx context.Context, i int) error {
+	err := parallel(ctx, len(behind), fanOut, func(ctx context.Context, i int) error {
 		e := behind[i]
 		touch := clientv3.OpPut(e.key, "", clientv3.WithIgnoreValue(), clientv3.WithIgnoreLease())
 		_, err := c.store.doIf(ctx, touch, append(c.place.exists(), e.unchanged())...)
@@ -74,5 +74,5 @@ func (c *claim) renumber(ctx context.Context, behind []entry) (view, error) {
 	if err != nil {
 		return view{}, err
 	}
-	return c.look(ctx)
+	return c.readLine(ctx)
 }

@@ -47,7 +47,7 @@ func TestTokensGrowBehindAResumedLease(t *testing.T) {
 	if writes.Load() != 1 {
 		t.Errorf("Resume took %d writes", writes.Load())
 	}
-	await.True(t, patience, "the handle's lease is revoked", func() bool { return calm.living(t, first) == 0 })
+	await.True(t, testTimeout, "the handle's lease is revoked", func() bool { return calm.living(t, first) == 0 })
 	release(t, s.Lease)
 	s.next(t, waiters[0].wins(t))
 
@@ -113,7 +113,7 @@ func TestWaiterObeysAHoldThatBeganBehindIt(t *testing.T) {
 	must(waiter.Try(bounded(t)))
 	wantErr(t, holder.(backend.Keeper).Keep(bounded(t), lasting), nil)
 	wantErr(t, holder.Release(bounded(t)), nil)
-	await.True(t, patience, "the waiter has seen the release", waiter.blocker.over)
+	await.True(t, testTimeout, "the waiter has seen the release", waiter.blocker.over)
 	if turn := must(waiter.Try(bounded(t))); !turn.Wait.Kept {
 		t.Fatalf("got %+v", turn)
 	}
@@ -131,7 +131,7 @@ func TestReaderWinsWithOneWrite(t *testing.T) {
 	defer reader.Close()
 	must(reader.Try(bounded(t)))
 	release(t, holder)
-	await.True(t, patience, "the reader has seen the release", reader.blocker.over)
+	await.True(t, testTimeout, "the reader has seen the release", reader.blocker.over)
 	writes.Store(0)
 	if turn := must(reader.Try(bounded(t))); turn.Token == 0 || writes.Load() != 1 {
 		t.Errorf("got %+v after %d writes", turn, writes.Load())

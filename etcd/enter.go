@@ -11,20 +11,20 @@ import (
 // enter writes the claim's key, and returns the line. The second lease is granted only when the
 // name has turned out to be in use.
 func (c *claim) enter(ctx context.Context) (view, error) {
-	patience := min(c.request.TTL, waitingTTL)
+	placeTTL := min(c.request.TTL, waitingTTL)
 	if c.lease.id == 0 {
 		c.lease = c.store.idle.take(c.request.TTL)
 	}
 	if c.waiting.id == 0 && !c.request.NoWait {
-		c.waiting = c.store.idle.take(patience)
+		c.waiting = c.store.idle.take(placeTTL)
 	}
 	for {
-		if err := c.store.ensure(ctx, &c.lease, c.request.TTL); err != nil {
+		if err := c.store.ensureLease(ctx, &c.lease, c.request.TTL); err != nil {
 			return view{}, err
 		}
-		v, err := c.join(ctx)
-		if err == nil && c.place.created == 0 && (!c.request.NoWait || v.blocker(len(v.claims), c.kind()) == nil) {
-			v, err = c.queue(ctx, patience)
+		v, err := c.tryPutKey(ctx)
+		if err == nil && c.mustQueue(v) {
+			v, err = c.putWaitingKey(ctx, placeTTL)
 		}
 		if !errors.Is(err, errExpired) {
 			return v, err
@@ -33,23 +33,32 @@ func (c *claim) enter(ctx context.Context) (view, error) {
 	}
 }
 
-// join writes the key under the claim's lease if there is no other, or only readers beside a reader.
+// mustQueue reports whether the claim still has to write its key after tryPutKey has returned v. A claim
+// with NoWait does so only if nothing in v is in its way.
+func (c *claim) mustQueue(v view) bool {
+	if c.place.created != 0 {
+		return false
+	}
+	return !c.request.NoWait || v.blocker(len(v.claims), c.kind()) == nil
+}
+
+// tryPutKey writes the key under the claim's lease if there is no other, or only readers beside a reader.
 // Otherwise it writes it under the waiting lease, if the claim has one.
-func (c *claim) join(ctx context.Context) (view, error) {
+func (c *claim) tryPutKey(ctx context.Context) (view, error) {
 	key, r := keyFor(c.dir, c.lease.id), c.record()
 	hold := []clientv3.Op{r.put(key, c.lease.id)}
 	var crowded []clientv3.Op
 	if c.waiting.id != 0 {
-		crowded = []clientv3.Op{c.putWaiting(key)}
+		crowded = []clientv3.Op{c.waitingPutOp(key)}
 	}
-	if r.Kind == shared {
+	if r.Kind == kindShared {
 		crowded = []clientv3.Op{clientv3.OpTxn(onlyReaders(c.dir), hold, crowded)}
 	}
 	if len(crowded) > 0 { // an earlier request may have written the key
 		crowded = []clientv3.Op{clientv3.OpTxn([]clientv3.Cmp{createdAt(key, 0)}, crowded, nil)}
 	}
 	get := getAll(c.dir)
-	if c.waiting.id == 0 && !c.request.NoWait && r.Kind != shared { // the line is read when the key is in it
+	if c.waiting.id == 0 && !c.request.NoWait && r.Kind != kindShared { // the line is read when the key is in it
 		get = clientv3.OpGet(key)
 	}
 	answer, err := c.store.do(ctx, clientv3.OpTxn([]clientv3.Cmp{createdAt(c.dir, 0).WithPrefix()}, hold, append(crowded, get)))
@@ -61,28 +70,28 @@ func (c *claim) join(ctx context.Context) (view, error) {
 	if txn.Succeeded {
 		v.claims = []entry{{place{key, v.revision, c.lease.id}, r.Kind, nil, v.revision}}
 	}
-	c.notePlace(v, key)
+	c.recordPlace(v, key)
 	return v, nil
 }
 
-// queue has a waiting lease granted, and writes the key under it.
-func (c *claim) queue(ctx context.Context, patience time.Duration) (view, error) {
-	if err := c.store.ensure(ctx, &c.waiting, patience); err != nil {
+// putWaitingKey obtains a waiting lease, and writes the key under it.
+func (c *claim) putWaitingKey(ctx context.Context, placeTTL time.Duration) (view, error) {
+	if err := c.store.ensureLease(ctx, &c.waiting, placeTTL); err != nil {
 		return view{}, err
 	}
 	key := keyFor(c.dir, c.lease.id)
-	v, err := c.putAndRead(ctx, c.putWaiting(key), createdAt(key, 0))
-	c.notePlace(v, key)
+	v, err := c.putAndRead(ctx, c.waitingPutOp(key), createdAt(key, 0))
+	c.recordPlace(v, key)
 	return v, err
 }
 
-func (c *claim) putWaiting(key string) clientv3.Op {
+func (c *claim) waitingPutOp(key string) clientv3.Op {
 	r := c.record()
 	r.Queued = true
 	return r.put(key, c.waiting.id)
 }
 
-func (c *claim) notePlace(v view, key string) {
+func (c *claim) recordPlace(v view, key string) {
 	if i := v.index(key); i >= 0 {
 		c.place = v.claims[i].place
 	}
@@ -106,7 +115,7 @@ func (c *claim) viewOf(txn *clientv3.TxnResponse) view {
 
 // onlyReaders holds if the values of all keys below dir begin as those of readers do.
 func onlyReaders(dir string) []clientv3.Cmp {
-	start := valueStart(shared)
+	start := valueStart(kindShared)
 	return []clientv3.Cmp{
 		clientv3.Compare(clientv3.Value(dir), ">", start).WithPrefix(),
 		clientv3.Compare(clientv3.Value(dir), "<", clientv3.GetPrefixRangeEnd(start)).WithPrefix(),

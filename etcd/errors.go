@@ -13,21 +13,22 @@ import (
 )
 
 var (
-	errGone       = fmt.Errorf("%w: its key is gone, or was taken over", backend.ErrLost)
-	errExpired    = fmt.Errorf("%w: its etcd lease has ended", backend.ErrLost)
-	errBroken     = fmt.Errorf("%w: it was broken", backend.ErrLost)
-	errDeposed    = errors.New("the keep-alive was answered under a former leader")
-	errNotRenewed = errors.New("the keep-alive has not renewed the lease")
-	errLeft       = errors.New("the member was given up")
+	errGone            = fmt.Errorf("%w: its key is gone, or was taken over", backend.ErrLost)
+	errExpired         = fmt.Errorf("%w: its etcd lease has ended", backend.ErrLost)
+	errBroken          = fmt.Errorf("%w: it was broken", backend.ErrLost)
+	errDeposed         = errors.New("the keep-alive was answered under a former leader")
+	errNotRenewed      = errors.New("the keep-alive has not renewed the lease")
+	errMemberAbandoned = errors.New("the member was given up")
 )
 
 func isAny(err error, targets ...error) bool {
 	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
-// translate words the error of a request as package driver wants it.
+// translate turns the error of a request into one that package driver can classify.
 func translate(ctx context.Context, err error) error {
-	switch err = rpctypes.Error(err); {
+	err = rpctypes.Error(err)
+	switch {
 	case err == nil:
 		return nil
 	case isAny(err, rpctypes.ErrLeaseNotFound):

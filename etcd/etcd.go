@@ -2,6 +2,37 @@
 //
 // The keys are those of clientv3/concurrency, so the name NAME and `etcdctl lock redlock/NAME` are
 // one lock. README.md says what is stored, and what holds.
+//
+// # Files
+//
+// Package driver does the waiting, the retries and the timing of renewals. Here a claim is one key.
+// The keys of a name form its line, in the order of their creation. In this package "lease" means a
+// lease of etcd, which a key is attached to.
+//
+//	The lock
+//	  etcd.go        Open, New and the driver.Store; url.go parses the URL
+//	  line.go        what a key stores, and who holds a name, given its keys
+//	  claim.go       the driver.Claim: Try, Renew and Drop
+//	  enter.go       the first write of a claim's key
+//	  draw.go        the write that gives a waiter its token
+//	  keep.go        the minimum hold
+//	  handle.go      the takeover by another process
+//	  watch.go       the watches that wake claims; stream.go carries them
+//	Leases of etcd
+//	  lease.go       grant, revoke and time to live
+//	  pool.go        unused leases, for the next claim
+//	  renew.go       the renewal of holders, and why it can be trusted
+//	  waiters.go     the renewal of waiters
+//	Connections
+//	  cluster.go     the choice of a member
+//	  link.go        requests to that member, the login, and failover
+//	  membership.go  the check that all addresses lead to one cluster
+//	  batch.go       many operations in one transaction
+//	  errors.go      which errors of etcd are final
+//	  lazy.go and parallel.go have small generic helpers
+//	Administration
+//	  admin.go       Inspect, List and Break
+//	  doctor.go      Nodes, Init and Doctor
 package etcd
 
 import (
@@ -39,8 +70,8 @@ func New(client *clientv3.Client, o *redlock.Options) (*redlock.Locker, error) {
 
 func newLocker(o *redlock.Options, find func(driver.Config) (target, error)) (*redlock.Locker, error) {
 	c, err := driver.Configure(o)
-	t, notFound := find(c)
-	if err = cmp.Or(err, notFound); err != nil {
+	t, targetErr := find(c)
+	if err := cmp.Or(err, targetErr); err != nil {
 		return nil, err
 	}
 	s, err := newStore(t)
@@ -55,11 +86,11 @@ func newLocker(o *redlock.Options, find func(driver.Config) (target, error)) (*r
 type store struct {
 	*cluster
 	idle     pool
-	tender   tender
+	waiters  waiterRenewer
 	renewals *driver.Batcher[renewal, renewed]
 	deletes  *driver.Batcher[clientv3.Op, result]
 	// recovery is the one wait of all failed watches for the store to answer again.
-	recovery renewable[recovered]
+	recovery lazy[recovered]
 }
 
 func newStore(t target) (*store, error) {
@@ -67,7 +98,7 @@ func newStore(t target) (*store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &store{cluster: c, idle: pool{cluster: c}, tender: tender{cluster: c, charges: make(map[int64]*charge)}}
+	s := &store{cluster: c, idle: pool{cluster: c}, waiters: waiterRenewer{cluster: c, leases: make(map[int64]*waiterLease)}}
 	s.renewals = driver.NewBatcher(batchSize, renewalBatches, c.renewAll)
 	s.deletes = driver.NewBatcher(batchSize, deleteBatches, c.deleteAll)
 	s.recovery.open = c.awaitAnswer

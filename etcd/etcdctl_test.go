@@ -35,7 +35,7 @@ func TestEtcdctlStandsInOneLineWithUs(t *testing.T) {
 	}
 
 	release(t, first)
-	await.True(t, patience, "etcdctl has the lock", holds)
+	await.True(t, testTimeout, "etcdctl has the lock", holds)
 	wantErr(t, lk.Break(bounded(t), name, &redlock.BreakOptions{Now: true}), backend.ErrForeignKey)
 	if s := must(lk.Inspect(bounded(t), name)); !s.Foreign || len(third) > 0 {
 		t.Fatalf("we do not wait: %+v", s)

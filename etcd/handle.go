@@ -16,8 +16,11 @@ func (s *store) Adopt(h backend.Handle, r backend.Request, wake func()) driver.C
 	c := s.newClaim(r, wake)
 	var first, created, lease int64
 	if _, err := fmt.Sscanf(h.ID, "%x.%x.%x", &first, &created, &lease); err != nil || created == 0 || lease == 0 {
-		created, lease = -1, -1 // the handle of another store matches no key
+		// The handle of another store matches no key.
+		created = -1
+		lease = -1
 	}
-	c.adopted, c.place = true, place{keyFor(c.dir, first), created, lease}
+	c.adopted = true
+	c.place = place{keyFor(c.dir, first), created, lease}
 	return c
 }

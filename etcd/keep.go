@@ -10,13 +10,17 @@ import (
 
 // Keep writes a second key into the line, under a lease that nobody renews.
 func (c *claim) Keep(ctx context.Context, d time.Duration) error {
-	if err := c.store.ensure(ctx, &c.keeping, d); err != nil {
+	if err := c.store.ensureLease(ctx, &c.keeping, d); err != nil {
 		return err
 	}
 	r := c.record()
-	r.Kind, r.Draws, r.Token, r.Keeper = kept, false, c.token, c.place.created
+	r.Kind = kindKept
+	r.Draws = false
+	r.Token = c.token
+	r.Keeper = c.place.created
 	unbroken := clientv3.Compare(clientv3.ModRevision(c.place.key), "=", c.token)
-	switch written, err := c.store.doIf(ctx, r.put(keyFor(c.dir, c.keeping.id), c.keeping.id), unbroken); {
+	written, err := c.store.doIf(ctx, r.put(keyFor(c.dir, c.keeping.id), c.keeping.id), unbroken)
+	switch {
 	case errors.Is(err, errExpired): // during an outage, which the claim's own lease has outlived
 		c.keeping = lease{}
 		return c.Keep(ctx, d)

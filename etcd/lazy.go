@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// renewable is something that callers share. It is opened at the first use, and again after its end.
-type renewable[T interface{ ended() bool }] struct {
+// lazy is a value that callers share. It is opened at the first use, and again after it has ended.
+type lazy[T interface{ ended() bool }] struct {
 	open func() (T, error)
 
 	mu   sync.Mutex // guards last
@@ -20,8 +20,9 @@ type opening[T any] struct {
 	err   error
 }
 
-// get leaves open running if ctx ends, so that an impatient caller fails no other.
-func (r *renewable[T]) get(ctx context.Context) (none T, err error) {
+// get returns the value, and opens it if need be. If ctx ends, open goes on, so that one caller that gives up
+// fails no other.
+func (r *lazy[T]) get(ctx context.Context) (none T, err error) {
 	o := r.latest()
 	select {
 	case <-o.done:
@@ -31,7 +32,7 @@ func (r *renewable[T]) get(ctx context.Context) (none T, err error) {
 	}
 }
 
-func (r *renewable[T]) latest() *opening[T] {
+func (r *lazy[T]) latest() *opening[T] {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if o := r.last; o != nil {

@@ -16,26 +16,27 @@ type lease struct {
 	renewed time.Time
 }
 
-// age goes by the wall clock, too, because the other stands still while the machine is suspended.
+// age goes by the wall clock, too, because the monotonic one stands still while the machine is suspended.
 func (l lease) age() time.Duration {
 	now := time.Now()
 	return max(now.Sub(l.renewed), now.Round(0).Sub(l.renewed))
 }
 
+// stale reports whether a twentieth of the TTL is over. A winner renews such a lease at once.
 func (l lease) stale() bool { return l.age() > l.ttl/20 }
 
-// worn reports whether half of the lease's time is over.
-func (l lease) worn() bool { return l.age() >= l.ttl/2 }
+// halfSpent reports whether half of the lease's time is over.
+func (l lease) halfSpent() bool { return l.age() >= l.ttl/2 }
 
 func wholeSeconds(d time.Duration) time.Duration { return (d + time.Second - 1).Truncate(time.Second) }
 
-// ensure has a lease granted in place of the zero lease.
-func (c *cluster) ensure(ctx context.Context, held *lease, ttl time.Duration) error {
+// ensureLease asks etcd for a lease and stores it in held, unless held has one already.
+func (c *cluster) ensureLease(ctx context.Context, held *lease, ttl time.Duration) error {
 	if held.id != 0 {
 		return nil
 	}
 	sent, ttl := time.Now(), wholeSeconds(ttl)
-	answer, err := ask(ctx, c, func(ctx context.Context, l *link) (*pb.LeaseGrantResponse, error) {
+	answer, err := sendIfOneCluster(ctx, c, func(ctx context.Context, l *link) (*pb.LeaseGrantResponse, error) {
 		return l.leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: int64(ttl / time.Second)})
 	})
 	*held = lease{answer.GetID(), ttl, sent}
@@ -58,7 +59,7 @@ func (c *cluster) revoke(ctx context.Context, id int64) error {
 
 // remaining returns how long a lease lasts, rounded up to a second.
 func (c *cluster) remaining(ctx context.Context, id int64) (time.Duration, error) {
-	answer, err := ask(ctx, c, func(ctx context.Context, l *link) (*pb.LeaseTimeToLiveResponse, error) {
+	answer, err := sendIfOneCluster(ctx, c, func(ctx context.Context, l *link) (*pb.LeaseTimeToLiveResponse, error) {
 		return l.leases.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: id})
 	})
 	return time.Duration(max(0, min(answer.GetTTL()+1, answer.GetGrantedTTL()))) * time.Second, err

@@ -18,24 +18,24 @@ import (
 
 // The kinds of keys. A foreign key excludes all others.
 const (
-	foreign   = ""
-	exclusive = "exclusive"
-	shared    = "shared"
-	kept      = "kept"
+	kindForeign   = ""
+	kindExclusive = "exclusive"
+	kindShared    = "shared"
+	kindKept      = "kept"
 )
 
 // record is the value of a key. Kind and Draws must stay the first fields.
 type record struct {
 	Kind string `json:"redlock"`
-	// Draws tells that the claim writes its key when it wins, and so draws its token only then.
+	// Draws is set if the claim writes its key when it wins, and so draws its token only then.
 	// Earlier releases take the key's revision as they find it.
 	Draws bool   `json:"draws,omitempty"`
 	Owner string `json:"owner,omitempty"`
-	// Since is when the key was written, in milliseconds by its writer's clock. Queued tells that
-	// its writer may have had to wait from then on.
-	Since  int64 `json:"since"`
-	Queued bool  `json:"queued,omitempty"`
-	Broken bool  `json:"broken,omitempty"`
+	// Since is when the key was written, in milliseconds by its writer's clock.
+	Since int64 `json:"since"`
+	// Queued is set if the writer may have had to wait from then on.
+	Queued bool `json:"queued,omitempty"`
+	Broken bool `json:"broken,omitempty"`
 	// Token is set in a kept or broken key, whose revision is not the token.
 	Token int64 `json:"token,omitempty"`
 	// Keeper is the create revision of the claim that wrote a kept key.
@@ -47,10 +47,12 @@ func (r record) put(key string, lease int64) clientv3.Op {
 	return clientv3.OpPut(key, string(value), clientv3.WithLease(clientv3.LeaseID(lease)))
 }
 
-// place is what tells the key of one claim from all others, earlier and later ones too.
+// place identifies the key of one claim. It matches no other key, not even an earlier or later one of the same
+// name.
 type place struct {
-	key            string
-	created, lease int64
+	key     string
+	created int64 // the create revision
+	lease   int64
 }
 
 func (p place) exists() []clientv3.Cmp {
@@ -74,16 +76,16 @@ func valueStart(kind string) string { return `{"redlock":"` + kind + `"` }
 
 // kindOf looks only at the first field, because a waiter needs no more of most keys in its line.
 func kindOf(value []byte) string {
-	for _, kind := range []string{exclusive, shared, kept} {
+	for _, kind := range []string{kindExclusive, kindShared, kindKept} {
 		if bytes.HasPrefix(value, []byte(valueStart(kind))) {
 			return kind
 		}
 	}
-	return foreign
+	return kindForeign
 }
 
 func (e entry) record() (r record) {
-	if e.kind != foreign && e.value != nil {
+	if e.kind != kindForeign && e.value != nil {
 		_ = json.Unmarshal(e.value, &r) // a damaged value still has its place
 	}
 	return r
@@ -120,7 +122,7 @@ func newLine(dir string, keys []*mvccpb.KeyValue) (l line) {
 			continue
 		}
 		e := entry{place{string(kv.Key), kv.CreateRevision, kv.Lease}, kindOf(kv.Value), kv.Value, kv.ModRevision}
-		if e.kind == kept {
+		if e.kind == kindKept {
 			l.kept = new(e)
 		} else {
 			l.claims = append(l.claims, e)
@@ -150,7 +152,7 @@ func (l line) find(p place) (int, error) {
 // blocker returns the nearest key in the way of a claim that stands at i, or nil.
 func (l line) blocker(i int, kind string) *entry {
 	for j, e := range slices.Backward(l.claims[:i]) {
-		if kind != shared || e.kind != shared {
+		if kind != kindShared || e.kind != kindShared {
 			return &l.claims[j]
 		}
 	}
@@ -160,14 +162,19 @@ func (l line) blocker(i int, kind string) *entry {
 	return l.kept
 }
 
-// holders returns the claims that nothing is in the way of.
+// holders returns the claims that have nothing in their way: the first, and the readers that follow a reader.
 func (l line) holders() []entry {
-	if len(l.claims) == 0 || l.claims[0].kind != foreign && l.blocker(0, exclusive) != nil ||
-		l.kept != nil && l.kept.created < l.claims[0].created {
+	if len(l.claims) == 0 {
+		return nil
+	}
+	// A foreign client does not know kept keys, and so waits only for one that is older than its own.
+	blocked := l.claims[0].kind != kindForeign && l.blocker(0, kindExclusive) != nil
+	keptEarlier := l.kept != nil && l.kept.created < l.claims[0].created
+	if blocked || keptEarlier {
 		return nil
 	}
 	n := 1
-	for n < len(l.claims) && l.claims[0].kind == shared && l.claims[n].kind == shared {
+	for n < len(l.claims) && l.claims[0].kind == kindShared && l.claims[n].kind == kindShared {
 		n++
 	}
 	return l.claims[:n]
@@ -188,17 +195,22 @@ func (l line) status() backend.Status {
 		return backend.Status{}
 	}
 	first, r := occupants[0], occupants[0].record()
-	s := backend.Status{Held: true, Foreign: first.kind == foreign, Kept: first.kind == kept, Broken: r.Broken}
+	s := backend.Status{Held: true, Foreign: first.kind == kindForeign, Kept: first.kind == kindKept, Broken: r.Broken}
+	if s.Foreign {
+		return s
+	}
 	switch {
-	case s.Foreign:
-	case first.kind == shared:
+	case first.kind == kindShared:
 		s.Readers = len(occupants)
 	case !r.Queued:
-		s.Owner, s.Token, s.Since = r.Owner, fence.Token(first.token()), time.UnixMilli(r.Since)
+		s.Owner = r.Owner
+		s.Token = fence.Token(first.token())
+		s.Since = time.UnixMilli(r.Since)
 	case r.Draws: // its turn has come, but it has no token yet
 		s.Owner = r.Owner
 	default:
-		s.Owner, s.Token = r.Owner, fence.Token(first.token())
+		s.Owner = r.Owner
+		s.Token = fence.Token(first.token())
 	}
 	return s
 }

@@ -15,35 +15,36 @@ import (
 )
 
 const (
-	// connectLimit bounds the search for a member, and the login.
-	connectLimit = 4 * time.Second
+	// connectTimeout bounds the search for a member, and the login.
+	connectTimeout = 4 * time.Second
 	// leaderLag is how much later than another member the leader may answer, and still be chosen.
 	leaderLag = 50 * time.Millisecond
-	// doubtAfter is how long a request takes before the members are compared. The present one is
-	// left if it answers so much later than another.
-	doubtAfter = 400 * time.Millisecond
-	// doubtEvery is how often they are compared anyway: a watch on a frozen member is just silent.
-	doubtEvery = 5 * time.Second
+	// slowRequest is how long a request may take before all members are probed. The present member is
+	// abandoned if it answers so much later than another.
+	slowRequest = 400 * time.Millisecond
+	// monitorInterval is how often they are probed anyway, because a watch on a frozen member is just silent.
+	monitorInterval = 5 * time.Second
 )
 
 // link is the use of one member under one login. Its end cuts off its requests and streams.
 type link struct {
 	*member
-	life    context.Context
+	lifeCtx context.Context
 	end     context.CancelFunc
 	token   string
 	kv      clientv3.KV
 	leases  pb.LeaseClient
-	watches renewable[*watchStream]
-	doubted atomic.Bool
-	// loggedOut keeps new requests away. Those under way still hear their own answers.
+	watches lazy[*watchStream]
+	// probing is set while failOverIfNeeded runs.
+	probing atomic.Bool
+	// loggedOut keeps new requests away. Those in flight still get their answers.
 	loggedOut atomic.Bool
 }
 
-func (l *link) ended() bool { return l.loggedOut.Load() || l.life.Err() != nil }
+func (l *link) ended() bool { return l.loggedOut.Load() || l.lifeCtx.Err() != nil }
 
 func (c *cluster) connect() (*link, error) {
-	ctx, cancel := context.WithTimeout(c.life, connectLimit)
+	ctx, cancel := context.WithTimeout(c.lifeCtx, connectTimeout)
 	defer cancel()
 	m, err := c.choose(ctx, leaderLag, leads)
 	if err != nil {
@@ -53,7 +54,7 @@ func (c *cluster) connect() (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.admit(ctx, l); err != nil {
+	if err := c.verifyAddresses(ctx, l); err != nil {
 		l.end()
 		return nil, err
 	}
@@ -71,7 +72,7 @@ func (c *cluster) authenticate(ctx context.Context, m *member) (string, error) {
 	if errors.Is(err, rpctypes.ErrAuthNotEnabled) {
 		return "", nil
 	}
-	m.noteCluster(login.GetHeader())
+	m.recordClusterID(login.GetHeader())
 	return login.GetToken(), err
 }
 
@@ -82,19 +83,20 @@ func (c *cluster) login(ctx context.Context, m *member) (*link, error) {
 	}
 	l := &link{member: m, token: token, leases: pb.NewLeaseClient(m.conn)}
 	l.kv = clientv3.NewKVFromKVClient(pb.NewKVClient(unlimited{m.conn}), nil)
-	l.life, l.end = context.WithCancel(c.life)
+	l.lifeCtx, l.end = context.WithCancel(c.lifeCtx)
 	l.watches.open = l.openWatches
-	go c.patrol(l)
+	go c.monitor(l)
 	return l, nil
 }
 
-func (c *cluster) patrol(l *link) {
+// monitor checks the member of l and the other addresses at intervals, until l ends.
+func (c *cluster) monitor(l *link) {
 	for {
 		select {
-		case <-time.After(doubtEvery):
-			c.doubt(l)
-			c.survey(l)
-		case <-l.life.Done():
+		case <-time.After(monitorInterval):
+			c.failOverIfNeeded(l)
+			c.compareAll(l)
+		case <-l.lifeCtx.Done():
 			return
 		}
 	}
@@ -107,65 +109,81 @@ func (u unlimited) Invoke(ctx context.Context, method string, request, reply any
 	return u.ClientConn.Invoke(ctx, method, request, reply, grpc.MaxCallRecvMsgSize(math.MaxInt32))
 }
 
-// sign adds a login to the requests under ctx.
-func sign(ctx context.Context, token string) context.Context {
+// withToken adds a login to the requests under ctx.
+func withToken(ctx context.Context, token string) context.Context {
 	if token == "" {
 		return ctx
 	}
 	return metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, token)
 }
 
-func (l *link) sign(ctx context.Context) context.Context { return sign(ctx, l.token) }
+func (l *link) withToken(ctx context.Context) context.Context { return withToken(ctx, l.token) }
 
-// ask is send, unless the addresses are known to be of several clusters.
-func ask[T any](ctx context.Context, c *cluster, request func(context.Context, *link) (T, error)) (T, error) {
+// sendIfOneCluster is send, unless the addresses are known to be of several clusters.
+func sendIfOneCluster[T any](ctx context.Context, c *cluster, request func(context.Context, *link) (T, error)) (T, error) {
 	return send(ctx, c, func(ctx context.Context, l *link) (none T, err error) {
-		if err := c.census.refusal(); err != nil {
+		if err := c.membership.conflict(); err != nil {
 			return none, err
 		}
 		return request(ctx, l)
 	})
 }
 
-// send sends a request over the current link. It repeats only what was refused for an old login.
+// send sends a request over the current link. It repeats the request only if it was refused for an
+// old login, and only once.
 func send[T any](ctx context.Context, c *cluster, request func(context.Context, *link) (T, error)) (answer T, err error) {
 	for range 2 {
 		var l *link
-		if l, err = c.current.get(ctx); err != nil {
-			break
+		l, err = c.current.get(ctx)
+		if err != nil {
+			return answer, err
 		}
-		linked, cut := context.WithCancel(l.life)
-		stop, doubt := context.AfterFunc(ctx, cut), time.AfterFunc(doubtAfter, func() { c.doubt(l) })
-		answer, err = request(l.sign(linked), l)
-		stop()
-		cut()
-		doubt.Stop()
-		switch err = translate(ctx, err); {
+		answer, err = sendOn(ctx, c, l, request)
+		switch {
 		case isAny(err, rpctypes.ErrInvalidAuthToken, rpctypes.ErrAuthOldRevision, rpctypes.ErrUserEmpty):
-			if !l.loggedOut.Swap(true) {
-				time.AfterFunc(connectLimit, l.end)
-			}
-			continue
+			l.logOut()
 		case answered(err):
+			return answer, err
 		case l.ended():
-			err = errLeft
+			return answer, errMemberAbandoned
 		default:
-			go c.doubt(l)
+			go c.failOverIfNeeded(l)
+			return answer, err
 		}
-		break
 	}
 	return answer, err
 }
 
-// doubt ends a link if another member serves, and its own does not.
-func (c *cluster) doubt(l *link) {
-	if l.doubted.Swap(true) {
+// sendOn sends a request over l. It ends with ctx or with the link. If it is slow, a failover is considered.
+func sendOn[T any](ctx context.Context, c *cluster, l *link, request func(context.Context, *link) (T, error)) (T, error) {
+	linked, cancel := context.WithCancel(l.lifeCtx)
+	stop := context.AfterFunc(ctx, cancel)
+	slow := time.AfterFunc(slowRequest, func() { c.failOverIfNeeded(l) })
+	answer, err := request(l.withToken(linked), l)
+	stop()
+	cancel()
+	slow.Stop()
+	return answer, translate(ctx, err)
+}
+
+// logOut makes the next request log in anew. The link ends after the requests in flight have had their time.
+func (l *link) logOut() {
+	already := l.loggedOut.Swap(true)
+	if !already {
+		time.AfterFunc(connectTimeout, l.end)
+	}
+}
+
+// failOverIfNeeded ends a link if another member serves, and its own does not. The next request then connects anew.
+func (c *cluster) failOverIfNeeded(l *link) {
+	running := l.probing.Swap(true)
+	if running {
 		return
 	}
-	defer l.doubted.Store(false)
-	ctx, cancel := context.WithTimeout(l.life, connectLimit)
+	defer l.probing.Store(false)
+	ctx, cancel := context.WithTimeout(l.lifeCtx, connectTimeout)
 	defer cancel()
-	m, err := c.choose(ctx, doubtAfter, func(_ context.Context, m *member) bool { return m == l.member })
+	m, err := c.choose(ctx, slowRequest, func(_ context.Context, m *member) bool { return m == l.member })
 	if err == nil && m != l.member {
 		l.end()
 	}
@@ -173,7 +191,7 @@ func (c *cluster) doubt(l *link) {
 
 // do sends one operation on keys.
 func (c *cluster) do(ctx context.Context, op clientv3.Op) (clientv3.OpResponse, error) {
-	return ask(ctx, c, func(ctx context.Context, l *link) (clientv3.OpResponse, error) { return l.kv.Do(ctx, op) })
+	return sendIfOneCluster(ctx, c, func(ctx context.Context, l *link) (clientv3.OpResponse, error) { return l.kv.Do(ctx, op) })
 }
 
 // doIf carries op out if all conditions hold, and reports whether they did.

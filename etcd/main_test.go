@@ -28,8 +28,8 @@ import (
 )
 
 const (
-	// patience is how long a test waits for what must happen.
-	patience = 30 * time.Second
+	// testTimeout is how long a test waits for what must happen.
+	testTimeout = 30 * time.Second
 	// lasting is a TTL under which no timer of a claim fires during a test: only a watch wakes it.
 	lasting = time.Hour
 )
@@ -55,7 +55,7 @@ func TestMain(m *testing.M) {
 }
 
 func start() site {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*testTimeout)
 	defer cancel()
 	cluster := must(etcdserver.Start(ctx, 3))
 	return site{cluster, must(clientv3.New(clientv3.Config{Endpoints: cluster.Addrs(), Logger: zap.NewNop()}))}
@@ -79,7 +79,7 @@ func wantErr(t testing.TB, got, want error) {
 }
 
 func bounded(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -121,7 +121,7 @@ func (s site) keys(t *testing.T, name string) *clientv3.GetResponse {
 
 func (s site) awaitKeys(t *testing.T, name string, n int64) {
 	t.Helper()
-	await.True(t, patience, "the number of keys is right", func() bool { return s.keys(t, name).Count == n })
+	await.True(t, testTimeout, "the number of keys is right", func() bool { return s.keys(t, name).Count == n })
 }
 
 func (s site) harness() backendtest.Harness {

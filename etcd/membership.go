@@ -15,20 +15,21 @@ import (
 )
 
 const (
-	// silenceLimit is how long the first request waits for an address that does not answer.
-	silenceLimit = 500 * time.Millisecond
-	// inquiryLimit bounds the check of one address.
-	inquiryLimit = 2 * time.Second
-	// witnessTTL ends a witness whose client has died.
-	witnessTTL = 10 * time.Second
+	// silentAddressTimeout is how long the first request waits for an address that does not answer.
+	silentAddressTimeout = 500 * time.Millisecond
+	// comparisonTimeout bounds the comparison of one address.
+	comparisonTimeout = 2 * time.Second
+	// comparisonLeaseTTL ends the lease of a comparison whose client has died.
+	comparisonLeaseTTL = 10 * time.Second
 )
 
-// census knows which addresses lead to the cluster in use. Independent servers would each grant
+// membership knows which addresses lead to the cluster in use. Independent servers would each grant
 // the same name, so nothing but releases is sent while one is known.
-type census struct {
+type membership struct {
 	mu sync.Mutex // guards the maps
-	// proven are of one cluster. separate are not of that one, and stay so while they are silent.
-	proven   map[*member]bool
+	// verified are known to be members of one cluster.
+	verified map[*member]bool
+	// separate are known not to be members of that cluster. They stay so while they are silent.
 	separate map[*member]*separateError
 }
 
@@ -42,21 +43,21 @@ func (e *separateError) Error() string {
 
 func (e *separateError) Unwrap() []error { return []error{backend.ErrUnfit, backend.ErrMismatch} }
 
-// loneError is about a single server, and another address that cannot be compared with it.
-type loneError struct {
+// standaloneError is about a single server, and another address that cannot be compared with it.
+type standaloneError struct {
 	home, other string
 	reason      error
 }
 
-func (e *loneError) Error() string {
+func (e *standaloneError) Error() string {
 	return fmt.Sprintf("%v: %s is the only member of its etcd cluster, so %s may be an independent server (%v): "+
 		"name only the members of one cluster", backend.ErrUnfit, e.home, e.other, e.reason)
 }
 
-func (e *loneError) Unwrap() error { return backend.ErrUnfit }
+func (e *standaloneError) Unwrap() error { return backend.ErrUnfit }
 
-// refusal returns why no lock may be taken or renewed, or nil.
-func (c *census) refusal() error {
+// conflict returns why no lock may be taken or renewed, or nil.
+func (c *membership) conflict() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, err := range c.separate {
@@ -65,83 +66,88 @@ func (c *census) refusal() error {
 	return nil
 }
 
-func (c *census) isProven(m *member) bool {
+func (c *membership) isVerified(m *member) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.proven[m]
+	return c.verified[m]
 }
 
-func (c *census) isSeparate(m *member) bool {
+func (c *membership) isSeparate(m *member) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.separate[m] != nil
 }
 
-// forget drops the proofs, which are about the cluster of another member.
-func (c *census) forget() {
+// reset empties verified, which was about the cluster of another member.
+func (c *membership) reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	clear(c.proven)
+	clear(c.verified)
 }
 
-// note takes in what was found out about m. An err that is no separateError changes nothing.
-func (c *census) note(m *member, err error) {
+// record records the result of a comparison with m. An error that is no separateError changes nothing.
+func (c *membership) record(m *member, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if separate, is := errors.AsType[*separateError](err); is {
 		c.separate[m] = separate
-		delete(c.proven, m)
+		delete(c.verified, m)
 	} else if err == nil {
-		c.proven[m] = true
+		c.verified[m] = true
 		delete(c.separate, m)
 	}
 }
 
-// inquiry is the comparison of an address with the member of a link.
-type inquiry struct {
+// comparison is the comparison of an address with the member of a link.
+type comparison struct {
 	*member
-	// heard is closed if the address serves. err may be read when done is closed.
-	heard, done chan struct{}
-	err         error
+	// serving is closed if the address serves.
+	serving chan struct{}
+	// done is closed when the comparison has ended. err may be read then.
+	done chan struct{}
+	err  error
 }
 
-func (q *inquiry) wasHeard() bool {
+func (q *comparison) isServing() bool {
 	select {
-	case <-q.heard:
+	case <-q.serving:
 		return true
 	default:
 		return false
 	}
 }
 
-// survey begins an inquiry at each other address. The census learns of each by itself.
-func (c *cluster) survey(home *link) []*inquiry {
-	var inquiries []*inquiry
+// compareAll starts to compare each other address with the member of home. Each comparison records its own result
+// in c.membership.
+func (c *cluster) compareAll(home *link) []*comparison {
+	var comparisons []*comparison
 	for _, m := range c.members {
 		if m == home.member {
 			continue
 		}
-		q := &inquiry{member: m, heard: make(chan struct{}), done: make(chan struct{})}
-		inquiries = append(inquiries, q)
+		q := &comparison{member: m, serving: make(chan struct{}), done: make(chan struct{})}
+		comparisons = append(comparisons, q)
 		go func() {
 			defer close(q.done)
-			q.err = c.inquire(home, q)
-			c.census.note(m, q.err)
+			q.err = c.compare(home, q)
+			c.membership.record(m, q.err)
 		}()
 	}
-	return inquiries
+	return comparisons
 }
 
-func (c *cluster) inquire(home *link, q *inquiry) error {
-	ctx, cancel := context.WithTimeout(home.life, inquiryLimit)
+// compare returns nil if the address of q is a member of the cluster of home, and a separateError if it is
+// not. Any other error leaves that open.
+func (c *cluster) compare(home *link, q *comparison) error {
+	ctx, cancel := context.WithTimeout(home.lifeCtx, comparisonTimeout)
 	defer cancel()
 	err := q.probe(ctx, c.prefix)
 	if answered(err) {
-		close(q.heard)
-		if c.census.isProven(q.member) && !q.differs(home.member) {
+		close(q.serving)
+		if c.membership.isVerified(q.member) && !q.differs(home.member) {
 			return nil
 		}
-		err = c.witness(ctx, home, q.member)
+		err = c.compareByLease(ctx, home, q.member)
 	}
 	if q.differs(home.member) {
 		return &separateError{home.addr, q.addr}
@@ -149,70 +155,70 @@ func (c *cluster) inquire(home *link, q *inquiry) error {
 	return err
 }
 
-// witness has a lease granted by one member and revoked by the other. Cluster ids cannot show
-// that, because they are made of the peer URLs, which are the same by default.
-func (c *cluster) witness(ctx context.Context, home *link, other *member) error {
+// compareByLease lets one member grant a lease, and the other revoke it. That works only within one cluster. Equal
+// cluster ids prove nothing, because they are derived from the peer URLs, which are the same by default.
+func (c *cluster) compareByLease(ctx context.Context, home *link, other *member) error {
 	token, err := c.authenticate(ctx, other)
 	if err != nil {
 		return err
 	}
-	id := 1 + rand.Int64N(math.MaxInt64) // twins might choose the same ids
-	_, err = home.leases.LeaseGrant(home.sign(ctx), &pb.LeaseGrantRequest{ID: id, TTL: int64(witnessTTL / time.Second)})
+	id := 1 + rand.Int64N(math.MaxInt64) // two servers with the same settings might choose the same id
+	_, err = home.leases.LeaseGrant(home.withToken(ctx), &pb.LeaseGrantRequest{ID: id, TTL: int64(comparisonLeaseTTL / time.Second)})
 	if err != nil {
 		return translate(ctx, err)
 	}
 	revoke := &pb.LeaseRevokeRequest{ID: id}
-	_, err = pb.NewLeaseClient(other.conn).LeaseRevoke(sign(ctx, token), revoke)
+	_, err = pb.NewLeaseClient(other.conn).LeaseRevoke(withToken(ctx, token), revoke)
 	err = translate(ctx, err)
 	if !errors.Is(err, errExpired) {
 		return err
 	}
 	// Only a lease that is still there shows that the other has never had it.
-	if _, err := home.leases.LeaseRevoke(home.sign(ctx), revoke); err != nil {
+	if _, err := home.leases.LeaseRevoke(home.withToken(ctx), revoke); err != nil {
 		return fmt.Errorf("the lease that was to compare %s with %s: %v", home.addr, other.addr, translate(ctx, err))
 	}
 	return &separateError{home.addr, other.addr}
 }
 
-// admit compares the other addresses with the member of a new link, before the link is used.
-// Those that are silent are left to the patrol: a real cluster must work without them.
-func (c *cluster) admit(ctx context.Context, home *link) error {
-	if c.census.isProven(home.member) {
-		c.survey(home)
+// verifyAddresses compares the other addresses with the member of a new link, before the link is used.
+// Silent addresses are left to monitor: a real cluster must work without them.
+func (c *cluster) verifyAddresses(ctx context.Context, home *link) error {
+	if c.membership.isVerified(home.member) {
+		c.compareAll(home)
 		return nil
 	}
-	c.census.forget()
-	lag, cancel := context.WithTimeout(ctx, silenceLimit)
+	c.membership.reset()
+	lag, cancel := context.WithTimeout(ctx, silentAddressTimeout)
 	defer cancel()
-	var open []*inquiry
-	for _, q := range c.survey(home) {
+	var open []*comparison
+	for _, q := range c.compareAll(home) {
 		select {
 		case <-q.done:
 		case <-lag.Done():
 		}
-		if q.wasHeard() {
+		if q.isServing() {
 			<-q.done
 			if !answered(q.err) {
 				return q.err
 			}
 		}
-		if !c.census.isProven(q.member) {
+		if !c.membership.isVerified(q.member) {
 			open = append(open, q)
 		}
 	}
-	if len(open) > 0 && c.census.refusal() == nil {
-		if err := c.refuseLone(ctx, home, open); err != nil {
+	if len(open) > 0 && c.membership.conflict() == nil {
+		if err := c.refuseStandalone(ctx, home, open); err != nil {
 			return err
 		}
 	}
-	c.census.note(home.member, nil)
+	c.membership.record(home.member, nil)
 	return nil
 }
 
-// refuseLone fails if home is a cluster by itself, and an inquiry ends without a verdict. No such
+// refuseStandalone fails if home is a cluster by itself, and a comparison ends without a result. No such
 // address can be a member that is down.
-func (c *cluster) refuseLone(ctx context.Context, home *link, open []*inquiry) error {
-	list, err := pb.NewClusterClient(home.conn).MemberList(home.sign(ctx), &pb.MemberListRequest{})
+func (c *cluster) refuseStandalone(ctx context.Context, home *link, open []*comparison) error {
+	list, err := pb.NewClusterClient(home.conn).MemberList(home.withToken(ctx), &pb.MemberListRequest{})
 	if err != nil {
 		return translate(ctx, err)
 	}
@@ -221,8 +227,8 @@ func (c *cluster) refuseLone(ctx context.Context, home *link, open []*inquiry) e
 	}
 	for _, q := range open {
 		<-q.done
-		if q.err != nil && c.census.refusal() == nil {
-			return &loneError{home.addr, q.addr, q.err}
+		if q.err != nil && c.membership.conflict() == nil {
+			return &standaloneError{home.addr, q.addr, q.err}
 		}
 	}
 	return nil

@@ -64,7 +64,7 @@ func TestIndependentServersAreRefused(t *testing.T) {
 	})
 	t.Run("OtherIDs", func(t *testing.T) {
 		lk := lockerAt(t, append(calm.Addrs(), one)...)
-		await.True(t, patience, "the doctor has heard all", func() bool {
+		await.True(t, testTimeout, "the doctor has heard all", func() bool {
 			_, err := lk.Doctor(bounded(t))
 			return errors.Is(err, backend.ErrMismatch)
 		})
@@ -81,7 +81,7 @@ func TestIndependentServersAreRefused(t *testing.T) {
 		for _, p := range []*faultproxy.Proxy{a, b} {
 			wantErr(t, p.Refuse(true), nil)
 			p.Cut()
-			await.True(t, patience, "the holder finds the other address", func() bool { return held.Extend(bounded(t)) == nil })
+			await.True(t, testTimeout, "the holder finds the other address", func() bool { return held.Extend(bounded(t)) == nil })
 			wantErr(t, p.Refuse(false), nil)
 		}
 	})
@@ -91,7 +91,7 @@ func TestIndependentServersAreRefused(t *testing.T) {
 		lk := lockerAt(t, append(calm.Addrs(), late.Addr())...)
 		held := take(t, lk, t.Name())
 		late.SetMode(faultproxy.ToServer, faultproxy.Pass)
-		await.True(t, patience, "the lease is not renewed", func() bool { return errors.Is(held.Extend(bounded(t)), backend.ErrUnfit) })
+		await.True(t, testTimeout, "the lease is not renewed", func() bool { return errors.Is(held.Extend(bounded(t)), backend.ErrUnfit) })
 		wantErr(t, late.Refuse(true), nil)
 		late.Cut()
 		wantRefused(t, lk, "not members of one")

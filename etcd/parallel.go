@@ -6,11 +6,11 @@ import (
 	"sync/atomic"
 )
 
-// fanOut is how many single requests one call has under way.
+// fanOut is how many single requests one call has in flight.
 const fanOut = 64
 
-// sideBySide calls do for 0 to n-1, at most width at a time. The first error ends it.
-func sideBySide(ctx context.Context, n, width int, do func(ctx context.Context, i int) error) error {
+// parallel calls do for 0 to n-1, at most width at a time. The first error ends it.
+func parallel(ctx context.Context, n, width int, do func(ctx context.Context, i int) error) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	var next atomic.Int64

@@ -10,25 +10,25 @@ import (
 const (
 	// maxIdle is how many leases the pool keeps.
 	maxIdle = 256
-	// sweepWidth is how many leases are revoked at once beside the work of callers.
-	sweepWidth = 8
-	// sweepLimit bounds one such revocation, and all of close. After a failure the rest is left to end by itself.
-	sweepLimit = 5 * time.Second
-	// closeLimit bounds each revocation of close.
-	closeLimit = 500 * time.Millisecond
+	// maxRevokers is how many leases are revoked at once beside the work of callers.
+	maxRevokers = 8
+	// revokeTimeout bounds one such revocation, and all of close. After a failure the rest is left to end by itself.
+	revokeTimeout = 5 * time.Second
+	// closeRevokeTimeout bounds each revocation of close.
+	closeRevokeTimeout = 500 * time.Millisecond
 )
 
-// pool has leases without a key, and without a request under way. It saves a claim two writes.
-// Nobody renews them. Those that it has no use for are revoked, because they may last for a day.
+// pool has leases without a key, and without a request in flight. It saves a claim two writes.
+// Nobody renews them. Unwanted leases are revoked, because they may last for a day.
 type pool struct {
 	cluster *cluster
 
 	mu       sync.Mutex // guards what follows
 	leases   []lease    // in the order of their return
 	unwanted []int64
-	sweepers int
-	// swept is closed when the last sweeper has ended, and nil before the first.
-	swept chan struct{}
+	revokers int
+	// revoked is closed when the last revoker has ended, and nil before the first.
+	revoked chan struct{}
 }
 
 // put takes the lease from its holder, if there is one.
@@ -41,7 +41,7 @@ func (p *pool) put(held *lease) {
 	p.leases = append(p.leases, *held)
 	*held = lease{}
 	if len(p.leases) > maxIdle {
-		p.condemn(p.leases[0])
+		p.revokeLater(p.leases[0])
 		p.leases = p.leases[1:]
 	}
 }
@@ -56,59 +56,59 @@ func (p *pool) take(ttl time.Duration) lease {
 			continue
 		}
 		p.leases = slices.Delete(p.leases, i, i+1)
-		if !l.worn() {
+		if !l.halfSpent() {
 			return l
 		}
-		p.condemn(l)
+		p.revokeLater(l)
 	}
 	return lease{}
 }
 
-// discard takes the lease from its holder, if there is one, and has it revoked.
+// discard takes the lease from its holder, if there is one, and revokes it in the background.
 func (p *pool) discard(held *lease) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.condemn(*held)
+	p.revokeLater(*held)
 	*held = lease{}
 }
 
-// condemn has a lease revoked soon. mu is held.
-func (p *pool) condemn(l lease) {
+// revokeLater revokes a lease in the background. mu is held.
+func (p *pool) revokeLater(l lease) {
 	if l.id == 0 {
 		return
 	}
 	p.unwanted = append(p.unwanted, l.id)
-	if p.sweepers == 0 {
-		p.swept = make(chan struct{})
+	if p.revokers == 0 {
+		p.revoked = make(chan struct{})
 	}
-	if p.sweepers < sweepWidth {
-		p.sweepers++
-		go p.sweep()
+	if p.revokers < maxRevokers {
+		p.revokers++
+		go p.revokeUnwanted()
 	}
 }
 
-func (p *pool) sweep() {
+func (p *pool) revokeUnwanted() {
 	var err error
 	for {
 		id := p.nextUnwanted(err != nil)
 		if id == 0 {
 			return
 		}
-		ctx, cancel := context.WithTimeout(p.cluster.life, sweepLimit)
+		ctx, cancel := context.WithTimeout(p.cluster.lifeCtx, revokeTimeout)
 		err = p.cluster.revoke(ctx, id)
 		cancel()
 	}
 }
 
-// nextUnwanted returns a lease to revoke. The sweeper ends if that is 0.
+// nextUnwanted returns a lease to revoke. If it returns 0, the revoker is no longer counted and must end.
 func (p *pool) nextUnwanted(failed bool) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if failed || len(p.unwanted) == 0 {
 		p.unwanted = nil
-		p.sweepers--
-		if p.sweepers == 0 {
-			close(p.swept)
+		p.revokers--
+		if p.revokers == 0 {
+			close(p.revoked)
 		}
 		return 0
 	}
@@ -119,31 +119,32 @@ func (p *pool) nextUnwanted(failed bool) int64 {
 
 // close revokes all leases that the pool has, until one request fails.
 func (p *pool) close(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, sweepLimit)
+	ctx, cancel := context.WithTimeout(ctx, revokeTimeout)
 	defer cancel()
-	ids, swept := p.drain()
-	err := sideBySide(ctx, len(ids), fanOut, func(ctx context.Context, i int) error {
-		ctx, cancel := context.WithTimeout(ctx, closeLimit)
+	ids, revoked := p.drain()
+	err := parallel(ctx, len(ids), fanOut, func(ctx context.Context, i int) error {
+		ctx, cancel := context.WithTimeout(ctx, closeRevokeTimeout)
 		defer cancel()
 		return p.cluster.revoke(ctx, ids[i])
 	})
-	if err == nil && swept != nil {
+	if err == nil && revoked != nil {
 		select {
-		case <-swept:
-		case <-time.After(closeLimit):
+		case <-revoked:
+		case <-time.After(closeRevokeTimeout):
 		case <-ctx.Done():
 		}
 	}
 }
 
-// drain empties the pool. It also returns what tells of the end of the revocations under way.
-func (p *pool) drain() (ids []int64, swept <-chan struct{}) {
+// drain empties the pool. It also returns a channel that is closed when the revocations in flight have ended.
+func (p *pool) drain() (ids []int64, revoked <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	ids = p.unwanted
 	for _, l := range p.leases {
 		ids = append(ids, l.id)
 	}
-	p.leases, p.unwanted = nil, nil
-	return ids, p.swept
+	p.leases = nil
+	p.unwanted = nil
+	return ids, p.revoked
 }

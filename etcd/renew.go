@@ -11,8 +11,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// hangUpLimit is how long the server may take to end a stream of keep-alives.
-const hangUpLimit = 5 * time.Second
+// closeStreamTimeout is how long the server may take to end a stream of keep-alives.
+const closeStreamTimeout = 5 * time.Second
 
 // renewal asks for a lease to be renewed, if its key still stands in its place.
 type renewal struct {
@@ -23,8 +23,9 @@ type renewal struct {
 
 // renewed is the outcome of a renewal.
 type renewed struct {
-	// sent is from when the lease counts, and read the header of the read that has found the key.
+	// sent is the time from which the lease counts.
 	sent time.Time
+	// read is the header of the read that has found the key.
 	read *pb.ResponseHeader
 	err  error
 }
@@ -54,8 +55,12 @@ func (c *cluster) renewAll(ctx context.Context, renewals []renewal) ([]renewed, 
 	}
 	answers, err := c.keepAlive(ctx, ids)
 	for i, r := range renewals {
-		switch answer, o := answers[r.place.lease], &outcomes[i]; {
-		case o.err != nil:
+		o := &outcomes[i]
+		if o.err != nil {
+			continue
+		}
+		answer := answers[r.place.lease]
+		switch {
 		case answer == nil:
 			o.err = cmp.Or(err, errNotRenewed)
 		case answer.Header.GetRaftTerm() < o.read.GetRaftTerm():
@@ -67,7 +72,7 @@ func (c *cluster) renewAll(ctx context.Context, renewals []renewal) ([]renewed, 
 	return outcomes, nil
 }
 
-// keptAlive reports whether an answer gives a lease its full time.
+// keptAlive returns nil if an answer gives a lease its full time.
 func keptAlive(answer *pb.LeaseKeepAliveResponse, ttl time.Duration) error {
 	switch left := time.Duration(answer.TTL) * time.Second; {
 	case left <= 0:
@@ -89,7 +94,7 @@ func (c *cluster) keepAlive(ctx context.Context, ids []int64) (map[int64]*pb.Lea
 	var all sync.WaitGroup
 	for few := range slices.Chunk(ids, streamSize) {
 		all.Go(func() {
-			got, err := ask(ctx, c, func(ctx context.Context, l *link) ([]*pb.LeaseKeepAliveResponse, error) { return l.keepAlive(ctx, few) })
+			got, err := sendIfOneCluster(ctx, c, func(ctx context.Context, l *link) ([]*pb.LeaseKeepAliveResponse, error) { return l.keepAlive(ctx, few) })
 			mu.Lock()
 			defer mu.Unlock()
 			failure = cmp.Or(failure, err)
@@ -106,14 +111,14 @@ func (c *cluster) keepAlive(ctx context.Context, ids []int64) (map[int64]*pb.Lea
 // that to the next keep-alive, and a grpc-proxy would renew the leases by itself, and answer only at
 // its own pace.
 func (l *link) keepAlive(ctx context.Context, ids []int64) (answers []*pb.LeaseKeepAliveResponse, err error) {
-	life, cut := context.WithCancel(l.sign(l.life))
+	lifeCtx, cut := context.WithCancel(l.withToken(l.lifeCtx))
 	defer context.AfterFunc(ctx, cut)()
-	stream, err := l.leases.LeaseKeepAlive(clientv3.WithRequireLeader(life))
+	stream, err := l.leases.LeaseKeepAlive(clientv3.WithRequireLeader(lifeCtx))
 	if err != nil {
 		cut()
 		return nil, err
 	}
-	defer func() { go hangUp(stream, cut) }()
+	defer func() { go closeStream(stream, cut) }()
 	for _, id := range ids {
 		_ = stream.Send(&pb.LeaseKeepAliveRequest{ID: id}) // Recv has the reason
 	}
@@ -127,11 +132,11 @@ func (l *link) keepAlive(ctx context.Context, ids []int64) (answers []*pb.LeaseK
 	return answers, nil
 }
 
-// hangUp lets the server end a stream. One that is cut counts as a failed request in its metrics,
+// closeStream lets the server end a stream. One that is cut counts as a failed request in its metrics,
 // on etcd 3.4 even as Unavailable. This comes after the answers, or a grpc-proxy would give none.
-func hangUp(stream pb.Lease_LeaseKeepAliveClient, cut func()) {
+func closeStream(stream pb.Lease_LeaseKeepAliveClient, cut func()) {
 	defer cut()
-	defer time.AfterFunc(hangUpLimit, cut).Stop()
+	defer time.AfterFunc(closeStreamTimeout, cut).Stop()
 	_ = stream.CloseSend() // never fails
 	_, _ = stream.Recv()
 }

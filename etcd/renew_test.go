@@ -23,7 +23,7 @@ import (
 // claims returns n claims that have won. Nothing renews them, and wakes counts what they ask for.
 func claims(t *testing.T, s *store, prefix string, n int, wakes *atomic.Int32) []*claim {
 	won := make([]*claim, n)
-	wantErr(t, sideBySide(bounded(t), n, fanOut, func(ctx context.Context, i int) error {
+	wantErr(t, parallel(bounded(t), n, fanOut, func(ctx context.Context, i int) error {
 		won[i] = s.newClaim(backend.Request{Name: fmt.Sprint(prefix, i), TTL: lasting, NoWait: true}, func() { wakes.Add(1) })
 		t.Cleanup(won[i].Close)
 		_, err := won[i].Try(ctx)
@@ -39,7 +39,7 @@ func TestRenewalsAndDropsShareRequests(t *testing.T) {
 	started.Store(n)
 	s := calm.store(t, before(func(*pb.TxnRequest) {
 		sent.Add(1)
-		await.True(t, patience, "all calls have begun", func() bool { return started.Load() == n })
+		await.True(t, testTimeout, "all calls have begun", func() bool { return started.Load() == n })
 	}))
 	won := claims(t, s, name, n, new(atomic.Int32))
 	wantErr(t, s.Break(bounded(t), won[n-1].request.Name, true), nil)
@@ -72,9 +72,9 @@ func TestRenewalsAndDropsShareRequests(t *testing.T) {
 	}
 	all("drops", func(c *claim) error { return c.Drop(ctx) })
 
-	await.True(t, patience, "no more leases are idle than the pool keeps", func() bool { return calm.living(t, ids...) == maxIdle })
+	await.True(t, testTimeout, "no more leases are idle than the pool keeps", func() bool { return calm.living(t, ids...) == maxIdle })
 	pooled := slices.Clone(s.idle.leases)
-	await.True(t, patience, "close has revoked the rest", func() bool {
+	await.True(t, testTimeout, "close has revoked the rest", func() bool {
 		s.idle.leases = pooled // close gives up on a server that is slow
 		s.idle.close(ctx)
 		return calm.living(t, ids...) == 0
@@ -158,7 +158,7 @@ func TestSlowKeepAliveHoldsUpFewOthers(t *testing.T) {
 	var opened atomic.Int32
 	s := calm.store(t, beforeStream(pb.Lease_LeaseKeepAlive_FullMethodName, func() error {
 		opened.Add(1)
-		await.True(t, patience, "the streams are opened side by side", func() bool { return opened.Load() == streams })
+		await.True(t, testTimeout, "the streams are opened side by side", func() bool { return opened.Load() == streams })
 		return nil
 	}))
 	for _, r := range must(s.renewAll(bounded(t), renewalsOf(claims(t, s, name, 20, new(atomic.Int32))))) {

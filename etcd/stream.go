@@ -11,10 +11,10 @@ import (
 
 var errRefused = errors.New("a watch was refused")
 
-// watchStream carries all watches of a link. That of clientv3 hides when a watch was resumed, and
+// watchStream carries all watches of a link. The stream of clientv3 hides when a watch was resumed, and
 // begins one watch at a time.
 type watchStream struct {
-	life         context.Context
+	lifeCtx      context.Context
 	end          context.CancelCauseFunc
 	begins, ends chan *subscription
 	answers      sync.Map // from the id of a watch to its subscription's channel
@@ -31,8 +31,8 @@ type subscription struct {
 // openWatches opens a stream that lasts until it fails, or the link ends.
 func (l *link) openWatches() (*watchStream, error) {
 	s := &watchStream{begins: make(chan *subscription), ends: make(chan *subscription)}
-	s.life, s.end = context.WithCancelCause(clientv3.WithRequireLeader(l.sign(l.life))) // a member that is cut off ends it
-	wire, err := pb.NewWatchClient(l.conn).Watch(s.life)
+	s.lifeCtx, s.end = context.WithCancelCause(clientv3.WithRequireLeader(l.withToken(l.lifeCtx))) // a member that is cut off ends it
+	wire, err := pb.NewWatchClient(l.conn).Watch(s.lifeCtx)
 	if err != nil {
 		s.end(err)
 		return nil, err
@@ -42,7 +42,7 @@ func (l *link) openWatches() (*watchStream, error) {
 	return s, nil
 }
 
-func (s *watchStream) ended() bool { return s.life.Err() != nil }
+func (s *watchStream) ended() bool { return s.lifeCtx.Err() != nil }
 
 // write numbers the watches from 0 on as it sends them. A grpc-proxy ignores the id that is asked
 // for, and numbers them in just that way. To etcd 0 means the first free id, which is 0.
@@ -59,7 +59,7 @@ func (s *watchStream) write(wire pb.Watch_WatchClient) {
 		case sub := <-s.ends:
 			s.answers.Delete(sub.create.WatchId)
 			request.RequestUnion = &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: sub.create.WatchId}}
-		case <-s.life.Done():
+		case <-s.lifeCtx.Done():
 			return
 		}
 		_ = wire.Send(request) // Recv has the reason
@@ -91,13 +91,13 @@ func (s *watchStream) watch(ctx context.Context, create *pb.WatchCreateRequest, 
 	case s.begins <- sub:
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-s.life.Done():
-		return context.Cause(s.life)
+	case <-s.lifeCtx.Done():
+		return context.Cause(s.lifeCtx)
 	}
 	defer func() {
 		select {
 		case s.ends <- sub:
-		case <-s.life.Done():
+		case <-s.lifeCtx.Done():
 		}
 	}()
 	for {
@@ -108,8 +108,8 @@ func (s *watchStream) watch(ctx context.Context, create *pb.WatchCreateRequest, 
 			}
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-s.life.Done():
-			return context.Cause(s.life)
+		case <-s.lifeCtx.Done():
+			return context.Cause(s.lifeCtx)
 		}
 	}
 }

@@ -32,7 +32,8 @@ type target struct {
 // parseURL quotes no part of a bad URL: any may belong to a password.
 func parseURL(text string, c driver.Config) (t target, err error) {
 	scheme, rest, _ := strings.Cut(text, "://")
-	switch scheme = strings.ToLower(scheme); {
+	scheme = strings.ToLower(scheme)
+	switch {
 	case scheme == "etcds":
 		c.TLS = cmp.Or(c.TLS, &tls.Config{})
 	case scheme != "etcd":
@@ -47,17 +48,21 @@ func parseURL(text string, c driver.Config) (t target, err error) {
 	if err != nil || len(u.Path) > 1 || u.Fragment != "" {
 		return t, backend.BadOption("etcd: the URL is not etcd://host:port,host:port without a path (there is ?prefix=), with special characters as %%XX")
 	}
-	if password, _ := u.User.Password(); u.User != nil && (password == "" || u.User.Username() == "") {
+	password, _ := u.User.Password()
+	incomplete := password == "" || u.User.Username() == ""
+	if u.User != nil && incomplete {
 		return t, backend.BadOption("etcd: the URL needs both a user and a password, or neither")
 	}
 	query, err := url.ParseQuery(u.RawQuery)
-	if t.prefix = c.Namespace + "/"; len(query) == 1 && len(query["prefix"]) == 1 && err == nil {
+	t.prefix = c.Namespace + "/"
+	if len(query) == 1 && len(query["prefix"]) == 1 && err == nil {
 		t.prefix = query.Get("prefix")
 	} else if u.RawQuery != "" {
 		return t, backend.BadOption("etcd: the URL may have one parameter: prefix")
 	}
 	t.addrs, err = parseHosts(rest[begin:end])
-	t.name, t.user = scheme+"://"+strings.Join(t.addrs, ","), u.User
+	t.name = scheme + "://" + strings.Join(t.addrs, ",")
+	t.user = u.User
 	t.dial = func(addr string) (*grpc.ClientConn, error) { return dial(addr, c) }
 	return t, err
 }

@@ -11,59 +11,63 @@ import (
 const (
 	// waitingTTL is how long a waiter that has died keeps its place at most.
 	waitingTTL = 5 * time.Second
-	// tendEvery is the pause between two rounds of the tender, and tendLimit bounds a round.
-	tendEvery = 250 * time.Millisecond
-	tendLimit = 2 * time.Second
+	// waiterRenewInterval is the pause between two passes of the waiterRenewer.
+	waiterRenewInterval = 250 * time.Millisecond
+	// waiterRenewTimeout bounds one pass.
+	waiterRenewTimeout = 2 * time.Second
 )
 
-// tender renews the short leases of all waiters, so that these need not read their lines for it.
-// A place gives no right, so these renewals need no proof. For that reason only the tender knows
-// of them: through the pool the lease may come to a holder. Its goroutine runs while anybody waits.
-type tender struct {
+// waiterRenewer renews the short leases of all waiters, so that a waiter need not read its line for that. Its
+// goroutine runs while anybody waits.
+//
+// A place gives no right, so these renewals go without the read that a holder's renewal needs. For that reason
+// their times are recorded only here: through the pool, the lease may later serve a holder.
+type waiterRenewer struct {
 	cluster *cluster
 
-	mu      sync.Mutex // guards what follows, and the charges
-	charges map[int64]*charge
+	mu      sync.Mutex // guards what follows, and the values of the map
+	leases  map[int64]*waiterLease
 	running bool
 }
 
-// charge is a lease that is renewed until its waiter is overdue.
-type charge struct {
+// waiterLease is a lease that is renewed until its waiter is overdue.
+type waiterLease struct {
 	lease
+	// until is when the waiter is overdue with its next Try.
 	until time.Time
-	// expired tells that etcd has the lease no more.
+	// expired is set once etcd no longer has the lease.
 	expired bool
 }
 
-// tend has a lease, if there is one, renewed for d from now on.
-func (t *tender) tend(l lease, d time.Duration) {
+// add keeps l alive for d from now on. It ignores the zero lease.
+func (t *waiterRenewer) add(l lease, d time.Duration) {
 	if l.id == 0 {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.charges[l.id] == nil {
-		t.charges[l.id] = &charge{lease: l}
+	if t.leases[l.id] == nil {
+		t.leases[l.id] = &waiterLease{lease: l}
 	}
-	t.charges[l.id].until = time.Now().Add(d)
+	t.leases[l.id].until = time.Now().Add(d)
 	if !t.running {
 		t.running = true
 		go t.run()
 	}
 }
 
-// release ends the renewals of a lease.
-func (t *tender) release(id int64) {
+// remove ends the renewals of a lease.
+func (t *waiterRenewer) remove(id int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.charges, id)
+	delete(t.leases, id)
 }
 
 // lapsed reports whether a lease may have ended for want of renewals, though its waiter is not overdue.
-func (t *tender) lapsed(l lease) bool {
+func (t *waiterRenewer) lapsed(l lease) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if c := t.charges[l.id]; c != nil {
+	if c := t.leases[l.id]; c != nil {
 		if time.Now().After(c.until) {
 			return false
 		}
@@ -72,40 +76,40 @@ func (t *tender) lapsed(l lease) bool {
 	return l.age() > l.ttl*9/10 // etcd's clock may be faster
 }
 
-func (t *tender) run() {
-	for rest(t.cluster.life, tendEvery) {
+func (t *waiterRenewer) run() {
+	for sleep(t.cluster.lifeCtx, waiterRenewInterval) {
 		ids, goOn := t.due()
 		if !goOn {
 			return
 		}
 		batches := slices.Collect(slices.Chunk(ids, batchSize))
-		ctx, cancel := context.WithTimeout(t.cluster.life, tendLimit)
-		_ = sideBySide(ctx, len(batches), renewalBatches, func(ctx context.Context, i int) error { return t.renew(ctx, batches[i]) })
+		ctx, cancel := context.WithTimeout(t.cluster.lifeCtx, waiterRenewTimeout)
+		_ = parallel(ctx, len(batches), renewalBatches, func(ctx context.Context, i int) error { return t.renew(ctx, batches[i]) })
 		cancel()
 	}
 }
 
-// due returns the leases to renew now. The goroutine ends if nobody waits.
-func (t *tender) due() (ids []int64, goOn bool) {
+// due returns the leases to renew now. If nobody waits, it marks the goroutine as ended, and goOn is false.
+func (t *waiterRenewer) due() (ids []int64, goOn bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
-	for id, c := range t.charges {
+	for id, c := range t.leases {
 		if !c.expired && now.Before(c.until) && c.age() > c.ttl/5 {
 			ids = append(ids, id)
 		}
 	}
-	t.running = len(t.charges) > 0
+	t.running = len(t.leases) > 0
 	return ids, t.running
 }
 
-func (t *tender) renew(ctx context.Context, ids []int64) error {
+func (t *waiterRenewer) renew(ctx context.Context, ids []int64) error {
 	sent := time.Now()
 	answers, err := t.cluster.keepAlive(ctx, ids)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, answer := range answers {
-		c := t.charges[id]
+		c := t.leases[id]
 		if c == nil {
 			continue
 		}

@@ -43,10 +43,10 @@ func TestHolderDoesNotCountOnTheRenewalsOfAWaiter(t *testing.T) {
 	defer waiter.Close()
 	must(waiter.Try(bounded(t)))
 	granted := waiter.waiting
-	await.True(t, patience, "the waiter's lease is renewed", func() bool {
-		s.tender.mu.Lock()
-		defer s.tender.mu.Unlock()
-		return s.tender.charges[granted.id].renewed.After(granted.renewed)
+	await.True(t, testTimeout, "the waiter's lease is renewed", func() bool {
+		s.waiters.mu.Lock()
+		defer s.waiters.mu.Unlock()
+		return s.waiters.leases[granted.id].renewed.After(granted.renewed)
 	})
 	release(t, holder)
 	must(waiter.Try(bounded(t)))

@@ -11,30 +11,30 @@ import (
 const (
 	// ownWatchAfter spares brief claims the watch on their own key.
 	ownWatchAfter = 200 * time.Millisecond
-	// failedWatchRest keeps claims from spinning if no watch works, and spaces the probes of an outage.
-	failedWatchRest = 200 * time.Millisecond
+	// failedWatchDelay keeps claims from spinning if no watch works, and spaces the probes of an outage.
+	failedWatchDelay = 200 * time.Millisecond
 )
 
 // watch wakes a claim when a key has changed, or when the watch has failed. It is over then. It
 // is never resumed: the claim reads again, and begins another.
 type watch struct {
-	key    string
-	life   context.Context
-	cancel context.CancelFunc
-	begin  *time.Timer
+	key     string
+	lifeCtx context.Context
+	cancel  context.CancelFunc
+	begin   *time.Timer
 }
 
 func (w *watch) stop() {
-	if w.life != nil {
+	if w.lifeCtx != nil {
 		w.begin.Stop()
 		w.cancel()
 	}
 }
 
 // over reports whether a watch was begun, and has ended.
-func (w *watch) over() bool { return w.life != nil && w.life.Err() != nil }
+func (w *watch) over() bool { return w.lifeCtx != nil && w.lifeCtx.Err() != nil }
 
-// follow has w run await for a key after a delay, and then wake the claim, unless it does so already.
+// follow makes w watch key, unless it does so already. After delay it runs await, and then wakes the claim.
 func (w *watch) follow(key string, delay time.Duration, await func(context.Context), wake func()) {
 	if w.key == key && !w.over() {
 		return
@@ -55,7 +55,7 @@ func (w *watch) follow(key string, delay time.Duration, await func(context.Conte
 func (c *claim) watchOwn(read int64) {
 	s, key := c.store, c.place.key
 	c.own.follow(key, ownWatchAfter, func(ctx context.Context) {
-		err := s.watch(ctx, &pb.WatchCreateRequest{Key: []byte(key), StartRevision: read + 1}, eventful)
+		err := s.watch(ctx, &pb.WatchCreateRequest{Key: []byte(key), StartRevision: read + 1}, endsWatch)
 		if err != nil && ctx.Err() == nil {
 			_, _ = s.recovery.get(ctx)
 		}
@@ -72,16 +72,20 @@ func (c *claim) watchBlocker(p place, read int64) {
 	c.blocker.follow(p.key, 0, func(ctx context.Context) {
 		deletes := &pb.WatchCreateRequest{Key: []byte(p.key), Filters: []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT}}
 		err := s.watch(ctx, deletes, func(a *pb.WatchResponse) bool {
-			return eventful(a) || a.Header.GetRevision() != read && !s.stands(ctx, p)
+			if endsWatch(a) {
+				return true
+			}
+			mayHaveMissed := a.Header.GetRevision() != read
+			return mayHaveMissed && !s.keyExists(ctx, p)
 		})
 		if err != nil {
-			rest(ctx, failedWatchRest)
+			sleep(ctx, failedWatchDelay)
 		}
 	}, c.wake)
 }
 
-// eventful reports whether an answer tells of a change, or that etcd has ended the watch.
-func eventful(a *pb.WatchResponse) bool { return !a.Created || a.Canceled }
+// endsWatch reports whether an answer carries a change, or ends the watch.
+func endsWatch(a *pb.WatchResponse) bool { return !a.Created || a.Canceled }
 
 // watch is watchStream.watch on the current link.
 func (c *cluster) watch(ctx context.Context, create *pb.WatchCreateRequest, final func(*pb.WatchResponse) bool) error {
@@ -96,9 +100,9 @@ func (c *cluster) watch(ctx context.Context, create *pb.WatchCreateRequest, fina
 	return s.watch(ctx, create, final)
 }
 
-// stands reports whether a key is known to exist. The read is linearizable, because a grpc-proxy
+// keyExists reports whether a key is known to exist. The read is linearizable, because a grpc-proxy
 // answers others from its cache.
-func (c *cluster) stands(ctx context.Context, p place) bool {
+func (c *cluster) keyExists(ctx context.Context, p place) bool {
 	answer, err := c.do(ctx, clientv3.OpGet(p.key, clientv3.WithKeysOnly()))
 	return err == nil && len(answer.Get().Kvs) == 1 && answer.Get().Kvs[0].CreateRevision == p.created
 }
@@ -108,10 +112,10 @@ type recovered struct{}
 
 func (recovered) ended() bool { return true }
 
-// awaitAnswer returns after a rest, when the store has answered a request.
+// awaitAnswer returns after a pause, once the store has answered a request.
 func (c *cluster) awaitAnswer() (recovered, error) {
-	for rest(c.life, failedWatchRest) {
-		ctx, cancel := context.WithTimeout(c.life, connectLimit)
+	for sleep(c.lifeCtx, failedWatchDelay) {
+		ctx, cancel := context.WithTimeout(c.lifeCtx, connectTimeout)
 		_, err := c.do(ctx, clientv3.OpGet(c.prefix+"probe"))
 		cancel()
 		if answered(err) {
@@ -121,8 +125,8 @@ func (c *cluster) awaitAnswer() (recovered, error) {
 	return recovered{}, nil
 }
 
-// rest reports whether d has passed before ctx has ended.
-func rest(ctx context.Context, d time.Duration) bool {
+// sleep reports whether d has passed before ctx has ended.
+func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
 		return true

@@ -19,12 +19,12 @@ func TestFailedWatchesWaitForOneProbe(t *testing.T) {
 	claims(t, s, name, n, &wakes)
 	wantErr(t, p.Refuse(true), nil)
 	p.Cut()
-	await.True(t, patience, "the store was probed", func() bool { return probes.Load() >= 3 || wakes.Load() > 0 })
+	await.True(t, testTimeout, "the store was probed", func() bool { return probes.Load() >= 3 || wakes.Load() > 0 })
 	if wakes.Load() > 0 {
 		t.Fatalf("%d claims were woken during the outage", wakes.Load())
 	}
 	wantErr(t, p.Refuse(false), nil)
-	await.True(t, patience, "each claim is woken once", func() bool { return wakes.Load() == n })
+	await.True(t, testTimeout, "each claim is woken once", func() bool { return wakes.Load() == n })
 }
 
 // Faults: F114.
@@ -47,5 +47,5 @@ func TestBehindAGRPCProxy(t *testing.T) {
 		holder = w.wins(t)
 	}
 	wantErr(t, calm.locker(t).Break(bounded(t), name, &redlock.BreakOptions{Now: true}), nil)
-	await.True(t, patience, "the holder learns of its loss", func() bool { return holder.Context().Err() != nil })
+	await.True(t, testTimeout, "the holder learns of its loss", func() bool { return holder.Context().Err() != nil })
 }
