@@ -73,7 +73,7 @@ func TestTLS(t *testing.T) {
 // diagnosed waits for the doctor's verdict on all members. A slow member gives another at first.
 func (s *scene) diagnosed(c client, verdict string) {
 	s.Helper()
-	await.True(s, patience, "the doctor says "+verdict, func() bool {
+	await.True(s, testTimeout, "the doctor says "+verdict, func() bool {
 		findings, _ := c.Doctor(s.ctx)
 		err := findings[len(findings)-1].Err
 		return err != nil && strings.Contains(err.Error(), verdict)

@@ -15,20 +15,20 @@ import (
 // lineShown is how many waiters Inspect names.
 const lineShown = 16
 
-// ask runs requests that belong to no claim.
-func ask[T any](ctx context.Context, s *store, requests func(*session) (T, error)) (none T, _ error) {
-	seat, err := s.joinAny()
+// query runs requests that belong to no claim.
+func query[T any](ctx context.Context, s *store, requests func(*session) (T, error)) (none T, _ error) {
+	user, err := s.useAnySession()
 	if err != nil {
 		return none, err
 	}
-	defer seat.leave()
-	return call(ctx, seat, func() (T, error) { return requests(seat.session) })
+	defer user.leave()
+	return call(ctx, user, func() (T, error) { return requests(user.session) })
 }
 
 // Inspect implements driver.Store.
 func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error) {
 	dir := pathOf(s.base, name)
-	return ask(ctx, s, func(s *session) (backend.Status, error) {
+	return query(ctx, s, func(s *session) (backend.Status, error) {
 		if err := s.catchUp(dir); err != nil {
 			return backend.Status{}, err
 		}
@@ -40,7 +40,7 @@ func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error
 	})
 }
 
-// details is what the node of an entry says. stat is nil if the node is gone.
+// details has the data and the stat of the node of an entry. stat is nil if the node is gone.
 type details struct {
 	label
 	stat *zk.Stat
@@ -48,21 +48,22 @@ type details struct {
 
 func (s *session) readDetails(dir string, q queue) ([]details, error) {
 	found := make([]details, len(q))
-	return found, s.sideBySide(len(q), func(i int) error {
+	return found, s.parallel(len(q), func(i int) error {
 		data, stat, err := s.conn.Get(dir + "/" + q[i].node)
 		if err == nil {
 			found[i] = details{parseLabel(data), stat}
 		}
-		return except(err, zk.ErrNoNode)
+		return ignore(err, zk.ErrNoNode)
 	})
 }
 
-// status describes the holders, and so many waiters. It passes over entries that go meanwhile.
+// status describes the holders, and so many waiters. It skips entries that go meanwhile.
 func (s *session) status(l listing, waiters int) (st backend.Status, err error) {
 	q, err := s.queueOf(l)
 	var read []details
 	for i, e := range q {
-		holds := !st.Held || st.Readers > 0 && st.Waiting == 0 && e.mode == backend.Shared
+		sharesWithReaders := st.Readers > 0 && st.Waiting == 0 && e.mode == backend.Shared
+		holds := !st.Held || sharesWithReaders
 		if !holds && len(st.Line) == waiters {
 			break
 		}
@@ -84,12 +85,18 @@ func (s *session) status(l listing, waiters int) (st backend.Status, err error) 
 		case e.mode == backend.Shared:
 			st.Readers++
 		case d.foreign:
-			st.Owner, st.Since = d.owner, l.heldSince(d.stat)
+			st.Owner = d.owner
+			st.Since = l.heldSince(d.stat)
 		default:
-			st.Owner, st.Since, st.Token = d.owner, l.heldSince(d.stat), fence.Token(d.stat.Czxid)
+			st.Owner = d.owner
+			st.Since = l.heldSince(d.stat)
+			st.Token = fence.Token(d.stat.Czxid)
 		}
-		st.Held, st.Remaining = true, max(st.Remaining, d.ttl)
-		st.Foreign, st.Broken = st.Foreign || d.foreign, st.Broken || !d.foreign && d.stat.Version > 0
+		st.Held = true
+		st.Remaining = max(st.Remaining, d.ttl)
+		st.Foreign = st.Foreign || d.foreign
+		broken := !d.foreign && d.stat.Version > 0
+		st.Broken = st.Broken || broken
 	}
 	return st, err
 }
@@ -105,12 +112,12 @@ func (l listing) heldSince(holder *zk.Stat) time.Time {
 // Break implements driver.Store.
 func (s *store) Break(ctx context.Context, name string, now bool) error {
 	dir := pathOf(s.base, name)
-	_, err := ask(ctx, s, func(s *session) (any, error) {
+	_, err := query(ctx, s, func(s *session) (any, error) {
 		q, err := s.readLatestQueue(dir)
 		if err := cmp.Or(ctx.Err(), err); err != nil { // the holder may be a later one than the caller meant
 			return nil, err
 		}
-		return nil, s.sideBySide(q.holders(), func(i int) error { return except(s.breakNode(dir+"/"+q[i].node, now), zk.ErrNoNode) })
+		return nil, s.parallel(q.holders(), func(i int) error { return ignore(s.breakNode(dir+"/"+q[i].node, now), zk.ErrNoNode) })
 	})
 	return err
 }

@@ -23,11 +23,11 @@ func TestOperatorsAskSideBySide(t *testing.T) {
 	})
 	far, proxy := s.proxied()
 	proxy.SetDelay(faultproxy.ToServer, 100*time.Millisecond)
-	await.True(t, patience, "the readers are counted", func() bool {
+	await.True(t, testTimeout, "the readers are counted", func() bool {
 		st, err := far.Inspect(s.ctx, "job")
 		return err == nil && st.Readers == 100
 	})
-	await.True(t, patience, "the readers are broken", func() bool { return far.Break(s.ctx, "job", false) == nil })
+	await.True(t, testTimeout, "the readers are broken", func() bool { return far.Break(s.ctx, "job", false) == nil })
 	held, err := far.List(s.ctx, "job/*")
 	if err != nil || len(held) != many {
 		t.Errorf("%d names: %v", len(held), err)

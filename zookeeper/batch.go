@@ -13,44 +13,45 @@ import (
 const (
 	// batchSize keeps a transaction below 512 KiB, whatever the paths: see longestBase.
 	batchSize = 128
-	// checksAtOnce and deletesAtOnce are how many batches of a session are under way at most,
+	// checksAtOnce and deletesAtOnce are how many batches of a session are in flight at most,
 	// beside an operation that came alone.
 	checksAtOnce  = 4
 	deletesAtOnce = 1
 )
 
-var errSpoiled = errors.New("an operation of the batch has failed")
+var errBatchFailed = errors.New("an operation of the batch has failed")
 
 // batch lets operations that have nothing to do with each other share a transaction.
 type batch[Op any] struct {
-	life context.Context // the session's
-	send func(ops ...Op) error
-	// callers counts the calls of do that are under way.
+	lifeCtx context.Context // the session's
+	send    func(ops ...Op) error
+	// callers counts the calls of do that are in progress.
 	callers atomic.Int32
 	batcher *driver.Batcher[Op, struct{}]
 }
 
-func newBatch[Op any](life context.Context, atOnce int, send func(ops ...Op) error) *batch[Op] {
+func newBatch[Op any](lifeCtx context.Context, atOnce int, send func(ops ...Op) error) *batch[Op] {
 	together := func(_ context.Context, ops []Op) ([]struct{}, error) { return make([]struct{}, len(ops)), send(ops...) }
-	return &batch[Op]{life: life, send: send, batcher: driver.NewBatcher(batchSize, atOnce, together)}
+	return &batch[Op]{lifeCtx: lifeCtx, send: send, batcher: driver.NewBatcher(batchSize, atOnce, together)}
 }
 
-// do blocks as a request of the client does. A transaction ends at its first failure and tells
-// nothing of the rest, so each operation goes alone then. That takes one more round trip, however
+// do blocks as a request of the client does. A transaction ends at its first failure and says
+// nothing about the rest, so each operation goes alone then. That takes one more round trip, however
 // many fail.
 func (b *batch[Op]) do(op Op) error {
 	defer b.callers.Add(-1)
-	if b.callers.Add(1) == 1 { // one that is alone saves the way through another goroutine
+	callers := b.callers.Add(1)
+	if callers == 1 { // a single operation saves the detour through another goroutine
 		return b.send(op)
 	}
-	_, err := b.batcher.Do(b.life, op)
-	if errors.Is(err, errSpoiled) {
+	_, err := b.batcher.Do(b.lifeCtx, op)
+	if errors.Is(err, errBatchFailed) {
 		return b.send(op)
 	}
 	return err
 }
 
-// transact fails with errSpoiled if the server has refused one of several operations.
+// transact fails with errBatchFailed if the server has refused one of several operations.
 func transact[Op any](conn *zk.Conn, ops []Op) error {
 	untyped := make([]any, len(ops))
 	for i, op := range ops {
@@ -58,7 +59,7 @@ func transact[Op any](conn *zk.Conn, ops []Op) error {
 	}
 	results, err := conn.Multi(untyped...)
 	if err != nil && len(results) > 1 {
-		return errSpoiled
+		return errBatchFailed
 	}
 	return err
 }
@@ -82,10 +83,10 @@ func (s *session) check(path string, version int32) error {
 	return s.checks.do(&zk.CheckVersionRequest{Path: path, Version: version})
 }
 
-// catchUp has the member learn of all writes so far, also those whose reply was lost. It goes alone,
+// catchUp makes the member learn of all writes so far, also those whose reply was lost. It goes alone,
 // because dir is often missing.
 func (s *session) catchUp(dir string) error {
-	return except(s.sendChecks(&zk.CheckVersionRequest{Path: dir, Version: anyVersion}), zk.ErrNoNode)
+	return ignore(s.sendChecks(&zk.CheckVersionRequest{Path: dir, Version: anyVersion}), zk.ErrNoNode)
 }
 
 func (s *session) delete(path string) error {

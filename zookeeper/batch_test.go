@@ -36,7 +36,7 @@ func TestRenewalsShareRequests(t *testing.T) {
 	s := parallelScene(t)
 	server := s.start(zkserver.Config{}).Members[0]
 	received := func() (n int) {
-		await.True(t, patience, "the server tells its count", func() bool {
+		await.True(t, testTimeout, "the server tells its count", func() bool {
 			count := regexp.MustCompile(`Received: (\d+)`).FindStringSubmatch(server.Ask("srvr"))
 			if count != nil {
 				n, _ = strconv.Atoi(count[1])
@@ -48,7 +48,7 @@ func TestRenewalsShareRequests(t *testing.T) {
 	proxy := s.proxy(server.Addr())
 	leases := s.holdAll(s.open("zk://"+proxy.Addr(), redlock.Options{}), 300, numbered)
 	proxy.SetDelay(faultproxy.ToServer, 100*time.Millisecond)
-	await.True(t, patience, "all are renewed by few requests", func() bool { // the first round sets the watches
+	await.True(t, testTimeout, "all are renewed by few requests", func() bool { // the first round sets the watches
 		before := received()
 		err := errors.Join(s.onAll(leases, backend.Lease.Extend)...)
 		return err == nil && received()-before < len(leases)/10
@@ -83,7 +83,7 @@ func TestHolderWatchesAgainAfterAReconnect(t *testing.T) {
 	node := s.entries(c, 1)[0]
 	s.want(holder.Extend(s.ctx), nil)
 	proxy.Cut()
-	await.True(t, patience, "the watch has ended", func() bool { return !isWatched(node) })
-	await.True(t, patience, "the lease is renewed", func() bool { return holder.Extend(s.ctx) == nil })
+	await.True(t, testTimeout, "the watch has ended", func() bool { return !isWatched(node) })
+	await.True(t, testTimeout, "the lease is renewed", func() bool { return holder.Extend(s.ctx) == nil })
 	s.watched(node)
 }

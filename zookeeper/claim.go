@@ -16,9 +16,9 @@ type claim struct {
 	request backend.Request
 	wake    func()
 	place   *place // nil before the first Try, and after Drop
-	// queued tells that a Try has succeeded. Until then a new session is as good as the old one.
+	// queued is set once a Try has succeeded. Until then a new session is as good as the old one.
 	queued bool
-	// watch asks for the first Renew.
+	// watch wakes the holder for its first Renew.
 	watch *time.Timer
 }
 
@@ -34,24 +34,27 @@ func (s *store) Claim(r backend.Request, wake func()) driver.Claim {
 func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 	if r := &c.request; c.place == nil {
 		dir, prefix := pathOf(c.store.base, r.Name), c.store.dialect.newPrefix(r.Mode)
-		seat, err := c.store.join(r.TTL, recordSize(dir, prefix), c.wake)
+		user, err := c.store.useSession(r.TTL, recordSize(dir, prefix), c.wake)
 		if err != nil {
 			return driver.Turn{}, err
 		}
-		c.place = &place{seat: seat, request: r, dir: dir, prefix: prefix}
+		c.place = &place{sessionUser: user, request: r, dir: dir, prefix: prefix}
 	}
 	p := c.place
-	turn, err := call(ctx, p.seat, func() (driver.Turn, error) {
+	turn, err := call(ctx, p.sessionUser, func() (driver.Turn, error) {
 		turn, err := p.try()
 		if err == nil {
-			err = c.store.vouch(p)
+			err = c.store.verifyOnce(p)
 		}
 		if err != nil {
 			return driver.Turn{}, err
 		}
 		return turn, nil
 	})
-	if c.queued = c.queued || err == nil; !c.queued && errors.Is(err, errExpired) {
+	if err == nil {
+		c.queued = true
+	}
+	if !c.queued && errors.Is(err, errExpired) {
 		c.forget()
 		return turn, err
 	}
@@ -63,7 +66,7 @@ func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 
 // Renew implements driver.Claim.
 func (c *claim) Renew(ctx context.Context) (time.Duration, error) {
-	lasts, err := call(ctx, c.place.seat, c.place.renew)
+	lasts, err := call(ctx, c.place.sessionUser, c.place.renew)
 	return lasts, lostIfExpired(err)
 }
 
@@ -86,12 +89,13 @@ func (c *claim) Close() {
 		c.watch.Stop()
 	}
 	if c.place != nil {
-		c.store.janitor.adopt(c.place)
+		c.store.janitor.addOrphan(c.place)
 	}
 }
 
+// forget gives up a place that has no node any more. The next Try makes a new one.
 func (c *claim) forget() {
-	c.store.janitor.clear(c.place)
+	c.store.janitor.finish(c.place)
 	c.place = nil
 }
 
@@ -100,7 +104,7 @@ func (p *place) drop(ctx context.Context) error {
 	if !p.mayExist() {
 		return errGone
 	}
-	_, err := call(ctx, p.seat, func() (any, error) { return nil, p.remove() })
+	_, err := call(ctx, p.sessionUser, func() (any, error) { return nil, p.remove() })
 	return lostIfExpired(err)
 }
 

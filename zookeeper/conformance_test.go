@@ -19,8 +19,8 @@ func (s *scene) harness() backendtest.Harness {
 	c := s.client()
 	// meddle repeats do until it gets through.
 	meddle := func(t *testing.T, name string, do func(z *session, dir string, q queue) error) (entries int) {
-		await.True(t, patience, "the ensemble answers", func() bool {
-			q, err := ask(t.Context(), c.store, func(z *session) (queue, error) {
+		await.True(t, testTimeout, "the ensemble answers", func() bool {
+			q, err := query(t.Context(), c.store, func(z *session) (queue, error) {
 				q, err := z.readLatestQueue(pathOf(s.base, name))
 				if err == nil && do != nil {
 					err = do(z, pathOf(s.base, name), q)

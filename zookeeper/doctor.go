@@ -17,53 +17,54 @@ import (
 	"example.com/redlock/backend"
 )
 
-// exam is what one member has shown.
-type exam struct {
+// memberReport is the result of the check of one member.
+type memberReport struct {
 	backend.NodeState
 	mode    string        // leader, follower, observer, standalone, or empty if unknown
 	longest time.Duration // session timeout
 }
 
-// examine asks all members side by side.
-func (s *store) examine(ctx context.Context) []exam {
-	exams := make([]exam, len(s.members))
+// checkMembers asks all members in parallel.
+func (s *store) checkMembers(ctx context.Context) []memberReport {
+	reports := make([]memberReport, len(s.members))
 	var wg sync.WaitGroup
 	for i, member := range s.members {
 		wg.Go(func() {
-			e := &exams[i]
+			e := &reports[i]
 			e.Node = member
-			if e.longest, e.Err = s.probe(ctx, member); e.Err == nil {
+			e.longest, e.Err = s.probe(ctx, member)
+			if e.Err == nil {
 				e.HasRecords = true // there is nothing to declare
 				e.Version, e.mode = s.describe(ctx, member)
 			}
 		})
 	}
 	wg.Wait()
-	return exams
+	return reports
 }
 
-// probe rehearses a lock through one member, and returns the timeout of its longest session.
+// probe tests a lock through one member, and returns the timeout of its longest session.
 func (s *store) probe(ctx context.Context, member string) (time.Duration, error) {
-	return visit(ctx, s, []string{member}, s.Limits().MaxTTL, func(z *session) (time.Duration, error) {
-		err := z.rehearse(s.base)
+	return withOwnSession(ctx, s, []string{member}, s.Limits().MaxTTL, func(z *session) (time.Duration, error) {
+		err := z.dryRun(s.base)
 		return z.route.granted(), err
 	})
 }
 
-// rehearse creates an ephemeral node in a transaction that is bound to fail after that. So it tries
+// dryRun creates an ephemeral node in a transaction that is bound to fail after that. So it tries
 // the rights, the kind of session and the quorum, and changes nothing.
-func (s *session) rehearse(dir string) error {
+func (s *session) dryRun(dir string) error {
 	node := path.Join(dir, s.dialect.newPrefix(backend.Exclusive))
 	create := &zk.CreateRequest{Path: node, Acl: s.acl, Flags: zk.FlagEphemeral}
 	_, err := s.conn.Multi(create, &zk.CheckVersionRequest{Path: node, Version: 1})
 	if errors.Is(err, zk.ErrNoNode) && dir != "/" {
-		return s.rehearse(path.Dir(dir))
+		return s.dryRun(path.Dir(dir))
 	}
 	// Within a transaction, the leader calls a follower's local session expired. Other writes still pass.
 	if errors.Is(err, zk.ErrSessionExpired) {
 		return cmp.Or(s.catchUp(dir), errLocalSession)
 	}
-	return except(err, zk.ErrBadVersion)
+	return ignore(err, zk.ErrBadVersion)
 }
 
 var descriptionForm = regexp.MustCompile(`(?s)version: ([\d.]+).*Mode: (\w+)`)
@@ -84,18 +85,18 @@ func (s *store) describe(ctx context.Context, member string) (version, mode stri
 	return "", ""
 }
 
-// examineAll is examine, and examineUnity at the same time: a frozen member takes all the time there is.
-func (s *store) examineAll(ctx context.Context) (exams []exam, unity error) {
+// checkAll runs checkMembers and verifyAllServers at the same time: a frozen member takes all the time there is.
+func (s *store) checkAll(ctx context.Context) (reports []memberReport, ensembleErr error) {
 	var wg sync.WaitGroup
-	wg.Go(func() { exams = s.examine(ctx) })
-	unity = s.examineUnity(ctx)
+	wg.Go(func() { reports = s.checkMembers(ctx) })
+	ensembleErr = s.verifyAllServers(ctx)
 	wg.Wait()
-	return exams, unity
+	return reports, ensembleErr
 }
 
 // Nodes implements driver.Store.
 func (s *store) Nodes(ctx context.Context) (states []backend.NodeState) {
-	for _, e := range s.examine(ctx) {
+	for _, e := range s.checkMembers(ctx) {
 		states = append(states, e.NodeState)
 	}
 	return states
@@ -103,9 +104,9 @@ func (s *store) Nodes(ctx context.Context) (states []backend.NodeState) {
 
 // Init implements driver.Store. Each lock makes the nodes that it needs, so Init only checks.
 func (s *store) Init(ctx context.Context) (states []backend.NodeState) {
-	exams, unity := s.examineAll(ctx)
-	for _, e := range exams {
-		e.Err = cmp.Or(e.Err, unity)
+	reports, ensembleErr := s.checkAll(ctx)
+	for _, e := range reports {
+		e.Err = cmp.Or(e.Err, ensembleErr)
 		states = append(states, e.NodeState)
 	}
 	return states
@@ -113,32 +114,42 @@ func (s *store) Init(ctx context.Context) (states []backend.NodeState) {
 
 // Doctor implements driver.Store.
 func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err error) {
-	exams, unity := s.examineAll(ctx)
-	for _, e := range exams {
+	reports, ensembleErr := s.checkAll(ctx)
+	for _, e := range reports {
 		findings = append(findings, e.findings()...)
 	}
 	all := backend.Finding{Check: "quorum", Severity: backend.SeverityOK, Text: "locks can be taken below " + s.base}
 	switch {
-	case !slices.ContainsFunc(exams, func(e exam) bool { return e.Err == nil }):
-		err = exams[0].Err
-		all.Severity, all.Text, all.Remedy, all.Err = backend.SeverityFailure, "no member takes a lock", "mend the members", err
-	case len(exams) == 1:
-		all.Severity, all.Text = backend.SeverityHint, "locks stop with the one member that the URL names"
+	case !slices.ContainsFunc(reports, func(e memberReport) bool { return e.Err == nil }):
+		err = reports[0].Err
+		all.Severity = backend.SeverityFailure
+		all.Text = "no member takes a lock"
+		all.Remedy = "mend the members"
+		all.Err = err
+	case len(reports) == 1:
+		all.Severity = backend.SeverityHint
+		all.Text = "locks stop with the one member that the URL names"
 		all.Remedy = "name three members of an ensemble"
-	case errors.Is(unity, errSeparate):
-		err = unity
-		all.Severity, all.Text, all.Remedy, all.Err = backend.SeverityFailure, err.Error(), "name only members of one ensemble", err
-	case unity != nil:
-		all.Severity, all.Text = backend.SeverityFailure, "it is unknown whether the servers are one ensemble: "+unity.Error()
-		all.Remedy, all.Err = "mend the members, and try again", unity
+	case errors.Is(ensembleErr, errSeparate):
+		err = ensembleErr
+		all.Severity = backend.SeverityFailure
+		all.Text = err.Error()
+		all.Remedy = "name only members of one ensemble"
+		all.Err = err
+	case ensembleErr != nil:
+		all.Severity = backend.SeverityFailure
+		all.Text = "it is unknown whether the servers are one ensemble: " + ensembleErr.Error()
+		all.Remedy = "mend the members, and try again"
+		all.Err = ensembleErr
 	}
 	return append(findings, all), err
 }
 
-func (e exam) findings() []backend.Finding {
+func (e memberReport) findings() []backend.Finding {
 	member := backend.Finding{Node: e.Node, Check: "member", Severity: backend.SeverityOK, Err: e.Err}
 	if e.Err != nil {
-		member.Severity, member.Text = backend.SeverityFailure, e.Err.Error()
+		member.Severity = backend.SeverityFailure
+		member.Text = e.Err.Error()
 		member.Remedy = "check the address and TLS, and that most members of the ensemble run"
 		if errors.Is(e.Err, backend.ErrNotPermitted) {
 			member.Remedy = "check the password, and give the user the rights cdrw on the base"

@@ -18,7 +18,7 @@ import (
 	"example.com/redlock/driver"
 )
 
-// ensemble is what a URL and the options say.
+// ensemble has the settings from the URL and the options.
 type ensemble struct {
 	name    string   // without credentials
 	members []string // host:port
@@ -58,12 +58,14 @@ func parseURL(text string, cfg driver.Config) (e *ensemble, err error) {
 		return nil, badURL("means plain text, but there are TLS settings: use zks://")
 	}
 	if login != "" {
-		if e.login, err = url.PathUnescape(login); err != nil || strings.Index(login, ":") < 1 {
+		e.login, err = url.PathUnescape(login)
+		if err != nil || strings.Index(login, ":") < 1 {
 			return nil, badURL("has no user:password, in percent encoding, before the @")
 		}
 		e.acl = zk.AuthACL(zk.PermAll)
 	}
-	if e.members, err = parseMembers(hosts); err != nil {
+	e.members, err = parseMembers(hosts)
+	if err != nil {
 		return nil, err
 	}
 	e.name = strings.Join(e.members, ",")

@@ -13,7 +13,7 @@ import (
 var errLocalSession = fmt.Errorf(
 	"%w: the server has local sessions, which cannot have ephemeral nodes: set localSessionsUpgradingEnabled=true", backend.ErrUnfit)
 
-// unnamed words the codes of ZooKeeper that the client has no errors for.
+// unnamed has errors for the codes of ZooKeeper that the client has no errors for.
 var unnamed = map[zk.ErrCode]error{
 	-6:   fmt.Errorf("%w: the server does not know a request: it takes ZooKeeper 3.5 or later", backend.ErrUnfit),
 	-120: errLocalSession,
@@ -22,7 +22,7 @@ var unnamed = map[zk.ErrCode]error{
 	-127: errors.New("the server is overloaded, and has turned the request away"),
 }
 
-// nameCode returns the words for a code in err, or err. The client has the code only in its text.
+// nameCode returns the error for a code in err, or err. The client has the code only in its text.
 func nameCode(err error) error {
 	var code zk.ErrCode
 	if _, noCode := fmt.Sscanf(err.Error(), "unknown error: %d", &code); noCode != nil || unnamed[code] == nil {
@@ -31,8 +31,8 @@ func nameCode(err error) error {
 	return unnamed[code]
 }
 
-// explain turns an error of the client into one for package driver, and acts on those about the session.
-func (s *session) explain(err error) error {
+// translate turns an error of the client into one for package driver, and acts on those about the session.
+func (s *session) translate(err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -46,13 +46,13 @@ func (s *session) explain(err error) error {
 		s.route.cut()
 	}
 	if s.ended() {
-		return context.Cause(s.life)
+		return context.Cause(s.lifeCtx)
 	}
 	return nameCode(err)
 }
 
-// except returns nil in the place of one error.
-func except(err, harmless error) error {
+// ignore returns nil if err is harmless, and otherwise err.
+func ignore(err, harmless error) error {
 	if errors.Is(err, harmless) {
 		return nil
 	}

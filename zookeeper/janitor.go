@@ -12,13 +12,14 @@ import (
 )
 
 const (
-	// roundEvery is the pause between two rounds of the janitor.
-	roundEvery = time.Second
+	// passInterval is the pause between two passes of the janitor.
+	passInterval = time.Second
 	// linger is how long an empty parent is kept, so that a name in use does not make it again and again.
 	linger = 2 * time.Second
-	// roundLimit is how long a round waits for one session, and lastRoundLimit how long Close does.
-	roundLimit     = 5 * time.Second
-	lastRoundLimit = 2 * time.Second
+	// passTimeout is how long a pass waits for one session.
+	passTimeout = 5 * time.Second
+	// lastPassTimeout is how long Close waits for the last pass.
+	lastPassTimeout = 2 * time.Second
 	// parentMark is the data of the parents that we make. ZooKeeper does not tell a container from a
 	// node that somebody has made to stay.
 	parentMark = "redlock: removed when empty"
@@ -28,8 +29,8 @@ const (
 // minute, and no node of a session that lives. A janitor has a goroutine only while it has work.
 type janitor struct {
 	store *store
-	// sweeping holds one during a sweep, so that Close does not cut one short.
-	sweeping chan struct{}
+	// removing is a lock that removeParents holds, so that Close does not cut a removal short.
+	removing chan struct{}
 
 	mu      sync.Mutex // guards what follows. store.mu is taken under it.
 	working bool
@@ -40,32 +41,32 @@ type janitor struct {
 }
 
 func newJanitor(s *store) *janitor {
-	return &janitor{store: s, sweeping: make(chan struct{}, 1), orphans: map[*session][]*place{}, parents: map[string]time.Time{}}
+	return &janitor{store: s, removing: make(chan struct{}, 1), orphans: map[*session][]*place{}, parents: map[string]time.Time{}}
 }
 
-// adopt takes a place that is to be dropped.
-func (j *janitor) adopt(p *place) {
+// addOrphan queues a place whose node is to be deleted.
+func (j *janitor) addOrphan(p *place) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.orphans[p.session] = append(j.orphans[p.session], p)
 	j.start()
 }
 
-// clear takes a place that has no node any more.
-func (j *janitor) clear(p *place) {
+// finish takes a place that has no node any more out of its session, and marks its parent.
+func (j *janitor) finish(p *place) {
 	p.leave()
-	j.vacate(p.dir)
+	j.markParent(p.dir)
 }
 
-// vacate notes that a parent may be empty now.
-func (j *janitor) vacate(dir string) {
+// markParent records that a parent may be empty now.
+func (j *janitor) markParent(dir string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.parents[dir] = time.Now()
 	j.start()
 }
 
-// start makes sure that rounds are made. mu is held.
+// start makes sure that the goroutine runs. mu is held.
 func (j *janitor) start() {
 	if !j.working {
 		j.working = j.store.spawn(j.run)
@@ -73,33 +74,36 @@ func (j *janitor) start() {
 }
 
 func (j *janitor) run() {
-	for life := j.store.life; sleep(life, roundEvery); {
-		j.dropOrphans(life)
-		j.sweep(life, linger)
-		if j.rest() {
+	ctx := j.store.lifeCtx
+	for sleep(ctx, passInterval) {
+		j.dropOrphans(ctx)
+		j.removeParents(ctx, linger)
+		stopped := j.stopIfIdle()
+		if stopped {
 			return
 		}
 	}
 }
 
-// rest ends the work if there is none.
-func (j *janitor) rest() bool {
+// stopIfIdle marks the goroutine as ended if there is no work, and reports whether it did.
+func (j *janitor) stopIfIdle() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.working = len(j.orphans)+len(j.parents) > 0
 	return !j.working
 }
 
-// dropOrphans costs nothing for a session without a link.
+// dropOrphans deletes the nodes of the orphans, and queues those again that fail. It costs nothing for a
+// session without a link.
 func (j *janitor) dropOrphans(ctx context.Context) {
 	for z, places := range j.takeOrphans() {
-		bounded, cancel := context.WithTimeout(ctx, roundLimit)
-		_ = z.sideBySide(len(places), func(i int) error {
+		bounded, cancel := context.WithTimeout(ctx, passTimeout)
+		_ = z.parallel(len(places), func(i int) error {
 			p := places[i]
 			if bounded.Err() == nil && isGone(p.drop(bounded)) {
-				j.clear(p)
+				j.finish(p)
 			} else {
-				j.adopt(p)
+				j.addOrphan(p)
 			}
 			return nil
 		})
@@ -123,12 +127,12 @@ func (j *janitor) takeOrphans() map[*session][]*place {
 	return due
 }
 
-// sweep removes the parents that have been left for a time, and reports whether there were any.
+// removeParents removes the parents that have been left for a time, and reports whether there were any.
 // Each gets one try, and none without a link: the server removes the rest in the end.
-func (j *janitor) sweep(ctx context.Context, idle time.Duration) bool {
+func (j *janitor) removeParents(ctx context.Context, idle time.Duration) bool {
 	select {
-	case j.sweeping <- struct{}{}:
-		defer func() { <-j.sweeping }()
+	case j.removing <- struct{}{}:
+		defer func() { <-j.removing }()
 	case <-ctx.Done():
 		return false
 	}
@@ -136,18 +140,18 @@ func (j *janitor) sweep(ctx context.Context, idle time.Duration) bool {
 	if len(dirs) == 0 {
 		return false
 	}
-	seat := j.store.borrow((*session).connected)
-	if seat == nil {
+	user := j.store.borrowSession((*session).connected)
+	if user == nil {
 		return false
 	}
-	defer seat.leave()
-	ctx, cancel := context.WithTimeout(ctx, roundLimit)
+	defer user.leave()
+	ctx, cancel := context.WithTimeout(ctx, passTimeout)
 	defer cancel()
-	_, err := call(ctx, seat, func() (any, error) {
-		return nil, seat.sideBySide(len(dirs), func(i int) error {
-			gone := ctx.Err() == nil && seat.removeParent(dirs[i])
-			if above := path.Dir(dirs[i]); gone && above != seat.base {
-				j.vacate(above)
+	_, err := call(ctx, user, func() (any, error) {
+		return nil, user.parallel(len(dirs), func(i int) error {
+			gone := ctx.Err() == nil && user.removeParent(dirs[i])
+			if above := path.Dir(dirs[i]); gone && above != user.base {
+				j.markParent(above)
 			}
 			return nil
 		})
@@ -168,11 +172,15 @@ func (j *janitor) takeParents(idle time.Duration) (dirs []string) {
 	return dirs
 }
 
-// lastRound removes all parents that wait for it, level by level.
-func (j *janitor) lastRound(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, lastRoundLimit)
+// lastPass removes all parents that wait for it, level by level.
+func (j *janitor) lastPass(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, lastPassTimeout)
 	defer cancel()
-	for j.sweep(ctx, 0) {
+	for {
+		found := j.removeParents(ctx, 0)
+		if !found {
+			return
+		}
 	}
 }
 

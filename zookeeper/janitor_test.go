@@ -35,15 +35,15 @@ func TestEmptyParentsAreRemoved(t *testing.T) {
 	c := s.open(server.URL()+s.base, redlock.Options{})
 	s.hold(c, backend.Request{Name: "held", TTL: lasting})
 	use(c, "theirs", "theirs/1", "held/1", "a/1", "a/2")
-	await.True(t, patience, "only what is in use or not ours is left", func() bool {
+	await.True(t, testTimeout, "only what is in use or not ours is left", func() bool {
 		return slices.Equal(children(""), []string{"held", "theirs"}) && len(children("/held"))+len(children("/theirs")) == 1
 	})
 
 	// A caller has given up between two parents. No server removes a container that has never had a child.
 	_, err = raw.CreateContainer(s.base+"/begun", []byte(parentMark), zk.FlagContainer, anyone)
 	s.want(err, nil)
-	c.store.janitor.vacate(s.base + "/begun/never/made")
-	await.True(t, patience, "the parent above a missing one is removed", func() bool { return !slices.Contains(children(""), "begun") })
+	c.store.janitor.markParent(s.base + "/begun/never/made")
+	await.True(t, testTimeout, "the parent above a missing one is removed", func() bool { return !slices.Contains(children(""), "begun") })
 
 	use(c, "a/b/c")
 	s.want(c.Close(s.ctx), nil)

@@ -43,21 +43,21 @@ type link struct {
 	in             *bufio.Reader
 	packet, unread []byte
 
-	mu      sync.Mutex // guards what follows
-	timeout time.Duration
-	heard   time.Time // zero until the handshake is answered
-	broke   error
-	creates map[uint32]bool  // by xid, until the reply
-	czxids  map[string]int64 // by path, until czxid is called
-	touches touches
+	mu       sync.Mutex // guards what follows
+	timeout  time.Duration
+	lastRead time.Time // zero until the handshake is answered
+	readErr  error
+	creates  map[uint32]bool  // by xid, until the reply
+	czxids   map[string]int64 // by path, until czxid is called
+	touches  touches
 }
 
-func newLink(conn net.Conn, member string, patience time.Duration) *link {
+func newLink(conn net.Conn, member string, handshakeTimeout time.Duration) *link {
 	l := &link{
 		Conn: conn, member: member, in: bufio.NewReader(conn), creates: map[uint32]bool{}, czxids: map[string]int64{},
 		touches: touches{known: time.Now()},
 	}
-	l.handshake = time.AfterFunc(patience, l.cut)
+	l.handshake = time.AfterFunc(handshakeTimeout, l.cut)
 	return l
 }
 
@@ -67,7 +67,7 @@ func (l *link) cut() { _ = l.Close() }
 // cutIfSilent cuts a link from which nothing has come since a time.
 func (l *link) cutIfSilent(since time.Time) {
 	l.mu.Lock()
-	silent := l.heard.Before(since)
+	silent := l.lastRead.Before(since)
 	l.mu.Unlock()
 	if silent {
 		l.cut()
@@ -77,8 +77,18 @@ func (l *link) cutIfSilent(since time.Time) {
 // Write takes one whole packet: length, xid, operation and arguments.
 func (l *link) Write(p []byte) (int, error) {
 	l.mu.Lock()
-	switch op := binary.BigEndian.Uint32(p[8:]); {
-	case l.heard.IsZero(): // the handshake has no operation
+	if !l.lastRead.IsZero() { // the handshake has no operation
+		p = l.rewrite(p)
+	}
+	l.mu.Unlock()
+	return l.Conn.Write(p)
+}
+
+// rewrite turns a create into a create2, and sets the watch flag in the Get of an entry. It returns a
+// copy of the request p if it changes it. mu is held.
+func (l *link) rewrite(p []byte) []byte {
+	op := binary.BigEndian.Uint32(p[8:])
+	switch {
 	case op == opCreate:
 		l.creates[binary.BigEndian.Uint32(p[4:])] = true
 		p = slices.Clone(p)
@@ -87,8 +97,7 @@ func (l *link) Write(p []byte) (int, error) {
 		p = slices.Clone(p)
 		p[len(p)-1] = 1
 	}
-	l.mu.Unlock()
-	return l.Conn.Write(p)
+	return p
 }
 
 func isEntry(path []byte) bool {
@@ -102,10 +111,11 @@ func (l *link) Read(p []byte) (int, error) {
 		err := l.readPacket()
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if l.broke = err; err != nil {
+		l.readErr = err
+		if err != nil {
 			return 0, err
 		}
-		l.note(l.packet)
+		l.recordReply(l.packet)
 		l.unread = l.packet
 	}
 	n := copy(p, l.unread)
@@ -127,9 +137,10 @@ func (l *link) readPacket() error {
 	return err
 }
 
-// note looks at a packet from the server. mu is held.
-func (l *link) note(p []byte) {
-	if xid := binary.BigEndian.Uint32(p[4:]); l.heard.IsZero() {
+// recordReply records the session timeout from the reply to the handshake, and the czxid from the reply to a create.
+// mu is held.
+func (l *link) recordReply(p []byte) {
+	if xid := binary.BigEndian.Uint32(p[4:]); l.lastRead.IsZero() {
 		l.handshake.Stop()
 		l.timeout = time.Duration(binary.BigEndian.Uint32(p[8:])) * time.Millisecond
 	} else if l.creates[xid] {
@@ -139,7 +150,7 @@ func (l *link) note(p []byte) {
 			l.czxids[string(p[pathAt:statAt])] = int64(binary.BigEndian.Uint64(p[statAt:]))
 		}
 	}
-	l.heard = time.Now()
+	l.lastRead = time.Now()
 }
 
 // czxid returns, once, the czxid of a node that was created over this link, and otherwise 0.
@@ -154,5 +165,5 @@ func (l *link) czxid(path string) int64 {
 func (l *link) outcome() (time.Duration, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.timeout, l.broke
+	return l.timeout, l.readErr
 }

@@ -12,7 +12,7 @@ import (
 
 // List implements driver.Store.
 func (s *store) List(ctx context.Context, match func(string) bool) ([]backend.Status, error) {
-	return ask(ctx, s, func(s *session) ([]backend.Status, error) {
+	return query(ctx, s, func(s *session) ([]backend.Status, error) {
 		if err := s.catchUp(s.base); err != nil {
 			return nil, err
 		}
@@ -40,13 +40,13 @@ type walk struct {
 
 // descend visits the names below a node, which begin with prefix.
 func (w *walk) descend(l listing, prefix string) error {
-	return w.sideBySide(len(l.nodes), func(i int) error {
+	return w.parallel(len(l.nodes), func(i int) error {
 		part, isName := unescape(l.nodes[i])
 		if !isName || w.ctx.Err() != nil {
 			return nil
 		}
 		err := w.visit(l.dir+"/"+l.nodes[i], prefix+part)
-		if except(err, zk.ErrNoAuth) != nil {
+		if ignore(err, zk.ErrNoAuth) != nil {
 			w.stop(err)
 		}
 		return err
@@ -66,7 +66,7 @@ func (w *walk) visit(dir, name string) error {
 			w.add(st)
 		}
 	}
-	if except(err, zk.ErrNoAuth) != nil {
+	if ignore(err, zk.ErrNoAuth) != nil {
 		return err
 	}
 	return cmp.Or(w.descend(l, name+"/"), err)

@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	// patience is how long a test waits for what must happen.
-	patience = 40 * time.Second
+	// testTimeout is how long a test waits for what must happen.
+	testTimeout = 40 * time.Second
 	// lasting is a TTL whose timers never help a test.
 	lasting = 20 * time.Minute
 )
@@ -37,7 +37,7 @@ var (
 )
 
 func TestMain(m *testing.M) {
-	ctx, cancel := context.WithTimeout(context.Background(), 3*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*testTimeout)
 	var err error
 	cluster, err = zkserver.Config{Snapshot: wornSnapshot()}.Start(ctx, 3)
 	if cancel(); err != nil {
@@ -58,7 +58,7 @@ type scene struct {
 }
 
 func newScene(t *testing.T) *scene {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
 	t.Cleanup(cancel)
 	return &scene{t, ctx, "/" + rand.Text()}
 }
@@ -83,7 +83,7 @@ type client struct {
 func (s *scene) open(url string, o redlock.Options) client {
 	s.Helper()
 	if o.ConnectWait == 0 {
-		o.ConnectWait = patience
+		o.ConnectWait = testTimeout
 	}
 	o.Logger = slog.New(slog.DiscardHandler)
 	store, cfg, err := newStore(url, &o)
@@ -132,7 +132,7 @@ func (s *scene) start(cfg zkserver.Config) *zkserver.Cluster {
 func (s *scene) raw() *zk.Conn { return s.rawAt(cluster.Addrs()) }
 
 func (s *scene) rawAt(members []string) *zk.Conn {
-	conn, _, err := zk.Connect(members, patience, zk.WithLogger(log.New(io.Discard, "", 0)))
+	conn, _, err := zk.Connect(members, testTimeout, zk.WithLogger(log.New(io.Discard, "", 0)))
 	s.want(err, nil)
 	s.Cleanup(conn.Close)
 	return conn
@@ -152,7 +152,7 @@ func (s *scene) hold(c client, r backend.Request) backend.Lease {
 // release allows for a slow machine, on which the release goes on in the background.
 func (s *scene) release(l backend.Lease) {
 	s.Helper()
-	s.want(except(l.Release(s.ctx), backend.ErrNoQuorum), nil)
+	s.want(ignore(l.Release(s.ctx), backend.ErrNoQuorum), nil)
 }
 
 func (s *scene) refused(c client, r backend.Request, want error) {
@@ -194,9 +194,9 @@ func (s *scene) line(c client, r backend.Request) func(want error) backend.Lease
 // entries waits until the queue has n entries, and returns it.
 func (s *scene) entries(c client, n int) (q queue) {
 	s.Helper()
-	await.True(s, patience, "the queue has its length", func() bool {
+	await.True(s, testTimeout, "the queue has its length", func() bool {
 		var err error
-		q, err = ask(s.ctx, c.store, func(z *session) (queue, error) { return z.readLatestQueue(s.base + "/job") })
+		q, err = query(s.ctx, c.store, func(z *session) (queue, error) { return z.readLatestQueue(s.base + "/job") })
 		return err == nil && len(q) == n
 	})
 	return q
@@ -217,7 +217,7 @@ func (s *scene) plant(node string, flags int32) (remove func()) {
 // leader waits until all members serve, and returns the index of one.
 func (s *scene) leader() int {
 	s.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*testTimeout)
 	defer cancel()
 	s.want(cluster.Whole(ctx), nil)
 	i, err := cluster.Leader(ctx)

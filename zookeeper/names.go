@@ -80,14 +80,22 @@ func escape(part string) string {
 	var out []byte
 	for part != "" {
 		r, size := utf8.DecodeRuneInString(part)
-		if r == '%' || unicode.IsControl(r) || r >= 0xd800 && r <= 0xf8ff || r >= 0xfff0 || reserved && len(part) == 1 {
-			out, size = fmt.Appendf(out, "%%%02X", part[0]), 1
+		endsReserved := reserved && len(part) == 1
+		if r == '%' || isForbidden(r) || endsReserved {
+			out = fmt.Appendf(out, "%%%02X", part[0])
+			size = 1
 		} else {
 			out = append(out, part[:size]...)
 		}
 		part = part[size:]
 	}
 	return string(out)
+}
+
+// isForbidden reports whether ZooKeeper refuses r in a path. That includes utf8.RuneError.
+func isForbidden(r rune) bool {
+	surrogateOrPrivate := r >= 0xd800 && r <= 0xf8ff
+	return unicode.IsControl(r) || surrogateOrPrivate || r >= 0xfff0
 }
 
 // unescape undoes escape, and reports whether escape can have made node.

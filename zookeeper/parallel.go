@@ -5,32 +5,34 @@ import (
 	"sync"
 )
 
-// fanOut bounds the requests that a session has under way for long lists of them. A server
+// fanOut bounds the requests that a session has in flight for long lists of them. A server
 // slows all its clients down when it has 1,000.
 const fanOut = 128
 
-// sideBySide runs do for 0 to n-1, and returns the first of their errors. Calls may nest: one that
-// finds no lane free does the work itself.
-func (s *session) sideBySide(n int, do func(i int) error) error {
+// parallel runs do for 0 to n-1, and returns the first of their errors. Calls may nest: one that
+// finds no worker free does the work itself.
+func (s *session) parallel(n int, do func(i int) error) error {
 	errs := make([]error, n)
 	var all sync.WaitGroup
 	for i := range n {
-		if i == n-1 || !s.takeLane() {
+		// The caller does the last one itself, since it would only wait.
+		inBackground := i < n-1 && s.tryTakeWorker()
+		if !inBackground {
 			errs[i] = do(i)
 			continue
 		}
 		all.Go(func() {
 			errs[i] = do(i)
-			<-s.lanes
+			<-s.workers
 		})
 	}
 	all.Wait()
 	return cmp.Or(errs...)
 }
 
-func (s *session) takeLane() bool {
+func (s *session) tryTakeWorker() bool {
 	select {
-	case s.lanes <- struct{}{}:
+	case s.workers <- struct{}{}:
 		return true
 	default:
 		return false

@@ -26,16 +26,17 @@ var (
 // briefWait is how long a waiter makes only the requests that a hand-over needs.
 const briefWait = 500 * time.Millisecond
 
-// place is the recipe: one node in one queue. Its methods block, and seat.busy guards its fields.
+// place is the recipe: one node in one queue. Its methods block, and sessionUser.busy guards its fields.
 type place struct {
-	*seat
+	*sessionUser
 	request     *backend.Request
 	dir, prefix string
 	// node and czxid are zero until they are known.
 	node  string
 	czxid int64
-	// unsure tells that the reply to a create was lost. Only prefix finds what it has made.
-	unsure bool
+	// createUnanswered is set once the reply to a create was lost. Only prefix can find that node.
+	createUnanswered bool
+	// waited is set once the place has had to wait.
 	waited bool
 	// watchedOver is the link over which the holder watches its node.
 	watchedOver *link
@@ -50,14 +51,17 @@ func (p *place) mayExist() bool {
 	select {
 	case p.busy <- struct{}{}:
 		defer func() { <-p.busy }()
-		return p.node != "" || p.unsure
+		return p.node != "" || p.createUnanswered
 	default:
 		return true
 	}
 }
 
+// try enters the queue if need be, and then wins or sets the watches for a wait. It reads the queue
+// again if that changes meanwhile.
 func (p *place) try() (driver.Turn, error) {
-	for begun := time.Now(); ; {
+	begun := time.Now()
+	for {
 		q, err := p.enter()
 		if err := cmp.Or(err, p.checkTimeout(), q.checkDialect(p.dialect)); err != nil {
 			return driver.Turn{}, err
@@ -67,24 +71,26 @@ func (p *place) try() (driver.Turn, error) {
 			return driver.Turn{}, errGone
 		}
 		if q[i].node != p.node {
-			p.node, p.czxid = q[i].node, 0
+			p.node = q[i].node
+			p.czxid = 0
 		}
 		if i < q.holders() {
 			return p.win(begun)
 		}
-		if turn, err := p.wait(q, i); !errors.Is(err, zk.ErrNoNode) {
+		turn, err := p.wait(q, i)
+		if !errors.Is(err, zk.ErrNoNode) {
 			return turn, err
 		}
 	}
 }
 
-// term is what a renewal proves when all is well.
-func (p *place) term() time.Duration { return min(p.request.TTL, reliable(p.route.granted())) }
+// fullValidity returns the validity that a renewal proves when all is well.
+func (p *place) fullValidity() time.Duration { return min(p.request.TTL, reliable(p.route.granted())) }
 
 // checkTimeout refuses a request that the servers' longest session is too short for.
 func (p *place) checkTimeout() error {
 	r, timeout := p.request, p.route.granted()
-	if timeout < r.TTL || p.term() <= r.MinValidity {
+	if timeout < r.TTL || p.fullValidity() <= r.MinValidity {
 		return fmt.Errorf("%w: ZooKeeper gives sessions of %v at most, too short for a TTL of %v with %v left: lower the TTL, or raise maxSessionTimeout",
 			backend.ErrBadOption, timeout, r.TTL, r.MinValidity)
 	}
@@ -96,8 +102,9 @@ func (p *place) enter() (q queue, err error) {
 	if p.node != "" {
 		return p.readQueue(p.dir)
 	}
-	if p.unsure {
-		if q, err = p.readLatestQueue(p.dir); err != nil || slices.ContainsFunc(q, p.owns) {
+	if p.createUnanswered {
+		q, err = p.readLatestQueue(p.dir)
+		if err != nil || slices.ContainsFunc(q, p.owns) {
 			return q, err
 		}
 	}
@@ -105,7 +112,8 @@ func (p *place) enter() (q queue, err error) {
 	var read sync.WaitGroup
 	read.Go(func() { q, _ = p.readQueue(p.dir) })
 	err = p.withParents(p.dir, p.create)
-	if read.Wait(); err != nil || slices.ContainsFunc(q, p.owns) {
+	read.Wait()
+	if err != nil || slices.ContainsFunc(q, p.owns) {
 		return q, err
 	}
 	return p.readQueue(p.dir)
@@ -117,7 +125,7 @@ func (p *place) create() error {
 		created, err := p.conn.Create(p.dir+"/"+p.prefix, data, zk.FlagEphemeralSequential, p.acl)
 		if err != nil {
 			refusals := []error{zk.ErrNoNode, zk.ErrNoAuth, zk.ErrInvalidACL, zk.ErrNoChildrenForEphemerals}
-			p.unsure = p.unsure || !slices.Contains(refusals, err)
+			p.createUnanswered = p.createUnanswered || !slices.Contains(refusals, err)
 			return err
 		}
 		p.node = path.Base(created)
@@ -137,14 +145,15 @@ func (s *session) withParents(dir string, create func() error) error {
 		}
 		if err := s.withParents(path.Dir(dir), func() error {
 			_, err := s.conn.CreateContainer(dir, []byte(parentMark), zk.FlagContainer, s.acl)
-			return except(err, zk.ErrNodeExists)
+			return ignore(err, zk.ErrNodeExists)
 		}); err != nil {
 			return err
 		}
 	}
 }
 
-// win may follow a stale read: an entry that is gone never comes back, and only writes prove time.
+// win returns the turn of a place that holds the lock. The queue that showed this may have been stale. That is
+// safe: an entry that is gone never comes back, and only writes prove validity.
 func (p *place) win(begun time.Time) (turn driver.Turn, err error) {
 	if p.czxid == 0 {
 		exists, stat, err := p.conn.Exists(p.path())
@@ -153,10 +162,12 @@ func (p *place) win(begun time.Time) (turn driver.Turn, err error) {
 		}
 		p.czxid = stat.Czxid
 	}
-	if turn.Token = fence.Token(p.czxid); turn.Token > fence.MaxToken {
+	turn.Token = fence.Token(p.czxid)
+	if turn.Token > fence.MaxToken {
 		return driver.Turn{}, fmt.Errorf("%w: zxid %#x is above the largest token", backend.ErrUnfit, p.czxid)
 	}
-	if turn.Lasts = p.route.lasts(begun); turn.Lasts < p.term()*9/10 {
+	turn.Lasts = p.route.lasts(begun)
+	if turn.Lasts < p.fullValidity()*9/10 {
 		turn.Lasts, err = p.renew()
 	}
 	return turn, err
@@ -172,7 +183,8 @@ func (p *place) wait(q queue, i int) (turn driver.Turn, err error) {
 	if r := p.request; r.NoWait {
 		reads = []string{holder}
 	} else if !p.waited && r.OnWait == nil {
-		reads, turn.Again = []string{blocker}, briefWait
+		reads = []string{blocker}
+		turn.Again = briefWait
 	}
 	for _, path := range slices.Compact(reads) {
 		data, _, err := p.conn.Get(path)
@@ -181,7 +193,8 @@ func (p *place) wait(q queue, i int) (turn driver.Turn, err error) {
 		}
 		if path == holder && turn.Wait.Readers == 0 {
 			l := parseLabel(data)
-			turn.Wait.Owner, turn.Wait.Remaining = l.owner, l.ttl
+			turn.Wait.Owner = l.owner
+			turn.Wait.Remaining = l.ttl
 		}
 	}
 	p.waited = true
@@ -201,15 +214,15 @@ func (p *place) renew() (time.Duration, error) {
 		return 0, errGone
 	case errors.Is(err, zk.ErrBadVersion):
 		return 0, errBroken
-	case err == nil && lasts < (3*p.request.MinValidity+p.term())/4:
-		// Beats were missed, as in a pause of the process. A handshake proves a whole timeout at once.
+	case err == nil && lasts < (3*p.request.MinValidity+p.fullValidity())/4:
+		// Heartbeats were missed, as in a pause of the process. A handshake proves a whole timeout at once.
 		p.route.cut()
 		return 0, errUnproven
 	}
 	return lasts, err
 }
 
-// watch sets the holder's watch, unless it stands. Only the end of the link or of the lease ends it.
+// watch sets the holder's watch, unless it is set already. Only the end of the link or of the lease ends it.
 func (p *place) watch() error {
 	l := p.route.current()
 	if l != nil && l == p.watchedOver {
@@ -223,10 +236,12 @@ func (p *place) watch() error {
 	return err
 }
 
+// remove deletes the place's node, also one whose create was not answered. It returns errGone if there was none.
 func (p *place) remove() (err error) {
 	q := queue{{node: p.node}}
-	if p.unsure {
-		if q, err = p.readLatestQueue(p.dir); err != nil {
+	if p.createUnanswered {
+		q, err = p.readLatestQueue(p.dir)
+		if err != nil {
 			return err
 		}
 	}

@@ -48,7 +48,7 @@ func TestServerRestartsAfterTheDeathOfManyLeases(t *testing.T) {
 		z.route.park()
 	}
 	observer := s.open(server.URL()+s.base, redlock.Options{})
-	await.True(t, patience, "the sessions have ended", func() bool {
+	await.True(t, testTimeout, "the sessions have ended", func() bool {
 		held, err := observer.List(s.ctx, "*")
 		return err == nil && len(held) == 0
 	})
@@ -68,7 +68,7 @@ func TestFullSessionsRefuse(t *testing.T) {
 		if i == 0 {
 			room -= size
 		}
-		_, err := c.store.join(lasting, room, func() {})
+		_, err := c.store.useSession(lasting, room, func() {})
 		s.want(err, nil)
 	}
 	waiter := s.line(c, job(lasting))
@@ -76,7 +76,7 @@ func TestFullSessionsRefuse(t *testing.T) {
 	s.refused(c, job(time.Minute), backend.ErrOverloaded)
 	s.inspect(c)
 	s.release(s.handOver(holder, waiter))
-	await.True(t, patience, "the room is free again", func() bool {
+	await.True(t, testTimeout, "the room is free again", func() bool {
 		_, err := c.Acquire(s.ctx, job(lasting))
 		return err == nil
 	})

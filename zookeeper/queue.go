@@ -33,7 +33,7 @@ type listing struct {
 func (s *session) list(dir string) (listing, error) {
 	nodes, stat, err := s.conn.Children(dir)
 	if err != nil {
-		return listing{dir: dir}, except(err, zk.ErrNoNode)
+		return listing{dir: dir}, ignore(err, zk.ErrNoNode)
 	}
 	return listing{dir, nodes, stat.Pzxid}, nil
 }
@@ -71,7 +71,7 @@ func (s *session) readLatestQueue(dir string) (queue, error) {
 
 // rankByCreation changes q, and leaves out the entries that are gone.
 func (s *session) rankByCreation(dir string, q queue) (queue, error) {
-	err := s.sideBySide(len(q), func(i int) error {
+	err := s.parallel(len(q), func(i int) error {
 		exists, stat, err := s.conn.Exists(dir + "/" + q[i].node)
 		if err == nil && exists {
 			q[i].rank = stat.Czxid

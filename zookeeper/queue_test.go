@@ -66,7 +66,7 @@ func TestOneQueueWithKazoo(t *testing.T) {
 // watched waits until the servers say that somebody watches an entry.
 func (s *scene) watched(e entry) {
 	s.Helper()
-	await.True(s, patience, "the node is watched", func() bool { return isWatched(e) })
+	await.True(s, testTimeout, "the node is watched", func() bool { return isWatched(e) })
 }
 
 func isWatched(e entry) bool {
@@ -129,7 +129,7 @@ func TestOnlyThePredecessorWakes(t *testing.T) {
 	third := s.client().store.Claim(job(lasting), func() { wakes.Add(1) })
 	defer third.Close()
 	try := func(position int) {
-		await.True(t, patience, "the third has its position", func() bool {
+		await.True(t, testTimeout, "the third has its position", func() bool {
 			turn, err := third.Try(s.ctx)
 			return err == nil && turn.Token == 0 && turn.Wait.Position == position
 		})
@@ -141,7 +141,7 @@ func TestOnlyThePredecessorWakes(t *testing.T) {
 		t.Error("the third was woken for the second")
 	}
 	s.release(holder)
-	await.True(t, patience, "the third is woken", func() bool { return wakes.Load() > 0 })
+	await.True(t, testTimeout, "the third is woken", func() bool { return wakes.Load() > 0 })
 }
 
 // Faults: B117.
@@ -154,7 +154,7 @@ func TestTokenIsTheCzxidAndOutlivesTheParents(t *testing.T) {
 	}
 	s.catchUp(raw)
 	s.handOver(first, func(error) backend.Lease {
-		await.True(t, patience, "the parents are gone", func() bool {
+		await.True(t, testTimeout, "the parents are gone", func() bool {
 			exists, _, err := raw.Exists(s.base)
 			return err == nil && !exists
 		})

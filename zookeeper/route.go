@@ -13,12 +13,13 @@ import (
 // route leads a session from member to member. It is the client's host provider and dialer.
 type route struct {
 	ensemble *ensemble
-	life     context.Context // the session's
-	// park tells that the session has ended, and that the client has no connection any more.
+	lifeCtx  context.Context // the session's
+	// park signals that the session has ended, and that the client has no connection any more.
 	park func()
 	// members, next and failures belong to the client's goroutine.
-	members        []string
-	next, failures int
+	members  []string
+	next     int // counts the calls of Next
+	failures int // counts the members that have failed since the last link was up
 
 	mu   sync.Mutex // guards what follows. link.mu is taken under it.
 	link *link      // the latest
@@ -31,8 +32,8 @@ type route struct {
 	lastUp  time.Time
 	// timeout is the one that was asked for, until a server has chosen one.
 	timeout time.Duration
-	// safe is until when the session is known to live.
-	safe time.Time
+	// aliveUntil is until when the session is known to live.
+	aliveUntil time.Time
 }
 
 // Init implements zk.HostProvider. The client has shuffled the members.
@@ -44,17 +45,19 @@ func (r *route) Init(members []string) error {
 // Len implements zk.HostProvider.
 func (r *route) Len() int { return len(r.members) }
 
-// Next implements zk.HostProvider. The client would rest for a second after each round, which is
-// longer than an election. It looks whether it is closed only in that rest.
-func (r *route) Next() (member string, rest bool) {
+// Next implements zk.HostProvider. If retryStart is set, the client sleeps for a second, which is
+// longer than an election. So Next backs off by itself. But the client checks only during that sleep
+// whether it is closed, so retryStart is set once the session has ended.
+func (r *route) Next() (member string, retryStart bool) {
 	if r.next > 0 && r.failures%r.Len() == 0 { // also after a link, since a member may end each at once
-		sleep(r.life, 25*time.Millisecond<<min(r.failures/r.Len(), 4))
+		sleep(r.lifeCtx, 25*time.Millisecond<<min(r.failures/r.Len(), 4))
 	}
-	if rest = r.life.Err() != nil; rest {
+	retryStart = r.lifeCtx.Err() != nil
+	if retryStart {
 		r.park()
 	}
 	r.next++
-	return r.members[r.next%r.Len()], rest
+	return r.members[r.next%r.Len()], retryStart
 }
 
 // sleep reports whether d was over before ctx ended.
@@ -68,8 +71,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 
 // dial fails once the session has ended, so that the client cannot begin another one unnoticed.
 func (r *route) dial(_, member string, _ time.Duration) (net.Conn, error) {
-	patience := time.Second << min(r.failures/r.Len(), 2)
-	ctx, cancel := context.WithTimeout(r.life, patience)
+	timeout := time.Second << min(r.failures/r.Len(), 2)
+	ctx, cancel := context.WithTimeout(r.lifeCtx, timeout)
 	defer cancel()
 	conn, err := r.ensemble.connect(ctx, member)
 	r.mu.Lock()
@@ -78,7 +81,8 @@ func (r *route) dial(_, member string, _ time.Duration) (net.Conn, error) {
 		r.failed(err)
 		return nil, err
 	}
-	if r.link = newLink(conn, member, patience); r.life.Err() != nil {
+	r.link = newLink(conn, member, timeout)
+	if r.lifeCtx.Err() != nil {
 		r.link.cut()
 	}
 	return r.link, nil
@@ -89,17 +93,21 @@ func (r *route) Connected() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.timeout, _ = r.link.outcome()
-	r.up, r.failures = true, 0
+	r.up = true
+	r.failures = 0
 	r.settle(nil)
 }
 
-// disconnected notes the end of the link, and reports whether it was up.
+// disconnected records the end of the link, and reports whether it was up.
 func (r *route) disconnected() (wasUp bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if wasUp = r.up; wasUp {
-		r.up, r.lastUp, r.settled = false, time.Now(), make(chan struct{})
-	} else if r.life.Err() == nil {
+	wasUp = r.up
+	if wasUp {
+		r.up = false
+		r.lastUp = time.Now()
+		r.settled = make(chan struct{})
+	} else if r.lifeCtx.Err() == nil {
 		_, err := r.link.outcome()
 		if errors.Is(err, net.ErrClosed) {
 			err = context.DeadlineExceeded
@@ -109,19 +117,22 @@ func (r *route) disconnected() (wasUp bool) {
 	return wasUp
 }
 
-// failed notes that a member was not reached. mu is held.
+// failed records that a member was not reached. mu is held.
 func (r *route) failed(err error) {
-	if r.failures++; r.failures >= r.Len() {
+	r.failures++
+	if r.failures >= r.Len() {
 		r.settle(err)
 	}
 }
 
+// settle lets await return. down is nil if the link is up, and otherwise says why no member was reached. mu is
+// held.
 func (r *route) settle(down error) {
 	if r.down == nil {
 		close(r.settled)
 	}
 	r.down = down
-	if except(down, context.DeadlineExceeded) != nil {
+	if ignore(down, context.DeadlineExceeded) != nil {
 		close(r.refused)
 		r.refused = make(chan struct{})
 	}
@@ -134,8 +145,8 @@ func (r *route) nextRefusal() <-chan struct{} {
 	return r.refused
 }
 
-// await waits for a link, or until every member has failed. A member that is merely slow gets more
-// patience in the next round, so the caller goes on then.
+// await waits for a link, or until every member has failed. A member that is merely slow gets a
+// longer timeout the next time, so the caller goes on then.
 func (r *route) await(ctx context.Context) error {
 	r.mu.Lock()
 	settled := r.settled
@@ -143,16 +154,16 @@ func (r *route) await(ctx context.Context) error {
 	select {
 	case <-settled:
 	case <-ctx.Done():
-	case <-r.life.Done():
+	case <-r.lifeCtx.Done():
 	}
-	return cmp.Or(r.life.Err(), ctx.Err(), r.refusal())
+	return cmp.Or(r.lifeCtx.Err(), ctx.Err(), r.refusal())
 }
 
 // refusal returns why no member is reached, unless that is slowness.
 func (r *route) refusal() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return except(r.down, context.DeadlineExceeded)
+	return ignore(r.down, context.DeadlineExceeded)
 }
 
 // current returns the link if it is up, and otherwise nil.
@@ -181,9 +192,9 @@ func (r *route) granted() time.Duration {
 	return r.timeout
 }
 
-// hopeless reports that no member has taken the session for long. An ensemble that has lost its
+// unreachableForLong reports whether no member has taken the session for long. An ensemble that has lost its
 // data never will, and does not say so.
-func (r *route) hopeless() bool {
+func (r *route) unreachableForLong() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return !r.up && time.Since(r.lastUp) > r.timeout+time.Minute

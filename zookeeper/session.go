@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// idleLimit is how long a session that nobody uses is kept.
-	idleLimit = 30 * time.Second
-	// goodbyeLimit is how long a member has to confirm the end of a session.
-	goodbyeLimit = 250 * time.Millisecond
+	// idleTimeout is how long a session that nobody uses is kept.
+	idleTimeout = 30 * time.Second
+	// closeSessionTimeout is how long a member has to confirm the end of a session.
+	closeSessionTimeout = 250 * time.Millisecond
 )
 
 var errExpired = errors.New("the session has expired")
@@ -25,27 +25,27 @@ var errExpired = errors.New("the session has expired")
 // session is one session of ZooKeeper, and never a second. So a node that it has created is its own.
 type session struct {
 	*ensemble
-	ttl     time.Duration // the longest that it is meant for
-	conn    *zk.Conn
-	events  <-chan zk.Event // closed when the client's goroutines have ended
-	route   *route
-	parked  chan struct{} // see route.park
-	lanes   chan struct{} // holds one for each goroutine of sideBySide
-	pulse   *seat         // of the beats, which are no use of the session
-	checks  *batch[*zk.CheckVersionRequest]
-	deletes *batch[*zk.DeleteRequest]
-	life    context.Context
-	end     context.CancelCauseFunc
+	ttl           time.Duration // the longest that it is meant for
+	conn          *zk.Conn
+	events        <-chan zk.Event // closed when the client's goroutines have ended
+	route         *route
+	parked        chan struct{} // see route.park
+	workers       chan struct{} // a semaphore for the goroutines of parallel
+	heartbeatUser *sessionUser  // sends the heartbeats, and does not keep the session from being idle
+	checks        *batch[*zk.CheckVersionRequest]
+	deletes       *batch[*zk.DeleteRequest]
+	lifeCtx       context.Context
+	end           context.CancelCauseFunc
 
-	unity unity
+	verification verification
 
 	loginMu  sync.Mutex // guards loggedIn, and is held during the login
 	loggedIn bool
 
-	mu       sync.Mutex // guards what follows, and seat.watched
-	seats    map[*seat]bool
-	size     int                       // of all seats, at most sessionBytes
-	watchers map[string]map[*seat]bool // by path
+	mu       sync.Mutex // guards what follows, and sessionUser.watched
+	users    map[*sessionUser]bool
+	size     int                              // of all users, at most sessionBytes
+	watchers map[string]map[*sessionUser]bool // by path
 	lastUsed time.Time
 }
 
@@ -53,32 +53,34 @@ type session struct {
 func newSession(ctx context.Context, e *ensemble, members []string, ttl time.Duration) (s *session, err error) {
 	timeout := timeoutFor(ttl)
 	s = &session{
-		ensemble: e, ttl: ttl, parked: make(chan struct{}), seats: map[*seat]bool{}, watchers: map[string]map[*seat]bool{},
-		lanes: make(chan struct{}, fanOut), lastUsed: time.Now(),
+		ensemble: e, ttl: ttl, parked: make(chan struct{}), users: map[*sessionUser]bool{}, watchers: map[string]map[*sessionUser]bool{},
+		workers: make(chan struct{}, fanOut), lastUsed: time.Now(),
 	}
-	s.life, s.end = context.WithCancelCause(ctx)
-	s.pulse = s.newSeat(nil)
-	s.checks = newBatch(s.life, checksAtOnce, s.sendChecks)
-	s.deletes = newBatch(s.life, deletesAtOnce, s.sendDeletes)
+	s.lifeCtx, s.end = context.WithCancelCause(ctx)
+	s.heartbeatUser = s.newUser(nil)
+	s.checks = newBatch(s.lifeCtx, checksAtOnce, s.sendChecks)
+	s.deletes = newBatch(s.lifeCtx, deletesAtOnce, s.sendDeletes)
 	s.route = &route{
-		ensemble: e, life: s.life, park: sync.OnceFunc(func() { close(s.parked) }), settled: make(chan struct{}),
+		ensemble: e, lifeCtx: s.lifeCtx, park: sync.OnceFunc(func() { close(s.parked) }), settled: make(chan struct{}),
 		refused: make(chan struct{}), lastUp: time.Now(), timeout: timeout,
 	}
 	s.conn, s.events, err = zk.Connect(members, timeout, zk.WithHostProvider(s.route), zk.WithDialer(s.route.dial),
-		zk.WithEventCallback(s.hear), zk.WithLogger(log.New(io.Discard, "", 0)))
+		zk.WithEventCallback(s.handleEvent), zk.WithLogger(log.New(io.Discard, "", 0)))
 	return s, err
 }
 
 // run keeps the session until it ends, and then closes the client.
 func (s *session) run() {
-	_ = s.route.await(s.life) // the pace depends on the server's timeout
-	for sleep(s.life, min(s.route.granted()/beatsPerTimeout, idleLimit)) {
-		s.beat()
-		s.retire(idleLimit)
+	_ = s.route.await(s.lifeCtx) // the pace depends on the server's timeout
+	for sleep(s.lifeCtx, min(s.route.granted()/heartbeatsPerTimeout, idleTimeout)) {
+		s.sendHeartbeat()
+		s.endIfUnused(idleTimeout)
 	}
-	// A goodbye removes the session's nodes at once, while their holders may still act.
-	if s.wake("") == 0 && s.connected() {
-		defer time.AfterFunc(goodbyeLimit, s.route.cut).Stop()
+	// An orderly close removes the session's nodes at once, while their holders may still act. So a
+	// session that has users is only cut off, and left to expire.
+	users := s.wake("")
+	if users == 0 && s.connected() {
+		defer time.AfterFunc(closeSessionTimeout, s.route.cut).Stop()
 	} else {
 		s.route.cut()
 		<-s.parked
@@ -88,51 +90,55 @@ func (s *session) run() {
 	}
 }
 
-func (s *session) ended() bool { return s.life.Err() != nil }
+func (s *session) ended() bool { return s.lifeCtx.Err() != nil }
 
 func (s *session) connected() bool { return s.route.current() != nil }
 
 func (s *session) idle() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.seats) == 0
+	return len(s.users) == 0
 }
 
-// retire ends a session that has been idle for a time, or that no member takes.
-func (s *session) retire(idle time.Duration) {
-	hopeless := s.route.hopeless()
+// endIfUnused ends a session that has been idle for a time, or that no member takes.
+func (s *session) endIfUnused(idle time.Duration) {
+	unreachable := s.route.unreachableForLong()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if hopeless || len(s.seats) == 0 && time.Since(s.lastUsed) >= idle {
+	unused := len(s.users) == 0 && time.Since(s.lastUsed) >= idle
+	if unreachable || unused {
 		s.end(errExpired)
 	}
 }
 
-// hear runs in the client's goroutines.
-func (s *session) hear(e zk.Event) {
+// handleEvent handles an event of the client. It runs in the client's goroutines.
+func (s *session) handleEvent(e zk.Event) {
 	switch {
 	case e.Type != zk.EventSession:
 		s.wake(e.Path)
 	case e.State == zk.StateExpired:
 		s.end(errExpired)
-	case e.State == zk.StateDisconnected && s.route.disconnected():
-		s.wake("") // watches end with their link
+	case e.State == zk.StateDisconnected:
+		wasUp := s.route.disconnected()
+		if wasUp {
+			s.wake("") // watches end with their link
+		}
 	}
 }
 
-// wake wakes those who watch a path, or all if it is empty. It returns how many they are.
+// wake wakes the users that watch path, or all users if path is empty. It returns their number.
 func (s *session) wake(path string) int {
 	s.mu.Lock()
-	set := s.seats
+	set := s.users
 	if path != "" {
 		set = s.watchers[path]
 	}
-	seats := slices.Collect(maps.Keys(set))
+	users := slices.Collect(maps.Keys(set))
 	s.mu.Unlock()
-	for _, seat := range seats {
-		seat.notify()
+	for _, user := range users {
+		user.notify()
 	}
-	return len(seats)
+	return len(users)
 }
 
 // logIn sends the credentials once. The client repeats them on each new link.

@@ -86,7 +86,7 @@ func TestLostReplyToCreate(t *testing.T) {
 			}
 			proxy.SetMode(faultproxy.ToClient, faultproxy.Pass)
 			if goesOn {
-				await.True(t, patience, "the claim wins", func() bool {
+				await.True(t, testTimeout, "the claim wins", func() bool {
 					turn, err := claim.Try(s.ctx)
 					return err == nil && turn.Token != 0
 				})
@@ -105,7 +105,7 @@ func TestUndroppedNodeGoesWhileTheSessionLives(t *testing.T) {
 	s := parallelScene(t)
 	c, proxy := s.proxied()
 	claim := c.store.Claim(job(lasting), func() {})
-	await.True(t, patience, "the claim wins", func() bool {
+	await.True(t, testTimeout, "the claim wins", func() bool {
 		_, err := claim.Try(s.ctx)
 		return err == nil
 	})
@@ -123,7 +123,7 @@ func TestRequestThatMissedTheLinkFailsWithTheOthers(t *testing.T) {
 	s := parallelScene(t)
 	c, proxy := s.proxied()
 	s.inspect(c)
-	_, err := ask(s.ctx, c.store, func(z *session) (listing, error) {
+	_, err := query(s.ctx, c.store, func(z *session) (listing, error) {
 		refused := z.route.nextRefusal()
 		_ = proxy.Refuse(true)
 		proxy.Cut()
@@ -152,7 +152,7 @@ func TestSilentMemberIsLeft(t *testing.T) {
 	holder := s.hold(c, job(lasting))
 	before := proxy.Stats().Accepted
 	proxy.SetMode(faultproxy.ToClient, faultproxy.Hold)
-	await.True(t, patience, "the client connects anew", func() bool {
+	await.True(t, testTimeout, "the client connects anew", func() bool {
 		ctx, cancel := context.WithTimeout(s.ctx, 2*frozenAfter)
 		defer cancel()
 		s.want(holder.Extend(ctx), context.DeadlineExceeded)
@@ -172,7 +172,7 @@ func TestRenewalNeedsAQuorum(t *testing.T) {
 		if m != leader {
 			s.want(m.Freeze(), nil)
 			defer func() { s.want(m.Thaw(), nil) }()
-			await.True(t, patience, "the member stands still", func() bool {
+			await.True(t, testTimeout, "the member stands still", func() bool {
 				stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", m.Pid()))
 				return strings.Contains(string(stat), ") T ")
 			})
@@ -186,8 +186,8 @@ func TestRenewalNeedsAQuorum(t *testing.T) {
 func TestOnlyReportedBeatsCount(t *testing.T) {
 	at := func(second int64) time.Time { return time.Unix(second, 0) }
 	member := touches{known: at(0)}
-	member.add(beat{sent: at(1), answered: at(2)}, 12*time.Second)
-	member.add(beat{sent: at(3), answered: at(6)}, 12*time.Second)
+	member.add(heartbeat{sent: at(1), answered: at(2)}, 12*time.Second)
+	member.add(heartbeat{sent: at(3), answered: at(6)}, 12*time.Second)
 	for _, c := range []struct{ write, until int64 }{{4, 12}, {5, 13}, {8, 13}, {9, 15}, {99, 15}} {
 		if got := member.prove(at(c.write), 12*time.Second).Unix(); got != c.until {
 			t.Errorf("a write at %d proves the session until %d, want %d", c.write, got, c.until)
@@ -199,8 +199,8 @@ func TestBeatsOfALongSessionCount(t *testing.T) {
 	var member touches
 	now := time.Now()
 	for range 200 {
-		now = now.Add(idleLimit)
-		member.add(beat{now, now}, timeoutFor(lasting))
+		now = now.Add(idleTimeout)
+		member.add(heartbeat{now, now}, timeoutFor(lasting))
 	}
 	if lasts := member.prove(now, timeoutFor(lasting)).Sub(now); lasts < lasting {
 		t.Errorf("a write proves only %v", lasts)
@@ -227,7 +227,7 @@ func TestMissedBeatsAreMadeUpFor(t *testing.T) {
 	s := parallelScene(t)
 	c := s.client()
 	s.release(s.hold(c, job(lasting)))
-	await.True(t, patience, "the link is up", func() (aged bool) {
+	await.True(t, testTimeout, "the link is up", func() (aged bool) {
 		_ = c.session(lasting).route.timed(func() error { return nil }, func(l *link, now time.Time) {
 			l.touches, aged = touches{known: now.Add(-lasting * 5 / 4)}, true
 		})
@@ -252,11 +252,11 @@ func TestOnlyIdleSessionsRetire(t *testing.T) {
 	c := s.client()
 	holder := s.hold(c, job(lasting))
 	first := c.session(lasting)
-	first.retire(0)
-	s.want(first.life.Err(), nil)
+	first.endIfUnused(0)
+	s.want(first.lifeCtx.Err(), nil)
 	s.release(holder)
-	await.True(t, patience, "the session is forgotten", func() bool {
-		first.retire(0)
+	await.True(t, testTimeout, "the session is forgotten", func() bool {
+		first.endIfUnused(0)
 		return c.session(lasting) == nil
 	})
 	s.hold(c, job(lasting))

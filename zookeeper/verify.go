@@ -16,56 +16,60 @@ import (
 
 // The servers of a URL must be one ensemble, or each gives the lock to another client. Nothing that
 // they say of themselves proves that: an ensemble has no id, and its members may spell one
-// configuration in different ways. So a session has the other servers look for one of its nodes.
+// configuration in different ways. So a session asks the other servers for one of its nodes.
 // A session never gets into another ensemble, so once is enough.
 const (
-	// pollLimit is how long the other servers have to answer.
-	pollLimit = 2 * time.Second
-	// stragglerLimit is how long a lock waits for the rest, once most servers of the URL have the
+	// askOthersTimeout is how long the other servers have to answer.
+	askOthersTimeout = 2 * time.Second
+	// stragglerTimeout is how long a lock waits for the rest, once most servers of the URL have the
 	// node. No client of the same URL finds most of them elsewhere.
-	stragglerLimit = 100 * time.Millisecond
-	// refusalLasts is how long a session that was refused does not ask again.
-	refusalLasts = 5 * time.Second
+	stragglerTimeout = 100 * time.Millisecond
+	// refusalMaxAge is how long a session that was refused does not ask again.
+	refusalMaxAge = 5 * time.Second
 )
 
 var (
-	errSeparate  = fmt.Errorf("%w: the servers of the URL are not one ensemble, so two clients could hold one name", backend.ErrUnfit)
-	errUnvouched = errors.New("only one server of the URL answers, and it does not say whether it stands alone")
+	errSeparate   = fmt.Errorf("%w: the servers of the URL are not one ensemble, so two clients could hold one name", backend.ErrUnfit)
+	errUnverified = errors.New("only one server of the URL answers, and it does not say whether it stands alone")
 )
 
-// unity is what a session has found out about the servers.
-type unity struct {
-	mu      sync.Mutex // guards what follows, and is held while they are asked
-	passed  bool
+// verification is the result of the check that the servers are one ensemble, for one session.
+type verification struct {
+	mu     sync.Mutex // guards what follows, and is held while they are asked
+	passed bool
+	// refusal is the last errSeparate, and refused its time.
 	refusal error
 	refused time.Time
 }
 
-// vouch is checkUnity for the first place of a session. It blocks as a request of the client does.
-func (s *store) vouch(p *place) error {
-	u := &p.unity
+// verifyOnce runs verifyEnsemble with the node of p, unless the session has passed that check. It blocks, as a
+// request of the client does.
+func (s *store) verifyOnce(p *place) error {
+	u := &p.verification
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.passed || len(s.members) == 1 {
 		return nil
 	}
-	if time.Since(u.refused) < refusalLasts {
+	if time.Since(u.refused) < refusalMaxAge {
 		return u.refusal
 	}
-	err := s.checkUnity(p.session, p.path(), stragglerLimit)
+	err := s.verifyEnsemble(p.session, p.path(), stragglerTimeout)
 	u.passed = err == nil
 	if errors.Is(err, errSeparate) {
-		u.refusal, u.refused = err, time.Now()
+		u.refusal = err
+		u.refused = time.Now()
 	}
 	return err
 }
 
-// examineUnity is checkUnity for an operator, who waits for all servers. Its node ends with its session.
-func (s *store) examineUnity(ctx context.Context) error {
+// verifyAllServers is verifyEnsemble for Init and Doctor, which wait for all servers. Its node ends with its
+// session.
+func (s *store) verifyAllServers(ctx context.Context) error {
 	if len(s.members) == 1 {
 		return nil
 	}
-	_, err := visit(ctx, s, s.members, operatorTTL, func(z *session) (any, error) {
+	_, err := withOwnSession(ctx, s, s.members, adminTTL, func(z *session) (any, error) {
 		node := s.base + "/" + rand.Text()
 		err := z.withParents(s.base, func() error {
 			_, err := z.conn.Create(node, nil, zk.FlagEphemeral, z.acl)
@@ -74,50 +78,50 @@ func (s *store) examineUnity(ctx context.Context) error {
 		if err != nil {
 			return nil, err
 		}
-		return nil, s.checkUnity(z, node, pollLimit)
+		return nil, s.verifyEnsemble(z, node, askOthersTimeout)
 	})
 	return err
 }
 
-// checkUnity fails with errSeparate if a server does not have a node of z. One that gives no answer
-// may be a member that is down, but only if z is at a server that is known to have fellows.
-func (s *store) checkUnity(z *session, node string, stragglers time.Duration) error {
+// verifyEnsemble fails with errSeparate if a server does not have a node of z. One that gives no answer
+// may be a member that is down, but only if z is at a server that is known not to be standalone.
+func (s *store) verifyEnsemble(z *session, node string, stragglers time.Duration) error {
 	l := z.route.current()
 	if l == nil {
 		return zk.ErrConnectionClosed
 	}
-	stranger, silent := s.poll(z.life, l.member, node, stragglers)
-	if stranger != "" {
+	outsider, silent := s.askOthers(z.lifeCtx, l.member, node, stragglers)
+	if outsider != "" {
 		if err := z.check(node, anyVersion); errors.Is(err, zk.ErrNoNode) { // so no server has it
 			return errGone
 		} else if err != nil {
 			return err
 		}
-		return fmt.Errorf("%w: %s does not have what was written to %s: name only members of one ensemble", errSeparate, stranger, l.member)
+		return fmt.Errorf("%w: %s does not have what was written to %s: name only members of one ensemble", errSeparate, outsider, l.member)
 	}
 	if len(silent) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(z.life, pollLimit)
+	ctx, cancel := context.WithTimeout(z.lifeCtx, askOthersTimeout)
 	defer cancel()
 	_, mode := s.describe(ctx, l.member)
 	switch {
 	case mode == "standalone":
 		return fmt.Errorf("%w: %s stands alone: take %s out of the URL", errSeparate, l.member, silent[0])
 	case mode == "" && len(silent) == len(s.members)-1:
-		return errUnvouched
+		return errUnverified
 	}
-	return z.life.Err()
+	return z.lifeCtx.Err()
 }
 
-// poll asks all servers but home for a node. It returns one that does not have it, if any, and those
+// askOthers asks all servers but home for a node. It returns one that does not have it, if any, and those
 // that have not answered.
-func (s *store) poll(ctx context.Context, home, node string, stragglers time.Duration) (stranger string, silent []string) {
+func (s *store) askOthers(ctx context.Context, home, node string, stragglers time.Duration) (outsider string, silent []string) {
 	type answer struct {
 		member string
 		err    error
 	}
-	ctx, cancel := context.WithTimeout(ctx, pollLimit)
+	ctx, cancel := context.WithTimeout(ctx, askOthersTimeout)
 	defer cancel()
 	without := func(members []string, one string) []string {
 		return slices.DeleteFunc(slices.Clone(members), func(m string) bool { return m == one })
@@ -127,8 +131,8 @@ func (s *store) poll(ctx context.Context, home, node string, stragglers time.Dur
 	for _, member := range silent {
 		go func() {
 			// A check is a write, so it is the leader who answers, and no follower that lags.
-			_, err := visit(ctx, s, []string{member}, operatorTTL, func(z *session) (any, error) {
-				return nil, except(z.check(node, anyVersion), zk.ErrNoAuth) // only a node that exists has an ACL
+			_, err := withOwnSession(ctx, s, []string{member}, adminTTL, func(z *session) (any, error) {
+				return nil, ignore(z.check(node, anyVersion), zk.ErrNoAuth) // only a node that exists has an ACL
 			})
 			answers <- answer{member, err}
 		}()

@@ -28,14 +28,14 @@ func TestSeparateServersAreRefused(t *testing.T) {
 		"a server and an ensemble": append(cluster.Addrs(), lone),
 		"the other server is down": {lone, down.Addr()},
 	} {
-		await.True(t, patience, "a lock is refused with "+name, func() bool { // a slow server passes for one that is down
+		await.True(t, testTimeout, "a lock is refused with "+name, func() bool { // a slow server passes for one that is down
 			c := s.openAt(members...)
 			_, err := c.Acquire(s.ctx, backend.Request{Name: name, Mode: backend.Shared, TTL: lasting})
 			return errors.Is(err, backend.ErrUnfit) && strings.Contains(err.Error(), "not one ensemble")
 		})
 		c := s.openAt(members...)
 		s.diagnosed(c, errSeparate.Error())
-		await.True(t, patience, "init fails with "+name, func() bool {
+		await.True(t, testTimeout, "init fails with "+name, func() bool {
 			return !slices.ContainsFunc(c.Init(s.ctx, backend.InitOptions{}), func(n backend.NodeState) bool { return n.Err == nil })
 		})
 	}
@@ -50,12 +50,12 @@ func TestNoLockWhileNoServerVouches(t *testing.T) {
 	s.want(down.Refuse(true), nil)
 	claim := s.openAt(lone, down.Addr()).store.Claim(job(lasting), func() {})
 	defer claim.Close()
-	await.True(t, patience, "the check is put off", func() bool {
+	await.True(t, testTimeout, "the check is put off", func() bool {
 		_, err := claim.Try(s.ctx)
 		if err == nil {
 			t.Fatal("the lock was granted")
 		}
-		return errors.Is(err, errUnvouched)
+		return errors.Is(err, errUnverified)
 	})
 }
 
@@ -70,8 +70,8 @@ func TestAMemberThatIsDownIsNoStranger(t *testing.T) {
 	} {
 		c := s.openAt(members...)
 		s.release(s.hold(c, job(lasting)))
-		await.True(t, patience, "the operator's check passes", func() bool {
-			err := c.store.examineUnity(s.ctx)
+		await.True(t, testTimeout, "the operator's check passes", func() bool {
+			err := c.store.verifyAllServers(s.ctx)
 			if errors.Is(err, backend.ErrUnfit) {
 				t.Fatal(err)
 			}
