@@ -11,7 +11,7 @@ import (
 	"example.com/redlock/driver"
 )
 
-// claim is an entry and the way to it.
+// claim is a driver.Claim and a driver.Keeper. Its entry is in the name's line from the first Try on.
 type claim struct {
 	*entry
 	client  *Client
@@ -28,18 +28,21 @@ func (c *Client) Claim(r backend.Request, wake func()) driver.Claim {
 // Adopt implements driver.Mover.
 func (c *Client) Adopt(h backend.Handle, r backend.Request, wake func()) driver.Claim {
 	c.Claims.Add(1)
-	return &claim{&entry{id: rand.Text(), owner: r.Owner, mode: r.Mode, wake: wake}, c, r, h.ID}
+	e := &entry{id: rand.Text(), owner: r.Owner, mode: r.Mode, wake: wake}
+	return &claim{entry: e, client: c, request: r, adopts: h.ID}
 }
 
 // Secret implements driver.Mover.
 func (*Client) Secret(c driver.Claim) string { return c.(*claim).id }
 
+// makes reports whether the store is set to make the mistake m.
 func (c *claim) makes(m Mistake) bool { return c.client.Mistake == m }
 
+// owns reports whether e is the claim's entry, or the one that it takes over.
 func (c *claim) owns(e *entry) bool { return e == c.entry || e.id == c.adopts }
 
 func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
-	return ask(ctx, c.client, "Try", c.request.Name, func(l *lock) (driver.Turn, error) {
+	return query(ctx, c.client, "Try", c.request.Name, func(l *lock) (driver.Turn, error) {
 		place := c.enter(l)
 		if place < 0 {
 			return driver.Turn{}, backend.ErrLost
@@ -47,32 +50,38 @@ func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 		c.expires = time.Now().Add(c.request.TTL)
 		l.foreign = l.foreign && !c.makes(ForeignRemoved)
 		if c.token == 0 && c.mayHold(l, place) {
-			if c.token = c.client.draw(); c.makes(TokenOnArrival) {
+			c.token = c.client.nextToken()
+			if c.makes(TokenOnArrival) {
 				c.token = c.arrival
 			}
 		}
 		s := l.status()
-		again := cmp.Or(s.Remaining, l.line[0].left()) // the first in line may be dead
+		again := cmp.Or(s.Remaining, l.line[0].remaining()) // the first in line may be dead
 		if stay := c.client.Stay; c.token == 0 && stay > 0 {
-			c.expires, again = time.Now().Add(stay), min(again, stay/3)
+			c.expires = time.Now().Add(stay)
+			again = min(again, stay/3)
 		}
-		return driver.Turn{Token: c.token, Lasts: c.request.TTL, Again: again, Wait: backend.Wait{
-			Position: place - (len(l.line) - s.Waiting), Owner: s.Owner, Readers: s.Readers, Kept: s.Kept, Remaining: s.Remaining,
-		}}, nil
+		holders := len(l.line) - s.Waiting
+		w := backend.Wait{Position: place - holders, Owner: s.Owner, Readers: s.Readers, Kept: s.Kept, Remaining: s.Remaining}
+		return driver.Turn{Token: c.token, Lasts: c.request.TTL, Again: again, Wait: w}, nil
 	})
 }
 
-// enter returns the claim's index in the line, or -1 if its entry has ended.
+// enter returns the claim's index in the line, or -1 if its entry has ended. The first call adds the entry, or
+// puts it in the place of the one that the claim takes over.
 func (c *claim) enter(l *lock) int {
 	place := slices.IndexFunc(l.line, c.owns)
+	mayEnter := c.arrival == 0 || c.makes(PlaceRevived)
 	switch {
-	case place < 0 && c.adopts == "" && (c.arrival == 0 || c.makes(PlaceRevived)):
-		c.arrival, l.line = c.client.draw(), append(l.line, c.entry)
+	case place < 0 && c.adopts == "" && mayEnter:
+		c.arrival = c.client.nextToken()
+		l.line = append(l.line, c.entry)
 		return len(l.line) - 1
 	case place < 0 || l.line[place].broken:
 		return -1
 	case l.line[place] != c.entry:
-		l.line[place], c.token = c.entry, c.client.draw()
+		l.line[place] = c.entry
+		c.token = c.client.nextToken()
 		if c.makes(HandleTwice) {
 			c.id = c.adopts
 		}
@@ -80,22 +89,26 @@ func (c *claim) enter(l *lock) int {
 	return place
 }
 
+// mayHold reports whether nothing is in the way of the claim, which stands at index place.
 func (c *claim) mayHold(l *lock, place int) bool {
 	for i, e := range l.line {
 		ahead := i < place && !c.makes(ReadersPass)
 		if c.makes(LastFirst) {
 			ahead = i > place
 		}
-		if (ahead || e.token != 0) && (c.mode == backend.Exclusive || e.mode == backend.Exclusive) {
+		comesFirst := ahead || e.token != 0
+		conflicts := c.mode == backend.Exclusive || e.mode == backend.Exclusive
+		if comesFirst && conflicts {
 			return c.makes(HeldIgnored)
 		}
 	}
-	return !l.foreign && (l.kept == nil || c.makes(KeptIgnored))
+	kept := l.kept != nil && !c.makes(KeptIgnored)
+	return !l.foreign && !kept
 }
 
-// holding sends a request that needs the lease.
-func (c *claim) holding(ctx context.Context, request string, do func(*lock)) error {
-	return c.client.tell(ctx, request, c.request.Name, func(l *lock) error {
+// execIfHeld sends a request that needs the lease.
+func (c *claim) execIfHeld(ctx context.Context, request string, do func(*lock)) error {
+	return c.client.exec(ctx, request, c.request.Name, func(l *lock) error {
 		if c.broken || !slices.Contains(l.line, c.entry) {
 			return backend.ErrLost
 		}
@@ -105,12 +118,16 @@ func (c *claim) holding(ctx context.Context, request string, do func(*lock)) err
 }
 
 func (c *claim) Renew(ctx context.Context) (time.Duration, error) {
-	return c.request.TTL, c.holding(ctx, "Renew", func(*lock) { c.expires = time.Now().Add(c.request.TTL) })
+	return c.request.TTL, c.execIfHeld(ctx, "Renew", func(*lock) { c.expires = time.Now().Add(c.request.TTL) })
 }
 
 func (c *claim) Drop(ctx context.Context) error {
-	return c.client.tell(ctx, "Drop", c.request.Name, func(l *lock) error {
-		if c.token == 0 && c.makes(PlaceStays) || !l.remove(func(e *entry) bool { return c.owns(e) || c.makes(DropUnchecked) }) {
+	return c.client.exec(ctx, "Drop", c.request.Name, func(l *lock) error {
+		if c.token == 0 && c.makes(PlaceStays) {
+			return backend.ErrLost
+		}
+		removed := l.remove(func(e *entry) bool { return c.owns(e) || c.makes(DropUnchecked) })
+		if !removed {
 			return backend.ErrLost
 		}
 		return nil
@@ -118,17 +135,21 @@ func (c *claim) Drop(ctx context.Context) error {
 }
 
 func (c *claim) Keep(ctx context.Context, d time.Duration) error {
-	return c.holding(ctx, "Keep", func(l *lock) {
-		if l.kept = new(*c.entry); !c.makes(KeptForTheTTL) {
+	return c.execIfHeld(ctx, "Keep", func(l *lock) {
+		l.kept = new(*c.entry)
+		if !c.makes(KeptForTheTTL) {
 			l.kept.expires = time.Now().Add(d)
 		}
 	})
 }
 
 func (c *claim) Unkeep(ctx context.Context) error {
-	return c.client.tell(ctx, "Unkeep", c.request.Name, func(l *lock) error {
-		mine := l.kept != nil && l.kept.id == c.id || c.makes(UnkeepUnchecked)
-		if mine && (!c.makes(UnkeepNeedsLease) || slices.Contains(l.line, c.entry)) {
+	return c.client.exec(ctx, "Unkeep", c.request.Name, func(l *lock) error {
+		if c.makes(UnkeepNeedsLease) && !slices.Contains(l.line, c.entry) {
+			return nil
+		}
+		mine := l.kept != nil && l.kept.id == c.id
+		if mine || c.makes(UnkeepUnchecked) {
 			l.kept = nil
 			l.wake()
 		}

@@ -13,20 +13,20 @@ import (
 // Client is a driver.Store and a driver.Mover.
 type Client struct {
 	*Service
-	// Way carries a request, which is named as its method is. It may delay, skip or outlive
-	// arrive, which carries the request out.
+	// Way stands for the network. request is the name of the method, and arrive carries the request out. Way
+	// may delay the call of arrive, skip it, or return before it.
 	Way func(ctx context.Context, request string, arrive func() error) error
 	// Stay is how long a place in line lasts without a Try, or 0 for the TTL.
 	Stay time.Duration
-	// Claims counts those that have not been closed.
+	// Claims counts the claims that have not been closed.
 	Claims atomic.Int64
 }
 
-// ask sends a request about a name.
-func ask[R any](ctx context.Context, c *Client, request, name string, do func(*lock) (R, error)) (none R, _ error) {
+// query sends a request about a name through Way. do is the part that runs in the service.
+func query[R any](ctx context.Context, c *Client, request, name string, do func(*lock) (R, error)) (none R, _ error) {
 	var reply R
 	err := c.Way(ctx, request, func() (err error) {
-		c.with(name, func(l *lock) { reply, err = do(l) })
+		c.withLock(name, func(l *lock) { reply, err = do(l) })
 		return err
 	})
 	if err != nil {
@@ -35,9 +35,9 @@ func ask[R any](ctx context.Context, c *Client, request, name string, do func(*l
 	return reply, nil
 }
 
-// tell is ask without a reply.
-func (c *Client) tell(ctx context.Context, request, name string, do func(*lock) error) error {
-	_, err := ask(ctx, c, request, name, func(l *lock) (any, error) { return nil, do(l) })
+// exec is query without a reply.
+func (c *Client) exec(ctx context.Context, request, name string, do func(*lock) error) error {
+	_, err := query(ctx, c, request, name, func(l *lock) (any, error) { return nil, do(l) })
 	return err
 }
 
@@ -51,7 +51,7 @@ func (*Client) Limits() backend.Limits {
 
 // Inspect implements driver.Store.
 func (c *Client) Inspect(ctx context.Context, name string) (backend.Status, error) {
-	return ask(ctx, c, "Inspect", name, func(l *lock) (backend.Status, error) {
+	return query(ctx, c, "Inspect", name, func(l *lock) (backend.Status, error) {
 		s := l.status()
 		if c.Mistake == LineHidden {
 			s.Line = nil
@@ -66,10 +66,16 @@ func (c *Client) List(_ context.Context, match func(string) bool) (found []backe
 	names := slices.Collect(maps.Keys(c.locks))
 	c.mu.Unlock()
 	for _, name := range names {
-		c.with(name, func(l *lock) {
+		c.withLock(name, func(l *lock) {
 			s := l.status()
-			s.Name, s.Line, s.Waiting = name, nil, 0
-			if s.Held && (match(name) || c.Mistake == PatternIgnored) && (!s.Kept || c.Mistake != KeptUnlisted) {
+			s.Name = name
+			s.Line = nil
+			s.Waiting = 0
+			hidden := s.Kept && c.Mistake == KeptUnlisted
+			if !s.Held || hidden {
+				return
+			}
+			if match(name) || c.Mistake == PatternIgnored {
 				found = append(found, s)
 			}
 		})
@@ -79,7 +85,7 @@ func (c *Client) List(_ context.Context, match func(string) bool) (found []backe
 
 // Break implements driver.Store.
 func (c *Client) Break(ctx context.Context, name string, now bool) error {
-	return c.tell(ctx, "Break", name, func(l *lock) error {
+	return c.exec(ctx, "Break", name, func(l *lock) error {
 		if c.Mistake != KeptUnbreakable {
 			l.kept = nil
 		}

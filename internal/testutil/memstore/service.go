@@ -29,18 +29,21 @@ type lock struct {
 
 // entry is a lease, or a place in line while it has no token.
 type entry struct {
-	id, owner      string
-	mode           backend.Mode
-	arrival, token fence.Token
-	expires        time.Time
-	broken         bool
-	wake           func()
+	id    string
+	owner string
+	mode  backend.Mode
+	// arrival is a token that is drawn when the entry joins the line, and 0 before.
+	arrival fence.Token
+	token   fence.Token
+	expires time.Time
+	broken  bool
+	wake    func()
 }
 
-func (e *entry) left() time.Duration { return time.Until(e.expires) }
+func (e *entry) remaining() time.Duration { return time.Until(e.expires) }
 
-// with runs do on what has not expired of a name.
-func (s *Service) with(name string, do func(*lock)) {
+// withLock removes the expired entries of a name, and then runs do on its lock, with mu held.
+func (s *Service) withLock(name string, do func(*lock)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.locks == nil {
@@ -51,15 +54,15 @@ func (s *Service) with(name string, do func(*lock)) {
 		l = &lock{}
 		s.locks[name] = l
 	}
-	l.remove(func(e *entry) bool { return e.left() <= 0 })
-	if l.kept != nil && l.kept.left() <= 0 {
+	l.remove(func(e *entry) bool { return e.remaining() <= 0 })
+	if l.kept != nil && l.kept.remaining() <= 0 {
 		l.kept = nil
 	}
 	do(l)
 }
 
-// draw returns a new token. mu is held.
-func (s *Service) draw() fence.Token {
+// nextToken returns a new token. mu is held.
+func (s *Service) nextToken() fence.Token {
 	if s.Mistake == TokenReused {
 		return 1
 	}
@@ -85,21 +88,28 @@ func (l *lock) wake() {
 
 func (l *lock) status() backend.Status {
 	s := backend.Status{Held: l.foreign, Foreign: l.foreign}
-	alone := func(e *entry) {
-		s.Held, s.Owner, s.Token, s.Broken, s.Remaining = true, e.owner, e.token, e.broken, e.left()
+	setHolder := func(e *entry) {
+		s.Held = true
+		s.Owner = e.owner
+		s.Token = e.token
+		s.Broken = e.broken
+		s.Remaining = e.remaining()
 	}
 	for _, e := range l.line {
 		switch {
 		case e.token == 0:
 			s.Line = append(s.Line, backend.Waiter{Owner: e.owner, Mode: e.mode})
 		case e.mode == backend.Shared:
-			s.Held, s.Readers, s.Remaining = true, s.Readers+1, max(s.Remaining, e.left())
+			s.Held = true
+			s.Readers = s.Readers + 1
+			s.Remaining = max(s.Remaining, e.remaining())
 		default:
-			alone(e)
+			setHolder(e)
 		}
 	}
-	if s.Kept = !s.Held && l.kept != nil; s.Kept {
-		alone(l.kept)
+	s.Kept = !s.Held && l.kept != nil
+	if s.Kept {
+		setHolder(l.kept)
 	}
 	s.Waiting = len(s.Line)
 	return s
@@ -107,13 +117,13 @@ func (l *lock) status() backend.Status {
 
 // Entries counts the leases and places of a name.
 func (s *Service) Entries(name string) (n int) {
-	s.with(name, func(l *lock) { n = len(l.line) })
+	s.withLock(name, func(l *lock) { n = len(l.line) })
 	return n
 }
 
 // EndSessions removes the leases and places of a name.
 func (s *Service) EndSessions(name string) {
-	s.with(name, func(l *lock) {
+	s.withLock(name, func(l *lock) {
 		if s.Mistake != EndUnheard {
 			l.wake()
 		}
@@ -123,9 +133,12 @@ func (s *Service) EndSessions(name string) {
 
 // SetForeign says whether another program has the name, and returns whether one had it.
 func (s *Service) SetForeign(name string, foreign bool) (was bool) {
-	s.with(name, func(l *lock) { was, l.foreign = l.foreign, foreign })
+	s.withLock(name, func(l *lock) {
+		was = l.foreign
+		l.foreign = foreign
+	})
 	return was
 }
 
 // Wake wakes all claims of a name for no reason.
-func (s *Service) Wake(name string) { s.with(name, (*lock).wake) }
+func (s *Service) Wake(name string) { s.withLock(name, (*lock).wake) }
