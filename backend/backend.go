@@ -112,7 +112,7 @@ type Wait struct {
 	// Readers is how many hold the name together, as far as any node knows. Then Owner is
 	// empty. It is 0 if one holder has the name alone, or if that is unknown.
 	Readers int
-	// Kept tells that the holder has ended, and the name is kept for Remaining.
+	// Kept reports that the holder has ended, and the name is kept for Remaining.
 	Kept bool
 	// Remaining is how long the holder's lease lasts unless it is renewed, 0 if unknown.
 	Remaining time.Duration
@@ -127,13 +127,13 @@ type Wait struct {
 // StopRenewal or its loss.
 type Lease interface {
 	Token() fence.Token
-	// TokenByClock tells that the order of the token, among those of before some
+	// TokenByClock reports that the order of the token, among those of before some
 	// loss, rests on the clock of a node that had lost its counters.
 	TokenByClock() bool
 	// Deadline is the end of the validity, as a time with a monotonic reading.
 	// It moves with each extension.
 	Deadline() time.Time
-	// Extend prolongs the lease now. A lease that is lost stays lost.
+	// Extend extends the lease now. A lease that is lost stays lost.
 	Extend(ctx context.Context) error
 	// StopRenewal ends the renewal for good: the lease ends by its deadline,
 	// which only Extend moves from then on.
@@ -159,7 +159,7 @@ type Status struct {
 	// Held reports whether one holder has a quorum.
 	Held bool
 	// Partial reports that some nodes have the name, but no holder has a quorum. It is an
-	// attempt under way, or what was left of one. Or it is a holder whose other nodes do
+	// attempt in progress, or what was left of one. Or it is a holder whose other nodes do
 	// not answer. The fields below then describe the one that has the most nodes.
 	Partial bool
 	// Foreign reports that the holder does not use this library.

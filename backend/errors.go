@@ -71,7 +71,7 @@ type Vote struct {
 	Owner     string
 	Readers   int
 	Remaining time.Duration
-	// Kept tells that the holder has ended, and the node keeps the name.
+	// Kept reports that the holder has ended, and the node keeps the name.
 	Kept bool
 	// Err says more about a vote that was not granted, and may be nil.
 	Err error
@@ -117,7 +117,7 @@ type QuorumError struct {
 	// Reasons are the sentinels, and whatever else ended the operation, such
 	// as the caller's context.Canceled. errors.Is finds all of them.
 	Reasons []error
-	// MayRemain tells that some node may still hold a key of the caller. Votes cannot tell
+	// MayRemain reports that some node may still hold a key of the caller. Votes cannot tell
 	// that: an earlier round may not be undone yet.
 	MayRemain bool
 	// Store is the kind of a store that is consistent by itself, such as "PostgreSQL", and empty for
@@ -171,7 +171,8 @@ func (e *QuorumError) quorumText() string {
 			granted++
 		}
 	}
-	if len(votes) == 0 || granted >= e.Need && !errors.Is(e, ErrNoQuorum) {
+	hadQuorum := granted >= e.Need && !errors.Is(e, ErrNoQuorum)
+	if len(votes) == 0 || hadQuorum {
 		return ""
 	}
 	return fmt.Sprintf(": %d of %d nodes granted, need %d (%s)", granted, len(votes), e.Need, strings.Join(votes, "; "))
@@ -181,10 +182,10 @@ func (e *QuorumError) quorumText() string {
 // in Votes: a node's timeout is not the caller's DeadlineExceeded.
 func (e *QuorumError) Unwrap() []error { return e.Reasons }
 
-// MayBeHeld tells whether, after err, some node may still hold a key of the
+// MayBeHeld reports whether, after err, some node may still hold a key of the
 // caller: because a release was not confirmed by a quorum, or because an
 // acquire that failed is still being undone. Such a key goes with its TTL at
-// the latest. Of an error about several names it tells whether one may be held:
+// the latest. Of an error about several names it reports whether one may be held:
 // errors.As would stop at the first.
 func MayBeHeld(err error) bool {
 	switch e := err.(type) {

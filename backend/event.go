@@ -34,7 +34,7 @@ const (
 	// another Took; Err is an ErrQuarantined that says more.
 	EventNodeQuarantined EventKind = "node quarantined"
 	// EventNodeLifted: the quarantine of a node is over, and it votes again. Err,
-	// if any, tells that its counters now rest on its clock.
+	// if any, says that its counters now rest on its clock.
 	EventNodeLifted EventKind = "node lifted"
 	// EventNodeRefused: a node does not vote; Err says why: an ErrMismatch, an
 	// *UnfitError, a *ClockError, or that it has an outdated configuration.

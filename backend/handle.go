@@ -15,7 +15,7 @@ type Handle struct {
 	ID string `json:"i"`
 	// Token of the lease.
 	Token uint64 `json:"t"`
-	// Shared tells that it is held together with others.
+	// Shared is set if the lease is held together with others.
 	Shared bool `json:"s,omitempty"`
 	// Owner is the owner label. A Locker fills it in; a Backend leaves it empty.
 	Owner string `json:"o,omitempty"`

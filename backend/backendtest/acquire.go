@@ -23,7 +23,7 @@ func exclusion(f *fixture) {
 		inside, counter atomic.Int64
 		last            atomic.Uint64
 	)
-	ctx, cancel := context.WithTimeout(f.Context(), 4*patience)
+	ctx, cancel := context.WithTimeout(f.Context(), 4*eventuallyTimeout)
 	defer cancel()
 	section := func(h *holder) {
 		if inside.Add(1) != 1 {
@@ -173,7 +173,7 @@ func deadContext(f *fixture) {
 func cancelAtAnyInstant(f *fixture) {
 	const steps = 12
 	a, b := f.client(), f.client()
-	r, span := f.request(f.lasting()), patience
+	r, span := f.request(f.lasting()), eventuallyTimeout
 	for range 3 { // the first has to connect
 		begin := time.Now()
 		f.mustRelease(f.must(b, r))
@@ -204,11 +204,11 @@ func cancelAtAnyInstant(f *fixture) {
 }
 
 // wantFree demands that nothing of an attempt that failed stays behind. Its
-// undo may still be under way.
+// undo may still be in progress.
 func (f *fixture) wantFree(b backend.Backend) {
 	f.Helper()
 	r := f.request(f.lasting())
-	r.Wait = patience / 2
+	r.Wait = eventuallyTimeout / 2
 	f.mustRelease(f.must(b, r))
 	f.wantNoEntries()
 }
@@ -270,12 +270,12 @@ func (w *waiter) holder(f *fixture) *holder {
 // result waits for the Acquire to return.
 func (w *waiter) result(f *fixture) outcome {
 	f.Helper()
-	give := time.NewTimer(patience)
+	give := time.NewTimer(eventuallyTimeout)
 	defer give.Stop()
 	select {
 	case <-w.done:
 	case <-give.C:
-		f.Fatalf("Acquire did not return within %v", patience)
+		f.Fatalf("Acquire did not return within %v", eventuallyTimeout)
 	}
 	return w.outcome
 }

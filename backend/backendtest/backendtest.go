@@ -64,7 +64,7 @@ type Harness struct {
 	// EndSessions ends the sessions or entries of a name behind the clients' backs: first those of
 	// the waiters, then that of the holder.
 	EndSessions func(t *testing.T, name string)
-	// Sessions tells that holder and waiters then get ErrLost at once. Otherwise the holder gets
+	// Sessions means that holder and waiters then get ErrLost at once. Otherwise the holder gets
 	// it with its next extension, and a waiter may go on.
 	Sessions bool
 	// Plant puts an entry of another program at a free name. remove takes it away, and fails t
@@ -73,13 +73,13 @@ type Harness struct {
 	// Dial is Open for a client with an Observer, which may be nil, and a network of its own. Load,
 	// outages and events are judged only with it.
 	Dial func(t *testing.T, observer func(backend.Event)) (backend.Backend, Network)
-	// DeadWaitersStay tells that a waiter which has died keeps its place, and then the name, for its
+	// DeadWaitersStay means that a waiter which has died keeps its place, and then the name, for its
 	// TTL. Otherwise it must be passed over within seconds.
 	DeadWaitersStay bool
 }
 
-// abreast is how many cases run at a time. They mostly wait, so the number of cores is no measure.
-const abreast = 8
+// maxParallelCases is how many cases run at a time. They mostly wait, so the number of cores is no measure.
+const maxParallelCases = 8
 
 // crowdCase runs last and alone. It may take the processor from the short leases of other cases.
 const crowdCase = "CrowdBesideLeases"
@@ -89,7 +89,7 @@ func Run(t *testing.T, h Harness) {
 	t.Helper()
 	var (
 		wg      sync.WaitGroup
-		running = make(chan struct{}, abreast)
+		running = make(chan struct{}, maxParallelCases)
 		mu      sync.Mutex // guards skipped
 		skipped = make(map[string][]string)
 	)

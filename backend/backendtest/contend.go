@@ -94,18 +94,21 @@ func (c *contest) enter(h *holder, mode backend.Mode) bool {
 		return false
 	}
 	for other, its := range c.inside {
-		if (mode == writer || its == writer) && now.Before(other.Deadline()) {
+		conflicts := mode == writer || its == writer
+		if conflicts && now.Before(other.Deadline()) {
 			c.Errorf("two holders at once, with tokens %d and %d", other.Token(), h.Token())
 		}
 	}
 	floor := c.written
 	if mode == writer {
-		floor, c.written = c.highest, h.Token()
+		floor = c.highest
+		c.written = h.Token()
 	}
 	if h.Token() <= floor {
 		c.Errorf("token %d came after %d", h.Token(), floor)
 	}
-	c.inside[h], c.highest = mode, max(c.highest, h.Token())
+	c.inside[h] = mode
+	c.highest = max(c.highest, h.Token())
 	return true
 }
 
@@ -121,13 +124,15 @@ func (c *contest) progress() {
 	begin := time.Now()
 	for i, who := range c.contenders {
 		// The first of two turns may have been granted before the call.
-		for goal := who.turns.Load() + 2; who.turns.Load() < goal; time.Sleep(10 * time.Millisecond) {
+		goal := who.turns.Load() + 2
+		for who.turns.Load() < goal {
 			if c.Failed() {
 				c.FailNow()
 			}
 			if time.Since(begin) > time.Minute {
 				c.Fatalf("client %d makes no progress, and last waited for %+v", i, who.obstacle.Load())
 			}
+			time.Sleep(10 * time.Millisecond)
 		}
 	}
 }

@@ -12,10 +12,10 @@ import (
 	"example.com/redlock/backend"
 )
 
-// patience is how long a case waits for something that must happen. A backend
+// eventuallyTimeout is how long a case waits for something that must happen. A backend
 // that works needs a fraction of it; only a broken one, or a machine that
 // stands still, uses it up.
-const patience = 15 * time.Second
+const eventuallyTimeout = 15 * time.Second
 
 // promptly is how soon a call must return that was told to stop. It is long
 // against any backend's round trip and short against the leases in its way.
@@ -73,7 +73,7 @@ func (f *fixture) adopt(b backend.Backend) backend.Backend {
 	}
 	f.limits = b.Limits()
 	f.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), eventuallyTimeout)
 		defer cancel()
 		if err := b.Close(ctx); err != nil && !errors.Is(err, backend.ErrClosed) {
 			f.Errorf("Close: %v", err)
@@ -151,7 +151,7 @@ func (f *fixture) watch(r backend.Request,
 // must is acquire for a lease that has to be had.
 func (f *fixture) must(b backend.Backend, r backend.Request) *holder {
 	f.Helper()
-	ctx, cancel := context.WithTimeout(f.Context(), patience)
+	ctx, cancel := context.WithTimeout(f.Context(), eventuallyTimeout)
 	defer cancel()
 	h, err := f.acquire(ctx, b, r)
 	if err != nil {
@@ -252,8 +252,8 @@ func (f *fixture) eventually(what string, cond func() bool) {
 	f.Helper()
 	for begin := time.Now(); !cond(); {
 		waited := time.Since(begin)
-		if waited > patience {
-			f.Fatalf("not within %v: %s", patience, what)
+		if waited > eventuallyTimeout {
+			f.Fatalf("not within %v: %s", eventuallyTimeout, what)
 		}
 		time.Sleep(5*time.Millisecond + waited/16)
 	}

@@ -105,7 +105,8 @@ func keptIsSeen(f *fixture) {
 		s = f.mustInspect(b)
 		return s.Held && s.Kept
 	})
-	if s.Owner != r.Owner || s.Token != 0 && s.Token != h.Token() {
+	wrongToken := s.Token != 0 && s.Token != h.Token()
+	if s.Owner != r.Owner || wrongToken {
 		f.Errorf("Inspect of a name that %q had with token %d: %+v", r.Owner, h.Token(), s)
 	}
 	if s.Remaining < d-time.Since(begin)-promptly || s.Remaining > d+promptly {

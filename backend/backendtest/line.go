@@ -25,7 +25,8 @@ func (l *line) join(ctx context.Context, modes ...backend.Mode) {
 	l.Helper()
 	for _, mode := range modes {
 		place, r := len(l.waiters), l.request(l.lasting())
-		r.Mode, r.Owner = mode, fmt.Sprint("waiter ", place)
+		r.Mode = mode
+		r.Owner = fmt.Sprint("waiter ", place)
 		b := l.clients[place%len(l.clients)]
 		l.waiters = append(l.waiters, l.wait(ctx, b, r))
 		l.eventually("Inspect has "+r.Owner+" at the end of the line", func() bool {

@@ -11,8 +11,8 @@ import (
 	"example.com/redlock/backend"
 )
 
-// sideBySide runs do for 0 to n-1, on so many goroutines at most.
-func sideBySide(n, goroutines int, do func(int)) {
+// parallel runs do for 0 to n-1, on so many goroutines at most.
+func parallel(n, goroutines int, do func(int)) {
 	var next atomic.Int64
 	var all sync.WaitGroup
 	for range min(n, goroutines) {
@@ -25,8 +25,8 @@ func sideBySide(n, goroutines int, do func(int)) {
 	all.Wait()
 }
 
-// herd is many leases of one client.
-type herd struct {
+// leaseGroup is many leases of one client.
+type leaseGroup struct {
 	f      *fixture
 	leases []backend.Lease
 
@@ -37,12 +37,13 @@ type herd struct {
 }
 
 // holdMany takes n leases on names that begin with the fixture's.
-func (f *fixture) holdMany(b backend.Backend, n int, ttl time.Duration) *herd {
+func (f *fixture) holdMany(b backend.Backend, n int, ttl time.Duration) *leaseGroup {
 	f.Helper()
-	h := &herd{f: f, leases: make([]backend.Lease, n), lostAt: make(map[int]time.Time)}
+	h := &leaseGroup{f: f, leases: make([]backend.Lease, n), lostAt: make(map[int]time.Time)}
 	h.each("Acquire", 256, func(i int) (err error) {
 		r := f.request(ttl)
-		r.Name, r.Lost = fmt.Sprint(f.name, "/", ttl.Milliseconds(), "/", i), func(err error) { h.lose(i, err) }
+		r.Name = fmt.Sprint(f.name, "/", ttl.Milliseconds(), "/", i)
+		r.Lost = func(err error) { h.lose(i, err) }
 		h.leases[i], err = b.Acquire(f.Context(), r)
 		return err
 	})
@@ -50,10 +51,10 @@ func (f *fixture) holdMany(b backend.Backend, n int, ttl time.Duration) *herd {
 }
 
 // each demands that call succeeds for all leases.
-func (h *herd) each(what string, goroutines int, call func(int) error) {
+func (h *leaseGroup) each(what string, goroutines int, call func(int) error) {
 	h.f.Helper()
 	var first atomic.Pointer[error]
-	sideBySide(len(h.leases), goroutines, func(i int) {
+	parallel(len(h.leases), goroutines, func(i int) {
 		if first.Load() != nil {
 			return
 		}
@@ -66,7 +67,7 @@ func (h *herd) each(what string, goroutines int, call func(int) error) {
 	}
 }
 
-func (h *herd) lose(i int, err error) {
+func (h *leaseGroup) lose(i int, err error) {
 	now := time.Now()
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -76,13 +77,13 @@ func (h *herd) lose(i int, err error) {
 	}
 }
 
-func (h *herd) losses() (n int, why error) {
+func (h *leaseGroup) losses() (n int, why error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return len(h.lostAt), h.why
 }
 
-func (h *herd) wantNoLoss() {
+func (h *leaseGroup) wantNoLoss() {
 	h.f.Helper()
 	if n, why := h.losses(); n > 0 {
 		h.f.Fatalf("%d of %d leases were lost, the first with: %v", n, len(h.leases), why)
@@ -90,7 +91,7 @@ func (h *herd) wantNoLoss() {
 }
 
 // wantLostInTime waits for the loss of all, and returns how long after its deadline the latest was told.
-func (h *herd) wantLostInTime(slack time.Duration) (worst time.Duration) {
+func (h *leaseGroup) wantLostInTime(slack time.Duration) (worst time.Duration) {
 	h.f.Helper()
 	h.f.eventually("all leases are lost", func() bool {
 		n, _ := h.losses()
@@ -108,7 +109,7 @@ func (h *herd) wantLostInTime(slack time.Duration) (worst time.Duration) {
 }
 
 // release gives all back as Locker.Close does, 1024 at a time.
-func (h *herd) release() {
+func (h *leaseGroup) release() {
 	h.f.Helper()
 	h.each("Release", 1024, func(i int) error { return h.leases[i].Release(h.f.Context()) })
 }
@@ -119,10 +120,11 @@ func (f *fixture) crowd(b backend.Backend, callers int, lasts time.Duration) (lo
 	ctx, cancel := context.WithTimeout(f.Context(), lasts)
 	defer cancel()
 	var had, failed atomic.Int64
-	sideBySide(callers, callers, func(caller int) {
+	parallel(callers, callers, func(caller int) {
 		for i := 0; ctx.Err() == nil; i++ {
 			r := f.request(f.within(10 * time.Second))
-			r.Name, r.NoWait = fmt.Sprint(f.name, "/caller/", caller, "/", i), true
+			r.Name = fmt.Sprint(f.name, "/caller/", caller, "/", i)
+			r.NoWait = true
 			l, err := b.Acquire(ctx, r)
 			if err == nil {
 				had.Add(1)

@@ -16,8 +16,8 @@ func goroutine() string {
 	return string(header)
 }
 
-// witness is an Observer that notes the events of one name, by the goroutine that they come from.
-type witness struct {
+// eventRecorder is an Observer that notes the events of one name, by the goroutine that they come from.
+type eventRecorder struct {
 	name, caller string
 	// stuck blocks the events that come from other goroutines, until it is closed.
 	stuck chan struct{}
@@ -26,7 +26,7 @@ type witness struct {
 	inCall, apart []backend.EventKind
 }
 
-func (w *witness) observe(e backend.Event) {
+func (w *eventRecorder) observe(e backend.Event) {
 	kinds := &w.inCall
 	if goroutine() != w.caller {
 		kinds = &w.apart
@@ -40,7 +40,7 @@ func (w *witness) observe(e backend.Event) {
 }
 
 // heard returns the events so far. Repeats count once.
-func (w *witness) heard() (inCall, apart []backend.EventKind) {
+func (w *eventRecorder) heard() (inCall, apart []backend.EventKind) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Compact(slices.Clone(w.inCall)), slices.Compact(slices.Clone(w.apart))
@@ -49,7 +49,7 @@ func (w *witness) heard() (inCall, apart []backend.EventKind) {
 // observerPromise demands what redlock.Observer promises. The events of a call come from its
 // goroutine. The others come in order from elsewhere, and hold up no lease if the Observer blocks.
 func observerPromise(f *fixture) {
-	w := &witness{name: f.name, caller: goroutine(), stuck: make(chan struct{})}
+	w := &eventRecorder{name: f.name, caller: goroutine(), stuck: make(chan struct{})}
 	unstick := sync.OnceFunc(func() { close(w.stuck) })
 	defer unstick()
 	b := f.dial(w.observe)

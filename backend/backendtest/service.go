@@ -144,7 +144,8 @@ func badArguments(f *fixture) {
 		f.limits.MinTTL + time.Microsecond,
 	} {
 		r := f.try()
-		r.TTL, r.MinValidity = ttl, 0
+		r.TTL = ttl
+		r.MinValidity = 0
 		_, err := f.acquire(f.Context(), a, r)
 		f.wantErr("Acquire with TTL "+ttl.String(), err, backend.ErrBadOption)
 	}
@@ -306,7 +307,8 @@ func (f *fixture) wantList(b backend.Backend, pattern string, want map[string]*h
 			continue
 		}
 		last = s.Name
-		if s.Owner == "" || s.Remaining <= 0 || s.Token != 0 && s.Token != h.Token() {
+		wrongToken := s.Token != 0 && s.Token != h.Token()
+		if s.Owner == "" || s.Remaining <= 0 || wrongToken {
 			f.Errorf("List(%q) says of a lease with token %d: %+v", pattern, h.Token(), s)
 		}
 	}
@@ -361,7 +363,7 @@ func doctor(f *fixture) {
 
 func (f *fixture) mustClose(b backend.Backend) {
 	f.Helper()
-	ctx, cancel := context.WithTimeout(f.Context(), patience)
+	ctx, cancel := context.WithTimeout(f.Context(), eventuallyTimeout)
 	defer cancel()
 	if err := b.Close(ctx); err != nil {
 		f.Fatalf("Close: %v", err)

@@ -21,7 +21,7 @@ const (
 // Soak needs Harness.Dial, a few minutes, and a machine that does nothing else. go test -v shows the figures.
 func Soak(t *testing.T, h Harness) {
 	t.Helper()
-	soak := func(name string, run func(*fixture, remote, *herd)) {
+	soak := func(name string, run func(*fixture, remote, *leaseGroup)) {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, h)
 			b := f.dial(nil)
@@ -29,7 +29,7 @@ func Soak(t *testing.T, h Harness) {
 			run(f, b, f.holdMany(b, soakLeases, f.within(soakTTL)))
 		})
 	}
-	soak("Crowd", func(f *fixture, b remote, held *herd) {
+	soak("Crowd", func(f *fixture, b remote, held *leaseGroup) {
 		locks, outages := f.crowd(b, soakCallers, time.Minute)
 		held.wantNoLoss()
 		if locks == 0 || outages > 0 {
@@ -43,7 +43,7 @@ func Soak(t *testing.T, h Harness) {
 		"Refusing": func(b remote) { b.setDown(true) },
 		"Silent":   func(b remote) { b.SetSilent(true) },
 	} {
-		soak(name, func(f *fixture, b remote, held *herd) {
+		soak(name, func(f *fixture, b remote, held *leaseGroup) {
 			held.wantNoLoss()
 			cut(b)
 			f.crowd(b, soakCallers, soakTTL)
