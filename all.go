@@ -27,7 +27,7 @@ type Leases struct {
 	maxHold *time.Timer
 }
 
-// maxNames bounds a set: it is given back at once, not in turns, and the first
+// maxNames bounds a set: it is released at once, not in turns, and the first
 // name of a long list is kept from others while all the rest are taken.
 const maxNames = 1024
 
@@ -70,11 +70,11 @@ func (lk *Locker) AcquireAll(ctx context.Context, names []string, o *AcquireOpti
 			each(s.members, func(l *Lease) error { return l.Release(ctx) })
 		}
 	}()
-	failed := s.takeAll(ctx, requests)
+	failed := s.acquireEach(ctx, requests)
 	returned = true
 	if failed == nil {
 		failed = lk.keep(ctx, s.members, o.minHold(), func() []NameError {
-			if failed := freshen(ctx, s.members, requests[0]); failed != nil {
+			if failed := extendShort(ctx, s.members, requests[0]); failed != nil {
 				return failed
 			}
 			s.hold(maxHold, requests[0].NoRenew)
@@ -89,12 +89,12 @@ func (lk *Locker) AcquireAll(ctx context.Context, names []string, o *AcquireOpti
 	return nil, leasesError("acquire", failed)
 }
 
-// requestAll checks names and o and turns them into what a backend is asked,
-// without repetitions and in order. Who waits for a name then holds only smaller
-// ones, and if its holder waits as well, it is for a larger one: along a chain of
-// waits the names only grow, and it cannot close (Havender, "Avoiding Deadlock in
-// Multitasking Systems", 1968). To give all back and try again instead would need
-// no order, but two callers could disturb each other for ever.
+// requestAll checks names and o, and returns one request for each name, sorted and without repetitions.
+//
+// The order prevents deadlocks. A caller that waits for a name holds only smaller ones. If the holder of that
+// name waits too, it waits for a larger one. So the names grow along a chain of waits, and the chain cannot
+// close (Havender, "Avoiding Deadlock in Multitasking Systems", 1968). Releasing everything and trying again
+// would need no order, but two callers could then disturb each other for ever.
 func (lk *Locker) requestAll(names []string, o *AcquireOptions) ([]backend.Request, time.Duration, error) {
 	names = slices.Clone(names)
 	slices.Sort(names)
@@ -106,20 +106,20 @@ func (lk *Locker) requestAll(names []string, o *AcquireOptions) ([]backend.Reque
 	var maxHold time.Duration
 	for i, name := range names {
 		var err error
-		if requests[i], maxHold, err = lk.request(name, o, false); err != nil {
+		requests[i], maxHold, err = lk.request(name, o, false)
+		if err != nil {
 			return nil, 0, err
 		}
 	}
 	return requests, maxHold, nil
 }
 
-// lastTry is for how long a name is tried whose turn comes when the wait is over. Else only
-// ConnectWait would bound that, while no quorum answers.
-const lastTry = time.Second
+// lastTryTimeout bounds the try for a name whose turn comes when the wait is over. Without it, only ConnectWait would
+// bound that try while no quorum answers.
+const lastTryTimeout = time.Second
 
-// takeAll takes one after the other, until one fails. A set that is lost, or ended
-// by Close, takes no more.
-func (s *Leases) takeAll(ctx context.Context, requests []backend.Request) []NameError {
+// acquireEach acquires one name after the other, until one fails. It stops if the set is lost, or ended by Close.
+func (s *Leases) acquireEach(ctx context.Context, requests []backend.Request) []NameError {
 	wait, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stop := context.AfterFunc(s.ctx, func() { cancel(context.Cause(s.ctx)) })
@@ -132,11 +132,12 @@ func (s *Leases) takeAll(ctx context.Context, requests []backend.Request) []Name
 		if r.Wait > 0 {
 			r.Wait -= time.Since(begun)
 			if r.Wait <= 0 {
-				r.NoWait, r.Wait = true, lastTry
+				r.NoWait = true
+				r.Wait = lastTryTimeout
 			}
 		}
 		member := &Lease{locker: s.locker, name: r.Name, ctx: s.ctx, cancel: s.cancel}
-		l, err := s.locker.takeNew(wait, member, r, maxHold)
+		l, err := s.locker.acquireNew(wait, member, r, maxHold)
 		if err == nil {
 			s.members = append(s.members, l)
 		}
@@ -150,12 +151,12 @@ func (s *Leases) takeAll(ctx context.Context, requests []backend.Request) []Name
 	return nil
 }
 
-// errGivenUp is why a name was not waited for any longer, or is given back.
+// errGivenUp is why a name was not waited for any longer, or is released.
 var errGivenUp = errors.New("given up, because one of the names was lost")
 
-// givenUp is what failed for name, if a loss has ended the set, and nil otherwise.
-// The wait for it was ended by us then: a Canceled that a backend makes of that,
-// err, would pass for the caller's.
+// givenUp returns the failure of name if a loss has ended the set, and nil otherwise. We have cancelled the
+// wait ourselves then. The backend's error, err, is not passed on: its context.Canceled would look like the
+// caller's.
 func (s *Leases) givenUp(name string, err error) []NameError {
 	if !errors.Is(context.Cause(s.ctx), ErrLost) {
 		return nil
@@ -165,9 +166,9 @@ func (s *Leases) givenUp(name string, err error) []NameError {
 	}}}
 }
 
-// freshen extends the leases that have too little left: those that were taken first
-// are somewhere between two renewals. If the set is not renewed, nothing prolongs them later.
-func freshen(ctx context.Context, leases []*Lease, r backend.Request) []NameError {
+// extendShort extends the leases that have too little left: those that were taken first
+// are somewhere between two renewals. If the set is not renewed, nothing extends them later.
+func extendShort(ctx context.Context, leases []*Lease, r backend.Request) []NameError {
 	least := r.MinValidity
 	if r.NoRenew {
 		least = max(least, r.TTL/2)
@@ -191,7 +192,7 @@ func freshen(ctx context.Context, leases []*Lease, r backend.Request) []NameErro
 	})
 }
 
-// hold begins the life of the set.
+// hold applies NoRenew and MaxHold to a set whose names are all held.
 func (s *Leases) hold(maxHold time.Duration, noRenew bool) {
 	if noRenew {
 		s.stopRenewal()
@@ -199,7 +200,7 @@ func (s *Leases) hold(maxHold time.Duration, noRenew bool) {
 	if maxHold > 0 {
 		s.maxHold = time.AfterFunc(maxHold, s.reachMaxHold)
 	}
-	context.AfterFunc(s.ctx, s.ended)
+	context.AfterFunc(s.ctx, s.onEnd)
 }
 
 func (s *Leases) reachMaxHold() {
@@ -207,10 +208,9 @@ func (s *Leases) reachMaxHold() {
 	s.cancel(ErrMaxHold)
 }
 
-// ended runs when the context has. If one name was lost, the others are of no
-// more use, but whoever worked under them may not have noticed yet: they are left
-// to end with their TTL, unless Release comes first.
-func (s *Leases) ended() {
+// onEnd runs when the set's context has ended. If one name was lost, the others are of no more use. But the
+// work under them may not have noticed yet, so they are left to expire, unless Release comes first.
+func (s *Leases) onEnd() {
 	if s.maxHold != nil {
 		s.maxHold.Stop()
 	}
@@ -292,8 +292,7 @@ func (s *Leases) Release(ctx context.Context) error {
 	return leasesError("release", each(s.members, func(l *Lease) error { return l.Release(ctx) }))
 }
 
-// each calls f for the given leases, side by side, and returns in their order
-// what failed.
+// each calls f for all leases in parallel, and returns the failures in the order of leases.
 func each(leases []*Lease, f func(*Lease) error) []NameError {
 	errs := make([]error, len(leases))
 	var wg sync.WaitGroup

@@ -87,12 +87,12 @@ func (l *Lease) Extend(ctx context.Context) error {
 	if ctx.Err() != nil { // err may have its cause, which may be the loss of another lease
 		return err
 	}
-	return l.heard(err)
+	return l.endIfLost(err)
 }
 
-// heard ends the context if err says that the lease is lost: the backend tells so, too, but
-// perhaps from another goroutine, and whoever has read err must not find the context alive.
-func (l *Lease) heard(err error) error {
+// endIfLost returns err, and ends the context if err says that the lease is lost. The backend reports the loss
+// too, but perhaps on another goroutine. A caller that has seen err must not find the context alive.
+func (l *Lease) endIfLost(err error) error {
 	if errors.Is(err, ErrLost) {
 		l.lost(err)
 	}
@@ -119,7 +119,7 @@ func (l *Lease) Release(ctx context.Context) error {
 func (l *Lease) Handle() (string, error) {
 	handle, err := l.held.Handle()
 	if err != nil {
-		return "", l.heard(err)
+		return "", l.endIfLost(err)
 	}
 	l.end(ErrReleased)
 	l.locker.forget(l)
@@ -137,7 +137,7 @@ func (l *Lease) end(cause error) {
 	l.cancel(cause)
 }
 
-// lost is told by the backend that the lease has ended by itself.
+// lost is called by the backend when the lease has ended by itself.
 func (l *Lease) lost(err error) {
 	l.mu.Lock()
 	if l.maxHold != nil {
@@ -150,7 +150,7 @@ func (l *Lease) lost(err error) {
 
 func (l *Lease) reachMaxHold() {
 	// Renewal ends first: a context that says ErrMaxHold must not belong to a
-	// lease that is still being prolonged.
+	// lease that is still being renewed.
 	l.held.StopRenewal()
 	l.end(ErrMaxHold)
 }

@@ -94,7 +94,7 @@ func (lk *Locker) acquire(ctx context.Context, name string, o *AcquireOptions, t
 	if err != nil {
 		return nil, err
 	}
-	l, err := lk.takeNew(ctx, newLease(ctx, lk, name), r, maxHold)
+	l, err := lk.acquireNew(ctx, newLease(ctx, lk, name), r, maxHold)
 	if err != nil || o.minHold() == 0 {
 		return l, err
 	}
@@ -125,7 +125,7 @@ func (lk *Locker) Resume(ctx context.Context, handle string, o *AcquireOptions) 
 	l := newLease(ctx, lk, h.Name)
 	l.owner = r.Owner
 	r.Lost = l.lost
-	return lk.take(ctx, l, maxHold, func(ctx context.Context) (backend.Lease, error) {
+	return lk.acquireWith(ctx, l, maxHold, func(ctx context.Context) (backend.Lease, error) {
 		return lk.backend.Resume(ctx, withOwner(handle, ""), r)
 	})
 }
@@ -141,24 +141,25 @@ func (lk *Locker) ReleaseHandle(ctx context.Context, handle string) error {
 	return lk.backend.ReleaseHandle(ctx, withOwner(handle, ""))
 }
 
-// takeNew asks the backend for what r says, and makes l of it.
-func (lk *Locker) takeNew(ctx context.Context, l *Lease, r backend.Request, maxHold time.Duration) (*Lease, error) {
+// acquireNew acquires a new lease for r from the backend, and makes l hold it.
+func (lk *Locker) acquireNew(ctx context.Context, l *Lease, r backend.Request, maxHold time.Duration) (*Lease, error) {
 	l.owner = r.Owner
 	r.Lost = l.lost
-	return lk.take(ctx, l, maxHold, func(ctx context.Context) (backend.Lease, error) {
+	return lk.acquireWith(ctx, l, maxHold, func(ctx context.Context) (backend.Lease, error) {
 		return lk.backend.Acquire(ctx, r)
 	})
 }
 
-// take runs a backend call that yields what l is to hold, and keeps l.
-func (lk *Locker) take(ctx context.Context, l *Lease, maxHold time.Duration,
+// acquireWith runs call, which is an Acquire or a Resume of the backend. It makes l hold the result, and registers l
+// for Close.
+func (lk *Locker) acquireWith(ctx context.Context, l *Lease, maxHold time.Duration,
 	call func(context.Context) (backend.Lease, error)) (*Lease, error) {
 	waitCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stop := context.AfterFunc(lk.closing, func() { cancel(ErrClosed) })
 	defer stop()
 
-	if lk.begin() {
+	if lk.trackCall() {
 		defer lk.calls.Done()
 	} else {
 		cancel(ErrClosed) // at once: Close would not wait for a lease that the call wins
@@ -176,8 +177,8 @@ func (lk *Locker) take(ctx context.Context, l *Lease, maxHold time.Duration,
 	return l, nil
 }
 
-// begin has Close wait for a call, unless the Locker is closed.
-func (lk *Locker) begin() bool {
+// trackCall registers a call that Close must wait for. It returns false once Close has started.
+func (lk *Locker) trackCall() bool {
 	lk.mu.Lock()
 	defer lk.mu.Unlock()
 	if lk.leases != nil {
@@ -219,7 +220,7 @@ func (lk *Locker) Do(ctx context.Context, name string, o *AcquireOptions,
 	if err != nil {
 		return err
 	}
-	if !lk.enter(l) {
+	if !lk.trackBody(l) {
 		return oneline.Join(ErrClosed, l.EndMinHold(context.WithoutCancel(ctx)), l.Release(ctx))
 	}
 	defer lk.bodies.Done()
@@ -243,8 +244,8 @@ func (lk *Locker) Do(ctx context.Context, name string, o *AcquireOptions,
 	return body(bodyCtx, l)
 }
 
-// enter marks that a body runs under l.
-func (lk *Locker) enter(l *Lease) bool {
+// trackBody records that a body of Do runs under l. It returns false once Close has started.
+func (lk *Locker) trackBody(l *Lease) bool {
 	lk.mu.Lock()
 	defer lk.mu.Unlock()
 	if lk.leases == nil {
@@ -343,7 +344,7 @@ func (lk *Locker) Close(ctx context.Context) error {
 	return oneline.Join(waited, released, lk.backend.Close(ctx))
 }
 
-// awaitCalls lets calls that have just won a lease give it back. One that is stuck in the
+// awaitCalls lets calls that have just won a lease release it. One that is stuck in the
 // caller's own OnWait, or has called Close from there, is not waited for any longer.
 func (lk *Locker) awaitCalls() {
 	ctx, cancel := context.WithTimeout(context.Background(), closeGrace)
@@ -365,7 +366,7 @@ func atLeast(ctx context.Context, d time.Duration) (context.Context, func()) {
 	}
 }
 
-// closeWorkers bounds how many releases Close waits for side by side. It is
+// closeWorkers bounds how many releases Close waits for in parallel. It is
 // large: when no node answers, each takes until it is given up.
 const closeWorkers = 1024
 

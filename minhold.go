@@ -37,8 +37,10 @@ func (o *AcquireOptions) minHold() time.Duration {
 }
 
 func checkMinHold(o *AcquireOptions, limits Limits) error {
+	if o.MinHold == 0 {
+		return nil
+	}
 	switch {
-	case o.MinHold == 0:
 	case o.MinHold < 0:
 		return backend.BadOption("min hold %v is negative", o.MinHold)
 	case limits.MaxKeep == 0:
@@ -53,13 +55,13 @@ func checkMinHold(o *AcquireOptions, limits Limits) error {
 
 var errNoKeeper = fmt.Errorf("redlock: %w: min hold: this store keeps no names (on Redis: not with plain keys)", ErrUnsupported)
 
-// keep has the names of leases that the caller has yet to get kept for d: all, or none. It calls
-// ready last, whose failure undoes all, too.
+// keep asks the store to keep the names of leases for d: all, or none. The caller of Acquire does not have the
+// leases yet. keep calls ready last, and undoes everything if that fails, too.
 func (lk *Locker) keep(ctx context.Context, leases []*Lease, d time.Duration, ready func() []NameError) []NameError {
 	if d == 0 {
 		return ready()
 	}
-	if lk.begin() { // Close leaves the connections open for the undo
+	if lk.trackCall() { // Close leaves the connections open for the undo
 		defer lk.calls.Done()
 	}
 	failed := each(leases, func(l *Lease) error { return l.keep(ctx, d) })
@@ -73,7 +75,8 @@ func (lk *Locker) keep(ctx context.Context, leases []*Lease, d time.Duration, re
 }
 
 func (l *Lease) keep(ctx context.Context, d time.Duration) error {
-	if l.keeper, _ = l.held.(backend.Keeper); l.keeper == nil {
+	l.keeper, _ = l.held.(backend.Keeper)
+	if l.keeper == nil {
 		return errNoKeeper
 	}
 	wait, cancel := context.WithCancelCause(ctx)
@@ -89,7 +92,7 @@ func (l *Lease) keep(ctx context.Context, d time.Duration) error {
 // keepOne is keep for a single lease, which it releases on failure.
 func (lk *Locker) keepOne(ctx context.Context, l *Lease, r backend.Request, d time.Duration) (*Lease, error) {
 	one := []*Lease{l}
-	failed := lk.keep(ctx, one, d, func() []NameError { return freshen(ctx, one, r) })
+	failed := lk.keep(ctx, one, d, func() []NameError { return extendShort(ctx, one, r) })
 	if failed == nil {
 		return l, nil
 	}

@@ -8,8 +8,7 @@ import (
 	"example.com/redlock/backend"
 )
 
-// holding is what the context of a lease, or of a set, says of itself to the calls that
-// are given it.
+// holding is a value in the context of a lease or a set. It shows later calls which names their caller holds.
 type holding struct {
 	locker *Locker
 	names  []string
@@ -35,9 +34,9 @@ func holdingOf(ctx context.Context) *holding {
 	return h
 }
 
-// checkNested refuses to wait for a lease that ctx itself belongs to: it would be waited
-// for as long as ctx lasts, and so would a reader behind a writer that waits for it. Who
-// does not wait is told by the nodes.
+// checkNested rejects a call that would wait for a lease that ctx itself belongs to. Such a call would block
+// for as long as ctx lasts. So would a reader, behind a writer that waits for the same lease. A call with
+// NoWait passes, and gets its answer from the store.
 func (lk *Locker) checkNested(ctx context.Context, r backend.Request) error {
 	for h := holdingOf(ctx); h != nil && !r.NoWait; h = h.outer {
 		if h.locker == lk && slices.Contains(h.names, r.Name) && h.ctx.Err() == nil {

@@ -52,7 +52,7 @@ func newOverNodes(nodes []*redisnode.Node, o *Options) (*Locker, error) {
 	}
 	lk, err := newLocker(b, o)
 	if err != nil {
-		return nil, oneline.Join(err, b.Close(context.Background())) // nothing is under way
+		return nil, oneline.Join(err, b.Close(context.Background())) // nothing is in flight
 	}
 	return lk, nil
 }
