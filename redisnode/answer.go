@@ -3,13 +3,14 @@ package redisnode
 import (
 	"bytes"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// The flags of an answer. The first two are also what the EXISTS of a frame counts.
+// The flags of an answer, as in scripts/constants.lua. The EXISTS of a frame also sums up the first two.
 const (
 	flagLine = 1 << iota
 	flagKept
@@ -18,7 +19,10 @@ const (
 )
 
 func setFlags(a *protocol.Answer, flags int64) {
-	a.Line, a.Kept, a.Lapsed, a.Added = flags&flagLine != 0, flags&flagKept != 0, flags&flagLapsed != 0, flags&flagAdded != 0
+	a.Line = flags&flagLine != 0
+	a.Kept = flags&flagKept != 0
+	a.Lapsed = flags&flagLapsed != 0
+	a.Added = flags&flagAdded != 0
 }
 
 func failedAnswer(why string) protocol.Answer {
@@ -26,22 +30,40 @@ func failedAnswer(why string) protocol.Answer {
 }
 
 // possibleCodes are the answers that each kind can get, besides Failed.
-var possibleCodes = [...]string{
-	protocol.Acquire: "GRS", protocol.Extend: "YXNAHBFW", protocol.Join: "YXNSHBFW", protocol.Raise: "YNAHBFW",
-	protocol.Replace: "GXNSAHBFW", protocol.Release: "YAHBFW", protocol.Break: "YAHBFW", protocol.Inspect: "AHBFW",
-	protocol.Enter: "TQNHBFW", protocol.Keep: "YRNAHBFW", protocol.Copy: "YR", protocol.Free: "Y", protocol.Recall: "AH",
-	protocol.Probe: "TQHBFW",
+var possibleCodes = [...][]protocol.Code{
+	protocol.Acquire: {protocol.Granted, protocol.Refused, protocol.Stale},
+	protocol.Extend:  orTaken(protocol.Done, protocol.Barred, protocol.NoGuard, protocol.Absent),
+	protocol.Join:    orTaken(protocol.Done, protocol.Barred, protocol.NoGuard, protocol.Stale),
+	protocol.Raise:   orTaken(protocol.Done, protocol.NoGuard, protocol.Absent),
+	protocol.Replace: orTaken(protocol.Granted, protocol.Barred, protocol.NoGuard, protocol.Stale, protocol.Absent),
+	protocol.Release: orTaken(protocol.Done, protocol.Absent),
+	protocol.Break:   orTaken(protocol.Done, protocol.Absent),
+	protocol.Inspect: orTaken(protocol.Absent),
+	protocol.Enter:   orTaken(protocol.Turn, protocol.Waiting, protocol.NoGuard),
+	protocol.Keep:    orTaken(protocol.Done, protocol.Refused, protocol.NoGuard, protocol.Absent),
+	protocol.Copy:    {protocol.Done, protocol.Refused},
+	protocol.Free:    {protocol.Done},
+	protocol.Recall:  {protocol.Absent, protocol.Held},
+	protocol.Probe:   orTaken(protocol.Turn, protocol.Waiting),
+}
+
+// orTaken adds the codes that say who else has the key.
+func orTaken(codes ...protocol.Code) []protocol.Code {
+	return append(codes, protocol.Held, protocol.Broken, protocol.Foreign, protocol.WrongType)
 }
 
 // decodeAnswer reads one answer of the script, as call.lua describes it.
 func decodeAnswer(a *protocol.Answer, kind protocol.Kind, text []byte) error {
 	f := answerFields{rest: text}
 	code := f.word()
-	if string(code) == "E" {
+	if len(code) != 1 {
+		return malformed(string(text))
+	}
+	if protocol.Code(code[0]) == protocol.Failed {
 		*a = failedAnswer(string(f.rest))
 		return nil
 	}
-	if len(code) != 1 || strings.IndexByte(possibleCodes[kind], code[0]) < 0 {
+	if !slices.Contains(possibleCodes[kind], protocol.Code(code[0])) {
 		return malformed(string(text))
 	}
 	a.Code = protocol.Code(code[0])
@@ -55,7 +77,8 @@ func decodeAnswer(a *protocol.Answer, kind protocol.Kind, text []byte) error {
 		a.Token = uint64(f.number(0, protocol.MaxExact-1))
 		a.Readers = int(f.number(0, math.MaxInt32))
 		a.Holder = string(f.word())
-		a.Owner, f.rest = string(f.rest), nil
+		a.Owner = string(f.rest)
+		f.rest = nil
 	}
 	if f.bad || len(f.rest) > 0 {
 		return malformed(string(text))

@@ -9,7 +9,7 @@ import (
 )
 
 // operations carries out everything in a call that is no plain command.
-var operations = newScript("call", "handover", "lease", "line", "kept", "operations")
+var operations = newScript("constants", "call", "handover", "lease", "line", "operations", "counting", "kept", "dispatch")
 
 // encoder writes calls in the form that servers read, without allocating.
 type encoder struct {
@@ -56,7 +56,8 @@ func (e *encoder) word(text string) {
 // built writes an argument that was put together in e.scratch.
 func (e *encoder) built(text []byte) {
 	e.words++
-	e.out, e.scratch = appendBulk(e.out, text), text[:0]
+	e.out = appendBulk(e.out, text)
+	e.scratch = text[:0]
 }
 
 func (e *encoder) number(n int64) { e.built(strconv.AppendInt(e.scratch, n, 10)) }
@@ -134,7 +135,7 @@ func (e *encoder) run(w way, c *protocol.Call, ops []protocol.Op, trailed bool) 
 		letters = append(letters, letter(&ops[i]))
 	}
 	if trailed {
-		letters = append(letters, 't')
+		letters = append(letters, opTrailer)
 	}
 	e.built(letters)
 	e.word(c.Guard)
@@ -146,29 +147,70 @@ func (e *encoder) run(w way, c *protocol.Call, ops []protocol.Op, trailed bool) 
 	e.out = slices.Insert(e.out, start, appendLength(e.scratch, '*', e.words)...)
 }
 
+// The letters that name operations for the script. scripts/constants.lua has the same, with the
+// arguments of each.
+const (
+	opExtend          = 'x'
+	opRelease         = 'd'
+	opReleaseAndLeave = 'D'
+	opBreak           = 'b'
+	opBreakNow        = 'B'
+	opInspect         = 'i'
+	opRecall          = 'q'
+	opProbe           = 'o'
+	opProbeShared     = 'O'
+	opEnter           = 'e'
+	opRaise           = 'r'
+	opAcquire         = 'a'
+	opAcquireShared   = 'A'
+	opJoin            = 'j'
+	opJoinShared      = 'J'
+	opReplace         = 'p'
+	opKeep            = 'k'
+	opCopy            = 'c'
+	opFree            = 'f'
+	opTrailer         = 't'
+)
+
+// kindLetters has the letter of each kind's plain form.
 var kindLetters = [...]byte{
-	protocol.Acquire: 'a', protocol.Extend: 'x', protocol.Join: 'j', protocol.Raise: 'r', protocol.Replace: 'p',
-	protocol.Release: 'd', protocol.Break: 'b', protocol.Inspect: 'i', protocol.Enter: 'e',
-	protocol.Keep: 'k', protocol.Copy: 'c', protocol.Free: 'f', protocol.Recall: 'q', protocol.Probe: 'o',
+	protocol.Acquire: opAcquire,
+	protocol.Extend:  opExtend,
+	protocol.Join:    opJoin,
+	protocol.Raise:   opRaise,
+	protocol.Replace: opReplace,
+	protocol.Release: opRelease,
+	protocol.Break:   opBreak,
+	protocol.Inspect: opInspect,
+	protocol.Enter:   opEnter,
+	protocol.Keep:    opKeep,
+	protocol.Copy:    opCopy,
+	protocol.Free:    opFree,
+	protocol.Recall:  opRecall,
+	protocol.Probe:   opProbe,
 }
 
 // letter names op for the script.
 func letter(op *protocol.Op) byte {
-	switch shared := op.Mode == protocol.Shared; {
+	shared := op.Mode == protocol.Shared
+	// The fast path of opRelease knows neither readers nor places.
+	needsFullRelease := shared || op.Place != ""
+	switch {
 	case op.Kind == protocol.Acquire && shared:
-		return 'A'
+		return opAcquireShared
 	case op.Kind == protocol.Join && shared:
-		return 'J'
+		return opJoinShared
 	case op.Kind == protocol.Probe && shared:
-		return 'O'
-	case op.Kind == protocol.Release && (shared || op.Place != ""):
-		return 'D'
+		return opProbeShared
+	case op.Kind == protocol.Release && needsFullRelease:
+		return opReleaseAndLeave
 	case op.Kind == protocol.Break && op.Now:
-		return 'B'
+		return opBreakNow
 	}
 	return kindLetters[op.Kind]
 }
 
+// arguments writes the arguments of op, as scripts/constants.lua lists them.
 func (e *encoder) arguments(op *protocol.Op) {
 	if op.Kind == protocol.Extend {
 		e.number(op.TTL)
@@ -189,15 +231,15 @@ func (e *encoder) arguments(op *protocol.Op) {
 		e.number(op.Expires)
 	}
 	switch letter(op) {
-	case 'a', 'j', 'J':
+	case opAcquire, opJoin, opJoinShared:
 		e.lease(op.ID, op)
-	case 'p':
+	case opReplace:
 		e.lease(op.NewID, op)
-	case 'k', 'c', 'f':
+	case opKeep, opCopy, opFree:
 		e.number(int64(op.Token))
 		e.number(op.TTL)
 		e.word(protocol.Record{Token: op.Token, Owner: op.Owner}.Value())
-	case 'A', 'D':
+	case opAcquireShared, opReleaseAndLeave:
 		e.word(op.Place)
 	}
 }

@@ -89,7 +89,7 @@ func TestEveryCommandIsAsked(t *testing.T) {
 	files, _ := scripts.ReadDir("scripts")
 	for _, file := range files {
 		text, _ := scripts.ReadFile("scripts/" + file.Name())
-		for _, m := range regexp.MustCompile(`(?:call|try|typed)(?:\(|, )'([A-Z]+)'`).FindAllStringSubmatch(string(text), -1) {
+		for _, m := range regexp.MustCompile(`(?:call|tryCall|typedCall)(?:\(|, )'([A-Z]+)'`).FindAllStringSubmatch(string(text), -1) {
 			runs[m[1]] = true
 		}
 	}

@@ -89,9 +89,9 @@ func (n *Node) placement() protocol.Placement {
 }
 
 var (
-	waitersScript = newScript("waiters")
-	leasesScript  = newScript("leases")
-	recordsScript = newScript("records")
+	waitersScript = newScript("constants", "waiters")
+	leasesScript  = newScript("constants", "leases")
+	recordsScript = newScript("constants", "records")
 )
 
 // Line tells who waits for a name.

@@ -4,29 +4,17 @@ import (
 	"context"
 	"crypto/fips140"
 	"crypto/sha1"
-	"embed"
 	"fmt"
 )
-
-//go:embed scripts/*.lua
-var scripts embed.FS
 
 // script is a Lua script and the name by which servers know it.
 type script struct{ source, sha string }
 
-// newScript joins the named files to one script.
+// newScript joins the named files to one script: see assembler.
 func newScript(names ...string) *script {
-	var text []byte
-	for _, name := range names {
-		part, err := scripts.ReadFile("scripts/" + name + ".lua")
-		if err != nil {
-			panic(err) // it is part of this package
-		}
-		text = append(text, part...)
-	}
-	s := &script{source: string(text)}
+	s := &script{source: assemble(names...).text.String()}
 	// The digest is a name and protects nothing, so FIPS 140 does not apply to it.
-	fips140.WithoutEnforcement(func() { s.sha = fmt.Sprintf("%x", sha1.Sum(text)) })
+	fips140.WithoutEnforcement(func() { s.sha = fmt.Sprintf("%x", sha1.Sum([]byte(s.source))) })
 	return s
 }
 

@@ -1,63 +1,118 @@
--- Carries out operations on names, in order. internal/redis/protocol says what each one does.
+-- The script that carries out operations on names, in order. It consists of these files:
 --
--- KEYS   1 the guard, 1+i <namespace>:{<name>} of operation i. All other keys are made from these.
---        To send them would double each call. A server checks rights at each command. In a cluster
---        the namespace ends with a hash tag, so all keys are in one slot.
--- ARGV   1 a letter for each operation, and t behind them for a trailer, 2 the guard that the
---        caller expects, 3 MaxTTL in ms, 4 not empty for plain keys, then for each operation:
---          x    extend               TTL, id
---          d    release              shard, id
---          D    release and leave    shard, id, place
---          b B  break, at once       shard, id
---          i    inspect              shard, id
---          o O  probe, shared        shard, id
---          e    enter                shard, place, ticket
---          r    raise                shard, id, token
---          a    acquire              shard, id, token, expires, value of the lease
---          A    acquire shared       shard, id, token, expires, place
---          j J  join, shared         shard, id, token, expires, value of the lease
---          p    replace              shard, id, token, expires, value of the new lease
---          q    recall               shard, id
---          k c  keep, copy           shard, id, token, TTL, value of the record
---          f    free                 the same
+--   constants.lua   the letters of operations and answers, and each operation's arguments
+--   call.lua        reads the call, and has the fast path for extensions and releases
+--   handover.lua    the fast path for a release that wakes one writer
+--   lease.lua       helpers for the lease of a name, its readers and its counter
+--   line.lua        helpers for the line of a name, and the operation enter
+--   operations.lua  extend, release, probe and break
+--   counting.lua    acquire, raise, replace and join
+--   kept.lua        keep, copy and free
+--   dispatch.lua    the loop over the operations that no fast path has answered
+--
+-- A server runs all of this text for each call, and makes every function in it anew. So the fast
+-- paths come first, and return before the functions are made.
+--
+-- KEYS   the guard, then "<namespace>:{<name>}" for each operation. The script derives all other
+--        keys from these, because sending them would double each call. A server checks rights at
+--        each command. In a cluster the namespace ends with a hash tag, so all keys are in one slot.
+-- ARGV   see the ARG_ constants below
 -- REPLY  a string for each operation, then for a trailer TIME in microseconds and the guard:
 --          <code> [<flags> <counter> <ahead> [<ms left> <token> <readers> <holder> [<owner>]]]
---          E <message>
---        The flags are 1 for Line, 2 for Kept, 4 for Lapsed and 8 for Added.
---
--- This file is the short way for exclusive leases that are extended, or released with nobody
--- waiting. It ends before any function is made, because a server makes them anew in each run.
--- handover.lua, lease.lua, line.lua, kept.lua and operations.lua go on where it stops.
+--          <CODE_FAILED> <message>
 
-local KEYS, ARGV, call, try, find, sub = KEYS, ARGV, redis.call, redis.pcall, string.find, string.sub
-local letters, reply = ARGV[1], {}
+local KEY_GUARD = 1 -- operation i has KEYS[KEY_GUARD + i]
 
--- Below, KEYS has the leases. The other keys of a name are before .. lease .. behind .. a word.
-local before, behind = '', ':'
-if ARGV[4] ~= '' then
-  before, behind = sub(KEYS[1], 1, -5) .. '{', '}:'
-  for i = 2, #KEYS do KEYS[i] = sub(KEYS[i], #before + 1, -2) end
+local ARG_OPS = 1      -- a letter for each operation, and perhaps OP_TRAILER
+local ARG_GUARD = 2    -- the guard that the caller expects
+local ARG_MAX_TTL = 3  -- in ms
+local ARG_PLAIN = 4    -- not empty for plain keys
+local ARG_FIRST_OP = 5 -- from here on the arguments of the operations, one after another
+
+-- A local is faster to read than a global.
+local KEYS = KEYS
+local ARGV = ARGV
+local call = redis.call     -- raises an error
+local tryCall = redis.pcall -- returns an error as a table
+local find = string.find
+local sub = string.sub
+
+local ops = ARGV[ARG_OPS]
+local bestEffort = sub(ARGV[ARG_GUARD], 1, 2) == ANY_LIFE .. ':' -- then the guard is not checked
+local reply = {}
+
+-- From here on KEYS has the keys of the leases. Any other key of a name is
+-- beforeLease .. the key of its lease .. afterLease .. a word, such as "queue".
+local beforeLease = ''
+local afterLease = ':'
+if ARGV[ARG_PLAIN] ~= '' then
+  beforeLease = sub(KEYS[KEY_GUARD], 1, END_OF_NAMESPACE) .. '{'
+  afterLease = '}:'
+  for i = KEY_GUARD + 1, #KEYS do
+    KEYS[i] = sub(KEYS[i], #beforeLease + 1, -2)
+  end
 end
 
-local _, extensions = find(letters, '^x*')
-local _, short = find(letters, '^x*d*')
-short = math.min(short, 1000) -- unpack has a limit
-local bars = {}
-for i = 1, math.min(extensions, short) do bars[i] = before .. KEYS[i + 1] .. behind .. 'barred:' .. ARGV[2 * i + 4] end
-local unchecked = sub(ARGV[2], 1, 2) == '*:' -- protocol.AnyLife
-local doubted = extensions > 0 and not unchecked and (try('GET', KEYS[1]) ~= ARGV[2] or not find(ARGV[2], '^[^:|]+:%d+|[^-]'))
-if doubted or extensions > 0 and try('EXISTS', unpack(bars)) ~= 0 then
-  short = 0
-elseif short > extensions then
-  local lines = {}
-  for i = extensions + 1, short do lines[i - extensions] = before .. KEYS[i + 1] .. behind .. 'queue' end
-  if try('EXISTS', unpack(lines)) ~= 0 then short = extensions end
+-- The fast path answers the extensions that lead the call, and the releases right behind them.
+-- It stops at the first one that does not find its exclusive lease.
+
+local FAST_ARGS = 2 -- how many arguments each of these operations has
+local ARG_FIRST_TTL = 5
+local ARG_FIRST_ID = 6
+local MAX_UNPACK = 1000 -- unpack has a limit
+
+local _, lastExtend = find(ops, '^' .. OP_EXTEND .. '*')
+local _, lastFast = find(ops, '^' .. OP_EXTEND .. '*' .. OP_RELEASE .. '*')
+lastFast = math.min(lastFast, MAX_UNPACK)
+
+-- Extensions are fast only if the node votes under the expected guard, and no lease is barred.
+if lastExtend > 0 then
+  local guardOK = true
+  if not bestEffort then
+    local expected = ARGV[ARG_GUARD]
+    -- The pattern matches a guard that has a configuration and no quarantine.
+    guardOK = tryCall('GET', KEYS[KEY_GUARD]) == expected and find(expected, '^[^:|]+:%d+|[^-]')
+  end
+  local barredKeys = {}
+  for i = 1, math.min(lastExtend, lastFast) do
+    local id = ARGV[ARG_FIRST_ID + FAST_ARGS * (i - 1)]
+    barredKeys[i] = beforeLease .. KEYS[KEY_GUARD + i] .. afterLease .. 'barred:' .. id
+  end
+  if not guardOK or tryCall('EXISTS', unpack(barredKeys)) ~= 0 then
+    lastFast = 0
+  end
 end
-for i = 1, short do
-  local key, id = KEYS[i + 1], ARGV[2 * i + 4]
-  local value = try('GET', key)
-  if type(value) ~= 'string' or sub(value, 1, 32) ~= id or not find(value, '^:%d', 33) then break end
-  if type(i > extensions and try('DEL', key) or try('PEXPIRE', key, ARGV[2 * i + 3], 'GT')) ~= 'number' then break end
-  reply[i] = 'Y'
+
+-- Releases are fast only if nobody waits for any of their names.
+if lastFast > lastExtend then
+  local lineKeys = {}
+  for i = lastExtend + 1, lastFast do
+    lineKeys[i - lastExtend] = beforeLease .. KEYS[KEY_GUARD + i] .. afterLease .. 'queue'
+  end
+  if tryCall('EXISTS', unpack(lineKeys)) ~= 0 then
+    lastFast = lastExtend
+  end
 end
-if #reply == #letters then return reply end
+
+for i = 1, lastFast do
+  local key = KEYS[KEY_GUARD + i]
+  local id = ARGV[ARG_FIRST_ID + FAST_ARGS * (i - 1)]
+  local value = tryCall('GET', key)
+  local owned = type(value) == 'string' and sub(value, 1, ID_LENGTH) == id and find(value, '^:%d', ID_LENGTH + 1)
+  if not owned then
+    break
+  end
+  local result
+  if i <= lastExtend then
+    result = tryCall('PEXPIRE', key, ARGV[ARG_FIRST_TTL + FAST_ARGS * (i - 1)], 'GT')
+  else
+    result = tryCall('DEL', key)
+  end
+  if type(result) ~= 'number' then
+    break -- dispatch.lua tries again, and reports the error
+  end
+  reply[i] = CODE_DONE
+end
+if #reply == #ops then
+  return reply
+end

@@ -1,33 +1,57 @@
--- The short way for a lone release that wakes one writer, because the whole line waits for it.
+-- The fast path for a lone release that wakes one writer, because the whole line waits for it.
 -- It changes nothing unless that writer has heard. KEYS, ARGV and reply are those of call.lua.
 
-local match, format = string.match, string.format
-local EXACT, SLACK, LIFE = 2 ^ 53, 250, 3000 -- protocol.MaxExact, ClockSlack and LineLife
-local space = sub(KEYS[1], 1, -5) -- the namespace and its colon
-local wakes = string.gsub(space, '^[^{]*', '%0wake:', 1) -- protocol.Keyspace.Channel
+-- The files behind this one use these, too.
+local match = string.match
+local format = string.format
+local namespace = sub(KEYS[KEY_GUARD], 1, END_OF_NAMESPACE) -- with its colon
+local wakePrefix = string.gsub(namespace, '^[^{]*', '%0wake:', 1) -- see protocol.Keyspace.Channel
 local time = call('TIME')
-local now = time[1] * 1000 + math.floor(time[2] / 1000)
+local now = time[1] * 1000 + math.floor(time[2] / 1000) -- in ms
 
-if letters == 'D' or letters == 'd' then
-  local ok, done = pcall(function()
-    local key, own = KEYS[2], ARGV[7]
-    local value, base = call('GET', key), before .. key .. behind
-    if not value or sub(value, 1, 32) ~= ARGV[6] or not find(value, '^:%d', 33) then return end
-    local head = call('ZRANGE', base .. 'queue', '0', '1')
-    local place = head[head[1] == own and 2 or 1]
+if ops == OP_RELEASE_AND_LEAVE or ops == OP_RELEASE then
+  -- Returns true if it has released the lease. ownPlace is nil for OP_RELEASE.
+  local function handOver(key, shard, id, ownPlace)
+    local value = call('GET', key)
+    local owned = value and sub(value, 1, ID_LENGTH) == id and find(value, '^:%d', ID_LENGTH + 1)
+    if not owned then
+      return false
+    end
+
+    -- The holder may still stand first in line.
+    local keyPrefix = beforeLease .. key .. afterLease
+    local firstTwo = call('ZRANGE', keyPrefix .. 'queue', '0', '1')
+    local place = firstTwo[1]
+    if place == ownPlace then
+      place = firstTwo[2]
+    end
     local client, mode = match(place or '', '^[^ ]+ ([^ ]+) ([^ ]+)')
-    if mode ~= 'x' or own == '' or call('EXISTS', base .. 'kept') == 1 then return end
-    local left = (call('ZSCORE', space .. 'clients', client) or 0) - now
-    local number = call('ZSCORE', space .. 'counters', ARGV[5]) or '0'
-    if left < 0 or left > LIFE + SLACK or find(number, '%D') or number + 1 >= EXACT then return end
-    local message = format('%s %d ', number, #place) .. place .. sub(base, #space + 2, -3)
-    if call('PUBLISH', wakes .. client, message) == 0 then return end
+    if mode ~= MODE_EXCLUSIVE or ownPlace == '' or call('EXISTS', keyPrefix .. 'kept') == 1 then
+      return false
+    end
+
+    local lifeLeft = (call('ZSCORE', namespace .. 'clients', client) or 0) - now
+    local counter = call('ZSCORE', namespace .. 'counters', shard) or '0'
+    local clientIsDead = lifeLeft < 0 or lifeLeft > LINE_LIFE + CLOCK_SLACK
+    if clientIsDead or find(counter, '%D') or counter + 1 >= MAX_EXACT then
+      return false
+    end
+
+    local name = sub(keyPrefix, #namespace + 2, -3) -- between "{" and "}:"
+    local listeners = call('PUBLISH', wakePrefix .. client, format('%s %d ', counter, #place) .. place .. name)
+    if listeners == 0 then
+      return false
+    end
     call('DEL', key)
-    if own then
-      try('ZREM', base .. 'queue', own)
-      try('ZREM', base .. 'writers', own)
+    if ownPlace then
+      tryCall('ZREM', keyPrefix .. 'queue', ownPlace)
+      tryCall('ZREM', keyPrefix .. 'writers', ownPlace)
     end
     return true
-  end)
-  if ok and done then return {'Y 1 0 0'} end
+  end
+
+  local ok, released = pcall(handOver, KEYS[KEY_GUARD + 1], ARGV[ARG_FIRST_OP], ARGV[ARG_FIRST_OP + 1], ARGV[ARG_FIRST_OP + 2])
+  if ok and released then
+    return {CODE_DONE .. NUMBERS_WOKE}
+  end
 end

@@ -1,32 +1,67 @@
--- Kept names. KEYS, ARGV and reply are those of call.lua.
+-- The operations on kept names: keep, copy and free. KEYS, ARGV and reply are those of call.lua.
 --
--- "kept" is "<token>[ <owner>]". "freed" is the token up to which records no longer count. The
--- index has each name until both have ended.
+-- "kept" is the record, "<token>[ <owner>]". "freed" is the mark: the token up to which records no
+-- longer count. The index has each name until both have ended.
 
--- Carries out a keep, a copy or a free. text is the value of the record.
-local function keep(letter, number, ttl, text)
-  local name, index, kept, freed = sub(base, #space + 2, -3), space .. 'kept', base .. 'kept', base .. 'freed'
-  local left, stored = record(kept)
-  local markLeft, mark = record(freed)
-  local at = kept
-  spare()
-  if letter == 'k' then -- the lease stands, so a larger token is from before tokens went back with a clock
-    if stored > number and call('DEL', kept) then stored = -1 end
-    if mark > number and call('DEL', freed) then mark = -1 end
+local KEPT_OPS = OP_KEEP .. OP_COPY .. OP_FREE
+local TIDY_AT_ONCE = '16' -- how many ended names one write removes from the index
+
+-- Carries out one of KEPT_OPS, and returns its answer.
+local keptOperation
+
+if find(ops, '[' .. KEPT_OPS .. ']') then -- other calls save the time to make these functions
+  -- Stores a record or a mark, and lists the name in the index for as long.
+  local function storeIndexed(key, value, ttl)
+    local indexKey = namespace .. 'kept'
+    local name = sub(keyPrefix, #namespace + 2, -3) -- between "{" and "}:"
+    call('ZADD', indexKey, 'GT', digits(now + ttl), name)
+    if call('PTTL', indexKey) < ttl then
+      call('PEXPIRE', indexKey, digits(ttl))
+    end
+    for _, ended in ipairs(call('ZRANGEBYSCORE', indexKey, '-inf', digits(now - 1), 'LIMIT', '0', TIDY_AT_ONCE)) do
+      call('ZREM', indexKey, ended)
+    end
+    call('SET', key, value, 'PX', digits(ttl))
   end
-  if letter == 'f' then
-    if stored <= number and call('DEL', kept) == 1 then pcall(wake, 0) end
-    at = freed
-    text = digits(math.max(mark, number))
-    ttl = math.max(markLeft, ttl)
-  elseif mark >= number or stored > number then
-    return 'R'
-  elseif stored == number then
-    ttl = math.max(left, ttl)
+
+  function keptOperation(op, id, token, ttl, value)
+    if op == OP_KEEP and not owns(id) then
+      return holderAnswer()
+    end
+    token = token + 0
+    ttl = ttl + 0
+    local recordKey = keyPrefix .. 'kept'
+    local markKey = keyPrefix .. 'freed'
+    local recordLeft, recordToken = readRecord(recordKey)
+    local markLeft, markToken = readRecord(markKey)
+    allowWritesWithoutMemory()
+
+    if op == OP_FREE then
+      local deleted = recordToken <= token and call('DEL', recordKey) == 1
+      if deleted then
+        pcall(wake, CLEARED_FOR_ALL)
+      end
+      storeIndexed(markKey, digits(math.max(markToken, token)), math.max(markLeft, ttl))
+      return CODE_DONE
+    end
+
+    -- The lease of a keep stands, so a larger token is from before tokens went back with a clock.
+    if op == OP_KEEP and recordToken > token then
+      call('DEL', recordKey)
+      recordToken = NO_RECORD
+    end
+    if op == OP_KEEP and markToken > token then
+      call('DEL', markKey)
+      markToken = NO_RECORD
+    end
+
+    if markToken >= token or recordToken > token then
+      return CODE_REFUSED
+    end
+    if recordToken == token then
+      ttl = math.max(recordLeft, ttl)
+    end
+    storeIndexed(recordKey, value, ttl)
+    return CODE_DONE
   end
-  call('ZADD', index, 'GT', digits(now + ttl), name)
-  if call('PTTL', index) < ttl then call('PEXPIRE', index, digits(ttl)) end
-  for _, over in ipairs(call('ZRANGEBYSCORE', index, '-inf', digits(now - 1), 'LIMIT', '0', '16')) do call('ZREM', index, over) end
-  call('SET', at, text, 'PX', digits(ttl))
-  return 'Y'
 end

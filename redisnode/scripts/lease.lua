@@ -1,129 +1,234 @@
--- The lease of a name, its readers and its counter. KEYS, ARGV and reply are those of call.lua.
+-- Helpers for the lease of a name, its readers and its counter. KEYS, ARGV and reply are those of
+-- call.lua.
 --
--- An exclusive lease is "<id>:<token>[ <owner>]". A shared name holds "~readers" until its last
--- reader ends, and the readers are in a sorted set by their ends. "~broken " goes before either.
+-- An exclusive lease is "<id>:<token>[ <owner>]". A shared name holds HOLDER_READERS until its
+-- last reader ends, and the readers are in a sorted set by their ends. BROKEN_PREFIX goes before
+-- either.
+--
+-- The scripts turn text into a number with "+ 0". Some servers write a score with an exponent,
+-- and "+ 0" reads that on all of them, unlike tonumber.
 
--- The operation under way: the key of its lease, how its other keys begin, and its shard.
-local key, base, shard
--- The key holds value, or false. code is A, H, B, F or W. readers is the key of the readers, if any.
-local value, code, holder, token, label, readers
+-- The name of the current operation. dispatch.lua sets these.
+local leaseKey
+local keyPrefix -- how the other keys of the name begin
+local shard
 
--- Lua itself would write a large number with an exponent. Some servers write scores so, and
--- "+ 0" reads that on all of them, unlike tonumber.
-local function digits(n) return format('%.0f', n) end
+-- The lease of that name. readLease sets these.
+local leaseValue  -- the string under leaseKey, if there is one
+local leaseState  -- CODE_ABSENT, CODE_HELD, CODE_BROKEN, CODE_FOREIGN or CODE_WRONG_TYPE
+local holder      -- the id of the lease, HOLDER_READERS or HOLDER_FORMER_READERS; else nil
+local leaseToken  -- in digits
+local ownerSuffix -- " <owner>", or empty
+local readersKey  -- nil unless the name is shared
 
--- Runs a command. The result is nil for a key of another type, and false for nothing.
-local function typed(...)
-  local result = try(...)
-  if type(result) ~= 'table' or not result.err then return result or false end
-  if not find(result.err, 'WRONGTYPE', 1, true) then error(result.err, 0) end
+-- Writes a whole number. Lua itself would write a large one with an exponent.
+local function digits(n)
+  return format('%.0f', n)
+end
+
+-- Runs a command. The result is nil if the key has another type, and false for the reply "nothing".
+local function typedCall(...)
+  local result = tryCall(...)
+  if type(result) ~= 'table' or not result.err then
+    return result or false
+  end
+  if not find(result.err, 'WRONGTYPE', 1, true) then
+    error(result.err, 0)
+  end
   return nil
 end
 
--- Without memory, a server refuses a script's first write if it may need some, and lets all
--- later ones pass. So an operation that keeps or ends a lease begins with one that needs none.
-local function spare() call('DEL', space .. 'nothing') end
+-- A server that is out of memory refuses a script's first write if that may need memory, and lets
+-- all later ones pass. So an operation that keeps or ends a lease begins with a write that needs none.
+local function allowWritesWithoutMemory()
+  call('DEL', namespace .. 'nothing')
+end
 
-local function look()
-  value, code, holder, token, label, readers = typed('GET', key), 'H', nil, '0', '', nil
-  if not value then
-    code = value == nil and 'W' or 'A'
+local function readLease()
+  leaseValue = typedCall('GET', leaseKey)
+  holder = nil
+  leaseToken = '0'
+  ownerSuffix = ''
+  readersKey = nil
+  if leaseValue == nil then
+    leaseState = CODE_WRONG_TYPE
     return
   end
-  local text = value
-  if sub(text, 1, 8) == '~broken ' then code, text = 'B', sub(text, 9) end
-  if text == '~readers' or text == '~shared' then -- the second is of protocol 1
-    holder, readers = text, base .. (text == '~readers' and 'shared' or 'readers')
-    if not typed('ZCARD', readers) then code, holder, readers = 'W', nil, nil end
+  if not leaseValue then
+    leaseState = CODE_ABSENT
     return
   end
-  holder, token, label = match(text, '^([0-9a-f]+):(%d+)(.*)')
-  if not holder or #holder ~= 32 or #token > 16 or token + 0 >= EXACT or find(label, '^[^ ]') then
-    code, holder = 'F', nil
-  elseif label == ' ' then
-    label = ''
+
+  local text = leaseValue
+  leaseState = CODE_HELD
+  if sub(text, 1, #BROKEN_PREFIX) == BROKEN_PREFIX then
+    leaseState = CODE_BROKEN
+    text = sub(text, #BROKEN_PREFIX + 1)
+  end
+
+  if text == HOLDER_READERS or text == HOLDER_FORMER_READERS then
+    local key = keyPrefix .. 'shared'
+    if text == HOLDER_FORMER_READERS then
+      key = keyPrefix .. 'readers'
+    end
+    if typedCall('ZCARD', key) then
+      holder = text
+      readersKey = key
+    else
+      leaseState = CODE_WRONG_TYPE
+    end
+    return
+  end
+
+  local id, token, rest = match(text, '^([0-9a-f]+):(%d+)(.*)')
+  if not id or #id ~= ID_LENGTH or #token > MAX_DIGITS or token + 0 >= MAX_EXACT or find(rest, '^[^ ]') then
+    leaseState = CODE_FOREIGN
+    return
+  end
+  holder = id
+  leaseToken = token
+  if rest ~= ' ' then
+    ownerSuffix = rest
   end
 end
 
-local function shared() return code == 'H' and holder == '~readers' end
+-- Reports whether a reader could be added: the name has no lease, or unbroken ones of readers.
+local function hasRoomForReader()
+  local shared = leaseState == CODE_HELD and holder == HOLDER_READERS
+  return shared or leaseState == CODE_ABSENT
+end
 
+-- Reports whether the lease id has the name, and is not broken.
 local function owns(id)
-  if not readers then return code == 'H' and holder == id end
-  return shared() and (call('ZSCORE', readers, id) or -1) + 0 >= now
+  if leaseState ~= CODE_HELD then
+    return false
+  end
+  if not readersKey then
+    return holder == id
+  end
+  if holder ~= HOLDER_READERS then
+    return false
+  end
+  local expires = call('ZSCORE', readersKey, id) or -1
+  return expires + 0 >= now
 end
 
 -- Removes the members of a sorted set whose time is over.
-local function prune(set)
-  for _, member in ipairs(call('ZRANGEBYSCORE', set, '-inf', digits(now - 1))) do call('ZREM', set, member) end
+local function removeExpired(key)
+  for _, member in ipairs(call('ZRANGEBYSCORE', key, '-inf', digits(now - 1))) do
+    call('ZREM', key, member)
+  end
 end
 
--- Has a shared name end with its last reader.
-local function fit()
-  prune(readers)
-  local last = call('ZRANGE', readers, '-1', '-1', 'WITHSCORES')[2]
-  if last then
-    local left = digits(math.max(last - now, 1))
-    call('PEXPIRE', key, left)
-    call('PEXPIRE', readers, left)
+-- Makes a shared name expire with its last reader. Without a reader it is free at once.
+local function expireWithLastReader()
+  removeExpired(readersKey)
+  local lastEnd = call('ZRANGE', readersKey, '-1', '-1', 'WITHSCORES')[2]
+  if lastEnd then
+    local left = digits(math.max(lastEnd - now, 1))
+    call('PEXPIRE', leaseKey, left)
+    call('PEXPIRE', readersKey, left)
   else
-    call('DEL', key)
-    code = 'A'
+    call('DEL', leaseKey)
+    leaseState = CODE_ABSENT
   end
 end
 
+-- Lets id share the name until expires at least.
 local function addReader(id, expires)
-  if code == 'A' then
-    call('SET', key, '~readers', 'PXAT', digits(expires + 1))
-    code, holder, readers = 'H', '~readers', base .. 'shared'
-    call('DEL', readers) -- they lost the name with its key
+  if leaseState == CODE_ABSENT then
+    call('SET', leaseKey, HOLDER_READERS, 'PXAT', digits(expires + 1))
+    leaseState = CODE_HELD
+    holder = HOLDER_READERS
+    readersKey = keyPrefix .. 'shared'
+    call('DEL', readersKey) -- earlier readers lost the name with its key
   end
-  call('ZADD', readers, 'GT', expires, id)
-  fit()
+  call('ZADD', readersKey, 'GT', expires, id)
+  expireWithLastReader()
 end
 
--- Returns the ms that a lease of ours has left. More than any lease is given means that the clock
--- went back. Only a caller whose guard the node shows is known to have the right MaxTTL.
-local function cut()
-  local left, most = call('PTTL', key), tonumber(ARGV[3])
-  if left >= 0 and left <= most + SLACK or ARGV[2] == '' or typed('GET', KEYS[1]) ~= ARGV[2] then return left end
-  call('PEXPIRE', key, ARGV[3])
-  if readers then
-    local expires = digits(now + most)
-    for _, id in ipairs(call('ZRANGEBYSCORE', readers, expires, '+inf')) do call('ZADD', readers, expires, id) end
-    call('PEXPIRE', readers, ARGV[3])
+-- Shortens a lease of ours to MaxTTL if it has more left, which means that the clock went back.
+-- Returns the ms that the lease has left.
+local function cutToMaxTTL()
+  local left = call('PTTL', leaseKey)
+  local maxTTL = tonumber(ARGV[ARG_MAX_TTL])
+  if left >= 0 and left <= maxTTL + CLOCK_SLACK then
+    return left
   end
-  return most
+  -- Only a caller whose guard the node shows is known to have the right MaxTTL.
+  if ARGV[ARG_GUARD] == '' or typedCall('GET', KEYS[KEY_GUARD]) ~= ARGV[ARG_GUARD] then
+    return left
+  end
+  call('PEXPIRE', leaseKey, ARGV[ARG_MAX_TTL])
+  if readersKey then
+    local expires = digits(now + maxTTL)
+    for _, id in ipairs(call('ZRANGEBYSCORE', readersKey, expires, '+inf')) do
+      call('ZADD', readersKey, expires, id)
+    end
+    call('PEXPIRE', readersKey, ARGV[ARG_MAX_TTL])
+  end
+  return maxTTL
 end
 
--- Returns the ms left, the token and the label of a record or mark of kept.lua. The token is -1 if
--- there is none, and 0 if it cannot be read.
-local function record(at)
-  local left = call('PTTL', at)
-  if left == -2 then return left, -1 end
-  local number, rest = match(typed('GET', at) or '', '^(%d+)(.*)')
-  if not number or #number > 16 or number + 0 >= EXACT or find(rest, '^[^ ]') then return left, 0, '' end
-  return left, number + 0, rest
+local NO_RECORD = -1 -- below every token
+
+-- Returns the ms left, the token and the owner suffix of a record or a mark: see kept.lua. The
+-- token is NO_RECORD if there is none, and 0 if it cannot be read.
+local function readRecord(key)
+  local left = call('PTTL', key)
+  if left == PTTL_NO_KEY then
+    return left, NO_RECORD
+  end
+  local token, rest = match(typedCall('GET', key) or '', '^(%d+)(.*)')
+  if not token or #token > MAX_DIGITS or token + 0 >= MAX_EXACT or find(rest, '^[^ ]') then
+    return left, 0, ''
+  end
+  return left, token + 0, rest
 end
 
--- Returns the code of what has the name, and the end of an answer that tells of it.
-local function occupant(orKept, uncut)
-  if code == 'F' then return code, format(' %.0f 0 0 ', call('PTTL', key)) .. redis.sha1hex(value) end
-  if code == 'H' or code == 'B' then
-    local left = uncut and call('PTTL', key) or cut()
-    local count = holder == '~readers' and digits(call('ZCOUNT', readers, digits(now), '+inf')) or '0'
-    return code, ' ' .. digits(left) .. ' ' .. token .. ' ' .. count .. ' ' .. holder .. label
+-- The options of describeHolder.
+local OR_KEPT = true     -- a kept name without a lease counts as held
+local WITHOUT_CUT = true -- a lease above MaxTTL stays as it is
+
+-- Returns the code that says who has the name, and the end of the answer, from " <ms left>" on.
+local function describeHolder(orKept, withoutCut)
+  if leaseState == CODE_FOREIGN then
+    return leaseState, format(' %.0f 0 0 ', call('PTTL', leaseKey)) .. redis.sha1hex(leaseValue)
   end
-  if orKept and code == 'A' then
-    local left, number, rest = record(base .. 'kept')
-    if rest then return 'H', format(' %.0f %.0f 0 ~kept', left, number) .. rest end
+  if leaseState == CODE_HELD or leaseState == CODE_BROKEN then
+    local left
+    if withoutCut then
+      left = call('PTTL', leaseKey)
+    else
+      left = cutToMaxTTL()
+    end
+    local readers = '0'
+    if holder == HOLDER_READERS then
+      readers = digits(call('ZCOUNT', readersKey, digits(now), '+inf'))
+    end
+    return leaseState, ' ' .. digits(left) .. ' ' .. leaseToken .. ' ' .. readers .. ' ' .. holder .. ownerSuffix
   end
-  return code, ''
+  if orKept and leaseState == CODE_ABSENT then
+    local left, token, owner = readRecord(keyPrefix .. 'kept')
+    if token ~= NO_RECORD then
+      return CODE_HELD, format(' %.0f %.0f 0 ' .. HOLDER_KEPT, left, token) .. owner
+    end
+  end
+  return leaseState, ''
 end
 
--- Returns the counter of the shard as digits, or nil if it is no number of ours.
-local function counter()
-  local score = typed('ZSCORE', space .. 'counters', shard)
-  local n = score == false and 0 or score and score + 0
-  if n and n >= 0 and n < EXACT - 1 and n % 1 == 0 then return match(score or '0', '^%d+$') or digits(n) end
+-- Returns the counter of the shard in digits, or nil if it is no number of ours.
+local function readCounter()
+  local score = typedCall('ZSCORE', namespace .. 'counters', shard)
+  if score == nil then
+    return nil
+  end
+  if not score then
+    return '0'
+  end
+  local n = score + 0
+  if n >= 0 and n < MAX_EXACT - 1 and n % 1 == 0 then
+    return match(score, '^%d+$') or digits(n)
+  end
   return nil
 end

@@ -1,22 +1,28 @@
--- Tells which keys may hold a lease of ours, among those of an application.
+-- Picks the keys that may hold a lease of ours from among those of an application.
 --
--- KEYS   what SCAN found
+-- KEYS   the keys that SCAN found
 -- ARGV   none
 -- REPLY  those of KEYS that hold a string which begins as a lease does
 --
--- It reads no more than that: a value of an application may be long.
+-- It reads only the beginning of each value, because an application's value may be long.
 
-local find, match, found = string.find, string.match, {}
+local LAST_BYTE = '41' -- the first digit of the token in "~broken <id>:<token>"
 
+local leases = {}
 for i = 1, #KEYS do
-  local head = redis.pcall('GETRANGE', KEYS[i], '0', '41') -- as far as the first digit of ~broken <id>:<f>
+  local head = redis.pcall('GETRANGE', KEYS[i], '0', LAST_BYTE)
   if type(head) == 'table' then
-    -- Another type than a moment ago, when SCAN looked, is none of ours.
-    if not find(head.err, 'WRONGTYPE', 1, true) then return head end
+    -- A key whose type has changed since SCAN is none of ours. Any other error ends the script.
+    if not string.find(head.err, 'WRONGTYPE', 1, true) then
+      return head
+    end
   else
-    head = match(head, '^~broken (.*)') or head
-    local id = match(head, '^([0-9a-f]+):%d')
-    if id and #id == 32 or head == '~readers' or head == '~shared' then found[#found + 1] = KEYS[i] end
+    head = string.match(head, '^' .. BROKEN_PREFIX .. '(.*)') or head
+    local id = string.match(head, '^([0-9a-f]+):%d')
+    local exclusive = id and #id == ID_LENGTH
+    if exclusive or head == HOLDER_READERS or head == HOLDER_FORMER_READERS then
+      leases[#leases + 1] = KEYS[i]
+    end
   end
 end
-return found
+return leases

@@ -3,122 +3,207 @@
 -- "queue" has the places by ticket. "writers" repeats those of writers, so that a reader need not
 -- search a crowd for them. A wake is "<counter> <length of the place> <place><name>".
 
-local CROWD, CROWD_MEMORY = 8, '250' -- see wake
-local clients, ends = space .. 'clients', {} -- ends has the entries that this run has read
-local dropped -- whether the operation has dropped a place
+local clientsKey = namespace .. 'clients'
+local livesUntil = {} -- by client: the entries of clientsKey that this run has read or written
+local lastPinged      -- the client that firstListening has last found
+local droppedPlace    -- whether the current operation has dropped the place of a dead client
 
 -- Returns the client of a place, whether the place is a writer's, and whether the client lives.
--- An entry that lies too far ahead is from before the clock went back.
-local function examine(place)
+-- Returns nil for a member that is no place.
+local function readPlace(place)
   local client, mode = match(place, '^[^ ]+ ([^ ]+) ([^ ]+)')
-  if mode ~= 'x' and mode ~= 's' then return nil end
-  ends[client] = ends[client] or (typed('ZSCORE', clients, client) or -1) + 0
-  return client, mode == 'x', ends[client] >= now and ends[client] <= now + LIFE + SLACK
+  if mode ~= MODE_EXCLUSIVE and mode ~= MODE_SHARED then
+    return nil
+  end
+  local lifeEnd = livesUntil[client]
+  if not lifeEnd then
+    lifeEnd = (typedCall('ZSCORE', clientsKey, client) or -1) + 0
+    livesUntil[client] = lifeEnd
+  end
+  -- An entry that lies too far ahead is from before the clock went back.
+  local lives = lifeEnd >= now and lifeEnd <= now + LINE_LIFE + CLOCK_SLACK
+  return client, mode == MODE_EXCLUSIVE, lives
 end
 
-local function leave(place)
-  typed('ZREM', base .. 'writers', place)
-  return typed('ZREM', base .. 'queue', place) == 1
+-- Removes a place, and reports whether it was in line.
+local function removePlace(place)
+  typedCall('ZREM', keyPrefix .. 'writers', place)
+  return typedCall('ZREM', keyPrefix .. 'queue', place) == 1
 end
 
--- Returns the first living place from a rank on, its client, and whether it is a writer's. It
--- drops the others on its way.
-local function living(set, rank)
+-- Returns the first place of a living client from a rank on, its client, and whether it is a
+-- writer's. It drops the other places on its way. set is "queue" or "writers".
+local function firstLiving(set, rank)
   while true do
-    local found = typed('ZRANGE', base .. set, rank, rank)
-    if not found or not found[1] then return nil end
-    local client, writer, lives = examine(found[1])
-    if lives and (set == 'queue' or typed('ZRANK', base .. 'queue', found[1])) then return found[1], client, writer end
-    dropped = leave(found[1]) or dropped
+    local members = typedCall('ZRANGE', keyPrefix .. set, rank, rank)
+    local place = members and members[1]
+    if not place then
+      return nil
+    end
+    local client, isWriter, lives = readPlace(place)
+    if lives then
+      local inLine = set == 'queue' or typedCall('ZRANK', keyPrefix .. 'queue', place)
+      if inLine then
+        return place, client, isWriter
+      end
+    end
+    local removed = removePlace(place)
+    droppedPlace = droppedPlace or removed
   end
 end
 
--- Publishes, and tells whether the client listens. If not, it is dead from then on.
+-- Sends a message, and reports whether the client listens. If not, it is dead from then on.
 local function publish(client, message)
-  if call('PUBLISH', wakes .. client, message) > 0 then return true end
-  call('ZREM', clients, client)
-  ends[client] = -1
+  local listeners = call('PUBLISH', wakePrefix .. client, message)
+  if listeners > 0 then
+    return true
+  end
+  call('ZREM', clientsKey, client)
+  livesUntil[client] = -1
   return false
 end
 
--- Returns the first place of a set that listens. To find that out without a wake, it is sent an
--- empty message, once in a run.
-local probed
-local function listener(set)
+-- Returns the first place of a set whose client listens. An empty message finds that out without a
+-- wake. The same client is not sent two in a row.
+local function firstListening(set)
   while true do
-    local place, client = living(set, '0')
-    if not place or client == probed or publish(client, '') then
-      probed = client
+    local place, client = firstLiving(set, '0')
+    local done = not place or client == lastPinged or publish(client, '')
+    if done then
+      lastPinged = client
       return place
     end
   end
 end
 
--- Tells whether a writer stands before a place, or anywhere if the place is not in line.
-local function writerAhead(place)
-  local writer = listener('writers')
-  if not writer then return false end
-  return call('ZRANK', base .. 'queue', writer) < (call('ZRANK', base .. 'queue', place) or EXACT)
+-- Reports whether a writer stands before a place, or anywhere if the place is not in line.
+local function hasWriterAhead(place)
+  local writer = firstListening('writers')
+  if not writer then
+    return false
+  end
+  local writerRank = call('ZRANK', keyPrefix .. 'queue', writer)
+  local ownRank = call('ZRANK', keyPrefix .. 'queue', place) or MAX_EXACT
+  return writerRank < ownRank
 end
 
--- Tells whether a reader could take the name. A writer could if it has no lease either.
-local function open() return (code == 'A' or shared()) and call('EXISTS', base .. 'kept') == 0 end
+-- Reports whether a reader could acquire the name. A writer could if it has no lease either.
+local function isOpen()
+  return hasRoomForReader() and call('EXISTS', keyPrefix .. 'kept') == 0
+end
 
--- Wakes the first writer, or the readers that lead, and tells whether there was one. The place
--- except needs no message.
---
--- In a crowd of readers each one that enters or leaves would wake all others again. So "woken"
--- remembers for a moment up to which ticket they were woken. Behind the first CROWD those are
--- passed over, unless the way has just been cleared for them: from the ticket cleared on.
-local function wake(cleared, except)
-  local place, client, writer = living('queue', '0')
-  if not place or not open() then return false end
-  local number, name = counter() or '0', sub(base, #space + 2, -3)
-  local rank, last, woken = 0, nil, nil
-  while place and (not writer or code == 'A' and not last) do
-    if place == except or publish(client, format('%s %d ', number, #place) .. place .. name) then
-      if writer then return true end
-      rank, last = rank + 1, place
-    end
-    if rank == CROWD and not woken then
-      woken = tonumber(typed('GET', base .. 'woken') or 0) or 0
-      local from = dropped and 0 or math.min(woken, cleared)
-      rank = math.max(rank, call('ZCOUNT', base .. 'queue', '-inf', digits(from - 1)))
-    end
-    place, client, writer = living('queue', digits(rank))
+-- In a crowd of readers, each one that enters or leaves would wake all others again. So the key
+-- "woken" remembers for a moment up to which ticket they were woken. Behind the first CROWD_SIZE
+-- readers, wake skips those, unless their way has only just been cleared.
+local CROWD_SIZE = 8
+local CROWD_MEMORY = '250' -- ms
+
+-- Values for clearedFrom.
+local CLEARED_FOR_ALL = 0
+local CLEARED_FOR_NONE = MAX_EXACT
+
+-- Wakes the first writer, or the readers that lead, and reports whether there was one.
+-- clearedFrom is the ticket from which on the operation has cleared the way. The place except
+-- needs no message.
+local function wake(clearedFrom, except)
+  local place, client, isWriter = firstLiving('queue', '0')
+  if not place or not isOpen() then
+    return false
   end
-  local ticket = rank > CROWD and call('ZSCORE', base .. 'queue', last)
-  if ticket and ticket + 0 ~= woken then try('SET', base .. 'woken', ticket, 'PX', CROWD_MEMORY) end
-  return last ~= nil
+  local counter = readCounter() or '0'
+  local name = sub(keyPrefix, #namespace + 2, -3) -- between "{" and "}:"
+  local rank = 0   -- of place
+  local lastReader -- the last place that was woken
+  local wokenUpTo  -- the ticket under "woken", once it was read
+  while place do
+    local freeForWriter = leaseState == CODE_ABSENT and not lastReader
+    if isWriter and not freeForWriter then
+      break
+    end
+    -- If the client does not listen, firstLiving drops its place below.
+    local heard = place == except or publish(client, format('%s %d ', counter, #place) .. place .. name)
+    if heard and isWriter then
+      return true
+    elseif heard then
+      rank = rank + 1
+      lastReader = place
+    end
+    if rank == CROWD_SIZE and not wokenUpTo then
+      wokenUpTo = tonumber(typedCall('GET', keyPrefix .. 'woken') or 0) or 0
+      local resumeAt = math.min(wokenUpTo, clearedFrom)
+      if droppedPlace then
+        resumeAt = CLEARED_FOR_ALL
+      end
+      rank = math.max(rank, call('ZCOUNT', keyPrefix .. 'queue', '-inf', digits(resumeAt - 1)))
+    end
+    place, client, isWriter = firstLiving('queue', digits(rank))
+  end
+  local lastTicket = rank > CROWD_SIZE and call('ZSCORE', keyPrefix .. 'queue', lastReader)
+  if lastTicket and lastTicket + 0 ~= wokenUpTo then
+    tryCall('SET', keyPrefix .. 'woken', lastTicket, 'PX', CROWD_MEMORY)
+  end
+  return lastReader ~= nil
 end
 
 local function enter(place, ticket)
-  local line, client, writer, lived = base .. 'queue', examine(place)
-  if not client then return 'E bad place' end
-  if ends[client] ~= now + LIFE then
-    if not typed('ZADD', clients, digits(now + LIFE), client) then return 'W' end
-    call('PEXPIRE', clients, LIFE)
-    ends[client] = now + LIFE
-    if not lived then prune(clients) end -- the set grows only here
+  local lineKey = keyPrefix .. 'queue'
+  local client, isWriter, lived = readPlace(place)
+  if not client then
+    return CODE_FAILED .. ' bad place'
   end
-  local added = typed('ZADD', line, ticket, place)
-  if not added then return 'W' end
-  call('PEXPIRE', line, LIFE)
-  if writer then typed('ZADD', base .. 'writers', ticket, place) end
-  call('PEXPIRE', base .. 'writers', LIFE)
 
-  local first, _, writerLeads = living('queue', '0')
-  if not (writer and writerLeads) then listener('writers') end -- a dead writer holds up the readers behind it
-  if code == 'A' or dropped then wake(EXACT, place) end
+  -- The client lives for LINE_LIFE from now on.
+  if livesUntil[client] ~= now + LINE_LIFE then
+    local stored = typedCall('ZADD', clientsKey, digits(now + LINE_LIFE), client)
+    if not stored then
+      return CODE_WRONG_TYPE
+    end
+    call('PEXPIRE', clientsKey, LINE_LIFE)
+    livesUntil[client] = now + LINE_LIFE
+    if not lived then
+      removeExpired(clientsKey) -- the set grows only here
+    end
+  end
 
-  -- The place is gone if its own client turned out not to listen.
-  local ahead, said, details = call('ZRANK', line, place), occupant(true)
-  if ahead and (writer and said == 'A' and ahead == 0 or not writer and open() and not writerAhead(place)) then
-    said, details = 'T', ''
-  elseif said == 'A' then
-    said = 'Q'
+  -- So does the line, with the place in it.
+  local added = typedCall('ZADD', lineKey, ticket, place)
+  if not added then
+    return CODE_WRONG_TYPE
+  end
+  call('PEXPIRE', lineKey, LINE_LIFE)
+  if isWriter then
+    typedCall('ZADD', keyPrefix .. 'writers', ticket, place)
+  end
+  call('PEXPIRE', keyPrefix .. 'writers', LINE_LIFE)
+
+  -- Drop the dead that are in the way, and wake the first.
+  local first, _, writerLeads = firstLiving('queue', '0')
+  if not isWriter or not writerLeads then
+    firstListening('writers') -- a dead writer holds up the readers behind it
+  end
+  if leaseState == CODE_ABSENT or droppedPlace then
+    wake(CLEARED_FOR_NONE, place)
+  end
+
+  local ahead = call('ZRANK', lineKey, place) -- false if the place's own client turned out not to listen
+  local code, details = describeHolder(OR_KEPT)
+  local hasTurn = false
+  if ahead and isWriter then
+    hasTurn = ahead == 0 and code == CODE_ABSENT
+  elseif ahead then
+    hasTurn = isOpen() and not hasWriterAhead(place)
+  end
+  if hasTurn then
+    code = CODE_TURN
+    details = ''
+  elseif code == CODE_ABSENT then
+    code = CODE_WAITING
   elseif ahead and ahead > 0 and holder and find(holder, match(first, '^[^ ]+'), 1, true) == 1 then
-    ahead = ahead - 1
+    ahead = ahead - 1 -- the first in line is the holder: the id of a lease begins with its waiter
   end
-  return format('%s %d %s %d', said, (lived and 0 or 4) + 8 * added, counter() or '0', ahead or 0) .. details
+  local flags = added * FLAG_ADDED
+  if not lived then
+    flags = flags + FLAG_LAPSED
+  end
+  return format('%s %d %s %d', code, flags, readCounter() or '0', ahead or 0) .. details
 end

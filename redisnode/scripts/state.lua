@@ -1,53 +1,111 @@
 -- Reads what a node stores about itself, and tries commands that change nothing.
 --
--- KEYS   1 to 8 the strings of guard.State, 9 the quarantine, 10 the counters, 11 those of protocol 1
--- ARGV   1 the largest counter that counts, 2 to 6 the fields of the quarantine, then for each
---        command to try: how many words it has, and these
--- REPLY  strings: the 8 strings, the 5 fields, TIME in µs, the highest counter (empty: the key has
---        another type), that of protocol 1 (empty: no key), 1 if that rests on a clock, and the
---        error of each command. If a read fails, only the errors, and its own behind them.
+-- KEYS   the strings of guard.State, then see the KEY_ constants below
+-- ARGV   see the ARG_ constants below
+-- REPLY  strings: the strings of guard.State, the fields of the quarantine, TIME in µs, the highest
+--        counter (empty: the key has another type), that of protocol 1 (empty: no key), 1 if that
+--        rests on a clock, and the error of each command that was tried. If a read fails, the reply
+--        has only the errors of the commands, and behind them that of the read.
 
-local call, reply = redis.call, {}
-local function add(text) reply[#reply + 1] = text or '' end
-local function digits(n) return string.format('%.0f', n) end
-local function failure(ok, err) return not ok and (type(err) == 'table' and err.err or tostring(err)) end
+local KEY_GUARD = 1
+local KEY_DURABLE = 2
+local KEY_LAST_STRING = 8
+local KEY_QUARANTINE = 9
+local KEY_COUNTERS = 10
+local KEY_FORMER_COUNTERS = 11 -- those of protocol 1
 
-local failed = failure(pcall(function()
-  add(call('GET', KEYS[1]))
-  add(call('GET', KEYS[2]))
-  for i = 3, 8 do
-    local ok, text = pcall(call, 'GET', KEYS[i])
-    add(ok and text) -- a key of another type is written over
+local ARG_MAX_COUNTER = 1 -- the largest counter that counts
+local ARG_FIRST_FIELD = 2 -- the names of the quarantine's fields
+local ARG_LAST_FIELD = 6
+local ARG_FIRST_COMMAND = 7 -- for each command to try: how many words it has, and these
+
+local call = redis.call
+local reply = {}
+
+-- Appends text to the reply. False and nil become an empty string.
+local function add(text)
+  reply[#reply + 1] = text or ''
+end
+
+local function digits(n)
+  return string.format('%.0f', n)
+end
+
+-- Takes the results of pcall, and returns the text of the error, or false.
+local function errorText(ok, err)
+  if ok then
+    return false
   end
-  local isHash, fields = pcall(call, 'HMGET', KEYS[9], unpack(ARGV, 2, 6))
-  if not isHash and string.find(reply[1], '^quarantine:') then error(fields, 0) end
-  for i = 1, 5 do add(isHash and fields[i]) end
-  local time = call('TIME')
-  add(digits(time[1] * 1000000 + time[2]))
-  local ok, top = pcall(call, 'ZRANGE', KEYS[10], ARGV[1], '0', 'BYSCORE', 'REV', 'LIMIT', '0', '1', 'WITHSCORES')
-  add(ok and digits((top[2] or 0) + 0))
+  if type(err) == 'table' and err.err then
+    return err.err
+  end
+  return tostring(err)
+end
 
-  local all = call('EXISTS', KEYS[11]) == 1 and redis.pcall('HGETALL', KEYS[11]) or {}
-  if all.err then error(all.err .. ' (HGETALL, for the counters of an earlier version)', 0) end
-  local highest, clock = 0, ''
-  for i = 1, #all, 2 do
-    local n = string.find(all[i + 1], '^%d+$') and tonumber(all[i + 1]) or 0
-    if all[i] == 'clock' then
-      clock = '1'
-    elseif all[i] ~= 'since' and n <= tonumber(ARGV[1]) then
-      highest = math.max(highest, n)
+local function addFormerCounters()
+  local hash = {}
+  if call('EXISTS', KEYS[KEY_FORMER_COUNTERS]) == 1 then
+    hash = redis.pcall('HGETALL', KEYS[KEY_FORMER_COUNTERS])
+  end
+  if hash.err then
+    error(hash.err .. ' (HGETALL, for the counters of an earlier version)', 0)
+  end
+  local highest = 0
+  local byClock = ''
+  for i = 1, #hash, 2 do
+    local field = hash[i]
+    local number = tonumber(string.match(hash[i + 1], '^%d+$') or 0) or 0
+    if field == 'clock' then
+      byClock = '1'
+    elseif field ~= 'since' and number <= tonumber(ARGV[ARG_MAX_COUNTER]) then
+      highest = math.max(highest, number)
     end
   end
-  add(#all > 0 and digits(highest))
-  add(clock)
-end))
-if failed then reply = {} end
-
-local at = 7
-while ARGV[at] do
-  local last = at + tonumber(ARGV[at])
-  add(failure(pcall(call, unpack(ARGV, at + 1, last))))
-  at = last + 1
+  add(#hash > 0 and digits(highest))
+  add(byClock)
 end
-if failed then add(failed) end
+
+local function addState()
+  local guard = call('GET', KEYS[KEY_GUARD])
+  add(guard)
+  add(call('GET', KEYS[KEY_DURABLE]))
+  for i = KEY_DURABLE + 1, KEY_LAST_STRING do
+    local ok, text = pcall(call, 'GET', KEYS[i])
+    add(ok and text) -- swap.lua writes over a key of another type
+  end
+
+  local isHash, fields = pcall(call, 'HMGET', KEYS[KEY_QUARANTINE], unpack(ARGV, ARG_FIRST_FIELD, ARG_LAST_FIELD))
+  if not isHash and string.find(guard or '', '^quarantine:') then
+    error(fields, 0)
+  end
+  for i = 1, ARG_LAST_FIELD - ARG_FIRST_FIELD + 1 do
+    add(isHash and fields[i])
+  end
+
+  local time = call('TIME')
+  add(digits(time[1] * 1000000 + time[2]))
+
+  local ok, top = pcall(call, 'ZRANGE', KEYS[KEY_COUNTERS], ARGV[ARG_MAX_COUNTER], '0', 'BYSCORE', 'REV', 'LIMIT', '0', '1', 'WITHSCORES')
+  if ok then
+    add(digits((top[2] or 0) + 0))
+  else
+    add('')
+  end
+  addFormerCounters()
+end
+
+local readError = errorText(pcall(addState))
+if readError then
+  reply = {}
+end
+
+local at = ARG_FIRST_COMMAND
+while ARGV[at] do
+  local lastWord = at + tonumber(ARGV[at])
+  add(errorText(pcall(call, unpack(ARGV, at + 1, lastWord))))
+  at = lastWord + 1
+end
+if readError then
+  add(readError)
+end
 return reply

@@ -1,34 +1,66 @@
 -- Changes what a node stores about itself, if that is still what the caller has read.
 --
--- KEYS   1 to 8 the strings of guard.State, 9 the quarantine, then keys to delete
--- ARGV   1 to 8 the strings as they were read, 9 to 16 as they are to be. If the quarantine
---        changes, its fields and their values follow, nonce and credit first. Empty means none.
+-- KEYS   the strings of guard.State, then see the KEY_ constants below
+-- ARGV   these strings as they were read, then as they are to be. If the quarantine changes, its
+--        fields and their values follow, nonce and credit first. An empty value means none.
 -- REPLY  1 if done, else 0
 
+local STRING_COUNT = 8
+local KEY_QUARANTINE = 9
+local KEY_FIRST_TO_DELETE = 10
+
+local ARG_NONCE_FIELD = 17 -- the first field of the quarantine
+local ARG_NONCE = 18
+local ARG_CREDIT_FIELD = 19
+local ARG_CREDIT = 20
+
 local call = redis.call
-for i = 1, 8 do
-  local ok, text = pcall(call, 'GET', KEYS[i])
-  if (ok and text or '') ~= ARGV[i] then return 0 end
-end
+local quarantineKey = KEYS[KEY_QUARANTINE]
 
-if ARGV[17] then
-  local ok, had = pcall(call, 'HMGET', KEYS[9], ARGV[17], ARGV[19])
-  if not ok then
-    call('DEL', KEYS[9])
-  elseif had[1] == ARGV[18] and string.find(had[2] or '', '^%d+$') and tonumber(had[2]) > tonumber(ARGV[20]) then
-    ARGV[20] = had[2] -- another client has claimed more meanwhile
+for i = 1, STRING_COUNT do
+  local ok, stored = pcall(call, 'GET', KEYS[i])
+  if not ok or not stored then
+    stored = ''
+  end
+  if stored ~= ARGV[i] then
+    return 0
   end
 end
 
--- A server without memory refuses a script only at its first write, and this one needs none.
-pcall(call, 'HDEL', KEYS[9], '')
-for i = 17, #ARGV, 2 do
-  if ARGV[i + 1] == '' then call('HDEL', KEYS[9], ARGV[i]) else call('HSET', KEYS[9], ARGV[i], ARGV[i + 1]) end
-end
-for i = 1, 8 do
-  if ARGV[i + 8] ~= ARGV[i] then
-    if ARGV[i + 8] == '' then call('DEL', KEYS[i]) else call('SET', KEYS[i], ARGV[i + 8]) end
+if ARGV[ARG_NONCE_FIELD] then
+  local isHash, stored = pcall(call, 'HMGET', quarantineKey, ARGV[ARG_NONCE_FIELD], ARGV[ARG_CREDIT_FIELD])
+  if not isHash then
+    call('DEL', quarantineKey)
+  elseif stored[1] == ARGV[ARG_NONCE] then
+    local credit = string.match(stored[2] or '', '^%d+$')
+    if credit and tonumber(credit) > tonumber(ARGV[ARG_CREDIT]) then
+      ARGV[ARG_CREDIT] = credit -- another client has claimed more meanwhile
+    end
   end
 end
-for i = 10, #KEYS do call('DEL', KEYS[i]) end
+
+-- A server that is out of memory refuses a script only at its first write. This write needs none.
+pcall(call, 'HDEL', quarantineKey, '')
+
+for i = ARG_NONCE_FIELD, #ARGV, 2 do
+  local field = ARGV[i]
+  local value = ARGV[i + 1]
+  if value == '' then
+    call('HDEL', quarantineKey, field)
+  else
+    call('HSET', quarantineKey, field, value)
+  end
+end
+for i = 1, STRING_COUNT do
+  local old = ARGV[i]
+  local new = ARGV[STRING_COUNT + i]
+  if new ~= old and new == '' then
+    call('DEL', KEYS[i])
+  elseif new ~= old then
+    call('SET', KEYS[i], new)
+  end
+end
+for i = KEY_FIRST_TO_DELETE, #KEYS do
+  call('DEL', KEYS[i])
+end
 return 1

@@ -1,22 +1,35 @@
--- Tells who waits for a name. It only reads.
+-- Lists who waits for a name. It changes nothing.
 --
--- KEYS   1 the line, 2 the clients
--- ARGV   1 how many of the first to look at, 2 how many ms the entry of a living client may lie ahead
+-- KEYS   see the KEY_ constants below
+-- ARGV   see the ARG_ constants below
 -- REPLY  strings: how many wait, then place and ticket of each of the first whose client lives
 
-local waiting, time = redis.call('ZCARD', KEYS[1]), redis.call('TIME')
+local KEY_LINE = 1
+local KEY_CLIENTS = 2
+local ARG_COUNT = 1    -- how many of the first to look at
+local ARG_MAX_LIFE = 2 -- how many ms the entry of a living client may lie ahead
+
+local waiting = redis.call('ZCARD', KEYS[KEY_LINE])
+local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
-local line = tonumber(ARGV[1]) > 0 and redis.call('ZRANGE', KEYS[1], '0', ARGV[1] - 1, 'WITHSCORES') or {}
-local said = {''}
+local line = {}
+if tonumber(ARGV[ARG_COUNT]) > 0 then
+  line = redis.call('ZRANGE', KEYS[KEY_LINE], '0', ARGV[ARG_COUNT] - 1, 'WITHSCORES')
+end
+
+local reply = {''} -- the count is known last
 for i = 1, #line, 2 do
-  local client = string.match(line[i] .. ' ', '^[^ ]+ ([^ ]+) [xs] ')
-  local left = (client and redis.call('ZSCORE', KEYS[2], client) or -1) - now
-  if left >= 0 and left <= tonumber(ARGV[2]) then
-    said[#said + 1] = line[i]
-    said[#said + 1] = string.format('%.0f', line[i + 1] + 0)
+  local place = line[i]
+  local ticket = line[i + 1]
+  local client = string.match(place .. ' ', '^[^ ]+ ([^ ]+) [' .. MODE_EXCLUSIVE .. MODE_SHARED .. '] ')
+  local livesUntil = client and redis.call('ZSCORE', KEYS[KEY_CLIENTS], client)
+  local lifeLeft = (livesUntil or -1) - now
+  if lifeLeft >= 0 and lifeLeft <= tonumber(ARGV[ARG_MAX_LIFE]) then
+    reply[#reply + 1] = place
+    reply[#reply + 1] = string.format('%.0f', ticket + 0)
   else
     waiting = waiting - 1
   end
 end
-said[1] = string.format('%.0f', waiting)
-return said
+reply[1] = string.format('%.0f', waiting)
+return reply

@@ -13,6 +13,12 @@ const LineLife = 3000
 // them.
 const WaiterDigits = 24
 
+// The letters of the modes in a place.
+const (
+	exclusiveLetter = "x"
+	sharedLetter    = "s"
+)
+
 // Place is a caller in the line of a name.
 type Place struct {
 	// Waiter names the caller. Client names its process, in 32 hexadecimal digits.
@@ -24,9 +30,9 @@ type Place struct {
 // String is the member of the line's sorted set: waiter, client, x or s, and the owner label
 // if there is one, with spaces between them.
 func (p Place) String() string {
-	mode := " x"
+	mode := " " + exclusiveLetter
 	if p.Mode == Shared {
-		mode = " s"
+		mode = " " + sharedLetter
 	}
 	if p.Owner != "" {
 		mode += " "
@@ -37,11 +43,16 @@ func (p Place) String() string {
 // ParsePlace reads what String wrote.
 func ParsePlace(text string) (Place, bool) {
 	f := append(strings.SplitN(text, " ", 4), "")
-	if len(f) < 4 || f[0] == "" || f[1] == "" || f[2] != "x" && f[2] != "s" {
+	if len(f) < 4 {
 		return Place{}, false
 	}
 	p := Place{Waiter: f[0], Client: f[1], Owner: f[3]}
-	if f[2] == "s" {
+	mode := f[2]
+	knownMode := mode == exclusiveLetter || mode == sharedLetter
+	if p.Waiter == "" || p.Client == "" || !knownMode {
+		return Place{}, false
+	}
+	if mode == sharedLetter {
 		p.Mode = Shared
 	}
 	return p, true

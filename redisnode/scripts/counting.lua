@@ -1,0 +1,130 @@
+-- The operations that count: acquire, raise, replace and join. Each raises the counter of the
+-- name's shard to its token, and answers with the counter from before. KEYS, ARGV and reply are
+-- those of call.lua.
+
+local COUNTING_OPS = OP_ACQUIRE .. OP_ACQUIRE_SHARED .. OP_RAISE .. OP_REPLACE .. OP_JOIN .. OP_JOIN_SHARED
+local ANSWER_BAD_COUNTER = CODE_FAILED .. ' bad counter'
+
+-- Carries out one of COUNTING_OPS, and returns its answer.
+local countingOperation
+
+if find(ops, '[' .. COUNTING_OPS .. ']') then -- other calls save the time to make these functions
+  -- Each of the next five functions does the part of its operation that comes before the count.
+  -- It returns the code and the flags of the answer. If the operation must not count, it returns
+  -- a whole answer and no flags.
+
+  -- Does the same as the plain commands of a frame. It needs no readLease.
+  local function acquire(expires, value)
+    local stored = call('SET', leaseKey, value, 'NX', 'PXAT', expires)
+    local flags = call('EXISTS', keyPrefix .. 'queue') * FLAG_LINE
+    if not stored then
+      return CODE_REFUSED, flags
+    end
+    if now > expires + 0 then
+      return CODE_STALE, flags
+    end
+    return CODE_GRANTED, flags
+  end
+
+  local function acquireShared(id, expires, place)
+    if hasWriterAhead(place) then
+      return CODE_REFUSED, FLAG_LINE
+    end
+    if not hasRoomForReader() then
+      return CODE_REFUSED, NO_FLAGS
+    end
+    addReader(id, expires)
+    return CODE_GRANTED, NO_FLAGS
+  end
+
+  local function raise(id, token)
+    if not owns(id) then
+      return holderAnswer()
+    end
+    allowWritesWithoutMemory()
+    if not readersKey then
+      call('SET', leaseKey, id .. ':' .. token .. ownerSuffix, 'KEEPTTL')
+    end
+    return CODE_DONE, NO_FLAGS
+  end
+
+  local function replace(id, expires, value)
+    local newID = match(value, '^[^:]*')
+    if not owns(id) then
+      id = newID -- the operation may be a repetition
+    end
+    if not owns(id) then
+      return holderAnswer()
+    end
+    allowWritesWithoutMemory()
+    cutToMaxTTL()
+    if readersKey then
+      local oldEnd = call('ZSCORE', readersKey, id) + 0
+      addReader(newID, digits(math.max(oldEnd, expires + 0)))
+      if id ~= newID then
+        call('ZREM', readersKey, id)
+      end
+    else
+      call('SET', leaseKey, value, 'KEEPTTL')
+      extendUntil(newID, expires)
+    end
+    return CODE_GRANTED, NO_FLAGS
+  end
+
+  local function join(id, expires, value, isReader)
+    if owns(id) then
+      extendUntil(id, expires)
+    elseif isReader and isBarred(HOLDER_READERS) then
+      return CODE_BARRED
+    elseif isReader and hasRoomForReader() then
+      addReader(id, expires)
+    elseif leaseState == CODE_ABSENT then
+      call('SET', leaseKey, value, 'PXAT', expires)
+    else
+      return holderAnswer()
+    end
+    return CODE_DONE, NO_FLAGS
+  end
+
+  function countingOperation(op, id, token, expires, valueOrPlace)
+    -- OP_ACQUIRE must act like plain commands, which check nothing first. OP_RAISE has no expiry.
+    if op ~= OP_ACQUIRE and op ~= OP_RAISE and now > tonumber(expires) then
+      return CODE_STALE
+    end
+    local counter = readCounter()
+    if not counter and op ~= OP_ACQUIRE then
+      return ANSWER_BAD_COUNTER
+    end
+
+    local answer, flags
+    if op == OP_ACQUIRE then
+      answer, flags = acquire(expires, valueOrPlace)
+    elseif op == OP_ACQUIRE_SHARED then
+      answer, flags = acquireShared(id, expires, valueOrPlace)
+    elseif op == OP_RAISE then
+      answer, flags = raise(id, token)
+    elseif op == OP_REPLACE then
+      answer, flags = replace(id, expires, valueOrPlace)
+    else
+      answer, flags = join(id, expires, valueOrPlace, op == OP_JOIN_SHARED)
+    end
+    if not flags then
+      return answer
+    end
+
+    call('ZADD', namespace .. 'counters', 'GT', token, shard)
+    if not counter then
+      return ANSWER_BAD_COUNTER
+    end
+    if op == OP_ACQUIRE_SHARED then
+      local writerMayGo = flags == FLAG_LINE and leaseState == CODE_ABSENT
+      if droppedPlace or writerMayGo then
+        pcall(wake, CLEARED_FOR_NONE)
+      end
+    end
+    if op == OP_ACQUIRE or op == OP_ACQUIRE_SHARED then
+      flags = flags + call('EXISTS', keyPrefix .. 'kept') * FLAG_KEPT
+    end
+    return format('%s %d %s 0', answer, flags, counter)
+  end
+end

@@ -1,0 +1,120 @@
+-- Carries out the operations that no fast path has answered, and adds the trailer. KEYS, ARGV and
+-- reply are those of call.lua.
+
+-- These operations need the guard that the caller expects.
+local GUARDED_OPS = OP_EXTEND .. OP_ENTER .. OP_RAISE .. OP_JOIN .. OP_JOIN_SHARED .. OP_REPLACE .. OP_KEEP
+-- These would let a broken lease go on.
+local BARRABLE_OPS = OP_EXTEND .. OP_JOIN .. OP_JOIN_SHARED .. OP_REPLACE
+-- All operations that these two do not list have five arguments.
+local OPS_WITH_TWO_ARGS = OP_EXTEND .. OP_RELEASE .. OP_BREAK .. OP_BREAK_NOW .. OP_INSPECT .. OP_RECALL .. OP_PROBE .. OP_PROBE_SHARED
+local OPS_WITH_THREE_ARGS = OP_RELEASE_AND_LEAVE .. OP_ENTER .. OP_RAISE
+
+-- Returns the life and the configuration that a guard names, in quarantine or not. Returns nil if
+-- it has no configuration.
+local function lifeAndConf(guard)
+  local life, conf = match(guard, '^quarantine:([^:|]+):[^:|]+:%d+(|.*)')
+  if not life then
+    life, conf = match(guard, '^([^:|]+):%d+(|.*)')
+  end
+  if not life or conf == '|-' then
+    return nil
+  end
+  return life .. conf
+end
+
+-- These are nil until the first guarded operation has read the guard.
+local nodeVotes   -- the node shows the expected guard, and that has no quarantine
+local nodeExtends -- the node shows the expected life and configuration
+
+-- Reports whether the node's guard allows op: see protocol.Guard.Serves.
+local function guardServes(op)
+  if nodeVotes == nil then
+    local shown = typedCall('GET', KEYS[KEY_GUARD]) or ''
+    nodeVotes = shown == ARGV[ARG_GUARD] and find(shown, '^[^:|]+:%d+|') ~= nil
+    local identity = find(ops, OP_EXTEND, 1, true) and lifeAndConf(shown)
+    nodeExtends = identity and identity == lifeAndConf(ARGV[ARG_GUARD])
+  end
+  if op == OP_EXTEND then
+    return nodeExtends
+  end
+  return nodeVotes
+end
+
+-- Carries out one operation, and returns its answer. constants.lua lists the arguments.
+local function carryOut(op, key, shardOrTTL, ...)
+  if not bestEffort and find(GUARDED_OPS, op, 1, true) and not guardServes(op) then
+    return CODE_NO_GUARD
+  end
+
+  -- The loop below must not set these: after an error, miniredis gives it variables of its own.
+  leaseKey = key
+  keyPrefix = beforeLease .. key .. afterLease
+  shard = shardOrTTL
+  droppedPlace = false
+  if op ~= OP_ACQUIRE then
+    readLease()
+  end
+  if op == OP_ENTER then
+    return enter(...)
+  end
+
+  local id = ...
+  local storedAsBroken = leaseState == CODE_BROKEN and holder == id -- then the operation says so itself
+  if find(BARRABLE_OPS, op, 1, true) and not storedAsBroken and isBarred(id) then
+    return CODE_BARRED
+  end
+
+  if op == OP_EXTEND then
+    if not owns(id) then
+      return holderAnswer()
+    end
+    extendUntil(id, digits(now + shardOrTTL))
+    return CODE_DONE
+  elseif op == OP_RELEASE or op == OP_RELEASE_AND_LEAVE then
+    return release(...)
+  elseif op == OP_BREAK or op == OP_BREAK_NOW then
+    return breakLease(id, op == OP_BREAK_NOW)
+  elseif op == OP_PROBE or op == OP_PROBE_SHARED then
+    return probe(op == OP_PROBE_SHARED)
+  elseif op == OP_INSPECT then
+    return holderAnswer(OR_KEPT, WITHOUT_CUT)
+  elseif op == OP_RECALL then
+    leaseState = CODE_ABSENT -- a recall looks past the lease
+    return holderAnswer(OR_KEPT, WITHOUT_CUT)
+  elseif op == OP_KEEP or op == OP_COPY or op == OP_FREE then
+    return keptOperation(op, ...)
+  end
+  return countingOperation(op, ...)
+end
+
+local firstArg = ARG_FIRST_OP + FAST_ARGS * #reply
+for i = #reply + 1, #KEYS - KEY_GUARD do
+  local op = sub(ops, i, i)
+  local argCount = 5
+  if find(OPS_WITH_THREE_ARGS, op, 1, true) then
+    argCount = 3
+  elseif find(OPS_WITH_TWO_ARGS, op, 1, true) then
+    argCount = 2
+  end
+  -- An operation that fails, fails alone. Its error is a table on some servers, and a string on others.
+  local ok, result = pcall(carryOut, op, KEYS[KEY_GUARD + i], unpack(ARGV, firstArg, firstArg + argCount - 1))
+  if ok then
+    reply[i] = result
+  elseif type(result) == 'table' and result.err then
+    reply[i] = CODE_FAILED .. ' ' .. result.err
+  else
+    reply[i] = CODE_FAILED .. ' ' .. tostring(result)
+  end
+  firstArg = firstArg + argCount
+end
+
+if #ops > #reply then -- the letter that is left is OP_TRAILER
+  local shown = tryCall('GET', KEYS[KEY_GUARD])
+  if type(shown) ~= 'string' then
+    shown = ''
+  end
+  local timeAfter = call('TIME')
+  reply[#ops] = digits(timeAfter[1] * 1000000 + timeAfter[2])
+  reply[#ops + 1] = shown
+end
+return reply
