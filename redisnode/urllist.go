@@ -3,16 +3,28 @@ package redisnode
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 )
 
 // These match a piece of a list of URLs that was written in another way than with commas.
 var (
-	secondURL  = regexp.MustCompile(`(?i);((rediss?|valkeys?)([+-]sentinel|\+cluster)?|unix)://`)
+	secondURL  = regexp.MustCompile(`(?i);(` + schemePattern() + `)://`)
 	secondHost = regexp.MustCompile(`^[^?]*;[^@]*$|;[\w.-]+:\d+$`)
 	enclosed   = regexp.MustCompile(`^\[?["'“‘]|^\[[\w+-]+://`)
 )
+
+// schemePattern is a regular expression that matches any of urlSchemes. It also takes Lettuce's
+// "-sentinel" for every "+sentinel": an unknown scheme of that form is no part of a password either.
+func schemePattern() string {
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(urlSchemes)) {
+		names = append(names, regexp.QuoteMeta(name))
+	}
+	return strings.ReplaceAll(strings.Join(names, "|"), `\+sentinel`, `[+-]sentinel`)
+}
 
 var errSemicolon = errors.New("it contains a semicolon: separate URLs with commas")
 
