@@ -56,7 +56,7 @@ func (n *Node) Down(down bool) {
 func (n *Node) DropReplies(drop bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.mute = drop
+	n.dropReplies = drop
 	for r := range n.unanswered {
 		if !drop && r.dropped && r.conn != nil {
 			n.answer(r, ErrReset)

@@ -8,12 +8,12 @@ import (
 
 // listener is a connection over which a client hears of its waiters.
 type listener struct {
-	client string
-	coming []protocol.Wake // on their way
-	heard  []protocol.Wake // and not yet told
-	wake   chan struct{}   // holds one, if there is something to tell
-	over   chan struct{}   // closed when the connection ends
-	err    error           // why it did
+	client   string
+	inFlight []protocol.Wake // on their way
+	heard    []protocol.Wake // and not yet told
+	wake     chan struct{}   // holds one, if there is something to tell
+	over     chan struct{}   // closed when the connection ends
+	err      error           // why it did
 }
 
 // Listen hears what the node publishes to the client until ctx ends or the connection
@@ -57,7 +57,7 @@ func (n *Node) take(l *listener) []protocol.Wake {
 
 // hearNext has the client told of what has arrived: one connection keeps the order.
 func (l *listener) hearNext() {
-	l.heard, l.coming = append(l.heard, l.coming[0]), l.coming[1:]
+	l.heard, l.inFlight = append(l.heard, l.inFlight[0]), l.inFlight[1:]
 	select {
 	case l.wake <- struct{}{}:
 	default: // it has been woken already
@@ -71,7 +71,7 @@ func (n *Node) publish() {
 			if l.client != p.Client || n.dropPushes {
 				continue
 			}
-			l.coming = append(l.coming, p)
+			l.inFlight = append(l.inFlight, p)
 			n.afterReply(l.hearNext)
 		}
 	}

@@ -42,12 +42,12 @@ type Node struct {
 	shift  time.Duration
 	closed bool
 
-	frozen, down, mute bool
-	dropPushes         bool
-	delay, replyDelay  time.Duration
-	arriving           []*request // in the order in which they were sent
-	unanswered         map[*request]struct{}
-	listeners          map[*listener]struct{}
+	frozen, down, dropReplies bool
+	dropPushes                bool
+	delay, replyDelay         time.Duration
+	arriving                  []*request // in the order in which they were sent
+	unanswered                map[*request]struct{}
+	listeners                 map[*listener]struct{}
 }
 
 // request is a call on its way to the node or waiting there.
@@ -209,7 +209,7 @@ func (n *Node) serve() {
 		n.arriving[0], n.arriving = nil, n.arriving[1:]
 		r.run()
 		n.publish()
-		if r.dropped = n.mute; !r.dropped {
+		if r.dropped = n.dropReplies; !r.dropped {
 			n.afterReply(func() { n.answer(r, nil) })
 		}
 	}

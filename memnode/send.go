@@ -4,7 +4,7 @@ import "example.com/redlock/internal/redis/protocol"
 
 // connection delivers the outcomes of Send in order. Node.mu guards it.
 type connection struct {
-	owed       []*outcome // in the order of sending
+	pending    []*outcome // in the order of sending
 	delivering bool       // a goroutine is at it
 	err        error      // why it takes no more calls
 }
@@ -25,7 +25,7 @@ func (n *Node) sendOn(conn *connection, c *protocol.Call, done func(*protocol.Re
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	o := &outcome{done: done}
-	conn.owed = append(conn.owed, o)
+	conn.pending = append(conn.pending, o)
 	var reply protocol.Reply
 	end := func(err error, sent bool) {
 		if o.known = true; err == nil {
@@ -55,12 +55,12 @@ func (n *Node) deliver(conn *connection) {
 func (n *Node) next(conn *connection) *outcome {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if len(conn.owed) == 0 || !conn.owed[0].known {
+	if len(conn.pending) == 0 || !conn.pending[0].known {
 		conn.delivering = false
 		return nil
 	}
-	o := conn.owed[0]
-	conn.owed[0], conn.owed = nil, conn.owed[1:]
+	o := conn.pending[0]
+	conn.pending[0], conn.pending = nil, conn.pending[1:]
 	return o
 }
 

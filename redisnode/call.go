@@ -10,13 +10,13 @@ import (
 // Send writes a call, and does not wait for the server. It calls done once, perhaps before it
 // returns. done must not block, but may call Send.
 func (n *Node) Send(c *protocol.Call, done func(*protocol.Reply, error)) {
-	n.send(&exchange{node: n, call: c, way: n.firstWay(), done: done})
+	n.send(&exchange{node: n, call: c, mode: n.firstEvalMode(), done: done})
 }
 
 // Call is Send for a caller that waits for the reply, up to ctx.
 func (n *Node) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
 	ended := make(chan error, 1)
-	x := &exchange{node: n, call: c, way: n.firstWay(), done: func(_ *protocol.Reply, err error) { ended <- err }}
+	x := &exchange{node: n, call: c, mode: n.firstEvalMode(), done: func(_ *protocol.Reply, err error) { ended <- err }}
 	if err := await(ctx, n.send, n.withdraw, x, ended); err != nil {
 		return nil, callError(err)
 	}
@@ -51,11 +51,11 @@ type exchange struct {
 	done  func(*protocol.Reply, error)
 	reply protocol.Reply
 
-	way     way
-	skipped []int // the operations whose script did not run, and may run in nextWay
-	nextWay way
-	refusal error // why the call fails as a whole
-	acted   bool  // the server may have carried out a part of it
+	mode     evalMode
+	skipped  []int // the operations whose script did not run, and may run in nextWay
+	nextMode evalMode
+	refusal  error // why the call fails as a whole
+	acted    bool  // the server may have carried out a part of it
 }
 
 // isFrame reports whether op travels as plain commands on our own connection.
@@ -87,12 +87,12 @@ func (x *exchange) encode(e *encoder) {
 		}
 		// The first run on a connection brings the script along: the server may be new.
 		if !e.loaded {
-			e.loaded, x.way = true, max(x.way, afterLoading)
+			e.loaded, x.mode = true, max(x.mode, evalAfterLoad)
 		}
-		if x.way == afterLoading {
+		if x.mode == evalAfterLoad {
 			e.out = appendCommand(e.out, operations.load())
 		}
-		e.run(x.way, c, c.Ops[from:to], false)
+		e.run(x.mode, c, c.Ops[from:to], false)
 	}
 	if c.Trailed() {
 		e.trailer(c)
@@ -122,13 +122,13 @@ func (x *exchange) decode(d *decoder) {
 
 func (x *exchange) decodeRun(d *decoder, from, to int) {
 	var loading error
-	if x.way == afterLoading {
+	if x.mode == evalAfterLoad {
 		_, loading = d.text()
 	}
 	err := d.answers(x.reply.Answers[from:to], x.call.Ops[from:to])
-	switch next, again := x.way.next(loading, err); {
+	switch next, again := x.mode.next(loading, err); {
 	case again:
-		x.nextWay = next
+		x.nextMode = next
 		for i := from; i < to; i++ {
 			x.skipped = append(x.skipped, i)
 		}
@@ -136,7 +136,7 @@ func (x *exchange) decodeRun(d *decoder, from, to int) {
 		x.refusal, x.acted = err, x.acted || callError(err).Sent
 	default:
 		x.acted = true
-		x.node.ran(x.way)
+		x.node.noteEvalMode(x.mode)
 	}
 }
 
@@ -166,7 +166,7 @@ func (x *exchange) fail(err error) {
 
 // repetition returns a request for the operations that were skipped. The requests under way have
 // overtaken them, so a release of what they store is sent once more behind them.
-func (x *exchange) repetition(underWay []owed) request {
+func (x *exchange) repetition(underWay []pendingRequest) request {
 	again := *x.call
 	again.Ops = nil
 	for _, i := range x.skipped {
@@ -188,7 +188,7 @@ func (x *exchange) repetition(underWay []owed) request {
 			}
 		}
 	}
-	return &exchange{node: x.node, call: &again, keys: x.keys, way: x.nextWay, done: func(r *protocol.Reply, err error) {
+	return &exchange{node: x.node, call: &again, keys: x.keys, mode: x.nextMode, done: func(r *protocol.Reply, err error) {
 		if err != nil {
 			x.fail(err)
 			return

@@ -52,7 +52,7 @@ func TestEncodeCall(t *testing.T) {
 
 // replied returns what a caller hears if the server replies so.
 func replied(c *protocol.Call, replies string) (reply *protocol.Reply, err error) {
-	x := &exchange{node: new(Node), call: c, way: bySource, done: func(r *protocol.Reply, e error) { reply, err = r, e }}
+	x := &exchange{node: new(Node), call: c, mode: evalBySource, done: func(r *protocol.Reply, e error) { reply, err = r, e }}
 	d := decoder{r: bufio.NewReaderSize(iotest.OneByteReader(strings.NewReader(replies)), 36)}
 	if broken := d.read(x); broken != nil {
 		x.fail(broken)

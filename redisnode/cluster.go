@@ -44,8 +44,8 @@ type slot struct {
 	number int
 	// tag hashes to this slot, and otherTag to another.
 	tag, otherTag string
-	// futile is the last search that led nowhere.
-	futile atomic.Pointer[failedSearch]
+	// lastFailure is the last search that led nowhere.
+	lastFailure atomic.Pointer[failedSearch]
 }
 
 type failedSearch struct {
@@ -91,8 +91,8 @@ func (s *slot) members() []string {
 	return all
 }
 
-// lead is where asking one member has led.
-type lead struct {
+// searchResult is where asking one member has led.
+type searchResult struct {
 	conn *connection
 	err  error
 	// answered tells that the member itself did.
@@ -101,7 +101,7 @@ type lead struct {
 
 // find connects to the master of the slot.
 func (s *slot) find(ctx context.Context) (*connection, error) {
-	if last := s.futile.Load(); last != nil && time.Since(last.ended) < searchPause {
+	if last := s.lastFailure.Load(); last != nil && time.Since(last.ended) < searchPause {
 		return nil, last.err
 	}
 	best := s.search(ctx)
@@ -111,18 +111,18 @@ func (s *slot) find(ctx context.Context) (*connection, error) {
 		s.masters[s.number] = best.conn.address
 		s.mu.Unlock()
 	case ctx.Err() == nil:
-		s.futile.Store(&failedSearch{time.Now(), best.err})
+		s.lastFailure.Store(&failedSearch{time.Now(), best.err})
 	}
 	return best.conn, best.err
 }
 
 // search asks one member after the other, and does not wait long for one that is silent.
-func (s *slot) search(ctx context.Context) lead {
+func (s *slot) search(ctx context.Context) searchResult {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	members := s.members()
-	leads := make(chan lead)
-	var best lead
+	leads := make(chan searchResult)
+	var best searchResult
 	for open, answers := 0, 0; open > 0 || len(members) > 0; {
 		if len(members) > 0 {
 			go func(member string) { leads <- s.ask(ctx, member) }(members[0])
@@ -149,7 +149,7 @@ func (s *slot) search(ctx context.Context) lead {
 }
 
 // or returns the better of two leads, and closes the connection of the other.
-func (l lead) or(other lead) lead {
+func (l searchResult) or(other searchResult) searchResult {
 	switch {
 	case l.conn == nil && (other.conn != nil || !l.answered):
 		return other
@@ -161,17 +161,17 @@ func (l lead) or(other lead) lead {
 
 // ask follows MOVED from a member to the master. A master whose slot is being moved out says ASK.
 // That is never followed: the node has an outage until the move is over.
-func (s *slot) ask(ctx context.Context, address string) (l lead) {
+func (s *slot) ask(ctx context.Context, address string) (l searchResult) {
 	for range maxRedirects + 1 {
 		conn, err := connectNamed(ctx, s.target, address)
 		if err != nil {
 			_, refused := errors.AsType[serverError](err)
-			return lead{err: err, answered: l.answered || refused}
+			return searchResult{err: err, answered: l.answered || refused}
 		}
 		l.err = s.probe(ctx, conn)
 		refusal, refused := errors.AsType[serverError](l.err)
 		if l.err == nil || refused && strings.HasPrefix(string(refusal), "ASK ") {
-			return lead{conn: conn, answered: true}
+			return searchResult{conn: conn, answered: true}
 		}
 		conn.Close()
 		l.answered = true
@@ -192,7 +192,7 @@ func (s *slot) probe(ctx context.Context, conn *connection) error {
 	own := protocol.Keyspace{Namespace: s.namespace, Tag: s.tag}.Nothing()
 	other := protocol.Keyspace{Namespace: s.namespace, Tag: s.otherTag}.Nothing()
 	s.mu.Unlock()
-	replies, err := conn.converse(ctx, []string{"EXISTS", own}, []string{"EXISTS", own, other}, []string{"EVALSHA", anySHA, "2", own, other})
+	replies, err := conn.roundTrip(ctx, []string{"EXISTS", own}, []string{"EXISTS", own, other}, []string{"EVALSHA", anySHA, "2", own, other})
 	if err != nil {
 		return err
 	}

@@ -14,13 +14,13 @@ type reconn struct {
 	life  context.Context
 	end   context.CancelCauseFunc
 
-	mu      sync.Mutex    // guards what follows, up to early
-	pipe    *pipe         // the newest, nil before the first use
-	ended   chan struct{} // is closed when nothing is left of it
-	dialing bool          // the next one is on its way
-	early   []request     // what has to wait for it
-	links   sync.WaitGroup
-	servers servers
+	mu           sync.Mutex    // guards what follows, up to early
+	pipe         *pipe         // the newest, nil before the first use
+	ended        chan struct{} // is closed when nothing is left of it
+	dialing      bool          // the next one is on its way
+	awaitingDial []request     // what has to wait for it
+	goroutines   sync.WaitGroup
+	servers      servers
 }
 
 func newConn(t target) *reconn {
@@ -38,10 +38,10 @@ func (c *reconn) send(r request) {
 		r.fail(notSent(errClosed))
 		return
 	}
-	if !c.dialing && (c.pipe == nil || c.pipe.over()) {
+	if !c.dialing && (c.pipe == nil || c.pipe.isClosed()) {
 		before, ended := c.ended, make(chan struct{})
 		c.dialing, c.ended = true, ended
-		c.links.Go(func() {
+		c.goroutines.Go(func() {
 			defer close(ended)
 			if before != nil { // it may still have requests, and these must not be overtaken
 				<-before
@@ -50,7 +50,7 @@ func (c *reconn) send(r request) {
 		})
 	}
 	if c.dialing {
-		c.early = append(c.early, r)
+		c.awaitingDial = append(c.awaitingDial, r)
 		c.mu.Unlock()
 		return
 	}
@@ -85,7 +85,7 @@ func (c *reconn) address() string {
 func (c *reconn) withdraw(r request) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return remove(&c.early, r)
+	return remove(&c.awaitingDial, r)
 }
 
 // open connects, and returns when that connection has ended.
@@ -106,7 +106,7 @@ func (c *reconn) open() {
 	}
 	c.dialed(p)
 	// Only a pipe gets the large buffer, and only while it reads. Most connections are for one question.
-	if p.read(bufio.NewReaderSize(conn.r, bufferBytes)) == errAstray && c.route == nil {
+	if p.read(bufio.NewReaderSize(conn.r, bufferBytes)) == errWrongServer && c.route == nil {
 		c.servers.keepOnly("") // the address may lead elsewhere by now, but a subscription would stay
 	}
 }
@@ -116,8 +116,8 @@ func (c *reconn) open() {
 func (c *reconn) dialed(p *pipe) []request {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	early := c.early
-	c.pipe, c.dialing, c.early = p, false, nil
+	early := c.awaitingDial
+	c.pipe, c.dialing, c.awaitingDial = p, false, nil
 	if p != nil {
 		p.start(early)
 	}
@@ -129,24 +129,24 @@ func (c *reconn) Close() error {
 	c.mu.Lock()
 	c.end(errClosed)
 	c.mu.Unlock()
-	c.links.Wait()
+	c.goroutines.Wait()
 	return nil
 }
 
-// begin has Close wait until end is called, for what makes connections of its own. Its life
+// track has Close wait until end is called, for what makes connections of its own. Its life
 // ends with ctx, and with c.
-func (c *reconn) begin(ctx context.Context) (life context.Context, end func(), err error) {
+func (c *reconn) track(ctx context.Context) (life context.Context, end func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.life.Err() != nil {
 		return nil, nil, notSent(errClosed)
 	}
-	c.links.Add(1)
+	c.goroutines.Add(1)
 	life, cancel := context.WithCancel(c.life)
 	stop := context.AfterFunc(ctx, cancel)
 	return life, func() {
 		stop()
 		cancel()
-		c.links.Done()
+		c.goroutines.Done()
 	}, nil
 }

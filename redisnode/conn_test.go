@@ -27,7 +27,7 @@ func TestConnectionEndedWhileIdle(t *testing.T) {
 		if reply, err := c.Do(t.Context(), "PING"); err != nil || reply != "PONG" {
 			t.Fatal(reply, err)
 		}
-		for !c.pipe.over() { // the end has to be read first
+		for !c.pipe.isClosed() { // the end has to be read first
 			runtime.Gosched()
 		}
 	}
@@ -58,7 +58,7 @@ func TestServerThatDoesNotAlwaysTellWhoItIs(t *testing.T) {
 	if err := c.Listen(ctx, "x", heard, nil); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
-	if err := c.survey(t.Context()); err != nil {
+	if err := c.checkOneServer(t.Context()); err != nil {
 		t.Error(err)
 	}
 }
@@ -73,7 +73,7 @@ func TestASurveyNeedsAllItsConnections(t *testing.T) {
 		}
 	})
 	c.servers.set(true)
-	if err := c.survey(t.Context()); err == nil || !c.servers.differ() {
+	if err := c.checkOneServer(t.Context()); err == nil || !c.servers.differ() {
 		t.Errorf("the address counts as one server: %v", err)
 	}
 }
@@ -106,7 +106,7 @@ func TestOrderBehindADial(t *testing.T) {
 		})
 		for waiting := 0; waiting <= len(want); runtime.Gosched() {
 			c.mu.Lock()
-			waiting = len(c.early)
+			waiting = len(c.awaitingDial)
 			c.mu.Unlock()
 		}
 		if i%5 != 0 {
@@ -175,9 +175,9 @@ func (c *stuckConn) Close() error {
 func TestMessageInPieces(t *testing.T) {
 	wantMessage(t, func(conn net.Conn) {
 		_, _ = readReply(bufio.NewReader(conn))
-		time.Sleep(quietLimit - time.Millisecond)
+		time.Sleep(silenceTimeout - time.Millisecond)
 		io.WriteString(conn, aMessage[:10])
-		time.Sleep(quietLimit / 2)
+		time.Sleep(silenceTimeout / 2)
 		io.WriteString(conn, aMessage[10:])
 	})
 }

@@ -15,15 +15,15 @@ import (
 )
 
 const (
-	// connectLimit bounds the TCP and TLS handshakes. A server or network that
+	// connectTimeout bounds the TCP and TLS handshakes. A server or network that
 	// comes back is noticed when the try under way ends: so this is also about
 	// how long recovery takes. No node that needs longer can vote within
 	// NodeTimeout.
-	connectLimit = time.Second
-	// greetLimit bounds the login behind them, and the first answer.
-	greetLimit = time.Second
-	// credentialsLimit bounds the user's function, which may ask a service for a token.
-	credentialsLimit = 10 * time.Second
+	connectTimeout = time.Second
+	// loginTimeout bounds the login behind them, and the first answer.
+	loginTimeout = time.Second
+	// credentialsTimeout bounds the user's function, which may ask a service for a token.
+	credentialsTimeout = 10 * time.Second
 )
 
 // keepAlive has the kernel look after an idle connection, so that one that the network
@@ -61,7 +61,7 @@ func connect(ctx context.Context, t target) (*connection, error) {
 		return nil, h.advise(t, err)
 	}
 	c := &connection{Conn: conn, r: bufio.NewReader(conn), address: t.address}
-	if err = c.greet(ctx, t); err != nil {
+	if err = c.logIn(ctx, t); err != nil {
 		conn.Close()
 		return nil, h.advise(t, err)
 	}
@@ -74,7 +74,7 @@ func (t target) withCredentials(ctx context.Context) (target, error) {
 		return t, nil
 	}
 	var err error
-	ctx, cancel := context.WithTimeout(ctx, credentialsLimit)
+	ctx, cancel := context.WithTimeout(ctx, credentialsTimeout)
 	defer cancel()
 	t.user, t.password, err = t.credentials(ctx)
 	if err != nil {
@@ -99,7 +99,7 @@ func (t target) dialPlain(ctx context.Context) (net.Conn, error) {
 }
 
 func dial(ctx context.Context, t target, h *handshake) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, connectLimit)
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	conn, err := t.dialPlain(ctx)
 	if err != nil || t.tls == nil {
@@ -114,13 +114,13 @@ func dial(ctx context.Context, t target, h *handshake) (net.Conn, error) {
 	return secure, nil
 }
 
-// closedDoor is what a server says to a connection that it then ends: in protected mode, and
+// connectionRefusals is what a server says to a connection that it then ends: in protected mode, and
 // with as many clients as it takes. Without a login it ends it at the first long command.
-var closedDoor = []string{"DENIED ", "NOAUTH ", "ERR max number of clients "}
+var connectionRefusals = []string{"DENIED ", "NOAUTH ", "ERR max number of clients "}
 
-// greet logs in, chooses the database and asks who the server is. Only with an answer is
+// logIn logs in, chooses the database and asks who the server is. Only with an answer is
 // it known that the server reads what it is sent.
-func (c *connection) greet(ctx context.Context, t target) error {
+func (c *connection) logIn(ctx context.Context, t target) error {
 	var commands [][]string
 	if t.password != "" {
 		// Unlike AUTH without a user, this works also where the default one needs no password.
@@ -133,12 +133,12 @@ func (c *connection) greet(ctx context.Context, t target) error {
 	if t.bestEffort {
 		last = []string{"PING"}
 	}
-	replies, err := c.converse(ctx, append(commands, last)...)
+	replies, err := c.roundTrip(ctx, append(commands, last)...)
 	for i, reply := range replies {
 		switch reply := reply.(type) {
 		case serverError:
 			// The last command is there for any answer. A server that lets nobody in says so and hangs up.
-			if i < len(commands) || containsAny(string(reply), closedDoor) {
+			if i < len(commands) || containsAny(string(reply), connectionRefusals) {
 				return withoutArguments(reply)
 			}
 		case string:
@@ -154,16 +154,16 @@ func withoutArguments(refusal serverError) serverError {
 	return serverError(text)
 }
 
-// converse sends commands on a connection that nobody else uses yet. With an error it returns the
+// roundTrip sends commands on a connection that nobody else uses yet. With an error it returns the
 // replies that came before it.
-func (c *connection) converse(ctx context.Context, commands ...[]string) (replies []any, err error) {
+func (c *connection) roundTrip(ctx context.Context, commands ...[]string) (replies []any, err error) {
 	stop := context.AfterFunc(ctx, func() { c.Close() })
 	defer stop()
 	var out []byte
 	for _, args := range commands {
 		out = appendCommand(out, args)
 	}
-	if err := c.SetDeadline(time.Now().Add(greetLimit)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(loginTimeout)); err != nil {
 		return nil, err
 	}
 	// If it fails, the reason may have arrived: in TLS 1.3 a server judges the client's

@@ -20,9 +20,9 @@ type decoder struct {
 	// broken says why the connection is of no more use. Nothing is read after it is set, and
 	// nothing that was read is valid.
 	broken error
-	// astray tells that the server has refused a command that another one may take.
-	astray bool
-	left   int // what the replies to the request may still take in memory
+	// wrongServer tells that the server has refused a command that another one may take.
+	wrongServer bool
+	left        int // what the replies to the request may still take in memory
 	// These are of the last trailer. The next one mostly has the same.
 	guard, life, evicted string
 }
@@ -52,7 +52,7 @@ func (d *decoder) value() (reply any, err error) {
 }
 
 func (d *decoder) refused(refusal serverError) error {
-	d.astray = d.astray || isAstray(refusal)
+	d.wrongServer = d.wrongServer || isWrongServer(refusal)
 	return refusal
 }
 

@@ -27,7 +27,7 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 		r.Sentinels = n.sentinels.examine(ctx)
 	}
 	if !e.SettingsOnly {
-		err := n.survey(ctx)
+		err := n.checkOneServer(ctx)
 		r.Several = errors.Is(err, errSeveral)
 		if err != nil && !r.Several {
 			r.Unsurveyed = err.Error()

@@ -25,7 +25,7 @@ func (n *Node) hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	store := n.store(ctx, h.Keys)
-	store.bestEffort, store.trial = h.BestEffort, n.beginTrial(ctx, store.keys)
+	store.bestEffort, store.rights = h.BestEffort, n.beginRightsCheck(ctx, store.keys)
 	r, err := guard.Hello(store, h)
 	if err != nil {
 		return r, err
@@ -47,7 +47,7 @@ func (n *Node) prepare(ctx context.Context, h protocol.Hello) error {
 	case n.sentinels != nil:
 		n.sentinels.keepUpWith(time.Duration(h.Conf.MaxTTL) * time.Millisecond)
 	case h.Intent == protocol.Declare:
-		if err := n.survey(ctx); err != nil {
+		if err := n.checkOneServer(ctx); err != nil {
 			return callError(notSent(err))
 		}
 	}

@@ -24,7 +24,7 @@ func (n *Node) Listen(ctx context.Context, keys protocol.Keyspace, client string
 		err = errors.New("redisnode: the subscription has ended")
 	}
 	if isRefusal(err) { // the next hello tries the rights again
-		n.wasDeaf.Store(true)
+		n.subscribeWasRefused.Store(true)
 		n.permitted.Store(false)
 	}
 	return callError(err)
@@ -32,7 +32,7 @@ func (n *Node) Listen(ctx context.Context, keys protocol.Keyspace, client string
 
 // Listen implements Conn.
 func (c *reconn) Listen(ctx context.Context, channel string, ready func(), got func(message string)) error {
-	life, end, err := c.begin(ctx)
+	life, end, err := c.track(ctx)
 	if err != nil {
 		return err
 	}
@@ -90,12 +90,12 @@ func (c *connection) receive(channel string, ready func(), got func(message stri
 // whether it is still there.
 func (c *connection) awaitMessage() error {
 	for asked := false; ; asked = true {
-		if err := c.SetReadDeadline(time.Now().Add(quietLimit)); err != nil {
+		if err := c.SetReadDeadline(time.Now().Add(silenceTimeout)); err != nil {
 			return err
 		}
 		_, err := c.r.Peek(1)
 		if err == nil { // the rest of it has as long again
-			return c.SetReadDeadline(time.Now().Add(quietLimit))
+			return c.SetReadDeadline(time.Now().Add(silenceTimeout))
 		}
 		if !errors.Is(err, os.ErrDeadlineExceeded) || asked {
 			return err

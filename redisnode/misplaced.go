@@ -65,7 +65,7 @@ func (n *Node) explainMode(ctx context.Context, failed *protocol.CallError) *pro
 // sentinelURLAt returns a URL for each master of the sentinel at c, or nothing if that is no sentinel.
 func sentinelURLAt(ctx context.Context, c *reconn) string {
 	const mostShown = 3
-	life, end, err := c.begin(ctx)
+	life, end, err := c.track(ctx)
 	if err != nil {
 		return ""
 	}
@@ -107,7 +107,7 @@ func (t target) pasteSentinel(hosts []string, master string) string {
 
 // sentinelList asks a sentinel for a list whose entries have names and values. After an error it is empty.
 func (c *connection) sentinelList(ctx context.Context, args ...string) []map[string]string {
-	replies, err := c.converse(ctx, append([]string{"SENTINEL"}, args...))
+	replies, err := c.roundTrip(ctx, append([]string{"SENTINEL"}, args...))
 	if err != nil {
 		return nil
 	}

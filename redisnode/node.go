@@ -39,8 +39,8 @@ type Node struct {
 	evalOnly atomic.Bool
 	// permitted tells that a hello has found all rights.
 	permitted atomic.Bool
-	// wasDeaf tells that the server has ever refused a subscription.
-	wasDeaf atomic.Bool
+	// subscribeWasRefused tells that the server has ever refused a subscription.
+	subscribeWasRefused atomic.Bool
 	// misplaced is why the server does not fit the URL, if the last hello has found that.
 	misplaced atomic.Pointer[protocol.CallError]
 	// slot or sentinels finds the server, unless that is at an address.

@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	// quietLimit is how long a server that owes an answer may say nothing, twice in a
+	// silenceTimeout is how long a server that owes an answer may say nothing, twice in a
 	// row. Then the connection is given up: the kernel would wait for minutes where
 	// packets vanish.
-	quietLimit = time.Second
+	silenceTimeout = time.Second
 	// maxUnanswered bounds the requests under way on one connection.
 	maxUnanswered = 1 << 14
-	// atOnce is how many unanswered bytes a connection takes without making its writer
+	// maxInlineBytes is how many unanswered bytes a connection takes without making its writer
 	// wait: the kernels at both ends have room for more, also if the server reads nothing.
-	atOnce = 16 << 10
+	maxInlineBytes = 16 << 10
 	// bufferBytes is the room for replies that have arrived together.
 	bufferBytes = 64 << 10
 )
@@ -43,35 +43,35 @@ type request interface {
 type pipe struct {
 	conn *connection
 
-	mu       sync.Mutex // guards what follows
-	err      error      // why it has ended
-	retired  bool       // it takes no new requests, and ends with the last answer
-	encoder             // has what is to be written
-	spare    []byte     // room for what comes during a write
-	writing  bool       // somebody writes, and will take along what is in out
-	owed     replies
-	quiet    int   // how often in a row watch found that nothing had come
-	seen     int64 // the replies that watch knows of
-	watching bool
-	watcher  *time.Timer
+	mu             sync.Mutex // guards what follows
+	err            error      // why it has ended
+	retired        bool       // it takes no new requests, and ends with the last answer
+	encoder                   // has what is to be written
+	spare          []byte     // room for what comes during a write
+	writing        bool       // somebody writes, and will take along what is in out
+	pending        pendingQueue
+	silentChecks   int   // how often in a row watch found that nothing had come
+	answeredBefore int64 // the replies that watch knows of
+	watching       bool
+	watcher        *time.Timer
 }
 
-// replies are the requests that wait for an answer.
-type replies struct {
-	queue []owed
-	first int
-	bytes int   // what they take on the wire
-	had   int64 // how many have been answered
+// pendingQueue are the requests that wait for an answer.
+type pendingQueue struct {
+	queue    []pendingRequest
+	first    int
+	bytes    int   // what they take on the wire
+	answered int64 // how many have been answered
 }
 
-type owed struct {
+type pendingRequest struct {
 	bytes   int
 	request request
 }
 
-func (r *replies) len() int { return len(r.queue) - r.first }
+func (r *pendingQueue) len() int { return len(r.queue) - r.first }
 
-func (r *replies) push(o owed) {
+func (r *pendingQueue) push(o pendingRequest) {
 	if r.first > len(r.queue)/2 { // as much room as it has use for
 		r.queue = slices.Delete(r.queue, 0, r.first)
 		r.first = 0
@@ -80,14 +80,14 @@ func (r *replies) push(o owed) {
 	r.bytes += o.bytes
 }
 
-func (r *replies) pop() {
+func (r *pendingQueue) pop() {
 	r.bytes -= r.queue[r.first].bytes
-	r.queue[r.first] = owed{}
+	r.queue[r.first] = pendingRequest{}
 	r.first++
-	r.had++
+	r.answered++
 }
 
-func (r *replies) all() []owed { return r.queue[r.first:] }
+func (r *pendingQueue) all() []pendingRequest { return r.queue[r.first:] }
 
 func newPipe(conn *connection) *pipe { return &pipe{conn: conn} }
 
@@ -114,13 +114,13 @@ func (p *pipe) send(r request) bool {
 }
 
 // sendBehind sends a request that depends on those under way. No other one comes between.
-func (p *pipe) sendBehind(build func(underWay []owed) request) {
+func (p *pipe) sendBehind(build func(underWay []pendingRequest) request) {
 	p.mu.Lock()
-	p.sendAndUnlock(build(p.owed.all()))
+	p.sendAndUnlock(build(p.pending.all()))
 }
 
 func (p *pipe) sendAndUnlock(r request) {
-	err := p.refuses()
+	err := p.refusal()
 	if err == nil {
 		p.add(r)
 		if !p.writing {
@@ -138,8 +138,8 @@ func (p *pipe) retire() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.retired = true
-	if p.owed.len() == 0 {
-		p.fail(errAstray)
+	if p.pending.len() == 0 {
+		p.fail(errWrongServer)
 	}
 }
 
@@ -147,12 +147,12 @@ func (p *pipe) retire() {
 func (p *pipe) add(r request) {
 	before := len(p.out)
 	r.encode(&p.encoder)
-	p.owed.push(owed{len(p.out) - before, r})
+	p.pending.push(pendingRequest{len(p.out) - before, r})
 	p.watch()
 }
 
-func (p *pipe) refuses() error {
-	if p.err == nil && p.owed.len() >= maxUnanswered {
+func (p *pipe) refusal() error {
+	if p.err == nil && p.pending.len() >= maxUnanswered {
 		return errBusy
 	}
 	return p.err
@@ -164,7 +164,7 @@ func (p *pipe) refuses() error {
 func (p *pipe) write(caller bool) {
 	p.writing = true
 	for len(p.out) > 0 && p.err == nil {
-		if caller && p.owed.bytes > atOnce {
+		if caller && p.pending.bytes > maxInlineBytes {
 			go func() {
 				p.mu.Lock()
 				defer p.mu.Unlock()
@@ -194,8 +194,8 @@ func (p *pipe) read(r *bufio.Reader) error {
 	}
 	p.mu.Lock()
 	p.fail(err)
-	left, err := p.owed.all(), p.err
-	p.owed = replies{}
+	left, err := p.pending.all(), p.err
+	p.pending = pendingQueue{}
 	p.mu.Unlock()
 	for _, o := range left {
 		o.request.fail(err)
@@ -210,18 +210,18 @@ func (p *pipe) readNext(d *decoder) error {
 		return err
 	}
 	p.mu.Lock()
-	if p.owed.len() == 0 {
+	if p.pending.len() == 0 {
 		p.mu.Unlock()
 		return errors.New("redisnode: the server said something without being asked")
 	}
-	r := p.owed.all()[0].request
+	r := p.pending.all()[0].request
 	p.mu.Unlock()
 	if err := d.read(r); err != nil {
 		return err
 	}
 	p.mu.Lock()
-	p.owed.pop()
-	p.retired = p.retired || d.astray
+	p.pending.pop()
+	p.retired = p.retired || d.wrongServer
 	retired := p.retired
 	p.mu.Unlock()
 	r.answered(p)
@@ -237,29 +237,29 @@ func (p *pipe) watch() {
 		return
 	}
 	p.watching = true
-	p.quiet, p.seen = 0, p.owed.had
+	p.silentChecks, p.answeredBefore = 0, p.pending.answered
 	if p.watcher == nil {
-		p.watcher = time.AfterFunc(quietLimit, p.look)
+		p.watcher = time.AfterFunc(silenceTimeout, p.checkSilence)
 	} else {
-		p.watcher.Reset(quietLimit)
+		p.watcher.Reset(silenceTimeout)
 	}
 }
 
-func (p *pipe) look() {
+func (p *pipe) checkSilence() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.err != nil || p.owed.len() == 0 {
+	if p.err != nil || p.pending.len() == 0 {
 		p.watching = false
 		return
 	}
-	if p.quiet++; p.owed.had != p.seen {
-		p.quiet, p.seen = 0, p.owed.had
+	if p.silentChecks++; p.pending.answered != p.answeredBefore {
+		p.silentChecks, p.answeredBefore = 0, p.pending.answered
 	}
-	if p.quiet == 2 {
+	if p.silentChecks == 2 {
 		p.fail(errQuiet)
 		return
 	}
-	p.watcher.Reset(quietLimit)
+	p.watcher.Reset(silenceTimeout)
 }
 
 // end ends the connection, because of err. What waits for an answer hears of it.
@@ -278,8 +278,8 @@ func (p *pipe) fail(err error) {
 	}
 }
 
-// over tells whether the connection takes no more requests.
-func (p *pipe) over() bool {
+// isClosed tells whether the connection takes no more requests.
+func (p *pipe) isClosed() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.err != nil || p.retired || p.conn.life.Err() != nil

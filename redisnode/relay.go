@@ -13,9 +13,9 @@ import (
 const (
 	// relayOps bounds the operations of calls that share one run of the script.
 	relayOps = 256
-	// relayLimit is how long a run may hold up the calls behind it. Our own connection gives a
+	// relayTimeout is how long a run may hold up the calls behind it. Our own connection gives a
 	// silent server as long.
-	relayLimit = 2 * quietLimit
+	relayTimeout = 2 * silenceTimeout
 )
 
 // relay carries calls over a user's Conn. Do does not tell when a command has left, so only one
@@ -121,7 +121,7 @@ func (r *relay) take() (batch []*exchange, all protocol.Call) {
 }
 
 func (r *relay) carry(ctx context.Context, c *protocol.Call) (protocol.Reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, relayLimit)
+	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 	args, err := encodeRelayed(c)
 	if err != nil {
@@ -159,7 +159,7 @@ func (r *relay) info(ctx context.Context, command []string) ([]byte, error) {
 func encodeRelayed(c *protocol.Call) ([]string, error) {
 	var e encoder
 	e.keys.use(c.Keys)
-	e.run(byName, c, c.Ops, c.Trailed())
+	e.run(evalBySHA, c, c.Ops, c.Trailed())
 	command, err := readReply(bufio.NewReaderSize(bytes.NewReader(e.out), len(e.out)))
 	if err != nil {
 		return nil, err

@@ -75,7 +75,7 @@ func TestASilentUsersConn(t *testing.T) {
 		first, second, third := make(chan error, 1), make(chan error, 1), make(chan error, 1)
 		n.Send(oneFrame, func(_ *protocol.Reply, err error) { first <- err })
 		<-c.commands
-		ctx, cancel := context.WithTimeout(t.Context(), relayLimit/2)
+		ctx, cancel := context.WithTimeout(t.Context(), relayTimeout/2)
 		defer cancel()
 		_, err := n.Call(ctx, oneFrame)
 		wantCallError(t, err, false, false)

@@ -52,9 +52,9 @@ func (n *Node) tryListening(ctx context.Context, k protocol.Keyspace) error {
 	return n.conn.Listen(ctx, k.Channel(nobody), heard, func(string) {})
 }
 
-// trial finds out whether the user has all rights that locks need. Half of them do harm: a
+// rightsCheck finds out whether the user has all rights that locks need. Half of them do harm: a
 // release without PUBLISH wakes nobody. The zero trial tries nothing.
-type trial struct {
+type rightsCheck struct {
 	node *Node
 	// probes are run by state.lua.
 	probes [][]string
@@ -62,14 +62,14 @@ type trial struct {
 	listened chan error
 }
 
-// listenPatience is how long a hello waits for SUBSCRIBE after its other answers. Only a
+// subscribeTimeout is how long a hello waits for SUBSCRIBE after its other answers. Only a
 // refusal costs the vote. A later one is noticed when a waiter subscribes.
-const listenPatience = 100 * time.Millisecond
+const subscribeTimeout = 100 * time.Millisecond
 
-// beginTrial tries SUBSCRIBE and HSET only until a trial has passed. The first costs a
+// beginRightsCheck tries SUBSCRIBE and HSET only until a trial has passed. The first costs a
 // connection, and the second shows in the server's statistics of errors.
-func (n *Node) beginTrial(ctx context.Context, k protocol.Keyspace) trial {
-	t := trial{node: n, probes: lockProbes(k)}
+func (n *Node) beginRightsCheck(ctx context.Context, k protocol.Keyspace) rightsCheck {
+	t := rightsCheck{node: n, probes: lockProbes(k)}
 	if !n.permitted.Load() {
 		t.probes, t.listened = append(t.probes, hsetProbe(k)), make(chan error, 1)
 		go func() { t.listened <- n.tryListening(ctx, k) }()
@@ -90,8 +90,8 @@ func roleOf(failures []string) string {
 	return "master"
 }
 
-// judge takes the error text of each probe, and returns why the user cannot lock.
-func (t trial) judge(failures []string) error {
+// result takes the error text of each probe, and returns why the user cannot lock.
+func (t rightsCheck) result(failures []string) error {
 	var lacks []string
 	for i, text := range failures {
 		switch {
@@ -115,16 +115,16 @@ func (t trial) judge(failures []string) error {
 
 // listeningRefused waits for the outcome of SUBSCRIBE. A server that has refused it before gets
 // all the time of the hello, or a slow refusal would pass for a right that was given back.
-func (t trial) listeningRefused() bool {
+func (t rightsCheck) listeningRefused() bool {
 	var impatient <-chan time.Time
-	if !t.node.wasDeaf.Load() {
-		impatient = time.After(listenPatience)
+	if !t.node.subscribeWasRefused.Load() {
+		impatient = time.After(subscribeTimeout)
 	}
 	select {
 	case err := <-t.listened:
 		refused := err != nil && isRefusal(err)
 		if refused {
-			t.node.wasDeaf.Store(true)
+			t.node.subscribeWasRefused.Store(true)
 		}
 		return refused
 	case <-impatient:

@@ -21,14 +21,14 @@ type route struct {
 	beside func(context.Context)
 }
 
-// errAstray ends a connection to a server that does not have the node any more.
-var errAstray = errors.New("redisnode: another server has taken this one's place")
+// errWrongServer ends a connection to a server that does not have the node any more.
+var errWrongServer = errors.New("redisnode: another server has taken this one's place")
 
-// astrayCodes begin the refusals after which another server may do better.
-var astrayCodes = []string{"MOVED ", "READONLY ", "CLUSTERDOWN "}
+// wrongServerCodes begin the refusals after which another server may do better.
+var wrongServerCodes = []string{"MOVED ", "READONLY ", "CLUSTERDOWN "}
 
-func isAstray(refusal serverError) bool {
-	for _, code := range astrayCodes {
+func isWrongServer(refusal serverError) bool {
+	for _, code := range wrongServerCodes {
 		if strings.HasPrefix(string(refusal), code) {
 			return true
 		}
@@ -47,7 +47,7 @@ func (c *reconn) follow(ctx context.Context) (*connection, error) {
 	if c.route.replaced != nil && c.route.replaced(conn.address) { // who found that out may have missed this connection
 		c.servers.leave(conn)
 		conn.Close()
-		return nil, errAstray
+		return nil, errWrongServer
 	}
 	return conn, nil
 }
@@ -58,7 +58,7 @@ func (c *reconn) follow(ctx context.Context) (*connection, error) {
 func (c *reconn) settle(conn *connection) {
 	c.servers.keepOnly(conn.address)
 	if c.route.beside != nil {
-		c.links.Go(func() { c.route.beside(conn.life) })
+		c.goroutines.Go(func() { c.route.beside(conn.life) })
 	}
 }
 

@@ -18,31 +18,31 @@ func newScript(names ...string) *script {
 	return s
 }
 
-// way is how a server is asked to run a script.
-type way int
+// evalMode is how a server is asked to run a script.
+type evalMode int
 
 const (
-	byName       way = iota // EVALSHA
-	afterLoading            // SCRIPT LOAD, and EVALSHA behind it
-	bySource                // EVAL, this time
-	onlyBySource            // EVAL, because the other commands are refused
+	evalBySHA        evalMode = iota // EVALSHA
+	evalAfterLoad                    // SCRIPT LOAD, and EVALSHA behind it
+	evalBySource                     // EVAL, this time
+	evalOnlyBySource                 // EVAL, because the other commands are refused
 )
 
 // next returns the way to try after the errors of SCRIPT LOAD and of the script. It reports
 // false if the script may have run, or if no way is left.
-func (w way) next(loading, running error) (way, bool) {
+func (w evalMode) next(loading, running error) (evalMode, bool) {
 	switch {
-	case running == nil || w >= bySource || !isNoScript(running) && !isRefusal(running):
+	case running == nil || w >= evalBySource || !isNoScript(running) && !isRefusal(running):
 		return w, false
 	case isRefusal(running) || loading != nil && isRefusal(loading):
-		return onlyBySource, true
+		return evalOnlyBySource, true
 	}
 	return w + 1, true
 }
 
 // command returns the first two words of the command that runs s.
-func (s *script) command(w way) (verb, name string) {
-	if w >= bySource {
+func (s *script) command(w evalMode) (verb, name string) {
+	if w >= evalBySource {
 		return "EVAL", s.source
 	}
 	return "EVALSHA", s.sha
@@ -50,34 +50,34 @@ func (s *script) command(w way) (verb, name string) {
 
 func (s *script) load() []string { return []string{"SCRIPT", "LOAD", s.source} }
 
-// firstWay is the way to try first.
-func (n *Node) firstWay() way {
+// firstEvalMode is the way to try first.
+func (n *Node) firstEvalMode() evalMode {
 	if n.evalOnly.Load() {
-		return onlyBySource
+		return evalOnlyBySource
 	}
-	return byName
+	return evalBySHA
 }
 
-// ran notes that a script has run in this way.
-func (n *Node) ran(w way) {
-	if w == onlyBySource {
+// noteEvalMode notes that a script has run in this way.
+func (n *Node) noteEvalMode(w evalMode) {
+	if w == evalOnlyBySource {
 		n.evalOnly.Store(true)
 	}
 }
 
 // run runs s with args, which begins with two free places.
 func (n *Node) run(ctx context.Context, s *script, args []string) (reply any, err error) {
-	for w, again := n.firstWay(), true; again; {
+	for w, again := n.firstEvalMode(), true; again; {
 		var loading error
 		args[0], args[1] = s.command(w)
-		if w == afterLoading {
+		if w == evalAfterLoad {
 			replies, errs := n.doAll(ctx, s.load(), args)
 			reply, loading, err = replies[1], errs[0], errs[1]
 		} else {
 			reply, err = n.conn.Do(ctx, args...)
 		}
 		if err == nil {
-			n.ran(w)
+			n.noteEvalMode(w)
 		}
 		w, again = w.next(loading, err)
 	}

@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	// namingLimit bounds one question to the sentinels.
-	namingLimit = time.Second
-	// namingEvery is the longest pause between two questions while there is a connection to the master.
-	namingEvery = time.Second
+	// sentinelTimeout bounds one question to the sentinels.
+	sentinelTimeout = time.Second
+	// sentinelPollInterval is the longest pause between two questions while there is a connection to the master.
+	sentinelPollInterval = time.Second
 )
 
 var (
@@ -45,16 +45,16 @@ type sentinels struct {
 	mu sync.Mutex // guards what follows
 	// master was named last, in answer to a question that left at asked. That is zero if
 	// less than a majority has answered.
-	master appointment
+	master masterTerm
 	asked  monotime.Instant
 	every  time.Duration
 }
 
-// appointment is a master, and the term in which it is that. With best effort the term is left out.
-type appointment struct{ address, term string }
+// masterTerm is a master, and the term in which it is that. With best effort the term is left out.
+type masterTerm struct{ address, term string }
 
 func newSentinels(t target, s *servers) *sentinels {
-	all := &sentinels{target: t, servers: s, clock: hostclock.New(), every: namingEvery}
+	all := &sentinels{target: t, servers: s, clock: hostclock.New(), every: sentinelPollInterval}
 	for _, host := range t.hosts {
 		one := t.at(host)
 		one.user, one.password, one.credentials, one.db = t.sentinelUser, t.sentinelPassword, nil, 0
@@ -114,7 +114,7 @@ func (s *sentinels) vouchFor(address string, t *protocol.Trailer) {
 func (s *sentinels) keepUpWith(maxTTL time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.every = min(namingEvery, max(client.NamingLasts(maxTTL)/4, 100*time.Millisecond))
+	s.every = min(sentinelPollInterval, max(client.NamingLasts(maxTTL)/4, 100*time.Millisecond))
 }
 
 // poll asks again and again, until ctx ends. A master does not tell that it has been replaced.
@@ -140,8 +140,8 @@ type vote struct {
 
 // confirm asks all sentinels, and returns as soon as a majority agrees. Then no connection to
 // another server is left. Otherwise guess is what some sentinel has named, if any has.
-func (s *sentinels) confirm(ctx context.Context) (guess appointment, err error) {
-	ctx, cancel := context.WithTimeout(ctx, namingLimit)
+func (s *sentinels) confirm(ctx context.Context) (guess masterTerm, err error) {
+	ctx, cancel := context.WithTimeout(ctx, sentinelTimeout)
 	defer cancel()
 	asked := s.now()
 	votes := make(chan vote, len(s.listed))
@@ -178,13 +178,13 @@ func onceEach(votes []vote) []protocol.Naming {
 }
 
 // mostNamed returns the master that most sentinels name, and how many do.
-func mostNamed(namings []protocol.Naming) (master appointment, count int) {
-	counts := make(map[appointment]int)
+func mostNamed(namings []protocol.Naming) (master masterTerm, count int) {
+	counts := make(map[masterTerm]int)
 	for _, n := range namings {
 		if n.Err != nil {
 			continue
 		}
-		named := appointment{n.Master, n.Term}
+		named := masterTerm{n.Master, n.Term}
 		counts[named]++
 		if counts[named] > count {
 			master, count = named, counts[named]
@@ -194,7 +194,7 @@ func mostNamed(namings []protocol.Naming) (master appointment, count int) {
 }
 
 // named takes in the word of a majority, unless a later question has been answered.
-func (s *sentinels) named(master appointment, asked monotime.Instant) {
+func (s *sentinels) named(master masterTerm, asked monotime.Instant) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if asked > s.asked {
@@ -265,7 +265,7 @@ func (s *sentinels) noMajority(heard []protocol.Naming) error {
 
 // examine waits for the answer of each sentinel.
 func (s *sentinels) examine(ctx context.Context) []protocol.Naming {
-	ctx, cancel := context.WithTimeout(ctx, namingLimit)
+	ctx, cancel := context.WithTimeout(ctx, sentinelTimeout)
 	defer cancel()
 	return onceEach(wait.Map(s.listed, func(c *reconn) vote { return s.ask(ctx, c) }))
 }

@@ -16,9 +16,9 @@ var errSeveral = errors.New("redisnode: the address leads to several servers")
 // new one. Whether there are several servers is known only after a survey.
 var errElsewhere = errors.New("redisnode: the address leads to another server now")
 
-// surveyed is how many connections are made to find that out. Where each reaches one of two
+// checkConnections is how many connections are made to find that out. Where each reaches one of two
 // servers at random, one survey in 128 misses it.
-const surveyed = 8
+const checkConnections = 8
 
 // servers are those that the connections of a node reach.
 type servers struct {
@@ -60,7 +60,7 @@ func (s *servers) keepOnly(address string) {
 	defer s.mu.Unlock()
 	for c := range s.live {
 		if c.address != address {
-			c.end(errAstray)
+			c.end(errWrongServer)
 		}
 	}
 }
@@ -93,7 +93,7 @@ func (c *reconn) reach(ctx context.Context) (*connection, error) {
 	}
 	for {
 		if c.servers.differ() {
-			if err := c.survey(ctx); err != nil {
+			if err := c.checkOneServer(ctx); err != nil {
 				return nil, err
 			}
 		}
@@ -110,30 +110,30 @@ func (c *reconn) reach(ctx context.Context) (*connection, error) {
 	}
 }
 
-// survey tells whether the node's address leads to several servers, if the connection is ours
+// checkOneServer tells whether the node's address leads to several servers, if the connection is ours
 // and can tell.
-func (n *Node) survey(ctx context.Context) error {
+func (n *Node) checkOneServer(ctx context.Context) error {
 	c, ours := n.conn.(*reconn)
 	if !ours || c.route != nil || c.target.bestEffort {
 		return nil
 	}
-	life, end, err := c.begin(ctx)
+	life, end, err := c.track(ctx)
 	if err != nil {
 		return err
 	}
 	defer end()
-	return c.survey(life)
+	return c.checkOneServer(life)
 }
 
-// survey makes some connections at once, to see whether all reach the same server. It fails unless
+// checkOneServer makes some connections at once, to see whether all reach the same server. It fails unless
 // all of them could be made.
-func (c *reconn) survey(ctx context.Context) error {
+func (c *reconn) checkOneServer(ctx context.Context) error {
 	var (
-		servers [surveyed]string
-		errs    [surveyed]error
+		servers [checkConnections]string
+		errs    [checkConnections]error
 		wg      sync.WaitGroup
 	)
-	for i := range surveyed {
+	for i := range checkConnections {
 		wg.Go(func() { servers[i], errs[i] = c.identify(ctx) })
 	}
 	wg.Wait()
@@ -141,7 +141,7 @@ func (c *reconn) survey(ctx context.Context) error {
 		return errs[0]
 	}
 	found := make(map[string]bool)
-	for i := range surveyed {
+	for i := range checkConnections {
 		if errs[i] != nil { // a server that is nearly full takes one at a time
 			servers[i], errs[i] = c.identify(ctx)
 		}

@@ -25,18 +25,18 @@ type guardStore struct {
 	keys protocol.Keyspace
 	// bestEffort leaves out INFO.
 	bestEffort bool
-	// trial goes with the first read.
-	trial trial
+	// rights goes with the first read.
+	rights rightsCheck
 }
 
 // readTries bounds the reads of a server whose life changes during each.
 const readTries = 3
 
-var errUnsettled = errors.New("redisnode: the server does not show a steady master_replid")
+var errLifeChanged = errors.New("redisnode: the server does not show a steady master_replid")
 
 // Read takes one round trip on our own connection, and three over a user's Conn.
 func (s *guardStore) Read() (guard.Node, error) {
-	var master appointment
+	var master masterTerm
 	if s.node.sentinels != nil && !s.bestEffort {
 		var err error
 		master, err = s.node.sentinels.confirm(s.ctx)
@@ -56,14 +56,14 @@ func (s *guardStore) Read() (guard.Node, error) {
 	if err != nil {
 		return guard.Node{}, s.explain(err, n.Process)
 	}
-	s.trial = trial{}
+	s.rights = rightsCheck{}
 	return n, nil
 }
 
 // mayRetry reports whether a read has failed only because the server changed under it.
 func (s *guardStore) mayRetry(err error) bool {
 	refusal, refused := err.(serverError)
-	return err == errUnsettled || refused && s.node.slot != nil && strings.HasPrefix(string(refusal), "MOVED ")
+	return err == errLifeChanged || refused && s.node.slot != nil && strings.HasPrefix(string(refusal), "MOVED ")
 }
 
 // fetch returns the fields of INFO and the reply of state.lua. The server may restart or be
@@ -99,7 +99,7 @@ func (s *guardStore) fetch() (info map[string]string, reply any, err error) {
 		return info, nil, err
 	}
 	if info["master_replid"] != before["master_replid"] || info["role"] != before["role"] {
-		return info, nil, errUnsettled
+		return info, nil, errLifeChanged
 	}
 	return info, replies[script], nil
 }
@@ -194,7 +194,7 @@ func (s *guardStore) encodeRead() []string {
 	for _, slot := range new(guard.Quarantine).Fields() {
 		args = append(args, slot.Name)
 	}
-	for _, probe := range s.trial.probes {
+	for _, probe := range s.rights.probes {
 		args = append(append(args, strconv.Itoa(len(probe))), probe...)
 	}
 	return args
@@ -202,9 +202,9 @@ func (s *guardStore) encodeRead() []string {
 
 // decode reads the reply of state.lua into n.
 func (s *guardStore) decode(reply any, n *guard.Node) error {
-	probes := len(s.trial.probes)
+	probes := len(s.rights.probes)
 	if texts, err := decodeTexts(reply, probes+1); err == nil {
-		return cmp.Or(s.trial.judge(texts[:probes]), errors.New(texts[probes]))
+		return cmp.Or(s.rights.result(texts[:probes]), errors.New(texts[probes]))
 	}
 	slots := append(n.Strings(s.keys), n.Quarantine.Fields()...)
 	texts, err := decodeTexts(reply, len(slots)+4+probes)
@@ -223,7 +223,7 @@ func (s *guardStore) decode(reply any, n *guard.Node) error {
 	if s.bestEffort {
 		n.Process.Role = roleOf(texts[4:])
 	}
-	return cmp.Or(cmp.Or(errs[:]...), s.trial.judge(texts[4:]))
+	return cmp.Or(cmp.Or(errs[:]...), s.rights.result(texts[4:]))
 }
 
 func (s *guardStore) Swap(old, next guard.State) (bool, error) {

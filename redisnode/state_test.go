@@ -45,7 +45,7 @@ func TestRestartDuringARead(t *testing.T) {
 			t.Errorf("lives %s: %+v, %v", lives, r, err)
 		}
 	}
-	if _, err := askTokens(t, "ababab", stateOfA()); !errors.Is(err, errUnsettled) {
+	if _, err := askTokens(t, "ababab", stateOfA()); !errors.Is(err, errLifeChanged) {
 		t.Errorf("two servers in turn: %v", err)
 	}
 }

@@ -40,7 +40,7 @@ func (n *Node) configure(c protocol.Configure) protocol.ConfigureReply {
 	if next.Life == "" || v.text != c.Shown || v.foreign() || !newer(c.Conf, v.Conf) {
 		return r
 	}
-	n.begin(v, c.Nonce, r.Whole || !c.Fence)
+	n.beginQuarantine(v, c.Nonce, r.Whole || !c.Fence)
 	if c.Fence {
 		n.Quarantine.Was = r.Was
 	} else {

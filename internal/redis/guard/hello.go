@@ -10,7 +10,7 @@ import (
 // begins a quarantine where the node may have forgotten something.
 func Hello(s Store, h protocol.Hello) (protocol.HelloReply, error) {
 	if h.BestEffort {
-		return glance(s, h)
+		return bestEffortHello(s, h)
 	}
 	h.Nonce = cmp.Or(h.Nonce, "0") // a look needs none, but has to tell of a quarantine
 	if err := prepare(s, h); err != nil {
@@ -74,14 +74,14 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	}
 	v, log := n.view(), n.logState()
 	r := n.describe(v, log)
-	next, left := n.judge(h, v, log)
+	next, left := n.nextGuard(h, v, log)
 	if left != "" {
 		r.Standing = left
 		return r
 	}
 	if r.Changed = next != v.Guard; r.Changed {
 		r.Previous = v.text
-		n.begin(v, next.Nonce, h.Intent == protocol.Leapt && n.whole(v))
+		n.beginQuarantine(v, next.Nonce, h.Intent == protocol.Leapt && n.whole(v))
 	}
 	if h.Intent != protocol.Look && log != parseNote(n.Note).log {
 		next.Floor++ // every client has to greet again, to learn whether its trailers must ask for the log
@@ -100,8 +100,8 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	return r
 }
 
-// judge returns the guard that the node is to show, or the standing of a node that is left alone.
-func (n *Node) judge(h protocol.Hello, v view, log logState) (next protocol.Guard, left protocol.Standing) {
+// nextGuard returns the guard that the node is to show, or the standing of a node that is left alone.
+func (n *Node) nextGuard(h protocol.Hello, v view, log logState) (next protocol.Guard, left protocol.Standing) {
 	next = v.Guard
 	next.Life = n.Process.life()
 	named := v.known && (h.Suspect == n.Guard || h.Suspect == v.text)

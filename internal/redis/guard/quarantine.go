@@ -7,10 +7,10 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// begin replaces what belonged to the guard v, for the quarantine nonce or for none. The record
+// beginQuarantine replaces what belonged to the guard v, for the quarantine nonce or for none. The record
 // of the clock goes, because the clock may be another one. The demands of a change of
 // configuration hold for the next quarantine, too.
-func (n *Node) begin(v view, nonce string, whole bool) {
+func (n *Node) beginQuarantine(v view, nonce string, whole bool) {
 	old := n.Quarantine
 	n.Record, n.Quarantine = "", Quarantine{}
 	if nonce == "" {

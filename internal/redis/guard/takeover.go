@@ -31,7 +31,7 @@ func (n *Node) takeOver(nonce string) {
 	next := protocol.Guard{Life: n.Process.life(), Floor: n.Former.Highest, Conf: g.Conf}
 	if !v.same || v.Nonce != "" {
 		next.Nonce = nonce
-		n.begin(v, nonce, n.whole(v))
+		n.beginQuarantine(v, nonce, n.whole(v))
 		n.Quarantine.Was = upgraded(n.Quarantine.Was)
 	}
 	n.ByClock = mark(n.Former.ByClock)

@@ -34,7 +34,7 @@ func (r *run) enter() protocol.Answer {
 	case !r.renew(place.Client, lived) || !r.node.fitsZset(line, r.now):
 		return protocol.Answer{Code: protocol.WrongType}
 	}
-	_, stood := r.standing(r.op.Place)
+	_, stood := r.position(r.op.Place)
 	r.node.SetScore(line, r.op.Place, r.op.Ticket)
 	r.node.SetEnd(line, r.ms()+protocol.LineLife)
 
@@ -48,7 +48,7 @@ func (r *run) enter() protocol.Answer {
 
 	a := r.holder()
 	// The place is gone if its own client turned out not to listen.
-	ahead, stands := r.standing(r.op.Place)
+	ahead, stands := r.position(r.op.Place)
 	switch reader := place.Mode == protocol.Shared; {
 	case stands && r.open(place.Mode) && (reader && !r.writerAhead() || ahead == 0):
 		a = protocol.Answer{Code: protocol.Turn}
@@ -93,8 +93,8 @@ func (r *run) awaited() bool {
 	}
 }
 
-// standing returns how many stand before a member of the line, and whether it is one.
-func (r *run) standing(member string) (ahead int, stands bool) {
+// position returns how many stand before a member of the line, and whether it is one.
+func (r *run) position(member string) (ahead int, stands bool) {
 	line := r.line()
 	if ticket, stands := r.node.members(line, r.now)[member]; stands {
 		return r.node.rank(line, member, ticket), true
@@ -157,7 +157,7 @@ func (r *run) firstWriter() (rank int, found bool) {
 // writerAhead reports whether a writer of a living client stands before the operation's place.
 func (r *run) writerAhead() bool {
 	writer, found := r.firstWriter()
-	ahead, stands := r.standing(r.op.Place)
+	ahead, stands := r.position(r.op.Place)
 	return found && (!stands || writer < ahead)
 }
 

@@ -2,10 +2,10 @@ package guard
 
 import "example.com/redlock/internal/redis/protocol"
 
-// glance is the hello of a client with best effort. It heeds the configuration and the floor that
+// bestEffortHello is the hello of a client with best effort. It heeds the configuration and the floor that
 // checked clients have stored, and changes nothing. Of quarantines it heeds only that of a change of
 // configuration: no node has forgotten anything, but leases of the old one may still be held.
-func glance(s Store, h protocol.Hello) (protocol.HelloReply, error) {
+func bestEffortHello(s Store, h protocol.Hello) (protocol.HelloReply, error) {
 	n, err := s.Read()
 	if err != nil {
 		return protocol.HelloReply{}, err
