@@ -25,7 +25,8 @@ func (n *Node) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, err
 
 func (n *Node) send(x *exchange) {
 	x.keys = n.keyspace(x.call.Keys)
-	switch c, ours := n.conn.(*reconn); {
+	c, ours := n.conn.(*reconn)
+	switch {
 	case len(x.call.Ops) == 0: // no reply would come
 		x.done(&x.reply, nil)
 	case ours:
@@ -42,7 +43,7 @@ func (n *Node) withdraw(x *exchange) bool {
 	return n.relay.withdraw(x)
 }
 
-// exchange is a call on its way. It belongs to the sender until it is encoded, and then to the
+// exchange is a call in flight. It belongs to the sender until it is encoded, and then to the
 // goroutine that reads the connection.
 type exchange struct {
 	node  *Node
@@ -52,7 +53,7 @@ type exchange struct {
 	reply protocol.Reply
 
 	mode     evalMode
-	skipped  []int // the operations whose script did not run, and may run in nextWay
+	skipped  []int // the operations whose script did not run, and may run in nextMode
 	nextMode evalMode
 	refusal  error // why the call fails as a whole
 	acted    bool  // the server may have carried out a part of it
@@ -66,13 +67,15 @@ func isFrame(op *protocol.Op) bool {
 // steps yields the bounds of each frame, and of each run of the script between frames.
 func steps(ops []protocol.Op) iter.Seq2[int, int] {
 	return func(yield func(from, to int) bool) {
-		for from, to := 0, 1; from < len(ops); from, to = to, to+1 {
+		for from := 0; from < len(ops); {
+			to := from + 1
 			for to < len(ops) && !isFrame(&ops[from]) && !isFrame(&ops[to]) {
 				to++
 			}
 			if !yield(from, to) {
 				return
 			}
+			from = to
 		}
 	}
 }
@@ -87,7 +90,8 @@ func (x *exchange) encode(e *encoder) {
 		}
 		// The first run on a connection brings the script along: the server may be new.
 		if !e.loaded {
-			e.loaded, x.mode = true, max(x.mode, evalAfterLoad)
+			e.loaded = true
+			x.mode = max(x.mode, evalAfterLoad)
 		}
 		if x.mode == evalAfterLoad {
 			e.out = appendCommand(e.out, operations.load())
@@ -121,19 +125,21 @@ func (x *exchange) decode(d *decoder) {
 }
 
 func (x *exchange) decodeRun(d *decoder, from, to int) {
-	var loading error
+	var loadErr error
 	if x.mode == evalAfterLoad {
-		_, loading = d.text()
+		_, loadErr = d.text()
 	}
 	err := d.answers(x.reply.Answers[from:to], x.call.Ops[from:to])
-	switch next, again := x.mode.next(loading, err); {
+	next, again := x.mode.next(loadErr, err)
+	switch {
 	case again:
 		x.nextMode = next
 		for i := from; i < to; i++ {
 			x.skipped = append(x.skipped, i)
 		}
 	case err != nil:
-		x.refusal, x.acted = err, x.acted || callError(err).Sent
+		x.refusal = err
+		x.acted = x.acted || callError(err).Sent
 	default:
 		x.acted = true
 		x.node.noteEvalMode(x.mode)
@@ -157,16 +163,17 @@ func (x *exchange) answered(p *pipe) {
 
 func (x *exchange) fail(err error) {
 	failure := callError(err)
-	if known := x.node.misplaced.Load(); known != nil && (failure.Mode != "" || failure.Denied) {
+	mayBeMisplaced := failure.Mode != "" || failure.Denied
+	if known := x.node.misplaced.Load(); known != nil && mayBeMisplaced {
 		failure = callError(known)
 	}
 	failure.Sent = failure.Sent || x.acted
 	x.done(nil, failure)
 }
 
-// repetition returns a request for the operations that were skipped. The requests under way have
+// repetition returns a request for the operations that were skipped. The requests in flight have
 // overtaken them, so a release of what they store is sent once more behind them.
-func (x *exchange) repetition(underWay []pendingRequest) request {
+func (x *exchange) repetition(inFlight []pendingRequest) request {
 	again := *x.call
 	again.Ops = nil
 	for _, i := range x.skipped {
@@ -182,7 +189,7 @@ func (x *exchange) repetition(underWay []pendingRequest) request {
 				again.Ops = appendReleases(again.Ops, op, x.call.Ops[j:j+1])
 			}
 		}
-		for _, o := range underWay {
+		for _, o := range inFlight {
 			if later, ok := o.request.(*exchange); ok {
 				again.Ops = appendReleases(again.Ops, op, later.call.Ops)
 			}
@@ -199,19 +206,23 @@ func (x *exchange) repetition(underWay []pendingRequest) request {
 		if again.Trailed() {
 			x.reply.Trailer = r.Trailer
 		}
-		x.reply.NamedAgo, x.reply.Term = r.NamedAgo, r.Term
+		x.reply.NamedAgo = r.NamedAgo
+		x.reply.Term = r.Term
 		x.done(&x.reply, nil)
 	}}
 }
 
-// appendReleases appends those of later that remove what op stores.
+// appendReleases appends the releases among later that remove the lease or the place of op.
 func appendReleases(ops []protocol.Op, op *protocol.Op, later []protocol.Op) []protocol.Op {
 	for i := range later {
 		l := &later[i]
 		if l.Kind != protocol.Release || l.Name != op.Name {
 			continue
 		}
-		if op.Kind == protocol.Enter && l.Place == op.Place || op.Kind.Stores() && l.ID != "" && (l.ID == op.ID || l.ID == op.NewID) {
+		sameID := l.ID == op.ID || l.ID == op.NewID
+		removesLease := op.Kind.Stores() && l.ID != "" && sameID
+		removesPlace := op.Kind == protocol.Enter && l.Place == op.Place
+		if removesLease || removesPlace {
 			ops = append(ops, *l)
 		}
 	}

@@ -28,7 +28,7 @@ const (
 	searchPause = 400 * time.Millisecond
 )
 
-// cluster is what the slots of one URL have found out together.
+// cluster is the state that the slots of one URL share.
 type cluster struct {
 	target target
 
@@ -69,11 +69,12 @@ func slotsOf(t target) []*slot {
 func (s *slot) use(k protocol.Keyspace) protocol.Keyspace {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.namespace, k.Tag = k.Namespace, s.tag
+	s.namespace = k.Namespace
+	k.Tag = s.tag
 	return k
 }
 
-// members returns whom to ask: the last master first. The masters of the other slots are among
+// members returns the addresses to ask, the last master first. The masters of the other slots are among
 // them, because the URL may list only a member that has failed.
 func (s *slot) members() []string {
 	s.mu.Lock()
@@ -91,11 +92,11 @@ func (s *slot) members() []string {
 	return all
 }
 
-// searchResult is where asking one member has led.
+// searchResult is the outcome of asking one member.
 type searchResult struct {
 	conn *connection
 	err  error
-	// answered tells that the member itself did.
+	// answered is true if the member itself answered.
 	answered bool
 }
 
@@ -121,19 +122,21 @@ func (s *slot) search(ctx context.Context) searchResult {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	members := s.members()
-	leads := make(chan searchResult)
+	results := make(chan searchResult)
 	var best searchResult
-	for open, answers := 0, 0; open > 0 || len(members) > 0; {
+	inFlight := 0
+	answers := 0
+	for inFlight > 0 || len(members) > 0 {
 		if len(members) > 0 {
-			go func(member string) { leads <- s.ask(ctx, member) }(members[0])
+			go func(member string) { results <- s.ask(ctx, member) }(members[0])
 			members = members[1:]
-			open++
+			inFlight++
 		}
 		select {
-		case l := <-leads:
-			open--
-			best = best.or(l)
-			if l.answered {
+		case r := <-results:
+			inFlight--
+			best = best.or(r)
+			if r.answered {
 				answers++
 			}
 		case <-time.After(nextMemberAfter):
@@ -148,40 +151,42 @@ func (s *slot) search(ctx context.Context) searchResult {
 	return best
 }
 
-// or returns the better of two leads, and closes the connection of the other.
-func (l searchResult) or(other searchResult) searchResult {
-	switch {
-	case l.conn == nil && (other.conn != nil || !l.answered):
+// or returns the better of two results, and closes the connection of the other.
+func (r searchResult) or(other searchResult) searchResult {
+	otherIsBetter := other.conn != nil || !r.answered
+	if r.conn == nil && otherIsBetter {
 		return other
-	case other.conn != nil:
+	}
+	if other.conn != nil {
 		other.conn.Close()
 	}
-	return l
+	return r
 }
 
 // ask follows MOVED from a member to the master. A master whose slot is being moved out says ASK.
 // That is never followed: the node has an outage until the move is over.
-func (s *slot) ask(ctx context.Context, address string) (l searchResult) {
+func (s *slot) ask(ctx context.Context, address string) (r searchResult) {
 	for range maxRedirects + 1 {
 		conn, err := connectNamed(ctx, s.target, address)
 		if err != nil {
 			_, refused := errors.AsType[serverError](err)
-			return searchResult{err: err, answered: l.answered || refused}
+			return searchResult{err: err, answered: r.answered || refused}
 		}
-		l.err = s.probe(ctx, conn)
-		refusal, refused := errors.AsType[serverError](l.err)
-		if l.err == nil || refused && strings.HasPrefix(string(refusal), "ASK ") {
+		r.err = s.probe(ctx, conn)
+		refusal, refused := errors.AsType[serverError](r.err)
+		movingOut := refused && strings.HasPrefix(string(refusal), "ASK ")
+		if r.err == nil || movingOut {
 			return searchResult{conn: conn, answered: true}
 		}
 		conn.Close()
-		l.answered = true
+		r.answered = true
 		moved, isMoved := movedTo(refusal, address)
 		if !isMoved {
 			break
 		}
 		address = moved
 	}
-	return l
+	return r
 }
 
 // probe asks for a key of the slot, and then for keys of two slots. Only a cluster refuses that.

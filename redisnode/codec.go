@@ -18,14 +18,15 @@ func encodeLine(l protocol.Line) []string {
 	return []string{"", "", "2", l.Keys.Line(l.Name), l.Keys.Clients(), strconv.Itoa(l.Most), formatInt(protocol.LineLife + protocol.ClockSlack)}
 }
 
-// decodeLine leaves out what nobody of ours stored.
+// decodeLine reads the reply of waiters.lua. It leaves out members that are no place of ours.
 func decodeLine(reply any) (protocol.LineReply, error) {
 	texts, err := decodeList(reply)
 	if err != nil || len(texts)%2 != 1 {
 		return protocol.LineReply{}, malformed(fmt.Sprintf("%d entries for a line", len(texts)))
 	}
 	var r protocol.LineReply
-	if r.Waiting, err = parseCount(texts[0]); err != nil {
+	r.Waiting, err = parseCount(texts[0])
+	if err != nil {
 		return protocol.LineReply{}, err
 	}
 	for pair := range slices.Chunk(texts[1:], 2) {
@@ -37,7 +38,7 @@ func decodeLine(reply any) (protocol.LineReply, error) {
 	return r, nil
 }
 
-// flag is how the scripts write what is true or not.
+// flag writes a boolean for the scripts.
 func flag(b bool) string {
 	if b {
 		return "1"
@@ -45,7 +46,7 @@ func flag(b bool) string {
 	return ""
 }
 
-// firstCursor is what begins a scan, and ends it.
+// firstCursor begins a scan. The server also returns it with the last page.
 const firstCursor = "0"
 
 func encodeScan(s protocol.Scan) []string {
@@ -56,7 +57,7 @@ func encodeScan(s protocol.Scan) []string {
 	return args
 }
 
-// encodeLeases returns the arguments of leases.lua behind two free places.
+// encodeLeases returns the arguments of leases.lua, with the first two left free for Node.run.
 func encodeLeases(keys []string) []string {
 	return append([]string{"", "", strconv.Itoa(len(keys))}, keys...)
 }
@@ -66,7 +67,8 @@ func decodeScan(reply any) (keys []string, next string, err error) {
 	if !ok || len(page) != 2 {
 		return nil, "", malformed(fmt.Sprintf("%T for a page", reply))
 	}
-	if next, ok = page[0].(string); !ok {
+	next, ok = page[0].(string)
+	if !ok {
 		return nil, "", malformed(fmt.Sprintf("%T for a cursor", page[0]))
 	}
 	if next == firstCursor {
@@ -88,8 +90,10 @@ func decodeRecords(reply any) (protocol.ScanReply, error) {
 	page := protocol.ScanReply{Guard: texts[0], Next: texts[1]}
 	for fields := range slices.Chunk(texts[2:], 4) {
 		r := protocol.ParseRecord(fields[3])
-		r.Name, r.Freed = fields[0], fields[1] == "freed"
-		if r.Left, err = parseInt(fields[2]); err != nil {
+		r.Name = fields[0]
+		r.Freed = fields[1] == "freed"
+		r.Left, err = parseInt(fields[2])
+		if err != nil {
 			return protocol.ScanReply{}, err
 		}
 		page.Records = append(page.Records, r)
@@ -114,7 +118,8 @@ func decodeTexts(reply any, n int) ([]string, error) {
 	}
 	texts := make([]string, n)
 	for i, entry := range list {
-		if texts[i], ok = entry.(string); !ok {
+		texts[i], ok = entry.(string)
+		if !ok {
 			return nil, malformed(fmt.Sprintf("entry %d is %T", i, entry))
 		}
 	}

@@ -75,7 +75,8 @@ func (b *commandBatch) encode(e *encoder) {
 func (b *commandBatch) decode(d *decoder) {
 	for range b.commands {
 		reply, err := d.value()
-		b.replies, b.errs = append(b.replies, reply), append(b.errs, err)
+		b.replies = append(b.replies, reply)
+		b.errs = append(b.errs, err)
 	}
 }
 

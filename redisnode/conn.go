@@ -14,11 +14,11 @@ type reconn struct {
 	life  context.Context
 	end   context.CancelCauseFunc
 
-	mu           sync.Mutex    // guards what follows, up to early
+	mu           sync.Mutex    // guards what follows, up to awaitingDial
 	pipe         *pipe         // the newest, nil before the first use
 	ended        chan struct{} // is closed when nothing is left of it
-	dialing      bool          // the next one is on its way
-	awaitingDial []request     // what has to wait for it
+	dialing      bool          // the next connection is being made
+	awaitingDial []request     // the requests that wait for it
 	goroutines   sync.WaitGroup
 	servers      servers
 }
@@ -29,8 +29,8 @@ func newConn(t target) *reconn {
 	return c
 }
 
-// send sends r over the connection, or has it wait for the next one. All requests that come
-// while a dial is under way share that dial.
+// send sends r over the connection, or queues it for the next one. All requests that come
+// while a dial is in progress share that dial.
 func (c *reconn) send(r request) {
 	c.mu.Lock()
 	if c.life.Err() != nil {
@@ -38,9 +38,11 @@ func (c *reconn) send(r request) {
 		r.fail(notSent(errClosed))
 		return
 	}
-	if !c.dialing && (c.pipe == nil || c.pipe.isClosed()) {
-		before, ended := c.ended, make(chan struct{})
-		c.dialing, c.ended = true, ended
+	if c.needsDial() {
+		before := c.ended
+		ended := make(chan struct{})
+		c.dialing = true
+		c.ended = ended
 		c.goroutines.Go(func() {
 			defer close(ended)
 			if before != nil { // it may still have requests, and these must not be overtaken
@@ -61,7 +63,15 @@ func (c *reconn) send(r request) {
 	}
 }
 
-// hangUp has the next request dial anew. Those under way get their answers.
+// needsDial reports whether there is no usable connection, and no dial in progress. c.mu is held.
+func (c *reconn) needsDial() bool {
+	if c.dialing {
+		return false
+	}
+	return c.pipe == nil || c.pipe.isClosed()
+}
+
+// hangUp makes the next request dial anew. Requests in flight get their answers.
 func (c *reconn) hangUp() {
 	c.mu.Lock()
 	p := c.pipe
@@ -106,7 +116,8 @@ func (c *reconn) open() {
 	}
 	c.dialed(p)
 	// Only a pipe gets the large buffer, and only while it reads. Most connections are for one question.
-	if p.read(bufio.NewReaderSize(conn.r, bufferBytes)) == errWrongServer && c.route == nil {
+	err = p.read(bufio.NewReaderSize(conn.r, bufferBytes))
+	if err == errWrongServer && c.route == nil {
 		c.servers.keepOnly("") // the address may lead elsewhere by now, but a subscription would stay
 	}
 }
@@ -116,12 +127,14 @@ func (c *reconn) open() {
 func (c *reconn) dialed(p *pipe) []request {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	early := c.awaitingDial
-	c.pipe, c.dialing, c.awaitingDial = p, false, nil
+	waiting := c.awaitingDial
+	c.pipe = p
+	c.dialing = false
+	c.awaitingDial = nil
 	if p != nil {
-		p.start(early)
+		p.start(waiting)
 	}
-	return early
+	return waiting
 }
 
 // Close implements Conn.
@@ -133,8 +146,8 @@ func (c *reconn) Close() error {
 	return nil
 }
 
-// track has Close wait until end is called, for what makes connections of its own. Its life
-// ends with ctx, and with c.
+// track registers a task that makes connections of its own. Close waits until the task calls end.
+// life ends with ctx, and when c is closed.
 func (c *reconn) track(ctx context.Context) (life context.Context, end func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

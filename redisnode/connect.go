@@ -16,7 +16,7 @@ import (
 
 const (
 	// connectTimeout bounds the TCP and TLS handshakes. A server or network that
-	// comes back is noticed when the try under way ends: so this is also about
+	// comes back is noticed when the current try ends: so this is also about
 	// how long recovery takes. No node that needs longer can vote within
 	// NodeTimeout.
 	connectTimeout = time.Second
@@ -26,16 +26,16 @@ const (
 	credentialsTimeout = 10 * time.Second
 )
 
-// keepAlive has the kernel look after an idle connection, so that one that the network
+// keepAlive makes the kernel probe an idle connection, so that one that the network
 // has lost is not found out by the first command after a pause.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: time.Second, Count: 3}
 
-// connection is one to a server that has let us in.
+// connection is a connection to a server that has accepted the login.
 type connection struct {
 	net.Conn
-	r       *bufio.Reader // what the server says
+	r       *bufio.Reader // reads from the server
 	address string        // that was dialled
-	server  string        // its run_id, empty if it does not tell
+	server  string        // its run_id, empty if the server does not report it
 	life    context.Context
 	end     context.CancelCauseFunc // says why
 }
@@ -61,14 +61,14 @@ func connect(ctx context.Context, t target) (*connection, error) {
 		return nil, h.advise(t, err)
 	}
 	c := &connection{Conn: conn, r: bufio.NewReader(conn), address: t.address}
-	if err = c.logIn(ctx, t); err != nil {
+	if err := c.logIn(ctx, t); err != nil {
 		conn.Close()
 		return nil, h.advise(t, err)
 	}
 	return c, nil
 }
 
-// withCredentials returns t with those that hold now.
+// withCredentials returns t with the credentials that are valid now.
 func (t target) withCredentials(ctx context.Context) (target, error) {
 	if t.credentials == nil {
 		return t, nil
@@ -114,11 +114,11 @@ func dial(ctx context.Context, t target, h *handshake) (net.Conn, error) {
 	return secure, nil
 }
 
-// connectionRefusals is what a server says to a connection that it then ends: in protected mode, and
+// connectionRefusals are the errors with which a server ends a connection: in protected mode, and
 // with as many clients as it takes. Without a login it ends it at the first long command.
 var connectionRefusals = []string{"DENIED ", "NOAUTH ", "ERR max number of clients "}
 
-// logIn logs in, chooses the database and asks who the server is. Only with an answer is
+// logIn authenticates, chooses the database and asks who the server is. Only with an answer is
 // it known that the server reads what it is sent.
 func (c *connection) logIn(ctx context.Context, t target) error {
 	var commands [][]string

@@ -20,9 +20,9 @@ type decoder struct {
 	// broken says why the connection is of no more use. Nothing is read after it is set, and
 	// nothing that was read is valid.
 	broken error
-	// wrongServer tells that the server has refused a command that another one may take.
+	// wrongServer is true once the server has refused a command that another one may take.
 	wrongServer bool
-	left        int // what the replies to the request may still take in memory
+	left        int // how many bytes of memory the replies to the request may still take
 	// These are of the last trailer. The next one mostly has the same.
 	guard, life, evicted string
 }
@@ -102,7 +102,9 @@ func (d *decoder) number() (int64, error) {
 // array reads the head of an array that must have n entries.
 func (d *decoder) array(n int) error {
 	kind, text, refusal := d.line()
-	if got, _ := strconv.Atoi(string(text)); refusal == nil && (kind != '*' || got != n) {
+	got, _ := strconv.Atoi(string(text))
+	expected := kind == '*' && got == n
+	if refusal == nil && !expected {
 		d.check(malformed(fmt.Sprintf("%c%s for %d entries", kind, text, n)))
 	}
 	return refusal
@@ -111,28 +113,29 @@ func (d *decoder) array(n int) error {
 // frame reads the five replies to a frame. It reports whether the server took one of the writes.
 func (d *decoder) frame(a *protocol.Answer, id string) (acted bool, err error) {
 	a.Code = protocol.Refused
-	stored, storing := d.text()
+	stored, setErr := d.text()
 	if string(stored) == "OK" {
 		a.Code = protocol.Granted
 	}
-	score, reading := d.text()
+	score, scoreErr := d.text()
 	if score != nil {
-		a.Counter, reading = parseCounter(score)
+		a.Counter, scoreErr = parseCounter(score)
 	}
-	_, raising := d.number()
-	flags, looking := d.number()
+	_, raiseErr := d.number()
+	flags, existsErr := d.number()
 	setFlags(a, flags&(flagLine|flagKept))
-	holder, checking := d.text()
+	holder, getErr := d.text()
 	if a.Code == protocol.Granted && string(holder) != id {
 		a.Code = protocol.Stale
 	}
-	if checking != nil && strings.HasPrefix(checking.Error(), "WRONGTYPE") { // the undo tells of it
-		checking = nil
+	if getErr != nil && strings.HasPrefix(getErr.Error(), "WRONGTYPE") { // the undo reports that
+		getErr = nil
 	}
-	if err = cmp.Or(storing, reading, raising, looking, checking); err != nil {
+	err = cmp.Or(setErr, scoreErr, raiseErr, existsErr, getErr)
+	if err != nil {
 		*a = failedAnswer(err.Error())
 	}
-	return storing == nil || raising == nil, err
+	return setErr == nil || raiseErr == nil, err
 }
 
 var errBadCounter = errors.New("bad counter")
@@ -158,10 +161,12 @@ func (d *decoder) answers(answers []protocol.Answer, ops []protocol.Op) error {
 	return nil
 }
 
-// trailer leaves out a part that is refused. It returns only a refusal that concerns the whole server.
+// trailer reads the replies to a trailer. It leaves out a part that is refused.
+// It returns only a refusal that concerns the whole server.
 func (d *decoder) trailer(t *protocol.Trailer, c *protocol.Call) error {
 	var refusals [4]error
-	if refusals[0] = d.array(2); refusals[0] == nil {
+	refusals[0] = d.array(2)
+	if refusals[0] == nil {
 		seconds, first := d.number()
 		micros, second := d.number()
 		d.check(cmp.Or(first, second))
@@ -178,7 +183,8 @@ func (d *decoder) trailer(t *protocol.Trailer, c *protocol.Call) error {
 		t.Evicted = reuse(&d.evicted, evictedKeys(text))
 	}
 	if c.Durable {
-		if text, refusals[3] = d.text(); !writesLog(text) {
+		text, refusals[3] = d.text()
+		if !writesLog(text) {
 			t.Life = ""
 		}
 	}
@@ -204,7 +210,7 @@ var (
 	infoPersistence = []string{"INFO", "persistence"}
 )
 
-// infoIdentity is the command that tells whether the node is what it was.
+// infoIdentity returns the command that shows whether the node has restarted, been promoted or evicted keys.
 func infoIdentity(c *protocol.Call) []string {
 	if c.Evictions {
 		return infoWithStats

@@ -119,10 +119,10 @@ func (e *encoder) trailer(c *protocol.Call) {
 
 // run writes one run of the script, as call.lua describes it. If trailed, the script also
 // reads the clock and the guard.
-func (e *encoder) run(w evalMode, c *protocol.Call, ops []protocol.Op, trailed bool) {
+func (e *encoder) run(mode evalMode, c *protocol.Call, ops []protocol.Op, trailed bool) {
 	start := len(e.out)
 	e.words = 0
-	verb, name := operations.command(w)
+	verb, name := operations.command(mode)
 	e.word(verb)
 	e.word(name)
 	e.number(int64(1 + len(ops)))

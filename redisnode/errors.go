@@ -24,7 +24,7 @@ func notSent(err error) error {
 	return fmt.Errorf("%w: %w", ErrNotSent, err)
 }
 
-// refusedConnection is what a server answered to a new connection. It is an ErrNotSent, as
+// refusedConnection is a server's refusal of a new connection. It is an ErrNotSent, as
 // the command has to wait for one, but its text is the answer.
 type refusedConnection struct{ error }
 
@@ -43,12 +43,12 @@ var (
 	}
 	// A member of a cluster says these to a plain URL, and never to a node that is a slot.
 	clusterTexts = []string{"CROSSSLOT ", "SELECT is not allowed in cluster mode"}
-	// What is said of a command of a script, by Redis up to 7.0 and from 7.2 on.
+	// These deny a command of a script, in Redis up to 7.0 and from 7.2 on.
 	deniedTexts  = []string{"can't run this command", "can't access at least one of the keys", "ACL failure in script"}
 	unknownTexts = []string{"unknown command", "unsupported command"}
 )
 
-// callError says what is known of a call that got no reply.
+// callError classifies the error of a call that got no reply.
 func callError(err error) *protocol.CallError {
 	if known, ok := errors.AsType[*protocol.CallError](err); ok {
 		return new(*known)
@@ -72,7 +72,10 @@ func concernsServer(refusal error) bool {
 		return false
 	}
 	code, _, _ := strings.Cut(refusal.Error(), " ")
-	return code == "NOAUTH" || code != "OOM" && slices.Contains(refusedCodes, code+" ")
+	if code == "OOM" {
+		return false
+	}
+	return code == "NOAUTH" || slices.Contains(refusedCodes, code+" ")
 }
 
 // withoutAdvice shortens the refusal of a server in protected mode, which goes on

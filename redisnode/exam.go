@@ -35,7 +35,7 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 	}
 	first := "INFO"
 	if e.BestEffort {
-		first = "TIME" // it tells as well whether the server lets us in
+		first = "TIME" // it shows as well whether the server lets us in
 	}
 	info, err := n.conn.Do(ctx, first)
 	switch denial, denied := denialOf(first, err); {
@@ -107,7 +107,7 @@ func denialOf(command string, err error) (protocol.Denial, bool) {
 	return protocol.Denial{Command: command, OnKeys: strings.Contains(err.Error(), "to access"), Err: err.Error()}, true
 }
 
-// infoFields reads the fields that INFO tells.
+// infoFields reads the fields of a reply to INFO.
 func infoFields(text string) map[string]string {
 	fields := make(map[string]string)
 	for line := range strings.Lines(text) {

@@ -25,20 +25,22 @@ func (n *Node) hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	store := n.store(ctx, h.Keys)
-	store.bestEffort, store.rights = h.BestEffort, n.beginRightsCheck(ctx, store.keys)
+	store.bestEffort = h.BestEffort
+	store.rights = n.beginRightsCheck(ctx, store.keys)
 	r, err := guard.Hello(store, h)
 	if err != nil {
 		return r, err
 	}
 	n.misplaced.Store(nil)
-	r.Placement, r.Tag = n.placement(), store.keys.Tag
+	r.Placement = n.placement()
+	r.Tag = store.keys.Tag
 	if c, ours := n.conn.(*reconn); ours && r.Role != "master" { // its address may lead to the new master by now
 		c.hangUp()
 	}
 	return r, nil
 }
 
-// prepare refuses a client that the node does not fit, and does what has to come before its hello.
+// prepare refuses a client that the node does not fit, and takes the steps that come before its hello.
 func (n *Node) prepare(ctx context.Context, h protocol.Hello) error {
 	c, ours := n.conn.(*reconn)
 	switch {

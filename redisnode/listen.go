@@ -73,8 +73,10 @@ func (c *connection) receive(channel string, ready func(), got func(message stri
 		// It is kind, channel and message, or for a subscription how many there are. The
 		// answer to PING is of the same form.
 		message, _ := reply.([]any)
+		if len(message) != 3 {
+			continue
+		}
 		switch {
-		case len(message) != 3:
 		case message[0] == "subscribe":
 			subscribed = true
 			ready()

@@ -47,9 +47,11 @@ func (n *Node) explainMode(ctx context.Context, failed *protocol.CallError) *pro
 	if failed.Mode == "cluster" {
 		right = c.target.paste(kind, c.target.address)
 	} else if isUnknown(failed) {
-		kind, right = sentinelURL, sentinelURLAt(ctx, c)
+		kind = sentinelURL
+		right = sentinelURLAt(ctx, c)
 		if right != "" {
-			failed.Mode, failed.Denied = "sentinel", false
+			failed.Mode = "sentinel"
+			failed.Denied = false
 		}
 	}
 	if right != "" {

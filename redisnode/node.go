@@ -27,7 +27,7 @@ type Conn interface {
 	// the subscription, then got for each message, in order; neither blocks. It does
 	// not connect again, and notices within seconds that a server is silent.
 	Listen(ctx context.Context, channel string, ready func(), got func(message string)) error
-	// Close gives the connections up. Commands under way fail.
+	// Close gives the connections up. Commands in flight fail.
 	Close() error
 }
 
@@ -37,9 +37,9 @@ type Node struct {
 	conn     Conn
 	relay    relay // carries the calls if conn is not our own
 	evalOnly atomic.Bool
-	// permitted tells that a hello has found all rights.
+	// permitted is true if a hello has found all rights.
 	permitted atomic.Bool
-	// subscribeWasRefused tells that the server has ever refused a subscription.
+	// subscribeWasRefused is true if the server has ever refused a subscription.
 	subscribeWasRefused atomic.Bool
 	// misplaced is why the server does not fit the URL, if the last hello has found that.
 	misplaced atomic.Pointer[protocol.CallError]
@@ -94,7 +94,7 @@ var (
 	recordsScript = newScript("constants", "records")
 )
 
-// Line tells who waits for a name.
+// Line lists who waits for a name.
 func (n *Node) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error) {
 	l.Keys = n.keyspace(l.Keys)
 	return ask(ctx, n, waitersScript, encodeLine(l), decodeLine)
@@ -115,7 +115,7 @@ func ask[T any](ctx context.Context, n *Node, s *script, args []string, decode f
 }
 
 // Scan returns a page of the names of leases. It takes one command or, with plain
-// keys, whose values tell which are leases, two.
+// keys, whose values show which are leases, two.
 func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, error) {
 	s.Keys = n.keyspace(s.Keys)
 	if s.Kept {
@@ -127,7 +127,8 @@ func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, e
 	}
 	keys, next, err := decodeScan(reply)
 	if err == nil && s.Keys.Plain && len(keys) > 0 {
-		if reply, err = n.run(ctx, leasesScript, encodeLeases(keys)); err != nil {
+		reply, err = n.run(ctx, leasesScript, encodeLeases(keys))
+		if err != nil {
 			return protocol.ScanReply{}, callError(err)
 		}
 		keys, err = decodeList(reply)
@@ -144,7 +145,7 @@ func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, e
 	return r, nil
 }
 
-// Close closes the connection. Calls under way fail.
+// Close closes the connection. Calls in flight fail.
 func (n *Node) Close() error {
 	if n.sentinels != nil {
 		defer n.sentinels.close()

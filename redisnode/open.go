@@ -76,7 +76,8 @@ func OpenAll(rawURL string, o *Options) ([]*Node, error) {
 	}
 	t.bestEffort = o.BestEffort
 	if o.Hooks != nil {
-		t.dial, t.credentials = o.Hooks.Dial, o.Hooks.Credentials
+		t.dial = o.Hooks.Dial
+		t.credentials = o.Hooks.Credentials
 	}
 	if t.slots == nil {
 		return []*Node{openServer(t)}, nil

@@ -13,7 +13,7 @@ const (
 	// row. Then the connection is given up: the kernel would wait for minutes where
 	// packets vanish.
 	silenceTimeout = time.Second
-	// maxUnanswered bounds the requests under way on one connection.
+	// maxUnanswered bounds the requests in flight on one connection.
 	maxUnanswered = 1 << 14
 	// maxInlineBytes is how many unanswered bytes a connection takes without making its writer
 	// wait: the kernels at both ends have room for more, also if the server reads nothing.
@@ -43,24 +43,25 @@ type request interface {
 type pipe struct {
 	conn *connection
 
-	mu             sync.Mutex // guards what follows
-	err            error      // why it has ended
-	retired        bool       // it takes no new requests, and ends with the last answer
-	encoder                   // has what is to be written
-	spare          []byte     // room for what comes during a write
-	writing        bool       // somebody writes, and will take along what is in out
-	pending        pendingQueue
-	silentChecks   int   // how often in a row watch found that nothing had come
-	answeredBefore int64 // the replies that watch knows of
-	watching       bool
-	watcher        *time.Timer
+	mu      sync.Mutex // guards what follows
+	err     error      // why the pipe has ended
+	retired bool       // the pipe takes no new requests, and ends with the last answer
+	encoder            // holds the bytes that are yet to be written
+	spare   []byte     // the buffer for requests that come during a write
+	writing bool       // a goroutine is writing, and will also write the bytes in out
+	pending pendingQueue
+
+	watching       bool        // watcher is armed
+	watcher        *time.Timer // calls checkSilence
+	silentChecks   int         // how many checks in a row have found no new answer
+	answeredBefore int64       // pending.answered at the last check
 }
 
-// pendingQueue are the requests that wait for an answer.
+// pendingQueue holds the requests that wait for an answer, from queue[first] on.
 type pendingQueue struct {
 	queue    []pendingRequest
 	first    int
-	bytes    int   // what they take on the wire
+	bytes    int   // their size on the wire
 	answered int64 // how many have been answered
 }
 
@@ -113,8 +114,8 @@ func (p *pipe) send(r request) bool {
 	return true
 }
 
-// sendBehind sends a request that depends on those under way. No other one comes between.
-func (p *pipe) sendBehind(build func(underWay []pendingRequest) request) {
+// sendBehind sends a request that depends on those in flight. No other one comes between.
+func (p *pipe) sendBehind(build func(inFlight []pendingRequest) request) {
 	p.mu.Lock()
 	p.sendAndUnlock(build(p.pending.all()))
 }
@@ -143,7 +144,7 @@ func (p *pipe) retire() {
 	}
 }
 
-// add has r leave with the next write. p.mu is held.
+// add queues r for the next write. p.mu is held.
 func (p *pipe) add(r request) {
 	before := len(p.out)
 	r.encode(&p.encoder)
@@ -151,6 +152,7 @@ func (p *pipe) add(r request) {
 	p.watch()
 }
 
+// refusal returns why the pipe takes no request now, or nil. p.mu is held.
 func (p *pipe) refusal() error {
 	if p.err == nil && p.pending.len() >= maxUnanswered {
 		return errBusy
@@ -158,13 +160,13 @@ func (p *pipe) refusal() error {
 	return p.err
 }
 
-// write writes until nothing is left to write. A caller, who has no time to wait for
-// the server, leaves that to another goroutine once much is unanswered. p.mu is held,
-// except during each write.
-func (p *pipe) write(caller bool) {
+// write writes until nothing is left to write. inline means that it runs in the goroutine of a
+// sender, which must not block. It then hands over to another goroutine once more than
+// maxInlineBytes are unanswered. p.mu is held, except during each write.
+func (p *pipe) write(inline bool) {
 	p.writing = true
 	for len(p.out) > 0 && p.err == nil {
-		if caller && p.pending.bytes > maxInlineBytes {
+		if inline && p.pending.bytes > maxInlineBytes {
 			go func() {
 				p.mu.Lock()
 				defer p.mu.Unlock()
@@ -203,7 +205,7 @@ func (p *pipe) read(r *bufio.Reader) error {
 	return err
 }
 
-// readNext ends the oldest request. It stays owed until its last reply, because a server may
+// readNext ends the oldest request. It stays pending until its last reply, because a server may
 // fall silent halfway.
 func (p *pipe) readNext(d *decoder) error {
 	if _, err := d.r.Peek(1); err != nil {
@@ -231,13 +233,14 @@ func (p *pipe) readNext(d *decoder) error {
 	return nil
 }
 
-// watch looks after the server's silence while it owes an answer. p.mu is held.
+// watch arms the timer that notices a silent server. p.mu is held.
 func (p *pipe) watch() {
 	if p.watching {
 		return
 	}
 	p.watching = true
-	p.silentChecks, p.answeredBefore = 0, p.pending.answered
+	p.silentChecks = 0
+	p.answeredBefore = p.pending.answered
 	if p.watcher == nil {
 		p.watcher = time.AfterFunc(silenceTimeout, p.checkSilence)
 	} else {
@@ -245,6 +248,7 @@ func (p *pipe) watch() {
 	}
 }
 
+// checkSilence ends the connection if the server has answered nothing twice in a row.
 func (p *pipe) checkSilence() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -252,8 +256,10 @@ func (p *pipe) checkSilence() {
 		p.watching = false
 		return
 	}
-	if p.silentChecks++; p.pending.answered != p.answeredBefore {
-		p.silentChecks, p.answeredBefore = 0, p.pending.answered
+	p.silentChecks++
+	if p.pending.answered != p.answeredBefore {
+		p.silentChecks = 0
+		p.answeredBefore = p.pending.answered
 	}
 	if p.silentChecks == 2 {
 		p.fail(errQuiet)
@@ -262,15 +268,15 @@ func (p *pipe) checkSilence() {
 	p.watcher.Reset(silenceTimeout)
 }
 
-// end ends the connection, because of err. What waits for an answer hears of it.
+// end ends the connection, because of err. The pending requests fail.
 func (p *pipe) end(err error) {
 	p.mu.Lock()
 	p.fail(err)
 	p.mu.Unlock()
 }
 
-// fail notes why the connection is of no more use, and closes it: read sees that, and
-// tells all who wait. p.mu is held.
+// fail records why the connection is of no more use, and closes it: read sees that, and
+// fails the pending requests. p.mu is held.
 func (p *pipe) fail(err error) {
 	if p.err == nil {
 		p.err = err
@@ -278,7 +284,7 @@ func (p *pipe) fail(err error) {
 	}
 }
 
-// isClosed tells whether the connection takes no more requests.
+// isClosed reports whether the connection takes no more requests.
 func (p *pipe) isClosed() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -18,7 +18,7 @@ const (
 	relayTimeout = 2 * silenceTimeout
 )
 
-// relay carries calls over a user's Conn. Do does not tell when a command has left, so only one
+// relay carries calls over a user's Conn. Do does not report when a command has left, so only one
 // at a time keeps the order. Calls that come meanwhile share the next one.
 //
 // Such a Conn may reconnect between any two commands. So the operations, the clock and the guard
@@ -63,11 +63,12 @@ func (r *relay) withdraw(x *exchange) bool {
 	return remove(&r.queue, x)
 }
 
-// close fails the calls that wait, and has the worker end.
+// close fails the calls that wait, and ends the worker.
 func (r *relay) close() {
 	r.mu.Lock()
 	left := r.queue
-	r.queue, r.closed = nil, true
+	r.queue = nil
+	r.closed = true
 	if r.abandon != nil {
 		r.abandon()
 	}
@@ -78,7 +79,11 @@ func (r *relay) close() {
 }
 
 func (r *relay) work(ctx context.Context) {
-	for batch, all := r.take(); len(batch) > 0; batch, all = r.take() {
+	for {
+		batch, all := r.take()
+		if len(batch) == 0 {
+			return
+		}
 		reply, err := r.carry(ctx, &all)
 		for _, x := range batch {
 			if err != nil {
@@ -86,7 +91,8 @@ func (r *relay) work(ctx context.Context) {
 				continue
 			}
 			n := len(x.call.Ops)
-			x.reply.Answers, reply.Answers = reply.Answers[:n:n], reply.Answers[n:]
+			x.reply.Answers = reply.Answers[:n:n]
+			reply.Answers = reply.Answers[n:]
 			if x.call.Trailed() {
 				x.reply.Trailer = reply.Trailer
 			}
@@ -111,10 +117,12 @@ func (r *relay) take() (batch []*exchange, all protocol.Call) {
 		c := x.call
 		alike := c.Keys == all.Keys && c.Guard == all.Guard && c.Durable == all.Durable && c.Evictions == all.Evictions &&
 			c.BestEffort == all.BestEffort && c.MaxTTL == all.MaxTTL
-		if !alike || len(batch) > 0 && len(all.Ops)+len(c.Ops) > relayOps {
+		full := len(batch) > 0 && len(all.Ops)+len(c.Ops) > relayOps
+		if !alike || full {
 			break
 		}
-		batch, all.Ops = append(batch, x), append(all.Ops, c.Ops...)
+		batch = append(batch, x)
+		all.Ops = append(all.Ops, c.Ops...)
 	}
 	r.queue = slices.Delete(r.queue, 0, len(batch))
 	return batch, all
@@ -138,11 +146,12 @@ func (r *relay) carry(ctx context.Context, c *protocol.Call) (protocol.Reply, er
 		}
 	}
 	info, err := r.info(ctx, infoIdentity(c))
-	reply.Life, reply.Evicted = string(masterLife(info)), string(evictedKeys(info))
+	reply.Life = string(masterLife(info))
+	reply.Evicted = string(evictedKeys(info))
 	return reply, err
 }
 
-// info asks for a part of the trailer. It is empty if the server refuses to tell.
+// info asks for a part of the trailer. It is empty if the server refuses the command.
 func (r *relay) info(ctx context.Context, command []string) ([]byte, error) {
 	reply, err := r.node.conn.Do(ctx, slices.Clone(command)...)
 	if err != nil && !isRefusal(err) {

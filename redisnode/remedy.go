@@ -54,12 +54,15 @@ func adviseLogin(err error) error {
 	return err
 }
 
-// handshake is how far one of TLS came: whether the server wanted a certificate of the
-// client, whether the client had one, and whether both are done with it.
-type handshake struct{ wanted, sent, done bool }
+// handshake records how far a TLS handshake came.
+type handshake struct {
+	wanted bool // the server asked for a certificate of the client
+	sent   bool // the client had one
+	done   bool // both sides have finished
+}
 
-// watch returns config with a note in h of what the server asks for. The choice of the
-// certificate stays that of config.
+// watch returns a copy of config that records the server's request in h. The choice of
+// the certificate stays that of config.
 func (h *handshake) watch(config *tls.Config) *tls.Config {
 	choose := config.GetClientCertificate
 	if choose == nil {
@@ -75,7 +78,8 @@ func (h *handshake) watch(config *tls.Config) *tls.Config {
 	watched := config.Clone()
 	watched.GetClientCertificate = func(r *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		chosen, err := choose(r)
-		h.wanted, h.sent = true, chosen != nil && len(chosen.Certificate) > 0
+		h.wanted = true
+		h.sent = chosen != nil && len(chosen.Certificate) > 0
 		return chosen, err
 	}
 	return watched
@@ -93,23 +97,35 @@ func (h handshake) advise(t target, err error) error {
 	)
 	isOp := errors.As(err, &op)
 	alert := isOp && op.Op == "remote error"
-	closed := errors.Is(err, io.EOF) || isOp && !alert && !op.Timeout() && !errors.Is(err, net.ErrClosed)
+	reset := isOp && !alert && !op.Timeout() && !errors.Is(err, net.ErrClosed)
+	closed := reset || errors.Is(err, io.EOF)
+	if isOp && op.Op == "dial" {
+		return err
+	}
+	if t.tls == nil {
+		mayWantTLS := closed || errors.Is(err, errNoRedis)
+		if mayWantTLS && t.network == "tcp" && t.dial == nil { // a hook may speak TLS itself
+			return &advised{remedy: "see whether the server runs; if it speaks TLS on this port, write rediss:// in its URL", err: err}
+		}
+		return err
+	}
+	if errors.Is(err, context.Canceled) {
+		return err
+	}
+	rejected := alert || closed
 	switch {
-	case isOp && op.Op == "dial", t.tls == nil && t.dial != nil: // a hook may speak TLS itself
-	case t.tls == nil && t.network == "tcp" && (closed || errors.Is(err, errNoRedis)):
-		return &advised{remedy: "see whether the server runs; if it speaks TLS on this port, write rediss:// in its URL", err: err}
-	case t.tls == nil, errors.Is(err, context.Canceled):
 	case errors.As(err, &unknown):
 		return &advised{remedy: "set tls-ca to the CA that signed the server's certificate (in a program: Options.TLS)", err: err}
 	case errors.As(err, &name):
 		return &advised{remedy: "write the URL of the node with a host that the certificate is for, or give the server a certificate for this host", err: err}
 	case errors.As(err, &invalid):
 		return &advised{remedy: "renew the server's certificate; if it is valid, see to the clock of this machine", err: err}
-	case h.wanted && !h.sent && (alert || closed):
+	case h.wanted && !h.sent && rejected:
 		return &advised{text: "the server wants a client certificate", remedy: giveCertificate, err: err}
 	case h.wanted && alert:
 		return &advised{text: "the server refuses the client certificate: " + op.Err.Error(), remedy: giveCertificate, err: err}
-	case h.done, h.wanted: // it does speak TLS
+	case h.done, h.wanted: // the server does speak TLS
+		return err
 	case errors.As(err, &record), closed, errors.Is(err, context.DeadlineExceeded):
 		return &advised{text: "no answer to the TLS handshake: does the server speak TLS?",
 			remedy: "if the server speaks no TLS on this port, write redis:// in its URL, or give the port on which it does", err: err}

@@ -49,7 +49,7 @@ func readReply(r *bufio.Reader) (any, error) {
 	return readValue(r, &left, 0)
 }
 
-// readValue reads one value, and takes what it costs in memory off left.
+// readValue reads one value, and takes its size in memory off left.
 func readValue(r *bufio.Reader, left *int, depth int) (any, error) {
 	kind, text, err := readLine(r)
 	if err != nil {
@@ -71,8 +71,9 @@ func readValue(r *bufio.Reader, left *int, depth int) (any, error) {
 		return n, nil
 	}
 	n, err := strconv.Atoi(string(text))
+	hasLength := kind == '$' || kind == '*'
 	switch {
-	case err != nil || n < -1 || kind != '$' && kind != '*':
+	case err != nil || n < -1 || !hasLength:
 		return nil, noRedis(kind, text)
 	case n == -1:
 		return nil, nil
@@ -106,8 +107,11 @@ func readBulk(r *bufio.Reader, n int, left *int) (text []byte, err error) {
 	if n+2 > r.Size() {
 		text = make([]byte, n+2)
 		_, err = io.ReadFull(r, text)
-	} else if text, err = r.Peek(n + 2); err == nil {
-		_, err = r.Discard(n + 2)
+	} else {
+		text, err = r.Peek(n + 2)
+		if err == nil {
+			_, err = r.Discard(n + 2)
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -125,15 +129,16 @@ func readArray(r *bufio.Reader, n int, left *int, depth int) (any, error) {
 	*left -= n * elementCost
 	values := make([]any, n)
 	for i := range values {
-		var err error
-		if values[i], err = readValue(r, left, depth); err != nil {
+		value, err := readValue(r, left, depth)
+		if err != nil {
 			return nil, err
 		}
+		values[i] = value
 	}
 	return values, nil
 }
 
-// readLine reads the first line of a value. What it returns is good until the next read.
+// readLine reads the first line of a value. The text is good until the next read.
 func readLine(r *bufio.Reader) (kind byte, text []byte, err error) {
 	line, err := r.ReadSlice('\n')
 	switch {

@@ -53,7 +53,7 @@ func (n *Node) tryListening(ctx context.Context, k protocol.Keyspace) error {
 }
 
 // rightsCheck finds out whether the user has all rights that locks need. Half of them do harm: a
-// release without PUBLISH wakes nobody. The zero trial tries nothing.
+// release without PUBLISH wakes nobody. The zero value tries nothing.
 type rightsCheck struct {
 	node *Node
 	// probes are run by state.lua.
@@ -66,23 +66,24 @@ type rightsCheck struct {
 // refusal costs the vote. A later one is noticed when a waiter subscribes.
 const subscribeTimeout = 100 * time.Millisecond
 
-// beginRightsCheck tries SUBSCRIBE and HSET only until a trial has passed. The first costs a
+// beginRightsCheck tries SUBSCRIBE and HSET only until a check has passed. The first costs a
 // connection, and the second shows in the server's statistics of errors.
 func (n *Node) beginRightsCheck(ctx context.Context, k protocol.Keyspace) rightsCheck {
 	t := rightsCheck{node: n, probes: lockProbes(k)}
 	if !n.permitted.Load() {
-		t.probes, t.listened = append(t.probes, hsetProbe(k)), make(chan error, 1)
+		t.probes = append(t.probes, hsetProbe(k))
+		t.listened = make(chan error, 1)
 		go func() { t.listened <- n.tryListening(ctx, k) }()
 	}
 	return t
 }
 
-// refusedInScript is what a script is told of a channel by Redis 7.0, and of a renamed command.
+// refusedInScript are the errors that a script gets for a denied channel in Redis 7.0, and for a renamed command.
 var refusedInScript = []string{"can't publish", "command called from"}
 
 var errOldOptions = errors.New("redisnode: the server does not know the options")
 
-// roleOf tells a replica by the error texts of the probes, which it refuses as writes.
+// roleOf recognises a replica by the error texts of the probes, which it refuses as writes.
 func roleOf(failures []string) string {
 	if strings.Contains(strings.Join(failures, " "), "READONLY ") {
 		return "slave"
@@ -116,9 +117,9 @@ func (t rightsCheck) result(failures []string) error {
 // listeningRefused waits for the outcome of SUBSCRIBE. A server that has refused it before gets
 // all the time of the hello, or a slow refusal would pass for a right that was given back.
 func (t rightsCheck) listeningRefused() bool {
-	var impatient <-chan time.Time
+	var timeout <-chan time.Time
 	if !t.node.subscribeWasRefused.Load() {
-		impatient = time.After(subscribeTimeout)
+		timeout = time.After(subscribeTimeout)
 	}
 	select {
 	case err := <-t.listened:
@@ -127,7 +128,7 @@ func (t rightsCheck) listeningRefused() bool {
 			t.node.subscribeWasRefused.Store(true)
 		}
 		return refused
-	case <-impatient:
+	case <-timeout:
 		return false
 	}
 }

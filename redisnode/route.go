@@ -44,7 +44,7 @@ func (c *reconn) follow(ctx context.Context) (*connection, error) {
 	}
 	conn.life, conn.end = context.WithCancelCause(ctx)
 	c.servers.add(conn)
-	if c.route.replaced != nil && c.route.replaced(conn.address) { // who found that out may have missed this connection
+	if c.route.replaced != nil && c.route.replaced(conn.address) { // the goroutine that found that out may have missed this connection
 		c.servers.leave(conn)
 		conn.Close()
 		return nil, errWrongServer
@@ -52,7 +52,7 @@ func (c *reconn) follow(ctx context.Context) (*connection, error) {
 	return conn, nil
 }
 
-// settle takes in that commands go over conn now. A subscription has to be where their wakes are
+// settle records that commands go over conn now. A subscription has to be where their wakes are
 // published, so one at another address begins anew. That may only be another name of the same
 // server, which is why a subscription never ends the connection for commands.
 func (c *reconn) settle(conn *connection) {

@@ -18,7 +18,7 @@ func newScript(names ...string) *script {
 	return s
 }
 
-// evalMode is how a server is asked to run a script.
+// evalMode is how a server is asked to run a script. The modes are tried in this order.
 type evalMode int
 
 const (
@@ -28,21 +28,27 @@ const (
 	evalOnlyBySource                 // EVAL, because the other commands are refused
 )
 
-// next returns the way to try after the errors of SCRIPT LOAD and of the script. It reports
-// false if the script may have run, or if no way is left.
-func (w evalMode) next(loading, running error) (evalMode, bool) {
-	switch {
-	case running == nil || w >= evalBySource || !isNoScript(running) && !isRefusal(running):
-		return w, false
-	case isRefusal(running) || loading != nil && isRefusal(loading):
+// next returns the mode to try after the errors of SCRIPT LOAD and of the script. It reports
+// false if the script may have run, or if no mode is left.
+func (m evalMode) next(loadErr, runErr error) (evalMode, bool) {
+	if runErr == nil || m >= evalBySource {
+		return m, false
+	}
+	if isRefusal(runErr) {
 		return evalOnlyBySource, true
 	}
-	return w + 1, true
+	if !isNoScript(runErr) {
+		return m, false
+	}
+	if loadErr != nil && isRefusal(loadErr) {
+		return evalOnlyBySource, true
+	}
+	return m + 1, true
 }
 
 // command returns the first two words of the command that runs s.
-func (s *script) command(w evalMode) (verb, name string) {
-	if w >= evalBySource {
+func (s *script) command(mode evalMode) (verb, name string) {
+	if mode >= evalBySource {
 		return "EVAL", s.source
 	}
 	return "EVALSHA", s.sha
@@ -50,7 +56,7 @@ func (s *script) command(w evalMode) (verb, name string) {
 
 func (s *script) load() []string { return []string{"SCRIPT", "LOAD", s.source} }
 
-// firstEvalMode is the way to try first.
+// firstEvalMode returns the mode to try first.
 func (n *Node) firstEvalMode() evalMode {
 	if n.evalOnly.Load() {
 		return evalOnlyBySource
@@ -58,28 +64,34 @@ func (n *Node) firstEvalMode() evalMode {
 	return evalBySHA
 }
 
-// noteEvalMode notes that a script has run in this way.
-func (n *Node) noteEvalMode(w evalMode) {
-	if w == evalOnlyBySource {
+// noteEvalMode records that a script has run in this mode.
+func (n *Node) noteEvalMode(mode evalMode) {
+	if mode == evalOnlyBySource {
 		n.evalOnly.Store(true)
 	}
 }
 
-// run runs s with args, which begins with two free places.
+// run runs s with args. It fills in the first two of args, which the caller leaves free.
 func (n *Node) run(ctx context.Context, s *script, args []string) (reply any, err error) {
-	for w, again := n.firstEvalMode(), true; again; {
-		var loading error
-		args[0], args[1] = s.command(w)
-		if w == evalAfterLoad {
+	mode := n.firstEvalMode()
+	for {
+		var loadErr error
+		args[0], args[1] = s.command(mode)
+		if mode == evalAfterLoad {
 			replies, errs := n.doAll(ctx, s.load(), args)
-			reply, loading, err = replies[1], errs[0], errs[1]
+			loadErr = errs[0]
+			reply = replies[1]
+			err = errs[1]
 		} else {
 			reply, err = n.conn.Do(ctx, args...)
 		}
 		if err == nil {
-			n.noteEvalMode(w)
+			n.noteEvalMode(mode)
 		}
-		w, again = w.next(loading, err)
+		next, again := mode.next(loadErr, err)
+		if !again {
+			return reply, err
+		}
+		mode = next
 	}
-	return reply, err
 }

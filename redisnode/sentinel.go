@@ -47,7 +47,7 @@ type sentinels struct {
 	// less than a majority has answered.
 	master masterTerm
 	asked  monotime.Instant
-	every  time.Duration
+	every  time.Duration // the pause between two polls
 }
 
 // masterTerm is a master, and the term in which it is that. With best effort the term is left out.
@@ -57,7 +57,10 @@ func newSentinels(t target, s *servers) *sentinels {
 	all := &sentinels{target: t, servers: s, clock: hostclock.New(), every: sentinelPollInterval}
 	for _, host := range t.hosts {
 		one := t.at(host)
-		one.user, one.password, one.credentials, one.db = t.sentinelUser, t.sentinelPassword, nil, 0
+		one.user = t.sentinelUser
+		one.password = t.sentinelPassword
+		one.credentials = nil
+		one.db = 0
 		one.bestEffort = true // the login needs no INFO
 		all.listed = append(all.listed, newConn(one))
 	}
@@ -80,7 +83,9 @@ func (s *sentinels) find(ctx context.Context) (*connection, error) {
 	guess, err := s.confirm(ctx)
 	s.mu.Lock()
 	if err != nil && s.target.bestEffort && cmp.Or(guess, s.master).address != "" {
-		s.master, s.asked, err = cmp.Or(guess, s.master), 0, nil
+		s.master = cmp.Or(guess, s.master)
+		s.asked = 0
+		err = nil
 	}
 	master := s.master.address
 	s.mu.Unlock()
@@ -104,20 +109,21 @@ func (s *sentinels) replaced(address string) bool {
 func (s *sentinels) vouchFor(address string, t *protocol.Trailer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	t.NamedAgo, t.Term = s.now().Sub(s.asked), s.master.term
+	t.NamedAgo = s.now().Sub(s.asked)
+	t.Term = s.master.term
 	if s.master.address != address || s.asked == 0 {
 		t.NamedAgo = math.MaxInt64
 	}
 }
 
-// keepUpWith has the sentinels asked so often that two questions may fail before their word is too old.
+// keepUpWith makes poll ask so often that two questions may fail before the last answer is too old.
 func (s *sentinels) keepUpWith(maxTTL time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.every = min(sentinelPollInterval, max(client.NamingLasts(maxTTL)/4, 100*time.Millisecond))
 }
 
-// poll asks again and again, until ctx ends. A master does not tell that it has been replaced.
+// poll asks again and again, until ctx ends. A master does not report that it has been replaced.
 func (s *sentinels) poll(ctx context.Context) {
 	for {
 		s.mu.Lock()
@@ -125,7 +131,7 @@ func (s *sentinels) poll(ctx context.Context) {
 		s.mu.Unlock()
 		select {
 		case <-time.After(every):
-			_, _ = s.confirm(ctx) // the next hello tells why it has failed
+			_, _ = s.confirm(ctx) // the next hello reports why it has failed
 		case <-ctx.Done():
 			return
 		}
@@ -169,7 +175,8 @@ func onceEach(votes []vote) []protocol.Naming {
 	var namings []protocol.Naming
 	for _, v := range votes {
 		if v.Err == nil && voted[v.id] {
-			v.Master, v.Err = "", errListedTwice
+			v.Master = ""
+			v.Err = errListedTwice
 		}
 		voted[v.id] = voted[v.id] || v.Err == nil
 		namings = append(namings, v.Naming)
@@ -187,18 +194,20 @@ func mostNamed(namings []protocol.Naming) (master masterTerm, count int) {
 		named := masterTerm{n.Master, n.Term}
 		counts[named]++
 		if counts[named] > count {
-			master, count = named, counts[named]
+			master = named
+			count = counts[named]
 		}
 	}
 	return master, count
 }
 
-// named takes in the word of a majority, unless a later question has been answered.
+// named records the answer of a majority, unless a later question has been answered.
 func (s *sentinels) named(master masterTerm, asked monotime.Instant) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if asked > s.asked {
-		s.master, s.asked = master, asked
+		s.master = master
+		s.asked = asked
 		s.servers.keepOnly(master.address)
 	}
 }
@@ -219,6 +228,7 @@ func (s *sentinels) ask(ctx context.Context, c *reconn) vote {
 	case v.Err != nil && isUnknown(v.Err):
 		v.Err = errNoSentinel
 	case v.Err != nil:
+		return v
 	case replies[0] == nil:
 		v.Err = errUnknownMaster
 	case malformed != nil:

@@ -13,28 +13,31 @@ import (
 var errSeveral = errors.New("redisnode: the address leads to several servers")
 
 // errElsewhere ends the connections from before a restart or a move, which are found out by a
-// new one. Whether there are several servers is known only after a survey.
+// new one. Whether there are several servers is known only after checkOneServer.
 var errElsewhere = errors.New("redisnode: the address leads to another server now")
 
 // checkConnections is how many connections are made to find that out. Where each reaches one of two
-// servers at random, one survey in 128 misses it.
+// servers at random, one check in 128 misses it.
 const checkConnections = 8
 
 // servers are those that the connections of a node reach.
 type servers struct {
 	mu   sync.Mutex // guards what follows
 	live map[*connection]bool
-	// several tells that they were different ones. It holds until a survey finds one only.
+	// several is true if they were different ones. It holds until checkOneServer finds one only.
 	several bool
 }
 
-// enter notes c, until it leaves. It reports whether all others reach the same server. If not,
+// enter records c, until it leaves. It reports whether all others reach the same server. If not,
 // all end: an old one would else speak against every new one for as long as it lasts.
 func (s *servers) enter(c *connection) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for other := range s.live {
-		s.several = s.several || other.server != c.server && other.server != "" && c.server != ""
+		bothKnown := other.server != "" && c.server != ""
+		if bothKnown && other.server != c.server {
+			s.several = true
+		}
 	}
 	if !s.several {
 		s.live[c] = true
@@ -47,7 +50,7 @@ func (s *servers) enter(c *connection) bool {
 	return false
 }
 
-// add notes c, until it leaves.
+// add records c, until it leaves.
 func (s *servers) add(c *connection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,7 +68,7 @@ func (s *servers) keepOnly(address string) {
 	}
 }
 
-// leave notes that c has ended.
+// leave records that c has ended.
 func (s *servers) leave(c *connection) {
 	c.end(nil)
 	s.mu.Lock()
@@ -85,8 +88,8 @@ func (s *servers) set(several bool) {
 	s.several = several
 }
 
-// reach makes a connection that leads to the same server as the others. Where it does not, a
-// survey tells at once whether there are several servers, or another one than before.
+// reach makes a connection that leads to the same server as the others. Where it does not,
+// checkOneServer finds out at once whether there are several servers, or another one than before.
 func (c *reconn) reach(ctx context.Context) (*connection, error) {
 	if c.route != nil {
 		return c.follow(ctx)
@@ -110,8 +113,8 @@ func (c *reconn) reach(ctx context.Context) (*connection, error) {
 	}
 }
 
-// checkOneServer tells whether the node's address leads to several servers, if the connection is ours
-// and can tell.
+// checkOneServer fails if the node's address leads to several servers. It checks only a connection of
+// our own to a fixed address, and not with best effort.
 func (n *Node) checkOneServer(ctx context.Context) error {
 	c, ours := n.conn.(*reconn)
 	if !ours || c.route != nil || c.target.bestEffort {

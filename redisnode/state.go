@@ -63,7 +63,8 @@ func (s *guardStore) Read() (guard.Node, error) {
 // mayRetry reports whether a read has failed only because the server changed under it.
 func (s *guardStore) mayRetry(err error) bool {
 	refusal, refused := err.(serverError)
-	return err == errLifeChanged || refused && s.node.slot != nil && strings.HasPrefix(string(refusal), "MOVED ")
+	moved := refused && s.node.slot != nil && strings.HasPrefix(string(refusal), "MOVED ")
+	return err == errLifeChanged || moved
 }
 
 // fetch returns the fields of INFO and the reply of state.lua. The server may restart or be
@@ -104,11 +105,12 @@ func (s *guardStore) fetch() (info map[string]string, reply any, err error) {
 	return info, replies[script], nil
 }
 
-// withoutInfo says what it means that INFO has failed where a script has run.
+// withoutInfo explains an error of INFO on a server that has run a script.
 func withoutInfo(err error) error {
 	failed := callError(err)
 	_, refused := errors.AsType[serverError](err)
-	if failed.Denied || refused && !concernsServer(err) {
+	onlyInfoRefused := refused && !concernsServer(err)
+	if failed.Denied || onlyInfoRefused {
 		failed.Lacks = "INFO"
 	}
 	if failed.Lacks != "" && !failed.Denied {
@@ -117,13 +119,14 @@ func withoutInfo(err error) error {
 	return failed
 }
 
-// checkInfo refuses a server that does not tell what the checks of a vote need.
+// checkInfo refuses a server whose INFO lacks a field that the checks of a vote need.
 func checkInfo(info map[string]string) error {
 	lacks := func(field, unnoticed string) error {
 		err := fmt.Errorf("the server's INFO lacks %s, so %s would go unnoticed", field, unnoticed)
 		return &protocol.CallError{Sent: true, Lacks: field, Err: err}
 	}
-	switch memory := memoryOf(info); {
+	memory := memoryOf(info)
+	switch {
 	case info["run_id"] == "":
 		return lacks("run_id", "a restart")
 	case info["role"] == "":
@@ -147,16 +150,18 @@ func memoryOf(info map[string]string) protocol.Memory {
 	return m
 }
 
-// explain adds to a failure what the server says of itself. One that is too old would look like a
-// fault of ours.
+// explain adds the server's version and mode to a failure. Otherwise a server that is too old would
+// look like a fault of ours.
 func (s *guardStore) explain(err error, p guard.Process) *protocol.CallError {
 	failed := callError(err)
 	failed.Version = p.Version
 	if s.bestEffort && errors.Is(err, errOldOptions) {
 		failed.Version = "below 7"
 	}
-	if p.Mode == "sentinel" || p.Mode == "cluster" && s.node.slot == nil {
-		failed.Mode, failed.Denied = p.Mode, false
+	unexpectedCluster := p.Mode == "cluster" && s.node.slot == nil
+	if p.Mode == "sentinel" || unexpectedCluster {
+		failed.Mode = p.Mode
+		failed.Denied = false
 	}
 	return s.node.explainMode(s.ctx, failed)
 }
@@ -178,7 +183,7 @@ func processOf(info map[string]string) guard.Process {
 	return p
 }
 
-// stateArgs begins the arguments of state.lua or swap.lua: two free places, and the keys.
+// stateArgs begins the arguments of state.lua or swap.lua: two that are left free, and the keys.
 func (s *guardStore) stateArgs(more ...string) []string {
 	slots := new(guard.State).Strings(s.keys)
 	args := []string{"", "", strconv.Itoa(len(slots) + 1 + len(more))}
@@ -190,7 +195,7 @@ func (s *guardStore) stateArgs(more ...string) []string {
 
 func (s *guardStore) encodeRead() []string {
 	args := append(s.stateArgs(s.keys.Counters(), s.keys.FormerCounters()), formatUint(guard.MaxCounter))
-	args[0], args[1] = "EVAL", stateScript.source
+	args[0], args[1] = stateScript.command(evalBySource)
 	for _, slot := range new(guard.Quarantine).Fields() {
 		args = append(args, slot.Name)
 	}
@@ -215,15 +220,22 @@ func (s *guardStore) decode(reply any, n *guard.Node) error {
 		*slot.Text = texts[i]
 	}
 	texts = texts[len(slots):]
-	n.Spoiled, n.Former.Exists, n.Former.ByClock = texts[1] == "", texts[2] != "", texts[3] != ""
+	clock := texts[0]
+	counter := texts[1]
+	formerCounter := texts[2]
+	formerByClock := texts[3]
+	probeErrors := texts[4:]
+	n.Spoiled = counter == ""
+	n.Former.Exists = formerCounter != ""
+	n.Former.ByClock = formerByClock != ""
 	var errs [3]error
-	n.Time, errs[0] = parseInt(texts[0])
-	n.Counter, errs[1] = parseToken(cmp.Or(texts[1], "0"))
-	n.Former.Highest, errs[2] = parseToken(cmp.Or(texts[2], "0"))
+	n.Time, errs[0] = parseInt(clock)
+	n.Counter, errs[1] = parseToken(cmp.Or(counter, "0"))
+	n.Former.Highest, errs[2] = parseToken(cmp.Or(formerCounter, "0"))
 	if s.bestEffort {
-		n.Process.Role = roleOf(texts[4:])
+		n.Process.Role = roleOf(probeErrors)
 	}
-	return cmp.Or(cmp.Or(errs[:]...), s.rights.result(texts[4:]))
+	return cmp.Or(cmp.Or(errs[:]...), s.rights.result(probeErrors))
 }
 
 func (s *guardStore) Swap(old, next guard.State) (bool, error) {

@@ -47,7 +47,7 @@ const (
 type urlScheme struct {
 	kind   urlKind
 	secure bool
-	// fragment tells that a # is followed by the master's name, as Lettuce has it.
+	// fragment is true if a # is followed by the master's name, as Lettuce has it.
 	fragment bool
 }
 
@@ -132,6 +132,7 @@ func readURL(raw string, config *tls.Config) (target, error) {
 	case !u.secure && config != nil:
 		return target{}, fmt.Errorf("TLS is configured, so it must begin with %s", schemeOfKind(u.kind, true))
 	case !u.secure:
+		return t, nil
 	case t.hosts == nil:
 		t.tls = tlshost.For(t.address, config)
 	case config == nil:
@@ -164,10 +165,11 @@ func cutURL(raw string) (urlParts, error) {
 		return urlParts{}, errors.New("the scheme is none of redis, rediss, valkey, valkeys (each also with +sentinel or +cluster), unix; " +
 			"other stores are postgres://, etcd:// and zk:// (in Go: their own packages)")
 	}
-	if (scheme.kind == sentinelURL || scheme.kind == clusterURL) && strings.Contains(rest, "://") {
+	manyHosts := scheme.kind == sentinelURL || scheme.kind == clusterURL
+	if manyHosts && strings.Contains(rest, "://") {
 		return urlParts{}, errors.New("it contains a second URL: write the scheme once, before all hosts, and give each node a URL of its own")
 	}
-	if (scheme.kind == sentinelURL || scheme.kind == clusterURL) && secondLogin.MatchString(rest) {
+	if manyHosts && secondLogin.MatchString(rest) {
 		return urlParts{}, errors.New("it has credentials before more than one host: write them once, before the first (in a password, write @ as %40)")
 	}
 	u := urlParts{urlScheme: scheme}

@@ -12,7 +12,7 @@ import (
 type securityRule struct {
 	// withTLS and withoutTLS are the values, in lower case, that ask for what is done.
 	withTLS, withoutTLS []string
-	// verifies tells that these values ask for the server's certificate to be checked.
+	// verifies is true if these values ask for the server's certificate to be checked.
 	verifies bool
 	instead  string
 }

@@ -24,10 +24,12 @@ func (u urlParts) sentinel() (target, error) {
 	if err != nil {
 		return target{}, err
 	}
-	ofMaster, ofSentinels := u.login, login{}
+	var ofMaster, ofSentinels login
 	if u.kind == serverURL {
 		// In the form of go-redis, what stands before the @ is for the sentinels.
-		ofMaster, ofSentinels = login{}, u.login
+		ofSentinels = u.login
+	} else {
+		ofMaster = u.login
 	}
 	ofSentinels, err = ofSentinels.with(u.query, "sentinel_username", "sentinel_password")
 	if err != nil {
@@ -62,7 +64,9 @@ func (u urlParts) sentinelHosts() ([]string, error) {
 func (u urlParts) masterAndDB() (master, db string, err error) {
 	master, db, both := strings.Cut(u.path, "/")
 	if !both && databaseForm.MatchString(master) {
-		master, db = "", master // other clients have only the database in the path
+		// Other clients have only the database in the path.
+		db = master
+		master = ""
 	}
 	master, err = u.query.merge("master_name", master)
 	switch {
