@@ -77,7 +77,7 @@ func (c *Client) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply,
 	return through(ctx, c, Scan, c.node.Scan, s)
 }
 
-// Line tells who waits for a name.
+// Line lists who waits for a name.
 func (c *Client) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error) {
 	return through(ctx, c, Line, c.node.Line, l)
 }
@@ -95,7 +95,7 @@ func (c *Client) Listen(ctx context.Context, keys protocol.Keyspace, client stri
 	return err
 }
 
-// Close ends the calls of this client that are under way. What has been sent is
+// Close ends the calls of this client that are in flight. What has been sent is
 // still carried out.
 func (c *Client) Close() error {
 	c.end()
@@ -113,7 +113,8 @@ func through[Q, R any](ctx context.Context, c *Client, kind Kind, ask func(conte
 	arrive := func(r Request) { r.Answer(ask(ctx, r.Body.(Q))) }
 	answered := make(chan struct{})
 	start(ctx, Request{Kind: kind, Body: question, hooks: c.hooks, arrive: arrive}, func(r R, e error) {
-		reply, err = r, e
+		reply = r
+		err = e
 		close(answered)
 	})
 	<-answered

@@ -71,7 +71,8 @@ func (c *Client) On(kinds Kind, hook Hook) *Client {
 func (r Request) Pass() {
 	next := r.arrive
 	if len(r.hooks) > 0 {
-		next, r.hooks = r.hooks[0], r.hooks[1:]
+		next = r.hooks[0]
+		r.hooks = r.hooks[1:]
 	}
 	next(r)
 }
@@ -85,7 +86,7 @@ func (r Request) Ask(got func(reply any, err error)) {
 // Answer gives the caller the results of its method. Only the first answer counts.
 func (r Request) Answer(reply any, err error) { r.answer(reply, err) }
 
-// Fail answers as a connection that fails. sent tells the caller that the node may have carried
+// Fail answers as a connection that fails. sent says whether the node may have carried
 // the request out.
 func (r Request) Fail(err error, sent bool) {
 	r.Answer(nil, &protocol.CallError{Sent: sent, Err: err})

@@ -9,9 +9,9 @@ import (
 // listener is a connection over which a client hears of its waiters.
 type listener struct {
 	client   string
-	inFlight []protocol.Wake // on their way
-	heard    []protocol.Wake // and not yet told
-	wake     chan struct{}   // holds one, if there is something to tell
+	inFlight []protocol.Wake // published, and not yet arrived
+	heard    []protocol.Wake // arrived, and not yet delivered
+	wake     chan struct{}   // holds a signal if heard is not empty
 	over     chan struct{}   // closed when the connection ends
 	err      error           // why it did
 }
@@ -46,7 +46,7 @@ func (n *Node) Listen(ctx context.Context, _ protocol.Keyspace, client string, r
 	}
 }
 
-// take returns what the listener has not been told yet.
+// take returns the wakes that have arrived and are not yet delivered.
 func (n *Node) take(l *listener) []protocol.Wake {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -55,16 +55,17 @@ func (n *Node) take(l *listener) []protocol.Wake {
 	return heard
 }
 
-// hearNext has the client told of what has arrived: one connection keeps the order.
+// hearNext lets the oldest wake in flight arrive: one connection keeps the order.
 func (l *listener) hearNext() {
-	l.heard, l.inFlight = append(l.heard, l.inFlight[0]), l.inFlight[1:]
+	l.heard = append(l.heard, l.inFlight[0])
+	l.inFlight = l.inFlight[1:]
 	select {
 	case l.wake <- struct{}{}:
 	default: // it has been woken already
 	}
 }
 
-// publish brings what the node has published to those who listen.
+// publish sends the model's new wakes to their listeners.
 func (n *Node) publish() {
 	for _, p := range n.model.TakeWakes() {
 		for l := range n.listeners {

@@ -42,12 +42,16 @@ type Node struct {
 	shift  time.Duration
 	closed bool
 
-	frozen, down, dropReplies bool
-	dropPushes                bool
-	delay, replyDelay         time.Duration
-	arriving                  []*request // in the order in which they were sent
-	unanswered                map[*request]struct{}
-	listeners                 map[*listener]struct{}
+	frozen      bool          // see Freeze
+	down        bool          // see Down
+	dropReplies bool          // see DropReplies
+	dropPushes  bool          // see DropPushes
+	delay       time.Duration // see Delay
+	replyDelay  time.Duration // see DelayReplies
+
+	arriving   []*request // in the order in which they were sent
+	unanswered map[*request]struct{}
+	listeners  map[*listener]struct{}
 }
 
 // request is a call on its way to the node or waiting there.
@@ -55,7 +59,7 @@ type request struct {
 	due  time.Time
 	run  func()      // sets the caller's reply; called with the lock held
 	conn *connection // nil if the caller waits
-	// end is told why there is no reply, or nil. It is called once, with the lock held.
+	// end gets the reason why there is no reply, or nil. It is called once, with the lock held.
 	end     func(error)
 	dropped bool // its reply was lost
 }
@@ -123,7 +127,7 @@ func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, e
 	return ask(ctx, n, func(now int64) protocol.ScanReply { return n.model.Scan(s, now) })
 }
 
-// Line tells who waits for a name.
+// Line lists who waits for a name.
 func (n *Node) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error) {
 	return ask(ctx, n, func(now int64) protocol.LineReply { return n.model.Line(l, now) })
 }
@@ -143,7 +147,7 @@ func (n *Node) Examine(ctx context.Context, _ protocol.Exam) (protocol.ExamReply
 	})
 }
 
-// Close ends the calls under way. What has been sent is still carried out.
+// Close ends the calls in flight. What has been sent is still carried out.
 func (n *Node) Close() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -202,14 +206,16 @@ func (n *Node) arrive() {
 	n.serve()
 }
 
-// serve carries out what has arrived, strictly in order: one connection.
+// serve carries out the requests that have arrived, strictly in order: one connection.
 func (n *Node) serve() {
 	for !n.frozen && len(n.arriving) > 0 && !n.arriving[0].due.After(time.Now()) {
 		r := n.arriving[0]
-		n.arriving[0], n.arriving = nil, n.arriving[1:]
+		n.arriving[0] = nil
+		n.arriving = n.arriving[1:]
 		r.run()
 		n.publish()
-		if r.dropped = n.dropReplies; !r.dropped {
+		r.dropped = n.dropReplies
+		if !r.dropped {
 			n.afterReply(func() { n.answer(r, nil) })
 		}
 	}

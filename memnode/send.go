@@ -5,11 +5,11 @@ import "example.com/redlock/internal/redis/protocol"
 // connection delivers the outcomes of Send in order. Node.mu guards it.
 type connection struct {
 	pending    []*outcome // in the order of sending
-	delivering bool       // a goroutine is at it
+	delivering bool       // a goroutine runs deliver
 	err        error      // why it takes no more calls
 }
 
-// outcome is what a caller of Send is to be told.
+// outcome is the result of one Send.
 type outcome struct {
 	done  func(*protocol.Reply, error)
 	known bool
@@ -28,7 +28,8 @@ func (n *Node) sendOn(conn *connection, c *protocol.Call, done func(*protocol.Re
 	conn.pending = append(conn.pending, o)
 	var reply protocol.Reply
 	end := func(err error, sent bool) {
-		if o.known = true; err == nil {
+		o.known = true
+		if err == nil {
 			o.reply = &reply
 		} else {
 			o.err = &protocol.CallError{Sent: sent, Err: err}
@@ -44,9 +45,13 @@ func (n *Node) sendOn(conn *connection, c *protocol.Call, done func(*protocol.Re
 	}
 }
 
-// deliver tells outcomes until it comes to one that is not known yet.
+// deliver hands outcomes to their callers until it comes to one that is not known yet.
 func (n *Node) deliver(conn *connection) {
-	for o := n.next(conn); o != nil; o = n.next(conn) {
+	for {
+		o := n.next(conn)
+		if o == nil {
+			return
+		}
 		o.done(o.reply, o.err)
 	}
 }
@@ -60,7 +65,8 @@ func (n *Node) next(conn *connection) *outcome {
 		return nil
 	}
 	o := conn.pending[0]
-	conn.pending[0], conn.pending = nil, conn.pending[1:]
+	conn.pending[0] = nil
+	conn.pending = conn.pending[1:]
 	return o
 }
 

@@ -44,11 +44,14 @@ func (n *Node) configure(c protocol.Configure) protocol.ConfigureReply {
 	if c.Fence {
 		n.Quarantine.Was = r.Was
 	} else {
-		n.Quarantine.Need, n.Quarantine.Was = strconv.FormatInt(c.Need, 10), ""
-		next.Floor, n.ByClock = max(next.Floor, c.Floor), mark(c.ByClock)
+		n.Quarantine.Need = strconv.FormatInt(c.Need, 10)
+		n.Quarantine.Was = ""
+		next.Floor = max(next.Floor, c.Floor)
+		n.ByClock = mark(c.ByClock)
 	}
 	n.show(next, n.logState())
-	r.Done, r.Guard = true, n.Guard
+	r.Done = true
+	r.Guard = n.Guard
 	return r
 }
 

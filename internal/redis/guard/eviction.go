@@ -19,14 +19,15 @@ const (
 	rowEndsAfter = 45_000
 )
 
-// evictions is what was seen of the keys that a process has evicted. It names the process, because
-// clients of earlier versions bring a node through a restart without touching it.
+// evictions is the stored record of the keys that a process has evicted. It names the process,
+// because clients of earlier versions bring a node through a restart without touching the record.
 type evictions struct {
-	runID, count string
-	// nonce is the quarantine that evictions have caused, if any. They were noticed so many times,
-	// from first to last, in milliseconds.
-	nonce              string
-	times, first, last int64
+	runID string
+	count string // evicted_keys
+	nonce string // the quarantine that evictions have caused, if any
+	times int64  // how often evictions were noticed
+	first int64  // when they were first noticed, in milliseconds
+	last  int64  // when they were last noticed
 }
 
 func (e evictions) String() string {
@@ -47,8 +48,8 @@ func parseEvictions(text string) evictions {
 }
 
 // evicted reports whether the process may have evicted keys since the guard was last checked.
-// A lower count tells nothing good either: the statistics were reset. A missing count may have
-// been evicted itself.
+// A lower count is no better than a higher one: the statistics were reset. A missing count may
+// have been evicted itself.
 func (n *Node) evicted() bool {
 	memory, seen := n.Process.Memory, parseEvictions(n.Evictions)
 	switch {
@@ -65,16 +66,20 @@ func (n *Node) noteEvictions(nonce string) {
 	if n.Process.Memory.Evicted == "" {
 		return
 	}
-	v, seen, now := n.view(), parseEvictions(n.Evictions), n.Time/1000
-	next := evictions{runID: n.Process.RunID, count: n.Process.Memory.Evicted}
+	v := n.view()
+	seen := parseEvictions(n.Evictions)
+	now := n.Time / 1000
+	var next evictions
 	switch {
-	case v.evicted && v.Nonce != "" && v.Nonce == seen.nonce && now-seen.last < rowEndsAfter:
-		next.nonce, next.times, next.first, next.last = nonce, seen.times+1, seen.first, now
+	case v.evicted && v.Nonce != "" && v.Nonce == seen.nonce && now-seen.last < rowEndsAfter: // evicted again
+		next = evictions{nonce: nonce, times: seen.times + 1, first: seen.first, last: now}
 	case v.evicted:
-		next.nonce, next.times, next.first, next.last = nonce, 1, now, now
+		next = evictions{nonce: nonce, times: 1, first: now, last: now}
 	case nonce == seen.nonce:
-		next.nonce, next.times, next.first, next.last = nonce, seen.times, seen.first, seen.last
+		next = seen
 	}
+	next.runID = n.Process.RunID
+	next.count = n.Process.Memory.Evicted
 	n.Evictions = next.String()
 }
 

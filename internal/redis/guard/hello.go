@@ -12,13 +12,13 @@ func Hello(s Store, h protocol.Hello) (protocol.HelloReply, error) {
 	if h.BestEffort {
 		return bestEffortHello(s, h)
 	}
-	h.Nonce = cmp.Or(h.Nonce, "0") // a look needs none, but has to tell of a quarantine
+	h.Nonce = cmp.Or(h.Nonce, "0") // a look needs none, but has to report a quarantine
 	if err := prepare(s, h); err != nil {
 		return protocol.HelloReply{}, err
 	}
 	type outcome struct {
 		reply protocol.HelloReply
-		// dispensable tells that nothing but the record of the clock changes.
+		// dispensable is true if nothing but the record of the clock changes.
 		dispensable bool
 	}
 	o, err := update(s, func(n *Node) outcome {
@@ -32,18 +32,18 @@ func Hello(s Store, h protocol.Hello) (protocol.HelloReply, error) {
 		n.keepRecord(h, &reply)
 		return outcome{reply, dispensable}
 	})
-	switch {
-	case err == nil:
-	case o.dispensable:
-		o.reply.Record = h.Former
-	default:
-		return protocol.HelloReply{}, err
+	if err != nil {
+		if !o.dispensable {
+			return protocol.HelloReply{}, err
+		}
+		o.reply.Record = h.Former // the new record was not stored
 	}
 	return o.reply, nil
 }
 
-// prepare takes the first step of the intents that need two. The second step rests on what is
-// read behind the first: the last numbers of protocol 1, or that the log took in the mark's end.
+// prepare takes the first step of the intents that need two. The second step needs a read that
+// comes after the first: of the last numbers of protocol 1, or to see that the log has recorded the
+// deletion of the mark.
 func prepare(s Store, h protocol.Hello) (err error) {
 	switch h.Intent {
 	case protocol.TakeOver:
@@ -55,7 +55,7 @@ func prepare(s Store, h protocol.Hello) (err error) {
 }
 
 // vouch sets or deletes the mark of a durable node. It reports whether it could: the node has
-// to vote, and to write a log that takes the change in.
+// to vote, and to write a log that records the change.
 func (n *Node) vouch(conf protocol.Conf, durable bool) bool {
 	v := n.view()
 	may := v.same && n.standing(conf, v.Guard) == protocol.StandingOK && n.logs()
@@ -74,26 +74,33 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	}
 	v, log := n.view(), n.logState()
 	r := n.describe(v, log)
-	next, left := n.nextGuard(h, v, log)
-	if left != "" {
-		r.Standing = left
+	next, leftAlone := n.nextGuard(h, v, log)
+	if leftAlone != "" {
+		r.Standing = leftAlone
 		return r
 	}
-	if r.Changed = next != v.Guard; r.Changed {
+	r.Changed = next != v.Guard
+	if r.Changed {
 		r.Previous = v.text
 		n.beginQuarantine(v, next.Nonce, h.Intent == protocol.Leapt && n.whole(v))
 	}
 	if h.Intent != protocol.Look && log != parseNote(n.Note).log {
-		next.Floor++ // every client has to greet again, to learn whether its trailers must ask for the log
+		next.Floor++ // every client needs a new hello, to learn whether its trailers must ask for the log
 	}
 	n.show(next, log)
-	r.Guard, r.Record, r.Standing = n.Guard, n.Record, n.standing(h.Conf, next)
+	r.Guard = n.Guard
+	r.Record = n.Record
+	r.Standing = n.standing(h.Conf, next)
 	if next.Nonce != "" {
-		r.Whole, r.Need, r.Was = n.Quarantine.Kept != "", millis(n.Quarantine.Need), n.Quarantine.Was
+		r.Whole = n.Quarantine.Kept != ""
+		r.Need = millis(n.Quarantine.Need)
+		r.Was = n.Quarantine.Was
 	}
 	switch {
 	case r.Standing == protocol.StandingQuarantined:
-		r.Credit, r.Stamp, r.Eviction = n.credit(next.Nonce), n.stamp(next.Nonce), n.eviction(next.Nonce)
+		r.Credit = n.credit(next.Nonce)
+		r.Stamp = n.stamp(next.Nonce)
+		r.Eviction = n.eviction(next.Nonce)
 	case r.Standing == protocol.StandingOK && r.Changed && h.Intent == protocol.Declare:
 		r.Standing = protocol.StandingNew
 	}
@@ -101,27 +108,42 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 }
 
 // nextGuard returns the guard that the node is to show, or the standing of a node that is left alone.
-func (n *Node) nextGuard(h protocol.Hello, v view, log logState) (next protocol.Guard, left protocol.Standing) {
+func (n *Node) nextGuard(h protocol.Hello, v view, log logState) (next protocol.Guard, leftAlone protocol.Standing) {
 	next = v.Guard
 	next.Life = n.Process.life()
-	named := v.known && (h.Suspect == n.Guard || h.Suspect == v.text)
-	durable := v.known && !v.same && v.Nonce == "" && log == logged && n.Process.cameFromLog(parseNote(n.Note))
-	switch {
-	case next.Life == "", v.text == "" && h.Intent == protocol.Look:
-		left = protocol.StandingNew // a replica takes nothing, and the client sees its role
-	case v.foreign():
-		left = protocol.StandingMismatch
-	case durable && h.Intent == protocol.Trust && named:
-	case durable && h.Intent != protocol.Suspect:
-		if left = protocol.StandingDurable; !h.Conf.Accepts(v.Conf) {
-			left = protocol.StandingMismatch
+	if next.Life == "" {
+		return next, protocol.StandingNew // a replica stores nothing, and the client sees its role
+	}
+	if v.text == "" && h.Intent == protocol.Look {
+		return next, protocol.StandingNew
+	}
+	if v.foreign() {
+		return next, protocol.StandingMismatch
+	}
+
+	// The intents Trust, Suspect and Leapt apply only while the node shows the guard that they name.
+	sameGuard := h.Suspect == n.Guard || h.Suspect == v.text
+	named := v.known && sameGuard
+	restartedFromLog := v.known && !v.same && v.Nonce == "" && log == logged && n.Process.cameFromLog(parseNote(n.Note))
+	if restartedFromLog && h.Intent != protocol.Suspect {
+		if h.Intent == protocol.Trust && named {
+			return next, "" // it votes in its new life, without a quarantine
 		}
+		if !h.Conf.Accepts(v.Conf) {
+			return next, protocol.StandingMismatch
+		}
+		return next, protocol.StandingDurable
+	}
+
+	distrusts := h.Intent == protocol.Suspect || h.Intent == protocol.Leapt
+	switch {
 	case h.Intent == protocol.Declare && v.Conf == protocol.NoConf:
-		next.Nonce, next.Conf = "", h.Conf.String()
-	case !v.same, named && (h.Intent == protocol.Suspect || h.Intent == protocol.Leapt):
+		next.Nonce = ""
+		next.Conf = h.Conf.String()
+	case !v.same, named && distrusts:
 		next.Nonce = h.Nonce
 	}
-	return next, left
+	return next, ""
 }
 
 // standing is that of a node whose guard names its present life.
@@ -137,7 +159,7 @@ func (n *Node) standing(conf protocol.Conf, g protocol.Guard) protocol.Standing 
 	return protocol.StandingOK
 }
 
-// describe returns what a reply says of a node that is left alone.
+// describe returns the reply for a node that is left alone.
 func (n *Node) describe(v view, log logState) protocol.HelloReply {
 	p := &n.Process
 	return protocol.HelloReply{
@@ -152,6 +174,7 @@ func (n *Node) describe(v view, log logState) protocol.HelloReply {
 func (n *Node) keepRecord(h protocol.Hello, r *protocol.HelloReply) {
 	ours := r.Standing == protocol.StandingOK || r.Standing == protocol.StandingQuarantined
 	if ours && !r.Changed && h.Record != "" && h.Former == n.Record {
-		n.Record, r.Record = h.Record, h.Record
+		n.Record = h.Record
+		r.Record = h.Record
 	}
 }

@@ -27,7 +27,7 @@ type Store interface {
 	Swap(old, next State) (bool, error)
 }
 
-// Node is what is read of a node.
+// Node is the result of one read of a node.
 type Node struct {
 	State
 	Process Process
@@ -35,23 +35,25 @@ type Node struct {
 	Time int64
 	// Counter is the largest counter up to MaxCounter.
 	Counter uint64
-	// Spoiled tells that the key of the counters holds another type.
+	// Spoiled is true if the key of the counters holds another type.
 	Spoiled bool
 }
 
 // MaxCounter is the largest counter that operations accept. A larger one is no token.
 const MaxCounter = protocol.MaxExact - 2
 
-// State is what a node stores about itself. An empty string stands for a missing key or field.
+// State is the data that a node stores about itself. An empty string stands for a missing key or field.
 type State struct {
 	Guard string
-	// Durable and ByClock are marks.
-	Durable, ByClock string
-	// Record is what clients keep of the node's clock.
+	// Durable marks a node that forgets nothing when it restarts.
+	Durable string
+	// ByClock marks a floor that rests on a clock.
+	ByClock string
+	// Record is the clients' record of the node's clock.
 	Record string
-	// Note is what was seen of the process when the guard was last checked.
+	// Note describes the process as it was when the guard was last checked.
 	Note string
-	// Evictions is what was seen then of the keys that it has evicted.
+	// Evictions is the record of the keys that the process had evicted by then.
 	Evictions string
 	// Term is the last one in which sentinels have named the server, if they have.
 	Term string
@@ -64,16 +66,17 @@ type State struct {
 // Quarantine is the hash that describes a quarantine.
 type Quarantine struct {
 	Nonce string
-	// Credit is how many milliseconds clients have watched, and Need how many a change of
-	// configuration asks for.
-	Credit, Need string
+	// Credit is how many milliseconds clients have watched.
+	Credit string
+	// Need is how many milliseconds a change of configuration asks for.
+	Need string
 	// Kept marks counters that have forgotten nothing.
 	Kept string
 	// Was is the configuration before the node was fenced.
 	Was string
 }
 
-// Former is what the counters of protocol 1 say.
+// Former sums up the counters of protocol 1.
 type Former struct {
 	Exists  bool
 	Highest uint64
@@ -110,7 +113,8 @@ func update[R any](s Store, rule func(*Node) R) (reply R, err error) {
 			return none, err
 		}
 		old := n.State
-		if reply = rule(&n); n.State == old {
+		reply = rule(&n)
+		if n.State == old {
 			return reply, nil
 		}
 		if done, err := s.Swap(old, n.State); done || err != nil {
@@ -124,11 +128,11 @@ type view struct {
 	protocol.Guard
 	// text is the whole guard. It is empty for a blank node.
 	text string
-	// known tells that the guard is one of this protocol.
+	// known is true if the guard is one of this protocol.
 	known bool
-	// same tells that the process still has the data that the guard was written for.
+	// same is true if the process still has the data that the guard was written for.
 	same bool
-	// evicted tells that only evicted keys speak against that.
+	// evicted is true if only evicted keys speak against that.
 	evicted bool
 }
 
@@ -143,14 +147,16 @@ func (n *Node) view() view {
 		evicted := continues && n.evicted()
 		return view{Guard: g, text: g.String(), known: true, same: continues && !evicted, evicted: evicted}
 	}
-	if g, ok := protocol.ParseFormerGuard(n.Guard); n.Guard == "" || ok && g.Conf == protocol.NoConf {
+	former, ok := protocol.ParseFormerGuard(n.Guard)
+	formerWithoutConf := ok && former.Conf == protocol.NoConf
+	if n.Guard == "" || formerWithoutConf {
 		return view{Guard: protocol.Guard{Conf: protocol.NoConf, Floor: n.Former.Highest}}
 	}
 	return view{Guard: protocol.Guard{Conf: protocol.NoConf}, text: n.Guard}
 }
 
 // cameBack reports whether sentinels have had another master since the guard was last checked.
-// The server itself does not tell that, if it was named again before it ever became a replica.
+// The server itself does not show that, if it was named again before it ever became a replica.
 // Without a stored term, only the first will do.
 func (n *Node) cameBack() bool {
 	return n.Process.Term != "" && cmp.Or(n.Term, "0") != n.Process.Term
@@ -167,11 +173,18 @@ func (n *Node) show(g protocol.Guard, log logState) {
 	if n.stamp(g.Nonce) == "" {
 		n.Stamp = ""
 	}
-	n.Guard, n.Note, n.Former = g.String(), n.Process.note(log).String(), Former{}
+	n.Guard = g.String()
+	n.Note = n.Process.note(log).String()
+	n.Former = Former{}
 }
 
 // whole reports whether the counters have forgotten nothing.
-func (n *Node) whole(v view) bool { return v.same && (v.Nonce == "" || n.Quarantine.Kept != "") }
+func (n *Node) whole(v view) bool {
+	if !v.same {
+		return false
+	}
+	return v.Nonce == "" || n.Quarantine.Kept != ""
+}
 
 // highest is the largest number that the node may have given out.
 func (n *Node) highest(v view) uint64 { return max(n.Counter, v.Floor) }

@@ -16,11 +16,14 @@ type Process struct {
 	ReplID2 string
 	// Received is how many bytes the process was sent as a replica, in digits.
 	Received string
-	// Untold tells that the server does not say ReplID2 or Received. It may have been promoted, then.
+	// Untold is true if the server does not say ReplID2 or Received. It may have been promoted, then.
 	Untold bool
-	// Logs tells that the process writes a log, from which it comes back. Rewrites tells that it
-	// writes the log anew or is about to, and Rewrote that it has done so since it started.
-	Logs, Rewrites, Rewrote bool
+	// Logs is true if the process writes a log, from which it comes back.
+	Logs bool
+	// Rewrites is true if the process writes the log anew, or is about to.
+	Rewrites bool
+	// Rewrote is true if the process has written the log anew since it started.
+	Rewrote bool
 
 	// The rest is as in protocol.HelloReply.
 	Term                        string
@@ -41,7 +44,7 @@ func (p *Process) promoted() bool { return p.Untold || strings.Trim(p.ReplID2, "
 // continues reports whether the process has the data that it had in the given life.
 //
 // A new ReplID alone does not speak against that. But the sign of a promotion goes with the
-// backlog. After that, only Received tells that the process was given another's data.
+// backlog. After that, only Received shows that the process was given another's data.
 func (p *Process) continues(life string, seen note) bool {
 	switch {
 	case p.life() == "":
@@ -49,7 +52,9 @@ func (p *Process) continues(life string, seen note) bool {
 	case seen.replID != life:
 		return life == p.ReplID
 	}
-	return seen.runID == p.RunID && (life == p.ReplID || !p.promoted() && seen.received == p.Received)
+	onlyRenamed := !p.promoted() && seen.received == p.Received
+	sameData := life == p.ReplID || onlyRenamed
+	return seen.runID == p.RunID && sameData
 }
 
 // cameFromLog reports whether the process replaced the noted one, and has its data from the
@@ -75,11 +80,11 @@ func (n *Node) logs() bool {
 	return n.Process.Logs && !(n.Process.Rewrites && parseNote(n.Note).log == unlogged)
 }
 
-// logState is the present one.
+// logState returns the present state of the log.
 //
 // A marked node comes back with what its log has. If the log was switched off, the mark comes
-// back too, and nothing tells what was granted meanwhile. So a mark that was deleted counts
-// until the log is seen to have taken that in.
+// back too, and nothing shows what was granted meanwhile. So a mark that was deleted counts
+// until the log is seen to have recorded the deletion.
 func (n *Node) logState() logState {
 	seen := parseNote(n.Note)
 	switch {
@@ -91,7 +96,7 @@ func (n *Node) logState() logState {
 	return unmarked
 }
 
-// note is what was seen of a process.
+// note describes a process as a hello has seen it.
 type note struct {
 	runID, replID, received string
 	log                     logState

@@ -7,18 +7,20 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// beginQuarantine replaces what belonged to the guard v, for the quarantine nonce or for none. The record
-// of the clock goes, because the clock may be another one. The demands of a change of
-// configuration hold for the next quarantine, too.
+// beginQuarantine resets the state that belonged to the guard v, and begins the quarantine nonce
+// unless that is empty. The record of the clock goes, because the clock may be another one. The
+// demands of a change of configuration hold for the next quarantine, too.
 func (n *Node) beginQuarantine(v view, nonce string, whole bool) {
 	old := n.Quarantine
-	n.Record, n.Quarantine = "", Quarantine{}
+	n.Record = ""
+	n.Quarantine = Quarantine{}
 	if nonce == "" {
 		return
 	}
 	n.Quarantine = Quarantine{Nonce: nonce, Credit: "0", Kept: mark(whole)}
 	if v.Nonce != "" {
-		n.Quarantine.Need, n.Quarantine.Was = old.Need, old.Was
+		n.Quarantine.Need = old.Need
+		n.Quarantine.Was = old.Was
 	}
 }
 
@@ -38,7 +40,7 @@ func (n *Node) stamp(nonce string) string {
 	return ""
 }
 
-// Watch takes in how long a client has watched a quarantine. It lifts the quarantine if the
+// Watch records how long a client has watched a quarantine. It lifts the quarantine if the
 // client wants that, the credit suffices, and the node is not fenced.
 func Watch(s Store, w protocol.Watch) (protocol.WatchReply, error) {
 	r, err := update(s, func(n *Node) protocol.WatchReply { return n.watch(w) })
@@ -49,19 +51,23 @@ func Watch(s Store, w protocol.Watch) (protocol.WatchReply, error) {
 }
 
 func (n *Node) watch(w protocol.Watch) protocol.WatchReply {
-	r, v := protocol.WatchReply{Time: n.Time}, n.view()
+	r := protocol.WatchReply{Time: n.Time}
+	v := n.view()
 	if !v.same || v.Nonce == "" || v.text != w.Guard {
 		return r
 	}
-	r.Known, r.Credit = true, n.credit(v.Nonce)
+	r.Known = true
+	r.Credit = n.credit(v.Nonce)
 	if w.Credit > r.Credit {
 		r.Credit = w.Credit
-		n.Quarantine.Nonce, n.Quarantine.Credit = v.Nonce, strconv.FormatInt(w.Credit, 10)
+		n.Quarantine.Nonce = v.Nonce
+		n.Quarantine.Credit = strconv.FormatInt(w.Credit, 10)
 	}
 	if w.Stamp != "" {
 		n.Stamp = v.Nonce + " " + w.Stamp
 	}
-	if r.Lifted = w.Lift && r.Credit >= w.Need && n.Quarantine.Was == ""; r.Lifted {
+	r.Lifted = w.Lift && r.Credit >= w.Need && n.Quarantine.Was == ""
+	if r.Lifted {
 		n.lift(v, w)
 	}
 	return r
@@ -72,7 +78,8 @@ func (n *Node) watch(w protocol.Watch) protocol.WatchReply {
 func (n *Node) lift(v view, w protocol.Watch) {
 	next := protocol.Guard{Life: v.Life, Floor: max(v.Floor+1, n.Counter), Conf: v.Conf}
 	if !n.whole(v) {
-		next.Floor, n.ByClock = max(next.Floor, w.Floor), mark(w.ByClock)
+		next.Floor = max(next.Floor, w.Floor)
+		n.ByClock = mark(w.ByClock)
 	}
 	if next.Conf == protocol.NoConf {
 		next.Conf = w.Conf

@@ -56,8 +56,11 @@ func (p *Process) continuesFormer(life string, seen note) bool {
 	if p.promoted() {
 		present += "." + p.ReplID2[:min(len(p.ReplID2), 12)]
 	}
-	if seen.runID != life {
-		return life == present && (p.promoted() || p.Received == "0")
+	if life != present {
+		return false
 	}
-	return life == present && (seen.replID == p.ReplID || seen.received == p.Received)
+	if seen.runID != life {
+		return p.promoted() || p.Received == "0"
+	}
+	return seen.replID == p.ReplID || seen.received == p.Received
 }

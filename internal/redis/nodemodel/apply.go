@@ -58,18 +58,20 @@ func (n *Node) FrameCount(c *protocol.Call, op protocol.Op, set protocol.Answer,
 	if value, _ := r.value(); a.Code == protocol.Granted && !strings.HasPrefix(value.Text, op.ID) {
 		a.Code = protocol.Stale
 	}
-	a.Line, a.Kept = n.exists(c.Keys.Line(op.Name), now), r.kept()
+	a.Line = n.exists(c.Keys.Line(op.Name), now)
+	a.Kept = r.kept()
 	return a
 }
 
-// Trailer is what the node says of itself behind the operations of c.
+// Trailer returns the node's trailer behind the operations of c.
 func (n *Node) Trailer(c *protocol.Call, now int64) protocol.Trailer {
 	if !c.Trailed() {
 		return protocol.Trailer{}
 	}
 	shown, _ := n.get(c.Keys.Guard(), now)
 	t := protocol.Trailer{Time: now, Guard: shown.Text, Term: n.process.term}
-	if !c.BestEffort && (!c.Durable || n.Logs()) {
+	logMissing := c.Durable && !n.Logs()
+	if !c.BestEffort && !logMissing {
 		t.Life = n.Life()
 	}
 	if c.Evictions {
@@ -78,14 +80,14 @@ func (n *Node) Trailer(c *protocol.Call, now int64) protocol.Trailer {
 	return t
 }
 
-// run is one operation under way.
+// run is one operation in progress.
 type run struct {
 	node *Node
 	call *protocol.Call
 	op   protocol.Op
 	key  string // of the lease
 	now  int64
-	// dropped tells that it has dropped a place from the line.
+	// dropped is true if the operation has dropped a place from the line.
 	dropped bool
 }
 
@@ -109,7 +111,13 @@ func (r *run) shown() string {
 func (r *run) serves() bool {
 	shown, known := protocol.ParseGuard(r.shown())
 	expected, named := protocol.ParseGuard(r.call.Guard)
-	return named && (expected.Life == protocol.AnyLife || known && shown.Serves(expected, r.op.Kind))
+	if !named {
+		return false
+	}
+	if expected.Life == protocol.AnyLife {
+		return true
+	}
+	return known && shown.Serves(expected, r.op.Kind)
 }
 
 // script carries out an operation that is one step.
@@ -172,7 +180,7 @@ func (r *run) counter() (number uint64, sound bool) {
 	return number, true
 }
 
-// count raises the counter to the operation's token, and answers with what it was before.
+// count raises the counter to the operation's token, and answers with the counter from before.
 func (r *run) count(code protocol.Code) protocol.Answer {
 	key, shard := r.call.Keys.Counters(), r.shard()
 	before := r.node.Score(key, shard)
@@ -185,12 +193,14 @@ func (r *run) count(code protocol.Code) protocol.Answer {
 // share is the frame of a reader.
 func (r *run) share() protocol.Answer {
 	a := r.count(protocol.Refused)
-	a.Line, a.Kept = r.writerAhead(), r.kept()
+	a.Line = r.writerAhead()
+	a.Kept = r.kept()
 	if !a.Line && r.vacant(protocol.Shared) {
 		r.addReader(r.op.ID, r.op.Expires)
 		a.Code = protocol.Granted
 	}
-	if r.dropped || a.Line && r.vacant(protocol.Exclusive) {
+	writerMayGo := a.Line && r.vacant(protocol.Exclusive)
+	if r.dropped || writerMayGo {
 		r.wake("")
 	}
 	return a
@@ -227,7 +237,8 @@ func (r *run) barred(holder string) bool {
 // broken cannot, and says so itself.
 func (r *run) revives() bool {
 	kind := r.op.Kind
-	if kind != protocol.Extend && kind != protocol.Join && kind != protocol.Replace || !r.barred(r.op.ID) {
+	prolongs := kind == protocol.Extend || kind == protocol.Join || kind == protocol.Replace
+	if !prolongs || !r.barred(r.op.ID) {
 		return false
 	}
 	value, _ := r.value()
@@ -255,9 +266,11 @@ func (r *run) replace() protocol.Answer {
 		return r.found()
 	}
 	value := r.cut()
-	mode, end := protocol.Exclusive, value.Expires
+	mode := protocol.Exclusive
+	end := value.Expires
 	if readers := r.readersKey(value); readers != "" {
-		mode, end = protocol.Shared, int64(r.node.Score(readers, id))
+		mode = protocol.Shared
+		end = int64(r.node.Score(readers, id))
 		r.node.deleteMember(readers, id)
 	}
 	r.store(r.op.NewID, mode, max(end, r.op.Expires))
@@ -270,7 +283,10 @@ func (r *run) release() protocol.Answer {
 	if !removed {
 		a = r.holder()
 	}
-	if left, writer := r.leave(); writer || (removed || left) && r.vacant(protocol.Exclusive) {
+	left, writerLeft := r.leave()
+	changed := removed || left
+	freed := changed && r.vacant(protocol.Exclusive)
+	if writerLeft || freed {
 		a.Line = r.wake("")
 	}
 	return a
@@ -279,10 +295,12 @@ func (r *run) release() protocol.Answer {
 func (r *run) breakLease() protocol.Answer {
 	r.node.Set(r.call.Keys.Barred(r.op.Name, r.op.ID), Value{Text: "1", Expires: r.ms() + r.call.MaxTTL})
 	a := r.found()
-	if a.Code != protocol.Held && a.Code != protocol.Broken || a.Holder != r.op.ID {
+	ours := a.Code == protocol.Held || a.Code == protocol.Broken
+	if !ours || a.Holder != r.op.ID {
 		return a
 	}
-	switch value, _ := r.value(); {
+	value, _ := r.value()
+	switch {
 	case r.op.Now:
 		r.node.Delete(r.key)
 		if readers := r.readersKey(value); readers != "" {

@@ -11,7 +11,7 @@ func (n *Node) Hello(h protocol.Hello, now int64) protocol.HelloReply {
 	return reply
 }
 
-// Watch takes in how long a client has watched a quarantine, and may lift it.
+// Watch records how long a client has watched a quarantine, and may lift it.
 func (n *Node) Watch(w protocol.Watch, now int64) protocol.WatchReply {
 	reply, _ := guard.Watch(n.Store(w.Keys, now), w)
 	return reply

@@ -65,7 +65,7 @@ func (r *run) free() protocol.Answer {
 	return r.write(freed, protocol.Record{Token: max(mark.Token, r.op.Token), Left: max(mark.Left, r.op.TTL)})
 }
 
-// write stores a record or a mark, and has the index name it for as long.
+// write stores a record or a mark, and lists the name in the index for as long.
 func (r *run) write(key string, record protocol.Record) protocol.Answer {
 	n, index, end := r.node, r.call.Keys.KeptIndex(), r.ms()+record.Left
 	if !n.fitsZset(index, r.now) {
@@ -97,7 +97,8 @@ func (n *Node) scanKept(s protocol.Scan, now int64) protocol.ScanReply {
 		}
 		for _, key := range []string{s.Keys.Kept(name), s.Keys.Freed(name)} {
 			if record, ok := n.record(key, now); ok {
-				record.Name, record.Freed = name, key != s.Keys.Kept(name)
+				record.Name = name
+				record.Freed = key != s.Keys.Kept(name)
 				reply.Records = append(reply.Records, record)
 			}
 		}

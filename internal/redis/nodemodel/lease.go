@@ -23,7 +23,9 @@ func (r *run) owns(id string) bool {
 // vacant reports whether the key has room for a lease of the mode.
 func (r *run) vacant(mode protocol.Mode) bool {
 	value, held := r.value()
-	return !r.mistyped() && (!held || mode == protocol.Shared && value.Text == protocol.SharedHolder)
+	sharable := mode == protocol.Shared && value.Text == protocol.SharedHolder
+	hasRoom := !held || sharable
+	return !r.mistyped() && hasRoom
 }
 
 // mistyped reports whether the key of the lease, or that of its readers, has another type.
@@ -45,9 +47,10 @@ func (r *run) store(id string, mode protocol.Mode, end int64) {
 	r.node.Set(r.key, Value{Text: leaseText(id, r.op.Token, r.op.Owner), Expires: end})
 }
 
-// prolong has a lease that the caller owns last until end at least.
+// prolong makes a lease that the caller owns last until end at least.
 func (r *run) prolong(id string, end int64) {
-	switch value, _ := r.value(); {
+	value, _ := r.value()
+	switch {
 	case value.Text == protocol.SharedHolder:
 		r.addReader(id, end)
 	case value.Expires != 0 && end > value.Expires:
@@ -107,8 +110,8 @@ func (r *run) holder() protocol.Answer {
 func (r *run) cut() Value {
 	value, _ := r.value()
 	most := r.ms() + r.call.MaxTTL
-	if value.Expires != 0 && value.Expires <= most+protocol.ClockSlack ||
-		r.op.Kind == protocol.Inspect || r.call.Guard == "" || r.shown() != r.call.Guard {
+	withinLimit := value.Expires != 0 && value.Expires <= most+protocol.ClockSlack
+	if withinLimit || r.op.Kind == protocol.Inspect || r.call.Guard == "" || r.shown() != r.call.Guard {
 		return value
 	}
 	value.Expires = most
@@ -143,7 +146,9 @@ func parseLease(text string) (lease, bool) {
 	digits := rest[:len(rest)-len(strings.TrimLeft(rest, "0123456789"))]
 	owner := rest[len(digits):]
 	number, ok := protocol.ParseNumber(digits)
-	if !ok || len(id) != 32 || strings.Trim(id, "0123456789abcdef") != "" || owner != "" && owner[0] != ' ' {
+	validID := len(id) == 32 && strings.Trim(id, "0123456789abcdef") == ""
+	validOwner := owner == "" || owner[0] == ' '
+	if !ok || !validID || !validOwner {
 		return lease{}, false
 	}
 	return lease{id: id, number: number, owner: strings.TrimPrefix(owner, " "), broken: broken}, true

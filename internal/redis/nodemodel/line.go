@@ -28,10 +28,11 @@ func (n *Node) living(keys protocol.Keyspace, member string, now int64) (protoco
 func (r *run) enter() protocol.Answer {
 	line := r.line()
 	place, lived := r.node.living(r.call.Keys, r.op.Place, r.now)
-	switch {
-	case place.Client == "":
+	if place.Client == "" {
 		return failed("bad place")
-	case !r.renew(place.Client, lived) || !r.node.fitsZset(line, r.now):
+	}
+	renewed := r.renew(place.Client, lived)
+	if !renewed || !r.node.fitsZset(line, r.now) {
 		return protocol.Answer{Code: protocol.WrongType}
 	}
 	_, stood := r.position(r.op.Place)
@@ -49,17 +50,28 @@ func (r *run) enter() protocol.Answer {
 	a := r.holder()
 	// The place is gone if its own client turned out not to listen.
 	ahead, stands := r.position(r.op.Place)
-	switch reader := place.Mode == protocol.Shared; {
-	case stands && r.open(place.Mode) && (reader && !r.writerAhead() || ahead == 0):
+	switch {
+	case stands && r.hasTurn(place.Mode, ahead):
 		a = protocol.Answer{Code: protocol.Turn}
 	case a.Code == protocol.Absent:
 		a.Code = protocol.Waiting
 	case ahead > 0 && a.Code != protocol.Foreign && strings.HasPrefix(a.Holder, first.Waiter):
 		ahead--
 	}
-	a.Ahead, a.Lapsed, a.Added = ahead, !lived, !stood
+	a.Ahead = ahead
+	a.Lapsed = !lived
+	a.Added = !stood
 	a.Counter, _ = r.counter()
 	return a
+}
+
+// hasTurn reports whether the operation's place, with so many ahead of it, may acquire the name now.
+func (r *run) hasTurn(mode protocol.Mode, ahead int) bool {
+	if !r.open(mode) {
+		return false
+	}
+	onlyReadersAhead := mode == protocol.Shared && !r.writerAhead()
+	return onlyReadersAhead || ahead == 0
 }
 
 func (r *run) probe() protocol.Answer {
@@ -102,7 +114,7 @@ func (r *run) position(member string) (ahead int, stands bool) {
 	return 0, false
 }
 
-// renew has the client live for LineLife, and reports whether the key allows that. The set grows
+// renew lets the client live for LineLife, and reports whether the key allows that. The set grows
 // only by a client that did not live, so that one removes the clients whose time is over.
 func (r *run) renew(client string, lived bool) bool {
 	clients, until := r.call.Keys.Clients(), r.ms()+protocol.LineLife
@@ -142,7 +154,8 @@ func (r *run) next(rank int) (member string, p protocol.Place) {
 func (r *run) firstWriter() (rank int, found bool) {
 	for line := r.line(); rank < len(r.node.ordered(line)); {
 		member := r.node.ordered(line)[rank]
-		switch p, lives := r.node.living(r.call.Keys, member, r.now); {
+		p, lives := r.node.living(r.call.Keys, member, r.now)
+		switch {
 		case p.Client == "" || p.Mode == protocol.Shared:
 			rank++
 		case lives && r.listens(p.Client):
@@ -158,7 +171,10 @@ func (r *run) firstWriter() (rank int, found bool) {
 func (r *run) writerAhead() bool {
 	writer, found := r.firstWriter()
 	ahead, stands := r.position(r.op.Place)
-	return found && (!stands || writer < ahead)
+	if !found {
+		return false
+	}
+	return !stands || writer < ahead
 }
 
 // wake wakes the first writer, or the readers that lead, and reports whether there was one. The
@@ -167,15 +183,18 @@ func (r *run) wake(except string) bool {
 	for woken := 0; ; {
 		member, p := r.next(woken)
 		writer := p.Mode == protocol.Exclusive
-		switch {
-		case member == "" || !r.open(p.Mode) || writer && woken > 0:
+		writerBehindReaders := writer && woken > 0
+		if member == "" || !r.open(p.Mode) || writerBehindReaders {
 			return woken > 0
-		case member != except && !r.publish(member, p): // next drops it
-		case writer:
-			return true
-		default:
-			woken++
 		}
+		heard := member == except || r.publish(member, p)
+		if !heard {
+			continue // next drops the place
+		}
+		if writer {
+			return true
+		}
+		woken++
 	}
 }
 
@@ -197,7 +216,7 @@ func (r *run) publish(member string, p protocol.Place) bool {
 	return true
 }
 
-// Line tells who waits for a name at now, in microseconds since 1970.
+// Line lists who waits for a name at now, in microseconds since 1970.
 func (n *Node) Line(l protocol.Line, now int64) protocol.LineReply {
 	line := l.Keys.Line(l.Name)
 	tickets := n.members(line, now)

@@ -17,17 +17,19 @@ type process struct {
 	replID string
 	// received is how many bytes the process was sent as a replica.
 	received int64
-	// logs tells that it writes a log, from which it comes back, and switched that it was
-	// not so from the start.
-	logs, switched bool
-	// evicts tells that it may delete keys to make room, and evicted how many it has.
-	evicts  bool
+	// logs is true if the process writes a log, from which it comes back.
+	logs bool
+	// switched is true if logs has changed since the start.
+	switched bool
+	// evicts is true if the process may delete keys to make room.
+	evicts bool
+	// evicted is how many keys it has deleted so.
 	evicted int64
 	// term is that in which sentinels name it, if they do.
 	term string
 }
 
-// describe is what INFO would tell.
+// describe returns the fields that INFO would have.
 func (p process) describe() guard.Process {
 	return guard.Process{
 		RunID: p.runID, ReplID: p.replID, ReplID2: p.replID2, Received: strconv.FormatInt(p.received, 10),
@@ -39,12 +41,13 @@ func (p process) describe() guard.Process {
 func (p process) memory() protocol.Memory {
 	m := protocol.Memory{Policy: protocol.NoEviction, Evicted: strconv.FormatInt(p.evicted, 10)}
 	if p.evicts {
-		m.Limit, m.Policy = 1<<30, "volatile-lru"
+		m.Limit = 1 << 30
+		m.Policy = "volatile-lru"
 	}
 	return m
 }
 
-// NextTerm has sentinels name the server: for the first time, or after another master.
+// NextTerm makes sentinels name the server: for the first time, or after another master.
 func (n *Node) NextTerm() { n.process.term += "0" }
 
 // SetEviction says whether the server may evict keys. The setting outlasts a restart.
@@ -91,7 +94,7 @@ func (n *Node) Promote(replID2 string) {
 	n.process.replID += "+"
 }
 
-// FreeBacklog is what a server does that has had no replica for a while.
+// FreeBacklog frees the replication backlog, as a server does that has had no replica for a while.
 func (n *Node) FreeBacklog() {
 	n.process.replID2 = ""
 	n.process.replID += "-"
@@ -99,7 +102,9 @@ func (n *Node) FreeBacklog() {
 
 // SetReplication makes the process say of its replication what a real one does.
 func (n *Node) SetReplication(replID, replID2 string, received int64) {
-	n.process.replID, n.process.replID2, n.process.received = replID, replID2, received
+	n.process.replID = replID
+	n.process.replID2 = replID2
+	n.process.received = received
 }
 
 // SetLog switches the log on or off, from which the process comes back.

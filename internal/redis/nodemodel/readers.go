@@ -21,7 +21,7 @@ func (r *run) readersKey(value Value) string {
 	return ""
 }
 
-// addReader has id share the name until end at least.
+// addReader lets id share the name until end at least.
 func (r *run) addReader(id string, end int64) {
 	readers := r.call.Keys.Readers(r.op.Name)
 	if _, held := r.value(); !held {
@@ -42,7 +42,7 @@ func (r *run) removeReader(readers, id string) bool {
 	return reads
 }
 
-// fitShared drops the readers that have expired, and has the name end with the last one.
+// fitShared drops the readers that have expired, and makes the name end with the last one.
 func (r *run) fitShared(readers string) {
 	r.node.deleteBelow(readers, uint64(r.ms()))
 	ids := r.node.ordered(readers)
@@ -62,7 +62,7 @@ func (r *run) countReaders(readers string) int {
 	return len(r.node.ordered(readers)) - r.node.rank(readers, "", uint64(r.ms()))
 }
 
-// cutReaders has no reader last beyond end.
+// cutReaders shortens the leases of all readers to end.
 func (r *run) cutReaders(readers string, end int64) {
 	for _, id := range slices.Clone(r.node.ordered(readers)) {
 		r.node.SetScore(readers, id, min(r.node.Score(readers, id), uint64(end)))

@@ -327,7 +327,10 @@ func (n *Node) Flush() {
 // has.
 func (n *Node) Restore(was *Node) {
 	c := was.Clone()
-	n.strings, n.hashes, n.zsets, n.ends = c.strings, c.hashes, c.zsets, c.ends
+	n.strings = c.strings
+	n.hashes = c.hashes
+	n.zsets = c.zsets
+	n.ends = c.ends
 	clear(n.orders)
 }
 

@@ -69,16 +69,16 @@ const (
 // Answer is a node's answer to one operation.
 type Answer struct {
 	Code Code
-	// Line tells that others wait (Acquire), or that somebody was woken (Release).
+	// Line is true if others wait (Acquire), or if somebody was woken (Release).
 	Line bool
-	// Kept (Acquire) tells that the name is kept.
+	// Kept (Acquire) is true if the name is kept.
 	Kept bool
-	// Lapsed (Enter) tells that the client did not count as living: its entry was missing, had
+	// Lapsed (Enter) is true if the client did not count as living: its entry was missing, had
 	// ended or lay too far ahead. Its other places may be gone.
 	Lapsed bool
-	// Added (Enter) tells that the place was not in the line.
+	// Added (Enter) is true if the place was not in the line.
 	Added bool
-	// Denied (Failed) tells that the credentials do not allow the operation.
+	// Denied (Failed) is true if the credentials do not allow the operation.
 	Denied bool
 	// Counter is the counter of the name's shard before the operation, 0 if there is none. It
 	// does not include the floor. One that is no whole number below MaxExact − 1 fails the
@@ -108,8 +108,8 @@ type Reply struct {
 	Trailer
 }
 
-// Trailer is what a node says of itself after the operations of a call. It is zero for a call
-// that has none. A part that the node refuses to tell is zero, too.
+// Trailer is a node's report on itself after the operations of a call. It is zero for a call
+// that has none. A part that the node refuses to report is zero, too.
 type Trailer struct {
 	// Time is the node's clock in microseconds since 1970.
 	Time int64

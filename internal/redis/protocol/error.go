@@ -2,11 +2,11 @@ package protocol
 
 // CallError is why a whole call, or a hello, got no reply.
 type CallError struct {
-	// Sent tells that the node may have carried the call out, or may still do
+	// Sent is true if the node may have carried the call out, or may still do
 	// so. False only if it is certain that nothing ran: the connection could
 	// not be made, or the server refused the script as a whole.
 	Sent bool
-	// Denied tells that the credentials do not allow what a lock needs.
+	// Denied is true if the credentials do not allow what a lock needs.
 	Denied bool
 	// Mode is what the server runs as, if that is why it refused.
 	Mode string
@@ -18,7 +18,7 @@ type CallError struct {
 	// Lacks is a field that a check needs, and that the server's INFO does not have. It is
 	// "INFO" if the server refuses that command alone.
 	Lacks string
-	// Several tells that the address leads to several servers.
+	// Several is true if the address leads to several servers.
 	Several bool
 	// Err is the cause; its text holds no credentials.
 	Err error

@@ -12,7 +12,7 @@ type Exam struct {
 
 // ExamReply is what a node says of itself.
 type ExamReply struct {
-	// Several tells that the address leads to several servers.
+	// Several is true if the address leads to several servers.
 	Several bool
 	// Unsurveyed is why that could not be found out, or empty.
 	Unsurveyed string
@@ -57,7 +57,7 @@ func (n Naming) String() string {
 // Denial is a command that may not be run.
 type Denial struct {
 	Command string
-	// OnKeys tells that it may be run, but not on the keys, or channels, of the
+	// OnKeys is true if it may be run, but not on the keys, or channels, of the
 	// namespace.
 	OnKeys bool
 	// Err is the server's own text.

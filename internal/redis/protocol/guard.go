@@ -76,7 +76,8 @@ func Heeded(stored string) Guard {
 // life and configuration will do.
 func (g Guard) Serves(expected Guard, k Kind) bool {
 	if k == Extend {
-		return g.Life == expected.Life && g.Conf == expected.Conf && (g.Conf != NoConf || g.Life == AnyLife)
+		configured := g.Conf != NoConf || g.Life == AnyLife
+		return g.Life == expected.Life && g.Conf == expected.Conf && configured
 	}
 	return g == expected && g.Nonce == ""
 }

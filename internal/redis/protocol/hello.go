@@ -38,7 +38,7 @@ type Hello struct {
 	Conf   Conf
 	Intent Intent
 	// BestEffort asks no INFO and changes nothing, whatever the intent. With StandingOK
-	// the guard is as Heeded returns it. Of the server only the role is told.
+	// the guard is as Heeded returns it. Of the server only the role is reported.
 	BestEffort bool
 	// Nonce names a quarantine that begins now: a fresh random text of
 	// hexadecimal digits.
@@ -46,7 +46,7 @@ type Hello struct {
 	// Suspect is the guard that is to be distrusted (Suspect, Leapt), or trusted (Trust).
 	Suspect string
 	// Record, unless empty, is to be kept of the node's clock, in place of Former, which
-	// the client was told before: empty for nothing. The node does not read it. What is
+	// the client has read before: empty for nothing. The node does not read it. What is
 	// kept goes when a quarantine begins.
 	Record, Former string
 }
@@ -77,7 +77,7 @@ type HelloReply struct {
 	Standing Standing
 	// Guard is what the node shows now; empty if nothing.
 	Guard string
-	// Changed tells that this hello declared or trusted the node, or began a quarantine, or
+	// Changed is true if this hello declared or trusted the node, or began a quarantine, or
 	// would have (Look). Previous is what it showed before, empty for nothing. A guard also
 	// changes without that: when its life is renamed, and when Durable or Unlogged change.
 	Changed  bool
@@ -87,24 +87,24 @@ type HelloReply struct {
 	Credit int64
 	// Stamp (StandingQuarantined) is what a client has stored by Watch, empty for nothing.
 	Stamp string
-	// Eviction (StandingQuarantined) tells whether evicted keys are why.
+	// Eviction (StandingQuarantined) says whether evicted keys are the cause.
 	Eviction Eviction
-	// Whole tells that the node is in quarantine, also that of another configuration,
+	// Whole is true if the node is in quarantine, also that of another configuration,
 	// and still has its counters: it was reconfigured, or its clock moved, and it has
 	// forgotten nothing.
 	Whole bool
 	// Need is how many milliseconds the quarantine that the node shows has to last
 	// at least, 0 if it does not say.
 	Need int64
-	// Was tells that the node is fenced (Configure), and under which configuration
-	// it was before, NoConf for none. Empty if it is not.
+	// Was is the configuration that a fenced node (Configure) had before, NoConf for none.
+	// It is empty if the node is not fenced.
 	Was string
-	// ByClock tells that the node's counters began, after a loss, at its clock.
+	// ByClock is true if the node's counters began, after a loss, at its clock.
 	ByClock bool
 	// Record is what the node keeps of its clock, empty for nothing.
 	Record string
-	// Durable tells that the node is marked as one that forgets nothing. Unlogged tells
-	// that it is, and grants nothing, because its log does not have all of its data.
+	// Durable is true if the node is marked as one that forgets nothing. Unlogged is true
+	// if it is so marked, but grants nothing, because its log does not have all of its data.
 	Durable, Unlogged bool
 	// Life is master_replid, which guards name. It is empty for a replica.
 	Life string

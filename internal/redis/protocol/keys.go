@@ -34,19 +34,19 @@ func (k Keyspace) Guard() string { return k.prefix() + "node" }
 // Quarantine is the key of the hash that has the credit of a quarantine.
 func (k Keyspace) Quarantine() string { return k.prefix() + "quarantine" }
 
-// Stamp is the key of what clocks showed during a quarantine.
+// Stamp is the key of the readings of clocks during a quarantine.
 func (k Keyspace) Stamp() string { return k.prefix() + "stamp" }
 
 // Durable is the key of the mark of a node that forgets nothing.
 func (k Keyspace) Durable() string { return k.prefix() + "durable" }
 
-// Clock is the key of what is kept of the node's clock.
+// Clock is the key of the record of the node's clock.
 func (k Keyspace) Clock() string { return k.prefix() + "clock" }
 
-// Process is the key of what is noted of the server process.
+// Process is the key of the note on the server process.
 func (k Keyspace) Process() string { return k.prefix() + "process" }
 
-// Evictions is the key of what is noted of the keys that the server has evicted.
+// Evictions is the key of the record of the keys that the server has evicted.
 func (k Keyspace) Evictions() string { return k.prefix() + "evicted" }
 
 // Term is the key of the last term in which sentinels have named the server.
@@ -61,14 +61,14 @@ func (k Keyspace) ByClock() string { return k.prefix() + "byclock" }
 // FormerCounters is the key of the hash that had counters and floor in protocol 1.
 func (k Keyspace) FormerCounters() string { return k.prefix() + "tokens" }
 
-// FormerWaiting is the key that told in protocol 1 that somebody may wait.
+// FormerWaiting is the key that showed in protocol 1 that somebody may wait.
 func (k Keyspace) FormerWaiting() string { return k.prefix() + "waiting" }
 
 // Clients is the key of the sorted set of the clients that wait for some name, by the node's
 // time in milliseconds until which they live.
 func (k Keyspace) Clients() string { return k.prefix() + "clients" }
 
-// Nothing is a key under which never anything is stored.
+// Nothing is a key under which nothing is ever stored.
 func (k Keyspace) Nothing() string { return k.prefix() + "nothing" }
 
 // Lease is the key of the lease of name.
@@ -105,7 +105,7 @@ func (k Keyspace) Readers(name string) string { return k.base(name) + ":shared" 
 // FormerReaders is what Readers was in protocol 1.
 func (k Keyspace) FormerReaders(name string) string { return k.base(name) + ":readers" }
 
-// Channel is where a client hears its wakes. It has the tag, because a cluster tells every message
+// Channel is where a client hears its wakes. It has the tag, because a cluster sends every message
 // to all its servers.
 func (k Keyspace) Channel(client string) string { return k.Namespace + ":wake:" + k.tagged() + client }
 

@@ -2,11 +2,11 @@ package protocol
 
 // Memory is what a server says about making room by deleting keys.
 type Memory struct {
-	// Limit is maxmemory in bytes: 0 for none, and -1 if the server does not tell.
+	// Limit is maxmemory in bytes: 0 for none, and -1 if the server does not report it.
 	Limit int64
 	// Policy is maxmemory-policy.
 	Policy string
-	// Evicted is evicted_keys in digits. It is empty if the server does not tell.
+	// Evicted is evicted_keys in digits. It is empty if the server does not report it.
 	Evicted string
 }
 

@@ -45,7 +45,7 @@ const (
 	Replace
 	// Release deletes the lease of ID, broken or not: Done. It also removes Place from the line.
 	// Either may be empty. It wakes if it removed something and the name is free now, or if it
-	// removed the place of a writer. Line tells that somebody was woken.
+	// removed the place of a writer. Line is set if somebody was woken.
 	Release
 	// Break marks the lease of ID so that it cannot be extended: Done. With Now it deletes the
 	// lease and wakes. It names the lease, because a late one must not hit the next holder.
@@ -54,7 +54,7 @@ const (
 	Break
 	// Inspect reads a lease.
 	Inspect
-	// Enter puts Place into the line with Ticket, and has the line and the place's client last
+	// Enter puts Place into the line with Ticket, and makes the line and the place's client last
 	// for LineLife. It drops the places of dead clients that are in the way. It answers Turn if
 	// the place may take the name now, Waiting if the name is free for somebody else, and
 	// otherwise who has it. It sets Ahead, Lapsed, Added and Counter. It wakes others than Place
@@ -99,9 +99,14 @@ func (k Kind) Trailed() bool { return k != Release && k != Enter }
 // that answers Stale, and does nothing. Plain commands leave a key that has expired.
 func (k Kind) Stores() bool { return k == Acquire || k == Join || k == Replace }
 
-// InQuarantine reports whether a node in quarantine does what k asks for. extends tells that
+// InQuarantine reports whether a node in quarantine carries out k. extends says whether
 // its extensions count.
-func (k Kind) InQuarantine(extends bool) bool { return !k.Guarded() || k == Extend && extends }
+func (k Kind) InQuarantine(extends bool) bool {
+	if k == Extend {
+		return extends
+	}
+	return !k.Guarded()
+}
 
 // Mode says who may hold a name together.
 type Mode uint8
@@ -149,11 +154,11 @@ type Call struct {
 	Guard string
 	// BestEffort leaves INFO out of the trailer.
 	BestEffort bool
-	// Durable has the trailer ask whether the node writes its log.
+	// Durable makes the trailer ask whether the node writes its log.
 	Durable bool
-	// Evictions has the trailer ask how many keys the server has evicted.
+	// Evictions makes the trailer ask how many keys the server has evicted.
 	Evictions bool
-	// MaxTTL is in milliseconds. A script that tells of a lease of ours with more than this and
+	// MaxTTL is in milliseconds. A script that reports a lease of ours with more than this and
 	// ClockSlack left, or without an end, cuts it to MaxTTL: the node's clock went back. It does
 	// so only if the node shows Guard, and not for Inspect.
 	MaxTTL int64

@@ -26,7 +26,7 @@ type Watch struct {
 // WatchReply is a node's reply to a Watch.
 type WatchReply struct {
 	Time int64
-	// Known tells that the node shows the guard that the client named, or did
+	// Known is true if the node shows the guard that the client named, or did
 	// until it was lifted; if not, nothing was done.
 	Known  bool
 	Lifted bool
@@ -44,10 +44,10 @@ type Tokens struct {
 // TokensReply is a node's reply to Tokens.
 type TokensReply struct {
 	Time int64
-	// Voting tells that the node shows the guard and may grant.
+	// Voting is true if the node shows the guard and may grant.
 	Voting bool
 	// Highest is the largest number given out, or the floor if that is larger.
 	Highest uint64
-	// ByClock tells that the node's counters began, after a loss, at its clock.
+	// ByClock is true if the node's counters began, after a loss, at its clock.
 	ByClock bool
 }
