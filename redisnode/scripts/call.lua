@@ -63,7 +63,9 @@ local MAX_UNPACK = 1000 -- unpack has a limit
 
 local _, lastExtend = find(ops, '^' .. OP_EXTEND .. '*')
 local _, lastFast = find(ops, '^' .. OP_EXTEND .. '*' .. OP_RELEASE .. '*')
-lastFast = math.min(lastFast, MAX_UNPACK)
+if lastFast > MAX_UNPACK then
+  lastFast = MAX_UNPACK
+end
 
 -- Extensions are fast only if the node votes under the expected guard, and no lease is barred.
 if lastExtend > 0 then
