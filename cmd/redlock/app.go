@@ -4,18 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"os"
 	"os/signal"
-	"slices"
-	"strconv"
-	"strings"
 	"syscall"
-	"time"
 
-	"example.com/redlock"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -110,130 +104,11 @@ func (a *app) rootCommand() *cobra.Command {
 	return root
 }
 
-// unknownCommand is the error for a command that root does not have.
-func unknownCommand(root *cobra.Command, name string) error {
-	root.SuggestionsMinimumDistance = min(2, len(name)/3) // anything is near to two letters
-	like := slices.Compact(root.SuggestionsFor(name))
-	if len(like) == 0 || name == "" { // which every command begins with
-		return usagef("unknown command %q", name)
-	}
-	return usagef("unknown command %q: did you mean %s?", name, strings.Join(like, " or "))
-}
-
-// helpCommand is cobra's, but for a command that there is not: cobra would print the help
-// of root, and leave with 0.
-func helpCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:   "help [COMMAND]",
-		Short: "Help about any command",
-		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-			var names []string
-			for _, c := range cmd.Root().Commands() {
-				if len(args) == 0 && c.IsAvailableCommand() {
-					names = append(names, c.Name())
-				}
-			}
-			return names, cobra.ShellCompDirectiveNoFileComp
-		},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 1 {
-				return usagef("expected at most one COMMAND, got %d arguments", len(args))
-			}
-			about, _, err := cmd.Root().Find(args)
-			if err != nil || about == cmd.Root() && len(args) > 0 {
-				return unknownCommand(cmd.Root(), args[0])
-			}
-			about.InitDefaultHelpFlag() // it is not the one that is carried out
-			return about.Help()
-		},
-	}
-}
-
-// exactArgs is cobra.ExactArgs with our exit code.
-func exactArgs(names ...string) cobra.PositionalArgs {
-	return func(_ *cobra.Command, args []string) error {
-		if err := refuseURLs(args); err != nil {
-			return err
-		}
-		switch {
-		case len(args) == len(names):
-			return nil
-		case len(names) == 0:
-			return usagef("unexpected argument %q", args[0])
-		}
-		return usagef("expected %s, got %d arguments", strings.Join(names, " "), len(args))
-	}
-}
-
-// refuseURLs refuses nodes where a NAME is expected. As the name of a lock a URL
-// would be printed, and stored on the nodes, with its password. That of another store may be a name:
-// a lock is often about a database.
-func refuseURLs(args []string) error {
-	for _, arg := range args {
-		if redisScheme.MatchString(scheme(arg)) {
-			return usagef("a URL is not a NAME: separate nodes with commas, after --nodes")
-		}
-	}
-	return nil
-}
-
-// badFlag is an error of parsing flags, without the words of package strconv.
-func badFlag(err error) error {
-	bad, ok := errors.AsType[*pflag.InvalidValueError](err)
-	if !ok {
-		return usagef("%v", err)
-	}
-	why := errors.Unwrap(bad).Error()
-	if num, ok := errors.AsType[*strconv.NumError](err); ok {
-		what := "a whole number"
-		switch {
-		case num.Func == "ParseBool":
-			what = "true or false"
-		case errors.Is(num, strconv.ErrRange):
-			what = "in range"
-		}
-		why = fmt.Sprintf("%q is not %s", bad.GetValue(), what)
-	}
-	return usagef("--%s: %s", bad.GetFlag().Name, why)
-}
-
 // emit writes one JSON object to stdout.
 func (a *app) emit(v any) error {
 	enc := json.NewEncoder(jsonEscaper{a.out})
 	enc.SetEscapeHTML(false)
 	return enc.Encode(v)
-}
-
-// closeWait bounds how long the command stays to tidy up on the nodes.
-const closeWait = 5 * time.Second
-
-// close ends the work of lk in the background, such as the undo of an attempt.
-func (a *app) close(lk *redlock.Locker) {
-	ctx, cancel := context.WithTimeout(context.Background(), closeWait)
-	defer cancel()
-	if err := lk.Close(ctx); err != nil {
-		a.log.Warn("close", "error", err)
-	}
-}
-
-// withLocker opens the configured nodes for fn, which a signal interrupts.
-func (a *app) withLocker(cmd *cobra.Command, fn func(context.Context, *redlock.Locker, config) error) error {
-	c, err := a.configure(cmd.Flags().Changed)
-	if err != nil {
-		return err
-	}
-	ctx, stop := interruptible(cmd.Context())
-	defer stop()
-	lk, err := a.open(ctx, c)
-	if err != nil {
-		return err
-	}
-	defer a.close(lk)
-	if err := fn(ctx, lk, c); err != nil {
-		return interrupted(ctx, err)
-	}
-	a.reports.pass()
-	return nil
 }
 
 // interrupted returns err, or the signal that was behind it.
@@ -242,25 +117,6 @@ func interrupted(ctx context.Context, err error) error {
 		return sig
 	}
 	return err
-}
-
-// open opens the nodes of c. To the command a bad option of the library is bad
-// configuration.
-func (a *app) open(ctx context.Context, c config) (*redlock.Locker, error) {
-	if len(c.Nodes) == 0 {
-		return nil, configf("no nodes: give their URLs with --nodes, in REDLOCK_NODES or in redlock.yaml " +
-			"('redlock up' starts some to try it with, and 'redlock run --demo' needs none)")
-	}
-	a.used = c
-	o, err := c.options(slog.New(a.reports))
-	if err != nil {
-		return nil, err
-	}
-	lk, err := openURLs(ctx, c.Nodes, o)
-	if errors.Is(err, redlock.ErrBadOption) {
-		return nil, configf("%s", strings.TrimPrefix(err.Error(), "redlock: "))
-	}
-	return lk, err
 }
 
 // interruptible returns a context that ends, with cause signalled, at a signal

@@ -10,51 +10,6 @@ import (
 	"example.com/redlock/backend"
 )
 
-// nodeLine is what status and init print with --json, one for each node.
-type nodeLine struct {
-	Node     string `json:"node"`
-	Standing string `json:"standing"`
-	RunID    string `json:"run_id"`
-	Version  string `json:"version"`
-	LeftMS   int64  `json:"quarantine_ms"`
-	Durable  bool   `json:"durable"`
-	Error    string `json:"error"`
-}
-
-func (a *app) printNodes(nodes []redlock.NodeState) error {
-	inUse := slices.ContainsFunc(nodes, func(n redlock.NodeState) bool { return n.HasRecords })
-	for _, n := range nodes {
-		var err error
-		if a.json {
-			err = a.emit(nodeLine{n.Node, n.Standing, n.RunID, n.Version, n.Left.Milliseconds(), n.Durable, errorText(n.Err)})
-		} else {
-			_, err = fmt.Fprintln(a.out, escape(nodeText(n, inUse)))
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// nodeText says in a line how a node is. inUse tells that others have records.
-func nodeText(n redlock.NodeState, inUse bool) string {
-	text := n.Node + " "
-	if n.Durable && n.Standing != "durable" {
-		text += "(durable) "
-	}
-	text += n.Standing // last, for grep, if there is nothing to say of it
-	switch {
-	case n.Err != nil:
-		text += ": " + faultText(n.Err)
-	case n.Standing == "new" && inUse:
-		text += ": lost its data; its quarantine begins with the first lock that is taken"
-	case n.Standing == "new":
-		text += ": it has no data"
-	}
-	return text
-}
-
 // fitQuorum is an error if a lock could not be taken, as the nodes stand. For people its
 // text leaves out the nodes' own, which are printed, but they count for its code.
 func fitQuorum(nodes []redlock.NodeState, need int) error {

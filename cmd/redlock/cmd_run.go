@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -167,3 +168,24 @@ func (f *runFlags) plan(set func(string) bool, c config, name string, command []
 	}
 	return p, nil
 }
+
+// ignoreDescriptorFlags accepts the flags that say which process keeps flock's file descriptor.
+// They change nothing, because redlock always holds the lock itself.
+func ignoreDescriptorFlags(flags *pflag.FlagSet) {
+	for name, shorthand := range map[string]string{"close": "o", "no-fork": "F"} {
+		flags.BoolP(name, shorthand, false, "")
+		flags.Lookup(name).Hidden = true
+	}
+}
+
+// hasShellLine reports whether args have the form NAME -c LINE.
+func hasShellLine(args []string) bool {
+	return len(args) > 1 && (args[1] == "-c" || args[1] == "--command")
+}
+
+// shellCommand returns the command that runs line in the shell that flock would choose.
+func shellCommand(line string, env []string) []string {
+	return []string{cmp.Or(getenv(env, "SHELL"), defaultShell), "-c", line}
+}
+
+const defaultShell = "/bin/sh"

@@ -1,8 +1,9 @@
 package main
 
 import (
-	"context"
+	"cmp"
 	"errors"
+	"strconv"
 	"time"
 
 	"example.com/redlock"
@@ -68,13 +69,23 @@ func (f *takeFlags) conflicted(err error) error {
 	return err
 }
 
-// acquire takes a lock, and says what it waits for.
-func (a *app) acquire(ctx context.Context, lk *redlock.Locker, name string, o *redlock.AcquireOptions) (*redlock.Lease, error) {
-	if err := a.checkOuter(ctx, lk, name); err != nil {
-		return nil, err
+// flockNames maps flock's other names of flags to ours.
+var flockNames = map[string]string{"nb": "nonblock", "nonblocking": "nonblock", "timeout": "wait"}
+
+// bindFlock adds flock's other ways to say how a lock is taken.
+func (f *takeFlags) bindFlock(flags *pflag.FlagSet) {
+	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		return pflag.NormalizedName(cmp.Or(flockNames[name], name))
+	})
+	flags.BoolFuncP("exclusive", "x", "share the lock with nobody (the default); the last of -s and -x counts", f.setExclusive)
+	flags.BoolFuncP("e", "e", "", f.setExclusive) // a flag has only one shorthand
+	flags.Lookup("e").Hidden = true
+}
+
+func (f *takeFlags) setExclusive(text string) error {
+	exclusive, err := strconv.ParseBool(text)
+	if exclusive {
+		f.shared = false
 	}
-	o.OnWait = a.sayWait(name)
-	defer a.said.show("")
-	lease, err := lk.Acquire(ctx, name, o)
-	return lease, a.used.store().waitError(name, err)
+	return err
 }

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// unknownCommand is the error for a command that root does not have.
+func unknownCommand(root *cobra.Command, name string) error {
+	root.SuggestionsMinimumDistance = min(2, len(name)/3) // anything is near to two letters
+	like := slices.Compact(root.SuggestionsFor(name))
+	if len(like) == 0 || name == "" { // which every command begins with
+		return usagef("unknown command %q", name)
+	}
+	return usagef("unknown command %q: did you mean %s?", name, strings.Join(like, " or "))
+}
+
+// exactArgs is cobra.ExactArgs with our exit code.
+func exactArgs(names ...string) cobra.PositionalArgs {
+	return func(_ *cobra.Command, args []string) error {
+		if err := refuseURLs(args); err != nil {
+			return err
+		}
+		switch {
+		case len(args) == len(names):
+			return nil
+		case len(names) == 0:
+			return usagef("unexpected argument %q", args[0])
+		}
+		return usagef("expected %s, got %d arguments", strings.Join(names, " "), len(args))
+	}
+}
+
+// refuseURLs refuses nodes where a NAME is expected. As the name of a lock a URL
+// would be printed, and stored on the nodes, with its password. That of another store may be a name:
+// a lock is often about a database.
+func refuseURLs(args []string) error {
+	for _, arg := range args {
+		if redisScheme.MatchString(scheme(arg)) {
+			return usagef("a URL is not a NAME: separate nodes with commas, after --nodes")
+		}
+	}
+	return nil
+}
+
+// badFlag is an error of parsing flags, without the words of package strconv.
+func badFlag(err error) error {
+	bad, ok := errors.AsType[*pflag.InvalidValueError](err)
+	if !ok {
+		return usagef("%v", err)
+	}
+	why := errors.Unwrap(bad).Error()
+	if num, ok := errors.AsType[*strconv.NumError](err); ok {
+		what := "a whole number"
+		switch {
+		case num.Func == "ParseBool":
+			what = "true or false"
+		case errors.Is(num, strconv.ErrRange):
+			what = "in range"
+		}
+		why = fmt.Sprintf("%q is not %s", bad.GetValue(), what)
+	}
+	return usagef("--%s: %s", bad.GetFlag().Name, why)
+}

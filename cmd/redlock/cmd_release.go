@@ -1,0 +1,54 @@
+package main
+
+import (
+	"context"
+	"errors"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"github.com/spf13/cobra"
+)
+
+func (a *app) releaseCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:        "release [flags] HANDLE",
+		SuggestFor: []string{"unlock"},
+		Short:      "Release a lock that acquire took",
+		Long: `Releases the lock of HANDLE, even if it was broken. The exit code is 79 if the lock had
+already ended. Write - to pass the handle on standard input, where other users cannot
+see it.`,
+		Args: exactArgs("HANDLE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			handle, err := a.readHandle(args[0])
+			if err != nil {
+				return err
+			}
+			return a.withHandles(cmd, func(ctx context.Context, lk *redlock.Locker, _ config) error {
+				return a.releaseHandle(ctx, lk, handle)
+			})
+		},
+	}
+}
+
+// releaseLine is what release prints with --json.
+type releaseLine struct {
+	Name string `json:"name"`
+}
+
+func (a *app) releaseHandle(ctx context.Context, lk *redlock.Locker, handle string) error {
+	err := lk.ReleaseHandle(ctx, handle)
+	if errors.Is(err, redlock.ErrLost) && a.used.store() == nil {
+		// Nodes with another configuration would not have it either.
+		if other := mismatch(lk.Nodes(ctx)); other != nil {
+			return other
+		}
+	}
+	if err != nil || !a.json {
+		return spent(err)
+	}
+	name, err := backend.HandleName(handle)
+	if err != nil {
+		return err
+	}
+	return a.emit(releaseLine{name})
+}

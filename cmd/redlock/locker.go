@@ -1,0 +1,74 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"time"
+
+	"example.com/redlock"
+	"github.com/spf13/cobra"
+)
+
+// withLocker opens the configured nodes for fn, which a signal interrupts.
+func (a *app) withLocker(cmd *cobra.Command, fn func(context.Context, *redlock.Locker, config) error) error {
+	c, err := a.configure(cmd.Flags().Changed)
+	if err != nil {
+		return err
+	}
+	ctx, stop := interruptible(cmd.Context())
+	defer stop()
+	lk, err := a.open(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer a.close(lk)
+	if err := fn(ctx, lk, c); err != nil {
+		return interrupted(ctx, err)
+	}
+	a.reports.pass()
+	return nil
+}
+
+// open opens the nodes of c. To the command a bad option of the library is bad
+// configuration.
+func (a *app) open(ctx context.Context, c config) (*redlock.Locker, error) {
+	if len(c.Nodes) == 0 {
+		return nil, configf("no nodes: give their URLs with --nodes, in REDLOCK_NODES or in redlock.yaml " +
+			"('redlock up' starts some to try it with, and 'redlock run --demo' needs none)")
+	}
+	a.used = c
+	o, err := c.options(slog.New(a.reports))
+	if err != nil {
+		return nil, err
+	}
+	lk, err := openURLs(ctx, c.Nodes, o)
+	if errors.Is(err, redlock.ErrBadOption) {
+		return nil, configf("%s", strings.TrimPrefix(err.Error(), "redlock: "))
+	}
+	return lk, err
+}
+
+// closeWait bounds how long the command stays to tidy up on the nodes.
+const closeWait = 5 * time.Second
+
+// close ends the work of lk in the background, such as the undo of an attempt.
+func (a *app) close(lk *redlock.Locker) {
+	ctx, cancel := context.WithTimeout(context.Background(), closeWait)
+	defer cancel()
+	if err := lk.Close(ctx); err != nil {
+		a.log.Warn("close", "error", err)
+	}
+}
+
+// acquire takes a lock, and says what it waits for.
+func (a *app) acquire(ctx context.Context, lk *redlock.Locker, name string, o *redlock.AcquireOptions) (*redlock.Lease, error) {
+	if err := a.checkOuter(ctx, lk, name); err != nil {
+		return nil, err
+	}
+	o.OnWait = a.sayWait(name)
+	defer a.said.show("")
+	lease, err := lk.Acquire(ctx, name, o)
+	return lease, a.used.store().waitError(name, err)
+}
