@@ -2,11 +2,11 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"strconv"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"github.com/spf13/pflag"
 )
 
@@ -28,18 +28,18 @@ func (f *takeFlags) bind(flags *pflag.FlagSet) {
 	flags.BoolVarP(&f.shared, "shared", "s", false, "share the lock with other readers, which use -s as well")
 	f.bindFlock(flags)
 	flags.StringVar(&f.owner, "owner", "", "label of the holder, for people (default user@host:pid)")
-	flags.IntVarP(&f.conflict, "conflict-exit-code", "E", exitHeld, "exit `code` if somebody else holds the lock")
+	flags.IntVarP(&f.conflict, "conflict-exit-code", "E", exit.CodeHeld, "exit `code` if somebody else holds the lock")
 }
 
 // options checks the flags. set tells whether a flag was given.
 func (f *takeFlags) options(set func(flag string) bool, c config) (*redlock.AcquireOptions, error) {
 	switch {
 	case f.nonblock && set("wait") && f.wait != 0:
-		return nil, usagef("-n and -w contradict each other")
+		return nil, exit.Usagef("-n and -w contradict each other")
 	case set("ttl") && f.ttl == 0:
-		return nil, usagef("--ttl must be above zero")
+		return nil, exit.Usagef("--ttl must be above zero")
 	case f.conflict < 0 || f.conflict > 255:
-		return nil, usagef("-E %d is not an exit code", f.conflict)
+		return nil, exit.Usagef("-E %d is not an exit code", f.conflict)
 	}
 	o := &redlock.AcquireOptions{
 		TTL: time.Duration(f.ttl), Wait: time.Duration(f.wait), MaxHold: -1, Owner: f.owner,
@@ -56,15 +56,10 @@ func (f *takeFlags) options(set func(flag string) bool, c config) (*redlock.Acqu
 	return o, nil
 }
 
-// held tells whether err means that others hold the lock, and nothing worse.
-func held(err error) bool {
-	return errors.Is(err, redlock.ErrHeld) && exitCode(err) == exitHeld
-}
-
 // conflicted gives a lock that is held the exit code that was asked for.
 func (f *takeFlags) conflicted(err error) error {
-	if held(err) {
-		return coded{f.conflict, err}
+	if exit.IsHeld(err) {
+		return exit.Error{Code: f.conflict, Err: err}
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -19,7 +20,7 @@ func (a *app) advice(cmd *cobra.Command, err error) string {
 	mismatch, _ := errors.AsType[*redlock.MismatchError](err)
 	_, former := nodeError[interface{ TakeoverDue() }](err)
 	switch {
-	case errors.Is(err, errUsage):
+	case errors.Is(err, exit.ErrUsage):
 		about := cmd
 		if cmd.Name() == "help" {
 			about = cmd.Root()

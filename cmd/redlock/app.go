@@ -1,15 +1,11 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
 	"io"
 	"log/slog"
-	"os"
-	"os/signal"
-	"syscall"
 
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -57,7 +53,7 @@ func (a *app) main(args []string) int {
 	if !a.json && !a.quiet {
 		a.advise(a.advice(cmd, err))
 	}
-	return exitCode(err)
+	return exit.Code(err)
 }
 
 func (a *app) rootCommand() *cobra.Command {
@@ -109,49 +105,4 @@ func (a *app) emit(v any) error {
 	enc := json.NewEncoder(jsonEscaper{a.out})
 	enc.SetEscapeHTML(false)
 	return enc.Encode(v)
-}
-
-// interrupted returns err, or the signal that was behind it.
-func interrupted(ctx context.Context, err error) error {
-	if sig, ok := errors.AsType[signalled](context.Cause(ctx)); ok && err != nil {
-		return sig
-	}
-	return err
-}
-
-// interruptible returns a context that ends, with cause signalled, at a signal
-// that ends a process.
-func interruptible(parent context.Context) (context.Context, func()) {
-	ctx, cancel := context.WithCancelCause(parent)
-	signals := make(chan os.Signal, 1)
-	notify(signals, endSignals...)
-	stopped := make(chan struct{})
-	go func() {
-		select {
-		case sig := <-signals:
-			cancel(signalled(sig.(syscall.Signal)))
-		case <-stopped:
-		}
-	}()
-	return ctx, func() {
-		signal.Stop(signals)
-		close(stopped)
-		cancel(nil)
-	}
-}
-
-// notify is signal.Notify without the signals that whoever started us wants
-// ignored, as nohup(1) does with HUP.
-func notify(c chan<- os.Signal, signals ...os.Signal) {
-	for _, sig := range signals {
-		if !signal.Ignored(sig) {
-			signal.Notify(c, sig)
-		}
-	}
-}
-
-// surviveBrokenPipes turns the death by writing to a reader that has gone away
-// into an error of the write: we have a lock to give back.
-func surviveBrokenPipes() {
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -16,9 +17,9 @@ func unknownCommand(root *cobra.Command, name string) error {
 	root.SuggestionsMinimumDistance = min(2, len(name)/3) // anything is near to two letters
 	like := slices.Compact(root.SuggestionsFor(name))
 	if len(like) == 0 || name == "" { // which every command begins with
-		return usagef("unknown command %q", name)
+		return exit.Usagef("unknown command %q", name)
 	}
-	return usagef("unknown command %q: did you mean %s?", name, strings.Join(like, " or "))
+	return exit.Usagef("unknown command %q: did you mean %s?", name, strings.Join(like, " or "))
 }
 
 // exactArgs is cobra.ExactArgs with our exit code.
@@ -31,9 +32,9 @@ func exactArgs(names ...string) cobra.PositionalArgs {
 		case len(args) == len(names):
 			return nil
 		case len(names) == 0:
-			return usagef("unexpected argument %q", args[0])
+			return exit.Usagef("unexpected argument %q", args[0])
 		}
-		return usagef("expected %s, got %d arguments", strings.Join(names, " "), len(args))
+		return exit.Usagef("expected %s, got %d arguments", strings.Join(names, " "), len(args))
 	}
 }
 
@@ -43,7 +44,7 @@ func exactArgs(names ...string) cobra.PositionalArgs {
 func refuseURLs(args []string) error {
 	for _, arg := range args {
 		if redisScheme.MatchString(scheme(arg)) {
-			return usagef("a URL is not a NAME: separate nodes with commas, after --nodes")
+			return exit.Usagef("a URL is not a NAME: separate nodes with commas, after --nodes")
 		}
 	}
 	return nil
@@ -53,7 +54,7 @@ func refuseURLs(args []string) error {
 func badFlag(err error) error {
 	bad, ok := errors.AsType[*pflag.InvalidValueError](err)
 	if !ok {
-		return usagef("%v", err)
+		return exit.Usagef("%v", err)
 	}
 	why := errors.Unwrap(bad).Error()
 	if num, ok := errors.AsType[*strconv.NumError](err); ok {
@@ -66,5 +67,5 @@ func badFlag(err error) error {
 		}
 		why = fmt.Sprintf("%q is not %s", bad.GetValue(), what)
 	}
-	return usagef("--%s: %s", bad.GetFlag().Name, why)
+	return exit.Usagef("--%s: %s", bad.GetFlag().Name, why)
 }

@@ -10,6 +10,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/redisnode"
 )
 
@@ -37,8 +38,8 @@ func briefText(err error) string {
 	switch e := err.(type) {
 	case brief:
 		return e.text
-	case coded:
-		return briefText(e.err)
+	case exit.Error:
+		return briefText(e.Err)
 	case *redlock.QuorumError:
 		return briefQuorum(e)
 	}
@@ -73,7 +74,7 @@ func namesURL(err error) bool {
 
 // briefQuorum says an error without its votes.
 func briefQuorum(e *redlock.QuorumError) string {
-	if held(e) {
+	if exit.IsHeld(e) {
 		if kept, ok := errors.AsType[*redlock.KeptError](e); ok {
 			return printable(e.Name) + " is " + keptText(kept.Owner, kept.Until)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
 func TestBriefTextSaysEachThingOnce(t *testing.T) {
@@ -31,7 +32,7 @@ func TestBriefTextSaysEachThingOnce(t *testing.T) {
 		{errors.New("redlock: x"), "x"},
 		{errors.Join(errors.New("redlock: x"), errors.New("redlock: y")), "x; y"},
 		{ask("n", redlock.ErrHeld, holder("a", "me"), holder("b", "me"), vote("c", backend.OutcomeOpen, nil)), `n is held by "me", expires in 1.2 s unless renewed`},
-		{coded{3, ask("n", redlock.ErrHeld, holder("a", ""))}, "n is held by others, expires in 1.2 s unless renewed"},
+		{exit.Error{Code: 3, Err: ask("n", redlock.ErrHeld, holder("a", ""))}, "n is held by others, expires in 1.2 s unless renewed"},
 		{ask("a b\n", redlock.ErrHeld), `"a b\n" is held by others`},
 		{ask("s3://b/x", redlock.ErrHeld, holder("a", "me@vm")), `s3://b/x is held by "me@vm", expires in 1.2 s unless renewed`},
 		{ask("n", redlock.ErrHeld, ended), `n is held by "me", expires in 1.2 s: lease broken by an operator`},
@@ -48,7 +49,7 @@ func TestBriefTextSaysEachThingOnce(t *testing.T) {
 			"acquire n: all 2 nodes: configuration differs from the node's: max TTL"},
 		{ask("n", fmt.Errorf("%w: %w", redlock.ErrLost, broken), vote("a", backend.OutcomeRefused, broken), vote("b", backend.OutcomeRefused, broken), vote("c", backend.OutcomeGranted, nil)),
 			"acquire n: lease lost: a, b: broken pipe"},
-		{usagef("%q is bad", "redis://u:a@b@h"), `wrong usage: "redis://***@h" is bad`},
+		{exit.Usagef("%q is bad", "redis://u:a@b@h"), `wrong usage: "redis://***@h" is bad`},
 	} {
 		if got := mask(c.err, briefText(c.err)); got != c.want {
 			t.Errorf("%v\nis said as %q\nwant       %q", c.err, got, c.want)

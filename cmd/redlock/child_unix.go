@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"golang.org/x/sys/unix"
 )
 
@@ -36,7 +37,7 @@ func findCommand(name string) (string, error) {
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
 		return "", notFoundError(name)
 	}
-	return "", fmt.Errorf("%w: %w", errCannotRun, err)
+	return "", fmt.Errorf("%w: %w", exit.ErrCannotRun, err)
 }
 
 // isScript reports whether the first line of a file is text. A shell must not be given a
@@ -54,9 +55,9 @@ func isScript(path string) bool {
 // notFoundError is the errNotFound of a name.
 type notFoundError string
 
-func (e notFoundError) Error() string { return errNotFound.Error() + ": " + escape(string(e)) }
+func (e notFoundError) Error() string { return exit.ErrNotFound.Error() + ": " + escape(string(e)) }
 
-func (e notFoundError) Unwrap() error { return errNotFound }
+func (e notFoundError) Unwrap() error { return exit.ErrNotFound }
 
 // ofShell matches what a shell would understand: a line of it, and commands that have to be
 // built into it.
@@ -112,7 +113,7 @@ func reap() {
 func startChild(o order, end func() time.Time) (*child, error) {
 	c, err := newGuardian()
 	if err != nil {
-		return nil, fmt.Errorf("%w: its guardian: %w", errCannotRun, err)
+		return nil, fmt.Errorf("%w: its guardian: %w", exit.ErrCannotRun, err)
 	}
 	return c, c.start(o, end)
 }
@@ -165,9 +166,9 @@ var errUnguarded = errors.New("the guardian of the command was killed")
 
 func startError(name string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) { // the command, or the interpreter in its first line
-		return fmt.Errorf("%w: %s: %w", errNotFound, name, err)
+		return fmt.Errorf("%w: %s: %w", exit.ErrNotFound, name, err)
 	}
-	return fmt.Errorf("%w: %s: %w", errCannotRun, name, err)
+	return fmt.Errorf("%w: %s: %w", exit.ErrCannotRun, name, err)
 }
 
 // listen passes on what the guardian reports. If the guardian is killed, the rest of
@@ -226,9 +227,9 @@ func (c *child) tell(word int64) {
 func exitError(ws unix.WaitStatus) error {
 	switch {
 	case ws.Signaled():
-		return coded{code: exitSignal + int(ws.Signal())}
+		return exit.Error{Code: exit.CodeSignalBase + int(ws.Signal())}
 	case ws.ExitStatus() != 0:
-		return coded{code: ws.ExitStatus()}
+		return exit.Error{Code: ws.ExitStatus()}
 	}
 	return nil
 }

@@ -1,6 +1,9 @@
 package main
 
-import "github.com/spf13/cobra"
+import (
+	"example.com/redlock/cmd/redlock/internal/exit"
+	"github.com/spf13/cobra"
+)
 
 func (a *app) completionCommand() *cobra.Command {
 	return &cobra.Command{
@@ -21,7 +24,7 @@ func (a *app) completionCommand() *cobra.Command {
 			case "powershell":
 				return root.GenPowerShellCompletionWithDesc(a.out)
 			}
-			return usagef("no completion for the shell %q", args[0])
+			return exit.Usagef("no completion for the shell %q", args[0])
 		},
 	}
 }

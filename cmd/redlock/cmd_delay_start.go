@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"github.com/spf13/cobra"
 )
 
@@ -38,7 +39,7 @@ SERVER, and 126 if it cannot be run. Both are found out before the wait.`,
   ExecStart=redlock delay-start --max-ttl 30s -- /usr/bin/redis-server /etc/redis.conf`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) < 1 {
-				return usagef("expected SERVER")
+				return exit.Usagef("expected SERVER")
 			}
 			return nil
 		},
@@ -76,9 +77,9 @@ func (c config) startDelay() (delay, error) {
 	floor := cmp.Or(time.Duration(c.DriftFloor), 2*time.Millisecond)
 	switch {
 	case maxTTL < shortest || maxTTL > longest:
-		return delay{}, configf("max TTL %v is not between %v and %v", maxTTL, shortest, longest)
+		return delay{}, exit.Configf("max TTL %v is not between %v and %v", maxTTL, shortest, longest)
 	case !(rate >= 0 && rate < 0.5): // also refuses NaN
-		return delay{}, configf("drift rate %v is not between 0 and 0.5", rate)
+		return delay{}, exit.Configf("drift rate %v is not between 0 and 0.5", rate)
 	}
 	return delay{maxTTL, maxTTL + time.Duration(float64(maxTTL)*rate) + floor}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"github.com/spf13/cobra"
 )
 
@@ -58,7 +59,7 @@ func prognosis(findings []redlock.Finding, err error) error {
 		mend = mend || f.Severity == redlock.SeverityWarning || f.Severity == redlock.SeverityFailure
 	}
 	if err == nil && mend {
-		return coded{code: exitMend}
+		return exit.Error{Code: exitMend}
 	}
 	return err
 }

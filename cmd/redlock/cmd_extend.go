@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"github.com/spf13/cobra"
 )
 
@@ -24,7 +25,7 @@ input, where other users cannot see it.`,
 		Args: exactArgs("HANDLE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("ttl") && ttl == 0 {
-				return usagef("--ttl must be above zero")
+				return exit.Usagef("--ttl must be above zero")
 			}
 			handle, err := a.readHandle(args[0])
 			if err != nil {

@@ -1,6 +1,9 @@
 package main
 
-import "github.com/spf13/cobra"
+import (
+	"example.com/redlock/cmd/redlock/internal/exit"
+	"github.com/spf13/cobra"
+)
 
 // helpCommand is cobra's, but for a command that there is not: cobra would print the help
 // of root, and leave with 0.
@@ -19,7 +22,7 @@ func helpCommand() *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
-				return usagef("expected at most one COMMAND, got %d arguments", len(args))
+				return exit.Usagef("expected at most one COMMAND, got %d arguments", len(args))
 			}
 			about, _, err := cmd.Root().Find(args)
 			if err != nil || about == cmd.Root() && len(args) > 0 {

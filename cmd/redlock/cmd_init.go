@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/postgres"
 	"github.com/spf13/cobra"
 )
@@ -78,7 +79,7 @@ func (a *app) initCommand() *cobra.Command {
 			}
 			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config) error {
 				if s := c.store(); s != nil && f.forRedis() {
-					return usagef("--force, --durable and --reconfigure are for Redis, not for %s", s.name)
+					return exit.Usagef("--force, --durable and --reconfigure are for Redis, not for %s", s.name)
 				}
 				o, err := c.options(slog.New(a.reports))
 				if err != nil {
@@ -126,12 +127,12 @@ func (a *app) printSQL(cmd *cobra.Command) error {
 		return err
 	}
 	if len(c.Nodes) > 0 && c.store() != postgresStore {
-		return usagef("--print-sql is for PostgreSQL, and the nodes are of another kind")
+		return exit.Usagef("--print-sql is for PostgreSQL, and the nodes are of another kind")
 	}
 	sql, err := postgres.Schema(c.Namespace)
 	switch {
 	case err != nil:
-		return configf("%s", fullText(err))
+		return exit.Configf("%s", fullText(err))
 	case a.json:
 		return a.emit(sqlLine{sql})
 	}
@@ -143,16 +144,16 @@ func (a *app) printSQL(cmd *cobra.Command) error {
 func (f *initFlags) check(hasOld bool) (old nodeList, err error) {
 	switch {
 	case f.printSQL && f.forRedis():
-		return nil, usagef("--print-sql is for PostgreSQL, and --force, --durable and --reconfigure are for Redis")
+		return nil, exit.Usagef("--print-sql is for PostgreSQL, and --force, --durable and --reconfigure are for Redis")
 	case f.reconfigure && f.Force:
-		return nil, usagef("--force with --reconfigure: locks of the old configuration would be forgotten")
+		return nil, exit.Usagef("--force with --reconfigure: locks of the old configuration would be forgotten")
 	case f.reconfigure && (f.Durable || f.Forgetful):
-		return nil, usagef("--durable with --reconfigure: one after the other")
+		return nil, exit.Usagef("--durable with --reconfigure: one after the other")
 	case hasOld && !f.reconfigure:
-		return nil, usagef("--old goes with --reconfigure")
+		return nil, exit.Usagef("--old goes with --reconfigure")
 	case hasOld:
 		if err := old.parse(f.old); err != nil {
-			return nil, usagef("--old: %v", err)
+			return nil, exit.Usagef("--old: %v", err)
 		}
 	}
 	return old, nil

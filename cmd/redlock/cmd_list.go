@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"github.com/spf13/cobra"
 )
 
@@ -33,7 +34,7 @@ the shell replaces it by names of files.`,
 				return err
 			}
 			if len(args) > 1 {
-				return usagef("expected at most one PATTERN, got %d arguments: quote it", len(args))
+				return exit.Usagef("expected at most one PATTERN, got %d arguments: quote it", len(args))
 			}
 			return nil
 		},

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -53,7 +54,7 @@ Your shell takes && || ; and | for itself. Commands after them run without the l
   redlock run NAME -c 'a && b'            # both run under it, in $SHELL or /bin/sh
 
 Exit code: the command's, or
-` + exitHelp(),
+` + exit.Help(),
 		Example: `  redlock run nightly -- pg_dump -f /backup/db.sql db
   redlock run -w 30 deploy ./deploy.sh
   redlock run -n --if-held skip --min-hold 1m report -- ./report   # from cron, on every host`,
@@ -87,7 +88,7 @@ func (f *runFlags) bind(flags *pflag.FlagSet) {
 // checkRunArgs checks NAME and COMMAND. dashed tells that a -- came before both.
 func checkRunArgs(args []string, dashed bool) error {
 	if len(args) < 1 || len(runArgs(args)) < 1 {
-		return usagef("expected NAME and COMMAND ('redlock acquire' takes a lock without a command)")
+		return exit.Usagef("expected NAME and COMMAND ('redlock acquire' takes a lock without a command)")
 	}
 	if err := refuseURLs(args[:1]); err != nil {
 		return err
@@ -95,15 +96,15 @@ func checkRunArgs(args []string, dashed bool) error {
 	switch {
 	case hasShellLine(args) && !dashed:
 		if len(args) != 3 {
-			return usagef("%s takes exactly one argument: put the line in quotes", args[1])
+			return exit.Usagef("%s takes exactly one argument: put the line in quotes", args[1])
 		}
 	case hasShellLine(args):
-		return usagef("no NAME before the command: %q was taken for it (for NAME %s LINE, leave out the --)", args[0], args[1])
+		return exit.Usagef("no NAME before the command: %q was taken for it (for NAME %s LINE, leave out the --)", args[0], args[1])
 	case args[1] == "--" || !strings.HasPrefix(args[1], "-"):
 	case dashed:
-		return usagef("no NAME before the command: %q was taken for it", args[0])
+		return exit.Usagef("no NAME before the command: %q was taken for it", args[0])
 	default: // a flag of ours, more likely than the name of a command
-		return usagef("flags go before NAME, and a -- before a command such as %q", args[1])
+		return exit.Usagef("flags go before NAME, and a -- before a command such as %q", args[1])
 	}
 	return nil
 }
@@ -133,7 +134,7 @@ func (a *app) run(cmd *cobra.Command, f *runFlags, name string, command []string
 		return err
 	}
 	err = a.execute(cmd.Context(), p, c, f.demo)
-	if f.ifHeld == "skip" && held(err) {
+	if f.ifHeld == "skip" && exit.IsHeld(err) {
 		a.log.Info("skipped", "name", name)
 		return nil
 	}
@@ -153,18 +154,18 @@ func (f *runFlags) plan(set func(string) bool, c config, name string, command []
 	}
 	switch {
 	case o.TTL < minRunTTL:
-		return plan{}, usagef("--ttl %v is too short to renew it in time: at least %v", o.TTL, minRunTTL)
+		return plan{}, exit.Usagef("--ttl %v is too short to renew it in time: at least %v", o.TTL, minRunTTL)
 	case p.grace > o.TTL/3:
 		// A later renewal would come too late to spare the command.
-		return plan{}, usagef("--grace %v is more than a third of the TTL of %v", p.grace, o.TTL)
+		return plan{}, exit.Usagef("--grace %v is more than a third of the TTL of %v", p.grace, o.TTL)
 	case set("max-hold") && f.maxHold == 0:
-		return plan{}, usagef("--max-hold must be above zero")
+		return plan{}, exit.Usagef("--max-hold must be above zero")
 	case set("max-hold") && f.minHold > f.maxHold:
-		return plan{}, usagef("--min-hold %v is more than --max-hold %v", p.minHold, p.maxHold)
+		return plan{}, exit.Usagef("--min-hold %v is more than --max-hold %v", p.minHold, p.maxHold)
 	case f.ifHeld != "fail" && f.ifHeld != "skip":
-		return plan{}, usagef("--if-held is %q, not fail or skip", f.ifHeld)
+		return plan{}, exit.Usagef("--if-held is %q, not fail or skip", f.ifHeld)
 	case f.ifHeld == "skip" && set("conflict-exit-code"):
-		return plan{}, usagef("-E and --if-held skip contradict each other")
+		return plan{}, exit.Usagef("-E and --if-held skip contradict each other")
 	}
 	return p, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"github.com/spf13/cobra"
 )
 
@@ -33,9 +34,9 @@ take a lock.`,
 			}
 			switch {
 			case len(args) > 1:
-				return usagef("expected at most one NAME, got %d arguments", len(args))
+				return exit.Usagef("expected at most one NAME, got %d arguments", len(args))
 			case len(args) == 0 && free:
-				return usagef("--free needs a NAME")
+				return exit.Usagef("--free needs a NAME")
 			}
 			return nil
 		},

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/signals"
 	"example.com/redlock/testkit/embedded"
 	"example.com/redlock/testkit/redisserver"
 	"github.com/spf13/cobra"
@@ -48,9 +50,9 @@ If a node ends earlier, up reports it at once, and the others go on. The exit co
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case nodes < 1:
-				return usagef("--nodes must be above zero")
+				return exit.Usagef("--nodes must be above zero")
 			case port < 1 || port > maxPort-nodes+1:
-				return usagef("--port %d: the ports of %d nodes must lie between 1 and %d", port, nodes, maxPort)
+				return exit.Usagef("--port %d: the ports of %d nodes must lie between 1 and %d", port, nodes, maxPort)
 			}
 			return a.up(cmd, engine, nodes, port)
 		},
@@ -71,7 +73,7 @@ func (a *app) up(cmd *cobra.Command, engine string, n, port int) error {
 	if err != nil {
 		return err
 	}
-	ctx, stop := interruptible(cmd.Context())
+	ctx, stop := signals.Context(cmd.Context())
 	defer stop()
 	if engine == "auto" {
 		engine = "redis"
@@ -82,13 +84,13 @@ func (a *app) up(cmd *cobra.Command, engine string, n, port int) error {
 	nodes, err := startNodes(ctx, engine, n, port)
 	defer nodes.stop()
 	if err != nil {
-		return interrupted(ctx, suggestPort(err, port+len(nodes.urls)))
+		return signals.Cause(ctx, suggestPort(err, port+len(nodes.urls)))
 	}
 	watching, unwatch := context.WithCancel(ctx)
 	defer unwatch() // before they are stopped
 	allEnded := a.watch(watching, nodes.servers)
 	if err := a.declare(ctx, c.local(nodes.urls)); err != nil {
-		return interrupted(ctx, err)
+		return signals.Cause(ctx, err)
 	}
 	if a.json {
 		err = a.emit(upLine{nodes.urls, engine})
@@ -152,7 +154,7 @@ const maxPort = 65535
 // suggestPort says what to do about err, with which a node did not start, if it
 // is because its port is taken.
 func suggestPort(err error, port int) error {
-	if errors.Is(err, errUsage) {
+	if errors.Is(err, exit.ErrUsage) {
 		return err
 	}
 	l, taken := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
@@ -208,7 +210,7 @@ func startNodes(ctx context.Context, engine string, n, port int) (*localNodes, e
 			}
 			nodes.add(s.URL(), s.Close)
 		default:
-			return nodes, usagef("--engine is %q, not auto, redis or embedded", engine)
+			return nodes, exit.Usagef("--engine is %q, not auto, redis or embedded", engine)
 		}
 	}
 	return nodes, nil

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/testkit/await"
 )
 
@@ -93,7 +94,7 @@ func TestAcquireWithoutAReader(t *testing.T) {
 	await.True(t, patience, "the pipe has no reader", func() bool { _, err := w.WriteString("."); return err != nil })
 	cmd := command(t, nil, "acquire", name)
 	cmd.Stdout = w
-	if err := cmd.Run(); cmd.ProcessState.ExitCode() != exitInternal {
+	if err := cmd.Run(); cmd.ProcessState.ExitCode() != exit.CodeInternal {
 		t.Error(err)
 	}
 	run(t, "run", "-n", name, "true").want(t, 0, "")
@@ -378,7 +379,7 @@ func TestUpSaysThatANodeEnded(t *testing.T) {
 			} else {
 				p.signal(syscall.SIGTERM)
 			}
-			p.wantExit(exitInternal)
+			p.wantExit(exit.CodeInternal)
 			want := map[bool]string{false: "1 of 3 nodes ended by themselves: ", true: "3 of 3 nodes ended by themselves: "}[last]
 			if said := p.stderr.String(); !strings.Contains(lastLine(said), want) || strings.Count(said, "node ended") != map[bool]int{false: 1, true: 3}[last] {
 				t.Errorf("want %s: %s", want, said)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/redisnode"
 	"github.com/spf13/pflag"
 )
@@ -160,13 +161,13 @@ func (a *app) configure(set func(flag string) bool) (config, error) {
 	if set("nodes") {
 		if f.nodes == "" {
 			// An unset variable, most likely. The file may mean other nodes.
-			return config{}, configf("--nodes is empty")
+			return config{}, exit.Configf("--nodes is empty")
 		}
 		if err := refuseStrayKeywords(f.nodes, a.args); err != nil {
 			return config{}, err
 		}
 		if err := c.Nodes.parse(f.nodes); err != nil {
-			return config{}, configf("--nodes: %v", err)
+			return config{}, exit.Configf("--nodes: %v", err)
 		}
 	}
 	override(set("namespace"), &c.Namespace, f.Namespace)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/testkit/certs"
 )
 
@@ -132,7 +133,7 @@ func TestBadVariables(t *testing.T) {
 	} {
 		env := []string{variable(key) + "=redis://u:hunter2@a,,"}
 		_, _, err := configured(t, nil, env)
-		if exitCode(err) != 78 || !strings.Contains(err.Error(), variable(key)+" ") || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+		if exit.Code(err) != 78 || !strings.Contains(err.Error(), variable(key)+" ") || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v", key, err)
 		}
 		if key == "drift-rate" {
@@ -256,7 +257,7 @@ func TestConfigOfOthersIsIgnored(t *testing.T) {
 			t.Errorf("%s: %v, %v, said %q", name, c.Nodes, err, said)
 		}
 		// One that was asked for is not passed over.
-		if _, _, err := configured(t, nil, nil, "--config", path); exitCode(err) != 78 {
+		if _, _, err := configured(t, nil, nil, "--config", path); exit.Code(err) != 78 {
 			t.Errorf("%s by flag: %v", name, err)
 		}
 		// The same by the binary, in its directory.
@@ -366,10 +367,10 @@ func TestConfigThatIsNoFile(t *testing.T) {
 		t.Errorf("%v, %v, said %q", c.Nodes, err, said)
 	}
 	two := writeConfig(t, "nodes: a:1\n---\nnodes: b:2\n")
-	if _, _, err := configured(t, []string{two}, nil); exitCode(err) != 78 {
+	if _, _, err := configured(t, []string{two}, nil); exit.Code(err) != 78 {
 		t.Errorf("two documents: %v", err)
 	}
-	if _, _, err := configured(t, []string{good}, nil, "--nodes", ""); exitCode(err) != 78 {
+	if _, _, err := configured(t, []string{good}, nil, "--nodes", ""); exit.Code(err) != 78 {
 		t.Errorf("--nodes of an unset variable: %v", err)
 	}
 }

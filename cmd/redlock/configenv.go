@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
 // variable is the environment variable of a key of the configuration file.
@@ -42,7 +44,7 @@ func (c *config) readEnv(env []string, given func(flag string) bool) error {
 			return nil
 		}
 		if problem := setValue(value, text); problem != "" {
-			return configf("%s %s", variable(key), problem)
+			return exit.Configf("%s %s", variable(key), problem)
 		}
 		return nil
 	})

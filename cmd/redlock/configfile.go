@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
 // readConfig reads the file that was asked for, or else the first that is
@@ -16,10 +18,10 @@ func (a *app) readConfig() (config, error) {
 		text, distrust, err := readFile(a.flags.file)
 		switch {
 		case err != nil:
-			return config{}, configf("%v", err)
+			return config{}, exit.Configf("%v", err)
 		case distrust != "":
 			// To ignore a file that was asked for would be to lock elsewhere.
-			return config{}, configf("%s is not used: it is %s", a.flags.file, distrust)
+			return config{}, exit.Configf("%s is not used: it is %s", a.flags.file, distrust)
 		}
 		return parseConfig(a.flags.file, text)
 	}
@@ -40,10 +42,10 @@ func (a *app) readConfig() (config, error) {
 			continue
 		case errors.Is(err, fs.ErrPermission):
 			// It may name other nodes, or a namespace: to ignore it may be to lock elsewhere.
-			return config{}, configf("you may not read %s, which may say where to lock: "+
+			return config{}, exit.Configf("you may not read %s, which may say where to lock: "+
 				"get the right to read it, or give a file of your own with --config", path)
 		case err != nil:
-			return config{}, configf("%v", err)
+			return config{}, exit.Configf("%v", err)
 		case distrust != "":
 			a.log.Warn("configuration file ignored", "file", path, "because", "it is "+distrust)
 			continue

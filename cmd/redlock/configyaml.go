@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"go.yaml.in/yaml/v3"
 )
 
@@ -19,7 +20,7 @@ func parseConfig(path string, text []byte) (config, error) {
 	var c config
 	err := c.readYAML(text)
 	if err != nil {
-		return config{}, configf("%s: %s", path, explainYAML(string(text), err))
+		return config{}, exit.Configf("%s: %s", path, explainYAML(string(text), err))
 	}
 	for _, file := range []*string{&c.TLSCA, &c.TLSCert, &c.TLSKey} {
 		if *file != "" && !filepath.IsAbs(*file) {

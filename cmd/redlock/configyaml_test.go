@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
 func TestSpellingsOfSettings(t *testing.T) {
@@ -54,7 +56,7 @@ func TestMistakesInTheFileAreNamed(t *testing.T) {
 		"hunter2\n":                   "key: value",
 	} {
 		_, err := parseConfig("f", []byte(text))
-		if exitCode(err) != 78 || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "hunter2") {
+		if exit.Code(err) != 78 || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: %v, want %q", text, err, says)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"os/signal"
 	"time"
 
+	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/signals"
 	"golang.org/x/sys/unix"
 )
 
@@ -18,21 +20,21 @@ func (a *app) delayStart(d delay, argv []string) error {
 	if err != nil {
 		return err // before the wait
 	}
-	signals := make(chan os.Signal, 1)
-	notify(signals, endSignals...)
+	caught := make(chan os.Signal, 1)
+	signals.Notify(caught, signals.Ending...)
 	a.log.Warn("delaying", "server", path, "max_ttl", d.maxTTL, "wait", d.wait,
 		"because", "a lock that it granted before it went down may last so long")
 	timer := time.NewTimer(d.wait) // monotonic, whatever happens to the wall clock
 	defer timer.Stop()
 	select {
-	case sig := <-signals:
-		return signalled(sig.(unix.Signal))
+	case sig := <-caught:
+		return exit.Signaled(sig.(unix.Signal))
 	case <-timer.C:
 	}
-	signal.Stop(signals) // from here on a signal ends us as it ends others
+	signal.Stop(caught) // from here on a signal ends us as it ends others
 	select {
-	case sig := <-signals: // one that came just before, and would be lost
-		return signalled(sig.(unix.Signal))
+	case sig := <-caught: // one that came just before, and would be lost
+		return exit.Signaled(sig.(unix.Signal))
 	default:
 	}
 	a.log.Info("starting", "server", path)

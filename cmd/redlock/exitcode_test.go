@@ -3,61 +3,14 @@
 package main
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 
-	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
 )
-
-func TestExitCodeOfEveryReason(t *testing.T) {
-	t.Parallel()
-	quorum := func(reasons ...error) error { return &redlock.QuorumError{Reasons: reasons} }
-	for _, c := range []struct {
-		err  error
-		want int
-	}{
-		{nil, 0},
-		{errors.New("anything else"), 125},
-		{usagef("x"), 64},
-		{configf("x"), 78},
-		{fmt.Errorf("x: %w", redlock.ErrUnsupported), 64},
-		{redlock.ErrBadOption, 64},
-		{redlock.ErrHeld, 75},
-		{redlock.ErrNoQuorum, 69},
-		{redlock.ErrQuarantined, 69},
-		{redlock.ErrOverloaded, 69},
-		{redlock.ErrLost, 79},
-		{redlock.ErrMaxHold, 124},
-		{redlock.ErrMismatch, 78},
-		{redlock.ErrUnfit, 78},
-		{redlock.ErrForeignKey, 78},
-		{redlock.ErrNotPermitted, 77},
-		{redlock.ErrClosed, 125},
-		{errNotFound, 127},
-		{errCannotRun, 126},
-		{signalled(syscall.SIGTERM), 143},
-		{coded{code: 3}, 3},
-		{coded{code: 4, err: redlock.ErrHeld}, 4},
-		{context.DeadlineExceeded, 69},
-		// Several reasons at once: what a person must put right comes first.
-		{quorum(redlock.ErrUnfit, redlock.ErrNotPermitted), 77},
-		{quorum(redlock.ErrNoQuorum, redlock.ErrUnfit), 78},
-		{quorum(redlock.ErrNoQuorum, redlock.ErrMismatch), 78},
-		{quorum(redlock.ErrNoQuorum, redlock.ErrHeld), 75},
-		{quorum(redlock.ErrNoQuorum, context.DeadlineExceeded), 69},
-		{quorum(redlock.ErrLost, redlock.ErrNoQuorum), 79},
-	} {
-		if got := exitCode(c.err); got != c.want {
-			t.Errorf("%v: %d, want %d", c.err, got, c.want)
-		}
-	}
-}
 
 func TestHelpListsEveryExitCode(t *testing.T) {
 	t.Parallel()
@@ -65,10 +18,8 @@ func TestHelpListsEveryExitCode(t *testing.T) {
 	if help.code != 0 {
 		t.Fatal(help)
 	}
-	for _, row := range exitCodes {
-		if !strings.Contains(help.stdout, fmt.Sprintf("  %-5d %s\n", row.code, row.means)) {
-			t.Errorf("%d is not in the help", row.code)
-		}
+	if !strings.Contains(help.stdout, exit.Help()) {
+		t.Errorf("the table of exit codes is not in the help:\n%s", help.stdout)
 	}
 }
 

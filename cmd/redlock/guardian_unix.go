@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/signals"
 	"golang.org/x/sys/unix"
 )
 
@@ -73,12 +75,12 @@ func runGuardian(args []string) {
 	}
 	fd, err := strconv.Atoi(args[1])
 	if err != nil {
-		os.Exit(exitInternal)
+		os.Exit(exit.CodeInternal)
 	}
 	unix.CloseOnExec(fd)
 	// It must outlast what ends redlock and the command. A signal that is caught, not
 	// ignored, has its usual effect on the command.
-	notify(make(chan os.Signal, 1), append([]os.Signal{unix.SIGTSTP}, endSignals...)...)
+	signals.Notify(make(chan os.Signal, 1), append([]os.Signal{unix.SIGTSTP}, signals.Ending...)...)
 	nameProcess(guardianName)
 	g := &guardian{link: os.NewFile(uintptr(fd), "redlock")}
 	g.report(report{What: guardianReady})

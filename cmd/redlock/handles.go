@@ -11,6 +11,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/signals"
 	"github.com/spf13/cobra"
 )
 
@@ -53,13 +55,13 @@ func (a *app) readHandle(arg string) (string, error) {
 		}
 	}
 	if handle == "" {
-		return "", usagef("the HANDLE is empty")
+		return "", exit.Usagef("the HANDLE is empty")
 	}
 	if len(handle) > maxHandleBytes {
-		return "", usagef("%v", tooLarge("the HANDLE", maxHandleBytes))
+		return "", exit.Usagef("%v", tooLarge("the HANDLE", maxHandleBytes))
 	}
 	if _, err := backend.HandleName(handle); err != nil {
-		return "", usagef("not a HANDLE, as acquire and extend print it; by NAME only break takes a lock away")
+		return "", exit.Usagef("not a HANDLE, as acquire and extend print it; by NAME only break takes a lock away")
 	}
 	return handle, nil
 }
@@ -71,7 +73,7 @@ func (a *app) handleFromInput() (string, error) {
 	case err != nil && !errors.Is(err, io.EOF):
 		return "", fmt.Errorf("read the handle: %w", err)
 	case handle == "":
-		return "", usagef("no handle on standard input")
+		return "", exit.Usagef("no handle on standard input")
 	}
 	return handle, nil
 }
@@ -88,7 +90,7 @@ func (a *app) handOut(lk *redlock.Locker, lease *redlock.Lease, o *redlock.Acqui
 		return err
 	}
 	line.Handle = handle
-	surviveBrokenPipes()
+	signals.SurviveBrokenPipes()
 	if a.json {
 		err = a.emit(line)
 	} else {

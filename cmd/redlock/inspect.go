@@ -7,6 +7,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
 // inspected is what the nodes say of a name.
@@ -60,7 +61,7 @@ func (st inspected) unknown(quorum int) bool {
 func (st inspected) notFree(quorum int) error {
 	switch {
 	case st.Held:
-		return coded{code: exitHeld}
+		return exit.Error{Code: exit.CodeHeld}
 	case st.unknown(quorum):
 		return fmt.Errorf("%w: %d of %d nodes cannot tell whether %s is free", redlock.ErrNoQuorum, st.mute, len(st.Votes), printable(st.Name))
 	}

@@ -3,6 +3,8 @@ package main
 import (
 	"regexp"
 	"strings"
+
+	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
 // PostgreSQL may be named by keywords in place of a URL: host=db user=app dbname=shop.
@@ -36,7 +38,7 @@ func withoutKeywordPasswords(nodes string) string {
 // the name of a lock in another database, and be printed and stored even if it is the password.
 func refuseStrayKeywords(nodes string, args []string) error {
 	if areKeywords(nodes) && len(args) > 0 && strayKeyword.MatchString(args[0]) {
-		return usagef("put quotes around all keywords of --nodes")
+		return exit.Usagef("put quotes around all keywords of --nodes")
 	}
 	return nil
 }

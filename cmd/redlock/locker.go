@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/signals"
 	"github.com/spf13/cobra"
 )
 
@@ -17,7 +19,7 @@ func (a *app) withLocker(cmd *cobra.Command, fn func(context.Context, *redlock.L
 	if err != nil {
 		return err
 	}
-	ctx, stop := interruptible(cmd.Context())
+	ctx, stop := signals.Context(cmd.Context())
 	defer stop()
 	lk, err := a.open(ctx, c)
 	if err != nil {
@@ -25,7 +27,7 @@ func (a *app) withLocker(cmd *cobra.Command, fn func(context.Context, *redlock.L
 	}
 	defer a.close(lk)
 	if err := fn(ctx, lk, c); err != nil {
-		return interrupted(ctx, err)
+		return signals.Cause(ctx, err)
 	}
 	a.reports.pass()
 	return nil
@@ -35,7 +37,7 @@ func (a *app) withLocker(cmd *cobra.Command, fn func(context.Context, *redlock.L
 // configuration.
 func (a *app) open(ctx context.Context, c config) (*redlock.Locker, error) {
 	if len(c.Nodes) == 0 {
-		return nil, configf("no nodes: give their URLs with --nodes, in REDLOCK_NODES or in redlock.yaml " +
+		return nil, exit.Configf("no nodes: give their URLs with --nodes, in REDLOCK_NODES or in redlock.yaml " +
 			"('redlock up' starts some to try it with, and 'redlock run --demo' needs none)")
 	}
 	a.used = c
@@ -45,7 +47,7 @@ func (a *app) open(ctx context.Context, c config) (*redlock.Locker, error) {
 	}
 	lk, err := openURLs(ctx, c.Nodes, o)
 	if errors.Is(err, redlock.ErrBadOption) {
-		return nil, configf("%s", strings.TrimPrefix(err.Error(), "redlock: "))
+		return nil, exit.Configf("%s", strings.TrimPrefix(err.Error(), "redlock: "))
 	}
 	return lk, err
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )
@@ -40,7 +41,7 @@ func awaitNoLease(t *testing.T, urls []string, name string) {
 
 func wantKept(t *testing.T, r result) {
 	t.Helper()
-	if r.code != exitHeld || !strings.Contains(r.stderr, "its command has ended") {
+	if r.code != exit.CodeHeld || !strings.Contains(r.stderr, "its command has ended") {
 		t.Fatalf("not refused as kept: %+v", r)
 	}
 }
@@ -155,7 +156,7 @@ func TestAKeptNameIsExplained(t *testing.T) {
 	status := run(t, "status", "-v", "--free", name)
 	says(status.stdout, `^\S+: `+text)
 	says(status.stdout, ` has it, `+text)
-	status.want(t, exitHeld, status.stdout)
+	status.want(t, exit.CodeHeld, status.stdout)
 	says(run(t, "list", name).stdout, ` me .* its command has ended, kept until TIME\n`)
 	for _, command := range []string{"status", "list"} {
 		says(run(t, command, "--json", name).stdout, `"held":true,.*"kept":true,`+field+`,"owner":"me".*"held":true,"kept":true`)
@@ -247,14 +248,14 @@ func TestNoMinHoldForACommandThatNeverStarted(t *testing.T) {
 // Where the nodes cannot keep all of a hold, the process renews its lease.
 func TestMinHoldOfTheProcess(t *testing.T) {
 	t.Parallel()
-	for flag, afterTERM := range map[string]int{"--plain-keys": 0, "--shared": 0, "--min-hold=200h": exitHeld} {
+	for flag, afterTERM := range map[string]int{"--plain-keys": 0, "--shared": 0, "--min-hold=200h": exit.CodeHeld} {
 		t.Run(flag, func(t *testing.T) {
 			t.Parallel()
 			env := []string{"REDLOCK_NODES=" + ownServers(t, 1)[0], fmt.Sprint("REDLOCK_PLAIN_KEYS=", flag == "--plain-keys")}
 			runEnv(t, env, "init").mustSucceed(t)
 			p := startEnv(t, env, minHold("1h", flag, "n")...)
 			p.awaitEvent("ended")
-			if r := runEnv(t, env, "run", "-w", "2.5", "n", "true"); r.code != exitHeld || !strings.Contains(lastLine(r.stderr), "is held by") {
+			if r := runEnv(t, env, "run", "-w", "2.5", "n", "true"); r.code != exit.CodeHeld || !strings.Contains(lastLine(r.stderr), "is held by") {
 				t.Errorf("after more than a TTL: %+v", r)
 			}
 			p.signal(syscall.SIGTERM)
@@ -262,7 +263,7 @@ func TestMinHoldOfTheProcess(t *testing.T) {
 			left := p.awaitEvent("left")
 			free := left.Time.Add(time.Duration(left.RemainingMS) * time.Millisecond)
 			runEnv(t, env, "run", "-w", "4", "n", "true").want(t, afterTERM, "")
-			want := map[int]time.Duration{exitHeld: 7 * 24 * time.Hour}[afterTERM]
+			want := map[int]time.Duration{exit.CodeHeld: 7 * 24 * time.Hour}[afterTERM]
 			if got := time.Until(free); got > want || got < want-time.Minute {
 				t.Errorf("said to be free in %v, want %v", got, want)
 			}

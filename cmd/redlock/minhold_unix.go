@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/signals"
 	"example.com/redlock/fence"
 	"golang.org/x/sys/unix"
 )
@@ -114,7 +115,7 @@ func (h *hold) wait(kept context.Context) holdEnd {
 	for {
 		select {
 		case sig := <-h.signals:
-			if slices.Contains(endSignals, sig) && !h.plan.isReload(sig) {
+			if slices.Contains(signals.Ending, sig) && !h.plan.isReload(sig) {
 				return holdLeft
 			}
 		case <-over:

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/fence"
 )
 
@@ -89,7 +90,7 @@ func (a *app) checkOuter(ctx context.Context, lk *redlock.Locker, name string) e
 			st = &now.Status
 		}
 		if o.holds(*st) {
-			return usagef("%q is held already by a redlock that this one runs under, and would wait for itself (REDLOCK_KEYS says so)", name)
+			return exit.Usagef("%q is held already by a redlock that this one runs under, and would wait for itself (REDLOCK_KEYS says so)", name)
 		}
 	}
 	return nil

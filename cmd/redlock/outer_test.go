@@ -10,6 +10,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/cmd/redlock/internal/signals"
 )
 
 // holdWith starts a redlock that holds name until the test ends, and returns what it tells
@@ -60,7 +61,7 @@ func TestOuterLease(t *testing.T) {
 		}
 	}
 	for _, p := range []*process{holder, reader} {
-		p.signal(endSignals[0])
+		p.signal(signals.Ending[0])
 		p.wait()
 	}
 	for name, fences := range map[string]string{alone: token, together: mark} {

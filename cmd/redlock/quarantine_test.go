@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -127,7 +128,7 @@ func TestRunWaitsForAQuarantine(t *testing.T) {
 
 	holder := startEnv(t, f.env, f.args("run", "n", "sh", "-c", "echo; exec sleep 1000")...)
 	holder.line()
-	f.run("run", "-n", "n", "true").want(t, exitHeld, "")
+	f.run("run", "-n", "n", "true").want(t, exit.CodeHeld, "")
 }
 
 // A command that waits says for which nodes, and why.

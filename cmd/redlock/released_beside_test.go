@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )
@@ -58,7 +59,7 @@ func (s served) servesBoth(t *testing.T, first, second string) {
 func (v versions) excludeAndWake(t *testing.T) {
 	const name = "invoice/42 ü%"
 	holder, token := v.first.hold(t, name)
-	v.second.want(t, exitHeld, "run", "-n", name, "true")
+	v.second.want(t, exit.CodeHeld, "run", "-n", name, "true")
 	v.second.sees(t, []lock{{Name: name, Owner: "ann", Held: true, Token: token}}, "list", "invoice*")
 
 	waiter := v.second.queue(t, v.unhurried(), name)
@@ -74,7 +75,7 @@ func (v versions) excludeAndWake(t *testing.T) {
 
 func (v versions) share(t *testing.T) {
 	v.first.hold(t, "--shared", "report")
-	v.second.want(t, exitHeld, "run", "-n", "report", "true")
+	v.second.want(t, exit.CodeHeld, "run", "-n", "report", "true")
 	v.second.hold(t, "-n", "--shared", "report")
 	if st := decode[statusLine](t, v.second.want(t, 0, "status", "--json", "report")); st.Readers != 2 {
 		t.Errorf("%d readers", st.Readers)
@@ -95,7 +96,7 @@ func (v versions) keepNames(t *testing.T) {
 	token := keeper.awaitEvent("acquired").Token
 	keeper.signal(syscall.SIGTERM)
 	keeper.wantExit(0)
-	v.second.want(t, exitHeld, "run", "-n", "daily", "true")
+	v.second.want(t, exit.CodeHeld, "run", "-n", "daily", "true")
 	if broken := decode[breakLine](t, v.second.want(t, 0, "break", "--json", "daily")); !broken.Kept || broken.Owner != "ann" {
 		t.Errorf("break has met %+v", broken)
 	}

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/testkit/await"
 )
 
@@ -32,7 +33,7 @@ func (s served) upgradesSchema(t *testing.T, old string) {
 	v.first.want(t, 0, "init")
 	says(exitMend, "ok, schema: revision 1", "doctor", "-v")
 	v.first.want(t, exitMend, "doctor")
-	v.second.want(t, exitHeld, "run", "-n", "job", "true")
+	v.second.want(t, exit.CodeHeld, "run", "-n", "job", "true")
 	holder.signal(syscall.SIGTERM)
 	wantGrowth(t, token, uint64(number(t, waiter.line())))
 

@@ -5,6 +5,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
 // opensStored finds all locks that the released command has left, without a step before. Their
@@ -17,7 +19,7 @@ func (s served) opensStored(t *testing.T, folder string) {
 	stored := locksOf(t, readLines(t, folder+"/list.jsonl"))
 	c.sees(t, stored, "list")
 	for _, l := range stored {
-		c.want(t, exitHeld, "run", "-n", l.Name, "true")
+		c.want(t, exit.CodeHeld, "run", "-n", l.Name, "true")
 	}
 
 	last := map[string]uint64{}

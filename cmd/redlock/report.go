@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
 // newLogger returns what everything that is said on stderr goes through: the
@@ -154,7 +155,7 @@ func (a *app) level() slog.Level {
 
 // fail says why the command failed.
 func (a *app) fail(err error) {
-	if c, ok := errors.AsType[coded](err); ok && c.err == nil {
+	if c, ok := errors.AsType[exit.Error](err); ok && c.Err == nil {
 		return
 	}
 	level := slog.LevelError
@@ -163,7 +164,7 @@ func (a *app) fail(err error) {
 	}
 	log := newLogger(a.said, a.json, a.level())
 	if a.json {
-		attrs := []any{"error", a.text(err), "code", exitCode(err)}
+		attrs := []any{"error", a.text(err), "code", exit.Code(err)}
 		if kept, ok := errors.AsType[*redlock.KeptError](err); ok {
 			attrs = append(attrs, "kept_until", timeText(kept.Until))
 		}
@@ -188,7 +189,7 @@ func (a *app) text(err error) string {
 
 // repeatsInput reports whether err may quote an argument or a setting, of any length.
 func repeatsInput(err error) bool {
-	return errors.Is(err, errUsage) || errors.Is(err, errConfig) || errors.Is(err, errNotFound) || errors.Is(err, errCannotRun)
+	return errors.Is(err, exit.ErrUsage) || errors.Is(err, exit.ErrConfig) || errors.Is(err, exit.ErrNotFound) || errors.Is(err, exit.ErrCannotRun)
 }
 
 // elide cuts the middle out of a long message. Its ends say where the fault is, and which.

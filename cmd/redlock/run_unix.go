@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/signals"
 	"golang.org/x/sys/unix"
 )
 
@@ -23,10 +25,10 @@ func (a *app) execute(ctx context.Context, p plan, c config, demo bool) error {
 	if err != nil {
 		return err // before anybody waits for it
 	}
-	signals := make(chan os.Signal, 16)
-	notify(signals, endSignals...)
-	defer signal.Stop(signals)
-	surviveBrokenPipes()
+	caught := make(chan os.Signal, 16)
+	signals.Notify(caught, signals.Ending...)
+	defer signal.Stop(caught)
+	signals.SurviveBrokenPipes()
 
 	lk, done, err := a.runLocker(ctx, c, demo)
 	if err != nil {
@@ -35,7 +37,7 @@ func (a *app) execute(ctx context.Context, p plan, c config, demo bool) error {
 	defer done()
 	p.acquire.MinHold = p.holdInStore(c, lk.Limits())
 	start := time.Now()
-	lease, err := a.take(ctx, lk, p, signals)
+	lease, err := a.take(ctx, lk, p, caught)
 	if err != nil {
 		return err
 	}
@@ -45,7 +47,7 @@ func (a *app) execute(ctx context.Context, p plan, c config, demo bool) error {
 	}
 	a.log.Info("acquired", "name", g.name, "token", uint64(g.token), "owner", g.owner, "ttl", g.ttl, "waited", time.Since(start))
 	a.said.settle(time.Second) // before the command says anything
-	return a.runUnder(lk, lease, p, path, g, signals)
+	return a.runUnder(lk, lease, p, path, g, caught)
 }
 
 // runLocker returns the Locker to use, and what to do when done with it.
@@ -61,7 +63,7 @@ func (a *app) runLocker(ctx context.Context, c config, demo bool) (*redlock.Lock
 }
 
 // take waits for the lock. A signal ends the wait, unless it is a reload.
-func (a *app) take(ctx context.Context, lk *redlock.Locker, p plan, signals chan os.Signal) (*redlock.Lease, error) {
+func (a *app) take(ctx context.Context, lk *redlock.Locker, p plan, caught chan os.Signal) (*redlock.Lease, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type result struct {
@@ -77,7 +79,7 @@ func (a *app) take(ctx context.Context, lk *redlock.Locker, p plan, signals chan
 		select {
 		case r := <-results:
 			return r.lease, r.err
-		case sig := <-signals:
+		case sig := <-caught:
 			if p.isReload(sig) {
 				continue // a standby has nothing to reload, and keeps its place in line
 			}
@@ -85,17 +87,17 @@ func (a *app) take(ctx context.Context, lk *redlock.Locker, p plan, signals chan
 			if r := <-results; r.lease != nil {
 				a.abandon(r.lease)
 			}
-			return nil, signalled(sig.(unix.Signal))
+			return nil, exit.Signaled(sig.(unix.Signal))
 		}
 	}
 }
 
 // runUnder runs the command under the lease, and ends the lease.
-func (a *app) runUnder(lk *redlock.Locker, lease *redlock.Lease, p plan, path string, g grant, signals chan os.Signal) error {
+func (a *app) runUnder(lk *redlock.Locker, lease *redlock.Lease, p plan, path string, g grant, caught chan os.Signal) error {
 	taken := time.Now()
 	tty := openTerminal()
 	defer tty.close()
-	notify(signals, forwarded...) // what comes from now on is for the command
+	signals.Notify(caught, forwarded...) // what comes from now on is for the command
 	what := order{path: path, argv: p.command, env: g.childEnv(a.env), foreground: tty.lendAtStart()}
 	child, err := startChild(what, lease.Deadline)
 	signal.Ignore(unix.SIGTTOU) // we may have to handle the terminal from the background
@@ -109,18 +111,18 @@ func (a *app) runUnder(lk *redlock.Locker, lease *redlock.Lease, p plan, path st
 	}
 
 	s := &supervisor{log: a.log.With("name", p.name), lease: lease, grace: p.grace, waitAll: p.waitAll,
-		child: child, tty: tty, signals: signals, isReload: p.isReload}
+		child: child, tty: tty, signals: caught, isReload: p.isReload}
 	if p.maxHold > 0 {
 		s.maxHold = time.After(time.Until(taken.Add(p.maxHold)))
 	}
-	h := &hold{app: a, locker: lk, lease: lease, plan: p, until: taken.Add(p.minHold), signals: signals}
+	h := &hold{app: a, locker: lk, lease: lease, plan: p, until: taken.Add(p.minHold), signals: caught}
 	ws, err := s.run()
 	if err != nil {
 		h.release()
 		return err
 	}
 	code := exitError(ws)
-	a.log.Info("ended", "name", p.name, "code", exitCode(code))
+	a.log.Info("ended", "name", p.name, "code", exit.Code(code))
 	if err := h.finish(); errors.Is(err, redlock.ErrLost) {
 		return err // others may have held the name while the command ran
 	}
@@ -152,4 +154,9 @@ func (a *app) giveBack(name string, end func(context.Context) error) error {
 		a.log.Warn("release", "name", name, "error", err)
 	}
 	return err
+}
+
+// isReload reports whether sig is meant for the command alone. It ends nothing else then.
+func (p plan) isReload(sig os.Signal) bool {
+	return p.signalMain && (sig == unix.SIGHUP || sig == unix.SIGUSR1 || sig == unix.SIGUSR2)
 }

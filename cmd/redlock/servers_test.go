@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -44,7 +45,7 @@ func TestNewestServers(t *testing.T) {
 			if got := holder.line(); got != "held" {
 				t.Fatal(got)
 			}
-			runEnv(t, env, "run", "-n", name, "--", "true").want(t, exitHeld, "")
+			runEnv(t, env, "run", "-n", name, "--", "true").want(t, exit.CodeHeld, "")
 			next := startEnv(t, env, "run", name, "--", "echo", "next")
 			await.True(t, patience, "the next stands in line", func() bool {
 				return strings.Contains(runEnv(t, env, "status", name).stdout, "in line")

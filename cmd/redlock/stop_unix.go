@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/signals"
 	"golang.org/x/sys/unix"
 )
 
@@ -100,7 +101,7 @@ func (s *supervisor) awaitGone(limit func() time.Time) bool {
 		case r := <-s.child.reports:
 			s.note(r)
 		case sig := <-s.signals:
-			s.asked = s.asked || slices.Contains(endSignals, sig) && !s.isReload(sig)
+			s.asked = s.asked || slices.Contains(signals.Ending, sig) && !s.isReload(sig)
 		case <-time.After(left):
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/etcd"
 	"example.com/redlock/postgres"
 	"example.com/redlock/zookeeper"
@@ -101,15 +102,15 @@ func openURLs(ctx context.Context, urls []string, o *redlock.Options) (*redlock.
 	case len(urls) == 1:
 		return s.open(ctx, urls[0], o)
 	case slices.ContainsFunc(urls, func(url string) bool { return scheme(url) != "" && storeOf(url) != s }):
-		return nil, configf("the nodes mix %s with another kind of store: a lock lives in one", s.name)
+		return nil, exit.Configf("the nodes mix %s with another kind of store: a lock lives in one", s.name)
 	}
-	return nil, configf("%s takes one URL, with all hosts before the path: %s://host1:port,host2:port", s.name, s.schemes[0])
+	return nil, exit.Configf("%s takes one URL, with all hosts before the path: %s://host1:port,host2:port", s.name, s.schemes[0])
 }
 
 // checkHandles refuses a store without handles, before a lease is taken for one.
 func (s *store) checkHandles() error {
 	if s != nil && s.bound {
-		return usagef("on %s a lock cannot outlive its process, so there are no handles: use 'redlock run'", s.name)
+		return exit.Usagef("on %s a lock cannot outlive its process, so there are no handles: use 'redlock run'", s.name)
 	}
 	return nil
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/signals"
 	"golang.org/x/sys/unix"
 )
 
@@ -155,9 +157,9 @@ func (s *supervisor) forward(sig unix.Signal) error {
 		}
 	case s.status != nil && sig == unix.SIGTSTP:
 		s.suspend()
-	case s.status != nil && slices.Contains(endSignals, os.Signal(sig)):
-		return signalled(sig)
-	case slices.Contains(endSignals, os.Signal(sig)):
+	case s.status != nil && slices.Contains(signals.Ending, os.Signal(sig)):
+		return exit.Signaled(sig)
+	case slices.Contains(signals.Ending, os.Signal(sig)):
 		if sig == unix.SIGTERM {
 			s.termed = true
 			s.overdue = time.After(s.grace)

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"sync"
+
+	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
 // tlsConfig returns what the nodes are reached with, or nil if nothing is set. Each
@@ -16,15 +18,15 @@ func (c config) tlsConfig() (*tls.Config, error) {
 	case c.TLSCA == "" && c.TLSCert == "" && c.TLSKey == "":
 		return nil, nil
 	case c.TLSCert != "" && c.TLSKey == "":
-		return nil, configf("tls-cert needs tls-key, which is not set")
+		return nil, exit.Configf("tls-cert needs tls-key, which is not set")
 	case c.TLSCert == "" && c.TLSKey != "":
-		return nil, configf("tls-key needs tls-cert, which is not set")
+		return nil, exit.Configf("tls-key needs tls-cert, which is not set")
 	}
 	t := &tls.Config{MinVersion: tls.VersionTLS12}
 	if c.TLSCert != "" {
 		pair, err := newRenewed(func() (tls.Certificate, error) { return readKeyPair(c.TLSCert, c.TLSKey) })
 		if err != nil {
-			return nil, configf("tls-cert, tls-key: %v", err)
+			return nil, exit.Configf("tls-cert, tls-key: %v", err)
 		}
 		t.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			cert := pair.get()
@@ -34,7 +36,7 @@ func (c config) tlsConfig() (*tls.Config, error) {
 	if c.TLSCA != "" {
 		roots, err := newRenewed(func() (*x509.CertPool, error) { return readRoots(c.TLSCA) })
 		if err != nil {
-			return nil, configf("tls-ca: %v", err)
+			return nil, exit.Configf("tls-ca: %v", err)
 		}
 		// Package tls would verify with the roots of the start. This does the same with those of now.
 		t.InsecureSkipVerify = true

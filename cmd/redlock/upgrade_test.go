@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
 // TestUpgrade takes over the nodes of the released version while a client of that version
@@ -49,7 +51,7 @@ func TestUpgrade(t *testing.T) {
 	next := startEnv(t, env, "run", "job", "--", "sh", "-c", "echo $REDLOCK_FENCE; ! kill -0 "+pid)
 
 	for name, handle := range handles {
-		runEnv(t, env, "run", "-n", name, "true").want(t, exitHeld, "")
+		runEnv(t, env, "run", "-n", name, "true").want(t, exit.CodeHeld, "")
 		runEnv(t, env, "release", handle).mustSucceed(t)
 		runEnv(t, env, "run", "-n", name, "true").mustSucceed(t)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -50,7 +51,7 @@ func TestAJobSaysNothingOfAQuarantineThatHasPassed(t *testing.T) {
 // operates uses the commands for operators on a lock that is held. The doctor is to say diagnosis.
 func (c client) operates(t *testing.T, diagnosis string) {
 	holder, token := c.hold(t, "--ttl", sessionTTL, "job")
-	c.want(t, exitHeld, "run", "-n", "job", "true")
+	c.want(t, exit.CodeHeld, "run", "-n", "job", "true")
 	for _, command := range [][]string{{"status", "job"}, {"list"}} {
 		c.sees(t, []lock{{Name: "job", Owner: "ann", Held: true, Token: token}}, command...)
 	}

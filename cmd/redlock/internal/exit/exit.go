@@ -1,0 +1,130 @@
+// Package exit maps errors to the command's exit codes.
+//
+// Its one file, exit.go, has the table of codes, the errors that are the command's own, and
+// the text of the table for the help.
+package exit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+
+	"example.com/redlock"
+)
+
+// The reasons that are the command's own. Like those of package redlock they
+// are found with errors.Is.
+var (
+	ErrUsage     = errors.New("wrong usage")
+	ErrConfig    = errors.New("configuration")
+	ErrNotFound  = errors.New("command not found")
+	ErrCannotRun = errors.New("command cannot be run")
+)
+
+// The codes that other packages name. The table has the rest.
+const (
+	CodeHeld       = 75
+	CodeInternal   = 125
+	CodeSignalBase = 128 // plus the number of the signal
+)
+
+// exitCodes says with which code each reason leaves. An error may have several
+// reasons, so the order counts: first what a person must put right, because
+// trying again does not help; and what ended a lease before what could not be
+// asked about it.
+var exitCodes = []struct {
+	code    int
+	means   string
+	reasons []error
+}{
+	{64, "wrong usage", []error{ErrUsage, redlock.ErrBadOption, redlock.ErrUnsupported}},
+	{77, "not permitted by a node", []error{redlock.ErrNotPermitted}},
+	{78, "configuration, or nodes that do not fit it", []error{ErrConfig, redlock.ErrMismatch, redlock.ErrUnfit, redlock.ErrForeignKey}},
+	{124, "--max-hold reached, command stopped", []error{redlock.ErrMaxHold}},
+	{79, "lease lost, command stopped", []error{redlock.ErrLost}},
+	{CodeHeld, "held by others (-E changes it)", []error{redlock.ErrHeld}},
+	{69, "no quorum of nodes, or the store is unavailable", []error{redlock.ErrNoQuorum, redlock.ErrQuarantined, redlock.ErrOverloaded, context.DeadlineExceeded}},
+	{127, "command not found", []error{ErrNotFound}},
+	{126, "command cannot be run", []error{ErrCannotRun}},
+	{CodeInternal, "redlock itself failed", nil},
+}
+
+// Error is an error with an exit code of its own. Without an err there is
+// nothing left to say.
+type Error struct {
+	Code int
+	Err  error
+}
+
+func (e Error) Error() string {
+	if e.Err == nil {
+		return fmt.Sprintf("exit code %d", e.Code)
+	}
+	return e.Err.Error()
+}
+
+// Unwrap returns e.Err.
+func (e Error) Unwrap() error { return e.Err }
+
+// Signaled is the signal that ended redlock's own work.
+type Signaled syscall.Signal
+
+func (s Signaled) Error() string { return "ended by signal: " + syscall.Signal(s).String() }
+
+// Code returns the code that err leaves with.
+func Code(err error) int {
+	if err == nil {
+		return 0
+	}
+	if c, ok := errors.AsType[Error](err); ok {
+		return c.Code
+	}
+	if s, ok := errors.AsType[Signaled](err); ok {
+		return CodeSignalBase + int(s)
+	}
+	for _, row := range exitCodes {
+		for _, reason := range row.reasons {
+			if errors.Is(err, reason) {
+				return row.code
+			}
+		}
+	}
+	return CodeInternal
+}
+
+// Help is the table for people.
+func Help() string {
+	rows := slices.Clone(exitCodes)
+	slices.SortFunc(rows, func(a, b struct {
+		code    int
+		means   string
+		reasons []error
+	}) int {
+		return cmp.Compare(a.code, b.code)
+	})
+	var b strings.Builder
+	for _, row := range rows {
+		fmt.Fprintf(&b, "  %-5d %s\n", row.code, row.means)
+	}
+	fmt.Fprintf(&b, "  128+N redlock, or the command, was ended by signal N\n")
+	return b.String()
+}
+
+// Usagef returns an error about the command line.
+func Usagef(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", ErrUsage, fmt.Sprintf(format, args...))
+}
+
+// Configf returns an error about the configuration.
+func Configf(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", ErrConfig, fmt.Sprintf(format, args...))
+}
+
+// IsHeld tells whether err means that others hold the lock, and nothing worse.
+func IsHeld(err error) bool {
+	return errors.Is(err, redlock.ErrHeld) && Code(err) == CodeHeld
+}
