@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/store"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -90,7 +90,7 @@ func (a *app) clientAdvice() string {
 		value := f.Value.String()
 		switch f.Name {
 		case "nodes":
-			value = withoutPasswords(value)
+			value = store.WithoutPasswords(value)
 		case "max-ttl":
 			value = fmt.Sprintf("%gs", time.Duration(a.flags.MaxTTL).Seconds())
 		}
@@ -128,9 +128,6 @@ func (a *app) advise(text string) {
 	}
 }
 
-// passwordHere stands where a password was: what is printed may be kept.
-const passwordHere = "PASSWORD"
-
 // declareAdvice ends with the command that declares the nodes.
 func (a *app) declareAdvice() string {
 	advice := "If these servers have never held locks, " + a.runAdvice("redlock init")
@@ -150,8 +147,8 @@ func (a *app) runAdvice(line string) string {
 		}
 		value := f.Value.String()
 		if f.Name == "nodes" {
-			if value = withoutPasswords(value); value != f.Value.String() {
-				how = " with the password in place of " + passwordHere
+			if value = store.WithoutPasswords(value); value != f.Value.String() {
+				how = " with the password in place of " + store.Placeholder
 			}
 		}
 		line += " " + flagWords(f, value)
@@ -168,54 +165,4 @@ func flagWords(f *pflag.Flag, value string) string {
 		return "--" + f.Name
 	}
 	return "--" + f.Name + "=" + shellWord(value)
-}
-
-// passwordName matches the name of a parameter such as password, sslpassword or sentinel_password.
-const passwordName = `(?i)([?&]\w*password=)`
-
-// The query of a URL may have passwords, and with PostgreSQL a second URL with its own.
-var (
-	passwordParameter = regexp.MustCompile(passwordName + `[^&]*`)
-	listenSecret      = regexp.MustCompile(`(?i)(@|%40|password)`)
-	listenParameter   = regexp.MustCompile(`(?i)([?&]listen=)[^&]*` + listenSecret.String() + `[^&]*`)
-)
-
-func withoutQueryPasswords(text string) string {
-	text = listenParameter.ReplaceAllString(text, "${1}URL_WITH_"+passwordHere)
-	return passwordParameter.ReplaceAllString(text, "${1}"+passwordHere)
-}
-
-// lettuceMaster matches the end of a URL in which a # begins the master's name, also behind a password.
-var lettuceMaster = regexp.MustCompile(`(?i)^rediss?-sentinel://.*(#[^#@]*)$`)
-
-// withoutPasswords replaces the passwords in a list of URLs.
-func withoutPasswords(list string) string {
-	if areKeywords(list) {
-		return withoutKeywordPasswords(list)
-	}
-	urls := rejoin(strings.Split(strings.TrimSpace(list), ","))
-	for i, url := range urls {
-		master := lettuceMaster.FindStringSubmatch(url)
-		url = withoutQueryPasswords(url)
-		if master != nil && !strings.HasSuffix(url, master[1]) {
-			url += master[1]
-		}
-		urls[i] = url
-		begin := strings.Index(url, "://") + len("://")
-		if begin < len("://") {
-			begin = 0
-		}
-		// The last @ ends the credentials, but a socket's path may have one, too.
-		end := strings.LastIndex(url, "@")
-		if strings.HasPrefix(strings.ToLower(url), "unix://") {
-			end = strings.LastIndex(url, "@/")
-		}
-		if end < begin || url[begin] == '/' {
-			continue
-		}
-		if user, _, ok := strings.Cut(url[begin:end], ":"); ok {
-			urls[i] = url[:begin] + user + ":" + passwordHere + url[end:]
-		}
-	}
-	return strings.Join(urls, ",")
 }

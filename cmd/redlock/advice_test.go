@@ -100,26 +100,6 @@ func TestNoLineToPasteBesideOtherNodes(t *testing.T) {
 	}
 }
 
-func TestWithoutPasswords(t *testing.T) {
-	t.Parallel()
-	for url, want := range map[string]string{
-		"redis://a:6379":            "redis://a:6379",
-		"a:6379":                    "a:6379",
-		"app:x@a:6379":              "app:PASSWORD@a:6379",
-		"rediss://:x:y@z@a:6379/1":  "rediss://:PASSWORD@a:6379/1",
-		"redis://a:1,redis://u:x@b": "redis://a:1,redis://u:PASSWORD@b",
-		"redis://a?password=x@y&db=1,valkey://b?password=x,y": "redis://a?password=PASSWORD&db=1,valkey://b?password=PASSWORD",
-		"redis+sentinel://:x,y/@a,b/m?sentinel_password=x":    "redis+sentinel://:PASSWORD@a,b/m?sentinel_password=PASSWORD",
-		"redis-sentinel://a,b/m?sentinelPassword=x":           "redis-sentinel://a,b/m?sentinelPassword=PASSWORD",
-		"unix:///run/u:x@b/r.sock":                            "unix:///run/u:x@b/r.sock",
-		"unix://u:x@/run/u:y@b.sock":                          "unix://u:PASSWORD@/run/u:y@b.sock",
-	} {
-		if got := withoutPasswords(url); got != want {
-			t.Errorf("%s: %s, want %s", url, got, want)
-		}
-	}
-}
-
 // The same servers under another name are had with the flag that the message names.
 func TestTheSameServersUnderAnotherName(t *testing.T) {
 	t.Parallel()

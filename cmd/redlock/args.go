@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/store"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -43,7 +44,7 @@ func exactArgs(names ...string) cobra.PositionalArgs {
 // a lock is often about a database.
 func refuseURLs(args []string) error {
 	for _, arg := range args {
-		if redisScheme.MatchString(scheme(arg)) {
+		if store.IsRedisURL(arg) {
 			return exit.Usagef("a URL is not a NAME: separate nodes with commas, after --nodes")
 		}
 	}

@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"regexp"
 	"slices"
 	"strings"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/redisnode"
 )
 
@@ -51,9 +51,6 @@ func unadvised(text string) string {
 	return strings.Replace(text, "; "+redlock.ErrUndeclared.Error(), "", 1)
 }
 
-// credentials reach up to the last @: passwords may hold anything.
-var credentials = regexp.MustCompile(`(?s)://.*@`)
-
 // mask hides in the text of err the passwords of URLs that were given where
 // something else is expected. Answers of nodes hold none, but names and owner labels
 // that may look like one.
@@ -62,8 +59,7 @@ func mask(err error, text string) string {
 	if asked || namesURL(err) {
 		return text
 	}
-	text = credentials.ReplaceAllString(withoutQueryPasswords(text), "://***@")
-	return quotedPassword.ReplaceAllString(text, "${1}"+passwordHere)
+	return store.MaskPasswords(text)
 }
 
 // namesURL reports whether err may have a URL to paste, which has a word in the place of a password.

@@ -90,7 +90,7 @@ func (a *app) printFindings(findings []redlock.Finding) error {
 func (a *app) printPatient(findings []redlock.Finding) error {
 	all, sum, failed := "all nodes", "votes", "does not vote"
 	if s := a.used.store(); s != nil {
-		all, sum, failed = s.name, "works", "does not work"
+		all, sum, failed = s.Name, "works", "does not work"
 	}
 	var text strings.Builder
 	for _, f := range findings {

@@ -9,6 +9,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/postgres"
 	"github.com/spf13/cobra"
 )
@@ -79,7 +80,7 @@ func (a *app) initCommand() *cobra.Command {
 			}
 			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config) error {
 				if s := c.store(); s != nil && f.forRedis() {
-					return exit.Usagef("--force, --durable and --reconfigure are for Redis, not for %s", s.name)
+					return exit.Usagef("--force, --durable and --reconfigure are for Redis, not for %s", s.Name)
 				}
 				o, err := c.options(slog.New(a.reports))
 				if err != nil {
@@ -126,7 +127,7 @@ func (a *app) printSQL(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if len(c.Nodes) > 0 && c.store() != postgresStore {
+	if len(c.Nodes) > 0 && c.store() != store.Postgres {
 		return exit.Usagef("--print-sql is for PostgreSQL, and the nodes are of another kind")
 	}
 	sql, err := postgres.Schema(c.Namespace)
@@ -141,7 +142,7 @@ func (a *app) printSQL(cmd *cobra.Command) error {
 }
 
 // check returns the nodes to leave behind.
-func (f *initFlags) check(hasOld bool) (old nodeList, err error) {
+func (f *initFlags) check(hasOld bool) (old store.List, err error) {
 	switch {
 	case f.printSQL && f.forRedis():
 		return nil, exit.Usagef("--print-sql is for PostgreSQL, and --force, --durable and --reconfigure are for Redis")
@@ -152,7 +153,7 @@ func (f *initFlags) check(hasOld bool) (old nodeList, err error) {
 	case hasOld && !f.reconfigure:
 		return nil, exit.Usagef("--old goes with --reconfigure")
 	case hasOld:
-		if err := old.parse(f.old); err != nil {
+		if err := old.Parse(f.old); err != nil {
 			return nil, exit.Usagef("--old: %v", err)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/store"
 	"github.com/spf13/cobra"
 )
 
@@ -103,7 +104,7 @@ func (a *app) printList(found []redlock.Status) error {
 }
 
 // columns is one line of the table. A dash stands for a value that is missing or not known.
-func columns(st redlock.Status, s *store) []string {
+func columns(st redlock.Status, s *store.Kind) []string {
 	owner, token, since := holderName("", st.Readers), "", ""
 	if st.Owner != "" {
 		owner = printable(st.Owner)
@@ -125,7 +126,7 @@ func columns(st redlock.Status, s *store) []string {
 }
 
 // notes says what is out of the ordinary.
-func notes(st redlock.Status, s *store) string {
+func notes(st redlock.Status, s *store.Kind) string {
 	var notes []string
 	note := func(says bool, text string) {
 		if says {
@@ -138,7 +139,7 @@ func notes(st redlock.Status, s *store) string {
 	note(st.Kept, commandEnded)
 	note(st.Kept && st.Held, keptUntil(fromNow(st.Remaining)))
 	note(st.Broken, "broken")
-	note(s.pins(st), pinnedText)
+	note(pins(s, st), pinnedText)
 	note(st.Foreign, "no lease of ours")
 	note(st.NoTTL, "no TTL")
 	return strings.Join(notes, ", ")
@@ -190,7 +191,7 @@ func (a *app) printEndless(found []redlock.Status) error {
 func remedy(st redlock.Status, c config) string {
 	switch key := c.key(st.Name); {
 	case c.store() != nil && (st.Foreign || strings.Contains(st.Name, "\x00")):
-		return printable(st.Name) + ": find out who wrote it, and delete it with a client of " + c.store().name
+		return printable(st.Name) + ": find out who wrote it, and delete it with a client of " + c.store().Name
 	case st.Foreign:
 		return printable(st.Name) + ": " + c.foreignRemedy(st.Name)
 	case strings.Contains(st.Name, "\x00"):

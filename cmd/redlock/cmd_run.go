@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -186,7 +187,7 @@ func hasShellLine(args []string) bool {
 
 // shellCommand returns the command that runs line in the shell that flock would choose.
 func shellCommand(line string, env []string) []string {
-	return []string{cmp.Or(getenv(env, "SHELL"), defaultShell), "-c", line}
+	return []string{cmp.Or(environ.Get(env, "SHELL"), defaultShell), "-c", line}
 }
 
 const defaultShell = "/bin/sh"

@@ -48,7 +48,7 @@ take a lock.`,
 						return err
 					}
 					if s := c.store(); s != nil {
-						return s.usable(ctx, lk, nodes)
+						return usable(s, ctx, lk, nodes)
 					}
 					return fitQuorum(nodes, c.Quorum)
 				}

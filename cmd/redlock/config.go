@@ -2,14 +2,14 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"log/slog"
-	"slices"
 	"strings"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/redisnode"
 	"github.com/spf13/pflag"
 )
@@ -17,22 +17,22 @@ import (
 // config says where and what the nodes are: every field of redlock.Options
 // that can be written down. The keys of the file are the names of the flags.
 type config struct {
-	Nodes       nodeList `yaml:"nodes"`
-	Namespace   string   `yaml:"namespace"`
-	Cluster     string   `yaml:"cluster"`
-	PlainKeys   bool     `yaml:"plain-keys"`
-	TTL         seconds  `yaml:"ttl"`
-	MaxTTL      seconds  `yaml:"max-ttl"`
-	Quorum      int      `yaml:"quorum"`
-	NodeTimeout seconds  `yaml:"node-timeout"`
-	ConnectWait seconds  `yaml:"connect-wait"`
-	DriftRate   float64  `yaml:"drift-rate"`
-	DriftFloor  seconds  `yaml:"drift-floor"`
-	CounterOnly bool     `yaml:"counter-only"`
-	BestEffort  bool     `yaml:"best-effort"`
-	TLSCA       string   `yaml:"tls-ca"`
-	TLSCert     string   `yaml:"tls-cert"`
-	TLSKey      string   `yaml:"tls-key"`
+	Nodes       store.List `yaml:"nodes"`
+	Namespace   string     `yaml:"namespace"`
+	Cluster     string     `yaml:"cluster"`
+	PlainKeys   bool       `yaml:"plain-keys"`
+	TTL         seconds    `yaml:"ttl"`
+	MaxTTL      seconds    `yaml:"max-ttl"`
+	Quorum      int        `yaml:"quorum"`
+	NodeTimeout seconds    `yaml:"node-timeout"`
+	ConnectWait seconds    `yaml:"connect-wait"`
+	DriftRate   float64    `yaml:"drift-rate"`
+	DriftFloor  seconds    `yaml:"drift-floor"`
+	CounterOnly bool       `yaml:"counter-only"`
+	BestEffort  bool       `yaml:"best-effort"`
+	TLSCA       string     `yaml:"tls-ca"`
+	TLSCert     string     `yaml:"tls-cert"`
+	TLSKey      string     `yaml:"tls-key"`
 }
 
 func (c config) options(log *slog.Logger) (*redlock.Options, error) {
@@ -98,25 +98,6 @@ func (c config) leaseTTL() time.Duration {
 	return defaultTTL
 }
 
-// nodeList is a list of URLs, or one string with commas between them, or PostgreSQL's keywords.
-type nodeList []string
-
-func (l *nodeList) parse(s string) error {
-	if areKeywords(s) {
-		*l = nodeList{s}
-		return nil
-	}
-	var urls []string
-	for url := range strings.SplitSeq(s, ",") {
-		if url = strings.TrimSpace(url); url == "" {
-			return errors.New("an empty URL between commas") // the list itself may hold passwords
-		}
-		urls = append(urls, url)
-	}
-	*l = rejoin(urls)
-	return nil
-}
-
 // nodeFlags are the flags that every subcommand has.
 type nodeFlags struct {
 	config
@@ -154,7 +135,7 @@ func (a *app) configure(set func(flag string) bool) (config, error) {
 		a.log.Warn("unknown settings in the environment are ignored", "variables", strings.Join(unknown, ","))
 	}
 	// A file of variables may pass its quotes on. Such a namespace is valid, but has other locks.
-	if !set("namespace") && strings.ContainsAny(getenv(a.env, variable("namespace")), `"'`) {
+	if !set("namespace") && strings.ContainsAny(environ.Get(a.env, variable("namespace")), `"'`) {
 		a.log.Warn("the quotes in " + variable("namespace") + " have become part of the namespace: remove them, or its locks exclude nobody else's")
 	}
 	f := &a.flags
@@ -163,10 +144,10 @@ func (a *app) configure(set func(flag string) bool) (config, error) {
 			// An unset variable, most likely. The file may mean other nodes.
 			return config{}, exit.Configf("--nodes is empty")
 		}
-		if err := refuseStrayKeywords(f.nodes, a.args); err != nil {
+		if err := store.RefuseStrayKeywords(f.nodes, a.args); err != nil {
 			return config{}, err
 		}
-		if err := c.Nodes.parse(f.nodes); err != nil {
+		if err := c.Nodes.Parse(f.nodes); err != nil {
 			return config{}, exit.Configf("--nodes: %v", err)
 		}
 	}
@@ -190,12 +171,4 @@ func override[T any](given bool, dst *T, v T) {
 	}
 }
 
-// getenv returns the last value of a variable, which is the one that counts.
-func getenv(env []string, key string) string {
-	for _, kv := range slices.Backward(env) {
-		if v, ok := strings.CutPrefix(kv, key+"="); ok {
-			return v
-		}
-	}
-	return ""
-}
+func (c config) store() *store.Kind { return store.Of(c.Nodes...) }

@@ -16,6 +16,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/testkit/certs"
 )
 
@@ -57,13 +58,13 @@ func TestConfigFlagsBeatEnvironmentBeatsFile(t *testing.T) {
 		want  config
 	}{
 		{"nothing", []string{absent}, nil, nil, config{}},
-		{"first file", []string{first, second}, nil, nil, config{Nodes: nodeList{"a:1", "b:2"}, Namespace: "filed", Quorum: 2, PlainKeys: true, TTL: seconds(20 * time.Second), MaxTTL: seconds(25 * time.Second)}},
-		{"second file", []string{absent, second}, nil, nil, config{Nodes: nodeList{"c:3"}, Namespace: "second"}},
-		{"file by flag", []string{first}, nil, []string{"--config", second}, config{Nodes: nodeList{"c:3"}, Namespace: "second"}},
-		{"environment", []string{second}, env, nil, config{Nodes: nodeList{"d:4", "e:5"}, Namespace: "second"}},
-		{"empty environment", []string{second}, []string{"REDLOCK_NODES="}, nil, config{Nodes: nodeList{"c:3"}, Namespace: "second"}},
+		{"first file", []string{first, second}, nil, nil, config{Nodes: store.List{"a:1", "b:2"}, Namespace: "filed", Quorum: 2, PlainKeys: true, TTL: seconds(20 * time.Second), MaxTTL: seconds(25 * time.Second)}},
+		{"second file", []string{absent, second}, nil, nil, config{Nodes: store.List{"c:3"}, Namespace: "second"}},
+		{"file by flag", []string{first}, nil, []string{"--config", second}, config{Nodes: store.List{"c:3"}, Namespace: "second"}},
+		{"environment", []string{second}, env, nil, config{Nodes: store.List{"d:4", "e:5"}, Namespace: "second"}},
+		{"empty environment", []string{second}, []string{"REDLOCK_NODES="}, nil, config{Nodes: store.List{"c:3"}, Namespace: "second"}},
 		{"flags", []string{first}, env, []string{"--nodes", "f:6", "--namespace=n", "--quorum", "1", "--plain-keys=false", "--max-ttl", "9", "--cluster", "c", "--connect-wait", "1.5"},
-			config{Nodes: nodeList{"f:6"}, Namespace: "n", Quorum: 1, TTL: seconds(20 * time.Second), MaxTTL: seconds(9 * time.Second), Cluster: "c", ConnectWait: seconds(1500 * time.Millisecond)}},
+			config{Nodes: store.List{"f:6"}, Namespace: "n", Quorum: 1, TTL: seconds(20 * time.Second), MaxTTL: seconds(9 * time.Second), Cluster: "c", ConnectWait: seconds(1500 * time.Millisecond)}},
 	} {
 		got, _, err := configured(t, c.paths, c.env, c.flags...)
 		if err != nil || !reflect.DeepEqual(got, c.want) {
@@ -253,7 +254,7 @@ func TestConfigOfOthersIsIgnored(t *testing.T) {
 		}
 		good := writeConfig(t, "nodes: b:2\n")
 		c, said, err := configured(t, []string{path, good}, nil)
-		if err != nil || !reflect.DeepEqual(c.Nodes, nodeList{"b:2"}) || !strings.Contains(said, path) {
+		if err != nil || !reflect.DeepEqual(c.Nodes, store.List{"b:2"}) || !strings.Contains(said, path) {
 			t.Errorf("%s: %v, %v, said %q", name, c.Nodes, err, said)
 		}
 		// One that was asked for is not passed over.

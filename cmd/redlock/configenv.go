@@ -7,7 +7,9 @@ import (
 	"strconv"
 	"strings"
 
+	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/store"
 )
 
 // variable is the environment variable of a key of the configuration file.
@@ -39,7 +41,7 @@ func configKeys() []string {
 // says nothing.
 func (c *config) readEnv(env []string, given func(flag string) bool) error {
 	return c.keys(func(key string, value any) error {
-		text := getenv(env, variable(key))
+		text := environ.Get(env, variable(key))
 		if text == "" || given(key) {
 			return nil
 		}
@@ -58,8 +60,8 @@ func setValue(value any, text string) (problem string) {
 	switch v := value.(type) {
 	case *string:
 		*v = text
-	case *nodeList:
-		if err = v.parse(text); err != nil {
+	case *store.List:
+		if err = v.Parse(text); err != nil {
 			return "has " + err.Error()
 		}
 	case *bool:
@@ -90,7 +92,7 @@ var kubernetes = regexp.MustCompile(`^REDLOCK_([A-Z0-9_]+_)?(SERVICE_HOST|SERVIC
 
 // unknownVariables returns the names of variables that look like settings and are none.
 func unknownVariables(env []string) []string {
-	known := slices.Clone(toldVariables)
+	known := slices.Clone(environ.LeaseVariables)
 	for _, key := range configKeys() {
 		known = append(known, variable(key))
 	}

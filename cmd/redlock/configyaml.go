@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/store"
 	"go.yaml.in/yaml/v3"
 )
 
@@ -82,7 +83,7 @@ func setFromNode(value any, n *yaml.Node) (problem string) {
 	if isNull(n) {
 		return ""
 	}
-	if list, ok := value.(*nodeList); ok {
+	if list, ok := value.(*store.List); ok {
 		return setNodeList(list, n)
 	}
 	if n.Kind != yaml.ScalarNode {
@@ -119,7 +120,7 @@ func hasYAMLSpelling(value any, n *yaml.Node) bool {
 }
 
 // setNodeList never repeats the value: it may hold a password.
-func setNodeList(list *nodeList, n *yaml.Node) (problem string) {
+func setNodeList(list *store.List, n *yaml.Node) (problem string) {
 	if n.Kind == yaml.ScalarNode {
 		return setValue(list, n.Value)
 	}
@@ -128,6 +129,6 @@ func setNodeList(list *nodeList, n *yaml.Node) (problem string) {
 	if err != nil {
 		return "is not a list of URLs"
 	}
-	*list = rejoin(urls)
+	*list = store.Rejoin(urls)
 	return ""
 }

@@ -13,6 +13,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/signals"
+	"example.com/redlock/cmd/redlock/internal/store"
 	"github.com/spf13/cobra"
 )
 
@@ -29,7 +30,7 @@ type handleLine struct {
 // withHandles is withLocker for the commands that need handles.
 func (a *app) withHandles(cmd *cobra.Command, fn func(context.Context, *redlock.Locker, config) error) error {
 	return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config) error {
-		if err := c.store().checkHandles(); err != nil {
+		if err := checkHandles(c.store()); err != nil {
 			return err
 		}
 		return fn(ctx, lk, c)
@@ -100,4 +101,12 @@ func (a *app) handOut(lk *redlock.Locker, lease *redlock.Lease, o *redlock.Acqui
 		return nil
 	}
 	return errors.Join(fmt.Errorf("print the handle: %w", err), lk.ReleaseHandle(context.Background(), handle))
+}
+
+// checkHandles refuses a store without handles, before a lease is taken for one.
+func checkHandles(s *store.Kind) error {
+	if s != nil && s.SessionBound {
+		return exit.Usagef("on %s a lock cannot outlive its process, so there are no handles: use 'redlock run'", s.Name)
+	}
+	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/store"
 )
 
 // inspected is what the nodes say of a name.
@@ -23,8 +24,8 @@ type inspected struct {
 const pinnedText = "kept past its end by an open transaction"
 
 // pins reports whether a lease that is over keeps its name: see postgres.Transact.
-func (s *store) pins(st redlock.Status) bool {
-	return s == postgresStore && st.Held && st.Broken && st.Remaining == 0
+func pins(s *store.Kind, st redlock.Status) bool {
+	return s == store.Postgres && st.Held && st.Broken && st.Remaining == 0
 }
 
 // inspect asks who holds a name. Nodes with another configuration are an error:
@@ -32,7 +33,7 @@ func (s *store) pins(st redlock.Status) bool {
 func (a *app) inspect(ctx context.Context, lk *redlock.Locker, name string) (inspected, error) {
 	if s := a.used.store(); s != nil { // it answers for all its members
 		st, err := lk.Inspect(ctx, name)
-		return inspected{Status: st, pinned: s.pins(st)}, err
+		return inspected{Status: st, pinned: pins(s, st)}, err
 	}
 	nodes := lk.Nodes(ctx)
 	if err := mismatch(nodes); err != nil {

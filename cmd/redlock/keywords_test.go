@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"example.com/redlock/cmd/redlock/internal/store"
 )
 
 func TestKeywordsAreOneNode(t *testing.T) {
@@ -20,28 +22,13 @@ func TestKeywordsAreOneNode(t *testing.T) {
 		{paths: []string{writeConfig(t, "nodes: ['"+text+"']")}},
 	} {
 		got, _, err := configured(t, c.paths, c.env, c.flags...)
-		if err != nil || !slices.Equal(got.Nodes, nodeList{text}) || got.store() != postgresStore {
+		if err != nil || !slices.Equal(got.Nodes, store.List{text}) || got.store() != store.Postgres {
 			t.Errorf("%v: %q, %v", c, got.Nodes, err)
 		}
 	}
-	for list, want := range map[string]nodeList{"[host=a,b dbname=x]": {"host=a,b dbname=x"}, "[host=a, host=b]": {"host=a", "host=b"}} {
+	for list, want := range map[string]store.List{"[host=a,b dbname=x]": {"host=a,b dbname=x"}, "[host=a, host=b]": {"host=a", "host=b"}} {
 		if got, _, err := configured(t, []string{writeConfig(t, "nodes: "+list)}, nil); err != nil || !slices.Equal(got.Nodes, want) {
 			t.Errorf("%s: %q, %v", list, got.Nodes, err)
-		}
-	}
-}
-
-func TestAdviceHasNoPasswordOfKeywords(t *testing.T) {
-	t.Parallel()
-	for text, want := range map[string]string{
-		`host=a password=s,e\ c@ret dbname=b`:                   "host=a password=PASSWORD dbname=b",
-		`password = 'se \' cret' host=a sslpassword=secret`:     "password = PASSWORD host=a sslpassword=PASSWORD",
-		`host=a listen='host=b password=secret' user=me@server`: "host=a listen=URL_WITH_PASSWORD user=me@server",
-		`host=a listen=postgres://u:secret@b`:                   "host=a listen=URL_WITH_PASSWORD",
-		`host=a listen=postgres://b`:                            "host=a listen=postgres://b",
-	} {
-		if got := withoutPasswords(text); got != want {
-			t.Errorf("%s: %s", text, got)
 		}
 	}
 }

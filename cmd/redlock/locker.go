@@ -4,12 +4,17 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/signals"
+	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/etcd"
+	"example.com/redlock/postgres"
+	"example.com/redlock/zookeeper"
 	"github.com/spf13/cobra"
 )
 
@@ -72,5 +77,26 @@ func (a *app) acquire(ctx context.Context, lk *redlock.Locker, name string, o *r
 	o.OnWait = a.sayWait(name)
 	defer a.said.show("")
 	lease, err := lk.Acquire(ctx, name, o)
-	return lease, a.used.store().waitError(name, err)
+	return lease, waitError(a.used.store(), name, err)
+}
+
+// openURLs opens Redis nodes, or one store.
+func openURLs(ctx context.Context, urls []string, o *redlock.Options) (*redlock.Locker, error) {
+	s := store.Of(urls...)
+	switch {
+	case s == nil:
+		return redlock.Open(ctx, urls, o)
+	case len(urls) == 1:
+		return openers[s](ctx, urls[0], o)
+	case slices.ContainsFunc(urls, func(url string) bool { return store.Scheme(url) != "" && store.Of(url) != s }):
+		return nil, exit.Configf("the nodes mix %s with another kind of store: a lock lives in one", s.Name)
+	}
+	return nil, exit.Configf("%s takes one URL, with all hosts before the path: %s://host1:port,host2:port", s.Name, s.Schemes[0])
+}
+
+// openers has the function that opens each store other than Redis.
+var openers = map[*store.Kind]func(context.Context, string, *redlock.Options) (*redlock.Locker, error){
+	store.Postgres:  postgres.Open,
+	store.Etcd:      etcd.Open,
+	store.ZooKeeper: zookeeper.Open,
 }

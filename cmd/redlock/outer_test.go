@@ -10,6 +10,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/signals"
 )
 
@@ -51,7 +52,7 @@ func TestOuterLease(t *testing.T) {
 		{"nobody holds the name", free("a"), "7", "-n", 0},
 		{"nobody holds the name, and tokens were not told", free("b"), "", "-w1", 0},
 	} {
-		keys := encodeNames([]string{c.name})
+		keys := c.name
 		if strings.Contains(c.fences, ",7") {
 			keys += ",other"
 		}
@@ -65,7 +66,7 @@ func TestOuterLease(t *testing.T) {
 		p.wait()
 	}
 	for name, fences := range map[string]string{alone: token, together: mark} {
-		env := []string{"REDLOCK_KEYS=" + encodeNames([]string{name}), "REDLOCK_FENCES=" + fences}
+		env := []string{"REDLOCK_KEYS=" + name, "REDLOCK_FENCES=" + fences}
 		if r := runEnv(t, env, "acquire", "-n", name); r.code != 0 {
 			t.Errorf("after its end: %+v", r)
 		}
@@ -97,7 +98,7 @@ func TestOuterLeaseOnSomeNodes(t *testing.T) {
 		{[]redlock.Vote{has, free, silent}, true},
 	} {
 		st := redlock.Status{Partial: true, Token: 7, Votes: c.votes}
-		if got := (outerLease{name: "n", token: 7}).holds(st); got != c.holds {
+		if got := mayHold(environ.OuterLease{Name: "n", Token: 7}, st); got != c.holds {
 			t.Errorf("%s: %v", fmt.Sprint(c.votes), got)
 		}
 	}

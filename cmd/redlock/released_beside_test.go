@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )
@@ -50,7 +51,7 @@ func (s served) servesBoth(t *testing.T, first, second string) {
 		}
 	}
 	t.Run("sharing", v.share)
-	if storeOf(s.url).checkHandles() == nil {
+	if checkHandles(store.Of(s.url)) == nil {
 		t.Run("handles", v.passHandles)
 		t.Run("kept", v.keepNames)
 	}

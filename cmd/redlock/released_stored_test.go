@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/store"
 )
 
 // opensStored finds all locks that the released command has left, without a step before. Their
@@ -27,7 +28,7 @@ func (s served) opensStored(t *testing.T, folder string) {
 		token, name, _ := strings.Cut(line, " ")
 		last[name] = uint64(number(t, token))
 	}
-	if storeOf(s.url).checkHandles() == nil {
+	if checkHandles(store.Of(s.url)) == nil {
 		for _, line := range readLines(t, folder+"/handles.jsonl") {
 			h := decode[handleLine](t, line)
 			c.want(t, 0, "release", c.extend(t, h).Handle)

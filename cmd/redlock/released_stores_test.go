@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/testkit/certs"
 )
 
@@ -43,7 +44,7 @@ func TestReleasedOnEveryStore(t *testing.T) {
 				skipWithout(t, old)
 				t.Run("old first", func(t *testing.T) { s.servesBoth(t, old, binary) })
 				t.Run("new first", func(t *testing.T) { s.servesBoth(t, binary, old) })
-				if storeOf(s.url) == postgresStore {
+				if store.Of(s.url) == store.Postgres {
 					t.Run("schema", func(t *testing.T) { s.upgradesSchema(t, old) })
 				}
 			})
@@ -51,7 +52,7 @@ func TestReleasedOnEveryStore(t *testing.T) {
 	}
 }
 
-func (s served) isRedis() bool { return storeOf(s.url) == nil }
+func (s served) isRedis() bool { return store.Of(s.url) == nil }
 
 // newNamespace returns a namespace that no other test uses.
 func newNamespace() string { return fmt.Sprintf("released%d", lockNames.Add(1)) }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/testkit/await"
 )
 
@@ -32,7 +33,7 @@ func (v versions) overhearWake(t *testing.T, name string) (woken func()) {
 	switch {
 	case v.isRedis():
 		return v.overhearRedis(t, name)
-	case storeOf(v.url) == postgresStore:
+	case store.Of(v.url) == store.Postgres:
 		return v.overhearPostgres(t)
 	}
 	return func() {}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/signals"
 	"golang.org/x/sys/unix"
@@ -42,10 +43,10 @@ func (a *app) execute(ctx context.Context, p plan, c config, demo bool) error {
 		return err
 	}
 	a.reports.pass()
-	g := grant{
-		name: p.name, owner: lease.Owner(), token: lease.Token(), shared: p.acquire.Mode == redlock.Shared, ttl: p.acquire.TTL,
+	g := environ.Grant{
+		Name: p.name, Owner: lease.Owner(), Token: lease.Token(), Shared: p.acquire.Mode == redlock.Shared, TTL: p.acquire.TTL,
 	}
-	a.log.Info("acquired", "name", g.name, "token", uint64(g.token), "owner", g.owner, "ttl", g.ttl, "waited", time.Since(start))
+	a.log.Info("acquired", "name", g.Name, "token", uint64(g.Token), "owner", g.Owner, "ttl", g.TTL, "waited", time.Since(start))
 	a.said.settle(time.Second) // before the command says anything
 	return a.runUnder(lk, lease, p, path, g, caught)
 }
@@ -93,12 +94,12 @@ func (a *app) take(ctx context.Context, lk *redlock.Locker, p plan, caught chan 
 }
 
 // runUnder runs the command under the lease, and ends the lease.
-func (a *app) runUnder(lk *redlock.Locker, lease *redlock.Lease, p plan, path string, g grant, caught chan os.Signal) error {
+func (a *app) runUnder(lk *redlock.Locker, lease *redlock.Lease, p plan, path string, g environ.Grant, caught chan os.Signal) error {
 	taken := time.Now()
 	tty := openTerminal()
 	defer tty.close()
 	signals.Notify(caught, forwarded...) // what comes from now on is for the command
-	what := order{path: path, argv: p.command, env: g.childEnv(a.env), foreground: tty.lendAtStart()}
+	what := order{path: path, argv: p.command, env: g.ChildEnv(a.env), foreground: tty.lendAtStart()}
 	child, err := startChild(what, lease.Deadline)
 	signal.Ignore(unix.SIGTTOU) // we may have to handle the terminal from the background
 	if err != nil {

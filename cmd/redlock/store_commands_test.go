@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/faultproxy"
@@ -86,7 +87,7 @@ func (s served) servesOperators(t *testing.T) {
 	s.want(t, 0, name+"  ann", "list", name+"*")
 	s.want(t, 0, `broken, was held by "ann"`, "break", name)
 	s.want(t, 0, " ok", "status")
-	if scheme(s.url) == "postgres" {
+	if store.Scheme(s.url) == "postgres" {
 		s.want(t, exitMend, "fsync", "doctor") // which tests turn off
 	} else {
 		s.want(t, 0, ": works", "doctor")
@@ -98,7 +99,7 @@ func (s served) servesOperators(t *testing.T) {
 
 func (s served) hasHandlesOrRefuses(t *testing.T) {
 	name := lockName(t)
-	if scheme(s.url) == "zk" {
+	if store.Scheme(s.url) == "zk" {
 		s.want(t, 64, "no handles", "acquire", name)
 		return
 	}
@@ -120,7 +121,7 @@ func (s served) hasHandlesOrRefuses(t *testing.T) {
 
 func (s served) keepsAMinHoldOrRefuses(t *testing.T) {
 	name := lockName(t)
-	if scheme(s.url) == "zk" {
+	if store.Scheme(s.url) == "zk" {
 		s.want(t, 64, "keeps no names", "run", "--min-hold", "1h", name, "true")
 		return
 	}
@@ -178,7 +179,7 @@ func (s served) endsAnExpiredWait(t *testing.T) {
 
 func (s served) isUnavailable(t *testing.T) {
 	addr := serve(t, func(net.Conn) {})
-	gone := served{url: scheme(s.url) + "://user:secret@" + addr}
+	gone := served{url: store.Scheme(s.url) + "://user:secret@" + addr}
 	var all sync.WaitGroup
 	defer all.Wait()
 	for _, args := range []string{"run n true", "run --json n true", "status", "list", "break n", "init", "doctor"} {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/etcdserver"
 	"example.com/redlock/testkit/faultproxy"
@@ -106,7 +107,7 @@ func (s served) behindTLS(t *testing.T, ca *certs.Authority, pair certs.Pair) se
 
 // unwrap passes on in plain text what a client says over TLS.
 func (s served) unwrap(conn net.Conn, config *tls.Config) {
-	if storeOf(s.url) == postgresStore { // its client asks first whether there is TLS
+	if store.Of(s.url) == store.Postgres { // its client asks first whether there is TLS
 		_, _ = io.CopyN(io.Discard, conn, 8)
 		_, _ = io.WriteString(conn, "S")
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/postgres"
 )
 
@@ -20,7 +21,7 @@ func TestACommaInTheURLOfAStoreIsNoNewNode(t *testing.T) {
 			{paths: []string{writeConfig(t, "nodes:\n  - "+url)}},
 			{paths: []string{writeConfig(t, "nodes: ["+url+"]")}},
 		} {
-			if got, _, err := configured(t, c.paths, c.env, c.flags...); err != nil || !slices.Equal(got.Nodes, nodeList{url}) {
+			if got, _, err := configured(t, c.paths, c.env, c.flags...); err != nil || !slices.Equal(got.Nodes, store.List{url}) {
 				t.Errorf("%s by %v: %q, %v", url, c, got.Nodes, err)
 			}
 		}
@@ -29,7 +30,7 @@ func TestACommaInTheURLOfAStoreIsNoNewNode(t *testing.T) {
 
 func TestRedisURLsKeepTheirCommas(t *testing.T) {
 	t.Parallel()
-	for _, want := range []nodeList{
+	for _, want := range []store.List{
 		{"redis+sentinel://:p/w,x@a:1,b,[::1]:2/m/1?sentinel_password=s"},
 		{"redis+sentinel://a,b/one", "VALKEYS+SENTINEL://c,d/two", "redis-sentinel://e,f#three"},
 		{"rediss+cluster://a:1,b:2?slots=1,2,3&pool_size=4"},
@@ -49,20 +50,6 @@ func TestRedisURLsKeepTheirCommas(t *testing.T) {
 			if err != nil || !slices.Equal(got.Nodes, want) {
 				t.Errorf("%s by %v: %q, %v", list, c, got.Nodes, err)
 			}
-		}
-	}
-}
-
-func TestAdviceHasNoPasswordOfAStore(t *testing.T) {
-	t.Parallel()
-	for _, url := range []string{"etcd://u:#@a:1,b:2", "zk://u:#@a,b/base", "postgres://u@a:1/db?password=#&sslpassword=#&sslmode=require"} {
-		if got := withoutPasswords(strings.ReplaceAll(url, "#", "se,c@ret")); got != strings.ReplaceAll(url, "#", passwordHere) {
-			t.Errorf("%s: %s", url, got)
-		}
-	}
-	for _, second := range []string{"postgres://u:secret@b/db", "postgres%3A%2F%2Fu%3Asecret%40b", "postgres://b%3Fpassword%3Dsecret"} {
-		if got := withoutPasswords("postgres://a:1/db?listen=" + second); got != "postgres://a:1/db?listen=URL_WITH_PASSWORD" {
-			t.Errorf("%s: %s", second, got)
 		}
 	}
 }

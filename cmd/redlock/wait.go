@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/environ"
 )
 
 // liftTakes is how long it may take to end a quarantine that is over, before that is worth a line.
@@ -101,7 +102,7 @@ func waitAttrs(name string, w redlock.Wait) []any {
 // -v, which says each thing, with -q, on a terminal that cannot erase it, and where it would
 // be written into what somebody else types.
 func (a *app) statusColumns() int {
-	if a.json || a.verbose || a.quiet || getenv(a.env, "TERM") == "dumb" {
+	if a.json || a.verbose || a.quiet || environ.Get(a.env, "TERM") == "dumb" {
 		return 0
 	}
 	return foregroundColumns(a.err)

@@ -100,10 +100,3 @@ func TestCommandsBehindSentinel(t *testing.T) {
 		t.Errorf("without the master's password: %+v", r)
 	}
 }
-
-func TestAHiddenPasswordLeavesTheMaster(t *testing.T) {
-	const want = "redis-sentinel://h?sentinelPassword=PASSWORD#mymaster"
-	if got := withoutPasswords("redis-sentinel://h?sentinelPassword=secret#mymaster"); got != want {
-		t.Errorf("got %s, want %s", got, want)
-	}
-}

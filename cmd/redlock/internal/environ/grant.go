@@ -1,4 +1,4 @@
-package main
+package environ
 
 import (
 	"fmt"
@@ -9,38 +9,38 @@ import (
 	"example.com/redlock/fence"
 )
 
-// grant is what a command is told about the lease that it runs under.
-type grant struct {
-	name   string
-	owner  string
-	token  fence.Token
-	shared bool
-	ttl    time.Duration
+// Grant is what a command is told about the lease that it runs under.
+type Grant struct {
+	Name   string
+	Owner  string
+	Token  fence.Token
+	Shared bool
+	TTL    time.Duration
 }
 
-// toldVariables are those that a command finds its grant in. All others of env are as they
+// LeaseVariables are those that a command finds its grant in. All others of env are as they
 // were: they are settings of a redlock that the command starts.
-var toldVariables = []string{
+var LeaseVariables = []string{
 	"REDLOCK_HELD", "REDLOCK_KEY", "REDLOCK_FENCE", "REDLOCK_OWNER", "REDLOCK_TTL_MS", "REDLOCK_KEYS", "REDLOCK_FENCES",
 }
 
-// childEnv returns the environment of the command: env, with what an outer
+// ChildEnv returns the environment of the command: env, with what an outer
 // redlock said about its own lease replaced.
-func (g grant) childEnv(env []string) []string {
+func (g Grant) ChildEnv(env []string) []string {
 	var names, tokens []string
-	for _, o := range append(outerLeases(env), outerLease{g.name, g.token, g.shared}) {
-		names, tokens = append(names, o.name), append(tokens, o.tokenText())
+	for _, o := range append(OuterLeases(env), OuterLease{g.Name, g.Token, g.Shared}) {
+		names, tokens = append(names, o.Name), append(tokens, o.tokenText())
 	}
 	child := slices.DeleteFunc(slices.Clone(env), func(kv string) bool {
 		name, _, _ := strings.Cut(kv, "=")
-		return slices.Contains(toldVariables, name)
+		return slices.Contains(LeaseVariables, name)
 	})
 	return append(child,
 		"REDLOCK_HELD=true",
-		"REDLOCK_KEY="+g.name,
-		"REDLOCK_FENCE="+g.token.String(),
-		"REDLOCK_OWNER="+g.owner,
-		fmt.Sprintf("REDLOCK_TTL_MS=%d", g.ttl.Milliseconds()),
+		"REDLOCK_KEY="+g.Name,
+		"REDLOCK_FENCE="+g.Token.String(),
+		"REDLOCK_OWNER="+g.Owner,
+		fmt.Sprintf("REDLOCK_TTL_MS=%d", g.TTL.Milliseconds()),
 		"REDLOCK_KEYS="+encodeNames(names),
 		"REDLOCK_FENCES="+strings.Join(tokens, ","),
 	)

@@ -1,4 +1,4 @@
-package main
+package store
 
 import (
 	"regexp"
@@ -26,17 +26,17 @@ func withoutKeywordPasswords(nodes string) string {
 		key := secretKeyword.FindStringSubmatch(pair)[1]
 		switch {
 		case !strings.HasPrefix(key, "listen"):
-			return key + passwordHere
+			return key + Placeholder
 		case listenSecret.MatchString(pair):
-			return key + "URL_WITH_" + passwordHere
+			return key + "URL_WITH_" + Placeholder
 		}
 		return pair
 	})
 }
 
-// refuseStrayKeywords finds keywords that the shell has cut off from --nodes. The first would become
+// RefuseStrayKeywords finds keywords that the shell has cut off from --nodes. The first would become
 // the name of a lock in another database, and be printed and stored even if it is the password.
-func refuseStrayKeywords(nodes string, args []string) error {
+func RefuseStrayKeywords(nodes string, args []string) error {
 	if areKeywords(nodes) && len(args) > 0 && strayKeyword.MatchString(args[0]) {
 		return exit.Usagef("put quotes around all keywords of --nodes")
 	}

@@ -1,0 +1,54 @@
+package environ
+
+import (
+	"net/url"
+	"strconv"
+	"strings"
+
+	"example.com/redlock/fence"
+)
+
+// OuterLease is a lease that this process was started under. Its redlock may have ended
+// since.
+type OuterLease struct {
+	Name string
+	// Token is 0 if it is not known: earlier versions did not tell it.
+	Token  fence.Token
+	Shared bool
+}
+
+// sharedMark stands behind the token of a lock that is shared.
+const sharedMark = "s"
+
+func (o OuterLease) tokenText() string {
+	if o.Shared {
+		return o.Token.String() + sharedMark
+	}
+	return o.Token.String()
+}
+
+// OuterLeases returns the leases that env tells of, the outermost first.
+func OuterLeases(env []string) []OuterLease {
+	list := Get(env, "REDLOCK_KEYS")
+	if list == "" {
+		return nil
+	}
+	words := strings.Split(list, ",")
+	tokens := strings.Split(Get(env, "REDLOCK_FENCES"), ",")
+	leases := make([]OuterLease, len(words))
+	for i, word := range words {
+		name, err := url.PathUnescape(word)
+		if err != nil {
+			name = word // not written by us: as it stands
+		}
+		leases[i].Name = name
+		if len(tokens) != len(words) {
+			continue // one of them is not about these leases
+		}
+		text, shared := strings.CutSuffix(tokens[i], sharedMark)
+		if n, err := strconv.ParseUint(text, 10, 64); err == nil {
+			leases[i].Token, leases[i].Shared = fence.Token(n), shared
+		}
+	}
+	return leases
+}
