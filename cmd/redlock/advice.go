@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/ui"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -33,7 +33,7 @@ func (a *app) advice(cmd *cobra.Command, err error) string {
 	case former && errors.Is(err, redlock.ErrMismatch):
 		return "Stop the clients of the earlier version, then " + a.runAdvice("redlock init --reconfigure")
 	case mismatch != nil && mismatch.Cluster != "":
-		return "If they are the same servers, add --cluster " + shellWord(mismatch.Cluster)
+		return "If they are the same servers, add --cluster " + ui.ShellWord(mismatch.Cluster)
 	case cmd.Name() == "doctor": // which has said it of each node
 		return ""
 	}
@@ -94,7 +94,7 @@ func (a *app) clientAdvice() string {
 		case "max-ttl":
 			value = fmt.Sprintf("%gs", time.Duration(a.flags.MaxTTL).Seconds())
 		}
-		settings = append(settings, variable(f.Name)+"="+shellWord(value))
+		settings = append(settings, variable(f.Name)+"="+ui.ShellWord(value))
 	}
 	if len(settings) == 0 {
 		return ""
@@ -118,14 +118,6 @@ func nodeError[T any](err error) (found T, ok bool) {
 		ok = slices.ContainsFunc(q.Votes, func(v redlock.Vote) bool { return errors.As(v.Err, any(&found)) })
 	}
 	return found, ok
-}
-
-// advise says what to do, once.
-func (a *app) advise(text string) {
-	if text != "" && text != a.advised {
-		a.advised = text
-		_, _ = io.WriteString(a.said, escape(text)+"\n")
-	}
 }
 
 // declareAdvice ends with the command that declares the nodes.
@@ -160,9 +152,9 @@ func (a *app) runAdvice(line string) string {
 func flagWords(f *pflag.Flag, value string) string {
 	switch {
 	case f.NoOptDefVal == "":
-		return "--" + f.Name + " " + shellWord(value)
+		return "--" + f.Name + " " + ui.ShellWord(value)
 	case value == f.NoOptDefVal:
 		return "--" + f.Name
 	}
-	return "--" + f.Name + "=" + shellWord(value)
+	return "--" + f.Name + "=" + ui.ShellWord(value)
 }

@@ -1,11 +1,12 @@
 package main
 
 import (
-	"encoding/json"
 	"io"
 	"log/slog"
 
+	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/ui"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -28,36 +29,30 @@ type app struct {
 	used config
 	// nodeFlags are the flags that flags is read from.
 	nodeFlags []*pflag.Flag
-	json      bool
-	quiet     bool
-	verbose   bool
-	// said goes to err.
-	said    *speaker
-	advised string // last
-	log     *slog.Logger
-	reports *nodeReports
+	console   *ui.Console
+	log       *slog.Logger
 }
 
 // main carries out a command line and returns the exit code.
 func (a *app) main(args []string) int {
 	root := a.rootCommand()
-	defer func() { <-a.said.silence() }()
+	defer a.console.Flush()
 	root.SetArgs(args)
 	root.SetOut(a.out)
-	root.SetErr(a.said)
+	root.SetErr(a.console)
 	cmd, err := root.ExecuteC()
 	if err == nil {
 		return 0
 	}
-	a.fail(err)
-	if !a.json && !a.quiet {
-		a.advise(a.advice(cmd, err))
+	a.console.Fail(err)
+	if !a.console.JSON && !a.console.Quiet {
+		a.console.Advise(a.advice(cmd, err))
 	}
 	return exit.Code(err)
 }
 
 func (a *app) rootCommand() *cobra.Command {
-	a.said = &speaker{w: a.err}
+	a.console = ui.NewConsole(a.err, environ.Get(a.env, "TERM"))
 	root := &cobra.Command{
 		Use:   "redlock",
 		Short: "Run commands under a distributed lock on Redis, PostgreSQL, etcd or ZooKeeper",
@@ -77,8 +72,7 @@ func (a *app) rootCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		PersistentPreRun: func(_ *cobra.Command, args []string) {
 			a.args = args
-			a.log = newLogger(a.said, a.json, a.level())
-			a.reports = &nodeReports{Handler: a.log.Handler(), passing: a.json || a.verbose}
+			a.log = a.console.Start()
 		},
 	}
 	root.CompletionOptions.DisableDefaultCmd = true
@@ -89,9 +83,9 @@ func (a *app) rootCommand() *cobra.Command {
 	flags.SortFlags = false
 	a.flags.bind(flags)
 	flags.VisitAll(func(f *pflag.Flag) { a.nodeFlags = append(a.nodeFlags, f) })
-	flags.BoolVar(&a.json, "json", false, "one JSON object per line, its fields are in cmd/redlock/README.md")
-	flags.BoolVarP(&a.quiet, "quiet", "q", false, "say only what went wrong")
-	flags.BoolVarP(&a.verbose, "verbose", "v", false, "say everything")
+	flags.BoolVar(&a.console.JSON, "json", false, "one JSON object per line, its fields are in cmd/redlock/README.md")
+	flags.BoolVarP(&a.console.Quiet, "quiet", "q", false, "say only what went wrong")
+	flags.BoolVarP(&a.console.Verbose, "verbose", "v", false, "say everything")
 	root.AddCommand(
 		a.runCommand(), a.acquireCommand(), a.extendCommand(), a.releaseCommand(),
 		a.statusCommand(), a.listCommand(), a.breakCommand(), a.upCommand(), a.initCommand(), a.doctorCommand(), a.delayStartCommand(),
@@ -101,8 +95,4 @@ func (a *app) rootCommand() *cobra.Command {
 }
 
 // emit writes one JSON object to stdout.
-func (a *app) emit(v any) error {
-	enc := json.NewEncoder(jsonEscaper{a.out})
-	enc.SetEscapeHTML(false)
-	return enc.Encode(v)
-}
+func (a *app) emit(v any) error { return ui.WriteJSON(a.out, v) }

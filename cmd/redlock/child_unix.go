@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/ui"
 	"golang.org/x/sys/unix"
 )
 
@@ -55,7 +56,7 @@ func isScript(path string) bool {
 // notFoundError is the errNotFound of a name.
 type notFoundError string
 
-func (e notFoundError) Error() string { return exit.ErrNotFound.Error() + ": " + escape(string(e)) }
+func (e notFoundError) Error() string { return exit.ErrNotFound.Error() + ": " + ui.Escape(string(e)) }
 
 func (e notFoundError) Unwrap() error { return exit.ErrNotFound }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/ui"
 	"github.com/spf13/cobra"
 )
 
@@ -55,7 +56,7 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 	if st.Held && !st.Kept && now {
 		a.log.Warn("the lock is free, but a holder that still runs may go on for a while", "name", name)
 	}
-	if a.json {
+	if a.console.JSON {
 		line := breakLine{Name: name, Held: st.Held}
 		if st.Held {
 			line.Owner, line.Kept = st.Owner, st.Kept
@@ -65,11 +66,11 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 	text := "free, nothing to break"
 	switch {
 	case st.Held && st.Kept:
-		text = "freed, was " + keptText(st.Owner, fromNow(st.Remaining))
+		text = "freed, was " + ui.KeptText(st.Owner, ui.FromNow(st.Remaining))
 	case st.Held:
 		text = "broken"
 		if st.Owner != "" || st.Readers > 0 {
-			text += ", was held by " + holderName(fmt.Sprintf("%q", st.Owner), st.Readers)
+			text += ", was held by " + ui.HolderName(fmt.Sprintf("%q", st.Owner), st.Readers)
 		}
 		if !now && st.pinned {
 			text += "; an open transaction keeps it, which --now ends"
@@ -81,6 +82,6 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 	case st.unknown(a.used.Quorum):
 		text = fmt.Sprintf("nothing to break, but not known to be free: %d of %d nodes cannot tell", st.mute, len(st.Votes))
 	}
-	_, err = fmt.Fprintf(a.out, "%s: %s\n", escape(name), text)
+	_, err = fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(name), text)
 	return err
 }

@@ -8,6 +8,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/ui"
 	"github.com/spf13/cobra"
 )
 
@@ -54,7 +55,7 @@ func prognosis(findings []redlock.Finding, err error) error {
 	mend := false
 	for _, f := range findings {
 		if f.Check == "votes" && err != nil {
-			return brief{"no quorum: " + f.Text, err}
+			return ui.WithBrief("no quorum: "+f.Text, err)
 		}
 		mend = mend || f.Severity == redlock.SeverityWarning || f.Severity == redlock.SeverityFailure
 	}
@@ -65,7 +66,7 @@ func prognosis(findings []redlock.Finding, err error) error {
 }
 
 func (a *app) printFindings(findings []redlock.Finding) error {
-	if a.json {
+	if a.console.JSON {
 		for _, f := range findings {
 			if err := a.emit(findingLine{f.Node, f.Check, string(f.Severity), f.Text, f.Remedy}); err != nil {
 				return err
@@ -100,13 +101,13 @@ func (a *app) printPatient(findings []redlock.Finding) error {
 		case f.Severity == redlock.SeverityFailure:
 			sum = failed
 		}
-		if f.Severity != redlock.SeverityOK || a.verbose {
-			fmt.Fprintf(&text, "  %s, %s: %s\n", f.Severity, f.Check, escape(f.Text))
+		if f.Severity != redlock.SeverityOK || a.console.Verbose {
+			fmt.Fprintf(&text, "  %s, %s: %s\n", f.Severity, f.Check, ui.Escape(f.Text))
 		}
 		if f.Remedy != "" {
-			fmt.Fprintf(&text, "    to do: %s\n", escape(f.Remedy))
+			fmt.Fprintf(&text, "    to do: %s\n", ui.Escape(f.Remedy))
 		}
 	}
-	_, err := fmt.Fprintf(a.out, "%s: %s\n%s", escape(cmp.Or(findings[0].Node, all)), sum, text.String())
+	_, err := fmt.Fprintf(a.out, "%s: %s\n%s", ui.Escape(cmp.Or(findings[0].Node, all)), sum, text.String())
 	return err
 }

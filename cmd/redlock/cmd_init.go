@@ -3,13 +3,13 @@ package main
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"strings"
 	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/postgres"
 	"github.com/spf13/cobra"
 )
@@ -82,23 +82,23 @@ func (a *app) initCommand() *cobra.Command {
 				if s := c.store(); s != nil && f.forRedis() {
 					return exit.Usagef("--force, --durable and --reconfigure are for Redis, not for %s", s.Name)
 				}
-				o, err := c.options(slog.New(a.reports))
+				o, err := c.options(a.console.LibraryLogger())
 				if err != nil {
 					return err
 				}
 				var nodes []redlock.NodeState
 				if f.reconfigure {
-					a.reports.pass() // the library says what the change costs before it begins
+					a.console.ShowLibraryLog() // the library says what the change costs before it begins
 					nodes, err = redlock.Reconfigure(ctx, c.Nodes, o, old)
-					a.said.settle(time.Second)
+					a.console.FlushWithin(time.Second)
 				} else {
 					nodes, err = initNodes(ctx, lk, f.InitOptions)
 				}
 				if printErr := a.printNodes(nodes); err == nil {
 					err = printErr
 				}
-				if err == nil && !a.json && !a.quiet {
-					a.advise(a.clientAdvice())
+				if err == nil && !a.console.JSON && !a.console.Quiet {
+					a.console.Advise(a.clientAdvice())
 				}
 				return err
 			})
@@ -133,8 +133,8 @@ func (a *app) printSQL(cmd *cobra.Command) error {
 	sql, err := postgres.Schema(c.Namespace)
 	switch {
 	case err != nil:
-		return exit.Configf("%s", fullText(err))
-	case a.json:
+		return exit.Configf("%s", ui.FullText(err))
+	case a.console.JSON:
 		return a.emit(sqlLine{sql})
 	}
 	_, err = fmt.Fprintln(a.out, strings.TrimSpace(sql))
@@ -170,7 +170,7 @@ func initNodes(ctx context.Context, lk *redlock.Locker, o redlock.InitOptions) (
 		}
 	}
 	if err != nil {
-		err = brief{"init: " + nodeFaults(nodes).String(), err}
+		err = ui.WithBrief("init: "+ui.NodeFaults(nodes, func(error) bool { return true }), err)
 	}
 	return nodes, err
 }

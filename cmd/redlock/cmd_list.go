@@ -9,11 +9,11 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
-	"unicode"
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/ui"
 	"github.com/spf13/cobra"
 )
 
@@ -66,14 +66,14 @@ func (a *app) list(ctx context.Context, lk *redlock.Locker, pattern string) erro
 	}
 	for _, n := range nodes {
 		if err == nil && n.Err != nil {
-			a.log.Warn("node does not vote", "node", n.Node, "reason", faultText(n.Err))
+			a.log.Warn("node does not vote", "node", n.Node, "reason", ui.FaultText(n.Err))
 		}
 	}
 	return err
 }
 
 func (a *app) printList(found []redlock.Status) error {
-	if a.json {
+	if a.console.JSON {
 		for _, st := range found {
 			if err := a.emit(statusOf(st)); err != nil {
 				return err
@@ -90,10 +90,10 @@ func (a *app) printList(found []redlock.Status) error {
 		return err
 	}
 	for _, st := range found {
-		if !a.verbose {
+		if !a.console.Verbose {
 			break
 		}
-		if _, err := fmt.Fprintf(a.out, "\n%s:\n", printable(st.Name)); err != nil {
+		if _, err := fmt.Fprintf(a.out, "\n%s:\n", ui.Printable(st.Name)); err != nil {
 			return err
 		}
 		if err := a.printVotes(a.out, st.Votes); err != nil {
@@ -105,9 +105,9 @@ func (a *app) printList(found []redlock.Status) error {
 
 // columns is one line of the table. A dash stands for a value that is missing or not known.
 func columns(st redlock.Status, s *store.Kind) []string {
-	owner, token, since := holderName("", st.Readers), "", ""
+	owner, token, since := ui.HolderName("", st.Readers), "", ""
 	if st.Owner != "" {
-		owner = printable(st.Owner)
+		owner = ui.Printable(st.Owner)
 	}
 	if st.Token != 0 {
 		token = st.Token.String()
@@ -116,7 +116,7 @@ func columns(st redlock.Status, s *store.Kind) []string {
 		since = st.Since.Format(time.RFC3339)
 	}
 	columns := []string{
-		printable(st.Name), owner, token, since, left(st),
+		ui.Printable(st.Name), owner, token, since, left(st),
 		fmt.Sprintf("%d/%d", holding(st.Votes), len(st.Votes)), notes(st, s),
 	}
 	for i, text := range columns {
@@ -133,11 +133,11 @@ func notes(st redlock.Status, s *store.Kind) string {
 			notes = append(notes, text)
 		}
 	}
-	allSaid := answered(st.Votes) == len(st.Votes)
+	allSaid := allAnswered(st.Votes)
 	note(st.Partial && allSaid, "partial")
 	note(st.Partial && !allSaid, "partial as far as known")
-	note(st.Kept, commandEnded)
-	note(st.Kept && st.Held, keptUntil(fromNow(st.Remaining)))
+	note(st.Kept, ui.CommandEnded)
+	note(st.Kept && st.Held, ui.KeptUntil(ui.FromNow(st.Remaining)))
 	note(st.Broken, "broken")
 	note(pins(s, st), pinnedText)
 	note(st.Foreign, "no lease of ours")
@@ -181,7 +181,7 @@ func (a *app) printEndless(found []redlock.Status) error {
 				at = append(at, v.Node)
 			}
 		}
-		fmt.Fprintf(&text, "  %s (on %s)\n", remedy(st, a.used), escape(strings.Join(at, ", ")))
+		fmt.Fprintf(&text, "  %s (on %s)\n", remedy(st, a.used), ui.Escape(strings.Join(at, ", ")))
 	}
 	_, err := io.WriteString(a.out, text.String())
 	return err
@@ -191,30 +191,11 @@ func (a *app) printEndless(found []redlock.Status) error {
 func remedy(st redlock.Status, c config) string {
 	switch key := c.key(st.Name); {
 	case c.store() != nil && (st.Foreign || strings.Contains(st.Name, "\x00")):
-		return printable(st.Name) + ": find out who wrote it, and delete it with a client of " + c.store().Name
+		return ui.Printable(st.Name) + ": find out who wrote it, and delete it with a client of " + c.store().Name
 	case st.Foreign:
-		return printable(st.Name) + ": " + c.foreignRemedy(st.Name)
+		return ui.Printable(st.Name) + ": " + c.foreignRemedy(st.Name)
 	case strings.Contains(st.Name, "\x00"):
-		return printable(st.Name) + ": no shell can pass this name: use Locker.Break, or DEL its key " + key
+		return ui.Printable(st.Name) + ": no shell can pass this name: use Locker.Break, or DEL its key " + key
 	}
-	return "redlock break --now -- " + shellWord(st.Name)
-}
-
-// shellWord is s as a shell takes it.
-func shellWord(s string) string {
-	const plain = "%+,-./:=@_"
-	odd := func(r rune) bool {
-		return r > unicode.MaxASCII || !(unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune(plain, r))
-	}
-	switch {
-	case !strings.ContainsFunc(s, odd):
-		return s
-	case !strings.ContainsFunc(s, func(r rune) bool { return r == unicode.ReplacementChar || !unicode.IsPrint(r) }):
-		return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-	}
-	var b strings.Builder
-	for _, c := range []byte(s) {
-		fmt.Fprintf(&b, `\x%02x`, c)
-	}
-	return "$'" + b.String() + "'"
+	return "redlock break --now -- " + ui.ShellWord(st.Name)
 }

@@ -43,7 +43,7 @@ func (a *app) releaseHandle(ctx context.Context, lk *redlock.Locker, handle stri
 			return other
 		}
 	}
-	if err != nil || !a.json {
+	if err != nil || !a.console.JSON {
 		return spent(err)
 	}
 	name, err := backend.HandleName(handle)

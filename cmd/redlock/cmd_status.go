@@ -10,6 +10,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/ui"
 	"github.com/spf13/cobra"
 )
 
@@ -56,7 +57,7 @@ take a lock.`,
 				if err != nil {
 					return err
 				}
-				if !free || !a.quiet {
+				if !free || !a.console.Quiet {
 					if err := a.printStatus(st, c.Quorum); err != nil {
 						return err
 					}
@@ -73,10 +74,10 @@ take a lock.`,
 }
 
 func (a *app) printStatus(st inspected, quorum int) error {
-	if a.json {
+	if a.console.JSON {
 		return a.emit(withLine(statusOf(st.Status), st.Status))
 	}
-	if _, err := fmt.Fprintf(a.out, "%s: %s\n", escape(st.Name), st.holderText(quorum)); err != nil {
+	if _, err := fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(st.Name), st.holderText(quorum)); err != nil {
 		return err
 	}
 	if err := a.printLine(st.Status); err != nil {
@@ -108,13 +109,13 @@ func (a *app) printLine(st redlock.Status) error {
 
 // holderText says who has the name.
 func (st inspected) holderText(quorum int) string {
-	text, who := "free", holderName(fmt.Sprintf("%q", st.Owner), st.Readers)
+	text, who := "free", ui.HolderName(fmt.Sprintf("%q", st.Owner), st.Readers)
 	if st.Foreign {
 		who = "a client of another kind"
 	}
 	switch {
 	case st.Held && st.Kept:
-		return keptText(st.Owner, fromNow(st.Remaining))
+		return ui.KeptText(st.Owner, ui.FromNow(st.Remaining))
 	case st.Held:
 		text = "held by " + who
 		if st.Token != 0 {
@@ -144,24 +145,13 @@ func (st inspected) holderText(quorum int) string {
 	return text
 }
 
-// holderName names who holds a lock: one with an owner label, or readers.
-func holderName(owner string, readers int) string {
-	switch readers {
-	case 0:
-		return owner
-	case 1:
-		return "a reader"
-	}
-	return fmt.Sprintf("%d readers", readers)
-}
-
 // printVotes says, with -v, who has the name at each node.
 func (a *app) printVotes(w io.Writer, votes []redlock.Vote) error {
-	if !a.verbose {
+	if !a.console.Verbose {
 		return nil
 	}
 	for _, v := range votes {
-		if _, err := fmt.Fprintf(w, "  %s\n", escape(voteText(v))); err != nil {
+		if _, err := fmt.Fprintf(w, "  %s\n", ui.Escape(voteText(v))); err != nil {
 			return err
 		}
 	}
@@ -177,11 +167,11 @@ func voteText(v redlock.Vote) string {
 	case !holds(v):
 		return v.Node + " free"
 	case v.Kept:
-		return v.Node + " has it, " + keptText(v.Owner, fromNow(v.Remaining))
+		return v.Node + " has it, " + ui.KeptText(v.Owner, ui.FromNow(v.Remaining))
 	}
 	text := v.Node + " has it"
 	if v.Owner != "" || v.Readers > 0 {
-		text += ", held by " + holderName(fmt.Sprintf("%q", v.Owner), v.Readers)
+		text += ", held by " + ui.HolderName(fmt.Sprintf("%q", v.Owner), v.Readers)
 	}
 	if v.Err != nil {
 		text += ", " + v.Err.Error()
@@ -210,10 +200,10 @@ func (a *app) printNodes(nodes []redlock.NodeState) error {
 	inUse := slices.ContainsFunc(nodes, func(n redlock.NodeState) bool { return n.HasRecords })
 	for _, n := range nodes {
 		var err error
-		if a.json {
+		if a.console.JSON {
 			err = a.emit(nodeLine{n.Node, n.Standing, n.RunID, n.Version, n.Left.Milliseconds(), n.Durable, errorText(n.Err)})
 		} else {
-			_, err = fmt.Fprintln(a.out, escape(nodeText(n, inUse)))
+			_, err = fmt.Fprintln(a.out, ui.Escape(nodeText(n, inUse)))
 		}
 		if err != nil {
 			return err
@@ -231,7 +221,7 @@ func nodeText(n redlock.NodeState, inUse bool) string {
 	text += n.Standing // last, for grep, if there is nothing to say of it
 	switch {
 	case n.Err != nil:
-		text += ": " + faultText(n.Err)
+		text += ": " + ui.FaultText(n.Err)
 	case n.Standing == "new" && inUse:
 		text += ": lost its data; its quarantine begins with the first lock that is taken"
 	case n.Standing == "new":

@@ -92,7 +92,7 @@ func (a *app) up(cmd *cobra.Command, engine string, n, port int) error {
 	if err := a.declare(ctx, c.local(nodes.urls)); err != nil {
 		return signals.Cause(ctx, err)
 	}
-	if a.json {
+	if a.console.JSON {
 		err = a.emit(upLine{nodes.urls, engine})
 	} else {
 		_, err = fmt.Fprintf(a.out, "REDLOCK_NODES=%s\n", strings.Join(nodes.urls, ","))
@@ -175,7 +175,7 @@ func (a *app) declare(ctx context.Context, c config) error {
 	if _, err := lk.Init(ctx, nil); err != nil {
 		return err
 	}
-	a.reports.pass()
+	a.console.ShowLibraryLog()
 	return nil
 }
 

@@ -20,7 +20,7 @@ func (a *app) versionCommand() *cobra.Command {
 		Short: "Print the version",
 		Args:  exactArgs(),
 		RunE: func(*cobra.Command, []string) error {
-			if a.json {
+			if a.console.JSON {
 				return a.emit(versionLine{version(), runtime.Version()})
 			}
 			_, err := fmt.Fprintln(a.out, "redlock", version())

@@ -10,6 +10,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/redisnode"
 	"github.com/spf13/pflag"
 )
@@ -52,11 +53,11 @@ func (c config) options(log *slog.Logger) (*redlock.Options, error) {
 // key is the key of a lock as a shell takes it, for people who look for it on a server.
 func (c config) key(name string) string {
 	if c.PlainKeys {
-		return shellWord(name)
+		return ui.ShellWord(name)
 	}
 	var keys []string
 	for _, tag := range c.hashTags() {
-		keys = append(keys, shellWord(cmp.Or(c.Namespace, "redlock")+":"+tag+"{"+name+"}"))
+		keys = append(keys, ui.ShellWord(cmp.Or(c.Namespace, "redlock")+":"+tag+"{"+name+"}"))
 	}
 	return strings.Join(keys, " or ")
 }

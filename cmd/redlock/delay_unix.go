@@ -38,6 +38,6 @@ func (a *app) delayStart(d delay, argv []string) error {
 	default:
 	}
 	a.log.Info("starting", "server", path)
-	a.said.settle(time.Second) // afterwards there is nobody to write it
+	a.console.FlushWithin(time.Second) // afterwards there is nobody to write it
 	return startError(argv[0], unix.Exec(path, argv, a.env))
 }

@@ -14,6 +14,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/signals"
 	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/ui"
 	"github.com/spf13/cobra"
 )
 
@@ -43,7 +44,7 @@ func spent(err error) error {
 	if !errors.Is(err, redlock.ErrLost) {
 		return err
 	}
-	return brief{briefText(err) + ": the handle has been used, or the lock was broken or its time is over", err}
+	return ui.WithBrief(ui.BriefText(err)+": the handle has been used, or the lock was broken or its time is over", err)
 }
 
 // readHandle returns the handle that arg is, or says where to find.
@@ -92,7 +93,7 @@ func (a *app) handOut(lk *redlock.Locker, lease *redlock.Lease, o *redlock.Acqui
 	}
 	line.Handle = handle
 	signals.SurviveBrokenPipes()
-	if a.json {
+	if a.console.JSON {
 		err = a.emit(line)
 	} else {
 		_, err = fmt.Fprintln(a.out, handle)

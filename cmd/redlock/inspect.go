@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/ui"
 )
 
 // inspected is what the nodes say of a name.
@@ -64,7 +66,7 @@ func (st inspected) notFree(quorum int) error {
 	case st.Held:
 		return exit.Error{Code: exit.CodeHeld}
 	case st.unknown(quorum):
-		return fmt.Errorf("%w: %d of %d nodes cannot tell whether %s is free", redlock.ErrNoQuorum, st.mute, len(st.Votes), printable(st.Name))
+		return fmt.Errorf("%w: %d of %d nodes cannot tell whether %s is free", redlock.ErrNoQuorum, st.mute, len(st.Votes), ui.Printable(st.Name))
 	}
 	return nil
 }
@@ -83,3 +85,10 @@ func holding(votes []redlock.Vote) int {
 
 // holds tells that somebody has the name at a node.
 func holds(v redlock.Vote) bool { return v.Holder != "" || errors.Is(v.Err, redlock.ErrForeignKey) }
+
+// allAnswered reports whether every node has granted or refused.
+func allAnswered(votes []redlock.Vote) bool {
+	return !slices.ContainsFunc(votes, func(v redlock.Vote) bool {
+		return v.Outcome != backend.OutcomeGranted && v.Outcome != backend.OutcomeRefused
+	})
+}

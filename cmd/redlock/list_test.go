@@ -3,7 +3,6 @@
 package main
 
 import (
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -167,19 +166,6 @@ func TestListNotPermitted(t *testing.T) {
 	r := run(t, "list", "--nodes", strings.Replace(urls[0], "//", "//u:pw@", 1))
 	if r.code != 77 || !strings.Contains(r.stderr, "not permitted") || strings.Contains(r.stderr, "pw") {
 		t.Error(r)
-	}
-}
-
-func TestShellWords(t *testing.T) {
-	for _, s := range []string{"a", "a/b.c:1", "-x", "*", "it's", "a b", "ключ", "\xff'\n", "$(x)", "`x`", `\`} {
-		out, err := exec.Command("bash", "-c", "printf %s "+shellWord(s)).Output()
-		if err == nil && s == "-x" {
-			out, err = exec.Command("bash", "-c", "printf %s -- "+shellWord(s)).Output()
-			out = []byte(strings.TrimPrefix(string(out), "--"))
-		}
-		if err != nil || string(out) != s {
-			t.Errorf("%q became %q, %v", s, out, err)
-		}
 	}
 }
 

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -34,7 +33,7 @@ func (a *app) withLocker(cmd *cobra.Command, fn func(context.Context, *redlock.L
 	if err := fn(ctx, lk, c); err != nil {
 		return signals.Cause(ctx, err)
 	}
-	a.reports.pass()
+	a.console.ShowLibraryLog()
 	return nil
 }
 
@@ -46,7 +45,7 @@ func (a *app) open(ctx context.Context, c config) (*redlock.Locker, error) {
 			"('redlock up' starts some to try it with, and 'redlock run --demo' needs none)")
 	}
 	a.used = c
-	o, err := c.options(slog.New(a.reports))
+	o, err := c.options(a.console.LibraryLogger())
 	if err != nil {
 		return nil, err
 	}
@@ -74,8 +73,8 @@ func (a *app) acquire(ctx context.Context, lk *redlock.Locker, name string, o *r
 	if err := a.checkOuter(ctx, lk, name); err != nil {
 		return nil, err
 	}
-	o.OnWait = a.sayWait(name)
-	defer a.said.show("")
+	o.OnWait = a.console.OnWait(name, a.declareAdvice)
+	defer a.console.ClearStatus()
 	lease, err := lk.Acquire(ctx, name, o)
 	return lease, waitError(a.used.store(), name, err)
 }

@@ -166,7 +166,6 @@ func TestAKeptNameIsExplained(t *testing.T) {
 		waiter.awaitSaid("until")
 		says(waiter.stderr.String(), "waiting.*"+pattern)
 	}
-	says(waitText(name, redlock.Wait{Err: redlock.ErrHeld, Kept: true, Remaining: time.Until(end)}), `kept until TIME: its command has ended$`)
 	// What the command has left in the background does not wait for itself.
 	wantKept(t, runEnv(t, []string{"REDLOCK_KEYS=" + name}, "run", "-n", name, "true"))
 	says(run(t, "break", name).stdout, `: freed, was `+text)

@@ -13,6 +13,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/signals"
+	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/fence"
 	"golang.org/x/sys/unix"
 )
@@ -84,7 +85,7 @@ func (h *hold) finishInStore() error {
 		return err
 	}
 	log := h.app.log.With("name", h.plan.name)
-	log.Info("kept", "kept_until", timeText(h.until))
+	log.Info("kept", "kept_until", ui.TimeText(h.until))
 	kept, end := context.WithCancelCause(context.Background())
 	defer end(nil)
 	go func() { end(h.watch(kept)) }()

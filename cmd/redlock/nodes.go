@@ -8,6 +8,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/cmd/redlock/internal/ui"
 )
 
 // fitQuorum is an error if a lock could not be taken, as the nodes stand. For people its
@@ -31,7 +32,7 @@ func fitQuorum(nodes []redlock.NodeState, need int) error {
 	if !slices.ContainsFunc(nodes, func(n redlock.NodeState) bool { return !empty(n) }) {
 		reasons = append(reasons, redlock.ErrUndeclared)
 	}
-	return brief{err.Error(), errors.Join(append([]error{err}, reasons...)...)}
+	return ui.WithBrief(err.Error(), errors.Join(append([]error{err}, reasons...)...))
 }
 
 // needed is how many of n nodes a lock takes. quorum is what the configuration says.
@@ -57,18 +58,16 @@ func tooOld(nodes []redlock.NodeState) error {
 
 // refusals counts the nodes with an error that is one of those, and joins these errors.
 func refusals(nodes []redlock.NodeState, is func(error) bool) (int, error) {
-	f := newFaults(len(nodes))
 	var errs []error
 	for _, n := range nodes {
 		if is(n.Err) {
-			f.add(n.Node, n.Err)
 			errs = append(errs, fmt.Errorf("%s: %w", n.Node, n.Err))
 		}
 	}
 	if len(errs) == 0 {
 		return 0, nil
 	}
-	return len(errs), brief{f.String(), errors.Join(errs...)}
+	return len(errs), ui.WithBrief(ui.NodeFaults(nodes, is), errors.Join(errs...))
 }
 
 // votes tells that the node has forgotten nothing, as far as it is known.

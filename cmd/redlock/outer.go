@@ -7,6 +7,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/ui"
 )
 
 // mayHold reports whether the lease may be what st shows: of readers it is not known who
@@ -15,7 +16,7 @@ func mayHold(o environ.OuterLease, st redlock.Status) bool {
 	switch {
 	case !st.Held && !st.Partial, st.Foreign, st.Kept:
 		return false
-	case !st.Held && answered(st.Votes) == len(st.Votes):
+	case !st.Held && allAnswered(st.Votes):
 		return false // what is left of a lease, or an attempt
 	case o.Token == 0:
 		return true
@@ -36,8 +37,8 @@ func (a *app) checkOuter(ctx context.Context, lk *redlock.Locker, name string) e
 		if st == nil {
 			now, err := a.inspect(ctx, lk, name)
 			if err != nil {
-				return brief{fmt.Sprintf("%s may still be held by a redlock that this one runs under (REDLOCK_KEYS), and the nodes do not say: %s",
-					printable(name), briefText(err)), err}
+				return ui.WithBrief(fmt.Sprintf("%s may still be held by a redlock that this one runs under (REDLOCK_KEYS), and the nodes do not say: %s",
+					ui.Printable(name), ui.BriefText(err)), err)
 			}
 			st = &now.Status
 		}

@@ -42,12 +42,12 @@ func (a *app) execute(ctx context.Context, p plan, c config, demo bool) error {
 	if err != nil {
 		return err
 	}
-	a.reports.pass()
+	a.console.ShowLibraryLog()
 	g := environ.Grant{
 		Name: p.name, Owner: lease.Owner(), Token: lease.Token(), Shared: p.acquire.Mode == redlock.Shared, TTL: p.acquire.TTL,
 	}
 	a.log.Info("acquired", "name", g.Name, "token", uint64(g.Token), "owner", g.Owner, "ttl", g.TTL, "waited", time.Since(start))
-	a.said.settle(time.Second) // before the command says anything
+	a.console.FlushWithin(time.Second) // before the command says anything
 	return a.runUnder(lk, lease, p, path, g, caught)
 }
 

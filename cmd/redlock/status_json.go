@@ -5,6 +5,7 @@ import (
 	"unicode/utf8"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/ui"
 )
 
 // statusLine is what status NAME prints with --json, and list for each name.
@@ -60,9 +61,9 @@ func statusOf(st redlock.Status) statusLine {
 		line.NameBase64 = []byte(st.Name)
 	}
 	if st.Kept && st.Held {
-		line.KeptUntil = timeText(fromNow(st.Remaining))
+		line.KeptUntil = ui.TimeText(ui.FromNow(st.Remaining))
 	}
-	line.Since = timeText(st.Since)
+	line.Since = ui.TimeText(st.Since)
 	for _, v := range st.Votes {
 		line.Nodes = append(line.Nodes, voteLine{
 			Node: v.Node, Held: holds(v), Kept: v.Kept, Outcome: string(v.Outcome), TookUS: v.Took.Microseconds(),
@@ -76,17 +77,9 @@ func statusOf(st redlock.Status) statusLine {
 func withLine(line statusLine, st redlock.Status) statusLine {
 	line.Waiting = &st.Waiting
 	for _, w := range st.Line {
-		line.Line = append(line.Line, waiterLine{Owner: w.Owner, Shared: w.Mode == redlock.Shared, Since: timeText(w.Since)})
+		line.Line = append(line.Line, waiterLine{Owner: w.Owner, Shared: w.Mode == redlock.Shared, Since: ui.TimeText(w.Since)})
 	}
 	return line
-}
-
-// timeText is t for programs, empty if it is not known.
-func timeText(t time.Time) string {
-	if t.IsZero() {
-		return ""
-	}
-	return t.UTC().Format(time.RFC3339Nano)
 }
 
 // milliseconds is d in milliseconds, -1 for ever.
@@ -101,5 +94,5 @@ func errorText(err error) string {
 	if err == nil {
 		return ""
 	}
-	return fullText(err)
+	return ui.FullText(err)
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/faultproxy"
@@ -128,7 +129,7 @@ func (s served) keepsAMinHoldOrRefuses(t *testing.T) {
 	holder, _ := s.hold(t, "--ttl", sessionTTL, "--min-hold", "1h", name)
 	holder.signal(syscall.SIGKILL)
 	next := s.start(t, "run", "--ttl", sessionTTL, name, "true")
-	next.awaitSaid(commandEnded)
+	next.awaitSaid(ui.CommandEnded)
 	s.want(t, 75, "kept until", "run", "-n", name, "true")
 	s.want(t, 0, "freed, was kept until", "break", name)
 	next.wantExit(0)

@@ -7,6 +7,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/ui"
 )
 
 // reworded is an error with another text, for people and for programs.
@@ -25,8 +26,8 @@ func waitError(s *store.Kind, name string, err error) error {
 	if s == nil || !errors.Is(err, redlock.ErrLost) {
 		return err
 	}
-	text := fmt.Sprintf("the wait for %s has ended, and nothing was started: %s has dropped the place in line", printable(name), s.Name)
-	return brief{text, reworded{text + ": " + fullText(err), redlock.ErrNoQuorum}}
+	text := fmt.Sprintf("the wait for %s has ended, and nothing was started: %s has dropped the place in line", ui.Printable(name), s.Name)
+	return ui.WithBrief(text, reworded{text + ": " + ui.FullText(err), redlock.ErrNoQuorum})
 }
 
 // usable is an error if no lock could be taken. Only the store knows how many of its members it

@@ -142,7 +142,7 @@ func TestStatusOfAWaitOnATerminal(t *testing.T) {
 		return strings.Contains(run(t, "status", name).stdout, "  2. in line: ")
 	})
 	touch(t, end)
-	c.expect(eraseLine + "ran\r\n")
+	c.expect("\r\x1b[K" + "ran\r\n")
 	if shown := c.seen.String(); strings.Contains(shown, "\n") && strings.Index(shown, "\n") < strings.Index(shown, "ran") {
 		t.Errorf("the status was not written over: %q", shown)
 	}

@@ -1,4 +1,4 @@
-package main
+package ui
 
 import (
 	"cmp"
@@ -10,15 +10,14 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/cmd/redlock/internal/environ"
 )
 
 // liftTakes is how long it may take to end a quarantine that is over, before that is worth a line.
 const liftTakes = time.Second
 
-// sayWait returns an OnWait that says what is in the way: in the foreground of a terminal
+// OnWait returns an OnWait that says what is in the way: in the foreground of a terminal
 // a status that changes, elsewhere a line for each thing.
-func (a *app) sayWait(name string) func(redlock.Wait) {
+func (c *Console) OnWait(name string, declareAdvice func() string) func(redlock.Wait) {
 	var said *waitKind // last
 	began := time.Now()
 	return func(w redlock.Wait) {
@@ -28,38 +27,38 @@ func (a *app) sayWait(name string) func(redlock.Wait) {
 		}
 		switch {
 		case kind.undeclared:
-			a.reports.forget() // they say the same of each node
+			c.reports.forget() // they say the same of each node
 		case kind.held, kind.quarantined:
 			// These may take long; what is known of the nodes would be old by then.
-			a.reports.pass()
+			c.reports.pass()
 		}
-		if columns := a.statusColumns(); columns > 0 {
-			a.said.show(clip("redlock: "+escape(waitText(name, w)), columns))
+		if columns := c.statusColumns(); columns > 0 {
+			c.said.show(clip("redlock: "+Escape(waitText(name, w)), columns))
 		} else {
-			a.said.show("") // what was shown before the job went into the background
+			c.said.show("") // what was shown before the job went into the background
 			if said == nil || *said != kind {
 				said = &kind
-				a.logWait(name, w)
+				c.logWait(name, w)
 			}
 		}
-		if kind.undeclared && !a.json {
-			a.advise(a.declareAdvice())
+		if kind.undeclared && !c.JSON {
+			c.Advise(declareAdvice())
 		}
 	}
 }
 
 // logWait says in a line what is in the way. With -q a holder is nobody's business, but a
 // quarantine is: something went wrong, and the wait may be long.
-func (a *app) logWait(name string, w redlock.Wait) {
+func (c *Console) logWait(name string, w redlock.Wait) {
 	level := slog.LevelWarn
-	if a.quiet && kindOf(w).quarantined {
+	if c.Quiet && kindOf(w).quarantined {
 		level = slog.LevelError
 	}
-	if a.json {
-		a.log.Log(context.Background(), level, "waiting", waitAttrs(name, w)...)
+	if c.JSON {
+		c.log.Log(context.Background(), level, "waiting", waitAttrs(name, w)...)
 		return
 	}
-	a.log.Log(context.Background(), level, "waiting: "+a.text(w.Err))
+	c.log.Log(context.Background(), level, "waiting: "+c.text(w.Err))
 }
 
 // waitKind tells one thing that is in the way from another. The text of an error would
@@ -93,7 +92,7 @@ func waitAttrs(name string, w redlock.Wait) []any {
 		attrs = append(attrs, "remaining", w.Remaining)
 	}
 	if w.Kept {
-		attrs = append(attrs, "kept_until", timeText(fromNow(w.Remaining)))
+		attrs = append(attrs, "kept_until", TimeText(FromNow(w.Remaining)))
 	}
 	return attrs
 }
@@ -101,11 +100,11 @@ func waitAttrs(name string, w redlock.Wait) []any {
 // statusColumns is how wide a status may be, 0 where none is shown: for programs, with
 // -v, which says each thing, with -q, on a terminal that cannot erase it, and where it would
 // be written into what somebody else types.
-func (a *app) statusColumns() int {
-	if a.json || a.verbose || a.quiet || environ.Get(a.env, "TERM") == "dumb" {
+func (c *Console) statusColumns() int {
+	if c.JSON || c.Verbose || c.Quiet || c.term == "dumb" {
 		return 0
 	}
-	return foregroundColumns(a.err)
+	return foregroundColumns(c.stderr)
 }
 
 // waitText says in a line what is in the way.
@@ -117,9 +116,9 @@ func waitText(name string, w redlock.Wait) string {
 	held, left := errors.Is(w.Err, redlock.ErrHeld), w.Remaining.Round(time.Second)
 	switch {
 	case w.Kept:
-		text += ", " + keptUntil(fromNow(w.Remaining)) + ": " + commandEnded
+		text += ", " + KeptUntil(FromNow(w.Remaining)) + ": " + CommandEnded
 	case held:
-		text += ", held by " + holderName(cmp.Or(w.Owner, "somebody"), w.Readers)
+		text += ", held by " + HolderName(cmp.Or(w.Owner, "somebody"), w.Readers)
 		if w.Remaining > 0 {
 			text += fmt.Sprintf(", TTL %v", left) // short: the line is clipped
 		}
@@ -128,7 +127,7 @@ func waitText(name string, w redlock.Wait) string {
 	case len(w.Quarantined) > 0:
 		text += ", in quarantine: " + strings.Join(w.Quarantined, " ")
 	case !held && w.Err != nil:
-		text += ": " + briefText(w.Err)
+		text += ": " + BriefText(w.Err)
 	}
 	if !held && w.Remaining > 0 {
 		text += fmt.Sprintf(", %v left", left)

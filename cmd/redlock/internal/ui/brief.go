@@ -1,4 +1,4 @@
-package main
+package ui
 
 import (
 	"errors"
@@ -24,8 +24,8 @@ func (b brief) Error() string { return b.err.Error() }
 
 func (b brief) Unwrap() error { return b.err }
 
-// fullText is all that err says, on one line.
-func fullText(err error) string {
+// FullText is all that err says, on one line.
+func FullText(err error) string {
 	var parts []string
 	for line := range strings.Lines(err.Error()) { // of joined errors, and of YAML
 		parts = append(parts, strings.TrimPrefix(strings.TrimSpace(line), "redlock: "))
@@ -33,17 +33,17 @@ func fullText(err error) string {
 	return strings.Join(parts, "; ")
 }
 
-// briefText is err for people: each thing once. -v and --json have the rest.
-func briefText(err error) string {
+// BriefText is err for people: each thing once. -v and --json have the rest.
+func BriefText(err error) string {
 	switch e := err.(type) {
 	case brief:
 		return e.text
 	case exit.Error:
-		return briefText(e.Err)
+		return BriefText(e.Err)
 	case *redlock.QuorumError:
 		return briefQuorum(e)
 	}
-	return unadvised(fullText(err))
+	return unadvised(FullText(err))
 }
 
 // unadvised is text without what the advice below it says.
@@ -72,19 +72,19 @@ func namesURL(err error) bool {
 func briefQuorum(e *redlock.QuorumError) string {
 	if exit.IsHeld(e) {
 		if kept, ok := errors.AsType[*redlock.KeptError](e); ok {
-			return printable(e.Name) + " is " + keptText(kept.Owner, kept.Until)
+			return Printable(e.Name) + " is " + KeptText(kept.Owner, kept.Until)
 		}
-		return printable(e.Name) + " is " + holder(e.Votes)
+		return Printable(e.Name) + " is " + holder(e.Votes)
 	}
 	if e.Store != "" { // it has one vote
-		return fullText(e)
+		return FullText(e)
 	}
 	votes := e.Votes
 	if errors.Is(e, redlock.ErrQuarantined) { // which the reason has all of
 		votes = slices.DeleteFunc(slices.Clone(votes), func(v redlock.Vote) bool { return v.Outcome == backend.OutcomeQuarantined })
 	}
 	faults := voteFaults(votes)
-	said := strings.TrimSpace(e.Op + " " + printable(e.Name))
+	said := strings.TrimSpace(e.Op + " " + Printable(e.Name))
 	for _, r := range e.Reasons {
 		if text := unadvised(faults.unsaid(r)); text != "" {
 			said += ": " + text
@@ -111,7 +111,7 @@ func holder(votes []redlock.Vote) string {
 	if last.Owner != "" {
 		owner = fmt.Sprintf("%q", last.Owner)
 	}
-	text := "held by " + holderName(owner, last.Readers)
+	text := "held by " + HolderName(owner, last.Readers)
 	if left > 0 {
 		text += fmt.Sprintf(", expires in %.1f s", left.Seconds())
 	}
@@ -193,26 +193,16 @@ func voteFaults(votes []redlock.Vote) *faults {
 
 var errSilent = errors.New("no answer in time")
 
-func nodeFaults(nodes []redlock.NodeState) *faults {
-	f := newFaults(len(nodes))
-	for _, n := range nodes {
-		if n.Err != nil {
-			f.add(n.Node, n.Err)
-		}
-	}
-	return f
-}
-
 func (f *faults) add(node string, err error) {
-	text := faultText(err)
+	text := FaultText(err)
 	if len(f.at[text]) == 0 {
 		f.texts = append(f.texts, text)
 	}
 	f.at[text] = append(f.at[text], node)
 }
 
-// faultText is what a node's error has in common with the same of other nodes.
-func faultText(err error) string {
+// FaultText is what a node's error has in common with the same of other nodes.
+func FaultText(err error) string {
 	if m, ok := errors.AsType[*redlock.MismatchError](err); ok && m.Cluster != "" {
 		return m.Text // advice says the rest
 	}
@@ -234,7 +224,7 @@ func faultText(err error) string {
 
 // unsaid is what err says beyond what nodes said.
 func (f *faults) unsaid(err error) string {
-	if len(f.at[faultText(err)]) > 0 {
+	if len(f.at[FaultText(err)]) > 0 {
 		return ""
 	}
 	text := err.Error()
@@ -258,4 +248,20 @@ func (f *faults) String() string {
 		lines = append(lines, text)
 	}
 	return strings.Join(lines, "; ")
+}
+
+// WithBrief gives err a shorter text, which BriefText returns. The result has the full text and the
+// reasons of err.
+func WithBrief(text string, err error) error { return brief{text, err} }
+
+// NodeFaults returns the errors of those nodes for which match is true. Each error stands once, with
+// the nodes that have it.
+func NodeFaults(nodes []redlock.NodeState, match func(error) bool) string {
+	f := newFaults(len(nodes))
+	for _, n := range nodes {
+		if n.Err != nil && match(n.Err) {
+			f.add(n.Node, n.Err)
+		}
+	}
+	return f.String()
 }

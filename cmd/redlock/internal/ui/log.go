@@ -1,18 +1,14 @@
-package main
+package ui
 
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"strings"
 	"sync"
 	"time"
-
-	"example.com/redlock"
-	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
 // newLogger returns what everything that is said on stderr goes through: the
@@ -37,7 +33,7 @@ func jsonAttr(groups []string, a slog.Attr) slog.Attr {
 		return slog.Int64(a.Key+"_ms", a.Value.Duration().Milliseconds())
 	}
 	if err, ok := a.Value.Any().(error); ok {
-		a.Value = slog.StringValue(fullText(err))
+		a.Value = slog.StringValue(FullText(err))
 	}
 	return a
 }
@@ -60,7 +56,7 @@ func (h *textHandler) Handle(_ context.Context, r slog.Record) error {
 		return true
 	})
 	var line bytes.Buffer
-	line.WriteString("redlock: " + escape(strings.TrimPrefix(r.Message, "redlock: ")))
+	line.WriteString("redlock: " + Escape(strings.TrimPrefix(r.Message, "redlock: ")))
 	if len(fields) > 0 {
 		fmt.Fprintf(&line, " (%s)", strings.Join(fields, " "))
 	}
@@ -78,9 +74,9 @@ func (h *textHandler) field(a slog.Attr) string {
 	}
 	s := v.String()
 	if err, ok := v.Any().(error); ok && h.level > slog.LevelDebug {
-		s = briefText(err)
+		s = BriefText(err)
 	}
-	if s == "" || strings.ContainsAny(s, ` "()=`) || escape(s) != s {
+	if s == "" || strings.ContainsAny(s, ` "()=`) || Escape(s) != s {
 		s = fmt.Sprintf("%q", s)
 	}
 	return h.group + a.Key + "=" + s
@@ -136,68 +132,4 @@ func (r *nodeReports) forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.kept = nil
-}
-
-// level is how much is said. By default what stands in the way and what went
-// wrong, for programs every event; with -v all; with -q only what went wrong, to
-// which a lock that is held does not belong.
-func (a *app) level() slog.Level {
-	switch {
-	case a.quiet:
-		return slog.LevelError
-	case a.verbose:
-		return slog.LevelDebug
-	case a.json:
-		return slog.LevelInfo
-	}
-	return slog.LevelWarn
-}
-
-// fail says why the command failed.
-func (a *app) fail(err error) {
-	if c, ok := errors.AsType[exit.Error](err); ok && c.Err == nil {
-		return
-	}
-	level := slog.LevelError
-	if errors.Is(err, redlock.ErrHeld) {
-		level = slog.LevelWarn
-	}
-	log := newLogger(a.said, a.json, a.level())
-	if a.json {
-		attrs := []any{"error", a.text(err), "code", exit.Code(err)}
-		if kept, ok := errors.AsType[*redlock.KeptError](err); ok {
-			attrs = append(attrs, "kept_until", timeText(kept.Until))
-		}
-		log.Log(context.Background(), level, "error", attrs...)
-		return
-	}
-	log.Log(context.Background(), level, a.text(err))
-}
-
-// text is what is said of err.
-func (a *app) text(err error) string {
-	word := briefText
-	if a.json || a.verbose {
-		word = fullText
-	}
-	text := mask(err, word(err)) // first: half of a URL would not be recognised
-	if repeatsInput(err) {
-		return elide(text)
-	}
-	return text
-}
-
-// repeatsInput reports whether err may quote an argument or a setting, of any length.
-func repeatsInput(err error) bool {
-	return errors.Is(err, exit.ErrUsage) || errors.Is(err, exit.ErrConfig) || errors.Is(err, exit.ErrNotFound) || errors.Is(err, exit.ErrCannotRun)
-}
-
-// elide cuts the middle out of a long message. Its ends say where the fault is, and which.
-func elide(text string) string {
-	const end = 400
-	runes := []rune(text)
-	if len(runes) <= 2*end {
-		return text
-	}
-	return string(runes[:end]) + "…" + string(runes[len(runes)-end:])
 }

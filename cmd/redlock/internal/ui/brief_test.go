@@ -1,4 +1,4 @@
-package main
+package ui
 
 import (
 	"errors"
@@ -51,7 +51,7 @@ func TestBriefTextSaysEachThingOnce(t *testing.T) {
 			"acquire n: lease lost: a, b: broken pipe"},
 		{exit.Usagef("%q is bad", "redis://u:a@b@h"), `wrong usage: "redis://***@h" is bad`},
 	} {
-		if got := mask(c.err, briefText(c.err)); got != c.want {
+		if got := mask(c.err, BriefText(c.err)); got != c.want {
 			t.Errorf("%v\nis said as %q\nwant       %q", c.err, got, c.want)
 		}
 	}

@@ -1,0 +1,22 @@
+//go:build unix
+
+package ui
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+func TestShellWords(t *testing.T) {
+	for _, s := range []string{"a", "a/b.c:1", "-x", "*", "it's", "a b", "ключ", "\xff'\n", "$(x)", "`x`", `\`} {
+		out, err := exec.Command("bash", "-c", "printf %s "+ShellWord(s)).Output()
+		if err == nil && s == "-x" {
+			out, err = exec.Command("bash", "-c", "printf %s -- "+ShellWord(s)).Output()
+			out = []byte(strings.TrimPrefix(string(out), "--"))
+		}
+		if err != nil || string(out) != s {
+			t.Errorf("%q became %q, %v", s, out, err)
+		}
+	}
+}

@@ -1,0 +1,41 @@
+package ui
+
+import (
+	"fmt"
+	"time"
+)
+
+// CommandEnded says why a name is refused although nobody works under it.
+const CommandEnded = "its command has ended"
+
+// KeptText says for whom a name is kept, and until when.
+func KeptText(owner string, until time.Time) string {
+	return fmt.Sprintf("%s for %q: %s", KeptUntil(until), owner, CommandEnded)
+}
+
+// KeptUntil rounds up, so that the name is free at the time that it says.
+func KeptUntil(until time.Time) string {
+	return "kept until " + until.Add(time.Second-1).Format(time.RFC3339)
+}
+
+// FromNow is when the time is over that the nodes have just told.
+func FromNow(remaining time.Duration) time.Time { return time.Now().Add(remaining) }
+
+// HolderName names who holds a lock: one with an owner label, or readers.
+func HolderName(owner string, readers int) string {
+	switch readers {
+	case 0:
+		return owner
+	case 1:
+		return "a reader"
+	}
+	return fmt.Sprintf("%d readers", readers)
+}
+
+// TimeText is t for programs, empty if it is not known.
+func TimeText(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.UTC().Format(time.RFC3339Nano)
+}

@@ -1,0 +1,20 @@
+package ui
+
+import (
+	"regexp"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+)
+
+func TestTheStatusOfAKeptNameSaysUntilWhen(t *testing.T) {
+	text := waitText("n", redlock.Wait{Err: redlock.ErrHeld, Kept: true, Remaining: time.Hour})
+	m := regexp.MustCompile(`kept until (\S+): its command has ended$`).FindStringSubmatch(text)
+	if m == nil {
+		t.Fatal(text)
+	}
+	if until, err := time.Parse(time.RFC3339, m[1]); err != nil || (time.Until(until)-time.Hour).Abs() > time.Minute {
+		t.Errorf("not for an hour: %s", text)
+	}
+}
