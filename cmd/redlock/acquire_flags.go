@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"github.com/spf13/pflag"
 )
@@ -14,8 +15,8 @@ import (
 type takeFlags struct {
 	nonblock bool
 	shared   bool
-	wait     seconds
-	ttl      seconds
+	wait     config.Seconds
+	ttl      config.Seconds
 	owner    string
 	conflict int
 }
@@ -32,7 +33,7 @@ func (f *takeFlags) bind(flags *pflag.FlagSet) {
 }
 
 // options checks the flags. set tells whether a flag was given.
-func (f *takeFlags) options(set func(flag string) bool, c config) (*redlock.AcquireOptions, error) {
+func (f *takeFlags) options(set func(flag string) bool, c config.Config) (*redlock.AcquireOptions, error) {
 	switch {
 	case f.nonblock && set("wait") && f.wait != 0:
 		return nil, exit.Usagef("-n and -w contradict each other")
@@ -48,7 +49,7 @@ func (f *takeFlags) options(set func(flag string) bool, c config) (*redlock.Acqu
 		o.Mode = redlock.Shared
 	}
 	if o.TTL == 0 {
-		o.TTL = c.leaseTTL()
+		o.TTL = c.LeaseTTL()
 	}
 	if f.nonblock || (set("wait") && f.wait == 0) {
 		o.Wait = redlock.NoWait

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,9 +9,11 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/redisnode"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -26,7 +29,7 @@ func (a *app) advice(cmd *cobra.Command, err error) string {
 			about = cmd.Root()
 		}
 		return "Try '" + about.CommandPath() + " --help'."
-	case a.used.store() != nil:
+	case a.used.Store() != nil:
 		return a.storeAdvice(cmd, err)
 	case errors.Is(err, redlock.ErrUndeclared):
 		return a.declareAdvice()
@@ -41,7 +44,7 @@ func (a *app) advice(cmd *cobra.Command, err error) string {
 	asked, _ := errors.AsType[*redlock.QuorumError](err)
 	switch {
 	case asked != nil && asked.Name != "" && errors.Is(err, redlock.ErrForeignKey):
-		return "To do: " + a.used.foreignRemedy(asked.Name)
+		return "To do: " + foreignRemedy(a.used, asked.Name)
 	case todo != "" && errors.Is(err, redlock.ErrMismatch) && cmd.Name() == "init":
 		return "To do: " + todo + "; only to change the nodes instead: redlock init --reconfigure, which stops all locks for 1.5 times the larger max-ttl"
 	case todo != "":
@@ -65,8 +68,8 @@ func (a *app) storeAdvice(cmd *cobra.Command, err error) string {
 }
 
 // foreignRemedy is what to do about a key in the place of a lock.
-func (c config) foreignRemedy(name string) string {
-	key := c.key(name)
+func foreignRemedy(c config.Config, name string) string {
+	key := lockKey(c, name)
 	if c.PlainKeys {
 		return "the key " + key + " may be a live lock of another client (those of redis-py have no TTL by default), " +
 			"or an application's data. Wait for its release, or use another name. DEL it only if you know that nobody uses it"
@@ -80,7 +83,7 @@ var sharedSettings = []string{"nodes", "namespace", "cluster", "quorum", "max-tt
 // clientAdvice says after an init which of its flags other clients need as settings.
 func (a *app) clientAdvice() string {
 	if a.used.BestEffort {
-		return "With best effort nothing is declared. Each client needs --best-effort, or " + variable("best-effort") + "=true."
+		return "With best effort nothing is declared. Each client needs --best-effort, or " + config.Variable("best-effort") + "=true."
 	}
 	var settings []string
 	for _, f := range a.nodeFlags {
@@ -94,7 +97,7 @@ func (a *app) clientAdvice() string {
 		case "max-ttl":
 			value = fmt.Sprintf("%gs", time.Duration(a.flags.MaxTTL).Seconds())
 		}
-		settings = append(settings, variable(f.Name)+"="+ui.ShellWord(value))
+		settings = append(settings, config.Variable(f.Name)+"="+ui.ShellWord(value))
 	}
 	if len(settings) == 0 {
 		return ""
@@ -157,4 +160,32 @@ func flagWords(f *pflag.Flag, value string) string {
 		return "--" + f.Name
 	}
 	return "--" + f.Name + "=" + ui.ShellWord(value)
+}
+
+// lockKey is the key of a lock as a shell takes it, for people who look for it on a server.
+func lockKey(c config.Config, name string) string {
+	if c.PlainKeys {
+		return ui.ShellWord(name)
+	}
+	var keys []string
+	for _, tag := range hashTags(c) {
+		keys = append(keys, ui.ShellWord(cmp.Or(c.Namespace, "redlock")+":"+tag+"{"+name+"}"))
+	}
+	return strings.Join(keys, " or ")
+}
+
+// hashTags is what may stand between the namespace and the name in a key. A cluster has three.
+func hashTags(c config.Config) []string {
+	if len(c.Nodes) != 1 {
+		return []string{""}
+	}
+	nodes, err := redisnode.OpenAll(c.Nodes[0], nil) // it connects to nothing
+	if err != nil || nodes[0].HashTag() == "" {
+		return []string{""}
+	}
+	var tags []string
+	for _, n := range nodes {
+		tags = append(tags, n.HashTag()+":")
+	}
+	return tags
 }

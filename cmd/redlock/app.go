@@ -4,6 +4,7 @@ import (
 	"io"
 	"log/slog"
 
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/ui"
@@ -19,14 +20,12 @@ type app struct {
 	env []string
 	// configPaths are the files looked for without --config, the first counts.
 	configPaths []string
-	// passUnreadable ignores those of configPaths that may not be read.
-	passUnreadable bool
 
-	flags nodeFlags
+	flags config.Flags
 	// args are those of the subcommand, without the flags.
 	args []string
 	// used is the configuration of the nodes that were opened.
-	used config
+	used config.Config
 	// nodeFlags are the flags that flags is read from.
 	nodeFlags []*pflag.Flag
 	console   *ui.Console
@@ -81,7 +80,7 @@ func (a *app) rootCommand() *cobra.Command {
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return badFlag(err) })
 	flags := root.PersistentFlags()
 	flags.SortFlags = false
-	a.flags.bind(flags)
+	a.flags.Bind(flags)
 	flags.VisitAll(func(f *pflag.Flag) { a.nodeFlags = append(a.nodeFlags, f) })
 	flags.BoolVar(&a.console.JSON, "json", false, "one JSON object per line, its fields are in cmd/redlock/README.md")
 	flags.BoolVarP(&a.console.Quiet, "quiet", "q", false, "say only what went wrong")
@@ -96,3 +95,13 @@ func (a *app) rootCommand() *cobra.Command {
 
 // emit writes one JSON object to stdout.
 func (a *app) emit(v any) error { return ui.WriteJSON(a.out, v) }
+
+// configure returns the settings. set reports whether a flag was given.
+func (a *app) configure(set func(flag string) bool) (config.Config, error) {
+	return a.loader().Load(set)
+}
+
+// loader returns the sources of the settings.
+func (a *app) loader() config.Loader {
+	return config.Loader{Flags: &a.flags, Args: a.args, Env: a.env, Paths: a.configPaths, Log: a.log}
+}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"github.com/spf13/pflag"
 )
 
@@ -121,39 +122,22 @@ func TestUsageErrorsSayWhatToDo(t *testing.T) {
 	}
 }
 
-func TestDurations(t *testing.T) {
-	t.Parallel()
-	for text, want := range map[string]time.Duration{
-		"30": 30 * time.Second, "0.5": 500 * time.Millisecond, ".5": 500 * time.Millisecond,
-		"30s": 30 * time.Second, "1m30s": 90 * time.Second, "250ms": 250 * time.Millisecond, "0": 0, "0s": 0,
-	} {
-		if got, err := parseSeconds(text); err != nil || got != want {
-			t.Errorf("%q: %v, %v", text, got, err)
-		}
-	}
-	for _, text := range []string{"", " ", "-1", "-1s", "+", "s", ".", "1.2.3", "1e3", "inf", "NaN", "0x10", "1_0", "30 s", "99999999999999", "9999999h"} {
-		if got, err := parseSeconds(text); err == nil {
-			t.Errorf("%q: %v", text, got)
-		}
-	}
-}
-
 func TestPlanDefaults(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		flags string
-		conf  config
+		conf  config.Config
 		grace time.Duration
 		o     redlock.AcquireOptions
 	}{
-		{"", config{}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second, MaxHold: -1}},
-		{"--ttl 12", config{}, 2 * time.Second, redlock.AcquireOptions{TTL: 12 * time.Second, MaxHold: -1}},
-		{"", config{TTL: seconds(6 * time.Second)}, time.Second, redlock.AcquireOptions{TTL: 6 * time.Second, MaxHold: -1}},
-		{"", config{MaxTTL: seconds(12 * time.Second)}, 2 * time.Second, redlock.AcquireOptions{TTL: 12 * time.Second, MaxHold: -1}},
-		{"", config{MaxTTL: seconds(time.Minute)}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second, MaxHold: -1}},
-		{"-n", config{}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second, MaxHold: -1, Wait: redlock.NoWait}},
-		{"-w 0", config{}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second, MaxHold: -1, Wait: redlock.NoWait}},
-		{"-w 2 --max-hold 1m", config{}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second, MaxHold: -1, Wait: 2 * time.Second}}, // the command ends then, not the lease
+		{"", config.Config{}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second, MaxHold: -1}},
+		{"--ttl 12", config.Config{}, 2 * time.Second, redlock.AcquireOptions{TTL: 12 * time.Second, MaxHold: -1}},
+		{"", config.Config{TTL: config.Seconds(6 * time.Second)}, time.Second, redlock.AcquireOptions{TTL: 6 * time.Second, MaxHold: -1}},
+		{"", config.Config{MaxTTL: config.Seconds(12 * time.Second)}, 2 * time.Second, redlock.AcquireOptions{TTL: 12 * time.Second, MaxHold: -1}},
+		{"", config.Config{MaxTTL: config.Seconds(time.Minute)}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second, MaxHold: -1}},
+		{"-n", config.Config{}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second, MaxHold: -1, Wait: redlock.NoWait}},
+		{"-w 0", config.Config{}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second, MaxHold: -1, Wait: redlock.NoWait}},
+		{"-w 2 --max-hold 1m", config.Config{}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second, MaxHold: -1, Wait: 2 * time.Second}}, // the command ends then, not the lease
 	} {
 		var f runFlags
 		flags := pflag.NewFlagSet("run", pflag.ContinueOnError)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"github.com/spf13/cobra"
 )
 
@@ -22,7 +23,7 @@ lock. ZooKeeper has no handles.`,
   redlock release "$handle"`,
 		Args: exactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return f.conflicted(a.withHandles(cmd, func(ctx context.Context, lk *redlock.Locker, c config) error {
+			return f.conflicted(a.withHandles(cmd, func(ctx context.Context, lk *redlock.Locker, c config.Config) error {
 				o, err := f.options(cmd.Flags().Changed, c)
 				if err != nil {
 					return err

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"github.com/spf13/cobra"
 )
@@ -32,7 +33,7 @@ Use it only if you know that the holder is dead. On PostgreSQL it also ends the 
 of a transaction that keeps the lock, or fails and names that session.`,
 		Args: exactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, _ config) error {
+			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, _ config.Config) error {
 				return a.breakLock(ctx, lk, args[0], now)
 			})
 		},

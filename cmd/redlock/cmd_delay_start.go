@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"github.com/spf13/cobra"
 )
@@ -48,7 +49,7 @@ SERVER, and 126 if it cannot be run. Both are found out before the wait.`,
 			if err != nil {
 				return err
 			}
-			d, err := c.startDelay()
+			d, err := startDelay(c)
 			if err != nil {
 				return err
 			}
@@ -70,7 +71,7 @@ type delay struct{ maxTTL, wait time.Duration }
 // most MaxTTL * (1 + DriftRate) then. A holder that takes the drift off its
 // validity itself, as it should, is done sooner; not every client does. The
 // floor is for the milliseconds in which Redis counts.
-func (c config) startDelay() (delay, error) {
+func startDelay(c config.Config) (delay, error) {
 	const shortest, longest = 2 * time.Second, 24 * time.Hour
 	maxTTL := cmp.Or(time.Duration(c.MaxTTL), 30*time.Second)
 	rate := cmp.Or(c.DriftRate, 0.01)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"github.com/spf13/cobra"
@@ -38,7 +39,7 @@ taken, but something should be mended. It is 69, 77 or 78, as for other commands
 lock can be taken.`, exitMend),
 		Args: exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, _ config) error {
+			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, _ config.Config) error {
 				findings, err := lk.Doctor(ctx)
 				if printErr := a.printFindings(findings); err == nil && printErr != nil {
 					return printErr
@@ -90,7 +91,7 @@ func (a *app) printFindings(findings []redlock.Finding) error {
 // printPatient prints the findings about one node, or about all of them.
 func (a *app) printPatient(findings []redlock.Finding) error {
 	all, sum, failed := "all nodes", "votes", "does not vote"
-	if s := a.used.store(); s != nil {
+	if s := a.used.Store(); s != nil {
 		all, sum, failed = s.Name, "works", "does not work"
 	}
 	var text strings.Builder

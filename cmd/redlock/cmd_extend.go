@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"github.com/spf13/cobra"
 )
 
 func (a *app) extendCommand() *cobra.Command {
 	var (
-		ttl   seconds
+		ttl   config.Seconds
 		owner string
 	)
 	cmd := &cobra.Command{
@@ -31,10 +32,10 @@ input, where other users cannot see it.`,
 			if err != nil {
 				return err
 			}
-			return a.withHandles(cmd, func(ctx context.Context, lk *redlock.Locker, c config) error {
+			return a.withHandles(cmd, func(ctx context.Context, lk *redlock.Locker, c config.Config) error {
 				o := &redlock.AcquireOptions{TTL: time.Duration(ttl), Owner: owner, NoRenew: true, MaxHold: -1}
 				if o.TTL == 0 {
-					o.TTL = c.leaseTTL()
+					o.TTL = c.LeaseTTL()
 				}
 				lease, err := lk.Resume(ctx, handle, o)
 				if err != nil {

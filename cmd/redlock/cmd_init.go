@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
@@ -78,11 +79,11 @@ func (a *app) initCommand() *cobra.Command {
 			if f.printSQL {
 				return a.printSQL(cmd)
 			}
-			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config) error {
-				if s := c.store(); s != nil && f.forRedis() {
+			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config.Config) error {
+				if s := c.Store(); s != nil && f.forRedis() {
 					return exit.Usagef("--force, --durable and --reconfigure are for Redis, not for %s", s.Name)
 				}
-				o, err := c.options(a.console.LibraryLogger())
+				o, err := c.Options(a.console.LibraryLogger())
 				if err != nil {
 					return err
 				}
@@ -127,7 +128,7 @@ func (a *app) printSQL(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if len(c.Nodes) > 0 && c.store() != store.Postgres {
+	if len(c.Nodes) > 0 && c.Store() != store.Postgres {
 		return exit.Usagef("--print-sql is for PostgreSQL, and the nodes are of another kind")
 	}
 	sql, err := postgres.Schema(c.Namespace)

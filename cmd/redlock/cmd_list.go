@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
@@ -40,7 +41,7 @@ the shell replaces it by names of files.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, _ config) error {
+			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, _ config.Config) error {
 				return a.list(ctx, lk, strings.Join(args, ""))
 			})
 		},
@@ -57,7 +58,7 @@ func (a *app) list(ctx context.Context, lk *redlock.Locker, pattern string) erro
 	if err := a.printList(found); err != nil {
 		return err
 	}
-	if a.used.store() != nil {
+	if a.used.Store() != nil {
 		return err
 	}
 	nodes := lk.Nodes(ctx)
@@ -84,7 +85,7 @@ func (a *app) printList(found []redlock.Status) error {
 	w := tabwriter.NewWriter(a.out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tOWNER\tTOKEN\tSINCE\tREMAINING\tNODES\tNOTE") // Flush has the error
 	for _, st := range found {
-		fmt.Fprintln(w, strings.Join(columns(st, a.used.store()), "\t"))
+		fmt.Fprintln(w, strings.Join(columns(st, a.used.Store()), "\t"))
 	}
 	if err := w.Flush(); err != nil {
 		return err
@@ -188,12 +189,12 @@ func (a *app) printEndless(found []redlock.Status) error {
 }
 
 // remedy is how to get rid of what never ends by itself.
-func remedy(st redlock.Status, c config) string {
-	switch key := c.key(st.Name); {
-	case c.store() != nil && (st.Foreign || strings.Contains(st.Name, "\x00")):
-		return ui.Printable(st.Name) + ": find out who wrote it, and delete it with a client of " + c.store().Name
+func remedy(st redlock.Status, c config.Config) string {
+	switch key := lockKey(c, st.Name); {
+	case c.Store() != nil && (st.Foreign || strings.Contains(st.Name, "\x00")):
+		return ui.Printable(st.Name) + ": find out who wrote it, and delete it with a client of " + c.Store().Name
 	case st.Foreign:
-		return ui.Printable(st.Name) + ": " + c.foreignRemedy(st.Name)
+		return ui.Printable(st.Name) + ": " + foreignRemedy(c, st.Name)
 	case strings.Contains(st.Name, "\x00"):
 		return ui.Printable(st.Name) + ": no shell can pass this name: use Locker.Break, or DEL its key " + key
 	}

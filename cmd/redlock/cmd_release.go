@@ -6,6 +6,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"github.com/spf13/cobra"
 )
 
@@ -23,7 +24,7 @@ see it.`,
 			if err != nil {
 				return err
 			}
-			return a.withHandles(cmd, func(ctx context.Context, lk *redlock.Locker, _ config) error {
+			return a.withHandles(cmd, func(ctx context.Context, lk *redlock.Locker, _ config.Config) error {
 				return a.releaseHandle(ctx, lk, handle)
 			})
 		},
@@ -37,7 +38,7 @@ type releaseLine struct {
 
 func (a *app) releaseHandle(ctx context.Context, lk *redlock.Locker, handle string) error {
 	err := lk.ReleaseHandle(ctx, handle)
-	if errors.Is(err, redlock.ErrLost) && a.used.store() == nil {
+	if errors.Is(err, redlock.ErrLost) && a.used.Store() == nil {
 		// Nodes with another configuration would not have it either.
 		if other := mismatch(lk.Nodes(ctx)); other != nil {
 			return other

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"github.com/spf13/cobra"
@@ -15,9 +16,9 @@ import (
 // runFlags are the flags of run.
 type runFlags struct {
 	takeFlags
-	maxHold    seconds
-	minHold    seconds
-	grace      seconds
+	maxHold    config.Seconds
+	minHold    config.Seconds
+	grace      config.Seconds
 	waitAll    bool
 	signalMain bool
 	ifHeld     string
@@ -143,7 +144,7 @@ func (a *app) run(cmd *cobra.Command, f *runFlags, name string, command []string
 }
 
 // plan checks the flags and fills in the defaults.
-func (f *runFlags) plan(set func(string) bool, c config, name string, command []string) (plan, error) {
+func (f *runFlags) plan(set func(string) bool, c config.Config, name string, command []string) (plan, error) {
 	o, err := f.options(set, c)
 	if err != nil {
 		return plan{}, err

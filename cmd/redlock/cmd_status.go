@@ -9,6 +9,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"github.com/spf13/cobra"
@@ -42,13 +43,13 @@ take a lock.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config) error {
+			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config.Config) error {
 				if len(args) == 0 {
 					nodes := lk.Nodes(ctx)
 					if err := a.printNodes(nodes); err != nil {
 						return err
 					}
-					if s := c.store(); s != nil {
+					if s := c.Store(); s != nil {
 						return usable(s, ctx, lk, nodes)
 					}
 					return fitQuorum(nodes, c.Quorum)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/signals"
 	"example.com/redlock/testkit/embedded"
@@ -68,8 +69,9 @@ If a node ends earlier, up reports it at once, and the others go on. The exit co
 
 func (a *app) up(cmd *cobra.Command, engine string, n, port int) error {
 	// Clients that may read the file need nodes that fit it. The nodes themselves do not need it.
-	a.passUnreadable = true
-	c, err := a.configure(func(flag string) bool { return flag != "nodes" && cmd.Flags().Changed(flag) })
+	loader := a.loader()
+	loader.SkipUnreadable = true
+	c, err := loader.Load(func(flag string) bool { return flag != "nodes" && cmd.Flags().Changed(flag) })
 	if err != nil {
 		return err
 	}
@@ -89,7 +91,7 @@ func (a *app) up(cmd *cobra.Command, engine string, n, port int) error {
 	watching, unwatch := context.WithCancel(ctx)
 	defer unwatch() // before they are stopped
 	allEnded := a.watch(watching, nodes.servers)
-	if err := a.declare(ctx, c.local(nodes.urls)); err != nil {
+	if err := a.declare(ctx, c.WithLocalNodes(nodes.urls)); err != nil {
 		return signals.Cause(ctx, err)
 	}
 	if a.console.JSON {
@@ -166,7 +168,7 @@ func suggestPort(err error, port int) error {
 }
 
 // declare declares the nodes of c new.
-func (a *app) declare(ctx context.Context, c config) error {
+func (a *app) declare(ctx context.Context, c config.Config) error {
 	lk, err := a.open(ctx, c)
 	if err != nil {
 		return err
@@ -234,16 +236,16 @@ const (
 	demoNodes = 5
 	// demoNodeTimeout leaves time to nodes that share a process, and perhaps a processor, with
 	// everything else.
-	demoNodeTimeout = seconds(time.Second)
+	demoNodeTimeout = config.Seconds(time.Second)
 )
 
 // demoLocker opens nodes inside this process.
-func (a *app) demoLocker(ctx context.Context, c config) (*redlock.Locker, func(), error) {
+func (a *app) demoLocker(ctx context.Context, c config.Config) (*redlock.Locker, func(), error) {
 	nodes, err := startNodes(ctx, "embedded", demoNodes, 0)
 	if err != nil {
 		return nil, nil, errors.Join(err, nodes.stop())
 	}
-	c = c.local(nodes.urls)
+	c = c.WithLocalNodes(nodes.urls)
 	if c.NodeTimeout == 0 {
 		c.NodeTimeout = demoNodeTimeout
 		if c.MaxTTL > 0 {

@@ -38,15 +38,3 @@ func TestConfigAndClosedFolders(t *testing.T) {
 		}
 	}
 }
-
-func TestConfigWithTheOtherEndingIsNamed(t *testing.T) {
-	t.Parallel()
-	path := writeConfig(t, "namespace: other\n")
-	if err := os.Rename(path, filepath.Join(filepath.Dir(path), "redlock.yml")); err != nil {
-		t.Fatal(err)
-	}
-	c, said, err := configured(t, []string{path}, nil)
-	if err != nil || c.Namespace != "" || !strings.Contains(said, "redlock.yml") {
-		t.Errorf("%+v, %v, said %q", c, err, said)
-	}
-}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -170,21 +171,21 @@ func TestDelayStartOfWhatCannotBeRun(t *testing.T) {
 func TestStartDelay(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		conf config
+		conf config.Config
 		want time.Duration
 	}{
-		{config{}, 30302 * time.Millisecond},
-		{config{MaxTTL: seconds(2 * time.Second)}, shortDelay},
-		{config{MaxTTL: seconds(10 * time.Second), DriftRate: 0.09, DriftFloor: seconds(time.Second)}, 11900 * time.Millisecond},
-		{config{MaxTTL: seconds(24 * time.Hour)}, 24*time.Hour + 864002*time.Millisecond},
-		{config{TTL: seconds(time.Second)}, 30302 * time.Millisecond}, // others may use more
+		{config.Config{}, 30302 * time.Millisecond},
+		{config.Config{MaxTTL: config.Seconds(2 * time.Second)}, shortDelay},
+		{config.Config{MaxTTL: config.Seconds(10 * time.Second), DriftRate: 0.09, DriftFloor: config.Seconds(time.Second)}, 11900 * time.Millisecond},
+		{config.Config{MaxTTL: config.Seconds(24 * time.Hour)}, 24*time.Hour + 864002*time.Millisecond},
+		{config.Config{TTL: config.Seconds(time.Second)}, 30302 * time.Millisecond}, // others may use more
 	} {
-		got, err := c.conf.startDelay()
+		got, err := startDelay(c.conf)
 		if err != nil || (got.wait-c.want).Abs() > time.Microsecond || got.maxTTL > got.wait {
 			t.Errorf("%+v: %v, %v; want %v", c.conf, got, err, c.want)
 		}
 	}
-	if d, err := (config{DriftRate: math.NaN()}).startDelay(); err == nil {
+	if d, err := startDelay(config.Config{DriftRate: math.NaN()}); err == nil {
 		t.Errorf("no number as a drift rate: %v", d)
 	}
 }

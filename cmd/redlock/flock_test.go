@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/redlock/cmd/redlock/internal/config"
 	"github.com/spf13/pflag"
 )
 
@@ -20,7 +21,7 @@ func TestFlagsOfFlock(t *testing.T) {
 		if err := flags.Parse(strings.Fields(line)); err != nil {
 			t.Errorf("%s: %v", line, err)
 		}
-		p, err := f.plan(flags.Changed, config{}, "n", []string{"true"})
+		p, err := f.plan(flags.Changed, config.Config{}, "n", []string{"true"})
 		if err != nil {
 			t.Fatalf("%s: %v", line, err)
 		}

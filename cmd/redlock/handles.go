@@ -11,6 +11,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/signals"
 	"example.com/redlock/cmd/redlock/internal/store"
@@ -29,9 +30,9 @@ type handleLine struct {
 }
 
 // withHandles is withLocker for the commands that need handles.
-func (a *app) withHandles(cmd *cobra.Command, fn func(context.Context, *redlock.Locker, config) error) error {
-	return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config) error {
-		if err := checkHandles(c.store()); err != nil {
+func (a *app) withHandles(cmd *cobra.Command, fn func(context.Context, *redlock.Locker, config.Config) error) error {
+	return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config.Config) error {
+		if err := checkHandles(c.Store()); err != nil {
 			return err
 		}
 		return fn(ctx, lk, c)
@@ -60,7 +61,7 @@ func (a *app) readHandle(arg string) (string, error) {
 		return "", exit.Usagef("the HANDLE is empty")
 	}
 	if len(handle) > maxHandleBytes {
-		return "", exit.Usagef("%v", tooLarge("the HANDLE", maxHandleBytes))
+		return "", exit.Usagef("the HANDLE is larger than %d KiB", maxHandleBytes>>10)
 	}
 	if _, err := backend.HandleName(handle); err != nil {
 		return "", exit.Usagef("not a HANDLE, as acquire and extend print it; by NAME only break takes a lock away")
@@ -111,3 +112,6 @@ func checkHandles(s *store.Kind) error {
 	}
 	return nil
 }
+
+// maxHandleBytes is about twice the handle of the longest name and owner. README.md states it.
+const maxHandleBytes = 4 << 10

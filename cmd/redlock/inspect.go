@@ -33,7 +33,7 @@ func pins(s *store.Kind, st redlock.Status) bool {
 // inspect asks who holds a name. Nodes with another configuration are an error:
 // they keep locks under other keys, and would call a lock free that is held.
 func (a *app) inspect(ctx context.Context, lk *redlock.Locker, name string) (inspected, error) {
-	if s := a.used.store(); s != nil { // it answers for all its members
+	if s := a.used.Store(); s != nil { // it answers for all its members
 		st, err := lk.Inspect(ctx, name)
 		return inspected{Status: st, pinned: pins(s, st)}, err
 	}

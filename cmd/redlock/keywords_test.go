@@ -4,34 +4,9 @@ package main
 
 import (
 	"net"
-	"slices"
 	"strings"
 	"testing"
-
-	"example.com/redlock/cmd/redlock/internal/store"
 )
-
-func TestKeywordsAreOneNode(t *testing.T) {
-	t.Parallel()
-	const text = "host=a,b port=1,2 password=p,,q dbname=shop"
-	for _, c := range []struct{ paths, env, flags []string }{
-		{flags: []string{"--nodes", text}},
-		{env: []string{"REDLOCK_NODES=" + text}},
-		{paths: []string{writeConfig(t, "nodes: "+text)}},
-		{paths: []string{writeConfig(t, "nodes:\n  - "+text)}},
-		{paths: []string{writeConfig(t, "nodes: ['"+text+"']")}},
-	} {
-		got, _, err := configured(t, c.paths, c.env, c.flags...)
-		if err != nil || !slices.Equal(got.Nodes, store.List{text}) || got.store() != store.Postgres {
-			t.Errorf("%v: %q, %v", c, got.Nodes, err)
-		}
-	}
-	for list, want := range map[string]store.List{"[host=a,b dbname=x]": {"host=a,b dbname=x"}, "[host=a, host=b]": {"host=a", "host=b"}} {
-		if got, _, err := configured(t, []string{writeConfig(t, "nodes: "+list)}, nil); err != nil || !slices.Equal(got.Nodes, want) {
-			t.Errorf("%s: %q, %v", list, got.Nodes, err)
-		}
-	}
-}
 
 // Nothing is sent, and no password is shown. An underscore is a space that the shell has left alone.
 func TestKeywordsInTheWrongPlaceAreRefused(t *testing.T) {

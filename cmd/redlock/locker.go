@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/signals"
 	"example.com/redlock/cmd/redlock/internal/store"
@@ -18,7 +19,7 @@ import (
 )
 
 // withLocker opens the configured nodes for fn, which a signal interrupts.
-func (a *app) withLocker(cmd *cobra.Command, fn func(context.Context, *redlock.Locker, config) error) error {
+func (a *app) withLocker(cmd *cobra.Command, fn func(context.Context, *redlock.Locker, config.Config) error) error {
 	c, err := a.configure(cmd.Flags().Changed)
 	if err != nil {
 		return err
@@ -39,13 +40,13 @@ func (a *app) withLocker(cmd *cobra.Command, fn func(context.Context, *redlock.L
 
 // open opens the nodes of c. To the command a bad option of the library is bad
 // configuration.
-func (a *app) open(ctx context.Context, c config) (*redlock.Locker, error) {
+func (a *app) open(ctx context.Context, c config.Config) (*redlock.Locker, error) {
 	if len(c.Nodes) == 0 {
 		return nil, exit.Configf("no nodes: give their URLs with --nodes, in REDLOCK_NODES or in redlock.yaml " +
 			"('redlock up' starts some to try it with, and 'redlock run --demo' needs none)")
 	}
 	a.used = c
-	o, err := c.options(a.console.LibraryLogger())
+	o, err := c.Options(a.console.LibraryLogger())
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +77,7 @@ func (a *app) acquire(ctx context.Context, lk *redlock.Locker, name string, o *r
 	o.OnWait = a.console.OnWait(name, a.declareAdvice)
 	defer a.console.ClearStatus()
 	lease, err := lk.Acquire(ctx, name, o)
-	return lease, waitError(a.used.store(), name, err)
+	return lease, waitError(a.used.Store(), name, err)
 }
 
 // openURLs opens Redis nodes, or one store.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
@@ -274,7 +275,7 @@ func TestMinHoldOfTheProcess(t *testing.T) {
 func TestMinHoldIsNeverIgnored(t *testing.T) {
 	t.Parallel()
 	p := plan{minHold: time.Minute, acquire: &redlock.AcquireOptions{}}
-	if got := p.holdInStore(config{}, redlock.Limits{}); got != time.Minute {
+	if got := p.holdInStore(config.Config{}, redlock.Limits{}); got != time.Minute {
 		t.Errorf("asked for %v", got)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/signals"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/fence"
@@ -19,7 +20,7 @@ import (
 )
 
 // holdInStore is how much of --min-hold the store is asked to keep.
-func (p plan) holdInStore(c config, limits redlock.Limits) time.Duration {
+func (p plan) holdInStore(c config.Config, limits redlock.Limits) time.Duration {
 	switch {
 	case limits.MaxKeep == 0 && !c.PlainKeys:
 		return p.minHold // the library refuses it

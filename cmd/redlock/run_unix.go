@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/signals"
@@ -21,7 +22,7 @@ import (
 var forwarded = []os.Signal{unix.SIGWINCH, unix.SIGTSTP, unix.SIGCONT}
 
 // execute carries out a plan.
-func (a *app) execute(ctx context.Context, p plan, c config, demo bool) error {
+func (a *app) execute(ctx context.Context, p plan, c config.Config, demo bool) error {
 	path, err := findCommand(p.command[0])
 	if err != nil {
 		return err // before anybody waits for it
@@ -52,7 +53,7 @@ func (a *app) execute(ctx context.Context, p plan, c config, demo bool) error {
 }
 
 // runLocker returns the Locker to use, and what to do when done with it.
-func (a *app) runLocker(ctx context.Context, c config, demo bool) (*redlock.Locker, func(), error) {
+func (a *app) runLocker(ctx context.Context, c config.Config, demo bool) (*redlock.Locker, func(), error) {
 	if demo {
 		return a.demoLocker(ctx, c)
 	}

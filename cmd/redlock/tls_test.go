@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/redisserver"
@@ -119,7 +120,7 @@ func TestWhatIsWrongWithTLS(t *testing.T) {
 func TestRenewedCertificates(t *testing.T) {
 	t.Parallel()
 	old := newCompany(t, 1)
-	o, err := config{TLSCA: old.ca.File, TLSCert: old.client.Cert, TLSKey: old.client.Key}.options(slog.New(slog.DiscardHandler))
+	o, err := config.Config{TLSCA: old.ca.File, TLSCert: old.client.Cert, TLSKey: old.client.Key}.Options(slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"cmp"
@@ -14,8 +14,6 @@ const (
 	// maxConfigEntries is needed beside the size: package yaml compares each key with every other.
 	maxConfigEntries = 256
 	maxPEMBytes      = 4 << 20
-	// maxHandleBytes is about twice the handle of the longest name and owner.
-	maxHandleBytes = 4 << 10
 )
 
 // tooLarge is the error for input of more than limit bytes.

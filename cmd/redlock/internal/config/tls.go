@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"crypto/tls"
@@ -13,7 +13,7 @@ import (
 
 // tlsConfig returns what the nodes are reached with, or nil if nothing is set. Each
 // connection reads the files again: certificates are renewed while a command runs.
-func (c config) tlsConfig() (*tls.Config, error) {
+func (c Config) tlsConfig() (*tls.Config, error) {
 	switch {
 	case c.TLSCA == "" && c.TLSCert == "" && c.TLSKey == "":
 		return nil, nil

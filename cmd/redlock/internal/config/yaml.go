@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"bytes"
@@ -17,11 +17,11 @@ import (
 )
 
 // parseConfig returns what the text of the file at path says.
-func parseConfig(path string, text []byte) (config, error) {
-	var c config
+func parseConfig(path string, text []byte) (Config, error) {
+	var c Config
 	err := c.readYAML(text)
 	if err != nil {
-		return config{}, exit.Configf("%s: %s", path, explainYAML(string(text), err))
+		return Config{}, exit.Configf("%s: %s", path, explainYAML(string(text), err))
 	}
 	for _, file := range []*string{&c.TLSCA, &c.TLSCert, &c.TLSKey} {
 		if *file != "" && !filepath.IsAbs(*file) {
@@ -31,7 +31,7 @@ func parseConfig(path string, text []byte) (config, error) {
 	return c, nil
 }
 
-func (c *config) readYAML(text []byte) error {
+func (c *Config) readYAML(text []byte) error {
 	settings, err := decodeSettings(text)
 	if err != nil {
 		return err
@@ -109,7 +109,7 @@ func isNull(n *yaml.Node) bool { return n.ShortTag() == "!!null" }
 // It would take a duration for nanoseconds, and drop the fraction of a number.
 func hasYAMLSpelling(value any, n *yaml.Node) bool {
 	switch value.(type) {
-	case *seconds:
+	case *Seconds:
 		return false
 	case *int:
 		var number float64

@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"reflect"
@@ -12,13 +12,13 @@ import (
 	"example.com/redlock/cmd/redlock/internal/store"
 )
 
-// variable is the environment variable of a key of the configuration file.
-func variable(key string) string {
+// Variable is the environment variable of a key of the configuration file.
+func Variable(key string) string {
 	return "REDLOCK_" + strings.ToUpper(strings.ReplaceAll(key, "-", "_"))
 }
 
 // keys calls f with each key of the configuration file and a pointer to its value in c.
-func (c *config) keys(f func(key string, value any) error) error {
+func (c *Config) keys(f func(key string, value any) error) error {
 	fields := reflect.ValueOf(c).Elem()
 	for i := range fields.NumField() {
 		if err := f(fields.Type().Field(i).Tag.Get("yaml"), fields.Field(i).Addr().Interface()); err != nil {
@@ -31,7 +31,7 @@ func (c *config) keys(f func(key string, value any) error) error {
 // configKeys returns the keys of the configuration file.
 func configKeys() []string {
 	var keys []string
-	for field := range reflect.TypeFor[config]().Fields() {
+	for field := range reflect.TypeFor[Config]().Fields() {
 		keys = append(keys, field.Tag.Get("yaml"))
 	}
 	return keys
@@ -39,14 +39,14 @@ func configKeys() []string {
 
 // readEnv takes what env says of keys for which no flag was given. An empty variable
 // says nothing.
-func (c *config) readEnv(env []string, given func(flag string) bool) error {
+func (c *Config) readEnv(env []string, given func(flag string) bool) error {
 	return c.keys(func(key string, value any) error {
-		text := environ.Get(env, variable(key))
+		text := environ.Get(env, Variable(key))
 		if text == "" || given(key) {
 			return nil
 		}
 		if problem := setValue(value, text); problem != "" {
-			return exit.Configf("%s %s", variable(key), problem)
+			return exit.Configf("%s %s", Variable(key), problem)
 		}
 		return nil
 	})
@@ -73,7 +73,7 @@ func setValue(value any, text string) (problem string) {
 	case *float64:
 		*v, err = strconv.ParseFloat(trimmed, 64)
 		problem = "is not a number"
-	case *seconds:
+	case *Seconds:
 		err = v.Set(trimmed)
 		problem = "is not a duration such as 30, 0.5 or 30s"
 	}
@@ -94,7 +94,7 @@ var kubernetes = regexp.MustCompile(`^REDLOCK_([A-Z0-9_]+_)?(SERVICE_HOST|SERVIC
 func unknownVariables(env []string) []string {
 	known := slices.Clone(environ.LeaseVariables)
 	for _, key := range configKeys() {
-		known = append(known, variable(key))
+		known = append(known, Variable(key))
 	}
 	var unknown []string
 	for _, kv := range env {

@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"fmt"
@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// seconds is a duration as people write it: 30, 0.5, 30s, 1m30s. A number
+// Seconds is a duration as people write it: 30, 0.5, 30s, 1m30s. A number
 // alone is in seconds, as flock(1) and sleep(1) have it.
-type seconds time.Duration
+type Seconds time.Duration
 
 // maxSeconds keeps the sum of a time and a duration far from overflow.
 const maxSeconds = 100 * 365 * 24 * 3600
@@ -29,21 +29,21 @@ func parseSeconds(s string) (time.Duration, error) {
 	return d, nil
 }
 
-// Set, String and Type make it a flag.
-
-func (d *seconds) Set(s string) error {
+// Set implements pflag.Value.
+func (d *Seconds) Set(s string) error {
 	v, err := parseSeconds(s)
 	if err == nil {
-		*d = seconds(v)
+		*d = Seconds(v)
 	}
 	return err
 }
 
-func (d *seconds) String() string {
+func (d *Seconds) String() string {
 	if *d == 0 {
 		return "" // not given
 	}
 	return time.Duration(*d).String()
 }
 
-func (d *seconds) Type() string { return "duration" }
+// Type implements pflag.Value.
+func (d *Seconds) Type() string { return "duration" }

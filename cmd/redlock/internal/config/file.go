@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"errors"
@@ -13,19 +13,19 @@ import (
 
 // readConfig reads the file that was asked for, or else the first that is
 // there and can be trusted.
-func (a *app) readConfig() (config, error) {
-	if a.flags.file != "" {
-		text, distrust, err := readFile(a.flags.file)
+func (l Loader) readConfig() (Config, error) {
+	if l.Flags.file != "" {
+		text, distrust, err := readFile(l.Flags.file)
 		switch {
 		case err != nil:
-			return config{}, exit.Configf("%v", err)
+			return Config{}, exit.Configf("%v", err)
 		case distrust != "":
 			// To ignore a file that was asked for would be to lock elsewhere.
-			return config{}, exit.Configf("%s is not used: it is %s", a.flags.file, distrust)
+			return Config{}, exit.Configf("%s is not used: it is %s", l.Flags.file, distrust)
 		}
-		return parseConfig(a.flags.file, text)
+		return parseConfig(l.Flags.file, text)
 	}
-	for _, path := range a.configPaths {
+	for _, path := range l.Paths {
 		if inClosedFolder(path) {
 			continue
 		}
@@ -35,24 +35,24 @@ func (a *app) readConfig() (config, error) {
 		}
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			a.warnOfYML(path)
+			l.warnOfYML(path)
 			continue
-		case errors.Is(err, fs.ErrPermission) && a.passUnreadable:
-			a.log.Warn("configuration file ignored", "file", path, "because", "you may not read it")
+		case errors.Is(err, fs.ErrPermission) && l.SkipUnreadable:
+			l.Log.Warn("configuration file ignored", "file", path, "because", "you may not read it")
 			continue
 		case errors.Is(err, fs.ErrPermission):
 			// It may name other nodes, or a namespace: to ignore it may be to lock elsewhere.
-			return config{}, exit.Configf("you may not read %s, which may say where to lock: "+
+			return Config{}, exit.Configf("you may not read %s, which may say where to lock: "+
 				"get the right to read it, or give a file of your own with --config", path)
 		case err != nil:
-			return config{}, exit.Configf("%v", err)
+			return Config{}, exit.Configf("%v", err)
 		case distrust != "":
-			a.log.Warn("configuration file ignored", "file", path, "because", "it is "+distrust)
+			l.Log.Warn("configuration file ignored", "file", path, "because", "it is "+distrust)
 			continue
 		}
 		return parseConfig(path, text)
 	}
-	return config{}, nil
+	return Config{}, nil
 }
 
 // readFile reads a configuration file, unless somebody else could have written
@@ -91,9 +91,9 @@ func inClosedFolder(path string) bool {
 
 // warnOfYML names a .yml file in the place of the missing path. It is not read: it may belong to
 // another program.
-func (a *app) warnOfYML(path string) {
+func (l Loader) warnOfYML(path string) {
 	other := strings.TrimSuffix(path, ".yaml") + ".yml"
 	if _, err := os.Stat(other); err == nil {
-		a.log.Warn("configuration file ignored", "file", other, "because", "its name must end in .yaml")
+		l.Log.Warn("configuration file ignored", "file", other, "because", "its name must end in .yaml")
 	}
 }

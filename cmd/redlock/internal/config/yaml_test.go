@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package config
 
 import (
 	"reflect"
@@ -13,7 +13,7 @@ import (
 
 func TestSpellingsOfSettings(t *testing.T) {
 	t.Parallel()
-	want := config{TTL: seconds(20 * time.Second), Quorum: 2, PlainKeys: true}
+	want := Config{TTL: Seconds(20 * time.Second), Quorum: 2, PlainKeys: true}
 	for _, text := range []string{
 		"ttl: ' 20s'\nquorum: '2'\nplain-keys: \"true\"\ncounter-only: \"false\"\n",
 		"ttl: 20s\u00a0\nquorum: 2.0\nplain-keys: yes\n",

@@ -1,0 +1,80 @@
+// Package config reads the command's settings. A flag beats a variable, which beats the file.
+//
+//	config.go   the settings, and the library's options that follow from them
+//	load.go     puts the three sources together
+//	flags.go    the flags that every subcommand has
+//	env.go      the REDLOCK_ variables
+//	file.go     which file counts; trust_unix.go and trust_other.go: who may have written it
+//	yaml.go     what the file says; hints.go: what is wrong with it
+//	tls.go      certificates, which are read again for each connection
+//	seconds.go  durations as people write them
+//	limits.go   how large input may be
+package config
+
+import (
+	"log/slog"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/store"
+)
+
+// Config says where and what the nodes are: every field of redlock.Options
+// that can be written down. The keys of the file are the names of the flags.
+type Config struct {
+	Nodes       store.List `yaml:"nodes"`
+	Namespace   string     `yaml:"namespace"`
+	Cluster     string     `yaml:"cluster"`
+	PlainKeys   bool       `yaml:"plain-keys"`
+	TTL         Seconds    `yaml:"ttl"`
+	MaxTTL      Seconds    `yaml:"max-ttl"`
+	Quorum      int        `yaml:"quorum"`
+	NodeTimeout Seconds    `yaml:"node-timeout"`
+	ConnectWait Seconds    `yaml:"connect-wait"`
+	DriftRate   float64    `yaml:"drift-rate"`
+	DriftFloor  Seconds    `yaml:"drift-floor"`
+	CounterOnly bool       `yaml:"counter-only"`
+	BestEffort  bool       `yaml:"best-effort"`
+	TLSCA       string     `yaml:"tls-ca"`
+	TLSCert     string     `yaml:"tls-cert"`
+	TLSKey      string     `yaml:"tls-key"`
+}
+
+// Options returns c for the library. It reads the files of TLS.
+func (c Config) Options(log *slog.Logger) (*redlock.Options, error) {
+	secure, err := c.tlsConfig()
+	if err != nil {
+		return nil, err
+	}
+	return &redlock.Options{
+		Namespace: c.Namespace, Cluster: c.Cluster, PlainKeys: c.PlainKeys,
+		TTL: c.LeaseTTL(), MaxTTL: time.Duration(c.MaxTTL), Quorum: c.Quorum,
+		NodeTimeout: time.Duration(c.NodeTimeout), ConnectWait: time.Duration(c.ConnectWait),
+		DriftRate: c.DriftRate, DriftFloor: time.Duration(c.DriftFloor), CounterOnly: c.CounterOnly,
+		BestEffort: c.BestEffort, TLS: secure, Logger: log,
+	}, nil
+}
+
+// WithLocalNodes returns c for nodes of this process's own, which speak no TLS.
+func (c Config) WithLocalNodes(urls []string) Config {
+	c.Nodes, c.TLSCA, c.TLSCert, c.TLSKey = urls, "", "", ""
+	return c
+}
+
+// defaultTTL is longer than the library's: a command is stopped in the worst
+// case, and a wrapper that dies hands over in seconds rather than in one.
+const defaultTTL = 30 * time.Second
+
+// LeaseTTL is the TTL of a lease for which nobody says.
+func (c Config) LeaseTTL() time.Duration {
+	switch {
+	case c.TTL != 0:
+		return time.Duration(c.TTL)
+	case c.MaxTTL != 0:
+		return min(defaultTTL, time.Duration(c.MaxTTL))
+	}
+	return defaultTTL
+}
+
+// Store returns the kind of store that the nodes name.
+func (c Config) Store() *store.Kind { return store.Of(c.Nodes...) }

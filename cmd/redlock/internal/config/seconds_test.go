@@ -1,0 +1,23 @@
+package config
+
+import (
+	"testing"
+	"time"
+)
+
+func TestDurations(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]time.Duration{
+		"30": 30 * time.Second, "0.5": 500 * time.Millisecond, ".5": 500 * time.Millisecond,
+		"30s": 30 * time.Second, "1m30s": 90 * time.Second, "250ms": 250 * time.Millisecond, "0": 0, "0s": 0,
+	} {
+		if got, err := parseSeconds(text); err != nil || got != want {
+			t.Errorf("%q: %v, %v", text, got, err)
+		}
+	}
+	for _, text := range []string{"", " ", "-1", "-1s", "+", "s", ".", "1.2.3", "1e3", "inf", "NaN", "0x10", "1_0", "30 s", "99999999999999", "9999999h"} {
+		if got, err := parseSeconds(text); err == nil {
+			t.Errorf("%q: %v", text, got)
+		}
+	}
+}
