@@ -4,6 +4,7 @@ import (
 	"io"
 	"log/slog"
 
+	"example.com/redlock/cmd/redlock/internal/advice"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
@@ -45,7 +46,7 @@ func (a *app) main(args []string) int {
 	}
 	a.console.Fail(err)
 	if !a.console.JSON && !a.console.Quiet {
-		a.console.Advise(a.advice(cmd, err))
+		a.console.Advise(a.advisor().ForError(cmd, err))
 	}
 	return exit.Code(err)
 }
@@ -104,4 +105,9 @@ func (a *app) configure(set func(flag string) bool) (config.Config, error) {
 // loader returns the sources of the settings.
 func (a *app) loader() config.Loader {
 	return config.Loader{Flags: &a.flags, Args: a.args, Env: a.env, Paths: a.configPaths, Log: a.log}
+}
+
+// advisor returns an Advisor for the nodes that were opened.
+func (a *app) advisor() advice.Advisor {
+	return advice.Advisor{Config: a.used, Flags: a.nodeFlags}
 }

@@ -43,7 +43,7 @@ of a transaction that keeps the lock, or fails and names that session.`,
 }
 
 func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, now bool) error {
-	st, err := a.inspect(ctx, lk, name)
+	st, err := a.inspector(lk).Lock(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -73,15 +73,15 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 		if st.Owner != "" || st.Readers > 0 {
 			text += ", was held by " + ui.HolderName(fmt.Sprintf("%q", st.Owner), st.Readers)
 		}
-		if !now && st.pinned {
+		if !now && st.Pinned {
 			text += "; an open transaction keeps it, which --now ends"
 		} else if !now {
 			text += "; free when its TTL is over, at the latest"
 		}
 	case remains:
 		text = "free, remains on some nodes broken"
-	case st.unknown(a.used.Quorum):
-		text = fmt.Sprintf("nothing to break, but not known to be free: %d of %d nodes cannot tell", st.mute, len(st.Votes))
+	case st.Unknown(a.used.Quorum):
+		text = fmt.Sprintf("nothing to break, but not known to be free: %d of %d nodes cannot tell", st.Unsure, len(st.Votes))
 	}
 	_, err = fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(name), text)
 	return err

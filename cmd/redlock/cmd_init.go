@@ -99,7 +99,7 @@ func (a *app) initCommand() *cobra.Command {
 					err = printErr
 				}
 				if err == nil && !a.console.JSON && !a.console.Quiet {
-					a.console.Advise(a.clientAdvice())
+					a.console.Advise(a.advisor().AfterInit())
 				}
 				return err
 			})

@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/advice"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"github.com/spf13/cobra"
@@ -62,7 +64,7 @@ func (a *app) list(ctx context.Context, lk *redlock.Locker, pattern string) erro
 		return err
 	}
 	nodes := lk.Nodes(ctx)
-	if err := mismatch(nodes); err != nil {
+	if err := inspect.Mismatch(nodes); err != nil {
 		return err
 	}
 	for _, n := range nodes {
@@ -118,7 +120,7 @@ func columns(st redlock.Status, s *store.Kind) []string {
 	}
 	columns := []string{
 		ui.Printable(st.Name), owner, token, since, left(st),
-		fmt.Sprintf("%d/%d", holding(st.Votes), len(st.Votes)), notes(st, s),
+		fmt.Sprintf("%d/%d", inspect.MostNodes(st.Votes), len(st.Votes)), notes(st, s),
 	}
 	for i, text := range columns {
 		columns[i] = cmp.Or(text, "-")
@@ -134,13 +136,13 @@ func notes(st redlock.Status, s *store.Kind) string {
 			notes = append(notes, text)
 		}
 	}
-	allSaid := allAnswered(st.Votes)
+	allSaid := inspect.AllAnswered(st.Votes)
 	note(st.Partial && allSaid, "partial")
 	note(st.Partial && !allSaid, "partial as far as known")
 	note(st.Kept, ui.CommandEnded)
 	note(st.Kept && st.Held, ui.KeptUntil(ui.FromNow(st.Remaining)))
 	note(st.Broken, "broken")
-	note(pins(s, st), pinnedText)
+	note(inspect.IsPinned(s, st), pinnedText)
 	note(st.Foreign, "no lease of ours")
 	note(st.NoTTL, "no TTL")
 	return strings.Join(notes, ", ")
@@ -182,21 +184,8 @@ func (a *app) printEndless(found []redlock.Status) error {
 				at = append(at, v.Node)
 			}
 		}
-		fmt.Fprintf(&text, "  %s (on %s)\n", remedy(st, a.used), ui.Escape(strings.Join(at, ", ")))
+		fmt.Fprintf(&text, "  %s (on %s)\n", advice.ForEndlessKey(st, a.used), ui.Escape(strings.Join(at, ", ")))
 	}
 	_, err := io.WriteString(a.out, text.String())
 	return err
-}
-
-// remedy is how to get rid of what never ends by itself.
-func remedy(st redlock.Status, c config.Config) string {
-	switch key := lockKey(c, st.Name); {
-	case c.Store() != nil && (st.Foreign || strings.Contains(st.Name, "\x00")):
-		return ui.Printable(st.Name) + ": find out who wrote it, and delete it with a client of " + c.Store().Name
-	case st.Foreign:
-		return ui.Printable(st.Name) + ": " + foreignRemedy(c, st.Name)
-	case strings.Contains(st.Name, "\x00"):
-		return ui.Printable(st.Name) + ": no shell can pass this name: use Locker.Break, or DEL its key " + key
-	}
-	return "redlock break --now -- " + ui.ShellWord(st.Name)
 }

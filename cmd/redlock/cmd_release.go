@@ -7,6 +7,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/cmd/redlock/internal/config"
+	"example.com/redlock/cmd/redlock/internal/inspect"
 	"github.com/spf13/cobra"
 )
 
@@ -40,7 +41,7 @@ func (a *app) releaseHandle(ctx context.Context, lk *redlock.Locker, handle stri
 	err := lk.ReleaseHandle(ctx, handle)
 	if errors.Is(err, redlock.ErrLost) && a.used.Store() == nil {
 		// Nodes with another configuration would not have it either.
-		if other := mismatch(lk.Nodes(ctx)); other != nil {
+		if other := inspect.Mismatch(lk.Nodes(ctx)); other != nil {
 			return other
 		}
 	}

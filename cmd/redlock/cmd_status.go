@@ -11,6 +11,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"github.com/spf13/cobra"
 )
@@ -49,12 +50,9 @@ take a lock.`,
 					if err := a.printNodes(nodes); err != nil {
 						return err
 					}
-					if s := c.Store(); s != nil {
-						return usable(s, ctx, lk, nodes)
-					}
-					return fitQuorum(nodes, c.Quorum)
+					return a.inspector(lk).CheckUsable(ctx, nodes)
 				}
-				st, err := a.inspect(ctx, lk, args[0])
+				st, err := a.inspector(lk).Lock(ctx, args[0])
 				if err != nil {
 					return err
 				}
@@ -64,7 +62,7 @@ take a lock.`,
 					}
 				}
 				if free {
-					return st.notFree(c.Quorum)
+					return st.CheckFree(c.Quorum)
 				}
 				return nil
 			})
@@ -74,11 +72,11 @@ take a lock.`,
 	return cmd
 }
 
-func (a *app) printStatus(st inspected, quorum int) error {
+func (a *app) printStatus(st inspect.Lock, quorum int) error {
 	if a.console.JSON {
 		return a.emit(withLine(statusOf(st.Status), st.Status))
 	}
-	if _, err := fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(st.Name), st.holderText(quorum)); err != nil {
+	if _, err := fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(st.Name), holderText(st, quorum)); err != nil {
 		return err
 	}
 	if err := a.printLine(st.Status); err != nil {
@@ -109,7 +107,7 @@ func (a *app) printLine(st redlock.Status) error {
 }
 
 // holderText says who has the name.
-func (st inspected) holderText(quorum int) string {
+func holderText(st inspect.Lock, quorum int) string {
 	text, who := "free", ui.HolderName(fmt.Sprintf("%q", st.Owner), st.Readers)
 	if st.Foreign {
 		who = "a client of another kind"
@@ -122,12 +120,12 @@ func (st inspected) holderText(quorum int) string {
 		if st.Token != 0 {
 			text += ", token " + st.Token.String()
 		}
-	case st.Partial && st.unknown(quorum):
-		text = fmt.Sprintf("not known: %s has %d of %d nodes, and %d cannot tell", who, holding(st.Votes), len(st.Votes), st.mute)
+	case st.Partial && st.Unknown(quorum):
+		text = fmt.Sprintf("not known: %s has %d of %d nodes, and %d cannot tell", who, inspect.MostNodes(st.Votes), len(st.Votes), st.Unsure)
 	case st.Partial:
-		text = fmt.Sprintf("free, but %s has %d of %d nodes", who, holding(st.Votes), len(st.Votes))
-	case st.unknown(quorum):
-		text = fmt.Sprintf("not known: %d of %d nodes cannot tell", st.mute, len(st.Votes))
+		text = fmt.Sprintf("free, but %s has %d of %d nodes", who, inspect.MostNodes(st.Votes), len(st.Votes))
+	case st.Unknown(quorum):
+		text = fmt.Sprintf("not known: %d of %d nodes cannot tell", st.Unsure, len(st.Votes))
 	}
 	if st.Remaining > 0 {
 		text += fmt.Sprintf(", expires in %v", st.Remaining.Round(time.Millisecond))
@@ -138,7 +136,7 @@ func (st inspected) holderText(quorum int) string {
 	if st.NoTTL {
 		text += ", without a TTL"
 	}
-	if st.pinned {
+	if st.Pinned {
 		text += ", " + pinnedText
 	} else if st.Broken {
 		text += ", broken: it will not be extended"
@@ -165,7 +163,7 @@ func voteText(v redlock.Vote) string {
 	switch {
 	case v.Outcome != backend.OutcomeRefused:
 		return v.String() // it did not tell
-	case !holds(v):
+	case !inspect.IsTaken(v):
 		return v.Node + " free"
 	case v.Kept:
 		return v.Node + " has it, " + ui.KeptText(v.Owner, ui.FromNow(v.Remaining))
@@ -230,3 +228,5 @@ func nodeText(n redlock.NodeState, inUse bool) string {
 	}
 	return text
 }
+
+const pinnedText = "kept past its end by an open transaction"

@@ -4,18 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"slices"
-	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/localnodes"
 	"example.com/redlock/cmd/redlock/internal/signals"
-	"example.com/redlock/testkit/embedded"
 	"example.com/redlock/testkit/redisserver"
 	"github.com/spf13/cobra"
 )
@@ -83,21 +79,21 @@ func (a *app) up(cmd *cobra.Command, engine string, n, port int) error {
 			engine = "embedded"
 		}
 	}
-	nodes, err := startNodes(ctx, engine, n, port)
-	defer nodes.stop()
+	nodes, err := localnodes.Start(ctx, engine, n, port)
+	defer nodes.Stop()
 	if err != nil {
-		return signals.Cause(ctx, suggestPort(err, port+len(nodes.urls)))
+		return signals.Cause(ctx, localnodes.SuggestPort(err, port+len(nodes.URLs)))
 	}
 	watching, unwatch := context.WithCancel(ctx)
 	defer unwatch() // before they are stopped
-	allEnded := a.watch(watching, nodes.servers)
-	if err := a.declare(ctx, c.WithLocalNodes(nodes.urls)); err != nil {
+	allEnded := nodes.Watch(watching, a.log)
+	if err := a.declare(ctx, c.WithLocalNodes(nodes.URLs)); err != nil {
 		return signals.Cause(ctx, err)
 	}
 	if a.console.JSON {
-		err = a.emit(upLine{nodes.urls, engine})
+		err = a.emit(upLine{nodes.URLs, engine})
 	} else {
-		_, err = fmt.Fprintf(a.out, "REDLOCK_NODES=%s\n", strings.Join(nodes.urls, ","))
+		_, err = fmt.Fprintf(a.out, "REDLOCK_NODES=%s\n", strings.Join(nodes.URLs, ","))
 	}
 	if err != nil {
 		return err
@@ -107,65 +103,10 @@ func (a *app) up(cmd *cobra.Command, engine string, n, port int) error {
 	case <-ctx.Done(): // the interruption is how it ends well
 	case <-allEnded:
 	}
-	return endedEarly(nodes.servers)
-}
-
-// watch says of each server, until ctx ends, that it has ended by itself. The
-// channel that it returns is closed when none is left.
-func (a *app) watch(ctx context.Context, servers []*redisserver.Server) <-chan struct{} {
-	allEnded := make(chan struct{})
-	if len(servers) == 0 {
-		return allEnded
-	}
-	var left atomic.Int64
-	left.Store(int64(len(servers)))
-	for _, s := range servers {
-		go func() {
-			select {
-			case <-ctx.Done():
-			case <-s.Ended():
-			}
-			if ctx.Err() != nil {
-				return
-			}
-			a.log.Error("node ended", "node", s.Addr(), "pid", s.Pid(), "how", s.HowEnded())
-			if left.Add(-1) == 0 {
-				close(allEnded)
-			}
-		}()
-	}
-	return allEnded
-}
-
-// endedEarly is an error if servers that are to be ended now are gone already.
-func endedEarly(servers []*redisserver.Server) error {
-	var gone []string
-	for _, s := range servers {
-		if !s.Alive() {
-			gone = append(gone, s.Addr())
-		}
-	}
-	if len(gone) == 0 {
-		return nil
-	}
-	return fmt.Errorf("%d of %d nodes ended by themselves: %s", len(gone), len(servers), strings.Join(gone, ", "))
+	return nodes.EndedEarly()
 }
 
 const maxPort = 65535
-
-// suggestPort says what to do about err, with which a node did not start, if it
-// is because its port is taken.
-func suggestPort(err error, port int) error {
-	if errors.Is(err, exit.ErrUsage) {
-		return err
-	}
-	l, taken := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
-	if taken == nil {
-		_ = l.Close() // it was for the answer only
-		return err
-	}
-	return fmt.Errorf("port %d cannot be had, choose others with --port: %w", port, err)
-}
 
 // declare declares the nodes of c new.
 func (a *app) declare(ctx context.Context, c config.Config) error {
@@ -181,56 +122,6 @@ func (a *app) declare(ctx context.Context, c config.Config) error {
 	return nil
 }
 
-// localNodes are nodes that live as long as this process at most.
-type localNodes struct {
-	urls    []string
-	stops   []func() error
-	servers []*redisserver.Server // those that are processes of their own
-}
-
-// startNodes starts n nodes, on ports from port on, or on free ones if it is 0.
-// It returns those that it has started also with an error.
-func startNodes(ctx context.Context, engine string, n, port int) (*localNodes, error) {
-	nodes := &localNodes{}
-	for i := range n {
-		at := 0
-		if port != 0 {
-			at = port + i
-		}
-		switch engine {
-		case "redis":
-			s, err := redisserver.Start(ctx, redisserver.Options{Port: at})
-			if err != nil {
-				return nodes, err
-			}
-			nodes.add(s.URL(), s.Stop)
-			nodes.servers = append(nodes.servers, s)
-		case "embedded":
-			s, err := embedded.Start(embedded.Options{Port: at})
-			if err != nil {
-				return nodes, err
-			}
-			nodes.add(s.URL(), s.Close)
-		default:
-			return nodes, exit.Usagef("--engine is %q, not auto, redis or embedded", engine)
-		}
-	}
-	return nodes, nil
-}
-
-func (ns *localNodes) add(url string, stop func() error) {
-	ns.urls = append(ns.urls, url)
-	ns.stops = append(ns.stops, stop)
-}
-
-func (ns *localNodes) stop() error {
-	var errs []error
-	for _, stop := range slices.Backward(ns.stops) {
-		errs = append(errs, stop())
-	}
-	return errors.Join(errs...)
-}
-
 const (
 	// demoNodes is how many nodes a demo has.
 	demoNodes = 5
@@ -241,11 +132,11 @@ const (
 
 // demoLocker opens nodes inside this process.
 func (a *app) demoLocker(ctx context.Context, c config.Config) (*redlock.Locker, func(), error) {
-	nodes, err := startNodes(ctx, "embedded", demoNodes, 0)
+	nodes, err := localnodes.Start(ctx, "embedded", demoNodes, 0)
 	if err != nil {
-		return nil, nil, errors.Join(err, nodes.stop())
+		return nil, nil, errors.Join(err, nodes.Stop())
 	}
-	c = c.WithLocalNodes(nodes.urls)
+	c = c.WithLocalNodes(nodes.URLs)
 	if c.NodeTimeout == 0 {
 		c.NodeTimeout = demoNodeTimeout
 		if c.MaxTTL > 0 {
@@ -259,11 +150,11 @@ func (a *app) demoLocker(ctx context.Context, c config.Config) (*redlock.Locker,
 		}
 	}
 	if err != nil {
-		return nil, nil, errors.Join(err, nodes.stop())
+		return nil, nil, errors.Join(err, nodes.Stop())
 	}
 	a.log.Warn(fmt.Sprintf("demo: %d nodes inside this process, which exclude nobody else", demoNodes))
 	return lk, func() {
 		a.close(lk)
-		_ = nodes.stop() // they end with us
+		_ = nodes.Stop() // they end with us
 	}, nil
 }

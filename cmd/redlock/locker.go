@@ -3,15 +3,19 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
+	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/signals"
 	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/etcd"
 	"example.com/redlock/postgres"
 	"example.com/redlock/zookeeper"
@@ -71,10 +75,10 @@ func (a *app) close(lk *redlock.Locker) {
 
 // acquire takes a lock, and says what it waits for.
 func (a *app) acquire(ctx context.Context, lk *redlock.Locker, name string, o *redlock.AcquireOptions) (*redlock.Lease, error) {
-	if err := a.checkOuter(ctx, lk, name); err != nil {
+	if err := a.inspector(lk).CheckOuter(ctx, name, environ.OuterLeases(a.env)); err != nil {
 		return nil, err
 	}
-	o.OnWait = a.console.OnWait(name, a.declareAdvice)
+	o.OnWait = a.console.OnWait(name, a.advisor().Declare)
 	defer a.console.ClearStatus()
 	lease, err := lk.Acquire(ctx, name, o)
 	return lease, waitError(a.used.Store(), name, err)
@@ -99,4 +103,19 @@ var openers = map[*store.Kind]func(context.Context, string, *redlock.Options) (*
 	store.Postgres:  postgres.Open,
 	store.Etcd:      etcd.Open,
 	store.ZooKeeper: zookeeper.Open,
+}
+
+// waitError is the error of a wait for name. A place in line that has ended leaves as an outage
+// does, because the code of a lost lease says that a command has run and was stopped.
+func waitError(s *store.Kind, name string, err error) error {
+	if s == nil || !errors.Is(err, redlock.ErrLost) {
+		return err
+	}
+	text := fmt.Sprintf("the wait for %s has ended, and nothing was started: %s has dropped the place in line", ui.Printable(name), s.Name)
+	return ui.WithBrief(text, ui.Reword(text+": "+ui.FullText(err), redlock.ErrNoQuorum))
+}
+
+// inspector returns an Inspector for the Locker that open has returned.
+func (a *app) inspector(lk *redlock.Locker) inspect.Inspector {
+	return inspect.Inspector{Locker: lk, Store: a.used.Store(), Quorum: a.used.Quorum}
 }

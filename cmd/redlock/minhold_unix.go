@@ -145,8 +145,8 @@ func (h *hold) watch(ctx context.Context) error {
 			return ctx.Err()
 		case <-time.After(h.plan.acquire.TTL / 3):
 		}
-		st, err := h.app.inspect(ctx, h.locker, h.plan.name)
-		if err == nil && holdIsGone(h.lease.Token(), before, st.Status) && !st.unknown(h.app.used.Quorum) && h.left() > headStart {
+		st, err := h.app.inspector(h.locker).Lock(ctx, h.plan.name)
+		if err == nil && holdIsGone(h.lease.Token(), before, st.Status) && !st.Unknown(h.app.used.Quorum) && h.left() > headStart {
 			return errNotKept
 		}
 		before = st.Status

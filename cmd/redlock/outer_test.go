@@ -3,14 +3,9 @@
 package main
 
 import (
-	"errors"
-	"fmt"
 	"strings"
 	"testing"
 
-	"example.com/redlock"
-	"example.com/redlock/backend"
-	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/signals"
 )
 
@@ -80,26 +75,5 @@ func TestOuterLeaseOfSilentNodes(t *testing.T) {
 	r := runEnv(t, env, "run", "n", "true")
 	if r.code != 69 || !strings.Contains(r.stderr, "n may still be held by a redlock that this one runs under") {
 		t.Error(r)
-	}
-}
-
-// TestOuterLeaseOnSomeNodes: what is left of a lease is none, unless silent nodes may have
-// the rest.
-func TestOuterLeaseOnSomeNodes(t *testing.T) {
-	t.Parallel()
-	has := redlock.Vote{Outcome: backend.OutcomeRefused, Holder: "h"}
-	free := redlock.Vote{Outcome: backend.OutcomeRefused}
-	silent := redlock.Vote{Outcome: backend.OutcomeSilent, Err: errors.New("no answer")}
-	for _, c := range []struct {
-		votes []redlock.Vote
-		holds bool
-	}{
-		{[]redlock.Vote{has, free, free}, false},
-		{[]redlock.Vote{has, free, silent}, true},
-	} {
-		st := redlock.Status{Partial: true, Token: 7, Votes: c.votes}
-		if got := mayHold(environ.OuterLease{Name: "n", Token: 7}, st); got != c.holds {
-			t.Errorf("%s: %v", fmt.Sprint(c.votes), got)
-		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"unicode/utf8"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/ui"
 )
 
@@ -66,7 +67,7 @@ func statusOf(st redlock.Status) statusLine {
 	line.Since = ui.TimeText(st.Since)
 	for _, v := range st.Votes {
 		line.Nodes = append(line.Nodes, voteLine{
-			Node: v.Node, Held: holds(v), Kept: v.Kept, Outcome: string(v.Outcome), TookUS: v.Took.Microseconds(),
+			Node: v.Node, Held: inspect.IsTaken(v), Kept: v.Kept, Outcome: string(v.Outcome), TookUS: v.Took.Microseconds(),
 			Owner: v.Owner, Readers: v.Readers, RemainingMS: milliseconds(v.Remaining), Error: errorText(v.Err),
 		})
 	}

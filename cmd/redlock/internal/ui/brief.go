@@ -265,3 +265,16 @@ func NodeFaults(nodes []redlock.NodeState, match func(error) bool) string {
 	}
 	return f.String()
 }
+
+// reworded is an error with another text, for people and for programs.
+type reworded struct {
+	text string
+	err  error
+}
+
+func (r reworded) Error() string { return r.text }
+
+func (r reworded) Unwrap() error { return r.err }
+
+// Reword gives err another text, for people and for programs. The result has the reasons of err.
+func Reword(text string, err error) error { return reworded{text, err} }

@@ -1,13 +1,15 @@
-package main
+package inspect
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
 )
 
@@ -38,8 +40,8 @@ func fitQuorum(nodes []redlock.NodeState, need int) error {
 // needed is how many of n nodes a lock takes. quorum is what the configuration says.
 func needed(n, quorum int) int { return cmp.Or(quorum, n/2+1) }
 
-// mismatch is an error if a node has another configuration than we.
-func mismatch(nodes []redlock.NodeState) error {
+// Mismatch is an error if a node has another configuration than we.
+func Mismatch(nodes []redlock.NodeState) error {
 	_, err := refusals(nodes, func(err error) bool { return errors.Is(err, redlock.ErrMismatch) })
 	return err
 }
@@ -76,4 +78,14 @@ func votes(n redlock.NodeState) bool { return n.Err == nil && n.Standing != "new
 // empty tells that the node answers, and is new or has lost its data.
 func empty(n redlock.NodeState) bool {
 	return !n.HasRecords && (n.Standing == "new" || n.Standing == "quarantined")
+}
+
+// usable is an error if no lock could be taken. Only the store knows how many of its members it
+// needs, so it is asked about a name.
+func usable(s *store.Kind, ctx context.Context, lk *redlock.Locker, members []redlock.NodeState) error {
+	if n, err := refusals(members, func(err error) bool { return err != nil }); n == len(members) {
+		return ui.Reword("no lock can be taken on "+s.Name, err)
+	}
+	_, err := lk.Inspect(ctx, "status")
+	return err
 }

@@ -1,4 +1,5 @@
-package main
+// Package advice tells people what to do about an error, often as a line to paste into a shell.
+package advice
 
 import (
 	"cmp"
@@ -18,8 +19,16 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// advice says, for people, what to do about err, if that is not plain from what it says.
-func (a *app) advice(cmd *cobra.Command, err error) string {
+// Advisor gives advice about one set of nodes.
+type Advisor struct {
+	// Config is that of the nodes. It is zero if none were opened.
+	Config config.Config
+	// Flags are the flags that config.Flags.Bind has added.
+	Flags []*pflag.Flag
+}
+
+// ForError says, for people, what to do about err, if that is not plain from what it says.
+func (a Advisor) ForError(cmd *cobra.Command, err error) string {
 	mismatch, _ := errors.AsType[*redlock.MismatchError](err)
 	_, former := nodeError[interface{ TakeoverDue() }](err)
 	switch {
@@ -29,10 +38,10 @@ func (a *app) advice(cmd *cobra.Command, err error) string {
 			about = cmd.Root()
 		}
 		return "Try '" + about.CommandPath() + " --help'."
-	case a.used.Store() != nil:
+	case a.Config.Store() != nil:
 		return a.storeAdvice(cmd, err)
 	case errors.Is(err, redlock.ErrUndeclared):
-		return a.declareAdvice()
+		return a.Declare()
 	case former && errors.Is(err, redlock.ErrMismatch):
 		return "Stop the clients of the earlier version, then " + a.runAdvice("redlock init --reconfigure")
 	case mismatch != nil && mismatch.Cluster != "":
@@ -44,7 +53,7 @@ func (a *app) advice(cmd *cobra.Command, err error) string {
 	asked, _ := errors.AsType[*redlock.QuorumError](err)
 	switch {
 	case asked != nil && asked.Name != "" && errors.Is(err, redlock.ErrForeignKey):
-		return "To do: " + foreignRemedy(a.used, asked.Name)
+		return "To do: " + foreignRemedy(a.Config, asked.Name)
 	case todo != "" && errors.Is(err, redlock.ErrMismatch) && cmd.Name() == "init":
 		return "To do: " + todo + "; only to change the nodes instead: redlock init --reconfigure, which stops all locks for 1.5 times the larger max-ttl"
 	case todo != "":
@@ -56,7 +65,7 @@ func (a *app) advice(cmd *cobra.Command, err error) string {
 }
 
 // storeAdvice is advice for a store, which knows its remedies itself.
-func (a *app) storeAdvice(cmd *cobra.Command, err error) string {
+func (a Advisor) storeAdvice(cmd *cobra.Command, err error) string {
 	switch todo := nodeRemedy(err); {
 	case cmd.Name() == "doctor":
 	case todo != "":
@@ -80,13 +89,13 @@ func foreignRemedy(c config.Config, name string) string {
 // sharedSettings are the flags of which all clients of the nodes need the same.
 var sharedSettings = []string{"nodes", "namespace", "cluster", "quorum", "max-ttl", "plain-keys"}
 
-// clientAdvice says after an init which of its flags other clients need as settings.
-func (a *app) clientAdvice() string {
-	if a.used.BestEffort {
+// AfterInit says after an init which of its flags other clients need as settings.
+func (a Advisor) AfterInit() string {
+	if a.Config.BestEffort {
 		return "With best effort nothing is declared. Each client needs --best-effort, or " + config.Variable("best-effort") + "=true."
 	}
 	var settings []string
-	for _, f := range a.nodeFlags {
+	for _, f := range a.Flags {
 		if !f.Changed || !slices.Contains(sharedSettings, f.Name) {
 			continue
 		}
@@ -95,7 +104,7 @@ func (a *app) clientAdvice() string {
 		case "nodes":
 			value = store.WithoutPasswords(value)
 		case "max-ttl":
-			value = fmt.Sprintf("%gs", time.Duration(a.flags.MaxTTL).Seconds())
+			value = fmt.Sprintf("%gs", time.Duration(a.Config.MaxTTL).Seconds())
 		}
 		settings = append(settings, config.Variable(f.Name)+"="+ui.ShellWord(value))
 	}
@@ -123,20 +132,20 @@ func nodeError[T any](err error) (found T, ok bool) {
 	return found, ok
 }
 
-// declareAdvice ends with the command that declares the nodes.
-func (a *app) declareAdvice() string {
+// Declare ends with the command that declares the nodes.
+func (a Advisor) Declare() string {
 	advice := "If these servers have never held locks, " + a.runAdvice("redlock init")
-	if a.used.Namespace == "" {
+	if a.Config.Namespace == "" {
 		return advice
 	}
-	return fmt.Sprintf("Check the spelling of the namespace %q: its locks exclude nobody in another. %s", a.used.Namespace, advice)
+	return fmt.Sprintf("Check the spelling of the namespace %q: its locks exclude nobody in another. %s", a.Config.Namespace, advice)
 }
 
 // runAdvice ends with line, to be pasted into a shell. It adds the flags that say which nodes
 // and how: settings from the environment and from a file are found again.
-func (a *app) runAdvice(line string) string {
+func (a Advisor) runAdvice(line string) string {
 	how := ""
-	for _, f := range a.nodeFlags {
+	for _, f := range a.Flags {
 		if !f.Changed || f.Name == "best-effort" && strings.HasPrefix(line, "redlock init") {
 			continue
 		}
@@ -188,4 +197,17 @@ func hashTags(c config.Config) []string {
 		tags = append(tags, n.HashTag()+":")
 	}
 	return tags
+}
+
+// ForEndlessKey is how to get rid of what never ends by itself.
+func ForEndlessKey(st redlock.Status, c config.Config) string {
+	switch key := lockKey(c, st.Name); {
+	case c.Store() != nil && (st.Foreign || strings.Contains(st.Name, "\x00")):
+		return ui.Printable(st.Name) + ": find out who wrote it, and delete it with a client of " + c.Store().Name
+	case st.Foreign:
+		return ui.Printable(st.Name) + ": " + foreignRemedy(c, st.Name)
+	case strings.Contains(st.Name, "\x00"):
+		return ui.Printable(st.Name) + ": no shell can pass this name: use Locker.Break, or DEL its key " + key
+	}
+	return "redlock break --now -- " + ui.ShellWord(st.Name)
 }

@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"context"
@@ -16,7 +16,7 @@ func mayHold(o environ.OuterLease, st redlock.Status) bool {
 	switch {
 	case !st.Held && !st.Partial, st.Foreign, st.Kept:
 		return false
-	case !st.Held && allAnswered(st.Votes):
+	case !st.Held && AllAnswered(st.Votes):
 		return false // what is left of a lease, or an attempt
 	case o.Token == 0:
 		return true
@@ -26,16 +26,16 @@ func mayHold(o environ.OuterLease, st redlock.Status) bool {
 	return !o.Shared && (st.Token == 0 || st.Token == o.Token)
 }
 
-// checkOuter refuses a name that this process runs under already: it would wait for itself.
+// CheckOuter refuses a name that this process runs under already: it would wait for itself.
 // A process can outlive its lock, so the nodes are asked.
-func (a *app) checkOuter(ctx context.Context, lk *redlock.Locker, name string) error {
+func (in Inspector) CheckOuter(ctx context.Context, name string, outer []environ.OuterLease) error {
 	var st *redlock.Status
-	for _, o := range environ.OuterLeases(a.env) {
+	for _, o := range outer {
 		if o.Name != name {
 			continue
 		}
 		if st == nil {
-			now, err := a.inspect(ctx, lk, name)
+			now, err := in.Lock(ctx, name)
 			if err != nil {
 				return ui.WithBrief(fmt.Sprintf("%s may still be held by a redlock that this one runs under (REDLOCK_KEYS), and the nodes do not say: %s",
 					ui.Printable(name), ui.BriefText(err)), err)

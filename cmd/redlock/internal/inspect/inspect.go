@@ -1,0 +1,30 @@
+// Package inspect judges what the nodes say of a lock, and of themselves. It changes nothing.
+//
+//	inspect.go  the Inspector
+//	lock.go     whether a lock is held, free or not known to be either
+//	nodes.go    whether enough nodes vote, and whether they fit the configuration
+//	outer.go    whether this process runs under the lock that it asks for
+package inspect
+
+import (
+	"context"
+
+	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/store"
+)
+
+// Inspector asks the nodes of one Locker.
+type Inspector struct {
+	Locker *redlock.Locker
+	Store  *store.Kind
+	// Quorum is the configured quorum. 0 means the majority.
+	Quorum int
+}
+
+// CheckUsable returns an error if no lock could be acquired. nodes are those of in.Locker.
+func (in Inspector) CheckUsable(ctx context.Context, nodes []redlock.NodeState) error {
+	if in.Store != nil {
+		return usable(in.Store, ctx, in.Locker, nodes)
+	}
+	return fitQuorum(nodes, in.Quorum)
+}

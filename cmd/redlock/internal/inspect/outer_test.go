@@ -1,0 +1,32 @@
+package inspect
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/cmd/redlock/internal/environ"
+)
+
+// TestOuterLeaseOnSomeNodes: what is left of a lease is none, unless silent nodes may have
+// the rest.
+func TestOuterLeaseOnSomeNodes(t *testing.T) {
+	t.Parallel()
+	has := redlock.Vote{Outcome: backend.OutcomeRefused, Holder: "h"}
+	free := redlock.Vote{Outcome: backend.OutcomeRefused}
+	silent := redlock.Vote{Outcome: backend.OutcomeSilent, Err: errors.New("no answer")}
+	for _, c := range []struct {
+		votes []redlock.Vote
+		holds bool
+	}{
+		{[]redlock.Vote{has, free, free}, false},
+		{[]redlock.Vote{has, free, silent}, true},
+	} {
+		st := redlock.Status{Partial: true, Token: 7, Votes: c.votes}
+		if got := mayHold(environ.OuterLease{Name: "n", Token: 7}, st); got != c.holds {
+			t.Errorf("%s: %v", fmt.Sprint(c.votes), got)
+		}
+	}
+}
