@@ -1,8 +1,11 @@
 package main
 
 import (
+	"errors"
+	"fmt"
 	"io"
 	"log/slog"
+	"runtime"
 
 	"example.com/redlock/cmd/redlock/internal/advice"
 	"example.com/redlock/cmd/redlock/internal/config"
@@ -110,4 +113,9 @@ func (a *app) loader() config.Loader {
 // advisor returns an Advisor for the nodes that were opened.
 func (a *app) advisor() advice.Advisor {
 	return advice.Advisor{Config: a.used, Flags: a.nodeFlags}
+}
+
+// unavailable is the error of a subcommand that this system cannot support.
+func unavailable(subcommand string) error {
+	return fmt.Errorf("%s is not available on %s: %w", subcommand, runtime.GOOS, errors.ErrUnsupported)
 }

@@ -2,10 +2,15 @@ package main
 
 import (
 	"cmp"
+	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/signals"
+	"example.com/redlock/cmd/redlock/internal/supervise"
 	"github.com/spf13/cobra"
 )
 
@@ -83,4 +88,38 @@ func startDelay(c config.Config) (delay, error) {
 		return delay{}, exit.Configf("drift rate %v is not between 0 and 0.5", rate)
 	}
 	return delay{maxTTL, maxTTL + time.Duration(float64(maxTTL)*rate) + floor}, nil
+}
+
+// delayStart waits, then replaces this process by the server, so that whoever
+// started us has the server itself under the process id that it knows. It
+// returns only if there is no server.
+func (a *app) delayStart(d delay, argv []string) error {
+	if !supervise.Available {
+		// Where a process cannot become the server, our parent would watch and stop the wrong one.
+		return unavailable("delay-start")
+	}
+	path, err := supervise.FindCommand(argv[0])
+	if err != nil {
+		return err // before the wait
+	}
+	caught := make(chan os.Signal, 1)
+	signals.Notify(caught, signals.Ending...)
+	a.log.Warn("delaying", "server", path, "max_ttl", d.maxTTL, "wait", d.wait,
+		"because", "a lock that it granted before it went down may last so long")
+	timer := time.NewTimer(d.wait) // monotonic, whatever happens to the wall clock
+	defer timer.Stop()
+	select {
+	case sig := <-caught:
+		return exit.Signaled(sig.(syscall.Signal))
+	case <-timer.C:
+	}
+	signal.Stop(caught) // from here on a signal ends us as it ends others
+	select {
+	case sig := <-caught: // one that came just before, and would be lost
+		return exit.Signaled(sig.(syscall.Signal))
+	default:
+	}
+	a.log.Info("starting", "server", path)
+	a.console.FlushWithin(time.Second) // afterwards there is nobody to write it
+	return supervise.Exec(path, argv, a.env)
 }

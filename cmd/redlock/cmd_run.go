@@ -2,13 +2,23 @@ package main
 
 import (
 	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/hold"
+	"example.com/redlock/cmd/redlock/internal/localnodes"
+	"example.com/redlock/cmd/redlock/internal/signals"
+	"example.com/redlock/cmd/redlock/internal/supervise"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -188,7 +198,173 @@ func hasShellLine(args []string) bool {
 
 // shellCommand returns the command that runs line in the shell that flock would choose.
 func shellCommand(line string, env []string) []string {
-	return []string{cmp.Or(environ.Get(env, "SHELL"), defaultShell), "-c", line}
+	return []string{cmp.Or(environ.Get(env, "SHELL"), supervise.DefaultShell), "-c", line}
 }
 
-const defaultShell = "/bin/sh"
+// isReload reports whether sig is meant for the command alone. It ends nothing else then.
+func (p plan) isReload(sig os.Signal) bool {
+	return p.signalMain && signals.IsReload(sig)
+}
+
+// execute carries out a plan.
+func (a *app) execute(ctx context.Context, p plan, c config.Config, demo bool) error {
+	if !supervise.Available {
+		return unavailable("run")
+	}
+	path, err := supervise.FindCommand(p.command[0])
+	if err != nil {
+		return err // before anybody waits for it
+	}
+	caught := make(chan os.Signal, 16)
+	signals.Notify(caught, signals.Ending...)
+	defer signal.Stop(caught)
+	signals.SurviveBrokenPipes()
+
+	lk, done, err := a.runLocker(ctx, c, demo)
+	if err != nil {
+		return err
+	}
+	defer done()
+	p.acquire.MinHold = hold.InStore(p.minHold, p.acquire.Mode, c.PlainKeys, lk.Limits())
+	start := time.Now()
+	lease, err := a.take(ctx, lk, p, caught)
+	if err != nil {
+		return err
+	}
+	a.console.ShowLibraryLog()
+	g := environ.Grant{
+		Name: p.name, Owner: lease.Owner(), Token: lease.Token(), Shared: p.acquire.Mode == redlock.Shared, TTL: p.acquire.TTL,
+	}
+	a.log.Info("acquired", "name", g.Name, "token", uint64(g.Token), "owner", g.Owner, "ttl", g.TTL, "waited", time.Since(start))
+	a.console.FlushWithin(time.Second) // before the command says anything
+	return a.runUnder(lk, lease, p, path, g, caught)
+}
+
+// runLocker returns the Locker to use, and what to do when done with it.
+func (a *app) runLocker(ctx context.Context, c config.Config, demo bool) (*redlock.Locker, func(), error) {
+	if demo {
+		return a.demoLocker(ctx, c)
+	}
+	lk, err := a.open(ctx, c)
+	if err != nil {
+		return nil, nil, err
+	}
+	return lk, func() { a.close(lk) }, nil
+}
+
+// take waits for the lock. A signal ends the wait, unless it is a reload.
+func (a *app) take(ctx context.Context, lk *redlock.Locker, p plan, caught chan os.Signal) (*redlock.Lease, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type result struct {
+		lease *redlock.Lease
+		err   error
+	}
+	results := make(chan result, 1)
+	go func() {
+		lease, err := a.acquire(ctx, lk, p.name, p.acquire)
+		results <- result{lease, err}
+	}()
+	for {
+		select {
+		case r := <-results:
+			return r.lease, r.err
+		case sig := <-caught:
+			if p.isReload(sig) {
+				continue // a standby has nothing to reload, and keeps its place in line
+			}
+			cancel()
+			if r := <-results; r.lease != nil {
+				hold.Abandon(a.log, r.lease)
+			}
+			return nil, exit.Signaled(sig.(syscall.Signal))
+		}
+	}
+}
+
+// runUnder runs the command under the lease, and ends the lease.
+func (a *app) runUnder(lk *redlock.Locker, lease *redlock.Lease, p plan, path string, g environ.Grant, caught chan os.Signal) error {
+	acquired := time.Now()
+	job := supervise.Job{
+		Path:     path,
+		Args:     p.command,
+		Env:      g.ChildEnv(a.env),
+		Lease:    lease,
+		Grace:    p.grace,
+		WaitAll:  p.waitAll,
+		Signals:  caught,
+		IsReload: p.isReload,
+		Log:      a.log.With("name", p.name),
+	}
+	if p.maxHold > 0 {
+		job.StopAt = acquired.Add(p.maxHold)
+	}
+	supervisor, err := supervise.Start(job)
+	if err != nil {
+		hold.Abandon(a.log, lease)
+		return err
+	}
+	defer supervisor.Close()
+
+	h := &hold.Hold{
+		Lease:     lease,
+		TTL:       p.acquire.TTL,
+		MinHold:   p.minHold,
+		InStore:   p.acquire.MinHold,
+		Until:     acquired.Add(p.minHold),
+		Signals:   caught,
+		IsReload:  p.isReload,
+		Inspector: a.inspector(lk),
+		Log:       a.log,
+	}
+	code, err := supervisor.Wait()
+	if err != nil {
+		h.Release()
+		return err
+	}
+	a.log.Info("ended", "name", p.name, "code", code)
+	if err := h.Finish(); errors.Is(err, redlock.ErrLost) {
+		return err // others may have held the name while the command ran
+	}
+	if code != 0 {
+		return exit.Error{Code: code}
+	}
+	return nil
+}
+
+const (
+	// demoNodes is how many nodes a demo has.
+	demoNodes = 5
+	// demoNodeTimeout leaves time to nodes that share a process, and perhaps a processor, with
+	// everything else.
+	demoNodeTimeout = config.Seconds(time.Second)
+)
+
+// demoLocker opens nodes inside this process.
+func (a *app) demoLocker(ctx context.Context, c config.Config) (*redlock.Locker, func(), error) {
+	nodes, err := localnodes.Start(ctx, "embedded", demoNodes, 0)
+	if err != nil {
+		return nil, nil, errors.Join(err, nodes.Stop())
+	}
+	c = c.WithLocalNodes(nodes.URLs)
+	if c.NodeTimeout == 0 {
+		c.NodeTimeout = demoNodeTimeout
+		if c.MaxTTL > 0 {
+			c.NodeTimeout = min(c.NodeTimeout, c.MaxTTL/4)
+		}
+	}
+	lk, err := a.open(ctx, c)
+	if err == nil {
+		if _, err = lk.Init(ctx, nil); err != nil {
+			a.close(lk)
+		}
+	}
+	if err != nil {
+		return nil, nil, errors.Join(err, nodes.Stop())
+	}
+	a.log.Warn(fmt.Sprintf("demo: %d nodes inside this process, which exclude nobody else", demoNodes))
+	return lk, func() {
+		a.close(lk)
+		_ = nodes.Stop() // they end with us
+	}, nil
+}

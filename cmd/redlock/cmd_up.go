@@ -2,12 +2,9 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
-	"time"
 
-	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/localnodes"
@@ -120,41 +117,4 @@ func (a *app) declare(ctx context.Context, c config.Config) error {
 	}
 	a.console.ShowLibraryLog()
 	return nil
-}
-
-const (
-	// demoNodes is how many nodes a demo has.
-	demoNodes = 5
-	// demoNodeTimeout leaves time to nodes that share a process, and perhaps a processor, with
-	// everything else.
-	demoNodeTimeout = config.Seconds(time.Second)
-)
-
-// demoLocker opens nodes inside this process.
-func (a *app) demoLocker(ctx context.Context, c config.Config) (*redlock.Locker, func(), error) {
-	nodes, err := localnodes.Start(ctx, "embedded", demoNodes, 0)
-	if err != nil {
-		return nil, nil, errors.Join(err, nodes.Stop())
-	}
-	c = c.WithLocalNodes(nodes.URLs)
-	if c.NodeTimeout == 0 {
-		c.NodeTimeout = demoNodeTimeout
-		if c.MaxTTL > 0 {
-			c.NodeTimeout = min(c.NodeTimeout, c.MaxTTL/4)
-		}
-	}
-	lk, err := a.open(ctx, c)
-	if err == nil {
-		if _, err = lk.Init(ctx, nil); err != nil {
-			a.close(lk)
-		}
-	}
-	if err != nil {
-		return nil, nil, errors.Join(err, nodes.Stop())
-	}
-	a.log.Warn(fmt.Sprintf("demo: %d nodes inside this process, which exclude nobody else", demoNodes))
-	return lk, func() {
-		a.close(lk)
-		_ = nodes.Stop() // they end with us
-	}, nil
 }

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"example.com/redlock/cmd/redlock/internal/proctest"
 	"example.com/redlock/testkit/await"
 	"golang.org/x/sys/unix"
 )
@@ -212,7 +213,7 @@ func TestSuspendStopsEveryGroup(t *testing.T) {
 	p, sleeper, end := startWorker(t, "setsid sleep 1000 & echo $!; setsid WORKER & wait", "run", lockName(t))
 	worker := number(t, p.line())
 	command := parent(t, worker)
-	await.True(t, patience, "the sleeper has its own group", func() bool { p, _ := readProc(sleeper); return p.group == sleeper })
+	await.True(t, patience, "the sleeper has its own group", func() bool { group, _ := unix.Getpgid(sleeper); return group == sleeper })
 	if err := syscall.Kill(sleeper, syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
@@ -404,33 +405,7 @@ func TestWaitingTakesOneProcess(t *testing.T) {
 	startWorker(t, "WORKER", "run", lock)
 	waiter := start(t, "run", lock, "true")
 	waiter.awaitSaid("waiting")
-	self, _ := readProc(waiter.cmd.Process.Pid)
-	if started := (&family{root: self.pid, since: self.start}).members(); len(started) > 0 {
+	if started := proctest.Children(waiter.cmd.Process.Pid); len(started) > 0 {
 		t.Errorf("it has started %+v", started)
-	}
-}
-
-// The order to the guardian may hold any bytes, empty strings and nothing.
-func TestOrder(t *testing.T) {
-	t.Parallel()
-	show := func(o order) string {
-		return fmt.Sprintf("%q %q %q %v %d", o.path, o.argv, o.env, o.foreground, o.until)
-	}
-	for _, o := range []order{
-		{path: "/bin/\xff", argv: []string{"", "a\nb", "\x80"}, env: []string{"A=", "B=\xfe"}, foreground: true, until: 1 << 62},
-		{path: "p", argv: []string{"p"}},
-		{path: "p", argv: []string{""}, env: []string{"A=1"}},
-	} {
-		var sent strings.Builder
-		if err := o.write(&sent); err != nil {
-			t.Fatal(err)
-		}
-		got, err := readOrder(strings.NewReader(sent.String()))
-		if err != nil || show(got) != show(o) {
-			t.Errorf("%v: %s, want %s", err, show(got), show(o))
-		}
-		if _, err := readOrder(strings.NewReader(sent.String()[:sent.Len()-1])); err == nil {
-			t.Error("half an order was taken for one")
-		}
 	}
 }

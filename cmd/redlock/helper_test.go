@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 	"unsafe"
+
+	"example.com/redlock/cmd/redlock/internal/proctest"
 )
 
 // /proc shows the state of a process's first thread. Only init is sure to run on that.
@@ -29,7 +31,7 @@ func runHelper(kind string) {
 	case "hop":
 		hop()
 	case "vfork":
-		sitInKernel()
+		proctest.SitInKernel()
 	case "headless": // as after pthread_exit(3) in main
 		go until(os.Getenv("CLI_TEST_FILE"))
 		syscall.Syscall(syscall.SYS_EXIT, 0, 0, 0)
@@ -89,19 +91,5 @@ func hop() {
 			syscall.RawSyscall(syscall.SYS_EXIT_GROUP, 0, 0, 0)
 		}
 		syscall.RawSyscall(syscall.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&moment)), 0, 0)
-	}
-}
-
-// sitInKernel heeds no signal but KILL until its input ends: the caller of vfork(2) waits so
-// for its child.
-//
-//go:norace
-func sitInKernel() {
-	signal.Ignore(syscall.SIGCHLD) // it would wake another thread
-	var input byte
-	child, _, _ := syscall.RawSyscall6(syscall.SYS_CLONE, syscall.CLONE_VFORK|uintptr(syscall.SIGCHLD), 0, 0, 0, 0, 0)
-	if child == 0 {
-		syscall.RawSyscall(syscall.SYS_READ, 0, uintptr(unsafe.Pointer(&input)), 1)
-		syscall.RawSyscall(syscall.SYS_EXIT_GROUP, 0, 0, 0)
 	}
 }

@@ -94,6 +94,7 @@ func TestPartitionStopsTheCommandInTime(t *testing.T) {
 	net := newPartition(t)
 	file := filepath.Join(t.TempDir(), "beats")
 	const ttl, grace = 4 * time.Second, 800 * time.Millisecond
+	const killMargin = 100 * time.Millisecond // of this grace
 	p := startEnv(t, []string{helperEnv + "=beat", "CLI_TEST_FILE=" + file},
 		net.victim("run", "--json", "--ttl", "4", "--grace", "0.8", "n", os.Args[0])...)
 	child := number(t, p.line())
@@ -121,7 +122,7 @@ func TestPartitionStopsTheCommandInTime(t *testing.T) {
 		t.Errorf("TERM %v before the end of the validity, with a grace of %v", end.Sub(b.term), grace)
 	case !b.last.Before(end):
 		t.Errorf("it lived for %v after the end of the validity", b.last.Sub(end))
-	case killed.Before(end.Add(-killMargin(grace) - 50*time.Millisecond)):
+	case killed.Before(end.Add(-killMargin - 50*time.Millisecond)):
 		t.Errorf("KILL came %v before the end of the validity", end.Sub(killed))
 	case !b.last.Before(time.Unix(0, took)):
 		t.Error("it lived when the rival had the lock")

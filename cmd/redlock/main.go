@@ -2,10 +2,14 @@
 // majority of independent Redis servers. See README.md beside this file.
 package main
 
-import "os"
+import (
+	"os"
+
+	"example.com/redlock/cmd/redlock/internal/supervise"
+)
 
 func main() {
-	runGuardian(os.Args)
+	supervise.RunGuardian(os.Args)
 	a := &app{
 		out:         os.Stdout,
 		err:         os.Stderr,

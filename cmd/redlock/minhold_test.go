@@ -13,8 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock"
-	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
@@ -271,15 +269,6 @@ func TestMinHoldOfTheProcess(t *testing.T) {
 	}
 }
 
-// A store that keeps no names is asked all the same, so that it refuses.
-func TestMinHoldIsNeverIgnored(t *testing.T) {
-	t.Parallel()
-	p := plan{minHold: time.Minute, acquire: &redlock.AcquireOptions{}}
-	if got := p.holdInStore(config.Config{}, redlock.Limits{}); got != time.Minute {
-		t.Errorf("asked for %v", got)
-	}
-}
-
 func TestShortMinHolds(t *testing.T) {
 	t.Parallel()
 	for _, args := range [][]string{{"0.0001"}, {"0.3", "--demo"}, {"0.3", "--shared"}} {
@@ -307,19 +296,4 @@ func TestMinHoldDoesNotHideALoss(t *testing.T) {
 	// Only the release finds this loss.
 	lock = lockName(t)
 	start(t, "run", "--min-hold", "60", lock, binary, "break", "--now", lock).wantExit(79)
-}
-
-func TestARefusedCallerDoesNotEndTheWaitForAHold(t *testing.T) {
-	kept, rival := redlock.Status{Held: true, Kept: true, Token: 5}, redlock.Status{Held: true, Token: 6}
-	for _, c := range []struct {
-		before, now redlock.Status
-		gone        bool
-	}{
-		{kept, kept, false}, {kept, rival, false}, {kept, redlock.Status{Partial: true, Token: 6}, false},
-		{rival, redlock.Status{Held: true, Token: 7}, false}, {rival, rival, true}, {kept, redlock.Status{}, true},
-	} {
-		if got := holdIsGone(5, c.before, c.now); got != c.gone {
-			t.Errorf("%+v, then %+v: gone is %v", c.before, c.now, got)
-		}
-	}
 }

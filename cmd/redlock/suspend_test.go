@@ -5,12 +5,12 @@ package main
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
 	"syscall"
 	"testing"
 	"time"
 
+	"example.com/redlock/cmd/redlock/internal/proctest"
 	"example.com/redlock/testkit/await"
 )
 
@@ -34,45 +34,12 @@ func TestThreadsStopWhileTheFirstSitsInTheKernel(t *testing.T) {
 	env := []string{helperEnv + "=vfork", "GODEBUG=asyncpreemptoff=1"}
 	p := startEnv(t, env, "run", lockName(t), "sh", "-c", "sleep 1000 | setsid '"+os.Args[0]+"' & echo $!; wait")
 	worker := number(t, p.line())
-	await.True(t, patience, "it waits for its child", func() bool { return inVfork(worker) })
+	await.True(t, patience, "it waits for its child", func() bool { return proctest.InVfork(worker) })
 	p.signal(syscall.SIGTSTP)
 	await.True(t, patience, "the other threads have stopped", func() bool {
 		states := threadStates(t, worker)
 		return len(states) > 1 && !slices.ContainsFunc(states, func(s byte) bool { return s != 'T' && s != 'D' })
 	})
-}
-
-// A process heeds STOP only when it leaves the kernel. If it passed for continued until then,
-// ^Z would undo itself.
-func TestAStopOnItsWayIsNoContinuation(t *testing.T) {
-	t.Parallel()
-	cmd := exec.Command(os.Args[0])
-	// A signal of the runtime's would make the kernel choose another thread for STOP.
-	cmd.Env = []string{helperEnv + "=vfork", "GODEBUG=asyncpreemptoff=1"}
-	input, err := cmd.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer input.Close()
-	pid := startCommand(t, cmd).cmd.Process.Pid
-	self, _ := readProc(pid)
-	await.True(t, patience, "it waits for its child", func() bool { return inVfork(pid) })
-	others := slices.DeleteFunc(self.threads(), func(thread proc) bool { return thread.pid == pid })
-
-	_ = syscall.Kill(pid, syscall.SIGSTOP)
-	if continued(self) {
-		t.Error("it passes for continued while STOP is pending")
-	}
-	_ = syscall.Kill(pid, syscall.SIGCONT)
-	await.True(t, patience, "CONT is noticed", func() bool { return continued(self) })
-	_ = syscall.Tgkill(pid, others[0].pid, syscall.SIGSTOP)
-	await.True(t, patience, "the stop of another thread counts", func() bool { return !continued(self) })
-}
-
-// inVfork reports whether the helper "vfork" has made its child.
-func inVfork(pid int) bool {
-	self, _ := readProc(pid)
-	return len((&family{root: pid, since: self.start}).members()) > 0
 }
 
 // A process whose first thread has ended looks like a zombie, but its other threads work.
@@ -144,24 +111,5 @@ func TestWorkersGoOnAfterASecondStop(t *testing.T) {
 			p.signal(syscall.SIGCONT)
 			return !stopped(command) && !stopped(worker)
 		})
-	}
-}
-
-// A process that is ending takes no STOP. If it passed for continued, ^Z would undo itself.
-func TestIsExiting(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		name, flags, pending string
-		want                 bool
-	}{
-		{"at work", "4194304", "0", false},
-		{"TERM is pending", "4194304", "16384", false},
-		{"frees its memory", "4194308", "0", true},
-		{"dumps core", "12584448", "0", true},
-		{"another thread has called exit", "4194368", "256", true},
-	} {
-		if got := isExiting(c.flags, c.pending); got != c.want {
-			t.Errorf("%s: %v", c.name, got)
-		}
 	}
 }

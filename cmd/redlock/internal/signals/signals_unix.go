@@ -4,9 +4,18 @@ package signals
 
 import (
 	"os"
+	"os/signal"
 
 	"golang.org/x/sys/unix"
 )
 
 // Ending end a process that does not catch them.
 var Ending = []os.Signal{unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT, unix.SIGUSR1, unix.SIGUSR2}
+
+// IsReload reports whether sig is one of those by which servers are told to reload.
+func IsReload(sig os.Signal) bool {
+	return sig == unix.SIGHUP || sig == unix.SIGUSR1 || sig == unix.SIGUSR2
+}
+
+// AllowSuspend gives ^Z its default effect again: it stops this process.
+func AllowSuspend() { signal.Reset(unix.SIGTSTP) }

@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package supervise
 
 import (
 	"bufio"
@@ -9,15 +9,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
-	"regexp"
 	"slices"
 	"strconv"
 	"syscall"
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
-	"example.com/redlock/cmd/redlock/internal/ui"
 	"golang.org/x/sys/unix"
 )
 
@@ -27,18 +24,6 @@ type child struct {
 	guardian int
 	link     *os.File // to the guardian
 	reports  chan report
-}
-
-// findCommand returns the path of a command as execvp(3) would find it.
-func findCommand(name string) (string, error) {
-	path, err := exec.LookPath(name)
-	switch {
-	case err == nil, errors.Is(err, exec.ErrDot): // PATH has the current directory: the user's choice
-		return path, nil
-	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
-		return "", notFoundError(name)
-	}
-	return "", fmt.Errorf("%w: %w", exit.ErrCannotRun, err)
 }
 
 // isScript reports whether the first line of a file is text. A shell must not be given a
@@ -51,25 +36,6 @@ func isScript(path string) bool {
 	defer f.Close()
 	line, _ := bufio.NewReader(f).ReadSlice('\n') // a part of the line is enough
 	return !slices.Contains(line, 0)
-}
-
-// notFoundError is the errNotFound of a name.
-type notFoundError string
-
-func (e notFoundError) Error() string { return exit.ErrNotFound.Error() + ": " + ui.Escape(string(e)) }
-
-func (e notFoundError) Unwrap() error { return exit.ErrNotFound }
-
-// ofShell matches what a shell would understand: a line of it, and commands that have to be
-// built into it.
-var ofShell = regexp.MustCompile("[\\s;|&<>()$`=]|^(\\.|alias|cd|eval|exec|exit|export|set|source|trap|ulimit|umask|unset|wait)$")
-
-// Remedy says what to do if the name was meant for a shell.
-func (e notFoundError) Remedy() string {
-	if !ofShell.MatchString(string(e)) {
-		return ""
-	}
-	return "redlock starts no shell, so start one: sh -c 'cd /tmp && ls'"
 }
 
 // newGuardian starts a guardian, which says when it is ready to be told of its command.
@@ -222,15 +188,4 @@ func (c *child) tell(word int64) {
 		_, _ = unix.Write(int(fd), bytewise.NativeEndian.AppendUint64(nil, uint64(word)))
 		return true
 	})
-}
-
-// exitError turns the end of the command into our own.
-func exitError(ws unix.WaitStatus) error {
-	switch {
-	case ws.Signaled():
-		return exit.Error{Code: exit.CodeSignalBase + int(ws.Signal())}
-	case ws.ExitStatus() != 0:
-		return exit.Error{Code: ws.ExitStatus()}
-	}
-	return nil
 }

@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package supervise
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 )
 
 // stopped is called when the command has been stopped by sig.
-func (s *supervisor) stopped(sig unix.Signal) {
+func (s *Supervisor) stopped(sig unix.Signal) {
 	byTerminal := sig == unix.SIGTSTP || sig == unix.SIGTTIN || sig == unix.SIGTTOU
 	if sig == unix.SIGTTIN || sig == unix.SIGTTOU {
 		s.wanted = true
@@ -34,7 +34,7 @@ func (s *supervisor) stopped(sig unix.Signal) {
 
 // suspend stops all of the command, and then us: while we are stopped nobody renews
 // the lease. If part of the command cannot be stopped, everything goes on.
-func (s *supervisor) suspend() {
+func (s *Supervisor) suspend() {
 	if !s.suspended { // else the command has stopped again before we have continued the rest
 		s.noteResting()
 	}
@@ -64,7 +64,7 @@ func (s *supervisor) suspend() {
 }
 
 // noteResting notes the processes that somebody else has stopped.
-func (s *supervisor) noteResting() {
+func (s *Supervisor) noteResting() {
 	s.resting = nil
 	for _, p := range s.child.members() {
 		if p.halted() && p.group != s.child.pid {
@@ -75,7 +75,7 @@ func (s *supervisor) noteResting() {
 
 // halted tells whether the command is still stopped. Somebody may have continued it, or it
 // has ended, which we would not notice while we are stopped.
-func (s *supervisor) halted() bool {
+func (s *Supervisor) halted() bool {
 	p, ok := readProc(s.child.pid)
 	return p.halted() || !ok && (s.status != nil || s.child.hasGroup())
 }
@@ -96,7 +96,7 @@ func allHalted(refused []proc, limit time.Time) bool {
 }
 
 // wake continues the command, but for what had stopped before.
-func (s *supervisor) wake() {
+func (s *Supervisor) wake() {
 	s.suspended = false
 	s.child.signal(unix.SIGCONT, groupOnly)
 	for _, p := range s.child.members() {
@@ -108,7 +108,7 @@ func (s *supervisor) wake() {
 
 // resume is called at CONT: after a stop of the command, or of ours alone. It
 // lets the command go on, unless the lease did not outlast the stop.
-func (s *supervisor) resume() error {
+func (s *Supervisor) resume() error {
 	if err := s.checkLease(); err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (s *supervisor) resume() error {
 
 // checkLease asks the nodes, because the lease may have been broken meanwhile.
 // If they do not answer, what is left of the validity counts.
-func (s *supervisor) checkLease() error {
+func (s *Supervisor) checkLease() error {
 	ctx, cancel := context.WithDeadline(s.lease.Context(), s.stopTime())
 	defer cancel()
 	err := s.lease.Extend(ctx)

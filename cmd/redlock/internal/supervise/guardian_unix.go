@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package supervise
 
 import (
 	bytewise "encoding/binary"
@@ -68,8 +68,8 @@ type guardian struct {
 	over atomic.Bool
 }
 
-// runGuardian is the whole life of this process if it was started as a guardian.
-func runGuardian(args []string) {
+// RunGuardian is the whole life of this process if it was started as a guardian.
+func RunGuardian(args []string) {
 	if len(args) != 2 || args[0] != guardianName {
 		return
 	}
@@ -165,7 +165,7 @@ func (o order) start() (int, error) {
 	}
 	pid, err := fork(o.path, o.argv, o.env, sys)
 	if err == unix.ENOEXEC && isScript(o.path) { // it has no #! line; execvp(3) does the same
-		return fork(defaultShell, append([]string{defaultShell, "--", o.path}, o.argv[1:]...), o.env, sys)
+		return fork(DefaultShell, append([]string{DefaultShell, "--", o.path}, o.argv[1:]...), o.env, sys)
 	}
 	return pid, err
 }

@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package supervise
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 var errLeftBehind = errors.New("the command was ended and has left them behind")
 
 // stopRest stops what a command has left behind that a signal has ended.
-func (s *supervisor) stopRest() error {
+func (s *Supervisor) stopRest() error {
 	// Most have got the same signal, and need a moment.
 	soon := earlier(time.Now().Add(killAhead), s.stopTime())
 	if s.awaitGone(func() time.Time { return soon }) {
@@ -33,7 +33,7 @@ func (s *supervisor) stopRest() error {
 // stop ends all that is left of the command because of cause: TERM, after the grace
 // KILL. It returns the cause, or that the lease was lost meanwhile, once nothing is
 // left. A process that cannot be stopped keeps the lock as long as the lease lasts.
-func (s *supervisor) stop(cause error) error {
+func (s *Supervisor) stop(cause error) error {
 	killAt := s.killTime(cause)
 	remaining := time.Until(s.lease.Deadline())
 	grace := time.Until(killAt())
@@ -68,7 +68,7 @@ func reason(cause error) error {
 
 // killTime returns a function that tells when KILL is due: after the grace, but before
 // the end of the validity.
-func (s *supervisor) killTime(cause error) func() time.Time {
+func (s *Supervisor) killTime(cause error) func() time.Time {
 	afterGrace := time.Now().Add(s.grace)
 	inTime := func() time.Time {
 		return earlier(afterGrace, s.lease.Deadline().Add(-killMargin(s.grace)))
@@ -90,7 +90,7 @@ func earlier(a, b time.Time) time.Time {
 
 // awaitGone waits until nothing is left of the command, or for the time that limit
 // tells.
-func (s *supervisor) awaitGone(limit func() time.Time) bool {
+func (s *Supervisor) awaitGone(limit func() time.Time) bool {
 	for !s.over {
 		left := time.Until(limit())
 		if left <= 0 {
@@ -114,7 +114,7 @@ const killPatience = 5 * time.Second
 
 // outlast sends KILL until nothing is left, and returns cause. If the lease ends
 // before, there is no lock to keep, and it returns the reason for that.
-func (s *supervisor) outlast(cause error) error {
+func (s *Supervisor) outlast(cause error) error {
 	late := time.Now().Add(killPatience)
 	said := false
 	s.asked = false
@@ -136,7 +136,7 @@ func (s *supervisor) outlast(cause error) error {
 			s.saySurvivors(refused)
 			said, s.asked = true, false
 		}
-		if lasts(s.lease) { // also one that was renewed after all
+		if Lasts(s.lease) { // also one that was renewed after all
 			continue
 		}
 		if !errors.Is(cause, redlock.ErrLost) && s.lease.Context().Err() != nil {
@@ -148,18 +148,13 @@ func (s *supervisor) outlast(cause error) error {
 	}
 }
 
-// lasts tells whether the lease is still ours.
-func lasts(lease *redlock.Lease) bool {
-	return lease.Context().Err() == nil && time.Now().Before(lease.Deadline())
-}
-
 // maxNamed is how many processes are named at once.
 const maxNamed = 10
 
 // saySurvivors says what is left of the command, and why.
-func (s *supervisor) saySurvivors(left []proc) {
+func (s *Supervisor) saySurvivors(left []proc) {
 	lock := "kept until it ends"
-	if !lasts(s.lease) {
+	if !Lasts(s.lease) {
 		lock = "lost"
 	}
 	if len(left) == 0 {

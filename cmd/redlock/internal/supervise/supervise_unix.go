@@ -1,12 +1,13 @@
 //go:build unix
 
-package main
+package supervise
 
 import (
 	"context"
 	"fmt"
 	"log/slog"
 	"os"
+	"os/signal"
 	"slices"
 	"time"
 
@@ -16,10 +17,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// supervisor lets a command run only as long as its lease.
-type supervisor struct {
+// Supervisor lets a command run only as long as its lease.
+type Supervisor struct {
 	log     *slog.Logger
-	lease   *redlock.Lease
+	lease   Lease
 	grace   time.Duration
 	waitAll bool
 	child   *child
@@ -57,14 +58,14 @@ func killMargin(grace time.Duration) time.Duration {
 }
 
 // stopTime is when the command has to be told to end.
-func (s *supervisor) stopTime() time.Time {
+func (s *Supervisor) stopTime() time.Time {
 	return s.lease.Deadline().Add(-max(s.grace, killMargin(s.grace)))
 }
 
 var errNotExtended = fmt.Errorf("%w: it could not be extended in time", redlock.ErrLost)
 
 // run returns how the command ended, or why it was stopped.
-func (s *supervisor) run() (unix.WaitStatus, error) {
+func (s *Supervisor) run() (unix.WaitStatus, error) {
 	check := time.NewTimer(0)
 	defer check.Stop()
 	for {
@@ -95,7 +96,7 @@ func (s *supervisor) run() (unix.WaitStatus, error) {
 	}
 }
 
-func (s *supervisor) exitStatus() unix.WaitStatus {
+func (s *Supervisor) exitStatus() unix.WaitStatus {
 	if s.status == nil {
 		return 0
 	}
@@ -104,7 +105,7 @@ func (s *supervisor) exitStatus() unix.WaitStatus {
 
 // heard handles what the guardian says. It tells whether the command is over, and why
 // it was stopped, if it was.
-func (s *supervisor) heard(r report) (done bool, err error) {
+func (s *Supervisor) heard(r report) (done bool, err error) {
 	s.note(r)
 	switch r.What {
 	case cmdStopped:
@@ -130,7 +131,7 @@ func (s *supervisor) heard(r report) (done bool, err error) {
 }
 
 // note keeps what a report changes for good.
-func (s *supervisor) note(r report) {
+func (s *Supervisor) note(r report) {
 	switch r.What {
 	case cmdEnded:
 		ws := unix.WaitStatus(r.Status)
@@ -147,7 +148,7 @@ func (s *supervisor) note(r report) {
 }
 
 // forward passes a signal on. An error means that the command must not go on.
-func (s *supervisor) forward(sig unix.Signal) error {
+func (s *Supervisor) forward(sig unix.Signal) error {
 	switch {
 	case sig == unix.SIGCONT:
 		return s.resume()
@@ -172,8 +173,60 @@ func (s *supervisor) forward(sig unix.Signal) error {
 }
 
 // sayRefused says which processes could not be sent a signal: those of other users.
-func (s *supervisor) sayRefused(sig unix.Signal, refused []proc) {
+func (s *Supervisor) sayRefused(sig unix.Signal, refused []proc) {
 	for _, p := range refused[:min(len(refused), maxNamed)] {
 		s.log.Error("refused", "pid", p.pid, "process", p.name, "signal", unix.SignalName(sig), "error", unix.EPERM)
 	}
+}
+
+// forwarded are the signals that a running command gets from us, besides those
+// that would end us.
+var forwarded = []os.Signal{unix.SIGWINCH, unix.SIGTSTP, unix.SIGCONT}
+
+// Available reports whether commands can be supervised on this system.
+const Available = true
+
+// Start starts the command of job. If it fails, the command has not run. Otherwise the caller
+// must call Wait at once, and Close later.
+func Start(job Job) (*Supervisor, error) {
+	tty := openTerminal()
+	signals.Notify(job.Signals, forwarded...) // what comes from now on is for the command
+	what := order{path: job.Path, argv: job.Args, env: job.Env, foreground: tty.lendAtStart()}
+	child, err := startChild(what, job.Lease.Deadline)
+	signal.Ignore(unix.SIGTTOU) // we may have to handle the terminal from the background
+	if err != nil {
+		tty.takeBack(0) // from the process that was to become the command
+		tty.close()
+		return nil, err
+	}
+	if child.pid != 0 {
+		job.Log.Info("started", "pid", child.pid)
+	}
+	s := &Supervisor{log: job.Log, lease: job.Lease, grace: job.Grace, waitAll: job.WaitAll,
+		child: child, tty: tty, signals: job.Signals, isReload: job.IsReload}
+	if !job.StopAt.IsZero() {
+		s.maxHold = time.After(time.Until(job.StopAt))
+	}
+	return s, nil
+}
+
+// Wait supervises the command until it is over. It returns the command's exit code as a shell
+// would, or why it had to stop the command.
+func (s *Supervisor) Wait() (code int, err error) {
+	ws, err := s.run()
+	if err != nil {
+		return 0, err
+	}
+	if ws.Signaled() {
+		return exit.CodeSignalBase + int(ws.Signal()), nil
+	}
+	return ws.ExitStatus(), nil
+}
+
+// Close closes the terminal.
+func (s *Supervisor) Close() { s.tty.close() }
+
+// Exec replaces this process by a command. It returns only if that fails.
+func Exec(path string, args, env []string) error {
+	return startError(args[0], unix.Exec(path, args, env))
 }

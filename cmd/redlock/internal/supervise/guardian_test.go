@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package supervise
 
 import (
 	"math"
@@ -33,7 +33,7 @@ func startGuardian(t *testing.T) *child {
 	t.Helper()
 	c, theirs := newLink(t)
 	defer theirs.Close()
-	cmd := exec.Command(binary)
+	cmd := exec.Command(os.Args[0])
 	cmd.Args = []string{guardianName, "3"}
 	cmd.Env = append(os.Environ(), exitAtOnce)
 	cmd.ExtraFiles = []*os.File{theirs}

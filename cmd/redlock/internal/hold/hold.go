@@ -1,0 +1,175 @@
+// Package hold ends the lease of "redlock run" once the command is over.
+//
+//	hold.go     keeps the name for the rest of --min-hold, in the store or by renewal
+//	release.go  releases the lease, and logs the result
+package hold
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/inspect"
+	"example.com/redlock/cmd/redlock/internal/signals"
+	"example.com/redlock/cmd/redlock/internal/supervise"
+	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/fence"
+)
+
+// InStore returns how much of minHold the store is asked to keep.
+func InStore(minHold time.Duration, mode redlock.Mode, plainKeys bool, limits redlock.Limits) time.Duration {
+	switch {
+	case limits.MaxKeep == 0 && !plainKeys:
+		return minHold // the library refuses it
+	case plainKeys, mode == redlock.Shared:
+		return 0
+	}
+	return min(minHold, limits.MaxKeep)
+}
+
+// Hold ends the lease of a command that has run, and keeps the name for the rest of --min-hold.
+type Hold struct {
+	Lease *redlock.Lease
+	// TTL is the TTL of Lease.
+	TTL time.Duration
+	// MinHold is the value of --min-hold.
+	MinHold time.Duration
+	// InStore is the part of MinHold that the lease was acquired with.
+	InStore time.Duration
+	// Until is when MinHold is over.
+	Until time.Time
+
+	// Signals receives signals.Ending. Each ends the wait, unless IsReload is true of it.
+	Signals  <-chan os.Signal
+	IsReload func(os.Signal) bool
+
+	Inspector inspect.Inspector
+	Log       *slog.Logger
+}
+
+func (h *Hold) left() time.Duration { return time.Until(h.Until) }
+
+// leftInStore is how long the store keeps the name without this process.
+func (h *Hold) leftInStore() time.Duration {
+	return h.left() - (h.MinHold - h.InStore)
+}
+
+// Release gives the lease back. It also ends a hold that is over, because the nodes may count
+// a little longer than we do.
+func (h *Hold) Release() error {
+	if h.left() <= 0 {
+		giveBack(h.Log, h.Lease.Name(), h.Lease.EndMinHold)
+	}
+	return release(h.Log, h.Lease)
+}
+
+// Finish waits until the hold is over. ErrLost means that the lease did not outlast the command.
+func (h *Hold) Finish() error {
+	switch {
+	case h.left() <= 0 || !supervise.Lasts(h.Lease):
+		return h.Release()
+	case h.InStore == h.MinHold:
+		return h.finishInStore()
+	}
+	h.finishUnderLease()
+	return nil
+}
+
+// finishUnderLease keeps the name by renewal. After a signal the lease ends with its TTL.
+func (h *Hold) finishUnderLease() {
+	if h.wait(h.Lease.Context()) != holdLeft {
+		h.Release()
+		return
+	}
+	remaining := max(time.Until(h.Lease.Deadline()), h.leftInStore(), 0)
+	if _, err := h.Lease.Handle(); err == nil {
+		h.Log.Info("left", "name", h.Lease.Name(), "remaining", remaining)
+	}
+}
+
+// finishInStore gives the lease back first. That tells others that the command has ended.
+func (h *Hold) finishInStore() error {
+	if err := giveBack(h.Log, h.Lease.Name(), h.Lease.Release); errors.Is(err, redlock.ErrLost) {
+		return err
+	}
+	log := h.Log.With("name", h.Lease.Name())
+	log.Info("kept", "kept_until", ui.TimeText(h.Until))
+	kept, end := context.WithCancelCause(context.Background())
+	defer end(nil)
+	go func() { end(h.watch(kept)) }()
+	switch h.wait(kept) {
+	case holdLeft:
+		log.Info("left", "remaining", max(h.left(), 0))
+	case holdOver:
+		if giveBack(h.Log, h.Lease.Name(), h.Lease.EndMinHold) == nil {
+			log.Info("released")
+		}
+	}
+	return nil
+}
+
+// holdEnd is why the wait for a hold has ended.
+type holdEnd int
+
+const (
+	holdOver holdEnd = iota
+	holdLost
+	holdLeft // at a signal
+)
+
+// wait waits until the hold is over, kept ends, or a signal comes that would end us.
+func (h *Hold) wait(kept context.Context) holdEnd {
+	signals.AllowSuspend() // there is only us to stop
+	over := time.After(h.left())
+	for {
+		select {
+		case sig := <-h.Signals:
+			if slices.Contains(signals.Ending, sig) && !h.IsReload(sig) {
+				return holdLeft
+			}
+		case <-over:
+			return holdOver
+		case <-kept.Done():
+			h.Log.Warn("lost", "name", h.Lease.Name(), "error", context.Cause(kept))
+			return holdLost
+		}
+	}
+}
+
+// headStart is how much earlier than we the nodes may have begun to count. A name that is free
+// so near the end of the hold is no loss.
+const headStart = 2 * time.Second
+
+var errNotKept = fmt.Errorf("%w: the name was broken, or the nodes have lost it", redlock.ErrLost)
+
+// watch returns when the nodes keep the name no longer, or ctx ends. It asks as often as the
+// lease was renewed. Nodes that cannot tell end no hold.
+func (h *Hold) watch(ctx context.Context) error {
+	var before redlock.Status
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(h.TTL / 3):
+		}
+		st, err := h.Inspector.Lock(ctx, h.Lease.Name())
+		if err == nil && holdIsGone(h.Lease.Token(), before, st.Status) && !st.Unknown(h.Inspector.Quorum) && h.left() > headStart {
+			return errNotKept
+		}
+		before = st.Status
+	}
+}
+
+// holdIsGone judges two looks in a row. A caller that is being refused has keys for a moment,
+// which hide the hold. So another holder counts only if it is seen twice.
+func holdIsGone(ours fence.Token, before, now redlock.Status) bool {
+	if !now.Held {
+		return !now.Partial
+	}
+	return before.Held && now.Token > ours && now.Token == before.Token
+}

@@ -1,0 +1,27 @@
+//go:build !unix
+
+package supervise
+
+import "errors"
+
+// Available reports whether commands can be supervised on this system. Without process groups and
+// signals a command could not be stopped in time.
+const Available = false
+
+// Supervisor does not exist on this system.
+type Supervisor struct{}
+
+// Start fails on this system.
+func Start(Job) (*Supervisor, error) { return nil, errors.ErrUnsupported }
+
+// Wait fails on this system.
+func (*Supervisor) Wait() (code int, err error) { return 0, errors.ErrUnsupported }
+
+// Close does nothing.
+func (*Supervisor) Close() {}
+
+// Exec fails on this system.
+func Exec(path string, args, env []string) error { return errors.ErrUnsupported }
+
+// RunGuardian returns at once: there are no guardians on this system.
+func RunGuardian([]string) {}
