@@ -2,7 +2,6 @@
 package advice
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,7 +13,6 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
-	"example.com/redlock/redisnode"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -76,16 +74,6 @@ func (a Advisor) storeAdvice(cmd *cobra.Command, err error) string {
 	return ""
 }
 
-// foreignRemedy is what to do about a key in the place of a lock.
-func foreignRemedy(c config.Config, name string) string {
-	key := lockKey(c, name)
-	if c.PlainKeys {
-		return "the key " + key + " may be a live lock of another client (those of redis-py have no TTL by default), " +
-			"or an application's data. Wait for its release, or use another name. DEL it only if you know that nobody uses it"
-	}
-	return "find out who writes the key " + key + ", which is no lease, and DEL it"
-}
-
 // sharedSettings are the flags of which all clients of the nodes need the same.
 var sharedSettings = []string{"nodes", "namespace", "cluster", "quorum", "max-ttl", "plain-keys"}
 
@@ -139,75 +127,4 @@ func (a Advisor) Declare() string {
 		return advice
 	}
 	return fmt.Sprintf("Check the spelling of the namespace %q: its locks exclude nobody in another. %s", a.Config.Namespace, advice)
-}
-
-// runAdvice ends with line, to be pasted into a shell. It adds the flags that say which nodes
-// and how: settings from the environment and from a file are found again.
-func (a Advisor) runAdvice(line string) string {
-	how := ""
-	for _, f := range a.Flags {
-		if !f.Changed || f.Name == "best-effort" && strings.HasPrefix(line, "redlock init") {
-			continue
-		}
-		value := f.Value.String()
-		if f.Name == "nodes" {
-			if value = store.WithoutPasswords(value); value != f.Value.String() {
-				how = " with the password in place of " + store.Placeholder
-			}
-		}
-		line += " " + flagWords(f, value)
-	}
-	return "run" + how + ": " + line
-}
-
-// flagWords writes a flag for a shell.
-func flagWords(f *pflag.Flag, value string) string {
-	switch {
-	case f.NoOptDefVal == "":
-		return "--" + f.Name + " " + ui.ShellWord(value)
-	case value == f.NoOptDefVal:
-		return "--" + f.Name
-	}
-	return "--" + f.Name + "=" + ui.ShellWord(value)
-}
-
-// lockKey is the key of a lock as a shell takes it, for people who look for it on a server.
-func lockKey(c config.Config, name string) string {
-	if c.PlainKeys {
-		return ui.ShellWord(name)
-	}
-	var keys []string
-	for _, tag := range hashTags(c) {
-		keys = append(keys, ui.ShellWord(cmp.Or(c.Namespace, "redlock")+":"+tag+"{"+name+"}"))
-	}
-	return strings.Join(keys, " or ")
-}
-
-// hashTags is what may stand between the namespace and the name in a key. A cluster has three.
-func hashTags(c config.Config) []string {
-	if len(c.Nodes) != 1 {
-		return []string{""}
-	}
-	nodes, err := redisnode.OpenAll(c.Nodes[0], nil) // it connects to nothing
-	if err != nil || nodes[0].HashTag() == "" {
-		return []string{""}
-	}
-	var tags []string
-	for _, n := range nodes {
-		tags = append(tags, n.HashTag()+":")
-	}
-	return tags
-}
-
-// ForEndlessKey is how to get rid of what never ends by itself.
-func ForEndlessKey(st redlock.Status, c config.Config) string {
-	switch key := lockKey(c, st.Name); {
-	case c.Store() != nil && (st.Foreign || strings.Contains(st.Name, "\x00")):
-		return ui.Printable(st.Name) + ": find out who wrote it, and delete it with a client of " + c.Store().Name
-	case st.Foreign:
-		return ui.Printable(st.Name) + ": " + foreignRemedy(c, st.Name)
-	case strings.Contains(st.Name, "\x00"):
-		return ui.Printable(st.Name) + ": no shell can pass this name: use Locker.Break, or DEL its key " + key
-	}
-	return "redlock break --now -- " + ui.ShellWord(st.Name)
 }

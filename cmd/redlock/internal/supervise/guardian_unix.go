@@ -25,38 +25,6 @@ import (
 // contain "redlock": `pkill -9 redlock` would end both, and spare the command.
 const guardianName = "lock-guardian"
 
-// After the order, which says what to start, redlock sends one number at a time: when
-// the command has to be gone, by monotonicNow, or one of these.
-const (
-	guardStopped = 0  // the command was stopped, and redlock stops, too
-	guardNoMore  = -1 // the command has ended: leave what it left behind alone
-)
-
-// report is what the guardian tells redlock. All its fields have a fixed size.
-type report struct {
-	What   news
-	PID    int32  // cmdStarted
-	Errno  uint32 // cmdFailed
-	Status uint32 // cmdStopped, cmdEnded: a unix.WaitStatus
-	Left   bool   // cmdEnded: the command has left something behind
-	// Late tells that the guardian has killed the command, or what it left behind,
-	// because redlock had let the end of the validity pass. With cmdFailed it was too
-	// late to start it.
-	Late bool
-}
-
-type news int32
-
-const (
-	guardianReady news = iota + 1
-	cmdStarted
-	cmdFailed      // the command could not be started
-	cmdStopped     // the command has stopped
-	cmdEnded       // the command has ended
-	allGone        // nothing is left of it, nor of what it has started
-	guardianKilled // the guardian itself was killed; redlock says so to itself
-)
-
 // guardian is the guardian's own state.
 type guardian struct {
 	link    *os.File // to redlock
@@ -233,13 +201,6 @@ func (g *guardian) watch(fd int, until int64) {
 // lookEvery is how often, in milliseconds, a stopped command is looked at.
 const lookEvery = 100
 
-// continued reports whether somebody has continued a process that was sent STOP. It need not have
-// been seen stopped: CONT may follow at once.
-func continued(was proc) bool {
-	p, ok := was.reread()
-	return ok && !p.halted() && p.works()
-}
-
 // kill ends all that is left of the command, and then this process. It waits for processes
 // that it may not signal.
 func (g *guardian) kill() {
@@ -251,11 +212,4 @@ func (g *guardian) kill() {
 		time.Sleep(wait)
 	}
 	os.Exit(0)
-}
-
-// monotonicNow reads the clock that redlock and its guardian have in common.
-func monotonicNow() int64 {
-	var ts unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &ts)
-	return ts.Nano()
 }

@@ -164,14 +164,3 @@ func (s *Supervisor) saySurvivors(left []proc) {
 		s.log.Error("survived", "group", s.child.pid, "pid", p.pid, "process", p.name, "because", p.survives(), "lock", lock)
 	}
 }
-
-// survives tells why a process lives that was sent KILL.
-func (p proc) survives() string {
-	switch {
-	case p.hidden || p.signal(0) == unix.EPERM:
-		return "it runs as another user and may not be signalled"
-	case p.state == 'D':
-		return "it sits in the kernel, perhaps waiting for a disk or a file server"
-	}
-	return "it has not ended yet"
-}

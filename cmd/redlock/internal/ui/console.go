@@ -114,21 +114,6 @@ func (c *Console) text(err error) string {
 	return text
 }
 
-// repeatsInput reports whether err may quote an argument or a setting, of any length.
-func repeatsInput(err error) bool {
-	return errors.Is(err, exit.ErrUsage) || errors.Is(err, exit.ErrConfig) || errors.Is(err, exit.ErrNotFound) || errors.Is(err, exit.ErrCannotRun)
-}
-
-// elide cuts the middle out of a long message. Its ends say where the fault is, and which.
-func elide(text string) string {
-	const end = 400
-	runes := []rune(text)
-	if len(runes) <= 2*end {
-		return text
-	}
-	return string(runes[:end]) + "…" + string(runes[len(runes)-end:])
-}
-
 // Advise says what to do, once.
 func (c *Console) Advise(text string) {
 	if text != "" && text != c.advised {

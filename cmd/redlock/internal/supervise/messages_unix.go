@@ -7,6 +7,8 @@ import (
 	"io"
 	"strconv"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
 // order tells the guardian what to start.
@@ -47,4 +49,43 @@ func readOrder(r io.Reader) (o order, err error) {
 	argc, err := strconv.Atoi(fields[3])
 	o.argv, o.env = fields[4:4+argc], fields[4+argc:]
 	return o, err
+}
+
+// After the order, which says what to start, redlock sends one number at a time: when
+// the command has to be gone, by monotonicNow, or one of these.
+const (
+	guardStopped = 0  // the command was stopped, and redlock stops, too
+	guardNoMore  = -1 // the command has ended: leave what it left behind alone
+)
+
+// report is what the guardian tells redlock. All its fields have a fixed size.
+type report struct {
+	What   news
+	PID    int32  // cmdStarted
+	Errno  uint32 // cmdFailed
+	Status uint32 // cmdStopped, cmdEnded: a unix.WaitStatus
+	Left   bool   // cmdEnded: the command has left something behind
+	// Late tells that the guardian has killed the command, or what it left behind,
+	// because redlock had let the end of the validity pass. With cmdFailed it was too
+	// late to start it.
+	Late bool
+}
+
+type news int32
+
+const (
+	guardianReady news = iota + 1
+	cmdStarted
+	cmdFailed      // the command could not be started
+	cmdStopped     // the command has stopped
+	cmdEnded       // the command has ended
+	allGone        // nothing is left of it, nor of what it has started
+	guardianKilled // the guardian itself was killed; redlock says so to itself
+)
+
+// monotonicNow reads the clock that redlock and its guardian have in common.
+func monotonicNow() int64 {
+	var ts unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &ts)
+	return ts.Nano()
 }

@@ -20,35 +20,6 @@ type family struct {
 	hasGroup func() bool
 }
 
-// proc is a process of a family.
-type proc struct {
-	pid, parent, group int
-	name               string
-	state              byte
-	start              uint64 // tells it from a later process with the same id
-	exiting            bool   // it is on its way to its end, which takes seconds with a core dump
-	hidden             bool   // it runs as another user, and /proc does not show it
-	among              bool   // its process group has no member outside the family
-}
-
-// halted tells that p is stopped, by a signal or a debugger.
-func (p proc) halted() bool { return p.state == 'T' || p.state == 't' }
-
-// ended tells that p does nothing any more, though its parent has not waited for it.
-func (p proc) ended() bool { return p.state == 'Z' || p.state == 'X' }
-
-// reread returns p as it is now. It reports false if its id is free, or another process's.
-func (p proc) reread() (proc, bool) {
-	now, ok := readProc(p.pid)
-	return now, ok && now.start == p.start
-}
-
-// gone reports whether p has ended since it was read.
-func (p proc) gone() bool {
-	now, ok := p.reread()
-	return !ok || now.ended()
-}
-
 // newFamily returns all that the process guardian starts.
 func newFamily(guardian int) family {
 	root, _ := readProc(guardian)
