@@ -8,6 +8,7 @@ import (
 	"errors"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
@@ -57,3 +58,6 @@ func Notify(c chan<- os.Signal, signals ...os.Signal) {
 func SurviveBrokenPipes() {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 }
+
+// IsEnding reports whether sig is one of Ending.
+func IsEnding(sig os.Signal) bool { return slices.Contains(Ending, sig) }

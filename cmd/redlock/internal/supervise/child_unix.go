@@ -3,13 +3,11 @@
 package supervise
 
 import (
-	"bufio"
-	bytewise "encoding/binary"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -18,27 +16,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// child is a command under its guardian.
+// child is a command under its guardian, as redlock sees it.
 type child struct {
-	family
-	guardian int
+	processTree
+	guardian int      // its process id
 	link     *os.File // to the guardian
-	reports  chan report
+	// reports receives all reports that follow the start of the command.
+	reports chan report
 }
 
-// isScript reports whether the first line of a file is text. A shell must not be given a
-// program for another machine.
-func isScript(path string) bool {
-	f, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	line, _ := bufio.NewReader(f).ReadSlice('\n') // a part of the line is enough
-	return !slices.Contains(line, 0)
-}
-
-// newGuardian starts a guardian, which says when it is ready to be told of its command.
+// newGuardian starts a guardian. Its first report will be reportReady.
 func newGuardian() (*child, error) {
 	adoptOrphans() // they fall to us if the guardian is killed
 	program, err := ownProgram()
@@ -53,8 +40,8 @@ func newGuardian() (*child, error) {
 	_ = unix.SetNonblock(ends[0], true) // a guardian that hangs must not stop us
 	// The guardian finds its end under the same number. Any other might be that of a
 	// file that the command is to inherit, as under make -j.
-	argv := []string{guardianName, strconv.Itoa(ends[1])}
-	pid, err := fork(program, argv, os.Environ(), &syscall.SysProcAttr{Setpgid: true})
+	args := []string{guardianName, strconv.Itoa(ends[1])}
+	pid, err := fork(program, args, os.Environ(), &syscall.SysProcAttr{Setpgid: true})
 	unix.Close(ends[1])
 	link := os.NewFile(uintptr(ends[0]), "guardian")
 	if err != nil {
@@ -65,8 +52,8 @@ func newGuardian() (*child, error) {
 	return &child{guardian: pid, link: link, reports: make(chan report)}, nil
 }
 
-// reap waits for all our children: the guardian, and what falls to us as process 1 of
-// a container or when the guardian has ended.
+// reap waits for all our children. Those are the guardian, and the orphans that fall to us after
+// the guardian's end or because we are process 1 of a container.
 func reap() {
 	for {
 		if _, err := unix.Wait4(-1, nil, 0, nil); err != nil && err != unix.EINTR {
@@ -75,44 +62,45 @@ func reap() {
 	}
 }
 
-// startChild starts a guardian, and has it carry out o, unless the end of the validity has
-// passed: we may have been stopped since the lock was taken.
-func startChild(o order, end func() time.Time) (*child, error) {
+// startChild starts a guardian, which starts the command. Nothing is started after the time that
+// deadline returns: this process may have been stopped since it acquired the lock.
+func startChild(request startRequest, deadline func() time.Time) (*child, error) {
 	c, err := newGuardian()
 	if err != nil {
 		return nil, fmt.Errorf("%w: its guardian: %w", exit.ErrCannotRun, err)
 	}
-	return c, c.start(o, end)
+	return c, c.start(request, deadline)
 }
 
-// start has the guardian carry out o. If the guardian is killed before it has said what became of
-// that, the command may run. So start succeeds, the pid stays 0, and the first report says why.
-func (c *child) start(o order, end func() time.Time) error {
+// start sends the request to the guardian, and waits for the answer. If the guardian is killed before
+// it answers, the command may run. So start succeeds, the pid stays 0, and the first report is
+// reportGuardianKilled.
+func (c *child) start(request startRequest, deadline func() time.Time) error {
 	done := make(chan struct{})
 	defer close(done)
 	go c.keepAwake(done)
-	c.family = newFamily(c.guardian)
+	c.processTree = newProcessTree(c.guardian)
 	if _, err := c.read(); err != nil {
-		return errUnguarded
+		return errGuardianKilled
 	}
-	o.until = guardTime(end()) // now, as the lease may have been extended
-	if o.write(c.link) != nil {
-		return errUnguarded
+	request.deadline = guardTime(deadline()) // only now, as the lease may have been extended
+	if err := request.write(c.link); err != nil {
+		return errGuardianKilled
 	}
-	switch r, err := c.read(); {
-	case err != nil:
-	case r.Late:
-		return errNotExtended
-	case r.What == cmdFailed:
-		return startError(o.argv[0], &fs.PathError{Op: "fork/exec", Path: o.path, Err: syscall.Errno(r.Errno)})
-	default:
-		c.ledBy(int(r.PID))
+	if r, err := c.read(); err == nil {
+		if r.Late {
+			return errNotExtended
+		}
+		if r.Kind == reportStartFailed {
+			return startError(request.args[0], &fs.PathError{Op: "fork/exec", Path: request.path, Err: syscall.Errno(r.Errno)})
+		}
+		c.setCommand(int(r.PID))
 	}
 	go c.listen()
 	return nil
 }
 
-// wakeGuardian continues the guardian, in case somebody has stopped it. Only the guardian can tell
+// wakeGuardian continues the guardian, in case somebody has stopped it. Only the guardian can report
 // that the command has ended.
 func (c *child) wakeGuardian() { _ = unix.Kill(c.guardian, unix.SIGCONT) }
 
@@ -121,7 +109,7 @@ func (c *child) wakeGuardian() { _ = unix.Kill(c.guardian, unix.SIGCONT) }
 func (c *child) keepAwake(done <-chan struct{}) {
 	for {
 		select {
-		case <-time.After(lookEvery * time.Millisecond):
+		case <-time.After(wakeInterval):
 			c.wakeGuardian()
 		case <-done:
 			return
@@ -129,7 +117,7 @@ func (c *child) keepAwake(done <-chan struct{}) {
 	}
 }
 
-var errUnguarded = errors.New("the guardian of the command was killed")
+var errGuardianKilled = errors.New("the guardian of the command was killed")
 
 func startError(name string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) { // the command, or the interpreter in its first line
@@ -138,54 +126,63 @@ func startError(name string, err error) error {
 	return fmt.Errorf("%w: %s: %w", exit.ErrCannotRun, name, err)
 }
 
-// listen passes on what the guardian reports. If the guardian is killed, the rest of
-// the family is ours, and we look for ourselves when it is gone.
+// listen passes the guardian's reports on to c.reports, up to the last.
 func (c *child) listen() {
 	for {
 		r, err := c.read()
 		if err != nil {
-			break
+			c.watchOrphans()
+			return
 		}
 		c.reports <- r
-		if r.What == allGone || r.What == cmdEnded && !r.Left {
+		if r.isLast() {
 			return
 		}
 	}
-	orphans := c.family
+}
+
+// watchOrphans reports in place of a guardian that was killed. The rest of the tree has fallen to
+// this process, which polls until it is gone.
+func (c *child) watchOrphans() {
+	orphans := c.processTree
 	orphans.root = os.Getpid()
-	c.reports <- report{What: guardianKilled}
-	const seldom = 100 * time.Millisecond // to look through /proc takes milliseconds
-	for wait := pollEvery; orphans.hasGroup() || len(orphans.membersTwice()) > 0; wait = min(2*wait, seldom) {
-		time.Sleep(wait)
+	c.reports <- report{Kind: reportGuardianKilled}
+	const maxInterval = 100 * time.Millisecond // reading /proc takes milliseconds
+	interval := pollInterval
+	for orphans.hasGroup() || len(orphans.membersTwice()) > 0 {
+		time.Sleep(interval)
+		interval = min(2*interval, maxInterval)
 	}
-	c.reports <- report{What: allGone}
+	c.reports <- report{Kind: reportAllGone}
 }
 
 func (c *child) read() (r report, err error) {
-	err = bytewise.Read(c.link, bytewise.NativeEndian, &r)
+	err = binary.Read(c.link, binary.NativeEndian, &r)
 	return r, err
 }
 
-// guardUntil tells the guardian when the command has to be gone, whatever becomes of us.
-func (c *child) guardUntil(t time.Time) { c.tell(guardTime(t)) }
+// guardUntil tells the guardian when the command has to be gone, whatever happens to this process.
+func (c *child) guardUntil(t time.Time) { c.send(guardTime(t)) }
 
-// guardTime is when the guardian has to kill the command for it to be gone at t.
+// guardTime returns when the guardian has to kill the command for it to be gone at t. The result is
+// above zero, so it is never taken for another control word.
 func guardTime(t time.Time) int64 {
 	now := monotonicNow() // first: if we are stopped here, the time is too early
-	return max(now+int64(time.Until(t)-killAtOnce), 1)
+	return max(now+int64(time.Until(t)-minKillMargin), 1)
 }
 
-// letGo ends the guardian. It leaves alone what the command has left behind.
-func (c *child) letGo() { c.tell(guardNoMore) }
+// dismissGuardian ends the guardian. It leaves the command's background processes alone.
+func (c *child) dismissGuardian() { c.send(controlDismiss) }
 
-// tell never waits: there is room, unless the guardian hangs, which must not stop us.
-func (c *child) tell(word int64) {
+// send writes a control word without blocking. The socket has room unless the guardian hangs, and
+// that must not block the Supervisor.
+func (c *child) send(word int64) {
 	conn, err := c.link.SyscallConn()
 	if err != nil {
 		return
 	}
 	_ = conn.Write(func(fd uintptr) bool {
-		_, _ = unix.Write(int(fd), bytewise.NativeEndian.AppendUint64(nil, uint64(word)))
+		_, _ = unix.Write(int(fd), binary.NativeEndian.AppendUint64(nil, uint64(word)))
 		return true
 	})
 }

@@ -23,20 +23,19 @@ func FindCommand(name string) (string, error) {
 	return "", fmt.Errorf("%w: %w", exit.ErrCannotRun, err)
 }
 
-// notFoundError is the errNotFound of a name.
+// notFoundError is an exit.ErrNotFound with the name of the command.
 type notFoundError string
 
 func (e notFoundError) Error() string { return exit.ErrNotFound.Error() + ": " + ui.Escape(string(e)) }
 
 func (e notFoundError) Unwrap() error { return exit.ErrNotFound }
 
-// ofShell matches what a shell would understand: a line of it, and commands that have to be
-// built into it.
-var ofShell = regexp.MustCompile("[\\s;|&<>()$`=]|^(\\.|alias|cd|eval|exec|exit|export|set|source|trap|ulimit|umask|unset|wait)$")
+// needsShell matches a name that only a shell understands: a whole command line, or a builtin.
+var needsShell = regexp.MustCompile("[\\s;|&<>()$`=]|^(\\.|alias|cd|eval|exec|exit|export|set|source|trap|ulimit|umask|unset|wait)$")
 
 // Remedy says what to do if the name was meant for a shell.
 func (e notFoundError) Remedy() string {
-	if !ofShell.MatchString(string(e)) {
+	if !needsShell.MatchString(string(e)) {
 		return ""
 	}
 	return "redlock starts no shell, so start one: sh -c 'cd /tmp && ls'"

@@ -28,7 +28,7 @@ func newLink(t *testing.T) (c *child, theirs *os.File) {
 	return c, os.NewFile(uintptr(ends[1]), "redlock")
 }
 
-// startGuardian returns our side of a guardian that waits for its order.
+// startGuardian returns our side of a guardian that waits for its request.
 func startGuardian(t *testing.T) *child {
 	t.Helper()
 	c, theirs := newLink(t)
@@ -48,24 +48,24 @@ func startGuardian(t *testing.T) *child {
 	return c
 }
 
-// orderScript has a guardian run a shell script, and returns our side of it.
-func orderScript(t *testing.T, script string, until int64) *child {
+// startScript makes a guardian run a shell script, and returns our side of it.
+func startScript(t *testing.T, script string, until int64) *child {
 	t.Helper()
 	c := startGuardian(t)
-	c.expect(t, guardianReady)
-	if err := (order{path: "/bin/sh", argv: []string{"sh", "-c", script}, until: until}).write(c.link); err != nil {
+	c.expect(t, reportReady)
+	if err := (startRequest{path: "/bin/sh", args: []string{"sh", "-c", script}, deadline: until}).write(c.link); err != nil {
 		t.Fatal(err)
 	}
 	return c
 }
 
-// expect returns the next report, which has to be what.
-func (c *child) expect(t *testing.T, what news) report {
+// expect returns the next report, which has to be of the given kind.
+func (c *child) expect(t *testing.T, kind reportKind) report {
 	t.Helper()
 	_ = c.link.SetReadDeadline(time.Now().Add(patience))
 	r, err := c.read()
-	if err != nil || r.What != what {
-		t.Fatalf("%+v, %v, want %d", r, err, what)
+	if err != nil || r.Kind != kind {
+		t.Fatalf("%+v, %v, want %d", r, err, kind)
 	}
 	return r
 }
@@ -79,7 +79,7 @@ func TestAGuardianThatIsStoppedAtTheStartIsContinued(t *testing.T) {
 	_ = unix.Kill(c.guardian, unix.SIGSTOP)
 	defer unix.Kill(c.guardian, unix.SIGCONT)
 	started := make(chan error, 1)
-	go func() { started <- c.start(order{path: "/bin/sh", argv: []string{"sh", "-c", ""}}, inAnHour) }()
+	go func() { started <- c.start(startRequest{path: "/bin/sh", args: []string{"sh", "-c", ""}}, inAnHour) }()
 	await.True(t, patience, "the command has started", func() bool { return len(started) > 0 })
 	if err := <-started; err != nil || c.pid == 0 {
 		t.Fatalf("pid %d, %v", c.pid, err)
@@ -96,14 +96,14 @@ func TestAGuardianThatEndsWithoutAWordIsReported(t *testing.T) {
 	c.guardian = math.MaxInt32 // no process has it
 	go func() {
 		defer theirs.Close()
-		(&guardian{link: theirs}).report(report{What: guardianReady})
-		_, _ = readOrder(theirs)
+		(&guardian{link: theirs}).report(report{Kind: reportReady})
+		_, _ = readStartRequest(theirs)
 	}()
-	if err := c.start(order{path: "p", argv: []string{"p"}}, inAnHour); err != nil {
+	if err := c.start(startRequest{path: "p", args: []string{"p"}}, inAnHour); err != nil {
 		t.Fatal(err)
 	}
 	await.True(t, patience, "a report", func() bool { return len(c.reports) > 0 })
-	if r := <-c.reports; r.What != guardianKilled {
+	if r := <-c.reports; r.Kind != reportGuardianKilled {
 		t.Errorf("%+v", r)
 	}
 }
@@ -111,17 +111,17 @@ func TestAGuardianThatEndsWithoutAWordIsReported(t *testing.T) {
 // A redlock may be stopped between its lock and its command, until the lock is another's.
 func TestNothingStartsAfterTheLease(t *testing.T) {
 	t.Parallel()
-	if r := orderScript(t, "exec sleep 1000", 1).expect(t, cmdFailed); !r.Late {
+	if r := startScript(t, "exec sleep 1000", 1).expect(t, reportStartFailed); !r.Late {
 		t.Errorf("%+v", r)
 	}
 }
 
-// redlock may be stopped before it has told the guardian anything but the order.
-func TestTheOrderIsGuarded(t *testing.T) {
+// redlock may be stopped before it has told the guardian anything but the request.
+func TestTheRequestHasADeadline(t *testing.T) {
 	t.Parallel()
-	c := orderScript(t, "exec sleep 1000", monotonicNow()+int64(3*time.Second))
-	c.expect(t, cmdStarted)
-	if r := c.expect(t, cmdEnded); !r.Late {
+	c := startScript(t, "exec sleep 1000", monotonicNow()+int64(3*time.Second))
+	c.expect(t, reportStarted)
+	if r := c.expect(t, reportEnded); !r.Late {
 		t.Errorf("%+v", r)
 	}
 }
@@ -130,13 +130,13 @@ func TestTheOrderIsGuarded(t *testing.T) {
 // That must not look as if they had ended by themselves.
 func TestTheRestIsKilledLate(t *testing.T) {
 	t.Parallel()
-	c := orderScript(t, "sleep 1000 &", monotonicNow()+int64(time.Hour))
-	c.expect(t, cmdStarted)
-	if r := c.expect(t, cmdEnded); !r.Left || r.Late {
+	c := startScript(t, "sleep 1000 &", monotonicNow()+int64(time.Hour))
+	c.expect(t, reportStarted)
+	if r := c.expect(t, reportEnded); !r.Left || r.Late {
 		t.Errorf("%+v", r)
 	}
 	c.guardUntil(time.Now())
-	if r := c.expect(t, allGone); !r.Late {
+	if r := c.expect(t, reportAllGone); !r.Late {
 		t.Errorf("%+v", r)
 	}
 }
@@ -147,12 +147,12 @@ func TestARedlockThatStopsTooLateIsContinued(t *testing.T) {
 	continued := make(chan os.Signal, 1)
 	signal.Notify(continued, unix.SIGCONT)
 	defer signal.Stop(continued)
-	c := orderScript(t, "kill -STOP $$", monotonicNow()+int64(time.Hour))
-	pid := int(c.expect(t, cmdStarted).PID)
-	c.expect(t, cmdStopped)
+	c := startScript(t, "kill -STOP $$", monotonicNow()+int64(time.Hour))
+	pid := int(c.expect(t, reportStarted).PID)
+	c.expect(t, reportStopped)
 	_ = unix.Kill(pid, unix.SIGKILL)
-	c.expect(t, cmdEnded)
-	c.tell(guardStopped)
+	c.expect(t, reportEnded)
+	c.send(controlSuspended)
 	for range 2 { // the first may come before redlock has stopped
 		await.True(t, patience, "CONT", func() bool { return len(continued) > 0 })
 		<-continued

@@ -3,7 +3,8 @@
 package supervise
 
 import (
-	bytewise "encoding/binary"
+	"bufio"
+	"encoding/binary"
 	"os"
 	"runtime"
 	"slices"
@@ -17,26 +18,34 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The guardian is a second process of this program, between redlock and the
-// command. Orphans of the command fall to it, so it knows when nothing is left,
-// and it ends what is left if redlock dies.
-
-// guardianName is what the guardian is called in lists of processes. It does not
-// contain "redlock": `pkill -9 redlock` would end both, and spare the command.
+// guardianName is the guardian's name in lists of processes. It does not contain "redlock":
+// `pkill -9 redlock` would end both, and spare the command.
 const guardianName = "lock-guardian"
 
-// guardian is the guardian's own state.
+const (
+	// pollInterval is how often we check for a change that the kernel does not announce.
+	pollInterval = 5 * time.Millisecond
+	// wakeInterval is how often redlock and its guardian check that the other is not left stopped.
+	wakeInterval = 100 * time.Millisecond
+)
+
+// guardian is the state of the guardian process. It has two goroutines: runCommand waits for the
+// command, and watch waits for redlock and the deadline.
 type guardian struct {
-	link    *os.File // to redlock
-	command family
-	late    atomic.Bool
-	// mayStop tells that keep has reported something after which redlock may stop itself.
-	mayStop bool
-	// over tells that nothing is left of the command.
+	link *os.File // to redlock
+	// command is set before watch begins.
+	command processTree
+	// late is true once the deadline has passed.
+	late atomic.Bool
+	// over is true once nothing is left of the command.
 	over atomic.Bool
+	// redlockMayStop is true after a report to which redlock may react by stopping itself. Only
+	// runCommand uses it.
+	redlockMayStop bool
 }
 
-// RunGuardian is the whole life of this process if it was started as a guardian.
+// RunGuardian returns at once, unless args show that this process was started as a guardian. Then it
+// does the guardian's work, and exits. A program that calls Start must call it first in main.
 func RunGuardian(args []string) {
 	if len(args) != 2 || args[0] != guardianName {
 		return
@@ -46,170 +55,213 @@ func RunGuardian(args []string) {
 		os.Exit(exit.CodeInternal)
 	}
 	unix.CloseOnExec(fd)
-	// It must outlast what ends redlock and the command. A signal that is caught, not
-	// ignored, has its usual effect on the command.
+	// The guardian must survive the signals that end redlock and the command. It catches them,
+	// because the command would inherit an ignored signal.
 	signals.Notify(make(chan os.Signal, 1), append([]os.Signal{unix.SIGTSTP}, signals.Ending...)...)
 	nameProcess(guardianName)
 	g := &guardian{link: os.NewFile(uintptr(fd), "redlock")}
-	g.report(report{What: guardianReady})
-	o, err := readOrder(g.link)
+	g.report(report{Kind: reportReady})
+	request, err := readStartRequest(g.link)
 	if err != nil {
 		os.Exit(0) // redlock has died
 	}
 	running := make(chan struct{})
-	go g.keep(o, running)
+	go g.runCommand(request, running)
 	<-running
-	g.watch(fd, o.until)
+	g.watch(fd, request.deadline)
 }
 
-// keep starts the command, and reports what becomes of it until nothing is left.
-func (g *guardian) keep(o order, running chan<- struct{}) {
+// runCommand starts the command, and reports its changes until nothing is left of it.
+func (g *guardian) runCommand(request startRequest, running chan<- struct{}) {
 	// On Linux the death signal comes when the thread that forked ends, so the
 	// thread must not go back to the runtime while the command lives.
 	runtime.LockOSThread()
 	adopts := adoptOrphans()
-	if monotonicNow() >= o.until {
-		g.exit(report{What: cmdFailed, Late: true})
+	if monotonicNow() >= request.deadline {
+		g.exit(report{Kind: reportStartFailed, Late: true})
 	}
-	pid, err := o.start()
+	pid, err := request.start()
 	if err != nil {
 		errno, _ := err.(syscall.Errno)
-		g.exit(report{What: cmdFailed, Errno: uint32(errno)})
+		g.exit(report{Kind: reportStartFailed, Errno: uint32(errno)})
 	}
-	g.command = newFamily(os.Getpid())
-	g.command.ledBy(pid)
-	g.report(report{What: cmdStarted, PID: int32(pid)})
+	g.command = newProcessTree(os.Getpid())
+	g.command.setCommand(pid)
+	g.report(report{Kind: reportStarted, PID: int32(pid)})
 	close(running)
+
+	// Orphans that we cannot adopt are no children of ours. Only their process group shows them.
+	hasUnadopted := func() bool { return !adopts && g.command.hasGroup() }
 	for {
-		var ws unix.WaitStatus
-		switch child, err := unix.Wait4(-1, &ws, unix.WUNTRACED, nil); {
-		case err == unix.EINTR:
-		case err != nil:
-			for !adopts && g.command.hasGroup() {
-				time.Sleep(pollEvery)
-			}
-			g.exit(report{What: allGone, Late: g.late.Load()})
-		case child != pid:
-		case ws.Stopped(), ws.Continued(): // on BSDs package unix takes a stop by SIGSTOP for the latter
-			g.mayStop = true
-			g.report(report{What: cmdStopped, Status: uint32(ws)})
-		default:
-			r := report{What: cmdEnded, Status: uint32(ws), Late: g.late.Load(), Left: reapDead() || !adopts && g.command.hasGroup()}
-			if !r.Left {
-				g.exit(r)
-			}
-			g.mayStop = true
-			g.report(r)
+		var status unix.WaitStatus
+		child, err := unix.Wait4(-1, &status, unix.WUNTRACED, nil)
+		if err == unix.EINTR {
+			continue
+		}
+		if err != nil {
+			break // no child is left
+		}
+		if child == pid {
+			g.reportChange(status, hasUnadopted)
 		}
 	}
+	for hasUnadopted() {
+		time.Sleep(pollInterval)
+	}
+	g.exit(report{Kind: reportAllGone, Late: g.late.Load()})
 }
 
-// pollEvery is how often something is looked at that the kernel does not tell.
-const pollEvery = 5 * time.Millisecond
+// reportChange reports that the command has stopped or ended. It does not return if nothing is left.
+func (g *guardian) reportChange(status unix.WaitStatus, hasUnadopted func() bool) {
+	// On the BSDs, package unix takes a stop by SIGSTOP for a continuation.
+	if status.Stopped() || status.Continued() {
+		g.redlockMayStop = true
+		g.report(report{Kind: reportStopped, Status: uint32(status)})
+		return
+	}
+	r := report{Kind: reportEnded, Status: uint32(status), Late: g.late.Load()}
+	r.Left = reapEnded() || hasUnadopted()
+	if !r.Left {
+		g.exit(r)
+	}
+	g.redlockMayStop = true
+	g.report(r)
+}
 
-// reapDead waits for all children that have ended, and tells whether others live.
-func reapDead() bool {
+// reapEnded waits for all children that have ended, and reports whether others live.
+func reapEnded() bool {
 	for {
-		switch pid, err := unix.Wait4(-1, nil, unix.WNOHANG, nil); {
-		case err == unix.EINTR:
-		case err != nil:
+		pid, err := unix.Wait4(-1, nil, unix.WNOHANG, nil)
+		if err == unix.EINTR {
+			continue
+		}
+		if err != nil {
 			return false
-		case pid == 0:
+		}
+		if pid == 0 {
 			return true
 		}
 	}
 }
 
-// start starts the command with our own standard streams.
-func (o order) start() (int, error) {
+// start starts the command in a process group of its own.
+func (r startRequest) start() (int, error) {
 	sys := sysProcAttr()
 	sys.Setpgid = true
-	if o.foreground {
+	if r.foreground {
 		if tty, err := os.OpenFile("/dev/tty", os.O_RDWR|unix.O_NOCTTY, 0); err == nil {
 			defer tty.Close()
 			sys.Foreground = true
 			sys.Ctty = int(tty.Fd())
 		}
 	}
-	pid, err := fork(o.path, o.argv, o.env, sys)
-	if err == unix.ENOEXEC && isScript(o.path) { // it has no #! line; execvp(3) does the same
-		return fork(DefaultShell, append([]string{DefaultShell, "--", o.path}, o.argv[1:]...), o.env, sys)
+	pid, err := fork(r.path, r.args, r.env, sys)
+	if err == unix.ENOEXEC && isScript(r.path) { // it has no #! line; execvp(3) does the same
+		return fork(DefaultShell, append([]string{DefaultShell, "--", r.path}, r.args[1:]...), r.env, sys)
 	}
 	return pid, err
 }
 
-// fork starts a program with our own standard streams. It is faster than package os,
-// which first finds out whether it could wait for it by a file descriptor.
-func fork(path string, argv, env []string, sys *syscall.SysProcAttr) (int, error) {
+// isScript reports whether the first line of a file is text. A shell must not be given a
+// program for another machine.
+func isScript(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	line, _ := bufio.NewReader(f).ReadSlice('\n') // a part of the line is enough
+	return !slices.Contains(line, 0)
+}
+
+// fork starts a program with our own standard streams. It is faster than package os, which first
+// tests whether the kernel can wait for a process by a file descriptor.
+func fork(path string, args, env []string, sys *syscall.SysProcAttr) (int, error) {
 	streams := []uintptr{0, 1, 2}
-	return syscall.ForkExec(path, argv, &syscall.ProcAttr{Env: env, Files: streams, Sys: sys})
+	return syscall.ForkExec(path, args, &syscall.ProcAttr{Env: env, Files: streams, Sys: sys})
 }
 
 func (g *guardian) report(r report) {
-	_ = bytewise.Write(g.link, bytewise.NativeEndian, r) // if redlock is dead, watch notices
+	_ = binary.Write(g.link, binary.NativeEndian, r) // if redlock is dead, watch notices
 }
 
-// exit reports that nothing is left, and does not return. A redlock that is about to stop would
-// not hear it. Then watch ends the process, once redlock has answered.
+// exit sends the last report, and does not return. If redlock is about to stop itself, it will not
+// read the report until somebody continues it. Then only this goroutine ends. watch continues
+// redlock, and ends the process when redlock has answered.
 func (g *guardian) exit(r report) {
 	g.report(r)
-	if !g.mayStop {
+	if !g.redlockMayStop {
 		os.Exit(0)
 	}
 	g.over.Store(true)
 	runtime.Goexit()
 }
 
-// watch ends the command when redlock has died, or has let the end of the validity
-// pass: it may be stopped, or hang.
-func (g *guardian) watch(fd int, until int64) {
-	var stopped []proc // with redlock
+// watch follows redlock's control words. It kills the command when redlock has died, or when the
+// deadline passes because redlock is stopped or hangs.
+func (g *guardian) watch(fd int, deadline int64) {
+	var suspended []process // the processes that redlock has stopped along with itself
 	for {
-		const perMS = int64(time.Millisecond)
-		timeout := int(max(until-monotonicNow(), 0) / perMS)
-		if until == guardStopped {
-			timeout = lookEvery
+		timeout := time.Duration(max(deadline-monotonicNow(), 0))
+		if deadline == controlSuspended {
+			timeout = wakeInterval
 		}
-		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, timeout)
+		ready, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(timeout.Milliseconds()))
+		if err != nil {
+			continue // EINTR
+		}
 		switch {
-		case err != nil: // EINTR
-		case n == 0 && until == guardStopped:
-			if slices.ContainsFunc(stopped, proc.gone) { // it may have left its work to a child
-				stopped = g.command.membersTwice()
+		case ready > 0:
+			deadline = g.readControl()
+			if deadline == controlSuspended {
+				suspended = g.command.membersTwice()
 			}
-			// redlock has to renew the lease, to stop a command that has none, or to leave.
-			if g.over.Load() || slices.ContainsFunc(stopped, continued) {
-				_ = unix.Kill(unix.Getppid(), unix.SIGCONT)
-			}
-		case n == 0:
+		case deadline == controlSuspended:
+			suspended = g.checkSuspended(suspended)
+		default:
 			g.late.Store(true)
 			g.kill()
-		default:
-			if bytewise.Read(g.link, bytewise.NativeEndian, &until) != nil {
-				g.kill()
-			}
-			if until == guardNoMore {
-				os.Exit(0)
-			}
-			if until == guardStopped {
-				stopped = g.command.membersTwice()
-			}
 		}
 	}
 }
 
-// lookEvery is how often, in milliseconds, a stopped command is looked at.
-const lookEvery = 100
+// readControl returns the next control word. It does not return if redlock has died, or dismisses
+// the guardian.
+func (g *guardian) readControl() int64 {
+	var word int64
+	if err := binary.Read(g.link, binary.NativeEndian, &word); err != nil {
+		g.kill()
+	}
+	if word == controlDismiss {
+		os.Exit(0)
+	}
+	return word
+}
 
-// kill ends all that is left of the command, and then this process. It waits for processes
+// checkSuspended continues redlock if one of the suspended processes runs again, or if nothing is
+// left. redlock then renews the lease, stops a command that has none, or exits. The result is the
+// list to check next time.
+func (g *guardian) checkSuspended(suspended []process) []process {
+	if slices.ContainsFunc(suspended, process.gone) { // it may have left its work to a child
+		suspended = g.command.membersTwice()
+	}
+	if g.over.Load() || slices.ContainsFunc(suspended, continued) {
+		_ = unix.Kill(unix.Getppid(), unix.SIGCONT)
+	}
+	return suspended
+}
+
+// kill ends all that is left of the command, and then this process. It waits for the processes
 // that it may not signal.
 func (g *guardian) kill() {
 	began := time.Now()
-	for wait := pollEvery; !g.over.Load(); {
-		if refused := g.command.signal(unix.SIGKILL, everybody); len(refused) > 0 || time.Since(began) > killPatience {
-			wait = min(2*wait, time.Second)
+	interval := pollInterval
+	for !g.over.Load() {
+		refused := g.command.signal(unix.SIGKILL, scopeAll)
+		if len(refused) > 0 || time.Since(began) > killTimeout {
+			interval = min(2*interval, time.Second)
 		}
-		time.Sleep(wait)
+		time.Sleep(interval)
 	}
 	os.Exit(0)
 }

@@ -3,84 +3,103 @@
 package supervise
 
 import (
-	bytewise "encoding/binary"
+	"encoding/binary"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
 )
 
-// order tells the guardian what to start.
-type order struct {
-	path      string
-	argv, env []string
+// redlock and its guardian talk over a socket pair. Both run the same program on the same machine,
+// so numbers have the native byte order.
+//
+//	guardian: reportReady
+//	redlock:  one startRequest
+//	guardian: reportStarted or reportStartFailed, then a report for each change of the command
+//	redlock:  control words, each an int64
+
+// startRequest tells the guardian which command to start.
+type startRequest struct {
+	path string
+	args []string
+	env  []string
 	// foreground puts the command into the foreground of the terminal.
 	foreground bool
-	// until is when the command has to be gone, by monotonicNow. Later it is not started.
-	until int64
+	// deadline is when the command has to be gone, by monotonicNow. After it, nothing is started.
+	deadline int64
 }
 
-// write sends o: its length and its strings, which may hold any byte but the NUL that
-// stands between them.
-func (o order) write(w io.Writer) error {
-	fields := []string{o.path, strconv.FormatBool(o.foreground), strconv.FormatInt(o.until, 10), strconv.Itoa(len(o.argv))}
-	text := strings.Join(append(append(fields, o.argv...), o.env...), "\x00")
-	if err := bytewise.Write(w, bytewise.NativeEndian, int64(len(text))); err != nil {
+// write sends the length of r, and then its fields with a NUL between them. The fields may hold any
+// other byte.
+func (r startRequest) write(w io.Writer) error {
+	header := []string{r.path, strconv.FormatBool(r.foreground), strconv.FormatInt(r.deadline, 10), strconv.Itoa(len(r.args))}
+	text := strings.Join(slices.Concat(header, r.args, r.env), "\x00")
+	if err := binary.Write(w, binary.NativeEndian, int64(len(text))); err != nil {
 		return err
 	}
 	_, err := io.WriteString(w, text)
 	return err
 }
 
-func readOrder(r io.Reader) (o order, err error) {
+func readStartRequest(link io.Reader) (r startRequest, err error) {
 	var length int64
-	if err := bytewise.Read(r, bytewise.NativeEndian, &length); err != nil {
-		return o, err
+	if err := binary.Read(link, binary.NativeEndian, &length); err != nil {
+		return r, err
 	}
 	text := make([]byte, length)
-	if _, err := io.ReadFull(r, text); err != nil {
-		return o, err
+	if _, err := io.ReadFull(link, text); err != nil {
+		return r, err
 	}
 	fields := strings.Split(string(text), "\x00")
-	o.path = fields[0]
-	o.foreground, _ = strconv.ParseBool(fields[1])
-	o.until, _ = strconv.ParseInt(fields[2], 10, 64)
+	r.path = fields[0]
+	r.foreground, _ = strconv.ParseBool(fields[1])
+	r.deadline, _ = strconv.ParseInt(fields[2], 10, 64)
 	argc, err := strconv.Atoi(fields[3])
-	o.argv, o.env = fields[4:4+argc], fields[4+argc:]
-	return o, err
+	r.args = fields[4 : 4+argc]
+	r.env = fields[4+argc:]
+	return r, err
 }
 
-// After the order, which says what to start, redlock sends one number at a time: when
-// the command has to be gone, by monotonicNow, or one of these.
+// A control word above zero is a new deadline, by monotonicNow. The other two are these.
 const (
-	guardStopped = 0  // the command was stopped, and redlock stops, too
-	guardNoMore  = -1 // the command has ended: leave what it left behind alone
+	controlSuspended = 0  // the command is stopped, and redlock stops too: no deadline applies
+	controlDismiss   = -1 // the command has ended: exit, and leave its background processes alone
 )
 
-// report is what the guardian tells redlock. All its fields have a fixed size.
+// report is a message from the guardian to redlock. All its fields have a fixed size.
 type report struct {
-	What   news
-	PID    int32  // cmdStarted
-	Errno  uint32 // cmdFailed
-	Status uint32 // cmdStopped, cmdEnded: a unix.WaitStatus
-	Left   bool   // cmdEnded: the command has left something behind
-	// Late tells that the guardian has killed the command, or what it left behind,
-	// because redlock had let the end of the validity pass. With cmdFailed it was too
-	// late to start it.
+	Kind reportKind
+	// PID is the command, with reportStarted.
+	PID int32
+	// Errno is the error, with reportStartFailed.
+	Errno uint32
+	// Status is a unix.WaitStatus, with reportStopped and reportEnded.
+	Status uint32
+	// Left is true with reportEnded if the command has left processes behind.
+	Left bool
+	// Late is true if the deadline has passed. The guardian has then killed the command or the
+	// processes that it left. With reportStartFailed it has not started the command.
 	Late bool
 }
 
-type news int32
+// isLast reports whether r says that nothing is left of a command that has run.
+func (r report) isLast() bool {
+	endedAlone := r.Kind == reportEnded && !r.Left
+	return endedAlone || r.Kind == reportAllGone
+}
+
+type reportKind int32
 
 const (
-	guardianReady news = iota + 1
-	cmdStarted
-	cmdFailed      // the command could not be started
-	cmdStopped     // the command has stopped
-	cmdEnded       // the command has ended
-	allGone        // nothing is left of it, nor of what it has started
-	guardianKilled // the guardian itself was killed; redlock says so to itself
+	reportReady          reportKind = iota + 1 // the guardian waits for its startRequest
+	reportStarted                              // the command runs
+	reportStartFailed                          // the command could not be started
+	reportStopped                              // a signal has stopped the command
+	reportEnded                                // the command has ended
+	reportAllGone                              // all its descendants have ended too
+	reportGuardianKilled                       // the link has ended early; child.listen makes this report
 )
 
 // monotonicNow reads the clock that redlock and its guardian have in common.

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readProc returns what the kernel tells of a process. That is the state of its first thread, or
-// of another if the first has ended before it.
-func readProc(pid int) (p proc, ok bool) {
+// readProcess reads a process from /proc. Its state is that of its first thread, or that of another
+// thread if the first has ended.
+func readProcess(pid int) (p process, ok bool) {
 	p, ok = readStat("/proc/", pid)
 	if !p.ended() {
 		return p, ok
@@ -26,7 +26,7 @@ func readProc(pid int) (p proc, ok bool) {
 }
 
 // threads returns each thread of p, as if it were a process.
-func (p proc) threads() (found []proc) {
+func (p process) threads() (found []process) {
 	dir := "/proc/" + strconv.Itoa(p.pid) + "/task/"
 	entries, _ := os.ReadDir(dir)
 	for _, entry := range entries {
@@ -38,8 +38,8 @@ func (p proc) threads() (found []proc) {
 	return found
 }
 
-// readStat reads a process or a thread of dir: proc_pid_stat(5).
-func readStat(dir string, pid int) (p proc, ok bool) {
+// readStat reads a process or a thread from dir. See proc_pid_stat(5).
+func readStat(dir string, pid int) (p process, ok bool) {
 	stat, err := os.ReadFile(dir + strconv.Itoa(pid) + "/stat")
 	if err != nil {
 		return p, false
@@ -49,9 +49,17 @@ func readStat(dir string, pid int) (p proc, ok bool) {
 	if open < 0 || end < open {
 		return p, false
 	}
-	p.pid, p.name = pid, string(stat[open+1:end])
+	p.pid = pid
+	p.name = string(stat[open+1 : end])
 	fields := strings.Fields(string(stat[end+1:]))
-	const state, parent, group, flags, start, pending = 0, 1, 2, 6, 19, 28
+	const ( // indexes into the fields that follow the name
+		state   = 0
+		parent  = 1
+		group   = 2
+		flags   = 6
+		start   = 19
+		pending = 28
+	)
 	if len(fields) <= pending {
 		return p, false
 	}
@@ -63,19 +71,20 @@ func readStat(dir string, pid int) (p proc, ok bool) {
 	return p, true
 }
 
-// works reports whether p can still do something: it is not stopped, nor about to stop or end. A
-// process heeds STOP only when it leaves the kernel, and one thread takes it for all. So the order
-// of the two looks leaves no gap.
-func (p proc) works() bool {
+// canRun reports whether p can still do work: it is not stopped, nor about to stop or end.
+//
+// A process handles STOP only when it leaves the kernel, and one thread takes the signal for all.
+// So a STOP is first pending and then shows in a thread. Checking in that order cannot miss it.
+func (p process) canRun() bool {
 	if p.isPending(unix.SIGSTOP) || p.isPending(unix.SIGKILL) {
 		return false
 	}
 	threads := p.threads()
-	return !slices.ContainsFunc(threads, proc.halted) && slices.ContainsFunc(threads, func(t proc) bool { return !t.exiting })
+	return !slices.ContainsFunc(threads, process.stopped) && slices.ContainsFunc(threads, func(t process) bool { return !t.exiting })
 }
 
-// isPending reports whether sig waits for a thread of p to take it: proc_pid_status(5).
-func (p proc) isPending(sig unix.Signal) bool {
+// isPending reports whether sig waits for a thread of p to take it. See proc_pid_status(5).
+func (p process) isPending(sig unix.Signal) bool {
 	status, _ := os.ReadFile("/proc/" + strconv.Itoa(p.pid) + "/status")
 	_, rest, _ := strings.Cut(string(status), "\nShdPnd:\t")
 	digits, _, _ := strings.Cut(rest, "\n")
@@ -83,10 +92,13 @@ func (p proc) isPending(sig unix.Signal) bool {
 	return err == nil && mask&maskOf(sig) != 0
 }
 
-// isExiting reads a thread's flags and pending signals. Linux drops a STOP for a process that is
-// ending, and gives all its threads KILL.
+// isExiting reports whether a thread is ending, given its flags and pending signals. Linux drops a
+// STOP for a process that is ending, and gives all its threads KILL.
 func isExiting(flags, pending string) bool {
-	const exiting, signaled = 0x4, 0x400 // PF_EXITING and PF_SIGNALED of linux/sched.h
+	const ( // from linux/sched.h
+		exiting  = 0x4   // PF_EXITING
+		signaled = 0x400 // PF_SIGNALED
+	)
 	bits, _ := strconv.ParseUint(flags, 10, 64)
 	signals, _ := strconv.ParseUint(pending, 10, 64)
 	return bits&(exiting|signaled) != 0 || signals&maskOf(unix.SIGKILL) != 0
@@ -95,7 +107,7 @@ func isExiting(flags, pending string) bool {
 func maskOf(sig unix.Signal) uint64 { return 1 << (sig - 1) }
 
 // signal sends sig to p, unless its id has passed to another process.
-func (p proc) signal(sig unix.Signal) error {
+func (p process) signal(sig unix.Signal) error {
 	fd, openErr := unix.PidfdOpen(p.pid, 0)
 	if openErr == nil {
 		defer unix.Close(fd)
@@ -109,11 +121,12 @@ func (p proc) signal(sig unix.Signal) error {
 	return unix.PidfdSendSignal(fd, sig, nil, 0)
 }
 
-// stopThreads passes a pending STOP on to the other threads. Linux leaves it to the first, even while
-// that sits in the kernel and the others work. A STOP that CONT has discarded is not sent again.
-func (p proc) stopThreads() {
+// stopThreads passes a pending STOP on to the other threads. Linux leaves it to the first thread,
+// even while that is blocked in the kernel and the others run. A STOP that CONT has discarded is not
+// sent again.
+func (p process) stopThreads() {
 	for _, thread := range p.threads() {
-		if thread.pid != p.pid && !thread.halted() && p.isPending(unix.SIGSTOP) {
+		if thread.pid != p.pid && !thread.stopped() && p.isPending(unix.SIGSTOP) {
 			_ = unix.Tgkill(p.pid, thread.pid, unix.SIGSTOP)
 		}
 	}

@@ -33,9 +33,9 @@ func TestAStopOnItsWayIsNoContinuation(t *testing.T) {
 		_ = cmd.Wait()
 	})
 	pid := cmd.Process.Pid
-	self, _ := readProc(pid)
+	self, _ := readProcess(pid)
 	await.True(t, patience, "it waits for its child", func() bool { return proctest.InVfork(pid) })
-	others := slices.DeleteFunc(self.threads(), func(thread proc) bool { return thread.pid == pid })
+	others := slices.DeleteFunc(self.threads(), func(thread process) bool { return thread.pid == pid })
 
 	_ = syscall.Kill(pid, syscall.SIGSTOP)
 	if continued(self) {

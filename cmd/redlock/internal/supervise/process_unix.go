@@ -4,44 +4,51 @@ package supervise
 
 import "golang.org/x/sys/unix"
 
-// proc is a process of a family.
-type proc struct {
-	pid, parent, group int
-	name               string
-	state              byte
-	start              uint64 // tells it from a later process with the same id
-	exiting            bool   // it is on its way to its end, which takes seconds with a core dump
-	hidden             bool   // it runs as another user, and /proc does not show it
-	among              bool   // its process group has no member outside the family
+// process is a snapshot of one process, or of one thread.
+type process struct {
+	pid    int
+	parent int
+	group  int
+	name   string
+	// state is the letter of proc_pid_stat(5).
+	state byte
+	// start is when the process began. It distinguishes it from a later process with the same id.
+	start uint64
+	// exiting is true once the process has begun to end. With a core dump that takes seconds.
+	exiting bool
+	// hidden is true if the process runs as another user, and /proc does not show it.
+	hidden bool
+	// groupInTree is true if its process group has no member outside the processTree.
+	groupInTree bool
 }
 
-// halted tells that p is stopped, by a signal or a debugger.
-func (p proc) halted() bool { return p.state == 'T' || p.state == 't' }
+// stopped reports whether a signal or a debugger has stopped p.
+func (p process) stopped() bool { return p.state == 'T' || p.state == 't' }
 
-// ended tells that p does nothing any more, though its parent has not waited for it.
-func (p proc) ended() bool { return p.state == 'Z' || p.state == 'X' }
+// ended reports whether p has ended, and its parent has not yet waited for it.
+func (p process) ended() bool { return p.state == 'Z' || p.state == 'X' }
 
 // reread returns p as it is now. It reports false if its id is free, or another process's.
-func (p proc) reread() (proc, bool) {
-	now, ok := readProc(p.pid)
+func (p process) reread() (process, bool) {
+	now, ok := readProcess(p.pid)
 	return now, ok && now.start == p.start
 }
 
 // gone reports whether p has ended since it was read.
-func (p proc) gone() bool {
+func (p process) gone() bool {
 	now, ok := p.reread()
 	return !ok || now.ended()
 }
 
 // continued reports whether somebody has continued a process that was sent STOP. It need not have
 // been seen stopped: CONT may follow at once.
-func continued(was proc) bool {
+func continued(was process) bool {
 	p, ok := was.reread()
-	return ok && !p.halted() && p.works()
+	return ok && !p.stopped() && p.canRun()
 }
 
-// survives tells why a process lives that was sent KILL.
-func (p proc) survives() string {
+// survivalReason says why a process still lives after KILL.
+func (p process) survivalReason() string {
 	switch {
 	case p.hidden || p.signal(0) == unix.EPERM:
 		return "it runs as another user and may not be signalled"

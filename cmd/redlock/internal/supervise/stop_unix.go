@@ -5,7 +5,6 @@ package supervise
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"example.com/redlock"
@@ -13,14 +12,36 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// errLeftBehind is why processes are stopped that have outlived a command which did not
-// end by itself.
+// The command must be gone when the lease ends. A signal takes effect only when its receiver is next
+// scheduled, so KILL comes earlier by a margin: a share of the grace, within these bounds.
+const (
+	killMarginShare = 5 // one fifth
+	minKillMargin   = 10 * time.Millisecond
+	maxKillMargin   = 100 * time.Millisecond
+)
+
+// killTimeout is how long KILL may take. It works at once, unless a process is blocked in the kernel,
+// or forks and ends so fast that it is seldom seen. Until this timeout KILL is repeated often.
+const killTimeout = 5 * time.Second
+
+// killMargin is how long before the end of the lease KILL is sent.
+func killMargin(grace time.Duration) time.Duration {
+	return max(min(grace/killMarginShare, maxKillMargin), minKillMargin)
+}
+
+// stopTime is when the command has to be sent TERM, unless the lease is extended.
+func (s *Supervisor) stopTime() time.Time {
+	return s.job.Lease.Deadline().Add(-max(s.job.Grace, killMargin(s.job.Grace)))
+}
+
+// errLeftBehind is the cause for stopping the processes that outlive a command which a signal ended.
 var errLeftBehind = errors.New("the command was ended and has left them behind")
 
-// stopRest stops what a command has left behind that a signal has ended.
-func (s *Supervisor) stopRest() error {
+// stopLeftovers stops the processes that outlive a command which a signal ended. It returns an error
+// only if the lease ended meanwhile.
+func (s *Supervisor) stopLeftovers() error {
 	// Most have got the same signal, and need a moment.
-	soon := earlier(time.Now().Add(killAhead), s.stopTime())
+	soon := earlier(time.Now().Add(maxKillMargin), s.stopTime())
 	if s.awaitGone(func() time.Time { return soon }) {
 		return nil
 	}
@@ -30,33 +51,33 @@ func (s *Supervisor) stopRest() error {
 	return nil
 }
 
-// stop ends all that is left of the command because of cause: TERM, after the grace
-// KILL. It returns the cause, or that the lease was lost meanwhile, once nothing is
-// left. A process that cannot be stopped keeps the lock as long as the lease lasts.
+// stop ends all that is left of the command: first TERM, and KILL after the grace. It returns cause,
+// or the loss of the lease if that came meanwhile. While a process survives, stop does not return
+// as long as the lease lasts, so the lock is kept.
 func (s *Supervisor) stop(cause error) error {
 	killAt := s.killTime(cause)
-	remaining := time.Until(s.lease.Deadline())
+	remaining := time.Until(s.job.Lease.Deadline())
 	grace := time.Until(killAt())
-	s.log.Warn("stopping", "because", reason(cause), "grace", max(grace, 0), "remaining", max(remaining, 0))
+	s.job.Log.Warn("stopping", "because", reason(cause), "grace", max(grace, 0), "remaining", max(remaining, 0))
 	s.child.wakeGuardian()
 	if grace > 0 {
-		to := everybody
-		if cause == errLeftBehind && s.termed {
-			to = others // some programs take a second TERM for an order to drop everything
+		to := scopeAll
+		if cause == errLeftBehind && s.termSent {
+			to = scopeOthers // some programs abort their clean-up at a second TERM
 		}
-		s.sayRefused(unix.SIGTERM, s.child.signal(unix.SIGTERM, to))
-		s.child.signal(unix.SIGCONT, everybody) // a stopped process would not notice
+		s.logRefused(unix.SIGTERM, s.child.signal(unix.SIGTERM, to))
+		s.child.signal(unix.SIGCONT, scopeAll) // a stopped process would not notice
 	}
 	if !s.awaitGone(killAt) {
-		s.child.signal(unix.SIGKILL, everybody)
-		s.log.Info("killed")
-		cause = s.outlast(cause)
+		s.child.signal(unix.SIGKILL, scopeAll)
+		s.job.Log.Info("killed")
+		cause = s.killUntilGone(cause)
 	}
 	s.tty.takeBack(s.child.pid)
 	return cause
 }
 
-// reason is cause without what the nodes have said about it.
+// reason returns cause without the answers of the nodes.
 func reason(cause error) error {
 	for _, why := range []error{redlock.ErrMaxHold, redlock.ErrLost} {
 		if errors.Is(cause, why) {
@@ -66,12 +87,12 @@ func reason(cause error) error {
 	return cause
 }
 
-// killTime returns a function that tells when KILL is due: after the grace, but before
-// the end of the validity.
+// killTime returns a function that returns when KILL is due: after the grace, but before the end of
+// the lease.
 func (s *Supervisor) killTime(cause error) func() time.Time {
-	afterGrace := time.Now().Add(s.grace)
+	afterGrace := time.Now().Add(s.job.Grace)
 	inTime := func() time.Time {
-		return earlier(afterGrace, s.lease.Deadline().Add(-killMargin(s.grace)))
+		return earlier(afterGrace, s.job.Lease.Deadline().Add(-killMargin(s.job.Grace)))
 	}
 	if errors.Is(cause, redlock.ErrLost) {
 		// An extension that succeeds after all comes too late for the command.
@@ -88,79 +109,77 @@ func earlier(a, b time.Time) time.Time {
 	return b
 }
 
-// awaitGone waits until nothing is left of the command, or for the time that limit
-// tells.
+// awaitGone waits until nothing is left of the command, and reports whether that happened before
+// limit. The limit may move while it waits.
 func (s *Supervisor) awaitGone(limit func() time.Time) bool {
 	for !s.over {
 		left := time.Until(limit())
 		if left <= 0 {
 			return false
 		}
-		s.child.guardUntil(s.lease.Deadline())
+		s.child.guardUntil(s.job.Lease.Deadline())
 		select {
 		case r := <-s.child.reports:
-			s.note(r)
-		case sig := <-s.signals:
-			s.asked = s.asked || slices.Contains(signals.Ending, sig) && !s.isReload(sig)
+			s.record(r)
+		case sig := <-s.job.Signals:
+			if signals.IsEnding(sig) && !s.job.IsReload(sig) {
+				s.endRequested = true
+			}
 		case <-time.After(left):
 		}
 	}
 	return true
 }
 
-// killPatience is how long KILL may take. It takes effect at once, unless a process sits in the
-// kernel, or forks and ends so fast that it is seldom seen: until then it is sent often.
-const killPatience = 5 * time.Second
-
-// outlast sends KILL until nothing is left, and returns cause. If the lease ends
-// before, there is no lock to keep, and it returns the reason for that.
-func (s *Supervisor) outlast(cause error) error {
-	late := time.Now().Add(killPatience)
-	said := false
-	s.asked = false
-	for wait := pollEvery; ; {
-		next := time.Now().Add(wait)
+// killUntilGone repeats KILL until nothing is left, and returns cause. If the lease is lost first,
+// there is no lock to keep. It then gives up after killTimeout, and returns the loss.
+func (s *Supervisor) killUntilGone(cause error) error {
+	lease := s.job.Lease
+	timeout := time.Now().Add(killTimeout)
+	interval := pollInterval
+	logged := false
+	s.endRequested = false
+	for {
+		next := time.Now().Add(interval)
 		if s.awaitGone(func() time.Time { return next }) {
 			return cause
 		}
-		refused := s.child.signal(unix.SIGKILL, everybody)
-		overdue := time.Now().After(late)
-		if overdue || len(refused) > 0 {
-			wait = min(2*wait, time.Second)
+		survivors := s.child.signal(unix.SIGKILL, scopeAll)
+		overdue := time.Now().After(timeout)
+		if overdue || len(survivors) > 0 {
+			interval = min(2*interval, time.Second)
+			// Log them once, and again for each signal that asks why redlock does not end.
+			if !logged || s.endRequested {
+				if overdue {
+					survivors = s.child.members()
+				}
+				s.logSurvivors(survivors)
+				logged = true
+				s.endRequested = false
+			}
 		}
-		switch {
-		case overdue && (!said || s.asked):
-			s.saySurvivors(s.child.members())
-			said, s.asked = true, false
-		case len(refused) > 0 && (!said || s.asked):
-			s.saySurvivors(refused)
-			said, s.asked = true, false
-		}
-		if Lasts(s.lease) { // also one that was renewed after all
+		if Lasts(lease) { // also one that was renewed after all
 			continue
 		}
-		if !errors.Is(cause, redlock.ErrLost) && s.lease.Context().Err() != nil {
-			cause = context.Cause(s.lease.Context())
+		if !errors.Is(cause, redlock.ErrLost) && lease.Context().Err() != nil {
+			cause = context.Cause(lease.Context())
 		}
 		if overdue && errors.Is(cause, redlock.ErrLost) {
-			return cause // the guardian goes on
+			return cause // the guardian goes on killing
 		}
 	}
 }
 
-// maxNamed is how many processes are named at once.
-const maxNamed = 10
-
-// saySurvivors says what is left of the command, and why.
-func (s *Supervisor) saySurvivors(left []proc) {
+// logSurvivors logs the processes that KILL has not ended, and why.
+func (s *Supervisor) logSurvivors(survivors []process) {
 	lock := "kept until it ends"
-	if !Lasts(s.lease) {
+	if !Lasts(s.job.Lease) {
 		lock = "lost"
 	}
-	if len(left) == 0 {
-		s.log.Error("survived", "group", s.child.pid, "because", "it is hidden from this user or container: /proc does not show it", "lock", lock)
+	if len(survivors) == 0 {
+		s.job.Log.Error("survived", "group", s.child.pid, "because", "it is hidden from this user or container: /proc does not show it", "lock", lock)
 	}
-	for _, p := range left[:min(len(left), maxNamed)] {
-		s.log.Error("survived", "group", s.child.pid, "pid", p.pid, "process", p.name, "because", p.survives(), "lock", lock)
+	for _, p := range survivors[:min(len(survivors), maxLogged)] {
+		s.job.Log.Error("survived", "group", s.child.pid, "pid", p.pid, "process", p.name, "because", p.survivalReason(), "lock", lock)
 	}
 }

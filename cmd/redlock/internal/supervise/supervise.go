@@ -1,4 +1,27 @@
 // Package supervise lets a command run only as long as its lease lasts.
+//
+// Three processes take part:
+//
+//	redlock ── guardian ── command ── all that the command starts
+//
+// In redlock, a Supervisor watches the lease and passes signals on. It stops the command before
+// the lease ends: first TERM, then KILL. The guardian is a second process of the same program.
+// It starts the command and adopts its orphans, so it knows when nothing is left. It kills all of
+// them if redlock dies, or if redlock is stopped or hangs until the lease ends.
+//
+//	supervise.go         the Job and its Lease
+//	command.go           finds a command as a shell would
+//	supervisor_unix.go   Start, and the loop that decides when the command must stop
+//	stop_unix.go         how it is stopped
+//	suspend_unix.go      ^Z, fg and bg: the command and redlock stop and continue together
+//	terminal_unix.go     lends the terminal to the command
+//	child_unix.go        redlock's end of the link to the guardian
+//	guardian_unix.go     the guardian
+//	messages_unix.go     the messages on that link
+//	tree_unix.go         signals the command and its descendants; tree_linux.go lists them
+//	process_unix.go      one process; process_linux.go reads it from /proc
+//	system_linux.go      system calls that differ; system_bsd.go has them for other Unix systems
+//	supervisor_other.go  systems on which no command can be supervised
 package supervise
 
 import (

@@ -5,10 +5,8 @@ package supervise
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"os"
 	"os/signal"
-	"slices"
 	"time"
 
 	"example.com/redlock"
@@ -17,182 +15,50 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Supervisor lets a command run only as long as its lease.
-type Supervisor struct {
-	log     *slog.Logger
-	lease   Lease
-	grace   time.Duration
-	waitAll bool
-	child   *child
-	tty     *terminal
-	signals chan os.Signal
-	maxHold <-chan time.Time
-	// isReload tells the signals that are for the command alone.
-	isReload func(os.Signal) bool
-	// wanted tells that the command has asked for the terminal.
-	wanted bool
-	// suspended tells that we have stopped the whole command. resting had stopped before that.
-	suspended bool
-	resting   []int
-	// termed tells that TERM was passed on, and overdue when that has to be said.
-	termed  bool
-	overdue <-chan time.Time
-	// status is how the command ended, once it has; over tells that nothing is left of it.
-	status *unix.WaitStatus
-	over   bool
-	// asked tells that a signal asked redlock to end while it waited for survivors.
-	asked bool
-}
-
-// The command must be gone when the validity ends, so KILL comes a little
-// earlier: a signal takes effect when its receiver is next scheduled.
-const (
-	killShare  = 5 // one fifth of the grace
-	killAhead  = 100 * time.Millisecond
-	killAtOnce = 10 * time.Millisecond // with next to no grace
-)
-
-// killMargin is how long before the end of the validity KILL is sent.
-func killMargin(grace time.Duration) time.Duration {
-	return max(min(grace/killShare, killAhead), killAtOnce)
-}
-
-// stopTime is when the command has to be told to end.
-func (s *Supervisor) stopTime() time.Time {
-	return s.lease.Deadline().Add(-max(s.grace, killMargin(s.grace)))
-}
-
-var errNotExtended = fmt.Errorf("%w: it could not be extended in time", redlock.ErrLost)
-
-// run returns how the command ended, or why it was stopped.
-func (s *Supervisor) run() (unix.WaitStatus, error) {
-	check := time.NewTimer(0)
-	defer check.Stop()
-	for {
-		select {
-		case r := <-s.child.reports:
-			if done, err := s.heard(r); done {
-				return s.exitStatus(), err
-			}
-		case sig := <-s.signals:
-			if err := s.forward(sig.(unix.Signal)); err != nil {
-				return 0, s.stop(err)
-			}
-		case <-s.lease.Context().Done():
-			return 0, s.stop(context.Cause(s.lease.Context()))
-		case <-s.maxHold:
-			return 0, s.stop(redlock.ErrMaxHold)
-		case <-s.overdue:
-			s.log.Warn("ending", "pid", s.child.pid, "because", "it was told to end by TERM and has not yet; the lock is kept until then")
-		case <-check.C:
-			left := time.Until(s.stopTime())
-			if left <= 0 {
-				return 0, s.stop(errNotExtended)
-			}
-			s.child.guardUntil(s.lease.Deadline())
-			s.child.wakeGuardian()
-			check.Reset(max(left/2, min(left, pollEvery))) // an extension moves it
-		}
-	}
-}
-
-func (s *Supervisor) exitStatus() unix.WaitStatus {
-	if s.status == nil {
-		return 0
-	}
-	return *s.status
-}
-
-// heard handles what the guardian says. It tells whether the command is over, and why
-// it was stopped, if it was.
-func (s *Supervisor) heard(r report) (done bool, err error) {
-	s.note(r)
-	switch r.What {
-	case cmdStopped:
-		s.stopped(unix.WaitStatus(r.Status).StopSignal())
-		return false, nil
-	case guardianKilled:
-		return true, s.stop(errUnguarded)
-	}
-	s.tty.takeBack(s.child.pid)
-	switch {
-	case r.Late:
-		return true, s.stop(errNotExtended)
-	case s.over:
-		return true, nil
-	case s.termed || s.status.Signaled():
-		return true, s.stopRest()
-	case s.waitAll:
-		s.log.Info("background", "because", "the lock is kept until what the command left in the background has ended")
-		return false, nil
-	}
-	s.child.letGo()
-	return true, nil
-}
-
-// note keeps what a report changes for good.
-func (s *Supervisor) note(r report) {
-	switch r.What {
-	case cmdEnded:
-		ws := unix.WaitStatus(r.Status)
-		s.status = &ws
-		s.over = !r.Left
-	case allGone:
-		s.over = true
-	case guardianKilled:
-		s.child.root = os.Getpid() // the children of the guardian are ours now
-	}
-	if s.over {
-		s.child.letGo()
-	}
-}
-
-// forward passes a signal on. An error means that the command must not go on.
-func (s *Supervisor) forward(sig unix.Signal) error {
-	switch {
-	case sig == unix.SIGCONT:
-		return s.resume()
-	case s.isReload(sig):
-		if s.status == nil {
-			s.sayRefused(sig, s.child.signalMain(sig))
-		}
-	case s.status != nil && sig == unix.SIGTSTP:
-		s.suspend()
-	case s.status != nil && slices.Contains(signals.Ending, os.Signal(sig)):
-		return exit.Signaled(sig)
-	case slices.Contains(signals.Ending, os.Signal(sig)):
-		if sig == unix.SIGTERM {
-			s.termed = true
-			s.overdue = time.After(s.grace)
-		}
-		s.sayRefused(sig, s.child.signal(sig, groupOnly))
-	default:
-		s.child.signal(sig, groupOnly)
-	}
-	return nil
-}
-
-// sayRefused says which processes could not be sent a signal: those of other users.
-func (s *Supervisor) sayRefused(sig unix.Signal, refused []proc) {
-	for _, p := range refused[:min(len(refused), maxNamed)] {
-		s.log.Error("refused", "pid", p.pid, "process", p.name, "signal", unix.SignalName(sig), "error", unix.EPERM)
-	}
-}
-
-// forwarded are the signals that a running command gets from us, besides those
-// that would end us.
-var forwarded = []os.Signal{unix.SIGWINCH, unix.SIGTSTP, unix.SIGCONT}
-
 // Available reports whether commands can be supervised on this system.
 const Available = true
 
+// jobControl are the signals that a running command gets from us, besides signals.Ending.
+var jobControl = []os.Signal{unix.SIGWINCH, unix.SIGTSTP, unix.SIGCONT}
+
+var errNotExtended = fmt.Errorf("%w: it could not be extended in time", redlock.ErrLost)
+
+// Supervisor lets one command run only as long as its lease lasts. It has no lock: only the
+// goroutine that calls Wait uses it.
+type Supervisor struct {
+	job   Job
+	child *child
+	tty   *terminal
+
+	// status is how the command ended. It is nil while the command runs.
+	status *unix.WaitStatus
+	// over is true once nothing is left of the command and its descendants.
+	over bool
+
+	// termSent is true once a TERM has been passed on.
+	termSent bool
+	// termOverdue fires when the grace after the last such TERM is over.
+	termOverdue <-chan time.Time
+	// endRequested is true if a signal has asked redlock to end while it waited for survivors.
+	endRequested bool
+
+	// wantsTerminal is true once the command has tried to use the terminal from the background.
+	wantsTerminal bool
+	// suspended is true from when we stop the whole tree until we continue it.
+	suspended bool
+	// stoppedByOthers are the processes that were stopped before that. We do not continue them.
+	stoppedByOthers []int
+}
+
 // Start starts the command of job. If it fails, the command has not run. Otherwise the caller
 // must call Wait at once, and Close later.
+//
+// Start affects the whole process: from now on it waits for all children, and ignores TTOU.
 func Start(job Job) (*Supervisor, error) {
 	tty := openTerminal()
-	signals.Notify(job.Signals, forwarded...) // what comes from now on is for the command
-	what := order{path: job.Path, argv: job.Args, env: job.Env, foreground: tty.lendAtStart()}
-	child, err := startChild(what, job.Lease.Deadline)
+	signals.Notify(job.Signals, jobControl...) // from now on these are for the command
+	request := startRequest{path: job.Path, args: job.Args, env: job.Env, foreground: tty.lendAtStart()}
+	child, err := startChild(request, job.Lease.Deadline)
 	signal.Ignore(unix.SIGTTOU) // we may have to handle the terminal from the background
 	if err != nil {
 		tty.takeBack(0) // from the process that was to become the command
@@ -202,29 +68,146 @@ func Start(job Job) (*Supervisor, error) {
 	if child.pid != 0 {
 		job.Log.Info("started", "pid", child.pid)
 	}
-	s := &Supervisor{log: job.Log, lease: job.Lease, grace: job.Grace, waitAll: job.WaitAll,
-		child: child, tty: tty, signals: job.Signals, isReload: job.IsReload}
-	if !job.StopAt.IsZero() {
-		s.maxHold = time.After(time.Until(job.StopAt))
-	}
-	return s, nil
-}
-
-// Wait supervises the command until it is over. It returns the command's exit code as a shell
-// would, or why it had to stop the command.
-func (s *Supervisor) Wait() (code int, err error) {
-	ws, err := s.run()
-	if err != nil {
-		return 0, err
-	}
-	if ws.Signaled() {
-		return exit.CodeSignalBase + int(ws.Signal()), nil
-	}
-	return ws.ExitStatus(), nil
+	return &Supervisor{job: job, child: child, tty: tty}, nil
 }
 
 // Close closes the terminal.
 func (s *Supervisor) Close() { s.tty.close() }
+
+// Wait supervises the command until it is over. It returns the command's exit code as a shell
+// would, or why it had to stop the command.
+func (s *Supervisor) Wait() (code int, err error) {
+	if err := s.run(); err != nil {
+		return 0, err
+	}
+	switch {
+	case s.status == nil:
+		return 0, nil
+	case s.status.Signaled():
+		return exit.CodeSignalBase + int(s.status.Signal()), nil
+	}
+	return s.status.ExitStatus(), nil
+}
+
+// run handles events until the command is over. It returns why the command was stopped, if it was.
+func (s *Supervisor) run() error {
+	var maxHold <-chan time.Time
+	if !s.job.StopAt.IsZero() {
+		maxHold = time.After(time.Until(s.job.StopAt))
+	}
+	check := time.NewTimer(0)
+	defer check.Stop()
+	for {
+		select {
+		case r := <-s.child.reports:
+			done, err := s.handleReport(r)
+			if done {
+				return err
+			}
+		case sig := <-s.job.Signals:
+			if err := s.handleSignal(sig.(unix.Signal)); err != nil {
+				return s.stop(err)
+			}
+		case <-s.job.Lease.Context().Done():
+			return s.stop(context.Cause(s.job.Lease.Context()))
+		case <-maxHold:
+			return s.stop(redlock.ErrMaxHold)
+		case <-s.termOverdue:
+			s.job.Log.Warn("ending", "pid", s.child.pid, "because", "it was told to end by TERM and has not yet; the lock is kept until then")
+		case <-check.C:
+			left := time.Until(s.stopTime())
+			if left <= 0 {
+				return s.stop(errNotExtended)
+			}
+			s.child.guardUntil(s.job.Lease.Deadline())
+			s.child.wakeGuardian()
+			// Check again halfway: the guardian must hear of an extension before its deadline.
+			check.Reset(max(left/2, min(left, pollInterval)))
+		}
+	}
+}
+
+// handleReport handles a report of the guardian. It returns whether the command is over, and why it
+// was stopped, if it was.
+func (s *Supervisor) handleReport(r report) (done bool, err error) {
+	s.record(r)
+	switch r.Kind {
+	case reportStopped:
+		s.handleStop(unix.WaitStatus(r.Status).StopSignal())
+		return false, nil
+	case reportGuardianKilled:
+		return true, s.stop(errGuardianKilled)
+	}
+	// The command has ended.
+	s.tty.takeBack(s.child.pid)
+	switch {
+	case r.Late:
+		return true, s.stop(errNotExtended)
+	case s.over:
+		return true, nil
+	case s.termSent || s.status.Signaled():
+		return true, s.stopLeftovers()
+	case s.job.WaitAll:
+		s.job.Log.Info("background", "because", "the lock is kept until what the command left in the background has ended")
+		return false, nil
+	}
+	s.child.dismissGuardian()
+	return true, nil
+}
+
+// record updates the state from a report. It dismisses the guardian once nothing is left.
+func (s *Supervisor) record(r report) {
+	switch r.Kind {
+	case reportEnded:
+		status := unix.WaitStatus(r.Status)
+		s.status = &status
+		s.over = !r.Left
+	case reportAllGone:
+		s.over = true
+	case reportGuardianKilled:
+		s.child.root = os.Getpid() // the children of the guardian are ours now
+	}
+	if s.over {
+		s.child.dismissGuardian()
+	}
+}
+
+// handleSignal passes a signal on. An error means that the command must be stopped.
+func (s *Supervisor) handleSignal(sig unix.Signal) error {
+	ended := s.status != nil // and we wait for its background processes
+	ending := signals.IsEnding(sig)
+	switch {
+	case sig == unix.SIGCONT:
+		return s.resume()
+	case s.job.IsReload(sig):
+		if !ended {
+			s.logRefused(sig, s.child.signalMain(sig))
+		}
+	case ended && sig == unix.SIGTSTP:
+		s.suspend()
+	case ended && ending:
+		return exit.Signaled(sig)
+	case ending:
+		if sig == unix.SIGTERM {
+			s.termSent = true
+			s.termOverdue = time.After(s.job.Grace)
+		}
+		s.logRefused(sig, s.child.signal(sig, scopeGroup))
+	default:
+		s.child.signal(sig, scopeGroup)
+	}
+	return nil
+}
+
+// maxLogged is how many processes are logged at once.
+const maxLogged = 10
+
+// logRefused logs the processes that could not be sent a signal, because they run as other users.
+func (s *Supervisor) logRefused(sig unix.Signal, refused []process) {
+	for _, p := range refused[:min(len(refused), maxLogged)] {
+		s.job.Log.Error("refused", "pid", p.pid, "process", p.name, "signal", unix.SignalName(sig), "error", unix.EPERM)
+	}
+}
 
 // Exec replaces this process by a command. It returns only if that fails.
 func Exec(path string, args, env []string) error {

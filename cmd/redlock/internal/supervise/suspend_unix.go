@@ -13,122 +13,131 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// stopped is called when the command has been stopped by sig.
-func (s *Supervisor) stopped(sig unix.Signal) {
+// handleStop handles the report that sig has stopped the command.
+func (s *Supervisor) handleStop(sig unix.Signal) {
 	byTerminal := sig == unix.SIGTSTP || sig == unix.SIGTTIN || sig == unix.SIGTTOU
 	if sig == unix.SIGTTIN || sig == unix.SIGTTOU {
-		s.wanted = true
+		s.wantsTerminal = true
 		if s.tty.give(s.child.pid) {
-			s.child.signal(unix.SIGCONT, groupOnly)
+			s.child.signal(unix.SIGCONT, scopeGroup)
 			return
 		}
 	}
-	if byTerminal && s.tty != nil && s.tty.alone {
-		// The kernel does not let a terminal stop a job that nobody could
-		// continue, and would not have without us in between.
-		s.child.signal(unix.SIGCONT, groupOnly)
+	if byTerminal && s.tty != nil && s.tty.noJobControl {
+		// The kernel does not let a terminal stop a job that nobody could continue. Without us in
+		// between, it would not have stopped the command.
+		s.child.signal(unix.SIGCONT, scopeGroup)
 		return
 	}
 	s.suspend()
 }
 
-// suspend stops all of the command, and then us: while we are stopped nobody renews
-// the lease. If part of the command cannot be stopped, everything goes on.
+// suspend stops the whole tree, and then this process. Nobody renews the lease while we are stopped,
+// so if one process cannot be stopped, all are continued.
 func (s *Supervisor) suspend() {
 	if !s.suspended { // else the command has stopped again before we have continued the rest
-		s.noteResting()
+		s.recordStoppedByOthers()
 	}
-	if !s.halted() {
+	if !s.commandStopped() {
 		return
 	}
 	s.suspended = true
-	refused := s.child.signal(unix.SIGSTOP, everybody)
-	if !allHalted(refused, s.stopTime()) {
-		s.sayRefused(unix.SIGSTOP, refused)
-		s.wake()
+	refused := s.child.signal(unix.SIGSTOP, scopeAll)
+	if !awaitStopped(refused, s.stopTime()) {
+		s.logRefused(unix.SIGSTOP, refused)
+		s.continueTree()
 		return
 	}
-	if !s.halted() { // to stop all has taken some time
-		s.wake()
+	if !s.commandStopped() { // stopping the tree has taken some time
+		s.continueTree()
 		return
 	}
 	if s.tty.takeBack(s.child.pid) {
-		// ^Z reached the command's group only; the rest of the job, a script
-		// around us for instance, has to stop too. We do so below for certain.
+		// ^Z reached only the command's group. The rest of our job, such as a script around us,
+		// has to stop too. We ignore that signal, because stopSelf stops us for certain.
 		signal.Ignore(unix.SIGTSTP)
 		_ = unix.Kill(0, unix.SIGTSTP)
-		signal.Notify(s.signals, unix.SIGTSTP)
+		signal.Notify(s.job.Signals, unix.SIGTSTP)
 	}
-	s.child.tell(guardStopped) // what is stopped does no harm, and may go on with us
+	s.child.send(controlSuspended) // a stopped command does no harm, so it needs no deadline
 	stopSelf()
 }
 
-// noteResting notes the processes that somebody else has stopped.
-func (s *Supervisor) noteResting() {
-	s.resting = nil
+// recordStoppedByOthers records the processes outside the command's group that are stopped already.
+func (s *Supervisor) recordStoppedByOthers() {
+	s.stoppedByOthers = nil
 	for _, p := range s.child.members() {
-		if p.halted() && p.group != s.child.pid {
-			s.resting = append(s.resting, p.pid)
+		if p.stopped() && p.group != s.child.pid {
+			s.stoppedByOthers = append(s.stoppedByOthers, p.pid)
 		}
 	}
 }
 
-// halted tells whether the command is still stopped. Somebody may have continued it, or it
-// has ended, which we would not notice while we are stopped.
-func (s *Supervisor) halted() bool {
-	p, ok := readProc(s.child.pid)
-	return p.halted() || !ok && (s.status != nil || s.child.hasGroup())
+// commandStopped reports whether the command is still stopped. Somebody may have continued it. It may
+// also have ended, and we would not notice that while we are stopped.
+func (s *Supervisor) commandStopped() bool {
+	if p, ok := readProcess(s.child.pid); ok {
+		return p.stopped()
+	}
+	// /proc does not show it. Either we know of its end, and only its background processes are to
+	// stop, or it still exists and the guardian's report counts.
+	return s.status != nil || s.child.hasGroup()
 }
 
-// allHalted tells whether processes that we may not stop have stopped before limit: the
-// same terminal may have told them to.
-func allHalted(refused []proc, limit time.Time) bool {
+// awaitStopped reports whether processes that we may not signal stop before limit. The terminal may
+// have sent them the same signal as the command.
+func awaitStopped(refused []process, limit time.Time) bool {
 	limit = earlier(limit, time.Now().Add(time.Second))
-	for ; ; time.Sleep(pollEvery) {
-		running := slices.ContainsFunc(refused, func(p proc) bool {
-			now, ok := readProc(p.pid)
-			return p.hidden || ok && !now.halted()
-		})
-		if !running || time.Now().After(limit) {
-			return !running
+	mayRun := func(p process) bool {
+		if p.hidden {
+			return true
 		}
+		now, ok := readProcess(p.pid)
+		return ok && !now.stopped()
 	}
+	for slices.ContainsFunc(refused, mayRun) {
+		if time.Now().After(limit) {
+			return false
+		}
+		time.Sleep(pollInterval)
+	}
+	return true
 }
 
-// wake continues the command, but for what had stopped before.
-func (s *Supervisor) wake() {
+// continueTree continues the tree, except for the processes that others had stopped.
+func (s *Supervisor) continueTree() {
 	s.suspended = false
-	s.child.signal(unix.SIGCONT, groupOnly)
+	s.child.signal(unix.SIGCONT, scopeGroup)
 	for _, p := range s.child.members() {
-		if p.group != s.child.pid && !slices.Contains(s.resting, p.pid) {
+		if p.group != s.child.pid && !slices.Contains(s.stoppedByOthers, p.pid) {
 			_ = p.signal(unix.SIGCONT)
 		}
 	}
 }
 
-// resume is called at CONT: after a stop of the command, or of ours alone. It
-// lets the command go on, unless the lease did not outlast the stop.
+// resume handles CONT, which follows a stop of the whole tree or of this process alone. It continues
+// the command, unless the lease has ended meanwhile.
 func (s *Supervisor) resume() error {
 	if err := s.checkLease(); err != nil {
 		return err
 	}
-	if s.tty != nil && (s.tty.whole || s.wanted) {
+	if s.wantsTerminal || s.tty.isExclusive() {
 		s.tty.give(s.child.pid) // after fg; after bg it is not ours to give
 	}
-	s.child.guardUntil(s.lease.Deadline())
-	s.wake()
+	s.child.guardUntil(s.job.Lease.Deadline())
+	s.continueTree()
 	return nil
 }
 
-// checkLease asks the nodes, because the lease may have been broken meanwhile.
-// If they do not answer, what is left of the validity counts.
+// checkLease extends the lease, because it may have been broken meanwhile. If the nodes do not
+// answer, the rest of its validity counts.
 func (s *Supervisor) checkLease() error {
-	ctx, cancel := context.WithDeadline(s.lease.Context(), s.stopTime())
+	ctx, cancel := context.WithDeadline(s.job.Lease.Context(), s.stopTime())
 	defer cancel()
-	err := s.lease.Extend(ctx)
+	err := s.job.Lease.Extend(ctx)
 	switch {
-	case s.lease.Context().Err() != nil:
-		return context.Cause(s.lease.Context())
+	case s.job.Lease.Context().Err() != nil:
+		return context.Cause(s.job.Lease.Context())
 	case errors.Is(err, redlock.ErrLost):
 		return err
 	case time.Until(s.stopTime()) <= 0:

@@ -8,13 +8,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sysProcAttr has the kernel kill the command when the guardian is killed.
+// sysProcAttr asks the kernel to kill the command when the guardian is killed.
 func sysProcAttr() *unix.SysProcAttr {
 	return &unix.SysProcAttr{Pdeathsig: unix.SIGKILL}
 }
 
-// adoptOrphans makes us the parent of what our descendants leave behind, and tells
-// whether it did.
+// adoptOrphans makes this process the parent of its descendants' orphans. It reports whether
+// that worked.
 func adoptOrphans() bool {
 	return unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == nil // since Linux 3.4
 }
@@ -35,7 +35,7 @@ func ownProgram() (string, error) {
 }
 
 // stopSelf stops this process, and returns when it is continued. The signal goes to this thread.
-// One to the process may go to another, and the caller would run on for a while.
+// A signal to the process may reach another thread, and the caller would run on for a while.
 func stopSelf() {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

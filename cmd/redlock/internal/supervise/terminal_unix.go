@@ -8,21 +8,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// terminal is the controlling terminal. All methods are fine with nil, which
-// stands for none.
+// terminal is the controlling terminal. A nil *terminal stands for none. All methods but
+// setForeground accept it.
 type terminal struct {
 	file *os.File
 	fd   int
-	job  int // our process group, which the shell above takes for the whole job
-	// whole tells that the job is not part of a pipeline: both ends are on the
-	// terminal, so the command may have it from the start. Otherwise another
-	// process of the job may need it, a pager for instance, and the command
-	// gets it only when it asks.
-	whole bool
-	// alone tells that no shell with job control is above: nobody could
-	// continue a job that has stopped.
-	alone bool
-	// lent tells that the command has had the terminal.
+	// job is our process group, which the shell above takes for the whole job.
+	job int
+	// exclusive is true if standard input and output are both the terminal. The job is then no
+	// pipeline, so the command may have the terminal from the start. In a pipeline another process
+	// may need it, such as a pager, and the command gets it only when it tries to use it.
+	exclusive bool
+	// noJobControl is true if no shell with job control is above us. Nobody could continue a job that
+	// has stopped.
+	noJobControl bool
+	// lent is true once the command has had the terminal.
 	lent bool
 }
 
@@ -34,10 +34,10 @@ func openTerminal() *terminal {
 	t := &terminal{file: file, fd: int(file.Fd()), job: unix.Getpgrp()}
 	_, inErr := unix.IoctlGetInt(unix.Stdin, unix.TIOCGPGRP)
 	_, outErr := unix.IoctlGetInt(unix.Stdout, unix.TIOCGPGRP)
-	t.whole = inErr == nil && outErr == nil
+	t.exclusive = inErr == nil && outErr == nil
 	if session, err := unix.Getsid(0); err == nil {
-		leaders, err := unix.Getpgid(session)
-		t.alone = err == nil && leaders == t.job
+		leaderGroup, err := unix.Getpgid(session)
+		t.noJobControl = err == nil && leaderGroup == t.job
 	}
 	return t
 }
@@ -48,7 +48,9 @@ func (t *terminal) close() {
 	}
 }
 
-// foreground tells whether the group has the terminal.
+func (t *terminal) isExclusive() bool { return t != nil && t.exclusive }
+
+// foreground reports whether the group has the terminal.
 func (t *terminal) foreground(group int) bool {
 	if t == nil {
 		return false
@@ -57,26 +59,29 @@ func (t *terminal) foreground(group int) bool {
 	return err == nil && pgrp == group
 }
 
-// lendAtStart tells whether a command gets the terminal when it is started.
+// lendAtStart reports whether the command is to start in the foreground, and records that.
 func (t *terminal) lendAtStart() bool {
-	if t == nil || !t.whole || !t.foreground(t.job) {
+	if !t.isExclusive() || !t.foreground(t.job) {
 		return false
 	}
 	t.lent = true
 	return true
 }
 
-// give puts the group into the foreground, if the terminal is ours to give.
+// give puts the group into the foreground if our job has the terminal. It reports whether it did.
 func (t *terminal) give(group int) bool {
-	if t == nil || !t.foreground(t.job) || !t.set(group) {
+	if !t.foreground(t.job) {
+		return false
+	}
+	if err := t.setForeground(group); err != nil {
 		return false
 	}
 	t.lent = true
 	return true
 }
 
-// takeBack puts our job back into the foreground, if group has the terminal, or
-// a group that is gone: one of the command's own jobs. It tells whether it did.
+// takeBack puts our job back into the foreground, and reports whether it did. It does so only if
+// group has the terminal, or a group that is gone, which was one of the command's own jobs.
 func (t *terminal) takeBack(group int) bool {
 	if t == nil || !t.lent {
 		return false
@@ -88,9 +93,9 @@ func (t *terminal) takeBack(group int) bool {
 	if pgrp != group && unix.Kill(-pgrp, 0) != unix.ESRCH {
 		return false
 	}
-	return t.set(t.job)
+	return t.setForeground(t.job) == nil
 }
 
-func (t *terminal) set(group int) bool {
-	return unix.IoctlSetPointerInt(t.fd, unix.TIOCSPGRP, group) == nil
+func (t *terminal) setForeground(group int) error {
+	return unix.IoctlSetPointerInt(t.fd, unix.TIOCSPGRP, group)
 }

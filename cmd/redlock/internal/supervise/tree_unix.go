@@ -8,94 +8,120 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// family is a command with all that descends from it.
-type family struct {
-	pid int // the command, leader of a process group of its own; 0 if it is not known
-	// root is the process that orphans of the command fall to, and so the ancestor of
-	// all that is in the family; since is when the guardian was started.
-	root  int
+// processTree is a command with all its descendants.
+type processTree struct {
+	// pid is the command, which leads a process group of its own. It is 0 if it is not known.
+	pid int
+	// root adopts the command's orphans, so it is the ancestor of the whole tree. It is the
+	// guardian, or redlock after the guardian was killed.
+	root int
+	// since is when the guardian began. Older processes are not part of the tree.
 	since uint64
-	// hasGroup tells that the process group is still the command's: its id may be given
-	// to another one later.
+	// hasGroup reports whether the process group pid is still the command's. The kernel may give
+	// the id to another group later.
 	hasGroup func() bool
 }
 
-// newFamily returns all that the process guardian starts.
-func newFamily(guardian int) family {
-	root, _ := readProc(guardian)
-	return family{root: guardian, since: root.start, hasGroup: func() bool { return false }}
+// newProcessTree returns the tree of all processes that guardian starts.
+func newProcessTree(guardian int) processTree {
+	root, _ := readProcess(guardian)
+	return processTree{root: guardian, since: root.start, hasGroup: func() bool { return false }}
 }
 
-// ledBy notes which process is the command.
-func (f *family) ledBy(pid int) { f.pid, f.hasGroup = pid, groupWatch(pid) }
+// setCommand records which process is the command.
+func (t *processTree) setCommand(pid int) {
+	t.pid = pid
+	t.hasGroup = watchGroup(pid)
+}
 
 // membersTwice lists the members two times over. One list misses a process whose parent ends while
-// it is made.
-func (f *family) membersTwice() []proc { return slices.Concat(f.members(), f.members()) }
+// the list is made.
+func (t *processTree) membersTwice() []process { return slices.Concat(t.members(), t.members()) }
 
-// reach is how far a signal goes.
-type reach int
+// scope is the part of a tree that a signal goes to.
+type scope int
 
 const (
-	groupOnly reach = iota // the command and its process group, as from a terminal
-	others                 // what has moved to groups of its own
-	everybody
+	scopeGroup  scope = iota // the command and its process group, as with a signal from a terminal
+	scopeOthers              // the processes that have moved to other groups
+	scopeAll
 )
 
-// signal sends sig, and returns those that it may not be sent to.
-func (f *family) signal(sig unix.Signal, to reach) (refused []proc) {
-	// One call reaches the whole group, also what is being forked.
-	hasGroup := f.hasGroup()
-	var err error
-	if hasGroup && to != others {
-		err = unix.Kill(-f.pid, sig)
+// inScope reports whether a signal to the scope is for p.
+func (t *processTree) inScope(p process, to scope) bool {
+	ofCommand := p.group == t.pid || p.pid == t.pid
+	switch to {
+	case scopeGroup:
+		return ofCommand
+	case scopeOthers:
+		return !ofCommand
+	}
+	return true
+}
+
+// signal sends sig to a part of the tree. It returns the processes that we may not signal.
+func (t *processTree) signal(sig unix.Signal, to scope) (refused []process) {
+	// One call reaches the whole group, including processes that are being forked.
+	hasGroup := t.hasGroup()
+	var groupErr error
+	if hasGroup && to != scopeOthers {
+		groupErr = unix.Kill(-t.pid, sig)
 	}
 	var seen []int
-	const passes = 4 // what is forked meanwhile is found by the next
+	const passes = 4 // each finds the processes that were forked during the one before
 	for range passes {
 		before := len(seen)
-		for _, p := range f.members() {
+		for _, p := range t.members() {
 			if slices.Contains(seen, p.pid) {
 				continue
 			}
 			seen = append(seen, p.pid)
-			own := p.group == f.pid || p.pid == f.pid
-			if own && to == others || !own && to == groupOnly {
+			if !t.inScope(p, to) {
 				continue
 			}
-			send := sig
-			if hasGroup && p.group == f.pid {
-				send = 0 // it has got the signal, if it may
-			}
-			if p.among && (send == unix.SIGKILL || send == unix.SIGSTOP) {
-				_ = unix.Kill(-p.group, sig) // also what it has forked since, if it has ended
-			}
-			switch err := p.signal(send); {
-			case err == unix.EPERM:
+			sentToGroup := hasGroup && p.group == t.pid
+			if err := signalMember(p, sig, sentToGroup); err == unix.EPERM {
 				refused = append(refused, p)
-			case err == nil && sig == unix.SIGSTOP:
-				p.stopThreads()
 			}
 		}
 		if len(seen) == before {
 			break
 		}
 	}
-	if err == unix.EPERM && len(refused) == 0 {
-		refused = append(refused, proc{pid: f.pid, group: f.pid, hidden: true})
+	if groupErr == unix.EPERM && len(refused) == 0 {
+		refused = append(refused, process{pid: t.pid, group: t.pid, hidden: true})
 	}
 	return refused
 }
 
+// signalMember sends sig to p. If sig was sent to p's group already, it only checks that p may be
+// signalled.
+func signalMember(p process, sig unix.Signal, sentToGroup bool) error {
+	send := sig
+	if sentToGroup {
+		send = 0
+	}
+	uncatchable := send == unix.SIGKILL || send == unix.SIGSTOP
+	if uncatchable && p.groupInTree {
+		// This also reaches the children that p has forked since it was read, even if p has ended.
+		_ = unix.Kill(-p.group, sig)
+	}
+	err := p.signal(send)
+	if err == nil && sig == unix.SIGSTOP {
+		p.stopThreads()
+	}
+	return err
+}
+
 // signalMain is signal for the command alone.
-func (f *family) signalMain(sig unix.Signal) (refused []proc) {
-	if !f.hasGroup() {
+func (t *processTree) signalMain(sig unix.Signal) (refused []process) {
+	if !t.hasGroup() {
 		return nil // its id may be another process's by now
 	}
-	err := unix.Kill(f.pid, sig)
+	err := unix.Kill(t.pid, sig)
 	if err != unix.EPERM {
 		return nil
 	}
-	p, _ := readProc(f.pid)
-	return []proc{{pid: f.pid, name: p.name}}
+	p, _ := readProcess(t.pid)
+	return []process{{pid: t.pid, name: p.name}}
 }
