@@ -32,6 +32,8 @@ func TestMain(m *testing.M) {
 	switch os.Getenv(helperEnv) {
 	case "vfork":
 		proctest.SitInKernel()
+	case "supervisor":
+		os.Exit(superviseScript(os.Args[1]))
 	default:
 		m.Run()
 	}
