@@ -56,7 +56,7 @@ func prognosis(findings []redlock.Finding, err error) error {
 	mend := false
 	for _, f := range findings {
 		if f.Check == "votes" && err != nil {
-			return ui.WithBrief("no quorum: "+f.Text, err)
+			return ui.WithShortText("no quorum: "+f.Text, err)
 		}
 		mend = mend || f.Severity == redlock.SeverityWarning || f.Severity == redlock.SeverityFailure
 	}

@@ -171,7 +171,7 @@ func initNodes(ctx context.Context, lk *redlock.Locker, o redlock.InitOptions) (
 		}
 	}
 	if err != nil {
-		err = ui.WithBrief("init: "+ui.NodeFaults(nodes, func(error) bool { return true }), err)
+		err = ui.WithShortText("init: "+ui.NodeFaults(nodes, func(error) bool { return true }), err)
 	}
 	return nodes, err
 }

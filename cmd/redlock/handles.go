@@ -45,7 +45,7 @@ func spent(err error) error {
 	if !errors.Is(err, redlock.ErrLost) {
 		return err
 	}
-	return ui.WithBrief(ui.BriefText(err)+": the handle has been used, or the lock was broken or its time is over", err)
+	return ui.WithShortText(ui.ShortText(err)+": the handle has been used, or the lock was broken or its time is over", err)
 }
 
 // readHandle returns the handle that arg is, or says where to find.

@@ -112,7 +112,7 @@ func waitError(s *store.Kind, name string, err error) error {
 		return err
 	}
 	text := fmt.Sprintf("the wait for %s has ended, and nothing was started: %s has dropped the place in line", ui.Printable(name), s.Name)
-	return ui.WithBrief(text, ui.Reword(text+": "+ui.FullText(err), redlock.ErrNoQuorum))
+	return ui.WithShortText(text, ui.Reword(text+": "+ui.FullText(err), redlock.ErrNoQuorum))
 }
 
 // inspector returns an Inspector for the Locker that open has returned.

@@ -34,7 +34,7 @@ func fitQuorum(nodes []redlock.NodeState, need int) error {
 	if !slices.ContainsFunc(nodes, func(n redlock.NodeState) bool { return !empty(n) }) {
 		reasons = append(reasons, redlock.ErrUndeclared)
 	}
-	return ui.WithBrief(err.Error(), errors.Join(append([]error{err}, reasons...)...))
+	return ui.WithShortText(err.Error(), errors.Join(append([]error{err}, reasons...)...))
 }
 
 // needed is how many of n nodes a lock takes. quorum is what the configuration says.
@@ -69,7 +69,7 @@ func refusals(nodes []redlock.NodeState, is func(error) bool) (int, error) {
 	if len(errs) == 0 {
 		return 0, nil
 	}
-	return len(errs), ui.WithBrief(ui.NodeFaults(nodes, is), errors.Join(errs...))
+	return len(errs), ui.WithShortText(ui.NodeFaults(nodes, is), errors.Join(errs...))
 }
 
 // votes tells that the node has forgotten nothing, as far as it is known.

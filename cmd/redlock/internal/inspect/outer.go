@@ -37,8 +37,8 @@ func (in Inspector) CheckOuter(ctx context.Context, name string, outer []environ
 		if st == nil {
 			now, err := in.Lock(ctx, name)
 			if err != nil {
-				return ui.WithBrief(fmt.Sprintf("%s may still be held by a redlock that this one runs under (REDLOCK_KEYS), and the nodes do not say: %s",
-					ui.Printable(name), ui.BriefText(err)), err)
+				return ui.WithShortText(fmt.Sprintf("%s may still be held by a redlock that this one runs under (REDLOCK_KEYS), and the nodes do not say: %s",
+					ui.Printable(name), ui.ShortText(err)), err)
 			}
 			st = &now.Status
 		}

@@ -4,5 +4,5 @@ package ui
 
 import "io"
 
-// foregroundColumns is 0: no status is shown on this system.
+// foregroundColumns returns 0: no status is shown on this system.
 func foregroundColumns(io.Writer) int { return 0 }

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// foregroundColumns is how many columns the terminal w has, 0 if it is none or another
-// job has it.
+// foregroundColumns returns how many columns the terminal w has. It returns 0 if w is no terminal, or
+// if another job is in its foreground.
 func foregroundColumns(w io.Writer) int {
 	file, ok := w.(*os.File)
 	if !ok {
@@ -21,7 +21,7 @@ func foregroundColumns(w io.Writer) int {
 	if err != nil || group != unix.Getpgrp() {
 		return 0
 	}
-	const usual = 80 // for one that does not know
+	const usual = 80 // for a terminal that does not know its size
 	size, err := unix.IoctlGetWinsize(fd, unix.TIOCGWINSZ)
 	if err != nil || size.Col == 0 {
 		return usual

@@ -1,4 +1,15 @@
 // Package ui writes the command's standard error, and words errors and locks for people.
+//
+//	console.go       the Console: how much is written, and the error at the end
+//	log.go           events as lines of text or as JSON
+//	statuswriter.go  writes without blocking, and keeps a status line on a terminal
+//	columns_unix.go  the width of the terminal; columns_other.go for other systems
+//	wait.go          what a waiting command says
+//	errors.go        the short and the full text of an error
+//	quorum.go        the short text of an error with the votes of nodes
+//	faults.go        groups the errors of nodes by their text
+//	words.go         phrases and times that several subcommands print
+//	escape.go        makes input safe for a terminal, for JSON and for a shell
 package ui
 
 import (
@@ -23,51 +34,50 @@ type Console struct {
 	stderr io.Writer
 	// term is the value of TERM.
 	term string
-	// said is the only writer of stderr.
-	said *speaker
-	// advised is the advice that was written last.
-	advised string
+	// writer is the only writer to stderr.
+	writer *statusWriter
+	// lastAdvice is the advice that was written last.
+	lastAdvice string
 
 	// Start sets these.
-	log     *slog.Logger
-	reports *nodeReports
+	log        *slog.Logger
+	libraryLog *heldBackHandler
 }
 
 // NewConsole returns a Console that writes to stderr. term is the value of TERM.
 func NewConsole(stderr io.Writer, term string) *Console {
-	return &Console{stderr: stderr, term: term, said: &speaker{w: stderr}}
+	return &Console{stderr: stderr, term: term, writer: &statusWriter{w: stderr}}
 }
 
 // Start returns the logger of the command's events. Call it once the flags are parsed. Before
 // that, only Write, Flush, Fail and Advise work.
 func (c *Console) Start() *slog.Logger {
-	c.log = newLogger(c.said, c.JSON, c.level())
-	c.reports = &nodeReports{Handler: c.log.Handler(), passing: c.JSON || c.Verbose}
+	c.log = newLogger(c.writer, c.JSON, c.level())
+	c.libraryLog = &heldBackHandler{Handler: c.log.Handler(), released: c.JSON || c.Verbose}
 	return c.log
 }
 
 // LibraryLogger returns the logger for the library. Without --json or -v its records are held back
 // until ShowLibraryLog: if the command fails before that, its error says the same in fewer words.
-func (c *Console) LibraryLogger() *slog.Logger { return slog.New(c.reports) }
+func (c *Console) LibraryLogger() *slog.Logger { return slog.New(c.libraryLog) }
 
 // ShowLibraryLog writes the records that were held back, and later ones at once.
-func (c *Console) ShowLibraryLog() { c.reports.pass() }
+func (c *Console) ShowLibraryLog() { c.libraryLog.release() }
 
 // Write queues whole lines. It neither blocks nor fails.
-func (c *Console) Write(lines []byte) (int, error) { return c.said.Write(lines) }
+func (c *Console) Write(lines []byte) (int, error) { return c.writer.Write(lines) }
 
 // Flush waits until all that was queued is written.
-func (c *Console) Flush() { <-c.said.silence() }
+func (c *Console) Flush() { <-c.writer.flushed() }
 
 // FlushWithin is Flush with a timeout.
-func (c *Console) FlushWithin(timeout time.Duration) { c.said.settle(timeout) }
+func (c *Console) FlushWithin(timeout time.Duration) { c.writer.flushWithin(timeout) }
 
 // ClearStatus removes the status line that OnWait shows.
-func (c *Console) ClearStatus() { c.said.show("") }
+func (c *Console) ClearStatus() { c.writer.setStatus("") }
 
-// level is how much is said. By default what stands in the way and what went
-// wrong, for programs every event; with -v all; with -q only what went wrong, to
-// which a lock that is held does not belong.
+// level returns the lowest level that is written. By default those are obstacles and failures. With
+// --json it is every event, and with -v all. With -q it is only failures, and a held lock is none.
 func (c *Console) level() slog.Level {
 	switch {
 	case c.Quiet:
@@ -80,7 +90,7 @@ func (c *Console) level() slog.Level {
 	return slog.LevelWarn
 }
 
-// Fail says why the command failed.
+// Fail writes why the command failed.
 func (c *Console) Fail(err error) {
 	if coded, ok := errors.AsType[exit.Error](err); ok && coded.Err == nil {
 		return
@@ -89,35 +99,35 @@ func (c *Console) Fail(err error) {
 	if errors.Is(err, redlock.ErrHeld) {
 		level = slog.LevelWarn
 	}
-	log := newLogger(c.said, c.JSON, c.level())
+	log := newLogger(c.writer, c.JSON, c.level()) // a bad flag fails before Start
 	if c.JSON {
-		attrs := []any{"error", c.text(err), "code", exit.Code(err)}
+		attrs := []any{"error", c.errorText(err), "code", exit.Code(err)}
 		if kept, ok := errors.AsType[*redlock.KeptError](err); ok {
 			attrs = append(attrs, "kept_until", TimeText(kept.Until))
 		}
 		log.Log(context.Background(), level, "error", attrs...)
 		return
 	}
-	log.Log(context.Background(), level, c.text(err))
+	log.Log(context.Background(), level, c.errorText(err))
 }
 
-// text is what is said of err.
-func (c *Console) text(err error) string {
-	word := BriefText
+// errorText returns the text of err for this Console, without passwords.
+func (c *Console) errorText(err error) string {
+	textOf := ShortText
 	if c.JSON || c.Verbose {
-		word = FullText
+		textOf = FullText
 	}
-	text := mask(err, word(err)) // first: half of a URL would not be recognised
+	text := maskPasswords(err, textOf(err)) // before elide: half of a URL would not be recognised
 	if repeatsInput(err) {
 		return elide(text)
 	}
 	return text
 }
 
-// Advise says what to do, once.
+// Advise writes a line of advice, unless it is empty or repeats the last one.
 func (c *Console) Advise(text string) {
-	if text != "" && text != c.advised {
-		c.advised = text
-		_, _ = io.WriteString(c.said, Escape(text)+"\n")
+	if text != "" && text != c.lastAdvice {
+		c.lastAdvice = text
+		_, _ = io.WriteString(c.writer, Escape(text)+"\n")
 	}
 }

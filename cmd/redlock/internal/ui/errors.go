@@ -10,76 +10,77 @@ import (
 	"example.com/redlock/cmd/redlock/internal/store"
 )
 
-// brief is an error with a text for people that leaves out what each node said.
-type brief struct {
+// shortError is an error with a short text for people, which leaves out the answer of each node.
+type shortError struct {
 	text string
 	err  error
 }
 
-func (b brief) Error() string { return b.err.Error() }
+func (e shortError) Error() string { return e.err.Error() }
 
-func (b brief) Unwrap() error { return b.err }
+func (e shortError) Unwrap() error { return e.err }
 
-// FullText is all that err says, on one line.
+// FullText returns the whole text of err, on one line.
 func FullText(err error) string {
 	var parts []string
-	for line := range strings.Lines(err.Error()) { // of joined errors, and of YAML
+	for line := range strings.Lines(err.Error()) { // joined errors and those of YAML have several
 		parts = append(parts, strings.TrimPrefix(strings.TrimSpace(line), "redlock: "))
 	}
 	return strings.Join(parts, "; ")
 }
 
-// BriefText is err for people: each thing once. -v and --json have the rest.
-func BriefText(err error) string {
+// ShortText returns the text of err for people, which says each thing once. With -v and --json the
+// command prints FullText instead.
+func ShortText(err error) string {
 	switch e := err.(type) {
-	case brief:
+	case shortError:
 		return e.text
 	case exit.Error:
-		return BriefText(e.Err)
+		return ShortText(e.Err)
 	case *redlock.QuorumError:
-		return briefQuorum(e)
+		return quorumText(e)
 	}
-	return unadvised(FullText(err))
+	return withoutAdvice(FullText(err))
 }
 
-// unadvised is text without what the advice below it says.
-func unadvised(text string) string {
+// withoutAdvice removes from text the sentence that the advice below it would repeat.
+func withoutAdvice(text string) string {
 	return strings.Replace(text, "; "+redlock.ErrUndeclared.Error(), "", 1)
 }
 
-// mask hides in the text of err the passwords of URLs that were given where
-// something else is expected. Answers of nodes hold none, but names and owner labels
-// that may look like one.
-func mask(err error, text string) string {
-	_, asked := errors.AsType[*redlock.QuorumError](err)
-	if asked || namesURL(err) {
+// maskPasswords hides passwords in text, which is the text of err. A user may have given a URL where
+// something else is expected. Answers of nodes are left alone: they hold no password, but they hold
+// names and owner labels that may look like one.
+func maskPasswords(err error, text string) string {
+	_, hasVotes := errors.AsType[*redlock.QuorumError](err)
+	if hasVotes || namesURL(err) {
 		return text
 	}
 	return store.MaskPasswords(text)
 }
 
-// namesURL reports whether err may have a URL to paste, which has a word in the place of a password.
+// namesURL reports whether err may have a URL to paste, with a placeholder for the password.
 func namesURL(err error) bool {
 	unfit, ok := errors.AsType[*redlock.UnfitError](err)
 	return ok && unfit.Reason == backend.UnfitMode
 }
 
-// WithBrief gives err a shorter text, which BriefText returns. The result has the full text and the
+// WithShortText gives err a shorter text, which BriefText returns. The result has the full text and the
 // reasons of err.
-func WithBrief(text string, err error) error { return brief{text, err} }
+func WithShortText(text string, err error) error { return shortError{text, err} }
 
-// reworded is an error with another text, for people and for programs.
-type reworded struct {
+// rewordedError is an error with another text, for people and for programs.
+type rewordedError struct {
 	text string
 	err  error
 }
 
-func (r reworded) Error() string { return r.text }
+func (r rewordedError) Error() string { return r.text }
 
-func (r reworded) Unwrap() error { return r.err }
+func (r rewordedError) Unwrap() error { return r.err }
 
 // Reword gives err another text, for people and for programs. The result has the reasons of err.
-func Reword(text string, err error) error { return reworded{text, err} }
+func Reword(text string, err error) error { return rewordedError{text, err} }
 
 // repeatsInput reports whether err may quote an argument or a setting, of any length.
 func repeatsInput(err error) bool {

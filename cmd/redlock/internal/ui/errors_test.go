@@ -11,7 +11,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
-func TestBriefTextSaysEachThingOnce(t *testing.T) {
+func TestShortTextSaysEachThingOnce(t *testing.T) {
 	vote := func(node string, outcome backend.Outcome, err error) redlock.Vote {
 		return redlock.Vote{Node: node, Outcome: outcome, Err: err}
 	}
@@ -51,7 +51,7 @@ func TestBriefTextSaysEachThingOnce(t *testing.T) {
 			"acquire n: lease lost: a, b: broken pipe"},
 		{exit.Usagef("%q is bad", "redis://u:a@b@h"), `wrong usage: "redis://***@h" is bad`},
 	} {
-		if got := mask(c.err, BriefText(c.err)); got != c.want {
+		if got := maskPasswords(c.err, ShortText(c.err)); got != c.want {
 			t.Errorf("%v\nis said as %q\nwant       %q", c.err, got, c.want)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 )
 
-// Printable is a name for a sentence: quoted only if it would not read well.
+// Printable returns a name for use in a sentence. It is quoted only if it would not read well.
 func Printable(name string) string {
 	if quoted := strconv.Quote(name); quoted != `"`+name+`"` || strings.Contains(name, " ") {
 		return quoted
@@ -19,7 +19,7 @@ func Printable(name string) string {
 	return name
 }
 
-// Escape returns line with Go's escapes for all that cannot be shown. Input that a message
+// Escape returns line with Go's escapes for all characters that cannot be shown. Input that a message
 // repeats could otherwise control the terminal, or forge a line of a log.
 func Escape(line string) string {
 	var b strings.Builder
@@ -50,16 +50,13 @@ func (e jsonEscaper) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// ShellWord is s as a shell takes it.
+// ShellWord quotes s, if necessary, so that a shell reads it as one word.
 func ShellWord(s string) string {
-	const plain = "%+,-./:=@_"
-	odd := func(r rune) bool {
-		return r > unicode.MaxASCII || !(unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune(plain, r))
-	}
-	switch {
-	case !strings.ContainsFunc(s, odd):
+	if !strings.ContainsFunc(s, needsQuotes) {
 		return s
-	case !strings.ContainsFunc(s, func(r rune) bool { return r == unicode.ReplacementChar || !unicode.IsPrint(r) }):
+	}
+	unprintable := func(r rune) bool { return r == unicode.ReplacementChar || !unicode.IsPrint(r) }
+	if !strings.ContainsFunc(s, unprintable) {
 		return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 	}
 	var b strings.Builder
@@ -67,6 +64,12 @@ func ShellWord(s string) string {
 		fmt.Fprintf(&b, `\x%02x`, c)
 	}
 	return "$'" + b.String() + "'"
+}
+
+// needsQuotes reports whether r may have a meaning to a shell.
+func needsQuotes(r rune) bool {
+	plain := unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune("%+,-./:=@_", r)
+	return r > unicode.MaxASCII || !plain
 }
 
 // WriteJSON writes v to w as one line of JSON, with all control characters escaped.

@@ -11,18 +11,20 @@ import (
 	"example.com/redlock/redisnode"
 )
 
-// faults are what nodes said or did that was no answer.
-type faults struct {
-	nodes int // in all
+// faultSet groups the errors of nodes by their text.
+type faultSet struct {
+	// nodes counts all nodes, with or without an error.
+	nodes int
+	// texts has each text once, in the order of first appearance.
 	texts []string
 	// at has the nodes for each text.
 	at map[string][]string
 }
 
-func newFaults(nodes int) *faults { return &faults{nodes: nodes, at: make(map[string][]string)} }
+func newFaultSet(nodes int) *faultSet { return &faultSet{nodes: nodes, at: make(map[string][]string)} }
 
-func voteFaults(votes []redlock.Vote) *faults {
-	f := newFaults(len(votes))
+func voteFaults(votes []redlock.Vote) *faultSet {
+	f := newFaultSet(len(votes))
 	for _, v := range votes {
 		switch {
 		case v.Err != nil:
@@ -39,7 +41,7 @@ var errSilent = errors.New("no answer in time")
 // NodeFaults returns the errors of those nodes for which match is true. Each error stands once, with
 // the nodes that have it.
 func NodeFaults(nodes []redlock.NodeState, match func(error) bool) string {
-	f := newFaults(len(nodes))
+	f := newFaultSet(len(nodes))
 	for _, n := range nodes {
 		if n.Err != nil && match(n.Err) {
 			f.add(n.Node, n.Err)
@@ -48,7 +50,7 @@ func NodeFaults(nodes []redlock.NodeState, match func(error) bool) string {
 	return f.String()
 }
 
-func (f *faults) add(node string, err error) {
+func (f *faultSet) add(node string, err error) {
 	text := FaultText(err)
 	if len(f.at[text]) == 0 {
 		f.texts = append(f.texts, text)
@@ -56,7 +58,8 @@ func (f *faults) add(node string, err error) {
 	f.at[text] = append(f.at[text], node)
 }
 
-// FaultText is what a node's error has in common with the same of other nodes.
+// FaultText returns the text of a node's error without the node's address, so that the same fault
+// reads the same on all nodes.
 func FaultText(err error) string {
 	if m, ok := errors.AsType[*redlock.MismatchError](err); ok && m.Cluster != "" {
 		return m.Text // advice says the rest
@@ -77,30 +80,28 @@ func FaultText(err error) string {
 	return text
 }
 
-// unsaid is what err says beyond what nodes said.
-func (f *faults) unsaid(err error) string {
+// beyond returns the part of err's text that is not the fault of a node in f.
+func (f *faultSet) beyond(err error) string {
 	if len(f.at[FaultText(err)]) > 0 {
 		return ""
 	}
 	text := err.Error()
-	for _, said := range f.texts { // the nodes' own may be its cause
-		text = strings.TrimSuffix(text, ": "+said)
+	for _, fault := range f.texts { // a node's error may be its cause
+		text = strings.TrimSuffix(text, ": "+fault)
 	}
 	return text
 }
 
 // String says each fault once, with the nodes that have it.
-func (f *faults) String() string {
+func (f *faultSet) String() string {
 	var lines []string
 	for _, text := range f.texts {
 		at := f.at[text]
-		switch {
-		case len(at) == f.nodes && f.nodes > 1:
-			text = fmt.Sprintf("all %d nodes: %s", f.nodes, text)
-		default:
-			text = strings.Join(at, ", ") + ": " + text
+		where := strings.Join(at, ", ")
+		if len(at) == f.nodes && f.nodes > 1 {
+			where = fmt.Sprintf("all %d nodes", f.nodes)
 		}
-		lines = append(lines, text)
+		lines = append(lines, where+": "+text)
 	}
 	return strings.Join(lines, "; ")
 }

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 )
 
-// newLogger returns what everything that is said on stderr goes through: the
-// events of this command and what the library logs.
+// newLogger returns a logger for the command's events and the library's records.
 func newLogger(w io.Writer, asJSON bool, level slog.Level) *slog.Logger {
 	if asJSON {
 		return slog.New(slog.NewJSONHandler(jsonEscaper{w}, &slog.HandlerOptions{Level: level, ReplaceAttr: jsonAttr}))
@@ -24,7 +24,8 @@ func newLogger(w io.Writer, asJSON bool, level slog.Level) *slog.Logger {
 func jsonAttr(groups []string, a slog.Attr) slog.Attr {
 	switch {
 	case len(groups) == 0 && a.Key == slog.MessageKey:
-		a.Key, a.Value = "event", slog.StringValue(strings.TrimPrefix(a.Value.String(), "redlock: "))
+		a.Key = "event"
+		a.Value = slog.StringValue(strings.TrimPrefix(a.Value.String(), "redlock: "))
 	case len(groups) == 0 && a.Key == "err": // as the library calls it
 		a.Key = "error"
 	case len(groups) == 0 && a.Key == slog.LevelKey:
@@ -50,7 +51,7 @@ type textHandler struct {
 func (h *textHandler) Enabled(_ context.Context, l slog.Level) bool { return l >= h.level }
 
 func (h *textHandler) Handle(_ context.Context, r slog.Record) error {
-	fields := h.attrs[:len(h.attrs):len(h.attrs)]
+	fields := slices.Clip(h.attrs)
 	r.Attrs(func(a slog.Attr) bool {
 		fields = append(fields, h.field(a))
 		return true
@@ -74,7 +75,7 @@ func (h *textHandler) field(a slog.Attr) string {
 	}
 	s := v.String()
 	if err, ok := v.Any().(error); ok && h.level > slog.LevelDebug {
-		s = BriefText(err)
+		s = ShortText(err)
 	}
 	if s == "" || strings.ContainsAny(s, ` "()=`) || Escape(s) != s {
 		s = fmt.Sprintf("%q", s)
@@ -84,7 +85,7 @@ func (h *textHandler) field(a slog.Attr) string {
 
 func (h *textHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	c := *h
-	c.attrs = h.attrs[:len(h.attrs):len(h.attrs)]
+	c.attrs = slices.Clip(h.attrs)
 	for _, a := range attrs {
 		c.attrs = append(c.attrs, h.field(a))
 	}
@@ -97,39 +98,39 @@ func (h *textHandler) WithGroup(name string) slog.Handler {
 	return &c
 }
 
-// nodeReports is what the library says about nodes. For people it is kept until
-// the nodes have done what was asked: the error that they did not says it all.
-type nodeReports struct {
+// heldBackHandler holds the library's records back until release. They are about nodes, and if the
+// command fails because of those nodes, its error says it all.
+type heldBackHandler struct {
 	slog.Handler
-	mu      sync.Mutex // guards kept and passing
-	kept    []slog.Record
-	passing bool
+	mu       sync.Mutex // guards held and released
+	held     []slog.Record
+	released bool
 }
 
-func (r *nodeReports) Handle(ctx context.Context, rec slog.Record) error {
+func (r *heldBackHandler) Handle(ctx context.Context, rec slog.Record) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.passing {
-		r.kept = append(r.kept, rec.Clone())
+	if !r.released {
+		r.held = append(r.held, rec.Clone())
 		return nil
 	}
 	return r.Handler.Handle(ctx, rec)
 }
 
-// pass says what was kept, and from now on everything at once.
-func (r *nodeReports) pass() {
+// release writes the records that were held back, and lets later ones through.
+func (r *heldBackHandler) release() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.passing = true
-	for _, rec := range r.kept {
+	r.released = true
+	for _, rec := range r.held {
 		_ = r.Handler.Handle(context.Background(), rec) // as package slog does
 	}
-	r.kept = nil
+	r.held = nil
 }
 
-// forget drops what was kept.
-func (r *nodeReports) forget() {
+// discard drops the records that were held back.
+func (r *heldBackHandler) discard() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.kept = nil
+	r.held = nil
 }

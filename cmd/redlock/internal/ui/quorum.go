@@ -11,46 +11,47 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
-// briefQuorum says an error without its votes.
-func briefQuorum(e *redlock.QuorumError) string {
+// quorumText returns the short text of e, which does not list the votes.
+func quorumText(e *redlock.QuorumError) string {
 	if exit.IsHeld(e) {
 		if kept, ok := errors.AsType[*redlock.KeptError](e); ok {
 			return Printable(e.Name) + " is " + KeptText(kept.Owner, kept.Until)
 		}
-		return Printable(e.Name) + " is " + holder(e.Votes)
+		return Printable(e.Name) + " is " + heldText(e.Votes)
 	}
 	if e.Store != "" { // it has one vote
 		return FullText(e)
 	}
 	votes := e.Votes
-	if errors.Is(e, redlock.ErrQuarantined) { // which the reason has all of
+	if errors.Is(e, redlock.ErrQuarantined) { // its reason names these nodes already
 		votes = slices.DeleteFunc(slices.Clone(votes), func(v redlock.Vote) bool { return v.Outcome == backend.OutcomeQuarantined })
 	}
 	faults := voteFaults(votes)
-	said := strings.TrimSpace(e.Op + " " + Printable(e.Name))
+	text := strings.TrimSpace(e.Op + " " + Printable(e.Name))
 	for _, r := range e.Reasons {
-		if text := unadvised(faults.unsaid(r)); text != "" {
-			said += ": " + text
+		if reason := withoutAdvice(faults.beyond(r)); reason != "" {
+			text += ": " + reason
 		}
 	}
 	if errors.Is(e, redlock.ErrNoQuorum) && len(e.Votes) > 0 {
-		said += ": " + shortfall(e)
+		text += ": " + shortfallText(e)
 	}
 	if len(faults.texts) > 0 {
-		said += ": " + faults.String()
+		text += ": " + faults.String()
 	}
-	return said
+	return text
 }
 
-// holder says who holds a name, and for how long without renewal.
-func holder(votes []redlock.Vote) string {
+// heldText says who holds a name, and for how long without renewal.
+func heldText(votes []redlock.Vote) string {
 	var last redlock.Vote
 	for _, v := range votes {
 		if v.Holder != "" && v.Remaining >= last.Remaining {
 			last = v
 		}
 	}
-	owner, left := "others", last.Remaining
+	left := last.Remaining
+	owner := "others"
 	if last.Owner != "" {
 		owner = fmt.Sprintf("%q", last.Owner)
 	}
@@ -67,13 +68,15 @@ func holder(votes []redlock.Vote) string {
 	return text
 }
 
-// shortfall says how many nodes there were for a quorum. Where enough have answered, some of them
+// shortfallText says how many nodes there were for a quorum. If enough have answered, some of them
 // lacked the lease, so it counts those that agreed.
-func shortfall(e *redlock.QuorumError) string {
-	open := undecided(e.Votes)
-	n, verb := open+answered(e.Votes), "answered"
+func shortfallText(e *redlock.QuorumError) string {
+	open := countUndecided(e.Votes)
+	n := open + countAnswered(e.Votes)
+	verb := "answered"
 	if n >= e.Need {
-		n, verb = open+withOutcome(e.Votes, backend.OutcomeGranted), "agreed"
+		n = open + countOutcome(e.Votes, backend.OutcomeGranted)
+		verb = "agreed"
 	}
 	most := ""
 	switch {
@@ -85,11 +88,11 @@ func shortfall(e *redlock.QuorumError) string {
 	return fmt.Sprintf("%s%d of %d nodes %s, need %d", most, n, len(e.Votes), verb, e.Need)
 }
 
-func answered(votes []redlock.Vote) int {
-	return withOutcome(votes, backend.OutcomeGranted) + withOutcome(votes, backend.OutcomeRefused)
+func countAnswered(votes []redlock.Vote) int {
+	return countOutcome(votes, backend.OutcomeGranted) + countOutcome(votes, backend.OutcomeRefused)
 }
 
-func withOutcome(votes []redlock.Vote, outcome backend.Outcome) int {
+func countOutcome(votes []redlock.Vote, outcome backend.Outcome) int {
 	n := 0
 	for _, v := range votes {
 		if v.Outcome == outcome {
@@ -99,12 +102,12 @@ func withOutcome(votes []redlock.Vote, outcome backend.Outcome) int {
 	return n
 }
 
-// undecided is how many nodes could have answered, had they been asked or waited
-// for.
-func undecided(votes []redlock.Vote) int {
+// countUndecided counts the nodes that might have answered, had they been asked or waited for.
+func countUndecided(votes []redlock.Vote) int {
 	n := 0
 	for _, v := range votes {
-		if v.Err == nil && (v.Outcome == backend.OutcomeUnasked || v.Outcome == backend.OutcomeOpen) {
+		pending := v.Outcome == backend.OutcomeUnasked || v.Outcome == backend.OutcomeOpen
+		if pending && v.Err == nil {
 			n++
 		}
 	}

@@ -8,57 +8,58 @@ import (
 	"unicode/utf8"
 )
 
-// speaker writes what is said on standard error, in order, from a goroutine of its
-// own: whoever should read it may have stopped to, and a command must be stopped in
-// time all the same. On a terminal it also shows a status, a line that is written over
-// by the next, and by whatever else is said.
-type speaker struct {
+// statusWriter writes to standard error, in order, from a goroutine of its own. Its reader may have
+// stopped reading, and that must not delay stopping a command. On a terminal it also shows a status:
+// a last line that each later status or line of text replaces.
+type statusWriter struct {
 	w io.Writer
 
-	mu     sync.Mutex // guards what follows
-	said   []byte
+	mu sync.Mutex // guards the fields below
+	// queued is the text that waits to be written.
+	queued []byte
+	// status is the status to show.
 	status string
-	// shown is the status that stands on the terminal.
+	// shown is the status that is on the terminal.
 	shown string
-	// silent is closed when all is written, and nil until more is said.
-	silent chan struct{}
+	// idle is nil unless the goroutine runs. The goroutine closes it when all is written.
+	idle chan struct{}
 }
 
-// eraseLine clears the line of the cursor, also of what was typed behind the status, as
-// the ^C that a terminal shows.
+// eraseLine clears the line of the cursor. That includes text typed after the status, such as the ^C
+// that a terminal echoes.
 const eraseLine = "\r\x1b[K"
 
-// maxSaid is how much waits to be written: days of it. Nobody reads what is dropped.
-const maxSaid = 1 << 20
+// maxQueued bounds the queue, at days of output. Text beyond it is dropped: nobody reads it.
+const maxQueued = 1 << 20
 
-// Write says a line, or lines.
-func (s *speaker) Write(lines []byte) (int, error) {
+// Write queues whole lines.
+func (s *statusWriter) Write(lines []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.said)+len(lines) <= maxSaid {
-		s.said = append(s.said, lines...)
-		s.begin()
+	if len(s.queued)+len(lines) <= maxQueued {
+		s.queued = append(s.queued, lines...)
+		s.startWriting()
 	}
 	return len(lines), nil
 }
 
-// show replaces the status; "" takes it away.
-func (s *speaker) show(status string) {
+// setStatus replaces the status. An empty one removes it.
+func (s *statusWriter) setStatus(status string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.status = status
-	s.begin()
+	s.startWriting()
 }
 
-// begin has the rest written, unless that is under way. s is locked.
-func (s *speaker) begin() {
-	if s.silent == nil {
-		s.silent = make(chan struct{})
-		go s.speak()
+// startWriting starts the goroutine, unless it runs. s.mu must be held.
+func (s *statusWriter) startWriting() {
+	if s.idle == nil {
+		s.idle = make(chan struct{})
+		go s.writeAll()
 	}
 }
 
-func (s *speaker) speak() {
+func (s *statusWriter) writeAll() {
 	for {
 		text := s.next()
 		if text == nil {
@@ -68,47 +69,48 @@ func (s *speaker) speak() {
 	}
 }
 
-// next takes what is to be written, or nil at the end.
-func (s *speaker) next() []byte {
+// next returns the bytes to write next. If there are none, it marks s as idle and returns nil.
+func (s *statusWriter) next() []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.said) == 0 && s.status == s.shown {
-		close(s.silent)
-		s.silent = nil
+	if len(s.queued) == 0 && s.status == s.shown {
+		close(s.idle)
+		s.idle = nil
 		return nil
 	}
 	var text bytes.Buffer
 	if s.shown != "" {
 		text.WriteString(eraseLine)
 	}
-	text.Write(s.said)
+	text.Write(s.queued)
 	text.WriteString(s.status)
-	s.said, s.shown = nil, s.status
+	s.queued = nil
+	s.shown = s.status
 	return text.Bytes()
 }
 
-// settle waits until all that was said is written, but not for long.
-func (s *speaker) settle(patience time.Duration) {
+// flushWithin waits until all is written, or for the timeout.
+func (s *statusWriter) flushWithin(timeout time.Duration) {
 	select {
-	case <-s.silence():
-	case <-time.After(patience):
+	case <-s.flushed():
+	case <-time.After(timeout):
 	}
 }
 
-// silence is closed once all that was said is written.
-func (s *speaker) silence() <-chan struct{} {
+// flushed returns a channel that is closed once all is written.
+func (s *statusWriter) flushed() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.silent != nil {
-		return s.silent
+	if s.idle != nil {
+		return s.idle
 	}
 	done := make(chan struct{})
 	close(done)
 	return done
 }
 
-// width is how many columns of a terminal text takes, or a few more: letters that are
-// not Latin may take two.
+// width returns how many columns of a terminal text takes, or a few more: letters that are not Latin
+// may take two.
 func width(text string) int {
 	columns := 0
 	for _, r := range text {
@@ -117,8 +119,7 @@ func width(text string) int {
 	return columns
 }
 
-// clip shortens text to fewer columns than the terminal has: a line that is full could
-// not be written over.
+// clip shortens text to fewer columns than the terminal has. A full line could not be erased.
 func clip(text string, columns int) string {
 	for width(text) >= columns {
 		_, size := utf8.DecodeLastRuneInString(text)

@@ -10,63 +10,63 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-func TestASpeakerKeepsTheOrder(t *testing.T) {
-	var heard, want bytes.Buffer
-	s := &speaker{w: &heard}
+func TestAStatusWriterKeepsTheOrder(t *testing.T) {
+	var written, want bytes.Buffer
+	s := &statusWriter{w: &written}
 	for i := range 100 {
 		fmt.Fprintf(s, "line %d\n", i)
 		fmt.Fprintf(&want, "line %d\n", i)
 	}
-	<-s.silence()
-	if heard.String() != want.String() {
-		t.Errorf("%q", heard.String())
+	<-s.flushed()
+	if written.String() != want.String() {
+		t.Errorf("%q", written.String())
 	}
 }
 
-// Nobody reads: whoever speaks goes on, and what waits to be read is bounded.
-func TestASpeakerDoesNotWaitForItsReader(t *testing.T) {
+// Nobody reads: Write returns all the same, and the queue is bounded.
+func TestAStatusWriterDoesNotWaitForItsReader(t *testing.T) {
 	r, w := io.Pipe()
-	s := &speaker{w: w}
+	s := &statusWriter{w: w}
 	line := bytes.Repeat([]byte("x"), 1000)
 	_, _ = s.Write(line)
-	await.True(t, 5*time.Second, "the speaker hangs with the first", func() bool { return s.waits() == 0 })
-	for range 2 * maxSaid / len(line) {
+	await.True(t, 5*time.Second, "the goroutine hangs with the first", func() bool { return s.queuedBytes() == 0 })
+	for range 2 * maxQueued / len(line) {
 		if _, err := s.Write(line); err != nil {
 			t.Fatal(err)
 		}
 	}
-	s.settle(time.Millisecond)
-	if n := s.waits(); n > maxSaid || n < maxSaid/2 {
+	s.flushWithin(time.Millisecond)
+	if n := s.queuedBytes(); n > maxQueued || n < maxQueued/2 {
 		t.Errorf("%d bytes wait", n)
 	}
 	r.Close()
-	<-s.silence()
+	<-s.flushed()
 }
 
-// waits returns how many bytes wait to be written.
-func (s *speaker) waits() int {
+// queuedBytes returns how many bytes wait to be written.
+func (s *statusWriter) queuedBytes() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.said)
+	return len(s.queued)
 }
 
-// A status stands on a line of its own, below what is said.
+// A status stands on a line of its own, below the text.
 func TestAStatusIsWrittenOver(t *testing.T) {
-	var heard bytes.Buffer
-	s := &speaker{w: &heard}
+	var written bytes.Buffer
+	s := &statusWriter{w: &written}
 	for _, say := range []func(){
-		func() { s.show("1 ahead") },
-		func() { s.show("é ahead") },
+		func() { s.setStatus("1 ahead") },
+		func() { s.setStatus("é ahead") },
 		func() { fmt.Fprintln(s, "said") },
-		func() { s.show("") },
+		func() { s.setStatus("") },
 		func() { fmt.Fprintln(s, "end") },
 	} {
 		say()
-		<-s.silence()
+		<-s.flushed()
 	}
 	want := "1 ahead" + eraseLine + "é ahead" + eraseLine + "said\né ahead" + eraseLine + "end\n"
-	if heard.String() != want {
-		t.Errorf("%q, want %q", heard.String(), want)
+	if written.String() != want {
+		t.Errorf("%q, want %q", written.String(), want)
 	}
 }
 

@@ -12,80 +12,89 @@ import (
 	"example.com/redlock"
 )
 
-// liftTakes is how long it may take to end a quarantine that is over, before that is worth a line.
-const liftTakes = time.Second
+// quarantineEndDelay is how long it may take to lift a quarantine whose time is over, before that is
+// worth a line.
+const quarantineEndDelay = time.Second
 
-// OnWait returns an OnWait that says what is in the way: in the foreground of a terminal
-// a status that changes, elsewhere a line for each thing.
+// OnWait returns a function for redlock.AcquireOptions.OnWait that says what is in the way. In the
+// foreground of a terminal it shows a status that changes. Elsewhere it logs a line for each new
+// obstacle. declareAdvice returns the advice for nodes that were never declared.
 func (c *Console) OnWait(name string, declareAdvice func() string) func(redlock.Wait) {
-	var said *waitKind // last
+	var lastLogged *obstacle
 	began := time.Now()
 	return func(w redlock.Wait) {
-		kind := kindOf(w)
-		if kind.quarantined && w.Remaining == 0 && time.Since(began) < liftTakes {
+		now := obstacleOf(w)
+		if now.quarantined && w.Remaining == 0 && time.Since(began) < quarantineEndDelay {
 			return // its time has passed since the last job, and cron would mail the line
 		}
 		switch {
-		case kind.undeclared:
-			c.reports.forget() // they say the same of each node
-		case kind.held, kind.quarantined:
-			// These may take long; what is known of the nodes would be old by then.
-			c.reports.pass()
+		case now.undeclared:
+			c.libraryLog.discard() // its records say the same of each node
+		case now.held, now.quarantined:
+			// These waits may be long. The records about nodes would be stale by their end.
+			c.libraryLog.release()
 		}
 		if columns := c.statusColumns(); columns > 0 {
-			c.said.show(clip("redlock: "+Escape(waitText(name, w)), columns))
+			c.writer.setStatus(clip("redlock: "+Escape(waitText(name, w)), columns))
 		} else {
-			c.said.show("") // what was shown before the job went into the background
-			if said == nil || *said != kind {
-				said = &kind
+			c.ClearStatus() // the job may have gone into the background since the last call
+			if lastLogged == nil || *lastLogged != now {
+				lastLogged = &now
 				c.logWait(name, w)
 			}
 		}
-		if kind.undeclared && !c.JSON {
+		if now.undeclared && !c.JSON {
 			c.Advise(declareAdvice())
 		}
 	}
 }
 
-// logWait says in a line what is in the way. With -q a holder is nobody's business, but a
-// quarantine is: something went wrong, and the wait may be long.
+// logWait logs what is in the way. With -q a holder is not logged, but a quarantine is: something
+// went wrong, and the wait may be long.
 func (c *Console) logWait(name string, w redlock.Wait) {
 	level := slog.LevelWarn
-	if c.Quiet && kindOf(w).quarantined {
+	if c.Quiet && obstacleOf(w).quarantined {
 		level = slog.LevelError
 	}
 	if c.JSON {
 		c.log.Log(context.Background(), level, "waiting", waitAttrs(name, w)...)
 		return
 	}
-	c.log.Log(context.Background(), level, "waiting: "+c.text(w.Err))
+	c.log.Log(context.Background(), level, "waiting: "+c.errorText(w.Err))
 }
 
-// waitKind tells one thing that is in the way from another. The text of an error would
-// not: it differs each time, by how long nodes took.
-type waitKind struct {
-	held, quarantined, undeclared bool
-	owner                         string
-	readers, kept                 bool
+// obstacle is the reason for a wait, in a form that can be compared. The text of the error cannot:
+// it includes how long the nodes took, so it differs each time.
+type obstacle struct {
+	held        bool
+	quarantined bool
+	undeclared  bool
+	owner       string
+	readers     bool
+	kept        bool
 }
 
-func kindOf(w redlock.Wait) waitKind {
-	return waitKind{
-		held: errors.Is(w.Err, redlock.ErrHeld), quarantined: errors.Is(w.Err, redlock.ErrQuarantined),
-		undeclared: errors.Is(w.Err, redlock.ErrUndeclared), owner: w.Owner, readers: w.Readers > 0, kept: w.Kept,
+func obstacleOf(w redlock.Wait) obstacle {
+	return obstacle{
+		held:        errors.Is(w.Err, redlock.ErrHeld),
+		quarantined: errors.Is(w.Err, redlock.ErrQuarantined),
+		undeclared:  errors.Is(w.Err, redlock.ErrUndeclared),
+		owner:       w.Owner,
+		readers:     w.Readers > 0,
+		kept:        w.Kept,
 	}
 }
 
-// waitAttrs says for the log what is in the way.
+// waitAttrs returns the fields of the event "waiting".
 func waitAttrs(name string, w redlock.Wait) []any {
 	attrs := []any{"name", name}
-	switch held := errors.Is(w.Err, redlock.ErrHeld); {
+	held := errors.Is(w.Err, redlock.ErrHeld)
+	switch {
 	case held && w.Readers > 0:
 		attrs = append(attrs, "readers", w.Readers)
 	case held && w.Owner != "":
 		attrs = append(attrs, "owner", w.Owner)
-	case held:
-	case w.Err != nil:
+	case !held && w.Err != nil:
 		attrs = append(attrs, "error", w.Err)
 	}
 	if w.Remaining > 0 {
@@ -97,9 +106,10 @@ func waitAttrs(name string, w redlock.Wait) []any {
 	return attrs
 }
 
-// statusColumns is how wide a status may be, 0 where none is shown: for programs, with
-// -v, which says each thing, with -q, on a terminal that cannot erase it, and where it would
-// be written into what somebody else types.
+// statusColumns returns how wide a status may be. It returns 0 where none is shown:
+// - with --json or -q, and with -v, which logs each obstacle;
+// - on a terminal that cannot erase a line;
+// - in the background, where it would mix with the input of another job.
 func (c *Console) statusColumns() int {
 	if c.JSON || c.Verbose || c.Quiet || c.term == "dumb" {
 		return 0
@@ -107,13 +117,14 @@ func (c *Console) statusColumns() int {
 	return foregroundColumns(c.stderr)
 }
 
-// waitText says in a line what is in the way.
+// waitText returns the status of a wait.
 func waitText(name string, w redlock.Wait) string {
 	text := "waiting for " + name
 	if w.Position > 0 {
 		text += fmt.Sprintf(", %d ahead", w.Position)
 	}
-	held, left := errors.Is(w.Err, redlock.ErrHeld), w.Remaining.Round(time.Second)
+	held := errors.Is(w.Err, redlock.ErrHeld)
+	left := w.Remaining.Round(time.Second)
 	switch {
 	case w.Kept:
 		text += ", " + KeptUntil(FromNow(w.Remaining)) + ": " + CommandEnded
@@ -127,7 +138,7 @@ func waitText(name string, w redlock.Wait) string {
 	case len(w.Quarantined) > 0:
 		text += ", in quarantine: " + strings.Join(w.Quarantined, " ")
 	case !held && w.Err != nil:
-		text += ": " + BriefText(w.Err)
+		text += ": " + ShortText(w.Err)
 	}
 	if !held && w.Remaining > 0 {
 		text += fmt.Sprintf(", %v left", left)

@@ -13,15 +13,15 @@ func KeptText(owner string, until time.Time) string {
 	return fmt.Sprintf("%s for %q: %s", KeptUntil(until), owner, CommandEnded)
 }
 
-// KeptUntil rounds up, so that the name is free at the time that it says.
+// KeptUntil says until when a name is kept. It rounds up, so that the name is free at that time.
 func KeptUntil(until time.Time) string {
 	return "kept until " + until.Add(time.Second-1).Format(time.RFC3339)
 }
 
-// FromNow is when the time is over that the nodes have just told.
+// FromNow turns a remaining time that the nodes have just reported into a point in time.
 func FromNow(remaining time.Duration) time.Time { return time.Now().Add(remaining) }
 
-// HolderName names who holds a lock: one with an owner label, or readers.
+// HolderName names the holder of a lock: its owner, or the number of its readers.
 func HolderName(owner string, readers int) string {
 	switch readers {
 	case 0:
@@ -32,7 +32,7 @@ func HolderName(owner string, readers int) string {
 	return fmt.Sprintf("%d readers", readers)
 }
 
-// TimeText is t for programs, empty if it is not known.
+// TimeText formats t for JSON. It returns "" if t is not known.
 func TimeText(t time.Time) string {
 	if t.IsZero() {
 		return ""

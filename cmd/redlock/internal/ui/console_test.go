@@ -1,0 +1,82 @@
+package ui
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+	"testing"
+
+	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
+)
+
+// written returns all that use writes to a Console with the given flags.
+func written(flags string, use func(*Console)) string {
+	var stderr bytes.Buffer
+	c := NewConsole(&stderr, "")
+	c.JSON = strings.Contains(flags, "--json")
+	c.Quiet = strings.Contains(flags, "-q")
+	c.Verbose = strings.Contains(flags, "-v")
+	c.Start()
+	use(c)
+	c.Flush()
+	return stderr.String()
+}
+
+func TestFail(t *testing.T) {
+	short := WithShortText("short", errors.New("full"))
+	for _, c := range []struct {
+		flags string
+		err   error
+		want  string
+	}{
+		{"", short, "redlock: short\n"},
+		{"-q", short, "redlock: short\n"},
+		{"-v", short, "redlock: full\n"},
+		{"", exit.Error{Code: 3}, ""},
+		{"-q", redlock.ErrHeld, ""},
+		{"", exit.Usagef("redis://u:secret@h\a"), "redlock: wrong usage: redis://***@h\\a\n"},
+	} {
+		if got := written(c.flags, func(console *Console) { console.Fail(c.err) }); got != c.want {
+			t.Errorf("%q, %v: %q, want %q", c.flags, c.err, got, c.want)
+		}
+	}
+	got := written("--json", func(c *Console) { c.Fail(short) })
+	if !strings.HasSuffix(got, `"level":"error","event":"error","error":"full","code":125}`+"\n") {
+		t.Error(got)
+	}
+}
+
+func TestTheLibraryLogIsHeldBackForPeople(t *testing.T) {
+	warn := func(c *Console) { c.LibraryLogger().Warn("node is slow") }
+	if got := written("", warn); got != "" {
+		t.Errorf("before ShowLibraryLog: %q", got)
+	}
+	const line = "redlock: node is slow\n"
+	if got := written("-v", warn); got != line {
+		t.Errorf("with -v: %q", got)
+	}
+	got := written("", func(c *Console) {
+		warn(c)
+		c.ShowLibraryLog()
+		warn(c)
+	})
+	if got != line+line {
+		t.Errorf("after ShowLibraryLog: %q", got)
+	}
+}
+
+func TestEachObstacleIsLoggedOnce(t *testing.T) {
+	got := written("", func(c *Console) {
+		onWait := c.OnWait("n", func() string { return "declare them" })
+		for _, w := range []redlock.Wait{
+			{Err: redlock.ErrUndeclared}, {Err: redlock.ErrUndeclared},
+			{Err: redlock.ErrHeld, Owner: "a"}, {Err: redlock.ErrHeld, Owner: "a"}, {Err: redlock.ErrHeld, Owner: "b"},
+		} {
+			onWait(w)
+		}
+	})
+	if strings.Count(got, "waiting: ") != 3 || strings.Count(got, "declare them\n") != 1 {
+		t.Error(got)
+	}
+}
