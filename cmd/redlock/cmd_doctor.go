@@ -9,6 +9,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"github.com/spf13/cobra"
 )
@@ -91,8 +92,8 @@ func (a *app) printFindings(findings []redlock.Finding) error {
 // printPatient prints the findings about one node, or about all of them.
 func (a *app) printPatient(findings []redlock.Finding) error {
 	all, sum, failed := "all nodes", "votes", "does not vote"
-	if s := a.used.Store(); s != nil {
-		all, sum, failed = s.Name, "works", "does not work"
+	if s := a.used.Store(); s != store.Redis {
+		all, sum, failed = s.String(), "works", "does not work"
 	}
 	var text strings.Builder
 	for _, f := range findings {

@@ -80,8 +80,8 @@ func (a *app) initCommand() *cobra.Command {
 				return a.printSQL(cmd)
 			}
 			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config.Config) error {
-				if s := c.Store(); s != nil && f.forRedis() {
-					return exit.Usagef("--force, --durable and --reconfigure are for Redis, not for %s", s.Name)
+				if s := c.Store(); s != store.Redis && f.forRedis() {
+					return exit.Usagef("--force, --durable and --reconfigure are for Redis, not for %s", s)
 				}
 				o, err := c.Options(a.console.LibraryLogger())
 				if err != nil {

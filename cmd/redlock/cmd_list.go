@@ -60,7 +60,7 @@ func (a *app) list(ctx context.Context, lk *redlock.Locker, pattern string) erro
 	if err := a.printList(found); err != nil {
 		return err
 	}
-	if a.used.Store() != nil {
+	if a.used.Store() != store.Redis {
 		return err
 	}
 	nodes := lk.Nodes(ctx)
@@ -107,7 +107,7 @@ func (a *app) printList(found []redlock.Status) error {
 }
 
 // columns is one line of the table. A dash stands for a value that is missing or not known.
-func columns(st redlock.Status, s *store.Kind) []string {
+func columns(st redlock.Status, s store.Kind) []string {
 	owner, token, since := ui.HolderName("", st.Readers), "", ""
 	if st.Owner != "" {
 		owner = ui.Printable(st.Owner)
@@ -129,7 +129,7 @@ func columns(st redlock.Status, s *store.Kind) []string {
 }
 
 // notes says what is out of the ordinary.
-func notes(st redlock.Status, s *store.Kind) string {
+func notes(st redlock.Status, s store.Kind) string {
 	var notes []string
 	note := func(says bool, text string) {
 		if says {

@@ -8,6 +8,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/inspect"
+	"example.com/redlock/cmd/redlock/internal/store"
 	"github.com/spf13/cobra"
 )
 
@@ -39,7 +40,7 @@ type releaseLine struct {
 
 func (a *app) releaseHandle(ctx context.Context, lk *redlock.Locker, handle string) error {
 	err := lk.ReleaseHandle(ctx, handle)
-	if errors.Is(err, redlock.ErrLost) && a.used.Store() == nil {
+	if errors.Is(err, redlock.ErrLost) && a.used.Store() == store.Redis {
 		// Nodes with another configuration would not have it either.
 		if other := inspect.Mismatch(lk.Nodes(ctx)); other != nil {
 			return other

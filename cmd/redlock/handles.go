@@ -106,9 +106,9 @@ func (a *app) handOut(lk *redlock.Locker, lease *redlock.Lease, o *redlock.Acqui
 }
 
 // checkHandles refuses a store without handles, before a lease is taken for one.
-func checkHandles(s *store.Kind) error {
-	if s != nil && s.SessionBound {
-		return exit.Usagef("on %s a lock cannot outlive its process, so there are no handles: use 'redlock run'", s.Name)
+func checkHandles(s store.Kind) error {
+	if !s.HasHandles() {
+		return exit.Usagef("on %s a lock cannot outlive its process, so there are no handles: use 'redlock run'", s)
 	}
 	return nil
 }

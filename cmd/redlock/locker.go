@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -84,34 +83,29 @@ func (a *app) acquire(ctx context.Context, lk *redlock.Locker, name string, o *r
 	return lease, waitError(a.used.Store(), name, err)
 }
 
-// openURLs opens Redis nodes, or one store.
-func openURLs(ctx context.Context, urls []string, o *redlock.Options) (*redlock.Locker, error) {
-	s := store.Of(urls...)
-	switch {
-	case s == nil:
-		return redlock.Open(ctx, urls, o)
-	case len(urls) == 1:
-		return openers[s](ctx, urls[0], o)
-	case slices.ContainsFunc(urls, func(url string) bool { return store.Scheme(url) != "" && store.Of(url) != s }):
-		return nil, exit.Configf("the nodes mix %s with another kind of store: a lock lives in one", s.Name)
+// openURLs opens Redis nodes, or one other store.
+func openURLs(ctx context.Context, urls store.List, o *redlock.Options) (*redlock.Locker, error) {
+	if err := urls.Check(); err != nil {
+		return nil, err
 	}
-	return nil, exit.Configf("%s takes one URL, with all hosts before the path: %s://host1:port,host2:port", s.Name, s.Schemes[0])
-}
-
-// openers has the function that opens each store other than Redis.
-var openers = map[*store.Kind]func(context.Context, string, *redlock.Options) (*redlock.Locker, error){
-	store.Postgres:  postgres.Open,
-	store.Etcd:      etcd.Open,
-	store.ZooKeeper: zookeeper.Open,
+	switch store.Of(urls...) {
+	case store.Postgres:
+		return postgres.Open(ctx, urls[0], o)
+	case store.Etcd:
+		return etcd.Open(ctx, urls[0], o)
+	case store.ZooKeeper:
+		return zookeeper.Open(ctx, urls[0], o)
+	}
+	return redlock.Open(ctx, urls, o)
 }
 
 // waitError is the error of a wait for name. A place in line that has ended leaves as an outage
 // does, because the code of a lost lease says that a command has run and was stopped.
-func waitError(s *store.Kind, name string, err error) error {
-	if s == nil || !errors.Is(err, redlock.ErrLost) {
+func waitError(s store.Kind, name string, err error) error {
+	if s == store.Redis || !errors.Is(err, redlock.ErrLost) {
 		return err
 	}
-	text := fmt.Sprintf("the wait for %s has ended, and nothing was started: %s has dropped the place in line", ui.Printable(name), s.Name)
+	text := fmt.Sprintf("the wait for %s has ended, and nothing was started: %s has dropped the place in line", ui.Printable(name), s)
 	return ui.WithShortText(text, ui.Reword(text+": "+ui.FullText(err), redlock.ErrNoQuorum))
 }
 

@@ -51,7 +51,7 @@ func (s served) servesBoth(t *testing.T, first, second string) {
 		}
 	}
 	t.Run("sharing", v.share)
-	if checkHandles(store.Of(s.url)) == nil {
+	if store.Of(s.url).HasHandles() {
 		t.Run("handles", v.passHandles)
 		t.Run("kept", v.keepNames)
 	}

@@ -28,7 +28,7 @@ func (s served) opensStored(t *testing.T, folder string) {
 		token, name, _ := strings.Cut(line, " ")
 		last[name] = uint64(number(t, token))
 	}
-	if checkHandles(store.Of(s.url)) == nil {
+	if store.Of(s.url).HasHandles() {
 		for _, line := range readLines(t, folder+"/handles.jsonl") {
 			h := decode[handleLine](t, line)
 			c.want(t, 0, "release", c.extend(t, h).Handle)

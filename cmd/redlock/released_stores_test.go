@@ -52,7 +52,7 @@ func TestReleasedOnEveryStore(t *testing.T) {
 	}
 }
 
-func (s served) isRedis() bool { return store.Of(s.url) == nil }
+func (s served) isRedis() bool { return store.Of(s.url) == store.Redis }
 
 // newNamespace returns a namespace that no other test uses.
 func newNamespace() string { return fmt.Sprintf("released%d", lockNames.Add(1)) }

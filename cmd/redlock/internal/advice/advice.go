@@ -36,7 +36,7 @@ func (a Advisor) ForError(cmd *cobra.Command, err error) string {
 			about = cmd.Root()
 		}
 		return "Try '" + about.CommandPath() + " --help'."
-	case a.Config.Store() != nil:
+	case a.Config.Store() != store.Redis:
 		return a.storeAdvice(cmd, err)
 	case errors.Is(err, redlock.ErrUndeclared):
 		return a.Declare()

@@ -6,6 +6,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
+	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/redisnode"
 )
@@ -13,8 +14,8 @@ import (
 // ForEndlessKey is how to get rid of what never ends by itself.
 func ForEndlessKey(st redlock.Status, c config.Config) string {
 	switch key := lockKey(c, st.Name); {
-	case c.Store() != nil && (st.Foreign || strings.Contains(st.Name, "\x00")):
-		return ui.Printable(st.Name) + ": find out who wrote it, and delete it with a client of " + c.Store().Name
+	case c.Store() != store.Redis && (st.Foreign || strings.Contains(st.Name, "\x00")):
+		return ui.Printable(st.Name) + ": find out who wrote it, and delete it with a client of " + c.Store().String()
 	case st.Foreign:
 		return ui.Printable(st.Name) + ": " + foreignRemedy(c, st.Name)
 	case strings.Contains(st.Name, "\x00"):

@@ -19,8 +19,8 @@ import (
 	"example.com/redlock/cmd/redlock/internal/store"
 )
 
-// Config says where and what the nodes are: every field of redlock.Options
-// that can be written down. The keys of the file are the names of the flags.
+// Config has the nodes, and every field of redlock.Options that can be written down. The keys of the
+// file are the names of the flags. A zero field means the default.
 type Config struct {
 	Nodes       store.List `yaml:"nodes"`
 	Namespace   string     `yaml:"namespace"`
@@ -42,30 +42,42 @@ type Config struct {
 
 // Options returns c for the library. It reads the files of TLS.
 func (c Config) Options(log *slog.Logger) (*redlock.Options, error) {
-	secure, err := c.tlsConfig()
+	tlsConfig, err := c.tlsConfig()
 	if err != nil {
 		return nil, err
 	}
 	return &redlock.Options{
-		Namespace: c.Namespace, Cluster: c.Cluster, PlainKeys: c.PlainKeys,
-		TTL: c.LeaseTTL(), MaxTTL: time.Duration(c.MaxTTL), Quorum: c.Quorum,
-		NodeTimeout: time.Duration(c.NodeTimeout), ConnectWait: time.Duration(c.ConnectWait),
-		DriftRate: c.DriftRate, DriftFloor: time.Duration(c.DriftFloor), CounterOnly: c.CounterOnly,
-		BestEffort: c.BestEffort, TLS: secure, Logger: log,
+		Namespace:   c.Namespace,
+		Cluster:     c.Cluster,
+		PlainKeys:   c.PlainKeys,
+		TTL:         c.LeaseTTL(),
+		MaxTTL:      time.Duration(c.MaxTTL),
+		Quorum:      c.Quorum,
+		NodeTimeout: time.Duration(c.NodeTimeout),
+		ConnectWait: time.Duration(c.ConnectWait),
+		DriftRate:   c.DriftRate,
+		DriftFloor:  time.Duration(c.DriftFloor),
+		CounterOnly: c.CounterOnly,
+		BestEffort:  c.BestEffort,
+		TLS:         tlsConfig,
+		Logger:      log,
 	}, nil
 }
 
-// WithLocalNodes returns c for nodes of this process's own, which speak no TLS.
+// WithLocalNodes returns c for nodes that this process has started. They use no TLS.
 func (c Config) WithLocalNodes(urls []string) Config {
-	c.Nodes, c.TLSCA, c.TLSCert, c.TLSKey = urls, "", "", ""
+	c.Nodes = urls
+	c.TLSCA = ""
+	c.TLSCert = ""
+	c.TLSKey = ""
 	return c
 }
 
-// defaultTTL is longer than the library's: a command is stopped in the worst
-// case, and a wrapper that dies hands over in seconds rather than in one.
+// defaultTTL is longer than the library's, because a lost lease stops a command. The price is that
+// the lock of a dead redlock stays for longer.
 const defaultTTL = 30 * time.Second
 
-// LeaseTTL is the TTL of a lease for which nobody says.
+// LeaseTTL returns the TTL of a lease if --ttl is not given.
 func (c Config) LeaseTTL() time.Duration {
 	switch {
 	case c.TTL != 0:
@@ -77,4 +89,4 @@ func (c Config) LeaseTTL() time.Duration {
 }
 
 // Store returns the kind of store that the nodes name.
-func (c Config) Store() *store.Kind { return store.Of(c.Nodes...) }
+func (c Config) Store() store.Kind { return store.Of(c.Nodes...) }

@@ -12,7 +12,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/store"
 )
 
-// Variable is the environment variable of a key of the configuration file.
+// Variable returns the name of the environment variable for a key of the configuration file.
 func Variable(key string) string {
 	return "REDLOCK_" + strings.ToUpper(strings.ReplaceAll(key, "-", "_"))
 }
@@ -37,8 +37,7 @@ func configKeys() []string {
 	return keys
 }
 
-// readEnv takes what env says of keys for which no flag was given. An empty variable
-// says nothing.
+// readEnv reads from env the settings for which no flag was given. An empty variable counts as unset.
 func (c *Config) readEnv(env []string, given func(flag string) bool) error {
 	return c.keys(func(key string, value any) error {
 		text := environ.Get(env, Variable(key))
@@ -52,7 +51,7 @@ func (c *Config) readEnv(env []string, given func(flag string) bool) error {
 	})
 }
 
-// setValue reads text into the value of a key. It returns what is wrong, without the text,
+// setValue parses text into the value of a key. The problem that it returns does not quote text,
 // which may be a password that was meant for another variable.
 func setValue(value any, text string) (problem string) {
 	trimmed := strings.TrimSpace(text) // a file of variables from Windows leaves a CR
@@ -61,7 +60,7 @@ func setValue(value any, text string) (problem string) {
 	case *string:
 		*v = text
 	case *store.List:
-		if err = v.Parse(text); err != nil {
+		if err := v.Parse(text); err != nil {
 			return "has " + err.Error()
 		}
 	case *bool:
@@ -90,7 +89,7 @@ func setValue(value any, text string) (problem string) {
 // or begins with, redlock. None of them is one of ours.
 var kubernetes = regexp.MustCompile(`^REDLOCK_([A-Z0-9_]+_)?(SERVICE_HOST|SERVICE_PORT(_[A-Z0-9_]+)?|PORT(_[0-9]+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?)$`)
 
-// unknownVariables returns the names of variables that look like settings and are none.
+// unknownVariables returns the names of variables that look like settings but are not.
 func unknownVariables(env []string) []string {
 	known := slices.Clone(environ.LeaseVariables)
 	for _, key := range configKeys() {

@@ -11,8 +11,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
-// readConfig reads the file that was asked for, or else the first that is
-// there and can be trusted.
+// readConfig reads the file of --config, or else the first of l.Paths that exists and can be trusted.
 func (l Loader) readConfig() (Config, error) {
 	if l.Flags.file != "" {
 		text, distrust, err := readFile(l.Flags.file)
@@ -20,7 +19,7 @@ func (l Loader) readConfig() (Config, error) {
 		case err != nil:
 			return Config{}, exit.Configf("%v", err)
 		case distrust != "":
-			// To ignore a file that was asked for would be to lock elsewhere.
+			// If we ignored a file that was asked for, we would lock elsewhere.
 			return Config{}, exit.Configf("%s is not used: it is %s", l.Flags.file, distrust)
 		}
 		return parseConfig(l.Flags.file, text)
@@ -31,7 +30,7 @@ func (l Loader) readConfig() (Config, error) {
 		}
 		text, distrust, err := readFile(path) // by its relative path: a folder above may be closed
 		if abs, err := filepath.Abs(path); err == nil {
-			path = abs // for messages: nobody has named it
+			path = abs // for messages: the user has not named the file
 		}
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
@@ -41,7 +40,7 @@ func (l Loader) readConfig() (Config, error) {
 			l.Log.Warn("configuration file ignored", "file", path, "because", "you may not read it")
 			continue
 		case errors.Is(err, fs.ErrPermission):
-			// It may name other nodes, or a namespace: to ignore it may be to lock elsewhere.
+			// It may name other nodes, or a namespace. Without it we might lock elsewhere.
 			return Config{}, exit.Configf("you may not read %s, which may say where to lock: "+
 				"get the right to read it, or give a file of your own with --config", path)
 		case err != nil:
@@ -55,8 +54,8 @@ func (l Loader) readConfig() (Config, error) {
 	return Config{}, nil
 }
 
-// readFile reads a configuration file, unless somebody else could have written
-// it: who says where the nodes are decides whom the lock excludes.
+// readFile reads a configuration file, unless somebody else could have written it. The file names
+// the nodes, so its author decides whom the lock excludes. distrust says why the file was not read.
 func readFile(path string) (text []byte, distrust string, err error) {
 	// Opening a pipe would wait for somebody to write to it.
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
@@ -89,8 +88,8 @@ func inClosedFolder(path string) bool {
 	return errors.Is(err, fs.ErrPermission)
 }
 
-// warnOfYML names a .yml file in the place of the missing path. It is not read: it may belong to
-// another program.
+// warnOfYML warns of a .yml file in place of the missing path. That file is not read: it may belong
+// to another program.
 func (l Loader) warnOfYML(path string) {
 	other := strings.TrimSuffix(path, ".yaml") + ".yml"
 	if _, err := os.Stat(other); err == nil {

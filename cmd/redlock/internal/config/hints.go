@@ -25,7 +25,8 @@ type valueError string
 
 func (e valueError) Error() string { return string(e) }
 
-// explainYAML words the error of a file. The first typo in text comes before it, as the likely cause.
+// explainYAML returns the message for the error of a file. It begins with the first typo in text, as
+// the likely cause.
 func explainYAML(text string, err error) string {
 	if _, ok := errors.AsType[valueError](err); ok {
 		return err.Error()

@@ -30,7 +30,8 @@ func readAtMost(r io.Reader, path string, limit int) ([]byte, error) {
 	return text, err
 }
 
-// checkExpandedSize holds a document to the limits. An alias counts as what it stands for.
+// checkExpandedSize checks a document against the limits. An alias counts as the value that it
+// stands for.
 func checkExpandedSize(root *yaml.Node) error {
 	entries := []*yaml.Node{root}
 	size := 0

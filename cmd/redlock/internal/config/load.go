@@ -23,48 +23,61 @@ type Loader struct {
 	Log *slog.Logger
 }
 
-// Load returns the configuration: flags beat the environment beats the file.
-// set tells whether a flag was given.
-func (l Loader) Load(set func(flag string) bool) (Config, error) {
+// Load returns the settings. given reports whether a flag was given.
+func (l Loader) Load(given func(flag string) bool) (Config, error) {
 	c, err := l.readConfig()
-	if err == nil {
-		err = c.readEnv(l.Env, set)
-	}
 	if err != nil {
 		return Config{}, err
 	}
+	if err := c.readEnv(l.Env, given); err != nil {
+		return Config{}, err
+	}
+	l.warnOfVariables(given)
+	if given("nodes") {
+		if err := l.readNodesFlag(&c.Nodes); err != nil {
+			return Config{}, err
+		}
+	}
+	f := l.Flags.values
+	override(given("namespace"), &c.Namespace, f.Namespace)
+	override(given("cluster"), &c.Cluster, f.Cluster)
+	override(given("quorum"), &c.Quorum, f.Quorum)
+	override(given("max-ttl"), &c.MaxTTL, f.MaxTTL)
+	override(given("ttl"), &c.TTL, 0) // each subcommand has a --ttl of its own
+	override(given("plain-keys"), &c.PlainKeys, f.PlainKeys)
+	override(given("best-effort"), &c.BestEffort, f.BestEffort)
+	override(given("connect-wait"), &c.ConnectWait, f.ConnectWait)
+	override(given("tls-ca"), &c.TLSCA, f.TLSCA)
+	override(given("tls-cert"), &c.TLSCert, f.TLSCert)
+	override(given("tls-key"), &c.TLSKey, f.TLSKey)
+	return c, nil
+}
+
+// warnOfVariables warns of variables that are probably mistakes.
+func (l Loader) warnOfVariables(given func(flag string) bool) {
 	if unknown := unknownVariables(l.Env); len(unknown) > 0 {
 		l.Log.Warn("unknown settings in the environment are ignored", "variables", strings.Join(unknown, ","))
 	}
 	// A file of variables may pass its quotes on. Such a namespace is valid, but has other locks.
-	if !set("namespace") && strings.ContainsAny(environ.Get(l.Env, Variable("namespace")), `"'`) {
+	if !given("namespace") && strings.ContainsAny(environ.Get(l.Env, Variable("namespace")), `"'`) {
 		l.Log.Warn("the quotes in " + Variable("namespace") + " have become part of the namespace: remove them, or its locks exclude nobody else's")
 	}
-	f := l.Flags
-	if set("nodes") {
-		if f.nodes == "" {
-			// An unset variable, most likely. The file may mean other nodes.
-			return Config{}, exit.Configf("--nodes is empty")
-		}
-		if err := store.RefuseStrayKeywords(f.nodes, l.Args); err != nil {
-			return Config{}, err
-		}
-		if err := c.Nodes.Parse(f.nodes); err != nil {
-			return Config{}, exit.Configf("--nodes: %v", err)
-		}
+}
+
+// readNodesFlag parses --nodes into nodes.
+func (l Loader) readNodesFlag(nodes *store.List) error {
+	text := l.Flags.nodes
+	if text == "" {
+		// Most likely a shell variable is not set. The file may name other nodes than it would.
+		return exit.Configf("--nodes is empty")
 	}
-	override(set("namespace"), &c.Namespace, f.Namespace)
-	override(set("cluster"), &c.Cluster, f.Cluster)
-	override(set("quorum"), &c.Quorum, f.Quorum)
-	override(set("max-ttl"), &c.MaxTTL, f.MaxTTL)
-	override(set("ttl"), &c.TTL, 0) // each command has a --ttl of its own
-	override(set("plain-keys"), &c.PlainKeys, f.PlainKeys)
-	override(set("best-effort"), &c.BestEffort, f.BestEffort)
-	override(set("connect-wait"), &c.ConnectWait, f.ConnectWait)
-	override(set("tls-ca"), &c.TLSCA, f.TLSCA)
-	override(set("tls-cert"), &c.TLSCert, f.TLSCert)
-	override(set("tls-key"), &c.TLSKey, f.TLSKey)
-	return c, nil
+	if err := store.RefuseStrayKeywords(text, l.Args); err != nil {
+		return err
+	}
+	if err := nodes.Parse(text); err != nil {
+		return exit.Configf("--nodes: %v", err)
+	}
+	return nil
 }
 
 func override[T any](given bool, dst *T, v T) {

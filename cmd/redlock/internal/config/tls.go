@@ -11,8 +11,8 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
-// tlsConfig returns what the nodes are reached with, or nil if nothing is set. Each
-// connection reads the files again: certificates are renewed while a command runs.
+// tlsConfig returns the TLS settings for the nodes, or nil if none is set. Each connection reads
+// the files again, because certificates are renewed while a command runs.
 func (c Config) tlsConfig() (*tls.Config, error) {
 	switch {
 	case c.TLSCA == "" && c.TLSCert == "" && c.TLSKey == "":
@@ -24,7 +24,7 @@ func (c Config) tlsConfig() (*tls.Config, error) {
 	}
 	t := &tls.Config{MinVersion: tls.VersionTLS12}
 	if c.TLSCert != "" {
-		pair, err := newRenewed(func() (tls.Certificate, error) { return readKeyPair(c.TLSCert, c.TLSKey) })
+		pair, err := newReloading(func() (tls.Certificate, error) { return readKeyPair(c.TLSCert, c.TLSKey) })
 		if err != nil {
 			return nil, exit.Configf("tls-cert, tls-key: %v", err)
 		}
@@ -34,11 +34,11 @@ func (c Config) tlsConfig() (*tls.Config, error) {
 		}
 	}
 	if c.TLSCA != "" {
-		roots, err := newRenewed(func() (*x509.CertPool, error) { return readRoots(c.TLSCA) })
+		roots, err := newReloading(func() (*x509.CertPool, error) { return readRoots(c.TLSCA) })
 		if err != nil {
 			return nil, exit.Configf("tls-ca: %v", err)
 		}
-		// Package tls would verify with the roots of the start. This does the same with those of now.
+		// Package tls would verify with the roots that were read first. verify uses the current ones.
 		t.InsecureSkipVerify = true
 		t.VerifyConnection = func(s tls.ConnectionState) error { return verify(s, roots.get()) }
 	}
@@ -80,7 +80,7 @@ func readRoots(path string) (*x509.CertPool, error) {
 
 // verify checks the server's certificate as package tls does.
 func verify(s tls.ConnectionState, roots *x509.CertPool) error {
-	if s.ServerName == "" || len(s.PeerCertificates) == 0 { // any name would do
+	if s.ServerName == "" || len(s.PeerCertificates) == 0 { // without a name, Verify accepts any
 		return errors.New("no name, or no certificate, to verify")
 	}
 	o := x509.VerifyOptions{Roots: roots, DNSName: s.ServerName, Intermediates: x509.NewCertPool()}
@@ -93,21 +93,21 @@ func verify(s tls.ConnectionState, roots *x509.CertPool) error {
 	return nil
 }
 
-// renewed is what files say, read again each time. It stays as it was while they are not
-// valid, as between the renewal of a certificate and that of its key.
-type renewed[T any] struct {
+// reloading is a value that get reads from its files again. While the files are not valid, get returns
+// the last valid value. That happens between the renewal of a certificate and that of its key.
+type reloading[T any] struct {
 	read func() (T, error)
 
 	mu   sync.Mutex // guards last
 	last T
 }
 
-func newRenewed[T any](read func() (T, error)) (*renewed[T], error) {
+func newReloading[T any](read func() (T, error)) (*reloading[T], error) {
 	first, err := read()
-	return &renewed[T]{read: read, last: first}, err
+	return &reloading[T]{read: read, last: first}, err
 }
 
-func (r *renewed[T]) get() T {
+func (r *reloading[T]) get() T {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if now, err := r.read(); err == nil {

@@ -16,7 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// parseConfig returns what the text of the file at path says.
+// parseConfig parses the text of the file at path. Paths of TLS files are relative to that file.
 func parseConfig(path string, text []byte) (Config, error) {
 	var c Config
 	err := c.readYAML(text)

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Get returns the last value of a variable, which is the one that counts.
+// Get returns the value of a variable in env. If it is there twice, the last one counts.
 func Get(env []string, key string) string {
 	for _, kv := range slices.Backward(env) {
 		if v, ok := strings.CutPrefix(kv, key+"="); ok {

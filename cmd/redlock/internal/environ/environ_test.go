@@ -3,6 +3,7 @@ package environ
 import (
 	"slices"
 	"testing"
+	"time"
 )
 
 func TestNamesSurviveTheEnvironment(t *testing.T) {
@@ -32,5 +33,21 @@ func TestNamesSurviveTheEnvironment(t *testing.T) {
 	}
 	if got("") != nil {
 		t.Errorf("no list: %q", got(""))
+	}
+}
+
+func TestAnInnerGrantKeepsTheOuterLeases(t *testing.T) {
+	t.Parallel()
+	env := Grant{Name: "a,b", Token: 7, Shared: true}.ChildEnv([]string{"OTHER=kept"})
+	env = Grant{Name: "c", Owner: "me", Token: 8, TTL: time.Second}.ChildEnv(env)
+	want := []string{
+		"OTHER=kept", "REDLOCK_HELD=true", "REDLOCK_KEY=c", "REDLOCK_FENCE=8", "REDLOCK_OWNER=me", "REDLOCK_TTL_MS=1000",
+		"REDLOCK_KEYS=a%2Cb,c", "REDLOCK_FENCES=7s,8",
+	}
+	if !slices.Equal(env, want) {
+		t.Errorf("%q", env)
+	}
+	if got := OuterLeases(env); !slices.Equal(got, []OuterLease{{"a,b", 7, true}, {"c", 8, false}}) {
+		t.Errorf("%+v", got)
 	}
 }

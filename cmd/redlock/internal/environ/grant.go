@@ -9,7 +9,7 @@ import (
 	"example.com/redlock/fence"
 )
 
-// Grant is what a command is told about the lease that it runs under.
+// Grant describes the lease that a command runs under.
 type Grant struct {
 	Name   string
 	Owner  string
@@ -18,18 +18,19 @@ type Grant struct {
 	TTL    time.Duration
 }
 
-// LeaseVariables are those that a command finds its grant in. All others of env are as they
-// were: they are settings of a redlock that the command starts.
+// LeaseVariables are the variables that describe a Grant. All other variables pass unchanged: they
+// are the settings of any redlock that the command starts.
 var LeaseVariables = []string{
 	"REDLOCK_HELD", "REDLOCK_KEY", "REDLOCK_FENCE", "REDLOCK_OWNER", "REDLOCK_TTL_MS", "REDLOCK_KEYS", "REDLOCK_FENCES",
 }
 
-// ChildEnv returns the environment of the command: env, with what an outer
-// redlock said about its own lease replaced.
+// ChildEnv returns env with the variables of g, which replace those of an outer redlock. REDLOCK_KEYS
+// and REDLOCK_FENCES list the outer leases, too.
 func (g Grant) ChildEnv(env []string) []string {
 	var names, tokens []string
 	for _, o := range append(OuterLeases(env), OuterLease{g.Name, g.Token, g.Shared}) {
-		names, tokens = append(names, o.Name), append(tokens, o.tokenText())
+		names = append(names, o.Name)
+		tokens = append(tokens, o.tokenText())
 	}
 	child := slices.DeleteFunc(slices.Clone(env), func(kv string) bool {
 		name, _, _ := strings.Cut(kv, "=")
@@ -46,9 +47,8 @@ func (g Grant) ChildEnv(env []string) []string {
 	)
 }
 
-// encodeNames makes one printable word of names that may be any bytes: they
-// are joined by commas, after percent-encoding (RFC 3986) of the comma, the
-// percent sign and whatever is not a visible ASCII character.
+// encodeNames makes one printable word of names that may hold any bytes. It joins them with commas.
+// Commas, percent signs and all bytes but visible ASCII are percent-encoded (RFC 3986).
 func encodeNames(names []string) string {
 	var b strings.Builder
 	for i, name := range names {

@@ -12,12 +12,12 @@ import (
 // since.
 type OuterLease struct {
 	Name string
-	// Token is 0 if it is not known: earlier versions did not tell it.
+	// Token is 0 if it is not known: earlier versions did not pass it on.
 	Token  fence.Token
 	Shared bool
 }
 
-// sharedMark stands behind the token of a lock that is shared.
+// sharedMark follows the token of a shared lease.
 const sharedMark = "s"
 
 func (o OuterLease) tokenText() string {
@@ -27,7 +27,7 @@ func (o OuterLease) tokenText() string {
 	return o.Token.String()
 }
 
-// OuterLeases returns the leases that env tells of, the outermost first.
+// OuterLeases returns the leases that env lists, the outermost first.
 func OuterLeases(env []string) []OuterLease {
 	list := Get(env, "REDLOCK_KEYS")
 	if list == "" {
@@ -39,15 +39,16 @@ func OuterLeases(env []string) []OuterLease {
 	for i, word := range words {
 		name, err := url.PathUnescape(word)
 		if err != nil {
-			name = word // not written by us: as it stands
+			name = word // redlock has not written this list
 		}
 		leases[i].Name = name
 		if len(tokens) != len(words) {
-			continue // one of them is not about these leases
+			continue // the two lists do not belong together
 		}
 		text, shared := strings.CutSuffix(tokens[i], sharedMark)
 		if n, err := strconv.ParseUint(text, 10, 64); err == nil {
-			leases[i].Token, leases[i].Shared = fence.Token(n), shared
+			leases[i].Token = fence.Token(n)
+			leases[i].Shared = shared
 		}
 	}
 	return leases

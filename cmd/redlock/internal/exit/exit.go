@@ -16,8 +16,7 @@ import (
 	"example.com/redlock"
 )
 
-// The reasons that are the command's own. Like those of package redlock they
-// are found with errors.Is.
+// The reasons that are the command's own. Like those of package redlock, they are found with errors.Is.
 var (
 	ErrUsage     = errors.New("wrong usage")
 	ErrConfig    = errors.New("configuration")
@@ -32,15 +31,17 @@ const (
 	CodeSignalBase = 128 // plus the number of the signal
 )
 
-// exitCodes says with which code each reason leaves. An error may have several
-// reasons, so the order counts: first what a person must put right, because
-// trying again does not help; and what ended a lease before what could not be
-// asked about it.
-var exitCodes = []struct {
+// row is one exit code, with the reasons that lead to it.
+type row struct {
 	code    int
 	means   string
 	reasons []error
-}{
+}
+
+// table has the exit code of each reason. An error may have several reasons, and the first row that
+// matches counts. So faults that a person must fix come first, because a retry does not help. The
+// end of a lease comes before nodes that could not be asked about it.
+var table = []row{
 	{64, "wrong usage", []error{ErrUsage, redlock.ErrBadOption, redlock.ErrUnsupported}},
 	{77, "not permitted by a node", []error{redlock.ErrNotPermitted}},
 	{78, "configuration, or nodes that do not fit it", []error{ErrConfig, redlock.ErrMismatch, redlock.ErrUnfit, redlock.ErrForeignKey}},
@@ -53,8 +54,7 @@ var exitCodes = []struct {
 	{CodeInternal, "redlock itself failed", nil},
 }
 
-// Error is an error with an exit code of its own. Without an err there is
-// nothing left to say.
+// Error is an error with an exit code of its own. If Err is nil, nothing is printed.
 type Error struct {
 	Code int
 	Err  error
@@ -70,12 +70,12 @@ func (e Error) Error() string {
 // Unwrap returns e.Err.
 func (e Error) Unwrap() error { return e.Err }
 
-// Signaled is the signal that ended redlock's own work.
+// Signaled is the error of a redlock that a signal has ended.
 type Signaled syscall.Signal
 
 func (s Signaled) Error() string { return "ended by signal: " + syscall.Signal(s).String() }
 
-// Code returns the code that err leaves with.
+// Code returns the exit code for err.
 func Code(err error) int {
 	if err == nil {
 		return 0
@@ -86,7 +86,7 @@ func Code(err error) int {
 	if s, ok := errors.AsType[Signaled](err); ok {
 		return CodeSignalBase + int(s)
 	}
-	for _, row := range exitCodes {
+	for _, row := range table {
 		for _, reason := range row.reasons {
 			if errors.Is(err, reason) {
 				return row.code
@@ -96,16 +96,10 @@ func Code(err error) int {
 	return CodeInternal
 }
 
-// Help is the table for people.
+// Help returns the table of exit codes for people.
 func Help() string {
-	rows := slices.Clone(exitCodes)
-	slices.SortFunc(rows, func(a, b struct {
-		code    int
-		means   string
-		reasons []error
-	}) int {
-		return cmp.Compare(a.code, b.code)
-	})
+	rows := slices.Clone(table)
+	slices.SortFunc(rows, func(a, b row) int { return cmp.Compare(a.code, b.code) })
 	var b strings.Builder
 	for _, row := range rows {
 		fmt.Fprintf(&b, "  %-5d %s\n", row.code, row.means)
@@ -124,7 +118,7 @@ func Configf(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrConfig, fmt.Sprintf(format, args...))
 }
 
-// IsHeld tells whether err means that others hold the lock, and nothing worse.
+// IsHeld reports whether err means that others hold the lock, and nothing worse.
 func IsHeld(err error) bool {
 	return errors.Is(err, redlock.ErrHeld) && Code(err) == CodeHeld
 }

@@ -57,7 +57,7 @@ func TestExitCodeOfEveryReason(t *testing.T) {
 
 func TestHelpHasEveryCode(t *testing.T) {
 	t.Parallel()
-	for _, row := range exitCodes {
+	for _, row := range table {
 		if !strings.Contains(Help(), fmt.Sprintf("  %-5d %s\n", row.code, row.means)) {
 			t.Errorf("%d is not in the help", row.code)
 		}

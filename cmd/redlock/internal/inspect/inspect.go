@@ -16,14 +16,14 @@ import (
 // Inspector asks the nodes of one Locker.
 type Inspector struct {
 	Locker *redlock.Locker
-	Store  *store.Kind
+	Store  store.Kind
 	// Quorum is the configured quorum. 0 means the majority.
 	Quorum int
 }
 
 // CheckUsable returns an error if no lock could be acquired. nodes are those of in.Locker.
 func (in Inspector) CheckUsable(ctx context.Context, nodes []redlock.NodeState) error {
-	if in.Store != nil {
+	if in.Store != store.Redis {
 		return usable(in.Store, ctx, in.Locker, nodes)
 	}
 	return fitQuorum(nodes, in.Quorum)

@@ -24,14 +24,14 @@ type Lock struct {
 }
 
 // IsPinned reports whether a lease that is over keeps its name: see postgres.Transact.
-func IsPinned(s *store.Kind, st redlock.Status) bool {
+func IsPinned(s store.Kind, st redlock.Status) bool {
 	return s == store.Postgres && st.Held && st.Broken && st.Remaining == 0
 }
 
 // Lock asks who holds a name. Nodes with another configuration are an error:
 // they keep locks under other keys, and would call a lock free that is held.
 func (in Inspector) Lock(ctx context.Context, name string) (Lock, error) {
-	if s := in.Store; s != nil { // it answers for all its members
+	if s := in.Store; s != store.Redis { // it answers for all its members
 		st, err := in.Locker.Inspect(ctx, name)
 		return Lock{Status: st, Pinned: IsPinned(s, st)}, err
 	}

@@ -82,9 +82,9 @@ func empty(n redlock.NodeState) bool {
 
 // usable is an error if no lock could be taken. Only the store knows how many of its members it
 // needs, so it is asked about a name.
-func usable(s *store.Kind, ctx context.Context, lk *redlock.Locker, members []redlock.NodeState) error {
+func usable(s store.Kind, ctx context.Context, lk *redlock.Locker, members []redlock.NodeState) error {
 	if n, err := refusals(members, func(err error) bool { return err != nil }); n == len(members) {
-		return ui.Reword("no lock can be taken on "+s.Name, err)
+		return ui.Reword("no lock can be taken on "+s.String(), err)
 	}
 	_, err := lk.Inspect(ctx, "status")
 	return err

@@ -14,8 +14,8 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
-// Context returns a context that ends, with cause signalled, at a signal
-// that ends a process.
+// Context returns a context that ends at one of Ending, with an exit.Signaled as its cause. The
+// function that it returns stops catching the signals.
 func Context(parent context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(parent)
 	caught := make(chan os.Signal, 1)
@@ -35,7 +35,7 @@ func Context(parent context.Context) (context.Context, func()) {
 	}
 }
 
-// Cause returns err, or the signal that was behind it.
+// Cause returns the signal that has ended ctx in place of err. Without such a signal it returns err.
 func Cause(ctx context.Context, err error) error {
 	if sig, ok := errors.AsType[exit.Signaled](context.Cause(ctx)); ok && err != nil {
 		return sig
@@ -43,8 +43,8 @@ func Cause(ctx context.Context, err error) error {
 	return err
 }
 
-// Notify is signal.Notify without the signals that whoever started us wants
-// ignored, as nohup(1) does with HUP.
+// Notify is signal.Notify, but leaves alone the signals that our parent has set to be ignored, as
+// nohup(1) does with HUP.
 func Notify(c chan<- os.Signal, signals ...os.Signal) {
 	for _, sig := range signals {
 		if !signal.Ignored(sig) {
@@ -53,8 +53,8 @@ func Notify(c chan<- os.Signal, signals ...os.Signal) {
 	}
 }
 
-// SurviveBrokenPipes turns the death by writing to a reader that has gone away
-// into an error of the write: we have a lock to give back.
+// SurviveBrokenPipes makes a write to a closed pipe fail, where it would end the process. The process
+// has a lock to release.
 func SurviveBrokenPipes() {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 }

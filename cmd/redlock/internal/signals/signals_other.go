@@ -4,7 +4,7 @@ package signals
 
 import "os"
 
-// Ending end a process that does not catch them.
+// Ending are the signals that end a process which does not catch them.
 var Ending = []os.Signal{os.Interrupt}
 
 // IsReload reports false: this system has no signal that tells a server to reload.

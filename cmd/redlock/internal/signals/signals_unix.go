@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Ending end a process that does not catch them.
+// Ending are the signals that end a process which does not catch them.
 var Ending = []os.Signal{unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT, unix.SIGUSR1, unix.SIGUSR2}
 
 // IsReload reports whether sig is one of those by which servers are told to reload.

@@ -20,7 +20,7 @@ var (
 
 func areKeywords(nodes string) bool { return keywords.MatchString(nodes) }
 
-// withoutKeywordPasswords is for keywords that have been accepted.
+// withoutKeywordPasswords replaces the passwords in keywords that are well-formed.
 func withoutKeywordPasswords(nodes string) string {
 	return secretKeyword.ReplaceAllStringFunc(nodes, func(pair string) string {
 		key := secretKeyword.FindStringSubmatch(pair)[1]
@@ -34,8 +34,9 @@ func withoutKeywordPasswords(nodes string) string {
 	})
 }
 
-// RefuseStrayKeywords finds keywords that the shell has cut off from --nodes. The first would become
-// the name of a lock in another database, and be printed and stored even if it is the password.
+// RefuseStrayKeywords returns an error if the shell has cut keywords off from --nodes. The first
+// would become the name of a lock in another database. It would be printed and stored, even if it is
+// the password.
 func RefuseStrayKeywords(nodes string, args []string) error {
 	if areKeywords(nodes) && len(args) > 0 && strayKeyword.MatchString(args[0]) {
 		return exit.Usagef("put quotes around all keywords of --nodes")

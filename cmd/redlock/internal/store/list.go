@@ -2,33 +2,51 @@ package store
 
 import (
 	"errors"
+	"regexp"
+	"slices"
 	"strings"
+
+	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
-// List is a list of URLs, or one string with commas between them, or PostgreSQL's keywords.
+// List has the addresses of the nodes. An address is a URL, a host and port, or PostgreSQL's keywords.
 type List []string
 
-// Parse sets l to the nodes that s names.
+// Parse sets l to the addresses in s, which are separated by commas.
 func (l *List) Parse(s string) error {
 	if areKeywords(s) {
 		*l = List{s}
 		return nil
 	}
-	var urls []string
-	for url := range strings.SplitSeq(s, ",") {
-		if url = strings.TrimSpace(url); url == "" {
+	var pieces []string
+	for piece := range strings.SplitSeq(s, ",") {
+		piece = strings.TrimSpace(piece)
+		if piece == "" {
 			return errors.New("an empty URL between commas") // the list itself may hold passwords
 		}
-		urls = append(urls, url)
+		pieces = append(pieces, piece)
 	}
-	*l = Rejoin(urls)
+	*l = Rejoin(pieces)
 	return nil
 }
 
-// Rejoin puts the URLs together again that were split at commas of their own.
+// Check returns an error unless l has only Redis nodes, or just one URL of another store.
+func (l List) Check() error {
+	kind := Of(l...)
+	if kind == Redis || len(l) == 1 {
+		return nil
+	}
+	if slices.ContainsFunc(l, func(url string) bool { return Scheme(url) != "" && Of(url) != kind }) {
+		return exit.Configf("the nodes mix %s with another kind of store: a lock lives in one", kind)
+	}
+	return exit.Configf("%s takes one URL, with all hosts before the path: %s://host1:port,host2:port", kind, kinds[kind].schemes[0])
+}
+
+// Rejoin puts the addresses together again that were split at commas of their own.
 func Rejoin(pieces []string) (urls []string) {
 	for _, piece := range pieces {
-		if last := len(urls) - 1; last >= 0 && Scheme(piece) == "" && goesOn(urls[last], piece) {
+		last := len(urls) - 1
+		if last >= 0 && Scheme(piece) == "" && continues(urls[last], piece) {
 			urls[last] += "," + piece
 		} else {
 			urls = append(urls, piece)
@@ -37,12 +55,18 @@ func Rejoin(pieces []string) (urls []string) {
 	return urls
 }
 
-// goesOn reports whether piece, which follows url and a comma and has no scheme, is part of url.
-func goesOn(url, piece string) bool {
+var (
+	manyHostsScheme = regexp.MustCompile(`[+-](sentinel|cluster)$`)
+	// An @ ends the credentials and a host follows it, but not in the URL of a socket.
+	endsInPassword = regexp.MustCompile(passwordName + `[^&@]*$|^unix:///.*` + passwordName + `[^&]*$`)
+)
+
+// continues reports whether piece is part of url. It follows url and a comma, and has no scheme.
+func continues(url, piece string) bool {
 	if areKeywords(url) {
 		return !areKeywords(piece)
 	}
-	if Of(url) != nil {
+	if Of(url) != Redis {
 		// A host that was taken for part of the path would lock elsewhere.
 		return !endsInPath(url)
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Placeholder stands where a password was: what is printed may be kept.
+// Placeholder is printed in place of a password. Output may end up in a log.
 const Placeholder = "PASSWORD"
 
 // passwordName matches the name of a parameter such as password, sslpassword or sentinel_password.
@@ -23,10 +23,12 @@ func withoutQueryPasswords(text string) string {
 	return passwordParameter.ReplaceAllString(text, "${1}"+Placeholder)
 }
 
-// lettuceMaster matches the end of a URL in which a # begins the master's name, also behind a password.
+// lettuceMaster matches a Sentinel URL in Lettuce's form. There a # begins the master's name, even
+// after a password.
 var lettuceMaster = regexp.MustCompile(`(?i)^rediss?-sentinel://.*(#[^#@]*)$`)
 
-// WithoutPasswords replaces the passwords in a list of URLs.
+// WithoutPasswords replaces the passwords in a list of addresses by Placeholder. The rest stays as
+// it is, so that a user can paste it.
 func WithoutPasswords(list string) string {
 	if areKeywords(list) {
 		return withoutKeywordPasswords(list)
@@ -36,29 +38,35 @@ func WithoutPasswords(list string) string {
 		master := lettuceMaster.FindStringSubmatch(url)
 		url = withoutQueryPasswords(url)
 		if master != nil && !strings.HasSuffix(url, master[1]) {
-			url += master[1]
+			url += master[1] // it was taken for the end of a password
 		}
-		urls[i] = url
-		begin := strings.Index(url, "://") + len("://")
-		if begin < len("://") {
-			begin = 0
-		}
-		// The last @ ends the credentials, but a socket's path may have one, too.
-		end := strings.LastIndex(url, "@")
-		if strings.HasPrefix(strings.ToLower(url), "unix://") {
-			end = strings.LastIndex(url, "@/")
-		}
-		if end < begin || url[begin] == '/' {
-			continue
-		}
-		if user, _, ok := strings.Cut(url[begin:end], ":"); ok {
-			urls[i] = url[:begin] + user + ":" + Placeholder + url[end:]
-		}
+		urls[i] = withoutUserPassword(url)
 	}
 	return strings.Join(urls, ",")
 }
 
-// credentials reach up to the last @: passwords may hold anything.
+// withoutUserPassword replaces the password in the user:password@ of url.
+func withoutUserPassword(url string) string {
+	begin := 0
+	if i := strings.Index(url, "://"); i >= 0 {
+		begin = i + len("://")
+	}
+	// The last @ ends the credentials, but a socket's path may have one, too.
+	end := strings.LastIndex(url, "@")
+	if strings.HasPrefix(strings.ToLower(url), "unix://") {
+		end = strings.LastIndex(url, "@/")
+	}
+	if end < begin || url[begin] == '/' {
+		return url
+	}
+	user, _, hasPassword := strings.Cut(url[begin:end], ":")
+	if !hasPassword {
+		return url
+	}
+	return url[:begin] + user + ":" + Placeholder + url[end:]
+}
+
+// credentials matches up to the last @, because a password may hold any character.
 var credentials = regexp.MustCompile(`(?s)://.*@`)
 
 // MaskPasswords hides all that may be a password in a message. The message may quote a malformed

@@ -12,32 +12,38 @@ import (
 	"strings"
 )
 
-// Kind is a kind of service that is consistent by itself, so that one URL names all of it.
-// A nil *store stands for Redis nodes.
-type Kind struct {
-	Name    string
-	Schemes []string
-	// SessionBound tells that a lease is bound to the session of its process. It has no handle.
-	SessionBound bool
+// Kind is a kind of store. Redis has a URL for each node. Each of the others is consistent by itself,
+// and one URL names all of it.
+type Kind int
+
+// The kinds of store.
+const (
+	Redis Kind = iota
+	Postgres
+	Etcd
+	ZooKeeper
+)
+
+// kinds describes each Kind.
+var kinds = []struct {
+	name string
+	// schemes begin with the usual one. Redis needs none: it gets every address that is no other's.
+	schemes []string
+}{
+	Redis:     {"Redis", nil},
+	Postgres:  {"PostgreSQL", []string{"postgres", "postgresql"}},
+	Etcd:      {"etcd", []string{"etcd", "etcds"}},
+	ZooKeeper: {"ZooKeeper", []string{"zk", "zks"}},
 }
 
-// The stores other than Redis.
-var (
-	Postgres  = &Kind{Name: "PostgreSQL", Schemes: []string{"postgres", "postgresql"}}
-	Etcd      = &Kind{Name: "etcd", Schemes: []string{"etcd", "etcds"}}
-	ZooKeeper = &Kind{Name: "ZooKeeper", Schemes: []string{"zk", "zks"}, SessionBound: true}
-)
+func (k Kind) String() string { return kinds[k].name }
 
-var stores = []*Kind{Postgres, Etcd, ZooKeeper}
+// HasHandles reports whether a lease can outlive its process. On ZooKeeper it ends with the session.
+func (k Kind) HasHandles() bool { return k != ZooKeeper }
 
-var (
-	redisScheme     = regexp.MustCompile(`^((rediss?|valkeys?)([+-]sentinel|\+cluster)?|unix)$`)
-	manyHostsScheme = regexp.MustCompile(`[+-](sentinel|cluster)$`)
-	// An @ ends the credentials and a host follows it, but not in the URL of a socket.
-	endsInPassword = regexp.MustCompile(passwordName + `[^&@]*$|^unix:///.*` + passwordName + `[^&]*$`)
-)
+var redisScheme = regexp.MustCompile(`^((rediss?|valkeys?)([+-]sentinel|\+cluster)?|unix)$`)
 
-// Scheme is that of url in lower case, or empty.
+// Scheme returns the scheme of url in lower case, or "" if it has none.
 func Scheme(url string) string {
 	if before, _, found := strings.Cut(url, "://"); found {
 		return strings.ToLower(before)
@@ -45,19 +51,19 @@ func Scheme(url string) string {
 	return ""
 }
 
-// Of returns the first store that one of urls names.
-func Of(urls ...string) *Kind {
+// Of returns the first store other than Redis that one of urls names, or else Redis.
+func Of(urls ...string) Kind {
 	for _, url := range urls {
 		if areKeywords(url) {
 			return Postgres
 		}
-		for _, s := range stores {
-			if slices.Contains(s.Schemes, Scheme(url)) {
-				return s
+		for k, kind := range kinds {
+			if slices.Contains(kind.schemes, Scheme(url)) {
+				return Kind(k)
 			}
 		}
 	}
-	return nil
+	return Redis
 }
 
 // IsRedisURL reports whether text begins with a scheme of Redis or Valkey.

@@ -1,0 +1,43 @@
+//go:build unix
+
+package signals
+
+import (
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+	"testing"
+	"time"
+
+	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/testkit/await"
+)
+
+func TestASignalBecomesTheError(t *testing.T) {
+	ctx, stop := Context(t.Context())
+	defer stop()
+	if err := Cause(ctx, io.EOF); err != io.EOF {
+		t.Errorf("without a signal: %v", err)
+	}
+	if err := syscall.Kill(os.Getpid(), syscall.SIGUSR1); err != nil {
+		t.Fatal(err)
+	}
+	await.True(t, 20*time.Second, "the context has ended", func() bool { return ctx.Err() != nil })
+	if err := Cause(ctx, ctx.Err()); err != exit.Signaled(syscall.SIGUSR1) {
+		t.Errorf("after the signal: %v", err)
+	}
+	if err := Cause(ctx, nil); err != nil {
+		t.Errorf("work that has succeeded: %v", err)
+	}
+}
+
+func TestAnIgnoredSignalStaysIgnored(t *testing.T) {
+	signal.Ignore(syscall.SIGHUP)
+	caught := make(chan os.Signal, 1)
+	Notify(caught, syscall.SIGHUP)
+	defer signal.Stop(caught)
+	if !signal.Ignored(syscall.SIGHUP) {
+		t.Error("HUP is caught")
+	}
+}
