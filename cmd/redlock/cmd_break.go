@@ -80,7 +80,7 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 		}
 	case remains:
 		text = "free, remains on some nodes broken"
-	case st.Unknown(a.used.Quorum):
+	case st.Unknown():
 		text = fmt.Sprintf("nothing to break, but not known to be free: %d of %d nodes cannot tell", st.Unsure, len(st.Votes))
 	}
 	_, err = fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(name), text)

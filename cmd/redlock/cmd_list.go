@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/cmd/redlock/internal/advice"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/inspect"
@@ -64,7 +63,7 @@ func (a *app) list(ctx context.Context, lk *redlock.Locker, pattern string) erro
 		return err
 	}
 	nodes := lk.Nodes(ctx)
-	if err := inspect.Mismatch(nodes); err != nil {
+	if err := inspect.CheckMismatch(nodes); err != nil {
 		return err
 	}
 	for _, n := range nodes {
@@ -120,7 +119,7 @@ func columns(st redlock.Status, s store.Kind) []string {
 	}
 	columns := []string{
 		ui.Printable(st.Name), owner, token, since, left(st),
-		fmt.Sprintf("%d/%d", inspect.MostNodes(st.Votes), len(st.Votes)), notes(st, s),
+		fmt.Sprintf("%d/%d", inspect.LargestShare(st.Votes), len(st.Votes)), notes(st, s),
 	}
 	for i, text := range columns {
 		columns[i] = cmp.Or(text, "-")
@@ -184,7 +183,7 @@ func (a *app) printEndless(found []redlock.Status) error {
 				at = append(at, v.Node)
 			}
 		}
-		fmt.Fprintf(&text, "  %s (on %s)\n", advice.ForEndlessKey(st, a.used), ui.Escape(strings.Join(at, ", ")))
+		fmt.Fprintf(&text, "  %s (on %s)\n", a.advisor().ForEndlessKey(st), ui.Escape(strings.Join(at, ", ")))
 	}
 	_, err := io.WriteString(a.out, text.String())
 	return err

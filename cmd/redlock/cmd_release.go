@@ -42,7 +42,7 @@ func (a *app) releaseHandle(ctx context.Context, lk *redlock.Locker, handle stri
 	err := lk.ReleaseHandle(ctx, handle)
 	if errors.Is(err, redlock.ErrLost) && a.used.Store() == store.Redis {
 		// Nodes with another configuration would not have it either.
-		if other := inspect.Mismatch(lk.Nodes(ctx)); other != nil {
+		if other := inspect.CheckMismatch(lk.Nodes(ctx)); other != nil {
 			return other
 		}
 	}

@@ -342,7 +342,7 @@ const (
 
 // demoLocker opens nodes inside this process.
 func (a *app) demoLocker(ctx context.Context, c config.Config) (*redlock.Locker, func(), error) {
-	nodes, err := localnodes.Start(ctx, "embedded", demoNodes, 0)
+	nodes, err := localnodes.Start(ctx, localnodes.EngineEmbedded, demoNodes, 0)
 	if err != nil {
 		return nil, nil, errors.Join(err, nodes.Stop())
 	}

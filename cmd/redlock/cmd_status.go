@@ -57,12 +57,12 @@ take a lock.`,
 					return err
 				}
 				if !free || !a.console.Quiet {
-					if err := a.printStatus(st, c.Quorum); err != nil {
+					if err := a.printStatus(st); err != nil {
 						return err
 					}
 				}
 				if free {
-					return st.CheckFree(c.Quorum)
+					return st.CheckFree()
 				}
 				return nil
 			})
@@ -72,11 +72,11 @@ take a lock.`,
 	return cmd
 }
 
-func (a *app) printStatus(st inspect.Lock, quorum int) error {
+func (a *app) printStatus(st inspect.Lock) error {
 	if a.console.JSON {
 		return a.emit(withLine(statusOf(st.Status), st.Status))
 	}
-	if _, err := fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(st.Name), holderText(st, quorum)); err != nil {
+	if _, err := fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(st.Name), holderText(st)); err != nil {
 		return err
 	}
 	if err := a.printLine(st.Status); err != nil {
@@ -107,7 +107,7 @@ func (a *app) printLine(st redlock.Status) error {
 }
 
 // holderText says who has the name.
-func holderText(st inspect.Lock, quorum int) string {
+func holderText(st inspect.Lock) string {
 	text, who := "free", ui.HolderName(fmt.Sprintf("%q", st.Owner), st.Readers)
 	if st.Foreign {
 		who = "a client of another kind"
@@ -120,11 +120,11 @@ func holderText(st inspect.Lock, quorum int) string {
 		if st.Token != 0 {
 			text += ", token " + st.Token.String()
 		}
-	case st.Partial && st.Unknown(quorum):
-		text = fmt.Sprintf("not known: %s has %d of %d nodes, and %d cannot tell", who, inspect.MostNodes(st.Votes), len(st.Votes), st.Unsure)
+	case st.Partial && st.Unknown():
+		text = fmt.Sprintf("not known: %s has %d of %d nodes, and %d cannot tell", who, inspect.LargestShare(st.Votes), len(st.Votes), st.Unsure)
 	case st.Partial:
-		text = fmt.Sprintf("free, but %s has %d of %d nodes", who, inspect.MostNodes(st.Votes), len(st.Votes))
-	case st.Unknown(quorum):
+		text = fmt.Sprintf("free, but %s has %d of %d nodes", who, inspect.LargestShare(st.Votes), len(st.Votes))
+	case st.Unknown():
 		text = fmt.Sprintf("not known: %d of %d nodes cannot tell", st.Unsure, len(st.Votes))
 	}
 	if st.Remaining > 0 {

@@ -9,7 +9,6 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/localnodes"
 	"example.com/redlock/cmd/redlock/internal/signals"
-	"example.com/redlock/testkit/redisserver"
 	"github.com/spf13/cobra"
 )
 
@@ -71,10 +70,7 @@ func (a *app) up(cmd *cobra.Command, engine string, n, port int) error {
 	ctx, stop := signals.Context(cmd.Context())
 	defer stop()
 	if engine == "auto" {
-		engine = "redis"
-		if _, err := redisserver.Find(); err != nil {
-			engine = "embedded"
-		}
+		engine = localnodes.DefaultEngine()
 	}
 	nodes, err := localnodes.Start(ctx, engine, n, port)
 	defer nodes.Stop()

@@ -1,4 +1,8 @@
 // Package advice tells people what to do about an error, often as a line to paste into a shell.
+//
+//	advice.go       chooses the advice for an error, and the one after init
+//	commandline.go  writes a command line with the user's flags, and without passwords
+//	keys.go         advice on keys that are in the way on a server
 package advice
 
 import (
@@ -25,59 +29,64 @@ type Advisor struct {
 	Flags []*pflag.Flag
 }
 
-// ForError says, for people, what to do about err, if that is not plain from what it says.
+// ForError returns what to do about the error of cmd. It returns "" if the error says it all.
 func (a Advisor) ForError(cmd *cobra.Command, err error) string {
-	mismatch, _ := errors.AsType[*redlock.MismatchError](err)
-	_, former := nodeError[interface{ TakeoverDue() }](err)
-	switch {
-	case errors.Is(err, exit.ErrUsage):
-		about := cmd
+	if errors.Is(err, exit.ErrUsage) {
 		if cmd.Name() == "help" {
-			about = cmd.Root()
+			cmd = cmd.Root()
 		}
-		return "Try '" + about.CommandPath() + " --help'."
-	case a.Config.Store() != store.Redis:
-		return a.storeAdvice(cmd, err)
+		return "Try '" + cmd.CommandPath() + " --help'."
+	}
+	if a.Config.Store() == store.Redis {
+		return a.forRedis(cmd.Name(), err)
+	}
+	return a.forOtherStore(cmd.Name(), err)
+}
+
+func (a Advisor) forRedis(subcommand string, err error) string {
+	mismatch, _ := errors.AsType[*redlock.MismatchError](err)
+	_, takeoverDue := nodeError[interface{ TakeoverDue() }](err)
+	quorumErr, _ := errors.AsType[*redlock.QuorumError](err)
+	remedy := nodeRemedy(err)
+	switch {
 	case errors.Is(err, redlock.ErrUndeclared):
 		return a.Declare()
-	case former && errors.Is(err, redlock.ErrMismatch):
+	case takeoverDue && errors.Is(err, redlock.ErrMismatch):
 		return "Stop the clients of the earlier version, then " + a.runAdvice("redlock init --reconfigure")
 	case mismatch != nil && mismatch.Cluster != "":
 		return "If they are the same servers, add --cluster " + ui.ShellWord(mismatch.Cluster)
-	case cmd.Name() == "doctor": // which has said it of each node
-		return ""
-	}
-	todo := nodeRemedy(err)
-	asked, _ := errors.AsType[*redlock.QuorumError](err)
-	switch {
-	case asked != nil && asked.Name != "" && errors.Is(err, redlock.ErrForeignKey):
-		return "To do: " + foreignRemedy(a.Config, asked.Name)
-	case todo != "" && errors.Is(err, redlock.ErrMismatch) && cmd.Name() == "init":
-		return "To do: " + todo + "; only to change the nodes instead: redlock init --reconfigure, which stops all locks for 1.5 times the larger max-ttl"
-	case todo != "":
-		return "To do: " + todo
+	case subcommand == "doctor":
+		return "" // it has printed the remedy for each node
+	case quorumErr != nil && quorumErr.Name != "" && errors.Is(err, redlock.ErrForeignKey):
+		return "To do: " + foreignRemedy(a.Config, quorumErr.Name)
+	case remedy != "" && errors.Is(err, redlock.ErrMismatch) && subcommand == "init":
+		return "To do: " + remedy + "; only to change the nodes instead: redlock init --reconfigure, which stops all locks for 1.5 times the larger max-ttl"
+	case remedy != "":
+		return "To do: " + remedy
 	case errors.Is(err, redlock.ErrMismatch):
 		return "All clients of these nodes need the same nodes, quorum, max-ttl and kind of keys. 'redlock doctor' says what to do."
 	}
 	return ""
 }
 
-// storeAdvice is advice for a store, which knows its remedies itself.
-func (a Advisor) storeAdvice(cmd *cobra.Command, err error) string {
-	switch todo := nodeRemedy(err); {
-	case cmd.Name() == "doctor":
-	case todo != "":
-		return "To do: " + todo
-	case errors.Is(err, redlock.ErrUnfit), errors.Is(err, redlock.ErrNotPermitted):
+// forOtherStore passes on the remedy that the store's error carries.
+func (a Advisor) forOtherStore(subcommand string, err error) string {
+	if subcommand == "doctor" {
+		return "" // it has printed the remedies
+	}
+	if remedy := nodeRemedy(err); remedy != "" {
+		return "To do: " + remedy
+	}
+	if errors.Is(err, redlock.ErrUnfit) || errors.Is(err, redlock.ErrNotPermitted) {
 		return "For details, " + a.runAdvice("redlock doctor")
 	}
 	return ""
 }
 
-// sharedSettings are the flags of which all clients of the nodes need the same.
+// sharedSettings are the flags that must be the same for all clients of the nodes.
 var sharedSettings = []string{"nodes", "namespace", "cluster", "quorum", "max-ttl", "plain-keys"}
 
-// AfterInit says after an init which of its flags other clients need as settings.
+// AfterInit returns which flags of a successful init other clients need as settings.
 func (a Advisor) AfterInit() string {
 	if a.Config.BestEffort {
 		return "With best effort nothing is declared. Each client needs --best-effort, or " + config.Variable("best-effort") + "=true."
@@ -102,8 +111,7 @@ func (a Advisor) AfterInit() string {
 	return "Now set " + strings.Join(settings, " ") + " for all clients, or the same in their configuration files."
 }
 
-// nodeRemedy is what to do about the first node that could not be connected to or logged in
-// at, if that is known.
+// nodeRemedy returns the first remedy that err or one of its nodes carries, or "".
 func nodeRemedy(err error) string {
 	if known, ok := nodeError[interface{ Remedy() string }](err); ok {
 		return known.Remedy()
@@ -113,14 +121,21 @@ func nodeRemedy(err error) string {
 
 // nodeError finds the first T in err, or else in the errors of its nodes.
 func nodeError[T any](err error) (found T, ok bool) {
-	ok = errors.As(err, any(&found))
-	if q, asked := errors.AsType[*redlock.QuorumError](err); asked && !ok {
-		ok = slices.ContainsFunc(q.Votes, func(v redlock.Vote) bool { return errors.As(v.Err, any(&found)) })
+	candidates := []error{err}
+	if q, ok := errors.AsType[*redlock.QuorumError](err); ok {
+		for _, v := range q.Votes {
+			candidates = append(candidates, v.Err)
+		}
 	}
-	return found, ok
+	for _, candidate := range candidates {
+		if errors.As(candidate, any(&found)) {
+			return found, true
+		}
+	}
+	return found, false
 }
 
-// Declare ends with the command that declares the nodes.
+// Declare returns the advice for nodes that were never declared. It ends with the command to run.
 func (a Advisor) Declare() string {
 	advice := "If these servers have never held locks, " + a.runAdvice("redlock init")
 	if a.Config.Namespace == "" {

@@ -8,17 +8,22 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// runAdvice ends with line, to be pasted into a shell. It adds the flags that say which nodes
-// and how: settings from the environment and from a file are found again.
+// runAdvice returns "run: " and line, to be pasted into a shell. It adds the flags that the user gave
+// about the nodes. Settings from the environment or a file are left out: the line finds them again.
 func (a Advisor) runAdvice(line string) string {
+	isInit := strings.HasPrefix(line, "redlock init")
 	how := ""
 	for _, f := range a.Flags {
-		if !f.Changed || f.Name == "best-effort" && strings.HasPrefix(line, "redlock init") {
+		if !f.Changed {
 			continue
+		}
+		if isInit && f.Name == "best-effort" {
+			continue // with it, init would declare nothing
 		}
 		value := f.Value.String()
 		if f.Name == "nodes" {
-			if value = store.WithoutPasswords(value); value != f.Value.String() {
+			value = store.WithoutPasswords(value)
+			if value != f.Value.String() {
 				how = " with the password in place of " + store.Placeholder
 			}
 		}

@@ -11,20 +11,23 @@ import (
 	"example.com/redlock/redisnode"
 )
 
-// ForEndlessKey is how to get rid of what never ends by itself.
-func ForEndlessKey(st redlock.Status, c config.Config) string {
-	switch key := lockKey(c, st.Name); {
-	case c.Store() != store.Redis && (st.Foreign || strings.Contains(st.Name, "\x00")):
-		return ui.Printable(st.Name) + ": find out who wrote it, and delete it with a client of " + c.Store().String()
-	case st.Foreign:
-		return ui.Printable(st.Name) + ": " + foreignRemedy(c, st.Name)
-	case strings.Contains(st.Name, "\x00"):
-		return ui.Printable(st.Name) + ": no shell can pass this name: use Locker.Break, or DEL its key " + key
+// ForEndlessKey returns how to remove a key that has no TTL.
+func (a Advisor) ForEndlessKey(st redlock.Status) string {
+	name := ui.Printable(st.Name)
+	hasNUL := strings.Contains(st.Name, "\x00")
+	if !st.Foreign && !hasNUL {
+		return "redlock break --now -- " + ui.ShellWord(st.Name)
 	}
-	return "redlock break --now -- " + ui.ShellWord(st.Name)
+	if kind := a.Config.Store(); kind != store.Redis {
+		return name + ": find out who wrote it, and delete it with a client of " + kind.String()
+	}
+	if st.Foreign {
+		return name + ": " + foreignRemedy(a.Config, st.Name)
+	}
+	return name + ": no shell can pass this name: use Locker.Break, or DEL its key " + lockKey(a.Config, st.Name)
 }
 
-// foreignRemedy is what to do about a key in the place of a lock.
+// foreignRemedy returns what to do about another program's key in the place of a lock.
 func foreignRemedy(c config.Config, name string) string {
 	key := lockKey(c, name)
 	if c.PlainKeys {
@@ -34,7 +37,7 @@ func foreignRemedy(c config.Config, name string) string {
 	return "find out who writes the key " + key + ", which is no lease, and DEL it"
 }
 
-// lockKey is the key of a lock as a shell takes it, for people who look for it on a server.
+// lockKey returns the key of a lock, quoted for a shell, for people who look for it on a server.
 func lockKey(c config.Config, name string) string {
 	if c.PlainKeys {
 		return ui.ShellWord(name)
@@ -46,7 +49,8 @@ func lockKey(c config.Config, name string) string {
 	return strings.Join(keys, " or ")
 }
 
-// hashTags is what may stand between the namespace and the name in a key. A cluster has three.
+// hashTags returns the texts that may stand between the namespace and the name in a key. A Redis
+// Cluster has one for each of its nodes.
 func hashTags(c config.Config) []string {
 	if len(c.Nodes) != 1 {
 		return []string{""}

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"slices"
 	"time"
 
 	"example.com/redlock"
@@ -21,7 +20,8 @@ import (
 	"example.com/redlock/fence"
 )
 
-// InStore returns how much of minHold the store is asked to keep.
+// InStore returns how much of minHold the store is asked to keep. This process keeps the rest by
+// renewing the lease.
 func InStore(minHold time.Duration, mode redlock.Mode, plainKeys bool, limits redlock.Limits) time.Duration {
 	switch {
 	case limits.MaxKeep == 0 && !plainKeys:
@@ -59,11 +59,11 @@ func (h *Hold) leftInStore() time.Duration {
 	return h.left() - (h.MinHold - h.InStore)
 }
 
-// Release gives the lease back. It also ends a hold that is over, because the nodes may count
-// a little longer than we do.
+// Release releases the lease without waiting. If the hold is over it ends that too, because the nodes
+// may count a little longer than we do.
 func (h *Hold) Release() error {
 	if h.left() <= 0 {
-		giveBack(h.Log, h.Lease.Name(), h.Lease.EndMinHold)
+		callAndWarn(h.Log, h.Lease.Name(), h.Lease.EndMinHold)
 	}
 	return release(h.Log, h.Lease)
 }
@@ -82,7 +82,7 @@ func (h *Hold) Finish() error {
 
 // finishUnderLease keeps the name by renewal. After a signal the lease ends with its TTL.
 func (h *Hold) finishUnderLease() {
-	if h.wait(h.Lease.Context()) != holdLeft {
+	if result := h.wait(h.Lease.Context()); result != waitSignaled {
 		h.Release()
 		return
 	}
@@ -92,9 +92,10 @@ func (h *Hold) finishUnderLease() {
 	}
 }
 
-// finishInStore gives the lease back first. That tells others that the command has ended.
+// finishInStore releases the lease first, which shows others that the command has ended. The store
+// keeps the name.
 func (h *Hold) finishInStore() error {
-	if err := giveBack(h.Log, h.Lease.Name(), h.Lease.Release); errors.Is(err, redlock.ErrLost) {
+	if err := callAndWarn(h.Log, h.Lease.Name(), h.Lease.Release); errors.Is(err, redlock.ErrLost) {
 		return err
 	}
 	log := h.Log.With("name", h.Lease.Name())
@@ -102,53 +103,54 @@ func (h *Hold) finishInStore() error {
 	kept, end := context.WithCancelCause(context.Background())
 	defer end(nil)
 	go func() { end(h.watch(kept)) }()
-	switch h.wait(kept) {
-	case holdLeft:
+	result := h.wait(kept)
+	switch result {
+	case waitSignaled:
 		log.Info("left", "remaining", max(h.left(), 0))
-	case holdOver:
-		if giveBack(h.Log, h.Lease.Name(), h.Lease.EndMinHold) == nil {
+	case waitOver:
+		if err := callAndWarn(h.Log, h.Lease.Name(), h.Lease.EndMinHold); err == nil {
 			log.Info("released")
 		}
 	}
 	return nil
 }
 
-// holdEnd is why the wait for a hold has ended.
-type holdEnd int
+// waitResult is why the wait for a hold has ended.
+type waitResult int
 
 const (
-	holdOver holdEnd = iota
-	holdLost
-	holdLeft // at a signal
+	waitOver     waitResult = iota // the time is over
+	waitLost                       // the name is no longer kept
+	waitSignaled                   // a signal has asked this process to end
 )
 
-// wait waits until the hold is over, kept ends, or a signal comes that would end us.
-func (h *Hold) wait(kept context.Context) holdEnd {
-	signals.AllowSuspend() // there is only us to stop
+// wait waits until the hold is over, kept ends, or a signal asks this process to end.
+func (h *Hold) wait(kept context.Context) waitResult {
+	signals.AllowSuspend() // no command is left to stop first
 	over := time.After(h.left())
 	for {
 		select {
 		case sig := <-h.Signals:
-			if slices.Contains(signals.Ending, sig) && !h.IsReload(sig) {
-				return holdLeft
+			if signals.IsEnding(sig) && !h.IsReload(sig) {
+				return waitSignaled
 			}
 		case <-over:
-			return holdOver
+			return waitOver
 		case <-kept.Done():
 			h.Log.Warn("lost", "name", h.Lease.Name(), "error", context.Cause(kept))
-			return holdLost
+			return waitLost
 		}
 	}
 }
 
-// headStart is how much earlier than we the nodes may have begun to count. A name that is free
-// so near the end of the hold is no loss.
+// headStart is how much earlier than this process the nodes may have begun to count. A name that is
+// free so near the end of the hold is no loss.
 const headStart = 2 * time.Second
 
 var errNotKept = fmt.Errorf("%w: the name was broken, or the nodes have lost it", redlock.ErrLost)
 
-// watch returns when the nodes keep the name no longer, or ctx ends. It asks as often as the
-// lease was renewed. Nodes that cannot tell end no hold.
+// watch returns when the nodes no longer keep the name, or when ctx ends. It asks as often as the
+// lease was renewed. Nodes that cannot tell do not end the hold.
 func (h *Hold) watch(ctx context.Context) error {
 	var before redlock.Status
 	for {
@@ -158,15 +160,16 @@ func (h *Hold) watch(ctx context.Context) error {
 		case <-time.After(h.TTL / 3):
 		}
 		st, err := h.Inspector.Lock(ctx, h.Lease.Name())
-		if err == nil && holdIsGone(h.Lease.Token(), before, st.Status) && !st.Unknown(h.Inspector.Quorum) && h.left() > headStart {
+		if err == nil && holdIsGone(h.Lease.Token(), before, st.Status) && !st.Unknown() && h.left() > headStart {
 			return errNotKept
 		}
 		before = st.Status
 	}
 }
 
-// holdIsGone judges two looks in a row. A caller that is being refused has keys for a moment,
-// which hide the hold. So another holder counts only if it is seen twice.
+// holdIsGone reports whether two inspections in a row show that the hold has ended. A caller that is
+// being refused has keys for a moment, which hide the hold. So another holder counts only if it is
+// seen twice.
 func holdIsGone(ours fence.Token, before, now redlock.Status) bool {
 	if !now.Held {
 		return !now.Partial

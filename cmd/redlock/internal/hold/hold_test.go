@@ -1,10 +1,15 @@
 package hold
 
 import (
+	"log/slog"
+	"os"
 	"testing"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/inspect"
+	"example.com/redlock/cmd/redlock/internal/signals"
+	"example.com/redlock/locktest"
 )
 
 // A store that keeps no names is asked all the same, so that it refuses.
@@ -27,5 +32,60 @@ func TestARefusedCallerDoesNotEndTheWaitForAHold(t *testing.T) {
 		if got := holdIsGone(5, c.before, c.now); got != c.gone {
 			t.Errorf("%+v, then %+v: gone is %v", c.before, c.now, got)
 		}
+	}
+}
+
+// newHold returns the hold of a command that has just ended. The name is "n".
+func newHold(t *testing.T, minHold, inStore time.Duration) (*Hold, chan<- os.Signal) {
+	t.Helper()
+	const ttl = 30 * time.Second
+	lk, _ := locktest.New(t, 1, &redlock.Options{NodeTimeout: 5 * time.Second, TTL: ttl})
+	lease, err := lk.Acquire(t.Context(), "n", &redlock.AcquireOptions{MinHold: inStore})
+	if err != nil {
+		t.Fatal(err)
+	}
+	caught := make(chan os.Signal, 1)
+	return &Hold{
+		Lease: lease, TTL: ttl, MinHold: minHold, InStore: inStore, Until: time.Now().Add(minHold),
+		Signals: caught, IsReload: signals.IsReload,
+		Inspector: inspect.Inspector{Locker: lk}, Log: slog.New(slog.DiscardHandler),
+	}, caught
+}
+
+func (h *Hold) status(t *testing.T) redlock.Status {
+	t.Helper()
+	lock, err := h.Inspector.Lock(t.Context(), "n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return lock.Status
+}
+
+func TestFinishWaitsForTheHoldAndFreesTheName(t *testing.T) {
+	t.Parallel()
+	const minHold = 50 * time.Millisecond
+	for _, inStore := range []time.Duration{0, minHold} {
+		h, _ := newHold(t, minHold, inStore)
+		if err := h.Finish(); err != nil || h.left() > 0 || h.status(t).Held {
+			t.Errorf("%v in the store: %v, with %v left: %+v", inStore, err, h.left(), h.status(t))
+		}
+	}
+}
+
+func TestASignalEndsTheWaitButNotTheHold(t *testing.T) {
+	t.Parallel()
+	h, caught := newHold(t, time.Hour, time.Hour)
+	caught <- os.Interrupt
+	if err := h.Finish(); err != nil || !h.status(t).Kept {
+		t.Errorf("%v: %+v", err, h.status(t))
+	}
+}
+
+func TestAbandonEndsTheHold(t *testing.T) {
+	t.Parallel()
+	h, _ := newHold(t, time.Hour, time.Hour)
+	Abandon(h.Log, h.Lease)
+	if st := h.status(t); st.Held {
+		t.Errorf("%+v", st)
 	}
 }

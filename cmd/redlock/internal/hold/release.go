@@ -9,24 +9,24 @@ import (
 	"example.com/redlock"
 )
 
-// release gives the lease back, and says so.
+// release releases the lease, and logs that.
 func release(log *slog.Logger, lease *redlock.Lease) error {
-	err := giveBack(log, lease.Name(), lease.Release)
+	err := callAndWarn(log, lease.Name(), lease.Release)
 	if err == nil {
 		log.Info("released", "name", lease.Name())
 	}
 	return err
 }
 
-// Abandon frees the name of a command that never started. There is no run to protect.
+// Abandon frees the name of a command that never started. No run needs the minimum hold.
 func Abandon(log *slog.Logger, lease *redlock.Lease) {
-	giveBack(log, lease.Name(), lease.EndMinHold)
+	callAndWarn(log, lease.Name(), lease.EndMinHold)
 	release(log, lease)
 }
 
-// giveBack ends a lease or a minimum hold, and warns if too few nodes confirmed. That a lost
-// lease is lost was said before, or is said by the caller.
-func giveBack(log *slog.Logger, name string, end func(context.Context) error) error {
+// callAndWarn calls end, which ends a lease or a minimum hold. It warns if too few nodes confirmed.
+// It does not warn of a lost lease: that was logged before, or the caller returns it.
+func callAndWarn(log *slog.Logger, name string, end func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
 	err := end(ctx)

@@ -7,8 +7,6 @@
 package inspect
 
 import (
-	"context"
-
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/store"
 )
@@ -19,12 +17,4 @@ type Inspector struct {
 	Store  store.Kind
 	// Quorum is the configured quorum. 0 means the majority.
 	Quorum int
-}
-
-// CheckUsable returns an error if no lock could be acquired. nodes are those of in.Locker.
-func (in Inspector) CheckUsable(ctx context.Context, nodes []redlock.NodeState) error {
-	if in.Store != store.Redis {
-		return usable(in.Store, ctx, in.Locker, nodes)
-	}
-	return fitQuorum(nodes, in.Quorum)
 }

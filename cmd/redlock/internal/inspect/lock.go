@@ -13,65 +13,79 @@ import (
 	"example.com/redlock/cmd/redlock/internal/ui"
 )
 
-// Lock is what the nodes say of a name.
+// Lock is the state of a name, with a judgement of how far it can be trusted.
 type Lock struct {
 	redlock.Status
-	// Unsure is how many nodes cannot tell whether somebody has it: they do not answer, or
-	// may have forgotten it.
+	// Unsure counts the nodes that cannot tell whether somebody has the name. They do not answer, or
+	// they may have forgotten it.
 	Unsure int
-	// Pinned tells that only a transaction on PostgreSQL keeps it.
+	// Pinned is true if only a transaction on PostgreSQL keeps the name.
 	Pinned bool
+
+	// quorum is that of the Inspector.
+	quorum int
 }
 
 // IsPinned reports whether a lease that is over keeps its name: see postgres.Transact.
-func IsPinned(s store.Kind, st redlock.Status) bool {
-	return s == store.Postgres && st.Held && st.Broken && st.Remaining == 0
+func IsPinned(kind store.Kind, st redlock.Status) bool {
+	return kind == store.Postgres && st.Held && st.Broken && st.Remaining == 0
 }
 
 // Lock asks who holds a name. Nodes with another configuration are an error:
 // they keep locks under other keys, and would call a lock free that is held.
 func (in Inspector) Lock(ctx context.Context, name string) (Lock, error) {
-	if s := in.Store; s != store.Redis { // it answers for all its members
+	if in.Store != store.Redis { // it answers for all its members
 		st, err := in.Locker.Inspect(ctx, name)
-		return Lock{Status: st, Pinned: IsPinned(s, st)}, err
+		return Lock{Status: st, Pinned: IsPinned(in.Store, st)}, err
 	}
 	nodes := in.Locker.Nodes(ctx)
-	if err := Mismatch(nodes); err != nil {
+	if err := CheckMismatch(nodes); err != nil {
 		return Lock{}, err
 	}
-	if err := tooOld(nodes); err != nil {
+	if err := checkVersions(nodes); err != nil {
 		return Lock{}, err
 	}
 	st, err := in.Locker.Inspect(ctx, name)
-	mute := 0
+	lock := Lock{Status: st, quorum: in.Quorum}
 	for i, v := range st.Votes {
-		if v.Outcome != backend.OutcomeRefused || !IsTaken(v) && !votes(nodes[i]) {
-			mute++
+		if !canTell(v, nodes[i]) {
+			lock.Unsure++
 		}
 	}
-	return Lock{Status: st, Unsure: mute}, err
+	return lock, err
 }
 
-// Unknown tells that those who have some nodes may hold the name with others that cannot
-// tell.
-func (st Lock) Unknown(quorum int) bool {
-	return !st.Held && st.Unsure > 0 && MostNodes(st.Votes)+st.Unsure >= needed(len(st.Votes), quorum)
+// canTell reports whether a node's vote shows if the name is taken there. "Free" counts only from a
+// node that has forgotten nothing.
+func canTell(v redlock.Vote, n redlock.NodeState) bool {
+	if v.Outcome != backend.OutcomeRefused { // the outcome of every answer to Inspect
+		return false
+	}
+	return IsTaken(v) || remembers(n)
 }
 
-// CheckFree is nil if nobody holds the name. The rest has been printed.
-func (st Lock) CheckFree(quorum int) error {
+// Unknown reports whether the name may be held although no quorum shows it. That is so if the nodes
+// of one holder and the nodes that cannot tell make a quorum together.
+func (l Lock) Unknown() bool {
+	return !l.Held && l.Unsure > 0 && LargestShare(l.Votes)+l.Unsure >= needed(len(l.Votes), l.quorum)
+}
+
+// CheckFree returns nil if nobody holds the name. The error for a held name has no text: the caller
+// has printed the holder.
+func (l Lock) CheckFree() error {
 	switch {
-	case st.Held:
+	case l.Held:
 		return exit.Error{Code: exit.CodeHeld}
-	case st.Unknown(quorum):
-		return fmt.Errorf("%w: %d of %d nodes cannot tell whether %s is free", redlock.ErrNoQuorum, st.Unsure, len(st.Votes), ui.Printable(st.Name))
+	case l.Unknown():
+		return fmt.Errorf("%w: %d of %d nodes cannot tell whether %s is free", redlock.ErrNoQuorum, l.Unsure, len(l.Votes), ui.Printable(l.Name))
 	}
 	return nil
 }
 
-// MostNodes is how many nodes the one has who has most of them.
-func MostNodes(votes []redlock.Vote) int {
-	most, at := 0, make(map[string]int)
+// LargestShare returns the largest number of nodes that one holder has.
+func LargestShare(votes []redlock.Vote) int {
+	most := 0
+	at := make(map[string]int)
 	for _, v := range votes {
 		if IsTaken(v) {
 			at[v.Holder]++
@@ -81,7 +95,7 @@ func MostNodes(votes []redlock.Vote) int {
 	return most
 }
 
-// IsTaken tells that somebody has the name at a node.
+// IsTaken reports whether somebody has the name at the node of v.
 func IsTaken(v redlock.Vote) bool {
 	return v.Holder != "" || errors.Is(v.Err, redlock.ErrForeignKey)
 }

@@ -19,41 +19,64 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// Nodes are nodes that live as long as this process at most.
-type Nodes struct {
-	URLs    []string
-	stops   []func() error
-	servers []*redisserver.Server // those that are processes of their own
+// The engines that run a node, by their names in --engine.
+const (
+	EngineRedis    = "redis"    // a redis-server process
+	EngineEmbedded = "embedded" // a server inside this process
+)
+
+// DefaultEngine returns EngineRedis if redis-server is installed, and EngineEmbedded if not.
+func DefaultEngine() string {
+	if _, err := redisserver.Find(); err != nil {
+		return EngineEmbedded
+	}
+	return EngineRedis
 }
 
-// Start starts n nodes, on ports from port on, or on free ones if it is 0.
-// It returns those that it has started also with an error.
-func Start(ctx context.Context, engine string, n, port int) (*Nodes, error) {
+// Nodes are nodes that end with this process, or earlier.
+type Nodes struct {
+	URLs []string
+	// stops has a function for each node that ends it.
+	stops []func() error
+	// servers are the nodes that are processes of their own.
+	servers []*redisserver.Server
+}
+
+// Start starts n nodes on consecutive ports from firstPort, or on free ports if that is 0. Even with
+// an error it returns the nodes that it has started, and the caller must stop them.
+func Start(ctx context.Context, engine string, n, firstPort int) (*Nodes, error) {
 	nodes := &Nodes{}
 	for i := range n {
-		at := 0
-		if port != 0 {
-			at = port + i
+		port := 0
+		if firstPort != 0 {
+			port = firstPort + i
 		}
-		switch engine {
-		case "redis":
-			s, err := redisserver.Start(ctx, redisserver.Options{Port: at})
-			if err != nil {
-				return nodes, err
-			}
-			nodes.add(s.URL(), s.Stop)
-			nodes.servers = append(nodes.servers, s)
-		case "embedded":
-			s, err := embedded.Start(embedded.Options{Port: at})
-			if err != nil {
-				return nodes, err
-			}
-			nodes.add(s.URL(), s.Close)
-		default:
-			return nodes, exit.Usagef("--engine is %q, not auto, redis or embedded", engine)
+		if err := nodes.startOne(ctx, engine, port); err != nil {
+			return nodes, err
 		}
 	}
 	return nodes, nil
+}
+
+func (ns *Nodes) startOne(ctx context.Context, engine string, port int) error {
+	switch engine {
+	case EngineRedis:
+		s, err := redisserver.Start(ctx, redisserver.Options{Port: port})
+		if err != nil {
+			return err
+		}
+		ns.add(s.URL(), s.Stop)
+		ns.servers = append(ns.servers, s)
+	case EngineEmbedded:
+		s, err := embedded.Start(embedded.Options{Port: port})
+		if err != nil {
+			return err
+		}
+		ns.add(s.URL(), s.Close)
+	default:
+		return exit.Usagef("--engine is %q, not auto, redis or embedded", engine)
+	}
+	return nil
 }
 
 func (ns *Nodes) add(url string, stop func() error) {
@@ -70,13 +93,10 @@ func (ns *Nodes) Stop() error {
 	return errors.Join(errs...)
 }
 
-// Watch says of each server, until ctx ends, that it has ended by itself. The
-// channel that it returns is closed when none is left.
+// Watch logs each server that ends by itself, until ctx ends. The channel that it returns is closed
+// when the last one has ended. Embedded nodes never do.
 func (ns *Nodes) Watch(ctx context.Context, log *slog.Logger) <-chan struct{} {
 	allEnded := make(chan struct{})
-	if len(ns.servers) == 0 {
-		return allEnded
-	}
 	var left atomic.Int64
 	left.Store(int64(len(ns.servers)))
 	for _, s := range ns.servers {
@@ -97,7 +117,7 @@ func (ns *Nodes) Watch(ctx context.Context, log *slog.Logger) <-chan struct{} {
 	return allEnded
 }
 
-// EndedEarly is an error if servers that are to be ended now are gone already.
+// EndedEarly returns an error if a server has ended. Call it before Stop.
 func (ns *Nodes) EndedEarly() error {
 	var gone []string
 	for _, s := range ns.servers {
@@ -111,15 +131,14 @@ func (ns *Nodes) EndedEarly() error {
 	return fmt.Errorf("%d of %d nodes ended by themselves: %s", len(gone), len(ns.servers), strings.Join(gone, ", "))
 }
 
-// SuggestPort says what to do about err, with which a node did not start, if it
-// is because its port is taken.
+// SuggestPort adds advice to err, the error of a node that did not start, if its port is taken.
 func SuggestPort(err error, port int) error {
 	if errors.Is(err, exit.ErrUsage) {
 		return err
 	}
-	l, taken := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
-	if taken == nil {
-		_ = l.Close() // it was for the answer only
+	l, listenErr := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
+	if listenErr == nil {
+		_ = l.Close() // the port is free
 		return err
 	}
 	return fmt.Errorf("port %d cannot be had, choose others with --port: %w", port, err)
