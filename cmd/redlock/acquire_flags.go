@@ -11,17 +11,17 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// takeFlags are the flags of the commands that take a lock.
-type takeFlags struct {
-	nonblock bool
-	shared   bool
-	wait     config.Seconds
-	ttl      config.Seconds
-	owner    string
-	conflict int
+// acquireFlags are the flags of the subcommands that acquire a lock.
+type acquireFlags struct {
+	nonblock     bool
+	shared       bool
+	wait         config.Seconds
+	ttl          config.Seconds
+	owner        string
+	conflictCode int
 }
 
-func (f *takeFlags) bind(flags *pflag.FlagSet) {
+func (f *acquireFlags) bind(flags *pflag.FlagSet) {
 	flags.SortFlags = false
 	flags.BoolVarP(&f.nonblock, "nonblock", "n", false, "fail at once if somebody holds the lock (also --nb, --nonblocking)")
 	flags.VarP(&f.wait, "wait", "w", "wait at most this long for the lock: 30, 0.5 or 30s; 0 means -n (also --timeout; default for ever)")
@@ -29,38 +29,39 @@ func (f *takeFlags) bind(flags *pflag.FlagSet) {
 	flags.BoolVarP(&f.shared, "shared", "s", false, "share the lock with other readers, which use -s as well")
 	f.bindFlock(flags)
 	flags.StringVar(&f.owner, "owner", "", "label of the holder, for people (default user@host:pid)")
-	flags.IntVarP(&f.conflict, "conflict-exit-code", "E", exit.CodeHeld, "exit `code` if somebody else holds the lock")
+	flags.IntVarP(&f.conflictCode, "conflict-exit-code", "E", exit.CodeHeld, "exit `code` if somebody else holds the lock")
 }
 
-// options checks the flags. set tells whether a flag was given.
-func (f *takeFlags) options(set func(flag string) bool, c config.Config) (*redlock.AcquireOptions, error) {
+// options checks the flags. given reports whether a flag was given.
+func (f *acquireFlags) options(given func(flag string) bool, c config.Config) (*redlock.AcquireOptions, error) {
 	switch {
-	case f.nonblock && set("wait") && f.wait != 0:
+	case f.nonblock && given("wait") && f.wait != 0:
 		return nil, exit.Usagef("-n and -w contradict each other")
-	case set("ttl") && f.ttl == 0:
+	case given("ttl") && f.ttl == 0:
 		return nil, exit.Usagef("--ttl must be above zero")
-	case f.conflict < 0 || f.conflict > 255:
-		return nil, exit.Usagef("-E %d is not an exit code", f.conflict)
+	case f.conflictCode < 0 || f.conflictCode > 255:
+		return nil, exit.Usagef("-E %d is not an exit code", f.conflictCode)
 	}
 	o := &redlock.AcquireOptions{
-		TTL: time.Duration(f.ttl), Wait: time.Duration(f.wait), MaxHold: -1, Owner: f.owner,
+		TTL:     cmp.Or(time.Duration(f.ttl), c.LeaseTTL()),
+		Wait:    time.Duration(f.wait),
+		MaxHold: -1,
+		Owner:   f.owner,
 	}
 	if f.shared {
 		o.Mode = redlock.Shared
 	}
-	if o.TTL == 0 {
-		o.TTL = c.LeaseTTL()
-	}
-	if f.nonblock || (set("wait") && f.wait == 0) {
+	waitIsZero := given("wait") && f.wait == 0
+	if f.nonblock || waitIsZero {
 		o.Wait = redlock.NoWait
 	}
 	return o, nil
 }
 
-// conflicted gives a lock that is held the exit code that was asked for.
-func (f *takeFlags) conflicted(err error) error {
+// withConflictCode gives err the exit code of -E, if it means that the lock is held.
+func (f *acquireFlags) withConflictCode(err error) error {
 	if exit.IsHeld(err) {
-		return exit.Error{Code: f.conflict, Err: err}
+		return exit.Error{Code: f.conflictCode, Err: err}
 	}
 	return err
 }
@@ -68,8 +69,8 @@ func (f *takeFlags) conflicted(err error) error {
 // flockNames maps flock's other names of flags to ours.
 var flockNames = map[string]string{"nb": "nonblock", "nonblocking": "nonblock", "timeout": "wait"}
 
-// bindFlock adds flock's other ways to say how a lock is taken.
-func (f *takeFlags) bindFlock(flags *pflag.FlagSet) {
+// bindFlock adds the spellings of flock(1), so that "redlock run" can replace "flock" in a line.
+func (f *acquireFlags) bindFlock(flags *pflag.FlagSet) {
 	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		return pflag.NormalizedName(cmp.Or(flockNames[name], name))
 	})
@@ -78,7 +79,7 @@ func (f *takeFlags) bindFlock(flags *pflag.FlagSet) {
 	flags.Lookup("e").Hidden = true
 }
 
-func (f *takeFlags) setExclusive(text string) error {
+func (f *acquireFlags) setExclusive(text string) error {
 	exclusive, err := strconv.ParseBool(text)
 	if exclusive {
 		f.shared = false

@@ -16,27 +16,32 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// app is one run of the command, with all that it takes from outside.
+// app is one run of the program.
 type app struct {
+	// The caller sets these.
 	in  io.Reader
 	out io.Writer
-	err io.Writer
+	err io.Writer // only console writes to it
 	env []string
-	// configPaths are the files looked for without --config, the first counts.
+	// configPaths are the files to look for without --config. The first that exists counts.
 	configPaths []string
 
-	flags config.Flags
-	// args are those of the subcommand, without the flags.
-	args []string
-	// used is the configuration of the nodes that were opened.
-	used config.Config
-	// nodeFlags are the flags that flags is read from.
+	// rootCommand sets these.
+	console *ui.Console
+	flags   config.Flags
+	// nodeFlags are the definitions of flags. Advice repeats those that were given.
 	nodeFlags []*pflag.Flag
-	console   *ui.Console
-	log       *slog.Logger
+
+	// These are set when the command line has been parsed.
+	log *slog.Logger
+	// args are the arguments of the subcommand, without the flags.
+	args []string
+
+	// opened is the configuration that open was called with. Before that it is zero.
+	opened config.Config
 }
 
-// main carries out a command line and returns the exit code.
+// main runs a command line and returns the exit code.
 func (a *app) main(args []string) int {
 	root := a.rootCommand()
 	defer a.console.Flush()
@@ -48,12 +53,13 @@ func (a *app) main(args []string) int {
 		return 0
 	}
 	a.console.Fail(err)
-	if !a.console.JSON && !a.console.Quiet {
+	if a.wantsAdvice() {
 		a.console.Advise(a.advisor().ForError(cmd, err))
 	}
 	return exit.Code(err)
 }
 
+// rootCommand returns the root command, with all subcommands and the flags that they share.
 func (a *app) rootCommand() *cobra.Command {
 	a.console = ui.NewConsole(a.err, environ.Get(a.env, "TERM"))
 	root := &cobra.Command{
@@ -90,9 +96,19 @@ func (a *app) rootCommand() *cobra.Command {
 	flags.BoolVarP(&a.console.Quiet, "quiet", "q", false, "say only what went wrong")
 	flags.BoolVarP(&a.console.Verbose, "verbose", "v", false, "say everything")
 	root.AddCommand(
-		a.runCommand(), a.acquireCommand(), a.extendCommand(), a.releaseCommand(),
-		a.statusCommand(), a.listCommand(), a.breakCommand(), a.upCommand(), a.initCommand(), a.doctorCommand(), a.delayStartCommand(),
-		a.completionCommand(), a.versionCommand(),
+		a.runCommand(),
+		a.acquireCommand(),
+		a.extendCommand(),
+		a.releaseCommand(),
+		a.statusCommand(),
+		a.listCommand(),
+		a.breakCommand(),
+		a.upCommand(),
+		a.initCommand(),
+		a.doctorCommand(),
+		a.delayStartCommand(),
+		a.completionCommand(),
+		a.versionCommand(),
 	)
 	return root
 }
@@ -100,9 +116,9 @@ func (a *app) rootCommand() *cobra.Command {
 // emit writes one JSON object to stdout.
 func (a *app) emit(v any) error { return ui.WriteJSON(a.out, v) }
 
-// configure returns the settings. set reports whether a flag was given.
-func (a *app) configure(set func(flag string) bool) (config.Config, error) {
-	return a.loader().Load(set)
+// configure returns the settings. given reports whether a flag was given.
+func (a *app) configure(given func(flag string) bool) (config.Config, error) {
+	return a.loader().Load(given)
 }
 
 // loader returns the sources of the settings.
@@ -112,8 +128,11 @@ func (a *app) loader() config.Loader {
 
 // advisor returns an Advisor for the nodes that were opened.
 func (a *app) advisor() advice.Advisor {
-	return advice.Advisor{Config: a.used, Flags: a.nodeFlags}
+	return advice.Advisor{Config: a.opened, Flags: a.nodeFlags}
 }
+
+// wantsAdvice reports whether a person reads the output, and has not asked for quiet.
+func (a *app) wantsAdvice() bool { return !a.console.JSON && !a.console.Quiet }
 
 // unavailable is the error of a subcommand that this system cannot support.
 func unavailable(subcommand string) error {

@@ -15,9 +15,9 @@ import (
 
 // unknownCommand is the error for a command that root does not have.
 func unknownCommand(root *cobra.Command, name string) error {
-	root.SuggestionsMinimumDistance = min(2, len(name)/3) // anything is near to two letters
+	root.SuggestionsMinimumDistance = min(2, len(name)/3) // every command is within 2 of a short name
 	like := slices.Compact(root.SuggestionsFor(name))
-	if len(like) == 0 || name == "" { // which every command begins with
+	if len(like) == 0 || name == "" { // every command begins with ""
 		return exit.Usagef("unknown command %q", name)
 	}
 	return exit.Usagef("unknown command %q: did you mean %s?", name, strings.Join(like, " or "))
@@ -39,9 +39,9 @@ func exactArgs(names ...string) cobra.PositionalArgs {
 	}
 }
 
-// refuseURLs refuses nodes where a NAME is expected. As the name of a lock a URL
-// would be printed, and stored on the nodes, with its password. That of another store may be a name:
-// a lock is often about a database.
+// refuseURLs refuses the URL of a Redis node where a NAME is expected. As a name it would be printed,
+// and stored on the nodes, with its password. The URL of another store may be a name, because a lock
+// is often about a database.
 func refuseURLs(args []string) error {
 	for _, arg := range args {
 		if store.IsRedisURL(arg) {
@@ -51,7 +51,7 @@ func refuseURLs(args []string) error {
 	return nil
 }
 
-// badFlag is an error of parsing flags, without the words of package strconv.
+// badFlag rewords an error of parsing flags, without the terms of package strconv.
 func badFlag(err error) error {
 	bad, ok := errors.AsType[*pflag.InvalidValueError](err)
 	if !ok {

@@ -9,7 +9,7 @@ import (
 )
 
 func (a *app) acquireCommand() *cobra.Command {
-	var f takeFlags
+	var f acquireFlags
 	cmd := &cobra.Command{
 		Use:        "acquire [flags] NAME",
 		SuggestFor: []string{"lock", "take"},
@@ -23,7 +23,7 @@ lock. ZooKeeper has no handles.`,
   redlock release "$handle"`,
 		Args: exactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return f.conflicted(a.withHandles(cmd, func(ctx context.Context, lk *redlock.Locker, c config.Config) error {
+			return f.withConflictCode(a.withHandles(cmd, func(ctx context.Context, lk *redlock.Locker, c config.Config) error {
 				o, err := f.options(cmd.Flags().Changed, c)
 				if err != nil {
 					return err
@@ -33,7 +33,7 @@ lock. ZooKeeper has no handles.`,
 				if err != nil {
 					return err
 				}
-				return a.handOut(lk, lease, o)
+				return a.printHandle(lk, lease, o)
 			}))
 		},
 	}

@@ -7,6 +7,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
+	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"github.com/spf13/cobra"
 )
@@ -47,9 +48,7 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 	if err != nil {
 		return err
 	}
-	// A key on too few nodes is no lock, but it may be in the way.
-	remains := slices.ContainsFunc(st.Votes, func(v redlock.Vote) bool { return v.Holder != "" })
-	if st.Held || remains {
+	if st.Held || hasRemains(st) {
 		if err := lk.Break(ctx, name, &redlock.BreakOptions{Now: now}); err != nil {
 			return err
 		}
@@ -60,29 +59,42 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 	if a.console.JSON {
 		line := breakLine{Name: name, Held: st.Held}
 		if st.Held {
-			line.Owner, line.Kept = st.Owner, st.Kept
+			line.Owner = st.Owner
+			line.Kept = st.Kept
 		}
 		return a.emit(line)
 	}
-	text := "free, nothing to break"
+	_, err = fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(name), breakText(st, now))
+	return err
+}
+
+// hasRemains reports whether any node has a holder. A key on too few nodes is no lock, but it may be
+// in the way.
+func hasRemains(st inspect.Lock) bool {
+	return slices.ContainsFunc(st.Votes, func(v redlock.Vote) bool { return v.Holder != "" })
+}
+
+// breakText says what break has done to a name that was in the state st.
+func breakText(st inspect.Lock, now bool) string {
 	switch {
 	case st.Held && st.Kept:
-		text = "freed, was " + ui.KeptText(st.Owner, ui.FromNow(st.Remaining))
+		return "freed, was " + ui.KeptText(st.Owner, ui.FromNow(st.Remaining))
 	case st.Held:
-		text = "broken"
+		text := "broken"
 		if st.Owner != "" || st.Readers > 0 {
 			text += ", was held by " + ui.HolderName(fmt.Sprintf("%q", st.Owner), st.Readers)
 		}
-		if !now && st.Pinned {
-			text += "; an open transaction keeps it, which --now ends"
-		} else if !now {
-			text += "; free when its TTL is over, at the latest"
+		if now {
+			return text
 		}
-	case remains:
-		text = "free, remains on some nodes broken"
+		if st.Pinned {
+			return text + "; an open transaction keeps it, which --now ends"
+		}
+		return text + "; free when its TTL is over, at the latest"
+	case hasRemains(st):
+		return "free, remains on some nodes broken"
 	case st.Unknown():
-		text = fmt.Sprintf("nothing to break, but not known to be free: %d of %d nodes cannot tell", st.Unsure, len(st.Votes))
+		return fmt.Sprintf("nothing to break, but not known to be free: %d of %d nodes cannot tell", st.Unsure, len(st.Votes))
 	}
-	_, err = fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(name), text)
-	return err
+	return "free, nothing to break"
 }

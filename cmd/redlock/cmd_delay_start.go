@@ -65,7 +65,7 @@ SERVER, and 126 if it cannot be run. Both are found out before the wait.`,
 	return cmd
 }
 
-// delay is how long a server is held back, and for which TTL.
+// delay is how long a server is held back, and the TTL that this follows from.
 type delay struct{ maxTTL, wait time.Duration }
 
 // startDelay returns the delay for a node of c. The defaults and limits are those
@@ -90,9 +90,8 @@ func startDelay(c config.Config) (delay, error) {
 	return delay{maxTTL, maxTTL + time.Duration(float64(maxTTL)*rate) + floor}, nil
 }
 
-// delayStart waits, then replaces this process by the server, so that whoever
-// started us has the server itself under the process id that it knows. It
-// returns only if there is no server.
+// delayStart waits, and then replaces this process by the server. Our parent so has the server itself
+// under the process id that it knows. delayStart returns only if the server was not started.
 func (a *app) delayStart(d delay, argv []string) error {
 	if !supervise.Available {
 		// Where a process cannot become the server, our parent would watch and stop the wrong one.
@@ -120,6 +119,6 @@ func (a *app) delayStart(d delay, argv []string) error {
 	default:
 	}
 	a.log.Info("starting", "server", path)
-	a.console.FlushWithin(time.Second) // afterwards there is nobody to write it
+	a.console.FlushWithin(time.Second) // Exec ends the goroutine that writes
 	return supervise.Exec(path, argv, a.env)
 }

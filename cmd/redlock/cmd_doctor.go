@@ -14,9 +14,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// exitMend is the code of a doctor that found something to mend, although locks
-// can be taken.
-const exitMend = 1
+// exitNeedsRepair is doctor's exit code if locks can be acquired, but something should be repaired.
+const exitNeedsRepair = 1
 
 // findingLine is what doctor prints with --json, one for each check.
 type findingLine struct {
@@ -37,32 +36,34 @@ and releases a lock of its own. With -v it also shows the checks that found noth
 
 The exit code is 0 if all is well, or if there are only hints. It is %d if locks can be
 taken, but something should be mended. It is 69, 77 or 78, as for other commands, if no
-lock can be taken.`, exitMend),
+lock can be taken.`, exitNeedsRepair),
 		Args: exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, _ config.Config) error {
 				findings, err := lk.Doctor(ctx)
-				if printErr := a.printFindings(findings); err == nil && printErr != nil {
+				printErr := a.printFindings(findings)
+				if err == nil && printErr != nil {
 					return printErr
 				}
-				return prognosis(findings, err)
+				return doctorResult(findings, err)
 			})
 		},
 	}
 }
 
-// prognosis is the error to leave with. It has few words or none: the findings have been
-// printed.
-func prognosis(findings []redlock.Finding, err error) error {
-	mend := false
+// doctorResult returns doctor's error. Its text is short or empty, because the findings are printed.
+func doctorResult(findings []redlock.Finding, err error) error {
+	needsRepair := false
 	for _, f := range findings {
 		if f.Check == "votes" && err != nil {
 			return ui.WithShortText("no quorum: "+f.Text, err)
 		}
-		mend = mend || f.Severity == redlock.SeverityWarning || f.Severity == redlock.SeverityFailure
+		if f.Severity == redlock.SeverityWarning || f.Severity == redlock.SeverityFailure {
+			needsRepair = true
+		}
 	}
-	if err == nil && mend {
-		return exit.Error{Code: exitMend}
+	if err == nil && needsRepair {
+		return exit.Error{Code: exitNeedsRepair}
 	}
 	return err
 }
@@ -81,7 +82,7 @@ func (a *app) printFindings(findings []redlock.Finding) error {
 		for n < len(findings) && findings[n].Node == findings[0].Node {
 			n++
 		}
-		if err := a.printPatient(findings[:n]); err != nil {
+		if err := a.printNodeFindings(findings[:n]); err != nil {
 			return err
 		}
 		findings = findings[n:]
@@ -89,19 +90,23 @@ func (a *app) printFindings(findings []redlock.Finding) error {
 	return nil
 }
 
-// printPatient prints the findings about one node, or about all of them.
-func (a *app) printPatient(findings []redlock.Finding) error {
-	all, sum, failed := "all nodes", "votes", "does not vote"
-	if s := a.used.Store(); s != store.Redis {
-		all, sum, failed = s.String(), "works", "does not work"
+// printNodeFindings prints the findings about one node, or those about all nodes together.
+func (a *app) printNodeFindings(findings []redlock.Finding) error {
+	all := "all nodes"
+	summary := "votes"
+	failed := "does not vote"
+	if kind := a.opened.Store(); kind != store.Redis {
+		all = kind.String()
+		summary = "works"
+		failed = "does not work"
 	}
 	var text strings.Builder
 	for _, f := range findings {
 		switch {
 		case f.Check == "votes": // of all nodes
-			sum = f.Text
+			summary = f.Text
 		case f.Severity == redlock.SeverityFailure:
-			sum = failed
+			summary = failed
 		}
 		if f.Severity != redlock.SeverityOK || a.console.Verbose {
 			fmt.Fprintf(&text, "  %s, %s: %s\n", f.Severity, f.Check, ui.Escape(f.Text))
@@ -110,6 +115,6 @@ func (a *app) printPatient(findings []redlock.Finding) error {
 			fmt.Fprintf(&text, "    to do: %s\n", ui.Escape(f.Remedy))
 		}
 	}
-	_, err := fmt.Fprintf(a.out, "%s: %s\n%s", ui.Escape(cmp.Or(findings[0].Node, all)), sum, text.String())
+	_, err := fmt.Fprintf(a.out, "%s: %s\n%s", ui.Escape(cmp.Or(findings[0].Node, all)), summary, text.String())
 	return err
 }

@@ -39,9 +39,9 @@ input, where other users cannot see it.`,
 				}
 				lease, err := lk.Resume(ctx, handle, o)
 				if err != nil {
-					return spent(asExtend(err))
+					return explainLostHandle(asExtend(err))
 				}
-				return a.handOut(lk, lease, o)
+				return a.printHandle(lk, lease, o)
 			})
 		},
 	}
@@ -52,8 +52,7 @@ input, where other users cannot see it.`,
 	return cmd
 }
 
-// asExtend calls what was asked by the name of the command: to the library it is a
-// Resume.
+// asExtend renames the operation in err after the subcommand. The library calls it a resume.
 func asExtend(err error) error {
 	q, ok := errors.AsType[*redlock.QuorumError](err)
 	if !ok {

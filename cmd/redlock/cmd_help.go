@@ -5,8 +5,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// helpCommand is cobra's, but for a command that there is not: cobra would print the help
-// of root, and leave with 0.
+// helpCommand replaces cobra's. For an unknown command, that one prints the help of root and exits 0.
 func helpCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND]",
@@ -25,10 +24,11 @@ func helpCommand() *cobra.Command {
 				return exit.Usagef("expected at most one COMMAND, got %d arguments", len(args))
 			}
 			about, _, err := cmd.Root().Find(args)
-			if err != nil || about == cmd.Root() && len(args) > 0 {
+			noMatch := len(args) > 0 && about == cmd.Root()
+			if err != nil || noMatch {
 				return unknownCommand(cmd.Root(), args[0])
 			}
-			about.InitDefaultHelpFlag() // it is not the one that is carried out
+			about.InitDefaultHelpFlag() // cobra does this only for the command that it runs
 			return about.Help()
 		},
 	}

@@ -72,7 +72,7 @@ func (a *app) initCommand() *cobra.Command {
 		Args: exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			f.Forgetful = cmd.Flags().Changed("durable") && !f.Durable
-			old, err := f.check(cmd.Flags().Changed("old"))
+			old, err := f.validate(cmd.Flags().Changed("old"))
 			if err != nil {
 				return err
 			}
@@ -80,28 +80,7 @@ func (a *app) initCommand() *cobra.Command {
 				return a.printSQL(cmd)
 			}
 			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config.Config) error {
-				if s := c.Store(); s != store.Redis && f.forRedis() {
-					return exit.Usagef("--force, --durable and --reconfigure are for Redis, not for %s", s)
-				}
-				o, err := c.Options(a.console.LibraryLogger())
-				if err != nil {
-					return err
-				}
-				var nodes []redlock.NodeState
-				if f.reconfigure {
-					a.console.ShowLibraryLog() // the library says what the change costs before it begins
-					nodes, err = redlock.Reconfigure(ctx, c.Nodes, o, old)
-					a.console.FlushWithin(time.Second)
-				} else {
-					nodes, err = initNodes(ctx, lk, f.InitOptions)
-				}
-				if printErr := a.printNodes(nodes); err == nil {
-					err = printErr
-				}
-				if err == nil && !a.console.JSON && !a.console.Quiet {
-					a.console.Advise(a.advisor().AfterInit())
-				}
-				return err
+				return a.initNodes(ctx, lk, c, &f, old)
 			})
 		},
 	}
@@ -115,7 +94,7 @@ func (a *app) initCommand() *cobra.Command {
 	return cmd
 }
 
-// forRedis tells whether a flag was given that only Redis has a use for.
+// forRedis reports whether a flag was given that only Redis has a use for.
 func (f *initFlags) forRedis() bool { return f.reconfigure || f.InitOptions != redlock.InitOptions{} }
 
 // sqlLine is what init --print-sql prints with --json.
@@ -142,14 +121,15 @@ func (a *app) printSQL(cmd *cobra.Command) error {
 	return err
 }
 
-// check returns the nodes to leave behind.
-func (f *initFlags) check(hasOld bool) (old store.List, err error) {
+// validate checks the flags, and returns the nodes to leave behind.
+func (f *initFlags) validate(hasOld bool) (old store.List, err error) {
+	setsDurable := f.Durable || f.Forgetful
 	switch {
 	case f.printSQL && f.forRedis():
 		return nil, exit.Usagef("--print-sql is for PostgreSQL, and --force, --durable and --reconfigure are for Redis")
 	case f.reconfigure && f.Force:
 		return nil, exit.Usagef("--force with --reconfigure: locks of the old configuration would be forgotten")
-	case f.reconfigure && (f.Durable || f.Forgetful):
+	case f.reconfigure && setsDurable:
 		return nil, exit.Usagef("--durable with --reconfigure: one after the other")
 	case hasOld && !f.reconfigure:
 		return nil, exit.Usagef("--old goes with --reconfigure")
@@ -161,11 +141,41 @@ func (f *initFlags) check(hasOld bool) (old store.List, err error) {
 	return old, nil
 }
 
-// initNodes declares new nodes.
-func initNodes(ctx context.Context, lk *redlock.Locker, o redlock.InitOptions) ([]redlock.NodeState, error) {
+// initNodes declares or reconfigures the nodes, and prints them. old are the nodes to leave behind.
+func (a *app) initNodes(ctx context.Context, lk *redlock.Locker, c config.Config, f *initFlags, old store.List) error {
+	if c.Store() != store.Redis && f.forRedis() {
+		return exit.Usagef("--force, --durable and --reconfigure are for Redis, not for %s", c.Store())
+	}
+	o, err := c.Options(a.console.LibraryLogger())
+	if err != nil {
+		return err
+	}
+	var nodes []redlock.NodeState
+	if f.reconfigure {
+		a.console.ShowLibraryLog() // the library logs what the change costs before it begins
+		nodes, err = redlock.Reconfigure(ctx, c.Nodes, o, old)
+		a.console.FlushWithin(time.Second)
+	} else {
+		nodes, err = declareNodes(ctx, lk, f.InitOptions)
+	}
+	printErr := a.printNodes(nodes) // also after an error: they show how far it got
+	if err != nil {
+		return err
+	}
+	if printErr != nil {
+		return printErr
+	}
+	if a.wantsAdvice() {
+		a.console.Advise(a.advisor().AfterInit())
+	}
+	return nil
+}
+
+// declareNodes declares new nodes.
+func declareNodes(ctx context.Context, lk *redlock.Locker, o redlock.InitOptions) ([]redlock.NodeState, error) {
 	nodes, err := lk.Init(ctx, &o)
 	for i := range nodes {
-		// Blank until now, and "new" would sound as if it still were.
+		// It was empty until now, and "new" would sound as if it still were.
 		if nodes[i].Standing == "new" {
 			nodes[i].Standing = "declared"
 		}

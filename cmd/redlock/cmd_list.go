@@ -49,29 +49,33 @@ the shell replaces it by names of files.`,
 	}
 }
 
-// list prints what was found also if it may not be all: nodes with another
-// configuration may keep locks under other keys.
+// list prints the locks that were found, even if there may be more: nodes with another configuration
+// may keep locks under other keys.
 func (a *app) list(ctx context.Context, lk *redlock.Locker, pattern string) error {
 	found, err := lk.List(ctx, pattern)
-	if errors.Is(err, redlock.ErrBadOption) || err != nil && ctx.Err() != nil {
+	interrupted := err != nil && ctx.Err() != nil
+	if interrupted || errors.Is(err, redlock.ErrBadOption) {
 		return err
 	}
 	if err := a.printList(found); err != nil {
 		return err
 	}
-	if a.used.Store() != store.Redis {
+	if a.opened.Store() != store.Redis {
 		return err
 	}
 	nodes := lk.Nodes(ctx)
 	if err := inspect.CheckMismatch(nodes); err != nil {
 		return err
 	}
+	if err != nil {
+		return err
+	}
 	for _, n := range nodes {
-		if err == nil && n.Err != nil {
+		if n.Err != nil {
 			a.log.Warn("node does not vote", "node", n.Node, "reason", ui.FaultText(n.Err))
 		}
 	}
-	return err
+	return nil
 }
 
 func (a *app) printList(found []redlock.Status) error {
@@ -86,28 +90,35 @@ func (a *app) printList(found []redlock.Status) error {
 	w := tabwriter.NewWriter(a.out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tOWNER\tTOKEN\tSINCE\tREMAINING\tNODES\tNOTE") // Flush has the error
 	for _, st := range found {
-		fmt.Fprintln(w, strings.Join(columns(st, a.used.Store()), "\t"))
+		fmt.Fprintln(w, strings.Join(listRow(st, a.opened.Store()), "\t"))
 	}
 	if err := w.Flush(); err != nil {
 		return err
 	}
-	for _, st := range found {
-		if !a.console.Verbose {
-			break
-		}
-		if _, err := fmt.Fprintf(a.out, "\n%s:\n", ui.Printable(st.Name)); err != nil {
-			return err
-		}
-		if err := a.printVotes(a.out, st.Votes); err != nil {
+	if a.console.Verbose {
+		if err := a.printVotesOfEach(found); err != nil {
 			return err
 		}
 	}
-	return a.printEndless(found)
+	return a.printEndlessKeys(found)
 }
 
-// columns is one line of the table. A dash stands for a value that is missing or not known.
-func columns(st redlock.Status, s store.Kind) []string {
-	owner, token, since := ui.HolderName("", st.Readers), "", ""
+func (a *app) printVotesOfEach(found []redlock.Status) error {
+	for _, st := range found {
+		if _, err := fmt.Fprintf(a.out, "\n%s:\n", ui.Printable(st.Name)); err != nil {
+			return err
+		}
+		if err := a.printVotes(st.Votes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// listRow returns one row of the table. A dash stands for a value that is missing or not known.
+func listRow(st redlock.Status, kind store.Kind) []string {
+	var token, since string
+	owner := ui.HolderName("", st.Readers)
 	if st.Owner != "" {
 		owner = ui.Printable(st.Owner)
 	}
@@ -118,8 +129,8 @@ func columns(st redlock.Status, s store.Kind) []string {
 		since = st.Since.Format(time.RFC3339)
 	}
 	columns := []string{
-		ui.Printable(st.Name), owner, token, since, left(st),
-		fmt.Sprintf("%d/%d", inspect.LargestShare(st.Votes), len(st.Votes)), notes(st, s),
+		ui.Printable(st.Name), owner, token, since, remainingText(st),
+		fmt.Sprintf("%d/%d", inspect.LargestShare(st.Votes), len(st.Votes)), listNotes(st, kind),
 	}
 	for i, text := range columns {
 		columns[i] = cmp.Or(text, "-")
@@ -127,36 +138,32 @@ func columns(st redlock.Status, s store.Kind) []string {
 	return columns
 }
 
-// notes says what is out of the ordinary.
-func notes(st redlock.Status, s store.Kind) string {
+// listNotes says what is unusual about a lock.
+func listNotes(st redlock.Status, kind store.Kind) string {
 	var notes []string
-	note := func(says bool, text string) {
-		if says {
+	note := func(applies bool, text string) {
+		if applies {
 			notes = append(notes, text)
 		}
 	}
-	allSaid := inspect.AllAnswered(st.Votes)
-	note(st.Partial && allSaid, "partial")
-	note(st.Partial && !allSaid, "partial as far as known")
+	allAnswered := inspect.AllAnswered(st.Votes)
+	note(st.Partial && allAnswered, "partial")
+	note(st.Partial && !allAnswered, "partial as far as known")
 	note(st.Kept, ui.CommandEnded)
 	note(st.Kept && st.Held, ui.KeptUntil(ui.FromNow(st.Remaining)))
 	note(st.Broken, "broken")
-	note(inspect.IsPinned(s, st), pinnedText)
+	note(inspect.IsPinned(kind, st), pinnedText)
 	note(st.Foreign, "no lease of ours")
 	note(st.NoTTL, "no TTL")
 	return strings.Join(notes, ", ")
 }
 
-// left is how long a lease lasts that is not extended: until a quorum is free,
-// or, if one is free already, until all nodes are.
-func left(st redlock.Status) string {
+// remainingText says how long a lease lasts if it is not extended. That is until a quorum is free or,
+// if one is free already, until all nodes are.
+func remainingText(st redlock.Status) string {
 	d := st.Remaining
 	if d == 0 {
-		for _, v := range st.Votes {
-			if d >= 0 && (v.Remaining < 0 || v.Remaining > d) {
-				d = v.Remaining
-			}
-		}
+		d = longestRemaining(st.Votes)
 	}
 	switch {
 	case d < 0:
@@ -167,8 +174,20 @@ func left(st redlock.Status) string {
 	return d.Round(100 * time.Millisecond).String()
 }
 
-// printEndless says what to do about keys that never expire.
-func (a *app) printEndless(found []redlock.Status) error {
+// longestRemaining returns the time until the last key ends. It is negative if one never does.
+func longestRemaining(votes []redlock.Vote) time.Duration {
+	var longest time.Duration
+	for _, v := range votes {
+		if v.Remaining < 0 {
+			return v.Remaining
+		}
+		longest = max(longest, v.Remaining)
+	}
+	return longest
+}
+
+// printEndlessKeys says what to do about keys that never expire.
+func (a *app) printEndlessKeys(found []redlock.Status) error {
 	var text strings.Builder
 	for _, st := range found {
 		if !st.NoTTL {

@@ -40,14 +40,14 @@ type releaseLine struct {
 
 func (a *app) releaseHandle(ctx context.Context, lk *redlock.Locker, handle string) error {
 	err := lk.ReleaseHandle(ctx, handle)
-	if errors.Is(err, redlock.ErrLost) && a.used.Store() == store.Redis {
-		// Nodes with another configuration would not have it either.
+	if errors.Is(err, redlock.ErrLost) && a.opened.Store() == store.Redis {
+		// Nodes with another configuration would not find the lease either. Say that instead.
 		if other := inspect.CheckMismatch(lk.Nodes(ctx)); other != nil {
 			return other
 		}
 	}
 	if err != nil || !a.console.JSON {
-		return spent(err)
+		return explainLostHandle(err)
 	}
 	name, err := backend.HandleName(handle)
 	if err != nil {

@@ -25,7 +25,7 @@ import (
 
 // runFlags are the flags of run.
 type runFlags struct {
-	takeFlags
+	acquireFlags
 	maxHold    config.Seconds
 	minHold    config.Seconds
 	grace      config.Seconds
@@ -33,18 +33,6 @@ type runFlags struct {
 	signalMain bool
 	ifHeld     string
 	demo       bool
-}
-
-// plan is what run was asked to do, checked.
-type plan struct {
-	name       string
-	command    []string
-	acquire    *redlock.AcquireOptions
-	grace      time.Duration
-	maxHold    time.Duration // 0: for ever
-	minHold    time.Duration
-	waitAll    bool
-	signalMain bool
 }
 
 func (a *app) runCommand() *cobra.Command {
@@ -77,7 +65,7 @@ Exit code: the command's, or
 			if hasShellLine(args) {
 				return a.run(cmd, &f, args[0], shellCommand(args[2], a.env))
 			}
-			return a.run(cmd, &f, args[0], runArgs(args))
+			return a.run(cmd, &f, args[0], commandArgs(args))
 		},
 	}
 	f.bind(cmd.Flags())
@@ -85,7 +73,7 @@ Exit code: the command's, or
 }
 
 func (f *runFlags) bind(flags *pflag.FlagSet) {
-	f.takeFlags.bind(flags)
+	f.acquireFlags.bind(flags)
 	ignoreDescriptorFlags(flags)
 	flags.SetInterspersed(false) // what follows NAME belongs to the command
 	flags.Var(&f.maxHold, "max-hold", "stop the command after this time, exit 124 (default never)")
@@ -97,91 +85,6 @@ func (f *runFlags) bind(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.demo, "demo", false, "try it without servers, on five nodes inside this process: excludes nobody else")
 }
 
-// checkRunArgs checks NAME and COMMAND. dashed tells that a -- came before both.
-func checkRunArgs(args []string, dashed bool) error {
-	if len(args) < 1 || len(runArgs(args)) < 1 {
-		return exit.Usagef("expected NAME and COMMAND ('redlock acquire' takes a lock without a command)")
-	}
-	if err := refuseURLs(args[:1]); err != nil {
-		return err
-	}
-	switch {
-	case hasShellLine(args) && !dashed:
-		if len(args) != 3 {
-			return exit.Usagef("%s takes exactly one argument: put the line in quotes", args[1])
-		}
-	case hasShellLine(args):
-		return exit.Usagef("no NAME before the command: %q was taken for it (for NAME %s LINE, leave out the --)", args[0], args[1])
-	case args[1] == "--" || !strings.HasPrefix(args[1], "-"):
-	case dashed:
-		return exit.Usagef("no NAME before the command: %q was taken for it", args[0])
-	default: // a flag of ours, more likely than the name of a command
-		return exit.Usagef("flags go before NAME, and a -- before a command such as %q", args[1])
-	}
-	return nil
-}
-
-// minRunTTL leaves room for a renewal before the command has to be stopped.
-const minRunTTL = 100 * time.Millisecond
-
-// runArgs returns the command, without the -- that may stand before it.
-func runArgs(args []string) []string {
-	if len(args) > 1 && args[1] == "--" {
-		return args[2:]
-	}
-	return args[1:]
-}
-
-func (a *app) run(cmd *cobra.Command, f *runFlags, name string, command []string) error {
-	set := cmd.Flags().Changed
-	if f.demo {
-		a.configPaths = nil // they are about other nodes
-	}
-	c, err := a.configure(set)
-	if err != nil {
-		return err
-	}
-	p, err := f.plan(set, c, name, command)
-	if err != nil {
-		return err
-	}
-	err = a.execute(cmd.Context(), p, c, f.demo)
-	if f.ifHeld == "skip" && exit.IsHeld(err) {
-		a.log.Info("skipped", "name", name)
-		return nil
-	}
-	return f.conflicted(err)
-}
-
-// plan checks the flags and fills in the defaults.
-func (f *runFlags) plan(set func(string) bool, c config.Config, name string, command []string) (plan, error) {
-	o, err := f.options(set, c)
-	if err != nil {
-		return plan{}, err
-	}
-	p := plan{name: name, command: command, acquire: o, grace: min(5*time.Second, o.TTL/6),
-		maxHold: time.Duration(f.maxHold), minHold: time.Duration(f.minHold), waitAll: f.waitAll, signalMain: f.signalMain}
-	if set("grace") {
-		p.grace = time.Duration(f.grace)
-	}
-	switch {
-	case o.TTL < minRunTTL:
-		return plan{}, exit.Usagef("--ttl %v is too short to renew it in time: at least %v", o.TTL, minRunTTL)
-	case p.grace > o.TTL/3:
-		// A later renewal would come too late to spare the command.
-		return plan{}, exit.Usagef("--grace %v is more than a third of the TTL of %v", p.grace, o.TTL)
-	case set("max-hold") && f.maxHold == 0:
-		return plan{}, exit.Usagef("--max-hold must be above zero")
-	case set("max-hold") && f.minHold > f.maxHold:
-		return plan{}, exit.Usagef("--min-hold %v is more than --max-hold %v", p.minHold, p.maxHold)
-	case f.ifHeld != "fail" && f.ifHeld != "skip":
-		return plan{}, exit.Usagef("--if-held is %q, not fail or skip", f.ifHeld)
-	case f.ifHeld == "skip" && set("conflict-exit-code"):
-		return plan{}, exit.Usagef("-E and --if-held skip contradict each other")
-	}
-	return p, nil
-}
-
 // ignoreDescriptorFlags accepts the flags that say which process keeps flock's file descriptor.
 // They change nothing, because redlock always holds the lock itself.
 func ignoreDescriptorFlags(flags *pflag.FlagSet) {
@@ -191,9 +94,48 @@ func ignoreDescriptorFlags(flags *pflag.FlagSet) {
 	}
 }
 
+// checkRunArgs checks NAME and COMMAND. dashed is true if a -- came before both.
+func checkRunArgs(args []string, dashed bool) error {
+	if len(args) < 1 || len(commandArgs(args)) < 1 {
+		return exit.Usagef("expected NAME and COMMAND ('redlock acquire' takes a lock without a command)")
+	}
+	if err := refuseURLs(args[:1]); err != nil {
+		return err
+	}
+	if hasShellLine(args) {
+		if dashed {
+			return exit.Usagef("no NAME before the command: %q was taken for it (for NAME %s LINE, leave out the --)", args[0], args[1])
+		}
+		if len(args) != 3 {
+			return exit.Usagef("%s takes exactly one argument: put the line in quotes", args[1])
+		}
+		return nil
+	}
+	looksLikeFlag := args[1] != "--" && strings.HasPrefix(args[1], "-")
+	if !looksLikeFlag {
+		return nil
+	}
+	if dashed {
+		return exit.Usagef("no NAME before the command: %q was taken for it", args[0])
+	}
+	// It is more likely a flag of ours than the name of a command.
+	return exit.Usagef("flags go before NAME, and a -- before a command such as %q", args[1])
+}
+
+// commandArgs returns the command, without the -- that may stand before it.
+func commandArgs(args []string) []string {
+	if len(args) > 1 && args[1] == "--" {
+		return args[2:]
+	}
+	return args[1:]
+}
+
 // hasShellLine reports whether args have the form NAME -c LINE.
 func hasShellLine(args []string) bool {
-	return len(args) > 1 && (args[1] == "-c" || args[1] == "--command")
+	if len(args) < 2 {
+		return false
+	}
+	return args[1] == "-c" || args[1] == "--command"
 }
 
 // shellCommand returns the command that runs line in the shell that flock would choose.
@@ -201,13 +143,86 @@ func shellCommand(line string, env []string) []string {
 	return []string{cmp.Or(environ.Get(env, "SHELL"), supervise.DefaultShell), "-c", line}
 }
 
-// isReload reports whether sig is meant for the command alone. It ends nothing else then.
-func (p plan) isReload(sig os.Signal) bool {
+// runPlan is a run with checked flags, and with the defaults filled in.
+type runPlan struct {
+	name       string
+	command    []string
+	acquire    *redlock.AcquireOptions
+	grace      time.Duration
+	maxHold    time.Duration // 0: for ever
+	minHold    time.Duration
+	waitAll    bool
+	signalMain bool
+}
+
+// minRunTTL leaves room for a renewal before the command has to be stopped.
+const minRunTTL = 100 * time.Millisecond
+
+// plan checks the flags and fills in the defaults.
+func (f *runFlags) plan(given func(string) bool, c config.Config, name string, command []string) (runPlan, error) {
+	o, err := f.options(given, c)
+	if err != nil {
+		return runPlan{}, err
+	}
+	p := runPlan{
+		name:       name,
+		command:    command,
+		acquire:    o,
+		grace:      min(5*time.Second, o.TTL/6),
+		maxHold:    time.Duration(f.maxHold),
+		minHold:    time.Duration(f.minHold),
+		waitAll:    f.waitAll,
+		signalMain: f.signalMain,
+	}
+	if given("grace") {
+		p.grace = time.Duration(f.grace)
+	}
+	switch {
+	case o.TTL < minRunTTL:
+		return runPlan{}, exit.Usagef("--ttl %v is too short to renew it in time: at least %v", o.TTL, minRunTTL)
+	case p.grace > o.TTL/3:
+		// A later renewal would come too late to spare the command.
+		return runPlan{}, exit.Usagef("--grace %v is more than a third of the TTL of %v", p.grace, o.TTL)
+	case given("max-hold") && f.maxHold == 0:
+		return runPlan{}, exit.Usagef("--max-hold must be above zero")
+	case given("max-hold") && f.minHold > f.maxHold:
+		return runPlan{}, exit.Usagef("--min-hold %v is more than --max-hold %v", p.minHold, p.maxHold)
+	case f.ifHeld != "fail" && f.ifHeld != "skip":
+		return runPlan{}, exit.Usagef("--if-held is %q, not fail or skip", f.ifHeld)
+	case f.ifHeld == "skip" && given("conflict-exit-code"):
+		return runPlan{}, exit.Usagef("-E and --if-held skip contradict each other")
+	}
+	return p, nil
+}
+
+// isReload reports whether sig is meant for the command alone. Such a signal ends nothing else.
+func (p runPlan) isReload(sig os.Signal) bool {
 	return p.signalMain && signals.IsReload(sig)
 }
 
-// execute carries out a plan.
-func (a *app) execute(ctx context.Context, p plan, c config.Config, demo bool) error {
+func (a *app) run(cmd *cobra.Command, f *runFlags, name string, command []string) error {
+	given := cmd.Flags().Changed
+	if f.demo {
+		a.configPaths = nil // they are about other nodes
+	}
+	c, err := a.configure(given)
+	if err != nil {
+		return err
+	}
+	p, err := f.plan(given, c, name, command)
+	if err != nil {
+		return err
+	}
+	err = a.execute(cmd.Context(), p, c, f.demo)
+	if f.ifHeld == "skip" && exit.IsHeld(err) {
+		a.log.Info("skipped", "name", name)
+		return nil
+	}
+	return f.withConflictCode(err)
+}
+
+// execute acquires the lock, runs the command, and ends the lease.
+func (a *app) execute(ctx context.Context, p runPlan, c config.Config, demo bool) error {
 	if !supervise.Available {
 		return unavailable("run")
 	}
@@ -227,33 +242,25 @@ func (a *app) execute(ctx context.Context, p plan, c config.Config, demo bool) e
 	defer done()
 	p.acquire.MinHold = hold.InStore(p.minHold, p.acquire.Mode, c.PlainKeys, lk.Limits())
 	start := time.Now()
-	lease, err := a.take(ctx, lk, p, caught)
+	lease, err := a.acquireUntilSignal(ctx, lk, p, caught)
 	if err != nil {
 		return err
 	}
 	a.console.ShowLibraryLog()
 	g := environ.Grant{
-		Name: p.name, Owner: lease.Owner(), Token: lease.Token(), Shared: p.acquire.Mode == redlock.Shared, TTL: p.acquire.TTL,
+		Name:   p.name,
+		Owner:  lease.Owner(),
+		Token:  lease.Token(),
+		Shared: p.acquire.Mode == redlock.Shared,
+		TTL:    p.acquire.TTL,
 	}
 	a.log.Info("acquired", "name", g.Name, "token", uint64(g.Token), "owner", g.Owner, "ttl", g.TTL, "waited", time.Since(start))
 	a.console.FlushWithin(time.Second) // before the command says anything
 	return a.runUnder(lk, lease, p, path, g, caught)
 }
 
-// runLocker returns the Locker to use, and what to do when done with it.
-func (a *app) runLocker(ctx context.Context, c config.Config, demo bool) (*redlock.Locker, func(), error) {
-	if demo {
-		return a.demoLocker(ctx, c)
-	}
-	lk, err := a.open(ctx, c)
-	if err != nil {
-		return nil, nil, err
-	}
-	return lk, func() { a.close(lk) }, nil
-}
-
-// take waits for the lock. A signal ends the wait, unless it is a reload.
-func (a *app) take(ctx context.Context, lk *redlock.Locker, p plan, caught chan os.Signal) (*redlock.Lease, error) {
+// acquireUntilSignal waits for the lock. A signal ends the wait, unless it is a reload.
+func (a *app) acquireUntilSignal(ctx context.Context, lk *redlock.Locker, p runPlan, caught chan os.Signal) (*redlock.Lease, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type result struct {
@@ -274,7 +281,8 @@ func (a *app) take(ctx context.Context, lk *redlock.Locker, p plan, caught chan 
 				continue // a standby has nothing to reload, and keeps its place in line
 			}
 			cancel()
-			if r := <-results; r.lease != nil {
+			r := <-results
+			if r.lease != nil {
 				hold.Abandon(a.log, r.lease)
 			}
 			return nil, exit.Signaled(sig.(syscall.Signal))
@@ -283,7 +291,7 @@ func (a *app) take(ctx context.Context, lk *redlock.Locker, p plan, caught chan 
 }
 
 // runUnder runs the command under the lease, and ends the lease.
-func (a *app) runUnder(lk *redlock.Locker, lease *redlock.Lease, p plan, path string, g environ.Grant, caught chan os.Signal) error {
+func (a *app) runUnder(lk *redlock.Locker, lease *redlock.Lease, p runPlan, path string, g environ.Grant, caught chan os.Signal) error {
 	acquired := time.Now()
 	job := supervise.Job{
 		Path:     path,
@@ -332,6 +340,18 @@ func (a *app) runUnder(lk *redlock.Locker, lease *redlock.Lease, p plan, path st
 	return nil
 }
 
+// runLocker returns the Locker to use, and a function that closes it.
+func (a *app) runLocker(ctx context.Context, c config.Config, demo bool) (*redlock.Locker, func(), error) {
+	if demo {
+		return a.demoLocker(ctx, c)
+	}
+	lk, err := a.open(ctx, c)
+	if err != nil {
+		return nil, nil, err
+	}
+	return lk, func() { a.close(lk) }, nil
+}
+
 const (
 	// demoNodes is how many nodes a demo has.
 	demoNodes = 5
@@ -340,7 +360,7 @@ const (
 	demoNodeTimeout = config.Seconds(time.Second)
 )
 
-// demoLocker opens nodes inside this process.
+// demoLocker starts nodes inside this process, and opens them. The function that it returns ends both.
 func (a *app) demoLocker(ctx context.Context, c config.Config) (*redlock.Locker, func(), error) {
 	nodes, err := localnodes.Start(ctx, localnodes.EngineEmbedded, demoNodes, 0)
 	if err != nil {
@@ -353,18 +373,13 @@ func (a *app) demoLocker(ctx context.Context, c config.Config) (*redlock.Locker,
 			c.NodeTimeout = min(c.NodeTimeout, c.MaxTTL/4)
 		}
 	}
-	lk, err := a.open(ctx, c)
-	if err == nil {
-		if _, err = lk.Init(ctx, nil); err != nil {
-			a.close(lk)
-		}
-	}
+	lk, err := a.openAndDeclare(ctx, c)
 	if err != nil {
 		return nil, nil, errors.Join(err, nodes.Stop())
 	}
 	a.log.Warn(fmt.Sprintf("demo: %d nodes inside this process, which exclude nobody else", demoNodes))
 	return lk, func() {
 		a.close(lk)
-		_ = nodes.Stop() // they end with us
+		_ = nodes.Stop() // they end with this process anyway
 	}, nil
 }

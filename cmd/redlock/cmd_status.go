@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -44,27 +43,11 @@ take a lock.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config.Config) error {
+			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, _ config.Config) error {
 				if len(args) == 0 {
-					nodes := lk.Nodes(ctx)
-					if err := a.printNodes(nodes); err != nil {
-						return err
-					}
-					return a.inspector(lk).CheckUsable(ctx, nodes)
+					return a.statusOfNodes(ctx, lk)
 				}
-				st, err := a.inspector(lk).Lock(ctx, args[0])
-				if err != nil {
-					return err
-				}
-				if !free || !a.console.Quiet {
-					if err := a.printStatus(st); err != nil {
-						return err
-					}
-				}
-				if free {
-					return st.CheckFree()
-				}
-				return nil
+				return a.statusOfLock(ctx, lk, args[0], free)
 			})
 		},
 	}
@@ -72,21 +55,46 @@ take a lock.`,
 	return cmd
 }
 
+func (a *app) statusOfNodes(ctx context.Context, lk *redlock.Locker) error {
+	nodes := lk.Nodes(ctx)
+	if err := a.printNodes(nodes); err != nil {
+		return err
+	}
+	return a.inspector(lk).CheckUsable(ctx, nodes)
+}
+
+func (a *app) statusOfLock(ctx context.Context, lk *redlock.Locker, name string, free bool) error {
+	st, err := a.inspector(lk).Lock(ctx, name)
+	if err != nil {
+		return err
+	}
+	if free && a.console.Quiet {
+		return st.CheckFree()
+	}
+	if err := a.printStatus(st); err != nil {
+		return err
+	}
+	if free {
+		return st.CheckFree()
+	}
+	return nil
+}
+
 func (a *app) printStatus(st inspect.Lock) error {
 	if a.console.JSON {
-		return a.emit(withLine(statusOf(st.Status), st.Status))
+		return a.emit(withWaiters(statusOf(st.Status), st.Status))
 	}
 	if _, err := fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(st.Name), holderText(st)); err != nil {
 		return err
 	}
-	if err := a.printLine(st.Status); err != nil {
+	if err := a.printWaiters(st.Status); err != nil {
 		return err
 	}
-	return a.printVotes(a.out, st.Votes)
+	return a.printVotes(st.Votes)
 }
 
-// printLine says who waits, one a line.
-func (a *app) printLine(st redlock.Status) error {
+// printWaiters prints who waits, one a line.
+func (a *app) printWaiters(st redlock.Status) error {
 	for i, w := range st.Line {
 		text := fmt.Sprintf("%q", w.Owner)
 		if w.Mode == redlock.Shared {
@@ -108,7 +116,8 @@ func (a *app) printLine(st redlock.Status) error {
 
 // holderText says who has the name.
 func holderText(st inspect.Lock) string {
-	text, who := "free", ui.HolderName(fmt.Sprintf("%q", st.Owner), st.Readers)
+	text := "free"
+	who := ui.HolderName(fmt.Sprintf("%q", st.Owner), st.Readers)
 	if st.Foreign {
 		who = "a client of another kind"
 	}
@@ -144,25 +153,25 @@ func holderText(st inspect.Lock) string {
 	return text
 }
 
-// printVotes says, with -v, who has the name at each node.
-func (a *app) printVotes(w io.Writer, votes []redlock.Vote) error {
+// printVotes prints, with -v, who has the name at each node.
+func (a *app) printVotes(votes []redlock.Vote) error {
 	if !a.console.Verbose {
 		return nil
 	}
 	for _, v := range votes {
-		if _, err := fmt.Fprintf(w, "  %s\n", ui.Escape(voteText(v))); err != nil {
+		if _, err := fmt.Fprintf(a.out, "  %s\n", ui.Escape(voteText(v))); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// voteText says who has the name at a node. The outcome of the vote does not: whoever
-// wants a name that is held is refused.
+// voteText says who has the name at a node. The outcome of the vote does not show that: it is
+// "refused" for every node that has answered.
 func voteText(v redlock.Vote) string {
 	switch {
 	case v.Outcome != backend.OutcomeRefused:
-		return v.String() // it did not tell
+		return v.String() // the node has not answered
 	case !inspect.IsTaken(v):
 		return v.Node + " free"
 	case v.Kept:
@@ -195,6 +204,7 @@ type nodeLine struct {
 	Error    string `json:"error"`
 }
 
+// printNodes prints a line for each node, for status and for init.
 func (a *app) printNodes(nodes []redlock.NodeState) error {
 	inUse := slices.ContainsFunc(nodes, func(n redlock.NodeState) bool { return n.HasRecords })
 	for _, n := range nodes {
@@ -211,13 +221,13 @@ func (a *app) printNodes(nodes []redlock.NodeState) error {
 	return nil
 }
 
-// nodeText says in a line how a node is. inUse tells that others have records.
+// nodeText says in a line how a node is. inUse is true if some node has records.
 func nodeText(n redlock.NodeState, inUse bool) string {
 	text := n.Node + " "
 	if n.Durable && n.Standing != "durable" {
 		text += "(durable) "
 	}
-	text += n.Standing // last, for grep, if there is nothing to say of it
+	text += n.Standing // for grep it ends the line, unless there is a reason to add
 	switch {
 	case n.Err != nil:
 		text += ": " + ui.FaultText(n.Err)
@@ -229,4 +239,5 @@ func nodeText(n redlock.NodeState, inUse bool) string {
 	return text
 }
 
+// pinnedText describes a lock for which inspect.IsPinned is true.
 const pinnedText = "kept past its end by an open transaction"

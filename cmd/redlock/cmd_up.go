@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/localnodes"
 	"example.com/redlock/cmd/redlock/internal/signals"
@@ -52,7 +51,7 @@ If a node ends earlier, up reports it at once, and the others go on. The exit co
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	// Here --nodes is a number: the URLs are what comes out.
+	// Here --nodes is a number. The URLs are the output.
 	flags.IntVar(&nodes, "nodes", 5, "start `N` nodes")
 	flags.IntVar(&port, "port", 7101, "port of the first; the others follow")
 	flags.StringVar(&engine, "engine", "auto", "redis, embedded, or auto: redis if it is installed")
@@ -80,9 +79,12 @@ func (a *app) up(cmd *cobra.Command, engine string, n, port int) error {
 	watching, unwatch := context.WithCancel(ctx)
 	defer unwatch() // before they are stopped
 	allEnded := nodes.Watch(watching, a.log)
-	if err := a.declare(ctx, c.WithLocalNodes(nodes.URLs)); err != nil {
+	lk, err := a.openAndDeclare(ctx, c.WithLocalNodes(nodes.URLs))
+	if err != nil {
 		return signals.Cause(ctx, err)
 	}
+	a.console.ShowLibraryLog()
+	a.close(lk)
 	if a.console.JSON {
 		err = a.emit(upLine{nodes.URLs, engine})
 	} else {
@@ -93,24 +95,10 @@ func (a *app) up(cmd *cobra.Command, engine string, n, port int) error {
 	}
 	a.log.Info("up", "engine", engine, "nodes", n)
 	select {
-	case <-ctx.Done(): // the interruption is how it ends well
+	case <-ctx.Done(): // a signal is the normal end
 	case <-allEnded:
 	}
 	return nodes.EndedEarly()
 }
 
 const maxPort = 65535
-
-// declare declares the nodes of c new.
-func (a *app) declare(ctx context.Context, c config.Config) error {
-	lk, err := a.open(ctx, c)
-	if err != nil {
-		return err
-	}
-	defer a.close(lk)
-	if _, err := lk.Init(ctx, nil); err != nil {
-		return err
-	}
-	a.console.ShowLibraryLog()
-	return nil
-}

@@ -29,7 +29,7 @@ func (a *app) versionCommand() *cobra.Command {
 	}
 }
 
-// version is what the build recorded: a tag, or a commit.
+// version returns the tag or the commit that the build has recorded.
 func version() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok || info.Main.Version == "" {

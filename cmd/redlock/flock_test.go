@@ -14,7 +14,7 @@ import (
 
 func TestFlagsOfFlock(t *testing.T) {
 	t.Parallel()
-	planOf := func(line string) plan {
+	planOf := func(line string) runPlan {
 		var f runFlags
 		flags := pflag.NewFlagSet("run", pflag.ContinueOnError)
 		f.bind(flags)

@@ -14,10 +14,12 @@ import (
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/signals"
-	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"github.com/spf13/cobra"
 )
+
+// maxHandleBytes is about twice the handle of the longest name and owner. README.md states it.
+const maxHandleBytes = 4 << 10
 
 // handleLine is what acquire and extend print with --json.
 type handleLine struct {
@@ -29,31 +31,32 @@ type handleLine struct {
 	RemainingMS int64  `json:"remaining_ms"`
 }
 
-// withHandles is withLocker for the commands that need handles.
+// withHandles is withLocker for the subcommands that need handles. It refuses a store that has none.
 func (a *app) withHandles(cmd *cobra.Command, fn func(context.Context, *redlock.Locker, config.Config) error) error {
 	return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config.Config) error {
-		if err := checkHandles(c.Store()); err != nil {
-			return err
+		if !c.Store().HasHandles() {
+			return exit.Usagef("on %s a lock cannot outlive its process, so there are no handles: use 'redlock run'", c.Store())
 		}
 		return fn(ctx, lk, c)
 	})
 }
 
-// spent adds to a lost lease, for people, what it means to whoever has a handle:
-// no node can tell a handle that was used before from one whose lock has ended.
-func spent(err error) error {
+// explainLostHandle adds the possible causes to the short text of a lost lease. No node can tell a
+// handle that was used before from one whose lock has ended.
+func explainLostHandle(err error) error {
 	if !errors.Is(err, redlock.ErrLost) {
 		return err
 	}
 	return ui.WithShortText(ui.ShortText(err)+": the handle has been used, or the lock was broken or its time is over", err)
 }
 
-// readHandle returns the handle that arg is, or says where to find.
+// readHandle returns the handle in arg, or the one on standard input if arg is "-".
 func (a *app) readHandle(arg string) (string, error) {
 	handle := arg
 	if arg == "-" {
 		var err error
-		if handle, err = a.handleFromInput(); err != nil {
+		handle, err = a.handleFromInput()
+		if err != nil {
 			return "", err
 		}
 	}
@@ -81,12 +84,15 @@ func (a *app) handleFromInput() (string, error) {
 	return handle, nil
 }
 
-// handOut prints the handle of a lease. If nobody can read it the lease is
-// given back: it would only be in the way.
-func (a *app) handOut(lk *redlock.Locker, lease *redlock.Lease, o *redlock.AcquireOptions) error {
+// printHandle prints the handle of a lease. If that fails it releases the lease, which nobody could
+// use.
+func (a *app) printHandle(lk *redlock.Locker, lease *redlock.Lease, o *redlock.AcquireOptions) error {
 	line := handleLine{
-		Name: lease.Name(), Token: uint64(lease.Token()), Owner: lease.Owner(),
-		TTLMS: o.TTL.Milliseconds(), RemainingMS: time.Until(lease.Deadline()).Milliseconds(),
+		Name:        lease.Name(),
+		Token:       uint64(lease.Token()),
+		Owner:       lease.Owner(),
+		TTLMS:       o.TTL.Milliseconds(),
+		RemainingMS: time.Until(lease.Deadline()).Milliseconds(),
 	}
 	handle, err := lease.Handle()
 	if err != nil {
@@ -104,14 +110,3 @@ func (a *app) handOut(lk *redlock.Locker, lease *redlock.Lease, o *redlock.Acqui
 	}
 	return errors.Join(fmt.Errorf("print the handle: %w", err), lk.ReleaseHandle(context.Background(), handle))
 }
-
-// checkHandles refuses a store without handles, before a lease is taken for one.
-func checkHandles(s store.Kind) error {
-	if !s.HasHandles() {
-		return exit.Usagef("on %s a lock cannot outlive its process, so there are no handles: use 'redlock run'", s)
-	}
-	return nil
-}
-
-// maxHandleBytes is about twice the handle of the longest name and owner. README.md states it.
-const maxHandleBytes = 4 << 10

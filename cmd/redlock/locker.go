@@ -21,7 +21,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// withLocker opens the configured nodes for fn, which a signal interrupts.
+// withLocker opens the configured nodes and calls fn. A signal ends the context of fn.
 func (a *app) withLocker(cmd *cobra.Command, fn func(context.Context, *redlock.Locker, config.Config) error) error {
 	c, err := a.configure(cmd.Flags().Changed)
 	if err != nil {
@@ -41,14 +41,13 @@ func (a *app) withLocker(cmd *cobra.Command, fn func(context.Context, *redlock.L
 	return nil
 }
 
-// open opens the nodes of c. To the command a bad option of the library is bad
-// configuration.
+// open opens the nodes of c. An option that the library refuses is a configuration error here.
 func (a *app) open(ctx context.Context, c config.Config) (*redlock.Locker, error) {
 	if len(c.Nodes) == 0 {
 		return nil, exit.Configf("no nodes: give their URLs with --nodes, in REDLOCK_NODES or in redlock.yaml " +
 			"('redlock up' starts some to try it with, and 'redlock run --demo' needs none)")
 	}
-	a.used = c
+	a.opened = c
 	o, err := c.Options(a.console.LibraryLogger())
 	if err != nil {
 		return nil, err
@@ -60,19 +59,32 @@ func (a *app) open(ctx context.Context, c config.Config) (*redlock.Locker, error
 	return lk, err
 }
 
-// closeWait bounds how long the command stays to tidy up on the nodes.
-const closeWait = 5 * time.Second
+// openAndDeclare opens nodes that this process has just started, and declares them.
+func (a *app) openAndDeclare(ctx context.Context, c config.Config) (*redlock.Locker, error) {
+	lk, err := a.open(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := lk.Init(ctx, nil); err != nil {
+		a.close(lk)
+		return nil, err
+	}
+	return lk, nil
+}
 
-// close ends the work of lk in the background, such as the undo of an attempt.
+// closeTimeout bounds how long the program stays to clean up on the nodes.
+const closeTimeout = 5 * time.Second
+
+// close waits for the background work of lk, such as undoing an attempt, and closes it.
 func (a *app) close(lk *redlock.Locker) {
-	ctx, cancel := context.WithTimeout(context.Background(), closeWait)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	if err := lk.Close(ctx); err != nil {
 		a.log.Warn("close", "error", err)
 	}
 }
 
-// acquire takes a lock, and says what it waits for.
+// acquire acquires a lock, and shows what it waits for.
 func (a *app) acquire(ctx context.Context, lk *redlock.Locker, name string, o *redlock.AcquireOptions) (*redlock.Lease, error) {
 	if err := a.inspector(lk).CheckOuter(ctx, name, environ.OuterLeases(a.env)); err != nil {
 		return nil, err
@@ -80,7 +92,7 @@ func (a *app) acquire(ctx context.Context, lk *redlock.Locker, name string, o *r
 	o.OnWait = a.console.OnWait(name, a.advisor().Declare)
 	defer a.console.ClearStatus()
 	lease, err := lk.Acquire(ctx, name, o)
-	return lease, waitError(a.used.Store(), name, err)
+	return lease, waitError(a.opened.Store(), name, err)
 }
 
 // openURLs opens Redis nodes, or one other store.
@@ -99,8 +111,8 @@ func openURLs(ctx context.Context, urls store.List, o *redlock.Options) (*redloc
 	return redlock.Open(ctx, urls, o)
 }
 
-// waitError is the error of a wait for name. A place in line that has ended leaves as an outage
-// does, because the code of a lost lease says that a command has run and was stopped.
+// waitError returns the error of a wait for name. If the store has dropped the place in line, that
+// counts as an outage. The exit code of a lost lease would mean that a command ran and was stopped.
 func waitError(s store.Kind, name string, err error) error {
 	if s == store.Redis || !errors.Is(err, redlock.ErrLost) {
 		return err
@@ -111,5 +123,5 @@ func waitError(s store.Kind, name string, err error) error {
 
 // inspector returns an Inspector for the Locker that open has returned.
 func (a *app) inspector(lk *redlock.Locker) inspect.Inspector {
-	return inspect.Inspector{Locker: lk, Store: a.used.Store(), Quorum: a.used.Quorum}
+	return inspect.Inspector{Locker: lk, Store: a.opened.Store(), Quorum: a.opened.Quorum}
 }

@@ -1,5 +1,28 @@
-// Command redlock runs commands under a distributed lock that is kept by a
-// majority of independent Redis servers. See README.md beside this file.
+// Command redlock runs commands under a distributed lock on Redis, PostgreSQL, etcd or ZooKeeper.
+// README.md beside this file is its manual.
+//
+// Each subcommand is a file cmd_NAME.go, and is listed in app.go. They share these files:
+//
+//	app.go            one run of the program, and the root command
+//	args.go           errors of the command line
+//	locker.go         opens the nodes, and acquires a lock
+//	acquire_flags.go  the flags of run and acquire
+//	handles.go        the handles of acquire, extend and release
+//	status_json.go    the JSON of status and list
+//
+// The packages in internal do the rest, and know nothing of this one:
+//
+//	config      settings from flags, the environment and a file
+//	supervise   runs a command only as long as its lease lasts
+//	ui          standard error, and the wording of errors
+//	advice      what to do about an error
+//	environ     the variables that tell a command of its lease
+//	exit        exit codes
+//	hold        the end of a lease, and --min-hold
+//	inspect     judges what the nodes say
+//	localnodes  the servers of up and --demo
+//	signals     the signals that end a process
+//	store       addresses of nodes, and their passwords
 package main
 
 import (

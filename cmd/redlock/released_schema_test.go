@@ -24,15 +24,15 @@ func (s served) upgradesSchema(t *testing.T, old string) {
 			t.Fatalf("%q says %q, want %q", args, out, want)
 		}
 	}
-	says(exitMend, "hint, schema: revision 0", "doctor") // tests turn fsync off
+	says(exitNeedsRepair, "hint, schema: revision 0", "doctor") // tests turn fsync off
 
 	holder, token := v.first.hold(t, "job")
 	waiter := v.first.queue(t, "job")
 	waiter.awaitSaid("is held by")
 	v.second.want(t, 0, "init")
 	v.first.want(t, 0, "init")
-	says(exitMend, "ok, schema: revision 1", "doctor", "-v")
-	v.first.want(t, exitMend, "doctor")
+	says(exitNeedsRepair, "ok, schema: revision 1", "doctor", "-v")
+	v.first.want(t, exitNeedsRepair, "doctor")
 	v.second.want(t, exit.CodeHeld, "run", "-n", "job", "true")
 	holder.signal(syscall.SIGTERM)
 	wantGrowth(t, token, uint64(number(t, waiter.line())))

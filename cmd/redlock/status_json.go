@@ -51,12 +51,21 @@ type voteLine struct {
 	Error       string `json:"error"`
 }
 
-// statusOf is st for programs.
+// statusOf returns st for --json.
 func statusOf(st redlock.Status) statusLine {
 	line := statusLine{
-		Name: st.Name, Held: st.Held, Partial: st.Partial, Foreign: st.Foreign, Broken: st.Broken,
-		Owner: st.Owner, Readers: st.Readers, Token: uint64(st.Token), RemainingMS: milliseconds(st.Remaining),
-		NoTTL: st.NoTTL, Kept: st.Kept, Nodes: []voteLine{},
+		Name:        st.Name,
+		Held:        st.Held,
+		Partial:     st.Partial,
+		Foreign:     st.Foreign,
+		Broken:      st.Broken,
+		Owner:       st.Owner,
+		Readers:     st.Readers,
+		Token:       uint64(st.Token),
+		RemainingMS: milliseconds(st.Remaining),
+		NoTTL:       st.NoTTL,
+		Kept:        st.Kept,
+		Nodes:       []voteLine{},
 	}
 	if !utf8.ValidString(st.Name) {
 		line.NameBase64 = []byte(st.Name)
@@ -67,15 +76,22 @@ func statusOf(st redlock.Status) statusLine {
 	line.Since = ui.TimeText(st.Since)
 	for _, v := range st.Votes {
 		line.Nodes = append(line.Nodes, voteLine{
-			Node: v.Node, Held: inspect.IsTaken(v), Kept: v.Kept, Outcome: string(v.Outcome), TookUS: v.Took.Microseconds(),
-			Owner: v.Owner, Readers: v.Readers, RemainingMS: milliseconds(v.Remaining), Error: errorText(v.Err),
+			Node:        v.Node,
+			Held:        inspect.IsTaken(v),
+			Kept:        v.Kept,
+			Outcome:     string(v.Outcome),
+			TookUS:      v.Took.Microseconds(),
+			Owner:       v.Owner,
+			Readers:     v.Readers,
+			RemainingMS: milliseconds(v.Remaining),
+			Error:       errorText(v.Err),
 		})
 	}
 	return line
 }
 
-// withLine adds to line who waits.
-func withLine(line statusLine, st redlock.Status) statusLine {
+// withWaiters adds the waiters of st to line.
+func withWaiters(line statusLine, st redlock.Status) statusLine {
 	line.Waiting = &st.Waiting
 	for _, w := range st.Line {
 		line.Line = append(line.Line, waiterLine{Owner: w.Owner, Shared: w.Mode == redlock.Shared, Since: ui.TimeText(w.Since)})
@@ -83,7 +99,7 @@ func withLine(line statusLine, st redlock.Status) statusLine {
 	return line
 }
 
-// milliseconds is d in milliseconds, -1 for ever.
+// milliseconds returns d in milliseconds, or -1 for ever.
 func milliseconds(d time.Duration) int64 {
 	if d < 0 {
 		return -1

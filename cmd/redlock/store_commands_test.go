@@ -89,7 +89,7 @@ func (s served) servesOperators(t *testing.T) {
 	s.want(t, 0, `broken, was held by "ann"`, "break", name)
 	s.want(t, 0, " ok", "status")
 	if store.Scheme(s.url) == "postgres" {
-		s.want(t, exitMend, "fsync", "doctor") // which tests turn off
+		s.want(t, exitNeedsRepair, "fsync", "doctor") // which tests turn off
 	} else {
 		s.want(t, 0, ": works", "doctor")
 	}

@@ -50,7 +50,7 @@ func lockKey(c config.Config, name string) string {
 }
 
 // hashTags returns the texts that may stand between the namespace and the name in a key. A Redis
-// Cluster has one for each of its nodes.
+// Cluster counts as three nodes, each with its own.
 func hashTags(c config.Config) []string {
 	if len(c.Nodes) != 1 {
 		return []string{""}

@@ -82,7 +82,8 @@ func (h *Hold) Finish() error {
 
 // finishUnderLease keeps the name by renewal. After a signal the lease ends with its TTL.
 func (h *Hold) finishUnderLease() {
-	if result := h.wait(h.Lease.Context()); result != waitSignaled {
+	result := h.wait(h.Lease.Context())
+	if result != waitSignaled {
 		h.Release()
 		return
 	}
