@@ -10,6 +10,8 @@
 //	handles.go        the handles of acquire, extend and release
 //	status_json.go    the JSON of status and list
 //
+// With the build tag manpage, manpage.go writes the manual pages instead.
+//
 // The packages in internal do the rest, and know nothing of this one:
 //
 //	config      settings from flags, the environment and a file
@@ -21,6 +23,7 @@
 //	hold        the end of a lease, and --min-hold
 //	inspect     judges what the nodes say
 //	localnodes  the servers of up and --demo
+//	proctest    helpers for tests of processes
 //	signals     the signals that end a process
 //	store       addresses of nodes, and their passwords
 package main
