@@ -7,9 +7,9 @@
 // wakes. internal/shared/report keeps the user's Logger and Observer from holding anything up.
 //
 // internal/redis/membership has the rules for which nodes vote. This package applies them over time:
-// greeting.go greets the nodes, clock.go watches their clocks, and quarantine.go their quarantines.
+// hello.go greets the nodes, clock.go watches their clocks, and quarantine.go their quarantines.
 //
-// internal/redis/admin does what operators ask for. operator.go passes those methods on.
+// internal/redis/admin does what operators ask for. admin.go passes those methods on.
 package quorum
 
 import (

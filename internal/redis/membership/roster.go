@@ -3,7 +3,7 @@
 //
 // judge.go accepts or refuses the answer to a hello. It draws on fitness.go for the server's
 // settings, on epoch.go and former.go for its configuration, and on durable.go for its disk.
-// quarantine.go says how long a node is out, lift.go ends that, and quarantined.go words it.
+// quarantine.go says how long a node is out, lift.go ends that, and quarantine_error.go words it.
 //
 // The package keeps no timers and knows no leases. Only functions with a context ask nodes.
 package membership
