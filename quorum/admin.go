@@ -57,29 +57,29 @@ func (b *Backend) Reconfigure(ctx context.Context, old []Node) ([]backend.NodeSt
 func (b *Backend) operator() *admin.Operator {
 	return &admin.Operator{
 		Roster: b.roster, Client: desk{b}, Clock: b.clock, Wall: b.wall,
-		VoteLimit: b.cfg.timeout(b.cfg.MaxTTL, client.DefaultTimeout),
+		VoteTimeout: b.cfg.timeout(b.cfg.MaxTTL, client.DefaultTimeout),
 	}
 }
 
 // desk is the Backend as an admin.Client. The lock is not held.
 type desk struct{ *Backend }
 
-func (b desk) Ask(ctx context.Context, plan admin.Plan) []admin.View {
+func (b desk) Execute(ctx context.Context, plan admin.Plan) []admin.View {
 	b.meetQuorum(ctx)
 	return b.ask(ctx, plan, len(b.peers))
 }
 
-func (b desk) OutForClock(node int) *membership.QuarantinedError {
+func (b desk) ClockQuarantine(node int) *membership.QuarantinedError {
 	now := b.lock()
 	defer b.unlock()
 	p := b.peers[node]
 	if left := p.link.Clock.Suspect(now); left > 0 {
-		return membership.OutForClock(p.clockFault(p.move.by), left)
+		return membership.ClockQuarantine(p.clockFault(p.move.by), left)
 	}
 	return nil
 }
 
-func (b desk) Begin(ctx context.Context) (context.Context, func()) {
+func (b desk) Track(ctx context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(b.closing, func() { cancel(context.Cause(b.closing)) })
 	b.addChores(1)

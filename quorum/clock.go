@@ -128,7 +128,7 @@ func (p *peer) suspectClock(guard string, by time.Duration) {
 	if p.link.Clock.Suspect(b.now) == 0 { // else it was told
 		b.cfg.Logger.Warn("redlock: the clock of a node jumped while nobody looked: the node is in quarantine",
 			"node", p.node.Name(), "by", by)
-		p.tell(backend.Event{Kind: backend.EventClockMoved, Took: by, Err: membership.OutForClock(p.clockFault(by), b.cfg.MaxTTL)})
+		p.tell(backend.Event{Kind: backend.EventClockMoved, Took: by, Err: membership.ClockQuarantine(p.clockFault(by), b.cfg.MaxTTL)})
 	}
 	p.accuse(guard, protocol.Leapt)
 }
@@ -206,7 +206,7 @@ type clockLook struct {
 func (p *peer) lookAtClock(ctx context.Context) clockLook {
 	l := clockLook{peer: p}
 	sent := p.backend.clock.Now()
-	r, err := p.node.Hello(ctx, p.backend.roster.Hello(protocol.Look))
+	r, err := p.node.Hello(ctx, p.backend.roster.NewHello(protocol.Look))
 	if err != nil {
 		return l
 	}
@@ -288,7 +288,7 @@ func (p *peer) tellMove() {
 	}
 	b.cfg.Logger.Warn("redlock: the clock of a node jumped: the node does not vote until the clock is steady",
 		"node", p.node.Name(), "by", m.by, "for", b.cfg.MaxTTL)
-	p.tell(backend.Event{Kind: backend.EventClockMoved, Took: m.by, Err: membership.OutForClock(p.clockFault(m.by), b.cfg.MaxTTL)})
+	p.tell(backend.Event{Kind: backend.EventClockMoved, Took: m.by, Err: membership.ClockQuarantine(p.clockFault(m.by), b.cfg.MaxTTL)})
 }
 
 // ownClockMoved takes in that our own clock moved against those of the nodes, and lost so much.

@@ -4,7 +4,7 @@ import "example.com/redlock/internal/redis/membership"
 
 // What the tests expect of the packages roster and operator.
 const (
-	greetLimit          = membership.GreetLimit
+	greetLimit          = membership.RequestTimeout
 	scanCount           = 1000
 	lookBatch           = 64
 	standingQuarantined = "quarantined"

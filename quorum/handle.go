@@ -18,7 +18,7 @@ func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 	if err := b.CheckName(h.Name); err != nil {
 		return err
 	}
-	answers := desk{b}.Ask(ctx, admin.Everywhere(protocol.Op{Kind: protocol.Release, Name: h.Name, ID: h.ID}))
+	answers := desk{b}.Execute(ctx, admin.Everywhere(protocol.Op{Kind: protocol.Release, Name: h.Name, ID: h.ID}))
 	votes := admin.Votes(answers)
 	freed, free, forgetful := 0, 0, 0
 	for _, a := range answers {
@@ -28,7 +28,7 @@ func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 			free++
 		case protocol.Absent, protocol.Held, protocol.Broken, protocol.Foreign, protocol.WrongType:
 			free++
-			if a.Out {
+			if a.Quarantined {
 				forgetful++
 			}
 		}

@@ -60,7 +60,7 @@ func (p *peer) greetNow() {
 		return
 	}
 	stopTimer(&p.greeter)
-	h := p.backend.roster.Hello(protocol.Greet)
+	h := p.backend.roster.NewHello(protocol.Greet)
 	h.Record, h.Former = p.record, p.former
 	if p.suspect != "" {
 		h.Intent, h.Suspect = p.suspectAs, p.suspect
@@ -134,7 +134,7 @@ func (p *peer) accuse(guard string, as protocol.Intent) {
 func (p *peer) greet(h protocol.Hello) {
 	b := p.backend
 	sent := b.clock.Now()
-	reply, err := p.Greet(b.ctx, h)
+	reply, err := p.SayHello(b.ctx, h)
 	if err == nil {
 		p.hear(sent, reply)
 	}
@@ -152,7 +152,7 @@ func (p *peer) greet(h protocol.Hello) {
 		err = p.Judge(reply)
 	}
 	if err != nil {
-		p.Forget()
+		p.ForgetServer()
 		p.putOff(b.now, err)
 		b.client.Refuse(b.now, p.Index, p.refusal != nil)
 	} else {
@@ -186,7 +186,7 @@ func (p *peer) sharpen(sent monotime.Instant, r protocol.HelloReply) (monotime.I
 	if !client.ReadClock(sent, now, r.Time).Wide() {
 		return sent, r
 	}
-	again, err := wait.Within(b.ctx, membership.GreetLimit, p.node.Hello, b.roster.Hello(protocol.Look))
+	again, err := wait.Within(b.ctx, membership.RequestTimeout, p.node.Hello, b.roster.NewHello(protocol.Look))
 	if err != nil || again.RunID != r.RunID {
 		return sent, r
 	}

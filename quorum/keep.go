@@ -33,7 +33,7 @@ func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 		Kind: protocol.Keep, Name: r.Name, ID: l.attempt.ID(), Token: uint64(l.token), Owner: r.Owner,
 		TTL: (d + time.Millisecond - 1).Milliseconds(),
 	}
-	limit := min(l.attempt.ValidUntil().Sub(b.now), max(b.cfg.ConnectWait, membership.GreetLimit))
+	limit := min(l.attempt.ValidUntil().Sub(b.now), max(b.cfg.ConnectWait, membership.RequestTimeout))
 	l.keptUntil = b.now.Add(d + limit)
 	b.unlock()
 	if err != nil {

@@ -263,7 +263,7 @@ func TestAChangeOfConfigurationWarnsOfALeap(t *testing.T) {
 		_ = tryOnce(t, old, "y")
 		time.Sleep(3 * time.Second)
 		c.at["b"].Down(true)
-		if c.reconfigure(b, "abc"); !strings.Contains(log.String(), membership.KeptInDoubt) {
+		if c.reconfigure(b, "abc"); !strings.Contains(log.String(), membership.KeptNamesWarning) {
 			t.Errorf("the log says %q", log.String())
 		}
 	})

@@ -44,7 +44,7 @@ func (p *peer) unavailable(k protocol.Kind) error {
 		return errUndecided
 	case p.refusal != nil:
 		// A mismatch stands until the node has taken it back: the others would grant before.
-		if refusal := p.backend.roster.Review(p.refusal); pausing || errors.Is(refusal, backend.ErrMismatch) {
+		if refusal := p.backend.roster.Reassess(p.refusal); pausing || errors.Is(refusal, backend.ErrMismatch) {
 			return refusal
 		}
 	case pausing:

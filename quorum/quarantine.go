@@ -21,7 +21,7 @@ const watchQuarantineEvery = time.Second
 
 // whyOut returns why the node, which is in quarantine, does not vote.
 func (p *peer) whyOut() error {
-	return p.backend.roster.WhyOut(p.quarantine, p.backend.clock.Awake())
+	return p.backend.roster.WhyQuarantined(p.quarantine, p.backend.clock.Awake())
 }
 
 // enterQuarantine takes in that the node does not vote.
@@ -29,9 +29,9 @@ func (p *peer) enterQuarantine(r protocol.HelloReply) {
 	now := p.backend.clock.Awake()
 	if p.quarantine == nil || p.quarantine.Guard != r.Guard {
 		p.quarantine = p.backend.roster.NewQuarantine(r, now)
-		p.backend.roster.Presume(p.quarantine, r, p.backend.wall(), now)
+		p.backend.roster.EstimateFromStamp(p.quarantine, r, p.backend.wall(), now)
 		p.tellQuarantine(now)
-		if !p.quarantine.Reckoned { // it may be over already
+		if !p.quarantine.StampDone { // it may be over already
 			stopTimer(&p.watcher)
 			p.watchIn(0)
 		}
@@ -42,11 +42,11 @@ func (p *peer) enterQuarantine(r protocol.HelloReply) {
 
 // tellQuarantine is no warning if the time is over, and only the lift is left to do.
 func (p *peer) tellQuarantine(awake monotime.Instant) {
-	level, left, err := slog.LevelWarn, p.quarantine.ToGo(awake), p.whyOut()
-	if left == 0 && !p.quarantine.Reckoned {
+	level, left, err := slog.LevelWarn, p.quarantine.EstimatedLeft(awake), p.whyOut()
+	if left == 0 && !p.quarantine.StampDone {
 		level = slog.LevelInfo
 	}
-	p.backend.cfg.Logger.Log(p.backend.ctx, level, "redlock: node does not vote, "+p.quarantine.Because(), "node", p.node.Name(), "reason", err)
+	p.backend.cfg.Logger.Log(p.backend.ctx, level, "redlock: node does not vote, "+p.quarantine.LogReason(), "node", p.node.Name(), "reason", err)
 	p.tell(backend.Event{Kind: backend.EventNodeQuarantined, Took: left, Err: err})
 }
 
@@ -116,11 +116,11 @@ func (p *peer) claim(ctx context.Context, q *membership.Quarantine) (protocol.Wa
 	p.backend.lock()
 	credit := q.Credit(p.backend.clock.Awake())
 	p.backend.unlock()
-	reply, err := p.Claim(ctx, q, credit, stamp)
+	reply, err := p.ClaimCredit(ctx, q, credit, stamp)
 	if err == nil {
 		p.backend.lock()
 		q.Saw(p.backend.clock.Awake(), time.Duration(reply.Credit)*time.Millisecond)
-		q.Reckoned = q.Reckoned || reckoned
+		q.StampDone = q.StampDone || reckoned
 		p.backend.unlock()
 	}
 	return reply, err
@@ -131,7 +131,7 @@ func (p *peer) claim(ctx context.Context, q *membership.Quarantine) (protocol.Wa
 func (p *peer) reckon(ctx context.Context, q *membership.Quarantine) (stamp string, done bool) {
 	b := p.backend
 	b.lock()
-	before, done := q.Credit(b.clock.Awake()), q.Reckoned
+	before, done := q.Credit(b.clock.Awake()), q.StampDone
 	b.unlock()
 	if done {
 		return "", true
@@ -187,16 +187,16 @@ func (b *Backend) claimLast(ctx context.Context) {
 	wait.Each(b.peers, func(p *peer) {
 		b.lock()
 		q := p.quarantine
-		stuck, reckoned := q != nil && q.Stuck, q != nil && q.Reckoned
+		stuck, reckoned := q != nil && q.Stuck, q != nil && q.StampDone
 		b.unlock()
 		if q == nil {
 			return
 		}
 		limit := client.DefaultTimeout
 		if _, over := p.over(q); over && !stuck {
-			limit = membership.GreetLimit
+			limit = membership.RequestTimeout
 		} else if !reckoned {
-			limit = membership.StampLimit
+			limit = membership.StampTimeout
 		}
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()

@@ -26,7 +26,7 @@ func (b *Backend) ask(ctx context.Context, plan admin.Plan, enough int) []admin.
 		views[i].Vote = p.vote(client.Outcome{Response: client.ResponsePending})
 		once := sync.OnceFunc(func() { outcomes <- struct{}{} }) // a late answer replaces a silence
 		e := &client.StandaloneOp{Op: op, Done: func(ballot client.Outcome, a protocol.Answer) {
-			views[i] = admin.View{Answer: a, Vote: p.vote(ballot), Time: p.link.Time(b.now), Out: p.quarantine != nil}
+			views[i] = admin.View{Answer: a, Vote: p.vote(ballot), Time: p.link.Time(b.now), Quarantined: p.quarantine != nil}
 			once()
 		}}
 		errands = append(errands, e)

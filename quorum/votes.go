@@ -54,7 +54,7 @@ func (p *peer) errorOf(f *client.Fault) error {
 	case client.FaultNotSubscribed:
 		return cmp.Or(p.deafErr, errDeaf)
 	case client.FaultClockMoved:
-		return membership.OutForClock(p.clockFault(p.move.by), f.Left)
+		return membership.ClockQuarantine(p.clockFault(p.move.by), f.Left)
 	case client.FaultDenied:
 		return membership.NotPermitted(f.Err)
 	case client.FaultMismatch:
@@ -132,7 +132,7 @@ func reasonOf(v client.Verdict, votes []backend.Vote) error {
 	case client.ReasonContended:
 		return fmt.Errorf("%w, or others ask for it at the same time", backend.ErrHeld)
 	case client.ReasonQuarantine:
-		return membership.InTheWay(votes, v.Remaining)
+		return membership.ExplainQuarantines(votes, v.Remaining)
 	case client.ReasonLate:
 		return fmt.Errorf("%w in time: too little of the TTL was left", backend.ErrNoQuorum)
 	}

@@ -18,7 +18,9 @@ func (o *Operator) Break(ctx context.Context, name string, now bool) error {
 	if err := o.CheckName(name); err != nil {
 		return err
 	}
-	look := func(k protocol.Kind) []View { return o.Client.Ask(ctx, Everywhere(protocol.Op{Kind: k, Name: name})) }
+	look := func(k protocol.Kind) []View {
+		return o.Client.Execute(ctx, Everywhere(protocol.Op{Kind: k, Name: name}))
+	}
 	seen := wait.Map([]protocol.Kind{protocol.Inspect, protocol.Recall}, look)
 	leases, records := seen[0], seen[1]
 	latest := slices.Max(collect(slices.Concat(seen...), func(v View) uint64 { return v.Token }))
@@ -29,7 +31,7 @@ func (o *Operator) Break(ctx context.Context, name string, now bool) error {
 	if held { // the holder may have had the name kept since the look
 		records = look(protocol.Recall)
 	}
-	return o.free(ctx, name, records, latest)
+	return o.freeKeptName(ctx, name, records, latest)
 }
 
 // breakLease breaks every lease that a node has shown. It succeeds once more than N − q nodes
@@ -40,7 +42,7 @@ func (o *Operator) breakLease(ctx context.Context, name string, now bool, seen [
 	renamed := make(map[int]bool)
 	votes := Votes(seen)
 	for _, holder := range holders {
-		breaks := o.Client.Ask(ctx, func(node int) (protocol.Op, bool) {
+		breaks := o.Client.Execute(ctx, func(node int) (protocol.Op, bool) {
 			return protocol.Op{Kind: protocol.Break, Name: name, ID: holder, Now: now}, seen[node].answered()
 		})
 		for node, v := range breaks {
@@ -56,12 +58,12 @@ func (o *Operator) breakLease(ctx context.Context, name string, now bool, seen [
 	}
 	answered, blind, foreign := 0, 0, 0
 	for node, v := range seen {
-		answered += count(v.answered())
-		if v.answered() && !v.breakable() && v.Out {
+		answered += oneIf(v.answered())
+		if v.answered() && !v.breakable() && v.Quarantined {
 			blind++
 			votes[node].Outcome, votes[node].Err = backend.OutcomeQuarantined, backend.ErrQuarantined
 		}
-		foreign += count(v.Code == protocol.Foreign || v.Code == protocol.WrongType)
+		foreign += oneIf(v.Code == protocol.Foreign || v.Code == protocol.WrongType)
 	}
 	spare := len(seen) - o.Conf.Q
 	switch {

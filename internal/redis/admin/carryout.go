@@ -13,26 +13,26 @@ import (
 
 // carryOut makes the change.
 func (c *change) carryOut(ctx context.Context) error {
-	fresh := choose(c.sites, (*site).isNew)
-	voting := choose(fresh, func(s *site) bool { return s.inForce(c.target) && s.hello.Standing == protocol.StandingOK })
+	fresh := filter(c.nodes, (*changeNode).isNew)
+	voting := filter(fresh, func(s *changeNode) bool { return s.inForce(c.target) && s.hello.Standing == protocol.StandingOK })
 	if len(voting) >= c.target.Q {
 		// It was made before; some nodes were left out.
-		if err := c.askFloor(ctx, voting); err != nil {
+		if err := c.readFloor(ctx, voting); err != nil {
 			return err
 		}
-		return c.configure(ctx, choose(fresh, func(s *site) bool { return !s.inForce(c.target) }))
+		return c.configure(ctx, filter(fresh, func(s *changeNode) bool { return !s.inForce(c.target) }))
 	}
 	// A node that is fenced does not get back what it has forgotten: if too few know
 	// the tokens, that is to be said while waiting still helps.
-	if err := c.checkMemory(); err != nil {
+	if err := c.requireWholeCounters(); err != nil {
 		return err
 	}
-	c.Logger.Warn("redlock: reconfiguring stops all locks", "namespace", c.Keys.Namespace, "outage", c.quarantine())
+	c.Logger.Warn("redlock: reconfiguring stops all locks", "namespace", c.Keys.Namespace, "outage", c.quarantineTime())
 	c.warnOfLeaps()
 	if err := c.fence(ctx); err != nil {
 		return err
 	}
-	if err := c.carryKept(ctx, fresh); err != nil {
+	if err := c.copyKeptNames(ctx, fresh); err != nil {
 		return err
 	}
 	return c.configure(ctx, fresh)
@@ -41,44 +41,44 @@ func (c *change) carryOut(ctx context.Context) error {
 // fence takes the nodes out of the old configuration, and first the new ones that
 // were not in it out of whatever they are in: they could be a quorum already.
 func (c *change) fence(ctx context.Context) error {
-	outside := func(s *site) bool { return s.isNew() && (s.was == nil || *s.was != c.old) }
-	inside := func(s *site) bool { return s.err == nil && s.was != nil && *s.was == c.old }
-	for _, chosen := range [][]*site{choose(c.sites, outside), choose(c.sites, inside)} {
-		each(ctx, chosen, func(ctx context.Context, s *site) {
+	outside := func(s *changeNode) bool { return s.isNew() && (s.was == nil || *s.was != c.old) }
+	inside := func(s *changeNode) bool { return s.err == nil && s.was != nil && *s.was == c.old }
+	for _, chosen := range [][]*changeNode{filter(c.nodes, outside), filter(c.nodes, inside)} {
+		forEachNode(ctx, chosen, func(ctx context.Context, s *changeNode) {
 			s.configure(ctx, c, protocol.Configure{Fence: true})
 			if s.fenced = s.err == nil; s.fenced {
 				s.was, s.whole, s.byClock = membership.ConfOf(s.reply.Was), s.reply.Whole, s.reply.ByClock
 			}
 		})
-		if err := faults(choose(chosen, (*site).isNew)); err != nil {
+		if err := joinErrors(filter(chosen, (*changeNode).isNew)); err != nil {
 			return err
 		}
 	}
-	for _, s := range c.sites {
+	for _, s := range c.nodes {
 		if s.fenced && s.err == nil {
 			c.floor = max(c.floor, s.reply.Highest)
 		}
 	}
-	return c.checkMemory()
+	return c.requireWholeCounters()
 }
 
-// memories is what nodes of one configuration say of their counters.
-type memories struct {
+// counterTally is what nodes of one configuration say of their counters.
+type counterTally struct {
 	nodes, whole int
 	byClock      bool // of those that are whole
 }
 
-func (m *memories) add(s *site) {
+func (m *counterTally) add(s *changeNode) {
 	m.nodes++
-	m.whole += count(s.whole)
+	m.whole += oneIf(s.whole)
 	m.byClock = m.byClock || s.whole && s.byClock
 }
 
-// checkMemory reports whether enough of the nodes that are to be fenced, or are,
+// requireWholeCounters reports whether enough of the nodes that are to be fenced, or are,
 // know the tokens given out.
-func (c *change) checkMemory() error {
-	var before, after memories
-	for _, s := range c.sites {
+func (c *change) requireWholeCounters() error {
+	var before, after counterTally
+	for _, s := range c.nodes {
 		switch {
 		case s.err != nil || s.was == nil:
 		case *s.was == c.target && s.isNew():
@@ -106,13 +106,13 @@ func (c *change) checkMemory() error {
 	return nil
 }
 
-// askFloor takes the floor from nodes that vote under the new configuration.
-func (c *change) askFloor(ctx context.Context, voting []*site) error {
-	each(ctx, voting, func(ctx context.Context, s *site) { s.report = s.member.TokenReport(ctx) })
+// readFloor takes the floor from nodes that vote under the new configuration.
+func (c *change) readFloor(ctx context.Context, voting []*changeNode) error {
+	forEachNode(ctx, voting, func(ctx context.Context, s *changeNode) { s.report = s.member.TokenReport(ctx) })
 	sure := 0
 	for _, s := range voting {
 		c.floor, c.byClock = max(c.floor, s.report.Highest), c.byClock || s.report.ByClock
-		sure += count(s.report.Voting)
+		sure += oneIf(s.report.Voting)
 	}
 	if need := c.target.N - c.target.Q + 1; sure < need {
 		return fmt.Errorf("%w: %d nodes with the new configuration know the latest tokens, need %d: run it again", backend.ErrNoQuorum, sure, need)
@@ -121,18 +121,18 @@ func (c *change) askFloor(ctx context.Context, voting []*site) error {
 }
 
 // configure gives sites the new configuration and the floor.
-func (c *change) configure(ctx context.Context, sites []*site) error {
-	need := c.quarantine().Milliseconds()
-	each(ctx, sites, func(ctx context.Context, s *site) {
+func (c *change) configure(ctx context.Context, sites []*changeNode) error {
+	need := c.quarantineTime().Milliseconds()
+	forEachNode(ctx, sites, func(ctx context.Context, s *changeNode) {
 		s.configure(ctx, c, protocol.Configure{Need: need, Floor: c.floor, ByClock: c.byClock})
 	})
-	return faults(sites)
+	return joinErrors(sites)
 }
 
-// quarantine is how long the nodes of the new configuration do not vote.
-func (c *change) quarantine() time.Duration {
+// quarantineTime is how long the nodes of the new configuration do not vote.
+func (c *change) quarantineTime() time.Duration {
 	longest := c.target.MaxTTL
-	for _, s := range c.sites {
+	for _, s := range c.nodes {
 		for _, conf := range []*protocol.Conf{s.shows, s.was} {
 			if conf != nil {
 				longest = max(longest, conf.MaxTTL)
@@ -140,7 +140,7 @@ func (c *change) quarantine() time.Duration {
 		}
 	}
 	need := client.QuarantineTime(time.Duration(longest)*time.Millisecond, c.DriftRate, true).Milliseconds()
-	for _, s := range c.sites {
+	for _, s := range c.nodes {
 		need = max(need, s.hello.Need) // leases from before an earlier change may still be held
 	}
 	return time.Duration(need) * time.Millisecond

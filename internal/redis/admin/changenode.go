@@ -13,12 +13,12 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// site is one node in a change of configuration.
-type site struct {
+// changeNode is one node in a change of configuration.
+type changeNode struct {
 	node   membership.Node
 	member *membership.Member // nil for a node that is to be left behind
-	// namesake is an earlier site of the same name, if there is one.
-	namesake *site
+	// sameName is an earlier site of the same name, if there is one.
+	sameName *changeNode
 	hello    protocol.HelloReply
 	err      error
 	guard    string // what it shows
@@ -32,15 +32,15 @@ type site struct {
 	report         client.TokenReport
 }
 
-func (s *site) isNew() bool { return s.member != nil }
+func (s *changeNode) isNew() bool { return s.member != nil }
 
 // inForce reports whether the node shows conf and is not fenced.
-func (s *site) inForce(conf protocol.Conf) bool {
+func (s *changeNode) inForce(conf protocol.Conf) bool {
 	return s.shows != nil && *s.shows == conf && !s.fenced
 }
 
-func (s *site) look(ctx context.Context, o *Operator) {
-	s.hello, s.err = s.node.Hello(ctx, o.Hello(protocol.Look))
+func (s *changeNode) look(ctx context.Context, o *Operator) {
+	s.hello, s.err = s.node.Hello(ctx, o.NewHello(protocol.Look))
 	if s.err != nil {
 		s.err = fmt.Errorf("%w: %w", backend.ErrNoQuorum, membership.AsRefusal(s.err))
 		return
@@ -69,7 +69,7 @@ func (s *site) look(ctx context.Context, o *Operator) {
 }
 
 // configure has the node do what how says.
-func (s *site) configure(ctx context.Context, c *change, how protocol.Configure) {
+func (s *changeNode) configure(ctx context.Context, c *change, how protocol.Configure) {
 	how.Keys, how.Conf, how.Shown, how.Nonce = c.Keys, c.target, s.guard, membership.NewNonce()
 	s.reply, s.err = s.node.Configure(ctx, how)
 	switch {
@@ -85,7 +85,7 @@ func (s *site) configure(ctx context.Context, c *change, how protocol.Configure)
 }
 
 // state describes a node that is to be left behind.
-func (s *site) state() backend.NodeState {
+func (s *changeNode) state() backend.NodeState {
 	state := backend.NodeState{
 		Node: s.node.Name(), Standing: string(s.hello.Standing), RunID: s.hello.RunID, Version: s.hello.Version,
 		HasRecords: s.shows != nil,
@@ -100,15 +100,15 @@ func (s *site) state() backend.NodeState {
 	return state
 }
 
-// each does something at many sites at once.
-func each(ctx context.Context, sites []*site, do func(context.Context, *site)) {
-	ctx, cancel := context.WithTimeout(ctx, membership.GreetLimit)
+// forEachNode does something at many sites at once.
+func forEachNode(ctx context.Context, sites []*changeNode, do func(context.Context, *changeNode)) {
+	ctx, cancel := context.WithTimeout(ctx, membership.RequestTimeout)
 	defer cancel()
-	wait.Each(sites, func(s *site) { do(ctx, s) })
+	wait.Each(sites, func(s *changeNode) { do(ctx, s) })
 }
 
-func choose(sites []*site, want func(*site) bool) []*site {
-	var chosen []*site
+func filter(sites []*changeNode, want func(*changeNode) bool) []*changeNode {
+	var chosen []*changeNode
 	for _, s := range sites {
 		if want(s) {
 			chosen = append(chosen, s)
@@ -117,8 +117,8 @@ func choose(sites []*site, want func(*site) bool) []*site {
 	return chosen
 }
 
-// faults joins the errors at sites.
-func faults(sites []*site) error {
+// joinErrors joins the errors at sites.
+func joinErrors(sites []*changeNode) error {
 	var errs []error
 	for _, s := range sites {
 		if s.err != nil {

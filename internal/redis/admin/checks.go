@@ -63,23 +63,25 @@ var commonChecks = []struct {
 // hides the outcome is found by another check.
 var unknown backend.Finding
 
-func well(format string, args ...any) backend.Finding {
+func passed(format string, args ...any) backend.Finding {
 	return backend.Finding{Severity: backend.SeverityOK, Text: fmt.Sprintf(format, args...)}
 }
 
-// but is v with another severity, and what to do.
-func but(v backend.Finding, s backend.Severity, remedy string) backend.Finding {
+// withSeverity is v with another severity, and what to do.
+func withSeverity(v backend.Finding, s backend.Severity, remedy string) backend.Finding {
 	v.Severity, v.Remedy = s, remedy
 	return v
 }
 
-// fails is the finding about a node that does not vote because of err.
-func fails(err error, remedy string) backend.Finding {
-	return backend.Finding{Severity: backend.SeverityFailure, Text: faultOf(err), Remedy: remedy, Err: err}
+// failed is the finding about a node that does not vote because of err.
+func failed(err error, remedy string) backend.Finding {
+	return backend.Finding{Severity: backend.SeverityFailure, Text: errorText(err), Remedy: remedy, Err: err}
 }
 
-// faultOf is what err says, without saying that the node is unfit.
-func faultOf(err error) string { return strings.TrimPrefix(err.Error(), backend.ErrUnfit.Error()+": ") }
+// errorText is what err says, without saying that the node is unfit.
+func errorText(err error) string {
+	return strings.TrimPrefix(err.Error(), backend.ErrUnfit.Error()+": ")
+}
 
 // remedyOf is what to do about err, if package redisnode knew that, or else general.
 func remedyOf(err error, general string) string {

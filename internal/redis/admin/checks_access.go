@@ -26,49 +26,49 @@ func checkReachable(f *facts, n *nodeFacts) backend.Finding {
 	switch err := n.last.err; {
 	case err == nil:
 		took := n.took()
-		limit := f.VoteLimit
-		v := well("answers in %v", took.Round(10*time.Microsecond))
+		limit := f.VoteTimeout
+		v := passed("answers in %v", took.Round(10*time.Microsecond))
 		if took > limit {
 			v.Text += fmt.Sprintf(", but clients wait for its vote for %v at most", limit)
-			v = but(v, backend.SeverityWarning, "raise the clients' node timeout, or use a node that is nearer or less busy")
+			v = withSeverity(v, backend.SeverityWarning, "raise the clients' node timeout, or use a node that is nearer or less busy")
 		}
 		if n.examErr != nil && !denied(n.examErr) {
 			v.Text += fmt.Sprintf("; further checks could not be made: %v", n.examErr)
-			v = but(v, backend.SeverityWarning, cmp.Or(v.Remedy, "run doctor again when the node and this machine are less busy"))
+			v = withSeverity(v, backend.SeverityWarning, cmp.Or(v.Remedy, "run doctor again when the node and this machine are less busy"))
 		}
 		return v
 	case n.refusedFor(backend.UnfitMode) != nil, n.refusedFor(backend.UnfitInfo) != nil:
-		return well("answers")
+		return passed("answers")
 	case !denied(err) && remedyOf(err, "") != "":
-		return fails(err, remedyOf(err, ""))
+		return failed(err, remedyOf(err, ""))
 	case strings.Contains(err.Error(), "CLUSTERDOWN "):
-		return fails(err, "wait for the failover; if none comes, redis-cli --cluster check tells which slots have no master")
+		return failed(err, "wait for the failover; if none comes, redis-cli --cluster check tells which slots have no master")
 	case errors.As(err, &late) && late.Timeout():
-		return fails(membership.ErrSilent, lost)
+		return failed(membership.ErrSilent, lost)
 	case n.examErr != nil && !denied(n.examErr):
-		return fails(n.examErr, lost)
+		return failed(n.examErr, lost)
 	case n.isSeveral(), denied(err), checkVersion(f, n).Err != nil, len(n.exam.WrongType) > 0:
-		return well("answers") // what it refuses, another check says
+		return passed("answers") // what it refuses, another check says
 	}
-	return fails(n.last.err, "read the server's log")
+	return failed(n.last.err, "read the server's log")
 }
 
-// rule is where the rights that a user needs are written down.
-const rule = "the rule in docs/operations.md"
+// aclRule is where the rights that a user needs are written down.
+const aclRule = "the rule in docs/operations.md"
 
 func checkLogin(_ *facts, n *nodeFacts) backend.Finding {
 	switch {
 	case denied(n.examErr):
-		return fails(membership.NotPermitted(n.examErr), remedyOf(n.examErr, "let the user in: "+rule))
+		return failed(membership.NotPermitted(n.examErr), remedyOf(n.examErr, "let the user in: "+aclRule))
 	case n.examErr != nil:
 		return unknown
 	}
-	return well("the server lets the user in")
+	return passed("the server lets the user in")
 }
 
-// lacks says what it means to lack a command without which a node votes all the same, if it
+// optionalCommands says what it means to lack a command without which a node votes all the same, if it
 // has greeted us. All others are needed for every lock.
-var lacks = map[string]string{
+var optionalCommands = map[string]string{
 	"EVAL":        "only EVALSHA is used",
 	"EVALSHA":     "each call sends the whole script",
 	"SCRIPT LOAD": "each call sends the whole script",
@@ -80,14 +80,14 @@ func checkPermissions(_ *facts, n *nodeFacts) backend.Finding {
 	case n.examErr != nil, n.refusedFor(backend.UnfitMode) != nil:
 		return unknown
 	case len(n.exam.Denied) == 0 && denied(n.last.err):
-		return fails(membership.NotPermitted(n.last.err), "give the user the rights of "+rule)
+		return failed(membership.NotPermitted(n.last.err), "give the user the rights of "+aclRule)
 	case len(n.exam.Denied) == 0:
-		return well("all commands that are used are permitted")
+		return passed("all commands that are used are permitted")
 	}
 	v := backend.Finding{Severity: backend.SeverityHint}
 	var commands, onKeys, means []string
 	for _, d := range n.exam.Denied {
-		if meaning, ok := lacks[d.Command]; !ok || denied(n.last.err) {
+		if meaning, ok := optionalCommands[d.Command]; !ok || denied(n.last.err) {
 			v.Severity, v.Err = backend.SeverityFailure, membership.NotPermitted(errors.New(d.Err))
 		} else if !slices.Contains(means, meaning) {
 			means = append(means, meaning)
@@ -106,6 +106,6 @@ func checkPermissions(_ *facts, n *nodeFacts) backend.Finding {
 		texts = append(texts, "not permitted on the keys and channels of the namespace: "+strings.Join(onKeys, ", "))
 	}
 	v.Text = strings.Join(append(texts, means...), "; ")
-	v.Remedy = "give the user the rights of " + rule
+	v.Remedy = "give the user the rights of " + aclRule
 	return v
 }

@@ -8,8 +8,8 @@ import (
 	"example.com/redlock/backend"
 )
 
-// farOff is how far a clock may be off before it is worth knowing.
-const farOff = 250 * time.Millisecond
+// maxClockOffset is how far a clock may be off before it is worth knowing.
+const maxClockOffset = 250 * time.Millisecond
 
 func checkTime(f *facts, n *nodeFacts) backend.Finding {
 	median, ok := f.medianOffset()
@@ -18,9 +18,9 @@ func checkTime(f *facts, n *nodeFacts) backend.Finding {
 	}
 	l := n.nearest()
 	off := l.offset() - median
-	v := well("%v off the median of all nodes", off.Round(time.Millisecond))
-	if off.Abs()-l.took()/2 > farOff {
-		return but(v, backend.SeverityHint, "no lock depends on the time of day, but logs do: synchronise the clock, slowly (chrony, NTP)")
+	v := passed("%v off the median of all nodes", off.Round(time.Millisecond))
+	if off.Abs()-l.took()/2 > maxClockOffset {
+		return withSeverity(v, backend.SeverityHint, "no lock depends on the time of day, but logs do: synchronise the clock, slowly (chrony, NTP)")
 	}
 	return v
 }
@@ -46,31 +46,31 @@ func (f *facts) medianOffset() (time.Duration, bool) {
 	return low + (high-low)/2, true
 }
 
-// runsOff is by how much a clock may go faster or slower than ours.
-const runsOff = 0.01
+// maxRateError is by how much a clock may go faster or slower than ours.
+const maxRateError = 0.01
 
 func checkClock(_ *facts, n *nodeFacts) backend.Finding {
 	if n.first.err != nil || n.last.err != nil {
 		return unknown
 	}
 	// When the node read its clocks is known up to the round trips.
-	passed := float64(n.last.reply.Time-n.first.reply.Time) * 1e3
-	least := passed / float64(n.last.received.Sub(n.first.sent))
-	most := passed / float64(n.last.sent.Sub(n.first.received))
-	v := well("runs as fast as this machine's")
+	elapsed := float64(n.last.reply.Time-n.first.reply.Time) * 1e3
+	least := elapsed / float64(n.last.received.Sub(n.first.sent))
+	most := elapsed / float64(n.last.sent.Sub(n.first.received))
+	v := passed("runs as fast as this machine's")
 	switch {
-	case passed < 0:
+	case elapsed < 0:
 		v.Text = "went back"
-	case passed == 0:
+	case elapsed == 0:
 		v.Text = "stands still"
-	case least > 1+runsOff:
+	case least > 1+maxRateError:
 		v.Text = fmt.Sprintf("runs fast, by %.1f %% at least: leases end early on this node", 100*(least-1))
-	case most < 1-runsOff:
+	case most < 1-maxRateError:
 		v.Text = fmt.Sprintf("runs slow, by %.1f %% at least: leases end late on this node", 100*(1-most))
 	default:
 		return v
 	}
-	return but(v, backend.SeverityWarning, "check the clock of that machine before you rely on the node: its clock source, chrony or NTP, the host of a virtual machine")
+	return withSeverity(v, backend.SeverityWarning, "check the clock of that machine before you rely on the node: its clock source, chrony or NTP, the host of a virtual machine")
 }
 
 func checkLocalTime(f *facts, _ []backend.Vote) backend.Finding {
@@ -85,9 +85,9 @@ func checkLocalTime(f *facts, _ []backend.Vote) backend.Finding {
 	}
 	slices.Sort(all)
 	off := -all[len(all)/2]
-	v := well("this machine is %v off the nodes", off.Round(time.Millisecond))
-	if off.Abs() > farOff {
-		return but(v, backend.SeverityHint, "no lock depends on the time of day, but logs do: synchronise the clock of this machine or those of the nodes")
+	v := passed("this machine is %v off the nodes", off.Round(time.Millisecond))
+	if off.Abs() > maxClockOffset {
+		return withSeverity(v, backend.SeverityHint, "no lock depends on the time of day, but logs do: synchronise the clock of this machine or those of the nodes")
 	}
 	return v
 }

@@ -26,14 +26,14 @@ func checkKeys(f *facts, n *nodeFacts) backend.Finding {
 			// With its guard, the node would vote without knowing its tokens.
 			remove += " together with " + keys.Guard()
 		}
-		v := fails(fmt.Errorf("%w: %s", backend.ErrForeignKey, strings.Join(odd, ", ")),
+		v := failed(fmt.Errorf("%w: %s", backend.ErrForeignKey, strings.Join(odd, ", ")),
 			"find out who writes there, give the locks a server or database of their own, and "+remove+"; the node then sits out a quarantine")
-		if n.says() && slices.Equal(odd, []string{keys.Quarantine()}) {
+		if n.answered() && slices.Equal(odd, []string{keys.Quarantine()}) {
 			v.Severity, v.Err = backend.SeverityWarning, nil // it votes, until it is in one
 		}
 		return v
 	}
-	return well("guard, quarantine and counters are as they should be")
+	return passed("guard, quarantine and counters are as they should be")
 }
 
 // isForeignGuard reports whether something else than a version of ours has written the guard.
@@ -47,28 +47,28 @@ func checkConfiguration(f *facts, n *nodeFacts) backend.Finding {
 	case "", protocol.StandingNew:
 		return unknown
 	case protocol.StandingMismatch:
-		err := f.Review(f.Mismatch(n.last.reply.Guard))
+		err := f.Reassess(f.Mismatch(n.last.reply.Guard))
 		if membership.IsFormer(err) {
-			return fails(err, remedyOf(err, ""))
+			return failed(err, remedyOf(err, ""))
 		}
 		if membership.IsOutdated(err) {
-			return fails(err, "a change of configuration has passed the node by: run redlock init --reconfigure again")
+			return failed(err, "a change of configuration has passed the node by: run redlock init --reconfigure again")
 		}
 		if m := new(backend.MismatchError); errors.As(err, &m) && m.Cluster != "" {
-			v := fails(err, fmt.Sprintf("if they are the same servers, add --cluster %s (in Go: Options.Cluster)", m.Cluster))
+			v := failed(err, fmt.Sprintf("if they are the same servers, add --cluster %s (in Go: Options.Cluster)", m.Cluster))
 			v.Text = m.Text
 			return v
 		}
-		return fails(err, remedyOf(err, "give all clients of these nodes the same list, quorum, max-ttl and kind of keys")+
+		return failed(err, remedyOf(err, "give all clients of these nodes the same list, quorum, max-ttl and kind of keys")+
 			"; only to change the nodes instead: redlock init --reconfigure, which stops all locks for 1.5 times the larger max-ttl")
 	}
 	if n.blank {
 		return unknown
 	}
 	if protocol.Heeded(n.last.reply.Guard).Conf == protocol.NoConf {
-		return well("none is stored, and best effort needs none")
+		return passed("none is stored, and best effort needs none")
 	}
-	return well("the same as this client's")
+	return passed("the same as this client's")
 }
 
 func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
@@ -76,17 +76,17 @@ func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 	case "":
 		return unknown
 	case protocol.StandingNew:
-		e := &membership.QuarantinedError{Why: membership.WhyBlank, Left: client.QuarantineTime(f.MaxTTL, f.DriftRate, f.others(n))}
-		if f.others(n) {
+		e := &membership.QuarantinedError{Why: membership.WhyBlank, Left: client.QuarantineTime(f.MaxTTL, f.DriftRate, f.othersConfigured(n))}
+		if f.othersConfigured(n) {
 			e.Why = membership.WhyLost
 		}
-		return fails(e, f.blankRemedy(n))
+		return failed(e, f.blankRemedy(n))
 	}
-	return well("the node has been declared")
+	return passed("the node has been declared")
 }
 
-// others tells whether another node has our configuration.
-func (f *facts) others(n *nodeFacts) bool {
+// othersConfigured tells whether another node has our configuration.
+func (f *facts) othersConfigured(n *nodeFacts) bool {
 	return slices.ContainsFunc(f.nodes, func(o *nodeFacts) bool {
 		s := o.standing()
 		former := s == protocol.StandingMismatch && membership.IsFormer(f.Mismatch(o.last.reply.Guard))
@@ -95,18 +95,18 @@ func (f *facts) others(n *nodeFacts) bool {
 }
 
 const (
-	waitOut = "wait: the node votes with the first lock that is asked for after that time; " +
+	remedyWait = "wait: the node votes with the first lock that is asked for after that time; " +
 		"if nobody can hold a lock, redlock init --force ends the wait; " + membership.OrBestEffort
-	declare = "if it has never held locks: redlock init"
+	remedyDeclare = "if it has never held locks: redlock init"
 )
 
-const lookAtDurable = "let the user run CONFIG GET (+config|get), or run redlock init as one who may: then the node votes"
+const remedyVerifyDurable = "let the user run CONFIG GET (+config|get), or run redlock init as one who may: then the node votes"
 
 func (f *facts) blankRemedy(n *nodeFacts) string {
-	if f.others(n) {
-		return "other nodes are in use, so this one has lost its data, or is new among them: " + waitOut
+	if f.othersConfigured(n) {
+		return "other nodes are in use, so this one has lost its data, or is new among them: " + remedyWait
 	}
-	return declare + "; if it has lost its data: " + waitOut
+	return remedyDeclare + "; if it has lost its data: " + remedyWait
 }
 
 func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
@@ -115,25 +115,25 @@ func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 	}
 	switch n.standing() {
 	case protocol.StandingOK:
-		return well("none: the node has forgotten nothing")
+		return passed("none: the node has forgotten nothing")
 	case protocol.StandingDurable:
 		if n.examErr != nil {
 			return unknown
 		}
-		why := membership.Forgets(n.exam)
+		why := membership.WhyNotDurable(n.exam)
 		if errors.Is(why, backend.ErrNotPermitted) {
-			return fails(why, lookAtDurable)
+			return failed(why, remedyVerifyDurable)
 		}
 		if why != nil {
 			q := &membership.QuarantinedError{Why: membership.WhyRestarted, Left: client.QuarantineTime(f.MaxTTL, f.DriftRate, true)}
-			return fails(fmt.Errorf("%w from when the first client uses it: it is marked as durable, but is not (%w)", q, why), waitOut)
+			return failed(fmt.Errorf("%w from when the first client uses it: it is marked as durable, but is not (%w)", q, why), remedyWait)
 		}
-		return well("none: the node restarted, and is durable")
+		return passed("none: the node restarted, and is durable")
 	case protocol.StandingQuarantined:
 	default:
 		return unknown
 	}
-	remedy := waitOut
+	remedy := remedyWait
 	switch {
 	case n.fenced:
 		remedy = "if nobody is changing the configuration now, run redlock init --reconfigure again"
@@ -142,7 +142,7 @@ func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 	case n.left == 0 && f.CounterOnly:
 		remedy = "too few nodes know the latest tokens, and counter-only is set: repair the other nodes"
 	}
-	v := fails(n.quarantined, remedy)
+	v := failed(n.quarantined, remedy)
 	if n.last.reply.Changed {
 		v.Text += " from when the first client uses it"
 	}
@@ -154,7 +154,7 @@ func checkReconfigured(n *nodeFacts) backend.Finding {
 	if n.standing() != protocol.StandingQuarantined {
 		return unknown
 	}
-	return fails(n.member.Judge(n.last.reply), "run doctor without best effort")
+	return failed(n.member.Judge(n.last.reply), "run doctor without best effort")
 }
 
 func checkCounters(f *facts, n *nodeFacts) backend.Finding {
@@ -171,5 +171,5 @@ func checkCounters(f *facts, n *nodeFacts) backend.Finding {
 				"if not, first put a larger number in its place in the key %s (GET, SET)", shown.Floor, keys.ByClock(), keys.Guard()),
 		}
 	}
-	return well("they are complete")
+	return passed("they are complete")
 }

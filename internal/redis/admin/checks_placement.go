@@ -15,13 +15,13 @@ import (
 func checkMode(f *facts, n *nodeFacts) backend.Finding {
 	const remedy = "correct the URL: redis:// for one server, redis+sentinel:// for sentinels, redis+cluster:// for a cluster"
 	if e := n.refusedFor(backend.UnfitMode); e != nil {
-		return fails(e, remedyOf(n.last.err, remedy))
+		return failed(e, remedyOf(n.last.err, remedy))
 	}
-	if !n.says() {
+	if !n.answered() {
 		return unknown
 	}
 	if e := membership.Misplaced(n.last.reply); e != nil && !f.BestEffort {
-		return fails(e, remedy)
+		return failed(e, remedy)
 	}
 	var at string
 	if n.exam.Address != "" {
@@ -29,16 +29,16 @@ func checkMode(f *facts, n *nodeFacts) backend.Finding {
 	}
 	switch n.last.reply.Placement {
 	case protocol.BehindSentinel:
-		return well("a master behind Sentinel%s", at)
+		return passed("a master behind Sentinel%s", at)
 	case protocol.InCluster:
-		return well("a slot of a cluster%s", at)
+		return passed("a slot of a cluster%s", at)
 	}
-	return well("a standalone server")
+	return passed("a standalone server")
 }
 
 func checkSentinels(_ *facts, n *nodeFacts) backend.Finding {
 	all := n.exam.Sentinels
-	if len(all) == 0 || !n.says() {
+	if len(all) == 0 || !n.answered() {
 		return unknown
 	}
 	known, differ := 0, false
@@ -47,14 +47,14 @@ func checkSentinels(_ *facts, n *nodeFacts) backend.Finding {
 	}
 	switch {
 	case differ:
-		v := well("%s", strings.Join(collect(all, protocol.Naming.String), "; "))
-		return but(v, backend.SeverityWarning, "unless a failover is under way, repair the sentinels: checked clients need a majority of them")
+		v := passed("%s", strings.Join(collect(all, protocol.Naming.String), "; "))
+		return withSeverity(v, backend.SeverityWarning, "unless a failover is under way, repair the sentinels: checked clients need a majority of them")
 	case known > len(all):
-		v := well("the URL lists %d of the %d sentinels that know each other", len(all), known)
-		return but(v, backend.SeverityWarning, "list all, or a client that is cut off with these and the old master goes on locking; "+
+		v := passed("the URL lists %d of the %d sentinels that know each other", len(all), known)
+		return withSeverity(v, backend.SeverityWarning, "list all, or a client that is cut off with these and the old master goes on locking; "+
 			"SENTINEL RESET makes them forget those that are gone")
 	}
-	return well("all %d name %s", len(all), all[0].Master)
+	return passed("all %d name %s", len(all), all[0].Master)
 }
 
 func checkFailover(f *facts, n *nodeFacts) backend.Finding {
@@ -63,10 +63,10 @@ func checkFailover(f *facts, n *nodeFacts) backend.Finding {
 		return unknown
 	}
 	timeout := time.Duration(ms) * time.Millisecond
-	v := well("cluster-node-timeout is %v", timeout)
+	v := passed("cluster-node-timeout is %v", timeout)
 	if timeout > f.MaxTTL/2 {
 		v.Text += ": after a forced failover a master that is cut off may grant for longer than its successor sits out"
-		return but(v, backend.SeverityHint, fmt.Sprintf("lower it to %v, half of max-ttl; or never use CLUSTER FAILOVER FORCE or TAKEOVER", f.MaxTTL/2))
+		return withSeverity(v, backend.SeverityHint, fmt.Sprintf("lower it to %v, half of max-ttl; or never use CLUSTER FAILOVER FORCE or TAKEOVER", f.MaxTTL/2))
 	}
 	return v
 }
@@ -81,11 +81,11 @@ func checkSlots(f *facts, _ []backend.Vote) backend.Finding {
 	}
 	slices.Sort(masters)
 	if distinct := len(slices.Compact(masters)); distinct < len(f.nodes) {
-		v := well("slots share a master, and fail together")
+		v := passed("slots share a master, and fail together")
 		if !f.BestEffort {
 			v.Text += ": its failover stops all locks for a quarantine, and its clock counts for a majority"
 		}
-		return but(v, backend.SeverityHint, "with three shards or more, move a slot to another master")
+		return withSeverity(v, backend.SeverityHint, "with three shards or more, move a slot to another master")
 	}
-	return well("each is on a master of its own")
+	return passed("each is on a master of its own")
 }

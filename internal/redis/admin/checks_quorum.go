@@ -10,14 +10,14 @@ import (
 
 func checkNodes(f *facts, _ []backend.Vote) backend.Finding {
 	n, q := len(f.nodes), f.Conf.Q
-	v := well("%d, quorum %d: up to %d may fail", n, q, n-q)
+	v := passed("%d, quorum %d: up to %d may fail", n, q, n-q)
 	switch {
 	case q > client.Majority(n):
 		v.Text += fmt.Sprintf("; it is more than the majority, so that %d may lose their data", max(2*q-n-1, 0))
-		return but(v, backend.SeverityHint, "nothing, if you want it so: fewer nodes may fail")
+		return withSeverity(v, backend.SeverityHint, "nothing, if you want it so: fewer nodes may fail")
 	case n%2 == 0:
 		v.Text += ", no more than with one node fewer"
-		return but(v, backend.SeverityHint, "add a node, or remove one")
+		return withSeverity(v, backend.SeverityHint, "add a node, or remove one")
 	}
 	return v
 }
@@ -26,34 +26,34 @@ func checkBestEffort(f *facts, _ []backend.Vote) backend.Finding {
 	if !f.BestEffort {
 		return unknown
 	}
-	v := well("restarts, failovers, eviction and clocks are not checked: two may hold a lock for up to a TTL after a server has lost keys")
-	return but(v, backend.SeverityHint, "nothing, if the locks only save work; otherwise do without best effort")
+	v := passed("restarts, failovers, eviction and clocks are not checked: two may hold a lock for up to a TTL after a server has lost keys")
+	return withSeverity(v, backend.SeverityHint, "nothing, if the locks only save work; otherwise do without best effort")
 }
 
 func checkLeases(f *facts, _ []backend.Vote) backend.Finding {
 	const shown = 3
 	switch {
-	case len(f.endless) > 0:
+	case len(f.withoutTTL) > 0:
 		var names []string
-		for _, name := range f.endless[:min(len(f.endless), shown)] {
+		for _, name := range f.withoutTTL[:min(len(f.withoutTTL), shown)] {
 			names = append(names, fmt.Sprintf("%q", name))
 		}
-		if more := len(f.endless) - shown; more > 0 {
+		if more := len(f.withoutTTL) - shown; more > 0 {
 			names = append(names, fmt.Sprintf("%d more", more))
 		}
-		v := well("these have a key without a TTL, which never expires: %s", strings.Join(names, ", "))
-		return but(v, backend.SeverityWarning, "redlock list says on which nodes, and how to remove each")
+		v := passed("these have a key without a TTL, which never expires: %s", strings.Join(names, ", "))
+		return withSeverity(v, backend.SeverityWarning, "redlock list says on which nodes, and how to remove each")
 	case f.listError != nil:
 		return unknown
 	}
-	return well("every key has a TTL")
+	return passed("every key has a TTL")
 }
 
 func checkVotes(f *facts, votes []backend.Vote) backend.Finding {
 	voting := countOutcome(votes, backend.OutcomeGranted)
-	v := well("%d of %d nodes vote, %d are needed", voting, len(votes), f.Conf.Q)
+	v := passed("%d of %d nodes vote, %d are needed", voting, len(votes), f.Conf.Q)
 	if voting < f.Conf.Q {
-		return but(v, backend.SeverityFailure, "repair the nodes above: until then no lock can be taken")
+		return withSeverity(v, backend.SeverityFailure, "repair the nodes above: until then no lock can be taken")
 	}
 	return v
 }

@@ -12,71 +12,71 @@ import (
 
 func checkVersion(f *facts, n *nodeFacts) backend.Finding {
 	if e := n.refusedFor(backend.UnfitInfo); e != nil {
-		return fails(e, "use Redis or Valkey, and no proxy that shortens INFO")
+		return failed(e, "use Redis or Valkey, and no proxy that shortens INFO")
 	}
 	if e := n.refusedFor(backend.UnfitVersion); e != nil {
-		return fails(e, "upgrade the server")
+		return failed(e, "upgrade the server")
 	}
 	version := n.version()
-	if version == "" && (!n.says() || f.BestEffort) {
+	if version == "" && (!n.answered() || f.BestEffort) {
 		return unknown
 	}
 	if e := membership.TooOld(version); e != nil {
-		return fails(e, "upgrade the server")
+		return failed(e, "upgrade the server")
 	}
-	return well("%s", version)
+	return passed("%s", version)
 }
 
 func checkRole(f *facts, n *nodeFacts) backend.Finding {
-	if !n.says() {
+	if !n.answered() {
 		return unknown
 	}
 	if e := f.Replica(n.last.reply); e != nil {
-		return fails(e, "use an independent master instead: a replica lacks what its master had not sent yet")
+		return failed(e, "use an independent master instead: a replica lacks what its master had not sent yet")
 	}
-	return well("master")
+	return passed("master")
 }
 
 func checkDistinct(f *facts, n *nodeFacts) backend.Finding {
 	if n.isSeveral() {
-		return fails(membership.SeveralServers(), "give each server an address of its own, and list those")
+		return failed(membership.SeveralServers(), "give each server an address of its own, and list those")
 	}
-	if !n.says() {
+	if !n.answered() {
 		return unknown
 	}
 	for _, other := range f.nodes {
 		if other == n {
 			break
 		}
-		if other.says() && other.last.reply.Voter() == n.last.reply.Voter() {
-			return fails(membership.SameServer(other.name), "list each server once, under one address")
+		if other.answered() && other.last.reply.Voter() == n.last.reply.Voter() {
+			return failed(membership.SameServer(other.name), "list each server once, under one address")
 		}
 	}
 	if why := n.exam.Unsurveyed; why != "" {
 		if n.examErr != nil {
 			return unknown // checkReachable says that the exam was not finished
 		}
-		v := well("it is not known whether the address leads to several servers: %s", why)
-		return but(v, backend.SeverityWarning, "run doctor again when the server takes more connections")
+		v := passed("it is not known whether the address leads to several servers: %s", why)
+		return withSeverity(v, backend.SeverityWarning, "run doctor again when the server takes more connections")
 	}
-	return well("run_id %s", n.last.reply.RunID)
+	return passed("run_id %s", n.last.reply.RunID)
 }
 
 func checkEviction(_ *facts, n *nodeFacts) backend.Finding {
-	if !n.says() {
+	if !n.answered() {
 		return unknown
 	}
 	r := n.last.reply
 	if e := membership.Evicts(r); e != nil {
-		return fails(e, "give the server more memory, or the locks a server of their own")
+		return failed(e, "give the server more memory, or the locks a server of their own")
 	}
 	switch m := r.Memory; {
 	case m.MayEvict():
-		return well("%s, %s keys evicted so far: that is watched, and the next one costs a quarantine", m.Policy, m.Evicted)
+		return passed("%s, %s keys evicted so far: that is watched, and the next one costs a quarantine", m.Policy, m.Evicted)
 	case m.Limit > 0:
-		return well("maxmemory %d bytes, %s", m.Limit, m.Policy)
+		return passed("maxmemory %d bytes, %s", m.Limit, m.Policy)
 	}
-	return well("no maxmemory")
+	return passed("no maxmemory")
 }
 
 func checkWrites(_ *facts, n *nodeFacts) backend.Finding {
@@ -84,10 +84,10 @@ func checkWrites(_ *facts, n *nodeFacts) backend.Finding {
 	case n.examErr != nil, !n.isMaster(), deniedCommand(n, "SET"):
 		return unknown
 	case n.exam.NoWrites != "":
-		return fails(fmt.Errorf("server refuses to write: %s", n.exam.NoWrites),
+		return failed(fmt.Errorf("server refuses to write: %s", n.exam.NoWrites),
 			"OOM: free memory or raise maxmemory; MISCONF: repair the disk; NOREPLICAS: lower min-replicas-to-write")
 	}
-	return well("the server takes writes")
+	return passed("the server takes writes")
 }
 
 func deniedCommand(n *nodeFacts, command string) bool {
@@ -96,10 +96,10 @@ func deniedCommand(n *nodeFacts, command string) bool {
 
 func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
 	if e := membership.NeverDurable(n.last.reply); n.last.reply.Durable && e != nil {
-		return fails(e, "take the mark back: DEL "+n.keys(f).Durable())
+		return failed(e, "take the mark back: DEL "+n.keys(f).Durable())
 	}
 	if e := membership.NotAsMarked(n.last.reply); n.isMaster() && e != nil {
-		return fails(e, "CONFIG SET appendonly yes; to do without it, run redlock init --durable=false after that, and only then set it to no")
+		return failed(e, "CONFIG SET appendonly yes; to do without it, run redlock init --durable=false after that, and only then set it to no")
 	}
 	info := n.exam.Info
 	if n.examErr != nil || info["aof_enabled"] == "" {
@@ -120,11 +120,11 @@ func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
 	default:
 		kept += ", snapshots at " + save
 	}
-	v := well("%s; a restart costs a quarantine of %v", kept, client.QuarantineTime(f.MaxTTL, f.DriftRate, true))
-	if n.says() && n.last.reply.Durable {
-		if why := membership.Forgets(n.exam); why != nil {
-			v.Text += fmt.Sprintf(", although the node is marked as durable: %s", faultOf(why))
-			return but(v, backend.SeverityWarning, "set appendonly yes, appendfsync always and no-appendfsync-on-rewrite no, and let the user run CONFIG GET (+config|get); or redlock init --durable=false")
+	v := passed("%s; a restart costs a quarantine of %v", kept, client.QuarantineTime(f.MaxTTL, f.DriftRate, true))
+	if n.answered() && n.last.reply.Durable {
+		if why := membership.WhyNotDurable(n.exam); why != nil {
+			v.Text += fmt.Sprintf(", although the node is marked as durable: %s", errorText(why))
+			return withSeverity(v, backend.SeverityWarning, "set appendonly yes, appendfsync always and no-appendfsync-on-rewrite no, and let the user run CONFIG GET (+config|get); or redlock init --durable=false")
 		}
 		v.Text = kept + "; a restart costs nothing: the node is durable"
 	}
@@ -133,7 +133,7 @@ func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
 	} {
 		if info[field] == "err" {
 			v.Text = fmt.Sprintf("the last %s failed; %s", what, v.Text)
-			return but(v, backend.SeverityWarning, "repair the disk, or switch persistence off (save '', appendonly no): a server that has only locks needs none")
+			return withSeverity(v, backend.SeverityWarning, "repair the disk, or switch persistence off (save '', appendonly no): a server that has only locks needs none")
 		}
 	}
 	return v

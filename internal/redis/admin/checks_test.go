@@ -91,9 +91,9 @@ func TestQuarantineSaysWhyAndWhatToDo(t *testing.T) {
 		left                                time.Duration
 		text, remedy                        string
 	}{
-		{left: 1500 * time.Millisecond, text: "restarted, or was given other data; votes in 1.5s", remedy: waitOut},
-		{changed: true, left: time.Second, text: "restarted, or was given other data; votes in 1s from when the first client uses it", remedy: waitOut},
-		{blank: true, left: time.Second, text: "empty: new, or lost its data; votes in 1s", remedy: declare},
+		{left: 1500 * time.Millisecond, text: "restarted, or was given other data; votes in 1.5s", remedy: remedyWait},
+		{changed: true, left: time.Second, text: "restarted, or was given other data; votes in 1s from when the first client uses it", remedy: remedyWait},
+		{blank: true, left: time.Second, text: "empty: new, or lost its data; votes in 1s", remedy: remedyDeclare},
 		{counterOnly: true, text: "votes with the next lock", remedy: "counter-only is set"},
 		{fenced: true, err: membership.ErrFenced, text: "run init --reconfigure again", remedy: "run redlock init --reconfigure again"},
 	} {

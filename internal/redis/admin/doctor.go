@@ -12,7 +12,7 @@ import (
 
 // Doctor puts the nodes to all checks.
 func (o *Operator) Doctor(ctx context.Context) ([]backend.Finding, error) {
-	ctx, ended := o.Client.Begin(ctx)
+	ctx, ended := o.Client.Track(ctx)
 	defer ended()
 	f := o.gather(ctx)
 	if reasons := wait.Reasons(ctx); len(reasons) > 0 {

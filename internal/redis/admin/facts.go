@@ -17,8 +17,8 @@ import (
 const (
 	// clockSpan is how long the nodes' clocks are watched.
 	clockSpan = time.Second
-	// examLimit bounds the exam of a node that greets. It takes three times the round trips of a hello.
-	examLimit = 3 * membership.GreetLimit
+	// examTimeout bounds the exam of a node that greets. It takes three times the round trips of a hello.
+	examTimeout = 3 * membership.RequestTimeout
 )
 
 // facts are all that the checks know. They are gathered in one place, and nothing
@@ -26,10 +26,10 @@ const (
 type facts struct {
 	*Operator // for its settings, and what it makes of a hello; the checks ask nothing of it
 	nodes     []*nodeFacts
-	// endless are the names with a key that never expires, as far as they could be
+	// withoutTTL are the names with a key that never expires, as far as they could be
 	// listed.
-	endless   []string
-	listError error
+	withoutTTL []string
+	listError  error
 }
 
 // nodeFacts is what is known of one node.
@@ -64,9 +64,9 @@ func (o *Operator) gather(ctx context.Context) *facts {
 	for _, m := range o.Members {
 		n := &nodeFacts{member: m, name: m.Node.Name()}
 		f.nodes = append(f.nodes, n)
-		wg.Go(func() { o.meet(ctx, n) })
+		wg.Go(func() { o.firstLook(ctx, n) })
 	}
-	wg.Go(func() { f.endless, f.listError = o.listEndless(ctx) })
+	wg.Go(func() { f.withoutTTL, f.listError = o.listWithoutTTL(ctx) })
 	wg.Wait()
 	select {
 	case <-time.After(clockSpan):
@@ -74,21 +74,21 @@ func (o *Operator) gather(ctx context.Context) *facts {
 	}
 	wait.Each(f.nodes, func(n *nodeFacts) { n.last = o.look(ctx, n.member) })
 	for _, n := range f.nodes {
-		if n.says() {
-			n.member.Note(n.last.reply)
+		if n.answered() {
+			n.member.RecordConf(n.last.reply)
 		}
 	}
 	clocks := membership.StampOf(collect(f.nodes, func(n *nodeFacts) protocol.HelloReply { return n.last.reply }), o.Wall())
 	for _, n := range f.nodes { // only now it is known which configuration is in force
-		n.quarantine(o, clocks)
+		n.predictQuarantine(o, clocks)
 	}
 	return f
 }
 
-// meet takes the first look at a node, and examines it meanwhile. A node that does not answer the
+// firstLook takes the first look at a node, and examines it meanwhile. A node that does not answer the
 // look gets no more time for the exam.
-func (o *Operator) meet(ctx context.Context, n *nodeFacts) {
-	examCtx, cancel := context.WithTimeout(ctx, examLimit)
+func (o *Operator) firstLook(ctx context.Context, n *nodeFacts) {
+	examCtx, cancel := context.WithTimeout(ctx, examTimeout)
 	defer cancel()
 	var exam sync.WaitGroup
 	defer exam.Wait()
@@ -98,7 +98,7 @@ func (o *Operator) meet(ctx context.Context, n *nodeFacts) {
 
 	n.first = o.look(ctx, n.member)
 	if n.first.err != nil {
-		time.AfterFunc(membership.GreetLimit-n.first.took(), cancel)
+		time.AfterFunc(membership.RequestTimeout-n.first.took(), cancel)
 		return
 	}
 	// Once connected, it is surer when the clock was read.
@@ -110,23 +110,23 @@ func (o *Operator) meet(ctx context.Context, n *nodeFacts) {
 // look greets the node without changing anything.
 func (o *Operator) look(ctx context.Context, m *membership.Member) look {
 	l := look{wall: o.Wall(), sent: o.Clock.Now()}
-	l.reply, l.err = wait.Within(ctx, membership.GreetLimit, m.Node.Hello, o.Hello(protocol.Look))
+	l.reply, l.err = wait.Within(ctx, membership.RequestTimeout, m.Node.Hello, o.NewHello(protocol.Look))
 	l.received = o.Clock.Now()
 	return l
 }
 
-// quarantine works out how long the node will not vote.
-func (n *nodeFacts) quarantine(o *Operator, clocks client.Stamp) {
+// predictQuarantine works out how long the node will not vote.
+func (n *nodeFacts) predictQuarantine(o *Operator, clocks client.Stamp) {
 	if n.last.err == nil && n.last.reply.Standing == protocol.StandingQuarantined {
 		now := o.Clock.Awake()
-		q := o.Foresee(n.last.reply, clocks, now)
-		n.quarantined, n.left = o.WhyOut(q, now), q.Left(now)
+		q := o.PredictQuarantine(n.last.reply, clocks, now)
+		n.quarantined, n.left = o.WhyQuarantined(q, now), q.Left(now)
 		n.blank, n.fenced = q.Blank, q.Fenced
 	}
 }
 
-// listEndless returns the names with a key that never expires.
-func (o *Operator) listEndless(ctx context.Context) ([]string, error) {
+// listWithoutTTL returns the names with a key that never expires.
+func (o *Operator) listWithoutTTL(ctx context.Context) ([]string, error) {
 	list, err := o.List(ctx, "")
 	var names []string
 	for _, s := range list {
@@ -137,8 +137,8 @@ func (o *Operator) listEndless(ctx context.Context) ([]string, error) {
 	return names, err
 }
 
-// says tells whether the node says who it is.
-func (n *nodeFacts) says() bool { return n.last.err == nil }
+// answered tells whether the node says who it is.
+func (n *nodeFacts) answered() bool { return n.last.err == nil }
 
 // refusedFor returns why the node did not answer the hello, if it is that reason.
 func (n *nodeFacts) refusedFor(reason backend.UnfitReason) *backend.UnfitError {
@@ -157,14 +157,14 @@ func (n *nodeFacts) keys(f *facts) protocol.Keyspace {
 
 // version is the server's, empty if unknown.
 func (n *nodeFacts) version() string {
-	if n.says() {
+	if n.answered() {
 		return n.last.reply.Version
 	}
 	return n.exam.Info["redis_version"]
 }
 
 // isMaster tells that what the node says of itself is its own.
-func (n *nodeFacts) isMaster() bool { return n.says() && n.last.reply.Role == "master" }
+func (n *nodeFacts) isMaster() bool { return n.answered() && n.last.reply.Role == "master" }
 
 // nearest is the look of the shorter round trip.
 func (n *nodeFacts) nearest() *look {

@@ -18,7 +18,7 @@ import (
 // asked may have them.
 func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend.NodeState {
 	if o.BestEffort {
-		return o.initNothing(ctx, opts)
+		return o.initBestEffort(ctx, opts)
 	}
 	states := o.lookBeforeInit(ctx, opts)
 	records := false
@@ -29,7 +29,7 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 			silent = append(silent, s.Node)
 		}
 	}
-	states, replies := o.introduceAll(ctx, func(i int) protocol.Intent {
+	states, replies := o.helloAll(ctx, func(i int) protocol.Intent {
 		switch {
 		case states[i].Err != nil && states[i].Standing != standingQuarantined:
 			return protocol.Look
@@ -48,16 +48,16 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 			s.Err = fmt.Errorf("not declared: start all nodes first, because it is not known whether %s new (or use force): %w", areAll(silent), s.Err)
 		}
 		if (opts.Durable || opts.Forgetful) && s.Err == nil {
-			*s = o.vouch(ctx, m, *s, replies[i], opts.Durable)
+			*s = o.setDurable(ctx, m, *s, replies[i], opts.Durable)
 		}
 	}
 	return states
 }
 
-// initNothing is Init with best effort, which stores nothing about the nodes.
-func (o *Operator) initNothing(ctx context.Context, opts backend.InitOptions) []backend.NodeState {
+// initBestEffort is Init with best effort, which stores nothing about the nodes.
+func (o *Operator) initBestEffort(ctx context.Context, opts backend.InitOptions) []backend.NodeState {
 	if !opts.Durable && !opts.Forgetful {
-		return o.survey(ctx)
+		return o.lookAtAll(ctx)
 	}
 	return collect(o.Members, func(m *membership.Member) backend.NodeState {
 		return backend.NodeState{Node: m.Node.Name(), Err: backend.BadOption("with best effort no node is marked as durable or not")}
@@ -77,7 +77,7 @@ const (
 func (o *Operator) lookBeforeInit(ctx context.Context, opts backend.InitOptions) []backend.NodeState {
 	until := o.Clock.Now().Add(initWait) // not so many looks: each waits for a node that hangs
 	for {
-		states := o.survey(ctx)
+		states := o.lookAtAll(ctx)
 		if opts.Force || o.Clock.Now() >= until || !someBlank(states) {
 			return states
 		}
@@ -111,14 +111,14 @@ func areAll(nodes []string) string {
 // forceVote ends the quarantine of the node before its time, because an operator
 // says that nothing it has forgotten matters.
 func (o *Operator) forceVote(ctx context.Context, m *membership.Member) backend.NodeState {
-	s, reply := o.introduceAs(ctx, m, protocol.Greet)
+	s, reply := o.helloAs(ctx, m, protocol.Greet)
 	if reply.Standing != protocol.StandingQuarantined {
 		return s
 	}
 	q := o.NewQuarantine(reply, o.Clock.Awake())
 	m.Lift(ctx, q, 0, func(bool, []client.TokenReport) bool { return true })
-	s, _ = o.introduceAs(ctx, m, protocol.Look)
-	if err := q.Contested(); err != nil {
+	s, _ = o.helloAs(ctx, m, protocol.Look)
+	if err := q.AdoptErr(); err != nil {
 		describeError(&s, err)
 	}
 	return s
@@ -129,11 +129,11 @@ func mayBeDurable(ctx context.Context, m *membership.Member, r protocol.HelloRep
 	if e := membership.NeverDurable(r); e != nil {
 		return e
 	}
-	return m.NotDurable(ctx)
+	return m.CheckDurable(ctx)
 }
 
-// vouch marks the node as durable, or takes that back, for an operator.
-func (o *Operator) vouch(ctx context.Context, m *membership.Member, s backend.NodeState, r protocol.HelloReply, durable bool) backend.NodeState {
+// setDurable marks the node as durable, or takes that back, for an operator.
+func (o *Operator) setDurable(ctx context.Context, m *membership.Member, s backend.NodeState, r protocol.HelloReply, durable bool) backend.NodeState {
 	intent := protocol.Unvouch
 	if durable {
 		intent = protocol.Vouch
@@ -143,7 +143,7 @@ func (o *Operator) vouch(ctx context.Context, m *membership.Member, s backend.No
 		}
 	}
 	was := s.Standing
-	s, _ = o.introduceAs(ctx, m, intent)
+	s, _ = o.helloAs(ctx, m, intent)
 	if s.Err == nil {
 		s.Standing = was // "new" is more to say than "ok"
 	}

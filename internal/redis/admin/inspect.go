@@ -26,7 +26,7 @@ func (o *Operator) Inspect(ctx context.Context, name string) (backend.Status, er
 
 // Holder says who has a name.
 func (o *Operator) Holder(ctx context.Context, name string) (backend.Status, error) {
-	views := o.Client.Ask(ctx, Everywhere(protocol.Op{Kind: protocol.Inspect, Name: name}))
+	views := o.Client.Execute(ctx, Everywhere(protocol.Op{Kind: protocol.Inspect, Name: name}))
 	s, answered := o.status(name, views)
 	if answered < o.Conf.Q {
 		return s, o.Failure("inspect", name, s.Votes, append(wait.Reasons(ctx), backend.ErrNoQuorum)...)
@@ -34,18 +34,18 @@ func (o *Operator) Holder(ctx context.Context, name string) (backend.Status, err
 	return s, nil
 }
 
-// mostTold is how many of a line Inspect tells of.
-const mostTold = 100
+// maxLineShown is how many of a line Inspect tells of.
+const maxLineShown = 100
 
 // lineOf tells who waits for a name, as far as a quorum of nodes knows of them. Each node
 // is asked directly, and one that does not tell has none. One that did not answer just
 // now, when votes were asked for, is left out: it would be waited for as for a greeting.
 func (o *Operator) lineOf(ctx context.Context, name string, held bool, votes []backend.Vote) (line []backend.Waiter, waiting int) {
-	ctx, ended := o.Client.Begin(ctx)
+	ctx, ended := o.Client.Track(ctx)
 	defer ended()
 	replies := wait.Map(o.Members, func(m *membership.Member) (reply protocol.LineReply) {
 		if v := votes[m.Index]; v.Outcome != backend.OutcomeSilent && v.Outcome != backend.OutcomeFailed {
-			reply, _ = wait.Within(ctx, membership.GreetLimit, m.Node.Line, protocol.Line{Keys: o.Keys, Name: name, Most: mostTold})
+			reply, _ = wait.Within(ctx, membership.RequestTimeout, m.Node.Line, protocol.Line{Keys: o.Keys, Name: name, Most: maxLineShown})
 		}
 		return reply
 	})
@@ -53,7 +53,7 @@ func (o *Operator) lineOf(ctx context.Context, name string, held bool, votes []b
 	slices.Sort(lengths)
 	// So many stand at a quorum of nodes, if they are the same.
 	waiting = lengths[len(lengths)-o.Conf.Q]
-	for _, e := range o.together(replies) {
+	for _, e := range o.commonLine(replies) {
 		// A writer that has just won has not left yet.
 		if slices.ContainsFunc(votes, func(v backend.Vote) bool { return held && strings.HasPrefix(v.Holder, e.Waiter) }) {
 			waiting--
@@ -64,8 +64,8 @@ func (o *Operator) lineOf(ctx context.Context, name string, held bool, votes []b
 	return line, max(waiting, len(line))
 }
 
-// together returns who stands at a quorum of nodes, in order.
-func (o *Operator) together(replies []protocol.LineReply) []protocol.Entry {
+// commonLine returns who stands at a quorum of nodes, in order.
+func (o *Operator) commonLine(replies []protocol.LineReply) []protocol.Entry {
 	places, entries := make(map[string]int), make(map[string]protocol.Entry)
 	for _, r := range replies {
 		for _, e := range r.First {

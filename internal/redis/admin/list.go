@@ -28,11 +28,11 @@ const (
 // each time would cost as much as the first.
 type listing struct {
 	*Operator
-	sources []*source
+	nodes []*listedNode
 }
 
-// source is one node in a listing.
-type source struct {
+// listedNode is one node in a listing.
+type listedNode struct {
 	node   membership.Node
 	failed error
 	names  []string
@@ -55,34 +55,34 @@ func (o *Operator) List(ctx context.Context, pattern string) ([]backend.Status, 
 	if err != nil {
 		return nil, backend.BadOption("pattern %s: %v", oneline.Quote(pattern), err)
 	}
-	ctx, ended := o.Client.Begin(ctx)
+	ctx, ended := o.Client.Track(ctx)
 	defer ended()
 
-	l := &listing{o, collect(o.Members, func(m *membership.Member) *source { return &source{node: m.Node} })}
-	l.each(func(s *source) error { return l.scan(ctx, s, l.widened(pattern), matcher.Match) })
-	l.each(func(s *source) error { return l.scanKept(ctx, s, matcher.Match) })
-	all := slices.Concat(collect(l.sources, func(s *source) []string { return s.names })...)
+	l := &listing{o, collect(o.Members, func(m *membership.Member) *listedNode { return &listedNode{node: m.Node} })}
+	l.forEachNode(func(s *listedNode) error { return l.scan(ctx, s, l.portablePattern(pattern), matcher.Match) })
+	l.forEachNode(func(s *listedNode) error { return l.scanKept(ctx, s, matcher.Match) })
+	all := slices.Concat(collect(l.nodes, func(s *listedNode) []string { return s.names })...)
 	slices.Sort(all)
 	var found []backend.Status
 	for names := range slices.Chunk(slices.Compact(all), lookBatch) {
-		found = l.look(ctx, names, found)
+		found = l.inspectBatch(ctx, names, found)
 	}
 	return found, l.err(ctx, pattern)
 }
 
-// each does something with every node that has not failed, side by side.
-func (l *listing) each(do func(*source) error) {
-	wait.Each(l.sources, func(s *source) {
+// forEachNode does something with every node that has not failed, side by side.
+func (l *listing) forEachNode(do func(*listedNode) error) {
+	wait.Each(l.nodes, func(s *listedNode) {
 		if s.reply = nil; s.failed == nil {
 			s.failed = do(s)
 		}
 	})
 }
 
-// widened returns a pattern that matches at least as much, and that all servers read alike. Miniredis
+// portablePattern returns a pattern that matches at least as much, and that all servers read alike. Miniredis
 // matches characters in place of bytes, and panics at text that is no UTF-8. With plain keys the
 // pattern stays as it is, because it keeps the keys of the application out.
-func (l *listing) widened(pattern string) string {
+func (l *listing) portablePattern(pattern string) string {
 	odd := strings.IndexFunc(pattern, func(r rune) bool { return r >= utf8.RuneSelf || strings.ContainsRune(`?[\`, r) })
 	if odd < 0 || l.Keys.Plain {
 		return pattern
@@ -91,10 +91,10 @@ func (l *listing) widened(pattern string) string {
 }
 
 // scan finds the names that the node has, among those that it matches with pattern.
-func (l *listing) scan(ctx context.Context, s *source, pattern string, match func(string) bool) error {
+func (l *listing) scan(ctx context.Context, s *listedNode, pattern string, match func(string) bool) error {
 	page := protocol.Scan{Keys: l.Keys, Pattern: pattern, Count: scanCount}
 	for {
-		reply, err := wait.Within(ctx, membership.GreetLimit, s.node.Scan, page)
+		reply, err := wait.Within(ctx, membership.RequestTimeout, s.node.Scan, page)
 		if err != nil {
 			return membership.AsRefusal(err)
 		}
@@ -109,15 +109,15 @@ func (l *listing) scan(ctx context.Context, s *source, pattern string, match fun
 	}
 }
 
-// look asks all nodes who has the names, and appends what is to be listed.
-func (l *listing) look(ctx context.Context, names []string, found []backend.Status) []backend.Status {
+// inspectBatch asks all nodes who has the names, and appends what is to be listed.
+func (l *listing) inspectBatch(ctx context.Context, names []string, found []backend.Status) []backend.Status {
 	call := &protocol.Call{Keys: l.Keys, BestEffort: l.BestEffort, MaxTTL: l.Conf.MaxTTL}
 	for _, name := range names {
 		call.Ops = append(call.Ops, protocol.Op{Kind: protocol.Inspect, Name: name})
 	}
 	sent := l.Clock.Now()
-	l.each(func(s *source) (err error) {
-		s.reply, err = wait.Within(ctx, membership.GreetLimit, s.node.Call, call)
+	l.forEachNode(func(s *listedNode) (err error) {
+		s.reply, err = wait.Within(ctx, membership.RequestTimeout, s.node.Call, call)
 		s.took = l.Clock.Now().Sub(sent)
 		if err != nil {
 			return membership.AsRefusal(err)
@@ -125,7 +125,7 @@ func (l *listing) look(ctx context.Context, names []string, found []backend.Stat
 		return firstFailure(s.reply.Answers)
 	})
 	for k, name := range names {
-		views := collect(l.sources, func(s *source) View { return s.viewOf(k) })
+		views := collect(l.nodes, func(s *listedNode) View { return s.viewOf(k) })
 		if s, _ := l.status(name, views); (s.Held || s.Partial) && !(l.Keys.Plain && foreignOnly(views)) {
 			found = append(found, s)
 		}
@@ -151,7 +151,7 @@ func foreignOnly(views []View) bool {
 }
 
 // viewOf is what the node shows of name k of the batch.
-func (s *source) viewOf(k int) View {
+func (s *listedNode) viewOf(k int) View {
 	if s.reply == nil {
 		return View{Vote: s.vote()}
 	}
@@ -160,7 +160,7 @@ func (s *source) viewOf(k int) View {
 }
 
 // vote is what became of the node as a whole.
-func (s *source) vote() backend.Vote {
+func (s *listedNode) vote() backend.Vote {
 	v := backend.Vote{Node: s.node.Name(), Outcome: backend.OutcomeGranted}
 	switch err := s.failed; {
 	case errors.Is(err, context.DeadlineExceeded):
@@ -174,7 +174,7 @@ func (s *source) vote() backend.Vote {
 // err says why the list may lack what others hold: too few nodes showed all
 // that they have.
 func (l *listing) err(ctx context.Context, pattern string) error {
-	votes := collect(l.sources, (*source).vote)
+	votes := collect(l.nodes, (*listedNode).vote)
 	reasons := append(wait.Reasons(ctx), backend.ErrNoQuorum)
 	for _, v := range votes {
 		for _, reason := range []error{backend.ErrUnfit, backend.ErrNotPermitted} {

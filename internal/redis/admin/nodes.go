@@ -14,36 +14,36 @@ import (
 
 // Nodes describes every node.
 func (o *Operator) Nodes(ctx context.Context) []backend.NodeState {
-	states := o.survey(ctx)
+	states := o.lookAtAll(ctx)
 	for i := range states {
 		s := &states[i]
-		if out := o.Client.OutForClock(i); s.Err == nil && out != nil {
+		if out := o.Client.ClockQuarantine(i); s.Err == nil && out != nil {
 			s.Standing, s.Left, s.Err = standingQuarantined, out.Left, out
 		}
 	}
 	return states
 }
 
-// survey tells what the nodes show.
-func (o *Operator) survey(ctx context.Context) []backend.NodeState {
-	states, _ := o.introduceAll(ctx, func(int) protocol.Intent { return protocol.Look })
+// lookAtAll tells what the nodes show.
+func (o *Operator) lookAtAll(ctx context.Context) []backend.NodeState {
+	states, _ := o.helloAll(ctx, func(int) protocol.Intent { return protocol.Look })
 	return states
 }
 
-// introduceAll says hello to all nodes, with the intent for each.
-func (o *Operator) introduceAll(ctx context.Context, intent func(i int) protocol.Intent) ([]backend.NodeState, []protocol.HelloReply) {
+// helloAll says hello to all nodes, with the intent for each.
+func (o *Operator) helloAll(ctx context.Context, intent func(i int) protocol.Intent) ([]backend.NodeState, []protocol.HelloReply) {
 	type greeted struct {
 		state backend.NodeState
 		reply protocol.HelloReply
 	}
 	all := wait.Map(o.Members, func(m *membership.Member) (g greeted) {
-		g.state, g.reply = o.introduceAs(ctx, m, intent(m.Index))
+		g.state, g.reply = o.helloAs(ctx, m, intent(m.Index))
 		return g
 	})
 	replies := collect(all, func(g greeted) protocol.HelloReply { return g.reply })
 	clocks := membership.StampOf(replies, o.Wall())
 	states := collect(all, func(g greeted) backend.NodeState { // only now it is known what the others show
-		describeError(&g.state, o.Review(g.state.Err))
+		describeError(&g.state, o.Reassess(g.state.Err))
 		if g.state.Standing == standingQuarantined && !o.BestEffort {
 			o.describeQuarantine(&g.state, g.reply, clocks)
 		}
@@ -61,10 +61,10 @@ const (
 	standingUnreachable = "unreachable"
 )
 
-// introduceAs says hello to the node and describes what it finds.
-func (o *Operator) introduceAs(ctx context.Context, m *membership.Member, intent protocol.Intent) (backend.NodeState, protocol.HelloReply) {
+// helloAs says hello to the node and describes what it finds.
+func (o *Operator) helloAs(ctx context.Context, m *membership.Member, intent protocol.Intent) (backend.NodeState, protocol.HelloReply) {
 	s := backend.NodeState{Node: m.Node.Name()}
-	reply, err := m.Greet(ctx, o.Hello(intent))
+	reply, err := m.SayHello(ctx, o.NewHello(intent))
 	if err == nil {
 		s.Standing, s.RunID, s.Version, s.ByClock = string(reply.Standing), reply.RunID, reply.Version, reply.ByClock
 		s.Durable = reply.Durable
@@ -83,8 +83,8 @@ func (o *Operator) introduceAs(ctx context.Context, m *membership.Member, intent
 // describeQuarantine says why and for how long the node does not vote.
 func (o *Operator) describeQuarantine(s *backend.NodeState, r protocol.HelloReply, clocks client.Stamp) {
 	now := o.Clock.Awake()
-	q := o.Foresee(r, clocks, now)
-	s.Left, s.Err = q.Left(now), o.WhyOut(q, now)
+	q := o.PredictQuarantine(r, clocks, now)
+	s.Left, s.Err = q.Left(now), o.WhyQuarantined(q, now)
 	if q.Fenced {
 		s.Standing, s.Left = standingFenced, 0
 	}

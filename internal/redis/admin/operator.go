@@ -24,20 +24,20 @@ type Operator struct {
 	Client Client
 	Clock  *hostclock.Clock
 	Wall   func() time.Time
-	// VoteLimit is how long the client waits for a vote at most.
-	VoteLimit time.Duration
+	// VoteTimeout is how long the client waits for a vote at most.
+	VoteTimeout time.Duration
 }
 
 // Client is what an Operator needs of the side that takes locks. A node is a Member.Index.
 type Client interface {
-	// Ask carries a plan out, behind what the client has sent already. It waits up to a node's
+	// Execute carries a plan out, behind what the client has sent already. It waits up to a node's
 	// timeout or ctx, and returns a view for each node. The nodes need not vote.
-	Ask(ctx context.Context, plan Plan) []View
-	// OutForClock returns why the client, which has watched the node's clock, takes no vote
+	Execute(ctx context.Context, plan Plan) []View
+	// ClockQuarantine returns why the client, which has watched the node's clock, takes no vote
 	// of it. It returns nil for a steady clock.
-	OutForClock(node int) *membership.QuarantinedError
-	// Begin makes the client's Close wait until end is called. The context ends when Close begins.
-	Begin(ctx context.Context) (_ context.Context, end func())
+	ClockQuarantine(node int) *membership.QuarantinedError
+	// Track makes the client's Close wait until end is called. The context ends when Close begins.
+	Track(ctx context.Context) (_ context.Context, end func())
 }
 
 // A Plan says what to ask of a node, if anything. It must not wait.
@@ -54,8 +54,8 @@ type View struct {
 	Vote backend.Vote
 	// Time is about what the node's clock showed then, in microseconds.
 	Time int64
-	// Out tells that the node is known to be in quarantine.
-	Out bool
+	// Quarantined tells that the node is known to be in quarantine.
+	Quarantined bool
 }
 
 // Votes returns the vote of each view.
@@ -84,7 +84,7 @@ func countOutcome(votes []backend.Vote, o backend.Outcome) int {
 	return count
 }
 
-func count(is bool) int {
+func oneIf(is bool) int {
 	if is {
 		return 1
 	}

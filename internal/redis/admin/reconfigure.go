@@ -29,7 +29,7 @@ func (o *Operator) Reconfigure(ctx context.Context, old []membership.Node) ([]ba
 	c := o.newChange(old)
 	err := c.run(ctx)
 	states := o.Nodes(ctx)
-	for _, s := range c.sites[len(o.Members):] {
+	for _, s := range c.nodes[len(o.Members):] {
 		states = append(states, s.state())
 	}
 	if err != nil {
@@ -41,7 +41,7 @@ func (o *Operator) Reconfigure(ctx context.Context, old []membership.Node) ([]ba
 // change is a change of configuration under way.
 type change struct {
 	*Operator
-	sites []*site // the nodes of the new configuration, then others
+	nodes []*changeNode // the nodes of the new configuration, then others
 	// target is the new configuration, old the one before: the zero Conf if no node
 	// has it any more.
 	target, old protocol.Conf
@@ -52,16 +52,16 @@ type change struct {
 
 func (o *Operator) newChange(old []membership.Node) *change {
 	c := &change{Operator: o}
-	named := make(map[string]*site)
+	named := make(map[string]*changeNode)
 	for _, m := range o.Members {
-		s := &site{node: m.Node, member: m}
+		s := &changeNode{node: m.Node, member: m}
 		named[m.Node.Name()] = s
-		c.sites = append(c.sites, s)
+		c.nodes = append(c.nodes, s)
 	}
 	for _, n := range old {
-		s := &site{node: n, namesake: named[n.Name()]}
-		named[n.Name()] = cmp.Or(s.namesake, s)
-		c.sites = append(c.sites, s)
+		s := &changeNode{node: n, sameName: named[n.Name()]}
+		named[n.Name()] = cmp.Or(s.sameName, s)
+		c.nodes = append(c.nodes, s)
 	}
 	return c
 }
@@ -73,7 +73,7 @@ func (c *change) run(ctx context.Context) error {
 		return err
 	}
 	switch err := c.decide(); {
-	case tookOver && errors.Is(err, errNothing):
+	case tookOver && errors.Is(err, errNothingToChange):
 		return nil
 	case err != nil:
 		return err
@@ -81,13 +81,13 @@ func (c *change) run(ctx context.Context) error {
 	return c.carryOut(ctx)
 }
 
-// look sees what every node is. All new ones have to be fit.
-func (c *change) look(ctx context.Context) error {
-	each(ctx, c.sites, func(ctx context.Context, s *site) { s.look(ctx, c.Operator) })
-	seen := make(map[string]*site)
-	c.sites = choose(c.sites, func(s *site) bool {
+// lookAtNodes sees what every node is. All new ones have to be fit.
+func (c *change) lookAtNodes(ctx context.Context) error {
+	forEachNode(ctx, c.nodes, func(ctx context.Context, s *changeNode) { s.look(ctx, c.Operator) })
+	seen := make(map[string]*changeNode)
+	c.nodes = filter(c.nodes, func(s *changeNode) bool {
 		switch first := seen[s.hello.Voter()]; {
-		case s.namesake != nil && s.namesake.hello.Placement == protocol.AtAddress:
+		case s.sameName != nil && s.sameName.hello.Placement == protocol.AtAddress:
 			return false // its name is its address, so it is listed twice
 		case s.err != nil:
 		case first == nil:
@@ -99,14 +99,14 @@ func (c *change) look(ctx context.Context) error {
 		}
 		return true
 	})
-	return cmp.Or(faults(choose(c.sites, (*site).isNew)), c.checkNamesakes())
+	return cmp.Or(joinErrors(filter(c.nodes, (*changeNode).isNew)), c.checkSameNames())
 }
 
-// checkNamesakes refuses a change that would leave the old nodes with the new configuration. Two
+// checkSameNames refuses a change that would leave the old nodes with the new configuration. Two
 // clusters have the same names for their nodes, and so may two masters behind Sentinel.
-func (c *change) checkNamesakes() error {
-	for _, s := range c.sites {
-		if s.namesake != nil && s.was != nil && c.Conf.Matches(s.was.String()) {
+func (c *change) checkSameNames() error {
+	for _, s := range c.nodes {
+		if s.sameName != nil && s.was != nil && c.Conf.Matches(s.was.String()) {
 			return fmt.Errorf("%w: an old and a new node are both called %s, so no client could tell them apart: "+
 				"give the new nodes a name with --cluster (in Go: Options.Cluster)", backend.ErrBadOption, s.node.Name())
 		}

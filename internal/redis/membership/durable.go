@@ -11,29 +11,29 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// Greet says hello to the node. One that restarted and is marked as durable is
+// SayHello says hello to the node. One that restarted and is marked as durable is
 // trusted, and votes at once, if it is seen to write everything to disk before it
 // answers; if it is seen not to, it is put in quarantine like any other. Who cannot
 // see either leaves the node to those who can: without a vote, but without a
 // quarantine. One that has ceased to write loses the mark while it still votes: what
 // it does after the restart says nothing of what it did before.
-func (m *Member) Greet(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
-	reply, err := wait.Within(ctx, GreetLimit, m.Node.Hello, h)
+func (m *Member) SayHello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
+	reply, err := wait.Within(ctx, RequestTimeout, m.Node.Hello, h)
 	if err != nil || !reply.Durable || reply.Unlogged {
 		return reply, err
 	}
 	switch {
 	case reply.Standing == protocol.StandingOK && h.Intent == protocol.Greet:
-		why := m.NotDurable(ctx)
+		why := m.CheckDurable(ctx)
 		if !isForgetful(why) {
 			return reply, nil
 		}
-		m.tellNotDurable(ctx, why)
+		m.warnNotDurable(ctx, why)
 		h.Intent = protocol.Unvouch
 	case reply.Standing == protocol.StandingDurable && h.Intent != protocol.Look:
 		h.Intent, h.Suspect = protocol.Trust, reply.Guard
-		if why := m.NotDurable(ctx); isForgetful(why) {
-			m.tellNotDurable(ctx, why)
+		if why := m.CheckDurable(ctx); isForgetful(why) {
+			m.warnNotDurable(ctx, why)
 			h.Intent = protocol.Suspect
 		} else if why != nil {
 			return reply, why
@@ -41,7 +41,7 @@ func (m *Member) Greet(ctx context.Context, h protocol.Hello) (protocol.HelloRep
 	default:
 		return reply, nil
 	}
-	return wait.Within(ctx, GreetLimit, m.Node.Hello, h)
+	return wait.Within(ctx, RequestTimeout, m.Node.Hello, h)
 }
 
 // isForgetful tells whether why says that the node was seen to forget.
@@ -50,24 +50,24 @@ func isForgetful(why error) bool {
 	return errors.As(why, &u) && u.Reason == backend.UnfitPersistence
 }
 
-func (m *Member) tellNotDurable(ctx context.Context, why error) {
+func (m *Member) warnNotDurable(ctx context.Context, why error) {
 	m.roster.Logger.Log(ctx, slog.LevelWarn, "redlock: a node that is marked as durable is not",
 		"node", m.Node.Name(), "reason", why)
 }
 
-// NotDurable asks the node whether it forgets.
-func (m *Member) NotDurable(ctx context.Context) error {
-	exam, err := wait.Within(ctx, GreetLimit, m.Node.Examine, protocol.Exam{SettingsOnly: true})
+// CheckDurable asks the node whether it forgets.
+func (m *Member) CheckDurable(ctx context.Context) error {
+	exam, err := wait.Within(ctx, RequestTimeout, m.Node.Examine, protocol.Exam{SettingsOnly: true})
 	if err != nil {
 		return err
 	}
-	return Forgets(exam)
+	return WhyNotDurable(exam)
 }
 
-// Forgets returns why a restart of the node may forget something, or nil: it must
+// WhyNotDurable returns why a restart of the node may forget something, or nil: it must
 // append every write to a file, and sync that, before it answers. What a node that
 // was promoted has on disk is not what it had granted as a master.
-func Forgets(exam protocol.ExamReply) error {
+func WhyNotDurable(exam protocol.ExamReply) error {
 	switch {
 	case exam.Config == nil:
 		return NotPermitted(errors.New("CONFIG GET, which verifies that the node is durable"))

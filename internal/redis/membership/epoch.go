@@ -30,8 +30,8 @@ func (e *mismatchError) Remedy() string {
 	return "set " + strings.Join(e.missing, " and ") + " for all clients, or the same in their configuration files (in Go: Options)"
 }
 
-// missing returns the settings with which a client that has mine would have theirs.
-func missing(mine, theirs protocol.Conf) (settings []string) {
+// missingSettings returns the settings with which a client that has mine would have theirs.
+func missingSettings(mine, theirs protocol.Conf) (settings []string) {
 	add := func(differs bool, format string, args ...any) {
 		if differs {
 			settings = append(settings, fmt.Sprintf(format, args...))
@@ -55,9 +55,9 @@ func (e *outdatedError) Error() string {
 	return fmt.Sprintf("outdated: it has the configuration of epoch %d, others have that of epoch %d", e.epoch, e.newest)
 }
 
-// learn takes in the configuration of a node that we accept. That of a fenced node
+// recordOwnConf takes in the configuration of a node that we accept. That of a fenced node
 // is not yet in force.
-func (ro *Roster) learn(r protocol.HelloReply) {
+func (ro *Roster) recordOwnConf(r protocol.HelloReply) {
 	if r.Standing == protocol.StandingMismatch || r.Was != "" {
 		return
 	}
@@ -66,22 +66,22 @@ func (ro *Roster) learn(r protocol.HelloReply) {
 	if err != nil {
 		return // it is blank, or has none
 	}
-	for need := ro.need.Load(); r.Need > need && !ro.need.CompareAndSwap(need, r.Need); need = ro.need.Load() {
+	for need := ro.longestNeed.Load(); r.Need > need && !ro.longestNeed.CompareAndSwap(need, r.Need); need = ro.longestNeed.Load() {
 	}
 	for {
-		seen := ro.seen.Load()
+		seen := ro.ownConf.Load()
 		if seen != nil && conf.Epoch <= seen.Epoch {
 			return
 		}
-		if ro.seen.CompareAndSwap(seen, &conf) {
+		if ro.ownConf.CompareAndSwap(seen, &conf) {
 			return
 		}
 	}
 }
 
-// current is our configuration as it is in force on the nodes: the epoch is theirs.
-func (ro *Roster) current() protocol.Conf {
-	if seen := ro.seen.Load(); seen != nil {
+// currentConf is our configuration as it is in force on the nodes: the epoch is theirs.
+func (ro *Roster) currentConf() protocol.Conf {
+	if seen := ro.ownConf.Load(); seen != nil {
 		return *seen
 	}
 	return ro.Conf
@@ -97,8 +97,8 @@ func (ro *Roster) Mismatch(guard string) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", backend.ErrMismatch, err)
 	}
-	mine := ro.current()
-	if ro.seen.Load() == nil {
+	mine := ro.currentConf()
+	if ro.ownConf.Load() == nil {
 		mine.Epoch = conf.Epoch // any would do
 	}
 	if ro.BestEffort {
@@ -107,14 +107,14 @@ func (ro *Roster) Mismatch(guard string) error {
 	if anywhere := mine.AsAddressedBy(conf); !anywhere.Matches(shown.Conf) { // else the node was left behind
 		mine = anywhere
 	}
-	m := &mismatchError{conf, backend.MismatchError{Text: strings.Join(mine.Diff(conf), ", ")}, missing(mine, conf)}
-	ro.passedBy(m)
-	return ro.outdated(m)
+	m := &mismatchError{conf, backend.MismatchError{Text: strings.Join(mine.Diff(conf), ", ")}, missingSettings(mine, conf)}
+	ro.recordIfNewer(m)
+	return ro.asOutdated(m)
 }
 
-// noteShown remembers the configuration that the node shows, if it is not ours, and in
+// recordOtherConf remembers the configuration that the node shows, if it is not ours, and in
 // force: a fenced node shows one that other nodes may have by now.
-func (m *Member) noteShown(r protocol.HelloReply) {
+func (m *Member) recordOtherConf(r protocol.HelloReply) {
 	var shown *protocol.Conf
 	if r.Standing == protocol.StandingMismatch && r.Was == "" {
 		guard, _ := protocol.ParseGuard(r.Guard)
@@ -122,39 +122,39 @@ func (m *Member) noteShown(r protocol.HelloReply) {
 			shown = &conf
 		}
 	}
-	m.shown.Store(shown)
+	m.otherConf.Store(shown)
 }
 
-// renamed reports whether every node shows a configuration that differs from ours in
+// differsOnlyInName reports whether every node shows a configuration that differs from ours in
 // nothing but the name that conf has for the cluster. One other node, or one that does not
 // answer, may be a new one among the old. A client that took the name with such a list could
 // hold what others hold.
-func (ro *Roster) renamed(conf protocol.Conf) bool {
+func (ro *Roster) differsOnlyInName(conf protocol.Conf) bool {
 	ours := ro.Conf
 	ours.Members = conf.Members
 	return !slices.ContainsFunc(ro.Members, func(m *Member) bool {
-		shown := m.shown.Load()
+		shown := m.otherConf.Load()
 		return shown == nil || *shown != conf || !ours.Accepts(conf.String())
 	})
 }
 
-// otherName says how the nodes were declared that differ from ours in their name only.
-func (ro *Roster) otherName(conf protocol.Conf) string {
+// describeOtherName says how the nodes were declared that differ from ours in their name only.
+func (ro *Roster) describeOtherName(conf protocol.Conf) string {
 	if ro.Cluster == "" && protocol.IsMembersHash(conf.Members) {
 		return "these servers were declared under other addresses"
 	}
 	return fmt.Sprintf("these servers were declared as cluster %q", conf.Members)
 }
 
-// passedBy remembers the configuration of m if it is newer than ours, and than others
+// recordIfNewer remembers the configuration of m if it is newer than ours, and than others
 // that were.
-func (ro *Roster) passedBy(m *mismatchError) {
+func (ro *Roster) recordIfNewer(m *mismatchError) {
 	for {
-		passed := ro.passed.Load()
-		if m.conf.Epoch <= ro.current().Epoch || passed != nil && m.conf.Epoch <= passed.conf.Epoch {
+		passed := ro.newerConf.Load()
+		if m.conf.Epoch <= ro.currentConf().Epoch || passed != nil && m.conf.Epoch <= passed.conf.Epoch {
 			return
 		}
-		if ro.passed.CompareAndSwap(passed, m) {
+		if ro.newerConf.CompareAndSwap(passed, m) {
 			return
 		}
 	}
@@ -164,7 +164,7 @@ func (ro *Roster) passedBy(m *mismatchError) {
 var errForeign = fmt.Errorf("%w: lost its data, and another node has another configuration, or is being given one",
 	backend.ErrQuarantined)
 
-// contested returns why a blank node must not be given our configuration, nil if it
+// whyNotAdopt returns why a blank node must not be given our configuration, nil if it
 // may, now that the others have been asked.
 //
 // A client that is behind, or configured wrongly, would take the node away from those
@@ -172,32 +172,32 @@ var errForeign = fmt.Errorf("%w: lost its data, and another node has another con
 // Therefore a newer one counts once it has been seen, whoever has forgotten it since or
 // cannot be reached. Where a quorum votes under ours, it is in force, and one node more
 // changes nothing.
-func (ro *Roster) contested(others []client.TokenReport) error {
-	passed := ro.passed.Load()
+func (ro *Roster) whyNotAdopt(others []client.TokenReport) error {
+	passed := ro.newerConf.Load()
 	switch {
 	case client.CountVoters(others) >= ro.Conf.Q:
 		return nil
 	case client.HasForeignConf(others):
 		return errForeign
-	case passed != nil && passed.conf.Epoch > ro.current().Epoch:
+	case passed != nil && passed.conf.Epoch > ro.currentConf().Epoch:
 		return fmt.Errorf("lost its data, and others had another configuration: %w", passed)
 	}
 	return nil
 }
 
-// Review returns err as it is to be taken by now, when other nodes have been greeted: a
+// Reassess returns err as it is to be taken by now, when other nodes have been greeted: a
 // configuration may turn out to be outdated, or to be ours under another name.
-func (ro *Roster) Review(err error) error {
-	if m, ok := err.(*mismatchError); ok && ro.renamed(m.conf) {
-		return &mismatchError{m.conf, backend.MismatchError{Text: ro.otherName(m.conf), Cluster: m.conf.Members}, nil}
+func (ro *Roster) Reassess(err error) error {
+	if m, ok := err.(*mismatchError); ok && ro.differsOnlyInName(m.conf) {
+		return &mismatchError{m.conf, backend.MismatchError{Text: ro.describeOtherName(m.conf), Cluster: m.conf.Members}, nil}
 	}
-	return ro.outdated(err)
+	return ro.asOutdated(err)
 }
 
-// outdated returns err, or that the configuration in it is not in force any more.
-func (ro *Roster) outdated(err error) error {
+// asOutdated returns err, or that the configuration in it is not in force any more.
+func (ro *Roster) asOutdated(err error) error {
 	var m *mismatchError
-	if seen := ro.seen.Load(); seen != nil && errors.As(err, &m) && m.conf.Epoch < seen.Epoch {
+	if seen := ro.ownConf.Load(); seen != nil && errors.As(err, &m) && m.conf.Epoch < seen.Epoch {
 		return &outdatedError{m.conf.Epoch, seen.Epoch}
 	}
 	return err

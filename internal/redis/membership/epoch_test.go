@@ -19,7 +19,7 @@ func TestWhatAClientLacks(t *testing.T) {
 		"REDLOCK_CLUSTER=prod":                                              {N: 3, Q: 2, MaxTTL: 30_000, Members: "prod"},
 		"REDLOCK_QUORUM=3, REDLOCK_MAX_TTL=2.5s, REDLOCK_PLAIN_KEYS=true":   {N: 3, Q: 3, MaxTTL: 2500, Plain: true, Members: mine.Members},
 	} {
-		if got := strings.Join(missing(mine, theirs), ", "); got != want {
+		if got := strings.Join(missingSettings(mine, theirs), ", "); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

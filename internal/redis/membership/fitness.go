@@ -65,7 +65,7 @@ func (ro *Roster) Replica(r protocol.HelloReply) *backend.UnfitError {
 	if r.Master == "" {
 		return unfit(backend.UnfitReplica, "server is a replica")
 	}
-	if m := ro.listed(r.Master); m != nil {
+	if m := ro.memberAt(r.Master); m != nil {
 		e := unfit(backend.UnfitReplica, "server is a replica of %s, which is a node itself", m.Node.Name())
 		e.Other = m.Node.Name()
 		return e
@@ -75,8 +75,8 @@ func (ro *Roster) Replica(r protocol.HelloReply) *backend.UnfitError {
 	return e
 }
 
-// listed returns the node with the address host:port, as INFO writes it, or nil.
-func (ro *Roster) listed(address string) *Member {
+// memberAt returns the node with the address host:port, as INFO writes it, or nil.
+func (ro *Roster) memberAt(address string) *Member {
 	for _, m := range ro.Members {
 		named, _, _ := strings.Cut(m.Node.Name(), "/")
 		if host, port, err := net.SplitHostPort(named); err == nil && host+":"+port == address {

@@ -10,7 +10,7 @@ import (
 
 // Judge returns why the node's vote cannot be accepted.
 func (m *Member) Judge(r protocol.HelloReply) error {
-	m.noteShown(r)
+	m.recordOtherConf(r)
 	if err := m.roster.Unfit(r); err != nil {
 		return err
 	}
@@ -25,20 +25,20 @@ func (m *Member) Judge(r protocol.HelloReply) error {
 		go other.recheck()
 		return SameServer(other.Node.Name())
 	}
-	m.roster.learn(r)
+	m.roster.recordOwnConf(r)
 	return nil
 }
 
-// Note takes in which configuration the node shows, and passes no judgement.
-func (m *Member) Note(r protocol.HelloReply) {
-	m.noteShown(r)
+// RecordConf takes in which configuration the node shows, and passes no judgement.
+func (m *Member) RecordConf(r protocol.HelloReply) {
+	m.recordOtherConf(r)
 	if m.roster.Unfit(r) == nil {
-		m.roster.learn(r)
+		m.roster.recordOwnConf(r)
 	}
 }
 
-// Forget takes in that it is no longer known which server the node is.
-func (m *Member) Forget() { m.identify("") }
+// ForgetServer takes in that it is no longer known which server the node is.
+func (m *Member) ForgetServer() { m.identify("") }
 
 // identify notes which voter the node is. If another member is that voter already, it returns
 // that one: a server counts once.

@@ -11,17 +11,17 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// reportLimit bounds the wait for each answer of another node about its tokens. A silent
+// reportTimeout bounds the wait for each answer of another node about its tokens. A silent
 // node must leave time for the lift that an operator waits for.
-const reportLimit = GreetLimit / 2
+const reportTimeout = RequestTimeout / 2
 
-// Claim tells the node for how long its quarantine has lasted, and has it keep a stamp unless that is empty.
-func (m *Member) Claim(ctx context.Context, q *Quarantine, credit time.Duration, stamp string) (protocol.WatchReply, error) {
-	reply, err := wait.Within(ctx, GreetLimit, m.Node.Watch, protocol.Watch{
+// ClaimCredit tells the node for how long its quarantine has lasted, and has it keep a stamp unless that is empty.
+func (m *Member) ClaimCredit(ctx context.Context, q *Quarantine, credit time.Duration, stamp string) (protocol.WatchReply, error) {
+	reply, err := wait.Within(ctx, RequestTimeout, m.Node.Watch, protocol.Watch{
 		Keys: m.roster.Keys, Guard: q.Guard, Credit: credit.Milliseconds(), Stamp: stamp,
 	})
 	if err == nil {
-		q.clock.Store(reply.Time)
+		q.nodeTime.Store(reply.Time)
 	}
 	return reply, err
 }
@@ -42,26 +42,26 @@ func (m *Member) Lift(
 	if q.Blank && !m.mayAdopt(q, reports) {
 		return false // an operator's word does not tell either whose it is
 	}
-	floor, sure, byClock := client.Floor(len(ro.Members), ro.Conf.Q, reports, q.clock.Load())
+	floor, sure, byClock := client.Floor(len(ro.Members), ro.Conf.Q, reports, q.nodeTime.Load())
 	// A change of configuration has brought floor and kept names along. A clock that has leapt
 	// leaves the counters whole, too, but ends kept names.
-	provided := q.Whole && q.need > 0
+	provided := q.Whole && q.confNeed > 0
 	if !may(sure || provided, reports) {
 		return false
 	}
-	vouched, err := m.restore(ctx, reports)
+	vouched, err := m.restoreKeptNames(ctx, reports)
 	if err != nil && lasted > 0 {
-		if ctx.Err() == nil && !q.unrestored {
-			q.unrestored = true
+		if ctx.Err() == nil && !q.restoreWarned {
+			q.restoreWarned = true
 			ro.Logger.Warn("redlock: node stays in quarantine until kept names can be copied", "node", m.Node.Name(), "reason", err)
 		}
 		return false
 	}
-	reply, err := wait.Within(ctx, GreetLimit, m.Node.Watch, protocol.Watch{
-		Keys: ro.Keys, Guard: q.Guard, Lift: true, Need: lasted, Conf: ro.current().String(), Floor: floor, ByClock: byClock,
+	reply, err := wait.Within(ctx, RequestTimeout, m.Node.Watch, protocol.Watch{
+		Keys: ro.Keys, Guard: q.Guard, Lift: true, Need: lasted, Conf: ro.currentConf().String(), Floor: floor, ByClock: byClock,
 	})
 	if reply.Lifted && !vouched && !provided {
-		ro.Logger.Warn(KeptInDoubt, "node", m.Node.Name())
+		ro.Logger.Warn(KeptNamesWarning, "node", m.Node.Name())
 	}
 	return err == nil && (reply.Lifted || !reply.Known)
 }
@@ -85,8 +85,8 @@ func (q *Quarantine) beginLift(ctx context.Context) bool {
 // mayAdopt reports whether a blank node may be given our configuration, as far as that
 // depends on those that other nodes show. It says so if not.
 func (m *Member) mayAdopt(q *Quarantine, others []client.TokenReport) bool {
-	err := m.roster.contested(others)
-	if was := q.contested.Swap(&err); err != nil && (was == nil || *was == nil) {
+	err := m.roster.whyNotAdopt(others)
+	if was := q.adoptErr.Swap(&err); err != nil && (was == nil || *was == nil) {
 		m.roster.Logger.Warn("redlock: node stays in quarantine", "node", m.Node.Name(), "reason", err)
 	}
 	return err == nil
@@ -105,7 +105,7 @@ func (ro *Roster) tokenReports(ctx context.Context, m *Member) []client.TokenRep
 // TokenReport asks the node for the largest number it has given out, as the
 // guard that it shows now allows.
 func (m *Member) TokenReport(ctx context.Context) client.TokenReport {
-	hello, err := wait.Within(ctx, reportLimit, m.Node.Hello, m.roster.Hello(protocol.Look))
+	hello, err := wait.Within(ctx, reportTimeout, m.Node.Hello, m.roster.NewHello(protocol.Look))
 	if err == nil {
 		err = m.Judge(hello)
 	}
@@ -115,7 +115,7 @@ func (m *Member) TokenReport(ctx context.Context) client.TokenReport {
 	case err != nil:
 		return client.TokenReport{}
 	}
-	reply, err := wait.Within(ctx, reportLimit, m.Node.Tokens, protocol.Tokens{Keys: m.roster.Keys, Guard: hello.Guard})
+	reply, err := wait.Within(ctx, reportTimeout, m.Node.Tokens, protocol.Tokens{Keys: m.roster.Keys, Guard: hello.Guard})
 	if err != nil {
 		return client.TokenReport{}
 	}

@@ -27,17 +27,17 @@ var ErrFenced = fmt.Errorf("%w: its configuration is being changed; if that was 
 type QuarantinedError struct {
 	Why  string
 	Left time.Duration
-	// guessed tells that Left may turn out to be less: nobody has told yet how long
+	// upperBound tells that Left may turn out to be less: nobody has told yet how long
 	// the leases may be that the node has forgotten.
-	guessed bool
-	Stuck   bool                // it lasts until other nodes vote
-	clock   *backend.ClockError // set if the node's clock is why
+	upperBound bool
+	Stuck      bool                // it lasts until other nodes vote
+	clock      *backend.ClockError // set if the node's clock is why
 	// namespace is set if the node is empty: it may only be mistyped.
 	namespace string
 }
 
-// OutForClock is why a node does not vote whose clock did what fault says.
-func OutForClock(fault *backend.ClockError, left time.Duration) *QuarantinedError {
+// ClockQuarantine is why a node does not vote whose clock did what fault says.
+func ClockQuarantine(fault *backend.ClockError, left time.Duration) *QuarantinedError {
 	return &QuarantinedError{Why: fault.Error(), Left: left, clock: fault}
 }
 
@@ -47,7 +47,7 @@ func (e *QuarantinedError) Error() string {
 		return e.Why
 	case e.Left == 0:
 		return e.Why + "; votes with the next lock"
-	case e.guessed:
+	case e.upperBound:
 		return fmt.Sprintf("%s; votes in %v at most", e.Why, left)
 	default:
 		return fmt.Sprintf("%s; votes in %v", e.Why, left)
@@ -62,9 +62,9 @@ func (e *QuarantinedError) Unwrap() []error {
 	return []error{backend.ErrQuarantined}
 }
 
-// InTheWay names the nodes whose quarantine keeps an attempt from a quorum, and says why
+// ExplainQuarantines names the nodes whose quarantine keeps an attempt from a quorum, and says why
 // and for how long.
-func InTheWay(votes []backend.Vote, left time.Duration) error {
+func ExplainQuarantines(votes []backend.Vote, left time.Duration) error {
 	var reasons []string
 	nodes := make(map[string][]string) // by reason
 	var stuck, guessed, curable bool
@@ -76,7 +76,7 @@ func InTheWay(votes []backend.Vote, left time.Duration) error {
 				reasons = append(reasons, q.Why)
 			}
 			nodes[q.Why] = append(nodes[q.Why], v.Node)
-			stuck, guessed = stuck || q.Stuck, guessed || q.guessed
+			stuck, guessed = stuck || q.Stuck, guessed || q.upperBound
 			namespace, curable = q.namespace, curable || q.Why != whyConf && !q.Stuck
 		}
 	}

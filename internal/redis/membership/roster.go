@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	// GreetLimit bounds one question to a node: dialling, a TLS handshake, a read and a change.
-	GreetLimit = 2 * time.Second
+	// RequestTimeout bounds one question to a node: dialling, a TLS handshake, a read and a change.
+	RequestTimeout = 2 * time.Second
 )
 
 // Roster is the nodes of one client, and what they have shown of their configuration.
@@ -42,14 +42,14 @@ type Roster struct {
 
 	Members []*Member
 
-	// need is the longest quarantine, in milliseconds, that a change of configuration
+	// longestNeed is the longest quarantine, in milliseconds, that a change of configuration
 	// has asked a node of ours for.
-	need atomic.Int64
-	// seen is our configuration as nodes have shown it: that of the highest epoch.
-	seen atomic.Pointer[protocol.Conf]
-	// passed is the configuration of the highest epoch that is not ours, and was newer
+	longestNeed atomic.Int64
+	// ownConf is our configuration as nodes have shown it: that of the highest epoch.
+	ownConf atomic.Pointer[protocol.Conf]
+	// newerConf is the configuration of the highest epoch that is not ours, and was newer
 	// than ours when a node showed it.
-	passed atomic.Pointer[mismatchError]
+	newerConf atomic.Pointer[mismatchError]
 
 	mu sync.Mutex // guards the voter of each member
 }
@@ -61,8 +61,8 @@ type Member struct {
 
 	roster  *Roster
 	recheck func()
-	// shown is the node's configuration, if it is not ours.
-	shown atomic.Pointer[protocol.Conf]
+	// otherConf is the node's configuration, if it is not ours.
+	otherConf atomic.Pointer[protocol.Conf]
 	// voter is whom the node counts for, empty if that is not known.
 	voter string
 }
@@ -75,8 +75,8 @@ func (ro *Roster) Add(n Node, recheck func()) *Member {
 	return m
 }
 
-// Hello returns this client's introduction.
-func (ro *Roster) Hello(intent protocol.Intent) protocol.Hello {
+// NewHello returns this client's introduction.
+func (ro *Roster) NewHello(intent protocol.Intent) protocol.Hello {
 	return protocol.Hello{Keys: ro.Keys, Conf: ro.Conf, Intent: intent, BestEffort: ro.BestEffort, Nonce: NewNonce()}
 }
 
