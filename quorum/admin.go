@@ -41,8 +41,8 @@ func (b *Backend) Doctor(ctx context.Context) ([]backend.Finding, error) {
 
 // Reconfigure gives the nodes the configuration of b in place of the one that
 // they, or the nodes of old, have. It may be run while leases of the old
-// configuration are held, and again if it was interrupted. The states are those of
-// the nodes, then of old ones that are left behind.
+// configuration are held, and again if it was interrupted. It returns the states of
+// b's nodes, followed by those of the old nodes that are left behind.
 //
 // Nodes of an earlier version are taken over first. If only the version differs, that is
 // all, and nodes that voted go on voting.
@@ -54,37 +54,44 @@ func (b *Backend) Reconfigure(ctx context.Context, old []Node) ([]backend.NodeSt
 	return b.operator().Reconfigure(ctx, nodes)
 }
 
+// operator returns an admin.Operator for b's nodes.
 func (b *Backend) operator() *admin.Operator {
 	return &admin.Operator{
-		Roster: b.roster, Client: desk{b}, Clock: b.clock, Wall: b.wall,
-		VoteTimeout: b.cfg.timeout(b.cfg.MaxTTL, client.DefaultTimeout),
+		Roster:      b.roster,
+		Client:      adminClient{b},
+		Clock:       b.clock,
+		Wall:        b.wall,
+		VoteTimeout: b.cfg.nodeTimeout(b.cfg.MaxTTL, client.DefaultTimeout),
 	}
 }
 
-// desk is the Backend as an admin.Client. The lock is not held.
-type desk struct{ *Backend }
+// adminClient implements admin.Client. Its methods are called without b.mu.
+type adminClient struct{ *Backend }
 
-func (b desk) Execute(ctx context.Context, plan admin.Plan) []admin.View {
-	b.meetQuorum(ctx)
-	return b.ask(ctx, plan, len(b.peers))
+// Execute carries out plan, and waits until every node has answered or timed out.
+func (b adminClient) Execute(ctx context.Context, plan admin.Plan) []admin.View {
+	b.awaitQuorumContacted(ctx)
+	return b.runPlan(ctx, plan, len(b.peers))
 }
 
-func (b desk) ClockQuarantine(node int) *membership.QuarantinedError {
-	now := b.lock()
-	defer b.unlock()
+// ClockQuarantine returns why we take no vote of a node whose clock we have seen move, or nil.
+func (b adminClient) ClockQuarantine(node int) *membership.QuarantinedError {
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
 	p := b.peers[node]
-	if left := p.link.Clock.Suspect(now); left > 0 {
-		return membership.ClockQuarantine(p.clockFault(p.move.by), left)
+	if left := p.link.Clock.Suspect(b.now); left > 0 {
+		return membership.ClockQuarantine(p.clockError(p.clockMove.by), left)
 	}
 	return nil
 }
 
-func (b desk) Track(ctx context.Context) (context.Context, func()) {
+// Track makes Close wait until end is called. The returned context ends when Close begins.
+func (b adminClient) Track(ctx context.Context) (_ context.Context, end func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(b.closing, func() { cancel(context.Cause(b.closing)) })
-	b.addChores(1)
+	b.addTracked(1)
 	return ctx, func() {
-		b.addChores(-1)
+		b.addTracked(-1)
 		stop()
 		cancel(nil)
 	}

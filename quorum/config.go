@@ -42,7 +42,7 @@ const (
 	maxNamespaceBytes = 64
 )
 
-// withDefaults checks c for n nodes and fills in what it leaves out.
+// withDefaults returns a copy of c with the defaults for n nodes, and checks it. c may be nil.
 func (c *Config) withDefaults(n int) (Config, error) {
 	var out Config
 	if c != nil {
@@ -51,13 +51,16 @@ func (c *Config) withDefaults(n int) (Config, error) {
 	common, err := option.Common{
 		Namespace: out.Namespace, NodeTimeout: out.NodeTimeout, ConnectWait: out.ConnectWait, Drift: out.drift(),
 	}.Resolve()
-	out.Namespace, out.ConnectWait = common.Namespace, common.ConnectWait
-	out.DriftRate, out.DriftFloor = common.Drift.Rate, common.Drift.Floor
+	out.Namespace = common.Namespace
+	out.ConnectWait = common.ConnectWait
+	out.DriftRate = common.Drift.Rate
+	out.DriftFloor = common.Drift.Floor
 	out.MaxTTL = cmp.Or(out.MaxTTL, 30*time.Second)
 	out.Quorum = cmp.Or(out.Quorum, client.Majority(n))
 	return out, cmp.Or(err, out.check(n))
 }
 
+// check returns an error for the first setting that cannot be used with n nodes.
 func (c *Config) check(n int) error {
 	switch {
 	case n < 1:
@@ -82,7 +85,8 @@ func (c *Config) check(n int) error {
 	return nil
 }
 
-// conf is what all clients of the nodes must agree on.
+// conf returns the settings that all clients of the nodes must agree on. Nodes store it in their
+// guards. The list of nodes is identified by Config.Cluster, or else by a hash of their addresses.
 func (c *Config) conf(nodes []Node) protocol.Conf {
 	members := c.Cluster
 	if members == "" {
@@ -98,12 +102,13 @@ func (c *Config) conf(nodes []Node) protocol.Conf {
 	}
 }
 
-// timeout is how long to wait for one node in an attempt with this TTL. needed is how long a
-// quorum takes to answer; only the default timeout follows it.
-func (c *Config) timeout(ttl, needed time.Duration) time.Duration {
-	return client.NodeTimeout(c.NodeTimeout, ttl, needed)
+// nodeTimeout returns how long to wait for one node in an attempt with this TTL. roundTrip is how
+// long a quorum takes to answer. The default timeout grows with it, a configured one does not.
+func (c *Config) nodeTimeout(ttl, roundTrip time.Duration) time.Duration {
+	return client.NodeTimeout(c.NodeTimeout, ttl, roundTrip)
 }
 
+// drift returns how far clocks are allowed to run apart.
 func (c *Config) drift() monotime.Drift {
 	return monotime.Drift{Rate: c.DriftRate, Floor: c.DriftFloor}
 }

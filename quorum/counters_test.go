@@ -28,7 +28,7 @@ func TestCountersBegunAnewUnderTheSameGuard(t *testing.T) {
 		putBack := ms[0].Snapshot()
 		time.Sleep(time.Minute)
 		ms[0].Wipe()
-		b.peers[0].recheck() // begins to watch
+		b.peers[0].lockAndStartHello() // begins to watch
 		time.Sleep(time.Minute)
 		if !votes(t, b, 0) {
 			t.Fatal("the quarantine does not end")
@@ -66,7 +66,7 @@ func TestCountersOfAnotherLife(t *testing.T) {
 		countAt(t, idle, ms, 0)
 		time.Sleep(time.Minute)
 		ms[0].Restart(false)
-		b.peers[0].recheck() // begins to watch
+		b.peers[0].lockAndStartHello() // begins to watch
 		time.Sleep(time.Minute)
 		if !votes(t, b, 0) {
 			t.Fatal("the quarantine does not end")

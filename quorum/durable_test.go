@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/memnode"
 )
@@ -53,7 +54,7 @@ func TestADurableNodeThatSyncsNoMore(t *testing.T) {
 		}
 		_ = mustTake(t, b, "x", "").Release(t.Context())
 		off.Store(true)
-		time.Sleep(fitnessEvery)
+		time.Sleep(client.HelloInterval)
 		_ = mustTake(t, b, "x", "").Release(t.Context())
 		off.Store(false)
 		d.Restart(true)
@@ -95,9 +96,9 @@ func TestADurableNodeMetByAClientThatMayNotLook(t *testing.T) {
 		}
 		begun := time.Now()
 		_ = mustTake(t, seeing, "x", "").Release(t.Context())
-		time.Sleep(refusalPause)
+		time.Sleep(refusedBackoff)
 		_ = mustTake(t, blind, "x", "").Release(t.Context())
-		if took := time.Since(begun); took > refusalPause {
+		if took := time.Since(begun); took > refusedBackoff {
 			t.Errorf("it took %v", took)
 		}
 		_ = seeing.Close(t.Context())

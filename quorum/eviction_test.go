@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/memnode"
 )
@@ -61,7 +62,7 @@ func TestAnIdleClientNoticesANewPolicy(t *testing.T) {
 		})
 		_ = mustTake(t, rival, "warm", "").Release(t.Context())
 		s.ms[0].MayEvict(true)
-		time.Sleep(fitnessEvery)
+		time.Sleep(client.HelloInterval)
 		s.take(s.open(nil), ofTenSeconds)
 		s.ms[0].Evict()
 		slow.Store(true)

@@ -2,9 +2,9 @@ package quorum
 
 import "example.com/redlock/internal/redis/membership"
 
-// What the tests expect of the packages roster and operator.
+// What the tests expect of the packages membership and admin.
 const (
-	greetLimit          = membership.RequestTimeout
+	requestTimeout      = membership.RequestTimeout
 	scanCount           = 1000
 	lookBatch           = 64
 	standingQuarantined = "quarantined"

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/memnode"
@@ -196,9 +197,9 @@ func TestUnfitLater(t *testing.T) {
 		}
 		synctest.Wait()
 		asked := l.asked()
-		time.Sleep(fitnessEvery - time.Second)
+		time.Sleep(client.HelloInterval - time.Second)
 		if got := l.asked(); got != asked {
-			t.Errorf("asked %d times within %v", got-asked, fitnessEvery)
+			t.Errorf("asked %d times within %v", got-asked, client.HelloInterval)
 		}
 		l.say(evicting)
 		time.Sleep(3 * time.Second) // past the next check, and less than a TTL of what it still has
@@ -269,7 +270,7 @@ func TestVotesWhileAskedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, l, m, _ := threeWithALiar(t)
 		_ = mustTake(t, b, "x", "").Release(t.Context())
-		time.Sleep(fitnessEvery)
+		time.Sleep(client.HelloInterval)
 		begun, free := make(chan struct{}), make(chan struct{})
 		l.say(func(*protocol.HelloReply) error { close(begun); <-free; return nil })
 		_ = mustTake(t, b, "y", "").Release(t.Context())
@@ -292,7 +293,7 @@ func TestALeaseEndsInItsTimeOnAnUnfitNode(t *testing.T) {
 		l := mustTake(t, q, "x", "")
 		liar.say(evicting)
 		const renewed = 10 * time.Second // a third of the TTL, at most
-		time.Sleep(fitnessEvery + renewed + 31*time.Second)
+		time.Sleep(client.HelloInterval + renewed + 31*time.Second)
 		if _, _, ok := c.Get("redlock:{x}"); ok {
 			t.Fatal("the node still has the lease")
 		}

@@ -9,7 +9,8 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// ReleaseHandle implements backend.Backend.
+// ReleaseHandle implements backend.Backend. It succeeds once a quorum of nodes is known not to
+// have the lease. It returns ErrLost if the answers prove that no quorum had it before.
 func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 	h, err := backend.DecodeHandle(handle)
 	if err != nil {
@@ -18,28 +19,11 @@ func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 	if err := b.CheckName(h.Name); err != nil {
 		return err
 	}
-	answers := desk{b}.Execute(ctx, admin.Everywhere(protocol.Op{Kind: protocol.Release, Name: h.Name, ID: h.ID}))
-	votes := admin.Votes(answers)
-	freed, free, forgetful := 0, 0, 0
-	for _, a := range answers {
-		switch a.Code {
-		case protocol.Done:
-			freed++
-			free++
-		case protocol.Absent, protocol.Held, protocol.Broken, protocol.Foreign, protocol.WrongType:
-			free++
-			if a.Quarantined {
-				forgetful++
-			}
-		}
-	}
-	// A node that said nothing may have had the lease. So may one in quarantine, if another still did.
-	mayHaveHad := freed + len(answers) - free
-	if freed > 0 {
-		mayHaveHad += forgetful
-	}
+	views := adminClient{b}.Execute(ctx, admin.Everywhere(protocol.Op{Kind: protocol.Release, Name: h.Name, ID: h.ID}))
+	votes := admin.Votes(views)
+	gone, mayHaveHad := countRelease(views)
 	switch {
-	case free < b.cfg.Quorum:
+	case gone < b.cfg.Quorum:
 		reasons := append(wait.Reasons(ctx), backend.ErrNoQuorum)
 		return &backend.QuorumError{
 			Op: "release", Name: h.Name, Need: b.cfg.Quorum, Votes: votes, Reasons: reasons, MayRemain: true,
@@ -48,4 +32,27 @@ func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 		return b.roster.Failure("release", h.Name, votes, backend.ErrLost)
 	}
 	return nil
+}
+
+// countRelease counts the answers to a release: the nodes that do not have the lease now, and the
+// nodes that may have had it until now.
+func countRelease(views []admin.View) (gone, mayHaveHad int) {
+	var released, unanswered, mayHaveForgotten int
+	for _, v := range views {
+		switch v.Code {
+		case protocol.Done:
+			released++
+		case protocol.Absent, protocol.Held, protocol.Broken, protocol.Foreign, protocol.WrongType:
+			if v.Quarantined {
+				mayHaveForgotten++
+			}
+		default:
+			unanswered++
+		}
+	}
+	mayHaveHad = released + unanswered
+	if released > 0 { // a node in quarantine counts only if another shows that the lease had not expired
+		mayHaveHad += mayHaveForgotten
+	}
+	return len(views) - unanswered, mayHaveHad
 }

@@ -4,290 +4,223 @@ import (
 	"context"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
-	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
-	"example.com/redlock/internal/shared/wait"
 )
 
 const (
-	// greetPause and maxGreetPause space greetings of a node that is down.
-	greetPause    = 10 * time.Millisecond
-	maxGreetPause = 250 * time.Millisecond
-	// refusalPause spaces greetings of a node that we do not accept.
-	refusalPause = time.Second
-	// fitnessEvery is how often a node that is used is asked whether it is still fit to vote.
-	fitnessEvery = client.HelloInterval
+	// minDownBackoff and maxDownBackoff bound the pause between two tries to reach a node.
+	minDownBackoff = 10 * time.Millisecond
+	maxDownBackoff = 250 * time.Millisecond
+	// refusedBackoff is the pause between two hellos to a node that answers, but gets no vote.
+	refusedBackoff = time.Second
 )
 
-// greeting is what a peer knows from introducing itself to its node.
-type greeting struct {
-	// runID is the process that was greeted last.
-	runID string
-	// suspect is a guard that is no longer to be trusted: the next greeting says so, as
-	// protocol.Suspect or protocol.Leapt.
-	suspect   string
-	suspectAs protocol.Intent
-	// record, unless empty, is what the next greeting has the node keep of its clock, in
-	// place of former. No other is taken there before recordAfter.
-	record, former string
-	recordAfter    monotime.Instant
-	// underWay: a greeting is running. None begins before greetAfter: greeter waits for that.
-	greeter    *time.Timer
-	underWay   bool
-	greetAfter monotime.Instant
-	greeted    monotime.Instant // when the last one began
-	failures   int
-	// outrun tells that the node has changed while a greeting was under way.
-	outrun bool
-	// refusal is why the node's vote is not accepted; lastErr is why it could
-	// not be reached.
-	refusal, lastErr error
-	// met is closed when the first greeting has ended.
-	met    chan struct{}
-	isDown bool // reported as down, and not as up since
+// downBackoff returns the pause before the next try to reach a node. It doubles with each failure.
+func downBackoff(failures int) time.Duration {
+	return min(minDownBackoff<<min(failures, 10), maxDownBackoff)
 }
 
-// pauseAfter is how long to wait after so many failures to reach a node.
-func pauseAfter(failures int) time.Duration { return min(greetPause<<min(failures, 10), maxGreetPause) }
+// helloState is when a node gets its next hello, and what that carries. Backend.mu guards it.
+type helloState struct {
+	// inFlight is set while runHello runs. A node has one hello at a time.
+	inFlight bool
+	// repeat is set if the hello in flight may have missed a change, so that another must follow.
+	repeat bool
+	// lastSent is when the last completed hello was sent, or zero before the first.
+	lastSent monotime.Instant
+	// firstDone is closed when the first hello has ended, with or without a reply.
+	firstDone chan struct{}
 
-// greetNow begins a greeting, unless one is under way. A node that votes goes on voting
-// meanwhile. The lock is held.
-func (p *peer) greetNow() {
-	if p.underWay || p.backend.isShut() {
+	// failures counts the hellos without a reply since the node was last accepted.
+	failures int
+	// notBefore is the end of the backoff after a hello that failed.
+	notBefore monotime.Instant
+	// timer starts a hello at notBefore. It is nil unless one is scheduled.
+	timer *time.Timer
+
+	// suspectGuard, unless empty, makes hellos ask for a quarantine: see requestQuarantine.
+	suspectGuard  string
+	suspectIntent protocol.Intent
+
+	// newRecord, unless empty, is a clock record that the next hello stores: see storeClockRecord.
+	newRecord string
+	// oldRecord is the record that newRecord replaces, by compare-and-set.
+	oldRecord string
+	// recordNotBefore is the earliest time for another record.
+	recordNotBefore monotime.Instant
+}
+
+// startHello sends a hello in the background, unless one is in flight. It ignores the backoff. A
+// node that votes goes on voting meanwhile. b.mu is held.
+func (p *peer) startHello() {
+	state := &p.hello
+	if state.inFlight || p.backend.isShutDown() {
 		return
 	}
-	stopTimer(&p.greeter)
+	stopTimer(&state.timer)
 	h := p.backend.roster.NewHello(protocol.Greet)
-	h.Record, h.Former = p.record, p.former
-	if p.suspect != "" {
-		h.Intent, h.Suspect = p.suspectAs, p.suspect
+	h.Record = state.newRecord
+	h.Former = state.oldRecord
+	if state.suspectGuard != "" {
+		h.Intent = state.suspectIntent
+		h.Suspect = state.suspectGuard
 	}
-	p.underWay, p.outrun, p.record = true, false, ""
-	go p.greet(h)
+	state.inFlight = true
+	state.repeat = false
+	state.newRecord = ""
+	go p.runHello(h)
 }
 
-// greetIfDue greets a node that is about to be used, if it was lost or the last time is long
-// ago. Nobody asks a node that is not used. The lock is held.
-func (p *peer) greetIfDue() {
-	every := fitnessEvery
-	if p.unsure {
-		every = refusalPause
+// startHelloIfDue sends a hello to a node that is about to be used, if the link is not ready or
+// the last hello is old. So an idle backend sends none. b.mu is held.
+func (p *peer) startHelloIfDue() {
+	now := p.backend.now
+	if now < p.hello.notBefore {
+		return
 	}
-	if now := p.backend.now; now >= p.greetAfter && (!p.link.Ready() || now.Sub(p.greeted) >= every) {
-		p.greetNow()
+	interval := client.HelloInterval
+	if p.clockUnsure { // only another reading of the clock can settle that
+		interval = refusedBackoff
 	}
-}
-
-// greetSoon greets the node as soon as its pause is over. The lock is held.
-func (p *peer) greetSoon() {
-	if pause := p.greetAfter.Sub(p.backend.now); pause <= 0 {
-		p.greetNow()
-	} else if p.greeter == nil && !p.underWay {
-		p.greeter = time.AfterFunc(pause, p.recheck)
+	if !p.link.Ready() || now.Sub(p.hello.lastSent) >= interval {
+		p.startHello()
 	}
 }
 
-// recheck is greetNow for a caller without the lock.
-func (p *peer) recheck() {
-	p.backend.lock()
-	defer p.backend.unlock()
-	p.greetNow()
+// scheduleHello sends a hello as soon as the backoff is over. b.mu is held.
+func (p *peer) scheduleHello() {
+	backoff := p.hello.notBefore.Sub(p.backend.now)
+	if backoff <= 0 {
+		p.startHello()
+		return
+	}
+	if p.hello.timer == nil && !p.hello.inFlight {
+		p.hello.timer = time.AfterFunc(backoff, p.lockAndStartHello)
+	}
 }
 
-// greetAfresh is recheck after a change. A greeting that is under way may have missed that, so
-// another follows it.
-func (p *peer) greetAfresh() {
-	p.backend.lock()
-	defer p.backend.unlock()
-	p.outrun = p.underWay
-	p.greetNow()
+// lockAndStartHello is startHello for a caller that does not hold b.mu.
+func (p *peer) lockAndStartHello() {
+	p.backend.lockAndReadClock()
+	defer p.backend.flushAndUnlock()
+	p.startHello()
 }
 
-// meetQuorum waits until the first greetings of a quorum have ended. They take many round trips
-// with TLS, behind Sentinel or in a cluster, and what follows waits for one only.
-func (b *Backend) meetQuorum(ctx context.Context) {
-	b.lock()
-	if b.greetedOnce < b.cfg.Quorum && !b.isClosed() {
-		for _, p := range b.peers {
-			p.greetIfDue()
+// startHelloAfterChange sends a hello to a node that has just changed. A hello that is in flight
+// may have missed the change, so in that case another follows it.
+func (p *peer) startHelloAfterChange() {
+	p.backend.lockAndReadClock()
+	defer p.backend.flushAndUnlock()
+	p.hello.repeat = p.hello.inFlight
+	p.startHello()
+}
+
+// runHello sends h, waits for the reply, and accepts or rejects the node. It runs in a goroutine
+// of its own.
+func (p *peer) runHello(h protocol.Hello) {
+	b := p.backend
+	sent := b.clock.Now()
+	reply, err := p.SayHello(b.ctx, h)
+	if err == nil {
+		p.verifyClock(sent, reply)
+	}
+
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	p.endHello(h, sent)
+	if err == nil {
+		err = p.Judge(reply)
+	}
+	if err != nil {
+		p.reject(err)
+	} else {
+		p.accept(reply)
+		p.settleSuspicion(h, reply)
+	}
+	if p.hello.newRecord != "" || p.hello.repeat {
+		p.startHello()
+	}
+}
+
+// endHello records that h is no longer in flight, and releases the goroutines that wait for that.
+// b.mu is held.
+func (p *peer) endHello(h protocol.Hello, sent monotime.Instant) {
+	b := p.backend
+	if p.hello.lastSent == 0 {
+		close(p.hello.firstDone)
+		b.contacted++
+		if b.contacted == b.cfg.Quorum {
+			close(b.quorumContacted)
 		}
 	}
-	b.unlock()
+	p.hello.inFlight = false
+	p.hello.lastSent = sent
+	if h.Record != "" {
+		b.tracked-- // counted by storeClockRecord
+	}
+}
+
+// settleSuspicion drops a request for a quarantine if h has delivered it, or if the node shows
+// another guard by now. Otherwise the request came up while h was in flight, and is made again.
+// b.mu is held.
+func (p *peer) settleSuspicion(h protocol.Hello, reply protocol.HelloReply) {
+	suspect := p.hello.suspectGuard
+	if suspect == h.Suspect || suspect != reply.Guard {
+		p.hello.suspectGuard = ""
+		return
+	}
+	p.requestQuarantine(suspect, p.hello.suspectIntent)
+}
+
+// awaitFirstHellos holds the backend's first attempts back until every node has answered a hello,
+// or the node timeout for ttl has passed. A node with another configuration must get the chance to
+// object before the others grant. It reports false if ctx has ended or the backend is closed.
+func (b *Backend) awaitFirstHellos(ctx context.Context, ttl time.Duration) bool {
+	if ctx.Err() != nil || b.isClosed() {
+		return false
+	}
+	if b.firstHellosAwaited.Load() {
+		return true
+	}
+	b.lockAndReadClock()
+	b.startDueHellos()
+	b.flushAndUnlock()
+	timeout, cancel := context.WithTimeout(ctx, b.cfg.nodeTimeout(ttl, 0))
+	defer cancel()
+	for _, p := range b.peers {
+		select {
+		case <-p.hello.firstDone:
+		case <-timeout.Done():
+		}
+	}
+	if ctx.Err() != nil {
+		return false // the nodes have not had their time, so the next caller has to wait, too
+	}
+	b.firstHellosAwaited.Store(true)
+	return true
+}
+
+// awaitQuorumContacted waits until the first hellos to a quorum of nodes have ended. With TLS,
+// behind Sentinel or in a cluster they take many round trips, and the timeout of the request that
+// follows allows for only one.
+func (b *Backend) awaitQuorumContacted(ctx context.Context) {
+	b.lockAndReadClock()
+	if b.contacted < b.cfg.Quorum && !b.isClosed() {
+		b.startDueHellos()
+	}
+	b.flushAndUnlock()
 	select {
-	case <-b.quorumMet:
+	case <-b.quorumContacted:
 	case <-ctx.Done():
 	case <-b.closing.Done():
 	}
 }
 
-// accuse has the node put in quarantine, unless it shows another guard by now. The lock is held.
-func (p *peer) accuse(guard string, as protocol.Intent) {
-	p.suspect, p.suspectAs = guard, as
-	p.link.RequireHello(p.backend.now)
-	p.greetSoon() // it may be voting for others
-}
-
-// greet introduces us to the node and takes in its answer.
-func (p *peer) greet(h protocol.Hello) {
-	b := p.backend
-	sent := b.clock.Now()
-	reply, err := p.SayHello(b.ctx, h)
-	if err == nil {
-		p.hear(sent, reply)
+// startDueHellos calls startHelloIfDue for every node. b.mu is held.
+func (b *Backend) startDueHellos() {
+	for _, p := range b.peers {
+		p.startHelloIfDue()
 	}
-
-	b.lock()
-	defer b.unlock()
-	if p.greeted == 0 {
-		p.noteMet()
-	}
-	p.underWay, p.greeted = false, sent
-	if h.Record != "" {
-		b.chores--
-	}
-	if err == nil {
-		err = p.Judge(reply)
-	}
-	if err != nil {
-		p.ForgetServer()
-		p.putOff(b.now, err)
-		b.client.Refuse(b.now, p.Index, p.refusal != nil)
-	} else {
-		p.welcome(reply)
-		if p.suspect == h.Suspect || p.suspect != reply.Guard {
-			p.suspect = ""
-		} else { // it came up while this greeting was under way
-			p.accuse(p.suspect, p.suspectAs)
-		}
-	}
-	if p.record != "" || p.outrun {
-		p.greetNow()
-	}
-}
-
-// noteMet takes in that the first greeting has ended. The lock is held.
-func (p *peer) noteMet() {
-	b := p.backend
-	close(p.met)
-	b.greetedOnce++
-	if b.greetedOnce == b.cfg.Quorum {
-		close(b.quorumMet)
-	}
-}
-
-// sharpen returns a reply with a clock reading that is worth comparing, and when that was asked for.
-// A first hello includes the dial and the login, so it reads the clock again on the open connection.
-func (p *peer) sharpen(sent monotime.Instant, r protocol.HelloReply) (monotime.Instant, protocol.HelloReply) {
-	b := p.backend
-	now := b.clock.Now()
-	if !client.ReadClock(sent, now, r.Time).Wide() {
-		return sent, r
-	}
-	again, err := wait.Within(b.ctx, membership.RequestTimeout, p.node.Hello, b.roster.NewHello(protocol.Look))
-	if err != nil || again.RunID != r.RunID {
-		return sent, r
-	}
-	r.Time, r.Record = again.Time, again.Record
-	return now, r
-}
-
-// hear takes in which process has answered a greeting, and what its clock shows. It
-// waits for the survey that this may need.
-func (p *peer) hear(sent monotime.Instant, r protocol.HelloReply) {
-	b := p.backend
-	b.lock()
-	known := r.RunID == p.runID
-	b.unlock()
-	if !known { // else extensions may be waiting, and the next greeting is soon enough
-		sent, r = p.sharpen(sent, r)
-	}
-	now := b.lock()
-	defer b.unlock()
-	// Another process may be on another machine. But the leases of a durable node were kept,
-	// and end by its clock.
-	if !known && !r.Durable {
-		p.link.Clock.Forget()
-	}
-	p.runID = r.RunID
-	b.client.ReadClock(now, p.Index, sent, r.Time)
-	p.link.ObserveRoundTrip(now.Sub(sent)) // so that the first call has time enough
-	if r.Changed {
-		p.recordAfter = 0 // what it has kept is gone
-	}
-	if b.cfg.BestEffort {
-		return
-	}
-	p.reading = b.readClock(sent, now, r)
-	survey := b.compareClocks()
-	switch {
-	case survey == nil:
-		p.setUnsure(false)
-	case known && b.judgeClocks()[p.Index].Unsure:
-		p.setUnsure(true)
-	default:
-		b.unlock()
-		<-survey.over
-		b.lock()
-		p.setUnsure(!survey.decided || survey.unsure[p.Index])
-	}
-}
-
-// welcome accepts the node.
-func (p *peer) welcome(r protocol.HelloReply) {
-	if p.refusal != nil && !p.unsure && r.Standing != protocol.StandingQuarantined {
-		p.tellAccepted()
-	}
-	p.failures, p.refusal, p.lastErr, p.greetAfter = 0, nil, nil, 0
-	if r.Standing == protocol.StandingQuarantined {
-		p.enterQuarantine(r)
-	} else {
-		p.leaveQuarantine(r)
-	}
-	if p.isDown {
-		p.isDown = false
-		p.backend.cfg.Logger.Info("redlock: node answers again", "node", p.node.Name())
-		p.tell(backend.Event{Kind: backend.EventNodeUp})
-	}
-	p.backend.client.Admit(p.backend.now, p.Index, client.NodeInfoOf(r))
-}
-
-// putOff notes why the node does not vote, and when to greet it again.
-func (p *peer) putOff(now monotime.Instant, err error) {
-	err = membership.AsRefusal(err)
-	if !membership.IsRefusal(err) {
-		p.refusal = nil
-		p.noteDown(err)
-		p.greetAfter = now.Add(pauseAfter(p.failures))
-		p.failures++
-		return
-	}
-	if p.refusal == nil || p.refusal.Error() != err.Error() {
-		p.tellRefused(err)
-	}
-	p.refusal, p.lastErr = err, nil
-	p.greetAfter = now.Add(refusalPause)
-}
-
-func (p *peer) tellRefused(why error) {
-	p.backend.cfg.Logger.Warn("redlock: node does not vote", "node", p.node.Name(), "reason", why)
-	p.tell(backend.Event{Kind: backend.EventNodeRefused, Err: why})
-}
-
-func (p *peer) tellAccepted() {
-	p.backend.cfg.Logger.Info("redlock: node may vote again", "node", p.node.Name())
-	p.tell(backend.Event{Kind: backend.EventNodeAccepted})
-}
-
-// noteDown notes that the node could not be reached or did not answer.
-func (p *peer) noteDown(err error) {
-	p.lastErr = err
-	if p.isDown || p.backend.isClosed() {
-		return
-	}
-	p.isDown = true
-	p.backend.cfg.Logger.Warn("redlock: node does not answer", "node", p.node.Name(), "err", err)
-	p.tell(backend.Event{Kind: backend.EventNodeDown, Err: err})
 }

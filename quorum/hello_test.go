@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/memnode"
 )
@@ -104,7 +105,7 @@ func TestSuspicionOutlivesAGreetingUnderWay(t *testing.T) {
 			q.Init(t.Context(), backend.InitOptions{})
 			putBack := a.Snapshot()
 			_ = mustTake(t, q, "x", "").Release(t.Context())
-			time.Sleep(fitnessEvery)
+			time.Sleep(client.HelloInterval)
 			putBack()
 			a.Delay(time.Millisecond)
 			late.Store(by > 0)
@@ -160,7 +161,7 @@ var ills = map[string]func(*memnode.Node){
 	"frozen":    func(m *memnode.Node) { m.Freeze() },
 	"mute":      func(m *memnode.Node) { m.DropReplies(true) },
 	"down":      func(m *memnode.Node) { m.Down(true) },
-	"slow":      func(m *memnode.Node) { m.Delay(greetLimit - time.Millisecond) },
+	"slow":      func(m *memnode.Node) { m.Delay(requestTimeout - time.Millisecond) },
 	"wiped":     func(m *memnode.Node) { m.Wipe() },
 	"restarted": func(m *memnode.Node) { m.Restart(true) },
 	"ahead":     func(m *memnode.Node) { m.ShiftClock(time.Hour) },
@@ -199,7 +200,7 @@ func TestIllNodesHoldNothingUp(t *testing.T) {
 					ask(b, l)
 					asked := time.Now()
 					_ = b.Close(ctx)
-					if took, closed := asked.Sub(began), time.Since(asked); took > 5*greetLimit || closed > 2*greetLimit {
+					if took, closed := asked.Sub(began), time.Since(asked); took > 5*requestTimeout || closed > 2*requestTimeout {
 						t.Errorf("%d nodes %s: %s took %v, Close then %v", struck, ill, name, took, closed)
 					}
 				})

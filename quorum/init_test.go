@@ -58,8 +58,8 @@ func TestInitBesideANodeThatHangs(t *testing.T) {
 		ms[2].Freeze()
 		began := time.Now()
 		states := b.Init(t.Context(), backend.InitOptions{})
-		if took := time.Since(began); took > 2*greetLimit {
-			t.Errorf("took %v, want one look and one greeting, of %v each", took, greetLimit)
+		if took := time.Since(began); took > 2*requestTimeout {
+			t.Errorf("took %v, want one look and one greeting, of %v each", took, requestTimeout)
 		}
 		if states[1].Standing != standingQuarantined || states[2].Standing != standingUnreachable {
 			t.Errorf("%+v", states[1:])

@@ -12,77 +12,99 @@ import (
 )
 
 const (
-	// keepAgain is the pause before nodes are asked again that gave no quorum.
-	keepAgain = 50 * time.Millisecond
-	// unkeepLimit is how long Unkeep tries.
-	unkeepLimit = time.Second
+	// keepRetryPause is the pause between two tries of Keep or Unkeep.
+	keepRetryPause = 50 * time.Millisecond
+	// unkeepTimeout is how long Unkeep tries.
+	unkeepTimeout = time.Second
 )
 
 var _ backend.Keeper = (*lease)(nil)
 
-// Keep implements backend.Keeper. It ends within the validity that the lease had at the start. So
-// a quorum has the record within one TTL, as internal/redis/minhold asks.
+// Keep implements backend.Keeper. It stores a record on a quorum of nodes that keeps the name for
+// d. It ends within the validity that the lease had at the start. So a quorum has the record within
+// one TTL, as the rule of internal/redis/minhold requires.
 func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 	b := l.backend
 	if most := b.Limits().MaxKeep; d <= 0 || d > most {
 		return backend.BadOption("min hold %v is not between 0 and %v", d, most)
 	}
-	b.lock()
-	err, r := l.check(), l.attempt.Request()
+	b.lockAndReadClock()
+	err := l.checkHeld()
 	op := protocol.Op{
-		Kind: protocol.Keep, Name: r.Name, ID: l.attempt.ID(), Token: uint64(l.token), Owner: r.Owner,
-		TTL: (d + time.Millisecond - 1).Milliseconds(),
+		Kind:  protocol.Keep,
+		Name:  l.name(),
+		ID:    l.attempt.ID(),
+		Token: uint64(l.token),
+		Owner: l.attempt.Request().Owner,
+		TTL:   (d + time.Millisecond - 1).Milliseconds(), // rounded up
 	}
-	limit := min(l.attempt.ValidUntil().Sub(b.now), max(b.cfg.ConnectWait, membership.RequestTimeout))
-	l.keptUntil = b.now.Add(d + limit)
-	b.unlock()
+	validity := l.attempt.ValidUntil().Sub(b.now)
+	timeout := min(validity, max(b.cfg.ConnectWait, membership.RequestTimeout))
+	l.keptUntil = b.now.Add(d + timeout)
+	b.flushAndUnlock()
 	if err != nil {
 		return err
 	}
-	// An extension stores the lease on nodes that miss it, and finds out if it is broken.
-	views, err := b.insist(ctx, "keep", limit, op, l.Extend)
-	if err == nil { // a name that all nodes keep survives more than the rule promises
-		op.Kind = protocol.Copy
-		b.ask(ctx, func(node int) (protocol.Op, bool) { return op, views[node].Code != protocol.Done }, 0)
+
+	// Only a node that has the lease stores the record. An extension between two tries puts the
+	// lease on the nodes that lack it, and finds out if it was broken.
+	views, err := b.retryUntilQuorum(ctx, "keep", timeout, op, l.Extend)
+	if err != nil {
+		return err
 	}
-	return err
+	// The other nodes get a copy, which nobody waits for. The name then survives more losses than
+	// the rule promises.
+	op.Kind = protocol.Copy
+	b.runPlan(ctx, func(node int) (protocol.Op, bool) { return op, views[node].Code != protocol.Done }, 0)
+	return nil
 }
 
-// Unkeep implements backend.Keeper.
+// Unkeep implements backend.Keeper. It replaces the record by a mark that lasts as long, so that a
+// late copy cannot keep the name again.
 func (l *lease) Unkeep(ctx context.Context) error {
 	b := l.backend
-	now := b.lock()
-	mark := protocol.Record{Name: l.name(), Freed: true, Token: uint64(l.token), Left: max(l.keptUntil.Sub(now).Milliseconds(), 0)}
-	b.unlock()
-	_, err := b.insist(ctx, "unkeep", unkeepLimit, mark.Op(), func(context.Context) error { return nil })
-	if failed, ok := errors.AsType[*backend.QuorumError](err); ok {
-		failed.MayRemain = true
+	b.lockAndReadClock()
+	left := max(l.keptUntil.Sub(b.now).Milliseconds(), 0)
+	mark := protocol.Record{Name: l.name(), Freed: true, Token: uint64(l.token), Left: left}
+	b.flushAndUnlock()
+
+	_, err := b.retryUntilQuorum(ctx, "unkeep", unkeepTimeout, mark.Op(), func(context.Context) error { return nil })
+	if failure, ok := errors.AsType[*backend.QuorumError](err); ok {
+		failure.MayRemain = true
 	}
 	return err
 }
 
-// insist asks all nodes for op until a quorum does it in one try, up to limit. Between two tries
-// it calls mend, and gives up if that finds the lease ended.
-func (b *Backend) insist(
-	ctx context.Context, what string, limit time.Duration, op protocol.Op, mend func(context.Context) error,
+// retryUntilQuorum sends op to all nodes until a quorum carries it out in one try, or timeout has
+// passed. After each failed try it calls repair, and gives up if that finds the lease lost or
+// released. opName names the call in errors.
+func (b *Backend) retryUntilQuorum(
+	ctx context.Context, opName string, timeout time.Duration, op protocol.Op, repair func(context.Context) error,
 ) ([]admin.View, error) {
-	bounded, cancel := context.WithTimeout(ctx, limit)
+	bounded, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	end := b.clock.Now().Add(limit) // timers do not count a suspension of the machine
+	deadline := b.clock.Now().Add(timeout) // unlike the context's timer, this counts a suspension
 	for {
-		views := b.ask(bounded, admin.Everywhere(op), b.cfg.Quorum)
-		if admin.Granted(views) >= b.cfg.Quorum && b.clock.Now() < end {
+		views := b.runPlan(bounded, admin.Everywhere(op), b.cfg.Quorum)
+		if admin.Granted(views) >= b.cfg.Quorum && b.clock.Now() < deadline {
 			return views, nil
 		}
-		if err := mend(bounded); errors.Is(err, backend.ErrLost) || errors.Is(err, backend.ErrReleased) {
+		if err := repair(bounded); errors.Is(err, backend.ErrLost) || errors.Is(err, backend.ErrReleased) {
 			return nil, err
 		}
-		select {
-		case <-time.After(keepAgain):
-			continue
-		case <-bounded.Done():
-		case <-b.closing.Done():
+		if !b.sleep(bounded, keepRetryPause) {
+			return nil, b.roster.Failure(opName, op.Name, admin.Votes(views), b.stopReasons(ctx, nil)...)
 		}
-		return nil, b.roster.Failure(what, op.Name, admin.Votes(views), b.stopReasons(ctx, nil)...)
 	}
+}
+
+// sleep waits for d. It reports false if ctx ends or Close begins first.
+func (b *Backend) sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+	case <-b.closing.Done():
+	}
+	return false
 }

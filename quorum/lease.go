@@ -14,156 +14,91 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// lease is a client.Attempt as its caller sees it.
+// lease implements backend.Lease over a client.Attempt. Its methods give the machine an event, and
+// block until handleEffect has the result.
+//
+// It exists from the start of the attempt. Until waiter.deliver hands it to the caller, it belongs
+// to its waiter, and neither the caller nor the Observer is told what becomes of it.
 type lease struct {
 	backend *Backend
-	// token and byClock are set before the caller has the lease.
+	// token and byClock are set when the round is won, and do not change.
 	token   fence.Token
 	byClock bool
 
-	// The backend's lock guards what follows.
+	// Backend.mu guards the fields below.
+
 	attempt *client.Attempt
-	lost    func(error)
-	// waiter is nil once the caller has the lease. Until then nobody hears what becomes of it.
+	// waiter is nil once the lease is delivered.
 	waiter *waiter
-	// keptUntil is when the name is no longer kept, at the latest.
-	keptUntil monotime.Instant
-	// extenders wait for the renewal under way.
+	// onLost is Request.Lost. Release clears it.
+	onLost func(error)
+	// extenders has a channel for each call of Extend that waits for the renewal in flight.
 	extenders []chan error
-	// released and moved are made by Release and Handle, and closed when err is their result.
-	released, moved chan struct{}
-	err             error
+	// keptUntil is the latest time at which the record of Keep expires.
+	keptUntil monotime.Instant
+	// released is made by Release, and closed when err is its result.
+	released chan struct{}
+	// moved is made by Handle, and closed when err is its result.
+	moved chan struct{}
+	// err is why the lease was lost, or why its release failed.
+	err error
 }
 
-func (l *lease) do(k client.EventKind) {
+// leaseState is the state of a lease that was won. These are all transitions:
+//
+//	from        on                           to
+//	leaseHeld   EffectLost                   leaseLost
+//	leaseHeld   Release                      leaseReleased
+//	leaseHeld   Handle                       leaseMoved
+//	leaseMoved  EffectLost, as Handle waits  leaseLost
+//	leaseLost   Release                      leaseReleased
+type leaseState uint8
+
+const (
+	// leaseHeld: the lease is valid.
+	leaseHeld leaseState = iota
+	// leaseLost: it has expired, was broken, or too many nodes have forgotten it. err says which.
+	leaseLost
+	// leaseReleased: Release was called. The nodes may not have answered yet.
+	leaseReleased
+	// leaseMoved: Handle was called. The lease stays on the nodes, for a Resume to take over.
+	leaseMoved
+)
+
+// refreshState returns the state of a lease that was won. It first expires a lease whose time is
+// over, because the timer may be late. b.mu is held.
+func (l *lease) refreshState() leaseState {
 	b := l.backend
-	b.client.Do(b.lock(), l.attempt, k)
-	b.unlock()
-}
-
-// hear takes in what the machine tells. The lock is held.
-func (l *lease) hear(e client.Effect) {
-	b := l.backend
-	switch e.Kind {
-	case client.EffectWon:
-		l.token, l.byClock = fence.Token(l.attempt.Token()), l.attempt.ByClock()
-		l.waiter.wake()
-	case client.EffectExtended:
-		l.renewed(backend.EventExtended, nil)
-	case client.EffectNotExtended:
-		l.renewed(backend.EventExtendFailed, b.roster.Failure("extend", l.name(), b.votes(l.attempt.Outcomes(), false), backend.ErrNoQuorum))
-	case client.EffectVanished:
-		node := b.peers[e.Msg.Node].node.Name()
-		b.cfg.Logger.Warn("redlock: a node lost a lease before it expired", "name", l.name(), "node", node)
-		l.emit(backend.Event{Kind: backend.EventVanished, Node: node})
-	case client.EffectLost:
-		l.lose()
-	case client.EffectReleased:
-		l.err = l.ending("release")
-		if l.released != nil {
-			close(l.released)
-		}
-	case client.EffectMoved:
-		close(l.moved)
-	default:
-		l.waiter.hear(l, e.Kind)
-	}
-}
-
-func (l *lease) name() string { return l.attempt.Request().Name }
-
-func (l *lease) emit(e backend.Event) {
-	if l.waiter == nil {
-		e.Name, e.Token = l.name(), l.token
-		l.backend.report.Event(e)
-	}
-}
-
-func (l *lease) renewed(kind backend.EventKind, err error) {
-	l.emit(backend.Event{Kind: kind, Err: err, Took: l.backend.now.Sub(l.attempt.StartedAt())})
-	tell(l.extenders, err)
-	l.extenders = nil
-}
-
-func tell(extenders []chan error, err error) {
-	for _, c := range extenders {
-		c <- err // buffered for one
-	}
-}
-
-// lose tells of a lease that has ended by itself. Its holder hears first: nobody who is told
-// otherwise may find the lease's context alive. Each has a goroutine, so none keeps another back.
-func (l *lease) lose() {
-	l.err = l.ending("hold")
-	if l.waiter != nil {
-		return
-	}
-	lost, err, extenders, moved := l.lost, l.err, l.extenders, l.moved
-	l.extenders = nil
-	go func() {
-		if lost != nil {
-			lost(err)
-		}
-		l.emit(backend.Event{Kind: backend.EventLost, Err: err})
-		tell(extenders, err)
-		if moved != nil {
-			close(moved)
-		}
-	}()
-}
-
-// ending is the error that the lease has ended with, or nil.
-func (l *lease) ending(op string) error {
-	var why error
-	switch l.attempt.Ending() {
-	case client.EndingForgotten:
-		why = fmt.Errorf("%w: %w", backend.ErrLost, errForgotten)
-	case client.EndingExpired:
-		why = fmt.Errorf("%w: %w", backend.ErrLost, l.backend.whyPassed())
-	case client.EndingBroken:
-		why = fmt.Errorf("%w: %w", backend.ErrLost, membership.ErrBroken)
-	case client.EndingUnconfirmed:
-		why = backend.ErrNoQuorum
-	default:
-		return nil
-	}
-	return l.failure(op, l.backend.votes(l.attempt.Outcomes(), false), why)
-}
-
-func (l *lease) failure(op string, votes []backend.Vote, reasons ...error) *backend.QuorumError {
-	return &backend.QuorumError{
-		Op: op, Name: l.name(), Need: l.backend.cfg.Quorum, Votes: votes, Reasons: reasons,
-		MayRemain: l.attempt.MayRemain(l.backend.now),
-	}
-}
-
-// check returns the error of a lease that is not held any more. The lock is held.
-func (l *lease) check() error {
-	if b := l.backend; b.now >= l.attempt.ValidUntil() {
-		b.client.Do(b.now, l.attempt, client.EventTimer)
+	if b.now >= l.attempt.ValidUntil() {
+		b.machine.Do(b.now, l.attempt, client.EventTimer)
 	}
 	switch {
 	case l.attempt.Held():
+		return leaseHeld
+	case l.released != nil:
+		return leaseReleased
+	case l.err != nil:
+		return leaseLost
+	}
+	return leaseMoved
+}
+
+// checkHeld returns nil if the lease is held, and otherwise why it is not. b.mu is held.
+func (l *lease) checkHeld() error {
+	switch l.refreshState() {
+	case leaseHeld:
 		return nil
-	case l.err != nil && l.released == nil:
+	case leaseLost:
 		return l.err
 	}
-	return l.goneErr()
+	return l.releasedError()
 }
 
-// goneErr is the error of a lease that was given back or moved out.
-func (l *lease) goneErr() error {
-	return &backend.QuorumError{Op: "extend", Name: l.name(), Reasons: []error{backend.ErrReleased}}
-}
+// delivered reports whether the lease has been handed to its caller.
+func (l *lease) delivered() bool { return l.waiter == nil }
 
-// letGo begins a release or a move. The lock is held.
-func (l *lease) letGo(how client.EventKind) {
-	if len(l.extenders) > 0 {
-		tell(l.extenders, l.goneErr())
-		l.extenders = nil
-	}
-	l.backend.client.Do(l.backend.now, l.attempt, how)
-}
+// name returns the name of the lock.
+func (l *lease) name() string { return l.attempt.Request().Name }
 
 // Token implements backend.Lease.
 func (l *lease) Token() fence.Token { return l.token }
@@ -173,73 +108,226 @@ func (l *lease) TokenByClock() bool { return l.byClock }
 
 // Deadline implements backend.Lease.
 func (l *lease) Deadline() time.Time {
-	l.backend.lock()
-	defer l.backend.unlock()
-	return l.backend.clock.Time(l.attempt.ValidUntil())
+	b := l.backend
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	return b.clock.Time(l.attempt.ValidUntil())
 }
 
-// Extend implements backend.Lease. It joins a renewal that is under way.
+// Extend implements backend.Lease. If a renewal is in flight, it waits for that one.
 func (l *lease) Extend(ctx context.Context) error {
-	done := make(chan error, 1)
+	result := make(chan error, 1)
 	if ctx.Err() == nil {
-		now := l.backend.lock()
-		if err := l.check(); err != nil {
-			done <- err
-		} else {
-			l.extenders = append(l.extenders, done)
-			l.backend.client.Do(now, l.attempt, client.EventExtend)
-		}
-		l.backend.unlock()
+		l.startExtend(result)
 	}
 	select {
-	case err := <-done:
+	case err := <-result:
 		return err
 	case <-ctx.Done():
 		return &backend.QuorumError{Op: "extend", Name: l.name(), Reasons: wait.Reasons(ctx)}
 	}
 }
 
-// StopRenewal implements backend.Lease.
-func (l *lease) StopRenewal() { l.do(client.EventStopRenewal) }
+// startExtend asks the machine for a renewal. Its outcome is sent to result, which must be buffered.
+func (l *lease) startExtend(result chan error) {
+	b := l.backend
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	if err := l.checkHeld(); err != nil {
+		result <- err
+		return
+	}
+	l.extenders = append(l.extenders, result)
+	b.machine.Do(b.now, l.attempt, client.EventExtend)
+}
 
-// Release implements backend.Lease. It does not look at ctx: a caller that is being cancelled
-// wants its lock given back all the same. It returns half a second after the nodes have fallen
-// silent, at the latest. In a cluster it sits out a failover, for up to ConnectWait.
+// StopRenewal implements backend.Lease.
+func (l *lease) StopRenewal() { l.submit(client.EventStopRenewal) }
+
+// Release implements backend.Lease. It ignores ctx: a caller that is being cancelled still wants
+// its lock released. It returns half a second after the nodes have fallen silent, at the latest.
+// In a cluster it waits for a failover, for up to ConnectWait.
 func (l *lease) Release(context.Context) error {
 	b := l.backend
-	begun := b.lock()
-	l.lost = nil // the result tells it
-	held := l.check() == nil
-	if l.released == nil && (held || l.err != nil) {
-		if l.released = make(chan struct{}); !held {
-			close(l.released) // it was lost, whatever the nodes answer
-		}
-		l.letGo(client.EventRelease)
+	b.lockAndReadClock()
+	began := b.now
+	l.onLost = nil // from now on the result of Release reports a loss
+	was := l.refreshState()
+	switch was {
+	case leaseHeld:
+		l.released = make(chan struct{})
+		l.giveUp(client.EventRelease)
+	case leaseLost:
+		// Nodes may still have the key, so it is released. But the result is the loss, whatever
+		// they answer.
+		l.released = make(chan struct{})
+		close(l.released)
+		l.giveUp(client.EventRelease)
 	}
 	released := l.released
-	b.unlock()
-	if released == nil { // it was moved out
-		return nil
+	b.flushAndUnlock()
+
+	if was == leaseMoved {
+		return nil // the lease belongs to its handle
 	}
-	if <-released; held {
-		b.report.Event(backend.Event{Kind: backend.EventReleased, Name: l.name(), Token: l.token, Err: l.err, Took: b.clock.Now().Sub(begun)})
+	<-released
+	if was == leaseHeld {
+		b.reporter.Event(backend.Event{Kind: backend.EventReleased, Name: l.name(), Token: l.token, Err: l.err, Took: b.clock.Now().Sub(began)})
 	}
 	return l.err
 }
 
-// Handle implements backend.Lease.
+// Handle implements backend.Lease. It waits for the extensions in flight, which must not reach a
+// node after the Resume.
 func (l *lease) Handle() (string, error) {
-	l.backend.lock()
-	if err := l.check(); err != nil {
-		l.backend.unlock()
+	b := l.backend
+	b.lockAndReadClock()
+	if err := l.checkHeld(); err != nil {
+		b.flushAndUnlock()
 		return "", err
 	}
 	l.moved = make(chan struct{})
-	l.letGo(client.EventMove)
+	l.giveUp(client.EventMove)
 	h := backend.Handle{Name: l.name(), ID: l.attempt.ID(), Token: uint64(l.token), Shared: l.attempt.Request().Mode == protocol.Shared}
-	l.backend.unlock()
-	if <-l.moved; l.err != nil {
+	b.flushAndUnlock()
+
+	<-l.moved
+	if l.err != nil {
 		return "", l.err
 	}
 	return h.Encode()
+}
+
+// submit gives the machine an event for the attempt. b.mu is not held.
+func (l *lease) submit(event client.EventKind) {
+	b := l.backend
+	b.lockAndReadClock()
+	b.machine.Do(b.now, l.attempt, event)
+	b.flushAndUnlock()
+}
+
+// giveUp begins a release or a move, and fails the calls of Extend that still wait. b.mu is held.
+func (l *lease) giveUp(event client.EventKind) {
+	if len(l.extenders) > 0 {
+		notifyAll(l.extenders, l.releasedError())
+		l.extenders = nil
+	}
+	l.backend.machine.Do(l.backend.now, l.attempt, event)
+}
+
+// handleEffect passes the machine's news of the attempt to the calls that wait for it, and to the
+// Observer. b.mu is held.
+func (l *lease) handleEffect(e client.Effect) {
+	b := l.backend
+	switch e.Kind {
+	case client.EffectWon:
+		l.token = fence.Token(l.attempt.Token())
+		l.byClock = l.attempt.ByClock()
+		l.waiter.signal()
+	case client.EffectExtended:
+		l.finishRenewal(backend.EventExtended, nil)
+	case client.EffectNotExtended:
+		err := b.roster.Failure("extend", l.name(), b.votes(l.attempt.Outcomes()), backend.ErrNoQuorum)
+		l.finishRenewal(backend.EventExtendFailed, err)
+	case client.EffectVanished:
+		node := b.peers[e.Msg.Node].node.Name()
+		b.cfg.Logger.Warn("redlock: a node lost a lease before it expired", "name", l.name(), "node", node)
+		l.emit(backend.Event{Kind: backend.EventVanished, Node: node})
+	case client.EffectLost:
+		l.handleLost()
+	case client.EffectReleased:
+		l.err = l.endError("release")
+		if l.released != nil { // nil if the lease was never delivered
+			close(l.released)
+		}
+	case client.EffectMoved:
+		close(l.moved)
+	default:
+		l.waiter.handleEffect(l, e.Kind)
+	}
+}
+
+// finishRenewal reports the result of a renewal to the Observer and to the calls of Extend that
+// wait for it. b.mu is held.
+func (l *lease) finishRenewal(kind backend.EventKind, err error) {
+	l.emit(backend.Event{Kind: kind, Err: err, Took: l.backend.now.Sub(l.attempt.StartedAt())})
+	notifyAll(l.extenders, err)
+	l.extenders = nil
+}
+
+// handleLost records and reports the loss of the lease. b.mu is held.
+//
+// onLost comes first. It cancels the lease's context, which nobody who learns of the loss in
+// another way may find alive. Each loss gets a goroutine, so a slow callback delays no other lease.
+func (l *lease) handleLost() {
+	l.err = l.endError("hold")
+	if !l.delivered() {
+		return
+	}
+	onLost, err, extenders, moved := l.onLost, l.err, l.extenders, l.moved
+	l.extenders = nil
+	go func() {
+		if onLost != nil {
+			onLost(err)
+		}
+		l.emit(backend.Event{Kind: backend.EventLost, Err: err})
+		notifyAll(extenders, err)
+		if moved != nil {
+			close(moved)
+		}
+	}()
+}
+
+// notifyAll sends err to each call of Extend. It does not block: each channel has room for one.
+func notifyAll(extenders []chan error, err error) {
+	for _, c := range extenders {
+		c <- err
+	}
+}
+
+// emit queues an event about the lease for the Observer, unless the caller has not got the lease.
+func (l *lease) emit(e backend.Event) {
+	if !l.delivered() {
+		return
+	}
+	e.Name = l.name()
+	e.Token = l.token
+	l.backend.reporter.Event(e)
+}
+
+// endError returns the error that the attempt has ended with, or nil after a clean release.
+// b.mu is held.
+func (l *lease) endError(op string) error {
+	var why error
+	switch l.attempt.Ending() {
+	case client.EndingForgotten:
+		why = fmt.Errorf("%w: %w", backend.ErrLost, errForgotten)
+	case client.EndingExpired:
+		why = fmt.Errorf("%w: %w", backend.ErrLost, l.backend.whyExpired())
+	case client.EndingBroken:
+		why = fmt.Errorf("%w: %w", backend.ErrLost, membership.ErrBroken)
+	case client.EndingUnconfirmed:
+		why = backend.ErrNoQuorum
+	default:
+		return nil
+	}
+	return l.failure(op, l.backend.votes(l.attempt.Outcomes()), why)
+}
+
+// failure returns the error of op on this lease. It also says whether a key or a place of the
+// attempt may remain on a node. b.mu is held.
+func (l *lease) failure(op string, votes []backend.Vote, reasons ...error) *backend.QuorumError {
+	return &backend.QuorumError{
+		Op:        op,
+		Name:      l.name(),
+		Need:      l.backend.cfg.Quorum,
+		Votes:     votes,
+		Reasons:   reasons,
+		MayRemain: l.attempt.MayRemain(l.backend.now),
+	}
+}
+
+// releasedError returns the error for the use of a lease that was released or moved.
+func (l *lease) releasedError() error {
+	return &backend.QuorumError{Op: "extend", Name: l.name(), Reasons: []error{backend.ErrReleased}}
 }

@@ -76,7 +76,7 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 			_ = l.Release(t.Context())
 		}
 		s.wantNothing(time.Second)
-		time.Sleep(lingerOn + 100*time.Millisecond)
+		time.Sleep(lingerTime + 100*time.Millisecond)
 		if waits, busy := left(b); waits || busy || ts.listening.Load() > 0 {
 			t.Errorf("left: waiters %v, operations %v, %d subscriptions", waits, busy, ts.listening.Load())
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/memnode"
 )
@@ -136,7 +137,7 @@ func TestANodeLosesItsVoteUnderTheLine(t *testing.T) {
 		q := &waiters{s: s}
 		q.wait(0, b, 20*time.Second)
 		s.ms[0].ShiftClock(2 * time.Second)
-		time.Sleep(fitnessEvery + betweenBeats) // a greeting shows it
+		time.Sleep(client.HelloInterval + betweenBeats) // a greeting shows it
 		_ = held.Release(t.Context())
 		time.Sleep(100 * time.Millisecond)
 		if _, _, has := s.ms[0].Get("redlock:{x}"); has || q.served() != 1 {

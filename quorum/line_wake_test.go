@@ -129,7 +129,7 @@ func TestForeignHoldersArePolled(t *testing.T) {
 // wake has the nodes' wakes for a place reach b, as if they had been under way for long.
 func wake(b *Backend, waiter string) {
 	for _, p := range b.peers {
-		p.woken(protocol.Wake{Client: b.id, Name: "x", Place: protocol.Place{Waiter: waiter, Client: b.id}.String()})
+		p.handleWake(protocol.Wake{Client: b.id, Name: "x", Place: protocol.Place{Waiter: waiter, Client: b.id}.String()})
 	}
 	synctest.Wait()
 }
@@ -308,7 +308,7 @@ func TestTheLastWaiterGivesUpAtScale(t *testing.T) {
 			}
 			cancel()
 			// Around the moment at which the subscription ends.
-			time.Sleep(lingerOn - 2*time.Millisecond + time.Duration(rnd.IntN(4000))*time.Microsecond)
+			time.Sleep(lingerTime - 2*time.Millisecond + time.Duration(rnd.IntN(4000))*time.Microsecond)
 			q := &waiters{s: s}
 			q.wait(0, b, 0)
 			released := time.Now()
@@ -318,7 +318,7 @@ func TestTheLastWaiterGivesUpAtScale(t *testing.T) {
 				t.Fatalf("served after %v", took)
 			}
 		}
-		time.Sleep(lingerOn + 100*time.Millisecond)
+		time.Sleep(lingerTime + 100*time.Millisecond)
 		if waits, busy := left(b); waits || busy || ts.listening.Load() > 0 {
 			t.Errorf("left: waiters %v, operations %v, %d subscriptions", waits, busy, ts.listening.Load())
 		}

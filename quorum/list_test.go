@@ -176,7 +176,7 @@ func TestListWithoutSomeNodes(t *testing.T) {
 		ms[1].Freeze()
 		begin := time.Now()
 		list, err := b.List(t.Context(), "*")
-		if took := time.Since(begin); err != nil || len(list) != 3*lookBatch || took != greetLimit {
+		if took := time.Since(begin); err != nil || len(list) != 3*lookBatch || took != requestTimeout {
 			t.Fatalf("%d names, %v, after %v", len(list), err, took)
 		}
 		if s := list[0]; !s.Held || s.Votes[1].Outcome != backend.OutcomeSilent {

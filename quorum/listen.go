@@ -7,104 +7,135 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// lingerOn is how long the subscriptions outlive the last waiter: another often follows.
-const lingerOn = 3 * time.Second
+const (
+	// lingerTime is how long the subscriptions outlive the last waiter: another often follows.
+	lingerTime = 3 * time.Second
+	// subscribeTimeout is how long waiters stay in line for a subscription that neither begins nor
+	// fails.
+	subscribeTimeout = 500 * time.Millisecond
+)
 
-// subscribeWithin is how long waiters stay in line for a subscription that neither begins nor fails.
-const subscribeWithin = 500 * time.Millisecond
-
-// listener hears the wakes of this process, by one subscription at each node.
+// listener is the state of the backend's subscriptions to wakes, one at each node. Backend.mu
+// guards it.
 type listener struct {
+	// wanted is set while the machine has waiters.
 	wanted bool
-	// hangUp ends the subscriptions, and is nil without any. linger does so later.
-	hangUp context.CancelFunc
+	// cancel ends the subscriptions. It is nil while there are none.
+	cancel context.CancelFunc
+	// linger runs stopListening, lingerTime after the last waiter has left.
 	linger *time.Timer
 }
 
-// listenWhile has the nodes listened to while that is wanted. The lock is held.
-func (b *Backend) listenWhile(wanted bool) {
+// setListening subscribes at all nodes when the first waiter comes, and unsubscribes a while
+// after the last has left. b.mu is held.
+func (b *Backend) setListening(wanted bool) {
 	l := &b.listener
 	if wanted == l.wanted || b.isClosed() {
 		return
 	}
-	if l.wanted = wanted; !wanted {
-		l.linger = time.AfterFunc(lingerOn, b.stopListening)
+	l.wanted = wanted
+	if !wanted {
+		l.linger = time.AfterFunc(lingerTime, b.stopListening)
 		return
 	}
-	if stopTimer(&l.linger); l.hangUp != nil {
-		return
+	stopTimer(&l.linger)
+	if l.cancel != nil {
+		return // the subscriptions of an earlier waiter still run
 	}
-	ctx, hangUp := context.WithCancel(b.ctx)
-	l.hangUp = hangUp
+	ctx, cancel := context.WithCancel(b.ctx)
+	l.cancel = cancel
 	for _, p := range b.peers {
-		b.watching.Go(func() { p.keepListening(ctx) })
+		b.background.Go(func() { p.keepListening(ctx) })
 	}
 }
 
+// stopListening ends the subscriptions, unless a waiter has come meanwhile.
 func (b *Backend) stopListening() {
-	now := b.lock()
-	defer b.unlock()
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
 	l := &b.listener
-	if l.wanted || l.hangUp == nil {
+	if l.wanted || l.cancel == nil {
 		return
 	}
-	l.hangUp()
-	l.hangUp = nil
+	l.cancel()
+	l.cancel = nil
 	for _, p := range b.peers {
-		p.deafErr = nil
-		b.client.SetSubscribed(now, p.Index, false)
+		p.subscribeErr = nil
+		b.machine.SetSubscribed(b.now, p.Index, false)
 	}
 }
 
-// keepListening subscribes, and again whenever the subscription has ended, until ctx ends.
+// keepListening keeps a subscription at the node until ctx ends. It subscribes again, with
+// backoff, whenever one fails or is cut.
 func (p *peer) keepListening(ctx context.Context) {
-	for failures := 0; ctx.Err() == nil; failures++ {
-		hangs := time.AfterFunc(subscribeWithin, func() { p.hangs(ctx) })
-		err := p.node.Listen(ctx, p.backend.keys, p.backend.id, func() {
-			failures = 0
-			p.listens(ctx, true, nil, 0)
-		}, p.woken)
-		hangs.Stop()
-		p.listens(ctx, false, err, failures)
+	b := p.backend
+	for retries := 0; ctx.Err() == nil; retries++ {
+		timeout := time.AfterFunc(subscribeTimeout, func() { p.handleSubscribeTimeout(ctx) })
+		ready := func() {
+			retries = 0
+			p.handleSubscribed(ctx)
+		}
+		err := p.node.Listen(ctx, b.keys, b.id, ready, p.handleWake)
+		timeout.Stop()
+		p.handleUnsubscribed(ctx, err, retries)
 		select {
-		case <-time.After(pauseAfter(failures)):
+		case <-time.After(downBackoff(retries)):
 		case <-ctx.Done():
 		}
 	}
 }
 
-// listens takes in that the subscription has begun, or has ended after so many that failed.
-func (p *peer) listens(ctx context.Context, hears bool, err error, failures int) {
+// handleSubscribed tells the machine that the node's wakes arrive from now on. Like the two
+// functions below, it ignores a subscription whose ctx has ended: a newer one may be running.
+func (p *peer) handleSubscribed(ctx context.Context) {
 	b := p.backend
-	now := b.lock()
-	defer b.unlock()
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
 	if ctx.Err() != nil {
 		return
 	}
-	if failures == 1 && p.link.Ready() && p.lastErr == nil { // a node that is down is told of elsewhere
+	p.subscribeErr = nil
+	b.machine.SetSubscribed(b.now, p.Index, true)
+}
+
+// handleUnsubscribed tells the machine that a subscription has ended with err, or has not begun.
+// retries counts the failures in a row before this one. The first does not send waiters out of the
+// line, because a subscription that was cut is usually back at once.
+func (p *peer) handleUnsubscribed(ctx context.Context, err error, retries int) {
+	b := p.backend
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	if ctx.Err() != nil {
+		return
+	}
+	p.subscribeErr = err
+	if retries == 0 {
+		b.machine.SetSubscribed(b.now, p.Index, false)
+		return
+	}
+	nodeUp := p.link.Ready() && p.lastErr == nil // markDown reports a node that is down
+	if retries == 1 && nodeUp {
 		b.cfg.Logger.Warn("redlock: no push messages from a node: callers of other processes that wait there come first",
 			"node", p.node.Name(), "err", err)
 	}
-	p.deafErr = err
-	if failures == 0 { // a subscription that was cut is mostly back at once
-		b.client.SetSubscribed(now, p.Index, hears)
-	} else {
-		b.client.SubscribeFailed(now, p.Index)
-	}
+	b.machine.SubscribeFailed(b.now, p.Index)
 }
 
-// hangs takes in that a subscription should have begun by now.
-func (p *peer) hangs(ctx context.Context) {
+// handleSubscribeTimeout tells the machine that a subscription should have begun by now. The
+// machine does not count that against one that has.
+func (p *peer) handleSubscribeTimeout(ctx context.Context) {
 	b := p.backend
-	now := b.lock()
-	defer b.unlock()
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
 	if ctx.Err() == nil {
-		b.client.SubscribeFailed(now, p.Index)
+		b.machine.SubscribeFailed(b.now, p.Index)
 	}
 }
 
-func (p *peer) woken(w protocol.Wake) {
+// handleWake gives the machine a wake that the node has pushed.
+func (p *peer) handleWake(w protocol.Wake) {
 	b := p.backend
-	b.client.HandleWake(b.lock(), p.Index, w)
-	b.unlock()
+	b.lockAndReadClock()
+	b.machine.HandleWake(b.now, p.Index, w)
+	b.flushAndUnlock()
 }

@@ -5,33 +5,35 @@ import (
 	"example.com/redlock/internal/shared/report"
 )
 
-// blocked notes for the log what a caller without an OnWait waits for. The lock is held.
-func (w *waiter) blocked(l *lease) {
-	w.reason = nil
+// watchLongWait records what a caller without an OnWait is waiting for. The first call starts a
+// timer, which logs that if the wait gets long. b.mu is held.
+func (w *waiter) watchLongWait(l *lease) {
+	w.obstacle = nil
 	if !l.attempt.InLine() && l.attempt.Verdict().Reason != client.ReasonHeld {
-		w.reason = w.verdict(l)
+		w.obstacle = w.verdictError(l)
 	}
-	if w.long == nil {
-		b, name := l.backend, l.attempt.Request().Name
-		w.long = b.report.WatchWait(name, b.now.Sub(w.begun), func() report.Obstacle { return w.obstacle(b, name) })
+	if w.longWait == nil {
+		b, name := l.backend, l.name()
+		w.longWait = b.reporter.WatchWait(name, b.now.Sub(w.began), func() report.Obstacle { return w.findObstacle(b, name) })
 	}
 }
 
-// unblock notes that the wait is over. The lock is held.
-func (w *waiter) unblock() {
-	w.long.Stop()
-	w.long = nil
+// stopLongWait stops the timer of watchLongWait, if there is one. b.mu is held.
+func (w *waiter) stopLongWait() {
+	w.longWait.Stop()
+	w.longWait = nil
 }
 
-// obstacle asks the nodes who has the name, unless something else is in the way.
-func (w *waiter) obstacle(b *Backend, name string) report.Obstacle {
-	b.lock()
-	reason := w.reason
-	b.unlock()
-	if reason != nil {
-		return report.Obstacle{Reason: reason}
+// findObstacle returns what the log says about a long wait. If the caller waits for a holder, it
+// asks the nodes who that is. b.mu is not held.
+func (w *waiter) findObstacle(b *Backend, name string) report.Obstacle {
+	b.lockAndReadClock()
+	obstacle := w.obstacle
+	b.flushAndUnlock()
+	if obstacle != nil {
+		return report.Obstacle{Reason: obstacle}
 	}
-	holder, err := b.operator().Holder(w.limit, name)
+	holder, err := b.operator().Holder(w.waitCtx, name)
 	if err != nil || !holder.Held {
 		return report.Obstacle{}
 	}

@@ -13,7 +13,7 @@ import (
 // to other implementations; to bring another Redis client, implement
 // redisnode.Conn.
 type Node interface {
-	// The embedded interface has Name, and the questions whose answers the caller waits for.
+	// The embedded interface has Name, and the requests that block until the node answers.
 	membership.Node
 	// Send writes a call, and does not wait for the node. Calls reach the server in the order
 	// in which they were sent, while its connection lasts. done is called once, from any
@@ -25,23 +25,23 @@ type Node interface {
 	// connection of its own. It calls ready once the node has acknowledged that, and
 	// got for each wake, in order. It returns when ctx or the connection ends.
 	Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error
-	// Close gives up the connection. Calls under way fail.
+	// Close closes the connection. Calls in flight fail.
 	Close() error
 }
 
 // inCluster reports whether a node is a slot of a Redis Cluster.
 func inCluster(n Node) bool {
-	slot, tells := n.(interface{ HashTag() string })
-	return tells && slot.HashTag() != ""
+	slot, ok := n.(interface{ HashTag() string })
+	return ok && slot.HashTag() != ""
 }
 
-// checkNodes refuses a list that cannot be the nodes of a lock.
+// checkNodes returns an error if the nodes cannot be used together, or with c.
 func checkNodes(nodes []Node, c Config) error {
-	const slots = 3
+	const clusterSlots = 3 // a Redis Cluster is used as this many nodes
 	seen := make(map[string]bool)
 	for _, n := range nodes {
 		switch {
-		case inCluster(n) && len(nodes) > slots:
+		case inCluster(n) && len(nodes) > clusterSlots:
 			return backend.BadOption("a Redis Cluster is three nodes by itself: give one URL with all its hosts, and no other")
 		case inCluster(n) && c.PlainKeys:
 			return backend.BadOption("plain keys cannot be used in a Redis Cluster: each would lie in another slot")

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"errors"
+	"log/slog"
 	"time"
 
 	"example.com/redlock/backend"
@@ -10,51 +11,256 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// peer is one node as the backend sees it.
+// peer is the backend's state for one node. All its transitions are in this file.
+//
+// A peer begins unknown. Each hello puts it in one of four states, whatever it was in before:
+//
+//	state        the hello found                set by           shown by
+//	voting       a fit node of ours             accept           link.Ready()
+//	quarantined  the same, in quarantine        enterQuarantine  link.Ready(), quarantine != nil
+//	refused      an unfit node, or a mismatch   reject           refusal != nil
+//	down         no answer                      reject           lastErr != nil
+//
+// Between two hellos:
+//
+//   - A batch that fails marks the node as down (markDown).
+//   - A trailer that shows a change, or a suspicion (requestQuarantine), makes the link unready.
+//     Requests then wait for the next hello.
+//   - A clock that cannot be verified limits the node to extensions (setClockUnsure).
+//
+// whyBlocked says what a node may be sent in each state.
 type peer struct {
 	*membership.Member
-	node    Node // Member.Node, with what only locks need
+	// node is Member.Node, with the methods that only locking needs.
+	node    Node
 	backend *Backend
-	// flight is about to be written. It belongs to the writer.
-	flight *client.Batch
+	// nextBatch is about to be written. Only the writer touches it.
+	nextBatch *client.Batch
 
-	// The backend's lock guards what follows.
-	link *client.Link
-	greeting
-	// quarantine is set while the node does not vote, because it may have forgotten what it
-	// granted. watcher runs while that lasts.
+	// Backend.mu guards the fields below.
+
+	// link is the machine's state for the node: its queues, and its batches in flight.
+	link  *client.Link
+	hello helloState
+	// runID identifies the server process that answered the last hello.
+	runID string
+
+	// refusal is why the node, which has answered, gets no vote.
+	refusal error
+	// lastErr is why the node could not be reached. A reply to a hello clears it.
+	lastErr error
+	// reportedDown is set from an EventNodeDown until the next EventNodeUp.
+	reportedDown bool
+
+	// quarantine is set from the hello that finds a quarantine until one finds that the node votes.
 	quarantine *membership.Quarantine
-	watcher    *time.Timer
-	// reading is the last of the node's clock, and move how that moved last.
-	reading lastReading
-	move    move
-	// unsure tells that a survey has left its clock in doubt. The node then only extends leases.
-	unsure bool
-	// deafErr is why its wakes are not heard, nil if they are or that is not known.
-	deafErr error
+	// pollTimer runs pollQuarantine. It is nil unless a poll is scheduled.
+	pollTimer *time.Timer
+
+	// reading is the last reading of the node's clock by a hello.
+	reading clockReading
+	// clockMove is the last movement of that clock against ours.
+	clockMove clockMove
+	// clockUnsure is set while the clock may have moved unnoticed.
+	clockUnsure bool
+
+	// subscribeErr is why the last subscription failed. It is nil while one runs, or none is wanted.
+	subscribeErr error
 }
 
-// unavailable returns why, by the last greeting, a guarded operation has no chance.
-func (p *peer) unavailable(k protocol.Kind) error {
-	pausing := p.backend.now < p.greetAfter
-	switch {
-	case p.link.Ready() && p.quarantine != nil && !k.InQuarantine(p.quarantine.Extends):
-		return p.whyOut()
-	case p.link.Ready() && p.unsure && k != protocol.Extend:
-		return errUndecided
-	case p.refusal != nil:
-		// A mismatch stands until the node has taken it back: the others would grant before.
-		if refusal := p.backend.roster.Reassess(p.refusal); pausing || errors.Is(refusal, backend.ErrMismatch) {
+// whyBlocked returns why a guarded operation of kind k would fail at the node, judging by the
+// last hello. It returns nil if the operation may be sent, or may wait for a hello. b.mu is held.
+func (p *peer) whyBlocked(k protocol.Kind) error {
+	b := p.backend
+	if p.link.Ready() {
+		if p.quarantine != nil && !k.InQuarantine(p.quarantine.Extends) {
+			return p.whyQuarantined()
+		}
+		if p.clockUnsure && k != protocol.Extend {
+			return errClockUnsure
+		}
+	}
+	// A node that was down or refused gets another chance when its next hello is due.
+	backingOff := b.now < p.hello.notBefore
+	if p.refusal != nil {
+		// But a mismatch holds until a hello has disproved it. Otherwise the other nodes would
+		// grant before this one could object again.
+		refusal := b.roster.Reassess(p.refusal)
+		if backingOff || errors.Is(refusal, backend.ErrMismatch) {
 			return refusal
 		}
-	case pausing:
+		return nil
+	}
+	if backingOff {
 		return p.lastErr
 	}
 	return nil
 }
 
-// tell reports something about the node.
-func (p *peer) tell(e backend.Event) {
+// whyQuarantined returns the reason for p.quarantine, and how long it still lasts. b.mu is held.
+func (p *peer) whyQuarantined() error {
+	return p.backend.roster.WhyQuarantined(p.quarantine, p.backend.clock.Awake())
+}
+
+// accept handles a hello that has found a fit node with our configuration. The node votes from
+// now on, unless the reply shows a quarantine. b.mu is held.
+func (p *peer) accept(r protocol.HelloReply) {
+	b := p.backend
+	quarantined := r.Standing == protocol.StandingQuarantined
+	if p.refusal != nil && !p.clockUnsure && !quarantined {
+		p.reportAccepted()
+	}
+	p.refusal = nil
+	p.lastErr = nil
+	p.hello.failures = 0
+	p.hello.notBefore = 0
+	if quarantined {
+		p.enterQuarantine(r)
+	} else {
+		p.leaveQuarantine(r)
+	}
+	p.markUp()
+	b.machine.Admit(b.now, p.Index, client.NodeInfoOf(r))
+}
+
+// reject handles a hello that has failed with err: the node is either refused or down. It also
+// sets the backoff before the next hello. b.mu is held.
+func (p *peer) reject(err error) {
+	b := p.backend
+	p.ForgetServer()
+	err = membership.AsRefusal(err)
+	refused := membership.IsRefusal(err)
+	if refused {
+		p.markRefused(err)
+		p.hello.notBefore = b.now.Add(refusedBackoff)
+	} else {
+		p.refusal = nil
+		p.markDown(err)
+		p.hello.notBefore = b.now.Add(downBackoff(p.hello.failures))
+		p.hello.failures++
+	}
+	b.machine.Refuse(b.now, p.Index, refused)
+}
+
+// markRefused records why the node gets no vote. The same reason is reported once. b.mu is held.
+func (p *peer) markRefused(why error) {
+	if p.refusal == nil || p.refusal.Error() != why.Error() {
+		p.reportRefused(why)
+	}
+	p.refusal = why
+	p.lastErr = nil
+}
+
+// markDown records that the node could not be reached or did not answer. An outage is reported
+// once, and not during Close, which cuts the connections itself. b.mu is held.
+func (p *peer) markDown(err error) {
+	p.lastErr = err
+	if p.reportedDown || p.backend.isClosed() {
+		return
+	}
+	p.reportedDown = true
+	p.backend.cfg.Logger.Warn("redlock: node does not answer", "node", p.node.Name(), "err", err)
+	p.emit(backend.Event{Kind: backend.EventNodeDown, Err: err})
+}
+
+// markUp reports the end of an outage that markDown has reported. b.mu is held.
+func (p *peer) markUp() {
+	if !p.reportedDown {
+		return
+	}
+	p.reportedDown = false
+	p.backend.cfg.Logger.Info("redlock: node answers again", "node", p.node.Name())
+	p.emit(backend.Event{Kind: backend.EventNodeUp})
+}
+
+// requestQuarantine stops using the node, and makes the next hello begin a quarantine there. The
+// node ignores that if it no longer shows guard. intent is protocol.Suspect for data that went
+// back, and protocol.Leapt for a clock that moved. b.mu is held.
+func (p *peer) requestQuarantine(guard string, intent protocol.Intent) {
+	p.hello.suspectGuard = guard
+	p.hello.suspectIntent = intent
+	p.link.RequireHello(p.backend.now)
+	p.scheduleHello() // even if we do not need the node: it may be voting for other clients
+}
+
+// enterQuarantine records the quarantine that a hello has found, and schedules its polls. Another
+// guard than before means another quarantine, whose time is counted from the start. b.mu is held.
+func (p *peer) enterQuarantine(r protocol.HelloReply) {
+	b := p.backend
+	awake := b.clock.Awake()
+	if p.quarantine == nil || p.quarantine.Guard != r.Guard {
+		p.quarantine = b.roster.NewQuarantine(r, awake)
+		b.roster.EstimateFromStamp(p.quarantine, r, b.wall(), awake)
+		p.reportQuarantined(p.quarantine.EstimatedLeft(awake))
+		if !p.quarantine.StampDone { // its stamp may prove that it is over already
+			stopTimer(&p.pollTimer)
+			p.pollIn(0)
+		}
+	}
+	p.quarantine.Saw(awake, time.Duration(r.Credit)*time.Millisecond)
+	p.schedulePoll()
+}
+
+// leaveQuarantine records that a hello has found no quarantine. It reports the end of the one
+// that we knew of, if any. b.mu is held.
+func (p *peer) leaveQuarantine(r protocol.HelloReply) {
+	if p.quarantine == nil {
+		return
+	}
+	p.quarantine = nil
+	var caveat error
+	if r.ByClock {
+		caveat = errByClock
+	}
+	p.backend.cfg.Logger.Info("redlock: node votes again", "node", p.node.Name(), "tokens_by_clock", r.ByClock)
+	p.emit(backend.Event{Kind: backend.EventNodeLifted, Err: caveat})
+}
+
+// setClockUnsure records whether the node's clock may have moved unnoticed. Such a node grants
+// nothing, because a rival's lease may have ended early there. It still extends: an extension
+// succeeds only if it finds its own key. b.mu is held.
+func (p *peer) setClockUnsure(unsure bool) {
+	b := p.backend
+	if unsure == p.clockUnsure {
+		return
+	}
+	p.clockUnsure = unsure
+	if !unsure {
+		p.reportAccepted()
+		return
+	}
+	p.reportRefused(errClockUnsure)
+	b.machine.DiscardVotes(b.now, p.Index)
+	b.machine.DropBlocked(b.now, p.Index)
+}
+
+// reportQuarantined tells the Logger and the Observer of a new quarantine. It is no warning if
+// the stamp suggests that the time is over, so that only the lift is left to do. b.mu is held.
+func (p *peer) reportQuarantined(left time.Duration) {
+	b := p.backend
+	level := slog.LevelWarn
+	if left == 0 && !p.quarantine.StampDone {
+		level = slog.LevelInfo
+	}
+	why := p.whyQuarantined()
+	b.cfg.Logger.Log(b.ctx, level, "redlock: node does not vote, "+p.quarantine.LogReason(), "node", p.node.Name(), "reason", why)
+	p.emit(backend.Event{Kind: backend.EventNodeQuarantined, Took: left, Err: why})
+}
+
+// reportRefused tells the Logger and the Observer why the node gets no vote.
+func (p *peer) reportRefused(why error) {
+	p.backend.cfg.Logger.Warn("redlock: node does not vote", "node", p.node.Name(), "reason", why)
+	p.emit(backend.Event{Kind: backend.EventNodeRefused, Err: why})
+}
+
+// reportAccepted tells the Logger and the Observer that a refusal is over.
+func (p *peer) reportAccepted() {
+	p.backend.cfg.Logger.Info("redlock: node may vote again", "node", p.node.Name())
+	p.emit(backend.Event{Kind: backend.EventNodeAccepted})
+}
+
+// emit queues an event about the node for the Observer.
+func (p *peer) emit(e backend.Event) {
 	e.Node = p.node.Name()
-	p.backend.report.Event(e)
+	p.backend.reporter.Event(e)
 }

@@ -76,7 +76,7 @@ func TestCallersThatDoNotWaitLetALeaseSpread(t *testing.T) {
 func TestAWaiterThatCannotSubscribePolls(t *testing.T) {
 	for within, hook := range map[time.Duration]memnode.Hook{
 		200 * time.Millisecond: refuse(errCutOff),
-		subscribeWithin:        delayRequest(3 * time.Second),
+		subscribeTimeout:       delayRequest(3 * time.Second),
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newStreet(t, 3)
@@ -100,7 +100,7 @@ func TestAWaiterStopsPollingOnceItCanSubscribe(t *testing.T) {
 		q.wait(0, s.open(func(i int, c *memnode.Client) Node {
 			return ts.wrap(i, c.On(memnode.Listen, while(&full, refuse(errCutOff))))
 		}), 0)
-		time.Sleep(2 * lingerOn)
+		time.Sleep(2 * lingerTime)
 		full.Store(false)
 		time.Sleep(time.Second)
 		polls := func() int { return ts.count(protocol.Probe) + ts.count(protocol.Acquire) }

@@ -2,176 +2,161 @@ package quorum
 
 import (
 	"context"
-	"errors"
-	"log/slog"
-	mathrand "math/rand/v2"
+	"math/rand/v2"
 	"sync"
 	"time"
 
-	"example.com/redlock/backend"
-	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/wait"
 )
 
-// watchQuarantineEvery is the longest pause between two claims of the time that has passed.
-const watchQuarantineEvery = time.Second
+// A node cannot time its own quarantine, because its clock is not trusted. Clients do that. Each
+// polls the node and claims credit: the time for which it knows the quarantine to have lasted.
+// The node stores the largest claim. The client that finds the credit full lifts the quarantine.
 
-// whyOut returns why the node, which is in quarantine, does not vote.
-func (p *peer) whyOut() error {
-	return p.backend.roster.WhyQuarantined(p.quarantine, p.backend.clock.Awake())
-}
+// maxPollInterval is the longest pause between two polls of a node in quarantine.
+const maxPollInterval = time.Second
 
-// enterQuarantine takes in that the node does not vote.
-func (p *peer) enterQuarantine(r protocol.HelloReply) {
-	now := p.backend.clock.Awake()
-	if p.quarantine == nil || p.quarantine.Guard != r.Guard {
-		p.quarantine = p.backend.roster.NewQuarantine(r, now)
-		p.backend.roster.EstimateFromStamp(p.quarantine, r, p.backend.wall(), now)
-		p.tellQuarantine(now)
-		if !p.quarantine.StampDone { // it may be over already
-			stopTimer(&p.watcher)
-			p.watchIn(0)
-		}
-	}
-	p.quarantine.Saw(now, time.Duration(r.Credit)*time.Millisecond)
-	p.armWatcher()
-}
-
-// tellQuarantine is no warning if the time is over, and only the lift is left to do.
-func (p *peer) tellQuarantine(awake monotime.Instant) {
-	level, left, err := slog.LevelWarn, p.quarantine.EstimatedLeft(awake), p.whyOut()
-	if left == 0 && !p.quarantine.StampDone {
-		level = slog.LevelInfo
-	}
-	p.backend.cfg.Logger.Log(p.backend.ctx, level, "redlock: node does not vote, "+p.quarantine.LogReason(), "node", p.node.Name(), "reason", err)
-	p.tell(backend.Event{Kind: backend.EventNodeQuarantined, Took: left, Err: err})
-}
-
-// leaveQuarantine takes in that the node votes.
-func (p *peer) leaveQuarantine(r protocol.HelloReply) {
-	if p.quarantine == nil {
-		return
-	}
-	p.quarantine = nil
-	var basis error
-	if r.ByClock {
-		basis = errByClock
-	}
-	p.backend.cfg.Logger.Info("redlock: node votes again", "node", p.node.Name(), "tokens_by_clock", r.ByClock)
-	p.tell(backend.Event{Kind: backend.EventNodeLifted, Err: basis})
-}
-
-var errByClock = errors.New("too few nodes knew the latest tokens: the order of new ones depends on clocks")
-
-// armWatcher makes watch run in a while, or when the quarantine is over.
-func (p *peer) armWatcher() {
-	if p.watcher != nil || p.backend.isShut() {
-		return
-	}
-	// Clients that learned of it together must not look together for ever: where clocks are
-	// in doubt, each would undo what the other has just recorded, and begin another quarantine.
-	in := watchQuarantineEvery - mathrand.N(watchQuarantineEvery/2)
-	p.quarantine.Require(p.backend.roster.QuarantineTime(p.quarantine))
-	if left := p.quarantine.Left(p.backend.clock.Awake()); left > 0 {
-		in = min(in, left+time.Millisecond)
-	}
-	p.watchIn(in)
-}
-
-func (p *peer) watchIn(d time.Duration) {
-	p.watcher = time.AfterFunc(d, func() { p.watch(p.backend.ctx) })
-}
-
-// watch claims the time that the quarantine has lasted, and ends it if that is
-// enough.
-func (p *peer) watch(ctx context.Context) {
-	p.backend.lock()
-	stopTimer(&p.watcher)
-	q := p.quarantine
-	if q == nil || p.backend.isShut() {
-		p.backend.unlock()
-		return
-	}
-	p.armWatcher()
-	p.backend.watching.Add(1)
-	defer p.backend.watching.Done()
-	p.backend.unlock()
-
-	reply, err := p.claim(ctx, q)
-	changed := err != nil || !reply.Known // it may have died: then it is no quarantine that it is waited for
-	if lasted, over := p.over(q); !changed && over && reply.Credit >= lasted.Milliseconds() {
-		changed = p.Lift(ctx, q, lasted.Milliseconds(), p.mayLift)
-	}
-	if changed && !p.backend.isClosed() { // Close would wait
-		p.greetAfresh()
-	}
-}
-
-// claim tells the node for how long its quarantine has lasted, and takes in what others claimed.
-func (p *peer) claim(ctx context.Context, q *membership.Quarantine) (protocol.WatchReply, error) {
-	stamp, reckoned := p.reckon(ctx, q)
-	p.backend.lock()
-	credit := q.Credit(p.backend.clock.Awake())
-	p.backend.unlock()
-	reply, err := p.ClaimCredit(ctx, q, credit, stamp)
-	if err == nil {
-		p.backend.lock()
-		q.Saw(p.backend.clock.Awake(), time.Duration(reply.Credit)*time.Millisecond)
-		q.StampDone = q.StampDone || reckoned
-		p.backend.unlock()
-	}
-	return reply, err
-}
-
-// reckon takes in the time that has passed since the quarantine was stamped, or returns a stamp to
-// store. Once is enough: from then on this client watches.
-func (p *peer) reckon(ctx context.Context, q *membership.Quarantine) (stamp string, done bool) {
+// schedulePoll schedules the next poll of p.quarantine, unless one is scheduled. It comes within
+// maxPollInterval, and no later than the end of the quarantine. b.mu is held.
+func (p *peer) schedulePoll() {
 	b := p.backend
-	b.lock()
-	before, done := q.Credit(b.clock.Awake()), q.StampDone
-	b.unlock()
+	if p.pollTimer != nil || b.isShutDown() {
+		return
+	}
+	// The jitter separates clients that found the quarantine together. Where clocks are in doubt,
+	// each would otherwise undo what the other has just recorded, and begin another quarantine.
+	delay := maxPollInterval - rand.N(maxPollInterval/2)
+	if left := b.quarantineLeft(p.quarantine); left > 0 {
+		delay = min(delay, left+time.Millisecond)
+	}
+	p.pollIn(delay)
+}
+
+// pollIn runs pollQuarantine after d. b.mu is held.
+func (p *peer) pollIn(d time.Duration) {
+	p.pollTimer = time.AfterFunc(d, func() { p.pollQuarantine(p.backend.ctx) })
+}
+
+// quarantineLeft returns how much longer q lasts. It first updates the length of q, which depends
+// on what the other nodes have shown so far. b.mu is held.
+func (b *Backend) quarantineLeft(q *membership.Quarantine) time.Duration {
+	q.Require(b.roster.QuarantineTime(q))
+	return q.Left(b.clock.Awake())
+}
+
+// pollQuarantine claims credit at the node, and lifts its quarantine if the credit is full. If the
+// node has changed, a hello follows and updates the peer's state. b.mu is not held.
+func (p *peer) pollQuarantine(ctx context.Context) {
+	b := p.backend
+	q := p.beginPoll()
+	if q == nil {
+		return
+	}
+	defer b.background.Done()
+
+	reply, err := p.claimCredit(ctx, q)
+	// After an error the node may have died. Callers should then be told that, not of a quarantine.
+	changed := err != nil || !reply.Known
+	length, over := b.quarantineOver(q)
+	if !changed && over && reply.Credit >= length.Milliseconds() {
+		changed = p.Lift(ctx, q, length.Milliseconds(), p.mayLift)
+	}
+	if changed && !b.isClosed() { // a hello would hold Close up
+		p.startHelloAfterChange()
+	}
+}
+
+// beginPoll returns the quarantine to poll, or nil if there is nothing to do. Unless it returns
+// nil, it schedules the next poll and adds this one to b.background.
+func (p *peer) beginPoll() *membership.Quarantine {
+	b := p.backend
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	stopTimer(&p.pollTimer)
+	if p.quarantine == nil || b.isShutDown() {
+		return nil
+	}
+	p.schedulePoll()
+	b.background.Add(1)
+	return p.quarantine
+}
+
+// claimCredit tells the node how long q has lasted. The reply has the largest claim of any client,
+// and we count on from there. b.mu is not held.
+func (p *peer) claimCredit(ctx context.Context, q *membership.Quarantine) (protocol.WatchReply, error) {
+	b := p.backend
+	newStamp, stampDone := b.applyStamp(ctx, q)
+	b.lockAndReadClock()
+	credit := q.Credit(b.clock.Awake())
+	b.flushAndUnlock()
+
+	reply, err := p.ClaimCredit(ctx, q, credit, newStamp)
+	if err != nil {
+		return reply, err
+	}
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	q.Saw(b.clock.Awake(), time.Duration(reply.Credit)*time.Millisecond)
+	q.StampDone = q.StampDone || stampDone
+	return reply, nil
+}
+
+// applyStamp adds to q's credit the time that has passed since the node's stamp. If the node has
+// no usable stamp, it returns a new one to store. done is false if too few clocks could be read for
+// either. Once is enough, because from then on this client counts the time. b.mu is not held.
+func (b *Backend) applyStamp(ctx context.Context, q *membership.Quarantine) (newStamp string, done bool) {
+	b.lockAndReadClock()
+	creditBefore := q.Credit(b.clock.Awake()) // a stamp's credit must be from before its clocks
+	done = q.StampDone
+	b.flushAndUnlock()
 	if done {
 		return "", true
 	}
+
 	clocks := b.roster.ReadClocks(ctx, b.wall)
-	clocks.Credit = before
-	credit, stamp, done := client.ClaimCredit(q.Stamp, clocks, b.cfg.Quorum, b.cfg.DriftRate)
-	b.lock()
-	defer b.unlock()
+	clocks.Credit = creditBefore
+	credit, newStamp, done := client.ClaimCredit(q.Stamp, clocks, b.cfg.Quorum, b.cfg.DriftRate)
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
 	q.Saw(b.clock.Awake(), credit)
-	return stamp, done
+	return newStamp, done
 }
 
-// over reports whether the quarantine has lasted long enough, and how long that is.
-func (p *peer) over(q *membership.Quarantine) (lasted time.Duration, over bool) {
-	p.backend.lock()
-	defer p.backend.unlock()
-	q.Require(p.backend.roster.QuarantineTime(q))
-	return q.Need(), q.Left(p.backend.clock.Awake()) == 0 && !q.Fenced
+// quarantineOver returns how long q has to last, and reports whether it has. That of a fenced
+// node does not end with time. b.mu is not held.
+func (b *Backend) quarantineOver(q *membership.Quarantine) (length time.Duration, over bool) {
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	left := b.quarantineLeft(q)
+	return q.Need(), left == 0 && !q.Fenced
 }
 
-// mayLift reports whether the node may count on from its clock, if that is what
-// its floor rests on.
+// mayLift is the last check of Member.Lift: it reports whether the node's new floor is good enough.
+// sure is false if too few other nodes have reported their tokens, so that the floor would rest on
+// the node's clock. b.mu is not held.
 func (p *peer) mayLift(sure bool, others []client.TokenReport) bool {
-	p.backend.lock()
-	defer p.backend.unlock()
-	if p.quarantine == nil {
-		return true // somebody else has lifted it; the node will say so
+	b := p.backend
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	q := p.quarantine
+	if q == nil {
+		return true // it has been lifted meanwhile, and the node will say so
 	}
-	lift := p.quarantine.Lift(sure, p.backend.cfg.CounterOnly && !p.quarantine.Whole, p.backend.cfg.Quorum, others, p.backend.votingBut(p))
-	if lift == client.LiftRefused && !p.quarantine.Stuck {
-		p.quarantine.Stuck = true
-		p.backend.cfg.Logger.Error("redlock: node stays in quarantine: too few nodes know the latest tokens, and CounterOnly is set",
+	clockForbidden := b.cfg.CounterOnly && !q.Whole
+	decision := q.Lift(sure, clockForbidden, b.cfg.Quorum, others, b.countOtherVoters(p))
+	if decision == client.LiftRefused && !q.Stuck {
+		q.Stuck = true
+		b.cfg.Logger.Error("redlock: node stays in quarantine: too few nodes know the latest tokens, and CounterOnly is set",
 			"node", p.node.Name())
 	}
-	return lift == client.LiftNow
+	return decision == client.LiftNow
 }
 
-// votingBut is how many other nodes vote, as far as is known.
-func (b *Backend) votingBut(p *peer) int {
+// countOtherVoters returns how many nodes other than p vote, as far as we know. b.mu is held.
+func (b *Backend) countOtherVoters(p *peer) int {
 	count := 0
 	for _, other := range b.peers {
 		if other != p && other.link.Votes(b.now) {
@@ -181,27 +166,40 @@ func (b *Backend) votingBut(p *peer) int {
 	return count
 }
 
-// claimLast claims the time that has passed in all quarantines: a client that is closed early
-// has watched them, too. A stamp or a lift takes more round trips, and gets more time.
-func (b *Backend) claimLast(ctx context.Context) {
+// pollQuarantinesOnClose polls every node in quarantine a last time. So the time of a short-lived
+// client counts, too. b.mu is not held.
+func (b *Backend) pollQuarantinesOnClose(ctx context.Context) {
 	wait.Each(b.peers, func(p *peer) {
-		b.lock()
-		q := p.quarantine
-		stuck, reckoned := q != nil && q.Stuck, q != nil && q.StampDone
-		b.unlock()
-		if q == nil {
+		timeout, ok := p.lastPollTimeout()
+		if !ok {
 			return
 		}
-		limit := client.DefaultTimeout
-		if _, over := p.over(q); over && !stuck {
-			limit = membership.RequestTimeout
-		} else if !reckoned {
-			limit = membership.StampTimeout
-		}
-		ctx, cancel := context.WithTimeout(ctx, limit)
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		var wg sync.WaitGroup // a Conn of the user's may not heed ctx
-		wg.Go(func() { p.watch(ctx) })
+		var wg sync.WaitGroup // the user's own Conn may ignore ctx
+		wg.Go(func() { p.pollQuarantine(ctx) })
 		wait.Group(ctx, &wg)
 	})
+}
+
+// lastPollTimeout returns how long Close waits for the last poll. A lift or a stamp takes more
+// round trips than a plain claim. ok is false if the node is not in quarantine.
+func (p *peer) lastPollTimeout() (timeout time.Duration, ok bool) {
+	b := p.backend
+	b.lockAndReadClock()
+	q := p.quarantine
+	stuck := q != nil && q.Stuck
+	stampDone := q != nil && q.StampDone
+	b.flushAndUnlock()
+	if q == nil {
+		return 0, false
+	}
+	_, over := b.quarantineOver(q)
+	switch {
+	case over && !stuck:
+		return membership.RequestTimeout, true
+	case !stampDone:
+		return membership.StampTimeout, true
+	}
+	return client.DefaultTimeout, true
 }

@@ -9,6 +9,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/memnode"
 )
 
@@ -147,8 +148,8 @@ func TestANodeThatIsNotAskedIsNoOutage(t *testing.T) {
 	for name, strike := range map[string]func(other *memnode.Node){
 		"in quarantine, too": (*memnode.Node).Wipe,
 		"lost when it was looked at, and greeted again": func(other *memnode.Node) {
-			time.AfterFunc(fitnessEvery/2, func() { other.Down(true) })
-			time.AfterFunc(fitnessEvery+time.Second, func() { other.Down(false) })
+			time.AfterFunc(client.HelloInterval/2, func() { other.Down(true) })
+			time.AfterFunc(client.HelloInterval+time.Second, func() { other.Down(false) })
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

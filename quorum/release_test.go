@@ -109,7 +109,7 @@ func TestCanceledAndClosed(t *testing.T) {
 		go func() { _, err := b.Acquire(ctx, backend.Request{Name: "x", TTL: 10 * time.Second}); res <- err }()
 		time.Sleep(time.Second)
 		cancel()
-		b.close(backend.ErrClosed)
+		b.beginClose(backend.ErrClosed)
 		err := <-res
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("%v", err)

@@ -5,169 +5,171 @@ import (
 	"runtime"
 	"time"
 
-	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/report"
 )
 
-// lock takes the lock and returns the time. If the machine was suspended, the leases hear of
-// that first: what was sent before may be long over.
-func (b *Backend) lock() monotime.Instant {
+// The machine has no goroutine of its own. The goroutine that has an input takes b.mu, gives the
+// input to the machine, and carries out the effects before it leaves. An uncontended Acquire
+// therefore sends its own requests, without a handover to another goroutine.
+
+// lockAndReadClock takes b.mu and sets b.now. If the computer was suspended, leases expire first:
+// a reply that has waited in a socket may be about a lease that is long over.
+func (b *Backend) lockAndReadClock() {
 	b.mu.Lock()
 	if slept := b.clock.Check(); slept > 0 {
-		b.slept(slept)
+		b.handleSuspend(slept)
 	}
 	b.now = b.clock.Now()
-	return b.now
 }
 
-// unlock carries out what the machine wants, and releases the lock. A caller that finds the
-// nodes idle writes at once. Otherwise it yields once, and others join its write.
-func (b *Backend) unlock() {
-	b.follow()
-	loaded, idle := b.links()
-	if b.writing || !loaded {
+// flushAndUnlock carries out the machine's effects, writes its batches to the nodes, and releases
+// b.mu. If another goroutine is the writer already, the batches are left to that one.
+func (b *Backend) flushAndUnlock() {
+	b.applyEffects()
+	if b.writing || !b.hasBatch() {
 		b.mu.Unlock()
 		return
 	}
 	b.writing = true
-	if !idle {
+	if !b.quorumIdle() {
+		// Other callers are active. Yield once, so that their requests share this write.
 		b.mu.Unlock()
 		runtime.Gosched()
-		b.lock()
+		b.lockAndReadClock()
 	}
-	if b.write() { // the caller has other things to do than to write for all
-		go b.keepWriting()
+	more := b.writeAndUnlock()
+	if more {
+		go b.keepWriting() // the caller must not be kept writing for all others
 	}
 }
 
-// links reports whether something waits to be written, and whether a quorum owes no answer.
-func (b *Backend) links() (loaded, idle bool) {
-	idlers := 0
+// applyEffects does all that the machine needs after an input, except to write. b.mu is held.
+func (b *Backend) applyEffects() {
 	for _, p := range b.peers {
-		loaded = loaded || p.link.HasBatch()
-		if p.link.Idle() {
-			idlers++
+		if p.link.NeedsHello() {
+			p.scheduleHello()
 		}
 	}
-	return loaded, idlers >= b.cfg.Quorum
+	b.setListening(b.machine.HasWaiters())
+	b.signalIfDrained()
+	b.armTimer()
 }
 
-// write sends a flight to each node that has one, and releases the lock. It reports whether there
-// is more to write: then the caller is still the writer.
-func (b *Backend) write() (more bool) {
+// hasBatch reports whether a batch is ready to be written to some node. b.mu is held.
+func (b *Backend) hasBatch() bool {
+	for _, p := range b.peers {
+		if p.link.HasBatch() {
+			return true
+		}
+	}
+	return false
+}
+
+// quorumIdle reports whether a quorum of nodes has no batch in flight. b.mu is held.
+func (b *Backend) quorumIdle() bool {
+	idle := 0
+	for _, p := range b.peers {
+		if p.link.Idle() {
+			idle++
+		}
+	}
+	return idle >= b.cfg.Quorum
+}
+
+// writeAndUnlock sends each node its next batch, and releases b.mu. Only the writer calls it. It
+// reports whether more batches are ready: the caller is then still the writer.
+func (b *Backend) writeAndUnlock() (more bool) {
 	taken := false
 	for _, p := range b.peers {
-		p.flight = b.client.NextBatch(b.now, p.Index)
-		taken = taken || p.flight != nil
+		p.nextBatch = b.machine.NextBatch(b.now, p.Index)
+		taken = taken || p.nextBatch != nil
 	}
-	b.follow()
+	b.applyEffects() // taking a batch is an input, too: it starts timeouts
 	if taken {
-		b.mu.Unlock()
+		b.mu.Unlock() // Node.Send may call back before it returns
 		for _, p := range b.peers {
-			p.send()
+			p.sendNextBatch()
 		}
-		b.mu.Lock()
+		b.mu.Lock() // no input follows, so the clock is not needed
 	}
-	more, _ = b.links()
+	more = b.hasBatch()
 	b.writing = more
 	b.mu.Unlock()
 	return more
 }
 
+// keepWriting is the writer until no batch is left. It yields before each write, so that batches
+// fill up.
 func (b *Backend) keepWriting() {
-	for more := true; more; more = b.write() {
+	more := true
+	for more {
 		runtime.Gosched()
-		b.lock()
+		b.lockAndReadClock()
+		more = b.writeAndUnlock()
 	}
 }
 
-// send writes the flight that was taken for the node, if there is one.
-func (p *peer) send() {
-	f, b := p.flight, p.backend
-	if p.flight = nil; f == nil {
+// sendNextBatch writes p.nextBatch, if there is one. Only the writer calls it, without b.mu.
+func (p *peer) sendNextBatch() {
+	b, batch := p.backend, p.nextBatch
+	if batch == nil {
 		return
 	}
-	p.node.Send(&f.Call, func(r *protocol.Reply, err error) {
-		now := b.lock()
-		defer b.unlock()
-		if err == nil {
-			b.client.HandleReply(now, f, r)
-			return
-		}
-		c, known := errors.AsType[*protocol.CallError](err)
-		b.client.HandleFailure(now, f, asFault(membership.AsRefusal(err)), !known || c.Sent)
-	})
+	p.nextBatch = nil
+	p.node.Send(&batch.Call, func(r *protocol.Reply, err error) { b.handleReply(batch, r, err) })
 }
 
-// follow does all that the machine wants, except to write.
-func (b *Backend) follow() {
-	for _, p := range b.peers {
-		if p.link.NeedsHello() {
-			p.greetSoon()
-		}
+// handleReply gives the machine the reply to a batch, or the error that came instead.
+func (b *Backend) handleReply(batch *client.Batch, r *protocol.Reply, err error) {
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	if err == nil {
+		b.machine.HandleReply(b.now, batch, r)
+		return
 	}
-	b.listenWhile(b.client.HasWaiters())
-	if b.idle != nil && b.chores == 0 && !b.client.Busy() {
-		close(b.idle)
-		b.idle = nil
-	}
-	// The timer is only ever moved ahead. To fire in vain now and then costs less than to set it
-	// for every lease.
-	if due := b.client.Due(); due != 0 && (b.due == 0 || due < b.due) {
-		b.due = min(due, b.now.Add(report.WatchEvery))
-		b.clock.StartTimer(b.due, func(d time.Duration) { b.timer.Reset(d) })
-	}
+	callErr, ok := errors.AsType[*protocol.CallError](err)
+	mayHaveArrived := !ok || callErr.Sent
+	b.machine.HandleFailure(b.now, batch, asFault(membership.AsRefusal(err)), mayHaveArrived)
 }
 
-// tick is what the timer runs.
+// armTimer makes sure that tick runs by the machine's next deadline. It never moves the timer to a
+// later time: a needless tick now and then costs less than a reset for every lease. b.mu is held.
+func (b *Backend) armTimer() {
+	due := b.machine.Due()
+	if due == 0 {
+		return
+	}
+	if b.timerDue != 0 && b.timerDue <= due {
+		return
+	}
+	b.timerDue = min(due, b.now.Add(report.WatchEvery)) // only a look at the clock reveals a suspension
+	b.clock.StartTimer(b.timerDue, func(d time.Duration) { b.timer.Reset(d) })
+}
+
+// tick runs when b.timer fires.
 func (b *Backend) tick() {
-	// Go runs the goroutine of a timer before those that wait for the processor already. Those
-	// that read the sockets may be among them: they are to deliver first what has arrived.
+	// Go runs a timer's goroutine ahead of those that are runnable already. The readers of the
+	// sockets may be among them. Yield, so that a reply that has arrived does not time out.
 	runtime.Gosched()
-	now := b.lock()
-	defer b.unlock()
-	b.catchUp(now)
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	b.runDueTimers()
 }
 
-// catchUp does what is due, and has the timer set anew.
-func (b *Backend) catchUp(now monotime.Instant) {
-	b.client.Tick(now)
-	b.due = 0
+// runDueTimers lets the machine handle the deadlines that have passed: timeouts, renewals and
+// expiries. The next flush sets b.timer again. b.mu is held.
+func (b *Backend) runDueTimers() {
+	b.machine.Tick(b.now)
+	b.timerDue = 0
 }
 
-// host is the Backend as the machine sees it. The lock is held.
-type host struct{ *Backend }
-
-func (h host) Blocked(_ monotime.Instant, node int, k protocol.Kind) *client.Fault {
-	p := h.peers[node]
-	p.greetIfDue()
-	return asFault(p.unavailable(k))
-}
-
-func (h host) Notify(_ monotime.Instant, a *client.Attempt, e client.Effect) {
-	a.Caller.(*lease).hear(e)
-}
-
-func (h host) ClockMoved(now monotime.Instant, node int, by time.Duration) {
-	// A leap stands until it is dealt with: the leases that it has ended do not come back with the clock.
-	if m := &h.peers[node].move; m.told || m.by <= 0 || by > 0 {
-		*m = move{at: now, by: by}
+// stopTimer stops the timer in *t, if there is one, and sets *t to nil.
+func stopTimer(t **time.Timer) {
+	if *t != nil {
+		(*t).Stop()
+		*t = nil
 	}
-	h.surveyClocks()
 }
-
-func (h host) RolledBack(_ monotime.Instant, node int, guard string) {
-	p := h.peers[node]
-	h.cfg.Logger.Warn("redlock: a node came back with older data", "node", p.node.Name())
-	p.accuse(guard, protocol.Suspect)
-}
-
-func (h host) BatchFailed(_ monotime.Instant, node int, f *client.Fault) {
-	p := h.peers[node]
-	p.noteDown(p.errorOf(f))
-}
-
-func (h host) Wall() int64 { return h.wall().UnixMicro() }

@@ -96,7 +96,7 @@ func TestLeasesOutlastNodesThatAreTooSlowToGrant(t *testing.T) {
 			time.Sleep(time.Minute)
 			other := backend.Request{Name: "y", TTL: 30 * time.Second}
 			_, err := b.Acquire(t.Context(), other)
-			if !errors.Is(err, backend.ErrNoQuorum) || !strings.Contains(err.Error(), errUndecided.Error()) {
+			if !errors.Is(err, backend.ErrNoQuorum) || !strings.Contains(err.Error(), errClockUnsure.Error()) {
 				t.Errorf("%v late, a new lease: %v", late, err)
 			}
 			for _, m := range s.ms {

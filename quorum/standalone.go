@@ -9,40 +9,57 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// ask carries a plan out, outside any attempt. It returns when enough nodes have done it, all have
-// answered or are silent, or ctx has ended. So it waits for nothing if enough is 0.
-func (b *Backend) ask(ctx context.Context, plan admin.Plan, enough int) []admin.View {
-	views := make([]admin.View, len(b.peers))
-	var errands []*client.StandaloneOp
-	outcomes := make(chan struct{}, len(b.peers))
-	now := b.lock()
-	defer b.unlock()
+// runPlan sends each node the operation that plan has for it, outside any attempt, and returns a
+// view for each node. It returns as soon as one of these holds:
+//
+//   - enough nodes have carried their operation out, so at once if enough is 0;
+//   - every node has answered or timed out;
+//   - ctx has ended.
+func (b *Backend) runPlan(ctx context.Context, plan admin.Plan, enough int) []admin.View {
+	views := make([]admin.View, len(b.peers)) // guarded by b.mu
+	finished := make(chan struct{}, len(b.peers))
+	var ops []*client.StandaloneOp
+
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
 	for i, p := range b.peers {
-		views[i].Vote = p.vote(client.Outcome{})
-		op, ask := plan(i)
-		if !ask {
-			continue
+		if op, ok := plan(i); ok {
+			ops = append(ops, p.startStandalone(op, &views[i], finished))
+		} else {
+			views[i].Vote = p.vote(client.Outcome{})
 		}
-		views[i].Vote = p.vote(client.Outcome{Response: client.ResponsePending})
-		once := sync.OnceFunc(func() { outcomes <- struct{}{} }) // a late answer replaces a silence
-		e := &client.StandaloneOp{Op: op, Done: func(ballot client.Outcome, a protocol.Answer) {
-			views[i] = admin.View{Answer: a, Vote: p.vote(ballot), Time: p.link.Time(b.now), Quarantined: p.quarantine != nil}
-			once()
-		}}
-		errands = append(errands, e)
-		b.client.Run(now, i, e)
 	}
-	for open := len(errands); open > 0 && admin.Granted(views) < enough; open-- {
-		b.unlock()
+	for pending := len(ops); pending > 0 && admin.Granted(views) < enough; pending-- {
+		b.flushAndUnlock()
 		select {
-		case <-outcomes:
+		case <-finished:
 		case <-ctx.Done():
 		}
-		b.lock()
+		b.lockAndReadClock()
 	}
-	for _, e := range errands { // releases, copies and marks are still sent; the rest is dropped
-		k := e.Op.Kind
-		e.Done, e.Dropped = nil, k != protocol.Release && k != protocol.Copy && k != protocol.Free
+	for _, op := range ops {
+		op.Done = nil // the views are the caller's now
+		op.Dropped = !outlivesCaller(op.Op.Kind)
 	}
 	return views
+}
+
+// startStandalone queues op for the node. Each outcome is written to view, where a late answer
+// replaces a timeout. Only the first is signalled on finished. b.mu is held.
+func (p *peer) startStandalone(op protocol.Op, view *admin.View, finished chan<- struct{}) *client.StandaloneOp {
+	b := p.backend
+	view.Vote = p.vote(client.Outcome{Response: client.ResponsePending})
+	signal := sync.OnceFunc(func() { finished <- struct{}{} })
+	standalone := &client.StandaloneOp{Op: op, Done: func(outcome client.Outcome, answer protocol.Answer) {
+		*view = admin.View{Answer: answer, Vote: p.vote(outcome), Time: p.link.Time(b.now), Quarantined: p.quarantine != nil}
+		signal()
+	}}
+	b.machine.Run(b.now, p.Index, standalone)
+	return standalone
+}
+
+// outlivesCaller reports whether an operation of kind k is still sent when nobody waits for its
+// answer any more. Releases, copies and marks are, because every node should have them.
+func outlivesCaller(k protocol.Kind) bool {
+	return k == protocol.Release || k == protocol.Copy || k == protocol.Free
 }

@@ -199,9 +199,9 @@ const (
 
 // left reports whether a process has waiters, and operations under way.
 func left(b *Backend) (waits, busy bool) {
-	b.lock()
-	defer b.unlock()
-	return b.client.HasWaiters(), b.client.Busy()
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	return b.machine.HasWaiters(), b.machine.Busy()
 }
 
 // idOf is what the nodes know a lease by.

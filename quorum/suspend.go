@@ -7,18 +7,20 @@ import (
 	"example.com/redlock/internal/shared/report"
 )
 
-// slept takes in that the clock has moved on by d without the timers. The lock is held.
-func (b *Backend) slept(d time.Duration) {
+// handleSuspend catches up after the clock has moved on by d while Go's timers stood still, as
+// they do while the computer is suspended. Leases whose time is over expire here. b.mu is held.
+func (b *Backend) handleSuspend(d time.Duration) {
 	b.now = b.clock.Now()
-	b.catchUp(b.now)
-	b.report.Suspended(d)
+	b.runDueTimers()
+	b.reporter.Suspended(d)
 }
 
-// whyPassed is why a lease has ended whose time is over. A timer that is overdue tells for how
-// long the process was stopped, at least. The lock is held.
-func (b *Backend) whyPassed() error {
-	if stopped := b.now.Sub(b.due); b.due != 0 && stopped > report.WatchEvery {
-		return fmt.Errorf("%w (the process was stopped for %v)", errPassed, stopped.Round(time.Second))
+// whyExpired returns the reason for a lease that was not renewed in time. If b.timer is long
+// overdue, the process was stopped for at least that long, and the error says so. b.mu is held.
+func (b *Backend) whyExpired() error {
+	overdue := b.now.Sub(b.timerDue)
+	if b.timerDue != 0 && overdue > report.WatchEvery {
+		return fmt.Errorf("%w (the process was stopped for %v)", errNotRenewed, overdue.Round(time.Second))
 	}
-	return errPassed
+	return errNotRenewed
 }

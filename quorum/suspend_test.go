@@ -11,6 +11,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/monotime/hostclock"
+	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/memnode"
 )
@@ -79,10 +80,11 @@ func TestStoppedBeforeTheTimerIsSet(t *testing.T) {
 		l := s.take(b, backend.Request{Name: "x", TTL: time.Second, NoRenew: true, Lost: func(error) { lost <- time.Now() }})
 		until := l.Deadline()
 		time.Sleep(100 * time.Millisecond) // nothing else is due any more
-		b.catchUp(b.lock())
+		b.lockAndReadClock()
+		b.runDueTimers()
 		b.timer.Stop()
 		time.Sleep(500 * time.Millisecond)
-		b.unlock()
+		b.flushAndUnlock()
 		if late := (<-lost).Sub(until); late > 0 {
 			t.Errorf("told %v after the end", late)
 		}
@@ -100,7 +102,7 @@ func TestSleepNoticedByAGreeting(t *testing.T) {
 			b, ms := three(t, &Config{Observer: log.observe})
 			b.clock = hostclock.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
 			_ = mustTake(t, b, "warm", "").Release(t.Context())
-			time.Sleep(fitnessEvery)
+			time.Sleep(client.HelloInterval)
 			each := func(do func(*memnode.Node)) {
 				for _, m := range ms {
 					do(m)

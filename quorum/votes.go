@@ -12,29 +12,35 @@ import (
 )
 
 var (
-	errClosed    = errors.New("connection closed")
-	errDeaf      = errors.New("no push messages from it yet")
-	errWaiting   = errors.New("others are waiting for it")
-	errStale     = errors.New("the request reached the node too late")
-	errExpired   = errors.New("too little was left of its grant")
-	errNoGuard   = errors.New("the node has changed since it was greeted")
-	errWentBack  = errors.New("came back with older data")
-	errPassed    = errors.New("not renewed in time")
-	errForgotten = errors.New("too many nodes no longer have the lease")
+	errClosed        = errors.New("connection closed")
+	errNotSubscribed = errors.New("no push messages from it yet")
+	errWaiting       = errors.New("others are waiting for it")
+	errStale         = errors.New("the request reached the node too late")
+	errGrantExpired  = errors.New("too little was left of its grant")
+	errNodeChanged   = errors.New("the node has changed since it was greeted")
+	errRolledBack    = errors.New("came back with older data")
+	errNotRenewed    = errors.New("not renewed in time")
+	errForgotten     = errors.New("too many nodes no longer have the lease")
+	errByClock       = errors.New("too few nodes knew the latest tokens: the order of new ones depends on clocks")
+
+	errClockUnsure error = &backend.ClockError{Reason: backend.ClockUndecided}
 )
 
-// asFault says in the machine's words why a node has no vote. It returns nil for nil.
+// asFault classifies for the machine why a node has no vote. It returns nil for nil.
 func asFault(err error) *client.Fault {
 	if err == nil {
 		return nil
 	}
 	f := &client.Fault{Kind: client.FaultDown, Err: err}
-	switch q, out := errors.AsType[*membership.QuarantinedError](err); {
-	case out && q.Stuck:
+	q, quarantined := errors.AsType[*membership.QuarantinedError](err)
+	switch {
+	case quarantined && q.Stuck:
 		f.Kind = client.FaultStuck
-	case out:
-		f.Kind, f.Left = client.FaultQuarantined, q.Left
-	case membership.IsFormer(err), errors.Is(err, backend.ErrUnfit): // in nobody's way where a quorum votes
+	case quarantined:
+		f.Kind = client.FaultQuarantined
+		f.Left = q.Left
+	case membership.IsFormer(err), errors.Is(err, backend.ErrUnfit):
+		// A node of the former protocol is a mismatch, but must not fail a round that a quorum grants.
 		f.Kind = client.FaultUnfit
 	case errors.Is(err, backend.ErrMismatch):
 		f.Kind = client.FaultMismatch
@@ -42,19 +48,25 @@ func asFault(err error) *client.Fault {
 	return f
 }
 
+// faultErrors has the errors for the faults that the machine finds itself, which carry none.
 var faultErrors = map[client.FaultKind]error{
-	client.FaultChanged: errNoGuard, client.FaultStale: errStale, client.FaultExpired: errExpired, client.FaultRolledBack: errWentBack, client.FaultClosed: errClosed,
+	client.FaultChanged:    errNodeChanged,
+	client.FaultStale:      errStale,
+	client.FaultExpired:    errGrantExpired,
+	client.FaultRolledBack: errRolledBack,
+	client.FaultClosed:     errClosed,
 }
 
-// errorOf says a fault of the node for people. The lock is held.
+// errorOf returns the error that the user sees for a fault of the node. It adds what only the peer
+// knows, such as the last network error. b.mu is held.
 func (p *peer) errorOf(f *client.Fault) error {
 	switch f.Kind {
 	case client.FaultStalled:
 		return cmp.Or(p.lastErr, membership.ErrSilent)
 	case client.FaultNotSubscribed:
-		return cmp.Or(p.deafErr, errDeaf)
+		return cmp.Or(p.subscribeErr, errNotSubscribed)
 	case client.FaultClockMoved:
-		return membership.ClockQuarantine(p.clockFault(p.move.by), f.Left)
+		return membership.ClockQuarantine(p.clockError(p.clockMove.by), f.Left)
 	case client.FaultDenied:
 		return membership.NotPermitted(f.Err)
 	case client.FaultMismatch:
@@ -63,7 +75,8 @@ func (p *peer) errorOf(f *client.Fault) error {
 	return cmp.Or(f.Err, faultErrors[f.Kind])
 }
 
-// mismatchOf says a mismatch in the public words, also one that the machine has found itself.
+// mismatchOf returns the public error for a FaultMismatch. Most carry one. A TTL above the node's
+// MaxTTL does not, because the machine finds that itself.
 func mismatchOf(f *client.Fault) error {
 	if long, ok := errors.AsType[*client.TooLongError](f.Err); ok {
 		return &backend.MismatchError{Text: long.Error() + ": shorten it (a lease is renewed), or use another namespace"}
@@ -71,48 +84,71 @@ func mismatchOf(f *client.Fault) error {
 	return f.Err
 }
 
-var outcomes = [...]backend.Outcome{
-	client.ResponseNone: backend.OutcomeUnasked, client.ResponseFree: backend.OutcomeGranted, client.ResponsePending: backend.OutcomeOpen,
-	client.ResponseYes: backend.OutcomeGranted, client.ResponseNo: backend.OutcomeRefused, client.ResponseBehind: backend.OutcomeRefused,
+// publicOutcomes maps a node's response to the outcome of its public vote.
+var publicOutcomes = [...]backend.Outcome{
+	client.ResponseNone:    backend.OutcomeUnasked,
+	client.ResponsePending: backend.OutcomeOpen,
+	client.ResponseFree:    backend.OutcomeGranted,
+	client.ResponseYes:     backend.OutcomeGranted,
+	client.ResponseNo:      backend.OutcomeRefused,
+	client.ResponseBehind:  backend.OutcomeRefused,
 	client.ResponseYielded: backend.OutcomeRefused,
 }
 
-// vote says a ballot of the node in the public words. The lock is held.
-func (p *peer) vote(b client.Outcome) backend.Vote {
-	v := backend.Vote{Node: p.node.Name(), Outcome: outcomes[b.Response], Took: b.Took}
+// vote converts the machine's outcome at the node to a public vote. b.mu is held.
+func (p *peer) vote(o client.Outcome) backend.Vote {
+	v := backend.Vote{Node: p.node.Name(), Outcome: publicOutcomes[o.Response], Took: o.Took}
 	switch {
-	case b.Fault != nil:
-		v.Outcome, v.Err = backend.OutcomeFailed, p.errorOf(b.Fault)
-		switch {
-		case b.Fault.Kind == client.FaultTimeout:
-			v.Outcome = backend.OutcomeSilent
-		case b.Fault.SitsOut():
-			v.Outcome, v.Remaining = backend.OutcomeQuarantined, b.Fault.Left
-		case v.Err == errDeaf:
-			v.Outcome = backend.OutcomeUnasked
-		}
-	case b.Holder != nil:
-		return membership.WithHolder(v, b.Holder)
-	case b.Response == client.ResponseBehind, b.Response == client.ResponseYielded:
+	case o.Fault != nil:
+		return p.withFault(v, o.Fault)
+	case o.Holder != nil:
+		return membership.WithHolder(v, o.Holder)
+	case o.Response == client.ResponseBehind, o.Response == client.ResponseYielded:
 		v.Err = errWaiting
 	}
 	return v
 }
 
-// votes says the ballots of all nodes. With held, a node in quarantine names the holder that it
-// keeps up. The lock is held.
-func (b *Backend) votes(ballots []client.Outcome, held bool) []backend.Vote {
-	votes := make([]backend.Vote, len(ballots))
-	for i, ballot := range ballots {
-		if held && ballot.Holder != nil {
-			ballot.Fault = nil
-		}
-		votes[i] = b.peers[i].vote(ballot)
+// withFault returns v with the outcome and the error for a fault of the node. b.mu is held.
+func (p *peer) withFault(v backend.Vote, f *client.Fault) backend.Vote {
+	v.Err = p.errorOf(f)
+	switch {
+	case f.Kind == client.FaultTimeout:
+		v.Outcome = backend.OutcomeSilent
+	case f.SitsOut():
+		v.Outcome = backend.OutcomeQuarantined
+		v.Remaining = f.Left
+	case v.Err == errNotSubscribed: // nothing has failed: the subscription is still being made
+		v.Outcome = backend.OutcomeUnasked
+	default:
+		v.Outcome = backend.OutcomeFailed
+	}
+	return v
+}
+
+// votes converts the outcomes at all nodes to public votes. b.mu is held.
+func (b *Backend) votes(outcomes []client.Outcome) []backend.Vote {
+	votes := make([]backend.Vote, len(outcomes))
+	for i, o := range outcomes {
+		votes[i] = b.peers[i].vote(o)
 	}
 	return votes
 }
 
-// reasonOf is the sentinel for a verdict.
+// verdictVotes is votes for the outcomes behind a verdict. If the name is held, a node in
+// quarantine that still has the holder's lease names that holder, not its quarantine. b.mu is held.
+func (b *Backend) verdictVotes(v client.Verdict) []backend.Vote {
+	votes := make([]backend.Vote, len(v.Outcomes))
+	for i, o := range v.Outcomes {
+		if v.Reason == client.ReasonHeld && o.Holder != nil {
+			o.Fault = nil
+		}
+		votes[i] = b.peers[i].vote(o)
+	}
+	return votes
+}
+
+// reasonOf returns the public error for a verdict, which callers match with errors.Is.
 func reasonOf(v client.Verdict, votes []backend.Vote) error {
 	switch v.Reason {
 	case client.ReasonFatal:

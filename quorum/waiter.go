@@ -13,149 +13,203 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// maxReports bounds what waits for a caller whose OnWait or Observer is slow. The oldest goes.
-const maxReports = 16
+// maxQueuedReports bounds each of a waiter's queues, in case its OnWait or the Observer is slow.
+const maxQueuedReports = 16
 
-// waiter is a caller of Acquire or Resume. Its own goroutine runs its OnWait, and tells the
-// Observer of its rounds.
+// waiter is one call of Acquire or Resume. The machine makes the rounds, in whichever goroutine
+// has an input. The caller's goroutine only waits for the result, and runs the user's callbacks.
 type waiter struct {
-	op string // as errors name it
-	// limit is ctx, with the wait bounded.
-	ctx, limit context.Context
-	onWait     func(backend.Wait)
-	begun      monotime.Instant
-	// news holds one if something below has changed.
-	news chan struct{}
-	// unreturned is the attempt under way, or the lease until the caller has it.
+	// op names the call in errors.
+	op string
+	// ctx is the caller's context.
+	ctx context.Context
+	// waitCtx is ctx, bounded by Request.Wait.
+	waitCtx context.Context
+	onWait  func(backend.Wait)
+	began   monotime.Instant
+	// changed signals the caller's goroutine to look at the attempt and at the fields below.
+	changed chan struct{}
+	// unreturned is the lease of the current attempt, until the call returns it: see abandon.
 	unreturned *lease
 
-	// The backend's lock guards what follows.
-	waits  []backend.Wait  // for onWait
-	events []backend.Event // for the Observer
-	err    error           // why the attempt has given up
-	left   bool            // the line, after a cancel
-	// long is nil unless the caller waits without an OnWait. reason is what is in the way then, nil for a holder.
-	long   *report.LongWait
-	reason error
+	// Backend.mu guards the fields below.
+
+	// waits are queued for onWait.
+	waits []backend.Wait
+	// events are queued for the Observer.
+	events []backend.Event
+	// err is why the attempt has given up.
+	err error
+	// leftLine is set when the nodes have answered the request to leave the line, or timed out.
+	leftLine bool
+	// longWait logs a long wait. It is nil unless the caller waits without an OnWait.
+	longWait *report.LongWait
+	// obstacle is what longWait logs. It is nil if the caller waits for a holder.
+	obstacle error
 }
 
-// wait runs the attempt of l until it is won or fails. It returns neither if too little was left
-// of the lease when the caller looked.
-func (w *waiter) wait(l *lease) (won bool, err error) {
+// waitStep is what the caller's goroutine does after a look at its attempt. The zero value means
+// to wait on.
+type waitStep struct {
+	// done ends runAttempt, which returns won and err.
+	done bool
+	won  bool
+	err  error
+	// wait, unless nil, is passed to OnWait.
+	wait *backend.Wait
+	// overtime, unless nil, takes the place of Request.Wait, which has run out.
+	overtime <-chan time.Time
+}
+
+// runAttempt begins the attempt of l, and blocks until it is won or has failed. It returns false
+// and no error if the lease was won, but ran down before this goroutine saw it.
+func (w *waiter) runAttempt(l *lease) (won bool, err error) {
 	b := l.backend
-	w.unreturned = l
-	l.do(client.EventBegin)
-	ended := w.limit.Done()
+	l.submit(client.EventBegin)
+	ctxDone := w.waitCtx.Done()
 	var overtime <-chan time.Time
 	for {
 		select {
-		case <-w.news:
-		case <-ended:
+		case <-w.changed:
+		case <-ctxDone:
 		case <-overtime:
 		case <-b.closing.Done():
 		}
-		stopped := w.limit.Err() != nil || b.isClosed()
-		b.lock()
-		var wait *backend.Wait
-		decided := true
-		switch {
-		case l.attempt.ValidUntil() != 0:
-			won, err = w.accept(l)
-		case len(w.waits) > 0 && !stopped: // one at a time: a lease that is won does not wait for the rest
-			wait, w.waits, decided = &w.waits[0], w.waits[1:], false
-			w.wake()
-		case w.err != nil:
-			err = w.err
-		case stopped && w.overtime(l) > 0:
-			ended, overtime, decided = w.ctx.Done(), time.After(w.overtime(l)), false
-		case stopped:
-			err = w.stop(l)
-		default:
-			decided = false
-		}
-		if decided {
-			w.unblock()
+		stopped := w.waitCtx.Err() != nil || b.isClosed()
+
+		b.lockAndReadClock()
+		step := w.nextStep(l, stopped)
+		if step.done {
+			w.stopLongWait()
 		}
 		events := w.events
 		w.events = nil
-		b.unlock()
+		b.flushAndUnlock()
+
 		for _, e := range events {
-			b.report.Event(e)
+			b.reporter.Event(e)
 		}
-		if decided {
-			return won, err
-		}
-		if wait != nil {
-			w.onWait(*wait)
+		switch {
+		case step.done:
+			return step.won, step.err
+		case step.wait != nil:
+			w.onWait(*step.wait)
+		case step.overtime != nil:
+			ctxDone = w.ctx.Done()
+			overtime = step.overtime
 		}
 	}
 }
 
-// accept makes a lease that was won the caller's. One that has run down meanwhile is given back,
-// and nobody hears of it. A handle has no second chance, so any rest will do. The lock is held.
-func (w *waiter) accept(l *lease) (won bool, err error) {
+// nextStep looks at the attempt, and decides what the caller's goroutine does next. stopped is set
+// if the wait has run out, ctx has ended or the backend is closed. b.mu is held.
+func (w *waiter) nextStep(l *lease, stopped bool) waitStep {
+	if l.attempt.ValidUntil() != 0 { // a round was won
+		won, err := w.deliver(l)
+		return waitStep{done: true, won: won, err: err}
+	}
+	if len(w.waits) > 0 && !stopped {
+		// One at a time, so that a lease that is won meanwhile does not wait for the rest.
+		next := &w.waits[0]
+		w.waits = w.waits[1:]
+		w.signal()
+		return waitStep{wait: next}
+	}
+	if w.err != nil {
+		return waitStep{done: true, err: w.err}
+	}
+	if !stopped {
+		return waitStep{}
+	}
+	if extra := w.overtime(l); extra > 0 {
+		return waitStep{overtime: time.After(extra)}
+	}
+	return waitStep{done: true, err: w.cancelAttempt(l)}
+}
+
+// deliver hands the caller a lease that was won, if it still has MinValidity left. Otherwise it
+// releases the lease unreported and returns false, so that the caller tries again. A handle works
+// only once, so for Resume any validity will do, and a loss is an error. b.mu is held.
+func (w *waiter) deliver(l *lease) (won bool, err error) {
 	b, r := l.backend, l.attempt.Request()
-	switch err := l.check(); {
-	case b.isClosed(): // Close has released it
+	err = l.checkHeld()
+	if b.isClosed() { // Close has released it
 		return false, l.failure(w.op, nil, b.stopReasons(w.ctx, nil)...)
-	case err == nil && (r.FormerID != "" || l.attempt.ValidUntil().Sub(b.now) >= r.MinValidity):
-		l.waiter = nil
-		return true, nil
-	case r.FormerID != "":
+	}
+	if r.FormerID == "" {
+		left := l.attempt.ValidUntil().Sub(b.now)
+		if err != nil || left < r.MinValidity {
+			b.machine.Do(b.now, l.attempt, client.EventRelease)
+			return false, nil
+		}
+	}
+	if err != nil {
 		return false, err
 	}
-	b.client.Do(b.now, l.attempt, client.EventRelease)
-	return false, nil
+	l.waiter = nil
+	return true, nil
 }
 
-// overtime returns how much longer the caller stays although its wait is over. The lock is held.
+// overtime returns how much longer the caller stays after Request.Wait has run out, for instance
+// to finish its first round. There is none after a cancel or Close. b.mu is held.
 func (w *waiter) overtime(l *lease) time.Duration {
 	b := l.backend
 	if w.ctx.Err() != nil || b.isClosed() {
 		return 0
 	}
-	return l.attempt.Overtime(b.now.Sub(w.begun))
+	return l.attempt.Overtime(b.now.Sub(w.began))
 }
 
-// stop ends the wait, and returns its error. The lock is held, except while the line is left:
-// the caller is told whether its place may remain.
-func (w *waiter) stop(l *lease) error {
+// cancelAttempt ends an attempt whose caller has stopped waiting, and returns the caller's error.
+// b.mu is held, but is released while the caller leaves the line.
+func (w *waiter) cancelAttempt(l *lease) error {
 	b, a := l.backend, l.attempt
-	v, inLine, queued := a.Verdict(), a.InLine(), a.Queued()
-	votes := b.votes(v.Outcomes, v.Reason == client.ReasonHeld)
-	b.client.Do(b.now, a, client.EventCancel)
+	// The error describes the attempt as it was before the cancel.
+	verdict := a.Verdict()
+	votes := b.verdictVotes(verdict)
+	inLine := a.InLine()
+	queued := a.Queued() // its next round waits, because the process has too many in flight
+	b.machine.Do(b.now, a, client.EventCancel)
 	if inLine {
-		w.awaitLeft(l)
+		w.awaitLeftLine(l)
 	}
-	obstacle := reasonOf(v, votes)
+
+	undecided := verdict.Reason == client.ReasonUndecided
+	obstacle := reasonOf(verdict, votes)
 	switch {
-	case queued && v.Reason == client.ReasonUndecided: // no node was asked
+	case queued && undecided: // no node was asked
 		obstacle = backend.ErrOverloaded
 	case w.ctx.Err() != nil && errors.Is(obstacle, backend.ErrNoQuorum): // the nodes have not had their time
 		obstacle = nil
 	}
 	reasons := b.stopReasons(w.ctx, obstacle)
-	if queued && v.Reason != client.ReasonUndecided && !b.isClosed() {
+	if queued && !undecided && !b.isClosed() {
 		reasons = append(reasons, backend.ErrOverloaded)
 	}
 	return l.failure(w.op, votes, reasons...)
 }
 
-func (w *waiter) awaitLeft(l *lease) {
+// awaitLeftLine waits, for one node timeout at most, until the nodes have removed the caller's
+// place. The caller's error can then say whether a place may remain. b.mu is held on entry and on
+// return, but not in between.
+func (w *waiter) awaitLeftLine(l *lease) {
 	b := l.backend
-	silence := time.After(b.client.Timeout(b.now, l.attempt.Request().TTL))
-	for silent := false; !w.left && !silent; b.lock() {
-		b.unlock()
+	timeout := time.After(b.machine.Timeout(b.now, l.attempt.Request().TTL))
+	timedOut := false
+	for !w.leftLine && !timedOut {
+		b.flushAndUnlock()
 		select {
-		case <-w.news:
-		case <-silence:
-			silent = true
+		case <-w.changed:
+		case <-timeout:
+			timedOut = true
 		}
+		b.lockAndReadClock()
 	}
 }
 
-// stopReasons says why a wait is over, and what stood in the way. The bound on the wait is no
-// error of the caller's.
+// stopReasons returns the reasons for a call that has stopped waiting: the error of ctx if that
+// has ended, and then ErrClosed or the obstacle. Without any of these the reason is ErrNoQuorum.
+// Pass the caller's own ctx: a Request.Wait that has run out is not reported as a context error.
 func (b *Backend) stopReasons(ctx context.Context, obstacle error) []error {
 	reasons := wait.Reasons(ctx)
 	switch {
@@ -171,75 +225,88 @@ func (b *Backend) stopReasons(ctx context.Context, obstacle error) []error {
 	return reasons
 }
 
-// abandon gives back what the call does not return. The caller's OnWait or Observer may have
-// panicked, or ended the goroutine: the lease would be renewed for ever.
+// abandon cancels the attempt and releases its lease, unless the call has returned that. It runs
+// deferred, because OnWait or the Observer may panic or end the goroutine. The lease would then be
+// renewed for ever.
 func (w *waiter) abandon() {
 	l := w.unreturned
 	if l == nil {
 		return
 	}
-	now := l.backend.lock()
-	defer l.backend.unlock()
-	w.unblock()
-	l.backend.client.Do(now, l.attempt, client.EventCancel)
-	l.backend.client.Do(now, l.attempt, client.EventRelease)
+	b := l.backend
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	w.stopLongWait()
+	b.machine.Do(b.now, l.attempt, client.EventCancel)
+	b.machine.Do(b.now, l.attempt, client.EventRelease)
 }
 
-// hear takes in what the machine tells of the wait. The lock is held.
-func (w *waiter) hear(l *lease, what client.EffectKind) {
+// handleEffect records news of an attempt that has not been won, and signals the caller's
+// goroutine if that has something to do. b.mu is held.
+func (w *waiter) handleEffect(l *lease, kind client.EffectKind) {
 	b, a := l.backend, l.attempt
-	switch what {
+	switch kind {
 	case client.EffectRoundLost:
-		if b.report.Observed() && a.Request().FormerID == "" {
-			e := backend.Event{Kind: backend.EventAttemptLost, Name: a.Request().Name, Took: b.now.Sub(a.StartedAt()), Err: w.verdict(l)}
-			w.events = passOn(w, w.events, e)
+		if b.reporter.Observed() && a.Request().FormerID == "" {
+			e := backend.Event{Kind: backend.EventAttemptLost, Name: l.name(), Took: b.now.Sub(a.StartedAt()), Err: w.verdictError(l)}
+			w.events = appendBounded(w.events, e)
+			w.signal()
 		}
 	case client.EffectWaiting:
 		if w.onWait == nil {
-			w.blocked(l)
-		} else if a.Tries() > 0 || a.Position() >= 0 {
-			w.waits = passOn(w, w.waits, w.describe(l))
+			w.watchLongWait(l)
+		} else if a.Tries() > 0 || a.Position() >= 0 { // before that there is nothing to tell
+			w.waits = appendBounded(w.waits, w.describeWait(l))
+			w.signal()
 		}
 	case client.EffectGaveUp:
-		w.err = w.verdict(l)
-		w.wake()
+		w.err = w.verdictError(l)
+		w.signal()
 	case client.EffectLeftLine:
-		w.left = true
-		w.wake()
+		w.leftLine = true
+		w.signal()
 	}
 }
 
-// passOn appends to what the caller's goroutine is to pass on.
-func passOn[T any](w *waiter, reports []T, r T) []T {
-	w.wake()
-	return append(reports[max(len(reports)+1-maxReports, 0):], r)
+// appendBounded appends item to queue. It drops the oldest item if the queue would otherwise
+// exceed maxQueuedReports.
+func appendBounded[T any](queue []T, item T) []T {
+	excess := max(len(queue)+1-maxQueuedReports, 0)
+	return append(queue[excess:], item)
 }
 
-func (w *waiter) wake() {
+// signal makes the caller's goroutine look at its attempt. It never blocks.
+func (w *waiter) signal() {
 	select {
-	case w.news <- struct{}{}:
-	default: // it has not looked since the last time
+	case w.changed <- struct{}{}:
+	default: // a signal is pending already
 	}
 }
 
-// verdict is the error of an attempt that has not won so far. The lock is held.
-func (w *waiter) verdict(l *lease) *backend.QuorumError {
-	v := l.attempt.Verdict()
-	votes := l.backend.votes(v.Outcomes, v.Reason == client.ReasonHeld)
-	return l.failure(w.op, votes, reasonOf(v, votes))
+// verdictError returns why the attempt has not won so far, with each node's vote. b.mu is held.
+func (w *waiter) verdictError(l *lease) *backend.QuorumError {
+	verdict := l.attempt.Verdict()
+	votes := l.backend.verdictVotes(verdict)
+	return l.failure(w.op, votes, reasonOf(verdict, votes))
 }
 
-// describe says what stands in the way. The lock is held.
-func (w *waiter) describe(l *lease) backend.Wait {
-	v, err := l.attempt.Verdict(), w.verdict(l)
-	wait := backend.Wait{
-		Attempts: max(l.attempt.Tries(), 1), Position: l.attempt.Position(), Owner: v.Owner, Readers: v.Readers,
-		Kept: v.Kept, Remaining: v.Remaining, Err: err,
+// describeWait returns the argument for OnWait: what the caller waits for. b.mu is held.
+func (w *waiter) describeWait(l *lease) backend.Wait {
+	verdict := l.attempt.Verdict()
+	err := w.verdictError(l)
+	info := backend.Wait{
+		Attempts:  max(l.attempt.Tries(), 1),
+		Position:  l.attempt.Position(),
+		Owner:     verdict.Owner,
+		Readers:   verdict.Readers,
+		Kept:      verdict.Kept,
+		Remaining: verdict.Remaining,
+		Err:       err,
 	}
 	for _, vote := range err.Votes {
 		if vote.Outcome == backend.OutcomeQuarantined {
-			wait.Quarantined = append(wait.Quarantined, vote.Node)
+			info.Quarantined = append(info.Quarantined, vote.Node)
 		}
 	}
-	return wait
+	return info
 }

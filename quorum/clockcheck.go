@@ -1,0 +1,242 @@
+package quorum
+
+import (
+	"context"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/wait"
+)
+
+// If the clocks of a quorum seem to move alike, it was ours that moved.
+const (
+	// sameMoveTolerance is how much such movements may differ.
+	sameMoveTolerance = 500 * time.Millisecond
+	// sameMoveWindow is how long a movement is remembered for that comparison.
+	sameMoveWindow = 10 * time.Second
+)
+
+// clockMove is a movement of a node's clock against ours.
+type clockMove struct {
+	// at is when it was noticed, or zero if there was none.
+	at monotime.Instant
+	// by is positive if the node's clock went ahead.
+	by time.Duration
+	// handled is set once handleClockMove has blamed the node for it.
+	handled bool
+}
+
+// recent reports whether there was a movement within sameMoveWindow.
+func (m clockMove) recent(now monotime.Instant) bool {
+	return m.at != 0 && now.Sub(m.at) < sameMoveWindow
+}
+
+// clockCheck reads the clocks of all nodes at once, and decides which have moved. The answer may
+// be ours, for instance in a virtual machine that was paused from outside.
+type clockCheck struct {
+	// done is closed when the check has ended. The other fields are set then.
+	done chan struct{}
+	// decided reports whether a quorum has answered, so that the clocks could be compared.
+	decided bool
+	// unsure says for each node whether its clock is still in doubt.
+	unsure []bool
+}
+
+// clockSample is one node's answer in a clock check.
+type clockSample struct {
+	reading clockReading
+	// watchedSince is the time of the earlier reading that the machine has compared this one
+	// with. It is zero if there was none.
+	watchedSince monotime.Instant
+}
+
+// usable reports whether the node has answered, and serves leases.
+func (s clockSample) usable() bool { return s.reading.At != 0 }
+
+// startClockCheck starts a clock check unless one is in progress, and returns it. b.mu is held.
+//
+// Until it ends, held leases still count on a node that seems to have leapt. That is sound. We
+// take no new vote of that node meanwhile. And a holder that sends the node nothing would learn of
+// the leap only at its next renewal, which is later than the end of the check.
+func (b *Backend) startClockCheck() *clockCheck {
+	if b.clockCheck == nil {
+		b.clockCheck = &clockCheck{done: make(chan struct{})}
+		timeout := max(client.DefaultTimeout, b.cfg.NodeTimeout, b.machine.Timeout(b.now, b.cfg.MaxTTL))
+		go b.runClockCheck(b.clockCheck, timeout)
+	}
+	return b.clockCheck
+}
+
+// runClockCheck samples all clocks, acts on the result, and completes check. It runs in a
+// goroutine of its own.
+func (b *Backend) runClockCheck(check *clockCheck, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(b.ctx, timeout)
+	defer cancel()
+	samples := wait.Map(b.peers, func(p *peer) clockSample { return p.sampleClock(ctx) })
+
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	b.clockCheck = nil
+	before := b.compareClocks()
+	check.decided = b.applySamples(samples)
+	for i, after := range b.compareClocks() {
+		// A node does not clear itself by missing the check.
+		evaded := before[i].InDoubt() && !samples[i].usable()
+		unsure := after.Unsure || evaded
+		check.unsure = append(check.unsure, unsure)
+		if unsure && check.decided { // it may have been accepted before there was a quorum to compare it with
+			b.peers[i].setClockUnsure(true)
+		}
+	}
+	close(check.done)
+}
+
+// sampleClock asks the node for its time. It returns the zero sample if the node does not answer.
+// b.mu is not held.
+func (p *peer) sampleClock(ctx context.Context) clockSample {
+	b := p.backend
+	sent := b.clock.Now()
+	r, err := p.node.Hello(ctx, b.roster.NewHello(protocol.Look))
+	if err != nil {
+		return clockSample{}
+	}
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	var sample clockSample
+	if r.RunID == p.runID { // another process may have another clock
+		sample.watchedSince = p.link.Clock.Since()
+		b.machine.ReadClock(b.now, p.Index, sent, r.Time)
+	}
+	sample.reading = b.readingOf(sent, b.now, r)
+	return sample
+}
+
+// applySamples acts on a clock check, which has one sample for each node. Movements against our
+// clock are blamed on ours or on the nodes. Nodes that disagree with their records are put in
+// quarantine.
+//
+// The latter needs a quorum of samples, and the result reports whether there was one. Without it
+// the earlier readings stay, and with them any doubt that they raise. b.mu is held.
+func (b *Backend) applySamples(samples []clockSample) (decided bool) {
+	var verdicts []client.ClockVerdict
+	decided = countUsable(samples) >= b.cfg.Quorum
+	if decided {
+		for i, p := range b.peers {
+			p.reading = samples[i].reading
+		}
+		verdicts = b.compareClocks()
+	}
+	if by, ok := b.ownClockMove(samples); ok {
+		b.handleOwnClockMove(max(by, 0))
+	}
+	for _, p := range b.peers {
+		p.handleClockMove()
+	}
+	for i, v := range verdicts {
+		if v.Suspect {
+			b.peers[i].quarantineForClock(samples[i].reading.guard, v.Moved)
+		}
+	}
+	b.storeClockRecords(verdicts)
+	return decided
+}
+
+// countUsable returns the number of samples that have a reading.
+func countUsable(samples []clockSample) int {
+	n := 0
+	for _, s := range samples {
+		if s.usable() {
+			n++
+		}
+	}
+	return n
+}
+
+// ownClockMove reports whether it was our clock that moved, and the least that the nodes seem to
+// have gained on it. It was ours if the clocks of a quorum of servers have moved alike, and no node
+// has stayed in step with us. b.mu is held.
+func (b *Backend) ownClockMove(samples []clockSample) (by time.Duration, ok bool) {
+	movedServers := make(map[string]bool) // by run id: the slots of a cluster may share one clock
+	firstMove := b.now
+	var least, most time.Duration
+	for _, p := range b.peers {
+		m := p.clockMove
+		if !m.recent(b.now) {
+			continue
+		}
+		if len(movedServers) == 0 {
+			least = m.by
+			most = m.by
+		}
+		least = min(least, m.by)
+		most = max(most, m.by)
+		firstMove = min(firstMove, m.at)
+		movedServers[p.runID] = true
+	}
+	for i, s := range samples {
+		watchedThroughout := s.watchedSince != 0 && s.watchedSince < firstMove
+		if watchedThroughout && !b.peers[i].clockMove.recent(b.now) {
+			return 0, false
+		}
+	}
+	// With a single node there is no telling which of the two clocks has moved.
+	byQuorum := len(b.peers) > 1 && len(movedServers) >= b.cfg.Quorum
+	return least, byQuorum && most-least < sameMoveTolerance
+}
+
+// handleOwnClockMove clears the nodes of the movements that were our own. lost is the time that
+// our clock has missed. Leases are older by that much, as after a suspension. b.mu is held.
+func (b *Backend) handleOwnClockMove(lost time.Duration) {
+	for _, p := range b.peers {
+		p.clockMove = clockMove{}
+		p.reading = clockReading{}
+	}
+	b.machine.OwnClockMoved(b.now, lost)
+	if lost > 0 {
+		b.clock.Skip(lost)
+		b.handleSuspend(lost)
+	}
+}
+
+// handleClockMove blames p.clockMove on the node, once, and reports it. After a leap ahead held
+// leases stop counting on the node. A clock that went back only makes them end later there, so no
+// rival can get that vote. b.mu is held.
+func (p *peer) handleClockMove() {
+	b, m := p.backend, &p.clockMove
+	if m.at == 0 || m.handled {
+		return
+	}
+	m.handled = true
+	if m.by > 0 {
+		b.machine.Distrust(b.now, p.Index)
+	}
+	b.cfg.Logger.Warn("redlock: the clock of a node jumped: the node does not vote until the clock is steady",
+		"node", p.node.Name(), "by", m.by, "for", b.cfg.MaxTTL)
+	p.emitClockMoved(m.by)
+}
+
+// quarantineForClock asks for the quarantine of a node whose clock disagrees with its record. by
+// is the least that it has moved, and guard is what the node showed then. b.mu is held.
+func (p *peer) quarantineForClock(guard string, by time.Duration) {
+	b := p.backend
+	b.machine.DiscardVotes(b.now, p.Index)
+	if b.isShutDown() || p.hello.suspectGuard != "" {
+		return
+	}
+	if p.link.Clock.Suspect(b.now) == 0 { // otherwise we saw it move, and handleClockMove has reported that
+		b.cfg.Logger.Warn("redlock: the clock of a node jumped while nobody looked: the node is in quarantine",
+			"node", p.node.Name(), "by", by)
+		p.emitClockMoved(by)
+	}
+	p.requestQuarantine(guard, protocol.Leapt)
+}
+
+// emitClockMoved tells the Observer that the node's clock has moved. b.mu is held.
+func (p *peer) emitClockMoved(by time.Duration) {
+	why := membership.ClockQuarantine(p.clockError(by), p.backend.cfg.MaxTTL)
+	p.emit(backend.Event{Kind: backend.EventClockMoved, Took: by, Err: why})
+}

@@ -1,0 +1,55 @@
+package quorum
+
+import (
+	"time"
+
+	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// host implements client.Host, the machine's callbacks. They run with b.mu held, in the middle of
+// a step of the machine, so they must not give it another input.
+type host struct{ *Backend }
+
+// Blocked returns why the node gets no operation of kind k now, or nil. The machine asks before
+// each guarded operation, so this is also where a node that is in use gets its regular hello.
+func (h host) Blocked(_ monotime.Instant, node int, k protocol.Kind) *client.Fault {
+	p := h.peers[node]
+	p.startHelloIfDue()
+	return asFault(p.whyBlocked(k))
+}
+
+// Notify passes news of an attempt to its lease.
+func (h host) Notify(_ monotime.Instant, a *client.Attempt, e client.Effect) {
+	a.Caller.(*lease).handleEffect(e)
+}
+
+// ClockMoved records that the node's clock has moved against ours, ahead if by is positive. It
+// starts a clock check, which decides which of the two clocks is wrong.
+func (h host) ClockMoved(now monotime.Instant, node int, by time.Duration) {
+	last := &h.peers[node].clockMove
+	// A leap ahead stays on record until it is handled, even if the clock goes back: the leases
+	// that it has ended do not come back.
+	leapPending := last.by > 0 && !last.handled
+	if by > 0 || !leapPending {
+		*last = clockMove{at: now, by: by}
+	}
+	h.startClockCheck()
+}
+
+// RolledBack asks for the quarantine of a node that has older data than it had under guard.
+func (h host) RolledBack(_ monotime.Instant, node int, guard string) {
+	p := h.peers[node]
+	h.cfg.Logger.Warn("redlock: a node came back with older data", "node", p.node.Name())
+	p.requestQuarantine(guard, protocol.Suspect)
+}
+
+// BatchFailed marks the node as down, because a whole batch has failed.
+func (h host) BatchFailed(_ monotime.Instant, node int, f *client.Fault) {
+	p := h.peers[node]
+	p.markDown(p.errorOf(f))
+}
+
+// Wall returns the time of day in microseconds since 1970.
+func (h host) Wall() int64 { return h.wall().UnixMicro() }
