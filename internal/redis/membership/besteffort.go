@@ -1,6 +1,6 @@
 package membership
 
-// OrBestEffort ends each refusal that best effort would cure.
+// OrBestEffort is appended to the text of each refusal that best effort would avoid.
 const OrBestEffort = "best effort (--best-effort, Options.BestEffort) does without this check, " +
 	"but then two may hold a lock for up to a TTL after a server has lost keys"
 

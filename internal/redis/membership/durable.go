@@ -11,12 +11,8 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// SayHello says hello to the node. One that restarted and is marked as durable is
-// trusted, and votes at once, if it is seen to write everything to disk before it
-// answers; if it is seen not to, it is put in quarantine like any other. Who cannot
-// see either leaves the node to those who can: without a vote, but without a
-// quarantine. One that has ceased to write loses the mark while it still votes: what
-// it does after the restart says nothing of what it did before.
+// SayHello sends h to the node. If the node is marked as durable, it also verifies that mark, and
+// may send a second hello to act on the result. It returns the last reply.
 func (m *Member) SayHello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	reply, err := wait.Within(ctx, RequestTimeout, m.Node.Hello, h)
 	if err != nil || !reply.Durable || reply.Unlogged {
@@ -24,38 +20,60 @@ func (m *Member) SayHello(ctx context.Context, h protocol.Hello) (protocol.Hello
 	}
 	switch {
 	case reply.Standing == protocol.StandingOK && h.Intent == protocol.Greet:
-		why := m.CheckDurable(ctx)
-		if !isForgetful(why) {
-			return reply, nil
-		}
-		m.warnNotDurable(ctx, why)
-		h.Intent = protocol.Unvouch
+		return m.verifyRunning(ctx, h, reply)
 	case reply.Standing == protocol.StandingDurable && h.Intent != protocol.Look:
-		h.Intent, h.Suspect = protocol.Trust, reply.Guard
-		if why := m.CheckDurable(ctx); isForgetful(why) {
-			m.warnNotDurable(ctx, why)
-			h.Intent = protocol.Suspect
-		} else if why != nil {
-			return reply, why
-		}
-	default:
+		return m.verifyRestarted(ctx, h, reply)
+	}
+	return reply, nil
+}
+
+// verifyRunning removes the durable mark from a voting node that no longer syncs every write. That
+// cannot wait for a restart: the settings after it say nothing about those before.
+func (m *Member) verifyRunning(ctx context.Context, h protocol.Hello, reply protocol.HelloReply) (protocol.HelloReply, error) {
+	why := m.CheckDurable(ctx)
+	if !provesNotDurable(why) {
 		return reply, nil
 	}
+	m.warnNotDurable(ctx, why)
+	h.Intent = protocol.Unvouch
 	return wait.Within(ctx, RequestTimeout, m.Node.Hello, h)
 }
 
-// isForgetful tells whether why says that the node was seen to forget.
-func isForgetful(why error) bool {
+// verifyRestarted decides about a node that is marked as durable and has restarted. If it syncs
+// every write, it votes at once. If it does not, it begins a quarantine like any other node.
+//
+// A client that cannot read the settings returns the error, and leaves the decision to one that
+// can. The node then has neither a vote nor a quarantine.
+func (m *Member) verifyRestarted(ctx context.Context, h protocol.Hello, reply protocol.HelloReply) (protocol.HelloReply, error) {
+	why := m.CheckDurable(ctx)
+	switch {
+	case why == nil:
+		h.Intent = protocol.Trust
+	case provesNotDurable(why):
+		m.warnNotDurable(ctx, why)
+		h.Intent = protocol.Suspect
+	default:
+		return reply, why
+	}
+	h.Suspect = reply.Guard
+	return wait.Within(ctx, RequestTimeout, m.Node.Hello, h)
+}
+
+// provesNotDurable reports whether an error of CheckDurable is about the node's settings, and not
+// a failure to read them.
+func provesNotDurable(why error) bool {
 	var u *backend.UnfitError
 	return errors.As(why, &u) && u.Reason == backend.UnfitPersistence
 }
 
+// warnNotDurable logs why the node does not deserve its durable mark.
 func (m *Member) warnNotDurable(ctx context.Context, why error) {
 	m.roster.Logger.Log(ctx, slog.LevelWarn, "redlock: a node that is marked as durable is not",
 		"node", m.Node.Name(), "reason", why)
 }
 
-// CheckDurable asks the node whether it forgets.
+// CheckDurable reads the node's settings. It returns nil if they make the node durable, and
+// otherwise why they do not, or why they could not be read.
 func (m *Member) CheckDurable(ctx context.Context) error {
 	exam, err := wait.Within(ctx, RequestTimeout, m.Node.Examine, protocol.Exam{SettingsOnly: true})
 	if err != nil {
@@ -64,9 +82,9 @@ func (m *Member) CheckDurable(ctx context.Context) error {
 	return WhyNotDurable(exam)
 }
 
-// WhyNotDurable returns why a restart of the node may forget something, or nil: it must
-// append every write to a file, and sync that, before it answers. What a node that
-// was promoted has on disk is not what it had granted as a master.
+// WhyNotDurable returns why the node may lose data in a restart, or nil. A durable node appends
+// every write to a file, and syncs that, before it answers. It must not have been a replica: then
+// its disk has the data of its former master, and not what it had granted itself.
 func WhyNotDurable(exam protocol.ExamReply) error {
 	switch {
 	case exam.Config == nil:

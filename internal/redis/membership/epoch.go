@@ -3,7 +3,6 @@ package membership
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"example.com/redlock/backend"
@@ -11,18 +10,24 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
+// Each node stores a configuration, and votes only for clients that have the same. A change of
+// configuration raises its epoch. Clients are not configured with an epoch: they learn it from the
+// nodes, and use it to tell a node that is behind from a client that is.
+
 // mismatchError is why a node with another configuration does not vote.
 type mismatchError struct {
-	conf protocol.Conf
 	backend.MismatchError
+	// conf is the node's configuration.
+	conf protocol.Conf
 	// missing are the settings of conf that this client lacks.
 	missing []string
 }
 
+// Unwrap returns the public form of the error.
 func (e *mismatchError) Unwrap() error { return &e.MismatchError }
 
-// Remedy says which settings are out of date: mostly those of a client, after a change of
-// the nodes.
+// Remedy names the settings that would make the client match the node. Usually it is the client
+// that is out of date, after a change of the nodes.
 func (e *mismatchError) Remedy() string {
 	if len(e.missing) == 0 {
 		return ""
@@ -30,115 +35,194 @@ func (e *mismatchError) Remedy() string {
 	return "set " + strings.Join(e.missing, " and ") + " for all clients, or the same in their configuration files (in Go: Options)"
 }
 
-// missingSettings returns the settings with which a client that has mine would have theirs.
+// missingSettings returns the environment variables that would turn the configuration mine into theirs.
 func missingSettings(mine, theirs protocol.Conf) (settings []string) {
 	add := func(differs bool, format string, args ...any) {
 		if differs {
 			settings = append(settings, fmt.Sprintf(format, args...))
 		}
 	}
+	otherCount := mine.N != theirs.N
+	otherMembers := mine.Members != theirs.Members
 	named := !protocol.IsMembersHash(theirs.Members)
-	add(mine.N != theirs.N || mine.Members != theirs.Members && !named, "REDLOCK_NODES to the list of the %d nodes in use", theirs.N)
-	add(mine.Members != theirs.Members && named, "REDLOCK_CLUSTER=%s", theirs.Members)
-	add(mine.Q != theirs.Q && (mine.N == theirs.N || theirs.Q != client.Majority(theirs.N)), "REDLOCK_QUORUM=%d", theirs.Q)
+	otherAddresses := otherMembers && !named
+	// Their majority needs no setting: it follows from their list of nodes.
+	quorumFollows := otherCount && theirs.Q == client.Majority(theirs.N)
+
+	add(otherCount || otherAddresses, "REDLOCK_NODES to the list of the %d nodes in use", theirs.N)
+	add(otherMembers && named, "REDLOCK_CLUSTER=%s", theirs.Members)
+	add(mine.Q != theirs.Q && !quorumFollows, "REDLOCK_QUORUM=%d", theirs.Q)
 	add(mine.MaxTTL != theirs.MaxTTL, "REDLOCK_MAX_TTL=%gs", float64(theirs.MaxTTL)/1000)
 	add(mine.Plain != theirs.Plain, "REDLOCK_PLAIN_KEYS=%v", theirs.Plain)
 	return settings
 }
 
-// outdatedError is why a node does not vote that a change of configuration has
-// passed by: nobody's quorum can be made with it any more, so unlike a mismatch it
-// is in nobody's way.
-type outdatedError struct{ epoch, newest uint64 }
+// outdatedError is why a node that has missed a change of configuration does not vote. Its old
+// configuration can have no quorum any more. So unlike a mismatch it does not fail our rounds.
+type outdatedError struct {
+	epoch  uint64 // the node's
+	newest uint64 // ours
+}
 
 func (e *outdatedError) Error() string {
 	return fmt.Sprintf("outdated: it has the configuration of epoch %d, others have that of epoch %d", e.epoch, e.newest)
 }
 
-// recordOwnConf takes in the configuration of a node that we accept. That of a fenced node
-// is not yet in force.
-func (ro *Roster) recordOwnConf(r protocol.HelloReply) {
-	if r.Standing == protocol.StandingMismatch || r.Was != "" {
-		return
-	}
-	shown, _ := protocol.ParseGuard(r.Guard)
-	conf, err := protocol.ParseConf(shown.Conf)
-	if err != nil {
-		return // it is blank, or has none
-	}
-	for need := ro.longestNeed.Load(); r.Need > need && !ro.longestNeed.CompareAndSwap(need, r.Need); need = ro.longestNeed.Load() {
-	}
-	for {
-		seen := ro.ownConf.Load()
-		if seen != nil && conf.Epoch <= seen.Epoch {
-			return
-		}
-		if ro.ownConf.CompareAndSwap(seen, &conf) {
-			return
-		}
-	}
+// IsOutdated reports whether err says that the node has missed a change of configuration.
+func IsOutdated(err error) bool {
+	var o *outdatedError
+	return errors.As(err, &o)
 }
 
-// currentConf is our configuration as it is in force on the nodes: the epoch is theirs.
+// ConfOf parses the configuration that a node has stored. It returns nil if there is none.
+func ConfOf(stored string) *protocol.Conf {
+	conf, err := protocol.ParseConf(stored)
+	if err != nil {
+		return nil
+	}
+	return &conf
+}
+
+// confInForce returns the configuration in the guard of a reply. It returns nil for a blank node,
+// and for a fenced one: that shows a configuration which is not in force on it yet.
+func confInForce(r protocol.HelloReply) *protocol.Conf {
+	if r.Was != "" {
+		return nil
+	}
+	guard, _ := protocol.ParseGuard(r.Guard)
+	return ConfOf(guard.Conf)
+}
+
+// currentConf returns our configuration with the epoch that it has on the nodes, as far as known.
 func (ro *Roster) currentConf() protocol.Conf {
-	if seen := ro.ownConf.Load(); seen != nil {
-		return *seen
+	if own := ro.ownConf.Load(); own != nil {
+		return *own
 	}
 	return ro.Conf
 }
 
-// Mismatch returns why a node with this guard is not ours.
+// recordOwnConf raises ro.ownConf and ro.longestNeed to what a node with our configuration shows.
+// It ignores any other node.
+func (ro *Roster) recordOwnConf(r protocol.HelloReply) {
+	conf := confInForce(r)
+	if r.Standing == protocol.StandingMismatch || conf == nil {
+		return
+	}
+	for {
+		need := ro.longestNeed.Load()
+		if r.Need <= need || ro.longestNeed.CompareAndSwap(need, r.Need) {
+			break
+		}
+	}
+	for {
+		own := ro.ownConf.Load()
+		if own != nil && conf.Epoch <= own.Epoch {
+			return
+		}
+		if ro.ownConf.CompareAndSwap(own, conf) {
+			return
+		}
+	}
+}
+
+// recordOtherConf sets m.otherConf from a reply. It is nil unless the node is a mismatch.
+func (m *Member) recordOtherConf(r protocol.HelloReply) {
+	var other *protocol.Conf
+	if r.Standing == protocol.StandingMismatch {
+		other = confInForce(r)
+	}
+	m.otherConf.Store(other)
+}
+
+// recordIfNewer stores m in ro.newerConf if its epoch is above ours, and above the one stored.
+func (ro *Roster) recordIfNewer(m *mismatchError) {
+	for {
+		newer := ro.newerConf.Load()
+		if m.conf.Epoch <= ro.currentConf().Epoch {
+			return
+		}
+		if newer != nil && m.conf.Epoch <= newer.conf.Epoch {
+			return
+		}
+		if ro.newerConf.CompareAndSwap(newer, m) {
+			return
+		}
+	}
+}
+
+// Mismatch returns the error for a node whose guard has another configuration than ours. The node
+// may need a takeover, be outdated, or be a true mismatch, whose error lists the differences. A
+// configuration that is newer than ours is remembered, for whyNotAdopt.
 func (ro *Roster) Mismatch(guard string) error {
 	if conf := FormerConf(guard); conf != nil && ro.Conf.Accepts(conf.String()) {
 		return newFormerError()
 	}
 	shown, _ := protocol.ParseGuard(guard)
-	conf, err := protocol.ParseConf(shown.Conf)
+	theirs, err := protocol.ParseConf(shown.Conf)
 	if err != nil {
 		return fmt.Errorf("%w: %w", backend.ErrMismatch, err)
 	}
+	// The error leaves out the differences that would not keep the node from voting.
 	mine := ro.currentConf()
 	if ro.ownConf.Load() == nil {
-		mine.Epoch = conf.Epoch // any would do
+		mine.Epoch = theirs.Epoch // we know of none, so any would do
 	}
 	if ro.BestEffort {
-		mine.MaxTTL = conf.MaxTTL
+		mine.MaxTTL = theirs.MaxTTL
 	}
-	if anywhere := mine.AsAddressedBy(conf); !anywhere.Matches(shown.Conf) { // else the node was left behind
-		mine = anywhere
+	// The address of a single node does not matter either. But if nothing else differs, the node
+	// was left behind by a change of configuration, and the address is the reason.
+	if anyAddress := mine.AsAddressedBy(theirs); !anyAddress.Matches(shown.Conf) {
+		mine = anyAddress
 	}
-	m := &mismatchError{conf, backend.MismatchError{Text: strings.Join(mine.Diff(conf), ", ")}, missingSettings(mine, conf)}
+	m := &mismatchError{
+		MismatchError: backend.MismatchError{Text: strings.Join(mine.Diff(theirs), ", ")},
+		conf:          theirs,
+		missing:       missingSettings(mine, theirs),
+	}
 	ro.recordIfNewer(m)
 	return ro.asOutdated(m)
 }
 
-// recordOtherConf remembers the configuration that the node shows, if it is not ours, and in
-// force: a fenced node shows one that other nodes may have by now.
-func (m *Member) recordOtherConf(r protocol.HelloReply) {
-	var shown *protocol.Conf
-	if r.Standing == protocol.StandingMismatch && r.Was == "" {
-		guard, _ := protocol.ParseGuard(r.Guard)
-		if conf, err := protocol.ParseConf(guard.Conf); err == nil {
-			shown = &conf
+// Reassess returns an earlier refusal in the light of what other nodes have shown since. A mismatch
+// may turn out to be outdated, or to be our configuration under another name.
+func (ro *Roster) Reassess(err error) error {
+	if m, ok := err.(*mismatchError); ok && ro.differsOnlyInName(m.conf) {
+		return &mismatchError{
+			MismatchError: backend.MismatchError{Text: ro.describeOtherName(m.conf), Cluster: m.conf.Members},
+			conf:          m.conf,
 		}
 	}
-	m.otherConf.Store(shown)
+	return ro.asOutdated(err)
 }
 
-// differsOnlyInName reports whether every node shows a configuration that differs from ours in
-// nothing but the name that conf has for the cluster. One other node, or one that does not
-// answer, may be a new one among the old. A client that took the name with such a list could
-// hold what others hold.
+// asOutdated returns an outdatedError if err is a mismatch with a lower epoch than ours has on the
+// nodes. Otherwise it returns err.
+func (ro *Roster) asOutdated(err error) error {
+	var m *mismatchError
+	if own := ro.ownConf.Load(); own != nil && errors.As(err, &m) && m.conf.Epoch < own.Epoch {
+		return &outdatedError{epoch: m.conf.Epoch, newest: own.Epoch}
+	}
+	return err
+}
+
+// differsOnlyInName reports whether every node shows conf, and conf is ours except for the name of
+// the cluster. The user is then advised to use that name.
+//
+// It has to be every node. One that differs or does not answer may be a new one among the old. A
+// client that used the name with such a list could get a lock that others hold.
 func (ro *Roster) differsOnlyInName(conf protocol.Conf) bool {
-	ours := ro.Conf
-	ours.Members = conf.Members
-	return !slices.ContainsFunc(ro.Members, func(m *Member) bool {
-		shown := m.otherConf.Load()
-		return shown == nil || *shown != conf || !ours.Accepts(conf.String())
-	})
+	for _, m := range ro.Members {
+		if other := m.otherConf.Load(); other == nil || *other != conf {
+			return false
+		}
+	}
+	renamed := ro.Conf
+	renamed.Members = conf.Members
+	return renamed.Accepts(conf.String())
 }
 
-// describeOtherName says how the nodes were declared that differ from ours in their name only.
+// describeOtherName returns the error text for nodes whose conf differs from ours only in its name.
 func (ro *Roster) describeOtherName(conf protocol.Conf) string {
 	if ro.Cluster == "" && protocol.IsMembersHash(conf.Members) {
 		return "these servers were declared under other addresses"
@@ -146,74 +230,26 @@ func (ro *Roster) describeOtherName(conf protocol.Conf) string {
 	return fmt.Sprintf("these servers were declared as cluster %q", conf.Members)
 }
 
-// recordIfNewer remembers the configuration of m if it is newer than ours, and than others
-// that were.
-func (ro *Roster) recordIfNewer(m *mismatchError) {
-	for {
-		passed := ro.newerConf.Load()
-		if m.conf.Epoch <= ro.currentConf().Epoch || passed != nil && m.conf.Epoch <= passed.conf.Epoch {
-			return
-		}
-		if ro.newerConf.CompareAndSwap(passed, m) {
-			return
-		}
-	}
-}
-
-// errForeign is why a blank node stays out beside nodes that are not ours.
-var errForeign = fmt.Errorf("%w: lost its data, and another node has another configuration, or is being given one",
+// errForeignConf is why a blank node stays in quarantine beside nodes that are not ours.
+var errForeignConf = fmt.Errorf("%w: lost its data, and another node has another configuration, or is being given one",
 	backend.ErrQuarantined)
 
-// whyNotAdopt returns why a blank node must not be given our configuration, nil if it
-// may, now that the others have been asked.
+// whyNotAdopt returns why a blank node must not be given our configuration, or nil if it may.
+// others are the reports of the other nodes.
 //
-// A client that is behind, or configured wrongly, would take the node away from those
-// who are right, and with a quorum of such nodes begin a new life of its configuration.
-// Therefore a newer one counts once it has been seen, whoever has forgotten it since or
-// cannot be reached. Where a quorum votes under ours, it is in force, and one node more
-// changes nothing.
+// This client may be out of date or misconfigured. It would then take the node away from the
+// clients that are right, and with a quorum of such nodes it would revive its own configuration.
+// So a newer one counts once it has been seen, even if no node shows it now. But if a quorum votes
+// under ours, ours is in force, and one more node changes nothing.
 func (ro *Roster) whyNotAdopt(others []client.TokenReport) error {
-	passed := ro.newerConf.Load()
+	newer := ro.newerConf.Load()
 	switch {
 	case client.CountVoters(others) >= ro.Conf.Q:
 		return nil
 	case client.HasForeignConf(others):
-		return errForeign
-	case passed != nil && passed.conf.Epoch > ro.currentConf().Epoch:
-		return fmt.Errorf("lost its data, and others had another configuration: %w", passed)
+		return errForeignConf
+	case newer != nil && newer.conf.Epoch > ro.currentConf().Epoch:
+		return fmt.Errorf("lost its data, and others had another configuration: %w", newer)
 	}
 	return nil
-}
-
-// Reassess returns err as it is to be taken by now, when other nodes have been greeted: a
-// configuration may turn out to be outdated, or to be ours under another name.
-func (ro *Roster) Reassess(err error) error {
-	if m, ok := err.(*mismatchError); ok && ro.differsOnlyInName(m.conf) {
-		return &mismatchError{m.conf, backend.MismatchError{Text: ro.describeOtherName(m.conf), Cluster: m.conf.Members}, nil}
-	}
-	return ro.asOutdated(err)
-}
-
-// asOutdated returns err, or that the configuration in it is not in force any more.
-func (ro *Roster) asOutdated(err error) error {
-	var m *mismatchError
-	if seen := ro.ownConf.Load(); seen != nil && errors.As(err, &m) && m.conf.Epoch < seen.Epoch {
-		return &outdatedError{m.conf.Epoch, seen.Epoch}
-	}
-	return err
-}
-
-// IsOutdated reports whether a change of configuration has passed the node by.
-func IsOutdated(err error) bool {
-	var o *outdatedError
-	return errors.As(err, &o)
-}
-
-// ConfOf returns the configuration that a node has stored, or nil for none.
-func ConfOf(stored string) *protocol.Conf {
-	conf, err := protocol.ParseConf(stored)
-	if err != nil {
-		return nil
-	}
-	return &conf
 }

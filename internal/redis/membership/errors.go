@@ -16,15 +16,21 @@ var (
 	errForeignHolder = errors.New("held by a client of another kind")
 )
 
-// Failure returns the error of an operation that the nodes did not carry.
+// Failure returns the error of an operation that has not succeeded on a quorum of nodes.
 func (ro *Roster) Failure(op, name string, votes []backend.Vote, reasons ...error) error {
 	return &backend.QuorumError{Op: op, Name: name, Need: ro.Conf.Q, Votes: votes, Reasons: reasons}
 }
 
-// WithHolder returns v with what a node says of the key of a name.
+// WithHolder returns v as a refusal that names the holder in a node's answer. If the answer is an
+// error, the vote is a failure instead.
 func WithHolder(v backend.Vote, ans *protocol.Answer) backend.Vote {
-	v.Outcome, v.Err, v.Kept = backend.OutcomeRefused, nil, ans.Holder == protocol.KeptHolder
-	v.Holder, v.Owner, v.Readers, v.Remaining = ans.Holder, ans.Owner, client.Readers(ans), client.Remaining(ans)
+	v.Outcome = backend.OutcomeRefused
+	v.Err = nil
+	v.Holder = ans.Holder
+	v.Kept = ans.Holder == protocol.KeptHolder
+	v.Owner = ans.Owner
+	v.Readers = client.Readers(ans)
+	v.Remaining = client.Remaining(ans)
 	switch ans.Code {
 	case protocol.WrongType:
 		v.Err = fmt.Errorf("%w: it is not a string", backend.ErrForeignKey)
@@ -33,7 +39,8 @@ func WithHolder(v backend.Vote, ans *protocol.Answer) backend.Vote {
 	case protocol.Broken:
 		v.Err = ErrBroken
 	case protocol.Failed:
-		v.Outcome, v.Err = backend.OutcomeFailed, fmt.Errorf("node: %s", ans.Err)
+		v.Outcome = backend.OutcomeFailed
+		v.Err = fmt.Errorf("node: %s", ans.Err)
 		if ans.Denied {
 			v.Err = NotPermitted(v.Err)
 		}

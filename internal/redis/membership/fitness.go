@@ -11,13 +11,14 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// minVersion is the first with PEXPIRE … GT.
+// minVersion is the first major version of Redis with PEXPIRE … GT.
 const minVersion = 7
 
-// Unfit returns what the node's own words have against its vote, or nil.
+// Unfit returns the first reason in a hello's reply why the server cannot be a node, or nil. Each
+// of the checks below returns nil for a server that passes.
 func (ro *Roster) Unfit(r protocol.HelloReply) error {
 	objections := []*backend.UnfitError{TooOld(r.Version), Misplaced(r), ro.Replica(r), Evicts(r), NotAsMarked(r)}
-	if ro.BestEffort { // it is told nothing else
+	if ro.BestEffort { // its hello reads only the server's role
 		objections = []*backend.UnfitError{ro.Replica(r)}
 	}
 	for _, e := range objections {
@@ -28,6 +29,7 @@ func (ro *Roster) Unfit(r protocol.HelloReply) error {
 	return nil
 }
 
+// unfit returns an UnfitError with a formatted text.
 func unfit(reason backend.UnfitReason, format string, args ...any) *backend.UnfitError {
 	return &backend.UnfitError{Reason: reason, Text: fmt.Sprintf(format, args...)}
 }
@@ -53,11 +55,12 @@ func Misplaced(r protocol.HelloReply) *backend.UnfitError {
 	return nil
 }
 
+// wrongMode returns the error for a server that runs in mode, but should not.
 func wrongMode(mode string) *backend.UnfitError {
 	return unfit(backend.UnfitMode, "server runs in %s mode", mode)
 }
 
-// Replica refuses a server that is no master.
+// Replica refuses a server that is not a master. The error names its master, if that is known.
 func (ro *Roster) Replica(r protocol.HelloReply) *backend.UnfitError {
 	if r.Role == "master" {
 		return nil
@@ -75,7 +78,7 @@ func (ro *Roster) Replica(r protocol.HelloReply) *backend.UnfitError {
 	return e
 }
 
-// memberAt returns the node with the address host:port, as INFO writes it, or nil.
+// memberAt returns the member with the address host:port, as INFO writes it, or nil.
 func (ro *Roster) memberAt(address string) *Member {
 	for _, m := range ro.Members {
 		named, _, _ := strings.Cut(m.Node.Name(), "/")
@@ -86,7 +89,7 @@ func (ro *Roster) memberAt(address string) *Member {
 	return nil
 }
 
-// Evicts refuses a server whose evictions cannot be sat out.
+// Evicts refuses a server that keeps evicting keys, so that its quarantine would never end.
 func Evicts(r protocol.HelloReply) *backend.UnfitError {
 	if r.Eviction == protocol.Evicting {
 		return unfit(backend.UnfitEviction, "server keeps evicting keys (maxmemory-policy is %s), and votes only after a quarantine without any; %s",
@@ -103,19 +106,19 @@ func NotAsMarked(r protocol.HelloReply) *backend.UnfitError {
 	return cmp.Or(NeverDurable(r), unlogged(r))
 }
 
-// NeverDurable refuses to take a server for durable that may forget however it writes its log.
+// NeverDurable refuses the durable mark for a server that may lose keys however it writes its log.
 func NeverDurable(r protocol.HelloReply) *backend.UnfitError {
 	switch {
 	case r.Placement != protocol.AtAddress:
 		return unfit(backend.UnfitPersistence, "behind Sentinel or in a cluster a node cannot be durable: a replica may take its place")
-	case r.Memory.MayEvict(): // a restart resets its count
+	case r.Memory.MayEvict(): // a restart resets its count of evicted keys
 		return unfit(backend.UnfitEviction, "a durable node must not evict, but maxmemory-policy is %s", r.Memory.Policy)
 	}
 	return nil
 }
 
-// unlogged is about a durable node without a log. After a restart it would vote at once,
-// and nothing would tell that the log lacks what was granted meanwhile.
+// unlogged refuses a durable node that writes no log. After a restart it would vote at once, and
+// nothing would show that its log lacks the leases that it granted meanwhile.
 func unlogged(r protocol.HelloReply) *backend.UnfitError {
 	if r.Unlogged {
 		return unfit(backend.UnfitPersistence, "marked as durable, but writes no log: set appendonly yes, and it votes when the first rewrite has ended")
@@ -123,19 +126,19 @@ func unlogged(r protocol.HelloReply) *backend.UnfitError {
 	return nil
 }
 
-// SameServer refuses the second address of a server.
+// SameServer returns the error for a node that is the same server as the node named as.
 func SameServer(as string) *backend.UnfitError {
 	e := unfit(backend.UnfitSameServer, "it is the same server as %s", as)
 	e.Other = as
 	return e
 }
 
-// SeveralServers refuses an address that several servers share.
+// SeveralServers returns the error for an address that several servers share.
 func SeveralServers() *backend.UnfitError {
 	return unfit(backend.UnfitSeveralServers, "its address leads to several servers, and each would vote for itself")
 }
 
-// NotPermitted refuses a server at which the user lacks a right.
+// NotPermitted returns the error for a server at which the user lacks a right.
 func NotPermitted(err error) *backend.UnfitError {
 	return &backend.UnfitError{Reason: backend.UnfitPermission, Err: err}
 }

@@ -7,13 +7,16 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// formerError is why a node does not vote that has our configuration, but protocol 1.
+// formerError is why a node does not vote whose data has our configuration, but the former
+// protocol, version 1.
 type formerError struct{ backend.MismatchError }
 
+// newFormerError returns a formerError, whose text tells the user what to run.
 func newFormerError() error {
 	return &formerError{backend.MismatchError{Text: "the node has the data of an earlier version, and needs redlock init --reconfigure"}}
 }
 
+// Unwrap returns the public form of the error.
 func (e *formerError) Unwrap() error { return &e.MismatchError }
 
 // Remedy says how to take the node over.

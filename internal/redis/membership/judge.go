@@ -8,7 +8,9 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Judge returns why the node's vote cannot be accepted.
+// Judge returns why the node that has sent this reply gets no vote, or nil to accept it. A node in
+// quarantine is accepted: the caller waits for the end of that. Judge also records which
+// configuration the node shows, and which server it is.
 func (m *Member) Judge(r protocol.HelloReply) error {
 	m.recordOtherConf(r)
 	if err := m.roster.Unfit(r); err != nil {
@@ -21,7 +23,7 @@ func (m *Member) Judge(r protocol.HelloReply) error {
 		return errReconfigured
 	}
 	if other := m.identify(r.Voter()); other != nil {
-		// Or it was, and the two have changed places: the other one is to look.
+		// The two addresses may also have swapped their servers. A hello to the other will tell.
 		go other.recheck()
 		return SameServer(other.Node.Name())
 	}
@@ -29,7 +31,7 @@ func (m *Member) Judge(r protocol.HelloReply) error {
 	return nil
 }
 
-// RecordConf takes in which configuration the node shows, and passes no judgement.
+// RecordConf records which configuration the node shows, as Judge does, but does not judge it.
 func (m *Member) RecordConf(r protocol.HelloReply) {
 	m.recordOtherConf(r)
 	if m.roster.Unfit(r) == nil {
@@ -37,11 +39,12 @@ func (m *Member) RecordConf(r protocol.HelloReply) {
 	}
 }
 
-// ForgetServer takes in that it is no longer known which server the node is.
+// ForgetServer records that it is no longer known which server the node is. Another member may then
+// turn out to be that server.
 func (m *Member) ForgetServer() { m.identify("") }
 
-// identify notes which voter the node is. If another member is that voter already, it returns
-// that one: a server counts once.
+// identify records which server the node is. If another member is that server already, it records
+// none and returns that member: a server has one vote.
 func (m *Member) identify(voter string) *Member {
 	m.roster.mu.Lock()
 	defer m.roster.mu.Unlock()
@@ -55,11 +58,14 @@ func (m *Member) identify(voter string) *Member {
 	return nil
 }
 
-// AsRefusal turns what a server cannot or may not do into an UnfitError.
+// AsRefusal returns an UnfitError if a request has failed because of the server's setup or the
+// user's rights. It returns any other error, such as an outage, unchanged.
 func AsRefusal(err error) error {
 	var c *protocol.CallError
+	if !errors.As(err, &c) {
+		return err
+	}
 	switch {
-	case !errors.As(err, &c):
 	case c.Denied && c.Lacks != "":
 		return NotPermitted(fmt.Errorf("%w; %s", err, OrBestEffort))
 	case c.Denied:
@@ -78,7 +84,8 @@ func AsRefusal(err error) error {
 	return err
 }
 
-// IsRefusal reports whether err is about a node that has answered, and has no vote as it is.
+// IsRefusal reports whether err is about a node that has answered but gets no vote, as opposed to
+// one that is down.
 func IsRefusal(err error) bool {
 	return errors.Is(err, backend.ErrUnfit) || errors.Is(err, backend.ErrMismatch) || errors.Is(err, backend.ErrQuarantined) || IsOutdated(err)
 }

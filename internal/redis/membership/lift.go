@@ -11,11 +11,11 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// reportTimeout bounds the wait for each answer of another node about its tokens. A silent
-// node must leave time for the lift that an operator waits for.
+// reportTimeout bounds each request to another node for its tokens. It is short, so that a silent
+// node leaves time for the lift itself.
 const reportTimeout = RequestTimeout / 2
 
-// ClaimCredit tells the node for how long its quarantine has lasted, and has it keep a stamp unless that is empty.
+// ClaimCredit tells the node that q has lasted for credit. It also stores stamp, unless that is empty.
 func (m *Member) ClaimCredit(ctx context.Context, q *Quarantine, credit time.Duration, stamp string) (protocol.WatchReply, error) {
 	reply, err := wait.Within(ctx, RequestTimeout, m.Node.Watch, protocol.Watch{
 		Keys: m.roster.Keys, Guard: q.Guard, Credit: credit.Milliseconds(), Stamp: stamp,
@@ -26,31 +26,36 @@ func (m *Member) ClaimCredit(ctx context.Context, q *Quarantine, credit time.Dur
 	return reply, err
 }
 
-// Lift ends the quarantine of the node once it has a credit of lasted milliseconds, or by force
-// if that is 0. What the others have given out, asked for only now, is where its counters begin;
-// may decides whether that will do. The node gets their kept names, too. Lift reports whether
-// the node has been told, or says that it is in no such quarantine any more.
+// Lift ends the node's quarantine q, if the node has a credit of needMillis. 0 ends it by force.
+//
+// First the node gets back what it may have forgotten, from the other nodes: their highest number
+// becomes its floor, and it gets a copy of their kept names. They are asked only now, when every
+// round that counted on the node is over. If too few answer, the floor is not sure, and floorOK
+// decides whether it will do.
+//
+// Lift reports whether q is over: it was lifted, or the node no longer shows it.
 func (m *Member) Lift(
-	ctx context.Context, q *Quarantine, lasted int64, may func(sure bool, others []client.TokenReport) bool,
+	ctx context.Context, q *Quarantine, needMillis int64, floorOK func(sure bool, others []client.TokenReport) bool,
 ) bool {
 	if !q.beginLift(ctx) {
 		return false
 	}
-	defer func() { <-q.lifting }()
+	defer q.endLift()
 	ro := m.roster
 	reports := ro.tokenReports(ctx, m)
 	if q.Blank && !m.mayAdopt(q, reports) {
-		return false // an operator's word does not tell either whose it is
+		return false // even by force: that does not say whose node it is either
 	}
 	floor, sure, byClock := client.Floor(len(ro.Members), ro.Conf.Q, reports, q.nodeTime.Load())
-	// A change of configuration has brought floor and kept names along. A clock that has leapt
-	// leaves the counters whole, too, but ends kept names.
-	provided := q.Whole && q.confNeed > 0
-	if !may(sure || provided, reports) {
+	// A change of configuration has given the node its floor and the kept names. Whole alone does
+	// not prove that: a clock that leaps leaves the counters whole, too, but ends kept names.
+	reconfigured := q.Whole && q.confNeed > 0
+	if !floorOK(sure || reconfigured, reports) {
 		return false
 	}
-	vouched, err := m.restoreKeptNames(ctx, reports)
-	if err != nil && lasted > 0 {
+	complete, err := m.restoreKeptNames(ctx, reports)
+	forced := needMillis <= 0
+	if err != nil && !forced {
 		if ctx.Err() == nil && !q.restoreWarned {
 			q.restoreWarned = true
 			ro.Logger.Warn("redlock: node stays in quarantine until kept names can be copied", "node", m.Node.Name(), "reason", err)
@@ -58,16 +63,20 @@ func (m *Member) Lift(
 		return false
 	}
 	reply, err := wait.Within(ctx, RequestTimeout, m.Node.Watch, protocol.Watch{
-		Keys: ro.Keys, Guard: q.Guard, Lift: true, Need: lasted, Conf: ro.currentConf().String(), Floor: floor, ByClock: byClock,
+		Keys: ro.Keys, Guard: q.Guard, Lift: true, Need: needMillis, Conf: ro.currentConf().String(), Floor: floor, ByClock: byClock,
 	})
-	if reply.Lifted && !vouched && !provided {
+	if reply.Lifted && !complete && !reconfigured {
 		ro.Logger.Warn(KeptNamesWarning, "node", m.Node.Name())
 	}
-	return err == nil && (reply.Lifted || !reply.Known)
+	if err != nil {
+		return false
+	}
+	return reply.Lifted || !reply.Known
 }
 
-// beginLift reports whether no other Lift is under way. Otherwise it waits for that: many kept
-// names take longer than until the next watch, and a client that closes must not cut them off.
+// beginLift takes q.lifting and reports true, unless another Lift is in progress. In that case it
+// waits for that one to end, and reports false. Copying many kept names takes longer than the pause
+// between two polls, and the last poll of Close must not return and cut it off.
 func (q *Quarantine) beginLift(ctx context.Context) bool {
 	select {
 	case q.lifting <- struct{}{}:
@@ -76,23 +85,28 @@ func (q *Quarantine) beginLift(ctx context.Context) bool {
 	}
 	select {
 	case q.lifting <- struct{}{}:
-		<-q.lifting
+		q.endLift()
 	case <-ctx.Done():
 	}
 	return false
 }
 
-// mayAdopt reports whether a blank node may be given our configuration, as far as that
-// depends on those that other nodes show. It says so if not.
+// endLift releases q.lifting.
+func (q *Quarantine) endLift() { <-q.lifting }
+
+// mayAdopt reports whether a blank node may be given our configuration, judging by the reports of
+// the others. It records in q why not, and logs that unless the previous try was refused, too.
 func (m *Member) mayAdopt(q *Quarantine, others []client.TokenReport) bool {
 	err := m.roster.whyNotAdopt(others)
-	if was := q.adoptErr.Swap(&err); err != nil && (was == nil || *was == nil) {
+	previous := q.adoptErr.Swap(&err)
+	refusedBefore := previous != nil && *previous != nil
+	if err != nil && !refusedBefore {
 		m.roster.Logger.Warn("redlock: node stays in quarantine", "node", m.Node.Name(), "reason", err)
 	}
 	return err == nil
 }
 
-// tokenReports asks all nodes but m for the largest number they have given out.
+// tokenReports asks all nodes except m for their reports, concurrently. That of m is the zero report.
 func (ro *Roster) tokenReports(ctx context.Context, m *Member) []client.TokenReport {
 	return wait.Map(ro.Members, func(other *Member) client.TokenReport {
 		if other == m {
@@ -102,17 +116,19 @@ func (ro *Roster) tokenReports(ctx context.Context, m *Member) []client.TokenRep
 	})
 }
 
-// TokenReport asks the node for the largest number it has given out, as the
-// guard that it shows now allows.
+// TokenReport asks the node for the highest number that it has counted, and whether it votes. A
+// hello comes first, because only a fit node with our configuration counts. A node that is unfit or
+// does not answer gives the zero report.
 func (m *Member) TokenReport(ctx context.Context) client.TokenReport {
 	hello, err := wait.Within(ctx, reportTimeout, m.Node.Hello, m.roster.NewHello(protocol.Look))
 	if err == nil {
 		err = m.Judge(hello)
 	}
-	switch {
-	case errors.Is(err, backend.ErrMismatch), err == nil && hello.Was != "":
+	fenced := err == nil && hello.Was != ""
+	if fenced || errors.Is(err, backend.ErrMismatch) {
 		return client.TokenReport{Foreign: true}
-	case err != nil:
+	}
+	if err != nil {
 		return client.TokenReport{}
 	}
 	reply, err := wait.Within(ctx, reportTimeout, m.Node.Tokens, protocol.Tokens{Keys: m.roster.Keys, Guard: hello.Guard})

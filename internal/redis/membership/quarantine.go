@@ -10,86 +10,116 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Quarantine is what a client knows of a node that does not vote. Whoever shares one
-// guards the embedded count, Stuck and Reckoned. Claim and Lift touch none of them.
+// Quarantine is a client's view of one quarantine of a node.
+//
+// A caller that shares it between goroutines must guard the embedded credit, Stuck and StampDone
+// with a lock of its own. ClaimCredit and Lift touch none of these, and may run without that lock.
 type Quarantine struct {
+	// The embedded Quarantine counts the credit.
 	*client.Quarantine
-	Guard   string // what the node shows: the quarantine by name
-	Blank   bool   // it has no configuration, and so no leases
-	Whole   bool   // its counters have forgotten nothing
-	evicted bool   // it has evicted keys
-	// Extends tells that the node still extends leases: it has some, and no other master may grant them.
+	// Guard is the node's guard. It identifies this quarantine.
+	Guard string
+	// Blank is set if the node has no configuration, and so no leases.
+	Blank bool
+	// Whole is set if the node's counters have forgotten nothing.
+	Whole bool
+	// Fenced is set if a change of configuration is in progress. Time does not end that.
+	Fenced bool
+	// Extends is set if the node's extensions still count. It may have leases, and no master that it
+	// has replaced can grant the same names.
 	Extends bool
-	// confNeed is how long it has to last at least because the configuration changed.
+	// evicted is set if evicted keys have caused the quarantine.
+	evicted bool
+	// confNeed is the least length that a change of configuration has set, or zero.
 	confNeed time.Duration
-	Fenced   bool // the change has not come to its end
-	Stuck    bool // it cannot be lifted, which was said
-	// Stamp is the one that the node had. Reckoned tells that nothing more is to be done about it.
-	Stamp     string
+
+	// Stuck is set once a lift was refused because of CounterOnly.
+	Stuck bool
+
+	// Stamp is the stamp that the node had when the quarantine was found.
+	Stamp string
+	// StampDone is set once the stamp has been applied or replaced, or if stamps are not used.
 	StampDone bool
-	// estimate is how the reckoning will probably turn out. It is only told to people.
+	// estimate is the credit that the stamp will probably give, or nil. It is only used in messages.
 	estimate *client.Quarantine
-	// adoptErr is why the node, which is blank, is not lifted into our configuration.
+
+	// adoptErr is why the last Lift did not give the blank node our configuration.
 	adoptErr atomic.Pointer[error]
-	// nodeTime is the node's time in its latest answer.
+	// nodeTime is the node's clock in its latest answer, in microseconds.
 	nodeTime atomic.Int64
-	// lifting holds one while Lift runs, and guards unrestored: a restore has failed, which was said.
-	lifting       chan struct{}
+	// lifting is a semaphore that Lift holds. It guards restoreWarned.
+	lifting chan struct{}
+	// restoreWarned is set once a failure to copy the kept names has been logged.
 	restoreWarned bool
 }
 
-// NewQuarantine returns what a reply says of a quarantine. Its time is that of
-// hostclock.Clock.Awake.
+// NewQuarantine returns the quarantine that a reply shows. awake, here and below, is the time of
+// hostclock.Clock.Awake: the time for which this computer was suspended gives no credit.
 func (ro *Roster) NewQuarantine(r protocol.HelloReply, awake monotime.Instant) *Quarantine {
-	shown, _ := protocol.ParseGuard(r.Guard)
+	guard, _ := protocol.ParseGuard(r.Guard)
+	blank := guard.Conf == protocol.NoConf
+	fenced := r.Was != ""
 	q := &Quarantine{
-		Guard: r.Guard, Blank: shown.Conf == protocol.NoConf, Whole: r.Whole, lifting: make(chan struct{}, 1),
-		confNeed: time.Duration(r.Need) * time.Millisecond, Fenced: r.Was != "", evicted: r.Eviction != protocol.NotEvicted,
-		Stamp: r.Stamp, StampDone: ro.CounterOnly || r.Was != "",
+		Guard:     r.Guard,
+		Blank:     blank,
+		Whole:     r.Whole,
+		Fenced:    fenced,
+		Extends:   !blank && !client.NodeInfoOf(r).Replaceable,
+		evicted:   r.Eviction != protocol.NotEvicted,
+		confNeed:  time.Duration(r.Need) * time.Millisecond,
+		Stamp:     r.Stamp,
+		StampDone: ro.CounterOnly || fenced,
+		lifting:   make(chan struct{}, 1),
 	}
-	q.Extends = !q.Blank && r.Placement == protocol.AtAddress
 	q.nodeTime.Store(r.Time)
 	q.Quarantine = client.NewQuarantine(ro.QuarantineTime(q))
 	q.Saw(awake, time.Duration(r.Credit)*time.Millisecond)
 	return q
 }
 
-// QuarantineTime is how long q has to last. A node without configuration had ours,
-// if others have it, and was part of the change that they are sitting out.
+// QuarantineTime returns how long q has to last. A blank node does not say which configuration it
+// had. If other nodes show ours, it had ours, too, and was part of any change that they wait for.
 func (ro *Roster) QuarantineTime(q *Quarantine) time.Duration {
-	need := q.confNeed
+	confNeed := q.confNeed
 	if q.Blank {
-		need = max(need, time.Duration(ro.longestNeed.Load())*time.Millisecond)
+		confNeed = max(confNeed, time.Duration(ro.longestNeed.Load())*time.Millisecond)
 	}
-	return max(client.QuarantineTime(ro.MaxTTL, ro.DriftRate, !q.Blank || ro.ownConf.Load() != nil), need)
+	maxTTLKnown := !q.Blank || ro.ownConf.Load() != nil
+	return max(client.QuarantineTime(ro.MaxTTL, ro.DriftRate, maxTTLKnown), confNeed)
 }
 
-// WhyQuarantined returns why a node in the quarantine q does not vote.
+// WhyQuarantined returns the error for a node in q: the cause, and how much longer it lasts.
 func (ro *Roster) WhyQuarantined(q *Quarantine, awake monotime.Instant) error {
-	e := &QuarantinedError{Why: WhyRestarted, Left: q.EstimatedLeft(awake)}
-	switch contested := q.AdoptErr(); {
-	case q.Fenced:
+	if q.Fenced {
 		return ErrFenced
-	case contested != nil:
-		return contested
+	}
+	if err := q.AdoptErr(); err != nil {
+		return err
+	}
+	e := &QuarantinedError{Left: q.EstimatedLeft(awake)}
+	switch {
 	case q.Stuck && e.Left == 0:
-		e.Why, e.Stuck = whyStuck, true
+		e.Why = whyStuck
+		e.Stuck = true
 	case q.confNeed > 0:
 		e.Why = whyConf
 	case q.evicted:
 		e.Why = whyEvicted
-	case q.Whole: // what else begins one leaves counters that may have forgotten something
+	case q.Whole: // of the remaining causes, only a clock that moved leaves the counters whole
 		return ClockQuarantine(&backend.ClockError{Reason: backend.ClockMoved}, e.Left)
 	case q.Blank && ro.ownConf.Load() != nil:
 		e.Why = WhyLost
 	case q.Blank:
-		e.Why, e.upperBound = WhyBlank, true
+		e.Why = WhyBlank
+		e.upperBound = true
 		e.namespace = ro.Keys.Namespace
+	default:
+		e.Why = WhyRestarted
 	}
 	return e
 }
 
-// LogReason says for the log what is waited for.
+// LogReason returns the end of the log message "node does not vote, …".
 func (q *Quarantine) LogReason() string {
 	switch {
 	case q.Fenced:

@@ -9,7 +9,7 @@ import (
 	"example.com/redlock/backend"
 )
 
-// Why nodes are in quarantine.
+// The causes of a quarantine, for QuarantinedError.Why.
 const (
 	WhyRestarted = "restarted, or was given other data"
 	whyConf      = "was given another configuration"
@@ -19,7 +19,7 @@ const (
 	whyStuck     = "too few other nodes know the latest tokens, and CounterOnly is set"
 )
 
-// ErrFenced is why a node does not vote, however long one waits.
+// ErrFenced is why a fenced node does not vote. Waiting does not end that.
 var ErrFenced = fmt.Errorf("%w: its configuration is being changed; if that was interrupted, run init --reconfigure again",
 	backend.ErrQuarantined)
 
@@ -27,20 +27,23 @@ var ErrFenced = fmt.Errorf("%w: its configuration is being changed; if that was 
 type QuarantinedError struct {
 	Why  string
 	Left time.Duration
-	// upperBound tells that Left may turn out to be less: nobody has told yet how long
-	// the leases may be that the node has forgotten.
+	// Stuck is set if waiting does not end the quarantine.
+	Stuck bool
+	// upperBound is set if Left may turn out to be less. No node has shown yet how long the
+	// forgotten leases may be.
 	upperBound bool
-	Stuck      bool                // it lasts until other nodes vote
-	clock      *backend.ClockError // set if the node's clock is why
-	// namespace is set if the node is empty: it may only be mistyped.
+	// clock is set if the node's clock is the cause.
+	clock *backend.ClockError
+	// namespace is set if the node is empty, because the namespace may just be mistyped.
 	namespace string
 }
 
-// ClockQuarantine is why a node does not vote whose clock did what fault says.
+// ClockQuarantine returns the error for a node that does not vote for left, because of its clock.
 func ClockQuarantine(fault *backend.ClockError, left time.Duration) *QuarantinedError {
 	return &QuarantinedError{Why: fault.Error(), Left: left, clock: fault}
 }
 
+// Error returns the cause, and when the node votes again.
 func (e *QuarantinedError) Error() string {
 	switch left := e.Left.Round(100 * time.Millisecond); {
 	case e.Stuck:
@@ -62,48 +65,83 @@ func (e *QuarantinedError) Unwrap() []error {
 	return []error{backend.ErrQuarantined}
 }
 
-// ExplainQuarantines names the nodes whose quarantine keeps an attempt from a quorum, and says why
-// and for how long.
+// ExplainQuarantines returns the error for an attempt that gets no quorum because of quarantines.
+// It names the nodes and the causes in votes, and says what to do. left is the time until enough
+// nodes vote.
 func ExplainQuarantines(votes []backend.Vote, left time.Duration) error {
-	var reasons []string
-	nodes := make(map[string][]string) // by reason
-	var stuck, guessed, curable bool
-	var namespace string
-	for _, v := range votes {
-		var q *QuarantinedError
-		if errors.As(v.Err, &q) {
-			if len(nodes[q.Why]) == 0 {
-				reasons = append(reasons, q.Why)
-			}
-			nodes[q.Why] = append(nodes[q.Why], v.Node)
-			stuck, guessed = stuck || q.Stuck, guessed || q.upperBound
-			namespace, curable = q.namespace, curable || q.Why != whyConf && !q.Stuck
-		}
+	s := summarize(votes)
+	err := fmt.Errorf("%w: %s; %s", backend.ErrQuarantined, s.listCauses(len(votes)), s.outlook(left))
+	if len(s.nodes[WhyBlank]) == len(votes) {
+		err = fmt.Errorf("%w; no node knows the namespace %q; %w", err, s.namespace, backend.ErrUndeclared)
 	}
-	for i, why := range reasons {
-		at := strings.Join(nodes[why], ", ")
-		if len(votes) > 1 && len(nodes[why]) == len(votes) {
-			at = fmt.Sprintf("all %d nodes", len(votes))
-		}
-		reasons[i] = fmt.Sprintf("%s (%s)", at, why)
-	}
-	end := fmt.Sprintf("enough nodes vote in %v", left.Round(100*time.Millisecond))
-	switch {
-	case len(nodes[errReconfigured.Why]) > 0:
-		end = "take any lock without best effort, or use init --force if nobody holds one"
-	case stuck && left == 0:
-		end = "wait for other nodes, or end it with init --force"
-	case left == 0:
-		end = "its time is over"
-	case guessed:
-		end += " at most"
-	}
-	err := fmt.Errorf("%w: %s; %s", backend.ErrQuarantined, strings.Join(reasons, ", "), end)
-	if len(nodes[WhyBlank]) == len(votes) {
-		err = fmt.Errorf("%w; no node knows the namespace %q; %w", err, namespace, backend.ErrUndeclared)
-	}
-	if curable {
+	if s.bestEffortHelps {
 		err = fmt.Errorf("%w; %s", err, OrBestEffort)
 	}
 	return err
+}
+
+// quarantineSummary sums up the QuarantinedErrors of several nodes.
+type quarantineSummary struct {
+	// causes has each Why once, in the order of the nodes.
+	causes []string
+	// nodes has the names of the nodes by cause.
+	nodes map[string][]string
+	// stuck and upperBound are set if they are in any of the errors.
+	stuck, upperBound bool
+	// bestEffortHelps is set if a client with best effort would ignore one of the quarantines.
+	bestEffortHelps bool
+	// namespace is that of the last error.
+	namespace string
+}
+
+// summarize collects the quarantines among votes.
+func summarize(votes []backend.Vote) quarantineSummary {
+	s := quarantineSummary{nodes: make(map[string][]string)}
+	for _, v := range votes {
+		q, ok := errors.AsType[*QuarantinedError](v.Err)
+		if !ok {
+			continue
+		}
+		if len(s.nodes[q.Why]) == 0 {
+			s.causes = append(s.causes, q.Why)
+		}
+		s.nodes[q.Why] = append(s.nodes[q.Why], v.Node)
+		s.stuck = s.stuck || q.Stuck
+		s.upperBound = s.upperBound || q.upperBound
+		s.namespace = q.namespace
+		if q.Why != whyConf && !q.Stuck {
+			s.bestEffortHelps = true
+		}
+	}
+	return s
+}
+
+// listCauses returns a text such as "a, b (lost its data), c (…)". total is the number of all nodes.
+func (s quarantineSummary) listCauses(total int) string {
+	parts := make([]string, len(s.causes))
+	for i, why := range s.causes {
+		names := strings.Join(s.nodes[why], ", ")
+		if total > 1 && len(s.nodes[why]) == total {
+			names = fmt.Sprintf("all %d nodes", total)
+		}
+		parts[i] = fmt.Sprintf("%s (%s)", names, why)
+	}
+	return strings.Join(parts, ", ")
+}
+
+// outlook tells the user when the quarantines end, or what to do if waiting does not end them.
+func (s quarantineSummary) outlook(left time.Duration) string {
+	switch {
+	case len(s.nodes[errReconfigured.Why]) > 0:
+		return "take any lock without best effort, or use init --force if nobody holds one"
+	case s.stuck && left == 0:
+		return "wait for other nodes, or end it with init --force"
+	case left == 0:
+		return "its time is over"
+	}
+	text := fmt.Sprintf("enough nodes vote in %v", left.Round(100*time.Millisecond))
+	if s.upperBound {
+		text += " at most"
+	}
+	return text
 }

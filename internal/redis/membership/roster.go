@@ -1,11 +1,21 @@
-// Package membership knows which nodes of a client may vote, and why the others may not.
-// Package quorum, which takes locks, and package operator judge nodes by these same rules.
-//
-// judge.go accepts or refuses the answer to a hello. It draws on fitness.go for the server's
-// settings, on epoch.go and former.go for its configuration, and on durable.go for its disk.
-// quarantine.go says how long a node is out, lift.go ends that, and quarantine_error.go words it.
+// Package membership decides which nodes may vote, and explains why the others may not. Package
+// quorum, which takes locks, and package admin judge nodes by these same rules.
 //
 // The package keeps no timers and knows no leases. Only functions with a context ask nodes.
+//
+// Accepting a node:
+//
+//	roster.go            the nodes of one client; node.go has what they can be asked
+//	judge.go             accepts or refuses the reply to a hello
+//	fitness.go           the server's version, role and settings
+//	epoch.go             its configuration; former.go recognises that of protocol 1
+//	durable.go           the hello itself, which verifies a node that is marked as durable
+//
+// Its quarantine:
+//
+//	quarantine.go        why and for how long; quarantine_error.go words that for the user
+//	stamp.go             the time that has passed while no client was running
+//	lift.go              ends it; restore.go first copies the kept names back
 package membership
 
 import (
@@ -22,15 +32,14 @@ import (
 	"example.com/redlock/internal/shared/option"
 )
 
-const (
-	// RequestTimeout bounds one question to a node: dialling, a TLS handshake, a read and a change.
-	RequestTimeout = 2 * time.Second
-)
+// RequestTimeout bounds one request to a node, including a dial, a TLS handshake, a read and a write.
+const RequestTimeout = 2 * time.Second
 
-// Roster is the nodes of one client, and what they have shown of their configuration.
-// The exported fields do not change after the first use.
+// Roster is the list of one client's nodes, and the configurations that they have shown. It is safe
+// for concurrent use. The exported fields do not change after the first use.
 type Roster struct {
 	Keys protocol.Keyspace
+	// Conf is the client's configuration. Its epoch is a placeholder: see currentConf.
 	Conf protocol.Conf
 	// These are as in quorum.Config.
 	Cluster     string
@@ -42,13 +51,14 @@ type Roster struct {
 
 	Members []*Member
 
-	// longestNeed is the longest quarantine, in milliseconds, that a change of configuration
-	// has asked a node of ours for.
+	// longestNeed is the longest quarantine, in milliseconds, that a change of configuration has
+	// imposed on one of our nodes.
 	longestNeed atomic.Int64
-	// ownConf is our configuration as nodes have shown it: that of the highest epoch.
+	// ownConf is our configuration with the highest epoch that a node has shown, or nil if no node
+	// has shown ours.
 	ownConf atomic.Pointer[protocol.Conf]
-	// newerConf is the configuration of the highest epoch that is not ours, and was newer
-	// than ours when a node showed it.
+	// newerConf is the mismatch with the highest epoch among those that were newer than our
+	// configuration when a node showed them, or nil.
 	newerConf atomic.Pointer[mismatchError]
 
 	mu sync.Mutex // guards the voter of each member
@@ -59,11 +69,12 @@ type Member struct {
 	Node  Node
 	Index int // in Roster.Members
 
-	roster  *Roster
+	roster *Roster
+	// recheck asks the client to send the node a hello.
 	recheck func()
-	// otherConf is the node's configuration, if it is not ours.
+	// otherConf is the configuration that the node showed last, if that is not ours.
 	otherConf atomic.Pointer[protocol.Conf]
-	// voter is whom the node counts for, empty if that is not known.
+	// voter identifies the server behind the node's address. It is empty if that is not known.
 	voter string
 }
 
@@ -75,17 +86,18 @@ func (ro *Roster) Add(n Node, recheck func()) *Member {
 	return m
 }
 
-// NewHello returns this client's introduction.
+// NewHello returns a hello with our configuration and a fresh nonce.
 func (ro *Roster) NewHello(intent protocol.Intent) protocol.Hello {
 	return protocol.Hello{Keys: ro.Keys, Conf: ro.Conf, Intent: intent, BestEffort: ro.BestEffort, Nonce: NewNonce()}
 }
 
-// CheckName reports whether name can be locked.
+// CheckName returns an error unless name can be locked. The keys of the service itself begin with
+// the namespace, so a name must not.
 func (ro *Roster) CheckName(name string) error {
-	switch err := option.CheckName(name); {
-	case err != nil:
+	if err := option.CheckName(name); err != nil {
 		return err
-	case strings.HasPrefix(name, ro.Keys.Namespace+":"):
+	}
+	if strings.HasPrefix(name, ro.Keys.Namespace+":") {
 		return backend.BadOption("name %q begins with the namespace %q", name, ro.Keys.Namespace)
 	}
 	return nil
@@ -98,5 +110,5 @@ func NewID() string {
 	return hex.EncodeToString(raw[:])
 }
 
-// NewNonce returns a name for a quarantine.
+// NewNonce returns a random name for a quarantine, which tells it from earlier ones of the node.
 func NewNonce() string { return NewID()[:16] }

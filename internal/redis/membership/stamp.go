@@ -12,11 +12,12 @@ import (
 const (
 	// StampTimeout bounds the work on a stamp, which a client finishes before it closes.
 	StampTimeout = time.Second
-	// stragglerTimeout is how long the other nodes are waited for once a quorum of clocks has been read.
+	// stragglerTimeout is how long ReadClocks waits for the other nodes once a quorum has answered.
 	stragglerTimeout = 50 * time.Millisecond
 )
 
-// ReadClocks returns what the clocks of the nodes that answer show now. wall is the client's.
+// ReadClocks reads the clocks of the nodes and the client's own, wall, for a stamp. Nodes that do
+// not answer in time are left out.
 func (ro *Roster) ReadClocks(ctx context.Context, wall func() time.Time) client.Stamp {
 	ctx, cancel := context.WithTimeout(ctx, StampTimeout*2/3) // the rest is for storing it
 	defer cancel()
@@ -27,25 +28,33 @@ func (ro *Roster) ReadClocks(ctx context.Context, wall func() time.Time) client.
 			replies <- reply
 		}()
 	}
-	var heard []protocol.HelloReply
+	answered := ro.collectClocks(ctx, replies)
+	return StampOf(answered, wall())
+}
+
+// collectClocks receives one reply for each member. It stops early when ctx ends, or
+// stragglerTimeout after it has the clocks of a quorum.
+func (ro *Roster) collectClocks(ctx context.Context, replies <-chan protocol.HelloReply) []protocol.HelloReply {
+	var received []protocol.HelloReply
 	var stragglers <-chan time.Time
-	for open := len(ro.Members); open > 0; open-- {
+	for range ro.Members {
 		select {
 		case reply := <-replies:
-			heard = append(heard, reply)
+			received = append(received, reply)
 		case <-stragglers:
-			open = 0
+			return received
 		case <-ctx.Done():
-			open = 0
+			return received
 		}
-		if stragglers == nil && len(StampOf(heard, time.Time{}).Clocks) >= ro.Conf.Q {
+		if stragglers == nil && len(StampOf(received, time.Time{}).Clocks) >= ro.Conf.Q {
 			stragglers = time.After(stragglerTimeout)
 		}
 	}
-	return StampOf(heard, wall())
+	return received
 }
 
-// StampOf returns the clocks in replies. The zero reply is that of a node that did not answer.
+// StampOf returns a stamp of the clocks in replies, and of wall. It skips replicas, and the zero
+// reply of a node that did not answer.
 func StampOf(replies []protocol.HelloReply, wall time.Time) client.Stamp {
 	s := client.Stamp{Wall: wall.UnixMicro(), Clocks: make(map[string]int64)}
 	for _, r := range replies {
@@ -56,8 +65,9 @@ func StampOf(replies []protocol.HelloReply, wall time.Time) client.Stamp {
 	return s
 }
 
-// EstimateFromStamp guesses, from the reply of the node alone and the client's wall clock, what its stamp will
-// prove. Otherwise a cron job would announce a long wait, and have its lock a moment later.
+// EstimateFromStamp guesses how much credit the stamp in r will give, from that node's clock and
+// the client's alone. The guess is only for messages. Without it a cron job would announce a long
+// wait, and have its lock a moment later.
 func (ro *Roster) EstimateFromStamp(q *Quarantine, r protocol.HelloReply, wall time.Time, awake monotime.Instant) {
 	lasted, usable := client.ParseStamp(r.Stamp).Lasted(StampOf([]protocol.HelloReply{r}, wall), 1, ro.DriftRate)
 	if usable {
@@ -66,7 +76,8 @@ func (ro *Roster) EstimateFromStamp(q *Quarantine, r protocol.HelloReply, wall t
 	}
 }
 
-// EstimatedLeft is for how much longer people are told that the node does not vote.
+// EstimatedLeft returns the time left of q, for messages. Until the stamp has been applied, it uses
+// the guess of EstimateFromStamp.
 func (q *Quarantine) EstimatedLeft(awake monotime.Instant) time.Duration {
 	if q.estimate != nil && !q.StampDone {
 		return min(q.estimate.Left(awake), q.Left(awake))
@@ -74,8 +85,8 @@ func (q *Quarantine) EstimatedLeft(awake monotime.Instant) time.Duration {
 	return q.Left(awake)
 }
 
-// PredictQuarantine returns what a reply says of a quarantine, with the time that the next client will claim
-// from its stamp. clocks were read together with the reply.
+// PredictQuarantine is NewQuarantine with the credit that the next client will claim from the
+// node's stamp. It is for commands that only look at the nodes. clocks were read together with r.
 func (ro *Roster) PredictQuarantine(r protocol.HelloReply, clocks client.Stamp, awake monotime.Instant) *Quarantine {
 	q := ro.NewQuarantine(r, awake)
 	if lasted, usable := client.ParseStamp(r.Stamp).Lasted(clocks, ro.Conf.Q, ro.DriftRate); usable && !ro.CounterOnly {
