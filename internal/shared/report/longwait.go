@@ -7,38 +7,43 @@ import (
 	"example.com/redlock/backend"
 )
 
-// LongAfter is how long a caller waits before the log says what for.
+// LongAfter is how long a caller waits before that is logged.
 const LongAfter = 5 * time.Second
 
-// LongWait has the log say what a caller waits for. One line is enough for all callers that wait
-// for a name at the same time.
+// LongWait logs what a caller waits for, once it has waited for LongAfter. Callers that wait for
+// the same name at the same time share one line.
 type LongWait struct {
 	reporter *Reporter
 	name     string
 	timer    *time.Timer
-	// counted tells that the caller is in Reporter.long. Reporter.mu guards both.
-	counted, stopped bool
+
+	// Reporter.mu guards the fields below.
+
+	// counted is set while the caller counts in Reporter.longWaiters.
+	counted bool
+	stopped bool
 }
 
-// Obstacle is what a caller waits for: Reason, or without one the Holder, which may be unknown.
+// Obstacle is what a caller waits for: Reason or, if that is nil, Holder. Both may be unknown.
 type Obstacle struct {
 	Reason error
 	Holder backend.Status
 }
 
-// WatchWait begins to time a caller that has waited for so long already. It calls obstacle at most
-// once, from another goroutine and with no lock held.
+// WatchWait starts the timer for a caller that has been waiting for waited. It calls obstacle at
+// most once, from another goroutine and with no lock held.
 func (r *Reporter) WatchWait(name string, waited time.Duration, obstacle func() Obstacle) *LongWait {
 	w := &LongWait{reporter: r, name: name}
 	w.timer = time.AfterFunc(LongAfter-waited, func() {
-		if w.isFirst() {
-			w.say(obstacle())
+		first := w.markLong()
+		if first {
+			w.log(obstacle())
 		}
 	})
 	return w
 }
 
-// Stop notes that the wait is over. w may be nil.
+// Stop ends the watch. Nothing is logged after it. w may be nil.
 func (w *LongWait) Stop() {
 	if w == nil {
 		return
@@ -48,16 +53,18 @@ func (w *LongWait) Stop() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if w.counted {
-		r.long[w.name]--
+		r.longWaiters[w.name]--
 	}
-	if r.long[w.name] == 0 {
-		delete(r.long, w.name)
+	if r.longWaiters[w.name] == 0 {
+		delete(r.longWaiters, w.name)
 	}
-	w.counted, w.stopped = false, true
+	w.counted = false
+	w.stopped = true
 }
 
-// isFirst counts the caller, and reports whether no other has waited for long for its name.
-func (w *LongWait) isFirst() bool {
+// markLong counts the caller as a long waiter, unless it has stopped. It reports whether the caller
+// is the only one for its name, and so the one to log.
+func (w *LongWait) markLong() (first bool) {
 	r := w.reporter
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -65,11 +72,12 @@ func (w *LongWait) isFirst() bool {
 		return false
 	}
 	w.counted = true
-	r.long[w.name]++
-	return r.long[w.name] == 1
+	r.longWaiters[w.name]++
+	return r.longWaiters[w.name] == 1
 }
 
-func (w *LongWait) say(o Obstacle) {
+// log writes the line about the wait, unless that has ended meanwhile.
+func (w *LongWait) log(o Obstacle) {
 	args := []any{"name", w.name}
 	switch {
 	case o.Reason != nil:

@@ -8,70 +8,76 @@ import (
 )
 
 const (
-	// maxRecords and maxEvents bound what waits for a Logger or an Observer that is stuck. The
-	// rest is dropped. Each lease may have an event at the same moment.
+	// maxRecords and maxEvents bound the queues for a Logger or an Observer that is stuck. More items
+	// are dropped. maxEvents is large because all leases may have an event at the same moment.
 	maxRecords = 1000
 	maxEvents  = 1 << 18
-	// flushLimit is how long Close waits for each of them.
-	flushLimit = time.Second
+	// flushTimeout is how long Close waits for each queue.
+	flushTimeout = time.Second
 )
 
-// outbox passes things on to the user's code in a goroutine of its own, in order. While that
-// code is slow or stuck, leases go on.
+// outbox is a queue that a goroutine of its own delivers to the user's code, in order. The
+// goroutine runs only while there is something to deliver.
 type outbox[T any] struct {
 	deliver func(T)
-	most    int
+	limit   int
 
 	mu      sync.Mutex // guards what follows
-	waiting []T
-	empty   chan struct{} // closed when all is delivered; nil if it is
+	pending []T
+	drained chan struct{} // closed when the goroutine ends; nil while none runs
 }
 
-// put has v delivered, and does not wait.
+// put queues v, or drops it if the queue is full. It never blocks.
 func (o *outbox[T]) put(v T) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if len(o.waiting) < o.most {
-		o.waiting = append(o.waiting, v)
+	if len(o.pending) < o.limit {
+		o.pending = append(o.pending, v)
 	}
-	if o.empty == nil {
-		o.empty = make(chan struct{})
+	if o.drained == nil {
+		o.drained = make(chan struct{})
 		go o.run()
 	}
 }
 
+// run delivers items until the queue is empty.
 func (o *outbox[T]) run() {
-	for batch := o.take(); batch != nil; batch = o.take() {
+	for {
+		batch := o.take()
+		if batch == nil {
+			return
+		}
 		for _, v := range batch {
 			o.deliver(v)
 		}
 	}
 }
 
+// take removes and returns all pending items. If there are none, it records that run has ended.
 func (o *outbox[T]) take() []T {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	batch := o.waiting
-	o.waiting = nil
+	batch := o.pending
+	o.pending = nil
 	if batch == nil {
-		close(o.empty)
-		o.empty = nil
+		close(o.drained)
+		o.drained = nil
 	}
 	return batch
 }
 
-// flush waits until all is delivered, up to ctx and flushLimit.
+// flush waits until all items are delivered, ctx ends or flushTimeout has passed.
 func (o *outbox[T]) flush(ctx context.Context) {
 	o.mu.Lock()
-	empty := o.empty
+	drained := o.drained
 	o.mu.Unlock()
-	if empty == nil {
+	if drained == nil {
 		return
 	}
 	select {
-	case <-empty:
+	case <-drained:
 	case <-ctx.Done():
-	case <-time.After(flushLimit):
+	case <-time.After(flushTimeout):
 	}
 }
 
@@ -81,16 +87,19 @@ type queuedHandler struct {
 	records *outbox[slog.Record]
 }
 
+// newQueuedHandler returns a handler that queues each record for h.
 func newQueuedHandler(h slog.Handler) queuedHandler {
-	return queuedHandler{h, &outbox[slog.Record]{most: maxRecords, deliver: func(r slog.Record) {
+	return queuedHandler{h, &outbox[slog.Record]{limit: maxRecords, deliver: func(r slog.Record) {
 		if ctx := context.Background(); h.Enabled(ctx, r.Level) {
 			_ = h.Handle(ctx, r) // there is nobody to tell
 		}
 	}}}
 }
 
+// Enabled is always true. The user's Enabled may block, too, so it is asked on delivery.
 func (queuedHandler) Enabled(context.Context, slog.Level) bool { return true }
 
+// Handle queues a copy of r.
 func (q queuedHandler) Handle(_ context.Context, r slog.Record) error {
 	q.records.put(r.Clone())
 	return nil

@@ -1,4 +1,5 @@
-// Package report tells the user's Logger and Observer what happens, alike on every store.
+// Package report delivers log records and events to the user's Logger and Observer, in the same way
+// on every store. A callback that is slow or stuck does not hold up leases.
 package report
 
 import (
@@ -11,8 +12,8 @@ import (
 	"example.com/redlock/backend"
 )
 
-// WatchEvery is how often a backend with leases looks at the clock at least. Timers stand still
-// while the machine is suspended, so only a look tells that it was.
+// WatchEvery is the longest time between two looks at the clock by a backend that has leases.
+// Timers stand still while the computer is suspended, so only such a look reveals a suspension.
 const WatchEvery = time.Second
 
 // Reporter stands between a backend and the user's callbacks. Make it with New.
@@ -24,24 +25,30 @@ type Reporter struct {
 	records  *outbox[slog.Record]
 	events   *outbox[backend.Event]
 
-	mu   sync.Mutex     // guards long, and the state of each LongWait
-	long map[string]int // by name: how many have waited for long
+	// mu guards longWaiters, and the state of each LongWait.
+	mu sync.Mutex
+	// longWaiters counts, by name, the callers that have waited for longer than LongAfter.
+	longWaiters map[string]int
 }
 
 // New returns a Reporter. A nil logger is slog.Default(), and observer may be nil.
 func New(logger *slog.Logger, observer func(backend.Event)) *Reporter {
 	handler := newQueuedHandler(cmp.Or(logger, slog.Default()).Handler())
 	return &Reporter{
-		Logger: slog.New(handler), observer: observer, records: handler.records,
-		events: &outbox[backend.Event]{deliver: observer, most: maxEvents}, long: make(map[string]int),
+		Logger:      slog.New(handler),
+		observer:    observer,
+		records:     handler.records,
+		events:      &outbox[backend.Event]{deliver: observer, limit: maxEvents},
+		longWaiters: make(map[string]int),
 	}
 }
 
-// Observed reports whether anybody hears of events.
+// Observed reports whether there is an Observer.
 func (r *Reporter) Observed() bool { return r.observer != nil }
 
-// Event keeps the promise of redlock.Observer. The events of a call run the Observer at once, so
-// they must come from the goroutine of that call, with no lock held. All others are queued.
+// Event delivers e as redlock.Observer promises. The events of an Acquire or a Release run the
+// Observer at once, so they must come from the goroutine of that call, with no lock held. All
+// others are queued.
 func (r *Reporter) Event(e backend.Event) {
 	if r.observer == nil {
 		return
@@ -54,13 +61,13 @@ func (r *Reporter) Event(e backend.Event) {
 	}
 }
 
-// Suspended says that the machine was suspended for d.
+// Suspended tells the Logger and the Observer that the computer was suspended for d.
 func (r *Reporter) Suspended(d time.Duration) {
 	r.Logger.Warn("redlock: the machine was suspended", "for", d)
 	r.Event(backend.Event{Kind: backend.EventSuspended, Took: d})
 }
 
-// Flush waits until all is delivered, up to ctx and a second for each callback.
+// Flush waits until both queues are empty. It gives up when ctx ends, or after a second for each.
 func (r *Reporter) Flush(ctx context.Context) {
 	r.events.flush(ctx)
 	r.records.flush(ctx)
