@@ -1,12 +1,12 @@
-// Package minhold carries kept names from node to node, so that a minimum hold outlasts the nodes'
-// memory. The rule has four parts, and rule_test.go checks them in every order of events:
+// Package minhold copies kept names from node to node, so that a minimum hold survives nodes that
+// lose their data. The rule has four parts, and rule_test.go checks them in every order of events:
 //
-//   - A name is kept once a quorum has stored its record where the lease stood, within one TTL.
-//     That is shorter than a quarantine.
+//   - A name is kept once a quorum of the nodes with the lease has stored its record, within one
+//     TTL. That is shorter than a quarantine.
 //   - It is freed once a quorum has stored a mark, which lasts for the time that was left.
-//   - Whoever ends a quarantine first gives the node all records and marks of N − q + 1 others that
-//     vote. It asks them when the credit is full. One of them was in each of those quorums, or was
-//     restored itself.
+//   - The client that ends a quarantine first gives the node all records and marks of N − q + 1
+//     other nodes that vote. It reads them when the credit is full. Each of the quorums above
+//     includes one of these nodes, which still has its record or was restored itself.
 //   - A node keeps the record with the largest token, unless it has a mark of that token or above.
 package minhold
 
@@ -20,45 +20,49 @@ import (
 )
 
 const (
-	// page is about how many names a node reads or writes at once: some milliseconds.
-	page = 256
-	// patience bounds the wait for each page.
-	patience = 2 * time.Second
+	// pageSize is about how many names a node reads or writes at once. That takes some milliseconds.
+	pageSize = 256
+	// pageTimeout bounds the wait for each page.
+	pageTimeout = 2 * time.Second
 )
 
-// Node is one master.
+// Node is what Read and Write need of a node.
 type Node interface {
 	Scan(context.Context, protocol.Scan) (protocol.ScanReply, error)
 	Call(context.Context, *protocol.Call) (*protocol.Reply, error)
 }
 
-// ErrChanged tells that a node may have lost records while they were read or written.
+// ErrChanged means that a node may have lost records while they were read or written.
 var ErrChanged = errors.New("the node changed while kept names were copied")
 
-// Read returns all records and marks of a node, and the guard that it showed all the time. What
-// was read comes with an error, too.
+// Read returns all records and marks of a node, and the guard that it has shown throughout. With
+// an error it still returns the records that it has read.
 func Read(ctx context.Context, n Node, keys protocol.Keyspace) (records []protocol.Record, guard string, err error) {
-	for scan := (protocol.Scan{Keys: keys, Kept: true, Count: page}); ; {
-		ctx, cancel := context.WithTimeout(ctx, patience)
+	scan := protocol.Scan{Keys: keys, Kept: true, Count: pageSize}
+	for {
+		ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 		reply, err := n.Scan(ctx, scan)
 		cancel()
-		switch {
-		case err != nil:
+		if err != nil {
 			return records, "", err
-		case scan.Cursor != "" && reply.Guard != guard:
+		}
+		firstPage := scan.Cursor == ""
+		if !firstPage && reply.Guard != guard {
 			return records, "", ErrChanged
 		}
-		records, guard = append(records, reply.Records...), reply.Guard
-		if scan.Cursor = reply.Next; scan.Cursor == "" {
+		records = append(records, reply.Records...)
+		guard = reply.Guard
+		if reply.Next == "" {
 			return records, guard, nil
 		}
+		scan.Cursor = reply.Next
 	}
 }
 
-// Write gives a node the records, which may be those of several others.
+// Write stores records and marks on a node. They may come from several nodes, with duplicates.
 func Write(ctx context.Context, n Node, keys protocol.Keyspace, records []protocol.Record) error {
-	for ops := range slices.Chunk(operations(records), page) {
-		ctx, cancel := context.WithTimeout(ctx, patience)
+	for ops := range slices.Chunk(operations(records), pageSize) {
+		ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 		reply, err := n.Call(ctx, &protocol.Call{Keys: keys, Ops: ops})
 		cancel()
 		if err != nil {
@@ -73,16 +77,18 @@ func Write(ctx context.Context, n Node, keys protocol.Keyspace, records []protoc
 	return nil
 }
 
-// operations writes each record once, with the longest time that a node has left for it.
+// operations returns one operation for each distinct record, with the longest time that any node
+// has left for it.
 func operations(records []protocol.Record) (ops []protocol.Op) {
-	at := make(map[protocol.Record]int)
+	index := make(map[protocol.Record]int) // in ops, by the record without its time
 	for _, r := range records {
 		op := r.Op()
 		r.Left = 0
-		if i, seen := at[r]; seen {
+		if i, seen := index[r]; seen {
 			ops[i].TTL = max(ops[i].TTL, op.TTL)
 		} else {
-			at[r], ops = len(ops), append(ops, op)
+			index[r] = len(ops)
+			ops = append(ops, op)
 		}
 	}
 	return ops
