@@ -12,8 +12,8 @@ import (
 
 var errHolderChanged = fmt.Errorf("%w: the lease changed hands meanwhile, and the new one was not broken", backend.ErrHeld)
 
-// Break ends the lease of a name, and its keeping. It looks first, and then breaks what it saw:
-// a request that arrives late does not hit the next holder.
+// Break ends the lease of a name, and frees the name if it is kept. It looks first, and then breaks
+// only what it saw. So a request that arrives late does not hit the next holder.
 func (o *Operator) Break(ctx context.Context, name string, now bool) error {
 	if err := o.CheckName(name); err != nil {
 		return err
@@ -22,24 +22,26 @@ func (o *Operator) Break(ctx context.Context, name string, now bool) error {
 		return o.Client.Execute(ctx, Everywhere(protocol.Op{Kind: k, Name: name}))
 	}
 	seen := wait.Map([]protocol.Kind{protocol.Inspect, protocol.Recall}, look)
-	leases, records := seen[0], seen[1]
+	leases := seen[0]
+	records := seen[1]
 	latest := slices.Max(collect(slices.Concat(seen...), func(v View) uint64 { return v.Token }))
 	held := slices.ContainsFunc(leases, View.breakable)
 	if err := o.breakLease(ctx, name, now, leases); err != nil {
 		return err
 	}
-	if held { // the holder may have had the name kept since the look
+	if held { // the holder may have stored a record since the look
 		records = look(protocol.Recall)
 	}
 	return o.freeKeptName(ctx, name, records, latest)
 }
 
-// breakLease breaks every lease that a node has shown. It succeeds once more than N − q nodes
-// have answered for each: they neither extend it nor let it join, so no quorum is left for it.
+// breakLease breaks every lease that a node has shown in seen. It succeeds once more than N − q
+// nodes have answered for each. They neither extend it nor let it join, so it has no quorum left.
 func (o *Operator) breakLease(ctx context.Context, name string, now bool, seen []View) error {
 	holders := breakableHolders(seen)
-	// A node that shows a new holder bars nothing of use, whatever it showed at the look.
-	renamed := make(map[int]bool)
+	// A node that shows a new holder does not count, whatever it showed at the look: it has barred
+	// only the old one.
+	newHolder := make(map[int]bool)
 	votes := Votes(seen)
 	for _, holder := range holders {
 		breaks := o.Client.Execute(ctx, func(node int) (protocol.Op, bool) {
@@ -47,33 +49,42 @@ func (o *Operator) breakLease(ctx context.Context, name string, now bool, seen [
 		})
 		for node, v := range breaks {
 			if v.breakable() && !slices.Contains(holders, v.Holder) {
-				renamed[node] = true
+				newHolder[node] = true
 			}
 			if seen[node].answered() && !v.answered() {
-				seen[node], votes[node] = v, v.Vote
+				seen[node] = v // from now on it counts as a node that has not answered
+				votes[node] = v.Vote
 			} else if v.Code == protocol.Done {
 				votes[node] = v.Vote
 			}
 		}
 	}
-	answered, blind, foreign := 0, 0, 0
+	return o.breakResult(ctx, name, seen, votes, len(newHolder))
+}
+
+// breakResult returns nil if enough nodes have taken part in a break, and otherwise its error.
+// newHolders is the number of nodes that show a holder that was not broken.
+func (o *Operator) breakResult(ctx context.Context, name string, seen []View, votes []backend.Vote, newHolders int) error {
+	var answered, mayHaveForgotten, foreign int
 	for node, v := range seen {
 		answered += oneIf(v.answered())
 		if v.answered() && !v.breakable() && v.Quarantined {
-			blind++
-			votes[node].Outcome, votes[node].Err = backend.OutcomeQuarantined, backend.ErrQuarantined
+			mayHaveForgotten++
+			votes[node].Outcome = backend.OutcomeQuarantined
+			votes[node].Err = backend.ErrQuarantined
 		}
 		foreign += oneIf(v.Code == protocol.Foreign || v.Code == protocol.WrongType)
 	}
-	spare := len(seen) - o.Conf.Q
+	spare := len(seen) - o.Conf.Q // a quorum can do without this many nodes
 	switch {
 	case foreign > spare, answered > spare && answered-foreign <= spare:
 		return o.Failure("break", name, votes, backend.ErrForeignKey)
-	case answered > spare && answered-len(renamed) <= spare: // a takeover gives the same holder another id
+	case answered > spare && answered-newHolders <= spare: // a Resume gives the same holder another id
 		return o.Failure("break", name, votes, errHolderChanged)
-	case answered == len(seen), answered-blind > spare: // else a node that did not answer may have what these forgot
+	case answered == len(seen), answered-mayHaveForgotten > spare:
 		return nil
 	}
+	// A node that has not answered may have a lease that those in quarantine have forgotten.
 	return o.Failure("break", name, votes, append(wait.Reasons(ctx), backend.ErrNoQuorum)...)
 }
 
@@ -87,12 +98,15 @@ func breakableHolders(seen []View) (holders []string) {
 	return holders
 }
 
-// answered tells that the node has carried out a look or a break.
+// answered reports whether the node has carried out a look or a break.
 func (v View) answered() bool {
 	return v.Code == protocol.Done || v.Code == protocol.Absent || v.Code.Taken()
 }
 
-// breakable tells that the node shows a lease of ours, and which.
+// breakable reports whether the node shows a lease of ours, with its id.
 func (v View) breakable() bool {
-	return (v.Code == protocol.Held || v.Code == protocol.Broken) && v.Holder != "" && v.Holder != protocol.KeptHolder
+	return v.ours() && v.Holder != "" && v.Holder != protocol.KeptHolder
 }
+
+// ours reports whether the node shows the name as taken by a client of this library.
+func (v View) ours() bool { return v.Code == protocol.Held || v.Code == protocol.Broken }

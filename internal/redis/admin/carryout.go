@@ -11,19 +11,20 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// carryOut makes the change.
+// carryOut fences the old nodes, copies the kept names, and configures the new nodes. If a quorum
+// votes under the target already, it only configures the rest.
 func (c *change) carryOut(ctx context.Context) error {
 	fresh := filter(c.nodes, (*changeNode).isNew)
 	voting := filter(fresh, func(s *changeNode) bool { return s.inForce(c.target) && s.hello.Standing == protocol.StandingOK })
 	if len(voting) >= c.target.Q {
-		// It was made before; some nodes were left out.
+		// An earlier run has made the change, but has missed some nodes.
 		if err := c.readFloor(ctx, voting); err != nil {
 			return err
 		}
 		return c.configure(ctx, filter(fresh, func(s *changeNode) bool { return !s.inForce(c.target) }))
 	}
-	// A node that is fenced does not get back what it has forgotten: if too few know
-	// the tokens, that is to be said while waiting still helps.
+	// Check before fencing. A fenced node cannot regain what it has forgotten, so the operator must
+	// learn now if too few nodes know the tokens, while waiting still helps.
 	if err := c.requireWholeCounters(); err != nil {
 		return err
 	}
@@ -38,16 +39,19 @@ func (c *change) carryOut(ctx context.Context) error {
 	return c.configure(ctx, fresh)
 }
 
-// fence takes the nodes out of the old configuration, and first the new ones that
-// were not in it out of whatever they are in: they could be a quorum already.
+// fence stops the nodes from voting, and sets c.floor. The nodes that are being added come first,
+// because they could be a quorum already. Those of the old configuration follow.
 func (c *change) fence(ctx context.Context) error {
-	outside := func(s *changeNode) bool { return s.isNew() && (s.was == nil || *s.was != c.old) }
-	inside := func(s *changeNode) bool { return s.err == nil && s.was != nil && *s.was == c.old }
+	outside := func(s *changeNode) bool { return s.isNew() && !s.votedUnder(c.old) }
+	inside := func(s *changeNode) bool { return s.err == nil && s.votedUnder(c.old) }
 	for _, chosen := range [][]*changeNode{filter(c.nodes, outside), filter(c.nodes, inside)} {
 		forEachNode(ctx, chosen, func(ctx context.Context, s *changeNode) {
 			s.configure(ctx, c, protocol.Configure{Fence: true})
-			if s.fenced = s.err == nil; s.fenced {
-				s.was, s.whole, s.byClock = membership.ConfOf(s.reply.Was), s.reply.Whole, s.reply.ByClock
+			s.fenced = s.err == nil
+			if s.fenced {
+				s.was = membership.ConfOf(s.reply.Was)
+				s.whole = s.reply.Whole
+				s.byClock = s.reply.ByClock
 			}
 		})
 		if err := joinErrors(filter(chosen, (*changeNode).isNew)); err != nil {
@@ -62,33 +66,41 @@ func (c *change) fence(ctx context.Context) error {
 	return c.requireWholeCounters()
 }
 
-// counterTally is what nodes of one configuration say of their counters.
+// counterTally counts the nodes of one configuration by the state of their counters.
 type counterTally struct {
-	nodes, whole int
-	byClock      bool // of those that are whole
+	nodes int
+	// whole is the number of nodes whose counters have forgotten nothing.
+	whole int
+	// byClock is set if the floor of one of those rests on its clock.
+	byClock bool
 }
 
-func (m *counterTally) add(s *changeNode) {
-	m.nodes++
-	m.whole += oneIf(s.whole)
-	m.byClock = m.byClock || s.whole && s.byClock
+// add counts a node.
+func (t *counterTally) add(s *changeNode) {
+	t.nodes++
+	if s.whole {
+		t.whole++
+		t.byClock = t.byClock || s.byClock
+	}
 }
 
-// requireWholeCounters reports whether enough of the nodes that are to be fenced, or are,
-// know the tokens given out.
+// requireWholeCounters returns an error unless enough nodes know the tokens that were given out,
+// so that the floor is safe. It also sets c.byClock.
 func (c *change) requireWholeCounters() error {
 	var before, after counterTally
 	for _, s := range c.nodes {
+		if s.err != nil {
+			continue
+		}
 		switch {
-		case s.err != nil || s.was == nil:
-		case *s.was == c.target && s.isNew():
+		case s.votedUnder(c.target) && s.isNew():
 			after.add(s)
-		case *s.was == c.old:
+		case s.votedUnder(c.old):
 			before.add(s)
 		}
 	}
-	// Whoever has the new configuration got it, with the floor, from a run that had
-	// fenced enough. If so many have it, they may have given out tokens since.
+	// A node with the new configuration got it, with the floor, from a run that had fenced enough
+	// nodes. If a quorum has it, they may have given out tokens since.
 	if need := c.target.N - c.target.Q + 1; after.nodes >= c.target.Q && after.whole < need {
 		return fmt.Errorf("%w: %d of %d nodes with the new configuration know the latest tokens, need %d: run it again when they vote",
 			backend.ErrNoQuorum, after.whole, after.nodes, need)
@@ -106,12 +118,13 @@ func (c *change) requireWholeCounters() error {
 	return nil
 }
 
-// readFloor takes the floor from nodes that vote under the new configuration.
+// readFloor sets c.floor from the nodes that vote under the new configuration.
 func (c *change) readFloor(ctx context.Context, voting []*changeNode) error {
 	forEachNode(ctx, voting, func(ctx context.Context, s *changeNode) { s.report = s.member.TokenReport(ctx) })
 	sure := 0
 	for _, s := range voting {
-		c.floor, c.byClock = max(c.floor, s.report.Highest), c.byClock || s.report.ByClock
+		c.floor = max(c.floor, s.report.Highest)
+		c.byClock = c.byClock || s.report.ByClock
 		sure += oneIf(s.report.Voting)
 	}
 	if need := c.target.N - c.target.Q + 1; sure < need {
@@ -120,16 +133,17 @@ func (c *change) readFloor(ctx context.Context, voting []*changeNode) error {
 	return nil
 }
 
-// configure gives sites the new configuration and the floor.
-func (c *change) configure(ctx context.Context, sites []*changeNode) error {
+// configure gives the nodes the new configuration, the floor and a quarantine.
+func (c *change) configure(ctx context.Context, nodes []*changeNode) error {
 	need := c.quarantineTime().Milliseconds()
-	forEachNode(ctx, sites, func(ctx context.Context, s *changeNode) {
+	forEachNode(ctx, nodes, func(ctx context.Context, s *changeNode) {
 		s.configure(ctx, c, protocol.Configure{Need: need, Floor: c.floor, ByClock: c.byClock})
 	})
-	return joinErrors(sites)
+	return joinErrors(nodes)
 }
 
-// quarantineTime is how long the nodes of the new configuration do not vote.
+// quarantineTime returns how long the nodes of the new configuration do not vote. It outlasts the
+// longest lease of any configuration that a node shows.
 func (c *change) quarantineTime() time.Duration {
 	longest := c.target.MaxTTL
 	for _, s := range c.nodes {

@@ -17,60 +17,90 @@ import (
 type changeNode struct {
 	node   membership.Node
 	member *membership.Member // nil for a node that is to be left behind
-	// sameName is an earlier site of the same name, if there is one.
+	// sameName is an earlier node of the change with the same name, or nil.
 	sameName *changeNode
-	hello    protocol.HelloReply
-	err      error
-	guard    string // what it shows
-	// shows is the configuration in its guard, was the one that it votes under, or
-	// did before it was fenced. Nil for none.
-	shows, was *protocol.Conf
-	fenced     bool
-	// whole: its counters have forgotten nothing.
-	whole, byClock bool
-	reply          protocol.ConfigureReply
-	report         client.TokenReport
+	// err is why the last step has failed at this node.
+	err error
+
+	// hello is the node's reply to the look.
+	hello protocol.HelloReply
+	// guard is the guard that the node has now.
+	guard string
+	// shows is the configuration in that guard, or nil.
+	shows *protocol.Conf
+	// was is the configuration that the node votes under, or did before it was fenced, or nil.
+	was    *protocol.Conf
+	fenced bool
+	// whole is set if its counters have forgotten nothing.
+	whole bool
+	// byClock is set if its floor rests on its clock.
+	byClock bool
+	// reply is its reply to the last configure.
+	reply protocol.ConfigureReply
+	// report is its reply to readFloor.
+	report client.TokenReport
 }
 
+// isNew reports whether the node belongs to the new configuration. It may belong to the old, too.
 func (s *changeNode) isNew() bool { return s.member != nil }
+
+// votedUnder reports whether the node votes under conf, or did before it was fenced.
+func (s *changeNode) votedUnder(conf protocol.Conf) bool { return s.was != nil && *s.was == conf }
 
 // inForce reports whether the node shows conf and is not fenced.
 func (s *changeNode) inForce(conf protocol.Conf) bool {
 	return s.shows != nil && *s.shows == conf && !s.fenced
 }
 
+// look reads the node's state with a hello that changes nothing. It sets s.err if the node does not
+// answer, or belongs to the new configuration and is unfit.
 func (s *changeNode) look(ctx context.Context, o *Operator) {
 	s.hello, s.err = s.node.Hello(ctx, o.NewHello(protocol.Look))
 	if s.err != nil {
 		s.err = fmt.Errorf("%w: %w", backend.ErrNoQuorum, membership.AsRefusal(s.err))
 		return
 	}
-	s.guard = s.hello.Guard
-	if s.hello.Changed {
-		s.guard = s.hello.Previous
-	}
-	s.shows, s.whole = membership.FormerConf(s.guard), false
-	if shown, ok := protocol.ParseGuard(s.guard); ok {
-		s.shows = membership.ConfOf(shown.Conf)
-		s.whole = shown.Life == s.hello.Life && (shown.Nonce == "" || s.hello.Whole) && !s.hello.Changed
-		s.byClock = s.hello.ByClock
-	}
-	s.was, s.fenced = s.shows, s.hello.Was != ""
-	if s.fenced {
-		s.was = membership.ConfOf(s.hello.Was)
-	}
-	if s.member == nil {
+	s.readHello()
+	if !s.isNew() {
 		return
 	}
+	// Another configuration is no fault here: that is what the change replaces.
 	err := s.member.Judge(s.hello)
-	if s.shows == nil || !errors.Is(err, backend.ErrMismatch) && !membership.IsOutdated(err) {
+	otherConf := errors.Is(err, backend.ErrMismatch) || membership.IsOutdated(err)
+	if s.shows == nil || !otherConf {
 		s.err = membership.AsRefusal(err)
 	}
 }
 
-// configure has the node do what how says.
+// readHello derives the node's guard, its configurations and the state of its counters from s.hello.
+func (s *changeNode) readHello() {
+	s.guard = s.hello.Guard
+	if s.hello.Changed { // the reply shows what a hello would store, but a look has stored nothing
+		s.guard = s.hello.Previous
+	}
+	s.shows = membership.FormerConf(s.guard)
+	s.whole = false
+	if shown, ok := protocol.ParseGuard(s.guard); ok {
+		s.shows = membership.ConfOf(shown.Conf)
+		unchanged := shown.Life == s.hello.Life && !s.hello.Changed
+		remembers := shown.Nonce == "" || s.hello.Whole // no quarantine, or one that has kept the counters
+		s.whole = unchanged && remembers
+		s.byClock = s.hello.ByClock
+	}
+	s.fenced = s.hello.Was != ""
+	s.was = s.shows
+	if s.fenced {
+		s.was = membership.ConfOf(s.hello.Was)
+	}
+}
+
+// configure fences the node or gives it the target configuration, as how says. It is a
+// compare-and-set on s.guard, so that two changes do not mix.
 func (s *changeNode) configure(ctx context.Context, c *change, how protocol.Configure) {
-	how.Keys, how.Conf, how.Shown, how.Nonce = c.Keys, c.target, s.guard, membership.NewNonce()
+	how.Keys = c.Keys
+	how.Conf = c.target
+	how.Shown = s.guard
+	how.Nonce = membership.NewNonce()
 	s.reply, s.err = s.node.Configure(ctx, how)
 	switch {
 	case s.err != nil:
@@ -100,16 +130,17 @@ func (s *changeNode) state() backend.NodeState {
 	return state
 }
 
-// forEachNode does something at many sites at once.
-func forEachNode(ctx context.Context, sites []*changeNode, do func(context.Context, *changeNode)) {
+// forEachNode calls do for all nodes concurrently, and gives them the time for one request.
+func forEachNode(ctx context.Context, nodes []*changeNode, do func(context.Context, *changeNode)) {
 	ctx, cancel := context.WithTimeout(ctx, membership.RequestTimeout)
 	defer cancel()
-	wait.Each(sites, func(s *changeNode) { do(ctx, s) })
+	wait.Each(nodes, func(s *changeNode) { do(ctx, s) })
 }
 
-func filter(sites []*changeNode, want func(*changeNode) bool) []*changeNode {
+// filter returns the nodes that satisfy want.
+func filter(nodes []*changeNode, want func(*changeNode) bool) []*changeNode {
 	var chosen []*changeNode
-	for _, s := range sites {
+	for _, s := range nodes {
 		if want(s) {
 			chosen = append(chosen, s)
 		}
@@ -117,10 +148,10 @@ func filter(sites []*changeNode, want func(*changeNode) bool) []*changeNode {
 	return chosen
 }
 
-// joinErrors joins the errors at sites.
-func joinErrors(sites []*changeNode) error {
+// joinErrors returns the errors of the nodes as one, each with its node's name, or nil.
+func joinErrors(nodes []*changeNode) error {
 	var errs []error
-	for _, s := range sites {
+	for _, s := range nodes {
 		if s.err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", s.node.Name(), s.err))
 		}

@@ -8,8 +8,8 @@ import (
 	"example.com/redlock/backend"
 )
 
-// nodeChecks are what every node is put to. The names are for users: they are
-// listed in cmd/redlock/README.md.
+// nodeChecks are run for every node. The names are for users: they are listed in
+// cmd/redlock/README.md.
 var nodeChecks = []struct {
 	name string
 	of   func(*facts, *nodeFacts) backend.Finding
@@ -35,7 +35,7 @@ var nodeChecks = []struct {
 	{"clock", unlessBestEffort(checkClock)},
 }
 
-// unlessBestEffort leaves out a check of something that a client with best effort does not heed.
+// unlessBestEffort skips a check of something that a client with best effort ignores.
 func unlessBestEffort(check func(*facts, *nodeFacts) backend.Finding) func(*facts, *nodeFacts) backend.Finding {
 	return func(f *facts, n *nodeFacts) backend.Finding {
 		if f.BestEffort {
@@ -58,32 +58,33 @@ var commonChecks = []struct {
 	{"votes", checkVotes},
 }
 
-// A check makes a finding of the facts; whose it is and which check, is filled in
-// afterwards. The zero finding, unknown, says that the facts do not tell: whatever
-// hides the outcome is found by another check.
+// unknown is the finding of a check that cannot tell. It is not reported: another check finds the
+// cause. A check leaves Node and Check of its finding empty, and Doctor fills them in.
 var unknown backend.Finding
 
+// passed returns a finding without a problem.
 func passed(format string, args ...any) backend.Finding {
 	return backend.Finding{Severity: backend.SeverityOK, Text: fmt.Sprintf(format, args...)}
 }
 
-// withSeverity is v with another severity, and what to do.
+// withSeverity returns v with another severity, and a remedy.
 func withSeverity(v backend.Finding, s backend.Severity, remedy string) backend.Finding {
-	v.Severity, v.Remedy = s, remedy
+	v.Severity = s
+	v.Remedy = remedy
 	return v
 }
 
-// failed is the finding about a node that does not vote because of err.
+// failed returns the finding for a node that does not vote because of err.
 func failed(err error, remedy string) backend.Finding {
 	return backend.Finding{Severity: backend.SeverityFailure, Text: errorText(err), Remedy: remedy, Err: err}
 }
 
-// errorText is what err says, without saying that the node is unfit.
+// errorText returns the text of err, without the prefix that says that the node is unfit.
 func errorText(err error) string {
 	return strings.TrimPrefix(err.Error(), backend.ErrUnfit.Error()+": ")
 }
 
-// remedyOf is what to do about err, if package redisnode knew that, or else general.
+// remedyOf returns the remedy that err carries, or else general.
 func remedyOf(err error, general string) string {
 	var known interface{ Remedy() string }
 	if errors.As(err, &known) {

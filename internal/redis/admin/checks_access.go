@@ -14,12 +14,13 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// denied tells that the server refused for want of a right.
+// denied reports whether the server has refused because the user lacks a right.
 func denied(err error) bool {
 	var c *protocol.CallError
 	return errors.As(err, &c) && c.Denied
 }
 
+// checkReachable checks that the node answers, and soon enough for its vote to count.
 func checkReachable(f *facts, n *nodeFacts) backend.Finding {
 	const lost = "start the server, or check its address, its port, TLS (rediss://) and the network"
 	var late net.Error
@@ -48,7 +49,7 @@ func checkReachable(f *facts, n *nodeFacts) backend.Finding {
 	case n.examErr != nil && !denied(n.examErr):
 		return failed(n.examErr, lost)
 	case n.isSeveral(), denied(err), checkVersion(f, n).Err != nil, len(n.exam.WrongType) > 0:
-		return passed("answers") // what it refuses, another check says
+		return passed("answers") // another check reports what it refuses
 	}
 	return failed(n.last.err, "read the server's log")
 }
@@ -56,6 +57,7 @@ func checkReachable(f *facts, n *nodeFacts) backend.Finding {
 // aclRule is where the rights that a user needs are written down.
 const aclRule = "the rule in docs/operations.md"
 
+// checkLogin checks that the server accepts the credentials.
 func checkLogin(_ *facts, n *nodeFacts) backend.Finding {
 	switch {
 	case denied(n.examErr):
@@ -66,8 +68,8 @@ func checkLogin(_ *facts, n *nodeFacts) backend.Finding {
 	return passed("the server lets the user in")
 }
 
-// optionalCommands says what it means to lack a command without which a node votes all the same, if it
-// has greeted us. All others are needed for every lock.
+// optionalCommands are the commands without which a node still votes, if it answers hellos, and
+// what it means to lack each. All others are needed for every lock.
 var optionalCommands = map[string]string{
 	"EVAL":        "only EVALSHA is used",
 	"EVALSHA":     "each call sends the whole script",
@@ -75,6 +77,7 @@ var optionalCommands = map[string]string{
 	"SCAN":        "redlock list does not work",
 }
 
+// checkPermissions checks that the user may run all commands that clients use.
 func checkPermissions(_ *facts, n *nodeFacts) backend.Finding {
 	switch {
 	case n.examErr != nil, n.refusedFor(backend.UnfitMode) != nil:
@@ -88,7 +91,8 @@ func checkPermissions(_ *facts, n *nodeFacts) backend.Finding {
 	var commands, onKeys, means []string
 	for _, d := range n.exam.Denied {
 		if meaning, ok := optionalCommands[d.Command]; !ok || denied(n.last.err) {
-			v.Severity, v.Err = backend.SeverityFailure, membership.NotPermitted(errors.New(d.Err))
+			v.Severity = backend.SeverityFailure
+			v.Err = membership.NotPermitted(errors.New(d.Err))
 		} else if !slices.Contains(means, meaning) {
 			means = append(means, meaning)
 		}

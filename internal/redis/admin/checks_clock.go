@@ -8,9 +8,10 @@ import (
 	"example.com/redlock/backend"
 )
 
-// maxClockOffset is how far a clock may be off before it is worth knowing.
+// maxClockOffset is how far a clock may be off before that gets a hint.
 const maxClockOffset = 250 * time.Millisecond
 
+// checkTime compares the node's time of day with the median of all nodes.
 func checkTime(f *facts, n *nodeFacts) backend.Finding {
 	median, ok := f.medianOffset()
 	if !ok || n.nearest().err != nil {
@@ -46,14 +47,15 @@ func (f *facts) medianOffset() (time.Duration, bool) {
 	return low + (high-low)/2, true
 }
 
-// maxRateError is by how much a clock may go faster or slower than ours.
+// maxRateError is how much faster or slower than ours a node's clock may run.
 const maxRateError = 0.01
 
+// checkClock checks that the node's clock has run as fast as ours between the two looks.
 func checkClock(_ *facts, n *nodeFacts) backend.Finding {
 	if n.first.err != nil || n.last.err != nil {
 		return unknown
 	}
-	// When the node read its clocks is known up to the round trips.
+	// Each reading was taken at some point of its round trip, so the rate is known only as a range.
 	elapsed := float64(n.last.reply.Time-n.first.reply.Time) * 1e3
 	least := elapsed / float64(n.last.received.Sub(n.first.sent))
 	most := elapsed / float64(n.last.sent.Sub(n.first.received))
@@ -73,6 +75,7 @@ func checkClock(_ *facts, n *nodeFacts) backend.Finding {
 	return withSeverity(v, backend.SeverityWarning, "check the clock of that machine before you rely on the node: its clock source, chrony or NTP, the host of a virtual machine")
 }
 
+// checkLocalTime compares this computer's time of day with the median of the nodes.
 func checkLocalTime(f *facts, _ []backend.Vote) backend.Finding {
 	var all []time.Duration
 	for _, n := range f.nodes {

@@ -12,6 +12,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
+// checkKeys checks that no other program has written the service's own keys.
 func checkKeys(f *facts, n *nodeFacts) backend.Finding {
 	if n.examErr != nil {
 		return unknown
@@ -29,19 +30,22 @@ func checkKeys(f *facts, n *nodeFacts) backend.Finding {
 		v := failed(fmt.Errorf("%w: %s", backend.ErrForeignKey, strings.Join(odd, ", ")),
 			"find out who writes there, give the locks a server or database of their own, and "+remove+"; the node then sits out a quarantine")
 		if n.answered() && slices.Equal(odd, []string{keys.Quarantine()}) {
-			v.Severity, v.Err = backend.SeverityWarning, nil // it votes, until it is in one
+			// The node votes, until it needs that key for a quarantine.
+			v.Severity = backend.SeverityWarning
+			v.Err = nil
 		}
 		return v
 	}
 	return passed("guard, quarantine and counters are as they should be")
 }
 
-// isForeignGuard reports whether something else than a version of ours has written the guard.
+// isForeignGuard reports whether another program has written the key of the guard.
 func isForeignGuard(guard string) bool {
 	_, ours := protocol.ParseGuard(guard)
 	return guard != "" && !ours && membership.FormerConf(guard) == nil
 }
 
+// checkConfiguration checks that the node has this client's configuration.
 func checkConfiguration(f *facts, n *nodeFacts) backend.Finding {
 	switch n.standing() {
 	case "", protocol.StandingNew:
@@ -71,6 +75,7 @@ func checkConfiguration(f *facts, n *nodeFacts) backend.Finding {
 	return passed("the same as this client's")
 }
 
+// checkDeclared checks that the node is not blank.
 func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 	switch n.standing() {
 	case "":
@@ -85,12 +90,13 @@ func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 	return passed("the node has been declared")
 }
 
-// othersConfigured tells whether another node has our configuration.
+// othersConfigured reports whether a node other than n has our configuration.
 func (f *facts) othersConfigured(n *nodeFacts) bool {
 	return slices.ContainsFunc(f.nodes, func(o *nodeFacts) bool {
 		s := o.standing()
 		former := s == protocol.StandingMismatch && membership.IsFormer(f.Mismatch(o.last.reply.Guard))
-		return o != n && !o.blank && (former || s == protocol.StandingOK || s == protocol.StandingDurable || s == protocol.StandingQuarantined)
+		ours := former || s == protocol.StandingOK || s == protocol.StandingDurable || s == protocol.StandingQuarantined
+		return o != n && !o.blank && ours
 	})
 }
 
@@ -102,6 +108,7 @@ const (
 
 const remedyVerifyDurable = "let the user run CONFIG GET (+config|get), or run redlock init as one who may: then the node votes"
 
+// blankRemedy returns the advice for a node without a configuration.
 func (f *facts) blankRemedy(n *nodeFacts) string {
 	if f.othersConfigured(n) {
 		return "other nodes are in use, so this one has lost its data, or is new among them: " + remedyWait
@@ -109,6 +116,8 @@ func (f *facts) blankRemedy(n *nodeFacts) string {
 	return remedyDeclare + "; if it has lost its data: " + remedyWait
 }
 
+// checkQuarantine checks that the node is not in quarantine, and will not begin one when it is
+// used.
 func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 	if f.BestEffort {
 		return checkReconfigured(n)
@@ -130,9 +139,13 @@ func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 		}
 		return passed("none: the node restarted, and is durable")
 	case protocol.StandingQuarantined:
-	default:
-		return unknown
+		return f.quarantineFinding(n)
 	}
+	return unknown
+}
+
+// quarantineFinding returns the finding for a node in quarantine, with the remedy for its cause.
+func (f *facts) quarantineFinding(n *nodeFacts) backend.Finding {
 	remedy := remedyWait
 	switch {
 	case n.fenced:
@@ -149,7 +162,8 @@ func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 	return v
 }
 
-// checkReconfigured is about the only quarantine that best effort heeds.
+// checkReconfigured reports the only quarantine that best effort respects: that after a change of
+// configuration.
 func checkReconfigured(n *nodeFacts) backend.Finding {
 	if n.standing() != protocol.StandingQuarantined {
 		return unknown
@@ -157,6 +171,7 @@ func checkReconfigured(n *nodeFacts) backend.Finding {
 	return failed(n.member.Judge(n.last.reply), "run doctor without best effort")
 }
 
+// checkCounters warns if the node's floor rests on its clock.
 func checkCounters(f *facts, n *nodeFacts) backend.Finding {
 	switch {
 	case n.standing() != protocol.StandingOK:

@@ -12,6 +12,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
+// checkMode checks that the server runs in the mode that its URL says.
 func checkMode(f *facts, n *nodeFacts) backend.Finding {
 	const remedy = "correct the URL: redis:// for one server, redis+sentinel:// for sentinels, redis+cluster:// for a cluster"
 	if e := n.refusedFor(backend.UnfitMode); e != nil {
@@ -36,6 +37,7 @@ func checkMode(f *facts, n *nodeFacts) backend.Finding {
 	return passed("a standalone server")
 }
 
+// checkSentinels checks that the sentinels name the same master, and that the URL lists them all.
 func checkSentinels(_ *facts, n *nodeFacts) backend.Finding {
 	all := n.exam.Sentinels
 	if len(all) == 0 || !n.answered() {
@@ -43,7 +45,8 @@ func checkSentinels(_ *facts, n *nodeFacts) backend.Finding {
 	}
 	known, differ := 0, false
 	for _, s := range all {
-		known, differ = max(known, s.Others+1), differ || s.Err != nil || s.Master != all[0].Master
+		known = max(known, s.Others+1)
+		differ = differ || s.Err != nil || s.Master != all[0].Master
 	}
 	switch {
 	case differ:
@@ -57,6 +60,8 @@ func checkSentinels(_ *facts, n *nodeFacts) backend.Finding {
 	return passed("all %d name %s", len(all), all[0].Master)
 }
 
+// checkFailover checks that a cluster stops a master that is cut off before the quarantine of its
+// successor ends.
 func checkFailover(f *facts, n *nodeFacts) backend.Finding {
 	ms, err := strconv.Atoi(n.exam.Config["cluster-node-timeout"])
 	if err != nil || n.last.reply.Placement != protocol.InCluster {
@@ -71,6 +76,7 @@ func checkFailover(f *facts, n *nodeFacts) backend.Finding {
 	return v
 }
 
+// checkSlots checks that the slots of a cluster that serve as nodes are on different masters.
 func checkSlots(f *facts, _ []backend.Vote) backend.Finding {
 	var masters []string
 	for _, n := range f.nodes {

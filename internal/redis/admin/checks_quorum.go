@@ -8,6 +8,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 )
 
+// checkNodes says how many nodes may fail, with a hint if more could.
 func checkNodes(f *facts, _ []backend.Vote) backend.Finding {
 	n, q := len(f.nodes), f.Conf.Q
 	v := passed("%d, quorum %d: up to %d may fail", n, q, n-q)
@@ -22,6 +23,7 @@ func checkNodes(f *facts, _ []backend.Vote) backend.Finding {
 	return v
 }
 
+// checkBestEffort reminds the user of what best effort gives up.
 func checkBestEffort(f *facts, _ []backend.Vote) backend.Finding {
 	if !f.BestEffort {
 		return unknown
@@ -30,6 +32,7 @@ func checkBestEffort(f *facts, _ []backend.Vote) backend.Finding {
 	return withSeverity(v, backend.SeverityHint, "nothing, if the locks only save work; otherwise do without best effort")
 }
 
+// checkLeases warns of names whose key never expires.
 func checkLeases(f *facts, _ []backend.Vote) backend.Finding {
 	const shown = 3
 	switch {
@@ -49,6 +52,7 @@ func checkLeases(f *facts, _ []backend.Vote) backend.Finding {
 	return passed("every key has a TTL")
 }
 
+// checkVotes checks that a quorum of nodes votes.
 func checkVotes(f *facts, votes []backend.Vote) backend.Finding {
 	voting := countOutcome(votes, backend.OutcomeGranted)
 	v := passed("%d of %d nodes vote, %d are needed", voting, len(votes), f.Conf.Q)

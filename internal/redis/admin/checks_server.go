@@ -10,6 +10,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
+// checkVersion checks that the server is new enough, and that its INFO is complete.
 func checkVersion(f *facts, n *nodeFacts) backend.Finding {
 	if e := n.refusedFor(backend.UnfitInfo); e != nil {
 		return failed(e, "use Redis or Valkey, and no proxy that shortens INFO")
@@ -18,7 +19,8 @@ func checkVersion(f *facts, n *nodeFacts) backend.Finding {
 		return failed(e, "upgrade the server")
 	}
 	version := n.version()
-	if version == "" && (!n.answered() || f.BestEffort) {
+	mustTell := n.answered() && !f.BestEffort
+	if version == "" && !mustTell {
 		return unknown
 	}
 	if e := membership.TooOld(version); e != nil {
@@ -27,6 +29,7 @@ func checkVersion(f *facts, n *nodeFacts) backend.Finding {
 	return passed("%s", version)
 }
 
+// checkRole checks that the server is a master.
 func checkRole(f *facts, n *nodeFacts) backend.Finding {
 	if !n.answered() {
 		return unknown
@@ -37,6 +40,7 @@ func checkRole(f *facts, n *nodeFacts) backend.Finding {
 	return passed("master")
 }
 
+// checkDistinct checks that the node is one server, and not the same as an earlier node.
 func checkDistinct(f *facts, n *nodeFacts) backend.Finding {
 	if n.isSeveral() {
 		return failed(membership.SeveralServers(), "give each server an address of its own, and list those")
@@ -62,6 +66,7 @@ func checkDistinct(f *facts, n *nodeFacts) backend.Finding {
 	return passed("run_id %s", n.last.reply.RunID)
 }
 
+// checkEviction checks that the server does not keep evicting keys.
 func checkEviction(_ *facts, n *nodeFacts) backend.Finding {
 	if !n.answered() {
 		return unknown
@@ -79,6 +84,7 @@ func checkEviction(_ *facts, n *nodeFacts) backend.Finding {
 	return passed("no maxmemory")
 }
 
+// checkWrites checks that the server accepts writes.
 func checkWrites(_ *facts, n *nodeFacts) backend.Finding {
 	switch {
 	case n.examErr != nil, !n.isMaster(), deniedCommand(n, "SET"):
@@ -90,10 +96,13 @@ func checkWrites(_ *facts, n *nodeFacts) backend.Finding {
 	return passed("the server takes writes")
 }
 
+// deniedCommand reports whether the exam has found that the user may not run command.
 func deniedCommand(n *nodeFacts, command string) bool {
 	return slices.ContainsFunc(n.exam.Denied, func(d protocol.Denial) bool { return d.Command == command })
 }
 
+// checkPersistence says what a restart of the node costs. It also checks the settings of a durable
+// node, and that the last writes to disk have succeeded.
 func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
 	if e := membership.NeverDurable(n.last.reply); n.last.reply.Durable && e != nil {
 		return failed(e, "take the mark back: DEL "+n.keys(f).Durable())

@@ -8,14 +8,16 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// errNothingToChange tells that there is nothing to change.
+// errNothingToChange means that the nodes already have the configuration, or have none.
 var errNothingToChange = errors.New("nothing to change; only to declare servers that are all new, use init without --reconfigure")
 
+// nothingToChange returns errNothingToChange with a reason, as a bad option.
 func nothingToChange(why string) error {
 	return fmt.Errorf("%w: %s: %w", backend.ErrBadOption, why, errNothingToChange)
 }
 
-// decide finds out from what to what the configuration changes.
+// decide sets c.target and c.old. If an earlier run has begun this change, it continues with the
+// epoch of that run.
 func (c *change) decide() error {
 	c.target = c.Conf
 	newest, begun := c.newest()
@@ -34,8 +36,8 @@ func (c *change) decide() error {
 	return err
 }
 
-// newest is the highest epoch of all, and the configuration of it if that is the
-// one we want: an earlier run has begun to change to it.
+// newest returns the highest epoch that a node shows. If all nodes of that epoch have our
+// configuration, an earlier run has begun this change, and begun is that configuration.
 func (c *change) newest() (epoch uint64, begun *protocol.Conf) {
 	for _, s := range c.nodes {
 		if s.shows != nil {
@@ -43,33 +45,35 @@ func (c *change) newest() (epoch uint64, begun *protocol.Conf) {
 		}
 	}
 	for _, s := range c.nodes {
-		switch {
-		case s.shows == nil || s.shows.Epoch < epoch:
-		case !c.Conf.Matches(s.shows.String()), begun != nil && *begun != *s.shows:
-			return epoch, nil
-		default:
-			begun = s.shows
+		if s.shows == nil || s.shows.Epoch < epoch {
+			continue
 		}
+		disagrees := begun != nil && *begun != *s.shows
+		if disagrees || !c.Conf.Matches(s.shows.String()) {
+			return epoch, nil
+		}
+		begun = s.shows
 	}
 	return epoch, begun
 }
 
-// findOld finds the configuration that is to be replaced: another one than the
-// target, or, if there is none, one of an earlier epoch.
+// findOld sets c.old to the configuration that is to be replaced: the newest with other settings
+// than the target. If there is none, it is the newest that differs only in its epoch.
 func (c *change) findOld() (found bool, err error) {
 	other := func(s *changeNode) bool {
 		return s.was != nil && *s.was != c.target && !c.Conf.Matches(s.was.String())
 	}
-	sites := filter(c.nodes, other)
-	if len(sites) == 0 {
-		sites = filter(c.nodes, func(s *changeNode) bool { return s.was != nil && *s.was != c.target })
+	nodes := filter(c.nodes, other)
+	if len(nodes) == 0 {
+		nodes = filter(c.nodes, func(s *changeNode) bool { return s.was != nil && *s.was != c.target })
 	}
-	for _, s := range sites {
+	for _, s := range nodes {
 		if !found || s.was.Epoch > c.old.Epoch {
-			c.old, found = *s.was, true
+			c.old = *s.was
+			found = true
 		}
 	}
-	for _, s := range sites {
+	for _, s := range nodes {
 		if s.was.Epoch == c.old.Epoch && *s.was != c.old {
 			return true, fmt.Errorf("%w: nodes have different configurations of epoch %d: %v and %v", backend.ErrMismatch, c.old.Epoch, c.old, *s.was)
 		}

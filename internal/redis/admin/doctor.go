@@ -10,7 +10,8 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// Doctor puts the nodes to all checks.
+// Doctor runs all checks. It returns their findings, and an error if fewer than a quorum of nodes
+// vote.
 func (o *Operator) Doctor(ctx context.Context) ([]backend.Finding, error) {
 	ctx, ended := o.Client.Track(ctx)
 	defer ended()
@@ -28,19 +29,20 @@ func (o *Operator) Doctor(ctx context.Context) ([]backend.Finding, error) {
 	return append(findings, f.examineAll(votes)...), f.votesError(votes)
 }
 
-// examineNode puts a node to every check that has an outcome.
+// examineNode runs the checks for one node. It leaves out those whose outcome is unknown.
 func (f *facts) examineNode(n *nodeFacts) []backend.Finding {
 	var found []backend.Finding
 	for _, c := range nodeChecks {
 		if v := c.of(f, n); v.Severity != "" {
-			v.Node, v.Check = n.name, c.name
+			v.Node = n.name
+			v.Check = c.name
 			found = append(found, v)
 		}
 	}
 	return found
 }
 
-// examineAll makes the checks that are about all nodes together.
+// examineAll runs the checks that are about all nodes together.
 func (f *facts) examineAll(votes []backend.Vote) []backend.Finding {
 	var found []backend.Finding
 	for _, c := range commonChecks {
@@ -52,23 +54,25 @@ func (f *facts) examineAll(votes []backend.Vote) []backend.Finding {
 	return found
 }
 
-// examVote says whether a node votes: nothing that was found speaks against it.
+// examVote returns the vote that the node would give: a grant, unless a check has failed.
 func examVote(n *nodeFacts, found []backend.Finding) backend.Vote {
 	v := backend.Vote{Node: n.name, Outcome: backend.OutcomeGranted, Took: n.took()}
 	for _, fd := range found {
 		if fd.Severity != backend.SeverityFailure {
 			continue
 		}
-		v.Outcome, v.Err = backend.OutcomeFailed, fd.Err
+		v.Outcome = backend.OutcomeFailed
+		v.Err = fd.Err
 		if errors.Is(fd.Err, backend.ErrQuarantined) {
-			v.Outcome, v.Remaining = backend.OutcomeQuarantined, n.left
+			v.Outcome = backend.OutcomeQuarantined
+			v.Remaining = n.left
 		}
 		break
 	}
 	return v
 }
 
-// votesError is an error if too few nodes vote.
+// votesError returns an error if too few nodes vote. It wraps each kind of reason that a node has.
 func (f *facts) votesError(votes []backend.Vote) error {
 	if countOutcome(votes, backend.OutcomeGranted) >= f.Conf.Q {
 		return nil

@@ -17,17 +17,16 @@ import (
 const (
 	// clockSpan is how long the nodes' clocks are watched.
 	clockSpan = time.Second
-	// examTimeout bounds the exam of a node that greets. It takes three times the round trips of a hello.
+	// examTimeout bounds the exam of a node that answers hellos. An exam takes three times the round
+	// trips of a hello.
 	examTimeout = 3 * membership.RequestTimeout
 )
 
-// facts are all that the checks know. They are gathered in one place, and nothing
-// is asked after that.
+// facts is all that the checks know. gather asks the nodes, and the checks ask nothing.
 type facts struct {
-	*Operator // for its settings, and what it makes of a hello; the checks ask nothing of it
+	*Operator // only for its settings, and its rules for a hello
 	nodes     []*nodeFacts
-	// withoutTTL are the names with a key that never expires, as far as they could be
-	// listed.
+	// withoutTTL are the names with a key that never expires, as far as they could be listed.
 	withoutTTL []string
 	listError  error
 }
@@ -40,14 +39,17 @@ type nodeFacts struct {
 	first, last look
 	exam        protocol.ExamReply
 	examErr     error
-	// quarantined is why the node does not vote, if it is in quarantine, and left for
-	// how long. blank tells that it has no configuration, fenced that no time ends it.
-	quarantined   error
-	left          time.Duration
-	blank, fenced bool
+	// quarantined is why the node does not vote, if it is in quarantine. The fields below describe
+	// that quarantine.
+	quarantined error
+	left        time.Duration
+	// blank is set if the node has no configuration.
+	blank bool
+	// fenced is set if time does not end the quarantine.
+	fenced bool
 }
 
-// look is a hello that changes nothing, and when it was on its way.
+// look is a hello that changes nothing, with the times at which it was sent and answered.
 type look struct {
 	reply          protocol.HelloReply
 	err            error
@@ -55,6 +57,7 @@ type look struct {
 	wall           time.Time // at sent
 }
 
+// took returns the round trip.
 func (l *look) took() time.Duration { return l.received.Sub(l.sent) }
 
 // gather asks the nodes all that the checks need to know.
@@ -101,13 +104,13 @@ func (o *Operator) firstLook(ctx context.Context, n *nodeFacts) {
 		time.AfterFunc(membership.RequestTimeout-n.first.took(), cancel)
 		return
 	}
-	// Once connected, it is surer when the clock was read.
+	// A second look does not include the dial, so it reads the clock more precisely.
 	if again := o.look(ctx, n.member); again.err == nil {
 		n.first = again
 	}
 }
 
-// look greets the node without changing anything.
+// look sends the node a hello that changes nothing, and times it.
 func (o *Operator) look(ctx context.Context, m *membership.Member) look {
 	l := look{wall: o.Wall(), sent: o.Clock.Now()}
 	l.reply, l.err = wait.Within(ctx, membership.RequestTimeout, m.Node.Hello, o.NewHello(protocol.Look))
@@ -115,13 +118,15 @@ func (o *Operator) look(ctx context.Context, m *membership.Member) look {
 	return l
 }
 
-// predictQuarantine works out how long the node will not vote.
+// predictQuarantine fills in why and for how long the node will not vote, if it is in quarantine.
 func (n *nodeFacts) predictQuarantine(o *Operator, clocks client.Stamp) {
 	if n.last.err == nil && n.last.reply.Standing == protocol.StandingQuarantined {
 		now := o.Clock.Awake()
 		q := o.PredictQuarantine(n.last.reply, clocks, now)
-		n.quarantined, n.left = o.WhyQuarantined(q, now), q.Left(now)
-		n.blank, n.fenced = q.Blank, q.Fenced
+		n.quarantined = o.WhyQuarantined(q, now)
+		n.left = q.Left(now)
+		n.blank = q.Blank
+		n.fenced = q.Fenced
 	}
 }
 
@@ -137,10 +142,11 @@ func (o *Operator) listWithoutTTL(ctx context.Context) ([]string, error) {
 	return names, err
 }
 
-// answered tells whether the node says who it is.
+// answered reports whether the node has answered the last hello.
 func (n *nodeFacts) answered() bool { return n.last.err == nil }
 
-// refusedFor returns why the node did not answer the hello, if it is that reason.
+// refusedFor returns the error of the last hello if that has failed for this reason, and otherwise
+// nil.
 func (n *nodeFacts) refusedFor(reason backend.UnfitReason) *backend.UnfitError {
 	if e, ok := errors.AsType[*backend.UnfitError](membership.AsRefusal(n.last.err)); ok && e.Reason == reason {
 		return e
@@ -148,14 +154,14 @@ func (n *nodeFacts) refusedFor(reason backend.UnfitReason) *backend.UnfitError {
 	return nil
 }
 
-// keys are the client's, as they lie on the node.
+// keys returns the client's keys on this node. In a cluster they have the node's hash tag.
 func (n *nodeFacts) keys(f *facts) protocol.Keyspace {
 	k := f.Keys
 	k.Tag = n.last.reply.Tag
 	return k
 }
 
-// version is the server's, empty if unknown.
+// version returns the server's version, or the empty string if that is unknown.
 func (n *nodeFacts) version() string {
 	if n.answered() {
 		return n.last.reply.Version
@@ -163,12 +169,15 @@ func (n *nodeFacts) version() string {
 	return n.exam.Info["redis_version"]
 }
 
-// isMaster tells that what the node says of itself is its own.
+// isMaster reports whether the node has answered as a master. A replica shows its master's data.
 func (n *nodeFacts) isMaster() bool { return n.answered() && n.last.reply.Role == "master" }
 
-// nearest is the look of the shorter round trip.
+// nearest returns the look with the shorter round trip. It prefers one that was answered.
 func (n *nodeFacts) nearest() *look {
-	if n.first.err == nil && (n.last.err != nil || n.first.took() < n.last.took()) {
+	if n.first.err != nil {
+		return &n.last
+	}
+	if n.last.err != nil || n.first.took() < n.last.took() {
 		return &n.first
 	}
 	return &n.last
@@ -177,13 +186,15 @@ func (n *nodeFacts) nearest() *look {
 // took is how long the node takes to answer.
 func (n *nodeFacts) took() time.Duration { return n.nearest().took() }
 
-// isSeveral tells that the node's address leads to several servers.
+// isSeveral reports whether the node's address leads to several servers.
 func (n *nodeFacts) isSeveral() bool {
-	var c *protocol.CallError
-	return n.exam.Several || errors.As(n.last.err, &c) && c.Several
+	c, ok := errors.AsType[*protocol.CallError](n.last.err)
+	foundByHello := ok && c.Several
+	return foundByHello || n.exam.Several
 }
 
-// standing is how the node stands to our configuration, if that can be told.
+// standing returns the Standing of the last hello. It is empty if that says nothing about the node:
+// there was no answer, the node is a replica, or another program has written its guard.
 func (n *nodeFacts) standing() protocol.Standing {
 	if !n.isMaster() || isForeignGuard(n.last.reply.Guard) {
 		return ""

@@ -13,17 +13,17 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Init declares new nodes. It looks first: a blank node among others that
-// have records has lost its own, as far as anybody can tell. One that cannot be
-// asked may have them.
+// Init declares new nodes, so that they vote at once. That is safe only if no node has ever held a
+// lease. So it looks first, and declares nothing if a node has records, or cannot be asked and may
+// have some. A blank node then begins a quarantine, because it may have lost its own.
 func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend.NodeState {
 	if o.BestEffort {
 		return o.initBestEffort(ctx, opts)
 	}
-	states := o.lookBeforeInit(ctx, opts)
+	before := o.lookBeforeInit(ctx, opts)
 	records := false
 	var silent []string
-	for _, s := range states {
+	for _, s := range before {
 		records = records || s.HasRecords
 		if s.Standing == standingUnreachable || errors.Is(s.Err, backend.ErrNotPermitted) {
 			silent = append(silent, s.Node)
@@ -31,23 +31,24 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 	}
 	states, replies := o.helloAll(ctx, func(i int) protocol.Intent {
 		switch {
-		case states[i].Err != nil && states[i].Standing != standingQuarantined:
+		case before[i].Err != nil && before[i].Standing != standingQuarantined:
 			return protocol.Look
 		case records, len(silent) > 0:
 			return protocol.Greet // begins the quarantine of one that is blank
 		}
 		return protocol.Declare
 	})
+	setsMark := opts.Durable || opts.Forgetful
 	for i, m := range o.Members {
 		s := &states[i]
-		switch {
-		case s.Standing != standingQuarantined:
-		case opts.Force:
-			*s = o.forceVote(ctx, m)
-		case !records && len(silent) > 0:
-			s.Err = fmt.Errorf("not declared: start all nodes first, because it is not known whether %s new (or use force): %w", areAll(silent), s.Err)
+		if s.Standing == standingQuarantined {
+			if opts.Force {
+				*s = o.forceVote(ctx, m)
+			} else if !records && len(silent) > 0 {
+				s.Err = fmt.Errorf("not declared: start all nodes first, because it is not known whether %s new (or use force): %w", areAll(silent), s.Err)
+			}
 		}
-		if (opts.Durable || opts.Forgetful) && s.Err == nil {
+		if setsMark && s.Err == nil {
 			*s = o.setDurable(ctx, m, *s, replies[i], opts.Durable)
 		}
 	}
@@ -65,17 +66,17 @@ func (o *Operator) initBestEffort(ctx context.Context, opts backend.InitOptions)
 }
 
 const (
-	// initPause is how long an init waits before it looks again for what another does,
-	// and initWait for how long it does so: longer than declaring takes.
+	// initPause is the pause between two looks of lookBeforeInit.
 	initPause = 100 * time.Millisecond
-	initWait  = time.Second
+	// initWait is how long it goes on looking. That is longer than another Init takes to declare.
+	initWait = time.Second
 )
 
-// lookBeforeInit tells what the nodes show. While only some of them are blank, another
-// init may be declaring them at this moment; so it looks again before they are taken for
-// nodes that lost their data.
+// lookBeforeInit returns the states of the nodes. If only some are blank, another Init may be
+// declaring them at this moment. So it looks again for a while, before they count as nodes that
+// have lost their data.
 func (o *Operator) lookBeforeInit(ctx context.Context, opts backend.InitOptions) []backend.NodeState {
-	until := o.Clock.Now().Add(initWait) // not so many looks: each waits for a node that hangs
+	until := o.Clock.Now().Add(initWait) // a time, not a count: a node that hangs makes each look slow
 	for {
 		states := o.lookAtAll(ctx)
 		if opts.Force || o.Clock.Now() >= until || !someBlank(states) {
@@ -89,18 +90,20 @@ func (o *Operator) lookBeforeInit(ctx context.Context, opts backend.InitOptions)
 	}
 }
 
-// someBlank reports whether nodes that nobody has declared stand among others that
-// somebody has.
+// someBlank reports whether some nodes are declared and others are not.
 func someBlank(states []backend.NodeState) bool {
 	blank, records := false, false
 	for _, s := range states {
 		records = records || s.HasRecords
-		blank = blank || !s.HasRecords && (s.Standing == string(protocol.StandingNew) || s.Standing == standingQuarantined)
+		newOrQuarantined := s.Standing == string(protocol.StandingNew) || s.Standing == standingQuarantined
+		if newOrQuarantined && !s.HasRecords {
+			blank = true
+		}
 	}
 	return blank && records
 }
 
-// areAll names the nodes of a sentence.
+// areAll returns the nodes as the subject of a sentence: "a is", or "a, b are".
 func areAll(nodes []string) string {
 	if len(nodes) == 1 {
 		return nodes[0] + " is"
@@ -124,7 +127,8 @@ func (o *Operator) forceVote(ctx context.Context, m *membership.Member) backend.
 	return s
 }
 
-// mayBeDurable returns why the node, which has answered so, must not be marked as durable, or nil.
+// mayBeDurable returns why the node must not be marked as durable, or nil. r is its reply to a
+// hello.
 func mayBeDurable(ctx context.Context, m *membership.Member, r protocol.HelloReply) error {
 	if e := membership.NeverDurable(r); e != nil {
 		return e
@@ -132,7 +136,8 @@ func mayBeDurable(ctx context.Context, m *membership.Member, r protocol.HelloRep
 	return m.CheckDurable(ctx)
 }
 
-// setDurable marks the node as durable, or takes that back, for an operator.
+// setDurable marks the node as durable or removes that mark. s and r are from the last hello. It
+// returns the new state.
 func (o *Operator) setDurable(ctx context.Context, m *membership.Member, s backend.NodeState, r protocol.HelloReply, durable bool) backend.NodeState {
 	intent := protocol.Unvouch
 	if durable {
@@ -145,7 +150,7 @@ func (o *Operator) setDurable(ctx context.Context, m *membership.Member, s backe
 	was := s.Standing
 	s, _ = o.helloAs(ctx, m, intent)
 	if s.Err == nil {
-		s.Standing = was // "new" is more to say than "ok"
+		s.Standing = was // "new" tells the operator more than "ok"
 	}
 	return s
 }

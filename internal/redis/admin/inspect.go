@@ -12,7 +12,7 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// Inspect says who has a name, and who waits for it.
+// Inspect returns the holder of a name, and its waiters.
 func (o *Operator) Inspect(ctx context.Context, name string) (backend.Status, error) {
 	if err := o.CheckName(name); err != nil {
 		return backend.Status{}, err
@@ -24,7 +24,7 @@ func (o *Operator) Inspect(ctx context.Context, name string) (backend.Status, er
 	return s, err
 }
 
-// Holder says who has a name.
+// Holder returns the holder of a name. It fails unless a quorum of nodes answers.
 func (o *Operator) Holder(ctx context.Context, name string) (backend.Status, error) {
 	views := o.Client.Execute(ctx, Everywhere(protocol.Op{Kind: protocol.Inspect, Name: name}))
 	s, answered := o.status(name, views)
@@ -34,12 +34,12 @@ func (o *Operator) Holder(ctx context.Context, name string) (backend.Status, err
 	return s, nil
 }
 
-// maxLineShown is how many of a line Inspect tells of.
+// maxLineShown is the largest number of waiters that Inspect lists.
 const maxLineShown = 100
 
-// lineOf tells who waits for a name, as far as a quorum of nodes knows of them. Each node
-// is asked directly, and one that does not tell has none. One that did not answer just
-// now, when votes were asked for, is left out: it would be waited for as for a greeting.
+// lineOf returns the waiters for a name that a quorum of nodes knows, and their number. It asks
+// each node directly, and one that does not answer counts as having none. A node that has just
+// failed in votes is skipped: it would cost a whole RequestTimeout.
 func (o *Operator) lineOf(ctx context.Context, name string, held bool, votes []backend.Vote) (line []backend.Waiter, waiting int) {
 	ctx, ended := o.Client.Track(ctx)
 	defer ended()
@@ -51,10 +51,10 @@ func (o *Operator) lineOf(ctx context.Context, name string, held bool, votes []b
 	})
 	lengths := collect(replies, func(r protocol.LineReply) int { return r.Waiting })
 	slices.Sort(lengths)
-	// So many stand at a quorum of nodes, if they are the same.
+	// A quorum of nodes has at least this many waiters, presumably the same ones.
 	waiting = lengths[len(lengths)-o.Conf.Q]
 	for _, e := range o.commonLine(replies) {
-		// A writer that has just won has not left yet.
+		// A writer that has just won still has its place, but waits no more.
 		if slices.ContainsFunc(votes, func(v backend.Vote) bool { return held && strings.HasPrefix(v.Holder, e.Waiter) }) {
 			waiting--
 			continue
@@ -64,7 +64,7 @@ func (o *Operator) lineOf(ctx context.Context, name string, held bool, votes []b
 	return line, max(waiting, len(line))
 }
 
-// commonLine returns who stands at a quorum of nodes, in order.
+// commonLine returns the waiters that have a place on a quorum of nodes, in order.
 func (o *Operator) commonLine(replies []protocol.LineReply) []protocol.Entry {
 	places, entries := make(map[string]int), make(map[string]protocol.Entry)
 	for _, r := range replies {

@@ -12,22 +12,25 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// freeKeptName ends the keeping that the nodes have recalled. One with a token above latest is a successor's, and stays.
+// freeKeptName frees a name if views, the answers to a Recall, show it as kept. latest is the
+// largest token that the break has seen. A record with a larger one is a successor's, and stays.
 func (o *Operator) freeKeptName(ctx context.Context, name string, views []View, latest uint64) error {
 	mark := protocol.Record{Name: name, Freed: true}
-	answered, blind, keepers := 0, 0, 0
+	var answered, mayHaveForgotten, keepers int
 	for _, v := range views {
 		answered += oneIf(v.Code == protocol.Held || v.Code == protocol.Absent)
-		blind += oneIf(v.Code == protocol.Absent && v.Quarantined)
+		mayHaveForgotten += oneIf(v.Code == protocol.Absent && v.Quarantined)
 		if v.Code == protocol.Held && v.Token <= latest {
 			keepers++
-			mark.Token, mark.Left = max(mark.Token, v.Token), max(mark.Left, protocol.Record{Left: v.Remaining}.Op().TTL)
+			mark.Token = max(mark.Token, v.Token)
+			mark.Left = max(mark.Left, protocol.Record{Left: v.Remaining}.Op().TTL)
 		}
 	}
 	// A node that does not answer may have the record that those in quarantine have forgotten.
-	free := answered == len(views) || answered-blind > len(views)-o.Conf.Q
+	spare := len(views) - o.Conf.Q
+	free := answered == len(views) || answered-mayHaveForgotten > spare
 	if !free && latest > 0 { // the nodes that remember the holder would remember its record
-		free = answered > len(views)-o.Conf.Q
+		free = answered > spare
 	}
 	if free && keepers > 0 {
 		views = o.Client.Execute(ctx, Everywhere(mark.Op()))
@@ -39,7 +42,7 @@ func (o *Operator) freeKeptName(ctx context.Context, name string, views []View, 
 	return nil
 }
 
-// scanKept adds the names that the node keeps.
+// scanKept adds the matching names that the node keeps to s.names.
 func (l *listing) scanKept(ctx context.Context, s *listedNode, match func(name string) bool) error {
 	records, _, err := minhold.Read(ctx, s.node, l.Keys)
 	for _, r := range records {
@@ -50,18 +53,19 @@ func (l *listing) scanKept(ctx context.Context, s *listedNode, match func(name s
 	return membership.AsRefusal(err)
 }
 
-// warnOfLeaps says if nodes whose clocks have leapt leave too few that know the kept names. Their
-// counters are whole, so they count for the floor.
+// warnOfLeaps logs a warning if too few nodes know the kept names because clocks have leapt. Such a
+// node has whole counters, so requireWholeCounters accepts it, but its records may have expired
+// early.
 func (c *change) warnOfLeaps() {
-	whole := filter(c.nodes, func(s *changeNode) bool { return s.err == nil && s.whole && s.was != nil && *s.was == c.old })
+	whole := filter(c.nodes, func(s *changeNode) bool { return s.err == nil && s.whole && s.votedUnder(c.old) })
 	leapt := filter(whole, func(s *changeNode) bool { return s.hello.Whole && s.hello.Need == 0 && !s.fenced })
 	if len(leapt) > 0 && len(whole)-len(leapt) <= c.old.N-c.old.Q {
 		c.Logger.Warn(membership.KeptNamesWarning, "node", leapt[0].node.Name())
 	}
 }
 
-// copyKeptNames gives the new nodes the kept names of all that are fenced. Those keep no further name,
-// and are enough to share a node with every quorum of before.
+// copyKeptNames gives the new nodes the kept names of all fenced nodes. A fenced node keeps no
+// further name, and every quorum of the old configuration includes one.
 func (c *change) copyKeptNames(ctx context.Context, fresh []*changeNode) error {
 	fenced := filter(c.nodes, func(s *changeNode) bool { return s.fenced && s.err == nil })
 	records := slices.Concat(wait.Map(fenced, func(s *changeNode) (records []protocol.Record) {
@@ -86,8 +90,11 @@ func (c *change) readKept(ctx context.Context, s *changeNode) ([]protocol.Record
 		return nil, err
 	}
 	hello, err := wait.Within(ctx, membership.RequestTimeout, s.node.Hello, c.NewHello(protocol.Look))
-	if err == nil && (guard != s.guard || hello.Life != s.hello.Life) {
-		err = minhold.ErrChanged
+	if err != nil {
+		return records, err
 	}
-	return records, err
+	if guard != s.guard || hello.Life != s.hello.Life {
+		return records, minhold.ErrChanged
+	}
+	return records, nil
 }

@@ -24,8 +24,8 @@ const (
 	lookBatch = 64
 )
 
-// listing is a List under way. A node that has failed once is not asked again:
-// each time would cost as much as the first.
+// listing is a List in progress. A node that has failed once is not asked again: each request would
+// wait for the same timeout.
 type listing struct {
 	*Operator
 	nodes []*listedNode
@@ -41,12 +41,12 @@ type listedNode struct {
 	took  time.Duration
 }
 
-// List says who has the names that match. It asks the nodes directly, without a
-// greeting and whatever their guard: it is to work where locks do not.
+// List returns the holders of the names that match. It asks the nodes directly, without a hello and
+// whatever their guards show, because it has to work where locks do not.
 //
-// First every node says which names it has. Pages are read one after the other,
-// so two nodes' may differ only because a lease was taken or given back in
-// between. Therefore what is listed is asked afterwards, at all nodes at once.
+// First every node is scanned for names. A scan takes several pages, so two nodes may differ only
+// because a lease was acquired or released in between. Therefore the holders are read in a second
+// step, at all nodes at once.
 func (o *Operator) List(ctx context.Context, pattern string) ([]backend.Status, error) {
 	if pattern == "" {
 		pattern = "*"
@@ -70,10 +70,11 @@ func (o *Operator) List(ctx context.Context, pattern string) ([]backend.Status, 
 	return found, l.err(ctx, pattern)
 }
 
-// forEachNode does something with every node that has not failed, side by side.
+// forEachNode calls do concurrently for every node that has not failed, and records its error.
 func (l *listing) forEachNode(do func(*listedNode) error) {
 	wait.Each(l.nodes, func(s *listedNode) {
-		if s.reply = nil; s.failed == nil {
+		s.reply = nil
+		if s.failed == nil {
 			s.failed = do(s)
 		}
 	})
@@ -90,7 +91,7 @@ func (l *listing) portablePattern(pattern string) string {
 	return pattern[:odd] + "*"
 }
 
-// scan finds the names that the node has, among those that it matches with pattern.
+// scan adds the names on the node to s.names. The node filters them by pattern, and match decides.
 func (l *listing) scan(ctx context.Context, s *listedNode, pattern string, match func(string) bool) error {
 	page := protocol.Scan{Keys: l.Keys, Pattern: pattern, Count: scanCount}
 	for {
@@ -103,13 +104,15 @@ func (l *listing) scan(ctx context.Context, s *listedNode, pattern string, match
 				s.names = append(s.names, name)
 			}
 		}
-		if page.Cursor = reply.Next; page.Cursor == "" {
+		if reply.Next == "" {
 			return nil
 		}
+		page.Cursor = reply.Next
 	}
 }
 
-// inspectBatch asks all nodes who has the names, and appends what is to be listed.
+// inspectBatch asks all nodes for the holders of names. It appends those that some node has to
+// found.
 func (l *listing) inspectBatch(ctx context.Context, names []string, found []backend.Status) []backend.Status {
 	call := &protocol.Call{Keys: l.Keys, BestEffort: l.BestEffort, MaxTTL: l.Conf.MaxTTL}
 	for _, name := range names {
@@ -126,15 +129,17 @@ func (l *listing) inspectBatch(ctx context.Context, names []string, found []back
 	})
 	for k, name := range names {
 		views := collect(l.nodes, func(s *listedNode) View { return s.viewOf(k) })
-		if s, _ := l.status(name, views); (s.Held || s.Partial) && !(l.Keys.Plain && foreignOnly(views)) {
+		s, _ := l.status(name, views)
+		taken := s.Held || s.Partial
+		applicationKey := l.Keys.Plain && !slices.ContainsFunc(views, View.ours)
+		if taken && !applicationKey {
 			found = append(found, s)
 		}
 	}
 	return found
 }
 
-// firstFailure is why a node could not look at a name, such as a right that its
-// user lacks.
+// firstFailure returns the first error among answers, such as a right that the user lacks, or nil.
 func firstFailure(answers []protocol.Answer) error {
 	for _, a := range answers {
 		if a.Code == protocol.Failed {
@@ -144,13 +149,7 @@ func firstFailure(answers []protocol.Answer) error {
 	return nil
 }
 
-// foreignOnly tells that no node shows a lease of ours. With plain keys such a
-// name is a key of the application's.
-func foreignOnly(views []View) bool {
-	return !slices.ContainsFunc(views, func(v View) bool { return v.Code == protocol.Held || v.Code == protocol.Broken })
-}
-
-// viewOf is what the node shows of name k of the batch.
+// viewOf returns the node's answer about name number k of the batch.
 func (s *listedNode) viewOf(k int) View {
 	if s.reply == nil {
 		return View{Vote: s.vote()}
@@ -159,20 +158,21 @@ func (s *listedNode) viewOf(k int) View {
 	return View{Answer: a, Vote: membership.WithHolder(backend.Vote{Node: s.node.Name(), Took: s.took}, &a), Time: s.reply.Time}
 }
 
-// vote is what became of the node as a whole.
+// vote returns a grant if the node has answered every request, and otherwise why it has not.
 func (s *listedNode) vote() backend.Vote {
 	v := backend.Vote{Node: s.node.Name(), Outcome: backend.OutcomeGranted}
 	switch err := s.failed; {
 	case errors.Is(err, context.DeadlineExceeded):
 		v.Outcome = backend.OutcomeSilent
 	case err != nil:
-		v.Outcome, v.Err = backend.OutcomeFailed, err
+		v.Outcome = backend.OutcomeFailed
+		v.Err = err
 	}
 	return v
 }
 
-// err says why the list may lack what others hold: too few nodes showed all
-// that they have.
+// err returns an error if fewer than a quorum of nodes were read in full. The list may then lack
+// names that are held.
 func (l *listing) err(ctx context.Context, pattern string) error {
 	votes := collect(l.nodes, (*listedNode).vote)
 	reasons := append(wait.Reasons(ctx), backend.ErrNoQuorum)

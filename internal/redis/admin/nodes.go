@@ -18,36 +18,39 @@ func (o *Operator) Nodes(ctx context.Context) []backend.NodeState {
 	for i := range states {
 		s := &states[i]
 		if out := o.Client.ClockQuarantine(i); s.Err == nil && out != nil {
-			s.Standing, s.Left, s.Err = standingQuarantined, out.Left, out
+			s.Standing = standingQuarantined
+			s.Left = out.Left
+			s.Err = out
 		}
 	}
 	return states
 }
 
-// lookAtAll tells what the nodes show.
+// lookAtAll returns the states of all nodes, and changes nothing on them.
 func (o *Operator) lookAtAll(ctx context.Context) []backend.NodeState {
 	states, _ := o.helloAll(ctx, func(int) protocol.Intent { return protocol.Look })
 	return states
 }
 
-// helloAll says hello to all nodes, with the intent for each.
+// helloAll sends each node a hello with its intent, concurrently. It returns their states and
+// replies.
 func (o *Operator) helloAll(ctx context.Context, intent func(i int) protocol.Intent) ([]backend.NodeState, []protocol.HelloReply) {
-	type greeted struct {
+	type result struct {
 		state backend.NodeState
 		reply protocol.HelloReply
 	}
-	all := wait.Map(o.Members, func(m *membership.Member) (g greeted) {
-		g.state, g.reply = o.helloAs(ctx, m, intent(m.Index))
-		return g
+	all := wait.Map(o.Members, func(m *membership.Member) (r result) {
+		r.state, r.reply = o.helloAs(ctx, m, intent(m.Index))
+		return r
 	})
-	replies := collect(all, func(g greeted) protocol.HelloReply { return g.reply })
+	replies := collect(all, func(r result) protocol.HelloReply { return r.reply })
 	clocks := membership.StampOf(replies, o.Wall())
-	states := collect(all, func(g greeted) backend.NodeState { // only now it is known what the others show
-		describeError(&g.state, o.Reassess(g.state.Err))
-		if g.state.Standing == standingQuarantined && !o.BestEffort {
-			o.describeQuarantine(&g.state, g.reply, clocks)
+	states := collect(all, func(r result) backend.NodeState { // now that the others have answered, too
+		describeError(&r.state, o.Reassess(r.state.Err))
+		if r.state.Standing == standingQuarantined && !o.BestEffort {
+			o.describeQuarantine(&r.state, r.reply, clocks)
 		}
-		return g.state
+		return r.state
 	})
 	return states, replies
 }
@@ -61,15 +64,19 @@ const (
 	standingUnreachable = "unreachable"
 )
 
-// helloAs says hello to the node and describes what it finds.
+// helloAs sends the node a hello with this intent, and returns its state and its reply.
 func (o *Operator) helloAs(ctx context.Context, m *membership.Member, intent protocol.Intent) (backend.NodeState, protocol.HelloReply) {
 	s := backend.NodeState{Node: m.Node.Name()}
 	reply, err := m.SayHello(ctx, o.NewHello(intent))
 	if err == nil {
-		s.Standing, s.RunID, s.Version, s.ByClock = string(reply.Standing), reply.RunID, reply.Version, reply.ByClock
+		s.Standing = string(reply.Standing)
+		s.RunID = reply.RunID
+		s.Version = reply.Version
+		s.ByClock = reply.ByClock
 		s.Durable = reply.Durable
 		shown, _ := protocol.ParseGuard(reply.Guard)
-		s.HasRecords = membership.ConfOf(shown.Conf) != nil && !(intent == protocol.Declare && reply.Changed)
+		justDeclared := intent == protocol.Declare && reply.Changed
+		s.HasRecords = membership.ConfOf(shown.Conf) != nil && !justDeclared
 		err = m.Judge(reply)
 	}
 	if err == nil && reply.Standing == protocol.StandingQuarantined {
@@ -80,21 +87,25 @@ func (o *Operator) helloAs(ctx context.Context, m *membership.Member, intent pro
 	return s, reply
 }
 
-// describeQuarantine says why and for how long the node does not vote.
+// describeQuarantine records in s why and for how long the node does not vote.
 func (o *Operator) describeQuarantine(s *backend.NodeState, r protocol.HelloReply, clocks client.Stamp) {
 	now := o.Clock.Awake()
 	q := o.PredictQuarantine(r, clocks, now)
-	s.Left, s.Err = q.Left(now), o.WhyQuarantined(q, now)
+	s.Left = q.Left(now)
+	s.Err = o.WhyQuarantined(q, now)
 	if q.Fenced {
-		s.Standing, s.Left = standingFenced, 0
+		s.Standing = standingFenced
+		s.Left = 0
 	}
 }
 
-// describeError says why a node has no vote.
+// describeError records in s why the node has no vote, and the standing that follows from that.
 func describeError(s *backend.NodeState, err error) {
 	s.Err = err
+	if err == nil || errors.Is(err, backend.ErrQuarantined) || errors.Is(err, backend.ErrNoQuorum) {
+		return // the caller sets the standing for these
+	}
 	switch {
-	case err == nil, errors.Is(err, backend.ErrQuarantined), errors.Is(err, backend.ErrNoQuorum):
 	case errors.Is(err, backend.ErrMismatch):
 		s.Standing = string(protocol.StandingMismatch)
 	case errors.Is(err, backend.ErrUnfit):

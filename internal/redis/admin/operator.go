@@ -1,11 +1,25 @@
-// Package admin does what people do to the nodes of a quorum, apart from taking locks.
-// quorum.Backend hands it a roster and a Client, and passes its own methods on.
+// Package admin carries out what operators ask of the nodes: everything but taking locks.
+// quorum.Backend makes an Operator, and passes its own methods of the same names on to that.
 //
-// Names: inspect.go, list.go and break.go ask, and status.go sums the answers up. kept.go has
-// what kept names add to all of this.
-// Nodes: nodes.go describes them and init.go declares them. reconfigure.go changes their
-// configuration, in the steps of takeover.go, decide.go and carryout.go.
-// Doctor: facts.go gathers, the files checks_*.go judge, and doctor.go reports.
+// Names:
+//
+//	inspect.go      Inspect; status.go sums up the nodes' answers about a name
+//	list.go         List
+//	break.go        Break
+//	kept.go         kept names, for Break, List and Reconfigure
+//
+// Nodes:
+//
+//	nodes.go        Nodes
+//	init.go         Init
+//	reconfigure.go  Reconfigure, in the steps takeover.go, decide.go and carryout.go
+//	changenode.go   one node in those steps
+//
+// Doctor:
+//
+//	facts.go        asks the nodes
+//	checks.go       lists the checks, which are in checks_*.go
+//	doctor.go       runs them, and decides whether a quorum votes
 package admin
 
 import (
@@ -18,32 +32,34 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Operator works on the nodes of one client. It keeps nothing between calls.
+// Operator runs the commands of this package on the nodes of one client. It keeps no state between
+// calls.
 type Operator struct {
 	*membership.Roster
 	Client Client
 	Clock  *hostclock.Clock
 	Wall   func() time.Time
-	// VoteTimeout is how long the client waits for a vote at most.
+	// VoteTimeout is the longest that the client waits for a vote.
 	VoteTimeout time.Duration
 }
 
-// Client is what an Operator needs of the side that takes locks. A node is a Member.Index.
+// Client is what an Operator needs from the backend that takes locks. A node is a Member.Index.
 type Client interface {
-	// Execute carries a plan out, behind what the client has sent already. It waits up to a node's
-	// timeout or ctx, and returns a view for each node. The nodes need not vote.
+	// Execute sends the operations of plan, after what the client has sent already. It waits until
+	// each node has answered or timed out, or ctx ends. It returns a view for each node. The nodes
+	// need not vote.
 	Execute(ctx context.Context, plan Plan) []View
-	// ClockQuarantine returns why the client, which has watched the node's clock, takes no vote
-	// of it. It returns nil for a steady clock.
+	// ClockQuarantine returns why the client takes no vote of a node whose clock it has seen move. It
+	// returns nil for a steady clock.
 	ClockQuarantine(node int) *membership.QuarantinedError
 	// Track makes the client's Close wait until end is called. The context ends when Close begins.
 	Track(ctx context.Context) (_ context.Context, end func())
 }
 
-// A Plan says what to ask of a node, if anything. It must not wait.
+// A Plan returns the operation for a node, or false to leave the node out. It must not block.
 type Plan func(node int) (op protocol.Op, ask bool)
 
-// Everywhere is the plan that asks the same of all nodes.
+// Everywhere returns the plan that sends op to all nodes.
 func Everywhere(op protocol.Op) Plan {
 	return func(int) (protocol.Op, bool) { return op, true }
 }
@@ -52,9 +68,9 @@ func Everywhere(op protocol.Op) Plan {
 type View struct {
 	protocol.Answer
 	Vote backend.Vote
-	// Time is about what the node's clock showed then, in microseconds.
+	// Time is roughly the node's time of the answer, in microseconds.
 	Time int64
-	// Quarantined tells that the node is known to be in quarantine.
+	// Quarantined is set if the node is known to be in quarantine.
 	Quarantined bool
 }
 
@@ -63,9 +79,10 @@ func Votes(views []View) []backend.Vote {
 	return collect(views, func(v View) backend.Vote { return v.Vote })
 }
 
-// Granted is how many nodes did what they were asked.
+// Granted returns how many nodes have carried out their operation.
 func Granted(views []View) int { return countOutcome(Votes(views), backend.OutcomeGranted) }
 
+// collect returns part of each item.
 func collect[T, R any](items []T, part func(T) R) []R {
 	parts := make([]R, len(items))
 	for i, item := range items {
@@ -74,6 +91,7 @@ func collect[T, R any](items []T, part func(T) R) []R {
 	return parts
 }
 
+// countOutcome returns the number of votes with the outcome o.
 func countOutcome(votes []backend.Vote, o backend.Outcome) int {
 	count := 0
 	for _, v := range votes {
@@ -84,6 +102,7 @@ func countOutcome(votes []backend.Vote, o backend.Outcome) int {
 	return count
 }
 
+// oneIf returns 1 for true and 0 for false, for counting.
 func oneIf(is bool) int {
 	if is {
 		return 1

@@ -13,15 +13,15 @@ import (
 
 // Reconfigure gives the nodes our configuration, as quorum.Backend.Reconfigure describes.
 //
-// It is safe for these reasons. Clients of the old configuration need a quorum of
-// nodes that show it, and so many are fenced that the others are none. A fenced
-// node extends no lease of the old configuration either, so the last of them is
-// over a MaxTTL later; only after all fences are up does the quarantine of the new
-// nodes begin, and it lasts for the larger MaxTTL. Until then no node of the new
-// configuration votes: those that could are fenced first. Every old token was
-// witnessed by a quorum, one node of which is among those that were fenced
-// afterwards with their counters whole: the largest number of these is the floor of
-// all new nodes.
+// It is safe for these reasons:
+//
+//   - Clients of the old configuration need a quorum of nodes that show it. So many nodes are
+//     fenced that the rest are no quorum.
+//   - A fenced node extends no lease either, so the last old lease ends within MaxTTL.
+//   - The quarantine of the new nodes begins after the last fence, and lasts for the larger MaxTTL.
+//     None of them votes before it: those that could are fenced first.
+//   - Every old token was witnessed by a quorum, which includes a node that was fenced later with
+//     whole counters. The highest number of those nodes is the floor of all new nodes.
 func (o *Operator) Reconfigure(ctx context.Context, old []membership.Node) ([]backend.NodeState, error) {
 	if o.BestEffort {
 		return nil, backend.BadOption("with best effort the nodes store no configuration: reconfigure them without it")
@@ -38,18 +38,22 @@ func (o *Operator) Reconfigure(ctx context.Context, old []membership.Node) ([]ba
 	return states, err
 }
 
-// change is a change of configuration under way.
+// change is a change of configuration in progress.
 type change struct {
 	*Operator
-	nodes []*changeNode // the nodes of the new configuration, then others
-	// target is the new configuration, old the one before: the zero Conf if no node
-	// has it any more.
-	target, old protocol.Conf
+	// nodes has the nodes of the new configuration, followed by the other old ones.
+	nodes []*changeNode
+	// target is the new configuration.
+	target protocol.Conf
+	// old is the one that it replaces, or the zero Conf if no node has that any more.
+	old protocol.Conf
 	// floor is the largest token of the old configuration.
-	floor   uint64
+	floor uint64
+	// byClock is set if that floor rests on a node's clock.
 	byClock bool
 }
 
+// newChange returns a change for our nodes and those of old. It asks none of them yet.
 func (o *Operator) newChange(old []membership.Node) *change {
 	c := &change{Operator: o}
 	named := make(map[string]*changeNode)
@@ -72,7 +76,8 @@ func (c *change) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	switch err := c.decide(); {
+	err = c.decide()
+	switch {
 	case tookOver && errors.Is(err, errNothingToChange):
 		return nil
 	case err != nil:
@@ -81,17 +86,28 @@ func (c *change) run(ctx context.Context) error {
 	return c.carryOut(ctx)
 }
 
-// lookAtNodes sees what every node is. All new ones have to be fit.
+// lookAtNodes reads the state of every node. It returns an error unless all new ones are fit.
 func (c *change) lookAtNodes(ctx context.Context) error {
 	forEachNode(ctx, c.nodes, func(ctx context.Context, s *changeNode) { s.look(ctx, c.Operator) })
-	seen := make(map[string]*changeNode)
+	c.dropDuplicates()
+	return cmp.Or(joinErrors(filter(c.nodes, (*changeNode).isNew)), c.checkSameNames())
+}
+
+// dropDuplicates removes the old nodes that are the same server as an earlier node. Among the new
+// nodes that is an error, because the server would vote twice.
+func (c *change) dropDuplicates() {
+	byVoter := make(map[string]*changeNode)
 	c.nodes = filter(c.nodes, func(s *changeNode) bool {
-		switch first := seen[s.hello.Voter()]; {
-		case s.sameName != nil && s.sameName.hello.Placement == protocol.AtAddress:
+		if s.sameName != nil && s.sameName.hello.Placement == protocol.AtAddress {
 			return false // its name is its address, so it is listed twice
-		case s.err != nil:
+		}
+		if s.err != nil {
+			return true // it is not known which server it is
+		}
+		first := byVoter[s.hello.Voter()]
+		switch {
 		case first == nil:
-			seen[s.hello.Voter()] = s
+			byVoter[s.hello.Voter()] = s
 		case s.isNew():
 			s.err = membership.SameServer(first.node.Name())
 		default:
@@ -99,7 +115,6 @@ func (c *change) lookAtNodes(ctx context.Context) error {
 		}
 		return true
 	})
-	return cmp.Or(joinErrors(filter(c.nodes, (*changeNode).isNew)), c.checkSameNames())
 }
 
 // checkSameNames refuses a change that would leave the old nodes with the new configuration. Two

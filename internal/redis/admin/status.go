@@ -11,8 +11,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// status says who has a name, from what every node shows of it, and how many
-// nodes showed anything.
+// status returns the status of a name from the nodes' views, and how many nodes have answered. The
+// holder is the one that most nodes show.
 func (o *Operator) status(name string, views []View) (s backend.Status, answered int) {
 	s = backend.Status{Name: name, Votes: Votes(views)}
 	holders := make(map[string][]View)
@@ -28,7 +28,8 @@ func (o *Operator) status(name string, views []View) (s backend.Status, answered
 	}
 	var most []View
 	for _, at := range holders {
-		if c := cmp.Compare(len(at), len(most)); c > 0 || c == 0 && at[0].Holder > most[0].Holder {
+		winsTie := len(at) == len(most) && at[0].Holder > most[0].Holder // the map's order must not decide
+		if len(at) > len(most) || winsTie {
 			most = at
 		}
 	}
@@ -40,10 +41,11 @@ func (o *Operator) status(name string, views []View) (s backend.Status, answered
 	return s, answered
 }
 
-// describe says who it is that the nodes of views, some of n, show.
+// describe fills in s for the holder that all of views show. n is the number of all nodes.
 func (o *Operator) describe(s *backend.Status, views []View, n int) {
 	first := slices.MaxFunc(views, func(x, y View) int { return cmp.Compare(x.Token, y.Token) }) // a node may keep an older record
-	s.Owner, s.Kept = first.Owner, first.Holder == protocol.KeptHolder
+	s.Owner = first.Owner
+	s.Kept = first.Holder == protocol.KeptHolder
 	s.Foreign = first.Code == protocol.Foreign || first.Code == protocol.WrongType
 	ends := make([]time.Duration, 0, len(views))
 	tokens := make(map[uint64]int)
@@ -53,16 +55,17 @@ func (o *Operator) describe(s *backend.Status, views []View, n int) {
 		s.Broken = s.Broken || v.Code == protocol.Broken
 		s.Readers = max(s.Readers, client.Readers(&v.Answer))
 		ends = append(ends, client.Remaining(&v.Answer))
-		number, now = max(number, v.Token), max(now, v.Time)
-		if tokens[v.Token]++; !s.Foreign && tokens[v.Token] >= min(o.Conf.Q, len(views)) {
+		number = max(number, v.Token)
+		now = max(now, v.Time)
+		tokens[v.Token]++
+		if !s.Foreign && tokens[v.Token] >= min(o.Conf.Q, len(views)) {
 			s.Token = fence.Token(v.Token)
 		}
 	}
 	if !s.Foreign {
 		s.Since = takenAt(number, now)
 	}
-	// The name is free for a rival as soon as fewer than enough nodes to stop a
-	// quorum still have it.
+	// The name is free for a rival once too few nodes have it to block a quorum.
 	slices.SortFunc(ends, func(x, y time.Duration) int {
 		return cmp.Compare(uint64(x), uint64(y)) // -1, for ever, is the longest
 	})
@@ -73,16 +76,15 @@ func (o *Operator) describe(s *backend.Status, views []View, n int) {
 }
 
 const (
-	// firstToken is 2020, in microseconds since 1970: before this library, so a
-	// number below it was counted and is no time.
+	// firstToken is the start of 2020, in microseconds since 1970. That is before this library, so a
+	// smaller token was counted and is not a time.
 	firstToken = 1_577_836_800_000_000
-	// tokenSlack is how far a number may be ahead of the node that shows it and
-	// still be taken for a time.
+	// tokenSlack is how far a token may be ahead of the node's clock and still count as a time.
 	tokenSlack = time.Minute
 )
 
-// takenAt is when a lease with the stored number was taken, if the number is a
-// time as seen from now, in microseconds, and zero otherwise.
+// takenAt returns when a lease was acquired, because its token is usually that time. It returns
+// zero if the number is not a plausible time. now is in microseconds.
 func takenAt(number uint64, now int64) time.Time {
 	if number < firstToken || int64(number) > now+tokenSlack.Microseconds() {
 		return time.Time{}

@@ -9,8 +9,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// takeOver brings the nodes of protocol 1 to this protocol, and reports whether there were any.
-// It leaves the sites as they are afterwards.
+// takeOver brings the nodes of protocol 1 to this protocol, and reports whether there were any. If
+// it succeeds, c.nodes has their present state.
 //
 // Each node is taken over by itself, so an interruption does no harm. Quorums of both protocols
 // share a node, on which leases have the same keys, and whose floor covers the earlier tokens.
@@ -21,7 +21,8 @@ func (c *change) takeOver(ctx context.Context) (bool, error) {
 	ours := filter(c.nodes, func(s *changeNode) bool {
 		return s.isNew() && s.err == nil && s.shows != nil && c.Conf.Accepts(s.shows.String())
 	})
-	if len(former) == 0 || missing != nil && len(ours) < c.Conf.Q {
+	tooFew := missing != nil && len(ours) < c.Conf.Q
+	if len(former) == 0 || tooFew {
 		return false, missing
 	}
 	forEachNode(ctx, former, func(ctx context.Context, s *changeNode) { s.takeOver(ctx, c.Operator) })
@@ -34,6 +35,7 @@ func (c *change) takeOver(ctx context.Context) (bool, error) {
 	return true, c.lookAtNodes(ctx)
 }
 
+// takeOver sends the node the hello that changes its protocol, and records a failure in s.err.
 func (s *changeNode) takeOver(ctx context.Context, o *Operator) {
 	r, err := s.node.Hello(ctx, o.NewHello(protocol.TakeOver))
 	switch {
