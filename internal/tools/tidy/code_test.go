@@ -41,7 +41,7 @@ func impureCode(f *file) (violations []string) {
 }
 
 func TestImpureCodeIsFound(t *testing.T) {
-	f := parse(t, "internal/redis/client/a.go", `package core
+	f := parse(t, "internal/redis/client/a.go", `package client
 
 import clock "time"
 
@@ -116,6 +116,60 @@ func TestLongFunctionIsFound(t *testing.T) {
 	f := parse(t, "a.go", "package a\n\nfunc fits() {\n"+body(maxFunctionLines-2)+"}\n\n"+
 		"func tooLong() {\n"+body(maxFunctionLines-1)+"}\n")
 	wantViolations(t, longFunctions(f), "tooLong has 71 lines")
+}
+
+func TestHeadersChangeNoState(t *testing.T) {
+	for _, f := range nonTestFiles(t) {
+		report(t, changingHeaders(f))
+	}
+}
+
+// changingHeaders finds assignments and bare calls in the header of an if or a switch, and bare
+// calls in that of a for. A reader takes a header for a question, and overlooks what it does.
+func changingHeaders(f *file) (violations []string) {
+	refuse := func(s ast.Stmt) {
+		violations = append(violations, f.at(s)+": a header may not change state: give the statement a line of its own")
+	}
+	onlyDeclare := func(s ast.Stmt) {
+		assign, ok := s.(*ast.AssignStmt)
+		declares := ok && assign.Tok == token.DEFINE
+		if s != nil && !declares {
+			refuse(s)
+		}
+	}
+	ast.Inspect(f.ast, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.IfStmt:
+			onlyDeclare(n.Init)
+		case *ast.SwitchStmt:
+			onlyDeclare(n.Init)
+		case *ast.TypeSwitchStmt:
+			onlyDeclare(n.Init)
+		case *ast.ForStmt:
+			for _, s := range []ast.Stmt{n.Init, n.Post} {
+				if _, call := s.(*ast.ExprStmt); call {
+					refuse(s)
+				}
+			}
+		}
+		return true
+	})
+	return violations
+}
+
+func TestChangingHeaderIsFound(t *testing.T) {
+	f := parse(t, "a.go", `package a
+
+func f() {
+	if err := g(); err != nil {}
+	for i := 0; i < 3; i++ {}
+	if a.x = g(); a.x {}
+	if g(); a.x {}
+	switch a.n++; {}
+	for ; a.x; a.lock() {}
+}
+`)
+	wantViolations(t, changingHeaders(f), "a.go:6: a header", "a.go:7: a header", "a.go:8: a header", "a.go:9: a header")
 }
 
 // sleepers may call time.Sleep in tests, because waiting is what they are for.

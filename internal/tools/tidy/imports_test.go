@@ -216,7 +216,7 @@ func whyImpure(p string) string {
 
 func TestImportRulesFindPlantedViolations(t *testing.T) {
 	planted := []*file{
-		parse(t, "internal/redis/client/a.go", `package core
+		parse(t, "internal/redis/client/a.go", `package client
 import ("context"; "log/slog"; "math/rand/v2"; "slices"; "example.org/m/fence"; "github.com/a/b")
 `),
 		parse(t, "fence/b.go", `package fence
