@@ -25,7 +25,8 @@
 //   - [example.com/redlock/etcd]
 //   - [example.com/redlock/zookeeper]
 //
-// Redis and PostgreSQL need [Locker.Init] before the first lock. For tests, package
+// New Redis servers and PostgreSQL need the command redlock init, or [Locker.Init], before the
+// first lock. Read the warning at Init before you call it on Redis. For tests, package
 // [example.com/redlock/locktest] makes a Locker that needs no server.
 //
 // The comments in this package speak of nodes and of a quorum. On Redis a node is a server, and

@@ -74,11 +74,13 @@ type Options struct {
 	// BestEffort together with CounterOnly is ErrBadOption.
 	BestEffort bool
 	// TLS configures the connections to all servers. By default the system's roots are trusted,
-	// and no client certificate is sent.
+	// and no client certificate is sent. On PostgreSQL the default is the URL's sslmode instead.
+	// Without one, pgx checks no certificate and may use plain text.
 	//
 	// On Redis, etcd and ZooKeeper the URLs must ask for TLS (rediss://, etcds://, zks://), or
 	// the field is ErrBadOption. On PostgreSQL it replaces the URL's TLS settings, and rules out
-	// plain text. With nodes, a pool or a client that the caller has opened it is ErrBadOption.
+	// plain text. It is ErrBadOption with sslmode=disable, and with nodes, a pool or a client that
+	// the caller has opened.
 	//
 	// If ServerName is set, every certificate is checked for that name instead of the URL's host.
 	// GetClientCertificate is called for each new connection. So is VerifyConnection, with the

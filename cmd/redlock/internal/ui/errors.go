@@ -65,7 +65,7 @@ func namesURL(err error) bool {
 	return ok && unfit.Reason == backend.UnfitMode
 }
 
-// WithShortText gives err a shorter text, which BriefText returns. The result has the full text and the
+// WithShortText gives err a shorter text, which ShortText returns. The result has the full text and the
 // reasons of err.
 func WithShortText(text string, err error) error { return shortError{text, err} }
 
