@@ -58,7 +58,7 @@ func (e *endurance) bears(f Fault) bool {
 	case f.Verb == Free, f.Verb == Rewind:
 		return false
 	case f.Verb == Rate:
-		return max(f.Much, -f.Much) <= e.Drift.Rate
+		return max(f.Fraction, -f.Fraction) <= e.Drift.Rate
 	case f.To.Kind != 'n':
 		return true
 	}
@@ -112,11 +112,11 @@ func ClocksAgree(c Config, s Script) bool {
 				case Step:
 					off += max(f.For, -f.For)
 				case Rate:
-					rate = max(rate, f.Much, -f.Much)
+					rate = max(rate, f.Fraction, -f.Fraction)
 				}
 			}
 		}
-		most = max(most, off+time.Duration(rate*float64(c.Turmoil+c.Patience(s))))
+		most = max(most, off+time.Duration(rate*float64(c.FaultPeriod+c.Patience(s))))
 	}
 	return 2*most < c.MaxTTL
 }

@@ -14,7 +14,7 @@ import (
 func DrawBestEffort(seed uint64) Config {
 	c := Draw(seed)
 	rnd := stream(seed, streamVariant)
-	c.BestEffort, c.Wild = 1+rnd.IntN(c.Clients), rnd.IntN(3) == 0
+	c.BestEffort, c.BeyondAssumptions = 1+rnd.IntN(c.Clients), rnd.IntN(3) == 0
 	c.Floor = pick[uint64](rnd, 0, epoch+uint64((24*time.Hour).Microseconds()))
 	return c
 }

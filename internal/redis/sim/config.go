@@ -21,15 +21,15 @@ type Config struct {
 	Drift           monotime.Drift
 	Latency, Jitter time.Duration // of a link, one way
 	Hold            time.Duration // the longest time a worker wants a name
-	Turmoil         time.Duration // how long faults strike
+	FaultPeriod     time.Duration // how long faults strike
 	// Brief is how many of the clients live for one lease only.
 	Brief int
 	// CounterOnly keeps nodes out that would begin to count at their clock.
 	CounterOnly bool
 	// Line is which part of the acquires waits in line, Readers which part shares.
 	Line, Readers float64
-	// Wild runs go beyond what leases can bear.
-	Wild bool
+	// BeyondAssumptions runs go beyond what leases can bear.
+	BeyondAssumptions bool
 	// Minority runs have no faults but those of N − q nodes at a time.
 	Minority bool
 	// Evictions are among the faults that are drawn.
@@ -63,14 +63,14 @@ func stream(seed, which uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, w
 func Draw(seed uint64) Config {
 	rnd := stream(seed, streamConfig)
 	c := Config{
-		Seed:    seed,
-		Nodes:   pick(rnd, 5, 5, 5, 3, 3, 4, 2, 1),
-		Clients: 2 + rnd.IntN(3),
-		Names:   1 + rnd.IntN(2),
-		Workers: 1 + rnd.IntN(2),
-		MaxTTL:  pick(rnd, 2*time.Second, 2*time.Second, 3*time.Second, 5*time.Second),
-		Latency: time.Duration(50+rnd.IntN(pick(rnd, 500, 5000))) * time.Microsecond,
-		Wild:    rnd.IntN(5) == 0,
+		Seed:              seed,
+		Nodes:             pick(rnd, 5, 5, 5, 3, 3, 4, 2, 1),
+		Clients:           2 + rnd.IntN(3),
+		Names:             1 + rnd.IntN(2),
+		Workers:           1 + rnd.IntN(2),
+		MaxTTL:            pick(rnd, 2*time.Second, 2*time.Second, 3*time.Second, 5*time.Second),
+		Latency:           time.Duration(50+rnd.IntN(pick(rnd, 500, 5000))) * time.Microsecond,
+		BeyondAssumptions: rnd.IntN(5) == 0,
 	}
 	c.Quorum = client.Majority(c.Nodes)
 	if rnd.IntN(4) == 0 {
@@ -89,7 +89,7 @@ func Draw(seed uint64) Config {
 		c.NodeTimeout = c.MinTTL / 4
 	}
 	c.Hold = pick(rnd, c.MaxTTL/50, c.MaxTTL/10, c.MaxTTL/2, 2*c.MaxTTL)
-	c.Turmoil = 6 * c.MaxTTL
+	c.FaultPeriod = 6 * c.MaxTTL
 	c.Brief = pick(rnd, 0, 0, 0, 1, c.Clients)
 	c.CounterOnly = rnd.IntN(8) == 0
 	right := rnd.IntN(2) == 0
@@ -130,7 +130,7 @@ func pick[T any](rnd *rand.Rand, from ...T) T { return from[rnd.IntN(len(from))]
 func (c Config) String() string {
 	return fmt.Sprintf("seed %d: N=%d q=%d clients=%d×%d brief=%d names=%d ttl=%v..%v timeout=%v drift=%v latency=%v+%v hold=%v line=%v readers=%v counteronly=%v wild=%v",
 		c.Seed, c.Nodes, c.Quorum, c.Clients, c.Workers, c.Brief, c.Names, c.MinTTL, c.MaxTTL, c.NodeTimeout,
-		c.Drift.Rate, c.Latency, c.Jitter, c.Hold, c.Line, c.Readers, c.CounterOnly, c.Wild)
+		c.Drift.Rate, c.Latency, c.Jitter, c.Hold, c.Line, c.Readers, c.CounterOnly, c.BeyondAssumptions)
 }
 
 // Patience is how long after the heal every client must have had every name:

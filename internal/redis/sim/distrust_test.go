@@ -18,7 +18,7 @@ func TestDistrust(t *testing.T) {
 		return Config{
 			Seed: seed, Nodes: 3, Quorum: 2, Clients: 1, Names: 2, Workers: 3, Readers: 1,
 			MinTTL: time.Second / 2, MaxTTL: 2 * time.Second, NodeTimeout: time.Second, Drift: Draw(seed).Drift,
-			Latency: time.Millisecond, Hold: time.Second / 10, Turmoil: 11 * time.Second,
+			Latency: time.Millisecond, Hold: time.Second / 10, FaultPeriod: 11 * time.Second,
 			NodeOffset: make([]time.Duration, 3), ClientOffset: make([]time.Duration, 1),
 		}, script
 	})

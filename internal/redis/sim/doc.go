@@ -4,8 +4,8 @@
 //	make sim SEED=17                         writes down all that happens
 //	make sim SEED=17 SCRIPT='freeze(n0)@1s'  the same world, with other faults
 //
-// A simulated process is a client.Host around the client.Client that ships. A node is
-// internal/redis/nodemodel. Only greeting, listening and looking after quarantines are the simulator's own.
+// A simulated process is a client.Host around the client.Machine that ships. A node is
+// internal/redis/nodemodel. Only hellos, subscriptions and the care of quarantines are the simulator's own.
 //
 //	config.go   what a seed draws: nodes, quorum, clients, TTLs, clocks
 //	script.go   the fault language; draw.go draws a script, bear.go says what leases can bear
@@ -32,7 +32,7 @@
 // faults, come between the commands of a call. Wakes get lost. Any number of nodes may lose
 // their data at any time.
 //
-// After the turmoil at least a quorum of nodes is healed. Every client must then get every name
+// After Config.FaultPeriod at least a quorum of nodes is healed. Every client must then get every name
 // within Config.Patience, and once more when nothing can be left of the faults.
 //
 // # Checks

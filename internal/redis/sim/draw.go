@@ -18,7 +18,7 @@ func DrawScript(c Config) Script {
 	if d.rnd.IntN(2) == 0 {
 		kinds = append(kinds, d.some(1, d.restart, d.restart, d.restore, d.promote, d.forget, d.flush, d.boot)...)
 	}
-	if d.Wild {
+	if d.BeyondAssumptions {
 		kinds = append(kinds, d.operator, d.step, d.stall)
 		if d.rnd.IntN(4) == 0 {
 			kinds = append(kinds, d.rewind, d.rewind)
@@ -34,7 +34,7 @@ func DrawScript(c Config) Script {
 		kinds = append(kinds, d.failback)
 	}
 	every := pick(d.rnd, c.MinTTL/2, c.MinTTL, c.MaxTTL/2)
-	for d.now < c.Turmoil {
+	for d.now < c.FaultPeriod {
 		pick(d.rnd, kinds...)()
 		d.now += d.upTo(2 * every)
 	}
@@ -43,7 +43,7 @@ func DrawScript(c Config) Script {
 	if err != nil {
 		panic(err)
 	}
-	if !c.Wild {
+	if !c.BeyondAssumptions {
 		for i := unbearable(c, s); i >= 0; i = unbearable(c, s) {
 			s = slices.Delete(s, i, i+1)
 		}
@@ -90,14 +90,14 @@ func (d *drawer) clocks() {
 	for i := range d.Nodes {
 		if d.rnd.IntN(2) == 0 {
 			much := pick(d.rnd, d.Drift.Rate, d.Drift.Rate, -d.Drift.Rate, d.part(d.Drift.Rate))
-			d.add(0, Fault{Verb: Rate, To: End{'n', i}, Much: much})
+			d.add(0, Fault{Verb: Rate, To: End{'n', i}, Fraction: much})
 		}
 	}
 }
 
 func (d *drawer) rate() {
 	much := pick(d.rnd, d.Drift.Rate, -d.Drift.Rate, 0, d.part(d.Drift.Rate))
-	d.add(0, Fault{Verb: Rate, To: d.node(), Much: much})
+	d.add(0, Fault{Verb: Rate, To: d.node(), Fraction: much})
 }
 
 func (d *drawer) partition() {
@@ -125,7 +125,7 @@ func (d *drawer) slow() {
 }
 
 func (d *drawer) loss() {
-	d.add(0, Fault{Verb: pick(d.rnd, Drop, Dup, Reorder, Split), Much: d.part(pick(d.rnd, 0, 0.02, 0.3))})
+	d.add(0, Fault{Verb: pick(d.rnd, Drop, Dup, Reorder, Split), Fraction: d.part(pick(d.rnd, 0, 0.02, 0.3))})
 }
 
 func (d *drawer) pause() {
@@ -142,7 +142,7 @@ func (d *drawer) hangUp() {
 }
 
 func (d *drawer) stall() {
-	d.add(0, Fault{Verb: Stall, Much: d.part(0.02)})
+	d.add(0, Fault{Verb: Stall, Fraction: d.part(0.02)})
 	d.add(d.upTo(d.MaxTTL), Fault{Verb: Stall})
 }
 
@@ -169,7 +169,7 @@ func (d *drawer) lose(f Fault) {
 	after := time.Duration(0)
 	for range pick(d.rnd, 1, 1, 1, 1, 2, d.Nodes) {
 		f.To = d.node()
-		if d.now+after < d.Turmoil {
+		if d.now+after < d.FaultPeriod {
 			d.add(after, f)
 		}
 		after += d.upTo(d.MaxTTL / 4)
@@ -207,7 +207,7 @@ func (d *drawer) wall() {
 
 func (d *drawer) operator() {
 	verb := Break
-	if d.Wild {
+	if d.BeyondAssumptions {
 		verb = pick(d.rnd, Break, Free, Free, Free)
 	}
 	d.add(0, Fault{Verb: verb, To: End{'x', d.rnd.IntN(d.Names)}})
@@ -217,7 +217,7 @@ func (d *drawer) operator() {
 // enough or the run is wild, as far as it likes.
 func (d *drawer) step() {
 	n, limit := d.node(), smallStep(d.Config)
-	if wide := 2*d.Quorum-d.Nodes > 1; d.Wild || wide && d.rnd.IntN(2) == 0 {
+	if wide := 2*d.Quorum-d.Nodes > 1; d.BeyondAssumptions || wide && d.rnd.IntN(2) == 0 {
 		much := pick(d.rnd, time.Second, 10*time.Second, time.Hour)
 		d.add(0, Fault{Verb: Step, To: n, For: d.upTo(2*much) - much})
 		return

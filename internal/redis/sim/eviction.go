@@ -10,7 +10,7 @@ func DrawEviction(seed uint64) Config {
 }
 
 func (d *drawer) evict()   { d.lose(Fault{Verb: Evict}) }
-func (d *drawer) squeeze() { d.lose(Fault{Verb: Squeeze, Much: d.part(1)}) }
+func (d *drawer) squeeze() { d.lose(Fault{Verb: Squeeze, Fraction: d.part(1)}) }
 
 // evicts reports whether a node ever evicts keys. Only such a one has a policy that allows it.
 func (s Script) evicts(node int) bool {

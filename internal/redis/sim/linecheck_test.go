@@ -13,7 +13,7 @@ func TestLongLine(t *testing.T) {
 		c := Config{
 			Seed: seed, Nodes: 3, Quorum: 2, Clients: 12, Brief: 4, Names: 1, Workers: 1, Line: 0.9, Readers: 0.2,
 			MinTTL: 2 * time.Second, MaxTTL: 2 * time.Second, Drift: Draw(seed).Drift,
-			Latency: time.Millisecond, Jitter: time.Millisecond, Hold: time.Second / 10, Turmoil: time.Second,
+			Latency: time.Millisecond, Jitter: time.Millisecond, Hold: time.Second / 10, FaultPeriod: time.Second,
 			NodeOffset: make([]time.Duration, 3),
 		}
 		rnd := stream(seed, streamConfig)

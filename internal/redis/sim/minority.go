@@ -12,10 +12,10 @@ import (
 // time, and nothing else goes wrong. It needs no script.
 func DrawMinority(seed uint64) Config {
 	c := Draw(seed)
-	c.Minority, c.Wild, c.CounterOnly, c.Brief = true, false, false, 0
+	c.Minority, c.BeyondAssumptions, c.CounterOnly, c.Brief = true, false, false, 0
 	c.Hold = pick(stream(seed, streamScript), c.Hold, 8*c.MaxTTL)
 	c.NodeTimeout = 0 // a rival keeps a node for as long as it waits for a frozen one
-	c.Turmoil = 12 * c.MaxTTL
+	c.FaultPeriod = 12 * c.MaxTTL
 	return c
 }
 

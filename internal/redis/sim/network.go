@@ -78,13 +78,13 @@ func (n *network) strike(f Fault) bool {
 	case Slow:
 		n.each(f.From, f.To, func(l *link) { l.slow = f.For })
 	case Drop:
-		n.drop = f.Much
+		n.drop = f.Fraction
 	case Dup:
-		n.dup = f.Much
+		n.dup = f.Fraction
 	case Reorder:
-		n.reorder = f.Much
+		n.reorder = f.Fraction
 	case Split:
-		n.split = f.Much
+		n.split = f.Fraction
 	default:
 		return false
 	}

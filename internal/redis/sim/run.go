@@ -66,7 +66,7 @@ const maxEvents = 1_000_000
 // Run runs a script. What happens is written to trace, which may be nil.
 func Run(c Config, s Script, trace io.Writer) *Result {
 	w := newWorld(c, s, trace)
-	healed := w.now.Add(c.Turmoil)
+	healed := w.now.Add(c.FaultPeriod)
 	w.until(healed, func() bool { return false })
 	w.heal()
 	w.until(w.end, func() bool { return w.missing == 0 })
@@ -139,7 +139,7 @@ func (w *world) strike(f Fault) {
 	switch {
 	case w.net.strike(f):
 	case f.Verb == Stall:
-		w.stall = f.Much
+		w.stall = f.Fraction
 	case f.To.Kind == 'x':
 		each(f.To, lockNames[:w.cfg.Names], func(name string) { w.operate(name, f.Verb == Free) })
 	case f.To.Kind == 'c':

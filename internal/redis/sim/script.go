@@ -64,9 +64,9 @@ type Fault struct {
 	Verb Verb
 	// From and To are the ends of a link; To alone is what is struck.
 	From, To End
-	// Much is a probability, or a part of a whole.
-	Much float64
-	For  time.Duration
+	// Fraction is a probability, or a part of a whole.
+	Fraction float64
+	For      time.Duration
 	// Forget tells that a restart loses the data.
 	Forget bool
 }
@@ -205,24 +205,24 @@ var (
 		},
 	}
 	probability = argument{
-		print: func(f Fault) string { return strconv.FormatFloat(f.Much, 'g', -1, 64) },
+		print: func(f Fault) string { return strconv.FormatFloat(f.Fraction, 'g', -1, 64) },
 		parse: func(s string, f *Fault) (err error) {
-			f.Much, err = strconv.ParseFloat(s, 64)
-			if err == nil && !(f.Much >= 0 && f.Much <= 1) {
-				err = fmt.Errorf("%v is no probability", f.Much)
+			f.Fraction, err = strconv.ParseFloat(s, 64)
+			if err == nil && !(f.Fraction >= 0 && f.Fraction <= 1) {
+				err = fmt.Errorf("%v is no probability", f.Fraction)
 			}
 			return err
 		},
 	}
 	percent = argument{
-		print: func(f Fault) string { return fmt.Sprintf("%+.6g%%", f.Much*100) },
+		print: func(f Fault) string { return fmt.Sprintf("%+.6g%%", f.Fraction*100) },
 		parse: func(s string, f *Fault) error {
 			number, ok := strings.CutSuffix(s, "%")
 			if !ok {
 				return fmt.Errorf("%q lacks a %%", s)
 			}
 			much, err := strconv.ParseFloat(number, 64)
-			f.Much = much / 100
+			f.Fraction = much / 100
 			return err
 		},
 	}

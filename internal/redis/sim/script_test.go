@@ -25,7 +25,7 @@ func TestScriptsSurvivePrinting(t *testing.T) {
 				t.Fatalf("seed %d: %v became %+v, was %+v", seed, f, again[i], f)
 			}
 		}
-		if why := Broken(c, drawn); why != "" && !c.Wild {
+		if why := Broken(c, drawn); why != "" && !c.BeyondAssumptions {
 			t.Errorf("seed %d: leases cannot bear %s", seed, why)
 		}
 	}
@@ -93,7 +93,7 @@ func TestBroken(t *testing.T) {
 }
 
 func TestClocksAgree(t *testing.T) {
-	c := Config{Nodes: 2, MaxTTL: 2 * time.Second, Turmoil: 10 * time.Second, NodeOffset: []time.Duration{0, -500 * time.Millisecond}}
+	c := Config{Nodes: 2, MaxTTL: 2 * time.Second, FaultPeriod: 10 * time.Second, NodeOffset: []time.Duration{0, -500 * time.Millisecond}}
 	for script, want := range map[string]bool{
 		"flush(n0)@0s wall(c0,+1h)@0s":          true,
 		"step(n1,-400ms)@0s":                    true,

@@ -122,9 +122,9 @@ func (s *server) strike(f Fault) {
 	case Evict:
 		s.model.EvictExpiring(s.clock())
 	case Squeeze:
-		s.squeeze(f.Much)
+		s.squeeze(f.Fraction)
 	case Rate:
-		s.adjust(0, f.Much)
+		s.adjust(0, f.Fraction)
 	case Step:
 		s.adjust(f.For, s.rate)
 	}

@@ -60,7 +60,7 @@ func runShell(t *testing.T, seed uint64) *Counts {
 	if _, err := s.lockers[0].Init(t.Context(), nil); err != nil {
 		t.Errorf("seed %d failed: declaring the nodes: %v", seed, err)
 	}
-	turmoil, calm := context.WithTimeout(t.Context(), c.Turmoil)
+	turmoil, calm := context.WithTimeout(t.Context(), c.FaultPeriod)
 	defer calm()
 	clocks, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup

@@ -14,7 +14,7 @@ func threeNodes(t *testing.T, seed uint64, clients int, faults string) (Config, 
 	return Config{
 		Seed: seed, Nodes: 3, Quorum: 2, Clients: clients, Names: 1, Workers: 1,
 		MinTTL: time.Second, MaxTTL: 5 * time.Second, Drift: Draw(seed).Drift,
-		Latency: time.Millisecond, Hold: time.Second / 10, Turmoil: 6 * time.Second,
+		Latency: time.Millisecond, Hold: time.Second / 10, FaultPeriod: 6 * time.Second,
 		NodeOffset: make([]time.Duration, 3), ClientOffset: make([]time.Duration, clients),
 	}, script
 }
@@ -32,7 +32,7 @@ func TestStamps(t *testing.T) {
 	first, count, _ := seedRange(40 / raceFactor)
 	runSeeds(t, first, count, func(seed uint64) (Config, Script) {
 		c, script := threeNodes(t, seed, 1, stamped+worlds[seed%uint64(len(worlds))])
-		c.Turmoil = 2 * c.MaxTTL
+		c.FaultPeriod = 2 * c.MaxTTL
 		return c, script
 	})
 }
@@ -41,7 +41,7 @@ func TestStamps(t *testing.T) {
 func TestAQuarantinePassesUnwatched(t *testing.T) {
 	first, _, _ := seedRange(1)
 	c, script := threeNodes(t, first, 1, "flush(n*)@0s crash(c0)@2s pause(c0,70s)@2s")
-	c.Turmoil = 80 * time.Second
+	c.FaultPeriod = 80 * time.Second
 	expectHold(t, Run(c, script, nil), 72*time.Second, 76*time.Second)
 }
 

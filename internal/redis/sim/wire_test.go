@@ -287,7 +287,7 @@ func (n *driftingNode) strike(f Fault) {
 	case Flush:
 		n.Wipe()
 	case Rate:
-		n.rate = f.Much
+		n.rate = f.Fraction
 	case Step:
 		n.ShiftClock(f.For)
 	}
