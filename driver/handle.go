@@ -30,7 +30,7 @@ func (l *lease) Handle() (string, error) {
 
 // Resume implements backend.Backend.
 func (b *Backend) Resume(ctx context.Context, handle string, r backend.Request) (backend.Lease, error) {
-	r, newClaim, err := b.prepareTakeover(handle, r)
+	r, newClaim, err := b.claimFromHandle(handle, r)
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +41,8 @@ func (b *Backend) Resume(ctx context.Context, handle string, r backend.Request) 
 
 // ReleaseHandle implements backend.Backend.
 func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
-	r, newClaim, err := b.prepareTakeover(handle, backend.Request{TTL: b.Limits().MinTTL})
+	// Nothing is stored, so any valid TTL will do.
+	r, newClaim, err := b.claimFromHandle(handle, backend.Request{TTL: b.Limits().MinTTL})
 	if err != nil {
 		return err
 	}
@@ -52,9 +53,9 @@ func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 	return b.releaseError(ctx, r.Name, err)
 }
 
-// prepareTakeover decodes handle, and sends nothing. It returns r with the handle's name and mode,
+// claimFromHandle decodes handle, and sends nothing. It returns r with the handle's name and mode,
 // and a function that makes a claim on the handle's lease.
-func (b *Backend) prepareTakeover(handle string, r backend.Request) (backend.Request, claimFunc, error) {
+func (b *Backend) claimFromHandle(handle string, r backend.Request) (backend.Request, claimFunc, error) {
 	h, err := backend.DecodeHandle(handle)
 	if err != nil {
 		return r, nil, err

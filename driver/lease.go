@@ -82,6 +82,7 @@ func (b *Backend) newLease(r backend.Request, newClaim claimFunc) *lease {
 	l := &lease{
 		backend:   b,
 		request:   r,
+		state:     leaseAcquiring,
 		noRenew:   r.NoRenew,
 		woken:     make(chan struct{}, 1),
 		claimLock: make(chan struct{}, 1),
@@ -165,7 +166,7 @@ func (l *lease) recordGrant(sent monotime.Instant, lasts time.Duration) {
 	lasts = min(lasts, l.request.TTL)
 	l.expiry = max(l.expiry, sent.Add(lasts))
 	l.validUntil = l.expiry.Add(-l.driftMargin())
-	l.renewAt = sent.Add(lasts / 3)
+	l.renewAt = sent.Add(renewAfter(lasts))
 }
 
 // driftMargin returns the part of the TTL that is set aside, because the store's clock may run faster than ours.

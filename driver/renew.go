@@ -12,6 +12,9 @@ import (
 // one that was meant for the wait. A holder that releases within the delay sends nothing for it.
 const wakeDelay = 20 * time.Millisecond
 
+// renewAfter is how long after a grant for lasts the next renewal is due. Two thirds are left for retries.
+func renewAfter(lasts time.Duration) time.Duration { return lasts / 3 }
+
 // wake is called by the claim, on any goroutine, when it may have won or been lost. It makes a
 // waiter try again, and a holder renew early.
 func (l *lease) wake() {

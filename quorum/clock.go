@@ -51,7 +51,8 @@ func (b *Backend) readingOf(sent, received monotime.Instant, r protocol.HelloRep
 
 // verifyClock records the clock in the reply to a hello, compares it with those of the other
 // nodes, and sets p.clockUnsure. If any clock is in doubt, it waits for a clock check, so that the
-// node is not accepted before that has decided. b.mu is not held.
+// node is not accepted before that has decided. A known process whose reply was only slow is
+// limited to extensions instead. b.mu is not held.
 func (p *peer) verifyClock(sent monotime.Instant, r protocol.HelloReply) {
 	b := p.backend
 	b.lockAndReadClock()

@@ -52,6 +52,9 @@ type lease struct {
 //	leaseHeld   Handle                       leaseMoved
 //	leaseMoved  EffectLost, as Handle waits  leaseLost
 //	leaseLost   Release                      leaseReleased
+//
+// A lease that Close releases before it was delivered shows as leaseMoved, or as leaseLost if that
+// release fails. Only waiter.deliver can see that, and it checks for Close first.
 type leaseState uint8
 
 const (

@@ -151,8 +151,9 @@ func (p *peer) markRefused(why error) {
 	p.lastErr = nil
 }
 
-// markDown records that the node could not be reached or did not answer. An outage is reported
-// once, and not during Close, which cuts the connections itself. b.mu is held.
+// markDown records that the node could not be reached or did not answer. It blocks nothing: reject
+// sets the backoff. An outage is reported once, and not during Close, which cuts the connections
+// itself. b.mu is held.
 func (p *peer) markDown(err error) {
 	p.lastErr = err
 	if p.reportedDown || p.backend.isClosed() {

@@ -225,9 +225,9 @@ func (b *Backend) stopReasons(ctx context.Context, obstacle error) []error {
 	return reasons
 }
 
-// abandon cancels the attempt and releases its lease, unless the call has returned that. It runs
-// deferred, because OnWait or the Observer may panic or end the goroutine. The lease would then be
-// renewed for ever.
+// abandon ends an attempt whose lease the caller did not get. It runs deferred on every exit, also
+// if OnWait or the Observer panics or ends the goroutine: the lease would be renewed for ever.
+// EventCancel ends a wait, and EventRelease a lease that was won. Each does nothing otherwise.
 func (w *waiter) abandon() {
 	l := w.unreturned
 	if l == nil {

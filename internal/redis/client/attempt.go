@@ -31,7 +31,7 @@ type Attempt struct {
 	seq int
 	// startedAt is when seq was last increased.
 	startedAt Instant
-	// validUntil is the end of the validity. It is zero until a round is won, and never again.
+	// validUntil is the end of the validity. It is zero until a round is won, and never zero after that.
 	validUntil Instant
 	// timerAt is when a backoff ends or the next renewal starts, or zero.
 	timerAt Instant

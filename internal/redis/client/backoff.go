@@ -16,8 +16,8 @@ const (
 // backoff returns the pause after lost round number try, counted from 0. It is exponential with
 // full jitter: uniform in rnd, up to a limit that doubles from the time that the last round took.
 //
-// held is true if one holder has a quorum, or nodes sit out. remaining is how long that lasts if
-// nobody renews. The pause ends at most one round's time after that.
+// held is true if one holder has a quorum, or too many nodes are in quarantine. remaining is how long
+// that lasts if nobody renews. The pause ends at most one round's time after that.
 func backoff(try int, lastRound time.Duration, held bool, remaining time.Duration, rnd uint64) time.Duration {
 	limit := maxPauseSplit
 	if held {

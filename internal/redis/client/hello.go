@@ -40,7 +40,7 @@ func (m *Machine) Admit(now Instant, node int, info NodeInfo) {
 	l := &m.links[node]
 	guard, _ := protocol.ParseGuard(info.Guard)
 	inQuarantine := guard.Nonce != ""
-	// Only a quarantine changes the floor, and it never lowers it.
+	// Within one life the floor never falls. A lower one shows data from before it was last raised.
 	floorWentBack := guard.Life == l.guard.Life && !inQuarantine && guard.Floor < l.guard.Floor
 	if floorWentBack && !m.cfg.BestEffort {
 		m.handleRollback(now, l, info.Guard)
@@ -70,7 +70,7 @@ func (m *Machine) Admit(now Instant, node int, info NodeInfo) {
 // every client notices that. A jump of the clock or a rollback may be seen by this client alone.
 func (l *Link) restartOf(g protocol.Guard) string {
 	switch {
-	case g == protocol.Guard{}: // no client has said hello to it since, so its quarantine is yet to begin
+	case g == protocol.Guard{}: // no guard counts (see shownGuard), usually after a restart without a hello since
 		return "not begun"
 	case l.restarted, g.Life != l.guard.Life, g.Conf == protocol.NoConf:
 		return g.Nonce

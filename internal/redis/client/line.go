@@ -114,8 +114,8 @@ func (a *Attempt) awaitsSubscription() bool {
 	return a.cannotSubscribe && a.wantsLine() && a.seeksLease()
 }
 
-// joinLine starts to wait in line.
-func (a *Attempt) joinLine(now Instant) {
+// enterLine starts to wait in line.
+func (a *Attempt) enterLine(now Instant) {
 	a.setPhase(phaseWaiting)
 	a.place = protocol.Place{Waiter: a.waiterID(), Client: a.cfg.Client, Mode: a.req.Mode, Owner: a.req.Owner}.String()
 	a.inLine = true
@@ -338,8 +338,9 @@ func (a *Attempt) loseInLine(now Instant) {
 	}
 }
 
-// lostToRival reports whether refusals alone lost the round, or refusals and no error. A timeout is
-// no error here, because it already slows the rounds down.
+// lostToRival reports whether rivals are why the round was lost: so many nodes refused that no
+// quorum was left, or some refused and none gave an error. A timeout is no error here, because it
+// already slows the rounds down.
 func (a *Attempt) lostToRival() bool {
 	refusals := a.count(func(n *nodeState) bool { return n.Response == ResponseNo || n.Response == ResponseBehind })
 	errors := a.count(func(n *nodeState) bool { return n.frameWritten() && n.Fault != nil && n.Fault.Kind != FaultTimeout })

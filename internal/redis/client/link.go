@@ -10,8 +10,9 @@ import (
 // Link is what the Machine has for one node: the tasks that wait for it, the batches in flight, and
 // what is known of the node.
 //
-// A guarded operation is one that can grant or extend something. It is written only while the link
-// is ready and not silent. Releases and inspections are unguarded, and need only a node that answers.
+// A guarded operation (protocol.Kind.Guarded) is only for a node that has our configuration. It is
+// written only while the link is ready and not silent. The others, such as releases and
+// inspections, need only a node that answers.
 type Link struct {
 	// Clock watches the node's clock.
 	Clock *ClockWatch

@@ -27,7 +27,8 @@ const (
 	ResponseYielded
 )
 
-// Outcome is what one node answered last, or why it did not.
+// Outcome is what one node answered last, or why it did not. It sums up a protocol.Answer for
+// verdicts and people. Whether the answer counts in a round is a separate matter: see nodeStatus.
 type Outcome struct {
 	// Holder says who has the name there, if that is known.
 	Holder   *protocol.Answer
@@ -70,18 +71,23 @@ func (o *Outcome) record(now Instant, ev *Event) {
 	}
 }
 
-// Outcome returns what a node answered last. It is ResponsePending if more is to come.
+// Outcome returns what a node answered last, for verdicts and error messages. Its Response is
+// ResponsePending wherever the stored answer would mislead, because a better one is on its way.
 func (a *Attempt) Outcome(node int) Outcome {
 	n := &a.nodes[node]
 	o := n.Outcome
-	asked := n.key != keyAbsent || n.mayHavePlace
+	sentKeyOrPlace := n.key != keyAbsent || n.mayHavePlace
 	switch {
-	case asked && o.Response == ResponseNone && o.Fault == nil:
+	case sentKeyOrPlace && o.Response == ResponseNone && o.Fault == nil:
+		// The node is slow. It must not look as if it had never been asked.
 		o.Response = ResponsePending
 	case a.phase != phaseHolding && n.awaitsHolder():
+		// The node has refused, and the undo will say for whom. A holder undoes nothing: its
+		// nodes are pending because of a renewal.
 		o.Response = ResponsePending
 	case a.phase == phaseHolding && n.status == statusPending && o.Response == ResponseYes:
-		o = Outcome{Response: ResponsePending} // that yes answered an earlier request
+		// That yes answered an earlier request, not the current renewal.
+		o = Outcome{Response: ResponsePending}
 	}
 	return o
 }

@@ -47,7 +47,7 @@ type transition struct{ from, to phase }
 // transitions lists every change of phase, with its cause and the function that makes it.
 var transitions = []transition{
 	{phaseReady, phaseVoting},  // the Machine has room: startRound
-	{phaseReady, phaseWaiting}, // other callers of the process already wait: joinLine
+	{phaseReady, phaseWaiting}, // other callers of the process already wait: enterLine
 
 	{phaseVoting, phaseHolding}, // a quorum has voted, and witnessed the token: win
 	{phaseVoting, phaseJudging}, // the round is lost outside the line, or only probes: loseRound

@@ -29,7 +29,7 @@ type Quarantine struct {
 	need   time.Duration
 	credit time.Duration
 	since  Instant // when the client learned of credit
-	tries  int     // how often Lift has found the floor unsure
+	tries  int     // how often Lift has missed the report of a node that should vote
 }
 
 // NewQuarantine returns a quarantine that has to last for need.

@@ -109,7 +109,7 @@ func (b *Batch) checkAnswer(now Instant, i int, r *protocol.Reply, shown protoco
 	return b.checkGuardedAnswer(now, i, r, shown)
 }
 
-// checkGuardedAnswer has the checks that remain for an answer that can grant or extend something.
+// checkGuardedAnswer has the checks that remain for the answer to a guarded operation.
 func (b *Batch) checkGuardedAnswer(now Instant, i int, r *protocol.Reply, shown protocol.Guard) *Fault {
 	l, op := b.link, &b.Call.Ops[i]
 	extends := op.Kind == protocol.Extend

@@ -61,7 +61,7 @@ func (a *Attempt) judge(now Instant) {
 	case a.shouldGiveUp(now, v.Reason):
 		a.giveUp()
 	case v.Reason.rivalry() && a.canUseLine(now):
-		a.joinLine(now)
+		a.enterLine(now)
 	default:
 		longWait := v.Reason == ReasonHeld || v.Reason == ReasonQuarantine
 		a.startBackoff(now, backoff(a.tries-1, took, longWait, v.Remaining, a.random()))

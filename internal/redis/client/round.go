@@ -6,7 +6,7 @@ import "example.com/redlock/internal/redis/protocol"
 // only be refused.
 func (a *Attempt) begin(now Instant, localWaiters bool) {
 	if localWaiters && a.canUseLine(now) {
-		a.joinLine(now)
+		a.enterLine(now)
 	} else {
 		a.requestRound()
 	}
@@ -23,7 +23,7 @@ func (a *Attempt) handleStartRound(now Instant, ev *Event) {
 	a.cannotSubscribe = ev.CannotSubscribe
 	untried := a.seq == 0 && a.place == ""
 	if untried && ev.LocalWaiters && a.canUseLine(now) {
-		a.joinLine(now)
+		a.enterLine(now)
 	} else {
 		a.startRound(now, ev.Blocked, ev.Contested)
 	}

@@ -7,8 +7,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// waiters are the callers of a process that stand in line. Only the first of each name sends
-// heartbeats, so a name costs a node the same however many callers wait for it.
+// waiters are the callers of a process that stand in line. Usually only the first of each name
+// sends heartbeats, so a name costs a node the same however many callers wait for it.
 type waiters struct {
 	byName  map[string][]*Attempt // in the order in which they came
 	byPlace map[string]*Attempt
@@ -74,7 +74,7 @@ func (w *waiters) updatePlace(a *Attempt) {
 }
 
 // withdrawFollowers makes the other waiters of a name withdraw when the first of the process has.
-// They send no heartbeats, so they would not notice the outage themselves.
+// Most of them send no heartbeats, so they would not notice the outage themselves.
 func (m *Machine) withdrawFollowers(a *Attempt) {
 	if !a.firstInProcess {
 		return
