@@ -133,7 +133,7 @@ type Lease interface {
 	// Deadline is the end of the validity, as a time with a monotonic reading.
 	// It moves with each extension.
 	Deadline() time.Time
-	// Extend extends the lease now. A lease that is lost stays lost.
+	// Extend moves the deadline forward now. A lease that is lost stays lost.
 	Extend(ctx context.Context) error
 	// StopRenewal ends the renewal for good: the lease ends by its deadline,
 	// which only Extend moves from then on.

@@ -21,7 +21,7 @@ import (
 //	phaseTrying   phaseFailed   in every other case
 //	phaseWaiting  phaseTrying   the claim was woken, or the next try is due
 //	phaseWaiting  phaseFailed   the caller's ctx or Wait ended, or Close started
-//	phaseOutage   phaseTrying   the backoff is over, and the store is up or this try is the probe
+//	phaseOutage   phaseTrying   the backoff is over, and health.awaitRetry lets the attempt retry
 //	phaseOutage   phaseFailed   as from phaseWaiting, or ConnectWait ended while the store was down
 type phase int
 

@@ -124,11 +124,11 @@ func checkVersion(node, version string) backend.Finding {
 	switch {
 	case before(3, 4):
 		f.Severity = backend.SeverityWarning
-		f.Text = f.Text + " wakes no waiter"
+		f.Text += " wakes no waiter"
 		f.Remedy = "upgrade to 3.5.13 or later"
 	case before(3, 4, 31) || unpatched35:
 		f.Severity = backend.SeverityHint
-		f.Text = f.Text + ": a leader that has stood still may end leases early"
+		f.Text += ": a leader that has stood still may end leases early"
 		f.Remedy = "upgrade to 3.4.31, 3.5.13 or later"
 	}
 	return f

@@ -98,7 +98,7 @@ func (c *membership) record(m *member, err error) {
 	}
 }
 
-// comparison is the comparison of an address with the member of a link.
+// comparison checks whether an address is in the same cluster as the member of a link.
 type comparison struct {
 	*member
 	// serving is closed if the address serves.

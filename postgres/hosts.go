@@ -168,7 +168,7 @@ func (s *discovery) startProbes(ctx context.Context, n int) {
 		go func() { s.results <- probeHost(ctx, config) }()
 	}
 	s.unprobed = s.unprobed[n:]
-	s.pending = s.pending + n
+	s.pending += n
 }
 
 // choose returns a connection to the primary, unless the hosts that answer in time are in conflict.

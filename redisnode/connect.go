@@ -30,7 +30,7 @@ const (
 // has lost is not found out by the first command after a pause.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: time.Second, Count: 3}
 
-// connection is a connection to a server that has accepted the login.
+// connection is a socket to a server that has accepted the login.
 type connection struct {
 	net.Conn
 	r       *bufio.Reader // reads from the server

@@ -23,7 +23,7 @@ local OP_REPLACE = 'p'           -- shard, id, token, expires, value of the new 
 local OP_KEEP = 'k'              -- shard, id, token, TTL, value of the record
 local OP_COPY = 'c'              -- shard, id, token, TTL, value of the record
 local OP_FREE = 'f'              -- shard, id, token, TTL, value of the record
-local OP_TRAILER = 't'           -- none. It comes last, and has no key.
+local OP_TRAILER = 't'           -- none. It comes last, and has no key. The script only counts it.
 
 -- The codes of answers: protocol.Code.
 local CODE_GRANTED = 'G'
