@@ -101,7 +101,7 @@ func (l *lock) status() backend.Status {
 			s.Line = append(s.Line, backend.Waiter{Owner: e.owner, Mode: e.mode})
 		case e.mode == backend.Shared:
 			s.Held = true
-			s.Readers = s.Readers + 1
+			s.Readers++
 			s.Remaining = max(s.Remaining, e.remaining())
 		default:
 			setHolder(e)
