@@ -127,7 +127,6 @@ const (
 
 // wait waits until the hold is over, kept ends, or a signal asks this process to end.
 func (h *Hold) wait(kept context.Context) waitResult {
-	signals.AllowSuspend() // no command is left to stop first
 	over := time.After(h.left())
 	for {
 		select {

@@ -9,6 +9,3 @@ var Ending = []os.Signal{os.Interrupt}
 
 // IsReload reports false: this system has no signal that tells a server to reload.
 func IsReload(os.Signal) bool { return false }
-
-// AllowSuspend does nothing: this system has no job control.
-func AllowSuspend() {}

@@ -4,7 +4,6 @@ package signals
 
 import (
 	"os"
-	"os/signal"
 
 	"golang.org/x/sys/unix"
 )
@@ -16,6 +15,3 @@ var Ending = []os.Signal{unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT, u
 func IsReload(sig os.Signal) bool {
 	return sig == unix.SIGHUP || sig == unix.SIGUSR1 || sig == unix.SIGUSR2
 }
-
-// AllowSuspend gives ^Z its default effect again: it stops this process.
-func AllowSuspend() { signal.Reset(unix.SIGTSTP) }
