@@ -330,11 +330,13 @@ func (a *Attempt) loseInLine(now Instant) {
 		a.giveUpInLine()
 	case a.lostToRival():
 		a.awaitWakes()
-	case a.outageTooLong(now): // the line answers, but frames fail
+	case a.outageTooLong(now):
+		// The line answers, but frames fail. The other waiters are not told: each has its own ConnectWait.
 		a.leaveLine()
 		a.giveUp()
 	default:
-		a.startBackoff(now, backoff(a.seq, now.Sub(a.startedAt), false, 0, a.random()))
+		const held, remaining = false, 0 // no holder is known
+		a.startBackoff(now, backoff(a.seq, now.Sub(a.startedAt), held, remaining, a.random()))
 	}
 }
 

@@ -223,13 +223,13 @@ func (m *Machine) drain(now Instant) {
 		}
 		a := m.ready.pop()
 		if a.Queued() { // it may have been cancelled meanwhile
-			m.startRound(now, a)
+			m.offerRound(now, a)
 		}
 	}
 }
 
-// startRound gives an attempt its EventStartRound, with what the process knows of the nodes and the name.
-func (m *Machine) startRound(now Instant, a *Attempt) {
+// offerRound gives an attempt its EventStartRound, with what the process knows of the nodes and the name.
+func (m *Machine) offerRound(now Instant, a *Attempt) {
 	timeout := m.Timeout(now, a.req.TTL)
 	for i := range m.links {
 		m.blocked[i] = m.whyBlocked(now, &m.links[i], a.frameKind(), timeout)

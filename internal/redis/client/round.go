@@ -145,16 +145,21 @@ func (a *Attempt) countVote(n *nodeState, ev *Event) {
 	}
 }
 
-// handleLateVote handles the outcome of a frame after the round was won.
+// handleLateVote handles the outcome of a frame after the round was won. A round is won at a
+// quorum, so the slower nodes answer here, perhaps even after the lease has ended.
 func (a *Attempt) handleLateVote(now Instant, n *nodeState, ev *Event) {
 	granted := ev.answeredWith(protocol.Granted)
+	// A grant is one more node for the lease, unless the node has already answered a newer request.
 	if granted && a.hasLease() && ev.Sent >= n.newestSent {
 		a.ack(n, ev)
 		a.advanceValidity()
 	}
+	// A node that has not handed the lease over may still have the former id. If this message has
+	// failed before, that id was released then.
 	if !granted && !ev.AfterFailure && a.req.isTakeover() {
 		a.releaseFormer(now, ev.Msg.Node)
 	}
+	// move could not yet know that this node refuses.
 	if a.phase == phaseMoving {
 		a.joinIfRefused(ev.Msg.Node)
 	}

@@ -74,7 +74,7 @@ func (m *Machine) standaloneTask(now Instant, node int, s *StandaloneOp) task {
 func (m *Machine) submit(now Instant, t task) {
 	l := &m.links[t.msg.Node]
 	m.setAwaited(&t, true)
-	if t.msg.Kind != protocol.Acquire { // startRound has just checked for that
+	if t.msg.Kind != protocol.Acquire { // offerRound has just checked for that
 		if f := m.whyBlocked(now, l, t.msg.Kind, t.timeout); f != nil {
 			m.fail(now, &t, f)
 			return

@@ -11,7 +11,8 @@ import (
 
 const (
 	minTimeout = 20 * time.Millisecond
-	// DefaultTimeout is the longest wait for nodes whose round trips are not known yet.
+	// DefaultTimeout is the wait for nodes whose round trips are not known yet. It also caps the
+	// part of the node timeout that follows the TTL.
 	DefaultTimeout = 250 * time.Millisecond
 	// slowestAnswer is the longest round trip that the timeout adapts to. On an overloaded machine
 	// answers come late. That is no outage, and a shorter timeout would never get a quorum.
@@ -21,7 +22,8 @@ const (
 )
 
 // NodeTimeout is how long an attempt with this TTL waits for one node. set is the user's choice, or
-// zero. needed is how long a quorum takes to answer. Only the default adapts to it.
+// zero. The default is TTL/200 within 20 to 250 ms, or needed if that is more: the time that a
+// quorum takes to answer. No timeout is above TTL/4.
 func NodeTimeout(set, ttl, needed time.Duration) time.Duration {
 	if set == 0 {
 		set = max(min(ttl/200, DefaultTimeout), minTimeout, needed)

@@ -55,7 +55,7 @@ func (m *Member) verifyRestarted(ctx context.Context, h protocol.Hello, reply pr
 	default:
 		return reply, why
 	}
-	h.Suspect = reply.Guard
+	h.Suspect = reply.Guard // either intent applies only while the node still shows this guard
 	return wait.Within(ctx, RequestTimeout, m.Node.Hello, h)
 }
 
