@@ -130,6 +130,7 @@ func (b *Backend) applySamples(samples []clockSample) (decided bool) {
 		}
 		verdicts = b.compareClocks()
 	}
+	// Our own clock comes first: it clears the movements that would be blamed on the nodes.
 	if by, ok := b.ownClockMove(samples); ok {
 		b.handleOwnClockMove(max(by, 0))
 	}

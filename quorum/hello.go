@@ -148,7 +148,7 @@ func (p *peer) runHello(h protocol.Hello) {
 // b.mu is held.
 func (p *peer) endHello(h protocol.Hello, sent monotime.Instant) {
 	b := p.backend
-	if p.hello.lastSent == 0 {
+	if p.hello.lastSent == 0 { // a failure counts too, so that a dead node blocks no caller
 		close(p.hello.firstDone)
 		b.contacted++
 		if b.contacted == b.cfg.Quorum {
@@ -158,7 +158,7 @@ func (p *peer) endHello(h protocol.Hello, sent monotime.Instant) {
 	p.hello.inFlight = false
 	p.hello.lastSent = sent
 	if h.Record != "" {
-		b.tracked-- // counted by storeClockRecord
+		b.tracked-- // Close no longer waits for this record: see storeClockRecord
 	}
 }
 

@@ -16,18 +16,19 @@ const (
 // backoff returns the pause after lost round number try, counted from 0. It is exponential with
 // full jitter: uniform in rnd, up to a limit that doubles from the time that the last round took.
 //
-// held is true if one holder has a quorum, or too many nodes are in quarantine. remaining is how long
-// that lasts if nobody renews. The pause ends at most one round's time after that.
-func backoff(try int, lastRound time.Duration, held bool, remaining time.Duration, rnd uint64) time.Duration {
+// longWait is true if one holder has a quorum, or too many nodes are in quarantine. remaining is how
+// long that lasts if nobody renews, or zero if that is unknown. The pause ends at most one round's
+// time after that.
+func backoff(try int, lastRound time.Duration, longWait bool, remaining time.Duration, rnd uint64) time.Duration {
 	limit := maxPauseSplit
-	if held {
+	if longWait {
 		limit = maxPauseHeld
 	}
 	base := max(minPause, lastRound)
-	if try < 16 { // beyond that, the shift alone is above every limit
+	if try < 16 { // beyond that, the shift is above every limit, and could overflow
 		limit = min(limit, base<<try)
 	}
-	if held && remaining > 0 && remaining < limit {
+	if longWait && remaining > 0 && remaining < limit {
 		// Waiters try soon after the lease ends, but not all at the same instant.
 		return remaining + jitter(base, rnd)
 	}

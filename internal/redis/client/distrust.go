@@ -25,10 +25,12 @@ func (m *Machine) DiscardVotes(now Instant, node int) {
 	m.discardVotes(now, &m.links[node], FaultClockMoved)
 }
 
+// discardVotes makes the guarded answers to all batches in flight fail with why. It also takes the
+// node's vote out of every open round.
 func (m *Machine) discardVotes(now Instant, l *Link, why FaultKind) {
 	l.generation++
 	l.discardReason = &Fault{Kind: why, Left: m.cfg.MaxTTL}
-	for _, t := range m.timers {
+	for _, t := range m.timers { // that is every attempt that has not ended
 		if t.attempt.phase == phaseVoting {
 			m.post(t.attempt, Event{Kind: EventDistrusted, Node: l.node})
 		}

@@ -335,8 +335,8 @@ func (a *Attempt) loseInLine(now Instant) {
 		a.leaveLine()
 		a.giveUp()
 	default:
-		const held, remaining = false, 0 // no holder is known
-		a.startBackoff(now, backoff(a.seq, now.Sub(a.startedAt), held, remaining, a.random()))
+		const longWait, remaining = false, 0 // no holder is known
+		a.startBackoff(now, backoff(a.seq, now.Sub(a.startedAt), longWait, remaining, a.random()))
 	}
 }
 

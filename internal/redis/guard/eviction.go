@@ -8,8 +8,8 @@ import (
 )
 
 // A server is Evicting if that was noticed evictsOften times without a vote in between, over evictsFor,
-// and within evictedLately. Both are in milliseconds of its own clock. All this only decides whether
-// callers wait, never whether it votes.
+// and within evictedLately. The last two are in milliseconds of its own clock. All this only decides
+// whether callers wait, never whether it votes.
 const (
 	evictsOften   = 3
 	evictsFor     = 1000

@@ -88,7 +88,8 @@ func (ro *Roster) QuarantineTime(q *Quarantine) time.Duration {
 	return max(client.QuarantineTime(ro.MaxTTL, ro.DriftRate, maxTTLKnown), confNeed)
 }
 
-// WhyQuarantined returns the error for a node in q: the cause, and how much longer it lasts.
+// WhyQuarantined returns the error for a node in q: the cause, and how much longer it lasts. The
+// first cause that fits holds. Those that no wait ends come first.
 func (ro *Roster) WhyQuarantined(q *Quarantine, awake monotime.Instant) error {
 	if q.Fenced {
 		return ErrFenced
@@ -107,9 +108,9 @@ func (ro *Roster) WhyQuarantined(q *Quarantine, awake monotime.Instant) error {
 		e.Why = whyEvicted
 	case q.Whole: // of the remaining causes, only a clock that moved leaves the counters whole
 		return ClockQuarantine(&backend.ClockError{Reason: backend.ClockMoved}, e.Left)
-	case q.Blank && ro.ownConf.Load() != nil:
+	case q.Blank && ro.ownConf.Load() != nil: // it has no configuration, but ours was seen on a node
 		e.Why = WhyLost
-	case q.Blank:
+	case q.Blank: // the namespace may be new, or mistyped
 		e.Why = WhyBlank
 		e.upperBound = true
 		e.namespace = ro.Keys.Namespace
