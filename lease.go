@@ -71,6 +71,17 @@ func (l *Lease) TokenByClock() bool { return l.held.TokenByClock() }
 // monotonic reading and moves with each extension.
 func (l *Lease) Deadline() time.Time { return l.held.Deadline() }
 
+// Do runs body under the lease and releases it, as Locker.Do does with the lease that it takes.
+// Locker.Close waits for the body. If the lease has ended already, body does not run, and the
+// error says why it has ended. Call Do once for a lease.
+func (l *Lease) Do(ctx context.Context, body func(ctx context.Context, l *Lease) error) error {
+	if ended := context.Cause(l.ctx); ended != nil {
+		_ = l.Release(ctx) // nodes may still have the key, which expires anyway
+		return ended
+	}
+	return l.locker.runBody(ctx, l, body)
+}
+
 // Extend makes the lease last for its TTL from now. Only leases with NoRenew need it.
 //
 // It fails with ErrLost if the lease had ended, or if a quorum no longer has it. It fails

@@ -3,6 +3,7 @@ package redlock_test
 import (
 	"context"
 	"errors"
+	"io"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -394,6 +395,45 @@ func TestDoReleasesWhenItsBodyPanics(t *testing.T) {
 }
 
 // Faults: B55.
+func TestDoOfALeaseThatIsHeld(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, s := locktest.New(t, 3, nil)
+		l := acquire(t, lk, "x", nil)
+		closed := make(chan error, 1)
+		err := l.Do(t.Context(), func(ctx context.Context, _ *redlock.Lease) error {
+			go func() { closed <- lk.Close(t.Context()) }()
+			<-ctx.Done()
+			time.Sleep(25 * time.Second)
+			if stored(s, "x") != 3 {
+				t.Error("Close released the lease under its body")
+			}
+			return io.EOF
+		})
+		if err != io.EOF {
+			t.Errorf("Do: %v", err)
+		}
+		if err := <-closed; err != nil || stored(s, "x") != 0 {
+			t.Errorf("Close: %v; %d nodes have the lease", err, stored(s, "x"))
+		}
+	})
+}
+
+func TestDoOfALeaseThatHasEndedRunsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, s := locktest.New(t, 3, nil)
+		l := acquire(t, lk, "x", &redlock.AcquireOptions{MaxHold: time.Second})
+		<-l.Context().Done()
+		err := l.Do(t.Context(), func(context.Context, *redlock.Lease) error {
+			t.Error("the body ran")
+			return nil
+		})
+		synctest.Wait()
+		if !errors.Is(err, redlock.ErrMaxHold) || stored(s, "x") != 0 {
+			t.Errorf("Do: %v; %d nodes have the lease", err, stored(s, "x"))
+		}
+	})
+}
+
 func TestALockerHasNoStateOfALease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)

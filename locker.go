@@ -215,11 +215,16 @@ func (lk *Locker) forget(l *Lease) {
 // After AcquireOptions.MaxHold, a day by default, the lease ends even without a fault. A
 // leader that is to stay for longer sets it to a negative duration.
 func (lk *Locker) Do(ctx context.Context, name string, o *AcquireOptions,
-	body func(ctx context.Context, l *Lease) error) (err error) {
+	body func(ctx context.Context, l *Lease) error) error {
 	l, err := lk.Acquire(ctx, name, o)
 	if err != nil {
 		return err
 	}
+	return lk.runBody(ctx, l, body)
+}
+
+// runBody runs body under l, and releases l.
+func (lk *Locker) runBody(ctx context.Context, l *Lease, body func(context.Context, *Lease) error) (err error) {
 	if !lk.trackBody(l) {
 		return oneline.Join(ErrClosed, l.EndMinHold(context.WithoutCancel(ctx)), l.Release(ctx))
 	}
