@@ -9,8 +9,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/fence"
-	"example.com/redlock/memnode"
-	"example.com/redlock/quorum"
+	"example.com/redlock/locktest"
 )
 
 // charge stands for work that must not be done twice.
@@ -36,25 +35,9 @@ func ExampleOpen() {
 	_ = pay
 }
 
-// openInMemory returns a Locker over three nodes in memory.
-func openInMemory() *redlock.Locker {
-	b, err := quorum.New([]quorum.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}, nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	lk, err := redlock.New(b, nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	if _, err := lk.Init(context.Background(), nil); err != nil { // the nodes are new
-		log.Fatal(err)
-	}
-	return lk
-}
-
 func ExampleLocker_Do() {
 	ctx := context.Background()
-	lk := openInMemory()
+	lk := locktest.InMemory()
 	defer lk.Close(ctx)
 
 	err := lk.Do(ctx, "invoice/42", nil, func(ctx context.Context, l *redlock.Lease) error {
@@ -69,7 +52,7 @@ func ExampleLocker_Do() {
 
 func ExampleLocker_TryAcquire() {
 	ctx := context.Background()
-	lk := openInMemory()
+	lk := locktest.InMemory()
 	defer lk.Close(ctx)
 
 	first, err := lk.Acquire(ctx, "nightly", &redlock.AcquireOptions{Owner: "host-a", TTL: 5 * time.Second})
@@ -96,7 +79,7 @@ func ExampleLocker_TryAcquire() {
 // one the other way. Each account has its own token.
 func ExampleLocker_AcquireAll() {
 	ctx := context.Background()
-	lk := openInMemory()
+	lk := locktest.InMemory()
 	defer lk.Close(ctx)
 
 	leases, err := lk.AcquireAll(ctx, []string{"account/9", "account/7"}, nil)
@@ -125,7 +108,7 @@ func ExampleLocker_AcquireAll() {
 
 func ExampleLease_Handle() {
 	ctx := context.Background()
-	lk := openInMemory()
+	lk := locktest.InMemory()
 	defer lk.Close(ctx)
 
 	lease, err := lk.Acquire(ctx, "deploy", nil)

@@ -78,5 +78,24 @@ func (s *Service) Open(t testing.TB, o *redlock.Options) *redlock.Locker {
 	return lk
 }
 
+// InMemory returns a Locker over three fresh nodes, for examples and other programs that have no
+// testing.TB. It excludes nobody outside this Locker. The caller closes it.
+func InMemory() *redlock.Locker {
+	b, err := quorum.New([]quorum.Node{memnode.New("node1"), memnode.New("node2"), memnode.New("node3")}, nil)
+	must(err)
+	lk, err := redlock.New(b, nil)
+	must(err)
+	_, err = lk.Init(context.Background(), nil)
+	must(err)
+	return lk
+}
+
+// must panics at an error, which new nodes in memory with the default options cannot cause.
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
 // closeLimit is how long the end of a test waits for bodies of Do.
 const closeLimit = 10 * time.Second
