@@ -23,6 +23,11 @@ var mayImport = map[string][]string{
 	".":                        {"fence", "backend", "quorum", "redisnode", "internal/shared/..."},
 	"locktest":                 {".", "backend", "quorum", "memnode", "fence"},
 
+	// Recipes stand on the public API, so they are the same on every store.
+	"elect":     {".", "backend", "internal/shared/oneline"},
+	"semaphore": {".", "backend"},
+	"every":     {".", "backend", "internal/shared/oneline"},
+
 	// What both engines share knows neither of them.
 	"internal/monotime":           {},
 	"internal/monotime/hostclock": {"internal/monotime"},
@@ -76,6 +81,7 @@ func redis(names ...string) []string {
 var public = []string{
 	".", "fence", "fence/memgate", "fence/httpgate", "fence/sqlgate", "fence/redisgate", "fence/filegate",
 	"backend", "backend/backendtest", "quorum", "redisnode", "memnode", "locktest", "driver",
+	"elect", "semaphore", "every",
 }
 
 func TestImportDirections(t *testing.T) {

@@ -1,0 +1,274 @@
+// Package elect makes one of many processes the leader.
+//
+// The leader is the holder of a lock, and the other candidates wait in its line. So there is one
+// leader at a time under the conditions of docs/promises.md, and each term has a larger fencing
+// token than the one before. A candidate goes on through lost leases and outages.
+//
+// A process that is no candidate learns the leader from redlock.Locker.Inspect.
+package elect
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/oneline"
+)
+
+// ErrSteppedDown is the cause with which StepDown ends the context of a term.
+var ErrSteppedDown = errors.New("stepped down")
+
+// Options says how a candidate campaigns. The zero value, or nil, means every default.
+// The callbacks run in the goroutine of Run, and must not block.
+type Options struct {
+	// TTL is how long a leader that died blocks the next one. The default is that of the Locker.
+	TTL time.Duration
+	// Owner is the label by which the others know this candidate, such as its address: at most
+	// 128 bytes of printable UTF-8. The default is that of the Locker, user@host:pid.
+	Owner string
+	// OnLeader is called with each new result of Candidate.Leader, also with an empty one.
+	OnLeader func(owner string)
+	// OnError is called with each error after which Run campaigns again: an outage, a lost lease,
+	// or what the work returned after its term had ended.
+	OnError func(error)
+	// OnWait is called while the candidate waits, as redlock.AcquireOptions.OnWait is.
+	OnWait func(redlock.Wait)
+}
+
+// Candidate takes part in the election of one name. It is safe for concurrent use.
+type Candidate struct {
+	locker  *redlock.Locker
+	name    string
+	options Options
+
+	// served is set once the store has shown a leader during this Run. Only Run uses it.
+	served bool
+
+	mu      sync.Mutex // guards what follows
+	running bool
+	leader  string
+	// term is nil unless the work runs.
+	term *term
+}
+
+// term is one time as the leader.
+type term struct {
+	lease *redlock.Lease
+	// ctx is the context of the work, and cancel ends it.
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+}
+
+// lasts reports whether the leader may still act. It looks at the clock as well, because after a
+// pause of the process the contexts may not have ended yet.
+func (t *term) lasts() bool {
+	return t.ctx.Err() == nil && t.lease.Context().Err() == nil && time.Now().Before(t.lease.Deadline())
+}
+
+// explains reports whether err only says that the context of the work has ended.
+func (t *term) explains(err error) bool {
+	if t.ctx.Err() == nil {
+		return false
+	}
+	return errors.Is(err, t.ctx.Err()) || errors.Is(err, context.Cause(t.ctx))
+}
+
+// New returns a candidate for the lock name. It sends nothing: Run checks name and o.
+func New(lk *redlock.Locker, name string, o *Options) *Candidate {
+	c := &Candidate{locker: lk, name: name}
+	if o != nil {
+		c.options = *o
+	}
+	return c
+}
+
+// Run campaigns, and calls work in each term in which this candidate leads. The context of work
+// ends with the term, before anybody else can lead, and context.Cause says why. work must return
+// then. Only after that does Run release the lock, and wait in line again.
+//
+// Run returns in three cases, and has left the election by then:
+//   - ctx has ended. The error is that of ctx, joined with another that work has returned.
+//   - work has returned while its term lasted. The error is that of work, joined with that of the
+//     release. An ErrLost from work is the exception: it ends only the term.
+//   - No retry can help: ErrBadOption, ErrClosed, ErrNested, ErrUnsupported, ErrMismatch,
+//     ErrNotPermitted or ErrForeignKey. ErrUnfit is such an error only until the store has shown a
+//     leader, and not if a node is a replica or evicts keys.
+//
+// A second Run while the first lasts is ErrBadOption.
+func (c *Candidate) Run(ctx context.Context, work func(ctx context.Context, l *redlock.Lease) error) error {
+	if !c.setRunning(true) {
+		return backend.BadOption("the candidate for %q runs already", c.name)
+	}
+	defer c.setRunning(false)
+	c.served = false
+	for ctx.Err() == nil {
+		again, err := c.campaign(ctx, work)
+		switch {
+		case ctx.Err() != nil && err != nil:
+			return oneline.Join(ctx.Err(), err)
+		case !again:
+			return err
+		case err != nil:
+			c.pauseAfter(ctx, err)
+		}
+	}
+	return ctx.Err()
+}
+
+// campaign waits for the lock, and serves one term. It reports whether Run should go on while ctx lasts.
+func (c *Candidate) campaign(ctx context.Context, work func(context.Context, *redlock.Lease) error) (again bool, err error) {
+	defer c.setLeader("")
+	lease, err := c.locker.Acquire(ctx, c.name, &redlock.AcquireOptions{
+		TTL:     c.options.TTL,
+		Owner:   c.options.Owner,
+		MaxHold: -1,
+		OnWait:  c.follow,
+	})
+	if ctx.Err() != nil && err != nil {
+		return true, nil // the error only repeats that of ctx
+	}
+	if err != nil {
+		return !c.isFinal(err), err
+	}
+	c.served = true
+	finished := false
+	err = lease.Do(ctx, func(ctx context.Context, _ *redlock.Lease) error {
+		t := c.beginTerm(ctx, lease)
+		defer c.endTerm(t)
+		c.setLeader(lease.Owner())
+		err := work(t.ctx, lease)
+		finished = t.lasts() && !errors.Is(err, redlock.ErrLost)
+		if t.explains(err) {
+			return nil
+		}
+		return err
+	})
+	return !finished, err
+}
+
+// follow learns the leader from a report of the wait.
+func (c *Candidate) follow(w redlock.Wait) {
+	c.served = c.served || errors.Is(w.Err, redlock.ErrHeld)
+	if w.Kept {
+		c.setLeader("")
+	} else {
+		c.setLeader(w.Owner)
+	}
+	if c.options.OnWait != nil {
+		c.options.OnWait(w)
+	}
+}
+
+// finalErrors need a change of the program or of its configuration.
+var finalErrors = []error{
+	redlock.ErrBadOption, redlock.ErrClosed, redlock.ErrNested, redlock.ErrUnsupported,
+	redlock.ErrMismatch, redlock.ErrNotPermitted, redlock.ErrForeignKey,
+}
+
+// isFinal reports whether no retry can cure err, which Acquire has returned.
+func (c *Candidate) isFinal(err error) bool {
+	for _, final := range finalErrors {
+		if errors.Is(err, final) {
+			return true
+		}
+	}
+	if unfit, ok := errors.AsType[*redlock.UnfitError](err); ok {
+		// A failover or a full cache passes by itself.
+		if unfit.Reason == backend.UnfitReplica || unfit.Reason == backend.UnfitEviction {
+			return false
+		}
+	}
+	// A store that was fit will be mended. If all candidates left meanwhile, nobody would lead then.
+	return errors.Is(err, redlock.ErrUnfit) && !c.served
+}
+
+// minPause is the least time between a failure and the next campaign. The pause is up to twice as
+// long, so that the candidates do not all come back at the same moment.
+const minPause = 250 * time.Millisecond
+
+// pauseAfter reports err, and waits before the next campaign.
+func (c *Candidate) pauseAfter(ctx context.Context, err error) {
+	if c.options.OnError != nil {
+		c.options.OnError(err)
+	}
+	select {
+	case <-ctx.Done():
+	case <-time.After(minPause + rand.N(minPause)):
+	}
+}
+
+// StepDown ends the context of the present term with ErrSteppedDown, and does not wait. Once the
+// work has returned, the first in line leads, and this candidate goes to the end of the line. If it
+// is alone, it leads again at once. StepDown does nothing while the candidate does not lead.
+func (c *Candidate) StepDown() {
+	if t := c.currentTerm(); t != nil {
+		t.cancel(ErrSteppedDown)
+	}
+}
+
+// IsLeader reports whether a term of this candidate lasts. It sends nothing. The answer may be
+// outdated a moment later, so work that only a leader may do belongs in Run.
+func (c *Candidate) IsLeader() bool {
+	t := c.currentTerm()
+	return t != nil && t.lasts()
+}
+
+// Leader returns the owner label of the leader, as far as this candidate knows. It sends nothing.
+// It is empty outside Run, in an outage, and between two leaders. A follower hears of a new leader
+// within a third of the TTL.
+func (c *Candidate) Leader() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.term != nil && !c.term.lasts() {
+		return ""
+	}
+	return c.leader
+}
+
+// setLeader records the leader, and reports a change.
+func (c *Candidate) setLeader(owner string) {
+	c.mu.Lock()
+	changed := owner != c.leader
+	c.leader = owner
+	c.mu.Unlock()
+	if changed && c.options.OnLeader != nil {
+		c.options.OnLeader(owner)
+	}
+}
+
+// setRunning records whether Run runs, and reports whether that is a change.
+func (c *Candidate) setRunning(running bool) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	changed := running != c.running
+	c.running = running
+	return changed
+}
+
+func (c *Candidate) beginTerm(ctx context.Context, lease *redlock.Lease) *term {
+	t := &term{lease: lease}
+	t.ctx, t.cancel = context.WithCancelCause(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.term = t
+	return t
+}
+
+// endTerm runs before the release, so that this candidate never claims to lead beside the next.
+func (c *Candidate) endTerm(t *term) {
+	t.cancel(redlock.ErrReleased)
+	c.mu.Lock()
+	c.term = nil
+	c.mu.Unlock()
+	c.setLeader("")
+}
+
+func (c *Candidate) currentTerm() *term {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.term
+}

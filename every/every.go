@@ -1,0 +1,127 @@
+// Package every runs a job once for each period, although many hosts start it.
+//
+// It is no scheduler: all hosts start the job by the same schedule, such as a line of cron. The
+// first takes the lock, and the store keeps its name for half the period, but a week at most. The
+// others find it held or kept, and skip. The name is free again well before the next period.
+//
+// So the job runs once if the hosts start it less than a third of the period apart. A run that
+// still lasts makes the next one skip. A process that is killed has used up its period.
+// docs/promises.md says under "Kept names" when a store may free a name early.
+//
+// It needs a store that keeps names: not ZooKeeper, and not Redis with plain keys.
+package every
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/oneline"
+)
+
+// MinPeriod is the shortest period.
+const MinPeriod = time.Second
+
+// Options says how a run is made. The zero value, or nil, means every default. But for RetryFailed,
+// each field means what it does in redlock.AcquireOptions.
+type Options struct {
+	// RetryFailed makes Do free the period if the job returns an error or panics. A host that
+	// starts later then runs the job again. Hosts that have skipped do not come back.
+	RetryFailed bool
+	// TTL is how long a lease outlives its process.
+	TTL time.Duration
+	// Owner labels the lease for people.
+	Owner string
+	// MaxHold bounds a run. Default 24 h; a negative value is no bound.
+	MaxHold time.Duration
+	// OnWait is called while too few nodes vote, or rivals compete. It must not block.
+	OnWait func(redlock.Wait)
+}
+
+// Do runs job under the lock name, unless another caller has this period. It reports whether job
+// was called. A skip is no error. Do returns when job does, and the other errors are those of Acquire
+// and of redlock.Locker.Do.
+func Do(ctx context.Context, lk *redlock.Locker, name string, period time.Duration, o *Options,
+	job func(ctx context.Context, l *redlock.Lease) error) (ran bool, err error) {
+	o = cmp.Or(o, &Options{})
+	lease, err := Acquire(ctx, lk, name, period, o)
+	if errors.Is(err, redlock.ErrHeld) && ctx.Err() == nil {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	succeeded := false
+	defer func() {
+		failed := o.RetryFailed && !succeeded
+		if ran && !failed {
+			return
+		}
+		if stillKept := lease.EndMinHold(context.WithoutCancel(ctx)); stillKept != nil {
+			err = oneline.Join(err, stillKept)
+		}
+	}()
+	err = lease.Do(ctx, func(ctx context.Context, l *redlock.Lease) error {
+		ran = true
+		err := job(ctx, l)
+		succeeded = err == nil
+		return err
+	})
+	return ran, err
+}
+
+// Acquire takes the lock name for this period. It fails with ErrHeld if another caller has the
+// period, or still runs. The caller releases the lease when its job ends, and the name stays kept.
+// Lease.EndMinHold frees the period.
+//
+// While too few nodes vote it waits for a sixth of the period at most, or a second if that is more.
+// Then it fails with ErrNoQuorum. A period below MinPeriod is ErrBadOption, and a store that keeps
+// no names is ErrUnsupported. Nothing was sent in these two cases.
+func Acquire(ctx context.Context, lk *redlock.Locker, name string, period time.Duration, o *Options) (*redlock.Lease, error) {
+	o = cmp.Or(o, &Options{})
+	maxKeep := lk.Limits().MaxKeep
+	switch {
+	case period < MinPeriod:
+		return nil, backend.BadOption("period %v is below %v", period, MinPeriod)
+	case maxKeep == 0:
+		return nil, fmt.Errorf("redlock: %w: once for each period: ZooKeeper, and Redis with plain keys, keep no names", redlock.ErrUnsupported)
+	}
+	// A caller that began a third of the period after the winner must be done before the half is
+	// over. Otherwise it could win this period once more.
+	limit := max(period/6, time.Second)
+	tryCtx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	lease, err := lk.TryAcquire(tryCtx, name, &redlock.AcquireOptions{
+		TTL:     o.TTL,
+		Owner:   o.Owner,
+		MaxHold: o.MaxHold,
+		MinHold: min(period/2, maxKeep),
+		OnWait:  o.OnWait,
+	})
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		return nil, lateError(name, limit, err)
+	}
+	return lease, err
+}
+
+// lateError replaces err, the error of a try that limit has ended. That would look like the end of
+// the caller's own context, or like a skip.
+func lateError(name string, limit time.Duration, err error) error {
+	late := &redlock.QuorumError{Op: "acquire", Name: name}
+	if cause, ok := errors.AsType[*redlock.QuorumError](err); ok {
+		*late = *cause
+	}
+	reasons := []error{redlock.ErrNoQuorum, fmt.Errorf("too late for this period after %v", limit.Round(time.Millisecond))}
+	for _, reason := range late.Reasons {
+		if errors.Is(reason, redlock.ErrQuarantined) {
+			reasons = append(reasons, reason)
+		}
+	}
+	late.Reasons = reasons
+	late.MayRemain = redlock.MayBeHeld(err)
+	return late
+}

@@ -1,0 +1,34 @@
+package semaphore_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+
+	"example.com/redlock/locktest"
+	"example.com/redlock/semaphore"
+)
+
+func Example() {
+	ctx := context.Background()
+	lk := locktest.InMemory() // a service calls redlock.Open
+	defer lk.Close(ctx)
+
+	imports, err := semaphore.New(lk, "import", 2)
+	if err != nil {
+		log.Fatal(err)
+	}
+	for range 3 {
+		slot, err := imports.TryAcquire(ctx, nil)
+		if err != nil {
+			fmt.Println(err)
+			break
+		}
+		defer slot.Release(ctx)
+		fmt.Println("slot", slot.Index, "is the lock", slot.Name())
+	}
+	// Output:
+	// slot 0 is the lock import#0
+	// slot 1 is the lock import#1
+	// redlock: acquire "import": every slot (of 2) is held by somebody else
+}

@@ -1,0 +1,136 @@
+// Package semaphore lets at most n callers work at the same time, over many processes.
+//
+// A semaphore is n ordinary locks, the slots, and one more, the entrance. For the name "import"
+// they are "import#0", "import#1" and so on, and "import#entrance". A caller waits in line for the
+// entrance. There it takes a free slot, or waits for all of them and keeps the first. Then it leaves
+// the entrance. So callers are served in order, and only one of them at a time watches n locks.
+//
+// Each slot has one holder under the conditions of docs/promises.md, and has its own fencing tokens.
+// The slot of a holder that died is free after its TTL. If callers disagree on n, the largest is
+// the bound. The lock "import" itself has nothing to do with the semaphore.
+package semaphore
+
+import (
+	"context"
+	"strconv"
+	"sync"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+)
+
+const (
+	// MaxSlots is the largest n.
+	MaxSlots = 256
+	// maxNameBytes leaves room for the suffixes in the name of a lock.
+	maxNameBytes = 500
+)
+
+// Semaphore has n slots. It is safe for concurrent use.
+type Semaphore struct {
+	locker *redlock.Locker
+	name   string
+	n      int
+}
+
+// New returns the semaphore name, with n slots. It sends nothing. It fails with ErrBadOption unless
+// n is 1 to MaxSlots, and name has 1 to 500 bytes.
+func New(lk *redlock.Locker, name string, n int) (*Semaphore, error) {
+	switch {
+	case n < 1 || n > MaxSlots:
+		return nil, backend.BadOption("%d slots, not 1 to %d", n, MaxSlots)
+	case name == "" || len(name) > maxNameBytes:
+		return nil, backend.BadOption("the name of a semaphore has %d bytes, not 1 to %d", len(name), maxNameBytes)
+	}
+	return &Semaphore{locker: lk, name: name, n: n}, nil
+}
+
+func (s *Semaphore) slotName(index int) string { return s.name + "#" + strconv.Itoa(index) }
+
+func (s *Semaphore) entranceName() string { return s.name + "#entrance" }
+
+// Options says how a slot is taken. The zero value, or nil, means every default. Each field means
+// what it does in redlock.AcquireOptions.
+type Options struct {
+	// TTL is how long a slot outlives a holder that died. A caller that dies at the entrance holds
+	// up the line for as long.
+	TTL time.Duration
+	// Owner labels the slot for people.
+	Owner string
+	// Wait bounds the whole wait. It is a duration, redlock.NoWait, or 0 to wait until ctx ends.
+	Wait time.Duration
+	// MaxHold bounds the life of the lease. Default 24 h; a negative value is no bound.
+	MaxHold time.Duration
+	// OnWait is called in the caller's goroutine while it waits, and must not block. Position counts
+	// the callers before this one. Owner is empty, because there is no single holder.
+	OnWait func(redlock.Wait)
+}
+
+// Slot is the lease of one slot. Its Name is that of the slot's lock, such as "import#2".
+// Tokens of different slots cannot be compared, so show a gate that name with the token.
+type Slot struct {
+	*redlock.Lease
+	// Index is the number of the slot, from 0 to n-1. Nobody else has it while the lease lasts.
+	Index int
+}
+
+// Do takes a slot, runs body and releases the slot, as redlock.Locker.Do does with a lock.
+func (s *Semaphore) Do(ctx context.Context, o *Options, body func(ctx context.Context, slot *Slot) error) error {
+	slot, err := s.Acquire(ctx, o)
+	if err != nil {
+		return err
+	}
+	return slot.Do(ctx, func(ctx context.Context, _ *redlock.Lease) error { return body(ctx, slot) })
+}
+
+// Status says who has the slots of a semaphore, and who waits.
+type Status struct {
+	// Slots has the status of each slot, by its index.
+	Slots []redlock.Status
+	// Line has the first callers that wait, in order, and Waiting says how many there are.
+	Line    []redlock.Waiter
+	Waiting int
+}
+
+// inspectWorkers bounds how many locks Inspect asks for at the same time.
+const inspectWorkers = 32
+
+// Inspect says who has the slots and who waits. It reads n+1 locks, and not at one instant.
+// If one cannot be read, it returns the first such error with what it has found.
+func (s *Semaphore) Inspect(ctx context.Context) (Status, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var (
+		wg       sync.WaitGroup
+		workers  = make(chan struct{}, inspectWorkers)
+		failOnce sync.Once
+		failure  error
+	)
+	inspect := func(name string, result *redlock.Status) {
+		workers <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-workers }()
+			st, err := s.locker.Inspect(ctx, name)
+			*result = st
+			if err != nil {
+				failOnce.Do(func() { failure = err })
+				cancel(err) // in an outage each of the others would take its whole time, too
+			}
+		})
+	}
+	var entrance redlock.Status
+	st := Status{Slots: make([]redlock.Status, s.n)}
+	inspect(s.entranceName(), &entrance)
+	for i := range st.Slots {
+		inspect(s.slotName(i), &st.Slots[i])
+	}
+	wg.Wait()
+
+	if entrance.Held { // its holder is the first that waits for a slot
+		st.Line = []redlock.Waiter{{Owner: entrance.Owner, Since: entrance.Since}}
+	}
+	st.Waiting = len(st.Line) + entrance.Waiting
+	st.Line = append(st.Line, entrance.Line...)
+	return st, failure
+}
