@@ -1,0 +1,308 @@
+package elect_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/elect"
+	"example.com/redlock/fence"
+	"example.com/redlock/locktest"
+)
+
+// election runs candidates whose work takes a second to stop, and fails the test if two overlap.
+type election struct {
+	t       *testing.T
+	service *locktest.Service
+	// locker is no candidate's.
+	locker  *redlock.Locker
+	terms   chan term
+	working atomic.Int32
+}
+
+type term struct {
+	owner string
+	token fence.Token
+	ctx   context.Context
+}
+
+// member is a candidate that runs.
+type member struct {
+	*elect.Candidate
+	locker *redlock.Locker
+	stop   func()
+	result chan error
+
+	mu      sync.Mutex // guards what follows
+	leaders []string
+	errs    []error
+}
+
+func newElection(t *testing.T) *election {
+	lk, service := locktest.New(t, 3, nil)
+	return &election{t: t, service: service, locker: lk, terms: make(chan term, 100)}
+}
+
+// join starts a candidate, and returns when it leads or waits.
+func (e *election) join(owner string) *member {
+	ctx, stop := context.WithCancel(e.t.Context())
+	m := &member{locker: e.service.Open(e.t, nil), stop: stop, result: make(chan error, 1)}
+	m.Candidate = elect.New(m.locker, "x", &elect.Options{
+		Owner: owner,
+		OnLeader: func(leader string) {
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			m.leaders = append(m.leaders, leader)
+		},
+		OnError: func(err error) {
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			m.errs = append(m.errs, err)
+		},
+	})
+	var wg sync.WaitGroup
+	wg.Go(func() { m.result <- m.Run(ctx, e.work) })
+	e.t.Cleanup(wg.Wait)
+	time.Sleep(time.Second)
+	return m
+}
+
+func (e *election) work(ctx context.Context, l *redlock.Lease) error {
+	defer e.working.Add(-1)
+	if e.working.Add(1) != 1 {
+		e.t.Errorf("%s leads beside another", l.Owner())
+	}
+	e.terms <- term{l.Owner(), l.Token(), ctx}
+	<-ctx.Done()
+	if !errors.Is(context.Cause(ctx), redlock.ErrLost) { // after a loss there is no time
+		time.Sleep(time.Second)
+	}
+	return fmt.Errorf("work: %w", ctx.Err())
+}
+
+// next returns the next term, which must begin within a minute.
+func (e *election) next() term {
+	e.t.Helper()
+	select {
+	case next := <-e.terms:
+		return next
+	case <-time.After(time.Minute):
+		e.t.Fatal("nobody leads")
+		return term{}
+	}
+}
+
+func (e *election) setDown(down bool) {
+	for _, node := range e.service.Nodes {
+		node.Down(down)
+	}
+}
+
+func (m *member) saw(reason error) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.ContainsFunc(m.errs, func(err error) bool { return errors.Is(err, reason) })
+}
+
+func wantLeader(t *testing.T, leader string, members ...*member) {
+	t.Helper()
+	for i, m := range members {
+		if got := m.Leader(); got != leader {
+			t.Errorf("member %d says that %q leads, not %q", i, got, leader)
+		}
+	}
+}
+
+func TestSomebodyLeadsAfterALongOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newElection(t)
+		a, b := e.join("a"), e.join("b")
+		before := e.next()
+
+		e.setDown(true)
+		time.Sleep(5 * time.Minute)
+		if !errors.Is(context.Cause(before.ctx), redlock.ErrLost) || a.IsLeader() {
+			t.Errorf("in the outage the term has %v, and IsLeader is %v", context.Cause(before.ctx), a.IsLeader())
+		}
+		wantLeader(t, "", a, b)
+		if !a.saw(redlock.ErrLost) || !b.saw(redlock.ErrNoQuorum) {
+			t.Error("OnError has not heard of the loss or of the outage")
+		}
+
+		e.setDown(false)
+		after := e.next()
+		if after.token <= before.token {
+			t.Errorf("token %d after %d", after.token, before.token)
+		}
+		time.Sleep(20 * time.Second)
+		wantLeader(t, after.owner, a, b)
+	})
+}
+
+func TestStepDownPassesTheLeadAlongTheLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newElection(t)
+		owners := []string{"a", "b", "c", "d"}
+		var members []*member
+		for _, owner := range owners {
+			members = append(members, e.join(owner))
+		}
+		for i := range 2 * len(owners) {
+			leader := members[i%len(owners)]
+			now := e.next()
+			if now.owner != owners[i%len(owners)] || !leader.IsLeader() {
+				t.Fatalf("term %d is of %s", i, now.owner)
+			}
+			time.Sleep(10 * time.Second / 3) // a third of the TTL
+			wantLeader(t, now.owner, members...)
+
+			members[(i+1)%len(owners)].StepDown() // a follower: nothing happens
+			leader.StepDown()
+			if context.Cause(now.ctx) != elect.ErrSteppedDown || leader.IsLeader() || leader.Leader() != "" {
+				t.Errorf("after StepDown: %v, %v, %q", context.Cause(now.ctx), leader.IsLeader(), leader.Leader())
+			}
+		}
+		if members[0].saw(context.Canceled) {
+			t.Error("a step down was reported as an error")
+		}
+	})
+}
+
+func TestOnLeaderHearsOfEachChangeOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newElection(t)
+		a, b := e.join("a"), e.join("b")
+		time.Sleep(time.Minute)
+		a.stop()
+		time.Sleep(time.Minute)
+		b.stop()
+		for m, want := range map[*member][]string{a: {"a", ""}, b: {"a", "b", ""}} {
+			if err := <-m.result; err != context.Canceled || !slices.Equal(m.leaders, want) {
+				t.Errorf("Run: %v; leaders %q, want %q", err, m.leaders, want)
+			}
+		}
+	})
+}
+
+func TestALeaderStaysForLongerThanADay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 1, &redlock.Options{MaxTTL: time.Hour, TTL: time.Hour})
+		err := elect.New(lk, "x", nil).Run(t.Context(), func(ctx context.Context, _ *redlock.Lease) error {
+			select {
+			case <-ctx.Done():
+				t.Fatalf("the term ended with %v", context.Cause(ctx))
+			case <-time.After(25 * time.Hour):
+			}
+			return nil
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestWorkThatEndsByItselfEndsTheRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 3, nil)
+		candidate := elect.New(lk, "x", nil)
+		// A fenced write may learn of a loss first.
+		results := []error{fmt.Errorf("write: %w", redlock.ErrLost), io.EOF, nil}
+		work := func(context.Context, *redlock.Lease) error {
+			result := results[0]
+			results = results[1:]
+			return result
+		}
+		for _, want := range []error{io.EOF, nil} {
+			if err := candidate.Run(t.Context(), work); err != want {
+				t.Errorf("Run: %v, want %v", err, want)
+			}
+			if st, err := lk.Inspect(t.Context(), "x"); err != nil || st.Held {
+				t.Errorf("afterwards: %+v, %v", st, err)
+			}
+		}
+	})
+}
+
+func TestAnErrorAtShutdownIsNotLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 3, nil)
+		ctx, stop := context.WithCancel(t.Context())
+		err := elect.New(lk, "x", nil).Run(ctx, func(context.Context, *redlock.Lease) error {
+			stop()
+			return io.ErrShortWrite
+		})
+		if !errors.Is(err, context.Canceled) || !errors.Is(err, io.ErrShortWrite) {
+			t.Errorf("Run: %v", err)
+		}
+	})
+}
+
+func TestCloseEndsLeaderAndFollower(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newElection(t)
+		a, b, c := e.join("a"), e.join("b"), e.join("c")
+		for _, m := range []*member{b, a} {
+			if err := m.locker.Close(t.Context()); err != nil {
+				t.Error(err)
+			}
+			if err := <-m.result; !errors.Is(err, redlock.ErrClosed) {
+				t.Errorf("Run: %v", err)
+			}
+		}
+		time.Sleep(time.Second)
+		wantLeader(t, "c", c)
+	})
+}
+
+func TestErrorsThatNoRetryCuresEndTheRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newElection(t)
+		running := e.join("a")
+		for _, node := range e.service.Nodes {
+			node.Set("redlock:{foreign}", "not a lease", 0)
+		}
+		for what, c := range map[string]struct {
+			candidate *elect.Candidate
+			want      error
+		}{
+			"no name":      {elect.New(e.locker, "", nil), redlock.ErrBadOption},
+			"long owner":   {elect.New(e.locker, "y", &elect.Options{Owner: strings.Repeat("o", 129)}), redlock.ErrBadOption},
+			"long TTL":     {elect.New(e.locker, "y", &elect.Options{TTL: time.Hour}), redlock.ErrBadOption},
+			"second Run":   {running.Candidate, redlock.ErrBadOption},
+			"other MaxTTL": {elect.New(e.service.Open(t, &redlock.Options{MaxTTL: time.Minute}), "y", nil), redlock.ErrMismatch},
+			"foreign key":  {elect.New(e.locker, "foreign", nil), redlock.ErrForeignKey},
+		} {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			if err := c.candidate.Run(ctx, e.work); !errors.Is(err, c.want) {
+				t.Errorf("%s: %v", what, err)
+			}
+			cancel()
+		}
+		if !running.IsLeader() {
+			t.Error("the second Run has disturbed the first")
+		}
+	})
+}
+
+func TestAPanicReleasesTheLead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 3, nil)
+		candidate := elect.New(lk, "x", nil)
+		defer func() {
+			st, err := lk.Inspect(t.Context(), "x")
+			if recover() == nil || err != nil || st.Held || candidate.IsLeader() {
+				t.Errorf("after the panic: %+v, %v", st, err)
+			}
+		}()
+		_ = candidate.Run(t.Context(), func(context.Context, *redlock.Lease) error { panic("work") })
+	})
+}
