@@ -1,16 +1,16 @@
 // Package mutant plants mistakes into the library and demands that tests catch them:
 // a test that cannot fail proves nothing.
+//
+// Compiling takes far longer than catching, so the mutants of a suite share one test binary.
+// It has each changed function in all its forms, and an environment variable chooses among them.
+// A mutant that changes more than the bodies of functions gets a binary of its own, which costs
+// some ten seconds. So does one that changes a generic function, or a function with recover.
 package mutant
 
 import (
-	"encoding/json"
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
-	"testing"
 )
 
 // Mutant is a mistake planted into the library, from testdata/mutants:
@@ -23,9 +23,9 @@ import (
 //	--- new
 //	text in its place
 //
-// run names the test that must fail, and its flags. A line "in redisnode" names its folder, if that
-// is not the suite's. More texts may follow,
-// and another file with its own, after a line "--- file" with its path.
+// run names the test that must fail, and flags for its binary. A line "in redisnode" names its
+// folder, if that is not the suite's. More texts may follow, and another file with its own,
+// after a line "--- file" with its path.
 type Mutant struct {
 	Test  string
 	Args  []string
@@ -87,57 +87,6 @@ func (m Mutant) Apply(read func(file string) (string, error)) (planted map[strin
 	return planted, nil
 }
 
-// Suite is the mutants of a package, in its testdata/mutants.
-type Suite struct {
-	// Root is the module, seen from the package.
-	Root string
-	// Caught matches what a test says that has caught a mutant.
-	Caught *regexp.Regexp
-}
-
-// Run demands of each mutant that its test catches it.
-func (s Suite) Run(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds and runs tests for each mutant")
-	}
-	paths, err := filepath.Glob("testdata/mutants/*.txt")
-	if err != nil || len(paths) == 0 {
-		t.Fatalf("no mutants: %v", err)
-	}
-	for _, path := range paths {
-		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) {
-			t.Parallel()
-			text, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
-			m, err := Parse(string(text))
-			if err != nil {
-				t.Fatal(err)
-			}
-			s.mustCatch(t, m)
-		})
-	}
-}
-
-func (s Suite) mustCatch(t *testing.T, m Mutant) {
-	args := []string{"test", "-vet=off", "-ldflags=-s -w", "-overlay=" + s.overlay(t, m), "-count=1", "-timeout=4m", "-run=" + m.pattern(), "."}
-	cmd := exec.Command("go", append(args, m.Args...)...)
-	if m.Dir != "" {
-		cmd.Dir = filepath.Join(s.Root, m.Dir)
-	}
-	out, err := cmd.CombinedOutput()
-	caught := s.Caught.Find(out)
-	switch {
-	case err == nil:
-		t.Errorf("not caught by %s %v", m.Test, m.Args)
-	case caught == nil:
-		t.Errorf("%s failed, but not because it caught the mutant:\n%s", m.Test, out)
-	default:
-		t.Logf("killed by %s: %s", m.Test, caught)
-	}
-}
-
 // pattern matches the test, or the test and its subtest, and no other.
 func (m Mutant) pattern() string {
 	test, sub, ok := strings.Cut(m.Test, "/")
@@ -147,35 +96,10 @@ func (m Mutant) pattern() string {
 	return "^" + test + "$/^" + sub + "$"
 }
 
-// overlay writes the files of the mutant, and what tells go to take them in place of
-// the ones that are right.
-func (s Suite) overlay(t *testing.T, m Mutant) string {
-	planted, err := m.Apply(func(file string) (string, error) {
-		source, err := os.ReadFile(filepath.Join(s.Root, file))
-		return string(source), err
-	})
-	if err != nil {
-		t.Fatal(err)
+// folder returns where the test is, seen from the suite's package.
+func (m Mutant) folder(root string) string {
+	if m.Dir == "" {
+		return "."
 	}
-	dir := t.TempDir()
-	write := func(name string, content []byte) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, content, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	replaced := map[string]string{}
-	for file, source := range planted {
-		original, err := filepath.Abs(filepath.Join(s.Root, file))
-		if err != nil {
-			t.Fatal(err)
-		}
-		replaced[original] = write(strings.ReplaceAll(file, "/", "_"), []byte(source))
-	}
-	overlay, err := json.Marshal(map[string]any{"Replace": replaced})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return write("overlay.json", overlay)
+	return filepath.Join(root, m.Dir)
 }
