@@ -3,7 +3,6 @@ package semaphore
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -29,29 +28,6 @@ func (s *Semaphore) Acquire(ctx context.Context, o *Options) (*Slot, error) {
 	// The entrance only keeps the order, so its loss is no failure. If the release fails, it expires.
 	defer func() { _ = entrance.Release(ctx) }()
 	return s.waitForSlot(ctx, o, began)
-}
-
-// TryAcquire takes a slot that is free, and that nobody waits for. If there is none, it fails with
-// ErrHeld. o.Wait does not apply. It asks for one slot after the other, so a refusal takes n round
-// trips.
-//
-// It does not use the entrance: callers that come at the same moment would refuse each other there,
-// although slots are free. So it can pass the line in the moment in which the entrance changes hands.
-func (s *Semaphore) TryAcquire(ctx context.Context, o *Options) (*Slot, error) {
-	options := cmp.Or(o, &Options{}).forSlot()
-	options.Wait = redlock.NoWait
-	mayRemain := false
-	for i := range s.n {
-		lease, err := s.locker.Acquire(ctx, s.slotName(i), options)
-		if err == nil {
-			return &Slot{Lease: lease, Index: i}, nil
-		}
-		if !errors.Is(err, redlock.ErrHeld) || ctx.Err() != nil {
-			return nil, err
-		}
-		mayRemain = mayRemain || redlock.MayBeHeld(err)
-	}
-	return nil, s.fullError(mayRemain)
 }
 
 // fullError is the error of a caller that has found all slots taken.

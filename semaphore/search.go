@@ -26,7 +26,7 @@ type search struct {
 	asked int
 	// pending counts those whose result has not been received.
 	pending int
-	// taken receives once for each slot that was found taken. It has room for all.
+	// taken receives once for each slot that has to be waited for. It has room for all.
 	taken chan struct{}
 	// results receives once for each slot that was asked for. It has room for all.
 	results chan result
@@ -62,12 +62,11 @@ func (s *Semaphore) waitForSlot(ctx context.Context, o *Options, began time.Time
 func (s *search) run() (*Slot, error) {
 	var nested error
 	timedOut, mayRemain := false, false
-	s.askNext()
-	for s.pending > 0 || len(s.taken) > 0 {
+	s.askMore(1)
+	for s.pending > 0 {
 		select {
 		case <-s.taken:
-			s.askNext()
-			s.askNext()
+			s.askMore(2)
 		case w := <-s.waits:
 			s.options.report(w)
 		case r := <-s.results:
@@ -83,6 +82,7 @@ func (s *search) run() (*Slot, error) {
 			default:
 				return nil, r.err
 			}
+			s.askMore(2) // this slot may have failed without a wait
 		}
 	}
 	if !timedOut {
@@ -91,15 +91,14 @@ func (s *search) run() (*Slot, error) {
 	return nil, s.semaphore.fullError(mayRemain)
 }
 
-// askNext begins to wait for the next slot, if there is one.
-func (s *search) askNext() {
-	if s.asked == s.semaphore.n {
-		return
+// askMore begins to wait for the next count slots, or for as many as are left.
+func (s *search) askMore(count int) {
+	for range min(count, s.semaphore.n-s.asked) {
+		index := s.asked
+		s.asked++
+		s.pending++
+		go func() { s.results <- s.acquire(index) }()
 	}
-	index := s.asked
-	s.asked++
-	s.pending++
-	go func() { s.results <- s.acquire(index) }()
 }
 
 // acquire waits for one slot.
@@ -122,7 +121,6 @@ func (s *search) acquire(index int) result {
 	}
 	lease, err := s.semaphore.locker.Acquire(s.ctx, s.semaphore.slotName(index), options)
 	if err != nil {
-		foundTaken()
 		return result{err: err}
 	}
 	return result{slot: &Slot{Lease: lease, Index: index}}

@@ -13,7 +13,6 @@ package semaphore
 import (
 	"context"
 	"strconv"
-	"sync"
 	"time"
 
 	"example.com/redlock"
@@ -47,6 +46,14 @@ func New(lk *redlock.Locker, name string, n int) (*Semaphore, error) {
 }
 
 func (s *Semaphore) slotName(index int) string { return s.name + "#" + strconv.Itoa(index) }
+
+func (s *Semaphore) slotNames() []string {
+	names := make([]string, s.n)
+	for i := range names {
+		names[i] = s.slotName(i)
+	}
+	return names
+}
 
 func (s *Semaphore) entranceName() string { return s.name + "#entrance" }
 
@@ -82,55 +89,4 @@ func (s *Semaphore) Do(ctx context.Context, o *Options, body func(ctx context.Co
 		return err
 	}
 	return slot.Do(ctx, func(ctx context.Context, _ *redlock.Lease) error { return body(ctx, slot) })
-}
-
-// Status says who has the slots of a semaphore, and who waits.
-type Status struct {
-	// Slots has the status of each slot, by its index.
-	Slots []redlock.Status
-	// Line has the first callers that wait, in order, and Waiting says how many there are.
-	Line    []redlock.Waiter
-	Waiting int
-}
-
-// inspectWorkers bounds how many locks Inspect asks for at the same time.
-const inspectWorkers = 32
-
-// Inspect says who has the slots and who waits. It reads n+1 locks, and not at one instant.
-// If one cannot be read, it returns the first such error with what it has found.
-func (s *Semaphore) Inspect(ctx context.Context) (Status, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var (
-		wg       sync.WaitGroup
-		workers  = make(chan struct{}, inspectWorkers)
-		failOnce sync.Once
-		failure  error
-	)
-	inspect := func(name string, result *redlock.Status) {
-		workers <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-workers }()
-			st, err := s.locker.Inspect(ctx, name)
-			*result = st
-			if err != nil {
-				failOnce.Do(func() { failure = err })
-				cancel(err) // in an outage each of the others would take its whole time, too
-			}
-		})
-	}
-	var entrance redlock.Status
-	st := Status{Slots: make([]redlock.Status, s.n)}
-	inspect(s.entranceName(), &entrance)
-	for i := range st.Slots {
-		inspect(s.slotName(i), &st.Slots[i])
-	}
-	wg.Wait()
-
-	if entrance.Held { // its holder is the first that waits for a slot
-		st.Line = []redlock.Waiter{{Owner: entrance.Owner, Since: entrance.Since}}
-	}
-	st.Waiting = len(st.Line) + entrance.Waiting
-	st.Line = append(st.Line, entrance.Line...)
-	return st, failure
 }

@@ -201,13 +201,13 @@ func TestCallersAreServedInOrderWhicheverSlotIsFree(t *testing.T) {
 
 func TestCallersThatTryAtOnceGetAllSlots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const n = 7
+		const n = 20
 		lk, service := open(t, nil)
 		var wg sync.WaitGroup
 		for range n {
 			s := mustNew(t, service.Open(t, nil), n)
 			wg.Go(func() {
-				if _, err := s.TryAcquire(t.Context(), nil); err != nil {
+				if _, err := s.Acquire(t.Context(), &semaphore.Options{Wait: redlock.NoWait}); err != nil {
 					t.Error(err)
 				}
 			})
@@ -238,10 +238,13 @@ func TestOneOfManySlotsCostsLittle(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		began := time.Now()
-		slot, err := s.Acquire(t.Context(), nil)
-		if trips := time.Since(began) / roundTrip; err != nil || slot.Index != n-1 || trips > 30 {
-			t.Errorf("the last slot: %v, %v, in %d round trips", slot, err, trips)
+		for wait, most := range map[time.Duration]time.Duration{0: 30, redlock.NoWait: 50} {
+			began := time.Now()
+			slot, err := s.Acquire(t.Context(), &semaphore.Options{Wait: wait})
+			if trips := time.Since(began) / roundTrip; err != nil || slot.Index != n-1 || trips > most {
+				t.Fatalf("the last slot with Wait %v: %v, %v, in %d round trips", wait, slot, err, trips)
+			}
+			_ = slot.Release(t.Context())
 		}
 	})
 }
@@ -340,15 +343,14 @@ func TestACallerNeverWaitsForItsOwnSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := open(t, nil)
 		s := mustNew(t, lk, 2)
-		err := s.Do(t.Context(), nil, func(ctx context.Context, _ *semaphore.Slot) error {
-			return s.Do(ctx, nil, func(ctx context.Context, _ *semaphore.Slot) error {
-				if _, err := s.Acquire(ctx, nil); !errors.Is(err, redlock.ErrNested) {
-					t.Errorf("the third of two: %v", err)
-				}
-				return io.EOF
-			})
-		})
-		if err != io.EOF {
+		third := func(ctx context.Context, _ *semaphore.Slot) error {
+			if _, err := s.Acquire(ctx, nil); !errors.Is(err, redlock.ErrNested) {
+				t.Errorf("the third of two: %v", err)
+			}
+			return io.EOF
+		}
+		second := func(ctx context.Context, _ *semaphore.Slot) error { return s.Do(ctx, nil, third) }
+		if err := s.Do(t.Context(), nil, second); err != io.EOF {
 			t.Errorf("Do: %v", err)
 		}
 		wantHeld(t, lk)

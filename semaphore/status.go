@@ -1,0 +1,68 @@
+package semaphore
+
+import (
+	"cmp"
+	"context"
+	"sync"
+
+	"example.com/redlock"
+)
+
+// Status says who has the slots of a semaphore, and who waits.
+type Status struct {
+	// Slots has the status of each slot, by its index.
+	Slots []redlock.Status
+	// Line has the first callers that wait, in order, and Waiting says how many there are.
+	Line    []redlock.Waiter
+	Waiting int
+}
+
+// Inspect says who has the slots and who waits. It reads n+1 locks, and not at one instant.
+// If one cannot be read, it returns the first such error with what it has found.
+func (s *Semaphore) Inspect(ctx context.Context) (Status, error) {
+	names := append([]string{s.entranceName()}, s.slotNames()...)
+	found := make([]redlock.Status, len(names))
+	err := s.inspectEach(ctx, names, func(i int, st redlock.Status) { found[i] = st })
+
+	entrance := found[0]
+	st := Status{Slots: found[1:]}
+	if entrance.Held { // its holder is the first that waits for a slot
+		st.Line = []redlock.Waiter{{Owner: entrance.Owner, Since: entrance.Since}}
+	}
+	st.Waiting = len(st.Line) + entrance.Waiting
+	st.Line = append(st.Line, entrance.Line...)
+	return st, err
+}
+
+// inspectWorkers bounds how many locks are inspected at the same time.
+const inspectWorkers = 32
+
+// inspectEach inspects the locks side by side, and calls found with the index and the status of
+// each. It stops at the first error: in an outage each lock would take its whole time.
+func (s *Semaphore) inspectEach(ctx context.Context, names []string, found func(int, redlock.Status)) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var (
+		wg       sync.WaitGroup
+		workers  = make(chan struct{}, inspectWorkers)
+		failOnce sync.Once
+		failure  error
+	)
+	for i, name := range names {
+		workers <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-workers }()
+			st, err := s.locker.Inspect(ctx, name)
+			found(i, st)
+			if err != nil {
+				failOnce.Do(func() { failure = err })
+				cancel()
+			}
+		})
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	wg.Wait()
+	return cmp.Or(failure, context.Cause(ctx))
+}
