@@ -79,17 +79,12 @@ func Do(ctx context.Context, lk *redlock.Locker, name string, period time.Durati
 // Lease.EndMinHold frees the period.
 //
 // While too few nodes vote it waits for a sixth of the period at most, or a second if that is more.
-// Then it fails with ErrNoQuorum. A period below MinPeriod is ErrBadOption, and a store that keeps
-// no names is ErrUnsupported. Nothing was sent in these two cases.
+// Then it fails with ErrNoQuorum. It also has the errors of Check, and has sent nothing then.
 func Acquire(ctx context.Context, lk *redlock.Locker, name string, period time.Duration, o *Options) (*redlock.Lease, error) {
-	o = cmp.Or(o, &Options{})
-	maxKeep := lk.Limits().MaxKeep
-	switch {
-	case period < MinPeriod:
-		return nil, backend.BadOption("period %v is below %v", period, MinPeriod)
-	case maxKeep == 0:
-		return nil, fmt.Errorf("redlock: %w: once for each period: ZooKeeper, and Redis with plain keys, keep no names", redlock.ErrUnsupported)
+	if err := Check(lk, period); err != nil {
+		return nil, err
 	}
+	o = cmp.Or(o, &Options{})
 	// A caller that began a third of the period after the winner must be done before the half is
 	// over. Otherwise it could win this period once more.
 	limit := max(period/6, time.Second)
@@ -99,13 +94,25 @@ func Acquire(ctx context.Context, lk *redlock.Locker, name string, period time.D
 		TTL:     o.TTL,
 		Owner:   o.Owner,
 		MaxHold: o.MaxHold,
-		MinHold: min(period/2, maxKeep),
+		MinHold: min(period/2, lk.Limits().MaxKeep),
 		OnWait:  o.OnWait,
 	})
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		return nil, lateError(name, limit, err)
 	}
 	return lease, err
+}
+
+// Check lets a program fail at its start, and not when its job is first due. It sends nothing.
+// A period below MinPeriod is ErrBadOption, and a store that keeps no names is ErrUnsupported.
+func Check(lk *redlock.Locker, period time.Duration) error {
+	switch {
+	case period < MinPeriod:
+		return backend.BadOption("period %v is below %v", period, MinPeriod)
+	case lk.Limits().MaxKeep == 0:
+		return fmt.Errorf("redlock: %w: once for each period: ZooKeeper, and Redis with plain keys, keep no names", redlock.ErrUnsupported)
+	}
+	return nil
 }
 
 // lateError replaces err, the error of a try that limit has ended. That would look like the end of
