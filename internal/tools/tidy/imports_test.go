@@ -62,6 +62,8 @@ var mayImport = map[string][]string{
 	"zookeeper":       public,
 	"postgres":        public,
 	"contrib/goredis": public,
+	"contrib/cron":    public,
+	"contrib/gocron":  public,
 	"bench/...":       append([]string{"bench/...", "testkit/...", "postgres", "etcd", "zookeeper"}, public...),
 }
 

@@ -1,0 +1,48 @@
+package gocronlock
+
+import (
+	"context"
+	"log"
+	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+	"go.uber.org/goleak"
+
+	"example.com/redlock/internal/testutil/testaid"
+)
+
+func TestMain(m *testing.M) {
+	testaid.ProtectBubbles()
+	goleak.VerifyTestMain(m)
+}
+
+// must is for the steps that set a test up.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// start runs one job named "report" in a scheduler of its own, for the time of the test.
+func start(t *testing.T, sharing gocron.SchedulerOption, when gocron.JobDefinition, task func(context.Context), o ...gocron.JobOption) gocron.Scheduler {
+	s := must(gocron.NewScheduler(sharing, gocron.WithLocation(time.UTC)))
+	must(s.NewJob(when, gocron.NewTask(task), append(o, gocron.WithName("report"))...))
+	s.Start()
+	t.Cleanup(func() { _ = s.Shutdown() })
+	return s
+}
+
+// aligned makes the ticks of a DurationJob fall lag after the multiples of period.
+func aligned(period, lag time.Duration) gocron.JobOption {
+	return gocron.WithStartAt(gocron.WithStartDateTimePast(time.Now().Truncate(period).Add(lag - period)))
+}
+
+// captureLog redirects slog.Default(), which writes through package log, for the time of the test.
+func captureLog(t *testing.T) *testaid.Buffer {
+	out, original := &testaid.Buffer{}, log.Writer()
+	log.SetOutput(out)
+	t.Cleanup(func() { log.SetOutput(original) })
+	return out
+}

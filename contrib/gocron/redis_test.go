@@ -1,0 +1,97 @@
+package gocronlock
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/ticktest"
+)
+
+// watchedLocker records each tick, from Lock to Unlock.
+type watchedLocker struct {
+	locker *Locker
+	ticks  *ticktest.Log
+	runs   atomic.Int32
+}
+
+func (w *watchedLocker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
+	end, before := w.ticks.Begin(), w.runs.Load()
+	held, err := w.locker.Lock(ctx, job)
+	if err != nil {
+		end(false)
+		return nil, err
+	}
+	return unlockFunc(func(ctx context.Context) error {
+		defer end(w.runs.Load() > before)
+		return held.Unlock(ctx)
+	}), nil
+}
+
+type unlockFunc func(context.Context) error
+
+func (f unlockFunc) Unlock(ctx context.Context) error { return f(ctx) }
+
+func TestThreeLockersOnRedisRunEachTickOnce(t *testing.T) {
+	t.Parallel()
+	var ticks ticktest.Log
+	for _, instance := range ticktest.Start(t) {
+		w := &watchedLocker{locker: must(NewLocker(instance.Locker, ticktest.Period, nil)), ticks: &ticks}
+		task := func(context.Context) { w.runs.Add(1) }
+		start(t, gocron.WithDistributedLocker(w), gocron.DurationJob(ticktest.Period), task, aligned(ticktest.Period, instance.Lag))
+	}
+	ticks.WantOnce(t, 3)
+}
+
+// watchedElector records the answer at each tick.
+type watchedElector struct {
+	elector *Elector
+	ticks   *ticktest.Log
+	runs    atomic.Int32
+	resign  func()
+}
+
+func (w *watchedElector) IsLeader(ctx context.Context) error {
+	end := w.ticks.Begin()
+	err := w.elector.IsLeader(ctx)
+	end(err == nil)
+	return err
+}
+
+func TestThreeElectorsOnRedisRunEachTickOnceBeforeAndAfterAChangeOfLeader(t *testing.T) {
+	t.Parallel()
+	var ticks ticktest.Log
+	var candidates []*watchedElector
+	for _, instance := range ticktest.Start(t) {
+		w := &watchedElector{elector: NewElector(instance.Locker, "scheduler", nil), ticks: &ticks}
+		w.resign = campaign(t, w.elector)
+		task := func(context.Context) { w.runs.Add(1) }
+		start(t, gocron.WithDistributedElector(w), gocron.DurationJob(ticktest.Period), task, aligned(ticktest.Period, instance.Lag))
+		candidates = append(candidates, w)
+	}
+	for range 2 {
+		var i int
+		await.True(t, ticktest.Patience, "an instance leads", func() bool {
+			i = slices.IndexFunc(candidates, func(w *watchedElector) bool { return w.elector.IsLeader(t.Context()) == nil })
+			return i >= 0
+		})
+		leader := candidates[i]
+		candidates = slices.Delete(candidates, i, i+1)
+		ticks.WantOnce(t, 2)
+		await.True(t, ticktest.Patience, "the leader has run the job", func() bool { return leader.runs.Load() >= 2 })
+		for _, follower := range candidates {
+			if runs := follower.runs.Load(); runs > 0 {
+				t.Errorf("a follower ran the job %d times", runs)
+			}
+		}
+		leader.resign() // its scheduler goes on, and must skip
+		if err := leader.elector.IsLeader(t.Context()); !errors.Is(err, ErrNotLeader) {
+			t.Errorf("after Run, IsLeader returns %v", err)
+		}
+	}
+}
