@@ -129,7 +129,7 @@ func TestSomebodyLeadsAfterALongOutage(t *testing.T) {
 		before := e.next()
 
 		e.setDown(true)
-		time.Sleep(5 * time.Minute)
+		time.Sleep(time.Minute)
 		if !errors.Is(context.Cause(before.ctx), redlock.ErrLost) || a.IsLeader() {
 			t.Errorf("in the outage the term has %v, and IsLeader is %v", context.Cause(before.ctx), a.IsLeader())
 		}

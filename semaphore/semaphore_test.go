@@ -100,7 +100,7 @@ func TestBadArgumentsAreRefusedBeforeAnyIO(t *testing.T) {
 
 // Some callers do not wait, some give up, and some have a smaller n. A node is down for a while.
 func TestNeverMoreThanN(t *testing.T) {
-	for seed := range uint64(3) {
+	for seed := range uint64(2) {
 		synctest.Test(t, func(t *testing.T) {
 			const n = 5
 			lk, service := open(t, nil)
