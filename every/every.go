@@ -4,7 +4,8 @@
 // first takes the lock, and the store keeps its name for half the period, but a week at most. The
 // others find it held or kept, and skip. The name is free again well before the next period.
 //
-// So the job runs once if the hosts start it less than a third of the period apart. A run that
+// So the job runs once if the hosts start it less than a third of the period apart. With a period
+// below 6 s that also needs a store that answers each host within a sixth of the period. A run that
 // still lasts makes the next one skip. A process that is killed has used up its period.
 // docs/promises.md says under "Kept names" when a store may free a name early.
 //
