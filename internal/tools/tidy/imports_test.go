@@ -24,9 +24,10 @@ var mayImport = map[string][]string{
 	"locktest":                 {".", "backend", "quorum", "memnode", "fence"},
 
 	// Recipes stand on the public API, so they are the same on every store.
-	"elect":     {".", "backend", "internal/shared/oneline"},
-	"semaphore": {".", "backend"},
-	"every":     {".", "backend", "internal/shared/oneline"},
+	"elect":        {".", "backend", "internal/shared/oneline"},
+	"semaphore":    {".", "backend"},
+	"every":        {".", "backend", "internal/shared/oneline"},
+	"examples/...": public,
 
 	// What both engines share knows neither of them.
 	"internal/monotime":           {},

@@ -1,0 +1,37 @@
+// Package examples has only the test of the programs in its folders.
+package examples
+
+import (
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+)
+
+// outputs has a regular expression for the whole output of each program.
+var outputs = map[string]string{
+	"nightly": `it is 3:00 on host a\n  making the backup\n(it is 3:00 on host [bc]\n  another host has this night\n){2}`,
+	"leader":  `([abc]:8080 leads\n[abc]:8080 stops\n){3}`,
+	"slots":   `(slot [012] (begins|ends) part[0-5].csv\n){12}`,
+	"fenced":  `the second seller has sold: true\nthe first seller is refused: true\n`,
+	"steps":   `between the steps: held true, by "pipeline-812"\nafter the last: held false, by ""\n`,
+}
+
+func TestProgramsRun(t *testing.T) {
+	bin := t.TempDir()
+	if out, err := exec.Command("go", "build", "-o", bin, "./...").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	// Looking at the sources also makes go test run again when one has changed.
+	sources, err := filepath.Glob("*/main.go")
+	if err != nil || len(sources) != len(outputs) {
+		t.Fatalf("%d outputs for the programs %q: %v", len(outputs), sources, err)
+	}
+	for _, source := range sources {
+		name := filepath.Dir(source)
+		out, err := exec.CommandContext(t.Context(), filepath.Join(bin, name)).CombinedOutput()
+		if err != nil || !regexp.MustCompile("^"+outputs[name]+"$").Match(out) {
+			t.Errorf("%s: %v\n%s", name, err, out)
+		}
+	}
+}
