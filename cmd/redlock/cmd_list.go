@@ -129,61 +129,13 @@ func listRow(st redlock.Status, kind store.Kind) []string {
 		since = st.Since.Format(time.RFC3339)
 	}
 	columns := []string{
-		ui.Printable(st.Name), owner, token, since, remainingText(st),
-		fmt.Sprintf("%d/%d", inspect.LargestShare(st.Votes), len(st.Votes)), listNotes(st, kind),
+		ui.Printable(st.Name), owner, token, since, inspect.RemainingText(st),
+		fmt.Sprintf("%d/%d", inspect.LargestShare(st.Votes), len(st.Votes)), inspect.Notes(st, kind),
 	}
 	for i, text := range columns {
 		columns[i] = cmp.Or(text, "-")
 	}
 	return columns
-}
-
-// listNotes says what is unusual about a lock.
-func listNotes(st redlock.Status, kind store.Kind) string {
-	var notes []string
-	note := func(applies bool, text string) {
-		if applies {
-			notes = append(notes, text)
-		}
-	}
-	allAnswered := inspect.AllAnswered(st.Votes)
-	note(st.Partial && allAnswered, "partial")
-	note(st.Partial && !allAnswered, "partial as far as known")
-	note(st.Kept, ui.CommandEnded)
-	note(st.Kept && st.Held, ui.KeptUntil(ui.FromNow(st.Remaining)))
-	note(st.Broken, "broken")
-	note(inspect.IsPinned(kind, st), pinnedText)
-	note(st.Foreign, "no lease of ours")
-	note(st.NoTTL, "no TTL")
-	return strings.Join(notes, ", ")
-}
-
-// remainingText says how long a lease lasts if it is not extended. That is until a quorum is free or,
-// if one is free already, until all nodes are.
-func remainingText(st redlock.Status) string {
-	d := st.Remaining
-	if d == 0 {
-		d = longestRemaining(st.Votes)
-	}
-	switch {
-	case d < 0:
-		return "forever"
-	case d == 0:
-		return ""
-	}
-	return d.Round(100 * time.Millisecond).String()
-}
-
-// longestRemaining returns the time until the last key ends. It is negative if one never does.
-func longestRemaining(votes []redlock.Vote) time.Duration {
-	var longest time.Duration
-	for _, v := range votes {
-		if v.Remaining < 0 {
-			return v.Remaining
-		}
-		longest = max(longest, v.Remaining)
-	}
-	return longest
 }
 
 // printEndlessKeys says what to do about keys that never expire.

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"example.com/redlock"
@@ -146,7 +145,7 @@ func holderText(st inspect.Lock) string {
 		text += ", without a TTL"
 	}
 	if st.Pinned {
-		text += ", " + pinnedText
+		text += ", " + inspect.PinnedText
 	} else if st.Broken {
 		text += ", broken: it will not be extended"
 	}
@@ -206,13 +205,12 @@ type nodeLine struct {
 
 // printNodes prints a line for each node, for status and for init.
 func (a *app) printNodes(nodes []redlock.NodeState) error {
-	inUse := slices.ContainsFunc(nodes, func(n redlock.NodeState) bool { return n.HasRecords })
 	for _, n := range nodes {
 		var err error
 		if a.console.JSON {
 			err = a.emit(nodeLine{n.Node, n.Standing, n.RunID, n.Version, n.Left.Milliseconds(), n.Durable, errorText(n.Err)})
 		} else {
-			_, err = fmt.Fprintln(a.out, ui.Escape(nodeText(n, inUse)))
+			_, err = fmt.Fprintln(a.out, ui.Escape(nodeText(n, nodes)))
 		}
 		if err != nil {
 			return err
@@ -221,23 +219,15 @@ func (a *app) printNodes(nodes []redlock.NodeState) error {
 	return nil
 }
 
-// nodeText says in a line how a node is. inUse is true if some node has records.
-func nodeText(n redlock.NodeState, inUse bool) string {
+// nodeText says in a line how n is, which is one of nodes.
+func nodeText(n redlock.NodeState, nodes []redlock.NodeState) string {
 	text := n.Node + " "
 	if n.Durable && n.Standing != "durable" {
 		text += "(durable) "
 	}
 	text += n.Standing // for grep it ends the line, unless there is a reason to add
-	switch {
-	case n.Err != nil:
-		text += ": " + ui.FaultText(n.Err)
-	case n.Standing == "new" && inUse:
-		text += ": lost its data; its quarantine begins with the first lock that is taken"
-	case n.Standing == "new":
-		text += ": it has no data"
+	if fault := inspect.Fault(n, nodes); fault != "" {
+		text += ": " + fault
 	}
 	return text
 }
-
-// pinnedText describes a lock for which inspect.IsPinned is true.
-const pinnedText = "kept past its end by an open transaction"

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/testkit/await"
 )
 
@@ -44,7 +45,7 @@ func (s served) upgradesSchema(t *testing.T, old string) {
 		t.Fatal(err)
 	}
 	v.first.want(t, 0, "release", h.Handle)
-	says(0, pinnedText, "status", "pinned")
+	says(0, inspect.PinnedText, "status", "pinned")
 	says(0, "--now ends", "break", "pinned")
 	says(0, "broken", "break", "--now", "pinned")
 	v.first.takesAfter(t, h.Token, "-n", "pinned")

@@ -34,9 +34,9 @@ func IsPinned(kind store.Kind, st redlock.Status) bool {
 // Lock asks who holds a name. Nodes with another configuration are an error:
 // they keep locks under other keys, and would call a lock free that is held.
 func (in Inspector) Lock(ctx context.Context, name string) (Lock, error) {
-	if in.Store != store.Redis { // it answers for all its members
+	if in.Store != store.Redis {
 		st, err := in.Locker.Inspect(ctx, name)
-		return Lock{Status: st, Pinned: IsPinned(in.Store, st)}, err
+		return in.Judge(st, nil), err
 	}
 	nodes := in.Locker.Nodes(ctx)
 	if err := CheckMismatch(nodes); err != nil {
@@ -46,13 +46,21 @@ func (in Inspector) Lock(ctx context.Context, name string) (Lock, error) {
 		return Lock{}, err
 	}
 	st, err := in.Locker.Inspect(ctx, name)
+	return in.Judge(st, nodes), err
+}
+
+// Judge says how far st can be trusted. nodes are those of in.Locker, and only Redis needs them.
+func (in Inspector) Judge(st redlock.Status, nodes []redlock.NodeState) Lock {
+	if in.Store != store.Redis { // it answers for all its members
+		return Lock{Status: st, Pinned: IsPinned(in.Store, st)}
+	}
 	lock := Lock{Status: st, quorum: in.Quorum}
 	for i, v := range st.Votes {
 		if !canTell(v, nodes[i]) {
 			lock.Unsure++
 		}
 	}
-	return lock, err
+	return lock
 }
 
 // canTell reports whether a node's vote shows if the name is taken there. "Free" counts only from a
@@ -61,7 +69,7 @@ func canTell(v redlock.Vote, n redlock.NodeState) bool {
 	if v.Outcome != backend.OutcomeRefused { // the outcome of every answer to Inspect
 		return false
 	}
-	return IsTaken(v) || remembers(n)
+	return IsTaken(v) || Votes(n)
 }
 
 // Unknown reports whether the name may be held although no quorum shows it. That is so if the nodes

@@ -16,7 +16,7 @@ import (
 // CheckUsable returns an error if no lock could be acquired. nodes are those of in.Locker.
 func (in Inspector) CheckUsable(ctx context.Context, nodes []redlock.NodeState) error {
 	if in.Store == store.Redis {
-		return checkQuorum(nodes, needed(len(nodes), in.Quorum))
+		return checkQuorum(nodes, in.Needed(len(nodes)))
 	}
 	failed, err := joinErrors(nodes, func(err error) bool { return err != nil })
 	if failed == len(nodes) {
@@ -50,6 +50,9 @@ func checkQuorum(nodes []redlock.NodeState, need int) error {
 	}
 	return ui.WithShortText(err.Error(), errors.Join(append([]error{err}, reasons...)...))
 }
+
+// Needed returns how many of n nodes a lock needs.
+func (in Inspector) Needed(n int) int { return needed(n, in.Quorum) }
 
 // needed returns how many of n nodes a lock needs. quorum is the configured one, or 0.
 func needed(n, quorum int) int { return cmp.Or(quorum, n/2+1) }
@@ -86,8 +89,8 @@ func joinErrors(nodes []redlock.NodeState, match func(error) bool) (int, error) 
 	return len(errs), ui.WithShortText(ui.NodeFaults(nodes, match), errors.Join(errs...))
 }
 
-// remembers reports whether the node has forgotten nothing, as far as is known.
-func remembers(n redlock.NodeState) bool { return n.Err == nil && n.Standing != "new" }
+// Votes reports whether the node votes. Such a node has forgotten nothing, as far as is known.
+func Votes(n redlock.NodeState) bool { return n.Err == nil && n.Standing != "new" }
 
 // isEmpty reports whether the node answers, and is new or has lost its data.
 func isEmpty(n redlock.NodeState) bool {

@@ -1,0 +1,75 @@
+package inspect
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/ui"
+)
+
+// PinnedText describes a lock for which IsPinned is true.
+const PinnedText = "kept past its end by an open transaction"
+
+// Notes says what is unusual about a lock.
+func Notes(st redlock.Status, kind store.Kind) string {
+	var notes []string
+	note := func(applies bool, text string) {
+		if applies {
+			notes = append(notes, text)
+		}
+	}
+	allAnswered := AllAnswered(st.Votes)
+	note(st.Partial && allAnswered, "partial")
+	note(st.Partial && !allAnswered, "partial as far as known")
+	note(st.Kept, ui.CommandEnded)
+	note(st.Kept && st.Held, ui.KeptUntil(ui.FromNow(st.Remaining)))
+	note(st.Broken, "broken")
+	note(IsPinned(kind, st), PinnedText)
+	note(st.Foreign, "no lease of ours")
+	note(st.NoTTL, "no TTL")
+	return strings.Join(notes, ", ")
+}
+
+// RemainingText says how long a lease lasts if it is not extended. That is until a quorum is free or,
+// if one is free already, until all nodes are.
+func RemainingText(st redlock.Status) string {
+	d := st.Remaining
+	if d == 0 {
+		d = longestRemaining(st.Votes)
+	}
+	switch {
+	case d < 0:
+		return "forever"
+	case d == 0:
+		return ""
+	}
+	return d.Round(100 * time.Millisecond).String()
+}
+
+// longestRemaining returns the time until the last key ends. It is negative if one never does.
+func longestRemaining(votes []redlock.Vote) time.Duration {
+	var longest time.Duration
+	for _, v := range votes {
+		if v.Remaining < 0 {
+			return v.Remaining
+		}
+		longest = max(longest, v.Remaining)
+	}
+	return longest
+}
+
+// Fault says why n, which is one of nodes, does not vote. It is empty if n votes.
+func Fault(n redlock.NodeState, nodes []redlock.NodeState) string {
+	switch {
+	case Votes(n):
+		return ""
+	case n.Err != nil:
+		return ui.FaultText(n.Err)
+	case slices.ContainsFunc(nodes, func(other redlock.NodeState) bool { return other.HasRecords }):
+		return "lost its data; its quarantine begins with the first lock that is taken"
+	}
+	return "it has no data"
+}
