@@ -106,6 +106,7 @@ func (a *app) rootCommand() *cobra.Command {
 		a.upCommand(),
 		a.initCommand(),
 		a.doctorCommand(),
+		a.monitorCommand(),
 		a.delayStartCommand(),
 		a.completionCommand(),
 		a.versionCommand(),

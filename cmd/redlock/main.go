@@ -23,6 +23,7 @@
 //	hold        the end of a lease, and --min-hold
 //	inspect     judges what the nodes say
 //	localnodes  the servers of up and --demo
+//	monitor     the page and the metrics of monitor
 //	proctest    helpers for tests of processes
 //	signals     the signals that end a process
 //	store       addresses of nodes, and their passwords

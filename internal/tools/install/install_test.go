@@ -129,7 +129,7 @@ func checkFiles(t *testing.T, dist string) {
 		t.Errorf("%s is\n%s", deb, got)
 	}
 	must(t, dist, nil, "dpkg-deb", "--extract", deb, content)
-	for _, name := range []string{"copyright", "changelog.gz", "README.md", "docs/operations.md"} {
+	for _, name := range []string{"copyright", "changelog.gz", "README.md", "docs/operations.md", "docs/alerts.yml"} {
 		if info, err := os.Stat(filepath.Join(content, "usr/share/doc/redlock", name)); err != nil || info.Size() == 0 {
 			t.Errorf("%s in the package: %v", name, err)
 		}

@@ -1,0 +1,169 @@
+package monitor
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/inspect"
+	"example.com/redlock/cmd/redlock/internal/store"
+)
+
+// health is what the nodes say of themselves.
+type health struct {
+	run
+	nodes []redlock.NodeState
+	// err says why no lock can be taken.
+	err error
+	// nodeChanged is when each node was last seen to change, by name. changed is the same for any
+	// node, and for err.
+	nodeChanged map[string]time.Time
+	changed     time.Time
+	// recovered is when err last went away.
+	recovered time.Time
+}
+
+const (
+	// storePause is the pause between two polls of the nodes on other stores than Redis. There a poll
+	// tries a write, and on ZooKeeper it opens a session with each member.
+	storePause = 5 * time.Second
+	// staleAfter is the age from which data is called stale. A poll of the nodes ends long before that,
+	// even if the store is silent.
+	staleAfter = 30 * time.Second
+)
+
+// healthDue does not wait for a rest. This poll is cheap, and only slow while it waits for a silent node.
+func (m *Monitor) healthDue(s state) bool {
+	if m.inspector.Store == store.Redis {
+		return s.health.age() >= minPause
+	}
+	return s.health.age() >= storePause
+}
+
+func (m *Monitor) pollHealth(ctx context.Context, before state) {
+	began := time.Now()
+	h := health{nodes: m.inspector.Locker.Nodes(ctx)}
+	for i, n := range h.nodes {
+		if m.hasSatOut(n) {
+			h.nodes[i].Standing = standingReady
+			h.nodes[i].Err = nil
+		}
+	}
+	h.err = m.inspector.CheckUsable(ctx, h.nodes)
+	h.run = runSince(began)
+	h.noteChanges(before.health)
+	m.update(func(s *state) { s.health = h })
+}
+
+// standingReady is the standing that we give a node for which hasSatOut is true.
+const standingReady = "ready"
+
+// hasSatOut reports whether the quarantine of n is over, and only waits for a client to lift it. The
+// next lock does that, and gets the node's vote. Without this an idle store would seem to be down.
+func (m *Monitor) hasSatOut(n redlock.NodeState) bool {
+	timeSuffices := !m.advisor.Config.CounterOnly // otherwise other nodes must know the tokens, too
+	return n.Standing == "quarantined" && n.Left == 0 && timeSuffices
+}
+
+// noteChanges fills in the times of changes, from the health of the poll before.
+func (h *health) noteChanges(before health) {
+	h.changed = before.changed
+	h.recovered = before.recovered
+	if (h.err == nil) != (before.err == nil) {
+		h.changed = h.ended
+	}
+	if h.err == nil && before.err != nil {
+		h.recovered = h.ended
+	}
+	h.nodeChanged = make(map[string]time.Time)
+	for _, n := range h.nodes {
+		same := func(old redlock.NodeState) bool {
+			return old.Node == n.Node && old.Standing == n.Standing && old.RunID == n.RunID
+		}
+		h.nodeChanged[n.Node] = before.nodeChanged[n.Node]
+		if !slices.ContainsFunc(before.nodes, same) {
+			h.nodeChanged[n.Node] = h.ended
+			h.changed = h.ended
+		}
+	}
+}
+
+// exam is what the doctor has found.
+type exam struct {
+	run
+	findings []redlock.Finding
+	// err says why no lock could be taken. It is nil on Redis, where we count the nodes that work.
+	err error
+}
+
+// examPause is the pause between two exams while nothing changes.
+const examPause = 30 * time.Second
+
+// examDue waits for a rest, because on Redis the doctor lists all locks. An exam that is outdated, or
+// that only the doctor failed, is repeated right after that rest.
+func (s state) examDue() bool {
+	overrules := slices.ContainsFunc(s.health.nodes, func(n redlock.NodeState) bool { return inspect.Votes(n) && !s.works(n) })
+	urgent := s.examOutdated("") || overrules || s.doctorError() != nil
+	wanted := urgent || s.exam.age() >= examPause
+	return wanted && s.exam.rested()
+}
+
+func (m *Monitor) pollDoctor(ctx context.Context, _ state) {
+	began := time.Now()
+	findings, err := m.inspector.Locker.Doctor(ctx)
+	if m.inspector.Store == store.Redis {
+		err = nil
+	}
+	m.update(func(s *state) { s.exam = exam{runSince(began), findings, err} })
+}
+
+// examOutdated reports whether a node has changed since the exam began. The empty name stands for any.
+func (s state) examOutdated(node string) bool {
+	if node == "" {
+		return s.health.changed.After(s.exam.began)
+	}
+	return s.health.nodeChanged[node].After(s.exam.began)
+}
+
+// doctorError returns why the doctor could take no lock although the nodes look well, or nil.
+func (s state) doctorError() error {
+	if s.health.err != nil || s.examOutdated("") {
+		return nil
+	}
+	return s.exam.err
+}
+
+// findings returns the doctor's findings about a node, or with the empty name those about the whole
+// store. If the exam is outdated, only hints and warnings are left: they are about settings.
+func (s state) findings(node string) []redlock.Finding {
+	var found []redlock.Finding
+	for _, f := range s.exam.findings {
+		about := f.Node
+		if _, isNode := s.health.nodeChanged[about]; !isNode {
+			about = "" // the test lock of etcd and ZooKeeper has the name of the store
+		}
+		lasting := f.Severity == redlock.SeverityHint || f.Severity == redlock.SeverityWarning
+		valid := lasting || !s.examOutdated(node)
+		if about == node && valid && f.Check != "votes" { // the verdict has the votes, and is newer
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+// works reports whether n would grant a lock. The doctor finds what a node does not say of itself,
+// such as that it refuses writes.
+func (s state) works(n redlock.NodeState) bool {
+	return inspect.Votes(n) && !slices.ContainsFunc(s.nodeFindings(n), isFailure)
+}
+
+// nodeFindings returns the findings about n, without the quarantine of a node that is ready.
+func (s state) nodeFindings(n redlock.NodeState) []redlock.Finding {
+	return slices.DeleteFunc(s.findings(n.Node), func(f redlock.Finding) bool {
+		return n.Standing == standingReady && errors.Is(f.Err, redlock.ErrQuarantined)
+	})
+}
+
+func isFailure(f redlock.Finding) bool { return f.Severity == redlock.SeverityFailure }

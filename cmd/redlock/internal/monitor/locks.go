@@ -1,0 +1,156 @@
+package monitor
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/inspect"
+	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/ui"
+)
+
+// listing is the locks of the store.
+type listing struct {
+	run
+	// err says why the last run has failed. locks are then those of an earlier one.
+	err error
+	// locks are sorted by name. read is the run that has found them.
+	locks []lock
+	read  run
+}
+
+// kind is the state of a lock, as the metrics name it.
+type kind string
+
+const (
+	kindHeld    kind = "held"
+	kindShared  kind = "shared"
+	kindKept    kind = "kept"
+	kindBroken  kind = "broken"
+	kindPartial kind = "partial"
+	kindNoTTL   kind = "no_ttl"
+)
+
+var kinds = []kind{kindHeld, kindShared, kindKept, kindBroken, kindPartial, kindNoTTL}
+
+// text is the kind for people.
+func (k kind) text() string {
+	if k == kindNoTTL {
+		return "no TTL"
+	}
+	return string(k)
+}
+
+// lock is what we keep of a Status. It lacks the votes on purpose: they have the ID of the lease, from
+// which a handle can be made. The exported fields are for the page.
+type lock struct {
+	name  string
+	kind  kind
+	since time.Time
+	// words has all that the filter searches, in lower case.
+	words string
+
+	Name   string
+	Holder string
+	Token  string
+	State  string
+	Notes  []string
+}
+
+// listingDue waits for a rest, because a list may cost the store seconds. A list that has failed is
+// repeated as soon as the store is back: it has spent its time on waiting.
+func (s state) listingDue() bool {
+	retry := s.listing.err != nil && s.health.recovered.After(s.listing.began)
+	return retry || s.listing.rested()
+}
+
+func (m *Monitor) pollLocks(ctx context.Context, before state) {
+	began := time.Now()
+	found, err := m.inspector.Locker.List(ctx, "")
+	l := before.listing
+	l.run = runSince(began)
+	l.err = err
+	if err == nil {
+		nodes := m.snapshot().health.nodes
+		l.read = l.run
+		l.locks = make([]lock, len(found))
+		for i, st := range found {
+			l.locks[i] = m.describe(m.inspector.Judge(st, nodes))
+		}
+	}
+	m.update(func(s *state) { s.listing = l })
+}
+
+// listDoubt says why a list that has succeeded may still be wrong. It is empty if there is no reason.
+func (s state) listDoubt() string {
+	switch {
+	case inspect.CheckMismatch(s.health.nodes) != nil:
+		return "A node has another configuration, and may keep locks under keys that this list lacks."
+	case s.health.err != nil:
+		return "The store grants no locks now. This list may be stale, or lack locks that are still held."
+	case s.listing.read.done() && s.listing.read.age() > staleAfter:
+		return "This list is " + ageText(s.listing.read) + " old. Reading it took " + durationText(s.listing.read.took()) +
+			", and the monitor spares a slow store."
+	}
+	return ""
+}
+
+// describe puts a lock into words.
+func (m *Monitor) describe(st inspect.Lock) lock {
+	l := lock{
+		name:   st.Name,
+		kind:   kindOf(st.Status),
+		since:  st.Since,
+		Name:   ui.Printable(st.Name),
+		Holder: ui.HolderName(ui.Escape(st.Owner), st.Readers),
+	}
+	l.State = l.kind.text()
+	l.Notes = m.notes(st, l.State)
+	if st.Token != 0 {
+		l.Token = st.Token.String()
+	}
+	l.words = strings.ToLower(strings.Join([]string{l.name, l.Name, l.Holder, l.Token, l.State}, "\n"))
+	return l
+}
+
+// kindOf returns the kind that matters most, if several apply.
+func kindOf(st redlock.Status) kind {
+	switch {
+	case st.NoTTL:
+		return kindNoTTL
+	case st.Broken:
+		return kindBroken
+	case st.Partial:
+		return kindPartial
+	case st.Kept:
+		return kindKept
+	case st.Readers > 0:
+		return kindShared
+	}
+	return kindHeld
+}
+
+// notes adds to the word for the state: the notes of redlock list, the nodes of a lock that is not on
+// all, and what is left of its TTL.
+func (m *Monitor) notes(st inspect.Lock, state string) []string {
+	var notes []string
+	if text := inspect.Notes(st.Status, m.inspector.Store); text != "" && text != state {
+		notes = append(notes, text)
+	}
+	if share := inspect.LargestShare(st.Votes); m.inspector.Store == store.Redis && share < len(st.Votes) {
+		notes = append(notes, fmt.Sprintf("on %d of %d nodes", share, len(st.Votes)))
+	}
+	if st.Unknown() {
+		notes = append(notes, "may be held")
+	}
+	switch left := inspect.RemainingText(st.Status); {
+	case st.NoTTL:
+		notes = append(notes, "If nobody works under it: "+ui.Escape(m.advisor.ForEndlessKey(st.Status)))
+	case left != "" && !st.Kept:
+		notes = append(notes, left+" of TTL left")
+	}
+	return notes
+}

@@ -1,0 +1,150 @@
+package monitor
+
+import (
+	"context"
+	"html"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/cmd/redlock/internal/advice"
+	"example.com/redlock/cmd/redlock/internal/inspect"
+	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/locktest"
+	"example.com/redlock/quorum"
+	"go.uber.org/goleak"
+)
+
+func TestMain(m *testing.M) {
+	testaid.ProtectBubbles()
+	goleak.VerifyTestMain(m)
+}
+
+// meter counts the calls of a backend, and can slow them down.
+type meter struct {
+	backend.Backend
+	// scan is how long a List takes, also within Doctor. stall delays Nodes. Both are durations.
+	scan, stall                   atomic.Int64
+	nodes, lists, exams, inspects atomic.Int64
+}
+
+func pause(ctx context.Context, d *atomic.Int64) {
+	select {
+	case <-time.After(time.Duration(d.Load())):
+	case <-ctx.Done():
+	}
+}
+
+func (b *meter) Nodes(ctx context.Context) []backend.NodeState {
+	b.nodes.Add(1)
+	pause(ctx, &b.stall)
+	return b.Backend.Nodes(ctx)
+}
+
+func (b *meter) List(ctx context.Context, pattern string) ([]backend.Status, error) {
+	b.lists.Add(1)
+	pause(ctx, &b.scan)
+	return b.Backend.List(ctx, pattern)
+}
+
+func (b *meter) Doctor(ctx context.Context) ([]backend.Finding, error) {
+	b.exams.Add(1)
+	pause(ctx, &b.scan)
+	return b.Backend.Doctor(ctx)
+}
+
+func (b *meter) Inspect(ctx context.Context, name string) (backend.Status, error) {
+	b.inspects.Add(1)
+	return b.Backend.Inspect(ctx, name)
+}
+
+func (b *meter) calls() int64 {
+	return b.nodes.Load() + b.lists.Load() + b.exams.Load() + b.inspects.Load()
+}
+
+// rig is a Monitor of nodes in memory, and a client of the same nodes. It belongs in a bubble.
+type rig struct {
+	*locktest.Service
+	t       *testing.T
+	client  *redlock.Locker
+	meter   *meter
+	monitor *Monitor
+	routes  http.Handler
+}
+
+func newRig(t *testing.T, n int, o redlock.Options) *rig {
+	t.Helper()
+	r := &rig{t: t}
+	r.client, r.Service = locktest.New(t, n, &o)
+	var nodes []quorum.Node
+	for _, node := range r.Nodes {
+		nodes = append(nodes, node.Client())
+	}
+	b, err := quorum.New(nodes, &quorum.Config{Quorum: o.Quorum, MaxTTL: o.MaxTTL, Logger: slog.New(slog.DiscardHandler)})
+	r.must(err)
+	r.meter = &meter{Backend: b}
+	lk, err := redlock.New(r.meter, nil)
+	r.must(err)
+	t.Cleanup(func() { r.must(lk.Close(context.Background())) })
+	r.monitor = New(inspect.Inspector{Locker: lk, Quorum: o.Quorum}, advice.Advisor{})
+	r.routes = r.monitor.routes()
+	return r
+}
+
+func (r *rig) must(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// background runs f until the test ends.
+func (r *rig) background(f func(context.Context)) {
+	var running sync.WaitGroup
+	running.Go(func() { f(r.t.Context()) })
+	r.t.Cleanup(running.Wait)
+}
+
+func (r *rig) start() { r.background(r.monitor.poll) }
+
+func (r *rig) take(name string, o redlock.AcquireOptions) *redlock.Lease {
+	r.t.Helper()
+	lease, err := r.client.Acquire(r.t.Context(), name, &o)
+	r.must(err)
+	return lease
+}
+
+// wait puts a caller in line for name.
+func (r *rig) wait(name, owner string) {
+	r.background(func(ctx context.Context) { _, _ = r.client.Acquire(ctx, name, &redlock.AcquireOptions{Owner: owner}) })
+}
+
+// get returns the answer to a request, without HTML's escapes and with plain spaces.
+func (r *rig) get(target string) string {
+	r.t.Helper()
+	w := httptest.NewRecorder()
+	r.routes.ServeHTTP(w, httptest.NewRequest("GET", target, nil))
+	if w.Code != http.StatusOK {
+		r.t.Fatalf("%s: %d %s", target, w.Code, w.Body)
+	}
+	return strings.ReplaceAll(html.UnescapeString(w.Body.String()), "\u00a0", " ")
+}
+
+// want checks that the answer has each of texts, or lacks it if it begins with a minus.
+func (r *rig) want(target string, texts ...string) {
+	r.t.Helper()
+	body := r.get(target)
+	for _, text := range texts {
+		text, lacks := strings.CutPrefix(text, "-")
+		if strings.Contains(body, text) == lacks {
+			r.t.Fatalf("%s has %q: %v, want %v\n%s", target, text, lacks, !lacks, body)
+		}
+	}
+}

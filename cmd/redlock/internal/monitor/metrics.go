@@ -1,0 +1,130 @@
+package monitor
+
+import (
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/ui"
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// gauge describes a metric. It is made at each scrape, so that other subcommands pay nothing at their start.
+type gauge struct {
+	name string
+	help string
+	// label is empty if the metric has none.
+	label string
+}
+
+// docs/monitor.md lists the metrics, and docs/alerts.yml uses them. Lock names are no label: their
+// number has no bound.
+var (
+	availableGauge    = gauge{"available", "1 if locks can be taken, 0 if not. Absent while that is not known.", ""}
+	spareGauge        = gauge{"spare_nodes", "How many more nodes may fail before locks stop. Absent if that is not known.", ""}
+	nodeUpGauge       = gauge{"node_up", "1 if the node votes, or the member works; 0 if not.", "node"}
+	quarantineGauge   = gauge{"node_quarantine_seconds", "How much longer the node is in quarantine.", "node"}
+	findingsGauge     = gauge{"findings", "Findings of the doctor.", "severity"}
+	locksGauge        = gauge{"locks", "Locks in the store. Absent while they cannot be listed.", "state"}
+	oldestGauge       = gauge{"oldest_lock_age_seconds", "About how long the oldest exclusive lock has been held.", ""}
+	waitersGauge      = gauge{"waiters", "Callers that are known to wait for a lock.", ""}
+	uninspectedGauge  = gauge{"uninspected_locks", "Locks whose waiters have not been read yet.", ""}
+	pollAgeGauge      = gauge{"poll_age_seconds", "Time since the poll last ended.", "poll"}
+	pollDurationGauge = gauge{"poll_duration_seconds", "How long the poll last took.", "poll"}
+)
+
+// scrape takes the values of one request for the metrics.
+type scrape chan<- prometheus.Metric
+
+func (out scrape) set(g gauge, value float64, labelValue ...string) {
+	var labels []string
+	if g.label != "" {
+		labels = []string{g.label}
+	}
+	desc := prometheus.NewDesc("redlock_store_"+g.name, g.help, labels, nil)
+	out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labelValue...)
+}
+
+// collect leaves out what is not known. A stale value would keep an alert quiet.
+func (m *Monitor) collect(metrics chan<- prometheus.Metric) {
+	s := m.snapshot()
+	out := scrape(metrics)
+	for name, r := range map[string]run{"nodes": s.health.run, "doctor": s.exam.run, "locks": s.listing.run, "waiters": s.lines.run} {
+		if r.done() {
+			out.set(pollAgeGauge, r.age().Seconds(), name)
+			out.set(pollDurationGauge, r.took().Seconds(), name)
+		}
+	}
+	v := m.judge(s)
+	if v.Level == levelUnknown {
+		return
+	}
+	out.set(availableGauge, oneIf(v.Level != levelBad))
+	if v.spare != spareUnknown {
+		out.set(spareGauge, float64(v.spare))
+	}
+	out.nodes(s)
+	if s.exam.done() {
+		out.findings(s)
+	}
+	if s.listing.done() && s.listing.err == nil {
+		out.locks(s)
+	}
+}
+
+func (out scrape) nodes(s state) {
+	seen := make(map[string]bool) // a URL may name a member twice, and that would fail the scrape
+	for _, n := range s.health.nodes {
+		if !seen[n.Node] {
+			out.set(nodeUpGauge, oneIf(s.works(n)), ui.Escape(n.Node))
+			out.set(quarantineGauge, n.Left.Seconds(), ui.Escape(n.Node))
+		}
+		seen[n.Node] = true
+	}
+}
+
+func (out scrape) findings(s state) {
+	all := s.findings("")
+	for _, n := range s.health.nodes {
+		all = append(all, s.nodeFindings(n)...)
+	}
+	counts := make(map[redlock.Severity]float64)
+	for _, f := range all {
+		counts[f.Severity]++
+	}
+	for _, severity := range []redlock.Severity{redlock.SeverityHint, redlock.SeverityWarning, redlock.SeverityFailure} {
+		out.set(findingsGauge, counts[severity], string(severity))
+	}
+}
+
+func (out scrape) locks(s state) {
+	counts := make(map[kind]float64)
+	var oldest time.Duration
+	for _, l := range s.listing.locks {
+		counts[l.kind]++
+		if l.kind == kindHeld && !l.since.IsZero() {
+			oldest = max(oldest, time.Since(l.since))
+		}
+	}
+	for _, k := range kinds {
+		out.set(locksGauge, counts[k], string(k))
+	}
+	waiting, unread := s.totals()
+	out.set(oldestGauge, oldest.Seconds())
+	out.set(waitersGauge, float64(waiting))
+	out.set(uninspectedGauge, float64(unread))
+}
+
+func oneIf(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// collector is unchecked in the terms of client_golang: it describes nothing in advance, because its
+// metrics come and go.
+type collector struct{ monitor *Monitor }
+
+func (collector) Describe(chan<- *prometheus.Desc) {}
+
+func (c collector) Collect(metrics chan<- prometheus.Metric) { c.monitor.collect(metrics) }

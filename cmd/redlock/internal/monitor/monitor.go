@@ -1,0 +1,111 @@
+// Package monitor is the page and the metrics of redlock monitor. Four polls read the store, each at
+// its own pace, and write one shared state. Requests only read that state.
+//
+//	monitor.go  the Monitor, its state, and the pace of the polls
+//	health.go   the poll of the nodes, and that of the doctor
+//	locks.go    the poll of the locks
+//	waiters.go  the poll of their waiters
+//	verdict.go  whether locks can be taken, and how many more nodes may fail
+//	page.go     what the page shows; the folder web has its template, style and script
+//	metrics.go  the same for Prometheus
+//	listen.go   the address, and which Host headers belong to it
+//	server.go   HTTP
+package monitor
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"example.com/redlock/cmd/redlock/internal/advice"
+	"example.com/redlock/cmd/redlock/internal/inspect"
+)
+
+// Monitor watches one store.
+type Monitor struct {
+	inspector inspect.Inspector
+	advisor   advice.Advisor
+
+	mu    sync.Mutex // guards state
+	state state
+}
+
+// state is what the polls have found. Each poll replaces its own field as a whole, and never changes
+// the slices and maps in it afterwards. So a copy can be read without a lock.
+type state struct {
+	health  health
+	exam    exam
+	listing listing
+	lines   lines
+}
+
+// New returns a Monitor of the inspector's store. It does no I/O.
+func New(inspector inspect.Inspector, advisor advice.Advisor) *Monitor {
+	return &Monitor{inspector: inspector, advisor: advisor}
+}
+
+func (m *Monitor) snapshot() state {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.state
+}
+
+func (m *Monitor) update(change func(*state)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	change(&m.state)
+}
+
+// poll runs all polls until ctx ends. Each has its own goroutine, so a slow one delays no other.
+func (m *Monitor) poll(ctx context.Context) {
+	m.pollHealth(ctx, state{}) // the other polls need the nodes
+	var polls sync.WaitGroup
+	polls.Go(func() { m.repeat(ctx, m.healthDue, m.pollHealth) })
+	polls.Go(func() { m.repeat(ctx, state.examDue, m.pollDoctor) })
+	polls.Go(func() { m.repeat(ctx, state.listingDue, m.pollLocks) })
+	polls.Go(func() { m.repeat(ctx, state.linesDue, m.pollWaiters) })
+	polls.Wait()
+}
+
+// tick is how often repeat looks whether a poll is due.
+const tick = 250 * time.Millisecond
+
+// repeat calls poll whenever it is due, until ctx ends.
+func (m *Monitor) repeat(ctx context.Context, due func(state) bool, poll func(context.Context, state)) {
+	for ctx.Err() == nil {
+		if s := m.snapshot(); due(s) {
+			poll(ctx, s)
+		}
+		select {
+		case <-time.After(tick):
+		case <-ctx.Done():
+		}
+	}
+}
+
+const (
+	// minPause is the shortest pause between two runs of a poll.
+	minPause = 2 * time.Second
+	// restFactor is how many times its own duration a costly poll pauses. So it keeps the store busy
+	// for a tenth of the time at most.
+	restFactor = 9
+)
+
+// run is when a poll has last run. It is zero until the first run has ended.
+type run struct {
+	began time.Time
+	ended time.Time
+}
+
+// runSince returns the run that began then, and ends now.
+func runSince(began time.Time) run { return run{began, time.Now()} }
+
+func (r run) done() bool { return !r.ended.IsZero() }
+
+func (r run) took() time.Duration { return r.ended.Sub(r.began) }
+
+// age is the time since the run has ended. It is centuries if there was none.
+func (r run) age() time.Duration { return time.Since(r.ended) }
+
+// rested reports whether the store has had its pause after the run.
+func (r run) rested() bool { return r.age() >= max(minPause, restFactor*r.took()) }

@@ -1,0 +1,284 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/inspect"
+	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/ui"
+)
+
+// page is the data of web/page.html. All text from the store has passed ui.Escape or ui.Printable, so
+// it has no control characters. The template escapes markup.
+type page struct {
+	Store     string
+	Namespace string
+	Verdict   verdict
+	Nodes     []nodeCard
+	// General are the doctor's findings about the whole store.
+	General findingList
+	// NodesAge and ExamAge are the ages of those polls, or empty before their first run.
+	NodesAge string
+	ExamAge  string
+	Filter   string
+	Locks    lockTable
+}
+
+// nodeCard is one node on the page.
+type nodeCard struct {
+	Name     string
+	Version  string
+	Level    level
+	Summary  string
+	Fault    string
+	Findings findingList
+	// Outdated is true if the node has changed since the doctor's exam.
+	Outdated bool
+}
+
+// findingList has the findings that say something apart from those that are ok.
+type findingList struct {
+	Notable []finding
+	Passed  []finding
+}
+
+type finding struct {
+	Level    level
+	Severity redlock.Severity
+	Check    string
+	Text     string
+	Remedy   string
+}
+
+// lockTable is the locks on the page.
+type lockTable struct {
+	// Age is that of the list, or empty if there is none yet.
+	Age string
+	// Error says why the last list has failed.
+	Error string
+	// Doubt says why the list may be wrong.
+	Doubt string
+	// Total counts all locks, Matching those that pass the filter, and Hidden those of them without a row.
+	Total    count
+	Matching count
+	Hidden   count
+	// Waiting counts the known waiters of all locks, and Unread the locks whose waiters are not known.
+	Waiting count
+	Unread  count
+	Rows    []lockRow
+}
+
+type lockRow struct {
+	lock
+	Level level
+	// Age is how long the lock has been held, and Since when that began. Both are empty if unknown.
+	Age   string
+	Since string
+	// LineRead is false if nobody has asked who waits. LineAge is set if the answer is old.
+	LineRead    bool
+	LineAge     string
+	Waiters     []string
+	MoreWaiters count
+}
+
+const (
+	// maxRows keeps the page quick. The filter searches all locks.
+	maxRows = 200
+	// maxWaiters is how many waiters a row names.
+	maxWaiters = 5
+	// oldLine is the age from which a row says when its waiters were read.
+	oldLine = 10 * time.Second
+)
+
+func (m *Monitor) page(filter string) page {
+	s := m.snapshot()
+	p := page{
+		Store:     m.inspector.Store.String(),
+		Namespace: ui.Escape(m.advisor.Config.Namespace),
+		Verdict:   m.judge(s),
+		General:   listFindings(s.findings("")),
+		NodesAge:  ageText(s.health.run),
+		ExamAge:   ageText(s.exam.run),
+		Filter:    filter,
+		Locks:     s.lockTable(strings.ToLower(strings.TrimSpace(filter))),
+	}
+	for _, n := range s.health.nodes {
+		p.Nodes = append(p.Nodes, m.nodeCard(s, n))
+	}
+	return p
+}
+
+func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
+	works := "works"
+	fails := "does not work"
+	if m.inspector.Store == store.Redis {
+		works = "votes"
+		fails = "does not vote"
+	}
+	findings := s.nodeFindings(n)
+	card := nodeCard{
+		Name:     ui.Escape(n.Node),
+		Version:  ui.Escape(n.Version),
+		Level:    levelGood,
+		Summary:  works,
+		Fault:    ui.Escape(inspect.Fault(n, s.health.nodes)),
+		Findings: listFindings(findings),
+		Outdated: s.exam.done() && s.examOutdated(n.Node),
+	}
+	switch {
+	case !inspect.Votes(n):
+		card.Level = levelBad
+		card.Summary = fails + ": " + n.Standing
+	case !s.works(n):
+		card.Level = levelBad
+		card.Summary = fails
+	case n.Standing == standingReady:
+		card.Summary = "votes with the next lock: its quarantine is over"
+	case slices.ContainsFunc(findings, func(f redlock.Finding) bool { return f.Severity == redlock.SeverityWarning }):
+		card.Level = levelWarning
+	}
+	if slices.ContainsFunc(card.Findings.Notable, func(f finding) bool { return strings.HasSuffix(f.Text, card.Fault) }) {
+		card.Fault = "" // the doctor says the same
+	}
+	return card
+}
+
+func listFindings(findings []redlock.Finding) findingList {
+	var list findingList
+	for _, f := range findings {
+		shown := finding{severityLevel(f.Severity), f.Severity, f.Check, ui.Escape(f.Text), ui.Escape(f.Remedy)}
+		if f.Severity == redlock.SeverityOK {
+			list.Passed = append(list.Passed, shown)
+		} else {
+			list.Notable = append(list.Notable, shown)
+		}
+	}
+	return list
+}
+
+func severityLevel(s redlock.Severity) level {
+	switch s {
+	case redlock.SeverityOK:
+		return levelGood
+	case redlock.SeverityHint:
+		return levelHint
+	case redlock.SeverityWarning:
+		return levelWarning
+	}
+	return levelBad
+}
+
+// lockTable returns the locks that match filter, which is in lower case. Those that need attention
+// come first, then those with waiters, then the rest. Each group is sorted by name.
+func (s state) lockTable(filter string) lockTable {
+	var troubled, contended, rest []*lock
+	for i := range s.listing.locks {
+		l := &s.listing.locks[i]
+		line := s.lines.byName[l.name]
+		switch {
+		case !strings.Contains(l.words, filter) && !line.matches(filter):
+		case l.kind == kindNoTTL || l.kind == kindBroken:
+			troubled = append(troubled, l)
+		case line.waiting > 0:
+			contended = append(contended, l)
+		default:
+			rest = append(rest, l)
+		}
+	}
+	matching := slices.Concat(troubled, contended, rest)
+	waiting, unread := s.totals()
+	t := lockTable{
+		Age:      ageText(s.listing.read),
+		Doubt:    s.listDoubt(),
+		Total:    count(len(s.listing.locks)),
+		Matching: count(len(matching)),
+		Hidden:   count(max(len(matching)-maxRows, 0)),
+		Waiting:  count(waiting),
+		Unread:   count(unread),
+	}
+	if s.listing.err != nil {
+		t.Error = ui.Escape(ui.ShortText(s.listing.err))
+	}
+	for _, l := range matching[:min(len(matching), maxRows)] {
+		t.Rows = append(t.Rows, newLockRow(*l, s.lines.byName[l.name]))
+	}
+	return t
+}
+
+// matches reports whether the owner label of a waiter contains filter, which is in lower case.
+func (l line) matches(filter string) bool {
+	return slices.ContainsFunc(l.first, func(w redlock.Waiter) bool {
+		return strings.Contains(strings.ToLower(ui.Escape(w.Owner)), filter)
+	})
+}
+
+func newLockRow(l lock, line line) lockRow {
+	row := lockRow{lock: l, LineRead: !line.read.IsZero()}
+	switch l.kind {
+	case kindNoTTL, kindBroken:
+		row.Level = levelWarning
+	case kindPartial:
+		row.Level = levelUnknown
+	}
+	if !l.since.IsZero() {
+		row.Age = durationText(time.Since(l.since))
+		row.Since = l.since.Local().Format("Jan 2 15:04:05 MST")
+	}
+	if age := time.Since(line.read); row.LineRead && age >= oldLine {
+		row.LineAge = durationText(age)
+	}
+	for _, w := range line.first[:min(len(line.first), maxWaiters)] {
+		row.Waiters = append(row.Waiters, waiterText(w))
+	}
+	row.MoreWaiters = count(line.waiting - len(row.Waiters))
+	return row
+}
+
+func waiterText(w redlock.Waiter) string {
+	text := cmp.Or(ui.Escape(w.Owner), "a client of another kind")
+	if w.Mode == redlock.Shared {
+		text += ", shared"
+	}
+	if !w.Since.IsZero() {
+		text += ", for\u00a0" + durationText(time.Since(w.Since))
+	}
+	return text
+}
+
+// ageText is empty if there was no run.
+func ageText(r run) string {
+	if !r.done() {
+		return ""
+	}
+	return durationText(r.age())
+}
+
+// durationText is coarse, so that the page changes little while somebody reads it.
+func durationText(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d < time.Minute:
+		return fmt.Sprintf("%d\u00a0s", max(d, 0)/time.Second) // a node's clock may be ahead of ours
+	case d < time.Hour:
+		return fmt.Sprintf("%d\u00a0min", d/time.Minute)
+	case d < 2*day:
+		return fmt.Sprintf("%d\u00a0h %d\u00a0min", d/time.Hour, d%time.Hour/time.Minute)
+	}
+	return fmt.Sprintf("%d\u00a0days", d/day)
+}
+
+// count is a number that is shown with commas, as in 10,000.
+type count int
+
+func (c count) String() string {
+	if c < 1000 {
+		return strconv.Itoa(int(c))
+	}
+	return fmt.Sprintf("%v,%03d", c/1000, int(c%1000))
+}

@@ -1,0 +1,156 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/ui"
+)
+
+// level is how well something is. The page has a colour and a sign for each.
+type level string
+
+const (
+	levelGood    level = "good"
+	levelHint    level = "hint"
+	levelWarning level = "warning"
+	levelBad     level = "bad"
+	levelUnknown level = "unknown"
+)
+
+// verdict says whether locks can be taken. They can at levelGood and levelWarning.
+type verdict struct {
+	Level level
+	// Headline is the first line of the page.
+	Headline string
+	// Details are sentences on how the headline came about, and on what it assumes.
+	Details []string
+	// spare is how many more nodes may fail, or spareUnknown.
+	spare int
+}
+
+const spareUnknown = -1
+
+// judge returns the verdict on s.
+func (m *Monitor) judge(s state) verdict {
+	if !s.health.done() {
+		return verdict{Level: levelUnknown, Headline: "Asking the store whether locks can be taken…", spare: spareUnknown}
+	}
+	if age := s.health.age(); age > staleAfter {
+		why := "The data below is stale: the monitor last asked the store " + durationText(age) + " ago."
+		return verdict{levelUnknown, "It is not known whether locks can be taken.", []string{why}, spareUnknown}
+	}
+	working := slices.DeleteFunc(slices.Clone(s.health.nodes), func(n redlock.NodeState) bool { return !s.works(n) })
+	if why := m.obstacle(s, len(working)); why != "" {
+		return verdict{levelBad, "No lock can be taken.", []string{why}, 0}
+	}
+	var v verdict
+	switch m.inspector.Store {
+	case store.Redis:
+		v = m.redisMargin(s, working)
+	case store.Postgres:
+		v = verdict{Headline: "The primary must not fail.", Details: []string{"If it does, locks stop until it is back or a standby is promoted."}}
+	default:
+		v = m.ensembleMargin(len(working), len(s.health.nodes))
+	}
+	v.Headline = "Locks can be taken. " + v.Headline
+	v.Level = levelGood
+	if len(working) < len(s.health.nodes) {
+		v.Level = levelWarning
+	}
+	return v
+}
+
+// obstacle says why no lock can be taken. It is empty if one can.
+func (m *Monitor) obstacle(s state, working int) string {
+	if m.inspector.Store == store.Redis {
+		if all := len(s.health.nodes); working < m.inspector.Needed(all) {
+			return m.votesText(working, all)
+		}
+		return ""
+	}
+	if err := cmp.Or(s.health.err, s.doctorError()); err != nil {
+		return ui.Escape(ui.ShortText(err))
+	}
+	return ""
+}
+
+func (m *Monitor) votesText(voting, all int) string {
+	return fmt.Sprintf("Nodes that vote: %d of %d. A lock needs %d.", voting, all, m.inspector.Needed(all))
+}
+
+// redisMargin says how many more of the working nodes may fail.
+func (m *Monitor) redisMargin(s state, working []redlock.NodeState) verdict {
+	all := len(s.health.nodes)
+	v := verdict{spare: len(working) - m.inspector.Needed(all), Details: []string{m.votesText(len(working), all)}}
+	noun := "node"
+	if isCluster := len(m.advisor.Config.Nodes) == 1 && all > 1; isCluster {
+		noun = "master"
+		v.spare = spareMasters(working, v.spare)
+		v.Details = append(v.Details, "The nodes are slots of a Cluster, and those on one master fail together. "+
+			"By default a Cluster also stops all locks until a failed master is replaced.")
+	}
+	if slices.ContainsFunc(s.exam.findings, func(f redlock.Finding) bool { return f.Check == "sentinels" }) {
+		v.Details = append(v.Details, "A master behind Sentinel is one node. Its replicas and sentinels are not counted here.")
+	}
+	if m.advisor.Config.BestEffort {
+		v.Details = append(v.Details, "This is best effort: a node votes even if it has forgotten locks.")
+	}
+	v.Headline = spareText(v.spare, noun)
+	return v
+}
+
+// spareMasters returns how many masters of a Cluster may fail if spareSlots of the working slots may.
+// It assumes that the masters with the most slots fail first.
+func spareMasters(working []redlock.NodeState, spareSlots int) int {
+	slotsOn := make(map[string]int)
+	for _, n := range working {
+		if n.RunID == "" && spareSlots > 0 { // with best effort a server need not say who it is
+			return spareUnknown
+		}
+		slotsOn[n.RunID]++
+	}
+	masters := 0
+	for _, slots := range slices.Backward(slices.Sorted(maps.Values(slotsOn))) {
+		if slots > spareSlots {
+			break
+		}
+		spareSlots -= slots
+		masters++
+	}
+	return masters
+}
+
+// ensembleMargin says how many more members of etcd or ZooKeeper may fail. It knows only those that
+// the URL names.
+func (m *Monitor) ensembleMargin(working, named int) verdict {
+	v := verdict{
+		spare:   working - m.inspector.Needed(named),
+		Details: []string{fmt.Sprintf("Members that work: %d of the %d that the URL names.", working, named)},
+	}
+	switch {
+	case v.spare < 0:
+		v.spare = spareUnknown
+		v.Details = append(v.Details, "That is no majority, so "+m.inspector.Store.String()+" has members that the monitor does not see.")
+	case named > 1:
+		v.Details = append(v.Details, "The count assumes that these are exactly the voting members of "+m.inspector.Store.String()+".")
+	}
+	v.Headline = spareText(v.spare, "member")
+	return v
+}
+
+func spareText(spare int, noun string) string {
+	switch spare {
+	case spareUnknown:
+		return "It is not known how many more " + noun + "s may fail."
+	case 0:
+		return "No " + noun + " may fail."
+	case 1:
+		return "1 more " + noun + " may fail."
+	}
+	return fmt.Sprintf("%d more %ss may fail.", spare, noun)
+}

@@ -1,0 +1,138 @@
+package monitor
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/advice"
+	"example.com/redlock/cmd/redlock/internal/config"
+	"example.com/redlock/cmd/redlock/internal/inspect"
+	"example.com/redlock/cmd/redlock/internal/store"
+)
+
+// soon is long enough for the poll of the nodes and that of the locks.
+const soon = 3 * time.Second
+
+func TestVerdictFollowsTheNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, 5, redlock.Options{})
+		r.want("/", "Asking the store", "Listing the locks")
+		r.want("/metrics", "-redlock_store_available")
+		r.start()
+		for i, headline := range []string{"2 more nodes may fail.", "1 more node may fail.", "No node may fail."} {
+			time.Sleep(soon)
+			r.want("/", "Locks can be taken. "+headline)
+			r.Nodes[i].Down(true)
+		}
+		r.want("/metrics", "redlock_store_available 1\n", "redlock_store_spare_nodes 0\n", `node_up{node="node1"} 0`, `node_up{node="node5"} 1`)
+		time.Sleep(time.Minute)
+		r.want("/", "No lock can be taken.", "2 of 5. A lock needs 3.", "To do:")
+		r.want("/metrics", "redlock_store_available 0\n", `redlock_store_findings{severity="failure"} 3`)
+
+		r.meter.scan.Store(int64(time.Hour))
+		r.Nodes[0].Down(false)
+		time.Sleep(soon) // the doctor's failure is outdated, and there is no new exam
+		r.want("/", "Locks can be taken.", "will be examined again")
+	})
+}
+
+func TestVerdictMindsARaisedQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, 5, redlock.Options{Quorum: 4})
+		r.start()
+		time.Sleep(soon)
+		r.want("/", "1 more node may fail.")
+		r.Nodes[0].Down(true)
+		r.Nodes[1].Down(true)
+		time.Sleep(soon)
+		r.want("/", "No lock can be taken.")
+	})
+}
+
+// TestVerdictMindsAQuarantine: its end counts, although no client is there to lift it.
+func TestVerdictMindsAQuarantine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, 1, redlock.Options{})
+		r.Nodes[0].Restart(true)
+		job := r.Open(t, nil)
+		briefly, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := job.TryAcquire(briefly, "job", nil); err == nil {
+			t.Fatal("there is no quarantine")
+		}
+		r.must(job.Close(t.Context()))
+		r.start()
+		time.Sleep(soon)
+		r.want("/", "No lock can be taken.", "does not vote: quarantined")
+		r.want("/metrics", `-quarantine_seconds{node="node1"} 0`)
+		time.Sleep(2 * time.Minute)
+		r.want("/", "Locks can be taken.", "its quarantine is over", "-failure")
+		briefly, cancel = context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := r.Open(t, nil).TryAcquire(briefly, "job", nil)
+		r.must(err)
+	})
+}
+
+func TestVerdictGoesStale(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, 3, redlock.Options{})
+		r.start()
+		time.Sleep(soon)
+		r.meter.stall.Store(int64(time.Hour))
+		time.Sleep(staleAfter + soon)
+		r.want("/", "It is not known whether locks can be taken.", "stale", "-Locks can be taken")
+		r.want("/metrics", "-redlock_store_available", `poll_age_seconds{poll="nodes"} 3`)
+	})
+}
+
+func TestMargins(t *testing.T) {
+	for _, c := range []struct {
+		store store.Kind
+		// servers has a letter for the server of each node. - is down, and ? does not say who it is.
+		servers  string
+		headline string
+	}{
+		{store.Redis, "abc", "1 more master may fail."},
+		{store.Redis, "abb", "No master may fail."},
+		{store.Redis, "ab-", "No master may fail."},
+		{store.Redis, "???", "It is not known how many more masters may fail."},
+		{store.Etcd, "abcde", "2 more members may fail."},
+		{store.ZooKeeper, "abcd", "1 more member may fail."},
+		{store.ZooKeeper, "a--", "It is not known how many more members may fail."},
+	} {
+		h := health{run: runSince(time.Now())}
+		for _, server := range strings.Split(c.servers, "") {
+			n := redlock.NodeState{RunID: strings.Trim(server, "?")}
+			if server == "-" {
+				n.Err = redlock.ErrNoQuorum
+			}
+			h.nodes = append(h.nodes, n)
+		}
+		m := New(inspect.Inspector{Store: c.store}, advice.Advisor{Config: config.Config{Nodes: store.List{"one URL"}}})
+		if got := m.judge(state{health: h}).Headline; got != "Locks can be taken. "+c.headline {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}
+
+func TestAFailedTestLockIsAnOutage(t *testing.T) {
+	m := New(inspect.Inspector{Store: store.Etcd}, advice.Advisor{})
+	now := runSince(time.Now())
+	s := state{
+		health: health{run: now, nodes: []redlock.NodeState{{Node: "a"}}},
+		exam:   exam{run: now, err: errors.New("cannot take a lock")},
+	}
+	if v := m.judge(s); v.Level != levelBad {
+		t.Errorf("%+v", v)
+	}
+	s.health.changed = now.began.Add(time.Second)
+	if v := m.judge(s); v.Level != levelGood {
+		t.Errorf("after a change: %+v", v)
+	}
+}

@@ -1,0 +1,233 @@
+//go:build linux
+
+package main
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"strings"
+	"syscall"
+	"testing"
+
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/etcdserver"
+	"example.com/redlock/testkit/redisserver"
+)
+
+// webClient keeps no connections, which would outlive the tests.
+var webClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 3 * patience}
+
+// monitorProcess is a redlock monitor that serves at url.
+type monitorProcess struct {
+	*process
+	url string
+}
+
+func startMonitor(t *testing.T, env []string, flags ...string) monitorProcess {
+	t.Helper()
+	p := startEnv(t, env, append([]string{"monitor", "--listen", "127.0.0.1:0"}, flags...)...)
+	return monitorProcess{p, p.line()}
+}
+
+func (m monitorProcess) get(path string) string {
+	m.t.Helper()
+	response, err := webClient.Get(m.url + path)
+	must(m.t, err)
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err != nil || response.StatusCode != http.StatusOK {
+		m.t.Fatalf("/%s: %s, %v\n%s", path, response.Status, err, body)
+	}
+	return string(body)
+}
+
+// await returns what is at path, once it has all texts.
+func (m monitorProcess) await(path string, texts ...string) (body string) {
+	m.t.Helper()
+	found := false
+	defer func() {
+		if !found {
+			m.t.Logf("/%s was:\n%s", path, body)
+		}
+	}()
+	await.True(m.t, patience, "/"+path+" has "+strings.Join(texts, " and "), func() bool {
+		body = m.get(path)
+		for _, text := range texts {
+			if !strings.Contains(body, text) {
+				return false
+			}
+		}
+		return true
+	})
+	found = true
+	return body
+}
+
+// wantNoSecrets checks all that the monitor shows and prints.
+func (m monitorProcess) wantNoSecrets(secrets ...string) {
+	m.t.Helper()
+	all := m.get("") + m.get("metrics") + m.stderr.String()
+	for _, secret := range secrets {
+		if strings.Contains(all, secret) {
+			m.t.Errorf("%q is in:\n%s", secret, all)
+		}
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// examined is on the page once the doctor has run.
+const examined = " passed</summary>"
+
+func TestMonitorOnOtherStores(t *testing.T) {
+	t.Parallel()
+	margins := map[string]string{"postgres": "The primary must not fail.", "etcd": "No member may fail.", "zk": "No member may fail."}
+	for name, startStore := range storeServers {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startStore(t)
+			s.want(t, 0, "", "init")
+			s.hold(t, "deploy")
+			s.start(t, "run", "--owner", "bob", "deploy", "true").awaitSaid("waiting")
+			proxy := startProxy(t, s.addr)
+			m := startMonitor(t, s.via(proxy.Addr()).env())
+			page := m.await("", "Locks can be taken. "+margins[name], "<bdi>deploy</bdi>", "<bdi>ann</bdi>", "<li>bob, for", examined)
+			if word := outOfPlace.FindString(page); word != "" {
+				t.Errorf("%q is in:\n%s", word, page)
+			}
+			m.await("metrics", "redlock_store_available 1\n", "redlock_store_waiters 1\n")
+
+			must(t, proxy.Refuse(true))
+			proxy.Cut()
+			m.await("", "No lock can be taken.", "does not work", " stale")
+			m.await("metrics", "redlock_store_available 0\n")
+			m.signal(syscall.SIGTERM)
+			m.wantExit(0)
+		})
+	}
+}
+
+func TestMonitorCountsMembers(t *testing.T) {
+	t.Parallel()
+	c, err := etcdserver.Start(t.Context(), 3)
+	stopAtEnd(t, c, err)
+	m := startMonitor(t, served{url: c.URL()}.env())
+	m.await("", "Locks can be taken. 1 more member may fail.")
+	leader, err := c.Leader(t.Context())
+	must(t, err)
+	must(t, c.Members[(leader+1)%3].Kill())
+	m.await("", "Locks can be taken. No member may fail.", "2 of the 3")
+}
+
+// TestMonitorCountsMastersOfACluster: with two shards all three slots vote, but one master has two of them.
+func TestMonitorCountsMastersOfACluster(t *testing.T) {
+	t.Parallel()
+	c, err := redisserver.StartCluster(t.Context(), redisserver.ClusterOptions{Shards: 2})
+	stopAtEnd(t, c, err)
+	env := []string{"REDLOCK_NODES=" + c.URL()}
+	runEnv(t, env, "init").mustSucceed(t)
+	runEnv(t, env, "acquire", "deploy").mustSucceed(t)
+	startMonitor(t, env).await("", "Locks can be taken. No master may fail.", "3 of 3", "slots share a master", "<bdi>deploy</bdi>")
+}
+
+func TestMonitorBehindSentinel(t *testing.T) {
+	t.Parallel()
+	s, err := redisserver.StartSentinel(t.Context(), redisserver.SentinelOptions{Password: "secret1", SentinelPassword: "secret2"})
+	stopAtEnd(t, s, err)
+	env := []string{"REDLOCK_NODES=" + s.URL()}
+	runEnv(t, env, "init").mustSucceed(t)
+	runEnv(t, env, "acquire", "deploy").mustSucceed(t)
+	m := startMonitor(t, env)
+	m.await("", "Locks can be taken. No node may fail.", "behind Sentinel is one node", "<bdi>deploy</bdi>")
+	m.wantNoSecrets("secret")
+}
+
+// TestMonitorHeedsTheDoctor: a node that refuses writes answers a hello like any other.
+func TestMonitorHeedsTheDoctor(t *testing.T) {
+	t.Parallel()
+	url := ownServers(t, 1)[0]
+	env := []string{"REDLOCK_NODES=" + url}
+	runEnv(t, env, "init").mustSucceed(t)
+	redisDo(t, url, "CONFIG", "SET", "min-replicas-to-write", "1")
+	startMonitor(t, env).await("", "No lock can be taken.", "To do:</strong> OOM")
+}
+
+func TestMonitorKnowsBestEffort(t *testing.T) {
+	t.Parallel()
+	env := []string{"REDLOCK_NODES=" + strings.Join(ownServers(t, 3), ",")}
+	startMonitor(t, env).await("", "No lock can be taken.", "redlock init")
+	startMonitor(t, env, "--best-effort").await("", "Locks can be taken. 1 more node may fail.", "This is best effort", examined)
+}
+
+func TestMonitorShowsNoPasswordAndNoHandle(t *testing.T) {
+	t.Parallel()
+	servers := redisserver.StartN(t, 3)
+	var urls []string
+	for _, s := range servers {
+		redisDo(t, s.URL(), "ACL", "SETUSER", "locks", "on", ">secret", "~*", "&*", "+@all")
+		urls = append(urls, "redis://locks:secret@"+s.Addr())
+	}
+	env := []string{"REDLOCK_NODES=" + strings.Join(urls, ",")}
+	runEnv(t, env, "init").mustSucceed(t)
+	handle := strings.TrimSpace(runEnv(t, env, "acquire", "--owner", "ann", "deploy").stdout)
+	id, err := servers[0].Do(t.Context(), "GET", "redlock:{deploy}")
+	must(t, err)
+	redisDo(t, servers[0].URL(), "PERSIST", "redlock:{deploy}") // so that findings and advice name the lock
+	redisDo(t, servers[2].URL(), "ACL", "SETUSER", "locks", "resetpass", ">other")
+	secrets := []string{"secret", handle, id.(string)[:16]}
+
+	m := startMonitor(t, env, "-v")
+	m.await("", "<bdi>ann</bdi>", "nobody</span>", "check: login", "check: leases", "redlock break --now -- deploy")
+	m.wantNoSecrets(secrets...)
+	must(t, servers[1].Kill())
+	m.await("", "This list is stale")
+	m.wantNoSecrets(secrets...)
+}
+
+func TestMonitorStartsWhileTheStoreIsDown(t *testing.T) {
+	t.Parallel()
+	for _, form := range []string{"redis://u:secret@ADDR", "postgres://u:secret@ADDR/db", "etcd://u:secret@ADDR", "zk://u:secret@ADDR"} {
+		t.Run(form, func(t *testing.T) {
+			t.Parallel()
+			closed := startProxy(t, strings.TrimPrefix(nodes[0], "redis://"))
+			must(t, closed.Refuse(true))
+			m := startMonitor(t, served{url: strings.Replace(form, "ADDR", closed.Addr(), 1)}.env(), "-v")
+			m.await("", "No lock can be taken.", "To do:")
+			m.wantNoSecrets("secret")
+			m.signal(syscall.SIGINT)
+			m.wantExit(0)
+		})
+	}
+}
+
+func TestMonitorAddress(t *testing.T) {
+	t.Parallel()
+	// Without nodes the code would be 78, if the address were looked at later.
+	for _, address := range []string{"7100", "localhost:http", "redis://u:secret@h:1"} {
+		r := runEnv(t, []string{"REDLOCK_NODES="}, "monitor", "--listen", address)
+		if r.code != 64 || strings.Contains(r.stderr, "secret") {
+			t.Errorf("%s: %+v", address, r)
+		}
+	}
+	if help := run(t, "monitor", "--help").stdout; !strings.Contains(help, `(default "127.0.0.1:7100")`) {
+		t.Errorf("the default is not loopback:\n%s", help)
+	}
+
+	env := []string{"REDLOCK_NODES=" + ownServers(t, 1)[0]}
+	first := startMonitor(t, env, "--json")
+	var line monitorLine
+	must(t, json.Unmarshal([]byte(first.url), &line))
+	if r := runEnv(t, env, "monitor", "--listen", strings.Trim(strings.TrimPrefix(line.URL, "http:"), "/")); r.code != 78 {
+		t.Errorf("an address in use: %+v", r)
+	}
+	if said := first.stderr.String(); said != "" {
+		t.Errorf("on loopback it says %s", said)
+	}
+	startMonitor(t, env, "--listen", ":0").awaitSaid("there is no access control")
+}

@@ -1,0 +1,35 @@
+# Alert rules for the metrics of `redlock monitor`. monitor.md beside this file says how to use them.
+groups:
+  - name: redlock
+    rules:
+      - alert: RedlockUnavailable
+        expr: redlock_store_available == 0
+        # Longer than the 45 s for which a single Redis sits out after a restart, with the default max-ttl.
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: No lock can be taken.
+          description: The page of the monitor at {{ $labels.instance }} says why, and what to do.
+
+      - alert: RedlockNodeDown
+        # While no lock can be taken, RedlockUnavailable says so.
+        expr: redlock_store_node_up == 0 and ignoring (node) redlock_store_available == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The node {{ $labels.node }} grants no locks.
+          description: Locks still work, but fewer nodes may fail. The page of the monitor at {{ $labels.instance }} says what to do.
+
+      - alert: RedlockMonitorSilent
+        # The first half finds one monitor of several, for an hour. The second finds that there is none.
+        expr: >-
+          (present_over_time(redlock_store_available[1h]) unless redlock_store_available)
+          or absent_over_time(redlock_store_available[1h])
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: It is not known whether locks can be taken.
+          description: redlock monitor has ended, hangs, or is not scraped. The other alerts cannot fire meanwhile.
