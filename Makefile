@@ -20,8 +20,11 @@ LONGEST = $(addprefix $(firstword $(MODULES)),/quorum /zookeeper /etcd /postgres
 INSTALL = TestInstall
 CROWD = TestCrowdBesideLoad
 
+# This one has a target of its own, because only it needs Chromium and promtool.
+PAGE = TestPage
+
 # What make test and make flaky pass to go test. The mutants have a target of their own, too.
-SUITE = -vet=off -skip '^($(INSTALL)|$(CROWD)|TestMutants)$$'
+SUITE = -vet=off -skip '^($(INSTALL)|$(CROWD)|$(PAGE)|TestMutants)$$'
 ROUNDS = 5
 
 # The commits that were released. Their users' programs, scripts and data go on working.
@@ -45,12 +48,12 @@ CROSSVET = CGO_ENABLED=0 $(GO) vet -gcflags='all=-N -l -dwarf=false'
 # memory are not among these.
 check compiled sim mutants: export GOGC = 400
 
-test flaky test-threads test-install test-crowd: export TMPDIR := $(shell sh scripts/scratch.sh)
+test flaky test-threads test-install test-crowd test-page: export TMPDIR := $(shell sh scripts/scratch.sh)
 
 # The race detector would keep every process for a second at its end.
 test flaky: export GORACE = atexit_sleep_ms=0
 
-.PHONY: help quick test test-threads test-install test-crowd flaky check soak sim explore mutants bench rename release deps servers compiled
+.PHONY: help quick test test-threads test-install test-crowd test-page flaky check soak sim explore mutants bench rename release deps servers compiled
 
 help: ## print this
 	@sed -n 's/^\([a-z-]*\):.*## /\1	/p' $(MAKEFILE_LIST)
@@ -76,6 +79,11 @@ test-install: ## make a release of the work tree, and install it as users will
 
 test-crowd: deps ## a thousand commands compete on a busy machine; uses what test-install has compiled
 	CGO_ENABLED=0 GOFLAGS=-trimpath $(GO) test -vet=off -timeout 5m -run '^$(CROWD)$$' ./cmd/redlock
+
+test-page: deps ## the page of redlock monitor in Chromium, and its alert rules; installs both tools; SCREENSHOTS=folder
+	@command -v chromedriver >/dev/null || sh scripts/install-deps.sh chromium chromium-driver
+	@command -v promtool >/dev/null || sh scripts/install-deps.sh prometheus
+	CGO_ENABLED=0 GOFLAGS=-trimpath $(GO) test -vet=off -timeout 5m -run '^$(PAGE)$$' ./cmd/redlock -screenshots='$(abspath $(SCREENSHOTS))'
 
 flaky: deps servers compiled ## the tests again and again, shuffled, on busy processors; lists what failed; ROUNDS=5
 	@$(GO) list -export -test $(PACKAGES) >/dev/null

@@ -1,0 +1,227 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/testkit/redisserver"
+)
+
+// TestPage looks at the page of monitor in Chromium, and has promtool check its metrics. `make test-page`
+// runs it, because no other test needs these two programs.
+func TestPage(t *testing.T) {
+	for name, test := range map[string]func(*testing.T){
+		"names stay text, and a node goes down": pageOfNamesAndNodes,
+		"10,000 locks":                          pageOfManyLocks,
+		"a refresh disturbs nothing":            pageAcrossRefreshes,
+		"the monitor hangs, and ends":           pageWithoutMonitor,
+		"promtool":                              checkWithPromtool,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t)
+		})
+	}
+}
+
+// watched is three Redis nodes, a Locker on them, and the environment for the command.
+type watched struct {
+	servers []*redisserver.Server
+	locker  *redlock.Locker
+	env     []string
+}
+
+// longTTL outlasts a test without renewal.
+const longTTL = 10 * time.Minute
+
+func startWatched(t *testing.T) watched {
+	t.Helper()
+	servers := redisserver.StartN(t, 3)
+	lk, err := redlock.Open(t.Context(), urlsOf(servers), &redlock.Options{MaxTTL: longTTL, TTL: longTTL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = lk.Close(context.Background()) })
+	if _, err := lk.Init(t.Context(), nil); err != nil {
+		t.Fatal(err)
+	}
+	return watched{servers, lk, []string{"REDLOCK_NODES=" + strings.Join(urlsOf(servers), ","), "REDLOCK_MAX_TTL=" + longTTL.String()}}
+}
+
+func (w watched) take(t *testing.T, name, owner string) {
+	if _, err := w.locker.Acquire(t.Context(), name, &redlock.AcquireOptions{Owner: owner, NoRenew: true}); err != nil {
+		t.Error(err)
+	}
+}
+
+func pageOfNamesAndNodes(t *testing.T) {
+	const markup = `<img/src=x/onerror=document.title='owned'><script>alert(1)</script>&amp;`
+	w := startWatched(t)
+	w.take(t, markup, "<b>ann</b>")
+	w.take(t, "bell\a\u202egpj.exe\xff", "bob")
+	w.take(t, strings.Repeat("long", 128), "carl")
+	startEnv(t, w.env, "run", "--owner", "<i>dora</i>", markup, "true")
+	m := startMonitor(t, w.env)
+	b := startBrowser(t)
+	b.emulate(1200, "light")
+	b.open(m.url)
+	b.awaitText("h1", "Locks can be taken. 1 more node may fail.")
+
+	w.take(t, markup+"later", "erin") // a refresh brings this one
+	for _, text := range []string{markup + "later", "<b>ann</b>", "<i>dora</i>", `"bell\a\u202egpj.exe\xff"`} {
+		b.awaitText("table", text)
+	}
+	b.want(`$("main img, main script, main b, main i")`, "null")
+	b.screenshot("light")
+	b.emulate(360, "light")
+	b.want(`document.documentElement.scrollWidth <= innerWidth`, "true")
+	b.screenshot("narrow")
+
+	b.emulate(1200, "dark")
+	must(t, w.servers[2].Kill())
+	b.awaitText("h1", "Locks can be taken. No node may fail.")
+	b.awaitText(".card.bad", "does not vote: unreachable")
+	b.screenshot("node-down")
+	must(t, w.servers[1].Kill())
+	b.awaitText("h1", "No lock can be taken.")
+	b.awaitText(".notice", "This list is stale")
+	b.awaitText("table", "<b>ann</b>")
+	b.want("document.title", "No lock can be taken. · Redlock")
+	b.screenshot("no-quorum")
+}
+
+func pageOfManyLocks(t *testing.T) {
+	w := startWatched(t)
+	var taking sync.WaitGroup
+	for i := range 100 {
+		taking.Go(func() {
+			for j := range 100 {
+				w.take(t, fmt.Sprintf("order/%02d%02d", i, j), fmt.Sprint("worker-", i))
+			}
+		})
+	}
+	taking.Wait()
+	m := startMonitor(t, w.env)
+	b := startBrowser(t)
+	b.emulate(1200, "light")
+	b.open(m.url)
+	b.awaitText("#counts", "10,000 locks")
+	b.awaitText("#counts", "have not been looked at yet")
+	b.awaitText("#locks", "Not shown: 9,800 more")
+	b.want(`document.querySelectorAll("tbody tr").length`, "200")
+	b.screenshot("10000")
+
+	b.eval(`$("#filter").focus()`)
+	b.typeText("ORDER/99")
+	b.awaitText("#counts", "100 of 10,000 locks")
+	b.want("location.search", "?q=ORDER%2F99")
+
+	b.open(m.url + "?q=worker-42")
+	b.awaitText("#counts", "100 of 10,000 locks")
+	b.want(`$("#filter").value`, "worker-42")
+}
+
+func pageAcrossRefreshes(t *testing.T) {
+	w := startWatched(t)
+	for i := range 50 {
+		w.take(t, fmt.Sprintf("order/%02d", i), "ann")
+	}
+	m := startMonitor(t, w.env)
+	b := startBrowser(t)
+	b.emulate(1200, "light")
+	b.open(m.url)
+	b.awaitText("details", "checks passed")
+	b.eval(`$("details").open = true`)
+	b.eval(`$("#filter").focus()`)
+	b.typeText("ord")
+	w.take(t, "order/50", "ann")
+	b.awaitText("#counts", "51 of 51 locks")
+	b.typeText("er")
+	b.want(`document.activeElement.value`, "order")
+	b.want(`$("details").open`, "true")
+
+	// The selected row stays where it is, although a row from far below it moves to the top.
+	const name = `$("[data-key='order/25'] bdi")`
+	b.eval(name + `.scrollIntoView({block: "center"})`)
+	b.eval("getSelection().selectAllChildren(" + name + ")")
+	top := b.eval(name + ".getBoundingClientRect().top")
+	startEnv(t, w.env, "run", "order/49", "true")
+	b.awaitText("tbody th", "order/49")
+	b.want("getSelection()", "order/25")
+	b.want("Math.abs("+name+".getBoundingClientRect().top - "+top+") <= 2", "true")
+
+	// The selection also stays if its own row moves.
+	startEnv(t, w.env, "run", "order/25", "true")
+	b.awaitText("tbody th", "order/25")
+	b.want("getSelection()", "order/25")
+}
+
+func pageWithoutMonitor(t *testing.T) {
+	m := startMonitor(t, startWatched(t).env)
+	b := startBrowser(t)
+	b.emulate(1200, "light")
+	// The viewer's clock is a day ahead, and that makes nothing stale.
+	b.devTools("Page.addScriptToEvaluateOnNewDocument", object{"source": "{const now = Date.now; Date.now = () => now() + 864e5}"}, nil)
+	b.open(m.url)
+	b.awaitText("h1", "Locks can be taken.")
+	b.want(`$("#stale").hidden`, "true")
+
+	m.signal(syscall.SIGSTOP)
+	b.awaitText("#stale", "This page is stale")
+	b.want(`getComputedStyle($("h1 span"), "::before").content`, `"Last known: "`)
+	b.want("document.title", "Stale · Redlock")
+	b.screenshot("stale")
+	m.signal(syscall.SIGCONT)
+	b.awaitText("body:not(.stale) h1", "Locks can be taken.")
+	b.want(`$("#stale").hidden`, "true")
+
+	m.signal(syscall.SIGTERM)
+	m.wantExit(0)
+	b.awaitText("#stale", "This page is stale")
+}
+
+func checkWithPromtool(t *testing.T) {
+	const rules = "../../docs/alerts.yml"
+	m := startMonitor(t, startWatched(t).env)
+	m.await("metrics", "redlock_store_findings")
+	metrics := m.await("metrics", "redlock_store_locks")
+	for _, args := range [][]string{
+		{"check", "metrics"}, {"check", "rules", "--lint-fatal", rules}, {"test", "rules", "testdata/alerts_test.yml"},
+	} {
+		cmd := exec.Command("promtool", args...)
+		cmd.Stdin = strings.NewReader(metrics)
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Errorf("promtool %s: %v (`make test-page` installs it)\n%s", args, err, out)
+		}
+	}
+	metricName := regexp.MustCompile(`redlock_\w+`)
+	for _, name := range metricName.FindAllString(readFile(t, rules), -1) {
+		if !strings.Contains(metrics, "# TYPE "+name+" ") {
+			t.Errorf("the rules use %s, which is no metric", name)
+		}
+	}
+	manual := readFile(t, "../../docs/monitor.md")
+	for _, name := range metricName.FindAllString(metrics, -1) {
+		if !strings.Contains(manual, "`"+name+"`") {
+			t.Errorf("docs/monitor.md lacks %s", name)
+		}
+	}
+}
+
+func readFile(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(name)
+	must(t, err)
+	return string(text)
+}

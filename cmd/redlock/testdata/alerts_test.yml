@@ -1,0 +1,79 @@
+# Tests of docs/alerts.yml, for `promtool test rules`. A series has one value a minute.
+rule_files:
+  - ../../../docs/alerts.yml
+
+tests:
+  - name: all is well, but for a restart
+    interval: 1m
+    input_series:
+      - series: redlock_store_available{instance="a"}
+        values: 1x9 0 1x70
+      - series: redlock_store_node_up{instance="a", node="n1"}
+        values: 1x9 0 0 0 1x68
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertstate="firing"}[80m])
+        eval_time: 80m
+        exp_samples: []
+
+  - name: an outage is one alert
+    interval: 1m
+    input_series:
+      - series: redlock_store_available{instance="a"}
+        values: 1 0x10
+      - series: redlock_store_node_up{instance="a", node="n1"}
+        values: 1 0x10
+    alert_rule_test:
+      - alertname: RedlockUnavailable
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations:
+              summary: No lock can be taken.
+              description: The page of the monitor at a says why, and what to do.
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS)
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="RedlockUnavailable"}', value: 1}
+
+  - name: one node is down
+    interval: 1m
+    input_series:
+      - series: redlock_store_available{instance="a"}
+        values: 1x10
+      - series: redlock_store_node_up{instance="a", node="n1"}
+        values: 1x10
+      - series: redlock_store_node_up{instance="a", node="n2"}
+        values: 1 0x9
+    alert_rule_test:
+      - alertname: RedlockNodeDown
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, node: n2}
+            exp_annotations:
+              summary: The node n2 grants no locks.
+              description: Locks still work, but fewer nodes may fail. The page of the monitor at a says what to do.
+
+  - name: one monitor of two ends
+    interval: 1m
+    input_series:
+      - series: redlock_store_available{instance="a"}
+        values: 1x10
+      - series: redlock_store_available{instance="b"}
+        values: 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="RedlockMonitorSilent", instance="b"}', value: 1}
+
+  - name: there is no monitor
+    interval: 1m
+    alert_rule_test:
+      - alertname: RedlockMonitorSilent
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: It is not known whether locks can be taken.
+              description: redlock monitor has ended, hangs, or is not scraped. The other alerts cannot fire meanwhile.
