@@ -43,6 +43,8 @@ type attempt struct {
 	isResume bool
 	// quiet hides the attempt and its lease from the Observer. Doctor sets it.
 	quiet bool
+	// trace reports the end of the lease. It is nil if the attempt is quiet, or there is no Observer.
+	trace *report.Trace
 	// newClaim is Store.Claim, or Mover.Adopt for a takeover.
 	newClaim claimFunc
 	start    time.Time
@@ -78,13 +80,25 @@ func (b *Backend) Acquire(ctx context.Context, r backend.Request) (backend.Lease
 	return a.acquire(ctx, r)
 }
 
-// acquire checks r, runs the attempt to its end, and returns the lease if it has won.
+// acquire checks r, and runs the attempt between the events of its beginning and its end.
 func (a *attempt) acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
 	b := a.backend
 	r.MinValidity = option.LeastValidity(r)
 	if err := cmp.Or(b.CheckName(r.Name), option.CheckTimes(r, b.Limits(), b.cfg.common.Drift)); err != nil {
 		return nil, err
 	}
+	if a.quiet {
+		return a.awaitLease(ctx, r)
+	}
+	return b.report.Acquire(r.Name, b.clock, func(trace *report.Trace) (backend.Lease, error) {
+		a.trace = trace
+		return a.awaitLease(ctx, r)
+	})
+}
+
+// awaitLease runs the attempt to its end, and returns the lease if it has won.
+func (a *attempt) awaitLease(ctx context.Context, r backend.Request) (backend.Lease, error) {
+	b := a.backend
 	if ctx.Err() != nil {
 		return nil, b.opError(ctx, a.op, r.Name, context.Cause(b.closing))
 	}
@@ -99,28 +113,14 @@ func (a *attempt) acquire(ctx context.Context, r backend.Request) (backend.Lease
 		return nil, err
 	}
 	a.lease.becomeHeld()
-	a.emitAcquired()
 	return a.lease, nil
 }
 
 // startClaim gives the attempt a new claim for r, in a lease that is not held yet. It sends nothing.
 func (a *attempt) startClaim(r backend.Request) {
 	a.lease = a.backend.newLease(r, a.newClaim)
-	a.lease.quiet = a.quiet
+	a.lease.trace = a.trace
 	a.claimSent = false
-}
-
-// emitAcquired reports the new lease to the Observer. The Observer may panic or end the
-// goroutine. The caller never gets the lease then, so it is released.
-func (a *attempt) emitAcquired() {
-	returned := false
-	defer func() {
-		if !returned {
-			_, _ = a.lease.release()
-		}
-	}()
-	a.lease.emit(backend.EventAcquired, time.Since(a.start), nil)
-	returned = true
 }
 
 // runOrUndo runs the attempt and returns nil if it has won. Otherwise it undoes the claim, and

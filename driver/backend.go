@@ -47,10 +47,10 @@ func New(s Store, c Config) *Backend {
 	b := &Backend{
 		store:  s,
 		cfg:    c,
-		health: newHealth(),
 		clock:  hostclock.New(),
 		report: report.New(c.Logger, c.observer),
 	}
+	b.health = newHealth(b.report, s.Name())
 	b.limiter = newLimiter(max(c.MaxTries, 1), b.health)
 	b.closing, b.startClosing = context.WithCancelCause(context.Background())
 	b.closed, b.markClosed = context.WithCancelCause(context.Background())
@@ -120,6 +120,7 @@ func (b *Backend) Close(ctx context.Context) error {
 	}
 	b.markClosed(backend.ErrClosed)
 	err = oneline.Join(err, b.store.Close(ctx))
+	b.health.close()
 	b.report.Flush(ctx)
 	return err
 }

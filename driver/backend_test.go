@@ -166,7 +166,11 @@ func TestALongWaitIsLoggedOnceForAName(t *testing.T) {
 
 func TestAPanicInTheObserverLeavesNoLease(t *testing.T) {
 	run(t, func(r *rig) {
-		config, err := driver.Configure(&redlock.Options{Observer: func(backend.Event) { panic("mine") }})
+		config, err := driver.Configure(&redlock.Options{Observer: func(e backend.Event) {
+			if e.Kind == backend.EventAcquired {
+				panic("mine")
+			}
+		}})
 		r.is(err, nil)
 		r.b = driver.New(r.store, config)
 		defer func() {

@@ -31,6 +31,11 @@ func isOutage(err error) bool {
 	return err != nil && !slices.ContainsFunc(finalErrors, func(final error) bool { return errors.Is(err, final) })
 }
 
+// isRefusal reports whether err is an answer of a store that grants this client no lock at all.
+func isRefusal(err error) bool {
+	return errors.Is(err, backend.ErrNotPermitted) || errors.Is(err, backend.ErrUnfit) || errors.Is(err, backend.ErrMismatch)
+}
+
 // rejectedError wraps the ErrOverloaded of a try, and makes it final. A bare ErrOverloaded counts
 // as an outage, because an extension or a release must be retried.
 type rejectedError struct{ error }

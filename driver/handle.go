@@ -25,6 +25,7 @@ func (l *lease) Handle() (string, error) {
 	if err != nil {
 		return "", l.backend.opError(context.Background(), "handle", h.Name, err)
 	}
+	l.trace.Moved()
 	return h.Encode()
 }
 
@@ -46,6 +47,9 @@ func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 	if err != nil {
 		return err
 	}
+	if err := b.checkNameAndOpen(r.Name); err != nil {
+		return err
+	}
 	// A Drop without a Try removes the lease of the handle: see Mover.Adopt.
 	c := monitoredClaim{newClaim(r, func() {}), b.health}
 	defer c.Close()
@@ -60,7 +64,7 @@ func (b *Backend) claimFromHandle(handle string, r backend.Request) (backend.Req
 	if err != nil {
 		return r, nil, err
 	}
-	if err := b.checkNameAndOpen(h.Name); err != nil {
+	if err := b.CheckName(h.Name); err != nil {
 		return r, nil, err
 	}
 	mover, ok := b.store.(Mover)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/report"
 )
 
 const (
@@ -29,12 +30,20 @@ type health struct {
 	// otherProbes paces the retries of tries and releases.
 	otherProbes prober
 
+	// reporter is told whether the store votes, as the one node that has the name store.
+	reporter *report.Reporter
+	store    string
+
 	mu     sync.Mutex // guards the fields below
 	counts requestCounts
 	// outage is nil while the store is up.
 	outage *outage
 	// lastFailure is the error of the latest request that counts.failures includes.
 	lastFailure error
+	// voter is what the Observer knows of the store's vote.
+	voter report.Voter
+	// closed ends the reports: a request may outlast Close.
+	closed bool
 }
 
 // requestCounts counts the requests that have ended. Two snapshots show what has happened in between.
@@ -60,8 +69,10 @@ type prober struct {
 	waiting atomic.Int64
 }
 
-func newHealth() *health {
+func newHealth(reporter *report.Reporter, store string) *health {
 	return &health{
+		reporter:      reporter,
+		store:         store,
 		renewalProbes: prober{lock: make(chan struct{}, 1)},
 		otherProbes:   prober{lock: make(chan struct{}, 1)},
 	}
@@ -107,6 +118,9 @@ func (h *health) record(ctx context.Context, before requestCounts, err error) {
 	defer h.mu.Unlock()
 	if !isOutage(err) {
 		h.counts.answers++
+		if err == nil || isRefusal(err) { // a claim may find other errors without a request
+			h.reportVoteLocked(err == nil)
+		}
 		if h.outage != nil {
 			close(h.outage.over)
 			h.outage = nil
@@ -121,9 +135,27 @@ func (h *health) record(ctx context.Context, before requestCounts, err error) {
 	}
 	h.counts.failures++
 	h.lastFailure = err
+	h.reportVoteLocked(false)
 	if h.outage == nil {
 		h.outage = &outage{start: time.Now(), over: make(chan struct{})}
 	}
+}
+
+// reportVoteLocked tells the Observer if the store has begun or ceased to vote. The caller holds mu.
+func (h *health) reportVoteLocked(votes bool) {
+	if !h.closed {
+		h.reporter.Voting(&h.voter, h.store, votes)
+	}
+}
+
+// close tells the Observer that the store votes no more.
+func (h *health) close() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.voter.Votes() {
+		h.reportVoteLocked(false)
+	}
+	h.closed = true
 }
 
 // awaitRetry blocks a claim whose request has failed until it may retry. That is when:

@@ -39,8 +39,8 @@ type lease struct {
 	claim   monitoredClaim
 	// token is 0 until the claim wins. It does not change once the lease is held.
 	token fence.Token
-	// quiet hides the lease from the Observer.
-	quiet bool
+	// trace reports the end of the lease. It is nil if no Observer is to see the lease.
+	trace *report.Trace
 	// woken holds a signal from the claim's wake until a Try or a Renew answers it.
 	woken chan struct{}
 	// claimLock lets one method of claim run at a time. It is a channel, so that a context can end
@@ -120,7 +120,7 @@ func (l *lease) checkHeldLocked() error {
 func (l *lease) loseLocked(cause error) {
 	err := l.backend.opError(context.Background(), "hold", l.request.Name, cause)
 	l.endLocked(leaseLost, err)
-	l.emit(backend.EventLost, 0, err)
+	l.trace.Lost(l.lossReasonLocked(cause), err)
 
 	// If an outage has let the lease expire, the release waits for the store like any retry.
 	var outageErr error
@@ -134,6 +134,14 @@ func (l *lease) loseLocked(cause error) {
 	if l.request.Lost != nil {
 		go l.request.Lost(err) // on its own goroutine: it may use the lease, and we hold mu
 	}
+}
+
+// lossReasonLocked says in a word why the lease is lost because of cause.
+func (l *lease) lossReasonLocked(cause error) backend.LossReason {
+	if !errors.Is(cause, errExpired) {
+		return backend.LossRemoved
+	}
+	return report.Expiry(l.backend.closing.Err() != nil, l.noRenew)
 }
 
 // endIfHeld moves a held lease to final, which is leaseReleased or leaseMoved, and sends nothing.
@@ -182,9 +190,9 @@ func (l *lease) hasMinValidity() bool {
 // requestTimeout returns the timeout of one request for this lease.
 func (l *lease) requestTimeout() time.Duration { return l.backend.cfg.requestTimeout(l.request.TTL) }
 
-// emit reports an event of this lease to the Observer, unless the lease is quiet.
+// emit reports an event of this lease to the Observer, if that is to see the lease.
 func (l *lease) emit(kind backend.EventKind, took time.Duration, err error) {
-	if !l.quiet {
+	if l.trace != nil {
 		l.backend.report.Event(backend.Event{Kind: kind, Name: l.request.Name, Token: l.token, Took: took, Err: err})
 	}
 }

@@ -163,6 +163,7 @@ func TestTheObserverHearsOfALeasesLife(t *testing.T) {
 		r.acquire().StopRenewal()
 		<-r.lost
 		synctest.Wait()
-		r.equal("events", fmt.Sprintf("%q", r.events), `["attempt lost" "acquired" "extend failed" "extended" "released" "acquired" "lost"]`)
+		r.equal("events", fmt.Sprintf("%q", r.events),
+			`["acquiring" "attempt lost" "acquired" "extend failed" "extended" "released" "acquiring" "acquired" "lost"]`)
 	})
 }

@@ -17,7 +17,7 @@ func (l *lease) Release(context.Context) error {
 	start := time.Now()
 	wasHeld, err := l.release()
 	if wasHeld {
-		l.emit(backend.EventReleased, time.Since(start), err)
+		l.trace.Released(time.Since(start), err)
 	}
 	return err
 }

@@ -91,10 +91,13 @@ func run(t *testing.T, test func(*rig)) {
 	})
 }
 
+// observe records the events of calls and leases.
 func (r *rig) observe(e backend.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.events = append(r.events, e.Kind)
+	if e.Node == "" {
+		r.events = append(r.events, e.Kind)
+	}
 }
 
 func (r *rig) way(ctx context.Context, request string, arrive func() error) error {

@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/option"
+	"example.com/redlock/internal/shared/report"
 )
 
 // Acquire implements backend.Backend. While somebody holds the name, or votes are split, it waits
@@ -34,21 +35,29 @@ func (b *Backend) Resume(ctx context.Context, handle string, r backend.Request) 
 }
 
 // acquire gets a new lease, or takes over the lease formerID unless that is empty. op names the
-// call in errors. One attempt is enough, unless its lease runs down before this goroutine sees it.
+// call in errors.
 func (b *Backend) acquire(ctx context.Context, op string, r backend.Request, formerID string) (backend.Lease, error) {
 	if err := b.checkRequest(r); err != nil {
 		return nil, err
 	}
-	w := &waiter{op: op, ctx: ctx, waitCtx: ctx, onWait: r.OnWait, began: b.clock.Now(), changed: make(chan struct{}, 1)}
+	return b.reporter.Acquire(r.Name, b.clock, func(trace *report.Trace) (backend.Lease, error) {
+		w := &waiter{op: op, ctx: ctx, waitCtx: ctx, onWait: r.OnWait, trace: trace, began: b.clock.Now(), changed: make(chan struct{}, 1)}
+		return b.awaitLease(w, r, formerID)
+	})
+}
+
+// awaitLease runs attempts for w until the call ends. One attempt is enough, unless its lease runs
+// down before this goroutine sees it.
+func (b *Backend) awaitLease(w *waiter, r backend.Request, formerID string) (backend.Lease, error) {
 	if r.Wait > 0 {
 		var cancel context.CancelFunc
-		w.waitCtx, cancel = context.WithTimeout(ctx, r.Wait)
+		w.waitCtx, cancel = context.WithTimeout(w.ctx, r.Wait)
 		defer cancel()
 	}
 	defer w.abandon()
 	for {
-		if !b.awaitFirstHellos(ctx, r.TTL) {
-			return nil, b.roster.Failure(op, r.Name, nil, b.stopReasons(ctx, nil)...)
+		if !b.awaitFirstHellos(w.ctx, r.TTL) {
+			return nil, b.roster.Failure(w.op, r.Name, nil, b.stopReasons(w.ctx, nil)...)
 		}
 		l := b.newLease(w, r, formerID)
 		w.unreturned = l
@@ -57,8 +66,7 @@ func (b *Backend) acquire(ctx context.Context, op string, r backend.Request, for
 			return nil, err
 		}
 		if won {
-			b.reporter.Event(backend.Event{Kind: backend.EventAcquired, Name: r.Name, Token: l.token, Took: b.clock.Now().Sub(w.began)})
-			w.unreturned = nil // only now: the Observer may panic
+			w.unreturned = nil
 			return l, nil
 		}
 	}
@@ -84,7 +92,7 @@ func (b *Backend) newLease(w *waiter, r backend.Request, formerID string) *lease
 		NoRenew:     r.NoRenew,
 		Watched:     r.OnWait != nil,
 	})
-	l := &lease{backend: b, attempt: attempt, waiter: w, onLost: r.Lost}
+	l := &lease{backend: b, attempt: attempt, trace: w.trace, waiter: w, onLost: r.Lost}
 	attempt.Caller = l
 	return l
 }

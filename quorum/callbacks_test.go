@@ -40,6 +40,25 @@ func TestAStuckLogCostsNoOtherLease(t *testing.T) {
 	})
 }
 
+// OnWait panics while the caller stands in line, and the caller recovers: the attempt must not go on and win.
+func TestAnOnWaitThatPanicsLeavesNoLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		other, s := locktest.New(t, 3, nil)
+		held := acquire(t, other, "x", nil)
+		func() {
+			defer func() { _ = recover() }()
+			_, _ = s.Open(t, nil).Acquire(t.Context(), "x", &redlock.AcquireOptions{OnWait: func(redlock.Wait) { panic("callback") }})
+		}()
+		if err := held.Release(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		if _, err := other.TryAcquire(t.Context(), "x", nil); err != nil {
+			t.Errorf("a minute later: %v", err)
+		}
+	})
+}
+
 // An Observer panics when it is told of the lease, and the caller recovers: nobody has the
 // lease, so nobody may keep the name.
 func TestAnObserverThatPanicsLeavesNoLease(t *testing.T) {

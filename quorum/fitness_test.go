@@ -49,14 +49,14 @@ func (l *liar) asked() int {
 	return l.hellos
 }
 
-// eventLog is an Observer that remembers what it is told of nodes.
+// eventLog is an Observer that remembers what it is told of nodes, except for the summary of their votes.
 type eventLog struct {
 	mu     sync.Mutex
 	events []backend.Event
 }
 
 func (l *eventLog) observe(e backend.Event) {
-	if e.Node != "" {
+	if e.Node != "" && e.Kind != backend.EventNodeVoting && e.Kind != backend.EventNodeNotVoting {
 		l.mu.Lock()
 		l.events = append(l.events, e)
 		l.mu.Unlock()

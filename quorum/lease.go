@@ -11,6 +11,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -21,6 +22,8 @@ import (
 // to its waiter, and neither the caller nor the Observer is told what becomes of it.
 type lease struct {
 	backend *Backend
+	// trace reports the end of the lease. It is nil without an Observer.
+	trace *report.Trace
 	// token and byClock are set when the round is won, and do not change.
 	token   fence.Token
 	byClock bool
@@ -175,7 +178,7 @@ func (l *lease) Release(context.Context) error {
 	}
 	<-released
 	if was == leaseHeld {
-		b.reporter.Event(backend.Event{Kind: backend.EventReleased, Name: l.name(), Token: l.token, Err: l.err, Took: b.clock.Now().Sub(began)})
+		l.trace.Released(b.clock.Now().Sub(began), l.err)
 	}
 	return l.err
 }
@@ -198,6 +201,7 @@ func (l *lease) Handle() (string, error) {
 	if l.err != nil {
 		return "", l.err
 	}
+	l.trace.Moved()
 	return h.Encode()
 }
 
@@ -268,17 +272,26 @@ func (l *lease) handleLost() {
 		return
 	}
 	onLost, err, extenders, moved := l.onLost, l.err, l.extenders, l.moved
+	why := l.lossReason()
 	l.extenders = nil
 	go func() {
 		if onLost != nil {
 			onLost(err)
 		}
-		l.emit(backend.Event{Kind: backend.EventLost, Err: err})
+		l.trace.Lost(why, err)
 		notifyAll(extenders, err)
 		if moved != nil {
 			close(moved)
 		}
 	}()
+}
+
+// lossReason says why the attempt has lost its lease. b.mu is held.
+func (l *lease) lossReason() backend.LossReason {
+	if l.attempt.Ending() != client.EndingExpired {
+		return backend.LossRemoved
+	}
+	return report.Expiry(l.backend.isClosed(), l.attempt.Request().NoRenew)
 }
 
 // notifyAll sends err to each call of Extend. It does not block: each channel has room for one.

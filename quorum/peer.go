@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/report"
 )
 
 // peer is the backend's state for one node. All its transitions are in this file.
@@ -51,6 +52,8 @@ type peer struct {
 	lastErr error
 	// reportedDown is set from an EventNodeDown until the next EventNodeUp.
 	reportedDown bool
+	// voter is what the Observer knows of the node's vote.
+	voter report.Voter
 
 	// quarantine is set from the hello that finds a quarantine until one finds that the node votes.
 	quarantine *membership.Quarantine
@@ -142,8 +145,10 @@ func (p *peer) reject(err error) {
 	b.machine.Refuse(b.now, p.Index, refused)
 }
 
-// markRefused records why the node gets no vote. The same reason is reported once. b.mu is held.
+// markRefused records why a node that answers gets no vote. The same reason is reported once.
+// b.mu is held.
 func (p *peer) markRefused(why error) {
+	p.markUp()
 	if p.refusal == nil || p.refusal.Error() != why.Error() {
 		p.reportRefused(why)
 	}
@@ -233,6 +238,24 @@ func (p *peer) setClockUnsure(unsure bool) {
 	p.reportRefused(errClockUnsure)
 	b.machine.DiscardVotes(b.now, p.Index)
 	b.machine.DropBlocked(b.now, p.Index)
+}
+
+// reportVoters tells the Observer of each node that has begun or ceased to vote. A vote depends on
+// the link, the clock and the time, so every input may have changed it. b.mu is held.
+func (b *Backend) reportVoters() {
+	if !b.reporter.Observed() {
+		return
+	}
+	closed := b.isClosed()
+	for _, p := range b.peers {
+		contacted := p.hello.lastSent != 0
+		votes := p.link.Votes(b.now) && !p.clockUnsure && !closed
+		// Close cuts a first hello off, and must not report its node after the last event.
+		mayReport := !closed || p.voter.Votes()
+		if contacted && mayReport {
+			b.reporter.Voting(&p.voter, p.node.Name(), votes)
+		}
+	}
 }
 
 // reportQuarantined tells the Logger and the Observer of a new quarantine. It is no warning if

@@ -54,6 +54,7 @@ func (b *Backend) applyEffects() {
 		}
 	}
 	b.setListening(b.machine.HasWaiters())
+	b.reportVoters()
 	b.signalIfDrained()
 	b.armTimer()
 }

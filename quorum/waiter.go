@@ -26,6 +26,7 @@ type waiter struct {
 	// waitCtx is ctx, bounded by Request.Wait.
 	waitCtx context.Context
 	onWait  func(backend.Wait)
+	trace   *report.Trace
 	began   monotime.Instant
 	// changed signals the caller's goroutine to look at the attempt and at the fields below.
 	changed chan struct{}

@@ -24,6 +24,8 @@ type eventRecorder struct {
 
 	mu            sync.Mutex // guards what follows
 	inCall, apart []backend.EventKind
+	// latest has the last event of each kind, also of those that are about no name.
+	latest map[backend.EventKind]backend.Event
 }
 
 func (w *eventRecorder) observe(e backend.Event) {
@@ -34,6 +36,7 @@ func (w *eventRecorder) observe(e backend.Event) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.latest[e.Kind] = e
 	if e.Name == w.name && e.Kind != backend.EventExtendFailed { // a loaded machine may cause those
 		*kinds = append(*kinds, e.Kind)
 	}
@@ -46,10 +49,18 @@ func (w *eventRecorder) heard() (inCall, apart []backend.EventKind) {
 	return slices.Compact(slices.Clone(w.inCall)), slices.Compact(slices.Clone(w.apart))
 }
 
+// last returns the last event of a kind, or the zero Event.
+func (w *eventRecorder) last(kind backend.EventKind) backend.Event {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.latest[kind]
+}
+
 // observerPromise demands what redlock.Observer promises. The events of a call come from its
 // goroutine. The others come in order from elsewhere, and hold up no lease if the Observer blocks.
+// Each wait and each lease has a beginning and an end.
 func observerPromise(f *fixture) {
-	w := &eventRecorder{name: f.name, caller: goroutine(), stuck: make(chan struct{})}
+	w := &eventRecorder{name: f.name, caller: goroutine(), stuck: make(chan struct{}), latest: map[backend.EventKind]backend.Event{}}
 	unstick := sync.OnceFunc(func() { close(w.stuck) })
 	defer unstick()
 	b := f.dial(w.observe)
@@ -64,7 +75,11 @@ func observerPromise(f *fixture) {
 	f.wantHeld(b)
 	f.mustExtend("Extend while the Observer blocks", h)
 	f.mustRelease(h)
-	wantLast(backend.EventAcquired, backend.EventAttemptLost, backend.EventReleased)
+	wantLast(backend.EventAcquired, backend.EventAcquiring, backend.EventAttemptLost, backend.EventAcquireFailed, backend.EventReleased)
+	f.wantErr("EventAcquireFailed", w.last(backend.EventAcquireFailed).Err, backend.ErrHeld)
+	if e := w.last(backend.EventReleased); e.Held <= 0 || e.Loss != "" {
+		f.Errorf("the event of a release is %+v, want a time held and no loss", e)
+	}
 
 	r := f.request(f.steady())
 	r.NoRenew = true
@@ -75,4 +90,10 @@ func observerPromise(f *fixture) {
 		_, got := w.heard()
 		return slices.Equal(got, want)
 	})
+	if e := w.last(backend.EventLost); e.Held <= 0 || e.Loss != backend.LossNotRenewed {
+		f.Errorf("the event of a lease with NoRenew is %+v, want a time held and the loss %q", e, backend.LossNotRenewed)
+	}
+	if w.last(backend.EventNodeVoting).Node == "" {
+		f.Error("leases were granted, but the Observer has heard of no node that votes")
+	}
 }

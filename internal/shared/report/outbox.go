@@ -3,6 +3,7 @@ package report
 import (
 	"context"
 	"log/slog"
+	"math"
 	"sync"
 	"time"
 )
@@ -28,28 +29,41 @@ type outbox[T any] struct {
 }
 
 // put queues v, or drops it if the queue is full. It never blocks.
-func (o *outbox[T]) put(v T) {
+func (o *outbox[T]) put(v T) { o.putBelow(o.limit, v) }
+
+// putAlways queues v even if the queue is full. It is for the rare items that the user must not miss.
+func (o *outbox[T]) putAlways(v T) { o.putBelow(math.MaxInt, v) }
+
+// putBelow queues v if fewer than limit items wait.
+func (o *outbox[T]) putBelow(limit int, v T) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if len(o.pending) < o.limit {
+	if len(o.pending) < limit {
 		o.pending = append(o.pending, v)
 	}
 	if o.drained == nil {
 		o.drained = make(chan struct{})
-		go o.run()
+		go o.run(nil)
 	}
 }
 
-// run delivers items until the queue is empty.
-func (o *outbox[T]) run() {
-	for {
-		batch := o.take()
-		if batch == nil {
-			return
+// run delivers batch, and then more items until the queue is empty. If the user's code ends the
+// goroutine, as t.Fatal does, another goroutine goes on with the next item.
+func (o *outbox[T]) run(batch []T) {
+	finished := false
+	defer func() {
+		if !finished {
+			go o.run(batch)
 		}
-		for _, v := range batch {
-			o.deliver(v)
+	}()
+	for !finished {
+		for len(batch) > 0 {
+			next := batch[0]
+			batch = batch[1:]
+			o.deliver(next)
 		}
+		batch = o.take()
+		finished = batch == nil
 	}
 }
 

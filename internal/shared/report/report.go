@@ -46,19 +46,18 @@ func New(logger *slog.Logger, observer func(backend.Event)) *Reporter {
 // Observed reports whether there is an Observer.
 func (r *Reporter) Observed() bool { return r.observer != nil }
 
-// Event delivers e as redlock.Observer promises. The events of an Acquire or a Release run the
-// Observer at once, so they must come from the goroutine of that call, with no lock held. All
-// others are queued.
+// Event delivers e as redlock.Observer promises. EventAttemptLost runs the Observer at once, so it
+// must come from the goroutine of the call, with no lock held. All others are queued, and may be
+// dropped. Trace and Voting deliver the events that must not be.
 func (r *Reporter) Event(e backend.Event) {
 	if r.observer == nil {
 		return
 	}
-	switch e.Kind {
-	case backend.EventAcquired, backend.EventAttemptLost, backend.EventReleased:
+	if e.Kind == backend.EventAttemptLost {
 		r.observer(e)
-	default:
-		r.events.put(e)
+		return
 	}
+	r.events.put(e)
 }
 
 // Suspended tells the Logger and the Observer that the computer was suspended for d.

@@ -32,7 +32,7 @@ var mayImport = map[string][]string{
 	// What both engines share knows neither of them.
 	"internal/monotime":           {},
 	"internal/monotime/hostclock": {"internal/monotime"},
-	"internal/shared/...":         {"backend", "internal/monotime"},
+	"internal/shared/...":         {"backend", "fence", "internal/monotime"},
 
 	// The engine of consistent stores imports nothing of the Redis engine. It imports the API
 	// because NewLocker returns a Locker.

@@ -1,0 +1,151 @@
+package report
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/fence"
+	"example.com/redlock/internal/monotime"
+)
+
+// errAborted ends the wait of a call that never returns.
+var errAborted = errors.New("redlock: OnWait or the Observer panicked, or ended its goroutine")
+
+// Clock is the clock of a backend's leases.
+type Clock interface {
+	Now() monotime.Instant
+}
+
+// Trace reports one call of Acquire or Resume, and the end of the lease that it wins. The backend
+// calls one of Released, Moved and Lost, once, for a lease that it has returned. A nil Trace reports nothing.
+type Trace struct {
+	reporter *Reporter
+	clock    Clock
+	name     string
+	// token and acquiredAt are set before announced, and do not change.
+	token      fence.Token
+	acquiredAt monotime.Instant
+
+	mu sync.Mutex // guards the fields below
+	// announced is set once the Observer is done with EventAcquired.
+	announced bool
+	// earlyLoss is the end of a lease that was lost before that. It must not overtake EventAcquired.
+	earlyLoss *backend.Event
+}
+
+// Acquire calls acquire, and tells the Observer when that begins and how it ends. Without an
+// Observer acquire gets a nil Trace.
+//
+// OnWait and the Observer may panic or end the goroutine. The wait gets its end all the same. A
+// lease that the caller never gets is released.
+func (r *Reporter) Acquire(name string, clock Clock, acquire func(*Trace) (backend.Lease, error)) (backend.Lease, error) {
+	if r.observer == nil {
+		return acquire(nil)
+	}
+	t := &Trace{reporter: r, clock: clock, name: name}
+	began := clock.Now()
+	lease, err := t.wait(began, acquire)
+	if err != nil {
+		return nil, err
+	}
+	t.announce(began, lease)
+	return lease, nil
+}
+
+// wait reports the beginning of the wait, and calls acquire. It reports the end unless a lease was won.
+func (t *Trace) wait(began monotime.Instant, acquire func(*Trace) (backend.Lease, error)) (_ backend.Lease, err error) {
+	err = errAborted
+	defer func() {
+		if err != nil {
+			t.reporter.observer(backend.Event{Kind: backend.EventAcquireFailed, Name: t.name, Took: t.clock.Now().Sub(began), Err: err})
+		}
+	}()
+	t.reporter.observer(backend.Event{Kind: backend.EventAcquiring, Name: t.name})
+	return acquire(t)
+}
+
+// announce reports a lease that was won. It releases the lease if the Observer does not return.
+func (t *Trace) announce(began monotime.Instant, lease backend.Lease) {
+	t.token = lease.Token()
+	t.acquiredAt = t.clock.Now()
+	returned := false
+	defer func() {
+		t.markAnnounced()
+		if !returned {
+			_ = lease.Release(context.Background()) // EventReleased has the error
+		}
+	}()
+	t.reporter.observer(backend.Event{Kind: backend.EventAcquired, Name: t.name, Token: t.token, Took: t.acquiredAt.Sub(began)})
+	returned = true
+}
+
+// markAnnounced lets a loss be reported from now on, and reports one that has had to wait.
+func (t *Trace) markAnnounced() {
+	t.mu.Lock()
+	t.announced = true
+	early := t.earlyLoss
+	t.mu.Unlock()
+	if early != nil {
+		t.reporter.events.putAlways(t.describeEnd(*early))
+	}
+}
+
+// Released reports the result of a Release that has found the lease held. It runs the Observer, so
+// it must be called by the goroutine of that Release, with no lock held.
+func (t *Trace) Released(took time.Duration, err error) {
+	if t == nil {
+		return
+	}
+	e := backend.Event{Kind: backend.EventReleased, Took: took, Err: err}
+	if errors.Is(err, backend.ErrLost) {
+		e.Loss = backend.LossRemoved
+	}
+	t.reporter.observer(t.describeEnd(e))
+}
+
+// Moved reports that Handle has moved the lease out. It runs the Observer, as Released does.
+func (t *Trace) Moved() {
+	if t != nil {
+		t.reporter.observer(t.describeEnd(backend.Event{Kind: backend.EventMoved}))
+	}
+}
+
+// Lost reports that the lease has ended by itself. It never blocks, so the caller may hold a lock.
+func (t *Trace) Lost(why backend.LossReason, err error) {
+	if t == nil {
+		return
+	}
+	e := backend.Event{Kind: backend.EventLost, Loss: why, Err: err}
+	t.mu.Lock()
+	announced := t.announced
+	if !announced {
+		t.earlyLoss = new(e)
+	}
+	t.mu.Unlock()
+	if announced {
+		t.reporter.events.putAlways(t.describeEnd(e))
+	}
+}
+
+// describeEnd adds to e what every end of a lease says. The time of a release is no part of the hold.
+func (t *Trace) describeEnd(e backend.Event) backend.Event {
+	e.Name = t.name
+	e.Token = t.token
+	e.Held = max(t.clock.Now().Sub(t.acquiredAt)-e.Took, 0)
+	return e
+}
+
+// Expiry returns the reason for the loss of a lease whose validity has passed. closed is true once
+// the backend's Close has begun, and noRenew if the lease's renewal was off.
+func Expiry(closed, noRenew bool) backend.LossReason {
+	switch {
+	case closed:
+		return backend.LossClosed
+	case noRenew:
+		return backend.LossNotRenewed
+	}
+	return backend.LossExpired
+}
