@@ -47,8 +47,11 @@ type lease struct {
 	// the wait for it. It is locked before mu.
 	claimLock chan struct{}
 
+	// releaseOnce picks the first Release, and the others wait for releasing. A wait inside the Once
+	// would stop the clock of testing/synctest.
 	releaseOnce sync.Once
-	// releaseErr is the result of the first Release. releaseOnce guards it.
+	releasing   sync.WaitGroup
+	// releaseErr is the result of the first Release. It does not change once releasing is done.
 	releaseErr error
 
 	// mu guards the fields below. In leaseAcquiring the attempt sets the three instants without it.

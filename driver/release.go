@@ -12,39 +12,45 @@ import (
 const releaseTimeout = 2500 * time.Millisecond
 
 // Release implements backend.Lease. It ignores ctx, because a caller that is being cancelled still
-// wants its lock released.
+// wants its lock released. Every later call waits for the first, and returns its error.
 func (l *lease) Release(context.Context) error {
-	start := time.Now()
-	wasHeld, err := l.release()
-	if wasHeld {
-		l.trace.Released(time.Since(start), err)
+	first := false
+	l.releaseOnce.Do(func() {
+		first = true
+		l.releasing.Add(1)
+	})
+	if !first {
+		l.releasing.Wait()
+		return l.releaseErr
 	}
-	return err
+	start := time.Now()
+	wasHeld := l.release()
+	if wasHeld {
+		l.trace.Released(time.Since(start), l.releaseErr)
+	}
+	return l.releaseErr
 }
 
-// release is Release without the event. wasHeld reports whether this very call has ended the lease.
-// Every later call returns the error of the first.
-func (l *lease) release() (wasHeld bool, err error) {
-	l.releaseOnce.Do(func() {
-		found, endErr := l.endIfHeld(leaseReleased)
-		switch found {
-		case leaseHeld:
-			wasHeld = true
-			err := l.releaseClaimUnlessClosed(releaseTimeout, nil)
-			l.releaseErr = l.backend.releaseError(context.Background(), l.request.Name, err)
-		case leaseLost:
-			l.releaseErr = endErr
-			// The timer would release the claim at its expiry. The holder has stopped acting, so the
-			// waiters need not wait that long.
-			wasPending := l.timer.Stop()
-			if wasPending {
-				_ = l.releaseClaimUnlessClosed(gracePeriod, nil)
-			}
-		case leaseMoved:
-			// The lease belongs to the owner of the handle now.
+// release does the work of the first Release, and sets releaseErr. It reports whether it has ended the lease.
+func (l *lease) release() (wasHeld bool) {
+	defer l.releasing.Done()
+	found, endErr := l.endIfHeld(leaseReleased)
+	switch found {
+	case leaseHeld:
+		err := l.releaseClaimUnlessClosed(releaseTimeout, nil)
+		l.releaseErr = l.backend.releaseError(context.Background(), l.request.Name, err)
+	case leaseLost:
+		l.releaseErr = endErr
+		// The timer would release the claim at its expiry. The holder has stopped acting, so the
+		// waiters need not wait that long.
+		wasPending := l.timer.Stop()
+		if wasPending {
+			_ = l.releaseClaimUnlessClosed(gracePeriod, nil)
 		}
-	})
-	return wasHeld, l.releaseErr
+	case leaseMoved:
+		// The lease belongs to the owner of the handle now.
+	}
+	return found == leaseHeld
 }
 
 // releaseClaimUnlessClosed is releaseClaim for a caller that Close does not wait for yet. Once Close

@@ -136,11 +136,15 @@ func TestAReleaseThatFindsTheLossSaysSo(t *testing.T) {
 	})
 }
 
+// Two calls release at once, as the holder and Close may.
 func TestAReleaseInAnOutageIsNoLoss(t *testing.T) {
 	onBothEngines(t, func(r *rig) {
 		l := r.acquire(r.lk, nil)
 		r.setDown(true)
+		other := make(chan error, 1)
+		go func() { other <- l.Release(r.Context()) }()
 		r.is(l.Release(r.Context()), redlock.ErrNoQuorum)
+		r.is(<-other, redlock.ErrNoQuorum)
 		r.is(r.wantLife("acquiring, acquired, released").Err, redlock.ErrNoQuorum)
 	})
 }
