@@ -21,7 +21,7 @@ import (
 
 // shipped are the folders of the modules that others install. Each requires
 // only those before it.
-var shipped = []string{".", "testkit", "postgres", "etcd", "zookeeper", "contrib/goredis", "contrib/cron", "contrib/gocron", "cmd/redlock"}
+var shipped = []string{".", "testkit", "postgres", "etcd", "zookeeper", "contrib/goredis", "contrib/prometheus", "contrib/cron", "contrib/gocron", "cmd/redlock"}
 
 // published is a module at the version of the release, with its lines for
 // go.sum.

@@ -66,6 +66,8 @@ var mayImport = map[string][]string{
 	"contrib/cron":    public,
 	"contrib/gocron":  public,
 	"bench/...":       append([]string{"bench/...", "testkit/...", "postgres", "etcd", "zookeeper"}, public...),
+
+	"contrib/prometheus": public,
 }
 
 // shared are the packages that both engines stand on.
