@@ -3,12 +3,14 @@
 //
 //	go run ./bench -peer redlock -workload hot -c 8 -procs 4 -hold 1ms -json
 //
-// or runs all loads on Redis (-table), or compares the stores (-stores):
+// or runs all loads on Redis (-table), compares the stores (-stores), or measures the Prometheus
+// collector (-collector):
 //
 //	go run ./bench -table docs/benchmarks.md
 //	go run ./bench -stores docs/benchmarks.md
+//	go run ./bench -collector docs/benchmarks.md -rounds 25
 //
-// Each of these two rewrites only its own marked parts of the page, and prints which of the
+// Each of these rewrites only its own marked parts of the page, and prints which of the
 // project's targets were met.
 //
 // Without -nodes it starts servers of its own and ends them.
@@ -50,32 +52,38 @@ const (
 )
 
 type arguments struct {
-	config load.Config
-	json   bool
-	table  string
-	only   string
-	stores string
-	rounds int
+	config    load.Config
+	json      bool
+	table     string
+	only      string
+	stores    string
+	collector string
+	rounds    int
 }
+
+// page returns the file that the run writes to, or "" for a single run.
+func (a arguments) page() string { return cmp.Or(a.table, a.stores, a.collector) }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	a, err := parse(args, stderr)
 	if err == flag.ErrHelp {
 		return 0
 	}
-	if err == nil && a.table == "" && a.stores == "" {
+	if err == nil && a.page() == "" {
 		err = a.config.Check()
 	}
 	if err != nil {
 		fmt.Fprintln(stderr, "bench:", err)
 		return exitUsage
 	}
-	page := table.Config{Path: cmp.Or(a.table, a.stores), Rounds: a.rounds, Duration: a.config.Duration, Verdicts: stdout, Progress: stderr}
+	page := table.Config{Path: a.page(), Rounds: a.rounds, Duration: a.config.Duration, Verdicts: stdout, Progress: stderr}
 	switch {
 	case a.table != "":
 		err = table.Write(ctx, page, a.only)
 	case a.stores != "":
 		err = table.WriteStores(ctx, page)
+	case a.collector != "":
+		err = table.WriteCollector(ctx, page)
 	default:
 		err = one(ctx, a, stdout, stderr)
 	}
@@ -92,7 +100,7 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.SetOutput(stderr)
 	f.StringVar(&c.Peer, "peer", "redlock",
-		"`lock` to measure: redlock, redsync, redsync-failfast, raw; with -n 1 redislock, rueidislock; naive locks nothing; "+
+		"`lock` to measure: redlock, redlock-prometheus, redsync, redsync-failfast, raw; with -n 1 redislock, rueidislock; naive locks nothing; "+
 			"on their stores sql, etcd, zookeeper")
 	f.StringVar(&c.Store, "store", "", "`kind` of own servers for redlock: redis (default), postgres, etcd, zookeeper")
 	f.StringVar(&c.Workload, "workload", load.Solo,
@@ -108,12 +116,13 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	f.IntVar(&c.Leases, "leases", 0, "leases that each process holds for keep")
 	f.IntVar(&c.Freeze, "freeze", 0, "own servers that are stopped, with SIGSTOP, during the measurement")
 	f.DurationVar(&c.Latency, "latency", 0, "time added to each round trip to a node")
-	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for most runs of the table 1s; for -stores 500ms)")
+	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for most runs of the table 1s; for -stores and -collector 500ms)")
 	f.StringVar(&c.CPUProfile, "cpuprofile", "", "write a profile of the first process, during the measurement, to `FILE`")
 	f.BoolVar(&a.json, "json", false, "print one line of JSON")
 	f.StringVar(&a.table, "table", "", "run all loads on Redis and rewrite their marked parts of `FILE`, or make it; of the other flags, -only, -rounds and -d count")
 	f.StringVar(&a.only, "only", "", "with -table, run only the sections with this `text` in their title; the file loses the others")
 	f.StringVar(&a.stores, "stores", "", "like -table, but compare the stores, and rewrite their marked parts of `FILE`")
+	f.StringVar(&a.collector, "collector", "", "like -table, but measure what the Prometheus collector costs, and rewrite its marked parts of `FILE`")
 	f.IntVar(&a.rounds, "rounds", 5, "rounds of the table")
 	if err := f.Parse(args); err != nil {
 		return a, err
@@ -123,6 +132,9 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	}
 	if a.table != "" && a.stores != "" {
 		return a, errors.New("give -table or -stores, not both")
+	}
+	if a.collector != "" && cmp.Or(a.table, a.stores) != "" {
+		return a, errors.New("give -collector without -table and -stores")
 	}
 	if stores.Of(*nodes) != stores.Redis || stores.IsRedisCluster(*nodes) {
 		c.Nodes = []string{*nodes} // its commas separate members
@@ -143,6 +155,8 @@ func (a arguments) defaultDuration() time.Duration {
 		return table.Run
 	case a.stores != "":
 		return table.StoreRun
+	case a.collector != "":
+		return table.CollectorRun
 	case a.config.Workload == load.Keep:
 		return peers.TTL
 	}

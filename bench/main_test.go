@@ -103,7 +103,7 @@ func TestLocksDoNotOverlapOnAContendedName(t *testing.T) {
 }
 
 func TestEveryPeerRunsOnOwnNames(t *testing.T) {
-	for _, peer := range []string{"redlock", "redsync", "redsync-failfast", "raw"} {
+	for _, peer := range []string{"redlock", "redlock-prometheus", "redsync", "redsync-failfast", "raw"} {
 		t.Run(peer, func(t *testing.T) {
 			r := measure(t, allCycled, "-peer", peer, "-c", "3", "-procs", "2")
 			if r.Peer != peer || r.Workload != "solo" || r.Nodes != 3 || r.C != 3 || r.Procs != 2 || r.HoldUs != 0 {
@@ -285,6 +285,7 @@ func TestWhatCannotBeRunIsSaid(t *testing.T) {
 		"-store chubby":                        "there are redis, postgres",
 		"-store etcd -nodes x:1":               "not those of etcd",
 		"-table a -stores b":                   "not both",
+		"-table a -collector b":                "without -table",
 		"-peer redislock":                      "on one node",
 		"-peer rueidislock":                    "on one node",
 		"-workload keep":                       "number of -leases",

@@ -48,16 +48,17 @@ type Settings struct {
 }
 
 var built = map[string]func(context.Context, Settings) (Peer, error){
-	"redlock":          openRedlock,
-	"redsync":          func(_ context.Context, s Settings) (Peer, error) { return openRedsync(s, false) },
-	"redsync-failfast": func(_ context.Context, s Settings) (Peer, error) { return openRedsync(s, true) },
-	"redislock":        openRedislock,
-	"rueidislock":      openRueidislock,
-	"raw":              openRaw,
-	"sql":              openSQL,
-	"etcd":             openEtcd,
-	"zookeeper":        openZooKeeper,
-	"naive":            func(context.Context, Settings) (Peer, error) { return naivePeer{}, nil },
+	"redlock":            openRedlock,
+	"redlock-prometheus": openCollected,
+	"redsync":            func(_ context.Context, s Settings) (Peer, error) { return openRedsync(s, false) },
+	"redsync-failfast":   func(_ context.Context, s Settings) (Peer, error) { return openRedsync(s, true) },
+	"redislock":          openRedislock,
+	"rueidislock":        openRueidislock,
+	"raw":                openRaw,
+	"sql":                openSQL,
+	"etcd":               openEtcd,
+	"zookeeper":          openZooKeeper,
+	"naive":              func(context.Context, Settings) (Peer, error) { return naivePeer{}, nil },
 }
 
 // Store returns the kind of store that the peer locks on. For redlock it is the default.

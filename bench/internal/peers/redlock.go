@@ -16,8 +16,11 @@ import (
 // that of the others is.
 type redlockPeer struct{ lk *redlock.Locker }
 
-func openRedlock(ctx context.Context, s Settings) (Peer, error) {
-	lk, err := OpenLocker(ctx, s.Nodes, s.BestEffort)
+func openRedlock(ctx context.Context, s Settings) (Peer, error) { return openObserved(ctx, s, nil) }
+
+// openObserved is openRedlock with an Observer, which may be nil.
+func openObserved(ctx context.Context, s Settings, observer redlock.Observer) (Peer, error) {
+	lk, err := openLocker(ctx, s.Nodes, &redlock.Options{BestEffort: s.BestEffort, Observer: observer})
 	if err != nil {
 		return nil, err
 	}
@@ -34,7 +37,13 @@ func openRedlock(ctx context.Context, s Settings) (Peer, error) {
 
 // OpenLocker returns this project's lock on the store at nodes.
 func OpenLocker(ctx context.Context, nodes []string, bestEffort bool) (*redlock.Locker, error) {
-	o := &redlock.Options{TTL: TTL, BestEffort: bestEffort, Logger: slog.New(slog.DiscardHandler)}
+	return openLocker(ctx, nodes, &redlock.Options{BestEffort: bestEffort})
+}
+
+// openLocker sets the TTL and the Logger of o, and opens the store at nodes.
+func openLocker(ctx context.Context, nodes []string, o *redlock.Options) (*redlock.Locker, error) {
+	o.TTL = TTL
+	o.Logger = slog.New(slog.DiscardHandler)
 	switch stores.Of(nodes[0]) {
 	case stores.Postgres:
 		return postgres.Open(ctx, nodes[0], o)
