@@ -116,7 +116,7 @@ mutants: ## planted mistakes, each of which a test, the simulator or the explore
 bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md: some twenty minutes
 	$(GO) run ./bench -table docs/benchmarks.md
 	$(GO) run ./bench -stores docs/benchmarks.md
-	$(GO) run ./bench -collector docs/benchmarks.md -rounds 25
+	$(GO) run ./bench -recipes docs/benchmarks.md -rounds 25
 
 rename: ## set the module path everywhere: make rename MODULE=github.com/you/redlock
 	$(GO) run ./internal/tools/rename -module "$(MODULE)"

@@ -3,12 +3,12 @@
 //
 //	go run ./bench -peer redlock -workload hot -c 8 -procs 4 -hold 1ms -json
 //
-// or runs all loads on Redis (-table), compares the stores (-stores), or measures the Prometheus
-// collector (-collector):
+// or runs all loads on Redis (-table), compares the stores (-stores), or measures a change of leader
+// and the Prometheus collector (-recipes):
 //
 //	go run ./bench -table docs/benchmarks.md
 //	go run ./bench -stores docs/benchmarks.md
-//	go run ./bench -collector docs/benchmarks.md -rounds 25
+//	go run ./bench -recipes docs/benchmarks.md -rounds 25
 //
 // Each of these rewrites only its own marked parts of the page, and prints which of the
 // project's targets were met.
@@ -52,17 +52,17 @@ const (
 )
 
 type arguments struct {
-	config    load.Config
-	json      bool
-	table     string
-	only      string
-	stores    string
-	collector string
-	rounds    int
+	config  load.Config
+	json    bool
+	table   string
+	only    string
+	stores  string
+	recipes string
+	rounds  int
 }
 
 // page returns the file that the run writes to, or "" for a single run.
-func (a arguments) page() string { return cmp.Or(a.table, a.stores, a.collector) }
+func (a arguments) page() string { return cmp.Or(a.table, a.stores, a.recipes) }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	a, err := parse(args, stderr)
@@ -82,8 +82,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		err = table.Write(ctx, page, a.only)
 	case a.stores != "":
 		err = table.WriteStores(ctx, page)
-	case a.collector != "":
-		err = table.WriteCollector(ctx, page)
+	case a.recipes != "":
+		err = table.WriteRecipes(ctx, page)
 	default:
 		err = one(ctx, a, stdout, stderr)
 	}
@@ -116,13 +116,13 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	f.IntVar(&c.Leases, "leases", 0, "leases that each process holds for keep")
 	f.IntVar(&c.Freeze, "freeze", 0, "own servers that are stopped, with SIGSTOP, during the measurement")
 	f.DurationVar(&c.Latency, "latency", 0, "time added to each round trip to a node")
-	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for most runs of the table 1s; for -stores and -collector 500ms)")
+	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for most runs of the table 1s; for -stores and -recipes 500ms)")
 	f.StringVar(&c.CPUProfile, "cpuprofile", "", "write a profile of the first process, during the measurement, to `FILE`")
 	f.BoolVar(&a.json, "json", false, "print one line of JSON")
 	f.StringVar(&a.table, "table", "", "run all loads on Redis and rewrite their marked parts of `FILE`, or make it; of the other flags, -only, -rounds and -d count")
 	f.StringVar(&a.only, "only", "", "with -table, run only the sections with this `text` in their title; the file loses the others")
 	f.StringVar(&a.stores, "stores", "", "like -table, but compare the stores, and rewrite their marked parts of `FILE`")
-	f.StringVar(&a.collector, "collector", "", "like -table, but measure what the Prometheus collector costs, and rewrite its marked parts of `FILE`")
+	f.StringVar(&a.recipes, "recipes", "", "like -table, but measure a change of leader and the Prometheus collector, and rewrite their marked parts of `FILE`")
 	f.IntVar(&a.rounds, "rounds", 5, "rounds of the table")
 	if err := f.Parse(args); err != nil {
 		return a, err
@@ -133,8 +133,8 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	if a.table != "" && a.stores != "" {
 		return a, errors.New("give -table or -stores, not both")
 	}
-	if a.collector != "" && cmp.Or(a.table, a.stores) != "" {
-		return a, errors.New("give -collector without -table and -stores")
+	if a.recipes != "" && cmp.Or(a.table, a.stores) != "" {
+		return a, errors.New("give -recipes without -table and -stores")
 	}
 	if stores.Of(*nodes) != stores.Redis || stores.IsRedisCluster(*nodes) {
 		c.Nodes = []string{*nodes} // its commas separate members
@@ -155,7 +155,7 @@ func (a arguments) defaultDuration() time.Duration {
 		return table.Run
 	case a.stores != "":
 		return table.StoreRun
-	case a.collector != "":
+	case a.recipes != "":
 		return table.CollectorRun
 	case a.config.Workload == load.Keep:
 		return peers.TTL

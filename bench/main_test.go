@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -130,6 +131,14 @@ func TestTheFirstLockIsTheOnlyOne(t *testing.T) {
 	r := measure(t, allCycled, "-workload", "first", "-n", "1", "-best-effort", "-policy", "volatile-lru")
 	if r.WorkerMax != 1 || r.LockMaxUs <= 0 {
 		t.Error(r.JSON())
+	}
+}
+
+func TestEachChangeOfLeaderIsTimed(t *testing.T) {
+	requireServer(t)
+	took, err := load.Succession{Nodes: 1, Changes: 4}.Run(t.Context())
+	if err != nil || len(took) != 4 || slices.Min(took) <= 0 {
+		t.Errorf("%v, %v", took, err)
 	}
 }
 
@@ -285,7 +294,7 @@ func TestWhatCannotBeRunIsSaid(t *testing.T) {
 		"-store chubby":                        "there are redis, postgres",
 		"-store etcd -nodes x:1":               "not those of etcd",
 		"-table a -stores b":                   "not both",
-		"-table a -collector b":                "without -table",
+		"-table a -recipes b":                  "without -table",
 		"-peer redislock":                      "on one node",
 		"-peer rueidislock":                    "on one node",
 		"-workload keep":                       "number of -leases",

@@ -1,7 +1,6 @@
 package table
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -29,26 +28,8 @@ func collectorSection(d time.Duration) section {
 	return section{title: "The Prometheus collector", rows: []row{compare("1 caller", solo(1)), compare("128 callers", solo(128))}}
 }
 
-// WriteCollector measures what the Prometheus collector costs, and rewrites its parts of the page.
-func WriteCollector(ctx context.Context, c Config) error {
-	if err := checkPage(c.Path, collectorParts(machine{}, c, section{})); err != nil { // before minutes are spent
-		return err
-	}
-	m, err := thisMachine(ctx, "github.com/prometheus/client_golang")
-	if err != nil {
-		return err
-	}
-	list := []section{collectorSection(c.Duration)}
-	if err := runRounds(ctx, list, c.Rounds, c.Progress); err != nil {
-		return err
-	}
-	m.loadAfter = loadAverage()
-	fmt.Fprint(c.Verdicts, verdicts(list))
-	return rewritePage(c.Path, collectorParts(m, c, list[0]))
-}
-
-// collectorParts returns the parts of the page that WriteCollector owns.
-func collectorParts(m machine, c Config, s section) []part {
+// collectorPart returns the table of the collector's cost.
+func collectorPart(s section) part {
 	var b strings.Builder
 	b.WriteString("| load | without: cycles/s | lock p99 | with: cycles/s | lock p99 | rate with ÷ without | errors |\n")
 	b.WriteString("|---|---:|---:|---:|---:|---:|---:|\n")
@@ -60,5 +41,5 @@ func collectorParts(m machine, c Config, s section) []part {
 		}
 		fmt.Fprintf(&b, "| %s | %s | %s | %s | %d |\n", r.name, rateAndP99(without), rateAndP99(with), ratioText(with, without, cycles), errs)
 	}
-	return []part{{name: "collector", text: b.String()}, {name: "collector machine", text: m.table(c)}}
+	return part{name: "collector", text: b.String()}
 }
