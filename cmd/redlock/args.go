@@ -1,14 +1,17 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
+	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/supervise"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -69,4 +72,58 @@ func badFlag(err error) error {
 		why = fmt.Sprintf("%q is not %s", bad.GetValue(), what)
 	}
 	return exit.Usagef("--%s: %s", bad.GetFlag().Name, why)
+}
+
+// checkJobArgs checks the NAME and COMMAND of run and lead.
+func checkJobArgs(cmd *cobra.Command, args []string) error {
+	dashed := cmd.ArgsLenAtDash() == 0 // a -- came before both
+	if len(args) < 1 || len(commandArgs(args)) < 1 {
+		return exit.Usagef("expected NAME and COMMAND ('redlock acquire' takes a lock without a command)")
+	}
+	if err := refuseURLs(args[:1]); err != nil {
+		return err
+	}
+	if hasShellLine(args) {
+		if dashed {
+			return exit.Usagef("no NAME before the command: %q was taken for it (for NAME %s LINE, leave out the --)", args[0], args[1])
+		}
+		if len(args) != 3 {
+			return exit.Usagef("%s takes exactly one argument: put the line in quotes", args[1])
+		}
+		return nil
+	}
+	looksLikeFlag := args[1] != "--" && strings.HasPrefix(args[1], "-")
+	if !looksLikeFlag {
+		return nil
+	}
+	if dashed {
+		return exit.Usagef("no NAME before the command: %q was taken for it", args[0])
+	}
+	// It is more likely a flag of ours than the name of a command.
+	return exit.Usagef("flags go before NAME, and a -- before a command such as %q", args[1])
+}
+
+// commandArgs returns the command, without the -- that may stand before it.
+func commandArgs(args []string) []string {
+	if len(args) > 1 && args[1] == "--" {
+		return args[2:]
+	}
+	return args[1:]
+}
+
+// hasShellLine reports whether args have the form NAME -c LINE.
+func hasShellLine(args []string) bool {
+	if len(args) < 2 {
+		return false
+	}
+	return args[1] == "-c" || args[1] == "--command"
+}
+
+// jobCommand returns the command of args, which checkJobArgs has accepted. A LINE runs in the shell
+// that flock would choose.
+func jobCommand(args, env []string) []string {
+	if hasShellLine(args) {
+		return []string{cmp.Or(environ.Get(env, "SHELL"), supervise.DefaultShell), "-c", args[2]}
+	}
+	return commandArgs(args)
 }

@@ -145,13 +145,13 @@ func TestPlanDefaults(t *testing.T) {
 		if err := flags.Parse(strings.Fields(c.flags)); err != nil {
 			t.Fatal(err)
 		}
-		p, err := f.plan(flags.Changed, c.conf, "n", []string{"true"})
+		p, err := f.plan(flags.Changed, c.conf)
 		if err != nil {
 			t.Errorf("%q: %v", c.flags, err)
 			continue
 		}
-		if p.grace != c.grace || p.acquire.TTL != c.o.TTL || p.acquire.MaxHold != c.o.MaxHold || p.acquire.Wait != c.o.Wait {
-			t.Errorf("%q: grace %v, %+v", c.flags, p.grace, *p.acquire)
+		if p.Grace != c.grace || p.Acquire.TTL != c.o.TTL || p.Acquire.MaxHold != c.o.MaxHold || p.Acquire.Wait != c.o.Wait {
+			t.Errorf("%q: grace %v, %+v", c.flags, p.Grace, p.Acquire)
 		}
 	}
 }

@@ -29,7 +29,7 @@ lock. ZooKeeper has no handles.`,
 					return err
 				}
 				o.NoRenew = true
-				lease, err := a.acquire(ctx, lk, args[0], o)
+				lease, err := a.acquirer(lk).Lock(ctx, args[0], *o)
 				if err != nil {
 					return err
 				}

@@ -9,19 +9,20 @@ import (
 	"testing"
 
 	"example.com/redlock/cmd/redlock/internal/config"
+	"example.com/redlock/cmd/redlock/internal/job"
 	"github.com/spf13/pflag"
 )
 
 func TestFlagsOfFlock(t *testing.T) {
 	t.Parallel()
-	planOf := func(line string) runPlan {
+	planOf := func(line string) job.Plan {
 		var f runFlags
 		flags := pflag.NewFlagSet("run", pflag.ContinueOnError)
 		f.bind(flags)
 		if err := flags.Parse(strings.Fields(line)); err != nil {
 			t.Errorf("%s: %v", line, err)
 		}
-		p, err := f.plan(flags.Changed, config.Config{}, "n", []string{"true"})
+		p, err := f.plan(flags.Changed, config.Config{})
 		if err != nil {
 			t.Fatalf("%s: %v", line, err)
 		}
@@ -33,7 +34,7 @@ func TestFlagsOfFlock(t *testing.T) {
 		"-o": "", "--close": "", "-F": "", "--no-fork": "",
 	} {
 		if got := planOf(theirs); !reflect.DeepEqual(got, planOf(ours)) {
-			t.Errorf("%q is not %q: %+v", theirs, ours, got.acquire)
+			t.Errorf("%q is not %q: %+v", theirs, ours, got)
 		}
 	}
 }

@@ -4,17 +4,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"os/signal"
 	"strings"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/acquire"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/inspect"
+	"example.com/redlock/cmd/redlock/internal/job"
+	"example.com/redlock/cmd/redlock/internal/localnodes"
 	"example.com/redlock/cmd/redlock/internal/signals"
 	"example.com/redlock/cmd/redlock/internal/store"
-	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/cmd/redlock/internal/supervise"
 	"example.com/redlock/etcd"
 	"example.com/redlock/postgres"
 	"example.com/redlock/zookeeper"
@@ -39,6 +44,48 @@ func (a *app) withLocker(cmd *cobra.Command, fn func(context.Context, *redlock.L
 	}
 	a.console.ShowLibraryLog()
 	return nil
+}
+
+// planner is the flags of a subcommand that runs a job.
+type planner interface {
+	plan(given func(flag string) bool, c config.Config) (job.Plan, error)
+	isDemo() bool
+}
+
+// withJob is withLocker for run and lead. It calls fn with the job of the command line, which
+// handles the signals itself.
+func (a *app) withJob(cmd *cobra.Command, f planner, fn func(*job.Job, context.Context) error) error {
+	if f.isDemo() {
+		a.configPaths = nil // they are about other nodes
+	}
+	c, err := a.configure(cmd.Flags().Changed)
+	if err != nil {
+		return err
+	}
+	j := &job.Job{Name: a.args[0], Args: jobCommand(a.args, a.env), Env: a.env, Log: a.log}
+	j.Plan, err = f.plan(cmd.Flags().Changed, c)
+	if err != nil {
+		return err
+	}
+	if !supervise.Available {
+		return unavailable(cmd.Name())
+	}
+	j.Path, err = supervise.FindCommand(j.Args[0])
+	if err != nil {
+		return err // before anybody waits for it
+	}
+	j.Signals = make(chan os.Signal, job.SignalBuffer)
+	signals.Notify(j.Signals, signals.Ending...)
+	defer signal.Stop(j.Signals)
+	signals.SurviveBrokenPipes()
+
+	lk, done, err := a.jobLocker(cmd.Context(), c, f.isDemo())
+	if err != nil {
+		return err
+	}
+	defer done()
+	j.Acquirer = a.acquirer(lk)
+	return fn(j, cmd.Context())
 }
 
 // open opens the nodes of c. An option that the library refuses is a configuration error here.
@@ -84,17 +131,6 @@ func (a *app) close(lk *redlock.Locker) {
 	}
 }
 
-// acquire acquires a lock, and shows what it waits for.
-func (a *app) acquire(ctx context.Context, lk *redlock.Locker, name string, o *redlock.AcquireOptions) (*redlock.Lease, error) {
-	if err := a.inspector(lk).CheckOuter(ctx, name, environ.OuterLeases(a.env)); err != nil {
-		return nil, err
-	}
-	o.OnWait = a.console.OnWait(name, a.advisor().Declare)
-	defer a.console.ClearStatus()
-	lease, err := lk.Acquire(ctx, name, o)
-	return lease, waitError(a.opened.Store(), name, err)
-}
-
 // openURLs opens Redis nodes, or one other store.
 func openURLs(ctx context.Context, urls store.List, o *redlock.Options) (*redlock.Locker, error) {
 	if err := urls.Check(); err != nil {
@@ -111,17 +147,61 @@ func openURLs(ctx context.Context, urls store.List, o *redlock.Options) (*redloc
 	return redlock.Open(ctx, urls, o)
 }
 
-// waitError returns the error of a wait for name. If the store has dropped the place in line, that
-// counts as an outage. The exit code of a lost lease would mean that a command ran and was stopped.
-func waitError(s store.Kind, name string, err error) error {
-	if s == store.Redis || !errors.Is(err, redlock.ErrLost) {
-		return err
-	}
-	text := fmt.Sprintf("the wait for %s has ended, and nothing was started: %s has dropped the place in line", ui.Printable(name), s)
-	return ui.WithShortText(text, ui.Reword(text+": "+ui.FullText(err), redlock.ErrNoQuorum))
-}
-
 // inspector returns an Inspector for the Locker that open has returned.
 func (a *app) inspector(lk *redlock.Locker) inspect.Inspector {
 	return inspect.Inspector{Locker: lk, Store: a.opened.Store(), Quorum: a.opened.Quorum}
+}
+
+// acquirer returns an Acquirer for the Locker that open has returned.
+func (a *app) acquirer(lk *redlock.Locker) acquire.Acquirer {
+	return acquire.Acquirer{
+		Inspector:     a.inspector(lk),
+		Outer:         environ.OuterLeases(a.env),
+		Console:       a.console,
+		DeclareAdvice: a.advisor().Declare,
+	}
+}
+
+// jobLocker returns the Locker to use, and a function that closes it.
+func (a *app) jobLocker(ctx context.Context, c config.Config, demo bool) (*redlock.Locker, func(), error) {
+	if demo {
+		return a.demoLocker(ctx, c)
+	}
+	lk, err := a.open(ctx, c)
+	if err != nil {
+		return nil, nil, err
+	}
+	return lk, func() { a.close(lk) }, nil
+}
+
+const (
+	// demoNodes is how many nodes a demo has.
+	demoNodes = 5
+	// demoNodeTimeout leaves time to nodes that share a process, and perhaps a processor, with
+	// everything else.
+	demoNodeTimeout = config.Seconds(time.Second)
+)
+
+// demoLocker starts nodes inside this process, and opens them. The function that it returns ends both.
+func (a *app) demoLocker(ctx context.Context, c config.Config) (*redlock.Locker, func(), error) {
+	nodes, err := localnodes.Start(ctx, localnodes.EngineEmbedded, demoNodes, 0)
+	if err != nil {
+		return nil, nil, errors.Join(err, nodes.Stop())
+	}
+	c = c.WithLocalNodes(nodes.URLs)
+	if c.NodeTimeout == 0 {
+		c.NodeTimeout = demoNodeTimeout
+		if c.MaxTTL > 0 {
+			c.NodeTimeout = min(c.NodeTimeout, c.MaxTTL/4)
+		}
+	}
+	lk, err := a.openAndDeclare(ctx, c)
+	if err != nil {
+		return nil, nil, errors.Join(err, nodes.Stop())
+	}
+	a.log.Warn(fmt.Sprintf("demo: %d nodes inside this process, which exclude nobody else", demoNodes))
+	return lk, func() {
+		a.close(lk)
+		_ = nodes.Stop() // they end with this process anyway
+	}, nil
 }

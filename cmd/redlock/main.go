@@ -4,9 +4,9 @@
 // Each subcommand is a file cmd_NAME.go, and is listed in app.go. They share these files:
 //
 //	app.go            one run of the program, and the root command
-//	args.go           errors of the command line
-//	locker.go         opens the nodes, and acquires a lock
-//	acquire_flags.go  the flags of run and acquire
+//	args.go           the arguments, and errors of the command line
+//	locker.go         opens the nodes for a subcommand
+//	flags.go          the flags of those that acquire a lock
 //	handles.go        the handles of acquire, extend and release
 //	status_json.go    the JSON of status and list
 //
@@ -15,6 +15,8 @@
 // The packages in internal do the rest, and know nothing of this one:
 //
 //	config      settings from flags, the environment and a file
+//	job         runs a command under a lock
+//	acquire     takes that lock, and says what it waits for
 //	supervise   runs a command only as long as its lease lasts
 //	ui          standard error, and the wording of errors
 //	advice      what to do about an error

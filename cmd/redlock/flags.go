@@ -8,6 +8,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/job"
 	"github.com/spf13/pflag"
 )
 
@@ -25,11 +26,16 @@ func (f *acquireFlags) bind(flags *pflag.FlagSet) {
 	flags.SortFlags = false
 	flags.BoolVarP(&f.nonblock, "nonblock", "n", false, "fail at once if somebody holds the lock (also --nb, --nonblocking)")
 	flags.VarP(&f.wait, "wait", "w", "wait at most this long for the lock: 30, 0.5 or 30s; 0 means -n (also --timeout; default for ever)")
-	flags.Var(&f.ttl, "ttl", "how long the lock outlives a redlock that died (default 30s, or max-ttl if less)")
 	flags.BoolVarP(&f.shared, "shared", "s", false, "share the lock with other readers, which use -s as well")
 	f.bindFlock(flags)
-	flags.StringVar(&f.owner, "owner", "", "label of the holder, for people (default user@host:pid)")
 	flags.IntVarP(&f.conflictCode, "conflict-exit-code", "E", exit.CodeHeld, "exit `code` if somebody else holds the lock")
+	f.bindLease(flags)
+}
+
+// bindLease adds the flags that describe the lease, and say nothing of the wait for it.
+func (f *acquireFlags) bindLease(flags *pflag.FlagSet) {
+	flags.Var(&f.ttl, "ttl", "how long the lock outlives a redlock that died (default 30s, or max-ttl if less)")
+	flags.StringVar(&f.owner, "owner", "", "label of the holder, for people (default user@host:pid)")
 }
 
 // options checks the flags. given reports whether a flag was given.
@@ -85,4 +91,46 @@ func (f *acquireFlags) setExclusive(text string) error {
 		f.shared = false
 	}
 	return err
+}
+
+// jobFlags are the flags of the subcommands that run a command under a lock.
+type jobFlags struct {
+	acquireFlags
+	grace   config.Seconds
+	waitAll bool
+	demo    bool
+}
+
+// bindJob adds the flags that are not among the acquireFlags.
+func (f *jobFlags) bindJob(flags *pflag.FlagSet) {
+	flags.SortFlags = false
+	flags.SetInterspersed(false) // what follows NAME belongs to the command
+	flags.Var(&f.grace, "grace", "time from TERM to KILL, at most TTL/3 (default TTL/6, at most 5s)")
+	flags.BoolVar(&f.waitAll, "wait-all", false, "keep the lock until the background processes of the command have ended, too")
+	flags.BoolVar(&f.demo, "demo", false, "try it without servers, on five nodes inside this process: excludes nobody else")
+}
+
+func (f *jobFlags) isDemo() bool { return f.demo }
+
+// minJobTTL leaves room for a renewal before the command has to be stopped.
+const minJobTTL = 100 * time.Millisecond
+
+// plan checks the flags and fills in the defaults.
+func (f *jobFlags) plan(given func(flag string) bool, c config.Config) (job.Plan, error) {
+	o, err := f.options(given, c)
+	if err != nil {
+		return job.Plan{}, err
+	}
+	p := job.Plan{Acquire: *o, Grace: min(5*time.Second, o.TTL/6), WaitAll: f.waitAll}
+	if given("grace") {
+		p.Grace = time.Duration(f.grace)
+	}
+	switch {
+	case o.TTL < minJobTTL:
+		return job.Plan{}, exit.Usagef("--ttl %v is too short to renew it in time: at least %v", o.TTL, minJobTTL)
+	case p.Grace > o.TTL/3:
+		// A later renewal would come too late to spare the command.
+		return job.Plan{}, exit.Usagef("--grace %v is more than a third of the TTL of %v", p.Grace, o.TTL)
+	}
+	return p, nil
 }

@@ -1,0 +1,48 @@
+// Package acquire takes a lock for the command, and says meanwhile what it waits for.
+//
+//	acquire.go  the Acquirer, and a plain lock
+package acquire
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/environ"
+	"example.com/redlock/cmd/redlock/internal/inspect"
+	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/ui"
+)
+
+// Acquirer takes locks from the Locker of its Inspector.
+type Acquirer struct {
+	Inspector inspect.Inspector
+	// Outer are the leases that this process was started under. It must not wait for those.
+	Outer   []environ.OuterLease
+	Console *ui.Console
+	// DeclareAdvice returns the advice for nodes that were never declared.
+	DeclareAdvice func() string
+}
+
+// Lock acquires the lock name.
+func (a Acquirer) Lock(ctx context.Context, name string, o redlock.AcquireOptions) (*redlock.Lease, error) {
+	if err := a.Inspector.CheckOuter(ctx, name, a.Outer); err != nil {
+		return nil, err
+	}
+	o.OnWait = a.Console.OnWait(name, a.DeclareAdvice)
+	defer a.Console.ClearStatus()
+	lease, err := a.Inspector.Locker.Acquire(ctx, name, &o)
+	return lease, a.waitError(name, err)
+}
+
+// waitError returns the error of a wait for name. If the store has dropped the place in line, that
+// counts as an outage. The exit code of a lost lease would mean that a command ran and was stopped.
+func (a Acquirer) waitError(name string, err error) error {
+	s := a.Inspector.Store
+	if s == store.Redis || !errors.Is(err, redlock.ErrLost) {
+		return err
+	}
+	text := fmt.Sprintf("the wait for %s has ended, and nothing was started: %s has dropped the place in line", ui.Printable(name), s)
+	return ui.WithShortText(text, ui.Reword(text+": "+ui.FullText(err), redlock.ErrNoQuorum))
+}

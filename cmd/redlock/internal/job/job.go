@@ -1,0 +1,89 @@
+// Package job runs a command under a lock. It takes the lock, has package supervise watch the
+// command, and ends the lease.
+//
+//	job.go   the Plan, the Job, and the start of its command
+//	run.go   "redlock run": one lease, and one run
+package job
+
+import (
+	"log/slog"
+	"os"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/acquire"
+	"example.com/redlock/cmd/redlock/internal/environ"
+	"example.com/redlock/cmd/redlock/internal/signals"
+	"example.com/redlock/cmd/redlock/internal/supervise"
+)
+
+// Plan is what the flags ask for. They are checked, and the defaults are filled in.
+type Plan struct {
+	Acquire    redlock.AcquireOptions
+	Grace      time.Duration
+	WaitAll    bool
+	SignalMain bool
+
+	// MaxHold is 0 for no bound.
+	MaxHold time.Duration
+	MinHold time.Duration
+	// PlainKeys is the setting of that name. The nodes cannot keep a MinHold with it.
+	PlainKeys bool
+}
+
+// Job is a command, and the lock that it runs under.
+type Job struct {
+	Plan
+	// Name is the NAME of the command line.
+	Name string
+	// Path is the program, as supervise.FindCommand returns it.
+	Path string
+	// Args begin with the name of the command.
+	Args []string
+	// Env is the environment of this process.
+	Env []string
+
+	// Signals must already receive signals.Ending.
+	Signals  chan os.Signal
+	Acquirer acquire.Acquirer
+	Log      *slog.Logger
+}
+
+// SignalBuffer is the capacity of a channel of signals, such as Job.Signals.
+const SignalBuffer = 16
+
+// isReload reports whether sig is meant for the command alone. Such a signal ends nothing else.
+func (j *Job) isReload(sig os.Signal) bool {
+	return j.SignalMain && signals.IsReload(sig)
+}
+
+// grantOf returns what the command is told of its lease.
+func (j *Job) grantOf(lease *redlock.Lease) environ.Grant {
+	return environ.Grant{
+		Name:   lease.Name(),
+		Owner:  lease.Owner(),
+		Token:  lease.Token(),
+		Shared: j.Acquire.Mode == redlock.Shared,
+		TTL:    j.Acquire.TTL,
+	}
+}
+
+// start starts the command under lease, as supervise.Start does. The command gets the signals of caught.
+func (j *Job) start(lease *redlock.Lease, g environ.Grant, caught chan os.Signal) (*supervise.Supervisor, error) {
+	j.Acquirer.Console.FlushWithin(time.Second) // before the command says anything
+	supervised := supervise.Job{
+		Path:     j.Path,
+		Args:     j.Args,
+		Env:      g.ChildEnv(j.Env),
+		Lease:    lease,
+		Grace:    j.Grace,
+		WaitAll:  j.WaitAll,
+		Signals:  caught,
+		IsReload: j.isReload,
+		Log:      j.Log.With("name", g.Name),
+	}
+	if j.MaxHold > 0 {
+		supervised.StopAt = time.Now().Add(j.MaxHold)
+	}
+	return supervise.Start(supervised)
+}

@@ -1,0 +1,95 @@
+package job
+
+import (
+	"context"
+	"errors"
+	"syscall"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/environ"
+	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/hold"
+)
+
+// Run acquires the lock, runs the command, and ends the lease. The error has the exit code.
+func (j *Job) Run(ctx context.Context) error {
+	j.Acquire.MinHold = hold.InStore(j.MinHold, j.Acquire.Mode, j.PlainKeys, j.Acquirer.Inspector.Locker.Limits())
+	began := time.Now()
+	lease, g, err := j.acquireUntilSignal(ctx)
+	if err != nil {
+		return err
+	}
+	j.Acquirer.Console.ShowLibraryLog()
+	j.Log.Info("acquired", "name", g.Name, "token", uint64(g.Token), "owner", g.Owner, "ttl", g.TTL, "waited", time.Since(began))
+	return j.runUnder(lease, g)
+}
+
+// acquire takes the lease that the Plan asks for.
+func (j *Job) acquire(ctx context.Context) (*redlock.Lease, error) {
+	return j.Acquirer.Lock(ctx, j.Name, j.Acquire)
+}
+
+// acquireUntilSignal is acquire, but a signal ends the wait, unless it is a reload.
+func (j *Job) acquireUntilSignal(ctx context.Context) (lease *redlock.Lease, g environ.Grant, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		lease, err = j.acquire(ctx)
+		if err == nil {
+			g = j.grantOf(lease)
+		}
+	}()
+	for {
+		select {
+		case <-done:
+			return lease, g, err
+		case sig := <-j.Signals:
+			if j.isReload(sig) {
+				continue // a standby has nothing to reload, and keeps its place in line
+			}
+			cancel()
+			<-done
+			if err == nil {
+				hold.Abandon(j.Log, lease)
+			}
+			return nil, environ.Grant{}, exit.Signaled(sig.(syscall.Signal))
+		}
+	}
+}
+
+// runUnder runs the command under the lease, and ends the lease.
+func (j *Job) runUnder(lease *redlock.Lease, g environ.Grant) error {
+	h := &hold.Hold{
+		Lease:     lease,
+		TTL:       j.Acquire.TTL,
+		MinHold:   j.MinHold,
+		InStore:   j.Acquire.MinHold,
+		Until:     time.Now().Add(j.MinHold),
+		Signals:   j.Signals,
+		IsReload:  j.isReload,
+		Inspector: j.Acquirer.Inspector,
+		Log:       j.Log,
+	}
+	supervisor, err := j.start(lease, g, j.Signals)
+	if err != nil {
+		hold.Abandon(j.Log, lease)
+		return err
+	}
+	defer supervisor.Close()
+	code, err := supervisor.Wait()
+	if err != nil {
+		h.Release()
+		return err
+	}
+	j.Log.Info("ended", "name", g.Name, "code", code)
+	if err := h.Finish(); errors.Is(err, redlock.ErrLost) {
+		return err // others may have held the name while the command ran
+	}
+	if code != 0 {
+		return exit.Error{Code: code}
+	}
+	return nil
+}
