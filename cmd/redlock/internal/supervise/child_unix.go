@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
@@ -23,6 +24,10 @@ type child struct {
 	link     *os.File // to the guardian
 	// reports receives all reports that follow the start of the command.
 	reports chan report
+	// closed is closed when nobody reads reports any more.
+	closed chan struct{}
+	// listening counts the goroutine that writes to reports.
+	listening sync.WaitGroup
 }
 
 // newGuardian starts a guardian. Its first report will be reportReady.
@@ -48,8 +53,37 @@ func newGuardian() (*child, error) {
 		link.Close()
 		return nil, err
 	}
-	go reap()
-	return &child{guardian: pid, link: link, reports: make(chan report)}, nil
+	wakeReaper()
+	return &child{guardian: pid, link: link, reports: make(chan report), closed: make(chan struct{})}, nil
+}
+
+// close frees the descriptors and the goroutine of c. A guardian that was not dismissed takes that
+// for the death of redlock, and kills what is left.
+func (c *child) close() {
+	close(c.closed)
+	c.link.Close()
+	c.listening.Wait()
+	c.processTree.close()
+}
+
+// reaper starts the goroutine that reaps, and returns the channel that tells it of a new child.
+// One serves all commands. reap does not return while any child lives, such as one that this
+// process has inherited, so a goroutine for each command would pile up.
+var reaper = sync.OnceValue(func() chan<- struct{} {
+	forked := make(chan struct{}, 1)
+	go func() {
+		for range forked {
+			reap()
+		}
+	}()
+	return forked
+})
+
+func wakeReaper() {
+	select {
+	case reaper() <- struct{}{}:
+	default: // it has not yet taken the last call
+	}
 }
 
 // reap waits for all our children. Those are the guardian, and the orphans that fall to us after
@@ -69,7 +103,11 @@ func startChild(request startRequest, deadline func() time.Time) (*child, error)
 	if err != nil {
 		return nil, fmt.Errorf("%w: its guardian: %w", exit.ErrCannotRun, err)
 	}
-	return c, c.start(request, deadline)
+	if err := c.start(request, deadline); err != nil {
+		c.close()
+		return nil, err
+	}
+	return c, nil
 }
 
 // start sends the request to the guardian, and waits for the answer. If the guardian is killed before
@@ -96,7 +134,7 @@ func (c *child) start(request startRequest, deadline func() time.Time) error {
 		}
 		c.setCommand(int(r.PID))
 	}
-	go c.listen()
+	c.listening.Go(c.listen)
 	return nil
 }
 
@@ -134,10 +172,19 @@ func (c *child) listen() {
 			c.watchOrphans()
 			return
 		}
-		c.reports <- r
-		if r.isLast() {
+		if !c.deliver(r) || r.isLast() {
 			return
 		}
+	}
+}
+
+// deliver sends r to c.reports. It reports false if c was closed first.
+func (c *child) deliver(r report) bool {
+	select {
+	case c.reports <- r:
+		return true
+	case <-c.closed:
+		return false
 	}
 }
 
@@ -146,14 +193,20 @@ func (c *child) listen() {
 func (c *child) watchOrphans() {
 	orphans := c.processTree
 	orphans.root = os.Getpid()
-	c.reports <- report{Kind: reportGuardianKilled}
+	if !c.deliver(report{Kind: reportGuardianKilled}) {
+		return
+	}
 	const maxInterval = 100 * time.Millisecond // reading /proc takes milliseconds
 	interval := pollInterval
 	for orphans.hasGroup() || len(orphans.membersTwice()) > 0 {
-		time.Sleep(interval)
+		select {
+		case <-time.After(interval):
+		case <-c.closed:
+			return
+		}
 		interval = min(2*interval, maxInterval)
 	}
-	c.reports <- report{Kind: reportAllGone}
+	c.deliver(report{Kind: reportAllGone})
 }
 
 func (c *child) read() (r report, err error) {

@@ -17,6 +17,9 @@ func Start(Job) (*Supervisor, error) { return nil, errors.ErrUnsupported }
 // Wait fails on this system.
 func (*Supervisor) Wait() (code int, err error) { return 0, errors.ErrUnsupported }
 
+// AllGone reports true: nothing was started.
+func (*Supervisor) AllGone() bool { return true }
+
 // Close does nothing.
 func (*Supervisor) Close() {}
 

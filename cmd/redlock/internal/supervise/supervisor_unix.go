@@ -54,9 +54,14 @@ type Supervisor struct {
 // must call Wait at once, and Close later.
 //
 // Start affects the whole process: from now on it waits for all children, and ignores TTOU.
+// It may be called again after Close.
 func Start(job Job) (*Supervisor, error) {
 	tty := openTerminal()
 	signals.Notify(job.Signals, jobControl...) // from now on these are for the command
+	if signal.Ignored(unix.SIGTTOU) {
+		// An earlier Start has done that. The command would inherit an ignored signal, but not a caught one.
+		signal.Notify(make(chan os.Signal, 1), unix.SIGTTOU)
+	}
 	request := startRequest{path: job.Path, args: job.Args, env: job.Env, foreground: tty.lendAtStart()}
 	child, err := startChild(request, job.Lease.Deadline)
 	signal.Ignore(unix.SIGTTOU) // we may have to handle the terminal from the background
@@ -71,8 +76,15 @@ func Start(job Job) (*Supervisor, error) {
 	return &Supervisor{job: job, child: child, tty: tty}, nil
 }
 
-// Close closes the terminal.
-func (s *Supervisor) Close() { s.tty.close() }
+// Close frees the descriptors and the goroutine of the Supervisor.
+func (s *Supervisor) Close() {
+	s.child.close()
+	s.tty.close()
+}
+
+// AllGone reports, after Wait, whether no process of the command is left. After an error of Wait,
+// one that is left has survived KILL.
+func (s *Supervisor) AllGone() bool { return s.over }
 
 // Wait supervises the command until it is over. It returns the command's exit code as a shell
 // would, or why it had to stop the command.

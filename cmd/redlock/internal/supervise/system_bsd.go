@@ -21,8 +21,9 @@ func nameProcess(string) {}
 func ownProgram() (string, error) { return os.Executable() }
 
 // watchGroup returns a function that reports whether the process group pid has members.
-func watchGroup(pid int) func() bool {
-	return func() bool { return unix.Kill(-pid, 0) != unix.ESRCH }
+// stop has nothing to free.
+func watchGroup(pid int) (exists func() bool, stop func()) {
+	return func() bool { return unix.Kill(-pid, 0) != unix.ESRCH }, func() {}
 }
 
 // members returns nil. Without /proc only the process group is known, not its members.

@@ -9,13 +9,13 @@ import (
 )
 
 // watchGroup returns a function that reports whether pid still names the same process, dead or alive.
-// Until its parent has waited for it, no other process or group can get its id.
-func watchGroup(pid int) func() bool {
+// Until its parent has waited for it, no other process or group can get its id. stop ends the watch.
+func watchGroup(pid int) (exists func() bool, stop func()) {
 	fd, err := unix.PidfdOpen(pid, 0) // since Linux 5.3
 	if err != nil {
-		return func() bool { return err != unix.ESRCH && unix.Kill(pid, 0) != unix.ESRCH }
+		return func() bool { return err != unix.ESRCH && unix.Kill(pid, 0) != unix.ESRCH }, func() {}
 	}
-	return func() bool { return unix.PidfdSendSignal(fd, 0, nil, 0) != unix.ESRCH }
+	return func() bool { return unix.PidfdSendSignal(fd, 0, nil, 0) != unix.ESRCH }, func() { unix.Close(fd) }
 }
 
 // members lists the tree as /proc shows it, without the processes that have ended.

@@ -20,18 +20,20 @@ type processTree struct {
 	// hasGroup reports whether the process group pid is still the command's. The kernel may give
 	// the id to another group later.
 	hasGroup func() bool
+	// close frees what hasGroup needs. Neither may be called afterwards.
+	close func()
 }
 
 // newProcessTree returns the tree of all processes that guardian starts.
 func newProcessTree(guardian int) processTree {
 	root, _ := readProcess(guardian)
-	return processTree{root: guardian, since: root.start, hasGroup: func() bool { return false }}
+	return processTree{root: guardian, since: root.start, hasGroup: func() bool { return false }, close: func() {}}
 }
 
 // setCommand records which process is the command.
 func (t *processTree) setCommand(pid int) {
 	t.pid = pid
-	t.hasGroup = watchGroup(pid)
+	t.hasGroup, t.close = watchGroup(pid)
 }
 
 // membersTwice lists the members two times over. One list misses a process whose parent ends while
