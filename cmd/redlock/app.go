@@ -97,6 +97,7 @@ func (a *app) rootCommand() *cobra.Command {
 	flags.BoolVarP(&a.console.Verbose, "verbose", "v", false, "say everything")
 	root.AddCommand(
 		a.runCommand(),
+		a.leadCommand(),
 		a.acquireCommand(),
 		a.extendCommand(),
 		a.releaseCommand(),

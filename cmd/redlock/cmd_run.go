@@ -14,10 +14,9 @@ import (
 // runFlags are the flags of run.
 type runFlags struct {
 	jobFlags
-	maxHold    config.Seconds
-	minHold    config.Seconds
-	signalMain bool
-	ifHeld     string
+	maxHold config.Seconds
+	minHold config.Seconds
+	ifHeld  string
 }
 
 func (a *app) runCommand() *cobra.Command {
@@ -79,7 +78,6 @@ func ignoreDescriptorFlags(flags *pflag.FlagSet) {
 // plan checks the flags and fills in the defaults.
 func (f *runFlags) plan(given func(flag string) bool, c config.Config) (job.Plan, error) {
 	p, err := f.jobFlags.plan(given, c)
-	p.SignalMain = f.signalMain
 	p.MaxHold = time.Duration(f.maxHold)
 	p.MinHold = time.Duration(f.minHold)
 	p.PlainKeys = c.PlainKeys

@@ -99,6 +99,8 @@ type jobFlags struct {
 	grace   config.Seconds
 	waitAll bool
 	demo    bool
+	// signalMain is a flag of run. For lead it is always true.
+	signalMain bool
 }
 
 // bindJob adds the flags that are not among the acquireFlags.
@@ -121,7 +123,7 @@ func (f *jobFlags) plan(given func(flag string) bool, c config.Config) (job.Plan
 	if err != nil {
 		return job.Plan{}, err
 	}
-	p := job.Plan{Acquire: *o, Grace: min(5*time.Second, o.TTL/6), WaitAll: f.waitAll}
+	p := job.Plan{Acquire: *o, Grace: min(5*time.Second, o.TTL/6), WaitAll: f.waitAll, SignalMain: f.signalMain}
 	if given("grace") {
 		p.Grace = time.Duration(f.grace)
 	}

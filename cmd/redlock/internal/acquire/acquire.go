@@ -30,10 +30,15 @@ func (a Acquirer) Lock(ctx context.Context, name string, o redlock.AcquireOption
 	if err := a.Inspector.CheckOuter(ctx, name, a.Outer); err != nil {
 		return nil, err
 	}
-	o.OnWait = a.Console.OnWait(name, a.DeclareAdvice)
+	o.OnWait = a.OnWait(name)
 	defer a.Console.ClearStatus()
 	lease, err := a.Inspector.Locker.Acquire(ctx, name, &o)
 	return lease, a.waitError(name, err)
+}
+
+// OnWait returns a function that says what is in the way of one wait for name.
+func (a Acquirer) OnWait(name string) func(redlock.Wait) {
+	return a.Console.OnWait(name, a.DeclareAdvice)
 }
 
 // waitError returns the error of a wait for name. If the store has dropped the place in line, that

@@ -3,6 +3,7 @@
 //
 //	job.go   the Plan, the Job, and the start of its command
 //	run.go   "redlock run": one lease, and one run
+//	lead.go  "redlock lead": one run in each term
 package job
 
 import (
