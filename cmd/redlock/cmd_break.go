@@ -27,7 +27,8 @@ func (a *app) breakCommand() *cobra.Command {
 		Short: "Take a lock away from its holder",
 		Long: `Takes the lock NAME away from its holder: it cannot be renewed any more. The holder
 learns of it in time and stops. The lock is free then, or when its time is over.
-A --min-hold ends at once.
+A --min-hold ends at once, and so does the period of --every. The slots of --slots are
+locks of their own: NAME#0, NAME#1 and so on.
 
 With --now the lock is free at once, but the holder may still be at work for a while.
 Use it only if you know that the holder is dead. On PostgreSQL it also ends the session

@@ -108,7 +108,7 @@ func (a *app) printVotesOfEach(found []redlock.Status) error {
 		if _, err := fmt.Fprintf(a.out, "\n%s:\n", ui.Printable(st.Name)); err != nil {
 			return err
 		}
-		if err := a.printVotes(st.Votes); err != nil {
+		if err := a.printVotes("  ", st.Votes); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/job"
+	"example.com/redlock/every"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -14,9 +15,12 @@ import (
 // runFlags are the flags of run.
 type runFlags struct {
 	jobFlags
-	maxHold config.Seconds
-	minHold config.Seconds
-	ifHeld  string
+	every       config.Seconds
+	retryFailed bool
+	slots       int
+	maxHold     config.Seconds
+	minHold     config.Seconds
+	ifHeld      string
 }
 
 func (a *app) runCommand() *cobra.Command {
@@ -30,6 +34,12 @@ releases it. If the lock cannot be kept, the command and all that it has started
 stopped before anybody else can hold it: TERM, then KILL after --grace.
 The command finds REDLOCK_FENCE, the fencing token, in its environment.
 
+With --every, many hosts start the command by the same schedule, and one runs it. The others
+print nothing and exit with 0. They must start less than a third of the period apart.
+
+With --slots N, up to N commands run at once. Each finds its slot, from 0, in REDLOCK_SLOT.
+The slot is a lock of its own, such as NAME#0, and REDLOCK_FENCE is the token of that lock.
+
 With --min-hold the nodes keep the name, even if redlock is killed. 'redlock break' frees
 it. With --plain-keys, with --shared and after the first week only this process keeps it.
 
@@ -41,11 +51,13 @@ Exit code: the command's, or
 ` + exit.Help(),
 		Example: `  redlock run nightly -- pg_dump -f /backup/db.sql db
   redlock run -w 30 deploy ./deploy.sh
-  redlock run -n --if-held skip --min-hold 1m report -- ./report   # from cron, on every host`,
+  redlock run --slots 3 import -- ./import.sh
+  redlock run --every 24h report -- ./report   # from cron, on every host`,
 		Args: checkJobArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := a.withJob(cmd, &f, (*job.Job).Run)
-			if f.ifHeld == "skip" && exit.IsHeld(err) {
+			skips := f.ifHeld == "skip" || f.every > 0
+			if skips && exit.IsHeld(err) {
 				a.log.Info("skipped", "name", args[0])
 				return nil
 			}
@@ -60,6 +72,9 @@ func (f *runFlags) bind(flags *pflag.FlagSet) {
 	f.acquireFlags.bind(flags)
 	f.bindJob(flags)
 	ignoreDescriptorFlags(flags)
+	flags.IntVar(&f.slots, "slots", 0, "let up to `N` commands run at once, each in a slot of its own")
+	flags.Var(&f.every, "every", "run once for each period of this length, such as 24h; other hosts skip, exit 0")
+	flags.BoolVar(&f.retryFailed, "retry-failed", false, "with --every: a run that fails frees the period for a later start")
 	flags.Var(&f.maxHold, "max-hold", "stop the command after this time, exit 124 (default never)")
 	flags.Var(&f.minHold, "min-hold", "keep the lock for at least this time, even if the command ends earlier")
 	flags.BoolVar(&f.signalMain, "signal-main", false, "pass HUP, USR1 and USR2 to the command alone, not to its workers")
@@ -81,7 +96,10 @@ func (f *runFlags) plan(given func(flag string) bool, c config.Config) (job.Plan
 	p.MaxHold = time.Duration(f.maxHold)
 	p.MinHold = time.Duration(f.minHold)
 	p.PlainKeys = c.PlainKeys
-	return p, cmp.Or(err, f.check(given))
+	p.Slots = f.slots
+	p.Period = time.Duration(f.every)
+	p.RetryFailed = f.retryFailed
+	return p, cmp.Or(err, f.checkSlots(given), f.checkEvery(given), f.check(given))
 }
 
 // check checks the flags that every kind of run has.
@@ -95,6 +113,46 @@ func (f *runFlags) check(given func(flag string) bool) error {
 		return exit.Usagef("--if-held is %q, not fail or skip", f.ifHeld)
 	case f.ifHeld == "skip" && given("conflict-exit-code"):
 		return exit.Usagef("-E and --if-held skip contradict each other")
+	}
+	return nil
+}
+
+// checkSlots checks --slots, and the flags beside it.
+func (f *runFlags) checkSlots(given func(flag string) bool) error {
+	switch {
+	case !given("slots"):
+		return nil
+	case f.shared:
+		return exit.Usagef("--slots and -s contradict each other")
+	case given("min-hold"):
+		return exit.Usagef("--slots and --min-hold contradict each other")
+	case given("every"):
+		return exit.Usagef("--slots and --every contradict each other")
+	}
+	return checkSlotCount(f.slots)
+}
+
+// checkEvery checks --every, and the flags beside it. -n and --if-held skip only say what it does anyway.
+func (f *runFlags) checkEvery(given func(flag string) bool) error {
+	if !given("every") {
+		if f.retryFailed {
+			return exit.Usagef("--retry-failed needs --every")
+		}
+		return nil
+	}
+	switch {
+	case time.Duration(f.every) < every.MinPeriod:
+		return exit.Usagef("--every %v is too short: at least %v", time.Duration(f.every), every.MinPeriod)
+	case f.wait > 0:
+		return exit.Usagef("--every and -w contradict each other: a host that comes second does not wait")
+	case f.shared:
+		return exit.Usagef("--every and -s contradict each other")
+	case given("min-hold"):
+		return exit.Usagef("--every and --min-hold contradict each other: --every keeps the name for half the period")
+	case given("conflict-exit-code"):
+		return exit.Usagef("--every and -E contradict each other: a host that skips exits with 0")
+	case given("if-held") && f.ifHeld == "fail":
+		return exit.Usagef("--every and --if-held fail contradict each other: a host that skips exits with 0")
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -15,7 +16,10 @@ import (
 )
 
 func (a *app) statusCommand() *cobra.Command {
-	var free bool
+	var (
+		free  bool
+		slots int
+	)
 	cmd := &cobra.Command{
 		Use:   "status [flags] [NAME]",
 		Short: "Say who holds a lock or, without NAME, how the nodes are",
@@ -26,10 +30,14 @@ With --free the exit code answers: 0 if nobody holds the lock, 75 if somebody do
 may take a free lock at any moment: to run a command only if a lock is free, use
 'redlock run -n'.
 
+If NAME is free, but 'redlock run --slots' uses the name, it shows the slots that are
+taken, and who waits. With --slots N it shows all N, and --free asks for a free slot.
+Without --slots, --free is about the lock NAME alone.
+
 Without NAME it says how the nodes are. The exit code is 0 if enough of them vote to
 take a lock.`,
 		Example: `  if redlock status -q --free deploy; then echo nobody deploys; fi`,
-		Args: func(_ *cobra.Command, args []string) error {
+		Args: func(cmd *cobra.Command, args []string) error {
 			if err := refuseURLs(args); err != nil {
 				return err
 			}
@@ -38,19 +46,27 @@ take a lock.`,
 				return exit.Usagef("expected at most one NAME, got %d arguments", len(args))
 			case len(args) == 0 && free:
 				return exit.Usagef("--free needs a NAME")
+			case !cmd.Flags().Changed("slots"):
+				return nil
+			case len(args) == 0:
+				return exit.Usagef("--slots needs a NAME")
 			}
-			return nil
+			return checkSlotCount(slots)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, _ config.Config) error {
-				if len(args) == 0 {
+				switch {
+				case len(args) == 0:
 					return a.statusOfNodes(ctx, lk)
+				case slots > 0:
+					return a.statusOfSlots(ctx, lk, args[0], slots, free)
 				}
 				return a.statusOfLock(ctx, lk, args[0], free)
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&free, "free", false, "exit 0 only if nobody holds NAME: 75 if somebody does, 69 if too few nodes can tell")
+	cmd.Flags().IntVar(&slots, "slots", 0, "show the `N` slots of NAME, as for 'run --slots N', and the free ones too")
 	return cmd
 }
 
@@ -67,34 +83,101 @@ func (a *app) statusOfLock(ctx context.Context, lk *redlock.Locker, name string,
 	if err != nil {
 		return err
 	}
-	if free && a.console.Quiet {
-		return st.CheckFree()
-	}
-	if err := a.printStatus(st); err != nil {
+	return a.answer(free, st.CheckFree(), func() error { return a.printLockOrSlots(ctx, lk, st) })
+}
+
+func (a *app) statusOfSlots(ctx context.Context, lk *redlock.Locker, name string, n int, free bool) error {
+	sem, err := a.inspector(lk).Slots(ctx, name, n)
+	if err != nil {
 		return err
 	}
-	if free {
-		return st.CheckFree()
+	return a.answer(free, sem.CheckFree(), func() error {
+		if a.console.JSON {
+			line := statusOf(redlock.Status{Name: name, Held: sem.Full()})
+			return a.emit(withSlots(line, sem, everySlot))
+		}
+		return a.printSlots(fmt.Sprintf("%d of %s taken", sem.Taken(), slotsText(n)), sem, everySlot)
+	})
+}
+
+// answer calls show, and returns notFree if --free is set. With -q as well it shows nothing.
+func (a *app) answer(free bool, notFree error, show func() error) error {
+	switch {
+	case !free:
+		return show()
+	case a.console.Quiet:
+		return notFree
 	}
-	return nil
+	return cmp.Or(show(), notFree)
+}
+
+// printLockOrSlots prints st. If it is free, and a semaphore has its name, it prints the slots in use instead.
+func (a *app) printLockOrSlots(ctx context.Context, lk *redlock.Locker, st inspect.Lock) error {
+	if !st.IsFree() {
+		return a.printStatus(st)
+	}
+	sem, err := a.inspector(lk).FindSlots(ctx, st)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return err
+	case err != nil: // the answer about the lock still holds
+		a.log.Warn("slots unknown", "name", st.Name, "error", err)
+	}
+	switch {
+	case !sem.InUse():
+		return a.printStatus(st)
+	case a.console.JSON:
+		return a.emit(withSlots(statusOf(st.Status), sem, slotInUse))
+	}
+	return a.printSlots(slotsText(sem.Taken())+" taken", sem, slotInUse)
+}
+
+func everySlot(inspect.Lock) bool { return true }
+
+func slotInUse(slot inspect.Lock) bool { return slot.Held || slot.Partial }
+
+func slotsText(n int) string {
+	if n == 1 {
+		return "1 slot"
+	}
+	return fmt.Sprintf("%d slots", n)
+}
+
+// printSlots prints a summary, each slot for which shown is true, and who waits.
+func (a *app) printSlots(summary string, sem inspect.Semaphore, shown func(inspect.Lock) bool) error {
+	if _, err := fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(sem.Name), summary); err != nil {
+		return err
+	}
+	for i, slot := range sem.Slots {
+		if !shown(slot) {
+			continue
+		}
+		if _, err := fmt.Fprintf(a.out, "  slot %d: %s\n", i, holderText(slot)); err != nil {
+			return err
+		}
+		if err := a.printVotes("    ", slot.Votes); err != nil {
+			return err
+		}
+	}
+	return a.printWaiters(sem.Line, sem.Waiting)
 }
 
 func (a *app) printStatus(st inspect.Lock) error {
 	if a.console.JSON {
-		return a.emit(withWaiters(statusOf(st.Status), st.Status))
+		return a.emit(withWaiters(statusOf(st.Status), st.Line, st.Waiting))
 	}
 	if _, err := fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(st.Name), holderText(st)); err != nil {
 		return err
 	}
-	if err := a.printWaiters(st.Status); err != nil {
+	if err := a.printWaiters(st.Line, st.Waiting); err != nil {
 		return err
 	}
-	return a.printVotes(st.Votes)
+	return a.printVotes("  ", st.Votes)
 }
 
 // printWaiters prints who waits, one a line.
-func (a *app) printWaiters(st redlock.Status) error {
-	for i, w := range st.Line {
+func (a *app) printWaiters(line []redlock.Waiter, waiting int) error {
+	for i, w := range line {
 		text := fmt.Sprintf("%q", w.Owner)
 		if w.Mode == redlock.Shared {
 			text += ", shared"
@@ -106,7 +189,7 @@ func (a *app) printWaiters(st redlock.Status) error {
 			return err
 		}
 	}
-	if more := st.Waiting - len(st.Line); more > 0 {
+	if more := waiting - len(line); more > 0 {
 		_, err := fmt.Fprintf(a.out, "  and %d more\n", more)
 		return err
 	}
@@ -153,12 +236,12 @@ func holderText(st inspect.Lock) string {
 }
 
 // printVotes prints, with -v, who has the name at each node.
-func (a *app) printVotes(votes []redlock.Vote) error {
+func (a *app) printVotes(indent string, votes []redlock.Vote) error {
 	if !a.console.Verbose {
 		return nil
 	}
 	for _, v := range votes {
-		if _, err := fmt.Fprintf(a.out, "  %s\n", ui.Escape(voteText(v))); err != nil {
+		if _, err := fmt.Fprintf(a.out, "%s%s\n", indent, ui.Escape(voteText(v))); err != nil {
 			return err
 		}
 	}

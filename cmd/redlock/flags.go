@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/job"
+	"example.com/redlock/semaphore"
 	"github.com/spf13/pflag"
 )
 
@@ -135,4 +136,12 @@ func (f *jobFlags) plan(given func(flag string) bool, c config.Config) (job.Plan
 		return job.Plan{}, exit.Usagef("--grace %v is more than a third of the TTL of %v", p.Grace, o.TTL)
 	}
 	return p, nil
+}
+
+// checkSlotCount checks the value of --slots, before any node is opened.
+func checkSlotCount(n int) error {
+	if n < 1 || n > semaphore.MaxSlots {
+		return exit.Usagef("--slots is %d, not 1 to %d", n, semaphore.MaxSlots)
+	}
+	return nil
 }

@@ -30,6 +30,14 @@ type statusLine struct {
 	// Waiting is how many wait, and Line the first of them; list leaves both out.
 	Waiting *int         `json:"waiting,omitempty"`
 	Line    []waiterLine `json:"line,omitempty"`
+	// Slots is there only for a semaphore. Waiting and Line are about its slots then.
+	Slots []slotLine `json:"slots,omitempty"`
+}
+
+// slotLine is a slot of a semaphore, with the status of its lock.
+type slotLine struct {
+	Slot int `json:"slot"`
+	statusLine
 }
 
 // waiterLine is somebody who waits.
@@ -90,10 +98,20 @@ func statusOf(st redlock.Status) statusLine {
 	return line
 }
 
-// withWaiters adds the waiters of st to line.
-func withWaiters(line statusLine, st redlock.Status) statusLine {
-	line.Waiting = &st.Waiting
-	for _, w := range st.Line {
+// withSlots adds to line the waiters of sem, and each slot for which shown is true.
+func withSlots(line statusLine, sem inspect.Semaphore, shown func(inspect.Lock) bool) statusLine {
+	for i, slot := range sem.Slots {
+		if shown(slot) {
+			line.Slots = append(line.Slots, slotLine{Slot: i, statusLine: statusOf(slot.Status)})
+		}
+	}
+	return withWaiters(line, sem.Line, sem.Waiting)
+}
+
+// withWaiters adds to line the first waiters, and how many there are.
+func withWaiters(line statusLine, first []redlock.Waiter, waiting int) statusLine {
+	line.Waiting = &waiting
+	for _, w := range first {
 		line.Line = append(line.Line, waiterLine{Owner: w.Owner, Shared: w.Mode == redlock.Shared, Since: ui.TimeText(w.Since)})
 	}
 	return line

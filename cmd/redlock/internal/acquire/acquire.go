@@ -1,6 +1,8 @@
 // Package acquire takes a lock for the command, and says meanwhile what it waits for.
 //
 //	acquire.go  the Acquirer, and a plain lock
+//	slot.go     a slot of a semaphore, for --slots
+//	period.go   a lock for one period, for --every
 package acquire
 
 import (

@@ -22,11 +22,25 @@ func parseSeconds(s string) (time.Duration, error) {
 		}
 		return time.Duration(f * float64(time.Second)), nil
 	}
+	if hours, ok := hoursOf(s); ok {
+		return 0, fmt.Errorf("%q is not a duration: the largest unit is the hour, so write %dh", s, hours)
+	}
 	d, err := time.ParseDuration(s)
 	if err != nil || d < 0 || d > maxSeconds*time.Second {
 		return 0, fmt.Errorf("%q is not a duration such as 30, 0.5, 30s or 24h", s)
 	}
 	return d, nil
+}
+
+// hoursOf converts a number of days or weeks, such as 1d, which time.ParseDuration does not know.
+func hoursOf(s string) (hours uint64, ok bool) {
+	for unit, length := range map[string]uint64{"d": 24, "w": 7 * 24} {
+		digits, found := strings.CutSuffix(s, unit)
+		if n, err := strconv.ParseUint(digits, 10, 16); found && err == nil {
+			return n * length, true
+		}
+	}
+	return 0, false
 }
 
 // Set implements pflag.Value.

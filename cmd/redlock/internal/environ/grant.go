@@ -3,6 +3,7 @@ package environ
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -16,12 +17,15 @@ type Grant struct {
 	Token  fence.Token
 	Shared bool
 	TTL    time.Duration
+	// Slot is the index of a semaphore's slot, whose lock is Name. It is nil for a plain lock.
+	Slot *int
 }
 
 // LeaseVariables are the variables that describe a Grant. All other variables pass unchanged: they
 // are the settings of any redlock that the command starts.
 var LeaseVariables = []string{
 	"REDLOCK_HELD", "REDLOCK_KEY", "REDLOCK_FENCE", "REDLOCK_OWNER", "REDLOCK_TTL_MS", "REDLOCK_KEYS", "REDLOCK_FENCES",
+	"REDLOCK_SLOT",
 }
 
 // ChildEnv returns env with the variables of g, which replace those of an outer redlock. REDLOCK_KEYS
@@ -36,6 +40,9 @@ func (g Grant) ChildEnv(env []string) []string {
 		name, _, _ := strings.Cut(kv, "=")
 		return slices.Contains(LeaseVariables, name)
 	})
+	if g.Slot != nil {
+		child = append(child, "REDLOCK_SLOT="+strconv.Itoa(*g.Slot))
+	}
 	return append(child,
 		"REDLOCK_HELD=true",
 		"REDLOCK_KEY="+g.Name,

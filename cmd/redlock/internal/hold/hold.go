@@ -43,6 +43,8 @@ type Hold struct {
 	InStore time.Duration
 	// Until is when MinHold is over.
 	Until time.Time
+	// ForPeriod is true with --every. MinHold is 0 then, but the store keeps the name, and goes on doing so.
+	ForPeriod bool
 
 	// Signals receives signals.Ending. Each ends the wait, unless IsReload is true of it.
 	Signals  <-chan os.Signal
@@ -62,8 +64,8 @@ func (h *Hold) leftInStore() time.Duration {
 // Release releases the lease without waiting. If the hold is over it ends that too, because the nodes
 // may count a little longer than we do.
 func (h *Hold) Release() error {
-	if h.left() <= 0 {
-		callAndWarn(h.Log, h.Lease.Name(), h.Lease.EndMinHold)
+	if h.left() <= 0 && !h.ForPeriod {
+		Free(h.Log, h.Lease)
 	}
 	return release(h.Log, h.Lease)
 }

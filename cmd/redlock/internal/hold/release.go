@@ -20,8 +20,13 @@ func release(log *slog.Logger, lease *redlock.Lease) error {
 
 // Abandon frees the name of a command that never started. No run needs the minimum hold.
 func Abandon(log *slog.Logger, lease *redlock.Lease) {
-	callAndWarn(log, lease.Name(), lease.EndMinHold)
+	Free(log, lease)
 	release(log, lease)
+}
+
+// Free makes the store stop keeping the name of lease. It does not release the lease.
+func Free(log *slog.Logger, lease *redlock.Lease) {
+	callAndWarn(log, lease.Name(), lease.EndMinHold)
 }
 
 // callAndWarn calls end, which ends a lease or a minimum hold. It warns if too few nodes confirmed.

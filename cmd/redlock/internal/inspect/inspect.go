@@ -2,6 +2,7 @@
 //
 //	inspect.go  the Inspector
 //	lock.go     whether a lock is held, free or not known to be either
+//	slots.go    the same for the slots of a semaphore
 //	nodes.go    whether enough nodes vote, and whether they fit the configuration
 //	text.go     the words for what is unusual about a lock or a node
 //	outer.go    whether this process runs under the lock that it asks for

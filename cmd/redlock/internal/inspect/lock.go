@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,8 @@ type Lock struct {
 
 	// quorum is that of the Inspector.
 	quorum int
+	// nodes are those that the judgement stands on.
+	nodes []redlock.NodeState
 }
 
 // IsPinned reports whether a lease that is over keeps its name: see postgres.Transact.
@@ -34,27 +37,30 @@ func IsPinned(kind store.Kind, st redlock.Status) bool {
 // Lock asks who holds a name. Nodes with another configuration are an error:
 // they keep locks under other keys, and would call a lock free that is held.
 func (in Inspector) Lock(ctx context.Context, name string) (Lock, error) {
-	if in.Store != store.Redis {
-		st, err := in.Locker.Inspect(ctx, name)
-		return in.Judge(st, nil), err
-	}
-	nodes := in.Locker.Nodes(ctx)
-	if err := CheckMismatch(nodes); err != nil {
-		return Lock{}, err
-	}
-	if err := checkVersions(nodes); err != nil {
+	nodes, err := in.checkedNodes(ctx)
+	if err != nil {
 		return Lock{}, err
 	}
 	st, err := in.Locker.Inspect(ctx, name)
 	return in.Judge(st, nodes), err
 }
 
+// checkedNodes returns the Redis nodes, if their answers can be believed. For another store it
+// returns none: that answers for all its members.
+func (in Inspector) checkedNodes(ctx context.Context) ([]redlock.NodeState, error) {
+	if in.Store != store.Redis {
+		return nil, nil
+	}
+	nodes := in.Locker.Nodes(ctx)
+	return nodes, cmp.Or(CheckMismatch(nodes), checkVersions(nodes))
+}
+
 // Judge says how far st can be trusted. nodes are those of in.Locker, and only Redis needs them.
 func (in Inspector) Judge(st redlock.Status, nodes []redlock.NodeState) Lock {
-	if in.Store != store.Redis { // it answers for all its members
+	if in.Store != store.Redis {
 		return Lock{Status: st, Pinned: IsPinned(in.Store, st)}
 	}
-	lock := Lock{Status: st, quorum: in.Quorum}
+	lock := Lock{Status: st, quorum: in.Quorum, nodes: nodes}
 	for i, v := range st.Votes {
 		if !canTell(v, nodes[i]) {
 			lock.Unsure++
@@ -77,6 +83,9 @@ func canTell(v redlock.Vote, n redlock.NodeState) bool {
 func (l Lock) Unknown() bool {
 	return !l.Held && l.Unsure > 0 && LargestShare(l.Votes)+l.Unsure >= needed(len(l.Votes), l.quorum)
 }
+
+// IsFree reports whether the name is known to be free.
+func (l Lock) IsFree() bool { return !l.Held && !l.Unknown() }
 
 // CheckFree returns nil if nobody holds the name. The error for a held name has no text: the caller
 // has printed the holder.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/environ"
@@ -19,15 +20,39 @@ func (in Inspector) CheckOuter(ctx context.Context, name string, outer []environ
 	}
 	lock, err := in.Lock(ctx, name)
 	if err != nil {
-		return ui.WithShortText(fmt.Sprintf("%s may still be held by a redlock that this one runs under (REDLOCK_KEYS), and the nodes do not say: %s",
-			ui.Printable(name), ui.ShortText(err)), err)
+		return unknownOuter(name, err)
 	}
-	for _, o := range outer {
-		if o.Name == name && mayHold(o, lock.Status) {
-			return exit.Usagef("%q is held already by a redlock that this one runs under, and would wait for itself (REDLOCK_KEYS says so)", name)
-		}
+	if heldByOuter(lock, outer) {
+		return exit.Usagef("%q is held already by a redlock that this one runs under, and would wait for itself (REDLOCK_KEYS says so)", name)
 	}
 	return nil
+}
+
+// CheckOuterSlots is CheckOuter for a semaphore. It refuses it only if the outer leases hold all n slots.
+func (in Inspector) CheckOuterSlots(ctx context.Context, name string, n int, outer []environ.OuterLease) error {
+	slots := slices.DeleteFunc(slices.Clone(outer), func(o environ.OuterLease) bool { return !strings.HasPrefix(o.Name, name+"#") })
+	if len(slots) < n {
+		return nil
+	}
+	sem, err := in.Slots(ctx, name, n)
+	if err != nil {
+		return unknownOuter(name, err)
+	}
+	if slices.ContainsFunc(sem.Slots, func(slot Lock) bool { return !heldByOuter(slot, slots) }) {
+		return nil
+	}
+	return exit.Usagef("every slot of %q is held already by a redlock that this one runs under, and it would wait for itself (REDLOCK_KEYS says so)", name)
+}
+
+// unknownOuter is the error for an outer lease about which the nodes could not be asked.
+func unknownOuter(name string, err error) error {
+	return ui.WithShortText(fmt.Sprintf("%s may still be held by a redlock that this one runs under (REDLOCK_KEYS), and the nodes do not say: %s",
+		ui.Printable(name), ui.ShortText(err)), err)
+}
+
+// heldByOuter reports whether one of the outer leases may hold lock.
+func heldByOuter(lock Lock, outer []environ.OuterLease) bool {
+	return slices.ContainsFunc(outer, func(o environ.OuterLease) bool { return o.Name == lock.Name && mayHold(o, lock.Status) })
 }
 
 // mayHold reports whether o may be the lease that st shows. It cannot be sure: st does not say who

@@ -30,6 +30,13 @@ type Plan struct {
 	MinHold time.Duration
 	// PlainKeys is the setting of that name. The nodes cannot keep a MinHold with it.
 	PlainKeys bool
+
+	// Slots is the size of a semaphore, or 0 for a plain lock.
+	Slots int
+	// Period is that of --every, or 0.
+	Period time.Duration
+	// RetryFailed frees the Period after a run that has failed.
+	RetryFailed bool
 }
 
 // Job is a command, and the lock that it runs under.

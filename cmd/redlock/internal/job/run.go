@@ -10,6 +10,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/hold"
+	"example.com/redlock/semaphore"
 )
 
 // Run acquires the lock, runs the command, and ends the lease. The error has the exit code.
@@ -26,8 +27,25 @@ func (j *Job) Run(ctx context.Context) error {
 }
 
 // acquire takes the lease that the Plan asks for.
-func (j *Job) acquire(ctx context.Context) (*redlock.Lease, error) {
-	return j.Acquirer.Lock(ctx, j.Name, j.Acquire)
+func (j *Job) acquire(ctx context.Context) (lease *redlock.Lease, g environ.Grant, err error) {
+	var slot *semaphore.Slot
+	switch {
+	case j.Slots > 0:
+		slot, err = j.Acquirer.Slot(ctx, j.Name, j.Slots, j.Acquire)
+	case j.Period > 0:
+		lease, err = j.Acquirer.Period(ctx, j.Name, j.Period, j.Acquire)
+	default:
+		lease, err = j.Acquirer.Lock(ctx, j.Name, j.Acquire)
+	}
+	switch {
+	case err != nil:
+		return nil, g, err
+	case slot != nil:
+		g = j.grantOf(slot.Lease)
+		g.Slot = &slot.Index
+		return slot.Lease, g, nil
+	}
+	return lease, j.grantOf(lease), nil
 }
 
 // acquireUntilSignal is acquire, but a signal ends the wait, unless it is a reload.
@@ -37,10 +55,7 @@ func (j *Job) acquireUntilSignal(ctx context.Context) (lease *redlock.Lease, g e
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		lease, err = j.acquire(ctx)
-		if err == nil {
-			g = j.grantOf(lease)
-		}
+		lease, g, err = j.acquire(ctx)
 	}()
 	for {
 		select {
@@ -62,17 +77,7 @@ func (j *Job) acquireUntilSignal(ctx context.Context) (lease *redlock.Lease, g e
 
 // runUnder runs the command under the lease, and ends the lease.
 func (j *Job) runUnder(lease *redlock.Lease, g environ.Grant) error {
-	h := &hold.Hold{
-		Lease:     lease,
-		TTL:       j.Acquire.TTL,
-		MinHold:   j.MinHold,
-		InStore:   j.Acquire.MinHold,
-		Until:     time.Now().Add(j.MinHold),
-		Signals:   j.Signals,
-		IsReload:  j.isReload,
-		Inspector: j.Acquirer.Inspector,
-		Log:       j.Log,
-	}
+	h := j.holdOf(lease)
 	supervisor, err := j.start(lease, g, j.Signals)
 	if err != nil {
 		hold.Abandon(j.Log, lease)
@@ -82,14 +87,38 @@ func (j *Job) runUnder(lease *redlock.Lease, g environ.Grant) error {
 	code, err := supervisor.Wait()
 	if err != nil {
 		h.Release()
-		return err
+		return j.failed(lease, err)
 	}
 	j.Log.Info("ended", "name", g.Name, "code", code)
 	if err := h.Finish(); errors.Is(err, redlock.ErrLost) {
-		return err // others may have held the name while the command ran
+		return j.failed(lease, err) // others may have held the name while the command ran
 	}
 	if code != 0 {
-		return exit.Error{Code: code}
+		return j.failed(lease, exit.Error{Code: code})
 	}
 	return nil
+}
+
+// failed returns err, the end of a run that has failed. With RetryFailed it frees the period.
+func (j *Job) failed(lease *redlock.Lease, err error) error {
+	if j.RetryFailed {
+		hold.Free(j.Log, lease)
+	}
+	return err
+}
+
+// holdOf returns the Hold that will end lease, which has just been acquired.
+func (j *Job) holdOf(lease *redlock.Lease) *hold.Hold {
+	return &hold.Hold{
+		Lease:     lease,
+		TTL:       j.Acquire.TTL,
+		MinHold:   j.MinHold,
+		InStore:   j.Acquire.MinHold,
+		Until:     time.Now().Add(j.MinHold),
+		ForPeriod: j.Period > 0,
+		Signals:   j.Signals,
+		IsReload:  j.isReload,
+		Inspector: j.Acquirer.Inspector,
+		Log:       j.Log,
+	}
 }

@@ -7,6 +7,7 @@
 //	wait.go          what a waiting command says
 //	errors.go        the short and the full text of an error
 //	quorum.go        the short text of an error with the votes of nodes
+//	slots.go         the errors of a semaphore
 //	faults.go        groups the errors of nodes by their text
 //	words.go         phrases and times that several subcommands print
 //	escape.go        makes input safe for a terminal, for JSON and for a shell

@@ -16,6 +16,9 @@ import (
 // worth a line.
 const quarantineEndDelay = time.Second
 
+// entranceDelay is how long callers that come together may wait for each other although slots are free.
+const entranceDelay = time.Second
+
 // OnWait returns a function for redlock.AcquireOptions.OnWait that says what is in the way. In the
 // foreground of a terminal it shows a status that changes. Elsewhere it logs a line for each new
 // obstacle. declareAdvice returns the advice for nodes that were never declared.
@@ -27,6 +30,9 @@ func (c *Console) OnWait(name string, declareAdvice func() string) func(redlock.
 		if now.quarantined && w.Remaining == 0 && time.Since(began) < quarantineEndDelay {
 			return // its time has passed since the last job, and cron would mail the line
 		}
+		if isNoSlot(w.Err) && !c.JSON && time.Since(began) < entranceDelay {
+			return
+		}
 		switch {
 		case now.undeclared:
 			c.libraryLog.discard() // its records say the same of each node
@@ -34,19 +40,36 @@ func (c *Console) OnWait(name string, declareAdvice func() string) func(redlock.
 			// These waits may be long. The records about nodes would be stale by their end.
 			c.libraryLog.release()
 		}
-		if columns := c.statusColumns(); columns > 0 {
-			c.writer.setStatus(clip("redlock: "+Escape(waitText(name, w)), columns))
-		} else {
-			c.ClearStatus() // the job may have gone into the background since the last call
-			if lastLogged == nil || *lastLogged != now {
-				lastLogged = &now
-				c.logWait(name, w)
-			}
+		shown := c.showStatus(name, w)
+		isNew := lastLogged == nil || *lastLogged != now
+		if !shown && isNew {
+			lastLogged = &now
+			c.logWait(name, w)
 		}
 		if now.undeclared && !c.JSON {
 			c.Advise(declareAdvice())
 		}
 	}
+}
+
+// OnSilentWait is OnWait for a command that may yet skip, and must leave no output then. It shows only
+// the status on a terminal, unless --json or -v ask for more.
+func (c *Console) OnSilentWait(name string, declareAdvice func() string) func(redlock.Wait) {
+	if c.JSON || c.Verbose {
+		return c.OnWait(name, declareAdvice)
+	}
+	return func(w redlock.Wait) { c.showStatus(name, w) }
+}
+
+// showStatus shows the status of a wait, and reports whether there is a terminal for it.
+func (c *Console) showStatus(name string, w redlock.Wait) bool {
+	columns := c.statusColumns()
+	if columns <= 0 {
+		c.ClearStatus() // the job may have gone into the background since the last call
+		return false
+	}
+	c.writer.setStatus(clip("redlock: "+Escape(waitText(name, w)), columns))
+	return true
 }
 
 // logWait logs what is in the way. With -q a holder is not logged, but a quarantine is: something
@@ -126,6 +149,8 @@ func waitText(name string, w redlock.Wait) string {
 	held := errors.Is(w.Err, redlock.ErrHeld)
 	left := w.Remaining.Round(time.Second)
 	switch {
+	case isNoSlot(w.Err):
+		text += ", no slot is free"
 	case w.Kept:
 		text += ", " + KeptUntil(FromNow(w.Remaining)) + ": " + CommandEnded
 	case held:

@@ -1,0 +1,93 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/semaphore"
+)
+
+// Semaphore is the state of the slots of a name.
+type Semaphore struct {
+	Name string
+	// Slots has the lock of each slot that was asked for, by its index.
+	Slots []Lock
+	// Line has the first callers that wait, in order, and Waiting says how many there are.
+	Line    []redlock.Waiter
+	Waiting int
+}
+
+// Slots asks who holds the n slots of name. It refuses the nodes that Lock refuses.
+func (in Inspector) Slots(ctx context.Context, name string, n int) (Semaphore, error) {
+	nodes, err := in.checkedNodes(ctx)
+	if err != nil {
+		return Semaphore{}, err
+	}
+	return in.slots(ctx, name, n, nodes)
+}
+
+// firstSlots is how many slots show whether a semaphore is in use. Callers prefer the low ones.
+const firstSlots = 8
+
+// FindSlots looks for a semaphore with the name of l, whose number of slots is not known. The result
+// has all slots that there can be, or it is not InUse.
+func (in Inspector) FindSlots(ctx context.Context, l Lock) (Semaphore, error) {
+	first, err := in.slots(ctx, l.Name, firstSlots, l.nodes)
+	if errors.Is(err, redlock.ErrBadOption) {
+		return Semaphore{}, nil // the name is too long for a semaphore
+	}
+	if err != nil || !first.InUse() {
+		return Semaphore{}, err
+	}
+	return in.slots(ctx, l.Name, semaphore.MaxSlots, l.nodes)
+}
+
+// slots is Slots for nodes that checkedNodes has returned.
+func (in Inspector) slots(ctx context.Context, name string, n int, nodes []redlock.NodeState) (Semaphore, error) {
+	sem, err := semaphore.New(in.Locker, name, n)
+	if err != nil {
+		return Semaphore{}, err
+	}
+	st, err := sem.Inspect(ctx)
+	if err != nil {
+		return Semaphore{}, ui.SlotError(name, n, err)
+	}
+	s := Semaphore{Name: name, Line: st.Line, Waiting: st.Waiting}
+	for _, slot := range st.Slots {
+		s.Slots = append(s.Slots, in.Judge(slot, nodes))
+	}
+	return s, nil
+}
+
+// Taken counts the slots that are held.
+func (s Semaphore) Taken() int {
+	n := 0
+	for _, slot := range s.Slots {
+		if slot.Held {
+			n++
+		}
+	}
+	return n
+}
+
+// InUse reports whether somebody holds a slot, or waits for one.
+func (s Semaphore) InUse() bool { return s.Taken() > 0 || s.Waiting > 0 }
+
+// Full reports whether every slot is held.
+func (s Semaphore) Full() bool { return s.Taken() == len(s.Slots) }
+
+// CheckFree returns nil if a slot is free. Its errors are like those of Lock.CheckFree.
+func (s Semaphore) CheckFree() error {
+	switch {
+	case s.Full():
+		return exit.Error{Code: exit.CodeHeld}
+	case slices.ContainsFunc(s.Slots, Lock.IsFree):
+		return nil
+	}
+	return fmt.Errorf("%w: too many nodes cannot tell whether %s has a free slot", redlock.ErrNoQuorum, ui.Printable(s.Name))
+}
