@@ -24,6 +24,9 @@ type Semaphore struct {
 
 // Slots asks who holds the n slots of name. It refuses the nodes that Lock refuses.
 func (in Inspector) Slots(ctx context.Context, name string, n int) (Semaphore, error) {
+	if _, err := semaphore.New(in.Locker, name, n); err != nil {
+		return Semaphore{}, err // before the nodes are asked
+	}
 	nodes, err := in.checkedNodes(ctx)
 	if err != nil {
 		return Semaphore{}, err
@@ -75,8 +78,11 @@ func (s Semaphore) Taken() int {
 	return n
 }
 
-// InUse reports whether somebody holds a slot, or waits for one.
-func (s Semaphore) InUse() bool { return s.Taken() > 0 || s.Waiting > 0 }
+// InUse reports whether somebody holds a slot, or waits for one. A foreign key does not count: with
+// plain keys it may be any data of the application.
+func (s Semaphore) InUse() bool {
+	return s.Waiting > 0 || slices.ContainsFunc(s.Slots, func(slot Lock) bool { return slot.Held && !slot.Foreign })
+}
 
 // Full reports whether every slot is held.
 func (s Semaphore) Full() bool { return s.Taken() == len(s.Slots) }
