@@ -293,6 +293,7 @@ type event struct {
 	Time        time.Time `json:"time"`
 	Event       string    `json:"event"`
 	Name        string    `json:"name"`
+	Owner       string    `json:"owner"`
 	Token       uint64    `json:"token"`
 	PID         int       `json:"pid"`
 	Code        int       `json:"code"`

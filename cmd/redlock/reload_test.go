@@ -7,18 +7,26 @@ import (
 	"testing"
 )
 
+// reloadingDaemon has a worker. At TERM it prints which signal has ended that.
+const reloadingDaemon = `trap 'echo reloaded' HUP USR1 USR2
+	trap 'wait $worker; echo $?; exit 0' TERM
+	sh -c 'echo; exec sleep 1000' & worker=$!
+	echo; while :; do sleep 0.02; done`
+
+var reloads = []syscall.Signal{syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2}
+
 func TestSignalMainSparesTheWorkers(t *testing.T) {
 	t.Parallel()
-	// At TERM the daemon prints which signal has ended its worker.
-	const daemon = `trap 'echo reloaded' HUP USR1 USR2
-		trap 'wait $worker; echo $?; exit 0' TERM
-		sh -c 'echo; exec sleep 1000' & worker=$!
-		echo; while :; do sleep 0.02; done`
-	p := start(t, "run", "--signal-main", lockName(t), "sh", "-c", daemon)
+	start(t, "run", "--signal-main", lockName(t), "sh", "-c", reloadingDaemon).wantReloadsToSpareTheWorker()
+}
+
+// wantReloadsToSpareTheWorker reloads a redlock that runs reloadingDaemon, and ends it.
+func (p *process) wantReloadsToSpareTheWorker() {
+	t := p.t
 	// Each shell says that it is ready: the worker may run long before the daemon has noted its id.
 	p.line()
 	p.line()
-	for _, sig := range []syscall.Signal{syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2} {
+	for _, sig := range reloads {
 		p.signal(sig)
 		if got := p.line(); got != "reloaded" {
 			t.Fatalf("%v: %q", sig, got)

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -18,6 +19,15 @@ func TestDurations(t *testing.T) {
 	for _, text := range []string{"", " ", "-1", "-1s", "+", "s", ".", "1.2.3", "1e3", "inf", "NaN", "0x10", "1_0", "30 s", "99999999999999", "9999999h"} {
 		if got, err := parseSeconds(text); err == nil {
 			t.Errorf("%q: %v", text, got)
+		}
+	}
+}
+
+func TestDaysAreRefusedWithTheirHours(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{"1d": "write 24h", "30d": "write 720h", "1w": "write 168h", "d": "such as"} {
+		if _, err := parseSeconds(text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v", text, err)
 		}
 	}
 }

@@ -34,6 +34,8 @@ func TestMain(m *testing.M) {
 		proctest.SitInKernel()
 	case "supervisor":
 		os.Exit(superviseScript(os.Args[1]))
+	case "series":
+		superviseSeries()
 	default:
 		m.Run()
 	}

@@ -1,0 +1,293 @@
+//go:build linux
+
+package main
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/faultproxy"
+)
+
+// electionConnectWait is the connect-wait of the candidates of an election.
+const electionConnectWait = time.Second
+
+// election is candidates for one name, each with its own way to the store.
+type election struct {
+	t       *testing.T
+	site    site
+	name    string
+	journal journal
+	// candidates has those that were not killed, by their owner label.
+	candidates map[string]candidate
+}
+
+type candidate struct {
+	*process
+	network faultproxy.Network
+}
+
+// join starts a candidate. Its service ignores TERM, and has a worker in a session of its own.
+func (e *election) join(owner string) {
+	way, network := e.site.behindProxies(e.t)
+	p := startEnv(e.t, append(way.env(), e.journal.env()), "lead", "--json", "--ttl", "3", "--owner", owner,
+		"--connect-wait", electionConnectWait.String(), e.name, "-c", signIn+`trap "" TERM; setsid sleep 1000 & wait`)
+	e.candidates[owner] = candidate{p, network}
+}
+
+// awaitLeaderAfter returns the latest leader, once there are more than so many terms and all others name it.
+// Those in absent need not.
+func (e *election) awaitLeaderAfter(terms int, absent ...string) (leader string) {
+	e.t.Helper()
+	await.True(e.t, 2*patience, "somebody leads, and the others say who", func() bool {
+		entries := e.journal.entries(e.t)
+		if len(entries) <= terms {
+			return false
+		}
+		leader = entries[len(entries)-1].owner
+		for owner, c := range e.candidates {
+			follows := owner != leader && !slices.Contains(absent, owner)
+			if follows && c.follows() != leader {
+				return false
+			}
+		}
+		return true
+	})
+	return leader
+}
+
+func (e *election) terms() int { return len(e.journal.entries(e.t)) }
+
+// follows returns the owner that the process has last said it waits for.
+func (p *process) follows() (owner string) {
+	for _, e := range p.events() {
+		if e.Event == "waiting" || e.Event == "leading" {
+			owner = e.Owner
+		}
+	}
+	return owner
+}
+
+// count returns how many events of a kind there were.
+func (p *process) count(kind string) int {
+	return len(slices.DeleteFunc(p.events(), func(e event) bool { return e.Event != kind }))
+}
+
+func (c candidate) setDown(down bool) {
+	c.t.Helper()
+	if err := c.network.SetDown(down); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// hasOneLeader kills leaders, cuts one off, and then cuts all off. The journal finds two that overlap.
+func (s site) hasOneLeader(t *testing.T) {
+	e := &election{t, s, lockName(t), journal(t.TempDir()), map[string]candidate{}}
+	for _, owner := range []string{"a", "b", "c", "d", "e"} {
+		e.join(owner)
+	}
+	leader := e.awaitLeaderAfter(0)
+	for range 2 {
+		terms := e.terms()
+		e.candidates[leader].signal(syscall.SIGKILL)
+		delete(e.candidates, leader)
+		leader = e.awaitLeaderAfter(terms)
+	}
+
+	terms := e.terms()
+	cutOff := e.candidates[leader]
+	cutOff.setDown(true)
+	e.awaitLeaderAfter(terms, leader)
+	cutOff.setDown(false)
+	e.awaitLeaderAfter(terms)
+
+	terms = e.terms()
+	e.outage()
+	e.awaitLeaderAfter(terms)
+	for owner, c := range e.candidates {
+		if c.ended() {
+			t.Errorf("%s has left", owner)
+		}
+	}
+}
+
+// outage cuts all candidates off, for three times their connect-wait at least, and until each has given up a campaign.
+func (e *election) outage() {
+	before := map[string]int{}
+	for owner, c := range e.candidates {
+		before[owner] = c.count("retrying")
+		c.setDown(true)
+	}
+	began := time.Now()
+	for owner, c := range e.candidates {
+		await.True(e.t, patience, owner+" says that it tries again", func() bool {
+			return c.count("retrying") > before[owner] && time.Since(began) > 3*electionConnectWait
+		})
+	}
+	for _, c := range e.candidates {
+		c.setDown(false)
+	}
+}
+
+// Many campaigns fail in an outage, and the log has one line about them.
+func TestLeadBeginsInAnOutage(t *testing.T) {
+	t.Parallel()
+	net := newPartition(t)
+	net.cut(3)
+	p := start(t, net.victim("lead", "--json", "--connect-wait", "100ms", "n", "sh", "-c", "exit 3")...)
+	first := p.awaitEvent("retrying")
+	await.True(t, patience, "several campaigns have failed", func() bool { return time.Since(first.Time) > 3*time.Second })
+	if p.count("retrying") != 1 || p.count("waiting") > 1 {
+		t.Error("it floods the log")
+	}
+	net.cut(0)
+	p.wantExit(3)
+}
+
+func TestLeadLeavesWithItsCommand(t *testing.T) {
+	t.Parallel()
+	name := lockName(t)
+	run(t, "lead", name, "--", "echo", "once").want(t, 0, "once\n")
+	run(t, "lead", name, "-c", "echo $REDLOCK_KEY; exit 79").want(t, 79, name+"\n")
+	run(t, "lead", name, "-c", "kill -9 $$").want(t, 137, "")
+	run(t, "lead", "--wait-all", name, "-c", "(sleep 0.1; echo late) & exit 4").want(t, 4, "late\n")
+	run(t, "status", "-q", "--free", name).want(t, 0, "")
+	runEnv(t, []string{"REDLOCK_NODES="}, "lead", "--demo", name, "echo", "demo").want(t, 0, "demo\n")
+}
+
+func TestLeadLeavesIfNoRetryHelps(t *testing.T) {
+	t.Parallel()
+	name := lockName(t)
+	script := t.TempDir() + "/job"
+	if err := writeProgram(script, []byte("#!/no/such/shell\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	run(t, "lead", name, "no-such-command").want(t, 127, "")
+	run(t, "lead", name, script).want(t, 127, "")
+	run(t, "lead", "--quorum", "5", name, "true").want(t, 78, "")
+	run(t, "lead", "--ttl", "1h", name, "true").want(t, 64, "")
+	run(t, "run", name, binary, "lead", name, "true").want(t, 64, "")
+	for _, flag := range []string{"-n", "-w1", "-s", "-E1", "--min-hold=1", "--max-hold=1", "--if-held=skip", "--grace=1m"} {
+		run(t, "lead", flag, name, "true").want(t, 64, "")
+	}
+}
+
+func TestBreakMovesTheLeadOn(t *testing.T) {
+	t.Parallel()
+	name := lockName(t)
+	ann := start(t, "lead", "--ttl", "3", "--owner", "ann", name, "-c", "echo $$; exec sleep 1000")
+	service := number(t, ann.line())
+	bob := start(t, "lead", "--owner", "bob", name, "-c", "echo; exec sleep 1000")
+	bob.awaitSaid(`is held by "ann"`)
+	await.True(t, patience, "bob stands in line", func() bool { return strings.Contains(run(t, "status", name).stdout, "in line") })
+	run(t, "break", name).mustSucceed(t)
+	bob.line()
+	wantDead(t, service)
+	for _, text := range []string{"redlock: leading", "redlock: lost", `is held by "bob"`} {
+		ann.awaitSaid(text)
+	}
+	bob.signal(syscall.SIGTERM)
+	bob.wantExit(143)
+	ann.line()
+}
+
+// Package supervise tests that no descriptor and no goroutine is left either.
+func TestATermLeavesNoProcessAndTheNextHasANewToken(t *testing.T) {
+	t.Parallel()
+	name := lockName(t)
+	p := start(t, "lead", "--ttl", "3", name, "-c", `setsid sleep 1000 & echo $! $PPID $REDLOCK_FENCE; wait`)
+	var last []string
+	for range 4 {
+		now := strings.Fields(p.line())
+		if last != nil {
+			wantDead(t, number(t, last[0]))
+			await.True(t, patience, "the last guardian is reaped", func() bool { return procStat(number(t, last[1])) == "" })
+			if number(t, now[2]) <= number(t, last[2]) {
+				t.Errorf("token %s follows %s", now[2], last[2])
+			}
+		}
+		last = now
+		run(t, "break", name).mustSucceed(t)
+	}
+}
+
+func TestLeadPassesReloadsToTheCommandAlone(t *testing.T) {
+	t.Parallel()
+	name := lockName(t)
+	holder := startHolder(t, name)
+	p := start(t, "lead", "--json", name, "sh", "-c", reloadingDaemon)
+	p.awaitEvent("waiting")
+	// These neither end the standby, nor are they saved up for its command.
+	for _, sig := range reloads {
+		p.signal(sig)
+	}
+	await.True(t, patience, "it stands in line", func() bool { return strings.Contains(run(t, "status", name).stdout, "in line") })
+	holder.signal(syscall.SIGTERM)
+	p.wantReloadsToSpareTheWorker()
+}
+
+func TestASignalEndsAStandby(t *testing.T) {
+	t.Parallel()
+	name := lockName(t)
+	startHolder(t, name)
+	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
+		p := start(t, "lead", "--json", name, "true")
+		p.awaitEvent("waiting")
+		p.signal(sig)
+		p.wantExit(128 + int(sig))
+	}
+	if out := run(t, "status", name).stdout; strings.Contains(out, "in line") {
+		t.Error(out)
+	}
+}
+
+func TestTermEndsTheCampaignThoughTheLeaseIsLost(t *testing.T) {
+	t.Parallel()
+	name := lockName(t)
+	p := start(t, "lead", "--json", "--ttl", "3", name, "-c", `trap "" TERM; echo; exec sleep 1000`)
+	p.line()
+	p.signal(syscall.SIGTERM)
+	p.awaitEvent("ending")
+	run(t, "break", name).mustSucceed(t)
+	p.wantExit(143)
+	if out := p.rest(); out != "" {
+		t.Errorf("it has led again: %q", out)
+	}
+}
+
+func TestLeadStartsNothingBesideASurvivor(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("only root can give redlock another user than its command")
+	}
+	name := lockName(t)
+	p, _, _ := startRootWorker(t, "lead", "--json", "--ttl", "3", name)
+	run(t, "break", name).mustSucceed(t)
+	p.wantExit(79)
+	if n := p.count("leading"); n != 1 {
+		t.Errorf("%d terms", n)
+	}
+}
+
+func TestEachTermHasTheTerminal(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t)
+	name := lockName(t)
+	sh.send(`"$R" lead --ttl 3 ` + name + " " + echoed + "\n")
+	sh.expect("pid<$$>")
+	sh.send("one\n")
+	sh.expect("[one]")
+	run(t, "break", name).mustSucceed(t)
+	sh.expect("redlock: leading")
+	sh.send("two\n")
+	sh.expect("[two]")
+	sh.send(ctrlC)
+	sh.expect("ready> ")
+	sh.send("echo code=$?\n")
+	sh.expect("code=130\r\n")
+}
