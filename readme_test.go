@@ -2,6 +2,7 @@ package redlock_test
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -40,12 +41,18 @@ func TestReadmeExampleCompiles(t *testing.T) {
 	}
 }
 
-// TestRecipesShowWhatCompiles: each block of Go in docs/recipes.md stands in recipes_test.go, which runs it.
+// TestRecipesShowWhatCompiles: each block of Go in docs/recipes.md stands in an example, whatever its indentation.
 func TestRecipesShowWhatCompiles(t *testing.T) {
-	compiled := readText(t, "recipes_test.go")
+	var examples string
+	for _, pattern := range []string{"examples/*/main.go", "*/example_test.go", "contrib/*/example_test.go"} {
+		files, _ := filepath.Glob(pattern)
+		for _, file := range files {
+			examples += strings.ReplaceAll(readText(t, file), "\t", "")
+		}
+	}
 	for _, shown := range textsBetween(t, readText(t, "docs/recipes.md"), "```go\n", "```\n") {
-		if !strings.Contains(compiled, shown) {
-			t.Errorf("recipes_test.go does not have\n%s", shown)
+		if !strings.Contains(examples, strings.ReplaceAll(shown, "\t", "")) {
+			t.Errorf("no example has\n%s", shown)
 		}
 	}
 }
