@@ -47,7 +47,13 @@ func TestLinesOfTheRecipesRun(t *testing.T) {
 	runEnv(t, env, "--namespace", "long", "--max-ttl", "1h", "init")
 
 	cron := strings.NewReplacer("0 3 * * *", "", "/usr/local/bin/", "").Replace(recipeBlocks(t, "Once for each period", "cron"))
-	python := recipeBlocks(t, "From Python", "python") + "with lock('report') as token:\n    print('token', token)\n"
+	python := recipeBlocks(t, "From Python", "python") + `
+import multiprocessing
+with lock("report") as token:
+    pool = multiprocessing.get_context("fork").Pool(1)  # its worker outlives the lock
+    print("token", token)
+pool.terminate()
+`
 	for _, c := range []struct{ script, output string }{
 		{cron + cron, `backup\n`},
 		{recipeBlocks(t, "One leader", "sh"), `scheduler\n`},
