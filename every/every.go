@@ -56,23 +56,32 @@ func Do(ctx context.Context, lk *redlock.Locker, name string, period time.Durati
 	if err != nil {
 		return false, err
 	}
-	succeeded := false
-	defer func() {
-		failed := o.RetryFailed && !succeeded
-		if ran && !failed {
-			return
-		}
-		if stillKept := lease.EndMinHold(context.WithoutCancel(ctx)); stillKept != nil {
-			err = oneline.Join(err, stillKept)
-		}
-	}()
-	err = lease.Do(ctx, func(ctx context.Context, l *redlock.Lease) error {
+	err = lease.Do(ctx, func(ctx context.Context, l *redlock.Lease) (err error) {
 		ran = true
-		err := job(ctx, l)
+		succeeded := false
+		// The period is freed within the body, because Locker.Close waits for nothing after it.
+		defer func() {
+			if o.RetryFailed && !succeeded {
+				err = freePeriod(ctx, l, err)
+			}
+		}()
+		err = job(ctx, l)
 		succeeded = err == nil
 		return err
 	})
+	if !ran {
+		err = freePeriod(ctx, lease, err)
+	}
 	return ran, err
+}
+
+// freePeriod lets another caller have the period of a run that has failed with err. It returns err,
+// joined with the reason if the name is still kept.
+func freePeriod(ctx context.Context, lease *redlock.Lease, err error) error {
+	if stillKept := lease.EndMinHold(context.WithoutCancel(ctx)); stillKept != nil {
+		return oneline.Join(err, stillKept)
+	}
+	return err
 }
 
 // Acquire takes the lock name for this period. It fails with ErrHeld if another caller has the

@@ -180,3 +180,28 @@ func TestWhatCannotWorkIsRefusedBeforeAnyIO(t *testing.T) {
 		}
 	})
 }
+
+// Close waits for the job and the release, and for nothing after them. The short outage makes it
+// win the race against anything that comes later.
+func TestARunThatCloseHasStoppedFreesThePeriod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		other, service := locktest.New(t, 3, nil)
+		lk := service.Open(t, nil)
+		var closing sync.WaitGroup
+		job := func(ctx context.Context, _ *redlock.Lease) error {
+			for _, node := range service.Nodes {
+				node.Down(true)
+				time.AfterFunc(750*time.Millisecond, func() { node.Down(false) })
+			}
+			closing.Go(func() { _ = lk.Close(t.Context()) })
+			<-ctx.Done()
+			return io.EOF
+		}
+		if ran, err := every.Do(t.Context(), lk, "x", time.Minute, &every.Options{RetryFailed: true}, job); !ran || err != io.EOF {
+			t.Errorf("%v, %v", ran, err)
+		}
+		closing.Wait()
+		time.Sleep(2 * time.Second)
+		wantRun(t, other, true)
+	})
+}
