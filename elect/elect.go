@@ -16,6 +16,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/fence"
 	"example.com/redlock/internal/shared/oneline"
 )
 
@@ -93,7 +94,7 @@ func New(lk *redlock.Locker, name string, o *Options) *Candidate {
 // Run returns in three cases, and has left the election by then:
 //   - ctx has ended. The error is that of ctx, joined with another that work has returned.
 //   - work has returned while its term lasted. The error is that of work, joined with that of the
-//     release. An ErrLost from work is the exception: it ends only the term.
+//     release. ErrLost and fence.ErrStale from work are the exceptions: they end only the term.
 //   - No retry can help: ErrBadOption, ErrClosed, ErrNested, ErrUnsupported, ErrMismatch,
 //     ErrNotPermitted or ErrForeignKey. ErrUnfit is such an error only until the store has shown a
 //     leader, and not if a node is a replica or evicts keys.
@@ -141,13 +142,18 @@ func (c *Candidate) campaign(ctx context.Context, work func(context.Context, *re
 		defer c.endTerm(t)
 		c.setLeader(lease.Owner())
 		err := work(t.ctx, lease)
-		finished = t.lasts() && !errors.Is(err, redlock.ErrLost)
+		finished = t.lasts() && !isLoss(err)
 		if t.explains(err) {
 			return nil
 		}
 		return err
 	})
 	return !finished, err
+}
+
+// isLoss reports whether err, which the work has returned, says that another may lead by now.
+func isLoss(err error) bool {
+	return errors.Is(err, redlock.ErrLost) || errors.Is(err, fence.ErrStale)
 }
 
 // follow learns the leader from a report of the wait.

@@ -215,7 +215,7 @@ func TestWorkThatEndsByItselfEndsTheRun(t *testing.T) {
 		lk, _ := locktest.New(t, 3, nil)
 		candidate := elect.New(lk, "x", nil)
 		// A fenced write may learn of a loss first.
-		results := []error{fmt.Errorf("write: %w", redlock.ErrLost), io.EOF, nil}
+		results := []error{fmt.Errorf("write: %w", redlock.ErrLost), fmt.Errorf("write: %w", fence.ErrStale), io.EOF, nil}
 		work := func(context.Context, *redlock.Lease) error {
 			result := results[0]
 			results = results[1:]

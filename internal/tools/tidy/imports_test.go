@@ -24,7 +24,7 @@ var mayImport = map[string][]string{
 	"locktest":                 {".", "backend", "quorum", "memnode", "fence"},
 
 	// Recipes stand on the public API, so they are the same on every store.
-	"elect":        {".", "backend", "internal/shared/oneline"},
+	"elect":        {".", "backend", "fence", "internal/shared/oneline"},
 	"semaphore":    {".", "backend"},
 	"every":        {".", "backend", "internal/shared/oneline"},
 	"examples/...": public,
