@@ -229,7 +229,7 @@ func (lk *Locker) runBody(ctx context.Context, l *Lease, body func(context.Conte
 		return oneline.Join(ErrClosed, l.EndMinHold(context.WithoutCancel(ctx)), l.Release(ctx))
 	}
 	defer lk.bodies.Done()
-	bodyCtx, cancel := context.WithCancelCause(context.WithValue(ctx, holdingKey{}, holdingOf(l.ctx)))
+	bodyCtx, cancel := context.WithCancelCause(withHolding(ctx, holdingOf(l.ctx)))
 	defer cancel(nil)
 	stop := context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })
 	defer stop()

@@ -34,6 +34,14 @@ func holdingOf(ctx context.Context) *holding {
 	return h
 }
 
+// withHolding returns a child of ctx that holds h too. h may have been acquired with another context.
+func withHolding(ctx context.Context, h *holding) context.Context {
+	if outer := holdingOf(ctx); outer != h.outer {
+		h = &holding{locker: h.locker, names: h.names, ctx: h.ctx, outer: outer}
+	}
+	return context.WithValue(ctx, holdingKey{}, h)
+}
+
 // checkNested rejects a call that would wait for a lease that ctx itself belongs to. Such a call would block
 // for as long as ctx lasts. So would a reader, behind a writer that waits for the same lease. A call with
 // NoWait passes, and gets its answer from the store.

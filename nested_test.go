@@ -81,3 +81,23 @@ func TestNestedAcquireIsRefused(t *testing.T) {
 		free("after the set", context.WithoutCancel(set.Context()), "x")
 	})
 }
+
+// The lease "a" was taken before "b", so its own context knows nothing of that.
+func TestTheBodyOfALeaseKnowsWhatItsCallerHolds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 3, nil)
+		a := acquire(t, lk, "a", nil)
+		b := acquire(t, lk, "b", nil)
+		err := a.Do(b.Context(), func(ctx context.Context, _ *redlock.Lease) error {
+			for _, name := range []string{"a", "b"} {
+				if _, err := lk.Acquire(ctx, name, &redlock.AcquireOptions{Wait: time.Second}); !errors.Is(err, redlock.ErrNested) {
+					t.Errorf("%s: %v", name, err)
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	})
+}
