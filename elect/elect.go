@@ -99,8 +99,11 @@ func New(lk *redlock.Locker, name string, o *Options) *Candidate {
 //     ErrNotPermitted or ErrForeignKey. ErrUnfit is such an error only until the store has shown a
 //     leader, and not if a node is a replica or evicts keys.
 //
-// A second Run while the first lasts is ErrBadOption.
+// A nil work is ErrBadOption, and so is a second Run while the first lasts.
 func (c *Candidate) Run(ctx context.Context, work func(ctx context.Context, l *redlock.Lease) error) error {
+	if work == nil {
+		return backend.BadOption("the work of the candidate for %q is nil", c.name)
+	}
 	if !c.setRunning(true) {
 		return backend.BadOption("the candidate for %q runs already", c.name)
 	}

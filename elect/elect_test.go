@@ -287,6 +287,9 @@ func TestErrorsThatNoRetryCuresEndTheRun(t *testing.T) {
 			}
 			cancel()
 		}
+		if err := elect.New(e.locker, "y", nil).Run(t.Context(), nil); !errors.Is(err, redlock.ErrBadOption) {
+			t.Errorf("no work: %v", err)
+		}
 		if !running.IsLeader() {
 			t.Error("the second Run has disturbed the first")
 		}

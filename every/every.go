@@ -44,10 +44,13 @@ type Options struct {
 }
 
 // Do runs job under the lock name, unless another caller has this period. It reports whether job
-// was called. A skip is no error. Do returns when job does, and the other errors are those of Acquire
-// and of redlock.Locker.Do.
+// was called. A skip is no error. Do returns when job does. A nil job is ErrBadOption, and the other
+// errors are those of Acquire and of redlock.Locker.Do.
 func Do(ctx context.Context, lk *redlock.Locker, name string, period time.Duration, o *Options,
 	job func(ctx context.Context, l *redlock.Lease) error) (ran bool, err error) {
+	if job == nil {
+		return false, backend.BadOption("the job for %q is nil", name)
+	}
 	o = cmp.Or(o, &Options{})
 	lease, err := Acquire(ctx, lk, name, period, o)
 	if errors.Is(err, redlock.ErrHeld) && ctx.Err() == nil {

@@ -175,6 +175,9 @@ func TestWhatCannotWorkIsRefusedBeforeAnyIO(t *testing.T) {
 		if _, err := every.Do(t.Context(), plain, "x", time.Hour, nil, succeed); !errors.Is(err, redlock.ErrUnsupported) {
 			t.Errorf("plain keys: %v", err)
 		}
+		if _, err := every.Do(t.Context(), lk, "x", time.Hour, nil, nil); !errors.Is(err, redlock.ErrBadOption) {
+			t.Errorf("no job: %v", err)
+		}
 		if took := time.Since(began); took != 0 {
 			t.Errorf("the nodes were asked: %v", took)
 		}

@@ -83,7 +83,11 @@ type Slot struct {
 }
 
 // Do takes a slot, runs body and releases the slot, as redlock.Locker.Do does with a lock.
+// A nil body is ErrBadOption.
 func (s *Semaphore) Do(ctx context.Context, o *Options, body func(ctx context.Context, slot *Slot) error) error {
+	if body == nil {
+		return backend.BadOption("the body for a slot of %q is nil", s.name)
+	}
 	slot, err := s.Acquire(ctx, o)
 	if err != nil {
 		return err

@@ -91,6 +91,9 @@ func TestBadArgumentsAreRefusedBeforeAnyIO(t *testing.T) {
 				t.Errorf("%+v: %v", o, err)
 			}
 		}
+		if err := s.Do(t.Context(), nil, nil); !errors.Is(err, redlock.ErrBadOption) {
+			t.Errorf("no body: %v", err)
+		}
 		if took := time.Since(began); took != 0 {
 			t.Errorf("the nodes were asked: %v", took)
 		}
