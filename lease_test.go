@@ -394,7 +394,6 @@ func TestDoReleasesWhenItsBodyPanics(t *testing.T) {
 	})
 }
 
-// Faults: B55.
 func TestDoOfALeaseThatIsHeld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
@@ -434,6 +433,7 @@ func TestDoOfALeaseThatHasEndedRunsNothing(t *testing.T) {
 	})
 }
 
+// Faults: B55.
 func TestALockerHasNoStateOfALease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
