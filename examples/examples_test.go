@@ -29,7 +29,9 @@ func TestProgramsRun(t *testing.T) {
 	}
 	for _, source := range sources {
 		name := filepath.Dir(source)
-		out, err := exec.CommandContext(t.Context(), filepath.Join(bin, name)).CombinedOutput()
+		program := exec.CommandContext(t.Context(), filepath.Join(bin, name))
+		program.Stderr = t.Output() // on a busy machine the Locker may log a slow node or a long wait
+		out, err := program.Output()
 		if err != nil || !regexp.MustCompile("^"+outputs[name]+"$").Match(out) {
 			t.Errorf("%s: %v\n%s", name, err, out)
 		}
