@@ -31,7 +31,8 @@ type Options struct {
 	// Owner is the label by which the others know this candidate, such as its address: at most
 	// 128 bytes of printable UTF-8. The default is that of the Locker, user@host:pid.
 	Owner string
-	// OnLeader is called with each new result of Candidate.Leader, also with an empty one.
+	// OnLeader is called with each new result of Candidate.Leader, also with an empty one. It hears
+	// of the end of this candidate's own term only when the work has returned.
 	OnLeader func(owner string)
 	// OnError is called with each error after which Run campaigns again: an outage, a lost lease,
 	// or what the work returned after its term had ended.

@@ -5,8 +5,9 @@
 // others find it held or kept, and skip. The name is free again well before the next period.
 //
 // So the job runs once if the hosts start it less than a third of the period apart. With a period
-// below 6 s that also needs a store that answers each host within a sixth of the period. A run that
-// still lasts makes the next one skip. A process that is killed has used up its period.
+// below 6 s that also needs a store that answers each host within a sixth of the period. With one
+// above two weeks they must also start well within a week. A run that still lasts makes the next
+// one skip. A process that is killed has used up its period.
 // docs/promises.md says under "Kept names" when a store may free a name early.
 //
 // It needs a store that keeps names: not ZooKeeper, and not Redis with plain keys.

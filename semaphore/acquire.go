@@ -13,8 +13,9 @@ import (
 // The caller releases the slot. The errors are those of redlock.Locker.Acquire: if o.Wait is over,
 // it is ErrHeld.
 //
-// With the context of a slot a caller may take another one, and never waits for its own. Callers
-// that do so can wait for each other for ever. If all slots are its own, the error is ErrNested.
+// With the context of a slot a caller may take another one, and never asks for its own. But it waits
+// in line, perhaps behind a caller that waits for that very slot. So it should bound its wait. If
+// all slots are its own, the error is ErrNested once it has reached the entrance.
 func (s *Semaphore) Acquire(ctx context.Context, o *Options) (*Slot, error) {
 	o = cmp.Or(o, &Options{})
 	if o.Wait == redlock.NoWait {

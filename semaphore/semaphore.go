@@ -66,6 +66,8 @@ type Options struct {
 	// Owner labels the slot for people.
 	Owner string
 	// Wait bounds the whole wait. It is a duration, redlock.NoWait, or 0 to wait until ctx ends.
+	// It includes the line, which lets one caller in at a time. So a short wait can fail with ErrHeld
+	// although slots are free, if many callers come at once.
 	Wait time.Duration
 	// MaxHold bounds the life of the lease. Default 24 h; a negative value is no bound.
 	MaxHold time.Duration
