@@ -3,6 +3,7 @@ package semaphore
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -23,6 +24,10 @@ func (s *Semaphore) Acquire(ctx context.Context, o *Options) (*Slot, error) {
 	}
 	began := time.Now()
 	entrance, err := s.locker.Acquire(ctx, s.entranceName(), o.forEntrance())
+	if errors.Is(err, redlock.ErrHeld) && ctx.Err() == nil {
+		// The wait is over. Slots may be free all the same, if many callers have come at once.
+		return s.TryAcquire(ctx, o)
+	}
 	if err != nil {
 		return nil, err
 	}

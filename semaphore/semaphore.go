@@ -66,8 +66,7 @@ type Options struct {
 	// Owner labels the slot for people.
 	Owner string
 	// Wait bounds the whole wait. It is a duration, redlock.NoWait, or 0 to wait until ctx ends.
-	// It includes the line, which lets one caller in at a time. So a short wait can fail with ErrHeld
-	// although slots are free, if many callers come at once.
+	// A caller that is still in line when it is over tries once more, as TryAcquire does.
 	Wait time.Duration
 	// MaxHold bounds the life of the lease. Default 24 h; a negative value is no bound.
 	MaxHold time.Duration

@@ -202,24 +202,27 @@ func TestCallersAreServedInOrderWhicheverSlotIsFree(t *testing.T) {
 	})
 }
 
-func TestCallersThatTryAtOnceGetAllSlots(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const n = 20
-		lk, service := open(t, nil)
-		var wg sync.WaitGroup
-		for range n {
-			s := mustNew(t, service.Open(t, nil), n)
-			wg.Go(func() {
-				if _, err := s.Acquire(t.Context(), &semaphore.Options{Wait: redlock.NoWait}); err != nil {
-					t.Error(err)
-				}
-			})
-		}
-		wg.Wait()
-		if _, err := mustNew(t, lk, n).TryAcquire(t.Context(), nil); !errors.Is(err, redlock.ErrHeld) {
-			t.Errorf("one more: %v", err)
-		}
-	})
+func TestCallersThatComeAtOnceGetAllSlots(t *testing.T) {
+	// A second is too short for all of them to pass the entrance.
+	for _, wait := range []time.Duration{redlock.NoWait, time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			const n = 20
+			lk, service := open(t, nil)
+			var wg sync.WaitGroup
+			for range n {
+				s := mustNew(t, service.Open(t, nil), n)
+				wg.Go(func() {
+					if _, err := s.Acquire(t.Context(), &semaphore.Options{Wait: wait}); err != nil {
+						t.Errorf("with Wait %v: %v", wait, err)
+					}
+				})
+			}
+			wg.Wait()
+			if _, err := mustNew(t, lk, n).TryAcquire(t.Context(), nil); !errors.Is(err, redlock.ErrHeld) {
+				t.Errorf("one more: %v", err)
+			}
+		})
+	}
 }
 
 func TestOneOfManySlotsCostsLittle(t *testing.T) {
