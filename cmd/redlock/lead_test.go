@@ -160,6 +160,18 @@ func TestLeadLeavesWithItsCommand(t *testing.T) {
 	runEnv(t, []string{"REDLOCK_NODES="}, "lead", "--demo", name, "echo", "demo").want(t, 0, "demo\n")
 }
 
+// The command's end cancels the campaign, which is no part of the warning.
+func TestLeadWarnsOfAReleaseThatFails(t *testing.T) {
+	t.Parallel()
+	net := newPartition(t)
+	p := start(t, net.victim("lead", "n", "-c", "echo; exec sleep 1000")...)
+	p.line()
+	net.cut(3)
+	p.signal(syscall.SIGTERM)
+	p.wantExit(143)
+	p.awaitSaid(`redlock: release (name=n error="release n: no quorum`)
+}
+
 func TestLeadLeavesIfNoRetryHelps(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)

@@ -56,8 +56,9 @@ func (j *Job) Lead(ctx context.Context) error {
 	if l.result == nil {
 		return signals.Cause(ctx, err)
 	}
-	if redlock.MayBeHeld(err) {
-		j.Log.Warn("release", "name", j.Name, "error", err)
+	// err also has the end of ctx, which would read as the cause of the failure.
+	if release, ok := errors.AsType[*redlock.QuorumError](err); ok && redlock.MayBeHeld(release) {
+		j.Log.Warn("release", "name", j.Name, "error", release)
 	}
 	return l.result
 }
