@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/store"
 )
@@ -23,6 +24,8 @@ type health struct {
 	changed     time.Time
 	// recovered is when err last went away.
 	recovered time.Time
+	// recordsSeen is when a node last had the records of its configuration.
+	recordsSeen time.Time
 }
 
 const (
@@ -44,9 +47,12 @@ func (m *Monitor) healthDue(s state) bool {
 
 func (m *Monitor) pollHealth(ctx context.Context, before state) {
 	began := time.Now()
-	h := health{nodes: m.inspector.Locker.Nodes(ctx)}
+	h := health{nodes: m.inspector.Locker.Nodes(ctx), recordsSeen: before.health.recordsSeen}
+	if slices.ContainsFunc(h.nodes, hasRecords) {
+		h.recordsSeen = began
+	}
 	for i, n := range h.nodes {
-		if m.hasSatOut(n) {
+		if m.hasSatOut(n) && !m.newClientsWaitLonger(h) {
 			h.nodes[i].Standing = standingReady
 			h.nodes[i].Err = nil
 		}
@@ -65,6 +71,23 @@ const standingReady = "ready"
 func (m *Monitor) hasSatOut(n redlock.NodeState) bool {
 	timeSuffices := !m.advisor.Config.CounterOnly // otherwise other nodes must know the tokens, too
 	return n.Standing == "quarantined" && n.Left == 0 && timeSuffices
+}
+
+func hasRecords(n redlock.NodeState) bool { return n.HasRecords }
+
+const (
+	// assumedMaxTTL is the least MaxTTL that a new client assumes if no node has records.
+	assumedMaxTTL = config.Seconds(30 * time.Second)
+	// assumedQuarantine is a little longer than the quarantine that follows from it.
+	assumedQuarantine = time.Minute
+)
+
+// newClientsWaitLonger reports whether all nodes have lately lost their records. Our Locker then
+// remembers a short MaxTTL, and sees the end of their quarantine too early for a new client.
+func (m *Monitor) newClientsWaitLonger(h health) bool {
+	maxTTL := m.advisor.Config.MaxTTL
+	short := maxTTL > 0 && maxTTL < assumedMaxTTL
+	return short && !slices.ContainsFunc(h.nodes, hasRecords) && time.Since(h.recordsSeen) < assumedQuarantine
 }
 
 // noteChanges fills in the times of changes, from the health of the poll before.

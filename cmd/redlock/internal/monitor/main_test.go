@@ -15,6 +15,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/cmd/redlock/internal/advice"
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
@@ -93,7 +94,7 @@ func newRig(t *testing.T, n int, o redlock.Options) *rig {
 	lk, err := redlock.New(r.meter, nil)
 	r.must(err)
 	t.Cleanup(func() { r.must(lk.Close(context.Background())) })
-	r.monitor = New(inspect.Inspector{Locker: lk, Quorum: o.Quorum}, advice.Advisor{})
+	r.monitor = New(inspect.Inspector{Locker: lk, Quorum: o.Quorum}, advice.Advisor{Config: config.Config{MaxTTL: config.Seconds(o.MaxTTL)}})
 	r.routes = r.monitor.routes()
 	return r
 }

@@ -79,6 +79,33 @@ func TestVerdictMindsAQuarantine(t *testing.T) {
 	})
 }
 
+// The monitor's own Locker remembers the short MaxTTL. A new client cannot, and waits for 45 s.
+func TestVerdictMindsNewClientsOfAnEmptyStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := redlock.Options{MaxTTL: 3 * time.Second}
+		r := newRig(t, 1, o)
+		r.must(r.client.Close(t.Context()))
+		r.start()
+		time.Sleep(soon)
+		r.Nodes[0].Restart(false)
+		try := func(d time.Duration) error {
+			job := r.Open(t, &o)
+			defer job.Close(t.Context())
+			briefly, cancel := context.WithTimeout(t.Context(), d)
+			defer cancel()
+			_, err := job.TryAcquire(briefly, "job", nil)
+			return err
+		}
+		if try(20*time.Second) == nil {
+			t.Fatal("there is no quarantine")
+		}
+		r.want("/", "No lock can be taken.")
+		time.Sleep(time.Minute)
+		r.want("/", "Locks can be taken.")
+		r.must(try(time.Second))
+	})
+}
+
 func TestVerdictGoesStale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, 3, redlock.Options{})
