@@ -29,8 +29,8 @@ type health struct {
 }
 
 const (
-	// storePause is the pause between two polls of the nodes on other stores than Redis. There a poll
-	// tries a write, and on ZooKeeper it opens a session with each member.
+	// storePause is the pause between two polls of the nodes on other stores than Redis, and the shortest
+	// between two exams. There a poll tries a write, and on ZooKeeper it opens a session with each member.
 	storePause = 5 * time.Second
 	// staleAfter is the age from which data is called stale. A poll of the nodes ends long before that,
 	// even if the store is silent.
@@ -124,13 +124,21 @@ type exam struct {
 // examPause is the pause between two exams while nothing changes.
 const examPause = 30 * time.Second
 
-// examDue waits for a rest, because on Redis the doctor lists all locks. An exam that is outdated, or
-// that only the doctor failed, is repeated right after that rest.
-func (s state) examDue() bool {
+// examDue repeats an exam early if it is outdated, or if only the doctor has found a failure.
+func (m *Monitor) examDue(s state) bool {
 	overrules := slices.ContainsFunc(s.health.nodes, func(n redlock.NodeState) bool { return inspect.Votes(n) && !s.works(n) })
 	urgent := s.examOutdated("") || overrules || s.doctorError() != nil
 	wanted := urgent || s.exam.age() >= examPause
-	return wanted && s.exam.rested()
+	return wanted && m.examRested(s.exam)
+}
+
+// examRested waits for a full rest on Redis, where the doctor lists all locks. Elsewhere an exam is
+// cheap, and only slow while it waits. A long rest would keep the verdict wrong after the store is back.
+func (m *Monitor) examRested(e exam) bool {
+	if m.inspector.Store == store.Redis {
+		return e.rested()
+	}
+	return e.age() >= storePause
 }
 
 func (m *Monitor) pollDoctor(ctx context.Context, _ state) {

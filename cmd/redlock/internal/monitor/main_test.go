@@ -34,6 +34,8 @@ type meter struct {
 	// scan is how long a List takes, also within Doctor. stall delays Nodes. Both are durations.
 	scan, stall                   atomic.Int64
 	nodes, lists, exams, inspects atomic.Int64
+	// stuck makes Doctor fail, like a store that answers but commits no write.
+	stuck atomic.Bool
 }
 
 func pause(ctx context.Context, d *atomic.Int64) {
@@ -58,6 +60,9 @@ func (b *meter) List(ctx context.Context, pattern string) ([]backend.Status, err
 func (b *meter) Doctor(ctx context.Context) ([]backend.Finding, error) {
 	b.exams.Add(1)
 	pause(ctx, &b.scan)
+	if b.stuck.Load() {
+		return nil, context.DeadlineExceeded
+	}
 	return b.Backend.Doctor(ctx)
 }
 

@@ -61,7 +61,7 @@ func (m *Monitor) poll(ctx context.Context) {
 	m.pollHealth(ctx, state{}) // the other polls need the nodes
 	var polls sync.WaitGroup
 	polls.Go(func() { m.repeat(ctx, m.healthDue, m.pollHealth) })
-	polls.Go(func() { m.repeat(ctx, state.examDue, m.pollDoctor) })
+	polls.Go(func() { m.repeat(ctx, m.examDue, m.pollDoctor) })
 	polls.Go(func() { m.repeat(ctx, state.listingDue, m.pollLocks) })
 	polls.Go(func() { m.repeat(ctx, state.linesDue, m.pollWaiters) })
 	polls.Wait()

@@ -163,3 +163,21 @@ func TestAFailedTestLockIsAnOutage(t *testing.T) {
 		t.Errorf("after a change: %+v", v)
 	}
 }
+
+// TestATestLockThatTimedOutIsSoonRepeated: otherwise a stall of seconds would fire RedlockUnavailable.
+func TestATestLockThatTimedOutIsSoonRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const timeout = 10 * time.Second
+		r := newRig(t, 1, redlock.Options{})
+		r.monitor.inspector.Store = store.Postgres
+		r.meter.scan.Store(int64(timeout))
+		r.meter.stuck.Store(true)
+		r.start()
+		time.Sleep(timeout + time.Second)
+		r.want("/", "No lock can be taken.")
+		r.meter.scan.Store(0)
+		r.meter.stuck.Store(false)
+		time.Sleep(storePause + soon)
+		r.want("/", "Locks can be taken.")
+	})
+}
