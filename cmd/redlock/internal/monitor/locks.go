@@ -84,15 +84,24 @@ func (m *Monitor) pollLocks(ctx context.Context, before state) {
 	m.update(func(s *state) { s.listing = l })
 }
 
-// listDoubt says why a list that has succeeded may still be wrong. It is empty if there is no reason.
-func (s state) listDoubt() string {
+// listGap says why a list that has succeeded may lack locks. It is empty if there is no reason.
+func (s state) listGap() string {
 	switch {
 	case inspect.CheckMismatch(s.health.nodes) != nil:
 		return "A node has another configuration, and may keep locks under keys that this list lacks."
 	case s.health.err != nil:
 		return "The store grants no locks now. This list may be stale, or lack locks that are still held."
-	case s.listing.read.done() && s.listing.read.age() > staleAfter:
-		return "This list is " + ageText(s.listing.read) + " old. Reading it took " + durationText(s.listing.read.took()) +
+	}
+	return ""
+}
+
+// listDoubt is listGap, or else says why the list is old. It is empty if neither applies.
+func (s state) listDoubt() string {
+	if gap := s.listGap(); gap != "" {
+		return gap
+	}
+	if read := s.listing.read; read.done() && read.age() > staleAfter {
+		return "This list is " + ageText(read) + " old. Reading it took " + durationText(read.took()) +
 			", and the monitor spares a slow store."
 	}
 	return ""

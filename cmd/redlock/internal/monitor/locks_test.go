@@ -81,10 +81,12 @@ func TestAListIsDoubtedIfNodesMayLackLocks(t *testing.T) {
 		r.start()
 		time.Sleep(soon)
 		r.want("/", "lack locks that are still held")
+		r.want("/metrics", "redlock_store_available 0\n", "-redlock_store_locks", "-redlock_store_waiters")
 		_, err := r.Open(t, &redlock.Options{MaxTTL: time.Hour}).Init(t.Context(), nil)
 		r.must(err)
 		time.Sleep(soon)
 		r.want("/", "A node has another configuration")
+		r.want("/metrics", "-redlock_store_locks")
 	})
 }
 

@@ -66,7 +66,7 @@ func (m *Monitor) collect(metrics chan<- prometheus.Metric) {
 	if s.exam.done() {
 		out.findings(s)
 	}
-	if s.listing.done() && s.listing.err == nil {
+	if s.listing.done() && s.listing.err == nil && s.listGap() == "" {
 		out.locks(s)
 	}
 }
