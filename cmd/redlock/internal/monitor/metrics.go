@@ -72,13 +72,9 @@ func (m *Monitor) collect(metrics chan<- prometheus.Metric) {
 }
 
 func (out scrape) nodes(s state) {
-	seen := make(map[string]bool) // a URL may name a member twice, and that would fail the scrape
 	for _, n := range s.health.nodes {
-		if !seen[n.Node] {
-			out.set(nodeUpGauge, oneIf(s.works(n)), ui.Escape(n.Node))
-			out.set(quarantineGauge, n.Left.Seconds(), ui.Escape(n.Node))
-		}
-		seen[n.Node] = true
+		out.set(nodeUpGauge, oneIf(s.works(n)), ui.Escape(n.Node))
+		out.set(quarantineGauge, n.Left.Seconds(), ui.Escape(n.Node))
 	}
 }
 
