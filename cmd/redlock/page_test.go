@@ -82,6 +82,11 @@ func pageOfNamesAndNodes(t *testing.T) {
 	for _, text := range []string{markup + "later", "<b>ann</b>", "<i>dora</i>", `"bell\a\u202egpj.exe\xff"`} {
 		b.awaitText("table", text)
 	}
+	w.take(t, "two  spaces", "fay")
+	for _, s := range w.servers {
+		redisDo(t, s.URL(), "PERSIST", "redlock:{two  spaces}")
+	}
+	b.awaitText("table", "redlock break --now -- 'two  spaces'") // with one space it would break another lock
 	b.want(`$("main img, main script, main b, main i")`, "null")
 	b.screenshot("light")
 	b.emulate(360, "light")
