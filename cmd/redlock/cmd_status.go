@@ -111,9 +111,9 @@ func (a *app) answer(free bool, notFree error, show func() error) error {
 	return cmp.Or(show(), notFree)
 }
 
-// printLockOrSlots prints st. If it is free, and a semaphore has its name, it prints the slots in use instead.
+// printLockOrSlots prints st. If nobody uses it, and a semaphore has its name, it prints the slots in use instead.
 func (a *app) printLockOrSlots(ctx context.Context, lk *redlock.Locker, st inspect.Lock) error {
-	if !st.IsFree() {
+	if !st.IsFree() || st.Partial || st.Waiting > 0 {
 		return a.printStatus(st)
 	}
 	sem, err := a.inspector(lk).FindSlots(ctx, st)

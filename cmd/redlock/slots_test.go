@@ -199,6 +199,16 @@ func TestStatusOfAPlainLockHasNoSlots(t *testing.T) {
 	runEnv(t, env, "status", "user").wantLines(t, 0, "user: free\n")
 }
 
+func TestSlotsDoNotHideAPartialLock(t *testing.T) {
+	t.Parallel()
+	urls := ownServers(t, 3)
+	env := []string{"REDLOCK_NODES=" + strings.Join(urls, ",")}
+	runEnv(t, env, "init").mustSucceed(t)
+	runEnv(t, env, "acquire", "build#1").mustSucceed(t)
+	redisDo(t, urls[0], "SET", "redlock:{build}", "junk")
+	runEnv(t, env, "status", "build").wantLines(t, 0, "build: free, but a client of another kind has 1 of 3 nodes")
+}
+
 func TestEmptyNodesCannotTellThatASlotIsFree(t *testing.T) {
 	t.Parallel()
 	runEnv(t, []string{"REDLOCK_NODES=" + ownServers(t, 1)[0]}, "status", "-q", "--free", "--slots", "2", "n").want(t, 69, "")
