@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -68,6 +69,9 @@ func (m *Monitor) judge(s state) verdict {
 // obstacle says why no lock can be taken. It is empty if one can.
 func (m *Monitor) obstacle(s state, working int) string {
 	if m.inspector.Store == store.Redis {
+		if i := slices.IndexFunc(s.health.nodes, stopsAllLocks); i >= 0 {
+			return ui.Escape(s.health.nodes[i].Node) + " has another configuration. A client that hears that gives up, whatever the other nodes say."
+		}
 		if all := len(s.health.nodes); working < m.inspector.Needed(all) {
 			return m.votesText(working, all)
 		}
@@ -77,6 +81,13 @@ func (m *Monitor) obstacle(s state, working int) string {
 		return ui.Escape(ui.ShortText(err))
 	}
 	return ""
+}
+
+// stopsAllLocks reports whether n is a mismatch that fails a round. A node of the earlier protocol
+// is a mismatch too, but only lacks its vote.
+func stopsAllLocks(n redlock.NodeState) bool {
+	var earlier interface{ TakeoverDue() }
+	return errors.Is(n.Err, redlock.ErrMismatch) && !errors.As(n.Err, &earlier)
 }
 
 func (m *Monitor) votesText(voting, all int) string {

@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/backend"
 	"example.com/redlock/cmd/redlock/internal/advice"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/quorum"
 )
 
 // soon is long enough for the poll of the nodes and that of the locks.
@@ -52,6 +54,39 @@ func TestVerdictMindsARaisedQuorum(t *testing.T) {
 		time.Sleep(soon)
 		r.want("/", "No lock can be taken.")
 	})
+}
+
+// TestOneMismatchStopsAllLocks, although the other nodes are a quorum.
+func TestOneMismatchStopsAllLocks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, 3, redlock.Options{})
+		r.Nodes[0].Wipe()
+		other, err := quorum.New([]quorum.Node{r.Nodes[0].Client()}, nil)
+		r.must(err)
+		r.must(other.Init(t.Context(), backend.InitOptions{})[0].Err)
+		r.must(other.Close(t.Context()))
+		r.Nodes[1].Delay(time.Millisecond) // so the mismatch is heard before a quorum has granted
+		if _, err := r.Open(t, nil).TryAcquire(t.Context(), "job", nil); !errors.Is(err, redlock.ErrMismatch) {
+			t.Fatalf("a client gets %v", err)
+		}
+		r.start()
+		time.Sleep(soon)
+		r.want("/", "No lock can be taken.", "node1 has another configuration")
+		r.want("/metrics", "redlock_store_available 0\n")
+	})
+}
+
+// earlierProtocol is the error of a node that only needs redlock init --reconfigure.
+type earlierProtocol struct{ *redlock.MismatchError }
+
+func (earlierProtocol) TakeoverDue() {}
+
+func TestANodeOfTheEarlierProtocolOnlyLacksItsVote(t *testing.T) {
+	nodes := []redlock.NodeState{{Err: earlierProtocol{&redlock.MismatchError{}}}, {}, {}}
+	s := state{health: health{run: runSince(time.Now()), nodes: nodes}}
+	if v := New(inspect.Inspector{}, advice.Advisor{}).judge(s); v.Level != levelWarning {
+		t.Errorf("%+v", v)
+	}
 }
 
 // TestVerdictMindsAQuarantine: its end counts, although no client is there to lift it.
