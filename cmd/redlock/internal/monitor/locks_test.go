@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/semaphore"
 )
 
 func TestEachKindOfLock(t *testing.T) {
@@ -153,5 +155,22 @@ func TestLocksTakeTurnsForTheirWaiters(t *testing.T) {
 		r.want("/?q=order/001", "nobody", "as of 1")
 		time.Sleep(15 * time.Second)
 		r.want("/", "1,000 locks · 2 waiting ·", "<li>bob")
+	})
+}
+
+func TestACallerThatWaitsForSlotsCountsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, 1, redlock.Options{})
+		slots, err := semaphore.New(r.client, "import", 4)
+		r.must(err)
+		for range 4 + 2 {
+			r.background(func(ctx context.Context) { _, _ = slots.Acquire(ctx, nil) })
+		}
+		r.take("pr#1", redlock.AcquireOptions{}) // no slot
+		r.wait("pr#1", "ann")
+		time.Sleep(soon)
+		r.start()
+		time.Sleep(soon)
+		r.want("/metrics", "redlock_store_waiters 3\n")
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -112,10 +113,30 @@ func (m *Monitor) readLines(ctx context.Context, names []string, into lines) {
 func (s state) totals() (waiting, unread int) {
 	for _, l := range s.listing.locks {
 		known := s.lines.byName[l.name]
-		waiting += known.waiting
+		waiting += s.listing.callers(l.name, known.waiting)
 		if known.read.IsZero() {
 			unread++
 		}
 	}
 	return waiting, unread
+}
+
+// callers returns how many to count for the lock name, in whose line so many wait. The holder of a
+// semaphore's entrance waits in the line of every slot, and counts once.
+func (l listing) callers(name string, waiting int) int {
+	const entrance = "#entrance"
+	if strings.HasSuffix(name, entrance) {
+		return waiting + 1
+	}
+	prefix, isSlot := strings.CutSuffix(strings.TrimRight(name, "0123456789"), "#")
+	if !isSlot {
+		return waiting
+	}
+	_, found := slices.BinarySearchFunc(l.locks, prefix+entrance, func(l lock, name string) int {
+		return strings.Compare(l.name, name)
+	})
+	if found {
+		return 0
+	}
+	return waiting
 }
