@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -187,7 +188,7 @@ func TestReadmeShell(t *testing.T) {
 
 	const nodes = "export REDLOCK_NODES=redis://host:6379\n"
 	_, setup, _ := strings.Cut(block(t, "README.md", "sh", nodes), nodes)
-	job := strings.Replace(block(t, "README.md", "sh", "redlock run nightly"), "./backup.sh", "true", 1)
+	job := regexp.MustCompile(`\./\S+`).ReplaceAllString(block(t, "README.md", "sh", "redlock run deploy"), "true")
 	shell(t, dir, "set -e\n"+setup+"\n"+job, "REDLOCK_NODES="+ownServers(t, 1)[0]).wantExit(0)
 }
 
