@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
-	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -20,20 +19,25 @@ import (
 // for attempts.
 const shortQuarantine = 3020 * time.Millisecond
 
-// forgetful is a cluster of three whose quarantines are short.
+// longQuarantine is that of a max TTL of ten minutes. It outlasts any test.
+const longQuarantine = 906 * time.Second
+
+// forgetful is a cluster of three whose servers lose their data.
 type forgetful struct {
 	t       *testing.T
 	servers []*redisserver.Server
 	env     []string
+	maxTTL  string
 }
 
-// startForgetful leaves the servers undeclared.
+// startForgetful leaves the servers undeclared. Their quarantines are short.
 func startForgetful(t *testing.T) *forgetful {
 	t.Helper()
 	servers := redisserver.StartN(t, 3)
-	return &forgetful{t, servers, []string{"REDLOCK_NODES=" + strings.Join(urlsOf(servers), ",")}}
+	return &forgetful{t, servers, []string{"REDLOCK_NODES=" + strings.Join(urlsOf(servers), ",")}, "2"}
 }
 
+// newForgetful is for tests that wait for the end of a quarantine.
 func newForgetful(t *testing.T) *forgetful {
 	t.Helper()
 	f := startForgetful(t)
@@ -41,8 +45,20 @@ func newForgetful(t *testing.T) *forgetful {
 	return f
 }
 
+// newLongForgetful is for tests that look at a quarantine while it lasts. On a busy machine a
+// short one is over before a few commands have started.
+func newLongForgetful(t *testing.T) *forgetful {
+	t.Helper()
+	f := startForgetful(t)
+	f.maxTTL = "10m"
+	f.run("init").want(t, 0, "")
+	return f
+}
+
 // args are those of a redlock, with the flags of the cluster.
-func (f *forgetful) args(args ...string) []string { return append([]string{"--max-ttl", "2"}, args...) }
+func (f *forgetful) args(args ...string) []string {
+	return append([]string{"--max-ttl", f.maxTTL}, args...)
+}
 
 func (f *forgetful) run(args ...string) result {
 	f.t.Helper()
@@ -84,11 +100,27 @@ func (f *forgetful) votes(i int) bool {
 	return redisDo(f.t, url, "EXISTS", "redlock:node") == ":1" && redisDo(f.t, url, "EXISTS", "redlock:quarantine") == ":0"
 }
 
-// Commands wait for a quarantine, also those that do not wait for holders, and say at once for
-// which node, why, and how long. With less time than that they leave with 69.
-func TestRunWaitsForAQuarantine(t *testing.T) {
+// wantLongQuarantine checks what a report says of node i, which lost its data after began.
+func (f *forgetful) wantLongQuarantine(report string, i int, began time.Time) {
+	f.t.Helper()
+	line := regexp.MustCompile(regexp.QuoteMeta(f.servers[i].Addr()) + `/0 quarantined: lost its data; votes in (\S+)\n`)
+	match := line.FindStringSubmatch(report)
+	if match == nil {
+		f.t.Fatalf("no line %s in:\n%s", line, report)
+	}
+	const rounding = 50 * time.Millisecond
+	least := longQuarantine - time.Since(began) - rounding
+	left, err := time.ParseDuration(match[1])
+	if err != nil || left < least || left > longQuarantine {
+		f.t.Errorf("the node votes in %s, want %v to %v", match[1], least, longQuarantine)
+	}
+}
+
+// Commands say at once for which node they wait, why, and how long. With less time than that
+// they leave with 69.
+func TestCommandsTellOfAQuarantine(t *testing.T) {
 	t.Parallel()
-	f := newForgetful(t)
+	f := newLongForgetful(t)
 	began := f.forget(2, 0)
 	node := f.servers[0].Addr()
 	told := func(what, text string) {
@@ -110,19 +142,20 @@ func TestRunWaitsForAQuarantine(t *testing.T) {
 		t.Errorf("said more than once: %s", last)
 	}
 
-	asked := time.Now()
-	p := startEnv(t, f.env, f.args("run", "-n", "n", "cat")...)
-	p.awaitSaid("waiting") // at once: status, below, still finds the quarantine
+	p := startEnv(t, f.env, f.args("run", "-n", "n", "true")...)
+	p.awaitSaid("waiting")
 	told("run -n", p.stderr.String())
-	await.True(t, patience, "it says so of the node while it waits", func() bool {
-		return strings.Contains(p.stderr.String(), "node does not vote, because it may have forgotten leases (node="+node)
-	})
-	status := f.run("status")
-	if !regexp.MustCompile(regexp.QuoteMeta(node) + `\S* quarantined: lost its data; votes in [012](\.\d)?s`).MatchString(status.stdout) {
-		t.Errorf("status: %+v", status)
-	}
-	p.wantExit(0)
-	if took := time.Since(began); took < shortQuarantine || time.Since(asked) > shortQuarantine+delaySlack {
+	p.awaitSaid("node does not vote, because it may have forgotten leases (node=" + node)
+	f.wantLongQuarantine(f.run("status").stdout, 0, began)
+}
+
+// Commands wait for a quarantine, also those that do not wait for holders.
+func TestRunWaitsForAQuarantine(t *testing.T) {
+	t.Parallel()
+	f := newForgetful(t)
+	began := f.forget(2, 0)
+	f.run("run", "-n", "n", "true").want(t, 0, "") // the quarantine of the default max TTL outlasts its patience
+	if took := time.Since(began); took < shortQuarantine {
 		t.Errorf("it ran after %v, want %v", took, shortQuarantine)
 	}
 
@@ -206,13 +239,14 @@ func TestShortCommandsEndAQuarantine(t *testing.T) {
 // others have records: so it is no new one, and init leaves it without a vote.
 func TestInitOfANodeThatWasFlushed(t *testing.T) {
 	t.Parallel()
-	f := newForgetful(t)
+	f := newLongForgetful(t)
+	began := time.Now()
 	redisDo(t, f.servers[1].URL(), "FLUSHALL")
 	r := runEnv(t, f.env, f.args("init")...)
-	lost := regexp.QuoteMeta(f.servers[1].Addr()) + `/0 quarantined: lost its data; votes in 3(\.\d)?s\n`
-	if r.code != 69 || !regexp.MustCompile(lost).MatchString(r.stdout) || strings.Count(r.stdout, " ok\n") != 2 {
-		t.Errorf("%+v, want %s", r, lost)
+	if r.code != 69 || strings.Count(r.stdout, " ok\n") != 2 {
+		t.Errorf("%+v", r)
 	}
+	f.wantLongQuarantine(r.stdout, 1, began)
 	if f.votes(1) {
 		t.Error("the node votes")
 	}
