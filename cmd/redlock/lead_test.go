@@ -85,6 +85,16 @@ func (c candidate) setDown(down bool) {
 	}
 }
 
+func TestOneLeaderOnEveryStore(t *testing.T) {
+	t.Parallel()
+	for _, kind := range siteKinds {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			startSite(t, kind).hasOneLeader(t)
+		})
+	}
+}
+
 // hasOneLeader kills leaders, cuts one off, and then cuts all off. The journal finds two that overlap.
 func (s site) hasOneLeader(t *testing.T) {
 	e := &election{t, s, lockName(t), journal(t.TempDir()), map[string]candidate{}}

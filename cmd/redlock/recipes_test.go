@@ -3,130 +3,74 @@
 package main
 
 import (
-	"context"
-	"log/slog"
 	"os"
+	"os/exec"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strings"
-	"sync"
 	"testing"
-
-	"example.com/redlock"
-	"example.com/redlock/testkit/faultproxy"
-	"example.com/redlock/testkit/redisserver"
 )
 
-// site is a store with one or more servers.
-type site struct {
-	// nodes is the value of REDLOCK_NODES, and addrs are the servers in it.
-	nodes string
-	addrs []string
-	// cluster lets clients reach Redis nodes under other addresses.
-	cluster string
-}
-
-func startSite(t *testing.T, kind string) site {
+// recipeBlocks returns the blocks of one language under a heading of docs/recipes.md.
+func recipeBlocks(t *testing.T, heading, language string) string {
 	t.Helper()
-	var s site
-	if kind == "redis" {
-		servers := redisserver.StartN(t, 3)
-		s = site{nodes: strings.Join(urlsOf(servers), ","), cluster: "c"}
-		for _, server := range servers {
-			s.addrs = append(s.addrs, server.Addr())
-		}
-	} else {
-		one := storeServers[kind](t)
-		s = site{nodes: one.url, addrs: []string{one.addr}}
-	}
-	runEnv(t, s.env(), "init").mustSucceed(t)
-	return s
-}
-
-// env leaves it to the store how long a request may take.
-func (s site) env() []string {
-	return []string{"REDLOCK_NODES=" + s.nodes, "REDLOCK_CLUSTER=" + s.cluster, "REDLOCK_NODE_TIMEOUT=0"}
-}
-
-// behindProxies returns the same store by a way of its own, which can be cut.
-func (s site) behindProxies(t *testing.T) (site, faultproxy.Network) {
-	t.Helper()
-	network, err := faultproxy.StartNetwork(s.addrs...)
+	page, err := os.ReadFile("../../docs/recipes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { network.Close() })
-	var pairs []string
-	for i, addr := range network.Addrs() {
-		pairs = append(pairs, s.addrs[i], addr)
+	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	var blocks string
+	for _, match := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(section, -1) {
+		blocks += match[1]
 	}
-	return site{strings.NewReplacer(pairs...).Replace(s.nodes), network.Addrs(), s.cluster}, network
+	if blocks == "" {
+		t.Fatalf("no block of %s under %q", language, heading)
+	}
+	return blocks
 }
 
-// open returns a Locker for the test itself.
-func (s site) open(t *testing.T) *redlock.Locker {
-	t.Helper()
-	lk, err := openURLs(t.Context(), strings.Split(s.nodes, ","), &redlock.Options{Cluster: s.cluster, Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { lk.Close(context.Background()) })
-	return lk
-}
-
-func TestRecipesOnEveryStore(t *testing.T) {
+// TestLinesOfTheRecipesRun runs the lines of docs/recipes.md. The programs that they start only print their arguments.
+func TestLinesOfTheRecipesRun(t *testing.T) {
 	t.Parallel()
-	// These mostly wait, so they take no turns from other tests.
-	var stores sync.WaitGroup
-	defer stores.Wait()
-	for _, kind := range []string{"redis", "postgres", "etcd", "zk"} {
-		stores.Go(func() {
-			t.Run(kind, func(t *testing.T) {
-				s := startSite(t, kind)
-				var leading sync.WaitGroup
-				defer leading.Wait()
-				leading.Go(func() { t.Run("one leader", s.hasOneLeader) })
-				t.Run("five slots", s.servesFiveAtATime)
-			})
-		})
+	bin := t.TempDir()
+	for _, name := range []string{"backup", "scheduler", "load", "migrate", "curl"} {
+		if err := writeProgram(filepath.Join(bin, name), []byte("#!/bin/sh\necho "+name+` "$@"`), 0o755); err != nil {
+			t.Fatal(err)
+		}
 	}
-}
+	if err := os.Symlink(binary, filepath.Join(bin, "redlock")); err != nil {
+		t.Fatal(err)
+	}
+	env := []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "REDLOCK_NODES=" + ownServers(t, 1)[0]}
+	runEnv(t, env, "init")
+	runEnv(t, env, "--namespace", "long", "--max-ttl", "1h", "init")
 
-// journal is a folder in which commands record that they have begun.
-type journal string
-
-// signIn begins the script of a command. It locks a file for its lock's name, as long as any process of
-// the command lives, and records whether that worked. So the kernel finds two that overlap.
-const signIn = `cd "$JOURNAL" && exec 9>"${REDLOCK_KEY##*/}.lock" || exit
-	if flock -n 9; then alone=alone; else alone=overlaps; fi
-	echo "$REDLOCK_OWNER $REDLOCK_FENCE $alone ${REDLOCK_SLOT-none}" >>entries
+	cron := strings.NewReplacer("0 3 * * *", "", "/usr/local/bin/", "").Replace(recipeBlocks(t, "Once for each period", "cron"))
+	python := recipeBlocks(t, "From Python", "python") + `
+import multiprocessing
+with lock("report") as token:
+    pool = multiprocessing.get_context("fork").Pool(1)  # its worker outlives the lock
+    print("token", token)
+pool.terminate()
 `
-
-// entry is what signIn records.
-type entry struct {
-	owner string
-	token int
-	slot  string
-}
-
-func (j journal) env() string { return "JOURNAL=" + string(j) }
-
-// entries returns the entries so far. It fails the test if two commands have overlapped, or if the tokens
-// of one lock do not grow.
-func (j journal) entries(t *testing.T) (all []entry) {
-	t.Helper()
-	text, _ := os.ReadFile(filepath.Join(string(j), "entries")) // the first command makes it
-	for line := range strings.Lines(string(text)) {
-		if !strings.HasSuffix(line, "\n") {
-			break // it is being written
+	for _, c := range []struct{ script, output string }{
+		{cron + cron, `backup\n`},
+		{recipeBlocks(t, "One leader", "sh"), `scheduler\n`},
+		{recipeBlocks(t, "At most n", "sh"), `load --worker 0\n`},
+		{recipeBlocks(t, "A fenced write", "sh"), `curl .* -H Redlock-Fence: \d+ .*\n`},
+		{recipeBlocks(t, "Across steps", "sh") + "redlock run -n deploy echo free", `free\n`},
+		{recipeBlocks(t, "Tests and compose", "sh"), `migrate\n`},
+		{"/usr/bin/python3 <<'EOF'\n" + python + "EOF", `token \d+\n`},
+	} {
+		settings := command(t, env)
+		sh := exec.Command("sh", "-ec", strings.ReplaceAll(c.script, "./", ""))
+		sh.Dir = settings.Dir
+		sh.Env = settings.Env
+		p := startCommand(t, sh)
+		p.wantExit(0)
+		if got := p.rest(); !regexp.MustCompile("^" + c.output + "$").MatchString(got) {
+			t.Errorf("%s printed %q", c.script, got)
 		}
-		words := strings.Fields(line)
-		e := entry{owner: words[0], token: number(t, words[1]), slot: words[3]}
-		stale := slices.ContainsFunc(all, func(before entry) bool { return before.slot == e.slot && before.token >= e.token })
-		if words[2] != "alone" || stale {
-			t.Fatalf("%q runs beside another, or its token is not the largest:\n%s", line, text)
-		}
-		all = append(all, e)
 	}
-	return all
 }

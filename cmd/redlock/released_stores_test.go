@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -36,10 +35,7 @@ func TestReleasedOnEveryStore(t *testing.T) {
 				s = served{strings.Join(nodes[:3], ","), strings.TrimPrefix(nodes[0], "redis://")}
 			}
 			t.Run("program", func(t *testing.T) { s.runsProgram(t, program) })
-			// These mostly wait, so they take no turns from other tests.
-			var waiting sync.WaitGroup
-			defer waiting.Wait()
-			waiting.Go(func() { t.Run("script", s.runsScript) })
+			t.Run("script", s.runsScript)
 			t.Run("beside", func(t *testing.T) {
 				skipWithout(t, old)
 				t.Run("old first", func(t *testing.T) { s.servesBoth(t, old, binary) })

@@ -14,6 +14,14 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
+// The stores come one after another, because the commands of all four would fill the processors.
+func TestFiveSlotsOnEveryStore(t *testing.T) {
+	t.Parallel()
+	for _, kind := range siteKinds {
+		t.Run(kind, func(t *testing.T) { startSite(t, kind).servesFiveAtATime(t) })
+	}
+}
+
 // servesFiveAtATime lines fifty callers up for five slots. Then it ends one holder at a time, and two of
 // them by KILL. The first in line must get that very slot. The journal finds a slot that two have.
 func (s site) servesFiveAtATime(t *testing.T) {
