@@ -383,7 +383,11 @@ func TestAWaiterOnAMinority(t *testing.T) {
 			ns.freeze(ns.all()[:frozen]...)
 			released := time.Now()
 			release(t, first)
-			q.soonerThan(stalled, released)
+			bound := stalled
+			if frozen > 0 {
+				bound += generous // an attempt that finds no quorum without them waits for the frozen nodes
+			}
+			q.soonerThan(bound, released)
 			ns.standing(0, 3, 4) // they have withdrawn
 			cancel()
 			gone.Wait()
