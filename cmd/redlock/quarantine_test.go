@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -264,9 +265,13 @@ func TestInitForce(t *testing.T) {
 	}
 	f.run("run", "n", "true").want(t, 0, "")
 	f.forget(2, 0)
-	r := f.run("run", "--config", config, "-w", fmt.Sprint(shortQuarantine.Seconds()+1), "n", "true")
-	r.want(t, 69, "")
-	for _, want := range []string{f.servers[0].Addr(), "too few", "CounterOnly", "init --force"} {
+	var r result
+	await.True(t, patience, "the quarantine's time is over, and the node stays out", func() bool {
+		r = f.run("run", "--config", config, "-w", "2", "n", "true")
+		r.want(t, 69, "")
+		return strings.Contains(r.stderr, "too few")
+	})
+	for _, want := range []string{f.servers[0].Addr(), "CounterOnly", "init --force"} {
 		if !strings.Contains(r.stderr, want) {
 			t.Errorf("not said %q: %s", want, r.stderr)
 		}

@@ -227,8 +227,12 @@ func TestCounterOnly(t *testing.T) {
 	release(t, before)
 	ns.kill(2)
 	ns.restartEmpty(0)
-	_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: shortQ + slack})
-	is(t, err, []error{redlock.ErrQuarantined}, redlock.ErrHeld)
+	var err error
+	await.True(t, patience, "the quarantine's time is over, and the node stays out", func() bool {
+		_, err = lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
+		is(t, err, []error{redlock.ErrQuarantined}, redlock.ErrHeld)
+		return strings.Contains(fmt.Sprint(err), "too few")
+	})
 	for _, want := range []string{"too few", "CounterOnly"} {
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("the error does not say %q: %v", want, err)
