@@ -103,7 +103,9 @@ func TestRenewalSurvivesABriefOutage(t *testing.T) {
 		events.await(t, redlock.EventExtendFailed, "x", failed)
 		extended = events.count(redlock.EventExtended, "x")
 		ns.mode(faultproxy.ToServer, faultproxy.Pass, 0, 1)
-		events.await(t, redlock.EventExtended, "x", extended)
+		await.True(t, patience, "the lease is extended, or ends", func() bool {
+			return events.count(redlock.EventExtended, "x") > extended || l.Context().Err() != nil
+		})
 		if l.Context().Err() != nil {
 			t.Fatalf("outage %d ended the lease: %v", outage, context.Cause(l.Context()))
 		}
