@@ -49,9 +49,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(withServers{m})
 }
 
-// atOnce is how many tests run at a time, unless -parallel says otherwise. Many wait for a TTL
-// or a quarantine, so it is more than two processors. But with eight, a command can stall for longer
-// than shortTTL allows.
+// atOnce is how many tests run at a time, unless -parallel says otherwise. Many tests only wait,
+// so four fit on two processors. Eight can stall a command for longer than shortTTL allows.
 const atOnce = "4"
 
 // exitAtOnce spares each process the second that the race detector waits at its end.

@@ -351,7 +351,8 @@ func TestInOrderWhileNodesAreFrozen(t *testing.T) {
 
 // TestAWaiterOnAMinority, which stood at the head and then reaches two of five nodes
 // only, withdraws, and costs those behind it what a stopped one does. If other nodes are
-// frozen as well, they need these two, and have to wait until it has withdrawn.
+// frozen as well, they need these two, and have to wait until it has withdrawn. Each of their
+// attempts then waits a node timeout for the frozen nodes.
 // Faults: F62.
 func TestAWaiterOnAMinority(t *testing.T) {
 	t.Parallel()
@@ -385,7 +386,7 @@ func TestAWaiterOnAMinority(t *testing.T) {
 			release(t, first)
 			bound := stalled
 			if frozen > 0 {
-				bound += generous // an attempt that finds no quorum without them waits for the frozen nodes
+				bound += generous // a node timeout of less than a beat adds to the wait once
 			}
 			q.soonerThan(bound, released)
 			ns.standing(0, 3, 4) // they have withdrawn
