@@ -31,7 +31,7 @@ type forgetful struct {
 	maxTTL  string
 }
 
-// startForgetful leaves the servers undeclared. Their quarantines are short.
+// startForgetful leaves the servers undeclared. Their quarantines are short, unless maxTTL is changed.
 func startForgetful(t *testing.T) *forgetful {
 	t.Helper()
 	servers := redisserver.StartN(t, 3)
@@ -117,8 +117,8 @@ func (f *forgetful) wantLongQuarantine(report string, i int, began time.Time) {
 	}
 }
 
-// Commands say at once for which node they wait, why, and how long. With less time than that
-// they leave with 69.
+// Commands say for which node they wait, why, and how long, while they still wait. With less time
+// than that they leave with 69.
 func TestCommandsTellOfAQuarantine(t *testing.T) {
 	t.Parallel()
 	f := newLongForgetful(t)
@@ -136,9 +136,9 @@ func TestCommandsTellOfAQuarantine(t *testing.T) {
 		}
 	}
 
-	brief := f.run("run", "-w", "0.5", "n", "true")
+	brief := f.run("run", "-w", "2", "n", "true")
 	brief.want(t, 69, "")
-	told("run -w 0.5", brief.stderr)
+	told("run -w 2", brief.stderr)
 	if last := lastLine(brief.stderr); strings.Count(last, node) != 1 {
 		t.Errorf("said more than once: %s", last)
 	}
@@ -155,9 +155,9 @@ func TestRunWaitsForAQuarantine(t *testing.T) {
 	t.Parallel()
 	f := newForgetful(t)
 	began := f.forget(2, 0)
-	f.run("run", "-n", "n", "true").want(t, 0, "") // the quarantine of the default max TTL outlasts its patience
+	f.run("run", "-n", "n", "true").want(t, 0, "") // a wait for the default quarantine would exceed patience
 	if took := time.Since(began); took < shortQuarantine {
-		t.Errorf("it ran after %v, want %v", took, shortQuarantine)
+		t.Errorf("it ran after %v, want at least %v", took, shortQuarantine)
 	}
 
 	holder := startEnv(t, f.env, f.args("run", "n", "sh", "-c", "echo; exec sleep 1000")...)
@@ -269,9 +269,9 @@ func TestInitForce(t *testing.T) {
 	await.True(t, patience, "the quarantine's time is over, and the node stays out", func() bool {
 		r = f.run("run", "--config", config, "-w", "2", "n", "true")
 		r.want(t, 69, "")
-		return strings.Contains(r.stderr, "too few")
+		return strings.Contains(r.stderr, "init --force")
 	})
-	for _, want := range []string{f.servers[0].Addr(), "CounterOnly", "init --force"} {
+	for _, want := range []string{f.servers[0].Addr(), "too few", "CounterOnly"} {
 		if !strings.Contains(r.stderr, want) {
 			t.Errorf("not said %q: %s", want, r.stderr)
 		}

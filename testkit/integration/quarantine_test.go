@@ -25,6 +25,14 @@ func shortOptions() *redlock.Options {
 // shortQ is the longest lease, 1 % for clocks, and half of it for attempts.
 const shortQ = 3020 * time.Millisecond
 
+// longOptions make quarantines that outlast any test: longQ. A test that looks at one needs that,
+// because a busy machine may stand still for most of shortQ.
+func longOptions() *redlock.Options {
+	return &redlock.Options{MaxTTL: 10 * time.Minute}
+}
+
+const longQ = 906 * time.Second
+
 // restartEmpty restarts a node that keeps nothing, as a power cut does.
 func (ns *nodes) restartEmpty(which ...int) {
 	ns.t.Helper()
@@ -146,12 +154,11 @@ func TestAWaitForAQuarantineSaysSo(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 3)
 	events, text := &log{}, &testaid.Buffer{}
-	o := shortOptions()
+	o := longOptions()
 	o.Observer, o.Logger = events.observe, slog.New(slog.NewTextHandler(text, nil))
 	lk := ns.open(o)
 	warm(t, lk)
 	ns.kill(2)
-	began := time.Now()
 	ns.restartEmpty(0)
 	told := func(what, text string) {
 		t.Helper()
@@ -162,36 +169,52 @@ func TestAWaitForAQuarantineSaysSo(t *testing.T) {
 		}
 	}
 
-	_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
+	_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: slack})
 	is(t, err, []error{redlock.ErrQuarantined}, redlock.ErrHeld, context.DeadlineExceeded)
 	told("the error", fmt.Sprint(err))
-	if v := votes(t, err)[0]; v.Outcome != "quarantined" || v.Remaining <= 0 || v.Remaining > shortQ || !errors.Is(v.Err, redlock.ErrQuarantined) {
+	if v := votes(t, err)[0]; v.Outcome != "quarantined" || v.Remaining <= 0 || v.Remaining > longQ || !errors.Is(v.Err, redlock.ErrQuarantined) {
 		t.Errorf("the vote: %+v", v)
 	}
 	logged(t, text, "lost its data")
 	told("the log", strings.ReplaceAll(text.String(), "does not vote", "quarantine"))
 	events.exactly(t, 1, redlock.EventNodeQuarantined, "")
-	if e := events.of(redlock.EventNodeQuarantined)[0]; e.Took <= 0 || e.Took > shortQ+time.Millisecond {
+	if e := events.of(redlock.EventNodeQuarantined)[0]; e.Took <= 0 || e.Took > longQ+time.Millisecond {
 		t.Errorf("the event: %+v", e)
 	}
 
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
 	var first redlock.Wait
 	var toldAfter time.Duration
 	asked := time.Now()
-	l, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{OnWait: func(w redlock.Wait) {
+	_, err = lk.TryAcquire(ctx, "x", &redlock.AcquireOptions{OnWait: func(w redlock.Wait) {
 		if first.Err == nil {
-			first, toldAfter = w, time.Since(asked)
+			first, toldAfter = w, rig.Since(asked)
 		}
+		cancel()
 	}})
+	is(t, err, []error{context.Canceled})
+	told("what it waits for", fmt.Sprint(first.Err))
+	if first.Remaining <= 0 || first.Remaining > longQ || toldAfter > time.Second {
+		t.Errorf("it was told after %v to wait %v", toldAfter, first.Remaining)
+	}
+}
+
+// TestTryAcquireWaitsForAQuarantine: it does not wait for holders, but a quarantine is no holder.
+func TestTryAcquireWaitsForAQuarantine(t *testing.T) {
+	t.Parallel()
+	ns := start(t, 3)
+	lk := ns.open(shortOptions())
+	warm(t, lk)
+	ns.kill(2)
+	began := time.Now()
+	ns.restartEmpty(0)
+	l, err := lk.TryAcquire(t.Context(), "x", nil)
 	if err != nil {
-		t.Fatalf("a caller that does not wait for holders: %v", err)
+		t.Fatal(err)
 	}
 	if took := time.Since(began); took < shortQ {
 		t.Errorf("the node voted after %v", took)
-	}
-	told("what it waits for", fmt.Sprint(first.Err))
-	if first.Remaining <= 0 || first.Remaining > shortQ || toldAfter > time.Second {
-		t.Errorf("it was told after %v to wait %v", toldAfter, first.Remaining)
 	}
 	_, err = ns.open(shortOptions()).TryAcquire(t.Context(), "x", nil)
 	is(t, err, []error{redlock.ErrHeld})
@@ -202,10 +225,10 @@ func TestAWaitForAQuarantineSaysSo(t *testing.T) {
 func TestARestartWithDataSaysWhy(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 1, "--appendonly", "yes")
-	lk := ns.open(shortOptions())
+	lk := ns.open(longOptions())
 	warm(t, lk)
 	ns.restart(0)
-	_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
+	_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: slack})
 	is(t, err, []error{redlock.ErrQuarantined})
 	for _, want := range []string{ns.servers[0].Addr(), "restarted, or was given other data", "votes in"} {
 		if !strings.Contains(fmt.Sprint(err), want) {
@@ -227,18 +250,14 @@ func TestCounterOnly(t *testing.T) {
 	release(t, before)
 	ns.kill(2)
 	ns.restartEmpty(0)
-	var err error
-	await.True(t, patience, "the quarantine's time is over, and the node stays out", func() bool {
-		_, err = lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
+	await.True(t, patience, "the error says that too few nodes can tell, for CounterOnly", func() bool {
+		_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
+		t.Log(err)
 		is(t, err, []error{redlock.ErrQuarantined}, redlock.ErrHeld)
-		return strings.Contains(fmt.Sprint(err), "too few")
+		said := fmt.Sprint(err)
+		return strings.Contains(said, "too few") && strings.Contains(said, "CounterOnly")
 	})
-	for _, want := range []string{"too few", "CounterOnly"} {
-		if !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("the error does not say %q: %v", want, err)
-		}
-		logged(t, &text, want)
-	}
+	logged(t, &text, "too few", "CounterOnly")
 	if states, err := lk.Init(t.Context(), nil); err == nil || states[0].Standing != "quarantined" {
 		t.Errorf("init without force: %+v, %v", states[0], err)
 	}
