@@ -3,6 +3,7 @@ package integration
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -113,18 +114,42 @@ func (s *sample) add(more *sample) {
 	slices.Sort(s.unlock)
 }
 
-// BenchmarkSolo is the rate of lock and unlock on five nodes, without contention.
+// BenchmarkSolo is the cost of lock and unlock without contention.
 func BenchmarkSolo(b *testing.B) {
-	for _, c := range []int{1, 16, 128} {
-		b.Run(fmt.Sprintf("c=%d", c), func(b *testing.B) {
-			ns := start(b, 5)
-			lk := openAsIs(b, ns.urls(), &redlock.Options{})
-			warm(b, lk)
-			b.ResetTimer()
-			s := cycle(b, lk, c, b.N)
-			b.StopTimer()
-			b.ReportMetric(float64(b.N)/s.took.Seconds(), "cycles/s")
-			s.report(b, "")
-		})
+	for _, nodes := range []int{1, 5} {
+		for _, c := range []int{1, 16, 128} {
+			b.Run(fmt.Sprintf("nodes=%d/c=%d", nodes, c), func(b *testing.B) {
+				lk := openAsIs(b, start(b, nodes).urls(), &redlock.Options{})
+				warm(b, lk)
+				b.ReportAllocs()
+				b.ResetTimer()
+				s := cycle(b, lk, c, b.N)
+				b.StopTimer()
+				b.ReportMetric(float64(b.N)/s.took.Seconds(), "cycles/s")
+				s.report(b, "")
+			})
+		}
 	}
+}
+
+// BenchmarkHeld is the memory that a lease on five nodes keeps alive while it is held.
+func BenchmarkHeld(b *testing.B) {
+	lk := openAsIs(b, start(b, 5).urls(), &redlock.Options{})
+	warm(b, lk)
+	before := liveBytes()
+	held := 0
+	for b.Loop() {
+		if _, err := lk.Acquire(context.Background(), fmt.Sprint("bench/", held), nil); err != nil {
+			b.Fatal(err)
+		}
+		held++
+	}
+	b.ReportMetric((liveBytes()-before)/float64(held), "live-B/lease")
+}
+
+func liveBytes() float64 {
+	runtime.GC()
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return float64(stats.HeapAlloc)
 }
