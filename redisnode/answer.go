@@ -2,6 +2,7 @@ package redisnode
 
 import (
 	"bytes"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -82,6 +83,20 @@ func decodeAnswer(a *protocol.Answer, kind protocol.Kind, text []byte) error {
 	}
 	if f.bad || len(f.rest) > 0 {
 		return malformed(string(text))
+	}
+	return nil
+}
+
+// decodeAllDone reads the short reply of the script's fast path: how many operations it has done.
+func decodeAllDone(answers []protocol.Answer, ops []protocol.Op, done int64) error {
+	if done != int64(len(ops)) {
+		return malformed(fmt.Sprintf("%d of %d operations done", done, len(ops)))
+	}
+	for i := range ops {
+		if kind := ops[i].Kind; kind != protocol.Extend && kind != protocol.Release {
+			return malformed(fmt.Sprintf("a number for %v", kind))
+		}
+		answers[i].Code = protocol.Done
 	}
 	return nil
 }

@@ -63,6 +63,7 @@ func TestScriptsAndGoAgreeOnConstants(t *testing.T) {
 		"OP_PROBE": opProbe, "OP_PROBE_SHARED": opProbeShared, "OP_ENTER": opEnter, "OP_RAISE": opRaise,
 		"OP_ACQUIRE": opAcquire, "OP_ACQUIRE_SHARED": opAcquireShared, "OP_JOIN": opJoin, "OP_JOIN_SHARED": opJoinShared,
 		"OP_REPLACE": opReplace, "OP_KEEP": opKeep, "OP_COPY": opCopy, "OP_FREE": opFree, "OP_TRAILER": opTrailer,
+		"KEYS_PLAIN": keysPlain, "KEYS_MERGED": keysMerged,
 
 		"CODE_GRANTED": protocol.Granted, "CODE_REFUSED": protocol.Refused, "CODE_DONE": protocol.Done,
 		"CODE_TURN": protocol.Turn, "CODE_WAITING": protocol.Waiting, "CODE_HELD": protocol.Held,

@@ -1,14 +1,15 @@
 package redisnode
 
 import (
+	"cmp"
 	"context"
-	"iter"
+	"slices"
 
 	"example.com/redlock/internal/redis/protocol"
 )
 
 // Send writes a call, and does not wait for the server. It calls done once, perhaps before it
-// returns. done must not block, but may call Send.
+// returns. done must not block, but may call Send. The reply is valid until done returns.
 func (n *Node) Send(c *protocol.Call, done func(*protocol.Reply, error)) {
 	n.send(&exchange{node: n, call: c, mode: n.firstEvalMode(), done: done})
 }
@@ -16,7 +17,11 @@ func (n *Node) Send(c *protocol.Call, done func(*protocol.Reply, error)) {
 // Call is Send for a caller that waits for the reply, up to ctx.
 func (n *Node) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
 	ended := make(chan error, 1)
-	x := &exchange{node: n, call: c, mode: n.firstEvalMode(), done: func(_ *protocol.Reply, err error) { ended <- err }}
+	x := &exchange{node: n, call: c, mode: n.firstEvalMode()}
+	x.done = func(_ *protocol.Reply, err error) {
+		x.keepAnswers()
+		ended <- err
+	}
 	if err := await(ctx, n.send, n.withdraw, x, ended); err != nil {
 		return nil, callError(err)
 	}
@@ -25,6 +30,7 @@ func (n *Node) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, err
 
 func (n *Node) send(x *exchange) {
 	x.keys = n.keyspace(x.call.Keys)
+	x.merged = n.merges(x.keys)
 	c, ours := n.conn.(*reconn)
 	switch {
 	case len(x.call.Ops) == 0: // no reply would come
@@ -52,6 +58,7 @@ type exchange struct {
 	done  func(*protocol.Reply, error)
 	reply protocol.Reply
 
+	merged   bool // operations share commands
 	mode     evalMode
 	skipped  []int // the operations whose script did not run, and may run in nextMode
 	nextMode evalMode
@@ -59,33 +66,30 @@ type exchange struct {
 	acted    bool  // the server may have carried out a part of it
 }
 
-// isFrame reports whether op travels as plain commands on our own connection.
-func isFrame(op *protocol.Op) bool {
-	return op.Kind == protocol.Acquire && op.Mode == protocol.Exclusive
-}
-
-// steps yields the bounds of each frame, and of each run of the script between frames.
-func steps(ops []protocol.Op) iter.Seq2[int, int] {
-	return func(yield func(from, to int) bool) {
-		for from := 0; from < len(ops); {
-			to := from + 1
-			for to < len(ops) && !isFrame(&ops[from]) && !isFrame(&ops[to]) {
-				to++
-			}
-			if !yield(from, to) {
-				return
-			}
-			from = to
+// steps yields the bounds of each frame or merged frames, and of each run of the script between them.
+func (x *exchange) steps(yield func(from, to int) bool) {
+	ops := x.call.Ops
+	for from := 0; from < len(ops); {
+		to := from + 1
+		if x.merged && isFrame(&ops[from]) {
+			to = from + mergeable(ops[from:])
 		}
+		for to < len(ops) && !isFrame(&ops[from]) && !isFrame(&ops[to]) {
+			to++
+		}
+		if !yield(from, to) {
+			return
+		}
+		from = to
 	}
 }
 
 func (x *exchange) encode(e *encoder) {
 	c := x.call
 	e.keys.use(x.keys)
-	for from, to := range steps(c.Ops) {
+	for from, to := range x.steps {
 		if isFrame(&c.Ops[from]) {
-			e.frame(&c.Ops[from])
+			e.frames(c.Ops[from:to])
 			continue
 		}
 		// The first run on a connection brings the script along: the server may be new.
@@ -96,7 +100,7 @@ func (x *exchange) encode(e *encoder) {
 		if x.mode == evalAfterLoad {
 			e.out = appendCommand(e.out, operations.load())
 		}
-		e.run(x.mode, c, c.Ops[from:to], false)
+		e.run(scriptRun{mode: x.mode, merged: x.merged}, c, c.Ops[from:to])
 	}
 	if c.Trailed() {
 		e.trailer(c)
@@ -105,22 +109,28 @@ func (x *exchange) encode(e *encoder) {
 
 func (x *exchange) decode(d *decoder) {
 	c := x.call
-	x.reply.Answers = make([]protocol.Answer, len(c.Ops))
-	for from, to := range steps(c.Ops) {
-		if !isFrame(&c.Ops[from]) {
+	x.reply.Answers = d.lendAnswers(len(c.Ops))
+	for from, to := range x.steps {
+		if isFrame(&c.Ops[from]) {
+			x.decodeFrames(d, from, to)
+		} else {
 			x.decodeRun(d, from, to)
-			continue
-		}
-		acted, err := d.frame(&x.reply.Answers[from], c.Ops[from].ID)
-		x.acted = x.acted || acted
-		if concernsServer(err) {
-			x.refusal = err
 		}
 	}
 	if c.Trailed() {
 		if err := d.trailer(&x.reply.Trailer, c); err != nil {
 			x.refusal = err
 		}
+	}
+}
+
+func (x *exchange) decodeFrames(d *decoder, from, to int) {
+	f := frameReader{decoder: d, ops: x.call.Ops[from:to], answers: x.reply.Answers[from:to]}
+	f.read()
+	x.acted = x.acted || f.acted
+	x.refusal = cmp.Or(f.refusal, x.refusal)
+	if f.mergeRefused {
+		x.node.mergeWasRefused.Store(true)
 	}
 }
 
@@ -152,6 +162,7 @@ func (x *exchange) answered(p *pipe) {
 		x.fail(x.refusal)
 	case len(x.skipped) > 0:
 		// The same connection is the same process, so the later trailer speaks for both parts.
+		x.keepAnswers()
 		p.sendBehind(x.repetition)
 	default:
 		if s := x.node.sentinels; s != nil {
@@ -160,6 +171,9 @@ func (x *exchange) answered(p *pipe) {
 		x.done(&x.reply, nil)
 	}
 }
+
+// keepAnswers copies the answers, whose memory the decoder needs for its next reply.
+func (x *exchange) keepAnswers() { x.reply.Answers = slices.Clone(x.reply.Answers) }
 
 func (x *exchange) fail(err error) {
 	failure := callError(err)

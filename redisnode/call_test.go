@@ -4,9 +4,11 @@ import (
 	"bufio"
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -85,6 +87,38 @@ func TestDecodeCall(t *testing.T) {
 	}
 }
 
+func TestShortRepliesOfTheScript(t *testing.T) {
+	release, inspect := oneRelease.Ops[0], protocol.Op{Kind: protocol.Inspect, Name: "x"}
+	done := protocol.Answer{Code: protocol.Done}
+	for _, test := range []struct {
+		ops   []protocol.Op
+		reply any
+		want  []protocol.Answer // nil: the reply is malformed
+	}{
+		{[]protocol.Op{release, release}, int64(2), []protocol.Answer{done, done}},
+		{[]protocol.Op{release}, "A", []protocol.Answer{{Code: protocol.Absent}}},
+		{[]protocol.Op{release, release}, int64(1), nil},
+		{[]protocol.Op{release, release}, "Y", nil},
+		{[]protocol.Op{{Kind: protocol.Enter, Name: "x"}}, int64(1), nil},
+		{[]protocol.Op{inspect}, int64(1), nil},
+	} {
+		c := &protocol.Call{Keys: keyspace, Ops: test.ops}
+		wire := fmt.Sprintf(":%d\r\n", test.reply)
+		if text, ok := test.reply.(string); ok {
+			wire = string(appendBulk(nil, text))
+		}
+		own, ownErr := replied(c, wire)
+		relayed, relayErr := decodeRelayed(c, test.reply)
+		if test.want == nil {
+			if !errors.Is(ownErr, errMalformed) || !errors.Is(relayErr, errMalformed) {
+				t.Errorf("%q: %v, and relayed %v", wire, ownErr, relayErr)
+			}
+		} else if ownErr != nil || relayErr != nil || !slices.Equal(own.Answers, test.want) || !slices.Equal(relayed.Answers, test.want) {
+			t.Errorf("%q: %+v, %v, and relayed %+v, %v", wire, own, ownErr, relayed, relayErr)
+		}
+	}
+}
+
 func TestAFrameIsGrantedOnlyIfItsKeyStillStands(t *testing.T) {
 	for replies, want := range map[[2]string]protocol.Code{
 		{"+OK", "+" + idB}:      protocol.Granted,
@@ -154,7 +188,7 @@ func FuzzDecodeCall(f *testing.F) {
 	})
 }
 
-func TestACallAllocatesOnlyItsAnswers(t *testing.T) {
+func TestACallAllocatesNothing(t *testing.T) {
 	var replies strings.Reader
 	e, d, x := &encoder{loaded: true}, &decoder{r: bufio.NewReader(&replies)}, &exchange{node: new(Node), call: releaseAndFrame}
 	if n := testing.AllocsPerRun(100, func() {
@@ -164,7 +198,7 @@ func TestACallAllocatesOnlyItsAnswers(t *testing.T) {
 		if err := d.read(x); err != nil {
 			t.Fatal(err)
 		}
-	}); n > 1 {
+	}); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

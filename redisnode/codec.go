@@ -38,14 +38,6 @@ func decodeLine(reply any) (protocol.LineReply, error) {
 	return r, nil
 }
 
-// flag writes a boolean for the scripts.
-func flag(b bool) string {
-	if b {
-		return "1"
-	}
-	return ""
-}
-
 // firstCursor begins a scan. The server also returns it with the last page.
 const firstCursor = "0"
 

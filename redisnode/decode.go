@@ -4,11 +4,9 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
-	"math"
+	"slices"
 	"strconv"
-	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -25,6 +23,16 @@ type decoder struct {
 	left        int // how many bytes of memory the replies to the request may still take
 	// These are of the last trailer. The next one mostly has the same.
 	guard, life, evicted string
+	// lent is the memory of the last call's answers.
+	lent []protocol.Answer
+}
+
+// lendAnswers returns n empty answers, which are valid until the next call. So renewals leave no
+// garbage, which would double the memory of a process that holds many leases.
+func (d *decoder) lendAnswers(n int) []protocol.Answer {
+	clear(d.lent)
+	d.lent = slices.Grow(d.lent[:0], n)[:n]
+	return d.lent
 }
 
 // read reads the replies to r. An error means that the connection is of no more use.
@@ -54,6 +62,19 @@ func (d *decoder) value() (reply any, err error) {
 func (d *decoder) refused(refusal serverError) error {
 	d.wrongServer = d.wrongServer || isWrongServer(refusal)
 	return refusal
+}
+
+// nextKind returns the first byte of the next reply, and leaves it there.
+func (d *decoder) nextKind() byte {
+	if d.broken != nil {
+		return 0
+	}
+	first, err := d.r.Peek(1)
+	if err != nil {
+		d.broken = err
+		return 0
+	}
+	return first[0]
 }
 
 // line reads the first line of a reply.
@@ -110,49 +131,21 @@ func (d *decoder) array(n int) error {
 	return refusal
 }
 
-// frame reads the five replies to a frame. It reports whether the server took one of the writes.
-func (d *decoder) frame(a *protocol.Answer, id string) (acted bool, err error) {
-	a.Code = protocol.Refused
-	stored, setErr := d.text()
-	if string(stored) == "OK" {
-		a.Code = protocol.Granted
-	}
-	score, scoreErr := d.text()
-	if score != nil {
-		a.Counter, scoreErr = parseCounter(score)
-	}
-	_, raiseErr := d.number()
-	flags, existsErr := d.number()
-	setFlags(a, flags&(flagLine|flagKept))
-	holder, getErr := d.text()
-	if a.Code == protocol.Granted && string(holder) != id {
-		a.Code = protocol.Stale
-	}
-	if getErr != nil && strings.HasPrefix(getErr.Error(), "WRONGTYPE") { // the undo reports that
-		getErr = nil
-	}
-	err = cmp.Or(setErr, scoreErr, raiseErr, existsErr, getErr)
-	if err != nil {
-		*a = failedAnswer(err.Error())
-	}
-	return setErr == nil || raiseErr == nil, err
-}
-
-var errBadCounter = errors.New("bad counter")
-
-// parseCounter reads a score, which some servers write with an exponent.
-func parseCounter(score []byte) (uint64, error) {
-	n, err := strconv.ParseFloat(string(score), 64)
-	if err != nil || n < 0 || n >= protocol.MaxExact-1 || n != math.Trunc(n) {
-		return 0, errBadCounter
-	}
-	return uint64(n), nil
-}
-
-// answers reads the reply to one run of the script.
+// answers reads the reply to one run of the script, in any of the forms that call.lua describes.
 func (d *decoder) answers(answers []protocol.Answer, ops []protocol.Op) error {
-	if refusal := d.array(len(ops)); refusal != nil {
-		return refusal
+	switch d.nextKind() {
+	case ':':
+		done, _ := d.number()
+		d.check(decodeAllDone(answers, ops, done))
+		return nil
+	case '$':
+		if len(ops) != 1 {
+			d.check(malformed(fmt.Sprintf("one answer for %d operations", len(ops))))
+		}
+	default:
+		if refusal := d.array(len(ops)); refusal != nil {
+			return refusal
+		}
 	}
 	for i := range ops {
 		text, _ := d.text() // an error in its place has no text, which is malformed

@@ -46,7 +46,11 @@ func (l *layout) use(k protocol.Keyspace) {
 	*l = layout{k, k.Guard(), k.Counters(), around(k.Lease), around(k.Line), around(k.Kept), around(spaced.Lease)}
 }
 
-func (e *encoder) raw(text string) { e.out = append(e.out, text...) }
+// command begins a command that has so many arguments.
+func (e *encoder) command(name string, arguments int) {
+	e.out = appendLength(e.out, '*', 1+arguments)
+	e.word(name)
+}
 
 func (e *encoder) word(text string) {
 	e.words++
@@ -62,6 +66,8 @@ func (e *encoder) built(text []byte) {
 
 func (e *encoder) number(n int64) { e.built(strconv.AppendInt(e.scratch, n, 10)) }
 
+func (e *encoder) shard(op *protocol.Op) { e.number(int64(protocol.Shard(op.Name))) }
+
 func (e *encoder) key(a affixes, name string) {
 	e.built(append(append(append(e.scratch, a.before...), name...), a.behind...))
 }
@@ -75,39 +81,9 @@ func (e *encoder) lease(id string, op *protocol.Op) {
 	e.built(value)
 }
 
-// frame writes an exclusive Acquire. SET goes first and GETRANGE last: a number counts only if it
-// was taken while the key stood.
-func (e *encoder) frame(op *protocol.Op) {
-	shard := int64(protocol.Shard(op.Name))
-	e.raw("*6\r\n$3\r\nSET\r\n")
-	e.key(e.keys.lease, op.Name)
-	e.lease(op.ID, op)
-	e.raw("$2\r\nNX\r\n$4\r\nPXAT\r\n")
-	e.number(op.Expires)
-
-	e.raw("*3\r\n$6\r\nZSCORE\r\n")
-	e.word(e.keys.counters)
-	e.number(shard)
-
-	e.raw("*5\r\n$4\r\nZADD\r\n")
-	e.word(e.keys.counters)
-	e.word("GT")
-	e.number(int64(op.Token))
-	e.number(shard)
-
-	// EXISTS counts a key as often as it is named, so the sum has one bit for each.
-	e.raw("*4\r\n$6\r\nEXISTS\r\n")
-	e.key(e.keys.kept, op.Name)
-	e.key(e.keys.kept, op.Name)
-	e.key(e.keys.line, op.Name)
-
-	e.raw("*4\r\n$8\r\nGETRANGE\r\n")
-	e.key(e.keys.lease, op.Name)
-	e.raw("$1\r\n0\r\n$2\r\n31\r\n")
-}
-
 func (e *encoder) trailer(c *protocol.Call) {
-	e.raw("*1\r\n$4\r\nTIME\r\n*2\r\n$3\r\nGET\r\n")
+	e.command("TIME", 0)
+	e.command("GET", 1)
 	e.word(e.keys.guard)
 	if !c.BestEffort {
 		e.out = appendCommand(e.out, infoIdentity(c))
@@ -117,12 +93,26 @@ func (e *encoder) trailer(c *protocol.Call) {
 	}
 }
 
-// run writes one run of the script, as call.lua describes it. If trailed, the script also
-// reads the clock and the guard.
-func (e *encoder) run(mode evalMode, c *protocol.Call, ops []protocol.Op, trailed bool) {
+// scriptRun is how the script is to carry out some operations of a call.
+type scriptRun struct {
+	mode evalMode
+	// merged lets it read several leases with one command.
+	merged bool
+	// trailed makes it also read the clock and the guard.
+	trailed bool
+}
+
+// What a run says about the keys of its leases, as in scripts/constants.lua.
+const (
+	keysPlain  = "1"
+	keysMerged = "m"
+)
+
+// run writes one run of the script, as call.lua describes it.
+func (e *encoder) run(how scriptRun, c *protocol.Call, ops []protocol.Op) {
 	start := len(e.out)
 	e.words = 0
-	verb, name := operations.command(mode)
+	verb, name := operations.command(how.mode)
 	e.word(verb)
 	e.word(name)
 	e.number(int64(1 + len(ops)))
@@ -134,13 +124,20 @@ func (e *encoder) run(mode evalMode, c *protocol.Call, ops []protocol.Op, traile
 	for i := range ops {
 		letters = append(letters, letter(&ops[i]))
 	}
-	if trailed {
+	if how.trailed {
 		letters = append(letters, opTrailer)
 	}
 	e.built(letters)
 	e.word(c.Guard)
 	e.number(c.MaxTTL)
-	e.word(flag(c.Keys.Plain))
+	switch {
+	case c.Keys.Plain:
+		e.word(keysPlain)
+	case how.merged:
+		e.word(keysMerged)
+	default:
+		e.word("")
+	}
 	for i := range ops {
 		e.arguments(&ops[i])
 	}
@@ -217,7 +214,7 @@ func (e *encoder) arguments(op *protocol.Op) {
 		e.word(op.ID)
 		return
 	}
-	e.number(int64(protocol.Shard(op.Name)))
+	e.shard(op)
 	if op.Kind == protocol.Enter {
 		e.word(op.Place)
 		e.number(int64(op.Ticket))

@@ -94,6 +94,7 @@ func TestEveryCommandIsAsked(t *testing.T) {
 		}
 	}
 	delete(runs, "HGETALL") // for nodes of protocol 1 only
+	delete(runs, "MGET")    // only where the user may
 	asked := []string{"SUBSCRIBE", hsetProbe(protocol.Keyspace{})[0]}
 	for _, probe := range lockProbes(protocol.Keyspace{}) {
 		asked = append(asked, probe[0])

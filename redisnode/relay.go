@@ -131,7 +131,7 @@ func (r *relay) take() (batch []*exchange, all protocol.Call) {
 func (r *relay) carry(ctx context.Context, c *protocol.Call) (protocol.Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
-	args, err := encodeRelayed(c)
+	args, err := encodeRelayed(c, r.node.merges(c.Keys))
 	if err != nil {
 		return protocol.Reply{}, notSent(err)
 	}
@@ -165,10 +165,10 @@ func (r *relay) info(ctx context.Context, command []string) ([]byte, error) {
 
 // encodeRelayed returns the words of one run of the script for all of c. It reads back what our
 // own connection would write, so that there is one encoder.
-func encodeRelayed(c *protocol.Call) ([]string, error) {
+func encodeRelayed(c *protocol.Call, merged bool) ([]string, error) {
 	var e encoder
 	e.keys.use(c.Keys)
-	e.run(evalBySHA, c, c.Ops, c.Trailed())
+	e.run(scriptRun{mode: evalBySHA, merged: merged, trailed: c.Trailed()}, c, c.Ops)
 	command, err := readReply(bufio.NewReaderSize(bytes.NewReader(e.out), len(e.out)))
 	if err != nil {
 		return nil, err
@@ -181,8 +181,14 @@ func decodeRelayed(c *protocol.Call, reply any) (protocol.Reply, error) {
 	if c.Trailed() {
 		entries += 2
 	}
-	texts, err := decodeTexts(reply, entries)
 	r := protocol.Reply{Answers: make([]protocol.Answer, n)}
+	if done, short := reply.(int64); short && !c.Trailed() {
+		return r, decodeAllDone(r.Answers, c.Ops, done)
+	}
+	if _, alone := reply.(string); alone {
+		reply = []any{reply}
+	}
+	texts, err := decodeTexts(reply, entries)
 	for i := 0; i < n && err == nil; i++ {
 		err = decodeAnswer(&r.Answers[i], c.Ops[i].Kind, []byte(texts[i]))
 	}

@@ -212,7 +212,7 @@ func (s *guardStore) decode(reply any, n *guard.Node) error {
 		return cmp.Or(s.rights.result(texts[:probes]), errors.New(texts[probes]))
 	}
 	slots := append(n.Strings(s.keys), n.Quarantine.Fields()...)
-	texts, err := decodeTexts(reply, len(slots)+4+probes)
+	texts, err := decodeTexts(reply, len(slots)+5+probes)
 	if err != nil {
 		return err
 	}
@@ -224,7 +224,9 @@ func (s *guardStore) decode(reply any, n *guard.Node) error {
 	counter := texts[1]
 	formerCounter := texts[2]
 	formerByClock := texts[3]
-	probeErrors := texts[4:]
+	mayMerge := texts[4]
+	probeErrors := texts[5:]
+	s.node.mayMerge.Store(mayMerge != "")
 	n.Spoiled = counter == ""
 	n.Former.Exists = formerCounter != ""
 	n.Former.ByClock = formerByClock != ""

@@ -20,13 +20,15 @@
 -- REPLY  a string for each operation, then for a trailer TIME in microseconds and the guard:
 --          <code> [<flags> <counter> <ahead> [<ms left> <token> <readers> <holder> [<owner>]]]
 --          <CODE_FAILED> <message>
+--        A table costs a server as much as several commands. So a reply of one string is that string
+--        alone, and the fast path returns how many operations it has answered with CODE_DONE.
 
 local KEY_GUARD = 1 -- operation i has KEYS[KEY_GUARD + i]
 
 local ARG_OPS = 1      -- a letter for each operation, and perhaps OP_TRAILER
 local ARG_GUARD = 2    -- the guard that the caller expects
 local ARG_MAX_TTL = 3  -- in ms
-local ARG_PLAIN = 4    -- not empty for plain keys
+local ARG_KEYS = 4     -- KEYS_PLAIN, KEYS_MERGED or empty
 local ARG_FIRST_OP = 5 -- from here on the arguments of the operations, one after another
 
 -- A local is faster to read than a global.
@@ -45,7 +47,7 @@ local reply = {}
 -- beforeLease .. the key of its lease .. afterLease .. a word, such as "queue".
 local beforeLease = ''
 local afterLease = ':'
-if ARGV[ARG_PLAIN] ~= '' then
+if ARGV[ARG_KEYS] == KEYS_PLAIN then
   beforeLease = sub(KEYS[KEY_GUARD], 1, END_OF_NAMESPACE) .. '{'
   afterLease = '}:'
   for i = KEY_GUARD + 1, #KEYS do
@@ -96,25 +98,32 @@ if lastFast > lastExtend then
   end
 end
 
+local values = {}
+if lastFast > 1 and ARGV[ARG_KEYS] == KEYS_MERGED then
+  values = tryCall('MGET', unpack(KEYS, KEY_GUARD + 1, KEY_GUARD + lastFast)) -- an error has no entries
+end
+
+local released = {} -- a second release of the same key does not find its lease
 for i = 1, lastFast do
   local key = KEYS[KEY_GUARD + i]
   local id = ARGV[ARG_FIRST_ID + FAST_ARGS * (i - 1)]
-  local value = tryCall('GET', key)
+  local value = values[i] or tryCall('GET', key)
   local owned = type(value) == 'string' and sub(value, 1, ID_LENGTH) == id and find(value, '^:%d', ID_LENGTH + 1)
-  if not owned then
+  if not owned or released[key] then
     break
   end
-  local result
-  if i <= lastExtend then
-    result = tryCall('PEXPIRE', key, ARGV[ARG_FIRST_TTL + FAST_ARGS * (i - 1)], 'GT')
-  else
-    result = tryCall('DEL', key)
-  end
-  if type(result) ~= 'number' then
+  if i > lastExtend then
+    released[key] = true
+  elseif type(tryCall('PEXPIRE', key, ARGV[ARG_FIRST_TTL + FAST_ARGS * (i - 1)], 'GT')) ~= 'number' then
     break -- dispatch.lua tries again, and reports the error
   end
   reply[i] = CODE_DONE
 end
+
+-- One command deletes all. If it fails, dispatch.lua tries each release again, and reports the error.
+if #reply > lastExtend and type(tryCall('DEL', unpack(KEYS, KEY_GUARD + lastExtend + 1, KEY_GUARD + #reply))) ~= 'number' then
+  reply = {unpack(reply, 1, lastExtend)}
+end
 if #reply == #ops then
-  return reply
+  return #reply
 end

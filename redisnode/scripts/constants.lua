@@ -25,6 +25,10 @@ local OP_COPY = 'c'              -- shard, id, token, TTL, value of the record
 local OP_FREE = 'f'              -- shard, id, token, TTL, value of the record
 local OP_TRAILER = 't'           -- none. It comes last, and has no key. The script only counts it.
 
+-- What a call says about the keys of its leases.
+local KEYS_PLAIN = '1'  -- they are the names themselves
+local KEYS_MERGED = 'm' -- one MGET may read them
+
 -- The codes of answers: protocol.Code.
 local CODE_GRANTED = 'G'
 local CODE_REFUSED = 'R'

@@ -117,4 +117,7 @@ if #ops > #reply then -- the letter that is left is OP_TRAILER
   reply[#ops] = digits(timeAfter[1] * 1000000 + timeAfter[2])
   reply[#ops + 1] = shown
 end
+if #reply == 1 then
+  return reply[1]
+end
 return reply

@@ -52,6 +52,6 @@ if ops == OP_RELEASE_AND_LEAVE or ops == OP_RELEASE then
 
   local ok, released = pcall(handOver, KEYS[KEY_GUARD + 1], ARGV[ARG_FIRST_OP], ARGV[ARG_FIRST_OP + 1], ARGV[ARG_FIRST_OP + 2])
   if ok and released then
-    return {CODE_DONE .. NUMBERS_WOKE}
+    return CODE_DONE .. NUMBERS_WOKE
   end
 end

@@ -4,8 +4,9 @@
 -- ARGV   see the ARG_ constants below
 -- REPLY  strings: the strings of guard.State, the fields of the quarantine, TIME in µs, the highest
 --        counter (empty: the key has another type), that of protocol 1 (empty: no key), 1 if that
---        rests on a clock, and the error of each command that was tried. If a read fails, the reply
---        has only the errors of the commands, and behind them that of the read.
+--        rests on a clock, 1 if the user may run MGET and ZMSCORE, and the error of each command that
+--        was tried. If a read fails, the reply has only the errors of the commands, and behind them
+--        that of the read.
 
 local KEY_GUARD = 1
 local KEY_DURABLE = 2
@@ -65,6 +66,13 @@ local function addFormerCounters()
   add(byClock)
 end
 
+-- Reports whether the user may run a command. Trying it would leave a refusal in the server's ACL LOG.
+-- A managed service may lack the function, or forbid it. That counts as no.
+local function mayRun(...)
+  local ok, permitted = pcall(redis.acl_check_cmd, ...)
+  return ok and permitted
+end
+
 local function addState()
   local guard = call('GET', KEYS[KEY_GUARD])
   add(guard)
@@ -92,6 +100,7 @@ local function addState()
     add('')
   end
   addFormerCounters()
+  add(mayRun('MGET', KEYS[KEY_GUARD]) and mayRun('ZMSCORE', KEYS[KEY_COUNTERS], '0') and '1')
 end
 
 local readError = errorText(pcall(addState))

@@ -284,10 +284,36 @@ func TestACallCostsNoNeedlessCommand(t *testing.T) {
 		f.answers(ops...)
 		f.wantStats(want)
 	}
-	costs("exists=16 get=1 getrange=16 info=1 set=16 time=1 zadd=16 zscore=16", acquires...)
-	costs("evalsha=1 exists=1 get=18 info=1 pexpire=16 time=1", extensions...)
-	costs("del=16 evalsha=1 exists=1 get=16", releases...)
+	costs("exists=16 get=1 info=1 mget=1 set=16 time=1 zadd=1 zmscore=1", acquires...)
+	costs("evalsha=1 exists=1 get=2 info=1 mget=1 pexpire=16 time=1", extensions...)
+	costs("del=1 evalsha=1 exists=1 mget=1", releases...)
 	costs("del=1 evalsha=1 exists=2 get=1 publish=1 time=1 zrange=1 zscore=2", op(protocol.Release, idB))
+
+	wantUnmerged := func() {
+		t.Helper()
+		f.hello()
+		costs("exists=16 get=1 getrange=16 info=1 set=16 time=1 zadd=16 zscore=16", acquires...)
+		costs("evalsha=1 exists=1 get=18 info=1 pexpire=16 time=1", extensions...)
+		costs("del=1 evalsha=1 exists=1 get=16", releases...)
+	}
+	f.do("ACL", "SETUSER", "default", "-mget")
+	wantUnmerged()
+	f.do("ACL", "SETUSER", "default", "+mget", "-zmscore")
+	wantUnmerged()
+	f.do("ACL", "SETUSER", "default", "+zmscore")
+	f.hello()
+	f.keys.Plain = true
+	costs("exists=16 get=1 getrange=16 info=1 set=16 time=1 zadd=16 zscore=16", acquires...)
+}
+
+// Releases share one DEL, but only the first of a lease finds it.
+func TestTwoReleasesOfALeaseInOneCall(t *testing.T) {
+	f := setUp(t)
+	f.answers(acquire(idA, maxTTL))
+	got := f.answers(op(protocol.Release, idA), op(protocol.Release, idA))
+	if got[0].Code != protocol.Done || got[1].Code != protocol.Absent {
+		t.Errorf("%+v", got)
+	}
 }
 
 // stats returns how often the server ran each command since CONFIG RESETSTAT.

@@ -2,9 +2,11 @@ package integration
 
 import (
 	"context"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -58,6 +60,7 @@ func TestReleasedUserHasRightsEnough(t *testing.T) {
 		release(t, l)
 		must(nil, <-waited)
 	}
+	lockMany(t, lk)
 	ns.occupy("y", "a", longTTL, 0)
 	must(nil, lk.Break(ctx, "y", nil))
 	o.MaxTTL = 20 * time.Second
@@ -68,6 +71,35 @@ func TestReleasedUserHasRightsEnough(t *testing.T) {
 	if refused, err := ns.do(0, "ACL", "LOG").ToArray(); err != nil || len(refused) > 0 {
 		t.Errorf("refused: %v, %v", refused, err)
 	}
+}
+
+// lockMany takes and releases so many names at once that their operations share writes.
+func lockMany(t *testing.T, lk *redlock.Locker) {
+	t.Helper()
+	var wg sync.WaitGroup
+	for i := range 200 {
+		wg.Go(func() {
+			err := lk.Do(t.Context(), fmt.Sprint("many/", i), nil, func(ctx context.Context, l *redlock.Lease) error { return l.Extend(ctx) })
+			if err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// An operator's tool may put the released rule back at any time. No caller fails because of that.
+func TestRightsToMergeAreTakenAway(t *testing.T) {
+	t.Parallel()
+	ns := start(t, 1)
+	ns.text(0, strings.Fields(releasedUser+" +mget +zmscore")...)
+	lk := openAsIs(t, []string{"redis://redlock:PASSWORD@" + ns.servers[0].Addr()}, &redlock.Options{NodeTimeout: generous, Logger: quiet})
+	await.True(t, patience, "frames are merged", func() bool {
+		lockMany(t, lk)
+		return strings.Contains(ns.text(0, "INFO", "commandstats"), "cmdstat_zmscore:")
+	})
+	ns.text(0, strings.Fields(releasedUser)...)
+	lockMany(t, lk)
 }
 
 // The server keeps its process, its guard and its connections. Only master_replid tells.

@@ -72,8 +72,12 @@ func TestMissingContractIsFound(t *testing.T) {
 // them in scripts.
 var asksTheServer = regexp.MustCompile(`(?i)['"](info|acl)['"]|\bacl_\w+`)
 
+// mayBeRefused is the one exception. It asks for a right that only saves time, and a server that
+// refuses the question counts as saying no.
+const mayBeRefused = "pcall(redis.acl_check_cmd, "
+
 func questions(f *file) (violations []string) {
-	for _, found := range asksTheServer.FindAllString(f.text, -1) {
+	for _, found := range asksTheServer.FindAllString(strings.ReplaceAll(f.text, mayBeRefused, ""), -1) {
 		violations = append(violations, f.path+": a script must not use "+found)
 	}
 	return violations

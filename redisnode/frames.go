@@ -1,0 +1,216 @@
+package redisnode
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"math"
+	"strconv"
+	"strings"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// A frame is the five plain commands of an exclusive Acquire. SET goes first and the key is read
+// last: a number counts only if it was taken while the key stood.
+//
+// Several frames are merged to save the server commands: all SETs, one ZMSCORE, one ZADD, all
+// EXISTSs, one MGET. Each frame keeps the order of its own commands. Merged frames are of different
+// shards, so they touch nothing in common, and the answers are those of one frame after the other.
+
+// isFrame reports whether op travels as plain commands on our own connection.
+func isFrame(op *protocol.Op) bool {
+	return op.Kind == protocol.Acquire && op.Mode == protocol.Exclusive
+}
+
+// mergeable returns how many of the first operations are frames of different shards.
+func mergeable(ops []protocol.Op) int {
+	var taken [protocol.Shards / 64]uint64 // a bit for each shard
+	for i := range ops {
+		shard := protocol.Shard(ops[i].Name)
+		word, bit := &taken[shard/64], uint64(1)<<(shard%64)
+		if !isFrame(&ops[i]) || *word&bit != 0 {
+			return i
+		}
+		*word |= bit
+	}
+	return len(ops)
+}
+
+// merges reports whether frames and releases in k may share commands. Plain keys may not: they are
+// the application's, so the user may lack the right to one, and MGET would send a value of any size.
+func (n *Node) merges(k protocol.Keyspace) bool {
+	return !k.Plain && n.mayMerge.Load() && !n.mergeWasRefused.Load()
+}
+
+// frames writes one frame, or several merged. A single one needs no right to ZMSCORE and MGET.
+func (e *encoder) frames(ops []protocol.Op) {
+	for i := range ops {
+		e.command("SET", 5)
+		e.key(e.keys.lease, ops[i].Name)
+		e.lease(ops[i].ID, &ops[i])
+		e.word("NX")
+		e.word("PXAT")
+		e.number(ops[i].Expires)
+	}
+
+	if len(ops) == 1 {
+		e.command("ZSCORE", 2)
+	} else {
+		e.command("ZMSCORE", 1+len(ops))
+	}
+	e.word(e.keys.counters)
+	for i := range ops {
+		e.shard(&ops[i])
+	}
+
+	e.command("ZADD", 2+2*len(ops))
+	e.word(e.keys.counters)
+	e.word("GT")
+	for i := range ops {
+		e.number(int64(ops[i].Token))
+		e.shard(&ops[i])
+	}
+
+	// EXISTS counts a key as often as it is named, so the sum has one bit for each.
+	for i := range ops {
+		e.command("EXISTS", 3)
+		e.key(e.keys.kept, ops[i].Name)
+		e.key(e.keys.kept, ops[i].Name)
+		e.key(e.keys.line, ops[i].Name)
+	}
+
+	if len(ops) == 1 {
+		e.command("GETRANGE", 3)
+		e.key(e.keys.lease, ops[0].Name)
+		e.word("0")
+		e.word("31")
+		return
+	}
+	e.command("MGET", len(ops))
+	for i := range ops {
+		e.key(e.keys.lease, ops[i].Name)
+	}
+}
+
+// frameReader reads the replies to what encoder.frames has written, into one answer for each frame.
+type frameReader struct {
+	*decoder
+	ops     []protocol.Op
+	answers []protocol.Answer
+
+	// acted is true if the server took one of the writes.
+	acted bool
+	// refusal is a frame's first error, if that concerns the whole server.
+	refusal error
+	// mergeRefused is true if the server has refused ZMSCORE or MGET.
+	mergeRefused bool
+}
+
+func (f *frameReader) read() {
+	for i := range f.answers {
+		stored, err := f.text()
+		f.answers[i].Code = protocol.Refused
+		if string(stored) == "OK" {
+			f.answers[i].Code = protocol.Granted
+		}
+		f.acted = f.acted || err == nil
+		f.fail(i, err)
+	}
+
+	f.readEach(f.readCounter)
+
+	_, err := f.number()
+	f.acted = f.acted || err == nil
+	f.failAll(err)
+
+	for i := range f.answers {
+		flags, err := f.number()
+		if f.stands(i) {
+			setFlags(&f.answers[i], flags&(flagLine|flagKept))
+		}
+		f.fail(i, err)
+	}
+
+	f.readEach(f.readHolder)
+}
+
+// readEach reads the reply to a command that merged frames share, with one entry for each frame.
+func (f *frameReader) readEach(readEntry func(frame int)) {
+	if len(f.answers) == 1 {
+		readEntry(0)
+		return
+	}
+	err := f.array(len(f.answers))
+	if err == nil {
+		for i := range f.answers {
+			readEntry(i)
+		}
+		return
+	}
+	if !isRefusal(err) {
+		f.failAll(err)
+		return
+	}
+	// The rights have changed since the hello, but may still do for single frames. So these frames
+	// are no votes, and the caller makes another round.
+	f.mergeRefused = true
+	for i := range f.answers {
+		if f.stands(i) {
+			f.answers[i] = protocol.Answer{Code: protocol.NoGuard}
+		}
+	}
+}
+
+func (f *frameReader) readCounter(frame int) {
+	score, err := f.text()
+	if score != nil && f.stands(frame) {
+		f.answers[frame].Counter, err = parseCounter(score)
+	}
+	f.fail(frame, err)
+}
+
+func (f *frameReader) readHolder(frame int) {
+	value, err := f.text()
+	a, id := &f.answers[frame], f.ops[frame].ID
+	if a.Code == protocol.Granted && !bytes.HasPrefix(value, []byte(id)) {
+		a.Code = protocol.Stale
+	}
+	if err != nil && !strings.HasPrefix(err.Error(), "WRONGTYPE") { // the undo reports that one
+		f.fail(frame, err)
+	}
+}
+
+// stands reports whether no command of a frame has failed so far.
+func (f *frameReader) stands(frame int) bool {
+	code := f.answers[frame].Code
+	return code != protocol.Failed && code != protocol.NoGuard
+}
+
+// fail makes err the answer of a frame, unless err is nil or not the frame's first error.
+func (f *frameReader) fail(frame int, err error) {
+	if err == nil || !f.stands(frame) {
+		return
+	}
+	f.answers[frame] = failedAnswer(err.Error())
+	if concernsServer(err) {
+		f.refusal = cmp.Or(f.refusal, err)
+	}
+}
+
+func (f *frameReader) failAll(err error) {
+	for i := range f.answers {
+		f.fail(i, err)
+	}
+}
+
+var errBadCounter = errors.New("bad counter")
+
+// parseCounter reads a score, which some servers write with an exponent.
+func parseCounter(score []byte) (uint64, error) {
+	n, err := strconv.ParseFloat(string(score), 64)
+	if err != nil || n < 0 || n >= protocol.MaxExact-1 || n != math.Trunc(n) {
+		return 0, errBadCounter
+	}
+	return uint64(n), nil
+}

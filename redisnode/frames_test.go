@@ -1,0 +1,115 @@
+package redisnode
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+var (
+	otherFrame = protocol.Op{Kind: protocol.Acquire, Name: "y", ID: idA, Token: 8, Expires: 1600}
+	twoFrames  = &protocol.Call{Keys: keyspace, Ops: []protocol.Op{aFrame, otherFrame}}
+)
+
+// mergedCommands returns the commands of a call whose frames are merged, with commas between words.
+func mergedCommands(c *protocol.Call) (commands []string) {
+	e := encoder{loaded: true}
+	(&exchange{call: c, keys: c.Keys, merged: true}).encode(&e)
+	r := bufio.NewReader(bytes.NewReader(e.out))
+	for {
+		command, err := readReply(r)
+		if err != nil {
+			return commands
+		}
+		words, _ := decodeList(command)
+		commands = append(commands, strings.Join(words, ","))
+	}
+}
+
+func TestMergedFramesKeepTheOrderOfEach(t *testing.T) {
+	x, y := protocol.Shard("x"), protocol.Shard("y")
+	want := []string{
+		"SET,redlock:{x}," + idB + ":7 me,NX,PXAT,1500",
+		"SET,redlock:{y}," + idA + ":8,NX,PXAT,1600",
+		fmt.Sprintf("ZMSCORE,redlock:counters,%d,%d", x, y),
+		fmt.Sprintf("ZADD,redlock:counters,GT,7,%d,8,%d", x, y),
+		"EXISTS,redlock:{x}:kept,redlock:{x}:kept,redlock:{x}:queue",
+		"EXISTS,redlock:{y}:kept,redlock:{y}:kept,redlock:{y}:queue",
+		"MGET,redlock:{x},redlock:{y}",
+		"TIME", "GET,redlock:node", "INFO,replication",
+	}
+	if got := mergedCommands(twoFrames); !slices.Equal(got, want) {
+		t.Errorf("sent %q\nwant %q", got, want)
+	}
+}
+
+func TestWhichFramesAreMerged(t *testing.T) {
+	sameShard := otherFrame
+	for i := 0; protocol.Shard(sameShard.Name) != protocol.Shard("x"); i++ {
+		sameShard.Name = fmt.Sprint(i)
+	}
+	reader := otherFrame
+	reader.Mode = protocol.Shared
+	for _, test := range []struct {
+		ops  []protocol.Op
+		want int
+	}{
+		{[]protocol.Op{aFrame, otherFrame}, 2},
+		{[]protocol.Op{aFrame, otherFrame, aFrame}, 2},
+		{[]protocol.Op{aFrame, sameShard, otherFrame}, 1},
+		{[]protocol.Op{aFrame, reader}, 1},
+		{[]protocol.Op{aFrame, oneRelease.Ops[0], otherFrame}, 1},
+	} {
+		if got := mergeable(test.ops); got != test.want {
+			t.Errorf("%d of %+v, want %d", got, test.ops, test.want)
+		}
+	}
+}
+
+func TestDecodeMergedFrames(t *testing.T) {
+	const (
+		stored  = "+OK\r\n+OK\r\n"
+		scores  = "*2\r\n+5\r\n$-1\r\n"
+		counted = ":1\r\n:1\r\n:2\r\n" // ZADD, and the two EXISTS
+		holders = "*2\r\n+" + idB + ":7 me\r\n+" + idA + ":8\r\n"
+	)
+	var (
+		first   = protocol.Answer{Code: protocol.Granted, Counter: 5, Line: true}
+		second  = protocol.Answer{Code: protocol.Granted, Kept: true}
+		refused = protocol.Answer{Code: protocol.Refused, Kept: true}
+		stale   = protocol.Answer{Code: protocol.Stale, Kept: true}
+		noVote  = protocol.Answer{Code: protocol.NoGuard}
+		full    = failedAnswer("OOM x")
+	)
+	for name, test := range map[string]struct {
+		replies string
+		want    []protocol.Answer
+	}{
+		"both granted":     {stored + scores + counted + holders, []protocol.Answer{first, second}},
+		"one refused":      {"+OK\r\n$-1\r\n" + scores + counted + holders, []protocol.Answer{first, refused}},
+		"one key is gone":  {stored + scores + counted + "*2\r\n+" + idB + "\r\n$-1\r\n", []protocol.Answer{first, stale}},
+		"one is a rival's": {stored + scores + counted + "*2\r\n+" + idB + "\r\n+" + idB + "\r\n", []protocol.Answer{first, stale}},
+		"one SET fails":    {"-OOM x\r\n+OK\r\n" + scores + counted + holders, []protocol.Answer{full, second}},
+		"ZADD fails":       {stored + scores + "-OOM x\r\n:1\r\n:2\r\n" + holders, []protocol.Answer{full, full}},
+		"one bad counter":  {stored + "*2\r\n+5\r\n+1.5\r\n" + counted + holders, []protocol.Answer{first, failedAnswer("bad counter")}},
+		"ZMSCORE fails":    {stored + "-WRONGTYPE x\r\n" + counted + holders, slices.Repeat([]protocol.Answer{failedAnswer("WRONGTYPE x")}, 2)},
+		"ZMSCORE denied":   {stored + "-NOPERM x\r\n" + counted + holders, []protocol.Answer{noVote, noVote}},
+		"MGET unknown":     {stored + scores + counted + "-ERR unknown command\r\n", []protocol.Answer{noVote, noVote}},
+	} {
+		x := &exchange{node: new(Node), call: twoFrames, merged: true}
+		x.node.mayMerge.Store(true)
+		d := decoder{r: bufio.NewReader(strings.NewReader(test.replies + trailerReply))}
+		if err := d.read(x); err != nil || !reflect.DeepEqual(x.reply.Answers, test.want) {
+			t.Errorf("%s: %+v, %v", name, x.reply.Answers, err)
+		}
+		if merges := x.node.merges(keyspace); merges != (test.want[0] != noVote) {
+			t.Errorf("%s: merges afterwards: %v", name, merges)
+		}
+	}
+}
