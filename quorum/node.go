@@ -19,7 +19,7 @@ type Node interface {
 	// in which they were sent, while its connection lasts. done is called once, from any
 	// goroutine, perhaps before Send returns; if the node never answers, at Close at the latest.
 	// done must not block, but may call Send. An error is a *protocol.CallError. c is not
-	// changed, by either side.
+	// changed, by either side, until done has got a reply. The node must not read it after that.
 	Send(c *protocol.Call, done func(*protocol.Reply, error))
 	// Listen subscribes to the wakes of client, on a
 	// connection of its own. It calls ready once the node has acknowledged that, and

@@ -129,6 +129,7 @@ func (b *Backend) handleReply(batch *client.Batch, r *protocol.Reply, err error)
 	defer b.flushAndUnlock()
 	if err == nil {
 		b.machine.HandleReply(b.now, batch, r)
+		b.machine.Recycle(batch)
 		return
 	}
 	callErr, ok := errors.AsType[*protocol.CallError](err)

@@ -35,6 +35,29 @@ type Batch struct {
 	overtaken bool
 }
 
+// Recycle lets a later batch use the memory of b. The host may call it after HandleReply, if nothing
+// refers to b or its Call any more. Otherwise batches are half of all that a lock allocates.
+func (m *Machine) Recycle(b *Batch) {
+	if len(m.spareBatches) >= minInFlight*len(m.links) {
+		return
+	}
+	clear(b.tasks)
+	clear(b.Call.Ops)
+	*b = Batch{tasks: b.tasks[:0], Call: protocol.Call{Ops: b.Call.Ops[:0]}}
+	m.spareBatches = append(m.spareBatches, b)
+}
+
+// emptyBatch returns a batch without tasks, a recycled one if there is one.
+func (m *Machine) emptyBatch() *Batch {
+	last := len(m.spareBatches) - 1
+	if last < 0 {
+		return new(Batch)
+	}
+	b := m.spareBatches[last]
+	m.spareBatches = slices.Delete(m.spareBatches, last, last+1)
+	return b
+}
+
 // weight is the batch's share of Link.inFlightWeight. A full batch weighs maxBatch, whatever it is full of.
 func (b *Batch) weight() int { return min(len(b.tasks)*(maxBatch/maxOthers), maxBatch) }
 
@@ -56,18 +79,20 @@ func (m *Machine) NextBatch(now Instant, node int) *Batch {
 	l := &m.links[node]
 	var b *Batch
 	for b == nil && l.HasBatch() {
-		tasks := m.dequeueBatch(now, l)
-		if len(tasks) > 0 {
-			b = m.startBatch(now, l, tasks)
+		next := m.emptyBatch()
+		next.tasks = m.dequeueBatch(now, l, next.tasks)
+		if len(next.tasks) > 0 {
+			b = next
+			m.startBatch(now, l, b)
 		}
 		m.drain(now) // the tasks that failed may cause new ones
 	}
 	return b
 }
 
-// dequeueBatch takes the tasks of one batch from the three queues.
-func (m *Machine) dequeueBatch(now Instant, l *Link) []task {
-	tasks := make([]task, 0, min(l.queued(), maxBatch))
+// dequeueBatch moves the tasks of one batch from the three queues to tasks, which is empty.
+func (m *Machine) dequeueBatch(now Instant, l *Link, tasks []task) []task {
+	tasks = slices.Grow(tasks, min(l.queued(), maxBatch))
 	// Extensions come first. They leave some room, or a process with too many leases could release none.
 	reserved := min(l.others.len()+l.enters.len(), maxOthers)
 	tasks = m.dequeue(now, l, &l.extensions, tasks, maxBatch-reserved)
@@ -132,11 +157,13 @@ func (t *task) rank() rank {
 	return rankOther
 }
 
-// startBatch builds the call for tasks, and records the batch as in flight.
-func (m *Machine) startBatch(now Instant, l *Link, tasks []task) *Batch {
+// startBatch builds the call for the tasks of b, and records b as in flight.
+func (m *Machine) startBatch(now Instant, l *Link, b *Batch) {
+	tasks := b.tasks
+	ops := slices.Grow(b.Call.Ops, len(tasks))[:len(tasks)]
 	slices.SortStableFunc(tasks, func(a, b task) int { return int(a.rank() - b.rank()) })
-	b := &Batch{link: l, tasks: tasks, sent: now, guard: l.guard, info: l.info, generation: l.generation}
-	b.Call = protocol.Call{Keys: m.cfg.Keys, BestEffort: m.cfg.BestEffort, MaxTTL: m.cfg.MaxTTL.Milliseconds(), Ops: make([]protocol.Op, len(tasks))}
+	*b = Batch{link: l, tasks: tasks, sent: now, guard: l.guard, info: l.info, generation: l.generation}
+	b.Call = protocol.Call{Keys: m.cfg.Keys, BestEffort: m.cfg.BestEffort, MaxTTL: m.cfg.MaxTTL.Milliseconds(), Ops: ops}
 	if l.ready {
 		b.Call.Guard = l.info.Guard
 		b.Call.Durable = l.info.Durable
@@ -160,7 +187,6 @@ func (m *Machine) startBatch(now Instant, l *Link, tasks []task) *Batch {
 	}
 	l.inFlight = append(l.inFlight, b)
 	l.inFlightWeight += b.weight()
-	return b
 }
 
 // isInFlight reports whether the batch still awaits its reply. It does not once it was given up.

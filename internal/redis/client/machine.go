@@ -60,8 +60,9 @@ type Machine struct {
 	// shutDown is true after Shutdown: nothing is sent any more.
 	shutDown bool
 
-	effects []Effect // a buffer for one step
-	blocked []*Fault // a buffer for one EventStartRound
+	effects      []Effect // a buffer for one step
+	blocked      []*Fault // a buffer for one EventStartRound
+	spareBatches []*Batch // from Recycle
 }
 
 type pendingEvent struct {
