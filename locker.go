@@ -21,12 +21,9 @@ type Locker struct {
 	ttl     time.Duration
 	owner   string
 
-	// closing ends, with ErrClosed, when Close begins.
-	closing context.Context
-	close   context.CancelCauseFunc
-
-	mu     sync.Mutex      // guards leases, which is nil once Close has begun
-	leases map[*Lease]bool // true while a body of Do runs under it
+	mu     sync.Mutex                         // guards leases and waits, which are nil once Close has begun
+	leases map[*Lease]bool                    // true while a body of Do runs under it
+	waits  map[*Lease]context.CancelCauseFunc // end the calls that are acquiring these leases
 	bodies sync.WaitGroup
 	calls  sync.WaitGroup // that may yield a lease
 }
@@ -58,11 +55,10 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 	if err := checkOwner(o.Owner); err != nil {
 		return nil, err
 	}
-	lk := &Locker{backend: b, ttl: ttl, owner: o.Owner, leases: make(map[*Lease]bool)}
+	lk := &Locker{backend: b, ttl: ttl, owner: o.Owner, leases: make(map[*Lease]bool), waits: make(map[*Lease]context.CancelCauseFunc)}
 	if lk.owner == "" { // the look-up of the user may ask a server
 		lk.owner = defaultOwner()
 	}
-	lk.closing, lk.close = context.WithCancelCause(context.Background())
 	return lk, nil
 }
 
@@ -135,7 +131,7 @@ func (lk *Locker) Resume(ctx context.Context, handle string, o *AcquireOptions) 
 // with ErrNoQuorum, for which MayBeHeld is true, if too few nodes confirmed. The handle
 // cannot be used again.
 func (lk *Locker) ReleaseHandle(ctx context.Context, handle string) error {
-	if lk.closing.Err() != nil {
+	if lk.isClosed() {
 		return ErrClosed
 	}
 	return lk.backend.ReleaseHandle(ctx, withOwner(handle, ""))
@@ -156,14 +152,12 @@ func (lk *Locker) acquireWith(ctx context.Context, l *Lease, maxHold time.Durati
 	call func(context.Context) (backend.Lease, error)) (*Lease, error) {
 	waitCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stop := context.AfterFunc(lk.closing, func() { cancel(ErrClosed) })
-	defer stop()
-
 	if lk.trackCall() {
 		defer lk.calls.Done()
-	} else {
-		cancel(ErrClosed) // at once: Close would not wait for a lease that the call wins
 	}
+	lk.cancelAtClose(l, cancel)
+	defer lk.forgetWait(l)
+
 	held, err := call(waitCtx)
 	if err != nil {
 		l.cancel(err)
@@ -177,6 +171,13 @@ func (lk *Locker) acquireWith(ctx context.Context, l *Lease, maxHold time.Durati
 	return l, nil
 }
 
+// isClosed reports whether Close has started.
+func (lk *Locker) isClosed() bool {
+	lk.mu.Lock()
+	defer lk.mu.Unlock()
+	return lk.leases == nil
+}
+
 // trackCall registers a call that Close must wait for. It returns false once Close has started.
 func (lk *Locker) trackCall() bool {
 	lk.mu.Lock()
@@ -185,6 +186,24 @@ func (lk *Locker) trackCall() bool {
 		lk.calls.Add(1)
 	}
 	return lk.leases != nil
+}
+
+// cancelAtClose makes Close cancel the wait for l, until forgetWait. If Close has started, it cancels
+// at once: Close would not wait for a lease that the call wins.
+func (lk *Locker) cancelAtClose(l *Lease, cancel context.CancelCauseFunc) {
+	lk.mu.Lock()
+	defer lk.mu.Unlock()
+	if lk.waits == nil {
+		cancel(ErrClosed)
+		return
+	}
+	lk.waits[l] = cancel
+}
+
+func (lk *Locker) forgetWait(l *Lease) {
+	lk.mu.Lock()
+	defer lk.mu.Unlock()
+	delete(lk.waits, l)
 }
 
 // remember keeps l for Close, unless the Locker is closed.
@@ -290,7 +309,7 @@ func (lk *Locker) Inspect(ctx context.Context, name string) (Status, error) {
 // released meanwhile may be listed or not. Votes shows nodes that do not answer. If too many
 // do not, the error is ErrNoQuorum, and what was found is returned with it.
 func (lk *Locker) List(ctx context.Context, pattern string) ([]Status, error) {
-	if lk.closing.Err() != nil {
+	if lk.isClosed() {
 		return nil, ErrClosed
 	}
 	return lk.backend.List(ctx, pattern)
@@ -313,7 +332,7 @@ func (lk *Locker) Break(ctx context.Context, name string, o *BreakOptions) error
 }
 
 func (lk *Locker) checkNameOpen(name string) error {
-	if lk.closing.Err() != nil {
+	if lk.isClosed() {
 		return ErrClosed
 	}
 	return lk.backend.CheckName(name)
@@ -326,15 +345,14 @@ func (lk *Locker) checkNameOpen(name string) error {
 // ended already. If ctx ends while bodies still run, their leases are not released but end
 // with their TTL, and Close returns the error of ctx.
 func (lk *Locker) Close(ctx context.Context) error {
-	lk.close(ErrClosed)
 	lk.mu.Lock()
-	leases := lk.leases
+	running, waits := lk.leases, lk.waits
 	lk.leases = nil
-	running := make(map[*Lease]bool, len(leases))
-	for l, body := range leases {
-		running[l] = body
-	}
+	lk.waits = nil
 	lk.mu.Unlock()
+	for _, cancel := range waits {
+		cancel(ErrClosed)
+	}
 	for l := range running {
 		l.end(ErrClosed)
 	}

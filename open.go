@@ -133,7 +133,7 @@ const (
 // If the nodes could grant no lock at present, the error is an ErrNoQuorum with the reasons.
 // The findings are returned with it.
 func (lk *Locker) Doctor(ctx context.Context) ([]Finding, error) {
-	if lk.closing.Err() != nil {
+	if lk.isClosed() {
 		return nil, ErrClosed
 	}
 	return lk.backend.Doctor(ctx)
