@@ -1,0 +1,26 @@
+// Package subprocess runs a program that is to be frozen and killed, such as a client of a lock.
+//
+// The process is in a group of its own, so ^C does not reach it. On Linux it dies with the process
+// that started it, even while it is frozen.
+package subprocess
+
+import (
+	"os"
+
+	"example.com/redlock/testkit/internal/child"
+)
+
+// Process has the methods Pid, Freeze, Thaw and Kill, for any goroutine.
+type Process struct{ *child.Process }
+
+// Start starts a program without arguments. It gets this process's standard error, and its
+// environment with env added.
+func Start(program string, env []string, stdin, stdout *os.File) (Process, error) {
+	cmd := child.Command(program)
+	cmd.Env = append(os.Environ(), env...)
+	cmd.Stdin = stdin
+	cmd.Stdout = stdout
+	cmd.Stderr = os.Stderr
+	p, err := child.Spawn(cmd)
+	return Process{p}, err
+}
