@@ -66,6 +66,7 @@ var mayImport = map[string][]string{
 	"contrib/cron":    public,
 	"contrib/gocron":  public,
 	"bench/...":       append([]string{"bench/...", "testkit/...", "contrib/prometheus", "postgres", "etcd", "zookeeper"}, public...),
+	"faults/...":      append([]string{"faults/...", "testkit/...", "postgres", "etcd", "zookeeper"}, public...),
 
 	"contrib/prometheus": public,
 }

@@ -1,0 +1,83 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+
+	"example.com/redlock"
+	"example.com/redlock/etcd"
+	"example.com/redlock/postgres"
+	"example.com/redlock/redisnode"
+	"example.com/redlock/zookeeper"
+)
+
+// Store is a kind of server.
+type Store string
+
+// The stores.
+const (
+	Redis     Store = "redis"
+	Postgres  Store = "postgres"
+	Etcd      Store = "etcd"
+	ZooKeeper Store = "zookeeper"
+)
+
+// Target is how one client reaches a set-up.
+type Target struct {
+	Store Store
+	// URLs have the servers' own addresses, in the form that Open of the store takes.
+	URLs []string
+	// Routes has the address that the client dials in place of each server's.
+	Routes map[string]string
+}
+
+// Dial connects to a server by its route. It also works for an address that a sentinel or a member
+// of a Cluster has named. An address without a route is no server of the set-up, and is refused.
+func (t Target) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	route, ok := t.Routes[address]
+	if !ok {
+		return nil, fmt.Errorf("%s is not in the set-up", address)
+	}
+	var d net.Dialer
+	return d.DialContext(ctx, network, route)
+}
+
+// Open returns this project's lock. It logs nothing, unless o has a Logger.
+func (t Target) Open(ctx context.Context, o redlock.Options) (*redlock.Locker, error) {
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	switch t.Store {
+	case Postgres:
+		return postgres.Open(ctx, t.routedURL(), &o)
+	case Etcd:
+		return etcd.Open(ctx, t.routedURL(), &o)
+	case ZooKeeper:
+		return zookeeper.Open(ctx, t.routedURL(), &o)
+	}
+	var nodes []*redisnode.Node
+	for _, url := range t.URLs {
+		opened, err := redisnode.OpenAll(url, &redisnode.Options{Hooks: &redisnode.Hooks{Dial: t.Dial}, BestEffort: o.BestEffort})
+		if err != nil {
+			for _, n := range nodes {
+				err = errors.Join(err, n.Close())
+			}
+			return nil, err
+		}
+		nodes = append(nodes, opened...)
+	}
+	return redlock.OpenNodes(nodes, &o)
+}
+
+// routedURL is for the stores whose clients dial only what their one URL lists.
+func (t Target) routedURL() string {
+	var pairs []string
+	for address, route := range t.Routes {
+		pairs = append(pairs, address, route)
+	}
+	return strings.NewReplacer(pairs...).Replace(t.URLs[0])
+}
