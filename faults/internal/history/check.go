@@ -114,7 +114,7 @@ func (r *Report) checkEvidence(h History) {
 			r.Losses++
 		case Refused:
 			r.Refusals++
-		case Fault, Wipe:
+		case Fault:
 			r.Faults[e.Text]++
 		}
 	}

@@ -90,7 +90,7 @@ const (
 const (
 	// Fault is done to its Actor, and covers the whole time for which that lasts.
 	Fault Kind = "fault"
-	// Wipe is a Fault after which the store need not remember kept names.
+	// Wipe is a period in which a node may make the store forget kept names.
 	Wipe Kind = "wipe"
 	// Promised is a period in which the faults stay within the promises of liveness.
 	Promised Kind = "promised"

@@ -101,7 +101,7 @@ func (r *Report) checkWrites(h History, calls []*Call) {
 	for _, e := range h {
 		c := byID[e.ID]
 		accepted := e.Kind == DidRead || e.Kind == DidWrite
-		if !accepted || c == nil {
+		if !accepted || c == nil || !c.Granted {
 			continue
 		}
 		at := resource{c.Name, e.Gated}

@@ -102,7 +102,7 @@ func (h History) Stalls() []Span {
 
 func (h History) faultsByActor() map[string][]Span {
 	faults := make(map[string][]Span)
-	for _, p := range h.Periods(Fault, Wipe) {
+	for _, p := range h.Periods(Fault) {
 		faults[p.Actor] = append(faults[p.Actor], p.Span)
 	}
 	return faults
