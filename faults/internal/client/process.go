@@ -70,7 +70,7 @@ func newPipe() (near, far pipe, err error) {
 	return near, far, nil
 }
 
-// Kill ends the client at once, and returns when it is gone. A dead client is no error.
+// Kill ends the client at once, and returns when it is gone. It is an error if the client had crashed.
 func (p *Process) Kill() error {
 	err := p.Process.Kill()
 	_ = p.remote.Close() // it fails only the second time

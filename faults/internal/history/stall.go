@@ -7,7 +7,7 @@ import (
 
 const (
 	// lookEvery is how often a process notes that it runs.
-	lookEvery = 50 * time.Millisecond
+	lookEvery = 100 * time.Millisecond
 	// minStall is how late a look must be to count as a stall.
 	minStall = 50 * time.Millisecond
 )

@@ -71,7 +71,7 @@ func (c *Client) Freeze() error { return c.process.Load().Freeze() }
 // Thaw ends a pause.
 func (c *Client) Thaw() error { return c.process.Load().Thaw() }
 
-// Kill ends the process at once. A dead client is no error.
+// Kill ends the process at once. It is an error if the client had crashed.
 func (c *Client) Kill() error { return c.process.Load().Kill() }
 
 // Restart kills the process, and starts another that knows nothing of its leases.

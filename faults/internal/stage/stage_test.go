@@ -1,8 +1,10 @@
 package stage_test
 
 import (
+	"context"
 	"errors"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,8 +15,18 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
+// crashing is a lock that ends its process.
+type crashing struct{}
+
+func (crashing) Acquire(context.Context, client.Request) (client.Lease, error) {
+	os.Exit(3)
+	return nil, nil
+}
+
 func TestMain(m *testing.M) {
-	client.Main(nil)
+	client.Main(map[client.Kind]client.Opener{
+		"crashing": func(context.Context, setup.Target, client.Config) (client.Lock, error) { return crashing{}, nil },
+	})
 	os.Exit(m.Run())
 }
 
@@ -100,5 +112,18 @@ func TestAFlushGivesTheNaiveLockTwoHolders(t *testing.T) {
 	}
 	if _, r := check(t, s); !r.Violates(history.Exclusion) {
 		t.Errorf("no overlap: %+v", r)
+	}
+}
+
+func TestTheCrashOfAClientIsAnError(t *testing.T) {
+	s, err := stage.New(&setup.Setup{})
+	must(t, err)
+	c, err := s.StartClient("A", client.Config{Kind: "crashing", TTL: time.Second})
+	must(t, err)
+	if _, err := c.Acquire(t.Context(), client.Request{}); !errors.Is(err, client.ErrGone) {
+		t.Errorf("Acquire: %v", err)
+	}
+	if err := s.Close(); err == nil || !strings.Contains(err.Error(), "exit status 3") {
+		t.Errorf("Close: %v", err)
 	}
 }

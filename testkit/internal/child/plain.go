@@ -1,6 +1,9 @@
 package child
 
-import "os/exec"
+import (
+	"fmt"
+	"os/exec"
+)
 
 // Process is a child that is no server: it has no port, and is not restarted. Its methods may be
 // called from any goroutine.
@@ -27,8 +30,17 @@ func (p *Process) Freeze() error {
 // Thaw lets a frozen process go on.
 func (p *Process) Thaw() error { return p.proc.signal(sigThaw, running) }
 
-// Kill ends the process, and returns when it is gone. A dead process is no error.
-func (p *Process) Kill() error { return p.proc.kill() }
+// Kill ends the process, and returns when it is gone. It is an error if the process had exited by
+// itself, so that a crash is not overlooked. Killing twice is fine.
+func (p *Process) Kill() error {
+	if err := p.proc.kill(); err != nil {
+		return err
+	}
+	if state := p.proc.cmd.ProcessState; state.Exited() {
+		return fmt.Errorf("process %d had ended by itself: %v", p.Pid(), state)
+	}
+	return nil
+}
 
 // Pid returns the process id.
 func (p *Process) Pid() int { return p.proc.cmd.Process.Pid }
