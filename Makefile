@@ -48,12 +48,12 @@ CROSSVET = CGO_ENABLED=0 $(GO) vet -gcflags='all=-N -l -dwarf=false'
 # memory are not among these.
 check compiled sim mutants: export GOGC = 400
 
-test flaky test-threads test-install test-crowd test-page: export TMPDIR := $(shell sh scripts/scratch.sh)
+test flaky test-threads test-install test-crowd test-page chaos: export TMPDIR := $(shell sh scripts/scratch.sh)
 
 # The race detector would keep every process for a second at its end.
 test flaky: export GORACE = atexit_sleep_ms=0
 
-.PHONY: help quick test test-threads test-install test-crowd test-page flaky check soak sim explore mutants bench rename release deps servers compiled
+.PHONY: help quick test test-threads test-install test-crowd test-page flaky check soak chaos sim explore mutants bench rename release deps servers compiled
 
 help: ## print this
 	@sed -n 's/^\([a-z-]*\):.*## /\1	/p' $(MAKEFILE_LIST)
@@ -103,6 +103,10 @@ check: deps ## formatting, vet, staticcheck, tidy go.mod files, other systems, t
 soak: deps ## the long tests: minutes to hours
 	REDLOCK_SOAK=1 $(GO) test -timeout 3h -count=1 -v -run 'Soak|Differential|AtScale' $(PACKAGES)
 
+chaos: deps servers ## client processes on real servers under random faults; SETUP=five,etcd SEED=17 TIME=5m PARALLEL=4
+	@$(GO) run ./faults/chaos $(if $(SETUP),-setup='$(SETUP)') $(if $(SEED),-seed='$(SEED)') \
+		$(if $(TIME),-time='$(TIME)') $(if $(PARALLEL),-parallel='$(PARALLEL)')
+
 sim: ## the simulator: all fixed seeds, or SEED=17, with SEEDS=100 from there on; SCRIPT='freeze(n1)@1s'
 	$(GO) test ./internal/redis/sim -count=1 -timeout 1h -v -run '^TestSim$$' \
 		-sim.seed="$(or $(SEED),0)" -sim.seeds="$(or $(SEEDS),0)" -sim.script="$(SCRIPT)"
@@ -110,8 +114,8 @@ sim: ## the simulator: all fixed seeds, or SEED=17, with SEEDS=100 from there on
 explore: ## every state of small worlds of waiters (internal/redis/explore)
 	$(GO) test ./internal/redis/explore -count=1 -timeout 15m -v -run '^TestWorlds$$' -explore.all
 
-mutants: ## planted mistakes, each of which a test, the simulator or the explorer must catch
-	$(GO) test ./quorum ./driver ./internal/redis/sim ./internal/redis/explore -count=1 -timeout 15m -v -run '^TestMutants$$'
+mutants: ## planted mistakes, each of which a test, the simulator, the explorer or chaos must catch
+	$(GO) test ./quorum ./driver ./internal/redis/sim ./internal/redis/explore ./faults/chaos -count=1 -timeout 15m -v -run '^TestMutants$$'
 
 bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md: some twenty minutes
 	$(GO) run ./bench -table docs/benchmarks.md

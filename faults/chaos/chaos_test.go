@@ -1,0 +1,152 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock/faults/internal/client"
+	"example.com/redlock/faults/internal/history"
+	"example.com/redlock/faults/internal/setup"
+	"example.com/redlock/faults/internal/stage"
+)
+
+func TestMain(m *testing.M) {
+	client.Main(nil)
+	os.Exit(m.Run())
+}
+
+// playOnce plays a stretch on one Redis, and ends the run then. So it does the same on a slow machine.
+func playOnce(t *testing.T, kind client.Kind, s severity, inject func(context.Context, blow) error) result {
+	t.Helper()
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	p := onePlan()
+	p.config.Kind = kind
+	p.config.TTL = 2 * time.Second
+	p.stretches = []stretch{{s, []track{{1, []fault{{label: t.Name(), inject: func(ctx context.Context, b blow) error {
+		defer cancel()
+		if err := inject(ctx, b); err != nil {
+			t.Error(err)
+		}
+		return nil
+	}}}}}}}
+	res := p.run(ctx, 1, time.Minute)
+	if res.err != nil {
+		t.Fatal(res.err)
+	}
+	if res.report.Violates(history.Evidence) {
+		t.Fatal(res.report.Violations)
+	}
+	return res
+}
+
+func wantNoViolation(t *testing.T, res result) {
+	t.Helper()
+	for _, v := range res.report.Violations {
+		t.Errorf("violation of %v", v)
+	}
+}
+
+// flushes empties the node again and again, so that some flush meets a holder with time left.
+func flushes(ctx context.Context, b blow) error {
+	for range 8 {
+		if err := flushed.inject(ctx, b); err != nil {
+			return err
+		}
+		sleep(ctx, b.config.TTL/4)
+	}
+	return nil
+}
+
+func TestTheNaiveLockIsCaught(t *testing.T) {
+	res := playOnce(t, client.Naive, beyondKept, flushes)
+	if !res.report.Violates(history.Exclusion) {
+		t.Fatalf("no overlap in %s", res.summary())
+	}
+	o := options{seed: 1, length: time.Minute, dir: t.TempDir()}
+	var out strings.Builder
+	if res.publish(o, &out) {
+		t.Error("the run has passed")
+	}
+	for _, want := range []string{"FAIL one", "VIOLATION of exclusion", "make chaos SEED=1 TIME=1m0s SETUP=one"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("no %q in:\n%s", want, &out)
+		}
+	}
+	for file, want := range map[string]string{"one-1.svg": "two holders for", "one-1.jsonl": `"kind":"granted"`} {
+		if text, err := os.ReadFile(filepath.Join(o.dir, file)); !strings.Contains(string(text), want) {
+			t.Errorf("no %q in %s: %v", want, file, err)
+		}
+	}
+}
+
+func TestOurLockBearsWhatTheNaiveOneDoesNot(t *testing.T) {
+	wantNoViolation(t, playOnce(t, client.Checked, beyondKept, flushes))
+}
+
+func TestALeaseIsKeptWithinThePromises(t *testing.T) {
+	wantNoViolation(t, playOnce(t, client.Checked, withinPromises, func(ctx context.Context, b blow) error {
+		if err := scriptsFlushed.inject(ctx, b); err != nil {
+			return err
+		}
+		return task{Request: client.Request{Name: "renewed"}, work: b.config.TTL * 3 / 2}.do(ctx, b.client)
+	}))
+}
+
+// firstBlows describes the first stretches of a plan, on servers and clients that do not run.
+func firstBlows(p plan, seed uint64) (blows []string) {
+	r := &run{plan: p, seed: seed, Stage: &stage.Stage{Setup: &setup.Setup{}}}
+	for i := range 5 {
+		r.Nodes = append(r.Nodes, &setup.Node{Name: fmt.Sprint(i)})
+		r.clients = append(r.clients, &stage.Client{Name: fmt.Sprint(i)})
+	}
+	for _, tracks := range r.schedule {
+		for _, b := range slices.Concat(tracks...) {
+			blows = append(blows, fmt.Sprintln(b.label, b.after, b.length, b.node.Name, b.client.Name, b.random.Int()))
+		}
+		if len(blows) > 50 {
+			break
+		}
+	}
+	return blows
+}
+
+func TestTheSeedChoosesTheFaults(t *testing.T) {
+	for _, p := range plans() {
+		if !slices.Equal(firstBlows(p, 1), firstBlows(p, 1)) || slices.Equal(firstBlows(p, 1), firstBlows(p, 2)) {
+			t.Errorf("%s: %q", p.name, firstBlows(p, 1))
+		}
+	}
+}
+
+func TestBadArgumentsAreRefused(t *testing.T) {
+	for args, want := range map[string]string{
+		"-setup one,redis": `there is no set-up "redis", only zookeeper, `,
+		"-setup valkey":    "which make servers installs", // as the test does not run in the repository's root
+		"-time 0s":         "not positive",
+		"-parallel -1":     "cannot run at once",
+		"-seed x":          "invalid value",
+		"five":             "unexpected argument",
+	} {
+		var out strings.Builder
+		if code := command(t.Context(), strings.Fields(args), &out); code != exitUsage || !strings.Contains(out.String(), want) {
+			t.Errorf("%s: exit code %d, and %q", args, code, &out)
+		}
+	}
+}
+
+func TestARunThatIsTooShortFails(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	code := command(t.Context(), []string{"-setup", "one", "-time", "1ms", "-out", t.TempDir()}, &out)
+	if code != exitFailed || !strings.Contains(out.String(), "proves nothing") {
+		t.Errorf("exit code %d, and %q", code, &out)
+	}
+}

@@ -1,0 +1,204 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/faults/internal/history"
+	"example.com/redlock/faults/internal/setup"
+	"example.com/redlock/faults/internal/stage"
+)
+
+const (
+	clientCount = 3
+	// recoveryLimit bounds the start of the servers, and every wait for them to be well again.
+	// The longest quarantine takes 45 s.
+	recoveryLimit = 100 * time.Second
+)
+
+// run is a plan that is being played.
+type run struct {
+	plan
+	*stage.Stage
+	seed    uint64
+	clients []*stage.Client
+	// operator looks at the nodes, on connections that suffer no faults.
+	operator *redlock.Locker
+}
+
+// run plays the plan for a time, and leaves no process behind.
+func (p plan) run(ctx context.Context, seed uint64, length time.Duration) (res result) {
+	res.name = p.name
+	starting, cancel := context.WithTimeout(ctx, recoveryLimit)
+	defer cancel()
+	servers, err := p.start(starting, p.program)
+	if err != nil {
+		res.err = err
+		return res
+	}
+	s, err := stage.New(servers)
+	if err != nil {
+		res.err = err
+		return res
+	}
+	defer func() { res.err = errors.Join(res.err, s.Close()) }()
+	r := &run{plan: p, Stage: s, seed: seed}
+	r.operator, res.err = s.Direct().Open(starting, p.config.Options())
+	if res.err != nil {
+		return res
+	}
+	defer r.closeOperator()
+	res.err = r.prepare(starting)
+	if res.err != nil {
+		return res
+	}
+	res.err = r.play(ctx, length)
+	res.history, err = s.History()
+	if err != nil {
+		res.err = errors.Join(res.err, err)
+		return res
+	}
+	res.report = history.Check(res.history, p.patience)
+	return res
+}
+
+func (r *run) closeOperator() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	_ = r.operator.Close(ctx) // it holds nothing, and the servers may be down
+}
+
+// prepare declares the nodes, and starts the clients.
+func (r *run) prepare(ctx context.Context) error {
+	if _, err := r.operator.Init(ctx, &redlock.InitOptions{Durable: r.durable}); err != nil {
+		return err
+	}
+	for i := range clientCount {
+		c, err := r.StartClient(fmt.Sprint("client ", i+1), r.config)
+		if err != nil {
+			return err
+		}
+		r.clients = append(r.clients, c)
+	}
+	return nil
+}
+
+// play lets the clients work under faults. They are dead when it returns, so the history is complete.
+func (r *run) play(ctx context.Context, length time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, length)
+	defer cancel()
+	var workers sync.WaitGroup
+	for _, c := range r.clients {
+		for i, j := range r.jobs() {
+			workers.Go(func() { work(ctx, c, j, r.random(c.Name, i)) })
+		}
+	}
+	err := r.injectFaults(ctx)
+	if ctx.Err() != nil {
+		err = nil // the end of the run has cut a fault short
+	}
+	cancel()
+	for _, c := range r.clients {
+		err = errors.Join(err, c.Kill())
+	}
+	workers.Wait()
+	return err
+}
+
+// random returns the random numbers for one purpose. They depend on nothing else than the seed and
+// the set-up, so neither timing nor other set-ups change them.
+func (r *run) random(purpose string, index int) *rand.Rand {
+	h := fnv.New64a()
+	fmt.Fprintln(h, r.name, purpose, index)
+	return rand.New(rand.NewPCG(r.seed, h.Sum64()))
+}
+
+// awaitWhole waits until the servers have formed their group again.
+func (r *run) awaitWhole(ctx context.Context) error {
+	switch {
+	case r.Sentinel != nil:
+		return r.Sentinel.Whole(ctx)
+	case r.Cluster != nil:
+		return r.Cluster.Whole(ctx)
+	case r.Etcd != nil:
+		return r.Etcd.Healthy(ctx)
+	case r.Ensemble != nil:
+		return r.Ensemble.Whole(ctx)
+	}
+	return nil
+}
+
+// noticeTime is how long a holder may take to notice that a node is back, by docs/promises.md.
+const noticeTime = time.Second
+
+// awaitBack waits until a node is no longer out. If it is nil, or one of a group, all must be back.
+func (r *run) awaitBack(ctx context.Context, n *setup.Node) error {
+	ctx, cancel := context.WithTimeout(ctx, recoveryLimit)
+	defer cancel()
+	if err := r.awaitWhole(ctx); err != nil {
+		return err
+	}
+	for {
+		err := r.checkVotes(ctx, n)
+		if err == nil {
+			sleep(ctx, noticeTime)
+			return nil
+		}
+		if !sleep(ctx, 200*time.Millisecond) {
+			return fmt.Errorf("no recovery within %v: %w", recoveryLimit, err)
+		}
+	}
+}
+
+func (r *run) checkVotes(ctx context.Context, n *setup.Node) error {
+	if r.Store != setup.Redis {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second) // another node may be frozen
+	defer cancel()
+	independent := r.Sentinel == nil && r.Cluster == nil
+	for i, state := range r.operator.Nodes(ctx) {
+		concerned := n == nil || !independent || r.Nodes[i] == n
+		if concerned && state.Standing != "ok" {
+			return fmt.Errorf("%s is %s: %w", state.Node, state.Standing, state.Err)
+		}
+	}
+	return nil
+}
+
+// awaitRecovery waits until all nodes are back and each client has had its turn. So nothing is left
+// of earlier faults, such as the lease of a dead holder.
+func (r *run) awaitRecovery(ctx context.Context) error {
+	if err := r.awaitBack(ctx, nil); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, recoveryLimit)
+	defer cancel()
+	for _, c := range r.clients {
+		if err := takeTurn(ctx, c); err != nil {
+			return fmt.Errorf("%s got no lock within %v after the faults: %w", c.Name, recoveryLimit, err)
+		}
+	}
+	return nil
+}
+
+// sleep reports whether the time has passed before ctx ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return ctx.Err() == nil
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// between returns a random time from low up to high.
+func between(random *rand.Rand, low, high time.Duration) time.Duration {
+	return low + time.Duration(random.Int64N(int64(high-low)))
+}
