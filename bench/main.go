@@ -3,8 +3,8 @@
 //
 //	go run ./bench -peer redlock -workload hot -c 8 -procs 4 -hold 1ms -json
 //
-// or runs all loads on Redis (-table), compares the stores (-stores), or measures a change of leader
-// and the Prometheus collector (-recipes):
+// or runs all loads on Redis (-table), compares the stores (-stores), or measures the command, a
+// change of leader and the Prometheus collector (-recipes):
 //
 //	go run ./bench -table docs/benchmarks.md
 //	go run ./bench -stores docs/benchmarks.md
@@ -112,6 +112,7 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	f.IntVar(&c.C, "c", 1, "goroutines in each process")
 	f.IntVar(&c.Procs, "procs", 1, "processes")
 	f.DurationVar(&c.Hold, "hold", -1, "time a lock is held (default 1ms for hot, 0 for solo)")
+	f.DurationVar(&c.Work, "work", 0, "time for which a caller of hot stays away between two locks")
 	f.IntVar(&c.Batch, "batch", 1, "locks that raw takes with one call")
 	f.IntVar(&c.Leases, "leases", 0, "leases that each process holds for keep")
 	f.IntVar(&c.Freeze, "freeze", 0, "own servers that are stopped, with SIGSTOP, during the measurement")
@@ -122,7 +123,7 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	f.StringVar(&a.table, "table", "", "run all loads on Redis and rewrite their marked parts of `FILE`, or make it; of the other flags, -only, -rounds and -d count")
 	f.StringVar(&a.only, "only", "", "with -table, run only the sections with this `text` in their title; the file loses the others")
 	f.StringVar(&a.stores, "stores", "", "like -table, but compare the stores, and rewrite their marked parts of `FILE`")
-	f.StringVar(&a.recipes, "recipes", "", "like -table, but measure a change of leader and the Prometheus collector, and rewrite their marked parts of `FILE`")
+	f.StringVar(&a.recipes, "recipes", "", "like -table, but measure the command, a change of leader and the Prometheus collector, and rewrite their marked parts of `FILE`")
 	f.IntVar(&a.rounds, "rounds", 5, "rounds of the table")
 	if err := f.Parse(args); err != nil {
 		return a, err

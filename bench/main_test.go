@@ -142,6 +142,25 @@ func TestEachChangeOfLeaderIsTimed(t *testing.T) {
 	}
 }
 
+func TestCallersWorkBetweenLocks(t *testing.T) {
+	r := measure(t, allCycled, "-peer", "naive", "-n", "1", "-workload", "hot", "-work", "1h")
+	if r.WorkerMax != 1 {
+		t.Errorf("%d locks by a caller that works for longer than the run", r.WorkerMax)
+	}
+}
+
+func TestEachCallOfAProgramIsTimed(t *testing.T) {
+	for _, p := range []load.Program{{Name: load.Flock}, {Name: load.Etcdctl, Store: stores.Etcd, Servers: 1}} {
+		took, err := p.Time(t.Context(), p.Name, 2)
+		if err != nil || len(took) != 2 || slices.Min(took) <= 0 {
+			t.Errorf("%s: %v, %v", p.Name, took, err)
+		}
+	}
+	if took, err := (load.Program{Name: load.Flock}).Time(t.Context(), "false", 2); err == nil {
+		t.Errorf("a program that fails was timed: %v", took)
+	}
+}
+
 func TestLocksOnTheOtherStores(t *testing.T) {
 	for peer, workload := range map[string]string{"sql": load.Solo, "etcd": load.Hot, "zookeeper": load.Hot} {
 		t.Run(peer, func(t *testing.T) {
@@ -309,6 +328,8 @@ func TestWhatCannotBeRunIsSaid(t *testing.T) {
 		"-freeze 6":                            "cannot freeze 6 of 5",
 		"-freeze 1 -nodes x:1":                 "servers of its own",
 		"-latency 1s -nodes u:/":               "latency needs",
+		"-work 1ms":                            "only hot",
+		"-workload hot -work -1ms":             "is negative",
 		"-d -1s":                               "not positive",
 		"solo":                                 "unexpected argument",
 		"-rounds 0":                            "0 rounds",

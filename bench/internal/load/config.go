@@ -41,6 +41,8 @@ type Config struct {
 	// Hold is how long a lock is held. Negative means 1 ms for Hot, and no time
 	// for Solo.
 	Hold time.Duration
+	// Work is how long each caller of Hot stays away between a release and its next lock.
+	Work time.Duration
 	// Batch is how many locks raw takes with one call.
 	Batch int
 	// Leases is how many each process holds for Keep.
@@ -81,6 +83,10 @@ func (c *Config) Check() error {
 		return errors.New("goroutines, processes and batch are at least 1")
 	case c.Duration <= 0:
 		return errors.New("the duration is not positive")
+	case c.Work < 0:
+		return errors.New("the time of -work is negative")
+	case c.Work > 0 && c.Workload != Hot:
+		return errors.New("only hot takes -work")
 	case c.Latency < 0:
 		return errors.New("the latency is negative")
 	case c.Batch > 1 && (c.Peer != "raw" || c.Workload != Solo):

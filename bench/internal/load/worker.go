@@ -186,10 +186,22 @@ func (w *worker) measure(ctx context.Context) report {
 	return w.all(ctx, c.Duration, func(ctx context.Context, g int, r *report) {
 		if c.Workload == Hot {
 			w.cycle(ctx, shared, c.Hold, w.arbiter, r)
+			stayAway(ctx, c.Work)
 		} else {
 			w.cycle(ctx, w.names("solo", g), c.Hold, nil, r)
 		}
 	})
+}
+
+// stayAway stands for a caller's work between two locks. It uses no processor, and ends with the run.
+func stayAway(ctx context.Context, d time.Duration) {
+	if d == 0 {
+		return
+	}
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
 }
 
 // all runs cycle in all goroutines, again and again for the given time, and

@@ -16,7 +16,7 @@ func TestTheCollectorIsComparedAndJudged(t *testing.T) {
 			r.CyclesPerS = map[int]float64{1: 96, 128: 94}[c.C]
 		}
 	})
-	parts := recipeParts(machine{}, Config{}, nil, list[0])
+	parts := recipeParts(machine{}, Config{}, nil, nil, list[0])
 	wantAll(t, joinParts(parts), "| 1 caller | 100 | 100 µs | 96.0 | 100 µs | **0.96** (0.96–0.96) | 0 |\n")
 	wantAll(t, verdicts(list), "at least 0.95 | **0.96** (0.96–0.96) | met |", "at least 0.95 | **0.94** (0.94–0.94) | **missed** |")
 	if err := checkPage("../../../docs/benchmarks.md", parts); err != nil {

@@ -3,6 +3,7 @@ package table
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"example.com/redlock/bench/internal/load"
 )
@@ -74,4 +75,19 @@ func count(n float64) string {
 		return fmt.Sprintf("%.1f", n)
 	}
 	return fmt.Sprintf("%.0f", n)
+}
+
+// timings are the times that the repetitions of one thing took.
+type timings []time.Duration
+
+// percentile returns the time within which p % of them were done.
+func (t timings) percentile(p int) time.Duration {
+	return slices.Sorted(slices.Values(t))[(len(t)*p-1)/100]
+}
+
+func (t timings) text(p int) string { return span(float64(t.percentile(p).Microseconds())) }
+
+// cells returns four cells of a table: the number of times, their p50, their p99 and the longest.
+func (t timings) cells() string {
+	return fmt.Sprintf("%d | %s | %s | %s", len(t), t.text(50), t.text(99), t.text(100))
 }

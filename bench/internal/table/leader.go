@@ -3,7 +3,6 @@ package table
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -17,10 +16,10 @@ const (
 	leaderChangeWithin = 20 * time.Millisecond
 )
 
-// succession has the times of the changes of leader on so many servers, sorted.
+// succession has the times of the changes of leader on so many servers.
 type succession struct {
 	nodes int
-	took  []time.Duration
+	took  timings
 }
 
 // runSuccessions measures changes of leader on one server, and on five.
@@ -31,23 +30,17 @@ func runSuccessions(ctx context.Context) ([]succession, error) {
 		if err != nil {
 			return nil, err
 		}
-		slices.Sort(took)
 		list = append(list, succession{nodes: nodes, took: took})
 	}
 	return list, nil
 }
-
-// percentile returns the time within which p % of the changes were made.
-func (s succession) percentile(p int) time.Duration { return s.took[(len(s.took)*p-1)/100] }
-
-func (s succession) text(p int) string { return span(float64(s.percentile(p).Microseconds())) }
 
 // leaderPart returns the table of the changes of leader.
 func leaderPart(list []succession) part {
 	var b strings.Builder
 	b.WriteString("| servers | changes | p50 | p99 | max |\n|---:|---:|---:|---:|---:|\n")
 	for _, s := range list {
-		fmt.Fprintf(&b, "| %d | %d | %s | %s | %s |\n", s.nodes, len(s.took), s.text(50), s.text(99), s.text(100))
+		fmt.Fprintf(&b, "| %d | %s |\n", s.nodes, s.took.cells())
 	}
 	return part{name: "leader", text: b.String()}
 }
@@ -57,10 +50,10 @@ func leaderVerdicts(list []succession) string {
 	var b strings.Builder
 	for _, s := range list {
 		outcome := "met"
-		if s.percentile(99) >= leaderChangeWithin {
+		if s.took.percentile(99) >= leaderChangeWithin {
 			outcome = "**missed**"
 		}
-		fmt.Fprintf(&b, "| A change of leader, servers: %d | p99 | less than %v | %s | %s |\n", s.nodes, leaderChangeWithin, s.text(99), outcome)
+		fmt.Fprintf(&b, "| A change of leader, servers: %d | p99 | less than %v | %s | %s |\n", s.nodes, leaderChangeWithin, s.took.text(99), outcome)
 	}
 	return b.String()
 }

@@ -5,13 +5,17 @@ import (
 	"fmt"
 )
 
-// WriteRecipes measures a change of leader, and what the Prometheus collector costs. It rewrites
-// their parts of the page.
+// WriteRecipes measures the command beside other programs, a change of leader, and what the
+// Prometheus collector costs. It rewrites their parts of the page.
 func WriteRecipes(ctx context.Context, c Config) error {
-	if err := checkPage(c.Path, recipeParts(machine{}, c, nil, section{})); err != nil { // before minutes are spent
+	if err := checkPage(c.Path, recipeParts(machine{}, c, nil, nil, section{})); err != nil { // before minutes are spent
 		return err
 	}
 	m, err := thisMachine(ctx, "github.com/prometheus/client_golang")
+	if err != nil {
+		return err
+	}
+	timed, err := runPrograms(ctx)
 	if err != nil {
 		return err
 	}
@@ -25,10 +29,10 @@ func WriteRecipes(ctx context.Context, c Config) error {
 	}
 	m.loadAfter = loadAverage()
 	fmt.Fprint(c.Verdicts, verdicts(list), leaderVerdicts(successions))
-	return rewritePage(c.Path, recipeParts(m, c, successions, list[0]))
+	return rewritePage(c.Path, recipeParts(m, c, timed, successions, list[0]))
 }
 
 // recipeParts returns the parts of the page that WriteRecipes owns.
-func recipeParts(m machine, c Config, successions []succession, collector section) []part {
-	return []part{leaderPart(successions), collectorPart(collector), {name: "recipes machine", text: m.table(c)}}
+func recipeParts(m machine, c Config, timed []timedProgram, successions []succession, collector section) []part {
+	return []part{programsPart(timed), leaderPart(successions), collectorPart(collector), {name: "recipes machine", text: m.table(c)}}
 }

@@ -43,6 +43,8 @@ func loadName(c load.Config) string {
 		names = "one name"
 	}
 	switch {
+	case c.Work > 0:
+		return fmt.Sprintf("%s, %d callers that work for %d ms between locks", names, c.C*c.Procs, c.Work.Milliseconds())
 	case c.Procs > 1:
 		return fmt.Sprintf("%s, %d callers in %d processes", names, c.C*c.Procs, c.Procs)
 	case c.C > 1:

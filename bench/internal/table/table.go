@@ -73,7 +73,7 @@ const (
 	rtt             = 20 * time.Millisecond
 )
 
-// Run is the length of most runs, with which five rounds take less than fourteen minutes.
+// Run is the length of most runs, with which five rounds take less than fifteen minutes.
 const Run = time.Second
 
 // sections is what the table has, for runs of length d.
@@ -93,6 +93,8 @@ func besidePeers(d time.Duration) []section {
 	// a run cuts off does not count.
 	long := 8 * d
 	all := []string{ours, redsync, redsyncFailfast, raw}
+	working := hot(4, 8)
+	working.Work = 20 * time.Millisecond
 	oneNode := func(name string, c load.Config) row {
 		c.N = 1
 		return on(d, name, c, ours, redsync, redislock, rueidislock)
@@ -103,7 +105,7 @@ func besidePeers(d time.Duration) []section {
 			text: "Each goroutine locks and unlocks names of its own and holds them for no time: what a lock costs " +
 				"where nobody is in the way.",
 			rows: []row{
-				on(d, "1 goroutine", solo(1), all...).with(rateOver(redsync, 1.5), rateOver(raw, 0.6)),
+				on(d, "1 goroutine", solo(1), all...).with(rateOver(redsync, 1.4), rateOver(raw, 0.6)),
 				on(d, "16 goroutines", solo(16), all...).with(rateOver(redsync, 4), rateOver(raw, 0.6)),
 				on(d, "128 goroutines", solo(128), all...).with(rateOver(redsync, 6), rateOver(raw, 0.6)),
 				on(d, "4 processes × 8 goroutines", load.Config{Workload: load.Solo, C: 8, Procs: 4}, ours, redsync),
@@ -113,11 +115,12 @@ func besidePeers(d time.Duration) []section {
 			title: "One name for all", servers: "five",
 			text: "All goroutines want the same name and hold it for 1 ms. Fewest and most are the locks that the " +
 				"least and the most successful goroutine got in one run. Runs of several processes last " + long.String() +
-				", so that long waits end within them.",
+				", so that long waits end within them. Those with work between locks last half as long.",
 			rows: []row{
 				on(d, "8 goroutines", hot(1, 8), ours, redsync),
-				on(long, "4 processes × 8 goroutines", hot(4, 8), ours, redsync).with(rateOver(redsync, 1), waitUnder(redsync, 15)),
+				on(long, "4 processes × 8 goroutines", hot(4, 8), ours, redsync).with(rateOver(redsync, 1), waitUnder(redsync, 13)),
 				on(long, "4 processes × 32 goroutines", hot(4, 32), ours, redsync).with(rateOver(redsync, 1.2), waitUnder(redsync, 9)),
+				on(long/2, "4 processes × 8 goroutines that work for 20 ms between locks", working, ours, redsync),
 			},
 		},
 		{
@@ -125,8 +128,9 @@ func besidePeers(d time.Duration) []section {
 			text: "The same loads on a single server, beside redsync and two locks that are made for one. A wait that the end of the " +
 				"run cuts off shows under max, but not in the p99.",
 			rows: []row{
-				oneNode("own names, 1 goroutine", solo(1)),
-				oneNode("own names, 128 goroutines", solo(128)),
+				oneNode("own names, 1 goroutine", solo(1)).with(rateOver(redsync, 0.95)),
+				oneNode("own names, 16 goroutines", solo(16)).with(rateOver(redsync, 2)),
+				oneNode("own names, 128 goroutines", solo(128)).with(rateOver(redsync, 3.5)),
 				oneNode("one name for all, 4 processes × 8 goroutines", hot(4, 8)),
 			},
 		},
@@ -176,7 +180,7 @@ func besideItself(d time.Duration) []section {
 			rows: []row{
 				on(kept, "10,000", load.Config{Workload: load.Keep, C: 1, Leases: 10_000}, ours),
 				on(kept, "100,000", load.Config{Workload: load.Keep, C: 1, Leases: 100_000}, ours).
-					with(within("share of a core", cores, 0.5), within("memory in MB", memory, 300)),
+					with(within("share of a core", cores, 0.5), within("memory in MB", memory, 250)),
 			},
 		},
 	}

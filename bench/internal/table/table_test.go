@@ -25,8 +25,8 @@ func TestEveryRunOfTheTableCanBeRun(t *testing.T) {
 			}
 		}
 	}
-	if took := 5 * round; took > 14*time.Minute {
-		t.Errorf("five rounds take %v, more than the fourteen minutes that are promised", took)
+	if took := 5 * round; took > 15*time.Minute {
+		t.Errorf("five rounds take %v, more than the fifteen minutes that are promised", took)
 	}
 }
 
@@ -69,7 +69,7 @@ func fill(list []section, change func(load.Config, *load.Result)) {
 
 func TestTargetsAreJudgedByTheRun(t *testing.T) {
 	list := filled(func(c load.Config, r *load.Result) {
-		r.Cores, r.MemoryMB = 0.5, 301
+		r.Cores, r.MemoryMB = 0.5, 251
 		switch {
 		case c.Peer == redsync:
 			r.CyclesPerS, r.LockP99Us = 25, 1000
@@ -88,16 +88,17 @@ func TestTargetsAreJudgedByTheRun(t *testing.T) {
 	wantAll(t, verdicts(list),
 		"16 goroutines | our rate ÷ that of redsync | at least 4 | **4.00** (4.00–4.00) | met |",
 		"128 goroutines | our rate ÷ that of redsync | at least 6 | **4.00** (4.00–4.00) | **missed** |",
-		"at least 15 | **10.00** (10.00–10.00) | **missed** |",
+		"One node, own names, 16 goroutines | our rate ÷ that of redsync | at least 2 | **4.00** (4.00–4.00) | met |",
+		"at least 13 | **10.00** (10.00–10.00) | **missed** |",
 		"at least 9 | **10.00** (10.00–10.00) | **missed**: a run went wrong |",
 		"at most 1.5 | **2.00** (2.00–2.00) | **missed** |",
 		"at most 1.5 | **0.00** (0.00–0.00) | **missed**: a run went wrong |",
 		"at most 0.5 | **0.50** (0.50–0.50) | met |",
-		"at most 300 | **301.00** (301.00–301.00) | **missed** |",
+		"at most 250 | **251.00** (251.00–251.00) | **missed** |",
 		"÷ with noeviction | at least 0.85 | **0.80** (0.80–0.80) | **missed** |",
 		"time in ms | at most 20 | **19.00** (19.00–19.00) | met |",
 	)
-	wantAll(t, redisPage(list), "| 100,000 | 0.50 | 301 | 0 |")
+	wantAll(t, redisPage(list), "| 100,000 | 0.50 | 251 | 0 |")
 	wantNoTargets(t, redisPage(list))
 }
 
@@ -111,6 +112,7 @@ func TestTheSummaryHasRedsyncOnEachKindOfServers(t *testing.T) {
 	wantAll(t, redisSummary(list),
 		"| five | own names, 1 caller"+figures,
 		"| five | one name, 32 callers in 4 processes"+figures,
+		"| five | one name, 32 callers that work for 20 ms between locks"+figures,
 		"| one | own names, 128 callers"+figures,
 		"| five, 20 ms away | own names, 1 caller"+figures,
 		"| Cluster of three | own names, 1 caller"+figures,
