@@ -8,12 +8,15 @@ GO ?= go
 MODULES = $(shell $(GO) list -m)
 PACKAGES = $(addsuffix /...,$(MODULES))
 
-# Each of these runs dozens of servers and processes, so make test runs it alone. Side by side on
-# two processors they make healthy servers miss their timeouts.
+# Each of these runs dozens of servers and processes, so make test and make flaky run it alone.
+# Side by side on two processors they make healthy servers miss their timeouts.
 HEAVY = $(addprefix $(firstword $(MODULES)),/testkit/integration /cmd/redlock)
 
 # What takes longest begins first, or one processor would wait for it at the end.
 LONGEST = $(addprefix $(firstword $(MODULES)),/quorum /zookeeper /etcd /postgres /testkit/difftest /interop /contrib/goredis)
+
+# All packages that may run side by side.
+LIGHT = $(LONGEST) $(filter-out $(HEAVY),$(shell $(GO) list $(PACKAGES)))
 
 # These two tests have targets of their own. Each compiles the command once more, without the
 # race detector, and fills all processors.
@@ -67,7 +70,7 @@ test: deps servers compiled ## the tests, with the race detector; installs the s
 	@[ "$$(id -u)" = 0 ] || echo "LEFT OUT: the tests with processes and files of several users. They need root"
 	@! grep -qs '^NoNewPrivs:.1' /proc/self/status || echo "LEFT OUT: the tests with a setuid program. no_new_privs is set"
 	$(GO) test -race -timeout 12m $(SUITE) -p 1 $(HEAVY)
-	@$(GO) test -race -timeout 12m $(SUITE) $(LONGEST) $(filter-out $(HEAVY),$(shell $(GO) list $(PACKAGES)))
+	@$(GO) test -race -timeout 12m $(SUITE) $(LIGHT)
 
 # With the race detector these packages get one thread: internal/testutil/testaid/bubbles.go says why.
 test-threads: ## the packages that use testing/synctest, on all threads and without the race detector
@@ -87,7 +90,7 @@ test-page: deps ## the page of redlock monitor in Chromium, and its alert rules;
 
 flaky: deps servers compiled ## the tests again and again, shuffled, on busy processors; lists what failed; ROUNDS=5
 	@$(GO) list -export -test $(PACKAGES) >/dev/null
-	@GO='$(GO)' sh scripts/flaky.sh '$(ROUNDS)' bin/flaky -tags fewseeds -timeout 20m $(SUITE) $(HEAVY) $(LONGEST) $(PACKAGES)
+	@GO='$(GO)' sh scripts/flaky.sh '$(ROUNDS)' bin/flaky '$(HEAVY)' '$(LIGHT)' -tags fewseeds -timeout 20m $(SUITE)
 
 check: deps ## formatting, vet, staticcheck, tidy go.mod files, other systems, the workflow; installs as test does
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then \

@@ -3,7 +3,8 @@
 # a busy loop on each processor. Every second round runs without the race detector, because the
 # faster code meets other orders of events.
 #
-# Usage:    scripts/flaky.sh ROUNDS FOLDER [arguments of go test]
+# Usage:    scripts/flaky.sh ROUNDS FOLDER HEAVY LIGHT [flags of go test]
+#           HEAVY lists the packages that run one at a time, and LIGHT those that run side by side.
 # Changes:  writes the output of each round into FOLDER, in place of earlier ones.
 # Exit:     0 if all rounds passed. Otherwise 1, after a list of what failed, with the seed
 #           for -shuffle. 2 for bad arguments.
@@ -15,8 +16,8 @@ case ${1:-} in
 	exit 2
 	;;
 esac
-rounds=$1 logs=${2:?the folder for the output}
-shift 2
+rounds=$1 logs=${2:?the folder for the output} heavy=${3:?the heavy packages} light=${4:?the light packages}
+shift 4
 mkdir -p "$logs"
 rm -f "$logs"/round-*.log
 
@@ -36,8 +37,9 @@ for round in $(seq "$rounds"); do
 	[ $((round % 2)) = 0 ] || flags="-race $flags"
 	began=$(date +%s)
 	outcome=passed
-	# Unquoted: it is a list of words.
-	"${GO:-go}" test -count=1 $flags "$@" >"$log" 2>&1 || outcome=FAILED
+	# Unquoted: they are lists of words.
+	"${GO:-go}" test -count=1 $flags "$@" -p 1 $heavy >"$log" 2>&1 || outcome=FAILED
+	"${GO:-go}" test -count=1 $flags "$@" $light >>"$log" 2>&1 || outcome=FAILED
 	echo "flaky: round $round of $rounds ($flags) $outcome in $(($(date +%s) - began)) s"
 	if [ $outcome = FAILED ]; then
 		failed="$failed

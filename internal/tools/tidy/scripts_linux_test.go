@@ -56,18 +56,26 @@ func TestAUserWithoutSudoIsToldOneLine(t *testing.T) {
 }
 
 func TestFlakyListsWhatFailedInWhichRound(t *testing.T) {
-	failsWithoutRace := `case "$*" in *-race*) exit 0 ;; esac; printf 'noise\n--- FAIL: TestX (1s)\nFAIL\tpkg\t1s\n'; exit 1`
+	failsWithoutRace := `case "$*" in *-race* | *light) exit 0 ;; esac; printf 'noise\n--- FAIL: TestX (1s)\nFAIL\tpkg\t1s\n'; exit 1`
 	fakes := map[string]string{"go": failsWithoutRace}
 	logs := t.TempDir()
-	out, code := runShell(t, `sh "`+copyOf(t, "flaky.sh")+`" 3 `+logs, fakes)
+	out, code := runShell(t, `sh "`+copyOf(t, "flaky.sh")+`" 3 `+logs+" heavy light", fakes)
 	_, list, _ := strings.Cut(out, "what failed:\n")
 	where, what, _ := strings.Cut(list, "\n")
 	if code != 1 || !strings.HasPrefix(where, logs+"/round-2.log (-shuffle=") || what != "--- FAIL: TestX (1s)\nFAIL\tpkg\t1s\n" {
 		t.Errorf("exit %d:\n%s", code, out)
 	}
 	for rounds, want := range map[string]int{"1": 0, "0": 2, "many": 2} {
-		if out, code := runShell(t, "sh ../../../scripts/flaky.sh "+rounds+" "+logs, fakes); code != want {
+		if out, code := runShell(t, "sh ../../../scripts/flaky.sh "+rounds+" "+logs+" heavy light", fakes); code != want {
 			t.Errorf("%s rounds: exit %d, want %d:\n%s", rounds, code, want, out)
 		}
+	}
+}
+
+func TestFlakyRunsHeavyPackagesOneAtATime(t *testing.T) {
+	fakes := map[string]string{"go": `shift 4; echo "FAIL $*"; exit 1`}
+	out, _ := runShell(t, "sh ../../../scripts/flaky.sh 1 "+t.TempDir()+" 'a b' 'c d' -v", fakes)
+	if !strings.HasSuffix(out, "\nFAIL -v -p 1 a b\nFAIL -v c d\n") {
+		t.Error(out)
 	}
 }
