@@ -227,7 +227,7 @@ func (c realCluster) refusesWhatCannotWork(t *testing.T) {
 	is(t, err, []error{redlock.ErrBadOption})
 
 	lk := open(t, c.urls(), &redlock.Options{Namespace: "durable"})
-	rig.Undisturbed(func() { _, err = lk.Init(t.Context(), &redlock.InitOptions{Durable: true}) })
+	_, err = initNodes(t, lk, &redlock.InitOptions{Durable: true})
 	if unfitFor(err) != backend.UnfitPersistence || !strings.Contains(err.Error(), "a replica may take its place") {
 		t.Errorf("durable nodes: %v", err)
 	}

@@ -234,6 +234,16 @@ func doctor(t *testing.T, lk *redlock.Locker) ([]redlock.Finding, error) {
 	return slices.DeleteFunc(findings, func(f redlock.Finding) bool { return f.Severity == redlock.SeverityOK }), err
 }
 
+// awaitFinding asks Doctor until it has a finding. On a crowded machine it may only find that the
+// node is too slow.
+func awaitFinding(t *testing.T, lk *redlock.Locker, what string, wanted func(redlock.Finding) bool) {
+	t.Helper()
+	await.True(t, patience, "doctor finds "+what, func() bool {
+		findings, _ := lk.Doctor(t.Context())
+		return slices.ContainsFunc(findings, wanted)
+	})
+}
+
 // wantFindings compares findings with "severity, check: part of the text", of a
 // node, or of all if none is named.
 func wantFindings(t *testing.T, findings []redlock.Finding, node string, want []string) {

@@ -20,12 +20,12 @@ func TestADurableServerNeedsNoQuarantine(t *testing.T) {
 	durable := &redlock.InitOptions{Durable: true}
 	for _, setting := range [][3]string{{"appendfsync", "everysec", "always"}, {"no-appendfsync-on-rewrite", "yes", "no"}} {
 		ns.text(0, "CONFIG", "SET", setting[0], setting[1])
-		if _, err := lk.Init(t.Context(), durable); !errors.Is(err, redlock.ErrUnfit) {
+		if _, err := initNodes(t, lk, durable); !errors.Is(err, redlock.ErrUnfit) {
 			t.Errorf("with %s %s it is durable: %v", setting[0], setting[1], err)
 		}
 		ns.text(0, "CONFIG", "SET", setting[0], setting[2])
 	}
-	if states, err := lk.Init(t.Context(), durable); err != nil || !states[0].Durable {
+	if states, err := initNodes(t, lk, durable); err != nil || !states[0].Durable {
 		t.Fatalf("%+v, %v", states, err)
 	}
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
@@ -48,7 +48,7 @@ func TestADurableServerWithoutItsLogGrantsNothing(t *testing.T) {
 	t.Parallel()
 	ns := start(t, 1, "--appendonly", "yes", "--appendfsync", "always")
 	lk := ns.open(nil)
-	if _, err := lk.Init(t.Context(), &redlock.InitOptions{Durable: true}); err != nil {
+	if _, err := initNodes(t, lk, &redlock.InitOptions{Durable: true}); err != nil {
 		t.Fatal(err)
 	}
 	refused := func() {
@@ -66,7 +66,7 @@ func TestADurableServerWithoutItsLogGrantsNothing(t *testing.T) {
 	}
 	ns.text(0, "CONFIG", "SET", "appendonly", "no")
 	refused()
-	if _, err := lk.Init(t.Context(), &redlock.InitOptions{Forgetful: true}); !errors.Is(err, redlock.ErrUnfit) {
+	if _, err := initNodes(t, lk, &redlock.InitOptions{Forgetful: true}); !errors.Is(err, redlock.ErrUnfit) {
 		t.Errorf("the mark is gone, but not from the log: %v", err)
 	}
 

@@ -68,7 +68,7 @@ func TestAReleaseThatTheServerRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { closeLocker(t, lk) })
-	if _, err := lk.Init(t.Context(), nil); err != nil {
+	if _, err := initNodes(t, lk, nil); err != nil {
 		t.Fatal(err)
 	}
 

@@ -195,6 +195,17 @@ func isUndeclared(s redlock.NodeState) bool {
 	return !s.HasRecords && (s.Standing == string(protocol.StandingNew) || s.Standing == string(protocol.StandingQuarantined))
 }
 
+// initNodes is Init on nodes that all answer. Init gives each request two seconds, which a crowded
+// machine can miss, so it is repeated after a timeout.
+func initNodes(t testing.TB, lk *redlock.Locker, o *redlock.InitOptions) (states []redlock.NodeState, err error) {
+	t.Helper()
+	await.True(t, patience, "the nodes answer Init in time", func() bool {
+		states, err = lk.Init(t.Context(), o)
+		return !errors.Is(err, context.DeadlineExceeded)
+	})
+	return states, err
+}
+
 // declared has the configurations that were opened, by test.
 var declared sync.Map
 

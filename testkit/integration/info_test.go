@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -57,16 +56,13 @@ func TestAServerWhoseInfoLacksAFieldIsUnfit(t *testing.T) {
 			e, ok := errors.AsType[*redlock.UnfitError](err)
 			return ok && e.Reason == backend.UnfitInfo && strings.Contains(e.Text, field+",") && strings.Contains(e.Text, "--best-effort")
 		}
-		if _, err := lk.Init(t.Context(), nil); !names(err) {
+		if _, err := initNodes(t, lk, nil); !names(err) {
 			t.Errorf("%s: init: %v", field, err)
 		}
 		if _, err := lk.Acquire(t.Context(), "x", nil); !names(err) {
 			t.Errorf("%s: acquire: %v", field, err)
 		}
-		findings, _ := lk.Doctor(t.Context())
-		if !slices.ContainsFunc(findings, func(f redlock.Finding) bool { return names(f.Err) }) {
-			t.Errorf("%s: doctor: %+v", field, findings)
-		}
+		awaitFinding(t, lk, "that INFO lacks "+field, func(f redlock.Finding) bool { return names(f.Err) })
 		closeLocker(t, lk)
 	}
 }

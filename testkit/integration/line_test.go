@@ -76,6 +76,8 @@ func (q *queue) soonerThan(bound time.Duration, after time.Time) {
 	q.wg.Wait()
 	took := rig.Between(after, q.all[0].from)
 	q.ns.t.Logf("served after %v", took)
+	// An attempt that a stall interrupts times out, and the next one comes a beat later.
+	bound += time.Duration(rig.Stalls(after, q.all[0].from)) * (generous + beat)
 	if took > bound+lineSlack {
 		q.ns.t.Errorf("served after %v, bound %v", took, bound)
 	}

@@ -273,7 +273,7 @@ func TestNodesOnlyLooks(t *testing.T) {
 			t.Errorf("node %d was declared by a look: %q", i+1, ns.text(i, "GET", "redlock:node"))
 		}
 	}
-	if states, err := lk.Init(t.Context(), nil); err != nil {
+	if states, err := initNodes(t, lk, nil); err != nil {
 		t.Errorf("init: %v, %v", states, err)
 	}
 	for i := range ns.all() {

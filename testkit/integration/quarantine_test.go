@@ -258,10 +258,10 @@ func TestCounterOnly(t *testing.T) {
 		return strings.Contains(said, "too few") && strings.Contains(said, "CounterOnly")
 	})
 	logged(t, &text, "too few", "CounterOnly")
-	if states, err := lk.Init(t.Context(), nil); err == nil || states[0].Standing != "quarantined" {
+	if states, err := initNodes(t, lk, nil); err == nil || states[0].Standing != "quarantined" {
 		t.Errorf("init without force: %+v, %v", states[0], err)
 	}
-	if states, _ := lk.Init(t.Context(), &redlock.InitOptions{Force: true}); states[0].Standing != "ok" || !states[0].ByClock {
+	if states, _ := initNodes(t, lk, &redlock.InitOptions{Force: true}); states[0].Standing != "ok" || !states[0].ByClock {
 		t.Errorf("init with force: %+v", states[0])
 	}
 	l := take(t, lk, "x", nil)

@@ -98,13 +98,21 @@ func TestRenewalSurvivesABriefOutage(t *testing.T) {
 	lk, events := ns.observed(&redlock.Options{NodeTimeout: 200 * time.Millisecond})
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
 	for outage := range 2 {
-		failed, extended := events.count(redlock.EventExtendFailed, "x"), 0
-		ns.mode(faultproxy.ToServer, faultproxy.Swallow, 0, 1)
-		events.await(t, redlock.EventExtendFailed, "x", failed)
-		extended = events.count(redlock.EventExtended, "x")
-		ns.mode(faultproxy.ToServer, faultproxy.Pass, 0, 1)
-		await.True(t, patience, "the lease is extended, or ends", func() bool {
-			return events.count(redlock.EventExtended, "x") > extended || l.Context().Err() != nil
+		rig.Undisturbed(func() {
+			if l.Context().Err() != nil { // a stall has made the last outage a long one
+				l = take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
+			}
+			nextOrEnd := func(kind redlock.EventKind, seen int) {
+				await.True(t, patience, fmt.Sprint("the lease ends, or reports ", kind), func() bool {
+					return events.count(kind, "x") > seen || l.Context().Err() != nil
+				})
+			}
+			failed := events.count(redlock.EventExtendFailed, "x")
+			ns.mode(faultproxy.ToServer, faultproxy.Swallow, 0, 1)
+			nextOrEnd(redlock.EventExtendFailed, failed)
+			extended := events.count(redlock.EventExtended, "x")
+			ns.mode(faultproxy.ToServer, faultproxy.Pass, 0, 1)
+			nextOrEnd(redlock.EventExtended, extended)
 		})
 		if l.Context().Err() != nil {
 			t.Fatalf("outage %d ended the lease: %v", outage, context.Cause(l.Context()))

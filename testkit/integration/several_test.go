@@ -3,7 +3,6 @@ package integration
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync/atomic"
 	"testing"
 
@@ -23,7 +22,7 @@ func TestSeveralServersBehindOneAddress(t *testing.T) {
 	url := balance(t, func() string { return pods[next.Add(1)%2].Addr() })
 	lk := openBlank(t, []string{url}, &redlock.Options{})
 
-	if states, err := lk.Init(t.Context(), nil); !leadsToSeveral(err) || states[0].Standing == "declared" {
+	if states, err := initNodes(t, lk, nil); !leadsToSeveral(err) || states[0].Standing == "declared" {
 		t.Errorf("init: %+v, %v", states, err)
 	}
 	for _, pod := range pods {
@@ -31,12 +30,9 @@ func TestSeveralServersBehindOneAddress(t *testing.T) {
 			t.Errorf("init has written to %s: %+v", pod.Addr(), other)
 		}
 	}
-	findings, _ := lk.Doctor(t.Context())
-	if !slices.ContainsFunc(findings, func(f redlock.Finding) bool {
+	awaitFinding(t, lk, "several servers", func(f redlock.Finding) bool {
 		return f.Check == "distinct" && f.Severity == redlock.SeverityFailure && leadsToSeveral(f.Err)
-	}) {
-		t.Errorf("doctor: %+v", findings)
-	}
+	})
 }
 
 // TestTwoServersFoundOutByAWaiter: the connection of a waiter reaches another server than
@@ -53,7 +49,7 @@ func TestTwoServersFoundOutByAWaiter(t *testing.T) {
 		return pods[0].Addr()
 	})
 	lk := open(t, []string{url}, nil)
-	if _, err := lk.Init(t.Context(), nil); err != nil {
+	if _, err := initNodes(t, lk, nil); err != nil {
 		t.Fatal(err)
 	}
 	_ = take(t, lk, "x", nil)

@@ -25,6 +25,10 @@ func Since(t time.Time) time.Duration { return Between(t, time.Now()) }
 // Between is to.Sub(from) without the time for which the process stood still.
 func Between(from, to time.Time) time.Duration { return to.Sub(from) - stalls.between(from, to) }
 
+// Stalls returns how often the process stood still in a period. A stall can cost more than its own
+// time, because requests time out in it and are repeated later.
+func Stalls(from, to time.Time) int { return stalls.count(from, to) }
+
 // Undisturbed calls f until the process has not stood still during a call. It is for set-ups
 // that have time limits of their own.
 func Undisturbed(f func()) {
@@ -85,6 +89,16 @@ func (l *stallLog) between(from, to time.Time) (total time.Duration) {
 		total += max(end-begin, 0)
 	}
 	return total
+}
+
+// count returns how many stalls reach into a period.
+func (l *stallLog) count(from, to time.Time) (n int) {
+	for _, s := range l.look(to) {
+		if s.to.After(from) && s.from.Before(to) {
+			n++
+		}
+	}
+	return n
 }
 
 // report lists the stalls. A short lease is rightly lost in one, and its test then fails.

@@ -26,5 +26,8 @@ func TestOnlyThePartOfAStallInsideAPeriodCounts(t *testing.T) {
 		if got := log.between(at(tt.from), at(tt.to)); got != tt.want {
 			t.Errorf("from %d to %d ms: %v, want %v", tt.from, tt.to, got, tt.want)
 		}
+		if got := log.count(at(tt.from), at(tt.to)); (got == 1) != (tt.want > 0) {
+			t.Errorf("from %d to %d ms: %d stalls", tt.from, tt.to, got)
+		}
 	}
 }
