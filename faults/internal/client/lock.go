@@ -47,6 +47,7 @@ type Request struct {
 	Name    string
 	Shared  bool
 	MinHold time.Duration
+	NoRenew bool
 }
 
 // Opener opens one kind of lock in a client. All its connections go through target.
@@ -78,7 +79,7 @@ func openOurs(ctx context.Context, target setup.Target, cfg Config) (Lock, error
 }
 
 func (o ours) Acquire(ctx context.Context, r Request) (Lease, error) {
-	options := &redlock.AcquireOptions{MinHold: r.MinHold}
+	options := &redlock.AcquireOptions{MinHold: r.MinHold, NoRenew: r.NoRenew}
 	if r.Shared {
 		options.Mode = redlock.Shared
 	}

@@ -94,7 +94,9 @@ const (
 	Wipe Kind = "wipe"
 	// Promised is a period in which the faults stay within the promises of liveness.
 	Promised Kind = "promised"
-	Ended    Kind = "ended"
+	// SitsOut is a period in which the lock does not let a node vote.
+	SitsOut Kind = "sits-out"
+	Ended   Kind = "ended"
 )
 
 // Stalled says that the machine let a process stand still.
