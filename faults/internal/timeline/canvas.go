@@ -12,6 +12,7 @@ import (
 const style = `text{font:12px system-ui,-apple-system,"Segoe UI",Helvetica,Arial,sans-serif;fill:#1f2328}
 .title{font-size:15px;font-weight:600}.muted{fill:#59636e}.small{font-size:11px}.light{font-size:11px;fill:#fff}
 .alarm{font-size:11px;font-weight:600;fill:#b3121f}.end{text-anchor:end}.middle{text-anchor:middle}
+.headline{font-size:19px;font-weight:600}.safe{fill:#1a7f37}.harmed{fill:#d1242f}.out{fill:#c8ecd0;stroke:#1a7f37}.outage{fill:#59636e}
 .page{fill:#fff;stroke:#d1d9e0}.lane{fill:#f3f5f7}.grid{fill:#d8dee4}
 .hold{fill:#0b62c4}.shared{fill:#7db7f5}.late{fill:url(#hatch);stroke:#0b62c4}.wait{fill:#8c959f}.kept{fill:#8250df}
 .fault{fill:#ffd980;stroke:#b07d00}.promised{fill:#57b36c}.stall{fill:#59636e;fill-opacity:.25}

@@ -32,17 +32,30 @@ type picture struct {
 	origin  time.Duration   // is 0 s on the axis
 	rowOf   map[int]float64 // the middle of each call's row, by its ID
 	used    map[string]bool // the classes that the legend must explain
+	oneName bool            // names and tokens would only distract
 }
 
 // SVG draws the part of a history that lies in window. r is the history's report. The axis counts
 // from the first call of Acquire.
 func SVG(title string, h history.History, r *history.Report, window history.Span) string {
-	p := &picture{history: h, report: r, window: window, origin: h.Span().From, rowOf: make(map[int]float64), used: make(map[string]bool)}
+	p := newPicture(h, r)
+	p.window = window
+	p.text("title", margin, 22, title)
+	bottom := p.drawLanes(p.lanes())
+	p.nameFirstViolation()
+	return p.svg(title, p.drawLegend(bottom+36))
+}
+
+func newPicture(h history.History, r *history.Report) *picture {
+	p := &picture{history: h, report: r, origin: h.Span().From, rowOf: make(map[int]float64), used: make(map[string]bool)}
 	if i := slices.IndexFunc(h, func(e history.Event) bool { return e.Kind == history.Asked }); i >= 0 {
 		p.origin = h[i].At
 	}
-	p.text("title", margin, 22, title)
-	lanes := p.lanes()
+	return p
+}
+
+// drawLanes draws all that has a time, and returns the height at which the lanes end.
+func (p *picture) drawLanes(lanes []*lane) float64 {
 	bottom := float64(plotTop)
 	for _, l := range lanes {
 		p.rect("lane", box{plotLeft, bottom, plotRight - plotLeft, l.height()})
@@ -57,7 +70,7 @@ func SVG(title string, h history.History, r *history.Report, window history.Span
 	}
 	p.drawViolations(bottom)
 	p.drawWrites()
-	return p.svg(title, p.drawLegend(bottom+36))
+	return bottom
 }
 
 // bar draws the visible part of a span around the height y, and returns its width.
@@ -112,7 +125,11 @@ func (p *picture) drawLane(l *lane, top float64) {
 	y := top + lanePadding + rowHeight/2.0
 	for _, row := range l.faults {
 		for _, f := range row {
-			p.bar("fault", f.Span, y, barHeight)
+			class := "fault"
+			if f.Kind == history.SitsOut {
+				class = "out"
+			}
+			p.bar(class, f.Span, y, barHeight)
 			p.text("small", p.labelX(f), y, f.Text)
 		}
 		y += rowHeight
@@ -147,6 +164,9 @@ func (p *picture) drawCall(c *history.Call, y float64) {
 	if c.Token != 0 {
 		labels = []string{c.Name + ", token " + lastDigits(c.Token.String()), c.Name}
 	}
+	if p.oneName {
+		labels = []string{"holds"}
+	}
 	if i := slices.IndexFunc(labels, func(l string) bool { return textWidth(l)+2*labelPadding <= room }); i >= 0 {
 		p.text(ink, p.x(c.Hold.From)+2*labelPadding, y, labels[i])
 	}
@@ -161,28 +181,38 @@ func lastDigits(token string) string {
 	return "…" + token[len(token)-most:]
 }
 
-// drawViolations marks all that are visible, and names the first.
+func (p *picture) shows(v history.Violation) bool { return len(v.Calls) > 0 && v.Touches(p.window) }
+
+// drawViolations marks all that are visible.
 func (p *picture) drawViolations(bottom float64) {
-	named := false
 	for _, v := range p.report.Violations {
-		if len(v.Calls) == 0 || !v.Touches(p.window) {
+		if !p.shows(v) {
 			continue
 		}
 		p.column("band", v.Span, bottom)
-		class, label := "violation", "violated: "+string(v.Rule)
+		class := "violation"
 		if v.Rule == history.Exclusion {
-			class, label = "overlap", "two holders for "+v.Len().Round(time.Millisecond).String()
+			class = "overlap"
 		}
 		for _, c := range v.Calls {
 			if y, drawn := p.rowOf[c.ID]; drawn {
 				p.bar(class, v.Span, y, barHeight)
 			}
 		}
-		if !named {
-			named = true
-			p.text("alarm", min(p.x(v.From), plotRight-textWidth(label)), plotTop-13, label)
-		}
 	}
+}
+
+func (p *picture) nameFirstViolation() {
+	i := slices.IndexFunc(p.report.Violations, p.shows)
+	if i < 0 {
+		return
+	}
+	v := p.report.Violations[i]
+	label := "violated: " + string(v.Rule)
+	if v.Rule == history.Exclusion {
+		label = "two holders for " + v.Len().Round(time.Millisecond).String()
+	}
+	p.text("alarm", min(p.x(v.From), plotRight-textWidth(label)), plotTop-13, label)
 }
 
 // drawWrites draws one dot for each write: that of the resource without a gate. A refusal by the gate comes beside it.
