@@ -56,7 +56,7 @@ test flaky test-threads test-install test-crowd test-page chaos: export TMPDIR :
 # The race detector would keep every process for a second at its end.
 test flaky: export GORACE = atexit_sleep_ms=0
 
-.PHONY: help quick test test-threads test-install test-crowd test-page flaky check soak chaos sim explore mutants bench rename release deps servers compiled
+.PHONY: help quick test test-threads test-install test-crowd test-page flaky check soak chaos sim explore mutants scenarios bench rename release deps servers compiled
 
 help: ## print this
 	@sed -n 's/^\([a-z-]*\):.*## /\1	/p' $(MAKEFILE_LIST)
@@ -119,6 +119,9 @@ explore: ## every state of small worlds of waiters (internal/redis/explore)
 
 mutants: ## planted mistakes, each of which a test, the simulator, the explorer or chaos must catch
 	$(GO) test ./quorum ./driver ./internal/redis/sim ./internal/redis/explore ./faults/chaos -count=1 -timeout 15m -v -run '^TestMutants$$'
+
+scenarios: deps ## the known failures of Redis locks, against redsync and ours, into docs/faults.md: two minutes
+	$(GO) run ./faults/scenarios docs/faults.md
 
 bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md: some twenty minutes
 	$(GO) run ./bench -table docs/benchmarks.md
