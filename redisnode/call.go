@@ -129,8 +129,8 @@ func (x *exchange) decodeFrames(d *decoder, from, to int) {
 	f.read()
 	x.acted = x.acted || f.acted
 	x.refusal = cmp.Or(f.refusal, x.refusal)
-	if f.mergeRefused {
-		x.node.mergeWasRefused.Store(true)
+	if f.stopsMerging {
+		x.node.stoppedMerging.Store(true)
 	}
 }
 

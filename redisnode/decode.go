@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 
@@ -91,21 +92,31 @@ func (d *decoder) line() (kind byte, text []byte, err error) {
 // text reads a reply that is no array. The result is good until the next read, and is nil for
 // the reply that means nothing.
 func (d *decoder) text() ([]byte, error) {
+	text, _, err := d.textUpTo(math.MaxInt)
+	return text, err
+}
+
+// textUpTo is text, but skips a string of more than limit bytes without taking memory for it.
+func (d *decoder) textUpTo(limit int) (text []byte, skipped bool, err error) {
 	kind, text, err := d.line()
 	switch {
 	case err != nil || d.broken != nil:
-		return nil, err
+		return nil, false, err
 	case kind == '+' || kind == ':':
-		return text, nil
+		return text, false, nil
 	}
 	n, err := strconv.Atoi(string(text))
-	if kind != '$' || err != nil || n < -1 {
+	switch {
+	case kind != '$' || err != nil || n < -1:
 		d.broken = noRedis(kind, text)
-	} else if n >= 0 {
+	case n > limit:
+		_, d.broken = d.r.Discard(n + len("\r\n"))
+		return nil, true, nil
+	case n >= 0:
 		text, d.broken = readBulk(d.r, n, &d.left)
-		return text, nil
+		return text, false, nil
 	}
-	return nil, nil
+	return nil, false, nil
 }
 
 func (d *decoder) number() (int64, error) {

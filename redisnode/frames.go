@@ -40,7 +40,7 @@ func mergeable(ops []protocol.Op) int {
 // merges reports whether frames and releases in k may share commands. Plain keys may not: they are
 // the application's, so the user may lack the right to one, and MGET would send a value of any size.
 func (n *Node) merges(k protocol.Keyspace) bool {
-	return !k.Plain && n.mayMerge.Load() && !n.mergeWasRefused.Load()
+	return !k.Plain && n.mayMerge.Load() && !n.stoppedMerging.Load()
 }
 
 // frames writes one frame, or several merged. A single one needs no right to ZMSCORE and MGET.
@@ -103,8 +103,8 @@ type frameReader struct {
 	acted bool
 	// refusal is a frame's first error, if that concerns the whole server.
 	refusal error
-	// mergeRefused is true if the server has refused ZMSCORE or MGET.
-	mergeRefused bool
+	// stopsMerging is true if the server has refused ZMSCORE or MGET, or has sent a huge value.
+	stopsMerging bool
 }
 
 func (f *frameReader) read() {
@@ -154,7 +154,7 @@ func (f *frameReader) readEach(readEntry func(frame int)) {
 	}
 	// The rights have changed since the hello, but may still do for single frames. So these frames
 	// are no votes, and the caller makes another round.
-	f.mergeRefused = true
+	f.stopsMerging = true
 	for i := range f.answers {
 		if f.stands(i) {
 			f.answers[i] = protocol.Answer{Code: protocol.NoGuard}
@@ -171,7 +171,9 @@ func (f *frameReader) readCounter(frame int) {
 }
 
 func (f *frameReader) readHolder(frame int) {
-	value, err := f.text()
+	// No lease is that long. MGET would send such a value again with each attempt, and hold up all behind it.
+	value, skipped, err := f.textUpTo(bufferBytes)
+	f.stopsMerging = f.stopsMerging || skipped
 	a, id := &f.answers[frame], f.ops[frame].ID
 	if a.Code == protocol.Granted && !bytes.HasPrefix(value, []byte(id)) {
 		a.Code = protocol.Stale

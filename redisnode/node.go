@@ -43,9 +43,9 @@ type Node struct {
 	subscribeWasRefused atomic.Bool
 	// mayMerge is true if the last hello has found the rights to MGET and ZMSCORE.
 	mayMerge atomic.Bool
-	// mergeWasRefused is true if one of them was ever refused all the same. A proxy may do that, and
-	// no hello would show it.
-	mergeWasRefused atomic.Bool
+	// stoppedMerging is true if one of them was ever refused all the same, as a proxy may do, or MGET
+	// has met a huge value. No hello would show either.
+	stoppedMerging atomic.Bool
 	// misplaced is why the server does not fit the URL, if the last hello has found that.
 	misplaced atomic.Pointer[protocol.CallError]
 	// slot or sentinels finds the server, unless that is at an address.

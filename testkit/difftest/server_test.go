@@ -316,6 +316,22 @@ func TestTwoReleasesOfALeaseInOneCall(t *testing.T) {
 	}
 }
 
+// The value is larger than a reply may be. It must not cost the frames beside it their connection.
+func TestAHugeValueAmongMergedFrames(t *testing.T) {
+	f := setUp(t)
+	f.do("SETRANGE", f.keys.Lease("x"), fmt.Sprint(65<<20), "!")
+	for _, name := range []string{"y", "z"} {
+		beside := acquire(idB, time.Minute.Milliseconds())
+		beside.Name = name
+		if got := codesOf(f.answers(acquire(idA, maxTTL), beside)); got != "RG" {
+			t.Errorf("beside %s: %s", name, got)
+		}
+	}
+	if calls := f.stats(); calls["mget"] != 1 {
+		t.Errorf("want the value to be sent once: %v", calls)
+	}
+}
+
 // stats returns how often the server ran each command since CONFIG RESETSTAT.
 func (f *fixture) stats() map[string]int {
 	calls := map[string]int{}
