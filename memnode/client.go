@@ -2,6 +2,7 @@ package memnode
 
 import (
 	"context"
+	"slices"
 
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -64,7 +65,10 @@ func (c *Client) Send(call *protocol.Call, done func(*protocol.Reply, error)) {
 	arrive := func(r Request) {
 		c.node.sendOn(c.conn, r.Body.(*protocol.Call), func(reply *protocol.Reply, err error) { r.Answer(reply, err) })
 	}
-	start(c.life, Request{Kind: Send, Body: call, hooks: c.hooks, arrive: arrive}, done)
+	// A hook may keep the request, or pass it on once more, after the caller has used call again.
+	sent := *call
+	sent.Ops = slices.Clone(call.Ops)
+	start(c.life, Request{Kind: Send, Body: &sent, hooks: c.hooks, arrive: arrive}, done)
 }
 
 // Call carries out a call, and waits for the reply.

@@ -101,3 +101,18 @@ func TestAHeldRequestEndsOnce(t *testing.T) {
 		}
 	})
 }
+
+// The caller of Send uses its call again once it has the reply.
+func TestAHookMayKeepARequest(t *testing.T) {
+	n, _ := started(t)
+	var kept Request
+	c := n.Client().On(Send, func(r Request) {
+		kept = r
+		r.Answer(&protocol.Reply{}, nil)
+	})
+	call := protocol.Call{Keys: keys, Ops: slices.Clone(inspect.Ops)}
+	c.Send(&call, func(*protocol.Reply, error) { clear(call.Ops) })
+	if got := kept.Body.(*protocol.Call).Ops; !slices.Equal(got, inspect.Ops) {
+		t.Errorf("the hook has %+v", got)
+	}
+}
