@@ -332,6 +332,19 @@ func TestAHugeValueAmongMergedFrames(t *testing.T) {
 	}
 }
 
+// A connection decodes all answers into the same memory.
+func TestAnswersOfSuccessiveCallsDoNotMix(t *testing.T) {
+	f := setUp(t)
+	f.want(protocol.Granted, acquire(idA, time.Minute.Milliseconds()))
+	held := f.answers(inspect())
+	if got := f.answers(op(protocol.Release, idA))[0]; got != (protocol.Answer{Code: protocol.Done}) {
+		t.Errorf("the release has parts of the answer before it: %+v", got)
+	}
+	if held[0].Code != protocol.Held {
+		t.Errorf("the release has changed the answer before it: %+v", held[0])
+	}
+}
+
 // stats returns how often the server ran each command since CONFIG RESETSTAT.
 func (f *fixture) stats() map[string]int {
 	calls := map[string]int{}

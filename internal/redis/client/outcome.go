@@ -65,7 +65,7 @@ func (o *Outcome) record(now Instant, ev *Event) {
 		o.Response = ResponseBehind
 	case code.Taken():
 		o.Response = ResponseNo
-		o.Holder = new(*ev.Answer) // a copy, or a lease would keep the whole reply in memory
+		o.Holder = new(*ev.Answer) // a copy, because the node uses the memory of its reply again
 	default:
 		o.Response = ResponseNo
 	}

@@ -1,0 +1,18 @@
+package client
+
+import (
+	"testing"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// A spare batch may lie unused for long. It must not keep leases that have ended in memory.
+func TestARecycledBatchRefersToNoLease(t *testing.T) {
+	m := &Machine{links: make([]Link, 1)}
+	tasks := []task{{attempt: new(Attempt)}}
+	ops := []protocol.Op{{Name: "x"}}
+	m.Recycle(&Batch{tasks: tasks, Call: protocol.Call{Ops: ops}})
+	if tasks[0].attempt != nil || ops[0].Name != "" {
+		t.Errorf("it still has %p and %+v", tasks[0].attempt, ops[0])
+	}
+}
