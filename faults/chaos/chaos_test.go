@@ -56,7 +56,7 @@ func wantNoViolation(t *testing.T, res result) {
 
 // flushes empties the node again and again, so that some flush meets a holder with time left.
 func flushes(ctx context.Context, b blow) error {
-	for range 8 {
+	for range 12 {
 		if err := flushed.inject(ctx, b); err != nil {
 			return err
 		}
