@@ -152,9 +152,11 @@ func (p *picture) drawCall(c *history.Call, y float64) {
 	if late := (history.Span{From: c.Hold.To, To: c.Work.To}); late.Len() > noticeable {
 		p.bar("late", late, y, barHeight-1)
 	}
-	class, ink := "hold", "light"
+	class := "hold"
+	ink := "light"
 	if c.Shared {
-		class, ink = "shared", "small"
+		class = "shared"
+		ink = "small"
 	}
 	room := p.bar(class, c.Hold, y, barHeight)
 	if c.MinHold > 0 {
