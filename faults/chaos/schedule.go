@@ -135,7 +135,11 @@ func (r *run) playStretch(ctx context.Context, s severity, tracks [][]blow) erro
 	defer cancel(nil)
 	var wg sync.WaitGroup
 	if s == withinPromises {
-		defer r.Begin(history.Promised, "", "")()
+		end := r.Begin(history.Promised, "", "")
+		defer end()
+		if r.Etcd != nil || r.Ensemble != nil {
+			go r.watchElections(ctx, end)
+		}
 		// In a shorter stretch no waiter could be found to wait for too long.
 		wg.Go(func() { sleep(ctx, r.patience*3/2) })
 	}
@@ -151,6 +155,20 @@ func (r *run) playStretch(ctx context.Context, s severity, tracks [][]blow) erro
 	}
 	wg.Wait()
 	return context.Cause(ctx)
+}
+
+// watchElections calls tooLong when the store has had no leader for half a TTL, or ctx has ended.
+// Nothing is renewed during an election, and on a busy machine one can take many seconds.
+func (r *run) watchElections(ctx context.Context, tooLong func()) {
+	defer tooLong()
+	for sleep(ctx, r.config.TTL/12) {
+		limited, cancel := context.WithTimeout(ctx, r.config.TTL*5/12)
+		_, err := r.leaderIndex(limited)
+		cancel()
+		if err != nil {
+			return
+		}
+	}
 }
 
 // strike injects and records the fault. It returns when the node is back, so a track takes one out at most.
