@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -61,33 +62,13 @@ func sentinelPlay(t *testing.T, o redisserver.SentinelOptions, fault func(contex
 // Faults: F97.
 func TestSentinelFailoverOnRequest(t *testing.T) {
 	t.Parallel()
-	fault := func(ctx context.Context, f *sentinelFailover) error {
-		_, err := f.Failover(ctx)
-		return err
-	}
-	sentinelPlay(t, redisserver.SentinelOptions{DownAfter: sentinelsStay}, fault, map[string]sentinelScene{
-		"AWaiterFollowsTheHolder": func(t *testing.T, f *sentinelFailover, failOver func()) { f.handOver(t, f.openShort(t), failOver) },
-		"ContendersTakeTurns":     sentinelContenders,
-		"BestEffortGoesOn":        sentinelBestEffortGoesOn,
-	})
+	sentinelOnRequest(t, "")
 }
 
-// The old master never learns that it was replaced, nor does the sentinel on its side.
 // Faults: F99.
 func TestSentinelFailoverOfAMasterThatIsCutOff(t *testing.T) {
 	t.Parallel()
-	fault := func(ctx context.Context, f *sentinelFailover) error {
-		return f.CutOffWith(ctx, f.old, f.Sentinels()[0])
-	}
-	sentinelPlay(t, redisserver.SentinelOptions{}, fault, map[string]sentinelScene{
-		"WithItsHolder": sentinelHolderIsCutOff(func(f *sentinelFailover, n *sentinelNetwork) { n.cut(f.oldSide()...) }),
-		"WithItsHolderAtTheLastMoment": sentinelHolderIsCutOff(func(f *sentinelFailover, n *sentinelNetwork) {
-			n.cutBeforeItHears(f.next.Addr(), f.oldSide()...)
-		}),
-		"WithARivalOfAReplicatedLease": sentinelRivalIsCutOff,
-		"ContendersTakeTurns":          sentinelContenders,
-		"BestEffortGoesOn":             sentinelBestEffortGoesOn,
-	})
+	sentinelCutOff(t, "")
 }
 
 // The old master is named again before it has been a replica, so nothing on it tells of the other.
@@ -121,6 +102,51 @@ func TestSentinelFailback(t *testing.T) {
 			return errors.Is(err, redlock.ErrQuarantined)
 		})
 	}
+}
+
+func TestSoakSentinelFailovers(t *testing.T) {
+	soak.Only(t)
+	for _, name := range sentinelPrograms {
+		t.Run(name, func(t *testing.T) {
+			program := sentinelProgram(t, name)
+			t.Run("OnRequest", func(t *testing.T) { sentinelOnRequest(t, program) })
+			t.Run("CutOff", func(t *testing.T) { sentinelCutOff(t, program) })
+			t.Run("Killed", func(t *testing.T) {
+				kill := func(_ context.Context, f *sentinelFailover) error { return f.old.Kill() }
+				sentinelPlay(t, redisserver.SentinelOptions{Program: program}, kill, sentinelUsualScenes)
+			})
+		})
+	}
+}
+
+var sentinelUsualScenes = map[string]sentinelScene{
+	"AWaiterFollowsTheHolder": func(t *testing.T, f *sentinelFailover, failOver func()) { f.handOver(t, f.openShort(t), failOver) },
+	"ContendersTakeTurns":     sentinelContenders,
+	"BestEffortGoesOn":        sentinelBestEffortGoesOn,
+}
+
+func sentinelOnRequest(t *testing.T, program string) {
+	fault := func(ctx context.Context, f *sentinelFailover) error {
+		_, err := f.Failover(ctx)
+		return err
+	}
+	sentinelPlay(t, redisserver.SentinelOptions{Program: program, DownAfter: sentinelsStay}, fault, sentinelUsualScenes)
+}
+
+// sentinelCutOff: the old master never learns that it was replaced, nor does the sentinel on its side.
+func sentinelCutOff(t *testing.T, program string) {
+	fault := func(ctx context.Context, f *sentinelFailover) error {
+		return f.CutOffWith(ctx, f.old, f.Sentinels()[0])
+	}
+	sentinelPlay(t, redisserver.SentinelOptions{Program: program}, fault, map[string]sentinelScene{
+		"WithItsHolder": sentinelHolderIsCutOff(func(f *sentinelFailover, n *sentinelNetwork) { n.cut(f.oldSide()...) }),
+		"WithItsHolderAtTheLastMoment": sentinelHolderIsCutOff(func(f *sentinelFailover, n *sentinelNetwork) {
+			n.cutBeforeItHears(f.next.Addr(), f.oldSide()...)
+		}),
+		"WithARivalOfAReplicatedLease": sentinelRivalIsCutOff,
+		"ContendersTakeTurns":          sentinelContenders,
+		"BestEffortGoesOn":             sentinelBestEffortGoesOn,
+	})
 }
 
 // oldSide is what a client reaches that is cut off with the old master.

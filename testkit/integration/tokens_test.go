@@ -14,46 +14,59 @@ import (
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/testkit/await"
 )
 
 // TestTokensWhileNodesForget: four processes take leases while nodes are killed, come back
 // empty, and vote again. Every token is given out once, and those of one name are in order
-// wherever one call had returned before another began.
-//
-// Three nodes forget, two of them at a time. One name is taken by those three alone, before and
-// after, and never in between: nothing but what the others told them when they came back keeps
-// its tokens in order.
+// wherever one call had returned before another began. TestSoakTokensWhileNodesForget is
+// the long form.
 func TestTokensWhileNodesForget(t *testing.T) {
 	t.Parallel()
-	const grants = 100
+	tokensWhileNodesForget(t, 100, 1)
+}
+
+// TestSoakTokensWhileNodesForget takes a minute or two.
+func TestSoakTokensWhileNodesForget(t *testing.T) {
+	soak.Only(t)
+	tokensWhileNodesForget(t, 2000, 6)
+}
+
+// tokensWhileNodesForget goes on for so many rounds, and until there have been so many
+// grants. In a round three nodes forget, two of them at a time. One name is taken by those
+// three alone, before and after, and never in between: nothing but what the others told them
+// when they came back keeps its tokens in order.
+func tokensWhileNodesForget(t *testing.T, grants, rounds int) {
 	ns := start(t, 5)
 	lk := ns.open(shortOptions())
 	ns.outrunClocks()
 	var got grantLog
 	stop := got.collect(ns, 4)
-	order := rand.Perm(5)
-	forgetful, others := order[:3], order[3:]
-	rare := func() {
-		ns.freeze(others...)
-		g := grant{name: "rare", called: instant()}
-		l := take(t, lk, g.name, nil)
-		g.returned, g.token, g.byClock = instant(), uint64(l.Token()), l.TokenByClock()
-		got.add(g)
-		release(t, l)
-		ns.thaw(others...)
+	for range rounds {
+		order := rand.Perm(5)
+		forgetful, others := order[:3], order[3:]
+		rare := func() {
+			ns.freeze(others...)
+			g := grant{name: "rare", called: instant()}
+			l := take(t, lk, g.name, nil)
+			g.returned, g.token, g.byClock = instant(), uint64(l.Token()), l.TokenByClock()
+			got.add(g)
+			release(t, l)
+			ns.thaw(others...)
+		}
+		rare()
+		ns.kill(forgetful[0])
+		got.awaitMore(t, 3)
+		ns.restart(forgetful[0])
+		ns.restartEmpty(forgetful[1])
+		awaitVote(t, ns, forgetful[0])
+		awaitVote(t, ns, forgetful[1])
+		ns.restartEmpty(forgetful[2])
+		awaitVote(t, ns, forgetful[2])
+		rare()
+		got.awaitMore(t, 3)
 	}
-	rare()
-	ns.kill(forgetful[0])
-	got.awaitMore(t, 3)
-	ns.restart(forgetful[0])
-	ns.restartEmpty(forgetful[1])
-	awaitVote(t, ns, forgetful[0])
-	awaitVote(t, ns, forgetful[1])
-	ns.restartEmpty(forgetful[2])
-	awaitVote(t, ns, forgetful[2])
-	rare()
-	got.awaitMore(t, 3)
 	await.True(t, 5*time.Minute, "enough grants", func() bool { return got.len() >= grants })
 	stop()
 	got.check(t)
