@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 }
 
 // playOnce plays a stretch on one Redis, and ends the run then. So it does the same on a slow machine.
-func playOnce(t *testing.T, kind client.Kind, s severity, inject func(context.Context, blow) error) result {
+func playOnce(t *testing.T, kind client.Kind, s severity, inject func(context.Context, injection) error) result {
 	t.Helper()
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -30,9 +30,9 @@ func playOnce(t *testing.T, kind client.Kind, s severity, inject func(context.Co
 	p := onePlan()
 	p.config.Kind = kind
 	p.config.TTL = 2 * time.Second
-	p.stretches = []stretch{{s, []track{{1, []fault{{label: t.Name(), inject: func(ctx context.Context, b blow) error {
+	p.stretches = []stretch{{s, []track{{1, []fault{{label: t.Name(), apply: func(ctx context.Context, in injection) error {
 		defer cancel()
-		if err := inject(ctx, b); err != nil {
+		if err := inject(ctx, in); err != nil {
 			t.Error(err)
 		}
 		return nil
@@ -55,12 +55,12 @@ func wantNoViolation(t *testing.T, res result) {
 }
 
 // flushes empties the node again and again, so that some flush meets a holder with time left.
-func flushes(ctx context.Context, b blow) error {
+func flushes(ctx context.Context, in injection) error {
 	for range 12 {
-		if err := flushed.inject(ctx, b); err != nil {
+		if err := flushed.apply(ctx, in); err != nil {
 			return err
 		}
-		sleep(ctx, b.config.TTL/4)
+		sleep(ctx, in.config.TTL/4)
 	}
 	return nil
 }
@@ -92,36 +92,36 @@ func TestOurLockBearsWhatTheNaiveOneDoesNot(t *testing.T) {
 }
 
 func TestALeaseIsKeptWithinThePromises(t *testing.T) {
-	wantNoViolation(t, playOnce(t, client.Checked, withinPromises, func(ctx context.Context, b blow) error {
-		if err := scriptsFlushed.inject(ctx, b); err != nil {
+	wantNoViolation(t, playOnce(t, client.Checked, withinPromises, func(ctx context.Context, in injection) error {
+		if err := scriptsFlushed.apply(ctx, in); err != nil {
 			return err
 		}
-		return task{Request: client.Request{Name: "renewed"}, work: b.config.TTL * 3 / 2}.do(ctx, b.client)
+		return task{Request: client.Request{Name: "renewed"}, work: in.config.TTL * 3 / 2}.do(ctx, in.client)
 	}))
 }
 
-// firstBlows describes the first stretches of a plan, on servers and clients that do not run.
-func firstBlows(p plan, seed uint64) (blows []string) {
+// firstInjections describes the first stretches of a plan, on servers and clients that do not run.
+func firstInjections(p plan, seed uint64) (injections []string) {
 	r := &run{plan: p, seed: seed, Stage: &stage.Stage{Setup: &setup.Setup{}}}
 	for i := range 5 {
 		r.Nodes = append(r.Nodes, &setup.Node{Name: fmt.Sprint(i)})
 		r.clients = append(r.clients, &stage.Client{Name: fmt.Sprint(i)})
 	}
 	for _, tracks := range r.schedule {
-		for _, b := range slices.Concat(tracks...) {
-			blows = append(blows, fmt.Sprintln(b.label, b.after, b.length, b.node.Name, b.client.Name, b.random.Int()))
+		for _, in := range slices.Concat(tracks...) {
+			injections = append(injections, fmt.Sprintln(in.label, in.after, in.length, in.node.Name, in.client.Name, in.random.Int()))
 		}
-		if len(blows) > 50 {
+		if len(injections) > 50 {
 			break
 		}
 	}
-	return blows
+	return injections
 }
 
 func TestTheSeedChoosesTheFaults(t *testing.T) {
 	for _, p := range plans() {
-		if !slices.Equal(firstBlows(p, 1), firstBlows(p, 1)) || slices.Equal(firstBlows(p, 1), firstBlows(p, 2)) {
-			t.Errorf("%s: %q", p.name, firstBlows(p, 1))
+		if !slices.Equal(firstInjections(p, 1), firstInjections(p, 1)) || slices.Equal(firstInjections(p, 1), firstInjections(p, 2)) {
+			t.Errorf("%s: %q", p.name, firstInjections(p, 1))
 		}
 	}
 }

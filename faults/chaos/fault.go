@@ -15,8 +15,8 @@ type fault struct {
 	target target
 	// role chooses the node. Without one, any node will do.
 	role role
-	// inject causes the fault, and undoes it before it returns.
-	inject func(context.Context, blow) error
+	// apply causes the fault, and undoes it before it returns.
+	apply func(context.Context, injection) error
 }
 
 // target is what suffers a fault.
@@ -29,7 +29,7 @@ const (
 )
 
 // role finds a node that has some role at present.
-type role func(context.Context, blow) (*setup.Node, error)
+type role func(context.Context, injection) (*setup.Node, error)
 
 // on returns the faults for the node that has a role.
 func on(name string, r role, faults ...fault) (aimed []fault) {
@@ -52,21 +52,21 @@ func during(ctx context.Context, d time.Duration, do, undo func() error) error {
 
 var (
 	// A server that is killed comes back with what it has on disk. For a Redis that is nothing, unless it is durable.
-	killed = fault{label: "killed", inject: func(ctx context.Context, b blow) error {
-		return during(ctx, b.length, b.node.Kill, func() error { return b.node.Restart(ctx) })
+	killed = fault{label: "killed", apply: func(ctx context.Context, in injection) error {
+		return during(ctx, in.length, in.node.Kill, func() error { return in.node.Restart(ctx) })
 	}}
-	restarted = fault{label: "restarted", inject: func(ctx context.Context, b blow) error {
-		return b.node.Restart(ctx)
+	restarted = fault{label: "restarted", apply: func(ctx context.Context, in injection) error {
+		return in.node.Restart(ctx)
 	}}
-	frozen = fault{label: "frozen", inject: func(ctx context.Context, b blow) error {
-		return during(ctx, b.length, b.node.Freeze, b.node.Thaw)
+	frozen = fault{label: "frozen", apply: func(ctx context.Context, in injection) error {
+		return during(ctx, in.length, in.node.Freeze, in.node.Thaw)
 	}}
-	allKilled = fault{label: "all killed", inject: func(ctx context.Context, b blow) (err error) {
-		for _, n := range b.Nodes {
+	allKilled = fault{label: "all killed", apply: func(ctx context.Context, in injection) (err error) {
+		for _, n := range in.Nodes {
 			err = errors.Join(err, n.Kill())
 		}
-		sleep(ctx, b.length)
-		for _, n := range b.Nodes {
+		sleep(ctx, in.length)
+		for _, n := range in.Nodes {
 			err = errors.Join(err, n.Restart(ctx))
 		}
 		return err
@@ -74,50 +74,50 @@ var (
 )
 
 var (
-	clientPaused = fault{label: "client paused", target: aClient, inject: func(ctx context.Context, b blow) error {
-		return during(ctx, b.longer(), b.client.Freeze, b.client.Thaw)
+	clientPaused = fault{label: "client paused", target: aClient, apply: func(ctx context.Context, in injection) error {
+		return during(ctx, in.longer(), in.client.Freeze, in.client.Thaw)
 	}}
-	clientKilled = fault{label: "client killed", target: aClient, inject: func(ctx context.Context, b blow) error {
-		return during(ctx, b.length/4, b.client.Kill, b.client.Restart)
+	clientKilled = fault{label: "client killed", target: aClient, apply: func(ctx context.Context, in injection) error {
+		return during(ctx, in.length/4, in.client.Kill, in.client.Restart)
 	}}
-	clientCutOff = fault{label: "client cut off", target: aClient, inject: func(ctx context.Context, b blow) error {
-		b.client.Network().SetSilent(true)
-		defer b.client.Network().SetSilent(false)
-		sleep(ctx, b.longer())
+	clientCutOff = fault{label: "client cut off", target: aClient, apply: func(ctx context.Context, in injection) error {
+		in.client.Network().SetSilent(true)
+		defer in.client.Network().SetSilent(false)
+		sleep(ctx, in.longer())
 		return nil
 	}}
 )
 
 // longer is the length of a fault that mostly outlasts a lease.
-func (b blow) longer() time.Duration { return b.length + b.config.TTL*3/4 }
+func (in injection) longer() time.Duration { return in.length + in.config.TTL*3/4 }
 
 var (
-	partitioned = linkFault("partitioned", func(p *faultproxy.Proxy, _ blow) {
+	partitioned = linkFault("partitioned", func(p *faultproxy.Proxy, _ injection) {
 		p.SetMode(faultproxy.ToServer, faultproxy.Swallow)
 		p.SetMode(faultproxy.ToClient, faultproxy.Swallow)
 	})
-	repliesLost  = linkFault("loses replies", func(p *faultproxy.Proxy, _ blow) { p.SetMode(faultproxy.ToClient, faultproxy.Swallow) })
-	repliesLate  = linkFault("answers late", func(p *faultproxy.Proxy, _ blow) { p.SetMode(faultproxy.ToClient, faultproxy.Hold) })
-	requestsLate = linkFault("gets requests late", func(p *faultproxy.Proxy, _ blow) { p.SetMode(faultproxy.ToServer, faultproxy.Hold) })
-	reset        = linkFault("resets connections", func(p *faultproxy.Proxy, b blow) {
-		p.CutAfter(faultproxy.ToClient, b.random.Int64N(200)) // in the middle of a reply
+	repliesLost  = linkFault("loses replies", func(p *faultproxy.Proxy, _ injection) { p.SetMode(faultproxy.ToClient, faultproxy.Swallow) })
+	repliesLate  = linkFault("answers late", func(p *faultproxy.Proxy, _ injection) { p.SetMode(faultproxy.ToClient, faultproxy.Hold) })
+	requestsLate = linkFault("gets requests late", func(p *faultproxy.Proxy, _ injection) { p.SetMode(faultproxy.ToServer, faultproxy.Hold) })
+	reset        = linkFault("resets connections", func(p *faultproxy.Proxy, in injection) {
+		p.CutAfter(faultproxy.ToClient, in.random.Int64N(200)) // in the middle of a reply
 	})
-	distant = linkFault("far away", func(p *faultproxy.Proxy, b blow) {
-		p.SetDelay(faultproxy.ToServer, between(b.random, 0, 40*time.Millisecond))
-		p.SetDelay(faultproxy.ToClient, between(b.random, 0, 40*time.Millisecond))
+	distant = linkFault("far away", func(p *faultproxy.Proxy, in injection) {
+		p.SetDelay(faultproxy.ToServer, between(in.random, 0, 40*time.Millisecond))
+		p.SetDelay(faultproxy.ToClient, between(in.random, 0, 40*time.Millisecond))
 	})
 )
 
 // linkFault returns a fault of the links between a node and some clients, one at least.
-func linkFault(label string, disturb func(*faultproxy.Proxy, blow)) fault {
-	return fault{label: label, target: aLink, inject: func(ctx context.Context, b blow) error {
-		for _, c := range b.clients {
-			if c == b.client || b.random.IntN(2) == 0 {
-				disturb(c.Link(b.node), b)
-				defer mend(c.Link(b.node))
+func linkFault(label string, disturb func(*faultproxy.Proxy, injection)) fault {
+	return fault{label: label, target: aLink, apply: func(ctx context.Context, in injection) error {
+		for _, c := range in.clients {
+			if c == in.client || in.random.IntN(2) == 0 {
+				disturb(c.Link(in.node), in)
+				defer mend(c.Link(in.node))
 			}
 		}
-		sleep(ctx, b.length)
+		sleep(ctx, in.length)
 		return nil
 	}}
 }
@@ -131,14 +131,14 @@ func mend(p *faultproxy.Proxy) {
 }
 
 // leader is a role in etcd and ZooKeeper.
-func leader(ctx context.Context, b blow) (*setup.Node, error) {
-	i, err := b.leaderIndex(ctx)
-	return b.Nodes[i], err
+func leader(ctx context.Context, in injection) (*setup.Node, error) {
+	i, err := in.leaderIndex(ctx)
+	return in.Nodes[i], err
 }
 
-func follower(ctx context.Context, b blow) (*setup.Node, error) {
-	i, err := b.leaderIndex(ctx)
-	return b.Nodes[(i+1+b.random.IntN(len(b.Nodes)-1))%len(b.Nodes)], err
+func follower(ctx context.Context, in injection) (*setup.Node, error) {
+	i, err := in.leaderIndex(ctx)
+	return in.Nodes[(i+1+in.random.IntN(len(in.Nodes)-1))%len(in.Nodes)], err
 }
 
 func (r *run) leaderIndex(ctx context.Context) (int, error) {

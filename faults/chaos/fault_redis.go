@@ -17,41 +17,41 @@ import (
 const memoryLimit = "256mb"
 
 // do sends a command to the node.
-func (b blow) do(ctx context.Context, command ...string) error {
-	_, err := b.node.Redis.Do(ctx, command...)
+func (in injection) do(ctx context.Context, command ...string) error {
+	_, err := in.node.Redis.Do(ctx, command...)
 	return err
 }
 
 var (
-	flushed = fault{label: "flushed", inject: func(ctx context.Context, b blow) error {
-		return b.do(ctx, "FLUSHALL")
+	flushed = fault{label: "flushed", apply: func(ctx context.Context, in injection) error {
+		return in.do(ctx, "FLUSHALL")
 	}}
-	scriptsFlushed = fault{label: "forgets scripts", inject: func(ctx context.Context, b blow) error {
-		return b.do(ctx, "SCRIPT", "FLUSH")
+	scriptsFlushed = fault{label: "forgets scripts", apply: func(ctx context.Context, in injection) error {
+		return in.do(ctx, "SCRIPT", "FLUSH")
 	}}
-	evicting = fault{label: "evicts", inject: func(ctx context.Context, b blow) error {
+	evicting = fault{label: "evicts", apply: func(ctx context.Context, in injection) error {
 		limit := func(memory string) func() error {
-			return func() error { return b.do(ctx, "CONFIG", "SET", "maxmemory", memory) }
+			return func() error { return in.do(ctx, "CONFIG", "SET", "maxmemory", memory) }
 		}
-		return during(ctx, b.length/20, limit("1"), limit(memoryLimit))
+		return during(ctx, in.length/20, limit("1"), limit(memoryLimit))
 	}}
-	restored = fault{label: "restarted with old data", inject: restore}
+	restored = fault{label: "restarted with old data", apply: restore}
 
 	clockAhead  = clockFault("clock ahead", 1)
 	clockBehind = clockFault("clock behind", -1)
 )
 
 // restore kills a node, and starts it from a snapshot that is some seconds old.
-func restore(ctx context.Context, b blow) error {
-	reply, err := b.node.Redis.Do(ctx, "CONFIG", "GET", "dir")
+func restore(ctx context.Context, in injection) error {
+	reply, err := in.node.Redis.Do(ctx, "CONFIG", "GET", "dir")
 	setting, _ := reply.([]any)
 	if len(setting) != 2 {
 		return errors.Join(errors.New("the node does not name its folder"), err)
 	}
-	if err := during(ctx, b.length, func() error { return b.do(ctx, "SAVE") }, b.node.Kill); err != nil {
+	if err := during(ctx, in.length, func() error { return in.do(ctx, "SAVE") }, in.node.Kill); err != nil {
 		return err
 	}
-	if err := b.node.Restart(ctx); err != nil {
+	if err := in.node.Restart(ctx); err != nil {
 		return err
 	}
 	// Later restarts are to be empty again. A server that answers has loaded the file.
@@ -61,11 +61,11 @@ func restore(ctx context.Context, b blow) error {
 // clockFault returns a jump of a node's clock, which is put right later. Smaller jumps than these,
 // and those that nobody has time to see, are outside of the promises.
 func clockFault(label string, sign time.Duration) fault {
-	return fault{label: label, inject: func(ctx context.Context, b blow) error {
-		jump := sign * between(b.random, 2*time.Second, 3*b.config.TTL)
-		b.node.Clock.Jump(jump)
-		sleep(ctx, b.longer())
-		b.node.Clock.Jump(-jump)
+	return fault{label: label, apply: func(ctx context.Context, in injection) error {
+		jump := sign * between(in.random, 2*time.Second, 3*in.config.TTL)
+		in.node.Clock.Jump(jump)
+		sleep(ctx, in.longer())
+		in.node.Clock.Jump(-jump)
 		sleep(ctx, noticeTime)
 		return nil
 	}}
@@ -75,12 +75,12 @@ func clockFault(label string, sign time.Duration) fault {
 var slots = []int{1000, 8500, 15500}
 
 // master is the role of the master behind Sentinel, or of one in a Cluster.
-func master(ctx context.Context, b blow) (*setup.Node, error) {
-	server, err := b.masterOf(ctx, pick(b.random, slots))
+func master(ctx context.Context, in injection) (*setup.Node, error) {
+	server, err := in.masterOf(ctx, pick(in.random, slots))
 	if err != nil {
 		return nil, err
 	}
-	return b.NodeOf(server), nil
+	return in.NodeOf(server), nil
 }
 
 func (r *run) masterOf(ctx context.Context, slot int) (*redisserver.Server, error) {
@@ -91,62 +91,62 @@ func (r *run) masterOf(ctx context.Context, slot int) (*redisserver.Server, erro
 }
 
 // replica is the role of a master's only replica.
-func replica(ctx context.Context, b blow) (*setup.Node, error) {
-	m, err := master(ctx, b)
+func replica(ctx context.Context, in injection) (*setup.Node, error) {
+	m, err := master(ctx, in)
 	if err != nil {
 		return nil, err
 	}
-	if b.Sentinel != nil {
-		servers := b.Sentinel.Servers()
+	if in.Sentinel != nil {
+		servers := in.Sentinel.Servers()
 		if servers[0] == m.Redis {
-			return b.NodeOf(servers[1]), nil
+			return in.NodeOf(servers[1]), nil
 		}
-		return b.NodeOf(servers[0]), nil
+		return in.NodeOf(servers[0]), nil
 	}
-	replicas, err := b.Cluster.Replicas(ctx, m.Redis)
+	replicas, err := in.Cluster.Replicas(ctx, m.Redis)
 	if len(replicas) == 0 {
 		return nil, errors.Join(fmt.Errorf("%s has no replica", m.Name), err)
 	}
-	return b.NodeOf(replicas[0]), nil
+	return in.NodeOf(replicas[0]), nil
 }
 
-func sentinel(_ context.Context, b blow) (*setup.Node, error) {
-	return b.NodeOf(pick(b.random, b.Sentinel.Sentinels())), nil
+func sentinel(_ context.Context, in injection) (*setup.Node, error) {
+	return in.NodeOf(pick(in.random, in.Sentinel.Sentinels())), nil
 }
 
 // These are for the master behind Sentinel.
 var (
-	failedOver = fault{label: "failed over", inject: func(ctx context.Context, b blow) error {
-		_, err := b.Sentinel.Failover(ctx)
+	failedOver = fault{label: "failed over", apply: func(ctx context.Context, in injection) error {
+		_, err := in.Sentinel.Failover(ctx)
 		return err
 	}}
-	killedForGood = fault{label: "killed and replaced", inject: func(ctx context.Context, b blow) error {
-		if err := b.node.Kill(); err != nil {
+	killedForGood = fault{label: "killed and replaced", apply: func(ctx context.Context, in injection) error {
+		if err := in.node.Kill(); err != nil {
 			return err
 		}
-		_, err := b.Sentinel.Successor(ctx, b.node.Redis)
-		return errors.Join(err, b.node.Restart(ctx))
+		_, err := in.Sentinel.Successor(ctx, in.node.Redis)
+		return errors.Join(err, in.node.Restart(ctx))
 	}}
-	cutOffWithClient = fault{label: "cut off with a client", inject: cutOff}
+	cutOffWithClient = fault{label: "cut off with a client", apply: cutOff}
 )
 
 // cutOff parts the master and one client from all others. The master lives on beside its successor
 // until that has sat out its quarantine.
-func cutOff(ctx context.Context, b blow) error {
-	for _, n := range b.Nodes {
-		if n != b.node {
-			b.client.Link(n).SetMode(faultproxy.ToServer, faultproxy.Swallow)
-			defer mend(b.client.Link(n))
+func cutOff(ctx context.Context, in injection) error {
+	for _, n := range in.Nodes {
+		if n != in.node {
+			in.client.Link(n).SetMode(faultproxy.ToServer, faultproxy.Swallow)
+			defer mend(in.client.Link(n))
 		}
 	}
-	if err := b.Sentinel.CutOff(ctx, b.node.Redis); err != nil {
+	if err := in.Sentinel.CutOff(ctx, in.node.Redis); err != nil {
 		return err
 	}
-	if _, err := b.Sentinel.Successor(ctx, b.node.Redis); err != nil {
+	if _, err := in.Sentinel.Successor(ctx, in.node.Redis); err != nil {
 		return err
 	}
-	sleep(ctx, b.config.MaxTTL*3/2+b.length)
-	return b.Sentinel.Reconnect(ctx, b.node.Redis)
+	sleep(ctx, in.config.MaxTTL*3/2+in.length)
+	return in.Sentinel.Reconnect(ctx, in.node.Redis)
 }
 
 // These are for a replica in a Cluster.
@@ -156,37 +156,37 @@ var (
 )
 
 func promotion(label string, mode redisserver.FailoverMode) fault {
-	return fault{label: label, inject: func(ctx context.Context, b blow) error {
-		return b.Cluster.Failover(ctx, b.node.Redis, mode)
+	return fault{label: label, apply: func(ctx context.Context, in injection) error {
+		return in.Cluster.Failover(ctx, in.node.Redis, mode)
 	}}
 }
 
-// killedAhead is for a master in a Cluster. It may come back before its replica is promoted.
-var killedAhead = fault{label: "killed while its replica lags", inject: func(ctx context.Context, b blow) error {
-	if err := b.Cluster.Lag(ctx, b.node.Redis); err != nil {
+// killedWithLaggingReplica is for a master in a Cluster. It may come back before its replica is promoted.
+var killedWithLaggingReplica = fault{label: "killed while its replica lags", apply: func(ctx context.Context, in injection) error {
+	if err := in.Cluster.Lag(ctx, in.node.Redis); err != nil {
 		return err
 	}
-	sleep(ctx, b.length/2)
-	return killed.inject(ctx, b)
+	sleep(ctx, in.length/2)
+	return killed.apply(ctx, in)
 }}
 
 // slotMoved is for a master in a Cluster. The slot goes back, because slots on one master would fail together.
-var slotMoved = fault{label: "lends its slot", inject: func(ctx context.Context, b blow) error {
+var slotMoved = fault{label: "lends its slot", apply: func(ctx context.Context, in injection) error {
 	var slot int
 	var others []*redisserver.Server
 	for _, s := range slots {
-		server, err := b.masterOf(ctx, s)
+		server, err := in.masterOf(ctx, s)
 		if err != nil {
 			return err
 		}
-		if server == b.node.Redis {
+		if server == in.node.Redis {
 			slot = s
 		} else {
 			others = append(others, server)
 		}
 	}
 	moveTo := func(server *redisserver.Server) func() error {
-		return func() error { return b.Cluster.MoveSlot(ctx, slot, server, nil) }
+		return func() error { return in.Cluster.MoveSlot(ctx, slot, server, nil) }
 	}
-	return during(ctx, b.longer(), moveTo(pick(b.random, others)), moveTo(b.node.Redis))
+	return during(ctx, in.longer(), moveTo(pick(in.random, others)), moveTo(in.node.Redis))
 }}

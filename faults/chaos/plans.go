@@ -210,7 +210,7 @@ func clusterPlan(name, program string) plan {
 		on("replica", replica, promoted, killed),
 	)
 	failing := slices.Concat(
-		on("master", master, killedAhead, frozen, flushed, evicting),
+		on("master", master, killedWithLaggingReplica, frozen, flushed, evicting),
 		on("replica", replica, promotedByForce),
 	)
 	p.stretches = []stretch{

@@ -95,8 +95,8 @@ func (r *run) play(ctx context.Context, length time.Duration) error {
 	defer cancel()
 	var workers sync.WaitGroup
 	for _, c := range r.clients {
-		for i, j := range r.jobs() {
-			workers.Go(func() { work(ctx, c, j, r.random(c.Name, i)) })
+		for i, w := range r.workloads() {
+			workers.Go(func() { work(ctx, c, w, r.random(c.Name, i)) })
 		}
 	}
 	err := r.injectFaults(ctx)

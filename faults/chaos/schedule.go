@@ -32,15 +32,15 @@ type stretch struct {
 	tracks   []track
 }
 
-// track is so many faults, one after the other. They are dealt like cards: none comes a second time
+// track is so many faults, one after the other. None comes a second time
 // before all have come, over all repetitions of the stretch.
 type track struct {
 	count  int
 	faults []fault
 }
 
-// blow is one fault, with all that was left to chance.
-type blow struct {
+// injection is one fault, with all that was left to chance.
+type injection struct {
 	fault
 	*run
 	// after is the pause before it, and length is how long it lasts, where that is open.
@@ -52,31 +52,31 @@ type blow struct {
 	random *rand.Rand // for the details
 }
 
-// dealer draws the blows of one track.
-type dealer struct {
+// generator draws the injections of one track.
+type generator struct {
 	track
-	random *rand.Rand
-	deck   []fault
+	random    *rand.Rand
+	remaining []fault
 }
 
-// deal returns the blows for one repetition of the stretch.
-func (d *dealer) deal(r *run, nodes []*setup.Node) (blows []blow) {
-	for range d.count {
-		if len(d.deck) == 0 {
-			d.deck = shuffled(d.random, d.faults)
+// next returns the injections for one repetition of the stretch.
+func (g *generator) next(r *run, nodes []*setup.Node) (injections []injection) {
+	for range g.count {
+		if len(g.remaining) == 0 {
+			g.remaining = shuffled(g.random, g.faults)
 		}
-		blows = append(blows, blow{
-			fault:  d.deck[0],
+		injections = append(injections, injection{
+			fault:  g.remaining[0],
 			run:    r,
-			after:  between(d.random, 0, r.config.TTL/4),
-			length: between(d.random, r.config.TTL/8, r.config.TTL*5/4),
-			node:   pick(d.random, nodes),
-			client: pick(d.random, r.clients),
-			random: rand.New(rand.NewPCG(d.random.Uint64(), 0)),
+			after:  between(g.random, 0, r.config.TTL/4),
+			length: between(g.random, r.config.TTL/8, r.config.TTL*5/4),
+			node:   pick(g.random, nodes),
+			client: pick(g.random, r.clients),
+			random: rand.New(rand.NewPCG(g.random.Uint64(), 0)),
 		})
-		d.deck = d.deck[1:]
+		g.remaining = g.remaining[1:]
 	}
-	return blows
+	return injections
 }
 
 func pick[T any](random *rand.Rand, from []T) T { return from[random.IntN(len(from))] }
@@ -87,12 +87,12 @@ func shuffled[T any](random *rand.Rand, items []T) []T {
 	return items
 }
 
-// schedule yields the stretches by turns and for ever, each with the blows of its tracks.
-func (r *run) schedule(yield func(severity, [][]blow) bool) {
-	dealers := make([][]*dealer, len(r.stretches))
+// schedule yields the stretches by turns and for ever, each with the injections of its tracks.
+func (r *run) schedule(yield func(severity, [][]injection) bool) {
+	generators := make([][]*generator, len(r.stretches))
 	for i, s := range r.stretches {
 		for _, t := range s.tracks {
-			dealers[i] = append(dealers[i], &dealer{track: t, random: r.random(fmt.Sprint("stretch ", i), len(dealers[i]))})
+			generators[i] = append(generators[i], &generator{track: t, random: r.random(fmt.Sprint("stretch ", i), len(generators[i]))})
 		}
 	}
 	random := r.random("nodes", 0)
@@ -100,9 +100,9 @@ func (r *run) schedule(yield func(severity, [][]blow) bool) {
 		i := turn % len(r.stretches)
 		// Tracks get different nodes while there are enough, so that none thaws what another has killed.
 		nodes := shuffled(random, r.Nodes)
-		var tracks [][]blow
-		for j, d := range dealers[i] {
-			tracks = append(tracks, d.deal(r, everyNth(nodes, j%len(nodes), len(dealers[i]))))
+		var tracks [][]injection
+		for j, g := range generators[i] {
+			tracks = append(tracks, g.next(r, everyNth(nodes, j%len(nodes), len(generators[i]))))
 		}
 		if !yield(r.stretches[i].severity, tracks) {
 			return
@@ -130,7 +130,7 @@ func (r *run) injectFaults(ctx context.Context) error {
 	return nil
 }
 
-func (r *run) playStretch(ctx context.Context, s severity, tracks [][]blow) error {
+func (r *run) playStretch(ctx context.Context, s severity, tracks [][]injection) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var wg sync.WaitGroup
@@ -143,11 +143,11 @@ func (r *run) playStretch(ctx context.Context, s severity, tracks [][]blow) erro
 		// In a shorter stretch no waiter could be found to wait for too long.
 		wg.Go(func() { sleep(ctx, r.patience*3/2) })
 	}
-	for _, blows := range tracks {
+	for _, injections := range tracks {
 		wg.Go(func() {
-			for _, b := range blows {
-				if err := b.strike(ctx, s); err != nil {
-					cancel(fmt.Errorf("%s: %w", b.label, err))
+			for _, in := range injections {
+				if err := in.inject(ctx, s); err != nil {
+					cancel(fmt.Errorf("%s: %w", in.label, err))
 					return
 				}
 			}
@@ -171,34 +171,34 @@ func (r *run) watchElections(ctx context.Context, tooLong func()) {
 	}
 }
 
-// strike injects and records the fault. It returns when the node is back, so a track takes one out at most.
-func (b blow) strike(ctx context.Context, s severity) (err error) {
-	if !sleep(ctx, b.after) {
+// inject applies and records the fault. It returns when the node is back, so a track takes one out at most.
+func (in injection) inject(ctx context.Context, s severity) (err error) {
+	if !sleep(ctx, in.after) {
 		return ctx.Err()
 	}
 	limited, cancel := context.WithTimeout(ctx, recoveryLimit)
 	defer cancel()
-	if b.role != nil {
-		b.node, err = b.role(limited, b)
+	if in.role != nil {
+		in.node, err = in.role(limited, in)
 		if err != nil {
 			return err
 		}
 	}
-	actor := b.node.Name
-	if b.target == aClient {
-		actor = b.client.Name
+	actor := in.node.Name
+	if in.target == aClient {
+		actor = in.client.Name
 	}
-	if s == beyondKept && b.target == aServer {
+	if s == beyondKept && in.target == aServer {
 		// The loss may come after the fault: a master that is being replaced still keeps names for a moment.
-		defer b.Begin(history.Wipe, actor, "may forget kept names")()
+		defer in.Begin(history.Wipe, actor, "may forget kept names")()
 	}
-	end := b.Begin(history.Fault, actor, b.label)
-	err = b.inject(limited, b)
+	end := in.Begin(history.Fault, actor, in.label)
+	err = in.apply(limited, in)
 	end()
 	// Beyond the promises, faults of the network need not leave the nodes time to recover.
-	overlapping := s != withinPromises && b.target == aLink
-	if err != nil || b.target == aClient || overlapping {
+	overlapping := s != withinPromises && in.target == aLink
+	if err != nil || in.target == aClient || overlapping {
 		return err
 	}
-	return b.awaitBack(ctx, b.node)
+	return in.awaitBack(ctx, in.node)
 }

@@ -30,16 +30,16 @@ type task struct {
 	rest   time.Duration // before the next task
 }
 
-// job draws the tasks of one goroutine of a client.
-type job func(*rand.Rand) task
+// workload draws the tasks of one goroutine of a client.
+type workload func(*rand.Rand) task
 
-// jobs returns those of each client.
-func (r *run) jobs() []job {
-	jobs := []job{r.busyTask, r.busyTask, r.longTask}
+// workloads returns those of each client.
+func (r *run) workloads() []workload {
+	workloads := []workload{r.busyTask, r.busyTask, r.longTask}
 	if r.config.Kind != client.Naive && r.operator.Limits().MaxKeep > 0 {
-		jobs = append(jobs, r.keptTask)
+		workloads = append(workloads, r.keptTask)
 	}
-	return jobs
+	return workloads
 }
 
 func (r *run) busyTask(random *rand.Rand) task {
@@ -69,8 +69,8 @@ func (r *run) keptTask(random *rand.Rand) task {
 	}
 }
 
-// work does the tasks of a job until ctx ends. Errors are expected under faults, and the history has them.
-func work(ctx context.Context, c *stage.Client, next job, random *rand.Rand) {
+// work does the tasks of a workload until ctx ends. Errors are expected under faults, and the history has them.
+func work(ctx context.Context, c *stage.Client, next workload, random *rand.Rand) {
 	for ctx.Err() == nil {
 		t := next(random)
 		if err := t.do(ctx, c); err != nil {

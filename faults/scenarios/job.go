@@ -18,8 +18,8 @@ var (
 )
 
 const (
-	// patience is how long a client waits for the lock. It is longer than a failover and a quarantine.
-	patience = 55 * time.Second
+	// waitLimit is how long a client waits for the lock. It is longer than a failover and a quarantine.
+	waitLimit = 55 * time.Second
 	// repeatEvery is the pause in all that is done again and again.
 	repeatEvery = 100 * time.Millisecond
 )
@@ -40,7 +40,7 @@ func acquire(ctx context.Context, c *stage.Client, r client.Request) (*stage.Lea
 
 // begin takes the lock, and reads the resource.
 func begin(ctx context.Context, c *stage.Client, r client.Request) (*stage.Lease, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitLimit)
 	defer cancel()
 	lease, err := acquire(ctx, c, r)
 	if err != nil {
@@ -78,7 +78,7 @@ func takeOther(ctx context.Context, c *stage.Client) error {
 
 // startJob has a client do a short job. The channel gets one value at its end.
 func startJob(ctx context.Context, c *stage.Client) <-chan error {
-	return startJobWithin(ctx, c, patience)
+	return startJobWithin(ctx, c, waitLimit)
 }
 
 // startJobWithin is startJob with a limit for the wait. A wait in vain is an outcome, and no error.

@@ -77,7 +77,7 @@ var starting sync.Mutex
 func newPlay(ctx context.Context, s servers, kind client.Kind) (*play, error) {
 	starting.Lock()
 	defer starting.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitLimit)
 	defer cancel()
 	started, err := s.start(ctx)
 	if err != nil {

@@ -193,7 +193,7 @@ func (p *play) slowRollingRestart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	bDone := startJobWithin(ctx, p.b, 2*restartEvery+patience)
+	bDone := startJobWithin(ctx, p.b, 2*restartEvery+waitLimit)
 	pass(ctx, 3*step)
 	err = p.restartAll(ctx, restartEvery)
 	pass(ctx, longJob)
