@@ -60,7 +60,7 @@ func flushes(ctx context.Context, in injection) error {
 		if err := flushed.apply(ctx, in); err != nil {
 			return err
 		}
-		sleep(ctx, in.config.TTL/4)
+		stage.Sleep(ctx, in.config.TTL/4)
 	}
 	return nil
 }

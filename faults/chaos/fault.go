@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/redlock/faults/internal/setup"
+	"example.com/redlock/faults/internal/stage"
 	"example.com/redlock/testkit/faultproxy"
 )
 
@@ -46,7 +47,7 @@ func during(ctx context.Context, d time.Duration, do, undo func() error) error {
 	if err := do(); err != nil {
 		return err
 	}
-	sleep(ctx, d)
+	stage.Sleep(ctx, d)
 	return undo()
 }
 
@@ -65,7 +66,7 @@ var (
 		for _, n := range in.Nodes {
 			err = errors.Join(err, n.Kill())
 		}
-		sleep(ctx, in.length)
+		stage.Sleep(ctx, in.length)
 		for _, n := range in.Nodes {
 			err = errors.Join(err, n.Restart(ctx))
 		}
@@ -83,7 +84,7 @@ var (
 	clientCutOff = fault{label: "client cut off", target: aClient, apply: func(ctx context.Context, in injection) error {
 		in.client.Network().SetSilent(true)
 		defer in.client.Network().SetSilent(false)
-		sleep(ctx, in.longer())
+		stage.Sleep(ctx, in.longer())
 		return nil
 	}}
 )
@@ -117,7 +118,7 @@ func linkFault(label string, disturb func(*faultproxy.Proxy, injection)) fault {
 				defer mend(c.Link(in.node))
 			}
 		}
-		sleep(ctx, in.length)
+		stage.Sleep(ctx, in.length)
 		return nil
 	}}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock/faults/internal/setup"
+	"example.com/redlock/faults/internal/stage"
 	"example.com/redlock/testkit/faultproxy"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -64,9 +65,9 @@ func clockFault(label string, sign time.Duration) fault {
 	return fault{label: label, apply: func(ctx context.Context, in injection) error {
 		jump := sign * between(in.random, 2*time.Second, 3*in.config.TTL)
 		in.node.Clock.Jump(jump)
-		sleep(ctx, in.longer())
+		stage.Sleep(ctx, in.longer())
 		in.node.Clock.Jump(-jump)
-		sleep(ctx, noticeTime)
+		stage.Sleep(ctx, noticeTime)
 		return nil
 	}}
 }
@@ -145,7 +146,7 @@ func cutOff(ctx context.Context, in injection) error {
 	if _, err := in.Sentinel.Successor(ctx, in.node.Redis); err != nil {
 		return err
 	}
-	sleep(ctx, in.config.MaxTTL*3/2+in.length)
+	stage.Sleep(ctx, in.config.MaxTTL*3/2+in.length)
 	return in.Sentinel.Reconnect(ctx, in.node.Redis)
 }
 
@@ -166,7 +167,7 @@ var killedWithLaggingReplica = fault{label: "killed while its replica lags", app
 	if err := in.Cluster.Lag(ctx, in.node.Redis); err != nil {
 		return err
 	}
-	sleep(ctx, in.length/2)
+	stage.Sleep(ctx, in.length/2)
 	return killed.apply(ctx, in)
 }}
 

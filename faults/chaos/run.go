@@ -147,10 +147,10 @@ func (r *run) awaitBack(ctx context.Context, n *setup.Node) error {
 	for {
 		err := r.checkVotes(ctx, n)
 		if err == nil {
-			sleep(ctx, noticeTime)
+			stage.Sleep(ctx, noticeTime)
 			return nil
 		}
-		if !sleep(ctx, 200*time.Millisecond) {
+		if !stage.Sleep(ctx, 200*time.Millisecond) {
 			return fmt.Errorf("no recovery within %v: %w", recoveryLimit, err)
 		}
 	}
@@ -181,21 +181,11 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, recoveryLimit)
 	defer cancel()
 	for _, c := range r.clients {
-		if err := takeTurn(ctx, c); err != nil {
+		if err := takeTurn(ctx, c, busyName); err != nil {
 			return fmt.Errorf("%s got no lock within %v after the faults: %w", c.Name, recoveryLimit, err)
 		}
 	}
 	return nil
-}
-
-// sleep reports whether the time has passed before ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // between returns a random time from low up to high.

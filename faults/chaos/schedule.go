@@ -141,7 +141,7 @@ func (r *run) playStretch(ctx context.Context, s severity, tracks [][]injection)
 			go r.watchElections(ctx, end)
 		}
 		// In a shorter stretch no waiter could be found to wait for too long.
-		wg.Go(func() { sleep(ctx, r.patience*3/2) })
+		wg.Go(func() { stage.Sleep(ctx, r.patience*3/2) })
 	}
 	for _, injections := range tracks {
 		wg.Go(func() {
@@ -161,7 +161,7 @@ func (r *run) playStretch(ctx context.Context, s severity, tracks [][]injection)
 // Nothing is renewed during an election, and on a busy machine one can take many seconds.
 func (r *run) watchElections(ctx context.Context, tooLong func()) {
 	defer tooLong()
-	for sleep(ctx, r.config.TTL/12) {
+	for stage.Sleep(ctx, r.config.TTL/12) {
 		limited, cancel := context.WithTimeout(ctx, r.config.TTL*5/12)
 		_, err := r.leaderIndex(limited)
 		cancel()
@@ -173,7 +173,7 @@ func (r *run) watchElections(ctx context.Context, tooLong func()) {
 
 // inject applies and records the fault. It returns when the node is back, so a track takes one out at most.
 func (in injection) inject(ctx context.Context, s severity) (err error) {
-	if !sleep(ctx, in.after) {
+	if !stage.Sleep(ctx, in.after) {
 		return ctx.Err()
 	}
 	limited, cancel := context.WithTimeout(ctx, recoveryLimit)

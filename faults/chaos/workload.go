@@ -19,9 +19,6 @@ const (
 	keptName = "kept"
 )
 
-// retryPause is the pause of a caller after an error.
-const retryPause = 100 * time.Millisecond
-
 // task is one use of the lock.
 type task struct {
 	client.Request
@@ -74,9 +71,9 @@ func work(ctx context.Context, c *stage.Client, next workload, random *rand.Rand
 	for ctx.Err() == nil {
 		t := next(random)
 		if err := t.do(ctx, c); err != nil {
-			sleep(ctx, retryPause)
+			stage.Sleep(ctx, stage.RetryPause)
 		}
-		sleep(ctx, t.rest)
+		stage.Sleep(ctx, t.rest)
 	}
 }
 
@@ -96,19 +93,19 @@ func (t task) do(ctx context.Context, c *stage.Client) error {
 		return err
 	}
 	// The work does not stop when the lease is lost, so late writes put the gate to the test.
-	sleep(ctx, t.work)
+	stage.Sleep(ctx, t.work)
 	if t.Shared {
 		return nil
 	}
 	return lease.Write()
 }
 
-// takeTurn tries to take the busy name until that works or ctx ends.
-func takeTurn(ctx context.Context, c *stage.Client) error {
-	for {
-		err := task{Request: client.Request{Name: busyName}}.do(ctx, c)
-		if err == nil || !sleep(ctx, retryPause) {
-			return err
-		}
+// takeTurn has a client take a name and release it.
+func takeTurn(ctx context.Context, c *stage.Client, name string) error {
+	lease, err := c.AcquireWithRetries(ctx, client.Request{Name: name})
+	if err != nil {
+		return err
 	}
+	_ = lease.Release() // the history has its error
+	return nil
 }

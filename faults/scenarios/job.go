@@ -24,25 +24,11 @@ const (
 	repeatEvery = 100 * time.Millisecond
 )
 
-// acquire asks for a lock until the client has it, or ctx ends.
-func acquire(ctx context.Context, c *stage.Client, r client.Request) (*stage.Lease, error) {
-	for {
-		lease, err := c.Acquire(ctx, r)
-		switch {
-		case err == nil, errors.Is(err, client.ErrGone):
-			return lease, err
-		case ctx.Err() != nil:
-			return nil, errors.Join(context.Cause(ctx), err)
-		}
-		pass(ctx, repeatEvery)
-	}
-}
-
 // begin takes the lock, and reads the resource.
 func begin(ctx context.Context, c *stage.Client, r client.Request) (*stage.Lease, error) {
 	ctx, cancel := context.WithTimeout(ctx, waitLimit)
 	defer cancel()
-	lease, err := acquire(ctx, c, r)
+	lease, err := c.AcquireWithRetries(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +55,7 @@ func release(lease *stage.Lease) error {
 // takeOther takes and releases a lock with a new name, so that no key left behind is in its way.
 // By their hash tag redsync has all of these on one shard of a Cluster, which is not the job's.
 func takeOther(ctx context.Context, c *stage.Client) error {
-	lease, err := acquire(ctx, c, client.Request{Name: "{bystander}" + rand.Text(), NoRenew: true})
+	lease, err := c.AcquireWithRetries(ctx, client.Request{Name: "{bystander}" + rand.Text(), NoRenew: true})
 	if err != nil {
 		return err
 	}
@@ -87,14 +73,14 @@ func startJobWithin(ctx context.Context, c *stage.Client, limit time.Duration) <
 	go func() {
 		waiting, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		lease, err := acquire(waiting, c, job)
+		lease, err := c.AcquireWithRetries(waiting, job)
 		if errors.Is(err, context.DeadlineExceeded) {
 			done <- nil
 			return
 		}
 		if err == nil {
 			err = lease.Read()
-			pass(ctx, shortJob)
+			stage.Sleep(ctx, shortJob)
 			err = errors.Join(err, finish(lease))
 		}
 		done <- err
@@ -113,20 +99,12 @@ func repeat(ctx context.Context, f func(context.Context) error) (stop func() err
 				failure = err
 				return
 			}
-			pass(ctx, repeatEvery)
+			stage.Sleep(ctx, repeatEvery)
 		}
 	})
 	return func() error {
 		cancel()
 		running.Wait()
 		return failure
-	}
-}
-
-// pass lets time pass. It returns early if ctx ends, and the play is discarded then.
-func pass(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
 	}
 }

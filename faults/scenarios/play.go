@@ -58,7 +58,7 @@ func (s scene) play(ctx context.Context, l lock) (_ outcome, err error) {
 		defer func() { err = errors.Join(err, stopWatching()) }()
 	}
 	stop := repeat(ctx, func(ctx context.Context) error { return takeOther(ctx, p.bystander) })
-	pass(ctx, step) // the clients get to know the nodes
+	stage.Sleep(ctx, step) // the clients get to know the nodes
 	err = s.script(p, ctx)
 	if err := errors.Join(err, stop(), ctx.Err()); err != nil {
 		return outcome{}, err

@@ -15,6 +15,7 @@ import (
 
 	"example.com/redlock/faults/internal/client"
 	"example.com/redlock/faults/internal/setup"
+	"example.com/redlock/faults/internal/stage"
 	"example.com/redlock/fence"
 )
 
@@ -76,7 +77,7 @@ type redsyncLease struct {
 
 func (l *redsyncLease) renew(every time.Duration) {
 	for {
-		pass(l.ctx, every)
+		stage.Sleep(l.ctx, every)
 		if extended, err := l.mutex.ExtendContext(l.ctx); !extended {
 			l.end(err)
 			return

@@ -9,6 +9,7 @@ import (
 
 	"example.com/redlock/faults/internal/history"
 	"example.com/redlock/faults/internal/setup"
+	"example.com/redlock/faults/internal/stage"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -34,7 +35,7 @@ func (p *play) faultDuringJob(ctx context.Context, fault func() error) error {
 		return err
 	}
 	jobEnds := time.Now().Add(longJob)
-	pass(ctx, step)
+	stage.Sleep(ctx, step)
 	if err := fault(); err != nil {
 		return err
 	}
@@ -42,9 +43,9 @@ func (p *play) faultDuringJob(ctx context.Context, fault func() error) error {
 		return fmt.Errorf("%w: it took until the end of A's job", errMissed)
 	}
 	bDone := startJob(ctx, p.b)
-	pass(ctx, time.Until(jobEnds))
+	stage.Sleep(ctx, time.Until(jobEnds))
 	err = errors.Join(finish(lease), <-bDone)
-	pass(ctx, time.Until(jobEnds)+shortJob+step) // to the end of the picture
+	stage.Sleep(ctx, time.Until(jobEnds)+shortJob+step) // to the end of the picture
 	return err
 }
 
@@ -156,7 +157,7 @@ func (p *play) holderPauses(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	pass(ctx, step)
+	stage.Sleep(ctx, step)
 	if err := lease.Read(); err != nil {
 		return err
 	}
@@ -165,7 +166,7 @@ func (p *play) holderPauses(ctx context.Context) error {
 		return err
 	}
 	err = <-startJob(ctx, p.b)
-	pass(ctx, step/2)
+	stage.Sleep(ctx, step/2)
 	endPause()
 	if err := errors.Join(err, p.a.Thaw(), lease.Write()); err != nil {
 		return err
@@ -177,9 +178,9 @@ func (p *play) holderPauses(ctx context.Context) error {
 func (p *play) majorityIsLate(ctx context.Context) error {
 	deliver := p.holdAnswers(p.a, p.Nodes[:2])
 	aDone := startJob(ctx, p.a)
-	pass(ctx, ttl+step/2)
+	stage.Sleep(ctx, ttl+step/2)
 	bDone := startJob(ctx, p.b)
-	pass(ctx, step)
+	stage.Sleep(ctx, step)
 	return errors.Join(deliver(), <-aDone, <-bDone)
 }
 
@@ -194,9 +195,9 @@ func (p *play) slowRollingRestart(ctx context.Context) error {
 		return err
 	}
 	bDone := startJobWithin(ctx, p.b, 2*restartEvery+waitLimit)
-	pass(ctx, 3*step)
+	stage.Sleep(ctx, 3*step)
 	err = p.restartAll(ctx, restartEvery)
-	pass(ctx, longJob)
+	stage.Sleep(ctx, longJob)
 	return errors.Join(err, finish(lease), <-bDone)
 }
 
@@ -204,7 +205,7 @@ func (p *play) slowRollingRestart(ctx context.Context) error {
 func (p *play) restartAll(ctx context.Context, pause time.Duration) error {
 	for i, node := range p.Nodes {
 		if i > 0 {
-			pass(ctx, pause)
+			stage.Sleep(ctx, pause)
 		}
 		if err := p.restart(ctx, node); err != nil {
 			return err

@@ -36,7 +36,6 @@ type Setup struct {
 // Server is what testkit can do with a server of any store.
 type Server interface {
 	Addr() string
-	Alive() bool
 	Kill() error
 	Freeze() error
 	Thaw() error

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"example.com/redlock/faults/internal/client"
 	"example.com/redlock/faults/internal/history"
@@ -92,4 +93,20 @@ func (c *Client) Acquire(ctx context.Context, r client.Request) (*Lease, error) 
 	}
 	l.Token = token
 	return l, nil
+}
+
+// RetryPause is the pause of a caller after an error.
+const RetryPause = 100 * time.Millisecond
+
+// AcquireWithRetries calls Acquire until the client has the lease or is gone, or ctx ends.
+func (c *Client) AcquireWithRetries(ctx context.Context, r client.Request) (*Lease, error) {
+	for {
+		lease, err := c.Acquire(ctx, r)
+		if err == nil || errors.Is(err, client.ErrGone) {
+			return lease, err
+		}
+		if !Sleep(ctx, RetryPause) {
+			return nil, errors.Join(context.Cause(ctx), err)
+		}
+	}
 }

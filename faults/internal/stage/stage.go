@@ -9,6 +9,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"example.com/redlock/faults/internal/client"
 	"example.com/redlock/faults/internal/history"
@@ -63,11 +64,21 @@ func (s *Stage) Init(ctx context.Context, cfg client.Config) error {
 }
 
 // Begin records the beginning of a period, and returns the function that records its end. Call it
-// before a fault is injected, and end after that is undone. kind is history.Fault, Wipe or Promised.
+// before a fault is injected, and end after that is undone. kind is history.Fault, Wipe, Promised or SitsOut.
 func (s *Stage) Begin(kind history.Kind, actor, text string) (end func()) {
 	id := s.newID()
 	s.recorder.Record(history.Event{Kind: kind, ID: id, Actor: actor, Text: text})
 	return sync.OnceFunc(func() { s.recorder.Record(history.Event{Kind: history.Ended, ID: id, Actor: actor}) })
+}
+
+// Sleep lets time pass, and reports whether it has passed before ctx ended.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return ctx.Err() == nil
+	case <-ctx.Done():
+		return false
+	}
 }
 
 func (s *Stage) newID() int { return int(s.lastID.Add(1)) }
