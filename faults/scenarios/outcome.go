@@ -22,6 +22,8 @@ type outcome struct {
 	// to the end of the play.
 	outage  history.Span
 	endless bool
+	// lacksTokens says that the scene has a gate, which the lock cannot use.
+	lacksTokens bool
 	// story is the part of the history that the scene is about, and report is the check of that.
 	story  history.History
 	report *history.Report
@@ -36,15 +38,17 @@ func judge(l lock, h history.History, gated bool) (outcome, error) {
 		return outcome{}, fmt.Errorf("%w: %v", errMissed, whole.Violations[i])
 	}
 	grantedLater := func(e history.Event) bool { return e.Kind == history.Granted && e.At >= whole.Outage.To }
+	hasToken := func(e history.Event) bool { return e.Token != 0 }
 	story := storyOf(h, gated)
 	o := outcome{
-		lock:       l,
-		violations: whole.Violations,
-		stalls:     h.Stalls(),
-		outage:     whole.Outage,
-		endless:    !slices.ContainsFunc(h, grantedLater),
-		story:      story,
-		report:     history.Check(story, unlimited),
+		lock:        l,
+		violations:  whole.Violations,
+		stalls:      h.Stalls(),
+		outage:      whole.Outage,
+		endless:     !slices.ContainsFunc(h, grantedLater),
+		lacksTokens: gated && !slices.ContainsFunc(h, hasToken),
+		story:       story,
+		report:      history.Check(story, unlimited),
 	}
 	if name := unserved(story); name != "" && o.availability() == "" {
 		return outcome{}, fmt.Errorf("%s never got the lock, although other locks were taken, so it could not have met another holder", name)

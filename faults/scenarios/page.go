@@ -74,6 +74,9 @@ func (o outcome) cell() string {
 	if len(o.harms()) > 0 {
 		text = "**" + text + "**"
 	}
+	if o.lacksTokens {
+		text += ", as it has no tokens for a gate"
+	}
 	if outage := o.availability(); outage != "" {
 		text += ", but " + outage
 	}

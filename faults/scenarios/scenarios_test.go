@@ -141,7 +141,7 @@ func TestAGateCountsOnlyForALockWithTokens(t *testing.T) {
 		token fence.Token
 		gated bool
 		want  string
-	}{{1, true, "safe"}, {1, false, "**a stale write**"}, {0, true, "**a stale write**"}} {
+	}{{1, true, "safe"}, {1, false, "**a stale write**"}, {0, true, "**a stale write**, as it has no tokens for a gate"}} {
 		if got := cellOf(t, paused(tt.token), tt.gated); got != tt.want {
 			t.Errorf("%+v: %s", tt, got)
 		}
