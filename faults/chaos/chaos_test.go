@@ -21,22 +21,28 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// planOf returns a plan with one fault, on one Redis.
+func planOf(kind client.Kind, s severity, apply func(context.Context, injection) error) plan {
+	p := onePlan()
+	p.config.Kind = kind
+	p.config.TTL = 2 * time.Second
+	p.stretches = []stretch{{s, []track{{1, []fault{{label: "by hand", apply: apply}}}}}}
+	return p
+}
+
 // playOnce plays a stretch on one Redis, and ends the run then. So it does the same on a slow machine.
-func playOnce(t *testing.T, kind client.Kind, s severity, inject func(context.Context, injection) error) result {
+func playOnce(t *testing.T, kind client.Kind, s severity, apply func(context.Context, injection) error) result {
 	t.Helper()
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	p := onePlan()
-	p.config.Kind = kind
-	p.config.TTL = 2 * time.Second
-	p.stretches = []stretch{{s, []track{{1, []fault{{label: t.Name(), apply: func(ctx context.Context, in injection) error {
+	p := planOf(kind, s, func(ctx context.Context, in injection) error {
 		defer cancel()
-		if err := inject(ctx, in); err != nil {
+		if err := apply(ctx, in); err != nil {
 			t.Error(err)
 		}
 		return nil
-	}}}}}}}
+	})
 	res := p.run(ctx, 1, time.Minute)
 	if res.err != nil {
 		t.Fatal(res.err)
@@ -45,6 +51,19 @@ func playOnce(t *testing.T, kind client.Kind, s severity, inject func(context.Co
 		t.Fatal(res.report.Violations)
 	}
 	return res
+}
+
+func TestANameThatStaysBlockedFailsTheRun(t *testing.T) {
+	t.Parallel()
+	p := planOf(client.Checked, beyondLiveness, func(ctx context.Context, in injection) error {
+		defer in.endFaults()
+		in.turnsLimit = time.Second
+		_, err := in.client.AcquireWithRetries(ctx, client.Request{Name: longName})
+		return err
+	})
+	if err := p.run(t.Context(), 1, time.Minute).err; err == nil || !strings.Contains(err.Error(), `did not get "long"`) {
+		t.Error(err)
+	}
 }
 
 func wantNoViolation(t *testing.T, res result) {

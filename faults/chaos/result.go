@@ -21,7 +21,7 @@ type result struct {
 	name    string
 	history history.History
 	report  *history.Report // nil if the run did not begin
-	// err says why the run ended early: the servers did not start or recover, or a fault could not be injected.
+	// err says what else went wrong: the servers did not start, the lock did not recover, or a fault could not be injected.
 	err error
 }
 
@@ -37,7 +37,7 @@ func (r result) publish(o options, out io.Writer) (passed bool) {
 	}
 	fmt.Fprintf(out, "FAIL %s: %s", r.name, r.summary())
 	if r.err != nil {
-		fmt.Fprintf(out, "     ended early: %v\n", r.err)
+		fmt.Fprintf(out, "     error: %v\n", r.err)
 	}
 	const shown = 5
 	for _, v := range r.report.Violations[:min(shown, len(r.report.Violations))] {

@@ -30,6 +30,10 @@ type run struct {
 	clients []*stage.Client
 	// operator looks at the nodes, on connections that suffer no faults.
 	operator *redlock.Locker
+	// turnsLimit bounds the wait for the names, once the servers have recovered.
+	turnsLimit time.Duration
+	// endFaults lets no further fault begin.
+	endFaults context.CancelFunc
 }
 
 // run plays the plan for a time, and leaves no process behind.
@@ -48,7 +52,7 @@ func (p plan) run(ctx context.Context, seed uint64, length time.Duration) (res r
 		return res
 	}
 	defer func() { res.err = errors.Join(res.err, s.Close()) }()
-	r := &run{plan: p, Stage: s, seed: seed}
+	r := &run{plan: p, Stage: s, seed: seed, turnsLimit: recoveryLimit}
 	r.operator, res.err = s.Direct().Open(starting, p.config.Options())
 	if res.err != nil {
 		return res
@@ -89,21 +93,32 @@ func (r *run) prepare(ctx context.Context) error {
 	return nil
 }
 
-// play lets the clients work under faults. They are dead when it returns, so the history is complete.
+// play lets the clients work under faults, which begin for so long. Then it waits for the lock to
+// recover. The clients are dead when it returns, so the history is complete.
 func (r *run) play(ctx context.Context, length time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, length)
-	defer cancel()
+	injecting, endFaults := context.WithTimeout(ctx, length)
+	defer endFaults()
+	r.endFaults = endFaults
+	working, endWork := context.WithCancel(ctx)
 	var workers sync.WaitGroup
 	for _, c := range r.clients {
 		for i, w := range r.workloads() {
-			workers.Go(func() { work(ctx, c, w, r.random(c.Name, i)) })
+			workers.Go(func() { work(working, c, w, r.random(c.Name, i)) })
+		}
+		if r.keepsNames() {
+			// These stop early, so that the last minimum hold passes while the servers recover.
+			workers.Go(func() { work(injecting, c, r.keptTask, r.random(c.Name+keptName, 0)) })
 		}
 	}
-	err := r.injectFaults(ctx)
-	if ctx.Err() != nil {
-		err = nil // the end of the run has cut a fault short
+	err := r.injectFaults(ctx, injecting)
+	endFaults()
+	endWork()
+	if err == nil {
+		err = r.awaitRecovery(ctx, busyName, longName, keptName)
 	}
-	cancel()
+	if ctx.Err() != nil {
+		err = nil // the run was interrupted
+	}
 	for _, c := range r.clients {
 		err = errors.Join(err, c.Kill())
 	}
@@ -172,20 +187,24 @@ func (r *run) checkVotes(ctx context.Context, n *setup.Node) error {
 	return nil
 }
 
-// awaitRecovery waits until all nodes are back and each client has had its turn. So nothing is left
-// of earlier faults, such as the lease of a dead holder.
-func (r *run) awaitRecovery(ctx context.Context) error {
+// awaitRecovery waits until all nodes are back and each client has had its turn at the names. So
+// nothing is left of earlier faults, such as the lease of a dead holder.
+func (r *run) awaitRecovery(ctx context.Context, names ...string) error {
 	if err := r.awaitBack(ctx, nil); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, recoveryLimit)
+	ctx, cancel := context.WithTimeout(ctx, r.turnsLimit)
 	defer cancel()
-	for _, c := range r.clients {
-		if err := takeTurn(ctx, c, busyName); err != nil {
-			return fmt.Errorf("%s got no lock within %v after the faults: %w", c.Name, recoveryLimit, err)
+	var errs error
+	for _, name := range names {
+		for _, c := range r.clients {
+			if err := takeTurn(ctx, c, name); err != nil {
+				errs = errors.Join(errs, fmt.Errorf("%s did not get %q within %v after the faults: %w", c.Name, name, r.turnsLimit, err))
+				break
+			}
 		}
 	}
-	return nil
+	return errs
 }
 
 // between returns a random time from low up to high.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -117,20 +116,22 @@ func everyNth(nodes []*setup.Node, first, n int) (some []*setup.Node) {
 	return some
 }
 
-// injectFaults plays the schedule until ctx ends or something fails.
-func (r *run) injectFaults(ctx context.Context) error {
+// injectFaults plays the schedule until injecting ends or something fails. Faults that have begun
+// by then take their course, and only the end of ctx cuts them short.
+func (r *run) injectFaults(ctx, injecting context.Context) error {
 	for severity, tracks := range r.schedule {
-		if err := errors.Join(ctx.Err(), r.awaitRecovery(ctx)); err != nil {
+		// The other names are taken at the end only, because their holders would leave little time for faults.
+		if err := r.awaitRecovery(ctx, busyName); err != nil || injecting.Err() != nil {
 			return err
 		}
-		if err := r.playStretch(ctx, severity, tracks); err != nil {
+		if err := r.playStretch(ctx, injecting, severity, tracks); err != nil || injecting.Err() != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *run) playStretch(ctx context.Context, s severity, tracks [][]injection) error {
+func (r *run) playStretch(ctx, injecting context.Context, s severity, tracks [][]injection) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var wg sync.WaitGroup
@@ -141,11 +142,14 @@ func (r *run) playStretch(ctx context.Context, s severity, tracks [][]injection)
 			go r.watchElections(ctx, end)
 		}
 		// In a shorter stretch no waiter could be found to wait for too long.
-		wg.Go(func() { stage.Sleep(ctx, r.patience*3/2) })
+		wg.Go(func() { stage.Sleep(injecting, r.patience*3/2) })
 	}
 	for _, injections := range tracks {
 		wg.Go(func() {
 			for _, in := range injections {
+				if !stage.Sleep(injecting, in.after) || ctx.Err() != nil {
+					return
+				}
 				if err := in.inject(ctx, s); err != nil {
 					cancel(fmt.Errorf("%s: %w", in.label, err))
 					return
@@ -173,9 +177,6 @@ func (r *run) watchElections(ctx context.Context, tooLong func()) {
 
 // inject applies and records the fault. It returns when the node is back, so a track takes one out at most.
 func (in injection) inject(ctx context.Context, s severity) (err error) {
-	if !stage.Sleep(ctx, in.after) {
-		return ctx.Err()
-	}
 	limited, cancel := context.WithTimeout(ctx, recoveryLimit)
 	defer cancel()
 	if in.role != nil {

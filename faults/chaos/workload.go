@@ -30,13 +30,12 @@ type task struct {
 // workload draws the tasks of one goroutine of a client.
 type workload func(*rand.Rand) task
 
-// workloads returns those of each client.
-func (r *run) workloads() []workload {
-	workloads := []workload{r.busyTask, r.busyTask, r.longTask}
-	if r.config.Kind != client.Naive && r.operator.Limits().MaxKeep > 0 {
-		workloads = append(workloads, r.keptTask)
-	}
-	return workloads
+// workloads returns those of each client, without that of keptTask.
+func (r *run) workloads() []workload { return []workload{r.busyTask, r.busyTask, r.longTask} }
+
+// keepsNames reports whether the lock has minimum holds.
+func (r *run) keepsNames() bool {
+	return r.config.Kind != client.Naive && r.operator.Limits().MaxKeep > 0
 }
 
 func (r *run) busyTask(random *rand.Rand) task {
