@@ -30,12 +30,12 @@ func newCall(record func(history.Event)) *call {
 const checkEvery = 50 * time.Millisecond
 
 // hold records the grant, and watches the lease until it has ended.
-func (c *call) hold(lease Lease) {
+func (c *call) hold(lease Lease, fenced bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.lease = lease
 	c.granted = history.Now()
-	c.record(history.Event{At: c.granted, Kind: history.Granted, Token: lease.Token()})
+	c.record(history.Event{At: c.granted, Kind: history.Granted, Token: lease.Token(), Fenced: fenced})
 	go func() {
 		for c.check() {
 			select {

@@ -28,6 +28,9 @@ const (
 	Naive      Kind = "naive"       // naive.SetNX on the first server
 )
 
+// fenced reports whether each lease must have a token.
+func (k Kind) fenced() bool { return k == Checked || k == BestEffort }
+
 // Config says which lock a client uses.
 type Config struct {
 	Kind Kind

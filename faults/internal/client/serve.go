@@ -125,7 +125,7 @@ func (s *service) Acquire(o Order, a *Answer) error {
 	switch {
 	case err == nil:
 		a.Token = lease.Token()
-		c.hold(lease)
+		c.hold(lease, s.spec.Config.Kind.fenced())
 	case c.ctx.Err() != nil:
 		c.record(history.Event{Kind: history.GaveUp})
 	default:

@@ -18,9 +18,10 @@ type Call struct {
 
 	// Wait is the time in Acquire. It contains the real one.
 	Wait Span
-	// Granted says that Acquire returned a lease. Only then are the next three fields set.
+	// Granted says that Acquire returned a lease. Only then are the next four fields set.
 	Granted bool
 	Token   fence.Token
+	Fenced  bool
 	// Hold is the time for which the lease was seen to be valid. It begins where Wait ends, and
 	// is empty if the lease was over by then.
 	Hold Span
@@ -85,6 +86,7 @@ func (c *Call) apply(e Event) {
 	case Granted:
 		c.Granted = true
 		c.Token = e.Token
+		c.Fenced = e.Fenced
 		c.Wait.To = e.At
 		c.Hold = Span{e.At, e.At}
 		c.Work = c.Hold

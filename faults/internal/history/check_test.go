@@ -22,6 +22,7 @@ type lease struct {
 	asked, from, to time.Duration
 	lost            time.Duration
 	token           fence.Token
+	fenced          bool
 	shared          bool
 	minHold         time.Duration
 }
@@ -45,7 +46,7 @@ func (s *story) ask(at time.Duration, l lease) (id int) {
 
 func (s *story) hold(l lease) (id int) {
 	id = s.ask(l.asked, l)
-	s.add(l.from, Event{Kind: Granted, ID: id, Token: l.token})
+	s.add(l.from, Event{Kind: Granted, ID: id, Token: l.token, Fenced: l.fenced})
 	s.add(l.to, Event{Kind: Valid, ID: id})
 	if l.lost > 0 {
 		s.add(l.lost, Event{Kind: Lost, ID: id})
@@ -130,6 +131,7 @@ func TestTokenOrder(t *testing.T) {
 	first := lease{by: "A", asked: 100, from: 110, to: 200, token: 7}
 	reader := lease{by: "A", asked: 100, from: 110, to: 200, token: 7, shared: true}
 	checkTales(t, []tale{
+		{"none, although one is promised", TokenOrder, holds(lease{by: "A", asked: 100, from: 110, to: 200, fenced: true})},
 		{"growing", "", holds(first, lease{by: "B", asked: 210, from: 220, to: 300, token: 8})},
 		{"smaller", TokenOrder, holds(first, lease{by: "B", asked: 210, from: 220, to: 300, token: 6})},
 		{"smaller for a waiter", TokenOrder, holds(first, lease{by: "B", asked: 100, from: 220, to: 300, token: 6})},

@@ -51,6 +51,8 @@ type Event struct {
 	TTL     time.Duration `json:"ttl,omitempty"`
 	MinHold time.Duration `json:"minHold,omitempty"`
 	Token   fence.Token   `json:"token,omitempty"`
+	// Fenced says that the lock promises a token.
+	Fenced bool `json:"fenced,omitempty"`
 	// Gated tells the resource with a gate from the one without.
 	Gated bool `json:"gated,omitempty"`
 	// Lasted is the length of a stall, which ended at At.
@@ -71,7 +73,7 @@ const (
 // A client records these kinds about a call.
 const (
 	Asked    Kind = "asked"    // it is about to call Acquire, with Name, Shared, TTL and MinHold
-	Granted  Kind = "granted"  // Acquire has returned a lease, with Token
+	Granted  Kind = "granted"  // Acquire has returned a lease, with Token and Fenced
 	Failed   Kind = "failed"   // Acquire has returned an error by itself
 	GaveUp   Kind = "gave-up"  // Acquire was cancelled
 	Valid    Kind = "valid"    // the lease was valid at this instant

@@ -31,11 +31,14 @@ func (c *Call) precedes(other *Call) bool {
 	return returnedFirst || heldFirst
 }
 
-// checkTokens reports each grant once at most. A lock without tokens passes.
+// checkTokens reports each grant once at most. A lock that promises no tokens needs none.
 func (r *Report) checkTokens(grants []*Call) {
 	var highest *Call
 	for i, c := range grants {
 		if c.Token == 0 {
+			if c.Fenced {
+				r.violate(TokenOrder, Span{c.Hold.From, c.Hold.From}, fmt.Sprintf("%v has no token", c), c)
+			}
 			continue
 		}
 		if highest == nil || c.Token > highest.Token {
