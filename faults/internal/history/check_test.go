@@ -242,7 +242,12 @@ func TestWaitersAreServed(t *testing.T) {
 		{"never", WaiterServed, promised(func(s *story) { s.ask(200, lease{by: "A"}) })},
 		{"since before the promises", WaiterServed, promised(waits("A", 50, 900, GaveUp))},
 		{"mostly after the promises", "", promised(waits("A", 1900, 9000, GaveUp))},
-		{"killed while it waited", "", promised(func(s *story) { s.ask(200, lease{by: "A"}) }, fault("A", 300, 400))},
+		{"killed while it waited", "", promised(fault("A", 300, 400), func(s *story) {
+			s.ask(200, lease{by: "A"})
+			s.add(390, Event{Kind: ClientJoined, Actor: "A"})
+		})},
+		{"late after its own fault", WaiterServed, promised(waits("A", 200, 901, GaveUp), fault("A", 300, 400))},
+		{"failed after its own fault", "", promised(waits("A", 200, 500, Failed), fault("A", 300, 400))},
 		{"killed before the promises", "", promised(func(s *story) {
 			s.ask(20, lease{by: "A"})
 			s.add(50, Event{Kind: ClientJoined, Actor: "A"})

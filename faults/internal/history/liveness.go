@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// checkLiveness applies the rules of liveness to the calls of clients that suffered no fault meanwhile.
+// checkLiveness applies the rules of liveness to the calls, outside of the faults of their own clients.
 func (r *Report) checkLiveness(h History, calls []*Call, patience time.Duration) {
 	faults := h.faultsByActor()
 	stalls := h.Stalls()
 	for _, promised := range h.Periods(Promised) {
 		for _, c := range calls {
-			spared := func(s Span) bool { return !slices.ContainsFunc(faults[c.Client], s.Touches) }
-			if wait := c.Wait.Intersect(promised.Span); wait.Len() > 0 && spared(wait) {
-				r.checkServed(c, promised.Span, stalls, patience)
+			for _, wait := range c.Wait.Intersect(promised.Span).without(faults[c.Client]) {
+				r.checkServed(c, wait, stalls, patience)
 			}
+			spared := func(s Span) bool { return !slices.ContainsFunc(faults[c.Client], s.Touches) }
 			lostWithin := c.Outcome == Lost && promised.Contains(c.Hold.From) && promised.Contains(c.EndedAt)
 			if lostWithin && spared(Span{c.Wait.From, c.EndedAt}) {
 				r.checkLoss(c, stalls)
@@ -24,8 +24,8 @@ func (r *Report) checkLiveness(h History, calls []*Call, patience time.Duration)
 	}
 }
 
-func (r *Report) checkServed(c *Call, promised Span, stalls []Span, patience time.Duration) {
-	wait := c.Wait.Intersect(promised)
+// checkServed is for a part of the call's wait in which all promises hold.
+func (r *Report) checkServed(c *Call, wait Span, stalls []Span, patience time.Duration) {
 	waited := lenWithout(wait, stalls)
 	r.LongestWait = max(r.LongestWait, waited)
 	within := wait == c.Wait

@@ -100,10 +100,14 @@ func (h History) Stalls() []Span {
 	return union(stalls)
 }
 
+// faultsByActor returns the union of the faults of each actor.
 func (h History) faultsByActor() map[string][]Span {
 	faults := make(map[string][]Span)
 	for _, p := range h.Periods(Fault) {
 		faults[p.Actor] = append(faults[p.Actor], p.Span)
+	}
+	for actor, spans := range faults {
+		faults[actor] = union(spans)
 	}
 	return faults
 }
