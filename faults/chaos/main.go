@@ -51,7 +51,7 @@ func parse(args []string, out io.Writer) (o options, err error) {
 	flags.SetOutput(out)
 	flags.StringVar(&o.setups, "setup", "", "the set-ups, separated by commas (default all): "+planNames())
 	flags.Uint64Var(&o.seed, "seed", 0, "chooses the faults (default a random one)")
-	flags.DurationVar(&o.length, "time", 5*time.Minute, "for how long faults begin on each set-up, without its start and its recovery")
+	flags.DurationVar(&o.length, "time", fullLength, "for how long faults begin on each set-up, without its start and its recovery")
 	flags.IntVar(&o.parallel, "parallel", 4, "how many set-ups run at once; 0 is all")
 	flags.StringVar(&o.dir, "out", "bin/chaos", "the folder for the history and the timeline of a run that fails")
 	if err := flags.Parse(args); err != nil {

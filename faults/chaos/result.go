@@ -61,15 +61,11 @@ func (r result) summary() string {
 	for _, name := range slices.Sorted(maps.Keys(r.report.Faults)) {
 		faults = append(faults, fmt.Sprintf("%s ×%d", name, r.report.Faults[name]))
 	}
-	var stalled time.Duration
-	for _, stall := range r.history.Stalls() {
-		stalled += stall.Len()
-	}
-	return fmt.Sprintf("%d grants, %d lost, %d stale writes, %d refusals by the gate; no lock for %.1f s at most\n"+
-		"     within the promises: %d grants, longest wait %.1f s; the machine stalled for %.1f s in all\n"+
+	return fmt.Sprintf("%d grants, %d lost, %d contested minimum holds, %d stale writes, %d refusals by the gate; no lock for %.1f s at most\n"+
+		"     within the promises: %.1f s, %.1f s without stalls; %d grants, %d held beyond their TTL, longest wait %.1f s\n"+
 		"     faults: %s\n",
-		r.report.Grants, r.report.Losses, len(r.report.StaleWrites), r.report.Refusals, r.report.Outage.Len().Seconds(),
-		r.report.PromisedGrants, r.report.LongestWait.Seconds(), stalled.Seconds(),
+		r.report.Grants, r.report.Losses, r.report.ContestedMinHolds, len(r.report.StaleWrites), r.report.Refusals, r.report.Outage.Len().Seconds(),
+		r.report.PromisedTime.Seconds(), r.report.UnstalledTime.Seconds(), r.report.PromisedGrants, r.report.PromisedRenewals, r.report.LongestWait.Seconds(),
 		strings.Join(faults, ", "))
 }
 

@@ -17,6 +17,8 @@ import (
 
 const (
 	clientCount = 3
+	// fullLength lets every plan play its stretches within the promises, even after several long quarantines.
+	fullLength = 5 * time.Minute
 	// recoveryLimit bounds the start of the servers, and every wait for them to be well again.
 	// The longest quarantine takes 45 s.
 	recoveryLimit = 100 * time.Second
@@ -69,6 +71,9 @@ func (p plan) run(ctx context.Context, seed uint64, length time.Duration) (res r
 		return res
 	}
 	res.report = history.Check(res.history, p.patience)
+	if length >= fullLength && ctx.Err() == nil {
+		res.report.CheckCoverage(res.history, p.patience)
+	}
 	return res
 }
 

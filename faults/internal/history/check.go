@@ -58,6 +58,13 @@ type Report struct {
 	// PromisedGrants and LongestWait are of the calls that the rules of liveness apply to.
 	PromisedGrants int
 	LongestWait    time.Duration
+	// PromisedRenewals counts the leases that were held for longer than their TTL within the promises.
+	PromisedRenewals int
+	// PromisedTime is the length of all Promised periods, and UnstalledTime is that without the stalls of the machine.
+	PromisedTime  time.Duration
+	UnstalledTime time.Duration
+	// ContestedMinHolds counts the minimum holds that had to keep out a waiter after their lease had ended.
+	ContestedMinHolds int
 }
 
 // Violates reports whether the rule was breached.
@@ -80,10 +87,11 @@ func Check(h History, patience time.Duration) *Report {
 		r.checkTokens(grants)
 		r.checkKept(grants, wipes)
 	}
+	r.countContested(calls, wipes)
 	r.checkWrites(h, calls)
 	r.checkLiveness(h, calls, patience)
 	r.Outage = longestOutage(calls)
-	r.checkEvidence(h)
+	r.checkEvidence(h, patience)
 	slices.SortFunc(r.Violations, func(a, b Violation) int {
 		return cmp.Or(cmp.Compare(a.To, b.To), cmp.Compare(a.String(), b.String()))
 	})
@@ -105,7 +113,7 @@ func grantsByName(calls []*Call) map[string][]*Call {
 }
 
 // checkEvidence counts what happened, and objects if that is too little.
-func (r *Report) checkEvidence(h History) {
+func (r *Report) checkEvidence(h History, patience time.Duration) {
 	for _, e := range h {
 		switch e.Kind {
 		case Granted:
@@ -118,13 +126,31 @@ func (r *Report) checkEvidence(h History) {
 			r.Faults[e.Text]++
 		}
 	}
-	lacks := func(what string) { r.violate(Evidence, h.Span(), fmt.Sprintf("%s, so the run proves nothing", what)) }
 	if r.Grants == 0 {
-		lacks("no lease was granted")
-	} else if r.PromisedGrants == 0 && len(h.Periods(Promised)) > 0 {
-		lacks("no lease was granted while the faults stayed within the promises")
+		r.lacks(h, "no lease was granted")
+	} else if r.PromisedGrants == 0 && r.UnstalledTime > patience {
+		r.lacks(h, "no lease was granted while the faults stayed within the promises")
 	}
 	if len(r.Faults) == 0 {
-		lacks("no fault was injected")
+		r.lacks(h, "no fault was injected")
 	}
+}
+
+// CheckCoverage objects if the history has not put each rule to the test. Only a long run is sure
+// to do that. h and patience are those of Check.
+func (r *Report) CheckCoverage(h History, patience time.Duration) {
+	if r.UnstalledTime <= max(patience, r.PromisedTime/2) {
+		r.lacks(h, fmt.Sprintf("the machine ran for only %v of %v within the promises", r.UnstalledTime, r.PromisedTime))
+	}
+	if r.PromisedRenewals == 0 {
+		r.lacks(h, "no lease outlasted its TTL within the promises")
+	}
+	asksForMinHold := func(e Event) bool { return e.MinHold > 0 }
+	if r.ContestedMinHolds == 0 && slices.ContainsFunc(h, asksForMinHold) {
+		r.lacks(h, "nobody waited for a kept name")
+	}
+}
+
+func (r *Report) lacks(h History, what string) {
+	r.violate(Evidence, h.Span(), what+", so the run proves nothing")
 }

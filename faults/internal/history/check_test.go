@@ -276,6 +276,34 @@ func TestARunMustDoSomething(t *testing.T) {
 	}
 }
 
+func TestALongRunMustTryEachRule(t *testing.T) {
+	renewed := holds(lease{by: "A", name: "y", asked: 200, from: 210, to: 400})
+	kept := holds(lease{by: "A", asked: 200, from: 210, to: 220, minHold: 300})
+	rival := waits("B", 300, 400, GaveUp)
+	wipe := func(s *story) { s.period(Wipe, "node", 250, 260) }
+	for name, tt := range map[string]struct {
+		tell   func(*story)
+		covers bool
+	}{
+		"all":              {promised(renewed, kept, rival), true},
+		"no minimum holds": {promised(renewed), true},
+		"no promises":      {renewed, false},
+		"no renewal":       {promised(kept, rival), false},
+		"no rival":         {promised(renewed, kept), false},
+		"a wipe":           {promised(renewed, kept, rival, wipe), false},
+		"mostly stalled":   {promised(renewed, kept, rival, stall("", 900, 1900)), false},
+	} {
+		var s story
+		s.period(Fault, "node", 2, 3)
+		tt.tell(&s)
+		r := s.check()
+		r.CheckCoverage(s.events, patience*ms)
+		if r.Violates(Evidence) == tt.covers {
+			t.Errorf("%s: %v", name, r.Violations)
+		}
+	}
+}
+
 func TestOutage(t *testing.T) {
 	late := lease{by: "B", asked: 100, from: 900, to: 910}
 	for _, tt := range []struct {

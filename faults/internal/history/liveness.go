@@ -11,7 +11,12 @@ func (r *Report) checkLiveness(h History, calls []*Call, patience time.Duration)
 	faults := h.faultsByActor()
 	stalls := h.Stalls()
 	for _, promised := range h.Periods(Promised) {
+		r.PromisedTime += promised.Len()
+		r.UnstalledTime += lenWithout(promised.Span, stalls)
 		for _, c := range calls {
+			if c.Hold.Intersect(promised.Span).Len() > c.TTL {
+				r.PromisedRenewals++
+			}
 			for _, wait := range c.Wait.Intersect(promised.Span).without(faults[c.Client]) {
 				r.checkServed(c, wait, stalls, patience)
 			}

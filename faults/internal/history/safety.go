@@ -69,14 +69,29 @@ func (r *Report) checkKept(grants []*Call, wipes []Period) {
 			if c.Hold.From >= end {
 				break
 			}
-			since := Span{keeper.Wait.From, c.Hold.From}
-			wiped := slices.ContainsFunc(wipes, func(p Period) bool { return p.Touches(since) })
-			if keeper.precedes(c) && !wiped {
+			if keeper.precedes(c) && !wiped(wipes, Span{keeper.Wait.From, c.Hold.From}) {
 				early := Span{c.Hold.From, end}
 				r.violate(KeptName, early, fmt.Sprintf("%v came %v before the end of the minimum hold of %v", c, early.Len(), keeper), keeper, c)
 			}
 		}
 	}
+}
+
+func (r *Report) countContested(calls []*Call, wipes []Period) {
+	for _, keeper := range calls {
+		if !keeper.Granted || keeper.MinHold == 0 {
+			continue
+		}
+		kept := Span{keeper.Hold.To, keeper.Wait.From + keeper.MinHold}
+		waits := func(c *Call) bool { return c.Name == keeper.Name && c.Wait.Intersect(kept).Len() > 0 }
+		if !wiped(wipes, Span{keeper.Wait.From, kept.To}) && slices.ContainsFunc(calls, waits) {
+			r.ContestedMinHolds++
+		}
+	}
+}
+
+func wiped(wipes []Period, s Span) bool {
+	return slices.ContainsFunc(wipes, func(p Period) bool { return p.Touches(s) })
 }
 
 // earliestWin returns a time before which c cannot have won its lease.
