@@ -7,19 +7,26 @@ import (
 	"fmt"
 	"net/rpc"
 	"os"
+	"sync/atomic"
+	"time"
 
 	"example.com/redlock/fence"
 	"example.com/redlock/testkit/subprocess"
 )
 
-// ErrGone is the error of a remote call whose client has died.
+// ErrGone is the error of a remote call whose client has died or hangs.
 var ErrGone = errors.New("the client is gone")
 
+// answerLimit is how long an answer may be overdue. It is far longer than any pause of a client.
+const answerLimit = 30 * time.Second
+
 // Process is a client, as its parent sees it. It has the methods Pid, Freeze and Thaw. Remote
-// calls wait while it is frozen. It is safe for concurrent use.
+// calls wait while it is frozen. A client that hangs counts as gone. It is safe for concurrent use.
 type Process struct {
 	subprocess.Process
-	remote *rpc.Client
+	remote      *rpc.Client
+	answerLimit time.Duration
+	hung        atomic.Bool
 }
 
 // pipe joins the two directions between a client and its parent.
@@ -51,7 +58,7 @@ func Start(spec Spec) (*Process, error) {
 	if err != nil {
 		return nil, errors.Join(err, near.Close())
 	}
-	p := &Process{child, rpc.NewClient(near)}
+	p := &Process{Process: child, remote: rpc.NewClient(near), answerLimit: answerLimit}
 	if err := p.Ping(); err != nil {
 		return nil, errors.Join(fmt.Errorf("start of %s: %w", spec.Actor, err), p.Kill())
 	}
@@ -70,20 +77,41 @@ func newPipe() (near, far pipe, err error) {
 	return near, far, nil
 }
 
-// Kill ends the client at once, and returns when it is gone. It is an error if the client had crashed.
+// Kill ends the client at once, and returns when it is gone. It is an error if the client had crashed or hung.
 func (p *Process) Kill() error {
 	err := p.Process.Kill()
 	_ = p.remote.Close() // it fails only the second time
+	if p.hung.Load() {
+		return errors.Join(err, fmt.Errorf("process %d hung: an answer was overdue by %v", p.Pid(), p.answerLimit))
+	}
 	return err
 }
 
 func (p *Process) call(method string, o Order) (Answer, error) {
-	var a Answer
-	err := p.remote.Call(serviceName+"."+method, o, &a)
-	if _, fromClient := errors.AsType[rpc.ServerError](err); err != nil && !fromClient {
-		return a, ErrGone
+	return p.await(p.send(method, o))
+}
+
+func (p *Process) send(method string, o Order) *rpc.Call {
+	return p.remote.Go(serviceName+"."+method, o, new(Answer), nil)
+}
+
+// await waits for an answer that is due.
+func (p *Process) await(c *rpc.Call) (Answer, error) {
+	select {
+	case <-c.Done:
+		return answerOf(c)
+	case <-time.After(p.answerLimit):
+		p.hung.Store(true)
+		_ = p.remote.Close() // so all other calls end, too
+		return Answer{}, ErrGone
 	}
-	return a, err
+}
+
+func answerOf(c *rpc.Call) (Answer, error) {
+	if _, fromClient := errors.AsType[rpc.ServerError](c.Error); c.Error != nil && !fromClient {
+		return Answer{}, ErrGone
+	}
+	return *c.Reply.(*Answer), c.Error
 }
 
 // Ping returns when the client has answered.
@@ -95,10 +123,16 @@ func (p *Process) Ping() error {
 // Acquire has the client take a lease. id names that in the history and in later calls. When ctx
 // ends the client gives up, unless it has the lease by then. Errors of the lock keep only their text.
 func (p *Process) Acquire(ctx context.Context, id int, r Request) (fence.Token, error) {
-	stop := context.AfterFunc(ctx, func() { _, _ = p.call("Cancel", Order{ID: id}) })
-	defer stop()
-	a, err := p.call("Acquire", Order{id, r})
-	return a.Token, err
+	c := p.send("Acquire", Order{id, r})
+	select {
+	case <-c.Done:
+		a, err := answerOf(c)
+		return a.Token, err
+	case <-ctx.Done():
+		p.send("Cancel", Order{ID: id})
+		a, err := p.await(c)
+		return a.Token, err
+	}
 }
 
 // Valid reports whether the client counts itself as the holder of a lease.

@@ -72,7 +72,7 @@ func (c *Client) Freeze() error { return c.process.Load().Freeze() }
 // Thaw ends a pause.
 func (c *Client) Thaw() error { return c.process.Load().Thaw() }
 
-// Kill ends the process at once. It is an error if the client had crashed.
+// Kill ends the process at once. It is an error if the client had crashed or hung.
 func (c *Client) Kill() error { return c.process.Load().Kill() }
 
 // Restart kills the process, and starts another that knows nothing of its leases.

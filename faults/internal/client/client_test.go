@@ -1,0 +1,40 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock/faults/internal/setup"
+)
+
+// deadlocked is a lock that never returns.
+type deadlocked struct{}
+
+func (deadlocked) Acquire(context.Context, Request) (Lease, error) { select {} }
+
+func TestMain(m *testing.M) {
+	Main(map[Kind]Opener{
+		"deadlocked": func(context.Context, setup.Target, Config) (Lock, error) { return deadlocked{}, nil },
+	})
+	os.Exit(m.Run())
+}
+
+func TestALockThatHangsIsAnError(t *testing.T) {
+	p, err := Start(Spec{Actor: "A", Dir: t.TempDir(), Config: Config{Kind: "deadlocked", TTL: time.Second}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.answerLimit = time.Millisecond
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := p.Acquire(ctx, 1, Request{}); !errors.Is(err, ErrGone) {
+		t.Errorf("Acquire: %v", err)
+	}
+	if err := p.Kill(); err == nil || !strings.Contains(err.Error(), "hung") {
+		t.Errorf("Kill: %v", err)
+	}
+}
