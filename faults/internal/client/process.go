@@ -53,7 +53,9 @@ func Start(spec Spec) (*Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	child, err := subprocess.Start(program, []string{envSpec + "=" + string(specJSON)}, far.in, far.out)
+	// A client is killed in the end, so a data race must make it crash to be noticed.
+	env := []string{envSpec + "=" + string(specJSON), "GORACE=" + os.Getenv("GORACE") + " halt_on_error=1"}
+	child, err := subprocess.Start(program, env, far.in, far.out)
 	_ = far.Close() // the client has its own copy
 	if err != nil {
 		return nil, errors.Join(err, near.Close())

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -15,12 +16,15 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// crashing is a lock that ends its process.
+// crashing is a lock that ends its process, in the way that the name says.
 type crashing struct{}
 
-func (crashing) Acquire(context.Context, client.Request) (client.Lease, error) {
-	os.Exit(3)
-	return nil, nil
+func (crashing) Acquire(_ context.Context, r client.Request) (client.Lease, error) {
+	if r.Name == "exit" {
+		os.Exit(3)
+	}
+	_ = syscall.Kill(os.Getpid(), syscall.SIGTERM) // the test hangs if this fails
+	select {}
 }
 
 func TestMain(m *testing.M) {
@@ -116,14 +120,16 @@ func TestAFlushGivesTheNaiveLockTwoHolders(t *testing.T) {
 }
 
 func TestTheCrashOfAClientIsAnError(t *testing.T) {
-	s, err := stage.New(&setup.Setup{})
-	must(t, err)
-	c, err := s.StartClient("A", client.Config{Kind: "crashing", TTL: time.Second})
-	must(t, err)
-	if _, err := c.Acquire(t.Context(), client.Request{}); !errors.Is(err, client.ErrGone) {
-		t.Errorf("Acquire: %v", err)
-	}
-	if err := s.Close(); err == nil || !strings.Contains(err.Error(), "exit status 3") {
-		t.Errorf("Close: %v", err)
+	for how, want := range map[string]string{"exit": "exit status 3", "signal": "signal: terminated"} {
+		s, err := stage.New(&setup.Setup{})
+		must(t, err)
+		c, err := s.StartClient("A", client.Config{Kind: "crashing", TTL: time.Second})
+		must(t, err)
+		if _, err := c.Acquire(t.Context(), client.Request{Name: how}); !errors.Is(err, client.ErrGone) {
+			t.Errorf("%s: Acquire: %v", how, err)
+		}
+		if err := s.Close(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: Close: %v", how, err)
+		}
 	}
 }

@@ -3,6 +3,7 @@ package child
 import (
 	"fmt"
 	"os/exec"
+	"syscall"
 )
 
 // Process is a child that is no server: it has no port, and is not restarted. Its methods may be
@@ -30,13 +31,14 @@ func (p *Process) Freeze() error {
 // Thaw lets a frozen process go on.
 func (p *Process) Thaw() error { return p.proc.signal(sigThaw, running) }
 
-// Kill ends the process, and returns when it is gone. It is an error if the process had exited by
-// itself, so that a crash is not overlooked. Killing twice is fine.
+// Kill ends the process, and returns when it is gone. It is an error if the process had exited, or
+// died of another signal, so that a crash is not overlooked. Killing twice is fine.
 func (p *Process) Kill() error {
 	if err := p.proc.kill(); err != nil {
 		return err
 	}
-	if state := p.proc.cmd.ProcessState; state.Exited() {
+	state := p.proc.cmd.ProcessState
+	if status, _ := state.Sys().(syscall.WaitStatus); status.Signal() != syscall.SIGKILL {
 		return fmt.Errorf("process %d had ended by itself: %v", p.Pid(), state)
 	}
 	return nil
