@@ -119,14 +119,19 @@ func TestALeaseIsKeptWithinThePromises(t *testing.T) {
 	}))
 }
 
-// firstInjections describes the first stretches of a plan, on servers and clients that do not run.
-func firstInjections(p plan, seed uint64) (injections []string) {
+// idleRun returns a run whose servers and clients do not run.
+func idleRun(p plan, seed uint64) *run {
 	r := &run{plan: p, seed: seed, Stage: &stage.Stage{Setup: &setup.Setup{}}}
 	for i := range 5 {
 		r.Nodes = append(r.Nodes, &setup.Node{Name: fmt.Sprint(i)})
 		r.clients = append(r.clients, &stage.Client{Name: fmt.Sprint(i)})
 	}
-	for _, tracks := range r.schedule {
+	return r
+}
+
+// firstInjections describes the first stretches of a plan.
+func firstInjections(p plan, seed uint64) (injections []string) {
+	for _, tracks := range idleRun(p, seed).schedule {
 		for _, in := range slices.Concat(tracks...) {
 			injections = append(injections, fmt.Sprintln(in.label, in.after, in.length, in.node.Name, in.client.Name, in.random.Int()))
 		}
@@ -142,6 +147,20 @@ func TestTheSeedChoosesTheFaults(t *testing.T) {
 		if !slices.Equal(firstInjections(p, 1), firstInjections(p, 1)) || slices.Equal(firstInjections(p, 1), firstInjections(p, 2)) {
 			t.Errorf("%s: %q", p.name, firstInjections(p, 1))
 		}
+	}
+}
+
+func TestAnyStretchMayComeFirst(t *testing.T) {
+	p := zooKeeperPlan()
+	first := make(map[int]bool)
+	for seed := range uint64(20) {
+		for i := range idleRun(p, seed).schedule {
+			first[i] = true
+			break
+		}
+	}
+	if len(first) != len(p.stretches) {
+		t.Error(first)
 	}
 }
 

@@ -18,9 +18,10 @@ import (
 
 // result is the outcome of one set-up.
 type result struct {
-	name    string
-	history history.History
-	report  *history.Report // nil if the run did not begin
+	name      string
+	stretches []string
+	history   history.History
+	report    *history.Report // nil if the run did not begin
 	// err says what else went wrong: the servers did not start, the lock did not recover, or a fault could not be injected.
 	err error
 }
@@ -63,10 +64,11 @@ func (r result) summary() string {
 	}
 	return fmt.Sprintf("%d grants, %d lost, %d contested minimum holds, %d stale writes, %d refusals by the gate; no lock for %.1f s at most\n"+
 		"     within the promises: %.1f s, %.1f s without stalls; %d grants, %d held beyond their TTL, longest wait %.1f s\n"+
+		"     stretches: %s\n"+
 		"     faults: %s\n",
 		r.report.Grants, r.report.Losses, r.report.ContestedMinHolds, len(r.report.StaleWrites), r.report.Refusals, r.report.Outage.Len().Seconds(),
 		r.report.PromisedTime.Seconds(), r.report.UnstalledTime.Seconds(), r.report.PromisedGrants, r.report.PromisedRenewals, r.report.LongestWait.Seconds(),
-		strings.Join(faults, ", "))
+		strings.Join(r.stretches, ", "), strings.Join(faults, ", "))
 }
 
 // save writes the whole history, and a timeline of the seconds around the first violation.

@@ -32,6 +32,8 @@ type run struct {
 	clients []*stage.Client
 	// operator looks at the nodes, on connections that suffer no faults.
 	operator *redlock.Locker
+	// played names the stretches that have begun.
+	played []string
 	// turnsLimit bounds the wait for the names, once the servers have recovered.
 	turnsLimit time.Duration
 	// endFaults lets no further fault begin.
@@ -65,6 +67,7 @@ func (p plan) run(ctx context.Context, seed uint64, length time.Duration) (res r
 		return res
 	}
 	res.err = r.play(ctx, length)
+	res.stretches = r.played
 	res.history, err = s.History()
 	if err != nil {
 		res.err = errors.Join(res.err, err)

@@ -25,6 +25,10 @@ const (
 	beyondKept
 )
 
+func (s severity) String() string {
+	return [...]string{"within the promises", "beyond liveness", "beyond kept names"}[s]
+}
+
 // stretch is a part of a run. Its tracks run side by side, and the nodes recover before the next begins.
 type stretch struct {
 	severity severity
@@ -86,8 +90,9 @@ func shuffled[T any](random *rand.Rand, items []T) []T {
 	return items
 }
 
-// schedule yields the stretches by turns and for ever, each with the injections of its tracks.
-func (r *run) schedule(yield func(severity, [][]injection) bool) {
+// schedule yields the stretches by turns and for ever, each as its index with the injections of its tracks.
+// The seed chooses the first, so that short runs reach all.
+func (r *run) schedule(yield func(int, [][]injection) bool) {
 	generators := make([][]*generator, len(r.stretches))
 	for i, s := range r.stretches {
 		for _, t := range s.tracks {
@@ -95,7 +100,7 @@ func (r *run) schedule(yield func(severity, [][]injection) bool) {
 		}
 	}
 	random := r.random("nodes", 0)
-	for turn := 0; ; turn++ {
+	for turn := random.IntN(len(r.stretches)); ; turn++ {
 		i := turn % len(r.stretches)
 		// Tracks get different nodes while there are enough, so that none thaws what another has killed.
 		nodes := shuffled(random, r.Nodes)
@@ -103,7 +108,7 @@ func (r *run) schedule(yield func(severity, [][]injection) bool) {
 		for j, g := range generators[i] {
 			tracks = append(tracks, g.next(r, everyNth(nodes, j%len(nodes), len(generators[i]))))
 		}
-		if !yield(r.stretches[i].severity, tracks) {
+		if !yield(i, tracks) {
 			return
 		}
 	}
@@ -119,11 +124,13 @@ func everyNth(nodes []*setup.Node, first, n int) (some []*setup.Node) {
 // injectFaults plays the schedule until injecting ends or something fails. Faults that have begun
 // by then take their course, and only the end of ctx cuts them short.
 func (r *run) injectFaults(ctx, injecting context.Context) error {
-	for severity, tracks := range r.schedule {
+	for i, tracks := range r.schedule {
 		// The other names are taken at the end only, because their holders would leave little time for faults.
 		if err := r.awaitRecovery(ctx, busyName); err != nil || injecting.Err() != nil {
 			return err
 		}
+		severity := r.stretches[i].severity
+		r.played = append(r.played, fmt.Sprintf("%d (%v)", i+1, severity))
 		if err := r.playStretch(ctx, injecting, severity, tracks); err != nil || injecting.Err() != nil {
 			return err
 		}
