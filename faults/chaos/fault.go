@@ -14,6 +14,8 @@ import (
 type fault struct {
 	label  string
 	target target
+	// keepsData says that the server forgets nothing, unless a replica takes its place.
+	keepsData bool
 	// role chooses the node. Without one, any node will do.
 	role role
 	// apply causes the fault, and undoes it before it returns.
@@ -59,7 +61,7 @@ var (
 	restarted = fault{label: "restarted", apply: func(ctx context.Context, in injection) error {
 		return in.node.Restart(ctx)
 	}}
-	frozen = fault{label: "frozen", apply: func(ctx context.Context, in injection) error {
+	frozen = fault{label: "frozen", keepsData: true, apply: func(ctx context.Context, in injection) error {
 		return during(ctx, in.length, in.node.Freeze, in.node.Thaw)
 	}}
 	allKilled = fault{label: "all killed", apply: func(ctx context.Context, in injection) (err error) {

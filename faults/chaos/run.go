@@ -179,15 +179,17 @@ func (r *run) awaitBack(ctx context.Context, n *setup.Node) error {
 	}
 }
 
+// replicated reports whether the servers are Redis masters with replicas.
+func (r *run) replicated() bool { return r.Sentinel != nil || r.Cluster != nil }
+
 func (r *run) checkVotes(ctx context.Context, n *setup.Node) error {
 	if r.Store != setup.Redis {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second) // another node may be frozen
 	defer cancel()
-	independent := r.Sentinel == nil && r.Cluster == nil
 	for i, state := range r.operator.Nodes(ctx) {
-		concerned := n == nil || !independent || r.Nodes[i] == n
+		concerned := n == nil || r.replicated() || r.Nodes[i] == n
 		if concerned && state.Standing != "ok" {
 			return fmt.Errorf("%s is %s: %w", state.Node, state.Standing, state.Err)
 		}

@@ -196,7 +196,8 @@ func (in injection) inject(ctx context.Context, s severity) (err error) {
 	if in.target == aClient {
 		actor = in.client.Name
 	}
-	if s == beyondKept && in.target == aServer {
+	mayForget := !in.keepsData || in.replicated()
+	if s == beyondKept && in.target == aServer && mayForget {
 		// The loss may come after the fault: a master that is being replaced still keeps names for a moment.
 		defer in.Begin(history.Wipe, actor, "may forget kept names")()
 	}
