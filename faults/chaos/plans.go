@@ -118,6 +118,17 @@ var (
 	someNetwork = track{4, network}
 )
 
+// allSparesOut takes out as many nodes as a lease can spare. No client fails meanwhile.
+func allSparesOut(spare int, out track) stretch {
+	return stretch{withinPromises, slices.Repeat([]track{out}, spare)}
+}
+
+// clientOut leaves a spare node for the fault of a client, because a node cannot take a lease while
+// it has the key of a rival that stopped in its attempt.
+func clientOut(spare int, out track) stretch {
+	return stretch{withinPromises, append(slices.Repeat([]track{out}, spare-1), track{4, mild}, oneClient)}
+}
+
 func redisPlan(name, program string) plan {
 	return plan{
 		name:     name,
@@ -160,8 +171,9 @@ func quorumPlan(name, program string, n int, policy string) plan {
 	// Tokens may go on from a clock when most nodes forget, so no clock is wrong then.
 	anything := slices.Concat(harsh, []fault{killed, restored, frozen, flushed, evicting})
 	p.stretches = []stretch{
-		{withinPromises, append(slices.Repeat([]track{{4, out}}, spare), oneClient)},
+		allSparesOut(spare, track{4, out}),
 		{beyondLiveness, append(slices.Repeat([]track{{1, dropping}}, spare), twoClients)},
+		clientOut(spare, track{4, out}),
 		{beyondKept, append(slices.Repeat([]track{{2, anything}}, n), twoClients)},
 	}
 	return p
@@ -175,8 +187,9 @@ func persistentPlan(name string, kind client.Kind) plan {
 	p.durable = kind == client.Checked
 	out := slices.Concat(network, []fault{killed, restarted, frozen, scriptsFlushed})
 	p.stretches = []stretch{
-		{withinPromises, []track{{5, out}, oneClient}},
+		allSparesOut(1, track{5, out}),
 		{beyondLiveness, []track{{4, out}, {4, out}, {4, out}, twoClients}},
+		clientOut(1, track{5, out}),
 		{beyondLiveness, []track{{1, []fault{allKilled}}, oneClient}},
 	}
 	return p
@@ -214,8 +227,9 @@ func clusterPlan(name, program string) plan {
 		on("replica", replica, promotedByForce),
 	)
 	p.stretches = []stretch{
-		{withinPromises, []track{{3, oneOut}, oneClient}},
+		allSparesOut(1, track{3, oneOut}),
 		{beyondKept, []track{{2, failing}, someNetwork, twoClients}},
+		clientOut(1, track{3, oneOut}),
 	}
 	return p
 }
