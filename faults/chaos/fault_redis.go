@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"time"
 
 	"example.com/redlock/faults/internal/setup"
@@ -30,17 +31,53 @@ var (
 	scriptsFlushed = fault{label: "forgets scripts", apply: func(ctx context.Context, in injection) error {
 		return in.do(ctx, "SCRIPT", "FLUSH")
 	}}
-	evicting = fault{label: "evicts", apply: func(ctx context.Context, in injection) error {
-		limit := func(memory string) func() error {
-			return func() error { return in.do(ctx, "CONFIG", "SET", "maxmemory", memory) }
-		}
-		return during(ctx, in.length/20, limit("1"), limit(memoryLimit))
-	}}
+	evicting = fault{label: "evicts", apply: evict}
 	restored = fault{label: "restarted with old data", apply: restore}
 
 	clockAhead  = clockFault("clock ahead", 1)
 	clockBehind = clockFault("clock behind", -1)
 )
+
+// evict leaves a node no memory for a moment. It fails unless the node has evicted a key.
+func evict(ctx context.Context, in injection) error {
+	before, err := in.evictedKeys(ctx)
+	if err != nil {
+		return err
+	}
+	if err := in.addCacheEntry(ctx); err != nil {
+		return err
+	}
+	limit := func(memory string) func() error {
+		return func() error { return in.do(ctx, "CONFIG", "SET", "maxmemory", memory) }
+	}
+	if err := during(ctx, in.length/20, limit("1"), limit(memoryLimit)); err != nil {
+		return err
+	}
+	after, err := in.evictedKeys(ctx)
+	if err == nil && after == before {
+		return fmt.Errorf("%s has evicted nothing", in.node.Name)
+	}
+	return err
+}
+
+// evictedKeys returns that line of the node's INFO.
+func (in injection) evictedKeys(ctx context.Context) (string, error) {
+	stats, err := in.node.Redis.Do(ctx, "INFO", "stats")
+	return evictedKeysLine.FindString(fmt.Sprint(stats)), err
+}
+
+var evictedKeysLine = regexp.MustCompile(`evicted_keys:\d+`)
+
+// addCacheEntry gives the node a key to evict, as it may have no lease just now. A master in a
+// Cluster takes only some keys, and none while the Cluster is down.
+func (in injection) addCacheEntry(ctx context.Context) error {
+	for i := 0; ; i++ {
+		err := in.do(ctx, "SET", fmt.Sprint("cache:", i), "x", "EX", "3600")
+		if err == nil || !stage.Sleep(ctx, 10*time.Millisecond) {
+			return err
+		}
+	}
+}
 
 // restore kills a node, and starts it from a snapshot that is some seconds old.
 func restore(ctx context.Context, in injection) error {
