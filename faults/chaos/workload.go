@@ -87,7 +87,7 @@ func (t task) do(ctx context.Context, c *stage.Client) error {
 	if err != nil {
 		return err
 	}
-	defer lease.Release()
+	defer lease.Release() // the history has its error
 	if err := lease.Read(); err != nil {
 		return err
 	}

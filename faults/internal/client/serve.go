@@ -152,5 +152,9 @@ func (s *service) Release(o Order, _ *Answer) error {
 	lease := c.end()
 	ctx, cancel := context.WithTimeout(context.Background(), s.spec.Config.TTL)
 	defer cancel()
-	return lease.Release(ctx)
+	err := lease.Release(ctx)
+	if err != nil {
+		c.record(history.Event{Kind: history.ReleaseFailed, Text: err.Error()})
+	}
+	return err
 }

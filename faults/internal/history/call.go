@@ -33,6 +33,8 @@ type Call struct {
 	Outcome Kind
 	EndedAt time.Duration
 	Err     string
+	// FailedRelease is the event of that kind, or nil.
+	FailedRelease *Event
 }
 
 func (c *Call) String() string {
@@ -99,6 +101,8 @@ func (c *Call) apply(e Event) {
 	case Released, Lost:
 		c.Work.To = e.At
 		c.end(e)
+	case ReleaseFailed:
+		c.FailedRelease = &e
 	case DidRead, DidWrite, Refused:
 		c.Work.To = e.At
 	}

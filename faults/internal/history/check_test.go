@@ -231,6 +231,18 @@ func TestLeasesAreKept(t *testing.T) {
 	})
 }
 
+func TestReleasesSucceed(t *testing.T) {
+	failed := func(s *story) {
+		s.add(400, Event{Kind: ReleaseFailed, ID: s.hold(lease{by: "A", asked: 200, from: 210, to: 300})})
+	}
+	checkTales(t, []tale{
+		{"failed", LeaseKept, promised(failed)},
+		{"failed beyond the promises", "", failed},
+		{"failed by a fault of its holder", "", promised(failed, fault("A", 350, 360))},
+		{"failed in a stall", "", promised(failed, stall("", 310, 390))},
+	})
+}
+
 func TestWaitersAreServed(t *testing.T) {
 	late := holds(lease{by: "A", asked: 200, from: 701, to: 710})
 	checkTales(t, []tale{

@@ -72,13 +72,14 @@ const (
 
 // A client records these kinds about a call.
 const (
-	Asked    Kind = "asked"    // it is about to call Acquire, with Name, Shared, TTL and MinHold
-	Granted  Kind = "granted"  // Acquire has returned a lease, with Token and Fenced
-	Failed   Kind = "failed"   // Acquire has returned an error by itself
-	GaveUp   Kind = "gave-up"  // Acquire was cancelled
-	Valid    Kind = "valid"    // the lease was valid at this instant
-	Released Kind = "released" // it is about to call Release
-	Lost     Kind = "lost"     // it has noticed that the lease ended by itself
+	Asked         Kind = "asked"          // it is about to call Acquire, with Name, Shared, TTL and MinHold
+	Granted       Kind = "granted"        // Acquire has returned a lease, with Token and Fenced
+	Failed        Kind = "failed"         // Acquire has returned an error by itself
+	GaveUp        Kind = "gave-up"        // Acquire was cancelled
+	Valid         Kind = "valid"          // the lease was valid at this instant
+	Released      Kind = "released"       // it is about to call Release
+	Lost          Kind = "lost"           // it has noticed that the lease ended by itself
+	ReleaseFailed Kind = "release-failed" // Release has returned an error
 )
 
 // A resource records these kinds about a call, with Gated.

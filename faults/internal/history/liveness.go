@@ -20,10 +20,15 @@ func (r *Report) checkLiveness(h History, calls []*Call, patience time.Duration)
 			for _, wait := range c.Wait.Intersect(promised.Span).without(faults[c.Client]) {
 				r.checkServed(c, wait, stalls, patience)
 			}
-			spared := func(s Span) bool { return !slices.ContainsFunc(faults[c.Client], s.Touches) }
-			lostWithin := c.Outcome == Lost && promised.Contains(c.Hold.From) && promised.Contains(c.EndedAt)
-			if lostWithin && spared(Span{c.Wait.From, c.EndedAt}) {
+			coveredUntil := func(end time.Duration) bool {
+				spared := !slices.ContainsFunc(faults[c.Client], Span{c.Wait.From, end}.Touches)
+				return spared && promised.Contains(c.Hold.From) && promised.Contains(end)
+			}
+			switch {
+			case c.Outcome == Lost && coveredUntil(c.EndedAt):
 				r.checkLoss(c, stalls)
+			case c.Outcome == Released && c.FailedRelease != nil && coveredUntil(c.FailedRelease.At):
+				r.checkFailedRelease(c, stalls)
 			}
 		}
 	}
@@ -48,6 +53,12 @@ func (r *Report) checkServed(c *Call, wait Span, stalls []Span, patience time.Du
 func (r *Report) checkLoss(c *Call, stalls []Span) {
 	if !stalled(Span{c.Hold.To - c.TTL, c.EndedAt}, stalls) {
 		r.violate(LeaseKept, Span{c.Hold.To, c.EndedAt}, fmt.Sprintf("%v was lost: %s", c, c.Err), c)
+	}
+}
+
+func (r *Report) checkFailedRelease(c *Call, stalls []Span) {
+	if release := (Span{c.EndedAt, c.FailedRelease.At}); !stalled(release, stalls) {
+		r.violate(LeaseKept, release, fmt.Sprintf("the release of %v failed: %s", c, c.FailedRelease.Text), c)
 	}
 }
 
