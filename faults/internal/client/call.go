@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"time"
 
@@ -67,7 +68,7 @@ func (c *call) checkLocked() bool {
 		c.record(history.Event{At: now, Kind: history.Valid})
 		return true
 	}
-	if c.granted < deadline && deadline <= now {
+	if ranOut(cause) && c.granted < deadline && deadline <= now {
 		// The lease ran out, perhaps during a pause. It was valid until then.
 		c.record(history.Event{At: deadline, Kind: history.Valid})
 	}
@@ -77,6 +78,12 @@ func (c *call) checkLocked() bool {
 	c.ended = true
 	c.record(history.Event{Kind: history.Lost, Text: cause.Error()})
 	return false
+}
+
+// ranOut reports whether a lease has lasted until its deadline. If its context has another cause, it
+// may have ended at any time since the last look. Only the text of an ErrLost tells the two apart.
+func ranOut(cause error) bool {
+	return cause == nil || strings.Contains(cause.Error(), "not renewed in time")
 }
 
 // end records that the lease is about to be released, unless it is lost, and returns it.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/faults/internal/history"
 	"example.com/redlock/faults/internal/setup"
 )
 
@@ -36,5 +37,29 @@ func TestALockThatHangsIsAnError(t *testing.T) {
 	}
 	if err := p.Kill(); err == nil || !strings.Contains(err.Error(), "hung") {
 		t.Errorf("Kill: %v", err)
+	}
+}
+
+// overdue is a lease whose deadline has passed, as it is found after a pause.
+type overdue struct {
+	naiveLease
+	ctx context.Context
+}
+
+func (l overdue) Context() context.Context { return l.ctx }
+
+func TestOnlyALeaseThatRanOutIsHeldUntilItsDeadline(t *testing.T) {
+	for cause, want := range map[string]history.Kind{
+		"lease lost: not renewed in time": history.Valid,
+		"lease lost: broken":              history.Lost,
+	} {
+		ctx, cancel := context.WithCancelCause(t.Context())
+		cancel(errors.New(cause))
+		var recorded []history.Kind
+		c := newCall(func(e history.Event) { recorded = append(recorded, e.Kind) })
+		c.lease = overdue{naiveLease{deadline: time.Now()}, ctx}
+		if c.check() || recorded[0] != want {
+			t.Errorf("%s: %v", cause, recorded)
+		}
 	}
 }
