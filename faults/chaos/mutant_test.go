@@ -11,5 +11,6 @@ import (
 
 // TestMutants demands that the checker catches each mistake that is planted into the lock.
 func TestMutants(t *testing.T) {
-	mutant.Suite{Root: "../..", Caught: regexp.MustCompile(`violation of (exclusion|lease kept): .*`)}.Run(t)
+	caught := regexp.MustCompile(`violation of (exclusion|token order|kept name|lease kept|waiter served): .*`)
+	mutant.Suite{Root: "../..", Caught: caught}.Run(t)
 }
