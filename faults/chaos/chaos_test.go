@@ -183,7 +183,7 @@ func TestBadArgumentsAreRefused(t *testing.T) {
 func TestARunThatIsTooShortFails(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	code := command(t.Context(), []string{"-setup", "one", "-time", "1ms", "-out", t.TempDir()}, &out)
+	code := command(t.Context(), []string{"-setup", "one", "-time", "1ns", "-out", t.TempDir()}, &out)
 	if code != exitFailed || !strings.Contains(out.String(), "proves nothing") {
 		t.Errorf("exit code %d, and %q", code, &out)
 	}

@@ -86,7 +86,7 @@ func (r *run) closeOperator() {
 	_ = r.operator.Close(ctx) // it holds nothing, and the servers may be down
 }
 
-// prepare declares the nodes, and starts the clients.
+// prepare declares the nodes, starts the clients, and waits until each can take a lock.
 func (r *run) prepare(ctx context.Context) error {
 	if _, err := r.operator.Init(ctx, &redlock.InitOptions{Durable: r.durable}); err != nil {
 		return err
@@ -98,7 +98,7 @@ func (r *run) prepare(ctx context.Context) error {
 		}
 		r.clients = append(r.clients, c)
 	}
-	return nil
+	return r.awaitRecovery(ctx, busyName)
 }
 
 // play lets the clients work under faults, which begin for so long. Then it waits for the lock to
@@ -209,7 +209,7 @@ func (r *run) awaitRecovery(ctx context.Context, names ...string) error {
 	for _, name := range names {
 		for _, c := range r.clients {
 			if err := takeTurn(ctx, c, name); err != nil {
-				errs = errors.Join(errs, fmt.Errorf("%s did not get %q within %v after the faults: %w", c.Name, name, r.turnsLimit, err))
+				errs = errors.Join(errs, fmt.Errorf("%s did not get %q within %v: %w", c.Name, name, r.turnsLimit, err))
 				break
 			}
 		}

@@ -125,13 +125,13 @@ func everyNth(nodes []*setup.Node, first, n int) (some []*setup.Node) {
 // by then take their course, and only the end of ctx cuts them short.
 func (r *run) injectFaults(ctx, injecting context.Context) error {
 	for i, tracks := range r.schedule {
-		// The other names are taken at the end only, because their holders would leave little time for faults.
-		if err := r.awaitRecovery(ctx, busyName); err != nil || injecting.Err() != nil {
-			return err
-		}
 		severity := r.stretches[i].severity
 		r.played = append(r.played, fmt.Sprintf("%d (%v)", i+1, severity))
 		if err := r.playStretch(ctx, injecting, severity, tracks); err != nil || injecting.Err() != nil {
+			return err
+		}
+		// The other names are taken at the end only, because their holders would leave little time for faults.
+		if err := r.awaitRecovery(ctx, busyName); err != nil || injecting.Err() != nil {
 			return err
 		}
 	}
