@@ -9,6 +9,7 @@ import (
 	"os"
 	"sync"
 
+	"example.com/redlock"
 	"example.com/redlock/faults/internal/history"
 	"example.com/redlock/faults/internal/setup"
 	"example.com/redlock/fence"
@@ -153,7 +154,10 @@ func (s *service) Release(o Order, _ *Answer) error {
 	ctx, cancel := context.WithTimeout(context.Background(), s.spec.Config.TTL)
 	defer cancel()
 	err := lease.Release(ctx)
-	if err != nil {
+	switch {
+	case redlock.MayBeHeld(err):
+		c.record(history.Event{Kind: history.Unconfirmed, Text: err.Error()})
+	case err != nil:
 		c.record(history.Event{Kind: history.ReleaseFailed, Text: err.Error()})
 	}
 	return err

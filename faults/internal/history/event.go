@@ -79,7 +79,8 @@ const (
 	Valid         Kind = "valid"          // the lease was valid at this instant
 	Released      Kind = "released"       // it is about to call Release
 	Lost          Kind = "lost"           // it has noticed that the lease ended by itself
-	ReleaseFailed Kind = "release-failed" // Release has returned an error
+	ReleaseFailed Kind = "release-failed" // Release has returned an error, other than the next
+	Unconfirmed   Kind = "unconfirmed"    // Release has had too few answers in its time, which no promise rules out
 )
 
 // A resource records these kinds about a call, with Gated.
