@@ -38,7 +38,7 @@ type Batch struct {
 // Recycle lets a later batch use the memory of b. The host may call it after HandleReply, if nothing
 // refers to b or its Call any more. Otherwise batches are half of all that a lock allocates.
 func (m *Machine) Recycle(b *Batch) {
-	if len(m.spareBatches) >= minInFlight*len(m.links) {
+	if len(m.spareBatches) >= maxInFlight*len(m.links) {
 		return
 	}
 	clear(b.tasks)

@@ -49,6 +49,8 @@ type Machine struct {
 	rounds int
 	// ready has the attempts that wait until rounds is below maxRounds.
 	ready queue[*Attempt]
+	// overdue has the leases whose renewal waits until the nodes are no longer backlogged.
+	overdue queue[*Attempt]
 	// pending has the events that came up during a step. drain delivers them, so steps never nest.
 	pending queue[pendingEvent]
 	// awaited is the number of tasks that are still waited for.
@@ -127,7 +129,9 @@ func (m *Machine) Tick(now Instant) {
 	}
 	m.drain(now)
 	for m.timers.due().Reached(now) {
-		m.step(now, m.timers[0].attempt, &Event{Kind: EventTimer})
+		a := m.timers[0].attempt
+		m.postponeRenewal(now, a)
+		m.step(now, a, &Event{Kind: EventTimer})
 		m.drain(now)
 	}
 }
@@ -211,10 +215,11 @@ func (m *Machine) postAll(ev Event) {
 	}
 }
 
-// drain delivers the pending events, and starts the rounds that there is room for. Each of these
-// can cause more of the other, so it goes on until there is nothing left to do.
+// drain delivers the pending events, and starts the renewals and rounds that there is room for. Each
+// of these can cause more of the other, so it goes on until there is nothing left to do.
 func (m *Machine) drain(now Instant) {
 	for {
+		m.startOverdue(now)
 		for m.pending.len() > 0 {
 			p := m.pending.pop()
 			m.step(now, p.to, &p.Event)
