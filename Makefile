@@ -123,7 +123,7 @@ mutants: ## planted mistakes, each of which a test, the simulator, the explorer 
 scenarios: deps ## the known failures of Redis locks, against redsync and ours, into docs/faults.md: two minutes
 	$(GO) run ./faults/scenarios docs/faults.md
 
-bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md: some twenty minutes
+bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md: some twenty-five minutes
 	$(GO) run ./bench -table docs/benchmarks.md
 	$(GO) run ./bench -stores docs/benchmarks.md
 	$(GO) run ./bench -recipes docs/benchmarks.md -rounds 25
