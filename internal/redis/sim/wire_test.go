@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -128,7 +129,9 @@ func (w *wire) Send(c *protocol.Call, done func(*protocol.Reply, error)) {
 	reset := func() { done(nil, &protocol.CallError{Sent: true, Err: errReset}) }
 	there := w.plan(toNode)
 	if there.straggles || there.doubled && repeatable(c) {
-		time.AfterFunc(w.upTo(straggle), func() { w.Client.Send(c, func(*protocol.Reply, error) {}) })
+		late := *c // the client uses c again once it has a reply
+		late.Ops = slices.Clone(c.Ops)
+		time.AfterFunc(w.upTo(straggle), func() { w.Client.Send(&late, func(*protocol.Reply, error) {}) })
 	}
 	replied := func(reply *protocol.Reply, err error) {
 		if err == nil {
