@@ -106,27 +106,26 @@ func TestSentinelFailback(t *testing.T) {
 
 func TestSentinelFailoverKeepsOnlyTheMinHoldsThatWereReplicated(t *testing.T) {
 	t.Parallel()
-	s := sentinelStart(t, redisserver.SentinelOptions{})
+	s := sentinelStart(t, redisserver.SentinelOptions{DownAfter: sentinelsStay})
 	f := &sentinelFailover{sentinelSetUp: s, old: s.Servers()[0], next: s.Servers()[1]}
 	c := f.openShort(t)
 	ctx := sentinelContext(t)
 	keep := &redlock.AcquireOptions{MinHold: time.Hour}
 	release(t, take(t, c.Locker, "replicated", keep))
 	sentinelMust(t, s.Whole(ctx))
-	sentinelMust(t, s.CutOff(ctx, f.old))
-	late := take(t, c.Locker, "late", keep)
-	_ = late.Release(ctx) // the failover may have ended it
-	sentinelMust(t, f.old.Kill())
-	_, err := s.Successor(ctx, f.old)
+
+	// Only the replica loses the master, so no failover begins before the late hold is stored.
+	sentinelDo(t, f.next, "CONFIG", "SET", "masterauth", "wrong")
+	sentinelDo(t, f.old, "CLIENT", "KILL", "TYPE", "replica")
+	release(t, take(t, c.Locker, "late", keep))
+	_, err := s.Failover(ctx)
 	sentinelMust(t, err)
+	sentinelMust(t, f.old.Kill())
 
 	release(t, take(t, c.Locker, "free", nil)) // the quarantine is over
 	_, err = c.TryAcquire(ctx, "replicated", nil)
 	if _, kept := errors.AsType[*redlock.KeptError](err); !kept {
 		t.Errorf("the hold that the replica had: %v", err)
-	}
-	if late.TokenByClock() {
-		t.Skip("the machine is so busy that the new master has granted the late hold")
 	}
 	if _, err := c.TryAcquire(ctx, "late", nil); err != nil {
 		t.Errorf("the hold that the replica lacked: %v", err)
