@@ -119,6 +119,23 @@ func TestALeaseIsKeptWithinThePromises(t *testing.T) {
 	}))
 }
 
+func TestTheEndOfOneFaultDoesNotUndoAnother(t *testing.T) {
+	wantNoViolation(t, playOnce(t, client.Checked, beyondLiveness, func(ctx context.Context, in injection) error {
+		link := in.client.Link(in.node)
+		reconnect := silence.begin(link, in)
+		if err := repliesLate.apply(ctx, in); err != nil {
+			return err
+		}
+		limited, cancel := context.WithTimeout(ctx, in.config.TTL)
+		defer cancel()
+		if takeTurn(limited, in.client, "unused") == nil {
+			t.Error("a client that is cut off has taken a lock")
+		}
+		reconnect()
+		return takeTurn(ctx, in.client, "unused")
+	}))
+}
+
 // idleRun returns a run whose servers and clients do not run.
 func idleRun(p plan, seed uint64) *run {
 	r := &run{plan: p, seed: seed, Stage: &stage.Stage{Setup: &setup.Setup{}}}

@@ -7,10 +7,9 @@ import (
 
 	"example.com/redlock/faults/internal/setup"
 	"example.com/redlock/faults/internal/stage"
-	"example.com/redlock/testkit/faultproxy"
 )
 
-// fault is one kind of fault. This file has those that any store can suffer.
+// fault is one kind of fault. This file has those of processes, which any store can suffer.
 type fault struct {
 	label  string
 	target target
@@ -83,55 +82,10 @@ var (
 	clientKilled = fault{label: "client killed", target: aClient, apply: func(ctx context.Context, in injection) error {
 		return during(ctx, in.length/4, in.client.Kill, in.client.Restart)
 	}}
-	clientCutOff = fault{label: "client cut off", target: aClient, apply: func(ctx context.Context, in injection) error {
-		in.client.Network().SetSilent(true)
-		defer in.client.Network().SetSilent(false)
-		stage.Sleep(ctx, in.longer())
-		return nil
-	}}
 )
 
 // longer is the length of a fault that mostly outlasts a lease.
 func (in injection) longer() time.Duration { return in.length + in.config.TTL*3/4 }
-
-var (
-	partitioned = linkFault("partitioned", func(p *faultproxy.Proxy, _ injection) {
-		p.SetMode(faultproxy.ToServer, faultproxy.Swallow)
-		p.SetMode(faultproxy.ToClient, faultproxy.Swallow)
-	})
-	repliesLost  = linkFault("loses replies", func(p *faultproxy.Proxy, _ injection) { p.SetMode(faultproxy.ToClient, faultproxy.Swallow) })
-	repliesLate  = linkFault("answers late", func(p *faultproxy.Proxy, _ injection) { p.SetMode(faultproxy.ToClient, faultproxy.Hold) })
-	requestsLate = linkFault("gets requests late", func(p *faultproxy.Proxy, _ injection) { p.SetMode(faultproxy.ToServer, faultproxy.Hold) })
-	reset        = linkFault("resets connections", func(p *faultproxy.Proxy, in injection) {
-		p.CutAfter(faultproxy.ToClient, in.random.Int64N(200)) // in the middle of a reply
-	})
-	distant = linkFault("far away", func(p *faultproxy.Proxy, in injection) {
-		p.SetDelay(faultproxy.ToServer, between(in.random, 0, 40*time.Millisecond))
-		p.SetDelay(faultproxy.ToClient, between(in.random, 0, 40*time.Millisecond))
-	})
-)
-
-// linkFault returns a fault of the links between a node and some clients, one at least.
-func linkFault(label string, disturb func(*faultproxy.Proxy, injection)) fault {
-	return fault{label: label, target: aLink, apply: func(ctx context.Context, in injection) error {
-		for _, c := range in.clients {
-			if c == in.client || in.random.IntN(2) == 0 {
-				disturb(c.Link(in.node), in)
-				defer mend(c.Link(in.node))
-			}
-		}
-		stage.Sleep(ctx, in.length)
-		return nil
-	}}
-}
-
-func mend(p *faultproxy.Proxy) {
-	for _, d := range []faultproxy.Direction{faultproxy.ToServer, faultproxy.ToClient} {
-		p.SetMode(d, faultproxy.Pass)
-		p.SetDelay(d, 0)
-		p.CutAfter(d, -1)
-	}
-}
 
 // leader is a role in etcd and ZooKeeper.
 func leader(ctx context.Context, in injection) (*setup.Node, error) {

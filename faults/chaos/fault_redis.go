@@ -11,7 +11,6 @@ import (
 
 	"example.com/redlock/faults/internal/setup"
 	"example.com/redlock/faults/internal/stage"
-	"example.com/redlock/testkit/faultproxy"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -173,8 +172,7 @@ var (
 func cutOff(ctx context.Context, in injection) error {
 	for _, n := range in.Nodes {
 		if n != in.node {
-			in.client.Link(n).SetMode(faultproxy.ToServer, faultproxy.Swallow)
-			defer mend(in.client.Link(n))
+			defer lostRequests.begin(in.client.Link(n), in)()
 		}
 	}
 	if err := in.Sentinel.CutOff(ctx, in.node.Redis); err != nil {

@@ -30,6 +30,7 @@ type run struct {
 	*stage.Stage
 	seed    uint64
 	clients []*stage.Client
+	links   links
 	// operator looks at the nodes, on connections that suffer no faults.
 	operator *redlock.Locker
 	// played names the stretches that have begun.

@@ -63,9 +63,6 @@ func (c *Client) Link(n *setup.Node) *faultproxy.Proxy {
 	return c.network[slices.Index(c.stage.Nodes, n)]
 }
 
-// Network returns the proxies between the client and all nodes.
-func (c *Client) Network() faultproxy.Network { return c.network }
-
 // Freeze pauses the process, and returns when it stands still.
 func (c *Client) Freeze() error { return c.process.Load().Freeze() }
 
