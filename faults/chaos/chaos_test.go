@@ -14,6 +14,7 @@ import (
 	"example.com/redlock/faults/internal/history"
 	"example.com/redlock/faults/internal/setup"
 	"example.com/redlock/faults/internal/stage"
+	"example.com/redlock/testkit/zkserver"
 )
 
 func TestMain(m *testing.M) {
@@ -157,6 +158,18 @@ func firstInjections(p plan, seed uint64) (injections []string) {
 		}
 	}
 	return injections
+}
+
+func TestARoleThatNobodyHasIsAnError(t *testing.T) {
+	r := idleRun(zooKeeperPlan(), 1)
+	r.Ensemble = &zkserver.Cluster{}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	for _, find := range []role{leader, follower} {
+		if n, err := find(ctx, injection{run: r}); n != nil || err == nil {
+			t.Error(n, err)
+		}
+	}
 }
 
 func TestTheSeedChoosesTheFaults(t *testing.T) {

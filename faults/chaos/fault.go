@@ -90,12 +90,18 @@ func (in injection) longer() time.Duration { return in.length + in.config.TTL*3/
 // leader is a role in etcd and ZooKeeper.
 func leader(ctx context.Context, in injection) (*setup.Node, error) {
 	i, err := in.leaderIndex(ctx)
-	return in.Nodes[i], err
+	if err != nil {
+		return nil, err
+	}
+	return in.Nodes[i], nil
 }
 
 func follower(ctx context.Context, in injection) (*setup.Node, error) {
 	i, err := in.leaderIndex(ctx)
-	return in.Nodes[(i+1+in.random.IntN(len(in.Nodes)-1))%len(in.Nodes)], err
+	if err != nil {
+		return nil, err
+	}
+	return in.Nodes[(i+1+in.random.IntN(len(in.Nodes)-1))%len(in.Nodes)], nil
 }
 
 func (r *run) leaderIndex(ctx context.Context) (int, error) {
