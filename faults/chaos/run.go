@@ -35,7 +35,7 @@ type run struct {
 	operator *redlock.Locker
 	// played names the stretches that have begun.
 	played []string
-	// turnsLimit bounds the wait for the names, once the servers have recovered.
+	// turnsLimit bounds the wait for each name, once the servers have recovered.
 	turnsLimit time.Duration
 	// endFaults lets no further fault begin.
 	endFaults context.CancelFunc
@@ -204,18 +204,23 @@ func (r *run) awaitRecovery(ctx context.Context, names ...string) error {
 	if err := r.awaitBack(ctx, nil); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.turnsLimit)
-	defer cancel()
 	var errs error
 	for _, name := range names {
-		for _, c := range r.clients {
-			if err := takeTurn(ctx, c, name); err != nil {
-				errs = errors.Join(errs, fmt.Errorf("%s did not get %q within %v: %w", c.Name, name, r.turnsLimit, err))
-				break
-			}
-		}
+		errs = errors.Join(errs, r.takeTurns(ctx, name))
 	}
 	return errs
+}
+
+// takeTurns has each client take a name and give it back.
+func (r *run) takeTurns(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, r.turnsLimit)
+	defer cancel()
+	for _, c := range r.clients {
+		if err := takeTurn(ctx, c, name); err != nil {
+			return fmt.Errorf("%s did not get %q within %v: %w", c.Name, name, r.turnsLimit, err)
+		}
+	}
+	return nil
 }
 
 // between returns a random time from low up to high.
