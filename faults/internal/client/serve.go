@@ -154,8 +154,10 @@ func (s *service) Release(o Order, _ *Answer) error {
 	ctx, cancel := context.WithTimeout(context.Background(), s.spec.Config.TTL)
 	defer cancel()
 	err := lease.Release(ctx)
+	// A client of these stores asks one member at a time, and a silent one can use up the time of Release.
+	asksOneMember := s.spec.Target.Store == setup.Etcd || s.spec.Target.Store == setup.ZooKeeper
 	switch {
-	case redlock.MayBeHeld(err):
+	case asksOneMember && redlock.MayBeHeld(err):
 		c.record(history.Event{Kind: history.Unconfirmed, Text: err.Error()})
 	case err != nil:
 		c.record(history.Event{Kind: history.ReleaseFailed, Text: err.Error()})

@@ -80,7 +80,7 @@ const (
 	Released      Kind = "released"       // it is about to call Release
 	Lost          Kind = "lost"           // it has noticed that the lease ended by itself
 	ReleaseFailed Kind = "release-failed" // Release has returned an error, other than the next
-	Unconfirmed   Kind = "unconfirmed"    // Release has had too few answers in its time, which no promise rules out
+	Unconfirmed   Kind = "unconfirmed"    // a member of etcd or ZooKeeper has not answered Release in its time
 )
 
 // A resource records these kinds about a call, with Gated.
