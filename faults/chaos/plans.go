@@ -97,8 +97,11 @@ func (p plan) checkProgram() error {
 const (
 	// shortTTL makes a quarantine last for 6 s. It is twice testkit's cluster-node-timeout, as a forced failover requires.
 	shortTTL = 4 * time.Second
-	// electionTTL is twice the time in which testkit's ZooKeeper replaces a frozen leader.
-	electionTTL = 6 * time.Second
+	// etcdTTL is ample for an election.
+	etcdTTL = 6 * time.Second
+	// zooKeeperTTL is three times the 3 s after which testkit's ZooKeeper gives up a frozen leader. So the
+	// election ends within half a TTL, which the promises ask for.
+	zooKeeperTTL = 9 * time.Second
 	// lineTime is the longest that a stopped process holds up a line, beyond the end of its lease.
 	// Within the promises a stretch has one such fault at most.
 	lineTime = 5 * time.Second
@@ -256,8 +259,8 @@ func etcdPlan() plan {
 	return plan{
 		name:     "etcd",
 		start:    func(ctx context.Context, _ string) (*setup.Setup, error) { return setup.StartEtcd(ctx) },
-		config:   client.Config{Kind: client.Checked, TTL: electionTTL},
-		patience: electionTTL + lineTime + turnsTime,
+		config:   client.Config{Kind: client.Checked, TTL: etcdTTL},
+		patience: etcdTTL + lineTime + turnsTime,
 		stretches: []stretch{
 			{withinPromises, []track{{4, followerFaults}, oneClient}},
 			{beyondLiveness, []track{{3, append(on("leader", leader, killed, restarted), allKilled)}, someNetwork, twoClients}},
@@ -270,8 +273,8 @@ func zooKeeperPlan() plan {
 	return plan{
 		name:     "zookeeper",
 		start:    func(ctx context.Context, _ string) (*setup.Setup, error) { return setup.StartZooKeeper(ctx) },
-		config:   client.Config{Kind: client.Checked, TTL: electionTTL},
-		patience: electionTTL*3/2 + lineTime + turnsTime,
+		config:   client.Config{Kind: client.Checked, TTL: zooKeeperTTL},
+		patience: zooKeeperTTL*3/2 + lineTime + turnsTime,
 		stretches: []stretch{
 			{withinPromises, []track{{4, followerFaults}, oneClient}},
 			{beyondLiveness, []track{{2, append(leaderFaults, allKilled)}, someNetwork, twoClients}},

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/redlock/faults/internal/history"
@@ -126,8 +127,13 @@ func everyNth(nodes []*setup.Node, first, n int) (some []*setup.Node) {
 func (r *run) injectFaults(ctx, injecting context.Context) error {
 	for i, tracks := range r.schedule {
 		severity := r.stretches[i].severity
-		r.played = append(r.played, fmt.Sprintf("%d (%v)", i+1, severity))
-		if err := r.playStretch(ctx, injecting, severity, tracks); err != nil || injecting.Err() != nil {
+		slowElection, err := r.playStretch(ctx, injecting, severity, tracks)
+		label := severity.String()
+		if slowElection {
+			label += " until a slow election"
+		}
+		r.played = append(r.played, fmt.Sprintf("%d (%s)", i+1, label))
+		if err != nil || injecting.Err() != nil {
 			return err
 		}
 		// The other names are taken at the end only, because their holders would leave little time for faults.
@@ -138,15 +144,20 @@ func (r *run) injectFaults(ctx, injecting context.Context) error {
 	return nil
 }
 
-func (r *run) playStretch(ctx, injecting context.Context, s severity, tracks [][]injection) error {
+// playStretch plays the tracks side by side, and reports whether a slow election has ended the promises early.
+func (r *run) playStretch(ctx, injecting context.Context, s severity, tracks [][]injection) (slowElection bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	var slow atomic.Bool
 	var wg sync.WaitGroup
 	if s == withinPromises {
 		end := r.Begin(history.Promised, "", "")
 		defer end()
 		if r.Etcd != nil || r.Ensemble != nil {
-			go r.watchElections(ctx, end)
+			go r.watchElections(ctx, func() {
+				slow.Store(true)
+				end()
+			})
 		}
 		// In a shorter stretch no waiter could be found to wait for too long.
 		wg.Go(func() { stage.Sleep(injecting, r.patience*3/2) })
@@ -165,18 +176,18 @@ func (r *run) playStretch(ctx, injecting context.Context, s severity, tracks [][
 		})
 	}
 	wg.Wait()
-	return context.Cause(ctx)
+	return slow.Load(), context.Cause(ctx)
 }
 
-// watchElections calls tooLong when the store has had no leader for half a TTL, or ctx has ended.
+// watchElections calls tooLong when the store has had no leader for half a TTL. It watches until ctx ends.
 // Nothing is renewed during an election, and on a busy machine one can take many seconds.
 func (r *run) watchElections(ctx context.Context, tooLong func()) {
-	defer tooLong()
 	for stage.Sleep(ctx, r.config.TTL/12) {
 		limited, cancel := context.WithTimeout(ctx, r.config.TTL*5/12)
 		_, err := r.leaderIndex(limited)
 		cancel()
-		if err != nil {
+		if err != nil && ctx.Err() == nil {
+			tooLong()
 			return
 		}
 	}
