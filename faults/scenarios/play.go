@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"example.com/redlock/faults/internal/client"
+	"example.com/redlock/faults/internal/history"
 	"example.com/redlock/faults/internal/stage"
 )
 
@@ -59,15 +60,32 @@ func (s scene) play(ctx context.Context, l lock) (_ outcome, err error) {
 	}
 	stop := repeat(ctx, func(ctx context.Context) error { return takeOther(ctx, p.bystander) })
 	stage.Sleep(ctx, step) // the clients get to know the nodes
-	err = s.script(p, ctx)
-	if err := errors.Join(err, stop(), ctx.Err()); err != nil {
-		return outcome{}, err
-	}
+	scriptErr := s.script(p, ctx)
+	scriptErr = errors.Join(scriptErr, stop(), ctx.Err())
 	h, err := p.History()
 	if err != nil {
-		return outcome{}, err
+		return outcome{}, errors.Join(scriptErr, err)
 	}
-	return judge(l, h, s.gated)
+	if scriptErr != nil {
+		return outcome{}, explain(scriptErr, l, h)
+	}
+	o, err := judge(l, h, s.gated)
+	if err != nil {
+		return outcome{}, explain(err, l, h)
+	}
+	return o, nil
+}
+
+// explain returns the error of a play, unless the lock has broken a promise in it. A lease that is
+// lost makes the script miss its fault, and playing again would hide the loss.
+func explain(err error, l lock, h history.History) error {
+	o := outcome{lock: l, violations: history.Check(h, unlimited).Violations}
+	for _, v := range o.brokenPromises() {
+		if v.Rule != history.Evidence {
+			return fmt.Errorf("a promise is broken: %v. Then: %s", v, err.Error())
+		}
+	}
+	return err
 }
 
 // starting lets one play start at a time. Many at once would stall those that are under way.

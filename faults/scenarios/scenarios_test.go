@@ -173,15 +173,28 @@ func TestALockThatTheRivalNeverGetsIsNotCalledSafe(t *testing.T) {
 	}
 }
 
-func TestTwoHoldersBreakOnlyThePromiseOfTheCheckedLock(t *testing.T) {
-	h := history.History{
-		event(0, 9, history.Fault),
-		event(0, 1, history.Asked), event(0, 1, history.Granted),
-		event(1, 2, history.Asked), event(1, 2, history.Granted),
-		event(2, 1, history.Valid), event(2, 2, history.Valid),
-	}
+var twoHolders = history.History{
+	event(0, 9, history.Fault),
+	event(0, 1, history.Asked), event(0, 1, history.Granted),
+	event(1, 2, history.Asked), event(1, 2, history.Granted),
+	event(2, 1, history.Valid), event(2, 2, history.Valid),
+}
+
+func TestAMissedFaultDoesNotHideABrokenPromise(t *testing.T) {
 	for _, l := range locks {
-		o, err := judge(l, h, false)
+		err := explain(errMissed, l, twoHolders)
+		if repeated := errors.Is(err, errMissed); err == nil || repeated == (l.kind == client.Checked) {
+			t.Errorf("%s: %v", l.name, err)
+		}
+		if err := explain(errMissed, l, twoHolders[:1]); !errors.Is(err, errMissed) {
+			t.Errorf("%s, without a holder: %v", l.name, err)
+		}
+	}
+}
+
+func TestTwoHoldersBreakOnlyThePromiseOfTheCheckedLock(t *testing.T) {
+	for _, l := range locks {
+		o, err := judge(l, twoHolders, false)
 		broken := len(o.brokenPromises()) > 0
 		if err != nil || o.cell() != "**two holders**" || broken != (l.kind == client.Checked) {
 			t.Errorf("%s: %v, %s, %v", l.name, err, o.cell(), o.brokenPromises())
