@@ -108,7 +108,12 @@ func TestTheNaiveLockIsCaught(t *testing.T) {
 }
 
 func TestOurLockBearsWhatTheNaiveOneDoesNot(t *testing.T) {
-	wantNoViolation(t, playOnce(t, client.Checked, beyondKept, flushes))
+	res := playOnce(t, client.Checked, beyondKept, flushes)
+	wantNoViolation(t, res)
+	var out strings.Builder
+	if !res.publish(options{dir: t.TempDir()}, &out) || !strings.Contains(out.String(), "NOT CHECKED: lost leases") {
+		t.Errorf("a run that was never within the promises reports:\n%s", &out)
+	}
 }
 
 func TestALeaseIsKeptWithinThePromises(t *testing.T) {

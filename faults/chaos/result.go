@@ -34,6 +34,9 @@ func (r result) publish(o options, out io.Writer) (passed bool) {
 	}
 	if r.err == nil && len(r.report.Violations) == 0 {
 		fmt.Fprintf(out, "ok   %s: %s", r.name, r.summary())
+		if r.report.PromisedGrants == 0 {
+			fmt.Fprintln(out, "     NOT CHECKED: lost leases and long waits. No lease was granted within the promises: give it more TIME")
+		}
 		return true
 	}
 	fmt.Fprintf(out, "FAIL %s: %s", r.name, r.summary())
