@@ -4,8 +4,8 @@ package client
 const maxBacklog = 4 * maxBatch
 
 // backlogged reports whether every quorum has a node with a full backlog of extensions. A renewal
-// that starts now could only wait in the queues of the nodes, where it takes much memory. It loses
-// no time if it waits in Machine.overdue instead.
+// that starts now could only wait in the queues of the nodes, where it takes much memory. So it
+// waits in Machine.overdue, and starts when the nodes have room.
 func (m *Machine) backlogged() bool {
 	full := 0
 	for i := range m.links {

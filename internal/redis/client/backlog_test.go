@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// backloggedRig has twice as many leases as fit into a backlog, and all their renewals are due.
+// backloggedRig has three times as many leases as fit into a backlog, and all their renewals are due.
 func backloggedRig(t *testing.T) (r *rig, leases []*Attempt) {
 	r = newRig(t, 0, 0, 0)
-	for i := range 2 * maxBacklog {
+	for i := range 3 * maxBacklog {
 		a := r.begin(fmt.Sprint(i))
 		a.req.NoRenew = false
 		r.answerAll(0, 1, 2)
@@ -55,6 +55,28 @@ func TestAPostponedRenewalCanBeStopped(t *testing.T) {
 	r.answerAll(0, 1, 2)
 	if a.ValidUntil() != before {
 		t.Error("it was renewed")
+	}
+}
+
+func TestAnExtensionByHandReplacesAPostponedRenewal(t *testing.T) {
+	r, _ := backloggedRig(t)
+	overdue := r.overdue.all()
+	a := overdue[len(overdue)-1]
+	before := a.ValidUntil()
+	r.Do(r.now, a, EventExtend)
+	for a.ValidUntil() == before {
+		for node := range r.links {
+			r.land(r.NextBatch(r.now, node))
+		}
+	}
+	if r.overdue.len() == 0 {
+		t.Fatal("the renewal has started before the extension was done")
+	}
+	extended := a.ValidUntil()
+	r.pass(time.Millisecond)
+	r.answerAll(0, 1, 2)
+	if a.ValidUntil() != extended {
+		t.Error("it was renewed once more")
 	}
 }
 
