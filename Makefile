@@ -107,7 +107,7 @@ check: deps ## formatting, vet, staticcheck, tidy go.mod files, other systems, t
 soak: deps servers ## the long tests: minutes to hours
 	REDLOCK_SOAK=1 $(GO) test -p 1 -timeout 3h -count=1 -v -run 'Soak|Differential|AtScale' $(PACKAGES)
 
-chaos: deps servers ## client processes on real servers under random faults; SETUP=five,etcd SEED=17 TIME=5m PARALLEL=4
+chaos: deps servers ## client processes on real servers under random faults; installs as test does; SETUP=five,etcd SEED=17 TIME=5m PARALLEL=4
 	@$(GO) run ./faults/chaos $(if $(SETUP),-setup='$(SETUP)') $(if $(SEED),-seed='$(SEED)') \
 		$(if $(TIME),-time='$(TIME)') $(if $(PARALLEL),-parallel='$(PARALLEL)')
 
