@@ -278,7 +278,7 @@ func crowd(t *testing.T, b *Backend, callers int, r backend.Request, want error)
 // answer those before them, the others wait for no node, and ConnectWait does not run.
 func TestAQueueAfterAnOutageIsNoneAtScale(t *testing.T) {
 	const connectWait = 1500 * time.Millisecond
-	callers, delay := scaled(2_000, 10_000), scaled(200*time.Millisecond, 40*time.Millisecond)
+	callers, delay := scaled(2_000, 10_000), scaled(200*time.Millisecond, 100*time.Millisecond)
 	own := backend.Request{TTL: 10 * time.Second}
 	held := backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: true}
 	for _, r := range []backend.Request{own, held} {
