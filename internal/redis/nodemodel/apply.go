@@ -267,13 +267,15 @@ func (r *run) replace() protocol.Answer {
 	}
 	value := r.cut()
 	mode := protocol.Exclusive
-	end := value.Expires
+	end := max(value.Expires, r.op.Expires)
 	if readers := r.readersKey(value); readers != "" {
 		mode = protocol.Shared
-		end = int64(r.node.Score(readers, id))
+		end = max(int64(r.node.Score(readers, id)), r.op.Expires)
 		r.node.deleteMember(readers, id)
+	} else if value.Expires == 0 {
+		end = 0 // only cut gives an end to a key that has none
 	}
-	r.store(r.op.NewID, mode, max(end, r.op.Expires))
+	r.store(r.op.NewID, mode, end)
 	return r.count(protocol.Granted)
 }
 

@@ -158,6 +158,18 @@ func TestRules(t *testing.T) {
 	}
 }
 
+// Only a caller that knows the node's guard may cut a lease, and Replace never shortens one by itself.
+func TestReplaceWithoutTheGuardLeavesAKeyWithoutAnEnd(t *testing.T) {
+	n := introduced(t)
+	n.Set(leaseKey, Value{Text: expand("A:7")})
+	c := call(protocol.Op{Kind: protocol.Replace, ID: idA, NewID: idC, Expires: nowMS + 300, Token: 50})
+	c.Guard = protocol.Guard{Life: protocol.AnyLife, Conf: conf.String()}.String()
+	n.Apply(c, now)
+	if got, want := state(n), "C:50 -1 F50"; got != want {
+		t.Errorf("left %q, want %q", got, want)
+	}
+}
+
 func introduced(t *testing.T) *Node {
 	t.Helper()
 	n := New("r1")
