@@ -129,7 +129,7 @@ func (a *Attempt) enterLine(now Instant) {
 // may be known.
 func (a *Attempt) drawTicket(now Instant, p Proposer) {
 	if a.ticket == 0 {
-		a.ticket, _ = p.Propose(now, a.req.Name)
+		a.ticket = p.NextTicket(now)
 	}
 }
 

@@ -55,8 +55,9 @@ type Machine struct {
 	pending queue[pendingEvent]
 	// awaited is the number of tasks that are still waited for.
 	awaited int
-	// proposed is the last time that Propose returned.
-	proposed uint64
+	// lastProposal and lastTicket are the last times that Propose and NextTicket returned.
+	lastProposal uint64
+	lastTicket   uint64
 	// closing is true after Close: nothing is acquired or extended any more.
 	closing bool
 	// shutDown is true after Shutdown: nothing is sent any more.

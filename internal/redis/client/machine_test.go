@@ -174,7 +174,7 @@ func TestLeaseEndsByTheClockOfEachNode(t *testing.T) {
 
 func TestProposalsFollowTheMajorityOfClocks(t *testing.T) {
 	r := newRig(t, 24*time.Hour, time.Hour, -time.Hour)
-	for i := range int64(3) { // callers of one microsecond keep their order
+	for i := range int64(3) { // callers of one microsecond get different numbers
 		if got, _ := r.Propose(r.now, "a"); int64(got) != clockAt(r.now, time.Hour)+i {
 			t.Errorf("proposal %d is %d µs ahead", i, int64(got)-r.Wall())
 		}
@@ -183,6 +183,21 @@ func TestProposalsFollowTheMajorityOfClocks(t *testing.T) {
 	r.Refuse(r.now, 2, false)
 	if got, _ := r.Propose(r.now, "a"); int64(got) != r.Wall() {
 		t.Errorf("one clock of three has put the proposal %d µs ahead", int64(got)-r.Wall())
+	}
+}
+
+// A new process proposes its first token when it knows one clock. That one and its own may both be ahead.
+func TestAnEarlyProposalDoesNotDelayATicket(t *testing.T) {
+	r := newRig(t, 0, -time.Second, -time.Second)
+	r.Refuse(r.now, 1, false)
+	r.Refuse(r.now, 2, false)
+	r.Propose(r.now, "a")
+	r.greet(1)
+	r.greet(2)
+	for i := range int64(3) { // callers of one microsecond keep their order
+		if ahead := int64(r.NextTicket(r.now)) - clockAt(r.now, -time.Second); ahead != i {
+			t.Errorf("ticket %d is %d µs ahead of the majority's time", i, ahead)
+		}
 	}
 }
 

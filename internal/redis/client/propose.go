@@ -30,19 +30,30 @@ func (m *Machine) OwnClockMoved(now Instant, skipped time.Duration) {
 	}
 }
 
-// Propose implements Proposer. The time is one that a majority of the nodes' clocks has reached.
-// So all clients agree on it, whatever their own clocks show, and a minority cannot make tokens
-// leap. While fewer clocks are known, it is the earliest of them and ours.
+// Propose implements Proposer.
 func (m *Machine) Propose(now Instant, name string) (micros, highest uint64) {
-	const unknown = math.MinInt64
 	shard := protocol.Shard(name)
-	earliest := int64(math.MaxInt64)
 	for i := range m.links {
 		if l := &m.links[i]; l.ready {
 			highest = max(highest, l.seen[shard], l.guard.Floor)
-			earliest = min(earliest, l.Time(now))
 		}
 	}
+	m.lastProposal = nextNumber(m.lastProposal, m.nodesTime(now))
+	return m.lastProposal, highest
+}
+
+// NextTicket implements Proposer. Tickets do not follow proposals, because the first proposal of a
+// process may rest on one clock that is ahead. Others would then pass its waiters.
+func (m *Machine) NextTicket(now Instant) uint64 {
+	m.lastTicket = nextNumber(m.lastTicket, m.nodesTime(now))
+	return m.lastTicket
+}
+
+// nodesTime returns a time that a majority of the nodes' clocks has reached, in microseconds since 1970.
+// So all clients agree on it, whatever their own clocks show, and a minority cannot make tokens
+// leap. While fewer clocks are known, it is the earliest of them and ours.
+func (m *Machine) nodesTime(now Instant) uint64 {
+	const unknown = math.MinInt64
 	offset := m.kthSmallest(m.cfg.Nodes-Majority(m.cfg.Nodes), func(l *Link) time.Duration {
 		if !l.ready {
 			return unknown
@@ -51,13 +62,27 @@ func (m *Machine) Propose(now Instant, name string) (micros, highest uint64) {
 	})
 	at := (now.Sub(0) + offset).Microseconds()
 	if offset == unknown {
-		at = min(earliest, m.host.Wall())
+		at = m.earliestClock(now)
 	}
-	micros = uint64(min(max(at, 1), protocol.MaxExact-1))
-	// Callers keep their order, unless the clocks have gone back by more than a reading can err.
-	if micros <= m.proposed && m.proposed-micros < uint64(slowestAnswer.Microseconds()) {
-		micros = m.proposed + 1
+	return uint64(min(max(at, 1), protocol.MaxExact-1))
+}
+
+// earliestClock returns the earliest time that our clock or that of a ready node shows.
+func (m *Machine) earliestClock(now Instant) int64 {
+	earliest := m.host.Wall()
+	for i := range m.links {
+		if l := &m.links[i]; l.ready {
+			earliest = min(earliest, l.Time(now))
+		}
 	}
-	m.proposed = micros
-	return micros, highest
+	return earliest
+}
+
+// nextNumber returns the number that follows last at a time. Callers keep their order, unless the clocks
+// have gone back by more than a reading can err.
+func nextNumber(last, micros uint64) uint64 {
+	if micros <= last && last-micros < uint64(slowestAnswer.Microseconds()) {
+		return last + 1
+	}
+	return micros
 }
