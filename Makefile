@@ -104,7 +104,7 @@ check: deps ## formatting, vet, staticcheck, tidy go.mod files, other systems, t
 	$(ACTIONLINT) .github/workflows/*.yml
 
 # One package at a time: those that time real servers need the machine to themselves.
-soak: deps servers ## the long tests: minutes to hours
+soak: deps servers ## the long tests: half an hour
 	REDLOCK_SOAK=1 $(GO) test -p 1 -timeout 3h -count=1 -v -run 'Soak|Differential|AtScale' $(PACKAGES)
 
 chaos: deps servers ## client processes on real servers under random faults; installs as test does; SETUP=five,etcd SEED=17 TIME=5m PARALLEL=4
