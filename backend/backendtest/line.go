@@ -28,6 +28,11 @@ func (l *line) join(ctx context.Context, modes ...backend.Mode) {
 		r.Mode = mode
 		r.Owner = fmt.Sprint("waiter ", place)
 		b := l.clients[place%len(l.clients)]
+		if place > 0 {
+			// A store may order callers of different clients either way if they come within a round
+			// trip. So this client makes one after the last caller has got its place.
+			l.wantHeld(b)
+		}
 		l.waiters = append(l.waiters, l.wait(ctx, b, r))
 		l.eventually("Inspect has "+r.Owner+" at the end of the line", func() bool {
 			l.wantWaiting()
