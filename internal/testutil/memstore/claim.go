@@ -123,7 +123,7 @@ func (c *claim) Renew(ctx context.Context) (time.Duration, error) {
 
 func (c *claim) Drop(ctx context.Context) error {
 	return c.client.exec(ctx, "Drop", c.request.Name, func(l *lock) error {
-		if c.token == 0 && c.makes(PlaceStays) {
+		if c.token == 0 && !c.request.NoWait && c.makes(PlaceStays) {
 			return backend.ErrLost
 		}
 		removed := l.remove(func(e *entry) bool { return c.owns(e) || c.makes(DropUnchecked) })
