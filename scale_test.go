@@ -103,13 +103,15 @@ func TestOperationsLeaveNothingAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const callers = 10
 		cycles := scaled(2_000, 100_000)
+		// The first tenth uses every name, because the nodes keep a counter for each shard of names.
+		names := cycles / 10 / callers
 		lk, _ := locktest.New(t, 5, nil)
 		run := func(cycles int) {
 			var wg sync.WaitGroup
 			for g := range callers {
 				wg.Go(func() {
 					for i := range cycles / callers {
-						l, err := lk.Acquire(t.Context(), fmt.Sprint(g, ".", i%100), nil)
+						l, err := lk.Acquire(t.Context(), fmt.Sprint(g, ".", i%names), nil)
 						if err != nil {
 							t.Error(err)
 							return
