@@ -73,7 +73,6 @@ hello: quarantined
 late grant: kept
 late grant: undone
 line: others stood before
-line: passed by an earlier ticket
 line: withdrew
 network: cut off
 network: doubled
