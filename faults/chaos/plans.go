@@ -100,7 +100,7 @@ const (
 	// etcdTTL is ample for an election.
 	etcdTTL = 6 * time.Second
 	// zooKeeperTTL is three times the 3 s after which testkit's ZooKeeper gives up a frozen leader. So the
-	// election ends within half a TTL, which the promises ask for.
+	// election mostly ends within half a TTL. watchElections notices one that does not.
 	zooKeeperTTL = 9 * time.Second
 	// lineTime is the longest that a stopped process holds up a line, beyond the end of its lease.
 	// Within the promises a stretch has one such fault at most.
