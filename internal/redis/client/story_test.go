@@ -195,7 +195,7 @@ func (s *story) outcome(node int, kind string, o options) Event {
 }
 
 func (s *story) Propose(Instant, string) (micros, highest uint64) { return 100, 0 }
-func (s *story) NextTicket(Instant) uint64                        { return 100 }
+func (s *story) NextTicket(Instant) uint64                        { return 200 }
 
 func (s *story) step(ev Event) {
 	for _, e := range s.Step(s.now, &ev, nil) {
