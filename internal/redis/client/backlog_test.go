@@ -66,7 +66,11 @@ func TestAnExtensionByHandReplacesAPostponedRenewal(t *testing.T) {
 	r.Do(r.now, a, EventExtend)
 	for a.ValidUntil() == before {
 		for node := range r.links {
-			r.land(r.NextBatch(r.now, node))
+			batch := r.NextBatch(r.now, node)
+			if batch == nil {
+				t.Fatal("the lease was not extended")
+			}
+			r.land(batch)
 		}
 	}
 	if r.overdue.len() == 0 {
