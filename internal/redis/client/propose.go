@@ -44,6 +44,9 @@ func (m *Machine) Propose(now Instant, name string) (micros, highest uint64) {
 
 // NextTicket implements Proposer. Tickets do not follow proposals, because the first proposal of a
 // process may rest on one clock that is ahead. Others would then pass its waiters.
+//
+// A ticket that is drawn while no majority is ready can be ahead in the same way. The next tickets
+// still follow it, because the callers of one process must keep their order.
 func (m *Machine) NextTicket(now Instant) uint64 {
 	m.lastTicket = nextNumber(m.lastTicket, m.nodesTime(now))
 	return m.lastTicket
