@@ -24,8 +24,8 @@ import (
 
 func TestMain(m *testing.M) {
 	client.Main(otherLocks)
-	// The tests with servers only wait, so all three run at once on any number of processors.
-	if err := flag.Set("test.parallel", "3"); err != nil {
+	// The tests with servers only wait, so all four run at once on any number of processors.
+	if err := flag.Set("test.parallel", "4"); err != nil {
 		panic(err)
 	}
 	os.Exit(m.Run())
@@ -99,6 +99,26 @@ func TestAFaultThatIsNotInjectedIsAnError(t *testing.T) {
 		if _, err := s.play(t.Context(), locks[0]); !errors.Is(err, errMissed) {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+// No lock can notice that its key is deleted by hand, so this breaks a promise on demand.
+func TestAPlayWithABrokenPromiseIsNotVoid(t *testing.T) {
+	t.Parallel()
+	s := scene{servers: oneNode, script: func(p *play, ctx context.Context) error {
+		first, err := begin(ctx, p.a, job)
+		if err != nil {
+			return err
+		}
+		if _, err := p.Nodes[0].Redis.Do(ctx, "DEL", "redlock:{"+job.Name+"}"); err != nil {
+			return err
+		}
+		_, err = begin(ctx, p.b, job)
+		return errors.Join(err, first.Read(), errMissed)
+	}}
+	_, err := s.play(t.Context(), locks[1])
+	if err == nil || errors.Is(err, errMissed) || !strings.Contains(err.Error(), "a promise is broken") {
+		t.Error(err)
 	}
 }
 
