@@ -108,11 +108,30 @@ func TestTheNaiveLockIsCaught(t *testing.T) {
 }
 
 func TestOurLockBearsWhatTheNaiveOneDoesNot(t *testing.T) {
-	res := playOnce(t, client.Checked, beyondKept, flushes)
-	wantNoViolation(t, res)
-	var out strings.Builder
-	if !res.publish(options{dir: t.TempDir()}, &out) || !strings.Contains(out.String(), "NOT CHECKED: lost leases") {
-		t.Errorf("a run that was never within the promises reports:\n%s", &out)
+	wantNoViolation(t, playOnce(t, client.Checked, beyondKept, flushes))
+}
+
+func TestAShortRunSaysWhatItHasNotChecked(t *testing.T) {
+	const patience = 10 * time.Second
+	for _, tt := range []struct {
+		report history.Report
+		want   []string
+	}{
+		{history.Report{}, []string{"lost leases", "long waits"}},
+		{history.Report{PromisedGrants: 1, UnstalledTime: 2 * patience}, []string{"lost leases"}},
+		{history.Report{PromisedGrants: 1, PromisedRenewals: 1, UnstalledTime: patience}, []string{"long waits"}},
+		{history.Report{PromisedGrants: 1, PromisedRenewals: 1, UnstalledTime: 2 * patience}, nil},
+	} {
+		var out strings.Builder
+		passed := result{report: &tt.report, patience: patience}.publish(options{}, &out)
+		var got []string
+		for _, rest := range strings.Split(out.String(), "NOT CHECKED: ")[1:] {
+			what, _, _ := strings.Cut(rest, ".")
+			got = append(got, what)
+		}
+		if !passed || !slices.Equal(got, tt.want) {
+			t.Errorf("want %q as not checked:\n%s", tt.want, &out)
+		}
 	}
 }
 

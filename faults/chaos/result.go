@@ -20,6 +20,7 @@ import (
 type result struct {
 	name      string
 	stretches []string
+	patience  time.Duration // the longest wait within the promises
 	history   history.History
 	report    *history.Report // nil if the run did not begin
 	// err says what else went wrong: the servers did not start, the lock did not recover, or a fault could not be injected.
@@ -34,8 +35,11 @@ func (r result) publish(o options, out io.Writer) (passed bool) {
 	}
 	if r.err == nil && len(r.report.Violations) == 0 {
 		fmt.Fprintf(out, "ok   %s: %s", r.name, r.summary())
-		if r.report.PromisedGrants == 0 {
-			fmt.Fprintln(out, "     NOT CHECKED: lost leases and long waits. No lease was granted within the promises: give it more TIME")
+		if r.report.PromisedRenewals == 0 {
+			fmt.Fprintln(out, "     NOT CHECKED: lost leases. No lease outlasted its TTL within the promises: give it more TIME")
+		}
+		if r.report.UnstalledTime <= r.patience {
+			fmt.Fprintln(out, "     NOT CHECKED: long waits. The faults stayed within the promises for too short a time: give it more TIME")
 		}
 		return true
 	}
@@ -65,11 +69,12 @@ func (r result) summary() string {
 	for _, name := range slices.Sorted(maps.Keys(r.report.Faults)) {
 		faults = append(faults, fmt.Sprintf("%s ×%d", name, r.report.Faults[name]))
 	}
-	return fmt.Sprintf("%d grants, %d lost, %d contested minimum holds, %d stale writes, %d refusals by the gate; no lock for %.1f s at most\n"+
+	return fmt.Sprintf("%d grants, %d lost, %d unconfirmed releases, %d contested minimum holds, %d stale writes, %d refusals by the gate; no lock for %.1f s at most\n"+
 		"     within the promises: %.1f s, %.1f s without stalls; %d grants, %d held beyond their TTL, longest wait %.1f s\n"+
 		"     stretches: %s\n"+
 		"     faults: %s\n",
-		r.report.Grants, r.report.Losses, r.report.ContestedMinHolds, len(r.report.StaleWrites), r.report.Refusals, r.report.Outage.Len().Seconds(),
+		r.report.Grants, r.report.Losses, r.report.Unconfirmed, r.report.ContestedMinHolds,
+		len(r.report.StaleWrites), r.report.Refusals, r.report.Outage.Len().Seconds(),
 		r.report.PromisedTime.Seconds(), r.report.UnstalledTime.Seconds(), r.report.PromisedGrants, r.report.PromisedRenewals, r.report.LongestWait.Seconds(),
 		strings.Join(r.stretches, ", "), strings.Join(faults, ", "))
 }

@@ -74,6 +74,7 @@ func (p plan) run(ctx context.Context, seed uint64, length time.Duration) (res r
 		res.err = errors.Join(res.err, err)
 		return res
 	}
+	res.patience = p.patience
 	res.report = history.Check(res.history, p.patience)
 	if length >= fullLength && ctx.Err() == nil {
 		res.report.CheckCoverage(res.history, p.patience)

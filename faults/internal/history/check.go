@@ -53,6 +53,8 @@ type Report struct {
 	// Losses counts the leases that ended by themselves, and Refusals what a gate turned away.
 	Losses   int
 	Refusals int
+	// Unconfirmed counts the releases that etcd or ZooKeeper did not confirm.
+	Unconfirmed int
 	// Faults counts the faults by their names.
 	Faults map[string]int
 	// PromisedGrants and LongestWait are of the calls that the rules of liveness apply to.
@@ -122,6 +124,8 @@ func (r *Report) checkEvidence(h History, patience time.Duration) {
 			r.Losses++
 		case Refused:
 			r.Refusals++
+		case Unconfirmed:
+			r.Unconfirmed++
 		case Fault:
 			r.Faults[e.Text]++
 		}

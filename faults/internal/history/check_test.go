@@ -243,6 +243,16 @@ func TestReleasesSucceed(t *testing.T) {
 	})
 }
 
+func TestAnUnconfirmedReleaseIsOnlyCounted(t *testing.T) {
+	var s story
+	promised(func(s *story) {
+		s.add(400, Event{Kind: Unconfirmed, ID: s.hold(lease{by: "A", asked: 200, from: 210, to: 300})})
+	})(&s)
+	if r := Check(s.events, patience*ms); r.Unconfirmed != 1 || r.Violates(LeaseKept) {
+		t.Errorf("%+v", r)
+	}
+}
+
 func TestWaitersAreServed(t *testing.T) {
 	late := holds(lease{by: "A", asked: 200, from: 701, to: 710})
 	checkTales(t, []tale{

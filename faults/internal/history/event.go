@@ -80,7 +80,7 @@ const (
 	Released      Kind = "released"       // it is about to call Release
 	Lost          Kind = "lost"           // it has noticed that the lease ended by itself
 	ReleaseFailed Kind = "release-failed" // Release has returned an error, other than the next
-	Unconfirmed   Kind = "unconfirmed"    // a member of etcd or ZooKeeper has not answered Release in its time
+	Unconfirmed   Kind = "unconfirmed"    // Release on etcd or ZooKeeper has said that the lock may still be held
 )
 
 // A resource records these kinds about a call, with Gated.

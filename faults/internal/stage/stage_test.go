@@ -119,6 +119,19 @@ func TestAFlushGivesTheNaiveLockTwoHolders(t *testing.T) {
 	}
 }
 
+func TestAReleaseThatRedisDoesNotConfirmHasFailed(t *testing.T) {
+	s, a, _ := twoClients(t, client.Config{Kind: client.Checked, TTL: 10 * time.Second})
+	lease := beginWork(t, a)
+	must(t, a.Link(s.Nodes[0]).Refuse(true))
+	a.Link(s.Nodes[0]).Cut()
+	if err := lease.Release(); err == nil {
+		t.Fatal("Release has succeeded without a node")
+	}
+	if h, r := check(t, s); h.Calls()[0].FailedRelease == nil || r.Unconfirmed != 0 {
+		t.Errorf("it is excused: %+v", h)
+	}
+}
+
 func TestTheCrashOfAClientIsAnError(t *testing.T) {
 	for how, want := range map[string]string{"exit": "exit status 3", "signal": "signal: terminated"} {
 		s, err := stage.New(&setup.Setup{})
