@@ -159,7 +159,31 @@ func (e memberReport) findings() []backend.Finding {
 		return []backend.Finding{member}
 	}
 	member.Text = fmt.Sprintf("%s, version %s", cmp.Or(e.mode, "serves"), cmp.Or(e.Version, "unknown"))
-	return []backend.Finding{member, {
+	findings := []backend.Finding{member, {
 		Node: e.Node, Check: "session", Severity: backend.SeverityOK, Text: fmt.Sprintf("a TTL can be %v at most", e.longest),
 	}}
+	if e.mode != "standalone" && mayLoseWrites(e.Version) {
+		findings = append(findings, backend.Finding{
+			Node: e.Node, Check: "version", Severity: backend.SeverityHint,
+			Text:   "ZooKeeper " + e.Version + " may lose confirmed writes in an election, so a lock may get a second holder or stay held",
+			Remedy: "upgrade to 3.8.5 or a later 3.8, or to 3.9.4 or later",
+		})
+	}
+	return findings
+}
+
+// mayLoseWrites reports whether an ensemble of this version has a known bug that loses confirmed writes.
+// ZOOKEEPER-4785 was fixed in 3.8.5 and 3.9.2. Only 3.9.3 has ZOOKEEPER-4925.
+func mayLoseWrites(version string) bool {
+	var major, minor, patch int
+	if _, err := fmt.Sscanf(version, "%d.%d.%d", &major, &minor, &patch); err != nil || major != 3 {
+		return false
+	}
+	switch minor {
+	case 8:
+		return patch < 5
+	case 9:
+		return patch < 2 || patch == 3
+	}
+	return minor < 8
 }

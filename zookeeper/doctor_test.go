@@ -1,0 +1,39 @@
+package zookeeper
+
+import (
+	"slices"
+	"testing"
+
+	"example.com/redlock/backend"
+)
+
+func TestDoctorNamesVersionsThatLoseWrites(t *testing.T) {
+	for _, c := range []struct {
+		mode, version string
+		want          bool
+	}{
+		{"follower", "3.5.10", true},
+		{"follower", "3.7.2", true},
+		{"leader", "3.8.0", true},
+		{"follower", "3.8.4", true},
+		{"follower", "3.8.5", false},
+		{"follower", "3.8.10", false},
+		{"follower", "3.9.1", true},
+		{"follower", "3.9.2", false},
+		{"follower", "3.9.3", true},
+		{"follower", "3.9.4", false},
+		{"follower", "3.10.0", false},
+		{"follower", "4.0.0", false},
+		{"standalone", "3.8.0", false},
+		{"", "", false},
+	} {
+		report := memberReport{NodeState: backend.NodeState{Version: c.version}, mode: c.mode}
+		// A warning would change the exit code of redlock doctor.
+		got := slices.ContainsFunc(report.findings(), func(f backend.Finding) bool {
+			return f.Check == "version" && f.Severity == backend.SeverityHint
+		})
+		if got != c.want {
+			t.Errorf("%s %s: hint is %v, want %v", c.mode, c.version, got, c.want)
+		}
+	}
+}
