@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,9 +24,13 @@ import (
 type Member struct {
 	*child.Server
 	id                       int
+	dir                      string
 	client, quorum, election loopback.Port
 }
 
+// defaults are the settings of every member. forceSnapshotSync keeps Debian's ZooKeeper 3.8.0 from losing
+// confirmed writes. Without it a follower records a new epoch before it has logged what it has missed, and
+// may win the next election with that gap (ZOOKEEPER-4785).
 const defaults = `clientPortAddress=127.0.0.1
 admin.enableServer=false
 tickTime=200
@@ -35,6 +40,7 @@ maxSessionTimeout=3600000
 maxClientCnxns=0
 4lw.commands.whitelist=srvr,wchp
 forceSync=no
+forceSnapshotSync=true
 preAllocSize=1024
 fastleader.maxNotificationInterval=1000
 `
@@ -46,6 +52,7 @@ func (m *Member) start(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
+	m.dir = dir
 	write := func(name string, text []byte) error { return os.WriteFile(filepath.Join(dir, name), text, 0o600) }
 	err = errors.Join(write("myid", fmt.Append(nil, m.id)),
 		write("zoo.cfg", fmt.Appendf(nil, "%sdataDir=%s\nclientPort=%d\n%s\n", defaults, dir, m.client.Number, strings.Join(cfg.Settings, "\n"))))
@@ -82,6 +89,15 @@ func (cfg Config) command(dir string) *exec.Cmd {
 		args = append(args, fmt.Sprint("-Dznode.container.checkIntervalMs=", math.MaxInt32))
 	}
 	return child.Command("java", append(args, "org.apache.zookeeper.server.quorum.QuorumPeerMain", filepath.Join(dir, "zoo.cfg"))...)
+}
+
+// Epoch returns the epoch that a member of an ensemble has on its disk. It grows when the member joins a new leader.
+func (m *Member) Epoch() (int, error) {
+	text, err := os.ReadFile(filepath.Join(m.dir, "version-2", "currentEpoch"))
+	if err != nil {
+		return 0, err
+	}
+	return strconv.Atoi(string(text))
 }
 
 // says reports whether the member describes itself with one of the phrases.

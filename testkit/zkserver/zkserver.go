@@ -26,7 +26,7 @@ type Config struct {
 	FullSpeed bool
 	// KeepContainers stops the servers from removing empty containers.
 	KeepContainers bool
-	// Settings are lines of zoo.cfg, which beat the defaults. One default is forceSync=no.
+	// Settings are lines of zoo.cfg, which beat the defaults. Among those are forceSync=no and forceSnapshotSync=true.
 	Settings []string
 	// Snapshot is a snapshot file with the data that the members begin with.
 	Snapshot []byte

@@ -1,0 +1,61 @@
+package zookeeper
+
+import (
+	"testing"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/zkserver"
+)
+
+// Without forceSnapshotSync, ZooKeeper 3.8.0 forgets the holder here, and grants the name again.
+//
+// Faults: F115.
+func TestALeaseOutlastsAMemberThatDiesWhileItCatchesUp(t *testing.T) {
+	s := newScene(t)
+	servers, err := zkserver.Start(s.ctx, 3)
+	s.want(err, nil)
+	t.Cleanup(func() { _ = servers.Stop() })
+	i, err := servers.Leader(s.ctx)
+	s.want(err, nil)
+	leader, behind, other := servers.Members[i], servers.Members[(i+1)%3], servers.Members[(i+2)%3]
+	holder := s.open("zk://"+leader.Addr()+s.base, redlock.Options{})
+	s.release(s.hold(holder, job(lasting)))
+
+	s.want(behind.Kill(), nil)
+	s.writeMuch(leader)
+	s.hold(holder, job(lasting))
+	s.want(other.Kill(), nil)
+	s.want(leader.Kill(), nil)
+
+	before, err := behind.Epoch()
+	s.want(err, nil)
+	s.want(behind.Restart(s.ctx), nil)
+	restarted := make(chan error, 1)
+	go func() { restarted <- leader.Restart(s.ctx) }()
+	await.True(t, testTimeout, "the member that is behind joins a new leader", func() bool {
+		now, err := behind.Epoch()
+		return err == nil && now > before
+	})
+	s.want(behind.Kill(), nil)
+	s.want(<-restarted, nil)
+	s.want(leader.Kill(), nil)
+
+	s.want(behind.Restart(s.ctx), nil)
+	s.want(other.Restart(s.ctx), nil)
+	s.refused(s.open("zk://"+other.Addr()+s.base, redlock.Options{}), job(lasting), backend.ErrHeld)
+}
+
+// writeMuch fills the log with 25 MB, so that a member which has missed them needs a while to write them.
+// They are few transactions, because a leader sends a snapshot for more than 500.
+func (s *scene) writeMuch(m *zkserver.Member) {
+	s.Helper()
+	raw := s.rawAt([]string{m.Addr()})
+	defer raw.Close()
+	data := make([]byte, 250_000)
+	for range 100 {
+		_, err := raw.Set("/", data, anyVersion)
+		s.want(err, nil)
+	}
+}
