@@ -14,7 +14,8 @@ const (
 	// keepers is how many goroutines take and release the leases of Keep.
 	keepers = 128
 	// keepersWithin bounds each of the two, so that a lock that cannot keep up does not stall a table.
-	keepersWithin = 20 * time.Second
+	// Two cores need 15 to 25 s to take 100,000 leases, because they renew the earlier ones meanwhile.
+	keepersWithin = time.Minute
 )
 
 // lease is a lease of Keep, and why it could not be taken or released.

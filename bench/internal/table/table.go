@@ -175,7 +175,7 @@ func besideItself(d time.Duration) []section {
 			title: "Holding leases", about: heldLeases,
 			text: "One process takes the leases, and then only holds them for " + kept.String() + ". The share of a core is its " +
 				"processor time meanwhile, without that of the servers. Memory is the most that the whole process had resident " +
-				"until then. A lease counts as lost unless it is taken within 20 s, and released within 20 s afterwards. " +
+				"until then. A lease counts as lost unless it is taken within a minute, and released within a minute afterwards. " +
 				"Those of all rounds are added up.",
 			rows: []row{
 				on(kept, "10,000", load.Config{Workload: load.Keep, C: 1, Leases: 10_000}, ours),
