@@ -9,7 +9,8 @@ import (
 	"example.com/redlock/testkit/zkserver"
 )
 
-// Without forceSnapshotSync, ZooKeeper 3.8.0 forgets the holder here, and grants the name again.
+// This tests the servers that other tests rely on. ZooKeeper 3.8.0 without forceSnapshotSync forgets the holder here,
+// and grants the name again. A busy machine may kill the member too late to show that.
 //
 // Faults: F115.
 func TestALeaseOutlastsAMemberThatDiesWhileItCatchesUp(t *testing.T) {
@@ -20,12 +21,14 @@ func TestALeaseOutlastsAMemberThatDiesWhileItCatchesUp(t *testing.T) {
 	i, err := servers.Leader(s.ctx)
 	s.want(err, nil)
 	leader, behind, other := servers.Members[i], servers.Members[(i+1)%3], servers.Members[(i+2)%3]
-	holder := s.open("zk://"+leader.Addr()+s.base, redlock.Options{})
-	s.release(s.hold(holder, job(lasting)))
+	// A member with an empty log would get a snapshot with any setting.
+	witness := s.rawAt([]string{behind.Addr()})
+	s.catchUp(witness)
+	witness.Close()
 
 	s.want(behind.Kill(), nil)
 	s.writeMuch(leader)
-	s.hold(holder, job(lasting))
+	s.hold(s.open("zk://"+leader.Addr()+s.base, redlock.Options{}), job(lasting))
 	s.want(other.Kill(), nil)
 	s.want(leader.Kill(), nil)
 
@@ -47,8 +50,8 @@ func TestALeaseOutlastsAMemberThatDiesWhileItCatchesUp(t *testing.T) {
 	s.refused(s.open("zk://"+other.Addr()+s.base, redlock.Options{}), job(lasting), backend.ErrHeld)
 }
 
-// writeMuch fills the log with 25 MB, so that a member which has missed them needs a while to write them.
-// They are few transactions, because a leader sends a snapshot for more than 500.
+// writeMuch writes 25 MB in 100 transactions, so that a member needs a while to catch up.
+// A leader may send a snapshot for more than 500 transactions.
 func (s *scene) writeMuch(m *zkserver.Member) {
 	s.Helper()
 	raw := s.rawAt([]string{m.Addr()})

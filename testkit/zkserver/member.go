@@ -30,7 +30,8 @@ type Member struct {
 
 // defaults are the settings of every member. forceSnapshotSync keeps Debian's ZooKeeper 3.8.0 from losing
 // confirmed writes. Without it a follower records a new epoch before it has logged what it has missed, and
-// may win the next election with that gap (ZOOKEEPER-4785).
+// may win the next election with that gap (ZOOKEEPER-4785). The setting is for tests only: a member that gets a
+// snapshot during an election keeps unconfirmed writes in its log, and may replay them at its next start.
 const defaults = `clientPortAddress=127.0.0.1
 admin.enableServer=false
 tickTime=200
@@ -92,6 +93,7 @@ func (cfg Config) command(dir string) *exec.Cmd {
 }
 
 // Epoch returns the epoch that a member of an ensemble has on its disk. It grows when the member joins a new leader.
+// It fails if Settings has changed dataDir.
 func (m *Member) Epoch() (int, error) {
 	text, err := os.ReadFile(filepath.Join(m.dir, "version-2", "currentEpoch"))
 	if err != nil {

@@ -14,7 +14,7 @@ const (
 	// keepers is how many goroutines take and release the leases of Keep.
 	keepers = 128
 	// keepersWithin bounds each of the two, so that a lock that cannot keep up does not stall a table.
-	// Two cores need 15 to 25 s to take 100,000 leases, because they renew the earlier ones meanwhile.
+	// Two cores need about 20 s to take 100,000 leases, because they renew the earlier ones meanwhile.
 	keepersWithin = time.Minute
 )
 
