@@ -21,6 +21,7 @@ type Backend struct {
 	store   Store
 	cfg     Config
 	limiter *limiter
+	backlog *backlog
 	health  *health
 	clock   *hostclock.Clock
 	report  *report.Reporter
@@ -51,7 +52,9 @@ func New(s Store, c Config) *Backend {
 		report: report.New(c.Logger, c.observer),
 	}
 	b.health = newHealth(b.report, s.Name())
-	b.limiter = newLimiter(max(c.MaxTries, 1), b.health)
+	maxTries := max(c.MaxTries, 1)
+	b.limiter = newLimiter(maxTries, b.health)
+	b.backlog = &backlog{maxWorkers: max(followUpFactor*maxTries, minBacklogWorkers)}
 	b.closing, b.startClosing = context.WithCancelCause(context.Background())
 	b.closed, b.markClosed = context.WithCancelCause(context.Background())
 	return b

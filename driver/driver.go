@@ -34,6 +34,8 @@
 //	lease.go    the states of a lease and their transitions; its validity
 //	renew.go    the timer of a lease, and Extend
 //	release.go  Release, and its retries
+//	cleanup.go  the releases that go on in the background
+//	backlog.go  the goroutines that those share
 //	keep.go     the minimum hold
 //	handle.go   the takeover of a lease by another process
 //	claim.go    how a lease calls its Claim
@@ -97,7 +99,7 @@ type Claim interface {
 	Drop(ctx context.Context) error
 	// Close frees the claim's resources in this process, and waits for nothing. It is the last call.
 	// No Drop has succeeded before it if there was no Try, if the lease was moved, if the store is being
-	// closed, or if Drop has failed for longer than the TTL. The claim must end by itself then.
+	// closed, or if the store has answered no Drop within the TTL. The claim must end by itself then.
 	Close()
 }
 

@@ -30,7 +30,7 @@ func (l *lease) sendKeep(ctx context.Context, d time.Duration) error {
 	// A request that is cancelled might take effect after the Unkeep that follows, so it may finish.
 	ctx, cancel := withGracePeriod(ctx)
 	defer cancel()
-	send := b.throttleRelease(l.requestTimeout(), nil, func(ctx context.Context) error {
+	send := b.throttleRelease(l.requestTimeout(), func(ctx context.Context) error {
 		return l.sendWhileHeld(ctx, func() error { return keeper.Keep(ctx, d) }, func() {})
 	})
 	return retry(ctx, timeout, send)

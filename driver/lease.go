@@ -126,13 +126,10 @@ func (l *lease) loseLocked(cause error) {
 	l.trace.Lost(l.lossReasonLocked(cause), err)
 
 	// If an outage has let the lease expire, the release waits for the store like any retry.
-	var outageErr error
-	if errors.Is(cause, errExpired) && isOutage(l.extendErr) {
-		outageErr = l.extendErr
-	}
+	inOutage := errors.Is(cause, errExpired) && isOutage(l.extendErr)
 	// The claim is not released before its expiry, because the holder may still be acting.
 	untilExpiry := l.expiry.Sub(l.backend.now())
-	l.timer = time.AfterFunc(untilExpiry, func() { _ = l.releaseClaimUnlessClosed(gracePeriod, outageErr) })
+	l.timer = time.AfterFunc(untilExpiry, func() { l.releaseLost(inOutage) })
 
 	if l.request.Lost != nil {
 		go l.request.Lost(err) // on its own goroutine: it may use the lease, and we hold mu

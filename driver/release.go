@@ -37,7 +37,7 @@ func (l *lease) release() (wasHeld bool) {
 	found, endErr := l.endIfHeld(leaseReleased)
 	switch found {
 	case leaseHeld:
-		err := l.releaseClaimUnlessClosed(releaseTimeout, nil)
+		err := l.releaseClaimUnlessClosed(releaseTimeout)
 		l.releaseErr = l.backend.releaseError(context.Background(), l.request.Name, err)
 	case leaseLost:
 		l.releaseErr = endErr
@@ -45,7 +45,7 @@ func (l *lease) release() (wasHeld bool) {
 		// waiters need not wait that long.
 		wasPending := l.timer.Stop()
 		if wasPending {
-			_ = l.releaseClaimUnlessClosed(gracePeriod, nil)
+			_ = l.releaseClaimUnlessClosed(gracePeriod)
 		}
 	case leaseMoved:
 		// The lease belongs to the owner of the handle now.
@@ -53,45 +53,59 @@ func (l *lease) release() (wasHeld bool) {
 	return found == leaseHeld
 }
 
-// releaseClaimUnlessClosed is releaseClaim for a caller that Close does not wait for yet. Once Close
-// has started, it only closes the claim and returns ErrClosed. The lease expires in the store then.
-func (l *lease) releaseClaimUnlessClosed(timeout time.Duration, outageErr error) error {
+// releaseLost releases the claim of a lost lease in the background, unless Close has started.
+// inOutage is set if an outage has ended the lease.
+func (l *lease) releaseLost(inOutage bool) {
+	_ = l.unlessClosed(func() error {
+		l.releaseInBackground(l.dropRequest(), inOutage)
+		return nil
+	})
+}
+
+// releaseClaimUnlessClosed is releaseClaim for a caller that Close does not wait for yet.
+func (l *lease) releaseClaimUnlessClosed(timeout time.Duration) error {
+	return l.unlessClosed(func() error { return l.releaseClaim(timeout) })
+}
+
+// unlessClosed calls release, and makes Close wait for it. Once Close has started, it only closes
+// the claim and returns ErrClosed. The lease expires in the store then.
+func (l *lease) unlessClosed(release func() error) error {
 	if err := l.backend.track(); err != nil {
 		l.closeClaim()
 		return err
 	}
 	defer l.backend.inFlight.Done()
-	return l.releaseClaim(timeout, outageErr)
+	return release()
 }
 
 // releaseClaim removes the claim's lease or place from the store, and closes the claim. If an outage
-// outlasts timeout, it returns that error and retries in the background for a TTL. By then the claim
-// has expired anyway.
-//
-// outageErr is nil unless an outage has ended the lease. The caller must be counted in Backend.inFlight.
-func (l *lease) releaseClaim(timeout time.Duration, outageErr error) error {
+// outlasts timeout, it returns that error and goes on in the background. The caller must be counted
+// in Backend.inFlight.
+func (l *lease) releaseClaim(timeout time.Duration) error {
 	b := l.backend
-	drop := idempotentDrop(l.claim)
-	requestTimeout := l.requestTimeout()
-	send := b.throttleRelease(requestTimeout, outageErr, func(ctx context.Context) error {
-		return l.withClaimLock(ctx, func() error { return drop(ctx) })
-	})
-	err := retry(b.closed, timeout, send)
-	if !isOutage(err) {
+	drop := l.dropRequest()
+	err := retry(b.closed, timeout, b.throttleRelease(l.requestTimeout(), drop))
+	if isOutage(err) {
+		l.releaseInBackground(drop, true)
+	} else {
 		l.closeClaim()
-		return err
 	}
-	b.inFlight.Go(func() {
-		_ = retry(b.closed, l.request.TTL+requestTimeout, send)
-		l.closeClaim()
-	})
 	return err
+}
+
+// dropRequest returns the request that removes the claim from the store. It may be retried.
+func (l *lease) dropRequest() requestFunc {
+	drop := idempotentDrop(l.claim)
+	return func(ctx context.Context) error {
+		return l.withClaimLock(ctx, func() error { return drop(ctx) })
+	}
 }
 
 // throttleRelease wraps request for use with retry. Each call of the result goes through the limiter
 // in classRelease, and has the given timeout. A call that follows a failure first waits until the
-// store is up or a probe is due. lastErr is the failure that precedes the first call, or nil.
-func (b *Backend) throttleRelease(timeout time.Duration, lastErr error, request requestFunc) requestFunc {
+// store is up or a probe is due.
+func (b *Backend) throttleRelease(timeout time.Duration, request requestFunc) requestFunc {
+	var lastErr error
 	return func(ctx context.Context) error {
 		if lastErr != nil {
 			if err := b.health.awaitRetry(ctx, &b.health.otherProbes, timeout); err != nil {
@@ -106,7 +120,7 @@ func (b *Backend) throttleRelease(timeout time.Duration, lastErr error, request 
 // retryRelease sends request, and retries it during an outage for adminTimeout at most. Unlike
 // releaseClaim it leaves nothing running in the background.
 func (b *Backend) retryRelease(ctx context.Context, request requestFunc) error {
-	return retry(ctx, adminTimeout, b.throttleRelease(adminTimeout/2, nil, request))
+	return retry(ctx, adminTimeout, b.throttleRelease(adminTimeout/2, request))
 }
 
 // idempotentDrop returns c.Drop in a form that can be retried. An ErrLost counts as success on a

@@ -131,7 +131,7 @@ func (a *attempt) extendLateWin(ctx context.Context) error {
 	lasts, err := l.claim.Renew(ctx)
 	if errors.Is(err, backend.ErrLost) && !a.isResume {
 		// The lease ended before the caller had it, so the attempt starts over with a new claim.
-		_ = l.releaseClaim(gracePeriod, nil)
+		_ = l.releaseClaim(gracePeriod)
 		a.startClaim(*r)
 		a.class = classNew
 		return errWonTooLate
