@@ -19,7 +19,7 @@ type backlog struct {
 
 	mu      sync.Mutex // guards the fields below
 	workers int
-	// queue holds a *backlogJob for each job that waits for a worker, the oldest first.
+	// queue holds a *backlogJob for each job that waits for a worker. Workers take from the front.
 	queue list.List
 }
 
@@ -30,8 +30,16 @@ type backlogJob struct {
 	stop func() bool
 }
 
-// add calls run once, on another goroutine: when a worker is free, or as soon as ctx ends.
-func (b *backlog) add(ctx context.Context, run func()) {
+// queueEnd says where a job joins the queue.
+type queueEnd int
+
+const (
+	atFront queueEnd = iota
+	atBack
+)
+
+// add calls run once, on another goroutine: when a worker takes it, or as soon as ctx ends.
+func (b *backlog) add(ctx context.Context, end queueEnd, run func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.workers < b.maxWorkers {
@@ -41,6 +49,9 @@ func (b *backlog) add(ctx context.Context, run func()) {
 	}
 	job := &backlogJob{run: run}
 	place := b.queue.PushBack(job)
+	if end == atFront {
+		b.queue.MoveToFront(place)
+	}
 	job.stop = context.AfterFunc(ctx, func() {
 		b.remove(place)
 		run()
@@ -55,7 +66,7 @@ func (b *backlog) work(run func()) {
 	}
 }
 
-// next takes the oldest job from the queue. If there is none, it counts the worker as ended and returns nil.
+// next takes the first job from the queue. If there is none, it counts the worker as ended and returns nil.
 func (b *backlog) next() func() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -6,12 +6,12 @@ import (
 )
 
 // cleanup is a release that no caller waits for. It takes turns with the others in the backlog, one
-// request at a time, so that claims which keep failing cannot starve the rest. Only the goroutine of
-// the current turn uses its fields.
+// request at a time. Its first turn goes ahead of the queue, because a round of claims that keep
+// failing may take longer than a TTL. Only the goroutine of the current turn uses its fields.
 type cleanup struct {
 	lease *lease
 	drop  requestFunc
-	// ctx ends when the claim has expired anyway, or the backend is closed. No request starts after that.
+	// ctx ends when the claim has expired anyway, or the backend is closed. No turn begins a request after that.
 	ctx    context.Context
 	cancel context.CancelFunc
 	// inOutage is set if the claim's last request has met an outage.
@@ -20,14 +20,14 @@ type cleanup struct {
 	failures int
 }
 
-// releaseInBackground retries drop for a TTL at most, and then closes the claim. inOutage is set if
-// the claim's last request has met an outage. The caller must be counted in Backend.inFlight.
+// releaseInBackground retries drop for a TTL and a request timeout, and then closes the claim. inOutage
+// is set if the claim's last request has met an outage. The caller must be counted in Backend.inFlight.
 func (l *lease) releaseInBackground(drop requestFunc, inOutage bool) {
 	b := l.backend
 	c := &cleanup{lease: l, drop: drop, inOutage: inOutage}
 	c.ctx, c.cancel = context.WithTimeout(b.closed, l.request.TTL+l.requestTimeout())
 	b.inFlight.Add(1)
-	b.backlog.add(c.ctx, c.takeTurn)
+	b.backlog.add(c.ctx, atFront, c.takeTurn)
 }
 
 // takeTurn sends one request. After an outage it backs off, and goes to the end of the queue.
@@ -53,7 +53,7 @@ func (c *cleanup) takeTurn() {
 	}
 	c.inOutage = true
 	c.failures++
-	b.backlog.add(c.ctx, c.takeTurn)
+	b.backlog.add(c.ctx, atBack, c.takeTurn)
 }
 
 // finish closes the claim, and lets Close go on.

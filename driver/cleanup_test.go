@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,6 +28,25 @@ func (r *rig) loseMany() {
 	time.Sleep(r.request.TTL + time.Second)
 	synctest.Wait()
 	r.equal("leases lost", lost.Load(), int64(manyLeases))
+}
+
+// releaseBehindMany releases lease in an outage, in the middle of manyLeases with a TTL of 5 * ttl.
+// The earlier half takes all workers, and the later half goes ahead of lease in the queue.
+func (r *rig) releaseBehindMany(lease backend.Lease) {
+	r.Helper()
+	crowd := make([]backend.Lease, manyLeases)
+	for i := range crowd {
+		l, err := r.b.Acquire(r.Context(), backend.Request{Name: fmt.Sprint("crowd/", i), TTL: 5 * ttl})
+		r.is(err, nil)
+		crowd[i] = l
+	}
+	r.next(always, "Drop", fails(errDown))
+	var releases sync.WaitGroup
+	for _, l := range slices.Insert(crowd, manyLeases/2, lease) {
+		releases.Go(func() { _ = l.Release(r.Context()) })
+		time.Sleep(time.Nanosecond) // they give up, and join the queue, in this order
+	}
+	releases.Wait()
 }
 
 // crowdEntries counts what the store has under the names of loseMany.
@@ -58,10 +79,7 @@ func TestQueuedReleasesAreSentWhenTheStoreIsBack(t *testing.T) {
 
 func TestAQueuedReleaseEndsInTimeBehindLongerOnes(t *testing.T) {
 	run(t, func(r *rig) {
-		r.request.TTL = 5 * ttl
-		r.loseMany()
-		r.request.TTL = ttl
-		r.is(r.acquire().Release(r.Context()), backend.ErrNoQuorum)
+		r.releaseBehindMany(r.acquire())
 		r.equal("open claims with the short one", r.store.Claims.Load(), int64(manyLeases+1))
 		time.Sleep(2 * ttl)
 		r.equal("open claims after its TTL", r.store.Claims.Load(), int64(manyLeases))
@@ -97,8 +115,7 @@ func TestReleasesThatKeepFailingStarveNoOther(t *testing.T) {
 	run(t, func(r *rig) {
 		r.b = driver.New(undroppable{r.store}, r.config)
 		r.request.TTL = 5 * ttl
-		r.loseMany()
-		r.is(r.acquire().Release(r.Context()), backend.ErrNoQuorum)
+		r.releaseBehindMany(r.acquire())
 		r.entries(1)
 		r.next(0, "Drop", nil)
 		for range 100 { // other callers show that the store is up
@@ -108,6 +125,48 @@ func TestReleasesThatKeepFailingStarveNoOther(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 		}
 		r.entries(0)
+	})
+}
+
+// Faults: F105.
+func TestANewReleaseGoesAheadOfThoseThatKeepFailing(t *testing.T) {
+	run(t, func(r *rig) {
+		r.b = driver.New(undroppable{r.store}, r.config)
+		r.request.TTL = 5 * ttl
+		r.loseMany()
+		r.is(r.acquire().Release(r.Context()), backend.ErrNoQuorum)
+		r.next(0, "Drop", nil)
+		_, err := r.b.Acquire(r.Context(), backend.Request{Name: "other", TTL: 5 * ttl}) // the only answer
+		r.is(err, nil)
+		time.Sleep(time.Second)
+		r.entries(0)
+	})
+}
+
+// A claim on ZooKeeper outlasts its TTL, so only this release frees the name.
+func TestAnExpiredLeaseIsReleasedAmongReleasesThatKeepFailing(t *testing.T) {
+	run(t, func(r *rig) {
+		r.b = driver.New(undroppable{r.store}, r.config)
+		r.request.TTL = 5 * ttl
+		r.loseMany()
+		r.next(0, "Drop", nil)
+		r.request.TTL = ttl
+		r.request.NoRenew = true
+		r.acquire()
+		time.Sleep(ttl + time.Second)
+		r.equal("drops", r.sent("Drop"), 1)
+	})
+}
+
+func TestALowLimitOnRequestsDoesNotHideAnOutageFromReleases(t *testing.T) {
+	run(t, func(r *rig) {
+		r.boundTries(1)
+		r.request.TTL = 5 * ttl
+		r.loseMany()
+		before := r.sent("Drop")
+		time.Sleep(2 * ttl)
+		probes := int(2 * ttl / (200 * time.Millisecond))
+		r.between("drops", r.sent("Drop")-before, 1, probes+1)
 	})
 }
 

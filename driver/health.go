@@ -22,7 +22,7 @@ const (
 
 // health tracks whether the store is down, and works like a circuit breaker for retries. While the
 // store is down, one failed claim at a time retries as a probe. The others wait until any request
-// is answered. A claim that has not failed never waits, so names in trouble cannot harm the others.
+// is answered. A claim that has not failed never waits here, so names in trouble cannot harm the others.
 type health struct {
 	// renewalProbes paces the retries of renewals. They have probes of their own, because tries may
 	// fail where renewals work, as on a store that is full.
