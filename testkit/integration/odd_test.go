@@ -133,7 +133,7 @@ func TestLeasesAreKeptWithoutMemory(t *testing.T) {
 // time costs nobody a lease, nor an error, nor a key that stays.
 func TestAFlappingConnection(t *testing.T) {
 	t.Parallel()
-	const callers, cuts, enough = 4, 6, 50
+	const callers, cuts = 4, 6
 	ns := startProxied(t, 3)
 	events := &log{}
 	// The other nodes may be slow on a busy machine, and have to be waited for.
@@ -160,23 +160,19 @@ func TestAFlappingConnection(t *testing.T) {
 		})
 	}
 	p := ns.proxies[0]
+	ways := []func(){
+		p.Cut,
+		func() { p.CutAfter(faultproxy.ToClient, 0) },
+		func() { p.CutAfter(faultproxy.ToServer, 100) },
+	}
 	for i := range cuts {
-		before := p.Stats()
-		switch i % 3 {
-		case 0:
-			p.Cut()
-		case 1:
-			p.CutAfter(faultproxy.ToClient, 0)
-		case 2:
-			p.CutAfter(faultproxy.ToServer, 100)
-		}
-		await.True(t, patience, "the client comes again", func() bool { return p.Stats().Accepted > before.Accepted })
+		cutUntilRedial(t, p, ways[i%len(ways)])
 		if i%2 == 0 {
 			continue // the next cut meets the greeting
 		}
 		// A release is repeated for two seconds, and has to get through in that time.
 		used := p.Stats().Commands
-		await.True(t, patience, "the node is in use", func() bool { return p.Stats().Commands > used+enough })
+		await.True(t, patience, "the node is in use", func() bool { return p.Stats().Commands > used+commandsInUse })
 	}
 	stop()
 	working.Wait()
@@ -185,6 +181,28 @@ func TestAFlappingConnection(t *testing.T) {
 	if n := events.count(redlock.EventLost, ""); n > 0 {
 		t.Errorf("%d leases were lost", n)
 	}
+}
+
+// commandsInUse is how many commands show that a client works with a node.
+const commandsInUse = 50
+
+// cutUntilRedial calls cut, and waits for the client's next connection. A cut may hit a connection
+// that is not made again, such as that of the check of rights. So it is repeated if the node stays in use.
+func cutUntilRedial(t *testing.T, p *faultproxy.Proxy, cut func()) {
+	t.Helper()
+	before := p.Stats()
+	cut()
+	await.True(t, patience, "the client comes again", func() bool {
+		now := p.Stats()
+		if now.Accepted > before.Accepted {
+			return true
+		}
+		if now.Commands > before.Commands+commandsInUse {
+			before = now
+			cut()
+		}
+		return false
+	})
 }
 
 // TestDoubledRequestsAreHarmless: the caller hears the second answer to each command. A doubled SET NX
