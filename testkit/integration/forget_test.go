@@ -134,7 +134,8 @@ func followNobody(ns *nodes, i int) {
 
 // TestNoRivalWhileANodeForgets: somebody holds a name on three of five nodes and
 // is stopped. Two of them are out of reach for his rivals, and the third forgets:
-// with the two that never had the lease it would make a majority.
+// with the two that never had the lease it would make a majority. The rivals' wait takes a dozen
+// round trips, so only patience bounds it. Package quorum has the exact time.
 // Faults: F01, F02, F04, F09, F11, F12, F13, F68, B28, B89.
 func TestNoRivalWhileANodeForgets(t *testing.T) {
 	t.Parallel()
@@ -172,14 +173,12 @@ func TestNoRivalWhileANodeForgets(t *testing.T) {
 					got := instant()
 					switch {
 					case err != nil:
-						t.Errorf("%s: %v", by, err)
+						t.Errorf("%s: %v; the rivals logged:\n%s", by, err, log.String())
 						return
 					case got < until:
 						t.Errorf("%s: two holders for %v", by, until-got)
 					case got < forgot+forgetQ:
 						t.Errorf("%s: the node voted %v after it forgot, want %v", by, got-forgot, forgetQ)
-					case got > forgot+2*forgetQ+slack:
-						t.Errorf("%s: no lease for %v; the rivals logged:\n%s", by, got-forgot, log.String())
 					}
 					if uint64(l.Token()) <= token {
 						t.Errorf("%s: token %d after %d", by, l.Token(), token)
@@ -188,6 +187,9 @@ func TestNoRivalWhileANodeForgets(t *testing.T) {
 				})
 			}
 			wg.Wait()
+			if n := strings.Count(log.String(), "may have forgotten leases"); n > 4 {
+				t.Errorf("the rivals met %d quarantines, want two each at most:\n%s", n, log.String())
+			}
 			cont()
 		})
 	}
