@@ -7,11 +7,14 @@ import (
 
 // cleanup is a release that no caller waits for. It takes turns with the others in the backlog, one
 // request at a time. Its first turn goes ahead of the queue, because a round of claims that keep
-// failing may take longer than a TTL. Only the goroutine of the current turn uses its fields.
+// failing may take longer than a TTL. A release may still end without a request: if the store answers
+// nothing else, or if new releases keep failing faster than workers come free.
+//
+// Only the goroutine of the current turn uses its fields.
 type cleanup struct {
 	lease *lease
 	drop  requestFunc
-	// ctx ends when the claim has expired anyway, or the backend is closed. No turn begins a request after that.
+	// ctx ends when the claim's TTL is over, or the backend is closed. No turn begins a request after that.
 	ctx    context.Context
 	cancel context.CancelFunc
 	// inOutage is set if the claim's last request has met an outage.
