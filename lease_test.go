@@ -113,6 +113,36 @@ func TestValidityEndsWithoutAnyAnswer(t *testing.T) {
 	})
 }
 
+// Faults: B40.
+func TestRenewalsAreTriedUntilTheDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const timeout = 100 * time.Millisecond
+		var lastFailure atomic.Int64
+		lk, s := locktest.New(t, 5, &redlock.Options{NodeTimeout: timeout, Observer: func(e redlock.Event) {
+			if e.Kind == redlock.EventExtendFailed {
+				lastFailure.Store(time.Now().UnixNano())
+			}
+		}})
+		l := acquire(t, lk, "x", &redlock.AcquireOptions{TTL: 2 * time.Second})
+		synctest.Wait()
+		for _, n := range s.Nodes[:3] {
+			n.Freeze()
+			defer n.Thaw()
+		}
+		deadline := l.Deadline()
+		<-l.Context().Done()
+		if late := time.Since(deadline); late != 0 {
+			t.Errorf("the lease ended %v after its deadline", late)
+		}
+		isEnded(t, l, redlock.ErrLost)
+		synctest.Wait()
+		// A retry starts after at most an eighth of the time that is left, and fails by its timeout.
+		if left := deadline.Sub(time.Unix(0, lastFailure.Load())); left > left/8+timeout {
+			t.Errorf("the last renewal failed %v before the deadline", left)
+		}
+	})
+}
+
 // Faults: B39.
 func TestOneFailedRenewalEndsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

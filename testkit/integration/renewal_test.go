@@ -135,32 +135,29 @@ func TestRenewalSurvivesABriefOutage(t *testing.T) {
 }
 
 // TestALeaseEndsInTimeInABlackHole: where packets vanish without a reset the holder knows by its
-// deadline, long before any socket does, and not after one failure.
+// deadline, long before any socket does, and not earlier. How often it tries until then depends on
+// the machine, so TestRenewalsAreTriedUntilTheDeadline checks that under a fake clock.
 // Faults: B40.
 func TestALeaseEndsInTimeInABlackHole(t *testing.T) {
 	t.Parallel()
 	const ttl = 2 * time.Second
 	ns := startProxied(t, 5)
-	lk, events := ns.observed(&redlock.Options{NodeTimeout: 100 * time.Millisecond})
+	lk, events := ns.observed(&redlock.Options{})
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
 	events.await(t, redlock.EventExtended, "x", 0)
 	for _, d := range []faultproxy.Direction{faultproxy.ToServer, faultproxy.ToClient} {
 		ns.mode(d, faultproxy.Swallow, 0, 1, 2)
 	}
-	// What was on its way when the hole opened may still have counted.
-	events.await(t, redlock.EventExtendFailed, "x", 0)
-	if l.Context().Err() != nil {
-		t.Error("one failed renewal ended the lease")
-	}
-	deadline := l.Deadline()
+	// A renewal that was on its way may still count, so the end lies between these two.
+	earliest, latest := l.Deadline(), time.Now().Add(ttl)
 	over(t, l)
-	if late := rig.Since(deadline); late > slack {
+	if early := time.Until(earliest); early > time.Millisecond {
+		t.Errorf("the lease ended %v before its deadline", early)
+	}
+	if late := rig.Since(latest); late > slack {
 		t.Errorf("the holder heard of it %v after its deadline", late)
 	}
-	events.await(t, redlock.EventLost, "x", 0) // and so all events before it
-	if failures := events.count(redlock.EventExtendFailed, "x"); failures < 2 {
-		t.Errorf("only %d renewals were tried", failures)
-	}
+	events.await(t, redlock.EventLost, "x", 0)
 	is(t, context.Cause(l.Context()), []error{redlock.ErrLost})
 	within(t, generous, "the release of a lost lease", func() {
 		is(t, l.Release(t.Context()), []error{redlock.ErrLost})
