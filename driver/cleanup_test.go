@@ -143,7 +143,7 @@ func TestANewReleaseGoesAheadOfThoseThatKeepFailing(t *testing.T) {
 	})
 }
 
-// A claim on ZooKeeper outlasts its TTL, so only this release frees the name.
+// A claim on ZooKeeper outlasts its TTL, so without this release the name waits for the janitor.
 func TestAnExpiredLeaseIsReleasedAmongReleasesThatKeepFailing(t *testing.T) {
 	run(t, func(r *rig) {
 		r.b = driver.New(undroppable{r.store}, r.config)
