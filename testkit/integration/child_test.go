@@ -1,18 +1,14 @@
 package integration
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
-	"os/exec"
 	"strconv"
 	"strings"
-	"syscall"
-	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -129,9 +125,11 @@ func hold(ctx context.Context, lk *redlock.Locker) error {
 	defer ticker.Stop()
 	last := time.Now() // before the line that has us stopped
 	fmt.Println(l.Token())
-	for ; ; last = time.Now() {
+	for {
 		<-ticker.C
-		if time.Since(last) < 2*time.Second {
+		now := time.Now() // the only reading: a pause between two would go unnoticed
+		if now.Sub(last) < 2*time.Second {
+			last = now
 			continue
 		}
 		select { // its timer fires now, before the first call after the pause
@@ -199,81 +197,6 @@ func resumeAndRelease(ctx context.Context, lk *redlock.Locker, handle string) er
 		return err
 	}
 	return lk.Close(ctx)
-}
-
-// spawn starts another process and returns what it prints. It does not outlive
-// the test.
-func (ns *nodes) spawn(role string, env ...string) (*exec.Cmd, *bufio.Reader) {
-	ns.t.Helper()
-	return ns.spawnWith(nil, role, env...)
-}
-
-// spawnFed is spawn with an input for the process, which is to end when that does.
-func (ns *nodes) spawnFed(role string, env ...string) (io.Closer, *bufio.Reader) {
-	ns.t.Helper()
-	r, w, err := os.Pipe()
-	if err != nil {
-		ns.t.Fatal(err)
-	}
-	_, out := ns.spawnWith(r, role, env...)
-	_ = r.Close() // the process has its own
-	ns.t.Cleanup(func() { _ = w.Close() })
-	return w, out
-}
-
-func (ns *nodes) spawnWith(in *os.File, role string, env ...string) (*exec.Cmd, *bufio.Reader) {
-	ns.t.Helper()
-	self, err := os.Executable()
-	if err != nil {
-		ns.t.Fatal(err)
-	}
-	cmd := exec.Command(self)
-	cmd.Env = append(os.Environ(), roleEnv+"="+role, nodesEnv+"="+strings.Join(ns.urls(), ","))
-	cmd.Env = append(cmd.Env, env...)
-	if in != nil {
-		cmd.Stdin = in
-	}
-	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
-	if err != nil {
-		ns.t.Fatal(err)
-	}
-	ns.t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_, _ = io.Copy(io.Discard, out)
-		_ = cmd.Wait()
-	})
-	return cmd, bufio.NewReader(out)
-}
-
-func signalTo(t testing.TB, p *os.Process, s os.Signal) {
-	t.Helper()
-	if err := p.Signal(s); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// stop stops a process of ours, and returns when all its threads stand still: for a
-// moment they still run, and read what comes.
-func stop(t testing.TB, p *os.Process) {
-	t.Helper()
-	signalTo(t, p, syscall.SIGSTOP)
-	var status syscall.WaitStatus
-	if _, err := syscall.Wait4(p.Pid, &status, syscall.WUNTRACED, nil); err != nil || !status.Stopped() {
-		t.Fatalf("not stopped: %v, %v", status, err)
-	}
-}
-
-func line(t testing.TB, r *bufio.Reader) string {
-	t.Helper()
-	text, err := r.ReadString('\n')
-	if err != nil {
-		t.Fatalf("other process: %q, %v", text, err)
-	}
-	return strings.TrimSpace(text)
 }
 
 // grant is what one acquisition looked like: instants on CLOCK_MONOTONIC, which is

@@ -134,7 +134,7 @@ func followNobody(ns *nodes, i int) {
 
 // TestNoRivalWhileANodeForgets: somebody holds a name on three of five nodes and
 // is stopped. Two of them are out of reach for his rivals, and the third forgets:
-// with the two that never had the lease it would make a majority. The rivals' wait takes a dozen
+// with the two that never had the lease it would make a majority. The rivals' wait takes many
 // round trips, so only patience bounds it. Package quorum has the exact time.
 // Faults: F01, F02, F04, F09, F11, F12, F13, F68, B28, B89.
 func TestNoRivalWhileANodeForgets(t *testing.T) {
@@ -221,12 +221,12 @@ func keepOnThree(ns *nodes) (token uint64, until time.Duration, cont func()) {
 		ns.t.Fatal(err)
 	}
 	ns.reached("x", 0, 1, 2)
-	stop(ns.t, holder.Process)
+	stop(ns.t, holder)
 	if ns.held(3, "x") != "" || ns.held(4, "x") != "" {
 		ns.t.Fatal("the other nodes have it, too")
 	}
 	return token, until, func() {
-		signalTo(ns.t, holder.Process, syscall.SIGCONT)
+		signalTo(ns.t, holder, syscall.SIGCONT)
 		if got := line(ns.t, out); got != "true" {
 			ns.t.Errorf("the holder says of ErrLost: %s", got)
 		}

@@ -231,10 +231,7 @@ func TestAKilledProcessAtTheHead(t *testing.T) {
 	ns.standing(50, ns.all()...)
 	q := &queue{ns: ns}
 	q.join(lk, 51, ns.all()...)
-	if err := crowd.Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
-	_ = crowd.Wait() // its connections are closed
+	kill(crowd) // its connections are closed
 	released := time.Now()
 	release(t, first)
 	q.soonerThan(0, released)
@@ -253,11 +250,11 @@ func TestAStoppedProcessAtTheHead(t *testing.T) {
 	ns.standing(50, ns.all()...)
 	q := &queue{ns: ns}
 	q.join(lk, 51, ns.all()...)
-	stop(t, crowd.Process)
+	stop(t, crowd)
 	released := time.Now()
 	release(t, first)
 	q.soonerThan(stalled, released)
-	signalTo(t, crowd.Process, syscall.SIGCONT)
+	signalTo(t, crowd, syscall.SIGCONT)
 	if got := line(t, out); got != "served" {
 		t.Error(got)
 	}
@@ -284,9 +281,7 @@ func TestAHolderThatIsKilled(t *testing.T) {
 			release(t, first)
 			line(t, out) // it has the name
 			killed := time.Now()
-			if err := holder.Process.Kill(); err != nil {
-				t.Fatal(err)
-			}
+			kill(holder)
 			q.soonerThan(ttl+beat, killed)
 		})
 	}

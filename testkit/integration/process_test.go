@@ -23,13 +23,13 @@ func TestAStoppedHolderKnowsItsLoss(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stop(t, holder.Process)
+	stop(t, holder)
 	l := take(t, rival, "x", &redlock.AcquireOptions{TTL: longTTL})
 	if uint64(l.Token()) <= first {
 		t.Errorf("token %d after %d", l.Token(), first)
 	}
 	pass(3 * slack / 2) // three TTLs since the stop
-	signalTo(t, holder.Process, syscall.SIGCONT)
+	signalTo(t, holder, syscall.SIGCONT)
 	if got := line(t, out); got != "true true true" {
 		t.Errorf("context ended by itself, ErrLost, deadline passed: %s", got)
 	}

@@ -124,14 +124,12 @@ func TestKilledClientsLeaveNothingForEver(t *testing.T) {
 	ns := start(t, 3)
 	ns.open(nil) // declares the nodes
 	for range 4 {
-		cmd, out := ns.spawn(roleChurn)
+		client, out := ns.spawn(roleChurn)
 		if text := line(t, out); text != "going" {
 			t.Fatal(text)
 		}
 		pass(rand.N(20 * time.Millisecond))
-		if err := cmd.Process.Kill(); err != nil {
-			t.Fatal(err)
-		}
+		kill(client)
 		for _, i := range ns.all() {
 			for _, k := range ns.leases(i) {
 				if ms, err := ns.do(i, "PTTL", k).AsInt64(); err != nil || ms == -1 || ms > 1000 {

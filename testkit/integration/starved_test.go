@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/signal"
 	"runtime"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/testkit/subprocess"
 )
 
 // lateTTL is the TTL of roleLate: no shorter, or it would not wait for a node for all of
@@ -43,7 +43,7 @@ func late(ctx context.Context, lk *redlock.Locker) error {
 // stoppedOverGrants returns a process that is stopped while it waits for what all nodes
 // have granted, and what it prints. On a busy machine one may have given up on them by
 // then: another gets its chance when nothing of it is left.
-func (ns *nodes) stoppedOverGrants(env ...string) (child *exec.Cmd, out *bufio.Reader) {
+func (ns *nodes) stoppedOverGrants(env ...string) (child subprocess.Process, out *bufio.Reader) {
 	ns.t.Helper()
 	await.True(ns.t, 2*patience, "a process is stopped before it gives up", func() bool {
 		child, out = ns.spawn(roleLate, env...)
@@ -54,16 +54,15 @@ func (ns *nodes) stoppedOverGrants(env ...string) (child *exec.Cmd, out *bufio.R
 		ns.mode(faultproxy.ToClient, faultproxy.Hold, ns.all()...)
 		defer ns.mode(faultproxy.ToClient, faultproxy.Pass, ns.all()...)
 		told := time.Now()
-		signalTo(ns.t, child.Process, syscall.SIGUSR1)
+		signalTo(ns.t, child, syscall.SIGUSR1)
 		await.True(ns.t, patience, "all have granted, or it does not wait any more", func() bool {
 			return time.Since(told) > generous || !slices.ContainsFunc(ns.all(), func(i int) bool { return ns.held(i, "late") == "" })
 		})
-		stop(ns.t, child.Process)
+		stop(ns.t, child)
 		if time.Since(told) < generous {
 			return true
 		}
-		_ = child.Process.Kill()
-		_ = child.Wait()
+		kill(child)
 		ns.forget("before", ns.all()...)
 		ns.forget("late", ns.all()...)
 		return false
@@ -86,7 +85,7 @@ func TestStoppedWhileTheGrantsWaitToBeRead(t *testing.T) {
 	child, out := ns.stoppedOverGrants(clusterEnv + "=c")
 
 	l := take(t, rival, "late", &redlock.AcquireOptions{TTL: longTTL})
-	signalTo(t, child.Process, syscall.SIGCONT)
+	signalTo(t, child, syscall.SIGCONT)
 	pass(lateTTL) // it has the processor, and could say that it holds
 	free := instant()
 	release(t, l)
