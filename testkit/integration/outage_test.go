@@ -433,8 +433,10 @@ func TestOldDataUnderTheSameProcessIsNoticed(t *testing.T) {
 	lk, events := ns.observed(&redlock.Options{})
 	warm(t, lk)
 	ns.text(1, "SAVE")
-	l := take(t, lk, "x", nil)
-	ns.reached("x", 1)
+	// The client must have read the counter of the second node, so the lease has to need that vote.
+	ns.occupy("x", "f", longTTL, 2)
+	take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
+	ns.forget("x", 2) // now the second node's vote would make a second holder
 	guard := ns.text(1, "GET", "redlock:node")
 	ns.text(1, "DEBUG", "RELOAD", "NOSAVE")
 	if ns.held(1, "x") != "" || ns.text(1, "GET", "redlock:node") != guard {
@@ -448,5 +450,4 @@ func TestOldDataUnderTheSameProcessIsNoticed(t *testing.T) {
 		}
 		return events.count(redlock.EventNodeQuarantined, "") == 1
 	})
-	release(t, l)
 }
