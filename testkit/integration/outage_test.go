@@ -436,6 +436,7 @@ func TestOldDataUnderTheSameProcessIsNoticed(t *testing.T) {
 	// The client must have read the counter of the second node, so the lease has to need that vote.
 	ns.occupy("x", "f", longTTL, 2)
 	take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
+	caughtUp(t, lk, 2)
 	ns.forget("x", 2) // now the second node's vote would make a second holder
 	guard := ns.text(1, "GET", "redlock:node")
 	ns.text(1, "DEBUG", "RELOAD", "NOSAVE")
