@@ -52,8 +52,8 @@ func (m *Machine) handleRollback(now Instant, l *Link, guard string) {
 	m.discardVotes(now, l, FaultRolledBack)
 }
 
-// showsRollback reports whether a counter in the reply is lower than it was seen to be. Nothing
-// else gives away a machine that was restored from a snapshot: it has the same life and guard.
+// showsRollback reports whether a counter in the reply is lower than it was seen to be. A machine
+// that was restored from a snapshot has the same life, and usually the same guard.
 func (b *Batch) showsRollback(r *protocol.Reply) bool {
 	for i := range b.tasks {
 		if hasCounter(&b.Call.Ops[i], &r.Answers[i]) && r.Answers[i].Counter < b.tasks[i].seen {
