@@ -6,8 +6,10 @@ package naive
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"net"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -63,6 +65,10 @@ func (s SetNX) Lock(ctx context.Context, name string, ttl time.Duration) (func(c
 func (s SetNX) do(ctx context.Context, command ...string) (string, error) {
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "tcp", s.Addr)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		// The socket has the deadline of ctx, and its timer can fire first.
+		return "", context.DeadlineExceeded
+	}
 	if err != nil {
 		return "", fmt.Errorf("naive: %w", err)
 	}

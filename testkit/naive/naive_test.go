@@ -38,6 +38,26 @@ func TestSetNXExcludesUntilUnlocked(t *testing.T) {
 	mustLock(t, lock)
 }
 
+// lateTimer is a context whose deadline passes before it ends, as on a busy processor.
+type lateTimer struct {
+	context.Context
+	deadline time.Time
+}
+
+func (c lateTimer) Deadline() (time.Time, bool) { return c.deadline, true }
+
+func TestSetNXReportsADeadlineThatPassesInADial(t *testing.T) {
+	lock, _ := setNX(t)
+	mustLock(t, lock)
+	// A dial takes some microseconds, so the test tries many deadlines.
+	for left := time.Microsecond; left < time.Millisecond; left += left / 16 {
+		ctx := lateTimer{t.Context(), time.Now().Add(left)}
+		if _, err := lock.Lock(ctx, "n", ttl); !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("with %v left: %v", left, err)
+		}
+	}
+}
+
 // The fault that makes it a canary.
 func TestALateUnlockFreesTheNextHolder(t *testing.T) {
 	lock, server := setNX(t)
