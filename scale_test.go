@@ -81,6 +81,7 @@ func TestNothingIsKeptOfANameThatIsFreeAtScale(t *testing.T) {
 				if err := l.Release(t.Context()); err != nil {
 					t.Fatal(err)
 				}
+				synctest.Wait() // or the slowest node falls behind, and its queue counts as growth
 			}
 		}
 		take(0, cycles/10)
@@ -102,10 +103,15 @@ func TestNothingIsKeptOfANameThatIsFreeAtScale(t *testing.T) {
 func TestOperationsLeaveNothingAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const callers = 10
-		cycles := scaled(2_000, 100_000)
+		cycles := scaled(10_000, 100_000)
 		// The first tenth uses every name, because the nodes keep a counter for each shard of names.
 		names := cycles / 10 / callers
-		lk, _ := locktest.New(t, 5, nil)
+		lk, s := locktest.New(t, 5, nil)
+		// With a delay no node falls behind, because the fake clock waits for all. The batches of a
+		// node that lags grow, and the client keeps them for reuse, which looks like a leak.
+		for _, n := range s.Nodes {
+			n.Delay(time.Millisecond)
+		}
 		run := func(cycles int) {
 			var wg sync.WaitGroup
 			for g := range callers {
@@ -128,7 +134,8 @@ func TestOperationsLeaveNothingAtScale(t *testing.T) {
 		run(cycles / 10)
 		heap, goroutines, files := heapInUse(), countGoroutines(), openFiles(t)
 		run(cycles * 9 / 10)
-		if grown := heapInUse() - heap; grown > scaled[int64](400_000, 4_000_000) {
+		// The recycled batches may still grow, but those of ten callers stay under this bound.
+		if grown := heapInUse() - heap; grown > 1<<20 {
 			t.Errorf("the heap grew by %d bytes", grown)
 		}
 		if more := countGoroutines() - goroutines; more > 5 {
