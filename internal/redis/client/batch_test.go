@@ -16,3 +16,14 @@ func TestARecycledBatchRefersToNoLease(t *testing.T) {
 		t.Errorf("it still has %p and %+v", tasks[0].attempt, ops[0])
 	}
 }
+
+func TestSpareBatchesAreBounded(t *testing.T) {
+	const nodes = 3
+	m := &Machine{links: make([]Link, nodes)}
+	for range 1_000 {
+		m.Recycle(new(Batch))
+	}
+	if got, want := len(m.spareBatches), nodes*maxInFlight; got != want {
+		t.Errorf("%d batches are kept, want %d", got, want)
+	}
+}
