@@ -10,10 +10,10 @@ PACKAGES = $(addsuffix /...,$(MODULES))
 
 # Each of these runs dozens of servers and processes, so make test and make flaky run it alone.
 # Side by side on two processors they make healthy servers miss their timeouts.
-HEAVY = $(addprefix $(firstword $(MODULES)),/testkit/integration /cmd/redlock)
+HEAVY = $(addprefix $(firstword $(MODULES)),/test/integration /cmd/redlock)
 
 # What takes longest begins first, or one processor would wait for it at the end.
-LONGEST = $(addprefix $(firstword $(MODULES)),/quorum /zookeeper /etcd /postgres /testkit/difftest /interop /contrib/goredis)
+LONGEST = $(addprefix $(firstword $(MODULES)),/quorum /zookeeper /etcd /postgres /test/difftest /test/interop /contrib/goredis)
 
 # All packages that may run side by side.
 LIGHT = $(LONGEST) $(filter-out $(HEAVY),$(shell $(GO) list $(PACKAGES)))
@@ -108,7 +108,7 @@ soak: deps servers ## the long tests: half an hour
 	REDLOCK_SOAK=1 $(GO) test -p 1 -timeout 3h -count=1 -v -run 'Soak|Differential|AtScale' $(PACKAGES)
 
 chaos: deps servers ## client processes on real servers under random faults; installs as test does; SETUP=five,etcd SEED=17 TIME=5m PARALLEL=4
-	@$(GO) run ./faults/chaos $(if $(SETUP),-setup='$(SETUP)') $(if $(SEED),-seed='$(SEED)') \
+	@$(GO) run ./test/chaos $(if $(SETUP),-setup='$(SETUP)') $(if $(SEED),-seed='$(SEED)') \
 		$(if $(TIME),-time='$(TIME)') $(if $(PARALLEL),-parallel='$(PARALLEL)')
 
 sim: ## the simulator: all fixed seeds, or SEED=17, with SEEDS=100 from there on; SCRIPT='freeze(n1)@1s'
@@ -119,15 +119,15 @@ explore: ## every state of small worlds of waiters (internal/redis/explore)
 	$(GO) test ./internal/redis/explore -count=1 -timeout 15m -v -run '^TestWorlds$$' -explore.all
 
 mutants: ## planted mistakes, each of which a test, the simulator, the explorer or chaos must catch
-	$(GO) test ./quorum ./driver ./internal/redis/sim ./internal/redis/explore ./faults/chaos -count=1 -timeout 15m -v -run '^TestMutants$$'
+	$(GO) test ./quorum ./driver ./internal/redis/sim ./internal/redis/explore ./test/chaos -count=1 -timeout 15m -v -run '^TestMutants$$'
 
 scenarios: deps ## the known failures of Redis locks, against redsync and ours, into docs/faults.md: two minutes
-	$(GO) run ./faults/scenarios docs/faults.md
+	$(GO) run ./test/scenarios docs/faults.md
 
 bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md: some twenty-five minutes
-	$(GO) run ./bench -table docs/benchmarks.md
-	$(GO) run ./bench -stores docs/benchmarks.md
-	$(GO) run ./bench -recipes docs/benchmarks.md -rounds 25
+	$(GO) run ./test/bench -table docs/benchmarks.md
+	$(GO) run ./test/bench -stores docs/benchmarks.md
+	$(GO) run ./test/bench -recipes docs/benchmarks.md -rounds 25
 
 rename: ## set the module path everywhere: make rename MODULE=github.com/you/redlock
 	$(GO) run ./internal/tools/rename -module "$(MODULE)"

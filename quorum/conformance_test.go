@@ -14,7 +14,7 @@ import (
 )
 
 // TestConformance judges the backend by the public suite, over nodes in memory. Package
-// testkit/integration has servers.
+// test/integration has servers.
 func TestConformance(t *testing.T) {
 	for _, n := range []int{1, 4} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {

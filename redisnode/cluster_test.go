@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// TestTagsNeverChange: they are part of stored keys. testkit/integration asks a server for their slots.
+// TestTagsNeverChange: they are part of stored keys. test/integration asks a server for their slots.
 func TestTagsNeverChange(t *testing.T) {
 	for slot, want := range map[int]string{0: "{3560}", 1000: "{18679}", 8500: "{543}", 15500: "{25869}", 16383: "{39296}"} {
 		if got := tagOf(slot); got != want {

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs what the tests need and the machine does not have: redis-server, for
 # the clocks of testkit/clockshim/ a C compiler with the headers of libc, for the
-# tests of interop/ node and npm, and for those of the other stores PostgreSQL,
+# tests of test/interop node and npm, and for those of the other stores PostgreSQL,
 # PgBouncer, etcd with etcdctl, ZooKeeper, kazoo and Curator.
 #
 # Usage:    scripts/install-deps.sh [PACKAGE...]     without packages: those that are missing

@@ -11,7 +11,7 @@ import (
 	"example.com/redlock/fence/redisgate"
 )
 
-// conn answers every command alike. The real server is in fence/gatetest.
+// conn answers every command alike. The real server is in test/gates.
 type conn struct {
 	reply any
 	err   error

@@ -13,7 +13,7 @@ import (
 )
 
 // What real servers do not do to order; the rest is tested on them, in
-// testkit/integration.
+// test/integration.
 
 // at is a look that took from sent to received, at which the node's clock read
 // clock.

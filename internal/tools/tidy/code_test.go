@@ -70,7 +70,7 @@ func TestJoinedErrorsAreOneLine(t *testing.T) {
 }
 
 func joinsOfLines(f *file) (violations []string) {
-	for _, other := range []string{"internal/shared/oneline/", "cmd/", "testkit/", "bench/", "faults/"} {
+	for _, other := range []string{"internal/shared/oneline/", "cmd/", "testkit/", "test/"} {
 		if strings.HasPrefix(f.path, other) {
 			return nil
 		}

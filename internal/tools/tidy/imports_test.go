@@ -65,8 +65,7 @@ var mayImport = map[string][]string{
 	"contrib/goredis": public,
 	"contrib/cron":    public,
 	"contrib/gocron":  public,
-	"bench/...":       append([]string{"bench/...", "testkit/...", "contrib/prometheus", "postgres", "etcd", "zookeeper"}, public...),
-	"faults/...":      append([]string{"faults/...", "testkit/...", "postgres", "etcd", "zookeeper"}, public...),
+	"test/...":        append([]string{"test/...", "testkit/...", "contrib/prometheus", "postgres", "etcd", "zookeeper"}, public...),
 
 	"contrib/prometheus": public,
 }

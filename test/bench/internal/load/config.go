@@ -1,0 +1,207 @@
+// Package load puts one lock under load, from several processes, and measures
+// it.
+package load
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"example.com/redlock/test/bench/internal/peers"
+	"example.com/redlock/test/bench/internal/stores"
+)
+
+// The workloads.
+const (
+	Solo  = "solo"  // each goroutine has its own names
+	Hot   = "hot"   // one name for all
+	Keep  = "keep"  // many leases are held, and nothing else is done
+	First = "first" // one lock of a new process, whose time includes the opening
+)
+
+// Config is one run.
+type Config struct {
+	Peer, Workload string
+	// Store is the kind of the servers. The default is that of Nodes, or else that of the peer.
+	Store string
+	// Nodes are URLs; without any, N servers are started for the run.
+	Nodes []string
+	N     int
+	// Policy is the maxmemory-policy of its own servers, which then have a memory limit.
+	Policy string
+	// BestEffort is the option of redlock, which then does without Init.
+	BestEffort bool
+	// C is how many goroutines each of Procs processes has.
+	C, Procs int
+	// Hold is how long a lock is held. Negative means 1 ms for Hot, and no time
+	// for Solo.
+	Hold time.Duration
+	// Work is how long each caller of Hot stays away between a release and its next lock.
+	Work time.Duration
+	// Batch is how many locks raw takes with one call.
+	Batch int
+	// Leases is how many each process holds for Keep.
+	Leases int
+	// Freeze is how many of its own servers stand still during the measurement.
+	Freeze int
+	// Latency is added to each round trip to a node.
+	Latency time.Duration
+	// Duration is the time of the measurement, after a warm-up.
+	Duration time.Duration
+	// CPUProfile is the file for a profile of the first process during the measurement.
+	CPUProfile string
+}
+
+const hotHold = time.Millisecond
+
+// Check completes c with defaults and reports what cannot be run.
+func (c *Config) Check() error {
+	if c.Hold < 0 {
+		c.Hold = 0
+		if c.Workload == Hot {
+			c.Hold = hotHold
+		}
+	}
+	if err := peers.Check(c.Peer); err != nil {
+		return err
+	}
+	switch {
+	case !slices.Contains([]string{Solo, Hot, Keep, First}, c.Workload):
+		return fmt.Errorf("no workload %q: there are %s, %s, %s and %s", c.Workload, Solo, Hot, Keep, First)
+	case c.Workload == First && c.C != 1:
+		return errors.New("first takes one lock: leave -c out")
+	case c.Leases < 0 || (c.Leases > 0) != (c.Workload == Keep):
+		return errors.New("keep needs a number of -leases, and no other workload takes one")
+	case peers.SingleNode(c.Peer) && cmp.Or(len(c.Nodes), c.N) != 1:
+		return fmt.Errorf("%s locks on one node: give -n 1, or one URL", c.Peer)
+	case c.C < 1 || c.Procs < 1 || c.Batch < 1:
+		return errors.New("goroutines, processes and batch are at least 1")
+	case c.Duration <= 0:
+		return errors.New("the duration is not positive")
+	case c.Work < 0:
+		return errors.New("the time of -work is negative")
+	case c.Work > 0 && c.Workload != Hot:
+		return errors.New("only hot takes -work")
+	case c.Latency < 0:
+		return errors.New("the latency is negative")
+	case c.Batch > 1 && (c.Peer != "raw" || c.Workload != Solo):
+		return errors.New("only raw on solo takes a batch of locks with one call")
+	case len(c.Nodes) > 0 && c.Freeze > 0:
+		return errors.New("only servers of its own can be frozen: leave -nodes out")
+	case len(c.Nodes) > 0 && c.Policy != "":
+		return errors.New("only servers of its own get a policy: leave -nodes out")
+	case len(c.Nodes) == 0 && (c.N < 1 || c.Freeze < 0 || c.Freeze > c.N):
+		return fmt.Errorf("cannot freeze %d of %d servers", c.Freeze, c.N)
+	}
+	return c.checkStore()
+}
+
+func (c *Config) checkStore() error {
+	if len(c.Nodes) > 0 {
+		c.Store = cmp.Or(c.Store, stores.Of(c.Nodes[0]))
+	}
+	c.Store = cmp.Or(c.Store, peers.Store(c.Peer))
+	switch {
+	case !slices.Contains(stores.Kinds, c.Store):
+		return fmt.Errorf("no store %q: there are %s", c.Store, strings.Join(stores.Kinds, ", "))
+	case len(c.Nodes) > 0 && c.Store != stores.Of(c.Nodes[0]):
+		return fmt.Errorf("the nodes are not those of %s", c.Store)
+	case c.Peer != "redlock" && c.Store != peers.Store(c.Peer):
+		return fmt.Errorf("%s does not lock on %s", c.Peer, c.Store)
+	case c.onCluster() && (c.Latency > 0 || !peers.OnCluster(c.Peer)):
+		return errors.New("a cluster is for redlock and redsync, without -latency")
+	case c.onCluster():
+	case c.Store == stores.Redis:
+		return c.checkNodes()
+	case c.Freeze > 0 || c.Latency > 0 || c.Workload == Keep || c.Policy != "" || c.BestEffort:
+		return errors.New("-freeze, -latency, -policy, -best-effort and keep are for redis")
+	case c.Store == stores.Postgres && cmp.Or(len(c.Nodes), c.N) != 1:
+		return errors.New("postgres is one server: give -n 1, or one URL")
+	case c.Peer == "sql" && c.Workload != Solo:
+		return errors.New("sql does not wait: it runs on solo only")
+	}
+	return nil
+}
+
+func (c *Config) onCluster() bool { return len(c.Nodes) > 0 && stores.IsRedisCluster(c.Nodes[0]) }
+
+func (c *Config) checkNodes() error {
+	for i, node := range c.Nodes {
+		if !strings.Contains(node, "://") {
+			node = "redis://" + node
+			c.Nodes[i] = node
+		}
+		u, err := url.Parse(node)
+		if err != nil {
+			return fmt.Errorf("node %d is no URL", i+1) // the error would quote its password
+		}
+		if c.Latency > 0 && (u.Scheme != "redis" || u.Port() == "") {
+			return fmt.Errorf("node %d: latency needs redis://host:port", i+1)
+		}
+	}
+	return nil
+}
+
+// Result is what one run measured, in the fields of its line of JSON.
+type Result struct {
+	Peer     string `json:"peer"`
+	Workload string `json:"workload"`
+	// Nodes is how many there were, frozen ones included.
+	Nodes int `json:"nodes"`
+	// C is how many goroutines each process had.
+	C      int   `json:"c"`
+	Procs  int   `json:"procs"`
+	HoldUs int64 `json:"hold_us"`
+	// CyclesPerS counts locks that were taken and given back, of all processes.
+	CyclesPerS float64 `json:"cycles_per_s"`
+	// The times are those of calls that succeeded, of all processes. The longest
+	// lock also counts waits that the end of the run cut off.
+	LockP50Us   float64 `json:"lock_p50_us"`
+	LockP99Us   float64 `json:"lock_p99_us"`
+	LockMaxUs   float64 `json:"lock_max_us"`
+	UnlockP50Us float64 `json:"unlock_p50_us"`
+	UnlockP99Us float64 `json:"unlock_p99_us"`
+	// WorkerMin and WorkerMax are the cycles of the goroutines that had the
+	// fewest and the most.
+	WorkerMin int64 `json:"worker_min"`
+	WorkerMax int64 `json:"worker_max"`
+	// Errors counts calls that failed, of Lock and of Unlock.
+	Errors int64 `json:"errors"`
+	// Overlaps counts locks that were taken while another holder had the name.
+	Overlaps int64 `json:"overlaps"`
+	// Holding is nil but for Keep.
+	*Holding
+
+	// FirstError says what the first of the errors was.
+	FirstError string `json:"-"`
+	// RequestsPerCycle is how many requests each node had for a cycle, by the statistics of
+	// one of them. Only Redis is asked.
+	RequestsPerCycle float64 `json:"-"`
+}
+
+// Holding is what it cost all processes together to hold their leases.
+type Holding struct {
+	Leases int `json:"leases"`
+	// Cores is their processor time, as a share of one core.
+	Cores float64 `json:"cores"`
+	// MemoryMB is the most that they had resident until the measurement ended.
+	MemoryMB float64 `json:"memory_mb"`
+	// Lost counts leases that were not taken, or whose release failed. They are among the errors, too.
+	Lost int64 `json:"lost"`
+}
+
+// JSON returns r as one line.
+func (r Result) JSON() string {
+	b, _ := json.Marshal(r) // plain numbers and strings
+	return string(b)
+}
+
+// micros are the microseconds of d, with one decimal.
+func micros(d time.Duration) float64 {
+	return float64(d.Round(100*time.Nanosecond)) / float64(time.Microsecond)
+}

@@ -1,0 +1,97 @@
+// Package peers has the locks that the benchmark compares, each behind the same
+// two calls.
+package peers
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"example.com/redlock/test/bench/internal/stores"
+)
+
+// TTL is the same for all that have one: the default of this project.
+const TTL = 10 * time.Second
+
+// Held is a lock that was taken.
+type Held struct {
+	// Unlock gives it back. It is an error if the lock was not held any more, or if
+	// too few nodes confirmed.
+	Unlock func(context.Context) error
+	// Token is larger than that of every earlier holder; 0 for a lock without.
+	Token uint64
+}
+
+// Peer is one lock under load. Lock may be called from many goroutines.
+type Peer interface {
+	// Lock takes all names, waiting for other holders as long as ctx lives. Only
+	// raw takes more than one.
+	Lock(ctx context.Context, names []string) (Held, error)
+	Close() error
+}
+
+// Settings say what to open.
+type Settings struct {
+	// Nodes are redis:// URLs, or the one URL of a Redis Cluster or of another store.
+	Nodes []string
+	// Own tells that the nodes were started for this run, and are blank.
+	Own bool
+	// Goroutines is how many will lock at the same time.
+	Goroutines int
+	// Latency is what each round trip takes besides the machine's own time.
+	Latency time.Duration
+	// BestEffort is the option of redlock. The other locks on Redis have nothing else.
+	BestEffort bool
+}
+
+var built = map[string]func(context.Context, Settings) (Peer, error){
+	"redlock":            openRedlock,
+	"redlock-prometheus": openCollected,
+	"redsync":            func(_ context.Context, s Settings) (Peer, error) { return openRedsync(s, false) },
+	"redsync-failfast":   func(_ context.Context, s Settings) (Peer, error) { return openRedsync(s, true) },
+	"redislock":          openRedislock,
+	"rueidislock":        openRueidislock,
+	"raw":                openRaw,
+	"sql":                openSQL,
+	"etcd":               openEtcd,
+	"zookeeper":          openZooKeeper,
+	"naive":              func(context.Context, Settings) (Peer, error) { return naivePeer{}, nil },
+}
+
+// Store returns the kind of store that the peer locks on. For redlock it is the default.
+func Store(name string) string {
+	switch name {
+	case "sql":
+		return stores.Postgres
+	case "etcd":
+		return stores.Etcd
+	case "zookeeper":
+		return stores.ZooKeeper
+	}
+	return stores.Redis
+}
+
+// SingleNode reports whether the peer locks on one node only.
+func SingleNode(name string) bool { return name == "redislock" || name == "rueidislock" }
+
+// OnCluster reports whether the peer can lock on a Redis Cluster.
+func OnCluster(name string) bool { return name == "redlock" || strings.HasPrefix(name, "redsync") }
+
+// Check reports whether there is a peer of that name.
+func Check(name string) error {
+	if built[name] != nil {
+		return nil
+	}
+	return fmt.Errorf("no peer %q: there are %s", name, strings.Join(slices.Sorted(maps.Keys(built)), ", "))
+}
+
+// Open opens the peer of that name. ctx bounds the opening only.
+func Open(ctx context.Context, name string, s Settings) (Peer, error) {
+	if err := Check(name); err != nil {
+		return nil, err
+	}
+	return built[name](ctx, s)
+}

@@ -1,0 +1,70 @@
+package table
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func pageWith(t *testing.T, text string) (path string) {
+	t.Helper()
+	path = filepath.Join(t.TempDir(), "page.md")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func wantPage(t *testing.T, path, want string) {
+	t.Helper()
+	if got, err := os.ReadFile(path); string(got) != want {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
+func TestOnlyTheGivenPartsAreRewritten(t *testing.T) {
+	page := func(a, b, c string) string {
+		return "before\n" + part{"a", a}.marked() + "between\n" + part{"b", b}.marked() + part{"c", c}.marked() + "after\n"
+	}
+	path := pageWith(t, page("old", "old", "old"))
+	if err := rewritePage(path, []part{{"c", "new c"}, {"a", "new a"}}); err != nil {
+		t.Fatal(err)
+	}
+	wantPage(t, path, page("new a", "old", "new c"))
+}
+
+func TestAPageThatDoesNotExistIsMade(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "page.md")
+	if err := rewritePage(path, []part{{"a", "new"}}); err != nil {
+		t.Fatal(err)
+	}
+	wantPage(t, path, beginMark("a")+"\nnew\n\n"+endMark("a"))
+}
+
+func TestAPageNeedsBothMarks(t *testing.T) {
+	for name, write := range map[string]func(Config) error{
+		"redis summary":  func(c Config) error { return Write(t.Context(), c, "") },
+		"stores summary": func(c Config) error { return WriteStores(t.Context(), c) },
+	} {
+		begin, end := beginMark(name), endMark(name)
+		for _, text := range []string{"", begin, end, end + begin} {
+			err := write(Config{Path: pageWith(t, text)})
+			if err == nil || !strings.Contains(err.Error(), "has no section") || !strings.Contains(err.Error(), name) {
+				t.Errorf("%q: %v", text, err)
+			}
+		}
+	}
+}
+
+func TestTheManualHasAllMarks(t *testing.T) {
+	const path = "../../../../docs/benchmarks.md"
+	if _, err := os.Stat(path); err != nil {
+		t.Fatal(err)
+	}
+	parts := slices.Concat(redisParts(machine{}, Config{}, nil), storesParts(machine{}, Config{}, nil))
+	if err := checkPage(path, parts); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,69 @@
+package table
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"example.com/redlock/test/bench/internal/load"
+	"example.com/redlock/test/bench/internal/stores"
+)
+
+// programCalls is how often each program is called.
+const programCalls = 200
+
+// timedProgram is a line in the table of the programs that run a command under a lock.
+type timedProgram struct {
+	load.Program
+	call    string
+	servers string
+	took    timings
+}
+
+func programs() []timedProgram {
+	const run = "redlock run x -- true"
+	return []timedProgram{
+		{call: run, servers: "one Redis", Program: load.Program{Name: load.Redlock, Store: stores.Redis, Servers: 1}},
+		{call: run, servers: "five Redis", Program: load.Program{Name: load.Redlock, Store: stores.Redis, Servers: 5}},
+		{call: run, servers: "etcd, one member", Program: load.Program{Name: load.Redlock, Store: stores.Etcd, Servers: 1}},
+		{call: "etcdctl lock x true", servers: "etcd, one member", Program: load.Program{Name: load.Etcdctl, Store: stores.Etcd, Servers: 1}},
+		{call: "flock x true", servers: "none: a local file", Program: load.Program{Name: load.Flock}},
+	}
+}
+
+// runPrograms builds the command, and times it and the other programs.
+func runPrograms(ctx context.Context) (_ []timedProgram, err error) {
+	dir, err := os.MkdirTemp("", "redlock-bench-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	built, err := load.BuildRedlock(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	list := programs()
+	for i, p := range list {
+		path := p.Name
+		if p.Name == load.Redlock {
+			path = built
+		}
+		list[i].took, err = p.Time(ctx, path, programCalls)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+// programsPart returns the table of the programs.
+func programsPart(list []timedProgram) part {
+	var b strings.Builder
+	b.WriteString("| command | servers | calls | p50 | p99 | max |\n|---|---|---:|---:|---:|---:|\n")
+	for _, p := range list {
+		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", p.call, p.servers, p.took.cells())
+	}
+	return part{name: "programs", text: b.String()}
+}

@@ -1,0 +1,49 @@
+package table
+
+import (
+	"fmt"
+	"strings"
+
+	"example.com/redlock/test/bench/internal/load"
+)
+
+// slowerList lists every comparison that a peer wins, so that no reader has to search for it.
+func slowerList(list []section) string {
+	var b strings.Builder
+	for _, s := range list {
+		for _, r := range s.rows {
+			for i, c := range r.runs {
+				if c.Peer == ours || c.Peer == raw { // raw is a yardstick, not a lock to use
+					continue
+				}
+				for _, loss := range s.about.losses(r.of(ours, 0), r.results[i], c.Peer) {
+					fmt.Fprintf(&b, "* %s, %s: %s.\n", s.title, r.name, loss)
+				}
+			}
+		}
+	}
+	if b.Len() == 0 {
+		return "Nowhere in these tables, by rate or lock p99 with all nodes alive."
+	}
+	return b.String()
+}
+
+// losses describes each figure in which the results of a peer are better than ours. It is empty
+// for the subjects that compare a lock with itself.
+func (about subject) losses(our, its []load.Result, peer string) []string {
+	var list []string
+	switch about {
+	case peersBeside:
+		if rate := ratio(our, its, cycles); rate < 1 {
+			list = append(list, fmt.Sprintf("%.2f times the rate of %s", rate, peer))
+		}
+		if p99 := ratio(our, its, lockP99); p99 > 1 {
+			list = append(list, fmt.Sprintf("lock p99 %.2f times that of %s", p99, peer))
+		}
+	case firstLocks:
+		if took := ratio(its, our, lockMillis); took < 1 {
+			list = append(list, fmt.Sprintf("%s needs %.2f times our time", peer, took))
+		}
+	}
+	return list
+}

@@ -1,0 +1,121 @@
+package table
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"example.com/redlock/test/bench/internal/load"
+	"example.com/redlock/test/bench/internal/peers"
+	"example.com/redlock/test/bench/internal/stores"
+)
+
+// StoreRun is the length of a run on a store, with which five rounds take about five minutes.
+const StoreRun = 500 * time.Millisecond
+
+// A list of so many names, so far away, is to take less than listedWithin.
+const (
+	listedNames     = 10_000
+	listedRoundTrip = 2 * time.Millisecond
+	listedWithin    = 3 * time.Second
+)
+
+// setup is a store with so many servers.
+type setup struct {
+	title, store string
+	servers      int
+	// peer is the lock that ours is compared with, if any. Ours is to have its rate at least.
+	peer string
+	// warmUp is for how many lengths of a run each lock warms the servers up.
+	warmUp int
+}
+
+var setups = []setup{
+	{title: "one Redis", store: stores.Redis, servers: 1},
+	{title: "five Redis", store: stores.Redis, servers: 5},
+	{title: "PostgreSQL", store: stores.Postgres, servers: 1, peer: byHand, warmUp: 1},
+	{title: "etcd, one member", store: stores.Etcd, servers: 1, peer: "etcd", warmUp: 1},
+	{title: "etcd, three members", store: stores.Etcd, servers: 3, peer: "etcd", warmUp: 1},
+	{title: "ZooKeeper, one member", store: stores.ZooKeeper, servers: 1, peer: "zookeeper", warmUp: 10},
+	{title: "ZooKeeper, three members", store: stores.ZooKeeper, servers: 3, peer: "zookeeper", warmUp: 25},
+}
+
+// byHand is the peer that sends our SQL statements. It cannot wait for a holder.
+const byHand = "sql"
+
+// row is a load on the servers at nodes. Without nodes each run starts its own.
+func (s setup) row(nodes []string, d time.Duration, name string, c load.Config) row {
+	c.Store = s.store
+	c.N = s.servers
+	c.Nodes = nodes
+	peerCannotWait := s.peer == byHand && c.Workload == load.Hot
+	if s.peer == "" || peerCannotWait {
+		return on(d, name, c, ours)
+	}
+	return on(d, name, c, ours, s.peer).with(rateOver(s.peer, 1))
+}
+
+// section has the loads that all stores get, in the order of the columns of storesHeader.
+func (s setup) section(nodes []string, d time.Duration) section {
+	return section{title: s.title, rows: []row{
+		s.row(nodes, d, "1 caller", solo(1)),
+		s.row(nodes, d, "16 callers", solo(16)),
+		s.row(nodes, d, "one name", hot(2, 4)),
+	}}
+}
+
+// measure starts the servers, runs all rounds on them, and stops them. It notes their version in m.
+func (s setup) measure(ctx context.Context, m *machine, rounds int, d time.Duration, progress io.Writer) (_ section, err error) {
+	var nodes []string
+	if s.store != stores.Redis {
+		var cluster *stores.Cluster
+		cluster, err = stores.Start(ctx, s.store, s.servers) // not :=, or the deferred call would set another err
+		if err != nil {
+			return section{}, err
+		}
+		defer func() { err = errors.Join(err, cluster.Stop()) }()
+		nodes = []string{cluster.URL}
+		crowd := load.Config{Workload: load.Solo, Procs: 6, C: 8} // processes spread over the members
+		if err := s.row(nodes, time.Duration(s.warmUp)*d, "warm-up", crowd).run(ctx, 0, progress); err != nil {
+			return section{}, fmt.Errorf("%s: warm-up: %w", s.title, err)
+		}
+		version, err := peers.ServerVersion(ctx, nodes)
+		if err != nil {
+			return section{}, err
+		}
+		if !strings.Contains(m.server, s.store) {
+			m.server += ", " + s.store + " " + version
+		}
+	}
+	measured := s.section(nodes, d)
+	err = runRounds(ctx, []section{measured}, rounds, progress)
+	if err == nil && nodes != nil {
+		measured.listed, err = load.Listing{URL: nodes[0], Names: listedNames, Rounds: rounds, RoundTrip: listedRoundTrip}.Run(ctx)
+	}
+	return measured, err
+}
+
+// WriteStores puts the same loads on one store after the other, and rewrites its parts of the page.
+func WriteStores(ctx context.Context, c Config) error {
+	if err := checkPage(c.Path, storesParts(machine{}, c, nil)); err != nil { // before minutes are spent
+		return err
+	}
+	m, err := thisMachine(ctx, "github.com/jackc/pgx/v5", "go.etcd.io/etcd/client/v3", "github.com/go-zookeeper/zk")
+	if err != nil {
+		return err
+	}
+	var list []section
+	for _, s := range setups {
+		measured, err := s.measure(ctx, &m, c.Rounds, c.Duration, c.Progress)
+		if err != nil {
+			return err
+		}
+		list = append(list, measured)
+	}
+	m.loadAfter = loadAverage()
+	fmt.Fprint(c.Verdicts, verdicts(list))
+	return rewritePage(c.Path, storesParts(m, c, list))
+}

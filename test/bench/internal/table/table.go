@@ -1,0 +1,298 @@
+// Package table runs the whole benchmark, each peer beside this project in the same run. It
+// writes the figures into the marked parts of docs/benchmarks.md, and prints which targets were met.
+package table
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"example.com/redlock/test/bench/internal/load"
+)
+
+// Config says how long Write and WriteStores measure, and where their output goes.
+type Config struct {
+	// Path is the page whose marked parts are rewritten. It is made if it does not exist.
+	Path string
+	// Rounds is how often each run is repeated.
+	Rounds int
+	// Duration is the length of most runs.
+	Duration time.Duration
+	// Verdicts gets the targets at the end, each as met or missed.
+	Verdicts io.Writer
+	// Progress gets a line for each load as it begins, and the errors of runs.
+	Progress io.Writer
+}
+
+// section is a group of loads under one heading.
+type section struct {
+	title, text string
+	// servers describes the servers in the summary, which has the sections about peersBeside.
+	servers string
+	about   subject
+	rows    []row
+	// onCluster reports whether the runs of a row share a Redis Cluster.
+	onCluster bool
+	// listed is how long the list of a store has taken in each round.
+	listed []time.Duration
+}
+
+// subject is what the runs of a section's rows are compared for.
+type subject uint8
+
+const (
+	peersBeside     subject = iota // each peer beside this project
+	frozenNodes                    // each lock with itself, without frozen nodes
+	growingCrowds                  // this project with itself, with fewer callers
+	heldLeases                     // this project with itself, with fewer leases
+	firstLocks                     // each peer beside this project, by the time of one lock
+	watchedEviction                // this project with itself, on a server that never evicts
+)
+
+// row is one load, and the runs that are compared under it.
+type row struct {
+	name string
+	runs []load.Config
+	// results are those of runs, by run and round.
+	results [][]load.Result
+	targets []target
+}
+
+const (
+	ours            = "redlock"
+	raw             = "raw"
+	redsync         = "redsync"
+	redsyncFailfast = "redsync-failfast"
+	redislock       = "redislock"
+	rueidislock     = "rueidislock"
+	nodes           = 5
+	rtt             = 20 * time.Millisecond
+)
+
+// Run is the length of most runs, with which five rounds take less than fifteen minutes.
+const Run = time.Second
+
+// sections is what the table has, for runs of length d.
+func sections(d time.Duration) []section {
+	return slices.Concat(besidePeers(d), onOneRedis(d), besideItself(d))
+}
+
+func solo(goroutines int) load.Config { return load.Config{Workload: load.Solo, C: goroutines} }
+
+func hot(procs, goroutines int) load.Config {
+	return load.Config{Workload: load.Hot, C: goroutines, Procs: procs, Hold: time.Millisecond}
+}
+
+// besidePeers are the sections that compare this project with other locks.
+func besidePeers(d time.Duration) []section {
+	// Where a lock keeps no line some callers wait for longer than d, and a wait that the end of
+	// a run cuts off does not count.
+	long := 8 * d
+	all := []string{ours, redsync, redsyncFailfast, raw}
+	working := hot(4, 8)
+	working.Work = 20 * time.Millisecond
+	oneNode := func(name string, c load.Config) row {
+		c.N = 1
+		return on(d, name, c, ours, redsync, redislock, rueidislock)
+	}
+	return []section{
+		{
+			title: "Own names", servers: "five",
+			text: "Each goroutine locks and unlocks names of its own and holds them for no time: what a lock costs " +
+				"where nobody is in the way.",
+			rows: []row{
+				on(d, "1 goroutine", solo(1), all...).with(rateOver(redsync, 1.4), rateOver(raw, 0.6)),
+				on(d, "16 goroutines", solo(16), all...).with(rateOver(redsync, 4), rateOver(raw, 0.6)),
+				on(d, "128 goroutines", solo(128), all...).with(rateOver(redsync, 6), rateOver(raw, 0.6)),
+				on(d, "4 processes × 8 goroutines", load.Config{Workload: load.Solo, C: 8, Procs: 4}, ours, redsync),
+			},
+		},
+		{
+			title: "One name for all", servers: "five",
+			text: "All goroutines want the same name and hold it for 1 ms. Fewest and most are the locks that the " +
+				"least and the most successful goroutine got in one run. Runs of several processes last " + long.String() +
+				", so that long waits end within them. Those with work between locks last half as long.",
+			rows: []row{
+				on(d, "8 goroutines", hot(1, 8), ours, redsync),
+				on(long, "4 processes × 8 goroutines", hot(4, 8), ours, redsync).with(rateOver(redsync, 1), waitUnder(redsync, 13)),
+				on(long, "4 processes × 32 goroutines", hot(4, 32), ours, redsync).with(rateOver(redsync, 1.2), waitUnder(redsync, 9)),
+				on(long/2, "4 processes × 8 goroutines that work for 20 ms between locks", working, ours, redsync),
+			},
+		},
+		{
+			title: "One node", servers: "one",
+			text: "The same loads on a single server, beside redsync and two locks that are made for one. A wait that the end of the " +
+				"run cuts off shows under max, but not in the p99.",
+			rows: []row{
+				oneNode("own names, 1 goroutine", solo(1)).with(rateOver(redsync, 0.95)),
+				oneNode("own names, 16 goroutines", solo(16)).with(rateOver(redsync, 2)),
+				oneNode("own names, 128 goroutines", solo(128)).with(rateOver(redsync, 3.5)),
+				oneNode("one name for all, 4 processes × 8 goroutines", hot(4, 8)),
+			},
+		},
+		{
+			title: "Nodes 20 ms away", servers: "five, 20 ms away",
+			text: "Own names, with 20 ms added to each round trip by a proxy, which also takes its share of the processors.",
+			rows: []row{
+				on(d, "1 goroutine", load.Config{Workload: load.Solo, C: 1, Latency: rtt}, ours, redsync),
+				on(d, "128 goroutines", load.Config{Workload: load.Solo, C: 128, Latency: rtt}, ours, redsync),
+			},
+		},
+	}
+}
+
+// besideItself are the sections that compare a lock with itself, under a lighter load.
+func besideItself(d time.Duration) []section {
+	crowded, kept := 4*d, 10*d
+	steady := []target{frozenWithin("lock p99", lockP99, 1.5), frozenWithin("unlock p99", unlockP99, 1.5)}
+	return []section{
+		{
+			title: "What a lock costs where many wait", about: growingCrowds,
+			text: "Goroutines of four processes want the same name and hold it for 1 ms, in runs of " + crowded.String() +
+				". Requests are the scripts and the SET commands in a node's own statistics. The plain commands behind a SET " +
+				"are not counted; a SET within a script is. So are the requests of callers that still wait when the run ends.",
+			rows: []row{crowds(crowded, 32, 1024)},
+		},
+		{
+			title: "Two of five nodes frozen", about: frozenNodes,
+			text: "Own names; two servers are stopped (SIGSTOP) at the moment the measurement begins. " +
+				"The ratios are to the same load with all five alive, run beside it.",
+			rows: []row{
+				frozen(d, "1 goroutine", solo(1), []int{2}, ours).with(steady...),
+				frozen(d, "16 goroutines", solo(16), []int{2}, ours, redsyncFailfast, redsync).with(steady...),
+			},
+		},
+		{
+			title: "One name for all, one or two of five nodes frozen", about: frozenNodes,
+			text: "All goroutines want the same name and hold it for 1 ms; they wait in line.",
+			rows: []row{frozen(d, "4 processes × 8 goroutines", hot(4, 8), []int{1, 2}, ours)},
+		},
+		{
+			title: "Holding leases", about: heldLeases,
+			text: "One process takes the leases, and then only holds them for " + kept.String() + ". The share of a core is its " +
+				"processor time meanwhile, without that of the servers. Memory is the most that the whole process had resident " +
+				"until then. A lease counts as lost unless it is taken within a minute, and released within a minute afterwards. " +
+				"Those of all rounds are added up.",
+			rows: []row{
+				on(kept, "10,000", load.Config{Workload: load.Keep, C: 1, Leases: 10_000}, ours),
+				on(kept, "100,000", load.Config{Workload: load.Keep, C: 1, Leases: 100_000}, ours).
+					with(within("share of a core", cores, 0.5), within("memory in MB", memory, 250)),
+			},
+		},
+	}
+}
+
+// plain is a row of runs as they are given.
+func plain(d time.Duration, name string, runs ...load.Config) row {
+	for i := range runs {
+		c := &runs[i]
+		c.N = cmp.Or(c.N, nodes)
+		c.Procs = max(1, c.Procs)
+		c.Batch = max(1, c.Batch)
+		c.Duration = d
+	}
+	return row{name: name, runs: runs, results: make([][]load.Result, len(runs))}
+}
+
+// on is a row of one load on several peers.
+func on(d time.Duration, name string, c load.Config, peers ...string) row {
+	var runs []load.Config
+	for _, p := range peers {
+		c.Peer = p
+		runs = append(runs, c)
+	}
+	return plain(d, name, runs...)
+}
+
+// frozen is a row that compares, for each peer, no frozen node with so many.
+func frozen(d time.Duration, name string, c load.Config, many []int, peers ...string) row {
+	var runs []load.Config
+	for _, peer := range peers {
+		for _, freeze := range append([]int{0}, many...) {
+			c.Peer = peer
+			c.Freeze = freeze
+			runs = append(runs, c)
+		}
+	}
+	return plain(d, name, runs...)
+}
+
+// crowds is a row in which so many callers of four processes want one name.
+func crowds(d time.Duration, callers ...int) row {
+	var runs []load.Config
+	for _, n := range callers {
+		c := hot(4, n/4)
+		c.Peer = ours
+		runs = append(runs, c)
+	}
+	return plain(d, "", runs...)
+}
+
+// Write measures on Redis, and rewrites its parts of the page. It runs only the sections whose
+// title contains only, and the parts then have no others. The runs of one row follow each other
+// in each round, so that other load on the machine falls on all of them.
+func Write(ctx context.Context, c Config, only string) error {
+	list := slices.DeleteFunc(sections(c.Duration), func(s section) bool { return !strings.Contains(s.title, only) })
+	if len(list) == 0 {
+		return fmt.Errorf("no section has %q in its title", only)
+	}
+	if err := checkPage(c.Path, redisParts(machine{}, c, nil)); err != nil { // before minutes are spent
+		return err
+	}
+	m, err := thisMachine(ctx, "github.com/go-redsync/redsync/v4", "github.com/redis/go-redis/v9", "github.com/bsm/redislock", "github.com/redis/rueidis")
+	if err != nil {
+		return err
+	}
+	if err := runRounds(ctx, list, c.Rounds, c.Progress); err != nil {
+		return err
+	}
+	m.loadAfter = loadAverage()
+	fmt.Fprint(c.Verdicts, verdicts(list))
+	return rewritePage(c.Path, redisParts(m, c, list))
+}
+
+// runRounds fills the rows of all sections with results.
+func runRounds(ctx context.Context, list []section, rounds int, progress io.Writer) error {
+	began := time.Now()
+	for round := range rounds {
+		for _, s := range list {
+			for _, r := range s.rows {
+				fmt.Fprintf(progress, "%4.0f s  round %d of %d: %s: %s\n",
+					time.Since(began).Seconds(), round+1, rounds, s.title, r.name)
+				run := r.run
+				if s.onCluster {
+					run = r.runOnCluster
+				}
+				err := run(ctx, round, progress)
+				if err != nil {
+					return fmt.Errorf("%s: %s: %w", s.title, r.name, err)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// run adds one round of results. Every other round goes backwards, so that no peer always
+// meets the servers as another has left them.
+func (r row) run(ctx context.Context, round int, progress io.Writer) error {
+	runs := slices.All(r.runs)
+	if round%2 == 1 {
+		runs = slices.Backward(r.runs)
+	}
+	for i, c := range runs {
+		result, err := load.Run(ctx, c)
+		if err != nil {
+			return fmt.Errorf("%s: %w", c.Peer, err)
+		}
+		if result.Errors > 0 {
+			fmt.Fprintf(progress, "%s: %d errors, the first: %s\n", c.Peer, result.Errors, result.FirstError)
+		}
+		r.results[i] = append(r.results[i], result)
+	}
+	return nil
+}

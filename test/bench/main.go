@@ -1,0 +1,183 @@
+// Command bench measures distributed locks, this project's and others', under
+// the same loads on the same servers. It prints one line of JSON for a run:
+//
+//	go run ./test/bench -peer redlock -workload hot -c 8 -procs 4 -hold 1ms -json
+//
+// or runs all loads on Redis (-table), compares the stores (-stores), or measures the command, a
+// change of leader and the Prometheus collector (-recipes):
+//
+//	go run ./test/bench -table docs/benchmarks.md
+//	go run ./test/bench -stores docs/benchmarks.md
+//	go run ./test/bench -recipes docs/benchmarks.md -rounds 25
+//
+// Each of these rewrites only its own marked parts of the page, and prints which of the
+// project's targets were met.
+//
+// Without -nodes it starts servers of its own and ends them.
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+
+	"example.com/redlock/test/bench/internal/load"
+	"example.com/redlock/test/bench/internal/peers"
+	"example.com/redlock/test/bench/internal/stores"
+	"example.com/redlock/test/bench/internal/table"
+)
+
+func main() {
+	if load.IsWorker() {
+		os.Exit(load.Work())
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	code := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
+	stop()
+	os.Exit(code)
+}
+
+// The exit codes.
+const (
+	exitFailed = 1
+	exitUsage  = 64
+)
+
+type arguments struct {
+	config  load.Config
+	json    bool
+	table   string
+	only    string
+	stores  string
+	recipes string
+	rounds  int
+}
+
+// page returns the file that the run writes to, or "" for a single run.
+func (a arguments) page() string { return cmp.Or(a.table, a.stores, a.recipes) }
+
+func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	a, err := parse(args, stderr)
+	if err == flag.ErrHelp {
+		return 0
+	}
+	if err == nil && a.page() == "" {
+		err = a.config.Check()
+	}
+	if err != nil {
+		fmt.Fprintln(stderr, "bench:", err)
+		return exitUsage
+	}
+	page := table.Config{Path: a.page(), Rounds: a.rounds, Duration: a.config.Duration, Verdicts: stdout, Progress: stderr}
+	switch {
+	case a.table != "":
+		err = table.Write(ctx, page, a.only)
+	case a.stores != "":
+		err = table.WriteStores(ctx, page)
+	case a.recipes != "":
+		err = table.WriteRecipes(ctx, page)
+	default:
+		err = one(ctx, a, stdout, stderr)
+	}
+	if err != nil {
+		fmt.Fprintln(stderr, "bench:", err)
+		return exitFailed
+	}
+	return 0
+}
+
+func parse(args []string, stderr io.Writer) (arguments, error) {
+	var a arguments
+	c := &a.config
+	f := flag.NewFlagSet("bench", flag.ContinueOnError)
+	f.SetOutput(stderr)
+	f.StringVar(&c.Peer, "peer", "redlock",
+		"`lock` to measure: redlock, redlock-prometheus, redsync, redsync-failfast, raw; with -n 1 redislock, rueidislock; naive locks nothing; "+
+			"on their stores sql, etcd, zookeeper")
+	f.StringVar(&c.Store, "store", "", "`kind` of own servers for redlock: redis (default), postgres, etcd, zookeeper")
+	f.StringVar(&c.Workload, "workload", load.Solo,
+		"solo (own names for each goroutine), hot (one name for all), keep (hold -leases) or first (open, and lock once)")
+	nodes := f.String("nodes", "", "`URLs` of the nodes, with commas; default: servers of its own")
+	f.IntVar(&c.N, "n", 5, "number of own servers")
+	f.StringVar(&c.Policy, "policy", "", "maxmemory-policy of own servers, which then have a memory limit")
+	f.BoolVar(&c.BestEffort, "best-effort", false, "redlock has best effort, and no init")
+	f.IntVar(&c.C, "c", 1, "goroutines in each process")
+	f.IntVar(&c.Procs, "procs", 1, "processes")
+	f.DurationVar(&c.Hold, "hold", -1, "time a lock is held (default 1ms for hot, 0 for solo)")
+	f.DurationVar(&c.Work, "work", 0, "time for which a caller of hot stays away between two locks")
+	f.IntVar(&c.Batch, "batch", 1, "locks that raw takes with one call")
+	f.IntVar(&c.Leases, "leases", 0, "leases that each process holds for keep")
+	f.IntVar(&c.Freeze, "freeze", 0, "own servers that are stopped, with SIGSTOP, during the measurement")
+	f.DurationVar(&c.Latency, "latency", 0, "time added to each round trip to a node")
+	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for most runs of the table 1s; for -stores and -recipes 500ms)")
+	f.StringVar(&c.CPUProfile, "cpuprofile", "", "write a profile of the first process, during the measurement, to `FILE`")
+	f.BoolVar(&a.json, "json", false, "print one line of JSON")
+	f.StringVar(&a.table, "table", "", "run all loads on Redis and rewrite their marked parts of `FILE`, or make it; of the other flags, -only, -rounds and -d count")
+	f.StringVar(&a.only, "only", "", "with -table, run only the sections with this `text` in their title; the file loses the others")
+	f.StringVar(&a.stores, "stores", "", "like -table, but compare the stores, and rewrite their marked parts of `FILE`")
+	f.StringVar(&a.recipes, "recipes", "", "like -table, but measure the command, a change of leader and the Prometheus collector, and rewrite their marked parts of `FILE`")
+	f.IntVar(&a.rounds, "rounds", 5, "rounds of the table")
+	if err := f.Parse(args); err != nil {
+		return a, err
+	}
+	if f.NArg() > 0 {
+		return a, fmt.Errorf("unexpected argument %q", f.Arg(0))
+	}
+	if a.table != "" && a.stores != "" {
+		return a, errors.New("give -table or -stores, not both")
+	}
+	if a.recipes != "" && cmp.Or(a.table, a.stores) != "" {
+		return a, errors.New("give -recipes without -table and -stores")
+	}
+	if stores.Of(*nodes) != stores.Redis || stores.IsRedisCluster(*nodes) {
+		c.Nodes = []string{*nodes} // its commas separate members
+	} else if *nodes != "" {
+		c.Nodes = strings.Split(*nodes, ",")
+	}
+	c.Duration = cmp.Or(c.Duration, a.defaultDuration())
+	if a.rounds < 1 {
+		return a, fmt.Errorf("%d rounds", a.rounds)
+	}
+	return a, nil
+}
+
+// defaultDuration is the length of a run without -d.
+func (a arguments) defaultDuration() time.Duration {
+	switch {
+	case a.table != "":
+		return table.Run
+	case a.stores != "":
+		return table.StoreRun
+	case a.recipes != "":
+		return table.CollectorRun
+	case a.config.Workload == load.Keep:
+		return peers.TTL
+	}
+	return 4 * time.Second
+}
+
+// one carries out one run and prints its result.
+func one(ctx context.Context, a arguments, stdout, stderr io.Writer) error {
+	r, err := load.Run(ctx, a.config)
+	if err != nil {
+		return err
+	}
+	if r.Errors > 0 {
+		fmt.Fprintf(stderr, "bench: %d errors, the first: %s\n", r.Errors, r.FirstError)
+	}
+	if a.json {
+		_, err = fmt.Fprintln(stdout, r.JSON())
+		return err
+	}
+	text := strings.NewReplacer(`{`, "", `}`, "", `"`, "", ":", " ", ",", "\n").Replace(r.JSON())
+	_, err = fmt.Fprintln(stdout, text)
+	return err
+}

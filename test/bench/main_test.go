@@ -1,0 +1,355 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+
+	"example.com/redlock/test/bench/internal/load"
+	"example.com/redlock/test/bench/internal/peers"
+	"example.com/redlock/test/bench/internal/stores"
+	"example.com/redlock/testkit/redisserver"
+)
+
+func TestMain(m *testing.M) {
+	if load.IsWorker() { // load.Run starts this test binary again
+		os.Exit(load.Work())
+	}
+	// The race detector would keep each worker for a second after its end.
+	if err := os.Setenv("GORACE", os.Getenv("GORACE")+" atexit_sleep_ms=0"); err != nil {
+		panic(err)
+	}
+	goleak.VerifyTestMain(m)
+}
+
+// durations are tried in turn: a busy machine may get nothing done in a short run.
+var durations = []time.Duration{100 * time.Millisecond, 500 * time.Millisecond, 2 * time.Second, 10 * time.Second}
+
+func someCycled(r load.Result) bool { return r.WorkerMax > 0 }
+func allCycled(r load.Result) bool  { return r.WorkerMin > 0 }
+
+// measure runs the command for longer and longer, until it has done enough. No run may have errors.
+func measure(t *testing.T, enough func(load.Result) bool, args ...string) (r load.Result) {
+	t.Helper()
+	for _, d := range durations {
+		line, said := output(t, append(args, "-d", d.String())...)
+		if r = decode(t, line); r.Errors > 0 {
+			t.Fatalf("%v: %s%s", args, said, line)
+		}
+		if enough(r) {
+			return r
+		}
+	}
+	t.Fatalf("%v: even the longest run has only %s", args, r.JSON())
+	return r
+}
+
+func decode(t *testing.T, line []byte) (r load.Result) {
+	t.Helper()
+	if err := json.Unmarshal(line, &r); err != nil {
+		t.Fatalf("%v in %s", err, line)
+	}
+	return r
+}
+
+// output runs the command with -json and a short time. It returns the line and the standard error.
+func output(t *testing.T, args ...string) (line []byte, said string) {
+	t.Helper()
+	requireServer(t)
+	var stdout, stderr bytes.Buffer
+	if code := run(t.Context(), append([]string{"-json", "-n", "3", "-d", "100ms"}, args...), &stdout, &stderr); code != 0 {
+		t.Fatalf("exit code %d: %s", code, stderr.String())
+	}
+	return stdout.Bytes(), stderr.String()
+}
+
+func requireServer(t *testing.T) {
+	t.Helper()
+	if _, err := redisserver.Find(); err != nil {
+		t.Fatal(err, "(`make test` installs redis-server)")
+	}
+}
+
+// TestALockThatLocksNothingIsSeen: a benchmark that cannot see it would call
+// every lock correct.
+func TestALockThatLocksNothingIsSeen(t *testing.T) {
+	overlapped := func(r load.Result) bool { return r.Overlaps > 0 }
+	for _, crowd := range [][]string{
+		{"-c", "4", "-procs", "1"},
+		{"-c", "1", "-procs", "2"}, // no two holders in one process
+	} {
+		measure(t, overlapped, append(crowd, "-peer", "naive", "-n", "1", "-workload", "hot", "-hold", "1ms")...)
+	}
+}
+
+func TestLocksDoNotOverlapOnAContendedName(t *testing.T) {
+	for _, peer := range []string{"redlock", "redsync", "redsync-failfast", "raw"} {
+		t.Run(peer, func(t *testing.T) {
+			r := measure(t, someCycled, "-peer", peer, "-workload", "hot", "-c", "2", "-procs", "2")
+			if r.Overlaps > 0 || r.CyclesPerS == 0 {
+				t.Errorf("%d overlaps at %.0f cycles a second", r.Overlaps, r.CyclesPerS)
+			}
+			if r.HoldUs != 1000 {
+				t.Errorf("held for %d µs; 1 ms is the default here", r.HoldUs)
+			}
+		})
+	}
+}
+
+func TestEveryPeerRunsOnOwnNames(t *testing.T) {
+	for _, peer := range []string{"redlock", "redlock-prometheus", "redsync", "redsync-failfast", "raw"} {
+		t.Run(peer, func(t *testing.T) {
+			r := measure(t, allCycled, "-peer", peer, "-c", "3", "-procs", "2")
+			if r.Peer != peer || r.Workload != "solo" || r.Nodes != 3 || r.C != 3 || r.Procs != 2 || r.HoldUs != 0 {
+				t.Errorf("%+v is another run", r)
+			}
+			if r.LockP50Us <= 0 || r.LockP50Us > r.LockP99Us || r.LockP99Us > r.LockMaxUs ||
+				r.UnlockP50Us <= 0 || r.UnlockP50Us > r.UnlockP99Us {
+				t.Errorf("%+v makes no sense", r)
+			}
+		})
+	}
+}
+
+func TestLocksForOneNode(t *testing.T) {
+	for _, peer := range []string{"redlock", "redislock", "rueidislock"} {
+		r := measure(t, someCycled, "-peer", peer, "-n", "1", "-workload", "hot", "-c", "2", "-procs", "2")
+		if r.Overlaps > 0 || r.CyclesPerS == 0 {
+			t.Errorf("%s: %d overlaps at %.0f cycles a second", peer, r.Overlaps, r.CyclesPerS)
+		}
+	}
+}
+
+func TestTheFirstLockIsTheOnlyOne(t *testing.T) {
+	r := measure(t, allCycled, "-workload", "first", "-n", "1", "-best-effort", "-policy", "volatile-lru")
+	if r.WorkerMax != 1 || r.LockMaxUs <= 0 {
+		t.Error(r.JSON())
+	}
+}
+
+func TestEachChangeOfLeaderIsTimed(t *testing.T) {
+	requireServer(t)
+	took, err := load.Succession{Nodes: 1, Changes: 4}.Run(t.Context())
+	if err != nil || len(took) != 4 || slices.Min(took) <= 0 {
+		t.Errorf("%v, %v", took, err)
+	}
+}
+
+func TestCallersWorkBetweenLocks(t *testing.T) {
+	r := measure(t, allCycled, "-peer", "naive", "-n", "1", "-workload", "hot", "-work", "1h")
+	if r.WorkerMax != 1 {
+		t.Errorf("%d locks by a caller that works for longer than the run", r.WorkerMax)
+	}
+}
+
+func TestEachCallOfAProgramIsTimed(t *testing.T) {
+	for _, p := range []load.Program{{Name: load.Flock}, {Name: load.Etcdctl, Store: stores.Etcd, Servers: 1}} {
+		took, err := p.Time(t.Context(), p.Name, 2)
+		if err != nil || len(took) != 2 || slices.Min(took) <= 0 {
+			t.Errorf("%s: %v, %v", p.Name, took, err)
+		}
+	}
+	if took, err := (load.Program{Name: load.Flock}).Time(t.Context(), "false", 2); err == nil {
+		t.Errorf("a program that fails was timed: %v", took)
+	}
+}
+
+func TestLocksOnTheOtherStores(t *testing.T) {
+	for peer, workload := range map[string]string{"sql": load.Solo, "etcd": load.Hot, "zookeeper": load.Hot} {
+		t.Run(peer, func(t *testing.T) {
+			cluster, err := stores.Start(t.Context(), peers.Store(peer), 1)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer cluster.Stop()
+			for _, lock := range []string{peer, "redlock"} {
+				r := measure(t, allCycled, "-peer", lock, "-nodes", cluster.URL, "-workload", workload, "-c", "2")
+				if r.Overlaps > 0 || r.Nodes != 1 {
+					t.Error(r.JSON())
+				}
+			}
+			took, err := load.Listing{URL: cluster.URL, Names: 70, Rounds: 1, RoundTrip: 20 * time.Millisecond}.Run(t.Context())
+			if err != nil || took[0] < 20*time.Millisecond {
+				t.Errorf("a list a round trip away: %v, %v", took, err)
+			}
+		})
+	}
+}
+
+func TestLeasesAreKept(t *testing.T) {
+	r := measure(t, func(r load.Result) bool { return r.Holding != nil }, "-workload", "keep", "-leases", "200", "-procs", "2")
+	if r.Leases != 400 || r.Lost != 0 || r.MemoryMB < 2 || r.MemoryMB > 2000 {
+		t.Errorf("%+v", r.Holding)
+	}
+}
+
+func TestLeasesThatCannotBeReleasedAreLost(t *testing.T) {
+	server := redisserver.StartN(t, 1, "--rename-command", "EVALSHA", "")[0]
+	line, _ := output(t, "-peer", "raw", "-nodes", server.URL(), "-workload", "keep", "-leases", "200")
+	if !bytes.Contains(line, []byte(`"lost":200`)) {
+		t.Errorf("%s", line)
+	}
+}
+
+// TestPlainCommandsAreRequests: raw locks with SET, and unlocks with a script.
+func TestPlainCommandsAreRequests(t *testing.T) {
+	c := load.Config{Peer: "raw", Workload: load.Solo, N: 1, C: 1, Procs: 1, Batch: 1}
+	var r load.Result
+	for _, c.Duration = range durations {
+		var err error
+		if r, err = load.Run(t.Context(), c); err != nil {
+			t.Fatal(err)
+		}
+		if r.WorkerMin >= 20 { // the few requests outside of cycles no longer count
+			break
+		}
+	}
+	if r.RequestsPerCycle < 2 || r.RequestsPerCycle >= 3 {
+		t.Errorf("%v requests a cycle", r.RequestsPerCycle)
+	}
+}
+
+func TestAProfileIsWritten(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "cpu")
+	measure(t, allCycled, "-peer", "naive", "-n", "1", "-cpuprofile", path)
+	if profile, err := os.ReadFile(path); len(profile) == 0 {
+		t.Error("no profile:", err)
+	}
+}
+
+func TestTheLineHasTheAgreedFields(t *testing.T) {
+	line, _ := output(t, "-peer", "naive")
+	if bytes.Count(line, []byte("\n")) != 1 {
+		t.Errorf("not one line: %q", line)
+	}
+	var got map[string]any
+	if err := json.Unmarshal(line, &got); err != nil {
+		t.Fatal(err)
+	}
+	want := []string{
+		"peer", "workload", "nodes", "c", "procs", "hold_us", "cycles_per_s", "lock_p50_us", "lock_p99_us",
+		"lock_max_us", "unlock_p50_us", "unlock_p99_us", "worker_min", "worker_max", "errors", "overlaps",
+	}
+	for _, field := range want {
+		if _, ok := got[field]; !ok {
+			t.Errorf("no field %s", field)
+		}
+		delete(got, field)
+	}
+	if len(got) > 0 {
+		t.Errorf("fields that are not agreed: %v", got)
+	}
+}
+
+func TestABatchCountsEveryLock(t *testing.T) {
+	r := measure(t, allCycled, "-peer", "raw", "-batch", "50")
+	if r.WorkerMin%50 != 0 {
+		t.Errorf("%d locks in batches of 50", r.WorkerMin)
+	}
+}
+
+func TestFrozenServersStandStill(t *testing.T) {
+	measure(t, allCycled, "-peer", "redlock", "-freeze", "1", "-c", "2")
+	if line, _ := output(t, "-peer", "redsync", "-freeze", "2"); someCycled(decode(t, line)) {
+		t.Errorf("locked without a quorum: %s", line)
+	}
+}
+
+func TestLatencyIsThatOfARoundTrip(t *testing.T) {
+	const added = 20 * time.Millisecond
+	r := measure(t, allCycled, "-peer", "raw", "-latency", added.String())
+	if r.LockP50Us < float64(added.Microseconds()) {
+		t.Errorf("lock p50 %v µs with %v added", r.LockP50Us, added)
+	}
+}
+
+func TestServersOfOthersAreUsedAndKept(t *testing.T) {
+	servers := redisserver.StartN(t, 3)
+	urls := []string{servers[0].URL(), servers[1].Addr(), servers[2].URL()} // with scheme and without
+	for _, peer := range []string{"redlock", "redsync", "raw"} {
+		r := measure(t, allCycled, "-peer", peer, "-nodes", strings.Join(urls, ","))
+		if r.Nodes != 3 {
+			t.Errorf("%s: %+v", peer, r)
+		}
+	}
+	for _, s := range servers {
+		if !s.Alive() {
+			t.Errorf("%s is gone", s.Addr())
+		}
+	}
+}
+
+// TestErrorsOfAPeerAreCounted uses a server that can lock and not unlock.
+func TestErrorsOfAPeerAreCounted(t *testing.T) {
+	server := redisserver.StartN(t, 1, "--rename-command", "EVALSHA", "")[0]
+	for _, peer := range []string{"redsync", "raw"} {
+		var r load.Result
+		var said string
+		for _, d := range durations {
+			var line []byte
+			line, said = output(t, "-peer", peer, "-nodes", server.URL(), "-d", d.String())
+			if r = decode(t, line); r.Errors > 0 || someCycled(r) {
+				break
+			}
+		}
+		if r.Errors == 0 || r.WorkerMax > 0 || !strings.Contains(said, "errors, the first: ") {
+			t.Errorf("%s: %d errors and %d cycles; standard error: %s", peer, r.Errors, r.WorkerMax, said)
+		}
+	}
+}
+
+func TestWhatCannotBeRunIsSaid(t *testing.T) {
+	for args, says := range map[string]string{
+		"-peer etcd -store redis":              "does not lock on redis",
+		"-peer etcd -freeze 1":                 "are for redis",
+		"-peer sql":                            "one server",
+		"-store chubby":                        "there are redis, postgres",
+		"-store etcd -nodes x:1":               "not those of etcd",
+		"-table a -stores b":                   "not both",
+		"-table a -recipes b":                  "without -table",
+		"-peer redislock":                      "on one node",
+		"-peer rueidislock":                    "on one node",
+		"-workload keep":                       "number of -leases",
+		"-leases 5":                            "number of -leases",
+		"-peer chubby":                         "there are etcd, naive, raw, redislock, redlock",
+		"-workload warm":                       "there are solo, hot, keep and first",
+		"-workload first -c 2":                 "takes one lock",
+		"-policy x -nodes x:1":                 "get a policy",
+		"-peer raw -nodes redis+cluster://x:1": "a cluster is for",
+		"-batch 2":                             "only raw",
+		"-peer raw -c 0":                       "at least 1",
+		"-freeze 6":                            "cannot freeze 6 of 5",
+		"-freeze 1 -nodes x:1":                 "servers of its own",
+		"-latency 1s -nodes u:/":               "latency needs",
+		"-work 1ms":                            "only hot",
+		"-workload hot -work -1ms":             "is negative",
+		"-d -1s":                               "not positive",
+		"solo":                                 "unexpected argument",
+		"-rounds 0":                            "0 rounds",
+	} {
+		var stdout, stderr bytes.Buffer
+		if code := run(t.Context(), strings.Fields(args), &stdout, &stderr); code != exitUsage {
+			t.Errorf("%s: exit code %d", args, code)
+		}
+		if !strings.Contains(stderr.String(), says) || stdout.Len() > 0 {
+			t.Errorf("%s: said %q and %q, want %q", args, stdout.String(), stderr.String(), says)
+		}
+	}
+}
+
+// TestNothingIsLeftBehind: a server that was not stopped leaves its folder.
+func TestNothingIsLeftBehind(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	measure(t, allCycled, "-peer", "redlock", "-procs", "2")
+	left, err := os.ReadDir(os.TempDir())
+	if err != nil || len(left) > 0 {
+		t.Errorf("left behind: %v, %v", left, err)
+	}
+}

@@ -1,0 +1,80 @@
+//go:build linux
+
+package gates
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	_ "github.com/jackc/pgx/v5/stdlib"
+
+	"example.com/redlock/testkit/pgserver"
+)
+
+// server is the PostgreSQL of all tests of this package, started by the first
+// that needs it and stopped by TestMain.
+var server struct {
+	sync.Mutex // guards Server
+	*pgserver.Server
+}
+
+// postgres starts the server if it does not run, and opens a database of its own
+// for t.
+func postgres(t *testing.T) *sql.DB {
+	t.Helper()
+	server.Lock()
+	defer server.Unlock()
+	if server.Server == nil {
+		var err error
+		if server.Server, err = pgserver.Start(bounded(t)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	admin := openDB(t, "pgx", server.URL("postgres"))
+	name := fmt.Sprintf("t%d", time.Now().UnixNano())
+	if _, err := admin.Exec("CREATE DATABASE " + name); err != nil {
+		t.Fatal(err)
+	}
+	return openDB(t, "pgx", server.URL(name))
+}
+
+func openDB(t *testing.T, driver, dsn string) *sql.DB {
+	t.Helper()
+	db, err := sql.Open(driver, dsn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := db.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return db
+}
+
+func stopPostgres() error {
+	server.Lock()
+	defer server.Unlock()
+	if server.Server == nil {
+		return nil
+	}
+	return server.Stop()
+}
+
+// bounded is a context for what must not take for ever.
+func bounded(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func hasCode(err error, code string) bool {
+	var state interface{ SQLState() string }
+	return errors.As(err, &state) && strings.HasPrefix(state.SQLState(), code)
+}

@@ -1,0 +1,135 @@
+package integration
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/alicebob/miniredis/v2"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/quorum"
+	"example.com/redlock/redisnode"
+	"example.com/redlock/test/internal/fixture"
+)
+
+var bestEffort = &redlock.Options{BestEffort: true, NodeTimeout: generous}
+
+// plainMiniredis is miniredis as an application's tests have it. Its keys expire only because
+// this moves its clock.
+func plainMiniredis(t *testing.T) *miniredis.Miniredis {
+	m := miniredis.RunT(t)
+	go func() {
+		tick := time.NewTicker(5 * time.Millisecond)
+		defer tick.Stop()
+		for last := time.Now(); t.Context().Err() == nil; <-tick.C {
+			now := time.Now()
+			m.FastForward(now.Sub(last))
+			last = now
+		}
+	}()
+	return m
+}
+
+// Miniredis compiles a script anew for each run, in this process and one at a time. So this test
+// fills a processor, and an answer may wait behind those of all other cases.
+func TestConformanceOnPlainMiniredis(t *testing.T) {
+	m := plainMiniredis(t)
+	backendtest.Run(t, backendtest.Harness{
+		Open: func(t *testing.T) backend.Backend {
+			n, err := redisnode.Open(m.Addr(), &redisnode.Options{BestEffort: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			b, err := quorum.New([]quorum.Node{n}, &quorum.Config{BestEffort: true, Logger: quiet, NodeTimeout: longTTL / 4})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return b
+		},
+		Entries: func(_ *testing.T, name string) (count int) {
+			for _, suffix := range []string{"", ":queue", ":shared"} {
+				if m.Exists(key(name) + suffix) {
+					count++
+				}
+			}
+			return count
+		},
+	})
+}
+
+func TestRefusalsNameBestEffort(t *testing.T) {
+	t.Parallel()
+	for name, url := range map[string]func(*testing.T) string{
+		"miniredis": func(t *testing.T) string { return miniredis.RunT(t).Addr() },
+		"no INFO":   userURL("-info"),
+		"renamed":   serverURL("--rename-command", "INFO", ""),
+		"empty":     serverURL(),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			urls := []string{url(t)}
+			_, err := openBlank(t, urls, &redlock.Options{NodeTimeout: generous}).Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: slack})
+			if err == nil || !strings.Contains(err.Error(), "Options.BestEffort") || !strings.Contains(err.Error(), "two may hold") {
+				t.Errorf("checked: %v", err)
+			}
+			warm(t, openBlank(t, urls, bestEffort))
+		})
+	}
+}
+
+func TestWhatBestEffortDoesNotCure(t *testing.T) {
+	t.Parallel()
+	for reason, url := range map[backend.UnfitReason]func(*testing.T) string{
+		backend.UnfitPermission: userURL("-publish"),
+		backend.UnfitReplica:    serverURL("--replicaof", replicaOf(fixture.Deaf(t))),
+	} {
+		urls := []string{url(t)}
+		for _, o := range []*redlock.Options{{NodeTimeout: generous}, bestEffort} {
+			_, err := openBlank(t, urls, o).Acquire(t.Context(), "x", nil)
+			if unfitFor(err) != reason || strings.Contains(err.Error(), "best effort") {
+				t.Errorf("want %s, best effort %v: %v", reason, o.BestEffort, err)
+			}
+		}
+	}
+}
+
+func TestBestEffortSendsNoInfo(t *testing.T) {
+	t.Parallel()
+	ns := start(t, 1)
+	monitor := ns.monitor(0)
+	lk := openBlank(t, ns.urls(), bestEffort)
+	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: time.Hour, MinHold: time.Minute})
+	_, waited := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: 50 * time.Millisecond})
+	is(t, waited, []error{redlock.ErrHeld})
+	_, listed := lk.List(t.Context(), "")
+	_, examined := lk.Doctor(t.Context())
+	for _, err := range []error{l.Extend(t.Context()), listed, examined, lk.Break(t.Context(), "x", nil)} {
+		if err != nil {
+			t.Error(err)
+		}
+	}
+	if commands := ns.carriedOut(0, monitor); strings.Contains(commands, `"INFO"`) || !strings.Contains(commands, `"SET"`) {
+		t.Errorf("the server has carried out INFO %d times, among %d bytes of commands", strings.Count(commands, `"INFO"`), len(commands))
+	}
+}
+
+// An application's tests empty their server between two cases, and go on with the same Locker.
+func TestBestEffortOutlastsAFlushAndARestart(t *testing.T) {
+	t.Parallel()
+	ns := start(t, 1)
+	lk := openBlank(t, ns.urls(), bestEffort)
+	before := take(t, lk, "x", nil)
+	for _, lose := range []func(){func() { ns.text(0, "FLUSHALL") }, func() { ns.restartEmpty(0) }} {
+		lose()
+		var after *redlock.Lease
+		within(t, time.Second, "a lock after a loss", func() { after = take(t, lk, "x", nil) })
+		if after.Token() <= before.Token() || !after.TokenByClock() {
+			t.Errorf("token %d after %d, by clock %v", after.Token(), before.Token(), after.TokenByClock())
+		}
+		is(t, before.Extend(t.Context()), []error{redlock.ErrLost})
+		before = after
+	}
+}

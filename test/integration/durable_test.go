@@ -1,0 +1,93 @@
+package integration
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/test/internal/fixture"
+)
+
+// TestADurableServerNeedsNoQuarantine: AOF always, declared durable: a kill and a restart cost no
+// quarantine, and the lease is still there. If it does not always sync, it is not declared.
+// Faults: F03.
+func TestADurableServerNeedsNoQuarantine(t *testing.T) {
+	t.Parallel()
+	ns := start(t, 1, "--appendonly", "yes", "--appendfsync", "always")
+	lk := ns.open(nil)
+	durable := &redlock.InitOptions{Durable: true}
+	for _, setting := range [][3]string{{"appendfsync", "everysec", "always"}, {"no-appendfsync-on-rewrite", "yes", "no"}} {
+		ns.text(0, "CONFIG", "SET", setting[0], setting[1])
+		if _, err := initNodes(t, lk, durable); !errors.Is(err, redlock.ErrUnfit) {
+			t.Errorf("with %s %s it is durable: %v", setting[0], setting[1], err)
+		}
+		ns.text(0, "CONFIG", "SET", setting[0], setting[2])
+	}
+	if states, err := initNodes(t, lk, durable); err != nil || !states[0].Durable {
+		t.Fatalf("%+v, %v", states, err)
+	}
+	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
+	ns.restart(0)
+	began := time.Now()
+	release(t, take(t, lk, "y", nil))
+	if took := fixture.Since(began); took > slack {
+		t.Errorf("it votes after %v", took)
+	}
+	_, err := lk.TryAcquire(t.Context(), "x", nil)
+	is(t, err, []error{redlock.ErrHeld})
+	release(t, l)
+}
+
+// TestADurableServerWithoutItsLogGrantsNothing: the log of a durable server is switched off, and the
+// server is killed. It comes back with its mark and without the leases since then, and votes
+// at once. So it must not have granted any, until a log that is switched on again has all.
+// Faults: F03.
+func TestADurableServerWithoutItsLogGrantsNothing(t *testing.T) {
+	t.Parallel()
+	ns := start(t, 1, "--appendonly", "yes", "--appendfsync", "always")
+	lk := ns.open(nil)
+	if _, err := initNodes(t, lk, &redlock.InitOptions{Durable: true}); err != nil {
+		t.Fatal(err)
+	}
+	refused := func() {
+		t.Helper()
+		l, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{TTL: longTTL})
+		is(t, err, []error{redlock.ErrUnfit})
+		if err != nil {
+			return
+		}
+		ns.kill(0)
+		ns.restart(0)
+		if _, err := ns.open(nil).TryAcquire(t.Context(), "x", nil); err == nil && l.Context().Err() == nil {
+			t.Fatal("two holders")
+		}
+	}
+	ns.text(0, "CONFIG", "SET", "appendonly", "no")
+	refused()
+	if _, err := initNodes(t, lk, &redlock.InitOptions{Forgetful: true}); !errors.Is(err, redlock.ErrUnfit) {
+		t.Errorf("the mark is gone, but not from the log: %v", err)
+	}
+
+	for i := range 10 {
+		ns.text(0, "SET", fmt.Sprint("key", i), "x")
+	}
+	ns.text(0, "CONFIG", "SET", "rdb-key-save-delay", "3000000") // µs for each key: a rewrite that takes long
+	ns.text(0, "CONFIG", "SET", "appendonly", "yes")
+	refused()
+	ns.kill(0)
+	ns.restart(0)
+	back(t, lk)
+
+	ns.text(0, "CONFIG", "SET", "appendonly", "no")
+	refused()
+	ns.text(0, "CONFIG", "SET", "appendonly", "yes")
+	back(t, lk)
+	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
+	ns.kill(0)
+	ns.restart(0)
+	_, err := lk.TryAcquire(t.Context(), "x", nil)
+	is(t, err, []error{redlock.ErrHeld})
+	release(t, l)
+}

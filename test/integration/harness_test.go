@@ -1,0 +1,516 @@
+// Package integration tests the library as its users meet it: real servers,
+// real sockets, and faults between them.
+//
+// The comment of a test may end with codes. B and a number is a bug that users
+// of other lock libraries have reported. F and a number is a fault that a lock
+// has to live with.
+//
+// Most tests wait, and run side by side. A test that fills a processor, or measures the whole
+// process, does not call t.Parallel.
+package integration
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/rueidis"
+
+	"example.com/redlock"
+	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/testutil/soak"
+	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/clockshim"
+	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/testkit/redisserver"
+)
+
+const (
+	// slack is what a busy machine may add to a bound of the protocol.
+	slack = 2 * time.Second
+	// undone is how long the undo of a failed attempt may take where all nodes
+	// answer: a second, and the slack.
+	undone = time.Second + slack
+	// patience is for what has no bound of its own.
+	patience = 20 * time.Second
+	// longTTL is longer than any test: what is still there was left behind.
+	longTTL = 30 * time.Second
+	// generous is a node timeout that a busy machine does not reach by itself.
+	generous = 500 * time.Millisecond
+)
+
+var quiet = slog.New(slog.DiscardHandler)
+
+func TestMain(m *testing.M) {
+	if role := os.Getenv(roleEnv); role != "" {
+		os.Exit(play(role))
+	}
+	fixture.Main(m, 12)
+}
+
+// scaled returns the long count of a test in the soak, and the short one otherwise.
+func scaled(short, long int) int {
+	if soak.On() {
+		return long
+	}
+	return short
+}
+
+// goroutines counts while the collector rests. While that frees the stacks of goroutines that
+// have ended, runtime.NumGoroutine takes them for living.
+func goroutines() int {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	return runtime.NumGoroutine()
+}
+
+// nodes are the servers of one test, and what stands before them.
+type nodes struct {
+	t       testing.TB
+	servers []*redisserver.Server
+	proxies []*faultproxy.Proxy // one for each server, or none
+
+	mu     sync.Mutex             // guards direct
+	direct map[int]rueidis.Client // past the proxies, to the servers that were asked
+}
+
+// start starts n servers.
+func start(t testing.TB, n int, args ...string) *nodes {
+	t.Helper()
+	ns := &nodes{t: t, servers: redisserver.StartN(t, n, args...), direct: map[int]rueidis.Client{}}
+	t.Cleanup(func() {
+		for i := range ns.servers {
+			ns.hangUp(i)
+		}
+	})
+	return ns
+}
+
+// add starts one more server.
+func (ns *nodes) add(o redisserver.Options) {
+	ns.t.Helper()
+	ns.servers = append(ns.servers, redisserver.StartWith(ns.t, o))
+}
+
+// addClocked starts one more server, with a clock that is off by so much and that the test moves.
+func (ns *nodes) addClocked(off time.Duration) *clockshim.Clock {
+	ns.t.Helper()
+	clock, err := clockshim.New(ns.t.TempDir())
+	if err != nil {
+		ns.t.Fatal(err)
+	}
+	clock.Jump(off)
+	ns.add(redisserver.Options{Clock: clock})
+	return clock
+}
+
+// startProxied starts n servers with a fault proxy before each.
+func startProxied(t testing.TB, n int, args ...string) *nodes {
+	t.Helper()
+	ns := start(t, n, args...)
+	for _, s := range ns.servers {
+		ns.proxies = append(ns.proxies, fixture.Proxy(t, s.Addr()))
+	}
+	return ns
+}
+
+// urls are the addresses for clients.
+func (ns *nodes) urls() []string {
+	var urls []string
+	for i, s := range ns.servers {
+		if ns.proxies != nil {
+			urls = append(urls, ns.proxies[i].URL())
+		} else {
+			urls = append(urls, s.URL())
+		}
+	}
+	return urls
+}
+
+// open returns a client of all nodes. Its node timeout is generous unless o
+// says otherwise.
+func (ns *nodes) open(o *redlock.Options) *redlock.Locker {
+	ns.t.Helper()
+	return open(ns.t, ns.urls(), o)
+}
+
+func open(t testing.TB, urls []string, o *redlock.Options) *redlock.Locker {
+	t.Helper()
+	if o == nil {
+		o = &redlock.Options{}
+	}
+	settings := *o
+	if settings.NodeTimeout == 0 {
+		settings.NodeTimeout = generous
+	}
+	return openAsIs(t, urls, &settings)
+}
+
+// openAsIs leaves the options alone, but for the logger. The nodes are new when a
+// test opens them for the first time.
+func openAsIs(t testing.TB, urls []string, o *redlock.Options) *redlock.Locker {
+	t.Helper()
+	lk := openBlank(t, urls, o)
+	conf := fmt.Sprint(t.Name(), urls, o.Namespace, o.Cluster, o.PlainKeys, o.MaxTTL, o.Quorum)
+	if _, known := declared.LoadOrStore(conf, true); !known {
+		declare(t, lk)
+	}
+	return lk
+}
+
+// declare declares those nodes that are new. Some may be made not to vote, or not to
+// answer: then it takes force.
+func declare(t testing.TB, lk *redlock.Locker) {
+	t.Helper()
+	records := false
+	fixture.Undisturbed(func() {
+		for _, s := range lk.Nodes(t.Context()) {
+			records = records || s.HasRecords
+		}
+	})
+	// On a crowded machine Init may time out on a node that answers a moment later.
+	const tries = 5
+	for range tries {
+		var missed bool
+		fixture.Undisturbed(func() {
+			_, err := lk.Init(t.Context(), &redlock.InitOptions{Force: !records})
+			missed = err != nil && !records && slices.ContainsFunc(lk.Nodes(t.Context()), isUndeclared)
+		})
+		if !missed {
+			return
+		}
+	}
+}
+
+func isUndeclared(s redlock.NodeState) bool {
+	return !s.HasRecords && (s.Standing == string(protocol.StandingNew) || s.Standing == string(protocol.StandingQuarantined))
+}
+
+// initNodes is Init on nodes that all answer. Init gives each request two seconds, which a crowded
+// machine can miss, so it is repeated after a timeout.
+func initNodes(t testing.TB, lk *redlock.Locker, o *redlock.InitOptions) (states []redlock.NodeState, err error) {
+	t.Helper()
+	await.True(t, patience, "the nodes answer Init in time", func() bool {
+		states, err = lk.Init(t.Context(), o)
+		return !errors.Is(err, context.DeadlineExceeded)
+	})
+	return states, err
+}
+
+// declared has the configurations that were opened, by test.
+var declared sync.Map
+
+// openBlank does not declare the nodes.
+func openBlank(t testing.TB, urls []string, o *redlock.Options) *redlock.Locker {
+	t.Helper()
+	settings := *o
+	if settings.Logger == nil {
+		settings.Logger = quiet
+	}
+	lk, err := redlock.Open(t.Context(), urls, &settings)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { closeLocker(t, lk) })
+	return lk
+}
+
+func closeLocker(t testing.TB, lk *redlock.Locker) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	if err := lk.Close(ctx); err != nil {
+		t.Errorf("close: %v", err)
+	}
+}
+
+// do sends a command to server i past the proxy. The server must be alive.
+func (ns *nodes) do(i int, args ...string) rueidis.RedisResult {
+	ns.t.Helper()
+	c := ns.client(i)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	return c.Do(ctx, c.B().Arbitrary(args...).Build())
+}
+
+func (ns *nodes) client(i int) rueidis.Client {
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	if ns.direct[i] == nil {
+		ns.direct[i] = connect(ns.t, ns.servers[i].Addr())
+	}
+	return ns.direct[i]
+}
+
+func (ns *nodes) hangUp(i int) {
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	if c := ns.direct[i]; c != nil {
+		c.Close()
+		delete(ns.direct, i)
+	}
+}
+
+// connect returns a client of one server, to be closed.
+func connect(t testing.TB, addr string) rueidis.Client {
+	t.Helper()
+	c, err := rueidis.NewClient(rueidis.ClientOption{
+		InitAddress: []string{addr}, ForceSingleClient: true, DisableCache: true,
+		ClientSetInfo: rueidis.DisableClientSetInfo,
+		// The defaults take megabytes for each connection.
+		PipelineMultiplex: -1, RingScaleEachConn: 4, ReadBufferEachConn: 4096, WriteBufferEachConn: 4096,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// text is the string reply to a command, empty for nil.
+func (ns *nodes) text(i int, args ...string) string {
+	ns.t.Helper()
+	s, err := ns.do(i, args...).ToString()
+	if err != nil && !rueidis.IsRedisNil(err) {
+		ns.t.Fatalf("node %d: %v: %v", i+1, args, err)
+	}
+	return s
+}
+
+func key(name string) string { return "redlock:{" + name + "}" }
+
+// counters is the key of the token counters, and shard is the one that a name counts in.
+const counters = "redlock:counters"
+
+func shard(name string) string { return fmt.Sprint(protocol.Shard(name)) }
+
+// setCounter stores the highest number that node i has given out for a name.
+func (ns *nodes) setCounter(i int, name string, number any) {
+	ns.t.Helper()
+	if err := ns.do(i, "ZADD", counters, fmt.Sprint(number), shard(name)).Error(); err != nil {
+		ns.t.Fatal(err)
+	}
+}
+
+// outrunClocks raises the floor of all nodes far above what any clock would give. Then the
+// counters alone keep tokens in order.
+func (ns *nodes) outrunClocks() {
+	ns.t.Helper()
+	floor := uint64(time.Now().Add(time.Hour).UnixMicro())
+	for _, i := range ns.all() {
+		guard, ok := protocol.ParseGuard(ns.text(i, "GET", "redlock:node"))
+		if !ok {
+			ns.t.Fatalf("node %d is not declared", i+1)
+		}
+		guard.Floor = floor
+		ns.text(i, "SET", "redlock:node", guard.String())
+	}
+}
+
+// held is the lease that node i stores for a name.
+func (ns *nodes) held(i int, name string) string {
+	ns.t.Helper()
+	return ns.text(i, "GET", key(name))
+}
+
+// reached waits until the given nodes store a lease for a name: a lease is taken when a
+// quorum has granted it.
+func (ns *nodes) reached(name string, which ...int) {
+	ns.t.Helper()
+	for _, i := range which {
+		await.True(ns.t, patience, fmt.Sprintf("node %d has %q", i+1, name), func() bool { return ns.held(i, name) != "" })
+	}
+}
+
+// ttl is how long the lease on node i lasts.
+func (ns *nodes) ttl(i int, name string) time.Duration {
+	ns.t.Helper()
+	ms, err := ns.do(i, "PTTL", key(name)).AsInt64()
+	if err != nil {
+		ns.t.Fatal(err)
+	}
+	return time.Duration(ms) * time.Millisecond
+}
+
+// leases are the keys of all leases on node i.
+func (ns *nodes) leases(i int) []string {
+	ns.t.Helper()
+	keys, err := ns.do(i, "KEYS", "redlock:{*}").AsStrSlice()
+	if err != nil {
+		ns.t.Fatal(err)
+	}
+	return keys
+}
+
+// all are the numbers of all nodes.
+func (ns *nodes) all() []int {
+	var all []int
+	for i := range ns.servers {
+		all = append(all, i)
+	}
+	return all
+}
+
+// empty waits until the given nodes store no lease.
+func (ns *nodes) empty(within time.Duration, which ...int) {
+	ns.t.Helper()
+	for _, i := range which {
+		await.True(ns.t, within, fmt.Sprintf("node %d stores no lease", i+1), func() bool {
+			return len(ns.leases(i)) == 0
+		})
+	}
+}
+
+// occupy stores somebody else's lease on a node.
+func (ns *nodes) occupy(name, id string, ttl time.Duration, which ...int) {
+	ns.t.Helper()
+	for _, i := range which {
+		ns.text(i, "SET", key(name), strings.Repeat(id, 32)+":7 rival", "PX", fmt.Sprint(ttl.Milliseconds()))
+	}
+}
+
+// forget deletes a lease on nodes behind its holder's back.
+func (ns *nodes) forget(name string, which ...int) {
+	ns.t.Helper()
+	for _, i := range which {
+		if err := ns.do(i, "DEL", key(name)).Error(); err != nil {
+			ns.t.Fatal(err)
+		}
+	}
+}
+
+func (ns *nodes) freeze(which ...int) { ns.signal((*redisserver.Server).Freeze, which) }
+func (ns *nodes) thaw(which ...int)   { ns.signal((*redisserver.Server).Thaw, which) }
+func (ns *nodes) kill(which ...int)   { ns.signal((*redisserver.Server).Kill, which) }
+
+func (ns *nodes) signal(send func(*redisserver.Server) error, which []int) {
+	for _, i := range which {
+		if err := send(ns.servers[i]); err != nil {
+			ns.t.Fatal(err)
+		}
+	}
+}
+
+func (ns *nodes) restart(which ...int) {
+	ns.t.Helper()
+	for _, i := range which {
+		if err := ns.servers[i].Restart(ns.t.Context()); err != nil {
+			ns.t.Fatal(err)
+		}
+		ns.hangUp(i)
+	}
+}
+
+// mode sets what becomes of a direction at the given proxies.
+func (ns *nodes) mode(d faultproxy.Direction, m faultproxy.Mode, which ...int) {
+	for _, i := range which {
+		ns.proxies[i].SetMode(d, m)
+	}
+}
+
+// delay sets the time of a round trip, half of it each way.
+func (ns *nodes) delay(rtt time.Duration, which ...int) {
+	for _, i := range which {
+		ns.proxies[i].SetDelay(faultproxy.ToServer, rtt/2)
+		ns.proxies[i].SetDelay(faultproxy.ToClient, rtt/2)
+	}
+}
+
+// warm connects a client to all nodes.
+func warm(t testing.TB, lk *redlock.Locker) {
+	t.Helper()
+	release(t, take(t, lk, "warm-up", nil))
+}
+
+// caughtUp waits until node i has carried out all that a client has for it. Acquire and Release
+// return when a quorum has, and Inspect follows them on each connection.
+func caughtUp(t testing.TB, lk *redlock.Locker, i int) {
+	t.Helper()
+	await.True(t, patience, fmt.Sprintf("node %d has caught up", i+1), func() bool {
+		s, err := lk.Inspect(t.Context(), "nothing")
+		return err == nil && s.Votes[i].Err == nil
+	})
+}
+
+// back waits until a client can take leases again after an outage, which its ConnectWait may
+// be too short for.
+func back(t testing.TB, lk *redlock.Locker) {
+	t.Helper()
+	await.True(t, patience, "leases can be taken again", func() bool {
+		l, err := lk.Acquire(t.Context(), "back", nil)
+		if err == nil {
+			release(t, l)
+		}
+		return err == nil
+	})
+}
+
+func take(t testing.TB, lk *redlock.Locker, name string, o *redlock.AcquireOptions) *redlock.Lease {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	l, err := lk.Acquire(ctx, name, o)
+	if err != nil {
+		t.Fatalf("acquire %s: %v", name, err)
+	}
+	return l
+}
+
+func release(t testing.TB, l *redlock.Lease) {
+	t.Helper()
+	if err := l.Release(context.Background()); err != nil {
+		t.Errorf("release %s: %v", l.Name(), err)
+	}
+}
+
+// over waits until the context of l has ended.
+func over(t testing.TB, l *redlock.Lease) {
+	t.Helper()
+	await.True(t, patience, "the lease has ended", func() bool { return l.Context().Err() != nil })
+}
+
+// within fails if f takes longer than a bound and the slack.
+func within(t testing.TB, bound time.Duration, what string, f func()) {
+	t.Helper()
+	began := time.Now()
+	f()
+	if took := fixture.Since(began); took > bound+slack {
+		t.Errorf("%s took %v, bound %v", what, took, bound)
+	}
+}
+
+// is fails unless err is all of want and none of not.
+func is(t testing.TB, err error, want []error, not ...error) {
+	t.Helper()
+	for _, target := range want {
+		if !errors.Is(err, target) {
+			t.Errorf("error %v, want %q", err, target)
+		}
+	}
+	for _, target := range not {
+		if errors.Is(err, target) {
+			t.Errorf("error %v must not be %q", err, target)
+		}
+	}
+}
+
+// votes are the outcomes in err by node, in the order of the nodes.
+func votes(t testing.TB, err error) []redlock.Vote {
+	t.Helper()
+	var q *redlock.QuorumError
+	if !errors.As(err, &q) {
+		t.Fatalf("%v is no QuorumError", err)
+	}
+	return q.Votes
+}
+
+// pass lets time pass that is part of what is tested: how long a holder works.
+func pass(d time.Duration) { <-time.After(d) }

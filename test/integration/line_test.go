@@ -1,0 +1,586 @@
+package integration
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/internal/testutil/soak"
+	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/faultproxy"
+)
+
+// The times of the line that docs/promises.md states.
+const (
+	// beat is how often a waiter looks whether the name is free: the timer behind
+	// whatever was lost.
+	beat = time.Second
+	// stalled is how long a process that does not hear its wakes holds up those behind it.
+	stalled = 4 * time.Second
+	// lineSlack is what a busy machine may add to a bound made of these.
+	lineSlack = time.Second
+)
+
+// queue are callers that come to the name x one after the other, hold it for a
+// moment each and give it back.
+type queue struct {
+	ns   *nodes
+	hold time.Duration
+	tenures
+	wg   sync.WaitGroup
+	came []string
+}
+
+// join has one more come, and returns when n stand in line on each of the given nodes.
+func (q *queue) join(lk *redlock.Locker, n int, which ...int) {
+	q.ns.t.Helper()
+	by := fmt.Sprint("caller ", len(q.came)+1)
+	q.came = append(q.came, by)
+	q.wg.Go(func() {
+		l := take(q.ns.t, lk, "x", nil)
+		q.work(l, by, q.hold)
+		release(q.ns.t, l)
+	})
+	q.ns.standing(n, which...)
+}
+
+// inOrder waits until all have been served, and demands that they were in the order in
+// which they came.
+func (q *queue) inOrder() {
+	q.ns.t.Helper()
+	q.wg.Wait()
+	q.check(q.ns.t)
+	var served []string
+	for _, t := range q.all {
+		served = append(served, t.by)
+	}
+	if !slices.Equal(served, q.came) {
+		q.ns.t.Errorf("served in the order %q", served)
+	}
+}
+
+// soonerThan demands that the first was served at most so long after an instant.
+func (q *queue) soonerThan(bound time.Duration, after time.Time) {
+	q.ns.t.Helper()
+	q.wg.Wait()
+	took := fixture.Between(after, q.all[0].from)
+	q.ns.t.Logf("served after %v", took)
+	// An attempt that a stall interrupts times out, and the next one comes a beat later.
+	bound += time.Duration(fixture.Stalls(after, q.all[0].from)) * (generous + beat)
+	if took > bound+lineSlack {
+		q.ns.t.Errorf("served after %v, bound %v", took, bound)
+	}
+}
+
+// longest is the longest that anybody waited while first in line: from when all who came
+// before had given the name back, the holder at released.
+func (q *queue) longest(released time.Time) (longest time.Duration) {
+	first := released
+	for _, by := range q.came {
+		t := q.all[slices.IndexFunc(q.all, func(t tenure) bool { return t.by == by })]
+		longest = max(longest, fixture.Between(first, t.from))
+		if t.to.After(first) {
+			first = t.to
+		}
+	}
+	return longest
+}
+
+// standing waits until n stand in line for x on each of the given nodes.
+func (ns *nodes) standing(n int, which ...int) {
+	ns.t.Helper()
+	for _, i := range which {
+		await.True(ns.t, patience, fmt.Sprintf("%d stand in line on node %d", n, i+1), func() bool {
+			stand, err := ns.do(i, "ZCARD", key("x")+":queue").AsInt64()
+			return err == nil && stand == int64(n)
+		})
+	}
+}
+
+// cutSubscriptions closes the connections on which clients hear wakes, and returns how many.
+func (ns *nodes) cutSubscriptions() (cut int64) {
+	ns.t.Helper()
+	for _, i := range ns.all() {
+		killed, err := ns.do(i, "CLIENT", "KILL", "TYPE", "pubsub").AsInt64()
+		if err != nil {
+			ns.t.Error(err)
+		}
+		cut += killed
+	}
+	return cut
+}
+
+// clean waits, within a bound, until the nodes store nothing of any name. Then it waits until
+// they know of no client, and nobody is subscribed.
+func (ns *nodes) clean(within time.Duration) {
+	ns.t.Helper()
+	for _, i := range ns.all() {
+		await.True(ns.t, within, fmt.Sprintf("node %d stores no lease and nobody's place", i+1), func() bool {
+			keys, err := ns.do(i, "KEYS", "redlock:{*").AsStrSlice()
+			return err == nil && len(keys) == 0
+		})
+	}
+	own := []string{"redlock:node", "redlock:process", "redlock:evicted", counters, "redlock:clock"}
+	for _, i := range ns.all() {
+		await.True(ns.t, patience, fmt.Sprintf("node %d stores only what is its own", i+1), func() bool {
+			keys, err := ns.do(i, "KEYS", "*").AsStrSlice()
+			return err == nil && !slices.ContainsFunc(keys, func(key string) bool { return !slices.Contains(own, key) })
+		})
+		await.True(ns.t, patience, fmt.Sprintf("nobody listens to node %d", i+1), func() bool {
+			channels, err := ns.do(i, "PUBSUB", "CHANNELS").AsStrSlice()
+			return err == nil && len(channels) == 0
+		})
+	}
+}
+
+// TestSoakRequestsForAGrant: what a grant costs each node does not depend on how many
+// wait. A request is a frame or a script call.
+func TestSoakRequestsForAGrant(t *testing.T) { // not beside others, which would starve it
+	crowds := []int{32, 128}
+	if soak.On() {
+		crowds = []int{32, 128, 512, 2048}
+	}
+	few := costOfGrants(t, crowds[0])
+	for _, crowd := range crowds[1:] {
+		c := costOfGrants(t, crowd)
+		if c.requests > 1.5*few.requests || c.commands > 1.5*few.commands {
+			t.Errorf("a grant with %d waiters costs more than one with %d", crowd, crowds[0])
+		}
+	}
+}
+
+// cost is what a grant costs one node.
+type cost struct{ requests, commands float64 }
+
+// costOfGrants measures where so many callers of four clients take one name by turns.
+func costOfGrants(t *testing.T, callers int) cost {
+	t.Helper()
+	const clients = 4
+	grants := scaled(150, 400)
+	ns := start(t, 5)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var granted atomic.Int64
+	var wg sync.WaitGroup
+	first := take(t, ns.open(nil), "x", nil)
+	for i := range clients {
+		lk := ns.open(nil)
+		for range callers / clients {
+			wg.Go(func() {
+				for {
+					l, err := lk.Acquire(ctx, "x", nil)
+					if err != nil {
+						is(t, err, []error{context.Canceled})
+						return
+					}
+					granted.Add(1)
+					release(t, l)
+				}
+			})
+		}
+		ns.standing((i+1)*callers/clients, ns.all()...)
+	}
+	release(t, first)
+	count := func() (grants, requests, commands int) {
+		for _, i := range ns.all() {
+			requests += ns.operations(i)
+			_, text, _ := strings.Cut(ns.text(i, "INFO", "stats"), "total_commands_processed:")
+			digits, _, _ := strings.Cut(text, "\r\n")
+			n, err := strconv.Atoi(digits)
+			if err != nil {
+				t.Fatal(err)
+			}
+			commands += n
+		}
+		return int(granted.Load()), requests, commands
+	}
+	await.True(t, patience, "they take turns", func() bool { return granted.Load() > int64(grants/10) })
+	began := time.Now()
+	g, r, c := count()
+	await.True(t, 5*patience, "many grants", func() bool { return granted.Load() > int64(g+grants) })
+	g2, r2, c2 := count()
+	took := time.Since(began)
+	cancel()
+	wg.Wait()
+	n := float64(g2 - g)
+	per := cost{float64(r2-r) / n / 5, float64(c2-c) / n / 5}
+	t.Logf("%4d waiters, %4.0f grants a second: %.1f requests and %.0f commands for a grant on each node",
+		callers, n/took.Seconds(), per.requests, per.commands)
+	return per
+}
+
+// TestAKilledProcessAtTheHead with 50 waiters costs those behind it nothing.
+// Faults: B99.
+func TestAKilledProcessAtTheHead(t *testing.T) {
+	t.Parallel()
+	ns := start(t, 5)
+	lk := ns.open(nil)
+	first := take(t, lk, "x", nil)
+	crowd, _ := ns.spawn(roleCrowd, waitersEnv+"=50")
+	ns.standing(50, ns.all()...)
+	q := &queue{ns: ns}
+	q.join(lk, 51, ns.all()...)
+	kill(crowd) // its connections are closed
+	released := time.Now()
+	release(t, first)
+	q.soonerThan(0, released)
+	ns.clean(undone)
+}
+
+// TestAStoppedProcessAtTheHead costs four seconds, however many wait in it. When it
+// goes on, so do they.
+// Faults: B99.
+func TestAStoppedProcessAtTheHead(t *testing.T) {
+	t.Parallel()
+	ns := start(t, 5)
+	lk := ns.open(nil)
+	first := take(t, lk, "x", nil)
+	crowd, out := ns.spawn(roleCrowd, waitersEnv+"=50")
+	ns.standing(50, ns.all()...)
+	q := &queue{ns: ns}
+	q.join(lk, 51, ns.all()...)
+	stop(t, crowd)
+	released := time.Now()
+	release(t, first)
+	q.soonerThan(stalled, released)
+	signalTo(t, crowd, syscall.SIGCONT)
+	if got := line(t, out); got != "served" {
+		t.Error(got)
+	}
+	ns.clean(undone)
+}
+
+// TestAHolderThatIsKilled, when it has just come out of the line, costs its TTL and a second,
+// however many wait.
+// Faults: B99.
+func TestAHolderThatIsKilled(t *testing.T) {
+	t.Parallel()
+	for role, ttl := range map[string]time.Duration{roleHold: time.Second, roleKeep: forgetTTL} {
+		t.Run(fmt.Sprint(ttl), func(t *testing.T) {
+			t.Parallel()
+			ns := start(t, 5)
+			lk := ns.open(nil)
+			first := take(t, lk, "x", nil)
+			holder, out := ns.spawn(role)
+			ns.standing(1, ns.all()...)
+			q := &queue{ns: ns}
+			for i := range 8 {
+				q.join(lk, i+2, ns.all()...)
+			}
+			release(t, first)
+			line(t, out) // it has the name
+			killed := time.Now()
+			kill(holder)
+			q.soonerThan(ttl+beat, killed)
+		})
+	}
+}
+
+// TestAMovedLeaseLeavesNoPlace: a waiter wins and passes the lease on by its handle, while its
+// process goes on waiting. The place that it had does not hold up the line.
+func TestAMovedLeaseLeavesNoPlace(t *testing.T) {
+	t.Parallel()
+	ns := start(t, 3)
+	lk, other := ns.open(nil), ns.open(nil)
+	first := take(t, other, "x", nil)
+	w := standInLine(t, lk, "x", redlock.AcquireOptions{})
+	q := &queue{ns: ns}
+	q.join(lk, 2, ns.all()...)
+	release(t, first)
+	handle, err := w.want(t, slack).Handle()
+	if err != nil {
+		t.Fatal(err)
+	}
+	moved, err := other.Resume(t.Context(), handle, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	released := time.Now()
+	release(t, moved)
+	q.soonerThan(0, released)
+}
+
+// TestInOrderWhileNodesAreFrozen, one or two of five, before some come and after.
+func TestInOrderWhileNodesAreFrozen(t *testing.T) {
+	t.Parallel()
+	for frozen := range 3 {
+		t.Run(fmt.Sprint(frozen), func(t *testing.T) {
+			t.Parallel()
+			ns := start(t, 5)
+			clients := []*redlock.Locker{ns.open(nil), ns.open(nil), ns.open(nil)}
+			for _, lk := range clients {
+				warm(t, lk)
+			}
+			first := take(t, clients[0], "x", nil)
+			q := &queue{ns: ns}
+			alive := ns.all()[frozen:]
+			for i := range 12 {
+				if i == 6 {
+					ns.freeze(ns.all()[:frozen]...)
+				}
+				// A client's idea of the nodes' time lags by up to a round trip. An answer from
+				// after the last caller came puts its ticket behind that one's.
+				await.True(t, patience, "the client has read the clocks", func() bool {
+					_, err := clients[i%3].Inspect(t.Context(), "x")
+					return err == nil
+				})
+				q.join(clients[i%3], i+1, alive...)
+			}
+			released := time.Now()
+			release(t, first)
+			q.inOrder()
+			t.Logf("%d frozen: twelve were served in %v", frozen, time.Since(released))
+			ns.thaw(ns.all()[:frozen]...)
+		})
+	}
+}
+
+// TestAWaiterOnAMinority, which stood at the head and then reaches two of five nodes
+// only, withdraws, and costs those behind it what a stopped one does. If other nodes are
+// frozen as well, they need these two, and have to wait until it has withdrawn. Each of their
+// attempts then waits a node timeout for the frozen nodes.
+// Faults: F62.
+func TestAWaiterOnAMinority(t *testing.T) {
+	t.Parallel()
+	for _, frozen := range []int{0, 2} {
+		t.Run(fmt.Sprint(frozen), func(t *testing.T) {
+			t.Parallel()
+			ns := startProxied(t, 5)
+			var direct []string
+			for _, s := range ns.servers {
+				direct = append(direct, s.URL())
+			}
+			options := &redlock.Options{Cluster: "minority"}
+			cut, lk := ns.open(options), open(t, direct, options)
+			first := take(t, lk, "x", nil)
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			var gone sync.WaitGroup
+			for range 10 {
+				gone.Go(func() {
+					_, err := cut.Acquire(ctx, "x", nil)
+					is(t, err, []error{context.Canceled})
+				})
+			}
+			ns.standing(10, ns.all()...)
+			q := &queue{ns: ns}
+			q.join(lk, 11, ns.all()...)
+			ns.mode(faultproxy.ToServer, faultproxy.Swallow, 0, 1, 2)
+			ns.mode(faultproxy.ToClient, faultproxy.Swallow, 0, 1, 2)
+			ns.freeze(ns.all()[:frozen]...)
+			released := time.Now()
+			release(t, first)
+			bound := stalled
+			if frozen > 0 {
+				bound += generous // a node timeout of less than a beat adds to the wait once
+			}
+			q.soonerThan(bound, released)
+			ns.standing(0, 3, 4) // they have withdrawn
+			cancel()
+			gone.Wait()
+			ns.thaw(ns.all()[:frozen]...)
+			ns.mode(faultproxy.ToServer, faultproxy.Pass, 0, 1, 2)
+			ns.mode(faultproxy.ToClient, faultproxy.Pass, 0, 1, 2)
+			ns.clean(patience)
+		})
+	}
+}
+
+// TestWaitersLeaveNothingAtScale, once they are cancelled: no place, no
+// subscription, no goroutine.
+// Faults: B96.
+func TestWaitersLeaveNothingAtScale(t *testing.T) {
+	names := scaled(200, 5000)
+	ns := start(t, 5)
+	holder, lk := ns.open(nil), ns.open(nil)
+	warm(t, lk)
+	held := make([]*redlock.Lease, names)
+	inParallel(200, names, func(i int) {
+		held[i] = take(t, holder, fmt.Sprint(i), &redlock.AcquireOptions{TTL: longTTL})
+	})
+	before := goroutines()
+	ctx, cancel := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	for i := range names {
+		wg.Go(func() {
+			_, err := lk.Acquire(ctx, fmt.Sprint(i), nil)
+			is(t, err, []error{context.Canceled})
+		})
+	}
+	lines := func(i int) int {
+		keys, err := ns.do(i, "KEYS", "redlock:{*}:queue").AsStrSlice()
+		if err != nil {
+			t.Error(err)
+		}
+		return len(keys)
+	}
+	for _, i := range ns.all() {
+		await.True(t, patience, "all stand in line", func() bool { return lines(i) == names })
+		if n := strings.Count(ns.text(i, "CLIENT", "LIST", "TYPE", "pubsub"), "\n"); n != 1 {
+			t.Errorf("%d subscriptions to node %d", n, i+1)
+		}
+	}
+	cancel()
+	wg.Wait()
+	for _, i := range ns.all() {
+		await.True(t, undone, "none stands in line", func() bool { return lines(i) == 0 })
+	}
+	inParallel(200, names, func(i int) { release(t, held[i]) })
+	ns.clean(undone)
+	await.True(t, patience, "no goroutine is left", func() bool { return goroutines() <= before })
+}
+
+// TestSubscriptionsCutAtEachTurn: whose turn it is does not wait for longer than the
+// timer behind them.
+// Faults: B97.
+func TestSubscriptionsCutAtEachTurn(t *testing.T) {
+	t.Parallel()
+	const callers = 12
+	ns := start(t, 5)
+	clients := []*redlock.Locker{ns.open(nil), ns.open(nil)}
+	first := take(t, clients[0], "x", nil)
+	q := &queue{ns: ns, hold: 10 * time.Millisecond}
+	for i := range callers {
+		q.join(clients[i%2], i+1, ns.all()...)
+	}
+	released := time.Now()
+	release(t, first)
+	cut := int64(0)
+	for n := range callers {
+		cut += ns.cutSubscriptions()
+		await.True(t, patience, "the next gives it back", func() bool { return q.count() > n })
+	}
+	q.wg.Wait()
+	q.check(t)
+	waited := q.longest(released)
+	t.Logf("%d subscriptions cut; whose turn it was waited for %v at most", cut, waited)
+	if cut < callers {
+		t.Errorf("%d subscriptions cut at %d turns", cut, callers)
+	}
+	if waited > beat+lineSlack {
+		t.Errorf("whose turn it was waited for %v", waited)
+	}
+	ns.clean(undone)
+}
+
+// TestNeitherReadersNorWritersStarve: one of the other kind is served within the TTL
+// of those who come all the time.
+// Faults: B101.
+func TestNeitherReadersNorWritersStarve(t *testing.T) {
+	t.Parallel()
+	const ttl = longTTL
+	for _, tt := range []struct {
+		name      string
+		one, many redlock.Mode
+	}{
+		{"a writer among readers", redlock.Exclusive, redlock.Shared},
+		{"a reader among writers", redlock.Shared, redlock.Exclusive},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			ns := start(t, 5)
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			var wg sync.WaitGroup
+			var served atomic.Int64
+			for range 3 {
+				lk := ns.open(nil)
+				for range 4 {
+					wg.Go(func() {
+						for {
+							l, err := lk.Acquire(ctx, "x", &redlock.AcquireOptions{TTL: ttl, Mode: tt.many})
+							if err != nil {
+								is(t, err, []error{context.Canceled})
+								return
+							}
+							served.Add(1)
+							pass(rand.N(100 * time.Millisecond))
+							release(t, l)
+						}
+					})
+				}
+			}
+			lk := ns.open(nil)
+			warm(t, lk)
+			await.True(t, patience, "they come", func() bool { return served.Load() > 20 })
+			for range 3 {
+				before := served.Load()
+				l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl, Mode: tt.one})
+				// Each of the twelve may stand ahead of it, and pass again while it enters the line.
+				if ahead := served.Load() - before; ahead > 3*12 {
+					t.Errorf("served after %d of the others", ahead)
+				}
+				release(t, l)
+			}
+			cancel()
+			wg.Wait()
+		})
+	}
+}
+
+// Calls are cancelled at any moment of the first two round trips: no lease is without an owner,
+// no place without a waiter.
+// Faults: B63.
+func TestCancelledCallsLeaveNothingAtScale(t *testing.T) {
+	t.Parallel()
+	const callers, names, rtt = 20, 10, 10 * time.Millisecond
+	calls := scaled(300, 10_000)
+	ns := startProxied(t, 5)
+	clients := []*redlock.Locker{ns.open(nil), ns.open(nil)}
+	for _, lk := range clients {
+		warm(t, lk)
+	}
+	ns.delay(rtt, ns.all()...)
+	var won, held, neither atomic.Int64
+	var took atomic.Int64 // by a call that nobody cancels: more than rtt on a busy machine
+	call := func(i int) {
+		if i%100 == 0 {
+			began := time.Now()
+			l := take(t, clients[0], fmt.Sprint("alone", i), nil)
+			took.Store(int64(time.Since(began)))
+			release(t, l)
+		}
+		latest := 2 * rtt
+		if i%3 == 0 { // so that some win there, too
+			latest = max(latest, 2*time.Duration(took.Load()))
+		}
+		ctx, cancel := context.WithCancel(context.Background())
+		defer time.AfterFunc(rand.N(latest), cancel).Stop()
+		l, err := clients[i%2].Acquire(ctx, fmt.Sprint("x", i%names), &redlock.AcquireOptions{TTL: longTTL})
+		switch {
+		case err == nil:
+			won.Add(1)
+			release(t, l)
+		case errors.Is(err, redlock.ErrHeld):
+			held.Add(1)
+		default:
+			is(t, err, []error{context.Canceled})
+			neither.Add(1)
+		}
+	}
+	await.True(t, 3*patience, "some won, some waited and some had not heard", func() bool {
+		inParallel(callers, calls, call)
+		return won.Load() > 0 && held.Load() > 0 && neither.Load() > 0
+	})
+	ns.clean(undone)
+	for i, lk := range clients {
+		for n := range names {
+			l, err := lk.TryAcquire(t.Context(), fmt.Sprint("x", n), nil)
+			if err != nil {
+				t.Fatalf("client %d: %v", i+1, err)
+			}
+			release(t, l)
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package integration
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/redisserver"
+)
+
+// The master stays well while its sentinels fail, one after the other.
+func TestSentinelsThatFail(t *testing.T) {
+	t.Parallel()
+	s := sentinelStart(t, redisserver.SentinelOptions{DownAfter: sentinelsStay})
+	sentinels := s.Sentinels()
+	t.Run("APlainURLBefore", func(t *testing.T) {
+		warm(t, s.open(t, s.pasted(t, sentinels[0].URL(), redlock.Options{}), redlock.Options{}).Locker)
+	})
+	t.Run("OneIsFrozen", func(t *testing.T) {
+		defer func() { sentinelMust(t, sentinels[0].Thaw()) }()
+		s.goesOn(t, sentinels[0].Freeze)
+	})
+	t.Run("OneIsDown", func(t *testing.T) { s.goesOn(t, sentinels[0].Kill) })
+	t.Run("OneCountsOnce", func(t *testing.T) {
+		url := s.changed(s.addr(1), fixture.Proxy(t, s.addr(2)).Addr())
+		sentinelOutage(t, s.openBlank(t, url, redlock.Options{ConnectWait: time.Second}), "listed twice")
+	})
+	t.Run("AMajorityFails", s.testWithoutAMajority)
+}
+
+// goesOn fails if a fault makes a client pause, whether that is connected or new.
+func (s *sentinelSetUp) goesOn(t *testing.T, fault func() error) {
+	o := redlock.Options{MaxTTL: 6 * time.Second, TTL: 6 * time.Second}
+	c := s.open(t, s.URL(), o)
+	held := take(t, c.Locker, "x", nil)
+	sentinelMust(t, fault())
+	// To wait for that sentinel would take a second each time. A busy machine spoils some tries.
+	await.True(t, 3*patience, "a new client locks at once", func() bool {
+		lk := s.openBlank(t, s.URL(), o).Locker
+		defer closeLocker(t, lk)
+		began := time.Now()
+		take(t, lk, "y", nil)
+		return time.Since(began) < time.Second
+	})
+	pass(o.MaxTTL / 3) // what the sentinels said before the fault counts no more
+	sentinelMust(t, held.Extend(t.Context()))
+	warm(t, c.Locker)
+}
+
+// sentinelOutage waits until a client is told of an outage, for a reason.
+func sentinelOutage(t *testing.T, c *sentinelClient, reason string) {
+	t.Helper()
+	await.True(t, patience, "the error says: "+reason, func() bool {
+		_, err := c.Acquire(t.Context(), "y", nil)
+		if err == nil {
+			t.Fatal("a name is granted")
+		}
+		is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrUnfit)
+		return strings.Contains(err.Error(), reason)
+	})
+}
+
+// One sentinel is down already.
+func (s *sentinelSetUp) testWithoutAMajority(t *testing.T) {
+	o := *shortOptions()
+	checked := s.open(t, s.URL(), o)
+	held := take(t, checked.Locker, "x", nil)
+	sentinelMust(t, s.Sentinels()[1].Freeze())
+	over(t, held)
+	o.ConnectWait = 2 * time.Second
+	sentinelOutage(t, s.openBlank(t, s.URL(), o), "no majority of the 3 sentinels")
+
+	lax := s.open(t, s.URL(), redlock.Options{BestEffort: true, TTL: o.TTL})
+	warm(t, lax.Locker)
+	lax.net.cut("nowhere")
+	lax.net.cut(s.Servers()[0].Addr()) // it has to connect anew, and no sentinel answers
+	back(t, lax.Locker)
+
+	sentinelMust(t, s.Sentinels()[1].Thaw())
+	back(t, checked.Locker)
+	if checked.events.count(redlock.EventNodeQuarantined, "") > 0 {
+		t.Error("the master has stayed, but there was a quarantine")
+	}
+}

@@ -1,0 +1,277 @@
+package integration
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"runtime/pprof"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/certs"
+	"example.com/redlock/testkit/redisserver"
+)
+
+// The suite runs as the released ACL user. The master was declared under its own address, as by
+// somebody who moves on to the URL of the sentinels.
+func TestSentinelConformance(t *testing.T) {
+	t.Parallel()
+	for _, program := range sentinelPrograms {
+		t.Run(program, func(t *testing.T) {
+			t.Parallel()
+			s := sentinelStart(t, redisserver.SentinelOptions{Program: sentinelProgram(t, program), DownAfter: sentinelsStay})
+			ns := start(t, 0)
+			ns.servers = s.Servers()[:1]
+			ns.text(0, strings.Fields(releasedUser)...)
+			url := strings.Replace(s.URL(), "://", "://redlock:PASSWORD@", 1)
+			h := ns.harness(t)
+			h.Open = func(t *testing.T) backend.Backend { return dial(t, []string{url}) }
+			backendtest.Run(t, h)
+		})
+	}
+}
+
+// The data servers and the sentinels have a password each. The sentinels have users, too.
+func TestSentinelWithPasswords(t *testing.T) {
+	t.Parallel()
+	s := sentinelStart(t, redisserver.SentinelOptions{
+		Password: "data-" + sentinelSecret, SentinelPassword: "own-" + sentinelSecret, DownAfter: sentinelsStay,
+	})
+	for _, sentinel := range s.Sentinels() {
+		sentinelDo(t, sentinel, "ACL", "SETUSER", "least", "on", ">least-"+sentinelSecret, "+sentinel|get-master-addr-by-name", "+sentinel|master", "+sentinel|myid")
+		sentinelDo(t, sentinel, "ACL", "SETUSER", "none", "on", ">none-"+sentinelSecret)
+		sentinelDo(t, sentinel, "ACL", "SETUSER", "all", "on", ">all-"+sentinelSecret, "+@all")
+	}
+	for name, test := range map[string]func(*testing.T){
+		"AUserOfTheSentinels": s.testUser,
+		"AnotherDatabase":     s.testDatabase,
+		"Refusals":            s.testRefusals,
+		"APlainURL":           s.testPlainURL,
+		"Doctor":              s.testDoctor,
+		"NeverDurable":        s.testNeverDurable,
+		"Close":               s.testClose,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t)
+		})
+	}
+}
+
+// changed is the URL of the set-up with texts replaced: the old one, the new one, and so on.
+func (s *sentinelSetUp) changed(pairs ...string) string {
+	return strings.NewReplacer(pairs...).Replace(s.URL())
+}
+
+// as is the URL for a user of the sentinels.
+func (s *sentinelSetUp) as(user string) string {
+	return s.changed("own-", user+"-") + "&sentinel_username=" + user
+}
+
+func (s *sentinelSetUp) testUser(t *testing.T) {
+	warm(t, s.open(t, s.as("least"), redlock.Options{}).Locker)
+}
+
+func (s *sentinelSetUp) testDatabase(t *testing.T) {
+	for _, url := range []string{s.changed("/mymaster", "/mymaster/3"), s.URL()} {
+		if sentinelHas(t, s.Servers()[0], "x") {
+			t.Error("the lease is in database 0")
+		}
+		take(t, s.open(t, url, redlock.Options{}).Locker, "x", nil)
+	}
+	if keyspace := sentinelDo(t, s.Servers()[0], "INFO", "keyspace"); !strings.Contains(fmt.Sprint(keyspace), "db3:") {
+		t.Errorf("database 3 is empty: %s", keyspace)
+	}
+}
+
+// refusal returns the error of a client that waiting would not help. On a busy machine the first
+// ones may say less.
+func (s *sentinelSetUp) refusal(t *testing.T, url string, o redlock.Options, reason backend.UnfitReason, says string) (text string) {
+	t.Helper()
+	c := s.openBlank(t, url, o)
+	await.True(t, patience, fmt.Sprintf("the node is unfit for its %s: %s", reason, says), func() bool {
+		_, err := c.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
+		if err == nil {
+			t.Fatal("a name is granted")
+		}
+		text = err.Error()
+		sentinelNoSecret(t, text)
+		return unfitFor(err) == reason && strings.Contains(text, says)
+	})
+	logged(t, &c.lines, says)
+	return text
+}
+
+// sentinelDoctorFinds waits for a finding. A busy machine may keep a node from answering in time.
+func sentinelDoctorFinds(t *testing.T, c *sentinelClient, wants ...redlock.Finding) {
+	t.Helper()
+	await.True(t, 3*patience, fmt.Sprintf("doctor finds %+v", wants), func() bool {
+		findings, err := c.Doctor(t.Context())
+		sentinelNoSecret(t, fmt.Sprint(findings, err))
+		for _, want := range wants {
+			if !slices.ContainsFunc(findings, func(f redlock.Finding) bool {
+				return f.Check == want.Check && f.Severity == want.Severity &&
+					strings.Contains(f.Text, want.Text) && strings.Contains(f.Remedy, want.Remedy)
+			}) {
+				t.Logf("doctor finds %+v", findings)
+				return false
+			}
+		}
+		return true
+	})
+}
+
+func (s *sentinelSetUp) testRefusals(t *testing.T) {
+	const password = "?sentinel_password=own-" + sentinelSecret
+	others := "," + s.addr(1) + "," + s.addr(2)
+	for name, tt := range map[string]struct {
+		url          string
+		reason       backend.UnfitReason
+		says, remedy string
+	}{
+		"NoPassword":       {s.changed(password, ""), backend.UnfitPermission, "NOAUTH", "sentinel_password="},
+		"WrongPassword":    {s.changed("own-", "data-"), backend.UnfitPermission, "WRONGPASS", "sentinel_password="},
+		"NoRight":          {s.as("none"), backend.UnfitPermission, "NOPERM", "+sentinel|get-master-addr-by-name"},
+		"MastersPassword":  {s.changed("data-", "own-"), backend.UnfitPermission, "WRONGPASS", "the master's own password"},
+		"UnknownMaster":    {s.changed("mymaster", "other"), backend.UnfitMode, "knows no master of that name", "list each sentinel once"},
+		"DataServer":       {s.changed(s.addr(0)+others, s.Servers()[0].Addr(), "own-", "data-"), backend.UnfitMode, "is no sentinel", "list each sentinel once"},
+		"OneSentinelTwice": {s.changed(others, ","+fixture.Proxy(t, s.addr(0)).Addr()), backend.UnfitMode, "listed twice", "list each sentinel once"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s.refusal(t, tt.url, redlock.Options{}, tt.reason, tt.says)
+			check := map[backend.UnfitReason]string{backend.UnfitPermission: "login", backend.UnfitMode: "mode"}[tt.reason]
+			sentinelDoctorFinds(t, s.openBlank(t, tt.url, redlock.Options{}),
+				redlock.Finding{Check: check, Severity: redlock.SeverityFailure, Text: tt.says, Remedy: tt.remedy})
+		})
+	}
+}
+
+// pasted returns the URL that a client of a plain one is told to write.
+func (s *sentinelSetUp) pasted(t *testing.T, plain string, o redlock.Options) string {
+	t.Helper()
+	const before = "server runs in sentinel mode, so write "
+	_, err := openBlank(t, []string{plain}, &o).Acquire(t.Context(), "x", nil) // with hooks there is no URL to paste
+	wantWrongMode(t, err, before)
+	sentinelNoSecret(t, err.Error())
+	_, rest, _ := strings.Cut(err.Error(), before)
+	url := strings.Fields(rest)[0]
+	for i := range s.Sentinels() {
+		if !strings.Contains(url, s.addr(i)) {
+			t.Errorf("sentinel %d is not in %s", i+1, url)
+		}
+	}
+	return url
+}
+
+func (s *sentinelSetUp) testPlainURL(t *testing.T) {
+	for name, tt := range map[string]struct {
+		user, password, db string
+		bestEffort         bool
+	}{
+		"WithAPassword":  {password: "own-"},
+		"WithAUser":      {user: "all", password: "all-"},
+		"WithADatabase":  {password: "own-", db: "/2"},
+		"WithBestEffort": {password: "own-", db: "/2", bestEffort: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := redlock.Options{BestEffort: tt.bestEffort}
+			url := s.pasted(t, "redis://"+tt.user+":"+tt.password+sentinelSecret+"@"+s.addr(1)+tt.db, o)
+			if !strings.Contains(url, "/mymaster"+tt.db+"?") {
+				t.Errorf("the master or the database is not in %s", url)
+			}
+			fill := strings.NewReplacer("=MASTER_PASSWORD", "=data-"+sentinelSecret, "=PASSWORD", "="+tt.password+sentinelSecret)
+			warm(t, s.open(t, fill.Replace(url), o).Locker)
+		})
+	}
+}
+
+func (s *sentinelSetUp) testDoctor(t *testing.T) {
+	master := s.Servers()[0].Addr()
+	for name, tt := range map[string]struct {
+		url      string
+		severity redlock.Severity
+		says     string
+	}{
+		"AllListed":    {s.URL(), redlock.SeverityOK, "all 3 name " + master},
+		"OneLeftOut":   {s.changed(","+s.addr(2), ""), redlock.SeverityWarning, "lists 2 of the 3"},
+		"OneTwice":     {s.changed(s.addr(2), fixture.Proxy(t, s.addr(0)).Addr()), redlock.SeverityWarning, "listed twice"},
+		"OneIsSilent":  {s.changed(s.addr(2), fixture.Deaf(t)), redlock.SeverityWarning, s.addr(0) + " names " + master},
+		"LeastOfUsers": {s.as("least"), redlock.SeverityOK, "all 3 name " + master},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			sentinelDoctorFinds(t, s.open(t, tt.url, redlock.Options{}),
+				redlock.Finding{Check: "mode", Severity: redlock.SeverityOK, Text: "a master behind Sentinel, now at " + master},
+				redlock.Finding{Check: "sentinels", Severity: tt.severity, Text: tt.says})
+		})
+	}
+}
+
+func (s *sentinelSetUp) testNeverDurable(t *testing.T) {
+	c := s.open(t, s.URL(), redlock.Options{})
+	await.True(t, patience, "the mark is refused", func() bool {
+		_, err := c.Init(t.Context(), &redlock.InitOptions{Durable: true})
+		if err == nil {
+			t.Fatal("the node is marked as durable")
+		}
+		return unfitFor(err) == backend.UnfitPersistence && strings.Contains(err.Error(), "a replica may take its place")
+	})
+	warm(t, c.Locker)
+}
+
+// A goroutine inherits the labels of the one that starts it, which tells ours from those of other tests.
+func (s *sentinelSetUp) testClose(t *testing.T) {
+	const label = "of-a-client-that-is-closed"
+	running := func() bool {
+		var profile bytes.Buffer
+		sentinelMust(t, pprof.Lookup("goroutine").WriteTo(&profile, 1))
+		return strings.Contains(profile.String(), label)
+	}
+	url := s.changed(s.addr(2), fixture.Deaf(t)) // a login is under way
+	var c *sentinelClient
+	pprof.Do(t.Context(), pprof.Labels(label, ""), func(context.Context) {
+		c = s.open(t, url, redlock.Options{})
+		take(t, c.Locker, "x", nil)
+		standInLine(t, c.Locker, "x", redlock.AcquireOptions{})
+	})
+	if !running() {
+		t.Fatal("no goroutine has the label")
+	}
+	closeLocker(t, c.Locker)
+	if left := c.net.connected(); len(left) > 0 {
+		t.Errorf("connections are left to %v", left)
+	}
+	await.True(t, patience, "no goroutine is left", func() bool { return !running() })
+}
+
+// The certificate has a name only, while the sentinels know all members by their IP address.
+func TestSentinelWithTLS(t *testing.T) {
+	t.Parallel()
+	ca := certs.New(t)
+	pair := ca.Issue(t, time.Now().Add(time.Hour), "localhost")
+	s := sentinelStart(t, redisserver.SentinelOptions{
+		TLS: &redisserver.TLS{Cert: pair.Cert, Key: pair.Key, CA: ca.File}, DownAfter: sentinelsStay,
+	})
+	own, err := tls.LoadX509KeyPair(pair.Cert, pair.Key)
+	sentinelMust(t, err)
+	s.tls = &tls.Config{RootCAs: ca.Pool(t), Certificates: []tls.Certificate{own}}
+	byName := s.changed("127.0.0.1", "localhost")
+	c := s.open(t, byName, redlock.Options{})
+	held := take(t, c.Locker, "x", nil)
+	w := standInLine(t, c.Locker, "x", redlock.AcquireOptions{})
+	release(t, held)
+	release(t, w.want(t, patience))
+
+	plain := "rediss://localhost:" + sentinelPort(s.Sentinels()[0])
+	_, err = openBlank(t, []string{plain}, &redlock.Options{TLS: s.tls}).Acquire(t.Context(), "x", nil)
+	wantWrongMode(t, err, "so write rediss+sentinel://localhost:")
+}

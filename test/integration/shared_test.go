@@ -1,0 +1,134 @@
+package integration
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/testkit/await"
+)
+
+// readers are how many share a name on node i.
+func (ns *nodes) readers(i int, name string) int64 {
+	ns.t.Helper()
+	n, err := ns.do(i, "ZCARD", key(name)+":shared").AsInt64()
+	if err != nil {
+		ns.t.Fatal(err)
+	}
+	return n
+}
+
+// refused demands that a writer is refused.
+func refused(t *testing.T, lk *redlock.Locker, name string) {
+	t.Helper()
+	if l, err := lk.TryAcquire(t.Context(), name, nil); err == nil {
+		release(t, l)
+		t.Error("a writer is let in")
+	} else {
+		is(t, err, []error{redlock.ErrHeld})
+	}
+}
+
+// TestAShorterReaderCutsNobodyShort: neither while it reads nor when it has died.
+// Faults: B37.
+func TestAShorterReaderCutsNobodyShort(t *testing.T) {
+	t.Parallel()
+	const long, short = 5 * time.Second, time.Second
+	ns := start(t, 3)
+	lk := ns.open(nil)
+	read := func(ttl time.Duration) *redlock.Lease {
+		return take(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl, NoRenew: true})
+	}
+	began := time.Now()
+	first := read(long)
+	second := read(short)
+	over(t, second)
+	pass(2*time.Second - time.Since(began))
+	refused(t, lk, "x")
+	if first.Context().Err() != nil {
+		t.Errorf("the first reader has lost it after %v", time.Since(began))
+	}
+	release(t, take(t, lk, "x", nil))
+	if took := time.Since(began); took < long-slack/4 || fixture.Since(began) > long+slack {
+		t.Errorf("a writer got it after %v, want %v", took, long)
+	}
+}
+
+// TestADeadReaderIsNotKept by one that lives.
+// Faults: B49.
+func TestADeadReaderIsNotKept(t *testing.T) {
+	t.Parallel()
+	const ttl = 2 * time.Second
+	ns := start(t, 3)
+	lk := ns.open(nil)
+	take(t, ns.open(nil), "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl, NoRenew: true}) // and dies
+	living := take(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl})
+	await.True(t, undone, "all nodes have both", func() bool {
+		return ns.readers(0, "x") == 2 && ns.readers(1, "x") == 2 && ns.readers(2, "x") == 2
+	})
+	await.True(t, ttl+ttl/2+slack, "only the living is left", func() bool {
+		return ns.readers(0, "x") == 1 && ns.readers(1, "x") == 1 && ns.readers(2, "x") == 1
+	})
+	release(t, living)
+	within(t, 0, "a writer", func() { release(t, take(t, lk, "x", nil)) })
+}
+
+// TestNothingIsRenewedAfterTheLastRelease, however often one process had the name.
+// Faults: B49.
+func TestNothingIsRenewedAfterTheLastRelease(t *testing.T) {
+	t.Parallel()
+	const ttl = 2 * time.Second
+	ns := start(t, 3)
+	lk := ns.open(nil)
+	var leases []*redlock.Lease
+	for range 5 {
+		leases = append(leases, take(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl}))
+	}
+	renewing := ns.scripts(0)
+	await.True(t, patience, "it is renewed while it is held, and that shows", func() bool { return ns.scripts(0) > renewing })
+	for _, l := range leases {
+		release(t, l)
+	}
+	ns.empty(undone, ns.all()...)
+	calls := func() (n []int) {
+		for _, i := range ns.all() {
+			n = append(n, ns.scripts(i))
+		}
+		return n
+	}
+	before := calls()
+	await.True(t, undone, "nothing is left under way", func() bool {
+		was := before
+		pass(ttl / 4)
+		before = calls()
+		return slices.Equal(was, before)
+	})
+	pass(ttl)
+	for _, i := range ns.all() {
+		if n := ns.scripts(i) - before[i]; n > 0 {
+			t.Errorf("node %d: %d calls after the last release", i+1, n)
+		}
+	}
+}
+
+// TestAReadLeaseIsRenewed, by itself and beside another.
+// Faults: B50.
+func TestAReadLeaseIsRenewed(t *testing.T) {
+	t.Parallel()
+	const ttl = 2 * time.Second
+	ns := start(t, 3)
+	lk := ns.open(nil)
+	for range 2 {
+		l := take(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl})
+		defer release(t, l)
+		for end := time.Now().Add(ttl + ttl/4); time.Now().Before(end); pass(ttl / 4) {
+			refused(t, lk, "x")
+		}
+		if l.Context().Err() != nil {
+			t.Errorf("lost: %v", context.Cause(l.Context()))
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package stage
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"example.com/redlock/test/internal/client"
+	"example.com/redlock/test/internal/history"
+	"example.com/redlock/test/internal/setup"
+	"example.com/redlock/testkit/faultproxy"
+)
+
+// Client is a client process, with a proxy of its own before each node. Its methods record no
+// fault: see Stage.Begin. Those that need its answer wait while it is frozen, and fail with
+// client.ErrGone when it is dead.
+type Client struct {
+	// Name is its name as an actor of the history.
+	Name    string
+	stage   *Stage
+	spec    client.Spec
+	network faultproxy.Network // in the order of the nodes
+	process atomic.Pointer[client.Process]
+}
+
+// StartClient starts a client, which Close of the Stage ends.
+func (s *Stage) StartClient(name string, cfg client.Config) (*Client, error) {
+	var addrs []string
+	for _, n := range s.Nodes {
+		addrs = append(addrs, n.Addr())
+	}
+	network, err := faultproxy.StartNetwork(addrs...)
+	if err != nil {
+		return nil, err
+	}
+	target := s.Direct()
+	for i, addr := range addrs {
+		target.Routes[addr] = network[i].Addr()
+	}
+	c := &Client{Name: name, stage: s, network: network, spec: client.Spec{Actor: name, Dir: s.dir, Target: target, Config: cfg}}
+	if err := c.start(); err != nil {
+		return nil, errors.Join(err, network.Close())
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.clients = append(s.clients, c)
+	return c, nil
+}
+
+func (c *Client) start() error {
+	c.stage.recorder.Record(history.Event{Kind: history.ClientJoined, Actor: c.Name})
+	p, err := client.Start(c.spec)
+	if err == nil {
+		c.process.Store(p)
+	}
+	return err
+}
+
+// Link returns the proxy between the client and a node.
+func (c *Client) Link(n *setup.Node) *faultproxy.Proxy {
+	return c.network[slices.Index(c.stage.Nodes, n)]
+}
+
+// Freeze pauses the process, and returns when it stands still.
+func (c *Client) Freeze() error { return c.process.Load().Freeze() }
+
+// Thaw ends a pause.
+func (c *Client) Thaw() error { return c.process.Load().Thaw() }
+
+// Kill ends the process at once. It is an error if the client had crashed or hung.
+func (c *Client) Kill() error { return c.process.Load().Kill() }
+
+// Restart kills the process, and starts another that knows nothing of its leases.
+func (c *Client) Restart() error {
+	if err := c.Kill(); err != nil {
+		return err
+	}
+	return c.start()
+}
+
+// Acquire has the client take a lease. The client gives up when ctx ends. Errors of the lock keep
+// only their text.
+func (c *Client) Acquire(ctx context.Context, r client.Request) (*Lease, error) {
+	l := &Lease{client: c, process: c.process.Load(), id: c.stage.newID(), request: r}
+	token, err := l.process.Acquire(ctx, l.id, r)
+	if err != nil {
+		return nil, err
+	}
+	l.Token = token
+	return l, nil
+}
+
+// RetryPause is the pause of a caller after an error.
+const RetryPause = 100 * time.Millisecond
+
+// AcquireWithRetries calls Acquire until the client has the lease or is gone, or ctx ends.
+func (c *Client) AcquireWithRetries(ctx context.Context, r client.Request) (*Lease, error) {
+	for {
+		lease, err := c.Acquire(ctx, r)
+		if err == nil || errors.Is(err, client.ErrGone) {
+			return lease, err
+		}
+		if !Sleep(ctx, RetryPause) {
+			return nil, errors.Join(context.Cause(ctx), err)
+		}
+	}
+}

@@ -1,0 +1,191 @@
+//go:build linux
+
+package metrics
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/driver"
+	"example.com/redlock/internal/testutil/memstore"
+	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/locktest"
+	"example.com/redlock/postgres"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/testkit/pgserver"
+	"example.com/redlock/testkit/redisserver"
+)
+
+const (
+	// A run in virtual time has more faults, because it need not wait for them.
+	virtualSeeds  = 4
+	virtualFaults = 25
+	realFaults    = 12
+	// password is in the URLs of the real servers, and must be in no label.
+	password = "hunter2"
+)
+
+func TestMain(m *testing.M) {
+	testaid.ProtectBubbles()
+	slog.SetDefault(slog.New(slog.DiscardHandler))
+	os.Exit(m.Run())
+}
+
+// inVirtualTime runs all seeds, and demands that together they have met each kind of end.
+func inVirtualTime(t *testing.T, open func(*testing.T, *redlock.Options) store) {
+	totals := sample{}
+	finished := 0
+	for seed := range uint64(virtualSeeds) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				for series, value := range runWithFaults(t, seed, virtualFaults, open) {
+					totals[series] += value
+				}
+				finished++
+			})
+		})
+	}
+	if finished < virtualSeeds { // some have failed, or -run has left them out
+		return
+	}
+	for _, label := range []string{"acquired", "closed", "canceled", "timeout", "held", "no_quorum"} {
+		if totals.sum("redlock_acquires_total", label) == 0 {
+			t.Errorf("no call had the outcome %s", label)
+		}
+	}
+	for _, label := range []string{"expired", "removed", "not_renewed", "closed"} {
+		if totals.sum("redlock_leases_lost_total", label) == 0 {
+			t.Errorf("no lease was lost for the reason %s", label)
+		}
+	}
+}
+
+func TestTheGaugesReturnToZeroOnTheRedisEngine(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, o *redlock.Options) store {
+		lk, service := locktest.New(t, 3, o)
+		s := store{locker: lk, nodes: len(service.Nodes)}
+		for _, n := range service.Nodes {
+			s.faults = append(s.faults,
+				fault{n.Freeze, n.Thaw},
+				fault{func() { n.Down(true) }, func() { n.Down(false) }},
+				fault{func() { n.DropReplies(true) }, func() { n.DropReplies(false) }},
+				fault{n.Wipe, func() {}})
+		}
+		return s
+	})
+}
+
+func TestTheGaugesReturnToZeroOnTheDriverEngine(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, o *redlock.Options) store {
+		var down, mute atomic.Bool
+		service := &memstore.Service{}
+		way := func(ctx context.Context, _ string, arrive func() error) error {
+			if down.Load() {
+				return errors.New("down")
+			}
+			err := arrive()
+			if mute.Load() {
+				<-ctx.Done()
+				return ctx.Err()
+			}
+			return err
+		}
+		config, err := driver.Configure(o)
+		check(t, err)
+		lk, err := driver.NewLocker(&memstore.Client{Service: service, Way: way}, config)
+		check(t, err)
+		s := store{locker: lk, nodes: 1}
+		for _, flag := range []*atomic.Bool{&down, &mute} {
+			s.faults = append(s.faults, fault{func() { flag.Store(true) }, func() { flag.Store(false) }})
+		}
+		wipe := func() {
+			for _, name := range allNames {
+				service.EndSessions(name)
+			}
+		}
+		s.faults = append(s.faults, fault{wipe, func() {}})
+		return s
+	})
+}
+
+func TestTheGaugesReturnToZeroOnRedis(t *testing.T) {
+	t.Parallel()
+	runWithFaults(t, 1, realFaults, func(t *testing.T, o *redlock.Options) store {
+		s := store{nodes: 3}
+		var urls []string
+		for _, server := range redisserver.StartN(t, s.nodes, "--requirepass", password) {
+			wipe := func() {
+				check(t, server.Thaw()) // a frozen server would not answer
+				_, err := server.Do(t.Context(), "FLUSHALL")
+				check(t, err)
+			}
+			addr := s.behindProxy(t, server)
+			s.faults = append(s.faults, fault{wipe, func() {}})
+			urls = append(urls, "redis://:"+password+"@"+addr)
+		}
+		var err error
+		s.locker, err = redlock.Open(t.Context(), urls, o)
+		check(t, err)
+		initialize(t, s.locker)
+		return s
+	})
+}
+
+func TestTheGaugesReturnToZeroOnPostgreSQL(t *testing.T) {
+	t.Parallel()
+	runWithFaults(t, 2, realFaults, func(t *testing.T, o *redlock.Options) store {
+		server, err := pgserver.Start(t.Context())
+		check(t, err)
+		t.Cleanup(func() { check(t, server.Stop()) })
+		s := store{nodes: 1}
+		url := strings.Replace(server.URL("postgres"), "@"+server.Addr(), ":"+password+"@"+s.behindProxy(t, server), 1)
+		s.locker, err = postgres.Open(t.Context(), url, o)
+		check(t, err)
+		initialize(t, s.locker)
+		return s
+	})
+}
+
+// process is a real server.
+type process interface {
+	Addr() string
+	Freeze() error
+	Thaw() error
+}
+
+// behindProxy returns the address of a proxy to the server, and adds the faults of both to s.
+func (s *store) behindProxy(t *testing.T, server process) string {
+	network, err := faultproxy.StartNetwork(server.Addr())
+	check(t, err)
+	t.Cleanup(func() { check(t, network.Close()) })
+	s.faults = append(s.faults,
+		fault{func() { check(t, server.Freeze()) }, func() { check(t, server.Thaw()) }},
+		fault{func() { check(t, network.SetDown(true)) }, func() { check(t, network.SetDown(false)) }},
+		fault{func() { network.SetRoundTrip(20 * time.Millisecond) }, func() { network.SetRoundTrip(0) }})
+	return network.Addrs()[0]
+}
+
+// initialize tries again, because a busy machine may need longer for a connection than it may take.
+func initialize(t *testing.T, lk *redlock.Locker) {
+	await.True(t, patience, "the store is initialized", func() bool {
+		_, err := lk.Init(t.Context(), nil)
+		return err == nil
+	})
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,109 @@
+// Command scenarios plays the known failures of Redis locks on real servers. Each is played against
+// redsync, against this project's lock, and against that with best effort:
+//
+//	go run ./test/scenarios docs/faults.md
+//
+// It rewrites the marked table of that page, and draws a timeline of each scene into the folder
+// scenarios beside it. It fails if a fault could not be injected, or if the checked lock has broken
+// a promise.
+//
+// scenes.go lists the scenes, and script.go has their scripts. These are made of the faults in
+// inject.go and the clients' work in job.go. play.go plays one scene against one lock, outcome.go
+// judges that, and page.go and picture.go show it.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"os/signal"
+	"slices"
+	"syscall"
+
+	"golang.org/x/sync/errgroup"
+
+	"example.com/redlock/test/internal/client"
+)
+
+func main() {
+	client.Main(otherLocks)
+	if len(os.Args) != 2 {
+		fmt.Fprintln(os.Stderr, "usage: scenarios PAGE")
+		os.Exit(64)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx, os.Args[1], scenes, os.Stdout)
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "scenarios:", err)
+		os.Exit(1)
+	}
+}
+
+// lock is one column of the table.
+type lock struct {
+	name string
+	kind client.Kind
+}
+
+var locks = []lock{
+	{"redsync", redsyncKind},
+	{"Redlock", client.Checked},
+	{"Redlock, best effort", client.BestEffort},
+}
+
+// result is one row of the table.
+type result struct {
+	scene
+	outcomes []outcome // in the order of locks
+}
+
+// run plays the scenes, and writes the page and its pictures.
+func run(ctx context.Context, path string, scenes []scene, progress io.Writer) error {
+	page, err := readPage(path) // before minutes are spent
+	if err != nil {
+		return err
+	}
+	results, err := playAll(ctx, scenes, progress)
+	if err != nil {
+		return err
+	}
+	errs := []error{page.write(results)}
+	for _, r := range results {
+		for _, o := range r.outcomes {
+			for _, v := range o.brokenPromises() {
+				errs = append(errs, fmt.Errorf("%s: %s has broken a promise: %v", r.title, o.lock.name, v))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// playsAtOnce fit on two processors, because a play mostly waits.
+const playsAtOnce = 9
+
+// playAll plays each scene against each lock, on servers of its own.
+func playAll(ctx context.Context, scenes []scene, progress io.Writer) ([]result, error) {
+	logger := log.New(progress, "", 0)
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(playsAtOnce)
+	results := make([]result, len(scenes))
+	for i, s := range slices.Backward(scenes) { // the last ones take longest
+		results[i] = result{s, make([]outcome, len(locks))}
+		for j, l := range locks {
+			group.Go(func() error {
+				o, err := s.playUntilValid(ctx, l, logger)
+				if err != nil {
+					return fmt.Errorf("%s: %s: %w", s.title, l.name, err)
+				}
+				results[i].outcomes[j] = o
+				logger.Printf("%s: %s: %s; longest time without a lock: %.1f s", s.title, l.name, o.safety(), o.outage.Len().Seconds())
+				return nil
+			})
+		}
+	}
+	return results, group.Wait()
+}

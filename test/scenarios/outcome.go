@@ -1,0 +1,146 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"example.com/redlock/test/internal/client"
+	"example.com/redlock/test/internal/history"
+)
+
+// outcome is what the checker has found in one play.
+type outcome struct {
+	lock lock
+	// violations and stalls are those of the whole history.
+	violations []history.Violation
+	stalls     []history.Span
+	// outage is the longest time in which no lock could be taken, and endless says that it lasted
+	// to the end of the play.
+	outage  history.Span
+	endless bool
+	// lacksTokens says that the scene has a gate, which the lock cannot use.
+	lacksTokens bool
+	// story is the part of the history that the scene is about, and report is the check of that.
+	story  history.History
+	report *history.Report
+}
+
+// unlimited is the checker's patience. B waits for as long as a script lets A hold the lock.
+const unlimited = time.Duration(math.MaxInt64)
+
+func judge(l lock, h history.History, gated bool) (outcome, error) {
+	whole := history.Check(h, unlimited)
+	if i := slices.IndexFunc(whole.Violations, func(v history.Violation) bool { return v.Rule == history.Evidence }); i >= 0 {
+		return outcome{}, fmt.Errorf("%w: %v", errMissed, whole.Violations[i])
+	}
+	grantedLater := func(e history.Event) bool { return e.Kind == history.Granted && e.At >= whole.Outage.To }
+	hasToken := func(e history.Event) bool { return e.Token != 0 }
+	story := storyOf(h, gated)
+	o := outcome{
+		lock:        l,
+		violations:  whole.Violations,
+		stalls:      h.Stalls(),
+		outage:      whole.Outage,
+		endless:     !slices.ContainsFunc(h, grantedLater),
+		lacksTokens: gated && !slices.ContainsFunc(h, hasToken),
+		story:       story,
+		report:      history.Check(story, unlimited),
+	}
+	if name := unserved(story); name != "" && o.availability() == "" {
+		return outcome{}, fmt.Errorf("%s never got the lock, although other locks were taken, so it could not have met another holder", name)
+	}
+	return o, nil
+}
+
+// unserved returns a client whose last call was not granted, or "".
+func unserved(h history.History) string {
+	seen := make(map[string]bool)
+	for _, c := range slices.Backward(h.Calls()) {
+		if !seen[c.Client] && !c.Granted {
+			return c.Client
+		}
+		seen[c.Client] = true
+	}
+	return ""
+}
+
+// storyOf returns the calls for the job's lock, the faults, and their actors. The stage records
+// each access with a gate and without, and only one of these is kept.
+func storyOf(h history.History, gated bool) history.History {
+	calls := make(map[int]*history.Call)
+	for _, c := range h.Calls() {
+		calls[c.ID] = c
+	}
+	var story history.History
+	for _, e := range h {
+		keep := true
+		switch e.Kind {
+		case history.Stalled, history.Promised:
+			keep = false
+		case history.ClientJoined:
+			keep = e.Actor != bystanderName
+		case history.DidRead, history.DidWrite, history.Refused:
+			hasGate := gated && calls[e.ID].Token != 0
+			keep = e.Gated == hasGate
+			e.Gated = false // it is the story's only resource
+		default:
+			keep = calls[e.ID] == nil || calls[e.ID].Name == job.Name
+		}
+		if keep {
+			story = append(story, e)
+		}
+	}
+	// Faults that never end last as long as the whole history.
+	return append(story, history.Event{At: h.Span().To, Kind: history.Ended})
+}
+
+// brokenPromises returns the violations of the checked lock. The others promise nothing under these faults.
+func (o outcome) brokenPromises() []history.Violation {
+	if o.lock.kind != client.Checked {
+		return nil
+	}
+	return o.violations
+}
+
+func (o outcome) checkStalls() error {
+	for _, stall := range o.stalls {
+		if stall.Len() > maxStall {
+			return fmt.Errorf("%w for %v", errStalled, stall.Len().Round(time.Millisecond))
+		}
+	}
+	return nil
+}
+
+// harms lists what went wrong.
+func (o outcome) harms() []string {
+	var harms []string
+	if o.report.Violates(history.Exclusion) {
+		harms = append(harms, "two holders")
+	}
+	if len(o.report.StaleWrites) > 0 {
+		harms = append(harms, "a stale write")
+	}
+	return harms
+}
+
+// safety names the harms, or says that there is none.
+func (o outcome) safety() string { return cmp.Or(strings.Join(o.harms(), " and "), "safe") }
+
+// outageStep is the precision with which an outage is told, because no two failovers take equally long.
+const outageStep = 5 * time.Second
+
+// availability says for how long no lock could be taken. It is empty if that is less than outageStep.
+func (o outcome) availability() string {
+	least := o.outage.Len().Truncate(outageStep)
+	switch {
+	case least == 0:
+		return ""
+	case o.endless:
+		return "no lock for the rest of the run"
+	}
+	return fmt.Sprintf("no lock for %.0f to %.0f s", least.Seconds(), (least + outageStep).Seconds())
+}

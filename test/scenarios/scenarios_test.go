@@ -1,0 +1,223 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/xml"
+	"errors"
+	"flag"
+	"io"
+	"log"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock/fence"
+	"example.com/redlock/test/internal/client"
+	"example.com/redlock/test/internal/history"
+	"example.com/redlock/test/internal/setup"
+	"example.com/redlock/testkit/redisserver"
+)
+
+func TestMain(m *testing.M) {
+	client.Main(otherLocks)
+	// The tests with servers only wait, so all four run at once on any number of processors.
+	if err := flag.Set("test.parallel", "4"); err != nil {
+		panic(err)
+	}
+	os.Exit(m.Run())
+}
+
+func sceneOf(file string) scene {
+	return scenes[slices.IndexFunc(scenes, func(s scene) bool { return s.file == file })]
+}
+
+func readFile(t *testing.T, path string) []byte {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+func newPage(t *testing.T, text string) (path string) {
+	t.Helper()
+	path = filepath.Join(t.TempDir(), "page.md")
+	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestOnlyTheCheckedLockOutlastsARestart(t *testing.T) {
+	t.Parallel()
+	s := sceneOf("restart")
+	path := newPage(t, "before\n"+beginMark+"old\n"+endMark+"after\n")
+	if err := run(t.Context(), path, []scene{s}, t.Output()); err != nil {
+		t.Fatal(err)
+	}
+	want := "before\n" + beginMark + `
+| what happens | servers | redsync | Redlock | Redlock, best effort |
+|---|---|---|---|---|
+| [A node restarts and forgets](scenarios/restart.svg) | three nodes | **two holders and a stale write** | safe | **two holders and a stale write** |
+
+` + endMark + "after\n"
+	if got := string(readFile(t, path)); got != want {
+		t.Errorf("the page is\n%s\nwant\n%s", got, want)
+	}
+	svg := readFile(t, filepath.Join(filepath.Dir(path), s.picturePath()))
+	if err := xml.Unmarshal(svg, new(struct{})); err != nil || !bytes.Contains(svg, []byte("sits out")) {
+		t.Errorf("%v:\n%s", err, svg)
+	}
+}
+
+// All locks of the table are safe in this scene, so it has to show that it can catch one that is not.
+func TestLateAnswersGiveTheNaiveLockTwoHolders(t *testing.T) {
+	t.Parallel()
+	o, err := sceneOf("late").playUntilValid(t.Context(), lock{"naive", client.Naive}, log.New(t.Output(), "", 0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !o.report.Violates(history.Exclusion) {
+		t.Error(o.cell())
+	}
+}
+
+func TestAFaultThatIsNotInjectedIsAnError(t *testing.T) {
+	t.Parallel()
+	durable := servers{start: func(ctx context.Context) (*setup.Setup, error) {
+		return setup.StartRedis(ctx, 3, redisserver.Options{Args: []string{"--appendonly", "yes", "--appendfsync", "always"}})
+	}}
+	for name, s := range map[string]scene{
+		"nothing is forgotten": {servers: durable, script: (*play).nodeRestarts},
+		"nothing is done":      {servers: oneNode, script: func(*play, context.Context) error { return nil }},
+	} {
+		if _, err := s.play(t.Context(), locks[0]); !errors.Is(err, errMissed) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// No lock can notice that its key is deleted by hand, so this breaks a promise on demand.
+func TestAPlayWithABrokenPromiseIsNotVoid(t *testing.T) {
+	t.Parallel()
+	s := scene{servers: oneNode, script: func(p *play, ctx context.Context) error {
+		first, err := begin(ctx, p.a, job)
+		if err != nil {
+			return err
+		}
+		if _, err := p.Nodes[0].Redis.Do(ctx, "DEL", "redlock:{"+job.Name+"}"); err != nil {
+			return err
+		}
+		_, err = begin(ctx, p.b, job)
+		return errors.Join(err, first.Read(), errMissed)
+	}}
+	_, err := s.play(t.Context(), locks[1])
+	if err == nil || errors.Is(err, errMissed) || !strings.Contains(err.Error(), "a promise is broken") {
+		t.Error(err)
+	}
+}
+
+func TestAPageWithoutMarksIsRefusedBeforeAnyPlay(t *testing.T) {
+	unplayable := []scene{{}}
+	for _, text := range []string{"", beginMark, endMark + beginMark} {
+		if err := run(t.Context(), newPage(t, text), unplayable, io.Discard); err == nil || !strings.Contains(err.Error(), "no place") {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+// event is something that happens to a call, so many seconds into a history.
+func event(second time.Duration, id int, kind history.Kind) history.Event {
+	return history.Event{At: second * time.Second, ID: id, Kind: kind, Name: job.Name}
+}
+
+func cellOf(t *testing.T, h history.History, gated bool) string {
+	t.Helper()
+	o, err := judge(locks[1], append(history.History{event(0, 9, history.Fault)}, h...), gated)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return o.cell()
+}
+
+func TestAGateCountsOnlyForALockWithTokens(t *testing.T) {
+	paused := func(token fence.Token) history.History {
+		h := history.History{
+			event(0, 1, history.Asked), event(0, 1, history.Granted), event(8, 1, history.Valid),
+			event(9, 2, history.Asked), event(9, 2, history.Granted), event(10, 2, history.DidWrite),
+			event(11, 1, history.DidWrite), event(11, 1, history.Refused),
+		}
+		h[1].Token = token
+		h[4].Token = 2 * token
+		h[7].Gated = true
+		return h
+	}
+	for _, tt := range []struct {
+		token fence.Token
+		gated bool
+		want  string
+	}{{1, true, "safe"}, {1, false, "**a stale write**"}, {0, true, "**a stale write**, as it has no tokens for a gate"}} {
+		if got := cellOf(t, paused(tt.token), tt.gated); got != tt.want {
+			t.Errorf("%+v: %s", tt, got)
+		}
+	}
+}
+
+func TestTheTimeWithoutALockIsTold(t *testing.T) {
+	for want, end := range map[string]history.Event{
+		"safe":                             event(4, 2, history.Granted),
+		"safe, but no lock for 45 to 50 s": event(47, 2, history.Granted),
+		"safe, but no lock for the rest of the run": event(56, 2, history.GaveUp),
+	} {
+		h := history.History{event(0, 1, history.Asked), event(0, 1, history.Granted), event(1, 2, history.Asked), end}
+		if got := cellOf(t, h, false); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+func TestALockThatTheRivalNeverGetsIsNotCalledSafe(t *testing.T) {
+	h := history.History{
+		event(0, 9, history.Fault),
+		event(0, 1, history.Asked), event(0, 1, history.Granted),
+		event(1, 2, history.Asked), event(2, 2, history.GaveUp),
+	}
+	h[3].Actor = "B"
+	if _, err := judge(locks[0], h, false); err == nil || !strings.Contains(err.Error(), "B never got the lock") {
+		t.Error(err)
+	}
+}
+
+var twoHolders = history.History{
+	event(0, 9, history.Fault),
+	event(0, 1, history.Asked), event(0, 1, history.Granted),
+	event(1, 2, history.Asked), event(1, 2, history.Granted),
+	event(2, 1, history.Valid), event(2, 2, history.Valid),
+}
+
+func TestAMissedFaultDoesNotHideABrokenPromise(t *testing.T) {
+	for _, l := range locks {
+		err := explain(errMissed, l, twoHolders)
+		if repeated := errors.Is(err, errMissed); err == nil || repeated == (l.kind == client.Checked) {
+			t.Errorf("%s: %v", l.name, err)
+		}
+		if err := explain(errMissed, l, twoHolders[:1]); !errors.Is(err, errMissed) {
+			t.Errorf("%s, without a holder: %v", l.name, err)
+		}
+	}
+}
+
+func TestTwoHoldersBreakOnlyThePromiseOfTheCheckedLock(t *testing.T) {
+	for _, l := range locks {
+		o, err := judge(l, twoHolders, false)
+		broken := len(o.brokenPromises()) > 0
+		if err != nil || o.cell() != "**two holders**" || broken != (l.kind == client.Checked) {
+			t.Errorf("%s: %v, %s, %v", l.name, err, o.cell(), o.brokenPromises())
+		}
+	}
+}

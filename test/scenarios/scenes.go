@@ -1,0 +1,157 @@
+package main
+
+import (
+	"context"
+	"time"
+
+	"example.com/redlock/test/internal/setup"
+	"example.com/redlock/testkit/redisserver"
+)
+
+// scene is one failure. It does not know which lock it is played against.
+type scene struct {
+	// file is the name of its picture.
+	file  string
+	title string
+	// story says what is done, and never what comes of it.
+	story   string
+	servers servers
+	script  func(*play, context.Context) error
+	// gated says that writes pass a gate, if the lock has tokens to open one with.
+	gated bool
+	// shown is how much of its beginning the picture has.
+	shown time.Duration
+}
+
+var scenes = []scene{
+	{
+		file:    "restart",
+		title:   "A node restarts and forgets",
+		story:   "A has the lock on nodes 1 and 2. Node 2 restarts without its data. Then B asks for the lock.",
+		servers: threeNodes,
+		script:  (*play).nodeRestarts,
+		shown:   9 * time.Second,
+	},
+	{
+		file:    "clock",
+		title:   "A node's clock jumps",
+		story:   "A has the lock on nodes 1 and 2. The clock of node 2 jumps ahead, so the lock expires there. Then B asks for it.",
+		servers: threeNodes,
+		script:  (*play).clockJumps,
+		shown:   9 * time.Second,
+	},
+	{
+		file:    "pause",
+		title:   "The holder pauses past its TTL",
+		story:   "A checks its lock, and is paused before it writes. The lock expires after 8 s, and B takes it and writes. Then A wakes up.",
+		servers: oneNode,
+		script:  (*play).holderPauses,
+		shown:   14 * time.Second,
+	},
+	{
+		file:    "pause-gate",
+		title:   "The holder pauses past its TTL, with a gate",
+		story:   "A is paused before it writes. The resource has a gate, which refuses old fencing tokens. redsync has no tokens.",
+		servers: oneNode,
+		script:  (*play).holderPauses,
+		gated:   true,
+		shown:   14 * time.Second,
+	},
+	{
+		file:    "late",
+		title:   "A majority answers later than the TTL",
+		story:   "A asks for the lock. The answers of two nodes reach it only after the TTL of 8 s, when B has asked, too.",
+		servers: threeNodes,
+		script:  (*play).majorityIsLate,
+		shown:   14 * time.Second,
+	},
+	{
+		file:    "cluster",
+		title:   "A Cluster fails over to a replica that lags",
+		story:   "A gets the lock, but a master crashes before its replica has heard of that. After the failover B starts, and asks for it.",
+		servers: cluster,
+		script:  (*play).clusterFailsOver,
+		shown:   9 * time.Second,
+	},
+	{
+		file:    "sentinel",
+		title:   "Sentinel fails over to a replica that lags",
+		story:   "A gets the lock, but the master crashes before its replica has heard of that. After the failover B starts, and asks for it.",
+		servers: sentinel,
+		script:  (*play).sentinelFailsOver,
+		shown:   9 * time.Second,
+	},
+	{
+		file:    "eviction",
+		title:   "A key is evicted",
+		story:   "A has the lock. Cache entries fill the server for a moment, and it evicts the lock's key. Then B asks for it.",
+		servers: cache,
+		script:  (*play).keyIsEvicted,
+		shown:   9 * time.Second,
+	},
+	{
+		file:    "cache",
+		title:   "Keys are evicted all the time",
+		story:   "A has the lock. The server becomes full and stays so, as a cache does. It evicts the lock's key, and B asks for it.",
+		servers: cache,
+		script:  (*play).keysAreEvictedAllTheTime,
+		shown:   9 * time.Second,
+	},
+	{
+		file:    "rolling-fast",
+		title:   "A rolling restart, a node each second",
+		story:   "A has the lock. All nodes restart without their data, one after the other. Then B asks for the lock.",
+		servers: threeNodes,
+		script:  (*play).fastRollingRestart,
+		shown:   9 * time.Second,
+	},
+	{
+		file:    "rolling-slow",
+		title:   "A rolling restart, a node every 50 s",
+		story:   "A has the lock and renews it, and B waits for it. All nodes restart without their data, one after the other.",
+		servers: threeNodes,
+		script:  (*play).slowRollingRestart,
+		shown:   114 * time.Second,
+	},
+}
+
+// servers are those of a scene.
+type servers struct {
+	name  string
+	start func(context.Context) (*setup.Setup, error)
+}
+
+// failureTimeout is how long a master must be silent to count as dead. The defaults of Redis, 15 s
+// and 30 s, would end the failover after the TTL. Locks that last for longer meet the same failure there.
+const failureTimeout = 1500 * time.Millisecond
+
+var (
+	oneNode = servers{"one node", func(ctx context.Context) (*setup.Setup, error) {
+		return setup.StartRedis(ctx, 1, redisserver.Options{})
+	}}
+	threeNodes = servers{"three nodes", func(ctx context.Context) (*setup.Setup, error) {
+		return setup.StartRedis(ctx, 3, redisserver.Options{})
+	}}
+	cache = servers{"one node with `volatile-lru`", func(ctx context.Context) (*setup.Setup, error) {
+		return setup.StartRedis(ctx, 1, redisserver.Options{Args: []string{"--maxmemory", "4mb", "--maxmemory-policy", "volatile-lru"}})
+	}}
+	sentinel = servers{"a master and a replica", func(ctx context.Context) (*setup.Setup, error) {
+		s, err := setup.StartSentinel(ctx, redisserver.SentinelOptions{DownAfter: failureTimeout})
+		return named(s, "master", "replica"), err
+	}}
+	cluster = servers{"three shards", func(ctx context.Context) (*setup.Setup, error) {
+		s, err := setup.StartCluster(ctx, redisserver.ClusterOptions{Replicas: 1, NodeTimeout: failureTimeout})
+		return named(s, "master 1", "master 2", "master 3", "replica 1", "replica 2", "replica 3"), err
+	}}
+)
+
+// named renames the first nodes by the roles in which they begin. s may be nil.
+func named(s *setup.Setup, names ...string) *setup.Setup {
+	if s == nil {
+		return nil
+	}
+	for i, name := range names {
+		s.Nodes[i].Name = name
+	}
+	return s
+}

@@ -1,0 +1,215 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"example.com/redlock/test/internal/history"
+	"example.com/redlock/test/internal/setup"
+	"example.com/redlock/test/internal/stage"
+	"example.com/redlock/testkit/redisserver"
+)
+
+// The times of the scripts. They are part of what is played, so they are slept.
+const (
+	// ttl is redsync's default. All locks get it.
+	ttl = 8 * time.Second
+	// longJob is how long A works. It fits into the TTL, so A needs no renewal.
+	longJob = 6 * time.Second
+	// shortJob is how long B works.
+	shortJob = 2 * time.Second
+	// step is the time from one action of a script to the next.
+	step = time.Second
+	// restartEvery is longer than a quarantine, as docs/operations.md asks of a rolling restart.
+	restartEvery = 50 * time.Second
+)
+
+// faultDuringJob is the script of most scenes. A takes the lock and works. A fault happens, and
+// then B asks for the lock.
+func (p *play) faultDuringJob(ctx context.Context, fault func() error) error {
+	lease, err := begin(ctx, p.a, job)
+	if err != nil {
+		return err
+	}
+	jobEnds := time.Now().Add(longJob)
+	stage.Sleep(ctx, step)
+	if err := fault(); err != nil {
+		return err
+	}
+	if time.Until(jobEnds) < step {
+		return fmt.Errorf("%w: it took until the end of A's job", errMissed)
+	}
+	bDone := startJob(ctx, p.b)
+	stage.Sleep(ctx, time.Until(jobEnds))
+	err = errors.Join(finish(lease), <-bDone)
+	stage.Sleep(ctx, time.Until(jobEnds)+shortJob+step) // to the end of the picture
+	return err
+}
+
+func (p *play) nodeRestarts(ctx context.Context) error {
+	return p.faultOnBareMajority(ctx, p.restart)
+}
+
+func (p *play) clockJumps(ctx context.Context) error {
+	return p.faultOnBareMajority(ctx, p.jumpClock)
+}
+
+// faultOnBareMajority lets A take the lock on two nodes of three. The fault strikes one of these.
+func (p *play) faultOnBareMajority(ctx context.Context, fault func(context.Context, *setup.Node) error) error {
+	struck, away := p.Nodes[1], p.Nodes[2]
+	p.Begin(history.Fault, away.Name, "A cannot reach it, but B can") // for good
+	if err := p.a.Link(away).Refuse(true); err != nil {
+		return err
+	}
+	p.a.Link(away).Cut()
+	return p.faultDuringJob(ctx, func() error {
+		if err := wantLock(ctx, away, false); err != nil {
+			return err
+		}
+		return fault(ctx, struck)
+	})
+}
+
+func (p *play) keyIsEvicted(ctx context.Context) error {
+	return p.faultDuringJob(ctx, func() error {
+		defer p.Begin(history.Fault, p.Nodes[0].Name, "is full, and evicts the lock")()
+		return evictLock(ctx, p.Nodes[0])
+	})
+}
+
+func (p *play) keysAreEvictedAllTheTime(ctx context.Context) error {
+	node := p.Nodes[0]
+	stop := func() error { return nil }
+	err := p.faultDuringJob(ctx, func() error {
+		p.Begin(history.Fault, node.Name, "is full, and evicts the lock and other keys") // for good
+		if err := evictLock(ctx, node); err != nil {
+			return err
+		}
+		stop = repeat(ctx, func(ctx context.Context) error { return addCacheEntry(ctx, node) })
+		return nil
+	})
+	return errors.Join(err, stop())
+}
+
+func (p *play) sentinelFailsOver(ctx context.Context) error {
+	master, replica := p.Nodes[0], p.Nodes[1]
+	return p.failOver(ctx, master, replica, p.Sentinel.CutOff, func(ctx context.Context) (*redisserver.Server, error) {
+		return p.Sentinel.Successor(ctx, master.Redis)
+	})
+}
+
+// clusterFailsOver strikes the shard of the key that has the lock's name.
+func (p *play) clusterFailsOver(ctx context.Context) error {
+	reply, err := p.Nodes[0].Redis.Do(ctx, "CLUSTER", "KEYSLOT", job.Name)
+	if err != nil {
+		return err
+	}
+	slot, _ := reply.(int64)
+	master, err := p.Cluster.Master(ctx, int(slot))
+	if err != nil {
+		return err
+	}
+	replicas, err := p.Cluster.Replicas(ctx, master)
+	if err != nil {
+		return err
+	}
+	return p.failOver(ctx, p.NodeOf(master), p.NodeOf(replicas[0]), p.Cluster.Lag, func(ctx context.Context) (*redisserver.Server, error) {
+		return p.Cluster.Master(ctx, int(slot))
+	})
+}
+
+// failOver stops the replication by lag, lets A take the lock, and kills the master. successor
+// waits for the next master.
+func (p *play) failOver(
+	ctx context.Context, master, replica *setup.Node,
+	lag func(context.Context, *redisserver.Server) error, successor func(context.Context) (*redisserver.Server, error),
+) error {
+	endLag := p.Begin(history.Fault, replica.Name, "lags behind")
+	if err := lag(ctx, master.Redis); err != nil {
+		return err
+	}
+	return p.faultDuringJob(ctx, func() error {
+		if err := cmp.Or(wantLock(ctx, master, true), wantLock(ctx, replica, false)); err != nil {
+			return err
+		}
+		p.Begin(history.Fault, master.Name, "crashes, and stays down")
+		if err := master.Kill(); err != nil {
+			return err
+		}
+		waiting, cancel := context.WithTimeout(ctx, longJob)
+		defer cancel()
+		if promoted, err := successor(waiting); promoted != replica.Redis {
+			return errors.Join(fmt.Errorf("%w: %s was not promoted", errMissed, replica.Name), err)
+		}
+		endLag()
+		p.Begin(history.Fault, replica.Name, "is promoted, without A's lock")
+		// A new process finds the new master. In a Cluster go-redis would ask the dead one for up to a minute.
+		return p.b.Restart()
+	})
+}
+
+// holderPauses stops A between its last check and its write, until B has had the lock.
+func (p *play) holderPauses(ctx context.Context) error {
+	lease, err := begin(ctx, p.a, job)
+	if err != nil {
+		return err
+	}
+	stage.Sleep(ctx, step)
+	if err := lease.Read(); err != nil {
+		return err
+	}
+	endPause := p.Begin(history.Fault, p.a.Name, "is paused after it has checked its lock")
+	if err := p.a.Freeze(); err != nil {
+		return err
+	}
+	err = <-startJob(ctx, p.b)
+	stage.Sleep(ctx, step/2)
+	endPause()
+	if err := errors.Join(err, p.a.Thaw(), lease.Write()); err != nil {
+		return err
+	}
+	return release(lease)
+}
+
+// majorityIsLate holds back the answers of two nodes to A. They arrive while B is at work.
+func (p *play) majorityIsLate(ctx context.Context) error {
+	deliver := p.holdAnswers(p.a, p.Nodes[:2])
+	aDone := startJob(ctx, p.a)
+	stage.Sleep(ctx, ttl+step/2)
+	bDone := startJob(ctx, p.b)
+	stage.Sleep(ctx, step)
+	return errors.Join(deliver(), <-aDone, <-bDone)
+}
+
+func (p *play) fastRollingRestart(ctx context.Context) error {
+	return p.faultDuringJob(ctx, func() error { return p.restartAll(ctx, step) })
+}
+
+func (p *play) slowRollingRestart(ctx context.Context) error {
+	defer p.Begin(history.Promised, "", "")()
+	lease, err := begin(ctx, p.a, renewedJob)
+	if err != nil {
+		return err
+	}
+	bDone := startJobWithin(ctx, p.b, 2*restartEvery+waitLimit)
+	stage.Sleep(ctx, 3*step)
+	err = p.restartAll(ctx, restartEvery)
+	stage.Sleep(ctx, longJob)
+	return errors.Join(err, finish(lease), <-bDone)
+}
+
+// restartAll restarts the nodes one after the other.
+func (p *play) restartAll(ctx context.Context, pause time.Duration) error {
+	for i, node := range p.Nodes {
+		if i > 0 {
+			stage.Sleep(ctx, pause)
+		}
+		if err := p.restart(ctx, node); err != nil {
+			return err
+		}
+	}
+	return nil
+}
