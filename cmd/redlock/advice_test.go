@@ -49,8 +49,8 @@ func TestNewServersAreDeclaredByTheLineThatIsShown(t *testing.T) {
 	}
 	p := start(t, "--nodes", strings.Join(urls, ","), "--namespace", "it's&co", "--quorum=3", "--plain-keys", "--max-ttl", "20",
 		"run", "-q", "n", "echo", "ran")
-	await.True(t, patience, "it says what to do", func() bool { return strings.HasSuffix(p.stderr.String(), " --plain-keys\n") })
-	said := p.stderr.String()
+	await.True(t, patience, "it says what to do", func() bool { return strings.HasSuffix(p.Stderr.String(), " --plain-keys\n") })
+	said := p.Stderr.String()
 	condition, line := pasted(t, said)
 	if strings.Contains(said, password) || !strings.Contains(condition, " with the password in place of PASSWORD") {
 		t.Errorf("said %q", said)
@@ -59,10 +59,10 @@ func TestNewServersAreDeclaredByTheLineThatIsShown(t *testing.T) {
 		t.Errorf("it does not say what is waited for, once: %q", said)
 	}
 	paste(t, []string{"P=" + password}, strings.ReplaceAll(line, "PASSWORD", `"$P"`))
-	if line := p.line(); line != "ran" {
+	if line := p.Line(); line != "ran" {
 		t.Errorf("%q", line)
 	}
-	p.wantExit(0)
+	p.WantExit(0)
 }
 
 // A pasted line finds the settings of the environment there as well.
@@ -76,9 +76,9 @@ func TestTheLineToPasteLeavesOutTheEnvironment(t *testing.T) {
 		}
 	}
 	p := startEnv(t, env, "run", "-n", "n", "true")
-	await.True(t, patience, "it says what to do", func() bool { return strings.HasSuffix(p.stderr.String(), ": redlock init\n") })
+	await.True(t, patience, "it says what to do", func() bool { return strings.HasSuffix(p.Stderr.String(), ": redlock init\n") })
 	paste(t, env, "redlock init")
-	p.wantExit(0)
+	p.WantExit(0)
 }
 
 // Where one server is not new, or does not answer, init would not help.
@@ -94,8 +94,8 @@ func TestNoLineToPasteBesideOtherNodes(t *testing.T) {
 		}
 	}
 	p := startEnv(t, f.env, f.args("run", "-n", "n", "true")...)
-	p.wantExit(0) // it waits for the quarantine
-	if said := p.stderr.String(); !strings.Contains(said, "quarantine") || strings.Contains(said, "redlock init") {
+	p.WantExit(0) // it waits for the quarantine
+	if said := p.Stderr.String(); !strings.Contains(said, "quarantine") || strings.Contains(said, "redlock init") {
 		t.Errorf("said %s", said)
 	}
 }
@@ -137,5 +137,5 @@ func TestANewNamespaceIsNamed(t *testing.T) {
 		t.Error(r)
 	}
 	// With --json there is no advice: this is the library's error.
-	startEnv(t, nil, "run", "--json", "--namespace", lockName(t), "n", "true").awaitSaid(`namespace \"` + t.Name())
+	startEnv(t, nil, "run", "--json", "--namespace", lockName(t), "n", "true").AwaitStderr(`namespace \"` + t.Name())
 }

@@ -40,7 +40,7 @@ func startBrowser(t *testing.T) *browser {
 	t.Cleanup(func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }) // with the browser
 	b := &browser{t: t}
 	for b.url == "" {
-		if _, port, found := strings.Cut(driver.line(), "started successfully on port "); found {
+		if _, port, found := strings.Cut(driver.Line(), "started successfully on port "); found {
 			b.url = "http://127.0.0.1:" + strings.TrimSuffix(port, ".")
 		}
 	}

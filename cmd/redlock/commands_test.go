@@ -56,7 +56,7 @@ func TestHandleGoesFromCommandToCommand(t *testing.T) {
 	// By standard input, so that it is not in the list of processes.
 	cmd := command(t, nil, "release", "-")
 	cmd.Stdin = strings.NewReader(got.Handle + "\n")
-	startCommand(t, cmd).wantExit(0)
+	startCommand(t, cmd).WantExit(0)
 	run(t, "run", "-n", name, "true").want(t, 0, "")
 	run(t, "release", got.Handle).want(t, 79, "")
 
@@ -65,7 +65,7 @@ func TestHandleGoesFromCommandToCommand(t *testing.T) {
 		t.Errorf("the secret is out: %s", r.stderr)
 	}
 	empty := command(t, nil, "release", "-")
-	startCommand(t, empty).wantExit(64)
+	startCommand(t, empty).WantExit(64)
 }
 
 func TestAcquiredLockEndsWithItsTTL(t *testing.T) {
@@ -105,7 +105,7 @@ func TestStatus(t *testing.T) {
 	name := lockName(t)
 	run(t, "status", name).want(t, 0, name+": free\n")
 	p := start(t, "run", "--owner", "me", name, "sh", "-c", `echo "$REDLOCK_FENCE"; exec sleep 1000`)
-	token := number(t, p.line())
+	token := number(t, p.Line())
 	if r := run(t, "status", "-v", name); r.code != 0 || !strings.Contains(r.stdout, `held by "me", token `) || strings.Count(r.stdout, "\n") != 6 {
 		t.Error(r)
 	}
@@ -113,8 +113,8 @@ func TestStatus(t *testing.T) {
 	if st.Name != name || !st.Held || st.Foreign || st.Broken || st.Owner != "me" || int(st.Token) != token || st.RemainingMS < 1 || len(st.Nodes) != 5 {
 		t.Errorf("%+v", st)
 	}
-	p.signal(syscall.SIGTERM)
-	p.wantExit(143)
+	p.Signal(syscall.SIGTERM)
+	p.WantExit(143)
 
 	handle := strings.TrimSpace(run(t, "acquire", name).stdout)
 	if r := run(t, "break", "--json", name); r.code != 0 || !decode[breakLine](t, r.stdout).Held {
@@ -321,7 +321,7 @@ func TestUp(t *testing.T) {
 	for _, engine := range []string{"redis", "embedded", "auto"} {
 		t.Run(engine, func(t *testing.T) {
 			p := startEnv(t, []string{"REDLOCK_NODES="}, "up", "--nodes", "3", "--port", freePorts(t), "--engine", engine)
-			line := p.line()
+			line := p.Line()
 			list, ok := strings.CutPrefix(line, "REDLOCK_NODES=")
 			if !ok || strings.Count(list, ",") != 2 {
 				t.Fatal(line)
@@ -335,9 +335,9 @@ func TestUp(t *testing.T) {
 				t.Error("not initialised:", r)
 			}
 			runEnv(t, []string{line}, "run", lockName(t), "echo", "ran").want(t, 0, "ran\n")
-			p.signal(map[bool]syscall.Signal{true: syscall.SIGTERM, false: syscall.SIGINT}[engine == "embedded"])
-			p.wantExit(0)
-			if rest := p.rest(); rest != "" {
+			p.Signal(map[bool]syscall.Signal{true: syscall.SIGTERM, false: syscall.SIGINT}[engine == "embedded"])
+			p.WantExit(0)
+			if rest := p.Rest(); rest != "" {
 				t.Errorf("more on stdout: %q", rest)
 			}
 			runEnv(t, []string{line}, "run", "--connect-wait", "0.2", "n", "true").want(t, 69, "")
@@ -352,7 +352,7 @@ func TestUpSaysThatANodeEnded(t *testing.T) {
 	for _, last := range []bool{false, true} {
 		t.Run(fmt.Sprintf("all=%v", last), func(t *testing.T) {
 			p := startEnv(t, []string{"REDLOCK_NODES="}, "up", "--nodes", "3", "--port", freePorts(t), "--engine", "redis")
-			line := p.line()
+			line := p.Line()
 			urls := strings.Split(strings.TrimPrefix(line, "REDLOCK_NODES="), ",")
 			ends := func(i int) {
 				t.Helper()
@@ -366,10 +366,10 @@ func TestUpSaysThatANodeEnded(t *testing.T) {
 					t.Fatal(err)
 				}
 				said := fmt.Sprintf("redlock: node ended (node=%s pid=", addr)
-				await.True(t, patience, "it says "+said, func() bool { return strings.Contains(p.stderr.String(), said) })
+				await.True(t, patience, "it says "+said, func() bool { return strings.Contains(p.Stderr.String(), said) })
 			}
 			ends(1)
-			if said := p.stderr.String(); !strings.Contains(said, `how="exit status 0"`) {
+			if said := p.Stderr.String(); !strings.Contains(said, `how="exit status 0"`) {
 				t.Errorf("not said how: %s", said)
 			}
 			runEnv(t, []string{line}, "run", lockName(t), "echo", "ran").want(t, 0, "ran\n")
@@ -377,11 +377,11 @@ func TestUpSaysThatANodeEnded(t *testing.T) {
 				ends(0)
 				ends(2)
 			} else {
-				p.signal(syscall.SIGTERM)
+				p.Signal(syscall.SIGTERM)
 			}
-			p.wantExit(exit.CodeInternal)
+			p.WantExit(exit.CodeInternal)
 			want := map[bool]string{false: "1 of 3 nodes ended by themselves: ", true: "3 of 3 nodes ended by themselves: "}[last]
-			if said := p.stderr.String(); !strings.Contains(lastLine(said), want) || strings.Count(said, "node ended") != map[bool]int{false: 1, true: 3}[last] {
+			if said := p.Stderr.String(); !strings.Contains(lastLine(said), want) || strings.Count(said, "node ended") != map[bool]int{false: 1, true: 3}[last] {
 				t.Errorf("want %s: %s", want, said)
 			}
 		})

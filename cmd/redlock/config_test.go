@@ -85,10 +85,10 @@ func TestNoNodesSaysWhatToDo(t *testing.T) {
 	for _, args := range [][]string{{"run", "n", "true"}, {"acquire", "n"}, {"status"}, {"break", "n"}, {"init"}} {
 		cmd := command(t, []string{"REDLOCK_NODES="}, args...)
 		p := startCommand(t, cmd)
-		p.wantExit(78)
+		p.WantExit(78)
 		for _, way := range []string{"--nodes", "REDLOCK_NODES", "redlock.yaml", "redlock up", "--demo"} {
-			if !strings.Contains(p.stderr.String(), way) {
-				t.Errorf("%q does not mention %s: %s", args, way, p.stderr)
+			if !strings.Contains(p.Stderr.String(), way) {
+				t.Errorf("%q does not mention %s: %s", args, way, p.Stderr)
 			}
 		}
 	}
@@ -124,9 +124,9 @@ func TestConfigOfOthersIsIgnored(t *testing.T) {
 		cmd := command(t, []string{"REDLOCK_NODES="}, "run", "n", "true")
 		cmd.Dir = filepath.Dir(path)
 		p := startCommand(t, cmd)
-		p.wantExit(78)
-		if !strings.Contains(p.stderr.String(), "redlock.yaml") || !strings.Contains(p.stderr.String(), "ignored") {
-			t.Errorf("%s: not said: %s", name, p.stderr)
+		p.WantExit(78)
+		if !strings.Contains(p.Stderr.String(), "redlock.yaml") || !strings.Contains(p.Stderr.String(), "ignored") {
+			t.Errorf("%s: not said: %s", name, p.Stderr)
 		}
 	}
 	if os.Geteuid() == 0 {
@@ -152,8 +152,8 @@ func TestConfigFileInTheDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := startCommand(t, cmd)
-	p.wantExit(0)
-	if out := p.rest(); out != "ran\n" {
+	p.WantExit(0)
+	if out := p.Rest(); out != "ran\n" {
 		t.Error(out)
 	}
 }
@@ -186,25 +186,25 @@ func TestUnreadableConfig(t *testing.T) {
 	t.Parallel()
 	dir, start := unreadable(t)
 	demo := start(nil, "run", "--demo", "n", "echo", "ran")
-	demo.wantExit(0)
-	if out := demo.rest(); out != "ran\n" || strings.Contains(demo.stderr.String(), "yaml") {
-		t.Errorf("%q, %s", out, demo.stderr)
+	demo.WantExit(0)
+	if out := demo.Rest(); out != "ran\n" || strings.Contains(demo.Stderr.String(), "yaml") {
+		t.Errorf("%q, %s", out, demo.Stderr)
 	}
 	up := start(nil, "up", "--nodes", "1", "--port", freePorts(t), "--engine", "embedded")
-	if line := up.line(); !strings.HasPrefix(line, "REDLOCK_NODES=") {
-		t.Errorf("%q, %s", line, up.stderr)
+	if line := up.Line(); !strings.HasPrefix(line, "REDLOCK_NODES=") {
+		t.Errorf("%q, %s", line, up.Stderr)
 	}
-	up.awaitSaid("ignored (file=" + dir + "/redlock.yaml ")
+	up.AwaitStderr("ignored (file=" + dir + "/redlock.yaml ")
 	own := start(nil, "run", "n", "true") // which has REDLOCK_NODES
-	own.wantExit(78)
-	if said := own.stderr.String(); !strings.Contains(said, "you may not read "+dir+"/redlock.yaml") || !strings.Contains(said, "--config") {
+	own.WantExit(78)
+	if said := own.Stderr.String(); !strings.Contains(said, "you may not read "+dir+"/redlock.yaml") || !strings.Contains(said, "--config") {
 		t.Error(said)
 	}
 	file := filepath.Join(dir, "own.yaml")
 	if err := errors.Join(os.WriteFile(file, nil, 0o644), os.Chmod(file, 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	start(nil, "run", "--config", file, lockName(t), "true").wantExit(0)
+	start(nil, "run", "--config", file, lockName(t), "true").WantExit(0)
 }
 
 // A TTL that nobody uses, because a flag replaces it, is no error.

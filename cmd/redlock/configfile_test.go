@@ -33,8 +33,8 @@ func TestConfigAndClosedFolders(t *testing.T) {
 			trap 'chmod 700 "$0/home/closed"' EXIT; ` + c.setup + `; chmod 0 "$0/home/closed"; "$0/redlock" init --print-sql >/dev/null`
 		// The outer redlock only starts the shell as the user that the folder is closed to.
 		p := start([]string{"REDLOCK_NODES="}, "run", "--demo", "n", "sh", "-c", script, dir)
-		if code := p.wait(); code != c.code || !strings.Contains(p.stderr.String(), c.says) {
-			t.Errorf("%s: exit %d, %s", c.name, code, p.stderr)
+		if code := p.Wait(); code != c.code || !strings.Contains(p.Stderr.String(), c.says) {
+			t.Errorf("%s: exit %d, %s", c.name, code, p.Stderr)
 		}
 	}
 }

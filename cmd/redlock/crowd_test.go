@@ -50,7 +50,7 @@ func runCrowd(t *testing.T, size int, flags ...string) {
 	await.True(t, patience, "all but one have left", func() bool {
 		left := 0
 		for _, p := range crowd {
-			if p.ended() {
+			if p.Ended() {
 				left++
 			}
 		}
@@ -59,11 +59,11 @@ func runCrowd(t *testing.T, size int, flags ...string) {
 	letEnd()
 	ran := 0
 	for _, p := range crowd {
-		switch code, out := p.wait(), p.rest(); {
+		switch code, out := p.Wait(), p.Rest(); {
 		case code == 0 && out == "ran\n":
 			ran++
 		case code != 75 || out != "":
-			t.Errorf("exit code %d, output %q: %s", code, out, p.stderr)
+			t.Errorf("exit code %d, output %q: %s", code, out, p.Stderr)
 		}
 	}
 	if ran != 1 {

@@ -45,16 +45,16 @@ func TestDelayStartBecomesTheServer(t *testing.T) {
 	cmd.Stdin = strings.NewReader("standard input")
 	begin := time.Now()
 	p := startCommand(t, cmd)
-	got := p.line()
+	got := p.Line()
 	wantDelay(t, begin, 2602*time.Millisecond)
 	if want := fmt.Sprintf("%d --json -- kept", cmd.Process.Pid); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	p.wantExit(7)
-	if rest := p.rest(); rest != "standard input" {
+	p.WantExit(7)
+	if rest := p.Rest(); rest != "standard input" {
 		t.Errorf("%q", rest)
 	}
-	if text := p.stderr.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "wait=2.602s") || !strings.Contains(text, "because=") {
+	if text := p.Stderr.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "wait=2.602s") || !strings.Contains(text, "because=") {
 		t.Errorf("not one line with the wait and the reason: %q", text)
 	}
 }
@@ -67,8 +67,8 @@ func TestDelayStartSaysThatItStarts(t *testing.T) {
 		started = append(started, start(t, "delay-start", "-v", "--max-ttl", "2", "true"))
 	}
 	for _, p := range started {
-		p.wantExit(0)
-		if text := p.stderr.String(); !strings.Contains(text, "redlock: starting") {
+		p.WantExit(0)
+		if text := p.Stderr.String(); !strings.Contains(text, "redlock: starting") {
 			t.Errorf("said %q", text)
 		}
 	}
@@ -97,22 +97,22 @@ func TestDelayStartOfARealServer(t *testing.T) {
 	if got := redisDo(t, "redis://"+addr, "PING"); got != "+PONG" {
 		t.Error(got)
 	}
-	p.signal(syscall.SIGTERM)
-	p.wantExit(0) // as it ends in order: the process that was started is the server
+	p.Signal(syscall.SIGTERM)
+	p.WantExit(0) // as it ends in order: the process that was started is the server
 }
 
 func TestDelayStartEndedBySignal(t *testing.T) {
 	t.Parallel()
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP} {
 		p := start(t, "delay-start", "--max-ttl", "1h", "--", "echo", "started")
-		p.awaitSaid("delaying")
+		p.AwaitStderr("delaying")
 		begin := time.Now()
-		p.signal(sig)
-		p.wantExit(128 + int(sig))
+		p.Signal(sig)
+		p.WantExit(128 + int(sig))
 		if took := time.Since(begin); took > delaySlack {
 			t.Errorf("%v: took %v", sig, took)
 		}
-		if out := p.rest(); out != "" {
+		if out := p.Rest(); out != "" {
 			t.Errorf("%v: it started: %q", sig, out)
 		}
 	}
@@ -161,8 +161,8 @@ func TestDelayStartOfWhatCannotBeRun(t *testing.T) {
 		started = append(started, start(t, "delay-start", "-q", "--max-ttl", "2", path, text))
 	}
 	for _, p := range started {
-		p.wantExit(codes[p.cmd.Args[len(p.cmd.Args)-1]])
-		if text := p.stderr.String(); strings.Count(text, "\n") != 1 || strings.Contains(text, "delaying") {
+		p.WantExit(codes[p.Cmd.Args[len(p.Cmd.Args)-1]])
+		if text := p.Stderr.String(); strings.Count(text, "\n") != 1 || strings.Contains(text, "delaying") {
 			t.Errorf("not only the error, with -q: %q", text)
 		}
 	}
@@ -202,12 +202,12 @@ func TestDelayStartIsConfigured(t *testing.T) {
 		{[]string{"--config", path, "--max-ttl", "2h"}, 132 * time.Minute},
 	} {
 		p := start(t, append(append([]string{"--json", "delay-start"}, c.flags...), "true")...)
-		e := p.awaitEvent("delaying")
+		e := p.AwaitEvent("delaying")
 		if want := c.wait.Milliseconds() + 2; e.WaitMS != want {
 			t.Errorf("%q: %d ms, want %d", c.flags, e.WaitMS, want)
 		}
-		p.signal(syscall.SIGTERM)
-		p.wantExit(143)
+		p.Signal(syscall.SIGTERM)
+		p.WantExit(143)
 	}
 	for _, text := range []string{"max-ttl: 1.999", "max-ttl: 24h1s", "drift-rate: 0.5", "drift-rate: -0.01", "drift-rate: .nan"} {
 		path := writeConfig(t, text+"\n")

@@ -144,7 +144,7 @@ func TestDoctorJSON(t *testing.T) {
 func TestDoctorOfEmbeddedNodes(t *testing.T) {
 	t.Parallel()
 	p := startEnv(t, []string{"REDLOCK_NODES="}, "up", "--nodes", "3", "--port", freePorts(t), "--engine", "embedded")
-	r := runEnv(t, []string{p.line()}, "doctor")
+	r := runEnv(t, []string{p.Line()}, "doctor")
 	if r.code != 0 || strings.Count(r.stdout, "\n") != 4 {
 		t.Error(r)
 	}

@@ -54,7 +54,7 @@ func startHostsOfPeriod(t *testing.T, env []string, begin time.Time, period time
 		hosts = append(hosts, p)
 		ended.Go(func() {
 			select {
-			case <-p.done:
+			case <-p.Done:
 			case <-time.After(patience):
 			}
 			took[i] = time.Since(due)
@@ -69,7 +69,7 @@ func wantOneRun(t *testing.T, hosts []*process) {
 	t.Helper()
 	ran := 0
 	for _, p := range hosts {
-		switch r := (result{p.wait(), p.rest(), p.stderr.String()}); {
+		switch r := (result{p.Wait(), p.Rest(), p.Stderr.String()}); {
 		case r.code == 0 && r.stdout == "ran\n":
 			ran++
 		case r != result{}:
@@ -102,7 +102,7 @@ func TestAPeriodIsUsedUp(t *testing.T) {
 	if r := run(t, "run", "-n", "--if-held", "skip", "--every", "24h", name, "echo", "ran"); r != (result{}) {
 		t.Error(r)
 	}
-	start(t, "run", "--json", "--every", "24h", name, "true").awaitEvent("skipped")
+	start(t, "run", "--json", "--every", "24h", name, "true").AwaitEvent("skipped")
 	run(t, "break", name).mustSucceed(t)
 	run(t, "run", "--every", "24h", name, "echo", "ran").want(t, 0, "ran\n")
 }
@@ -134,8 +134,8 @@ func TestWhatFreesAPeriod(t *testing.T) {
 	name := lockName(t)
 	p := startHolder(t, "--every", "24h", "--retry-failed", name)
 	run(t, "run", "--every", "24h", name, "echo", "ran").want(t, 0, "")
-	p.signal(syscall.SIGTERM)
-	p.wantExit(143)
+	p.Signal(syscall.SIGTERM)
+	p.WantExit(143)
 	run(t, "run", "--every", "24h", name, "echo", "ran").want(t, 0, "ran\n")
 }
 
@@ -143,10 +143,10 @@ func TestRetryFailedFreesThePeriodOfALostLease(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	p := startHolder(t, "--every", "24h", "--retry-failed", "--ttl", shortTTL, name)
-	p.signal(syscall.SIGSTOP)
+	p.Signal(syscall.SIGSTOP)
 	await.True(t, patience, "the lease is over", func() bool { return strings.Contains(run(t, "status", name).stdout, "kept until") })
-	p.signal(syscall.SIGCONT)
-	p.wantExit(79)
+	p.Signal(syscall.SIGCONT)
+	p.WantExit(79)
 	run(t, "run", "--every", "24h", name, "echo", "ran").want(t, 0, "ran\n")
 }
 

@@ -89,10 +89,10 @@ func TestExitCodes(t *testing.T) {
 			}
 		})
 	}
-	if err := holder.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := holder.Cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	holder.wantExit(143)
+	holder.WantExit(143)
 }
 
 // Words that only a shell understands are not found without one, and that is said.

@@ -30,10 +30,10 @@ func TestStatusFree(t *testing.T) {
 	}
 	free(0)
 	holder := startEnv(t, f.env, f.args("run", "n", "sh", "-c", "echo; exec sleep 1000")...)
-	holder.line()
+	holder.Line()
 	free(75)
-	holder.signal(syscall.SIGTERM)
-	holder.wantExit(128 + 15)
+	holder.Signal(syscall.SIGTERM)
+	holder.WantExit(128 + 15)
 	free(0)
 	f.forget(2, 0)
 	free(69)

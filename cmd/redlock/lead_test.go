@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )
@@ -29,6 +30,7 @@ type election struct {
 
 type candidate struct {
 	*process
+	t       *testing.T
 	network faultproxy.Network
 }
 
@@ -37,7 +39,7 @@ func (e *election) join(owner string) {
 	way, network := e.site.behindProxies(e.t)
 	p := startEnv(e.t, append(way.env(), e.journal.env()), "lead", "--json", "--ttl", "3", "--owner", owner,
 		"--connect-wait", electionConnectWait.String(), e.name, "-c", signIn+`trap "" TERM; setsid sleep 1000 & wait`)
-	e.candidates[owner] = candidate{p, network}
+	e.candidates[owner] = candidate{p, e.t, network}
 }
 
 // awaitLeaderAfter returns the latest leader, once there are more than so many terms and all others name it.
@@ -52,7 +54,7 @@ func (e *election) awaitLeaderAfter(terms int, absent ...string) (leader string)
 		leader = entries[len(entries)-1].owner
 		for owner, c := range e.candidates {
 			follows := owner != leader && !slices.Contains(absent, owner)
-			if follows && c.follows() != leader {
+			if follows && followed(c.process) != leader {
 				return false
 			}
 		}
@@ -63,9 +65,9 @@ func (e *election) awaitLeaderAfter(terms int, absent ...string) (leader string)
 
 func (e *election) terms() int { return len(e.journal.entries(e.t)) }
 
-// follows returns the owner that the process has last said it waits for.
-func (p *process) follows() (owner string) {
-	for _, e := range p.events() {
+// followed returns the owner that the process has last said it waits for.
+func followed(p *process) (owner string) {
+	for _, e := range p.Events() {
 		if e.Event == "waiting" || e.Event == "leading" {
 			owner = e.Owner
 		}
@@ -73,9 +75,9 @@ func (p *process) follows() (owner string) {
 	return owner
 }
 
-// count returns how many events of a kind there were.
-func (p *process) count(kind string) int {
-	return len(slices.DeleteFunc(p.events(), func(e event) bool { return e.Event != kind }))
+// countEvents returns how many events of a kind there were.
+func countEvents(p *process, kind string) int {
+	return len(slices.DeleteFunc(p.Events(), func(e cliproc.Event) bool { return e.Event != kind }))
 }
 
 func (c candidate) setDown(down bool) {
@@ -104,7 +106,7 @@ func (s site) hasOneLeader(t *testing.T) {
 	leader := e.awaitLeaderAfter(0)
 	for range 2 {
 		terms := e.terms()
-		e.candidates[leader].signal(syscall.SIGKILL)
+		e.candidates[leader].Signal(syscall.SIGKILL)
 		delete(e.candidates, leader)
 		leader = e.awaitLeaderAfter(terms)
 	}
@@ -120,7 +122,7 @@ func (s site) hasOneLeader(t *testing.T) {
 	e.outage()
 	e.awaitLeaderAfter(terms)
 	for owner, c := range e.candidates {
-		if c.ended() {
+		if c.Ended() {
 			t.Errorf("%s has left", owner)
 		}
 	}
@@ -130,13 +132,13 @@ func (s site) hasOneLeader(t *testing.T) {
 func (e *election) outage() {
 	before := map[string]int{}
 	for owner, c := range e.candidates {
-		before[owner] = c.count("retrying")
+		before[owner] = countEvents(c.process, "retrying")
 		c.setDown(true)
 	}
 	began := time.Now()
 	for owner, c := range e.candidates {
 		await.True(e.t, patience, owner+" says that it tries again", func() bool {
-			return c.count("retrying") > before[owner] && time.Since(began) > 3*electionConnectWait
+			return countEvents(c.process, "retrying") > before[owner] && time.Since(began) > 3*electionConnectWait
 		})
 	}
 	for _, c := range e.candidates {
@@ -150,13 +152,13 @@ func TestLeadBeginsInAnOutage(t *testing.T) {
 	net := newPartition(t)
 	net.cut(3)
 	p := start(t, net.victim("lead", "--json", "--connect-wait", "100ms", "n", "sh", "-c", "exit 3")...)
-	first := p.awaitEvent("retrying")
+	first := p.AwaitEvent("retrying")
 	await.True(t, patience, "several campaigns have failed", func() bool { return time.Since(first.Time) > 3*time.Second })
-	if p.count("retrying") != 1 || p.count("waiting") > 1 {
+	if countEvents(p, "retrying") != 1 || countEvents(p, "waiting") > 1 {
 		t.Error("it floods the log")
 	}
 	net.cut(0)
-	p.wantExit(3)
+	p.WantExit(3)
 }
 
 func TestLeadLeavesWithItsCommand(t *testing.T) {
@@ -175,11 +177,11 @@ func TestLeadWarnsOfAReleaseThatFails(t *testing.T) {
 	t.Parallel()
 	net := newPartition(t)
 	p := start(t, net.victim("lead", "n", "-c", "echo; exec sleep 1000")...)
-	p.line()
+	p.Line()
 	net.cut(3)
-	p.signal(syscall.SIGTERM)
-	p.wantExit(143)
-	p.awaitSaid(`redlock: release (name=n error="release n: no quorum`)
+	p.Signal(syscall.SIGTERM)
+	p.WantExit(143)
+	p.AwaitStderr(`redlock: release (name=n error="release n: no quorum`)
 }
 
 func TestLeadLeavesIfNoRetryHelps(t *testing.T) {
@@ -203,19 +205,19 @@ func TestBreakMovesTheLeadOn(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	ann := start(t, "lead", "--ttl", "3", "--owner", "ann", name, "-c", "echo $$; exec sleep 1000")
-	service := number(t, ann.line())
+	service := number(t, ann.Line())
 	bob := start(t, "lead", "--owner", "bob", name, "-c", "echo; exec sleep 1000")
-	bob.awaitSaid(`is held by "ann"`)
+	bob.AwaitStderr(`is held by "ann"`)
 	await.True(t, patience, "bob stands in line", func() bool { return strings.Contains(run(t, "status", name).stdout, "in line") })
 	run(t, "break", name).mustSucceed(t)
-	bob.line()
+	bob.Line()
 	wantDead(t, service)
 	for _, text := range []string{"redlock: leading", "redlock: lost", `is held by "bob"`} {
-		ann.awaitSaid(text)
+		ann.AwaitStderr(text)
 	}
-	bob.signal(syscall.SIGTERM)
-	bob.wantExit(143)
-	ann.line()
+	bob.Signal(syscall.SIGTERM)
+	bob.WantExit(143)
+	ann.Line()
 }
 
 // Package supervise tests that no descriptor and no goroutine is left either.
@@ -225,7 +227,7 @@ func TestATermLeavesNoProcessAndTheNextHasANewToken(t *testing.T) {
 	p := start(t, "lead", "--ttl", "3", name, "-c", `setsid sleep 1000 & echo $! $PPID $REDLOCK_FENCE; wait`)
 	var last []string
 	for range 4 {
-		now := strings.Fields(p.line())
+		now := strings.Fields(p.Line())
 		if last != nil {
 			wantDead(t, number(t, last[0]))
 			await.True(t, patience, "the last guardian is reaped", func() bool { return procStat(number(t, last[1])) == "" })
@@ -243,14 +245,14 @@ func TestLeadPassesReloadsToTheCommandAlone(t *testing.T) {
 	name := lockName(t)
 	holder := startHolder(t, name)
 	p := start(t, "lead", "--json", name, "sh", "-c", reloadingDaemon)
-	p.awaitEvent("waiting")
+	p.AwaitEvent("waiting")
 	// These neither end the standby, nor are they saved up for its command.
 	for _, sig := range reloads {
-		p.signal(sig)
+		p.Signal(sig)
 	}
 	await.True(t, patience, "it stands in line", func() bool { return strings.Contains(run(t, "status", name).stdout, "in line") })
-	holder.signal(syscall.SIGTERM)
-	p.wantReloadsToSpareTheWorker()
+	holder.Signal(syscall.SIGTERM)
+	wantReloadsToSpareTheWorker(t, p)
 }
 
 func TestASignalEndsAStandby(t *testing.T) {
@@ -259,9 +261,9 @@ func TestASignalEndsAStandby(t *testing.T) {
 	startHolder(t, name)
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		p := start(t, "lead", "--json", name, "true")
-		p.awaitEvent("waiting")
-		p.signal(sig)
-		p.wantExit(128 + int(sig))
+		p.AwaitEvent("waiting")
+		p.Signal(sig)
+		p.WantExit(128 + int(sig))
 	}
 	if out := run(t, "status", name).stdout; strings.Contains(out, "in line") {
 		t.Error(out)
@@ -272,12 +274,12 @@ func TestTermEndsTheCampaignThoughTheLeaseIsLost(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	p := start(t, "lead", "--json", "--ttl", "3", name, "-c", `trap "" TERM; echo; exec sleep 1000`)
-	p.line()
-	p.signal(syscall.SIGTERM)
-	p.awaitEvent("ending")
+	p.Line()
+	p.Signal(syscall.SIGTERM)
+	p.AwaitEvent("ending")
 	run(t, "break", name).mustSucceed(t)
-	p.wantExit(143)
-	if out := p.rest(); out != "" {
+	p.WantExit(143)
+	if out := p.Rest(); out != "" {
 		t.Errorf("it has led again: %q", out)
 	}
 }
@@ -290,8 +292,8 @@ func TestLeadStartsNothingBesideASurvivor(t *testing.T) {
 	name := lockName(t)
 	p, _, _ := startRootWorker(t, "lead", "--json", "--ttl", "3", name)
 	run(t, "break", name).mustSucceed(t)
-	p.wantExit(79)
-	if n := p.count("leading"); n != 1 {
+	p.WantExit(79)
+	if n := countEvents(p, "leading"); n != 1 {
 		t.Errorf("%d terms", n)
 	}
 }

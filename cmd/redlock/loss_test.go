@@ -97,24 +97,24 @@ func TestPartitionStopsTheCommandInTime(t *testing.T) {
 	const killMargin = 100 * time.Millisecond // of this grace
 	p := startEnv(t, []string{helperEnv + "=beat", "CLI_TEST_FILE=" + file},
 		net.victim("run", "--json", "--ttl", "4", "--grace", "0.8", "n", os.Args[0])...)
-	child := number(t, p.line())
+	child := number(t, p.Line())
 	rival := startCommand(t, command(t, nil, net.rival("run", "n", "date", "+%s%N")...))
-	rival.awaitSaid("waiting")
+	rival.AwaitStderr("waiting")
 
 	cutAt := time.Now()
 	net.cut(2)
-	p.wantExit(79)
+	p.WantExit(79)
 	wantDead(t, child)
-	rival.wantExit(0)
+	rival.WantExit(0)
 	var took int64
-	fmt.Sscan(rival.rest(), &took)
+	fmt.Sscan(rival.Rest(), &took)
 
-	stopping, ok := p.event("stopping")
+	stopping, ok := p.Event("stopping")
 	if !ok {
 		t.Fatal("no event")
 	}
 	end := stopping.Time.Add(time.Duration(stopping.RemainingMS) * time.Millisecond) // V
-	b, killed := readBeats(t, file), p.awaitEvent("killed").Time
+	b, killed := readBeats(t, file), p.AwaitEvent("killed").Time
 	switch {
 	case b.term.IsZero():
 		t.Error("no TERM")
@@ -140,8 +140,8 @@ func TestBriefOutagesDoNotDisturb(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "end")
 	p := startEnv(t, []string{helperEnv + "=until", "CLI_TEST_FILE=" + file},
 		net.victim("run", "--json", "--ttl", "6", "n", os.Args[0])...)
-	p.line()
-	said := func(what string) int { return strings.Count(p.stderr.String(), `"event":"`+what+`"`) }
+	p.Line()
+	said := func(what string) int { return strings.Count(p.Stderr.String(), `"event":"`+what+`"`) }
 	const down, up = "node does not answer", "node answers again"
 	for _, silent := range []int{1, 3} { // a minority, for as long as it likes; then all, for as long as it takes to notice
 		wasDown, wasUp := said(down), said(up)
@@ -151,8 +151,8 @@ func TestBriefOutagesDoNotDisturb(t *testing.T) {
 		await.True(t, patience, "it recovers", func() bool { return said(up) >= wasUp+silent })
 	}
 	touch(t, file)
-	p.wantExit(5)
-	if e, bad := p.event("stopping"); bad {
+	p.WantExit(5)
+	if e, bad := p.Event("stopping"); bad {
 		t.Errorf("%+v", e)
 	}
 }
@@ -179,11 +179,11 @@ func TestGrandchildrenAreKilledOnLoss(t *testing.T) {
 			t.Parallel()
 			lock := lockName(t)
 			p := start(t, "run", "--json", "--ttl", "4.5", "--grace", "1.5", lock, "sh", "-c", c.script)
-			grandchild := number(t, p.line())
+			grandchild := number(t, p.Line())
 			run(t, append([]string{"break", lock}, c.flags...)...).mustSucceed(t)
-			p.wantExit(79)
+			p.WantExit(79)
 			wantDead(t, grandchild)
-			if _, killed := p.event("killed"); killed != c.killed {
+			if _, killed := p.Event("killed"); killed != c.killed {
 				t.Errorf("killed: %v, want %v", killed, c.killed)
 			}
 		})
@@ -195,8 +195,8 @@ func TestGrandchildrenAreKilledOnLoss(t *testing.T) {
 func TestBackgroundProcessesOutliveANormalEnd(t *testing.T) {
 	t.Parallel()
 	p := start(t, "run", lockName(t), "sh", "-c", "sleep 1000 >/dev/null 2>&1 & echo $!")
-	pid := number(t, p.line())
-	p.wantExit(0)
+	pid := number(t, p.Line())
+	p.WantExit(0)
 	if !alive(pid) {
 		t.Error("killed")
 	}
@@ -207,13 +207,13 @@ func TestBreakStopsTheCommand(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
 	p := start(t, "run", "--json", "--ttl", "4.5", "--grace", "1.5", lock, "sh", "-c", "trap 'echo told; exit 0' TERM; echo; while :; do sleep 0.05; done")
-	p.line()
+	p.Line()
 	run(t, "break", lock).mustSucceed(t)
-	if got := p.line(); got != "told" {
+	if got := p.Line(); got != "told" {
 		t.Error(got)
 	}
-	p.wantExit(79) // whatever the command returned
-	if _, killed := p.event("killed"); killed {
+	p.WantExit(79) // whatever the command returned
+	if _, killed := p.Event("killed"); killed {
 		t.Error("killed, although it had ended at TERM")
 	}
 	run(t, "run", "-w", "15", lock, "true").want(t, 0, "")
@@ -223,9 +223,9 @@ func TestMaxHold(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
 	p := start(t, "run", "--json", "--ttl", "3", "--max-hold", "2", lock, "sh", "-c", "trap '' TERM; while :; do sleep 0.05; done")
-	p.wantExit(124)
+	p.WantExit(124)
 	// TERM at 2 s, KILL after a sixth of the TTL.
-	if took := p.awaitEvent("killed").Time.Sub(p.awaitEvent("acquired").Time); took < 2400*time.Millisecond || took > 5*time.Second {
+	if took := p.AwaitEvent("killed").Time.Sub(p.AwaitEvent("acquired").Time); took < 2400*time.Millisecond || took > 5*time.Second {
 		t.Errorf("took %v", took)
 	}
 	run(t, "run", "-n", lock, "true").want(t, 0, "")
@@ -236,13 +236,13 @@ func TestWrapperStoppedPastItsLease(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
 	p := start(t, "run", "--json", "--ttl", shortTTL, lock, "sh", "-c", "trap '' TERM; echo $$; while :; do sleep 0.05; done")
-	child := number(t, p.line())
-	p.signal(syscall.SIGSTOP)
+	child := number(t, p.Line())
+	p.Signal(syscall.SIGSTOP)
 	run(t, "run", lock, "true").want(t, 0, "")
-	p.signal(syscall.SIGCONT)
-	p.wantExit(79)
+	p.Signal(syscall.SIGCONT)
+	p.WantExit(79)
 	wantDead(t, child)
-	if e, _ := p.event("stopping"); e.GraceMS != 0 || e.RemainingMS != 0 {
+	if e, _ := p.Event("stopping"); e.GraceMS != 0 || e.RemainingMS != 0 {
 		t.Errorf("a grace of %d ms, and %d ms left, without a lease", e.GraceMS, e.RemainingMS)
 	}
 }
@@ -253,5 +253,5 @@ func TestBrokenAtOnceAndUnnoticed(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
 	p := start(t, "run", lock, "sh", "-c", fmt.Sprintf("%s break --now '%s' >&2; exit 0", binary, lock))
-	p.wantExit(79)
+	p.WantExit(79)
 }

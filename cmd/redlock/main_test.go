@@ -5,7 +5,6 @@ package main
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"io"
@@ -22,8 +21,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/redisserver"
 	"go.uber.org/goleak"
 	"golang.org/x/sys/unix"
@@ -107,13 +105,7 @@ func build(dir, path string, flags ...string) error {
 }
 
 // process is a redlock that was started by a test.
-type process struct {
-	t      *testing.T
-	cmd    *exec.Cmd
-	stdout *bufio.Reader
-	stderr *testaid.Buffer
-	done   chan struct{}
-}
+type process = cliproc.Process
 
 // command returns a redlock that is about to be started, with the shared servers as its
 // nodes. Variables in env beat those. Its directory has nothing but a configuration in
@@ -140,7 +132,7 @@ func start(t *testing.T, args ...string) *process {
 func startHolder(t *testing.T, args ...string) *process {
 	t.Helper()
 	p := start(t, slices.Concat([]string{"run"}, args, []string{"sh", "-c", "echo; exec sleep 1000"})...)
-	p.line()
+	p.Line()
 	return p
 }
 
@@ -151,117 +143,14 @@ func startEnv(t *testing.T, env []string, args ...string) *process {
 
 func startCommand(t *testing.T, cmd *exec.Cmd) *process {
 	t.Helper()
-	return startWith(t, cmd, nil)
-}
-
-// startWith starts cmd with the given standard error, or one that is kept.
-func startWith(t *testing.T, cmd *exec.Cmd, stderr *os.File) *process {
-	t.Helper()
-	p := &process{t: t, cmd: cmd, stderr: &testaid.Buffer{}, done: make(chan struct{})}
-	cmd.Stderr = p.stderr
-	if stderr != nil {
-		cmd.Stderr = stderr
-	}
-	// A pipe of our own: that of exec would be closed by Wait before it is read.
-	r, w, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd.Stdout = w
-	p.stdout = bufio.NewReader(r)
-	// A command that outlives redlock keeps stderr open.
-	cmd.WaitDelay = 2 * time.Second
-	err = cmd.Start()
-	w.Close()
-	if err != nil {
-		t.Fatal(err)
-	}
-	go func() {
-		_ = cmd.Wait()
-		close(p.done)
-	}()
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		<-p.done
-		r.Close()
-		if t.Failed() {
-			t.Logf("stderr of %q:\n%s", cmd.Args[1:], p.stderr)
-		}
-	})
-	return p
+	return cliproc.Start(t, cmd, nil)
 }
 
 // patience is for what should happen at once, on a machine that is busy.
-const patience = 20 * time.Second
+const patience = cliproc.Patience
 
 // shortTTL is for leases whose end a test waits for. It outlasts a stall of a second.
 const shortTTL = "2"
-
-// line returns the next line that the process, or its command, prints.
-func (p *process) line() string {
-	p.t.Helper()
-	type read struct {
-		line string
-		err  error
-	}
-	lines := make(chan read, 1)
-	go func() {
-		line, err := p.stdout.ReadString('\n')
-		lines <- read{strings.TrimSuffix(line, "\n"), err}
-	}()
-	select {
-	case r := <-lines:
-		if r.err != nil {
-			p.t.Fatalf("no line on stdout: %v; stderr:\n%s", r.err, p.stderr)
-		}
-		return r.line
-	case <-time.After(patience):
-		p.t.Fatalf("no line on stdout within %v; stderr:\n%s", patience, p.stderr)
-		return ""
-	}
-}
-
-// ended tells whether the process has.
-func (p *process) ended() bool {
-	select {
-	case <-p.done:
-		return true
-	default:
-		return false
-	}
-}
-
-// wait returns the exit code.
-func (p *process) wait() int {
-	p.t.Helper()
-	select {
-	case <-p.done:
-		return p.cmd.ProcessState.ExitCode()
-	case <-time.After(patience):
-		p.t.Fatalf("%q still runs after %v; stderr:\n%s", p.cmd.Args[1:], patience, p.stderr)
-		return -1
-	}
-}
-
-func (p *process) wantExit(code int) {
-	p.t.Helper()
-	if got := p.wait(); got != code {
-		p.t.Fatalf("%q: exit %d, want %d; stderr:\n%s", p.cmd.Args[1:], got, code, p.stderr)
-	}
-}
-
-// rest returns what is left on stdout.
-func (p *process) rest() string {
-	b, _ := io.ReadAll(p.stdout)
-	return string(b)
-}
-
-func (p *process) signal(sig os.Signal) {
-	p.t.Helper()
-	if err := p.cmd.Process.Signal(sig); err != nil {
-		p.t.Fatal(err)
-	}
-}
 
 // result is what a redlock that has ended left.
 type result struct {
@@ -277,8 +166,8 @@ func run(t *testing.T, args ...string) result {
 func runEnv(t *testing.T, env []string, args ...string) result {
 	t.Helper()
 	p := startEnv(t, env, args...)
-	code := p.wait()
-	return result{code, p.rest(), p.stderr.String()}
+	code := p.Wait()
+	return result{code, p.Rest(), p.Stderr.String()}
 }
 
 func (r result) want(t *testing.T, code int, stdout string) {
@@ -286,65 +175,6 @@ func (r result) want(t *testing.T, code int, stdout string) {
 	if r.code != code || r.stdout != stdout {
 		t.Fatalf("exit %d with %q, want %d with %q; stderr:\n%s", r.code, r.stdout, code, stdout, r.stderr)
 	}
-}
-
-// event is a line that run --json writes to stderr.
-type event struct {
-	Time        time.Time `json:"time"`
-	Event       string    `json:"event"`
-	Name        string    `json:"name"`
-	Owner       string    `json:"owner"`
-	Token       uint64    `json:"token"`
-	PID         int       `json:"pid"`
-	Code        int       `json:"code"`
-	Because     string    `json:"because"`
-	GraceMS     int64     `json:"grace_ms"`
-	RemainingMS int64     `json:"remaining_ms"`
-	WaitMS      int64     `json:"wait_ms"`
-}
-
-// events returns the events so far.
-func (p *process) events() []event {
-	p.t.Helper()
-	var events []event
-	for line := range strings.Lines(p.stderr.String()) {
-		if !strings.HasPrefix(line, "{") || !strings.HasSuffix(line, "\n") {
-			continue // the command's own, or still being written
-		}
-		var e event
-		if err := json.Unmarshal([]byte(line), &e); err != nil || e.Event == "" {
-			p.t.Fatalf("not an event: %s (%v)", line, err)
-		}
-		events = append(events, e)
-	}
-	return events
-}
-
-// event returns the first event of a kind, and whether there was one.
-func (p *process) event(kind string) (event, bool) {
-	p.t.Helper()
-	for _, e := range p.events() {
-		if e.Event == kind {
-			return e, true
-		}
-	}
-	return event{}, false
-}
-
-// awaitEvent returns the first event of a kind, once there is one.
-func (p *process) awaitEvent(kind string) event {
-	p.t.Helper()
-	var e event
-	await.True(p.t, patience, "the event "+kind, func() (ok bool) {
-		e, ok = p.event(kind)
-		return ok
-	})
-	return e
-}
-
-func (p *process) awaitSaid(text string) {
-	p.t.Helper()
-	await.True(p.t, patience, "it says "+text, func() bool { return strings.Contains(p.stderr.String(), text) })
 }
 
 var lockNames atomic.Int64

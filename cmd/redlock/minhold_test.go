@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )
@@ -28,7 +29,7 @@ func startKept(t *testing.T, d string) (p *process, name string) {
 	t.Helper()
 	name = lockName(t)
 	p = start(t, minHold(d, name)...)
-	p.awaitEvent("kept")
+	p.AwaitEvent("kept")
 	awaitNoLease(t, nodes, name)
 	return p, name
 }
@@ -52,11 +53,11 @@ func TestMinHold(t *testing.T) {
 	t.Parallel()
 	name, begin := lockName(t), time.Now()
 	p := start(t, minHold("3", name)...)
-	p.awaitEvent("ended")
+	p.AwaitEvent("ended")
 	next := start(t, "run", "--json", name, "true")
-	p.wantExit(7)
-	next.wantExit(0)
-	for _, e := range []event{p.awaitEvent("released"), next.awaitEvent("acquired")} {
+	p.WantExit(7)
+	next.WantExit(0)
+	for _, e := range []cliproc.Event{p.AwaitEvent("released"), next.AwaitEvent("acquired")} {
 		if took := e.Time.Sub(begin); took < 3*time.Second {
 			t.Errorf("%s after %v", e.Event, took)
 		}
@@ -71,11 +72,11 @@ func TestMinHoldIsOverWhenRunLeaves(t *testing.T) {
 			t.Parallel()
 			name := lockName(t)
 			p := start(t, "run", "--json", "--min-hold", "3", name, "sh", "-c", command)
-			p.awaitEvent("acquired")
+			p.AwaitEvent("acquired")
 			for _, url := range nodes {
 				redisDo(t, url, "PEXPIRE", keptKey(name), "60000")
 			}
-			p.wantExit(0)
+			p.WantExit(0)
 			run(t, "run", "-n", name, "true").want(t, 0, "")
 		})
 	}
@@ -85,9 +86,9 @@ func TestMinHoldIsOverWhenRunLeaves(t *testing.T) {
 func TestMinHoldEndedByTERM(t *testing.T) {
 	t.Parallel()
 	p, name := startKept(t, "1000")
-	p.signal(syscall.SIGTERM)
-	p.wantExit(7)
-	if left := p.awaitEvent("left"); left.RemainingMS < 900_000 {
+	p.Signal(syscall.SIGTERM)
+	p.WantExit(7)
+	if left := p.AwaitEvent("left"); left.RemainingMS < 900_000 {
 		t.Errorf("%+v", left)
 	}
 	wantKept(t, run(t, "run", "-n", name, "true"))
@@ -101,13 +102,13 @@ func TestMinHoldOutlastsProcessAndNodes(t *testing.T) {
 	ends := map[string]syscall.Signal{"termed": syscall.SIGTERM, "killed": syscall.SIGKILL}
 	for name, sig := range ends {
 		p := startEnv(t, f.env, f.args("run", "--json", "--min-hold", "60", name, "sh", "-c", "echo; exec sleep 1000")...)
-		p.line()
+		p.Line()
 		if sig == syscall.SIGTERM { // the first one is for the command
-			p.signal(sig)
-			p.awaitEvent("kept")
+			p.Signal(sig)
+			p.AwaitEvent("kept")
 		}
-		p.signal(sig)
-		p.wait()
+		p.Signal(sig)
+		p.Wait()
 		awaitNoLease(t, urls, name)
 	}
 	taken := time.Now()
@@ -115,8 +116,8 @@ func TestMinHoldOutlastsProcessAndNodes(t *testing.T) {
 		f.restart(i)
 		rival := startEnv(t, f.env, f.args("run", "killed", "true")...) // it also watches the quarantine
 		await.True(t, patience, "the node votes again", func() bool { return f.votes(i) })
-		rival.signal(syscall.SIGTERM)
-		rival.wantExit(143)
+		rival.Signal(syscall.SIGTERM)
+		rival.WantExit(143)
 		wantKept(t, f.run("run", "-n", "termed", "true"))
 	}
 	for name := range ends {
@@ -149,7 +150,7 @@ func TestAKeptNameIsExplained(t *testing.T) {
 		}
 	}
 	const text, field = `kept until TIME for "me": its command has ended\n`, `"kept_until":"TIME"`
-	says(p.stderr.String(), field)
+	says(p.Stderr.String(), field)
 	says(run(t, "run", "-n", name, "true").stderr, `^redlock: \S+ is `+text+`$`)
 	says(run(t, "acquire", "-ns", "--json", name).stderr, field)
 	status := run(t, "status", "-v", "--free", name)
@@ -162,8 +163,8 @@ func TestAKeptNameIsExplained(t *testing.T) {
 	}
 	for flag, pattern := range map[string]string{"--json": field, "--json=false": text} {
 		waiter := start(t, "run", flag, name, "true")
-		waiter.awaitSaid("until")
-		says(waiter.stderr.String(), "waiting.*"+pattern)
+		waiter.AwaitStderr("until")
+		says(waiter.Stderr.String(), "waiting.*"+pattern)
 	}
 	// What the command has left in the background does not wait for itself.
 	wantKept(t, runEnv(t, []string{"REDLOCK_KEYS=" + name}, "run", "-n", name, "true"))
@@ -176,11 +177,11 @@ func TestAWaiterHearsThatTheNameIsKept(t *testing.T) {
 	name := lockName(t)
 	holder := startHolder(t, "--min-hold", "1h", name)
 	waiter := start(t, "run", name, "true")
-	waiter.awaitSaid("is held by")
-	holder.signal(syscall.SIGTERM)
-	waiter.awaitSaid("its command has ended")
+	waiter.AwaitStderr("is held by")
+	holder.Signal(syscall.SIGTERM)
+	waiter.AwaitStderr("its command has ended")
 	run(t, "break", name).mustSucceed(t)
-	waiter.wantExit(0)
+	waiter.WantExit(0)
 }
 
 // break frees the name at once. The run that waits notices, also if another keeps the name by then.
@@ -188,18 +189,18 @@ func TestBreakFreesAKeptName(t *testing.T) {
 	t.Parallel()
 	for _, again := range []bool{false, true} {
 		p, name := startKept(t, "1h")
-		p.signal(syscall.SIGSTOP)
+		p.Signal(syscall.SIGSTOP)
 		r := run(t, "break", "--json", fmt.Sprint("--now=", again), name)
 		if decode[breakLine](t, r.stdout) != (breakLine{Name: name, Held: true, Owner: "me", Kept: true}) || r.stderr != "" {
 			t.Error(r)
 		}
 		run(t, "run", "-n", name, "true").want(t, 0, "")
 		if again {
-			start(t, minHold("1h", name)...).awaitEvent("kept")
+			start(t, minHold("1h", name)...).AwaitEvent("kept")
 		}
-		p.signal(syscall.SIGCONT)
-		p.wantExit(7)
-		p.awaitEvent("lost")
+		p.Signal(syscall.SIGCONT)
+		p.WantExit(7)
+		p.AwaitEvent("lost")
 		if st := statusJSON(t, name); st.Held != again {
 			t.Errorf("%+v", st)
 		}
@@ -211,10 +212,10 @@ func TestMinHoldWaitsThroughAnOutage(t *testing.T) {
 	t.Parallel()
 	f := newForgetful(t)
 	p := startEnv(t, f.env, f.args(minHold("5", "n")...)...)
-	p.awaitEvent("kept")
+	p.AwaitEvent("kept")
 	f.forget(2, 0)
-	p.wantExit(7)
-	if e, lost := p.event("lost"); lost {
+	p.WantExit(7)
+	if e, lost := p.Event("lost"); lost {
 		t.Errorf("%+v", e)
 	}
 }
@@ -235,9 +236,9 @@ func TestNoMinHoldForACommandThatNeverStarted(t *testing.T) {
 	}
 	p := start(t, net.victim("run", "--json", "--min-hold", "1h", name, "true")...)
 	await.True(t, patience, "a node keeps it", func() bool { return redisDo(t, net.direct[0], "EXISTS", keptKey(name)) == ":1" })
-	p.signal(syscall.SIGTERM)
+	p.Signal(syscall.SIGTERM)
 	started := false
-	await.True(t, patience, "it ends or goes on", func() bool { _, started = p.event("acquired"); return started || p.ended() })
+	await.True(t, patience, "it ends or goes on", func() bool { _, started = p.Event("acquired"); return started || p.Ended() })
 	if r := run(t, net.rival("run", "-n", name, "true")...); (r.code == 0) == started {
 		t.Errorf("started: %v, then %+v", started, r)
 	}
@@ -252,13 +253,13 @@ func TestMinHoldOfTheProcess(t *testing.T) {
 			env := []string{"REDLOCK_NODES=" + ownServers(t, 1)[0], fmt.Sprint("REDLOCK_PLAIN_KEYS=", flag == "--plain-keys")}
 			runEnv(t, env, "init").mustSucceed(t)
 			p := startEnv(t, env, minHold("1h", flag, "n")...)
-			p.awaitEvent("ended")
+			p.AwaitEvent("ended")
 			if r := runEnv(t, env, "run", "-w", "2.5", "n", "true"); r.code != exit.CodeHeld || !strings.Contains(lastLine(r.stderr), "is held by") {
 				t.Errorf("after more than a TTL: %+v", r)
 			}
-			p.signal(syscall.SIGTERM)
-			p.wantExit(7)
-			left := p.awaitEvent("left")
+			p.Signal(syscall.SIGTERM)
+			p.WantExit(7)
+			left := p.AwaitEvent("left")
 			free := left.Time.Add(time.Duration(left.RemainingMS) * time.Millisecond)
 			runEnv(t, env, "run", "-w", "4", "n", "true").want(t, afterTERM, "")
 			want := map[int]time.Duration{exit.CodeHeld: 7 * 24 * time.Hour}[afterTERM]
@@ -284,16 +285,16 @@ func TestMinHoldDoesNotHideALoss(t *testing.T) {
 	end := filepath.Join(t.TempDir(), "end")
 	p := startEnv(t, []string{helperEnv + "=until", "CLI_TEST_FILE=" + end},
 		"run", "--ttl", shortTTL, "--min-hold", "60", lock, os.Args[0])
-	child := number(t, p.line())
-	p.signal(syscall.SIGSTOP)
+	child := number(t, p.Line())
+	p.Signal(syscall.SIGSTOP)
 	awaitNoLease(t, nodes, lock)
 	touch(t, end)
 	await.True(t, patience, "the command has ended", func() bool { return !alive(child) })
-	p.signal(syscall.SIGCONT)
-	p.wantExit(79)
+	p.Signal(syscall.SIGCONT)
+	p.WantExit(79)
 	wantKept(t, run(t, "run", "-n", lock, "true"))
 
 	// Only the release finds this loss.
 	lock = lockName(t)
-	start(t, "run", "--min-hold", "60", lock, binary, "break", "--now", lock).wantExit(79)
+	start(t, "run", "--min-hold", "60", lock, binary, "break", "--now", lock).WantExit(79)
 }

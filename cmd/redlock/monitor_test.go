@@ -21,13 +21,14 @@ var webClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}
 // monitorProcess is a redlock monitor that serves at url.
 type monitorProcess struct {
 	*process
+	t   *testing.T
 	url string
 }
 
 func startMonitor(t *testing.T, env []string, flags ...string) monitorProcess {
 	t.Helper()
 	p := startEnv(t, env, append([]string{"monitor", "--listen", "127.0.0.1:0"}, flags...)...)
-	return monitorProcess{p, p.line()}
+	return monitorProcess{p, t, p.Line()}
 }
 
 func (m monitorProcess) get(path string) string {
@@ -67,7 +68,7 @@ func (m monitorProcess) await(path string, texts ...string) (body string) {
 // wantNoSecrets checks all that the monitor shows and prints.
 func (m monitorProcess) wantNoSecrets(secrets ...string) {
 	m.t.Helper()
-	all := m.get("") + m.get("metrics") + m.stderr.String()
+	all := m.get("") + m.get("metrics") + m.Stderr.String()
 	for _, secret := range secrets {
 		if strings.Contains(all, secret) {
 			m.t.Errorf("%q is in:\n%s", secret, all)
@@ -94,7 +95,7 @@ func TestMonitorOnOtherStores(t *testing.T) {
 			s := startStore(t)
 			s.want(t, 0, "", "init")
 			s.hold(t, "deploy")
-			s.start(t, "run", "--owner", "bob", "deploy", "true").awaitSaid("waiting")
+			s.start(t, "run", "--owner", "bob", "deploy", "true").AwaitStderr("waiting")
 			proxy := startProxy(t, s.addr)
 			m := startMonitor(t, s.via(proxy.Addr()).env())
 			page := m.await("", "Locks can be taken. "+margins[name], "<bdi>deploy</bdi>", "<bdi>ann</bdi>", "<li>bob, for", examined)
@@ -107,8 +108,8 @@ func TestMonitorOnOtherStores(t *testing.T) {
 			proxy.Cut()
 			m.await("", "No lock can be taken.", "does not work", " stale")
 			m.await("metrics", "redlock_store_available 0\n")
-			m.signal(syscall.SIGTERM)
-			m.wantExit(0)
+			m.Signal(syscall.SIGTERM)
+			m.WantExit(0)
 		})
 	}
 }
@@ -200,8 +201,8 @@ func TestMonitorStartsWhileTheStoreIsDown(t *testing.T) {
 			m := startMonitor(t, served{url: strings.Replace(form, "ADDR", closed.Addr(), 1)}.env(), "-v")
 			m.await("", "No lock can be taken.", "To do:")
 			m.wantNoSecrets("secret")
-			m.signal(syscall.SIGINT)
-			m.wantExit(0)
+			m.Signal(syscall.SIGINT)
+			m.WantExit(0)
 		})
 	}
 }
@@ -226,8 +227,8 @@ func TestMonitorAddress(t *testing.T) {
 	if r := runEnv(t, env, "monitor", "--listen", strings.Trim(strings.TrimPrefix(line.URL, "http:"), "/")); r.code != 78 {
 		t.Errorf("an address in use: %+v", r)
 	}
-	if said := first.stderr.String(); said != "" {
+	if said := first.Stderr.String(); said != "" {
 		t.Errorf("on loopback it says %s", said)
 	}
-	startMonitor(t, env, "--listen", ":0").awaitSaid("there is no access control")
+	startMonitor(t, env, "--listen", ":0").AwaitStderr("there is no access control")
 }

@@ -76,7 +76,7 @@ func TestOperationsUser(t *testing.T) {
 				urls = append(urls, strings.Replace(s.URL(), "//", "//redlock:pw@", 1))
 			}
 			dir := configDir(t, urls, fmt.Sprint("plain-keys: ", plain))
-			do := func(line string) { t.Helper(); shell(t, dir, line).wantExit(0) }
+			do := func(line string) { t.Helper(); shell(t, dir, line).WantExit(0) }
 			do("redlock init")
 			do(`h=$(redlock acquire x) && redlock status x && h=$(redlock extend "$h") && redlock release "$h"`)
 			do("redlock run x sleep 1.5 && redlock run x redlock list | grep -q '^x '")
@@ -108,7 +108,7 @@ func TestOperationsUserInTheFile(t *testing.T) {
 		}
 		urls = append(urls, strings.Replace(s.URL(), "//", "//redlock:pw@", 1))
 	}
-	shell(t, configDir(t, urls), "redlock init && redlock run x true && test $(redlock doctor | wc -l) = 4").wantExit(0)
+	shell(t, configDir(t, urls), "redlock init && redlock run x true && test $(redlock doctor | wc -l) = 4").WantExit(0)
 }
 
 // TestOperationsServers: servers that are set up as told are well.
@@ -124,7 +124,7 @@ func TestOperationsServers(t *testing.T) {
 		urls = append(urls, redisserver.StartN(t, 1, append(args, "--maxmemory", "20mb")...)[0].URL())
 	}
 	dir := configDir(t, urls)
-	shell(t, dir, "redlock init && test $(redlock doctor | wc -l) = 4").wantExit(0)
+	shell(t, dir, "redlock init && test $(redlock doctor | wc -l) = 4").WantExit(0)
 }
 
 // TestOperationsRestart: the line ends when all nodes vote again.
@@ -133,13 +133,13 @@ func TestOperationsRestart(t *testing.T) {
 	servers := redisserver.StartN(t, 3)
 	urls := urlsOf(servers)
 	dir := configDir(t, urls)
-	shell(t, dir, "redlock init").wantExit(0)
+	shell(t, dir, "redlock init").WantExit(0)
 	if err := servers[1].Restart(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	shell(t, dir, "redlock doctor").wantExit(1)
-	shell(t, dir, block(t, "docs/operations.md", "sh", "rolling-restart")).wantExit(0)
-	shell(t, dir, "redlock doctor").wantExit(0)
+	shell(t, dir, "redlock doctor").WantExit(1)
+	shell(t, dir, block(t, "docs/operations.md", "sh", "rolling-restart")).WantExit(0)
+	shell(t, dir, "redlock doctor").WantExit(0)
 }
 
 // TestOperationsReplace: a node with the old list refuses the new one, until it has
@@ -148,13 +148,13 @@ func TestOperationsReplace(t *testing.T) {
 	t.Parallel()
 	urls := ownServers(t, 4)
 	dir := configDir(t, urls[:3])
-	shell(t, dir, "redlock init && redlock run x true").wantExit(0)
+	shell(t, dir, "redlock init && redlock run x true").WantExit(0)
 	newer := "--nodes=" + strings.Join(urls[1:], ",")
-	shell(t, dir, "redlock doctor "+newer).wantExit(78)
+	shell(t, dir, "redlock doctor "+newer).WantExit(78)
 	shell(t, dir, block(t, "docs/operations.md", "sh", "NEW_LIST"),
-		"NEW_LIST="+strings.Join(urls[1:], ","), "LEFT_BEHIND="+urls[0]).wantExit(0)
-	shell(t, dir, "redlock doctor "+newer).wantExit(69) // in quarantine, all of them
-	shell(t, dir, "redlock run "+newer+" x true && until redlock doctor "+newer+"; do redlock run "+newer+" x true; done").wantExit(0)
+		"NEW_LIST="+strings.Join(urls[1:], ","), "LEFT_BEHIND="+urls[0]).WantExit(0)
+	shell(t, dir, "redlock doctor "+newer).WantExit(69) // in quarantine, all of them
+	shell(t, dir, "redlock run "+newer+" x true && until redlock doctor "+newer+"; do redlock run "+newer+" x true; done").WantExit(0)
 }
 
 // commandsOfTable returns the first column of the table of commands in a document.
@@ -184,12 +184,12 @@ func TestReadmeShell(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	demo, _, _ := strings.Cut(block(t, "README.md", "sh", "--demo"), "\nmake test")
-	shell(t, dir, strings.Replace(demo, "go run ./cmd/redlock", "redlock", 1)).wantExit(0)
+	shell(t, dir, strings.Replace(demo, "go run ./cmd/redlock", "redlock", 1)).WantExit(0)
 
 	const nodes = "export REDLOCK_NODES=redis://host:6379\n"
 	_, setup, _ := strings.Cut(block(t, "README.md", "sh", nodes), nodes)
 	job := regexp.MustCompile(`\./\S+`).ReplaceAllString(block(t, "README.md", "sh", "redlock run deploy"), "true")
-	shell(t, dir, "set -e\n"+setup+"\n"+job, "REDLOCK_NODES="+ownServers(t, 1)[0]).wantExit(0)
+	shell(t, dir, "set -e\n"+setup+"\n"+job, "REDLOCK_NODES="+ownServers(t, 1)[0]).WantExit(0)
 }
 
 // TestManualTour: the commands of the manual's tour work, in the order they stand in.
@@ -202,15 +202,15 @@ func TestManualTour(t *testing.T) {
 	lines = strings.Replace(lines, " & sleep 1 ", " & until redlock status nightly | grep -q held; do sleep 0.1; done ", 1)
 	urls := ownServers(t, 3) // other tests leave things for doctor to find
 	env := "REDLOCK_NODES=" + strings.Join(urls, ",")
-	shell(t, t.TempDir(), "redlock init", env).wantExit(0)
+	shell(t, t.TempDir(), "redlock init", env).WantExit(0)
 	p := shell(t, t.TempDir(), lines, env)
 	var out strings.Builder
-	if _, err := io.Copy(&out, p.stdout); err != nil {
+	if _, err := io.Copy(&out, p.Stdout); err != nil {
 		t.Fatal(err)
 	}
-	p.wantExit(0)
-	if strings.Count(out.String(), "mine\n") != 1 || !strings.Contains(p.stderr.String(), "redlock: nightly is held by") {
-		t.Errorf("%s\n%s", out.String(), p.stderr)
+	p.WantExit(0)
+	if strings.Count(out.String(), "mine\n") != 1 || !strings.Contains(p.Stderr.String(), "redlock: nightly is held by") {
+		t.Errorf("%s\n%s", out.String(), p.Stderr)
 	}
 }
 

@@ -15,7 +15,7 @@ func holdWith(t *testing.T, name string, flags ...string) (p *process, fences st
 	t.Helper()
 	args := append(append([]string{"run"}, flags...), name, "sh", "-c", "echo $REDLOCK_FENCES; exec sleep 60")
 	p = start(t, args...)
-	return p, p.line()
+	return p, p.Line()
 }
 
 // TestOuterLease: a name of REDLOCK_KEYS is refused while the lease of that token holds it.
@@ -57,8 +57,8 @@ func TestOuterLease(t *testing.T) {
 		}
 	}
 	for _, p := range []*process{holder, reader} {
-		p.signal(signals.Ending[0])
-		p.wait()
+		p.Signal(signals.Ending[0])
+		p.Wait()
 	}
 	for name, fences := range map[string]string{alone: token, together: mark} {
 		env := []string{"REDLOCK_KEYS=" + name, "REDLOCK_FENCES=" + fences}

@@ -182,17 +182,17 @@ func pageWithoutMonitor(t *testing.T) {
 	b.awaitText("h1", "Locks can be taken.")
 	b.want(`$("#stale").hidden`, "true")
 
-	m.signal(syscall.SIGSTOP)
+	m.Signal(syscall.SIGSTOP)
 	b.awaitText("#stale", "This page is stale")
 	b.want(`getComputedStyle($("h1 span"), "::before").content`, `"Last known: "`)
 	b.want("document.title", "Stale · Redlock")
 	b.screenshot("stale")
-	m.signal(syscall.SIGCONT)
+	m.Signal(syscall.SIGCONT)
 	b.awaitText("body:not(.stale) h1", "Locks can be taken.")
 	b.want(`$("#stale").hidden`, "true")
 
-	m.signal(syscall.SIGTERM)
-	m.wantExit(0)
+	m.Signal(syscall.SIGTERM)
+	m.WantExit(0)
 	b.awaitText("#stale", "This page is stale")
 }
 

@@ -22,7 +22,7 @@ func startWorker(t *testing.T, script string, args ...string) (p *process, worke
 	end = filepath.Join(t.TempDir(), "end")
 	script = strings.ReplaceAll(script, "WORKER", "'"+os.Args[0]+"'")
 	p = startEnv(t, []string{helperEnv + "=until", "CLI_TEST_FILE=" + end}, append(args, "sh", "-c", script)...)
-	worker = number(t, p.line())
+	worker = number(t, p.Line())
 	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) }) // if redlock has not
 	return p, worker, end
 }
@@ -32,19 +32,19 @@ func startWorker(t *testing.T, script string, args ...string) (p *process, worke
 func TestWorkInItsOwnGroupIsStopped(t *testing.T) {
 	t.Parallel()
 	const daemon = "(setsid WORKER &); sleep 1000"
-	signal := func(sig syscall.Signal) func(*process, string) {
-		return func(p *process, _ string) { p.signal(sig) }
+	signal := func(sig syscall.Signal) func(t *testing.T, p *process, lock string) {
+		return func(_ *testing.T, p *process, _ string) { p.Signal(sig) }
 	}
 	for _, c := range []struct {
 		name, script string
 		flags        []string
-		cause        func(p *process, lock string)
+		cause        func(t *testing.T, p *process, lock string)
 		code         int
 	}{
 		{"timeout", "timeout 600 WORKER; echo next", []string{"--max-hold", "3"}, nil, 124},
 		{"job control", "set -m; WORKER & wait", []string{"--max-hold", "3"}, nil, 124},
 		{"daemon", daemon, []string{"--max-hold", "3"}, nil, 124},
-		{"broken lock", daemon, nil, func(p *process, lock string) { run(p.t, "break", lock) }, 79},
+		{"broken lock", daemon, nil, func(t *testing.T, p *process, lock string) { run(t, "break", lock) }, 79},
 		{"TERM to redlock", daemon, nil, signal(syscall.SIGTERM), 143},
 		{"KILL to redlock", daemon, nil, signal(syscall.SIGKILL), -1},
 	} {
@@ -53,13 +53,13 @@ func TestWorkInItsOwnGroupIsStopped(t *testing.T) {
 			lock := lockName(t)
 			p, worker, _ := startWorker(t, c.script, append(append([]string{"run", "--ttl", "2"}, c.flags...), lock)...)
 			if c.cause != nil {
-				c.cause(p, lock)
+				c.cause(t, p, lock)
 			}
 			run(t, "run", lock, "true").want(t, 0, "")
 			if alive(worker) {
 				t.Error("it works on while somebody else has the lock")
 			}
-			p.wantExit(c.code)
+			p.WantExit(c.code)
 		})
 	}
 }
@@ -71,11 +71,11 @@ func TestProcessesThatForkAndEndAreStopped(t *testing.T) {
 	script := strings.Repeat("setsid '"+os.Args[0]+"' & ", hoppers) + "sleep 1000"
 	p := startEnv(t, []string{helperEnv + "=hop"}, "run", "--json", "--grace", "0.2", lockName(t), "sh", "-c", script)
 	for range hoppers {
-		p.line()
+		p.Line()
 	}
-	p.signal(syscall.SIGTERM)
-	p.wantExit(143)
-	if e, ok := p.event("survived"); ok {
+	p.Signal(syscall.SIGTERM)
+	p.WantExit(143)
+	if e, ok := p.Event("survived"); ok {
 		t.Errorf("%+v", e)
 	}
 }
@@ -85,13 +85,13 @@ func TestHangingRedlockIsGuarded(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
 	p, worker, _ := startWorker(t, "setsid WORKER & wait", "run", "--json", "--ttl", shortTTL, lock)
-	p.signal(syscall.SIGSTOP)
+	p.Signal(syscall.SIGSTOP)
 	run(t, "run", lock, "true").want(t, 0, "")
 	if alive(worker) {
 		t.Error("it works on while somebody else has the lock")
 	}
-	p.signal(syscall.SIGCONT)
-	p.wantExit(79)
+	p.Signal(syscall.SIGCONT)
+	p.WantExit(79)
 }
 
 // Without its guardian a command would not end with redlock: it is stopped.
@@ -103,7 +103,7 @@ func TestGuardianIsKilled(t *testing.T) {
 	if err := syscall.Kill(guardian, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	p.wantExit(125)
+	p.WantExit(125)
 	wantDead(t, worker)
 	run(t, "run", "-n", lock, "true").want(t, 0, "")
 }
@@ -117,7 +117,7 @@ func TestGuardianIsStopped(t *testing.T) {
 		t.Fatal(err)
 	}
 	run(t, "break", lock)
-	p.wantExit(79)
+	p.WantExit(79)
 	wantDead(t, worker)
 }
 
@@ -125,12 +125,12 @@ func TestGuardianIsStopped(t *testing.T) {
 func TestGuardianIsStoppedWhenTheCommandEnds(t *testing.T) {
 	t.Parallel()
 	p, worker, end := startWorker(t, "exec WORKER", "run", "--json", "--ttl", "4", lockName(t))
-	p.awaitEvent("started")
+	p.AwaitEvent("started")
 	if err := syscall.Kill(parent(t, worker), syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	touch(t, end)
-	p.wantExit(5)
+	p.WantExit(5)
 }
 
 // A command that a signal has ended did not leave its children behind on purpose.
@@ -140,7 +140,7 @@ func TestKilledCommandLeavesNothingBehind(t *testing.T) {
 	if err := syscall.Kill(parent(t, worker), syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	p.wantExit(137)
+	p.WantExit(137)
 	wantDead(t, worker)
 }
 
@@ -149,9 +149,9 @@ func TestEndedByTERMLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
 	p := start(t, "run", "--grace", "0.5", lockName(t), "sh", "-c", `trap 'exit 3' TERM; set -m
 		sh -c 'trap "" TERM; echo $$; while :; do sleep 0.05; done' & while :; do sleep 0.05; done`)
-	worker := number(t, p.line())
-	p.signal(syscall.SIGTERM)
-	p.wantExit(3)
+	worker := number(t, p.Line())
+	p.Signal(syscall.SIGTERM)
+	p.WantExit(3)
 	wantDead(t, worker)
 }
 
@@ -160,9 +160,9 @@ func TestTERMIsPassedOnOnce(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "beats")
 	p := startEnv(t, []string{helperEnv + "=beat", "CLI_TEST_FILE=" + file}, "run", "--grace", "2", lockName(t), "sh", "-c", "'"+os.Args[0]+"' & wait")
-	worker := number(t, p.line())
-	p.signal(syscall.SIGTERM)
-	p.wantExit(143)
+	worker := number(t, p.Line())
+	p.Signal(syscall.SIGTERM)
+	p.WantExit(143)
 	wantDead(t, worker)
 	if text, err := os.ReadFile(file); err != nil || strings.Count(string(text), "term") != 1 {
 		t.Errorf("%v, %d times TERM", err, strings.Count(string(text), "term"))
@@ -175,12 +175,12 @@ func TestSlowEndIsSaid(t *testing.T) {
 	lock := lockName(t)
 	p := startEnv(t, []string{helperEnv + "=beat", "CLI_TEST_FILE=" + filepath.Join(t.TempDir(), "beats")},
 		"run", "--json", "--ttl", shortTTL, lock, os.Args[0])
-	worker := number(t, p.line())
-	p.signal(syscall.SIGTERM)
-	await.True(t, patience, "it says what it waits for", func() bool { return p.says("ending", worker, "told to end") })
+	worker := number(t, p.Line())
+	p.Signal(syscall.SIGTERM)
+	await.True(t, patience, "it says what it waits for", func() bool { return reports(p, "ending", worker, "told to end") })
 	run(t, "run", "-n", lock, "true").want(t, 75, "")
 	run(t, "break", lock)
-	p.wantExit(79)
+	p.WantExit(79)
 }
 
 // With --wait-all the lock is kept until the last process that the command has left in
@@ -190,19 +190,19 @@ func TestWaitAll(t *testing.T) {
 	const script = "setsid WORKER & exit 3"
 	lock := lockName(t)
 	p, worker, end := startWorker(t, script, "run", "--json", "--ttl", shortTTL, "--wait-all", lock)
-	p.awaitEvent("background")
+	p.AwaitEvent("background")
 	run(t, "run", "-w", "2.5", lock, "true").want(t, 75, "") // longer than the TTL
 	touch(t, end)
-	p.wantExit(3)
+	p.WantExit(3)
 	if alive(worker) {
 		t.Error("the lock was given back before the worker had ended")
 	}
 	run(t, "run", "-n", lock, "true").want(t, 0, "")
 
 	p, worker, _ = startWorker(t, script, "run", "--json", "--wait-all", lock)
-	p.awaitEvent("background")
-	p.signal(syscall.SIGTERM)
-	p.wantExit(143)
+	p.AwaitEvent("background")
+	p.Signal(syscall.SIGTERM)
+	p.WantExit(143)
 	wantDead(t, worker)
 }
 
@@ -211,25 +211,25 @@ func TestWaitAll(t *testing.T) {
 func TestSuspendStopsEveryGroup(t *testing.T) {
 	t.Parallel()
 	p, sleeper, end := startWorker(t, "setsid sleep 1000 & echo $!; setsid WORKER & wait", "run", lockName(t))
-	worker := number(t, p.line())
+	worker := number(t, p.Line())
 	command := parent(t, worker)
 	await.True(t, patience, "the sleeper has its own group", func() bool { group, _ := unix.Getpgid(sleeper); return group == sleeper })
 	if err := syscall.Kill(sleeper, syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	await.True(t, patience, "the sleeper has stopped", func() bool { return stopped(sleeper) })
-	p.signal(syscall.SIGTSTP)
+	p.Signal(syscall.SIGTSTP)
 	await.True(t, patience, "all have stopped", func() bool {
-		return stopped(worker) && stopped(command) && stopped(p.cmd.Process.Pid)
+		return stopped(worker) && stopped(command) && stopped(p.Cmd.Process.Pid)
 	})
-	p.signal(syscall.SIGCONT)
+	p.Signal(syscall.SIGCONT)
 	await.True(t, patience, "the others go on", func() bool { return !stopped(worker) && !stopped(command) })
 	if !stopped(sleeper) {
 		t.Error("a process goes on that had stopped before")
 	}
 	_ = syscall.Kill(sleeper, syscall.SIGKILL)
 	touch(t, end)
-	p.wantExit(0)
+	p.WantExit(0)
 }
 
 // Files that redlock has inherited reach the command under their numbers, as make -j
@@ -245,7 +245,7 @@ func TestInheritedFiles(t *testing.T) {
 	for range 7 {
 		cmd.ExtraFiles = append(cmd.ExtraFiles, file)
 	}
-	startCommand(t, cmd).wantExit(0)
+	startCommand(t, cmd).WantExit(0)
 	if text, err := os.ReadFile(file.Name()); err != nil || string(text) != "3\n4\n5\n6\n7\n8\n9\n" {
 		t.Errorf("%v, %q", err, text)
 	}
@@ -266,14 +266,14 @@ func TestDeletedProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	waiter := startCommand(t, cmd)
-	waiter.awaitSaid("waiting")
+	waiter.AwaitStderr("waiting")
 	if err := os.Remove(cmd.Path); err != nil {
 		t.Fatal(err)
 	}
 	touch(t, end)
-	holder.wantExit(5)
-	waiter.wantExit(0)
-	if out := waiter.rest(); out != "ran\n" {
+	holder.WantExit(5)
+	waiter.WantExit(0)
+	if out := waiter.Rest(); out != "ran\n" {
 		t.Errorf("%q", out)
 	}
 }
@@ -288,15 +288,15 @@ func TestCommandOfAnotherUserKeepsTheLock(t *testing.T) {
 	lock := lockName(t)
 	p, worker, end := startRootWorker(t, "run", "--json", "--ttl", shortTTL, "--max-hold", "3", lock)
 
-	p.signal(syscall.SIGTERM)
-	await.True(t, patience, "the refused signal is said", func() bool { return p.says("refused", worker, "operation not permitted") })
-	await.True(t, patience, "the survivor is said", func() bool { return p.says("survived", worker, "another user") })
+	p.Signal(syscall.SIGTERM)
+	await.True(t, patience, "the refused signal is said", func() bool { return reports(p, "refused", worker, "operation not permitted") })
+	await.True(t, patience, "the survivor is said", func() bool { return reports(p, "survived", worker, "another user") })
 	run(t, "run", "-w", "6", lock, "true").want(t, 75, "") // longer than anybody waits for KILL to work
-	before := len(p.events())
-	p.signal(syscall.SIGTERM)
-	await.True(t, patience, "it says again why it does not end", func() bool { return len(p.events()) > before })
+	before := len(p.Events())
+	p.Signal(syscall.SIGTERM)
+	await.True(t, patience, "it says again why it does not end", func() bool { return len(p.Events()) > before })
 	touch(t, end)
-	p.wantExit(124)
+	p.WantExit(124)
 	run(t, "run", "-n", lock, "true").want(t, 0, "")
 }
 
@@ -310,18 +310,18 @@ func TestSurvivorKeepsALockThatIsRenewedAfterAll(t *testing.T) {
 	net := newPartition(t)
 	p, worker, end := startRootWorker(t, net.victim("run", "--json", "--ttl", "4.5", "--grace", "1.5", "n")...)
 	net.cut(2)
-	p.awaitEvent("stopping")
+	p.AwaitEvent("stopping")
 	net.cut(0)
-	await.True(t, patience, "the survivor is said", func() bool { return p.says("survived", worker, "another user") })
+	await.True(t, patience, "the survivor is said", func() bool { return reports(p, "survived", worker, "another user") })
 	run(t, net.rival("run", "-w", "6", "n", "true")...).want(t, 75, "") // longer than the TTL, and than anybody waits for KILL to work
 	touch(t, end)
-	p.wantExit(79)
+	p.WantExit(79)
 	run(t, net.rival("run", "-n", "n", "true")...).want(t, 0, "")
 }
 
-// says tells whether an event names a process and has text in it.
-func (p *process) says(event string, pid int, text string) bool {
-	for line := range strings.Lines(p.stderr.String()) {
+// reports tells whether an event names a process and has text in it.
+func reports(p *process, event string, pid int, text string) bool {
+	for line := range strings.Lines(p.Stderr.String()) {
 		if strings.Contains(line, fmt.Sprintf("%q", event)) && strings.Contains(line, fmt.Sprintf(`"pid":%d,`, pid)) && strings.Contains(line, text) {
 			return true
 		}
@@ -342,7 +342,7 @@ func startRootWorker(t *testing.T, args ...string) (p *process, worker int, end 
 	cmd.Path, cmd.Dir = filepath.Join(dir, "redlock"), dir
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: strangers, Gid: strangers}}
 	p = startCommand(t, cmd)
-	worker = number(t, p.line())
+	worker = number(t, p.Line())
 	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) }) // redlock may not
 	return p, worker, end
 }
@@ -404,8 +404,8 @@ func TestWaitingTakesOneProcess(t *testing.T) {
 	lock := lockName(t)
 	startWorker(t, "WORKER", "run", lock)
 	waiter := start(t, "run", lock, "true")
-	waiter.awaitSaid("waiting")
-	if started := proctest.Children(waiter.cmd.Process.Pid); len(started) > 0 {
+	waiter.AwaitStderr("waiting")
+	if started := proctest.Children(waiter.Cmd.Process.Pid); len(started) > 0 {
 		t.Errorf("it has started %+v", started)
 	}
 }

@@ -144,9 +144,9 @@ func TestCommandsTellOfAQuarantine(t *testing.T) {
 	}
 
 	p := startEnv(t, f.env, f.args("run", "-n", "n", "true")...)
-	p.awaitSaid("waiting")
-	told("run -n", p.stderr.String())
-	p.awaitSaid("node does not vote, because it may have forgotten leases (node=" + node)
+	p.AwaitStderr("waiting")
+	told("run -n", p.Stderr.String())
+	p.AwaitStderr("node does not vote, because it may have forgotten leases (node=" + node)
 	f.wantLongQuarantine(f.run("status").stdout, 0, began)
 }
 
@@ -161,7 +161,7 @@ func TestRunWaitsForAQuarantine(t *testing.T) {
 	}
 
 	holder := startEnv(t, f.env, f.args("run", "n", "sh", "-c", "echo; exec sleep 1000")...)
-	holder.line()
+	holder.Line()
 	f.run("run", "-n", "n", "true").want(t, exit.CodeHeld, "")
 }
 

@@ -68,8 +68,8 @@ pool.terminate()
 		sh.Dir = settings.Dir
 		sh.Env = settings.Env
 		p := startCommand(t, sh)
-		p.wantExit(0)
-		if got := p.rest(); !regexp.MustCompile("^" + c.output + "$").MatchString(got) {
+		p.WantExit(0)
+		if got := p.Rest(); !regexp.MustCompile("^" + c.output + "$").MatchString(got) {
 			t.Errorf("%s printed %q", c.script, got)
 		}
 	}

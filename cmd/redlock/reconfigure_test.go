@@ -33,7 +33,7 @@ func TestReconfigure(t *testing.T) {
 	if strings.Count(r.stdout, " quarantined: was given another configuration; votes in ") != 3 || strings.Count(r.stdout, " fenced\n") != 1 {
 		t.Error(r)
 	}
-	holder.wantExit(79)
+	holder.WantExit(79)
 	second := decode[handleLine](t, run(t, on(after, "acquire", "--json", "--wait", "20", "n")...).stdout)
 	if waited := time.Since(changed); second.Token <= first.Token || waited < shortQuarantine {
 		t.Errorf("after %v: %+v, before %+v", waited, second, first)

@@ -64,14 +64,14 @@ func (v versions) excludeAndWake(t *testing.T) {
 	v.second.sees(t, []lock{{Name: name, Owner: "ann", Held: true, Token: token}}, "list", "invoice*")
 
 	waiter := v.second.queue(t, v.unhurried(), name)
-	waiter.awaitSaid("is held by")
+	waiter.AwaitStderr("is held by")
 	woken := v.overhearWake(t, name)
 	if st := decode[statusLine](t, v.first.want(t, 0, "status", "--json", name)); len(st.Line) != 1 || st.Line[0].Owner != "ann" {
 		t.Errorf("the line is %+v", st.Line)
 	}
-	holder.signal(syscall.SIGTERM)
+	holder.Signal(syscall.SIGTERM)
 	woken()
-	wantGrowth(t, token, uint64(number(t, waiter.line())))
+	wantGrowth(t, token, uint64(number(t, waiter.Line())))
 }
 
 func (v versions) share(t *testing.T) {
@@ -93,10 +93,10 @@ func (v versions) passHandles(t *testing.T) {
 
 func (v versions) keepNames(t *testing.T) {
 	keeper := v.first.start(t, "run", "--json", "--owner", "ann", "--min-hold", "1h", "daily", "true")
-	keeper.awaitEvent("kept")
-	token := keeper.awaitEvent("acquired").Token
-	keeper.signal(syscall.SIGTERM)
-	keeper.wantExit(0)
+	keeper.AwaitEvent("kept")
+	token := keeper.AwaitEvent("acquired").Token
+	keeper.Signal(syscall.SIGTERM)
+	keeper.WantExit(0)
 	v.second.want(t, exit.CodeHeld, "run", "-n", "daily", "true")
 	if broken := decode[breakLine](t, v.second.want(t, 0, "break", "--json", "daily")); !broken.Kept || broken.Owner != "ann" {
 		t.Errorf("break has met %+v", broken)
@@ -107,17 +107,17 @@ func (v versions) keepNames(t *testing.T) {
 func (v versions) breaks(t *testing.T) {
 	holder, token := v.first.hold(t, "--ttl", sessionTTL, "stuck")
 	v.second.breakHeld(t, "stuck")
-	holder.wantExit(79)
+	holder.WantExit(79)
 	v.second.takesAfter(t, token, "stuck")
 }
 
 func (v versions) breaksNow(t *testing.T) {
 	holder, token := v.first.hold(t, "--ttl", sessionTTL, "dead")
-	holder.signal(syscall.SIGSTOP) // or it might free the name itself
+	holder.Signal(syscall.SIGSTOP) // or it might free the name itself
 	v.second.breakHeld(t, "--now", "dead")
 	v.second.takesAfter(t, token, "-n", "dead")
-	holder.signal(syscall.SIGCONT)
-	holder.wantExit(79)
+	holder.Signal(syscall.SIGCONT)
+	holder.WantExit(79)
 }
 
 // breaksPastANode has the break miss the third node, and the holder the second. So one node goes
@@ -136,7 +136,7 @@ func (v versions) breaksPastANode(t *testing.T, now, shared string) {
 	proxy.SetMode(faultproxy.ToServer, faultproxy.Swallow)
 	// A login that fails is quicker than a timeout, so the break comes before the next renewal.
 	via(v.second, 2, "nobody:wrong@"+strings.TrimPrefix(urls[2], "redis://")).breakHeld(t, now, name)
-	holder.wantExit(79)
+	holder.WantExit(79)
 	v.second.takesAfter(t, token, name)
 }
 

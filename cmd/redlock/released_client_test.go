@@ -37,8 +37,8 @@ func (c client) start(t *testing.T, args ...string) *process {
 func (c client) want(t *testing.T, code int, args ...string) string {
 	t.Helper()
 	p := c.start(t, args...)
-	p.wantExit(code)
-	return strings.TrimSpace(p.rest())
+	p.WantExit(code)
+	return strings.TrimSpace(p.Rest())
 }
 
 // queue starts a run that prints its token once it has the lock, and then keeps it. args end
@@ -52,7 +52,7 @@ func (c client) queue(t *testing.T, args ...string) *process {
 func (c client) hold(t *testing.T, args ...string) (*process, uint64) {
 	t.Helper()
 	p := c.queue(t, args...)
-	return p, uint64(number(t, p.line()))
+	return p, uint64(number(t, p.Line()))
 }
 
 // takesAfter takes a lock, and wants a token above an earlier one. args end with the name.

@@ -29,14 +29,14 @@ func (s served) upgradesSchema(t *testing.T, old string) {
 
 	holder, token := v.first.hold(t, "job")
 	waiter := v.first.queue(t, "job")
-	waiter.awaitSaid("is held by")
+	waiter.AwaitStderr("is held by")
 	v.second.want(t, 0, "init")
 	v.first.want(t, 0, "init")
 	says(exitNeedsRepair, "ok, schema: revision 1", "doctor", "-v")
 	v.first.want(t, exitNeedsRepair, "doctor")
 	v.second.want(t, exit.CodeHeld, "run", "-n", "job", "true")
-	holder.signal(syscall.SIGTERM)
-	wantGrowth(t, token, uint64(number(t, waiter.line())))
+	holder.Signal(syscall.SIGTERM)
+	wantGrowth(t, token, uint64(number(t, waiter.Line())))
 
 	// This is what the released Transact sends.
 	h := decode[handleLine](t, v.first.want(t, 0, "acquire", "--json", "--ttl", "10m", "pinned"))

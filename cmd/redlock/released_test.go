@@ -43,8 +43,8 @@ func TestReleasedStore(t *testing.T) {
 	runEnv(t, env, "init", "--reconfigure", "--cluster", "released").mustSucceed(t)
 	p := startEnv(t, env, work...)
 	t.Parallel() // so late, because the quarantine of 45 s is to pass while the other tests run
-	await.True(t, 90*time.Second, "the quarantine is over", p.ended)
-	r := result{p.wait(), p.rest(), p.stderr.String()}
+	await.True(t, 90*time.Second, "the quarantine is over", p.Ended)
+	r := result{p.Wait(), p.Rest(), p.Stderr.String()}
 	const stored = 2208988800000003 // the largest token that was given out
 	if token, err := strconv.ParseUint(strings.TrimSpace(r.stdout), 10, 64); r.code != 0 || err != nil || token <= stored {
 		t.Errorf("%+v, want a token above %d", r, uint64(stored))

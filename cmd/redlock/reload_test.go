@@ -17,26 +17,25 @@ var reloads = []syscall.Signal{syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2}
 
 func TestSignalMainSparesTheWorkers(t *testing.T) {
 	t.Parallel()
-	start(t, "run", "--signal-main", lockName(t), "sh", "-c", reloadingDaemon).wantReloadsToSpareTheWorker()
+	wantReloadsToSpareTheWorker(t, start(t, "run", "--signal-main", lockName(t), "sh", "-c", reloadingDaemon))
 }
 
 // wantReloadsToSpareTheWorker reloads a redlock that runs reloadingDaemon, and ends it.
-func (p *process) wantReloadsToSpareTheWorker() {
-	t := p.t
+func wantReloadsToSpareTheWorker(t *testing.T, p *process) {
 	// Each shell says that it is ready: the worker may run long before the daemon has noted its id.
-	p.line()
-	p.line()
+	p.Line()
+	p.Line()
 	for _, sig := range reloads {
-		p.signal(sig)
-		if got := p.line(); got != "reloaded" {
+		p.Signal(sig)
+		if got := p.Line(); got != "reloaded" {
 			t.Fatalf("%v: %q", sig, got)
 		}
 	}
-	p.signal(syscall.SIGTERM)
-	if got := p.line(); got != "143" {
+	p.Signal(syscall.SIGTERM)
+	if got := p.Line(); got != "143" {
 		t.Errorf("the worker ended with %s, and not by TERM", got)
 	}
-	p.wantExit(0)
+	p.WantExit(0)
 }
 
 // A reload ends neither a standby, nor the workers that an ended command has left.
@@ -44,12 +43,12 @@ func TestSignalMainWithoutACommand(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	ended := start(t, "run", "--json", "--signal-main", "--wait-all", name, "sh", "-c", "sleep 1000 &")
-	ended.awaitEvent("background")
+	ended.AwaitEvent("background")
 	standby := start(t, "run", "--json", "--signal-main", name, "true")
-	standby.awaitEvent("waiting")
+	standby.AwaitEvent("waiting")
 	for _, p := range []*process{standby, ended} {
-		p.signal(syscall.SIGHUP)
-		p.signal(syscall.SIGTERM)
-		p.wantExit(143)
+		p.Signal(syscall.SIGHUP)
+		p.Signal(syscall.SIGTERM)
+		p.WantExit(143)
 	}
 }

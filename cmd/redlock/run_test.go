@@ -20,12 +20,12 @@ import (
 func TestDemo(t *testing.T) {
 	t.Parallel()
 	p := startEnv(t, []string{"REDLOCK_NODES="}, "run", "--demo", "hello", "--", "sh", "-c", `echo "$REDLOCK_FENCE"`)
-	if number(t, p.line()) < 1 {
+	if number(t, p.Line()) < 1 {
 		t.Error("no token")
 	}
-	p.wantExit(0)
-	if !strings.Contains(p.stderr.String(), "nobody else") {
-		t.Errorf("not said: %s", p.stderr)
+	p.WantExit(0)
+	if !strings.Contains(p.Stderr.String(), "nobody else") {
+		t.Errorf("not said: %s", p.Stderr)
 	}
 }
 
@@ -35,21 +35,21 @@ func TestSecondWaitsForTheFirst(t *testing.T) {
 	name := lockName(t)
 	file := filepath.Join(t.TempDir(), "end")
 	first := startEnv(t, []string{helperEnv + "=until", "CLI_TEST_FILE=" + file}, "run", "--json", "--owner", "first", name, os.Args[0])
-	first.line()
+	first.Line()
 	second := start(t, "run", name, "sh", "-c", `echo "$REDLOCK_FENCE"`)
 	await.True(t, patience, "the second says that it waits, and for whom", func() bool {
-		return strings.Contains(second.stderr.String(), "waiting: "+name+` is held by "first"`)
+		return strings.Contains(second.Stderr.String(), "waiting: "+name+` is held by "first"`)
 	})
 	run(t, "run", "-n", name, "true").want(t, 75, "")
 	touch(t, file)
-	first.wantExit(5)
-	token := number(t, second.line())
-	second.wantExit(0)
-	if e, _ := first.event("acquired"); e.Token == 0 || int(e.Token) >= token {
+	first.WantExit(5)
+	token := number(t, second.Line())
+	second.WantExit(0)
+	if e, _ := first.Event("acquired"); e.Token == 0 || int(e.Token) >= token {
 		t.Errorf("tokens %d, then %d", e.Token, token)
 	}
 	for _, kind := range []string{"acquired", "started", "ended", "released"} {
-		if _, ok := first.event(kind); !ok {
+		if _, ok := first.Event(kind); !ok {
 			t.Errorf("no event %q", kind)
 		}
 	}
@@ -82,10 +82,10 @@ func TestLockOutlastsItsTTL(t *testing.T) {
 	name := lockName(t)
 	file := filepath.Join(t.TempDir(), "end")
 	p := startEnv(t, []string{helperEnv + "=until", "CLI_TEST_FILE=" + file}, "run", "--ttl", shortTTL, name, os.Args[0])
-	p.line()
+	p.Line()
 	run(t, "run", "-w", "3", name, "true").want(t, 75, "")
 	touch(t, file)
-	p.wantExit(5)
+	p.WantExit(5)
 }
 
 // kill -9 of redlock takes its command along, and the next
@@ -95,16 +95,16 @@ func TestKilledWrapperTakesItsCommandAlong(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	p := start(t, "run", "--ttl", "2", name, "sh", "-c", "echo $$; exec sleep 1000")
-	child := number(t, p.line())
+	child := number(t, p.Line())
 	second := start(t, "run", "--json", name, "true")
-	second.awaitSaid("waiting")
-	p.signal(syscall.SIGKILL)
+	second.AwaitStderr("waiting")
+	p.Signal(syscall.SIGKILL)
 	killed := time.Now()
 	await.True(t, time.Second, "the command is dead", func() bool { return !alive(child) })
-	if took := second.awaitEvent("acquired").Time.Sub(killed); took > 3*time.Second {
+	if took := second.AwaitEvent("acquired").Time.Sub(killed); took > 3*time.Second {
 		t.Errorf("the second got it after %v", took)
 	}
-	second.wantExit(0)
+	second.WantExit(0)
 }
 
 // With three of five frozen there is no quorum, and what the attempt
@@ -123,8 +123,8 @@ func TestThreeOfFiveFrozen(t *testing.T) {
 	}
 	begin := time.Now()
 	p := start(t, "run", "--json", list, "--connect-wait", "2", "n", "true")
-	p.wantExit(69)
-	if end := p.awaitEvent("error").Time; end.Sub(begin) < 2*time.Second || end.Sub(p.events()[0].Time) > 4*time.Second {
+	p.WantExit(69)
+	if end := p.AwaitEvent("error").Time; end.Sub(begin) < 2*time.Second || end.Sub(p.Events()[0].Time) > 4*time.Second {
 		t.Errorf("gave up after %v, with a connect wait of 2 s", end.Sub(begin))
 	}
 	await.True(t, time.Second, "nothing is left on the live ones", func() bool { return heldOn(t, urls[3:], "n") == 0 })

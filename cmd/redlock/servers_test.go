@@ -42,7 +42,7 @@ func TestNewestServers(t *testing.T) {
 			name := lockName(t)
 			runEnv(t, env, "init").mustSucceed(t)
 			holder := startEnv(t, env, "run", name, "--", "sh", "-c", "echo held; exec sleep 100")
-			if got := holder.line(); got != "held" {
+			if got := holder.Line(); got != "held" {
 				t.Fatal(got)
 			}
 			runEnv(t, env, "run", "-n", name, "--", "true").want(t, exit.CodeHeld, "")
@@ -50,11 +50,11 @@ func TestNewestServers(t *testing.T) {
 			await.True(t, patience, "the next stands in line", func() bool {
 				return strings.Contains(runEnv(t, env, "status", name).stdout, "in line")
 			})
-			holder.signal(syscall.SIGTERM)
-			if got := next.line(); got != "next" {
+			holder.Signal(syscall.SIGTERM)
+			if got := next.Line(); got != "next" {
 				t.Error(got)
 			}
-			next.wantExit(0)
+			next.WantExit(0)
 			if r := runEnv(t, env, "doctor"); r.code != 0 || strings.Contains(r.stdout, "to do") {
 				t.Error(r)
 			}

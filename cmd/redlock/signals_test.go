@@ -25,9 +25,9 @@ func TestSignalsAreForwarded(t *testing.T) {
 			// The shell is without job control: what it starts is in its group.
 			p := start(t, "run", name, "sh", "-c", "sleep 1000 & echo $! $$; wait")
 			var inner, outer int
-			fmt.Sscan(p.line(), &inner, &outer)
-			p.signal(sig)
-			p.wantExit(128 + int(sig))
+			fmt.Sscan(p.Line(), &inner, &outer)
+			p.Signal(sig)
+			p.WantExit(128 + int(sig))
 			wantDead(t, outer)
 			// INT and QUIT are ignored in what a shell starts in the background;
 			// a command that wants them to end has to see to it.
@@ -50,14 +50,14 @@ func TestSignalsHandledByTheCommand(t *testing.T) {
 		t.Run(sig, func(t *testing.T) {
 			p := start(t, "run", lockName(t), "sh", "-c",
 				fmt.Sprintf(`trap 'echo got; exit 9' %s; echo; while :; do sleep 0.05; done`, sig))
-			p.line()
-			if out, err := exec.Command("kill", "-"+sig, fmt.Sprint(p.cmd.Process.Pid)).CombinedOutput(); err != nil {
+			p.Line()
+			if out, err := exec.Command("kill", "-"+sig, fmt.Sprint(p.Cmd.Process.Pid)).CombinedOutput(); err != nil {
 				t.Fatal(err, string(out))
 			}
-			if got := p.line(); got != "got" {
+			if got := p.Line(); got != "got" {
 				t.Errorf("%q", got)
 			}
-			p.wantExit(9)
+			p.WantExit(9)
 		})
 	}
 }
@@ -73,12 +73,12 @@ func TestIgnoredSignalsStayIgnored(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := startCommand(t, cmd)
-	if got := p.line(); got != "alive" {
+	if got := p.Line(); got != "alive" {
 		t.Fatal(got)
 	}
-	p.signal(syscall.SIGHUP)
+	p.Signal(syscall.SIGHUP)
 	fmt.Fprintln(stdin, "done")
-	p.wantExit(0)
+	p.WantExit(0)
 }
 
 // A signal ends the wait for a lock; nothing stays behind.
@@ -88,15 +88,15 @@ func TestSignalWhileWaiting(t *testing.T) {
 	holder := startHolder(t, name)
 	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1} {
 		waiter := start(t, "run", "-v", name, "echo", "must not run")
-		waiter.awaitSaid("waiting")
-		waiter.signal(sig)
-		waiter.wantExit(128 + int(sig))
-		if out := waiter.rest(); out != "" {
+		waiter.AwaitStderr("waiting")
+		waiter.Signal(sig)
+		waiter.WantExit(128 + int(sig))
+		if out := waiter.Rest(); out != "" {
 			t.Errorf("%v: it ran: %q", sig, out)
 		}
 	}
-	holder.signal(syscall.SIGTERM)
-	holder.wantExit(143)
+	holder.Signal(syscall.SIGTERM)
+	holder.WantExit(143)
 	// Had a waiter left a key, this would have to wait for its TTL.
 	run(t, "run", "-n", name, "true").want(t, 0, "")
 	await.True(t, patience, "no node has the lock", func() bool { return heldOn(t, nodes, name) == 0 })
@@ -106,9 +106,9 @@ func TestSignalWhileWaiting(t *testing.T) {
 func TestSignalWhileNoQuorum(t *testing.T) {
 	t.Parallel()
 	p := start(t, "run", "--nodes", "redis://127.0.0.1:1", "--connect-wait", "1000", "n", "true")
-	p.awaitSaid("waiting")
-	p.signal(syscall.SIGTERM)
-	p.wantExit(143)
+	p.AwaitStderr("waiting")
+	p.Signal(syscall.SIGTERM)
+	p.WantExit(143)
 }
 
 func touch(t *testing.T, path string) {
@@ -128,17 +128,17 @@ func TestStopAndContinue(t *testing.T) {
 		t.Run(target, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "go on")
 			p := startEnv(t, []string{helperEnv + "=until", "CLI_TEST_FILE=" + file}, "run", lockName(t), os.Args[0])
-			child := number(t, p.line())
+			child := number(t, p.Line())
 			if target == "redlock" {
-				p.signal(syscall.SIGTSTP)
+				p.Signal(syscall.SIGTSTP)
 			} else if err := syscall.Kill(child, syscall.SIGSTOP); err != nil {
 				t.Fatal(err)
 			}
-			await.True(t, patience, "both have stopped", func() bool { return stopped(child) && stopped(p.cmd.Process.Pid) })
-			p.signal(syscall.SIGCONT)
-			await.True(t, patience, "both go on", func() bool { return !stopped(child) && !stopped(p.cmd.Process.Pid) })
+			await.True(t, patience, "both have stopped", func() bool { return stopped(child) && stopped(p.Cmd.Process.Pid) })
+			p.Signal(syscall.SIGCONT)
+			await.True(t, patience, "both go on", func() bool { return !stopped(child) && !stopped(p.Cmd.Process.Pid) })
 			touch(t, file)
-			p.wantExit(5)
+			p.WantExit(5)
 		})
 	}
 }
@@ -163,9 +163,9 @@ func TestContinuedCommandHasItsLock(t *testing.T) {
 		if stopped(worker) { // the last CONT may have come just before redlock stopped all
 			_ = syscall.Kill(worker, syscall.SIGCONT)
 		}
-		return p.ended()
+		return p.Ended()
 	})
-	p.wantExit(5)
+	p.WantExit(5)
 }
 
 // So does CONT to any other of its processes.
@@ -173,11 +173,11 @@ func TestContinuedWorkerHasItsLock(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
 	p, worker, _ := startWorker(t, "setsid WORKER & wait", "run", "--ttl", shortTTL, lock)
-	p.signal(syscall.SIGTSTP)
-	await.True(t, patience, "both have stopped", func() bool { return stopped(worker) && stopped(p.cmd.Process.Pid) })
+	p.Signal(syscall.SIGTSTP)
+	await.True(t, patience, "both have stopped", func() bool { return stopped(worker) && stopped(p.Cmd.Process.Pid) })
 	run(t, "run", lock, "true").want(t, 0, "")
 	_ = syscall.Kill(worker, syscall.SIGCONT)
-	p.wantExit(79)
+	p.WantExit(79)
 	wantDead(t, worker)
 }
 
@@ -191,10 +191,10 @@ func TestStoppedCommandWithoutALock(t *testing.T) {
 			lock := lockName(t)
 			p, worker, _ := startWorker(t, "exec WORKER", "run", "--ttl", shortTTL, lock)
 			_ = syscall.Kill(worker, syscall.SIGSTOP)
-			await.True(t, patience, "both have stopped", func() bool { return stopped(worker) && stopped(p.cmd.Process.Pid) })
+			await.True(t, patience, "both have stopped", func() bool { return stopped(worker) && stopped(p.Cmd.Process.Pid) })
 			run(t, "run", lock, "true").want(t, 0, "")
 			_ = syscall.Kill(worker, sig)
-			p.wantExit(79)
+			p.WantExit(79)
 			wantDead(t, worker)
 		})
 	}
@@ -205,16 +205,16 @@ func TestContinueAfterTheLeaseHasEnded(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	p := start(t, "run", "--json", "--ttl", shortTTL, name, "sh", "-c", "echo $$; exec sleep 1000")
-	child := number(t, p.line())
-	p.signal(syscall.SIGTSTP)
-	await.True(t, patience, "both have stopped", func() bool { return stopped(child) && stopped(p.cmd.Process.Pid) })
+	child := number(t, p.Line())
+	p.Signal(syscall.SIGTSTP)
+	await.True(t, patience, "both have stopped", func() bool { return stopped(child) && stopped(p.Cmd.Process.Pid) })
 	// Somebody else gets the lock meanwhile, and that is how we know it is over.
 	run(t, "run", name, "true").want(t, 0, "")
 	before := time.Now()
-	p.signal(syscall.SIGCONT)
-	p.wantExit(79)
+	p.Signal(syscall.SIGCONT)
+	p.WantExit(79)
 	wantDead(t, child)
-	if _, termed := p.event("killed"); !termed {
+	if _, termed := p.Event("killed"); !termed {
 		t.Error("a command without a lease must be killed at once")
 	}
 	if took := time.Since(before); took > 3*time.Second {
@@ -227,12 +227,12 @@ func TestContinueAfterABreak(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	p := start(t, "run", name, "sh", "-c", "echo $$; exec sleep 1000")
-	child := number(t, p.line())
-	p.signal(syscall.SIGTSTP)
-	await.True(t, patience, "both have stopped", func() bool { return stopped(child) && stopped(p.cmd.Process.Pid) })
+	child := number(t, p.Line())
+	p.Signal(syscall.SIGTSTP)
+	await.True(t, patience, "both have stopped", func() bool { return stopped(child) && stopped(p.Cmd.Process.Pid) })
 	run(t, "break", "--now", name).mustSucceed(t)
-	p.signal(syscall.SIGCONT)
-	p.wantExit(79)
+	p.Signal(syscall.SIGCONT)
+	p.WantExit(79)
 }
 
 // redlock ends with its command, and a terminal or a reader that goes
@@ -249,7 +249,7 @@ func TestNobodyRenewsForTheDead(t *testing.T) {
 	p := startCommand(t, cmd)
 	await.True(t, patience, "the lock is held", func() bool { return heldOn(t, nodes, name) >= 3 })
 	stdin.Close() // EOF is the command's to notice
-	p.wantExit(0)
+	p.WantExit(0)
 	await.True(t, patience, "the lock is gone", func() bool { return heldOn(t, nodes, name) == 0 })
 
 	// A reader of our stderr that is gone does not take redlock along.
@@ -257,7 +257,7 @@ func TestNobodyRenewsForTheDead(t *testing.T) {
 	q.Path = "/bin/sh"
 	q.Args = []string{"sh", "-c", fmt.Sprintf(`{ { %s run -v "$0" sh -c 'sleep 0.2; exit 4'; echo $? >&3; } 2>&1 >/dev/null | true; } 3>&1`, binary), name}
 	p = startCommand(t, q)
-	if got := p.line(); got != "4" {
+	if got := p.Line(); got != "4" {
 		t.Errorf("exit %s", got)
 	}
 }
@@ -273,14 +273,14 @@ func TestStopFreesAtOnce(t *testing.T) {
 		ps = append(ps, start(t, "run", fmt.Sprintf("%s/%d", name, i), "sh", "-c", "echo; exec sleep 1000"))
 	}
 	for _, p := range ps {
-		p.line()
+		p.Line()
 	}
 	begin := time.Now()
 	for _, p := range ps {
-		p.signal(syscall.SIGTERM)
+		p.Signal(syscall.SIGTERM)
 	}
 	for i, p := range ps {
-		p.wantExit(143)
+		p.WantExit(143)
 		// A node that was too busy to answer in time may still be carrying it out.
 		await.True(t, patience, "no node has the lock", func() bool { return heldOn(t, nodes, fmt.Sprintf("%s/%d", name, i)) == 0 })
 	}

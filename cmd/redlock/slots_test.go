@@ -46,7 +46,7 @@ func (s site) servesFiveAtATime(t *testing.T) {
 		input, end := gate(t)
 		cmd.Stdin = input
 		all, ends = append(all, startCommand(t, cmd)), append(ends, end)
-		all[i].awaitSaid(`"event"`) // cheaper than to ask the store all the time
+		all[i].AwaitStderr(`"event"`) // cheaper than to ask the store all the time
 		await.True(t, patience, fmt.Sprint("caller ", i, " runs or stands in line"), func() bool {
 			if i < slots {
 				return len(book.entries(t)) > i
@@ -57,10 +57,10 @@ func (s site) servesFiveAtATime(t *testing.T) {
 	}
 	for i, p := range all {
 		if slices.Contains(killed, i) {
-			p.signal(syscall.SIGKILL)
+			p.Signal(syscall.SIGKILL)
 		} else {
 			ends[i]()
-			p.wantExit(0)
+			p.WantExit(0)
 		}
 		want := min(i+1+slots, callers)
 		await.True(t, patience, fmt.Sprint("somebody follows caller ", i), func() bool { return len(book.entries(t)) >= want })
@@ -108,9 +108,9 @@ func TestAllSlotsAreTaken(t *testing.T) {
 	if r := run(t, "run", "-n", "--if-held", "skip", "--slots", "2", name, "echo", "ran"); r != (result{}) {
 		t.Error(r)
 	}
-	waiter.awaitSaid("waiting: " + name + " has no free slot")
-	waiter.signal(syscall.SIGTERM)
-	waiter.wantExit(143)
+	waiter.AwaitStderr("waiting: " + name + " has no free slot")
+	waiter.Signal(syscall.SIGTERM)
+	waiter.WantExit(143)
 }
 
 func TestAnOutageIsAboutTheSemaphore(t *testing.T) {

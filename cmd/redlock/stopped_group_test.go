@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/await"
 )
 
@@ -21,7 +22,7 @@ func TestStoppedLeaderStopsItsGroup(t *testing.T) {
 	lock := lockName(t)
 	env := []string{helperEnv + "=until", "CLI_TEST_FILE=" + filepath.Join(t.TempDir(), "never")}
 	p := startEnv(t, env, "run", "--ttl", shortTTL, lock, "sh", "-c", "echo $$; '"+os.Args[0]+"' & wait")
-	leader, worker := number(t, p.line()), number(t, p.line())
+	leader, worker := number(t, p.Line()), number(t, p.Line())
 	if err := syscall.Kill(leader, syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
@@ -30,8 +31,8 @@ func TestStoppedLeaderStopsItsGroup(t *testing.T) {
 	if alive(worker) && !stopped(worker) { // the guardian may have ended it first
 		t.Error("the worker went on while somebody else held the lock")
 	}
-	p.signal(syscall.SIGCONT)
-	p.wantExit(79)
+	p.Signal(syscall.SIGCONT)
+	p.WantExit(79)
 	wantDead(t, worker)
 }
 
@@ -46,7 +47,7 @@ func TestAReaderThatHangsDelaysNothing(t *testing.T) {
 	defer r.Close()
 	fill(t, w)
 	cmd := command(t, nil, "run", "-v", "--ttl", shortTTL, lock, "sh", "-c", "echo $$; while :; do sleep 0.05; done")
-	child := number(t, startWith(t, cmd, w).line())
+	child := number(t, cliproc.Start(t, cmd, w).Line())
 	run(t, "break", "--now", lock).mustSucceed(t)
 	await.True(t, 1500*time.Millisecond+patience/10, "the command is gone", func() bool { return !alive(child) })
 }

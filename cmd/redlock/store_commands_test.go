@@ -59,13 +59,13 @@ func (s served) excludes(t *testing.T) {
 	var jobs []*process
 	for range 3 {
 		p := s.via(s.addr+","+startProxy(t, s.addr).Addr()).start(t, "run", name, "sh", "-c", job, dir)
-		p.awaitSaid("is held by")
+		p.AwaitStderr("is held by")
 		jobs = append(jobs, p)
 	}
 	s.want(t, 0, "3. in line", "status", name)
-	holder.signal(syscall.SIGTERM)
+	holder.Signal(syscall.SIGTERM)
 	for _, p := range jobs {
-		p.wantExit(0)
+		p.WantExit(0)
 	}
 	tokens, err := os.ReadFile(filepath.Join(dir, "tokens"))
 	if err != nil {
@@ -93,7 +93,7 @@ func (s served) servesOperators(t *testing.T) {
 	} else {
 		s.want(t, 0, ": works", "doctor")
 	}
-	holder.wantExit(79)
+	holder.WantExit(79)
 	s.want(t, 7, "", "run", name, "sh", "-c", "exit 7")
 	s.want(t, 0, ": free", "status", "--free", name)
 }
@@ -127,12 +127,12 @@ func (s served) keepsAMinHoldOrRefuses(t *testing.T) {
 		return
 	}
 	holder, _ := s.hold(t, "--ttl", sessionTTL, "--min-hold", "1h", name)
-	holder.signal(syscall.SIGKILL)
+	holder.Signal(syscall.SIGKILL)
 	next := s.start(t, "run", "--ttl", sessionTTL, name, "true")
-	next.awaitSaid(ui.CommandEnded)
+	next.AwaitStderr(ui.CommandEnded)
 	s.want(t, 75, "kept until", "run", "-n", name, "true")
 	s.want(t, 0, "freed, was kept until", "break", name)
-	next.wantExit(0)
+	next.WantExit(0)
 }
 
 // The command ignores TERM, and is gone all the same before the next one begins.
@@ -140,26 +140,26 @@ func (s served) stopsTheCommandInTime(t *testing.T) {
 	name, proxy, file := lockName(t), startProxy(t, s.addr), filepath.Join(t.TempDir(), "beats")
 	env := append(s.via(proxy.Addr()).env(), helperEnv+"=beat", "CLI_TEST_FILE="+file)
 	victim := startEnv(t, env, "run", "--ttl", sessionTTL, name, os.Args[0])
-	child := number(t, victim.line())
+	child := number(t, victim.Line())
 	rival := s.start(t, "run", name, "date", "+%s%N")
-	rival.awaitSaid("is held by")
+	rival.AwaitStderr("is held by")
 	proxy.SetMode(faultproxy.ToServer, faultproxy.Swallow)
 	proxy.SetMode(faultproxy.ToClient, faultproxy.Swallow)
-	victim.wantExit(79)
+	victim.WantExit(79)
 	wantDead(t, child)
-	began := time.Unix(0, int64(number(t, rival.line())))
+	began := time.Unix(0, int64(number(t, rival.Line())))
 	if last := readBeats(t, file).last; last.IsZero() || !last.Before(began) {
 		t.Errorf("the command worked until %v, and the next began at %v", last, began)
 	}
-	rival.wantExit(0)
+	rival.WantExit(0)
 }
 
 func (s served) endsAnExpiredWait(t *testing.T) {
 	name := lockName(t)
 	s.hold(t, name)
 	waiter := s.start(t, "run", "--connect-wait", "1m", "--ttl", sessionTTL, name, "echo", "ran")
-	waiter.awaitSaid("is held by")
-	waiter.signal(syscall.SIGSTOP)
+	waiter.AwaitStderr("is held by")
+	waiter.Signal(syscall.SIGSTOP)
 	lk, err := openURLs(t.Context(), []string{s.url}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -171,9 +171,9 @@ func (s served) endsAnExpiredWait(t *testing.T) {
 		st, err := lk.Inspect(t.Context(), name)
 		return err == nil && st.Waiting == 0
 	})
-	waiter.signal(syscall.SIGCONT)
-	waiter.wantExit(69)
-	if out := waiter.rest(); out != "" || !strings.Contains(waiter.stderr.String(), "nothing was started") {
+	waiter.Signal(syscall.SIGCONT)
+	waiter.WantExit(69)
+	if out := waiter.Rest(); out != "" || !strings.Contains(waiter.Stderr.String(), "nothing was started") {
 		t.Errorf("printed %q", out)
 	}
 }

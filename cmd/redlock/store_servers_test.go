@@ -73,7 +73,7 @@ func (s served) start(t *testing.T, args ...string) *process {
 func (s served) hold(t *testing.T, args ...string) (*process, int) {
 	t.Helper()
 	p := s.start(t, slices.Concat([]string{"run", "--owner", "ann"}, args, []string{"sh", "-c", "echo $REDLOCK_FENCE; exec sleep 1000"})...)
-	return p, number(t, p.line())
+	return p, number(t, p.Line())
 }
 
 // outOfPlace are the words of Redis, and the password of the tests.

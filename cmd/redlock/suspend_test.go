@@ -33,9 +33,9 @@ func TestThreadsStopWhileTheFirstSitsInTheKernel(t *testing.T) {
 	// A signal of the runtime's would make the kernel choose another thread for STOP.
 	env := []string{helperEnv + "=vfork", "GODEBUG=asyncpreemptoff=1"}
 	p := startEnv(t, env, "run", lockName(t), "sh", "-c", "sleep 1000 | setsid '"+os.Args[0]+"' & echo $!; wait")
-	worker := number(t, p.line())
+	worker := number(t, p.Line())
 	await.True(t, patience, "it waits for its child", func() bool { return proctest.InVfork(worker) })
-	p.signal(syscall.SIGTSTP)
+	p.Signal(syscall.SIGTSTP)
 	await.True(t, patience, "the other threads have stopped", func() bool {
 		states := threadStates(t, worker)
 		return len(states) > 1 && !slices.ContainsFunc(states, func(s byte) bool { return s != 'T' && s != 'D' })
@@ -47,16 +47,16 @@ func TestWorkerWithoutItsFirstThread(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
 	p := startEnv(t, []string{helperEnv + "=headless"}, "run", lock, "sh", "-c", "setsid '"+os.Args[0]+"' & wait")
-	worker := number(t, p.line())
+	worker := number(t, p.Line())
 	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) }) // if redlock has not
 	await.True(t, patience, "the first thread has ended", func() bool { return !alive(worker) })
-	p.signal(syscall.SIGTSTP)
+	p.Signal(syscall.SIGTSTP)
 	await.True(t, patience, "all have stopped", func() bool {
-		return slices.Contains(threadStates(t, worker), 'T') && stopped(p.cmd.Process.Pid)
+		return slices.Contains(threadStates(t, worker), 'T') && stopped(p.Cmd.Process.Pid)
 	})
 	run(t, "break", "--now", lock).mustSucceed(t)
 	_ = syscall.Kill(worker, syscall.SIGCONT)
-	p.wantExit(79)
+	p.WantExit(79)
 	if states := threadStates(t, worker); len(states) > 0 {
 		t.Errorf("threads are left: %s", states)
 	}
@@ -68,7 +68,7 @@ func TestWorkerContinuedAtOnceHasItsLock(t *testing.T) {
 	t.Parallel()
 	p, worker, _ := startWorker(t, "setsid WORKER & wait", "run", lockName(t))
 	command := parent(t, worker)
-	p.signal(syscall.SIGTSTP)
+	p.Signal(syscall.SIGTSTP)
 	limit := time.Now().Add(patience)
 	for !stopped(worker) { // a pause would let redlock look first
 		if time.Now().After(limit) {
@@ -77,7 +77,7 @@ func TestWorkerContinuedAtOnceHasItsLock(t *testing.T) {
 	}
 	await.True(t, patience, "all go on", func() bool {
 		_ = syscall.Kill(worker, syscall.SIGCONT) // redlock may send a second STOP
-		return !stopped(command) && !stopped(p.cmd.Process.Pid)
+		return !stopped(command) && !stopped(p.Cmd.Process.Pid)
 	})
 }
 
@@ -86,12 +86,12 @@ func TestContinuedWorkerThatForksAndEnds(t *testing.T) {
 	t.Parallel()
 	const script = `setsid sh -c 'trap "sleep 1000 & exit" USR1; sleep 1000 & echo $$; wait' & exec sleep 1000`
 	p := start(t, "run", lockName(t), "sh", "-c", script)
-	worker := number(t, p.line())
-	p.signal(syscall.SIGTSTP)
-	await.True(t, patience, "both have stopped", func() bool { return stopped(worker) && stopped(p.cmd.Process.Pid) })
+	worker := number(t, p.Line())
+	p.Signal(syscall.SIGTSTP)
+	await.True(t, patience, "both have stopped", func() bool { return stopped(worker) && stopped(p.Cmd.Process.Pid) })
 	_ = syscall.Kill(worker, syscall.SIGUSR1)
 	_ = syscall.Kill(worker, syscall.SIGCONT)
-	await.True(t, patience, "redlock goes on", func() bool { return !stopped(p.cmd.Process.Pid) })
+	await.True(t, patience, "redlock goes on", func() bool { return !stopped(p.Cmd.Process.Pid) })
 }
 
 // The command may stop again before redlock has continued the workers. These must not then pass for
@@ -103,12 +103,12 @@ func TestWorkersGoOnAfterASecondStop(t *testing.T) {
 	for range 8 {
 		await.True(t, patience, "all have stopped", func() bool {
 			_ = syscall.Kill(command, syscall.SIGSTOP)
-			return stopped(worker) && stopped(p.cmd.Process.Pid)
+			return stopped(worker) && stopped(p.Cmd.Process.Pid)
 		})
 		_ = syscall.Kill(command, syscall.SIGCONT)
 		_ = syscall.Kill(command, syscall.SIGSTOP)
 		await.True(t, patience, "all go on", func() bool {
-			p.signal(syscall.SIGCONT)
+			p.Signal(syscall.SIGCONT)
 			return !stopped(command) && !stopped(worker)
 		})
 	}

@@ -23,7 +23,7 @@ func TestUpgrade(t *testing.T) {
 	urls := ownServers(t, 3)
 	env := []string{"REDLOCK_NODES=" + strings.Join(urls, ",")}
 	old := func(args ...string) *process { return client{released, env}.start(t, args...) }
-	old("init").wantExit(0)
+	old("init").WantExit(0)
 	// Tokens follow the clock unless the counters are ahead of it, as here.
 	ahead := strconv.FormatInt(time.Now().Add(time.Hour).UnixMicro(), 10)
 	for _, url := range urls {
@@ -42,11 +42,11 @@ func TestUpgrade(t *testing.T) {
 	redisDo(t, urls[0], "ACL", "SETUSER", "default", "+hgetall")
 
 	handles := map[string]string{
-		"alone":  old("acquire", "--ttl", "30", "alone").line(),
-		"shared": old("acquire", "--ttl", "30", "--shared", "shared").line(),
+		"alone":  old("acquire", "--ttl", "30", "alone").Line(),
+		"shared": old("acquire", "--ttl", "30", "--shared", "shared").Line(),
 	}
 	holder := old("run", "--ttl", "6", "job", "--", "sh", "-c", "echo $REDLOCK_FENCE; echo $$; exec sleep 600")
-	token, pid := number(t, holder.line()), holder.line()
+	token, pid := number(t, holder.Line()), holder.Line()
 	runEnv(t, env, "init", "--reconfigure").mustSucceed(t)
 	next := startEnv(t, env, "run", "job", "--", "sh", "-c", "echo $REDLOCK_FENCE; ! kill -0 "+pid)
 
@@ -55,13 +55,13 @@ func TestUpgrade(t *testing.T) {
 		runEnv(t, env, "release", handle).mustSucceed(t)
 		runEnv(t, env, "run", "-n", name, "true").mustSucceed(t)
 	}
-	holder.wantExit(79)
-	if got := number(t, next.line()); got <= token {
+	holder.WantExit(79)
+	if got := number(t, next.Line()); got <= token {
 		t.Errorf("token %d after %d", got, token)
 	}
-	next.wantExit(0)
+	next.WantExit(0)
 	for _, args := range [][]string{{"run", "-n", "job", "true"}, {"init", "--force"}, {"init", "--reconfigure"}} {
-		old(args...).wantExit(78)
+		old(args...).WantExit(78)
 	}
 	runEnv(t, env, "doctor").mustSucceed(t)
 	for _, url := range urls {

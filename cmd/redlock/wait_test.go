@@ -34,23 +34,23 @@ func TestALockThatIsHandedOverIsExtendedFirst(t *testing.T) {
 		end := filepath.Join(t.TempDir(), "end")
 		env := []string{helperEnv + "=until", "CLI_TEST_FILE=" + end}
 		holder := startEnv(t, env, net.rival("run", "n", os.Args[0])...)
-		holder.line()
+		holder.Line()
 		p := start(t, net.victim(args...)...)
 		await.True(t, patience, "it stands in line", func() bool {
-			return strings.Contains(run(t, net.rival("status", "n")...).stdout, "in line") && strings.Contains(p.stderr.String(), "waiting")
+			return strings.Contains(run(t, net.rival("status", "n")...).stdout, "in line") && strings.Contains(p.Stderr.String(), "waiting")
 		})
 		touch(t, end)
 		return p
 	}
 	p := wait("run", "n", "sh", "-c", "sleep 0.3; echo done")
-	if line := p.line(); line != "done" {
+	if line := p.Line(); line != "done" {
 		t.Errorf("said %q", line)
 	}
-	p.wantExit(0)
+	p.WantExit(0)
 
 	var got handleLine
 	p = wait("acquire", "--json", "n")
-	if err := json.Unmarshal([]byte(p.line()), &got); err != nil {
+	if err := json.Unmarshal([]byte(p.Line()), &got); err != nil {
 		t.Fatal(err)
 	}
 	if got.RemainingMS < 15_000 {
@@ -97,8 +97,8 @@ func TestShared(t *testing.T) {
 	env := []string{helperEnv + "=until", "CLI_TEST_FILE=" + end}
 	reader := func() *process { return startEnv(t, env, "run", "-s", name, os.Args[0]) }
 	first, second := reader(), reader()
-	first.line()
-	second.line()
+	first.Line()
+	second.Line()
 	await.True(t, patience, "all nodes have both", func() bool {
 		return !slices.ContainsFunc(statusJSON(t, name).Nodes, func(v voteLine) bool { return v.Readers != 2 })
 	})
@@ -113,16 +113,16 @@ func TestShared(t *testing.T) {
 	}
 	writer := start(t, "run", name, "echo", "wrote")
 	await.True(t, patience, "the writer waits", func() bool {
-		return strings.Contains(writer.stderr.String(), "waiting") && strings.Contains(writer.stderr.String(), "held by 2 readers")
+		return strings.Contains(writer.Stderr.String(), "waiting") && strings.Contains(writer.Stderr.String(), "held by 2 readers")
 	})
 	if st := statusJSON(t, name); !st.Held || st.Readers != 2 || st.Owner != "" || st.Token != 0 {
 		t.Errorf("status: %+v", st)
 	}
 	touch(t, end)
-	first.wantExit(5)
-	second.wantExit(5)
-	writer.wantExit(0)
-	if said := writer.rest(); said != "wrote\n" {
+	first.WantExit(5)
+	second.WantExit(5)
+	writer.WantExit(0)
+	if said := writer.Rest(); said != "wrote\n" {
 		t.Errorf("said %q", said)
 	}
 }
@@ -133,7 +133,7 @@ func TestStatusOfAWaitOnATerminal(t *testing.T) {
 	name, end := lockName(t), filepath.Join(t.TempDir(), "end")
 	env := []string{helperEnv + "=until", "CLI_TEST_FILE=" + end}
 	holder := startEnv(t, env, "run", "--owner", "first", name, os.Args[0])
-	holder.line()
+	holder.Line()
 	c := newConsole(t, command(t, nil, "run", name, "echo", "ran"))
 	c.expect("redlock: waiting for " + name + ", held by first, ")
 	c.expect("TTL ")
@@ -146,7 +146,7 @@ func TestStatusOfAWaitOnATerminal(t *testing.T) {
 	if shown := c.seen.String(); strings.Contains(shown, "\n") && strings.Index(shown, "\n") < strings.Index(shown, "ran") {
 		t.Errorf("the status was not written over: %q", shown)
 	}
-	after.wantExit(0)
+	after.WantExit(0)
 }
 
 // A job in the background does not write into what is typed.
@@ -193,7 +193,7 @@ func TestStatusOfAWaitBesideAQuarantine(t *testing.T) {
 		t.Fatal(r)
 	}
 	holder := startEnv(t, env, "run", "--owner", "first", "n", "sh", "-c", "echo; exec sleep 1000")
-	holder.line()
+	holder.Line()
 	if err := errors.Join(servers[0].Kill(), servers[0].Restart(t.Context())); err != nil {
 		t.Fatal(err)
 	}
@@ -208,13 +208,13 @@ func TestQuietWait(t *testing.T) {
 	name, end := lockName(t), filepath.Join(t.TempDir(), "end")
 	env := []string{helperEnv + "=until", "CLI_TEST_FILE=" + end}
 	holder := startEnv(t, env, "run", name, os.Args[0])
-	holder.line()
+	holder.Line()
 	piped := start(t, "run", "-q", name, "echo", "ran")
 	c := newConsole(t, command(t, nil, "run", "-q", name, "echo", "ran"))
 	await.True(t, patience, "both stand in line", func() bool { return *statusJSON(t, name).Waiting == 2 })
 	touch(t, end)
-	piped.wantExit(0)
-	if said := piped.stderr.String(); said != "" {
+	piped.WantExit(0)
+	if said := piped.Stderr.String(); said != "" {
 		t.Errorf("said %q", said)
 	}
 	c.expect("ran\r\n")

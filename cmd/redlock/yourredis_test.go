@@ -59,7 +59,7 @@ func (c client) operates(t *testing.T, diagnosis string) {
 		t.Errorf("doctor says %s", out)
 	}
 	c.breakHeld(t, "job")
-	holder.wantExit(79)
+	holder.WantExit(79)
 	c.takesAfter(t, token, "job")
 }
 

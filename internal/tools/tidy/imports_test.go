@@ -53,6 +53,7 @@ var mayImport = map[string][]string{
 	"memnode":                   redis("client", "nodemodel"),
 
 	"internal/testutil/memstore": {"backend", "driver", "fence"},
+	"internal/testutil/cliproc":  {"internal/testutil/testaid"},
 	"internal/testutil/...":      {},
 	"internal/tools/...":         {},
 
