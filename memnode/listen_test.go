@@ -43,7 +43,7 @@ func wakeWaiter(t *testing.T, do func(context.Context, protocol.Op) (protocol.An
 	a, err = do(t.Context(), protocol.Op{Kind: protocol.Release, ID: idA})
 	wantCode(t, a, err, protocol.Done)
 	synctest.Wait()
-	return a.Line
+	return a.Queued
 }
 
 func TestListenHearsOfItsWaiters(t *testing.T) {

@@ -30,7 +30,7 @@ const (
 func started(t *testing.T) (*Node, func(context.Context, protocol.Op) (protocol.Answer, error)) {
 	t.Helper()
 	n := New("a:6379/0")
-	h, err := n.Hello(t.Context(), protocol.Hello{Keys: keys, Conf: conf, Intent: protocol.Declare})
+	h, err := n.Hello(t.Context(), protocol.Hello{Keys: keys, Conf: conf, Intent: protocol.IntentDeclareNew})
 	if err != nil || h.Standing != protocol.StandingNew {
 		t.Fatal(h, err)
 	}

@@ -95,7 +95,7 @@ func (p *peer) rereadClockIfSlow(sent monotime.Instant, r protocol.HelloReply) (
 	if !client.ReadClock(sent, now, r.Time).Wide() {
 		return sent, r
 	}
-	again, err := wait.Within(b.ctx, membership.RequestTimeout, p.node.Hello, b.roster.NewHello(protocol.Look))
+	again, err := wait.Within(b.ctx, membership.RequestTimeout, p.node.Hello, b.roster.NewHello(protocol.IntentReadOnly))
 	if err != nil || again.RunID != r.RunID {
 		return sent, r
 	}

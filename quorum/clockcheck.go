@@ -100,7 +100,7 @@ func (b *Backend) runClockCheck(check *clockCheck, timeout time.Duration) {
 func (p *peer) sampleClock(ctx context.Context) clockSample {
 	b := p.backend
 	sent := b.clock.Now()
-	r, err := p.node.Hello(ctx, b.roster.NewHello(protocol.Look))
+	r, err := p.node.Hello(ctx, b.roster.NewHello(protocol.IntentReadOnly))
 	if err != nil {
 		return clockSample{}
 	}
@@ -233,7 +233,7 @@ func (p *peer) quarantineForClock(guard string, by time.Duration) {
 			"node", p.node.Name(), "by", by)
 		p.emitClockMoved(by)
 	}
-	p.requestQuarantine(guard, protocol.Leapt)
+	p.requestQuarantine(guard, protocol.IntentClockJumped)
 }
 
 // emitClockMoved tells the Observer that the node's clock has moved. b.mu is held.

@@ -53,7 +53,7 @@ func (j judged) open(t *testing.T) backend.Backend {
 func (j judged) entries(_ *testing.T, name string) (n int) {
 	for _, s := range j {
 		for _, key := range s.Keys() {
-			if key == judgedKeys.Lease(name) || key == judgedKeys.Line(name) || key == judgedKeys.Readers(name) {
+			if key == judgedKeys.Lease(name) || key == judgedKeys.Queue(name) || key == judgedKeys.Readers(name) {
 				n++
 			}
 		}
@@ -63,7 +63,7 @@ func (j judged) entries(_ *testing.T, name string) (n int) {
 
 func (j judged) end(_ *testing.T, name string) {
 	for _, s := range j {
-		s.Delete(judgedKeys.Line(name))
+		s.Delete(judgedKeys.Queue(name))
 		s.Delete(judgedKeys.Lease(name))
 	}
 }

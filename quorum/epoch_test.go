@@ -27,7 +27,7 @@ func stale(t *testing.T, c *cluster) (after *Backend) {
 		t.Fatal("not interrupted")
 	}
 	left := slices.DeleteFunc(strings.Split("abc", ""), func(name string) bool {
-		h, err := c.at[name].Hello(t.Context(), protocol.Hello{Keys: change.keys, Conf: change.roster.Conf, Intent: protocol.Look})
+		h, err := c.at[name].Hello(t.Context(), protocol.Hello{Keys: change.keys, Conf: change.roster.Conf, Intent: protocol.IntentReadOnly})
 		return err != nil || h.Was == ""
 	})
 	if len(left) != 1 {
@@ -37,7 +37,7 @@ func stale(t *testing.T, c *cluster) (after *Backend) {
 	last := c.at[left[0]]
 	last.Delete(change.keys.Quarantine())
 	old := first.roster.Conf
-	h, err := last.Hello(t.Context(), protocol.Hello{Keys: change.keys, Conf: change.roster.Conf, Intent: protocol.Look})
+	h, err := last.Hello(t.Context(), protocol.Hello{Keys: change.keys, Conf: change.roster.Conf, Intent: protocol.IntentReadOnly})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -60,7 +60,7 @@ func (p *peer) startHello() {
 		return
 	}
 	stopTimer(&state.timer)
-	h := p.backend.roster.NewHello(protocol.Greet)
+	h := p.backend.roster.NewHello(protocol.IntentCheck)
 	h.Record = state.newRecord
 	h.Former = state.oldRecord
 	if state.suspectGuard != "" {

@@ -69,7 +69,7 @@ func TestANewcomerThatCannotTellTakesNothing(t *testing.T) {
 		lost.Store(true)
 		late := newcomer(t, ms, slog.New(slog.DiscardHandler), func(r memnode.Request) {
 			h := r.Body.(protocol.Hello)
-			if h.Intent != protocol.Look || !lost.Load() {
+			if h.Intent != protocol.IntentReadOnly || !lost.Load() {
 				r.Pass()
 			}
 		})

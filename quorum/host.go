@@ -42,7 +42,7 @@ func (h host) ClockMoved(now monotime.Instant, node int, by time.Duration) {
 func (h host) RolledBack(_ monotime.Instant, node int, guard string) {
 	p := h.peers[node]
 	h.cfg.Logger.Warn("redlock: a node came back with older data", "node", p.node.Name())
-	p.requestQuarantine(guard, protocol.Suspect)
+	p.requestQuarantine(guard, protocol.IntentDataLost)
 }
 
 // BatchFailed marks the node as down, because a whole batch has failed.

@@ -94,7 +94,7 @@ func (c *cluster) declareFormer(b *Backend, names string) {
 	conf := b.roster.Conf
 	conf.Protocol = protocol.FormerVersion
 	for name := range strings.SplitSeq(names, "") {
-		h, err := c.at[name].Hello(c.t.Context(), protocol.Hello{Keys: b.keys, Intent: protocol.Look})
+		h, err := c.at[name].Hello(c.t.Context(), protocol.Hello{Keys: b.keys, Intent: protocol.IntentReadOnly})
 		if err != nil {
 			c.t.Fatal(err)
 		}

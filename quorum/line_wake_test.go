@@ -235,7 +235,7 @@ func TestALineThatIsGoneComesBackWhole(t *testing.T) {
 		}
 		time.Sleep(2500 * time.Millisecond)
 		for _, n := range s.ms {
-			n.Delete(b.keys.Line("x"))
+			n.Delete(b.keys.Queue("x"))
 		}
 		time.Sleep(time.Second)
 		if status, err := b.Inspect(t.Context(), "x"); status.Waiting != 8 {

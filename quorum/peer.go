@@ -180,8 +180,8 @@ func (p *peer) markUp() {
 }
 
 // requestQuarantine stops using the node, and makes the next hello begin a quarantine there. The
-// node ignores that if it no longer shows guard. intent is protocol.Suspect for data that went
-// back, and protocol.Leapt for a clock that moved. b.mu is held.
+// node ignores that if it no longer shows guard. intent is protocol.IntentDataLost for data that went
+// back, and protocol.IntentClockJumped for a clock that moved. b.mu is held.
 func (p *peer) requestQuarantine(guard string, intent protocol.Intent) {
 	p.hello.suspectGuard = guard
 	p.hello.suspectIntent = intent

@@ -24,7 +24,7 @@ func slowDial(by time.Duration) func(int, *memnode.Client) Node {
 
 // slowLooks has the hellos of a survey take so long, and no others.
 func slowLooks(by time.Duration) func(int, *memnode.Client) Node {
-	looks := func(r memnode.Request) bool { return r.Body.(protocol.Hello).Intent == protocol.Look }
+	looks := func(r memnode.Request) bool { return r.Body.(protocol.Hello).Intent == protocol.IntentReadOnly }
 	return func(_ int, c *memnode.Client) Node { return c.On(memnode.Hello, when(looks, delayReply(by))) }
 }
 

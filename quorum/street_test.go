@@ -194,7 +194,7 @@ func (q *waiters) longest(released time.Time, hold time.Duration) (longest time.
 // The times that the line promises.
 const (
 	beat     = time.Second
-	lineLife = protocol.LineLife * time.Millisecond
+	lineLife = protocol.QueueTTL * time.Millisecond
 )
 
 // left reports whether a process has waiters, and operations under way.

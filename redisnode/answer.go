@@ -20,7 +20,7 @@ const (
 )
 
 func setFlags(a *protocol.Answer, flags int64) {
-	a.Line = flags&flagLine != 0
+	a.Queued = flags&flagLine != 0
 	a.Kept = flags&flagKept != 0
 	a.Lapsed = flags&flagLapsed != 0
 	a.Added = flags&flagAdded != 0

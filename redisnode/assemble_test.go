@@ -78,7 +78,7 @@ func TestScriptsAndGoAgreeOnConstants(t *testing.T) {
 		"HOLDER_READERS": protocol.SharedHolder, "HOLDER_FORMER_READERS": protocol.FormerShared, "HOLDER_KEPT": protocol.KeptHolder,
 		"BROKEN_PREFIX": "~broken ", "ID_LENGTH": len(idA), "ANY_LIFE": protocol.AnyLife,
 		"MAX_EXACT": int64(protocol.MaxExact), "MAX_DIGITS": len(formatInt(protocol.MaxExact)),
-		"CLOCK_SLACK": protocol.ClockSlack, "LINE_LIFE": protocol.LineLife,
+		"CLOCK_SLACK": protocol.ClockSlack, "LINE_LIFE": protocol.QueueTTL,
 		"END_OF_NAMESPACE": len(keyspace.Namespace) - len(keyspace.Guard()), "PTTL_NO_KEY": -2,
 	}
 	got := assemble("constants").constants

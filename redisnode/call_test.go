@@ -67,7 +67,7 @@ func replied(c *protocol.Call, replies string) (reply *protocol.Reply, err error
 func TestDecodeCall(t *testing.T) {
 	const whole = releaseReply + frameReply + trailerReply
 	want := &protocol.Reply{
-		Answers: []protocol.Answer{{Code: protocol.Done}, {Code: protocol.Granted, Counter: 1500, Line: true, Kept: true}},
+		Answers: []protocol.Answer{{Code: protocol.Done}, {Code: protocol.Granted, Counter: 1500, Queued: true, Kept: true}},
 		Trailer: protocol.Trailer{Time: 2_000_005, Guard: "guard", Life: "life"},
 	}
 	if got, err := replied(releaseAndFrame, whole); err != nil || !reflect.DeepEqual(got, want) {

@@ -15,7 +15,7 @@ func formatInt(n int64) string { return strconv.FormatInt(n, 10) }
 func formatUint(n uint64) string { return strconv.FormatUint(n, 10) }
 
 func encodeLine(l protocol.Line) []string {
-	return []string{"", "", "2", l.Keys.Line(l.Name), l.Keys.Clients(), strconv.Itoa(l.Most), formatInt(protocol.LineLife + protocol.ClockSlack)}
+	return []string{"", "", "2", l.Keys.Queue(l.Name), l.Keys.Clients(), strconv.Itoa(l.Most), formatInt(protocol.QueueTTL + protocol.ClockSlack)}
 }
 
 // decodeLine reads the reply of waiters.lua. It leaves out members that are no place of ours.

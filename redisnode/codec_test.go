@@ -60,7 +60,7 @@ func TestDecodeAnswers(t *testing.T) {
 	for text, want := range map[string]protocol.Answer{
 		"N":                       {Code: protocol.NoGuard},
 		"T 4 17 2":                {Code: protocol.Turn, Lapsed: true, Counter: 17, Ahead: 2},
-		"H 3 0 0 -1 7 2 id  a b ": {Code: protocol.Held, Line: true, Kept: true, Remaining: -1, Token: 7, Readers: 2, Holder: "id", Owner: " a b "},
+		"H 3 0 0 -1 7 2 id  a b ": {Code: protocol.Held, Queued: true, Kept: true, Remaining: -1, Token: 7, Readers: 2, Holder: "id", Owner: " a b "},
 		"E NOPERM no":             {Code: protocol.Failed, Err: "NOPERM no", Denied: true},
 	} {
 		var got protocol.Answer

@@ -225,7 +225,7 @@ func TestNoSurveyAfterClose(t *testing.T) {
 	c := serve(t, func(net.Conn) { connections.Add(1) })
 	c.Close()
 	n := New(c, "n")
-	_, err := n.Hello(t.Context(), protocol.Hello{Intent: protocol.Declare})
+	_, err := n.Hello(t.Context(), protocol.Hello{Intent: protocol.IntentDeclareNew})
 	wantCallError(t, err, false, false)
 	if _, err = n.Examine(t.Context(), protocol.Exam{}); !errors.Is(err, errClosed) {
 		t.Error(err)

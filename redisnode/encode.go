@@ -43,7 +43,7 @@ func (l *layout) use(k protocol.Keyspace) {
 		return affixes{sample[:at], sample[at+1:]}
 	}
 	spaced := protocol.Keyspace{Namespace: k.Namespace, Tag: k.Tag}
-	*l = layout{k, k.Guard(), k.Counters(), around(k.Lease), around(k.Line), around(k.Kept), around(spaced.Lease)}
+	*l = layout{k, k.Guard(), k.Counters(), around(k.Lease), around(k.Queue), around(k.Kept), around(spaced.Lease)}
 }
 
 // command begins a command that has so many arguments.

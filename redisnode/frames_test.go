@@ -80,7 +80,7 @@ func TestDecodeMergedFrames(t *testing.T) {
 		holders = "*2\r\n+" + idB + ":7 me\r\n+" + idA + ":8\r\n"
 	)
 	var (
-		first   = protocol.Answer{Code: protocol.Granted, Counter: 5, Line: true}
+		first   = protocol.Answer{Code: protocol.Granted, Counter: 5, Queued: true}
 		second  = protocol.Answer{Code: protocol.Granted, Kept: true}
 		refused = protocol.Answer{Code: protocol.Refused, Kept: true}
 		stale   = protocol.Answer{Code: protocol.Stale, Kept: true}

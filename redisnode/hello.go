@@ -48,7 +48,7 @@ func (n *Node) prepare(ctx context.Context, h protocol.Hello) error {
 		return &protocol.CallError{Misplaced: errOnlyBestEffort.Error(), Err: errOnlyBestEffort}
 	case n.sentinels != nil:
 		n.sentinels.keepUpWith(time.Duration(h.Conf.MaxTTL) * time.Millisecond)
-	case h.Intent == protocol.Declare:
+	case h.Intent == protocol.IntentDeclareNew:
 		if err := n.checkOneServer(ctx); err != nil {
 			return callError(notSent(err))
 		}

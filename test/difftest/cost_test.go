@@ -51,7 +51,7 @@ func TestACrowdCostsEachMemberLittleAtScale(t *testing.T) {
 		for _, n := range f.stats() {
 			commands += n
 		}
-		if commands > 100*len(ops) || f.do("EXISTS", f.keys.Line("x"), writersKey(f.keys, "x"), f.keys.Readers("x")) != "0" {
+		if commands > 100*len(ops) || f.do("EXISTS", f.keys.Queue("x"), writersKey(f.keys, "x"), f.keys.Readers("x")) != "0" {
 			t.Errorf("mode %d: %d commands for %d operations, or keys are left", mode, commands, len(ops))
 		}
 	}

@@ -328,7 +328,7 @@ var usualConf = protocol.Conf{Epoch: 1, Protocol: protocol.Version, N: 3, Q: 2, 
 // hello introduces the client with a conf that usually is the last one.
 func (w *world) hello() {
 	w.keys.Namespace = "redlock"
-	w.introduce(pick(w.rnd, protocol.Greet, protocol.Greet, protocol.Look, protocol.Declare, protocol.Declare, protocol.Suspect, protocol.Leapt, protocol.Trust, protocol.Vouch, protocol.Vouch, protocol.Unvouch, protocol.TakeOver))
+	w.introduce(pick(w.rnd, protocol.IntentCheck, protocol.IntentCheck, protocol.IntentReadOnly, protocol.IntentDeclareNew, protocol.IntentDeclareNew, protocol.IntentDataLost, protocol.IntentClockJumped, protocol.IntentConfirmDurable, protocol.IntentMarkDurable, protocol.IntentMarkDurable, protocol.IntentUnmarkDurable, protocol.IntentUpgrade))
 }
 
 func (w *world) introduce(intent protocol.Intent) {
@@ -355,10 +355,10 @@ func (w *world) introduce(intent protocol.Intent) {
 	if h.Record != "" && h.Record != h.Former {
 		w.watches[fmt.Sprintf("hello: clock recorded: %v", got.Record == h.Record)]++
 	}
-	if got.Changed && intent == protocol.Leapt {
+	if got.Changed && intent == protocol.IntentClockJumped {
 		w.watches[fmt.Sprintf("hello: clock suspected, counters kept: %v", got.Whole)]++
 	}
-	if h.Intent == protocol.Look {
+	if h.Intent == protocol.IntentReadOnly {
 		return
 	}
 	w.shown = got.Guard
@@ -374,13 +374,13 @@ func (w *world) introduce(intent protocol.Intent) {
 // declare makes the server vote.
 func (w *world) declare() {
 	w.delete(w.keys.Guard())
-	w.introduce(protocol.Declare)
+	w.introduce(protocol.IntentDeclareNew)
 }
 
 // watch sends a random claim, and compares what comes of it.
 func (w *world) watch() {
 	if w.shown == w.guard && w.rnd.IntN(5) > 0 {
-		w.introduce(pick(w.rnd, protocol.Suspect, protocol.Leapt))
+		w.introduce(pick(w.rnd, protocol.IntentDataLost, protocol.IntentClockJumped))
 	}
 	claim := protocol.Watch{
 		Keys: w.keys, Guard: pick(w.rnd, w.shown, w.shown, w.shown, w.shown, w.guard, "x"), Credit: pick[int64](w.rnd, 0, 500, 999, 1000, 5000, 5000),
@@ -398,7 +398,7 @@ func (w *world) watch() {
 		w.configured["no lift of a fenced node"]++
 	}
 	if got.Lifted {
-		w.introduce(protocol.Greet) // the floor is another
+		w.introduce(protocol.IntentCheck) // the floor is another
 	}
 	if got.Lifted || w.rnd.IntN(2) == 0 {
 		w.hello()
@@ -409,7 +409,7 @@ func (w *world) watch() {
 // configure compares what comes of a random change of configuration.
 func (w *world) configure() {
 	if w.rnd.IntN(3) == 0 {
-		w.introduce(protocol.Suspect)
+		w.introduce(protocol.IntentDataLost)
 	}
 	conf := usualConf
 	conf.Epoch = pick[uint64](w.rnd, 1, 1, 1, 2)

@@ -21,19 +21,19 @@ func TestMarkRemovedWithoutALog(t *testing.T) {
 		}
 		return h
 	}
-	marked := hello(protocol.Vouch).Guard
+	marked := hello(protocol.IntentMarkDurable).Guard
 	f.do("CONFIG", "SET", "appendonly", "no")
 	f.do("DEL", f.keys.Durable())
 	for range 2 {
-		if h := hello(protocol.Greet); !h.Durable || !h.Unlogged || h.Guard == marked {
+		if h := hello(protocol.IntentCheck); !h.Durable || !h.Unlogged || h.Guard == marked {
 			t.Errorf("%+v", h)
 		}
 	}
 
 	f.do("CONFIG", "SET", "appendonly", "yes")
-	await.True(t, patience, "the log has all", func() bool { return !hello(protocol.Greet).Durable })
+	await.True(t, patience, "the log has all", func() bool { return !hello(protocol.IntentCheck).Durable })
 	f.do("CONFIG", "SET", "appendonly", "no")
-	if h := hello(protocol.Greet); h.Durable {
+	if h := hello(protocol.IntentCheck); h.Durable {
 		t.Errorf("%+v", h)
 	}
 }
@@ -47,7 +47,7 @@ func TestDurableNodeFromASnapshot(t *testing.T) {
 		return redisserver.StartWith(t, redisserver.Options{Dir: dir, Args: []string{"--appendonly", appendonly}})
 	}
 	f := setUpOn(t, start("yes"))
-	vouch := protocol.Hello{Keys: f.keys, Conf: usualConf, Intent: protocol.Vouch}
+	vouch := protocol.Hello{Keys: f.keys, Conf: usualConf, Intent: protocol.IntentMarkDurable}
 	if h, err := f.node.Hello(t.Context(), vouch); err != nil || !h.Durable {
 		t.Fatalf("%+v, %v", h, err)
 	}

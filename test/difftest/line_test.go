@@ -139,7 +139,7 @@ func (w *world) compareWakes() {
 // meddleWithLine leaves in the other keys of a name what no operation does.
 func (w *world) meddleWithLine() {
 	name := pick(w.rnd, names[0], pick(w.rnd, names...))
-	set := pick(w.rnd, w.keys.Line(name), w.keys.Readers(name), w.keys.FormerReaders(name), w.keys.Clients())
+	set := pick(w.rnd, w.keys.Queue(name), w.keys.Readers(name), w.keys.FormerReaders(name), w.keys.Clients())
 	someTime := uint64(w.now/1000 + pick[int64](w.rnd, -1, 200, 10_000))
 	switch w.rnd.IntN(8) {
 	case 0:
@@ -149,7 +149,7 @@ func (w *world) meddleWithLine() {
 	case 2:
 		w.delete(set)
 	case 3:
-		w.setScore(w.keys.Line(name), pick(w.rnd, "", "junk", waiterA+" "+clientA+" xs", " "+clientA+" x"), 5)
+		w.setScore(w.keys.Queue(name), pick(w.rnd, "", "junk", waiterA+" "+clientA+" xs", " "+clientA+" x"), 5)
 	case 4:
 		w.setScore(w.keys.Clients(), pick(w.rnd, clientA, clientB), someTime)
 	case 5:

@@ -81,7 +81,7 @@ func TestReleaseWakesTheFirst(t *testing.T) {
 			t.Errorf("got  %+v\nwant %+v", got, want)
 		}
 	}
-	if f.do("EXISTS", f.keys.Lease("x"), f.keys.Line("x"), writersKey(f.keys, "x")) != "0" || f.do("PTTL", f.keys.Clients()) == "-1" {
+	if f.do("EXISTS", f.keys.Lease("x"), f.keys.Queue("x"), writersKey(f.keys, "x")) != "0" || f.do("PTTL", f.keys.Clients()) == "-1" {
 		t.Error("a key is left")
 	}
 }
@@ -93,7 +93,7 @@ func TestADeafClientIsPassedOver(t *testing.T) {
 	f.want(protocol.Granted, acquire(idB, 1000))
 	f.want(protocol.Held, waitFor("x", waiterA, 1))
 	f.want(protocol.Done, op(protocol.Release, idB))
-	if f.want(protocol.Granted, acquire(idB, 1000)).Line {
+	if f.want(protocol.Granted, acquire(idB, 1000)).Queued {
 		t.Error("it still stands in line")
 	}
 }
@@ -119,7 +119,7 @@ func TestReleaseBesideAKeyOfAnotherType(t *testing.T) {
 	f := setUp(t)
 	listen(f, f.node)
 	k, own := f.keys, waitFor("x", waiterA, 1)
-	for _, key := range []string{k.Line("x"), writersKey(k, "x"), k.Readers("x"), k.Kept("x"), k.Counters(), k.Clients(), k.Guard()} {
+	for _, key := range []string{k.Queue("x"), writersKey(k, "x"), k.Readers("x"), k.Kept("x"), k.Counters(), k.Clients(), k.Guard()} {
 		f.answers(acquire(idB, maxTTL), own, waitFor("x", waiterB, 2))
 		f.do("DEL", key)
 		f.do("LPUSH", key, "a list")

@@ -115,7 +115,7 @@ func (w *world) spoilGuard() {
 	w.set(w.keys.Guard(), w.shown, 0)
 	switch w.rnd.IntN(4) {
 	case 0:
-		w.introduce(protocol.TakeOver)
+		w.introduce(protocol.IntentUpgrade)
 	case 1, 2:
 		w.hello()
 	}
@@ -155,11 +155,11 @@ func (w *world) freeBacklog() {
 // process.
 func (w *world) restartDurable() {
 	w.declare()
-	w.introduce(protocol.Vouch)
+	w.introduce(protocol.IntentMarkDurable)
 	w.set(w.keys.Process(), "another another 0 1", 0)
 	w.shown = anothersGuard
 	w.set(w.keys.Guard(), w.shown, 0)
-	w.introduce(pick(w.rnd, protocol.Greet, protocol.Look, protocol.Trust, protocol.Trust, protocol.Trust, protocol.Suspect, protocol.Vouch))
+	w.introduce(pick(w.rnd, protocol.IntentCheck, protocol.IntentReadOnly, protocol.IntentConfirmDurable, protocol.IntentConfirmDurable, protocol.IntentConfirmDurable, protocol.IntentDataLost, protocol.IntentMarkDurable))
 }
 
 // switchLog has the server write no log for a while. After that it is not durable before it
@@ -171,17 +171,17 @@ func (w *world) switchLog() {
 	w.unlogged++
 	for _, on := range []bool{false, true} {
 		w.declare()
-		w.introduce(protocol.Vouch)
+		w.introduce(protocol.IntentMarkDurable)
 		w.do("CONFIG", "SET", "appendonly", map[bool]string{false: "no", true: "yes"}[on])
 		await.True(w.t, 20*time.Second, "the server has written its log anew", func() bool {
 			return w.info("persistence", "aof_rewrite_in_progress") == "0" && w.info("persistence", "aof_rewrite_scheduled") == "0"
 		})
 		w.model.SetLog(on)
 		if !on { // the released version removes the mark
-			w.introduce(protocol.Greet)
+			w.introduce(protocol.IntentCheck)
 			w.delete(w.keys.Durable())
 		}
-		for _, intent := range []protocol.Intent{protocol.Look, protocol.Unvouch, protocol.Greet, protocol.Vouch} {
+		for _, intent := range []protocol.Intent{protocol.IntentReadOnly, protocol.IntentUnmarkDurable, protocol.IntentCheck, protocol.IntentMarkDurable} {
 			w.introduce(intent)
 			for range 10 {
 				w.batch()

@@ -35,7 +35,7 @@ func (w *world) handOver() {
 	op := w.op()
 	op.Kind, op.Mode, op.ID = protocol.Release, protocol.Exclusive, w.holder(op.Name)
 	a := w.compare(&protocol.Call{Keys: w.keys, Guard: w.guard, MaxTTL: maxTTL, Ops: []protocol.Op{op}})[0]
-	w.note("a lone release that wakes", a.Code == protocol.Done && a.Line)
+	w.note("a lone release that wakes", a.Code == protocol.Done && a.Queued)
 }
 
 // compare sends a call to both and compares the replies and the wakes.
@@ -147,14 +147,14 @@ func (w *world) noteBranches(op protocol.Op, a protocol.Answer) {
 	w.note("the turn of a reader behind another", a.Ahead > 0 && a.Code == protocol.Turn)
 	w.note("a client that had lapsed", a.Lapsed)
 	w.note("several readers", a.Readers > 1)
-	w.note("a reader behind a writer", frame && op.Mode == protocol.Shared && a.Line)
-	w.note("a frame that finds a line", frame && op.Mode == protocol.Exclusive && a.Line)
+	w.note("a reader behind a writer", frame && op.Mode == protocol.Shared && a.Queued)
+	w.note("a frame that finds a line", frame && op.Mode == protocol.Exclusive && a.Queued)
 	w.note("a frame for a kept name", a.Kept)
 	w.note("a kept name as holder", a.Holder == protocol.KeptHolder)
 	w.note("former readers as holder", a.Holder == protocol.FormerShared)
 	w.note("former readers broken", broke && op.ID == protocol.FormerShared)
 	w.note("readers broken", broke && op.ID == protocol.SharedHolder)
-	w.note("a release that wakes", op.Kind == protocol.Release && a.Line)
+	w.note("a release that wakes", op.Kind == protocol.Release && a.Queued)
 }
 
 // note counts a case that has to occur at least once.

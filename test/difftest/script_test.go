@@ -42,7 +42,7 @@ func TestARepeatedScriptDoesNotOvertakeItsRelease(t *testing.T) {
 	if calls := f.stats(); calls["set"] != 1 || calls["info"] != 1 {
 		t.Errorf("want the join, and a trailer behind it: %v", calls)
 	}
-	if f.do("EXISTS", f.keys.Lease("x"), f.keys.Line("y")) != "0" {
+	if f.do("EXISTS", f.keys.Lease("x"), f.keys.Queue("y")) != "0" {
 		t.Error("the lease or the place is left")
 	}
 }

@@ -83,7 +83,7 @@ func (f *realNode) open(url string) *redisnode.Node {
 
 func (f *realNode) hello() {
 	f.t.Helper()
-	h, err := f.node.Hello(f.t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf, Intent: protocol.Declare})
+	h, err := f.node.Hello(f.t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf, Intent: protocol.IntentDeclareNew})
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -434,7 +434,7 @@ func TestLeasesThatExistOutOfMemory(t *testing.T) {
 func TestQuarantineOutOfMemory(t *testing.T) {
 	f := setUpOn(t, startServer(t, "--appendonly", "yes"))
 	f.do("CONFIG", "SET", "maxmemory", "1")
-	h, err := f.node.Hello(t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf, Intent: protocol.Suspect, Suspect: f.guard, Nonce: "5f"})
+	h, err := f.node.Hello(t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf, Intent: protocol.IntentDataLost, Suspect: f.guard, Nonce: "5f"})
 	if err != nil || h.Standing != protocol.StandingQuarantined {
 		t.Fatalf("%+v, %v", h, err)
 	}
@@ -455,7 +455,7 @@ func TestQuarantineOutOfMemory(t *testing.T) {
 		t.Fatalf("%+v, %v", c, err)
 	}
 	end(f.do("GET", f.keys.Guard()))
-	vouch := protocol.Hello{Keys: f.keys, Conf: conf, Intent: protocol.Vouch}
+	vouch := protocol.Hello{Keys: f.keys, Conf: conf, Intent: protocol.IntentMarkDurable}
 	if h, err := f.node.Hello(t.Context(), vouch); err != nil || h.Standing != protocol.StandingOK || !h.Durable || h.Unlogged {
 		t.Errorf("%+v, %v", h, err)
 	}
@@ -527,7 +527,7 @@ func TestMissingPermissionsAreReported(t *testing.T) {
 	of := func(user string) *redisnode.Node {
 		return f.open("redis://" + user + ":pw@" + f.server.Addr())
 	}
-	hello := protocol.Hello{Keys: f.keys, Conf: usualConf, Intent: protocol.Declare}
+	hello := protocol.Hello{Keys: f.keys, Conf: usualConf, Intent: protocol.IntentDeclareNew}
 	if _, err := of("minimal").Hello(t.Context(), hello); err != nil {
 		t.Error(err)
 	}

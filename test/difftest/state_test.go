@@ -102,7 +102,7 @@ func (w *world) modelState() map[string]stored {
 func (w *world) compareState() {
 	got, want := w.state(w), w.modelState()
 	for _, name := range names {
-		line, index := got[w.keys.Line(name)], got[writersKey(w.keys, name)]
+		line, index := got[w.keys.Queue(name)], got[writersKey(w.keys, name)]
 		for member, ticket := range line.fields {
 			if isWriter(member) && (index.fields[member] != ticket || index.left != line.left) {
 				w.fail("line %#v, its writers %#v", line, index)

@@ -55,7 +55,7 @@ func (s *changeNode) inForce(conf protocol.Conf) bool {
 // look reads the node's state with a hello that changes nothing. It sets s.err if the node does not
 // answer, or belongs to the new configuration and is unfit.
 func (s *changeNode) look(ctx context.Context, o *Operator) {
-	s.hello, s.err = s.node.Hello(ctx, o.NewHello(protocol.Look))
+	s.hello, s.err = s.node.Hello(ctx, o.NewHello(protocol.IntentReadOnly))
 	if s.err != nil {
 		s.err = fmt.Errorf("%w: %w", backend.ErrNoQuorum, membership.AsRefusal(s.err))
 		return

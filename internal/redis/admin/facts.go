@@ -113,7 +113,7 @@ func (o *Operator) firstLook(ctx context.Context, n *nodeFacts) {
 // look sends the node a hello that changes nothing, and times it.
 func (o *Operator) look(ctx context.Context, m *membership.Member) look {
 	l := look{wall: o.Wall(), sent: o.Clock.Now()}
-	l.reply, l.err = wait.Within(ctx, membership.RequestTimeout, m.Node.Hello, o.NewHello(protocol.Look))
+	l.reply, l.err = wait.Within(ctx, membership.RequestTimeout, m.Node.Hello, o.NewHello(protocol.IntentReadOnly))
 	l.received = o.Clock.Now()
 	return l
 }

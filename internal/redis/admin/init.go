@@ -32,11 +32,11 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 	states, replies := o.helloAll(ctx, func(i int) protocol.Intent {
 		switch {
 		case before[i].Err != nil && before[i].Standing != standingQuarantined:
-			return protocol.Look
+			return protocol.IntentReadOnly
 		case records, len(silent) > 0:
-			return protocol.Greet // begins the quarantine of one that is blank
+			return protocol.IntentCheck // begins the quarantine of one that is blank
 		}
-		return protocol.Declare
+		return protocol.IntentDeclareNew
 	})
 	setsMark := opts.Durable || opts.Forgetful
 	for i, m := range o.Members {
@@ -114,13 +114,13 @@ func areAll(nodes []string) string {
 // forceVote ends the quarantine of the node before its time, because an operator
 // says that nothing it has forgotten matters.
 func (o *Operator) forceVote(ctx context.Context, m *membership.Member) backend.NodeState {
-	s, reply := o.helloAs(ctx, m, protocol.Greet)
+	s, reply := o.helloAs(ctx, m, protocol.IntentCheck)
 	if reply.Standing != protocol.StandingQuarantined {
 		return s
 	}
 	q := o.NewQuarantine(reply, o.Clock.Awake())
 	m.Lift(ctx, q, 0, func(bool, []client.TokenReport) bool { return true })
-	s, _ = o.helloAs(ctx, m, protocol.Look)
+	s, _ = o.helloAs(ctx, m, protocol.IntentReadOnly)
 	if err := q.AdoptErr(); err != nil {
 		describeError(&s, err)
 	}
@@ -139,9 +139,9 @@ func mayBeDurable(ctx context.Context, m *membership.Member, r protocol.HelloRep
 // setDurable marks the node as durable or removes that mark. s and r are from the last hello. It
 // returns the new state.
 func (o *Operator) setDurable(ctx context.Context, m *membership.Member, s backend.NodeState, r protocol.HelloReply, durable bool) backend.NodeState {
-	intent := protocol.Unvouch
+	intent := protocol.IntentUnmarkDurable
 	if durable {
-		intent = protocol.Vouch
+		intent = protocol.IntentMarkDurable
 		if err := mayBeDurable(ctx, m, r); err != nil {
 			s.Err = fmt.Errorf("not marked as durable: %w", err)
 			return s

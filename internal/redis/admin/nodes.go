@@ -28,7 +28,7 @@ func (o *Operator) Nodes(ctx context.Context) []backend.NodeState {
 
 // lookAtAll returns the states of all nodes, and changes nothing on them.
 func (o *Operator) lookAtAll(ctx context.Context) []backend.NodeState {
-	states, _ := o.helloAll(ctx, func(int) protocol.Intent { return protocol.Look })
+	states, _ := o.helloAll(ctx, func(int) protocol.Intent { return protocol.IntentReadOnly })
 	return states
 }
 
@@ -75,7 +75,7 @@ func (o *Operator) helloAs(ctx context.Context, m *membership.Member, intent pro
 		s.ByClock = reply.ByClock
 		s.Durable = reply.Durable
 		shown, _ := protocol.ParseGuard(reply.Guard)
-		justDeclared := intent == protocol.Declare && reply.Changed
+		justDeclared := intent == protocol.IntentDeclareNew && reply.Changed
 		s.HasRecords = membership.ConfOf(shown.Conf) != nil && !justDeclared
 		err = m.Judge(reply)
 	}

@@ -37,7 +37,7 @@ func (c *change) takeOver(ctx context.Context) (bool, error) {
 
 // takeOver sends the node the hello that changes its protocol, and records a failure in s.err.
 func (s *changeNode) takeOver(ctx context.Context, o *Operator) {
-	r, err := s.node.Hello(ctx, o.NewHello(protocol.TakeOver))
+	r, err := s.node.Hello(ctx, o.NewHello(protocol.IntentUpgrade))
 	switch {
 	case err != nil:
 		s.err = fmt.Errorf("%w: not known whether it was taken over: run it again: %w", backend.ErrNoQuorum, err)

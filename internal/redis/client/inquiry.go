@@ -94,7 +94,7 @@ func (a *Attempt) recordHolder(now Instant, n *nodeState, ev *Event) {
 	case !n.held && ans.Code.Taken():
 		n.Response = ResponseNo
 		n.Holder = new(*ans)
-	case !n.held && ans.Line:
+	case !n.held && ans.Queued:
 		n.Response = ResponseBehind
 	}
 }

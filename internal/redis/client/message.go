@@ -89,7 +89,7 @@ func (a *Attempt) BuildOp(now Instant, msg *Message, p Proposer) protocol.Op {
 		op.Ticket = a.ticket
 		n.mayHavePlace = true
 		n.enterQueued = false
-		n.mayStoreFor(now, protocol.LineLife*time.Millisecond)
+		n.mayStoreFor(now, protocol.QueueTTL*time.Millisecond)
 	case protocol.Release:
 		if msg.Leave && !a.inLine {
 			op.Place = a.place

@@ -129,9 +129,9 @@ func (a *Attempt) countVote(n *nodeState, ev *Event) {
 	}
 	a.highest = max(a.highest, ev.Highest)
 	granted := ev.Answer.Code == protocol.Granted
-	jumpsLine := ev.Answer.Line && !a.inLine
+	jumpsLine := ev.Answer.Queued && !a.inLine
 	switch {
-	case !granted && ev.Answer.Line && a.req.Mode == protocol.Shared:
+	case !granted && ev.Answer.Queued && a.req.Mode == protocol.Shared:
 		n.Response = ResponseBehind
 	case granted && !jumpsLine:
 		n.status = statusOK

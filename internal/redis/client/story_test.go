@@ -180,7 +180,7 @@ func (s *story) outcome(node int, kind string, o options) Event {
 	ev.Kind, ev.Lasts, ev.Highest = EventAnswered, o.duration("lasts", s.req.TTL), uint64(o.number("highest", 0))
 	ev.Restart = o.text("restarted", "")
 	ev.Answer = &protocol.Answer{
-		Line: o.has("line"), Kept: o.has("kept"), Ahead: o.number("ahead", 0), Holder: o.text("by", ""),
+		Queued: o.has("line"), Kept: o.has("kept"), Ahead: o.number("ahead", 0), Holder: o.text("by", ""),
 		Remaining: o.duration("for", 0).Milliseconds(),
 	}
 	if ev.Answer.Holder == "us" {

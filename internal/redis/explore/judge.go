@@ -103,7 +103,7 @@ func (w *World) inLine(s *state) (set uint8) {
 		place := protocol.Place{Waiter: firstID(i)[:protocol.WaiterDigits], Client: clients[c.Process], Mode: c.Mode}.String()
 		set |= 1 << i
 		for n, server := range s.servers[:w.Nodes] {
-			if w.reaches(c.Process, n) && server.node.Score(keys.Line(name), place) == 0 {
+			if w.reaches(c.Process, n) && server.node.Score(keys.Queue(name), place) == 0 {
 				set &^= 1 << i
 			}
 		}

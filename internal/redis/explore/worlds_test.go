@@ -31,7 +31,7 @@ const (
 	// pauses is time enough for pauses and timeouts, and too little for a beat.
 	pauses = beat / 2
 	// lapse is what a process costs that has stopped in line.
-	lapse = protocol.LineLife*time.Millisecond + beat
+	lapse = protocol.QueueTTL*time.Millisecond + beat
 )
 
 var (

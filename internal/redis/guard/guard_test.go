@@ -28,7 +28,7 @@ func declared() *nodemodel.Node {
 	n := nodemodel.New("r0")
 	n.SetLog(true)
 	n.Restart("r1", false)
-	n.Hello(hello(protocol.Declare), now)
+	n.Hello(hello(protocol.IntentDeclareNew), now)
 	return n
 }
 
@@ -58,9 +58,9 @@ func TestTwoGreetingsBeginOneQuarantine(t *testing.T) {
 	n := declared()
 	n.Restart("r2", true)
 	var first protocol.HelloReply
-	h := hello(protocol.Greet)
+	h := hello(protocol.IntentCheck)
 	h.Nonce = "77"
-	second, _ := guard.Hello(race(n, func() { first = n.Hello(hello(protocol.Greet), now) }), h)
+	second, _ := guard.Hello(race(n, func() { first = n.Hello(hello(protocol.IntentCheck), now) }), h)
 	if second.Guard != first.Guard || second.Changed {
 		t.Errorf("%+v, then %+v", first, second)
 	}
@@ -69,9 +69,9 @@ func TestTwoGreetingsBeginOneQuarantine(t *testing.T) {
 func TestALiftDoesNotCoverTheNextProcess(t *testing.T) {
 	n := declared()
 	n.Restart("r2", true)
-	lift := protocol.Watch{Keys: keys, Guard: n.Hello(hello(protocol.Greet), now).Guard, Lift: true}
+	lift := protocol.Watch{Keys: keys, Guard: n.Hello(hello(protocol.IntentCheck), now).Guard, Lift: true}
 	guard.Watch(race(n, func() { n.Restart("r3", true) }), lift)
-	if r := n.Hello(hello(protocol.Greet), now); r.Standing != protocol.StandingQuarantined {
+	if r := n.Hello(hello(protocol.IntentCheck), now); r.Standing != protocol.StandingQuarantined {
 		t.Errorf("%+v", r)
 	}
 }
@@ -79,11 +79,11 @@ func TestALiftDoesNotCoverTheNextProcess(t *testing.T) {
 func TestEachLiftRaisesTheFloor(t *testing.T) {
 	n := declared()
 	n.SetScore(keys.Counters(), "1", 70)
-	for i, intent := range []protocol.Intent{protocol.Suspect, protocol.Leapt, protocol.Suspect} {
+	for i, intent := range []protocol.Intent{protocol.IntentDataLost, protocol.IntentClockJumped, protocol.IntentDataLost} {
 		h := hello(intent)
-		h.Suspect = n.Hello(hello(protocol.Look), now).Guard
+		h.Suspect = n.Hello(hello(protocol.IntentReadOnly), now).Guard
 		n.Watch(protocol.Watch{Keys: keys, Guard: n.Hello(h, now).Guard, Lift: true, Floor: 5}, now)
-		g, _ := protocol.ParseGuard(n.Hello(hello(protocol.Look), now).Guard)
+		g, _ := protocol.ParseGuard(n.Hello(hello(protocol.IntentReadOnly), now).Guard)
 		if g.Nonce != "" || g.Floor != uint64(70+i) || n.Score(keys.Counters(), "1") != 70 {
 			t.Errorf("lift %d: %v, counters %v", i, g, n.Scores(keys.Counters()))
 		}
@@ -117,14 +117,14 @@ func TestDurabilityChangesTheGuard(t *testing.T) {
 		intent                 protocol.Intent
 		log, durable, unlogged bool
 	}{
-		{protocol.Vouch, true, true, false},
-		{protocol.Unvouch, false, true, true},
-		{protocol.Greet, true, true, false},
-		{protocol.Unvouch, true, false, false},
+		{protocol.IntentMarkDurable, true, true, false},
+		{protocol.IntentUnmarkDurable, false, true, true},
+		{protocol.IntentCheck, true, true, false},
+		{protocol.IntentUnmarkDurable, true, false, false},
 	} {
 		n.SetLog(step.log)
 		r := n.Hello(hello(step.intent), now)
-		if seen[r.Guard] || r.Durable != step.durable || r.Unlogged != step.unlogged || n.Hello(hello(protocol.Greet), now) != r {
+		if seen[r.Guard] || r.Durable != step.durable || r.Unlogged != step.unlogged || n.Hello(hello(protocol.IntentCheck), now) != r {
 			t.Errorf("step %d: %+v", i, r)
 		}
 		seen[r.Guard] = true
@@ -134,14 +134,14 @@ func TestDurabilityChangesTheGuard(t *testing.T) {
 // The mark would come back with the log, which does not have its end.
 func TestLogEndsBeforeTheMark(t *testing.T) {
 	n := declared()
-	n.Hello(hello(protocol.Vouch), now)
-	if r, _ := guard.Hello(race(n, func() { n.SetLog(false) }), hello(protocol.Unvouch)); !r.Unlogged {
+	n.Hello(hello(protocol.IntentMarkDurable), now)
+	if r, _ := guard.Hello(race(n, func() { n.SetLog(false) }), hello(protocol.IntentUnmarkDurable)); !r.Unlogged {
 		t.Errorf("%+v", r)
 	}
 }
 
 func TestOnlyTheRecordMayBeRefused(t *testing.T) {
-	n, h := declared(), hello(protocol.Greet)
+	n, h := declared(), hello(protocol.IntentCheck)
 	h.Record = "1 2 3"
 	if r, err := guard.Hello(&raced{n.Store(keys, now), []func() error{refuse}}, h); err != nil || r.Record != "" {
 		t.Errorf("%+v, %v", r, err)
@@ -183,7 +183,7 @@ func TestTakeOver(t *testing.T) {
 		n.SetReplication("life", test.replID2, test.received)
 		n.Set(keys.Process(), nodemodel.Value{Text: test.note})
 		for range 2 {
-			r := n.Hello(hello(protocol.TakeOver), now)
+			r := n.Hello(hello(protocol.IntentUpgrade), now)
 			if r.Guard != test.want+conf.String() || !r.ByClock || r.Whole || len(n.Fields(keys.FormerCounters())) > 0 {
 				t.Errorf("%s: %+v, keys %q", rule, r, n.Keys(now))
 			}
@@ -195,7 +195,7 @@ func TestTakeOverKeepsAFence(t *testing.T) {
 	n := former("quarantine:r1:77|2|1|3|2|5000|0|m")
 	n.SetField(keys.Quarantine(), "was", formerConf)
 	n.SetField(keys.Quarantine(), "kept", "1")
-	if r := n.Hello(hello(protocol.TakeOver), now); r.Was != conf.String() || !r.Whole || r.Guard != "quarantine:life:5f:70|2|2|3|2|5000|0|m" {
+	if r := n.Hello(hello(protocol.IntentUpgrade), now); r.Was != conf.String() || !r.Whole || r.Guard != "quarantine:life:5f:70|2|2|3|2|5000|0|m" {
 		t.Errorf("%+v", r)
 	}
 }
@@ -205,20 +205,20 @@ func TestTakeOverGoesOn(t *testing.T) {
 	n := former("r1|" + formerConf)
 	s := race(n, func() { n.SetField(keys.FormerCounters(), "1", "71") })
 	s.before = append(s.before, refuse)
-	if _, err := guard.Hello(s, hello(protocol.TakeOver)); err == nil {
+	if _, err := guard.Hello(s, hello(protocol.IntentUpgrade)); err == nil {
 		t.Fatal("not interrupted")
 	}
-	if r := n.Hello(hello(protocol.Declare), now); r.Standing != protocol.StandingMismatch || r.Guard == "r1|"+formerConf {
+	if r := n.Hello(hello(protocol.IntentDeclareNew), now); r.Standing != protocol.StandingMismatch || r.Guard == "r1|"+formerConf {
 		t.Errorf("half way: %+v", r)
 	}
-	if r := n.Hello(hello(protocol.TakeOver), now); r.Guard != "life:71|"+conf.String() {
+	if r := n.Hello(hello(protocol.IntentUpgrade), now); r.Guard != "life:71|"+conf.String() {
 		t.Errorf("%+v", r)
 	}
 }
 
 func TestBlankQuarantineOfProtocol1(t *testing.T) {
 	for intent, want := range map[protocol.Intent]string{
-		protocol.Look: "", protocol.Greet: "quarantine:life:5f:70|-", protocol.Declare: "life:70|" + conf.String(),
+		protocol.IntentReadOnly: "", protocol.IntentCheck: "quarantine:life:5f:70|-", protocol.IntentDeclareNew: "life:70|" + conf.String(),
 	} {
 		if r := former("quarantine:r1:77|-").Hello(hello(intent), now); r.Guard != want {
 			t.Errorf("intent %d: %+v", intent, r)
@@ -244,7 +244,7 @@ func TestTheLargestFloorStaysReadable(t *testing.T) {
 // A server that starts from an old snapshot shows the same guard, and has older counters.
 func TestARestartedNodeDoesNotReportThatItVotes(t *testing.T) {
 	n := declared()
-	ask := protocol.Tokens{Keys: keys, Guard: n.Hello(hello(protocol.Look), now).Guard}
+	ask := protocol.Tokens{Keys: keys, Guard: n.Hello(hello(protocol.IntentReadOnly), now).Guard}
 	if !n.Tokens(ask, now).Voting {
 		t.Fatal("it does not vote before the restart")
 	}

@@ -24,7 +24,7 @@ func Hello(s Store, h protocol.Hello) (protocol.HelloReply, error) {
 	o, err := update(s, func(n *Node) outcome {
 		old := n.State
 		reply := n.hello(h)
-		if h.Intent == protocol.Look {
+		if h.Intent == protocol.IntentReadOnly {
 			n.State = old
 			return outcome{reply: reply}
 		}
@@ -46,9 +46,9 @@ func Hello(s Store, h protocol.Hello) (protocol.HelloReply, error) {
 // deletion of the mark.
 func prepare(s Store, h protocol.Hello) (err error) {
 	switch h.Intent {
-	case protocol.TakeOver:
+	case protocol.IntentUpgrade:
 		_, err = update(s, (*Node).shutOutFormer)
-	case protocol.Unvouch:
+	case protocol.IntentUnmarkDurable:
 		_, err = update(s, func(n *Node) bool { return n.vouch(h.Conf, false) })
 	}
 	return err
@@ -67,9 +67,9 @@ func (n *Node) vouch(conf protocol.Conf, durable bool) bool {
 
 func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	switch h.Intent {
-	case protocol.TakeOver:
+	case protocol.IntentUpgrade:
 		n.takeOver(h.Nonce)
-	case protocol.Vouch:
+	case protocol.IntentMarkDurable:
 		n.vouch(h.Conf, true)
 	}
 	v, log := n.view(), n.logState()
@@ -82,9 +82,9 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	r.Changed = next != v.Guard
 	if r.Changed {
 		r.Previous = v.text
-		n.beginQuarantine(v, next.Nonce, h.Intent == protocol.Leapt && n.whole(v))
+		n.beginQuarantine(v, next.Nonce, h.Intent == protocol.IntentClockJumped && n.whole(v))
 	}
-	if h.Intent != protocol.Look && log != parseNote(n.Note).log {
+	if h.Intent != protocol.IntentReadOnly && log != parseNote(n.Note).log {
 		next.Floor++ // every client needs a new hello, to learn whether its trailers must ask for the log
 	}
 	n.show(next, log)
@@ -101,7 +101,7 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 		r.Credit = n.credit(next.Nonce)
 		r.Stamp = n.stamp(next.Nonce)
 		r.Eviction = n.eviction(next.Nonce)
-	case r.Standing == protocol.StandingOK && r.Changed && h.Intent == protocol.Declare:
+	case r.Standing == protocol.StandingOK && r.Changed && h.Intent == protocol.IntentDeclareNew:
 		r.Standing = protocol.StandingNew
 	}
 	return r
@@ -114,7 +114,7 @@ func (n *Node) nextGuard(h protocol.Hello, v view, log logState) (next protocol.
 	if next.Life == "" {
 		return next, protocol.StandingNew // a replica stores nothing, and the client sees its role
 	}
-	if v.text == "" && h.Intent == protocol.Look {
+	if v.text == "" && h.Intent == protocol.IntentReadOnly {
 		return next, protocol.StandingNew
 	}
 	if v.foreign() {
@@ -125,8 +125,8 @@ func (n *Node) nextGuard(h protocol.Hello, v view, log logState) (next protocol.
 	sameGuard := h.Suspect == n.Guard || h.Suspect == v.text
 	named := v.known && sameGuard
 	restartedFromLog := v.known && !v.same && v.Nonce == "" && log == logged && n.Process.cameFromLog(parseNote(n.Note))
-	if restartedFromLog && h.Intent != protocol.Suspect {
-		if h.Intent == protocol.Trust && named {
+	if restartedFromLog && h.Intent != protocol.IntentDataLost {
+		if h.Intent == protocol.IntentConfirmDurable && named {
 			return next, "" // it votes in its new life, without a quarantine
 		}
 		if !h.Conf.Accepts(v.Conf) {
@@ -135,9 +135,9 @@ func (n *Node) nextGuard(h protocol.Hello, v view, log logState) (next protocol.
 		return next, protocol.StandingDurable
 	}
 
-	distrusts := h.Intent == protocol.Suspect || h.Intent == protocol.Leapt
+	distrusts := h.Intent == protocol.IntentDataLost || h.Intent == protocol.IntentClockJumped
 	switch {
-	case h.Intent == protocol.Declare && v.Conf == protocol.NoConf:
+	case h.Intent == protocol.IntentDeclareNew && v.Conf == protocol.NoConf:
 		next.Nonce = ""
 		next.Conf = h.Conf.String()
 	case !v.same, named && distrusts:

@@ -19,9 +19,9 @@ func (m *Member) SayHello(ctx context.Context, h protocol.Hello) (protocol.Hello
 		return reply, err
 	}
 	switch {
-	case reply.Standing == protocol.StandingOK && h.Intent == protocol.Greet:
+	case reply.Standing == protocol.StandingOK && h.Intent == protocol.IntentCheck:
 		return m.verifyRunning(ctx, h, reply)
-	case reply.Standing == protocol.StandingDurable && h.Intent != protocol.Look:
+	case reply.Standing == protocol.StandingDurable && h.Intent != protocol.IntentReadOnly:
 		return m.verifyRestarted(ctx, h, reply)
 	}
 	return reply, nil
@@ -35,7 +35,7 @@ func (m *Member) verifyRunning(ctx context.Context, h protocol.Hello, reply prot
 		return reply, nil
 	}
 	m.warnNotDurable(ctx, why)
-	h.Intent = protocol.Unvouch
+	h.Intent = protocol.IntentUnmarkDurable
 	return wait.Within(ctx, RequestTimeout, m.Node.Hello, h)
 }
 
@@ -48,10 +48,10 @@ func (m *Member) verifyRestarted(ctx context.Context, h protocol.Hello, reply pr
 	why := m.CheckDurable(ctx)
 	switch {
 	case why == nil:
-		h.Intent = protocol.Trust
+		h.Intent = protocol.IntentConfirmDurable
 	case provesNotDurable(why):
 		m.warnNotDurable(ctx, why)
-		h.Intent = protocol.Suspect
+		h.Intent = protocol.IntentDataLost
 	default:
 		return reply, why
 	}

@@ -24,8 +24,8 @@ func (*formerError) Remedy() string {
 	return "stop the clients of the earlier version, then run redlock init --reconfigure with this client's settings (in Go: Reconfigure)"
 }
 
-// TakeoverDue marks the error for the command, which prints the line to run.
-func (*formerError) TakeoverDue() {}
+// UpgradeDue marks the error for the command, which prints the line to run.
+func (*formerError) UpgradeDue() {}
 
 // IsFormer reports whether a takeover is all that the node needs.
 func IsFormer(err error) bool {

@@ -120,7 +120,7 @@ func (ro *Roster) tokenReports(ctx context.Context, m *Member) []client.TokenRep
 // hello comes first, because only a fit node with our configuration counts. A node that is unfit or
 // does not answer gives the zero report.
 func (m *Member) TokenReport(ctx context.Context) client.TokenReport {
-	hello, err := wait.Within(ctx, reportTimeout, m.Node.Hello, m.roster.NewHello(protocol.Look))
+	hello, err := wait.Within(ctx, reportTimeout, m.Node.Hello, m.roster.NewHello(protocol.IntentReadOnly))
 	if err == nil {
 		err = m.Judge(hello)
 	}

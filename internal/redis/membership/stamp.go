@@ -24,7 +24,7 @@ func (ro *Roster) ReadClocks(ctx context.Context, wall func() time.Time) client.
 	replies := make(chan protocol.HelloReply, len(ro.Members))
 	for _, m := range ro.Members {
 		go func() {
-			reply, _ := m.Node.Hello(ctx, ro.NewHello(protocol.Look))
+			reply, _ := m.Node.Hello(ctx, ro.NewHello(protocol.IntentReadOnly))
 			replies <- reply
 		}()
 	}

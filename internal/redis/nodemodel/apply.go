@@ -58,7 +58,7 @@ func (n *Node) FrameCount(c *protocol.Call, op protocol.Op, set protocol.Answer,
 	if value, _ := r.value(); a.Code == protocol.Granted && !strings.HasPrefix(value.Text, op.ID) {
 		a.Code = protocol.Stale
 	}
-	a.Line = n.exists(c.Keys.Line(op.Name), now)
+	a.Queued = n.exists(c.Keys.Queue(op.Name), now)
 	a.Kept = r.kept()
 	return a
 }
@@ -193,13 +193,13 @@ func (r *run) count(code protocol.Code) protocol.Answer {
 // share is the frame of a reader.
 func (r *run) share() protocol.Answer {
 	a := r.count(protocol.Refused)
-	a.Line = r.writerAhead()
+	a.Queued = r.writerAhead()
 	a.Kept = r.kept()
-	if !a.Line && r.vacant(protocol.Shared) {
+	if !a.Queued && r.vacant(protocol.Shared) {
 		r.addReader(r.op.ID, r.op.Expires)
 		a.Code = protocol.Granted
 	}
-	writerMayGo := a.Line && r.vacant(protocol.Exclusive)
+	writerMayGo := a.Queued && r.vacant(protocol.Exclusive)
 	if r.dropped || writerMayGo {
 		r.wake("")
 	}
@@ -289,7 +289,7 @@ func (r *run) release() protocol.Answer {
 	changed := removed || left
 	freed := changed && r.vacant(protocol.Exclusive)
 	if writerLeft || freed {
-		a.Line = r.wake("")
+		a.Queued = r.wake("")
 	}
 	return a
 }

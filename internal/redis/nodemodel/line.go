@@ -8,7 +8,7 @@ import (
 
 // line is the key of the name's line, which is gone if it has expired.
 func (r *run) line() string {
-	key := r.call.Keys.Line(r.op.Name)
+	key := r.call.Keys.Queue(r.op.Name)
 	r.node.expire(key, r.now)
 	return key
 }
@@ -22,7 +22,7 @@ func (n *Node) living(keys protocol.Keyspace, member string, now int64) (protoco
 	p, ok := protocol.ParsePlace(member)
 	until, known := n.members(keys.Clients(), now)[p.Client]
 	left := int64(until) - now/1000
-	return p, ok && known && left >= 0 && left <= protocol.LineLife+protocol.ClockSlack
+	return p, ok && known && left >= 0 && left <= protocol.QueueTTL+protocol.ClockSlack
 }
 
 func (r *run) enter() protocol.Answer {
@@ -37,7 +37,7 @@ func (r *run) enter() protocol.Answer {
 	}
 	_, stood := r.position(r.op.Place)
 	r.node.SetScore(line, r.op.Place, r.op.Ticket)
-	r.node.SetEnd(line, r.ms()+protocol.LineLife)
+	r.node.SetEnd(line, r.ms()+protocol.QueueTTL)
 
 	_, first := r.next(0)
 	if first.Mode == protocol.Shared || place.Mode == protocol.Shared {
@@ -114,10 +114,10 @@ func (r *run) position(member string) (ahead int, stands bool) {
 	return 0, false
 }
 
-// renew lets the client live for LineLife, and reports whether the key allows that. The set grows
+// renew lets the client live for QueueTTL, and reports whether the key allows that. The set grows
 // only by a client that did not live, so that one removes the clients whose time is over.
 func (r *run) renew(client string, lived bool) bool {
-	clients, until := r.call.Keys.Clients(), r.ms()+protocol.LineLife
+	clients, until := r.call.Keys.Clients(), r.ms()+protocol.QueueTTL
 	if !r.node.fitsZset(clients, r.now) {
 		return false
 	}
@@ -218,7 +218,7 @@ func (r *run) publish(member string, p protocol.Place) bool {
 
 // Line lists who waits for a name at now, in microseconds since 1970.
 func (n *Node) Line(l protocol.Line, now int64) protocol.LineReply {
-	line := l.Keys.Line(l.Name)
+	line := l.Keys.Queue(l.Name)
 	tickets := n.members(line, now)
 	reply := protocol.LineReply{Waiting: len(tickets)}
 	for _, member := range n.ordered(line)[:max(0, min(l.Most, len(tickets)))] {

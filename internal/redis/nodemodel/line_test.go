@@ -43,7 +43,7 @@ func (l *line) want(code protocol.Code, op protocol.Op, woken ...string) protoco
 	for _, w := range l.TakeWakes() {
 		got = append(got, w.Place)
 	}
-	if a.Code != code || !slices.Equal(got, woken) || op.Kind == protocol.Release && a.Line != (len(got) > 0) {
+	if a.Code != code || !slices.Equal(got, woken) || op.Kind == protocol.Release && a.Queued != (len(got) > 0) {
 		l.t.Fatalf("answered %+v and woke %q, want %v and %q", a, got, code, woken)
 	}
 	return a
@@ -73,7 +73,7 @@ func TestWritersAreWokenByTicket(t *testing.T) {
 		t.Errorf("a new client: %+v", a)
 	}
 	l.want(protocol.Waiting, enter(writerB, 3), writerA)
-	if a := l.want(protocol.Granted, exclusive(idA)); !a.Line {
+	if a := l.want(protocol.Granted, exclusive(idA)); !a.Queued {
 		t.Errorf("the frame shows no line: %+v", a)
 	}
 	l.want(protocol.Held, enter(writerC, 2))
@@ -91,7 +91,7 @@ func TestWritersAreWokenByTicket(t *testing.T) {
 func TestReadersDoNotPassAWriter(t *testing.T) {
 	l := newLine(t)
 	l.want(protocol.Turn, enter(writerB, 2))
-	if a := l.want(protocol.Refused, shared(idA), writerB); !a.Line {
+	if a := l.want(protocol.Refused, shared(idA), writerB); !a.Queued {
 		t.Errorf("%+v", a)
 	}
 	l.want(protocol.Turn, enter(readerA, 1))
@@ -111,7 +111,7 @@ func TestAClientThatDoesNotListenIsDropped(t *testing.T) {
 	l.want(protocol.Held, enter(writerB, 1))
 	l.want(protocol.Held, enter(writerC, 2))
 	l.want(protocol.Held, enter(readerB, 3))
-	l.SetScore(keys.Line("x"), "no place", 0)
+	l.SetScore(keys.Queue("x"), "no place", 0)
 	l.Listen(idB, false)
 	l.want(protocol.Done, release(idA, ""), writerC)
 	if r := l.Line(protocol.Line{Keys: keys, Name: "x", Most: 5}, now); r.Waiting != 1 || len(r.First) != 1 || r.First[0].Ticket != 2 {
@@ -123,17 +123,17 @@ func TestAClientThatDoesNotListenIsDropped(t *testing.T) {
 }
 
 func TestAClientLapses(t *testing.T) {
-	for _, step := range []int64{protocol.LineLife, -protocol.ClockSlack} {
+	for _, step := range []int64{protocol.QueueTTL, -protocol.ClockSlack} {
 		l := newLine(t)
 		l.want(protocol.Turn, enter(writerA, 1))
 		l.now += step * 1000
 		l.want(protocol.Waiting, enter(writerB, 2), writerA)
 		l.now += step * 10
 		l.want(protocol.Turn, enter(writerB, 2))
-		l.now += (protocol.LineLife + 1) * 1000
+		l.now += (protocol.QueueTTL + 1) * 1000
 		frame := exclusive(idC)
 		frame.Expires = l.now/1000 + 1000
-		if a := l.want(protocol.Granted, frame); a.Line {
+		if a := l.want(protocol.Granted, frame); a.Queued {
 			t.Error("the line has not expired")
 		}
 	}
@@ -153,7 +153,7 @@ func TestAKeptNameWakesNobody(t *testing.T) {
 
 func TestLineOfAnotherType(t *testing.T) {
 	l := newLine(t)
-	l.Set(keys.Line("x"), Value{Text: "else"})
+	l.Set(keys.Queue("x"), Value{Text: "else"})
 	l.want(protocol.Granted, exclusive(idA))
 	l.want(protocol.Done, release(idA, writerA))
 	l.want(protocol.WrongType, enter(writerA, 1))

@@ -173,7 +173,7 @@ func TestReplaceWithoutTheGuardLeavesAKeyWithoutAnEnd(t *testing.T) {
 func introduced(t *testing.T) *Node {
 	t.Helper()
 	n := New("r1")
-	if h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Intent: protocol.Declare}, now); h.Standing != protocol.StandingNew || h.Guard != ourGuard {
+	if h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Intent: protocol.IntentDeclareNew}, now); h.Standing != protocol.StandingNew || h.Guard != ourGuard {
 		t.Fatalf("%+v", h)
 	}
 	return n

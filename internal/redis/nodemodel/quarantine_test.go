@@ -28,38 +28,38 @@ func TestHello(t *testing.T) {
 		standing protocol.Standing
 		after    string // empty for a blank node, "=" for no change
 	}{
-		{"blank", "", protocol.Greet, "", protocol.StandingQuarantined, blankQuarantine("r1")},
-		{"blank, a look", "", protocol.Look, "", protocol.StandingNew, ""},
-		{"blank, declared", "", protocol.Declare, "", protocol.StandingNew, ourGuard},
-		{"known", ourGuard, protocol.Greet, "", protocol.StandingOK, "="},
-		{"known, declared again", ourGuard, protocol.Declare, "", protocol.StandingOK, "="},
-		{"the epoch is the node's to say", guardOf(next, "r1"), protocol.Greet, "", protocol.StandingOK, "="},
-		{"another protocol", guardOf(older, "r1"), protocol.Greet, "", protocol.StandingMismatch, "="},
-		{"protocol 1", "r1|" + older.String(), protocol.Greet, "", protocol.StandingMismatch, "="},
-		{"protocol 1, restarted", "r0|" + older.String(), protocol.Greet, "", protocol.StandingMismatch, "="},
-		{"protocol 1, declared", "r1|" + older.String(), protocol.Declare, "", protocol.StandingMismatch, "="},
-		{"junk, taken over", "a|b", protocol.TakeOver, "", protocol.StandingMismatch, "="},
-		{"another configuration", guardOf(other, "r1"), protocol.Greet, "", protocol.StandingMismatch, "="},
-		{"another configuration, declared", guardOf(other, "r1"), protocol.Declare, "", protocol.StandingMismatch, "="},
-		{"another process", guardOf(conf, "r0"), protocol.Greet, "", protocol.StandingQuarantined, inQuarantine},
-		{"another process, a look", guardOf(conf, "r0"), protocol.Look, "", protocol.StandingQuarantined, "="},
-		{"another process is not declared", guardOf(conf, "r0"), protocol.Declare, "", protocol.StandingQuarantined, inQuarantine},
-		{"another process and configuration", guardOf(other, "r0"), protocol.Greet, "", protocol.StandingMismatch,
+		{"blank", "", protocol.IntentCheck, "", protocol.StandingQuarantined, blankQuarantine("r1")},
+		{"blank, a look", "", protocol.IntentReadOnly, "", protocol.StandingNew, ""},
+		{"blank, declared", "", protocol.IntentDeclareNew, "", protocol.StandingNew, ourGuard},
+		{"known", ourGuard, protocol.IntentCheck, "", protocol.StandingOK, "="},
+		{"known, declared again", ourGuard, protocol.IntentDeclareNew, "", protocol.StandingOK, "="},
+		{"the epoch is the node's to say", guardOf(next, "r1"), protocol.IntentCheck, "", protocol.StandingOK, "="},
+		{"another protocol", guardOf(older, "r1"), protocol.IntentCheck, "", protocol.StandingMismatch, "="},
+		{"protocol 1", "r1|" + older.String(), protocol.IntentCheck, "", protocol.StandingMismatch, "="},
+		{"protocol 1, restarted", "r0|" + older.String(), protocol.IntentCheck, "", protocol.StandingMismatch, "="},
+		{"protocol 1, declared", "r1|" + older.String(), protocol.IntentDeclareNew, "", protocol.StandingMismatch, "="},
+		{"junk, taken over", "a|b", protocol.IntentUpgrade, "", protocol.StandingMismatch, "="},
+		{"another configuration", guardOf(other, "r1"), protocol.IntentCheck, "", protocol.StandingMismatch, "="},
+		{"another configuration, declared", guardOf(other, "r1"), protocol.IntentDeclareNew, "", protocol.StandingMismatch, "="},
+		{"another process", guardOf(conf, "r0"), protocol.IntentCheck, "", protocol.StandingQuarantined, inQuarantine},
+		{"another process, a look", guardOf(conf, "r0"), protocol.IntentReadOnly, "", protocol.StandingQuarantined, "="},
+		{"another process is not declared", guardOf(conf, "r0"), protocol.IntentDeclareNew, "", protocol.StandingQuarantined, inQuarantine},
+		{"another process and configuration", guardOf(other, "r0"), protocol.IntentCheck, "", protocol.StandingMismatch,
 			protocol.Guard{Life: "r1", Nonce: nonce, Conf: other.String()}.String()},
-		{"the quarantine of another process", protocol.Guard{Life: "r0", Nonce: "77", Conf: conf.String()}.String(), protocol.Greet, "",
+		{"the quarantine of another process", protocol.Guard{Life: "r0", Nonce: "77", Conf: conf.String()}.String(), protocol.IntentCheck, "",
 			protocol.StandingQuarantined, inQuarantine},
-		{"in quarantine: it keeps its name", protocol.Guard{Life: "r1", Nonce: "77", Conf: conf.String()}.String(), protocol.Greet, "",
+		{"in quarantine: it keeps its name", protocol.Guard{Life: "r1", Nonce: "77", Conf: conf.String()}.String(), protocol.IntentCheck, "",
 			protocol.StandingQuarantined, "="},
-		{"in quarantine, without configuration", protocol.Guard{Life: "r1", Nonce: "77", Conf: protocol.NoConf}.String(), protocol.Greet, "",
+		{"in quarantine, without configuration", protocol.Guard{Life: "r1", Nonce: "77", Conf: protocol.NoConf}.String(), protocol.IntentCheck, "",
 			protocol.StandingQuarantined, "="},
-		{"in quarantine, without configuration, declared", protocol.Guard{Life: "r1", Nonce: "77", Conf: protocol.NoConf}.String(), protocol.Declare, "",
+		{"in quarantine, without configuration, declared", protocol.Guard{Life: "r1", Nonce: "77", Conf: protocol.NoConf}.String(), protocol.IntentDeclareNew, "",
 			protocol.StandingNew, ourGuard},
-		{"in quarantine with another configuration", protocol.Guard{Life: "r1", Nonce: "77", Conf: other.String()}.String(), protocol.Greet, "",
+		{"in quarantine with another configuration", protocol.Guard{Life: "r1", Nonce: "77", Conf: other.String()}.String(), protocol.IntentCheck, "",
 			protocol.StandingMismatch, "="},
-		{"suspected", ourGuard, protocol.Suspect, ourGuard, protocol.StandingQuarantined, inQuarantine},
-		{"suspected too late", ourGuard, protocol.Suspect, guardOf(conf, "r0"), protocol.StandingOK, "="},
-		{"junk", "junk", protocol.Greet, "", protocol.StandingMismatch, "="},
-		{"junk, declared", "junk", protocol.Declare, "", protocol.StandingMismatch, "="},
+		{"suspected", ourGuard, protocol.IntentDataLost, ourGuard, protocol.StandingQuarantined, inQuarantine},
+		{"suspected too late", ourGuard, protocol.IntentDataLost, guardOf(conf, "r0"), protocol.StandingOK, "="},
+		{"junk", "junk", protocol.IntentCheck, "", protocol.StandingMismatch, "="},
+		{"junk, declared", "junk", protocol.IntentDeclareNew, "", protocol.StandingMismatch, "="},
 	} {
 		n := New("r1")
 		if test.shown != "" {
@@ -74,7 +74,7 @@ func TestHello(t *testing.T) {
 		if h.Standing != test.standing || v.Text != want {
 			t.Errorf("%s: %s, then %q, want %s, %q", test.rule, h.Standing, v.Text, test.standing, want)
 		}
-		if test.intent != protocol.Look && (h.Guard != want || h.Changed != (want != test.shown) || h.Changed && h.Previous != test.shown) {
+		if test.intent != protocol.IntentReadOnly && (h.Guard != want || h.Changed != (want != test.shown) || h.Changed && h.Previous != test.shown) {
 			t.Errorf("%s: %+v", test.rule, h)
 		}
 	}
@@ -136,7 +136,7 @@ func TestPromotionIsANewLife(t *testing.T) {
 		if votes(n) {
 			t.Errorf("%s: votes before anybody has looked", name)
 		}
-		look := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: nonce, Intent: protocol.Look}, now)
+		look := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: nonce, Intent: protocol.IntentReadOnly}, now)
 		if h := hello(n); h.Standing != test.want || h.Life != n.Life() || h.Guard != look.Guard {
 			t.Errorf("%s: %+v, looked like %+v", name, h, look)
 		}

@@ -69,8 +69,8 @@ const (
 // Answer is a node's answer to one operation.
 type Answer struct {
 	Code Code
-	// Line is true if others wait (Acquire), or if somebody was woken (Release).
-	Line bool
+	// Queued is true if others wait (Acquire), or if somebody was woken (Release).
+	Queued bool
 	// Kept (Acquire) is true if the name is kept.
 	Kept bool
 	// Lapsed (Enter) is true if the client did not count as living: its entry was missing, had

@@ -5,30 +5,30 @@ type Intent uint8
 
 // The intents.
 const (
-	// Greet begins a quarantine where the node may have forgotten something.
-	Greet Intent = iota
-	// Look only compares: the node stays as it is, and the reply says what a
+	// IntentCheck begins a quarantine where the node may have forgotten something.
+	IntentCheck Intent = iota
+	// IntentReadOnly only compares: the node stays as it is, and the reply says what a
 	// Greet would find.
-	Look
-	// Declare makes a blank node, or one whose quarantine knows no
+	IntentReadOnly
+	// IntentDeclareNew makes a blank node, or one whose quarantine knows no
 	// configuration, vote at once: an operator says that it is new.
-	Declare
-	// Suspect begins a quarantine where the node still shows Hello.Suspect: its
+	IntentDeclareNew
+	// IntentDataLost begins a quarantine where the node still shows Hello.Suspect: its
 	// data went back in time under it, or may have.
-	Suspect
-	// Leapt begins one where the node still shows Hello.Suspect: its clock moved, and
+	IntentDataLost
+	// IntentClockJumped begins one where the node still shows Hello.Suspect: its clock moved, and
 	// leases may have ended early. Its counters have forgotten nothing by that.
-	Leapt
-	// Trust makes a node vote that is StandingDurable and shows Hello.Suspect: it
+	IntentClockJumped
+	// IntentConfirmDurable makes a node vote that is StandingDurable and shows Hello.Suspect: it
 	// was seen to write everything to disk before it answers.
-	Trust
-	// Vouch marks a node that votes as one that forgets nothing when it restarts,
+	IntentConfirmDurable
+	// IntentMarkDurable marks a node that votes as one that forgets nothing when it restarts,
 	// and Unvouch takes that back: an operator says so.
-	Vouch
-	Unvouch
-	// TakeOver is Greet, but first brings a node of protocol 1 to this protocol. The rest of its
+	IntentMarkDurable
+	IntentUnmarkDurable
+	// IntentUpgrade is Greet, but first brings a node of protocol 1 to this protocol. The rest of its
 	// configuration stays. To every other intent such a node is StandingMismatch.
-	TakeOver
+	IntentUpgrade
 )
 
 // Hello introduces a client to a node: the node compares the configuration

@@ -82,8 +82,8 @@ func (k Keyspace) Lease(name string) string {
 // base is what the keys of a name begin with.
 func (k Keyspace) base(name string) string { return k.prefix() + "{" + name + "}" }
 
-// Line is the key of the sorted set of a name's places, by ticket.
-func (k Keyspace) Line(name string) string { return k.base(name) + ":queue" }
+// Queue is the key of the sorted set of a name's places, by ticket.
+func (k Keyspace) Queue(name string) string { return k.base(name) + ":queue" }
 
 // Kept is the key that keeps a name although nobody holds it.
 func (k Keyspace) Kept(name string) string { return k.base(name) + ":kept" }

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// LineLife is for how many milliseconds after an Enter its client counts as living, and its
+// QueueTTL is for how many milliseconds after an Enter its client counts as living, and its
 // line lasts.
-const LineLife = 3000
+const QueueTTL = 3000
 
 // WaiterDigits is how many hexadecimal digits name a waiter. The ids of its leases begin with
 // them.

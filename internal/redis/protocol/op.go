@@ -55,7 +55,7 @@ const (
 	// Inspect reads a lease.
 	Inspect
 	// Enter puts Place into the line with Ticket, and makes the line and the place's client last
-	// for LineLife. It drops the places of dead clients that are in the way. It answers Turn if
+	// for QueueTTL. It drops the places of dead clients that are in the way. It answers Turn if
 	// the place may take the name now, Waiting if the name is free for somebody else, and
 	// otherwise who has it. It sets Ahead, Lapsed, Added and Counter. It wakes others than Place
 	// if the name is free, or if it dropped a place.

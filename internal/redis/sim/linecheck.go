@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	lineLife = protocol.LineLife * time.Millisecond
+	lineLife = protocol.QueueTTL * time.Millisecond
 	// withdrawWithin is how long a waiter may take to leave a line that is out of reach, timeouts aside.
 	withdrawWithin = 4 * time.Second
 	// handOverWithin is how long a name may be free while somebody stands in line and all is well.
@@ -54,7 +54,7 @@ func (k *caller) beginWait() {
 }
 
 func (k *caller) standsEverywhere() bool {
-	line := keyspace.Line(lockNames[k.lock])
+	line := keyspace.Queue(lockNames[k.lock])
 	return !k.dead && k.attempt.InLine() &&
 		!slices.ContainsFunc(k.servers, func(s *server) bool { return s.model.Score(line, k.place) == 0 })
 }

@@ -78,7 +78,7 @@ func (p *peer) greet() {
 	sent, h := p.now, protocol.Hello{Keys: keyspace, Conf: p.cfg.conf(), Nonce: p.newID(), Suspect: p.suspect}
 	h.BestEffort, h.Conf.MaxTTL = p.cfg.bestEffort(p.index), p.cfg.maxTTL(p.index).Milliseconds()
 	if h.Suspect != "" {
-		h.Intent = protocol.Suspect
+		h.Intent = protocol.IntentDataLost
 	}
 	query(p.conn(), func(s *server) protocol.HelloReply { return s.hello(h) }, func(r *protocol.HelloReply) {
 		p.wanted = false

@@ -55,7 +55,7 @@ func newServer(w *world, index int) *server {
 	if w.cfg.Placement == protocol.BehindSentinel {
 		s.model.NextTerm()
 	}
-	s.setFloor(s.hello(protocol.Hello{Keys: keyspace, Conf: w.cfg.conf(), Intent: protocol.Declare}).Guard)
+	s.setFloor(s.hello(protocol.Hello{Keys: keyspace, Conf: w.cfg.conf(), Intent: protocol.IntentDeclareNew}).Guard)
 	return s
 }
 
@@ -217,7 +217,7 @@ func (s *server) advance(r *reading) {
 	s.counts.answers[op.Kind][a.Code]++
 	if s.trace != nil { // the many calls need no words for nobody
 		s.notef("%s %s by %s, place %q, number %d: %v, counter %d, line %v, holder %q", op.Kind.String(), op.Name,
-			short(leaseOf(op)), short(op.Place), op.Token+op.Ticket, a.Code, a.Counter, a.Line, short(a.Holder))
+			short(leaseOf(op)), short(op.Place), op.Token+op.Ticket, a.Code, a.Counter, a.Queued, short(a.Holder))
 	}
 	if op.Kind == protocol.Release && a.Code == protocol.Done {
 		s.checkReleased(op.ID)

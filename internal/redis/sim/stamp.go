@@ -65,7 +65,7 @@ func (p *process) readClocks(then func(client.Stamp)) {
 
 // look is a hello that changes nothing.
 func (s *server) look() protocol.HelloReply {
-	return s.model.Hello(protocol.Hello{Keys: keyspace, Conf: s.cfg.conf(), Intent: protocol.Look}, s.clock())
+	return s.model.Hello(protocol.Hello{Keys: keyspace, Conf: s.cfg.conf(), Intent: protocol.IntentReadOnly}, s.clock())
 }
 
 // checkCredit demands that nobody claims more time than the quarantine has lasted.

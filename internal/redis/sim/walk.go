@@ -93,7 +93,7 @@ func Walk(seed uint64) (granted int, steps []string, err error) {
 	}
 	for i := range n {
 		model := nodemodel.New(fmt.Sprint("n", i))
-		hello := model.Hello(protocol.Hello{Keys: keyspace, Conf: w.cfg.conf(), Intent: protocol.Declare}, walkClock)
+		hello := model.Hello(protocol.Hello{Keys: keyspace, Conf: w.cfg.conf(), Intent: protocol.IntentDeclareNew}, walkClock)
 		w.nodes = append(w.nodes, walkNode{Node: model, backup: model.Clone(), guard: hello.Guard})
 	}
 	for range walkSteps {

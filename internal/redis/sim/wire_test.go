@@ -302,7 +302,7 @@ func (n *driftingNode) keepOnlyGuard() {
 	n.Delete(keyspace.Counters())
 	for _, name := range lockNames {
 		for _, key := range []string{
-			keyspace.Lease(name), keyspace.Line(name), keyspace.Readers(name),
+			keyspace.Lease(name), keyspace.Queue(name), keyspace.Readers(name),
 		} {
 			n.Delete(key)
 		}

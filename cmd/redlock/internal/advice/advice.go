@@ -45,13 +45,13 @@ func (a Advisor) ForError(cmd *cobra.Command, err error) string {
 
 func (a Advisor) forRedis(subcommand string, err error) string {
 	mismatch, _ := errors.AsType[*redlock.MismatchError](err)
-	_, takeoverDue := nodeError[interface{ TakeoverDue() }](err)
+	_, upgradeDue := nodeError[interface{ UpgradeDue() }](err)
 	quorumErr, _ := errors.AsType[*redlock.QuorumError](err)
 	remedy := nodeRemedy(err)
 	switch {
 	case errors.Is(err, redlock.ErrUndeclared):
 		return a.Declare()
-	case takeoverDue && errors.Is(err, redlock.ErrMismatch):
+	case upgradeDue && errors.Is(err, redlock.ErrMismatch):
 		return "Stop the clients of the earlier version, then " + a.runAdvice("redlock init --reconfigure")
 	case mismatch != nil && mismatch.Cluster != "":
 		return "If they are the same servers, add --cluster " + ui.ShellWord(mismatch.Cluster)

@@ -86,7 +86,7 @@ func (m *Monitor) obstacle(s state, working int) string {
 // stopsAllLocks reports whether n is a mismatch that fails a round. A node of the earlier protocol
 // is a mismatch too, but only lacks its vote.
 func stopsAllLocks(n redlock.NodeState) bool {
-	var earlier interface{ TakeoverDue() }
+	var earlier interface{ UpgradeDue() }
 	return errors.Is(n.Err, redlock.ErrMismatch) && !errors.As(n.Err, &earlier)
 }
 

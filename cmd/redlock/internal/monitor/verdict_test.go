@@ -79,7 +79,7 @@ func TestOneMismatchStopsAllLocks(t *testing.T) {
 // earlierProtocol is the error of a node that only needs redlock init --reconfigure.
 type earlierProtocol struct{ *redlock.MismatchError }
 
-func (earlierProtocol) TakeoverDue() {}
+func (earlierProtocol) UpgradeDue() {}
 
 func TestANodeOfTheEarlierProtocolOnlyLacksItsVote(t *testing.T) {
 	nodes := []redlock.NodeState{{Err: earlierProtocol{&redlock.MismatchError{}}}, {}, {}}
