@@ -31,7 +31,7 @@ SUITE = -vet=off -skip '^($(INSTALL)|$(CROWD)|$(PAGE)|TestMutants)$$'
 ROUNDS = 5
 
 # The commits that were released. Their users' programs, scripts and data go on working.
-RELEASED = $(shell cat cmd/redlock/testdata/released/*/commit)
+RELEASED = $(shell cat test/compat/testdata/*/commit)
 
 # vet and staticcheck look at what the race detector's build has compiled, as the tests use
 # it: once for all. The version is fixed so that a new check never fails an old commit.

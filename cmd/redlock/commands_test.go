@@ -10,14 +10,13 @@ import (
 	"os"
 	"os/exec"
 	"slices"
-	"strconv"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/await"
 )
 
@@ -320,7 +319,7 @@ func TestUp(t *testing.T) {
 	t.Parallel()
 	for _, engine := range []string{"redis", "embedded", "auto"} {
 		t.Run(engine, func(t *testing.T) {
-			p := startEnv(t, []string{"REDLOCK_NODES="}, "up", "--nodes", "3", "--port", freePorts(t), "--engine", engine)
+			p := startEnv(t, []string{"REDLOCK_NODES="}, "up", "--nodes", "3", "--port", cliproc.FreePorts(), "--engine", engine)
 			line := p.Line()
 			list, ok := strings.CutPrefix(line, "REDLOCK_NODES=")
 			if !ok || strings.Count(list, ",") != 2 {
@@ -351,7 +350,7 @@ func TestUpSaysThatANodeEnded(t *testing.T) {
 	t.Parallel()
 	for _, last := range []bool{false, true} {
 		t.Run(fmt.Sprintf("all=%v", last), func(t *testing.T) {
-			p := startEnv(t, []string{"REDLOCK_NODES="}, "up", "--nodes", "3", "--port", freePorts(t), "--engine", "redis")
+			p := startEnv(t, []string{"REDLOCK_NODES="}, "up", "--nodes", "3", "--port", cliproc.FreePorts(), "--engine", "redis")
 			line := p.Line()
 			urls := strings.Split(strings.TrimPrefix(line, "REDLOCK_NODES="), ",")
 			ends := func(i int) {
@@ -413,28 +412,5 @@ func TestCompletionAndVersion(t *testing.T) {
 	}
 	if v := decode[versionLine](t, run(t, "version", "--json").stdout); v.Version == "" || v.Go == "" {
 		t.Errorf("%+v", v)
-	}
-}
-
-// portsTried keeps two tests from choosing the same ports.
-var portsTried atomic.Int32
-
-// freePorts returns the first of six ports that were free a moment ago.
-func freePorts(t *testing.T) string {
-	t.Helper()
-	const lowest, highest = 10000, 19990 // no system takes these for outgoing connections
-	for {
-		first := lowest + (os.Getpid()*100+int(portsTried.Add(6)))%(highest-lowest)
-		free := 0
-		for port := first; port < first+6; port++ {
-			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-			if err == nil {
-				l.Close()
-				free++
-			}
-		}
-		if free == 6 {
-			return strconv.Itoa(first)
-		}
 	}
 }

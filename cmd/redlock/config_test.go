@@ -15,6 +15,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/internal/testutil/cliproc"
 )
 
 // configured parses flags as any subcommand does and returns the configuration.
@@ -190,7 +191,7 @@ func TestUnreadableConfig(t *testing.T) {
 	if out := demo.Rest(); out != "ran\n" || strings.Contains(demo.Stderr.String(), "yaml") {
 		t.Errorf("%q, %s", out, demo.Stderr)
 	}
-	up := start(nil, "up", "--nodes", "1", "--port", freePorts(t), "--engine", "embedded")
+	up := start(nil, "up", "--nodes", "1", "--port", cliproc.FreePorts(), "--engine", "embedded")
 	if line := up.Line(); !strings.HasPrefix(line, "REDLOCK_NODES=") {
 		t.Errorf("%q, %s", line, up.Stderr)
 	}

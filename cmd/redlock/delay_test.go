@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/config"
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -81,7 +82,7 @@ func TestDelayStartOfARealServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	addr := "127.0.0.1:" + freePorts(t)
+	addr := "127.0.0.1:" + cliproc.FreePorts()
 	_, port, _ := strings.Cut(addr, ":")
 	begin := time.Now()
 	p := start(t, "delay-start", "--max-ttl", "2", binary, "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", t.TempDir())

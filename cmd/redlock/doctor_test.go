@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -143,7 +144,7 @@ func TestDoctorJSON(t *testing.T) {
 // The nodes that up starts are well, whatever they run on.
 func TestDoctorOfEmbeddedNodes(t *testing.T) {
 	t.Parallel()
-	p := startEnv(t, []string{"REDLOCK_NODES="}, "up", "--nodes", "3", "--port", freePorts(t), "--engine", "embedded")
+	p := startEnv(t, []string{"REDLOCK_NODES="}, "up", "--nodes", "3", "--port", cliproc.FreePorts(), "--engine", "embedded")
 	r := runEnv(t, []string{p.Line()}, "doctor")
 	if r.code != 0 || strings.Count(r.stdout, "\n") != 4 {
 		t.Error(r)

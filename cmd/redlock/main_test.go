@@ -51,9 +51,6 @@ func TestMain(m *testing.M) {
 // so four fit on two processors. Eight can stall a command for longer than shortTTL allows.
 const atOnce = "4"
 
-// exitAtOnce spares each process the second that the race detector waits at its end.
-const exitAtOnce = "GORACE=atexit_sleep_ms=0"
-
 // withServers runs the tests with the binary and the shared servers.
 type withServers struct{ m *testing.M }
 
@@ -73,7 +70,7 @@ func (w withServers) Run() int {
 	}
 	defer os.RemoveAll(dir)
 	binary = filepath.Join(dir, "redlock")
-	if err := build(".", binary); err != nil {
+	if err := cliproc.Build(".", binary, buildFlags...); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
@@ -93,17 +90,6 @@ func (w withServers) Run() int {
 	return w.m.Run()
 }
 
-// build compiles the command whose source is in dir to path. A test calls it before
-// t.Parallel, or the compiler would starve the others.
-func build(dir, path string, flags ...string) error {
-	cmd := exec.Command("go", slices.Concat([]string{"build", "-ldflags=-w", "-buildvcs=false", "-o", path}, buildFlags, flags)...)
-	cmd.Dir = dir
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("build: %w\n%s", err, out)
-	}
-	return nil
-}
-
 // process is a redlock that was started by a test.
 type process = cliproc.Process
 
@@ -117,7 +103,7 @@ func command(t *testing.T, env []string, args ...string) *exec.Cmd {
 		t.Fatal(err)
 	}
 	cmd.Env = append([]string{
-		"PATH=" + os.Getenv("PATH"), "HOME=/", "REDLOCK_NODES=" + strings.Join(nodes, ","), exitAtOnce,
+		"PATH=" + os.Getenv("PATH"), "HOME=/", "REDLOCK_NODES=" + strings.Join(nodes, ","), cliproc.ExitAtOnce,
 	}, env...)
 	return cmd
 }

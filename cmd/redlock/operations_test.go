@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -51,7 +52,7 @@ func shell(t *testing.T, dir, line string, env ...string) *process {
 	t.Helper()
 	cmd := command(t, nil)
 	cmd.Path, cmd.Args, cmd.Dir = "/bin/sh", []string{"sh", "-c", line}, dir
-	cmd.Env = append([]string{"PATH=" + filepath.Dir(binary) + ":" + os.Getenv("PATH"), "HOME=/", exitAtOnce}, env...)
+	cmd.Env = append([]string{"PATH=" + filepath.Dir(binary) + ":" + os.Getenv("PATH"), "HOME=/", cliproc.ExitAtOnce}, env...)
 	return startCommand(t, cmd)
 }
 

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -101,7 +102,7 @@ var redis62 = map[string]string{
 // address.
 func recorded(t *testing.T, replies map[string]string) string {
 	t.Helper()
-	return serve(t, func(conn net.Conn) {
+	return cliproc.Serve(t, func(conn net.Conn) {
 		for r := bufio.NewReader(conn); ; {
 			command, err := readCommand(r)
 			if err != nil {
@@ -114,29 +115,6 @@ func recorded(t *testing.T, replies map[string]string) string {
 			_, _ = io.WriteString(conn, reply)
 		}
 	})
-}
-
-// serve starts a server that calls talk for each connection, and returns its address.
-func serve(t *testing.T, talk func(net.Conn)) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	go func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go func() {
-				defer conn.Close()
-				talk(conn)
-			}()
-		}
-	}()
-	return l.Addr().String()
 }
 
 // readCommand reads a command with its arguments, and returns its name.

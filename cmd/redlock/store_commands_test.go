@@ -15,6 +15,7 @@ import (
 
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/faultproxy"
@@ -179,7 +180,7 @@ func (s served) endsAnExpiredWait(t *testing.T) {
 }
 
 func (s served) isUnavailable(t *testing.T) {
-	addr := serve(t, func(net.Conn) {})
+	addr := cliproc.Serve(t, func(net.Conn) {})
 	gone := served{url: store.Scheme(s.url) + "://user:secret@" + addr}
 	var all sync.WaitGroup
 	defer all.Wait()

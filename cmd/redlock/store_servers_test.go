@@ -3,15 +3,12 @@
 package main
 
 import (
-	"crypto/tls"
-	"io"
-	"net"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
-	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/etcdserver"
 	"example.com/redlock/testkit/faultproxy"
@@ -92,33 +89,6 @@ func (s served) want(t *testing.T, code int, says string, args ...string) string
 // behindTLS is the same store behind a port that shows pair, and wants a certificate of ca.
 func (s served) behindTLS(t *testing.T, ca *certs.Authority, pair certs.Pair) served {
 	t.Helper()
-	cert, err := tls.LoadX509KeyPair(pair.Cert, pair.Key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	config := &tls.Config{
-		Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: ca.Pool(t),
-		NextProtos: []string{"h2", "postgresql"},
-	}
-	front := s.via(serve(t, func(conn net.Conn) { s.unwrap(conn, config) }))
-	front.url = strings.NewReplacer("etcd://", "etcds://", "zk://", "zks://").Replace(front.url)
-	return front
-}
-
-// unwrap passes on in plain text what a client says over TLS.
-func (s served) unwrap(conn net.Conn, config *tls.Config) {
-	if store.Of(s.url) == store.Postgres { // its client asks first whether there is TLS
-		_, _ = io.CopyN(io.Discard, conn, 8)
-		_, _ = io.WriteString(conn, "S")
-	}
-	client := tls.Server(conn, config)
-	server, err := net.Dial("tcp", s.addr)
-	if err != nil {
-		return
-	}
-	go func() {
-		defer server.Close()
-		_, _ = io.Copy(server, client)
-	}()
-	_, _ = io.Copy(client, server)
+	url, addr := cliproc.BehindTLS(t, s.url, s.addr, pair.Cert, pair.Key, ca.Pool(t))
+	return served{url, addr}
 }

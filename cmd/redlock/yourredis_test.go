@@ -9,58 +9,59 @@ import (
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
 
 func TestBestEffortOnAnEmptyServer(t *testing.T) {
 	t.Parallel()
-	checked := client{binary, []string{"REDLOCK_NODES=" + redisserver.StartN(t, 1)[0].URL(), "REDLOCK_NODE_TIMEOUT=1s"}}
-	if r := runEnv(t, checked.env, "run", "-w", "0.2", "job", "true"); r.code != 69 || !strings.Contains(r.stderr, "--best-effort") {
+	checked := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + redisserver.StartN(t, 1)[0].URL(), "REDLOCK_NODE_TIMEOUT=1s"}}
+	if r := runEnv(t, checked.Env, "run", "-w", "0.2", "job", "true"); r.code != 69 || !strings.Contains(r.stderr, "--best-effort") {
 		t.Errorf("checked: %+v", r)
 	}
-	checked.want(t, 0, "run", "--best-effort", "-n", "--ttl", "15m", "job", "true")
+	checked.Want(t, 0, "run", "--best-effort", "-n", "--ttl", "15m", "job", "true")
 
-	if r := runEnv(t, checked.env, "init", "--best-effort", "--max-ttl", "5"); r.code != 0 || strings.Contains(r.stderr, "MAX_TTL") {
+	if r := runEnv(t, checked.Env, "init", "--best-effort", "--max-ttl", "5"); r.code != 0 || strings.Contains(r.stderr, "MAX_TTL") {
 		t.Errorf("init: %+v", r)
 	}
-	checked.with("REDLOCK_BEST_EFFORT=true").operates(t, "hint, best effort: ")
+	operate(t, checked.With("REDLOCK_BEST_EFFORT=true"), "hint, best effort: ")
 }
 
 // The only server restarts, and jobs come now and then.
 func TestAJobSaysNothingOfAQuarantineThatHasPassed(t *testing.T) {
 	t.Parallel()
 	server := redisserver.StartN(t, 1)[0]
-	c := client{binary, []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_MAX_TTL=2s", "REDLOCK_NODE_TIMEOUT=500ms"}}
-	c.want(t, 0, "init")
+	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_MAX_TTL=2s", "REDLOCK_NODE_TIMEOUT=500ms"}}
+	c.Want(t, 0, "init")
 	redisDo(t, server.URL(), "SAVE")
 	if err := server.Restart(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if out := c.want(t, 0, "break", "job"); !strings.Contains(out, "not known to be free") {
+	if out := c.Want(t, 0, "break", "job"); !strings.Contains(out, "not known to be free") {
 		t.Errorf("break says %q", out)
 	}
 	await.True(t, patience, "the time has passed", func() bool {
-		return strings.Contains(runEnv(t, c.env, "status").stdout, "votes with the next lock")
+		return strings.Contains(runEnv(t, c.Env, "status").stdout, "votes with the next lock")
 	})
-	if r := runEnv(t, c.env, "run", "-n", "job", "true"); r.code != 0 || strings.Contains(r.stderr, "vote in") || strings.Contains(r.stderr, "votes in") {
+	if r := runEnv(t, c.Env, "run", "-n", "job", "true"); r.code != 0 || strings.Contains(r.stderr, "vote in") || strings.Contains(r.stderr, "votes in") {
 		t.Errorf("%+v", r)
 	}
 }
 
-// operates uses the commands for operators on a lock that is held. The doctor is to say diagnosis.
-func (c client) operates(t *testing.T, diagnosis string) {
-	holder, token := c.hold(t, "--ttl", sessionTTL, "job")
-	c.want(t, exit.CodeHeld, "run", "-n", "job", "true")
+// operate uses the commands for operators on a lock that is held. The doctor is to say diagnosis.
+func operate(t *testing.T, c cliproc.Client, diagnosis string) {
+	holder, token := c.Hold(t, "--ttl", sessionTTL, "job")
+	c.Want(t, exit.CodeHeld, "run", "-n", "job", "true")
 	for _, command := range [][]string{{"status", "job"}, {"list"}} {
-		c.sees(t, []lock{{Name: "job", Owner: "ann", Held: true, Token: token}}, command...)
+		c.Sees(t, []cliproc.Lock{{Name: "job", Owner: "ann", Held: true, Token: token}}, command...)
 	}
-	if out := c.want(t, 0, "doctor"); !strings.Contains(out, diagnosis) {
+	if out := c.Want(t, 0, "doctor"); !strings.Contains(out, diagnosis) {
 		t.Errorf("doctor says %s", out)
 	}
-	c.breakHeld(t, "job")
+	c.BreakHeld(t, "job")
 	holder.WantExit(79)
-	c.takesAfter(t, token, "job")
+	c.TakesAfter(t, token, "job")
 }
 
 func TestCommandsOnACluster(t *testing.T) {
@@ -68,15 +69,15 @@ func TestCommandsOnACluster(t *testing.T) {
 	cluster, err := redisserver.StartCluster(t.Context(), redisserver.ClusterOptions{Shards: 1})
 	stopAtEnd(t, cluster, err)
 	member := cluster.Servers()[0]
-	c := client{binary, []string{"REDLOCK_NODES=" + cluster.URL(), "REDLOCK_NODE_TIMEOUT=1s"}}
-	c.want(t, 0, "init")
-	c.operates(t, "hint, slots: slots share a master")
+	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + cluster.URL(), "REDLOCK_NODE_TIMEOUT=1s"}}
+	c.Want(t, 0, "init")
+	operate(t, c, "hint, slots: slots share a master")
 
 	keys := []string{"redlock:{18679}:{odd}", "redlock:{543}:{odd}"}
 	for _, key := range keys {
 		redisDo(t, member.URL(), "SET", key, "foreign")
 	}
-	if r := runEnv(t, c.env, "run", "-n", "odd", "true"); r.code != 78 || !strings.Contains(r.stderr, keys[0]) || !strings.Contains(r.stderr, keys[1]) {
+	if r := runEnv(t, c.Env, "run", "-n", "odd", "true"); r.code != 78 || !strings.Contains(r.stderr, keys[0]) || !strings.Contains(r.stderr, keys[1]) {
 		t.Errorf("a foreign key: %+v", r)
 	}
 }
@@ -91,9 +92,9 @@ func TestCommandsBehindSentinel(t *testing.T) {
 		t.Fatalf("a plain URL: %+v", r)
 	}
 	url := strings.NewReplacer("=MASTER_PASSWORD", "=data", "=PASSWORD", "=own").Replace(pasted)
-	c := client{binary, []string{"REDLOCK_NODES=" + url, "REDLOCK_NODE_TIMEOUT=1s"}}
-	c.want(t, 0, "init")
-	c.operates(t, "mymaster/0: votes")
+	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + url, "REDLOCK_NODE_TIMEOUT=1s"}}
+	c.Want(t, 0, "init")
+	operate(t, c, "mymaster/0: votes")
 
 	r = runEnv(t, []string{"REDLOCK_NODES=" + strings.Replace(url, "password=data&", "", 1)}, "run", "job", "true")
 	if r.code != 77 || !strings.Contains(r.stderr, "?password=") {

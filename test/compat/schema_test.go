@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package compat
 
 import (
 	"fmt"
@@ -9,8 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"example.com/redlock/cmd/redlock/internal/exit"
-	"example.com/redlock/cmd/redlock/internal/inspect"
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/await"
 )
 
@@ -18,37 +17,37 @@ import (
 func (s served) upgradesSchema(t *testing.T, old string) {
 	v := s.newVersions(t, old, binary)
 	host, port, _ := net.SplitHostPort(s.addr)
-	v.second = v.second.with("REDLOCK_NODES=host=" + host + " port=" + port + " user=test password=secret dbname=postgres")
+	v.second = v.second.With("REDLOCK_NODES=host=" + host + " port=" + port + " user=test password=secret dbname=postgres")
 	says := func(code int, want string, args ...string) {
 		t.Helper()
-		if out := v.second.want(t, code, args...); !strings.Contains(out, want) {
+		if out := v.second.Want(t, code, args...); !strings.Contains(out, want) {
 			t.Fatalf("%q says %q, want %q", args, out, want)
 		}
 	}
 	says(exitNeedsRepair, "hint, schema: revision 0", "doctor") // tests turn fsync off
 
-	holder, token := v.first.hold(t, "job")
-	waiter := v.first.queue(t, "job")
+	holder, token := v.first.Hold(t, "job")
+	waiter := v.first.Queue(t, "job")
 	waiter.AwaitStderr("is held by")
-	v.second.want(t, 0, "init")
-	v.first.want(t, 0, "init")
+	v.second.Want(t, 0, "init")
+	v.first.Want(t, 0, "init")
 	says(exitNeedsRepair, "ok, schema: revision 1", "doctor", "-v")
-	v.first.want(t, exitNeedsRepair, "doctor")
-	v.second.want(t, exit.CodeHeld, "run", "-n", "job", "true")
+	v.first.Want(t, exitNeedsRepair, "doctor")
+	v.second.Want(t, exitHeld, "run", "-n", "job", "true")
 	holder.Signal(syscall.SIGTERM)
-	wantGrowth(t, token, uint64(number(t, waiter.Line())))
+	cliproc.WantGrowth(t, token, cliproc.Token(t, waiter.Line()))
 
 	// This is what the released Transact sends.
-	h := decode[handleLine](t, v.first.want(t, 0, "acquire", "--json", "--ttl", "10m", "pinned"))
+	h := cliproc.Decode[handleLine](t, v.first.Want(t, 0, "acquire", "--json", "--ttl", "10m", "pinned"))
 	frozen := s.connectSQL(t)
 	if _, err := frozen.Exec(t.Context(), fmt.Sprintf("BEGIN; SELECT locks_%s.pin('pinned', %d)", v.namespace, h.Token)); err != nil {
 		t.Fatal(err)
 	}
-	v.first.want(t, 0, "release", h.Handle)
-	says(0, inspect.PinnedText, "status", "pinned")
+	v.first.Want(t, 0, "release", h.Handle)
+	says(0, "kept past its end by an open transaction", "status", "pinned")
 	says(0, "--now ends", "break", "pinned")
 	says(0, "broken", "break", "--now", "pinned")
-	v.first.takesAfter(t, h.Token, "-n", "pinned")
+	v.first.TakesAfter(t, h.Token, "-n", "pinned")
 	await.True(t, patience, "the session has ended", func() bool { return frozen.Ping(t.Context()) != nil })
 
 	// So a later revision refuses both.
@@ -57,6 +56,6 @@ func (s served) upgradesSchema(t *testing.T, old string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v.first.want(t, 78, "run", "next", "true")
-	v.second.want(t, 78, "run", "next", "true")
+	v.first.Want(t, 78, "run", "next", "true")
+	v.second.Want(t, 78, "run", "next", "true")
 }

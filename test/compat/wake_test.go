@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package compat
 
 import (
 	"bufio"
@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/testkit/await"
 )
 
@@ -33,7 +32,7 @@ func (v versions) overhearWake(t *testing.T, name string) (woken func()) {
 	switch {
 	case v.isRedis():
 		return v.overhearRedis(t, name)
-	case store.Of(v.url) == store.Postgres:
+	case v.isPostgres():
 		return v.overhearPostgres(t)
 	}
 	return func() {}

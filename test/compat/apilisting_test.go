@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package compat
 
 import (
 	"fmt"
@@ -35,7 +35,7 @@ func listAPI(t *testing.T, root string) []string {
 		}
 	}
 	compiled := map[string]string{}
-	for _, line := range goList(t, root, slices.Concat(buildFlags, []string{"-export", "-f", "{{.ImportPath}} {{.Export}}"}, public)...) {
+	for _, line := range goList(t, root, slices.Concat([]string{"-export", "-f", "{{.ImportPath}} {{.Export}}"}, public)...) {
 		path, file, _ := strings.Cut(line, " ")
 		compiled[path] = file
 	}

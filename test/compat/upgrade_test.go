@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package compat
 
 import (
 	"os/exec"
@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/internal/testutil/cliproc"
 )
 
 // TestUpgrade takes over the nodes of the released version while a client of that version
@@ -20,9 +20,11 @@ func TestUpgrade(t *testing.T) {
 	released := buildOld(t, firstRelease)
 	skipWithout(t, released)
 	t.Parallel()
-	urls := ownServers(t, 3)
-	env := []string{"REDLOCK_NODES=" + strings.Join(urls, ",")}
-	old := func(args ...string) *process { return client{released, env}.start(t, args...) }
+	urls := strings.Split(startRedis(t).url, ",")
+	env := []string{"REDLOCK_NODES=" + strings.Join(urls, ","), "REDLOCK_NODE_TIMEOUT=1s"}
+	old := func(args ...string) *cliproc.Process {
+		return cliproc.Client{Path: released, Env: env}.Start(t, args...)
+	}
 	old("init").WantExit(0)
 	// Tokens follow the clock unless the counters are ahead of it, as here.
 	ahead := strconv.FormatInt(time.Now().Add(time.Hour).UnixMicro(), 10)
@@ -46,24 +48,24 @@ func TestUpgrade(t *testing.T) {
 		"shared": old("acquire", "--ttl", "30", "--shared", "shared").Line(),
 	}
 	holder := old("run", "--ttl", "6", "job", "--", "sh", "-c", "echo $REDLOCK_FENCE; echo $$; exec sleep 600")
-	token, pid := number(t, holder.Line()), holder.Line()
-	runEnv(t, env, "init", "--reconfigure").mustSucceed(t)
-	next := startEnv(t, env, "run", "job", "--", "sh", "-c", "echo $REDLOCK_FENCE; ! kill -0 "+pid)
+	token, pid := cliproc.Token(t, holder.Line()), holder.Line()
+	today(env).Want(t, 0, "init", "--reconfigure")
+	next := today(env).Start(t, "run", "job", "--", "sh", "-c", "echo $REDLOCK_FENCE; ! kill -0 "+pid)
 
 	for name, handle := range handles {
-		runEnv(t, env, "run", "-n", name, "true").want(t, exit.CodeHeld, "")
-		runEnv(t, env, "release", handle).mustSucceed(t)
-		runEnv(t, env, "run", "-n", name, "true").mustSucceed(t)
+		today(env).Want(t, exitHeld, "run", "-n", name, "true")
+		today(env).Want(t, 0, "release", handle)
+		today(env).Want(t, 0, "run", "-n", name, "true")
 	}
 	holder.WantExit(79)
-	if got := number(t, next.Line()); got <= token {
+	if got := cliproc.Token(t, next.Line()); got <= token {
 		t.Errorf("token %d after %d", got, token)
 	}
 	next.WantExit(0)
 	for _, args := range [][]string{{"run", "-n", "job", "true"}, {"init", "--force"}, {"init", "--reconfigure"}} {
 		old(args...).WantExit(78)
 	}
-	runEnv(t, env, "doctor").mustSucceed(t)
+	today(env).Want(t, 0, "doctor")
 	for _, url := range urls {
 		if left := redisDo(t, url, "EXISTS", "redlock:tokens", "redlock:waiting"); strings.TrimPrefix(left, ":") != "0" {
 			t.Errorf("%s keys of protocol 1 are left", left)
@@ -100,7 +102,7 @@ func buildOld(t *testing.T, release string) string {
 	old := filepath.Join(dir, "old")
 	// Only the libraries are in the build cache. A compiler that does not optimise the rest, and
 	// seldom collects its garbage, needs little more than half the time.
-	if err := build(filepath.Join(dir, "cmd", "redlock"), old, "-gcflags=work=-N -l -dwarf=false", "-toolexec=env GOGC=400"); err != nil {
+	if err := cliproc.Build(filepath.Join(dir, "cmd", "redlock"), old, "-gcflags=work=-N -l -dwarf=false", "-toolexec=env GOGC=400"); err != nil {
 		t.Fatal(err)
 	}
 	return old

@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package compat
 
 import (
 	"slices"
@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"example.com/redlock/cmd/redlock/internal/exit"
-	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )
@@ -20,15 +20,15 @@ import (
 type versions struct {
 	served
 	namespace     string
-	first, second client
+	first, second cliproc.Client
 }
 
 func (s served) newVersions(t *testing.T, first, second string, settings ...string) versions {
 	t.Helper()
 	namespace := newNamespace()
 	env := append(s.settings(namespace), settings...)
-	v := versions{s, namespace, client{first, env}, client{second, env}}
-	v.first.want(t, 0, "init")
+	v := versions{s, namespace, cliproc.Client{Path: first, Env: env}, cliproc.Client{Path: second, Env: env}}
+	v.first.Want(t, 0, "init")
 	return v
 }
 
@@ -51,7 +51,7 @@ func (s served) servesBoth(t *testing.T, first, second string) {
 		}
 	}
 	t.Run("sharing", v.share)
-	if store.Of(s.url).HasHandles() {
+	if s.hasHandles() {
 		t.Run("handles", v.passHandles)
 		t.Run("kept", v.keepNames)
 	}
@@ -59,63 +59,63 @@ func (s served) servesBoth(t *testing.T, first, second string) {
 
 func (v versions) excludeAndWake(t *testing.T) {
 	const name = "invoice/42 ü%"
-	holder, token := v.first.hold(t, name)
-	v.second.want(t, exit.CodeHeld, "run", "-n", name, "true")
-	v.second.sees(t, []lock{{Name: name, Owner: "ann", Held: true, Token: token}}, "list", "invoice*")
+	holder, token := v.first.Hold(t, name)
+	v.second.Want(t, exitHeld, "run", "-n", name, "true")
+	v.second.Sees(t, []cliproc.Lock{{Name: name, Owner: "ann", Held: true, Token: token}}, "list", "invoice*")
 
-	waiter := v.second.queue(t, v.unhurried(), name)
+	waiter := v.second.Queue(t, v.unhurried(), name)
 	waiter.AwaitStderr("is held by")
 	woken := v.overhearWake(t, name)
-	if st := decode[statusLine](t, v.first.want(t, 0, "status", "--json", name)); len(st.Line) != 1 || st.Line[0].Owner != "ann" {
+	if st := cliproc.Decode[statusLine](t, v.first.Want(t, 0, "status", "--json", name)); len(st.Line) != 1 || st.Line[0].Owner != "ann" {
 		t.Errorf("the line is %+v", st.Line)
 	}
 	holder.Signal(syscall.SIGTERM)
 	woken()
-	wantGrowth(t, token, uint64(number(t, waiter.Line())))
+	cliproc.WantGrowth(t, token, cliproc.Token(t, waiter.Line()))
 }
 
 func (v versions) share(t *testing.T) {
-	v.first.hold(t, "--shared", "report")
-	v.second.want(t, exit.CodeHeld, "run", "-n", "report", "true")
-	v.second.hold(t, "-n", "--shared", "report")
-	if st := decode[statusLine](t, v.second.want(t, 0, "status", "--json", "report")); st.Readers != 2 {
+	v.first.Hold(t, "--shared", "report")
+	v.second.Want(t, exitHeld, "run", "-n", "report", "true")
+	v.second.Hold(t, "-n", "--shared", "report")
+	if st := cliproc.Decode[statusLine](t, v.second.Want(t, 0, "status", "--json", "report")); st.Readers != 2 {
 		t.Errorf("%d readers", st.Readers)
 	}
 }
 
 func (v versions) passHandles(t *testing.T) {
-	first := decode[handleLine](t, v.first.want(t, 0, "acquire", "--json", "deploy"))
-	second := v.second.extend(t, first)
-	v.first.want(t, 79, "release", first.Handle)
-	v.first.want(t, 0, "release", second.Handle)
-	v.second.takesAfter(t, second.Token, "-n", "deploy")
+	first := cliproc.Decode[handleLine](t, v.first.Want(t, 0, "acquire", "--json", "deploy"))
+	second := extend(t, v.second, first)
+	v.first.Want(t, 79, "release", first.Handle)
+	v.first.Want(t, 0, "release", second.Handle)
+	v.second.TakesAfter(t, second.Token, "-n", "deploy")
 }
 
 func (v versions) keepNames(t *testing.T) {
-	keeper := v.first.start(t, "run", "--json", "--owner", "ann", "--min-hold", "1h", "daily", "true")
+	keeper := v.first.Start(t, "run", "--json", "--owner", "ann", "--min-hold", "1h", "daily", "true")
 	keeper.AwaitEvent("kept")
 	token := keeper.AwaitEvent("acquired").Token
 	keeper.Signal(syscall.SIGTERM)
 	keeper.WantExit(0)
-	v.second.want(t, exit.CodeHeld, "run", "-n", "daily", "true")
-	if broken := decode[breakLine](t, v.second.want(t, 0, "break", "--json", "daily")); !broken.Kept || broken.Owner != "ann" {
+	v.second.Want(t, exitHeld, "run", "-n", "daily", "true")
+	if broken := cliproc.Decode[cliproc.Lock](t, v.second.Want(t, 0, "break", "--json", "daily")); !broken.Kept || broken.Owner != "ann" {
 		t.Errorf("break has met %+v", broken)
 	}
-	v.first.takesAfter(t, token, "-n", "daily")
+	v.first.TakesAfter(t, token, "-n", "daily")
 }
 
 func (v versions) breaks(t *testing.T) {
-	holder, token := v.first.hold(t, "--ttl", sessionTTL, "stuck")
-	v.second.breakHeld(t, "stuck")
+	holder, token := v.first.Hold(t, "--ttl", sessionTTL, "stuck")
+	v.second.BreakHeld(t, "stuck")
 	holder.WantExit(79)
-	v.second.takesAfter(t, token, "stuck")
+	v.second.TakesAfter(t, token, "stuck")
 }
 
 func (v versions) breaksNow(t *testing.T) {
-	holder, token := v.first.hold(t, "--ttl", sessionTTL, "dead")
+	holder, token := v.first.Hold(t, "--ttl", sessionTTL, "dead")
 	holder.Signal(syscall.SIGSTOP) // or it might free the name itself
-	v.second.breakHeld(t, "--now", "dead")
-	v.second.takesAfter(t, token, "-n", "dead")
+	v.second.BreakHeld(t, "--now", "dead")
+	v.second.TakesAfter(t, token, "-n", "dead")
 	holder.Signal(syscall.SIGCONT)
 	holder.WantExit(79)
 }
@@ -125,28 +125,20 @@ func (v versions) breaksNow(t *testing.T) {
 // one, although a break of 62b49af bars no join, and a holder of 62b49af heeds no bar.
 func (v versions) breaksPastANode(t *testing.T, now, shared string) {
 	name, urls := lockName(t), strings.Split(v.url, ",")
-	via := func(c client, node int, addr string) client {
-		return c.with("REDLOCK_NODES=" + strings.Join(slices.Replace(slices.Clone(urls), node, node+1, "redis://"+addr), ","))
+	via := func(c cliproc.Client, node int, addr string) cliproc.Client {
+		return c.With("REDLOCK_NODES=" + strings.Join(slices.Replace(slices.Clone(urls), node, node+1, "redis://"+addr), ","))
 	}
-	proxy := startProxy(t, strings.TrimPrefix(urls[1], "redis://"))
-	holder, token := via(v.first, 1, proxy.Addr()).hold(t, "--ttl", sessionTTL, shared, name)
+	proxy := fixture.Proxy(t, strings.TrimPrefix(urls[1], "redis://"))
+	holder, token := via(v.first, 1, proxy.Addr()).Hold(t, "--ttl", sessionTTL, shared, name)
 	for _, url := range urls {
 		await.True(t, patience, "the lease is on "+url, func() bool { return redisDo(t, url, "EXISTS", v.key(name)) == ":1" })
 	}
 	proxy.SetMode(faultproxy.ToServer, faultproxy.Swallow)
 	// A login that fails is quicker than a timeout, so the break comes before the next renewal.
-	via(v.second, 2, "nobody:wrong@"+strings.TrimPrefix(urls[2], "redis://")).breakHeld(t, now, name)
+	via(v.second, 2, "nobody:wrong@"+strings.TrimPrefix(urls[2], "redis://")).BreakHeld(t, now, name)
 	holder.WantExit(79)
-	v.second.takesAfter(t, token, name)
+	v.second.TakesAfter(t, token, name)
 }
 
 // key is that of a lease on Redis.
 func (v versions) key(name string) string { return v.namespace + ":{" + name + "}" }
-
-// breakHeld breaks a lock, which must be held by then. args end with the name.
-func (c client) breakHeld(t *testing.T, args ...string) {
-	t.Helper()
-	if broken := decode[breakLine](t, c.want(t, 0, append([]string{"break", "--json"}, args...)...)); !broken.Held {
-		t.Errorf("break has met %+v", broken)
-	}
-}

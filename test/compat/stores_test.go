@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package compat
 
 import (
 	"fmt"
@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/certs"
 )
 
@@ -20,7 +20,7 @@ import (
 // and clients that they have not replaced yet. The parts share a server, which is costly to start.
 func TestReleasedOnEveryStore(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "program")
-	if err := build(secondRelease+"/program", program); err != nil {
+	if err := cliproc.Build(secondRelease+"/program", program); err != nil {
 		t.Fatal(err)
 	}
 	old := buildOld(t, secondRelease)
@@ -32,7 +32,7 @@ func TestReleasedOnEveryStore(t *testing.T) {
 			s := restore(t, secondRelease+"/stored/"+name)
 			t.Run("stored", func(t *testing.T) { s.opensStored(t, secondRelease+"/stored/"+name) })
 			if s.isRedis() { // the restored nodes wait for the disk at each write
-				s = served{strings.Join(nodes[:3], ","), strings.TrimPrefix(nodes[0], "redis://")}
+				s = startRedis(t)
 			}
 			t.Run("program", func(t *testing.T) { s.runsProgram(t, program) })
 			t.Run("script", s.runsScript)
@@ -40,7 +40,7 @@ func TestReleasedOnEveryStore(t *testing.T) {
 				skipWithout(t, old)
 				t.Run("old first", func(t *testing.T) { s.servesBoth(t, old, binary) })
 				t.Run("new first", func(t *testing.T) { s.servesBoth(t, binary, old) })
-				if store.Of(s.url) == store.Postgres {
+				if s.isPostgres() {
 					t.Run("schema", func(t *testing.T) { s.upgradesSchema(t, old) })
 				}
 			})
@@ -48,14 +48,12 @@ func TestReleasedOnEveryStore(t *testing.T) {
 	}
 }
 
-func (s served) isRedis() bool { return store.Of(s.url) == store.Redis }
-
 // newNamespace returns a namespace that no other test uses.
 func newNamespace() string { return fmt.Sprintf("released%d", lockNames.Add(1)) }
 
 func (s served) runsProgram(t *testing.T, program string) {
 	cmd := exec.CommandContext(t.Context(), program, newNamespace(), s.url)
-	cmd.Env = []string{exitAtOnce}
+	cmd.Env = []string{cliproc.ExitAtOnce}
 	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "ok\n" {
 		t.Errorf("%v\n%s", err, out)
 	}
@@ -64,10 +62,11 @@ func (s served) runsProgram(t *testing.T, program string) {
 func (s served) runsScript(t *testing.T) {
 	ca, until := certs.New(t), time.Now().Add(time.Hour)
 	pair := ca.Issue(t, until, "127.0.0.1")
-	front, store := s.behindTLS(t, ca, pair), s.url
+	front, _ := cliproc.BehindTLS(t, strings.Split(s.url, ",")[0], s.addr, pair.Cert, pair.Key, ca.Pool(t))
+	store := s.url
 	if s.isRedis() {
-		front.url, store = "rediss://"+front.addr, freePorts(t)
+		store = cliproc.FreePorts()
 	}
 	env := slices.Concat(s.settings(newNamespace()), []string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir(), "REDLOCK_NODES="})
-	runScript(t, env, secondRelease+"/cli.sh", binary, store, front.url, ca.File, pair.Cert, pair.Key)
+	runScript(t, env, secondRelease+"/cli.sh", binary, store, front, ca.File, pair.Cert, pair.Key)
 }

@@ -1,12 +1,15 @@
 //go:build linux
 
-package main
+package compat
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/redisserver"
 )
 
 // restartUnderBoth has both versions use nodes that the old one has declared. The new one notes
@@ -14,18 +17,18 @@ import (
 func restartUnderBoth(t *testing.T, path string) {
 	skipWithout(t, path)
 	t.Parallel()
-	f := startForgetful(t)
-	env := append(f.env, "REDLOCK_MAX_TTL=2s", "REDLOCK_QUORUM=3", "REDLOCK_NODE_TIMEOUT=500ms")
-	old, current := client{path, env}, client{binary, env}
+	f := &forgetful{t, redisserver.StartN(t, 3)}
+	env := append(servedBy(f.servers).env(), "REDLOCK_MAX_TTL=2s", "REDLOCK_QUORUM=3", "REDLOCK_NODE_TIMEOUT=500ms")
+	old, current := cliproc.Client{Path: path, Env: env}, cliproc.Client{Path: binary, Env: env}
 	url := f.servers[0].URL()
 	f.evictOnce(0)
-	old.want(t, 0, "init")
+	old.Want(t, 0, "init")
 
 	var token uint64
-	takes := func(c client, args ...string) {
+	takes := func(c cliproc.Client, args ...string) {
 		t.Helper()
-		next := uint64(number(t, c.want(t, 0, append(append([]string{"run"}, args...), "job", "printenv", "REDLOCK_FENCE")...)))
-		wantGrowth(t, token, next)
+		next := cliproc.Token(t, c.Want(t, 0, append(append([]string{"run"}, args...), "job", "printenv", "REDLOCK_FENCE")...))
+		cliproc.WantGrowth(t, token, next)
 		token = next
 	}
 	// sameGuard has both versions lock, and wants no quarantine for that: each would raise the floor.
@@ -46,10 +49,10 @@ func restartUnderBoth(t *testing.T, path string) {
 	takes(old)
 	sameGuard("after a quarantine that the old version has seen alone")
 
-	for _, turn := range [][2]client{{current, old}, {old, current}} {
+	for _, turn := range [][2]cliproc.Client{{current, old}, {old, current}} {
 		f.restart(0)
 		await.True(t, patience, "the quarantine has begun", func() bool {
-			turn[0].want(t, 69, "run", "-w", "0.1", "job", "true")
+			turn[0].Want(t, 69, "run", "-w", "0.1", "job", "true")
 			return strings.HasPrefix(f.guard(0), "quarantine:")
 		})
 		takes(turn[1])
@@ -73,4 +76,16 @@ func (f *forgetful) guard(i int) string {
 	}
 	guard, _ := reply.(string)
 	return guard
+}
+
+// forgetful is a set of three nodes that lose their data.
+type forgetful struct {
+	t       *testing.T
+	servers []*redisserver.Server
+}
+
+func (f *forgetful) restart(i int) {
+	if err := errors.Join(f.servers[i].Kill(), f.servers[i].Restart(f.t.Context())); err != nil {
+		f.t.Fatal(err)
+	}
 }

@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package compat
 
 import (
 	"os"
@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/await"
 )
 
@@ -18,8 +19,8 @@ import (
 // and later versions open their data. These folders have what is tried of each version, and this
 // file has the tests of the first.
 const (
-	firstRelease  = "testdata/released/e7702b4"
-	secondRelease = "testdata/released/62b49af"
+	firstRelease  = "testdata/e7702b4"
+	secondRelease = "testdata/62b49af"
 )
 
 // readLines returns the lines of a file, which must have one at least.
@@ -35,13 +36,13 @@ func readLines(t *testing.T, path string) []string {
 // TestReleasedStore opens nodes that are durable and whose counters are ahead of the clock.
 // A later protocol may ask for a command to be run first. The message has to name it.
 func TestReleasedStore(t *testing.T) {
-	env := []string{"REDLOCK_NODES=" + restoreRedis(t, firstRelease+"/stored").url}
+	env := []string{"REDLOCK_NODES=" + restoreRedis(t, firstRelease+"/stored").url, "REDLOCK_NODE_TIMEOUT=1s"}
 	work := []string{"run", "--cluster", "released", "job", "--", "sh", "-c", "echo $REDLOCK_FENCE"}
 	if r := runEnv(t, env, work...); r.code != 78 || !strings.Contains(r.stderr, "init --reconfigure") {
 		t.Fatal(r)
 	}
-	runEnv(t, env, "init", "--reconfigure", "--cluster", "released").mustSucceed(t)
-	p := startEnv(t, env, work...)
+	today(env).Want(t, 0, "init", "--reconfigure", "--cluster", "released")
+	p := today(env).Start(t, work...)
 	t.Parallel() // so late, because the quarantine of 45 s is to pass while the other tests run
 	await.True(t, 90*time.Second, "the quarantine is over", p.Ended)
 	r := result{p.Wait(), p.Rest(), p.Stderr.String()}
@@ -54,12 +55,12 @@ func TestReleasedStore(t *testing.T) {
 // TestReleasedNames builds and runs a program that uses every exported name.
 func TestReleasedNames(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "api")
-	if err := build(firstRelease+"/api", program); err != nil {
+	if err := cliproc.Build(firstRelease+"/api", program); err != nil {
 		t.Fatal(err)
 	}
 	t.Parallel()
 	cmd := exec.CommandContext(t.Context(), program)
-	cmd.Env = append(os.Environ(), exitAtOnce, "REDLOCK_NODES="+strings.Join(ownServers(t, 3), ","))
+	cmd.Env = append(os.Environ(), cliproc.ExitAtOnce, "REDLOCK_NODES="+startRedis(t).url)
 	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "ok\n" {
 		t.Errorf("%v\n%s", err, out)
 	}
@@ -68,14 +69,14 @@ func TestReleasedNames(t *testing.T) {
 // TestReleasedCommandLine uses every subcommand and every flag.
 func TestReleasedCommandLine(t *testing.T) {
 	t.Parallel()
-	runScript(t, os.Environ(), firstRelease+"/cli.sh", binary, freePorts(t))
+	runScript(t, os.Environ(), firstRelease+"/cli.sh", binary, cliproc.FreePorts())
 }
 
 // runScript runs a shell script, which has to succeed. args begin with its path.
 func runScript(t *testing.T, env []string, args ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "sh", args...)
-	cmd.Env = append(env, exitAtOnce)
+	cmd.Env = append(env, cliproc.ExitAtOnce)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // it ends what it has started
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
