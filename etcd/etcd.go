@@ -11,7 +11,7 @@
 //
 //	The lock
 //	  etcd.go        Open, New and the driver.Store; url.go parses the URL
-//	  line.go        what a key stores, and who holds a name, given its keys
+//	  queue.go       what a key stores, and who holds a name, given its keys
 //	  claim.go       the driver.Claim: Try, Renew and Drop
 //	  enter.go       the first write of a claim's key
 //	  draw.go        the write that gives a waiter its token

@@ -26,7 +26,7 @@
 //	  poolset.go       the pools of one store, and their shared state
 //	  pool.go          when connections are opened, lent and closed
 //	  route.go         one request on a borrowed connection
-//	  backlog.go       the limit on requests that pile up on the server
+//	  admission.go     the limit on requests that pile up on the server
 //	  source.go        dialling, and borrowing from a pgx pool; sqldb.go borrows from a *sql.DB
 //	  hosts.go         the search for the one primary among several hosts
 //	  wire.go          the simple query protocol
