@@ -16,30 +16,30 @@ import (
 )
 
 const (
-	// maxLine is how many waiters Inspect names.
-	maxLine = 100
+	// waitersShown is how many waiters Inspect names.
+	waitersShown = 100
 	// pageSize is how many keys List reads at once.
 	pageSize = 1000
 )
 
-func (s *store) line(ctx context.Context, name string) (line, error) {
+func (s *store) queue(ctx context.Context, name string) (queue, error) {
 	v, err := s.read(ctx, s.dir(name), getAll(s.dir(name)))
-	return v.line, err
+	return v.queue, err
 }
 
-// describe returns the status of each line, with the time that remains.
-func (s *store) describe(ctx context.Context, lines ...line) ([]backend.Status, error) {
+// describe returns the status of each queue, with the time that remains.
+func (s *store) describe(ctx context.Context, queues ...queue) ([]backend.Status, error) {
 	type occupant struct {
-		line      int
+		queue     int
 		lease     int64
 		remaining time.Duration
 	}
 	var occupants []occupant
-	statuses := make([]backend.Status, len(lines))
-	for i, l := range lines {
-		statuses[i] = l.status()
-		for _, e := range l.occupants() {
-			occupants = append(occupants, occupant{line: i, lease: e.lease})
+	statuses := make([]backend.Status, len(queues))
+	for i, q := range queues {
+		statuses[i] = q.status()
+		for _, e := range q.occupants() {
+			occupants = append(occupants, occupant{queue: i, lease: e.lease})
 		}
 	}
 	err := parallel(ctx, len(occupants), fanOut, func(ctx context.Context, i int) (err error) {
@@ -47,21 +47,21 @@ func (s *store) describe(ctx context.Context, lines ...line) ([]backend.Status, 
 		return err
 	})
 	for _, o := range occupants {
-		statuses[o.line].Remaining = max(statuses[o.line].Remaining, o.remaining)
+		statuses[o.queue].Remaining = max(statuses[o.queue].Remaining, o.remaining)
 	}
 	return statuses, err
 }
 
 func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error) {
-	l, err := s.line(ctx, name)
+	q, err := s.queue(ctx, name)
 	if err != nil {
 		return backend.Status{}, err
 	}
-	statuses, err := s.describe(ctx, l)
+	statuses, err := s.describe(ctx, q)
 	status := statuses[0]
-	waiters := l.claims[len(l.holders()):]
+	waiters := q.claims[len(q.holders()):]
 	status.Waiting = len(waiters)
-	for _, e := range waiters[:min(len(waiters), maxLine)] {
+	for _, e := range waiters[:min(len(waiters), waitersShown)] {
 		w := backend.Waiter{Owner: e.record().Owner}
 		if e.kind == kindShared {
 			w.Mode = backend.Shared
@@ -80,11 +80,11 @@ func (s *store) List(ctx context.Context, match func(string) bool) ([]backend.St
 		return nil, err
 	}
 	names := slices.Collect(maps.Keys(keys))
-	lines := make([]line, len(names))
+	queues := make([]queue, len(names))
 	for i, name := range names {
-		lines[i] = newLine(s.dir(name), keys[name])
+		queues[i] = newQueue(s.dir(name), keys[name])
 	}
-	found, err := s.describe(ctx, lines...)
+	found, err := s.describe(ctx, queues...)
 	if err != nil {
 		return nil, err
 	}
@@ -121,22 +121,22 @@ func (s *store) scan(ctx context.Context, match func(string) bool) (map[string][
 // Break goes on until the claims that held the name at its first read are broken or gone. They may be
 // resumed meanwhile, or keep the name. Claims that come after them are spared.
 func (s *store) Break(ctx context.Context, name string, now bool) error {
-	l, err := s.line(ctx, name)
+	q, err := s.queue(ctx, name)
 	if err != nil {
 		return err
 	}
 	var last int64 // the create revision of the last claim to break
-	for _, e := range l.occupants() {
+	for _, e := range q.occupants() {
 		if e.kind == kindForeign {
 			return fmt.Errorf("%w: to end its lease, run: etcdctl lease revoke %x", backend.ErrForeignKey, e.lease)
 		}
 		last = cmp.Or(e.record().Keeper, e.created)
 	}
 	for {
-		if l.kept != nil {
-			l.claims = append(l.claims, *l.kept)
+		if q.kept != nil {
+			q.claims = append(q.claims, *q.kept)
 		}
-		due := slices.DeleteFunc(l.claims, func(e entry) bool {
+		due := slices.DeleteFunc(q.claims, func(e entry) bool {
 			r := e.record()
 			later := cmp.Or(r.Keeper, e.created) > last
 			done := r.Broken && !now
@@ -152,7 +152,7 @@ func (s *store) Break(ctx context.Context, name string, now bool) error {
 		if err != nil {
 			return err
 		}
-		l, err = s.line(ctx, name)
+		q, err = s.queue(ctx, name)
 		if err != nil {
 			return err
 		}

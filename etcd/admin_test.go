@@ -13,13 +13,13 @@ import (
 
 func TestListReadsAllPages(t *testing.T) {
 	prefix := fresh(t) + "/"
-	lk := closing(t, must(Open(t.Context(), calm.URL()+"?prefix="+prefix, nil)))
+	lk := closing(t, must(Open(t.Context(), shared.URL()+"?prefix="+prefix, nil)))
 	for batch := range pageSize / 100 {
 		var puts []clientv3.Op
 		for i := range 100 {
 			puts = append(puts, clientv3.OpPut(fmt.Sprint(prefix, "m", batch*100+i), ""))
 		}
-		must(calm.client.Txn(bounded(t)).Then(puts...).Commit())
+		must(shared.client.Txn(bounded(t)).Then(puts...).Commit())
 	}
 	take(t, lk, "a")
 	take(t, lk, "z")
@@ -30,7 +30,7 @@ func TestListReadsAllPages(t *testing.T) {
 
 func TestOperatorsAskSideBySide(t *testing.T) {
 	const n = 8
-	name, holder := fresh(t), calm.locker(t)
+	name, holder := fresh(t), shared.locker(t)
 	for i := range n {
 		must(holder.Acquire(bounded(t), name, &redlock.AcquireOptions{Mode: redlock.Shared}))
 		take(t, holder, fmt.Sprint(name, "-", i))
@@ -52,7 +52,7 @@ func TestOperatorsAskSideBySide(t *testing.T) {
 	}
 	asking := func() *redlock.Locker {
 		meet := meeting()
-		return calm.locker(t, before(func(*pb.LeaseTimeToLiveRequest) { meet() }))
+		return shared.locker(t, before(func(*pb.LeaseTimeToLiveRequest) { meet() }))
 	}
 	if s := must(asking().Inspect(bounded(t), name)); s.Readers != n || s.Remaining < lasting/2 {
 		t.Errorf("got %+v", s)
@@ -61,6 +61,6 @@ func TestOperatorsAskSideBySide(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 	meet := meeting()
-	breaking := calm.locker(t, before(func(*pb.TxnRequest) { meet() }))
+	breaking := shared.locker(t, before(func(*pb.TxnRequest) { meet() }))
 	wantErr(t, breaking.Break(bounded(t), name, &redlock.BreakOptions{Now: true}), nil)
 }

@@ -60,17 +60,17 @@ func (c *claim) record() record {
 	return record{Kind: c.kind(), Draws: true, Owner: c.request.Owner, Since: time.Now().UnixMilli()}
 }
 
-// Try reads the line, and takes one step after another until the claim has to wait or has won. Each step that
-// writes returns the line anew.
+// Try reads the queue, and takes one step after another until the claim has to wait or has won. Each step that
+// writes returns the queue again.
 func (c *claim) Try(ctx context.Context) (turn driver.Turn, err error) {
 	defer func() { c.mayWriteLate = c.mayWriteLate || err != nil }()
 	begun := time.Now()
-	v, err := c.readLine(ctx)
+	v, err := c.readQueue(ctx)
 	for err == nil {
 		if c.place.created == 0 { // a claim with NoWait has stayed out
 			return c.wait(ctx, v, len(v.claims))
 		}
-		i, lost := c.find(v.line)
+		i, lost := c.find(v.queue)
 		switch {
 		case c.mayStartOver(lost):
 			v, err = c.startOver(ctx)
@@ -93,16 +93,16 @@ func (c *claim) Try(ctx context.Context) (turn driver.Turn, err error) {
 	return turn, err
 }
 
-// readLine returns the line, and enters it first if the claim has no key yet. A claim with NoWait stays out if it
+// readQueue returns the queue, and enters it first if the claim has no key yet. A claim with NoWait stays out if it
 // cannot win. For a takeover it reads only the handle's key at first.
-func (c *claim) readLine(ctx context.Context) (view, error) {
+func (c *claim) readQueue(ctx context.Context) (view, error) {
 	switch {
 	case c.place.created == 0:
 		return c.enter(ctx)
 	case c.adopted && c.lease.id == 0:
 		return c.store.read(ctx, c.dir, clientv3.OpGet(c.place.key))
 	case c.place == c.waited.place && c.waited.kind == kindExclusive && c.blocker.over(): // it is likely to be first, which saves a read
-		return c.draw(ctx, c.waited, firstInLine(c.dir, c.place)...)
+		return c.draw(ctx, c.waited, firstInQueue(c.dir, c.place)...)
 	default:
 		return c.store.read(ctx, c.dir, getAll(c.dir))
 	}
@@ -110,20 +110,20 @@ func (c *claim) readLine(ctx context.Context) (view, error) {
 
 // find returns the claim's index in l, or why it is lost. It records a move of the key to the claim's
 // lease, because the answer to that write may have been lost.
-func (c *claim) find(l line) (int, error) {
-	i := l.index(c.place.key)
+func (c *claim) find(q queue) (int, error) {
+	i := q.index(c.place.key)
 	if i < 0 {
-		return l.find(c.place)
+		return q.find(c.place)
 	}
 	// Only the key of a handle can have been moved by somebody else.
-	ours := !c.adopted || l.claims[i].lease == c.lease.id
+	ours := !c.adopted || q.claims[i].lease == c.lease.id
 	if ours {
 		if c.adopted && c.place.lease != c.lease.id {
 			c.store.idle.discard(&lease{id: c.place.lease}) // the handle's lease has no key any more
 		}
-		c.place.lease = l.claims[i].lease
+		c.place.lease = q.claims[i].lease
 	}
-	return l.find(c.place)
+	return q.find(c.place)
 }
 
 // mayStartOver reports whether err says that the key is gone, and the caller need not learn of it.
@@ -136,7 +136,7 @@ func (c *claim) mayStartOver(err error) bool {
 	return c.place.lease == c.lease.id || c.store.waiters.lapsed(c.waiting)
 }
 
-// startOver enters the line anew.
+// startOver enters the queue again.
 func (c *claim) startOver(ctx context.Context) (view, error) {
 	c.forget()
 	return c.enter(ctx)

@@ -53,25 +53,25 @@ func beforeStream(of string, hook func() error) grpc.DialOption {
 }
 
 func replay(t *testing.T, txn *pb.TxnRequest) error {
-	_, err := pb.NewKVClient(calm.client.ActiveConnection()).Txn(bounded(t), txn)
+	_, err := pb.NewKVClient(shared.client.ActiveConnection()).Txn(bounded(t), txn)
 	return translate(t.Context(), err)
 }
 
 // Faults: B12.
 func TestRepeatedDeleteSparesTheNextUseOfTheKey(t *testing.T) {
 	name, sent := fresh(t), make(chan *pb.TxnRequest, 100)
-	lk := calm.locker(t, afterTxn(func(txn *pb.TxnRequest) error {
+	lk := shared.locker(t, afterTxn(func(txn *pb.TxnRequest) error {
 		sent <- txn
 		return nil
 	}))
 	first := take(t, lk, name)
-	kv := calm.keys(t, name).Kvs[0]
+	kv := shared.keys(t, name).Kvs[0]
 	if string(kv.Key) != fmt.Sprintf("redlock/%s/%x", name, kv.Lease) || int64(first.Token()) != kv.CreateRevision {
 		t.Errorf("token %d has the key %v", first.Token(), kv)
 	}
 	release(t, first)
 	second := take(t, lk, name)
-	if again := calm.keys(t, name).Kvs[0]; again.Lease != kv.Lease || len(sent) != 3 {
+	if again := shared.keys(t, name).Kvs[0]; again.Lease != kv.Lease || len(sent) != 3 {
 		t.Fatalf("a cycle and a half took %d writes, and the leases %x and %x", len(sent), kv.Lease, again.Lease)
 	}
 	<-sent
@@ -83,18 +83,18 @@ func TestRepeatedDeleteSparesTheNextUseOfTheKey(t *testing.T) {
 func TestLostAnswerLeavesNoKey(t *testing.T) {
 	name := fresh(t)
 	var join atomic.Pointer[pb.TxnRequest]
-	release(t, take(t, calm.locker(t, afterTxn(func(txn *pb.TxnRequest) error {
+	release(t, take(t, shared.locker(t, afterTxn(func(txn *pb.TxnRequest) error {
 		if join.CompareAndSwap(nil, txn) {
 			return errNoAnswer
 		}
 		return nil
 	})), name))
 	wantErr(t, replay(t, join.Load()), errExpired)
-	calm.awaitKeys(t, name, 0)
+	shared.awaitKeys(t, name, 0)
 }
 
 func TestIdleLeaseMayBeOldOrGone(t *testing.T) {
-	name, s := fresh(t), calm.store(t)
+	name, s := fresh(t), shared.store(t)
 	lk := lockerOf(t, s)
 	release(t, take(t, lk, name))
 	for age, short := range map[time.Duration]time.Duration{2 * time.Minute: 2 * time.Minute, 20 * time.Minute: 0} {
@@ -112,16 +112,16 @@ func TestIdleLeaseMayBeOldOrGone(t *testing.T) {
 // Faults: F83, B113.
 func TestWaiterWhoseLeaseExpiresDoesNotWin(t *testing.T) {
 	name := fresh(t)
-	holder := take(t, calm.locker(t), name)
+	holder := take(t, shared.locker(t), name)
 	// The waiter stands still in OnWait until its lease is over and the name is free.
-	_, err := calm.locker(t).Acquire(bounded(t), name, &redlock.AcquireOptions{TTL: 2 * time.Second, OnWait: func(w redlock.Wait) {
+	_, err := shared.locker(t).Acquire(bounded(t), name, &redlock.AcquireOptions{TTL: 2 * time.Second, OnWait: func(w redlock.Wait) {
 		if w.Position >= 0 && holder.Context().Err() == nil {
-			calm.awaitKeys(t, name, 1)
+			shared.awaitKeys(t, name, 1)
 			release(t, holder)
 		}
 	}})
 	wantErr(t, err, backend.ErrLost)
-	calm.awaitKeys(t, name, 0)
+	shared.awaitKeys(t, name, 0)
 }
 
 // It runs alone, because a compaction would hit the List of another test.
@@ -130,13 +130,13 @@ func TestWaiterWhoseLeaseExpiresDoesNotWin(t *testing.T) {
 func TestCompactionHidesNoDelete(t *testing.T) {
 	// No watch begins before the deletes are compacted.
 	compacted, name := make(chan struct{}), t.Name()
-	lk := calm.locker(t, beforeStream(pb.Watch_Watch_FullMethodName, func() error {
+	lk := shared.locker(t, beforeStream(pb.Watch_Watch_FullMethodName, func() error {
 		<-compacted
 		return nil
 	}))
-	holder, w := take(t, lk, name), queue(t, lk, name)
+	holder, w := take(t, lk, name), enqueue(t, lk, name)
 	wantErr(t, lk.Break(bounded(t), name, &redlock.BreakOptions{Now: true}), nil)
-	must(calm.client.Compact(bounded(t), must(calm.client.Put(bounded(t), "other", "")).Header.Revision, clientv3.WithCompactPhysical()))
+	must(shared.client.Compact(bounded(t), must(shared.client.Put(bounded(t), "other", "")).Header.Revision, clientv3.WithCompactPhysical()))
 	close(compacted)
 	release(t, w.wins(t))
 	await.True(t, testTimeout, "the holder learns of its loss", func() bool { return holder.Context().Err() != nil })
@@ -144,11 +144,11 @@ func TestCompactionHidesNoDelete(t *testing.T) {
 
 func TestOnlyLeasedChildrenCount(t *testing.T) {
 	name := fresh(t)
-	lk := calm.locker(t)
-	must(calm.client.Put(bounded(t), "redlock/"+name+"/data", "no lock"))
+	lk := shared.locker(t)
+	must(shared.client.Put(bounded(t), "redlock/"+name+"/data", "no lock"))
 	inner := take(t, lk, name+"/42")
 	take(t, lk, name)
 	wantErr(t, lk.Break(bounded(t), name, &redlock.BreakOptions{Now: true}), nil)
 	release(t, inner)
-	calm.awaitKeys(t, name, 1)
+	shared.awaitKeys(t, name, 1)
 }

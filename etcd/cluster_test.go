@@ -24,13 +24,13 @@ func TestMembersFail(t *testing.T) {
 }
 
 // roles returns the leader, and then the others.
-func (s site) roles(t *testing.T) []*etcdserver.Member {
+func (s servers) roles(t *testing.T) []*etcdserver.Member {
 	wantErr(t, s.Healthy(bounded(t)), nil)
 	leader := must(s.Leader(bounded(t)))
 	return slices.Concat(s.Members[leader:], s.Members[:leader])
 }
 
-func (s site) contention(t *testing.T) {
+func (s servers) contention(t *testing.T) {
 	holder := take(t, s.locker(t), "lasting")
 	lk := s.locker(t)
 	waiting := make(chan error, 1)
@@ -70,7 +70,7 @@ func (s site) contention(t *testing.T) {
 }
 
 // silentWatch has a waiter whose member stays frozen.
-func (s site) silentWatch(t *testing.T) {
+func (s servers) silentWatch(t *testing.T) {
 	members, st := s.roles(t), s.store(t)
 	other := closing(t, must(Open(t.Context(), "etcd://"+members[0].Addr(), &redlock.Options{TTL: lasting})))
 	// The store is to begin with a follower.
@@ -78,7 +78,7 @@ func (s site) silentWatch(t *testing.T) {
 		st.current.open = st.connect
 		return st.login(bounded(t), st.members[slices.Index(s.Members, members[1])])
 	}
-	holder, w := take(t, other, "silent"), queue(t, lockerOf(t, st), "silent")
+	holder, w := take(t, other, "silent"), enqueue(t, lockerOf(t, st), "silent")
 	wantErr(t, members[1].Freeze(), nil)
 	defer members[1].Thaw()
 	release(t, holder)
@@ -86,7 +86,7 @@ func (s site) silentWatch(t *testing.T) {
 }
 
 // leaderAlone has a leader that still answers keep-alives, though the others might have deposed it.
-func (s site) leaderAlone(t *testing.T) {
+func (s servers) leaderAlone(t *testing.T) {
 	members := s.roles(t)
 	lk := closing(t, must(Open(t.Context(), "etcd://"+members[0].Addr(), nil)))
 	long := must(lk.Acquire(bounded(t), "long", &redlock.AcquireOptions{TTL: lasting}))

@@ -8,7 +8,7 @@ import (
 )
 
 // draw puts the key of a waiter or of a handle under the claim's lease, if it is unchanged and the
-// conditions hold. It returns the line. The key keeps its create revision, and so its place. The
+// conditions hold. It returns the queue. The key keeps its create revision, and so its place. The
 // revision of this write is the token: it is larger than that of every holder before.
 func (c *claim) draw(ctx context.Context, e entry, conditions ...clientv3.Cmp) (view, error) {
 	if err := c.prepareLease(ctx, e); err != nil {
@@ -20,14 +20,14 @@ func (c *claim) draw(ctx context.Context, e entry, conditions ...clientv3.Cmp) (
 	v, err := c.putAndRead(ctx, r.put(e.key, c.lease.id), append(conditions, e.unchanged())...)
 	if errors.Is(err, errExpired) { // during an outage
 		c.lease = lease{}
-		return c.readLine(ctx)
+		return c.readQueue(ctx)
 	}
 	return v, err
 }
 
-// firstInLine holds only if no key below dir is older than p, and none keeps the name. The values of
-// exclusive claims sort before those of kept keys. With readers in line it never holds.
-func firstInLine(dir string, p place) []clientv3.Cmp {
+// firstInQueue holds only if no key below dir is older than p, and none keeps the name. The values of
+// exclusive claims sort before those of kept keys. With readers in the queue it never holds.
+func firstInQueue(dir string, p place) []clientv3.Cmp {
 	return []clientv3.Cmp{
 		clientv3.Compare(clientv3.CreateRevision(dir), ">", p.created-1).WithPrefix(),
 		clientv3.Compare(clientv3.Value(dir), "<", valueStart(kindKept)).WithPrefix(),
@@ -62,7 +62,7 @@ func outOfOrder(claims []entry) (behind []entry) {
 	return behind
 }
 
-// renumber writes keys again as they are, and returns the line. Each needs a revision of its own,
+// renumber writes keys again as they are, and returns the queue. Each needs a revision of its own,
 // and so a request. Their order does not matter: the first of them that wins restores it.
 func (c *claim) renumber(ctx context.Context, behind []entry) (view, error) {
 	err := parallel(ctx, len(behind), fanOut, func(ctx context.Context, i int) error {
@@ -74,5 +74,5 @@ func (c *claim) renumber(ctx context.Context, behind []entry) (view, error) {
 	if err != nil {
 		return view{}, err
 	}
-	return c.readLine(ctx)
+	return c.readQueue(ctx)
 }

@@ -30,14 +30,14 @@ func (s *succession) next(t *testing.T, later *redlock.Lease) {
 }
 
 func TestTokensGrowBehindAResumedLease(t *testing.T) {
-	name, lk := fresh(t), calm.locker(t)
+	name, lk := fresh(t), shared.locker(t)
 	s := succession{take(t, lk, name), lk}
-	first := calm.keys(t, name).Kvs[0].Lease
-	waiters := []waiter{queue(t, lk, name), queue(t, lk, name), queue(t, lk, name)}
+	first := shared.keys(t, name).Kvs[0].Lease
+	waiters := []waiter{enqueue(t, lk, name), enqueue(t, lk, name), enqueue(t, lk, name)}
 
 	// The answer to the one write is lost.
 	var writes atomic.Int32
-	resuming := calm.locker(t, afterTxn(func(txn *pb.TxnRequest) error {
+	resuming := shared.locker(t, afterTxn(func(txn *pb.TxnRequest) error {
 		if txn.Success[0].GetRequestPut() != nil && writes.Add(1) == 1 {
 			return errNoAnswer
 		}
@@ -47,12 +47,12 @@ func TestTokensGrowBehindAResumedLease(t *testing.T) {
 	if writes.Load() != 1 {
 		t.Errorf("Resume took %d writes", writes.Load())
 	}
-	await.True(t, testTimeout, "the handle's lease is revoked", func() bool { return calm.living(t, first) == 0 })
+	await.True(t, testTimeout, "the handle's lease is revoked", func() bool { return shared.living(t, first) == 0 })
 	release(t, s.Lease)
 	s.next(t, waiters[0].wins(t))
 
 	// This one dies when it has written its key.
-	dying := calm.locker(t, afterTxn(func(*pb.TxnRequest) error { return backend.ErrUnfit }))
+	dying := shared.locker(t, afterTxn(func(*pb.TxnRequest) error { return backend.ErrUnfit }))
 	_, err := dying.Resume(bounded(t), must(s.Handle()), &redlock.AcquireOptions{TTL: time.Minute})
 	wantErr(t, err, backend.ErrUnfit)
 	if left := must(lk.Inspect(bounded(t), name)).Remaining; left <= time.Minute {
@@ -67,18 +67,18 @@ func TestTokensGrowBehindAResumedLease(t *testing.T) {
 
 // Waiters of earlier releases take the revision of their key as their token, and any may be next.
 func TestTokensOfEarlierReleasesStayLarger(t *testing.T) {
-	name, lk := fresh(t), calm.locker(t)
+	name, lk := fresh(t), shared.locker(t)
 	s := succession{take(t, lk, name), lk}
-	w := queue(t, lk, name)
+	w := enqueue(t, lk, name)
 	const earlier = 3
 	for range earlier {
-		id := must(calm.client.Grant(bounded(t), 600)).ID
-		must(calm.client.Put(bounded(t), keyFor("redlock/"+name+"/", int64(id)), `{"redlock":"exclusive","since":1,"queued":true}`, clientv3.WithLease(id)))
+		id := must(shared.client.Grant(bounded(t), 600)).ID
+		must(shared.client.Put(bounded(t), keyFor("redlock/"+name+"/", int64(id)), `{"redlock":"exclusive","since":1,"queued":true}`, clientv3.WithLease(id)))
 	}
 	check := func() {
 		t.Helper()
 		seen := make(map[int64]bool)
-		for _, kv := range calm.keys(t, name).Kvs[:earlier] {
+		for _, kv := range shared.keys(t, name).Kvs[:earlier] {
 			if kv.ModRevision <= int64(s.Token()) || seen[kv.ModRevision] {
 				t.Errorf("a waiter behind token %d has the revision %d", s.Token(), kv.ModRevision)
 			}
@@ -95,7 +95,7 @@ func TestTokensOfEarlierReleasesStayLarger(t *testing.T) {
 func TestReadersJoinReadersWithOneWrite(t *testing.T) {
 	name := fresh(t)
 	var writes atomic.Int32
-	lk := calm.locker(t, before(func(*pb.TxnRequest) { writes.Add(1) }))
+	lk := shared.locker(t, before(func(*pb.TxnRequest) { writes.Add(1) }))
 	for range 3 {
 		must(lk.TryAcquire(bounded(t), name, &redlock.AcquireOptions{Mode: redlock.Shared}))
 	}
@@ -105,10 +105,10 @@ func TestReadersJoinReadersWithOneWrite(t *testing.T) {
 }
 
 func TestWaiterObeysAHoldThatBeganBehindIt(t *testing.T) {
-	name, b := fresh(t), calm.harness().Open(t)
+	name, b := fresh(t), shared.harness().Open(t)
 	t.Cleanup(func() { _ = b.Close(context.Background()) })
 	holder := must(b.Acquire(bounded(t), backend.Request{Name: name, TTL: lasting}))
-	waiter := calm.store(t).newClaim(backend.Request{Name: name, TTL: lasting}, func() {})
+	waiter := shared.store(t).newClaim(backend.Request{Name: name, TTL: lasting}, func() {})
 	defer waiter.Close()
 	must(waiter.Try(bounded(t)))
 	wantErr(t, holder.(backend.Keeper).Keep(bounded(t), lasting), nil)
@@ -117,16 +117,16 @@ func TestWaiterObeysAHoldThatBeganBehindIt(t *testing.T) {
 	if turn := must(waiter.Try(bounded(t))); !turn.Wait.Kept {
 		t.Fatalf("got %+v", turn)
 	}
-	if kv := calm.keys(t, name).Kvs[1]; kv.Lease != waiter.waiting.id {
+	if kv := shared.keys(t, name).Kvs[1]; kv.Lease != waiter.waiting.id {
 		t.Errorf("the waiter has drawn a token before its turn: %v", kv)
 	}
 }
 
 func TestReaderWinsWithOneWrite(t *testing.T) {
 	name := fresh(t)
-	holder := take(t, calm.locker(t), name)
+	holder := take(t, shared.locker(t), name)
 	var writes atomic.Int32
-	s := calm.store(t, before(func(*pb.TxnRequest) { writes.Add(1) }))
+	s := shared.store(t, before(func(*pb.TxnRequest) { writes.Add(1) }))
 	reader := s.newClaim(backend.Request{Name: name, TTL: lasting, Mode: backend.Shared}, func() {})
 	defer reader.Close()
 	must(reader.Try(bounded(t)))
@@ -139,9 +139,9 @@ func TestReaderWinsWithOneWrite(t *testing.T) {
 }
 
 func TestWaiterHasNoTokenBeforeItsDraw(t *testing.T) {
-	name, lk := fresh(t), calm.locker(t)
+	name, lk := fresh(t), shared.locker(t)
 	holder := take(t, lk, name)
-	waiter := calm.store(t).newClaim(backend.Request{Name: name, TTL: lasting}, func() {})
+	waiter := shared.store(t).newClaim(backend.Request{Name: name, TTL: lasting}, func() {})
 	defer waiter.Close()
 	must(waiter.Try(bounded(t)))
 	holder = must(lk.Resume(bounded(t), must(holder.Handle()), nil))

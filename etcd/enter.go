@@ -8,7 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// enter writes the claim's key, and returns the line. The second lease is granted only when the
+// enter writes the claim's key, and returns the queue. The second lease is granted only when the
 // name has turned out to be in use.
 func (c *claim) enter(ctx context.Context) (view, error) {
 	placeTTL := min(c.request.TTL, waitingTTL)
@@ -58,7 +58,7 @@ func (c *claim) tryPutKey(ctx context.Context) (view, error) {
 		crowded = []clientv3.Op{clientv3.OpTxn([]clientv3.Cmp{createdAt(key, 0)}, crowded, nil)}
 	}
 	get := getAll(c.dir)
-	if c.waiting.id == 0 && !c.request.NoWait && r.Kind != kindShared { // the line is read when the key is in it
+	if c.waiting.id == 0 && !c.request.NoWait && r.Kind != kindShared { // the queue is read when the key is in it
 		get = clientv3.OpGet(key)
 	}
 	answer, err := c.store.do(ctx, clientv3.OpTxn([]clientv3.Cmp{createdAt(c.dir, 0).WithPrefix()}, hold, append(crowded, get)))
@@ -97,7 +97,7 @@ func (c *claim) recordPlace(v view, key string) {
 	}
 }
 
-// putAndRead carries put out if all conditions hold, and returns the line either way.
+// putAndRead carries put out if all conditions hold, and returns the queue either way.
 func (c *claim) putAndRead(ctx context.Context, put clientv3.Op, conditions ...clientv3.Cmp) (view, error) {
 	get := getAll(c.dir)
 	answer, err := c.store.do(ctx, clientv3.OpTxn(conditions, []clientv3.Op{put, get}, []clientv3.Op{get}))
@@ -110,7 +110,7 @@ func (c *claim) putAndRead(ctx context.Context, put clientv3.Op, conditions ...c
 // viewOf returns the keys that the last operation of a transaction has read, if it is a read.
 func (c *claim) viewOf(txn *clientv3.TxnResponse) view {
 	keys := txn.Responses[len(txn.Responses)-1].GetResponseRange().GetKvs()
-	return view{newLine(c.dir, keys), txn.Header.Revision}
+	return view{newQueue(c.dir, keys), txn.Header.Revision}
 }
 
 // onlyReaders holds if the values of all keys below dir begin as those of readers do.

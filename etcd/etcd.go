@@ -6,7 +6,7 @@
 // # Files
 //
 // Package driver does the waiting, the retries and the timing of renewals. Here a claim is one key.
-// The keys of a name form its line, in the order of their creation. In this package "lease" means a
+// The keys of a name form its queue, in the order of their creation. In this package "lease" means a
 // lease of etcd, which a key is attached to.
 //
 //	The lock

@@ -15,20 +15,20 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-func TestEtcdctlStandsInOneLineWithUs(t *testing.T) {
+func TestEtcdctlSharesOurQueue(t *testing.T) {
 	name := fresh(t)
-	lk := calm.locker(t)
+	lk := shared.locker(t)
 	first := take(t, lk, name)
 
 	// etcdctl prints its key when it has the lock, and holds it until it is interrupted.
 	out := must(os.Create(filepath.Join(t.TempDir(), "out")))
 	defer out.Close()
 	holds := func() bool { return must(out.Stat()).Size() > 0 }
-	cmd := exec.CommandContext(bounded(t), "etcdctl", "--endpoints", calm.Addrs()[0], "--dial-timeout=30s", "lock", "--ttl=60", "redlock/"+name)
+	cmd := exec.CommandContext(bounded(t), "etcdctl", "--endpoints", shared.Addrs()[0], "--dial-timeout=30s", "lock", "--ttl=60", "redlock/"+name)
 	cmd.Stdout, cmd.Env = out, []string{"ETCDCTL_API=3"}
 	wantErr(t, cmd.Start(), nil)
-	calm.awaitKeys(t, name, 2)
-	third := queue(t, lk, name)
+	shared.awaitKeys(t, name, 2)
+	third := enqueue(t, lk, name)
 	first = must(lk.Resume(bounded(t), must(first.Handle()), nil))
 	if s := must(lk.Inspect(bounded(t), name)); holds() || s.Waiting != 2 {
 		t.Fatalf("etcdctl does not wait: %+v", s)
@@ -48,14 +48,14 @@ func TestEtcdctlStandsInOneLineWithUs(t *testing.T) {
 }
 
 func mutex(t testing.TB, name string) *concurrency.Mutex {
-	session := must(concurrency.NewSession(calm.client))
+	session := must(concurrency.NewSession(shared.client))
 	t.Cleanup(func() { _ = session.Close() })
 	return concurrency.NewMutex(session, "redlock/"+name)
 }
 
 func TestMutexObeysReadersAndKeptNames(t *testing.T) {
 	name := fresh(t)
-	lk, m := calm.locker(t), mutex(t, name)
+	lk, m := shared.locker(t), mutex(t, name)
 	sharing := &redlock.AcquireOptions{Mode: redlock.Shared}
 	reader := must(lk.Acquire(bounded(t), name, sharing))
 	wantErr(t, m.TryLock(bounded(t)), concurrency.ErrLocked)
@@ -71,7 +71,7 @@ func TestMutexObeysReadersAndKeptNames(t *testing.T) {
 // BenchmarkCycle takes turns, so that a busy machine slows both alike.
 func BenchmarkCycle(b *testing.B) {
 	ctx := context.Background()
-	lk, m := closing(b, must(Open(ctx, calm.URL(), nil))), mutex(b, "theirs")
+	lk, m := closing(b, must(Open(ctx, shared.URL(), nil))), mutex(b, "theirs")
 	var ours time.Duration
 	for b.Loop() {
 		begun := time.Now()

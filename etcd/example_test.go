@@ -15,7 +15,7 @@ func ExampleOpen() {
 	}
 	defer locker.Close(ctx)
 
-	// `etcdctl lock redlock/invoice/42` waits in the same line.
+	// `etcdctl lock redlock/invoice/42` waits in the same queue.
 	lease, err := locker.Acquire(ctx, "invoice/42", nil)
 	if err != nil {
 		log.Print(err)

@@ -8,7 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Keep writes a second key into the line, under a lease that nobody renews.
+// Keep writes a second key into the queue, under a lease that nobody renews.
 func (c *claim) Keep(ctx context.Context, d time.Duration) error {
 	if err := c.store.ensureLease(ctx, &c.keeping, d); err != nil {
 		return err

@@ -102,7 +102,7 @@ func (c *cluster) monitor(l *link) {
 	}
 }
 
-// unlimited is a connection whose answers may be as long as a line is.
+// unlimited is a connection whose answers may be as long as a queue is.
 type unlimited struct{ *grpc.ClientConn }
 
 func (u unlimited) Invoke(ctx context.Context, method string, request, reply any, _ ...grpc.CallOption) error {

@@ -34,34 +34,34 @@ const (
 	lasting = time.Hour
 )
 
-// site is a cluster, and a plain client of it.
-type site struct {
+// servers is a cluster, and a plain client of it.
+type servers struct {
 	*etcdserver.Cluster
 	client *clientv3.Client
 }
 
-// calm is the cluster of all tests that harm no member.
-var calm site
+// shared is the cluster of all tests that harm no member.
+var shared servers
 
 func TestMain(m *testing.M) {
 	slog.SetDefault(slog.New(slog.DiscardHandler))
 	log.SetOutput(os.Stderr)
-	calm = start()
+	shared = start()
 	code := m.Run()
-	if err := errors.Join(calm.stop(), goleak.Find()); err != nil {
+	if err := errors.Join(shared.stop(), goleak.Find()); err != nil {
 		log.Fatal(err)
 	}
 	os.Exit(code)
 }
 
-func start() site {
+func start() servers {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*testTimeout)
 	defer cancel()
 	cluster := must(etcdserver.Start(ctx, 3))
-	return site{cluster, must(clientv3.New(clientv3.Config{Endpoints: cluster.Addrs(), Logger: zap.NewNop()}))}
+	return servers{cluster, must(clientv3.New(clientv3.Config{Endpoints: cluster.Addrs(), Logger: zap.NewNop()}))}
 }
 
-func (s site) stop() error { return errors.Join(s.client.Close(), s.Stop()) }
+func (s servers) stop() error { return errors.Join(s.client.Close(), s.Stop()) }
 
 // must is for the steps that set a test up.
 func must[T any](value T, err error) T {
@@ -84,7 +84,7 @@ func bounded(t testing.TB) context.Context {
 	return ctx
 }
 
-func (s site) store(t *testing.T, options ...grpc.DialOption) *store {
+func (s servers) store(t *testing.T, options ...grpc.DialOption) *store {
 	return storeAt(t, s.URL(), options...)
 }
 
@@ -100,7 +100,7 @@ func storeAt(t *testing.T, url string, options ...grpc.DialOption) *store {
 	return st
 }
 
-func (s site) locker(t *testing.T, options ...grpc.DialOption) *redlock.Locker {
+func (s servers) locker(t *testing.T, options ...grpc.DialOption) *redlock.Locker {
 	return lockerOf(t, s.store(t, options...))
 }
 
@@ -114,17 +114,17 @@ func closing(t testing.TB, lk *redlock.Locker) *redlock.Locker {
 }
 
 // keys returns all that is stored below a name, the newest first.
-func (s site) keys(t *testing.T, name string) *clientv3.GetResponse {
+func (s servers) keys(t *testing.T, name string) *clientv3.GetResponse {
 	newest := clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortDescend)
 	return must(s.client.Get(bounded(t), "redlock/"+name+"/", clientv3.WithPrefix(), newest))
 }
 
-func (s site) awaitKeys(t *testing.T, name string, n int64) {
+func (s servers) awaitKeys(t *testing.T, name string, n int64) {
 	t.Helper()
 	await.True(t, testTimeout, "the number of keys is right", func() bool { return s.keys(t, name).Count == n })
 }
 
-func (s site) harness() backendtest.Harness {
+func (s servers) harness() backendtest.Harness {
 	return backendtest.Harness{
 		Open: func(t *testing.T) backend.Backend { return driver.New(s.store(t), must(driver.Configure(nil))) },
 		Dial: func(t *testing.T, observer func(backend.Event)) (backend.Backend, backendtest.Network) {
@@ -177,22 +177,22 @@ type outcome struct {
 
 type waiter chan outcome
 
-// queue returns when a caller stands in line.
-func queue(t *testing.T, lk *redlock.Locker, name string) waiter {
+// enqueue returns once a caller waits in the queue.
+func enqueue(t *testing.T, lk *redlock.Locker, name string) waiter {
 	t.Helper()
 	ctx, w := bounded(t), make(waiter, 1)
-	inLine, tell := context.WithCancel(context.Background())
-	defer tell()
+	queued, markQueued := context.WithCancel(context.Background())
+	defer markQueued()
 	go func() {
 		l, err := lk.Acquire(ctx, name, &redlock.AcquireOptions{OnWait: func(w redlock.Wait) {
 			if w.Position >= 0 {
-				tell()
+				markQueued()
 			}
 		}})
 		w <- outcome{l, err}
 	}()
 	select {
-	case <-inLine.Done():
+	case <-queued.Done():
 	case got := <-w:
 		t.Fatalf("the caller did not wait: %v", got.err)
 	}
@@ -208,10 +208,10 @@ func (w waiter) wins(t *testing.T) *redlock.Lease {
 
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	backendtest.Run(t, calm.harness())
+	backendtest.Run(t, shared.harness())
 }
 
 func TestSoakConformance(t *testing.T) {
 	soak.Only(t)
-	backendtest.Soak(t, calm.harness())
+	backendtest.Soak(t, shared.harness())
 }

@@ -51,7 +51,7 @@ func wantRefused(t *testing.T, lk *redlock.Locker, words string) {
 func TestIndependentServersAreRefused(t *testing.T) {
 	t.Parallel()
 	// Equal peer URLs give equal ids. Nobody dials that of a single member.
-	peer := "http://" + proxyOf(t, calm.Addrs()[0]).Addr()
+	peer := "http://" + proxyOf(t, shared.Addrs()[0]).Addr()
 	twin := []string{"--name=twin", "--initial-advertise-peer-urls=" + peer, "--initial-cluster=twin=" + peer}
 	one, other := single(t, twin...).Addrs()[0], single(t, twin...).Addrs()[0]
 
@@ -63,7 +63,7 @@ func TestIndependentServersAreRefused(t *testing.T) {
 		}
 	})
 	t.Run("OtherIDs", func(t *testing.T) {
-		lk := lockerAt(t, append(calm.Addrs(), one)...)
+		lk := lockerAt(t, append(shared.Addrs(), one)...)
 		await.True(t, testTimeout, "the doctor has heard all", func() bool {
 			_, err := lk.Doctor(bounded(t))
 			return errors.Is(err, backend.ErrMismatch)
@@ -88,7 +88,7 @@ func TestIndependentServersAreRefused(t *testing.T) {
 	t.Run("OneAnswersLater", func(t *testing.T) {
 		late := proxyOf(t, one)
 		late.SetMode(faultproxy.ToServer, faultproxy.Hold)
-		lk := lockerAt(t, append(calm.Addrs(), late.Addr())...)
+		lk := lockerAt(t, append(shared.Addrs(), late.Addr())...)
 		held := take(t, lk, t.Name())
 		late.SetMode(faultproxy.ToServer, faultproxy.Pass)
 		await.True(t, testTimeout, "the lease is not renewed", func() bool { return errors.Is(held.Extend(bounded(t)), backend.ErrUnfit) })
@@ -96,6 +96,6 @@ func TestIndependentServersAreRefused(t *testing.T) {
 		late.Cut()
 		wantRefused(t, lk, "not members of one")
 		release(t, held)
-		calm.awaitKeys(t, t.Name(), 0)
+		shared.awaitKeys(t, t.Name(), 0)
 	})
 }

@@ -74,7 +74,7 @@ type entry struct {
 // valueStart begins the values of a kind.
 func valueStart(kind string) string { return `{"redlock":"` + kind + `"` }
 
-// kindOf looks only at the first field, because a waiter needs no more of most keys in its line.
+// kindOf looks only at the first field, because a waiter needs no more of most keys in its queue.
 func kindOf(value []byte) string {
 	for _, kind := range []string{kindExclusive, kindShared, kindKept} {
 		if bytes.HasPrefix(value, []byte(valueStart(kind))) {
@@ -107,42 +107,42 @@ func (t *target) dir(name string) string { return t.prefix + name + "/" }
 
 func keyFor(dir string, lease int64) string { return dir + strconv.FormatInt(lease, 16) }
 
-// line has the keys of one name.
-type line struct {
+// queue has the keys of one name.
+type queue struct {
 	// claims are the holders and then the waiters, in the order of their creation.
 	claims []entry
 	// kept keeps out all claims but the one that wrote it. It may be nil.
 	kept *entry
 }
 
-// newLine leaves out the keys of names below dir, and those without a lease, which are no locks.
-func newLine(dir string, keys []*mvccpb.KeyValue) (l line) {
+// newQueue leaves out the keys of names below dir, and those without a lease, which are no locks.
+func newQueue(dir string, keys []*mvccpb.KeyValue) (q queue) {
 	for _, kv := range keys {
 		if kv.Lease == 0 || bytes.ContainsRune(kv.Key[len(dir):], '/') {
 			continue
 		}
 		e := entry{place{string(kv.Key), kv.CreateRevision, kv.Lease}, kindOf(kv.Value), kv.Value, kv.ModRevision}
 		if e.kind == kindKept {
-			l.kept = new(e)
+			q.kept = new(e)
 		} else {
-			l.claims = append(l.claims, e)
+			q.claims = append(q.claims, e)
 		}
 	}
-	slices.SortStableFunc(l.claims, func(a, b entry) int { return cmp.Compare(a.created, b.created) })
-	return l
+	slices.SortStableFunc(q.claims, func(a, b entry) int { return cmp.Compare(a.created, b.created) })
+	return q
 }
 
 // index returns where a key stands, or -1.
-func (l line) index(key string) int {
-	return slices.IndexFunc(l.claims, func(e entry) bool { return e.key == key })
+func (q queue) index(key string) int {
+	return slices.IndexFunc(q.claims, func(e entry) bool { return e.key == key })
 }
 
 // find returns where a claim stands, or why it is lost.
-func (l line) find(p place) (int, error) {
-	switch i := l.index(p.key); {
-	case i < 0 || l.claims[i].place != p:
+func (q queue) find(p place) (int, error) {
+	switch i := q.index(p.key); {
+	case i < 0 || q.claims[i].place != p:
 		return 0, errGone
-	case l.claims[i].record().Broken:
+	case q.claims[i].record().Broken:
 		return 0, errBroken
 	default:
 		return i, nil
@@ -150,47 +150,47 @@ func (l line) find(p place) (int, error) {
 }
 
 // blocker returns the nearest key in the way of a claim that stands at i, or nil.
-func (l line) blocker(i int, kind string) *entry {
-	for j, e := range slices.Backward(l.claims[:i]) {
+func (q queue) blocker(i int, kind string) *entry {
+	for j, e := range slices.Backward(q.claims[:i]) {
 		if kind != kindShared || e.kind != kindShared {
-			return &l.claims[j]
+			return &q.claims[j]
 		}
 	}
-	if i < len(l.claims) && l.kept != nil && l.kept.record().Keeper == l.claims[i].created {
+	if i < len(q.claims) && q.kept != nil && q.kept.record().Keeper == q.claims[i].created {
 		return nil
 	}
-	return l.kept
+	return q.kept
 }
 
 // holders returns the claims that have nothing in their way: the first, and the readers that follow a reader.
-func (l line) holders() []entry {
-	if len(l.claims) == 0 {
+func (q queue) holders() []entry {
+	if len(q.claims) == 0 {
 		return nil
 	}
 	// A foreign client does not know kept keys, and so waits only for one that is older than its own.
-	blocked := l.claims[0].kind != kindForeign && l.blocker(0, kindExclusive) != nil
-	keptEarlier := l.kept != nil && l.kept.created < l.claims[0].created
+	blocked := q.claims[0].kind != kindForeign && q.blocker(0, kindExclusive) != nil
+	keptEarlier := q.kept != nil && q.kept.created < q.claims[0].created
 	if blocked || keptEarlier {
 		return nil
 	}
 	n := 1
-	for n < len(l.claims) && l.claims[0].kind == kindShared && l.claims[n].kind == kindShared {
+	for n < len(q.claims) && q.claims[0].kind == kindShared && q.claims[n].kind == kindShared {
 		n++
 	}
-	return l.claims[:n]
+	return q.claims[:n]
 }
 
 // occupants returns the holders, or else the key that keeps the name.
-func (l line) occupants() []entry {
-	if holders := l.holders(); len(holders) > 0 || l.kept == nil {
+func (q queue) occupants() []entry {
+	if holders := q.holders(); len(holders) > 0 || q.kept == nil {
 		return holders
 	}
-	return []entry{*l.kept}
+	return []entry{*q.kept}
 }
 
 // status says who has the name, but not for how long.
-func (l line) status() backend.Status {
-	occupants := l.occupants()
+func (q queue) status() backend.Status {
+	occupants := q.occupants()
 	if len(occupants) == 0 {
 		return backend.Status{}
 	}
@@ -215,9 +215,9 @@ func (l line) status() backend.Status {
 	return s
 }
 
-// view is a line, or a part of it, as one linearizable request has found it.
+// view is a queue, or a part of it, as one linearizable request has found it.
 type view struct {
-	line
+	queue
 	revision int64
 }
 
@@ -228,5 +228,5 @@ func (c *cluster) read(ctx context.Context, dir string, get clientv3.Op) (view, 
 	if err != nil {
 		return view{}, err
 	}
-	return view{newLine(dir, answer.Get().Kvs), answer.Get().Header.Revision}, nil
+	return view{newQueue(dir, answer.Get().Kvs), answer.Get().Header.Revision}, nil
 }

@@ -46,7 +46,7 @@ func (c *cluster) renewAll(ctx context.Context, renewals []renewal) ([]renewed, 
 	for i, found := range c.readAll(ctx, gets) {
 		r, err := renewals[i], found.err
 		if err == nil {
-			_, err = newLine(r.dir, found.GetResponseRange().GetKvs()).find(r.place)
+			_, err = newQueue(r.dir, found.GetResponseRange().GetKvs()).find(r.place)
 		}
 		if err == nil {
 			ids = append(ids, r.place.lease)

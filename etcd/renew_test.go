@@ -37,7 +37,7 @@ func TestRenewalsAndDropsShareRequests(t *testing.T) {
 	name := fresh(t)
 	var started, sent atomic.Int32
 	started.Store(n)
-	s := calm.store(t, before(func(*pb.TxnRequest) {
+	s := shared.store(t, before(func(*pb.TxnRequest) {
 		sent.Add(1)
 		await.True(t, testTimeout, "all calls have begun", func() bool { return started.Load() == n })
 	}))
@@ -72,17 +72,17 @@ func TestRenewalsAndDropsShareRequests(t *testing.T) {
 	}
 	all("drops", func(c *claim) error { return c.Drop(ctx) })
 
-	await.True(t, testTimeout, "no more leases are idle than the pool keeps", func() bool { return calm.living(t, ids...) == maxIdle })
+	await.True(t, testTimeout, "no more leases are idle than the pool keeps", func() bool { return shared.living(t, ids...) == maxIdle })
 	pooled := slices.Clone(s.idle.leases)
 	await.True(t, testTimeout, "close has revoked the rest", func() bool {
 		s.idle.leases = pooled // close gives up on a server that is slow
 		s.idle.close(ctx)
-		return calm.living(t, ids...) == 0
+		return shared.living(t, ids...) == 0
 	})
 }
 
 // living returns how many of the leases etcd has.
-func (s site) living(t *testing.T, ids ...int64) (n int) {
+func (s servers) living(t *testing.T, ids ...int64) (n int) {
 	for _, l := range must(s.client.Leases(bounded(t))).Leases {
 		if slices.Contains(ids, int64(l.ID)) {
 			n++
@@ -137,7 +137,7 @@ func TestRenewalCountsFromItsReadAndNeedsProof(t *testing.T) {
 		{func(a *pb.LeaseKeepAliveResponse) { a.TTL = 0 }, errExpired},
 	} {
 		var read atomic.Pointer[time.Time]
-		s := calm.store(t, before(func(*pb.TxnRequest) { read.Store(new(time.Now())) }),
+		s := shared.store(t, before(func(*pb.TxnRequest) { read.Store(new(time.Now())) }),
 			grpc.WithStreamInterceptor(func(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
 				stream, err := open(ctx, d, conn, method, o...)
 				return forgedStream{stream, c.forge}, err
@@ -156,7 +156,7 @@ func TestSlowKeepAliveHoldsUpFewOthers(t *testing.T) {
 	const streams = 4
 	name := fresh(t)
 	var opened atomic.Int32
-	s := calm.store(t, beforeStream(pb.Lease_LeaseKeepAlive_FullMethodName, func() error {
+	s := shared.store(t, beforeStream(pb.Lease_LeaseKeepAlive_FullMethodName, func() error {
 		opened.Add(1)
 		await.True(t, testTimeout, "the streams are opened side by side", func() bool { return opened.Load() == streams })
 		return nil
@@ -166,11 +166,11 @@ func TestSlowKeepAliveHoldsUpFewOthers(t *testing.T) {
 	}
 }
 
-func TestWinnerWhoseLeaseEndsUnawaresBeginsAnew(t *testing.T) {
+func TestWinnerWhoseLeaseEndsUnawaresStartsOver(t *testing.T) {
 	name := fresh(t)
 	var doomed atomic.Int64
-	s := calm.store(t, beforeStream(pb.Lease_LeaseKeepAlive_FullMethodName, func() error {
-		_, err := calm.client.Revoke(bounded(t), clientv3.LeaseID(doomed.Load()))
+	s := shared.store(t, beforeStream(pb.Lease_LeaseKeepAlive_FullMethodName, func() error {
+		_, err := shared.client.Revoke(bounded(t), clientv3.LeaseID(doomed.Load()))
 		return err
 	}))
 	lk := lockerOf(t, s)
@@ -178,7 +178,7 @@ func TestWinnerWhoseLeaseEndsUnawaresBeginsAnew(t *testing.T) {
 	s.idle.leases[0].renewed = time.Now().Add(-lasting / 4) // it has to be renewed
 	doomed.Store(s.idle.leases[0].id)
 	release(t, take(t, lk, name))
-	if calm.living(t, doomed.Load()) > 0 {
+	if shared.living(t, doomed.Load()) > 0 {
 		t.Error("the lease was not renewed")
 	}
 }
@@ -187,7 +187,7 @@ func TestWinnerWhoseLeaseEndsUnawaresBeginsAnew(t *testing.T) {
 func TestFullServerRenews(t *testing.T) {
 	name := fresh(t)
 	var full atomic.Bool
-	s := calm.store(t, afterTxn(func(*pb.TxnRequest) error {
+	s := shared.store(t, afterTxn(func(*pb.TxnRequest) error {
 		if full.Load() {
 			return rpctypes.ErrGRPCNoSpace
 		}
@@ -217,7 +217,7 @@ func (s endingStream) RecvMsg(m any) error {
 
 func TestKeepAliveEndsAsASuccess(t *testing.T) {
 	name, end := fresh(t), make(chan error, 1)
-	s := calm.store(t, grpc.WithStreamInterceptor(func(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
+	s := shared.store(t, grpc.WithStreamInterceptor(func(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
 		stream, err := open(ctx, d, conn, method, o...)
 		if method == pb.Lease_LeaseKeepAlive_FullMethodName {
 			stream = endingStream{stream, end}

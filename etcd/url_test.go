@@ -39,7 +39,7 @@ func TestURLs(t *testing.T) {
 			t.Errorf("%s: got error %v", url, err)
 		}
 	}
-	_, err := Open(t.Context(), calm.URL(), &redlock.Options{TLS: &tls.Config{}})
+	_, err := Open(t.Context(), shared.URL(), &redlock.Options{TLS: &tls.Config{}})
 	wantErr(t, err, backend.ErrBadOption)
 	_, err = New(nil, nil)
 	wantErr(t, err, backend.ErrBadOption)
@@ -74,7 +74,7 @@ func TestTLSAndUsers(t *testing.T) {
 	o := &redlock.Options{TLS: trust.Clone(), TTL: lasting}
 	o.TLS.VerifyConnection = func(s tls.ConnectionState) error { return s.PeerCertificates[0].VerifyHostname(s.ServerName) }
 	use := func(lk *redlock.Locker) {
-		holder, w := take(t, lk, name), queue(t, lk, name)
+		holder, w := take(t, lk, name), enqueue(t, lk, name)
 		wantErr(t, holder.Extend(bounded(t)), nil)
 		release(t, must(lk.Resume(bounded(t), must(holder.Handle()), nil)))
 		release(t, w.wins(t))

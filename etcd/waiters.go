@@ -17,7 +17,7 @@ const (
 	waiterRenewTimeout = 2 * time.Second
 )
 
-// waiterRenewer renews the short leases of all waiters, so that a waiter need not read its line for that. Its
+// waiterRenewer renews the short leases of all waiters, so that a waiter need not read its queue for that. Its
 // goroutine runs while anybody waits.
 //
 // A place gives no right, so these renewals go without the read that a holder's renewal needs. For that reason

@@ -11,18 +11,18 @@ import (
 
 // Faults: F111.
 func TestWaiterHasItsPlaceWhileItLives(t *testing.T) {
-	name, p := fresh(t), proxyOf(t, calm.Addrs()[0])
-	lk, dying := calm.locker(t), calm.store(t)
+	name, p := fresh(t), proxyOf(t, shared.Addrs()[0])
+	lk, dying := shared.locker(t), shared.store(t)
 	holder := take(t, lk, name)
-	living := queue(t, lk, name)
-	place := calm.keys(t, name).Kvs[0].CreateRevision
-	queue(t, lockerOf(t, dying), name)
-	absent := queue(t, lockerAt(t, p.Addr()), name)
+	living := enqueue(t, lk, name)
+	place := shared.keys(t, name).Kvs[0].CreateRevision
+	enqueue(t, lockerOf(t, dying), name)
+	absent := enqueue(t, lockerAt(t, p.Addr()), name)
 
 	dying.close()
 	p.SetMode(faultproxy.ToServer, faultproxy.Hold)
-	calm.awaitKeys(t, name, 2)
-	if now := calm.keys(t, name).Kvs[0].CreateRevision; now != place {
+	shared.awaitKeys(t, name, 2)
+	if now := shared.keys(t, name).Kvs[0].CreateRevision; now != place {
 		t.Errorf("the living waiter's place was %d, and is %d", place, now)
 	}
 	p.SetMode(faultproxy.ToServer, faultproxy.Pass)
@@ -37,8 +37,8 @@ func TestWaiterHasItsPlaceWhileItLives(t *testing.T) {
 
 // A deposed leader answers a keep-alive too, so the time that it promises is no time to hold a name for.
 func TestHolderDoesNotCountOnTheRenewalsOfAWaiter(t *testing.T) {
-	name, s := fresh(t), calm.store(t)
-	holder := take(t, calm.locker(t), name)
+	name, s := fresh(t), shared.store(t)
+	holder := take(t, shared.locker(t), name)
 	waiter := s.newClaim(backend.Request{Name: name, TTL: lasting}, func() {})
 	defer waiter.Close()
 	must(waiter.Try(bounded(t)))
@@ -55,11 +55,11 @@ func TestHolderDoesNotCountOnTheRenewalsOfAWaiter(t *testing.T) {
 	}
 }
 
-func TestCallerThatIsCutOffBeforeItsDrawBeginsAnew(t *testing.T) {
+func TestCallerThatIsCutOffBeforeItsDrawStartsOver(t *testing.T) {
 	name := fresh(t)
 	// With a key below its name the caller queues, and draws at once without a wait.
-	take(t, calm.locker(t), name+"/below")
-	s := calm.store(t)
+	take(t, shared.locker(t), name+"/below")
+	s := shared.store(t)
 	c := s.newClaim(backend.Request{Name: name, TTL: lasting}, func() {})
 	defer c.Close()
 	must(c.enter(bounded(t)))

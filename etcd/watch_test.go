@@ -13,7 +13,7 @@ import (
 // Faults: F104.
 func TestFailedWatchesWaitForOneProbe(t *testing.T) {
 	const n = 50
-	name, p := fresh(t), proxyOf(t, calm.Addrs()[0])
+	name, p := fresh(t), proxyOf(t, shared.Addrs()[0])
 	var wakes, probes atomic.Int32
 	s := storeAt(t, "etcd://"+p.Addr(), before(func(*pb.RangeRequest) { probes.Add(1) }))
 	claims(t, s, name, n, &wakes)
@@ -30,7 +30,7 @@ func TestFailedWatchesWaitForOneProbe(t *testing.T) {
 // Faults: F114.
 func TestBehindAGRPCProxy(t *testing.T) {
 	name := fresh(t)
-	p := must(calm.StartProxy(bounded(t)))
+	p := must(shared.StartProxy(bounded(t)))
 	t.Cleanup(func() { _ = p.Stop() })
 	// The second address is a proxy that is down. The first one names only itself as a member.
 	down := proxyOf(t, p.Addr())
@@ -38,7 +38,7 @@ func TestBehindAGRPCProxy(t *testing.T) {
 	lk := lockerAt(t, p.Addr(), down.Addr())
 
 	holder := must(lk.Acquire(bounded(t), name, nil))
-	waiters := []waiter{queue(t, lk, name), queue(t, lk, name), queue(t, lk, name)}
+	waiters := []waiter{enqueue(t, lk, name), enqueue(t, lk, name), enqueue(t, lk, name)}
 	for range 2 { // the proxy would answer the second keep-alive of a stream after a third of the TTL
 		wantErr(t, holder.Extend(bounded(t)), nil)
 	}
@@ -46,6 +46,6 @@ func TestBehindAGRPCProxy(t *testing.T) {
 		release(t, holder)
 		holder = w.wins(t)
 	}
-	wantErr(t, calm.locker(t).Break(bounded(t), name, &redlock.BreakOptions{Now: true}), nil)
+	wantErr(t, shared.locker(t).Break(bounded(t), name, &redlock.BreakOptions{Now: true}), nil)
 	await.True(t, testTimeout, "the holder learns of its loss", func() bool { return holder.Context().Err() != nil })
 }

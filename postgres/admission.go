@@ -33,14 +33,14 @@ const countSessionsSQL = "/* redlock */ " + beginSQL + `SELECT json_build_object
     (SELECT nullif(datconnlimit, -1) FROM pg_database WHERE datname = current_database())))
 FROM pg_stat_activity WHERE application_name = 'redlock' OR query LIKE '/* redlock %'`
 
-var errBacklog = errors.New("the server is still working on requests that were given up, so no more are sent")
+var errOrphans = errors.New("the server is still working on requests that were given up, so no more are sent")
 
-// backlog keeps a client from piling up sessions on the server.
+// admission keeps a client from piling up sessions on the server.
 //
 // A request that waits for a standby or a disk outlives its connection. So a request that was given up,
 // an orphan, counts against the pool until the server no longer shows it. We cannot wait for its answer
 // instead, because after a failover the answer never comes.
-type backlog struct {
+type admission struct {
 	pool *pool
 	// tag and requests make the labels.
 	tag      string
@@ -55,59 +55,59 @@ type backlog struct {
 	countedAt time.Time
 }
 
-func newBacklog(p *pool) *backlog { return &backlog{pool: p, tag: rand.Text()[:10]} }
+func newAdmission(p *pool) *admission { return &admission{pool: p, tag: rand.Text()[:10]} }
 
 // newLabel returns a comment to begin a request with.
-func (c *backlog) newLabel() string {
-	return fmt.Sprintf("/* redlock %s %d */ ", c.tag, c.requests.Add(1))
+func (a *admission) newLabel() string {
+	return fmt.Sprintf("/* redlock %s %d */ ", a.tag, a.requests.Add(1))
 }
 
 // addOrphan records a request whose answer will not be read.
-func (c *backlog) addOrphan(label string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.orphans = append(c.orphans, label)
-	c.countedAt = time.Time{}
+func (a *admission) addOrphan(label string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.orphans = append(a.orphans, label)
+	a.countedAt = time.Time{}
 }
 
 // admit returns nil if a request of this kind may be sent on l. It first counts the sessions if that is due.
-func (c *backlog) admit(ctx context.Context, l *link, k requestKind) error {
-	if orphans, due := c.countDue(l); due {
-		if err := c.countSessions(ctx, l, orphans); err != nil {
+func (a *admission) admit(ctx context.Context, l *link, k requestKind) error {
+	if orphans, due := a.countDue(l); due {
+		if err := a.countSessions(ctx, l, orphans); err != nil {
 			return err
 		}
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	limit := c.pool.size
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	limit := a.pool.size
 	if k != kindRenewal { // the last connection is left to renewals
 		limit = max(limit-1, 1)
 	}
 	switch {
-	case c.stuck >= maxStuck && k != kindQuery:
-		return fmt.Errorf("%d sessions of Redlock wait for a synchronous standby, so nothing more is written until that is back", c.stuck)
-	case len(c.orphans) >= limit:
-		return errBacklog
+	case a.stuck >= maxStuck && k != kindQuery:
+		return fmt.Errorf("%d sessions of Redlock wait for a synchronous standby, so nothing more is written until that is back", a.stuck)
+	case len(a.orphans) >= limit:
+		return errOrphans
 	}
 	return nil
 }
 
 // countDue reports whether the sessions must be counted, and returns the orphans so far.
-func (c *backlog) countDue(l *link) ([]string, bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (a *admission) countDue(l *link) ([]string, bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	maxAge := countMaxAge
-	if c.stuck >= maxStuck || len(c.orphans) > 0 {
+	if a.stuck >= maxStuck || len(a.orphans) > 0 {
 		maxAge = shortCountMaxAge
 	}
 	_, own := l.session.(*ownSession)
 	firstUse := own && !l.counted
-	return slices.Clone(c.orphans), firstUse || time.Since(c.countedAt) > maxAge
+	return slices.Clone(a.orphans), firstUse || time.Since(a.countedAt) > maxAge
 }
 
 // countSessions counts Redlock's sessions on the server, and forgets those of orphans that have ended. It also finds
 // out whether l leads through a pooler, and whether the server is crowded.
-func (c *backlog) countSessions(ctx context.Context, l *link, orphans []string) error {
+func (a *admission) countSessions(ctx context.Context, l *link, orphans []string) error {
 	var found struct {
 		PID                      uint32
 		Sessions, Stuck, Allowed int
@@ -126,15 +126,15 @@ func (c *backlog) countSessions(ctx context.Context, l *link, orphans []string) 
 	l.counted = true
 	if s, own := l.session.(*ownSession); own {
 		l.pooled = s.pid != found.PID
-		c.pool.crowded.Store(!l.pooled && float64(found.Sessions) > crowdShare*float64(found.Allowed))
+		a.pool.crowded.Store(!l.pooled && float64(found.Sessions) > crowdShare*float64(found.Allowed))
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.orphans = slices.DeleteFunc(c.orphans, func(label string) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.orphans = slices.DeleteFunc(a.orphans, func(label string) bool {
 		return slices.Contains(orphans, label) && !slices.Contains(found.Running, label)
 	})
-	c.stuck = found.Stuck
-	c.countedAt = time.Now()
-	c.pool.update(func() { c.pool.orphans = len(c.orphans) })
+	a.stuck = found.Stuck
+	a.countedAt = time.Now()
+	a.pool.update(func() { a.pool.orphans = len(a.orphans) })
 	return nil
 }

@@ -22,7 +22,7 @@ func claimOf(st *store, name string) *claim {
 }
 
 // holders returns n claims that have won the names "0", "1" and so on.
-func (s site) holders(st *store, n int) []*claim {
+func (s setup) holders(st *store, n int) []*claim {
 	s.Helper()
 	claims := make([]*claim, n)
 	var trying sync.WaitGroup
@@ -39,7 +39,7 @@ func (s site) holders(st *store, n int) []*claim {
 }
 
 // uncommitted runs statements in a transaction that stays open.
-func (s site) uncommitted(statements string) pgx.Tx {
+func (s setup) uncommitted(statements string) pgx.Tx {
 	s.Helper()
 	tx, err := s.pool().BeginTx(s.Context(), pgx.TxOptions{IsoLevel: pgx.ReadCommitted})
 	s.must(err)
@@ -50,14 +50,14 @@ func (s site) uncommitted(statements string) pgx.Tx {
 }
 
 // forbid has a change of table fail if condition holds at the commit.
-func (s site) forbid(table, condition string) {
+func (s setup) forbid(table, condition string) {
 	s.sql("CREATE FUNCTION @.forbid() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN IF " + condition +
 		" THEN RAISE 'forbidden'; END IF; RETURN NULL; END $$; CREATE CONSTRAINT TRIGGER forbid AFTER INSERT OR UPDATE ON " +
 		table + " INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION @.forbid()")
 }
 
 // together sends a try of each claim in one batch. A machine that is too busy for its timeout gets more chances.
-func (s site) together(claims ...*claim) []*answer {
+func (s setup) together(claims ...*claim) []*answer {
 	s.Helper()
 	st, ops := claims[0].store, make([]operation, len(claims))
 	for i, c := range claims {
@@ -75,7 +75,7 @@ func (s site) together(claims ...*claim) []*answer {
 }
 
 func TestRenewalsShareRoundTrips(t *testing.T) {
-	s, proxy := newSite(t).proxied()
+	s, proxy := newSetup(t).proxied()
 	st, _ := s.store()
 	claims := s.holders(st, 500)
 	proxy.SetDelay(faultproxy.ToServer, 20*time.Millisecond)
@@ -95,7 +95,7 @@ func TestRenewalsShareRoundTrips(t *testing.T) {
 
 // Faults: F103.
 func TestRenewalPassesRequestsThatHang(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	st, _ := s.at(s.url + "?pool_max_conns=2").store()
 	holder := s.holders(st, 1)[0]
 	tx := s.uncommitted("LOCK TABLE @.counters")
@@ -116,7 +116,7 @@ func TestRenewalPassesRequestsThatHang(t *testing.T) {
 	asking.Wait()
 }
 
-func (s site) renews(c *claim) {
+func (s setup) renews(c *claim) {
 	s.Helper()
 	ctx, cancel := context.WithTimeout(s.Context(), testTimeout)
 	defer cancel()
@@ -126,7 +126,7 @@ func (s site) renews(c *claim) {
 
 // Faults: F105.
 func TestLeaseThatIsBlockedOrFailsTakesNoOtherRenewalWithIt(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	st, _ := s.store()
 	claims := s.holders(st, 7)
 	s.forbid("@.leases", "NEW.name = '0'")
@@ -151,7 +151,7 @@ func TestLeaseThatIsBlockedOrFailsTakesNoOtherRenewalWithIt(t *testing.T) {
 
 // The rival finds the lease expired, because the renewal is not committed yet.
 func TestRivalSeesARenewalThatIsUnderWay(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	holder, rival := s.caller(), s.caller()
 	holder.try(true)
 	tx := s.uncommitted("SELECT")
@@ -175,7 +175,7 @@ func TestRivalSeesARenewalThatIsUnderWay(t *testing.T) {
 }
 
 func TestRenewalWaitsForTheDisk(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	holder := s.caller()
 	holder.try(true)
 	s.forbid("@.leases", "current_setting('synchronous_commit') <> 'on'")
@@ -183,7 +183,7 @@ func TestRenewalWaitsForTheDisk(t *testing.T) {
 }
 
 func TestBusyNameDoesNotHoldUpItsBatch(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	st, _ := s.store()
 	s.uncommitted("SELECT @.enter('busy')")
 	if got := s.together(claimOf(st, "busy"), claimOf(st, "free")); !got[0].Busy || got[1].Token == 0 {
@@ -192,7 +192,7 @@ func TestBusyNameDoesNotHoldUpItsBatch(t *testing.T) {
 }
 
 func TestTryThatFailsTakesNoOtherWithIt(t *testing.T) {
-	s, proxy := newSite(t).proxied()
+	s, proxy := newSetup(t).proxied()
 	st, _ := s.at(s.url + "?pool_max_conns=1").store()
 	s.forbid("@.leases", "NEW.name = 'bad'")
 	proxy.SetDelay(faultproxy.ToServer, 2*time.Millisecond)
@@ -205,7 +205,7 @@ func TestTryThatFailsTakesNoOtherWithIt(t *testing.T) {
 }
 
 func TestGrantBesideAWaiterWaitsForTheDisk(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	s.caller().try(true)
 	waiter := s.caller()
 	waiter.try(false)
@@ -227,7 +227,7 @@ func manyClaimsOf(st *store) []*claim {
 }
 
 func TestBatchKeepsToItsShareOfTheLockTable(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	st, _ := s.store()
 	s.forbid("@.leases", "(SELECT count(*) FROM pg_locks WHERE pid = pg_backend_pid()) > current_setting('max_locks_per_transaction')::int")
 	s.together(manyClaimsOf(st)...)
@@ -235,7 +235,7 @@ func TestBatchKeepsToItsShareOfTheLockTable(t *testing.T) {
 
 // Two batches would deadlock otherwise.
 func TestBatchTakesCountersInAscendingOrder(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	st, _ := s.store()
 	s.forbid("@.counters", "NEW.slot < nullif(current_setting('test.slot', true), '')::int OR set_config('test.slot', NEW.slot::text, true) IS NULL")
 	s.together(manyClaimsOf(st)...)
@@ -243,7 +243,7 @@ func TestBatchTakesCountersInAscendingOrder(t *testing.T) {
 
 // A timeout or a cancel request may strike between the BEGIN and the COMMIT of a batch.
 func TestBatchThatFailsLeavesNoTransactionOpen(t *testing.T) {
-	test := func(s site, st *store) {
+	test := func(s setup, st *store) {
 		s.Helper()
 		claimOf(st, "job") // it keeps the connection
 		_, err := st.route.request(s.Context(), kindChange, nextTransactionSQL+"BEGIN; SELECT 1 / 0")
@@ -252,10 +252,10 @@ func TestBatchThatFailsLeavesNoTransactionOpen(t *testing.T) {
 		}
 		s.must(st.queryJSON(s.Context(), "SELECT 1", nil))
 	}
-	s := blankSite(t)
+	s := blankSetup(t)
 	st, _ := s.at(s.url + "?pool_max_conns=1").store()
 	test(s, st)
-	withEachDriver(t, func(s site, driverName string) {
+	withEachDriver(t, func(s setup, driverName string) {
 		db := s.database(driverName)
 		db.SetMaxOpenConns(2)
 		test(s, s.storeOn(db))

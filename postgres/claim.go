@@ -19,7 +19,7 @@ const (
 	// heartbeat is the longest interval between two tries of a waiter. A waiter that misses three is skipped.
 	heartbeat = 1500 * time.Millisecond
 	// A waiter that logs in for each try waits between shortLoginPoll and longLoginPoll for each place in
-	// line up to its own, and for slowHeartbeat at most.
+	// queue up to its own, and for slowHeartbeat at most.
 	shortLoginPoll = 25 * time.Millisecond
 	longLoginPoll  = time.Second
 	slowHeartbeat  = 3 * time.Second
@@ -35,11 +35,11 @@ type claim struct {
 	token   fence.Token // 0 until it has won
 	// adopts is the id of a handle's lease, until that is taken over.
 	adopts string
-	// position is the claim's position in line.
+	// position is the claim's position in the queue.
 	position int
 	// movedAt is when the claim got to position. It is zero until the claim has a place.
 	movedAt time.Time
-	// pace is how long the line took to advance by one place, when it last did.
+	// pace is how long the queue took to advance by one place, when it last did.
 	pace time.Duration
 	// unanswered is set once a request has got no answer. It may still reach the server.
 	unanswered bool
@@ -177,7 +177,7 @@ func (c *claim) stopWaiting() {
 	}
 }
 
-// nextPoll records the position in line, and returns when to try again. No notification comes for the things that
+// nextPoll records the position in the queue, and returns when to try again. No notification comes for the things that
 // end by themselves: a lease, the place of a dead waiter, or a pin. If w has no holder, one of the last two is
 // in the way.
 func (c *claim) nextPoll(w backend.Wait) time.Duration {

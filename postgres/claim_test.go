@@ -20,33 +20,33 @@ import (
 // caller drives a claim on "job" by hand, so that no timer hides a missing wake.
 type caller struct {
 	*claim
-	site  site
+	setup setup
 	wakes atomic.Int64
 }
 
-func (s site) caller() *caller {
+func (s setup) caller() *caller {
 	st, _ := s.store()
-	c := &caller{site: s}
+	c := &caller{setup: s}
 	c.claim = st.Claim(backend.Request{Name: "job", TTL: time.Hour}, func() { c.wakes.Add(1) }).(*claim)
 	return c
 }
 
 func (c *caller) try(wins bool) driver.Turn {
-	c.site.Helper()
-	turn, err := c.Try(c.site.Context())
+	c.setup.Helper()
+	turn, err := c.Try(c.setup.Context())
 	if err != nil || wins != (turn.Token != 0) {
-		c.site.Fatalf("Try: %+v, %v; want a win: %v", turn, err, wins)
+		c.setup.Fatalf("Try: %+v, %v; want a win: %v", turn, err, wins)
 	}
 	return turn
 }
 
 func (c *caller) awaitWake(n int64) {
-	c.site.Helper()
-	await.True(c.site, testTimeout, "a wake", func() bool { return c.wakes.Load() >= n })
+	c.setup.Helper()
+	await.True(c.setup, testTimeout, "a wake", func() bool { return c.wakes.Load() >= n })
 }
 
 func TestWaiterIsNotifiedOnTheSecondURLAlsoAfterAReconnect(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	pooled := s.bounced()
 	pooled.finds("notifications", backend.SeverityHint)
 	listening := s.at(pooled.url + "?listen=postgres://" + server.Addr() + "/postgres")
@@ -72,7 +72,7 @@ func TestWaiterIsNotifiedOnTheSecondURLAlsoAfterAReconnect(t *testing.T) {
 }
 
 func TestNothingListensBehindAPooler(t *testing.T) {
-	s := newSite(t).bounced()
+	s := newSetup(t).bounced()
 	s.caller().try(true)
 	waiter := s.caller()
 	s.want(waiter.store.listener.check(t.Context(), testTimeout), errPooler)
@@ -82,7 +82,7 @@ func TestNothingListensBehindAPooler(t *testing.T) {
 }
 
 func TestNothingIsNotifiedUnlessSomebodyWaits(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	conn, err := pgx.Connect(t.Context(), s.url)
 	s.must(err)
 	defer hangUp(conn)
@@ -96,7 +96,7 @@ func TestNothingIsNotifiedUnlessSomebodyWaits(t *testing.T) {
 }
 
 func TestSilentWaiterIsPassedOverAndKeepsItsPlace(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	lease, silent, next := s.take(s.open()), s.caller(), s.caller()
 	silent.try(false)
 	s.sql("UPDATE @.leases SET renewed = renewed - interval '5 s'")
@@ -109,7 +109,7 @@ func TestSilentWaiterIsPassedOverAndKeepsItsPlace(t *testing.T) {
 }
 
 func TestPlaceThatHasExpiredIsLost(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	s.caller().try(true)
 	waiter := s.caller()
 	waiter.try(false)
@@ -122,7 +122,7 @@ func TestPlaceThatHasExpiredIsLost(t *testing.T) {
 }
 
 func TestRequestsMayBeRepeatedOrComeLate(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	c := s.caller()
 	if first, second := c.try(true), c.try(true); first.Token != second.Token {
 		t.Errorf("a repeated Try found %+v after %+v", second, first)
@@ -135,7 +135,7 @@ func TestRequestsMayBeRepeatedOrComeLate(t *testing.T) {
 }
 
 func TestLateTryDoesNotBringABrokenLeaseBack(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	c := s.caller()
 	c.try(true)
 	s.must(c.store.Break(t.Context(), "job", true))
@@ -146,7 +146,7 @@ func TestLateTryDoesNotBringABrokenLeaseBack(t *testing.T) {
 
 // The second caller's snapshot is older than the first one's grant.
 func TestCallerSeesWhatWasGrantedWhileItWaited(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	first, second := s.caller(), s.caller()
 	tx, err := s.pool().Begin(t.Context())
 	s.must(err)
@@ -164,7 +164,7 @@ func TestCallerSeesWhatWasGrantedWhileItWaited(t *testing.T) {
 }
 
 func TestNamesUsedOnceLeaveNoRows(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	s.sql("SELECT @.acquire(int4send(n), 'dead', '0 s', '', false, false, false) FROM generate_series(1, 1100) AS n")
 	s.sql("SELECT @.acquire('other', 'alive', '1 h', '', false, false, false)")
 	s.cycle(s.cycle(0))

@@ -19,7 +19,7 @@ import (
 )
 
 // harness has the suite's clients connect to url.
-func (s site) harness(url string) backendtest.Harness {
+func (s setup) harness(url string) backendtest.Harness {
 	rows := func(t *testing.T, verb, name, which string) int {
 		return s.in(t).sql(verb + " FROM @.leases WHERE name = '" + name + "' AND " + which)
 	}
@@ -41,7 +41,7 @@ func (s site) harness(url string) backendtest.Harness {
 }
 
 // farHarness is harness with the cases that need a network.
-func (s site) farHarness() backendtest.Harness {
+func (s setup) farHarness() backendtest.Harness {
 	h := s.harness(s.url)
 	h.Dial = func(t *testing.T, observer func(backend.Event)) (backend.Backend, backendtest.Network) {
 		far := s.in(t)
@@ -63,21 +63,21 @@ func (b withoutFsync) Doctor(ctx context.Context) ([]backend.Finding, error) {
 }
 
 func TestConformance(t *testing.T) {
-	backendtest.Run(t, newSite(t).farHarness())
+	backendtest.Run(t, newSetup(t).farHarness())
 }
 
 func TestSoakConformance(t *testing.T) {
 	soak.Only(t)
-	backendtest.Soak(t, newSite(t).farHarness())
+	backendtest.Soak(t, newSetup(t).farHarness())
 }
 
 func TestConformanceThroughPgBouncer(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	backendtest.Run(t, s.harness(s.bounced().url))
 }
 
 func TestContentionOutlastsRestartCrashAndFreeze(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	backendtest.Contend(t, s.harness(s.url), func(progress func()) {
 		s.must(server.Restart(t.Context()))
 		progress()

@@ -28,7 +28,7 @@ func mustParse(t *testing.T, text string) []*pgxpool.Config {
 }
 
 func TestKeywordsAndPrismasURLLeadToTheSameLocks(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	s.take(s.open())
 	host, port, _ := net.SplitHostPort(server.Addr())
 	s.at(" host=" + host + " port = " + port + "\tuser=test dbname='postgres' TimeZone=UTC\n").refused(redlock.ErrHeld)

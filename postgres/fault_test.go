@@ -15,7 +15,7 @@ import (
 )
 
 func TestLeaseOutlastsACrash(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	// A crash loses an asynchronous commit only now and then.
 	s.sql("ALTER TABLE @.leases ADD CHECK (current_setting('synchronous_commit') = 'on')")
 	lease := s.take(s.open())
@@ -26,7 +26,7 @@ func TestLeaseOutlastsACrash(t *testing.T) {
 
 // Faults: B64.
 func TestNothingHangsOnAFrozenServer(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	lk := s.open()
 	s.must(s.take(lk).Release(t.Context()))
 	s.must(server.Freeze())
@@ -42,7 +42,7 @@ func TestNothingHangsOnAFrozenServer(t *testing.T) {
 
 // A cancel request can crash PgBouncer 1.18.
 func TestRequestThatIsGivenUpIsNotCancelled(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	st, _ := s.store()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -59,7 +59,7 @@ func TestRequestThatIsGivenUpIsNotCancelled(t *testing.T) {
 }
 
 func TestGrantThatNoSynchronousStandbyHasDoesNotCount(t *testing.T) {
-	s := newSite(t).on(server.Copy)
+	s := newSetup(t).on(server.Copy)
 	c := s.caller()
 	s.sql("ALTER SYSTEM SET synchronous_standby_names = 'absent'")
 	s.sql("SELECT pg_reload_conf()")
@@ -76,7 +76,7 @@ func TestGrantThatNoSynchronousStandbyHasDoesNotCount(t *testing.T) {
 }
 
 func TestTokensGrowAfterDeletedRowsAndAStepBack(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	token := s.cycle(0)
 	s.sql("TRUNCATE @.leases, @.counters")
 	token = s.cycle(token)
@@ -85,14 +85,14 @@ func TestTokensGrowAfterDeletedRowsAndAStepBack(t *testing.T) {
 }
 
 func TestTokensGrowAfterARestore(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	token := s.cycle(0)
 	restored := s.on(server.Copy)
 	restored.cycle(s.cycle(token))
 }
 
 func TestTokensGrowAfterThePromotionOfAStandbyThatLags(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	s.finds("standbys", backend.SeverityOK)
 	standby := s.on(server.Standby)
 	s.await("SELECT FROM pg_stat_replication WHERE application_name = 'walreceiver'")

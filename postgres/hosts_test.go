@@ -17,13 +17,13 @@ import (
 	"example.com/redlock/testkit/pgserver"
 )
 
-// and is the site with the host of other after its own.
-func (s site) and(other site) site {
+// and is the setup with the host of other after its own.
+func (s setup) and(other setup) setup {
 	return s.at(strings.Replace(s.url, s.address(), s.address()+","+other.address(), 1))
 }
 
 // separate awaits that request refuses the hosts. The first may be too early for a host that is slow.
-func (s site) separate(words string, request func() error) {
+func (s setup) separate(words string, request func() error) {
 	s.Helper()
 	await.True(s, testTimeout, "the hosts are refused: "+words, func() bool {
 		err := request()
@@ -31,7 +31,7 @@ func (s site) separate(words string, request func() error) {
 	})
 }
 
-func (s site) inspects(lk *redlock.Locker, err error) func() error {
+func (s setup) inspects(lk *redlock.Locker, err error) func() error {
 	s.must(err)
 	s.Cleanup(func() { s.must(lk.Close(context.Background())) })
 	return func() error {
@@ -42,7 +42,7 @@ func (s site) inspects(lk *redlock.Locker, err error) func() error {
 
 // Faults: F102.
 func TestTwoPrimariesInOneURLAreRefused(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	user, _ := s.limited(20)
 	copied := s.on(server.Copy)
 	both := user.and(copied)
@@ -66,7 +66,7 @@ func TestTwoPrimariesInOneURLAreRefused(t *testing.T) {
 }
 
 func TestSecondServerThatALaterLoginFindsEndsTheUseOfTheFirst(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	first, firstProxy := s.proxied()
 	second, secondProxy := s.on(func(ctx context.Context) (*pgserver.Server, error) {
 		return pgserver.Start(ctx, "--shared_buffers=1MB")
@@ -84,7 +84,7 @@ func TestSecondServerThatALaterLoginFindsEndsTheUseOfTheFirst(t *testing.T) {
 }
 
 func TestHostOfAnotherSystemIsRefusedEvenIfItTakesNoWrites(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	other := s.on(func(ctx context.Context) (*pgserver.Server, error) {
 		return pgserver.Start(ctx, "--default_transaction_read_only=on", "--shared_buffers=1MB")
 	})
@@ -95,7 +95,7 @@ func TestHostOfAnotherSystemIsRefusedEvenIfItTakesNoWrites(t *testing.T) {
 //
 // Faults: F110.
 func TestSilentHostCostsOneRenewal(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	old, proxy := s.proxied()
 	next, nextProxy := s.proxied()
 	s.must(nextProxy.Refuse(true))
@@ -119,13 +119,13 @@ func TestSilentHostCostsOneRenewal(t *testing.T) {
 }
 
 func TestOneServerUnderTwoAddressesIsAccepted(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	alias, _ := s.proxied()
 	s.and(alias).cycle(0)
 }
 
 func TestStandbyAnswersWhereTransactionsAreSerializable(t *testing.T) {
-	s := newSite(t).on(server.Standby)
+	s := newSetup(t).on(server.Standby)
 	lk := s.at(s.url + "?default_transaction_isolation=serializable").open()
 	_, err := lk.Inspect(t.Context(), "job")
 	s.must(err)

@@ -44,65 +44,65 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// site is a namespace at a URL.
-type site struct {
+// setup is a namespace at a URL.
+type setup struct {
 	*testing.T
 	url     string
 	options redlock.Options
 }
 
-// blankSite has no tables yet.
-func blankSite(t *testing.T) site {
-	return site{t, server.URL("postgres"), redlock.Options{Namespace: "a.B-" + rand.Text(), TTL: 10 * time.Minute}}
+// blankSetup has no tables yet.
+func blankSetup(t *testing.T) setup {
+	return setup{t, server.URL("postgres"), redlock.Options{Namespace: "a.B-" + rand.Text(), TTL: 10 * time.Minute}}
 }
 
-func newSite(t *testing.T) site {
-	s := blankSite(t)
+func newSetup(t *testing.T) setup {
+	s := blankSetup(t)
 	_, err := s.open().Init(t.Context(), nil)
 	s.must(err)
 	return s
 }
 
-func (s site) at(url string) site {
+func (s setup) at(url string) setup {
 	s.url = url
 	return s
 }
 
-func (s site) in(t *testing.T) site {
+func (s setup) in(t *testing.T) setup {
 	s.T = t
 	return s
 }
 
-func (s site) as(login string) site { return s.at(strings.Replace(s.url, "test@", login+"@", 1)) }
+func (s setup) as(login string) setup { return s.at(strings.Replace(s.url, "test@", login+"@", 1)) }
 
-// on is the site on a server that start starts.
-func (s site) on(start func(context.Context) (*pgserver.Server, error)) site {
+// on is the setup on a server that start starts.
+func (s setup) on(start func(context.Context) (*pgserver.Server, error)) setup {
 	other, err := start(s.Context())
 	s.must(err)
 	s.Cleanup(func() { s.must(other.Stop()) })
 	return s.at(other.URL("postgres"))
 }
 
-func (s site) bounced() site {
+func (s setup) bounced() setup {
 	url, stop, err := server.Bouncer(s.Context(), "postgres")
 	s.must(err)
 	s.Cleanup(func() { s.must(stop()) })
 	return s.at(url)
 }
 
-func (s site) must(err error) {
+func (s setup) must(err error) {
 	s.Helper()
 	s.want(err, nil)
 }
 
-func (s site) want(err, want error) {
+func (s setup) want(err, want error) {
 	s.Helper()
 	if !errors.Is(err, want) {
 		s.Fatalf("got the error %v, want %v", err, want)
 	}
 }
 
-func (s site) open() *redlock.Locker {
+func (s setup) open() *redlock.Locker {
 	s.Helper()
 	lk, err := Open(s.Context(), s.url, &s.options)
 	s.must(err)
@@ -110,7 +110,7 @@ func (s site) open() *redlock.Locker {
 	return lk
 }
 
-func (s site) store() (*store, driver.Config) {
+func (s setup) store() (*store, driver.Config) {
 	cfg, err := driver.Configure(&s.options)
 	s.must(err)
 	st, err := openStore(s.url, cfg)
@@ -119,7 +119,7 @@ func (s site) store() (*store, driver.Config) {
 	return st, withStoreSettings(cfg)
 }
 
-func (s site) pool() *pgxpool.Pool {
+func (s setup) pool() *pgxpool.Pool {
 	pool, err := pgxpool.New(s.Context(), s.url)
 	s.must(err)
 	s.Cleanup(pool.Close)
@@ -127,7 +127,7 @@ func (s site) pool() *pgxpool.Pool {
 }
 
 // sql runs statements, and returns how many rows the last has touched or found.
-func (s site) sql(statements string) int {
+func (s setup) sql(statements string) int {
 	s.Helper()
 	ctx := context.Background() // also for cleanups
 	conn, err := pgx.Connect(ctx, s.url+"?default_transaction_isolation=read%20committed&synchronous_commit=on")
@@ -139,27 +139,27 @@ func (s site) sql(statements string) int {
 }
 
 // await waits until query finds a row.
-func (s site) await(query string) {
+func (s setup) await(query string) {
 	s.Helper()
 	await.True(s, testTimeout, query, func() bool { return s.sql(query) > 0 })
 }
 
 // take takes the name "job".
-func (s site) take(lk *redlock.Locker) *redlock.Lease {
+func (s setup) take(lk *redlock.Locker) *redlock.Lease {
 	s.Helper()
 	lease, err := lk.Acquire(s.Context(), "job", &redlock.AcquireOptions{Wait: testTimeout})
 	s.must(err)
 	return lease
 }
 
-func (s site) refused(want error) {
+func (s setup) refused(want error) {
 	s.Helper()
 	_, err := s.open().TryAcquire(s.Context(), "job", nil)
 	s.want(err, want)
 }
 
 // cycle takes and releases "job", and demands a token above the given one.
-func (s site) cycle(above fence.Token) fence.Token {
+func (s setup) cycle(above fence.Token) fence.Token {
 	s.Helper()
 	lease := s.take(s.open())
 	s.must(lease.Release(s.Context()))
@@ -169,7 +169,7 @@ func (s site) cycle(above fence.Token) fence.Token {
 	return lease.Token()
 }
 
-func (s site) finds(check string, severity backend.Severity) {
+func (s setup) finds(check string, severity backend.Severity) {
 	s.Helper()
 	findings, err := s.open().Doctor(s.Context())
 	found := slices.ContainsFunc(findings, func(f backend.Finding) bool { return f.Check == check && f.Severity == severity })

@@ -17,7 +17,7 @@ import (
 )
 
 // begin returns a transaction that stays open.
-func (s site) begin() pgx.Tx {
+func (s setup) begin() pgx.Tx {
 	conn, err := pgx.Connect(s.Context(), s.url)
 	s.must(err)
 	s.Cleanup(func() { _ = conn.PgConn().Conn().Close() })
@@ -27,14 +27,14 @@ func (s site) begin() pgx.Tx {
 }
 
 // pinned returns an open transaction that has pinned lease.
-func (s site) pinned(lease *redlock.Lease) pgx.Tx {
+func (s setup) pinned(lease *redlock.Lease) pgx.Tx {
 	tx := s.begin()
 	s.must(Transact(s.Context(), tx, s.options.Namespace, lease, func(pgx.Tx) error { return nil }))
 	return tx
 }
 
 // pinnedAsBefore is pinned by a client of 62b49af.
-func (s site) pinnedAsBefore(lease *redlock.Lease) pgx.Tx {
+func (s setup) pinnedAsBefore(lease *redlock.Lease) pgx.Tx {
 	tx := s.begin()
 	_, err := tx.Exec(s.Context(), schemaOf(s.options.Namespace).expand(call("pin", lease.Name(), lease.Token())))
 	s.must(err)
@@ -42,19 +42,19 @@ func (s site) pinnedAsBefore(lease *redlock.Lease) pgx.Tx {
 }
 
 // freezeIn sends a statement, and neither reads nor writes any more.
-func (s site) freezeIn(tx pgx.Tx, sql string) {
+func (s setup) freezeIn(tx pgx.Tx, sql string) {
 	wire := tx.Conn().PgConn().Frontend()
 	wire.SendQuery(&pgproto3.Query{String: schemaOf(s.options.Namespace).expand(sql)})
 	s.must(wire.Flush())
 }
 
-func (s site) takeNamed(name string, mode redlock.Mode) *redlock.Lease {
+func (s setup) takeNamed(name string, mode redlock.Mode) *redlock.Lease {
 	lease, err := s.open().TryAcquire(s.Context(), name, &redlock.AcquireOptions{Mode: mode, Owner: "ann"})
 	s.must(err)
 	return lease
 }
 
-func (s site) breakNow() error {
+func (s setup) breakNow() error {
 	return s.open().Break(s.Context(), "job", &redlock.BreakOptions{Now: true})
 }
 
@@ -63,7 +63,7 @@ func sessionOf(tx pgx.Tx) string { return fmt.Sprintf("session %d", tx.Conn().Pg
 const largeResult = "SELECT repeat('x', 1000) FROM generate_series(1, 100000)"
 
 func TestPinnedLeaseIsShownUntilItsTransactionEnds(t *testing.T) {
-	onEachRevision(t, func(s site) {
+	onEachRevision(t, func(s setup) {
 		lease, lk := s.takeNamed("job", redlock.Exclusive), s.open()
 		tx := s.pinnedAsBefore(lease)
 		s.must(lease.Extend(t.Context()))
@@ -92,7 +92,7 @@ func TestPinnedLeaseIsShownUntilItsTransactionEnds(t *testing.T) {
 }
 
 func TestWaiterIsToldWhoHasPinned(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	s.pinned(s.takeNamed("job", redlock.Exclusive))
 	s.sql("UPDATE @.leases SET expires = now()")
 	if wait := s.caller().try(false).Wait; wait.Owner != "ann" || wait.Remaining != 0 {
@@ -101,7 +101,7 @@ func TestWaiterIsToldWhoHasPinned(t *testing.T) {
 }
 
 func TestBreakNowEndsTheTransactionsOfItsNameAlone(t *testing.T) {
-	onEachRevision(t, func(s site) {
+	onEachRevision(t, func(s setup) {
 		other := s.pinned(s.takeNamed("other", redlock.Exclusive))
 		idle, busy := s.pinned(s.takeNamed("job", redlock.Shared)), s.pinned(s.takeNamed("job", redlock.Shared))
 		s.freezeIn(busy, largeResult)
@@ -115,7 +115,7 @@ func TestBreakNowEndsTheTransactionsOfItsNameAlone(t *testing.T) {
 }
 
 func TestBreakNowSparesASuccessor(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	lease := s.take(s.open())
 	tx := s.pinned(lease)
 	s.must(lease.Release(t.Context()))
@@ -125,7 +125,7 @@ func TestBreakNowSparesASuccessor(t *testing.T) {
 }
 
 func TestBreakNowNamesTheSessionThatItMayNotEnd(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	tx := s.pinnedAsBefore(s.take(s.open()))
 	err := s.as(s.newUser()).breakNow()
 	if s.want(err, redlock.ErrNotPermitted); !strings.Contains(err.Error(), "end "+sessionOf(tx)+" ") {
@@ -135,7 +135,7 @@ func TestBreakNowNamesTheSessionThatItMayNotEnd(t *testing.T) {
 }
 
 func TestBreakNowDoesNotGuessASession(t *testing.T) {
-	s := revision0Site(t)
+	s := revision0Setup(t)
 	tx, other := s.pinnedAsBefore(s.take(s.open())), s.pinnedAsBefore(s.takeNamed("other", redlock.Exclusive))
 	err := s.breakNow()
 	if s.want(err, redlock.ErrUnfit); !strings.Contains(err.Error(), sessionOf(tx)) {
@@ -147,15 +147,15 @@ func TestBreakNowDoesNotGuessASession(t *testing.T) {
 
 // Faults: F106.
 func TestServerEndsATransactionWhoseResultIsNotRead(t *testing.T) {
-	test := func(s site, pin func(site, *redlock.Lease) pgx.Tx) {
+	test := func(s setup, pin func(setup, *redlock.Lease) pgx.Tx) {
 		lease := s.take(s.open())
 		s.sql("UPDATE @.leases SET renewed = expires - interval '1 s'")
 		tx := pin(s, lease)
 		s.freezeIn(tx, largeResult)
 		s.await(fmt.Sprintf("SELECT WHERE NOT EXISTS (SELECT FROM pg_stat_activity WHERE pid = %d)", tx.Conn().PgConn().PID()))
 	}
-	test(revision0Site(t), site.pinned)
-	test(newSite(t), site.pinnedAsBefore)
+	test(revision0Setup(t), setup.pinned)
+	test(newSetup(t), setup.pinnedAsBefore)
 }
 
 // Faults: F106.
@@ -165,7 +165,7 @@ func TestWaiterEndsAFrozenTransactionThatNoTimeoutEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(sockets) })
-	s := blankSite(t).on(func(ctx context.Context) (*pgserver.Server, error) {
+	s := blankSetup(t).on(func(ctx context.Context) (*pgserver.Server, error) {
 		if err := os.Chmod(sockets, 0o777); err != nil {
 			return nil, err
 		}
@@ -186,7 +186,7 @@ func TestWaiterEndsAFrozenTransactionThatNoTimeoutEnds(t *testing.T) {
 }
 
 func TestWaiterSparesATransactionThatIsNotFrozen(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	s.sql("CREATE TABLE @.work (n integer)")
 	for _, c := range []struct{ statement, event, change string }{
 		{"SELECT pg_sleep(60)", "PgSleep", "expires = now(), renewed = now()"},

@@ -25,7 +25,7 @@ const (
 	fullRedial = time.Second
 )
 
-// demand counts the claims of a store that are open, and those of them that stand in line.
+// demand counts the claims of a store that are open, and those of them that wait for a lock.
 type demand struct{ claims, waiters atomic.Int64 }
 
 // poolLimits say how many connections a pool has, and for how long.
@@ -83,7 +83,7 @@ type link struct {
 
 	// The fields below belong to the request that has borrowed the link.
 
-	// counted is set once the sessions were counted on this link: see backlog.
+	// counted is set once the sessions were counted on this link: see admission.
 	counted bool
 	// pooled is set if that count has found a pooler in between.
 	pooled bool

@@ -21,34 +21,34 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-func (s site) address() string {
+func (s setup) address() string {
 	_, rest, _ := strings.Cut(s.url, "@")
 	address, _, _ := strings.Cut(rest, "/")
 	return address
 }
 
-func (s site) proxied() (site, *faultproxy.Proxy) {
+func (s setup) proxied() (setup, *faultproxy.Proxy) {
 	proxy, err := faultproxy.Start(s.address())
 	s.must(err)
 	s.Cleanup(func() { s.must(proxy.Close()) })
 	return s.at(strings.Replace(s.url, s.address(), proxy.Addr(), 1)), proxy
 }
 
-// limited is the site for an ordinary user who may have n connections.
-func (s site) limited(n int) (user site, role string) {
+// limited is the setup for an ordinary user who may have n connections.
+func (s setup) limited(n int) (user setup, role string) {
 	role = "u" + strings.ToLower(rand.Text())
 	s.sql(fmt.Sprintf("CREATE USER %s CONNECTION LIMIT %d; GRANT USAGE ON SCHEMA @ TO %[1]s; GRANT ALL ON ALL TABLES IN SCHEMA @ TO %[1]s", role, n))
 	return s.as(role), role
 }
 
 // loseStandby has every commit wait for a standby that is not there.
-func (s site) loseStandby() {
+func (s setup) loseStandby() {
 	s.sql("ALTER SYSTEM SET synchronous_standby_names = 'absent'")
 	s.sql("SELECT pg_reload_conf()")
 }
 
 func TestWaiterAndHolderHaveOneConnection(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	lease := s.take(s.open())
 	through, proxy := s.proxied()
 	proxy.SetDelay(faultproxy.ToServer, 2*shareWait)
@@ -68,29 +68,29 @@ func TestWaiterAndHolderHaveOneConnection(t *testing.T) {
 
 // Faults: F108.
 func TestWaitersLeaveMostConnectionsToTheApplication(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	lease := s.take(s.open())
 	user, role := s.limited(12)
-	var line []*caller
+	var queue []*caller
 	for range 14 {
 		waiter := user.caller()
 		waiter.try(false)
-		line = append(line, waiter)
+		queue = append(queue, waiter)
 		s.await("SELECT FROM pg_stat_activity WHERE usename = '" + role + "' HAVING count(*) <= 3")
 	}
 	s.sql("UPDATE @.leases SET renewed = now() + interval '1 h'") // nobody falls silent
-	if again := line[len(line)-1].try(false).Again; again < 10*shortLoginPoll {
-		t.Errorf("the last in line logs in again after %v", again)
+	if again := queue[len(queue)-1].try(false).Again; again < 10*shortLoginPoll {
+		t.Errorf("the last in the queue logs in again after %v", again)
 	}
 	s.must(lease.Release(t.Context()))
-	for _, waiter := range line {
+	for _, waiter := range queue {
 		waiter.try(true)
 		s.must(errors.Join(waiter.Drop(t.Context()), waiter.store.Close(t.Context())))
 	}
 }
 
 func TestIdleConnectionsGoButAHolderKeepsOne(t *testing.T) {
-	s, proxy := newSite(t).proxied()
+	s, proxy := newSetup(t).proxied()
 	st, _ := s.at(s.url + "?pool_max_conn_idle_time=10ms").store()
 	claims := s.holders(st, 50)
 	await.True(t, testTimeout, "one connection is left", func() bool { return proxy.Stats().Open == 1 })
@@ -106,14 +106,14 @@ func TestIdleConnectionsGoButAHolderKeepsOne(t *testing.T) {
 }
 
 func TestRequestsShareAConnectionIfTheServerAllowsNoSecond(t *testing.T) {
-	user, _ := newSite(t).limited(1)
+	user, _ := newSetup(t).limited(1)
 	st, _ := user.store()
 	user.holders(st, 200)
 }
 
 // Faults: F104.
 func TestFailedLoginsAreSpacedOut(t *testing.T) {
-	s, proxy := blankSite(t).proxied()
+	s, proxy := blankSetup(t).proxied()
 	st, _ := s.at(strings.TrimSuffix(s.url, "postgres") + "missing?sslmode=disable").store()
 	begun := time.Now()
 	for range 8 {
@@ -126,7 +126,7 @@ func TestFailedLoginsAreSpacedOut(t *testing.T) {
 
 // Faults: F107.
 func TestRequestThatWasGivenUpCountsUntilTheServerIsDoneWithIt(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	const hanging = "SELECT FROM pg_locks WHERE NOT granted"
 	tx := s.uncommitted("LOCK TABLE @.counters")
 	st, _ := s.at(s.url + "?pool_max_conns=1").store()
@@ -137,7 +137,7 @@ func TestRequestThatWasGivenUpCountsUntilTheServerIsDoneWithIt(t *testing.T) {
 	cancel()
 	asking.Wait()
 	err := st.queryJSON(t.Context(), "SELECT 1", nil)
-	s.want(err, errBacklog)
+	s.want(err, errOrphans)
 	s.want(err, driver.ErrUnsent)
 	s.must(tx.Commit(t.Context()))
 	await.True(t, testTimeout, "requests are sent again", func() bool { return st.queryJSON(t.Context(), "SELECT 1", nil) == nil })
@@ -145,7 +145,7 @@ func TestRequestThatWasGivenUpCountsUntilTheServerIsDoneWithIt(t *testing.T) {
 
 // Faults: F107.
 func TestClientsOneAfterAnotherDoNotPileUpBehindAStandby(t *testing.T) {
-	s := newSite(t).on(server.Copy)
+	s := newSetup(t).on(server.Copy)
 	s.loseStandby()
 	const stuck = "SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
 	await.True(t, testTimeout, "several writes hang", func() bool { // the setting takes effect by and by
@@ -178,7 +178,7 @@ func TestClientsOneAfterAnotherDoNotPileUpBehindAStandby(t *testing.T) {
 
 // Faults: F109.
 func TestCancelledWaitIsNoticedWhereWarningsAreOff(t *testing.T) {
-	s := newSite(t).on(server.Copy)
+	s := newSetup(t).on(server.Copy)
 	holder := s.at(s.url + "?client_min_messages=error").caller()
 	holder.try(true)
 	s.loseStandby()
@@ -195,7 +195,7 @@ func TestCancelledWaitIsNoticedWhereWarningsAreOff(t *testing.T) {
 }
 
 func TestLeaseIsRenewedWhileTheCallersPoolIsExhausted(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	pool := s.at(s.url + "?pool_max_conns=1").pool()
 	lk, err := New(pool, &s.options)
 	s.must(err)
@@ -208,7 +208,7 @@ func TestLeaseIsRenewedWhileTheCallersPoolIsExhausted(t *testing.T) {
 }
 
 func TestRenewalsRunTheHooksOfTheCallersPool(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	_, role := s.limited(5)
 	s.sql("CREATE USER via" + role + " NOINHERIT IN ROLE " + role)
 	config := s.as("nobody").pool().Config()
@@ -229,7 +229,7 @@ func TestRenewalsRunTheHooksOfTheCallersPool(t *testing.T) {
 }
 
 func TestRenewalBorrowsIfTheServerAllowsNothingBesideThePool(t *testing.T) {
-	user, _ := newSite(t).limited(1)
+	user, _ := newSetup(t).limited(1)
 	lk, err := New(user.at(user.url+"?pool_max_conns=1").pool(), &user.options)
 	user.must(err)
 	user.must(errors.Join(user.take(lk).Extend(t.Context()), lk.Close(t.Context())))
@@ -237,7 +237,7 @@ func TestRenewalBorrowsIfTheServerAllowsNothingBesideThePool(t *testing.T) {
 
 // The pool's connections outlast a password or a token that has expired.
 func TestRenewalBorrowsIfTheLoginIsNoLongerValid(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	user, role := s.limited(5)
 	user, proxy := user.proxied()
 	lk, err := New(user.at(user.url+"?pool_max_conns=1&sslmode=disable").pool(), &s.options)

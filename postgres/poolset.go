@@ -24,7 +24,7 @@ func newPoolSet() *poolSet {
 func (s *poolSet) newRoute(from source, t poolLimits) route {
 	p := &pool{poolLimits: t, source: from, demand: &s.demand, lifeCtx: s.lifeCtx, tasks: &s.tasks}
 	s.pools = append(s.pools, p)
-	return route{pool: p, backlog: newBacklog(p)}
+	return route{pool: p, admission: newAdmission(p)}
 }
 
 func (s *poolSet) newHosts() *hosts {

@@ -21,7 +21,7 @@ import (
 )
 
 func TestInitMayRunManyTimesAtOnce(t *testing.T) {
-	s := blankSite(t)
+	s := blankSetup(t)
 	s.finds("table", backend.SeverityFailure)
 	if _, err := s.open().Acquire(t.Context(), "job", nil); !errors.Is(err, redlock.ErrUnfit) || !strings.Contains(err.Error(), "redlock init") {
 		t.Fatalf("Acquire without a table: %v", err)
@@ -44,7 +44,7 @@ func TestInitMayRunManyTimesAtOnce(t *testing.T) {
 }
 
 func TestPrintedSchemaAndItsGrantsSuffice(t *testing.T) {
-	s, role := blankSite(t), "u"+strings.ToLower(rand.Text())
+	s, role := blankSetup(t), "u"+strings.ToLower(rand.Text())
 	user := s.as(role)
 	user.refused(redlock.ErrNotPermitted)
 	s.sql("CREATE USER " + role)
@@ -69,7 +69,7 @@ func TestPrintedSchemaAndItsGrantsSuffice(t *testing.T) {
 }
 
 func TestCallersPoolStaysOpen(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	pool := s.at(s.url + "?pool_max_conns=1").pool()
 	lk, err := New(pool, &s.options)
 	s.must(err)
@@ -98,14 +98,14 @@ func TestBadURLShowsNoPassword(t *testing.T) {
 }
 
 func TestSecondURLDoesNotSilentlyGoWithoutTLS(t *testing.T) {
-	s := blankSite(t)
+	s := blankSetup(t)
 	_, err := Open(t.Context(), s.url+"?sslmode=require&listen="+s.url, nil)
 	s.want(err, redlock.ErrBadOption)
 	s.at(s.url + "?sslmode=require&listen=" + s.url + "%3Fsslmode%3Drequire").open()
 }
 
 func TestTLSAndPasswords(t *testing.T) {
-	s, ca := newSite(t), certs.New(t)
+	s, ca := newSetup(t), certs.New(t)
 	s.options.TLS = &tls.Config{RootCAs: ca.Pool(t), VerifyConnection: func(state tls.ConnectionState) error {
 		return state.PeerCertificates[0].VerifyHostname(state.ServerName)
 	}}
@@ -132,13 +132,13 @@ func TestTLSAndPasswords(t *testing.T) {
 }
 
 func TestAMisspeltSettingIsNoOutage(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	s.url += "&sslmod=require"
 	s.refused(redlock.ErrUnfit)
 }
 
 func TestNothingRemainsOfAnAcquireThatNeverConnected(t *testing.T) {
-	s := blankSite(t)
+	s := blankSetup(t)
 	s.url, s.options.ConnectWait = "postgres://test@/postgres?host="+t.TempDir(), time.Millisecond
 	if _, err := s.open().Acquire(t.Context(), "job", nil); !errors.Is(err, redlock.ErrNoQuorum) || redlock.MayBeHeld(err) {
 		t.Errorf("%v; may be held: %v", err, redlock.MayBeHeld(err))

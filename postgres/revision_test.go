@@ -23,19 +23,19 @@ import (
 //go:embed testdata/revision0.sql
 var revision0SQL string
 
-func revision0Site(t *testing.T) site {
-	s := blankSite(t)
+func revision0Setup(t *testing.T) setup {
+	s := blankSetup(t)
 	s.sql(revision0SQL)
 	return s
 }
 
-func onEachRevision(t *testing.T, test func(site)) {
-	t.Run("revision 0", func(t *testing.T) { test(revision0Site(t)) })
-	t.Run("today's", func(t *testing.T) { test(newSite(t)) })
+func onEachRevision(t *testing.T, test func(setup)) {
+	t.Run("revision 0", func(t *testing.T) { test(revision0Setup(t)) })
+	t.Run("today's", func(t *testing.T) { test(newSetup(t)) })
 }
 
 // newUser returns a user who may lock, and owns nothing.
-func (s site) newUser() string {
+func (s setup) newUser() string {
 	role := "u" + strings.ToLower(rand.Text())
 	s.sql(strings.ReplaceAll(`CREATE USER somebody; GRANT USAGE ON SCHEMA @ TO somebody;
 		GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA @ TO somebody;
@@ -43,13 +43,13 @@ func (s site) newUser() string {
 	return role
 }
 
-func (s site) initialize() {
+func (s setup) initialize() {
 	s.Helper()
 	_, err := s.open().Init(s.Context(), nil)
 	s.must(err)
 }
 
-func (s site) wantRevision(want int) {
+func (s setup) wantRevision(want int) {
 	s.Helper()
 	if s.sql(fmt.Sprintf("SELECT WHERE coalesce(@.facts()->>'revision', '0') = '%d'", want)) != 1 {
 		s.Fatalf("the revision is not %d", want)
@@ -58,7 +58,7 @@ func (s site) wantRevision(want int) {
 
 // Faults: F112.
 func TestInitUpgradesUnderHoldersWaitersAndTransactions(t *testing.T) {
-	s := revision0Site(t)
+	s := revision0Setup(t)
 	// A function that is made anew would be of no use to the other user.
 	s.sql("REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA @ FROM PUBLIC")
 	user := s.as(s.newUser())
@@ -98,7 +98,7 @@ func TestInitUpgradesUnderHoldersWaitersAndTransactions(t *testing.T) {
 }
 
 func TestOpenMigrationBlocksNoLock(t *testing.T) {
-	s := revision0Site(t)
+	s := revision0Setup(t)
 	sql, err := Schema(s.options.Namespace)
 	s.must(err)
 	s.must(pgx.BeginFunc(t.Context(), s.pool(), func(tx pgx.Tx) error {
@@ -110,7 +110,7 @@ func TestOpenMigrationBlocksNoLock(t *testing.T) {
 }
 
 func TestInitSucceedsWhereOnlyTheUpgradeIsRefused(t *testing.T) {
-	s := revision0Site(t)
+	s := revision0Setup(t)
 	s.sql(`CREATE FUNCTION @.forbid() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'no DDL'; END $$;
 		CREATE EVENT TRIGGER forbid ON ddl_command_start EXECUTE FUNCTION @.forbid()`)
 	defer s.sql("DROP EVENT TRIGGER forbid")
@@ -120,7 +120,7 @@ func TestInitSucceedsWhereOnlyTheUpgradeIsRefused(t *testing.T) {
 
 // Faults: F112.
 func TestAlteredFunctionIsReportedAndMended(t *testing.T) {
-	onEachRevision(t, func(s site) {
+	onEachRevision(t, func(s setup) {
 		user := s.as(s.newUser())
 		s.sql("CREATE OR REPLACE FUNCTION @.enter(_name bytea) RETURNS timestamptz LANGUAGE sql AS 'SELECT now()'")
 		user.initialize()
@@ -135,7 +135,7 @@ func TestAlteredFunctionIsReportedAndMended(t *testing.T) {
 }
 
 func TestCommentsAndLineEndsAlterNoFunction(t *testing.T) {
-	s := blankSite(t)
+	s := blankSetup(t)
 	s.options.Namespace = "a--" + s.options.Namespace
 	s.sql(strings.ReplaceAll(comment.ReplaceAllString(schemaSQL, ""), "\n", "\r\n"))
 	s.finds("schema", backend.SeverityOK)
@@ -145,7 +145,7 @@ func TestCommentsAndLineEndsAlterNoFunction(t *testing.T) {
 var laterSQL = strings.Replace(schemaSQL, fmt.Sprintf("'revision', %d,", revision), fmt.Sprintf("'revision', %d,", revision+1), 1)
 
 func TestLaterRevisionIsLeftAloneAndMayRefuse(t *testing.T) {
-	s := blankSite(t)
+	s := blankSetup(t)
 	s.sql(laterSQL)
 	s.initialize()
 	s.sql(schemaSQL)
@@ -168,7 +168,7 @@ func TestLaterRevisionIsLeftAloneAndMayRefuse(t *testing.T) {
 }
 
 func TestInstallationThatHasWaitedDoesNotGoDown(t *testing.T) {
-	s := revision0Site(t)
+	s := revision0Setup(t)
 	expand, pool := schemaOf(s.options.Namespace).expand, s.pool()
 	waited := make(chan error, 1)
 	s.must(pgx.BeginFunc(t.Context(), pool, func(tx pgx.Tx) error {
@@ -185,7 +185,7 @@ func TestInstallationThatHasWaitedDoesNotGoDown(t *testing.T) {
 }
 
 func TestInitFillsTheSchemaOfAnAdministrator(t *testing.T) {
-	s, role := blankSite(t), "u"+strings.ToLower(rand.Text())
+	s, role := blankSetup(t), "u"+strings.ToLower(rand.Text())
 	s.sql("CREATE USER " + role)
 	if _, err := s.as(role).open().Init(t.Context(), nil); !strings.Contains(fmt.Sprint(err), "ask an administrator for: CREATE SCHEMA") {
 		t.Errorf("without a right to create the schema: %v", err)
@@ -197,7 +197,7 @@ func TestInitFillsTheSchemaOfAnAdministrator(t *testing.T) {
 
 // Faults: F113.
 func TestDoctorMissesTheRightToAFunction(t *testing.T) {
-	onEachRevision(t, func(s site) {
+	onEachRevision(t, func(s setup) {
 		role := s.newUser()
 		s.sql("REVOKE EXECUTE ON FUNCTION @.break FROM PUBLIC, " + role)
 		s.as(role).initialize()
@@ -211,7 +211,7 @@ func TestDoctorMissesTheRightToAFunction(t *testing.T) {
 //
 // Faults: F109.
 func TestCancelledWaitForAStandbyIsToldWhateverTheLevel(t *testing.T) {
-	s := newSite(t).on(server.Copy)
+	s := newSetup(t).on(server.Copy)
 	s.sql("ALTER SYSTEM SET synchronous_standby_names = 'absent'")
 	s.sql("SELECT pg_reload_conf()")
 	config, err := pgx.ParseConfig(s.url + "?client_min_messages=error&application_name=bare")

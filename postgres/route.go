@@ -25,8 +25,8 @@ const answerWait = time.Second
 
 // route sends requests through one pool.
 type route struct {
-	pool    *pool
-	backlog *backlog
+	pool      *pool
+	admission *admission
 }
 
 // request returns the first value of each row that sql returns.
@@ -61,7 +61,7 @@ func (r route) use(ctx context.Context, k requestKind, statement func(*link) (st
 
 // run sends one statement on l. It sends nothing once ctx has ended, and reads the answer until readCtx ends.
 func (r route) run(ctx, readCtx context.Context, l *link, k requestKind, statement func(*link) (string, error)) ([][]byte, error) {
-	if err := r.backlog.admit(readCtx, l, k); err != nil {
+	if err := r.admission.admit(readCtx, l, k); err != nil {
 		return nil, unsent{err}
 	}
 	if ctx.Err() != nil {
@@ -71,11 +71,11 @@ func (r route) run(ctx, readCtx context.Context, l *link, k requestKind, stateme
 	if err != nil {
 		return nil, err
 	}
-	label := r.backlog.newLabel()
+	label := r.admission.newLabel()
 	rows, err := l.exchange(readCtx, label+sql)
 	switch {
 	case l.broken():
-		r.backlog.addOrphan(label)
+		r.admission.addOrphan(label)
 	case err != nil && strings.Contains(sql, nextTransactionSQL):
 		r.rollBack(readCtx, l)
 	}

@@ -23,34 +23,34 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-func (s site) database(driverName string) *sql.DB {
+func (s setup) database(driverName string) *sql.DB {
 	db, err := sql.Open(driverName, s.url+"?sslmode=disable")
 	s.must(err)
 	s.Cleanup(func() { s.must(db.Close()) })
 	return db
 }
 
-func (s site) lockerOn(db *sql.DB) *redlock.Locker {
+func (s setup) lockerOn(db *sql.DB) *redlock.Locker {
 	lk, err := NewDB(db, &s.options)
 	s.must(err)
 	s.Cleanup(func() { _ = lk.Close(context.Background()) }) // tests take its leases away
 	return lk
 }
 
-func (s site) storeOn(db *sql.DB) *store {
+func (s setup) storeOn(db *sql.DB) *store {
 	st, err := dbStore(db, s.options.Namespace)
 	s.must(err)
 	s.Cleanup(func() { s.must(st.Close(context.Background())) })
 	return st
 }
 
-func withEachDriver(t *testing.T, test func(s site, driverName string)) {
+func withEachDriver(t *testing.T, test func(s setup, driverName string)) {
 	for _, name := range []string{"pgx", "postgres"} {
-		t.Run(name, func(t *testing.T) { test(blankSite(t), name) })
+		t.Run(name, func(t *testing.T) { test(blankSetup(t), name) })
 	}
 }
 
-func (s site) initOn(db *sql.DB) *redlock.Locker {
+func (s setup) initOn(db *sql.DB) *redlock.Locker {
 	lk := s.lockerOn(db)
 	_, err := lk.Init(s.Context(), nil)
 	s.must(err)
@@ -58,7 +58,7 @@ func (s site) initOn(db *sql.DB) *redlock.Locker {
 }
 
 func TestLocksWorkOnADatabaseWithOneConnection(t *testing.T) {
-	withEachDriver(t, func(s site, driverName string) {
+	withEachDriver(t, func(s setup, driverName string) {
 		db := s.database(driverName)
 		db.SetMaxOpenConns(1)
 		_, err := s.lockerOn(db).TryAcquire(s.Context(), "job", nil)
@@ -80,7 +80,7 @@ func TestLocksWorkOnADatabaseWithOneConnection(t *testing.T) {
 }
 
 func TestLeaseIsRenewedWhileTheCallersDatabaseIsExhausted(t *testing.T) {
-	withEachDriver(t, func(s site, driverName string) {
+	withEachDriver(t, func(s setup, driverName string) {
 		db := s.database(driverName)
 		db.SetMaxOpenConns(2)
 		lease := s.take(s.initOn(db))
@@ -104,7 +104,7 @@ func TestLeaseIsRenewedWhileTheCallersDatabaseIsExhausted(t *testing.T) {
 }
 
 func TestGrantWhoseCommitFailsDoesNotCount(t *testing.T) {
-	withEachDriver(t, func(s site, driverName string) {
+	withEachDriver(t, func(s setup, driverName string) {
 		db := s.database(driverName)
 		s.initOn(db)
 		s.forbid("@.leases", "true")
@@ -115,7 +115,7 @@ func TestGrantWhoseCommitFailsDoesNotCount(t *testing.T) {
 }
 
 func TestConnectionOfADatabaseThatFallsSilentIsGivenUp(t *testing.T) {
-	withEachDriver(t, func(s site, driverName string) {
+	withEachDriver(t, func(s setup, driverName string) {
 		s, proxy := s.proxied()
 		db := s.database(driverName)
 		s.initOn(db)
@@ -135,7 +135,7 @@ func TestConnectionOfADatabaseThatFallsSilentIsGivenUp(t *testing.T) {
 }
 
 func TestLibPQIsRefusedWithASynchronousStandby(t *testing.T) {
-	s := newSite(t).on(server.Copy)
+	s := newSetup(t).on(server.Copy)
 	s.loseStandby()
 	s.await("SELECT WHERE current_setting('synchronous_standby_names') <> ''")
 	_, err := s.lockerOn(s.database("postgres")).TryAcquire(t.Context(), "job", nil)
@@ -150,7 +150,7 @@ func (wrapped) Driver() sqldriver.Driver {
 }
 
 func TestUnknownDriverIsRefused(t *testing.T) {
-	s, db := blankSite(t), sql.OpenDB(wrapped{})
+	s, db := blankSetup(t), sql.OpenDB(wrapped{})
 	_, err := NewDB(db, nil)
 	s.want(err, redlock.ErrUnsupported)
 	s.must(db.Close())
@@ -160,7 +160,7 @@ func TestUnknownDriverIsRefused(t *testing.T) {
 
 func TestSoakConformanceOnADatabase(t *testing.T) {
 	soak.Only(t)
-	withEachDriver(t, func(s site, driverName string) {
+	withEachDriver(t, func(s setup, driverName string) {
 		s.initOn(s.database(driverName))
 		cfg, err := driver.Configure(&s.options)
 		s.must(err)

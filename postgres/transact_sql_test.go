@@ -16,10 +16,10 @@ import (
 )
 
 // onEachSQLDriver runs test with a table for work, and a way to write a row there.
-func onEachSQLDriver(t *testing.T, test func(s site, db *sql.DB, insert func(*sql.Tx) error)) {
+func onEachSQLDriver(t *testing.T, test func(s setup, db *sql.DB, insert func(*sql.Tx) error)) {
 	for _, driver := range []string{"pgx", "postgres"} {
 		t.Run(driver, func(t *testing.T) {
-			s := newSite(t)
+			s := newSetup(t)
 			s.sql("CREATE TABLE @.work ()")
 			db, err := sql.Open(driver, s.url+"?sslmode=disable&datestyle=ISO,%20MDY")
 			s.must(err)
@@ -32,7 +32,7 @@ func onEachSQLDriver(t *testing.T, test func(s site, db *sql.DB, insert func(*sq
 	}
 }
 
-func (s site) wantWork(want int) {
+func (s setup) wantWork(want int) {
 	s.Helper()
 	if n := s.sql("TABLE @.work"); n != want {
 		s.Fatalf("%d writes were committed, want %d", n, want)
@@ -40,7 +40,7 @@ func (s site) wantWork(want int) {
 }
 
 func TestTransactSQLChecksPinsAndCommits(t *testing.T) {
-	onEachSQLDriver(t, func(s site, db *sql.DB, insert func(*sql.Tx) error) {
+	onEachSQLDriver(t, func(s setup, db *sql.DB, insert func(*sql.Tx) error) {
 		ctx, namespace := s.Context(), s.options.Namespace
 		conn, err := db.Conn(ctx)
 		s.must(err)
@@ -67,7 +67,7 @@ func TestTransactSQLChecksPinsAndCommits(t *testing.T) {
 }
 
 func TestTransactSQLInATransactionUndoesOnlyItsOwn(t *testing.T) {
-	onEachSQLDriver(t, func(s site, db *sql.DB, insert func(*sql.Tx) error) {
+	onEachSQLDriver(t, func(s setup, db *sql.DB, insert func(*sql.Tx) error) {
 		ctx, namespace, lease := s.Context(), s.options.Namespace, s.take(s.open())
 		tx, err := db.BeginTx(ctx, nil)
 		s.must(err)
@@ -93,7 +93,7 @@ func TestTransactSQLInATransactionUndoesOnlyItsOwn(t *testing.T) {
 }
 
 func TestTransactSQLLeavesNoHalfOfAWriteToCommit(t *testing.T) {
-	onEachSQLDriver(t, func(s site, db *sql.DB, insert func(*sql.Tx) error) {
+	onEachSQLDriver(t, func(s setup, db *sql.DB, insert func(*sql.Tx) error) {
 		lease := s.take(s.open())
 		tx, err := db.BeginTx(s.Context(), nil)
 		s.must(err)

@@ -14,24 +14,24 @@ import (
 	"example.com/redlock/fence"
 )
 
-func (s site) transact(lease *redlock.Lease, write func(pgx.Tx) error) error {
+func (s setup) transact(lease *redlock.Lease, write func(pgx.Tx) error) error {
 	return Transact(s.Context(), s.pool(), s.options.Namespace, lease, write)
 }
 
-func (s site) insert(tx pgx.Tx) error {
+func (s setup) insert(tx pgx.Tx) error {
 	_, err := tx.Exec(s.Context(), schemaOf(s.options.Namespace).expand("INSERT INTO @.work DEFAULT VALUES"))
 	return err
 }
 
 func TestNoSuccessorComesBeforeTheCommit(t *testing.T) {
-	for how, end := range map[string]func(site, *redlock.Lease){
-		"expiry":  func(s site, _ *redlock.Lease) { s.sql("UPDATE @.leases SET expires = now()") },
-		"release": func(s site, l *redlock.Lease) { s.must(l.Release(s.Context())) },
-		"break": func(s site, _ *redlock.Lease) {
+	for how, end := range map[string]func(setup, *redlock.Lease){
+		"expiry":  func(s setup, _ *redlock.Lease) { s.sql("UPDATE @.leases SET expires = now()") },
+		"release": func(s setup, l *redlock.Lease) { s.must(l.Release(s.Context())) },
+		"break": func(s setup, _ *redlock.Lease) {
 			s.must(s.open().Break(s.Context(), "job", nil))
 			s.sql("UPDATE @.leases SET expires = now()")
 		},
-		"resume": func(s site, l *redlock.Lease) {
+		"resume": func(s setup, l *redlock.Lease) {
 			handle, err := l.Handle()
 			s.must(err)
 			s.options.ConnectWait = time.Millisecond
@@ -41,7 +41,7 @@ func TestNoSuccessorComesBeforeTheCommit(t *testing.T) {
 		},
 	} {
 		t.Run(how, func(t *testing.T) {
-			s := newSite(t)
+			s := newSetup(t)
 			s.sql("CREATE TABLE @.work ()")
 			lease := s.take(s.open())
 			s.must(s.bounced().transact(lease, func(tx pgx.Tx) error {
@@ -63,7 +63,7 @@ func TestNoSuccessorComesBeforeTheCommit(t *testing.T) {
 }
 
 func TestFrozenTransactionMakesWayAndCannotCommit(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	lease := s.take(s.open())
 	s.sql("UPDATE @.leases SET renewed = expires - interval '200 ms'") // a short TTL without its haste
 	var next fence.Token
@@ -78,7 +78,7 @@ func TestFrozenTransactionMakesWayAndCannotCommit(t *testing.T) {
 }
 
 func TestDoTellsWhetherItHasCommitted(t *testing.T) {
-	s := newSite(t)
+	s := newSetup(t)
 	s.sql("CREATE TABLE @.work ()")
 	for _, outcome := range []error{io.EOF, nil} {
 		s.want(Do(t.Context(), s.open(), s.pool(), s.options.Namespace, "job", func(tx pgx.Tx) error {

@@ -19,7 +19,7 @@ import (
 
 // Faults: B116.
 func TestUsers(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	raw, hers := s.raw(), zk.DigestACL(zk.PermAll, "ann", "p@ss")
 	s.want(raw.AddAuth("digest", []byte("ann:p@ss")), nil)
 	_, err := raw.Multi(&zk.CreateRequest{Path: s.base, Acl: anyone}, &zk.CreateRequest{Path: s.base + "/ann", Acl: hers})
@@ -45,11 +45,11 @@ func TestUsers(t *testing.T) {
 		s.diagnosed(c, backend.ErrNotPermitted.Error())
 	}
 	ann.session(lasting).route.cut()
-	s.handOver(holder, s.line(ann, job(lasting)))
+	s.handOver(holder, s.enqueue(ann, job(lasting)))
 }
 
 func TestTLS(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	ca := certs.New(t)
 	pair := ca.Issue(t, time.Now().Add(time.Hour), "127.0.0.1")
 	cert, err := os.ReadFile(pair.Cert)
@@ -71,7 +71,7 @@ func TestTLS(t *testing.T) {
 }
 
 // diagnosed waits for the doctor's verdict on all members. A slow member gives another at first.
-func (s *scene) diagnosed(c client, verdict string) {
+func (s *setup) diagnosed(c client, verdict string) {
 	s.Helper()
 	await.True(s, testTimeout, "the doctor says "+verdict, func() bool {
 		findings, _ := c.Doctor(s.ctx)
@@ -81,7 +81,7 @@ func (s *scene) diagnosed(c client, verdict string) {
 }
 
 func TestNoMemberAnswers(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	_, proxy := s.proxied()
 	s.want(proxy.Refuse(true), nil)
 	lk, err := Open(s.ctx, "zk://ann:secret@"+proxy.Addr(), &redlock.Options{ConnectWait: time.Millisecond})
@@ -96,7 +96,7 @@ func TestNoMemberAnswers(t *testing.T) {
 
 // Faults: F113.
 func TestLocalSessionsAreUnfit(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	servers, err := zkserver.Config{Settings: []string{"localSessionsEnabled=true"}}.Start(s.ctx, 2)
 	s.want(err, nil)
 	t.Cleanup(func() { _ = servers.Stop() })

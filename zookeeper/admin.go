@@ -12,8 +12,8 @@ import (
 	"example.com/redlock/fence"
 )
 
-// lineShown is how many waiters Inspect names.
-const lineShown = 16
+// waitersShown is how many waiters Inspect names.
+const waitersShown = 16
 
 // query runs requests that belong to no claim.
 func query[T any](ctx context.Context, s *store, requests func(*session) (T, error)) (none T, _ error) {
@@ -36,7 +36,7 @@ func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error
 		if err != nil {
 			return backend.Status{}, err
 		}
-		return s.status(l, lineShown)
+		return s.status(l, waitersShown)
 	})
 }
 

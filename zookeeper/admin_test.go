@@ -15,7 +15,7 @@ import (
 // One request after the other would take longer than an operator may.
 func TestOperatorsAskSideBySide(t *testing.T) {
 	const many = 400
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	near := s.client()
 	s.holdAll(near, many, numbered)
 	s.holdAll(near, 100, func(int) backend.Request {
@@ -35,7 +35,7 @@ func TestOperatorsAskSideBySide(t *testing.T) {
 }
 
 func TestListGoesOnPastWhatItMayNotRead(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c, raw := s.client(), s.raw()
 	s.holdAll(c, 10, numbered)
 	s.catchUp(raw)

@@ -22,7 +22,7 @@ func numbered(i int) backend.Request {
 }
 
 // onAll runs do for all leases at once, and returns the errors in their order.
-func (s *scene) onAll(leases []backend.Lease, do func(backend.Lease, context.Context) error) []error {
+func (s *setup) onAll(leases []backend.Lease, do func(backend.Lease, context.Context) error) []error {
 	errs := make([]error, len(leases))
 	var all sync.WaitGroup
 	for i, l := range leases {
@@ -33,7 +33,7 @@ func (s *scene) onAll(leases []backend.Lease, do func(backend.Lease, context.Con
 }
 
 func TestRenewalsShareRequests(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	server := s.start(zkserver.Config{}).Members[0]
 	received := func() (n int) {
 		await.True(t, testTimeout, "the server tells its count", func() bool {
@@ -59,7 +59,7 @@ func TestRenewalsShareRequests(t *testing.T) {
 func TestALostLeaseDoesNotFailItsBatch(t *testing.T) {
 	for name, do := range map[string]func(backend.Lease, context.Context) error{"renewals": backend.Lease.Extend, "releases": backend.Lease.Release} {
 		t.Run(name, func(t *testing.T) {
-			s := parallelScene(t)
+			s := parallelSetup(t)
 			c, proxy := s.proxied()
 			leases := s.holdAll(c, 40, numbered)
 			s.onAll(leases, backend.Lease.Extend)
@@ -77,7 +77,7 @@ func TestALostLeaseDoesNotFailItsBatch(t *testing.T) {
 }
 
 func TestHolderWatchesAgainAfterAReconnect(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c, proxy := s.proxied()
 	holder := s.hold(c, backend.Request{Name: "job", TTL: lasting, NoRenew: true})
 	node := s.entries(c, 1)[0]

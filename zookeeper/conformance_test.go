@@ -15,7 +15,7 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-func (s *scene) harness() backendtest.Harness {
+func (s *setup) harness() backendtest.Harness {
 	c := s.client()
 	// meddle repeats do until it gets through.
 	meddle := func(t *testing.T, name string, do func(z *session, dir string, q queue) error) (entries int) {
@@ -33,12 +33,12 @@ func (s *scene) harness() backendtest.Harness {
 		return entries
 	}
 	return backendtest.Harness{
-		Open:            func(t *testing.T) backend.Backend { return newScene(t).open(cluster.URL()+s.base, redlock.Options{}) },
+		Open:            func(t *testing.T) backend.Backend { return newSetup(t).open(cluster.URL()+s.base, redlock.Options{}) },
 		Entries:         func(t *testing.T, name string) int { return meddle(t, name, nil) },
 		Sessions:        true,
 		DeadWaitersStay: true,
 		Dial: func(t *testing.T, observer func(backend.Event)) (backend.Backend, backendtest.Network) {
-			in := newScene(t)
+			in := newSetup(t)
 			network, err := faultproxy.StartNetwork(cluster.Addrs()...)
 			in.want(err, nil)
 			t.Cleanup(func() { _ = network.Close() })
@@ -55,21 +55,21 @@ func (s *scene) harness() backendtest.Harness {
 			})
 		},
 		Plant: func(t *testing.T, name string) func() {
-			return newScene(t).plant(pathOf(s.base, name)+"/_c_other-lock-", zk.FlagEphemeralSequential)
+			return newSetup(t).plant(pathOf(s.base, name)+"/_c_other-lock-", zk.FlagEphemeralSequential)
 		},
 	}
 }
 
-func TestConformance(t *testing.T) { backendtest.Run(t, newScene(t).harness()) }
+func TestConformance(t *testing.T) { backendtest.Run(t, newSetup(t).harness()) }
 
 func TestSoakConformance(t *testing.T) {
 	soak.Only(t)
-	backendtest.Soak(t, newScene(t).harness())
+	backendtest.Soak(t, newSetup(t).harness())
 }
 
 // Faults: F84, B114.
 func TestMembersKilledAndFrozen(t *testing.T) {
-	s := newScene(t)
+	s := newSetup(t)
 	s.ctx = t.Context()
 	backendtest.Contend(t, s.harness(), func(progress func()) {
 		for _, pastLeader := range []int{1, 0} {

@@ -14,12 +14,12 @@ import (
 
 // curatorClient is a JVM that runs testdata/Recipes.java.
 type curatorClient struct {
-	*scene
+	*setup
 	in  io.Writer
 	out *bufio.Reader
 }
 
-func (s *scene) curator() curatorClient {
+func (s *setup) curator() curatorClient {
 	s.Helper()
 	var jars []string
 	for _, name := range []string{"curator-recipes", "curator-framework", "curator-client", "guava", "zookeeper", "slf4j-nop"} {
@@ -65,7 +65,7 @@ func (c curatorClient) unlock() { c.begin("unlock")() }
 
 // One JVM serves all recipes, because it takes seconds to start.
 func TestBesideCurator(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c, theirs := s.client(), s.curator()
 	for _, mode := range []backend.Mode{backend.Exclusive, backend.Shared} {
 		r := job(lasting)
@@ -79,7 +79,7 @@ func TestBesideCurator(t *testing.T) {
 			s.release(first)
 			locked()
 			s.refused(c, r, backend.ErrHeld)
-			last := s.line(c, r)
+			last := s.enqueue(c, r)
 			theirs.unlock()
 			s.release(last(nil))
 			s.entries(c, 0)

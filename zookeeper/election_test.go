@@ -14,7 +14,7 @@ import (
 //
 // Faults: F115.
 func TestALeaseOutlastsAMemberThatDiesWhileItCatchesUp(t *testing.T) {
-	s := newScene(t)
+	s := newSetup(t)
 	servers, err := zkserver.Start(s.ctx, 3)
 	s.want(err, nil)
 	t.Cleanup(func() { _ = servers.Stop() })
@@ -52,7 +52,7 @@ func TestALeaseOutlastsAMemberThatDiesWhileItCatchesUp(t *testing.T) {
 
 // writeMuch writes 25 MB in 100 transactions, so that a member needs a while to catch up.
 // A leader may send a snapshot for more than 500 transactions.
-func (s *scene) writeMuch(m *zkserver.Member) {
+func (s *setup) writeMuch(m *zkserver.Member) {
 	s.Helper()
 	raw := s.rawAt([]string{m.Addr()})
 	defer raw.Close()

@@ -14,7 +14,7 @@ import (
 
 // The server never removes a container here.
 func TestEmptyParentsAreRemoved(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	server := s.start(zkserver.Config{KeepContainers: true})
 	raw := s.rawAt(server.Addrs())
 	children := func(dir string) []string {

@@ -50,25 +50,25 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// scene is a test with a base of its own. The lock that it is about is "job".
-type scene struct {
+// setup is a test with a base of its own. The lock that it is about is "job".
+type setup struct {
 	*testing.T
 	ctx  context.Context
 	base string
 }
 
-func newScene(t *testing.T) *scene {
+func newSetup(t *testing.T) *setup {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
 	t.Cleanup(cancel)
-	return &scene{t, ctx, "/" + rand.Text()}
+	return &setup{t, ctx, "/" + rand.Text()}
 }
 
-func parallelScene(t *testing.T) *scene {
+func parallelSetup(t *testing.T) *setup {
 	t.Parallel()
-	return newScene(t)
+	return newSetup(t)
 }
 
-func (s *scene) want(err, want error) {
+func (s *setup) want(err, want error) {
 	s.Helper()
 	if !errors.Is(err, want) {
 		s.Fatalf("got error %v, want %v", err, want)
@@ -80,7 +80,7 @@ type client struct {
 	store *store
 }
 
-func (s *scene) open(url string, o redlock.Options) client {
+func (s *setup) open(url string, o redlock.Options) client {
 	s.Helper()
 	if o.ConnectWait == 0 {
 		o.ConnectWait = testTimeout
@@ -93,16 +93,16 @@ func (s *scene) open(url string, o redlock.Options) client {
 	return client{b, store}
 }
 
-func (s *scene) client() client { return s.open(cluster.URL()+s.base, redlock.Options{}) }
+func (s *setup) client() client { return s.open(cluster.URL()+s.base, redlock.Options{}) }
 
-func (s *scene) proxy(upstream string) *faultproxy.Proxy {
+func (s *setup) proxy(upstream string) *faultproxy.Proxy {
 	proxy, err := faultproxy.Start(upstream)
 	s.want(err, nil)
 	s.Cleanup(func() { _ = proxy.Close() })
 	return proxy
 }
 
-func (s *scene) proxied() (client, *faultproxy.Proxy) {
+func (s *setup) proxied() (client, *faultproxy.Proxy) {
 	proxy := s.proxy(cluster.Addrs()[0])
 	return s.open("zk://"+proxy.Addr()+s.base, redlock.Options{}), proxy
 }
@@ -120,7 +120,7 @@ func (c client) session(ttl time.Duration) *session {
 }
 
 // start starts a server that no other test uses.
-func (s *scene) start(cfg zkserver.Config) *zkserver.Cluster {
+func (s *setup) start(cfg zkserver.Config) *zkserver.Cluster {
 	s.Helper()
 	server, err := cfg.Start(s.ctx, 1)
 	s.want(err, nil)
@@ -129,9 +129,9 @@ func (s *scene) start(cfg zkserver.Config) *zkserver.Cluster {
 }
 
 // raw returns a client that is not ours.
-func (s *scene) raw() *zk.Conn { return s.rawAt(cluster.Addrs()) }
+func (s *setup) raw() *zk.Conn { return s.rawAt(cluster.Addrs()) }
 
-func (s *scene) rawAt(members []string) *zk.Conn {
+func (s *setup) rawAt(members []string) *zk.Conn {
 	conn, _, err := zk.Connect(members, testTimeout, zk.WithLogger(log.New(io.Discard, "", 0)))
 	s.want(err, nil)
 	s.Cleanup(conn.Close)
@@ -142,7 +142,7 @@ func job(ttl time.Duration) backend.Request {
 	return backend.Request{Name: "job", TTL: ttl, Owner: "ours"}
 }
 
-func (s *scene) hold(c client, r backend.Request) backend.Lease {
+func (s *setup) hold(c client, r backend.Request) backend.Lease {
 	s.Helper()
 	l, err := c.Acquire(s.ctx, r)
 	s.want(err, nil)
@@ -150,26 +150,26 @@ func (s *scene) hold(c client, r backend.Request) backend.Lease {
 }
 
 // release allows for a slow machine, on which the release goes on in the background.
-func (s *scene) release(l backend.Lease) {
+func (s *setup) release(l backend.Lease) {
 	s.Helper()
 	s.want(ignore(l.Release(s.ctx), backend.ErrNoQuorum), nil)
 }
 
-func (s *scene) refused(c client, r backend.Request, want error) {
+func (s *setup) refused(c client, r backend.Request, want error) {
 	s.Helper()
 	r.NoWait = true
 	_, err := c.Acquire(s.ctx, r)
 	s.want(err, want)
 }
 
-// line returns once a caller waits in line. The function waits for what its Acquire returns.
-func (s *scene) line(c client, r backend.Request) func(want error) backend.Lease {
+// enqueue returns once a caller waits in the queue. The function waits for what its Acquire returns.
+func (s *setup) enqueue(c client, r backend.Request) func(want error) backend.Lease {
 	s.Helper()
-	inLine, stands := context.WithCancel(s.ctx)
-	defer stands()
+	queued, markQueued := context.WithCancel(s.ctx)
+	defer markQueued()
 	r.OnWait = func(w backend.Wait) {
 		if w.Position >= 0 {
-			stands()
+			markQueued()
 		}
 	}
 	var l backend.Lease
@@ -180,7 +180,7 @@ func (s *scene) line(c client, r backend.Request) func(want error) backend.Lease
 		done <- err
 	}()
 	select {
-	case <-inLine.Done():
+	case <-queued.Done():
 	case err := <-done:
 		s.Fatalf("Acquire did not wait, and returned the error %v", err)
 	}
@@ -192,7 +192,7 @@ func (s *scene) line(c client, r backend.Request) func(want error) backend.Lease
 }
 
 // entries waits until the queue has n entries, and returns it.
-func (s *scene) entries(c client, n int) (q queue) {
+func (s *setup) entries(c client, n int) (q queue) {
 	s.Helper()
 	await.True(s, testTimeout, "the queue has its length", func() bool {
 		var err error
@@ -203,7 +203,7 @@ func (s *scene) entries(c client, n int) (q queue) {
 }
 
 // plant has another client create a node and its parents.
-func (s *scene) plant(node string, flags int32) (remove func()) {
+func (s *setup) plant(node string, flags int32) (remove func()) {
 	s.Helper()
 	z := &session{ensemble: &ensemble{acl: anyone}, conn: s.raw()}
 	var created string
@@ -215,7 +215,7 @@ func (s *scene) plant(node string, flags int32) (remove func()) {
 }
 
 // leader waits until all members serve, and returns the index of one.
-func (s *scene) leader() int {
+func (s *setup) leader() int {
 	s.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*testTimeout)
 	defer cancel()
@@ -226,7 +226,7 @@ func (s *scene) leader() int {
 }
 
 // catchUp has a client that is not ours see all writes so far.
-func (s *scene) catchUp(raw *zk.Conn) {
+func (s *setup) catchUp(raw *zk.Conn) {
 	s.Helper()
 	_, err := raw.Multi(&zk.CheckVersionRequest{Path: "/", Version: anyVersion})
 	s.want(err, nil)

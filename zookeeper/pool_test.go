@@ -13,7 +13,7 @@ import (
 )
 
 // holdAll takes n leases side by side.
-func (s *scene) holdAll(c client, n int, request func(i int) backend.Request) []backend.Lease {
+func (s *setup) holdAll(c client, n int, request func(i int) backend.Request) []backend.Lease {
 	s.Helper()
 	leases, errs := make([]backend.Lease, n), make(chan error, n)
 	turns := make(chan struct{}, 32)
@@ -36,7 +36,7 @@ func (s *scene) holdAll(c client, n int, request func(i int) backend.Request) []
 //
 // Faults: F101.
 func TestServerRestartsAfterTheDeathOfManyLeases(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	server := s.start(zkserver.Config{Settings: []string{"jute.maxbuffer.extrasize=1024"}})
 	s.base += strings.Repeat("b", longestBase-len(s.base))
 	c := s.open(server.URL()+s.base, redlock.Options{})
@@ -59,7 +59,7 @@ func TestServerRestartsAfterTheDeathOfManyLeases(t *testing.T) {
 }
 
 func TestFullSessionsRefuse(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c, other := s.client(), s.client()
 	holder := s.hold(other, job(lasting))
 	size := recordSize(s.base+"/job", curator.newPrefix(backend.Exclusive))
@@ -71,7 +71,7 @@ func TestFullSessionsRefuse(t *testing.T) {
 		_, err := c.store.useSession(lasting, room, func() {})
 		s.want(err, nil)
 	}
-	waiter := s.line(c, job(lasting))
+	waiter := s.enqueue(c, job(lasting))
 	s.refused(c, job(lasting), backend.ErrOverloaded)
 	s.refused(c, job(time.Minute), backend.ErrOverloaded)
 	s.inspect(c)
@@ -83,7 +83,7 @@ func TestFullSessionsRefuse(t *testing.T) {
 }
 
 func TestManyHeldTTLsShareSessions(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c := s.client()
 	for i := range time.Duration(3 * maxSessions) {
 		ttl := lasting + i*time.Second

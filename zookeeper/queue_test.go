@@ -32,7 +32,7 @@ client.stop()
 func TestOneQueueWithKazoo(t *testing.T) {
 	for name, mode := range map[string]backend.Mode{"writers": backend.Exclusive, "readers": backend.Shared} {
 		t.Run(name, func(t *testing.T) {
-			s := parallelScene(t)
+			s := parallelSetup(t)
 			c, r := s.open(cluster.URL()+s.base+"?names=kazoo", redlock.Options{}), job(lasting)
 			r.Mode, r.NoRenew = mode, true // a renewal would set a watch
 			first := s.hold(c, r)
@@ -46,7 +46,7 @@ func TestOneQueueWithKazoo(t *testing.T) {
 			s.want(python.Start(), nil)
 			// kazoo watches our node only if it waits for it.
 			s.watched(s.entries(c, 2)[0])
-			last := s.line(c, r)
+			last := s.enqueue(c, r)
 
 			s.release(first)
 			if line, err := bufio.NewReader(out).ReadString('\n'); line != "theirs\n" {
@@ -64,7 +64,7 @@ func TestOneQueueWithKazoo(t *testing.T) {
 }
 
 // watched waits until the servers say that somebody watches an entry.
-func (s *scene) watched(e entry) {
+func (s *setup) watched(e entry) {
 	s.Helper()
 	await.True(s, testTimeout, "the node is watched", func() bool { return isWatched(e) })
 }
@@ -73,7 +73,7 @@ func isWatched(e entry) bool {
 	return slices.ContainsFunc(cluster.Members, func(m *zkserver.Member) bool { return strings.Contains(m.Ask("wchp"), e.node) })
 }
 
-func (s *scene) inspect(c client) backend.Status {
+func (s *setup) inspect(c client) backend.Status {
 	s.Helper()
 	st, err := c.Inspect(s.ctx, "job")
 	s.want(err, nil)
@@ -81,7 +81,7 @@ func (s *scene) inspect(c client) backend.Status {
 }
 
 func TestOneQueueWithTheClientsLock(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c, r := s.client(), job(lasting)
 	r.Mode, r.NoRenew = backend.Shared, true
 	first := s.hold(c, r)
@@ -90,13 +90,13 @@ func TestOneQueueWithTheClientsLock(t *testing.T) {
 	s.watched(s.entries(c, 2)[0])
 	s.release(first)
 	s.want(<-locked, nil)
-	last := s.line(c, r)
+	last := s.enqueue(c, r)
 	s.want(theirs.Unlock(), nil)
 	last(nil)
 }
 
 func TestMixedQueueIsRefused(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c := s.client()
 	for _, theirs := range []string{"0a__lock__", "0a__rlock__", "_c_0a-__WRIT__", "_c_0a-__READ__"} {
 		remove := s.plant(s.base+"/job/"+theirs, zk.FlagEphemeralSequential)
@@ -109,7 +109,7 @@ func TestMixedQueueIsRefused(t *testing.T) {
 }
 
 func TestForeignChildrenAreIgnored(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c, r := s.client(), job(lasting)
 	for _, child := range []string{"config", "lock-", "lock-abcdefghij", "item-0000000000"} {
 		defer s.plant(s.base+"/job/"+child, zk.FlagPersistent)()
@@ -121,10 +121,10 @@ func TestForeignChildrenAreIgnored(t *testing.T) {
 
 // Faults: B112.
 func TestOnlyThePredecessorWakes(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c := s.client()
 	holder := s.hold(c, job(lasting))
-	second := s.line(c, job(lasting))
+	second := s.enqueue(c, job(lasting))
 	var wakes atomic.Int32
 	third := s.client().store.Claim(job(lasting), func() { wakes.Add(1) })
 	defer third.Close()
@@ -146,7 +146,7 @@ func TestOnlyThePredecessorWakes(t *testing.T) {
 
 // Faults: B117.
 func TestTokenIsTheCzxidAndOutlivesTheParents(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c, raw := s.client(), s.raw()
 	first := s.hold(c, job(lasting))
 	if st := s.inspect(c); st.Token != first.Token() || st.Since.IsZero() {

@@ -19,11 +19,11 @@ const brief = 4 * time.Second
 
 // Faults: B113.
 func TestSessionExpiresWhileWaiting(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	other := s.client()
 	c, proxy := s.proxied()
 	holder := s.hold(other, job(lasting))
-	result := s.line(c, job(brief))
+	result := s.enqueue(c, job(brief))
 	proxy.SetMode(faultproxy.ToServer, faultproxy.Swallow)
 	s.entries(other, 1)
 	proxy.SetMode(faultproxy.ToServer, faultproxy.Pass)
@@ -35,7 +35,7 @@ func TestSessionExpiresWhileWaiting(t *testing.T) {
 
 // Faults: F82, B10, B11.
 func TestHolderStopsBeforeItsSessionEnds(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c, proxy := s.proxied()
 	holder := s.hold(c, job(brief))
 	proxy.SetMode(faultproxy.ToServer, faultproxy.Swallow)
@@ -47,7 +47,7 @@ func TestHolderStopsBeforeItsSessionEnds(t *testing.T) {
 }
 
 // succeed takes the lock of a holder that does not release it.
-func (s *scene) succeed(holder backend.Lease) backend.Lease {
+func (s *setup) succeed(holder backend.Lease) backend.Lease {
 	s.Helper()
 	rival := s.hold(s.client(), job(lasting))
 	if early := time.Until(holder.Deadline()); early > 0 {
@@ -57,7 +57,7 @@ func (s *scene) succeed(holder backend.Lease) backend.Lease {
 }
 
 func TestCloseLeavesAHeldLease(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c := s.client()
 	holder := s.hold(c, job(brief))
 	s.want(c.Close(s.ctx), nil)
@@ -68,7 +68,7 @@ func TestCloseLeavesAHeldLease(t *testing.T) {
 func TestLostReplyToCreate(t *testing.T) {
 	for name, goesOn := range map[string]bool{"the caller goes on": true, "the caller gives up": false} {
 		t.Run(name, func(t *testing.T) {
-			s := parallelScene(t)
+			s := parallelSetup(t)
 			other := s.client()
 			c, proxy := s.proxied()
 			s.hold(c, backend.Request{Name: "job/keeps the parent", TTL: lasting, NoRenew: true})
@@ -102,7 +102,7 @@ func TestLostReplyToCreate(t *testing.T) {
 
 // Faults: B09.
 func TestUndroppedNodeGoesWhileTheSessionLives(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c, proxy := s.proxied()
 	claim := c.store.Claim(job(lasting), func() {})
 	await.True(t, testTimeout, "the claim wins", func() bool {
@@ -120,7 +120,7 @@ func TestUndroppedNodeGoesWhileTheSessionLives(t *testing.T) {
 }
 
 func TestRequestThatMissedTheLinkFailsWithTheOthers(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c, proxy := s.proxied()
 	s.inspect(c)
 	_, err := query(s.ctx, c.store, func(z *session) (listing, error) {
@@ -137,17 +137,17 @@ func TestRequestThatMissedTheLinkFailsWithTheOthers(t *testing.T) {
 
 // Faults: B114.
 func TestWaiterWatchesAgainAfterAReconnect(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c, proxy := s.proxied()
 	holder := s.hold(s.client(), job(lasting))
-	result := s.line(c, job(lasting))
+	result := s.enqueue(c, job(lasting))
 	proxy.Cut()
 	s.handOver(holder, result)
 }
 
 // Faults: B64.
 func TestSilentMemberIsLeft(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c, proxy := s.proxied()
 	holder := s.hold(c, job(lasting))
 	before := proxy.Stats().Accepted
@@ -164,7 +164,7 @@ func TestSilentMemberIsLeft(t *testing.T) {
 
 // A leader without followers still answers reads and syncs.
 func TestRenewalNeedsAQuorum(t *testing.T) {
-	s := newScene(t)
+	s := newSetup(t)
 	defer s.leader()
 	leader := cluster.Members[s.leader()]
 	holder := s.hold(s.open("zk://"+leader.Addr()+s.base, redlock.Options{}), job(lasting))
@@ -208,7 +208,7 @@ func TestBeatsOfALongSessionCount(t *testing.T) {
 }
 
 func TestManyTTLsNeedFewSessions(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c := s.client()
 	holder := s.hold(c, job(lasting-time.Millisecond))
 	if c.session(lasting) == nil {
@@ -224,7 +224,7 @@ func TestManyTTLsNeedFewSessions(t *testing.T) {
 }
 
 func TestMissedBeatsAreMadeUpFor(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c := s.client()
 	s.release(s.hold(c, job(lasting)))
 	await.True(t, testTimeout, "the link is up", func() (aged bool) {
@@ -238,7 +238,7 @@ func TestMissedBeatsAreMadeUpFor(t *testing.T) {
 
 // The servers give sessions of an hour at most.
 func TestServersBoundTheLease(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c := s.client()
 	s.refused(c, job(61*time.Minute), backend.ErrBadOption)
 	s.hold(c, job(time.Hour))
@@ -248,7 +248,7 @@ func TestServersBoundTheLease(t *testing.T) {
 }
 
 func TestOnlyIdleSessionsRetire(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	c := s.client()
 	holder := s.hold(c, job(lasting))
 	first := c.session(lasting)

@@ -13,13 +13,13 @@ import (
 	"example.com/redlock/testkit/zkserver"
 )
 
-func (s *scene) openAt(members ...string) client {
+func (s *setup) openAt(members ...string) client {
 	return s.open("zk://"+strings.Join(members, ",")+s.base, redlock.Options{})
 }
 
 // Faults: F102.
 func TestSeparateServersAreRefused(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	lone, member := s.start(zkserver.Config{}).Addrs()[0], cluster.Addrs()[0]
 	down := s.proxy(lone)
 	s.want(down.Refuse(true), nil)
@@ -44,7 +44,7 @@ func TestSeparateServersAreRefused(t *testing.T) {
 
 // The session takes the only connection, so the server cannot be asked whether it stands alone.
 func TestNoLockWhileNoServerVouches(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	lone := s.start(zkserver.Config{Settings: []string{"maxClientCnxns=1"}}).Addrs()[0]
 	down := s.proxy(lone)
 	s.want(down.Refuse(true), nil)
@@ -60,7 +60,7 @@ func TestNoLockWhileNoServerVouches(t *testing.T) {
 }
 
 func TestAMemberThatIsDownIsNoStranger(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	members := cluster.Addrs()
 	dead, frozen := s.proxy(members[2]), s.proxy(members[2])
 	s.want(dead.Refuse(true), nil)

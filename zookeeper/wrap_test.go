@@ -38,13 +38,13 @@ func wornSnapshot() []byte {
 }
 
 func TestOrderSurvivesTheEndOfTheSequence(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	s.base = "/worn"
 	c := s.client()
 	holder := s.hold(c, job(lasting))
 	var waiters []func(error) backend.Lease
 	for range 9 {
-		waiters = append(waiters, s.line(c, job(lasting)))
+		waiters = append(waiters, s.enqueue(c, job(lasting)))
 	}
 	if last := s.entries(c, 10)[9].node; !strings.HasSuffix(last, "lock-2147483647") && !strings.Contains(last, "lock--") {
 		t.Fatalf("the sequence has not reached its end: %s", last)
@@ -56,7 +56,7 @@ func TestOrderSurvivesTheEndOfTheSequence(t *testing.T) {
 }
 
 // handOver releases a lease, and returns that of a waiter.
-func (s *scene) handOver(holder backend.Lease, result func(error) backend.Lease) backend.Lease {
+func (s *setup) handOver(holder backend.Lease, result func(error) backend.Lease) backend.Lease {
 	s.Helper()
 	s.release(holder)
 	next := result(nil)
@@ -68,7 +68,7 @@ func (s *scene) handOver(holder backend.Lease, result func(error) backend.Lease)
 
 // Real servers give negative numbers only by a race, so the nodes are named by hand.
 func TestNegativeNumbersStandInOrderOfCreation(t *testing.T) {
-	s := parallelScene(t)
+	s := parallelSetup(t)
 	nodes := []string{"c-lock-2147483646", "b-lock--2147483647", "d-lock--000000001", "a-lock--2147483648"}
 	for _, node := range nodes {
 		s.plant(s.base+"/job/"+node, zk.FlagEphemeral)

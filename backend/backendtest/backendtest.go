@@ -4,7 +4,7 @@
 // # Writing a store
 //
 // A store that is consistent by itself implements driver.Store and driver.Claim. A claim is one
-// caller. Its Try takes the name or a place in line, Renew prolongs the lease, and Drop removes
+// caller. Its Try takes the name or a place in the queue, Renew prolongs the lease, and Drop removes
 // either. Each is a single request, such as this one:
 //
 //	func (c *claim) Renew(ctx context.Context) (time.Duration, error) {
@@ -58,7 +58,7 @@ type Harness struct {
 	// Open connects a new client to the service: always the same service,
 	// never a client that was returned before. The suite closes it.
 	Open func(t *testing.T) backend.Backend
-	// Entries counts the leases and the places in line that the service has of a name. The line
+	// Entries counts the leases and the places in the queue that the service has of a name. The queue
 	// is judged only with it.
 	Entries func(t *testing.T, name string) int
 	// EndSessions ends the sessions or entries of a name behind the clients' backs: first those of
@@ -135,10 +135,10 @@ var cases = []struct {
 	{"DeadlineWhileWaiting", deadlineWhileWaiting},
 	{"DeadContext", deadContext},
 	{"CancelAtAnyInstant", cancelAtAnyInstant},
-	{"LineOrder", lineOrder},
-	{"LineClosesUp", lineClosesUp},
-	{"ReadersAndWritersInLine", readersAndWritersInLine},
-	{"ResumeBeforeALine", resumeBeforeALine},
+	{"LineOrder", queueOrder},
+	{"LineClosesUp", queueClosesUp},
+	{"ReadersAndWritersInLine", readersAndWritersInQueue},
+	{"ResumeBeforeALine", resumeBeforeAQueue},
 	{"HolderLosesSession", holderLosesSession},
 	{"WaiterLosesSession", waiterLosesSession},
 	{"ForeignEntry", foreignEntry},

@@ -52,7 +52,7 @@ func TestAStoreSaysWhatItLacks(t *testing.T) {
 	}
 }
 
-func TestAHarnessWithOnlyOpenNeedsNoFairLine(t *testing.T) {
+func TestAHarnessWithOnlyOpenNeedsNoFairQueue(t *testing.T) {
 	runInBubbles(t, func() Harness { return Harness{Open: reference(memstore.LastFirst).Open} })
 }
 

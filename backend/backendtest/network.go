@@ -46,7 +46,7 @@ func (r remote) restore() {
 	r.setDown(false)
 }
 
-// deadWaiter cuts off the first in line for good, as the death of its process would.
+// deadWaiter cuts off the first in the queue for good, as the death of its process would.
 func deadWaiter(f *fixture) {
 	f.need("Harness.Entries", f.harness.Entries != nil)
 	dead, living := f.dial(nil), f.client()

@@ -7,117 +7,117 @@ import (
 	"example.com/redlock/backend"
 )
 
-// line is the callers that wait for the fixture's name, in the order of their arrival.
-type line struct {
+// queue is the callers that wait for the fixture's name, in the order of their arrival.
+type queue struct {
 	*fixture
 	clients []backend.Backend
 	waiters []*waiter
 }
 
-func (f *fixture) line() *line {
+func (f *fixture) queue() *queue {
 	f.Helper()
 	f.need("Harness.Entries", f.harness.Entries != nil)
-	return &line{fixture: f, clients: []backend.Backend{f.client(), f.client()}}
+	return &queue{fixture: f, clients: []backend.Backend{f.client(), f.client()}}
 }
 
 // join adds a caller for each mode, and waits until it has its place. The clients take turns.
-func (l *line) join(ctx context.Context, modes ...backend.Mode) {
-	l.Helper()
+func (q *queue) join(ctx context.Context, modes ...backend.Mode) {
+	q.Helper()
 	for _, mode := range modes {
-		place, r := len(l.waiters), l.request(l.lasting())
+		place, r := len(q.waiters), q.request(q.lasting())
 		r.Mode = mode
 		r.Owner = fmt.Sprint("waiter ", place)
-		b := l.clients[place%len(l.clients)]
+		b := q.clients[place%len(q.clients)]
 		if place > 0 {
 			// A store may order callers of different clients either way if they come within a round
 			// trip. So this client makes one after the last caller has got its place.
-			l.wantHeld(b)
+			q.wantHeld(b)
 		}
-		l.waiters = append(l.waiters, l.wait(ctx, b, r))
-		l.eventually("Inspect has "+r.Owner+" at the end of the line", func() bool {
-			l.wantWaiting()
-			seen := l.mustInspect(b).Line
+		q.waiters = append(q.waiters, q.wait(ctx, b, r))
+		q.eventually("Inspect has "+r.Owner+" at the end of the queue", func() bool {
+			q.wantWaiting()
+			seen := q.mustInspect(b).Line
 			return len(seen) == place+1 && seen[place].Owner == r.Owner && seen[place].Mode == mode
 		})
 	}
 }
 
-func (l *line) wantWaiting() {
-	l.Helper()
-	for _, w := range l.waiters {
+func (q *queue) wantWaiting() {
+	q.Helper()
+	for _, w := range q.waiters {
 		select {
 		case <-w.done:
-			l.Fatalf("Acquire returned before its turn, with error %v", w.outcome.err)
+			q.Fatalf("Acquire returned before its turn, with error %v", w.outcome.err)
 		default:
 		}
 	}
 }
 
 // serve releases first, and demands that the waiters hold the name in groups of the given sizes.
-func (l *line) serve(first *holder, groups ...int) {
-	l.Helper()
+func (q *queue) serve(first *holder, groups ...int) {
+	q.Helper()
 	inside := []*holder{first}
 	for _, size := range append(groups, 0) {
 		for _, h := range inside {
-			l.wantHeld(l.clients[0]) // also gives a waiter the time to come in wrongly
-			l.wantWaiting()
-			l.mustRelease(h)
+			q.wantHeld(q.clients[0]) // also gives a waiter the time to come in wrongly
+			q.wantWaiting()
+			q.mustRelease(h)
 		}
 		before := inside
 		inside = nil
-		for _, w := range l.waiters[:size] {
-			next := w.holder(l.fixture)
+		for _, w := range q.waiters[:size] {
+			next := w.holder(q.fixture)
 			for _, h := range before {
-				l.wantOrder(h, next)
+				q.wantOrder(h, next)
 			}
 			inside = append(inside, next)
 		}
-		l.waiters = l.waiters[size:]
+		q.waiters = q.waiters[size:]
 	}
-	l.wantNoEntries()
+	q.wantNoEntries()
 }
 
 const writer, reader = backend.Exclusive, backend.Shared
 
-func lineOrder(f *fixture) {
-	l := f.line()
-	h := f.must(l.clients[0], f.try())
-	l.join(f.Context(), writer, writer, writer, writer, writer)
+func queueOrder(f *fixture) {
+	q := f.queue()
+	h := f.must(q.clients[0], f.try())
+	q.join(f.Context(), writer, writer, writer, writer, writer)
 	if f.harness.Entries(f.T, f.name) == 0 {
-		f.Error("Harness.Entries sees neither the lease nor the line")
+		f.Error("Harness.Entries sees neither the lease nor the queue")
 	}
-	l.serve(h, 1, 1, 1, 1, 1)
+	q.serve(h, 1, 1, 1, 1, 1)
 }
 
-// lineClosesUp has the first waiter leave. The next must not take that for its turn.
-func lineClosesUp(f *fixture) {
-	l := f.line()
-	h := f.must(l.clients[0], f.try())
+// queueClosesUp has the first waiter leave. The next must not take that for its turn.
+func queueClosesUp(f *fixture) {
+	q := f.queue()
+	h := f.must(q.clients[0], f.try())
 	ctx, cancel := context.WithCancel(f.Context())
 	defer cancel()
-	l.join(ctx, writer)
-	l.join(f.Context(), writer, writer)
+	q.join(ctx, writer)
+	q.join(f.Context(), writer, writer)
 	cancel()
-	f.wantErr("Acquire, cancelled in line", l.waiters[0].result(f).err, context.Canceled)
-	l.waiters = l.waiters[1:]
-	l.serve(h, 1, 1)
+	f.wantErr("Acquire, cancelled in the queue", q.waiters[0].result(f).err, context.Canceled)
+	q.waiters = q.waiters[1:]
+	q.serve(h, 1, 1)
 }
 
-func readersAndWritersInLine(f *fixture) {
-	l := f.line()
-	h := f.mustShare(l.clients[0])
-	l.join(f.Context(), writer, reader, reader, writer, reader)
-	l.serve(h, 1, 2, 1, 1)
+func readersAndWritersInQueue(f *fixture) {
+	q := f.queue()
+	h := f.mustShare(q.clients[0])
+	q.join(f.Context(), writer, reader, reader, writer, reader)
+	q.serve(h, 1, 2, 1, 1)
 }
 
-// resumeBeforeALine is for stores that draw a token on arrival: the waiters came before the Resume.
-func resumeBeforeALine(f *fixture) {
-	l := f.line()
-	handle := f.mustHandle(f.must(l.clients[0], f.try()))
-	l.join(f.Context(), writer, writer)
-	resumed, err := f.resume(l.clients[1], handle)
+// resumeBeforeAQueue is for stores that draw a token on arrival: the waiters came before the Resume.
+func resumeBeforeAQueue(f *fixture) {
+	q := f.queue()
+	handle := f.mustHandle(f.must(q.clients[0], f.try()))
+	q.join(f.Context(), writer, writer)
+	resumed, err := f.resume(q.clients[1], handle)
 	if err != nil {
 		f.Fatalf("Resume: %v", err)
 	}
-	l.serve(resumed, 1, 1)
+	q.serve(resumed, 1, 1)
 }

@@ -48,7 +48,7 @@ func reference(m memstore.Mistake) Harness {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w := &way{}
+		w := &memNetwork{}
 		if m == renewalsQueue {
 			w.connection = make(chan struct{}, 1)
 		}
@@ -83,24 +83,24 @@ func reference(m memstore.Mistake) Harness {
 	}
 }
 
-// way is a Network to a service in memory.
-type way struct {
+// memNetwork is a Network to a service in memory.
+type memNetwork struct {
 	roundTrip    atomic.Int64
 	down, silent atomic.Bool
 	// connection, unless nil, holds one while a request is under way.
 	connection chan struct{}
 }
 
-func (w *way) SetRoundTrip(d time.Duration) { w.roundTrip.Store(int64(d)) }
+func (w *memNetwork) SetRoundTrip(d time.Duration) { w.roundTrip.Store(int64(d)) }
 
-func (w *way) SetSilent(silent bool) { w.silent.Store(silent) }
+func (w *memNetwork) SetSilent(silent bool) { w.silent.Store(silent) }
 
-func (w *way) SetDown(down bool) error {
+func (w *memNetwork) SetDown(down bool) error {
 	w.down.Store(down)
 	return nil
 }
 
-func (w *way) carry(ctx context.Context, _ string, arrive func() error) error {
+func (w *memNetwork) carry(ctx context.Context, _ string, arrive func() error) error {
 	if w.connection != nil {
 		w.connection <- struct{}{}
 		defer func() { <-w.connection }()

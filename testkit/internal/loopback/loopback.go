@@ -24,11 +24,11 @@ const host = "127.0.0.1"
 // Port is a TCP port on the loopback interface.
 //
 // A port that this package has picked is not picked again before Release, by any process. So the
-// clients of a killed server never reach the server of another test. The claim is the UDP port of
-// the same number, which the system frees when the process ends.
+// clients of a killed server never reach the server of another test. The reservation is the UDP port
+// of the same number, which the system frees when the process ends.
 type Port struct {
-	Number int
-	claim  net.PacketConn // nil if the caller chose the number
+	Number      int
+	reservation net.PacketConn // nil if the caller chose the number
 }
 
 // Listen listens on the port, or on a free one that it picks if number is 0.
@@ -40,7 +40,7 @@ func Listen(number int) (p Port, l net.Listener, err error) {
 	}
 	const tries = 100
 	for range tries {
-		p, l, err = claim(lowestPort + rand.IntN(highestPort-lowestPort+1))
+		p, l, err = reserve(lowestPort + rand.IntN(highestPort-lowestPort+1))
 		if err == nil {
 			return p, l, nil
 		}
@@ -48,9 +48,9 @@ func Listen(number int) (p Port, l net.Listener, err error) {
 	return Port{}, nil, fmt.Errorf("no free loopback port in %d tries: %w", tries, err)
 }
 
-func claim(number int) (p Port, l net.Listener, err error) {
+func reserve(number int) (p Port, l net.Listener, err error) {
 	p.Number = number
-	p.claim, err = net.ListenPacket("udp", p.Addr())
+	p.reservation, err = net.ListenPacket("udp", p.Addr())
 	if err != nil {
 		return p, nil, err
 	}
@@ -61,7 +61,7 @@ func claim(number int) (p Port, l net.Listener, err error) {
 	return p, l, err
 }
 
-// FreePort picks a port that was free a moment ago. Other programs know nothing of claims, so
+// FreePort picks a port that was free a moment ago. Other programs know nothing of reservations, so
 // whoever binds it must be ready to find it taken.
 func FreePort() (Port, error) {
 	p, l, err := Listen(0)
@@ -89,7 +89,7 @@ func (p Port) Addr() string { return net.JoinHostPort(host, strconv.Itoa(p.Numbe
 
 // Release lets others pick the port. Releasing twice is fine.
 func (p Port) Release() {
-	if p.claim != nil {
-		_ = p.claim.Close()
+	if p.reservation != nil {
+		_ = p.reservation.Close()
 	}
 }

@@ -42,13 +42,13 @@ func TestListenOnAGivenPortSaysWhenItIsTaken(t *testing.T) {
 	}
 }
 
-func TestAPortWithoutAListenerStaysClaimed(t *testing.T) {
+func TestAPortWithoutAListenerStaysReserved(t *testing.T) {
 	port, err := FreePort()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer port.Release()
-	if _, _, err := claim(port.Number); err == nil {
+	if _, _, err := reserve(port.Number); err == nil {
 		t.Fatal("the port was picked twice")
 	}
 	l, err := port.ListenAgain()
