@@ -148,7 +148,7 @@ func evictionArgs(policy string) []string {
 
 func independent(n int, args ...string) func(context.Context, string) (*setup.Setup, error) {
 	return func(ctx context.Context, program string) (*setup.Setup, error) {
-		return setup.StartRedis(ctx, n, redisserver.Options{Program: program, Args: args})
+		return setup.StartRedisWithClocks(ctx, n, redisserver.Options{Program: program, Args: args})
 	}
 }
 
@@ -251,6 +251,9 @@ func postgresPlan() plan {
 	}
 }
 
+// members is the size of an etcd cluster and of a ZooKeeper ensemble.
+const members = 3
+
 // followerFaults are within the promises of etcd and of ZooKeeper.
 var followerFaults = on("follower", follower, slices.Concat(network, []fault{killed, frozen})...)
 
@@ -258,7 +261,7 @@ var followerFaults = on("follower", follower, slices.Concat(network, []fault{kil
 func etcdPlan() plan {
 	return plan{
 		name:     "etcd",
-		start:    func(ctx context.Context, _ string) (*setup.Setup, error) { return setup.StartEtcd(ctx) },
+		start:    func(ctx context.Context, _ string) (*setup.Setup, error) { return setup.StartEtcd(ctx, members) },
 		config:   client.Config{Kind: client.Checked, TTL: etcdTTL},
 		patience: etcdTTL + lineTime + turnsTime,
 		stretches: []stretch{
@@ -272,7 +275,7 @@ func zooKeeperPlan() plan {
 	leaderFaults := on("leader", leader, killed, frozen)
 	return plan{
 		name:     "zookeeper",
-		start:    func(ctx context.Context, _ string) (*setup.Setup, error) { return setup.StartZooKeeper(ctx) },
+		start:    func(ctx context.Context, _ string) (*setup.Setup, error) { return setup.StartZooKeeper(ctx, members) },
 		config:   client.Config{Kind: client.Checked, TTL: zooKeeperTTL},
 		patience: zooKeeperTTL*3/2 + lineTime + turnsTime,
 		stretches: []stretch{

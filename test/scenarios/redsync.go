@@ -15,7 +15,6 @@ import (
 
 	"example.com/redlock/fence"
 	"example.com/redlock/test/internal/client"
-	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/test/internal/stage"
 )
 
@@ -33,7 +32,7 @@ type redsyncLock struct {
 	ttl     time.Duration
 }
 
-func openRedsync(_ context.Context, target setup.Target, cfg client.Config) (client.Lock, error) {
+func openRedsync(_ context.Context, target client.Target, cfg client.Config) (client.Lock, error) {
 	logging.Disable() // it would report each connection that a fault breaks
 	var pools []redsyncredis.Pool
 	for _, text := range target.URLs {

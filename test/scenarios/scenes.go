@@ -130,7 +130,7 @@ var (
 		return setup.StartRedis(ctx, 1, redisserver.Options{})
 	}}
 	threeNodes = servers{"three nodes", func(ctx context.Context) (*setup.Setup, error) {
-		return setup.StartRedis(ctx, 3, redisserver.Options{})
+		return setup.StartRedisWithClocks(ctx, 3, redisserver.Options{})
 	}}
 	cache = servers{"one node with `volatile-lru`", func(ctx context.Context) (*setup.Setup, error) {
 		return setup.StartRedis(ctx, 1, redisserver.Options{Args: []string{"--maxmemory", "4mb", "--maxmemory-policy", "volatile-lru"}})

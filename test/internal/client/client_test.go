@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"example.com/redlock/test/internal/history"
-	"example.com/redlock/test/internal/setup"
 )
 
 // deadlocked is a lock that never returns.
@@ -19,7 +18,7 @@ func (deadlocked) Acquire(context.Context, Request) (Lease, error) { select {} }
 
 func TestMain(m *testing.M) {
 	Main(map[Kind]Opener{
-		"deadlocked": func(context.Context, setup.Target, Config) (Lock, error) { return deadlocked{}, nil },
+		"deadlocked": func(context.Context, Target, Config) (Lock, error) { return deadlocked{}, nil },
 	})
 	os.Exit(m.Run())
 }

@@ -14,7 +14,6 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/fence"
-	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/testkit/naive"
 )
 
@@ -54,7 +53,7 @@ type Request struct {
 }
 
 // Opener opens one kind of lock in a client. All its connections go through target.
-type Opener func(ctx context.Context, target setup.Target, cfg Config) (Lock, error)
+type Opener func(ctx context.Context, target Target, cfg Config) (Lock, error)
 
 // Lock is what a client needs of a lock. It is never closed: it ends with its process.
 type Lock interface {
@@ -76,7 +75,7 @@ var builtIn = map[Kind]Opener{Checked: openOurs, BestEffort: openOurs, Naive: op
 
 type ours struct{ locker *redlock.Locker }
 
-func openOurs(ctx context.Context, target setup.Target, cfg Config) (Lock, error) {
+func openOurs(ctx context.Context, target Target, cfg Config) (Lock, error) {
 	locker, err := target.Open(ctx, cfg.Options())
 	return ours{locker}, err
 }
@@ -98,7 +97,7 @@ type naiveLock struct {
 	ttl  time.Duration
 }
 
-func openNaive(_ context.Context, target setup.Target, cfg Config) (Lock, error) {
+func openNaive(_ context.Context, target Target, cfg Config) (Lock, error) {
 	server, err := url.Parse(target.URLs[0])
 	if err != nil {
 		return nil, err

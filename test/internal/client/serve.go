@@ -23,7 +23,7 @@ type Spec struct {
 	// Actor is its name in the history, and Dir is where it records that.
 	Actor  string
 	Dir    string
-	Target setup.Target
+	Target Target
 	Config Config
 }
 

@@ -1,5 +1,7 @@
 // Package setup starts the real servers of each store and kind of Redis, and gives them one shape.
 //
+// It imports no client of any store, so a suite links only the clients that it uses.
+//
 // In each Start function the context bounds the start only. The caller calls Stop.
 package setup
 
@@ -12,9 +14,19 @@ import (
 
 	"example.com/redlock/testkit/clockshim"
 	"example.com/redlock/testkit/etcdserver"
-	"example.com/redlock/testkit/pgserver"
 	"example.com/redlock/testkit/redisserver"
 	"example.com/redlock/testkit/zkserver"
+)
+
+// Store is a kind of server.
+type Store string
+
+// The stores.
+const (
+	Redis     Store = "redis"
+	Postgres  Store = "postgres"
+	Etcd      Store = "etcd"
+	ZooKeeper Store = "zookeeper"
 )
 
 // Setup is the running servers of one store.
@@ -49,7 +61,7 @@ type Node struct {
 	Server
 	// Redis is the same server, if it is a Redis or a sentinel.
 	Redis *redisserver.Server
-	// Clock is its wall clock. Only the nodes of StartRedis have one.
+	// Clock is its wall clock. It is nil if the server uses the clock of the machine.
 	Clock *clockshim.Clock
 }
 
@@ -59,15 +71,6 @@ func (s *Setup) Stop() (err error) {
 		err = errors.Join(err, stop())
 	}
 	return err
-}
-
-// Direct returns the Target of a client whose connections suffer no faults.
-func (s *Setup) Direct() Target {
-	routes := make(map[string]string)
-	for _, n := range s.Nodes {
-		routes[n.Addr()] = n.Addr()
-	}
-	return Target{s.Store, s.URLs, routes}
 }
 
 // NodeOf returns the node of a server that Sentinel or Cluster has named.
@@ -83,28 +86,46 @@ func add[S Server](s *Setup, role string, servers ...S) {
 	}
 }
 
-// StartRedis starts n independent servers, each with a clock of its own.
+// StartRedis starts n independent servers.
 func StartRedis(ctx context.Context, n int, o redisserver.Options) (*Setup, error) {
+	s := &Setup{Store: Redis}
+	for range n {
+		if err := s.addRedis(ctx, o); err != nil {
+			return nil, errors.Join(err, s.Stop())
+		}
+	}
+	return s, nil
+}
+
+// StartRedisWithClocks starts n independent servers, each with a clock of its own. It needs a C compiler.
+func StartRedisWithClocks(ctx context.Context, n int, o redisserver.Options) (*Setup, error) {
 	dir, err := os.MkdirTemp("", "redlock-clocks-")
 	if err != nil {
 		return nil, err
 	}
 	s := &Setup{Store: Redis, stops: []func() error{func() error { return os.RemoveAll(dir) }}}
-	for i := range n {
-		clock, err := clockshim.New(dir)
+	for range n {
+		o.Clock, err = clockshim.New(dir)
+		if err == nil {
+			err = s.addRedis(ctx, o)
+		}
 		if err != nil {
 			return nil, errors.Join(err, s.Stop())
 		}
-		o.Clock = clock
-		server, err := redisserver.Start(ctx, o)
-		if err != nil {
-			return nil, errors.Join(err, s.Stop())
-		}
-		s.stops = append(s.stops, server.Stop)
-		s.URLs = append(s.URLs, server.URL())
-		s.Nodes = append(s.Nodes, &Node{Name: fmt.Sprint("node ", i+1), Server: server, Redis: server, Clock: clock})
 	}
 	return s, nil
+}
+
+func (s *Setup) addRedis(ctx context.Context, o redisserver.Options) error {
+	server, err := redisserver.Start(ctx, o)
+	if err != nil {
+		return err
+	}
+	clock, _ := o.Clock.(*clockshim.Clock)
+	s.stops = append(s.stops, server.Stop)
+	s.URLs = append(s.URLs, server.URL())
+	s.Nodes = append(s.Nodes, &Node{Name: fmt.Sprint("node ", len(s.Nodes)+1), Server: server, Redis: server, Clock: clock})
+	return nil
 }
 
 // StartSentinel starts a master, which is the first node, its replicas and their sentinels.
@@ -130,22 +151,8 @@ func StartCluster(ctx context.Context, o redisserver.ClusterOptions) (*Setup, er
 	return s, nil
 }
 
-// StartPostgres starts one server.
-func StartPostgres(ctx context.Context) (*Setup, error) {
-	server, err := pgserver.Start(ctx)
-	if err != nil {
-		return nil, err
-	}
-	s := &Setup{Store: Postgres, URLs: []string{server.URL("postgres")}, stops: []func() error{server.Stop}}
-	add(s, "server", server)
-	return s, nil
-}
-
-// members is the size of an etcd cluster and of a ZooKeeper ensemble.
-const members = 3
-
-// StartEtcd starts three members.
-func StartEtcd(ctx context.Context) (*Setup, error) {
+// StartEtcd starts a cluster.
+func StartEtcd(ctx context.Context, members int) (*Setup, error) {
 	// Without this option etcd keeps its log in a buffer, which a killed member loses.
 	cluster, err := etcdserver.Start(ctx, members, "--unsafe-no-fsync=false")
 	if err != nil {
@@ -156,8 +163,8 @@ func StartEtcd(ctx context.Context) (*Setup, error) {
 	return s, nil
 }
 
-// StartZooKeeper starts three members.
-func StartZooKeeper(ctx context.Context) (*Setup, error) {
+// StartZooKeeper starts an ensemble.
+func StartZooKeeper(ctx context.Context, members int) (*Setup, error) {
 	ensemble, err := zkserver.Start(ctx, members)
 	if err != nil {
 		return nil, err

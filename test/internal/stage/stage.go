@@ -50,6 +50,9 @@ func New(s *setup.Setup) (*Stage, error) {
 	return st, nil
 }
 
+// Direct returns the Target of a client whose connections suffer no faults.
+func (s *Stage) Direct() client.Target { return client.Direct(s.Setup) }
+
 // Init prepares the new servers for clients with cfg, as redlock init does. Only checked clients need that.
 func (s *Stage) Init(ctx context.Context, cfg client.Config) error {
 	if cfg.Kind != client.Checked {

@@ -9,7 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/client"
+	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/history"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/test/internal/stage"
@@ -29,7 +31,7 @@ func (crashing) Acquire(_ context.Context, r client.Request) (client.Lease, erro
 
 func TestMain(m *testing.M) {
 	client.Main(map[client.Kind]client.Opener{
-		"crashing": func(context.Context, setup.Target, client.Config) (client.Lock, error) { return crashing{}, nil },
+		"crashing": func(context.Context, client.Target, client.Config) (client.Lock, error) { return crashing{}, nil },
 	})
 	os.Exit(m.Run())
 }
@@ -44,6 +46,7 @@ func must(t *testing.T, err error) {
 // twoClients starts one Redis and two clients.
 func twoClients(t *testing.T, cfg client.Config) (s *stage.Stage, a, b *stage.Client) {
 	t.Helper()
+	need.Installed(t, need.Redis)
 	t.Parallel()
 	servers, err := setup.StartRedis(t.Context(), 1, redisserver.Options{})
 	must(t, err)
@@ -103,8 +106,7 @@ func TestAFlushGivesTheNaiveLockTwoHolders(t *testing.T) {
 	s, a, b := twoClients(t, client.Config{Kind: client.Naive, TTL: time.Minute})
 	first := beginWork(t, a)
 	end := s.Begin(history.Fault, s.Nodes[0].Name, "flushed")
-	_, err := s.Nodes[0].Redis.Do(t.Context(), "FLUSHALL")
-	must(t, err)
+	must(t, fault.Flush(t.Context(), s.Nodes[0].Redis))
 	end()
 	beginWork(t, b)
 	must(t, first.Read())

@@ -1,4 +1,4 @@
-package setup
+package client
 
 import (
 	"context"
@@ -12,27 +12,26 @@ import (
 	"example.com/redlock/etcd"
 	"example.com/redlock/postgres"
 	"example.com/redlock/redisnode"
+	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/zookeeper"
-)
-
-// Store is a kind of server.
-type Store string
-
-// The stores.
-const (
-	Redis     Store = "redis"
-	Postgres  Store = "postgres"
-	Etcd      Store = "etcd"
-	ZooKeeper Store = "zookeeper"
 )
 
 // Target is how one client reaches a set-up.
 type Target struct {
-	Store Store
+	Store setup.Store
 	// URLs have the servers' own addresses, in the form that Open of the store takes.
 	URLs []string
 	// Routes has the address that the client dials in place of each server's.
 	Routes map[string]string
+}
+
+// Direct returns the Target of a client whose connections suffer no faults.
+func Direct(s *setup.Setup) Target {
+	routes := make(map[string]string)
+	for _, n := range s.Nodes {
+		routes[n.Addr()] = n.Addr()
+	}
+	return Target{s.Store, s.URLs, routes}
 }
 
 // Dial connects to a server by its route. It also works for an address that a sentinel or a member
@@ -52,11 +51,11 @@ func (t Target) Open(ctx context.Context, o redlock.Options) (*redlock.Locker, e
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	switch t.Store {
-	case Postgres:
+	case setup.Postgres:
 		return postgres.Open(ctx, t.routedURL(), &o)
-	case Etcd:
+	case setup.Etcd:
 		return etcd.Open(ctx, t.routedURL(), &o)
-	case ZooKeeper:
+	case setup.ZooKeeper:
 		return zookeeper.Open(ctx, t.routedURL(), &o)
 	}
 	var nodes []*redisnode.Node
