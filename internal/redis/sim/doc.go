@@ -9,7 +9,7 @@
 //
 //	config.go   what a seed draws: nodes, quorum, clients, TTLs, clocks
 //	script.go   the fault language; draw.go draws a script, bear.go says what leases can bear
-//	run.go      the phases of a run; queue.go is its time
+//	run.go      the phases of a run; eventqueue.go is its time
 //	network.go  links and their faults; conn.go has the connections over them
 //	server.go   a node, its clock and its losses; reading.go takes a call apart
 //	process.go  the host, with pauses and crashes; peer.go and quarantine.go look after a node
