@@ -34,8 +34,7 @@
 //	lease.go    the states of a lease and their transitions; its validity
 //	renew.go    the timer of a lease, and Extend
 //	release.go  Release, and its retries
-//	cleanup.go  the releases that go on in the background
-//	backlog.go  the goroutines that those share
+//	cleanup.go  the releases that continue in the background, on the goroutines of workerpool.go
 //	keep.go     the minimum hold
 //	handle.go   the takeover of a lease by another process
 //	claim.go    how a lease calls its Claim

@@ -119,7 +119,7 @@ func (f *answerFields) number(least, most int64) int64 {
 	return n
 }
 
-// decodeWake reads what line.lua publishes to a client.
+// decodeWake reads what queue.lua publishes to a client.
 func decodeWake(client, text string) (protocol.Wake, bool) {
 	counter, text, _ := strings.Cut(text, " ")
 	length, text, _ := strings.Cut(text, " ")

@@ -9,7 +9,7 @@ import (
 )
 
 // operations carries out everything in a call that is no plain command.
-var operations = newScript("constants", "call", "handover", "lease", "line", "operations", "counting", "kept", "dispatch")
+var operations = newScript("constants", "call", "handover", "lease", "queue", "operations", "counting", "kept", "dispatch")
 
 // encoder writes calls in the form that servers read, without allocating.
 type encoder struct {

@@ -4,7 +4,7 @@
 --   call.lua        reads the call, and has the fast path for extensions and releases
 --   handover.lua    the fast path for a release that wakes one writer
 --   lease.lua       helpers for the lease of a name, its readers and its counter
---   line.lua        helpers for the line of a name, and the operation enter
+--   queue.lua       helpers for the line of a name, and the operation enter
 --   operations.lua  extend, release, probe and break
 --   counting.lua    acquire, raise, replace and join
 --   kept.lua        keep, copy and free

@@ -12,7 +12,7 @@
 //
 //	nodes.go        Nodes
 //	init.go         Init
-//	reconfigure.go  Reconfigure, in the steps takeover.go, decide.go and carryout.go
+//	reconfigure.go  Reconfigure, in the steps upgrade.go, decide.go and carryout.go
 //	changenode.go   one node in those steps
 //
 // Doctor:

@@ -13,7 +13,7 @@
 //	round.go      collecting votes; token.go makes sure of the fencing token
 //	outcome.go    what one node said; inquiry.go asks who holds the name
 //	verdict.go    why a round was lost; retry.go and backoff.go decide what follows
-//	line.go       waiting in line
+//	queue.go      waiting in line
 //	validity.go   until when a lease is held
 //	renewal.go    keeping the lease
 //	release.go    releasing it; move.go hands it over instead

@@ -16,7 +16,7 @@
 // A World says which orders it leaves out. A process writes as soon as it has something to write.
 // Quarantines and clocks that move are left to the simulator.
 //
-//	world.go    the bounds, and the state
+//	config.go   the bounds, and the state
 //	move.go     what can happen next
 //	process.go  the host around a client; mirror.go copies and compares clients
 //	server.go   the nodes

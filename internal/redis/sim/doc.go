@@ -15,7 +15,7 @@
 //	process.go  the host, with pauses and crashes; peer.go and quarantine.go look after a node
 //	stamp.go    the time that nobody watched: the host's part, and its check
 //	worker.go   what a process wants; caller.go is one attempt, register.go what a name guards
-//	checks.go   checks of the history; ledger.go has those of the wire, linecheck.go of the line
+//	checks.go   checks of the history; ledger.go has those of the wire, queuecheck.go of the line
 //	minority.go runs in which a quorum always votes; verdictcheck.go checks what callers are told
 //	eviction.go, failover.go and besteffort.go are variants of the world
 //	counts.go   how often everything occurred
