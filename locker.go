@@ -66,7 +66,7 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 // the lease goes on when ctx ends. If no quorum of nodes answers, Acquire fails with
 // ErrNoQuorum after Options.ConnectWait. After a failure a key may remain for the short time
 // in which the attempt is undone (see MayBeHeld). On PostgreSQL, etcd and ZooKeeper Acquire fails
-// with ErrLost if the store has dropped its place in line, and may be called again.
+// with ErrLost if the store has dropped its place in the queue, and may be called again.
 //
 // Locks are not reentrant, and a shared lease cannot be turned into an exclusive one. With
 // the context of a lease of the same name the call fails with ErrNested at once. With an

@@ -141,7 +141,7 @@ type AcquireOptions struct {
 	NoRenew bool
 	// MinValidity is how much of the TTL must be left when Acquire returns. Default TTL/2.
 	MinValidity time.Duration
-	// OnWait is called while Acquire waits: before each pause, and in line about once a second
+	// OnWait is called while Acquire waits: before each pause, and in the queue about once a second
 	// and when the position changes. It must not block.
 	OnWait func(Wait)
 }

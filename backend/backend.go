@@ -95,7 +95,7 @@ type Request struct {
 	// Lost is called once, when the lease ends by itself: with an ErrLost that
 	// says why. Not after Release or Handle. It must not block.
 	Lost func(error)
-	// OnWait is called while waiting: before each pause, and in line about once a
+	// OnWait is called while waiting: before each pause, and in the queue about once a
 	// second and when the position changes. It must not block.
 	OnWait func(Wait)
 }
@@ -104,8 +104,8 @@ type Request struct {
 type Wait struct {
 	// Attempts so far.
 	Attempts int
-	// Position is how many callers stand in line before this one: 0 if it is next, -1 while
-	// it does not stand in line.
+	// Position is how many callers wait in the queue before this one: 0 if it is next, -1 while
+	// it does not wait in the queue.
 	Position int
 	// Owner is the owner label of the holder, if known.
 	Owner string
@@ -197,7 +197,7 @@ type Status struct {
 	Votes []Vote
 }
 
-// Waiter is a caller that waits in line.
+// Waiter is a caller that waits in the queue.
 type Waiter struct {
 	// Owner is the owner label.
 	Owner string

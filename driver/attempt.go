@@ -27,7 +27,7 @@ type phase int
 
 const (
 	phaseTrying  phase = iota // sends one try: see try.go
-	phaseWaiting              // waits in line for its turn: see wait.go
+	phaseWaiting              // waits in the queue for its turn: see wait.go
 	phaseOutage               // waits for the store to come back: see wait.go
 	phaseWon                  // final: the caller gets the lease
 	phaseFailed               // final: the claim is undone, and the caller gets an error
@@ -74,7 +74,7 @@ type attempt struct {
 	obstacle atomic.Pointer[report.Obstacle]
 }
 
-// Acquire implements backend.Backend. It fails with ErrLost if its place in line ends.
+// Acquire implements backend.Backend. It fails with ErrLost if its place in the queue ends.
 func (b *Backend) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
 	a := &attempt{backend: b, op: "acquire", newClaim: b.store.Claim, class: classNew}
 	return a.acquire(ctx, r)

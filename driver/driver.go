@@ -68,7 +68,7 @@ type Store interface {
 	Claim(r backend.Request, wake func()) Claim
 	// Inspect says who has a name and who waits. Name and Votes are filled in for it.
 	Inspect(ctx context.Context, name string) (backend.Status, error)
-	// List is Inspect, with Name and without the line, for all names that match and that somebody
+	// List is Inspect, with Name and without the queue, for all names that match and that somebody
 	// has, in any order.
 	List(ctx context.Context, match func(name string) bool) ([]backend.Status, error)
 	// Break, Nodes, Init and Doctor are those of backend.Backend. Break is not repeated, because
@@ -82,10 +82,10 @@ type Store interface {
 	Close(ctx context.Context) error
 }
 
-// Claim is one caller in the store: a place in line, and then the lease. Its methods are called
+// Claim is one caller in the store: a place in the queue, and then the lease. Its methods are called
 // one at a time. Each may be repeated after an error, and an earlier request may arrive late.
 type Claim interface {
-	// Try acquires the name if it is this claim's turn. Otherwise it takes a place in line, or renews
+	// Try acquires the name if it is this claim's turn. Otherwise it takes a place in the queue, or renews
 	// the place. A claim with NoWait needs no place. Try is called again after a wake, after
 	// Turn.Again, and after a third of the TTL. It fails with ErrLost if the place has ended.
 	Try(ctx context.Context) (Turn, error)

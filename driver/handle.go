@@ -77,7 +77,7 @@ func (b *Backend) claimFromHandle(handle string, r backend.Request) (backend.Req
 	if h.Shared {
 		r.Mode = backend.Shared
 	}
-	// A takeover never waits in line: the lease is either there or lost.
+	// A takeover never waits in the queue: the lease is either there or lost.
 	r.NoWait = true
 	r.Wait = 0
 	r.MaxAttempts = 0

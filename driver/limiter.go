@@ -14,9 +14,9 @@ type requestClass int
 const (
 	// classNew is the first try of a caller.
 	classNew requestClass = iota
-	// classRetry is a further try of a caller that has met an outage before it had a place in line.
+	// classRetry is a further try of a caller that has met an outage before it had a place in the queue.
 	classRetry
-	// classWaiter is a try of a caller that has a place in line.
+	// classWaiter is a try of a caller that has a place in the queue.
 	classWaiter
 	// classRelease removes a lease or a place, or changes how long a name is kept.
 	classRelease

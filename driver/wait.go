@@ -12,7 +12,7 @@ import (
 // onWaitInterval is how often a waiting attempt calls Request.OnWait.
 const onWaitInterval = time.Second
 
-// waitForTurn waits in line until the claim is woken or the next try is due. It returns the next phase.
+// waitForTurn waits in the queue until the claim is woken or the next try is due. It returns the next phase.
 func (a *attempt) waitForTurn(ctx context.Context) phase {
 	if err := a.sleep(ctx, a.pollInterval(), a.lease.woken); err != nil {
 		return phaseFailed
@@ -23,7 +23,7 @@ func (a *attempt) waitForTurn(ctx context.Context) phase {
 // pollInterval returns how long a waiter that is not woken waits before its next try.
 func (a *attempt) pollInterval() time.Duration {
 	r := &a.lease.request
-	// Each try renews the place in line, which would expire after a TTL.
+	// Each try renews the place in the queue, which would expire after a TTL.
 	renewPlace := r.TTL / 3
 	if r.MaxAttempts > 0 {
 		// A caller that limits its tries expects them in short succession.

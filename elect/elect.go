@@ -1,6 +1,6 @@
 // Package elect makes one of many processes the leader.
 //
-// The leader is the holder of a lock, and the other candidates wait in its line. So there is one
+// The leader is the holder of a lock, and the other candidates wait in its queue. So there is one
 // leader at a time under the conditions of docs/promises.md, and each term has a larger fencing
 // token than the one before. A candidate goes on through lost leases and outages.
 //
@@ -90,7 +90,7 @@ func New(lk *redlock.Locker, name string, o *Options) *Candidate {
 
 // Run campaigns, and calls work in each term in which this candidate leads. The context of work
 // ends with the term, before anybody else can lead, and context.Cause says why. work must return
-// then. Only after that does Run release the lock, and wait in line again.
+// then. Only after that does Run release the lock, and wait in the queue again.
 //
 // Run returns in three cases, and has left the election by then:
 //   - ctx has ended. The error is that of ctx, joined with another that work has returned.
@@ -212,7 +212,7 @@ func (c *Candidate) pauseAfter(ctx context.Context, err error) {
 }
 
 // StepDown ends the context of the present term with ErrSteppedDown, and does not wait. Once the
-// work has returned, the first in line leads, and this candidate goes to the end of the line. If it
+// work has returned, the first in the queue leads, and this candidate goes to the end of the queue. If it
 // is alone, it leads again at once. StepDown does nothing while the candidate does not lead.
 func (c *Candidate) StepDown() {
 	if t := c.currentTerm(); t != nil {

@@ -148,7 +148,7 @@ func TestSomebodyLeadsAfterALongOutage(t *testing.T) {
 	})
 }
 
-func TestStepDownPassesTheLeadAlongTheLine(t *testing.T) {
+func TestStepDownPassesTheLeadAlongTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newElection(t)
 		owners := []string{"a", "b", "c", "d"}

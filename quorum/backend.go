@@ -28,7 +28,7 @@ type Backend struct {
 	peers    []*peer
 	roster   *membership.Roster
 	clock    *hostclock.Clock
-	// id names this backend in the line. Nodes address their wakes to it.
+	// id names this backend in the queue. Nodes address their wakes to it.
 	id string
 	// wall returns the time of day. No lease depends on it.
 	wall func() time.Time

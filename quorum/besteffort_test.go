@@ -64,7 +64,7 @@ func TestBestEffortStoresNothingAboutTheNode(t *testing.T) {
 	})
 }
 
-func TestBothLevelsStandInOneLine(t *testing.T) {
+func TestBothLevelsShareOneQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		levels := []*Backend{s.unchecked(), s.open(nil)}

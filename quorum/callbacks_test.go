@@ -40,7 +40,7 @@ func TestAStuckLogCostsNoOtherLease(t *testing.T) {
 	})
 }
 
-// OnWait panics while the caller stands in line, and the caller recovers: the attempt must not go on and win.
+// OnWait panics while the caller waits in the queue, and the caller recovers: the attempt must not go on and win.
 func TestAnOnWaitThatPanicsLeavesNoLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		other, s := locktest.New(t, 3, nil)

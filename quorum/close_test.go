@@ -88,7 +88,7 @@ func TestClosedWhileTheyWaitAtScale(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		for _, m := range s.ms {
-			if keys := inLine(m.Keys()); len(keys) > 0 {
+			if keys := queueKeys(m.Keys()); len(keys) > 0 {
 				t.Errorf("left behind: %q", keys)
 			}
 		}

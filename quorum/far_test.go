@@ -96,10 +96,10 @@ func TestAFarNodeAndOneUnknown(t *testing.T) {
 	}
 }
 
-// Nodes that become slow while somebody stands in line are given time as well. With the
+// Nodes that become slow while somebody waits in the queue are given time as well. With the
 // patience that it came with, each would give back what the fast nodes gave it before the
 // slow ones do.
-func TestNodesBecomeSlowUnderTheLine(t *testing.T) {
+func TestNodesBecomeSlowWhileCallersWait(t *testing.T) {
 	const slow, waiting = 230 * time.Millisecond, 10
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)

@@ -10,7 +10,7 @@ import (
 const (
 	// lingerTime is how long the subscriptions outlive the last waiter: another often follows.
 	lingerTime = 3 * time.Second
-	// subscribeTimeout is how long waiters stay in line for a subscription that neither begins nor
+	// subscribeTimeout is how long waiters stay in the queue for a subscription that neither begins nor
 	// fails.
 	subscribeTimeout = 500 * time.Millisecond
 )
@@ -100,7 +100,7 @@ func (p *peer) handleSubscribed(ctx context.Context) {
 
 // handleUnsubscribed tells the machine that a subscription has ended with err, or has not begun.
 // retries counts the failures in a row before this one. The first does not send waiters out of the
-// line, because a subscription that was cut is usually back at once.
+// queue, because a subscription that was cut is usually back at once.
 func (p *peer) handleUnsubscribed(ctx context.Context, err error, retries int) {
 	b := p.backend
 	b.lockAndReadClock()

@@ -9,7 +9,7 @@ import (
 // timer, which logs that if the wait gets long. b.mu is held.
 func (w *waiter) watchLongWait(l *lease) {
 	w.obstacle = nil
-	if !l.attempt.InLine() && l.attempt.Verdict().Reason != client.ReasonHeld {
+	if !l.attempt.InQueue() && l.attempt.Verdict().Reason != client.ReasonHeld {
 		w.obstacle = w.verdictError(l)
 	}
 	if w.longWait == nil {

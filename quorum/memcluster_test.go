@@ -18,7 +18,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// street is a set of nodes with processes that wait in line on them.
+// street is a set of nodes with processes that wait in the queue on them.
 type street struct {
 	t  *testing.T
 	ms []*memnode.Node
@@ -152,7 +152,7 @@ func (q *waiters) wait(i int, b *Backend, hold time.Duration) {
 			q.s.t.Error(err)
 		}
 	})
-	time.Sleep(100 * time.Millisecond) // it stands in line before the next comes
+	time.Sleep(100 * time.Millisecond) // it waits in the queue before the next comes
 }
 
 // served is how many have held the name.
@@ -174,7 +174,7 @@ func (q *waiters) want(n int) {
 	}
 }
 
-// longest is the longest that one of the waiters waited while first in line: from when all
+// longest is the longest that one of the waiters waited while first in the queue: from when all
 // who came before had given the name back, the holder at released.
 func (q *waiters) longest(released time.Time, hold time.Duration) (longest time.Duration) {
 	served := make([]time.Time, len(q.order))
@@ -191,10 +191,10 @@ func (q *waiters) longest(released time.Time, hold time.Duration) (longest time.
 	return longest
 }
 
-// The times that the line promises.
+// The times that the queue promises.
 const (
 	beat     = time.Second
-	lineLife = protocol.QueueTTL * time.Millisecond
+	queueTTL = protocol.QueueTTL * time.Millisecond
 )
 
 // left reports whether a process has waiters, and operations under way.
@@ -240,7 +240,7 @@ func scaled[T any](short, long T) T {
 	return short
 }
 
-// inLine are those of keys that belong to a line.
-func inLine(keys []string) []string {
+// queueKeys are those of keys that belong to a queue.
+func queueKeys(keys []string) []string {
 	return slices.DeleteFunc(keys, func(k string) bool { return !strings.HasSuffix(k, ":queue") })
 }

@@ -159,7 +159,7 @@ func TestHeartbeatsCostNobodyALease(t *testing.T) {
 	})
 }
 
-// Who stands in line keeps the place behind a crowd of his own process, also after a heartbeat
+// Who waits in the queue keeps the place behind a crowd of his own process, also after a heartbeat
 // that failed.
 func TestAPlaceOutlivesAFailedHeartbeat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -180,7 +180,7 @@ func TestAPlaceOutlivesAFailedHeartbeat(t *testing.T) {
 		for range 9000 {
 			go func() { _, _ = b.Acquire(ctx, backend.Request{Name: "y", TTL: 10 * time.Second}) }()
 		}
-		time.Sleep(lineLife + beat)
+		time.Sleep(queueTTL + beat)
 		_ = held.Release(t.Context())
 		q.want(2)
 		cancel()
@@ -188,8 +188,8 @@ func TestAPlaceOutlivesAFailedHeartbeat(t *testing.T) {
 	})
 }
 
-// More callers wait than the nodes can serve in a second. Once in line, they hold up no release.
-func TestALongLineHoldsUpNoRelease(t *testing.T) {
+// More callers wait than the nodes can serve in a second. Once in the queue, they hold up no release.
+func TestALongQueueHoldsUpNoRelease(t *testing.T) {
 	const leases, waiters, each = 500, 1500, time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)

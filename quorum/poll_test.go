@@ -37,7 +37,7 @@ func (s *street) poll(b *Backend, r backend.Request) (stop func()) {
 }
 
 // Faults: F88.
-func TestCallersThatDoNotWaitDoNotStallTheLine(t *testing.T) {
+func TestCallersThatDoNotWaitDoNotStallTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const trip, count = 20 * time.Millisecond, 10
 		s := newStreet(t, 3)

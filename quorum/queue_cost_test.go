@@ -102,8 +102,8 @@ func TestAShortHoldIsNotExtended(t *testing.T) {
 	})
 }
 
-// TestNobodyTriesBesideOthersInLine: he would only be refused.
-func TestNobodyTriesBesideOthersInLine(t *testing.T) {
+// TestNoRoundWhileOthersOfTheProcessAreQueued: he would only be refused.
+func TestNoRoundWhileOthersOfTheProcessAreQueued(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		b, ts := s.tapped()
@@ -115,19 +115,19 @@ func TestNobodyTriesBesideOthersInLine(t *testing.T) {
 		q.wait(1, b, 0)
 		synctest.Wait()
 		if n := ts.count(protocol.Acquire) - tried; n > 0 {
-			t.Errorf("asked %d nodes without a line", n)
+			t.Errorf("asked %d nodes without a queue", n)
 		}
 		if _, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true}); !errors.Is(err, backend.ErrHeld) {
 			t.Errorf("who does not wait: %v", err)
 		}
 		_ = held.Release(t.Context())
 		q.want(2)
-		// Nobody is in line any more.
+		// Nobody is in the queue any more.
 		tried = ts.count(protocol.Acquire)
 		_ = s.take(b, ofTenSeconds).Release(t.Context())
 		synctest.Wait()
 		if n := ts.count(protocol.Acquire) - tried; n < 2 {
-			t.Errorf("asked %d nodes without a line, want a quorum", n)
+			t.Errorf("asked %d nodes without a queue, want a quorum", n)
 		}
 	})
 }
@@ -168,7 +168,7 @@ func TestOnlyTheFirstWaiterEntersAgain(t *testing.T) {
 		held := s.take(s.open(nil), ofTenSeconds)
 		q := &waiters{s: s}
 		for i := range 20 {
-			q.wait(i, processes[i%2], 2*lineLife) // the next has to take over the heartbeats
+			q.wait(i, processes[i%2], 2*queueTTL) // the next has to take over the heartbeats
 		}
 		before := ts.count(protocol.Enter)
 		time.Sleep(60 * beat)

@@ -28,7 +28,7 @@ func TestAProcessAtTheHead(t *testing.T) {
 		{"stopped", func(ts *taps, _ []*memnode.Client) {
 			ts.dropWakes.Store(true)
 			ts.cutOff.Store(true)
-		}, lineLife - beat, lineLife + beat},
+		}, queueTTL - beat, queueTTL + beat},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newStreet(t, 3)
@@ -73,7 +73,7 @@ func TestAStoppedProcessOfReadersAndWriters(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go func() { _ = s.take(alive, shared("x")).Release(context.Background()) }()
-		time.Sleep(100 * time.Millisecond) // it stands in line before the next comes
+		time.Sleep(100 * time.Millisecond) // it waits in the queue before the next comes
 		for i := range 10 {
 			r := shared("x")
 			if i%2 == 1 {
@@ -90,13 +90,13 @@ func TestAStoppedProcessOfReadersAndWriters(t *testing.T) {
 		released := time.Now()
 		_ = held.Release(t.Context())
 		q.want(1)
-		if took := q.at[0].Sub(released); took < lineLife-beat || took > lineLife+beat {
+		if took := q.at[0].Sub(released); took < queueTTL-beat || took > queueTTL+beat {
 			t.Errorf("served after %v", took)
 		}
 	})
 }
 
-// TestAHolderThatDiesBlocksForItsTTL, and the first in line holds within a second.
+// TestAHolderThatDiesBlocksForItsTTL, and the first in the queue holds within a second.
 // Faults: F64.
 func TestAHolderThatDiesBlocksForItsTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -114,7 +114,7 @@ func TestAHolderThatDiesBlocksForItsTTL(t *testing.T) {
 	})
 }
 
-// A holder dies before it has left the line. It blocks the name for its TTL.
+// A holder dies before it has left the queue. It blocks the name for its TTL.
 // Faults: F64.
 func TestAHolderThatDiesOnceItHasWon(t *testing.T) {
 	for _, ttl := range []time.Duration{time.Second, 4 * time.Second} {
@@ -127,7 +127,7 @@ func TestAHolderThatDiesOnceItHasWon(t *testing.T) {
 				s.take(doomed, backend.Request{Name: "x", TTL: ttl})
 				close(taken)
 			}()
-			time.Sleep(100 * time.Millisecond) // it stands in line before the next comes
+			time.Sleep(100 * time.Millisecond) // it waits in the queue before the next comes
 			q := &waiters{s: s}
 			q.wait(0, alive, 0)
 			_ = held.Release(t.Context())
@@ -142,10 +142,10 @@ func TestAHolderThatDiesOnceItHasWon(t *testing.T) {
 	}
 }
 
-// TestHalfOfThoseInLineDie, the first among them. Those that live are served at once, in
+// TestHalfOfTheWaitersDie, the first among them. Those that live are served at once, in
 // their order.
 // Faults: B99.
-func TestHalfOfThoseInLineDie(t *testing.T) {
+func TestHalfOfTheWaitersDie(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		alive := s.open(nil)
@@ -161,7 +161,7 @@ func TestHalfOfThoseInLineDie(t *testing.T) {
 				return c
 			})
 			go func() { _, _ = b.Acquire(ctx, ofTenSeconds) }()
-			time.Sleep(100 * time.Millisecond) // it stands in line before the next comes
+			time.Sleep(100 * time.Millisecond) // it waits in the queue before the next comes
 			q.wait(i, s.open(nil), 0)
 		}
 		for _, c := range doomed {

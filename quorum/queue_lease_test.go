@@ -160,7 +160,7 @@ func TestALeaseThatIsGivenBackUnseen(t *testing.T) {
 		if _, err := b.Acquire(ctx, ofTenSeconds); !backend.MayBeHeld(err) || errors.Is(err, backend.ErrHeld) {
 			t.Errorf("may remain, and nobody holds it: %v", err)
 		}
-		if took := time.Since(began); took > wait+client.DefaultTimeout { // it tries to leave the line
+		if took := time.Since(began); took > wait+client.DefaultTimeout { // it tries to leave the queue
 			t.Errorf("failed after %v", took)
 		}
 		for _, m := range s.ms {

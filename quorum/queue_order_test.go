@@ -199,7 +199,7 @@ func TestShortHoldsFollowEachOther(t *testing.T) {
 
 // The name is free, and its waiter does not know yet. TryAcquire wakes it, and says held.
 // If that waiter has died, TryAcquire gets the name.
-func TestTryAcquireOfAFreeNameWithALine(t *testing.T) {
+func TestTryAcquireOfAFreeNameWithAQueue(t *testing.T) {
 	for dead, want := range map[bool]error{false: backend.ErrHeld, true: nil} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newStreet(t, 3)
@@ -329,7 +329,7 @@ func TestAClockThatIsBehindIsNotFirst(t *testing.T) {
 				order = append(order, i) // one at a time: it is held
 				_ = a.Release(t.Context())
 			})
-			time.Sleep(100 * time.Millisecond) // it stands in line before the next comes
+			time.Sleep(100 * time.Millisecond) // it waits in the queue before the next comes
 		}
 		_ = held.Release(t.Context())
 		wg.Wait()

@@ -45,7 +45,7 @@ func TestAWaiterOnAMinorityWithdraws(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		if waits, _ := left(b); waits {
-			t.Error("still in line")
+			t.Error("still in the queue")
 		}
 		s.wantNothing(10 * time.Second)
 	})
@@ -87,7 +87,7 @@ func TestAWaiterOnAMinorityWhileOthersAreDownAtScale(t *testing.T) {
 			released := time.Now()
 			_ = held.Release(t.Context())
 			q.wg.Wait()
-			bound := lineLife + beat
+			bound := queueTTL + beat
 			if waited := q.longest(released, 0); waited > bound {
 				t.Errorf("waited for %v, bound %v", waited, bound)
 			}
@@ -97,8 +97,8 @@ func TestAWaiterOnAMinorityWhileOthersAreDownAtScale(t *testing.T) {
 	}
 }
 
-// Callers come back to the line after an outage. The next outage is a new one for all of them.
-func TestAnOutageThatALineOutlasted(t *testing.T) {
+// Callers come back to the queue after an outage. The next outage is a new one for all of them.
+func TestAnOutageThatAQueueOutlasted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		ts := newTaps()
@@ -111,7 +111,7 @@ func TestAnOutageThatALineOutlasted(t *testing.T) {
 		at(1500 * time.Millisecond)
 		ts.cutOff.Store(true)
 		// The first withdraws at 4 s, and tries until 6 s. Those that come meanwhile wait
-		// for two seconds, so that it finds somebody in line then.
+		// for two seconds, so that it finds somebody in the queue then.
 		at(3900 * time.Millisecond)
 		q.wait(0, b, 0)
 		at(5000 * time.Millisecond)
@@ -129,7 +129,7 @@ func TestAnOutageThatALineOutlasted(t *testing.T) {
 }
 
 // A node whose clock moved during a wait gets no frame.
-func TestANodeLosesItsVoteUnderTheLine(t *testing.T) {
+func TestANodeLosesItsVoteWhileCallersWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		b := s.open(nil)
@@ -149,7 +149,7 @@ func TestANodeLosesItsVoteUnderTheLine(t *testing.T) {
 
 // The data of a node goes back during a wait. The next frame shows it.
 // Faults: F15.
-func TestANodeGoesBackUnderTheLine(t *testing.T) {
+func TestANodeGoesBackWhileCallersWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		b := s.open(nil)
@@ -168,8 +168,8 @@ func TestANodeGoesBackUnderTheLine(t *testing.T) {
 	})
 }
 
-// The line answers, and every frame fails. That is an outage, too.
-func TestFramesThatFailUnderTheLine(t *testing.T) {
+// The queue answers, and every frame fails. That is an outage, too.
+func TestFramesFailWhileCallersWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		began := time.Now()

@@ -142,7 +142,7 @@ func TestALateWakeCostsNoLease(t *testing.T) {
 		l := s.waitedFor(b)
 		waiter := idOf(l)[:protocol.WaiterDigits]
 		wake(b, waiter)
-		time.Sleep(beat) // it has left the line
+		time.Sleep(beat) // it has left the queue
 		wake(b, waiter)
 		handle, err := l.Handle()
 		if err != nil {
@@ -202,7 +202,7 @@ func TestPlacesComeBackWithTheSubscription(t *testing.T) {
 		for _, m := range s.ms {
 			m.CutListeners()
 		}
-		time.Sleep(lineLife + 2*beat)
+		time.Sleep(queueTTL + 2*beat)
 		if st, err := other.Inspect(t.Context(), "x"); err != nil || st.Waiting != 1 {
 			t.Errorf("%d wait, want one: %v", st.Waiting, err)
 		}
@@ -219,13 +219,13 @@ func TestAWaiterThatHearsNoWakes(t *testing.T) {
 		s := newStreet(t, 3)
 		s.holdFor(s.open(nil), time.Minute)
 		r := ofTenSeconds
-		r.Wait = time.Minute + lineLife
+		r.Wait = time.Minute + queueTTL
 		s.take(s.open(refusesListeners), r)
 	})
 }
 
-// A line expires while its process lives on by another name. The first finds that out for all.
-func TestALineThatIsGoneComesBackWhole(t *testing.T) {
+// A queue expires while its process lives on by another name. The first finds that out for all.
+func TestAQueueThatIsGoneComesBackWhole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		b := s.open(nil)

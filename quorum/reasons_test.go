@@ -190,7 +190,7 @@ func TestWhoWaitedInVainForABusyName(t *testing.T) {
 						r.Wait = 50 * time.Millisecond
 						r.OnWait = func(w backend.Wait) {
 							if w.Position >= 0 && !errors.Is(w.Err, backend.ErrHeld) {
-								t.Errorf("told in line: %v", w.Err)
+								t.Errorf("told in the queue: %v", w.Err)
 							}
 						}
 						if _, err := b.Acquire(t.Context(), r); !errors.Is(err, backend.ErrHeld) {
@@ -206,9 +206,9 @@ func TestWhoWaitedInVainForABusyName(t *testing.T) {
 	}
 }
 
-// TestWhoWaitedInLineForAnOutage has not waited for others any more, whoever had the name
+// TestWhoWaitedInTheQueueForAnOutage has not waited for others any more, whoever had the name
 // before.
-func TestWhoWaitedInLineForAnOutage(t *testing.T) {
+func TestWhoWaitedInTheQueueForAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		held := s.take(s.open(nil), ofTenSeconds)

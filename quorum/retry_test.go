@@ -43,7 +43,7 @@ func TestThePlaceOfADeadProcessCostsNoAttempt(t *testing.T) {
 }
 
 // One node refuses, and on two the frame stores its key and then fails. Each undo wakes the caller.
-func TestFailingFramesInLineDoNotSpin(t *testing.T) {
+func TestFailingFramesOfAWaiterDoNotSpin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, ts := newStreet(t, 5), newTaps()
 		b := s.with(&Config{ConnectWait: time.Second}, only(0, ts.wrap))

@@ -87,7 +87,7 @@ func TestANodeThatHangsWithAReleaseThatWasKept(t *testing.T) {
 	})
 }
 
-// A wait in line ends when a node cannot be reached any more: the place stays there, and holds
+// A wait in the queue ends when a node cannot be reached any more: the place stays there, and holds
 // others up. A place that could be left keeps nobody out.
 func TestMayBeHeldTellsOfAPlaceThatWasNotLeft(t *testing.T) {
 	for how, c := range map[string]struct {

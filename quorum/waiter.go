@@ -41,8 +41,8 @@ type waiter struct {
 	events []backend.Event
 	// err is why the attempt has given up.
 	err error
-	// leftLine is set when the nodes have answered the request to leave the line, or timed out.
-	leftLine bool
+	// leftQueue is set when the nodes have answered the request to leave the queue, or timed out.
+	leftQueue bool
 	// longWait logs a long wait. It is nil unless the caller waits without an OnWait.
 	longWait *report.LongWait
 	// obstacle is what longWait logs. It is nil if the caller waits for a holder.
@@ -162,17 +162,17 @@ func (w *waiter) overtime(l *lease) time.Duration {
 }
 
 // cancelAttempt ends an attempt whose caller has stopped waiting, and returns the caller's error.
-// b.mu is held, but is released while the caller leaves the line.
+// b.mu is held, but is released while the caller leaves the queue.
 func (w *waiter) cancelAttempt(l *lease) error {
 	b, a := l.backend, l.attempt
 	// The error describes the attempt as it was before the cancel.
 	verdict := a.Verdict()
 	votes := b.verdictVotes(verdict)
-	inLine := a.InLine()
+	inQueue := a.InQueue()
 	queued := a.Queued() // its next round waits, because the process has too many in flight
 	b.machine.Do(b.now, a, client.EventCancel)
-	if inLine {
-		w.awaitLeftLine(l)
+	if inQueue {
+		w.awaitLeftQueue(l)
 	}
 
 	undecided := verdict.Reason == client.ReasonUndecided
@@ -190,14 +190,14 @@ func (w *waiter) cancelAttempt(l *lease) error {
 	return l.failure(w.op, votes, reasons...)
 }
 
-// awaitLeftLine waits, for one node timeout at most, until the nodes have removed the caller's
+// awaitLeftQueue waits, for one node timeout at most, until the nodes have removed the caller's
 // place. The caller's error can then say whether a place may remain. b.mu is held on entry and on
 // return, but not in between.
-func (w *waiter) awaitLeftLine(l *lease) {
+func (w *waiter) awaitLeftQueue(l *lease) {
 	b := l.backend
 	timeout := time.After(b.machine.Timeout(b.now, l.attempt.Request().TTL))
 	timedOut := false
-	for !w.leftLine && !timedOut {
+	for !w.leftQueue && !timedOut {
 		b.flushAndUnlock()
 		select {
 		case <-w.changed:
@@ -263,8 +263,8 @@ func (w *waiter) handleEffect(l *lease, kind client.EffectKind) {
 	case client.EffectGaveUp:
 		w.err = w.verdictError(l)
 		w.signal()
-	case client.EffectLeftLine:
-		w.leftLine = true
+	case client.EffectLeftQueue:
+		w.leftQueue = true
 		w.signal()
 	}
 }

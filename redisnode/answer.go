@@ -13,14 +13,14 @@ import (
 
 // The flags of an answer, as in scripts/constants.lua. The EXISTS of a frame also sums up the first two.
 const (
-	flagLine = 1 << iota
+	flagQueued = 1 << iota
 	flagKept
 	flagLapsed
 	flagAdded
 )
 
 func setFlags(a *protocol.Answer, flags int64) {
-	a.Queued = flags&flagLine != 0
+	a.Queued = flags&flagQueued != 0
 	a.Kept = flags&flagKept != 0
 	a.Lapsed = flags&flagLapsed != 0
 	a.Added = flags&flagAdded != 0
@@ -69,7 +69,7 @@ func decodeAnswer(a *protocol.Answer, kind protocol.Kind, text []byte) error {
 	}
 	a.Code = protocol.Code(code[0])
 	if len(text) > 1 || a.Code == protocol.Granted {
-		setFlags(a, f.number(0, flagLine|flagKept|flagLapsed|flagAdded))
+		setFlags(a, f.number(0, flagQueued|flagKept|flagLapsed|flagAdded))
 		a.Counter = uint64(f.number(0, protocol.MaxExact-2))
 		a.Ahead = int(f.number(0, math.MaxInt32))
 	}

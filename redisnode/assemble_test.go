@@ -71,14 +71,14 @@ func TestScriptsAndGoAgreeOnConstants(t *testing.T) {
 		"CODE_WRONG_TYPE": protocol.WrongType, "CODE_ABSENT": protocol.Absent, "CODE_STALE": protocol.Stale,
 		"CODE_NO_GUARD": protocol.NoGuard, "CODE_FAILED": protocol.Failed,
 
-		"NO_FLAGS": 0, "FLAG_LINE": flagLine, "FLAG_KEPT": flagKept, "FLAG_LAPSED": flagLapsed, "FLAG_ADDED": flagAdded,
-		"NUMBERS_NONE": " 0 0 0", "NUMBERS_WOKE": fmt.Sprintf(" %d 0 0", flagLine),
+		"NO_FLAGS": 0, "FLAG_QUEUED": flagQueued, "FLAG_KEPT": flagKept, "FLAG_LAPSED": flagLapsed, "FLAG_ADDED": flagAdded,
+		"NUMBERS_NONE": " 0 0 0", "NUMBERS_WOKE": fmt.Sprintf(" %d 0 0", flagQueued),
 		"MODE_EXCLUSIVE": mode(protocol.Exclusive), "MODE_SHARED": mode(protocol.Shared),
 
 		"HOLDER_READERS": protocol.SharedHolder, "HOLDER_FORMER_READERS": protocol.FormerShared, "HOLDER_KEPT": protocol.KeptHolder,
 		"BROKEN_PREFIX": "~broken ", "ID_LENGTH": len(idA), "ANY_LIFE": protocol.AnyLife,
 		"MAX_EXACT": int64(protocol.MaxExact), "MAX_DIGITS": len(formatInt(protocol.MaxExact)),
-		"CLOCK_SLACK": protocol.ClockSlack, "LINE_LIFE": protocol.QueueTTL,
+		"CLOCK_SLACK": protocol.ClockSlack, "QUEUE_TTL": protocol.QueueTTL,
 		"END_OF_NAMESPACE": len(keyspace.Namespace) - len(keyspace.Guard()), "PTTL_NO_KEY": -2,
 	}
 	got := assemble("constants").constants

@@ -14,12 +14,12 @@ func formatInt(n int64) string { return strconv.FormatInt(n, 10) }
 
 func formatUint(n uint64) string { return strconv.FormatUint(n, 10) }
 
-func encodeLine(l protocol.Line) []string {
+func encodeQueue(l protocol.Line) []string {
 	return []string{"", "", "2", l.Keys.Queue(l.Name), l.Keys.Clients(), strconv.Itoa(l.Most), formatInt(protocol.QueueTTL + protocol.ClockSlack)}
 }
 
-// decodeLine reads the reply of waiters.lua. It leaves out members that are no place of ours.
-func decodeLine(reply any) (protocol.LineReply, error) {
+// decodeQueue reads the reply of waiters.lua. It leaves out members that are no place of ours.
+func decodeQueue(reply any) (protocol.LineReply, error) {
 	texts, err := decodeList(reply)
 	if err != nil || len(texts)%2 != 1 {
 		return protocol.LineReply{}, malformed(fmt.Sprintf("%d entries for a line", len(texts)))

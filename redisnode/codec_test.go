@@ -40,8 +40,8 @@ func TestDecodeScan(t *testing.T) {
 	}
 }
 
-func TestDecodeLine(t *testing.T) {
-	got, err := decodeLine([]any{"7", "w1 c s a label", "12", "junk", "13", "w2 c x", "inf", "w3 d x", "14"})
+func TestDecodeQueue(t *testing.T) {
+	got, err := decodeQueue([]any{"7", "w1 c s a label", "12", "junk", "13", "w2 c x", "inf", "w3 d x", "14"})
 	want := protocol.LineReply{Waiting: 7, First: []protocol.Entry{
 		{Place: protocol.Place{Waiter: "w1", Client: "c", Mode: protocol.Shared, Owner: "a label"}, Ticket: 12},
 		{Place: protocol.Place{Waiter: "w3", Client: "d"}, Ticket: 14},
@@ -50,7 +50,7 @@ func TestDecodeLine(t *testing.T) {
 		t.Errorf("%+v, %v", got, err)
 	}
 	for _, reply := range []any{nil, []any{}, []any{"x"}, []any{"1", "w"}, []any{"1", "w", "x", ""}, []any{"1", "w", nil}} {
-		if got, err := decodeLine(reply); !errors.Is(err, errMalformed) {
+		if got, err := decodeQueue(reply); !errors.Is(err, errMalformed) {
 			t.Errorf("%v is read as %+v, %v", reply, got, err)
 		}
 	}

@@ -22,9 +22,9 @@ type encoder struct {
 
 // layout has the keys of a keyspace ready to be written.
 type layout struct {
-	of                protocol.Keyspace
-	guard, counters   string
-	lease, line, kept affixes
+	of                 protocol.Keyspace
+	guard, counters    string
+	lease, queue, kept affixes
 	// declared names a lock among the keys of a script. It is in the namespace even with plain
 	// keys, because a server refuses the whole run for one declared key that the user may not use.
 	declared affixes

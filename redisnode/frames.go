@@ -77,7 +77,7 @@ func (e *encoder) frames(ops []protocol.Op) {
 		e.command("EXISTS", 3)
 		e.key(e.keys.kept, ops[i].Name)
 		e.key(e.keys.kept, ops[i].Name)
-		e.key(e.keys.line, ops[i].Name)
+		e.key(e.keys.queue, ops[i].Name)
 	}
 
 	if len(ops) == 1 {
@@ -127,7 +127,7 @@ func (f *frameReader) read() {
 	for i := range f.answers {
 		flags, err := f.number()
 		if f.stands(i) {
-			setFlags(&f.answers[i], flags&(flagLine|flagKept))
+			setFlags(&f.answers[i], flags&(flagQueued|flagKept))
 		}
 		f.fail(i, err)
 	}

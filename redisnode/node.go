@@ -102,7 +102,7 @@ var (
 // Line lists who waits for a name.
 func (n *Node) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error) {
 	l.Keys = n.keyspace(l.Keys)
-	return ask(ctx, n, waitersScript, encodeLine(l), decodeLine)
+	return ask(ctx, n, waitersScript, encodeQueue(l), decodeQueue)
 }
 
 // ask runs a script and reads its reply. An error is a *protocol.CallError.

@@ -10,12 +10,12 @@ import (
 	"example.com/redlock"
 )
 
-// Acquire takes a slot, and waits in line while all are taken. It prefers slots with a low index.
+// Acquire takes a slot, and waits in the queue while all are taken. It prefers slots with a low index.
 // The caller releases the slot. The errors are those of redlock.Locker.Acquire: if o.Wait is over,
 // it is ErrHeld.
 //
 // With the context of a slot a caller may take another one, and never asks for its own. But it waits
-// in line, perhaps behind a caller that waits for that very slot. So it should bound its wait. If
+// in the queue, perhaps behind a caller that waits for that very slot. So it should bound its wait. If
 // all slots are its own, the error is ErrNested once it has reached the entrance.
 func (s *Semaphore) Acquire(ctx context.Context, o *Options) (*Slot, error) {
 	o = cmp.Or(o, &Options{})

@@ -40,7 +40,7 @@ type result struct {
 	err  error
 }
 
-// waitForSlot returns the first slot that it wins. It has left the lines of the others by then, so
+// waitForSlot returns the first slot that it wins. It has left the queues of the others by then, so
 // that the next caller finds nobody in its way.
 func (s *Semaphore) waitForSlot(ctx context.Context, o *Options, began time.Time) (*Slot, error) {
 	searchCtx, cancel := context.WithCancel(ctx)

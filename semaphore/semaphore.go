@@ -1,7 +1,7 @@
 // Package semaphore lets at most n callers work at the same time, over many processes.
 //
 // A semaphore is n ordinary locks, the slots, and one more, the entrance. For the name "import"
-// they are "import#0", "import#1" and so on, and "import#entrance". A caller waits in line for the
+// they are "import#0", "import#1" and so on, and "import#entrance". A caller waits in the queue for the
 // entrance. There it takes a free slot, or waits for all of them and keeps the first. Then it leaves
 // the entrance. So callers are served in order, and only one of them at a time watches n locks.
 //
@@ -61,12 +61,12 @@ func (s *Semaphore) entranceName() string { return s.name + "#entrance" }
 // what it does in redlock.AcquireOptions.
 type Options struct {
 	// TTL is how long a slot outlives a holder that died. A caller that dies at the entrance holds
-	// up the line for as long.
+	// up the queue for as long.
 	TTL time.Duration
 	// Owner labels the slot for people.
 	Owner string
 	// Wait bounds the whole wait. It is a duration, redlock.NoWait, or 0 to wait until ctx ends.
-	// A caller that is still in line when it is over tries once more, as TryAcquire does.
+	// A caller that is still in the queue when it is over tries once more, as TryAcquire does.
 	Wait time.Duration
 	// MaxHold bounds the life of the lease. Default 24 h; a negative value is no bound.
 	MaxHold time.Duration

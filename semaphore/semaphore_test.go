@@ -190,7 +190,7 @@ func TestCallersAreServedInOrderWhicheverSlotIsFree(t *testing.T) {
 			before := slots[index]
 			_ = before.Release(t.Context())
 			if _, err := s.TryAcquire(t.Context(), nil); !errors.Is(err, redlock.ErrHeld) {
-				t.Fatalf("a caller that does not wait has passed the line: %v", err)
+				t.Fatalf("a caller that does not wait has passed the queue: %v", err)
 			}
 			next := <-won
 			if next.Owner() != fmt.Sprint(i) || next.Index != index || next.Token() <= before.Token() {

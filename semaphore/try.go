@@ -14,7 +14,7 @@ import (
 // ErrHeld. o.Wait does not apply.
 //
 // It does not use the entrance: callers that come at the same moment would refuse each other there,
-// although slots are free. So it can pass the line in the moment in which the entrance changes hands.
+// although slots are free. So it can pass the queue in the moment in which the entrance changes hands.
 func (s *Semaphore) TryAcquire(ctx context.Context, o *Options) (*Slot, error) {
 	options := cmp.Or(o, &Options{}).forSlot()
 	options.Wait = redlock.NoWait

@@ -87,7 +87,7 @@ func TestMistakesAreCaught(t *testing.T) {
 		{ctxOwnsLease, "OutlivesItsContext", "renewed after the context"},
 		{nilNil, "NoWait", "neither a lease nor an error"},
 		{namesFolded, "AnyBytesInNames", "is held by"},
-		{memstore.LineHidden, "Inspect", "Inspect tells of who waits"},
+		{memstore.QueueHidden, "Inspect", "Inspect tells of who waits"},
 		{memstore.BreakIgnored, "Break", "Extend of a broken lease returned nil"},
 		{memstore.PatternIgnored, "List", "names, want 0"},
 		{memstore.FalseAlarm, "Doctor", "of a service that is well"},

@@ -28,7 +28,7 @@ func main() {
 	hosts.Wait()
 }
 
-// importWhenFree waits in line for one of three slots.
+// importWhenFree waits in the queue for one of three slots.
 func importWhenFree(ctx context.Context, lk *redlock.Locker, file string) error {
 	imports, err := semaphore.New(lk, "import", 3)
 	if err != nil {

@@ -4,7 +4,7 @@
 --   call.lua        reads the call, and has the fast path for extensions and releases
 --   handover.lua    the fast path for a release that wakes one writer
 --   lease.lua       helpers for the lease of a name, its readers and its counter
---   queue.lua       helpers for the line of a name, and the operation enter
+--   queue.lua       helpers for the queue of a name, and the operation enter
 --   operations.lua  extend, release, probe and break
 --   counting.lua    acquire, raise, replace and join
 --   kept.lua        keep, copy and free
@@ -89,11 +89,11 @@ end
 
 -- Releases are fast only if nobody waits for any of their names.
 if lastFast > lastExtend then
-  local lineKeys = {}
+  local queueKeys = {}
   for i = lastExtend + 1, lastFast do
-    lineKeys[i - lastExtend] = beforeLease .. KEYS[KEY_GUARD + i] .. afterLease .. 'queue'
+    queueKeys[i - lastExtend] = beforeLease .. KEYS[KEY_GUARD + i] .. afterLease .. 'queue'
   end
-  if tryCall('EXISTS', unpack(lineKeys)) ~= 0 then
+  if tryCall('EXISTS', unpack(queueKeys)) ~= 0 then
     lastFast = lastExtend
   end
 end

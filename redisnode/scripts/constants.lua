@@ -47,14 +47,14 @@ local CODE_FAILED = 'E'
 
 -- The flags of an answer: see protocol.Answer.
 local NO_FLAGS = 0
-local FLAG_LINE = 1
+local FLAG_QUEUED = 1
 local FLAG_KEPT = 2
 local FLAG_LAPSED = 4
 local FLAG_ADDED = 8
 
 -- The two usual forms of " <flags> <counter> <ahead>" in an answer.
 local NUMBERS_NONE = ' 0 0 0'
-local NUMBERS_WOKE = ' 1 0 0' -- FLAG_LINE: a release has woken somebody
+local NUMBERS_WOKE = ' 1 0 0' -- FLAG_QUEUED: a release has woken somebody
 
 -- The modes in a place, which is "<waiter> <client> <mode>[ <owner>]".
 local MODE_EXCLUSIVE = 'x'
@@ -72,7 +72,7 @@ local ANY_LIFE = '*' -- the life that a client with best effort expects
 local MAX_EXACT = 9007199254740992 -- 2^53: no number of the protocol reaches it
 local MAX_DIGITS = 16              -- the length of MAX_EXACT
 local CLOCK_SLACK = 250            -- ms
-local LINE_LIFE = 3000             -- ms
+local QUEUE_TTL = 3000             -- ms
 
 -- The key of the guard is "<namespace>:node". string.sub up to here leaves "<namespace>:".
 local END_OF_NAMESPACE = -5

@@ -16,7 +16,7 @@ if find(ops, '[' .. COUNTING_OPS .. ']') then -- other calls save the time to ma
   -- Does the same as the plain commands of a frame. It needs no readLease.
   local function acquire(expires, value)
     local stored = call('SET', leaseKey, value, 'NX', 'PXAT', expires)
-    local flags = call('EXISTS', keyPrefix .. 'queue') * FLAG_LINE
+    local flags = call('EXISTS', keyPrefix .. 'queue') * FLAG_QUEUED
     if not stored then
       return CODE_REFUSED, flags
     end
@@ -28,7 +28,7 @@ if find(ops, '[' .. COUNTING_OPS .. ']') then -- other calls save the time to ma
 
   local function acquireShared(id, expires, place)
     if hasWriterAhead(place) then
-      return CODE_REFUSED, FLAG_LINE
+      return CODE_REFUSED, FLAG_QUEUED
     end
     if not hasRoomForReader() then
       return CODE_REFUSED, NO_FLAGS
@@ -117,7 +117,7 @@ if find(ops, '[' .. COUNTING_OPS .. ']') then -- other calls save the time to ma
       return ANSWER_BAD_COUNTER
     end
     if op == OP_ACQUIRE_SHARED then
-      local writerMayGo = flags == FLAG_LINE and leaseState == CODE_ABSENT
+      local writerMayGo = flags == FLAG_QUEUED and leaseState == CODE_ABSENT
       if droppedPlace or writerMayGo then
         pcall(wake, CLEARED_FOR_NONE)
       end

@@ -1,4 +1,4 @@
--- The fast path for a lone release that wakes one writer, because the whole line waits for it.
+-- The fast path for a lone release that wakes one writer, because the whole queue waits for it.
 -- It changes nothing unless that writer has heard. KEYS, ARGV and reply are those of call.lua.
 
 -- The files behind this one use these, too.
@@ -18,7 +18,7 @@ if ops == OP_RELEASE_AND_LEAVE or ops == OP_RELEASE then
       return false
     end
 
-    -- The holder may still stand first in line.
+    -- The holder may still be first in the queue.
     local keyPrefix = beforeLease .. key .. afterLease
     local firstTwo = call('ZRANGE', keyPrefix .. 'queue', '0', '1')
     local place = firstTwo[1]
@@ -32,7 +32,7 @@ if ops == OP_RELEASE_AND_LEAVE or ops == OP_RELEASE then
 
     local lifeLeft = (call('ZSCORE', namespace .. 'clients', client) or 0) - now
     local counter = call('ZSCORE', namespace .. 'counters', shard) or '0'
-    local clientIsDead = lifeLeft < 0 or lifeLeft > LINE_LIFE + CLOCK_SLACK
+    local clientIsDead = lifeLeft < 0 or lifeLeft > QUEUE_TTL + CLOCK_SLACK
     if clientIsDead or find(counter, '%D') or counter + 1 >= MAX_EXACT then
       return false
     end

@@ -17,7 +17,7 @@ local function extendUntil(id, expires)
   end
 end
 
--- The part of a release that concerns the line. place may be empty. clearedFrom is as for wake,
+-- The part of a release that concerns the queue. place may be empty. clearedFrom is as for wake,
 -- or nil if the release has not freed the name. Reports whether somebody was woken.
 local function leaveAndWake(place, clearedFrom)
   local ticket
@@ -55,7 +55,7 @@ local function release(id, place)
     code, details = describeHolder(OR_KEPT)
   end
 
-  -- The line is only advice, so an error in it does not fail the release.
+  -- The queue is only advice, so an error in it does not fail the release.
   local ok, woke = pcall(leaveAndWake, place or '', clearedFrom)
   if ok and woke then
     return code .. NUMBERS_WOKE .. details

@@ -1,4 +1,4 @@
--- The line of a name. KEYS, ARGV and reply are those of call.lua.
+-- The queue of a name. KEYS, ARGV and reply are those of call.lua.
 --
 -- "queue" has the places by ticket. "writers" repeats those of writers, so that a reader need not
 -- search a crowd for them. A wake is "<counter> <length of the place> <place><name>".
@@ -21,11 +21,11 @@ local function readPlace(place)
     livesUntil[client] = lifeEnd
   end
   -- An entry that lies too far ahead is from before the clock went back.
-  local lives = lifeEnd >= now and lifeEnd <= now + LINE_LIFE + CLOCK_SLACK
+  local lives = lifeEnd >= now and lifeEnd <= now + QUEUE_TTL + CLOCK_SLACK
   return client, mode == MODE_EXCLUSIVE, lives
 end
 
--- Removes a place, and reports whether it was in line.
+-- Removes a place, and reports whether it was in the queue.
 local function removePlace(place)
   typedCall('ZREM', keyPrefix .. 'writers', place)
   return typedCall('ZREM', keyPrefix .. 'queue', place) == 1
@@ -42,8 +42,8 @@ local function firstLiving(set, rank)
     end
     local client, isWriter, lives = readPlace(place)
     if lives then
-      local inLine = set == 'queue' or typedCall('ZRANK', keyPrefix .. 'queue', place)
-      if inLine then
+      local inQueue = set == 'queue' or typedCall('ZRANK', keyPrefix .. 'queue', place)
+      if inQueue then
         return place, client, isWriter
       end
     end
@@ -76,7 +76,7 @@ local function firstListening(set)
   end
 end
 
--- Reports whether a writer stands before a place, or anywhere if the place is not in line.
+-- Reports whether a writer stands before a place, or anywhere if the place is not in the queue.
 local function hasWriterAhead(place)
   local writer = firstListening('writers')
   if not writer then
@@ -146,35 +146,35 @@ local function wake(clearedFrom, except)
 end
 
 local function enter(place, ticket)
-  local lineKey = keyPrefix .. 'queue'
+  local queueKey = keyPrefix .. 'queue'
   local client, isWriter, lived = readPlace(place)
   if not client then
     return CODE_FAILED .. ' bad place'
   end
 
-  -- The client lives for LINE_LIFE from now on.
-  if livesUntil[client] ~= now + LINE_LIFE then
-    local stored = typedCall('ZADD', clientsKey, digits(now + LINE_LIFE), client)
+  -- The client lives for QUEUE_TTL from now on.
+  if livesUntil[client] ~= now + QUEUE_TTL then
+    local stored = typedCall('ZADD', clientsKey, digits(now + QUEUE_TTL), client)
     if not stored then
       return CODE_WRONG_TYPE
     end
-    call('PEXPIRE', clientsKey, LINE_LIFE)
-    livesUntil[client] = now + LINE_LIFE
+    call('PEXPIRE', clientsKey, QUEUE_TTL)
+    livesUntil[client] = now + QUEUE_TTL
     if not lived then
       removeExpired(clientsKey) -- the set grows only here
     end
   end
 
-  -- So does the line, with the place in it.
-  local added = typedCall('ZADD', lineKey, ticket, place)
+  -- So does the queue, with the place in it.
+  local added = typedCall('ZADD', queueKey, ticket, place)
   if not added then
     return CODE_WRONG_TYPE
   end
-  call('PEXPIRE', lineKey, LINE_LIFE)
+  call('PEXPIRE', queueKey, QUEUE_TTL)
   if isWriter then
     typedCall('ZADD', keyPrefix .. 'writers', ticket, place)
   end
-  call('PEXPIRE', keyPrefix .. 'writers', LINE_LIFE)
+  call('PEXPIRE', keyPrefix .. 'writers', QUEUE_TTL)
 
   -- Drop the dead that are in the way, and wake the first.
   local first, _, writerLeads = firstLiving('queue', '0')
@@ -185,7 +185,7 @@ local function enter(place, ticket)
     wake(CLEARED_FOR_NONE, place)
   end
 
-  local ahead = call('ZRANK', lineKey, place) -- false if the place's own client turned out not to listen
+  local ahead = call('ZRANK', queueKey, place) -- false if the place's own client turned out not to listen
   local code, details = describeHolder(OR_KEPT)
   local hasTurn = false
   if ahead and isWriter then
@@ -199,7 +199,7 @@ local function enter(place, ticket)
   elseif code == CODE_ABSENT then
     code = CODE_WAITING
   elseif ahead and ahead > 0 and holder and find(holder, match(first, '^[^ ]+'), 1, true) == 1 then
-    ahead = ahead - 1 -- the first in line is the holder: the id of a lease begins with its waiter
+    ahead = ahead - 1 -- the first in the queue is the holder: the id of a lease begins with its waiter
   end
   local flags = added * FLAG_ADDED
   if not lived then

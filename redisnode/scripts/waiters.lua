@@ -4,23 +4,23 @@
 -- ARGV   see the ARG_ constants below
 -- REPLY  strings: how many wait, then place and ticket of each of the first whose client lives
 
-local KEY_LINE = 1
+local KEY_QUEUE = 1
 local KEY_CLIENTS = 2
 local ARG_COUNT = 1    -- how many of the first to look at
 local ARG_MAX_LIFE = 2 -- how many ms the entry of a living client may lie ahead
 
-local waiting = redis.call('ZCARD', KEYS[KEY_LINE])
+local waiting = redis.call('ZCARD', KEYS[KEY_QUEUE])
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
-local line = {}
+local queue = {}
 if tonumber(ARGV[ARG_COUNT]) > 0 then
-  line = redis.call('ZRANGE', KEYS[KEY_LINE], '0', ARGV[ARG_COUNT] - 1, 'WITHSCORES')
+  queue = redis.call('ZRANGE', KEYS[KEY_QUEUE], '0', ARGV[ARG_COUNT] - 1, 'WITHSCORES')
 end
 
 local reply = {''} -- the count is known last
-for i = 1, #line, 2 do
-  local place = line[i]
-  local ticket = line[i + 1]
+for i = 1, #queue, 2 do
+  local place = queue[i]
+  local ticket = queue[i + 1]
   local client = string.match(place .. ' ', '^[^ ]+ ([^ ]+) [' .. MODE_EXCLUSIVE .. MODE_SHARED .. '] ')
   local livesUntil = client and redis.call('ZSCORE', KEYS[KEY_CLIENTS], client)
   local lifeLeft = (livesUntil or -1) - now

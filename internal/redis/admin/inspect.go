@@ -19,7 +19,7 @@ func (o *Operator) Inspect(ctx context.Context, name string) (backend.Status, er
 	}
 	s, err := o.Holder(ctx, name)
 	if err == nil {
-		s.Line, s.Waiting = o.lineOf(ctx, name, s.Held, s.Votes)
+		s.Line, s.Waiting = o.queueOf(ctx, name, s.Held, s.Votes)
 	}
 	return s, err
 }
@@ -34,18 +34,18 @@ func (o *Operator) Holder(ctx context.Context, name string) (backend.Status, err
 	return s, nil
 }
 
-// maxLineShown is the largest number of waiters that Inspect lists.
-const maxLineShown = 100
+// maxWaitersShown is the largest number of waiters that Inspect lists.
+const maxWaitersShown = 100
 
-// lineOf returns the waiters for a name that a quorum of nodes knows, and their number. It asks
+// queueOf returns the waiters for a name that a quorum of nodes knows, and their number. It asks
 // each node directly, and one that does not answer counts as having none. A node that has just
 // failed in votes is skipped: it would cost a whole RequestTimeout.
-func (o *Operator) lineOf(ctx context.Context, name string, held bool, votes []backend.Vote) (line []backend.Waiter, waiting int) {
+func (o *Operator) queueOf(ctx context.Context, name string, held bool, votes []backend.Vote) (queue []backend.Waiter, waiting int) {
 	ctx, ended := o.Client.Track(ctx)
 	defer ended()
 	replies := wait.Map(o.Members, func(m *membership.Member) (reply protocol.LineReply) {
 		if v := votes[m.Index]; v.Outcome != backend.OutcomeSilent && v.Outcome != backend.OutcomeFailed {
-			reply, _ = wait.Within(ctx, membership.RequestTimeout, m.Node.Line, protocol.Line{Keys: o.Keys, Name: name, Most: maxLineShown})
+			reply, _ = wait.Within(ctx, membership.RequestTimeout, m.Node.Line, protocol.Line{Keys: o.Keys, Name: name, Most: maxWaitersShown})
 		}
 		return reply
 	})
@@ -53,19 +53,19 @@ func (o *Operator) lineOf(ctx context.Context, name string, held bool, votes []b
 	slices.Sort(lengths)
 	// A quorum of nodes has at least this many waiters, presumably the same ones.
 	waiting = lengths[len(lengths)-o.Conf.Q]
-	for _, e := range o.commonLine(replies) {
+	for _, e := range o.commonQueue(replies) {
 		// A writer that has just won still has its place, but waits no more.
 		if slices.ContainsFunc(votes, func(v backend.Vote) bool { return held && strings.HasPrefix(v.Holder, e.Waiter) }) {
 			waiting--
 			continue
 		}
-		line = append(line, backend.Waiter{Owner: e.Owner, Mode: backend.Mode(e.Mode), Since: takenAt(e.Ticket, o.Wall().UnixMicro())})
+		queue = append(queue, backend.Waiter{Owner: e.Owner, Mode: backend.Mode(e.Mode), Since: takenAt(e.Ticket, o.Wall().UnixMicro())})
 	}
-	return line, max(waiting, len(line))
+	return queue, max(waiting, len(queue))
 }
 
-// commonLine returns the waiters that have a place on a quorum of nodes, in order.
-func (o *Operator) commonLine(replies []protocol.LineReply) []protocol.Entry {
+// commonQueue returns the waiters that have a place on a quorum of nodes, in order.
+func (o *Operator) commonQueue(replies []protocol.LineReply) []protocol.Entry {
 	places, entries := make(map[string]int), make(map[string]protocol.Entry)
 	for _, r := range replies {
 		for _, e := range r.First {
@@ -73,14 +73,14 @@ func (o *Operator) commonLine(replies []protocol.LineReply) []protocol.Entry {
 			entries[e.Waiter] = e
 		}
 	}
-	var line []protocol.Entry
+	var queue []protocol.Entry
 	for waiter, e := range entries {
 		if places[waiter] >= o.Conf.Q {
-			line = append(line, e)
+			queue = append(queue, e)
 		}
 	}
-	slices.SortFunc(line, func(x, y protocol.Entry) int {
+	slices.SortFunc(queue, func(x, y protocol.Entry) int {
 		return cmp.Or(cmp.Compare(x.Ticket, y.Ticket), cmp.Compare(x.Waiter, y.Waiter))
 	})
-	return line
+	return queue
 }

@@ -8,7 +8,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Attempt is one caller on all nodes: its rounds, its place in line between them, its lease, and
+// Attempt is one caller on all nodes: its rounds, its place in the queue between them, its lease, and
 // the release. It is not safe for concurrent use.
 type Attempt struct {
 	// Caller is the host's own record of the caller. This package never reads it.
@@ -45,7 +45,7 @@ type Attempt struct {
 	sched schedulerState
 
 	retryState
-	lineState
+	queueState
 
 	phase  phase
 	ending Ending
@@ -75,8 +75,8 @@ func (a *Attempt) Step(now Instant, ev *Event, effects []Effect) []Effect {
 		a.handleOutcome(now, ev)
 	case EventDistrusted:
 		a.distrust(now, ev.Node)
-	case EventWoken, EventReenter, EventFirstInProcess, EventLineUnreachable, EventUnsubscribed:
-		a.stepLine(now, ev)
+	case EventWoken, EventReenter, EventFirstInProcess, EventQueueUnreachable, EventUnsubscribed:
+		a.stepQueue(now, ev)
 	case EventTimer:
 		a.tick(now)
 	case EventCancel:
@@ -128,7 +128,7 @@ func (a *Attempt) handleOutcome(now Instant, ev *Event) {
 
 // Due is when the attempt needs an EventTimer, or zero.
 func (a *Attempt) Due() Instant {
-	due := monotime.Earlier(a.timerAt, a.lineDue())
+	due := monotime.Earlier(a.timerAt, a.queueDue())
 	switch a.phase {
 	case phaseHolding, phaseMoving:
 		return monotime.Earlier(due, a.validUntil)
@@ -155,7 +155,7 @@ func (a *Attempt) tick(now Instant) {
 			a.finishRelease(EndingUnconfirmed)
 		}
 	}
-	a.tickLine(now)
+	a.tickQueue(now)
 }
 
 // nextSeq starts a round, a renewal or the release. Every node is pending again.

@@ -96,7 +96,7 @@ func (m *Machine) dequeueBatch(now Instant, l *Link, tasks []task) []task {
 	// Extensions come first. They leave some room, or a process with too many leases could release none.
 	reserved := min(l.others.len()+l.enters.len(), maxOthers)
 	tasks = m.dequeue(now, l, &l.extensions, tasks, maxBatch-reserved)
-	// The line is only advice. So Enters get a quarter of the rest, and what frames and releases leave.
+	// The queue is only advice. So Enters get a quarter of the rest, and what frames and releases leave.
 	limit := min(len(tasks)+maxOthers, maxBatch)
 	reserved = min(l.others.len(), maxOthers*3/4)
 	tasks = m.dequeue(now, l, &l.enters, tasks, limit-reserved)
@@ -109,7 +109,7 @@ func (m *Machine) dequeueBatch(now Instant, l *Link, tasks []task) []task {
 
 // dequeue moves writable tasks from q to tasks, until those are limit. It fails the tasks that
 // will never be written, and leaves in q those that must wait for the node.
-func (m *Machine) dequeue(now Instant, l *Link, q *queue[task], tasks []task, limit int) []task {
+func (m *Machine) dequeue(now Instant, l *Link, q *fifo[task], tasks []task, limit int) []task {
 	q.filterWhile(func() bool { return len(tasks) < limit }, func(t *task) (keep bool) {
 		switch {
 		case t.msg.Kind == protocol.Acquire && t.sent != 0 && l.ready: // a frame is never sent twice

@@ -58,7 +58,7 @@ type Request struct {
 	NoWait bool
 	// NoRenew extends the lease only when the caller asks for it.
 	NoRenew bool
-	// Watched is true if the caller wants to know its position in line.
+	// Watched is true if the caller wants to know its position in the queue.
 	Watched bool
 }
 

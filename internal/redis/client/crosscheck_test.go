@@ -92,7 +92,7 @@ func (v *vote) answer(rnd *rand.Rand, ask Message) string {
 	case fails && ask.Kind == protocol.Raise:
 		return []string{"silent", "absent"}[rnd.IntN(2)]
 	case fails:
-		return []string{"silent", "refused", "granted line"}[rnd.IntN(3)]
+		return []string{"silent", "refused", "granted queued"}[rnd.IntN(3)]
 	case ask.Kind == protocol.Raise:
 		v.counted = ask.Token
 		return "done"

@@ -9,7 +9,7 @@ const (
 	EffectSend EffectKind = 1 + iota
 	// EffectReady asks for an EventStartRound.
 	EffectReady
-	// EffectWithdrew means that the caller has left a line that is unreachable or leads nowhere.
+	// EffectWithdrew means that the caller has left a queue that is unreachable or leads nowhere.
 	EffectWithdrew
 )
 
@@ -17,14 +17,14 @@ const (
 const (
 	// EffectWon means that the lease is held.
 	EffectWon EffectKind = EffectWithdrew + 1 + iota
-	// EffectRoundLost means that a round outside the line was lost. The Verdict says why.
+	// EffectRoundLost means that a round outside the queue was lost. The Verdict says why.
 	EffectRoundLost
 	// EffectWaiting means that the caller goes on waiting, and that there is news of its wait.
 	EffectWaiting
 	// EffectGaveUp means that no further round will be made. The Verdict says why.
 	EffectGaveUp
-	// EffectLeftLine follows an EventCancel in line, once every node has answered or timed out.
-	EffectLeftLine
+	// EffectLeftQueue follows an EventCancel in the queue, once every node has answered or timed out.
+	EffectLeftQueue
 	// EffectExtended ends a renewal that a quorum has confirmed.
 	EffectExtended
 	// EffectNotExtended ends a renewal that cannot reach a quorum. The lease lasts until ValidUntil.

@@ -25,11 +25,11 @@ const (
 	EventWoken
 	// EventReenter means that Node may have lost the caller's place.
 	EventReenter
-	// EventFirstInProcess means that the caller is now the first of its process in line. It sends
+	// EventFirstInProcess means that the caller is now the first of its process in the queue. It sends
 	// the heartbeats from At on.
 	EventFirstInProcess
-	// EventLineUnreachable means that the first caller of the process has not reached the line since At.
-	EventLineUnreachable
+	// EventQueueUnreachable means that the first caller of the process has not reached the queue since At.
+	EventQueueUnreachable
 	// EventUnsubscribed means that the process cannot subscribe to wakes at enough nodes.
 	EventUnsubscribed
 	// EventTimer means that time has passed, usually up to Attempt.Due.
@@ -51,7 +51,7 @@ const (
 // Event is what happened to an attempt. The comments name the kinds that use each field.
 type Event struct {
 	Kind EventKind
-	// LocalWaiters (Begin, StartRound) is true if other callers of the process stand in line for the name.
+	// LocalWaiters (Begin, StartRound) is true if other callers of the process wait in the queue for the name.
 	LocalWaiters bool
 	// Contested (StartRound) is true if a caller of the process has recently found the name taken.
 	Contested bool
@@ -66,7 +66,7 @@ type Event struct {
 	Restart string
 	// Node (Distrusted, Woken, Reenter) is the index of the node.
 	Node int
-	// At (FirstInProcess, LineUnreachable) is explained at those kinds.
+	// At (FirstInProcess, QueueUnreachable) is explained at those kinds.
 	At Instant
 	// Blocked (StartRound) has, for each node, the reason why it gets no frame, or nil.
 	Blocked []*Fault

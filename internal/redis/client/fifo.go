@@ -2,21 +2,21 @@ package client
 
 import "slices"
 
-// keptCapacity is the largest buffer that an empty queue keeps. That of a burst is freed.
+// keptCapacity is the largest buffer that an empty fifo keeps. That of a burst is freed.
 const keptCapacity = 1 << 12
 
-// queue is first in, first out. It reuses its buffer, so that a steady load allocates nothing.
-type queue[T any] struct {
+// fifo is a first-in, first-out list. It reuses its buffer, so that a steady load allocates nothing.
+type fifo[T any] struct {
 	buf  []T
 	head int // buf[head:] are the entries
 }
 
-func (q *queue[T]) len() int { return len(q.buf) - q.head }
+func (q *fifo[T]) len() int { return len(q.buf) - q.head }
 
 // all returns the entries in place. They are valid until the next change.
-func (q *queue[T]) all() []T { return q.buf[q.head:] }
+func (q *fifo[T]) all() []T { return q.buf[q.head:] }
 
-func (q *queue[T]) push(v T) {
+func (q *fifo[T]) push(v T) {
 	if len(q.buf) == cap(q.buf) && q.head > len(q.buf)/2 {
 		q.buf = slices.Delete(q.buf, 0, q.head)
 		q.head = 0
@@ -24,14 +24,14 @@ func (q *queue[T]) push(v T) {
 	q.buf = append(q.buf, v)
 }
 
-func (q *queue[T]) pop() T {
+func (q *fifo[T]) pop() T {
 	v := q.buf[q.head]
 	q.drop(1)
 	return v
 }
 
 // drop removes the first n entries.
-func (q *queue[T]) drop(n int) {
+func (q *fifo[T]) drop(n int) {
 	clear(q.all()[:n])
 	q.head += n
 	if q.len() > 0 {
@@ -45,13 +45,13 @@ func (q *queue[T]) drop(n int) {
 }
 
 // filter removes the entries for which keep returns false.
-func (q *queue[T]) filter(keep func(*T) bool) {
+func (q *fifo[T]) filter(keep func(*T) bool) {
 	q.filterWhile(func() bool { return true }, keep)
 }
 
 // filterWhile is filter for the first entries, as long as more returns true. It takes time only
 // for those.
-func (q *queue[T]) filterWhile(more func() bool, keep func(*T) bool) {
+func (q *fifo[T]) filterWhile(more func() bool, keep func(*T) bool) {
 	all := q.all()
 	kept, seen := 0, 0
 	for ; seen < len(all) && more(); seen++ {

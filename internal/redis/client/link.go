@@ -20,13 +20,13 @@ type Link struct {
 	node int
 
 	// These tasks wait to be written. NextBatch gives each queue its share.
-	extensions queue[task]
-	enters     queue[task]
-	others     queue[task]
+	extensions fifo[task]
+	enters     fifo[task]
+	others     fifo[task]
 	// mayHaveUnguarded is true if others may have an unguarded task.
 	mayHaveUnguarded bool
 	// retries has the releases that wait for the time of their next try.
-	retries queue[task]
+	retries fifo[task]
 	// inFlight has the batches that await a reply, oldest first.
 	inFlight []*Batch
 	// inFlightWeight is the sum of their weights.

@@ -48,11 +48,11 @@ type Machine struct {
 	// rounds is the number of attempts in phaseVoting.
 	rounds int
 	// ready has the attempts that wait until rounds is below maxRounds.
-	ready queue[*Attempt]
+	ready fifo[*Attempt]
 	// overdue has the leases whose renewal waits until the nodes are no longer backlogged.
-	overdue queue[*Attempt]
+	overdue fifo[*Attempt]
 	// pending has the events that came up during a step. drain delivers them, so steps never nest.
-	pending queue[pendingEvent]
+	pending fifo[pendingEvent]
 	// awaited is the number of tasks that are still waited for.
 	awaited int
 	// lastProposal and lastTicket are the last times that Propose and NextTicket returned.
@@ -77,7 +77,7 @@ type pendingEvent struct {
 type schedulerState struct {
 	heapIndex int32 // its index in Machine.timers plus 1, or 0 if it is not there
 	inRound   bool  // it counts in Machine.rounds
-	inLine    bool  // it is in waiters.byName
+	inQueue   bool  // it is in waiters.byName
 	hasPlace  bool  // it is in waiters.byPlace
 	polling   bool  // it counts in waiters.polling
 }

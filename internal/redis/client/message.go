@@ -11,7 +11,7 @@ import (
 // in Attempt.BuildOp, so it carries the token and the time of that moment.
 type Message struct {
 	Kind protocol.Kind
-	// Leave, in a Release, also removes the caller's place from the line.
+	// Leave, in a Release, also removes the caller's place from the queue.
 	Leave bool
 	Node  int
 	// Seq is the round, renewal or release that the message belongs to.
@@ -49,7 +49,7 @@ func (a *Attempt) Wants(now Instant, msg *Message) bool {
 	case protocol.Join:
 		return current && a.hasLease()
 	case protocol.Enter:
-		return a.inLine
+		return a.inQueue
 	case protocol.Inspect:
 		return a.phase == phaseReleasing
 	case protocol.Probe, protocol.Recall:
@@ -91,7 +91,7 @@ func (a *Attempt) BuildOp(now Instant, msg *Message, p Proposer) protocol.Op {
 		n.enterQueued = false
 		n.mayStoreFor(now, protocol.QueueTTL*time.Millisecond)
 	case protocol.Release:
-		if msg.Leave && !a.inLine {
+		if msg.Leave && !a.inQueue {
 			op.Place = a.place
 		}
 	}

@@ -1,6 +1,6 @@
 package client
 
-// nodeState is what an attempt knows about one node. A new round resets it, except for the line
+// nodeState is what an attempt knows about one node. A new round resets it, except for the queue
 // and for what releases need to know: see startRound.
 type nodeState struct {
 	// Outcome is the node's last answer, for the verdict and for error messages.
@@ -28,7 +28,7 @@ type nodeState struct {
 	// restart is the Event.Restart under which the node last granted or extended the lease.
 	restart string
 
-	nodeLineState
+	nodeQueueState
 
 	status nodeStatus
 	key    keyState

@@ -23,7 +23,7 @@ const (
 	ResponseNo
 	// ResponseBehind means that others wait for the name there, and come first.
 	ResponseBehind
-	// ResponseYielded means that it granted, but has a line, so the caller gives the name back.
+	// ResponseYielded means that it granted, but has a queue, so the caller gives the name back.
 	ResponseYielded
 )
 

@@ -21,13 +21,13 @@ const (
 	phaseReady phase = iota
 	// phaseVoting has sent its frames, and collects votes.
 	phaseVoting
-	// phaseJudging has lost a round outside the line, or only probes. It finds out who holds the name.
+	// phaseJudging has lost a round outside the queue, or only probes. It finds out who holds the name.
 	phaseJudging
 	// phaseBackoff pauses before the next round.
 	phaseBackoff
-	// phaseWaiting stands in line until a quorum of nodes wakes it.
+	// phaseWaiting waits in the queue until a quorum of nodes wakes it.
 	phaseWaiting
-	// phaseLeaving was cancelled in line, and waits for the nodes to remove its place.
+	// phaseLeaving was cancelled in the queue, and waits for the nodes to remove its place.
 	phaseLeaving
 	// phaseHolding has the lease, and renews it.
 	phaseHolding
@@ -47,30 +47,30 @@ type transition struct{ from, to phase }
 // transitions lists every change of phase, with its cause and the function that makes it.
 var transitions = []transition{
 	{phaseReady, phaseVoting},  // the Machine has room: startRound
-	{phaseReady, phaseWaiting}, // other callers of the process already wait: enterLine
+	{phaseReady, phaseWaiting}, // other callers of the process already wait: enterQueue
 
 	{phaseVoting, phaseHolding}, // a quorum has voted, and witnessed the token: win
-	{phaseVoting, phaseJudging}, // the round is lost outside the line, or only probes: loseRound
-	{phaseVoting, phaseWaiting}, // the round is lost in line, to a rival: loseInLine
-	{phaseVoting, phaseBackoff}, // the round is lost in line, to errors: loseInLine
+	{phaseVoting, phaseJudging}, // the round is lost outside the queue, or only probes: loseRound
+	{phaseVoting, phaseWaiting}, // the round is lost in the queue, to a rival: loseInQueue
+	{phaseVoting, phaseBackoff}, // the round is lost in the queue, to errors: loseInQueue
 
 	{phaseJudging, phaseReady},   // the name turns out to be free: judge
-	{phaseJudging, phaseWaiting}, // the name is held, and the caller can wait in line: judge
+	{phaseJudging, phaseWaiting}, // the name is held, and the caller can wait in the queue: judge
 	{phaseJudging, phaseBackoff}, // the caller has to poll: judge
 
-	{phaseBackoff, phaseReady},   // the pause is over, outside the line: endBackoff
-	{phaseBackoff, phaseWaiting}, // the pause is over, in line: endBackoff
+	{phaseBackoff, phaseReady},   // the pause is over, outside the queue: endBackoff
+	{phaseBackoff, phaseWaiting}, // the pause is over, in the queue: endBackoff
 
-	{phaseWaiting, phaseReady}, // the caller is woken, or withdraws: awaitWakes, heartbeat, withdraw, stepLine
+	{phaseWaiting, phaseReady}, // the caller is woken, or withdraws: awaitWakes, heartbeat, withdraw, stepQueue
 
-	// The caller cancels while it stands in line: cancel.
+	// The caller cancels while it waits in the queue: cancel.
 	{phaseReady, phaseLeaving},
 	{phaseVoting, phaseLeaving},
 	{phaseBackoff, phaseLeaving},
 	{phaseWaiting, phaseLeaving},
 	{phaseLeaving, phaseDone}, // all its messages have an outcome: finishIfIdle
 
-	// The caller cancels outside the line, or no round can help: cancel, giveUp.
+	// The caller cancels outside the queue, or no round can help: cancel, giveUp.
 	{phaseReady, phaseDone},
 	{phaseVoting, phaseDone},
 	{phaseJudging, phaseDone},
@@ -126,6 +126,6 @@ func (a *Attempt) finishIfIdle(now Instant) {
 		a.emit(EffectMoved)
 	case phaseLeaving:
 		a.setPhase(phaseDone)
-		a.emit(EffectLeftLine)
+		a.emit(EffectLeftQueue)
 	}
 }

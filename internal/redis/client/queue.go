@@ -14,40 +14,40 @@ const (
 	heartbeatInterval = time.Second
 	// heartbeatGrid rounds the times of heartbeats, so that those of many names share a write.
 	heartbeatGrid = 50 * time.Millisecond
-	// foreignPollInterval, or up to twice as long, is how often the first in line asks for a name
+	// foreignPollInterval, or up to twice as long, is how often the first in the queue asks for a name
 	// that a client of another library holds. Such a client wakes nobody.
 	foreignPollInterval = 50 * time.Millisecond
-	// lineTimeout is how long a waiter stays in a line that no quorum answers for.
-	lineTimeout = 2 * time.Second
+	// queueTimeout is how long a waiter stays in a queue that no quorum answers for.
+	queueTimeout = 2 * time.Second
 	// leaveAfter is when a writer that has won removes its place. Where many wait, most have
 	// released before that, and the release removes the place at no cost.
 	leaveAfter = 20 * time.Millisecond
 )
 
-// lineState is an attempt's part in the line of waiters. The line only says when to make a round.
+// queueState is an attempt's part in the queue of waiters. The queue only says when to make a round.
 // Safety never depends on it.
-type lineState struct {
-	// place is the caller's entry as the nodes store it. It is empty if the caller never stood in line.
+type queueState struct {
+	// place is the caller's entry as the nodes store it. It is empty if the caller never waited in the queue.
 	place string
-	// ticket orders the line. The caller keeps it if it has to enter again.
+	// ticket orders the queue. The caller keeps it if it has to enter again.
 	ticket uint64
 	// heartbeatAt is when a waiter repeats its Enter, and when a holder removes its place. It is zero
 	// once the place is removed.
 	heartbeatAt Instant
 	// noQuorumSince is since when too many nodes have failed the Enter, or zero.
 	noQuorumSince Instant
-	// avoidUntil is until when the caller stays out of a line that was unreachable.
+	// avoidUntil is until when the caller stays out of a queue that was unreachable.
 	avoidUntil Instant
-	// cannotSubscribe is true if the caller stays out of the line because no quorum could wake it.
+	// cannotSubscribe is true if the caller stays out of the queue because no quorum could wake it.
 	cannotSubscribe bool
-	// inLine is true if the caller stands in line, or has asked to. It stays true during its rounds.
-	inLine bool
+	// inQueue is true if the caller waits in the queue, or has asked to. It stays true during its rounds.
+	inQueue bool
 	// firstInProcess is true if the caller sends the heartbeats for all waiters of its process and name.
 	firstInProcess bool
 }
 
-// nodeLineState is the caller's place at one node.
-type nodeLineState struct {
+// nodeQueueState is the caller's place at one node.
+type nodeQueueState struct {
 	// ahead is the number of waiters before the caller there.
 	ahead int32
 	// mayHavePlace is true from the write of an Enter until the node has confirmed the removal.
@@ -60,17 +60,17 @@ type nodeLineState struct {
 	enterFailed bool
 }
 
-// waiterID names the caller in line. All its ids begin with it.
+// waiterID names the caller in the queue. All its ids begin with it.
 func (a *Attempt) waiterID() string { return a.req.ID[:protocol.WaiterDigits] }
 
-// InLine reports whether the caller stands in line, or has asked to.
-func (a *Attempt) InLine() bool { return a.inLine }
+// InQueue reports whether the caller waits in the queue, or has asked to.
+func (a *Attempt) InQueue() bool { return a.inQueue }
 
 // HasPlace reports whether the attempt is still responsible for its place. If the process is woken
 // for any other place, it removes that place.
 func (a *Attempt) HasPlace() bool {
 	leavesLater := a.hasLease() && a.heartbeatAt != 0
-	return a.inLine || leavesLater
+	return a.inQueue || leavesLater
 }
 
 func (a *Attempt) countPlaces() int {
@@ -79,7 +79,7 @@ func (a *Attempt) countPlaces() int {
 
 func (a *Attempt) countWakes() int { return a.count(func(n *nodeState) bool { return n.woke }) }
 
-// placedAtQuorum reports whether a quorum has the caller in line.
+// placedAtQuorum reports whether a quorum has the caller in the queue.
 func (a *Attempt) placedAtQuorum() bool { return a.countPlaces() >= a.cfg.Quorum }
 
 // Position is the number of waiters before the caller: a quorum of nodes has no more than that. It
@@ -98,27 +98,27 @@ func (a *Attempt) Position() int {
 	return int(known[a.cfg.Quorum-1])
 }
 
-// wantsLine reports whether the request is one that waits in line. A caller that limits its rounds
+// wantsQueue reports whether the request is one that waits in the queue. A caller that limits its rounds
 // polls instead.
-func (a *Attempt) wantsLine() bool {
+func (a *Attempt) wantsQueue() bool {
 	return !a.req.NoWait && a.req.MaxAttempts == 0 && !a.req.isTakeover()
 }
 
-// canUseLine reports whether the caller wants to wait in line, and the line works for it.
-func (a *Attempt) canUseLine(now Instant) bool {
-	return a.wantsLine() && now >= a.avoidUntil && !a.cannotSubscribe
+// canUseQueue reports whether the caller wants to wait in the queue, and the queue works for it.
+func (a *Attempt) canUseQueue(now Instant) bool {
+	return a.wantsQueue() && now >= a.avoidUntil && !a.cannotSubscribe
 }
 
 // awaitsSubscription reports whether the caller polls only until its process can subscribe.
 func (a *Attempt) awaitsSubscription() bool {
-	return a.cannotSubscribe && a.wantsLine() && a.seeksLease()
+	return a.cannotSubscribe && a.wantsQueue() && a.seeksLease()
 }
 
-// enterLine starts to wait in line.
-func (a *Attempt) enterLine(now Instant) {
+// enterQueue starts to wait in the queue.
+func (a *Attempt) enterQueue(now Instant) {
 	a.setPhase(phaseWaiting)
 	a.place = protocol.Place{Waiter: a.waiterID(), Client: a.cfg.Client, Mode: a.req.Mode, Owner: a.req.Owner}.String()
-	a.inLine = true
+	a.inQueue = true
 	a.firstInProcess = false
 	a.noQuorumSince = 0
 	a.emit(EffectWaiting)
@@ -158,7 +158,7 @@ func (a *Attempt) handleEnter(now Instant, n *nodeState, ev *Event) {
 	if ev.Kind == EventFailed {
 		n.enterQueued = false
 	}
-	if !a.inLine {
+	if !a.inQueue {
 		return
 	}
 	before := a.Position()
@@ -180,7 +180,7 @@ func (a *Attempt) handleEnter(now Instant, n *nodeState, ev *Event) {
 		a.emit(EffectWaiting)
 	}
 	if a.reason().final() {
-		a.giveUpInLine()
+		a.giveUpInQueue()
 	} else {
 		a.awaitWakes()
 	}
@@ -205,16 +205,16 @@ func (a *Attempt) recordPlace(now Instant, n *nodeState, ev *Event) {
 	}
 }
 
-// giveUpInLine ends a wait whose verdict is final. The other waiters of the process are told.
-func (a *Attempt) giveUpInLine() {
-	a.leaveLine()
+// giveUpInQueue ends a wait whose verdict is final. The other waiters of the process are told.
+func (a *Attempt) giveUpInQueue() {
+	a.leaveQueue()
 	a.emit(EffectWithdrew)
 	a.giveUp()
 }
 
-// stepLine handles the events that the Machine has for a caller in line.
-func (a *Attempt) stepLine(now Instant, ev *Event) {
-	if !a.inLine {
+// stepQueue handles the events that the Machine has for a caller in the queue.
+func (a *Attempt) stepQueue(now Instant, ev *Event) {
+	if !a.inQueue {
 		return
 	}
 	switch ev.Kind {
@@ -229,19 +229,19 @@ func (a *Attempt) stepLine(now Instant, ev *Event) {
 	case EventFirstInProcess:
 		a.firstInProcess = true
 		a.heartbeatAt = max(a.heartbeatAt, ev.At)
-	case EventLineUnreachable:
+	case EventQueueUnreachable:
 		if a.phase == phaseWaiting {
 			a.withdraw(now, ev.At)
 		}
 	case EventUnsubscribed:
 		if a.phase == phaseWaiting {
-			a.leaveLine()
+			a.leaveQueue()
 			a.requestRound()
 		}
 	}
 }
 
-// awaitWakes waits in line. It asks for a round as soon as a quorum has woken the caller.
+// awaitWakes waits in the queue. It asks for a round as soon as a quorum has woken the caller.
 func (a *Attempt) awaitWakes() {
 	a.setPhase(phaseWaiting)
 	if a.countWakes() >= a.cfg.Quorum {
@@ -249,15 +249,15 @@ func (a *Attempt) awaitWakes() {
 	}
 }
 
-// lineDue is when tickLine has something to do, or zero.
-func (a *Attempt) lineDue() Instant {
+// queueDue is when tickQueue has something to do, or zero.
+func (a *Attempt) queueDue() Instant {
 	switch {
 	case !a.HasPlace():
 		return 0
-	case !a.inLine: // a holder removes its place then
+	case !a.inQueue: // a holder removes its place then
 		return a.heartbeatAt
 	case a.noQuorumSince != 0 && a.phase == phaseWaiting:
-		return min(a.heartbeatAt, a.noQuorumSince.Add(lineTimeout))
+		return min(a.heartbeatAt, a.noQuorumSince.Add(queueTimeout))
 	case a.needsHeartbeat():
 		return a.heartbeatAt
 	}
@@ -270,17 +270,17 @@ func (a *Attempt) needsHeartbeat() bool {
 	return a.firstInProcess || a.req.Watched || a.noQuorumSince != 0 || a.countWakes() > 0
 }
 
-// tickLine does what is due about the place.
-func (a *Attempt) tickLine(now Instant) {
-	if !a.lineDue().Reached(now) {
+// tickQueue does what is due about the place.
+func (a *Attempt) tickQueue(now Instant) {
+	if !a.queueDue().Reached(now) {
 		return
 	}
 	switch {
-	case !a.inLine:
+	case !a.inQueue:
 		a.removePlace()
-	case a.phase == phaseWaiting && a.noQuorumSince != 0 && now.Sub(a.noQuorumSince) >= lineTimeout:
+	case a.phase == phaseWaiting && a.noQuorumSince != 0 && now.Sub(a.noQuorumSince) >= queueTimeout:
 		a.emit(EffectWithdrew)
-		a.withdraw(now, now.Add(-lineTimeout))
+		a.withdraw(now, now.Add(-queueTimeout))
 	default:
 		a.heartbeat(now)
 	}
@@ -305,20 +305,20 @@ func (a *Attempt) heartbeat(now Instant) {
 	}
 }
 
-// withdraw leaves a line that has been unreachable since some time, and polls for a while. Only a
+// withdraw leaves a queue that has been unreachable since some time, and polls for a while. Only a
 // round shows whether there is an outage.
 func (a *Attempt) withdraw(now, since Instant) {
-	a.leaveLine()
+	a.leaveQueue()
 	a.lastVerdict = nil
 	a.outageSince = since
-	a.avoidUntil = now.Add(lineTimeout)
+	a.avoidUntil = now.Add(queueTimeout)
 	a.requestRound()
 }
 
-// loseInLine goes on waiting after a lost round. The undo makes the nodes wake the first in line
+// loseInQueue goes on waiting after a lost round. The undo makes the nodes wake the first in the queue
 // again. If errors lost the round, the next one would fail alike, as fast as the network allows,
 // so the caller backs off first.
-func (a *Attempt) loseInLine(now Instant) {
+func (a *Attempt) loseInQueue(now Instant) {
 	reason := a.reason()
 	if reason.noQuorum() {
 		a.outageSince = monotime.Earlier(a.outageSince, now)
@@ -327,12 +327,12 @@ func (a *Attempt) loseInLine(now Instant) {
 	}
 	switch {
 	case reason.final():
-		a.giveUpInLine()
+		a.giveUpInQueue()
 	case a.lostToRival():
 		a.awaitWakes()
 	case a.outageTooLong(now):
-		// The line answers, but frames fail. The other waiters are not told: each has its own ConnectWait.
-		a.leaveLine()
+		// The queue answers, but frames fail. The other waiters are not told: each has its own ConnectWait.
+		a.leaveQueue()
 		a.giveUp()
 	default:
 		const longWait, remaining = false, 0 // no holder is known
@@ -352,23 +352,23 @@ func (a *Attempt) lostToRival() bool {
 	return refusals > a.cfg.spare()
 }
 
-// winInLine ends the wait of a caller that has won. A reader removes its place at once, or it would
+// winInQueue ends the wait of a caller that has won. A reader removes its place at once, or it would
 // be woken again with the readers behind it.
-func (a *Attempt) winInLine(now Instant) {
-	if !a.inLine {
+func (a *Attempt) winInQueue(now Instant) {
+	if !a.inQueue {
 		return
 	}
 	if a.req.Mode == protocol.Shared {
-		a.leaveLine()
+		a.leaveQueue()
 		return
 	}
-	a.inLine = false
+	a.inQueue = false
 	a.heartbeatAt = now.Add(leaveAfter)
 }
 
-// leaveLine stops waiting in line, and removes the place.
-func (a *Attempt) leaveLine() {
-	a.inLine = false
+// leaveQueue stops waiting in the queue, and removes the place.
+func (a *Attempt) leaveQueue() {
+	a.inQueue = false
 	a.removePlace()
 }
 

@@ -39,7 +39,7 @@ func (a *Attempt) needsRelease(now Instant, msg *Message) bool {
 	n := &a.nodes[msg.Node]
 	if now < n.latestExpiry {
 		removesKey := msg.ID == a.id && n.key != keyAbsent
-		removesPlace := msg.Leave && n.mayHavePlace && !a.inLine
+		removesPlace := msg.Leave && n.mayHavePlace && !a.inQueue
 		if removesKey || removesPlace {
 			return true
 		}
@@ -73,7 +73,7 @@ func (a *Attempt) releaseFormer(now Instant, node int) {
 func (a *Attempt) sendReleases() {
 	for i := range a.nodes {
 		n := &a.nodes[i]
-		leave := n.mayHavePlace && !a.inLine
+		leave := n.mayHavePlace && !a.inQueue
 		if leave || n.key != keyAbsent {
 			a.send(Message{Kind: protocol.Release, Node: i, ID: a.id, Leave: leave, UnackedSince: n.unackedSince})
 		}
@@ -129,7 +129,7 @@ func (a *Attempt) handleRelease(now Instant, n *nodeState, ev *Event) {
 
 // recordRemoval records that the node has carried out the Release msg.
 func (a *Attempt) recordRemoval(n *nodeState, msg *Message) {
-	if msg.Leave && !a.inLine {
+	if msg.Leave && !a.inQueue {
 		n.mayHavePlace = false
 	}
 	if msg.ID == a.id {

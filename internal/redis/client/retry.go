@@ -15,7 +15,7 @@ const (
 
 // retryState is what an attempt remembers of its lost rounds.
 type retryState struct {
-	// tries is the number of rounds that were lost outside the line.
+	// tries is the number of rounds that were lost outside the queue.
 	tries int
 	// outageSince is since when no quorum has answered, or zero.
 	outageSince Instant
@@ -23,21 +23,21 @@ type retryState struct {
 	splitSince Instant
 	// lastVerdict is the verdict of the last of those rounds. It is nil once it is out of date.
 	lastVerdict *Verdict
-	// retriedEmptyLine is true once a round was repeated because of a line in which nobody waited.
-	retriedEmptyLine bool
+	// retriedEmptyQueue is true once a round was repeated because of a queue in which nobody waited.
+	retriedEmptyQueue bool
 	// probing is true if the last round only probed, and has not been judged as lost.
 	probing bool
 }
 
-// Tries is the number of rounds that were lost outside the line.
+// Tries is the number of rounds that were lost outside the queue.
 func (a *Attempt) Tries() int { return a.tries }
 
-// polls reports whether the caller makes round after round for a new lease, outside the line.
+// polls reports whether the caller makes round after round for a new lease, outside the queue.
 func (a *Attempt) polls(now Instant) bool {
-	return !a.req.isTakeover() && !a.inLine && !a.canUseLine(now)
+	return !a.req.isTakeover() && !a.inQueue && !a.canUseQueue(now)
 }
 
-// judge decides what follows a round that was lost outside the line: giving up, waiting in line, or
+// judge decides what follows a round that was lost outside the queue: giving up, waiting in the queue, or
 // a backoff. It does nothing until the inquiry has found out why the round was lost.
 func (a *Attempt) judge(now Instant) {
 	if a.probing && a.looksFree(0) {
@@ -49,8 +49,8 @@ func (a *Attempt) judge(now Instant) {
 	}
 	a.probing = false
 	v := a.currentVerdict()
-	if !a.retriedEmptyLine && !v.Reason.final() && a.yieldedToEmptyLine(now) {
-		a.retriedEmptyLine = true
+	if !a.retriedEmptyQueue && !v.Reason.final() && a.yieldedToEmptyQueue(now) {
+		a.retriedEmptyQueue = true
 		a.requestRound()
 		return
 	}
@@ -60,8 +60,8 @@ func (a *Attempt) judge(now Instant) {
 	switch {
 	case a.shouldGiveUp(now, v.Reason):
 		a.giveUp()
-	case v.Reason.rivalry() && a.canUseLine(now):
-		a.enterLine(now)
+	case v.Reason.rivalry() && a.canUseQueue(now):
+		a.enterQueue(now)
 	default:
 		longWait := v.Reason == ReasonHeld || v.Reason == ReasonQuarantine
 		a.startBackoff(now, backoff(a.tries-1, took, longWait, v.Remaining, a.random()))
@@ -69,12 +69,12 @@ func (a *Attempt) judge(now Instant) {
 	}
 }
 
-// yieldedToEmptyLine reports whether a caller that cannot wait in line gave way to waiters that do
-// not exist. A quorum granted, and the undo woke nobody, so the line had only the places of dead
+// yieldedToEmptyQueue reports whether a caller that cannot wait in the queue gave way to waiters that do
+// not exist. A quorum granted, and the undo woke nobody, so the queue had only the places of dead
 // processes. The undo has removed those, so another round may win.
-func (a *Attempt) yieldedToEmptyLine(now Instant) bool {
+func (a *Attempt) yieldedToEmptyQueue(now Instant) bool {
 	granted := a.count(func(n *nodeState) bool { return n.Response == ResponseYes || n.Response == ResponseYielded })
-	return granted >= a.cfg.Quorum && !a.canUseLine(now)
+	return granted >= a.cfg.Quorum && !a.canUseQueue(now)
 }
 
 // recordLostRound updates retryState with the verdict of a round that started at startedAt.
@@ -145,8 +145,8 @@ func (a *Attempt) Overtime(waited time.Duration) time.Duration {
 		return 0
 	}
 	reason := a.Verdict().Reason
-	nextInLine := reason == ReasonHeld && a.inLine && a.Position() == 0 && a.tally().against < a.cfg.Quorum
-	mayBeFree := nextInLine || reason == ReasonContended
+	nextInQueue := reason == ReasonHeld && a.inQueue && a.Position() == 0 && a.tally().against < a.cfg.Quorum
+	mayBeFree := nextInQueue || reason == ReasonContended
 	competes := mayBeFree && waited < minContest
 	if reason != ReasonUndecided && !competes {
 		return 0
@@ -160,7 +160,7 @@ func (a *Attempt) startBackoff(now Instant, d time.Duration) {
 }
 
 func (a *Attempt) endBackoff() {
-	if a.inLine {
+	if a.inQueue {
 		a.awaitWakes()
 	} else {
 		a.requestRound()
@@ -173,9 +173,9 @@ func (a *Attempt) cancel() {
 		return
 	}
 	a.timerAt = 0
-	if a.inLine {
+	if a.inQueue {
 		a.setPhase(phaseLeaving)
-		a.inLine = false
+		a.inQueue = false
 		a.sendReleases()
 		return
 	}

@@ -5,8 +5,8 @@ import "example.com/redlock/internal/redis/protocol"
 // begin makes a first round, unless other callers of the process already wait: the round would
 // only be refused.
 func (a *Attempt) begin(now Instant, localWaiters bool) {
-	if localWaiters && a.canUseLine(now) {
-		a.enterLine(now)
+	if localWaiters && a.canUseQueue(now) {
+		a.enterQueue(now)
 	} else {
 		a.requestRound()
 	}
@@ -18,12 +18,12 @@ func (a *Attempt) requestRound() {
 	a.emit(EffectReady)
 }
 
-// handleStartRound starts the round, unless a line has formed in the process since EventBegin.
+// handleStartRound starts the round, unless a queue has formed in the process since EventBegin.
 func (a *Attempt) handleStartRound(now Instant, ev *Event) {
 	a.cannotSubscribe = ev.CannotSubscribe
 	untried := a.seq == 0 && a.place == ""
-	if untried && ev.LocalWaiters && a.canUseLine(now) {
-		a.enterLine(now)
+	if untried && ev.LocalWaiters && a.canUseQueue(now) {
+		a.enterQueue(now)
 	} else {
 		a.startRound(now, ev.Blocked, ev.Contested)
 	}
@@ -32,7 +32,7 @@ func (a *Attempt) handleStartRound(now Instant, ev *Event) {
 // startRound sends a frame to every node that may vote, if those can make a quorum.
 //
 // A frame takes the key for a round trip even if the round cannot be won. Callers that poll would
-// thus keep the first in line from its turn, and a holder from joining. So they probe a contested
+// thus keep the first in the queue from its turn, and a holder from joining. So they probe a contested
 // name first: that round sends no frames, and goes straight to the inquiry.
 func (a *Attempt) startRound(now Instant, blocked []*Fault, contested bool) {
 	if a.phase != phaseReady {
@@ -50,7 +50,7 @@ func (a *Attempt) startRound(now Instant, blocked []*Fault, contested bool) {
 	a.byClock = false
 	for i := range a.nodes {
 		n := &a.nodes[i]
-		*n = nodeState{key: n.key, unackedSince: n.unackedSince, latestExpiry: n.latestExpiry, nodeLineState: n.nodeLineState}
+		*n = nodeState{key: n.key, unackedSince: n.unackedSince, latestExpiry: n.latestExpiry, nodeQueueState: n.nodeQueueState}
 		n.Fault = blocked[i]
 		if n.Fault != nil {
 			n.status = statusFailed
@@ -121,7 +121,7 @@ func (n *nodeState) updateKey(ev *Event) {
 	}
 }
 
-// countVote counts a grant as a vote, unless it would let the caller jump the node's line.
+// countVote counts a grant as a vote, unless it would let the caller jump the node's queue.
 func (a *Attempt) countVote(n *nodeState, ev *Event) {
 	n.status = statusFailed
 	if ev.Kind == EventFailed {
@@ -129,11 +129,11 @@ func (a *Attempt) countVote(n *nodeState, ev *Event) {
 	}
 	a.highest = max(a.highest, ev.Highest)
 	granted := ev.Answer.Code == protocol.Granted
-	jumpsLine := ev.Answer.Queued && !a.inLine
+	jumpsQueue := ev.Answer.Queued && !a.inQueue
 	switch {
 	case !granted && ev.Answer.Queued && a.req.Mode == protocol.Shared:
 		n.Response = ResponseBehind
-	case granted && !jumpsLine:
+	case granted && !jumpsQueue:
 		n.status = statusOK
 		n.kept = ev.Answer.Kept
 		n.highestBefore = ev.Highest
@@ -222,7 +222,7 @@ func (a *Attempt) win(now Instant) {
 	a.lastVerdict = nil
 	a.scheduleRenewal()
 	a.emit(EffectWon)
-	a.winInLine(now)
+	a.winInQueue(now)
 	for i := range a.nodes {
 		if a.req.isTakeover() && a.nodes[i].status == statusFailed {
 			a.releaseFormer(now, i)
@@ -230,11 +230,11 @@ func (a *Attempt) win(now Instant) {
 	}
 }
 
-// loseRound undoes the round. Outside the line it also finds out why the round was lost.
+// loseRound undoes the round. Outside the queue it also finds out why the round was lost.
 func (a *Attempt) loseRound(now Instant) {
 	a.undoRound()
-	if a.inLine {
-		a.loseInLine(now)
+	if a.inQueue {
+		a.loseInQueue(now)
 		return
 	}
 	a.setPhase(phaseJudging)

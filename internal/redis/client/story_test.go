@@ -47,7 +47,7 @@ var (
 		"silent": FaultTimeout, "down": FaultDown, "quarantined": FaultQuarantined, "unfit": FaultUnfit, "mismatch": FaultMismatch,
 	}
 	effectNames = map[EffectKind]string{
-		EffectWithdrew: "withdrew", EffectWon: "won", EffectRoundLost: "round lost", EffectWaiting: "waits", EffectGaveUp: "gave up", EffectLeftLine: "left",
+		EffectWithdrew: "withdrew", EffectWon: "won", EffectRoundLost: "round lost", EffectWaiting: "waits", EffectGaveUp: "gave up", EffectLeftQueue: "left",
 		EffectExtended: "extended", EffectNotExtended: "not extended", EffectVanished: "vanished", EffectLost: "lost", EffectReleased: "released",
 		EffectMoved: "moved",
 	}
@@ -180,7 +180,7 @@ func (s *story) outcome(node int, kind string, o options) Event {
 	ev.Kind, ev.Lasts, ev.Highest = EventAnswered, o.duration("lasts", s.req.TTL), uint64(o.number("highest", 0))
 	ev.Restart = o.text("restarted", "")
 	ev.Answer = &protocol.Answer{
-		Queued: o.has("line"), Kept: o.has("kept"), Ahead: o.number("ahead", 0), Holder: o.text("by", ""),
+		Queued: o.has("queued"), Kept: o.has("kept"), Ahead: o.number("ahead", 0), Holder: o.text("by", ""),
 		Remaining: o.duration("for", 0).Milliseconds(),
 	}
 	if ev.Answer.Holder == "us" {

@@ -7,7 +7,7 @@ type Proposer interface {
 	// Propose returns the nodes' time in microseconds, and the highest number that is known of
 	// the name's shard.
 	Propose(now Instant, name string) (micros, highest uint64)
-	// NextTicket returns the nodes' time in microseconds, as a place in a line.
+	// NextTicket returns the nodes' time in microseconds, as a place in a queue.
 	NextTicket(now Instant) uint64
 }
 

@@ -57,7 +57,7 @@ type tally struct {
 
 	holder   string // the holder that most nodes name
 	against  int    // they name that holder, or say that other waiters come first
-	lined    int    // they have the caller in line
+	queued   int    // they have the caller in the queue
 	takeover bool   // the attempt is a takeover
 }
 
@@ -84,7 +84,7 @@ func (t *tally) reason(cfg *Config) Reason {
 		return ReasonLate
 
 	// A quorum votes, or still may.
-	case t.lined >= quorum:
+	case t.queued >= quorum:
 		return ReasonHeld
 	case t.voted < quorum, unavailable <= spare:
 		return ReasonUndecided
@@ -97,7 +97,7 @@ func (t *tally) reason(cfg *Config) Reason {
 }
 
 func (a *Attempt) tally() tally {
-	t := tally{takeover: a.req.isTakeover(), lined: a.countPlaces()}
+	t := tally{takeover: a.req.isTakeover(), queued: a.countPlaces()}
 	t.holder, t.against = a.opposition()
 	for i := range a.nodes {
 		switch n := &a.nodes[i]; {
@@ -188,7 +188,7 @@ type Verdict struct {
 func (a *Attempt) Verdict() Verdict {
 	v := a.currentVerdict()
 	midRound := a.phase == phaseVoting || a.phase == phaseJudging
-	if midRound && !a.inLine {
+	if midRound && !a.inQueue {
 		v = Verdict{Outcomes: v.Outcomes}
 	}
 	if v.Reason == ReasonUndecided && a.lastVerdict != nil {

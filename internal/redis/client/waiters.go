@@ -7,12 +7,12 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// waiters are the callers of a process that stand in line. Usually only the first of each name
+// waiters are the callers of a process that wait in the queue. Usually only the first of each name
 // sends heartbeats, so a name costs a node the same however many callers wait for it.
 type waiters struct {
 	byName  map[string][]*Attempt // in the order in which they came
 	byPlace map[string]*Attempt
-	// polling is the number of callers that would stand in line if the process could subscribe.
+	// polling is the number of callers that would wait in the queue if the process could subscribe.
 	polling int
 }
 
@@ -22,7 +22,7 @@ func newWaiters() waiters {
 
 func (w *waiters) has(name string) bool { return len(w.byName[name]) > 0 }
 
-// HasWaiters reports whether some caller stands in line or wants to. The host must then subscribe to wakes.
+// HasWaiters reports whether some caller waits in the queue or wants to. The host must then subscribe to wakes.
 func (m *Machine) HasWaiters() bool { return len(m.waiters.byName) > 0 || m.waiters.polling > 0 }
 
 // updateWaiters files an attempt by its state after a step. If a name has a new first waiter, that
@@ -30,25 +30,25 @@ func (m *Machine) HasWaiters() bool { return len(m.waiters.byName) > 0 || m.wait
 func (m *Machine) updateWaiters(a *Attempt, heartbeatAt Instant) {
 	m.waiters.updatePolling(a)
 	m.waiters.updatePlace(a)
-	if a.inLine == a.sched.inLine {
+	if a.inQueue == a.sched.inQueue {
 		return
 	}
-	a.sched.inLine = a.inLine
-	line := m.waiters.byName[a.req.Name]
-	index := len(line)
-	if a.inLine {
-		line = append(line, a)
+	a.sched.inQueue = a.inQueue
+	queue := m.waiters.byName[a.req.Name]
+	index := len(queue)
+	if a.inQueue {
+		queue = append(queue, a)
 	} else {
-		index = slices.Index(line, a)
-		line = slices.Delete(line, index, index+1)
+		index = slices.Index(queue, a)
+		queue = slices.Delete(queue, index, index+1)
 	}
-	if len(line) == 0 {
+	if len(queue) == 0 {
 		delete(m.waiters.byName, a.req.Name)
 		return
 	}
-	m.waiters.byName[a.req.Name] = line
+	m.waiters.byName[a.req.Name] = queue
 	if index == 0 {
-		m.post(line[0], Event{Kind: EventFirstInProcess, At: heartbeatAt})
+		m.post(queue[0], Event{Kind: EventFirstInProcess, At: heartbeatAt})
 	}
 }
 
@@ -80,12 +80,12 @@ func (m *Machine) withdrawFollowers(a *Attempt) {
 		return
 	}
 	for _, follower := range m.waiters.byName[a.req.Name] {
-		m.post(follower, Event{Kind: EventLineUnreachable, At: a.outageSince})
+		m.post(follower, Event{Kind: EventQueueUnreachable, At: a.outageSince})
 	}
 }
 
 // SetSubscribed records whether the process receives a node's wakes. Without a subscription nobody
-// enters a line there, because the node would take the process for dead.
+// enters a queue there, because the node would take the process for dead.
 func (m *Machine) SetSubscribed(now Instant, node int, subscribed bool) {
 	l := &m.links[node]
 	l.subscribed = subscribed
@@ -148,13 +148,13 @@ func (m *Machine) reenterIfLost(l *Link, a *Attempt, ans *protocol.Answer) {
 	switch {
 	case ans.Lapsed: // the node took the whole process for dead
 		m.reenterAll(l, a)
-	case ans.Added && a.firstInProcess && enteredBefore: // this line expired, while another name kept the process alive
+	case ans.Added && a.firstInProcess && enteredBefore: // this queue expired, while another name kept the process alive
 		m.reenter(l, a.req.Name, a)
 	}
 }
 
 // HandleWake passes a wake to its waiter. If the place has no waiter any more, it is removed, and
-// that wakes the next in line.
+// that wakes the next in the queue.
 func (m *Machine) HandleWake(now Instant, node int, w protocol.Wake) {
 	switch a := m.waiters.byPlace[w.Place]; {
 	case a == nil:

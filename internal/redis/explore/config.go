@@ -93,7 +93,7 @@ type facts struct {
 	highest, written uint64
 	// broken has for each caller when its lease was broken, or zero.
 	broken [maxCallers]monotime.Instant
-	// behind has for each caller the set of those that stood in line when it came.
+	// behind has for each caller the set of those that waited in the queue when it came.
 	behind        [maxCallers]uint8
 	dead, stopped [maxProcesses]bool
 	came, faults  uint8

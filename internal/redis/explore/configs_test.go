@@ -30,7 +30,7 @@ const (
 	beat = time.Second
 	// pauses is time enough for pauses and timeouts, and too little for a beat.
 	pauses = beat / 2
-	// lapse is what a process costs that has stopped in line.
+	// lapse is what a process costs that has stopped in the queue.
 	lapse = protocol.QueueTTL*time.Millisecond + beat
 )
 

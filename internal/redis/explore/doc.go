@@ -5,7 +5,7 @@
 //   - nobody holds the name together with a writer, and nobody wins a kept name;
 //   - a token is above those of all earlier writers, and a writer's above all earlier ones;
 //   - a lease that an operator has broken ends within its TTL;
-//   - without a fault, nobody passes a rival that stood in line when it came;
+//   - without a fault, nobody passes a rival that waited in the queue when it came;
 //   - every order has an end, and everybody is served within the time that the world allows;
 //   - no key of the name is left at the end, unless a process has died.
 //

@@ -36,7 +36,7 @@ func visit(t *testing.T, worlds []world) {
 			}
 			t.Logf("%d states; everybody is served within %v", r.States, r.Longest.Round(time.Millisecond))
 			if !r.Sent[protocol.Enter] {
-				t.Error("nobody ever stood in line")
+				t.Error("nobody ever waited in the queue")
 			}
 			if (w.Tie || w.Counters != World{}.Counters || w.Floors != World{}.Floors) && !r.Sent[protocol.Raise] {
 				t.Error("no token was ever raised")

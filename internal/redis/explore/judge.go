@@ -97,8 +97,8 @@ func (w *World) unserved(s *state) int {
 	return -1
 }
 
-// inLine returns the set of callers that all nodes within their reach have in line.
-func (w *World) inLine(s *state) (set uint8) {
+// inQueue returns the set of callers that all nodes within their reach have in the queue.
+func (w *World) inQueue(s *state) (set uint8) {
 	for i, c := range w.Callers {
 		place := protocol.Place{Waiter: firstID(i)[:protocol.WaiterDigits], Client: clients[c.Process], Mode: c.Mode}.String()
 		set |= 1 << i

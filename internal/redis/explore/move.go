@@ -182,7 +182,7 @@ func (x *search) come(s *state, m move) {
 	if giver := x.giver(c); giver >= 0 {
 		r.FormerID = x.caller(s, giver).attempt.ID()
 	} else if !x.Tie {
-		s.behind[c] = x.inLine(s)
+		s.behind[c] = x.inQueue(s)
 	}
 	s.came++
 	x.run(s, m, sumOf(r), func(p *machine) {

@@ -29,7 +29,7 @@ func (x *search) trace() string {
 		} else if m.kind == read {
 			last := len(wire.answers) - 1
 			op, a := s.processes[m.process].requests[m.node][last].op, wire.answers[last].answer
-			fmt.Fprintf(&b, ": %s id=%.1s%s place=%.1s token=%d: %v line=%t counter=%d",
+			fmt.Fprintf(&b, ": %s id=%.1s%s place=%.1s token=%d: %v queued=%t counter=%d",
 				op.Kind.String(), op.ID, op.ID[max(len(op.ID)-2, 0):], op.Place, op.Token, a.Code, a.Queued, a.Counter)
 		}
 		for c := range x.Callers {

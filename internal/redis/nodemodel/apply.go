@@ -87,7 +87,7 @@ type run struct {
 	op   protocol.Op
 	key  string // of the lease
 	now  int64
-	// dropped is true if the operation has dropped a place from the line.
+	// dropped is true if the operation has dropped a place from the queue.
 	dropped bool
 }
 

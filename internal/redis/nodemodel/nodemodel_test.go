@@ -281,17 +281,17 @@ func TestAnotherFrameBetweenSetAndCount(t *testing.T) {
 }
 
 func TestWrongTypes(t *testing.T) {
-	l := newLine(t)
-	l.SetField(leaseKey, "a", "b")
-	l.want(protocol.Refused, exclusive(idA))
-	l.want(protocol.Refused, shared(idA))
+	f := newFixture(t)
+	f.SetField(leaseKey, "a", "b")
+	f.want(protocol.Refused, exclusive(idA))
+	f.want(protocol.Refused, shared(idA))
 	for kind := protocol.Extend; kind <= protocol.Enter; kind++ {
-		l.want(protocol.WrongType, protocol.Op{Kind: kind, ID: idA, NewID: idC, TTL: 300, Expires: nowMS + 300, Place: writerA})
+		f.want(protocol.WrongType, protocol.Op{Kind: kind, ID: idA, NewID: idC, TTL: 300, Expires: nowMS + 300, Place: writerA})
 	}
-	l.Delete(leaseKey)
-	l.Set(keys.Counters(), Value{Text: "x"})
-	l.want(protocol.Failed, exclusive(idA))
-	l.want(protocol.Done, release(idA, writerA))
+	f.Delete(leaseKey)
+	f.Set(keys.Counters(), Value{Text: "x"})
+	f.want(protocol.Failed, exclusive(idA))
+	f.want(protocol.Done, release(idA, writerA))
 }
 
 func TestExpiry(t *testing.T) {

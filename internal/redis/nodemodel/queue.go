@@ -6,8 +6,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// line is the key of the name's line, which is gone if it has expired.
-func (r *run) line() string {
+// queueKey is the key of the name's queue, which is gone if it has expired.
+func (r *run) queueKey() string {
 	key := r.call.Keys.Queue(r.op.Name)
 	r.node.expire(key, r.now)
 	return key
@@ -16,7 +16,7 @@ func (r *run) line() string {
 // open reports whether the name is free, or for a reader shared. A kept name is neither.
 func (r *run) open(mode protocol.Mode) bool { return r.vacant(mode) && !r.kept() }
 
-// living takes a member of a line apart, and reports whether it is the place of a living client.
+// living takes a member of a queue apart, and reports whether it is the place of a living client.
 // An entry that lies too far ahead is from before the clock went back.
 func (n *Node) living(keys protocol.Keyspace, member string, now int64) (protocol.Place, bool) {
 	p, ok := protocol.ParsePlace(member)
@@ -26,18 +26,18 @@ func (n *Node) living(keys protocol.Keyspace, member string, now int64) (protoco
 }
 
 func (r *run) enter() protocol.Answer {
-	line := r.line()
+	queue := r.queueKey()
 	place, lived := r.node.living(r.call.Keys, r.op.Place, r.now)
 	if place.Client == "" {
 		return failed("bad place")
 	}
 	renewed := r.renew(place.Client, lived)
-	if !renewed || !r.node.fitsZset(line, r.now) {
+	if !renewed || !r.node.fitsZset(queue, r.now) {
 		return protocol.Answer{Code: protocol.WrongType}
 	}
 	_, stood := r.position(r.op.Place)
-	r.node.SetScore(line, r.op.Place, r.op.Ticket)
-	r.node.SetEnd(line, r.ms()+protocol.QueueTTL)
+	r.node.SetScore(queue, r.op.Place, r.op.Ticket)
+	r.node.SetEnd(queue, r.ms()+protocol.QueueTTL)
 
 	_, first := r.next(0)
 	if first.Mode == protocol.Shared || place.Mode == protocol.Shared {
@@ -105,11 +105,11 @@ func (r *run) awaited() bool {
 	}
 }
 
-// position returns how many stand before a member of the line, and whether it is one.
+// position returns how many stand before a member of the queue, and whether it is one.
 func (r *run) position(member string) (ahead int, stands bool) {
-	line := r.line()
-	if ticket, stands := r.node.members(line, r.now)[member]; stands {
-		return r.node.rank(line, member, ticket), true
+	queue := r.queueKey()
+	if ticket, stands := r.node.members(queue, r.now)[member]; stands {
+		return r.node.rank(queue, member, ticket), true
 	}
 	return 0, false
 }
@@ -131,7 +131,7 @@ func (r *run) renew(client string, lived bool) bool {
 
 // leave removes the operation's place. It reports whether that was there, and a writer's.
 func (r *run) leave() (left, writer bool) {
-	if r.op.Place == "" || !r.node.deleteMember(r.line(), r.op.Place) {
+	if r.op.Place == "" || !r.node.deleteMember(r.queueKey(), r.op.Place) {
 		return false, false
 	}
 	p, ok := protocol.ParsePlace(r.op.Place)
@@ -140,20 +140,20 @@ func (r *run) leave() (left, writer bool) {
 
 // next returns the first living place from a rank on, or no member. It drops the others on its way.
 func (r *run) next(rank int) (member string, p protocol.Place) {
-	for line := r.line(); rank < len(r.node.ordered(line)); {
-		member := r.node.ordered(line)[rank]
+	for queue := r.queueKey(); rank < len(r.node.ordered(queue)); {
+		member := r.node.ordered(queue)[rank]
 		if p, lives := r.node.living(r.call.Keys, member, r.now); lives {
 			return member, p
 		}
-		r.dropped = r.node.deleteMember(line, member)
+		r.dropped = r.node.deleteMember(queue, member)
 	}
 	return "", protocol.Place{}
 }
 
 // firstWriter returns the rank of the first writer that listens. It drops the dead writers before it.
 func (r *run) firstWriter() (rank int, found bool) {
-	for line := r.line(); rank < len(r.node.ordered(line)); {
-		member := r.node.ordered(line)[rank]
+	for queue := r.queueKey(); rank < len(r.node.ordered(queue)); {
+		member := r.node.ordered(queue)[rank]
 		p, lives := r.node.living(r.call.Keys, member, r.now)
 		switch {
 		case p.Client == "" || p.Mode == protocol.Shared:
@@ -161,7 +161,7 @@ func (r *run) firstWriter() (rank int, found bool) {
 		case lives && r.listens(p.Client):
 			return rank, true
 		default:
-			r.dropped = r.node.deleteMember(line, member)
+			r.dropped = r.node.deleteMember(queue, member)
 		}
 	}
 	return 0, false
@@ -218,10 +218,10 @@ func (r *run) publish(member string, p protocol.Place) bool {
 
 // Line lists who waits for a name at now, in microseconds since 1970.
 func (n *Node) Line(l protocol.Line, now int64) protocol.LineReply {
-	line := l.Keys.Queue(l.Name)
-	tickets := n.members(line, now)
+	queue := l.Keys.Queue(l.Name)
+	tickets := n.members(queue, now)
 	reply := protocol.LineReply{Waiting: len(tickets)}
-	for _, member := range n.ordered(line)[:max(0, min(l.Most, len(tickets)))] {
+	for _, member := range n.ordered(queue)[:max(0, min(l.Most, len(tickets)))] {
 		if p, lives := n.living(l.Keys, member, now); lives {
 			reply.First = append(reply.First, protocol.Entry{Place: p, Ticket: tickets[member]})
 		} else {

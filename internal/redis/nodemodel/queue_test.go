@@ -19,32 +19,32 @@ var (
 	writerC, readerC = placeOf(idC, protocol.Exclusive), placeOf(idC, protocol.Shared)
 )
 
-// line is a node with a clock, to which the clients A, B and C listen.
-type line struct {
+// fixture is a node with a clock, to which the clients A, B and C listen.
+type fixture struct {
 	*Node
 	t   *testing.T
 	now int64
 }
 
-func newLine(t *testing.T) *line {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	l := &line{introduced(t), t, now}
+	f := &fixture{introduced(t), t, now}
 	for _, client := range []string{idA, idB, idC} {
-		l.Listen(client, true)
+		f.Listen(client, true)
 	}
-	return l
+	return f
 }
 
 // want carries out op, which must be answered with code and wake exactly those places.
-func (l *line) want(code protocol.Code, op protocol.Op, woken ...string) protocol.Answer {
-	l.t.Helper()
-	a := l.Apply(call(op), l.now).Answers[0]
+func (f *fixture) want(code protocol.Code, op protocol.Op, woken ...string) protocol.Answer {
+	f.t.Helper()
+	a := f.Apply(call(op), f.now).Answers[0]
 	var got []string
-	for _, w := range l.TakeWakes() {
+	for _, w := range f.TakeWakes() {
 		got = append(got, w.Place)
 	}
 	if a.Code != code || !slices.Equal(got, woken) || op.Kind == protocol.Release && a.Queued != (len(got) > 0) {
-		l.t.Fatalf("answered %+v and woke %q, want %v and %q", a, got, code, woken)
+		f.t.Fatalf("answered %+v and woke %q, want %v and %q", a, got, code, woken)
 	}
 	return a
 }
@@ -68,143 +68,143 @@ func release(id, place string) protocol.Op {
 }
 
 func TestWritersAreWokenByTicket(t *testing.T) {
-	l := newLine(t)
-	if a := l.want(protocol.Turn, enter(writerA, 1)); !a.Lapsed {
+	f := newFixture(t)
+	if a := f.want(protocol.Turn, enter(writerA, 1)); !a.Lapsed {
 		t.Errorf("a new client: %+v", a)
 	}
-	l.want(protocol.Waiting, enter(writerB, 3), writerA)
-	if a := l.want(protocol.Granted, exclusive(idA)); !a.Queued {
-		t.Errorf("the frame shows no line: %+v", a)
+	f.want(protocol.Waiting, enter(writerB, 3), writerA)
+	if a := f.want(protocol.Granted, exclusive(idA)); !a.Queued {
+		t.Errorf("the frame shows no queue: %+v", a)
 	}
-	l.want(protocol.Held, enter(writerC, 2))
-	if a := l.want(protocol.Held, enter(writerB, 3)); a.Ahead != 1 || a.Lapsed || a.Counter != 50 {
+	f.want(protocol.Held, enter(writerC, 2))
+	if a := f.want(protocol.Held, enter(writerB, 3)); a.Ahead != 1 || a.Lapsed || a.Counter != 50 {
 		t.Errorf("behind the holder and one waiter: %+v", a)
 	}
-	l.want(protocol.Done, release(idA, ""), writerA) // an undo keeps its turn
-	l.want(protocol.Absent, release(idA, ""))
-	l.want(protocol.Absent, release("", writerA), writerC)
-	l.want(protocol.Granted, exclusive(idC))
-	l.want(protocol.Held, release("", writerC))
-	l.want(protocol.Done, protocol.Op{Kind: protocol.Break, ID: idC, Now: true}, writerB)
+	f.want(protocol.Done, release(idA, ""), writerA) // an undo keeps its turn
+	f.want(protocol.Absent, release(idA, ""))
+	f.want(protocol.Absent, release("", writerA), writerC)
+	f.want(protocol.Granted, exclusive(idC))
+	f.want(protocol.Held, release("", writerC))
+	f.want(protocol.Done, protocol.Op{Kind: protocol.Break, ID: idC, Now: true}, writerB)
 }
 
 func TestReadersDoNotPassAWriter(t *testing.T) {
-	l := newLine(t)
-	l.want(protocol.Turn, enter(writerB, 2))
-	if a := l.want(protocol.Refused, shared(idA), writerB); !a.Queued {
+	f := newFixture(t)
+	f.want(protocol.Turn, enter(writerB, 2))
+	if a := f.want(protocol.Refused, shared(idA), writerB); !a.Queued {
 		t.Errorf("%+v", a)
 	}
-	l.want(protocol.Turn, enter(readerA, 1))
-	l.want(protocol.Granted, shared(idA))
-	l.want(protocol.Held, enter(readerC, 3))
-	l.want(protocol.Refused, shared(idC))
-	l.want(protocol.Held, release("", writerB), readerA, readerC)
-	l.want(protocol.Granted, shared(idC))
-	l.want(protocol.Held, enter(writerB, 4))
-	l.want(protocol.Done, release(idA, readerA))
-	l.want(protocol.Done, release(idC, readerC), writerB)
+	f.want(protocol.Turn, enter(readerA, 1))
+	f.want(protocol.Granted, shared(idA))
+	f.want(protocol.Held, enter(readerC, 3))
+	f.want(protocol.Refused, shared(idC))
+	f.want(protocol.Held, release("", writerB), readerA, readerC)
+	f.want(protocol.Granted, shared(idC))
+	f.want(protocol.Held, enter(writerB, 4))
+	f.want(protocol.Done, release(idA, readerA))
+	f.want(protocol.Done, release(idC, readerC), writerB)
 }
 
 func TestAClientThatDoesNotListenIsDropped(t *testing.T) {
-	l := newLine(t)
-	l.want(protocol.Granted, exclusive(idA))
-	l.want(protocol.Held, enter(writerB, 1))
-	l.want(protocol.Held, enter(writerC, 2))
-	l.want(protocol.Held, enter(readerB, 3))
-	l.SetScore(keys.Queue("x"), "no place", 0)
-	l.Listen(idB, false)
-	l.want(protocol.Done, release(idA, ""), writerC)
-	if r := l.Line(protocol.Line{Keys: keys, Name: "x", Most: 5}, now); r.Waiting != 1 || len(r.First) != 1 || r.First[0].Ticket != 2 {
+	f := newFixture(t)
+	f.want(protocol.Granted, exclusive(idA))
+	f.want(protocol.Held, enter(writerB, 1))
+	f.want(protocol.Held, enter(writerC, 2))
+	f.want(protocol.Held, enter(readerB, 3))
+	f.SetScore(keys.Queue("x"), "no place", 0)
+	f.Listen(idB, false)
+	f.want(protocol.Done, release(idA, ""), writerC)
+	if r := f.Line(protocol.Line{Keys: keys, Name: "x", Most: 5}, now); r.Waiting != 1 || len(r.First) != 1 || r.First[0].Ticket != 2 {
 		t.Errorf("%+v", r)
 	}
-	if a := l.want(protocol.Turn, enter(writerB, 1)); !a.Lapsed {
+	if a := f.want(protocol.Turn, enter(writerB, 1)); !a.Lapsed {
 		t.Errorf("%+v", a)
 	}
 }
 
 func TestAClientLapses(t *testing.T) {
 	for _, step := range []int64{protocol.QueueTTL, -protocol.ClockSlack} {
-		l := newLine(t)
-		l.want(protocol.Turn, enter(writerA, 1))
-		l.now += step * 1000
-		l.want(protocol.Waiting, enter(writerB, 2), writerA)
-		l.now += step * 10
-		l.want(protocol.Turn, enter(writerB, 2))
-		l.now += (protocol.QueueTTL + 1) * 1000
+		f := newFixture(t)
+		f.want(protocol.Turn, enter(writerA, 1))
+		f.now += step * 1000
+		f.want(protocol.Waiting, enter(writerB, 2), writerA)
+		f.now += step * 10
+		f.want(protocol.Turn, enter(writerB, 2))
+		f.now += (protocol.QueueTTL + 1) * 1000
 		frame := exclusive(idC)
-		frame.Expires = l.now/1000 + 1000
-		if a := l.want(protocol.Granted, frame); a.Queued {
-			t.Error("the line has not expired")
+		frame.Expires = f.now/1000 + 1000
+		if a := f.want(protocol.Granted, frame); a.Queued {
+			t.Error("the queue has not expired")
 		}
 	}
 }
 
 func TestAKeptNameWakesNobody(t *testing.T) {
-	l := newLine(t)
-	l.Set(keys.Kept("x"), Value{Text: "k", Expires: nowMS + 9000})
-	if a := l.want(protocol.Held, enter(writerB, 1)); a.Holder != protocol.KeptHolder || a.Remaining != 9000 {
+	f := newFixture(t)
+	f.Set(keys.Kept("x"), Value{Text: "k", Expires: nowMS + 9000})
+	if a := f.want(protocol.Held, enter(writerB, 1)); a.Holder != protocol.KeptHolder || a.Remaining != 9000 {
 		t.Errorf("%+v", a)
 	}
-	if a := l.want(protocol.Granted, exclusive(idA)); !a.Kept {
+	if a := f.want(protocol.Granted, exclusive(idA)); !a.Kept {
 		t.Errorf("%+v", a)
 	}
-	l.want(protocol.Done, release(idA, ""))
+	f.want(protocol.Done, release(idA, ""))
 }
 
-func TestLineOfAnotherType(t *testing.T) {
-	l := newLine(t)
-	l.Set(keys.Queue("x"), Value{Text: "else"})
-	l.want(protocol.Granted, exclusive(idA))
-	l.want(protocol.Done, release(idA, writerA))
-	l.want(protocol.WrongType, enter(writerA, 1))
+func TestQueueOfAnotherType(t *testing.T) {
+	f := newFixture(t)
+	f.Set(keys.Queue("x"), Value{Text: "else"})
+	f.want(protocol.Granted, exclusive(idA))
+	f.want(protocol.Done, release(idA, writerA))
+	f.want(protocol.WrongType, enter(writerA, 1))
 }
 
-func TestALongLineKeepsItsOrder(t *testing.T) {
+func TestALongQueueKeepsItsOrder(t *testing.T) {
 	const waiters = 5000
 	place := func(i uint64) string {
 		return protocol.Place{Waiter: fmt.Sprintf("%024x", waiters-i), Client: idB}.String()
 	}
-	l := newLine(t)
-	l.want(protocol.Granted, exclusive(idA))
+	f := newFixture(t)
+	f.want(protocol.Granted, exclusive(idA))
 	for i := range uint64(2 * waiters) {
 		ticket := i * 7 % waiters
-		l.want(protocol.Held, enter(place(ticket), ticket))
+		f.want(protocol.Held, enter(place(ticket), ticket))
 	}
-	l.want(protocol.Done, release(idA, ""), place(0))
+	f.want(protocol.Done, release(idA, ""), place(0))
 	for i := range uint64(waiters - 1) {
-		l.want(protocol.Absent, release("", place(i)), place(i+1))
+		f.want(protocol.Absent, release("", place(i)), place(i+1))
 	}
 }
 
 func TestASharedNameEndsWithItsLastReader(t *testing.T) {
-	l := newLine(t)
+	f := newFixture(t)
 	wantReaders := func(readers int, remaining int64) {
 		t.Helper()
-		if a := l.want(protocol.Held, release("", "")); a.Readers != readers || a.Remaining != remaining {
+		if a := f.want(protocol.Held, release("", "")); a.Readers != readers || a.Remaining != remaining {
 			t.Fatalf("%+v, want %d readers for %d ms", a, readers, remaining)
 		}
 	}
-	l.want(protocol.Granted, shared(idA))
-	l.want(protocol.Granted, shared(idB))
-	l.want(protocol.Done, protocol.Op{Kind: protocol.Extend, ID: idB, TTL: 900})
-	l.want(protocol.Granted, protocol.Op{Kind: protocol.Replace, ID: idB, NewID: idC, Expires: nowMS + 100})
+	f.want(protocol.Granted, shared(idA))
+	f.want(protocol.Granted, shared(idB))
+	f.want(protocol.Done, protocol.Op{Kind: protocol.Extend, ID: idB, TTL: 900})
+	f.want(protocol.Granted, protocol.Op{Kind: protocol.Replace, ID: idB, NewID: idC, Expires: nowMS + 100})
 	wantReaders(2, 900)
-	l.now += 400_000
+	f.now += 400_000
 	wantReaders(1, 500)
-	l.want(protocol.Held, protocol.Op{Kind: protocol.Extend, ID: idA, TTL: 900})
-	l.now -= 60e6
+	f.want(protocol.Held, protocol.Op{Kind: protocol.Extend, ID: idA, TTL: 900})
+	f.now -= 60e6
 	wantReaders(2, maxTTL)
-	l.want(protocol.Done, release(idA, ""))
-	l.want(protocol.Done, release(idC, ""))
-	l.want(protocol.Absent, release("", ""))
+	f.want(protocol.Done, release(idA, ""))
+	f.want(protocol.Done, release(idC, ""))
+	f.want(protocol.Absent, release("", ""))
 }
 
 func TestReadersOfProtocol1(t *testing.T) {
-	l := newLine(t)
-	l.Set(leaseKey, Value{Text: protocol.FormerShared, Expires: nowMS + 300})
-	l.SetScore(keys.FormerReaders("x"), idA, uint64(nowMS+300))
-	l.want(protocol.Held, protocol.Op{Kind: protocol.Extend, ID: idA, TTL: 900})
-	l.want(protocol.Held, enter(readerB, 1))
-	l.want(protocol.Done, protocol.Op{Kind: protocol.Break, ID: protocol.FormerShared})
-	l.want(protocol.Done, release(idA, ""), readerB)
+	f := newFixture(t)
+	f.Set(leaseKey, Value{Text: protocol.FormerShared, Expires: nowMS + 300})
+	f.SetScore(keys.FormerReaders("x"), idA, uint64(nowMS+300))
+	f.want(protocol.Held, protocol.Op{Kind: protocol.Extend, ID: idA, TTL: 900})
+	f.want(protocol.Held, enter(readerB, 1))
+	f.want(protocol.Done, protocol.Op{Kind: protocol.Break, ID: protocol.FormerShared})
+	f.want(protocol.Done, release(idA, ""), readerB)
 }

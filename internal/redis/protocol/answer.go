@@ -76,7 +76,7 @@ type Answer struct {
 	// Lapsed (Enter) is true if the client did not count as living: its entry was missing, had
 	// ended or lay too far ahead. Its other places may be gone.
 	Lapsed bool
-	// Added (Enter) is true if the place was not in the line.
+	// Added (Enter) is true if the place was not in the queue.
 	Added bool
 	// Denied (Failed) is true if the credentials do not allow the operation.
 	Denied bool
@@ -84,7 +84,7 @@ type Answer struct {
 	// does not include the floor. One that is no whole number below MaxExact − 1 fails the
 	// operations that count.
 	Counter uint64
-	// Ahead (Enter) is how many stand before the place. The first in line is left out if it is
+	// Ahead (Enter) is how many stand before the place. The first in the queue is left out if it is
 	// the exclusive holder.
 	Ahead int
 

@@ -24,28 +24,28 @@ type Kind uint8
 // says what it found instead: Absent, Held, Broken, Foreign or WrongType.
 const (
 	// Acquire is a frame. It stores the lease until Expires if the key is free: Granted or
-	// Refused. Then it counts, in both cases, and sets Line and Kept. It does not look at
+	// Refused. Then it counts, in both cases, and sets Queued and Kept. It does not look at
 	// the guard. Exclusive, it is five plain commands. Others may come between them, so the last
 	// reads the key again: a lease that is gone by then is Stale.
 	//
 	// Shared, it is a script, and is also granted beside other readers. It is refused, with
-	// Line, if a writer whose client listens stands before Place in line, or anywhere in line if
-	// Place is not there. Then it wakes, if the name is free. Line is not set otherwise.
+	// Queued, if a writer whose client listens stands before Place in the queue, or anywhere in the queue if
+	// Place is not there. Then it wakes, if the name is free. Queued is not set otherwise.
 	Acquire Kind = 1 + iota
 	// Extend raises the remaining time of the lease of ID to TTL: Done. It never creates and
 	// never shortens.
 	Extend
 	// Join stores, until Expires, a lease that ID holds on other nodes, and counts: Done. It
-	// goes before line, floor and kept names. If ID has the lease already, it is not shortened.
+	// goes before the queue, the floor and kept names. If ID has the lease already, it is not shortened.
 	Join
 	// Raise counts, and stores Token as the lease's number, if ID has the lease: Done.
 	Raise
 	// Replace hands the lease of ID to NewID, with Token and Owner, until Expires at least, and
 	// counts: Granted. It may be repeated: it does the same to a lease of NewID.
 	Replace
-	// Release deletes the lease of ID, broken or not: Done. It also removes Place from the line.
+	// Release deletes the lease of ID, broken or not: Done. It also removes Place from the queue.
 	// Either may be empty. It wakes if it removed something and the name is free now, or if it
-	// removed the place of a writer. Line is set if somebody was woken.
+	// removed the place of a writer. Queued is set if somebody was woken.
 	Release
 	// Break marks the lease of ID so that it cannot be extended: Done. With Now it deletes the
 	// lease and wakes. It names the lease, because a late one must not hit the next holder.
@@ -54,7 +54,7 @@ const (
 	Break
 	// Inspect reads a lease.
 	Inspect
-	// Enter puts Place into the line with Ticket, and makes the line and the place's client last
+	// Enter puts Place into the queue with Ticket, and makes the queue and the place's client last
 	// for QueueTTL. It drops the places of dead clients that are in the way. It answers Turn if
 	// the place may take the name now, Waiting if the name is free for somebody else, and
 	// otherwise who has it. It sets Ahead, Lapsed, Added and Counter. It wakes others than Place
@@ -71,7 +71,7 @@ const (
 	// Recall reads the record, whoever has the lease: Held or Absent.
 	Recall
 	// Probe says what a newcomer's frame would meet, and stores nothing: Turn if it could keep the
-	// name, Waiting if the name is free for somebody in line, and otherwise who has it. It drops
+	// name, Waiting if the name is free for somebody in the queue, and otherwise who has it. It drops
 	// the places of dead clients that are in the way, and wakes if it did.
 	Probe
 )
@@ -135,7 +135,7 @@ type Op struct {
 	Owner string
 	// Place (Enter, Release, a shared Acquire) is a Place, as a string.
 	Place string
-	// Ticket (Enter) orders the line.
+	// Ticket (Enter) orders the queue.
 	Ticket uint64
 	// Token (Acquire, Join, Raise, Replace, Keep, Copy, Free) is the number of the lease.
 	Token uint64

@@ -6,7 +6,7 @@ import (
 )
 
 // QueueTTL is for how many milliseconds after an Enter its client counts as living, and its
-// line lasts.
+// queue lasts.
 const QueueTTL = 3000
 
 // WaiterDigits is how many hexadecimal digits name a waiter. The ids of its leases begin with
@@ -19,7 +19,7 @@ const (
 	sharedLetter    = "s"
 )
 
-// Place is a caller in the line of a name.
+// Place is a caller in the queue of a name.
 type Place struct {
 	// Waiter names the caller. Client names its process, in 32 hexadecimal digits.
 	Waiter, Client string
@@ -27,7 +27,7 @@ type Place struct {
 	Owner          string
 }
 
-// String is the member of the line's sorted set: waiter, client, x or s, and the owner label
+// String is the member of the queue's sorted set: waiter, client, x or s, and the owner label
 // if there is one, with spaces between them.
 func (p Place) String() string {
 	mode := " " + exclusiveLetter
@@ -61,7 +61,7 @@ func ParsePlace(text string) (Place, bool) {
 // Wake is what a node publishes to a client when one of its places may take a name. It is
 // advice, and grants nothing.
 //
-// To wake, a node goes through the line from its head. It drops what is no place, and the
+// To wake, a node goes through the queue from its head. It drops what is no place, and the
 // places of clients that do not live. It wakes the first if that is a writer and the name is
 // free. It wakes all readers that lead if the name is free or shared. A client that does not
 // listen no longer lives from then on. In a crowd of more than eight readers, a server need not
@@ -72,7 +72,8 @@ type Wake struct {
 	Counter uint64
 }
 
-// Line asks who waits for a name. It needs no guard, and changes nothing.
+// Line asks for the queue of a name. It needs no guard, and changes nothing. It and LineReply keep
+// their names because released method signatures contain them.
 type Line struct {
 	Keys Keyspace
 	Name string
@@ -80,7 +81,7 @@ type Line struct {
 	Most int
 }
 
-// LineReply is what a node knows of a line. Places of dead clients among the first are left out.
+// LineReply is what a node knows of a queue. Places of dead clients among the first are left out.
 type LineReply struct {
 	// Waiting is how many stand in it.
 	Waiting int

@@ -60,7 +60,7 @@ func (k *caller) endWait() {
 
 func (k *caller) cancel() {
 	if k.hold == nil && !k.over {
-		k.counts.either(k.attempt.InLine(), "cancelled: in line", "cancelled: outside the line")
+		k.counts.either(k.attempt.InQueue(), "cancelled: in the queue", "cancelled: outside the queue")
 		k.tracef("%s is cancelled", short(k.attempt.ID()))
 		k.ask(client.EventCancel)
 		k.finish(!k.resumes())
@@ -128,7 +128,7 @@ func (k *caller) won() {
 	k.history = append(k.history, k.hold)
 	k.counts.either(k.resumes(), "resume: won", "acquire: won")
 	k.counts.either(k.shared(), "won: shared", "won: exclusive")
-	k.counts.either(k.stood != 0, "won: in line", "won: outside the line")
+	k.counts.either(k.stood != 0, "won: in the queue", "won: outside the queue")
 	k.counts.either(a.ByClock(), "won: by a clock", "won: by counters")
 	k.counts.either(k.cfg.bestEffort(k.index), "won: with best effort", "won: checked")
 	k.use()

@@ -87,7 +87,7 @@ func TestRegister(t *testing.T) {
 
 func TestQueueKeepsOrder(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 1))
-	q := &queue{}
+	q := &eventQueue{}
 	type stamp struct {
 		at  monotime.Instant
 		seq int

@@ -26,8 +26,8 @@ type Config struct {
 	Brief int
 	// CounterOnly keeps nodes out that would begin to count at their clock.
 	CounterOnly bool
-	// Line is which part of the acquires waits in line, Readers which part shares.
-	Line, Readers float64
+	// Queued is the share of the acquires that wait in the queue, and Readers the share of readers.
+	Queued, Readers float64
 	// BeyondAssumptions runs go beyond what leases can bear.
 	BeyondAssumptions bool
 	// Minority runs have no faults but those of N − q nodes at a time.
@@ -114,7 +114,7 @@ func Draw(seed uint64) Config {
 		// up the numbers.
 		c.ClientOffset[0] = 260 * 365 * 24 * time.Hour
 	}
-	c.Line, c.Readers = pick(rnd, 0, 0.5, 1, 1), pick(rnd, 0, 0, 0.3, 0.7)
+	c.Queued, c.Readers = pick(rnd, 0, 0.5, 1, 1), pick(rnd, 0, 0, 0.3, 0.7)
 	return c
 }
 
@@ -128,9 +128,9 @@ func pick[T any](rnd *rand.Rand, from ...T) T { return from[rnd.IntN(len(from))]
 
 // String is the configuration on one line.
 func (c Config) String() string {
-	return fmt.Sprintf("seed %d: N=%d q=%d clients=%d×%d brief=%d names=%d ttl=%v..%v timeout=%v drift=%v latency=%v+%v hold=%v line=%v readers=%v counteronly=%v wild=%v",
+	return fmt.Sprintf("seed %d: N=%d q=%d clients=%d×%d brief=%d names=%d ttl=%v..%v timeout=%v drift=%v latency=%v+%v hold=%v queued=%v readers=%v counteronly=%v wild=%v",
 		c.Seed, c.Nodes, c.Quorum, c.Clients, c.Workers, c.Brief, c.Names, c.MinTTL, c.MaxTTL, c.NodeTimeout,
-		c.Drift.Rate, c.Latency, c.Jitter, c.Hold, c.Line, c.Readers, c.CounterOnly, c.BeyondAssumptions)
+		c.Drift.Rate, c.Latency, c.Jitter, c.Hold, c.Queued, c.Readers, c.CounterOnly, c.BeyondAssumptions)
 }
 
 // Patience is how long after the heal every client must have had every name:
@@ -154,8 +154,8 @@ func (c Config) Patience(s Script) time.Duration {
 }
 
 // leftover is for how long nodes may keep what nobody has any more: the lease of a process
-// that has ended, and places in line.
-func (c Config) leftover() time.Duration { return c.longestTTL() + lineLife }
+// that has ended, and places in the queue.
+func (c Config) leftover() time.Duration { return c.longestTTL() + queueTTL }
 
 // keyspace is where the locks live on the nodes.
 var keyspace = protocol.Keyspace{Namespace: "redlock"}

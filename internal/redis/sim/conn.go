@@ -179,7 +179,7 @@ func (c *conn) carry(f *client.Batch) {
 	}
 	if c.net.chance(c.net.dup) && repeatable(&f.Call) {
 		c.counts.add("network: doubled")
-		c.queue.after(c.net.lag(), func() { s.call(&f.Call) })
+		c.eventQueue.after(c.net.lag(), func() { s.call(&f.Call) })
 	}
 	c.request(steps, func() {
 		c.noteLanded(t)

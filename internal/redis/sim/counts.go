@@ -44,7 +44,7 @@ func (c *Counts) Add(d *Counts) {
 
 var effectNames = map[client.EffectKind]string{
 	client.EffectWon: "told: won", client.EffectRoundLost: "told: round lost", client.EffectWaiting: "told: waits", client.EffectGaveUp: "told: gave up",
-	client.EffectLeftLine: "told: left", client.EffectExtended: "told: extended", client.EffectNotExtended: "told: not extended",
+	client.EffectLeftQueue: "told: left", client.EffectExtended: "told: extended", client.EffectNotExtended: "told: not extended",
 	client.EffectVanished: "told: vanished", client.EffectLost: "told: lost", client.EffectReleased: "told: released", client.EffectMoved: "told: moved",
 }
 

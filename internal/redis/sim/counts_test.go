@@ -58,8 +58,8 @@ beyond what counters bear: no progress
 beyond what leases bear: two holders
 beyond what leases bear: update lost without the gate
 beyond what stamps bear: too much credit
-cancelled: in line
-cancelled: outside the line
+cancelled: in the queue
+cancelled: outside the queue
 client: quit while a node was in quarantine
 client: stalled after a send
 gate: accepted a write
@@ -72,8 +72,8 @@ hello: ok
 hello: quarantined
 late grant: kept
 late grant: undone
-line: others stood before
-line: withdrew
+queue: others stood before
+queue: withdrew
 network: cut off
 network: doubled
 network: lost
@@ -146,8 +146,8 @@ watch: unknown
 won: by a clock
 won: by counters
 won: exclusive
-won: in line
-won: outside the line
+won: in the queue
+won: outside the queue
 won: shared
 `
 

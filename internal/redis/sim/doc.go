@@ -15,7 +15,7 @@
 //	process.go  the host, with pauses and crashes; peer.go and quarantine.go look after a node
 //	stamp.go    the time that nobody watched: the host's part, and its check
 //	worker.go   what a process wants; caller.go is one attempt, register.go what a name guards
-//	checks.go   checks of the history; ledger.go has those of the wire, queuecheck.go of the line
+//	checks.go   checks of the history; ledger.go has those of the wire, queuecheck.go of the queue
 //	minority.go runs in which a quorum always votes; verdictcheck.go checks what callers are told
 //	eviction.go, failover.go and besteffort.go are variants of the world
 //	counts.go   how often everything occurred
@@ -48,7 +48,7 @@
 //   - Every verdict agrees with its ballots.
 //   - While only N − q nodes are out, no lease is lost and no verdict is an outage (TestMinority).
 //   - No caller hangs without a timer or a request under way.
-//   - A waiter leaves a line that no quorum answers for, and no other.
+//   - A waiter leaves a queue that no quorum answers for, and no other.
 //   - Once all is well, waiters are woken at once, and win in the order in which they came.
 //     Clocks that drift may swap callers that came close together.
 //

@@ -6,9 +6,9 @@ import (
 	"example.com/redlock/internal/monotime"
 )
 
-// queue is virtual time: what is going to happen, in order. It is true time;
+// eventQueue is virtual time: what is going to happen, in order. It is true time;
 // the clocks of nodes and the wall clocks of clients deviate from it.
-type queue struct {
+type eventQueue struct {
 	now    monotime.Instant
 	events []event // a heap
 	count  uint64  // events ever queued: those of one instant keep their order
@@ -23,7 +23,7 @@ type event struct {
 func (e event) before(f event) bool { return e.at < f.at || e.at == f.at && e.seq < f.seq }
 
 // at has run happen at t.
-func (q *queue) at(t monotime.Instant, run func()) {
+func (q *eventQueue) at(t monotime.Instant, run func()) {
 	q.count++
 	q.events = append(q.events, event{max(t, q.now), q.count, run})
 	for i := len(q.events) - 1; i > 0; {
@@ -37,10 +37,10 @@ func (q *queue) at(t monotime.Instant, run func()) {
 }
 
 // after has run happen once d has passed.
-func (q *queue) after(d time.Duration, run func()) { q.at(q.now.Add(max(d, 0)), run) }
+func (q *eventQueue) after(d time.Duration, run func()) { q.at(q.now.Add(max(d, 0)), run) }
 
 // step makes the next event happen, unless it is later than limit.
-func (q *queue) step(limit monotime.Instant) bool {
+func (q *eventQueue) step(limit monotime.Instant) bool {
 	if len(q.events) == 0 || q.events[0].at > limit {
 		return false
 	}

@@ -45,7 +45,7 @@ func (s *server) failOver(stay End) *server {
 	if s.cfg.Placement == protocol.BehindSentinel {
 		longest = 3 * s.cfg.MaxTTL
 	}
-	s.queue.after(min(pick(s.net.rnd, longest, s.net.upTo(longest)), s.cfg.FaultPeriod-s.now.Sub(0)), s.stepDown)
+	s.eventQueue.after(min(pick(s.net.rnd, longest, s.net.upTo(longest)), s.cfg.FaultPeriod-s.now.Sub(0)), s.stepDown)
 	return &next
 }
 

@@ -74,7 +74,7 @@ func (p *process) noteWritten(node int, c *protocol.Call) *trip {
 		case op.Kind == protocol.Enter:
 			p.erase(node, op.Place)
 			k := p.callerOf(op.Place)
-			k.traces = append(k.traces, trace{node, op.Place, p.now.Add(lineLife)})
+			k.traces = append(k.traces, trace{node, op.Place, p.now.Add(queueTTL)})
 			k.place, k.ticket = op.Place, op.Ticket
 		case op.Kind == protocol.Release:
 			p.erase(node, op.ID)
@@ -187,10 +187,10 @@ func (k *caller) checkMoved() {
 	}
 }
 
-// checkAwake demands that something is going to move a caller outside the line on: a timer, or the
+// checkAwake demands that something is going to move a caller outside the queue on: a timer, or the
 // outcome of a request. Most callers are cancelled at some time, which would hide one that hangs.
 func (k *caller) checkAwake() {
-	if a := k.attempt; !a.InLine() && a.Due() == 0 && !k.machine.Busy() {
+	if a := k.attempt; !a.InQueue() && a.Due() == 0 && !k.machine.Busy() {
 		k.violation("hang: %s waits for nothing", short(a.ID()))
 	}
 }

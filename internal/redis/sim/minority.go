@@ -32,7 +32,7 @@ type rotation struct {
 func (w *world) rotate() {
 	r := &rotation{world: w, rnd: stream(w.cfg.Seed, streamScript), well: slices.Clone(w.servers)}
 	for range w.cfg.Nodes - w.cfg.Quorum {
-		r.queue.after(r.net.upTo(w.cfg.MaxTTL), r.takeOut)
+		r.eventQueue.after(r.net.upTo(w.cfg.MaxTTL), r.takeOut)
 	}
 }
 
@@ -52,7 +52,7 @@ func (r *rotation) takeOut() {
 		}
 	}
 	r.script = append(r.script, f) // the patience of the second phase depends on it
-	r.queue.after(r.net.upTo(2*r.cfg.MaxTTL), func() {
+	r.eventQueue.after(r.net.upTo(2*r.cfg.MaxTTL), func() {
 		r.strike(Fault{Verb: Up, To: f.To})
 		r.strike(Fault{Verb: Thaw, To: f.To})
 		r.awaitReturn(s)
@@ -69,9 +69,9 @@ func (r *rotation) awaitReturn(s *server) {
 	switch {
 	case r.calm:
 	case s.forgetful || slices.ContainsFunc(r.clients, misses):
-		r.queue.after(10*time.Millisecond, func() { r.awaitReturn(s) })
+		r.eventQueue.after(10*time.Millisecond, func() { r.awaitReturn(s) })
 	default:
-		r.queue.after(2*redialAfter, func() {
+		r.eventQueue.after(2*redialAfter, func() {
 			r.well = append(r.well, s)
 			r.takeOut()
 		})

@@ -119,7 +119,7 @@ func (p *process) do(f func()) {
 }
 
 // after has f happen in the process once d has passed.
-func (p *process) after(d time.Duration, f func()) { p.queue.after(d, func() { p.do(f) }) }
+func (p *process) after(d time.Duration, f func()) { p.eventQueue.after(d, func() { p.do(f) }) }
 
 // serve does what a host owes the machine after each call.
 func (p *process) serve() {

@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	lineLife = protocol.QueueTTL * time.Millisecond
-	// withdrawWithin is how long a waiter may take to leave a line that is out of reach, timeouts aside.
+	queueTTL = protocol.QueueTTL * time.Millisecond
+	// withdrawWithin is how long a waiter may take to leave a queue that is out of reach, timeouts aside.
 	withdrawWithin = 4 * time.Second
-	// handOverWithin is how long a name may be free while somebody stands in line and all is well.
+	// handOverWithin is how long a name may be free while somebody waits in the queue and all is well.
 	// It is too short for the timer that makes up for a lost wake.
 	handOverWithin = 300 * time.Millisecond
 )
@@ -20,11 +20,11 @@ const (
 // wait is what the checks know of a caller's wait.
 type wait struct {
 	began monotime.Instant
-	// stood is since when the caller stands in line, or zero.
+	// stood is since when the caller waits in the queue, or zero.
 	stood  monotime.Instant
 	place  string
 	ticket uint64
-	// before are the callers that stood in line on all nodes when this one began.
+	// before are the callers that waited in the queue on all nodes when this one began.
 	before []*caller
 }
 
@@ -54,23 +54,23 @@ func (k *caller) beginWait() {
 }
 
 func (k *caller) standsEverywhere() bool {
-	line := keyspace.Queue(lockNames[k.lock])
-	return !k.dead && k.attempt.InLine() &&
-		!slices.ContainsFunc(k.servers, func(s *server) bool { return s.model.Score(line, k.place) == 0 })
+	queue := keyspace.Queue(lockNames[k.lock])
+	return !k.dead && k.attempt.InQueue() &&
+		!slices.ContainsFunc(k.servers, func(s *server) bool { return s.model.Score(queue, k.place) == 0 })
 }
 
-// checkWait demands that a caller stays in a line that a quorum answers for, and in no other.
+// checkWait demands that a caller stays in a queue that a quorum answers for, and in no other.
 func (k *caller) checkWait() {
-	switch inLine := k.attempt.InLine(); {
-	case inLine && k.stood == 0:
+	switch inQueue := k.attempt.InQueue(); {
+	case inQueue && k.stood == 0:
 		k.stood = k.now
-	case inLine:
+	case inQueue:
 		k.checkReach()
 	case k.stood != 0 && k.hold == nil:
-		k.counts.add("line: withdrew")
+		k.counts.add("queue: withdrew")
 		k.stood = 0
 		if k.quiet() {
-			k.violation("line: %s withdrew although a quorum answers", short(k.attempt.ID()))
+			k.violation("queue: %s withdrew although a quorum answers", short(k.attempt.ID()))
 		}
 	}
 }
@@ -85,7 +85,7 @@ func (k *caller) checkReach() {
 		}
 	}
 	if answered < k.cfg.Quorum {
-		k.violation("line: %s waits, and no quorum has answered for %v", short(k.attempt.ID()), limit)
+		k.violation("queue: %s waits, and no quorum has answered for %v", short(k.attempt.ID()), limit)
 	}
 }
 
@@ -95,11 +95,11 @@ func (k *caller) checkTurn() {
 		return
 	}
 	for _, other := range k.before {
-		k.counts.add("line: others stood before")
+		k.counts.add("queue: others stood before")
 		switch {
 		case !other.standsEverywhere(), k.shared() && other.shared():
 		case k.ticket != 0 && k.ticket <= other.ticket && k.began.Sub(other.began) < k.ticketError():
-			k.counts.add("line: passed by an earlier ticket")
+			k.counts.add("queue: passed by an earlier ticket")
 		default:
 			k.violation("order: %s has passed %s", short(k.attempt.ID()), short(other.attempt.ID()))
 		}

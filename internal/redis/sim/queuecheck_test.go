@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// TestLongLine has many wait for seconds, with wrong clocks, some in fresh processes. One node
-// stays frozen in a part of the runs. The lines of drawn runs are mostly short.
-func TestLongLine(t *testing.T) {
+// TestLongQueue has many wait for seconds, with wrong clocks, some in fresh processes. One node
+// stays frozen in a part of the runs. The queues of drawn runs are mostly short.
+func TestLongQueue(t *testing.T) {
 	first, count, _ := seedRange(60 / raceFactor)
 	counts := runSeeds(t, first, count, func(seed uint64) (Config, Script) {
 		c := Config{
-			Seed: seed, Nodes: 3, Quorum: 2, Clients: 12, Brief: 4, Names: 1, Workers: 1, Line: 0.9, Readers: 0.2,
+			Seed: seed, Nodes: 3, Quorum: 2, Clients: 12, Brief: 4, Names: 1, Workers: 1, Queued: 0.9, Readers: 0.2,
 			MinTTL: 2 * time.Second, MaxTTL: 2 * time.Second, Drift: Draw(seed).Drift,
 			Latency: time.Millisecond, Jitter: time.Millisecond, Hold: time.Second / 10, FaultPeriod: time.Second,
 			NodeOffset: make([]time.Duration, 3),
@@ -22,7 +22,7 @@ func TestLongLine(t *testing.T) {
 		}
 		return c, Script{{Verb: Freeze, To: End{'n', 0}}}
 	})
-	if count > 1 && !t.Failed() && counts.All()["line: others stood before"] == 0 {
-		t.Error("the order of the line was never checked")
+	if count > 1 && !t.Failed() && counts.All()["queue: others stood before"] == 0 {
+		t.Error("the order of the queue was never checked")
 	}
 }

@@ -15,7 +15,7 @@ import (
 type world struct {
 	cfg    Config
 	script Script
-	*queue
+	*eventQueue
 	net       *network
 	counts    *Counts
 	byWaiter  map[string]*caller
@@ -80,13 +80,13 @@ func Run(c Config, s Script, trace io.Writer) *Result {
 	failures, sound := w.check() // counts, too
 	return &Result{
 		Config: c, Script: w.script, Failures: failures, Counts: w.counts, History: w.history, Sound: sound,
-		Events: w.queue.count, Progress: progress,
+		Events: w.eventQueue.count, Progress: progress,
 	}
 }
 
 func newWorld(c Config, s Script, trace io.Writer) *world {
 	w := &world{
-		cfg: c, script: s, trace: trace, queue: &queue{now: 1}, counts: newCounts(),
+		cfg: c, script: s, trace: trace, eventQueue: &eventQueue{now: 1}, counts: newCounts(),
 		net: newNetwork(c), byWaiter: map[string]*caller{}, abandoned: make([]monotime.Instant, c.Names),
 	}
 	for i := range c.Nodes {
@@ -102,9 +102,9 @@ func newWorld(c Config, s Script, trace io.Writer) *world {
 	}
 	for _, f := range s {
 		if slices.Contains([]Verb{Restore, Promote, Rewind, Failover, Failback}, f.Verb) {
-			w.queue.after(f.At-f.For, func() { w.backUp(f) })
+			w.eventQueue.after(f.At-f.For, func() { w.backUp(f) })
 		}
-		w.queue.after(f.At, func() { w.strike(f) })
+		w.eventQueue.after(f.At, func() { w.strike(f) })
 	}
 	for _, k := range w.clients {
 		k.boot().employ()
@@ -117,10 +117,10 @@ func newWorld(c Config, s Script, trace io.Writer) *world {
 
 // until lets time go by up to t, or until done.
 func (w *world) until(t monotime.Instant, done func() bool) {
-	for !done() && w.queue.count < maxEvents && w.step(t) {
+	for !done() && w.eventQueue.count < maxEvents && w.step(t) {
 	}
-	if w.queue.count >= maxEvents {
-		w.violation("livelock: %d events", w.queue.count)
+	if w.eventQueue.count >= maxEvents {
+		w.violation("livelock: %d events", w.eventQueue.count)
 	}
 	if !done() {
 		w.now = max(w.now, t)

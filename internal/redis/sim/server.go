@@ -216,7 +216,7 @@ func (s *server) advance(r *reading) {
 	r.promises = append(r.promises, s.promise(op, a.Code, r.call.BestEffort))
 	s.counts.answers[op.Kind][a.Code]++
 	if s.trace != nil { // the many calls need no words for nobody
-		s.notef("%s %s by %s, place %q, number %d: %v, counter %d, line %v, holder %q", op.Kind.String(), op.Name,
+		s.notef("%s %s by %s, place %q, number %d: %v, counter %d, queued %v, holder %q", op.Kind.String(), op.Name,
 			short(leaseOf(op)), short(op.Place), op.Token+op.Ticket, a.Code, a.Counter, a.Queued, short(a.Holder))
 	}
 	if op.Kind == protocol.Release && a.Code == protocol.Done {

@@ -349,12 +349,12 @@ func (s *shell) askEverywhere() {
 	}
 }
 
-// expectNothingLeft demands that no node keeps a lease once a TTL has passed, nor a line
+// expectNothingLeft demands that no node keeps a lease once a TTL has passed, nor a queue
 // once nobody has waited for the life of a place. What stands beside a lease lasts longer
 // where the clock went back, and is good for nothing.
 func (s *shell) expectNothingLeft() {
 	s.askEverywhere()
-	time.Sleep(2*s.MaxTTL + lineLife + straggle)
+	time.Sleep(2*s.MaxTTL + queueTTL + straggle)
 	for i, n := range s.nodes {
 		wentBack := s.script.setsBack(i)
 		for _, key := range n.Keys() {

@@ -90,7 +90,7 @@ func TestSoakSim(t *testing.T) {
 	t.Logf("%.0f seeds a minute", seeds/time.Since(began).Minutes())
 	if raceFactor == 1 {
 		expectAll(t, counts)
-		expect(t, counts, []string{"line: passed by an earlier ticket"}) // too rare for the fixed seeds
+		expect(t, counts, []string{"queue: passed by an earlier ticket"}) // too rare for the fixed seeds
 	}
 }
 

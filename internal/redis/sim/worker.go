@@ -115,8 +115,8 @@ func (w *worker) request(ttl time.Duration) client.Request {
 	if w.chance(w.cfg.Readers) {
 		r.Mode = protocol.Shared
 	}
-	if !w.chance(w.cfg.Line) {
-		r.MaxAttempts = 100 // a caller that bounds its rounds stays out of the line
+	if !w.chance(w.cfg.Queued) {
+		r.MaxAttempts = 100 // a caller that bounds its rounds stays out of the queue
 	}
 	return r
 }

@@ -11,7 +11,7 @@ import (
 	"example.com/redlock/driver"
 )
 
-// claim is a driver.Claim and a driver.Keeper. Its entry is in the name's line from the first Try on.
+// claim is a driver.Claim and a driver.Keeper. Its entry is in the name's queue from the first Try on.
 type claim struct {
 	*entry
 	client  *Client
@@ -56,31 +56,31 @@ func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 			}
 		}
 		s := l.status()
-		again := cmp.Or(s.Remaining, l.line[0].remaining()) // the first in line may be dead
+		again := cmp.Or(s.Remaining, l.queue[0].remaining()) // the first in the queue may be dead
 		if stay := c.client.Stay; c.token == 0 && stay > 0 {
 			c.expires = time.Now().Add(stay)
 			again = min(again, stay/3)
 		}
-		holders := len(l.line) - s.Waiting
+		holders := len(l.queue) - s.Waiting
 		w := backend.Wait{Position: place - holders, Owner: s.Owner, Readers: s.Readers, Kept: s.Kept, Remaining: s.Remaining}
 		return driver.Turn{Token: c.token, Lasts: c.request.TTL, Again: again, Wait: w}, nil
 	})
 }
 
-// enter returns the claim's index in the line, or -1 if its entry has ended. The first call adds the entry, or
+// enter returns the claim's index in the queue, or -1 if its entry has ended. The first call adds the entry, or
 // puts it in the place of the one that the claim takes over.
 func (c *claim) enter(l *lock) int {
-	place := slices.IndexFunc(l.line, c.owns)
+	place := slices.IndexFunc(l.queue, c.owns)
 	mayEnter := c.arrival == 0 || c.makes(PlaceRevived)
 	switch {
 	case place < 0 && c.adopts == "" && mayEnter:
 		c.arrival = c.client.nextToken()
-		l.line = append(l.line, c.entry)
-		return len(l.line) - 1
-	case place < 0 || l.line[place].broken:
+		l.queue = append(l.queue, c.entry)
+		return len(l.queue) - 1
+	case place < 0 || l.queue[place].broken:
 		return -1
-	case l.line[place] != c.entry:
-		l.line[place] = c.entry
+	case l.queue[place] != c.entry:
+		l.queue[place] = c.entry
 		c.token = c.client.nextToken()
 		if c.makes(HandleTwice) {
 			c.id = c.adopts
@@ -91,7 +91,7 @@ func (c *claim) enter(l *lock) int {
 
 // mayHold reports whether nothing is in the way of the claim, which stands at index place.
 func (c *claim) mayHold(l *lock, place int) bool {
-	for i, e := range l.line {
+	for i, e := range l.queue {
 		ahead := i < place && !c.makes(ReadersPass)
 		if c.makes(LastFirst) {
 			ahead = i > place
@@ -109,7 +109,7 @@ func (c *claim) mayHold(l *lock, place int) bool {
 // execIfHeld sends a request that needs the lease.
 func (c *claim) execIfHeld(ctx context.Context, request string, do func(*lock)) error {
 	return c.client.exec(ctx, request, c.request.Name, func(l *lock) error {
-		if c.broken || !slices.Contains(l.line, c.entry) {
+		if c.broken || !slices.Contains(l.queue, c.entry) {
 			return backend.ErrLost
 		}
 		do(l)
@@ -145,7 +145,7 @@ func (c *claim) Keep(ctx context.Context, d time.Duration) error {
 
 func (c *claim) Unkeep(ctx context.Context) error {
 	return c.client.exec(ctx, "Unkeep", c.request.Name, func(l *lock) error {
-		if c.makes(UnkeepNeedsLease) && !slices.Contains(l.line, c.entry) {
+		if c.makes(UnkeepNeedsLease) && !slices.Contains(l.queue, c.entry) {
 			return nil
 		}
 		mine := l.kept != nil && l.kept.id == c.id

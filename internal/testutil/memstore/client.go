@@ -16,7 +16,7 @@ type Client struct {
 	// Way stands for the network. request is the name of the method, and arrive carries the request out. Way
 	// may delay the call of arrive, skip it, or return before it.
 	Way func(ctx context.Context, request string, arrive func() error) error
-	// Stay is how long a place in line lasts without a Try, or 0 for the TTL.
+	// Stay is how long a place in the queue lasts without a Try, or 0 for the TTL.
 	Stay time.Duration
 	// Claims counts the claims that have not been closed.
 	Claims atomic.Int64
@@ -53,7 +53,7 @@ func (*Client) Limits() backend.Limits {
 func (c *Client) Inspect(ctx context.Context, name string) (backend.Status, error) {
 	return query(ctx, c, "Inspect", name, func(l *lock) (backend.Status, error) {
 		s := l.status()
-		if c.Mistake == LineHidden {
+		if c.Mistake == QueueHidden {
 			s.Line = nil
 		}
 		return s, nil
@@ -89,7 +89,7 @@ func (c *Client) Break(ctx context.Context, name string, now bool) error {
 		if c.Mistake != KeptUnbreakable {
 			l.kept = nil
 		}
-		for _, e := range l.line {
+		for _, e := range l.queue {
 			e.broken = e.token != 0 && c.Mistake != BreakIgnored
 		}
 		l.wake()

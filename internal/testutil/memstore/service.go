@@ -21,18 +21,18 @@ type Service struct {
 
 // lock is what is stored of one name.
 type lock struct {
-	// line has the holders, and then the waiters.
-	line    []*entry
+	// queue has the holders, and then the waiters.
+	queue   []*entry
 	kept    *entry
 	foreign bool
 }
 
-// entry is a lease, or a place in line while it has no token.
+// entry is a lease, or a place in the queue while it has no token.
 type entry struct {
 	id    string
 	owner string
 	mode  backend.Mode
-	// arrival is a token that is drawn when the entry joins the line, and 0 before.
+	// arrival is a token that is drawn when the entry joins the queue, and 0 before.
 	arrival fence.Token
 	token   fence.Token
 	expires time.Time
@@ -72,16 +72,16 @@ func (s *Service) nextToken() fence.Token {
 
 // remove deletes the entries that match, and reports whether there were any.
 func (l *lock) remove(match func(*entry) bool) bool {
-	if !slices.ContainsFunc(l.line, match) {
+	if !slices.ContainsFunc(l.queue, match) {
 		return false
 	}
 	l.wake()
-	l.line = slices.DeleteFunc(l.line, match)
+	l.queue = slices.DeleteFunc(l.queue, match)
 	return true
 }
 
 func (l *lock) wake() {
-	for _, e := range l.line {
+	for _, e := range l.queue {
 		e.wake()
 	}
 }
@@ -95,7 +95,7 @@ func (l *lock) status() backend.Status {
 		s.Broken = e.broken
 		s.Remaining = e.remaining()
 	}
-	for _, e := range l.line {
+	for _, e := range l.queue {
 		switch {
 		case e.token == 0:
 			s.Line = append(s.Line, backend.Waiter{Owner: e.owner, Mode: e.mode})
@@ -117,7 +117,7 @@ func (l *lock) status() backend.Status {
 
 // Entries counts the leases and places of a name.
 func (s *Service) Entries(name string) (n int) {
-	s.withLock(name, func(l *lock) { n = len(l.line) })
+	s.withLock(name, func(l *lock) { n = len(l.queue) })
 	return n
 }
 
@@ -127,7 +127,7 @@ func (s *Service) EndSessions(name string) {
 		if s.Mistake != EndUnheard {
 			l.wake()
 		}
-		l.line = nil
+		l.queue = nil
 	})
 }
 
