@@ -18,13 +18,13 @@ import (
 
 // Backend is a backend.Backend over a Store. Make it with New.
 type Backend struct {
-	store   Store
-	cfg     Config
-	limiter *limiter
-	backlog *backlog
-	health  *health
-	clock   *hostclock.Clock
-	report  *report.Reporter
+	store    Store
+	cfg      Config
+	limiter  *limiter
+	cleanups *workerPool
+	health   *health
+	clock    *hostclock.Clock
+	report   *report.Reporter
 
 	// closing ends, with ErrClosed, when Close starts. Attempts fail then, and no renewal starts.
 	closing      context.Context
@@ -54,7 +54,7 @@ func New(s Store, c Config) *Backend {
 	b.health = newHealth(b.report, s.Name())
 	maxTries := max(c.MaxTries, 1)
 	b.limiter = newLimiter(maxTries, b.health)
-	b.backlog = &backlog{maxWorkers: max(followUpFactor*maxTries, minBacklogWorkers)}
+	b.cleanups = &workerPool{maxWorkers: max(followUpFactor*maxTries, minCleanupWorkers)}
 	b.closing, b.startClosing = context.WithCancelCause(context.Background())
 	b.closed, b.markClosed = context.WithCancelCause(context.Background())
 	return b

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// cleanup is a release that no caller waits for. It takes turns with the others in the backlog, one
+// cleanup is a release that no caller waits for. It takes turns with the others in the worker pool, one
 // request at a time. Its first turn goes ahead of the queue, because a round of claims that keep
 // failing may take longer than a TTL. A release may still end without a request: if the store answers
 // nothing else, or if new releases keep failing faster than workers come free.
@@ -30,7 +30,7 @@ func (l *lease) releaseInBackground(drop requestFunc, inOutage bool) {
 	c := &cleanup{lease: l, drop: drop, inOutage: inOutage}
 	c.ctx, c.cancel = context.WithTimeout(b.closed, l.request.TTL+l.requestTimeout())
 	b.inFlight.Add(1)
-	b.backlog.add(c.ctx, atFront, c.takeTurn)
+	b.cleanups.add(c.ctx, atFront, c.takeTurn)
 }
 
 // takeTurn sends one request. After an outage it backs off, and goes to the end of the queue.
@@ -56,7 +56,7 @@ func (c *cleanup) takeTurn() {
 	}
 	c.inOutage = true
 	c.failures++
-	b.backlog.add(c.ctx, atBack, c.takeTurn)
+	b.cleanups.add(c.ctx, atBack, c.takeTurn)
 }
 
 // finish closes the claim, and lets Close go on.

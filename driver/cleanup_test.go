@@ -15,7 +15,7 @@ import (
 	"example.com/redlock/driver"
 )
 
-// manyLeases is far more than the backlog has workers.
+// manyLeases is far more than the worker pool has workers.
 const manyLeases = 1000
 
 // loseMany takes manyLeases leases, and loses them in an outage. The store applies their renewals

@@ -6,25 +6,25 @@ import (
 	"sync"
 )
 
-// minBacklogWorkers is well above maxIsolatedFailures. With fewer workers, health.awaitRetry would
+// minCleanupWorkers is well above maxIsolatedFailures. With fewer workers, health.awaitRetry would
 // take an outage for failures of single claims, and let them all retry.
-const minBacklogWorkers = 4 * maxIsolatedFailures
+const minCleanupWorkers = 4 * maxIsolatedFailures
 
-// backlog runs the releases that no caller waits for. A release in its queue has no goroutine.
+// workerPool runs the releases that no caller waits for. A release in its queue has no goroutine.
 //
 // An outage may end thousands of leases within seconds. With a goroutine for each release, a garbage
 // collection then fills the processors, and the remaining losses are reported hundreds of milliseconds late.
-type backlog struct {
+type workerPool struct {
 	maxWorkers int
 
 	mu      sync.Mutex // guards the fields below
 	workers int
-	// queue holds a *backlogJob for each job that waits for a worker. Workers take from the front.
+	// queue holds a *queuedJob for each job that waits for a worker. Workers take from the front.
 	queue list.List
 }
 
-// backlogJob is a job in the queue.
-type backlogJob struct {
+// queuedJob is a job in the queue.
+type queuedJob struct {
 	run func()
 	// stop prevents the run at the end of the job's context. It returns false if that run has begun.
 	stop func() bool
@@ -39,51 +39,51 @@ const (
 )
 
 // add calls run once, on another goroutine: when a worker takes it, or as soon as ctx ends.
-func (b *backlog) add(ctx context.Context, end queueEnd, run func()) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.workers < b.maxWorkers {
-		b.workers++
-		go b.work(run)
+func (p *workerPool) add(ctx context.Context, end queueEnd, run func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.workers < p.maxWorkers {
+		p.workers++
+		go p.work(run)
 		return
 	}
-	job := &backlogJob{run: run}
-	place := b.queue.PushBack(job)
+	job := &queuedJob{run: run}
+	place := p.queue.PushBack(job)
 	if end == atFront {
-		b.queue.MoveToFront(place)
+		p.queue.MoveToFront(place)
 	}
 	job.stop = context.AfterFunc(ctx, func() {
-		b.remove(place)
+		p.remove(place)
 		run()
 	})
 }
 
 // work calls run, and then runs the jobs of the queue until that is empty.
-func (b *backlog) work(run func()) {
+func (p *workerPool) work(run func()) {
 	for run != nil {
 		run()
-		run = b.next()
+		run = p.next()
 	}
 }
 
 // next takes the first job from the queue. If there is none, it counts the worker as ended and returns nil.
-func (b *backlog) next() func() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for b.queue.Len() > 0 {
-		job := b.queue.Remove(b.queue.Front()).(*backlogJob)
+func (p *workerPool) next() func() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.queue.Len() > 0 {
+		job := p.queue.Remove(p.queue.Front()).(*queuedJob)
 		stopped := job.stop()
 		if stopped {
 			return job.run
 		}
 	}
-	b.workers--
+	p.workers--
 	return nil
 }
 
 // remove takes a job out of the queue, unless next has done so.
-func (b *backlog) remove(place *list.Element) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.queue.Remove(place)
+func (p *workerPool) remove(place *list.Element) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.queue.Remove(place)
 }

@@ -268,7 +268,7 @@ func (c *Candidate) beginTerm(ctx context.Context, lease *redlock.Lease) *term {
 	return t
 }
 
-// endTerm runs before the release, so that this candidate never claims to lead beside the next.
+// endTerm runs before the release, so that this candidate never appears to lead beside the next.
 func (c *Candidate) endTerm(t *term) {
 	t.cancel(redlock.ErrReleased)
 	c.mu.Lock()

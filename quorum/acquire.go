@@ -34,21 +34,21 @@ func (b *Backend) Resume(ctx context.Context, handle string, r backend.Request) 
 	return b.acquire(ctx, "resume", r, h.ID)
 }
 
-// acquire gets a new lease, or takes over the lease formerID unless that is empty. op names the
+// acquire gets a new lease, or takes over the lease handleID unless that is empty. op names the
 // call in errors.
-func (b *Backend) acquire(ctx context.Context, op string, r backend.Request, formerID string) (backend.Lease, error) {
+func (b *Backend) acquire(ctx context.Context, op string, r backend.Request, handleID string) (backend.Lease, error) {
 	if err := b.checkRequest(r); err != nil {
 		return nil, err
 	}
 	return b.reporter.Acquire(r.Name, b.clock, func(trace *report.Trace) (backend.Lease, error) {
 		w := &waiter{op: op, ctx: ctx, waitCtx: ctx, onWait: r.OnWait, trace: trace, began: b.clock.Now(), changed: make(chan struct{}, 1)}
-		return b.awaitLease(w, r, formerID)
+		return b.awaitLease(w, r, handleID)
 	})
 }
 
 // awaitLease runs attempts for w until the call ends. One attempt is enough, unless its lease runs
 // down before this goroutine sees it.
-func (b *Backend) awaitLease(w *waiter, r backend.Request, formerID string) (backend.Lease, error) {
+func (b *Backend) awaitLease(w *waiter, r backend.Request, handleID string) (backend.Lease, error) {
 	if r.Wait > 0 {
 		var cancel context.CancelFunc
 		w.waitCtx, cancel = context.WithTimeout(w.ctx, r.Wait)
@@ -59,7 +59,7 @@ func (b *Backend) awaitLease(w *waiter, r backend.Request, formerID string) (bac
 		if !b.awaitFirstHellos(w.ctx, r.TTL) {
 			return nil, b.roster.Failure(w.op, r.Name, nil, b.stopReasons(w.ctx, nil)...)
 		}
-		l := b.newLease(w, r, formerID)
+		l := b.newLease(w, r, handleID)
 		w.unreturned = l
 		won, err := w.runAttempt(l)
 		if err != nil {
@@ -78,13 +78,13 @@ func (b *Backend) checkRequest(r backend.Request) error {
 }
 
 // newLease returns a lease for w to wait for. Its attempt has not begun.
-func (b *Backend) newLease(w *waiter, r backend.Request, formerID string) *lease {
+func (b *Backend) newLease(w *waiter, r backend.Request, handleID string) *lease {
 	attempt := b.machine.NewAttempt(client.Request{
 		Name:        r.Name,
 		Owner:       r.Owner,
 		Mode:        protocol.Mode(r.Mode),
 		ID:          membership.NewID(),
-		FormerID:    formerID,
+		HandleID:    handleID,
 		TTL:         r.TTL,
 		MinValidity: option.LeastValidity(r),
 		MaxAttempts: r.MaxAttempts,

@@ -44,7 +44,7 @@ func (b *Backend) Doctor(ctx context.Context) ([]backend.Finding, error) {
 // configuration are held, and again if it was interrupted. It returns the states of
 // b's nodes, followed by those of the old nodes that are left behind.
 //
-// Nodes of an earlier version are taken over first. If only the version differs, that is
+// Nodes of an earlier version are upgraded first. If only the version differs, that is
 // all, and nodes that voted go on voting.
 func (b *Backend) Reconfigure(ctx context.Context, old []Node) ([]backend.NodeState, error) {
 	nodes := make([]membership.Node, len(old))

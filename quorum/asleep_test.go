@@ -81,7 +81,7 @@ func TestTimeAsleepIsNoCredit(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		if most <= time.Second || most > 3*time.Second {
-			t.Errorf("awake for 3 s, the client has claimed %v", most)
+			t.Errorf("awake for 3 s, the client has reported %v", most)
 		}
 	})
 }

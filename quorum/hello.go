@@ -62,7 +62,7 @@ func (p *peer) startHello() {
 	stopTimer(&state.timer)
 	h := p.backend.roster.NewHello(protocol.IntentCheck)
 	h.Record = state.newRecord
-	h.Former = state.oldRecord
+	h.OldRecord = state.oldRecord
 	if state.suspectGuard != "" {
 		h.Intent = state.suspectIntent
 		h.Suspect = state.suspectGuard

@@ -88,11 +88,11 @@ func declared(t *testing.T, b *Backend) {
 	}
 }
 
-// declareFormer gives the named nodes the configuration of b, as protocol 1 stored it.
-func (c *cluster) declareFormer(b *Backend, names string) {
+// declareV1 gives the named nodes the configuration of b, as protocol 1 stored it.
+func (c *cluster) declareV1(b *Backend, names string) {
 	c.t.Helper()
 	conf := b.roster.Conf
-	conf.Protocol = protocol.FormerVersion
+	conf.Protocol = protocol.Version1
 	for name := range strings.SplitSeq(names, "") {
 		h, err := c.at[name].Hello(c.t.Context(), protocol.Hello{Keys: b.keys, Intent: protocol.IntentReadOnly})
 		if err != nil {
@@ -118,7 +118,7 @@ func TestInitTakesNothingOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		b := c.open("abc", Config{})
-		c.declareFormer(b, "ab")
+		c.declareV1(b, "ab")
 		for _, force := range []bool{false, true} {
 			b.Init(t.Context(), backend.InitOptions{Force: force})
 			c.wantStandings(b, "mismatch mismatch quarantined")
@@ -128,7 +128,7 @@ func TestInitTakesNothingOver(t *testing.T) {
 		}
 		findings, err := b.Doctor(t.Context())
 		due := func(f backend.Finding) bool {
-			return membership.IsFormer(f.Err) && strings.Contains(f.Remedy, "init --reconfigure")
+			return membership.NeedsUpgrade(f.Err) && strings.Contains(f.Remedy, "init --reconfigure")
 		}
 		if !slices.ContainsFunc(findings, due) || errors.Is(err, backend.ErrForeignKey) {
 			t.Errorf("%v\n%+v", err, findings)
@@ -138,11 +138,11 @@ func TestInitTakesNothingOver(t *testing.T) {
 	})
 }
 
-func TestTakeOverWithNodesDown(t *testing.T) {
+func TestUpgradeWithNodesDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		b := c.open("abc", Config{})
-		c.declareFormer(b, "abc")
+		c.declareV1(b, "abc")
 		c.at["b"].Down(true)
 		c.at["c"].Down(true)
 		for _, step := range [][2]string{{"b", "mismatch mismatch unreachable"}, {"c", "ok ok mismatch"}} {
@@ -162,13 +162,13 @@ func TestTakeOverWithNodesDown(t *testing.T) {
 	})
 }
 
-func TestTakeOverAndChange(t *testing.T) {
+func TestUpgradeAndChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		before := c.open("abc", Config{})
-		c.declareFormer(before, "abc")
+		c.declareV1(before, "abc")
 		b := c.open("ade", Config{})
-		if err := b.Nodes(t.Context())[0].Err; membership.IsFormer(err) || !errors.Is(err, backend.ErrMismatch) {
+		if err := b.Nodes(t.Context())[0].Err; membership.NeedsUpgrade(err) || !errors.Is(err, backend.ErrMismatch) {
 			t.Errorf("more than the protocol differs: %v", err)
 		}
 		c.reconfigure(b, "bc")

@@ -13,8 +13,8 @@ import (
 )
 
 // A node cannot time its own quarantine, because its clock is not trusted. Clients do that. Each
-// polls the node and claims credit: the time for which it knows the quarantine to have lasted.
-// The node stores the largest claim. The client that finds the credit full lifts the quarantine.
+// polls the node and reports credit: the time for which it knows the quarantine to have lasted.
+// The node stores the largest credit. The client that finds the credit full lifts the quarantine.
 
 // maxPollInterval is the longest pause between two polls of a node in quarantine.
 const maxPollInterval = time.Second
@@ -47,7 +47,7 @@ func (b *Backend) quarantineLeft(q *membership.Quarantine) time.Duration {
 	return q.Left(b.clock.Awake())
 }
 
-// pollQuarantine claims credit at the node, and lifts its quarantine if the credit is full. If the
+// pollQuarantine reports credit at the node, and lifts its quarantine if the credit is full. If the
 // node has changed, a hello follows and updates the peer's state. b.mu is not held.
 func (p *peer) pollQuarantine(ctx context.Context) {
 	b := p.backend
@@ -57,7 +57,7 @@ func (p *peer) pollQuarantine(ctx context.Context) {
 	}
 	defer b.background.Done()
 
-	reply, err := p.claimCredit(ctx, q)
+	reply, err := p.reportCredit(ctx, q)
 	// After an error the node may have died. Callers should then be told that, not of a quarantine.
 	changed := err != nil || !reply.Known
 	length, over := b.quarantineOver(q)
@@ -84,16 +84,16 @@ func (p *peer) beginPoll() *membership.Quarantine {
 	return p.quarantine
 }
 
-// claimCredit tells the node how long q has lasted. The reply has the largest claim of any client,
+// reportCredit tells the node how long q has lasted. The reply has the largest credit of any client,
 // and we count on from there. b.mu is not held.
-func (p *peer) claimCredit(ctx context.Context, q *membership.Quarantine) (protocol.WatchReply, error) {
+func (p *peer) reportCredit(ctx context.Context, q *membership.Quarantine) (protocol.WatchReply, error) {
 	b := p.backend
 	newStamp, stampDone := b.applyStamp(ctx, q)
 	b.lockAndReadClock()
 	credit := q.Credit(b.clock.Awake())
 	b.flushAndUnlock()
 
-	reply, err := p.ClaimCredit(ctx, q, credit, newStamp)
+	reply, err := p.ReportCredit(ctx, q, credit, newStamp)
 	if err != nil {
 		return reply, err
 	}
@@ -118,7 +118,7 @@ func (b *Backend) applyStamp(ctx context.Context, q *membership.Quarantine) (new
 
 	clocks := b.roster.ReadClocks(ctx, b.wall)
 	clocks.Credit = creditBefore
-	credit, newStamp, done := client.ClaimCredit(q.Stamp, clocks, b.cfg.Quorum, b.cfg.DriftRate)
+	credit, newStamp, done := client.CreditFromStamp(q.Stamp, clocks, b.cfg.Quorum, b.cfg.DriftRate)
 	b.lockAndReadClock()
 	defer b.flushAndUnlock()
 	q.Saw(b.clock.Awake(), credit)
@@ -183,7 +183,7 @@ func (b *Backend) pollQuarantinesOnClose(ctx context.Context) {
 }
 
 // lastPollTimeout returns how long Close waits for the last poll. A lift or a stamp takes more
-// round trips than a plain claim. ok is false if the node is not in quarantine.
+// round trips than a plain report. ok is false if the node is not in quarantine.
 func (p *peer) lastPollTimeout() (timeout time.Duration, ok bool) {
 	b := p.backend
 	b.lockAndReadClock()

@@ -168,7 +168,7 @@ func TestOnlyTheFirstWaiterEntersAgain(t *testing.T) {
 		held := s.take(s.open(nil), ofTenSeconds)
 		q := &waiters{s: s}
 		for i := range 20 {
-			q.wait(i, processes[i%2], 2*queueTTL) // the next has to take over the heartbeats
+			q.wait(i, processes[i%2], 2*queueTTL) // the next has to send the heartbeats
 		}
 		before := ts.count(protocol.Enter)
 		time.Sleep(60 * beat)

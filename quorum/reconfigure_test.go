@@ -116,7 +116,7 @@ func (c *cluster) take(b *Backend, name string) backend.Lease {
 	}
 }
 
-// briefTTL is the longest MaxTTL of the changes. A longer quarantine only repeats its claims.
+// briefTTL is the longest MaxTTL of the changes. A longer quarantine only repeats its reports.
 const briefTTL = 5 * time.Second
 
 // changes are those that an operator may make.

@@ -135,7 +135,7 @@ func TestAStampOfOtherProcessesIsReplaced(t *testing.T) {
 	})
 }
 
-func TestCounterOnlyClaimsNothingByClocks(t *testing.T) {
+func TestCounterOnlyGainsNoCreditFromClocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(t, 3)
 		s.ms[0].Restart(true)

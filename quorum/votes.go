@@ -39,8 +39,8 @@ func asFault(err error) *client.Fault {
 	case quarantined:
 		f.Kind = client.FaultQuarantined
 		f.Left = q.Left
-	case membership.IsFormer(err), errors.Is(err, backend.ErrUnfit):
-		// A node of the former protocol is a mismatch, but must not fail a round that a quorum grants.
+	case membership.NeedsUpgrade(err), errors.Is(err, backend.ErrUnfit):
+		// A node of protocol 1 is a mismatch, but must not fail a round that a quorum grants.
 		f.Kind = client.FaultUnfit
 	case errors.Is(err, backend.ErrMismatch):
 		f.Kind = client.FaultMismatch
@@ -115,7 +115,7 @@ func (p *peer) withFault(v backend.Vote, f *client.Fault) backend.Vote {
 	switch {
 	case f.Kind == client.FaultTimeout:
 		v.Outcome = backend.OutcomeSilent
-	case f.SitsOut():
+	case f.TemporarilyExcluded():
 		v.Outcome = backend.OutcomeQuarantined
 		v.Remaining = f.Left
 	case v.Err == errNotSubscribed: // nothing has failed: the subscription is still being made

@@ -137,7 +137,7 @@ func (w *waiter) deliver(l *lease) (won bool, err error) {
 	if b.isClosed() { // Close has released it
 		return false, l.failure(w.op, nil, b.stopReasons(w.ctx, nil)...)
 	}
-	if r.FormerID == "" {
+	if r.HandleID == "" {
 		left := l.attempt.ValidUntil().Sub(b.now)
 		if err != nil || left < r.MinValidity {
 			b.machine.Do(b.now, l.attempt, client.EventRelease)
@@ -248,7 +248,7 @@ func (w *waiter) handleEffect(l *lease, kind client.EffectKind) {
 	b, a := l.backend, l.attempt
 	switch kind {
 	case client.EffectRoundLost:
-		if b.reporter.Observed() && a.Request().FormerID == "" {
+		if b.reporter.Observed() && a.Request().HandleID == "" {
 			e := backend.Event{Kind: backend.EventAttemptLost, Name: l.name(), Took: b.now.Sub(a.StartedAt()), Err: w.verdictError(l)}
 			w.events = appendBounded(w.events, e)
 			w.signal()

@@ -75,7 +75,7 @@ func TestScriptsAndGoAgreeOnConstants(t *testing.T) {
 		"NUMBERS_NONE": " 0 0 0", "NUMBERS_WOKE": fmt.Sprintf(" %d 0 0", flagQueued),
 		"MODE_EXCLUSIVE": mode(protocol.Exclusive), "MODE_SHARED": mode(protocol.Shared),
 
-		"HOLDER_READERS": protocol.SharedHolder, "HOLDER_FORMER_READERS": protocol.FormerShared, "HOLDER_KEPT": protocol.KeptHolder,
+		"HOLDER_READERS": protocol.SharedHolder, "HOLDER_READERS_V1": protocol.SharedHolderV1, "HOLDER_KEPT": protocol.KeptHolder,
 		"BROKEN_PREFIX": "~broken ", "ID_LENGTH": len(idA), "ANY_LIFE": protocol.AnyLife,
 		"MAX_EXACT": int64(protocol.MaxExact), "MAX_DIGITS": len(formatInt(protocol.MaxExact)),
 		"CLOCK_SLACK": protocol.ClockSlack, "QUEUE_TTL": protocol.QueueTTL,

@@ -79,7 +79,7 @@ func (n *Node) probe(ctx context.Context, k protocol.Keyspace, r *protocol.ExamR
 		r.Denied = append(r.Denied, denial)
 	}
 	own := [][]string{
-		{"GET", k.Guard()}, {"HMGET", k.Quarantine(), ""}, {"ZCARD", k.Counters()}, {"HMGET", k.FormerCounters(), ""},
+		{"GET", k.Guard()}, {"HMGET", k.Quarantine(), ""}, {"ZCARD", k.Counters()}, {"HMGET", k.CountersV1(), ""},
 	}
 	_, errs = n.doAll(ctx, own...)
 	for i, err := range errs {

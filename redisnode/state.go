@@ -194,7 +194,7 @@ func (s *guardStore) stateArgs(more ...string) []string {
 }
 
 func (s *guardStore) encodeRead() []string {
-	args := append(s.stateArgs(s.keys.Counters(), s.keys.FormerCounters()), formatUint(guard.MaxCounter))
+	args := append(s.stateArgs(s.keys.Counters(), s.keys.CountersV1()), formatUint(guard.MaxCounter))
 	args[0], args[1] = stateScript.command(evalBySource)
 	for _, slot := range new(guard.Quarantine).Fields() {
 		args = append(args, slot.Name)
@@ -222,18 +222,18 @@ func (s *guardStore) decode(reply any, n *guard.Node) error {
 	texts = texts[len(slots):]
 	clock := texts[0]
 	counter := texts[1]
-	formerCounter := texts[2]
-	formerByClock := texts[3]
+	counterV1 := texts[2]
+	byClockV1 := texts[3]
 	mayMerge := texts[4]
 	probeErrors := texts[5:]
 	s.node.mayMerge.Store(mayMerge != "")
 	n.Spoiled = counter == ""
-	n.Former.Exists = formerCounter != ""
-	n.Former.ByClock = formerByClock != ""
+	n.CountersV1.Exists = counterV1 != ""
+	n.CountersV1.ByClock = byClockV1 != ""
 	var errs [3]error
 	n.Time, errs[0] = parseInt(clock)
 	n.Counter, errs[1] = parseToken(cmp.Or(counter, "0"))
-	n.Former.Highest, errs[2] = parseToken(cmp.Or(formerCounter, "0"))
+	n.CountersV1.Highest, errs[2] = parseToken(cmp.Or(counterV1, "0"))
 	if s.bestEffort {
 		n.Process.Role = roleOf(probeErrors)
 	}
@@ -242,8 +242,8 @@ func (s *guardStore) decode(reply any, n *guard.Node) error {
 
 func (s *guardStore) Swap(old, next guard.State) (bool, error) {
 	var useless []string
-	if next.Former != old.Former {
-		useless = []string{s.keys.FormerCounters(), s.keys.FormerWaiting()}
+	if next.CountersV1 != old.CountersV1 {
+		useless = []string{s.keys.CountersV1(), s.keys.WaitingV1()}
 	}
 	args := s.stateArgs(useless...)
 	for _, slot := range append(old.Strings(s.keys), next.Strings(s.keys)...) {

@@ -62,7 +62,7 @@ local MODE_SHARED = 's'
 
 -- The holders that are no single lease.
 local HOLDER_READERS = '~readers'
-local HOLDER_FORMER_READERS = '~shared' -- the same in protocol 1
+local HOLDER_READERS_V1 = '~shared' -- the same in protocol 1
 local HOLDER_KEPT = '~kept'
 
 local BROKEN_PREFIX = '~broken ' -- goes before the value of a broken lease

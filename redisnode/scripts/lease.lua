@@ -16,7 +16,7 @@ local shard
 -- The lease of that name. readLease sets these.
 local leaseValue  -- the string under leaseKey, if there is one
 local leaseState  -- CODE_ABSENT, CODE_HELD, CODE_BROKEN, CODE_FOREIGN or CODE_WRONG_TYPE
-local holder      -- the id of the lease, HOLDER_READERS or HOLDER_FORMER_READERS; else nil
+local holder      -- the id of the lease, HOLDER_READERS or HOLDER_READERS_V1; else nil
 local leaseToken  -- in digits
 local ownerSuffix -- " <owner>", or empty
 local readersKey  -- nil unless the name is shared
@@ -66,9 +66,9 @@ local function readLease()
     text = sub(text, #BROKEN_PREFIX + 1)
   end
 
-  if text == HOLDER_READERS or text == HOLDER_FORMER_READERS then
+  if text == HOLDER_READERS or text == HOLDER_READERS_V1 then
     local key = keyPrefix .. 'shared'
-    if text == HOLDER_FORMER_READERS then
+    if text == HOLDER_READERS_V1 then
       key = keyPrefix .. 'readers'
     end
     if typedCall('ZCARD', key) then

@@ -20,7 +20,7 @@ for i = 1, #KEYS do
     head = string.match(head, '^' .. BROKEN_PREFIX .. '(.*)') or head
     local id = string.match(head, '^([0-9a-f]+):%d')
     local exclusive = id and #id == ID_LENGTH
-    if exclusive or head == HOLDER_READERS or head == HOLDER_FORMER_READERS then
+    if exclusive or head == HOLDER_READERS or head == HOLDER_READERS_V1 then
       leases[#leases + 1] = KEYS[i]
     end
   end

@@ -13,7 +13,7 @@ local KEY_DURABLE = 2
 local KEY_LAST_STRING = 8
 local KEY_QUARANTINE = 9
 local KEY_COUNTERS = 10
-local KEY_FORMER_COUNTERS = 11 -- those of protocol 1
+local KEY_COUNTERS_V1 = 11 -- those of protocol 1
 
 local ARG_MAX_COUNTER = 1 -- the largest counter that counts
 local ARG_FIRST_FIELD = 2 -- the names of the quarantine's fields
@@ -43,10 +43,10 @@ local function errorText(ok, err)
   return tostring(err)
 end
 
-local function addFormerCounters()
+local function addCountersV1()
   local hash = {}
-  if call('EXISTS', KEYS[KEY_FORMER_COUNTERS]) == 1 then
-    hash = redis.pcall('HGETALL', KEYS[KEY_FORMER_COUNTERS])
+  if call('EXISTS', KEYS[KEY_COUNTERS_V1]) == 1 then
+    hash = redis.pcall('HGETALL', KEYS[KEY_COUNTERS_V1])
   end
   if hash.err then
     error(hash.err .. ' (HGETALL, for the counters of an earlier version)', 0)
@@ -99,7 +99,7 @@ local function addState()
   else
     add('')
   end
-  addFormerCounters()
+  addCountersV1()
   add(mayRun('MGET', KEYS[KEY_GUARD]) and mayRun('ZMSCORE', KEYS[KEY_COUNTERS], '0') and '1')
 end
 

@@ -34,7 +34,7 @@ if ARGV[ARG_NONCE_FIELD] then
   elseif stored[1] == ARGV[ARG_NONCE] then
     local credit = string.match(stored[2] or '', '^%d+$')
     if credit and tonumber(credit) > tonumber(ARGV[ARG_CREDIT]) then
-      ARGV[ARG_CREDIT] = credit -- another client has claimed more meanwhile
+      ARGV[ARG_CREDIT] = credit -- another client has reported more meanwhile
     end
   end
 end

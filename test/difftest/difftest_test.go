@@ -337,7 +337,7 @@ func (w *world) introduce(intent protocol.Intent) {
 	conf.N = pick(w.rnd, 3, 3, 3, 3, 5)
 	h := protocol.Hello{
 		Keys: w.keys, Conf: conf, Nonce: pick(w.rnd, nonces...), Intent: intent, Suspect: pick(w.rnd, w.shown, w.shown, w.shown, "x"),
-		Record: pick(w.rnd, "", "", records[0], records[1]), Former: pick(w.rnd, append(records, "", "")...),
+		Record: pick(w.rnd, "", "", records[0], records[1]), OldRecord: pick(w.rnd, append(records, "", "")...),
 	}
 	got, err := w.node.Hello(w.t.Context(), h)
 	for try := 1; err != nil && try < 3; try++ { // the end of a connection may be noticed while in use
@@ -352,7 +352,7 @@ func (w *world) introduce(intent protocol.Intent) {
 		w.t.Fatalf("hello %+v\nserver %+v\n model %+v", h, got, want)
 	}
 	w.standings[got.Standing]++
-	if h.Record != "" && h.Record != h.Former {
+	if h.Record != "" && h.Record != h.OldRecord {
 		w.watches[fmt.Sprintf("hello: clock recorded: %v", got.Record == h.Record)]++
 	}
 	if got.Changed && intent == protocol.IntentClockJumped {

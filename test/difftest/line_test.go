@@ -139,7 +139,7 @@ func (w *world) compareWakes() {
 // meddleWithLine leaves in the other keys of a name what no operation does.
 func (w *world) meddleWithLine() {
 	name := pick(w.rnd, names[0], pick(w.rnd, names...))
-	set := pick(w.rnd, w.keys.Queue(name), w.keys.Readers(name), w.keys.FormerReaders(name), w.keys.Clients())
+	set := pick(w.rnd, w.keys.Queue(name), w.keys.Readers(name), w.keys.ReadersV1(name), w.keys.Clients())
 	someTime := uint64(w.now/1000 + pick[int64](w.rnd, -1, 200, 10_000))
 	switch w.rnd.IntN(8) {
 	case 0:
@@ -157,9 +157,9 @@ func (w *world) meddleWithLine() {
 	case 6:
 		w.set(w.keys.Kept(name), "kept", 300)
 	case 7:
-		w.set(w.keys.Lease(name), protocol.FormerShared, 500)
-		w.setScore(w.keys.FormerReaders(name), pick(w.rnd, ids...), someTime)
-		w.setScore(w.keys.FormerReaders(name), pick(w.rnd, ids...), uint64(w.now/1000+500))
+		w.set(w.keys.Lease(name), protocol.SharedHolderV1, 500)
+		w.setScore(w.keys.ReadersV1(name), pick(w.rnd, ids...), someTime)
+		w.setScore(w.keys.ReadersV1(name), pick(w.rnd, ids...), uint64(w.now/1000+500))
 	}
 }
 

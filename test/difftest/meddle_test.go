@@ -95,7 +95,7 @@ func (w *world) spoilCounters() {
 	case 0:
 		w.set(counters, "no sorted set", 500)
 	case 1:
-		w.setHash(w.keys.FormerCounters(), pick(w.rnd, "floor", "since", "clock", "17"), pick(w.rnd, "", "x", "-1", "1e3", "007", "5000", "9007199254740992"))
+		w.setHash(w.keys.CountersV1(), pick(w.rnd, "floor", "since", "clock", "17"), pick(w.rnd, "", "x", "-1", "1e3", "007", "5000", "9007199254740992"))
 	default:
 		w.setScore(counters, strconv.Itoa(protocol.Shard(pick(w.rnd, names...))), pick(w.rnd, 7, maxExact-1, maxExact))
 	}
@@ -108,7 +108,7 @@ var anothersGuard = protocol.Guard{Life: "another", Conf: usualConf.String()}.St
 // that came from elsewhere.
 func (w *world) spoilGuard() {
 	life, conf, former := w.model.Life(), usualConf.String(), usualConf
-	former.Protocol = protocol.FormerVersion
+	former.Protocol = protocol.Version1
 	w.shown = pick(w.rnd, "junk", "", anothersGuard, anothersGuard, "quarantine:x", "quarantine:x|-",
 		"quarantine:"+life+"::0|-", "quarantine:"+life+":5f:0|-", "quarantine:"+life+":5f:7|"+conf,
 		"quarantine:other:5f:0|-", "quarantine:other:5f:0|"+conf, w.model.RunID()+"|"+former.String(), "other|"+former.String())

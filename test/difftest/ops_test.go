@@ -120,7 +120,7 @@ func (w *world) op() protocol.Op {
 	switch {
 	case w.rnd.IntN(4) > 0:
 	case op.Kind == protocol.Break:
-		op.ID = pick(w.rnd, protocol.SharedHolder, protocol.FormerShared, protocol.KeptHolder)
+		op.ID = pick(w.rnd, protocol.SharedHolder, protocol.SharedHolderV1, protocol.KeptHolder)
 	case op.Kind == protocol.Release:
 		op.ID = pick(w.rnd, "", protocol.SharedHolder, op.ID[:31])
 	}
@@ -151,8 +151,8 @@ func (w *world) noteBranches(op protocol.Op, a protocol.Answer) {
 	w.note("a frame that finds a line", frame && op.Mode == protocol.Exclusive && a.Queued)
 	w.note("a frame for a kept name", a.Kept)
 	w.note("a kept name as holder", a.Holder == protocol.KeptHolder)
-	w.note("former readers as holder", a.Holder == protocol.FormerShared)
-	w.note("former readers broken", broke && op.ID == protocol.FormerShared)
+	w.note("former readers as holder", a.Holder == protocol.SharedHolderV1)
+	w.note("former readers broken", broke && op.ID == protocol.SharedHolderV1)
 	w.note("readers broken", broke && op.ID == protocol.SharedHolder)
 	w.note("a release that wakes", op.Kind == protocol.Release && a.Queued)
 }

@@ -78,7 +78,7 @@ func (s *changeNode) readHello() {
 	if s.hello.Changed { // the reply shows what a hello would store, but a look has stored nothing
 		s.guard = s.hello.Previous
 	}
-	s.shows = membership.FormerConf(s.guard)
+	s.shows = membership.UpgradedConf(s.guard)
 	s.whole = false
 	if shown, ok := protocol.ParseGuard(s.guard); ok {
 		s.shows = membership.ConfOf(shown.Conf)

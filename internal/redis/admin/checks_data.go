@@ -23,7 +23,7 @@ func checkKeys(f *facts, n *nodeFacts) backend.Finding {
 	}
 	if len(odd) > 0 {
 		remove := "DEL the key"
-		if slices.Contains(odd, keys.Counters()) || slices.Contains(odd, keys.FormerCounters()) {
+		if slices.Contains(odd, keys.Counters()) || slices.Contains(odd, keys.CountersV1()) {
 			// With its guard, the node would vote without knowing its tokens.
 			remove += " together with " + keys.Guard()
 		}
@@ -42,7 +42,7 @@ func checkKeys(f *facts, n *nodeFacts) backend.Finding {
 // isForeignGuard reports whether another program has written the key of the guard.
 func isForeignGuard(guard string) bool {
 	_, ours := protocol.ParseGuard(guard)
-	return guard != "" && !ours && membership.FormerConf(guard) == nil
+	return guard != "" && !ours && membership.UpgradedConf(guard) == nil
 }
 
 // checkConfiguration checks that the node has this client's configuration.
@@ -52,7 +52,7 @@ func checkConfiguration(f *facts, n *nodeFacts) backend.Finding {
 		return unknown
 	case protocol.StandingMismatch:
 		err := f.Reassess(f.Mismatch(n.last.reply.Guard))
-		if membership.IsFormer(err) {
+		if membership.NeedsUpgrade(err) {
 			return failed(err, remedyOf(err, ""))
 		}
 		if membership.IsOutdated(err) {
@@ -94,8 +94,8 @@ func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 func (f *facts) othersConfigured(n *nodeFacts) bool {
 	return slices.ContainsFunc(f.nodes, func(o *nodeFacts) bool {
 		s := o.standing()
-		former := s == protocol.StandingMismatch && membership.IsFormer(f.Mismatch(o.last.reply.Guard))
-		ours := former || s == protocol.StandingOK || s == protocol.StandingDurable || s == protocol.StandingQuarantined
+		v1 := s == protocol.StandingMismatch && membership.NeedsUpgrade(f.Mismatch(o.last.reply.Guard))
+		ours := v1 || s == protocol.StandingOK || s == protocol.StandingDurable || s == protocol.StandingQuarantined
 		return o != n && !o.blank && ours
 	})
 }

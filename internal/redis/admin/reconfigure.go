@@ -72,13 +72,13 @@ func (o *Operator) newChange(old []membership.Node) *change {
 
 // run changes the protocol, and then the rest of the configuration.
 func (c *change) run(ctx context.Context) error {
-	tookOver, err := c.takeOver(ctx)
+	upgraded, err := c.upgrade(ctx)
 	if err != nil {
 		return err
 	}
 	err = c.decide()
 	switch {
-	case tookOver && errors.Is(err, errNothingToChange):
+	case upgraded && errors.Is(err, errNothingToChange):
 		return nil
 	case err != nil:
 		return err

@@ -9,24 +9,24 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// takeOver brings the nodes of protocol 1 to this protocol, and reports whether there were any. If
+// upgrade brings the nodes of protocol 1 to this protocol, and reports whether there were any. If
 // it succeeds, c.nodes has their present state.
 //
-// Each node is taken over by itself, so an interruption does no harm. Quorums of both protocols
+// Each node is upgraded by itself, so an interruption does no harm. Quorums of both protocols
 // share a node, on which leases have the same keys, and whose floor covers the earlier tokens.
 // Nodes that are down may follow later, if a quorum is there and nothing else changes.
-func (c *change) takeOver(ctx context.Context) (bool, error) {
+func (c *change) upgrade(ctx context.Context) (bool, error) {
 	missing := c.lookAtNodes(ctx)
-	former := filter(c.nodes, func(s *changeNode) bool { return s.err == nil && membership.FormerConf(s.guard) != nil })
+	nodesV1 := filter(c.nodes, func(s *changeNode) bool { return s.err == nil && membership.UpgradedConf(s.guard) != nil })
 	ours := filter(c.nodes, func(s *changeNode) bool {
 		return s.isNew() && s.err == nil && s.shows != nil && c.Conf.Accepts(s.shows.String())
 	})
 	tooFew := missing != nil && len(ours) < c.Conf.Q
-	if len(former) == 0 || tooFew {
+	if len(nodesV1) == 0 || tooFew {
 		return false, missing
 	}
-	forEachNode(ctx, former, func(ctx context.Context, s *changeNode) { s.takeOver(ctx, c.Operator) })
-	if err := joinErrors(former); err != nil {
+	forEachNode(ctx, nodesV1, func(ctx context.Context, s *changeNode) { s.upgrade(ctx, c.Operator) })
+	if err := joinErrors(nodesV1); err != nil {
 		return true, err
 	}
 	if missing != nil {
@@ -35,13 +35,13 @@ func (c *change) takeOver(ctx context.Context) (bool, error) {
 	return true, c.lookAtNodes(ctx)
 }
 
-// takeOver sends the node the hello that changes its protocol, and records a failure in s.err.
-func (s *changeNode) takeOver(ctx context.Context, o *Operator) {
+// upgrade sends the node the hello that changes its protocol, and records a failure in s.err.
+func (s *changeNode) upgrade(ctx context.Context, o *Operator) {
 	r, err := s.node.Hello(ctx, o.NewHello(protocol.IntentUpgrade))
 	switch {
 	case err != nil:
 		s.err = fmt.Errorf("%w: not known whether it was taken over: run it again: %w", backend.ErrNoQuorum, err)
-	case membership.FormerConf(r.Guard) != nil && s.isNew():
+	case membership.UpgradedConf(r.Guard) != nil && s.isNew():
 		s.err = fmt.Errorf("%w: it keeps %q", backend.ErrMismatch, r.Guard)
 	}
 }

@@ -46,8 +46,8 @@ type Request struct {
 	// ID is the id of the first round: 32 random hexadecimal digits. The ids of later rounds
 	// and the lengths of pauses are derived from it.
 	ID string
-	// FormerID is the id of the lease that a takeover continues. It is empty for a new lease.
-	FormerID string
+	// HandleID is the id of the lease that a takeover continues. It is empty for a new lease.
+	HandleID string
 	TTL      time.Duration
 	// MinValidity is how much of the TTL must be left when a round is won. It is positive.
 	MinValidity time.Duration
@@ -62,4 +62,4 @@ type Request struct {
 	Watched bool
 }
 
-func (r *Request) isTakeover() bool { return r.FormerID != "" }
+func (r *Request) isTakeover() bool { return r.HandleID != "" }

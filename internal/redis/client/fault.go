@@ -49,8 +49,8 @@ type Fault struct {
 	Err error
 }
 
-// SitsOut reports whether the node is reachable, but may not vote for some time. f may be nil.
-func (f *Fault) SitsOut() bool {
+// TemporarilyExcluded reports whether the node is reachable, but may not vote for some time. f may be nil.
+func (f *Fault) TemporarilyExcluded() bool {
 	return f.is(FaultClockMoved) || f.is(FaultQuarantined) || f.is(FaultStuck)
 }
 

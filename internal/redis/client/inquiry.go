@@ -17,7 +17,7 @@ func (n *nodeState) awaitsKeptRecord() bool { return n.Holder != nil && *n.Holde
 // reachable reports whether the node has answered, or will vote again in time. Such a node is no
 // part of an outage.
 func (n *nodeState) reachable() bool {
-	votesLater := n.Fault.SitsOut() && n.Fault.Kind != FaultStuck
+	votesLater := n.Fault.TemporarilyExcluded() && n.Fault.Kind != FaultStuck
 	return n.Response != ResponseNone || votesLater
 }
 
@@ -27,7 +27,7 @@ func (a *Attempt) inquire(node int) {
 	n := &a.nodes[node]
 	takeover := a.req.isTakeover()
 	// A node in quarantine still has its leases. A caller that does not wait wants to know of them.
-	mayKnowHolder := n.Fault.SitsOut() && a.req.NoWait && !takeover
+	mayKnowHolder := n.Fault.TemporarilyExcluded() && a.req.NoWait && !takeover
 	gotNoFrame := n.Fault == nil && n.Response == ResponseNone && !n.frameWritten()
 	switch {
 	case n.awaitsKeptRecord():
@@ -77,7 +77,7 @@ func (a *Attempt) recordHolder(now Instant, n *nodeState, ev *Event) {
 	ans := ev.Answer
 	if n.Fault != nil { // the node has no vote, so it keeps its fault
 		hasLease := ans.Code == protocol.Held || ans.Code == protocol.Broken
-		if hasLease && n.Fault.SitsOut() {
+		if hasLease && n.Fault.TemporarilyExcluded() {
 			n.Holder = new(*ans)
 		}
 		return

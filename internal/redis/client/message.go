@@ -72,7 +72,7 @@ func (a *Attempt) BuildOp(now Instant, msg *Message, p Proposer) protocol.Op {
 		op.Token = a.token
 		op.Place = a.place
 		if msg.Kind == protocol.Replace {
-			op.ID = a.req.FormerID
+			op.ID = a.req.HandleID
 			op.NewID = msg.ID
 		}
 		n.askedToCount = a.token

@@ -21,9 +21,9 @@ func QuarantineTime(maxTTL time.Duration, rate float64, known bool) time.Duratio
 
 // Quarantine is one client's knowledge of how long a node has been in quarantine, at least.
 //
-// That time is called credit. A node reports the credit that clients have claimed. A client that
-// received c, and has watched for d since, knows that c + d have passed, whatever others claim. The
-// node keeps the largest claim. So the credit never exceeds the true time, no wall clock is trusted,
+// That time is called credit. Clients report it to the node, and read it back from there. A client that
+// received c, and has watched for d since, knows that c + d have passed, whatever others report. The
+// node keeps the largest credit. So the credit never exceeds the true time, no wall clock is trusted,
 // and the short looks of many clients add up.
 type Quarantine struct {
 	need   time.Duration
@@ -39,7 +39,7 @@ func NewQuarantine(need time.Duration) *Quarantine { return &Quarantine{need: ne
 func (q *Quarantine) Require(need time.Duration) { q.need = need }
 
 // Saw records the credit that the node has at now. The instants must come from a clock that stands
-// still while the machine is suspended. Otherwise the client would claim time that it has not seen pass.
+// still while the machine is suspended. Otherwise the client would report time that it has not seen pass.
 func (q *Quarantine) Saw(now Instant, credit time.Duration) {
 	if q.since == 0 || credit > q.Credit(now) {
 		q.credit = credit
@@ -47,7 +47,7 @@ func (q *Quarantine) Saw(now Instant, credit time.Duration) {
 	}
 }
 
-// Credit is the time that the client may claim.
+// Credit is the time that the client may report.
 func (q *Quarantine) Credit(now Instant) time.Duration { return q.credit + now.Sub(q.since) }
 
 // Left is how much longer the quarantine has to last.

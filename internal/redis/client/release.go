@@ -61,11 +61,11 @@ func (a *Attempt) retireID(now Instant) {
 	}
 }
 
-// releaseFormer releases the id of the handle at a node that has not handed the lease over. That
+// releaseHandleID releases the id of the handle at a node that has not handed the lease over. That
 // key would keep the lease from being stored there, and the name from being free in the end.
-func (a *Attempt) releaseFormer(now Instant, node int) {
-	a.staleKeys = append(a.staleKeys, staleKey{node, a.req.FormerID, now.Add(a.cfg.MaxTTL)})
-	a.send(Message{Kind: protocol.Release, Node: node, ID: a.req.FormerID})
+func (a *Attempt) releaseHandleID(now Instant, node int) {
+	a.staleKeys = append(a.staleKeys, staleKey{node, a.req.HandleID, now.Add(a.cfg.MaxTTL)})
+	a.send(Message{Kind: protocol.Release, Node: node, ID: a.req.HandleID})
 }
 
 // sendReleases releases the current id at every node that was sent it, whatever the node answered.

@@ -107,7 +107,7 @@ func (a *Attempt) shouldGiveUp(now Instant, reason Reason) bool {
 	case reason.final(), a.outageTooLong(now):
 		return true
 	case a.req.isTakeover():
-		cannotHandOver := a.count(func(n *nodeState) bool { return n.Response == ResponseNo || n.Fault.SitsOut() })
+		cannotHandOver := a.count(func(n *nodeState) bool { return n.Response == ResponseNo || n.Fault.TemporarilyExcluded() })
 		return cannotHandOver > a.cfg.spare()
 	case a.req.MaxAttempts > 0 && a.tries >= a.req.MaxAttempts:
 		return true

@@ -154,10 +154,10 @@ func (a *Attempt) handleLateVote(now Instant, n *nodeState, ev *Event) {
 		a.ack(n, ev)
 		a.advanceValidity()
 	}
-	// A node that has not handed the lease over may still have the former id. If this message has
+	// A node that has not handed the lease over may still have the id of the handle. If this message has
 	// failed before, that id was released then.
 	if !granted && !ev.AfterFailure && a.req.isTakeover() {
-		a.releaseFormer(now, ev.Msg.Node)
+		a.releaseHandleID(now, ev.Msg.Node)
 	}
 	// move could not yet know that this node refuses.
 	if a.phase == phaseMoving {
@@ -225,7 +225,7 @@ func (a *Attempt) win(now Instant) {
 	a.winInQueue(now)
 	for i := range a.nodes {
 		if a.req.isTakeover() && a.nodes[i].status == statusFailed {
-			a.releaseFormer(now, i)
+			a.releaseHandleID(now, i)
 		}
 	}
 }

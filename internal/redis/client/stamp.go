@@ -78,10 +78,10 @@ func (s Stamp) Lasted(now Stamp, quorum int, driftRate float64) (time.Duration, 
 	return s.Credit + max(advance-time.Duration(float64(advance)*driftRate)-stampSlack, 0), true
 }
 
-// ClaimCredit compares the stamp that is stored on a node with the clocks that were read now. It
-// returns the credit that the client may claim. If the stored stamp is of no use, it returns a new
+// CreditFromStamp compares the stamp that is stored on a node with the clocks that were read now. It
+// returns the credit that the client may report. If the stored stamp is of no use, it returns a new
 // one to store instead. done is false if too few nodes were read to do either.
-func ClaimCredit(stored string, now Stamp, quorum int, driftRate float64) (credit time.Duration, stamp string, done bool) {
+func CreditFromStamp(stored string, now Stamp, quorum int, driftRate float64) (credit time.Duration, stamp string, done bool) {
 	if lasted, usable := ParseStamp(stored).Lasted(now, quorum, driftRate); usable {
 		return lasted, "", true
 	}

@@ -145,7 +145,7 @@ func (s *story) begin(o options) {
 		r.Mode = protocol.Shared
 	}
 	if o.has("takeover") {
-		r.FormerID = strings.Repeat("f", 32)
+		r.HandleID = strings.Repeat("f", 32)
 	}
 	*s = story{Attempt: NewAttempt(cfg, r), t: s.t, now: origin, bars: make([]*Fault, nodes)}
 	for i := range s.bars {

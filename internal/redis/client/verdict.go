@@ -101,7 +101,7 @@ func (a *Attempt) tally() tally {
 	t.holder, t.against = a.opposition()
 	for i := range a.nodes {
 		switch n := &a.nodes[i]; {
-		case n.Fault.SitsOut():
+		case n.Fault.TemporarilyExcluded():
 			t.out++
 		case n.Fault.is(FaultExpired):
 			t.voted++
@@ -248,7 +248,7 @@ func (a *Attempt) firstFault(kinds ...FaultKind) *Fault {
 func (a *Attempt) quarantineLeft(t *tally) time.Duration {
 	left := []time.Duration{0} // after sorting, left[k] is when k of them are back
 	for i := range a.nodes {
-		if f := a.nodes[i].Fault; f.SitsOut() {
+		if f := a.nodes[i].Fault; f.TemporarilyExcluded() {
 			left = append(left, f.Left)
 		}
 	}

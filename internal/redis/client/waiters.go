@@ -26,7 +26,7 @@ func (w *waiters) has(name string) bool { return len(w.byName[name]) > 0 }
 func (m *Machine) HasWaiters() bool { return len(m.waiters.byName) > 0 || m.waiters.polling > 0 }
 
 // updateWaiters files an attempt by its state after a step. If a name has a new first waiter, that
-// one takes over the heartbeats. heartbeatAt is when a's next one was due before the step.
+// one sends the heartbeats. heartbeatAt is when a's next one was due before the step.
 func (m *Machine) updateWaiters(a *Attempt, heartbeatAt Instant) {
 	m.waiters.updatePolling(a)
 	m.waiters.updatePlace(a)

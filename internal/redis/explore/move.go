@@ -180,7 +180,7 @@ func (x *search) come(s *state, m move) {
 		Name: name, ID: firstID(c), TTL: ttl, MinValidity: time.Millisecond, Mode: x.Callers[c].Mode, NoWait: x.Callers[c].Tries,
 	}
 	if giver := x.giver(c); giver >= 0 {
-		r.FormerID = x.caller(s, giver).attempt.ID()
+		r.HandleID = x.caller(s, giver).attempt.ID()
 	} else if !x.Tie {
 		s.behind[c] = x.inQueue(s)
 	}

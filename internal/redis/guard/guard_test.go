@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	now        = int64(1785000000_000_000)
-	formerConf = "1|1|3|2|1000|0|m"
+	now    = int64(1785000000_000_000)
+	confV1 = "1|1|3|2|1000|0|m"
 )
 
 var (
@@ -152,18 +152,18 @@ func TestOnlyTheRecordMayBeRefused(t *testing.T) {
 	}
 }
 
-// former returns a node of protocol 1 whose highest number is 70.
-func former(shown string) *nodemodel.Node {
+// nodeV1 returns a node of protocol 1 whose highest number is 70.
+func nodeV1(shown string) *nodemodel.Node {
 	n := nodemodel.New("r1")
 	n.SetReplication("life", "", 0)
 	n.Set(keys.Guard(), nodemodel.Value{Text: shown})
 	for field, text := range map[string]string{"floor": "30", "1": "70", "since": "9999", "clock": "1"} {
-		n.SetField(keys.FormerCounters(), field, text)
+		n.SetField(keys.CountersV1(), field, text)
 	}
 	return n
 }
 
-func TestTakeOver(t *testing.T) {
+func TestUpgrade(t *testing.T) {
 	const master, votes, waits = "abcdefabcdefabcdef", "life:70|", "quarantine:life:5f:70|"
 	for rule, test := range map[string]struct {
 		shown, note, replID2 string
@@ -179,36 +179,36 @@ func TestTakeOver(t *testing.T) {
 		"promoted before the note": {shown: "r1", note: "r1 before 9 0", received: 9, want: votes},
 		"promoted, and sat it out": {shown: "r1.abcdefabcdef", replID2: master, received: 9, want: votes},
 	} {
-		n := former(test.shown + "|" + formerConf)
+		n := nodeV1(test.shown + "|" + confV1)
 		n.SetReplication("life", test.replID2, test.received)
 		n.Set(keys.Process(), nodemodel.Value{Text: test.note})
 		for range 2 {
 			r := n.Hello(hello(protocol.IntentUpgrade), now)
-			if r.Guard != test.want+conf.String() || !r.ByClock || r.Whole || len(n.Fields(keys.FormerCounters())) > 0 {
+			if r.Guard != test.want+conf.String() || !r.ByClock || r.Whole || len(n.Fields(keys.CountersV1())) > 0 {
 				t.Errorf("%s: %+v, keys %q", rule, r, n.Keys(now))
 			}
 		}
 	}
 }
 
-func TestTakeOverKeepsAFence(t *testing.T) {
-	n := former("quarantine:r1:77|2|1|3|2|5000|0|m")
-	n.SetField(keys.Quarantine(), "was", formerConf)
+func TestUpgradeKeepsAFence(t *testing.T) {
+	n := nodeV1("quarantine:r1:77|2|1|3|2|5000|0|m")
+	n.SetField(keys.Quarantine(), "was", confV1)
 	n.SetField(keys.Quarantine(), "kept", "1")
 	if r := n.Hello(hello(protocol.IntentUpgrade), now); r.Was != conf.String() || !r.Whole || r.Guard != "quarantine:life:5f:70|2|2|3|2|5000|0|m" {
 		t.Errorf("%+v", r)
 	}
 }
 
-// A client of protocol 1 gets a last number, and then the takeover is interrupted.
-func TestTakeOverGoesOn(t *testing.T) {
-	n := former("r1|" + formerConf)
-	s := race(n, func() { n.SetField(keys.FormerCounters(), "1", "71") })
+// A client of protocol 1 gets a last number, and then the upgrade is interrupted.
+func TestAnInterruptedUpgradeContinues(t *testing.T) {
+	n := nodeV1("r1|" + confV1)
+	s := race(n, func() { n.SetField(keys.CountersV1(), "1", "71") })
 	s.before = append(s.before, refuse)
 	if _, err := guard.Hello(s, hello(protocol.IntentUpgrade)); err == nil {
 		t.Fatal("not interrupted")
 	}
-	if r := n.Hello(hello(protocol.IntentDeclareNew), now); r.Standing != protocol.StandingMismatch || r.Guard == "r1|"+formerConf {
+	if r := n.Hello(hello(protocol.IntentDeclareNew), now); r.Standing != protocol.StandingMismatch || r.Guard == "r1|"+confV1 {
 		t.Errorf("half way: %+v", r)
 	}
 	if r := n.Hello(hello(protocol.IntentUpgrade), now); r.Guard != "life:71|"+conf.String() {
@@ -220,7 +220,7 @@ func TestBlankQuarantineOfProtocol1(t *testing.T) {
 	for intent, want := range map[protocol.Intent]string{
 		protocol.IntentReadOnly: "", protocol.IntentCheck: "quarantine:life:5f:70|-", protocol.IntentDeclareNew: "life:70|" + conf.String(),
 	} {
-		if r := former("quarantine:r1:77|-").Hello(hello(intent), now); r.Guard != want {
+		if r := nodeV1("quarantine:r1:77|-").Hello(hello(intent), now); r.Guard != want {
 			t.Errorf("intent %d: %+v", intent, r)
 		}
 	}

@@ -36,7 +36,7 @@ func Hello(s Store, h protocol.Hello) (protocol.HelloReply, error) {
 		if !o.dispensable {
 			return protocol.HelloReply{}, err
 		}
-		o.reply.Record = h.Former // the new record was not stored
+		o.reply.Record = h.OldRecord // the new record was not stored
 	}
 	return o.reply, nil
 }
@@ -47,7 +47,7 @@ func Hello(s Store, h protocol.Hello) (protocol.HelloReply, error) {
 func prepare(s Store, h protocol.Hello) (err error) {
 	switch h.Intent {
 	case protocol.IntentUpgrade:
-		_, err = update(s, (*Node).shutOutFormer)
+		_, err = update(s, (*Node).beginUpgrade)
 	case protocol.IntentUnmarkDurable:
 		_, err = update(s, func(n *Node) bool { return n.vouch(h.Conf, false) })
 	}
@@ -68,7 +68,7 @@ func (n *Node) vouch(conf protocol.Conf, durable bool) bool {
 func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	switch h.Intent {
 	case protocol.IntentUpgrade:
-		n.takeOver(h.Nonce)
+		n.finishUpgrade(h.Nonce)
 	case protocol.IntentMarkDurable:
 		n.vouch(h.Conf, true)
 	}
@@ -173,7 +173,7 @@ func (n *Node) describe(v view, log logState) protocol.HelloReply {
 // keepRecord stores the client's record of the clock, if the client knew the one before.
 func (n *Node) keepRecord(h protocol.Hello, r *protocol.HelloReply) {
 	ours := r.Standing == protocol.StandingOK || r.Standing == protocol.StandingQuarantined
-	if ours && !r.Changed && h.Record != "" && h.Former == n.Record {
+	if ours && !r.Changed && h.Record != "" && h.OldRecord == n.Record {
 		n.Record = h.Record
 		r.Record = h.Record
 	}

@@ -21,8 +21,8 @@ type Store interface {
 	Read() (Node, error)
 	// Swap stores next in one step if the node still has old, and reports whether it did.
 	//
-	// Quarantine is not compared, so that clients who claim credit hold up nobody. If its nonce
-	// stays the same, the larger credit is kept. Former is not compared either.
+	// Quarantine is not compared, so that clients who report credit hold up nobody. If its nonce
+	// stays the same, the larger credit is kept. CountersV1 is not compared either.
 	// If it becomes zero, the keys of protocol 1 are deleted.
 	Swap(old, next State) (bool, error)
 }
@@ -60,7 +60,7 @@ type State struct {
 	// Stamp is the nonce of a quarantine, a space, and what clocks showed during it.
 	Stamp      string
 	Quarantine Quarantine
-	Former     Former
+	CountersV1 CountersV1
 }
 
 // Quarantine is the hash that describes a quarantine.
@@ -76,8 +76,8 @@ type Quarantine struct {
 	Was string
 }
 
-// Former sums up the counters of protocol 1.
-type Former struct {
+// CountersV1 sums up the counters of protocol 1.
+type CountersV1 struct {
 	Exists  bool
 	Highest uint64
 	ByClock bool
@@ -147,10 +147,10 @@ func (n *Node) view() view {
 		evicted := continues && n.evicted()
 		return view{Guard: g, text: g.String(), known: true, same: continues && !evicted, evicted: evicted}
 	}
-	former, ok := protocol.ParseFormerGuard(n.Guard)
-	formerWithoutConf := ok && former.Conf == protocol.NoConf
-	if n.Guard == "" || formerWithoutConf {
-		return view{Guard: protocol.Guard{Conf: protocol.NoConf, Floor: n.Former.Highest}}
+	v1, ok := protocol.ParseGuardV1(n.Guard)
+	v1WithoutConf := ok && v1.Conf == protocol.NoConf
+	if n.Guard == "" || v1WithoutConf {
+		return view{Guard: protocol.Guard{Conf: protocol.NoConf, Floor: n.CountersV1.Highest}}
 	}
 	return view{Guard: protocol.Guard{Conf: protocol.NoConf}, text: n.Guard}
 }
@@ -175,7 +175,7 @@ func (n *Node) show(g protocol.Guard, log logState) {
 	}
 	n.Guard = g.String()
 	n.Note = n.Process.note(log).String()
-	n.Former = Former{}
+	n.CountersV1 = CountersV1{}
 }
 
 // whole reports whether the counters have forgotten nothing.

@@ -6,11 +6,11 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// shutOutFormer is the first step of a takeover. The guard keeps the form of protocol 1, but
+// beginUpgrade is the first step of an upgrade. The guard keeps the form of protocol 1, but
 // its configuration names this protocol. No client of either protocol gets a vote then, so the
 // counters stand still. It reports whether the guard changed.
-func (n *Node) shutOutFormer() bool {
-	g, ok := protocol.ParseFormerGuard(n.Guard)
+func (n *Node) beginUpgrade() bool {
+	g, ok := protocol.ParseGuardV1(n.Guard)
 	conf := upgraded(g.Conf)
 	if !ok || n.Process.life() == "" || conf == g.Conf {
 		return false
@@ -19,39 +19,39 @@ func (n *Node) shutOutFormer() bool {
 	return true
 }
 
-// takeOver is the second step. The highest number of protocol 1 becomes the floor. A node that
-// voted goes on voting, because leases keep their keys. Any other begins a quarantine.
-func (n *Node) takeOver(nonce string) {
-	g, ok := protocol.ParseFormerGuard(n.Guard)
+// finishUpgrade is the second step. The highest number of protocol 1 becomes the floor. A node that
+// voted continues to vote, because leases keep their keys. Any other begins a quarantine.
+func (n *Node) finishUpgrade(nonce string) {
+	g, ok := protocol.ParseGuardV1(n.Guard)
 	conf, err := protocol.ParseConf(g.Conf)
 	if !ok || n.Process.life() == "" || err != nil || conf.Protocol != protocol.Version {
 		return
 	}
-	v := view{Guard: g, same: n.Process.continuesFormer(g.Life, parseNote(n.Note)) && !n.evicted()}
-	next := protocol.Guard{Life: n.Process.life(), Floor: n.Former.Highest, Conf: g.Conf}
+	v := view{Guard: g, same: n.Process.continuesV1(g.Life, parseNote(n.Note)) && !n.evicted()}
+	next := protocol.Guard{Life: n.Process.life(), Floor: n.CountersV1.Highest, Conf: g.Conf}
 	if !v.same || v.Nonce != "" {
 		next.Nonce = nonce
 		n.beginQuarantine(v, nonce, n.whole(v))
 		n.Quarantine.Was = upgraded(n.Quarantine.Was)
 	}
-	n.ByClock = mark(n.Former.ByClock)
+	n.ByClock = mark(n.CountersV1.ByClock)
 	n.show(next, n.logState())
 }
 
 // upgraded returns a configuration of protocol 1 as one of this protocol, and other text as it is.
 func upgraded(stored string) string {
 	conf, err := protocol.ParseConf(stored)
-	if err != nil || conf.Protocol != protocol.FormerVersion {
+	if err != nil || conf.Protocol != protocol.Version1 {
 		return stored
 	}
 	conf.Protocol = protocol.Version
 	return conf.String()
 }
 
-// continuesFormer is continues for a life of protocol 1: the run_id, and after a promotion the
+// continuesV1 is continues for a life of protocol 1: the run_id, and after a promotion the
 // first digits of ReplID2. A note of protocol 1 begins with that life. Not every client of
 // protocol 1 writes one.
-func (p *Process) continuesFormer(life string, seen note) bool {
+func (p *Process) continuesV1(life string, seen note) bool {
 	present := p.RunID
 	if p.promoted() {
 		present += "." + p.ReplID2[:min(len(p.ReplID2), 12)]

@@ -15,8 +15,8 @@ import (
 // node leaves time for the lift itself.
 const reportTimeout = RequestTimeout / 2
 
-// ClaimCredit tells the node that q has lasted for credit. It also stores stamp, unless that is empty.
-func (m *Member) ClaimCredit(ctx context.Context, q *Quarantine, credit time.Duration, stamp string) (protocol.WatchReply, error) {
+// ReportCredit tells the node that q has lasted for credit. It also stores stamp, unless that is empty.
+func (m *Member) ReportCredit(ctx context.Context, q *Quarantine, credit time.Duration, stamp string) (protocol.WatchReply, error) {
 	reply, err := wait.Within(ctx, RequestTimeout, m.Node.Watch, protocol.Watch{
 		Keys: m.roster.Keys, Guard: q.Guard, Credit: credit.Milliseconds(), Stamp: stamp,
 	})

@@ -16,7 +16,7 @@ type Node interface {
 	Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error)
 	// Call carries out operations on leases.
 	Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error)
-	// Watch claims credit for a quarantine, or lifts it.
+	// Watch reports credit for a quarantine, or lifts it.
 	Watch(ctx context.Context, w protocol.Watch) (protocol.WatchReply, error)
 	// Tokens returns the highest number that the node has counted, under any name.
 	Tokens(ctx context.Context, t protocol.Tokens) (protocol.TokensReply, error)

@@ -13,7 +13,7 @@ import (
 // Quarantine is a client's view of one quarantine of a node.
 //
 // A caller that shares it between goroutines must guard the embedded credit, Stuck and StampDone
-// with a lock of its own. ClaimCredit and Lift touch none of these, and may run without that lock.
+// with a lock of its own. ReportCredit and Lift touch none of these, and may run without that lock.
 type Quarantine struct {
 	// The embedded Quarantine counts the credit.
 	*client.Quarantine

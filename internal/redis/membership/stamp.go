@@ -85,7 +85,7 @@ func (q *Quarantine) EstimatedLeft(awake monotime.Instant) time.Duration {
 	return q.Left(awake)
 }
 
-// PredictQuarantine is NewQuarantine with the credit that the next client will claim from the
+// PredictQuarantine is NewQuarantine with the credit that the next client will report from the
 // node's stamp. It is for commands that only look at the nodes. clocks were read together with r.
 func (ro *Roster) PredictQuarantine(r protocol.HelloReply, clocks client.Stamp, awake monotime.Instant) *Quarantine {
 	q := ro.NewQuarantine(r, awake)

@@ -57,12 +57,12 @@ func (s guardStore) Read() (guard.Node, error) {
 			read.Counter = max(read.Counter, counter)
 		}
 	}
-	for field, text := range s.node.hashes[s.keys.FormerCounters()] {
-		read.Former.Exists = true
+	for field, text := range s.node.hashes[s.keys.CountersV1()] {
+		read.CountersV1.Exists = true
 		if field == "clock" {
-			read.Former.ByClock = true
+			read.CountersV1.ByClock = true
 		} else if number, ok := protocol.ParseNumber(text); ok && field != "since" && number <= guard.MaxCounter {
-			read.Former.Highest = max(read.Former.Highest, number)
+			read.CountersV1.Highest = max(read.CountersV1.Highest, number)
 		}
 	}
 	return read, nil
@@ -91,9 +91,9 @@ func (s guardStore) Swap(old, next guard.State) (bool, error) {
 	if next.Quarantine != old.Quarantine {
 		s.setQuarantine(next.Quarantine)
 	}
-	if next.Former != old.Former {
-		s.node.Delete(s.keys.FormerCounters())
-		s.node.Delete(s.keys.FormerWaiting())
+	if next.CountersV1 != old.CountersV1 {
+		s.node.Delete(s.keys.CountersV1())
+		s.node.Delete(s.keys.WaitingV1())
 	}
 	return true, nil
 }
@@ -101,8 +101,8 @@ func (s guardStore) Swap(old, next guard.State) (bool, error) {
 func (s guardStore) setQuarantine(q guard.Quarantine) {
 	key := s.keys.Quarantine()
 	stored := s.node.hashes[key]
-	claim, _ := protocol.ParseNumber(q.Credit)
-	if credit, ok := protocol.ParseNumber(stored["credit"]); ok && q.Nonce != "" && stored["nonce"] == q.Nonce && credit > claim {
+	reported, _ := protocol.ParseNumber(q.Credit)
+	if credit, ok := protocol.ParseNumber(stored["credit"]); ok && q.Nonce != "" && stored["nonce"] == q.Nonce && credit > reported {
 		q.Credit = stored["credit"]
 	}
 	s.node.Delete(key)

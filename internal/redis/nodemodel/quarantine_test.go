@@ -38,7 +38,7 @@ func TestHello(t *testing.T) {
 		{"protocol 1", "r1|" + older.String(), protocol.IntentCheck, "", protocol.StandingMismatch, "="},
 		{"protocol 1, restarted", "r0|" + older.String(), protocol.IntentCheck, "", protocol.StandingMismatch, "="},
 		{"protocol 1, declared", "r1|" + older.String(), protocol.IntentDeclareNew, "", protocol.StandingMismatch, "="},
-		{"junk, taken over", "a|b", protocol.IntentUpgrade, "", protocol.StandingMismatch, "="},
+		{"junk, upgraded", "a|b", protocol.IntentUpgrade, "", protocol.StandingMismatch, "="},
 		{"another configuration", guardOf(other, "r1"), protocol.IntentCheck, "", protocol.StandingMismatch, "="},
 		{"another configuration, declared", guardOf(other, "r1"), protocol.IntentDeclareNew, "", protocol.StandingMismatch, "="},
 		{"another process", guardOf(conf, "r0"), protocol.IntentCheck, "", protocol.StandingQuarantined, inQuarantine},
@@ -200,10 +200,10 @@ func TestCreditAndLift(t *testing.T) {
 		return n.Watch(w, now)
 	}
 	if r := watch(func(w *protocol.Watch) { w.Credit = 400 }); !r.Known || r.Credit != 400 {
-		t.Errorf("first claim: %+v", r)
+		t.Errorf("first report: %+v", r)
 	}
 	if r := watch(func(w *protocol.Watch) { w.Credit = 300 }); r.Credit != 400 {
-		t.Errorf("a smaller claim: %+v", r)
+		t.Errorf("a smaller report: %+v", r)
 	}
 	if r := watch(func(w *protocol.Watch) { w.Credit, w.Guard = 5000, inQuarantine }); r.Known || r.Credit != 0 {
 		t.Errorf("of another process: %+v", r)

@@ -201,10 +201,10 @@ func TestASharedNameEndsWithItsLastReader(t *testing.T) {
 
 func TestReadersOfProtocol1(t *testing.T) {
 	f := newFixture(t)
-	f.Set(leaseKey, Value{Text: protocol.FormerShared, Expires: nowMS + 300})
-	f.SetScore(keys.FormerReaders("x"), idA, uint64(nowMS+300))
+	f.Set(leaseKey, Value{Text: protocol.SharedHolderV1, Expires: nowMS + 300})
+	f.SetScore(keys.ReadersV1("x"), idA, uint64(nowMS+300))
 	f.want(protocol.Held, protocol.Op{Kind: protocol.Extend, ID: idA, TTL: 900})
 	f.want(protocol.Held, enter(readerB, 1))
-	f.want(protocol.Done, protocol.Op{Kind: protocol.Break, ID: protocol.FormerShared})
+	f.want(protocol.Done, protocol.Op{Kind: protocol.Break, ID: protocol.SharedHolderV1})
 	f.want(protocol.Done, release(idA, ""), readerB)
 }

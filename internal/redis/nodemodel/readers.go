@@ -15,8 +15,8 @@ func (r *run) readersKey(value Value) string {
 	switch strings.TrimPrefix(value.Text, brokenPrefix) {
 	case protocol.SharedHolder:
 		return r.call.Keys.Readers(r.op.Name)
-	case protocol.FormerShared:
-		return r.call.Keys.FormerReaders(r.op.Name)
+	case protocol.SharedHolderV1:
+		return r.call.Keys.ReadersV1(r.op.Name)
 	}
 	return ""
 }

@@ -53,7 +53,7 @@ func (n *Node) mayBeLease(keys protocol.Keyspace, key string, now int64) bool {
 // may be long: see leases.lua.
 func beginsAsLease(text string) bool {
 	text = strings.TrimPrefix(text, brokenPrefix)
-	if text == protocol.SharedHolder || text == protocol.FormerShared {
+	if text == protocol.SharedHolder || text == protocol.SharedHolderV1 {
 		return true
 	}
 	return len(text) > 33 && strings.Trim(text[:32], "0123456789abcdef") == "" && text[32] == ':' &&

@@ -58,9 +58,9 @@ func (c Code) Taken() bool { return c == Held || c == Broken || c == Foreign || 
 const (
 	// SharedHolder is the value of a name that readers share, and their Answer.Holder.
 	SharedHolder = "~readers"
-	// FormerShared is the same in protocol 1. It counts as somebody else's exclusive lease, but
+	// SharedHolderV1 is the same in protocol 1. It counts as somebody else's exclusive lease, but
 	// Release removes a reader from it, and Break breaks it.
-	FormerShared = "~shared"
+	SharedHolderV1 = "~shared"
 	// KeptHolder is the Answer.Holder of a name that has no lease, but is kept. Release, Inspect
 	// and Enter answer Held for it, and nobody is woken.
 	KeptHolder = "~kept"

@@ -48,12 +48,12 @@ func ParseGuard(s string) (Guard, bool) {
 	return g, ok && numbered && g.Life != "" && quarantined == (g.Nonce != "")
 }
 
-// FormerVersion is the protocol whose nodes are taken over.
-const FormerVersion = 1
+// Version1 is the earlier protocol, whose nodes IntentUpgrade converts.
+const Version1 = 1
 
-// ParseFormerGuard reads a guard of protocol 1. That has no floor, and its life begins with
+// ParseGuardV1 reads a guard of protocol 1. That has no floor, and its life begins with
 // the server's run_id.
-func ParseFormerGuard(s string) (Guard, bool) {
+func ParseGuardV1(s string) (Guard, bool) {
 	return ParseGuard(strings.Replace(s, "|", ":0|", 1))
 }
 

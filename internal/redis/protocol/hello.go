@@ -45,10 +45,10 @@ type Hello struct {
 	Nonce string
 	// Suspect is the guard that is to be distrusted (Suspect, Leapt), or trusted (Trust).
 	Suspect string
-	// Record, unless empty, is to be kept of the node's clock, in place of Former, which
+	// Record, unless empty, is to be kept of the node's clock, in place of OldRecord, which
 	// the client has read before: empty for nothing. The node does not read it. What is
 	// kept goes when a quarantine begins.
-	Record, Former string
+	Record, OldRecord string
 }
 
 // Standing is how a node took a Hello.

@@ -58,11 +58,11 @@ func (k Keyspace) Counters() string { return k.prefix() + "counters" }
 // ByClock is the key of the mark of a node whose floor rests on a clock.
 func (k Keyspace) ByClock() string { return k.prefix() + "byclock" }
 
-// FormerCounters is the key of the hash that had counters and floor in protocol 1.
-func (k Keyspace) FormerCounters() string { return k.prefix() + "tokens" }
+// CountersV1 is the key of the hash that had counters and floor in protocol 1.
+func (k Keyspace) CountersV1() string { return k.prefix() + "tokens" }
 
-// FormerWaiting is the key that showed in protocol 1 that somebody may wait.
-func (k Keyspace) FormerWaiting() string { return k.prefix() + "waiting" }
+// WaitingV1 is the key that showed in protocol 1 that somebody may wait.
+func (k Keyspace) WaitingV1() string { return k.prefix() + "waiting" }
 
 // Clients is the key of the sorted set of the clients that wait for some name, by the node's
 // time in milliseconds until which they live.
@@ -102,8 +102,8 @@ func (k Keyspace) KeptIndex() string { return k.prefix() + "kept" }
 // milliseconds at which they end.
 func (k Keyspace) Readers(name string) string { return k.base(name) + ":shared" }
 
-// FormerReaders is what Readers was in protocol 1.
-func (k Keyspace) FormerReaders(name string) string { return k.base(name) + ":readers" }
+// ReadersV1 is what Readers was in protocol 1.
+func (k Keyspace) ReadersV1(name string) string { return k.base(name) + ":readers" }
 
 // Channel is where a client hears its wakes. It has the tag, because a cluster sends every message
 // to all its servers.

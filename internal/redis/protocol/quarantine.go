@@ -7,7 +7,7 @@ type Watch struct {
 	// Guard is the quarantine as the client knows it, whole.
 	Guard string
 	// Credit in milliseconds: for so long, the client knows, the quarantine has
-	// lasted at least. The node keeps the largest claim.
+	// lasted at least. The node keeps the largest credit.
 	Credit int64
 	// Stamp, unless empty, is kept for as long as the quarantine lasts, in place of any other.
 	// The node does not read it.

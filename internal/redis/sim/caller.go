@@ -42,7 +42,7 @@ func (k *caller) ask(what client.EventKind) { k.machine.Do(k.now, k.attempt, wha
 
 func (k *caller) shared() bool { return k.attempt.Request().Mode == protocol.Shared }
 
-func (k *caller) resumes() bool { return k.attempt.Request().FormerID != "" }
+func (k *caller) resumes() bool { return k.attempt.Request().HandleID != "" }
 
 // endWait is what the bound on a wait does. Unlike a context, it has to give a reason.
 func (k *caller) endWait() {

@@ -58,7 +58,7 @@ type conn struct {
 }
 
 func (p *process) dial(node int) *conn {
-	s, r := cmp.Or(p.formers[node], p.servers[node]), &p.net.routes[p.index][node]
+	s, r := cmp.Or(p.oldMasters[node], p.servers[node]), &p.net.routes[p.index][node]
 	c := &conn{
 		process: p, server: s, refused: s.down,
 		there: pipe{world: p.world, link: &r.there, reader: &s.frozen},

@@ -43,7 +43,7 @@
 //   - A quorum of trusted nodes has promised every validity. One that has passed never comes back.
 //   - No release hits a lease that is held, and no lease is moved out under an extension.
 //   - A node that forgot stays away for MaxTTL. One that forgot nothing is not accused of it.
-//   - Nobody claims more time than a quarantine has lasted, whether watched or from a stamp.
+//   - Nobody reports more time than a quarantine has lasted, whether watched or from a stamp.
 //   - A release follows every key and every place. In the end nodes and clients are at rest.
 //   - Every verdict agrees with its ballots.
 //   - While only N − q nodes are out, no lease is lost and no verdict is an outage (TestMinority).
@@ -69,7 +69,7 @@
 // Each has the faults and checks above, a test of its own, and the flags of TestSim.
 //
 //   - TestEviction: nodes evict the keys that have an end, or any, the guard too.
-//   - TestFailover: a replica takes over, and some clients stay with the old master. Behind Sentinel
+//   - TestFailover: a replica is promoted, and some clients stay with the old master. Behind Sentinel
 //     that goes on for long; in a cluster it stops within MaxTTL/2. The host bars neither the old
 //     master nor extensions of the new one, so it is the machine that has to refuse them. Sentinels
 //     also name an old master again that has never been a replica.

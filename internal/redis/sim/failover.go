@@ -37,8 +37,8 @@ func (s *server) failOver(stay End) *server {
 	for _, c := range s.clients {
 		if !stay.is(c.index) {
 			s.cut(End{'c', c.index})
-		} else if c.formers[s.index] == nil {
-			c.formers[s.index] = s
+		} else if c.oldMasters[s.index] == nil {
+			c.oldMasters[s.index] = s
 		}
 	}
 	longest := s.cfg.MaxTTL / 2
@@ -54,8 +54,8 @@ func (s *server) stepDown() {
 	s.notef("steps down as the old master")
 	s.cut(End{'c', -1})
 	for _, c := range s.clients {
-		if c.formers[s.index] == s {
-			c.formers[s.index] = nil
+		if c.oldMasters[s.index] == s {
+			c.oldMasters[s.index] = nil
 		}
 	}
 }

@@ -19,8 +19,8 @@ type computer struct {
 	wall    time.Duration // how wrong its time of day is
 	ids     int
 	running *process
-	// formers has, by node, the old master that the client still reaches, or nil.
-	formers []*server
+	// oldMasters has, by node, the old master that the client still reaches, or nil.
+	oldMasters []*server
 }
 
 // newID returns an id that nothing else has. Its end seeds the pauses of an attempt.

@@ -17,7 +17,7 @@ type quarantine struct {
 	reckoned bool
 }
 
-// watchEvery is how often the time that has passed is claimed.
+// watchEvery is how often the time that has passed is reported.
 const watchEvery = time.Second
 
 // enterQuarantine takes in that the node does not vote.
@@ -47,7 +47,7 @@ func (p *peer) armWatcher() {
 	})
 }
 
-// watch claims the time that the quarantine has lasted, and ends it if that is enough.
+// watch reports the time that the quarantine has lasted, and ends it if that is enough.
 func (p *peer) watch() {
 	q := p.quarantine
 	if q == nil {
@@ -56,7 +56,7 @@ func (p *peer) watch() {
 	p.armWatcher()
 	p.reckon(q, func(stamp string, done bool) {
 		credit := q.Credit(p.now)
-		p.claim(q, protocol.Watch{Credit: credit.Milliseconds(), Stamp: stamp}, func(r *protocol.WatchReply) {
+		p.sendWatch(q, protocol.Watch{Credit: credit.Milliseconds(), Stamp: stamp}, func(r *protocol.WatchReply) {
 			q.reckoned = q.reckoned || done
 			q.Saw(p.now, time.Duration(r.Credit)*time.Millisecond)
 			if credit >= q.Need() {
@@ -66,8 +66,8 @@ func (p *peer) watch() {
 	})
 }
 
-// claim takes part in a quarantine. If that is over, the node is greeted instead of then.
-func (p *peer) claim(q *quarantine, w protocol.Watch, then func(*protocol.WatchReply)) {
+// sendWatch takes part in a quarantine. If that is over, the node is greeted instead of then.
+func (p *peer) sendWatch(q *quarantine, w protocol.Watch, then func(*protocol.WatchReply)) {
 	w.Keys, w.Guard = keyspace, q.guard
 	query(p.conn(), func(s *server) protocol.WatchReply { return s.watch(w) }, func(r *protocol.WatchReply) {
 		switch {
@@ -98,7 +98,7 @@ func (p *peer) lift(q *quarantine, reports []client.TokenReport, micros int64) {
 	case client.LiftLater:
 		p.counts.add("quarantine: end put off")
 	case client.LiftNow:
-		p.claim(q, protocol.Watch{
+		p.sendWatch(q, protocol.Watch{
 			Lift: true, Need: q.Need().Milliseconds(), Conf: p.cfg.conf().String(), Floor: floor, ByClock: byClock,
 		}, func(*protocol.WatchReply) {})
 	}

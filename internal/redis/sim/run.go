@@ -97,7 +97,7 @@ func newWorld(c Config, s Script, trace io.Writer) *world {
 	}
 	for i := range c.Clients {
 		w.clients = append(w.clients, &computer{
-			world: w, index: i, wall: c.ClientOffset[i], rnd: stream(c.Seed, streamClient+uint64(i)), formers: make([]*server, c.Nodes),
+			world: w, index: i, wall: c.ClientOffset[i], rnd: stream(c.Seed, streamClient+uint64(i)), oldMasters: make([]*server, c.Nodes),
 		})
 	}
 	for _, f := range s {
@@ -172,7 +172,7 @@ func (w *world) operate(name string, now bool) {
 }
 
 // heal ends the faults of at least a quorum of nodes, of everything between
-// them and the clients, and of the clients, and has every client claim every
+// them and the clients, and of the clients, and has every client acquire every
 // name. What is left of the nodes stays as it is.
 func (w *world) heal() {
 	rnd := stream(w.cfg.Seed, streamHeal)
@@ -190,12 +190,12 @@ func (w *world) heal() {
 	w.missing = len(w.clients)
 	for _, c := range w.clients {
 		c.running.resume()
-		k := &worker{process: c.running, claiming: true}
+		k := &worker{process: c.running, secondPhase: true}
 		for name := range w.cfg.Names {
-			k.claims = append(k.claims, claim{name: name})
+			k.goals = append(k.goals, goal{name: name})
 		}
 		for name := range w.cfg.Names {
-			k.claims = append(k.claims, claim{name: name, settled: true})
+			k.goals = append(k.goals, goal{name: name, settled: true})
 		}
 		k.rest()
 	}

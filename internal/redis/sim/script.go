@@ -31,7 +31,7 @@ const (
 	Restart   Verb = "restart"   // (n1,keep): a new process; with forget, without data
 	Restore   Verb = "restore"   // (n1,3s): a new process, with the data of 3 s ago
 	Promote   Verb = "promote"   // (n1,3s): a master anew in the same process, with the data of 3 s ago
-	Failover  Verb = "failover"  // (c0->n1,3s): a replica with the data of 3 s ago takes over; the client stays with the old master
+	Failover  Verb = "failover"  // (c0->n1,3s): a replica with the data of 3 s ago is promoted; the client stays with the old master
 	Failback  Verb = "failback"  // (n1,3s): sentinels name a master again that has stood aside for 3 s, and was no replica
 	Rewind    Verb = "rewind"    // (n1,3s): the data of 3 s ago, in the same life
 	Flush     Verb = "flush"     // (n1): all data is deleted

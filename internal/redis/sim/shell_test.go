@@ -26,7 +26,7 @@ const shellSeeds = 200
 // What goroutines do first, and the library's own dice, differ from run to run.
 func TestShell(t *testing.T) {
 	runUntilSeen(t, shellSeeds/raceFactor, runShell,
-		"granted", "held", "no quorum", "lost", "release failed", "moved", "claimed", "network: lost",
+		"granted", "held", "no quorum", "lost", "release failed", "moved", "granted after the heal", "network: lost",
 		"network: doubled", "network: overtaken", "answer: enter turn", "answer: enter held", "answer: enter waiting",
 		"wake: sent", "wake: arrived", "granted shared", "answer: extend done", "answer: join done", "answer: raise done",
 		"quarantined", "quarantine: over, floor by a clock", "quarantine: over, floor by counters",
@@ -83,7 +83,7 @@ func runShell(t *testing.T, seed uint64) *Counts {
 	}
 	<-turmoil.Done()
 	s.heal()
-	s.claimAll()
+	s.acquireAll()
 	stop()
 	wg.Wait()
 	s.expectNothingLeft()
@@ -92,7 +92,7 @@ func runShell(t *testing.T, seed uint64) *Counts {
 			t.Errorf("seed %d failed: closing: %v", seed, err)
 		}
 	}
-	time.Sleep(2 * straggle) // a claim may be under way when its Locker is closed
+	time.Sleep(2 * straggle) // a report of credit may be under way when its Locker is closed
 	synctest.Wait()
 	s.mu.Lock() // what straggled has been counted
 	defer s.mu.Unlock()
@@ -305,8 +305,8 @@ func insist(ctx context.Context, lk *redlock.Locker, name int) (*redlock.Lease, 
 	}
 }
 
-// claimAll demands that, once all is well, every Locker gets every name.
-func (s *shell) claimAll() {
+// acquireAll demands that, once all is well, every Locker gets every name.
+func (s *shell) acquireAll() {
 	ctx, cancel := context.WithTimeout(s.t.Context(), s.patience())
 	defer cancel()
 	var wg sync.WaitGroup
@@ -319,7 +319,7 @@ func (s *shell) claimAll() {
 					s.t.Errorf("seed %d failed: progress: c%d does not get %s once all is well: %v", s.Seed, i, lockNames[name], err)
 					return
 				}
-				s.count("claimed")
+				s.count("granted after the heal")
 				h := s.enter(&Hold{Name: name, Client: i, Token: uint64(l.Token()), ByClock: l.TokenByClock(), Called: called})
 				s.leave(h, l)
 				if err := l.Release(ctx); err != nil {

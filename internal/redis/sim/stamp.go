@@ -23,7 +23,7 @@ func (p *peer) reckon(q *quarantine, then func(stamp string, done bool)) {
 	before := q.Credit(p.now)
 	p.readClocks(func(clocks client.Stamp) {
 		clocks.Credit = before
-		credit, stamp, done := client.ClaimCredit(q.stamp, clocks, p.cfg.Quorum, p.cfg.Drift.Rate)
+		credit, stamp, done := client.CreditFromStamp(q.stamp, clocks, p.cfg.Quorum, p.cfg.Drift.Rate)
 		switch {
 		case !done:
 			p.counts.add("stamp: too few clocks")
@@ -68,7 +68,7 @@ func (s *server) look() protocol.HelloReply {
 	return s.model.Hello(protocol.Hello{Keys: keyspace, Conf: s.cfg.conf(), Intent: protocol.IntentReadOnly}, s.clock())
 }
 
-// checkCredit demands that nobody claims more time than the quarantine has lasted.
+// checkCredit demands that nobody reports more time than the quarantine has lasted.
 func (s *server) checkCredit(w protocol.Watch) {
 	began, credit := s.began[w.Guard], time.Duration(w.Credit)*time.Millisecond
 	switch {
@@ -77,7 +77,7 @@ func (s *server) checkCredit(w protocol.Watch) {
 		s.counts.add("beyond what stamps bear: too much credit")
 		s.misled = true
 	default:
-		s.violation("credit: %v is claimed of n%d after %v", credit, s.index, s.now.Sub(began))
+		s.violation("credit: %v is reported to n%d after %v", credit, s.index, s.now.Sub(began))
 	}
 }
 

@@ -23,7 +23,7 @@ func (k *caller) checkVerdict() {
 	granted, refused, failed, out := 0, 0, 0, 0
 	for _, b := range v.Outcomes {
 		switch {
-		case b.Fault.SitsOut():
+		case b.Fault.TemporarilyExcluded():
 			out++
 		case b.Fault != nil && b.Fault.Kind != client.FaultNotSubscribed:
 			failed++

@@ -106,7 +106,7 @@ func (w *wire) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	return carry(ctx, w, func(ctx context.Context) (protocol.HelloReply, error) { return w.Client.Hello(ctx, h) })
 }
 
-// Watch carries a claim, or the end of a quarantine.
+// Watch carries a report of credit, or the end of a quarantine.
 func (w *wire) Watch(ctx context.Context, watch protocol.Watch) (protocol.WatchReply, error) {
 	return carry(ctx, w, func(ctx context.Context) (protocol.WatchReply, error) {
 		reply, err := w.Client.Watch(ctx, watch)

@@ -14,13 +14,13 @@ type worker struct {
 	*process
 	// heir marks a worker that ends with the lease that was passed on to it.
 	heir bool
-	// claiming marks a worker of the second phase. claims are the names that it has yet to get.
-	claiming bool
-	claims   []claim
+	// secondPhase marks a worker of the second phase. goals are the names that it has yet to get.
+	secondPhase bool
+	goals       []goal
 }
 
-// claim is a name that a client is to have once all is well; or once it is settled, too.
-type claim struct {
+// goal is a name that a client is to have once all is well; or once it is settled, too.
+type goal struct {
 	name    int
 	settled bool
 }
@@ -38,7 +38,7 @@ func (p *process) employ() {
 func (w *worker) think() {
 	switch {
 	case w.heir:
-	case w.brief() && w.calm == w.claiming:
+	case w.brief() && w.calm == w.secondPhase:
 		w.quit()
 	default:
 		w.rest()
@@ -48,8 +48,8 @@ func (w *worker) think() {
 // rest lets some time go by before the worker wants a name.
 func (w *worker) rest() {
 	switch {
-	case w.claiming:
-		w.after(w.upTo(minTimeout), w.claim)
+	case w.secondPhase:
+		w.after(w.upTo(minTimeout), w.pursueGoal)
 	case !w.calm:
 		w.after(w.upTo(w.cfg.MinTTL/2), w.want)
 	}
@@ -62,7 +62,7 @@ const (
 	quitLimit = 250 * time.Millisecond
 )
 
-// quit ends the process in good order: it claims the time that it has seen of
+// quit ends the process in good order: it reports the time that it has seen of
 // quarantines. Another, with the same wishes, takes its place.
 func (w *worker) quit() {
 	for _, p := range w.peers {
@@ -72,23 +72,23 @@ func (w *worker) quit() {
 		}
 	}
 	w.after(quitLimit, func() {
-		if w.calm == w.claiming {
-			(&worker{process: w.replace(), claiming: w.claiming, claims: w.claims}).rest()
+		if w.calm == w.secondPhase {
+			(&worker{process: w.replace(), secondPhase: w.secondPhase, goals: w.goals}).rest()
 		}
 	})
 }
 
-// claim makes a worker of the second phase want the next of its names, until it has had all.
-func (w *worker) claim() {
+// pursueGoal makes a worker of the second phase want the next of its names, until it has had all.
+func (w *worker) pursueGoal() {
 	switch {
-	case len(w.claims) == 0:
+	case len(w.goals) == 0:
 		w.missing--
-	case w.claims[0].settled && w.now < w.settled:
-		w.after(w.settled.Sub(w.now)+w.upTo(time.Second/2), w.claim)
+	case w.goals[0].settled && w.now < w.settled:
+		w.after(w.settled.Sub(w.now)+w.upTo(time.Second/2), w.pursueGoal)
 	case w.brief():
-		w.call(w.claims[0].name, w.request(w.cfg.MaxTTL), w.now.Add(briefLife))
+		w.call(w.goals[0].name, w.request(w.cfg.MaxTTL), w.now.Add(briefLife))
 	default:
-		w.call(w.claims[0].name, w.request(w.cfg.MaxTTL), w.end)
+		w.call(w.goals[0].name, w.request(w.cfg.MaxTTL), w.end)
 	}
 }
 
@@ -126,12 +126,12 @@ func (k *caller) use() {
 	k.work()
 	wanted := k.upTo(k.cfg.Hold)
 	switch {
-	case k.claiming:
+	case k.secondPhase:
 		wanted = k.upTo(k.cfg.MinTTL / 10)
-		if k.claims[0].settled { // for longer, so that others come meanwhile
+		if k.goals[0].settled { // for longer, so that others come meanwhile
 			wanted = k.upTo(time.Second / 2)
 		}
-		k.claims = k.claims[1:]
+		k.goals = k.goals[1:]
 	case k.calm, k.chance(0.1): // some nodes have not answered yet
 		wanted = 0
 	}
@@ -164,7 +164,7 @@ func (k *caller) passOn() {
 		ttl := pick(k.rnd, k.cfg.MinTTL, k.cfg.MaxTTL)
 		heir.after(k.upTo(4*k.cfg.Latency), func() {
 			heir.call(k.lock, client.Request{
-				FormerID: k.attempt.ID(), Mode: k.attempt.Request().Mode, TTL: ttl, MinValidity: ttl / 2,
+				HandleID: k.attempt.ID(), Mode: k.attempt.Request().Mode, TTL: ttl, MinValidity: ttl / 2,
 			}, k.now.Add(pick(k.rnd, k.upTo(ttl), time.Hour, time.Hour))) // it has to end by itself
 		})
 	}
