@@ -17,47 +17,47 @@ import (
 )
 
 func TestOperatorsGetAnErrorFromAHangingStore(t *testing.T) {
-	run(t, func(r *rig) {
-		r.next(always, "Inspect", hangs)
-		r.next(always, "Nodes", hangs)
-		r.next(1, "Break", hangs)
-		r.operatorsGet(backend.ErrNoQuorum)
-		r.equal("standing", r.b.Nodes(r.Context())[0].Standing, "unreachable")
-		r.took(0, 6*5*time.Second)
+	run(t, func(f *fixture) {
+		f.next(always, "Inspect", hangs)
+		f.next(always, "Nodes", hangs)
+		f.next(1, "Break", hangs)
+		f.operatorsGet(backend.ErrNoQuorum)
+		f.equal("standing", f.b.Nodes(f.Context())[0].Standing, "unreachable")
+		f.took(0, 6*5*time.Second)
 	})
 }
 
 func TestAClosedStoreIsNotAsked(t *testing.T) {
-	run(t, func(r *rig) {
-		l := r.acquire()
-		r.is(r.b.Close(r.Context()), nil)
-		r.operatorsGet(backend.ErrClosed)
-		r.is(l.Extend(r.Context()), backend.ErrClosed)
-		r.is(l.Release(r.Context()), backend.ErrClosed)
-		r.entries(1)
+	run(t, func(f *fixture) {
+		l := f.acquire()
+		f.is(f.b.Close(f.Context()), nil)
+		f.operatorsGet(backend.ErrClosed)
+		f.is(l.Extend(f.Context()), backend.ErrClosed)
+		f.is(l.Release(f.Context()), backend.ErrClosed)
+		f.entries(1)
 	})
 }
 
 func TestALockerReleasesOnClose(t *testing.T) {
-	run(t, func(r *rig) {
-		lk, err := driver.NewLocker(r.store, r.config)
-		r.is(err, nil)
-		_, err = lk.Acquire(r.Context(), name, nil)
-		r.is(err, nil)
-		r.is(lk.Close(r.Context()), nil)
-		r.entries(0)
+	run(t, func(f *fixture) {
+		lk, err := driver.NewLocker(f.store, f.config)
+		f.is(err, nil)
+		_, err = lk.Acquire(f.Context(), name, nil)
+		f.is(err, nil)
+		f.is(lk.Close(f.Context()), nil)
+		f.entries(0)
 	})
 }
 
-func (r *rig) operatorsGet(want error) {
-	_, err := r.b.Inspect(r.Context(), name)
-	r.is(err, want)
-	_, err = r.b.List(r.Context(), "")
-	r.is(err, want)
-	_, err = r.b.Doctor(r.Context())
-	r.is(err, want)
-	r.is(r.b.Nodes(r.Context())[0].Err, want)
-	r.is(r.b.Break(r.Context(), name, true), want)
+func (f *fixture) operatorsGet(want error) {
+	_, err := f.b.Inspect(f.Context(), name)
+	f.is(err, want)
+	_, err = f.b.List(f.Context(), "")
+	f.is(err, want)
+	_, err = f.b.Doctor(f.Context())
+	f.is(err, want)
+	f.is(f.b.Nodes(f.Context())[0].Err, want)
+	f.is(f.b.Break(f.Context(), name, true), want)
 }
 
 func TestConfigureRefusesWhatCannotWork(t *testing.T) {
@@ -108,75 +108,75 @@ func TestDoctorRehearsesALock(t *testing.T) {
 		{"Renew", fails(backend.ErrNotPermitted), backend.ErrNotPermitted, "cannot renew a lock: not permitted"},
 		{"Drop", fails(errDown), backend.ErrNoQuorum, "cannot release a lock: connection refused"},
 	} {
-		run(t, func(r *rig) {
-			r.next(always, c.request, c.fault)
-			findings, err := r.b.Doctor(r.Context())
-			r.is(err, backend.ErrNoQuorum)
-			r.is(err, c.want)
-			r.equal("is the caller's deadline", errors.Is(err, context.DeadlineExceeded), false)
+		run(t, func(f *fixture) {
+			f.next(always, c.request, c.fault)
+			findings, err := f.b.Doctor(f.Context())
+			f.is(err, backend.ErrNoQuorum)
+			f.is(err, c.want)
+			f.equal("is the caller's deadline", errors.Is(err, context.DeadlineExceeded), false)
 			last := findings[len(findings)-1]
-			r.equal("severity", last.Severity, backend.SeverityFailure)
-			r.equal("text", last.Text, c.says)
-			r.equal("events", len(r.events), 0)
+			f.equal("severity", last.Severity, backend.SeverityFailure)
+			f.equal("text", last.Text, c.says)
+			f.equal("events", len(f.events), 0)
 		})
 	}
 }
 
 func TestDoctorWarnsOfATTLThatTheStoreRefuses(t *testing.T) {
-	run(t, func(r *rig) {
-		r.grant(3*time.Second, 3*time.Second)
-		findings, err := r.b.Doctor(r.Context())
-		r.is(err, nil)
-		r.equal("severity", findings[len(findings)-1].Severity, backend.SeverityWarning)
-		left, err := r.b.List(r.Context(), "")
-		r.is(err, nil)
-		r.equal("names left", len(left), 0)
+	run(t, func(f *fixture) {
+		f.grant(3*time.Second, 3*time.Second)
+		findings, err := f.b.Doctor(f.Context())
+		f.is(err, nil)
+		f.equal("severity", findings[len(findings)-1].Severity, backend.SeverityWarning)
+		left, err := f.b.List(f.Context(), "")
+		f.is(err, nil)
+		f.equal("names left", len(left), 0)
 	})
 }
 
 func TestErrorsSpeakOfOneStore(t *testing.T) {
-	run(t, func(r *rig) {
-		r.config.Kind = "MemStore"
-		r.b = driver.New(r.store, r.config)
-		r.request.NoWait = true
-		r.acquire()
-		r.equal("held", r.refused(r.Context(), backend.ErrHeld).Error(), `redlock: acquire "job": the name is held by "me"`)
+	run(t, func(f *fixture) {
+		f.config.Kind = "MemStore"
+		f.b = driver.New(f.store, f.config)
+		f.request.NoWait = true
+		f.acquire()
+		f.equal("held", f.refused(f.Context(), backend.ErrHeld).Error(), `redlock: acquire "job": the name is held by "me"`)
 		const unavailable = `redlock: acquire "job": MemStore is unavailable: memory: `
-		r.next(always, "Try", fails(errDown))
-		r.equal("refusing", r.refused(r.Context(), backend.ErrNoQuorum).Error(), unavailable+"connection refused")
-		r.next(always, "Try", hangs)
-		r.equal("silent", r.refused(r.Context(), backend.ErrNoQuorum).Error(), unavailable+"no answer in time")
-		r.next(always, "Nodes", fails(errDown))
-		r.equal("node", r.b.Nodes(r.Context())[0].Err.Error(), "connection refused")
+		f.next(always, "Try", fails(errDown))
+		f.equal("refusing", f.refused(f.Context(), backend.ErrNoQuorum).Error(), unavailable+"connection refused")
+		f.next(always, "Try", hangs)
+		f.equal("silent", f.refused(f.Context(), backend.ErrNoQuorum).Error(), unavailable+"no answer in time")
+		f.next(always, "Nodes", fails(errDown))
+		f.equal("node", f.b.Nodes(f.Context())[0].Err.Error(), "connection refused")
 	})
 }
 
 func TestALongWaitIsLoggedOnceForAName(t *testing.T) {
-	run(t, func(r *rig) {
+	run(t, func(f *fixture) {
 		var log strings.Builder
-		r.config.Logger = slog.New(slog.NewTextHandler(&log, nil))
-		r.b = driver.New(r.store, r.config)
-		r.acquire()
-		r.request.Wait = time.Minute
-		r.crowd(3, func(backend.Request) { _, _ = r.b.Acquire(r.Context(), r.request) })
-		r.is(r.b.Close(r.Context()), nil)
-		r.equal("lines", strings.Count(log.String(), `still waiting for a lock" name=job held_by=me`), 1)
+		f.config.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		f.b = driver.New(f.store, f.config)
+		f.acquire()
+		f.request.Wait = time.Minute
+		f.crowd(3, func(backend.Request) { _, _ = f.b.Acquire(f.Context(), f.request) })
+		f.is(f.b.Close(f.Context()), nil)
+		f.equal("lines", strings.Count(log.String(), `still waiting for a lock" name=job held_by=me`), 1)
 	})
 }
 
 func TestAPanicInTheObserverLeavesNoLease(t *testing.T) {
-	run(t, func(r *rig) {
+	run(t, func(f *fixture) {
 		config, err := driver.Configure(&redlock.Options{Observer: func(e backend.Event) {
 			if e.Kind == backend.EventAcquired {
 				panic("mine")
 			}
 		}})
-		r.is(err, nil)
-		r.b = driver.New(r.store, config)
+		f.is(err, nil)
+		f.b = driver.New(f.store, config)
 		defer func() {
-			r.equal("panic", recover(), "mine")
-			r.entries(0)
+			f.equal("panic", recover(), "mine")
+			f.entries(0)
 		}()
-		r.acquire()
+		f.acquire()
 	})
 }

@@ -56,8 +56,8 @@ type route struct {
 	left, sent int
 }
 
-// rig is a backend over a store in memory.
-type rig struct {
+// fixture is a backend over a store in memory.
+type fixture struct {
 	*testing.T
 	b      *driver.Backend
 	store  *memstore.Client
@@ -73,132 +73,132 @@ type rig struct {
 }
 
 // run runs a test in a bubble, and demands that each claim is closed once in the end.
-func run(t *testing.T, test func(*rig)) {
+func run(t *testing.T, test func(*fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{T: t, routes: map[string]route{}, lost: make(chan error, 8), begun: time.Now()}
-		r.request = backend.Request{Name: name, TTL: ttl, Owner: "me", Lost: func(err error) { r.lost <- err }}
-		r.store = &memstore.Client{Service: &memstore.Service{}, Way: r.way}
+		f := &fixture{T: t, routes: map[string]route{}, lost: make(chan error, 8), begun: time.Now()}
+		f.request = backend.Request{Name: name, TTL: ttl, Owner: "me", Lost: func(err error) { f.lost <- err }}
+		f.store = &memstore.Client{Service: &memstore.Service{}, Way: f.way}
 		var err error
-		r.config, err = driver.Configure(&redlock.Options{Logger: slog.New(slog.DiscardHandler), Observer: r.observe})
-		r.is(err, nil)
-		r.b = driver.New(r.store, r.config)
+		f.config, err = driver.Configure(&redlock.Options{Logger: slog.New(slog.DiscardHandler), Observer: f.observe})
+		f.is(err, nil)
+		f.b = driver.New(f.store, f.config)
 		defer func() {
-			r.is(r.b.Close(t.Context()), nil)
+			f.is(f.b.Close(t.Context()), nil)
 			time.Sleep(10 * ttl)
-			r.equal("open claims", r.store.Claims.Load(), int64(0))
+			f.equal("open claims", f.store.Claims.Load(), int64(0))
 		}()
-		test(r)
+		test(f)
 	})
 }
 
 // observe records the events of calls and leases.
-func (r *rig) observe(e backend.Event) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (f *fixture) observe(e backend.Event) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	if e.Node == "" {
-		r.events = append(r.events, e.Kind)
+		f.events = append(f.events, e.Kind)
 	}
 }
 
-func (r *rig) way(ctx context.Context, request string, arrive func() error) error {
-	r.mu.Lock()
-	to := r.routes[request]
-	r.routes[request] = route{to.fault, to.left - 1, to.sent + 1}
-	r.mu.Unlock()
+func (f *fixture) way(ctx context.Context, request string, arrive func() error) error {
+	f.mu.Lock()
+	to := f.routes[request]
+	f.routes[request] = route{to.fault, to.left - 1, to.sent + 1}
+	f.mu.Unlock()
 	if to.left > 0 {
 		return to.fault(ctx, arrive)
 	}
 	return arrive()
 }
 
-// next has the next n requests of a kind meet f.
-func (r *rig) next(n int, request string, f fault) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.routes[request] = route{fault: f, left: n}
+// next has the next n requests of a kind meet a failure.
+func (f *fixture) next(n int, request string, failure fault) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.routes[request] = route{fault: failure, left: n}
 }
 
 // sent counts the requests of a kind since the last call of next.
-func (r *rig) sent(request string) int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.routes[request].sent
+func (f *fixture) sent(request string) int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.routes[request].sent
 }
 
-func (r *rig) acquire() backend.Lease {
-	r.Helper()
-	l, err := r.b.Acquire(r.Context(), r.request)
-	r.is(err, nil)
+func (f *fixture) acquire() backend.Lease {
+	f.Helper()
+	l, err := f.b.Acquire(f.Context(), f.request)
+	f.is(err, nil)
 	return l
 }
 
 // refused demands that Acquire fails with want.
-func (r *rig) refused(ctx context.Context, want error) error {
-	r.Helper()
-	_, err := r.b.Acquire(ctx, r.request)
-	r.is(err, want)
+func (f *fixture) refused(ctx context.Context, want error) error {
+	f.Helper()
+	_, err := f.b.Acquire(ctx, f.request)
+	f.is(err, want)
 	return err
 }
 
-func (r *rig) is(err, want error) {
-	r.Helper()
+func (f *fixture) is(err, want error) {
+	f.Helper()
 	if !errors.Is(err, want) {
-		r.Fatalf("got error %v, want %v", err, want)
+		f.Fatalf("got error %v, want %v", err, want)
 	}
 }
 
-func (r *rig) equal(what string, got, want any) {
-	r.Helper()
+func (f *fixture) equal(what string, got, want any) {
+	f.Helper()
 	if got != want {
-		r.Errorf("%s: got %v, want %v", what, got, want)
+		f.Errorf("%s: got %v, want %v", what, got, want)
 	}
 }
 
-func (r *rig) entries(want int) {
-	r.Helper()
-	r.equal("entries in the store", r.store.Entries(name), want)
+func (f *fixture) entries(want int) {
+	f.Helper()
+	f.equal("entries in the store", f.store.Entries(name), want)
 }
 
 // took demands that the test has run for so long.
-func (r *rig) took(least, most time.Duration) {
-	r.Helper()
-	if d := time.Since(r.begun); d < least || d > most {
-		r.Errorf("%v have passed, want %v to %v", d, least, most)
+func (f *fixture) took(least, most time.Duration) {
+	f.Helper()
+	if d := time.Since(f.begun); d < least || d > most {
+		f.Errorf("%v have passed, want %v to %v", d, least, most)
 	}
 }
 
 // grant has the store promise less than it gives.
-func (r *rig) grant(byTry, byRenew time.Duration) {
-	r.b = driver.New(stingyStore{r.store, byTry, byRenew}, r.config)
+func (f *fixture) grant(byTry, byRenew time.Duration) {
+	f.b = driver.New(shortGrantStore{f.store, byTry, byRenew}, f.config)
 }
 
-type stingyStore struct {
+type shortGrantStore struct {
 	driver.Store
 	byTry, byRenew time.Duration
 }
 
-type stingyClaim struct {
+type shortGrantClaim struct {
 	driver.Claim
-	store stingyStore
+	store shortGrantStore
 }
 
-func (s stingyStore) Claim(r backend.Request, wake func()) driver.Claim {
-	return stingyClaim{s.Store.Claim(r, wake), s}
+func (s shortGrantStore) Claim(r backend.Request, wake func()) driver.Claim {
+	return shortGrantClaim{s.Store.Claim(r, wake), s}
 }
 
-func (c stingyClaim) Try(ctx context.Context) (driver.Turn, error) {
+func (c shortGrantClaim) Try(ctx context.Context) (driver.Turn, error) {
 	turn, err := c.Claim.Try(ctx)
 	turn.Lasts = c.store.byTry
 	return turn, err
 }
 
-func (c stingyClaim) Renew(ctx context.Context) (time.Duration, error) {
+func (c shortGrantClaim) Renew(ctx context.Context) (time.Duration, error) {
 	_, err := c.Claim.Renew(ctx)
 	return c.store.byRenew, err
 }
 
 // boundTries lets only n tries of a class be in flight.
-func (r *rig) boundTries(n int) {
-	r.config.MaxTries = n
-	r.b = driver.New(r.store, r.config)
+func (f *fixture) boundTries(n int) {
+	f.config.MaxTries = n
+	f.b = driver.New(f.store, f.config)
 }

@@ -37,10 +37,10 @@ func (m *meter) way(_ context.Context, arrive func() error) error {
 }
 
 // crowd runs do for n requests with names of their own, side by side, and waits for all.
-func (r *rig) crowd(n int, do func(backend.Request)) {
+func (f *fixture) crowd(n int, do func(backend.Request)) {
 	var all sync.WaitGroup
 	for i := range n {
-		request := r.request
+		request := f.request
 		request.Name = fmt.Sprint("crowd/", i)
 		all.Go(func() { do(request) })
 	}
@@ -48,220 +48,220 @@ func (r *rig) crowd(n int, do func(backend.Request)) {
 }
 
 // holdMany takes n leases, and returns the count of those that were lost.
-func (r *rig) holdMany(n int) *atomic.Int64 {
+func (f *fixture) holdMany(n int) *atomic.Int64 {
 	var lost atomic.Int64
-	r.crowd(n, func(request backend.Request) {
+	f.crowd(n, func(request backend.Request) {
 		request.Lost = func(error) { lost.Add(1) }
-		if _, err := r.b.Acquire(r.Context(), request); err != nil {
-			r.Error(err)
+		if _, err := f.b.Acquire(f.Context(), request); err != nil {
+			f.Error(err)
 		}
 	})
 	return &lost
 }
 
-func (r *rig) between(what string, got, least, most int) {
-	r.Helper()
+func (f *fixture) between(what string, got, least, most int) {
+	f.Helper()
 	if got < least || got > most {
-		r.Errorf("%s: %d, want %d to %d", what, got, least, most)
+		f.Errorf("%s: %d, want %d to %d", what, got, least, most)
 	}
 }
 
 func TestTriesAndDropsAreBounded(t *testing.T) {
-	run(t, func(r *rig) {
+	run(t, func(f *fixture) {
 		var tries, drops meter
-		r.next(always, "Try", tries.way)
-		r.next(always, "Drop", drops.way)
-		r.crowd(400, func(request backend.Request) {
-			l, err := r.b.Acquire(r.Context(), request)
+		f.next(always, "Try", tries.way)
+		f.next(always, "Drop", drops.way)
+		f.crowd(400, func(request backend.Request) {
+			l, err := f.b.Acquire(f.Context(), request)
 			if err == nil {
-				time.Sleep(time.Until(r.begun.Add(time.Second)))
-				err = l.Release(r.Context())
+				time.Sleep(time.Until(f.begun.Add(time.Second)))
+				err = l.Release(f.Context())
 			}
 			if err != nil {
-				r.Error(err)
+				f.Error(err)
 			}
 		})
-		r.equal("tries at once", tries.most, 64)
-		r.equal("drops at once", drops.most, 256)
+		f.equal("tries at once", tries.most, 64)
+		f.equal("drops at once", drops.most, 256)
 	})
 }
 
 // Faults: F103.
 func TestAQueueIsNoOutageAndHoldersAndWaitersPassIt(t *testing.T) {
-	run(t, func(r *rig) {
-		r.boundTries(1)
-		holder := r.acquire()
+	run(t, func(f *fixture) {
+		f.boundTries(1)
+		holder := f.acquire()
 		served := make(chan time.Time, 1)
 		go func() {
-			_, _ = r.b.Acquire(r.Context(), r.request)
+			_, _ = f.b.Acquire(f.Context(), f.request)
 			served <- time.Now()
 		}()
 		synctest.Wait()
-		r.next(always, "Try", new(meter).way)
-		time.AfterFunc(2*ttl, func() { _ = holder.Release(r.Context()) })
-		r.request.NoRenew, r.request.MaxAttempts = true, 1
-		r.holdMany(int(3 * ttl / roundTrip))
-		r.equal("the hand-over", (<-served).Sub(r.begun) <= 2*ttl+2*roundTrip, true)
-		r.equal("losses", len(r.lost), 0)
+		f.next(always, "Try", new(meter).way)
+		time.AfterFunc(2*ttl, func() { _ = holder.Release(f.Context()) })
+		f.request.NoRenew, f.request.MaxAttempts = true, 1
+		f.holdMany(int(3 * ttl / roundTrip))
+		f.equal("the hand-over", (<-served).Sub(f.begun) <= 2*ttl+2*roundTrip, true)
+		f.equal("losses", len(f.lost), 0)
 	})
 }
 
 func TestACallerThatGivesUpInTheQueueSendsNothing(t *testing.T) {
-	run(t, func(r *rig) {
-		r.boundTries(1)
-		r.next(1, "Try", answersAfter(2*time.Second))
-		go r.holdMany(1)
+	run(t, func(f *fixture) {
+		f.boundTries(1)
+		f.next(1, "Try", answersAfter(2*time.Second))
+		go f.holdMany(1)
 		synctest.Wait()
-		ctx, cancel := context.WithTimeout(r.Context(), time.Second)
+		ctx, cancel := context.WithTimeout(f.Context(), time.Second)
 		defer cancel()
-		err := r.refused(ctx, backend.ErrOverloaded)
-		r.is(err, context.DeadlineExceeded)
-		r.took(time.Second, time.Second)
-		r.equal("is an outage", errors.Is(err, backend.ErrNoQuorum), false)
-		r.equal("may be held", backend.MayBeHeld(err), false)
-		r.equal("requests", r.sent("Try")+r.sent("Drop"), 1)
+		err := f.refused(ctx, backend.ErrOverloaded)
+		f.is(err, context.DeadlineExceeded)
+		f.took(time.Second, time.Second)
+		f.equal("is an outage", errors.Is(err, backend.ErrNoQuorum), false)
+		f.equal("may be held", backend.MayBeHeld(err), false)
+		f.equal("requests", f.sent("Try")+f.sent("Drop"), 1)
 		time.Sleep(time.Second)
 		synctest.Wait()
 	})
 }
 
 func TestOverloadWithDeadlinesStillServes(t *testing.T) {
-	run(t, func(r *rig) {
+	run(t, func(f *fixture) {
 		const lasts = 5 * time.Second
-		r.boundTries(1)
-		r.next(always, "Try", new(meter).way)
+		f.boundTries(1)
+		f.next(always, "Try", new(meter).way)
 		var served atomic.Int64
 		var all sync.WaitGroup
-		for i := 0; time.Since(r.begun) < lasts; i++ { // ten times what the store can do
-			request := r.request
+		for i := 0; time.Since(f.begun) < lasts; i++ { // ten times what the store can do
+			request := f.request
 			request.Name, request.NoRenew, request.Lost = fmt.Sprint(i), true, nil
 			all.Go(func() {
-				ctx, cancel := context.WithTimeout(r.Context(), 10*roundTrip)
+				ctx, cancel := context.WithTimeout(f.Context(), 10*roundTrip)
 				defer cancel()
-				if _, err := r.b.Acquire(ctx, request); err == nil {
+				if _, err := f.b.Acquire(ctx, request); err == nil {
 					served.Add(1)
 				}
 			})
 			time.Sleep(roundTrip / 10)
 		}
 		all.Wait()
-		r.between("callers served", int(served.Load()), int(lasts/roundTrip)*9/10, always)
+		f.between("callers served", int(served.Load()), int(lasts/roundTrip)*9/10, always)
 	})
 }
 
 // Faults: F104.
 func TestAnOutageCostsFewRequests(t *testing.T) {
-	for _, f := range []fault{fails(errDown), losesReply} {
-		run(t, func(r *rig) {
-			lost := r.holdMany(400)
+	for _, failure := range []fault{fails(errDown), losesReply} {
+		run(t, func(f *fixture) {
+			lost := f.holdMany(400)
 			for _, request := range []string{"Try", "Renew", "Drop"} {
-				r.next(always, request, f)
+				f.next(always, request, failure)
 			}
-			r.refused(r.Context(), backend.ErrNoQuorum)
-			r.crowd(400, func(request backend.Request) {
-				if _, err := r.b.Acquire(r.Context(), request); !errors.Is(err, backend.ErrNoQuorum) {
-					r.Errorf("got error %v, want an outage", err)
+			f.refused(f.Context(), backend.ErrNoQuorum)
+			f.crowd(400, func(request backend.Request) {
+				if _, err := f.b.Acquire(f.Context(), request); !errors.Is(err, backend.ErrNoQuorum) {
+					f.Errorf("got error %v, want an outage", err)
 				}
 			})
-			r.equal("leases lost", lost.Load(), int64(400))
-			probes := int(time.Since(r.begun) / (200 * time.Millisecond))
-			r.between("requests", r.sent("Try")+r.sent("Renew")+r.sent("Drop"), 20, 3*400+3*probes) // first renewals, tries and undos
+			f.equal("leases lost", lost.Load(), int64(400))
+			probes := int(time.Since(f.begun) / (200 * time.Millisecond))
+			f.between("requests", f.sent("Try")+f.sent("Renew")+f.sent("Drop"), 20, 3*400+3*probes) // first renewals, tries and undos
 		})
 	}
 }
 
 func TestAllLeasesAreRenewedWhenAProbeIsAnswered(t *testing.T) {
-	for _, f := range []fault{fails(errDown), hangs} {
-		run(t, func(r *rig) {
-			lost := r.holdMany(400)
-			r.next(always, "Renew", f)
+	for _, failure := range []fault{fails(errDown), hangs} {
+		run(t, func(f *fixture) {
+			lost := f.holdMany(400)
+			f.next(always, "Renew", failure)
 			time.Sleep(ttl - 4*time.Second)
-			r.next(0, "Renew", nil)
+			f.next(0, "Renew", nil)
 			time.Sleep(ttl)
-			r.equal("leases lost", lost.Load(), int64(0))
+			f.equal("leases lost", lost.Load(), int64(0))
 		})
 	}
 }
 
 func TestTriesThatFailDoNotHoldUpRenewals(t *testing.T) {
-	run(t, func(r *rig) {
-		r.acquire()
-		r.next(always, "Try", fails(errDown))
-		r.next(always, "Drop", fails(errDown))
-		for time.Since(r.begun) < 3*ttl {
-			r.crowd(200, func(request backend.Request) { _, _ = r.b.Acquire(r.Context(), request) })
+	run(t, func(f *fixture) {
+		f.acquire()
+		f.next(always, "Try", fails(errDown))
+		f.next(always, "Drop", fails(errDown))
+		for time.Since(f.begun) < 3*ttl {
+			f.crowd(200, func(request backend.Request) { _, _ = f.b.Acquire(f.Context(), request) })
 		}
-		r.equal("losses", len(r.lost), 0)
+		f.equal("losses", len(f.lost), 0)
 	})
 }
 
 func TestOneLeaseThatFailsAmongOthersDoesNotSpin(t *testing.T) {
-	run(t, func(r *rig) {
-		r.acquire()
-		r.next(always, "Renew", func(context.Context, func() error) error {
+	run(t, func(f *fixture) {
+		f.acquire()
+		f.next(always, "Renew", func(context.Context, func() error) error {
 			other := backend.Request{Name: "other", TTL: ttl}
-			if l, err := r.b.Acquire(r.Context(), other); err == nil { // the store answers meanwhile
-				_ = l.Release(r.Context())
+			if l, err := f.b.Acquire(f.Context(), other); err == nil { // the store answers meanwhile
+				_ = l.Release(f.Context())
 			}
-			r.store.Wake(name)
+			f.store.Wake(name)
 			return errDown
 		})
-		r.is(<-r.lost, backend.ErrLost)
-		r.between("renewals", r.sent("Renew"), 10, 50)
+		f.is(<-f.lost, backend.ErrLost)
+		f.between("renewals", f.sent("Renew"), 10, 50)
 	})
 }
 
 func TestACrowdHearsOfASilentStoreInTime(t *testing.T) {
-	run(t, func(r *rig) {
-		r.next(always, "Try", hangs)
-		r.request.MaxAttempts = 1
-		r.crowd(400, func(request backend.Request) {
-			if _, err := r.b.Acquire(r.Context(), request); !errors.Is(err, backend.ErrNoQuorum) {
-				r.Errorf("got error %v, want an outage", err)
+	run(t, func(f *fixture) {
+		f.next(always, "Try", hangs)
+		f.request.MaxAttempts = 1
+		f.crowd(400, func(request backend.Request) {
+			if _, err := f.b.Acquire(f.Context(), request); !errors.Is(err, backend.ErrNoQuorum) {
+				f.Errorf("got error %v, want an outage", err)
 			}
 		})
-		r.took(ttl/4, ttl+time.Second)
+		f.took(ttl/4, ttl+time.Second)
 	})
 }
 
 func TestTheConnectWaitBoundsACrowd(t *testing.T) {
-	run(t, func(r *rig) {
-		r.next(always, "Try", hangs)
-		r.request.TTL = time.Minute
-		r.crowd(400, func(request backend.Request) { _, _ = r.b.Acquire(r.Context(), request) })
-		r.took(10*time.Second, 15*time.Second)
+	run(t, func(f *fixture) {
+		f.next(always, "Try", hangs)
+		f.request.TTL = time.Minute
+		f.crowd(400, func(request backend.Request) { _, _ = f.b.Acquire(f.Context(), request) })
+		f.took(10*time.Second, 15*time.Second)
 	})
 }
 
 func TestResumeAndDoctorPassTheQueue(t *testing.T) {
-	run(t, func(r *rig) {
-		r.boundTries(1)
-		handle, err := r.acquire().Handle()
-		r.is(err, nil)
-		r.next(1, "Try", answersAfter(time.Second))
-		go r.holdMany(1)
+	run(t, func(f *fixture) {
+		f.boundTries(1)
+		handle, err := f.acquire().Handle()
+		f.is(err, nil)
+		f.next(1, "Try", answersAfter(time.Second))
+		go f.holdMany(1)
 		synctest.Wait()
-		_, err = r.b.Resume(r.Context(), handle, r.request)
-		r.is(err, nil)
-		_, err = r.b.Doctor(r.Context())
-		r.is(err, nil)
-		r.took(0, 0)
+		_, err = f.b.Resume(f.Context(), handle, f.request)
+		f.is(err, nil)
+		_, err = f.b.Doctor(f.Context())
+		f.is(err, nil)
+		f.took(0, 0)
 		time.Sleep(time.Second)
 		synctest.Wait()
 	})
 }
 
 func TestAShortWaitUnderOverloadIsNoOutage(t *testing.T) {
-	run(t, func(r *rig) {
-		r.boundTries(1)
-		r.next(always, "Try", func(ctx context.Context, arrive func() error) error {
+	run(t, func(f *fixture) {
+		f.boundTries(1)
+		f.next(always, "Try", func(ctx context.Context, arrive func() error) error {
 			time.Sleep(100 * time.Millisecond)
 			return cmp.Or(ctx.Err(), arrive())
 		})
-		r.request.Wait, r.request.NoRenew, r.request.Lost = 50*time.Millisecond, true, nil
-		r.crowd(20, func(request backend.Request) {
-			if _, err := r.b.Acquire(r.Context(), request); err != nil && !errors.Is(err, backend.ErrOverloaded) {
-				r.Error(err)
+		f.request.Wait, f.request.NoRenew, f.request.Lost = 50*time.Millisecond, true, nil
+		f.crowd(20, func(request backend.Request) {
+			if _, err := f.b.Acquire(f.Context(), request); err != nil && !errors.Is(err, backend.ErrOverloaded) {
+				f.Error(err)
 			}
 		})
 	})

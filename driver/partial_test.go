@@ -11,9 +11,9 @@ import (
 	"example.com/redlock/driver"
 )
 
-// partly is a store on which the requests of a crowd meet a fault. A Try meets it unless only
+// partlyFailingStore is a store on which the requests of a crowd meet a fault. A Try meets it unless only
 // renewals are to.
-type partly struct {
+type partlyFailingStore struct {
 	driver.Store
 	fault        fault
 	onlyRenewals bool
@@ -21,10 +21,10 @@ type partly struct {
 
 type failingClaim struct {
 	driver.Claim
-	store partly
+	store partlyFailingStore
 }
 
-func (s partly) Claim(r backend.Request, wake func()) driver.Claim {
+func (s partlyFailingStore) Claim(r backend.Request, wake func()) driver.Claim {
 	c := s.Store.Claim(r, wake)
 	if strings.HasPrefix(r.Name, "crowd/") {
 		return failingClaim{c, s}
@@ -46,70 +46,70 @@ func (c failingClaim) Renew(ctx context.Context) (time.Duration, error) {
 // Faults: F105.
 func TestLeasesThatFailCostNoOther(t *testing.T) {
 	for _, failing := range []int{30, 300} {
-		run(t, func(r *rig) {
-			r.b = driver.New(partly{r.store, fails(errDown), true}, r.config)
-			r.acquire()
-			r.request.TTL = time.Minute
-			r.holdMany(failing)
+		run(t, func(f *fixture) {
+			f.b = driver.New(partlyFailingStore{f.store, fails(errDown), true}, f.config)
+			f.acquire()
+			f.request.TTL = time.Minute
+			f.holdMany(failing)
 			time.Sleep(time.Minute)
-			r.equal("losses", len(r.lost), 0)
+			f.equal("losses", len(f.lost), 0)
 		})
 	}
 }
 
 func TestAFailedRenewalIsRepeatedBesideAFewLeasesThatFail(t *testing.T) {
-	run(t, func(r *rig) {
-		r.b = driver.New(partly{r.store, fails(errDown), true}, r.config)
-		r.request.TTL = time.Minute
-		r.holdMany(60)
+	run(t, func(f *fixture) {
+		f.b = driver.New(partlyFailingStore{f.store, fails(errDown), true}, f.config)
+		f.request.TTL = time.Minute
+		f.holdMany(60)
 		time.Sleep(30 * time.Second)
-		r.request.TTL = ttl
-		r.acquire()
-		r.next(1, "Renew", fails(errDown))
+		f.request.TTL = ttl
+		f.acquire()
+		f.next(1, "Renew", fails(errDown))
 		time.Sleep(ttl)
-		r.equal("losses", len(r.lost), 0)
+		f.equal("losses", len(f.lost), 0)
 	})
 }
 
 func TestNamesThatFailHoldUpNoOther(t *testing.T) {
-	for _, f := range []fault{fails(errDown), hangs} {
-		run(t, func(r *rig) {
-			r.b = driver.New(partly{r.store, f, false}, r.config)
-			request, done := r.request, make(chan struct{})
+	for _, failure := range []fault{fails(errDown), hangs} {
+		run(t, func(f *fixture) {
+			f.b = driver.New(partlyFailingStore{f.store, failure, false}, f.config)
+			request, done := f.request, make(chan struct{})
 			go func() {
 				defer close(done)
-				r.crowd(100, func(request backend.Request) { _, _ = r.b.Acquire(r.Context(), request) })
+				f.crowd(100, func(request backend.Request) { _, _ = f.b.Acquire(f.Context(), request) })
 			}()
 			time.Sleep(7 * time.Second)
 			synctest.Wait()
-			l, err := r.b.Acquire(r.Context(), request)
-			r.is(err, nil)
-			r.is(l.Release(r.Context()), nil)
-			r.took(7*time.Second, 7*time.Second)
+			l, err := f.b.Acquire(f.Context(), request)
+			f.is(err, nil)
+			f.is(l.Release(f.Context()), nil)
+			f.took(7*time.Second, 7*time.Second)
 			<-done
 		})
 	}
 }
 
 func TestABreakIsHeardAfterAnExtendThatWasCancelled(t *testing.T) {
-	run(t, func(r *rig) {
-		l := r.acquire()
-		r.next(1, "Renew", hangs)
-		ctx, cancel := context.WithCancel(r.Context())
+	run(t, func(f *fixture) {
+		l := f.acquire()
+		f.next(1, "Renew", hangs)
+		ctx, cancel := context.WithCancel(f.Context())
 		time.AfterFunc(time.Millisecond, cancel)
-		r.is(l.Extend(ctx), context.Canceled)
-		r.is(r.b.Break(r.Context(), name, true), nil)
-		r.is(<-r.lost, backend.ErrLost)
-		r.took(0, 50*time.Millisecond)
+		f.is(l.Extend(ctx), context.Canceled)
+		f.is(f.b.Break(f.Context(), name, true), nil)
+		f.is(<-f.lost, backend.ErrLost)
+		f.took(0, 50*time.Millisecond)
 	})
 }
 
 func TestAnOverloadedStoreRefusesATryAndDelaysADrop(t *testing.T) {
-	run(t, func(r *rig) {
-		r.next(1, "Try", fails(backend.ErrOverloaded))
-		r.refused(r.Context(), backend.ErrOverloaded)
-		r.next(1, "Drop", fails(backend.ErrOverloaded))
-		r.is(r.acquire().Release(r.Context()), nil)
-		r.entries(0)
+	run(t, func(f *fixture) {
+		f.next(1, "Try", fails(backend.ErrOverloaded))
+		f.refused(f.Context(), backend.ErrOverloaded)
+		f.next(1, "Drop", fails(backend.ErrOverloaded))
+		f.is(f.acquire().Release(f.Context()), nil)
+		f.entries(0)
 	})
 }

@@ -16,20 +16,20 @@ func elsewhere(_ int, c *memnode.Client) Node { return c.Named("other-" + c.Name
 
 func TestOneNodeMayHaveAnyAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 1)
-		declared, _, _ := s.ms[0].Get("redlock:node")
-		s.take(s.open(elsewhere), ofTenSeconds)
-		if _, err := try(t, s.open(nil)); !errors.Is(err, backend.ErrHeld) {
+		c := newMemCluster(t, 1)
+		declared, _, _ := c.nodes[0].Get("redlock:node")
+		c.acquire(c.open(elsewhere), request10s)
+		if _, err := try(t, c.open(nil)); !errors.Is(err, backend.ErrHeld) {
 			t.Errorf("under the declared address: %v", err)
 		}
-		if shown, _, _ := s.ms[0].Get("redlock:node"); shown != declared {
+		if shown, _, _ := c.nodes[0].Get("redlock:node"); shown != declared {
 			t.Errorf("the guard has become %q, from %q", shown, declared)
 		}
-		_, err := try(t, s.with(&Config{MaxTTL: time.Minute}, elsewhere))
+		_, err := try(t, c.openWith(&Config{MaxTTL: time.Minute}, elsewhere))
 		if !errors.Is(err, backend.ErrMismatch) || strings.Contains(err.Error(), "list of nodes") {
 			t.Errorf("with another max TTL: %v", err)
 		}
-		if _, err := try(t, s.with(&Config{Cluster: "named"}, nil)); !errors.Is(err, backend.ErrMismatch) {
+		if _, err := try(t, c.openWith(&Config{Cluster: "named"}, nil)); !errors.Is(err, backend.ErrMismatch) {
 			t.Errorf("with a name of its own: %v", err)
 		}
 	})
@@ -38,14 +38,14 @@ func TestOneNodeMayHaveAnyAddress(t *testing.T) {
 // Both masters are called "mymaster" by their sentinels.
 func TestAMoveBetweenNodesOfOneName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newLetteredCluster(t)
 		master := func(name string) []Node {
 			named := alter(func(r *protocol.HelloReply) { r.Placement = protocol.BehindSentinel })
 			return []Node{c.at[name].Client().Named("mymaster/0").On(memnode.Hello, named)}
 		}
 		old := c.over(master("a"), Config{})
 		old.Init(t.Context(), backend.InitOptions{})
-		before := mustTake(t, old, "x", "")
+		before := mustAcquire(t, old, "x", "")
 		_, err := c.over(master("b"), Config{}).Reconfigure(t.Context(), master("a"))
 		if !errors.Is(err, backend.ErrBadOption) || !strings.Contains(err.Error(), "--cluster") {
 			t.Fatalf("under the same name: %v", err)
@@ -54,7 +54,7 @@ func TestAMoveBetweenNodesOfOneName(t *testing.T) {
 		if _, err := next.Reconfigure(t.Context(), master("a")); err != nil {
 			t.Fatal(err)
 		}
-		after := mustTake(t, next, "x", "")
+		after := mustAcquire(t, next, "x", "")
 		if _, err := try(t, old); !errors.Is(err, backend.ErrMismatch) || after.Token() <= before.Token() {
 			t.Errorf("at the old master: %v; token %d after %d", err, after.Token(), before.Token())
 		}
@@ -63,7 +63,7 @@ func TestAMoveBetweenNodesOfOneName(t *testing.T) {
 
 func TestOneNodeThatWasLeftBehindIsAMismatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newLetteredCluster(t)
 		old := c.declared("a", Config{})
 		if _, err := c.open("b", Config{}).Reconfigure(t.Context(), c.nodes("a")); err != nil {
 			t.Fatal(err)
@@ -73,6 +73,6 @@ func TestOneNodeThatWasLeftBehindIsAMismatch(t *testing.T) {
 				t.Errorf("at the old server: %v", err)
 			}
 		}
-		mustTake(t, c.open("b", Config{}), "x", "")
+		mustAcquire(t, c.open("b", Config{}), "x", "")
 	})
 }

@@ -60,13 +60,13 @@ func TestBreakThatDoesNotBreak(t *testing.T) {
 // TestABrokenLeaseLeavesTime: who learns that an operator has broken his lease has the rest of
 // it to stop in, also if he shares the name.
 func TestABrokenLeaseLeavesTime(t *testing.T) {
-	for _, r := range []backend.Request{ofTenSeconds, shared("x")} {
+	for _, r := range []backend.Request{request10s, shared("x")} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
+			c := newMemCluster(t, 3)
 			lost := make(chan error, 1)
 			r.Lost = func(err error) { lost <- err }
-			l := s.take(s.open(nil), r)
-			if err := s.open(nil).Break(t.Context(), "x", false); err != nil {
+			l := c.acquire(c.open(nil), r)
+			if err := c.open(nil).Break(t.Context(), "x", false); err != nil {
 				t.Fatal(err)
 			}
 			err := <-lost
@@ -80,8 +80,8 @@ func TestABrokenLeaseLeavesTime(t *testing.T) {
 
 func TestAFailedBreakSparesALaterHolder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, nil)
-		other := (&street{t, ms}).open(nil)
+		b, ms := newThreeNodeBackend(t, nil)
+		other := (&memCluster{t, ms}).open(nil)
 		req := backend.Request{Name: "x", TTL: 10 * time.Second}
 		old, err := other.Acquire(t.Context(), req)
 		if err != nil {

@@ -13,9 +13,9 @@ import (
 )
 
 // sleep suspends the machine of a process for d, while the clocks of the nodes go on.
-func (s *street) sleep(suspend func(time.Duration), d time.Duration) {
+func (c *memCluster) sleep(suspend func(time.Duration), d time.Duration) {
 	suspend(d)
-	for _, m := range s.ms {
+	for _, m := range c.nodes {
 		m.ShiftClock(d)
 	}
 }
@@ -25,15 +25,15 @@ func (s *street) sleep(suspend func(time.Duration), d time.Duration) {
 // Faults: F87.
 func TestAnExpiredVoteGivesNoKeptNameAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.with(&Config{NodeTimeout: 200 * time.Millisecond}, func(i int, c *memnode.Client) Node {
+		c := newMemCluster(t, 3)
+		b := c.openWith(&Config{NodeTimeout: 200 * time.Millisecond}, func(i int, n *memnode.Client) Node {
 			dial := []time.Duration{0, 220 * time.Millisecond, 230 * time.Millisecond}[i]
-			return c.On(memnode.Hello, once(delayRequest(dial)))
+			return n.On(memnode.Hello, once(delayRequest(dial)))
 		})
 		suspend := Suspendable(b)
 		time.AfterFunc(210*time.Millisecond, func() {
-			s.sleep(suspend, 1100*time.Millisecond)
-			keepFor(t, s.open(only(2, unreachable().wrap)), "x", time.Hour)
+			c.sleep(suspend, 1100*time.Millisecond)
+			keepFor(t, c.open(only(2, unreachable().wrap)), "x", time.Hour)
 		})
 		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true})
 		if _, kept := errors.AsType[*backend.KeptError](err); !kept {
@@ -45,13 +45,13 @@ func TestAnExpiredVoteGivesNoKeptNameAway(t *testing.T) {
 // A record that took longer than a TTL to store may have been missed by a node that was restored.
 func TestKeepCountsNoQuorumAfterItsLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(func(_ int, c *memnode.Client) Node {
-			return c.On(memnode.Send, atFirst(protocol.Keep, delayReply(10*time.Millisecond)))
+		c := newMemCluster(t, 3)
+		b := c.open(func(_ int, n *memnode.Client) Node {
+			return n.On(memnode.Send, atFirst(protocol.Keep, delayReply(10*time.Millisecond)))
 		})
 		suspend := Suspendable(b)
-		l := s.take(b, ofTenSeconds)
-		time.AfterFunc(5*time.Millisecond, func() { s.sleep(suspend, time.Minute) })
+		l := c.acquire(b, request10s)
+		time.AfterFunc(5*time.Millisecond, func() { c.sleep(suspend, time.Minute) })
 		if err := l.(backend.Keeper).Keep(t.Context(), time.Hour); !errors.Is(err, backend.ErrLost) {
 			t.Errorf("a minute later Keep says %v", err)
 		}
@@ -61,11 +61,11 @@ func TestKeepCountsNoQuorumAfterItsLimit(t *testing.T) {
 // The time that a machine has slept is known only by a clock that may be wrong.
 func TestTimeAsleepIsNoCredit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
+		c := newMemCluster(t, 3)
 		var mu sync.Mutex // guards most
 		var most time.Duration
-		b := s.open(func(_ int, c *memnode.Client) Node {
-			return c.On(memnode.Watch, func(r memnode.Request) {
+		b := c.open(func(_ int, n *memnode.Client) Node {
+			return n.On(memnode.Watch, func(r memnode.Request) {
 				mu.Lock()
 				most = max(most, time.Duration(r.Body.(protocol.Watch).Credit)*time.Millisecond)
 				mu.Unlock()
@@ -73,10 +73,10 @@ func TestTimeAsleepIsNoCredit(t *testing.T) {
 			})
 		})
 		suspend := Suspendable(b)
-		s.ms[0].Restart(true)
-		s.take(b, ofTenSeconds)
+		c.nodes[0].Restart(true)
+		c.acquire(b, request10s)
 		time.Sleep(time.Second)
-		s.sleep(suspend, time.Hour)
+		c.sleep(suspend, time.Hour)
 		time.Sleep(2 * time.Second)
 		mu.Lock()
 		defer mu.Unlock()

@@ -12,9 +12,11 @@ import (
 	"example.com/redlock/memnode"
 )
 
-func blankStreet(t *testing.T) *street { return &street{t, []*memnode.Node{memnode.New("n0")}} }
+func newBlankCluster(t *testing.T) *memCluster {
+	return &memCluster{t, []*memnode.Node{memnode.New("n0")}}
+}
 
-func (s *street) unchecked() *Backend { return s.with(&Config{BestEffort: true}, nil) }
+func (c *memCluster) openBestEffort() *Backend { return c.openWith(&Config{BestEffort: true}, nil) }
 
 func TestBestEffortVotesAtOnce(t *testing.T) {
 	for name, lose := range map[string]func(*memnode.Node){
@@ -26,15 +28,15 @@ func TestBestEffortVotesAtOnce(t *testing.T) {
 	} {
 		for _, declared := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
-				s := blankStreet(t)
+				c := newBlankCluster(t)
 				if declared {
-					s = hosted(t, 1)
+					c = newEvictingCluster(t, 1)
 				}
-				b, began := s.unchecked(), time.Now()
-				first := s.take(b, ofTenSeconds)
+				b, began := c.openBestEffort(), time.Now()
+				first := c.acquire(b, request10s)
 				_ = first.Release(t.Context())
-				lose(s.ms[0])
-				next := s.take(b, ofTenSeconds)
+				lose(c.nodes[0])
+				next := c.acquire(b, request10s)
 				if took := time.Since(began); took > 200*time.Millisecond || next.Token() <= first.Token() || !next.TokenByClock() {
 					t.Errorf("%s: token %d after %d, by clock %v, took %v", name, next.Token(), first.Token(), next.TokenByClock(), took)
 				}
@@ -45,12 +47,12 @@ func TestBestEffortVotesAtOnce(t *testing.T) {
 
 func TestBestEffortStoresNothingAboutTheNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := blankStreet(t)
-		b := s.unchecked()
+		c := newBlankCluster(t)
+		b := c.openBestEffort()
 		if state := b.Init(t.Context(), backend.InitOptions{Force: true})[0]; state.Err != nil {
 			t.Error(state.Err)
 		}
-		l := s.take(b, backend.Request{Name: "x", TTL: 24 * time.Hour})
+		l := c.acquire(b, backend.Request{Name: "x", TTL: 24 * time.Hour})
 		time.Sleep(time.Minute)
 		if err := errors.Join(l.Extend(t.Context()), l.Release(t.Context())); err != nil {
 			t.Error(err)
@@ -58,7 +60,7 @@ func TestBestEffortStoresNothingAboutTheNode(t *testing.T) {
 		if _, err := b.Doctor(t.Context()); err != nil {
 			t.Error(err)
 		}
-		if keys := s.ms[0].Keys(); !slices.Equal(keys, []string{"redlock:counters"}) {
+		if keys := c.nodes[0].Keys(); !slices.Equal(keys, []string{"redlock:counters"}) {
 			t.Errorf("the node stores %q", keys)
 		}
 	})
@@ -66,9 +68,9 @@ func TestBestEffortStoresNothingAboutTheNode(t *testing.T) {
 
 func TestBothLevelsShareOneQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		levels := []*Backend{s.unchecked(), s.open(nil)}
-		q := waiters{s: s}
+		c := newMemCluster(t, 3)
+		levels := []*Backend{c.openBestEffort(), c.open(nil)}
+		q := waiters{cluster: c}
 		for i := range 6 {
 			q.wait(i, levels[i%2], 15*time.Second)
 		}
@@ -78,25 +80,25 @@ func TestBothLevelsShareOneQueue(t *testing.T) {
 
 func TestBestEffortHeedsTheConfiguration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := blankStreet(t)
-		s.with(&Config{MaxTTL: time.Hour}, nil).Init(t.Context(), backend.InitOptions{})
-		b := s.unchecked()
-		s.take(b, backend.Request{Name: "long", TTL: time.Hour})
+		c := newBlankCluster(t)
+		c.openWith(&Config{MaxTTL: time.Hour}, nil).Init(t.Context(), backend.InitOptions{})
+		b := c.openBestEffort()
+		c.acquire(b, backend.Request{Name: "long", TTL: time.Hour})
 		_, err := b.Acquire(t.Context(), backend.Request{Name: "longer", TTL: 2 * time.Hour})
 		if !errors.Is(err, backend.ErrMismatch) || !strings.Contains(err.Error(), "above 1h0m0s") {
 			t.Errorf("a TTL that checked clients would cut: %v", err)
 		}
-		if _, _, stored := s.ms[0].Get("redlock:{longer}"); stored {
+		if _, _, stored := c.nodes[0].Get("redlock:{longer}"); stored {
 			t.Error("it was stored")
 		}
-		_, err = try(t, s.with(&Config{BestEffort: true, PlainKeys: true}, nil))
+		_, err = try(t, c.openWith(&Config{BestEffort: true, PlainKeys: true}, nil))
 		if !errors.Is(err, backend.ErrMismatch) || strings.Contains(err.Error(), "max TTL") {
 			t.Errorf("another kind of keys: %v", err)
 		}
-		if _, err := s.unchecked().Acquire(t.Context(), backend.Request{Name: "long", TTL: time.Second, NoWait: true}); !errors.Is(err, backend.ErrHeld) {
+		if _, err := c.openBestEffort().Acquire(t.Context(), backend.Request{Name: "long", TTL: time.Second, NoWait: true}); !errors.Is(err, backend.ErrHeld) {
 			t.Error(err)
 		}
-		if _, left, _ := s.ms[0].Get("redlock:{long}"); left < 59*time.Minute {
+		if _, left, _ := c.nodes[0].Get("redlock:{long}"); left < 59*time.Minute {
 			t.Errorf("a rival has cut the lease to %v", left)
 		}
 	})
@@ -105,31 +107,31 @@ func TestBestEffortHeedsTheConfiguration(t *testing.T) {
 // Leases of the old configuration may still be held, although no node has forgotten anything.
 func TestBestEffortSitsOutAChangeOfConfiguration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		s.take(s.open(nil), ofTenSeconds)
-		checked, b := s.with(&Config{PlainKeys: true}, nil), s.with(&Config{PlainKeys: true, BestEffort: true}, nil)
+		c := newMemCluster(t, 3)
+		c.acquire(c.open(nil), request10s)
+		checked, b := c.openWith(&Config{PlainKeys: true}, nil), c.openWith(&Config{PlainKeys: true, BestEffort: true}, nil)
 		if _, err := checked.Reconfigure(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}
-		_, refused := b.Acquire(t.Context(), ofTenSeconds)
+		_, refused := b.Acquire(t.Context(), request10s)
 		_, examined := b.Doctor(t.Context())
 		for _, err := range []error{refused, examined, b.Nodes(t.Context())[0].Err} {
 			if !errors.Is(err, backend.ErrQuarantined) || !strings.Contains(err.Error(), "without best effort") {
 				t.Errorf("during the quarantine: %v", err)
 			}
 		}
-		mustTake(t, checked, "y", "")
-		s.take(b, ofTenSeconds)
+		mustAcquire(t, checked, "y", "")
+		c.acquire(b, request10s)
 	})
 }
 
 func TestWhatBestEffortExcludes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := blankStreet(t)
-		_, counterOnly := New([]Node{s.ms[0].Client()}, &Config{BestEffort: true, CounterOnly: true})
-		_, reconfigure := s.unchecked().Reconfigure(t.Context(), nil)
-		_, aboveMaxTTL := try(t, s.with(&Config{BestEffort: true, MaxTTL: 2 * time.Second}, nil))
-		durable := s.unchecked().Init(t.Context(), backend.InitOptions{Durable: true})[0].Err
+		c := newBlankCluster(t)
+		_, counterOnly := New([]Node{c.nodes[0].Client()}, &Config{BestEffort: true, CounterOnly: true})
+		_, reconfigure := c.openBestEffort().Reconfigure(t.Context(), nil)
+		_, aboveMaxTTL := try(t, c.openWith(&Config{BestEffort: true, MaxTTL: 2 * time.Second}, nil))
+		durable := c.openBestEffort().Init(t.Context(), backend.InitOptions{Durable: true})[0].Err
 		for i, err := range []error{counterOnly, reconfigure, aboveMaxTTL, durable} {
 			if !errors.Is(err, backend.ErrBadOption) {
 				t.Errorf("case %d: %v", i, err)

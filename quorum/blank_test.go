@@ -15,7 +15,7 @@ import (
 
 // watch has a client try to take x for longer than any quarantine lasts, which makes
 // it watch over the nodes in one. It returns what the client was told last.
-func (c *cluster) watch(b *Backend) (err error) {
+func (c *letteredCluster) watch(b *Backend) (err error) {
 	for range 120 {
 		var l backend.Lease
 		if l, err = b.Acquire(c.t.Context(), backend.Request{Name: "x", TTL: time.Second, MaxAttempts: 1}); err == nil {
@@ -27,7 +27,7 @@ func (c *cluster) watch(b *Backend) (err error) {
 }
 
 // standings are those of the nodes, as b sees them.
-func (c *cluster) standings(b *Backend) string {
+func (c *letteredCluster) standings(b *Backend) string {
 	var all []string
 	for _, s := range b.Nodes(c.t.Context()) {
 		all = append(all, s.Standing)
@@ -40,19 +40,19 @@ func (c *cluster) standings(b *Backend) string {
 // It must not take them for its own, or who is right would have no quorum any more.
 func TestABlankNodeIsNotTakenByTheWrongClient(t *testing.T) {
 	right, other := Config{MaxTTL: 2 * time.Second}, Config{MaxTTL: 30 * time.Second}
-	passedBy := func(t *testing.T, c *cluster) *Backend {
+	passedBy := func(t *testing.T, c *letteredCluster) *Backend {
 		wrong := c.open("abc", other)
 		wrong.Init(t.Context(), backend.InitOptions{})
 		c.hold(wrong, "held", other.MaxTTL)
 		c.reconfigure(c.open("abc", right), "")
 		return wrong
 	}
-	neverRight := func(t *testing.T, c *cluster) *Backend {
+	neverRight := func(t *testing.T, c *letteredCluster) *Backend {
 		c.open("abc", right).Init(t.Context(), backend.InitOptions{})
 		return c.open("abc", other)
 	}
 	for name, test := range map[string]struct {
-		begin func(t *testing.T, c *cluster) (wrong *Backend)
+		begin func(t *testing.T, c *letteredCluster) (wrong *Backend)
 		gone  func(a *memnode.Node) // the node that has its data, once the client has met it
 		back  func(a *memnode.Node)
 	}{
@@ -63,7 +63,7 @@ func TestABlankNodeIsNotTakenByTheWrongClient(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := newCluster(t)
+				c := newLetteredCluster(t)
 				wrong := test.begin(t, c)
 				c.at["b"].Wipe()
 				c.at["c"].Wipe()
@@ -81,7 +81,7 @@ func TestABlankNodeIsNotTakenByTheWrongClient(t *testing.T) {
 				}
 				after := c.open("abc", right)
 				began := time.Now()
-				c.take(after, "x").Release(t.Context())
+				c.acquire(after, "x").Release(t.Context())
 				if took := time.Since(began); took > 5*time.Second {
 					t.Errorf("it took %v, as if nobody had watched", took)
 				}
@@ -97,7 +97,7 @@ func TestABlankNodeIsNotTakenByTheWrongClient(t *testing.T) {
 // Nor is it taken by an operator who has the wrong configuration, and insists.
 func TestABlankNodeIsNotForcedIntoTheWrongConfiguration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newLetteredCluster(t)
 		right := c.open("abc", Config{})
 		right.Init(t.Context(), backend.InitOptions{})
 		c.at["b"].Wipe()
@@ -120,9 +120,9 @@ func TestABlankNodeIsNotForcedIntoTheWrongConfiguration(t *testing.T) {
 // A node that a change has passed by has no say in that: it is nobody's any more.
 func TestAnOutdatedNodeKeepsNoBlankNodeOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newLetteredCluster(t)
 		after := stale(t, c)
-		c.take(after, "x").Release(t.Context())
+		c.acquire(after, "x").Release(t.Context())
 		c.at["a"].Wipe()
 		c.settle(after)
 		if s := c.standings(after); s != "ok ok outdated" {
@@ -135,7 +135,7 @@ func TestAnOutdatedNodeKeepsNoBlankNodeOut(t *testing.T) {
 // even a newer one, keeps nobody from taking back in a node that lost its data.
 func TestAQuorumTakesABlankNodeBackIn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newLetteredCluster(t)
 		b := c.open("abcde", Config{})
 		b.Init(t.Context(), backend.InitOptions{})
 		stray := c.open("e", Config{})
@@ -158,7 +158,7 @@ func TestAQuorumTakesABlankNodeBackIn(t *testing.T) {
 }
 
 // declared is a client of three nodes that it has declared.
-func (c *cluster) declared(names string, cfg Config) *Backend {
+func (c *letteredCluster) declared(names string, cfg Config) *Backend {
 	c.t.Helper()
 	b := c.open(names, cfg)
 	for _, s := range b.Init(c.t.Context(), backend.InitOptions{}) {
@@ -170,7 +170,7 @@ func (c *cluster) declared(names string, cfg Config) *Backend {
 }
 
 // free takes a name and gives it back.
-func (c *cluster) free(b *Backend, name string) {
+func (c *letteredCluster) free(b *Backend, name string) {
 	c.t.Helper()
 	l, err := b.Acquire(c.t.Context(), backend.Request{Name: name, TTL: time.Second, Wait: 10 * time.Second})
 	if err != nil {
@@ -180,7 +180,7 @@ func (c *cluster) free(b *Backend, name string) {
 }
 
 // insist has a client that gets nothing try again and again.
-func (c *cluster) insist(b *Backend, times int) {
+func (c *letteredCluster) insist(b *Backend, times int) {
 	c.t.Helper()
 	for range times {
 		_, err := b.Acquire(c.t.Context(), backend.Request{Name: "y", TTL: time.Second, Wait: 100 * time.Millisecond})
@@ -196,7 +196,7 @@ func (c *cluster) insist(b *Backend, times int) {
 // his configuration, nobody else would get a lease any more.
 func TestAClientWithAnotherConfigurationTakesNoBlankNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newLetteredCluster(t)
 		b := c.declared("abc", Config{MaxTTL: time.Minute})
 		other := c.open("abc", Config{MaxTTL: 2 * time.Second})
 		c.insist(other, 1)
@@ -217,10 +217,10 @@ func TestAClientWithAnotherConfigurationTakesNoBlankNode(t *testing.T) {
 // then on.
 func TestWhoSeesOneNodeLeavesItToOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newLetteredCluster(t)
 		b := c.declared("abc", Config{MaxTTL: 2 * time.Second})
 		c.free(b, "x")
-		cut := newCluster(t)
+		cut := newLetteredCluster(t)
 		cut.at["c"] = c.at["c"]
 		for _, m := range []*memnode.Node{cut.at["a"], cut.at["b"]} {
 			m.Down(true)
@@ -242,7 +242,7 @@ func TestWhoSeesOneNodeLeavesItToOthers(t *testing.T) {
 func TestBlankNodesDoNotVoteBesideAFence(t *testing.T) {
 	for _, wiped := range []string{"c", "bc"} {
 		synctest.Test(t, func(t *testing.T) {
-			c := newCluster(t)
+			c := newLetteredCluster(t)
 			before := c.declared("abc", Config{MaxTTL: 5 * time.Minute})
 			h := c.hold(before, "x", 5*time.Minute)
 			f := &failing{left: 3}
@@ -256,7 +256,7 @@ func TestBlankNodesDoNotVoteBesideAFence(t *testing.T) {
 			c.insist(after, 60) // before the holder's renewal
 			if wiped == "c" {   // else nobody can tell the tokens that were given out
 				c.reconfigure(after, "")
-				c.take(after, "x")
+				c.acquire(after, "x")
 				if len(h.lost) == 0 {
 					t.Errorf("two holders for %v", time.Until(h.Deadline()))
 				}
@@ -270,7 +270,7 @@ func TestBlankNodesDoNotVoteBesideAFence(t *testing.T) {
 func TestBlankNodesSitOutAChangeOfConfiguration(t *testing.T) {
 	for _, restart := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			c := newCluster(t)
+			c := newLetteredCluster(t)
 			before := c.open("abc", Config{MaxTTL: 30 * time.Second})
 			for _, s := range before.Init(t.Context(), backend.InitOptions{}) {
 				if s.Err != nil {
@@ -287,7 +287,7 @@ func TestBlankNodesSitOutAChangeOfConfiguration(t *testing.T) {
 					c.at[name].Wipe()
 				}
 			}
-			c.take(after, "x")
+			c.acquire(after, "x")
 			if len(h.lost) == 0 && time.Until(h.Deadline()) > 0 {
 				t.Errorf("two holders for %v", time.Until(h.Deadline()))
 			}
@@ -300,7 +300,7 @@ func TestBlankNodesSitOutAChangeOfConfiguration(t *testing.T) {
 func TestTwoChangesInARow(t *testing.T) {
 	for _, interrupted := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			c, short := newCluster(t), Config{MaxTTL: 2 * time.Second}
+			c, short := newLetteredCluster(t), Config{MaxTTL: 2 * time.Second}
 			before := c.open("abc", Config{MaxTTL: 30 * time.Second})
 			before.Init(t.Context(), backend.InitOptions{})
 			until := c.hold(before, "x", 30*time.Second).Deadline()
@@ -313,7 +313,7 @@ func TestTwoChangesInARow(t *testing.T) {
 			}
 			after := c.open("efg", short)
 			c.reconfigure(after, "abc")
-			c.take(after, "x")
+			c.acquire(after, "x")
 			if left := time.Until(until); left > 0 {
 				t.Errorf("interrupted %v: two holders for %v", interrupted, left)
 			}

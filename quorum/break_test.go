@@ -16,17 +16,17 @@ import (
 // of the break, and only the third node can refuse.
 // Faults: F86.
 func TestABrokenLeaseDoesNotSpread(t *testing.T) {
-	for _, r := range []backend.Request{ofTenSeconds, shared("x")} {
+	for _, r := range []backend.Request{request10s, shared("x")} {
 		for _, now := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
-				s := newStreet(t, 3)
-				l := s.onTwo(s.open(nil), r)
-				if err := s.open(only(0, unreachable().wrap)).Break(t.Context(), "x", now); err != nil {
+				c := newMemCluster(t, 3)
+				l := c.onTwo(c.open(nil), r)
+				if err := c.open(only(0, unreachable().wrap)).Break(t.Context(), "x", now); err != nil {
 					t.Fatal(err)
 				}
-				s.ms[1].Down(true)
+				c.nodes[1].Down(true)
 				time.Sleep(r.TTL)
-				if _, _, stored := s.ms[2].Get(keyOfX); stored {
+				if _, _, stored := c.nodes[2].Get(keyOfX); stored {
 					t.Errorf("%v, now %v: the lease has spread", r.Mode, now)
 				}
 				if err := l.Release(t.Context()); !errors.Is(err, backend.ErrLost) {
@@ -40,13 +40,13 @@ func TestABrokenLeaseDoesNotSpread(t *testing.T) {
 // The break of an earlier version only deletes.
 func TestADeletedLeaseIsNotPutBackWithoutAQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		l := s.take(s.open(nil), ofTenSeconds)
+		c := newMemCluster(t, 3)
+		l := c.acquire(c.open(nil), request10s)
 		synctest.Wait()
-		s.ms[0].Delete(keyOfX)
-		s.ms[1].Delete(keyOfX)
-		s.ms[1].Down(true)
-		time.Sleep(ofTenSeconds.TTL)
+		c.nodes[0].Delete(keyOfX)
+		c.nodes[1].Delete(keyOfX)
+		c.nodes[1].Down(true)
+		time.Sleep(request10s.TTL)
 		if err := l.Release(t.Context()); !errors.Is(err, backend.ErrLost) {
 			t.Errorf("the lease has gone on: %v", err)
 		}
@@ -55,11 +55,11 @@ func TestADeletedLeaseIsNotPutBackWithoutAQuorum(t *testing.T) {
 
 func TestBreakOfALeaseThatEndsMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		s.take(s.open(nil), ofTenSeconds)
-		operator := s.open(func(i int, c *memnode.Client) Node {
-			return c.On(memnode.Send, atFirst(protocol.Break, func(r memnode.Request) {
-				s.ms[i].Delete(keyOfX)
+		c := newMemCluster(t, 3)
+		c.acquire(c.open(nil), request10s)
+		operator := c.open(func(i int, n *memnode.Client) Node {
+			return n.On(memnode.Send, atFirst(protocol.Break, func(r memnode.Request) {
+				c.nodes[i].Delete(keyOfX)
 				r.Pass()
 			}))
 		})
@@ -71,8 +71,8 @@ func TestBreakOfALeaseThatEndsMeanwhile(t *testing.T) {
 
 // lateAtFirst has the first call with an operation of kind k reach a node late.
 func lateAtFirst(k protocol.Kind, by time.Duration) func(int, *memnode.Client) Node {
-	return func(_ int, c *memnode.Client) Node {
-		return c.On(memnode.Send, atFirst(k, func(r memnode.Request) { time.AfterFunc(by, r.Pass) }))
+	return func(_ int, n *memnode.Client) Node {
+		return n.On(memnode.Send, atFirst(k, func(r memnode.Request) { time.AfterFunc(by, r.Pass) }))
 	}
 }
 
@@ -80,9 +80,9 @@ func lateAtFirst(k protocol.Kind, by time.Duration) func(int, *memnode.Client) N
 func TestALateGrantUndoesNoBreak(t *testing.T) {
 	for _, now := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			l := s.take(s.open(only(2, lateAtFirst(protocol.Acquire, time.Second))), ofTenSeconds)
-			if err := s.open(only(0, unreachable().wrap)).Break(t.Context(), "x", now); err != nil {
+			c := newMemCluster(t, 3)
+			l := c.acquire(c.open(only(2, lateAtFirst(protocol.Acquire, time.Second))), request10s)
+			if err := c.open(only(0, unreachable().wrap)).Break(t.Context(), "x", now); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(2 * time.Second)
@@ -95,11 +95,11 @@ func TestALateGrantUndoesNoBreak(t *testing.T) {
 
 func TestBreakFailsIfTheLeaseIsTakenOverMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(nil)
-		handle, _ := s.take(b, ofTenSeconds).Handle()
-		time.AfterFunc(5*time.Millisecond, func() { _, _ = b.Resume(t.Context(), handle, ofTenSeconds) })
-		err := s.open(lateAtFirst(protocol.Break, 10*time.Millisecond)).Break(t.Context(), "x", true)
+		c := newMemCluster(t, 3)
+		b := c.open(nil)
+		handle, _ := c.acquire(b, request10s).Handle()
+		time.AfterFunc(5*time.Millisecond, func() { _, _ = b.Resume(t.Context(), handle, request10s) })
+		err := c.open(lateAtFirst(protocol.Break, 10*time.Millisecond)).Break(t.Context(), "x", true)
 		if !errors.Is(err, backend.ErrHeld) {
 			t.Errorf("the lease goes on, and Break says %v", err)
 		}
@@ -110,18 +110,18 @@ func TestBreakFailsIfTheLeaseIsTakenOverMeanwhile(t *testing.T) {
 // the one that is out of the operator's reach.
 func TestBreakFailsIfTheLeaseIsTakenOverOnOtherNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		l := s.onTwo(s.open(nil), ofTenSeconds)
-		next := s.open(only(1, unreachable().wrap))
-		operator := s.open(func(i int, c *memnode.Client) Node {
+		c := newMemCluster(t, 3)
+		l := c.onTwo(c.open(nil), request10s)
+		next := c.open(only(1, unreachable().wrap))
+		operator := c.open(func(i int, n *memnode.Client) Node {
 			if i == 0 {
-				return unreachable().wrap(i, c)
+				return unreachable().wrap(i, n)
 			}
-			return lateAtFirst(protocol.Break, 10*time.Millisecond)(i, c)
+			return lateAtFirst(protocol.Break, 10*time.Millisecond)(i, n)
 		})
 		time.AfterFunc(5*time.Millisecond, func() {
 			handle, _ := l.Handle()
-			_, _ = next.Resume(t.Context(), handle, ofTenSeconds)
+			_, _ = next.Resume(t.Context(), handle, request10s)
 		})
 		if err := operator.Break(t.Context(), "x", true); !errors.Is(err, backend.ErrHeld) {
 			t.Errorf("the lease goes on, and Break says %v", err)
@@ -132,11 +132,11 @@ func TestBreakFailsIfTheLeaseIsTakenOverOnOtherNodes(t *testing.T) {
 // One node of the lease is out of reach, the other has forgotten it, and the third shows a loser's key.
 func TestBreakFailsIfItCannotSeeTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		s.onTwo(s.open(nil), ofTenSeconds)
-		s.ms[1].Restart(false)
-		s.ms[2].Set(keyOfX, strings.Repeat("a", 32)+":5", time.Second)
-		err := s.open(only(0, unreachable().wrap)).Break(t.Context(), "x", true)
+		c := newMemCluster(t, 3)
+		c.onTwo(c.open(nil), request10s)
+		c.nodes[1].Restart(false)
+		c.nodes[2].Set(keyOfX, strings.Repeat("a", 32)+":5", time.Second)
+		err := c.open(only(0, unreachable().wrap)).Break(t.Context(), "x", true)
 		if !errors.Is(err, backend.ErrNoQuorum) {
 			t.Errorf("the lease goes on, and Break says %v", err)
 		}
@@ -146,11 +146,11 @@ func TestBreakFailsIfItCannotSeeTheLease(t *testing.T) {
 // A quarantine may end before a lease that the node has extended during it.
 func TestALeaseThatIsDeletedInQuarantineIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 1)
-		l := s.take(s.open(nil), ofTenSeconds)
-		s.ms[0].Restart(true)
+		c := newMemCluster(t, 1)
+		l := c.acquire(c.open(nil), request10s)
+		c.nodes[0].Restart(true)
 		time.Sleep(44 * time.Second)
-		s.ms[0].Delete(keyOfX)
+		c.nodes[0].Delete(keyOfX)
 		if err := l.Extend(t.Context()); !errors.Is(err, backend.ErrLost) {
 			t.Errorf("the next renewal says %v", err)
 		}

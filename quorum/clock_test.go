@@ -30,8 +30,8 @@ func TestReasonsOfClocks(t *testing.T) {
 	for jump, reason := range map[time.Duration]backend.ClockReason{time.Minute: backend.ClockAhead, -time.Minute: backend.ClockBehind} {
 		synctest.Test(t, func(t *testing.T) {
 			events := &eventLog{}
-			b, ms := three(t, &Config{Observer: events.observe})
-			_ = mustTake(t, b, "x", "").Release(t.Context())
+			b, ms := newThreeNodeBackend(t, &Config{Observer: events.observe})
+			_ = mustAcquire(t, b, "x", "").Release(t.Context())
 			ms[2].Down(true)
 			_, _ = b.Inspect(t.Context(), "x") // it is known to be down
 			events.take()
@@ -69,11 +69,11 @@ func TestReasonsOfClocks(t *testing.T) {
 // watched this one: the node votes for others, and not for us, which Nodes says.
 func TestAClockThatOnlyWeHaveSeenMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, nil)
-		_ = mustTake(t, b, "x", "").Release(t.Context())
+		b, ms := newThreeNodeBackend(t, nil)
+		_ = mustAcquire(t, b, "x", "").Release(t.Context())
 		time.Sleep(9 * time.Second) // 1 % more is allowed to one clock, and 2 % to two
 		ms[1].ShiftClock(390 * time.Millisecond)
-		_ = mustTake(t, b, "x", "").Release(t.Context())
+		_ = mustAcquire(t, b, "x", "").Release(t.Context())
 		if s := b.Nodes(t.Context())[1]; s.Standing != standingQuarantined || s.Left <= 0 || faultOfClock(s.Err) != backend.ClockAhead {
 			t.Errorf("%+v", s)
 		}
@@ -92,20 +92,20 @@ func TestAClockThatOnlyWeHaveSeenMove(t *testing.T) {
 // The clock returns before the survey has ended. The lease has ended on its node all the same.
 func TestALeapThatIsTakenBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(nil)
-		s.ms[2].Down(true)
+		c := newMemCluster(t, 3)
+		b := c.open(nil)
+		c.nodes[2].Down(true)
 		var lost atomic.Bool
-		s.take(b, backend.Request{Name: "x", TTL: 10 * time.Second, Lost: func(error) { lost.Store(true) }})
+		c.acquire(b, backend.Request{Name: "x", TTL: 10 * time.Second, Lost: func(error) { lost.Store(true) }})
 		synctest.Wait()
-		s.ms[2].Down(false)
+		c.nodes[2].Down(false)
 		time.Sleep(time.Second)
-		s.take(b, backend.Request{Name: "y", TTL: 10 * time.Second})
+		c.acquire(b, backend.Request{Name: "y", TTL: 10 * time.Second})
 		synctest.Wait()
-		s.ms[0].Delay(2 * time.Millisecond)
-		s.ms[0].ShiftClock(time.Minute)
-		time.AfterFunc(3*time.Millisecond, func() { s.ms[0].ShiftClock(-time.Minute) })
-		s.take(b, backend.Request{Name: "z", TTL: 10 * time.Second})
+		c.nodes[0].Delay(2 * time.Millisecond)
+		c.nodes[0].ShiftClock(time.Minute)
+		time.AfterFunc(3*time.Millisecond, func() { c.nodes[0].ShiftClock(-time.Minute) })
+		c.acquire(b, backend.Request{Name: "z", TTL: 10 * time.Second})
 		if time.Sleep(time.Second); !lost.Load() {
 			t.Error("the lease lives on one node of three")
 		}
@@ -115,14 +115,14 @@ func TestALeapThatIsTakenBack(t *testing.T) {
 // After a small step of the clocks a frame is granted less than a third of its TTL.
 func TestAShortGrantIsRenewedInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(nil)
-		s.take(b, backend.Request{Name: "y", TTL: 10 * time.Second})
+		c := newMemCluster(t, 3)
+		b := c.open(nil)
+		c.acquire(b, backend.Request{Name: "y", TTL: 10 * time.Second})
 		synctest.Wait()
-		for _, n := range s.ms {
+		for _, n := range c.nodes {
 			n.ShiftClock(200 * time.Millisecond)
 		}
-		l := s.take(b, backend.Request{Name: "x", TTL: 300 * time.Millisecond, MinValidity: 50 * time.Millisecond})
+		l := c.acquire(b, backend.Request{Name: "x", TTL: 300 * time.Millisecond, MinValidity: 50 * time.Millisecond})
 		time.Sleep(time.Second)
 		if err := l.Release(t.Context()); err != nil {
 			t.Error(err)
@@ -136,14 +136,14 @@ func TestAShortGrantIsRenewedInTime(t *testing.T) {
 func TestOwnClockIsToldFromThoseOfTheFirstNodes(t *testing.T) {
 	for _, n := range []int{3, 5} {
 		synctest.Test(t, func(t *testing.T) {
-			b, ms := some(t, n, &Config{Logger: slog.New(slog.DiscardHandler)})
-			_ = mustTake(t, b, "x", "").Release(t.Context())
+			b, ms := newBackendOf(t, n, &Config{Logger: slog.New(slog.DiscardHandler)})
+			_ = mustAcquire(t, b, "x", "").Release(t.Context())
 			time.Sleep(time.Second)
 			for _, m := range ms {
 				m.ShiftClock(time.Second)
 			}
 			begun := time.Now()
-			_ = mustTake(t, b, "y", "").Release(t.Context())
+			_ = mustAcquire(t, b, "y", "").Release(t.Context())
 			if took := time.Since(begun); took > time.Second {
 				t.Errorf("%d nodes: the lock was free, and taken after %v", n, took)
 			}
@@ -152,8 +152,8 @@ func TestOwnClockIsToldFromThoseOfTheFirstNodes(t *testing.T) {
 	}
 }
 
-// some returns n nodes in memory and a backend over them, declared.
-func some(t *testing.T, n int, c *Config) (*Backend, []*memnode.Node) {
+// newBackendOf returns n nodes in memory and a backend over them, declared.
+func newBackendOf(t *testing.T, n int, c *Config) (*Backend, []*memnode.Node) {
 	t.Helper()
 	var nodes []Node
 	var ms []*memnode.Node
@@ -175,9 +175,9 @@ func TestOwnClockIsToldWithoutAMinority(t *testing.T) {
 	for _, frozen := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			log := &eventLog{}
-			b, ms := some(t, 5, &Config{Logger: slog.New(slog.DiscardHandler), Observer: log.observe})
-			_ = mustTake(t, b, "x", "").Release(t.Context())
-			l := mustTake(t, b, "held", "")
+			b, ms := newBackendOf(t, 5, &Config{Logger: slog.New(slog.DiscardHandler), Observer: log.observe})
+			_ = mustAcquire(t, b, "x", "").Release(t.Context())
+			l := mustAcquire(t, b, "held", "")
 			for i, m := range ms {
 				switch {
 				case i >= 2:
@@ -189,7 +189,7 @@ func TestOwnClockIsToldWithoutAMinority(t *testing.T) {
 				}
 			}
 			begun := time.Now()
-			y := mustTake(t, b, "y", "")
+			y := mustAcquire(t, b, "y", "")
 			if took := time.Since(begun); took > time.Second {
 				t.Errorf("frozen %v: the lock was free, and taken after %v", frozen, took)
 			}
@@ -218,9 +218,9 @@ func TestALeaseDropsANodeThatLeapt(t *testing.T) {
 	for _, hang := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			log := &eventLog{}
-			b, ms := some(t, 3, &Config{Logger: slog.New(slog.DiscardHandler), Observer: log.observe})
-			_ = mustTake(t, b, "x", "").Release(t.Context())
-			l := mustTake(t, b, "held", "")
+			b, ms := newBackendOf(t, 3, &Config{Logger: slog.New(slog.DiscardHandler), Observer: log.observe})
+			_ = mustAcquire(t, b, "x", "").Release(t.Context())
+			l := mustAcquire(t, b, "held", "")
 			if hang {
 				ms[1].Freeze()
 				ms[2].Freeze()
@@ -256,20 +256,20 @@ func TestClientsInStepOverClocksAtScale(t *testing.T) {
 	const clients = 20
 	for range scaled(3, 30) {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 2)
-			s.delay(5 * time.Millisecond)
+			c := newMemCluster(t, 2)
+			c.delay(5 * time.Millisecond)
 			processes := make([]*Backend, clients)
 			for i := range processes {
-				processes[i] = s.open(nil)
-				_ = s.take(processes[i], ofTenSeconds).Release(t.Context())
+				processes[i] = c.open(nil)
+				_ = c.acquire(processes[i], request10s).Release(t.Context())
 			}
-			s.ms[0].ShiftClock(-time.Second)
+			c.nodes[0].ShiftClock(-time.Second)
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 			defer cancel()
 			var turns sync.WaitGroup
 			for _, b := range processes {
 				turns.Go(func() {
-					l, err := b.Acquire(ctx, ofTenSeconds)
+					l, err := b.Acquire(ctx, request10s)
 					if err != nil {
 						t.Error(err)
 						return

@@ -18,8 +18,8 @@ func TestCloseOutOfTimeEndsWhatIsQueued(t *testing.T) {
 		"Release": func(_ *Backend, l backend.Lease) { _ = l.Release(context.Background()) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b, ms := three(t, nil)
-			l := mustTake(t, b, "x", "")
+			b, ms := newThreeNodeBackend(t, nil)
+			l := mustAcquire(t, b, "x", "")
 			for _, m := range ms {
 				m.Freeze()
 				defer m.Thaw()
@@ -45,9 +45,9 @@ func TestCloseOutOfTimeEndsWhatIsQueued(t *testing.T) {
 // greet a node that does not answer.
 func TestCloseDoesNotWaitForANodeInQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, nil)
+		b, ms := newThreeNodeBackend(t, nil)
 		ms[0].Restart(false)
-		_ = mustTake(t, b, "x", "").Release(t.Context())
+		_ = mustAcquire(t, b, "x", "").Release(t.Context())
 		time.Sleep(500 * time.Millisecond)
 		ms[0].Freeze()
 		ctx, cancel := context.WithCancel(t.Context())
@@ -66,16 +66,16 @@ func TestCloseDoesNotWaitForANodeInQuarantine(t *testing.T) {
 // Faults: B98.
 func TestClosedWhileTheyWaitAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		s.delay(time.Millisecond)
-		held := s.take(s.open(nil), ofTenSeconds)
+		c := newMemCluster(t, 3)
+		c.delay(time.Millisecond)
+		held := c.acquire(c.open(nil), request10s)
 		rnd := rand.New(rand.NewPCG(5, 6))
 		for range scaled(100, 1000) {
-			b := s.open(nil)
+			b := c.open(nil)
 			var wg sync.WaitGroup
 			for range 3 {
 				wg.Go(func() {
-					if l, err := b.Acquire(context.Background(), ofTenSeconds); l != nil || !errors.Is(err, backend.ErrClosed) {
+					if l, err := b.Acquire(context.Background(), request10s); l != nil || !errors.Is(err, backend.ErrClosed) {
 						t.Errorf("lease %v, error %v", l, err)
 					}
 				})
@@ -87,7 +87,7 @@ func TestClosedWhileTheyWaitAtScale(t *testing.T) {
 			wg.Wait()
 		}
 		time.Sleep(time.Second)
-		for _, m := range s.ms {
+		for _, m := range c.nodes {
 			if keys := queueKeys(m.Keys()); len(keys) > 0 {
 				t.Errorf("left behind: %q", keys)
 			}
@@ -99,9 +99,9 @@ func TestClosedWhileTheyWaitAtScale(t *testing.T) {
 // Faults: F92.
 func TestCloseReleasesALeaseThatItsCallerHasNotSeen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		s.holdFor(s.open(nil), time.Second)
-		b, r := s.open(nil), ofTenSeconds
+		c := newMemCluster(t, 3)
+		c.holdFor(c.open(nil), time.Second)
+		b, r := c.open(nil), request10s
 		r.OnWait = func(backend.Wait) {
 			time.Sleep(2 * time.Second) // the lease is won meanwhile
 			_ = b.Close(t.Context())
@@ -109,6 +109,6 @@ func TestCloseReleasesALeaseThatItsCallerHasNotSeen(t *testing.T) {
 		if _, err := b.Acquire(t.Context(), r); !errors.Is(err, backend.ErrClosed) {
 			t.Error(err)
 		}
-		s.wantNothing(0)
+		c.wantNoKeys(0)
 	})
 }

@@ -19,7 +19,7 @@ func TestConformance(t *testing.T) {
 	for _, n := range []int{1, 4} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
-			servers := make(judged, n)
+			servers := make(conformanceNodes, n)
 			for i := range servers {
 				servers[i] = memnode.New(fmt.Sprintf("node%d", i+1))
 			}
@@ -33,12 +33,12 @@ func TestConformance(t *testing.T) {
 	}
 }
 
-// judged are the nodes behind a Harness.
-type judged []*memnode.Node
+// conformanceNodes are the nodes behind a Harness.
+type conformanceNodes []*memnode.Node
 
-var judgedKeys = protocol.Keyspace{Namespace: "redlock"}
+var conformanceKeys = protocol.Keyspace{Namespace: "redlock"}
 
-func (j judged) open(t *testing.T) backend.Backend {
+func (j conformanceNodes) open(t *testing.T) backend.Backend {
 	nodes := make([]quorum.Node, len(j))
 	for i, s := range j {
 		nodes[i] = s.Client()
@@ -50,10 +50,10 @@ func (j judged) open(t *testing.T) backend.Backend {
 	return b
 }
 
-func (j judged) entries(_ *testing.T, name string) (n int) {
+func (j conformanceNodes) entries(_ *testing.T, name string) (n int) {
 	for _, s := range j {
 		for _, key := range s.Keys() {
-			if key == judgedKeys.Lease(name) || key == judgedKeys.Queue(name) || key == judgedKeys.Readers(name) {
+			if key == conformanceKeys.Lease(name) || key == conformanceKeys.Queue(name) || key == conformanceKeys.Readers(name) {
 				n++
 			}
 		}
@@ -61,15 +61,15 @@ func (j judged) entries(_ *testing.T, name string) (n int) {
 	return n
 }
 
-func (j judged) end(_ *testing.T, name string) {
+func (j conformanceNodes) end(_ *testing.T, name string) {
 	for _, s := range j {
-		s.Delete(judgedKeys.Queue(name))
-		s.Delete(judgedKeys.Lease(name))
+		s.Delete(conformanceKeys.Queue(name))
+		s.Delete(conformanceKeys.Lease(name))
 	}
 }
 
-func (j judged) plant(t *testing.T, name string) func() {
-	key := judgedKeys.Lease(name)
+func (j conformanceNodes) plant(t *testing.T, name string) func() {
+	key := conformanceKeys.Lease(name)
 	for _, s := range j {
 		s.Set(key, "foreign", time.Hour)
 	}

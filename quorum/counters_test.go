@@ -17,13 +17,13 @@ import (
 func TestCountersBegunAnewUnderTheSameGuard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		events := &eventLog{}
-		b, ms := three(t, nil)
+		b, ms := newThreeNodeBackend(t, nil)
 		idle, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client()},
 			&Config{Logger: slog.New(slog.DiscardHandler), Observer: events.observe})
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = mustTake(t, idle, "x", "").Release(t.Context())
+		_ = mustAcquire(t, idle, "x", "").Release(t.Context())
 		countAt(t, idle, ms, 0)
 		putBack := ms[0].Snapshot()
 		time.Sleep(time.Minute)
@@ -34,7 +34,7 @@ func TestCountersBegunAnewUnderTheSameGuard(t *testing.T) {
 			t.Fatal("the quarantine does not end")
 		}
 		events.take()
-		_ = mustTake(t, idle, "x", "").Release(t.Context())
+		_ = mustAcquire(t, idle, "x", "").Release(t.Context())
 		time.Sleep(time.Second)
 		for _, e := range events.take() {
 			if e.Kind == backend.EventNodeQuarantined {
@@ -42,10 +42,10 @@ func TestCountersBegunAnewUnderTheSameGuard(t *testing.T) {
 			}
 		}
 		for range 3 { // numbers that the old data does not have
-			_ = mustTake(t, idle, "x", "").Release(t.Context())
+			_ = mustAcquire(t, idle, "x", "").Release(t.Context())
 		}
 		putBack()
-		_ = mustTake(t, idle, "x", "").Release(t.Context())
+		_ = mustAcquire(t, idle, "x", "").Release(t.Context())
 		time.Sleep(time.Second)
 		if votes(t, b, 0) {
 			t.Error("the data went back, and the node votes")
@@ -60,9 +60,9 @@ func TestCountersBegunAnewUnderTheSameGuard(t *testing.T) {
 // reason for another quarantine.
 func TestCountersOfAnotherLife(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, nil)
-		idle := (&street{t, ms}).open(nil)
-		_ = mustTake(t, idle, "x", "").Release(t.Context())
+		b, ms := newThreeNodeBackend(t, nil)
+		idle := (&memCluster{t, ms}).open(nil)
+		_ = mustAcquire(t, idle, "x", "").Release(t.Context())
 		countAt(t, idle, ms, 0)
 		time.Sleep(time.Minute)
 		ms[0].Restart(false)
@@ -71,7 +71,7 @@ func TestCountersOfAnotherLife(t *testing.T) {
 		if !votes(t, b, 0) {
 			t.Fatal("the quarantine does not end")
 		}
-		_ = mustTake(t, idle, "x", "").Release(t.Context())
+		_ = mustAcquire(t, idle, "x", "").Release(t.Context())
 		time.Sleep(time.Second)
 		if s := b.Nodes(t.Context())[0]; s.Err != nil {
 			t.Errorf("in quarantine again: %v", s.Err)

@@ -19,13 +19,13 @@ import (
 // before does not take the vote.
 func TestTheClockOfADurableNodeJumpsWhileItRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		holder, ms := three(t, nil)
+		holder, ms := newThreeNodeBackend(t, nil)
 		ms[1].Durable(true)
 		holder.Init(t.Context(), backend.InitOptions{Durable: true})
-		rival := (&street{t, ms}).open(nil)
-		_ = mustTake(t, rival, "y", "").Release(t.Context()) // it has met them
+		rival := (&memCluster{t, ms}).open(nil)
+		_ = mustAcquire(t, rival, "y", "").Release(t.Context()) // it has met them
 		ms[2].Down(true)
-		mustTake(t, holder, "x", "")
+		mustAcquire(t, holder, "x", "")
 		ms[2].Down(false)
 		ms[1].Restart(true)
 		ms[1].ShiftClock(time.Minute)
@@ -52,10 +52,10 @@ func TestADurableNodeThatSyncsNoMore(t *testing.T) {
 		if s := b.Init(t.Context(), backend.InitOptions{Durable: true})[0]; !s.Durable {
 			t.Fatalf("%+v", s)
 		}
-		_ = mustTake(t, b, "x", "").Release(t.Context())
+		_ = mustAcquire(t, b, "x", "").Release(t.Context())
 		off.Store(true)
 		time.Sleep(client.HelloInterval)
-		_ = mustTake(t, b, "x", "").Release(t.Context())
+		_ = mustAcquire(t, b, "x", "").Release(t.Context())
 		off.Store(false)
 		d.Restart(true)
 		if l, err := b.Acquire(t.Context(), backend.Request{Name: "y", TTL: time.Second, Wait: time.Second}); err == nil {
@@ -95,9 +95,9 @@ func TestADurableNodeMetByAClientThatMayNotLook(t *testing.T) {
 			t.Errorf("doctor: %+v", f)
 		}
 		begun := time.Now()
-		_ = mustTake(t, seeing, "x", "").Release(t.Context())
+		_ = mustAcquire(t, seeing, "x", "").Release(t.Context())
 		time.Sleep(refusedBackoff)
-		_ = mustTake(t, blind, "x", "").Release(t.Context())
+		_ = mustAcquire(t, blind, "x", "").Release(t.Context())
 		if took := time.Since(begun); took > refusedBackoff {
 			t.Errorf("it took %v", took)
 		}

@@ -16,7 +16,7 @@ import (
 
 // stale leaves node c with the configuration of before a change, and returns a
 // client of after, which has yet to greet the nodes.
-func stale(t *testing.T, c *cluster) (after *Backend) {
+func stale(t *testing.T, c *letteredCluster) (after *Backend) {
 	t.Helper()
 	from, to := Config{MaxTTL: 10 * time.Second}, Config{MaxTTL: 20 * time.Second}
 	first := c.open("abc", from)
@@ -49,9 +49,9 @@ func stale(t *testing.T, c *cluster) (after *Backend) {
 // An outdated node is in nobody's way, also if it was the first to be greeted.
 func TestOutdatedNodeCountsAsSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newLetteredCluster(t)
 		after := stale(t, c)
-		c.take(after, "warm").Release(t.Context())
+		c.acquire(after, "warm").Release(t.Context())
 		for _, first := range []bool{false, true} {
 			after := c.open("abc", Config{MaxTTL: 20 * time.Second})
 			if first {
@@ -102,35 +102,35 @@ func TestReconfigureRefused(t *testing.T) {
 	to := Config{MaxTTL: 20 * time.Second}
 	for _, test := range []struct {
 		rule    string
-		prepare func(t *testing.T, c *cluster)
+		prepare func(t *testing.T, c *letteredCluster)
 		new     string
 		old     string
 		want    error
 		says    string
 	}{
-		{"nothing to change", func(t *testing.T, c *cluster) { c.open("abc", to).Init(t.Context(), backend.InitOptions{}) }, "abc", "",
+		{"nothing to change", func(t *testing.T, c *letteredCluster) { c.open("abc", to).Init(t.Context(), backend.InitOptions{}) }, "abc", "",
 			backend.ErrBadOption, "use init without --reconfigure"},
-		{"blank nodes", func(*testing.T, *cluster) {}, "abc", "", backend.ErrBadOption, "use init without --reconfigure"},
-		{"a new node cannot be reached", func(t *testing.T, c *cluster) {
+		{"blank nodes", func(*testing.T, *letteredCluster) {}, "abc", "", backend.ErrBadOption, "use init without --reconfigure"},
+		{"a new node cannot be reached", func(t *testing.T, c *letteredCluster) {
 			c.open("abc", Config{}).Init(t.Context(), backend.InitOptions{})
 			c.at["c"].Down(true)
 		}, "abc", "", backend.ErrNoQuorum, "c: no quorum: memnode: down"},
-		{"too few old ones", func(t *testing.T, c *cluster) {
+		{"too few old ones", func(t *testing.T, c *letteredCluster) {
 			c.open("abc", Config{}).Init(t.Context(), backend.InitOptions{})
 		}, "cde", "", backend.ErrNoQuorum, "1 of 3 nodes with the old configuration know the latest tokens, need 2"},
-		{"too few that remember", func(t *testing.T, c *cluster) {
+		{"too few that remember", func(t *testing.T, c *letteredCluster) {
 			c.open("abc", Config{}).Init(t.Context(), backend.InitOptions{})
 			c.at["a"].Restart(true)
 			c.at["b"].Restart(true)
 		}, "abc", "", backend.ErrNoQuorum, "1 of 3 nodes with the old configuration know the latest tokens, need 2"},
-		{"two old ones", func(t *testing.T, c *cluster) {
+		{"two old ones", func(t *testing.T, c *letteredCluster) {
 			c.open("ab", Config{}).Init(t.Context(), backend.InitOptions{})
 			c.open("cd", Config{}).Init(t.Context(), backend.InitOptions{})
 		}, "abc", "", backend.ErrMismatch, "different configurations of epoch 1: 1|2|2|2|30000|0|"},
 	} {
 		t.Run(test.rule, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := newCluster(t)
+				c := newLetteredCluster(t)
 				test.prepare(t, c)
 				var old []Node
 				if test.old != "" {
@@ -150,7 +150,7 @@ func TestReconfigureRefused(t *testing.T) {
 }
 
 // guards is what the nodes show.
-func (c *cluster) guards() map[string]string {
+func (c *letteredCluster) guards() map[string]string {
 	guards := make(map[string]string)
 	for name, m := range c.at {
 		guards[name], _, _ = m.Get(protocol.Keyspace{Namespace: "redlock"}.Guard())
@@ -161,17 +161,17 @@ func (c *cluster) guards() map[string]string {
 // An operator may change his mind while a change is half-way.
 func TestReconfigureToSomethingElse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newLetteredCluster(t)
 		before := c.open("abc", Config{})
 		before.Init(t.Context(), backend.InitOptions{})
-		token := c.take(before, "x").Token()
+		token := c.acquire(before, "x").Token()
 		f := &failing{left: 1}
 		if _, err := c.over(f.wrap(c.nodes("abc")), Config{MaxTTL: 40 * time.Second}).Reconfigure(t.Context(), nil); err == nil {
 			t.Fatal("not interrupted")
 		}
 		after := c.slow("abcde", Config{MaxTTL: 20 * time.Second})
 		c.reconfigure(after, "")
-		l := c.take(after, "x")
+		l := c.acquire(after, "x")
 		if l.Token() <= token || l.TokenByClock() {
 			t.Errorf("token %d after %d, by clock %v", l.Token(), token, l.TokenByClock())
 		}

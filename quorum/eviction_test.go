@@ -17,13 +17,13 @@ import (
 // fullQuarantine is that of the default MaxTTL.
 const fullQuarantine = 45300 * time.Millisecond
 
-// hosted returns a street whose nodes may evict.
-func hosted(t *testing.T, n int) *street {
-	s := newStreet(t, n)
-	for _, m := range s.ms {
+// newEvictingCluster returns a memCluster whose nodes may evict.
+func newEvictingCluster(t *testing.T, n int) *memCluster {
+	c := newMemCluster(t, n)
+	for _, m := range c.nodes {
 		m.MayEvict(true)
 	}
-	return s
+	return c
 }
 
 // try asks for "x", and waits for a second at most.
@@ -35,17 +35,17 @@ func try(t *testing.T, b *Backend) (backend.Lease, error) {
 // Faults: F16.
 func TestAGrantAfterAnEvictionIsNoVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := hosted(t, 1)
-		rival := s.open(nil)
-		mustTake(t, rival, "warm", "")
-		held := s.take(s.open(nil), ofTenSeconds)
-		s.ms[0].Evict()
+		c := newEvictingCluster(t, 1)
+		rival := c.open(nil)
+		mustAcquire(t, rival, "warm", "")
+		held := c.acquire(c.open(nil), request10s)
+		c.nodes[0].Evict()
 		evicted := time.Now()
 		_, err := try(t, rival)
 		if !errors.Is(err, backend.ErrQuarantined) || !strings.Contains(err.Error(), "evicted keys") || !strings.Contains(err.Error(), membership.OrBestEffort) {
 			t.Fatalf("after an eviction: %v", err)
 		}
-		next := s.take(rival, ofTenSeconds)
+		next := c.acquire(rival, request10s)
 		if took := time.Since(evicted); took < fullQuarantine || next.Token() <= held.Token() {
 			t.Errorf("token %d after %d, %v after the eviction", next.Token(), held.Token(), took)
 		}
@@ -55,16 +55,16 @@ func TestAGrantAfterAnEvictionIsNoVote(t *testing.T) {
 // The rival has last greeted the node under noeviction, and its next greeting is slow.
 func TestAnIdleClientNoticesANewPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 1)
+		c := newMemCluster(t, 1)
 		var slow atomic.Bool
-		rival := s.open(func(_ int, c *memnode.Client) Node {
-			return c.On(memnode.Hello, while(&slow, delayRequest(time.Second)))
+		rival := c.open(func(_ int, n *memnode.Client) Node {
+			return n.On(memnode.Hello, while(&slow, delayRequest(time.Second)))
 		})
-		_ = mustTake(t, rival, "warm", "").Release(t.Context())
-		s.ms[0].MayEvict(true)
+		_ = mustAcquire(t, rival, "warm", "").Release(t.Context())
+		c.nodes[0].MayEvict(true)
 		time.Sleep(client.HelloInterval)
-		s.take(s.open(nil), ofTenSeconds)
-		s.ms[0].Evict()
+		c.acquire(c.open(nil), request10s)
+		c.nodes[0].Evict()
 		slow.Store(true)
 		if _, err := try(t, rival); err == nil {
 			t.Error("two holders")
@@ -77,26 +77,26 @@ func TestAnIdleClientNoticesANewPolicy(t *testing.T) {
 // The policy is back at noeviction before anybody looks.
 func TestEvictionsInBetweenBeginAQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		keeper := s.open(nil)
-		l := s.take(keeper, ofTenSeconds)
+		c := newMemCluster(t, 3)
+		keeper := c.open(nil)
+		l := c.acquire(keeper, request10s)
 		if err := l.(backend.Keeper).Keep(t.Context(), time.Hour); err != nil {
 			t.Fatal(err)
 		}
 		_ = l.Release(t.Context())
-		for i, m := range s.ms {
+		for i, m := range c.nodes {
 			m.Evict()
-			b := s.open(nil)
+			b := c.open(nil)
 			if votes(t, b, i) {
 				t.Fatalf("node %d votes after an eviction", i)
 			}
-			mustTake(t, b, "other", "").Release(t.Context())
+			mustAcquire(t, b, "other", "").Release(t.Context())
 			time.Sleep(fullQuarantine + time.Second)
 			if !votes(t, b, i) {
 				t.Fatalf("node %d does not vote after its quarantine", i)
 			}
 		}
-		if _, err := try(t, s.open(nil)); !errors.Is(err, backend.ErrHeld) {
+		if _, err := try(t, c.open(nil)); !errors.Is(err, backend.ErrHeld) {
 			t.Errorf("a kept name after evictions on all nodes in turn: %v", err)
 		}
 	})
@@ -105,13 +105,13 @@ func TestEvictionsInBetweenBeginAQuarantine(t *testing.T) {
 // Two evictions are no reason for a caller to give up.
 func TestAnEvictionBeginsTheQuarantineAnew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := hosted(t, 1)
-		b := s.open(nil)
-		s.ms[0].Evict()
+		c := newEvictingCluster(t, 1)
+		b := c.open(nil)
+		c.nodes[0].Evict()
 		const later = 40 * time.Second
-		time.AfterFunc(later, s.ms[0].Evict)
+		time.AfterFunc(later, c.nodes[0].Evict)
 		began := time.Now()
-		s.take(b, ofTenSeconds)
+		c.acquire(b, request10s)
 		if took := time.Since(began); took < later+fullQuarantine {
 			t.Errorf("the node votes after %v", took)
 		}
@@ -120,35 +120,35 @@ func TestAnEvictionBeginsTheQuarantineAnew(t *testing.T) {
 
 func TestNobodyWaitsForACacheThatKeepsEvicting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := hosted(t, 1)
+		c := newEvictingCluster(t, 1)
 		for i := range 50 {
-			time.AfterFunc(time.Duration(i)*100*time.Millisecond, s.ms[0].Evict)
+			time.AfterFunc(time.Duration(i)*100*time.Millisecond, c.nodes[0].Evict)
 		}
 		synctest.Wait()
-		b, began := s.open(nil), time.Now()
-		_, err := b.Acquire(t.Context(), ofTenSeconds)
+		b, began := c.open(nil), time.Now()
+		_, err := b.Acquire(t.Context(), request10s)
 		if whyUnfit(err) != backend.UnfitEviction || !strings.Contains(err.Error(), membership.OrBestEffort) || time.Since(began) > 3*time.Second {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 		time.Sleep(10 * time.Second)
-		s.take(b, ofTenSeconds) // it has stopped, so this waits
+		c.acquire(b, request10s) // it has stopped, so this waits
 	})
 }
 
 // Each job finds an eviction, and none stays long enough to end the quarantine.
 func TestRareEvictionsAreNoRow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := hosted(t, 1)
+		c := newEvictingCluster(t, 1)
 		for range 4 {
-			s.ms[0].Evict()
-			b := s.open(nil)
+			c.nodes[0].Evict()
+			b := c.open(nil)
 			if _, err := try(t, b); !errors.Is(err, backend.ErrQuarantined) {
 				t.Error(err)
 			}
 			_ = b.Close(t.Context())
 			time.Sleep(time.Minute)
 		}
-		if _, err := try(t, s.open(nil)); err != nil {
+		if _, err := try(t, c.open(nil)); err != nil {
 			t.Errorf("a minute after the last: %v", err)
 		}
 	})
@@ -156,12 +156,12 @@ func TestRareEvictionsAreNoRow(t *testing.T) {
 
 func TestAnExtensionNeedsNoCountOfEvictions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := hosted(t, 1)
-		b := s.open(nil)
-		l := s.take(b, ofTenSeconds)
-		value, left, _ := s.ms[0].Get("redlock:{x}")
-		s.ms[0].Evict()
-		s.ms[0].Set("redlock:{x}", value, left) // it was another key that went
+		c := newEvictingCluster(t, 1)
+		b := c.open(nil)
+		l := c.acquire(b, request10s)
+		value, left, _ := c.nodes[0].Get("redlock:{x}")
+		c.nodes[0].Evict()
+		c.nodes[0].Set("redlock:{x}", value, left) // it was another key that went
 		time.Sleep(20 * time.Second)
 		if err := l.Extend(t.Context()); err != nil || votes(t, b, 0) {
 			t.Errorf("extend: %v; the node votes: %v", err, votes(t, b, 0))
@@ -172,13 +172,13 @@ func TestAnExtensionNeedsNoCountOfEvictions(t *testing.T) {
 // A node that is fenced cannot get back what it has lost, so it would stay fenced.
 func TestNoChangeOfConfigurationAfterAnUnseenEviction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := hosted(t, 1)
-		s.ms[0].Evict()
-		longer := s.with(&Config{MaxTTL: time.Minute}, nil)
+		c := newEvictingCluster(t, 1)
+		c.nodes[0].Evict()
+		longer := c.openWith(&Config{MaxTTL: time.Minute}, nil)
 		if _, err := longer.Reconfigure(t.Context(), nil); !errors.Is(err, backend.ErrNoQuorum) {
 			t.Fatalf("after the eviction: %v", err)
 		}
-		s.take(s.open(nil), ofTenSeconds)
+		c.acquire(c.open(nil), request10s)
 		if _, err := longer.Reconfigure(t.Context(), nil); err != nil {
 			t.Errorf("after the quarantine: %v", err)
 		}
@@ -187,9 +187,9 @@ func TestNoChangeOfConfigurationAfterAnUnseenEviction(t *testing.T) {
 
 func TestANodeThatMayEvictIsNotDurable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := hosted(t, 1)
-		s.ms[0].Durable(true)
-		b := s.open(nil)
+		c := newEvictingCluster(t, 1)
+		c.nodes[0].Durable(true)
+		b := c.open(nil)
 		if state := b.Init(t.Context(), backend.InitOptions{Durable: true})[0]; state.Durable || whyUnfit(state.Err) != backend.UnfitEviction {
 			t.Errorf("%+v", state)
 		}

@@ -16,14 +16,14 @@ import (
 func TestNodesFarAway(t *testing.T) {
 	const far, near, busy = 120 * time.Millisecond, time.Millisecond, 700 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		s.delay(far)
-		b := s.open(nil)
+		c := newMemCluster(t, 3)
+		c.delay(far)
+		b := c.open(nil)
 		for _, away := range []time.Duration{far, near, far, busy} {
-			s.delay(away)
+			c.delay(away)
 			for i := range 10 {
 				began := time.Now()
-				l := s.take(b, backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: i%2 == 0})
+				l := c.acquire(b, backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: i%2 == 0})
 				if l == nil {
 					return
 				}
@@ -49,18 +49,18 @@ func TestTheNearNodeIsOut(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newStreet(t, 5)
-				b := s.open(nil)
-				s.ms[3].Delay(far)
-				s.ms[4].Delay(far)
+				c := newMemCluster(t, 5)
+				b := c.open(nil)
+				c.nodes[3].Delay(far)
+				c.nodes[4].Delay(far)
 				r := backend.Request{Name: "x", TTL: 10 * time.Second}
-				_ = s.take(b, r).Release(t.Context())
+				_ = c.acquire(b, r).Release(t.Context())
 				time.Sleep(time.Second) // until what is late has arrived
-				out(s.ms[2])
-				defer s.ms[2].Thaw()
+				out(c.nodes[2])
+				defer c.nodes[2].Thaw()
 				for range 3 {
 					began := time.Now()
-					l := s.take(b, r)
+					l := c.acquire(b, r)
 					if l == nil {
 						return
 					}
@@ -79,12 +79,12 @@ func TestTheNearNodeIsOut(t *testing.T) {
 func TestAFarNodeAndOneUnknown(t *testing.T) {
 	for _, far := range []time.Duration{60 * time.Millisecond, 200 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			s.ms[1].Freeze()
-			defer s.ms[1].Thaw()
-			s.ms[2].Delay(far)
+			c := newMemCluster(t, 3)
+			c.nodes[1].Freeze()
+			defer c.nodes[1].Thaw()
+			c.nodes[2].Delay(far)
 			began := time.Now()
-			l := s.take(s.open(nil), backend.Request{Name: "x", TTL: 10 * time.Second, MaxAttempts: 3})
+			l := c.acquire(c.open(nil), backend.Request{Name: "x", TTL: 10 * time.Second, MaxAttempts: 3})
 			if l == nil {
 				return
 			}
@@ -102,16 +102,16 @@ func TestAFarNodeAndOneUnknown(t *testing.T) {
 func TestNodesBecomeSlowWhileCallersWait(t *testing.T) {
 	const slow, waiting = 230 * time.Millisecond, 10
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		held := s.take(s.open(nil), backend.Request{Name: "x", TTL: 10 * time.Second})
+		c := newMemCluster(t, 3)
+		held := c.acquire(c.open(nil), backend.Request{Name: "x", TTL: 10 * time.Second})
 		var turns sync.WaitGroup
 		for range waiting {
-			b := s.open(nil)
-			turns.Go(func() { s.holdFor(b, 0) })
+			b := c.open(nil)
+			turns.Go(func() { c.holdFor(b, 0) })
 		}
 		time.Sleep(3 * time.Second)
-		s.ms[1].Delay(slow)
-		s.ms[2].Delay(slow)
+		c.nodes[1].Delay(slow)
+		c.nodes[2].Delay(slow)
 		time.Sleep(3 * time.Second)
 		began := time.Now()
 		_ = held.Release(t.Context())
@@ -125,7 +125,7 @@ func TestNodesBecomeSlowWhileCallersWait(t *testing.T) {
 // Distant nodes, NodeTimeout set accordingly: Inspect and Break.
 func TestInspectOfDistantNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, &Config{NodeTimeout: time.Second})
+		b, ms := newThreeNodeBackend(t, &Config{NodeTimeout: time.Second})
 		for _, m := range ms {
 			m.Delay(400 * time.Millisecond)
 		}

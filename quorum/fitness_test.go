@@ -207,7 +207,7 @@ func TestUnfitLater(t *testing.T) {
 		if len(got) != 1 || got[0].Kind != backend.EventNodeRefused || got[0].Node != "c:3/0" || whyUnfit(got[0].Err) != backend.UnfitEviction {
 			t.Errorf("events %+v", got)
 		}
-		other := mustTake(t, b, "other", "")
+		other := mustAcquire(t, b, "other", "")
 		if _, _, ok := m.Get("redlock:{other}"); ok {
 			t.Error("the unfit node voted")
 		}
@@ -246,7 +246,7 @@ func TestIdleNodesAreNotAsked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, l, _, _ := threeWithALiar(t)
 		use := func(name string) int {
-			if err := mustTake(t, b, name, "").Release(t.Context()); err != nil {
+			if err := mustAcquire(t, b, name, "").Release(t.Context()); err != nil {
 				t.Error(err)
 			}
 			synctest.Wait()
@@ -269,13 +269,13 @@ func TestIdleNodesAreNotAsked(t *testing.T) {
 func TestVotesWhileAskedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, l, m, _ := threeWithALiar(t)
-		_ = mustTake(t, b, "x", "").Release(t.Context())
+		_ = mustAcquire(t, b, "x", "").Release(t.Context())
 		time.Sleep(client.HelloInterval)
 		begun, free := make(chan struct{}), make(chan struct{})
 		l.say(func(*protocol.HelloReply) error { close(begun); <-free; return nil })
-		_ = mustTake(t, b, "y", "").Release(t.Context())
+		_ = mustAcquire(t, b, "y", "").Release(t.Context())
 		<-begun
-		z := mustTake(t, b, "z", "")
+		z := mustAcquire(t, b, "z", "")
 		if v, _, ok := m.Get("redlock:{z}"); !ok || !strings.Contains(v, ":") {
 			t.Error("the node does not vote while it is asked again")
 		}
@@ -290,7 +290,7 @@ func TestVotesWhileAskedAgain(t *testing.T) {
 func TestALeaseEndsInItsTimeOnAnUnfitNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, liar, c, events := threeWithALiar(t)
-		l := mustTake(t, q, "x", "")
+		l := mustAcquire(t, q, "x", "")
 		liar.say(evicting)
 		const renewed = 10 * time.Second // a third of the TTL, at most
 		time.Sleep(client.HelloInterval + renewed + 31*time.Second)

@@ -33,7 +33,7 @@ func newcomer(t *testing.T, ms []*memnode.Node, log *slog.Logger, hello memnode.
 // then, and not at once again by each greeting.
 func TestARecordThatIsNotKeptIsNoReasonToHurry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, nil)
+		b, ms := newThreeNodeBackend(t, nil)
 		var asked atomic.Int64
 		late := newcomer(t, ms, slog.New(slog.DiscardHandler), func(r memnode.Request) {
 			h := r.Body.(protocol.Hello)
@@ -59,10 +59,10 @@ func TestARecordThatIsNotKeptIsNoReasonToHurry(t *testing.T) {
 // is not answered when it asks all nodes once more: until it is, it takes nothing.
 func TestANewcomerThatCannotTellTakesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, nil)
-		_ = mustTake(t, b, "y", "").Release(t.Context()) // clocks are recorded
+		b, ms := newThreeNodeBackend(t, nil)
+		_ = mustAcquire(t, b, "y", "").Release(t.Context()) // clocks are recorded
 		ms[2].Down(true)
-		held := mustTake(t, b, "x", "")
+		held := mustAcquire(t, b, "x", "")
 		ms[2].Down(false)
 		ms[1].ShiftClock(time.Minute)
 		var lost atomic.Bool
@@ -104,12 +104,12 @@ func TestSuspicionOutlivesAGreetingUnderWay(t *testing.T) {
 			}
 			q.Init(t.Context(), backend.InitOptions{})
 			putBack := a.Snapshot()
-			_ = mustTake(t, q, "x", "").Release(t.Context())
+			_ = mustAcquire(t, q, "x", "").Release(t.Context())
 			time.Sleep(client.HelloInterval)
 			putBack()
 			a.Delay(time.Millisecond)
 			late.Store(by > 0)
-			l := mustTake(t, q, "x", "")
+			l := mustAcquire(t, q, "x", "")
 			time.Sleep(time.Second)
 			if votes(t, q, 0) {
 				t.Errorf("the greeting late by %v: a node that went back in time votes", by)
@@ -156,8 +156,8 @@ func TestMismatchIsForgotten(t *testing.T) {
 	})
 }
 
-// ills are what may happen to a node.
-var ills = map[string]func(*memnode.Node){
+// nodeFaults are what may happen to a node.
+var nodeFaults = map[string]func(*memnode.Node){
 	"frozen":    func(m *memnode.Node) { m.Freeze() },
 	"mute":      func(m *memnode.Node) { m.DropReplies(true) },
 	"down":      func(m *memnode.Node) { m.Down(true) },
@@ -187,12 +187,12 @@ func TestIllNodesHoldNothingUp(t *testing.T) {
 		},
 		"close": func(*Backend, backend.Lease) {},
 	}
-	for ill, strike := range ills {
+	for ill, strike := range nodeFaults {
 		for struck := 1; struck <= 3; struck++ {
 			for name, ask := range asks {
 				synctest.Test(t, func(t *testing.T) {
-					b, ms := three(t, nil)
-					l := mustTake(t, b, "x", "")
+					b, ms := newThreeNodeBackend(t, nil)
+					l := mustAcquire(t, b, "x", "")
 					for _, m := range ms[:struck] {
 						strike(m)
 					}

@@ -53,7 +53,7 @@ func TestTwoInitsAtOnce(t *testing.T) {
 // One node lost its data, and another hangs: each look at the nodes waits for that one.
 func TestInitBesideANodeThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, nil)
+		b, ms := newThreeNodeBackend(t, nil)
 		ms[1].Wipe()
 		ms[2].Freeze()
 		began := time.Now()
@@ -89,7 +89,7 @@ func declared(t *testing.T, b *Backend) {
 }
 
 // declareV1 gives the named nodes the configuration of b, as protocol 1 stored it.
-func (c *cluster) declareV1(b *Backend, names string) {
+func (c *letteredCluster) declareV1(b *Backend, names string) {
 	c.t.Helper()
 	conf := b.roster.Conf
 	conf.Protocol = protocol.Version1
@@ -102,7 +102,7 @@ func (c *cluster) declareV1(b *Backend, names string) {
 	}
 }
 
-func (c *cluster) wantStandings(b *Backend, want string) {
+func (c *letteredCluster) wantStandings(b *Backend, want string) {
 	c.t.Helper()
 	var got []string
 	for _, s := range b.Nodes(c.t.Context()) {
@@ -116,7 +116,7 @@ func (c *cluster) wantStandings(b *Backend, want string) {
 // A blank node beside nodes of protocol 1 has lost its data, and is not declared.
 func TestInitTakesNothingOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newLetteredCluster(t)
 		b := c.open("abc", Config{})
 		c.declareV1(b, "ab")
 		for _, force := range []bool{false, true} {
@@ -140,7 +140,7 @@ func TestInitTakesNothingOver(t *testing.T) {
 
 func TestUpgradeWithNodesDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newLetteredCluster(t)
 		b := c.open("abc", Config{})
 		c.declareV1(b, "abc")
 		c.at["b"].Down(true)
@@ -164,7 +164,7 @@ func TestUpgradeWithNodesDown(t *testing.T) {
 
 func TestUpgradeAndChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newLetteredCluster(t)
 		before := c.open("abc", Config{})
 		c.declareV1(before, "abc")
 		b := c.open("ade", Config{})
@@ -174,6 +174,6 @@ func TestUpgradeAndChange(t *testing.T) {
 		c.reconfigure(b, "bc")
 		c.wantStandings(b, "quarantined quarantined quarantined")
 		c.wantStandings(before, "mismatch mismatch mismatch")
-		c.take(b, "x").Release(t.Context())
+		c.acquire(b, "x").Release(t.Context())
 	})
 }

@@ -48,8 +48,8 @@ func wantKept(t *testing.T, b *Backend, name string, until time.Time) {
 	}
 }
 
-// sitOut has b notice what has happened to nodes, and waits for longer than a quarantine.
-func sitOut(t *testing.T, b *Backend) {
+// waitOutQuarantine has b notice what has happened to nodes, and waits for longer than a quarantine.
+func waitOutQuarantine(t *testing.T, b *Backend) {
 	for range 3 {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		_, _ = b.Acquire(ctx, backend.Request{Name: "another", TTL: time.Second, NoRenew: true})
@@ -68,18 +68,18 @@ func TestKeptNamesOutliveNodesThatForgetOneAfterTheOther(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newStreet(t, 3)
-				b, until := s.open(nil), time.Now().Add(time.Hour)
+				c := newMemCluster(t, 3)
+				b, until := c.open(nil), time.Now().Add(time.Hour)
 				snapshots := map[*memnode.Node]func(){}
-				for _, m := range s.ms {
+				for _, m := range c.nodes {
 					snapshots[m] = m.Snapshot()
 				}
 				for i := range names {
 					keepFor(t, b, fmt.Sprint(i), time.Hour+time.Duration(i/3)*time.Millisecond)
 				}
-				for _, m := range s.ms {
+				for _, m := range c.nodes {
 					forget(m, snapshots[m])
-					sitOut(t, b)
+					waitOutQuarantine(t, b)
 					wantKept(t, b, "0", until)
 				}
 				if list, err := b.List(t.Context(), "[0-9]*"); err != nil || len(list) != names || !list[0].Kept {
@@ -89,7 +89,7 @@ func TestKeptNamesOutliveNodesThatForgetOneAfterTheOther(t *testing.T) {
 				if err := tryOnce(t, b, "0"); err != nil {
 					t.Error(err)
 				}
-				s.wantNothing(time.Second)
+				c.wantNoKeys(time.Second)
 			})
 		})
 	}
@@ -98,19 +98,19 @@ func TestKeptNamesOutliveNodesThatForgetOneAfterTheOther(t *testing.T) {
 // The node that has missed the break must not spread its record, also after a later hold is over.
 func TestAFreedNameStaysFree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(nil)
+		c := newMemCluster(t, 3)
+		b := c.open(nil)
 		keepFor(t, b, "x", time.Hour)
-		s.ms[2].Down(true)
+		c.nodes[2].Down(true)
 		if err := b.Break(t.Context(), "x", false); err != nil {
 			t.Fatal(err)
 		}
 		keepFor(t, b, "x", time.Second)
 		time.Sleep(time.Minute)
-		s.ms[2].Down(false)
-		for _, m := range s.ms[:2] {
+		c.nodes[2].Down(false)
+		for _, m := range c.nodes[:2] {
 			m.Restart(false)
-			sitOut(t, b)
+			waitOutQuarantine(t, b)
 			if err := tryOnce(t, b, "x"); err != nil {
 				t.Fatal(err)
 			}
@@ -121,15 +121,15 @@ func TestAFreedNameStaysFree(t *testing.T) {
 func TestAQuarantineLastsUntilKeptNamesAreRestored(t *testing.T) {
 	for _, failing := range []memnode.Kind{memnode.Scan, memnode.Call} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
+			c := newMemCluster(t, 3)
 			var fails atomic.Bool
-			b := s.open(func(_ int, c *memnode.Client) Node { return c.On(failing, while(&fails, refuse(errReset))) })
+			b := c.open(func(_ int, n *memnode.Client) Node { return n.On(failing, while(&fails, refuse(errReset))) })
 			keepFor(t, b, "x", time.Hour)
-			s.ms[0].Restart(false)
+			c.nodes[0].Restart(false)
 			for _, want := range []string{"quarantined", "ok"} {
 				fails.Store(want != "ok")
-				sitOut(t, b)
-				_, _, kept := s.ms[0].Get("redlock:{x}:kept")
+				waitOutQuarantine(t, b)
+				_, _, kept := c.nodes[0].Get("redlock:{x}:kept")
 				if got := b.Nodes(t.Context())[0].Standing; got != want || kept != (want == "ok") {
 					t.Errorf("the node is %s, want %s; it keeps the name: %v", got, want, kept)
 				}
@@ -141,15 +141,15 @@ func TestAQuarantineLastsUntilKeptNamesAreRestored(t *testing.T) {
 // The one node that remembers had no part in the lease.
 func TestTooFewNodesToRestoreFromAreWarnedOf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
+		c := newMemCluster(t, 3)
 		var log testaid.Buffer
-		b, until := s.open(nil), time.Now().Add(time.Hour)
+		b, until := c.open(nil), time.Now().Add(time.Hour)
 		b.roster.Logger = slog.New(slog.NewTextHandler(&log, nil))
-		s.ms[2].Set("redlock:{x}", "another client's", time.Second)
+		c.nodes[2].Set("redlock:{x}", "another client's", time.Second)
 		keepFor(t, b, "x", time.Hour)
-		s.ms[0].Restart(false)
-		s.ms[1].Restart(false)
-		sitOut(t, b)
+		c.nodes[0].Restart(false)
+		c.nodes[1].Restart(false)
+		waitOutQuarantine(t, b)
 		wantKept(t, b, "x", until)
 		if !strings.Contains(log.String(), "a minimum hold may end early") {
 			t.Errorf("the log says %q", log.String())
@@ -159,21 +159,21 @@ func TestTooFewNodesToRestoreFromAreWarnedOf(t *testing.T) {
 
 func TestKeptNamesMoveToOtherNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newLetteredCluster(t)
 		old, until := c.open("abc", Config{}), time.Now().Add(time.Hour)
 		old.Init(t.Context(), backend.InitOptions{})
 		keepFor(t, old, "x", time.Hour)
 		c.at["a"].Down(true)
 		b := c.open("def", Config{})
 		c.reconfigure(b, "abc")
-		sitOut(t, b)
+		waitOutQuarantine(t, b)
 		wantKept(t, b, "x", until)
 	})
 }
 
 func TestKeepNeedsAQuorum(t *testing.T) {
 	keeps := func(r memnode.Request) bool { return carries(r, protocol.Keep) }
-	for _, c := range []struct {
+	for _, tt := range []struct {
 		hook func() memnode.Hook
 		want error
 	}{
@@ -181,16 +181,16 @@ func TestKeepNeedsAQuorum(t *testing.T) {
 		{func() memnode.Hook { return when(keeps, refuse(errReset)) }, backend.ErrNoQuorum},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			l := s.take(s.open(func(i int, n *memnode.Client) Node {
+			c := newMemCluster(t, 3)
+			l := c.acquire(c.open(func(i int, n *memnode.Client) Node {
 				if i == 0 {
 					return n
 				}
-				return n.On(memnode.Send, c.hook())
-			}), ofTenSeconds)
+				return n.On(memnode.Send, tt.hook())
+			}), request10s)
 			deadline := l.Deadline()
-			if err := l.(backend.Keeper).Keep(t.Context(), time.Hour); !errors.Is(err, c.want) || time.Now().After(deadline) {
-				t.Errorf("%v, %v before the deadline; want %v", err, time.Until(deadline), c.want)
+			if err := l.(backend.Keeper).Keep(t.Context(), time.Hour); !errors.Is(err, tt.want) || time.Now().After(deadline) {
+				t.Errorf("%v, %v before the deadline; want %v", err, time.Until(deadline), tt.want)
 			}
 		})
 	}
@@ -198,9 +198,9 @@ func TestKeepNeedsAQuorum(t *testing.T) {
 
 func TestKeepDoesNotWaitForAFrozenNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		l := s.take(s.open(nil), ofTenSeconds)
-		s.ms[0].Freeze()
+		c := newMemCluster(t, 3)
+		l := c.acquire(c.open(nil), request10s)
+		c.nodes[0].Freeze()
 		begun := time.Now()
 		if err := l.(backend.Keeper).Keep(t.Context(), time.Hour); err != nil || time.Since(begun) > 0 {
 			t.Errorf("%v after %v", err, time.Since(begun))
@@ -210,21 +210,21 @@ func TestKeepDoesNotWaitForAFrozenNode(t *testing.T) {
 
 func TestAnOutdatedRecordIsNotToldOf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(nil)
+		c := newMemCluster(t, 3)
+		b := c.open(nil)
 		keepFor(t, b, "x", time.Minute)
-		s.ms[0].Set("redlock:{x}:kept", "17 before", time.Hour)
-		s.ms[2].Delay(time.Millisecond)
+		c.nodes[0].Set("redlock:{x}:kept", "17 before", time.Hour)
+		c.nodes[2].Delay(time.Millisecond)
 		wantKept(t, b, "x", time.Now().Add(time.Minute))
 	})
 }
 
 func TestBreakFreesWhatIsKeptWhileItLooks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(nil)
-		l := s.take(b, ofTenSeconds)
-		for _, m := range s.ms {
+		c := newMemCluster(t, 3)
+		b := c.open(nil)
+		l := c.acquire(b, request10s)
+		for _, m := range c.nodes {
 			m.DelayReplies(10 * time.Millisecond)
 		}
 		kept := make(chan error, 1)
@@ -238,22 +238,22 @@ func TestBreakFreesWhatIsKeptWhileItLooks(t *testing.T) {
 // The only other node with the record misses one question.
 func TestKeptNamesAreWaitedForAfterALeap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
+		c := newMemCluster(t, 3)
 		var missed atomic.Bool
-		b, until := s.open(only(1, func(_ int, c *memnode.Client) Node {
-			return c.On(memnode.Tokens, when(func(memnode.Request) bool { return !missed.Swap(true) }, refuse(errReset)))
+		b, until := c.open(only(1, func(_ int, n *memnode.Client) Node {
+			return n.On(memnode.Tokens, when(func(memnode.Request) bool { return !missed.Swap(true) }, refuse(errReset)))
 		})), time.Now().Add(time.Hour)
 		keepFor(t, b, "x", time.Hour)
-		s.ms[2].Delete("redlock:{x}:kept")
-		s.ms[0].ShiftClock(2 * time.Hour)
-		sitOut(t, b)
+		c.nodes[2].Delete("redlock:{x}:kept")
+		c.nodes[0].ShiftClock(2 * time.Hour)
+		waitOutQuarantine(t, b)
 		wantKept(t, b, "x", until)
 	})
 }
 
 func TestAChangeOfConfigurationWarnsOfALeap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newLetteredCluster(t)
 		old, b := c.open("abc", Config{}), c.open("def", Config{})
 		var log testaid.Buffer
 		b.roster.Logger = slog.New(slog.NewTextHandler(&log, nil))
@@ -271,7 +271,7 @@ func TestAChangeOfConfigurationWarnsOfALeap(t *testing.T) {
 
 func TestBriefClientsEndAQuarantineFromFarAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, cfg := newCluster(t), Config{MaxTTL: 2 * time.Second}
+		c, cfg := newLetteredCluster(t), Config{MaxTTL: 2 * time.Second}
 		observer := c.open("abc", cfg)
 		observer.Init(t.Context(), backend.InitOptions{})
 		c.at["a"].Restart(false)
@@ -289,12 +289,12 @@ func TestBriefClientsEndAQuarantineFromFarAway(t *testing.T) {
 
 func TestBreakFailsIfOnlyASilentNodeMayKeepTheName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		keepFor(t, s.open(nil), "x", time.Hour)
-		s.ms[0].Restart(false)
-		s.ms[1].Down(true)
-		s.ms[2].Delete("redlock:{x}:kept")
-		if err := s.open(nil).Break(t.Context(), "x", false); !errors.Is(err, backend.ErrNoQuorum) {
+		c := newMemCluster(t, 3)
+		keepFor(t, c.open(nil), "x", time.Hour)
+		c.nodes[0].Restart(false)
+		c.nodes[1].Down(true)
+		c.nodes[2].Delete("redlock:{x}:kept")
+		if err := c.open(nil).Break(t.Context(), "x", false); !errors.Is(err, backend.ErrNoQuorum) {
 			t.Error(err)
 		}
 	})

@@ -18,7 +18,7 @@ func TestTryAcquireOfANameHeldInQuarantine(t *testing.T) {
 	for name, forget := range map[string][]int{"one of two": {1}, "both": {0, 1}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b, ms := three(t, nil)
+				b, ms := newThreeNodeBackend(t, nil)
 				rival, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client()}, &Config{Logger: slog.New(slog.DiscardHandler)})
 				if err != nil {
 					t.Fatal(err)
@@ -56,23 +56,23 @@ func TestAKeptNameIsObeyed(t *testing.T) {
 	for what, mode := range modes {
 		for keepers := 1; keepers <= 3; keepers++ {
 			synctest.Test(t, func(t *testing.T) {
-				s := newStreet(t, 3)
-				s.delay(time.Millisecond)
+				c := newMemCluster(t, 3)
+				c.delay(time.Millisecond)
 				ts := newTaps()
-				b, began := s.open(ts.wrap), time.Now()
-				for _, m := range s.ms[:keepers] {
+				b, began := c.open(ts.wrap), time.Now()
+				for _, m := range c.nodes[:keepers] {
 					m.Set(b.keys.Kept("x"), "kept", keptFor)
 				}
 				try := forLong(mode)
 				try.NoWait = true
 				if keepers == 1 {
-					s.take(b, try)
+					c.acquire(b, try)
 					return
 				}
 				if _, err := b.Acquire(t.Context(), try); !errors.Is(err, backend.ErrHeld) {
 					t.Fatalf("%s, kept on %d: %v", what, keepers, err)
 				}
-				s.take(b, forLong(mode))
+				c.acquire(b, forLong(mode))
 				if took, frames := time.Since(began), ts.count(protocol.Acquire); took < keptFor || took > keptFor+beat+10*time.Millisecond || frames > 3*3 {
 					t.Errorf("%s, kept on %d: taken after %v and %d frames", what, keepers, took, frames)
 				}

@@ -16,8 +16,8 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// mustTake takes a name that is free on all nodes, for a minute's work.
-func mustTake(t *testing.T, b *Backend, name, owner string) backend.Lease {
+// mustAcquire takes a name that is free on all nodes, for a minute's work.
+func mustAcquire(t *testing.T, b *Backend, name, owner string) backend.Lease {
 	t.Helper()
 	l, err := b.Acquire(t.Context(), backend.Request{Name: name, Owner: owner, TTL: 30 * time.Second})
 	if err != nil {
@@ -53,9 +53,9 @@ func TestListSaysWhatInspectSays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		// Bubbles begin in 2000, which no token of ours can mean.
 		time.Sleep(time.Until(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)))
-		b, ms := three(t, nil)
+		b, ms := newThreeNodeBackend(t, nil)
 		took := time.Now()
-		l := mustTake(t, b, "lease", "me")
+		l := mustAcquire(t, b, "lease", "me")
 		value, _, _ := ms[0].Get("redlock:{lease}")
 		ms[0].Set("redlock:{persisted}", value, 0)
 		ms[1].Set("redlock:{persisted}", value, 0)
@@ -104,8 +104,8 @@ func TestListSaysWhatInspectSays(t *testing.T) {
 // An application's own keys are no locks.
 func TestListOfPlainKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, &Config{PlainKeys: true})
-		l := mustTake(t, b, "lease", "")
+		b, ms := newThreeNodeBackend(t, &Config{PlainKeys: true})
+		l := mustAcquire(t, b, "lease", "")
 		value, _, _ := ms[0].Get("lease")
 		for _, m := range ms {
 			m.Set("settings", "of the application", 0)
@@ -167,7 +167,7 @@ func TestListInPages(t *testing.T) {
 // costs its timeout once. Without a quorum what is known comes with the error.
 func TestListWithoutSomeNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, nil)
+		b, ms := newThreeNodeBackend(t, nil)
 		for i := range 3 * lookBatch {
 			for _, m := range ms {
 				m.Set(fmt.Sprintf("redlock:{%03d}", i), strings.Repeat("a", 32)+":1", time.Minute)
@@ -200,8 +200,8 @@ func TestListWithoutSomeNodes(t *testing.T) {
 // TestListOnNodesThatDoNotVote: reading needs no guard.
 func TestListOnNodesThatDoNotVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, nil)
-		l := mustTake(t, b, "x", "me")
+		b, ms := newThreeNodeBackend(t, nil)
+		l := mustAcquire(t, b, "x", "me")
 		o, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client()}, &Config{
 			MaxTTL: 20 * time.Second, Logger: slog.New(slog.DiscardHandler),
 		})
@@ -250,7 +250,7 @@ func TestListNotPermitted(t *testing.T) {
 // TestListEnds: with the caller's context, and with the backend.
 func TestListEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, nil)
+		b, ms := newThreeNodeBackend(t, nil)
 		for _, m := range ms {
 			m.Freeze()
 		}
@@ -277,7 +277,7 @@ func TestListEnds(t *testing.T) {
 
 func TestListPatterns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, nil)
+		b, ms := newThreeNodeBackend(t, nil)
 		for _, name := range []string{"a", "a*", "a/b", "[a]", "\xff", "ключ"} {
 			ms[0].Set("redlock:{"+name+"}", strings.Repeat("a", 32)+":1", time.Minute)
 		}

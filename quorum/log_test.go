@@ -16,7 +16,7 @@ import (
 func TestAStuckLogDoesNotHideTheEndOfALease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
-		b, ms := three(t, &Config{Logger: StuckLog(gate)})
+		b, ms := newThreeNodeBackend(t, &Config{Logger: StuckLog(gate)})
 		lost := make(chan error, 1)
 		l, err := b.Acquire(context.Background(), backend.Request{Name: "x", TTL: 400 * time.Millisecond, Lost: func(err error) { lost <- err }})
 		if err != nil {
@@ -56,9 +56,9 @@ func TestCloseDoesNotWaitForAStuckLog(t *testing.T) {
 				<-free
 			}
 		})
-		b, ms := three(t, &Config{Logger: log})
+		b, ms := newThreeNodeBackend(t, &Config{Logger: log})
 		ms[0].Restart(true)
-		_ = mustTake(t, b, "x", "").Release(t.Context())
+		_ = mustAcquire(t, b, "x", "").Release(t.Context())
 		stuck.Store(true)
 		time.Sleep(47 * time.Second)
 		if !votes(t, b, 0) {
@@ -79,10 +79,10 @@ func TestCloseDoesNotWaitForAStuckLog(t *testing.T) {
 // time, because a bubble stands still while a goroutine waits for a mutex.
 func TestTheLogIsNotCalledWithTheLockHeld(t *testing.T) {
 	gate := make(chan struct{})
-	b, ms := three(t, &Config{Logger: StuckLog(gate)})
+	b, ms := newThreeNodeBackend(t, &Config{Logger: StuckLog(gate)})
 	ms[0].Down(true)
 	stalled := time.AfterFunc(5*time.Second, func() { close(gate) })
-	_, err := b.Acquire(t.Context(), ofTenSeconds)
+	_, err := b.Acquire(t.Context(), request10s)
 	if stalled.Stop() {
 		close(gate)
 	} else {
@@ -97,8 +97,8 @@ func TestTheLogIsNotCalledWithTheLockHeld(t *testing.T) {
 // for what the others say of it go on.
 func TestAStuckLogHoldsUpNoGreeting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, nil)
-		_ = mustTake(t, b, "x", "").Release(t.Context()) // clocks are recorded
+		b, ms := newThreeNodeBackend(t, nil)
+		_ = mustAcquire(t, b, "x", "").Release(t.Context()) // clocks are recorded
 		ms[1].ShiftClock(time.Minute)
 		ms[2].Delay(2 * time.Millisecond) // it is greeted when node 1 has been
 		free := make(chan struct{})

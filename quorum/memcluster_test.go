@@ -18,65 +18,65 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// street is a set of nodes with processes that wait in the queue on them.
-type street struct {
-	t  *testing.T
-	ms []*memnode.Node
+// memCluster is a set of nodes with processes that wait in the queue on them.
+type memCluster struct {
+	t     *testing.T
+	nodes []*memnode.Node
 }
 
-func newStreet(t *testing.T, n int) *street {
-	s := &street{t: t}
+func newMemCluster(t *testing.T, n int) *memCluster {
+	c := &memCluster{t: t}
 	for i := range n {
-		s.ms = append(s.ms, memnode.New(fmt.Sprint("n", i)))
+		c.nodes = append(c.nodes, memnode.New(fmt.Sprint("n", i)))
 	}
-	b := s.open(nil)
+	b := c.open(nil)
 	b.Init(t.Context(), backend.InitOptions{})
-	return s
+	return c
 }
 
 // open returns a process, whose nodes wrap may change.
-func (s *street) open(wrap func(i int, n *memnode.Client) Node) *Backend {
-	s.t.Helper()
-	return s.with(&Config{}, wrap)
+func (c *memCluster) open(wrap func(i int, n *memnode.Client) Node) *Backend {
+	c.t.Helper()
+	return c.openWith(&Config{}, wrap)
 }
 
-func (s *street) with(c *Config, wrap func(i int, n *memnode.Client) Node) *Backend {
-	s.t.Helper()
-	nodes := make([]Node, len(s.ms))
-	for i, m := range s.ms {
+func (c *memCluster) openWith(cfg *Config, wrap func(i int, n *memnode.Client) Node) *Backend {
+	c.t.Helper()
+	nodes := make([]Node, len(c.nodes))
+	for i, m := range c.nodes {
 		nodes[i] = m.Client()
 		if wrap != nil {
 			nodes[i] = wrap(i, m.Client())
 		}
 	}
-	c.Logger = slog.New(slog.DiscardHandler)
-	b, err := New(nodes, c)
+	cfg.Logger = slog.New(slog.DiscardHandler)
+	b, err := New(nodes, cfg)
 	if err != nil {
-		s.t.Fatal(err)
+		c.t.Fatal(err)
 	}
-	s.t.Cleanup(func() { _ = b.Close(context.Background()) })
+	c.t.Cleanup(func() { _ = b.Close(context.Background()) })
 	return b
 }
 
-// tapped returns a process with taps on all its nodes.
-func (s *street) tapped() (*Backend, *taps) {
-	s.t.Helper()
+// openTapped returns a process with taps on all its nodes.
+func (c *memCluster) openTapped() (*Backend, *taps) {
+	c.t.Helper()
 	ts := newTaps()
-	return s.open(ts.wrap), ts
+	return c.open(ts.wrap), ts
 }
 
-func (s *street) delay(d time.Duration) {
-	for _, m := range s.ms {
+func (c *memCluster) delay(d time.Duration) {
+	for _, m := range c.nodes {
 		m.Delay(d)
 	}
 }
 
-// wantNothing waits until the nodes store nothing of any name.
-func (s *street) wantNothing(within time.Duration) {
-	s.t.Helper()
+// wantNoKeys waits until the nodes store nothing of any name.
+func (c *memCluster) wantNoKeys(within time.Duration) {
+	c.t.Helper()
 	for end := time.Now().Add(within); ; time.Sleep(10 * time.Millisecond) {
 		var left []string
-		for i, m := range s.ms {
+		for i, m := range c.nodes {
 			for _, key := range m.Keys() {
 				if strings.Contains(key, "{") {
 					left = append(left, fmt.Sprint("n", i, " ", key))
@@ -87,18 +87,18 @@ func (s *street) wantNothing(within time.Duration) {
 			return
 		}
 		if time.Now().After(end) {
-			s.t.Fatalf("left behind: %q", left)
+			c.t.Fatalf("left behind: %q", left)
 		}
 	}
 }
 
-var ofTenSeconds = backend.Request{Name: "x", TTL: 10 * time.Second}
+var request10s = backend.Request{Name: "x", TTL: 10 * time.Second}
 
-// take waits for the name.
-func (s *street) take(b *Backend, r backend.Request) backend.Lease {
-	l, err := b.Acquire(s.t.Context(), r)
+// acquire waits for the name.
+func (c *memCluster) acquire(b *Backend, r backend.Request) backend.Lease {
+	l, err := b.Acquire(c.t.Context(), r)
 	if err != nil {
-		s.t.Error(err)
+		c.t.Error(err)
 		return nil
 	}
 	return l
@@ -108,22 +108,22 @@ func (s *street) take(b *Backend, r backend.Request) backend.Lease {
 const betweenBeats = 1500 * time.Millisecond
 
 // holdFor has b hold the name for d.
-func (s *street) holdFor(b *Backend, d time.Duration) {
-	held := s.take(b, ofTenSeconds)
+func (c *memCluster) holdFor(b *Backend, d time.Duration) {
+	held := c.acquire(b, request10s)
 	time.AfterFunc(d, func() { _ = held.Release(context.Background()) })
 }
 
 // waitedFor returns a lease that was waited for.
-func (s *street) waitedFor(b *Backend) backend.Lease {
-	s.holdFor(b, betweenBeats)
-	return s.take(b, ofTenSeconds)
+func (c *memCluster) waitedFor(b *Backend) backend.Lease {
+	c.holdFor(b, betweenBeats)
+	return c.acquire(b, request10s)
 }
 
 // waiters are callers that come one after the other, hold the name for a while each and
 // give it back.
 type waiters struct {
-	s  *street
-	wg sync.WaitGroup
+	cluster *memCluster
+	wg      sync.WaitGroup
 
 	mu     sync.Mutex
 	inside int
@@ -134,13 +134,13 @@ type waiters struct {
 
 func (q *waiters) wait(i int, b *Backend, hold time.Duration) {
 	q.wg.Go(func() {
-		l := q.s.take(b, ofTenSeconds)
+		l := q.cluster.acquire(b, request10s)
 		if l == nil {
 			return
 		}
 		q.mu.Lock()
 		if q.inside++; q.inside > 1 {
-			q.s.t.Errorf("waiter %d holds with another", i)
+			q.cluster.t.Errorf("waiter %d holds with another", i)
 		}
 		q.order, q.tokens, q.at = append(q.order, i), append(q.tokens, l.Token()), append(q.at, time.Now())
 		q.mu.Unlock()
@@ -149,7 +149,7 @@ func (q *waiters) wait(i int, b *Backend, hold time.Duration) {
 		q.inside--
 		q.mu.Unlock()
 		if err := l.Release(context.Background()); err != nil {
-			q.s.t.Error(err)
+			q.cluster.t.Error(err)
 		}
 	})
 	time.Sleep(100 * time.Millisecond) // it waits in the queue before the next comes
@@ -164,13 +164,13 @@ func (q *waiters) served() int {
 
 // want demands that n waiters were served in the order in which they came.
 func (q *waiters) want(n int) {
-	q.s.t.Helper()
+	q.cluster.t.Helper()
 	q.wg.Wait()
 	if !slices.IsSorted(q.order) || len(q.order) != n {
-		q.s.t.Errorf("served in the order %v", q.order)
+		q.cluster.t.Errorf("served in the order %v", q.order)
 	}
 	if !slices.IsSorted(q.tokens) || len(slices.Compact(slices.Clone(q.tokens))) != len(q.tokens) {
-		q.s.t.Errorf("tokens %v", q.tokens)
+		q.cluster.t.Errorf("tokens %v", q.tokens)
 	}
 }
 
@@ -215,16 +215,16 @@ func kill(b *Backend) {
 	synctest.Wait()
 }
 
-func three(t *testing.T, c *Config) (*Backend, []*memnode.Node) {
+func newThreeNodeBackend(t *testing.T, cfg *Config) (*Backend, []*memnode.Node) {
 	t.Helper()
 	ms := []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}
-	if c == nil {
-		c = &Config{}
+	if cfg == nil {
+		cfg = &Config{}
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	b, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client()}, c)
+	b, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client()}, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,10 +15,10 @@ import (
 
 // behindACrowd has b begin thousands of calls, and keep what they get. It returns while slow
 // nodes have seconds of work before them.
-func behindACrowd(s *street, b *Backend) {
+func behindACrowd(c *memCluster, b *Backend) {
 	for i := range 5000 {
 		go func() {
-			_, _ = b.Acquire(s.t.Context(), backend.Request{Name: fmt.Sprint("crowd", i), TTL: 30 * time.Second, NoRenew: true})
+			_, _ = b.Acquire(c.t.Context(), backend.Request{Name: fmt.Sprint("crowd", i), TTL: 30 * time.Second, NoRenew: true})
 		}()
 	}
 	time.Sleep(10 * time.Millisecond)
@@ -37,16 +37,16 @@ func slowFrom(first int, each time.Duration) func(int, *memnode.Client) Node {
 // A waiter is woken behind a crowd of its own process. It keeps its lease, and releases it in time.
 func TestWokenBehindACrowd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(slowFrom(0, time.Millisecond))
-		held := s.take(s.open(nil), ofTenSeconds)
+		c := newMemCluster(t, 3)
+		b := c.open(slowFrom(0, time.Millisecond))
+		held := c.acquire(c.open(nil), request10s)
 		lost := make(chan error, 1)
-		r := ofTenSeconds
+		r := request10s
 		r.Lost = func(err error) { lost <- err }
 		got := make(chan backend.Lease)
-		go func() { got <- s.take(b, r) }()
+		go func() { got <- c.acquire(b, r) }()
 		time.Sleep(900 * time.Millisecond) // just before a heartbeat
-		behindACrowd(s, b)
+		behindACrowd(c, b)
 		time.Sleep(200 * time.Millisecond)
 		_ = held.Release(t.Context())
 		l := <-got
@@ -69,11 +69,11 @@ func TestWokenBehindACrowd(t *testing.T) {
 // time for the extension that needs it.
 func TestAVoteThatNeverLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(slowFrom(2, 200*time.Microsecond))
-		behindACrowd(s, b)
-		l := s.take(b, backend.Request{Name: "x", TTL: 10 * time.Second})
-		s.ms[1].Down(true)
+		c := newMemCluster(t, 3)
+		b := c.open(slowFrom(2, 200*time.Microsecond))
+		behindACrowd(c, b)
+		l := c.acquire(b, backend.Request{Name: "x", TTL: 10 * time.Second})
+		c.nodes[1].Down(true)
 		if err := l.Extend(t.Context()); err != nil {
 			t.Error(err)
 		}
@@ -83,10 +83,10 @@ func TestAVoteThatNeverLeft(t *testing.T) {
 // Nor does a lease that is moved out wait for an extension that has not left, behind such a vote.
 func TestHandleAfterAnExtensionThatNeverLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(slowFrom(2, time.Millisecond))
-		behindACrowd(s, b)
-		l := s.take(b, backend.Request{Name: "x", TTL: 10 * time.Second})
+		c := newMemCluster(t, 3)
+		b := c.open(slowFrom(2, time.Millisecond))
+		behindACrowd(c, b)
+		l := c.acquire(b, backend.Request{Name: "x", TTL: 10 * time.Second})
 		if err := l.Extend(t.Context()); err != nil {
 			t.Error(err)
 		}
@@ -101,15 +101,15 @@ func TestHandleAfterAnExtensionThatNeverLeft(t *testing.T) {
 func TestRenewedWithAVoteThatNeverLeft(t *testing.T) {
 	const ttl = 3 * time.Second
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(slowFrom(2, time.Millisecond))
-		behindACrowd(s, b)
+		c := newMemCluster(t, 3)
+		b := c.open(slowFrom(2, time.Millisecond))
+		behindACrowd(c, b)
 		lost := make(chan error, 1)
-		_ = s.take(b, backend.Request{Name: "x", TTL: ttl, Lost: func(err error) { lost <- err }})
+		_ = c.acquire(b, backend.Request{Name: "x", TTL: ttl, Lost: func(err error) { lost <- err }})
 		time.Sleep(ttl / 4)
-		s.ms[1].Down(true)
+		c.nodes[1].Down(true)
 		time.Sleep(ttl / 3) // over the first renewal
-		s.ms[1].Down(false)
+		c.nodes[1].Down(false)
 		select {
 		case err := <-lost:
 			t.Error(err)
@@ -122,16 +122,16 @@ func TestRenewedWithAVoteThatNeverLeft(t *testing.T) {
 func TestHandleBehindACrowd(t *testing.T) {
 	const ttl = 3 * time.Second
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(slowFrom(2, time.Millisecond))
-		behindACrowd(s, b)
-		l := s.take(b, backend.Request{Name: "x", TTL: ttl})
+		c := newMemCluster(t, 3)
+		b := c.open(slowFrom(2, time.Millisecond))
+		behindACrowd(c, b)
+		l := c.acquire(b, backend.Request{Name: "x", TTL: ttl})
 		began := time.Now()
 		handle, err := l.Handle()
 		if took := time.Since(began); err != nil || took > 100*time.Millisecond {
 			t.Errorf("moved out after %v: %v", took, err)
 		}
-		s.resume(s.open(nil), handle, ttl)
+		c.resume(c.open(nil), handle, ttl)
 	})
 }
 
@@ -139,11 +139,11 @@ func TestHandleBehindACrowd(t *testing.T) {
 func TestHeartbeatsCostNobodyALease(t *testing.T) {
 	const waiters, each = 1500, time.Millisecond // more than the nodes can do in a second
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(slowFrom(0, each))
+		c := newMemCluster(t, 3)
+		b := c.open(slowFrom(0, each))
 		lost := make(chan error, 1)
-		l := s.take(b, backend.Request{Name: "x", TTL: time.Second, Lost: func(err error) { lost <- err }})
-		held := s.take(s.open(nil), backend.Request{Name: "y", TTL: 10 * time.Second})
+		l := c.acquire(b, backend.Request{Name: "x", TTL: time.Second, Lost: func(err error) { lost <- err }})
+		held := c.acquire(c.open(nil), backend.Request{Name: "y", TTL: 10 * time.Second})
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for range waiters {
@@ -163,14 +163,14 @@ func TestHeartbeatsCostNobodyALease(t *testing.T) {
 // that failed.
 func TestAPlaceOutlivesAFailedHeartbeat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
+		c := newMemCluster(t, 3)
 		ts := newTaps()
-		b := s.open(func(i int, n *memnode.Client) Node { return ts.wrap(i, slowed(n, 0, time.Millisecond)) })
-		held := s.take(s.open(nil), ofTenSeconds)
-		other := s.take(s.open(nil), backend.Request{Name: "y", TTL: 10 * time.Second})
-		q := &waiters{s: s}
+		b := c.open(func(i int, n *memnode.Client) Node { return ts.wrap(i, slowed(n, 0, time.Millisecond)) })
+		held := c.acquire(c.open(nil), request10s)
+		other := c.acquire(c.open(nil), backend.Request{Name: "y", TTL: 10 * time.Second})
+		q := &waiters{cluster: c}
 		q.wait(0, b, 0)
-		q.wait(1, s.open(nil), 0)
+		q.wait(1, c.open(nil), 0)
 		ts.cutOff.Store(true)
 		time.Sleep(beat)
 		ts.cutOff.Store(false)
@@ -192,17 +192,17 @@ func TestAPlaceOutlivesAFailedHeartbeat(t *testing.T) {
 func TestALongQueueHoldsUpNoRelease(t *testing.T) {
 	const leases, waiters, each = 500, 1500, time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(slowFrom(0, each))
+		c := newMemCluster(t, 3)
+		b := c.open(slowFrom(0, each))
 		held := make([]backend.Lease, leases)
 		for i := range held {
-			held[i] = s.take(b, backend.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second})
+			held[i] = c.acquire(b, backend.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second})
 		}
-		other := s.take(s.open(nil), ofTenSeconds)
+		other := c.acquire(c.open(nil), request10s)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for range waiters {
-			go func() { _, _ = b.Acquire(ctx, ofTenSeconds) }()
+			go func() { _, _ = b.Acquire(ctx, request10s) }()
 		}
 		time.Sleep(4 * waiters * each) // to arrive costs a frame, an undo, and two Enters at most
 		began := time.Now()
@@ -228,15 +228,15 @@ func TestALongQueueHoldsUpNoRelease(t *testing.T) {
 func TestAReleaseBehindThousands(t *testing.T) {
 	const leases, each = 6000, 250 * time.Microsecond
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(slowFrom(0, each))
+		c := newMemCluster(t, 3)
+		b := c.open(slowFrom(0, each))
 		var working sync.WaitGroup
 		others := make([]backend.Lease, leases)
 		for i := range others {
-			working.Go(func() { others[i] = s.take(b, backend.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second}) })
+			working.Go(func() { others[i] = c.acquire(b, backend.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second}) })
 		}
 		working.Wait()
-		l := s.take(b, backend.Request{Name: "x", TTL: time.Second, NoRenew: true})
+		l := c.acquire(b, backend.Request{Name: "x", TTL: time.Second, NoRenew: true})
 		for _, o := range others {
 			working.Go(func() { _ = o.Release(t.Context()) })
 		}
@@ -283,15 +283,15 @@ func TestAQueueAfterAnOutageIsNoneAtScale(t *testing.T) {
 	held := backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: true}
 	for _, r := range []backend.Request{own, held} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			b := s.with(&Config{ConnectWait: connectWait}, nil)
-			holder := s.take(s.open(nil), backend.Request{Name: "x", TTL: 10 * time.Second})
+			c := newMemCluster(t, 3)
+			b := c.openWith(&Config{ConnectWait: connectWait}, nil)
+			holder := c.acquire(c.open(nil), backend.Request{Name: "x", TTL: 10 * time.Second})
 			var want error
 			if r.NoWait {
 				want = backend.ErrHeld
 			}
-			s.delay(time.Second)
-			time.AfterFunc(300*time.Millisecond, func() { s.delay(delay) })
+			c.delay(time.Second)
+			time.AfterFunc(300*time.Millisecond, func() { c.delay(delay) })
 			if took := crowd(t, b, callers, r, want); took < connectWait+time.Second/4 {
 				t.Errorf("all were answered in %v: nobody had to wait for long", took)
 			}
@@ -305,11 +305,11 @@ func TestAQueueAfterAnOutageIsNoneAtScale(t *testing.T) {
 func TestAnOutageForSomeOnly(t *testing.T) {
 	const connectWait, delay = time.Second, 100 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.with(&Config{ConnectWait: connectWait}, nil)
-		s.delay(delay)
+		c := newMemCluster(t, 3)
+		b := c.openWith(&Config{ConnectWait: connectWait}, nil)
+		c.delay(delay)
 		for range 2 { // from the second time on it is known how long the nodes need
-			_ = s.take(b, backend.Request{Name: "y", TTL: 10 * time.Second}).Release(t.Context())
+			_ = c.acquire(b, backend.Request{Name: "y", TTL: 10 * time.Second}).Release(t.Context())
 		}
 		ctx, stop := context.WithCancel(t.Context())
 		var others sync.WaitGroup
@@ -334,10 +334,10 @@ func TestAnOutageForSomeOnly(t *testing.T) {
 func TestACrowdCostsNobodyALease(t *testing.T) {
 	const ttl, each = time.Second, 200 * time.Microsecond
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(slowFrom(0, each))
+		c := newMemCluster(t, 3)
+		b := c.open(slowFrom(0, each))
 		lost := make(chan error, 1)
-		l := s.take(b, backend.Request{Name: "x", TTL: ttl, Lost: func(err error) { lost <- err }})
+		l := c.acquire(b, backend.Request{Name: "x", TTL: ttl, Lost: func(err error) { lost <- err }})
 		if took := crowd(t, b, 6_000, backend.Request{TTL: 10 * time.Second}, nil); took < 2*ttl {
 			t.Errorf("the crowd was served in %v: its calls never piled up", took)
 		}

@@ -15,8 +15,8 @@ import (
 )
 
 // poll has a crowd try the name again and again, until the function that it returns is called.
-func (s *street) poll(b *Backend, r backend.Request) (stop func()) {
-	ctx, cancel := context.WithCancel(s.t.Context())
+func (c *memCluster) poll(b *Backend, r backend.Request) (stop func()) {
+	ctx, cancel := context.WithCancel(c.t.Context())
 	var wg sync.WaitGroup
 	r.NoWait = true
 	for range 16 {
@@ -40,13 +40,13 @@ func (s *street) poll(b *Backend, r backend.Request) (stop func()) {
 func TestCallersThatDoNotWaitDoNotStallTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const trip, count = 20 * time.Millisecond, 10
-		s := newStreet(t, 3)
-		s.delay(trip)
-		held, q := s.take(s.open(nil), ofTenSeconds), &waiters{s: s}
+		c := newMemCluster(t, 3)
+		c.delay(trip)
+		held, q := c.acquire(c.open(nil), request10s), &waiters{cluster: c}
 		for i := range count {
-			q.wait(i, s.open(nil), 0)
+			q.wait(i, c.open(nil), 0)
 		}
-		stop := s.poll(s.open(nil), ofTenSeconds)
+		stop := c.poll(c.open(nil), request10s)
 		_ = held.Release(t.Context())
 		time.Sleep(count * 3 * trip) // a frame, a raise and a release
 		if q.served() != count {
@@ -58,13 +58,13 @@ func TestCallersThatDoNotWaitDoNotStallTheQueue(t *testing.T) {
 }
 
 func TestCallersThatDoNotWaitLetALeaseSpread(t *testing.T) {
-	for _, rival := range []backend.Request{ofTenSeconds, shared("x")} {
+	for _, rival := range []backend.Request{request10s, shared("x")} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			l := s.onTwo(s.open(nil), ofTenSeconds)
-			s.delay(20 * time.Millisecond)
-			defer s.poll(s.open(nil), rival)()
-			s.ms[1].Down(true)
+			c := newMemCluster(t, 3)
+			l := c.onTwo(c.open(nil), request10s)
+			c.delay(20 * time.Millisecond)
+			defer c.poll(c.open(nil), rival)()
+			c.nodes[1].Down(true)
 			if err := l.Extend(t.Context()); err != nil {
 				t.Errorf("%v: %v", rival.Mode, err)
 			}
@@ -79,10 +79,10 @@ func TestAWaiterThatCannotSubscribePolls(t *testing.T) {
 		subscribeTimeout:       delayRequest(3 * time.Second),
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			s.holdFor(s.open(nil), 50*time.Millisecond)
+			c := newMemCluster(t, 3)
+			c.holdFor(c.open(nil), 50*time.Millisecond)
 			begun := time.Now()
-			s.take(s.open(func(_ int, c *memnode.Client) Node { return c.On(memnode.Listen, hook) }), ofTenSeconds)
+			c.acquire(c.open(func(_ int, n *memnode.Client) Node { return n.On(memnode.Listen, hook) }), request10s)
 			if took := time.Since(begun); took > within {
 				t.Errorf("served after %v, want %v at most", took, within)
 			}
@@ -92,13 +92,13 @@ func TestAWaiterThatCannotSubscribePolls(t *testing.T) {
 
 func TestAWaiterStopsPollingOnceItCanSubscribe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, ts := newStreet(t, 3), newTaps()
+		c, ts := newMemCluster(t, 3), newTaps()
 		var full atomic.Bool
 		full.Store(true)
-		s.holdFor(s.open(nil), 20*time.Second)
-		q := &waiters{s: s}
-		q.wait(0, s.open(func(i int, c *memnode.Client) Node {
-			return ts.wrap(i, c.On(memnode.Listen, while(&full, refuse(errCutOff))))
+		c.holdFor(c.open(nil), 20*time.Second)
+		q := &waiters{cluster: c}
+		q.wait(0, c.open(func(i int, n *memnode.Client) Node {
+			return ts.wrap(i, n.On(memnode.Listen, while(&full, refuse(errCutOff))))
 		}), 0)
 		time.Sleep(2 * lingerTime)
 		full.Store(false)

@@ -28,7 +28,7 @@ func TestAQuarantineLastsItsTime(t *testing.T) {
 	)
 	for _, off := range []time.Duration{0, time.Hour, -time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
-			b, ms := three(t, &Config{MaxTTL: 2 * time.Second})
+			b, ms := newThreeNodeBackend(t, &Config{MaxTTL: 2 * time.Second})
 			defer b.Close(t.Context())
 			ms[2].Down(true)
 			ms[0].ShiftClock(off)
@@ -81,7 +81,7 @@ func TestASilentNodeKeepsNobodyInQuarantine(t *testing.T) {
 // side.
 func TestQuarantinesOverlap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, nil)
+		b, ms := newThreeNodeBackend(t, nil)
 		take := func() {
 			l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
 			if err != nil {
@@ -116,7 +116,7 @@ func TestQuarantinesOverlap(t *testing.T) {
 // from nodes that have them.
 func TestCounterOnlyAfterClocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, &Config{CounterOnly: true, MaxTTL: 2 * time.Second})
+		b, ms := newThreeNodeBackend(t, &Config{CounterOnly: true, MaxTTL: 2 * time.Second})
 		for _, m := range ms {
 			m.Restart(true)
 		}
@@ -172,7 +172,7 @@ func TestANodeThatIsNotAskedIsNoOutage(t *testing.T) {
 // A request takes three round trips over a user's Conn, here of 250 ms each.
 func TestQuarantineEndsFarAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, cfg := newCluster(t), Config{Quorum: 3}
+		c, cfg := newLetteredCluster(t), Config{Quorum: 3}
 		c.open("abc", cfg).Init(t.Context(), backend.InitOptions{})
 		c.at["a"].Wipe()
 		for _, m := range c.at {
@@ -196,8 +196,8 @@ func TestQuarantineEndsFarAway(t *testing.T) {
 func TestNobodyWaitsForAQuarantineThatDoesNotEnd(t *testing.T) {
 	for _, noWait := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			b, ms := three(t, &Config{CounterOnly: true})
-			_ = mustTake(t, b, "x", "").Release(t.Context())
+			b, ms := newThreeNodeBackend(t, &Config{CounterOnly: true})
+			_ = mustAcquire(t, b, "x", "").Release(t.Context())
 			ms[0].Restart(false)
 			ms[1].Restart(false)
 			begun := time.Now()
@@ -215,7 +215,7 @@ func TestNobodyWaitsForAQuarantineThatDoesNotEnd(t *testing.T) {
 func TestRestartSeenByAnotherFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		told := 0
-		b, ms := three(t, &Config{Observer: func(e backend.Event) {
+		b, ms := newThreeNodeBackend(t, &Config{Observer: func(e backend.Event) {
 			if e.Kind == backend.EventNodeQuarantined {
 				told++
 			}
@@ -253,7 +253,7 @@ func TestRestartSeenByAnotherFirst(t *testing.T) {
 func TestDataThatWentBackCostsTheVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		quarantined := make(chan string, 9)
-		b, ms := three(t, &Config{Observer: func(e backend.Event) {
+		b, ms := newThreeNodeBackend(t, &Config{Observer: func(e backend.Event) {
 			if e.Kind == backend.EventNodeQuarantined {
 				quarantined <- e.Node
 			}

@@ -19,11 +19,11 @@ import (
 // Faults: B67.
 func TestHandOverWithoutPolling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b, ts := s.tapped()
-		held := s.take(s.open(nil), ofTenSeconds)
+		c := newMemCluster(t, 3)
+		b, ts := c.openTapped()
+		held := c.acquire(c.open(nil), request10s)
 		time.Sleep(200 * time.Millisecond) // it has all nodes
-		q := &waiters{s: s}
+		q := &waiters{cluster: c}
 		q.wait(0, b, 0)
 		time.Sleep(60 * time.Second)
 		released := time.Now()
@@ -47,13 +47,13 @@ func TestHandOverWithoutPolling(t *testing.T) {
 func TestWaitersLeaveNothingAtScale(t *testing.T) {
 	names := scaled(600, 5000)
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		holder, ts := s.open(nil), newTaps()
-		b := s.open(ts.wrap)
+		c := newMemCluster(t, 3)
+		holder, ts := c.open(nil), newTaps()
+		b := c.open(ts.wrap)
 		var wg sync.WaitGroup
 		leases := make([]backend.Lease, names)
 		for i := range names {
-			wg.Go(func() { leases[i] = s.take(holder, backend.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second}) })
+			wg.Go(func() { leases[i] = c.acquire(holder, backend.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second}) })
 		}
 		wg.Wait()
 		time.Sleep(100 * time.Millisecond) // each has all nodes
@@ -75,7 +75,7 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 		for _, l := range leases {
 			_ = l.Release(t.Context())
 		}
-		s.wantNothing(time.Second)
+		c.wantNoKeys(time.Second)
 		time.Sleep(lingerTime + 100*time.Millisecond)
 		if waits, busy := left(b); waits || busy || ts.listening.Load() > 0 {
 			t.Errorf("left: waiters %v, operations %v, %d subscriptions", waits, busy, ts.listening.Load())
@@ -86,10 +86,10 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 // A short hold costs no extension.
 func TestAShortHoldIsNotExtended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b, ts := s.tapped()
-		held := s.take(s.open(nil), ofTenSeconds)
-		q := &waiters{s: s}
+		c := newMemCluster(t, 3)
+		b, ts := c.openTapped()
+		held := c.acquire(c.open(nil), request10s)
+		q := &waiters{cluster: c}
 		for i := range 10 {
 			q.wait(i, b, time.Millisecond)
 		}
@@ -98,17 +98,17 @@ func TestAShortHoldIsNotExtended(t *testing.T) {
 		if n := ts.count(protocol.Extend); n > 0 {
 			t.Errorf("extended %d times", n)
 		}
-		s.wantNothing(10 * time.Second)
+		c.wantNoKeys(10 * time.Second)
 	})
 }
 
 // TestNoRoundWhileOthersOfTheProcessAreQueued: he would only be refused.
 func TestNoRoundWhileOthersOfTheProcessAreQueued(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b, ts := s.tapped()
-		held := s.take(s.open(nil), ofTenSeconds)
-		q := &waiters{s: s}
+		c := newMemCluster(t, 3)
+		b, ts := c.openTapped()
+		held := c.acquire(c.open(nil), request10s)
+		q := &waiters{cluster: c}
 		q.wait(0, b, 0)
 		synctest.Wait()
 		tried := ts.count(protocol.Acquire)
@@ -124,7 +124,7 @@ func TestNoRoundWhileOthersOfTheProcessAreQueued(t *testing.T) {
 		q.want(2)
 		// Nobody is in the queue any more.
 		tried = ts.count(protocol.Acquire)
-		_ = s.take(b, ofTenSeconds).Release(t.Context())
+		_ = c.acquire(b, request10s).Release(t.Context())
 		synctest.Wait()
 		if n := ts.count(protocol.Acquire) - tried; n < 2 {
 			t.Errorf("asked %d nodes without a queue, want a quorum", n)
@@ -135,16 +135,16 @@ func TestNoRoundWhileOthersOfTheProcessAreQueued(t *testing.T) {
 // The heartbeats for many names share calls, whenever each waiter came.
 func TestHeartbeatsShareCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 1)
-		s.delay(time.Millisecond)
-		b, ts := s.tapped()
-		holder := s.open(nil)
+		c := newMemCluster(t, 1)
+		c.delay(time.Millisecond)
+		b, ts := c.openTapped()
+		holder := c.open(nil)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		const waiters = 700
 		for i := range waiters {
 			r := backend.Request{Name: fmt.Sprint(i), TTL: 10 * time.Second}
-			s.take(holder, r)
+			c.acquire(holder, r)
 			go func() { _, _ = b.Acquire(ctx, r) }()
 			time.Sleep(time.Second / waiters)
 		}
@@ -162,11 +162,11 @@ func TestHeartbeatsShareCalls(t *testing.T) {
 // Only the first waiter of a name in a process enters again. The others keep their places.
 func TestOnlyTheFirstWaiterEntersAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
+		c := newMemCluster(t, 3)
 		ts := newTaps()
-		processes := []*Backend{s.open(ts.wrap), s.open(nil)}
-		held := s.take(s.open(nil), ofTenSeconds)
-		q := &waiters{s: s}
+		processes := []*Backend{c.open(ts.wrap), c.open(nil)}
+		held := c.acquire(c.open(nil), request10s)
+		q := &waiters{cluster: c}
 		for i := range 20 {
 			q.wait(i, processes[i%2], 2*queueTTL) // the next has to send the heartbeats
 		}
@@ -185,11 +185,11 @@ func TestOnlyTheFirstWaiterEntersAgain(t *testing.T) {
 func TestMoreHeartbeatsThanANodeCanTake(t *testing.T) {
 	const names, each = 1500, time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 1)
-		b, holder := s.open(slowFrom(0, each)), s.open(nil)
+		c := newMemCluster(t, 1)
+		b, holder := c.open(slowFrom(0, each)), c.open(nil)
 		for i := range names {
 			r := backend.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second}
-			s.take(holder, r)
+			c.acquire(holder, r)
 			go func() { _, _ = b.Acquire(t.Context(), r) }()
 		}
 		time.Sleep(30 * time.Second)
@@ -209,16 +209,16 @@ func TestMoreHeartbeatsThanANodeCanTake(t *testing.T) {
 // Faults: F60.
 func TestOneIsWoken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b, ts := s.tapped()
-		held := s.take(s.open(nil), ofTenSeconds)
+		c := newMemCluster(t, 3)
+		b, ts := c.openTapped()
+		held := c.acquire(c.open(nil), request10s)
 		time.Sleep(100 * time.Millisecond) // it has all nodes
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		got := make(chan backend.Lease, 1)
 		for range 300 {
 			wg.Go(func() {
-				if l, err := b.Acquire(ctx, ofTenSeconds); err == nil {
+				if l, err := b.Acquire(ctx, request10s); err == nil {
 					got <- l
 				}
 			})
@@ -234,6 +234,6 @@ func TestOneIsWoken(t *testing.T) {
 		cancel()
 		wg.Wait()
 		_ = l.Release(t.Context())
-		s.wantNothing(time.Second)
+		c.wantNoKeys(time.Second)
 	})
 }

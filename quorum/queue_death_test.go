@@ -21,8 +21,8 @@ func TestAProcessAtTheHead(t *testing.T) {
 		from, to time.Duration
 	}{
 		{"killed", func(_ *taps, clients []*memnode.Client) {
-			for _, c := range clients {
-				_ = c.Close()
+			for _, n := range clients {
+				_ = n.Close()
 			}
 		}, 0, 10 * time.Millisecond},
 		{"stopped", func(ts *taps, _ []*memnode.Client) {
@@ -31,22 +31,22 @@ func TestAProcessAtTheHead(t *testing.T) {
 		}, queueTTL - beat, queueTTL + beat},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
+			c := newMemCluster(t, 3)
 			ts := newTaps()
 			var clients []*memnode.Client
-			doomed := s.open(func(i int, c *memnode.Client) Node {
-				clients = append(clients, c)
-				return ts.wrap(i, c)
+			doomed := c.open(func(i int, n *memnode.Client) Node {
+				clients = append(clients, n)
+				return ts.wrap(i, n)
 			})
-			alive := s.open(nil)
-			held := s.take(alive, ofTenSeconds)
+			alive := c.open(nil)
+			held := c.acquire(alive, request10s)
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			for range 50 {
-				go func() { _, _ = doomed.Acquire(ctx, ofTenSeconds) }()
+				go func() { _, _ = doomed.Acquire(ctx, request10s) }()
 			}
 			time.Sleep(500 * time.Millisecond)
-			q := &waiters{s: s}
+			q := &waiters{cluster: c}
 			q.wait(0, alive, 0)
 			synctest.Wait()
 			tt.ends(ts, clients)
@@ -66,23 +66,23 @@ func TestAProcessAtTheHead(t *testing.T) {
 // Faults: B99.
 func TestAStoppedProcessOfReadersAndWriters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
+		c := newMemCluster(t, 3)
 		ts := newTaps()
-		doomed, alive := s.open(ts.wrap), s.open(nil)
-		held := s.take(alive, ofTenSeconds)
+		doomed, alive := c.open(ts.wrap), c.open(nil)
+		held := c.acquire(alive, request10s)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		go func() { _ = s.take(alive, shared("x")).Release(context.Background()) }()
+		go func() { _ = c.acquire(alive, shared("x")).Release(context.Background()) }()
 		time.Sleep(100 * time.Millisecond) // it waits in the queue before the next comes
 		for i := range 10 {
 			r := shared("x")
 			if i%2 == 1 {
-				r = ofTenSeconds
+				r = request10s
 			}
 			go func() { _, _ = doomed.Acquire(ctx, r) }()
 			time.Sleep(20 * time.Millisecond)
 		}
-		q := &waiters{s: s}
+		q := &waiters{cluster: c}
 		q.wait(0, alive, 0)
 		synctest.Wait()
 		ts.dropWakes.Store(true)
@@ -100,11 +100,11 @@ func TestAStoppedProcessOfReadersAndWriters(t *testing.T) {
 // Faults: F64.
 func TestAHolderThatDiesBlocksForItsTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
+		c := newMemCluster(t, 3)
 		died := time.Now()
-		s.take(s.open(nil), backend.Request{Name: "x", TTL: 5 * time.Second, NoRenew: true})
-		q := &waiters{s: s}
-		b := s.open(nil)
+		c.acquire(c.open(nil), backend.Request{Name: "x", TTL: 5 * time.Second, NoRenew: true})
+		q := &waiters{cluster: c}
+		b := c.open(nil)
 		q.wait(0, b, 0)
 		q.wait(1, b, 0)
 		q.want(2)
@@ -119,16 +119,16 @@ func TestAHolderThatDiesBlocksForItsTTL(t *testing.T) {
 func TestAHolderThatDiesOnceItHasWon(t *testing.T) {
 	for _, ttl := range []time.Duration{time.Second, 4 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			doomed, alive := s.open(nil), s.open(nil)
-			held := s.take(alive, ofTenSeconds)
+			c := newMemCluster(t, 3)
+			doomed, alive := c.open(nil), c.open(nil)
+			held := c.acquire(alive, request10s)
 			taken := make(chan bool)
 			go func() {
-				s.take(doomed, backend.Request{Name: "x", TTL: ttl})
+				c.acquire(doomed, backend.Request{Name: "x", TTL: ttl})
 				close(taken)
 			}()
 			time.Sleep(100 * time.Millisecond) // it waits in the queue before the next comes
-			q := &waiters{s: s}
+			q := &waiters{cluster: c}
 			q.wait(0, alive, 0)
 			_ = held.Release(t.Context())
 			<-taken
@@ -147,25 +147,25 @@ func TestAHolderThatDiesOnceItHasWon(t *testing.T) {
 // Faults: B99.
 func TestHalfOfTheWaitersDie(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		alive := s.open(nil)
-		held := s.take(alive, ofTenSeconds)
+		c := newMemCluster(t, 3)
+		alive := c.open(nil)
+		held := c.acquire(alive, request10s)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		var doomed []*memnode.Client
-		q := &waiters{s: s}
+		q := &waiters{cluster: c}
 		const living = 10
 		for i := range living {
-			b := s.open(func(_ int, c *memnode.Client) Node {
-				doomed = append(doomed, c)
-				return c
+			b := c.open(func(_ int, n *memnode.Client) Node {
+				doomed = append(doomed, n)
+				return n
 			})
-			go func() { _, _ = b.Acquire(ctx, ofTenSeconds) }()
+			go func() { _, _ = b.Acquire(ctx, request10s) }()
 			time.Sleep(100 * time.Millisecond) // it waits in the queue before the next comes
-			q.wait(i, s.open(nil), 0)
+			q.wait(i, c.open(nil), 0)
 		}
-		for _, c := range doomed {
-			_ = c.Close()
+		for _, n := range doomed {
+			_ = n.Close()
 		}
 		synctest.Wait()
 		released := time.Now()

@@ -21,14 +21,14 @@ import (
 func TestALeaseThatWasWaitedFor(t *testing.T) {
 	for _, least := range []time.Duration{0, 8 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			s.delay(time.Millisecond)
-			b := s.open(nil)
-			held := s.take(b, ofTenSeconds)
+			c := newMemCluster(t, 3)
+			c.delay(time.Millisecond)
+			b := c.open(nil)
+			held := c.acquire(b, request10s)
 			time.AfterFunc(5500*time.Millisecond, func() { _ = held.Release(context.Background()) })
-			r := ofTenSeconds
+			r := request10s
 			r.MinValidity, r.NoRenew = least, true
-			l := s.take(b, r)
+			l := c.acquire(b, r)
 			if left := time.Until(l.Deadline()); left < 9*time.Second {
 				t.Errorf("%v left, want all of the TTL", left)
 			}
@@ -39,14 +39,14 @@ func TestALeaseThatWasWaitedFor(t *testing.T) {
 // The handle of a lease that was waited for is good for the whole TTL.
 func TestAHandleOfALeaseThatWasWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(nil)
-		handle, err := s.waitedFor(b).Handle()
+		c := newMemCluster(t, 3)
+		b := c.open(nil)
+		handle, err := c.waitedFor(b).Handle()
 		if err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(9 * time.Second)
-		l, err := s.open(nil).Resume(t.Context(), handle, ofTenSeconds)
+		l, err := c.open(nil).Resume(t.Context(), handle, request10s)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,21 +58,21 @@ func TestAHandleOfALeaseThatWasWaitedFor(t *testing.T) {
 // old key has ended, although somebody waits.
 func TestALateNodeIsJoined(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
+		c := newMemCluster(t, 3)
 		ts := newTaps()
-		former := s.open(only(2, ts.wrap))
-		held := s.take(former, backend.Request{Name: "x", TTL: 2 * time.Second, NoRenew: true})
+		former := c.open(only(2, ts.wrap))
+		held := c.acquire(former, backend.Request{Name: "x", TTL: 2 * time.Second, NoRenew: true})
 		time.Sleep(100 * time.Millisecond) // it has all nodes
 		got := make(chan backend.Lease)
-		go func() { got <- s.take(s.open(nil), ofTenSeconds) }()
+		go func() { got <- c.acquire(c.open(nil), request10s) }()
 		time.Sleep(100 * time.Millisecond)
-		q := &waiters{s: s}
-		q.wait(0, s.open(nil), 0)
+		q := &waiters{cluster: c}
+		q.wait(0, c.open(nil), 0)
 		ts.cutOff.Store(true)
 		_ = held.Release(t.Context())
 		l := <-got
-		time.Sleep(ofTenSeconds.TTL / 2) // past a renewal
-		if value, left, _ := s.ms[2].Get("redlock:{x}"); !strings.HasPrefix(value, idOf(l)) || left < 5*time.Second {
+		time.Sleep(request10s.TTL / 2) // past a renewal
+		if value, left, _ := c.nodes[2].Get("redlock:{x}"); !strings.HasPrefix(value, idOf(l)) || left < 5*time.Second {
 			t.Errorf("the late node has %q for %v", value, left)
 		}
 		_ = l.Release(t.Context())
@@ -108,23 +108,23 @@ func (l *ledger) want(t *testing.T, kinds ...backend.EventKind) {
 // hears of no loss: that would end the context of the lease that it gets next.
 func TestALeaseThatEndsBeforeItIsTheCallers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
+		c := newMemCluster(t, 3)
 		var events ledger
-		b := s.with(&Config{Observer: events.observe}, nil)
-		s.holdFor(s.open(nil), betweenBeats)
+		b := c.openWith(&Config{Observer: events.observe}, nil)
+		c.holdFor(c.open(nil), betweenBeats)
 		lose := func() {
 			time.Sleep(2 * beat)
-			for _, m := range s.ms {
+			for _, m := range c.nodes {
 				m.Delete("redlock:{x}")
 			}
-			time.Sleep(ofTenSeconds.TTL)
+			time.Sleep(request10s.TTL)
 		}
 		var once sync.Once
 		var lost atomic.Int64
-		r := ofTenSeconds
+		r := request10s
 		r.OnWait = func(backend.Wait) { once.Do(lose) }
 		r.Lost = func(error) { lost.Add(1) }
-		l := s.take(b, r)
+		l := c.acquire(b, r)
 		time.Sleep(20 * time.Second)
 		if left := time.Until(l.Deadline()); lost.Load() > 0 || left < 5*time.Second {
 			t.Errorf("lost %d times, %v left", lost.Load(), left)
@@ -143,30 +143,30 @@ func TestALeaseThatEndsBeforeItIsTheCallers(t *testing.T) {
 func TestALeaseThatIsGivenBackUnseen(t *testing.T) {
 	const wait = betweenBeats + 100*time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
+		c := newMemCluster(t, 3)
 		var events ledger
 		began := time.Now()
-		b := s.with(&Config{Observer: events.observe}, func(i int, n *memnode.Client) Node {
+		b := c.openWith(&Config{Observer: events.observe}, func(i int, n *memnode.Client) Node {
 			return watched(n, func(op protocol.Op) error {
 				if op.Kind == protocol.Acquire && time.Since(began) == betweenBeats {
-					s.ms[i].Freeze()
+					c.nodes[i].Freeze()
 				}
 				return nil
 			})
 		})
-		s.holdFor(s.open(nil), betweenBeats)
+		c.holdFor(c.open(nil), betweenBeats)
 		ctx, cancel := context.WithTimeout(t.Context(), wait)
 		defer cancel()
-		if _, err := b.Acquire(ctx, ofTenSeconds); !backend.MayBeHeld(err) || errors.Is(err, backend.ErrHeld) {
+		if _, err := b.Acquire(ctx, request10s); !backend.MayBeHeld(err) || errors.Is(err, backend.ErrHeld) {
 			t.Errorf("may remain, and nobody holds it: %v", err)
 		}
 		if took := time.Since(began); took > wait+client.DefaultTimeout { // it tries to leave the queue
 			t.Errorf("failed after %v", took)
 		}
-		for _, m := range s.ms {
+		for _, m := range c.nodes {
 			m.Thaw()
 		}
-		s.wantNothing(time.Second)
+		c.wantNoKeys(time.Second)
 		synctest.Wait()
 		events.want(t)
 	})

@@ -18,11 +18,11 @@ import (
 func TestFirstComeFirstServed(t *testing.T) {
 	for n := 1; n <= 5; n++ {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, n)
-			s.delay(time.Millisecond)
-			processes := []*Backend{s.open(nil), s.open(nil), s.open(nil)}
-			held := s.take(processes[0], ofTenSeconds)
-			q := &waiters{s: s}
+			c := newMemCluster(t, n)
+			c.delay(time.Millisecond)
+			processes := []*Backend{c.open(nil), c.open(nil), c.open(nil)}
+			held := c.acquire(processes[0], request10s)
+			q := &waiters{cluster: c}
 			for i := range 12 {
 				q.wait(i, processes[i%3], time.Millisecond)
 			}
@@ -32,7 +32,7 @@ func TestFirstComeFirstServed(t *testing.T) {
 			if took := time.Since(released); took > 300*time.Millisecond {
 				t.Errorf("%d nodes: twelve hand-overs took %v", n, took)
 			}
-			s.wantNothing(time.Second)
+			c.wantNoKeys(time.Second)
 		})
 	}
 }
@@ -43,9 +43,9 @@ func TestFirstComeFirstServed(t *testing.T) {
 func TestHundredsTakeTurns(t *testing.T) {
 	const callers, hold, handOver = 500, 50 * time.Millisecond, 5 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		s.delay(time.Millisecond)
-		processes := []*Backend{s.open(nil), s.open(nil), s.open(nil), s.open(nil)}
+		c := newMemCluster(t, 3)
+		c.delay(time.Millisecond)
+		processes := []*Backend{c.open(nil), c.open(nil), c.open(nil), c.open(nil)}
 		var mu sync.Mutex
 		var idle, wait time.Duration // the longest
 		freed, end := time.Now(), time.Now().Add(30*time.Second)
@@ -54,7 +54,7 @@ func TestHundredsTakeTurns(t *testing.T) {
 			turns.Go(func() {
 				for time.Now().Before(end) {
 					asked := time.Now()
-					l := s.take(processes[i%len(processes)], ofTenSeconds)
+					l := c.acquire(processes[i%len(processes)], request10s)
 					if l == nil {
 						return
 					}
@@ -79,16 +79,16 @@ func TestHundredsTakeTurns(t *testing.T) {
 func TestInOrderWhileNodesAreFrozen(t *testing.T) {
 	for frozen := 1; frozen <= 2; frozen++ {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 5)
-			s.delay(time.Millisecond)
-			processes := []*Backend{s.open(nil), s.open(nil), s.open(nil)}
-			held := s.take(processes[0], ofTenSeconds)
-			q := &waiters{s: s}
+			c := newMemCluster(t, 5)
+			c.delay(time.Millisecond)
+			processes := []*Backend{c.open(nil), c.open(nil), c.open(nil)}
+			held := c.acquire(processes[0], request10s)
+			q := &waiters{cluster: c}
 			for i := range 6 {
 				q.wait(i, processes[i%3], time.Millisecond)
 			}
 			for i := range frozen {
-				s.ms[i].Freeze()
+				c.nodes[i].Freeze()
 			}
 			for i := 6; i < 12; i++ {
 				q.wait(i, processes[i%3], time.Millisecond)
@@ -100,9 +100,9 @@ func TestInOrderWhileNodesAreFrozen(t *testing.T) {
 				t.Errorf("%d frozen: twelve hand-overs took %v", frozen, took)
 			}
 			for i := range frozen {
-				s.ms[i].Thaw()
+				c.nodes[i].Thaw()
 			}
-			s.wantNothing(10 * time.Second)
+			c.wantNoKeys(10 * time.Second)
 		})
 	}
 }
@@ -110,16 +110,16 @@ func TestInOrderWhileNodesAreFrozen(t *testing.T) {
 // TestTryAcquireDoesNotBarge: who does not wait is refused while somebody does.
 func TestTryAcquireDoesNotBarge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		s.delay(time.Millisecond)
-		b := s.open(nil)
-		held := s.take(b, ofTenSeconds)
-		q := &waiters{s: s}
+		c := newMemCluster(t, 3)
+		c.delay(time.Millisecond)
+		b := c.open(nil)
+		held := c.acquire(b, request10s)
+		q := &waiters{cluster: c}
 		for i := range 5 {
 			q.wait(i, b, 5*time.Millisecond)
 		}
 		_ = held.Release(t.Context())
-		rival := s.open(nil)
+		rival := c.open(nil)
 		for q.served() < 5 {
 			_, err := rival.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true})
 			if !errors.Is(err, backend.ErrHeld) {
@@ -136,17 +136,17 @@ func TestTryAcquireDoesNotBarge(t *testing.T) {
 // Faults: B71, F65.
 func TestSplitVotesAreSettled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 5)
+		c := newMemCluster(t, 5)
 		var wg sync.WaitGroup
 		var served []time.Time
 		began := time.Now()
 		for i := range 5 {
-			b := s.open(func(n int, c *memnode.Client) Node {
-				return slowed(c, time.Duration((n+i)%5)*time.Millisecond, 0)
+			b := c.open(func(n int, node *memnode.Client) Node {
+				return slowed(node, time.Duration((n+i)%5)*time.Millisecond, 0)
 			})
 			wg.Go(func() {
 				for range 10 {
-					l := s.take(b, ofTenSeconds)
+					l := c.acquire(b, request10s)
 					served = append(served, time.Now()) // one at a time: it is held
 					_ = l.Release(t.Context())
 				}
@@ -154,7 +154,7 @@ func TestSplitVotesAreSettled(t *testing.T) {
 		}
 		wg.Wait()
 		took := time.Since(began)
-		s.wantNothing(time.Second)
+		c.wantNoKeys(time.Second)
 		if len(served) != 50 || took > 5*time.Second {
 			t.Errorf("%d served in %v", len(served), took)
 		}
@@ -167,11 +167,11 @@ func TestSplitVotesAreSettled(t *testing.T) {
 func TestShortHoldsFollowEachOther(t *testing.T) {
 	const hold, rtt = 10 * time.Millisecond, time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		s.delay(rtt)
-		processes := []*Backend{s.open(nil), s.open(nil)}
-		held := s.take(processes[0], ofTenSeconds)
-		q := &waiters{s: s}
+		c := newMemCluster(t, 3)
+		c.delay(rtt)
+		processes := []*Backend{c.open(nil), c.open(nil)}
+		held := c.acquire(processes[0], request10s)
+		q := &waiters{cluster: c}
 		for i := range 8 {
 			q.wait(i, processes[i%2], hold)
 		}
@@ -182,12 +182,12 @@ func TestShortHoldsFollowEachOther(t *testing.T) {
 			t.Errorf("eight holds of %v took %v", hold, took)
 		}
 
-		s.waitedFor(processes[0])
-		q = &waiters{s: s}
+		c.waitedFor(processes[0])
+		q = &waiters{cluster: c}
 		q.wait(0, processes[0], 0)
 		q.wait(1, processes[1], 0)
 		deleted := time.Now()
-		for _, m := range s.ms {
+		for _, m := range c.nodes {
 			m.Delete("redlock:{x}")
 		}
 		q.want(2)
@@ -202,12 +202,12 @@ func TestShortHoldsFollowEachOther(t *testing.T) {
 func TestTryAcquireOfAFreeNameWithAQueue(t *testing.T) {
 	for dead, want := range map[bool]error{false: backend.ErrHeld, true: nil} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			b, rival := s.open(nil), s.open(nil)
-			s.take(rival, backend.Request{Name: "x", TTL: betweenBeats, NoRenew: true})
+			c := newMemCluster(t, 3)
+			b, rival := c.open(nil), c.open(nil)
+			c.acquire(rival, backend.Request{Name: "x", TTL: betweenBeats, NoRenew: true})
 			var served atomic.Bool
 			go func() {
-				_, err := b.Acquire(t.Context(), ofTenSeconds)
+				_, err := b.Acquire(t.Context(), request10s)
 				served.Store(err == nil)
 			}()
 			time.Sleep(betweenBeats + 10*time.Millisecond)
@@ -231,9 +231,9 @@ func shared(name string) backend.Request {
 // Faults: B101.
 func TestReadersTogetherWritersAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b, c := s.open(nil), s.open(nil)
-		first, second := s.take(b, shared("x")), s.take(c, shared("x"))
+		c := newMemCluster(t, 3)
+		b, other := c.open(nil), c.open(nil)
+		first, second := c.acquire(b, shared("x")), c.acquire(other, shared("x"))
 		got := make(chan string, 10)
 		leases := make(chan backend.Lease, 10)
 		want := func(text string) {
@@ -249,17 +249,17 @@ func TestReadersTogetherWritersAlone(t *testing.T) {
 		}
 		come := func(who string, b *Backend, r backend.Request) {
 			go func() {
-				l := s.take(b, r)
+				l := c.acquire(b, r)
 				got <- who
 				leases <- l
 			}()
 			time.Sleep(100 * time.Millisecond)
 		}
-		come("w", b, ofTenSeconds)
-		come("r", c, shared("x"))
+		come("w", b, request10s)
+		come("r", other, shared("x"))
 		come("r", b, shared("x"))
 		want("")
-		if _, err := c.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, Mode: backend.Shared, NoWait: true}); !errors.Is(err, backend.ErrHeld) {
+		if _, err := other.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, Mode: backend.Shared, NoWait: true}); !errors.Is(err, backend.ErrHeld) {
 			t.Errorf("a reader that does not wait passes a writer that does: %v", err)
 		}
 		_ = first.Release(t.Context())
@@ -274,40 +274,40 @@ func TestReadersTogetherWritersAlone(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		s.wantNothing(time.Second)
+		c.wantNoKeys(time.Second)
 	})
 }
 
 // TestASharedLeaseIsResumedAsOne, and shares with those that come later.
 func TestASharedLeaseIsResumedAsOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(nil)
-		held := s.take(b, shared("x"))
+		c := newMemCluster(t, 3)
+		b := c.open(nil)
+		held := c.acquire(b, shared("x"))
 		time.Sleep(200 * time.Millisecond) // it has all nodes
 		handle, err := held.Handle()
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.ms[0].Freeze() // which has to be joined later
+		c.nodes[0].Freeze() // which has to be joined later
 		l, err := b.Resume(t.Context(), handle, backend.Request{TTL: 10 * time.Second})
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.ms[0].Thaw()
+		c.nodes[0].Thaw()
 		time.Sleep(30 * time.Second)
-		for _, m := range s.ms {
+		for _, m := range c.nodes {
 			if value, _, _ := m.Get("redlock:{x}"); value != protocol.SharedHolder {
 				t.Errorf("stored: %q", value)
 			}
 		}
 		other := shared("x")
 		other.NoWait = true
-		_ = s.take(b, other).Release(t.Context())
+		_ = c.acquire(b, other).Release(t.Context())
 		if err := l.Release(t.Context()); err != nil {
 			t.Error(err)
 		}
-		s.wantNothing(time.Second)
+		c.wantNoKeys(time.Second)
 	})
 }
 
@@ -316,16 +316,16 @@ func TestASharedLeaseIsResumedAsOne(t *testing.T) {
 // Faults: F63.
 func TestAClockThatIsBehindIsNotFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		held := s.take(s.open(nil), ofTenSeconds)
+		c := newMemCluster(t, 3)
+		held := c.acquire(c.open(nil), request10s)
 		var order []int
 		var wg sync.WaitGroup
 		for i := range 9 {
-			b := s.open(nil)
+			b := c.open(nil)
 			off := []time.Duration{0, time.Hour, -time.Hour}[i%3]
 			b.wall = func() time.Time { return time.Now().Add(off) }
 			wg.Go(func() {
-				a := s.take(b, ofTenSeconds)
+				a := c.acquire(b, request10s)
 				order = append(order, i) // one at a time: it is held
 				_ = a.Release(t.Context())
 			})

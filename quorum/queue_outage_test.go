@@ -18,22 +18,22 @@ import (
 // Faults: F62.
 func TestAWaiterOnAMinorityWithdraws(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 5)
+		c := newMemCluster(t, 5)
 		ts := newTaps()
-		b := s.open(func(i int, c *memnode.Client) Node {
+		b := c.open(func(i int, n *memnode.Client) Node {
 			if i < 3 {
-				return ts.wrap(i, c)
+				return ts.wrap(i, n)
 			}
-			return c
+			return n
 		})
-		other := s.open(nil)
-		held := s.take(other, ofTenSeconds)
+		other := c.open(nil)
+		held := c.acquire(other, request10s)
 		time.Sleep(100 * time.Millisecond) // it has all nodes
-		q := &waiters{s: s}
-		go func() { _, _ = b.Acquire(t.Context(), ofTenSeconds) }()
+		q := &waiters{cluster: c}
+		go func() { _, _ = b.Acquire(t.Context(), request10s) }()
 		time.Sleep(100 * time.Millisecond)
 		ts.cutOff.Store(true)
-		for _, m := range s.ms[:3] {
+		for _, m := range c.nodes[:3] {
 			m.CutListeners()
 		}
 		q.wait(1, other, 0)
@@ -47,7 +47,7 @@ func TestAWaiterOnAMinorityWithdraws(t *testing.T) {
 		if waits, _ := left(b); waits {
 			t.Error("still in the queue")
 		}
-		s.wantNothing(10 * time.Second)
+		c.wantNoKeys(10 * time.Second)
 	})
 }
 
@@ -57,33 +57,33 @@ func TestAWaiterOnAMinorityWithdraws(t *testing.T) {
 func TestAWaiterOnAMinorityWhileOthersAreDownAtScale(t *testing.T) {
 	for phase := time.Duration(0); phase < beat; phase += scaled(beat/5, beat/20) {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 5)
-			s.delay(time.Millisecond)
+			c := newMemCluster(t, 5)
+			c.delay(time.Millisecond)
 			ts := newTaps()
-			minority := s.open(func(i int, c *memnode.Client) Node {
+			minority := c.open(func(i int, n *memnode.Client) Node {
 				if i == 0 {
-					return c
+					return n
 				}
-				return ts.wrap(i, c)
+				return ts.wrap(i, n)
 			})
-			others := s.open(nil)
-			held := s.take(others, ofTenSeconds)
+			others := c.open(nil)
+			held := c.acquire(others, request10s)
 			time.Sleep(100 * time.Millisecond) // it has all nodes
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			for range 10 {
-				go func() { _, _ = minority.Acquire(ctx, ofTenSeconds) }()
+				go func() { _, _ = minority.Acquire(ctx, request10s) }()
 			}
 			time.Sleep(200 * time.Millisecond)
-			q := &waiters{s: s}
+			q := &waiters{cluster: c}
 			for i := range 3 {
 				q.wait(i, others, 0)
 			}
 			time.Sleep(phase)
 			ts.cutOff.Store(true)
 			ts.dropWakes.Store(true)
-			s.ms[3].Freeze()
-			s.ms[4].Freeze()
+			c.nodes[3].Freeze()
+			c.nodes[4].Freeze()
 			released := time.Now()
 			_ = held.Release(t.Context())
 			q.wg.Wait()
@@ -91,8 +91,8 @@ func TestAWaiterOnAMinorityWhileOthersAreDownAtScale(t *testing.T) {
 			if waited := q.longest(released, 0); waited > bound {
 				t.Errorf("waited for %v, bound %v", waited, bound)
 			}
-			s.ms[3].Thaw()
-			s.ms[4].Thaw()
+			c.nodes[3].Thaw()
+			c.nodes[4].Thaw()
 		})
 	}
 }
@@ -100,13 +100,13 @@ func TestAWaiterOnAMinorityWhileOthersAreDownAtScale(t *testing.T) {
 // Callers come back to the queue after an outage. The next outage is a new one for all of them.
 func TestAnOutageThatAQueueOutlasted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
+		c := newMemCluster(t, 3)
 		ts := newTaps()
-		b, rival := s.open(ts.wrap), s.open(nil)
-		held := s.take(rival, ofTenSeconds)
+		b, rival := c.open(ts.wrap), c.open(nil)
+		held := c.acquire(rival, request10s)
 		start := time.Now()
 		at := func(d time.Duration) { time.Sleep(d - time.Since(start)) }
-		q := &waiters{s: s}
+		q := &waiters{cluster: c}
 		q.wait(0, b, 0)
 		at(1500 * time.Millisecond)
 		ts.cutOff.Store(true)
@@ -131,16 +131,16 @@ func TestAnOutageThatAQueueOutlasted(t *testing.T) {
 // A node whose clock moved during a wait gets no frame.
 func TestANodeLosesItsVoteWhileCallersWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(nil)
-		held := s.take(s.open(nil), ofTenSeconds)
-		q := &waiters{s: s}
+		c := newMemCluster(t, 3)
+		b := c.open(nil)
+		held := c.acquire(c.open(nil), request10s)
+		q := &waiters{cluster: c}
 		q.wait(0, b, 20*time.Second)
-		s.ms[0].ShiftClock(2 * time.Second)
+		c.nodes[0].ShiftClock(2 * time.Second)
 		time.Sleep(client.HelloInterval + betweenBeats) // a greeting shows it
 		_ = held.Release(t.Context())
 		time.Sleep(100 * time.Millisecond)
-		if _, _, has := s.ms[0].Get("redlock:{x}"); has || q.served() != 1 {
+		if _, _, has := c.nodes[0].Get("redlock:{x}"); has || q.served() != 1 {
 			t.Errorf("served %d, and the node whose clock moved has the name: %v", q.served(), has)
 		}
 		q.want(1)
@@ -151,12 +151,12 @@ func TestANodeLosesItsVoteWhileCallersWait(t *testing.T) {
 // Faults: F15.
 func TestANodeGoesBackWhileCallersWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(nil)
-		held := s.take(s.open(nil), ofTenSeconds)
-		putBack := s.ms[0].Snapshot()
+		c := newMemCluster(t, 3)
+		b := c.open(nil)
+		held := c.acquire(c.open(nil), request10s)
+		putBack := c.nodes[0].Snapshot()
 		time.Sleep(time.Millisecond) // the next number is higher
-		q := &waiters{s: s}
+		q := &waiters{cluster: c}
 		q.wait(0, b, 20*time.Second)
 		putBack()
 		_ = held.Release(t.Context())
@@ -171,9 +171,9 @@ func TestANodeGoesBackWhileCallersWait(t *testing.T) {
 // The queue answers, and every frame fails. That is an outage, too.
 func TestFramesFailWhileCallersWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
+		c := newMemCluster(t, 3)
 		began := time.Now()
-		b := s.open(func(_ int, n *memnode.Client) Node {
+		b := c.open(func(_ int, n *memnode.Client) Node {
 			return watched(n, func(op protocol.Op) error {
 				if op.Kind == protocol.Acquire && time.Since(began) >= betweenBeats {
 					return errReset
@@ -181,14 +181,14 @@ func TestFramesFailWhileCallersWait(t *testing.T) {
 				return nil
 			})
 		})
-		s.holdFor(s.open(nil), betweenBeats)
-		r := ofTenSeconds
+		c.holdFor(c.open(nil), betweenBeats)
+		r := request10s
 		r.Wait = time.Minute
 		_, err := b.Acquire(t.Context(), r)
 		if took := time.Since(began); !errors.Is(err, backend.ErrNoQuorum) || took > betweenBeats+b.cfg.ConnectWait+2*beat {
 			t.Errorf("after %v: %v", took, err)
 		}
-		s.wantNothing(time.Second)
+		c.wantNoKeys(time.Second)
 	})
 }
 
@@ -197,22 +197,22 @@ func TestFramesFailWhileCallersWait(t *testing.T) {
 // Faults: B98.
 func TestFlushedUnderWaitersAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		s.delay(time.Millisecond)
-		b, ts := s.tapped()
-		held := s.take(b, ofTenSeconds)
+		c := newMemCluster(t, 3)
+		c.delay(time.Millisecond)
+		b, ts := c.openTapped()
+		held := c.acquire(b, request10s)
 		callers := scaled(25, 100)
 		var wg sync.WaitGroup
 		served := 0
 		for range callers {
 			wg.Go(func() {
-				l := s.take(b, ofTenSeconds)
+				l := c.acquire(b, request10s)
 				served++ // one at a time: it is held
 				_ = l.Release(t.Context())
 			})
 		}
 		time.Sleep(2 * time.Second)
-		for _, m := range s.ms {
+		for _, m := range c.nodes {
 			m.Wipe()
 		}
 		flushed := time.Now()
@@ -226,6 +226,6 @@ func TestFlushedUnderWaitersAtScale(t *testing.T) {
 		if asked := ts.count(protocol.Enter) + ts.count(protocol.Acquire); asked > 3*callers*100 {
 			t.Errorf("asked %d times", asked)
 		}
-		s.wantNothing(10 * time.Second)
+		c.wantNoKeys(10 * time.Second)
 	})
 }

@@ -19,19 +19,19 @@ import (
 // votes of a quorum only.
 func TestOnWaitCountsReaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
+		c := newMemCluster(t, 3)
 		cutOff := unreachable()
-		readers := []backend.Lease{s.take(s.open(nil), shared("x")), s.take(s.open(only(0, cutOff.wrap)), shared("x"))}
+		readers := []backend.Lease{c.acquire(c.open(nil), shared("x")), c.acquire(c.open(only(0, cutOff.wrap)), shared("x"))}
 		time.Sleep(100 * time.Millisecond) // each has all nodes that it can reach
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
-		r, told := ofTenSeconds, 0
+		r, told := request10s, 0
 		r.OnWait = func(w backend.Wait) {
 			if told++; w.Readers != 2 {
 				t.Errorf("%d readers: %v", w.Readers, w.Err)
 			}
 		}
-		if _, err := s.open(nil).Acquire(ctx, r); told == 0 || !errors.Is(err, backend.ErrHeld) {
+		if _, err := c.open(nil).Acquire(ctx, r); told == 0 || !errors.Is(err, backend.ErrHeld) {
 			t.Errorf("told %d times, and then: %v", told, err)
 		}
 		for _, l := range readers {
@@ -43,15 +43,15 @@ func TestOnWaitCountsReaders(t *testing.T) {
 // TestOnWaitTellsThePosition and who is in the way.
 func TestOnWaitTellsThePosition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(nil)
-		held := s.take(b, backend.Request{Name: "x", TTL: 10 * time.Second, Owner: "me"})
-		q := &waiters{s: s}
+		c := newMemCluster(t, 3)
+		b := c.open(nil)
+		held := c.acquire(b, backend.Request{Name: "x", TTL: 10 * time.Second, Owner: "me"})
+		q := &waiters{cluster: c}
 		for i := range 3 {
 			q.wait(i, b, 2*time.Second)
 		}
 		var positions []int
-		r := ofTenSeconds
+		r := request10s
 		r.OnWait = func(w backend.Wait) {
 			if len(positions) > 0 && positions[len(positions)-1] == w.Position {
 				return
@@ -62,7 +62,7 @@ func TestOnWaitTellsThePosition(t *testing.T) {
 			}
 		}
 		time.AfterFunc(2*time.Second, func() { _ = held.Release(context.Background()) })
-		_ = s.take(b, r).Release(t.Context())
+		_ = c.acquire(b, r).Release(t.Context())
 		if !slices.Equal(positions, []int{3, 2, 1, 0}) {
 			t.Errorf("positions %v", positions)
 		}
@@ -73,14 +73,14 @@ func TestOnWaitTellsThePosition(t *testing.T) {
 // TestOnWaitNamesNodesInQuarantine, also while somebody holds the name.
 func TestOnWaitNamesNodesInQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		held := s.take(s.open(nil), ofTenSeconds)
+		c := newMemCluster(t, 3)
+		held := c.acquire(c.open(nil), request10s)
 		var last atomic.Pointer[backend.Wait]
-		r := ofTenSeconds
+		r := request10s
 		r.OnWait = func(w backend.Wait) { last.Store(&w) }
-		b := s.open(nil)
+		b := c.open(nil)
 		var waits sync.WaitGroup
-		waits.Go(func() { _ = s.take(b, r).Release(context.Background()) })
+		waits.Go(func() { _ = c.acquire(b, r).Release(context.Background()) })
 		want := func(after time.Duration, nodes ...string) {
 			t.Helper()
 			time.Sleep(after)
@@ -90,7 +90,7 @@ func TestOnWaitNamesNodesInQuarantine(t *testing.T) {
 			}
 		}
 		want(5 * time.Second)
-		s.ms[1].Restart(false)
+		c.nodes[1].Restart(false)
 		want(5*time.Second, "n1")
 		want(time.Minute)
 		_ = held.Release(t.Context())
@@ -101,18 +101,18 @@ func TestOnWaitNamesNodesInQuarantine(t *testing.T) {
 // TestInspectBesideAFrozenNode takes no longer than a node may be silent.
 func TestInspectBesideAFrozenNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(nil)
-		held := s.take(b, ofTenSeconds)
-		q := &waiters{s: s}
+		c := newMemCluster(t, 3)
+		b := c.open(nil)
+		held := c.acquire(b, request10s)
+		q := &waiters{cluster: c}
 		q.wait(0, b, 0)
-		s.ms[1].Freeze()
+		c.nodes[1].Freeze()
 		began := time.Now()
 		st, err := b.Inspect(t.Context(), "x")
 		if took := time.Since(began); took > client.DefaultTimeout || err != nil || !st.Held || st.Waiting != 1 || len(st.Line) != 1 {
 			t.Errorf("after %v: %+v, %v", took, st, err)
 		}
-		s.ms[1].Thaw()
+		c.nodes[1].Thaw()
 		_ = held.Release(t.Context())
 		q.want(1)
 	})
@@ -124,10 +124,10 @@ func TestAnOnWaitThatDoesNotReturn(t *testing.T) {
 	for what, leave := range map[string]func(){"panics": func() { panic("callback") }, "exits": runtime.Goexit} {
 		t.Run(what, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newStreet(t, 3)
-				held := s.take(s.open(nil), ofTenSeconds)
-				b := s.open(nil)
-				r := ofTenSeconds
+				c := newMemCluster(t, 3)
+				held := c.acquire(c.open(nil), request10s)
+				b := c.open(nil)
+				r := request10s
 				r.OnWait = func(w backend.Wait) {
 					if w.Position >= 0 {
 						leave()
@@ -144,7 +144,7 @@ func TestAnOnWaitThatDoesNotReturn(t *testing.T) {
 				released := time.Now()
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
-				l, err := s.open(nil).Acquire(ctx, ofTenSeconds)
+				l, err := c.open(nil).Acquire(ctx, request10s)
 				if err != nil {
 					t.Fatal(err)
 				}

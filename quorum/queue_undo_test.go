@@ -20,9 +20,9 @@ import (
 // Faults: B63.
 func TestCancelledAtAnyMomentAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		s.delay(time.Millisecond)
-		processes := []*Backend{s.open(nil), s.open(nil)}
+		c := newMemCluster(t, 3)
+		c.delay(time.Millisecond)
+		processes := []*Backend{c.open(nil), c.open(nil)}
 		rnd := rand.New(rand.NewPCG(1, 2))
 		won, cancelled := 0, 0
 		for range scaled(20, 1000) {
@@ -49,7 +49,7 @@ func TestCancelledAtAnyMomentAtScale(t *testing.T) {
 				})
 			}
 			wg.Wait()
-			s.wantNothing(time.Second)
+			c.wantNoKeys(time.Second)
 		}
 		t.Logf("%d won, %d cancelled", won, cancelled)
 		if won == 0 || cancelled == 0 {
@@ -67,9 +67,9 @@ func forLong(mode backend.Mode) backend.Request {
 	return backend.Request{Name: "x", TTL: 30 * time.Second, Mode: mode}
 }
 
-// takeAll takes the name on all nodes, for long.
-func (s *street) takeAll(b *Backend) backend.Lease {
-	l := s.take(b, forLong(backend.Exclusive))
+// acquireOnAll takes the name on all nodes, for long.
+func (c *memCluster) acquireOnAll(b *Backend) backend.Lease {
+	l := c.acquire(b, forLong(backend.Exclusive))
 	time.Sleep(100 * time.Millisecond)
 	return l
 }
@@ -89,20 +89,20 @@ func TestAnUndoOverAConnectionThatBreaks(t *testing.T) {
 }
 
 func breakDuringUndo(t *testing.T, mode backend.Mode, at protocol.Kind, wait time.Duration) {
-	s := newStreet(t, 3)
+	c := newMemCluster(t, 3)
 	var broken atomic.Bool
 	breaks := refuse(errReset)
 	if at == protocol.Acquire {
 		breaks = loseReply
 	}
-	b := s.open(only(0, func(_ int, n *memnode.Client) Node {
+	b := c.open(only(0, func(_ int, n *memnode.Client) Node {
 		return n.On(memnode.Send, atFirst(at, func(r memnode.Request) {
 			broken.Store(true)
 			breaks(r)
 		}))
 	}))
-	held := s.takeAll(s.open(nil))
-	s.ms[0].Delete("redlock:{x}")
+	held := c.acquireOnAll(c.open(nil))
+	c.nodes[0].Delete("redlock:{x}")
 	r := forLong(mode)
 	r.Wait = wait
 	got := make(chan backend.Lease, 1)
@@ -111,7 +111,7 @@ func breakDuringUndo(t *testing.T, mode backend.Mode, at protocol.Kind, wait tim
 		got <- l
 	}()
 	time.Sleep(betweenBeats)
-	if value, _, has := s.ms[0].Get("redlock:{x}"); has || !broken.Load() {
+	if value, _, has := c.nodes[0].Get("redlock:{x}"); has || !broken.Load() {
 		t.Errorf("the connection broke: %v, and the node has %q", broken.Load(), value)
 	}
 	_ = held.Release(t.Context())
@@ -120,5 +120,5 @@ func breakDuringUndo(t *testing.T, mode backend.Mode, at protocol.Kind, wait tim
 	} else if wait > betweenBeats {
 		t.Error("the waiter was not served")
 	}
-	s.wantNothing(time.Second)
+	c.wantNoKeys(time.Second)
 }

@@ -22,10 +22,10 @@ import (
 // Faults: B97, F59.
 func TestPushesThatGetLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b, ts := s.tapped()
-		held := s.take(s.open(nil), ofTenSeconds)
-		q := &waiters{s: s}
+		c := newMemCluster(t, 3)
+		b, ts := c.openTapped()
+		held := c.acquire(c.open(nil), request10s)
+		q := &waiters{cluster: c}
 		for i := range 5 {
 			q.wait(i, b, 0)
 		}
@@ -45,24 +45,24 @@ func TestListenersCutAnyTime(t *testing.T) {
 	const callers, hold, rtt = 60, 10 * time.Millisecond, time.Millisecond
 	for seed := range scaled[uint64](2, 20) {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			s.delay(rtt)
-			processes := []*Backend{s.open(nil), s.open(nil)}
-			held := s.take(processes[0], ofTenSeconds)
-			q := &waiters{s: s}
+			c := newMemCluster(t, 3)
+			c.delay(rtt)
+			processes := []*Backend{c.open(nil), c.open(nil)}
+			held := c.acquire(processes[0], request10s)
+			q := &waiters{cluster: c}
 			for i := range callers {
 				q.wait(i, processes[i%2], hold)
 			}
 			released := time.Now()
 			_ = held.Release(t.Context())
 			for rnd := rand.New(rand.NewPCG(3, seed)); q.served() < callers; time.Sleep(time.Duration(rnd.IntN(10)) * time.Millisecond) {
-				s.ms[rnd.IntN(3)].CutListeners()
+				c.nodes[rnd.IntN(3)].CutListeners()
 			}
 			q.wg.Wait()
 			if waited := q.longest(released, hold); waited > beat+rtt {
 				t.Errorf("seed %d: waited for %v", seed, waited)
 			}
-			s.wantNothing(10 * time.Second)
+			c.wantNoKeys(10 * time.Second)
 		})
 	}
 }
@@ -74,11 +74,11 @@ func TestSubscribedWhileTheHolderReleases(t *testing.T) {
 	const away = 200 * time.Millisecond // one way, of a subscription
 	for after := time.Duration(0); after <= 3*away; after += away / 8 {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			b := s.open(func(_ int, c *memnode.Client) Node { return slowToListen(c, away) })
+			c := newMemCluster(t, 3)
+			b := c.open(func(_ int, n *memnode.Client) Node { return slowToListen(n, away) })
 			began := time.Now()
-			s.holdFor(s.open(nil), after)
-			_ = s.take(b, ofTenSeconds).Release(t.Context())
+			c.holdFor(c.open(nil), after)
+			_ = c.acquire(b, request10s).Release(t.Context())
 			if took := time.Since(began); took > max(after, 2*away) {
 				t.Errorf("released after %v, served after %v", after, took)
 			}
@@ -87,8 +87,8 @@ func TestSubscribedWhileTheHolderReleases(t *testing.T) {
 }
 
 // slowToListen is c with subscriptions that take their time, each way.
-func slowToListen(c *memnode.Client, away time.Duration) Node {
-	return c.On(memnode.Listen, func(r memnode.Request) {
+func slowToListen(n *memnode.Client, away time.Duration) Node {
+	return n.On(memnode.Listen, func(r memnode.Request) {
 		s := r.Body.(memnode.Subscription)
 		r.Body = memnode.Subscription{Got: s.Got, Ready: func() {
 			time.Sleep(away)
@@ -102,21 +102,21 @@ func slowToListen(c *memnode.Client, away time.Duration) Node {
 // TestForeignHoldersArePolled: they delete without waking anybody.
 func TestForeignHoldersArePolled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &street{t: t}
+		c := &memCluster{t: t}
 		for i := range 3 {
-			s.ms = append(s.ms, memnode.New(fmt.Sprint("n", i)))
+			c.nodes = append(c.nodes, memnode.New(fmt.Sprint("n", i)))
 		}
-		b := s.with(&Config{PlainKeys: true}, nil)
+		b := c.openWith(&Config{PlainKeys: true}, nil)
 		b.Init(t.Context(), backend.InitOptions{})
-		for _, m := range s.ms {
+		for _, m := range c.nodes {
 			m.Set("x", "theirs", time.Minute)
 		}
-		q := &waiters{s: s}
+		q := &waiters{cluster: c}
 		q.wait(0, b, 0)
 		q.wait(1, b, 0)
 		time.Sleep(5 * time.Second)
 		deleted := time.Now()
-		for _, m := range s.ms {
+		for _, m := range c.nodes {
 			m.Delete("x")
 		}
 		q.want(2)
@@ -137,9 +137,9 @@ func wake(b *Backend, waiter string) {
 // A late wake does not touch the lease of its waiter, whether that is held or moved out.
 func TestALateWakeCostsNoLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(nil)
-		l := s.waitedFor(b)
+		c := newMemCluster(t, 3)
+		b := c.open(nil)
+		l := c.waitedFor(b)
 		waiter := idOf(l)[:protocol.WaiterDigits]
 		wake(b, waiter)
 		time.Sleep(beat) // it has left the queue
@@ -149,10 +149,10 @@ func TestALateWakeCostsNoLease(t *testing.T) {
 			t.Fatal(err)
 		}
 		wake(b, waiter)
-		if err := s.resume(b, handle, ofTenSeconds.TTL).Release(t.Context()); err != nil {
+		if err := c.resume(b, handle, request10s.TTL).Release(t.Context()); err != nil {
 			t.Error(err)
 		}
-		s.wantNothing(time.Second)
+		c.wantNoKeys(time.Second)
 	})
 }
 
@@ -161,11 +161,11 @@ func TestALateWakeCostsNoLease(t *testing.T) {
 func TestAPlaceThatNobodyNeedsIsLeft(t *testing.T) {
 	for lost, bound := range map[bool]time.Duration{false: time.Millisecond, true: beat} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			b, ts := s.tapped()
-			held := s.takeAll(s.open(nil))
+			c := newMemCluster(t, 3)
+			b, ts := c.openTapped()
+			held := c.acquireOnAll(c.open(nil))
 			place := protocol.Place{Waiter: membership.NewID()[:protocol.WaiterDigits], Client: b.id}
-			for _, m := range s.ms {
+			for _, m := range c.nodes {
 				guard, _, _ := m.Get(b.keys.Guard())
 				r, err := m.Call(t.Context(), &protocol.Call{Keys: b.keys, Guard: guard, MaxTTL: b.roster.Conf.MaxTTL, Ops: []protocol.Op{
 					{Kind: protocol.Enter, Name: "x", Place: place.String(), Ticket: 1},
@@ -179,9 +179,9 @@ func TestAPlaceThatNobodyNeedsIsLeft(t *testing.T) {
 				_ = held.Release(t.Context())
 				time.AfterFunc(time.Millisecond, func() { ts.dropWakes.Store(false) })
 			})
-			r := ofTenSeconds
+			r := request10s
 			r.Wait = betweenBeats + bound
-			s.take(b, r)
+			c.acquire(b, r)
 		})
 	}
 }
@@ -190,16 +190,16 @@ func TestAPlaceThatNobodyNeedsIsLeft(t *testing.T) {
 // waiters enters again, with the ticket that it had.
 func TestPlacesComeBackWithTheSubscription(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
+		c := newMemCluster(t, 3)
 		ts := newTaps()
-		b, other := s.open(ts.wrap), s.open(nil)
-		held := s.take(other, ofTenSeconds)
-		q := &waiters{s: s}
+		b, other := c.open(ts.wrap), c.open(nil)
+		held := c.acquire(other, request10s)
+		q := &waiters{cluster: c}
 		for i, process := range []*Backend{b, b, b, other} {
 			q.wait(i, process, time.Millisecond)
 		}
 		ts.cutOff.Store(true)
-		for _, m := range s.ms {
+		for _, m := range c.nodes {
 			m.CutListeners()
 		}
 		time.Sleep(queueTTL + 2*beat)
@@ -216,25 +216,25 @@ func TestPlacesComeBackWithTheSubscription(t *testing.T) {
 // A process that cannot subscribe at all still gets the name.
 func TestAWaiterThatHearsNoWakes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		s.holdFor(s.open(nil), time.Minute)
-		r := ofTenSeconds
+		c := newMemCluster(t, 3)
+		c.holdFor(c.open(nil), time.Minute)
+		r := request10s
 		r.Wait = time.Minute + queueTTL
-		s.take(s.open(refusesListeners), r)
+		c.acquire(c.open(refusesListeners), r)
 	})
 }
 
 // A queue expires while its process lives on by another name. The first finds that out for all.
 func TestAQueueThatIsGoneComesBackWhole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(nil)
-		s.take(s.open(nil), backend.Request{Name: "x", TTL: 10 * time.Second})
+		c := newMemCluster(t, 3)
+		b := c.open(nil)
+		c.acquire(c.open(nil), backend.Request{Name: "x", TTL: 10 * time.Second})
 		for range 8 {
 			go func() { _, _ = b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second}) }()
 		}
 		time.Sleep(2500 * time.Millisecond)
-		for _, n := range s.ms {
+		for _, n := range c.nodes {
 			n.Delete(b.keys.Queue("x"))
 		}
 		time.Sleep(time.Second)
@@ -248,10 +248,10 @@ func TestAQueueThatIsGoneComesBackWhole(t *testing.T) {
 func TestAReaderPassesADeadWriter(t *testing.T) {
 	for _, held := range []time.Duration{time.Second / 2, 10 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			b, dead := s.open(nil), s.open(nil)
+			c := newMemCluster(t, 3)
+			b, dead := c.open(nil), c.open(nil)
 			read := backend.Request{Name: "x", Mode: backend.Shared, TTL: held, NoRenew: true, NoWait: true}
-			s.take(b, read)
+			c.acquire(b, read)
 			go func() { _, _ = dead.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second}) }()
 			synctest.Wait()
 			if _, err := b.Acquire(t.Context(), read); !errors.Is(err, backend.ErrHeld) || !strings.Contains(err.Error(), " refused") {
@@ -259,30 +259,30 @@ func TestAReaderPassesADeadWriter(t *testing.T) {
 			}
 			kill(dead)
 			time.Sleep(time.Second)
-			s.take(b, read)
+			c.acquire(b, read)
 		})
 	}
 }
 
 // refusesListeners is a node where a client can ask, but not subscribe: one with as many
 // clients as it takes, for instance.
-func refusesListeners(_ int, c *memnode.Client) Node {
-	return c.On(memnode.Listen, refuse(&protocol.CallError{Err: errors.New("max number of clients reached")}))
+func refusesListeners(_ int, n *memnode.Client) Node {
+	return n.On(memnode.Listen, refuse(&protocol.CallError{Err: errors.New("max number of clients reached")}))
 }
 
 // TestANodeThatCannotBeListenedTo is told of once, with the reason.
 func TestANodeThatCannotBeListenedTo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 1)
+		c := newMemCluster(t, 1)
 		var said bytes.Buffer
-		b, err := New([]Node{refusesListeners(0, s.ms[0].Client())}, &Config{Logger: slog.New(slog.NewTextHandler(&said, nil))})
+		b, err := New([]Node{refusesListeners(0, c.nodes[0].Client())}, &Config{Logger: slog.New(slog.NewTextHandler(&said, nil))})
 		if err != nil {
 			t.Fatal(err)
 		}
-		held := s.take(s.open(nil), ofTenSeconds)
+		held := c.acquire(c.open(nil), request10s)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
-		_, _ = b.Acquire(ctx, ofTenSeconds)
+		_, _ = b.Acquire(ctx, request10s)
 		_ = b.Close(t.Context())
 		_ = held.Release(t.Context())
 		if n := strings.Count(said.String(), "max number of clients reached"); n != 1 {
@@ -296,20 +296,20 @@ func TestANodeThatCannotBeListenedTo(t *testing.T) {
 // Faults: B98.
 func TestTheLastWaiterGivesUpAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
+		c := newMemCluster(t, 3)
 		ts := newTaps()
-		b, other := s.open(ts.wrap), s.open(nil)
+		b, other := c.open(ts.wrap), c.open(nil)
 		rnd := rand.New(rand.NewPCG(7, 8))
 		for range scaled(100, 1000) {
-			held := s.take(other, ofTenSeconds)
+			held := c.acquire(other, request10s)
 			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-			if _, err := b.Acquire(ctx, ofTenSeconds); !errors.Is(err, context.DeadlineExceeded) {
+			if _, err := b.Acquire(ctx, request10s); !errors.Is(err, context.DeadlineExceeded) {
 				t.Error(err)
 			}
 			cancel()
 			// Around the moment at which the subscription ends.
 			time.Sleep(lingerTime - 2*time.Millisecond + time.Duration(rnd.IntN(4000))*time.Microsecond)
-			q := &waiters{s: s}
+			q := &waiters{cluster: c}
 			q.wait(0, b, 0)
 			released := time.Now()
 			_ = held.Release(t.Context())

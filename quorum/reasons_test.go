@@ -83,17 +83,17 @@ func TestAWaitNamesTheNodes(t *testing.T) {
 func TestWhyANodeDoesNotVote(t *testing.T) {
 	declared := func(t *testing.T, b *Backend) { b.Init(t.Context(), backend.InitOptions{}) }
 	for name, test := range map[string]struct {
-		before  func(t *testing.T, c *cluster)
+		before  func(t *testing.T, c *letteredCluster)
 		log     string
 		err     string
 		declare bool
 	}{
 		"new": {
-			before: func(*testing.T, *cluster) {},
+			before: func(*testing.T, *letteredCluster) {},
 			log:    "it may have forgotten leases", err: "all 3 nodes (empty: new, or lost its data); enough nodes vote in 4", declare: true,
 		},
 		"lost its data": {
-			before: func(t *testing.T, c *cluster) {
+			before: func(t *testing.T, c *letteredCluster) {
 				declared(t, c.open("abc", Config{}))
 				c.at["a"].Wipe()
 				c.at["b"].Down(true)
@@ -101,7 +101,7 @@ func TestWhyANodeDoesNotVote(t *testing.T) {
 			log: "it may have forgotten leases", err: "a (lost its data); enough nodes vote in 4",
 		},
 		"restarted": {
-			before: func(t *testing.T, c *cluster) {
+			before: func(t *testing.T, c *letteredCluster) {
 				declared(t, c.open("abc", Config{}))
 				c.at["a"].Restart(true)
 				c.at["b"].Down(true)
@@ -109,7 +109,7 @@ func TestWhyANodeDoesNotVote(t *testing.T) {
 			log: "it may have forgotten leases", err: "a (restarted, or was given other data); enough nodes vote in 4",
 		},
 		"reconfigured": {
-			before: func(t *testing.T, c *cluster) {
+			before: func(t *testing.T, c *letteredCluster) {
 				declared(t, c.open("ab", Config{}))
 				c.reconfigure(c.open("abc", Config{}), "")
 			},
@@ -118,7 +118,7 @@ func TestWhyANodeDoesNotVote(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := newCluster(t)
+				c := newLetteredCluster(t)
 				test.before(t, c)
 				log := &logLines{}
 				b, err := New(c.nodes("abc"), &Config{Logger: slog.New(slog.NewTextHandler(log, nil))})
@@ -145,14 +145,14 @@ func TestWhyANodeDoesNotVote(t *testing.T) {
 }
 
 // passedOn has processes pass the name on to each other, a millisecond each, until stop.
-func (s *street) passedOn(processes int) (stop func()) {
-	ctx, cancel := context.WithCancel(s.t.Context())
-	q := &waiters{s: s}
+func (c *memCluster) passedOn(processes int) (stop func()) {
+	ctx, cancel := context.WithCancel(c.t.Context())
+	q := &waiters{cluster: c}
 	for range processes {
-		b := s.open(nil)
+		b := c.open(nil)
 		q.wg.Go(func() {
 			for ctx.Err() == nil {
-				l := s.take(b, ofTenSeconds)
+				l := c.acquire(b, request10s)
 				time.Sleep(time.Millisecond)
 				_ = l.Release(context.Background())
 			}
@@ -173,20 +173,20 @@ func TestWhoWaitedInVainForABusyName(t *testing.T) {
 	}{{"four", 4, 0}, {"one of three is down", 3, 1}} {
 		t.Run(tt.what, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newStreet(t, tt.nodes)
-				for i, m := range s.ms {
+				c := newMemCluster(t, tt.nodes)
+				for i, m := range c.nodes {
 					m.Delay(time.Duration(1+i%2*4) * time.Millisecond)
 				}
-				for _, m := range s.ms[:tt.down] {
+				for _, m := range c.nodes[:tt.down] {
 					m.Down(true)
 				}
-				stop := s.passedOn(60)
+				stop := c.passedOn(60)
 				time.Sleep(time.Second)
-				b := s.open(nil)
+				b := c.open(nil)
 				var wg sync.WaitGroup
 				for range 100 {
 					wg.Go(func() {
-						r := ofTenSeconds
+						r := request10s
 						r.Wait = 50 * time.Millisecond
 						r.OnWait = func(w backend.Wait) {
 							if w.Position >= 0 && !errors.Is(w.Err, backend.ErrHeld) {
@@ -210,20 +210,20 @@ func TestWhoWaitedInVainForABusyName(t *testing.T) {
 // before.
 func TestWhoWaitedInTheQueueForAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		held := s.take(s.open(nil), ofTenSeconds)
-		r := ofTenSeconds
+		c := newMemCluster(t, 3)
+		held := c.acquire(c.open(nil), request10s)
+		r := request10s
 		r.Wait = 3 * time.Second
 		time.AfterFunc(betweenBeats, func() {
-			s.ms[0].Freeze()
-			s.ms[1].Freeze()
+			c.nodes[0].Freeze()
+			c.nodes[1].Freeze()
 		})
-		_, err := s.open(nil).Acquire(t.Context(), r)
+		_, err := c.open(nil).Acquire(t.Context(), r)
 		if !errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, backend.ErrHeld) {
 			t.Error(err)
 		}
-		s.ms[0].Thaw()
-		s.ms[1].Thaw()
+		c.nodes[0].Thaw()
+		c.nodes[1].Thaw()
 		_ = held.Release(t.Context())
 	})
 }

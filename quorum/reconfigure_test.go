@@ -17,14 +17,14 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// cluster is nodes that configurations are tried on.
-type cluster struct {
+// letteredCluster is nodes that configurations are tried on.
+type letteredCluster struct {
 	t  *testing.T
 	at map[string]*memnode.Node
 }
 
-func newCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, at: make(map[string]*memnode.Node)}
+func newLetteredCluster(t *testing.T) *letteredCluster {
+	c := &letteredCluster{t: t, at: make(map[string]*memnode.Node)}
 	for _, name := range strings.Split("abcdefg", "") {
 		c.at[name] = memnode.New(name)
 	}
@@ -32,7 +32,7 @@ func newCluster(t *testing.T) *cluster {
 }
 
 // nodes connects to the nodes that are named by one letter each.
-func (c *cluster) nodes(names string) []Node {
+func (c *letteredCluster) nodes(names string) []Node {
 	var nodes []Node
 	for _, name := range strings.Split(names, "") {
 		nodes = append(nodes, c.at[name].Client())
@@ -41,12 +41,12 @@ func (c *cluster) nodes(names string) []Node {
 }
 
 // open returns a client of the nodes named.
-func (c *cluster) open(names string, cfg Config) *Backend {
+func (c *letteredCluster) open(names string, cfg Config) *Backend {
 	c.t.Helper()
 	return c.over(c.nodes(names), cfg)
 }
 
-func (c *cluster) over(nodes []Node, cfg Config) *Backend {
+func (c *letteredCluster) over(nodes []Node, cfg Config) *Backend {
 	c.t.Helper()
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	b, err := New(nodes, &cfg)
@@ -59,7 +59,7 @@ func (c *cluster) over(nodes []Node, cfg Config) *Backend {
 
 // slow returns a client whose wall clock is behind: its tokens grow only because
 // the nodes know where to go on.
-func (c *cluster) slow(names string, cfg Config) *Backend {
+func (c *letteredCluster) slow(names string, cfg Config) *Backend {
 	c.t.Helper()
 	b := c.open(names, cfg)
 	b.wall = func() time.Time { return time.Now().Add(-time.Hour) }
@@ -67,7 +67,7 @@ func (c *cluster) slow(names string, cfg Config) *Backend {
 }
 
 // reconfigure carries out a change, and wants it to succeed.
-func (c *cluster) reconfigure(b *Backend, old string) {
+func (c *letteredCluster) reconfigure(b *Backend, old string) {
 	c.t.Helper()
 	var nodes []Node
 	if old != "" {
@@ -85,7 +85,7 @@ type holder struct {
 	end  time.Time // when it was lost
 }
 
-func (c *cluster) hold(b *Backend, name string, ttl time.Duration) *holder {
+func (c *letteredCluster) hold(b *Backend, name string, ttl time.Duration) *holder {
 	c.t.Helper()
 	h := &holder{lost: make(chan error, 1)}
 	l, err := b.Acquire(c.t.Context(), backend.Request{Name: name, TTL: ttl, Lost: func(err error) {
@@ -99,8 +99,8 @@ func (c *cluster) hold(b *Backend, name string, ttl time.Duration) *holder {
 	return h
 }
 
-// take waits for the name, for as long as a quarantine may last.
-func (c *cluster) take(b *Backend, name string) backend.Lease {
+// acquire waits for the name, for as long as a quarantine may last.
+func (c *letteredCluster) acquire(b *Backend, name string) backend.Lease {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 10*time.Minute)
 	defer cancel()
@@ -146,12 +146,12 @@ var changes = []struct {
 
 // eachChange runs a test for every change: of the nodes of the old configuration
 // that are alive, and with its clients.
-func eachChange(t *testing.T, test func(t *testing.T, c *cluster, i int, before *Backend)) {
+func eachChange(t *testing.T, test func(t *testing.T, c *letteredCluster, i int, before *Backend)) {
 	for i, ch := range changes {
 		t.Run(ch.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				c := newCluster(t)
+				c := newLetteredCluster(t)
 				before := c.open(ch.old, ch.from)
 				before.Init(t.Context(), backend.InitOptions{})
 				if ch.dead != "" {
@@ -167,7 +167,7 @@ func eachChange(t *testing.T, test func(t *testing.T, c *cluster, i int, before 
 // configuration has the name before; tokens grow; and the old clients are told
 // what has changed.
 func TestReconfigureUnderALiveHolder(t *testing.T) {
-	eachChange(t, func(t *testing.T, c *cluster, i int, before *Backend) {
+	eachChange(t, func(t *testing.T, c *letteredCluster, i int, before *Backend) {
 		ch := changes[i]
 		h := c.hold(before, "x", 2*time.Second)
 		time.Sleep(5 * time.Second)
@@ -175,7 +175,7 @@ func TestReconfigureUnderALiveHolder(t *testing.T) {
 		after := c.slow(ch.new, ch.to)
 		c.reconfigure(after, ch.old)
 		began := time.Now()
-		l := c.take(after, "x")
+		l := c.acquire(after, "x")
 		taken := time.Now()
 		if err := <-h.lost; !errors.Is(err, backend.ErrLost) {
 			t.Errorf("the holder was told %v", err)
@@ -235,7 +235,7 @@ const blankWatch = time.Minute
 
 func TestBlankNodesVoteOnceTheyWereWatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newLetteredCluster(t)
 		b := c.open("abc", Config{MaxTTL: briefTTL})
 		c.useFor(b, blankWatch)
 		if s := c.standings(b); s != "ok ok ok" {
@@ -251,7 +251,7 @@ func TestReconfigureInterruptedAtScale(t *testing.T) {
 	for turn := range scaled(1, 2) {
 		for left := range 10 {
 			t.Run(fmt.Sprintf("after %d, turn %d", left, turn), func(t *testing.T) {
-				eachChange(t, func(t *testing.T, c *cluster, i int, before *Backend) {
+				eachChange(t, func(t *testing.T, c *letteredCluster, i int, before *Backend) {
 					interrupt(t, c, i, before, &failing{left: left, lost: (i+turn)%2 == 0})
 				})
 			})
@@ -259,7 +259,7 @@ func TestReconfigureInterruptedAtScale(t *testing.T) {
 	}
 }
 
-func interrupt(t *testing.T, c *cluster, i int, before *Backend, f *failing) {
+func interrupt(t *testing.T, c *letteredCluster, i int, before *Backend, f *failing) {
 	ch, left := changes[i], f.left
 	h := c.hold(before, "x", 2*time.Second)
 	first := c.over(f.wrap(c.nodes(ch.new)), ch.to)
@@ -286,14 +286,14 @@ func interrupt(t *testing.T, c *cluster, i int, before *Backend, f *failing) {
 	if err != nil && !errors.Is(err, backend.ErrBadOption) { // nothing is left to change
 		t.Fatalf("run again: %v", err)
 	}
-	if l := c.take(after, "x"); l.Token() <= last || l.TokenByClock() {
+	if l := c.acquire(after, "x"); l.Token() <= last || l.TokenByClock() {
 		t.Errorf("token %d after %d, by clock %v", l.Token(), last, l.TokenByClock())
 	}
 }
 
 // oneQuorum checks that at most the clients of one configuration can take x, and
 // none while h has it. It returns the last token.
-func (c *cluster) oneQuorum(before, after *Backend, h *holder) fence.Token {
+func (c *letteredCluster) oneQuorum(before, after *Backend, h *holder) fence.Token {
 	c.t.Helper()
 	last := h.Token()
 	request := backend.Request{Name: "x", TTL: 2 * time.Second, MaxAttempts: 1}
@@ -319,10 +319,10 @@ func (c *cluster) oneQuorum(before, after *Backend, h *holder) fence.Token {
 }
 
 // settle lets a client try for longer than any quarantine lasts.
-func (c *cluster) settle(b *Backend) { c.useFor(b, 2*time.Minute) }
+func (c *letteredCluster) settle(b *Backend) { c.useFor(b, 2*time.Minute) }
 
 // useFor has b ask for a name now and then, for d.
-func (c *cluster) useFor(b *Backend, d time.Duration) {
+func (c *letteredCluster) useFor(b *Backend, d time.Duration) {
 	for range 12 {
 		if l, err := b.Acquire(c.t.Context(), backend.Request{Name: "settle", TTL: time.Second, MaxAttempts: 1}); err == nil {
 			l.Release(c.t.Context())
@@ -333,7 +333,7 @@ func (c *cluster) useFor(b *Backend, d time.Duration) {
 
 func TestReconfigureRefusesAServerListedTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newLetteredCluster(t)
 		before := c.open("abc", Config{})
 		before.Init(t.Context(), backend.InitOptions{})
 		_, err := c.over(append(c.nodes("abc"), c.at["a"].Client().Named("second")), Config{}).Reconfigure(t.Context(), nil)
@@ -356,7 +356,7 @@ func TestServersUnderOtherAddresses(t *testing.T) {
 		nodes   string
 		declare Config
 		use     Config
-		before  func(c *cluster)
+		before  func(c *letteredCluster)
 		want    string // of the cluster
 		text    string
 	}{
@@ -365,14 +365,14 @@ func TestServersUnderOtherAddresses(t *testing.T) {
 		"another name":        {use: Config{Cluster: "test"}, want: protocol.MembersHash([]string{"a", "b", "c"}), text: "declared as cluster"},
 		"another quorum":      {use: Config{Quorum: 3}, text: "quorum: 3 here, 2 on the node"},
 		"one replaced":        {nodes: "abd", text: "list of nodes: "},
-		"one down":            {before: func(c *cluster) { c.at["c"].Down(true) }, text: "list of nodes: "},
-		"one left behind": {before: func(c *cluster) {
+		"one down":            {before: func(c *letteredCluster) { c.at["c"].Down(true) }, text: "list of nodes: "},
+		"one left behind": {before: func(c *letteredCluster) {
 			c.reconfigure(c.open("abd", Config{}), "c")
 		}, text: "list of nodes: "},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := newCluster(t)
+				c := newLetteredCluster(t)
 				c.open("abc", test.declare).Init(t.Context(), backend.InitOptions{})
 				if test.before != nil {
 					test.before(c)

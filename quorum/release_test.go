@@ -99,7 +99,7 @@ func TestDeniedCall(t *testing.T) {
 // A caller's Canceled is lost when the backend is closed.
 func TestCanceledAndClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, _ := three(t, nil)
+		b, _ := newThreeNodeBackend(t, nil)
 		other := b
 		if _, err := other.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second}); err != nil {
 			t.Fatal(err)
@@ -125,8 +125,8 @@ func TestAStragglerBehindItsRelease(t *testing.T) {
 	const ttl = 10 * time.Second
 	for late, gone := range map[time.Duration]time.Duration{300 * time.Millisecond: time.Second, 3 * time.Second: ttl, 2 * ttl: 2 * ttl} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 1)
-			b := s.open(func(_ int, n *memnode.Client) Node {
+			c := newMemCluster(t, 1)
+			b := c.open(func(_ int, n *memnode.Client) Node {
 				return n.On(memnode.Send, func(r memnode.Request) {
 					if !carries(r, protocol.Acquire) {
 						r.Pass()
@@ -140,7 +140,7 @@ func TestAStragglerBehindItsRelease(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.Sleep(gone + time.Millisecond)
-			if value, left, ok := s.ms[0].Get("redlock:{x}"); ok {
+			if value, left, ok := c.nodes[0].Get("redlock:{x}"); ok {
 				t.Errorf("read %v late: %q stays for %v", late, value, left)
 			}
 		})
@@ -149,7 +149,7 @@ func TestAStragglerBehindItsRelease(t *testing.T) {
 
 func TestMayBeHeldEndsWithTheTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, nil)
+		b, ms := newThreeNodeBackend(t, nil)
 		other, _ := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client()}, &Config{Logger: slog.New(slog.DiscardHandler)})
 		if _, err := other.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second}); err != nil {
 			t.Fatal(err)

@@ -17,7 +17,7 @@ import (
 // for the first try to take a lease over. None was asked, so there is another.
 func TestResumeWhenAllNodesAreSlowToMeet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, ms := three(t, nil)
+		b, ms := newThreeNodeBackend(t, nil)
 		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
 		if err != nil {
 			t.Fatal(err)
@@ -26,7 +26,7 @@ func TestResumeWhenAllNodesAreSlowToMeet(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		o := (&street{t, ms}).open(nil)
+		o := (&memCluster{t, ms}).open(nil)
 		slow(ms, 300*time.Millisecond)
 		time.AfterFunc(100*time.Millisecond, func() { slow(ms, 0) })
 		next, err := o.Resume(t.Context(), handle, backend.Request{TTL: 10 * time.Second})
@@ -44,22 +44,22 @@ func TestResumeWhenAllNodesAreSlowToMeet(t *testing.T) {
 // they are too far, the name stays with whoever has the handle: he was told until when.
 func TestResumeOfFarNodes(t *testing.T) {
 	const ttl = 10 * time.Second
-	for _, c := range []struct{ away, timeout time.Duration }{
+	for _, tt := range []struct{ away, timeout time.Duration }{
 		{70 * time.Millisecond, 0}, {600 * time.Millisecond, 0}, {600 * time.Millisecond, 100 * time.Millisecond},
 	} {
-		away := c.away
+		away := tt.away
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			l := s.take(s.open(nil), backend.Request{Name: "x", TTL: ttl})
+			c := newMemCluster(t, 3)
+			l := c.acquire(c.open(nil), backend.Request{Name: "x", TTL: ttl})
 			until := l.Deadline()
 			handle, err := l.Handle()
 			if err != nil {
 				t.Fatal(err)
 			}
-			s.delay(away)
-			b := s.with(&Config{NodeTimeout: c.timeout}, nil)
+			c.delay(away)
+			b := c.openWith(&Config{NodeTimeout: tt.timeout}, nil)
 			resumed, err := b.Resume(t.Context(), handle, backend.Request{TTL: ttl})
-			if (err == nil) != (c.timeout == 0) {
+			if (err == nil) != (tt.timeout == 0) {
 				t.Errorf("%v away: %v", away, err)
 			}
 			if err == nil {
@@ -69,10 +69,10 @@ func TestResumeOfFarNodes(t *testing.T) {
 			if !backend.MayBeHeld(err) {
 				t.Errorf("%v away: %v does not say that the name may be held", away, err)
 			}
-			s.delay(0)
+			c.delay(0)
 			ctx, cancel := context.WithDeadline(t.Context(), until)
 			defer cancel()
-			if rival, err := s.open(nil).Acquire(ctx, backend.Request{Name: "x", TTL: ttl}); err == nil {
+			if rival, err := c.open(nil).Acquire(ctx, backend.Request{Name: "x", TTL: ttl}); err == nil {
 				t.Errorf("%v away: somebody else has it %v before the time", away, time.Until(until))
 				_ = rival.Release(t.Context())
 			}
@@ -81,23 +81,23 @@ func TestResumeOfFarNodes(t *testing.T) {
 }
 
 // resume takes the lease over, and demands that this succeeds.
-func (s *street) resume(b *Backend, handle string, ttl time.Duration) backend.Lease {
-	s.t.Helper()
-	l, err := b.Resume(s.t.Context(), handle, backend.Request{TTL: ttl})
+func (c *memCluster) resume(b *Backend, handle string, ttl time.Duration) backend.Lease {
+	c.t.Helper()
+	l, err := b.Resume(c.t.Context(), handle, backend.Request{TTL: ttl})
 	if err != nil {
-		s.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	return l
 }
 
 // moveOut takes x for the TTL, on all nodes, and moves it out.
-func (s *street) moveOut(ttl time.Duration) (handle string) {
-	s.t.Helper()
-	l := s.take(s.open(nil), backend.Request{Name: "x", TTL: ttl})
+func (c *memCluster) moveOut(ttl time.Duration) (handle string) {
+	c.t.Helper()
+	l := c.acquire(c.open(nil), backend.Request{Name: "x", TTL: ttl})
 	time.Sleep(100 * time.Millisecond) // until all votes have arrived
 	handle, err := l.Handle()
 	if err != nil {
-		s.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	return handle
 }
@@ -106,26 +106,26 @@ func (s *street) moveOut(ttl time.Duration) (handle string) {
 // reached.
 func TestResumedAtTheSecondTry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		handle := s.moveOut(10 * time.Second)
-		b := s.open(func(i int, n *memnode.Client) Node {
+		c := newMemCluster(t, 3)
+		handle := c.moveOut(10 * time.Second)
+		b := c.open(func(i int, n *memnode.Client) Node {
 			return []Node{n, unlucky(n, 0), unlucky(n, 900*time.Millisecond)}[i]
 		})
-		if err := s.resume(b, handle, 30*time.Second).Release(t.Context()); err != nil {
+		if err := c.resume(b, handle, 30*time.Second).Release(t.Context()); err != nil {
 			t.Error(err)
 		}
-		s.wantNothing(3 * time.Second)
+		c.wantNoKeys(3 * time.Second)
 	})
 }
 
 // A lease that turns out to be lost after its takeover was given up leaves no vote behind.
 func TestResumeOfALostLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		handle := s.moveOut(10 * time.Second)
-		s.ms[1].Delete("redlock:{x}")
-		s.ms[2].Delete("redlock:{x}")
-		b := s.open(func(i int, n *memnode.Client) Node {
+		c := newMemCluster(t, 3)
+		handle := c.moveOut(10 * time.Second)
+		c.nodes[1].Delete("redlock:{x}")
+		c.nodes[2].Delete("redlock:{x}")
+		b := c.open(func(i int, n *memnode.Client) Node {
 			if i == 2 {
 				return unlucky(n, 200*time.Millisecond)
 			}
@@ -136,7 +136,7 @@ func TestResumeOfALostLease(t *testing.T) {
 		if l, err := b.Resume(ctx, handle, backend.Request{TTL: 30 * time.Second}); err == nil {
 			t.Errorf("resumed as %v", l)
 		}
-		s.wantNothing(3 * time.Second)
+		c.wantNoKeys(3 * time.Second)
 	})
 }
 
@@ -145,9 +145,9 @@ func TestResumeOfALostLease(t *testing.T) {
 func TestResumedOnAQuorumOnly(t *testing.T) {
 	for _, extended := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			handle := s.moveOut(10 * time.Second)
-			l := s.resume(s.open(func(i int, n *memnode.Client) Node {
+			c := newMemCluster(t, 3)
+			handle := c.moveOut(10 * time.Second)
+			l := c.resume(c.open(func(i int, n *memnode.Client) Node {
 				if i == 2 {
 					return unlucky(n, 0)
 				}
@@ -159,14 +159,14 @@ func TestResumedOnAQuorumOnly(t *testing.T) {
 					t.Error(err)
 				}
 				time.Sleep(time.Second)
-				if value, _, _ := s.ms[2].Get("redlock:{x}"); !strings.HasPrefix(value, idOf(l)) {
+				if value, _, _ := c.nodes[2].Get("redlock:{x}"); !strings.HasPrefix(value, idOf(l)) {
 					t.Errorf("the third node has %q", value)
 				}
 			}
 			if err := l.Release(t.Context()); err != nil {
 				t.Error(err)
 			}
-			s.wantNothing(3 * time.Second)
+			c.wantNoKeys(3 * time.Second)
 		})
 	}
 }
@@ -175,36 +175,36 @@ func TestResumedOnAQuorumOnly(t *testing.T) {
 // has reached.
 func TestLostAtTheSecondTry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		handle := s.moveOut(10 * time.Second)
-		b := s.open(func(i int, n *memnode.Client) Node {
+		c := newMemCluster(t, 3)
+		handle := c.moveOut(10 * time.Second)
+		b := c.open(func(i int, n *memnode.Client) Node {
 			if i == 0 {
 				return unlucky(n, 900*time.Millisecond)
 			}
 			return unlucky(n, 0)
 		})
-		s.ms[1].Delete("redlock:{x}")
-		s.ms[2].Delete("redlock:{x}")
+		c.nodes[1].Delete("redlock:{x}")
+		c.nodes[2].Delete("redlock:{x}")
 		if l, err := b.Resume(t.Context(), handle, backend.Request{TTL: 30 * time.Second}); err == nil {
 			t.Errorf("resumed as %v", l)
 		}
-		s.wantNothing(3 * time.Second)
+		c.wantNoKeys(3 * time.Second)
 	})
 }
 
 // A resumed lease is extended on all nodes, also where the takeover waits behind a crowd.
 func TestResumedBehindACrowd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		handle := s.moveOut(20 * time.Second)
-		b := s.open(slowFrom(2, 300*time.Microsecond))
-		behindACrowd(s, b)
-		l := s.resume(b, handle, 10*time.Second)
+		c := newMemCluster(t, 3)
+		handle := c.moveOut(20 * time.Second)
+		b := c.open(slowFrom(2, 300*time.Microsecond))
+		behindACrowd(c, b)
+		l := c.resume(b, handle, 10*time.Second)
 		if err := l.Extend(t.Context()); err != nil {
 			t.Error(err)
 		}
 		time.Sleep(5 * time.Second)
-		for i, m := range s.ms {
+		for i, m := range c.nodes {
 			if value, _, _ := m.Get("redlock:{x}"); !strings.HasPrefix(value, idOf(l)) {
 				t.Errorf("node %d has %q", i, value)
 			}
@@ -223,29 +223,29 @@ func slow(ms []*memnode.Node, by time.Duration) {
 // try finds a quorum.
 func TestResumeBesideAQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		handle := s.moveOut(10 * time.Second)
-		s.ms[0].Restart(false)
-		b := s.open(func(i int, n *memnode.Client) Node {
+		c := newMemCluster(t, 3)
+		handle := c.moveOut(10 * time.Second)
+		c.nodes[0].Restart(false)
+		b := c.open(func(i int, n *memnode.Client) Node {
 			if i == 1 {
 				return unlucky(n, 0)
 			}
 			return n
 		})
-		_ = s.resume(b, handle, 10*time.Second).Release(t.Context())
+		_ = c.resume(b, handle, 10*time.Second).Release(t.Context())
 	})
 }
 
 // Where the node that is missing does not come, the quarantine is named beside the context's end.
 func TestResumeNamesTheQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		handle := s.moveOut(10 * time.Second)
-		s.ms[0].Restart(false)
-		s.ms[1].Down(true)
+		c := newMemCluster(t, 3)
+		handle := c.moveOut(10 * time.Second)
+		c.nodes[0].Restart(false)
+		c.nodes[1].Down(true)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, err := s.open(nil).Resume(ctx, handle, backend.Request{TTL: 10 * time.Second})
+		_, err := c.open(nil).Resume(ctx, handle, backend.Request{TTL: 10 * time.Second})
 		for _, want := range []error{context.DeadlineExceeded, backend.ErrQuarantined} {
 			if !errors.Is(err, want) {
 				t.Errorf("%v is not %v", err, want)
@@ -257,10 +257,10 @@ func TestResumeNamesTheQuarantine(t *testing.T) {
 // A takeover that nobody answers ends when its process closes.
 func TestResumeEndsWithItsBackend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		handle := s.moveOut(10 * time.Second)
-		b := s.open(nil)
-		for _, m := range s.ms {
+		c := newMemCluster(t, 3)
+		handle := c.moveOut(10 * time.Second)
+		b := c.open(nil)
+		for _, m := range c.nodes {
 			m.Down(true)
 		}
 		began := time.Now()
@@ -280,25 +280,25 @@ func TestResumedWhileANodeWasDown(t *testing.T) {
 	const ttl = 20 * time.Second
 	for _, extended := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			handle := s.moveOut(ttl)
-			s.ms[2].Down(true)
-			l := s.resume(s.open(nil), handle, ttl)
+			c := newMemCluster(t, 3)
+			handle := c.moveOut(ttl)
+			c.nodes[2].Down(true)
+			l := c.resume(c.open(nil), handle, ttl)
 			time.Sleep(ttl / 4)
-			s.ms[2].Down(false)
+			c.nodes[2].Down(false)
 			if extended {
 				_ = l.Extend(t.Context())
 				time.Sleep(time.Second)
 				_ = l.Extend(t.Context())
 				time.Sleep(time.Second)
-				if value, _, _ := s.ms[2].Get("redlock:{x}"); !strings.HasPrefix(value, idOf(l)) {
+				if value, _, _ := c.nodes[2].Get("redlock:{x}"); !strings.HasPrefix(value, idOf(l)) {
 					t.Errorf("the third node has %q", value)
 				}
 			}
 			if err := l.Release(t.Context()); err != nil {
 				t.Error(err)
 			}
-			s.wantNothing(3 * time.Second)
+			c.wantNoKeys(3 * time.Second)
 		})
 	}
 }

@@ -17,12 +17,12 @@ import (
 // The holder releases between the frame and its undo, so no node names it.
 func TestARefusalByAHolderThatIsGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.open(nil)
-		s.take(b, backend.Request{Name: "y", TTL: 10 * time.Second})
-		s.holdFor(s.open(nil), time.Millisecond)
+		c := newMemCluster(t, 3)
+		b := c.open(nil)
+		c.acquire(b, backend.Request{Name: "y", TTL: 10 * time.Second})
+		c.holdFor(c.open(nil), time.Millisecond)
 		synctest.Wait()
-		s.delay(2 * time.Millisecond)
+		c.delay(2 * time.Millisecond)
 		if _, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, MaxAttempts: 1}); !errors.Is(err, backend.ErrHeld) {
 			t.Errorf("%v, want ErrHeld", err)
 		}
@@ -31,28 +31,28 @@ func TestARefusalByAHolderThatIsGone(t *testing.T) {
 
 func TestThePlaceOfADeadProcessCostsNoAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b, dead := s.open(nil), s.open(nil)
-		s.take(b, backend.Request{Name: "x", TTL: time.Second / 2, NoRenew: true})
+		c := newMemCluster(t, 3)
+		b, dead := c.open(nil), c.open(nil)
+		c.acquire(b, backend.Request{Name: "x", TTL: time.Second / 2, NoRenew: true})
 		go func() { _, _ = dead.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second}) }()
 		synctest.Wait()
 		kill(dead)
 		time.Sleep(time.Second)
-		s.take(b, backend.Request{Name: "x", TTL: time.Second, MaxAttempts: 1})
+		c.acquire(b, backend.Request{Name: "x", TTL: time.Second, MaxAttempts: 1})
 	})
 }
 
 // One node refuses, and on two the frame stores its key and then fails. Each undo wakes the caller.
 func TestFailingFramesOfAWaiterDoNotSpin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, ts := newStreet(t, 5), newTaps()
-		b := s.with(&Config{ConnectWait: time.Second}, only(0, ts.wrap))
-		s.holdFor(s.open(nil), 200*time.Millisecond)
-		s.delay(time.Millisecond)
+		c, ts := newMemCluster(t, 5), newTaps()
+		b := c.openWith(&Config{ConnectWait: time.Second}, only(0, ts.wrap))
+		c.holdFor(c.open(nil), 200*time.Millisecond)
+		c.delay(time.Millisecond)
 		time.AfterFunc(100*time.Millisecond, func() {
-			s.ms[0].Set("redlock:{x}", "other", time.Minute)
-			s.ms[3].Set("redlock:counters", "x", 0)
-			s.ms[4].Set("redlock:counters", "x", 0)
+			c.nodes[0].Set("redlock:{x}", "other", time.Minute)
+			c.nodes[3].Set("redlock:counters", "x", 0)
+			c.nodes[4].Set("redlock:counters", "x", 0)
 		})
 		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: 3 * time.Second})
 		if rounds := ts.count(protocol.Acquire); rounds > 100 || !errors.Is(err, backend.ErrHeld) {
@@ -63,10 +63,10 @@ func TestFailingFramesOfAWaiterDoNotSpin(t *testing.T) {
 
 func TestALeaseDoesNotWaitForOldNews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		s.holdFor(s.open(nil), time.Second)
+		c := newMemCluster(t, 3)
+		c.holdFor(c.open(nil), time.Second)
 		began := time.Now()
-		s.take(s.open(nil), backend.Request{
+		c.acquire(c.open(nil), backend.Request{
 			Name: "x", TTL: 10 * time.Second, MaxAttempts: 100, OnWait: func(backend.Wait) { time.Sleep(time.Second / 2) },
 		})
 		if took := time.Since(began); took > 2*time.Second {
@@ -79,9 +79,9 @@ func TestALeaseDoesNotWaitForOldNews(t *testing.T) {
 func TestTimeoutsDoNotSlide(t *testing.T) {
 	const timeout = time.Second / 2
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		b := s.with(&Config{NodeTimeout: timeout}, nil)
-		s.ms[2].Down(true)
+		c := newMemCluster(t, 3)
+		b := c.openWith(&Config{NodeTimeout: timeout}, nil)
+		c.nodes[2].Down(true)
 		var wg sync.WaitGroup
 		for range 300 {
 			wg.Go(func() {
@@ -99,7 +99,7 @@ func TestTimeoutsDoNotSlide(t *testing.T) {
 func TestAForbiddenUndoIsNotRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var undos atomic.Int64
-		b := newStreet(t, 1).open(func(_ int, n *memnode.Client) Node {
+		b := newMemCluster(t, 1).open(func(_ int, n *memnode.Client) Node {
 			return n.On(memnode.Send, func(r memnode.Request) {
 				if carries(r, protocol.Release) {
 					undos.Add(1)
@@ -165,18 +165,18 @@ func TestEachIsNearestToAnotherNode(t *testing.T) {
 
 func TestAWaitShorterThanARoundTripIsNoOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		s.delay(10 * time.Millisecond)
+		c := newMemCluster(t, 3)
+		c.delay(10 * time.Millisecond)
 		short := backend.Request{Name: "x", TTL: 10 * time.Second, Wait: time.Millisecond}
-		s.take(s.open(nil), short)
-		b := s.open(nil)
+		c.acquire(c.open(nil), short)
+		b := c.open(nil)
 		for _, company := range []string{"alone", "behind a waiter of its process"} {
 			for short.Wait = time.Millisecond; short.Wait < 60*time.Millisecond; short.Wait += 3 * time.Millisecond {
 				if _, err := b.Acquire(t.Context(), short); !errors.Is(err, backend.ErrHeld) {
 					t.Errorf("%s, wait %v: %v", company, short.Wait, err)
 				}
 			}
-			go func() { _, _ = b.Acquire(t.Context(), ofTenSeconds) }()
+			go func() { _, _ = b.Acquire(t.Context(), request10s) }()
 			time.Sleep(time.Second)
 		}
 	})
@@ -185,12 +185,12 @@ func TestAWaitShorterThanARoundTripIsNoOutage(t *testing.T) {
 // Each rival is nearer to one node, and all wait for a frozen one.
 func TestOneOfRivalsWithShortWaitsWins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		s.ms[2].Freeze()
-		defer s.ms[2].Thaw()
+		c := newMemCluster(t, 3)
+		c.nodes[2].Freeze()
+		defer c.nodes[2].Thaw()
 		results := make(chan error)
 		for far := range 2 {
-			b := s.open(only(far, func(_ int, c *memnode.Client) Node { return slowed(c, 5*time.Millisecond, 0) }))
+			b := c.open(only(far, func(_ int, n *memnode.Client) Node { return slowed(n, 5*time.Millisecond, 0) }))
 			go func() {
 				_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: time.Millisecond})
 				results <- err
@@ -204,19 +204,19 @@ func TestOneOfRivalsWithShortWaitsWins(t *testing.T) {
 
 // Nobody has the name in these cases, so a job must not be skipped as if it ran elsewhere.
 func TestOneStrayKeyHidesNoOutage(t *testing.T) {
-	for name, fault := range map[string]func(*street){
-		"late grants": func(s *street) { s.delay(30 * time.Millisecond) },
-		"a key without an end, and a node down": func(s *street) {
-			s.ms[0].Set(keyOfX, "stray", 0)
-			s.ms[1].Down(true)
+	for name, fault := range map[string]func(*memCluster){
+		"late grants": func(c *memCluster) { c.delay(30 * time.Millisecond) },
+		"a key without an end, and a node down": func(c *memCluster) {
+			c.nodes[0].Set(keyOfX, "stray", 0)
+			c.nodes[1].Down(true)
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			s.ms[0].Set(keyOfX, "stray", time.Hour)
-			fault(s)
+			c := newMemCluster(t, 3)
+			c.nodes[0].Set(keyOfX, "stray", time.Hour)
+			fault(c)
 			begun := time.Now()
-			_, err := s.open(nil).Acquire(t.Context(), backend.Request{
+			_, err := c.open(nil).Acquire(t.Context(), backend.Request{
 				Name: "x", TTL: 10 * time.Second, MinValidity: 9640 * time.Millisecond, Wait: time.Minute,
 			})
 			if took := time.Since(begun); !errors.Is(err, backend.ErrNoQuorum) || took > 11*time.Second {
@@ -228,9 +228,9 @@ func TestOneStrayKeyHidesNoOutage(t *testing.T) {
 
 func TestTheTimeoutFollowsAFarNodeThatIsNeeded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		s.ms[1].Delay(400 * time.Millisecond)
-		s.ms[2].Down(true)
-		s.take(s.open(nil), ofTenSeconds)
+		c := newMemCluster(t, 3)
+		c.nodes[1].Delay(400 * time.Millisecond)
+		c.nodes[2].Down(true)
+		c.acquire(c.open(nil), request10s)
 	})
 }

@@ -30,11 +30,11 @@ func slowLooks(by time.Duration) func(int, *memnode.Client) Node {
 
 func TestTheFirstQuestionWaitsForASlowConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		s.take(s.open(nil), ofTenSeconds)
-		s.ms[2].Freeze()
+		c := newMemCluster(t, 3)
+		c.acquire(c.open(nil), request10s)
+		c.nodes[2].Freeze()
 		began := time.Now()
-		status, err := s.open(slowDial(900*time.Millisecond)).Inspect(t.Context(), "x")
+		status, err := c.open(slowDial(900*time.Millisecond)).Inspect(t.Context(), "x")
 		if err != nil || !status.Held || time.Since(began) > 1500*time.Millisecond {
 			t.Errorf("after %v: %+v, %v", time.Since(began), status, err)
 		}
@@ -57,15 +57,15 @@ func TestASlowNewcomerNoticesALeap(t *testing.T) {
 		"the leap is in the doubt": {1900 * ms, nil, slowHellos(1800*ms, 1800*ms, 1800*ms)},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := &street{t: t, ms: []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}}
-			operator := s.open(slowHellos(600*ms, 600*ms, 600*ms)) // too far to record the clocks
+			c := &memCluster{t: t, nodes: []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}}
+			operator := c.open(slowHellos(600*ms, 600*ms, 600*ms)) // too far to record the clocks
 			operator.Init(t.Context(), backend.InitOptions{})
-			s.take(s.open(test.holder), backend.Request{Name: "x", TTL: 30 * time.Second, NoRenew: true})
+			c.acquire(c.open(test.holder), backend.Request{Name: "x", TTL: 30 * time.Second, NoRenew: true})
 			time.Sleep(time.Second)
-			s.ms[0].ShiftClock(test.leap)
-			s.ms[0].Delete(keyOfX)
-			s.ms[2].Delete(keyOfX)
-			if _, err := s.open(test.newcomer).Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: 9 * time.Second}); err == nil {
+			c.nodes[0].ShiftClock(test.leap)
+			c.nodes[0].Delete(keyOfX)
+			c.nodes[2].Delete(keyOfX)
+			if _, err := c.open(test.newcomer).Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: 9 * time.Second}); err == nil {
 				t.Errorf("%s: two holders", name)
 			}
 		})
@@ -75,9 +75,9 @@ func TestASlowNewcomerNoticesALeap(t *testing.T) {
 func TestASlowNewcomerIsServed(t *testing.T) {
 	for _, slow := range []func(int, *memnode.Client) Node{slowDial(1900 * time.Millisecond), slowHellos(time.Second, time.Second, time.Second)} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			s.holdFor(s.open(nil), time.Second)
-			s.take(s.open(slow), ofTenSeconds)
+			c := newMemCluster(t, 3)
+			c.holdFor(c.open(nil), time.Second)
+			c.acquire(c.open(slow), request10s)
 		})
 	}
 }
@@ -86,11 +86,11 @@ func TestASlowNewcomerIsServed(t *testing.T) {
 func TestLeasesOutlastNodesThatAreTooSlowToGrant(t *testing.T) {
 	for _, late := range []time.Duration{1300 * time.Millisecond, 1900 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			b := s.open(nil)
-			l := s.take(b, backend.Request{Name: "x", TTL: 10 * time.Second})
+			c := newMemCluster(t, 3)
+			b := c.open(nil)
+			l := c.acquire(b, backend.Request{Name: "x", TTL: 10 * time.Second})
 			time.Sleep(time.Second)
-			for _, m := range s.ms {
+			for _, m := range c.nodes {
 				m.DelayReplies(late)
 			}
 			time.Sleep(time.Minute)
@@ -99,10 +99,10 @@ func TestLeasesOutlastNodesThatAreTooSlowToGrant(t *testing.T) {
 			if !errors.Is(err, backend.ErrNoQuorum) || !strings.Contains(err.Error(), errClockUnsure.Error()) {
 				t.Errorf("%v late, a new lease: %v", late, err)
 			}
-			for _, m := range s.ms {
+			for _, m := range c.nodes {
 				m.DelayReplies(0)
 			}
-			s.take(b, other)
+			c.acquire(b, other)
 			if err := l.Release(t.Context()); err != nil {
 				t.Errorf("%v late: %v", late, err)
 			}

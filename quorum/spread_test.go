@@ -12,11 +12,11 @@ import (
 const keyOfX = "redlock:{x}"
 
 // onTwo takes a lease that the third node has refused, as it does when a rival tries at the same time.
-func (s *street) onTwo(b *Backend, r backend.Request) backend.Lease {
-	s.ms[2].Set(keyOfX, "a rival", time.Second)
-	defer s.ms[2].Delete(keyOfX)
+func (c *memCluster) onTwo(b *Backend, r backend.Request) backend.Lease {
+	c.nodes[2].Set(keyOfX, "a rival", time.Second)
+	defer c.nodes[2].Delete(keyOfX)
 	defer synctest.Wait()
-	return s.take(b, r)
+	return c.acquire(b, r)
 }
 
 // Faults: F85.
@@ -31,14 +31,14 @@ func TestALeaseOnABareQuorumOutlivesOneOfItsNodes(t *testing.T) {
 			n.Restart(true)
 		},
 	} {
-		for _, r := range []backend.Request{ofTenSeconds, shared("x")} {
+		for _, r := range []backend.Request{request10s, shared("x")} {
 			for _, hold := range []time.Duration{0, time.Minute} {
 				synctest.Test(t, func(t *testing.T) {
-					s := newStreet(t, 3)
-					l := s.onTwo(s.open(nil), r)
-					s.ms[0].Delay(time.Millisecond) // the struck node answers first
-					fault(s.ms[1])
-					defer s.ms[1].Thaw()
+					c := newMemCluster(t, 3)
+					l := c.onTwo(c.open(nil), r)
+					c.nodes[0].Delay(time.Millisecond) // the struck node answers first
+					fault(c.nodes[1])
+					defer c.nodes[1].Thaw()
 					time.Sleep(hold)
 					if err := l.Release(t.Context()); err != nil {
 						t.Errorf("%s, %v, held for %v: %v", name, r.Mode, hold, err)
@@ -51,13 +51,13 @@ func TestALeaseOnABareQuorumOutlivesOneOfItsNodes(t *testing.T) {
 
 func TestAHandleSpreads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		handle, err := s.onTwo(s.open(nil), ofTenSeconds).Handle()
+		c := newMemCluster(t, 3)
+		handle, err := c.onTwo(c.open(nil), request10s).Handle()
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.ms[1].Down(true)
-		if _, err := s.open(nil).Resume(t.Context(), handle, ofTenSeconds); err != nil {
+		c.nodes[1].Down(true)
+		if _, err := c.open(nil).Resume(t.Context(), handle, request10s); err != nil {
 			t.Error(err)
 		}
 	})

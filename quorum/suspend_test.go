@@ -74,10 +74,10 @@ func TestASuspendedMachineLosesItsLeases(t *testing.T) {
 // told in time all the same.
 func TestStoppedBeforeTheTimerIsSet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 1)
-		b := s.open(nil)
+		c := newMemCluster(t, 1)
+		b := c.open(nil)
 		lost := make(chan time.Time, 1)
-		l := s.take(b, backend.Request{Name: "x", TTL: time.Second, NoRenew: true, Lost: func(error) { lost <- time.Now() }})
+		l := c.acquire(b, backend.Request{Name: "x", TTL: time.Second, NoRenew: true, Lost: func(error) { lost <- time.Now() }})
 		until := l.Deadline()
 		time.Sleep(100 * time.Millisecond) // nothing else is due any more
 		b.lockAndReadClock()
@@ -99,9 +99,9 @@ func TestSleepNoticedByAGreeting(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var asleep atomic.Int64
 			log := &eventLog{}
-			b, ms := three(t, &Config{Observer: log.observe})
+			b, ms := newThreeNodeBackend(t, &Config{Observer: log.observe})
 			b.clock = hostclock.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
-			_ = mustTake(t, b, "warm", "").Release(t.Context())
+			_ = mustAcquire(t, b, "warm", "").Release(t.Context())
 			time.Sleep(client.HelloInterval)
 			each := func(do func(*memnode.Node)) {
 				for _, m := range ms {
@@ -137,7 +137,7 @@ func TestSleepNoticedByAGreeting(t *testing.T) {
 func TestASleepThatOneLeaseNoticesEndsTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asleep atomic.Int64
-		b, _ := three(t, nil)
+		b, _ := newThreeNodeBackend(t, nil)
 		b.clock = hostclock.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
 		lostAt := make(chan time.Time, 2)
 		take := func(name string) backend.Lease {
@@ -168,9 +168,9 @@ func TestASleepThatOneLeaseNoticesEndsTheOthers(t *testing.T) {
 func TestSleepDuringAcquire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asleep atomic.Int64
-		b, ms := three(t, nil)
+		b, ms := newThreeNodeBackend(t, nil)
 		b.clock = hostclock.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
-		_ = mustTake(t, b, "warm", "").Release(t.Context())
+		_ = mustAcquire(t, b, "warm", "").Release(t.Context())
 		time.Sleep(3 * time.Second)
 		for _, m := range ms {
 			m.Delay(10 * time.Millisecond)
@@ -189,7 +189,7 @@ func TestSleepDuringAcquire(t *testing.T) {
 func TestTheDeadlineIsRightAfterASleep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asleep atomic.Int64
-		b, _ := three(t, nil)
+		b, _ := newThreeNodeBackend(t, nil)
 		b.clock = hostclock.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
 		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoRenew: true})
 		if err != nil {

@@ -23,26 +23,26 @@ func outcomesOf(t *testing.T, err error) [3]backend.Outcome {
 }
 
 // handleBesideAQuarantine returns the handle of a lease that only the second node still has.
-func handleBesideAQuarantine(s *street) string {
-	s.t.Helper()
-	l := s.onTwo(s.open(nil), ofTenSeconds)
-	s.ms[2].Down(true)
+func handleBesideAQuarantine(c *memCluster) string {
+	c.t.Helper()
+	l := c.onTwo(c.open(nil), request10s)
+	c.nodes[2].Down(true)
 	handle, err := l.Handle()
 	if err != nil {
-		s.t.Fatal(err)
+		c.t.Fatal(err)
 	}
-	s.ms[2].Down(false)
-	s.ms[0].Restart(false)
+	c.nodes[2].Down(false)
+	c.nodes[0].Restart(false)
 	return handle
 }
 
 func TestANameIsHeldWhileANodeOfItsLeaseIsInQuarantine(t *testing.T) {
 	for _, r := range []backend.Request{{Wait: time.Second}, {NoWait: true}} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStreet(t, 3)
-			handleBesideAQuarantine(s)
+			c := newMemCluster(t, 3)
+			handleBesideAQuarantine(c)
 			r.Name, r.TTL = "x", 2*time.Second
-			_, err := s.open(nil).Acquire(t.Context(), r)
+			_, err := c.open(nil).Acquire(t.Context(), r)
 			if !errors.Is(err, backend.ErrHeld) || errors.Is(err, backend.ErrQuarantined) {
 				t.Errorf("wait %v: %v", r.Wait, err)
 			}
@@ -52,9 +52,9 @@ func TestANameIsHeldWhileANodeOfItsLeaseIsInQuarantine(t *testing.T) {
 
 func TestAHandleIsReleasedOnceBesideAQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		handle := handleBesideAQuarantine(s)
-		b := s.open(nil)
+		c := newMemCluster(t, 3)
+		handle := handleBesideAQuarantine(c)
+		b := c.open(nil)
 		if err := b.ReleaseHandle(t.Context(), handle); err != nil {
 			t.Error(err)
 		}
@@ -66,10 +66,10 @@ func TestAHandleIsReleasedOnceBesideAQuarantine(t *testing.T) {
 
 func TestAFailedBreakSaysWhichNodeCarriedItOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		handleBesideAQuarantine(s)
-		s.ms[2].Down(true)
-		err := s.open(nil).Break(t.Context(), "x", false)
+		c := newMemCluster(t, 3)
+		handleBesideAQuarantine(c)
+		c.nodes[2].Down(true)
+		err := c.open(nil).Break(t.Context(), "x", false)
 		if outcomesOf(t, err) != [3]backend.Outcome{backend.OutcomeQuarantined, backend.OutcomeGranted, backend.OutcomeFailed} {
 			t.Error(err)
 		}
@@ -83,11 +83,11 @@ func lateThird() func(int, *memnode.Client) Node {
 
 func TestExtendOfABrokenLeaseWaitsForTheAnswerThatTells(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		l := s.take(s.open(lateThird()), ofTenSeconds)
+		c := newMemCluster(t, 3)
+		l := c.acquire(c.open(lateThird()), request10s)
 		time.Sleep(time.Second)
-		s.ms[0].Down(true)
-		if err := s.open(nil).Break(t.Context(), "x", false); err != nil {
+		c.nodes[0].Down(true)
+		if err := c.open(nil).Break(t.Context(), "x", false); err != nil {
 			t.Fatal(err)
 		}
 		if err := l.Extend(t.Context()); !errors.Is(err, backend.ErrLost) {
@@ -98,11 +98,11 @@ func TestExtendOfABrokenLeaseWaitsForTheAnswerThatTells(t *testing.T) {
 
 func TestAFailedExtendShowsNoEarlierGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreet(t, 3)
-		l := s.take(s.open(lateThird()), ofTenSeconds)
+		c := newMemCluster(t, 3)
+		l := c.acquire(c.open(lateThird()), request10s)
 		time.Sleep(time.Second)
-		s.ms[0].Down(true)
-		s.ms[1].Down(true)
+		c.nodes[0].Down(true)
+		c.nodes[1].Down(true)
 		err := l.Extend(t.Context())
 		if outcomesOf(t, err) != [3]backend.Outcome{backend.OutcomeFailed, backend.OutcomeFailed, backend.OutcomeOpen} {
 			t.Error(err)

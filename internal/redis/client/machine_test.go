@@ -9,76 +9,76 @@ import (
 )
 
 func TestCallersShareAFlight(t *testing.T) {
-	r := newRig(t, 0)
-	a, b := r.hold("a", 0), r.hold("b", 0)
-	r.begin("c")
-	r.Do(r.now, a, EventRelease)
-	r.Do(r.now, r.begin("cancelled before it is written"), EventCancel)
-	r.begin("d")
-	r.Do(r.now, b, EventExtend)
-	r.land(r.take(0, "extend release 2*acquire"))
-	if r.take(0, ""); r.Busy() {
+	h := newTestHost(t, 0)
+	a, b := h.hold("a", 0), h.hold("b", 0)
+	h.begin("c")
+	h.Do(h.now, a, EventRelease)
+	h.Do(h.now, h.begin("cancelled before it is written"), EventCancel)
+	h.begin("d")
+	h.Do(h.now, b, EventExtend)
+	h.land(h.take(0, "extend release 2*acquire"))
+	if h.take(0, ""); h.Busy() {
 		t.Error("the client is busy although all is answered")
 	}
 }
 
 func TestRoundsAreBounded(t *testing.T) {
-	r := newRig(t, 0)
-	r.begin("first")
-	f := r.take(0, "acquire")
+	h := newTestHost(t, 0)
+	h.begin("first")
+	f := h.take(0, "acquire")
 	for i := range maxRounds - 1 {
-		r.begin(strconv.Itoa(i))
+		h.begin(strconv.Itoa(i))
 	}
-	next, last := r.begin("next"), r.begin("last")
+	next, last := h.begin("next"), h.begin("last")
 	if !next.Queued() {
 		t.Error("a round too many has begun")
 	}
-	if r.land(f); next.Queued() || !last.Queued() {
+	if h.land(f); next.Queued() || !last.Queued() {
 		t.Errorf("after one round has ended: next is queued %t, last %t", next.Queued(), last.Queued())
 	}
 }
 
 func TestFlightsAreBoundedAndExtensionsPassTheRest(t *testing.T) {
-	r := newRig(t, 0)
-	a, full := r.hold("a", 0), strconv.Itoa(maxOthers)+"*acquire"
+	h := newTestHost(t, 0)
+	a, full := h.hold("a", 0), strconv.Itoa(maxOthers)+"*acquire"
 	for i := range maxRounds {
-		r.begin(strconv.Itoa(i))
+		h.begin(strconv.Itoa(i))
 	}
-	first := r.take(0, full)
+	first := h.take(0, full)
 	for range minInFlight - 1 {
-		r.take(0, full)
+		h.take(0, full)
 	}
-	r.take(0, "")
-	r.Do(r.now, a, EventExtend)
-	r.land(first)
-	r.take(0, "extend "+full)
+	h.take(0, "")
+	h.Do(h.now, a, EventExtend)
+	h.land(first)
+	h.take(0, "extend "+full)
 }
 
 func TestSilentNodeGetsOnlyReleases(t *testing.T) {
-	r := newRig(t, 0, 0, 0)
-	a := r.hold("a", 0, 1)
-	owed := r.take(2, "acquire")
-	if r.pass(rigTimeout - 1); !r.Busy() {
+	h := newTestHost(t, 0, 0, 0)
+	a := h.hold("a", 0, 1)
+	owed := h.take(2, "acquire")
+	if h.pass(testNodeTimeout - 1); !h.Busy() {
 		t.Error("the node is not waited for")
 	}
-	if r.pass(1); r.Busy() || a.Outcome(2).Fault.Kind != FaultTimeout {
-		t.Errorf("after the timeout: busy %t, %+v", r.Busy(), a.Outcome(2))
+	if h.pass(1); h.Busy() || a.Outcome(2).Fault.Kind != FaultTimeout {
+		t.Errorf("after the timeout: busy %t, %+v", h.Busy(), a.Outcome(2))
 	}
-	r.hold("b", 0, 1)
-	r.Do(r.now, a, EventRelease)
-	r.take(2, "release")
-	r.land(owed)
-	r.take(2, "acquire")
+	h.hold("b", 0, 1)
+	h.Do(h.now, a, EventRelease)
+	h.take(2, "release")
+	h.land(owed)
+	h.take(2, "acquire")
 }
 
 func TestNodeThatStillAnswersIsNotSilent(t *testing.T) {
-	r := newRig(t, 0)
-	r.begin("a")
-	first := r.take(0, "acquire")
-	b := r.begin("b")
-	for _, f := range []*Batch{first, r.take(0, "acquire")} {
-		r.pass(rigTimeout - 1)
-		r.land(f)
+	h := newTestHost(t, 0)
+	h.begin("a")
+	first := h.take(0, "acquire")
+	b := h.begin("b")
+	for _, f := range []*Batch{first, h.take(0, "acquire")} {
+		h.pass(testNodeTimeout - 1)
+		h.land(f)
 	}
 	if !b.Held() {
 		t.Errorf("the second caller has %+v", b.Outcome(0).Fault)
@@ -86,34 +86,34 @@ func TestNodeThatStillAnswersIsNotSilent(t *testing.T) {
 }
 
 func TestReleaseIsRepeatedUntilTheKeyHasExpired(t *testing.T) {
-	r := newRig(t, 0)
-	a := r.hold("a", 0)
-	r.Do(r.now, a, EventRelease)
-	for i := 0; a.MayRemain(r.now); i++ {
-		r.HandleFailure(r.now, r.take(0, "release"), &Fault{Kind: FaultDown}, true)
-		if r.Busy() != (i < awaitedRetries) {
-			t.Errorf("after failure %d: busy %t", i, r.Busy())
+	h := newTestHost(t, 0)
+	a := h.hold("a", 0)
+	h.Do(h.now, a, EventRelease)
+	for i := 0; a.MayRemain(h.now); i++ {
+		h.HandleFailure(h.now, h.take(0, "release"), &Fault{Kind: FaultDown}, true)
+		if h.Busy() != (i < awaitedRetries) {
+			t.Errorf("after failure %d: busy %t", i, h.Busy())
 		}
-		r.greet(0)
-		r.pass(firstRetryDelay<<min(i, awaitedRetries) - 1)
-		r.take(0, "")
-		r.pass(1)
+		h.admit(0)
+		h.pass(firstRetryDelay<<min(i, awaitedRetries) - 1)
+		h.take(0, "")
+		h.pass(1)
 	}
-	if r.take(0, ""); r.now.Sub(origin) < a.Request().TTL || a.Ending() != EndingUnconfirmed {
-		t.Errorf("given up after %v, with ending %d", r.now.Sub(origin), a.Ending())
+	if h.take(0, ""); h.now.Sub(origin) < a.Request().TTL || a.Ending() != EndingUnconfirmed {
+		t.Errorf("given up after %v, with ending %d", h.now.Sub(origin), a.Ending())
 	}
 }
 
 func TestFrameOnABrokenConnectionIsReleasedTwice(t *testing.T) {
-	r := newRig(t, 0)
-	a := r.begin("a")
-	r.HandleFailure(r.now, r.take(0, "acquire"), &Fault{Kind: FaultDown}, true)
-	r.Do(r.now, a, EventCancel)
-	r.take(0, "")
-	r.greet(0)
-	r.land(r.take(0, "release"))
-	r.pass(straggleFor)
-	if op := r.take(0, "release").Call.Ops[0]; op.ID != a.ID() {
+	h := newTestHost(t, 0)
+	a := h.begin("a")
+	h.HandleFailure(h.now, h.take(0, "acquire"), &Fault{Kind: FaultDown}, true)
+	h.Do(h.now, a, EventCancel)
+	h.take(0, "")
+	h.admit(0)
+	h.land(h.take(0, "release"))
+	h.pass(straggleFor)
+	if op := h.take(0, "release").Call.Ops[0]; op.ID != a.ID() {
 		t.Errorf("the second release is %+v", op)
 	}
 }
@@ -135,67 +135,67 @@ func TestGrantIsNoVoteUnlessTheReplyIsSound(t *testing.T) {
 		"the counter went back": {func(r *protocol.Reply) { r.Answers[0].Counter-- }, FaultRolledBack},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, 0)
-			r.hold("a", 0)
-			a := r.begin("a")
-			r.land(r.take(0, "acquire"), test.change)
-			r.greet(0)
-			r.take(0, "release") // and never the frame again
-			if f := a.Outcome(0).Fault; a.Held() || f == nil || f.Kind != test.want || r.wentBack != (test.want == FaultRolledBack) {
-				t.Errorf("held %t, fault %+v, went back %t", a.Held(), f, r.wentBack)
+			h := newTestHost(t, 0)
+			h.hold("a", 0)
+			a := h.begin("a")
+			h.land(h.take(0, "acquire"), test.change)
+			h.admit(0)
+			h.take(0, "release") // and never the frame again
+			if f := a.Outcome(0).Fault; a.Held() || f == nil || f.Kind != test.want || h.wentBack != (test.want == FaultRolledBack) {
+				t.Errorf("held %t, fault %+v, went back %t", a.Held(), f, h.wentBack)
 			}
 		})
 	}
 }
 
 func TestAnswerUnderWayDoesNotCountAfterDistrust(t *testing.T) {
-	r := newRig(t, 0)
-	a := r.begin("a")
-	f := r.take(0, "acquire")
-	r.Distrust(r.now, 0)
-	if r.land(f); a.Held() {
+	h := newTestHost(t, 0)
+	a := h.begin("a")
+	f := h.take(0, "acquire")
+	h.Distrust(h.now, 0)
+	if h.land(f); a.Held() {
 		t.Error("the lease is held")
 	}
 }
 
 func TestLeaseEndsByTheClockOfEachNode(t *testing.T) {
 	const late = 80 * time.Millisecond
-	r := newRig(t, time.Hour)
-	a := r.begin("a")
-	f, ttl := r.take(0, "acquire"), a.Request().TTL
-	if got, want := f.Call.Ops[0].Expires, clockAt(r.now, time.Hour+ttl)/1000; got != want {
+	h := newTestHost(t, time.Hour)
+	a := h.begin("a")
+	f, ttl := h.take(0, "acquire"), a.Request().TTL
+	if got, want := f.Call.Ops[0].Expires, clockAt(h.now, time.Hour+ttl)/1000; got != want {
 		t.Errorf("the key expires at %d, want %d", got, want)
 	}
-	r.pass(late)
-	if r.land(f); a.ValidUntil() != origin.Add(ttl-late-drift.Margin(ttl)) {
+	h.pass(late)
+	if h.land(f); a.ValidUntil() != origin.Add(ttl-late-drift.Margin(ttl)) {
 		t.Errorf("a frame that was read %v late is valid until %v", late, a.ValidUntil().Sub(origin))
 	}
 }
 
 func TestProposalsFollowTheMajorityOfClocks(t *testing.T) {
-	r := newRig(t, 24*time.Hour, time.Hour, -time.Hour)
+	h := newTestHost(t, 24*time.Hour, time.Hour, -time.Hour)
 	for i := range int64(3) { // callers of one microsecond get different numbers
-		if got, _ := r.Propose(r.now, "a"); int64(got) != clockAt(r.now, time.Hour)+i {
-			t.Errorf("proposal %d is %d µs ahead", i, int64(got)-r.Wall())
+		if got, _ := h.Propose(h.now, "a"); int64(got) != clockAt(h.now, time.Hour)+i {
+			t.Errorf("proposal %d is %d µs ahead", i, int64(got)-h.Wall())
 		}
 	}
-	r.Refuse(r.now, 1, false)
-	r.Refuse(r.now, 2, false)
-	if got, _ := r.Propose(r.now, "a"); int64(got) != r.Wall() {
-		t.Errorf("one clock of three has put the proposal %d µs ahead", int64(got)-r.Wall())
+	h.Refuse(h.now, 1, false)
+	h.Refuse(h.now, 2, false)
+	if got, _ := h.Propose(h.now, "a"); int64(got) != h.Wall() {
+		t.Errorf("one clock of three has put the proposal %d µs ahead", int64(got)-h.Wall())
 	}
 }
 
 // A new process proposes its first token when it knows one clock. That one and its own may both be ahead.
 func TestAnEarlyProposalDoesNotDelayATicket(t *testing.T) {
-	r := newRig(t, 0, -time.Second, -time.Second)
-	r.Refuse(r.now, 1, false)
-	r.Refuse(r.now, 2, false)
-	r.Propose(r.now, "a")
-	r.greet(1)
-	r.greet(2)
+	h := newTestHost(t, 0, -time.Second, -time.Second)
+	h.Refuse(h.now, 1, false)
+	h.Refuse(h.now, 2, false)
+	h.Propose(h.now, "a")
+	h.admit(1)
+	h.admit(2)
 	for i := range int64(3) { // callers of one microsecond keep their order
-		if ahead := int64(r.NextTicket(r.now)) - clockAt(r.now, -time.Second); ahead != i {
+		if ahead := int64(h.NextTicket(h.now)) - clockAt(h.now, -time.Second); ahead != i {
 			t.Errorf("ticket %d is %d µs ahead of the majority's time", i, ahead)
 		}
 	}
@@ -203,59 +203,59 @@ func TestAnEarlyProposalDoesNotDelayATicket(t *testing.T) {
 
 func TestProposalsAreAboveWhatWasSeen(t *testing.T) {
 	const high = protocol.MaxExact - 10
-	r := newRig(t, 0)
-	r.begin("a")
-	r.land(r.take(0, "acquire"), func(r *protocol.Reply) { r.Answers[0].Counter = high })
-	r.land(r.take(0, "raise"))
-	if same, other := r.hold("a", 0).Token(), r.hold("b", 0).Token(); same != high+2 || other >= high {
+	h := newTestHost(t, 0)
+	h.begin("a")
+	h.land(h.take(0, "acquire"), func(r *protocol.Reply) { r.Answers[0].Counter = high })
+	h.land(h.take(0, "raise"))
+	if same, other := h.hold("a", 0).Token(), h.hold("b", 0).Token(); same != high+2 || other >= high {
 		t.Errorf("after token %d the name has %d, and one of another shard %d", high+1, same, other)
 	}
 	for _, floor := range []uint64{high + 5, protocol.MaxExact - 1} {
-		r.Admit(r.now, 0, NodeInfo{Guard: protocol.Guard{Life: "life", Floor: floor, Conf: "conf"}.String()})
-		r.begin("c")
-		if got := r.take(0, "acquire").Call.Ops[0].Token; got != min(floor+1, protocol.MaxExact-1) {
+		h.Admit(h.now, 0, NodeInfo{Guard: protocol.Guard{Life: "life", Floor: floor, Conf: "conf"}.String()})
+		h.begin("c")
+		if got := h.take(0, "acquire").Call.Ops[0].Token; got != min(floor+1, protocol.MaxExact-1) {
 			t.Errorf("over a floor of %d the proposal is %d", floor, got)
 		}
 	}
 }
 
 func TestOnlyTheFirstWaiterEntersAgain(t *testing.T) {
-	r := newRig(t, 0)
-	first := r.begin("a")
-	r.land(r.take(0, "acquire"), func(r *protocol.Reply) { r.Answers[0].Code = protocol.Refused })
-	r.land(r.take(0, "release"))
-	r.begin("a")
-	r.begin("a")
-	r.land(r.take(0, "3*enter"))
-	r.pass(heartbeatInterval)
+	h := newTestHost(t, 0)
+	first := h.begin("a")
+	h.land(h.take(0, "acquire"), func(r *protocol.Reply) { r.Answers[0].Code = protocol.Refused })
+	h.land(h.take(0, "release"))
+	h.begin("a")
+	h.begin("a")
+	h.land(h.take(0, "3*enter"))
+	h.pass(heartbeatInterval)
 	// The others enter only if the node has taken the process for dead.
-	r.land(r.take(0, "enter"), func(r *protocol.Reply) { r.Answers[0].Lapsed = true })
-	r.land(r.take(0, "2*enter"))
-	r.Do(r.now, first, EventCancel)
-	r.land(r.take(0, "release"))
-	r.pass(heartbeatInterval)
-	r.take(0, "enter")
+	h.land(h.take(0, "enter"), func(r *protocol.Reply) { r.Answers[0].Lapsed = true })
+	h.land(h.take(0, "2*enter"))
+	h.Do(h.now, first, EventCancel)
+	h.land(h.take(0, "release"))
+	h.pass(heartbeatInterval)
+	h.take(0, "enter")
 }
 
 func TestPlaceThatNobodyNeedsIsLeft(t *testing.T) {
-	r := newRig(t, 0)
-	r.HandleWake(r.now, 0, protocol.Wake{Name: "a", Place: "gone"})
-	if op := r.take(0, "release").Call.Ops[0]; op.Name != "a" || op.Place != "gone" || op.ID != "" {
+	h := newTestHost(t, 0)
+	h.HandleWake(h.now, 0, protocol.Wake{Name: "a", Place: "gone"})
+	if op := h.take(0, "release").Call.Ops[0]; op.Name != "a" || op.Place != "gone" || op.ID != "" {
 		t.Errorf("the release is %+v", op)
 	}
 }
 
 func TestClosedClientOnlyReleases(t *testing.T) {
-	r := newRig(t, 0)
-	a, b := r.hold("a", 0), r.begin("b")
-	f := r.take(0, "acquire")
-	r.Close(r.now)
-	r.land(f)
-	r.Do(r.now, a, EventExtend)
-	r.Do(r.now, a, EventRelease)
-	r.take(0, "2*release")
-	r.Shutdown(r.now)
-	if b.Held() || !b.MayRemain(r.now) || a.Ending() != EndingUnconfirmed || r.Busy() || r.Due() != 0 {
-		t.Errorf("held %t, may remain %t, ending %d, busy %t, due %d", b.Held(), b.MayRemain(r.now), a.Ending(), r.Busy(), r.Due())
+	h := newTestHost(t, 0)
+	a, b := h.hold("a", 0), h.begin("b")
+	f := h.take(0, "acquire")
+	h.Close(h.now)
+	h.land(f)
+	h.Do(h.now, a, EventExtend)
+	h.Do(h.now, a, EventRelease)
+	h.take(0, "2*release")
+	h.Shutdown(h.now)
+	if b.Held() || !b.MayRemain(h.now) || a.Ending() != EndingUnconfirmed || h.Busy() || h.Due() != 0 {
+		t.Errorf("held %t, may remain %t, ending %d, busy %t, due %d", b.Held(), b.MayRemain(h.now), a.Ending(), h.Busy(), h.Due())
 	}
 }

@@ -15,15 +15,15 @@ func TestInAClusterAReleaseSitsOutAFailover(t *testing.T) {
 		"longer than the lease":   {time.Minute, 10 * time.Second, EndingUnconfirmed},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, 0)
-			r.cfg.InCluster = true
-			r.cfg.ConnectWait = tt.connectWait
-			a := r.hold("a", 0)
-			r.Do(r.now, a, EventRelease)
-			r.HandleFailure(r.now, r.take(0, "release"), &Fault{Kind: FaultDown}, false)
-			r.pass(tt.down)
-			r.greet(0)
-			r.land(r.take(0, "release"))
+			h := newTestHost(t, 0)
+			h.cfg.InCluster = true
+			h.cfg.ConnectWait = tt.connectWait
+			a := h.hold("a", 0)
+			h.Do(h.now, a, EventRelease)
+			h.HandleFailure(h.now, h.take(0, "release"), &Fault{Kind: FaultDown}, false)
+			h.pass(tt.down)
+			h.admit(0)
+			h.land(h.take(0, "release"))
 			if a.phase != phaseDone || a.Ending() != tt.want {
 				t.Errorf("phase %d, ending %d, want ending %d", a.phase, a.Ending(), tt.want)
 			}

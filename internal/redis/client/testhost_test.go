@@ -8,8 +8,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// rig is the Host of a client whose nodes do all that they are asked, when the test says so.
-type rig struct {
+// testHost is the Host of a client whose nodes do all that they are asked, when the test says so.
+type testHost struct {
 	*Machine
 	t   *testing.T
 	now Instant
@@ -19,64 +19,64 @@ type rig struct {
 	wentBack bool
 }
 
-var rigGuard = protocol.Guard{Life: "life", Conf: "conf"}
+var testGuard = protocol.Guard{Life: "life", Conf: "conf"}
 
-// rigTimeout is after how long a node of a rig is silent.
-const rigTimeout = 100 * time.Millisecond
+// testNodeTimeout is after how long a node of a testHost is silent.
+const testNodeTimeout = 100 * time.Millisecond
 
-// newRig has greeted a node for each clock.
-func newRig(t *testing.T, ahead ...time.Duration) *rig {
-	r := &rig{t: t, now: origin, ahead: ahead}
-	r.Machine = NewMachine(Config{
+// newTestHost returns a host with one admitted node for each clock.
+func newTestHost(t *testing.T, ahead ...time.Duration) *testHost {
+	h := &testHost{t: t, now: origin, ahead: ahead}
+	h.Machine = NewMachine(Config{
 		Client: "client", Nodes: len(ahead), Quorum: Majority(len(ahead)), Drift: drift,
-		MaxTTL: time.Minute, NodeTimeout: rigTimeout, ConnectWait: time.Second, CheckTransitions: true,
-	}, r)
+		MaxTTL: time.Minute, NodeTimeout: testNodeTimeout, ConnectWait: time.Second, CheckTransitions: true,
+	}, h)
 	for node := range ahead {
-		r.greet(node)
-		r.SetSubscribed(r.now, node, true)
+		h.admit(node)
+		h.SetSubscribed(h.now, node, true)
 	}
-	return r
+	return h
 }
 
-func (r *rig) Blocked(Instant, int, protocol.Kind) *Fault { return nil }
-func (r *rig) Notify(Instant, *Attempt, Effect)           {}
-func (r *rig) ClockMoved(Instant, int, time.Duration)     {}
-func (r *rig) RolledBack(Instant, int, string)            { r.wentBack = true }
-func (r *rig) BatchFailed(Instant, int, *Fault)           {}
-func (r *rig) Wall() int64                                { return clockAt(r.now, 0) }
+func (h *testHost) Blocked(Instant, int, protocol.Kind) *Fault { return nil }
+func (h *testHost) Notify(Instant, *Attempt, Effect)           {}
+func (h *testHost) ClockMoved(Instant, int, time.Duration)     {}
+func (h *testHost) RolledBack(Instant, int, string)            { h.wentBack = true }
+func (h *testHost) BatchFailed(Instant, int, *Fault)           {}
+func (h *testHost) Wall() int64                                { return clockAt(h.now, 0) }
 
-func (r *rig) greet(node int) {
-	r.ReadClock(r.now, node, r.now, clockAt(r.now, r.ahead[node]))
-	r.Admit(r.now, node, NodeInfo{Guard: rigGuard.String()})
+func (h *testHost) admit(node int) {
+	h.ReadClock(h.now, node, h.now, clockAt(h.now, h.ahead[node]))
+	h.Admit(h.now, node, NodeInfo{Guard: testGuard.String()})
 }
 
 // begin has a caller ask for a name, for 10 s.
-func (r *rig) begin(name string) *Attempt {
-	r.attempts++
-	a := r.NewAttempt(Request{
-		Name: name, ID: fmt.Sprintf("%024x%08x", r.attempts, 0), TTL: 10 * time.Second, MinValidity: time.Second, NoRenew: true,
+func (h *testHost) begin(name string) *Attempt {
+	h.attempts++
+	a := h.NewAttempt(Request{
+		Name: name, ID: fmt.Sprintf("%024x%08x", h.attempts, 0), TTL: 10 * time.Second, MinValidity: time.Second, NoRenew: true,
 	})
-	r.Do(r.now, a, EventBegin)
+	h.Do(h.now, a, EventBegin)
 	return a
 }
 
 // hold returns a lease that the nodes have granted.
-func (r *rig) hold(name string, nodes ...int) *Attempt {
-	r.t.Helper()
-	a := r.begin(name)
+func (h *testHost) hold(name string, nodes ...int) *Attempt {
+	h.t.Helper()
+	a := h.begin(name)
 	for _, node := range nodes {
-		r.land(r.take(node, "acquire"))
+		h.land(h.take(node, "acquire"))
 	}
 	if !a.Held() {
-		r.t.Fatalf("%s is not held: %+v", name, a.Verdict())
+		h.t.Fatalf("%s is not held: %+v", name, a.Verdict())
 	}
 	return a
 }
 
 // take demands the next batch to a node: its operations, as "extend 3*acquire", or "" for none.
-func (r *rig) take(node int, want string) *Batch {
-	r.t.Helper()
-	f, got := r.NextBatch(r.now, node), ""
+func (h *testHost) take(node int, want string) *Batch {
+	h.t.Helper()
+	f, got := h.NextBatch(h.now, node), ""
 	for i, run := 0, 1; f != nil && i < len(f.Call.Ops); i++ {
 		switch ops := f.Call.Ops[i:]; {
 		case len(ops) > 1 && ops[1].Kind == ops[0].Kind:
@@ -88,15 +88,15 @@ func (r *rig) take(node int, want string) *Batch {
 		}
 	}
 	if got = got[min(1, len(got)):]; got != want {
-		r.t.Fatalf("at %v node %d gets %q, want %q", r.now.Sub(origin), node, got, want)
+		h.t.Fatalf("at %v node %d gets %q, want %q", h.now.Sub(origin), node, got, want)
 	}
 	return f
 }
 
 // land answers a batch with success, unless that is changed.
-func (r *rig) land(f *Batch, changes ...func(*protocol.Reply)) {
+func (h *testHost) land(f *Batch, changes ...func(*protocol.Reply)) {
 	var reply protocol.Reply
-	reply.Time, reply.Guard, reply.Life = clockAt(r.now, r.ahead[f.link.node]), rigGuard.String(), rigGuard.Life
+	reply.Time, reply.Guard, reply.Life = clockAt(h.now, h.ahead[f.link.node]), testGuard.String(), testGuard.Life
 	for _, op := range f.Call.Ops {
 		code := protocol.Done
 		if op.Kind == protocol.Acquire {
@@ -107,15 +107,15 @@ func (r *rig) land(f *Batch, changes ...func(*protocol.Reply)) {
 	for _, change := range changes {
 		change(&reply)
 	}
-	r.HandleReply(r.now, f, &reply)
+	h.HandleReply(h.now, f, &reply)
 }
 
 // pass lets time go by, with every timer on time.
-func (r *rig) pass(d time.Duration) {
-	end := r.now.Add(d)
-	for r.Due().Reached(end) {
-		r.now = max(r.now, r.Due())
-		r.Tick(r.now)
+func (h *testHost) pass(d time.Duration) {
+	end := h.now.Add(d)
+	for h.Due().Reached(end) {
+		h.now = max(h.now, h.Due())
+		h.Tick(h.now)
 	}
-	r.now = end
+	h.now = end
 }

@@ -15,12 +15,12 @@ const (
 
 	name = "name"
 	ttl  = 2 * time.Second
-	// start is when a world begins.
+	// start is the time of the first state.
 	start = monotime.Instant(time.Second)
 )
 
-// World says who wants the name, what may go wrong, and which orders are visited.
-type World struct {
+// Config says who wants the name, what may go wrong, and which orders are visited.
+type Config struct {
 	Nodes int
 	// Callers come in this order, each at any moment. They are sorted by their processes.
 	Callers []Caller
@@ -38,7 +38,7 @@ type World struct {
 	// Faults is how many things go wrong at most, each at any moment. Of has their kinds.
 	Faults int
 	Of     []Kind
-	// Within is by when everybody has been served. Zero demands that no timer is needed.
+	// Within is by when every caller has been served. Zero demands that no timer is needed.
 	Within time.Duration
 
 	// Split lets others come between the SET of a frame and its counting.
@@ -64,21 +64,21 @@ type Caller struct {
 }
 
 // giver returns the caller whose lease c takes over, or -1.
-func (w *World) giver(c int) int {
-	if c < len(w.Callers)-1 {
+func (cfg *Config) giver(c int) int {
+	if c < len(cfg.Callers)-1 {
 		return -1
 	}
-	return slices.IndexFunc(w.Callers, func(c Caller) bool { return c.Passes })
+	return slices.IndexFunc(cfg.Callers, func(c Caller) bool { return c.Passes })
 }
 
-func (w *World) processes() int { return w.Callers[len(w.Callers)-1].Process + 1 }
+func (cfg *Config) processes() int { return cfg.Callers[len(cfg.Callers)-1].Process + 1 }
 
-func (w *World) reaches(process, node int) bool { return w.Cut[process]>>node&1 == 0 }
+func (cfg *Config) reaches(process, node int) bool { return cfg.Cut[process]>>node&1 == 0 }
 
 // micros is what the nodes' clocks show at now.
 func micros(now monotime.Instant) int64 { return now.Sub(0).Microseconds() + 9_000_000 }
 
-// state is a world at one moment. Copies share what it points to, so that is never changed.
+// state is all processes, nodes and messages at one moment. Copies share what it points to, so that is never changed.
 type state struct {
 	processes [maxProcesses]*process
 	servers   [maxNodes]*server
@@ -128,10 +128,10 @@ func (w *wire) addTo(s *sum) {
 }
 
 // sum stands for the state. If symmetric, it is the same when nodes change places.
-func (s *state) sum(w *World, symmetric bool) sum {
+func (s *state) sum(cfg *Config, symmetric bool) sum {
 	all := sumOf(s.facts)
-	nodes := make([]sum, w.Nodes, maxNodes)
-	for i, p := range s.processes[:w.processes()] {
+	nodes := make([]sum, cfg.Nodes, maxNodes)
+	for i, p := range s.processes[:cfg.processes()] {
 		all.add(p.rest)
 		for n := range nodes {
 			nodes[n].add(p.nodes[n] ^ s.servers[n].sum)

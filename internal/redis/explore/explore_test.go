@@ -10,35 +10,35 @@ import (
 	"example.com/redlock/internal/testutil/soak"
 )
 
-var all = flag.Bool("explore.all", false, "also the worlds that take seconds")
+var all = flag.Bool("explore.all", false, "also the configurations that take seconds")
 
-// TestWorlds visits every state of small worlds.
-func TestWorlds(t *testing.T) {
+// TestExplore visits every state of small configurations.
+func TestExplore(t *testing.T) {
 	visit(t, small)
 	if *all {
 		visit(t, medium)
 	}
 }
 
-// TestSoakWorlds visits every state of worlds with millions of them.
-func TestSoakWorlds(t *testing.T) {
+// TestSoakExplore visits every state of configurations with millions of them.
+func TestSoakExplore(t *testing.T) {
 	soak.Only(t)
 	visit(t, large)
 }
 
-func visit(t *testing.T, worlds []world) {
+func visit(t *testing.T, configs []namedConfig) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // most of the heap is the memo, which stays
-	for _, w := range worlds {
-		t.Run(w.name, func(t *testing.T) {
-			r, err := Search(&w.World)
+	for _, cfg := range configs {
+		t.Run(cfg.name, func(t *testing.T) {
+			r, err := Search(&cfg.Config)
 			if err != nil {
-				t.Fatalf("world failed: %v", err)
+				t.Fatalf("exploration failed: %v", err)
 			}
-			t.Logf("%d states; everybody is served within %v", r.States, r.Longest.Round(time.Millisecond))
+			t.Logf("%d states; all callers are served within %v", r.States, r.Longest.Round(time.Millisecond))
 			if !r.Sent[protocol.Enter] {
-				t.Error("nobody ever waited in the queue")
+				t.Error("no caller ever waited in the queue")
 			}
-			if (w.Tie || w.Counters != World{}.Counters || w.Floors != World{}.Floors) && !r.Sent[protocol.Raise] {
+			if (cfg.Tie || cfg.Counters != Config{}.Counters || cfg.Floors != Config{}.Floors) && !r.Sent[protocol.Raise] {
 				t.Error("no token was ever raised")
 			}
 		})

@@ -34,14 +34,14 @@ func (x *search) judge(before, s *state) {
 }
 
 // holds reports whether a caller counts itself as a holder. A handle holds until it is taken over.
-func (w *World) holds(s *state, index int) bool {
-	c := w.caller(s, index)
-	handle := c.stage == passing || c.stage == passed && w.caller(s, len(w.Callers)-1).stage < holds
+func (cfg *Config) holds(s *state, index int) bool {
+	c := cfg.caller(s, index)
+	handle := c.stage == passing || c.stage == passed && cfg.caller(s, len(cfg.Callers)-1).stage < holds
 	return (c.stage == holds || handle) && s.now < c.attempt.ValidUntil()
 }
 
-func (w *World) rivals(a, b int) bool {
-	return w.Callers[a].Mode == protocol.Exclusive || w.Callers[b].Mode == protocol.Exclusive
+func (cfg *Config) rivals(a, b int) bool {
+	return cfg.Callers[a].Mode == protocol.Exclusive || cfg.Callers[b].Mode == protocol.Exclusive
 }
 
 // judgeTurn looks at whether a caller has won too early.
@@ -88,9 +88,9 @@ func (x *search) judgeEnd(s *state) {
 }
 
 // unserved returns a caller of a running process that has not had its turn, or -1.
-func (w *World) unserved(s *state) int {
-	for i, c := range w.Callers {
-		if s.runs(c.Process) && w.caller(s, i).stage < holds {
+func (cfg *Config) unserved(s *state) int {
+	for i, c := range cfg.Callers {
+		if s.runs(c.Process) && cfg.caller(s, i).stage < holds {
 			return i
 		}
 	}
@@ -98,12 +98,12 @@ func (w *World) unserved(s *state) int {
 }
 
 // inQueue returns the set of callers that all nodes within their reach have in the queue.
-func (w *World) inQueue(s *state) (set uint8) {
-	for i, c := range w.Callers {
+func (cfg *Config) inQueue(s *state) (set uint8) {
+	for i, c := range cfg.Callers {
 		place := protocol.Place{Waiter: firstID(i)[:protocol.WaiterDigits], Client: clients[c.Process], Mode: c.Mode}.String()
 		set |= 1 << i
-		for n, server := range s.servers[:w.Nodes] {
-			if w.reaches(c.Process, n) && server.node.Score(keys.Queue(name), place) == 0 {
+		for n, server := range s.servers[:cfg.Nodes] {
+			if cfg.reaches(c.Process, n) && server.node.Score(keys.Queue(name), place) == 0 {
 				set &^= 1 << i
 			}
 		}

@@ -9,7 +9,7 @@ import (
 
 // A copy equals its original, and no later step changes a state that the search has kept.
 func TestCopiesShareNothing(t *testing.T) {
-	x := newSearch(&World{Nodes: 3, Callers: long, Faults: 2, Of: network, Within: 3 * lapse})
+	x := newSearch(&Config{Nodes: 3, Callers: long, Faults: 2, Of: network, Within: 3 * lapse})
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for range 10 {
 		s := x.first
@@ -57,15 +57,15 @@ func TestEveryRoleNamesAField(t *testing.T) {
 // Two states that symmetry takes for one must have the same future. Otherwise the search would
 // miss some of the states that it finds without symmetry.
 func TestSymmetryHidesNothing(t *testing.T) {
-	w := &World{Nodes: 2, Callers: ww, Settled: 1}
+	cfg := &Config{Nodes: 2, Callers: ww, Settled: 1}
 	reach := func(symmetric bool) (visited, classes map[sum]bool) {
-		x := newSearch(w)
+		x := newSearch(cfg)
 		visited, classes = map[sum]bool{}, map[sum]bool{}
 		for todo := []state{x.settle()}; len(todo) > 0; todo = todo[1:] {
 			for _, m := range x.possible(nil, &todo[0], x.usual) {
 				s := todo[0]
-				if x.apply(&s, m); !visited[s.sum(w, symmetric)] {
-					visited[s.sum(w, symmetric)], classes[s.sum(w, true)], todo = true, true, append(todo, s)
+				if x.apply(&s, m); !visited[s.sum(cfg, symmetric)] {
+					visited[s.sum(cfg, symmetric)], classes[s.sum(cfg, true)], todo = true, true, append(todo, s)
 				}
 			}
 		}

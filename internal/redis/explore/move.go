@@ -49,12 +49,12 @@ type move struct {
 }
 
 // every lists the moves of the kinds, whether they can happen or not.
-func (w *World) every(kinds ...Kind) (moves []move) {
+func (cfg *Config) every(kinds ...Kind) (moves []move) {
 	for _, k := range kinds {
-		processes, nodes := w.processes(), w.Nodes
+		processes, nodes := cfg.processes(), cfg.Nodes
 		switch k {
 		case come, letGo, Cancel, Break:
-			for i, c := range w.Callers {
+			for i, c := range cfg.Callers {
 				moves = append(moves, move{kind: k, process: uint8(c.Process), caller: uint8(i)})
 			}
 			continue
@@ -74,14 +74,16 @@ func (w *World) every(kinds ...Kind) (moves []move) {
 
 func (s *state) runs(process int) bool { return !s.dead[process] && !s.stopped[process] }
 
-func (w *World) caller(s *state, c int) *caller { return &s.processes[w.Callers[c].Process].callers[c] }
+func (cfg *Config) caller(s *state, c int) *caller {
+	return &s.processes[cfg.Callers[c].Process].callers[c]
+}
 
 // can reports whether a move can happen.
-func (w *World) can(s *state, m move) bool {
+func (cfg *Config) can(s *state, m move) bool {
 	p, wire, runs := s.processes[m.process], &s.wires[m.process][m.node], s.runs(int(m.process))
 	switch m.kind {
 	case come:
-		return s.came == m.caller && (w.giver(int(m.caller)) < 0 || w.caller(s, w.giver(int(m.caller))).stage == passed)
+		return s.came == m.caller && (cfg.giver(int(m.caller)) < 0 || cfg.caller(s, cfg.giver(int(m.caller))).stage == passed)
 	case hear:
 		return runs && len(wire.answers) > 0 && len(wire.answers) >= len(p.requests[m.node][0].call.Ops)
 	case wakeUp, LoseWake:
@@ -95,15 +97,15 @@ func (w *World) can(s *state, m move) bool {
 	case letGo:
 		return runs && p.callers[m.caller].stage == holds && p.callers[m.caller].ends <= s.now
 	case resume:
-		return s.stopped[m.process] && w.unserved(s) < 0
+		return s.stopped[m.process] && cfg.unserved(s) < 0
 	case Cancel:
 		return runs && p.callers[m.caller].stage == waits
 	case Reset:
 		return runs && len(p.requests[m.node]) > 0
 	case Delay:
-		return w.nextTimer(s) > s.now
+		return cfg.nextTimer(s) > s.now
 	case Die, Stop:
-		return runs && p.due != 0 && int(s.came) == len(w.Callers)
+		return runs && p.due != 0 && int(s.came) == len(cfg.Callers)
 	case Break:
 		return p.callers[m.caller].stage == holds
 	}
@@ -111,9 +113,9 @@ func (w *World) can(s *state, m move) bool {
 }
 
 // nextTimer is when a process or a holder has something to do, or zero.
-func (w *World) nextTimer(s *state) (next monotime.Instant) {
-	for i, c := range w.Callers {
-		for _, at := range []monotime.Instant{s.processes[c.Process].due, w.caller(s, i).ends} {
+func (cfg *Config) nextTimer(s *state) (next monotime.Instant) {
+	for i, c := range cfg.Callers {
+		for _, at := range []monotime.Instant{s.processes[c.Process].due, cfg.caller(s, i).ends} {
 			if s.runs(c.Process) && at != 0 && (next == 0 || at < next) {
 				next = at
 			}

@@ -9,7 +9,7 @@ import (
 	"example.com/redlock/internal/testutil/mutant"
 )
 
-// TestMutants demands of each mutant that some world catches it.
+// TestMutants demands of each mutant that some configuration catches it.
 func TestMutants(t *testing.T) {
-	mutant.Suite{Root: "../../..", Caught: regexp.MustCompile("world failed: (.*)")}.Run(t)
+	mutant.Suite{Root: "../../..", Caught: regexp.MustCompile("exploration failed: (.*)")}.Run(t)
 }

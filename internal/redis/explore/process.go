@@ -26,10 +26,10 @@ type process struct {
 	requests [maxNodes][]request
 }
 
-// machine is a client.Client, and what a program has around it.
+// machine is a client.Machine, and what a program has around it.
 type machine struct {
 	index int
-	// callers are those of the world; those of other processes stay zero. They stand before the
+	// callers are those of the configuration; those of other processes stay zero. They stand before the
 	// client, so that a fingerprint numbers the attempts in their order.
 	callers []caller
 	client  *client.Machine
@@ -102,7 +102,7 @@ func (h host) skew() int64 {
 	return 100 * int64(h.index)
 }
 
-func (h host) greet(c *client.Machine, now monotime.Instant, node int) {
+func (h host) admit(c *client.Machine, now monotime.Instant, node int) {
 	if h.reaches(h.index, node) {
 		c.ReadClock(now, node, now, micros(now)+h.skew())
 		c.Admit(now, node, client.NodeInfo{Guard: h.guard(node)})
@@ -116,7 +116,7 @@ func (h host) newProcess() *process {
 		MaxTTL: ttl, ConnectWait: time.Minute,
 	}, h)
 	for n := range h.Nodes {
-		h.greet(c, start, n)
+		h.admit(c, start, n)
 		c.SetSubscribed(start, n, true)
 	}
 	return h.processOf(machine{index: h.index, callers: make([]caller, len(h.Callers)), client: c, batches: make([][]*client.Batch, h.Nodes)})
@@ -151,7 +151,7 @@ func (h host) write(m *machine, now monotime.Instant) {
 		more = false
 		for n := range m.batches {
 			if m.client.Link(n).NeedsHello() {
-				h.greet(m.client, now, n)
+				h.admit(m.client, now, n)
 			}
 			if f := m.client.NextBatch(now, n); f != nil {
 				m.batches[n], more = append(m.batches[n], f), true

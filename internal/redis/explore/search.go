@@ -27,7 +27,7 @@ type Result struct {
 
 // search goes depth first.
 type search struct {
-	*World
+	*Config
 	Result
 	first         state
 	usual, faults []move
@@ -48,9 +48,9 @@ type search struct {
 	running machine
 }
 
-// Search visits every state of a world. The error has the moves that lead to a violation.
-func Search(w *World) (Result, error) {
-	x := newSearch(w)
+// Search visits every state of a configuration. The error has the moves that lead to a violation.
+func Search(cfg *Config) (Result, error) {
+	x := newSearch(cfg)
 	x.visit(x.settle(), x.Detours)
 	x.States = len(x.visited)
 	if x.err != nil {
@@ -59,25 +59,25 @@ func Search(w *World) (Result, error) {
 	return x.Result, nil
 }
 
-func newSearch(w *World) *search {
+func newSearch(cfg *Config) *search {
 	x := &search{
-		World: w, Result: Result{Sent: map[protocol.Kind]bool{}}, visited: map[sum]int8{},
-		usual: w.every(hear, come, wakeUp, read, readStray, tick, letGo, resume), faults: w.every(w.Of...),
-		symmetric: w.Detours == 0, // the fixed order prefers the first node
+		Config: cfg, Result: Result{Sent: map[protocol.Kind]bool{}}, visited: map[sum]int8{},
+		usual: cfg.every(hear, come, wakeUp, read, readStray, tick, letGo, resume), faults: cfg.every(cfg.Of...),
+		symmetric: cfg.Detours == 0, // the fixed order prefers the first node
 		steps:     map[step]*process{}, known: map[fingerprint]*process{}, outcomes: map[sum]*outcome{}, mirror: mirror{},
 	}
 	x.first.now = start
-	for p := range w.processes() {
+	for p := range cfg.processes() {
 		x.first.processes[p] = host{x, p}.newProcess()
 	}
 	var numbers []uint64
-	for n := range w.Nodes {
-		x.first.servers[n] = w.newServer(n)
-		numbers = append(numbers, max(w.Counters[n], w.Floors[n]))
+	for n := range cfg.Nodes {
+		x.first.servers[n] = cfg.newServer(n)
+		numbers = append(numbers, max(cfg.Counters[n], cfg.Floors[n]))
 	}
 	// A number that a quorum has reached may have been a token.
 	slices.Sort(numbers)
-	if ahead := numbers[w.Nodes-client.Majority(w.Nodes)]; ahead > 0 {
+	if ahead := numbers[cfg.Nodes-client.Majority(cfg.Nodes)]; ahead > 0 {
 		x.first.highest = uint64(micros(start)) + ahead
 		x.first.written = x.first.highest
 	}
@@ -99,7 +99,7 @@ func (x *search) settle() state {
 }
 
 func (x *search) visit(s state, detours int8) {
-	key := s.sum(x.World, x.symmetric)
+	key := s.sum(x.Config, x.symmetric)
 	if had, seen := x.visited[key]; seen && had >= detours || x.err != nil {
 		return
 	}

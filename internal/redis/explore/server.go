@@ -39,24 +39,24 @@ type wake struct {
 	sum sum
 }
 
-func (w *World) guard(node int) string {
+func (cfg *Config) guard(node int) string {
 	g := protocol.Guard{Life: "life", Conf: "conf"}
-	if w.Floors[node] > 0 {
-		g.Floor = uint64(micros(start)) + w.Floors[node]
+	if cfg.Floors[node] > 0 {
+		g.Floor = uint64(micros(start)) + cfg.Floors[node]
 	}
 	return g.String()
 }
 
-func (w *World) newServer(node int) *server {
+func (cfg *Config) newServer(node int) *server {
 	n := nodemodel.New("life")
-	n.Set(keys.Guard(), nodemodel.Value{Text: w.guard(node)})
-	if w.Counters[node] > 0 {
-		n.SetScore(keys.Counters(), strconv.Itoa(protocol.Shard(name)), uint64(micros(start))+w.Counters[node])
+	n.Set(keys.Guard(), nodemodel.Value{Text: cfg.guard(node)})
+	if cfg.Counters[node] > 0 {
+		n.SetScore(keys.Counters(), strconv.Itoa(protocol.Shard(name)), uint64(micros(start))+cfg.Counters[node])
 	}
-	if w.Kept > 0 && node < client.Majority(w.Nodes) {
-		n.Set(keys.Kept(name), nodemodel.Value{Text: "kept", Expires: micros(start.Add(w.Kept)) / 1000})
+	if cfg.Kept > 0 && node < client.Majority(cfg.Nodes) {
+		n.Set(keys.Kept(name), nodemodel.Value{Text: "kept", Expires: micros(start.Add(cfg.Kept)) / 1000})
 	}
-	for p := range w.processes() {
+	for p := range cfg.processes() {
 		n.Listen(clients[p], true)
 	}
 	return serverOf(n, 0)

@@ -12,7 +12,7 @@ var phrases = map[Kind]string{
 	read: "node %[2]d reads of process %[1]d", readStray: "node %[2]d reads a stray frame of process %[1]d",
 	tick: "the timer of process %[1]d fires", wait: "all is quiet until %[4]v", Delay: "nothing arrives until %[4]v",
 	LoseWake: "process %[1]d misses a wake of node %[2]d", Reset: "process %[1]d loses its connection to node %[2]d",
-	Die: "process %[1]d dies", Stop: "process %[1]d stops", resume: "process %[1]d goes on",
+	Die: "process %[1]d dies", Stop: "process %[1]d stops", resume: "process %[1]d continues",
 	Break: "the lease of caller %[3]d is broken", Free: "the lease on node %[2]d is deleted",
 }
 

@@ -57,26 +57,26 @@ const (
 	isFree
 )
 
-type world struct {
+type state struct {
 	nodes  [5]modelNode
 	stage  stage
 	acks   uint8
 	losses int
 }
 
-// moves calls next with every world that can follow w.
-func (r rule) moves(w world, next func(what string, node int, w world)) {
-	if v := w; w.stage == isKept || w.stage != isFree && bits.OnesCount8(w.acks) >= r.quorum {
-		v.stage, v.acks = w.stage+1, 0
+// moves calls next with every state that can follow s.
+func (r rule) moves(s state, next func(what string, node int, s state)) {
+	if v := s; s.stage == isKept || s.stage != isFree && bits.OnesCount8(s.acks) >= r.quorum {
+		v.stage, v.acks = s.stage+1, 0
 		for i := range v.nodes {
 			v.nodes[i].young = false
 		}
 		next("stage", int(v.stage), v)
 	}
-	for i, n := range w.nodes[:r.nodes] {
+	for i, n := range s.nodes[:r.nodes] {
 		write := func(what string, during stage, written records) {
-			v := w
-			if v.nodes[i].records = r.merge(n.records, written); w.stage == during {
+			v := s
+			if v.nodes[i].records = r.merge(n.records, written); s.stage == during {
 				v.acks |= 1 << i
 			}
 			next(what, i, v)
@@ -84,41 +84,41 @@ func (r rule) moves(w world, next func(what string, node int, w world)) {
 		if n.leased && !n.out {
 			write("keep at", keeping, records{kept: ours})
 		}
-		if w.stage >= freeing {
+		if s.stage >= freeing {
 			write("free at", freeing, records{freed: ours})
 		}
-		if v := w; w.losses < r.losses {
+		if v := s; s.losses < r.losses {
 			v.losses++
-			v.nodes[i] = modelNode{out: true, young: w.stage == keeping && !r.keepsSlowly || w.stage == freeing}
+			v.nodes[i] = modelNode{out: true, young: s.stage == keeping && !r.keepsSlowly || s.stage == freeing}
 			v.nodes[i].copied = n.copied && r.liftsAnyQuarantine
 			next("forget", i, v)
 		}
 		if n.out {
-			r.restore(w, i, next)
+			r.restore(s, i, next)
 		}
 	}
 }
 
 // restore makes the moves of the client that ends the quarantine of node i.
-func (r rule) restore(w world, i int, next func(string, int, world)) {
-	n, need := w.nodes[i], r.nodes-r.quorum+1
+func (r rule) restore(s state, i int, next func(string, int, state)) {
+	n, need := s.nodes[i], r.nodes-r.quorum+1
 	if r.asksTooFew {
 		need--
 	}
 	switch {
 	case n.copied && !n.young:
-		w.nodes[i] = modelNode{records: n.records}
-		next("lift", i, w)
+		s.nodes[i] = modelNode{records: n.records}
+		next("lift", i, s)
 	case n.copied, n.young && !r.asksEarly:
 	case bits.OnesCount8(n.asked) >= need:
-		w.nodes[i] = modelNode{records: r.merge(n.records, n.read), out: true, young: n.young, copied: true}
-		next("copy to", i, w)
+		s.nodes[i] = modelNode{records: r.merge(n.records, n.read), out: true, young: n.young, copied: true}
+		next("copy to", i, s)
 	default:
-		for j, other := range w.nodes[:r.nodes] {
+		for j, other := range s.nodes[:r.nodes] {
 			if r.copiesNoMarks {
 				other.freed = 0
 			}
-			if v := w; j != i && (!other.out || r.asksAnybody) {
+			if v := s; j != i && (!other.out || r.asksAnybody) {
 				v.nodes[i].asked, v.nodes[i].read = n.asked|1<<j, r.merge(n.read, other.records)
 				next("ask", j, v)
 			}
@@ -127,41 +127,41 @@ func (r rule) restore(w world, i int, next func(string, int, world)) {
 }
 
 // wrong reports whether a kept name could be taken, or a freed one could not.
-func (r rule) wrong(w world) bool {
+func (r rule) wrong(s state) bool {
 	against := 0
-	for _, n := range w.nodes[:r.nodes] {
-		if !n.out && (w.stage == isKept && n.kept != ours || w.stage == isFree && n.kept != 0) {
+	for _, n := range s.nodes[:r.nodes] {
+		if !n.out && (s.stage == isKept && n.kept != ours || s.stage == isFree && n.kept != 0) {
 			against++
 		}
 	}
 	return against > r.nodes-r.quorum
 }
 
-// search returns a shortest way to a wrong world, or nothing, and how many worlds it has seen.
+// search returns a shortest way to a wrong state, or nothing, and how many states it has seen.
 func (r rule) search() (trace string, seen int) {
 	type step struct {
-		world
+		state
 		what       string
 		node, from int
 	}
-	var first world
+	var first state
 	for i := range r.nodes {
 		first.nodes[i].leased = true
 	}
 	first.nodes[0].kept = older
-	steps, known := []step{{world: first}}, map[world]bool{first: true}
+	steps, known := []step{{state: first}}, map[state]bool{first: true}
 	for at := 0; at < len(steps); at++ {
-		if r.wrong(steps[at].world) {
+		if r.wrong(steps[at].state) {
 			var way []string
 			for ; at > 0; at = steps[at].from {
 				way = slices.Insert(way, 0, fmt.Sprint(steps[at].what, " ", steps[at].node))
 			}
 			return strings.Join(way, ", "), len(steps)
 		}
-		r.moves(steps[at].world, func(what string, node int, w world) {
-			if !known[w] {
-				known[w] = true
-				steps = append(steps, step{w, what, node, at})
+		r.moves(steps[at].state, func(what string, node int, s state) {
+			if !known[s] {
+				known[s] = true
+				steps = append(steps, step{s, what, node, at})
 			}
 		})
 	}

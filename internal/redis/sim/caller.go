@@ -34,8 +34,8 @@ func (w *worker) call(lock int, r client.Request, limit monotime.Instant) {
 }
 
 // callerOf returns the caller that an id or a place belongs to, or nil.
-func (w *world) callerOf(id string) *caller {
-	return w.byWaiter[id[:min(len(id), protocol.WaiterDigits)]]
+func (sim *simulation) callerOf(id string) *caller {
+	return sim.byWaiter[id[:min(len(id), protocol.WaiterDigits)]]
 }
 
 func (k *caller) ask(what client.EventKind) { k.machine.Do(k.now, k.attempt, what) }

@@ -126,7 +126,7 @@ type judgement struct {
 	sound bool
 }
 
-// judge looks for what must not be in the history of a run. misled is as in world.
+// judge looks for what must not be in the history of a run. misled is as in simulation.
 func judge(c Config, s Script, history []*Hold, misled bool) judgement {
 	bearable := Broken(c, s) == "" && !misled
 	var j judgement

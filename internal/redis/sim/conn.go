@@ -12,7 +12,7 @@ import (
 // pipe is one direction of a connection. It delivers in order, and only while the link is whole
 // and the reader runs.
 type pipe struct {
-	*world
+	*simulation
 	link     *link
 	reader   *barrier
 	messages []event
@@ -61,8 +61,8 @@ func (p *process) dial(node int) *conn {
 	s, r := cmp.Or(p.oldMasters[node], p.servers[node]), &p.net.routes[p.index][node]
 	c := &conn{
 		process: p, server: s, refused: s.down,
-		there: pipe{world: p.world, link: &r.there, reader: &s.frozen},
-		back:  pipe{world: p.world, link: &r.back, reader: &p.paused},
+		there: pipe{simulation: p.simulation, link: &r.there, reader: &s.frozen},
+		back:  pipe{simulation: p.simulation, link: &r.back, reader: &p.paused},
 	}
 	s.conns = append(s.conns, c)
 	if s.down {

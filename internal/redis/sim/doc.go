@@ -1,8 +1,8 @@
-// Package sim runs the lock in a world made up from one number. One goroutine, one seed, one
+// Package sim runs the lock in a simulation that is generated from one number. One goroutine, one seed, one
 // run: a run that fails once fails again.
 //
 //	make sim SEED=17                         writes down all that happens
-//	make sim SEED=17 SCRIPT='freeze(n0)@1s'  the same world, with other faults
+//	make sim SEED=17 SCRIPT='freeze(n0)@1s'  the same nodes and clients, with other faults
 //
 // A simulated process is a client.Host around the client.Machine that ships. A node is
 // internal/redis/nodemodel. Only hellos, subscriptions and the care of quarantines are the simulator's own.
@@ -17,7 +17,7 @@
 //	worker.go   what a process wants; caller.go is one attempt, register.go what a name guards
 //	checks.go   checks of the history; ledger.go has those of the wire, queuecheck.go of the queue
 //	minority.go runs in which a quorum always votes; verdictcheck.go checks what callers are told
-//	eviction.go, failover.go and besteffort.go are variants of the world
+//	eviction.go, failover.go and besteffort.go are variants of the simulation
 //	counts.go   how often everything occurred
 //	walk.go     tokens alone, without time: short and many; walkloss.go has nodes forget
 //

@@ -22,17 +22,17 @@ func DrawMinority(seed uint64) Config {
 // rotation takes one node after the other out, each as soon as the last is back. A script cannot
 // do that: only the run shows when a quarantine ends.
 type rotation struct {
-	*world
+	*simulation
 	rnd *rand.Rand
 	// well are the nodes that are not out.
 	well []*server
 }
 
 // rotate keeps N − q nodes out, in turns, until the second phase.
-func (w *world) rotate() {
-	r := &rotation{world: w, rnd: stream(w.cfg.Seed, streamScript), well: slices.Clone(w.servers)}
-	for range w.cfg.Nodes - w.cfg.Quorum {
-		r.eventQueue.after(r.net.upTo(w.cfg.MaxTTL), r.takeOut)
+func (sim *simulation) rotate() {
+	r := &rotation{simulation: sim, rnd: stream(sim.cfg.Seed, streamScript), well: slices.Clone(sim.servers)}
+	for range sim.cfg.Nodes - sim.cfg.Quorum {
+		r.eventQueue.after(r.net.upTo(sim.cfg.MaxTTL), r.takeOut)
 	}
 }
 

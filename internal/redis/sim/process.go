@@ -13,7 +13,7 @@ import (
 
 // computer is a client that runs one process after the other.
 type computer struct {
-	*world
+	*simulation
 	index   int
 	rnd     *rand.Rand
 	wall    time.Duration // how wrong its time of day is

@@ -29,7 +29,7 @@ type wait struct {
 }
 
 // unsettle takes in that a node has only just begun to vote, or ceased to.
-func (w *world) unsettle() { w.settled = max(w.settled, w.now.Add(w.cfg.leftover())) }
+func (sim *simulation) unsettle() { sim.settled = max(sim.settled, sim.now.Add(sim.cfg.leftover())) }
 
 // quiet reports whether nothing has been left of the faults of the healed nodes since the caller began.
 func (k *caller) quiet() bool {
@@ -117,10 +117,10 @@ func (k *caller) checkTurn() {
 
 // ticketError is by how much two processes may disagree on the nodes' time. A reading is as old
 // as the last greeting at most.
-func (w *world) ticketError() time.Duration {
+func (sim *simulation) ticketError() time.Duration {
 	var rate float64
-	for _, s := range w.servers {
+	for _, s := range sim.servers {
 		rate = max(rate, s.rate, -s.rate)
 	}
-	return 2*minTimeout + smallStep(w.cfg) + time.Duration(2*rate*float64(checkEvery))
+	return 2*minTimeout + smallStep(sim.cfg) + time.Duration(2*rate*float64(checkEvery))
 }

@@ -15,7 +15,7 @@ import (
 
 // server is a node: the model, and the machine under it.
 type server struct {
-	*world
+	*simulation
 	index  int
 	model  *nodemodel.Node
 	starts int
@@ -45,17 +45,17 @@ type server struct {
 // epoch is the time of day at which runs begin, in microseconds since 1970.
 const epoch = 1_800_000_000_000_000
 
-func newServer(w *world, index int) *server {
+func newServer(sim *simulation, index int) *server {
 	s := &server{
-		world: w, index: index, micros: epoch + w.cfg.NodeOffset[index].Microseconds(), backups: map[Fault]*nodemodel.Node{},
+		simulation: sim, index: index, micros: epoch + sim.cfg.NodeOffset[index].Microseconds(), backups: map[Fault]*nodemodel.Node{},
 		began: map[string]monotime.Instant{},
 	}
 	s.model = nodemodel.New(s.nextRunID())
-	s.model.SetEviction(w.script.evicts(index))
-	if w.cfg.Placement == protocol.BehindSentinel {
+	s.model.SetEviction(sim.script.evicts(index))
+	if sim.cfg.Placement == protocol.BehindSentinel {
 		s.model.NextTerm()
 	}
-	s.setFloor(s.hello(protocol.Hello{Keys: keyspace, Conf: w.cfg.conf(), Intent: protocol.IntentDeclareNew}).Guard)
+	s.setFloor(s.hello(protocol.Hello{Keys: keyspace, Conf: sim.cfg.conf(), Intent: protocol.IntentDeclareNew}).Guard)
 	return s
 }
 

@@ -61,7 +61,7 @@ func TestMinority(t *testing.T) {
 	runSeeds(t, first, count, draw)
 }
 
-// variantSeeds is how many seeds each variant of the world runs.
+// variantSeeds is how many seeds each variant of the simulation runs.
 const variantSeeds = 150
 
 // runVariant is TestSim for another kind of configuration. The fixed seeds must meet what is expected.

@@ -83,13 +83,13 @@ func (s *server) checkCredit(w protocol.Watch) {
 
 // clocksMislead reports whether all clocks that a stamp rests on may show too much time since then.
 // That of the client need not jump for it: it may be ahead of the one that stamped.
-func (w *world) clocksMislead(since monotime.Instant) bool {
+func (sim *simulation) clocksMislead(since monotime.Instant) bool {
 	ahead := 0
-	for _, s := range w.servers {
+	for _, s := range sim.servers {
 		if s.leapt >= since {
 			ahead++
 		}
 	}
-	offsets := w.cfg.ClientOffset
-	return ahead >= w.cfg.Quorum && (w.script.has(Wall) || slices.Max(offsets) > slices.Min(offsets)+2*time.Millisecond)
+	offsets := sim.cfg.ClientOffset
+	return ahead >= sim.cfg.Quorum && (sim.script.has(Wall) || slices.Max(offsets) > slices.Min(offsets)+2*time.Millisecond)
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// threeNodes returns a world in which the clocks are right, and the script for it.
+// threeNodes returns a configuration in which the clocks are right, and the script for it.
 func threeNodes(t *testing.T, seed uint64, clients int, faults string) (Config, Script) {
 	script, err := Parse(faults)
 	if err != nil {
@@ -23,7 +23,7 @@ func threeNodes(t *testing.T, seed uint64, clients int, faults string) (Config, 
 // that in one quarantine.
 func TestStamps(t *testing.T) {
 	const stamped = "restart(n0,keep)@0s crash(c0)@4s "
-	worlds := []string{
+	scripts := []string{
 		"step(n1,+1h)@3s wall(c0,+1h)@3s",
 		"step(n*,+1h)@3s",
 		"step(n0,+1h)@3s wall(c0,+1h)@3s down(n1)@3s down(n2)@3s",
@@ -31,7 +31,7 @@ func TestStamps(t *testing.T) {
 	}
 	first, count, _ := seedRange(40 / raceFactor)
 	runSeeds(t, first, count, func(seed uint64) (Config, Script) {
-		c, script := threeNodes(t, seed, 1, stamped+worlds[seed%uint64(len(worlds))])
+		c, script := threeNodes(t, seed, 1, stamped+scripts[seed%uint64(len(scripts))])
 		c.FaultPeriod = 2 * c.MaxTTL
 		return c, script
 	})

@@ -31,8 +31,8 @@ const ttl = 10 * time.Second
 
 var errDown = errors.New("down")
 
-// rig is an observed Locker on one of the two engines, in virtual time.
-type rig struct {
+// fixture is an observed Locker on one of the two engines, in virtual time.
+type fixture struct {
 	*testing.T
 	lk *redlock.Locker
 	// rival uses the same store, and has no Observer.
@@ -48,91 +48,91 @@ type rig struct {
 	events []redlock.Event
 }
 
-func onBothEngines(t *testing.T, test func(*rig)) {
+func onBothEngines(t *testing.T, test func(*fixture)) {
 	t.Run("quorum", func(t *testing.T) { onQuorum(t, test) })
 	t.Run("driver", func(t *testing.T) { onDriver(t, test) })
 }
 
-func onQuorum(t *testing.T, test func(*rig)) {
+func onQuorum(t *testing.T, test func(*fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{T: t}
+		f := &fixture{T: t}
 		rival, service := locktest.New(t, 3, nil)
-		r.rival = rival
-		r.nodes = service.Nodes
-		r.lk = service.Open(t, &redlock.Options{Observer: r.observe})
-		test(r)
+		f.rival = rival
+		f.nodes = service.Nodes
+		f.lk = service.Open(t, &redlock.Options{Observer: f.observe})
+		test(f)
 	})
 }
 
-func onDriver(t *testing.T, test func(*rig)) {
+func onDriver(t *testing.T, test func(*fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{T: t}
+		f := &fixture{T: t}
 		service := &memstore.Service{}
-		r.rival = r.openDriver(service, nil)
-		r.lk = r.openDriver(service, r.observe)
-		test(r)
+		f.rival = f.openDriver(service, nil)
+		f.lk = f.openDriver(service, f.observe)
+		test(f)
 	})
 }
 
-func (r *rig) openDriver(service *memstore.Service, observer redlock.Observer) *redlock.Locker {
+func (f *fixture) openDriver(service *memstore.Service, observer redlock.Observer) *redlock.Locker {
 	config, err := driver.Configure(&redlock.Options{Observer: observer})
-	r.is(err, nil)
-	lk, err := driver.NewLocker(&memstore.Client{Service: service, Way: r.way}, config)
-	r.is(err, nil)
-	r.Cleanup(func() { _ = lk.Close(context.Background()) })
+	f.is(err, nil)
+	lk, err := driver.NewLocker(&memstore.Client{Service: service, Way: f.way}, config)
+	f.is(err, nil)
+	f.Cleanup(func() { _ = lk.Close(context.Background()) })
 	return lk
 }
 
-func (r *rig) way(_ context.Context, _ string, arrive func() error) error {
-	if err := r.storeErr.Load(); err != nil {
+func (f *fixture) way(_ context.Context, _ string, arrive func() error) error {
+	if err := f.storeErr.Load(); err != nil {
 		return *err
 	}
 	return arrive()
 }
 
 // setDown takes the whole store down, or up again.
-func (r *rig) setDown(down bool) {
-	for _, n := range r.nodes {
+func (f *fixture) setDown(down bool) {
+	for _, n := range f.nodes {
 		n.Down(down)
 	}
-	r.storeErr.Store(nil)
+	f.storeErr.Store(nil)
 	if down {
-		r.storeErr.Store(&errDown)
+		f.storeErr.Store(&errDown)
 	}
 }
 
-func (r *rig) observe(e redlock.Event) {
-	r.mu.Lock()
-	r.events = append(r.events, e)
-	r.mu.Unlock()
-	if hook := r.hook.Load(); hook != nil {
+func (f *fixture) observe(e redlock.Event) {
+	f.mu.Lock()
+	f.events = append(f.events, e)
+	f.mu.Unlock()
+	if hook := f.hook.Load(); hook != nil {
 		(*hook)(e)
 	}
 }
 
 // on makes the Observer call f for each event of a kind.
-func (r *rig) on(kind redlock.EventKind, f func()) {
-	r.hook.Store(new(redlock.Observer(func(e redlock.Event) {
+func (f *fixture) on(kind redlock.EventKind, hook func()) {
+	f.hook.Store(new(redlock.Observer(func(e redlock.Event) {
 		if e.Kind == kind {
-			f()
+			hook()
 		}
 	})))
 }
 
 // heard returns the events of these kinds, once all that are queued have been delivered.
-func (r *rig) heard(kinds ...redlock.EventKind) []redlock.Event {
+func (f *fixture) heard(kinds ...redlock.EventKind) []redlock.Event {
 	synctest.Wait()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(r.events), func(e redlock.Event) bool { return !slices.Contains(kinds, e.Kind) })
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(f.events), func(e redlock.Event) bool { return !slices.Contains(kinds, e.Kind) })
 }
 
-// wantLife lets every lease run out that is not renewed, and checks the beginnings and ends since the
+// wantEvents lets every lease run out that is not renewed, and checks the beginnings and ends since the
 // start. It returns the last of them.
-func (r *rig) wantLife(want string) redlock.Event {
-	r.Helper()
+func (f *fixture) wantEvents(want string) redlock.Event {
+	f.Helper()
 	time.Sleep(3 * ttl)
-	events := r.heard(redlock.EventAcquiring, redlock.EventAcquired, redlock.EventAcquireFailed,
+	events := f.heard(redlock.EventAcquiring, redlock.EventAcquired, redlock.EventAcquireFailed,
 		redlock.EventReleased, redlock.EventMoved, redlock.EventLost)
 	var words []string
 	for _, e := range events {
@@ -143,7 +143,7 @@ func (r *rig) wantLife(want string) redlock.Event {
 		words = append(words, word)
 	}
 	if got := strings.Join(words, ", "); got != want {
-		r.Fatalf("got the events\n%s\nwant\n%s", got, want)
+		f.Fatalf("got the events\n%s\nwant\n%s", got, want)
 	}
 	if len(events) == 0 {
 		return redlock.Event{}
@@ -151,32 +151,32 @@ func (r *rig) wantLife(want string) redlock.Event {
 	return events[len(events)-1]
 }
 
-func (r *rig) acquire(lk *redlock.Locker, o *redlock.AcquireOptions) *redlock.Lease {
-	r.Helper()
-	l, err := lk.Acquire(r.Context(), "x", o)
-	r.is(err, nil)
+func (f *fixture) acquire(lk *redlock.Locker, o *redlock.AcquireOptions) *redlock.Lease {
+	f.Helper()
+	l, err := lk.Acquire(f.Context(), "x", o)
+	f.is(err, nil)
 	return l
 }
 
 // use tries a lock once a second for d, so that the Locker hears from its nodes.
-func (r *rig) use(d time.Duration) {
+func (f *fixture) use(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
-		if l, err := r.lk.Acquire(r.Context(), "x", &redlock.AcquireOptions{Wait: time.Second}); err == nil {
-			_ = l.Release(r.Context()) // a node may fail meanwhile
+		if l, err := f.lk.Acquire(f.Context(), "x", &redlock.AcquireOptions{Wait: time.Second}); err == nil {
+			_ = l.Release(f.Context()) // a node may fail meanwhile
 		}
 	}
 }
 
-func (r *rig) is(got, want error) {
-	r.Helper()
+func (f *fixture) is(got, want error) {
+	f.Helper()
 	if !errors.Is(got, want) {
-		r.Fatalf("got error %v, want %v", got, want)
+		f.Fatalf("got error %v, want %v", got, want)
 	}
 }
 
-func (r *rig) wantTime(what string, got, want time.Duration) {
-	r.Helper()
+func (f *fixture) wantTime(what string, got, want time.Duration) {
+	f.Helper()
 	if got != want {
-		r.Errorf("%s is %v, want %v", what, got, want)
+		f.Errorf("%s is %v, want %v", what, got, want)
 	}
 }

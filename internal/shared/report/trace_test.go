@@ -16,192 +16,192 @@ import (
 )
 
 func TestAReleaseSaysHowLongTheLeaseWasHeld(t *testing.T) {
-	onBothEngines(t, func(r *rig) {
-		l := r.acquire(r.lk, nil)
+	onBothEngines(t, func(f *fixture) {
+		l := f.acquire(f.lk, nil)
 		time.Sleep(time.Minute)
 		var trip time.Duration
-		for _, n := range r.nodes {
+		for _, n := range f.nodes {
 			trip = 5 * time.Millisecond
 			n.Delay(trip)
 		}
-		r.is(l.Release(r.Context()), nil)
-		r.is(l.Release(r.Context()), nil)
-		end := r.wantLife("acquiring, acquired, released")
-		r.wantTime("Held", end.Held, time.Minute)
-		r.wantTime("Took", end.Took, trip)
+		f.is(l.Release(f.Context()), nil)
+		f.is(l.Release(f.Context()), nil)
+		end := f.wantEvents("acquiring, acquired, released")
+		f.wantTime("Held", end.Held, time.Minute)
+		f.wantTime("Took", end.Took, trip)
 		if end.Name != "x" || end.Token != l.Token() {
-			r.Errorf("%+v is about another lease", end)
+			f.Errorf("%+v is about another lease", end)
 		}
 	})
 }
 
 func TestAWaitThatFailsHasAnEnd(t *testing.T) {
-	onBothEngines(t, func(r *rig) {
-		r.acquire(r.rival, nil)
-		_, err := r.lk.Acquire(r.Context(), "x", &redlock.AcquireOptions{Wait: 3 * time.Second})
-		r.is(err, redlock.ErrHeld)
-		end := r.wantLife("acquiring, acquire failed")
-		r.is(end.Err, err)
-		r.wantTime("Took", end.Took, 3*time.Second)
+	onBothEngines(t, func(f *fixture) {
+		f.acquire(f.rival, nil)
+		_, err := f.lk.Acquire(f.Context(), "x", &redlock.AcquireOptions{Wait: 3 * time.Second})
+		f.is(err, redlock.ErrHeld)
+		end := f.wantEvents("acquiring, acquire failed")
+		f.is(end.Err, err)
+		f.wantTime("Took", end.Took, 3*time.Second)
 	})
 }
 
 func TestACallWithBadArgumentsIsNoWait(t *testing.T) {
-	onBothEngines(t, func(r *rig) {
-		_, err := r.lk.Acquire(r.Context(), "", nil)
-		r.is(err, redlock.ErrBadOption)
-		_, err = r.lk.Resume(r.Context(), "no handle", nil)
-		r.is(err, redlock.ErrBadOption)
-		_, err = r.lk.Doctor(r.Context())
-		r.is(err, nil)
-		r.wantLife("")
+	onBothEngines(t, func(f *fixture) {
+		_, err := f.lk.Acquire(f.Context(), "", nil)
+		f.is(err, redlock.ErrBadOption)
+		_, err = f.lk.Resume(f.Context(), "no handle", nil)
+		f.is(err, redlock.ErrBadOption)
+		_, err = f.lk.Doctor(f.Context())
+		f.is(err, nil)
+		f.wantEvents("")
 	})
 }
 
 func TestCallsAfterCloseFail(t *testing.T) {
-	onBothEngines(t, func(r *rig) {
-		handle, err := r.acquire(r.rival, nil).Handle()
-		r.is(err, nil)
-		r.is(r.lk.Close(r.Context()), nil)
-		_, err = r.lk.TryAcquire(r.Context(), "y", nil)
-		r.is(err, redlock.ErrClosed)
-		_, err = r.lk.Resume(r.Context(), handle, nil)
-		r.is(err, redlock.ErrClosed)
-		r.is(r.wantLife("acquiring, acquire failed, acquiring, acquire failed").Err, redlock.ErrClosed)
+	onBothEngines(t, func(f *fixture) {
+		handle, err := f.acquire(f.rival, nil).Handle()
+		f.is(err, nil)
+		f.is(f.lk.Close(f.Context()), nil)
+		_, err = f.lk.TryAcquire(f.Context(), "y", nil)
+		f.is(err, redlock.ErrClosed)
+		_, err = f.lk.Resume(f.Context(), handle, nil)
+		f.is(err, redlock.ErrClosed)
+		f.is(f.wantEvents("acquiring, acquire failed, acquiring, acquire failed").Err, redlock.ErrClosed)
 	})
 }
 
 func TestAHandleEndsTheLeaseAndResumeBeginsAnother(t *testing.T) {
-	onBothEngines(t, func(r *rig) {
-		first := r.acquire(r.lk, nil)
+	onBothEngines(t, func(f *fixture) {
+		first := f.acquire(f.lk, nil)
 		time.Sleep(time.Second)
 		handle, err := first.Handle()
-		r.is(err, nil)
-		r.is(first.Release(r.Context()), nil)
+		f.is(err, nil)
+		f.is(first.Release(f.Context()), nil)
 		_, err = first.Handle()
-		r.is(err, redlock.ErrReleased)
-		second, err := r.lk.Resume(r.Context(), handle, nil)
-		r.is(err, nil)
-		r.is(second.Release(r.Context()), nil)
-		_, err = r.lk.Resume(r.Context(), handle, nil)
-		r.is(err, redlock.ErrLost)
-		r.wantLife("acquiring, acquired, moved, acquiring, acquired, released, acquiring, acquire failed")
-		r.wantTime("Held", r.heard(redlock.EventMoved)[0].Held, time.Second)
+		f.is(err, redlock.ErrReleased)
+		second, err := f.lk.Resume(f.Context(), handle, nil)
+		f.is(err, nil)
+		f.is(second.Release(f.Context()), nil)
+		_, err = f.lk.Resume(f.Context(), handle, nil)
+		f.is(err, redlock.ErrLost)
+		f.wantEvents("acquiring, acquired, moved, acquiring, acquired, released, acquiring, acquire failed")
+		f.wantTime("Held", f.heard(redlock.EventMoved)[0].Held, time.Second)
 	})
 }
 
 func TestALossHasItsReasonAndIsTheOnlyEnd(t *testing.T) {
 	for name, test := range map[string]struct {
 		options redlock.AcquireOptions
-		fault   func(*rig)
+		fault   func(*fixture)
 		want    redlock.LossReason
 	}{
-		"outage":    {fault: func(r *rig) { r.setDown(true) }, want: redlock.LossExpired},
-		"break":     {fault: func(r *rig) { r.is(r.rival.Break(r.Context(), "x", nil), nil) }, want: redlock.LossRemoved},
-		"break now": {fault: (*rig).breakNow, want: redlock.LossRemoved},
+		"outage":    {fault: func(f *fixture) { f.setDown(true) }, want: redlock.LossExpired},
+		"break":     {fault: func(f *fixture) { f.is(f.rival.Break(f.Context(), "x", nil), nil) }, want: redlock.LossRemoved},
+		"break now": {fault: (*fixture).breakNow, want: redlock.LossRemoved},
 		"NoRenew":   {options: redlock.AcquireOptions{NoRenew: true}, want: redlock.LossNotRenewed},
 		"MaxHold":   {options: redlock.AcquireOptions{MaxHold: time.Second}, want: redlock.LossNotRenewed},
 	} {
 		t.Run(name, func(t *testing.T) {
-			onBothEngines(t, func(r *rig) {
-				l := r.acquire(r.lk, &test.options)
+			onBothEngines(t, func(f *fixture) {
+				l := f.acquire(f.lk, &test.options)
 				if test.fault != nil {
-					test.fault(r)
+					test.fault(f)
 				}
 				time.Sleep(2 * ttl)
 				_, err := l.Handle()
-				r.is(err, redlock.ErrLost)
-				r.is(l.Release(r.Context()), redlock.ErrLost)
-				end := r.wantLife("acquiring, acquired, lost (" + string(test.want) + ")")
-				r.is(end.Err, redlock.ErrLost)
+				f.is(err, redlock.ErrLost)
+				f.is(l.Release(f.Context()), redlock.ErrLost)
+				end := f.wantEvents("acquiring, acquired, lost (" + string(test.want) + ")")
+				f.is(end.Err, redlock.ErrLost)
 				if end.Held <= 0 || end.Held > ttl {
-					r.Errorf("held for %v with a TTL of %v", end.Held, ttl)
+					f.Errorf("held for %v with a TTL of %v", end.Held, ttl)
 				}
 			})
 		})
 	}
 }
 
-func (r *rig) breakNow() {
-	r.is(r.rival.Break(r.Context(), "x", &redlock.BreakOptions{Now: true}), nil)
+func (f *fixture) breakNow() {
+	f.is(f.rival.Break(f.Context(), "x", &redlock.BreakOptions{Now: true}), nil)
 }
 
 func TestAReleaseThatFindsTheLossSaysSo(t *testing.T) {
-	onBothEngines(t, func(r *rig) {
-		l := r.acquire(r.lk, nil)
+	onBothEngines(t, func(f *fixture) {
+		l := f.acquire(f.lk, nil)
 		synctest.Wait()
-		r.breakNow()
-		r.is(l.Release(r.Context()), redlock.ErrLost)
-		r.wantLife("acquiring, acquired, released (removed)")
+		f.breakNow()
+		f.is(l.Release(f.Context()), redlock.ErrLost)
+		f.wantEvents("acquiring, acquired, released (removed)")
 	})
 }
 
 // Two calls release at once, as the holder and Close may.
 func TestAReleaseInAnOutageIsNoLoss(t *testing.T) {
-	onBothEngines(t, func(r *rig) {
-		l := r.acquire(r.lk, nil)
-		r.setDown(true)
+	onBothEngines(t, func(f *fixture) {
+		l := f.acquire(f.lk, nil)
+		f.setDown(true)
 		other := make(chan error, 1)
-		go func() { other <- l.Release(r.Context()) }()
-		r.is(l.Release(r.Context()), redlock.ErrNoQuorum)
-		r.is(<-other, redlock.ErrNoQuorum)
-		r.is(r.wantLife("acquiring, acquired, released").Err, redlock.ErrNoQuorum)
+		go func() { other <- l.Release(f.Context()) }()
+		f.is(l.Release(f.Context()), redlock.ErrNoQuorum)
+		f.is(<-other, redlock.ErrNoQuorum)
+		f.is(f.wantEvents("acquiring, acquired, released").Err, redlock.ErrNoQuorum)
 	})
 }
 
 func TestCloseWithAnEndedContextReleases(t *testing.T) {
-	onBothEngines(t, func(r *rig) {
-		r.acquire(r.lk, nil)
-		ctx, cancel := context.WithCancel(r.Context())
+	onBothEngines(t, func(f *fixture) {
+		f.acquire(f.lk, nil)
+		ctx, cancel := context.WithCancel(f.Context())
 		cancel()
-		_ = r.lk.Close(ctx) // it may report the end of ctx
-		r.wantLife("acquiring, acquired, released")
+		_ = f.lk.Close(ctx) // it may report the end of ctx
+		f.wantEvents("acquiring, acquired, released")
 	})
 }
 
 func TestALeaseWhoseBodyOutlastsCloseHasOneEnd(t *testing.T) {
 	for body, end := range map[time.Duration]string{ttl / 2: "released", 2 * ttl: "lost (closed)"} {
-		onBothEngines(t, func(r *rig) {
+		onBothEngines(t, func(f *fixture) {
 			go func() {
-				_ = r.lk.Do(r.Context(), "x", nil, func(context.Context, *redlock.Lease) error {
+				_ = f.lk.Do(f.Context(), "x", nil, func(context.Context, *redlock.Lease) error {
 					time.Sleep(body)
 					return nil
 				})
 			}()
 			synctest.Wait()
-			ctx, cancel := context.WithTimeout(r.Context(), time.Second)
+			ctx, cancel := context.WithTimeout(f.Context(), time.Second)
 			defer cancel()
-			r.is(r.lk.Close(ctx), context.DeadlineExceeded)
-			r.wantLife("acquiring, acquired, " + end)
+			f.is(f.lk.Close(ctx), context.DeadlineExceeded)
+			f.wantEvents("acquiring, acquired, " + end)
 		})
 	}
 }
 
 func TestEachNameOfASetHasItsEvents(t *testing.T) {
-	onBothEngines(t, func(r *rig) {
-		r.acquire(r.rival, nil)
-		_, err := r.lk.AcquireAll(r.Context(), []string{"w", "x", "y"}, &redlock.AcquireOptions{Wait: time.Second})
-		r.is(err, redlock.ErrHeld)
-		r.wantLife("acquiring, acquired, acquiring, acquire failed, released")
+	onBothEngines(t, func(f *fixture) {
+		f.acquire(f.rival, nil)
+		_, err := f.lk.AcquireAll(f.Context(), []string{"w", "x", "y"}, &redlock.AcquireOptions{Wait: time.Second})
+		f.is(err, redlock.ErrHeld)
+		f.wantEvents("acquiring, acquired, acquiring, acquire failed, released")
 	})
 }
 
 func TestAMinHoldThatFailsEndsItsLease(t *testing.T) {
-	onBothEngines(t, func(r *rig) {
-		r.on(redlock.EventAcquired, func() { r.setDown(true) })
-		_, err := r.lk.Acquire(r.Context(), "x", &redlock.AcquireOptions{TTL: 3 * ttl, MinHold: time.Hour})
-		r.is(err, redlock.ErrNoQuorum)
-		r.wantLife("acquiring, acquired, released")
+	onBothEngines(t, func(f *fixture) {
+		f.on(redlock.EventAcquired, func() { f.setDown(true) })
+		_, err := f.lk.Acquire(f.Context(), "x", &redlock.AcquireOptions{TTL: 3 * ttl, MinHold: time.Hour})
+		f.is(err, redlock.ErrNoQuorum)
+		f.wantEvents("acquiring, acquired, released")
 	})
 }
 
 // The Observer is held up in EventAcquired until the lease has run out.
 func TestALossDoesNotOvertakeItsAcquisition(t *testing.T) {
-	onBothEngines(t, func(r *rig) {
-		r.on(redlock.EventAcquired, func() { r.wantLife("acquiring, acquired") })
-		l := r.acquire(r.lk, &redlock.AcquireOptions{NoRenew: true})
-		if end := r.wantLife("acquiring, acquired, lost (not renewed)"); end.Token != l.Token() {
-			r.Errorf("%+v is about another lease", end)
+	onBothEngines(t, func(f *fixture) {
+		f.on(redlock.EventAcquired, func() { f.wantEvents("acquiring, acquired") })
+		l := f.acquire(f.lk, &redlock.AcquireOptions{NoRenew: true})
+		if end := f.wantEvents("acquiring, acquired, lost (not renewed)"); end.Token != l.Token() {
+			f.Errorf("%+v is about another lease", end)
 		}
 	})
 }
@@ -229,11 +229,11 @@ func TestAnObserverThatDoesNotReturnHearsTheEnd(t *testing.T) {
 			redlock.EventReleased:  "acquiring, acquired, released",
 		} {
 			t.Run(how+"/"+string(kind), func(t *testing.T) {
-				onBothEngines(t, func(r *rig) {
-					r.on(kind, abort)
-					survive(func() { _ = r.acquire(r.lk, nil).Release(r.Context()) })
-					r.wantLife(want)
-					r.acquire(r.rival, &redlock.AcquireOptions{Wait: redlock.NoWait})
+				onBothEngines(t, func(f *fixture) {
+					f.on(kind, abort)
+					survive(func() { _ = f.acquire(f.lk, nil).Release(f.Context()) })
+					f.wantEvents(want)
+					f.acquire(f.rival, &redlock.AcquireOptions{Wait: redlock.NoWait})
 				})
 			})
 		}
@@ -243,11 +243,11 @@ func TestAnObserverThatDoesNotReturnHearsTheEnd(t *testing.T) {
 func TestAnOnWaitThatDoesNotReturnEndsTheWait(t *testing.T) {
 	for how, abort := range aborts {
 		t.Run(how, func(t *testing.T) {
-			onBothEngines(t, func(r *rig) {
-				r.acquire(r.rival, nil)
-				survive(func() { r.acquire(r.lk, &redlock.AcquireOptions{OnWait: func(redlock.Wait) { abort() }}) })
-				if end := r.wantLife("acquiring, acquire failed"); end.Err == nil {
-					r.Error("the end has no error")
+			onBothEngines(t, func(f *fixture) {
+				f.acquire(f.rival, nil)
+				survive(func() { f.acquire(f.lk, &redlock.AcquireOptions{OnWait: func(redlock.Wait) { abort() }}) })
+				if end := f.wantEvents("acquiring, acquire failed"); end.Err == nil {
+					f.Error("the end has no error")
 				}
 			})
 		})
@@ -255,10 +255,10 @@ func TestAnOnWaitThatDoesNotReturnEndsTheWait(t *testing.T) {
 }
 
 func TestAGoexitInTheBackgroundCostsNoLaterEvent(t *testing.T) {
-	onBothEngines(t, func(r *rig) {
-		r.on(redlock.EventNodeVoting, runtime.Goexit)
-		r.acquire(r.lk, &redlock.AcquireOptions{NoRenew: true})
-		r.wantLife("acquiring, acquired, lost (not renewed)")
+	onBothEngines(t, func(f *fixture) {
+		f.on(redlock.EventNodeVoting, runtime.Goexit)
+		f.acquire(f.lk, &redlock.AcquireOptions{NoRenew: true})
+		f.wantEvents("acquiring, acquired, lost (not renewed)")
 	})
 }
 
