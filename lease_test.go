@@ -237,7 +237,7 @@ func TestExtendAndReleaseActOnOneAcquisition(t *testing.T) {
 }
 
 // Faults: B45.
-func TestExtendNeverTakesAnew(t *testing.T) {
+func TestExtendNeverTakesAgain(t *testing.T) {
 	for _, stolen := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			lk, s := locktest.New(t, 3, nil)

@@ -10,7 +10,7 @@ import (
 	"example.com/redlock/fence"
 )
 
-// Backend takes, keeps and gives back leases. Its methods may be called from
+// Backend acquires, renews and releases leases. Its methods may be called from
 // any goroutine.
 type Backend interface {
 	// Acquire takes the name in r. It returns a lease and a nil error, or a
@@ -23,15 +23,15 @@ type Backend interface {
 	// It uses r.TTL, r.MinValidity, r.Owner, r.NoRenew and r.Lost; the name is
 	// the handle's. A handle works once: a second Resume, or one that comes
 	// after the lease has ended, gets ErrLost. If it fails for another reason
-	// nobody else gets the name before the lease would have ended.
+	// no other client gets the name before the lease would have ended.
 	Resume(ctx context.Context, handle string, r Request) (Lease, error)
-	// ReleaseHandle gives back the lease that a handle stands for, also one that
+	// ReleaseHandle releases the lease that a handle stands for, also one that
 	// was broken, without taking it over. ErrLost if it had ended.
 	ReleaseHandle(ctx context.Context, handle string) error
 	// Inspect says who holds a name, as far as a quorum can tell.
 	Inspect(ctx context.Context, name string) (Status, error)
 	// List says who has which of the names that match pattern, sorted by name:
-	// what Inspect says of each, without the names that nobody has. pattern is
+	// what Inspect says of each, without the names that are free. pattern is
 	// a glob on bytes: * for any number of them, ? for one, [abc] [a-z] [^a-z]
 	// for one of a class, a backslash before what is to stand for itself; empty,
 	// it matches all. One that cannot be read is an ErrBadOption. What was found
@@ -44,12 +44,12 @@ type Backend interface {
 	// Nodes asks every node who it is and whether it accepts our configuration.
 	// It changes nothing.
 	Nodes(ctx context.Context) []NodeState
-	// Doctor puts every node to every check: what is wrong, and what to do. It
-	// changes nothing, and takes a second or two. The findings come in the order
-	// of the nodes, then those about all of them; they are complete, what is well
-	// included, but for checks whose outcome nothing tells, as of a node that does
-	// not answer. The error is an ErrNoQuorum if nothing could be locked, as the
-	// nodes are; the findings come with it.
+	// Doctor checks every node and suggests a fix for each problem. Except on Redis,
+	// it also takes and releases a test lock. The findings come in the order of the
+	// nodes, followed by the findings about all of them. They include the checks that
+	// passed, but not the checks that could not run, for example on a node that does
+	// not answer. If the nodes could not grant a lock at present, the error is an
+	// ErrNoQuorum, and the findings are returned with it.
 	Doctor(ctx context.Context) ([]Finding, error)
 	// Init declares new nodes: blank ones take our configuration and vote. A
 	// blank node among others that are in use is put in quarantine instead.
@@ -127,8 +127,8 @@ type Wait struct {
 // StopRenewal or its loss.
 type Lease interface {
 	Token() fence.Token
-	// TokenByClock reports that the order of the token, among those of before some
-	// loss, rests on the clock of a node that had lost its counters.
+	// TokenByClock reports that a node has lost its counters, so that only its clock
+	// ensures that the token is above the tokens from before the loss.
 	TokenByClock() bool
 	// Deadline is the end of the validity, as a time with a monotonic reading.
 	// It moves with each extension.
@@ -138,7 +138,7 @@ type Lease interface {
 	// StopRenewal ends the renewal for good: the lease ends by its deadline,
 	// which only Extend moves from then on.
 	StopRenewal()
-	// Release gives the name back. It works on a dead ctx too, in bounded time.
+	// Release frees the name. It works on a dead ctx too, in bounded time.
 	// A second call returns what the first returned.
 	Release(ctx context.Context) error
 	// Handle moves the lease out of this process: renewal has ended when it
@@ -167,8 +167,8 @@ type Status struct {
 	// Broken reports that the lease cannot be extended any more.
 	Broken bool
 	// Kept reports that the holder has ended, and the name is kept for the rest of a minimum
-	// hold: for Remaining. It comes with Held or Partial. Owner, Token and Since are those of
-	// the holder that was.
+	// hold: for Remaining. It comes with Held or Partial. Owner, Token and Since describe
+	// the last holder.
 	Kept bool
 	// Owner is the holder's owner label.
 	Owner string
@@ -181,7 +181,7 @@ type Status struct {
 	Token fence.Token
 	// Since is about when the lease was taken, or zero if that is unknown. No node stores
 	// it. It is estimated from the token, which comes from the nodes' clocks unless a
-	// counter was ahead of them. Resume sets it anew.
+	// counter was ahead of them. Resume resets it.
 	Since time.Time
 	// Remaining is the time until a quorum of nodes is free again, unless the lease is
 	// extended. It is -1 if they will never be.
@@ -209,14 +209,14 @@ type Waiter struct {
 
 // InitOptions says how nodes are declared.
 type InitOptions struct {
-	// Force ends the quarantine of nodes, so that they vote at once. Use it only if nobody
-	// holds a lease: otherwise two may hold one name.
+	// Force ends the quarantine of nodes, so that they vote at once. Use it only if no
+	// lease is held: otherwise two clients may hold one name.
 	Force bool
 	// Durable marks the nodes as ones that forget nothing when they restart, so that they
 	// vote at once. Forgetful takes that back. A node must append every write to a file and
 	// sync it before it answers (appendonly yes, appendfsync always, no-appendfsync-on-rewrite
 	// no). Clients check that now and after every restart. The operator makes sure that the
-	// disk does not lie, and that nobody puts an older copy back. A marked node grants nothing
+	// disk does not lie, and that no older copy is restored. A marked node grants nothing
 	// while appendonly is no, and keeps its mark.
 	Durable, Forgetful bool
 }
@@ -241,7 +241,7 @@ type NodeState struct {
 	// HasRecords reports that the node had been declared before.
 	HasRecords bool
 	// ByClock reports that the order of tokens depends on the node's clock: it lost its
-	// counters, and too few others could tell it where to go on.
+	// counters, and too few others could tell it where to continue.
 	ByClock bool
 	// RunID identifies the server's process, and Version its software.
 	RunID, Version string

@@ -9,7 +9,7 @@ const (
 	SeverityOK Severity = "ok"
 	// SeverityHint: worth knowing; nothing has to be done.
 	SeverityHint Severity = "hint"
-	// SeverityWarning: locks work, but this should be mended.
+	// SeverityWarning: locks work, but this should be fixed.
 	SeverityWarning Severity = "warning"
 	// SeverityFailure: the node does not vote, or, about all nodes, nothing can be
 	// locked.

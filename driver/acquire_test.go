@@ -50,7 +50,7 @@ func TestValidityCountsFromTheSend(t *testing.T) {
 	})
 }
 
-func TestALateWinIsRenewedOrTakenAnew(t *testing.T) {
+func TestALateWinIsRenewedOrTakenAgain(t *testing.T) {
 	for _, delay := range []time.Duration{ttl - time.Second, ttl + time.Second} {
 		run(t, func(f *fixture) {
 			f.next(1, "Try", answersAfter(delay))

@@ -192,7 +192,7 @@ func (c *Candidate) isFinal(err error) bool {
 			return false
 		}
 	}
-	// A store that was fit will be mended. If all candidates left meanwhile, nobody would lead then.
+	// A store that was fit will be repaired. If all candidates left meanwhile, nobody would lead then.
 	return errors.Is(err, redlock.ErrUnfit) && !c.served
 }
 

@@ -115,7 +115,7 @@ func (n *Node) Evict() {
 	n.model.EvictExpiring(n.now())
 }
 
-// Promote makes the node a master anew that was a replica meanwhile, and came
+// Promote makes the node a master again. It was a replica meanwhile, and came
 // back with the data it has.
 func (n *Node) Promote() {
 	n.mu.Lock()

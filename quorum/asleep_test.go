@@ -20,7 +20,7 @@ func (c *memCluster) sleep(suspend func(time.Duration), d time.Duration) {
 	}
 }
 
-// A caller has the vote of node 0, and sleeps while it still greets the others. Meanwhile the name
+// A caller has the vote of node 0, and sleeps while it still checks the others. Meanwhile the name
 // is kept on nodes 0 and 1.
 // Faults: F87.
 func TestAnExpiredVoteGivesNoKeptNameAway(t *testing.T) {

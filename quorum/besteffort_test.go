@@ -24,7 +24,7 @@ func TestBestEffortVotesAtOnce(t *testing.T) {
 		"flushed":    (*memnode.Node).Wipe,
 		"promoted":   (*memnode.Node).Promote,
 		"evicting":   (*memnode.Node).Evict,
-		"clock leap": func(m *memnode.Node) { m.ShiftClock(time.Hour) },
+		"clock jump": func(m *memnode.Node) { m.ShiftClock(time.Hour) },
 	} {
 		for _, declared := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// A node expires leases by its own clock, so a clock that leaps ahead ends them early. A movement
+// A node expires leases by its own clock, so a clock that jumps ahead ends them early. A movement
 // is noticed in two ways:
 //
 //   - The machine compares the time in each reply with our clock, and calls host.ClockMoved.
@@ -171,7 +171,7 @@ func (p *peer) storeClockRecord(record client.ClockRecord) {
 	p.startHello()
 }
 
-// clockError describes a movement of the node's clock for the user. by is positive for a leap
+// clockError describes a movement of the node's clock for the user. by is positive for a jump
 // ahead, and zero if the direction is not known. b.mu is held.
 func (p *peer) clockError(by time.Duration) *backend.ClockError {
 	e := &backend.ClockError{By: by}

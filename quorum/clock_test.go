@@ -90,7 +90,7 @@ func TestAClockThatOnlyWeHaveSeenMove(t *testing.T) {
 }
 
 // The clock returns before the survey has ended. The lease has ended on its node all the same.
-func TestALeapThatIsTakenBack(t *testing.T) {
+func TestAJumpThatIsTakenBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(nil)
@@ -131,8 +131,8 @@ func TestAShortGrantIsRenewedInTime(t *testing.T) {
 }
 
 // Our own clock stood still for a moment. The first round meets a majority of the
-// nodes, whose clocks seem to have leapt, and is lost before the others are asked. That
-// theirs leapt alike comes out all the same, and at once.
+// nodes, whose clocks seem to have jumped, and is lost before the others are asked. That
+// theirs jumped alike comes out all the same, and at once.
 func TestOwnClockIsToldFromThoseOfTheFirstNodes(t *testing.T) {
 	for _, n := range []int{3, 5} {
 		synctest.Test(t, func(t *testing.T) {
@@ -212,9 +212,9 @@ func TestOwnClockIsToldWithoutAMinority(t *testing.T) {
 	}
 }
 
-// The clock of one node leaps alone. Whatever else is up, a lease does not count on it
+// The clock of one node jumps alone. Whatever else is up, a lease does not count on it
 // any more; and while all others hang, it is not taken for ours.
-func TestALeaseDropsANodeThatLeapt(t *testing.T) {
+func TestALeaseDropsANodeThatJumped(t *testing.T) {
 	for _, hang := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			log := &eventLog{}
@@ -242,7 +242,7 @@ func TestALeaseDropsANodeThatLeapt(t *testing.T) {
 			ms[1].Delete("redlock:{held}")
 			time.Sleep(15 * time.Second) // past a renewal, and within the TTL
 			if time.Until(l.Deadline()) > 0 {
-				t.Errorf("others hang %v: the lease counts on a node that leapt", hang)
+				t.Errorf("others hang %v: the lease counts on a node that jumped", hang)
 			}
 			_ = l.Release(t.Context())
 			_ = b.Close(t.Context())
@@ -250,7 +250,7 @@ func TestALeaseDropsANodeThatLeapt(t *testing.T) {
 	}
 }
 
-// Clients that learned of a quarantine together look after it in step. None begins it anew over
+// Clients that learned of a quarantine together look after it in step. None begins it again over
 // what another has just recorded of the clocks. Such a fault shows in one run of three.
 func TestClientsInStepOverClocksAtScale(t *testing.T) {
 	const clients = 20

@@ -59,9 +59,9 @@ func (s clockSample) usable() bool { return s.reading.At != 0 }
 
 // startClockCheck starts a clock check unless one is in progress, and returns it. b.mu is held.
 //
-// Until it ends, held leases still count on a node that seems to have leapt. That is sound. We
+// Until it ends, held leases still count on a node that seems to have jumped. That is sound. We
 // take no new vote of that node meanwhile. And a holder that sends the node nothing would learn of
-// the leap only at its next renewal, which is later than the end of the check.
+// the jump only at its next renewal, which is later than the end of the check.
 func (b *Backend) startClockCheck() *clockCheck {
 	if b.clockCheck == nil {
 		b.clockCheck = &clockCheck{done: make(chan struct{})}
@@ -203,7 +203,7 @@ func (b *Backend) handleOwnClockMove(lost time.Duration) {
 	}
 }
 
-// handleClockMove blames p.clockMove on the node, once, and reports it. After a leap ahead held
+// handleClockMove blames p.clockMove on the node, once, and reports it. After a jump ahead held
 // leases stop counting on the node. A clock that went back only makes them end later there, so no
 // rival can get that vote. b.mu is held.
 func (p *peer) handleClockMove() {

@@ -42,7 +42,7 @@ func TestCloseOutOfTimeEndsWhatIsQueued(t *testing.T) {
 }
 
 // A node freezes in quarantine. Close reports the time that has passed, and does not
-// greet a node that does not answer.
+// send a hello to a node that does not answer.
 func TestCloseDoesNotWaitForANodeInQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)

@@ -10,11 +10,11 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// A client is idle while a node is flushed and sits out its quarantine: the process
+// A client is idle while a node is flushed and passes its quarantine: the process
 // stays the same, and so does the guard that it shows before and after. The number
 // that the client remembers only this node has given out, so the node begins below it.
 // That is no reason for another quarantine; old data put back later still is.
-func TestCountersBegunAnewUnderTheSameGuard(t *testing.T) {
+func TestCountersRestartedUnderTheSameGuard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		events := &eventLog{}
 		b, ms := newThreeNodeBackend(t, nil)
@@ -55,7 +55,7 @@ func TestCountersBegunAnewUnderTheSameGuard(t *testing.T) {
 	})
 }
 
-// A client is idle while a node restarts and sits out its quarantine. The number that
+// A client is idle while a node restarts and passes its quarantine. The number that
 // it remembers only this node has given out, so the node begins below it. That is no
 // reason for another quarantine.
 func TestCountersOfAnotherLife(t *testing.T) {

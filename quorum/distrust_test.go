@@ -66,9 +66,9 @@ func TestAGrantBehindTheNewsThatDataWentBack(t *testing.T) {
 	})
 }
 
-// A node grants, then its clock leaps ahead, so that the lease ends there. Another call
+// A node grants, then its clock jumps ahead, so that the lease ends there. Another call
 // notices that before the second node has granted: there is no quorum.
-func TestAClockThatLeapsDuringARound(t *testing.T) {
+func TestAClockThatJumpsDuringARound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		_ = acquire(t, lk, "y", nil).Release(t.Context())
@@ -85,16 +85,16 @@ func TestAClockThatLeapsDuringARound(t *testing.T) {
 	})
 }
 
-// The clock of a node leaps ahead, so that a lease ends there, and the node wakes a waiter. That
+// The clock of a node jumps ahead, so that a lease ends there, and the node wakes a waiter. That
 // one has not heard anything else of the node since.
-func TestWokenByANodeWhoseClockLeapt(t *testing.T) {
+func TestWokenByANodeWhoseClockJumped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
-		leaps, other := s.Nodes[0], s.Nodes[2]
+		jumping, other := s.Nodes[0], s.Nodes[2]
 		other.Down(true)
 		holder := acquire(t, lk, "x", &redlock.AcquireOptions{TTL: 4 * time.Second, NoRenew: true})
 		other.Down(false)
-		// What somebody left behind is over at the moment of the leap.
+		// What somebody left behind is over at the moment of the jump.
 		other.Set("redlock:{x}", "0123456789abcdef0123456789abcdef:9", 3100*time.Millisecond)
 		got := make(chan *redlock.Lease, 2)
 		wait := func(ctx context.Context) {
@@ -110,8 +110,8 @@ func TestWokenByANodeWhoseClockLeapt(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		wait(ctx)
 		time.Sleep(2700 * time.Millisecond)
-		leaps.ShiftClock(time.Second) // so little that the waiter still counts as living
-		cancel()                      // and the nodes look who is next
+		jumping.ShiftClock(time.Second) // so little that the waiter still counts as living
+		cancel()                        // and the nodes look who is next
 		time.Sleep(10 * time.Millisecond)
 		if len(got) > 0 && holder.Context().Err() == nil {
 			t.Error("two holders")

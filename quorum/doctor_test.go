@@ -28,7 +28,7 @@ func TestDoctorNamesWhatItCouldNotExamine(t *testing.T) {
 
 // An exam takes many round trips, so a node that is far away or busy gets more time than for a
 // hello. A node that hangs does not.
-func TestDoctorWaitsForTheExamOfANodeThatGreets(t *testing.T) {
+func TestDoctorWaitsForTheExamOfANodeThatAnswersHellos(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := memnode.New("a")
 		b, err := New([]Node{m.Client().On(memnode.Examine, delayReply(5*time.Second))}, nil)

@@ -15,7 +15,7 @@ import (
 )
 
 // stale leaves node c with the configuration of before a change, and returns a
-// client of after, which has yet to greet the nodes.
+// client of after, which has yet to check the nodes.
 func stale(t *testing.T, c *letteredCluster) (after *Backend) {
 	t.Helper()
 	from, to := Config{MaxTTL: 10 * time.Second}, Config{MaxTTL: 20 * time.Second}
@@ -46,7 +46,7 @@ func stale(t *testing.T, c *letteredCluster) (after *Backend) {
 	return c.open("abc", to)
 }
 
-// An outdated node is in nobody's way, also if it was the first to be greeted.
+// An outdated node is in nobody's way, also if it was the first to be checked.
 func TestOutdatedNodeCountsAsSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
@@ -61,7 +61,7 @@ func TestOutdatedNodeCountsAsSilent(t *testing.T) {
 			name := fmt.Sprint(first)
 			l, err := after.Acquire(t.Context(), backend.Request{Name: name, TTL: 10 * time.Second, MaxAttempts: 1})
 			if err != nil {
-				t.Fatalf("greeted first %v: %v", first, err)
+				t.Fatalf("checked first %v: %v", first, err)
 			}
 			l.Release(t.Context())
 			c.at["a"].Down(true)
@@ -69,7 +69,7 @@ func TestOutdatedNodeCountsAsSilent(t *testing.T) {
 			c.at["a"].Down(false)
 			var q *backend.QuorumError
 			if !errors.As(err, &q) || errors.Is(err, backend.ErrMismatch) || !strings.Contains(err.Error(), "outdated: it has the configuration of epoch 1, others have that of epoch 2") {
-				t.Errorf("greeted first %v: %v", first, err)
+				t.Errorf("checked first %v: %v", first, err)
 			}
 		}
 		var outdated []string

@@ -31,7 +31,7 @@ func try(t *testing.T, b *Backend) (backend.Lease, error) {
 	return b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: time.Second})
 }
 
-// The rival has greeted the node before, so only the trailer of its grant can tell.
+// The rival has checked the node before, so only the trailer of its grant can tell.
 // Faults: F16.
 func TestAGrantAfterAnEvictionIsNoVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -52,7 +52,7 @@ func TestAGrantAfterAnEvictionIsNoVote(t *testing.T) {
 	})
 }
 
-// The rival has last greeted the node under noeviction, and its next greeting is slow.
+// The rival has last checked the node under noeviction, and its next hello is slow.
 func TestAnIdleClientNoticesANewPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 1)
@@ -70,7 +70,7 @@ func TestAnIdleClientNoticesANewPolicy(t *testing.T) {
 			t.Error("two holders")
 		}
 		slow.Store(false)
-		time.Sleep(time.Second) // for the greetings that are held up
+		time.Sleep(time.Second) // for the hellos that are held up
 	})
 }
 
@@ -103,7 +103,7 @@ func TestEvictionsInBetweenBeginAQuarantine(t *testing.T) {
 }
 
 // Two evictions are no reason for a caller to give up.
-func TestAnEvictionBeginsTheQuarantineAnew(t *testing.T) {
+func TestAnEvictionBeginsTheQuarantineAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newEvictingCluster(t, 1)
 		b := c.open(nil)

@@ -298,7 +298,7 @@ func TestALeaseEndsInItsTimeOnAnUnfitNode(t *testing.T) {
 			t.Fatal("the node still has the lease")
 		}
 		liar.say(nil)
-		time.Sleep(3 * renewed) // it is greeted, found to have nothing, and joined
+		time.Sleep(3 * renewed) // it is checked, found to have nothing, and joined
 		if _, _, ok := c.Get("redlock:{x}"); !ok {
 			t.Fatal("the node has not been joined")
 		}

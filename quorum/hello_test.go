@@ -15,7 +15,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// newcomer returns a client of ms whose greetings hello passes on.
+// newcomer returns a client of ms whose hellos hello passes on.
 func newcomer(t *testing.T, ms []*memnode.Node, log *slog.Logger, hello memnode.Hook) *Backend {
 	t.Helper()
 	var nodes []Node
@@ -30,7 +30,7 @@ func newcomer(t *testing.T, ms []*memnode.Node, log *slog.Logger, hello memnode.
 }
 
 // Nodes that cannot keep a record, for want of memory for instance, are asked to now and
-// then, and not at once again by each greeting.
+// then, and not at once again by each hello.
 func TestARecordThatIsNotKeptIsNoReasonToHurry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
@@ -55,7 +55,7 @@ func TestARecordThatIsNotKeptIsNoReasonToHurry(t *testing.T) {
 	})
 }
 
-// A holds on nodes 0 and 1, and the clock of node 1 leaps ahead. A newcomer sees that, but
+// A holds on nodes 0 and 1, and the clock of node 1 jumps ahead. A newcomer sees that, but
 // is not answered when it asks all nodes once more: until it is, it takes nothing.
 func TestANewcomerThatCannotTellTakesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -91,9 +91,9 @@ func TestANewcomerThatCannotTellTakesNothing(t *testing.T) {
 }
 
 // A machine is put back to a snapshot while nobody uses the node. The first call
-// meets it, and goes together with the greeting that was due: what the call found
-// out must not be lost with the answer to the greeting.
-func TestSuspicionOutlivesAGreetingUnderWay(t *testing.T) {
+// meets it, and goes together with the hello that was due: what the call found
+// out must not be lost with the answer to the hello.
+func TestSuspicionOutlivesAHelloUnderWay(t *testing.T) {
 	for _, by := range []time.Duration{0, time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			a, b, c := memnode.New("a:1/0"), memnode.New("b:2/0"), memnode.New("c:3/0")
@@ -112,7 +112,7 @@ func TestSuspicionOutlivesAGreetingUnderWay(t *testing.T) {
 			l := mustAcquire(t, q, "x", "")
 			time.Sleep(time.Second)
 			if votes(t, q, 0) {
-				t.Errorf("the greeting late by %v: a node that went back in time votes", by)
+				t.Errorf("the hello late by %v: a node that went back in time votes", by)
 			}
 			_ = l.Release(t.Context())
 			_ = q.Close(t.Context())

@@ -29,10 +29,10 @@ func (h host) Notify(_ monotime.Instant, a *client.Attempt, e client.Effect) {
 // starts a clock check, which decides which of the two clocks is wrong.
 func (h host) ClockMoved(now monotime.Instant, node int, by time.Duration) {
 	last := &h.peers[node].clockMove
-	// A leap ahead stays on record until it is handled, even if the clock goes back: the leases
+	// A jump ahead stays on record until it is handled, even if the clock goes back: the leases
 	// that it has ended do not come back.
-	leapPending := last.by > 0 && !last.handled
-	if by > 0 || !leapPending {
+	jumpPending := last.by > 0 && !last.handled
+	if by > 0 || !jumpPending {
 		*last = clockMove{at: now, by: by}
 	}
 	h.startClockCheck()

@@ -59,7 +59,7 @@ func TestInitBesideANodeThatHangs(t *testing.T) {
 		began := time.Now()
 		states := b.Init(t.Context(), backend.InitOptions{})
 		if took := time.Since(began); took > 2*requestTimeout {
-			t.Errorf("took %v, want one look and one greeting, of %v each", took, requestTimeout)
+			t.Errorf("took %v, want one look and one hello, of %v each", took, requestTimeout)
 		}
 		if states[1].Standing != standingQuarantined || states[2].Standing != standingUnreachable {
 			t.Errorf("%+v", states[1:])

@@ -236,7 +236,7 @@ func TestBreakFreesWhatIsKeptWhileItLooks(t *testing.T) {
 }
 
 // The only other node with the record misses one question.
-func TestKeptNamesAreWaitedForAfterALeap(t *testing.T) {
+func TestKeptNamesAreWaitedForAfterAJump(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		var missed atomic.Bool
@@ -251,7 +251,7 @@ func TestKeptNamesAreWaitedForAfterALeap(t *testing.T) {
 	})
 }
 
-func TestAChangeOfConfigurationWarnsOfALeap(t *testing.T) {
+func TestAChangeOfConfigurationWarnsOfAJump(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
 		old, b := c.open("abc", Config{}), c.open("def", Config{})

@@ -154,7 +154,7 @@ func TestListInPages(t *testing.T) {
 			t.Fatalf("%d names, %v", len(list), err)
 		}
 		if pages < others/scanCount || calls < leases/lookBatch || most > scanCount || hellos != 0 {
-			t.Errorf("%d pages, %d calls, at most %d at once, %d greetings", pages, calls, most, hellos)
+			t.Errorf("%d pages, %d calls, at most %d at once, %d hellos", pages, calls, most, hellos)
 		}
 		if guard, _, ok := m.Get("redlock:node"); ok {
 			t.Errorf("the node was declared: %s", guard)

@@ -93,14 +93,14 @@ func TestTheLogIsNotCalledWithTheLockHeld(t *testing.T) {
 	}
 }
 
-// A newcomer's log is stuck when it is to say that a clock moved: the greetings that wait
+// A newcomer's log is stuck when it is to say that a clock moved: the hellos that wait
 // for what the others say of it go on.
-func TestAStuckLogHoldsUpNoGreeting(t *testing.T) {
+func TestAStuckLogHoldsUpNoHello(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
 		_ = mustAcquire(t, b, "x", "").Release(t.Context()) // clocks are recorded
 		ms[1].ShiftClock(time.Minute)
-		ms[2].Delay(2 * time.Millisecond) // it is greeted when node 1 has been
+		ms[2].Delay(2 * time.Millisecond) // it is checked when node 1 has been
 		free := make(chan struct{})
 		late := newcomer(t, ms, StuckLog(free), memnode.Request.Pass)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)

@@ -77,7 +77,7 @@ func TestASilentNodeKeepsNobodyInQuarantine(t *testing.T) {
 	})
 }
 
-// Nodes that forget one after the other, while none can be spared, sit out side by
+// Nodes that forget one after the other, while none can be spared, are quarantined side by
 // side.
 func TestQuarantinesOverlap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -147,7 +147,7 @@ func TestCounterOnlyAfterClocks(t *testing.T) {
 func TestANodeThatIsNotAskedIsNoOutage(t *testing.T) {
 	for name, strike := range map[string]func(other *memnode.Node){
 		"in quarantine, too": (*memnode.Node).Wipe,
-		"lost when it was looked at, and greeted again": func(other *memnode.Node) {
+		"lost when it was looked at, and checked again": func(other *memnode.Node) {
 			time.AfterFunc(client.HelloInterval/2, func() { other.Down(true) })
 			time.AfterFunc(client.HelloInterval+time.Second, func() { other.Down(false) })
 		},

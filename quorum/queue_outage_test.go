@@ -137,7 +137,7 @@ func TestANodeLosesItsVoteWhileCallersWait(t *testing.T) {
 		q := &waiters{cluster: c}
 		q.wait(0, b, 20*time.Second)
 		c.nodes[0].ShiftClock(2 * time.Second)
-		time.Sleep(client.HelloInterval + betweenBeats) // a greeting shows it
+		time.Sleep(client.HelloInterval + betweenBeats) // a hello shows it
 		_ = held.Release(t.Context())
 		time.Sleep(100 * time.Millisecond)
 		if _, _, has := c.nodes[0].Get("redlock:{x}"); has || q.served() != 1 {

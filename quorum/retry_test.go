@@ -75,7 +75,7 @@ func TestALeaseDoesNotWaitForOldNews(t *testing.T) {
 	})
 }
 
-// Greetings that fail, and other calls, do not put off the timeout of a call.
+// Hellos that fail, and other calls, do not put off the timeout of a call.
 func TestTimeoutsDoNotSlide(t *testing.T) {
 	const timeout = time.Second / 2
 	synctest.Test(t, func(t *testing.T) {

@@ -22,8 +22,8 @@ func slowDial(by time.Duration) func(int, *memnode.Client) Node {
 	return func(_ int, c *memnode.Client) Node { return c.On(memnode.Hello, once(delayRequest(by))) }
 }
 
-// slowLooks has the hellos of a survey take so long, and no others.
-func slowLooks(by time.Duration) func(int, *memnode.Client) Node {
+// slowReadOnlyHellos has the hellos of a survey take so long, and no others.
+func slowReadOnlyHellos(by time.Duration) func(int, *memnode.Client) Node {
 	looks := func(r memnode.Request) bool { return r.Body.(protocol.Hello).Intent == protocol.IntentReadOnly }
 	return func(_ int, c *memnode.Client) Node { return c.On(memnode.Hello, when(looks, delayReply(by))) }
 }
@@ -41,20 +41,20 @@ func TestTheFirstQuestionWaitsForASlowConnection(t *testing.T) {
 	})
 }
 
-// The holder has nodes 0 and 1, and the clock of node 0 leaps past the end of its lease.
+// The holder has nodes 0 and 1, and the clock of node 0 jumps past the end of its lease.
 // Faults: F90.
-func TestASlowNewcomerNoticesALeap(t *testing.T) {
+func TestASlowNewcomerNoticesAJump(t *testing.T) {
 	const ms = time.Millisecond
 	for name, test := range map[string]struct {
-		leap             time.Duration
+		jump             time.Duration
 		holder, newcomer func(int, *memnode.Client) Node
 	}{
 		"slow to connect":          {time.Hour, nil, slowDial(550 * ms)},
 		"all are slow to connect":  {time.Hour, slowDial(550 * ms), slowDial(550 * ms)},
 		"far from all nodes":       {time.Hour, nil, slowHellos(600*ms, 600*ms, 600*ms)},
 		"far from that node":       {time.Hour, nil, slowHellos(400*ms, 0, 0)},
-		"the survey is slow":       {time.Hour, nil, slowLooks(100 * ms)},
-		"the leap is in the doubt": {1900 * ms, nil, slowHellos(1800*ms, 1800*ms, 1800*ms)},
+		"the survey is slow":       {time.Hour, nil, slowReadOnlyHellos(100 * ms)},
+		"the jump is in the doubt": {1900 * ms, nil, slowHellos(1800*ms, 1800*ms, 1800*ms)},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := &memCluster{t: t, nodes: []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}}
@@ -62,7 +62,7 @@ func TestASlowNewcomerNoticesALeap(t *testing.T) {
 			operator.Init(t.Context(), backend.InitOptions{})
 			c.acquire(c.open(test.holder), backend.Request{Name: "x", TTL: 30 * time.Second, NoRenew: true})
 			time.Sleep(time.Second)
-			c.nodes[0].ShiftClock(test.leap)
+			c.nodes[0].ShiftClock(test.jump)
 			c.nodes[0].Delete(keyOfX)
 			c.nodes[2].Delete(keyOfX)
 			if _, err := c.open(test.newcomer).Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: 9 * time.Second}); err == nil {

@@ -70,7 +70,7 @@ func TestNoWaitIsAnnouncedThatHasPassed(t *testing.T) {
 	})
 }
 
-// The greeting that records the clock has seen the quarantine, and its answer comes after the lift.
+// The hello that records the clock has seen the quarantine, and its answer comes after the lift.
 func TestAJobDoesNotMissItsOwnLift(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 1)
@@ -91,7 +91,7 @@ func TestAJobDoesNotMissItsOwnLift(t *testing.T) {
 // Faults: F94.
 func TestClocksDoNotEndAQuarantineEarly(t *testing.T) {
 	for name, tt := range map[string]struct {
-		nodes, leap int
+		nodes, jump int
 		client      time.Duration
 	}{
 		"the only node":            {1, 1, 0},
@@ -104,12 +104,12 @@ func TestClocksDoNotEndAQuarantineEarly(t *testing.T) {
 			c := newMemCluster(t, tt.nodes)
 			c.nodes[0].Restart(true)
 			c.job(Config{}, 0, nil)
-			for _, m := range c.nodes[:tt.leap] {
+			for _, m := range c.nodes[:tt.jump] {
 				m.ShiftClock(time.Hour)
 			}
 			c.job(Config{}, tt.client, nil)
 			if left := c.left(); left < 44*time.Second {
-				t.Errorf("%s leapt: %v are left", name, left)
+				t.Errorf("%s jumped: %v are left", name, left)
 			}
 		})
 	}

@@ -92,9 +92,9 @@ func TestStoppedBeforeTheTimerIsSet(t *testing.T) {
 }
 
 // The machine was suspended, and the first that is heard of a node is the answer to
-// a greeting: its connection broke, or it was time to ask again. Its clock has not
+// a hello: its connection broke, or it was time to ask again. Its clock has not
 // moved.
-func TestSleepNoticedByAGreeting(t *testing.T) {
+func TestSleepNoticedByAHello(t *testing.T) {
 	for _, broken := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			var asleep atomic.Int64

@@ -61,7 +61,7 @@ func TestNoReleaseOfAnEarlierTryHitsTheLease(t *testing.T) {
 	})
 }
 
-// A release is kept for a node that is down. The node comes back, is greeted, and hangs with
+// A release is kept for a node that is down. The node comes back, answers a hello, and hangs with
 // nothing but that release: whoever needs its vote next waits for a node timeout only.
 func TestANodeThatHangsWithAReleaseThatWasKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -72,9 +72,9 @@ func TestANodeThatHangsWithAReleaseThatWasKept(t *testing.T) {
 		hangs.Down(true)
 		_ = l.Release(t.Context())
 		time.Sleep(300 * time.Millisecond)
-		hangs.DelayReplies(250 * time.Millisecond) // a slower greeting would be repeated
+		hangs.DelayReplies(250 * time.Millisecond) // a slower hello would be repeated
 		hangs.Down(false)
-		time.Sleep(245 * time.Millisecond) // the greeting is on its way back
+		time.Sleep(245 * time.Millisecond) // the hello is on its way back
 		hangs.Freeze()
 		defer hangs.Thaw()
 		s.Nodes[1].Down(true)

@@ -71,7 +71,7 @@ func (c *reconn) needsDial() bool {
 	return c.pipe == nil || c.pipe.isClosed()
 }
 
-// hangUp makes the next request dial anew. Requests in flight get their answers.
+// hangUp makes the next request dial again. Requests in flight get their answers.
 func (c *reconn) hangUp() {
 	c.mu.Lock()
 	p := c.pipe

@@ -10,7 +10,7 @@
 --   kept.lua        keep, copy and free
 --   dispatch.lua    the loop over the operations that no fast path has answered
 --
--- A server runs all of this text for each call, and makes every function in it anew. So the fast
+-- A server runs all of this text for each call, and makes every function in it again. So the fast
 -- paths come first, and return before the functions are made.
 --
 -- KEYS   the guard, then "<namespace>:{<name>}" for each operation. The script derives all other

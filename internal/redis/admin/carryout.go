@@ -29,7 +29,7 @@ func (c *change) carryOut(ctx context.Context) error {
 		return err
 	}
 	c.Logger.Warn("redlock: reconfiguring stops all locks", "namespace", c.Keys.Namespace, "outage", c.quarantineTime())
-	c.warnOfLeaps()
+	c.warnOfJumps()
 	if err := c.fence(ctx); err != nil {
 		return err
 	}

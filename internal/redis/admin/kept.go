@@ -53,14 +53,14 @@ func (l *listing) scanKept(ctx context.Context, s *listedNode, match func(name s
 	return membership.AsRefusal(err)
 }
 
-// warnOfLeaps logs a warning if too few nodes know the kept names because clocks have leapt. Such a
+// warnOfJumps logs a warning if too few nodes know the kept names because clocks have jumped. Such a
 // node has whole counters, so requireWholeCounters accepts it, but its records may have expired
 // early.
-func (c *change) warnOfLeaps() {
+func (c *change) warnOfJumps() {
 	whole := filter(c.nodes, func(s *changeNode) bool { return s.err == nil && s.whole && s.votedUnder(c.old) })
-	leapt := filter(whole, func(s *changeNode) bool { return s.hello.Whole && s.hello.Need == 0 && !s.fenced })
-	if len(leapt) > 0 && len(whole)-len(leapt) <= c.old.N-c.old.Q {
-		c.Logger.Warn(membership.KeptNamesWarning, "node", leapt[0].node.Name())
+	jumped := filter(whole, func(s *changeNode) bool { return s.hello.Whole && s.hello.Need == 0 && !s.fenced })
+	if len(jumped) > 0 && len(whole)-len(jumped) <= c.old.N-c.old.Q {
+		c.Logger.Warn(membership.KeptNamesWarning, "node", jumped[0].node.Name())
 	}
 }
 

@@ -59,7 +59,7 @@ func TestCompareClocks(t *testing.T) {
 		down []int
 		want string
 	}
-	leap := func(by time.Duration, nodes ...int) func(*hosts) {
+	jump := func(by time.Duration, nodes ...int) func(*hosts) {
 		return func(h *hosts) {
 			for _, i := range nodes {
 				h.off[i] += by
@@ -77,62 +77,62 @@ func TestCompareClocks(t *testing.T) {
 		off   []time.Duration
 		steps []step
 	}{
-		"one leaps": {[]time.Duration{0, 0, 0, 0, 0}, []step{
+		"one jumps": {[]time.Duration{0, 0, 0, 0, 0}, []step{
 			{want: "rrrrr"}, {at: time.Second, want: "....."},
-			{at: 2 * time.Second, do: leap(m, 2), want: "..s.."},
+			{at: 2 * time.Second, do: jump(m, 2), want: "..s.."},
 			{at: 3 * time.Second, down: []int{0, 1}, want: "dds.."},
 		}},
 		"one goes back, and returns": {[]time.Duration{0, 0, 0}, []step{
-			{want: "rrr"}, {at: time.Second, do: leap(-m, 0), want: "s.."}, {at: 40 * time.Second, want: "srr"},
-			{at: 41 * time.Second, do: leap(m, 0), want: "r.."},
+			{want: "rrr"}, {at: time.Second, do: jump(-m, 0), want: "s.."}, {at: 40 * time.Second, want: "srr"},
+			{at: 41 * time.Second, do: jump(m, 0), want: "r.."},
 		}},
 		// Whichever minority is down, the median of the times is another one.
 		"steadily apart": {[]time.Duration{-5 * m, -m, 0, 3 * m, 10 * m}, []step{
 			{want: "rrrrr"},
 			{at: 1 * time.Second, down: []int{0, 1}, want: "dd..."}, {at: 2 * time.Second, down: []int{3, 4}, want: "...dd"},
 			{at: 31 * time.Second, down: []int{0, 1}, want: "ddrrr"}, {at: 62 * time.Second, down: []int{3, 4}, want: "rrrdd"},
-			{at: 63 * time.Second, do: leap(m, 4), want: "...rs"},
+			{at: 63 * time.Second, do: jump(m, 4), want: "...rs"},
 		}},
 		"two that disagree": {[]time.Duration{0, 0, 0}, []step{
-			{want: "rrr"}, {at: time.Second, do: leap(m, 1), down: []int{2}, want: "ssd"},
+			{want: "rrr"}, {at: time.Second, do: jump(m, 1), down: []int{2}, want: "ssd"},
 		}},
 		"two of four": {[]time.Duration{0, 0, 0, 0}, []step{
-			{want: "rrrr"}, {at: time.Second, do: leap(m, 1, 3), want: "ssss"},
+			{want: "rrrr"}, {at: time.Second, do: jump(m, 1, 3), want: "ssss"},
 		}},
 		"a majority outvotes": {[]time.Duration{0, 0, 0}, []step{
-			{want: "rrr"}, {at: time.Second, do: leap(m, 0, 1), want: "rrs"}, // a minute older, as far as anybody can tell
+			{want: "rrr"}, {at: time.Second, do: jump(m, 0, 1), want: "rrs"}, // a minute older, as far as anybody can tell
 		}},
 		"all alike": {[]time.Duration{0, 0, 0}, []step{
-			{want: "rrr"}, {at: time.Second, do: leap(m, 0, 1, 2), want: "rrr"}, // likewise
+			{want: "rrr"}, {at: time.Second, do: jump(m, 0, 1, 2), want: "rrr"}, // likewise
 		}},
 		// The records are of a time to come: they do not wait for it to grow old.
 		"all go back": {[]time.Duration{0, 0, 0}, []step{
-			{want: "rrr"}, {at: time.Second, do: leap(-60*m, 0, 1, 2), want: "rrr"}, {at: 2 * time.Second, want: "..."},
+			{want: "rrr"}, {at: time.Second, do: jump(-60*m, 0, 1, 2), want: "rrr"}, {at: 2 * time.Second, want: "..."},
 			{at: 33 * time.Second, want: "rrr"},
 		}},
 		"fewer than a quorum": {[]time.Duration{0, 0, 0, 0, 0}, []step{
 			{down: []int{0, 1, 2}, want: "ddd.."}, {want: "rrrrr"},
-			{at: time.Second, do: leap(m, 4), down: []int{0, 1, 2}, want: "ddd.."},
+			{at: time.Second, do: jump(m, 4), down: []int{0, 1, 2}, want: "ddd.."},
 		}},
 		"one record": {[]time.Duration{0, 0, 0}, []step{
 			{want: "rrr"}, {at: time.Second, do: forget(0, 1), want: "rr."},
 			{at: 2 * time.Second, do: forget(0, 1), down: []int{1}, want: "rd."},
-			{at: 3 * time.Second, do: leap(m, 1), want: ".r."}, // recorded as it is
+			{at: 3 * time.Second, do: jump(m, 1), want: ".r."}, // recorded as it is
 		}},
 		"one alone": {[]time.Duration{0}, []step{
-			{want: "r"}, {at: time.Second, do: leap(m, 0), want: "r"}, // old, as far as it can tell
-			{at: 2 * time.Second, do: leap(-m, 0), want: "r"}, {at: 3 * time.Second, want: "."},
+			{want: "r"}, {at: time.Second, do: jump(m, 0), want: "r"}, // old, as far as it can tell
+			{at: 2 * time.Second, do: jump(-m, 0), want: "r"}, {at: 3 * time.Second, want: "."},
 		}},
 		// A small step is let pass, and is in the next record.
 		"small steps": {[]time.Duration{0, 0, 0}, []step{
-			{want: "rrr"}, {at: time.Second, do: leap(240*time.Millisecond, 0), want: "..."},
-			{at: 31 * time.Second, want: "rrr"}, {at: 32 * time.Second, do: leap(240*time.Millisecond, 0), want: "..."},
-			{at: 33 * time.Second, do: leap(80*time.Millisecond, 0), want: "s.."},
+			{want: "rrr"}, {at: time.Second, do: jump(240*time.Millisecond, 0), want: "..."},
+			{at: 31 * time.Second, want: "rrr"}, {at: 32 * time.Second, do: jump(240*time.Millisecond, 0), want: "..."},
+			{at: 33 * time.Second, do: jump(80*time.Millisecond, 0), want: "s.."},
 		}},
 		// What drift may make is as much as ClockWatch lets pass.
 		"long unused": {[]time.Duration{0, 0, 0}, []step{
-			{want: "rrr"}, {at: 24 * time.Hour, do: leap(40*time.Second, 0), want: "rrr"},
-			{at: 48 * time.Hour, do: leap(m, 0), want: "srr"},
+			{want: "rrr"}, {at: 24 * time.Hour, do: jump(40*time.Second, 0), want: "rrr"},
+			{at: 48 * time.Hour, do: jump(m, 0), want: "srr"},
 		}},
 	} {
 		for _, lag := range []time.Duration{0, -time.Hour, 20 * 365 * 24 * time.Hour} {

@@ -130,7 +130,7 @@ func TestGrantIsNoVoteUnlessTheReplyIsSound(t *testing.T) {
 		"another life":          {func(r *protocol.Reply) { r.Life = "other" }, FaultChanged},
 		"a replica":             {func(r *protocol.Reply) { r.Life = "" }, FaultChanged},
 		"no time":               {func(r *protocol.Reply) { r.Time = 0 }, FaultChanged},
-		"the clock leapt":       {func(r *protocol.Reply) { r.Time += 1e6 }, FaultClockMoved},
+		"the clock jumped":      {func(r *protocol.Reply) { r.Time += 1e6 }, FaultClockMoved},
 		"the clock went back":   {func(r *protocol.Reply) { r.Time -= 1e6 }, FaultClockMoved},
 		"the counter went back": {func(r *protocol.Reply) { r.Answers[0].Counter-- }, FaultRolledBack},
 	} {

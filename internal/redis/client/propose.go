@@ -54,7 +54,7 @@ func (m *Machine) NextTicket(now Instant) uint64 {
 
 // nodesTime returns a time that a majority of the nodes' clocks has reached, in microseconds since 1970.
 // So all clients agree on it, whatever their own clocks show, and a minority cannot make tokens
-// leap. While fewer clocks are known, it is the earliest of them and ours.
+// jump. While fewer clocks are known, it is the earliest of them and ours.
 func (m *Machine) nodesTime(now Instant) uint64 {
 	const unknown = math.MinInt64
 	offset := m.kthSmallest(m.cfg.Nodes-Majority(m.cfg.Nodes), func(l *Link) time.Duration {

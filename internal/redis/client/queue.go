@@ -142,7 +142,7 @@ func (a *Attempt) enterAll(now Instant) {
 	}
 }
 
-// enter takes or renews the place at a node. The answer says anew whether it is the caller's turn.
+// enter takes or renews the place at a node. The answer says again whether it is the caller's turn.
 func (a *Attempt) enter(node int) {
 	n := &a.nodes[node]
 	n.woke = false

@@ -19,7 +19,7 @@ import (
 //	begin nodes=5 nowait C=quarantined   a new attempt; C gets no frames
 //	AB acquire granted highest=7         the outcome of the oldest open ask of that kind
 //	A extend done newest                 of the newest; with "late", of one that has failed
-//	A wakes, A stirs, A leaps            other news of a node
+//	A wakes, A stirs, A jumps            other news of a node
 //	due                                  the time moves to Due
 //	cancel, extend, release, move, ...   see events
 //
@@ -40,7 +40,7 @@ const origin = Instant(time.Hour)
 
 var (
 	events = map[string]EventKind{
-		"wakes": EventWoken, "stirs": EventReenter, "leaps": EventDistrusted, "leads": EventFirstInProcess, "due": EventTimer, "cancel": EventCancel,
+		"wakes": EventWoken, "stirs": EventReenter, "jumps": EventDistrusted, "leads": EventFirstInProcess, "due": EventTimer, "cancel": EventCancel,
 		"extend": EventExtend, "stop": EventStopRenewal, "release": EventRelease, "move": EventMove,
 	}
 	faults = map[string]FaultKind{

@@ -26,7 +26,7 @@ const (
 	ReasonLate
 	// ReasonOutage means that too many nodes failed.
 	ReasonOutage
-	// ReasonQuarantine means that a quorum needs nodes that sit out for some time.
+	// ReasonQuarantine means that a quorum needs nodes that are temporarily excluded from voting.
 	ReasonQuarantine
 	// ReasonContended means that a quorum votes, but the votes are split among several callers.
 	ReasonContended
@@ -48,7 +48,7 @@ type tally struct {
 	mismatched int // of failed: they have another configuration
 	unfit      int // of failed: they cannot vote as they are set up
 
-	out int // they sit out for some time
+	out int // they are temporarily excluded
 
 	voted   int // they gave an answer that counts
 	expired int // of voted: they granted, but too little time was left
@@ -244,7 +244,7 @@ func (a *Attempt) firstFault(kinds ...FaultKind) *Fault {
 	return nil
 }
 
-// quarantineLeft is how long it takes until enough of the nodes that sit out vote again to make a quorum.
+// quarantineLeft is how long it takes until enough of the excluded nodes vote again to make a quorum.
 func (a *Attempt) quarantineLeft(t *tally) time.Duration {
 	left := []time.Duration{0} // after sorting, left[k] is when k of them are back
 	for i := range a.nodes {

@@ -54,7 +54,7 @@ func (r *raced) Swap(old, next guard.State) (bool, error) {
 
 func refuse() error { return errors.New("refused") }
 
-func TestTwoGreetingsBeginOneQuarantine(t *testing.T) {
+func TestTwoHellosBeginOneQuarantine(t *testing.T) {
 	n := declared()
 	n.Restart("r2", true)
 	var first protocol.HelloReply
@@ -170,14 +170,14 @@ func TestUpgrade(t *testing.T) {
 		received             int64
 		want                 string
 	}{
-		"it votes":                 {shown: "r1", want: votes},
-		"restarted":                {shown: "r0", want: waits},
-		"in quarantine":            {shown: "quarantine:r1:77", want: waits},
-		"promoted":                 {shown: "r1", replID2: master, want: waits},
-		"promoted long ago":        {shown: "r1", received: 9, want: waits},
-		"promoted since the note":  {shown: "r1", note: "r1 before 5 0", received: 9, want: waits},
-		"promoted before the note": {shown: "r1", note: "r1 before 9 0", received: 9, want: votes},
-		"promoted, and sat it out": {shown: "r1.abcdefabcdef", replID2: master, received: 9, want: votes},
+		"it votes":                             {shown: "r1", want: votes},
+		"restarted":                            {shown: "r0", want: waits},
+		"in quarantine":                        {shown: "quarantine:r1:77", want: waits},
+		"promoted":                             {shown: "r1", replID2: master, want: waits},
+		"promoted long ago":                    {shown: "r1", received: 9, want: waits},
+		"promoted since the note":              {shown: "r1", note: "r1 before 5 0", received: 9, want: waits},
+		"promoted before the note":             {shown: "r1", note: "r1 before 9 0", received: 9, want: votes},
+		"promoted, and the quarantine is over": {shown: "r1.abcdefabcdef", replID2: master, received: 9, want: votes},
 	} {
 		n := nodeV1(test.shown + "|" + confV1)
 		n.SetReplication("life", test.replID2, test.received)

@@ -49,14 +49,14 @@ func prepare(s Store, h protocol.Hello) (err error) {
 	case protocol.IntentUpgrade:
 		_, err = update(s, (*Node).beginUpgrade)
 	case protocol.IntentUnmarkDurable:
-		_, err = update(s, func(n *Node) bool { return n.vouch(h.Conf, false) })
+		_, err = update(s, func(n *Node) bool { return n.setDurable(h.Conf, false) })
 	}
 	return err
 }
 
-// vouch sets or deletes the mark of a durable node. It reports whether it could: the node has
+// setDurable sets or deletes the mark of a durable node. It reports whether it could: the node has
 // to vote, and to write a log that records the change.
-func (n *Node) vouch(conf protocol.Conf, durable bool) bool {
+func (n *Node) setDurable(conf protocol.Conf, durable bool) bool {
 	v := n.view()
 	may := v.same && n.standing(conf, v.Guard) == protocol.StandingOK && n.logs()
 	if may {
@@ -70,7 +70,7 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	case protocol.IntentUpgrade:
 		n.finishUpgrade(h.Nonce)
 	case protocol.IntentMarkDurable:
-		n.vouch(h.Conf, true)
+		n.setDurable(h.Conf, true)
 	}
 	v, log := n.view(), n.logState()
 	r := n.describe(v, log)
@@ -121,7 +121,8 @@ func (n *Node) nextGuard(h protocol.Hello, v view, log logState) (next protocol.
 		return next, protocol.StandingMismatch
 	}
 
-	// The intents Trust, Suspect and Leapt apply only while the node shows the guard that they name.
+	// IntentConfirmDurable, IntentDataLost and IntentClockJumped apply only while the node shows
+	// the guard that they name.
 	sameGuard := h.Suspect == n.Guard || h.Suspect == v.text
 	named := v.known && sameGuard
 	restartedFromLog := v.known && !v.same && v.Nonce == "" && log == logged && n.Process.cameFromLog(parseNote(n.Note))

@@ -9,7 +9,7 @@ import (
 // Process is what a server says of itself, whatever data it has.
 type Process struct {
 	RunID string
-	// ReplID is drawn anew at each start and each promotion. It is also drawn anew when the
+	// ReplID changes at each start and each promotion. It also changes when the
 	// first replica attaches and when the replication backlog is freed.
 	ReplID string
 	// ReplID2 names the master that a promotion replaced. Any other new ReplID clears it.
@@ -20,9 +20,9 @@ type Process struct {
 	Untold bool
 	// Logs is true if the process writes a log, from which it comes back.
 	Logs bool
-	// Rewrites is true if the process writes the log anew, or is about to.
+	// Rewrites is true if the process rewrites the log, or is about to.
 	Rewrites bool
-	// Rewrote is true if the process has written the log anew since it started.
+	// Rewrote is true if the process has rewritten the log since it started.
 	Rewrote bool
 
 	// The rest is as in protocol.HelloReply.

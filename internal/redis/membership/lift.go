@@ -48,7 +48,7 @@ func (m *Member) Lift(
 	}
 	floor, sure, byClock := client.Floor(len(ro.Members), ro.Conf.Q, reports, q.nodeTime.Load())
 	// A change of configuration has given the node its floor and the kept names. Whole alone does
-	// not prove that: a clock that leaps leaves the counters whole, too, but ends kept names.
+	// not prove that: a clock that jumps leaves the counters whole, too, but ends kept names.
 	reconfigured := q.Whole && q.confNeed > 0
 	if !floorOK(sure || reconfigured, reports) {
 		return false

@@ -12,7 +12,7 @@ type process struct {
 	runID string
 	// replID2 is, as Redis has it, of the master that the process replaced.
 	replID2 string
-	// replID is drawn anew at each start and each promotion, and when the replication
+	// replID changes at each start and each promotion, and when the replication
 	// backlog is freed, which clears replID2.
 	replID string
 	// received is how many bytes the process was sent as a replica.
@@ -86,7 +86,7 @@ func (n *Node) Restart(runID string, keep bool) {
 	}
 }
 
-// Promote makes the process a master anew, after a time as a replica. replID2
+// Promote makes the process a master again, after a time as a replica. replID2
 // names what it replaced.
 func (n *Node) Promote(replID2 string) {
 	n.process.replID2 = replID2

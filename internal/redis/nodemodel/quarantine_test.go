@@ -93,7 +93,7 @@ func TestPromotionIsANewLife(t *testing.T) {
 		g, _ := protocol.ParseGuard(trailer.Guard)
 		return g.Life == trailer.Life && g.Nonce == ""
 	}
-	sitOut := func(n *Node) {
+	passQuarantine := func(n *Node) {
 		if r := n.Watch(protocol.Watch{Keys: keys, Guard: hello(n).Guard, Lift: true}, now); !r.Lifted {
 			t.Errorf("%+v", r)
 		}
@@ -102,31 +102,31 @@ func TestPromotionIsANewLife(t *testing.T) {
 		happens func(*Node)
 		want    protocol.Standing
 	}{
-		"promoted":                 {func(n *Node) { n.Promote(master) }, protocol.StandingQuarantined},
-		"promoted long ago":        {func(n *Node) { n.Promote(master); n.FreeBacklog() }, protocol.StandingQuarantined},
-		"never promoted":           {(*Node).FreeBacklog, protocol.StandingOK},
-		"promoted, and sat it out": {func(n *Node) { n.Promote(master); sitOut(n); n.FreeBacklog() }, protocol.StandingOK},
+		"promoted":                             {func(n *Node) { n.Promote(master) }, protocol.StandingQuarantined},
+		"promoted long ago":                    {func(n *Node) { n.Promote(master); n.FreeBacklog() }, protocol.StandingQuarantined},
+		"never promoted":                       {(*Node).FreeBacklog, protocol.StandingOK},
+		"promoted, and the quarantine is over": {func(n *Node) { n.Promote(master); passQuarantine(n); n.FreeBacklog() }, protocol.StandingOK},
 		"promoted by the same master again": {func(n *Node) {
 			n.Promote(master)
-			sitOut(n)
+			passQuarantine(n)
 			n.Promote(master)
 		}, protocol.StandingQuarantined},
 		"and that long ago": {func(n *Node) {
 			n.Promote(master)
-			sitOut(n)
+			passQuarantine(n)
 			n.Promote(master)
 			n.FreeBacklog()
 		}, protocol.StandingQuarantined},
 		"a snapshot of a master with a replica": {func(n *Node) {
 			n.Restart("r2", true)
 			n.SetReplication("x", master, 0)
-			sitOut(n)
+			passQuarantine(n)
 			n.FreeBacklog()
 		}, protocol.StandingOK},
 		"promoted, and was sent nothing": {func(n *Node) { n.SetReplication("x", "r1", 0) }, protocol.StandingQuarantined},
 		"the note is lost": {func(n *Node) {
 			n.Promote(master)
-			sitOut(n)
+			passQuarantine(n)
 			n.Delete(keys.Process())
 			n.FreeBacklog()
 		}, protocol.StandingQuarantined},

@@ -15,13 +15,13 @@ const (
 	Done Code = 'Y'
 	// Turn: the caller that entered or probed may take the name.
 	Turn Code = 'T'
-	// Waiting: nobody has the name, but it is somebody else's turn.
+	// Waiting: the name is free, but it is another waiter's turn.
 	Waiting Code = 'Q'
 	// Held: another lease of this library has the name.
 	Held Code = 'H'
 	// Broken: a broken lease blocks the name until it expires.
 	Broken Code = 'B'
-	// Barred: the lease may not go on here, because it was broken.
+	// Barred: the lease may not be extended, joined or resumed here, because it was broken.
 	Barred Code = 'X'
 	// Foreign: the key holds a string that this library did not write.
 	Foreign Code = 'F'
@@ -58,22 +58,22 @@ func (c Code) Taken() bool { return c == Held || c == Broken || c == Foreign || 
 const (
 	// SharedHolder is the value of a name that readers share, and their Answer.Holder.
 	SharedHolder = "~readers"
-	// SharedHolderV1 is the same in protocol 1. It counts as somebody else's exclusive lease, but
+	// SharedHolderV1 is the same in protocol 1. It counts as another client's exclusive lease, but
 	// Release removes a reader from it, and Break breaks it.
 	SharedHolderV1 = "~shared"
 	// KeptHolder is the Answer.Holder of a name that has no lease, but is kept. Release, Inspect
-	// and Enter answer Held for it, and nobody is woken.
+	// and Enter answer Held for it, and no waiter is woken.
 	KeptHolder = "~kept"
 )
 
 // Answer is a node's answer to one operation.
 type Answer struct {
 	Code Code
-	// Queued is true if others wait (Acquire), or if somebody was woken (Release).
+	// Queued is true if others wait (Acquire), or if a waiter was woken (Release).
 	Queued bool
 	// Kept (Acquire) is true if the name is kept.
 	Kept bool
-	// Lapsed (Enter) is true if the client did not count as living: its entry was missing, had
+	// Lapsed (Enter) is true if the client did not count as alive: its entry was missing, had
 	// ended or lay too far ahead. Its other places may be gone.
 	Lapsed bool
 	// Added (Enter) is true if the place was not in the queue.

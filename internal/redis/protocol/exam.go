@@ -20,17 +20,15 @@ type ExamReply struct {
 	Address string
 	// Sentinels (BehindSentinel) is what each of them has said.
 	Sentinels []Naming
-	// Denied has the commands that the credentials do not allow, of those that are
-	// used.
+	// Denied has the commands that the library uses and the credentials do not allow.
 	Denied []Denial
-	// WrongType has those of the node's own keys that hold another type than they
-	// should.
+	// WrongType has the node's own keys that hold the wrong type.
 	WrongType []string
 	// NoWrites is why the server refuses to write at present, empty if it does not.
 	NoWrites string
 	// Info has the fields of INFO, nil if they cannot be read.
 	Info map[string]string
-	// Config has those of CONFIG GET that Exam asks for, nil if they cannot be
+	// Config has the settings of CONFIG GET that Exam asks for, nil if they cannot be
 	// read, which locks do not need.
 	Config map[string]string
 }

@@ -7,8 +7,8 @@ type Intent uint8
 const (
 	// IntentCheck begins a quarantine where the node may have forgotten something.
 	IntentCheck Intent = iota
-	// IntentReadOnly only compares: the node stays as it is, and the reply says what a
-	// Greet would find.
+	// IntentReadOnly only compares: the node stays as it is, and the reply says what
+	// IntentCheck would find.
 	IntentReadOnly
 	// IntentDeclareNew makes a blank node, or one whose quarantine knows no
 	// configuration, vote at once: an operator says that it is new.
@@ -16,17 +16,18 @@ const (
 	// IntentDataLost begins a quarantine where the node still shows Hello.Suspect: its
 	// data went back in time under it, or may have.
 	IntentDataLost
-	// IntentClockJumped begins one where the node still shows Hello.Suspect: its clock moved, and
+	// IntentClockJumped begins a quarantine where the node still shows Hello.Suspect: its clock moved, and
 	// leases may have ended early. Its counters have forgotten nothing by that.
 	IntentClockJumped
 	// IntentConfirmDurable makes a node vote that is StandingDurable and shows Hello.Suspect: it
 	// was seen to write everything to disk before it answers.
 	IntentConfirmDurable
-	// IntentMarkDurable marks a node that votes as one that forgets nothing when it restarts,
-	// and Unvouch takes that back: an operator says so.
+	// IntentMarkDurable records an operator's statement that a voting node forgets nothing when
+	// it restarts.
 	IntentMarkDurable
+	// IntentUnmarkDurable removes that mark.
 	IntentUnmarkDurable
-	// IntentUpgrade is Greet, but first brings a node of protocol 1 to this protocol. The rest of its
+	// IntentUpgrade is IntentCheck, but first upgrades a node of protocol 1. The rest of its
 	// configuration stays. To every other intent such a node is StandingMismatch.
 	IntentUpgrade
 )
@@ -43,11 +44,12 @@ type Hello struct {
 	// Nonce names a quarantine that begins now: a fresh random text of
 	// hexadecimal digits.
 	Nonce string
-	// Suspect is the guard that is to be distrusted (Suspect, Leapt), or trusted (Trust).
+	// Suspect is the guard that is to be distrusted (IntentDataLost, IntentClockJumped) or
+	// trusted (IntentConfirmDurable).
 	Suspect string
-	// Record, unless empty, is to be kept of the node's clock, in place of OldRecord, which
-	// the client has read before: empty for nothing. The node does not read it. What is
-	// kept goes when a quarantine begins.
+	// Record, unless empty, replaces the record of the node's clock if that is still OldRecord,
+	// which the client has read before. The node does not interpret the record, and deletes it
+	// when a quarantine begins.
 	Record, OldRecord string
 }
 
@@ -58,10 +60,10 @@ type Standing string
 const (
 	// StandingOK: the node votes under this configuration.
 	StandingOK Standing = "ok"
-	// StandingNew: the node is blank (Look), or was and now votes (Declare).
+	// StandingNew: the node is blank (IntentReadOnly), or was and now votes (IntentDeclareNew).
 	StandingNew Standing = "new"
 	// StandingDurable: the node restarted and is marked as one that forgets nothing.
-	// It votes once it has been Trusted.
+	// It votes after a hello with IntentConfirmDurable.
 	StandingDurable Standing = "durable"
 	// StandingQuarantined: the node may have forgotten leases, and does not vote
 	// until every one of them is over.
@@ -78,8 +80,8 @@ type HelloReply struct {
 	// Guard is what the node shows now; empty if nothing.
 	Guard string
 	// Changed is true if this hello declared or trusted the node, or began a quarantine, or
-	// would have (Look). Previous is what it showed before, empty for nothing. A guard also
-	// changes without that: when its life is renamed, and when Durable or Unlogged change.
+	// would have (IntentReadOnly). Previous is what it showed before, empty for nothing. A guard
+	// also changes without that: when its life is renamed, and when Durable or Unlogged change.
 	Changed  bool
 	Previous string
 	// Credit (StandingQuarantined) is how many milliseconds clients have watched
@@ -89,7 +91,7 @@ type HelloReply struct {
 	Stamp string
 	// Eviction (StandingQuarantined) says whether evicted keys are the cause.
 	Eviction Eviction
-	// Whole is true if the node is in quarantine, also that of another configuration,
+	// Whole is true if the node is in quarantine, even under another configuration,
 	// and still has its counters: it was reconfigured, or its clock moved, and it has
 	// forgotten nothing.
 	Whole bool

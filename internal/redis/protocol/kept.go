@@ -13,7 +13,7 @@ type Record struct {
 	Name string
 	// Freed makes it a mark: records up to Token no longer count.
 	Freed bool
-	// Token and Owner are those of the lease that has had the name kept.
+	// Token and Owner come from the lease that asked to keep the name.
 	Token uint64
 	Owner string
 	// Left is for how many more milliseconds it is stored.

@@ -61,11 +61,11 @@ func (k Keyspace) ByClock() string { return k.prefix() + "byclock" }
 // CountersV1 is the key of the hash that had counters and floor in protocol 1.
 func (k Keyspace) CountersV1() string { return k.prefix() + "tokens" }
 
-// WaitingV1 is the key that showed in protocol 1 that somebody may wait.
+// WaitingV1 is the key that showed in protocol 1 that there may be waiters.
 func (k Keyspace) WaitingV1() string { return k.prefix() + "waiting" }
 
 // Clients is the key of the sorted set of the clients that wait for some name, by the node's
-// time in milliseconds until which they live.
+// time in milliseconds until which they count as alive.
 func (k Keyspace) Clients() string { return k.prefix() + "clients" }
 
 // Nothing is a key under which nothing is ever stored.
@@ -85,7 +85,7 @@ func (k Keyspace) base(name string) string { return k.prefix() + "{" + name + "}
 // Queue is the key of the sorted set of a name's places, by ticket.
 func (k Keyspace) Queue(name string) string { return k.base(name) + ":queue" }
 
-// Kept is the key that keeps a name although nobody holds it.
+// Kept is the key that keeps a name after its lease has ended.
 func (k Keyspace) Kept(name string) string { return k.base(name) + ":kept" }
 
 // Freed is the key of the mark that a name is no longer kept.

@@ -29,6 +29,6 @@ const (
 	NotEvicted Eviction = iota
 	// Evicted: it began because the server evicted keys.
 	Evicted
-	// Evicting: it begins again and again, because the server goes on evicting.
+	// Evicting: it begins again and again, because the server keeps evicting.
 	Evicting
 )

@@ -45,7 +45,7 @@ const (
 	Replace
 	// Release deletes the lease of ID, broken or not: Done. It also removes Place from the queue.
 	// Either may be empty. It wakes if it removed something and the name is free now, or if it
-	// removed the place of a writer. Queued is set if somebody was woken.
+	// removed the place of a writer. Queued is set if a waiter was woken.
 	Release
 	// Break marks the lease of ID so that it cannot be extended: Done. With Now it deletes the
 	// lease and wakes. It names the lease, because a late one must not hit the next holder.
@@ -56,13 +56,13 @@ const (
 	Inspect
 	// Enter puts Place into the queue with Ticket, and makes the queue and the place's client last
 	// for QueueTTL. It drops the places of dead clients that are in the way. It answers Turn if
-	// the place may take the name now, Waiting if the name is free for somebody else, and
+	// the place may take the name now, Waiting if the name is free for another waiter, and
 	// otherwise who has it. It sets Ahead, Lapsed, Added and Counter. It wakes others than Place
 	// if the name is free, or if it dropped a place.
 	Enter
 	// Keep is Copy for the holder: it needs the lease of ID, and goes before larger tokens.
 	Keep
-	// Copy stores the Record of Token and Owner for TTL: Done. It does not shorten that of the same
+	// Copy stores the Record of Token and Owner for TTL: Done. It does not shorten a record of the same
 	// token. It is Refused by a record of a larger token, and by a mark of Token or above.
 	Copy
 	// Free deletes a record up to Token, wakes if it did, and stores a mark: Done. A mark that is
@@ -71,7 +71,7 @@ const (
 	// Recall reads the record, whoever has the lease: Held or Absent.
 	Recall
 	// Probe says what a newcomer's frame would meet, and stores nothing: Turn if it could keep the
-	// name, Waiting if the name is free for somebody in the queue, and otherwise who has it. It drops
+	// name, Waiting if the name is free for a waiter, and otherwise who has it. It drops
 	// the places of dead clients that are in the way, and wakes if it did.
 	Probe
 )
@@ -113,7 +113,7 @@ type Mode uint8
 
 // The modes.
 const (
-	// Exclusive: nobody else.
+	// Exclusive: one holder alone.
 	Exclusive Mode = iota
 	// Shared: others that hold it shared.
 	Shared

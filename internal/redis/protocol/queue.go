@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// QueueTTL is for how many milliseconds after an Enter its client counts as living, and its
+// QueueTTL is for how many milliseconds after an Enter its client counts as alive, and its
 // queue lasts.
 const QueueTTL = 3000
 
@@ -62,13 +62,13 @@ func ParsePlace(text string) (Place, bool) {
 // advice, and grants nothing.
 //
 // To wake, a node goes through the queue from its head. It drops what is no place, and the
-// places of clients that do not live. It wakes the first if that is a writer and the name is
+// places of dead clients. It wakes the first if that is a writer and the name is
 // free. It wakes all readers that lead if the name is free or shared. A client that does not
-// listen no longer lives from then on. In a crowd of more than eight readers, a server need not
+// listen counts as dead from then on. In a crowd of more than eight readers, a server need not
 // repeat a wake that it has published within the last 250 ms.
 type Wake struct {
 	Client, Name, Place string
-	// Counter is that of the name's shard.
+	// Counter is the counter of the name's shard.
 	Counter uint64
 }
 

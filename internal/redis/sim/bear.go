@@ -24,7 +24,7 @@ func Broken(c Config, s Script) string {
 
 // unbearable returns the first fault in a script that leases cannot bear, -1 if
 // there is none. What a node forgets is none: that is what quarantine is for,
-// unless somebody locks with best effort.
+// unless a client locks with best effort.
 func unbearable(c Config, s Script) int {
 	e := endurance{
 		Config: c, nodes: make([]struckNode, c.Nodes),

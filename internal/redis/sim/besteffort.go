@@ -24,7 +24,7 @@ func (c Config) bestEffort(client int) bool {
 	return c.BestEffort > 0 && client >= c.Clients-c.BestEffort
 }
 
-// maxTTL is the one that a client is configured with. With best effort it need not be that of the nodes.
+// maxTTL is the one that a client is configured with. With best effort it need not match the nodes'.
 func (c Config) maxTTL(client int) time.Duration {
 	if c.bestEffort(client) {
 		return c.MinTTL
@@ -32,7 +32,7 @@ func (c Config) maxTTL(client int) time.Duration {
 	return c.MaxTTL
 }
 
-// longestTTL is the longest that anybody asks for.
+// longestTTL is the longest that any client asks for.
 func (c Config) longestTTL() time.Duration {
 	if c.BestEffort > 0 {
 		return 2 * c.MaxTTL

@@ -14,7 +14,7 @@ type bubbleRun func(t *testing.T, seed uint64) *Counts
 const spareSeeds = 300
 
 // runUntilSeen runs the seeds that the flags ask for. Without flags it runs the first count,
-// and goes on until all events have occurred.
+// and continues until all events have occurred.
 func runUntilSeen(t *testing.T, count uint64, run bubbleRun, events ...string) {
 	first, count, fixed := seedRange(count)
 	if !fixed {

@@ -15,7 +15,7 @@ type caller struct {
 	lock    int // which of lockNames
 	// hold is nil until the lease is won.
 	hold *Hold
-	// over tells that the worker has gone on.
+	// over tells that the worker has moved to its next step.
 	over bool
 	ledger
 	wait
@@ -67,7 +67,7 @@ func (k *caller) cancel() {
 	}
 }
 
-// finish lets the worker go on. tidy tells that the caller is to leave nothing on the nodes.
+// finish lets the worker continue. tidy tells that the caller is to leave nothing on the nodes.
 func (k *caller) finish(tidy bool) {
 	k.over = true
 	k.callers = slices.DeleteFunc(k.callers, func(other *caller) bool { return other == k })

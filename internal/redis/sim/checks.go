@@ -45,7 +45,7 @@ func CheckIntervals(history []*Hold) error {
 	last := map[int]*[2]*Hold{} // by name: the one that ends last, exclusive and shared
 	for _, h := range byStart {
 		if h.Until() <= h.Start {
-			continue // over before anybody could act on it
+			continue // over before its holder could act on it
 		}
 		if last[h.Name] == nil {
 			last[h.Name] = &[2]*Hold{}

@@ -34,7 +34,7 @@ type Config struct {
 	Minority bool
 	// Evictions are among the faults that are drawn.
 	Evictions bool
-	// Placement is that of all nodes. Unless they are AtAddress, failovers are drawn.
+	// Placement applies to all nodes. Unless they are AtAddress, failovers are drawn.
 	Placement protocol.Placement
 	// BestEffort is how many of the clients lock with best effort: the last ones.
 	BestEffort int
@@ -135,15 +135,15 @@ func (c Config) String() string {
 
 // Patience is how long after the heal every client must have had every name:
 // until what the dead have left behind is over, which a refusal may cut to a
-// MaxTTL once more; then everybody's turn, with the longest pauses between. And
-// before all that, where a node was made to forget, its quarantine: those who live
-// for a moment do not see all of it, and the end may be put off.
+// MaxTTL once more; then every client's turn, with the longest pauses between. And
+// before all that, where a node was made to forget, its quarantine: short-lived
+// processes do not see all of it, and the end may be put off.
 func (c Config) Patience(s Script) time.Duration {
 	turns := time.Duration(c.Clients * c.Names * (c.Workers + 1))
 	patience := 4*c.MaxTTL + c.Hold + 2*turns*time.Second + c.leftover()
 	var longest time.Duration
 	for _, f := range s {
-		if loses, blank := f.loses(); loses || f.Verb == Step { // a node whose clock jumped sits out as well
+		if loses, blank := f.loses(); loses || f.Verb == Step { // a node whose clock jumped is quarantined as well
 			longest = max(longest, client.QuarantineTime(c.MaxTTL, c.Drift.Rate, !blank))
 		}
 	}
@@ -153,7 +153,7 @@ func (c Config) Patience(s Script) time.Duration {
 	return patience
 }
 
-// leftover is for how long nodes may keep what nobody has any more: the lease of a process
+// leftover is for how long nodes may keep what no client uses any more: the lease of a process
 // that has ended, and places in the queue.
 func (c Config) leftover() time.Duration { return c.longestTTL() + queueTTL }
 
@@ -168,7 +168,7 @@ func (c Config) conf() protocol.Conf {
 	}
 }
 
-// minTimeout is the shortest timeout of a node that nobody has configured.
+// minTimeout is the shortest timeout of a node if NodeTimeout is not set.
 const minTimeout = 20 * time.Millisecond
 
 // timeout is how long a client waits for one node at least.

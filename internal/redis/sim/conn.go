@@ -41,7 +41,7 @@ func (p *pipe) deliver() {
 	}
 }
 
-// conn is a connection of a process to a node. Each end closes by itself: the node may go on
+// conn is a connection of a process to a node. Each end closes by itself: the node may continue
 // reading what a process wrote that has long dialled again.
 type conn struct {
 	*process

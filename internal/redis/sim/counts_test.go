@@ -90,7 +90,7 @@ no vote: stalled
 no vote: unsteady
 no vote: went back
 node: clock fell behind
-node: clock leapt
+node: clock jumped ahead
 node: data went back
 quarantine: begun after flush
 quarantine: begun after promote
@@ -112,7 +112,7 @@ round: outage
 round: quarantined
 round: split
 stamp: made
-stamp: made anew
+stamp: made again
 stamp: nothing gained
 stamp: time gained
 stamp: too few clocks

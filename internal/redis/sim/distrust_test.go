@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestDistrust has a near node leap, or go back, while rounds wait for the far ones. Drawn scripts
+// TestDistrust has a near node jump, or go back, while rounds wait for the far ones. Drawn scripts
 // seldom strike in that moment.
 func TestDistrust(t *testing.T) {
 	script, err := Parse(`slow(n0->c*,10ms)@0s slow(n1->c*,100ms)@0s slow(n2->c*,100ms)@0s

@@ -13,7 +13,7 @@
 //	network.go  links and their faults; conn.go has the connections over them
 //	server.go   a node, its clock and its losses; reading.go takes a call apart
 //	process.go  the host, with pauses and crashes; peer.go and quarantine.go look after a node
-//	stamp.go    the time that nobody watched: the host's part, and its check
+//	stamp.go    the time that no client watched: the host's part, and its check
 //	worker.go   what a process wants; caller.go is one attempt, register.go what a name guards
 //	checks.go   checks of the history; ledger.go has those of the wire, queuecheck.go of the queue
 //	minority.go runs in which a quorum always votes; verdictcheck.go checks what callers are told
@@ -43,9 +43,9 @@
 //   - A quorum of trusted nodes has promised every validity. One that has passed never comes back.
 //   - No release hits a lease that is held, and no lease is moved out under an extension.
 //   - A node that forgot stays away for MaxTTL. One that forgot nothing is not accused of it.
-//   - Nobody reports more time than a quarantine has lasted, whether watched or from a stamp.
+//   - No client reports more time than a quarantine has lasted, whether watched or from a stamp.
 //   - A release follows every key and every place. In the end nodes and clients are at rest.
-//   - Every verdict agrees with its ballots.
+//   - Every verdict agrees with the answers of its nodes.
 //   - While only N − q nodes are out, no lease is lost and no verdict is an outage (TestMinority).
 //   - No caller hangs without a timer or a request under way.
 //   - A waiter leaves a queue that no quorum answers for, and no other.
@@ -60,7 +60,7 @@
 //     After a rewind any token may be. The gate is not checked in a run where one is.
 //   - Progress is not demanded where Config.CounterOnly keeps a node out.
 //   - Credit and intervals are not checked once a stamp has misled: a quorum of clocks jumped
-//     ahead during one quarantine, and those of the clients disagree.
+//     ahead during one quarantine, and the clients' clocks disagree.
 //
 // The counts show that each fault, each answer and each of these exceptions occurs.
 //
@@ -70,7 +70,7 @@
 //
 //   - TestEviction: nodes evict the keys that have an end, or any, the guard too.
 //   - TestFailover: a replica is promoted, and some clients stay with the old master. Behind Sentinel
-//     that goes on for long; in a cluster it stops within MaxTTL/2. The host bars neither the old
+//     that lasts for a long time; in a cluster it stops within MaxTTL/2. The host bars neither the old
 //     master nor extensions of the new one, so it is the machine that has to refuse them. Sentinels
 //     also name an old master again that has never been a replica.
 //   - TestBestEffort: some clients, or all, lock with best effort. They change no record, cut no

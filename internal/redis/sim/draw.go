@@ -175,7 +175,7 @@ func (d *drawer) lose(f Fault) {
 		after += d.upTo(d.MaxTTL / 4)
 	}
 	if d.rnd.IntN(2) == 0 {
-		// Somebody who watches the quarantine then has his wall clock put right.
+		// A client that watches the quarantine then has its wall clock corrected.
 		d.add(d.upTo(d.MaxTTL), Fault{Verb: Wall, To: d.client(), For: time.Hour})
 	}
 }

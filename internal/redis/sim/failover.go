@@ -9,7 +9,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// DrawFailover makes the configuration of a run in which replicas replace masters that live on:
+// DrawFailover makes the configuration of a run in which replicas replace masters that keep running:
 // one node behind Sentinel, or three slots of a cluster.
 func DrawFailover(seed uint64) Config {
 	c := Draw(seed)
@@ -25,8 +25,8 @@ func (d *drawer) failover() { d.lose(Fault{Verb: Failover, From: d.client(), For
 
 func (d *drawer) failback() { d.lose(Fault{Verb: Failback, For: d.ago()}) }
 
-// failOver returns the replica that takes the place of s. The clients that stay go on with s until
-// that stops: in a cluster by itself, and behind Sentinel when somebody tells it.
+// failOver returns the replica that takes the place of s. The clients that stay keep using s until
+// that stops: in a cluster by itself, and behind Sentinel when it is told to.
 func (s *server) failOver(stay End) *server {
 	s.frozen.open(s.net.rnd)
 	next := *s

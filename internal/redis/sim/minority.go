@@ -59,12 +59,12 @@ func (r *rotation) takeOut() {
 	})
 }
 
-// awaitReturn goes on once all processes know that the node votes, and the rounds that have
+// awaitReturn continues once all processes know that the node votes, and the rounds that have
 // missed it are over.
 func (r *rotation) awaitReturn(s *server) {
 	misses := func(c *computer) bool {
 		p := c.running.peers[s.index]
-		return p.quarantine != nil || p.greeting
+		return p.quarantine != nil || p.helloPending
 	}
 	switch {
 	case r.calm:

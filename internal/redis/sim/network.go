@@ -35,7 +35,7 @@ func (b *barrier) holds(retry func()) bool {
 	return b.shut
 }
 
-// open lets all go on, in any order.
+// open lets all continue, in any order.
 func (b *barrier) open(rnd *rand.Rand) {
 	waiting := b.waiting
 	*b = barrier{}

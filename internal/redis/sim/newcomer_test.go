@@ -20,8 +20,8 @@ import (
 const newcomerSeeds = 30
 
 // TestNewcomers lets the clocks of nodes jump, one at a time, while Lockers that live
-// for one lease only, and one that lives on, want the same name: nobody but the nodes
-// remembers what the clocks showed. Other nodes hang at times, so that leases are on no
+// for one lease only, and a long-lived one, want the same name: only the nodes
+// remember what the clocks showed. Other nodes hang at times, so that leases are on no
 // more than a quorum. The clocks are steadily apart.
 func TestNewcomers(t *testing.T) {
 	runUntilSeen(t, newcomerSeeds/min(raceFactor, 10), runNewcomers,

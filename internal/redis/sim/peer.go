@@ -9,30 +9,30 @@ import (
 )
 
 const (
-	// redialAfter is the pause after a greeting or a subscription that has failed.
+	// redialAfter is the pause after a hello or a subscription that has failed.
 	redialAfter = 100 * time.Millisecond
 	// checkEvery is how often a process looks whether nodes are what they were.
 	checkEvery = 10 * time.Second
 )
 
-// peer is what a host does about one node: it writes, greets and listens.
+// peer is what a host does about one node: it writes batches, sends hellos and listens for wakes.
 type peer struct {
 	*process
 	node  int
 	calls *conn
-	// runID is the one that the last greeting found, and suspect a guard that the next denounces.
+	// runID is the one that the last hello found, and suspect a guard that the next hello reports as suspect.
 	runID, suspect string
-	// downUntil is until when the node counts as down, after a greeting that has failed.
+	// downUntil is until when the node counts as down, after a hello that has failed.
 	downUntil monotime.Instant
 	// quarantine is set while the node does not vote.
 	quarantine *quarantine
 	// entered is when the node last answered an Enter.
 	entered monotime.Instant
 
-	// wanted tells that the machine has asked for a greeting since the last one ended.
+	// wanted tells that the machine has asked for a hello since the last one ended.
 	wanted bool
 
-	greeting, listening, watching bool
+	helloPending, listening, watching bool
 }
 
 // conn returns the connection for calls. A new one may reach another server process, unseen.
@@ -48,7 +48,7 @@ func (p *peer) serve() bool {
 	link := p.machine.Link(p.node)
 	p.wanted = !link.Ready() && (p.wanted || link.NeedsHello())
 	if p.wanted || p.suspect != "" {
-		p.greet()
+		p.sendHello()
 	}
 	if p.machine.HasWaiters() && !p.listening {
 		p.listen()
@@ -61,20 +61,20 @@ func (p *peer) serve() bool {
 	return loaded
 }
 
-// checkNodes greets all nodes. A process that waits for the quarantine of some would not notice
+// checkNodes sends a hello to all nodes. A process that waits for the quarantine of some would not notice
 // otherwise that others forget meanwhile, and would wait for those afterwards.
 func (p *process) checkNodes() {
 	for _, peer := range p.peers {
-		peer.greet()
+		peer.sendHello()
 	}
 	p.after(checkEvery, p.checkNodes)
 }
 
-func (p *peer) greet() {
-	if p.greeting {
+func (p *peer) sendHello() {
+	if p.helloPending {
 		return
 	}
-	p.greeting = true
+	p.helloPending = true
 	sent, h := p.now, protocol.Hello{Keys: keyspace, Conf: p.cfg.conf(), Nonce: p.newID(), Suspect: p.suspect}
 	h.BestEffort, h.Conf.MaxTTL = p.cfg.bestEffort(p.index), p.cfg.maxTTL(p.index).Milliseconds()
 	if h.Suspect != "" {
@@ -84,12 +84,12 @@ func (p *peer) greet() {
 		p.wanted = false
 		if r == nil {
 			p.downUntil = p.now.Add(redialAfter)
-			p.after(redialAfter, func() { p.greeting = false })
+			p.after(redialAfter, func() { p.helloPending = false })
 			p.machine.Refuse(p.now, p.node, false)
 			return
 		}
-		p.greeting = false
-		if p.suspect == h.Suspect { // else the next greeting has news for the node
+		p.helloPending = false
+		if p.suspect == h.Suspect { // else the next hello has news for the node
 			p.suspect = ""
 			p.welcome(sent, r)
 		}

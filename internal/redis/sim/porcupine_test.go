@@ -33,8 +33,8 @@ type lockOp struct {
 	rank   int // how many do the same with the name before
 }
 
-// operations turns holds into what porcupine wants. Somebody who stops holding
-// does so at the end of the interval or at any time later: nobody else notices
+// operations turns holds into what porcupine wants. A client that stops holding
+// does so at the end of the interval or at any time later: no other client notices
 // when. So they may as well do so in the order in which their intervals end. And
 // names are taken in the order of tokens; readers with the same token may as well
 // take theirs in the order in which they hold. With readers among them all other
@@ -65,7 +65,7 @@ func operations(history []*Hold) []porcupine.Operation {
 }
 
 // lockState is who holds alone, and how many share the name; and the largest tokens so
-// far, exclusive and of both kinds. Zero: nobody. taken counts those who have taken it,
+// far, exclusive and of both kinds. Zero means none. taken counts those who have taken it,
 // and ended those who have given it up.
 type lockState struct {
 	holder            uint64

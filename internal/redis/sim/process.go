@@ -60,7 +60,7 @@ func (c *computer) strike(f Fault) {
 	}
 }
 
-// process is the client.Host around one client.Client. Everything in it happens by way of do, so
+// process is the client.Host around one client.Machine. Everything in it happens by way of do, so
 // that it can be paused and killed.
 type process struct {
 	*computer
@@ -177,7 +177,7 @@ func (p *process) maybeStall(call *protocol.Call) {
 func (p *process) Blocked(now monotime.Instant, node int, k protocol.Kind) *client.Fault {
 	peer := p.peers[node]
 	if !p.machine.Link(node).Ready() {
-		peer.greet()
+		peer.sendHello()
 	}
 	switch {
 	case now < peer.downUntil:
@@ -195,7 +195,7 @@ func (p *process) Notify(_ monotime.Instant, a *client.Attempt, e client.Effect)
 
 // ClockMoved implements client.Host. It takes a host a round trip to rule out its own clock.
 func (p *process) ClockMoved(_ monotime.Instant, node int, by time.Duration) {
-	p.counts.either(by > 0, "node: clock leapt", "node: clock fell behind")
+	p.counts.either(by > 0, "node: clock jumped ahead", "node: clock fell behind")
 	p.tracef("c%d sees the clock of n%d move by %v", p.index, node, by)
 	p.unsettle()
 	if by > 0 {

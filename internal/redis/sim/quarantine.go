@@ -66,14 +66,14 @@ func (p *peer) watch() {
 	})
 }
 
-// sendWatch takes part in a quarantine. If that is over, the node is greeted instead of then.
+// sendWatch takes part in a quarantine. If that is over, it sends a hello and does not call then.
 func (p *peer) sendWatch(q *quarantine, w protocol.Watch, then func(*protocol.WatchReply)) {
 	w.Keys, w.Guard = keyspace, q.guard
 	query(p.conn(), func(s *server) protocol.WatchReply { return s.watch(w) }, func(r *protocol.WatchReply) {
 		switch {
 		case r == nil:
 		case r.Lifted || !r.Known:
-			p.greet()
+			p.sendHello()
 		default:
 			then(r)
 		}

@@ -12,7 +12,7 @@ const (
 	queueTTL = protocol.QueueTTL * time.Millisecond
 	// withdrawWithin is how long a waiter may take to leave a queue that is out of reach, timeouts aside.
 	withdrawWithin = 4 * time.Second
-	// handOverWithin is how long a name may be free while somebody waits in the queue and all is well.
+	// handOverWithin is how long a name may be free while a caller waits in the queue and all is well.
 	// It is too short for the timer that makes up for a lost wake.
 	handOverWithin = 300 * time.Millisecond
 )
@@ -89,7 +89,7 @@ func (k *caller) checkReach() {
 	}
 }
 
-// checkTurn demands, once all is well, that a winner has passed nobody and was woken in time.
+// checkTurn demands, once all is well, that a winner has passed no waiter and was woken in time.
 func (k *caller) checkTurn() {
 	if !k.whole || !k.quiet() {
 		return
@@ -116,7 +116,7 @@ func (k *caller) checkTurn() {
 }
 
 // ticketError is by how much two processes may disagree on the nodes' time. A reading is as old
-// as the last greeting at most.
+// as the last hello at most.
 func (sim *simulation) ticketError() time.Duration {
 	var rate float64
 	for _, s := range sim.servers {

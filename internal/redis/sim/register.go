@@ -2,7 +2,7 @@ package sim
 
 import "example.com/redlock/fence"
 
-// register is what a name guards: a number that everybody adds to by reading
+// register is what a name guards: a number that every holder adds to by reading
 // it and writing one more. It is kept twice, behind a gate and without one.
 type register struct {
 	gate     fence.Gate

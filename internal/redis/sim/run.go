@@ -39,7 +39,7 @@ type simulation struct {
 	stuck bool
 	// misled tells that so many clocks were wrong that a stamp has shortened a quarantine.
 	misled bool
-	// abandoned is, by name, until when nodes may have a key that nobody is going to release.
+	// abandoned is, by name, until when nodes may have a key that no client is going to release.
 	abandoned []monotime.Instant
 }
 
@@ -201,7 +201,7 @@ func (sim *simulation) heal() {
 	}
 }
 
-// checkNothingLeft demands that nodes and machines come to rest once nobody wants a name. Keys
+// checkNothingLeft demands that nodes and machines come to rest once no client wants a name. Keys
 // last longer where a clock went back.
 func (sim *simulation) checkNothingLeft() {
 	sim.until(sim.now.Add(3*sim.cfg.leftover()+sim.cfg.Hold), func() bool { return false })

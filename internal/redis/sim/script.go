@@ -23,14 +23,14 @@ const (
 	Split     Verb = "split"     // (0.1): time passes between the commands of a call
 	Pause     Verb = "pause"     // (c0,3s): the process stands still
 	Stall     Verb = "stall"     // (0.01): a process stands still with this probability each time it has sent a call
-	Crash     Verb = "crash"     // (c0): the process dies and is started anew
+	Crash     Verb = "crash"     // (c0): the process dies and is restarted
 	Freeze    Verb = "freeze"    // (n1): calls wait at the node
 	Thaw      Verb = "thaw"      // (n1): it carries them out
 	Down      Verb = "down"      // (n1): calls are refused
 	Up        Verb = "up"        // (n1)
 	Restart   Verb = "restart"   // (n1,keep): a new process; with forget, without data
 	Restore   Verb = "restore"   // (n1,3s): a new process, with the data of 3 s ago
-	Promote   Verb = "promote"   // (n1,3s): a master anew in the same process, with the data of 3 s ago
+	Promote   Verb = "promote"   // (n1,3s): a master again in the same process, with the data of 3 s ago
 	Failover  Verb = "failover"  // (c0->n1,3s): a replica with the data of 3 s ago is promoted; the client stays with the old master
 	Failback  Verb = "failback"  // (n1,3s): sentinels name a master again that has stood aside for 3 s, and was no replica
 	Rewind    Verb = "rewind"    // (n1,3s): the data of 3 s ago, in the same life

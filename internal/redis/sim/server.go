@@ -23,8 +23,8 @@ type server struct {
 	set    monotime.Instant
 	micros int64
 	rate   float64
-	// leapt is when it last jumped ahead, or zero.
-	leapt monotime.Instant
+	// jumpedAhead is when it last jumped ahead, or zero.
+	jumpedAhead monotime.Instant
 
 	frozen barrier
 	down   bool
@@ -33,7 +33,7 @@ type server struct {
 	// suffered, for the counts.
 	backups map[Fault]*nodemodel.Node
 	loss    string
-	// lost is when that was. forgetful tells that the node has sat out no quarantine since.
+	// lost is when that was. forgetful tells that the node has completed no quarantine since.
 	lost      monotime.Instant
 	forgetful bool
 	// began has, by guard, when each quarantine began.
@@ -75,7 +75,7 @@ func (s *server) clock() int64 {
 func (s *server) adjust(d time.Duration, rate float64) {
 	s.micros, s.set, s.rate = s.clock()+d.Microseconds(), s.now, rate
 	if d > 0 {
-		s.leapt = s.now
+		s.jumpedAhead = s.now
 	}
 	// As a server does within a tenth of a second: if the clock then goes back,
 	// what had expired stays away.
@@ -215,7 +215,7 @@ func (s *server) advance(r *reading) {
 	}
 	r.promises = append(r.promises, s.promise(op, a.Code, r.call.BestEffort))
 	s.counts.answers[op.Kind][a.Code]++
-	if s.trace != nil { // the many calls need no words for nobody
+	if s.trace != nil { // calls are many, so they are only formatted for a trace
 		s.notef("%s %s by %s, place %q, number %d: %v, counter %d, queued %v, holder %q", op.Kind.String(), op.Name,
 			short(leaseOf(op)), short(op.Place), op.Token+op.Ticket, a.Code, a.Counter, a.Queued, short(a.Holder))
 	}

@@ -201,7 +201,7 @@ func (s *shell) holdFor(l *redlock.Lease, d time.Duration) {
 	}
 }
 
-// move has another Locker go on with the lease that was held as h.
+// move has another Locker continue the lease that was held as h.
 func (s *shell) move(l *redlock.Lease, h *Hold) {
 	handle, err := l.Handle()
 	if err != nil {
@@ -350,7 +350,7 @@ func (s *shell) askEverywhere() {
 }
 
 // expectNothingLeft demands that no node keeps a lease once a TTL has passed, nor a queue
-// once nobody has waited for the life of a place. What stands beside a lease lasts longer
+// once no caller has waited for QueueTTL. What stands beside a lease lasts longer
 // where the clock went back, and is good for nothing.
 func (s *shell) expectNothingLeft() {
 	s.askEverywhere()

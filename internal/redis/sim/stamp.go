@@ -28,7 +28,7 @@ func (p *peer) reckon(q *quarantine, then func(stamp string, done bool)) {
 		case !done:
 			p.counts.add("stamp: too few clocks")
 		case stamp != "":
-			p.counts.either(q.stamp == "", "stamp: made", "stamp: made anew")
+			p.counts.either(q.stamp == "", "stamp: made", "stamp: made again")
 		default:
 			p.counts.either(credit > q.Credit(p.now), "stamp: time gained", "stamp: nothing gained")
 		}
@@ -38,7 +38,7 @@ func (p *peer) reckon(q *quarantine, then func(stamp string, done bool)) {
 	})
 }
 
-// readClocks reads the clocks of the nodes that answer, and that of the client.
+// readClocks reads the clocks of the nodes that answer, and the client's clock.
 func (p *process) readClocks(then func(client.Stamp)) {
 	var heard []protocol.HelloReply
 	open, over := len(p.peers), false
@@ -63,12 +63,12 @@ func (p *process) readClocks(then func(client.Stamp)) {
 	}
 }
 
-// look is a hello that changes nothing.
-func (s *server) look() protocol.HelloReply {
+// readOnlyHello is a hello that changes nothing.
+func (s *server) readOnlyHello() protocol.HelloReply {
 	return s.model.Hello(protocol.Hello{Keys: keyspace, Conf: s.cfg.conf(), Intent: protocol.IntentReadOnly}, s.clock())
 }
 
-// checkCredit demands that nobody reports more time than the quarantine has lasted.
+// checkCredit demands that no client reports more time than the quarantine has lasted.
 func (s *server) checkCredit(w protocol.Watch) {
 	began, credit := s.began[w.Guard], time.Duration(w.Credit)*time.Millisecond
 	switch {
@@ -82,11 +82,11 @@ func (s *server) checkCredit(w protocol.Watch) {
 }
 
 // clocksMislead reports whether all clocks that a stamp rests on may show too much time since then.
-// That of the client need not jump for it: it may be ahead of the one that stamped.
+// The client's clock need not jump for it: it may be ahead of the one that stamped.
 func (sim *simulation) clocksMislead(since monotime.Instant) bool {
 	ahead := 0
 	for _, s := range sim.servers {
-		if s.leapt >= since {
+		if s.jumpedAhead >= since {
 			ahead++
 		}
 	}

@@ -45,7 +45,7 @@ func TestAQuarantinePassesUnwatched(t *testing.T) {
 	expectHold(t, Run(c, script, nil), 72*time.Second, 76*time.Second)
 }
 
-// expectHold demands a run without failures, in which somebody has won between two times.
+// expectHold demands a run without failures, in which a client has won between two times.
 func expectHold(t *testing.T, r *Result, from, to time.Duration) {
 	t.Helper()
 	reportRun(t, r)
@@ -54,5 +54,5 @@ func expectHold(t *testing.T, r *Result, from, to time.Duration) {
 			return
 		}
 	}
-	t.Errorf("seed %d failed: progress: nobody has won between %v and %v", r.Config.Seed, from, to)
+	t.Errorf("seed %d failed: progress: no client has won between %v and %v", r.Config.Seed, from, to)
 }

@@ -6,8 +6,8 @@ import (
 	"example.com/redlock/internal/redis/client"
 )
 
-// checkRound is checkVerdict for a round that was lost. That of a takeover may end undecided: a
-// frame that waited for a greeting is dropped with the round.
+// checkRound is checkVerdict for a round that was lost. The round of a takeover may end undecided: a
+// frame that waited for a hello is dropped with the round.
 func (k *caller) checkRound() {
 	v := k.attempt.Verdict()
 	open := slices.ContainsFunc(v.Outcomes, func(b client.Outcome) bool { return b.Response == client.ResponsePending })
@@ -16,7 +16,7 @@ func (k *caller) checkRound() {
 	}
 }
 
-// checkVerdict demands that a caller is told a reason that its ballots bear out, and of no outage
+// checkVerdict demands that a caller is told a reason that the nodes' answers support, and of no outage
 // while a quorum votes.
 func (k *caller) checkVerdict() {
 	v := k.attempt.Verdict()

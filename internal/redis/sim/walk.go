@@ -15,7 +15,7 @@ import (
 
 // A walk looks at nothing but tokens, for which time does not matter: any
 // lease may be gone from any node at any moment, any message may arrive at any
-// later moment, or find its sender gone on; any node may forget, and
+// later moment, or after its sender has given up; any node may forget, and
 // then count again (walkloss.go). Each step is one of the things that could happen
 // next. It finds in milliseconds what takes whole runs minutes to meet.
 type walk struct {
@@ -47,7 +47,7 @@ type step struct {
 	args   []any
 }
 
-// walker is a process in a walk: a client.Host whose greetings take no time.
+// walker is a process in a walk: a client.Host whose hellos take no time.
 type walker struct {
 	*walk
 	client  int
@@ -204,7 +204,7 @@ func (k *walker) giveUp() {
 	}
 }
 
-// serve greets and writes, node by node: a number is drawn before all floors are known.
+// serve sends hellos and batches, node by node: a number is drawn before all floors are known.
 func (k *walker) serve() {
 	first := k.rnd.IntN(len(k.nodes))
 	for i := range k.nodes {

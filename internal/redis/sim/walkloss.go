@@ -39,11 +39,11 @@ func (w *walk) meddle(i int) {
 		w.nodes[i].Flush()
 	}
 	w.notef("n%d: %s", i, verb)
-	w.greet(i)
+	w.announce(i)
 }
 
-// greet has all clients know what the node shows.
-func (w *walk) greet(i int) {
+// announce has all clients know what the node shows.
+func (w *walk) announce(i int) {
 	r := w.nodes[i].Hello(protocol.Hello{Keys: keyspace, Conf: w.cfg.conf(), Nonce: fmt.Sprint(w.now)}, walkClock)
 	w.nodes[i].guard = r.Guard
 	w.nodes[i].absence = absence{}
@@ -103,7 +103,7 @@ func (w *walk) report(i int, a *absence) {
 	w.notef("n%d tells n%d: %d, voting: %v", from, i, r.Highest, r.Voting)
 }
 
-// lift readmits a node if enough others have reported, or asks them anew. In the end
+// lift readmits a node if enough others have reported, or asks them again. In the end
 // it rests on a clock: one that is right, and ahead of all tokens.
 func (w *walk) lift(i int, a *absence) {
 	floor, sure, _ := client.Floor(len(w.nodes), w.cfg.Quorum, a.reports, 0)
@@ -120,7 +120,7 @@ func (w *walk) lift(i int, a *absence) {
 	w.notef("n%d votes again, above %d", i, floor)
 	w.nodes[i].Watch(protocol.Watch{Keys: keyspace, Guard: a.guard, Credit: 1, Lift: true, Need: 1, Conf: w.cfg.conf().String(), Floor: floor}, walkClock)
 	w.checkFloor(i, a.since)
-	w.greet(i)
+	w.announce(i)
 }
 
 // checkFloor demands that a node that votes again is above the tokens from before it forgot.

@@ -101,7 +101,7 @@ func (w *wire) upTo(d time.Duration) time.Duration {
 	return w.net.upTo(d)
 }
 
-// Hello carries a greeting.
+// Hello carries a hello.
 func (w *wire) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	return carry(ctx, w, func(ctx context.Context) (protocol.HelloReply, error) { return w.Client.Hello(ctx, h) })
 }
@@ -204,7 +204,7 @@ func carry[T any](ctx context.Context, w *wire, do func(context.Context) (T, err
 	there := w.plan(toNode)
 	if there.doubled || there.straggles {
 		time.AfterFunc(w.upTo(straggle), func() {
-			// Nobody waits for this answer.
+			// No caller waits for this answer.
 			ctx, cancel := context.WithTimeout(context.Background(), straggle)
 			defer cancel()
 			_, _ = do(ctx)

@@ -56,10 +56,10 @@ func (w *worker) rest() {
 }
 
 const (
-	// briefLife is how long a process that lives for one lease only tries to get it, and
+	// briefPatience is how long a process that lives for one lease only tries to get it, and
 	// quitLimit how long its last words may take.
-	briefLife = 2500 * time.Millisecond
-	quitLimit = 250 * time.Millisecond
+	briefPatience = 2500 * time.Millisecond
+	quitLimit     = 250 * time.Millisecond
 )
 
 // quit ends the process in good order: it reports the time that it has seen of
@@ -86,7 +86,7 @@ func (w *worker) pursueGoal() {
 	case w.goals[0].settled && w.now < w.settled:
 		w.after(w.settled.Sub(w.now)+w.upTo(time.Second/2), w.pursueGoal)
 	case w.brief():
-		w.call(w.goals[0].name, w.request(w.cfg.MaxTTL), w.now.Add(briefLife))
+		w.call(w.goals[0].name, w.request(w.cfg.MaxTTL), w.now.Add(briefPatience))
 	default:
 		w.call(w.goals[0].name, w.request(w.cfg.MaxTTL), w.end)
 	}
@@ -170,7 +170,7 @@ func (k *caller) passOn() {
 	}
 }
 
-// work opens the gate, reads, and writes, or reads once more what nobody may have
+// work opens the gate, reads, and writes, or reads once more what no other client may have
 // changed meanwhile. Half of the workers do not look
 // whether they still hold the name by then: that is what the gate is for.
 func (k *caller) work() {
