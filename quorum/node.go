@@ -10,8 +10,7 @@ import (
 
 // Node is one master: redisnode has the real one, memnode one in memory. The
 // operations it carries out are the project's own protocol, which is not open
-// to other implementations; to bring another Redis client, implement
-// redisnode.Conn.
+// to other implementations.
 type Node interface {
 	// The embedded interface has Name, and the requests that block until the node answers.
 	membership.Node

@@ -3,7 +3,7 @@
 // All other operations on locks share one script.
 //
 // Open connects by URL, also through sentinels, and OpenAll to the three slots of a Redis Cluster.
-// New takes any client that can offer a Conn.
+// New, which takes a Conn of your own, is deprecated.
 //
 // The package speaks the server's protocol (RESP) itself. A lock sends one command to each node and
 // waits for one answer. A general client spent more time on that than the server did, because its

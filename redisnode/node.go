@@ -10,6 +10,8 @@ import (
 // Conn is one connection to a server. It may be made and made again as
 // needed. It must lead to one server only. Unlike Open, New does not check for several
 // servers behind a Conn, and each of them would vote for itself.
+//
+// Deprecated: Only New takes a Conn. Use Open instead.
 type Conn interface {
 	// Do sends one command and returns the reply: nil, int64, string, or []any
 	// of these. A server's error reply is an error whose text contains the
@@ -56,7 +58,12 @@ type Node struct {
 // New returns the node that conn connects to. The name is for people and for
 // the configuration that clients of the node share: host:port/db, lower case,
 // without credentials. The Node closes conn.
-func New(conn Conn, name string) *Node {
+//
+// Deprecated: Use Open. Its Hooks can dial the server and supply credentials, and its connection
+// needs fewer round trips. New continues to work.
+func New(conn Conn, name string) *Node { return newNode(conn, name) }
+
+func newNode(conn Conn, name string) *Node {
 	n := &Node{name: name, conn: conn}
 	n.relay.node = n
 	return n

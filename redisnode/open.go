@@ -86,7 +86,7 @@ func OpenAll(rawURL string, o *Options) ([]*Node, error) {
 	for _, s := range slotsOf(t) {
 		c := newConn(t)
 		c.route = &route{find: s.find}
-		n := New(c, "slot:"+strconv.Itoa(s.number))
+		n := newNode(c, "slot:"+strconv.Itoa(s.number))
 		n.slot = s
 		nodes = append(nodes, n)
 	}
@@ -95,7 +95,7 @@ func OpenAll(rawURL string, o *Options) ([]*Node, error) {
 
 func openServer(t target) *Node {
 	c := newConn(t)
-	n := New(c, t.name)
+	n := newNode(c, t.name)
 	if t.master != "" {
 		n.sentinels = newSentinels(t, &c.servers)
 		c.route = &route{find: n.sentinels.find, replaced: n.sentinels.replaced, beside: n.sentinels.poll}

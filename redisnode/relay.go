@@ -18,8 +18,9 @@ const (
 	relayTimeout = 2 * silenceTimeout
 )
 
-// relay carries calls over a user's Conn. Do does not report when a command has left, so only one
-// at a time keeps the order. Calls that come meanwhile share the next one.
+// relay carries calls over a user's Conn, and exists only for the deprecated New. Do does not report
+// when a command has left, so only one at a time keeps the order. Calls that come meanwhile share
+// the next one.
 //
 // Such a Conn may reconnect between any two commands. So the operations, the clock and the guard
 // are one script. INFO follows: another process would show a life that the guard does not name.
