@@ -192,6 +192,7 @@ func run(t *testing.T, s subject) {
 
 	raw, n := connect(t, s.url, s.addr)
 	w := &world{
+		//lint:ignore SA1019 New is released, so it must keep working.
 		t: t, rnd: rand.New(rand.NewPCG(seed, 0)), raw: raw, node: n, relayed: redisnode.New(usersConn{raw}, s.addr),
 		subject: s, now: time.Now().UnixMilli() * 1000,
 		model: nodemodel.New("?"), foreign: map[string]string{},

@@ -57,6 +57,7 @@ func TestAReleaseThatTheServerRefuses(t *testing.T) {
 			}
 			return nil
 		}}
+		//lint:ignore SA1019 New is released, so it must keep working.
 		members = append(members, redisnode.New(conn, s.Addr()+"/0"))
 	}
 	b, err := quorum.New(members, &quorum.Config{Logger: quiet, NodeTimeout: generous})

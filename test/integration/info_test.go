@@ -44,6 +44,7 @@ func TestAServerWhoseInfoLacksAFieldIsUnfit(t *testing.T) {
 	ns := start(t, 1, "--maxmemory", "1gb", "--maxmemory-policy", "volatile-lru")
 	for _, field := range []string{"run_id", "role", "master_replid", "evicted_keys"} {
 		conn := terseConn{ns.client(0), regexp.MustCompile(`(?m)^` + field + `:.*\n`)}
+		//lint:ignore SA1019 New is released, so it must keep working.
 		b, err := quorum.New([]quorum.Node{redisnode.New(conn, "terse")}, &quorum.Config{Logger: quiet})
 		if err != nil {
 			t.Fatal(err)
