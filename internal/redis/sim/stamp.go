@@ -49,7 +49,7 @@ func (p *process) readClocks(then func(client.Stamp)) {
 		}
 	}
 	for _, peer := range p.peers {
-		query(peer.conn(), (*server).look, func(r *protocol.HelloReply) {
+		query(peer.conn(), (*server).readOnlyHello, func(r *protocol.HelloReply) {
 			open--
 			if r != nil {
 				heard = append(heard, *r)
