@@ -16,11 +16,11 @@ func TestEveryNumberOfNodes(t *testing.T) {
 	for n := 1; n <= 5; n++ {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, n)
+			rs := start(t, n)
 			events := &log{}
-			a, b := ns.open(&redlock.Options{Observer: events.observe}), ns.open(nil)
+			a, b := rs.open(&redlock.Options{Observer: events.observe}), rs.open(nil)
 			l := take(t, a, "x", &redlock.AcquireOptions{TTL: 2 * time.Second, Owner: "a"})
-			ns.reached("x", ns.all()...)
+			rs.reached("x", rs.All()...)
 			_, err := b.TryAcquire(t.Context(), "x", nil)
 			is(t, err, []error{redlock.ErrHeld}, redlock.ErrNoQuorum)
 			events.await(t, redlock.EventExtended, "x", 0)
@@ -32,7 +32,7 @@ func TestEveryNumberOfNodes(t *testing.T) {
 				t.Errorf("inspect: %+v, %v, want token %d", status, err, l.Token())
 			}
 			release(t, l)
-			ns.empty(undone, ns.all()...)
+			rs.empty(undone, rs.All()...)
 			if cause := context.Cause(l.Context()); cause != redlock.ErrReleased {
 				t.Errorf("cause %v after release", cause)
 			}
@@ -48,8 +48,8 @@ func TestTokensOnlyGrow(t *testing.T) {
 	for _, n := range []int{1, 2, 3, 4, 5} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, n)
-			clients := []*redlock.Locker{ns.open(nil), ns.open(nil), ns.open(nil)}
+			rs := start(t, n)
+			clients := []*redlock.Locker{rs.open(nil), rs.open(nil), rs.open(nil)}
 			spare := n - (n/2 + 1) // nodes that may be away
 			var last fence.Token
 			for round := range 3 * n {
@@ -59,16 +59,16 @@ func TestTokensOnlyGrow(t *testing.T) {
 				}
 				// A counter far ahead of the others and of the clock forces the
 				// agreement in two rounds.
-				ns.setCounter(round*3%n, "x", max(uint64(last), uint64(time.Now().UnixMicro()))+1_000_000)
-				ns.occupy("x", "e", time.Minute, away...)
+				rs.setCounter(round*3%n, "x", max(uint64(last), uint64(time.Now().UnixMicro()))+1_000_000)
+				rs.occupy("x", "e", time.Minute, away...)
 				l := take(t, clients[round%len(clients)], "x", nil)
 				if l.Token() <= last {
 					t.Errorf("round %d: token %d after %d", round, l.Token(), last)
 				}
 				last = l.Token()
 				release(t, l)
-				ns.forget("x", away...)
-				ns.empty(undone, ns.all()...)
+				rs.forget("x", away...)
+				rs.empty(undone, rs.All()...)
 			}
 		})
 	}

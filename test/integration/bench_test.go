@@ -83,8 +83,8 @@ func BenchmarkFrozen(b *testing.B) {
 	for _, c := range []int{1, 16} {
 		b.Run(fmt.Sprintf("c=%d", c), func(b *testing.B) {
 			const turns, perTurn = 6, 1500
-			ns := start(b, 5)
-			lk := openAsIs(b, ns.urls(), &redlock.Options{})
+			rs := start(b, 5)
+			lk := openAsIs(b, rs.URLs(), &redlock.Options{})
 			warm(b, lk)
 			cycle(b, lk, c, perTurn)
 			var healthy, frozen sample
@@ -92,9 +92,9 @@ func BenchmarkFrozen(b *testing.B) {
 			for b.Loop() {
 				for range turns {
 					healthy.add(cycle(b, lk, c, perTurn))
-					ns.freeze(3, 4)
+					rs.Freeze(3, 4)
 					frozen.add(cycle(b, lk, c, perTurn))
-					ns.thaw(3, 4)
+					rs.Thaw(3, 4)
 					cycle(b, lk, c, perTurn/10) // back to health
 				}
 			}
@@ -119,7 +119,7 @@ func BenchmarkSolo(b *testing.B) {
 	for _, nodes := range []int{1, 5} {
 		for _, c := range []int{1, 16, 128} {
 			b.Run(fmt.Sprintf("nodes=%d/c=%d", nodes, c), func(b *testing.B) {
-				lk := openAsIs(b, start(b, nodes).urls(), &redlock.Options{})
+				lk := openAsIs(b, start(b, nodes).URLs(), &redlock.Options{})
 				warm(b, lk)
 				b.ReportAllocs()
 				b.ResetTimer()
@@ -134,7 +134,7 @@ func BenchmarkSolo(b *testing.B) {
 
 // BenchmarkHeld is the memory that a lease on five nodes keeps alive while it is held.
 func BenchmarkHeld(b *testing.B) {
-	lk := openAsIs(b, start(b, 5).urls(), &redlock.Options{})
+	lk := openAsIs(b, start(b, 5).URLs(), &redlock.Options{})
 	warm(b, lk)
 	before := liveBytes()
 	held := 0

@@ -12,6 +12,7 @@ import (
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/quorum"
 	"example.com/redlock/redisnode"
+	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
 )
 
@@ -98,9 +99,9 @@ func TestWhatBestEffortDoesNotCure(t *testing.T) {
 
 func TestBestEffortSendsNoInfo(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1)
-	monitor := ns.monitor(0)
-	lk := openBlank(t, ns.urls(), bestEffort)
+	rs := start(t, 1)
+	monitor := rs.monitor(0)
+	lk := openBlank(t, rs.URLs(), bestEffort)
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: time.Hour, MinHold: time.Minute})
 	_, waited := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: 50 * time.Millisecond})
 	is(t, waited, []error{redlock.ErrHeld})
@@ -111,7 +112,7 @@ func TestBestEffortSendsNoInfo(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if commands := ns.carriedOut(0, monitor); strings.Contains(commands, `"INFO"`) || !strings.Contains(commands, `"SET"`) {
+	if commands := rs.carriedOut(0, monitor); strings.Contains(commands, `"INFO"`) || !strings.Contains(commands, `"SET"`) {
 		t.Errorf("the server has carried out INFO %d times, among %d bytes of commands", strings.Count(commands, `"INFO"`), len(commands))
 	}
 }
@@ -119,10 +120,10 @@ func TestBestEffortSendsNoInfo(t *testing.T) {
 // An application's tests empty their server between two cases, and go on with the same Locker.
 func TestBestEffortOutlastsAFlushAndARestart(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1)
-	lk := openBlank(t, ns.urls(), bestEffort)
+	rs := start(t, 1)
+	lk := openBlank(t, rs.URLs(), bestEffort)
 	before := take(t, lk, "x", nil)
-	for _, lose := range []func(){func() { ns.text(0, "FLUSHALL") }, func() { ns.restartEmpty(0) }} {
+	for _, lose := range []func(){func() { rs.Inject(fault.Flush, 0) }, func() { rs.Inject(fault.RestartEmpty, 0) }} {
 		lose()
 		var after *redlock.Lease
 		within(t, time.Second, "a lock after a loss", func() { after = take(t, lk, "x", nil) })

@@ -15,6 +15,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/testkit/await"
 )
 
@@ -26,16 +27,16 @@ import (
 // Faults: F07.
 func TestACrashLoopCostsNoLease(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	lk := ns.open(shortOptions())
+	rs := start(t, 3)
+	lk := rs.open(shortOptions())
 	l := take(t, lk, "long", nil)
 	guard := ""
 	for range 4 {
-		ns.kill(0)
+		rs.Kill(0)
 		within(t, 0, "a lease without the node", func() { release(t, take(t, lk, "x", nil)) })
-		ns.restart(0)
+		rs.Restart(0)
 		within(t, 0, "a lease beside the empty node", func() { release(t, take(t, lk, "x", nil)) })
-		guard = ns.inQuarantine(0, guard)
+		guard = rs.inQuarantine(0, guard)
 		within(t, 0, "a lease beside the node in quarantine", func() { release(t, take(t, lk, "x", nil)) })
 	}
 	if err := l.Extend(t.Context()); err != nil {
@@ -50,24 +51,24 @@ func TestACrashLoopCostsNoLease(t *testing.T) {
 // Faults: F10.
 func TestDeletedKeysLetNoRivalIn(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 5)
-	lk, events := ns.observed(&redlock.Options{Quorum: 4})
-	rival := ns.open(&redlock.Options{Quorum: 4, TTL: time.Second})
+	rs := start(t, 5)
+	lk, events := rs.observed(&redlock.Options{Quorum: 4})
+	rival := rs.open(&redlock.Options{Quorum: 4, TTL: time.Second})
 	warm(t, rival)
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
-	ns.reached("x", ns.all()...)
-	ns.forget("x", 4)
+	rs.reached("x", rs.All()...)
+	rs.forget("x", 4)
 	if err := l.Extend(t.Context()); err != nil {
 		t.Errorf("extend: %v", err)
 	}
-	await.True(t, patience, "the lease is back", func() bool { return ns.held(4, "x") != "" })
+	await.True(t, patience, "the lease is back", func() bool { return rs.held(4, "x") != "" })
 	events.exactly(t, 1, redlock.EventVanished, "x")
 	release(t, l)
 
 	l = take(t, lk, "y", &redlock.AcquireOptions{TTL: longTTL, NoRenew: true})
-	ns.reached("y", ns.all()...)
-	ns.forget("y", 4)    // as if it had been down: four are left
-	ns.forget("y", 2, 3) // 2q - N - 1
+	rs.reached("y", rs.All()...)
+	rs.forget("y", 4)    // as if it had been down: four are left
+	rs.forget("y", 2, 3) // 2q - N - 1
 	if got, err := rival.TryAcquire(t.Context(), "y", nil); err == nil {
 		t.Error("two holders")
 		release(t, got)
@@ -81,10 +82,10 @@ func TestDeletedKeysLetNoRivalIn(t *testing.T) {
 // Faults: F11, F71.
 func TestAnotherDatabaseIsNotLetIn(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	l := take(t, ns.open(nil), "x", nil)
+	rs := start(t, 3)
+	l := take(t, rs.open(nil), "x", nil)
 	var urls []string
-	for _, url := range ns.urls() {
+	for _, url := range rs.URLs() {
 		urls = append(urls, url+"/1")
 	}
 	_, err := openBlank(t, urls, shortOptions()).Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
@@ -105,38 +106,38 @@ func TestAnotherDatabaseIsNotLetIn(t *testing.T) {
 // Faults: F13, F14, F20, B91, B92.
 func TestANodeIsDemotedAndComesBack(t *testing.T) {
 	t.Parallel()
-	for name, demote := range map[string]func(ns *nodes){
-		"READONLY": func(ns *nodes) {
-			follow(ns, 0, start(t, 1, "--repl-diskless-sync-delay", "0").servers[0].Addr())
+	for name, demote := range map[string]func(rs *redisServers){
+		"READONLY": func(rs *redisServers) {
+			follow(rs, 0, start(t, 1, "--repl-diskless-sync-delay", "0").Servers[0].Addr())
 		},
-		"writable": func(ns *nodes) { // and with all its data
-			followNobody(ns, 0)
-			ns.text(0, "CONFIG", "SET", "replica-read-only", "no")
+		"writable": func(rs *redisServers) { // and with all its data
+			followNobody(rs, 0)
+			rs.Text(0, "CONFIG", "SET", "replica-read-only", "no")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, 3)
+			rs := start(t, 3)
 			o := shortOptions()
 			o.ConnectWait = 300 * time.Millisecond
-			lk := ns.open(o)
+			lk := rs.open(o)
 			warm(t, lk)
 			caughtUp(t, lk, 0)
-			demote(ns)
+			demote(rs)
 			within(t, 0, "a lease without the node", func() { warm(t, lk) })
 			await.True(t, patience, "the node is unfit", func() bool {
 				s := lk.Nodes(t.Context())[0]
 				return errors.Is(s.Err, redlock.ErrUnfit) && strings.Contains(s.Err.Error(), "replica")
 			})
 			caughtUp(t, lk, 0)
-			if keys := ns.leases(0); len(keys) > 0 {
+			if keys := rs.leases(0); len(keys) > 0 {
 				t.Errorf("the replica stores %v", keys)
 			}
-			ns.freeze(1)
+			rs.Freeze(1)
 			_, err := lk.TryAcquire(t.Context(), "x", nil)
 			is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
 			back := time.Now()
-			ns.text(0, "REPLICAOF", "NO", "ONE")
+			rs.Text(0, "REPLICAOF", "NO", "ONE")
 			await.True(t, patience, "its vote counts again", func() bool {
 				l, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
 				if err == nil {
@@ -147,7 +148,7 @@ func TestANodeIsDemotedAndComesBack(t *testing.T) {
 			if took := time.Since(back); took < shortQ {
 				t.Errorf("its vote counts again after %v, want %v at least", took, shortQ)
 			}
-			ns.thaw(1)
+			rs.Thaw(1)
 		})
 	}
 }
@@ -157,27 +158,27 @@ func TestANodeIsDemotedAndComesBack(t *testing.T) {
 // Faults: F20.
 func TestARefusedWriteIsNoGrant(t *testing.T) {
 	t.Parallel()
-	for want, spoil := range map[string]func(ns *nodes, i int){
-		"NOREPLICAS": func(ns *nodes, i int) { ns.text(i, "CONFIG", "SET", "min-replicas-to-write", "1") },
-		"MASTERDOWN": func(ns *nodes, i int) {
-			ns.text(i, "CONFIG", "SET", "replica-serve-stale-data", "no")
-			followNobody(ns, i)
+	for want, spoil := range map[string]func(rs *redisServers, i int){
+		"NOREPLICAS": func(rs *redisServers, i int) { rs.Text(i, "CONFIG", "SET", "min-replicas-to-write", "1") },
+		"MASTERDOWN": func(rs *redisServers, i int) {
+			rs.Text(i, "CONFIG", "SET", "replica-serve-stale-data", "no")
+			followNobody(rs, i)
 		},
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, 3)
-			lk := ns.open(&redlock.Options{ConnectWait: 300 * time.Millisecond})
+			rs := start(t, 3)
+			lk := rs.open(&redlock.Options{ConnectWait: 300 * time.Millisecond})
 			warm(t, lk)
-			spoil(ns, 0)
+			spoil(rs, 0)
 			within(t, 0, "a lease without a minority", func() { warm(t, lk) })
-			spoil(ns, 1)
+			spoil(rs, 1)
 			_, err := lk.TryAcquire(t.Context(), "x", nil)
 			is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
 			if !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("%v does not say %s", err, want)
 			}
-			ns.empty(undone, 2)
+			rs.empty(undone, 2)
 		})
 	}
 }
@@ -187,13 +188,13 @@ func TestARefusedWriteIsNoGrant(t *testing.T) {
 // Faults: F41.
 func TestAFullServerHasNoVote(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	old := ns.open(nil)
+	rs := start(t, 3)
+	old := rs.open(nil)
 	l := take(t, old, "x", nil)
 	for i := range 2 {
-		ns.text(i, "CONFIG", "SET", "maxclients", "1")
+		rs.Text(i, "CONFIG", "SET", "maxclients", "1")
 	}
-	late := openBlank(t, ns.urls(), &redlock.Options{ConnectWait: 300 * time.Millisecond})
+	late := openBlank(t, rs.URLs(), &redlock.Options{ConnectWait: 300 * time.Millisecond})
 	_, err := late.TryAcquire(t.Context(), "y", nil)
 	is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
 	if !strings.Contains(fmt.Sprint(err), "max number of clients") {
@@ -202,7 +203,7 @@ func TestAFullServerHasNoVote(t *testing.T) {
 	if err := l.Extend(t.Context()); err != nil {
 		t.Errorf("extend: %v", err)
 	}
-	ns.text(0, "CONFIG", "SET", "maxclients", "100")
+	rs.Text(0, "CONFIG", "SET", "maxclients", "100")
 	back(t, late)
 	release(t, l)
 }
@@ -212,29 +213,29 @@ func TestAFullServerHasNoVote(t *testing.T) {
 // Faults: F19, B84.
 func TestServersThatCannotSaveSaySo(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3, "--enable-protected-configs", "yes")
-	lk := ns.open(&redlock.Options{ConnectWait: 300 * time.Millisecond})
+	rs := start(t, 3, "--enable-protected-configs", "yes")
+	lk := rs.open(&redlock.Options{ConnectWait: 300 * time.Millisecond})
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
-	ns.reached("x", ns.all()...)
+	rs.reached("x", rs.All()...)
 	for i := range 3 {
 		dir, err := os.MkdirTemp("", "redlock-")
 		if err != nil {
 			t.Fatal(err)
 		}
-		ns.text(i, "CONFIG", "SET", "dir", dir)
-		ns.text(i, "CONFIG", "SET", "save", "3600 1")
+		rs.Text(i, "CONFIG", "SET", "dir", dir)
+		rs.Text(i, "CONFIG", "SET", "save", "3600 1")
 		if err := os.Remove(dir); err != nil {
 			t.Fatal(err)
 		}
-		ns.text(i, "BGSAVE")
+		rs.Text(i, "BGSAVE")
 		await.True(t, patience, "the save has failed", func() bool {
-			return strings.Contains(ns.text(i, "INFO", "persistence"), "rdb_last_bgsave_status:err")
+			return strings.Contains(rs.Text(i, "INFO", "persistence"), "rdb_last_bgsave_status:err")
 		})
 	}
 	err := l.Release(t.Context())
 	is(t, err, []error{redlock.ErrNoQuorum})
 	told := fmt.Sprint(err)
-	if !redlock.MayBeHeld(err) || strings.Count(told, "MISCONF") < 2 || !strings.Contains(told, ns.servers[0].Addr()) {
+	if !redlock.MayBeHeld(err) || strings.Count(told, "MISCONF") < 2 || !strings.Contains(told, rs.Servers[0].Addr()) {
 		t.Errorf("it is not said where a key may remain, or why: %v", err)
 	}
 	_, err = lk.TryAcquire(t.Context(), "y", nil)
@@ -243,31 +244,31 @@ func TestServersThatCannotSaveSaySo(t *testing.T) {
 		t.Errorf("%v does not say why", err)
 	}
 	for i := range 3 {
-		ns.text(i, "CONFIG", "SET", "save", "") // nor would it end otherwise
+		rs.Text(i, "CONFIG", "SET", "save", "") // nor would it end otherwise
 	}
 	back(t, lk)
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 }
 
 // TestNoIDIsUsedTwice, by one process or several.
 // Faults: F72.
 func TestNoIDIsUsedTwice(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1, "--appendonly", "yes", "--appendfsync", "no")
-	warm(t, ns.open(nil))
+	rs := start(t, 1, "--appendonly", "yes", "--appendfsync", "no")
+	warm(t, rs.open(nil))
 	var others sync.WaitGroup
 	for range 2 {
-		_, out := ns.spawn(roleChurn)
+		_, out := rs.spawn(roleChurn)
 		others.Go(func() { line(t, out) })
 	}
 	others.Wait()
 	for range 10 {
-		lk := ns.open(nil)
+		lk := rs.open(nil)
 		for range 5 {
 			warm(t, lk)
 		}
 	}
-	raw, err := os.ReadFile(aof(ns, 0))
+	raw, err := os.ReadFile(aof(rs, 0))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -301,12 +302,12 @@ func leaseValue(aof []byte) (ids []string) {
 // Faults: F73.
 func TestDataOfOthersUnderOurKeys(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	lk := ns.open(&redlock.Options{ConnectWait: 300 * time.Millisecond})
+	rs := start(t, 3)
+	lk := rs.open(&redlock.Options{ConnectWait: 300 * time.Millisecond})
 	warm(t, lk)
 	for i := range 3 {
-		_ = ns.do(i, "RPUSH", key("list"), "data")
-		ns.text(i, "SET", key("text"), "data")
+		_ = rs.Do(i, "RPUSH", key("list"), "data")
+		rs.Text(i, "SET", key("text"), "data")
 	}
 	for _, name := range []string{"list", "text"} {
 		within(t, 0, "a refusal", func() {
@@ -315,22 +316,22 @@ func TestDataOfOthersUnderOurKeys(t *testing.T) {
 		})
 	}
 	for i := range 3 {
-		if ns.text(i, "LINDEX", key("list"), "0") != "data" || ns.text(i, "GET", key("text")) != "data" {
+		if rs.Text(i, "LINDEX", key("list"), "0") != "data" || rs.Text(i, "GET", key("text")) != "data" {
 			t.Errorf("node %d: what is not ours was touched", i+1)
 		}
 	}
 	// The keys that are about the node itself: it does not vote, the others do.
 	for _, k := range []string{counters, "redlock:node"} {
 		// In one step: a client may write it anew in between.
-		if err := ns.do(0, "EVAL", "redis.call('DEL', KEYS[1]) return redis.call('RPUSH', KEYS[1], 'data')", "1", k).Error(); err != nil {
+		if err := rs.Do(0, "EVAL", "redis.call('DEL', KEYS[1]) return redis.call('RPUSH', KEYS[1], 'data')", "1", k).Error(); err != nil {
 			t.Fatal(err)
 		}
 		warm(t, lk)
 	}
-	if got := ns.text(0, "LINDEX", "redlock:node", "0"); got != "data" {
+	if got := rs.Text(0, "LINDEX", "redlock:node", "0"); got != "data" {
 		t.Errorf("the key of others became %q", got)
 	}
-	ns.text(1, "SET", "redlock:node", "data")
+	rs.Text(1, "SET", "redlock:node", "data")
 	_, err := lk.TryAcquire(t.Context(), "x", nil)
 	if err == nil {
 		t.Error("a lease on one node of three")
@@ -341,23 +342,23 @@ func TestDataOfOthersUnderOurKeys(t *testing.T) {
 // Faults: F79.
 func TestABadCounterGivesNoToken(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1)
-	lk := ns.open(&redlock.Options{ConnectWait: 100 * time.Millisecond})
+	rs := start(t, 1)
+	lk := rs.open(&redlock.Options{ConnectWait: 100 * time.Millisecond})
 	warm(t, lk)
 	const last = 1<<53 - 1
 	for _, bad := range []float64{math.Inf(-1), -1, 1.5, last, last + 1, 1e20, math.Inf(1)} {
-		ns.setCounter(0, "x", bad)
+		rs.setCounter(0, "x", bad)
 		_, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{MaxAttempts: 1})
 		is(t, err, []error{redlock.ErrNoQuorum})
 		if !strings.Contains(fmt.Sprint(err), "bad counter") {
 			t.Errorf("%v: %v does not say why", bad, err)
 		}
-		if got, err := ns.do(0, "ZSCORE", counters, shard("x")).AsFloat64(); err != nil || got < bad {
+		if got, err := rs.Do(0, "ZSCORE", counters, shard("x")).AsFloat64(); err != nil || got < bad {
 			t.Errorf("%v was lowered to %v (%v)", bad, got, err)
 		}
-		ns.empty(undone, 0)
+		rs.empty(undone, 0)
 	}
-	ns.setCounter(0, "x", last-1)
+	rs.setCounter(0, "x", last-1)
 	l := take(t, lk, "x", nil)
 	if l.Token() != last {
 		t.Errorf("token %d, want the last that there is", l.Token())
@@ -369,24 +370,24 @@ func TestABadCounterGivesNoToken(t *testing.T) {
 // Faults: F80.
 func TestCountersDoNotExpire(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 0)
-	clock := ns.addClocked(0)
+	rs := start(t, 0)
+	clocked := rs.AddWithClock(0)
 	take2 := func() *redlock.Lease {
 		// A client that has seen the clock would not take the node's vote.
-		l := take(t, ns.open(nil), "x", nil)
+		l := take(t, rs.open(nil), "x", nil)
 		release(t, l)
 		return l
 	}
 	before := take2()
-	clock.Jump(30 * 24 * time.Hour)
+	rs.jumpClock(clocked, 30*24*time.Hour)
 	ahead := take2()
-	clock.Jump(-60 * 24 * time.Hour)
+	rs.jumpClock(clocked, -60*24*time.Hour)
 	behind := take2()
 	if !(before.Token() < ahead.Token() && ahead.Token() < behind.Token()) {
 		t.Errorf("tokens %d, %d, %d", before.Token(), ahead.Token(), behind.Token())
 	}
 	for _, k := range []string{counters, "redlock:node"} {
-		if ttl, err := ns.do(0, "PTTL", k).AsInt64(); err != nil || ttl != -1 {
+		if ttl, err := rs.Do(0, "PTTL", k).AsInt64(); err != nil || ttl != -1 {
 			t.Errorf("%s has %d ms left (%v)", k, ttl, err)
 		}
 	}
@@ -396,11 +397,11 @@ func TestCountersDoNotExpire(t *testing.T) {
 // Faults: B30.
 func TestReplicasAreNoNodes(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3, "--repl-diskless-sync-delay", "0")
+	rs := start(t, 3, "--repl-diskless-sync-delay", "0")
 	var text testaid.Buffer
-	lk := openBlank(t, ns.urls(), &redlock.Options{ConnectWait: 300 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&text, nil))})
-	follow(ns, 1, ns.servers[0].Addr())
-	follow(ns, 2, ns.servers[0].Addr())
+	lk := openBlank(t, rs.URLs(), &redlock.Options{ConnectWait: 300 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&text, nil))})
+	follow(rs, 1, rs.Servers[0].Addr())
+	follow(rs, 2, rs.Servers[0].Addr())
 	states, err := lk.Init(t.Context(), nil)
 	is(t, err, []error{redlock.ErrUnfit})
 	for i, s := range states {
@@ -421,13 +422,13 @@ func TestReplicasAreNoNodes(t *testing.T) {
 // Faults: B90.
 func TestAReplicaIsNotWaitedFor(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3, "--repl-diskless-sync-delay", "0")
-	lk := ns.open(nil)
+	rs := start(t, 3, "--repl-diskless-sync-delay", "0")
+	lk := rs.open(nil)
 	warm(t, lk)
 	for i := range 2 {
 		replica := start(t, 1)
-		follow(replica, 0, ns.servers[i].Addr())
-		replica.freeze(0)
+		follow(replica, 0, rs.Servers[i].Addr())
+		replica.Freeze(0)
 	}
 	within(t, 0, "a lease beside replicas that hang", func() {
 		l := take(t, lk, "x", nil)
@@ -436,8 +437,8 @@ func TestAReplicaIsNotWaitedFor(t *testing.T) {
 		}
 		release(t, l)
 	})
-	for _, i := range ns.all() {
-		if n := ns.calls(i, "wait") + ns.calls(i, "waitaof"); n > 0 {
+	for _, i := range rs.All() {
+		if n := rs.calls(i, "wait") + rs.calls(i, "waitaof"); n > 0 {
 			t.Errorf("node %d: %d calls waited for replicas", i+1, n)
 		}
 	}
@@ -449,15 +450,15 @@ func TestAnEvenNumberOfNodesNeedsMoreThanHalf(t *testing.T) {
 	t.Parallel()
 	for n, quorum := range map[int]int{2: 2, 4: 3} {
 		var text testaid.Buffer
-		ns := start(t, n)
-		lk := ns.open(&redlock.Options{ConnectWait: 300 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&text, nil))})
+		rs := start(t, n)
+		lk := rs.open(&redlock.Options{ConnectWait: 300 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&text, nil))})
 		warm(t, lk)
 		logged(t, &text, "even number of nodes", fmt.Sprint("quorum=", quorum))
 		for i := range n - quorum {
-			ns.kill(i)
+			rs.Kill(i)
 			warm(t, lk)
 		}
-		ns.kill(n - 1)
+		rs.Kill(n - 1)
 		_, err := lk.TryAcquire(t.Context(), "x", nil)
 		is(t, err, []error{redlock.ErrNoQuorum})
 	}
@@ -468,11 +469,11 @@ func TestAnEvenNumberOfNodesNeedsMoreThanHalf(t *testing.T) {
 // Faults: B105.
 func TestTheListOfNodesIsTheCallers(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	urls := ns.urls()
+	rs := start(t, 3)
+	urls := rs.URLs()
 	slices.Reverse(urls)
 	before := slices.Clone(urls)
-	ns.open(nil) // declares the nodes
+	rs.open(nil) // declares the nodes
 	inParallel(10, 10, func(i int) {
 		lk := openBlank(t, urls, &redlock.Options{NodeTimeout: generous})
 		release(t, take(t, lk, fmt.Sprint("x", i), nil))
@@ -487,10 +488,10 @@ func TestTheListOfNodesIsTheCallers(t *testing.T) {
 // Faults: B108.
 func TestRightsToOneNamespaceAreEnough(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
+	rs := start(t, 3)
 	var urls []string
-	for i, s := range ns.servers {
-		ns.text(i, "ACL", "SETUSER", "app", "on", ">pw", "resetchannels", "&app:*", "~app:*", "+@all")
+	for i, s := range rs.Servers {
+		rs.Text(i, "ACL", "SETUSER", "app", "on", ">pw", "resetchannels", "&app:*", "~app:*", "+@all")
 		urls = append(urls, "redis://app:pw@"+s.Addr())
 	}
 	o := shortOptions()
@@ -520,11 +521,11 @@ func TestRightsToOneNamespaceAreEnough(t *testing.T) {
 		_ = l.Release(t.Context())
 	}
 	cycle()
-	ns.text(0, "FLUSHALL")
+	rs.Inject(fault.Flush, 0)
 	cycle()
 	await.True(t, patience, "the node votes again", func() bool { return lk.Nodes(t.Context())[0].Standing == "ok" })
 	for i := range 3 {
-		if log := ns.do(i, "ACL", "LOG"); log.Error() != nil || strings.Contains(fmt.Sprint(log.ToAny()), "reason") {
+		if log := rs.Do(i, "ACL", "LOG"); log.Error() != nil || strings.Contains(fmt.Sprint(log.ToAny()), "reason") {
 			t.Errorf("node %d refused something: %v", i+1, fmt.Sprint(log.ToAny()))
 		}
 	}

@@ -67,33 +67,33 @@ func TestOneWrongClockIsNamedAndHarmless(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, 4)
-			clock := ns.addClocked(0)
+			rs := start(t, 4)
+			clocked := rs.AddWithClock(0)
 			var c contenders
 			ctx, stop := context.WithCancel(t.Context())
 			defer stop()
 			for range 3 {
-				c.run(ctx, ns.open(nil))
+				c.run(ctx, rs.open(nil))
 			}
-			lk, events := ns.observed(&redlock.Options{})
+			lk, events := rs.observed(&redlock.Options{})
 			l := take(t, lk, "long", &redlock.AcquireOptions{TTL: ttl})
 			await.True(t, patience, "the contenders are under way", func() bool { return c.grants.Load() > 3 })
 			events.await(t, redlock.EventExtended, "long", events.count(redlock.EventExtended, "long"))
 
 			before := events.count(redlock.EventExtended, "long") // and the next is a while away
-			tt.change(clock)
+			tt.change(clocked.Clock)
 			events.await(t, redlock.EventClockMoved, "", 0)
-			clock.Jump(tt.back)
+			rs.jumpClock(clocked, tt.back)
 			if n := events.countUntil(redlock.EventClockMoved, redlock.EventExtended, "long") - before; tt.renewals > 0 && n > tt.renewals {
 				t.Errorf("named after %d renewals, want %d", n, tt.renewals)
 			}
-			var fault *redlock.ClockError
-			if e := events.of(redlock.EventClockMoved)[0]; !errors.As(e.Err, &fault) || fault.Reason != tt.reason {
+			var moved *redlock.ClockError
+			if e := events.of(redlock.EventClockMoved)[0]; !errors.As(e.Err, &moved) || moved.Reason != tt.reason {
 				t.Errorf("named: %+v, want %s", e, tt.reason)
 			}
 			granted := c.grants.Load()
 			await.True(t, patience, "the contenders go on", func() bool { return c.grants.Load() > granted+6 })
-			if got := events.nodes(redlock.EventClockMoved); slices.ContainsFunc(got, func(n string) bool { return n != ns.servers[4].Addr()+"/0" }) {
+			if got := events.nodes(redlock.EventClockMoved); slices.ContainsFunc(got, func(n string) bool { return n != rs.Servers[4].Addr()+"/0" }) {
 				t.Errorf("named: %v", got)
 			}
 			stop()
@@ -136,22 +136,22 @@ func (l *log) countUntil(end, kind redlock.EventKind, name string) int {
 // Faults: F43.
 func TestAClockThatJumpsAndReturns(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 4)
-	clock := ns.addClocked(0)
+	rs := start(t, 4)
+	clocked := rs.AddWithClock(0)
 	events := &log{}
-	lk, rival := ns.open(&redlock.Options{Observer: events.observe}), ns.open(nil)
+	lk, rival := rs.open(&redlock.Options{Observer: events.observe}), rs.open(nil)
 	warm(t, rival)
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL, NoRenew: true})
-	ns.reached("x", ns.all()...)
+	rs.reached("x", rs.All()...)
 	bare := take(t, lk, "bare", &redlock.AcquireOptions{TTL: longTTL, NoRenew: true})
-	ns.reached("bare", ns.all()...)
-	ns.forget("bare", 2, 3) // as if they had been down
+	rs.reached("bare", rs.All()...)
+	rs.forget("bare", 2, 3) // as if they had been down
 
-	clock.Jump(time.Minute)
-	await.True(t, patience, "the leases have ended on the node", func() bool { return ns.held(4, "x")+ns.held(4, "bare") == "" })
-	clock.Jump(-time.Minute)
+	rs.jumpClock(clocked, time.Minute)
+	await.True(t, patience, "the leases have ended on the node", func() bool { return rs.held(4, "x")+rs.held(4, "bare") == "" })
+	rs.jumpClock(clocked, -time.Minute)
 
-	for who, lk := range map[string]*redlock.Locker{"a rival": rival, "a newcomer": ns.open(nil)} {
+	for who, lk := range map[string]*redlock.Locker{"a rival": rival, "a newcomer": rs.open(nil)} {
 		if stolen, err := lk.TryAcquire(t.Context(), "x", nil); err == nil {
 			t.Errorf("two holders: %s has it, too", who)
 			release(t, stolen)
@@ -162,13 +162,13 @@ func TestAClockThatJumpsAndReturns(t *testing.T) {
 		t.Errorf("extend: %v", err)
 	}
 	events.await(t, redlock.EventVanished, "x", 0)
-	if got := events.nodes(redlock.EventVanished); len(got) != 1 || got[0] != ns.servers[4].Addr()+"/0" {
+	if got := events.nodes(redlock.EventVanished); len(got) != 1 || got[0] != rs.Servers[4].Addr()+"/0" {
 		t.Errorf("nodes that are said to have lost the lease: %v", got)
 	}
 	if got := events.nodes(redlock.EventClockMoved); len(got) > 0 {
 		t.Errorf("a clock was seen to move: %v", got)
 	}
-	ns.reached("x", 4)
+	rs.reached("x", 4)
 	release(t, l)
 	is(t, bare.Extend(t.Context()), []error{redlock.ErrLost})
 }
@@ -180,25 +180,25 @@ func TestAClockThatJumpsAndReturns(t *testing.T) {
 // Faults: F42.
 func TestNewcomersKnowOfAJump(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 4)
-	clock := ns.addClocked(0)
-	lk := ns.open(nil)
+	rs := start(t, 4)
+	clocked := rs.AddWithClock(0)
+	lk := rs.open(nil)
 	warm(t, lk)
 	await.True(t, patience, "each node has a record of its clock", func() bool {
-		none := func(i int) bool { return ns.text(i, "GET", "redlock:clock") == "" }
-		if !slices.ContainsFunc(ns.all(), none) {
+		none := func(i int) bool { return rs.Text(i, "GET", "redlock:clock") == "" }
+		if !slices.ContainsFunc(rs.All(), none) {
 			return true
 		}
-		warm(t, ns.open(nil)) // an answer that took long tells nothing of a clock: the next may
+		warm(t, rs.open(nil)) // an answer that took long tells nothing of a clock: the next may
 		return false
 	})
-	ns.freeze(2, 3)
+	rs.Freeze(2, 3)
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: 30 * time.Second, NoRenew: true})
 	pass(2 * generous) // what the frozen nodes find is then too late
-	ns.thaw(2, 3)
-	clock.Jump(time.Minute)
+	rs.Thaw(2, 3)
+	rs.jumpClock(clocked, time.Minute)
 	newcomer := func() {
-		rival := ns.open(nil)
+		rival := rs.open(nil)
 		stolen, err := rival.TryAcquire(context.Background(), "x", &redlock.AcquireOptions{MaxAttempts: 2})
 		if err == nil {
 			t.Error("two holders")
@@ -223,20 +223,20 @@ func TestNewcomersKnowOfAJump(t *testing.T) {
 // whichever minority of the nodes is down.
 func TestClocksSteadilyApart(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1)
-	ns.addClocked(-3 * time.Minute)
-	ns.addClocked(10 * time.Minute)
+	rs := start(t, 1)
+	rs.AddWithClock(-3 * time.Minute)
+	rs.AddWithClock(10 * time.Minute)
 	events := &log{}
 	o := &redlock.Options{Observer: events.observe, MaxTTL: 2 * time.Second, TTL: 2 * time.Second}
-	lk := ns.open(o)
+	lk := rs.open(o)
 	warm(t, lk)
-	for _, down := range ns.servers {
+	for _, down := range rs.Servers {
 		if err := down.Freeze(); err != nil {
 			t.Fatal(err)
 		}
 		for began := time.Now(); time.Since(began) < 3*time.Second; pass(100 * time.Millisecond) { // longer than a record lasts
 			release(t, take(t, lk, "x", nil))
-			brief := ns.open(o)
+			brief := rs.open(o)
 			release(t, take(t, brief, "x", nil))
 			if err := brief.Close(context.Background()); err != nil {
 				t.Error(err)

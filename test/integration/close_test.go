@@ -15,11 +15,11 @@ import (
 // Faults: F92.
 func TestCloseBesideManyAcquiresAtScale(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	ns.open(nil)
+	rs := start(t, 3)
+	rs.open(nil)
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for round := range scaled(60, 13_000) {
-		lk := openAsIs(t, ns.urls(), &redlock.Options{TTL: 30 * time.Second, NodeTimeout: 5 * time.Second})
+		lk := openAsIs(t, rs.URLs(), &redlock.Options{TTL: 30 * time.Second, NodeTimeout: 5 * time.Second})
 		var callers sync.WaitGroup
 		for i := range 16 {
 			callers.Go(func() { acquireUntilClosed(t, lk, fmt.Sprint(round, "/", i%12)) })
@@ -27,8 +27,8 @@ func TestCloseBesideManyAcquiresAtScale(t *testing.T) {
 		pass(time.Duration(rnd.IntN(5000)) * time.Microsecond)
 		closeLocker(t, lk)
 		callers.Wait()
-		for i := range ns.all() {
-			if left := ns.leases(i); len(left) > 0 {
+		for i := range rs.All() {
+			if left := rs.leases(i); len(left) > 0 {
 				t.Fatalf("close %d has left %q on node %d", round, left, i)
 			}
 		}

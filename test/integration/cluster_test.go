@@ -122,7 +122,7 @@ func startSecuredCluster(t *testing.T, shards int, host string) (realCluster, *t
 // TestClusterURLOfStandaloneServers: each would pass for the master of every slot.
 func TestClusterURLOfStandaloneServers(t *testing.T) {
 	t.Parallel()
-	urls := seededBy(start(t, 2).servers...)
+	urls := seededBy(start(t, 2).Servers...)
 	for _, bestEffort := range []bool{false, true} {
 		_, err := openBlank(t, urls, &redlock.Options{BestEffort: bestEffort}).TryAcquire(t.Context(), "x", nil)
 		wantWrongMode(t, err, "is no member of a cluster, so write redis://127.0.0.1:")

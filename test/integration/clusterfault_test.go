@@ -117,7 +117,7 @@ func (w *workload) must(err error) {
 }
 
 // outlast goes on until the struck slot has sat out a quarantine on another master.
-func (w *workload) outlast(fault func()) {
+func (w *workload) outlast(inject func()) {
 	t := w.t
 	leases := []*redlock.Lease{take(t, w.holder, "held", nil), take(t, w.holder, "read", &redlock.AcquireOptions{Mode: redlock.Shared})}
 	release(t, take(t, w.holder, "kept", &redlock.AcquireOptions{MinHold: time.Hour}))
@@ -131,7 +131,7 @@ func (w *workload) outlast(fault func()) {
 	defer stop()
 	w.progress()
 
-	fault()
+	inject()
 	after := w.cluster.master(t, struckSlot)
 	if after == before {
 		t.Fatal("the slot has the same master")

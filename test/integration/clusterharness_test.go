@@ -12,6 +12,7 @@ import (
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/quorum"
 	"example.com/redlock/redisnode"
+	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -28,16 +29,7 @@ type realCluster struct{ *redisserver.Cluster }
 // startCluster starts a cluster that lasts until the subtests have ended, too.
 func startCluster(t *testing.T, o redisserver.ClusterOptions) realCluster {
 	t.Helper()
-	c, err := redisserver.StartCluster(clusterContext(t), o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Stop(); err != nil {
-			t.Error(err)
-		}
-	})
-	return realCluster{c}
+	return realCluster{fixture.StartCluster(t, o).Cluster}
 }
 
 // clusterContext bounds the wait for members to agree.
@@ -120,7 +112,7 @@ func (c realCluster) conforms(t *testing.T, url, namespace string, o redisnode.O
 	backendtest.Run(t, harnessOf(connected, c.sumIn(t, namespace)))
 }
 
-// sumIn returns what nodes.sum is for servers: it puts the keys of a command into each slot.
+// sumIn returns what redisServers.sum is for servers: it puts the keys of a command into each slot.
 func (c realCluster) sumIn(t *testing.T, namespace string) func(*testing.T, ...string) int {
 	masters := map[string]*redisserver.Server{}
 	for slot, tag := range slotTags {

@@ -28,11 +28,11 @@ func TestConformanceOnTheNewestServers(t *testing.T) {
 	for n, program := range map[int]string{2: "newest-redis", 5: "newest-valkey"} {
 		t.Run(fmt.Sprint(n, program), func(t *testing.T) {
 			t.Parallel()
-			options, ns := redisserver.Options{Program: newest(t, program)}, start(t, 0)
+			options, rs := redisserver.Options{Program: newest(t, program)}, start(t, 0)
 			for range n {
-				ns.add(options)
+				rs.Add(options)
 			}
-			backendtest.Run(t, ns.harness(t))
+			backendtest.Run(t, rs.harness(t))
 		})
 	}
 }
@@ -45,32 +45,32 @@ func TestSoakConformance(t *testing.T) {
 // TestContendersOutlastAMinority freezes a server, and then kills another.
 func TestContendersOutlastAMinority(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	backendtest.Contend(t, ns.harness(t), func(progress func()) {
-		ns.freeze(0)
+	rs := start(t, 3)
+	backendtest.Contend(t, rs.harness(t), func(progress func()) {
+		rs.Freeze(0)
 		progress()
-		ns.thaw(0)
-		if err := ns.servers[1].Kill(); err != nil {
+		rs.Thaw(0)
+		if err := rs.Servers[1].Kill(); err != nil {
 			t.Fatal(err)
 		}
 		progress()
-		if err := ns.servers[1].Restart(t.Context()); err != nil {
+		if err := rs.Servers[1].Restart(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	})
 }
 
 // harness declares the servers, and offers them to the suite.
-func (ns *nodes) harness(t *testing.T) backendtest.Harness {
-	open := func(t *testing.T) backend.Backend { return dial(t, ns.urls()) }
+func (rs *redisServers) harness(t *testing.T) backendtest.Harness {
+	open := func(t *testing.T) backend.Backend { return dial(t, rs.URLs()) }
 	declareFor(t, open)
-	return harnessOf(open, ns.sum)
+	return harnessOf(open, rs.sum)
 }
 
 // farHarness is harness with the cases that need a network.
-func (ns *nodes) farHarness(t *testing.T) backendtest.Harness {
-	h := ns.harness(t)
-	h.Dial = ns.dialFar
+func (rs *redisServers) farHarness(t *testing.T) backendtest.Harness {
+	h := rs.harness(t)
+	h.Dial = rs.dialFar
 	return h
 }
 
@@ -108,10 +108,10 @@ func harnessOf(open func(*testing.T) backend.Backend, sum func(*testing.T, ...st
 }
 
 // sum adds up what all servers answer to a command.
-func (ns *nodes) sum(t *testing.T, command ...string) (sum int) {
+func (rs *redisServers) sum(t *testing.T, command ...string) (sum int) {
 	t.Helper()
-	for i := range ns.servers {
-		n, err := ns.do(i, command...).AsInt64()
+	for i := range rs.Servers {
+		n, err := rs.Do(i, command...).AsInt64()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -137,9 +137,9 @@ func dial(t *testing.T, urls []string) backend.Backend {
 }
 
 // dialFar is backendtest.Harness.Dial. The nodes keep their names, which all clients must agree on.
-func (ns *nodes) dialFar(t *testing.T, observer func(backend.Event)) (backend.Backend, backendtest.Network) {
+func (rs *redisServers) dialFar(t *testing.T, observer func(backend.Event)) (backend.Backend, backendtest.Network) {
 	var addrs []string
-	for _, s := range ns.servers {
+	for _, s := range rs.Servers {
 		addrs = append(addrs, s.Addr())
 	}
 	network, err := faultproxy.StartNetwork(addrs...)
@@ -150,7 +150,7 @@ func (ns *nodes) dialFar(t *testing.T, observer func(backend.Event)) (backend.Ba
 	hooks := redisnode.Hooks{Dial: func(ctx context.Context, kind, addr string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, kind, network[slices.Index(addrs, addr)].Addr())
 	}}
-	return dialWith(t, ns.urls(), hooks, observer), network
+	return dialWith(t, rs.URLs(), hooks, observer), network
 }
 
 func dialWith(t *testing.T, urls []string, hooks redisnode.Hooks, observer func(backend.Event)) backend.Backend {

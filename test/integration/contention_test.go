@@ -75,7 +75,7 @@ func (ts *tenures) check(t testing.TB) {
 // Faults: B22.
 func TestNeverTwoHoldersAtScale(t *testing.T) {
 	const short, names = 100 * time.Millisecond, 5
-	ns := start(t, 3)
+	rs := start(t, 3)
 	var held [names]tenures
 	var mu sync.Mutex
 	got := map[string]int{}
@@ -106,7 +106,7 @@ func TestNeverTwoHoldersAtScale(t *testing.T) {
 				by := fmt.Sprintf("wait %v, TTL %v, no renewal %v", wait, ttl, once)
 				name := combinations % names
 				combinations++
-				lk := ns.open(&redlock.Options{TTL: 3 * short})
+				lk := rs.open(&redlock.Options{TTL: 3 * short})
 				wg.Go(func() {
 					contend(lk, name, by, redlock.AcquireOptions{Wait: wait, TTL: ttl, NoRenew: once, MinValidity: ttl / 4})
 				})
@@ -128,7 +128,7 @@ func TestNeverTwoHoldersAtScale(t *testing.T) {
 		held[name].check(t)
 	}
 	t.Logf("tenures by combination: %v", got)
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 }
 
 // Faults: B68.
@@ -153,18 +153,18 @@ func TestHeldAndNoQuorumAreToldApart(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, 5)
-			lk := ns.open(&redlock.Options{ConnectWait: 500 * time.Millisecond})
-			ns.kill(tt.down...)
+			rs := start(t, 5)
+			lk := rs.open(&redlock.Options{ConnectWait: 500 * time.Millisecond})
+			rs.Kill(tt.down...)
 			for round := range 5 {
 				name := fmt.Sprint("try", round)
-				ns.occupy(name, "e", time.Minute, tt.taken...)
+				rs.occupy(name, "e", time.Minute, tt.taken...)
 				expect(t, tt.try, func() (*redlock.Lease, error) { return lk.TryAcquire(t.Context(), name, nil) })
 				if errors.Is(tt.try, redlock.ErrNoQuorum) {
 					break // takes the ConnectWait each time
 				}
 			}
-			ns.occupy("lock", "e", occupied, tt.taken...)
+			rs.occupy("lock", "e", occupied, tt.taken...)
 			expect(t, tt.lock, func() (*redlock.Lease, error) { return lk.Acquire(t.Context(), "lock", nil) })
 		})
 	}
@@ -200,14 +200,14 @@ func expect(t testing.TB, want error, acquire func() (*redlock.Lease, error)) {
 // caller must hear ErrHeld all the same, and a waiter must go on waiting.
 func TestHeldIsToldWhateverTheOrderOfAnswers(t *testing.T) {
 	t.Parallel()
-	ns := startProxied(t, 5)
-	holder, lk := ns.open(nil), ns.open(&redlock.Options{ConnectWait: time.Second})
+	rs := startProxied(t, 5)
+	holder, lk := rs.open(nil), rs.open(&redlock.Options{ConnectWait: time.Second})
 	warm(t, holder)
 	warm(t, lk)
 	l := take(t, holder, "x", &redlock.AcquireOptions{TTL: longTTL, Owner: "holder"})
-	ns.reached("x", ns.all()...)
-	ns.delay(40*time.Millisecond, 1, 2)
-	ns.kill(3, 4)
+	rs.reached("x", rs.All()...)
+	rs.SetRoundTrip(40*time.Millisecond, 1, 2)
+	rs.Kill(3, 4)
 	for range 5 {
 		_, err := lk.TryAcquire(t.Context(), "x", nil)
 		is(t, err, []error{redlock.ErrHeld}, redlock.ErrNoQuorum)
@@ -224,9 +224,9 @@ func TestHeldIsToldWhateverTheOrderOfAnswers(t *testing.T) {
 // Faults: B70.
 func TestWaitersDoNotStorm(t *testing.T) {
 	const waiters, window, perSecond = 50, 2 * beat, 10
-	ns := start(t, 5)
-	lk := ns.open(nil)
-	l := take(t, ns.open(nil), "x", nil)
+	rs := start(t, 5)
+	lk := rs.open(nil)
+	l := take(t, rs.open(nil), "x", nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	for range waiters {
@@ -235,20 +235,20 @@ func TestWaitersDoNotStorm(t *testing.T) {
 			is(t, err, []error{context.Canceled, redlock.ErrHeld})
 		})
 	}
-	ns.standing(waiters, ns.all()...)
+	rs.standing(waiters, rs.All()...)
 	var before, after []int
-	for _, i := range ns.all() {
-		before = append(before, ns.operations(i))
+	for _, i := range rs.All() {
+		before = append(before, rs.operations(i))
 	}
 	cpu := cpuTime(t)
 	pass(window)
 	cpu = cpuTime(t) - cpu
-	for _, i := range ns.all() {
-		after = append(after, ns.operations(i))
+	for _, i := range rs.All() {
+		after = append(after, rs.operations(i))
 	}
 	cancel()
 	wg.Wait()
-	for _, i := range ns.all() {
+	for _, i := range rs.All() {
 		rate := float64(after[i]-before[i]) / window.Seconds() / waiters
 		t.Logf("node %d: %.1f operations a second for each waiter", i+1, rate)
 		if rate > perSecond {
@@ -263,22 +263,22 @@ func TestWaitersDoNotStorm(t *testing.T) {
 }
 
 // operations is how many frames and scripts node i has carried out.
-func (ns *nodes) operations(i int) int { return ns.calls(i, "set") + ns.scripts(i) }
+func (rs *redisServers) operations(i int) int { return rs.calls(i, "set") + rs.scripts(i) }
 
 // scripts is how many scripts node i has run.
-func (ns *nodes) scripts(i int) int { return ns.calls(i, "evalsha") + ns.calls(i, "eval") }
+func (rs *redisServers) scripts(i int) int { return rs.calls(i, "evalsha") + rs.calls(i, "eval") }
 
 // calls is how often node i has carried out a command, in a script or not.
-func (ns *nodes) calls(i int, command string) int {
-	ns.t.Helper()
-	_, rest, found := strings.Cut(ns.text(i, "INFO", "commandstats"), "cmdstat_"+command+":calls=")
+func (rs *redisServers) calls(i int, command string) int {
+	rs.T.Helper()
+	_, rest, found := strings.Cut(rs.Text(i, "INFO", "commandstats"), "cmdstat_"+command+":calls=")
 	if !found {
 		return 0
 	}
 	digits, _, _ := strings.Cut(rest, ",")
 	n, err := strconv.Atoi(digits)
 	if err != nil {
-		ns.t.Fatal(err)
+		rs.T.Fatal(err)
 	}
 	return n
 }
@@ -299,14 +299,14 @@ func cpuTime(t testing.TB) time.Duration {
 func TestAHerdIsServed(t *testing.T) {
 	t.Parallel()
 	const clients = 10
-	ns := startProxied(t, 3)
+	rs := startProxied(t, 3)
 	var lockers []*redlock.Locker
 	for range clients {
-		lk := ns.open(nil)
+		lk := rs.open(nil)
 		warm(t, lk)
 		lockers = append(lockers, lk)
 	}
-	ns.delay(5*time.Millisecond, ns.all()...)
+	rs.SetRoundTrip(5*time.Millisecond, rs.All()...)
 	var ts tenures
 	var wg sync.WaitGroup
 	began := time.Now()
@@ -336,10 +336,10 @@ func TestOneWinnerOfManyTries(t *testing.T) {
 	for _, n := range []int{2, 3, 4, 5} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, n)
+			rs := start(t, n)
 			var lockers []*redlock.Locker
 			for range 5 {
-				lockers = append(lockers, ns.open(nil))
+				lockers = append(lockers, rs.open(nil))
 				warm(t, lockers[len(lockers)-1])
 			}
 			for round := range 8 {
@@ -374,16 +374,16 @@ func TestOneWinnerOfManyTries(t *testing.T) {
 // Faults: B66.
 func TestLoadedServersAreAnOutageAtScale(t *testing.T) {
 	tries := scaled(200, 2000)
-	ns := start(t, 5)
-	lk := openAsIs(t, ns.urls(), &redlock.Options{NodeTimeout: 20 * time.Millisecond})
+	rs := start(t, 5)
+	lk := openAsIs(t, rs.URLs(), &redlock.Options{NodeTimeout: 20 * time.Millisecond})
 	warm(t, lk)
 	busy, stop := context.WithCancel(t.Context())
 	var load sync.WaitGroup
-	for _, i := range ns.all() {
-		ns.do(i, "PING")
+	for _, i := range rs.All() {
+		rs.Do(i, "PING")
 		load.Go(func() {
 			for busy.Err() == nil {
-				ns.do(i, "EVAL", "local t = redis.call('TIME') local s = t[1] * 1e6 + t[2] "+
+				rs.Do(i, "EVAL", "local t = redis.call('TIME') local s = t[1] * 1e6 + t[2] "+
 					"repeat t = redis.call('TIME') until t[1] * 1e6 + t[2] > s + 15000 return 1", "0")
 			}
 		})
@@ -423,14 +423,14 @@ func TestLoadedServersAreAnOutageAtScale(t *testing.T) {
 	stop()
 	load.Wait()
 	t.Logf("outcomes: %v", outcomes)
-	ns.empty(patience, ns.all()...)
+	rs.empty(patience, rs.All()...)
 }
 
 // TestWaitersGetItSoonAfterTheHolder is the least that waiting is for.
 func TestWaitersGetItSoonAfterTheHolder(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	a, b := ns.open(nil), ns.open(nil)
+	rs := start(t, 3)
+	a, b := rs.open(nil), rs.open(nil)
 	for name, end := range map[string]func(*redlock.Lease){
 		"released": func(l *redlock.Lease) { release(t, l) },
 		"expires":  func(*redlock.Lease) {},

@@ -37,15 +37,15 @@ func dialOpen(t *testing.T, url string, hooks *redisnode.Hooks, o redlock.Option
 
 func TestDialAndCredentialsServeEachConnection(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1)
+	rs := start(t, 1)
 	var password atomic.Value
 	rotate := func(to string) {
 		password.Store(to)
-		ns.text(0, "ACL", "SETUSER", "u", "on", "resetpass", ">"+to, "~*", "&*", "+@all")
+		rs.Text(0, "ACL", "SETUSER", "u", "on", "resetpass", ">"+to, "~*", "&*", "+@all")
 	}
 	rotate("first")
 	var dials, logins atomic.Int64
-	lk := dialOpen(t, "redis://u:outdated@"+ns.servers[0].Addr(), &redisnode.Hooks{
+	lk := dialOpen(t, "redis://u:outdated@"+rs.Servers[0].Addr(), &redisnode.Hooks{
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			dials.Add(1)
 			return new(net.Dialer).DialContext(ctx, network, address)
@@ -58,14 +58,14 @@ func TestDialAndCredentialsServeEachConnection(t *testing.T) {
 	declare(t, lk)
 	held := take(t, lk, "x", nil)
 	w := standInLine(t, lk, "x", redlock.AcquireOptions{})
-	ns.dialListens(0, true)
+	rs.dialListens(0, true)
 
 	rotate("second")
 	before := dials.Load()
-	if ns.sum(t, "CLIENT", "KILL", "USER", "u") < 2 {
+	if rs.sum(t, "CLIENT", "KILL", "USER", "u") < 2 {
 		t.Error("the user has no connection for commands and one for wakes")
 	}
-	ns.dialListens(0, true)
+	rs.dialListens(0, true)
 	back(t, lk)
 	release(t, held)
 	release(t, w.want(t, patience))
@@ -76,10 +76,10 @@ func TestDialAndCredentialsServeEachConnection(t *testing.T) {
 }
 
 // dialListens waits until a client listens for wakes on node i, or none does.
-func (ns *nodes) dialListens(i int, want bool) {
-	ns.t.Helper()
-	await.True(ns.t, patience, fmt.Sprintf("node %d has a subscriber: %v", i+1, want), func() bool {
-		channels, err := ns.do(i, "PUBSUB", "CHANNELS", "redlock:wake:*").AsStrSlice()
+func (rs *redisServers) dialListens(i int, want bool) {
+	rs.T.Helper()
+	await.True(rs.T, patience, fmt.Sprintf("node %d has a subscriber: %v", i+1, want), func() bool {
+		channels, err := rs.Do(i, "PUBSUB", "CHANNELS", "redlock:wake:*").AsStrSlice()
 		return err == nil && len(channels) > 0 == want
 	})
 }
@@ -87,8 +87,8 @@ func (ns *nodes) dialListens(i int, want bool) {
 // The text of the error is like that of a server which refuses a user.
 func TestAnErrorOfDialOrCredentialsIsAnOutage(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1)
-	ns.open(nil)
+	rs := start(t, 1)
+	rs.open(nil)
 	failure := errors.New("PERMISSION_DENIED by the token service")
 	var failing atomic.Bool
 	for name, hooks := range map[string]*redisnode.Hooks{
@@ -107,7 +107,7 @@ func TestAnErrorOfDialOrCredentialsIsAnOutage(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			failing.Store(true)
-			lk := dialOpen(t, ns.urls()[0], hooks, redlock.Options{NodeTimeout: generous, ConnectWait: 200 * time.Millisecond})
+			lk := dialOpen(t, rs.URLs()[0], hooks, redlock.Options{NodeTimeout: generous, ConnectWait: 200 * time.Millisecond})
 			await.True(t, patience, "the caller is told the cause", func() bool {
 				_, err := lk.Acquire(t.Context(), "x", nil)
 				is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrUnfit)
@@ -122,8 +122,8 @@ func TestAnErrorOfDialOrCredentialsIsAnOutage(t *testing.T) {
 // A server quotes the arguments of a command that it does not know.
 func TestALoginThatIsUnknownShowsNoPassword(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1, "--rename-command", "AUTH", "")
-	lk := openBlank(t, []string{"redis://:s3cret@" + ns.servers[0].Addr()}, &redlock.Options{NodeTimeout: generous})
+	rs := start(t, 1, "--rename-command", "AUTH", "")
+	lk := openBlank(t, []string{"redis://:s3cret@" + rs.Servers[0].Addr()}, &redlock.Options{NodeTimeout: generous})
 	_, err := lk.Acquire(t.Context(), "x", nil)
 	if text := fmt.Sprint(err); !strings.Contains(text, "unknown command 'AUTH'") || strings.Contains(text, "s3cret") {
 		t.Errorf("got %s", text)
@@ -132,7 +132,7 @@ func TestALoginThatIsUnknownShowsNoPassword(t *testing.T) {
 
 func TestOpenNodesRefusesWhatDoesNotFitTheNodes(t *testing.T) {
 	t.Parallel()
-	url := start(t, 1).urls()[0]
+	url := start(t, 1).URLs()[0]
 	node, err := redisnode.Open(url, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -157,10 +157,10 @@ func TestOpenNodesRefusesWhatDoesNotFitTheNodes(t *testing.T) {
 
 // failoverAddress is a client of a hosted service, which moves its one address to the new master.
 type failoverAddress struct {
-	*nodes // the first master, and its replica
-	lk     *redlock.Locker
-	events log
-	master atomic.Int64
+	*redisServers // the first master, and its replica
+	lk            *redlock.Locker
+	events        log
+	master        atomic.Int64
 }
 
 // atAFailoverAddress runs a test with a checked client, and with best effort.
@@ -168,11 +168,11 @@ func atAFailoverAddress(t *testing.T, test func(*testing.T, *failoverAddress)) {
 	for name, bestEffort := range map[string]bool{"checked": false, "best effort": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			a := &failoverAddress{nodes: start(t, 2, "--repl-diskless-sync-delay", "0")}
-			follow(a.nodes, 1, a.servers[0].Addr())
+			a := &failoverAddress{redisServers: start(t, 2, "--repl-diskless-sync-delay", "0")}
+			follow(a.redisServers, 1, a.Servers[0].Addr())
 			o := *shortOptions()
 			o.BestEffort, o.NodeTimeout, o.Observer = bestEffort, generous, a.events.observe
-			a.lk = dialOpen(t, a.urls()[0], &redisnode.Hooks{Dial: a.dial}, o)
+			a.lk = dialOpen(t, a.URLs()[0], &redisnode.Hooks{Dial: a.dial}, o)
 			if !bestEffort {
 				declare(t, a.lk)
 			}
@@ -187,14 +187,14 @@ func atAFailoverAddress(t *testing.T, test func(*testing.T, *failoverAddress)) {
 }
 
 func (a *failoverAddress) dial(ctx context.Context, network, _ string) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, network, a.servers[a.master.Load()].Addr())
+	return new(net.Dialer).DialContext(ctx, network, a.Servers[a.master.Load()].Addr())
 }
 
 // move leaves the old master its connections.
 func (a *failoverAddress) move() {
-	a.text(1, "REPLICAOF", "NO", "ONE")
+	a.Text(1, "REPLICAOF", "NO", "ONE")
 	a.master.Store(1)
-	a.text(0, strings.Fields("REPLICAOF "+replicaOf(a.servers[1].Addr()))...)
+	a.Text(0, strings.Fields("REPLICAOF "+replicaOf(a.Servers[1].Addr()))...)
 }
 
 func TestAFailoverAddressIsFollowedByAWaiter(t *testing.T) {

@@ -23,7 +23,7 @@ func TestAHostNameIsLookedUpAgain(t *testing.T) {
 	serveNames(t, &addr)
 
 	first := start(t, 1)
-	_, port, err := net.SplitHostPort(first.servers[0].Addr())
+	_, port, err := net.SplitHostPort(first.Servers[0].Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,9 +35,9 @@ func TestAHostNameIsLookedUpAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fixture.Forward(t, moved, start(t, 1).servers[0].Addr)
+	fixture.Forward(t, moved, start(t, 1).Servers[0].Addr)
 	addr.Store(netip.MustParseAddr("127.0.0.3"))
-	first.kill(0)
+	first.Kill(0)
 	await.True(t, patience, "a lease from the server that the name means now", func() bool {
 		l, err := lk.TryAcquire(context.Background(), "x", &redlock.AcquireOptions{MaxAttempts: 1})
 		if err != nil {
@@ -54,7 +54,7 @@ func TestAnUnknownHostCostsOnlyItsVote(t *testing.T) {
 	var none atomic.Value
 	none.Store(netip.Addr{})
 	serveNames(t, &none)
-	lk := open(t, append(start(t, 2).urls(), "redis://node.test"), nil)
+	lk := open(t, append(start(t, 2).URLs(), "redis://node.test"), nil)
 	worksWithoutTheThird(t, lk)
 	if s := lk.Nodes(t.Context())[2]; s.Standing != "unreachable" || !errors.Is(s.Err, redlock.ErrNoQuorum) {
 		t.Errorf("the third node: %+v", s)

@@ -12,6 +12,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/certs"
@@ -26,15 +28,15 @@ type ailment struct {
 	third redisserver.Options
 	// spoil makes the third node ill. It returns the URL under which clients are to
 	// look for it, or nothing for its own.
-	spoil func(*testing.T, *nodes) string
+	spoil func(*testing.T, *redisServers) string
 	finds []string // severity, check: part of the text
 }
 
-func does(commands ...string) func(*testing.T, *nodes) string {
-	return func(_ *testing.T, ns *nodes) string {
+func does(commands ...string) func(*testing.T, *redisServers) string {
+	return func(_ *testing.T, rs *redisServers) string {
 		for _, c := range commands {
-			if err := ns.do(2, strings.Split(c, " ")...).Error(); err != nil {
-				ns.t.Fatal(err)
+			if err := rs.Do(2, strings.Split(c, " ")...).Error(); err != nil {
+				rs.T.Fatal(err)
 			}
 		}
 		return ""
@@ -42,26 +44,26 @@ func does(commands ...string) func(*testing.T, *nodes) string {
 }
 
 // as makes a user, and returns the URL of the third node for it.
-func as(rights ...string) func(*testing.T, *nodes) string {
-	return func(_ *testing.T, ns *nodes) string {
-		ns.text(2, append([]string{"ACL", "SETUSER", "u", "on", ">pw", "~redlock:*", "resetchannels", "&redlock:wake:*", "+@all"}, rights...)...)
-		return "redis://u:pw@" + ns.servers[2].Addr()
+func as(rights ...string) func(*testing.T, *redisServers) string {
+	return func(_ *testing.T, rs *redisServers) string {
+		rs.Text(2, append([]string{"ACL", "SETUSER", "u", "on", ">pw", "~redlock:*", "resetchannels", "&redlock:wake:*", "+@all"}, rights...)...)
+		return "redis://u:pw@" + rs.Servers[2].Addr()
 	}
 }
 
 // ailments are by what is wrong. Those of clocks are in TestDoctorOfClocks.
 var ailments = map[string]ailment{
 	"nothing": {},
-	"killed":  {spoil: func(_ *testing.T, ns *nodes) string { ns.kill(2); return "" }, finds: []string{"failure, reachable: connection refused"}},
-	"frozen":  {spoil: func(_ *testing.T, ns *nodes) string { ns.freeze(2); return "" }, finds: []string{"failure, reachable: does not answer"}},
+	"killed":  {spoil: func(_ *testing.T, rs *redisServers) string { rs.Kill(2); return "" }, finds: []string{"failure, reachable: connection refused"}},
+	"frozen":  {spoil: func(_ *testing.T, rs *redisServers) string { rs.Freeze(2); return "" }, finds: []string{"failure, reachable: does not answer"}},
 	"slow":    {spoil: slowly, finds: []string{"warning, reachable: clients wait for its vote for 500ms at most"}},
-	"no TLS there": {spoil: func(_ *testing.T, ns *nodes) string { return "rediss://" + ns.servers[2].Addr() },
+	"no TLS there": {spoil: func(_ *testing.T, rs *redisServers) string { return "rediss://" + rs.Servers[2].Addr() },
 		finds: []string{"failure, reachable: does the server speak TLS?"}},
-	"TLS there": {spoil: func(t *testing.T, _ *nodes) string { return "redis://" + secured(t).Addr() },
+	"TLS there": {spoil: func(t *testing.T, _ *redisServers) string { return "redis://" + secured(t).Addr() },
 		finds: []string{"failure, reachable: connection reset by peer"}},
-	"unknown authority": {spoil: func(t *testing.T, _ *nodes) string { return secured(t).URL() },
+	"unknown authority": {spoil: func(t *testing.T, _ *redisServers) string { return secured(t).URL() },
 		finds: []string{"failure, reachable: certificate signed by unknown authority"}},
-	"no such database": {spoil: func(_ *testing.T, ns *nodes) string { return ns.servers[2].URL() + "/99" }, finds: []string{"failure, reachable: DB index is out of range"}},
+	"no such database": {spoil: func(_ *testing.T, rs *redisServers) string { return rs.Servers[2].URL() + "/99" }, finds: []string{"failure, reachable: DB index is out of range"}},
 	"no password":      {spoil: does("CONFIG SET requirepass pw"), finds: []string{"failure, login: NOAUTH"}},
 	"wrong password":   {spoil: wrongPassword, finds: []string{"failure, login: WRONGPASS"}},
 	"no PEXPIRE":       {spoil: as("-pexpire"), finds: []string{"failure, permissions: not permitted: PEXPIRE"}},
@@ -77,10 +79,10 @@ var ailments = map[string]ailment{
 	"no SCAN":          {spoil: as("-scan"), finds: []string{"hint, permissions: not permitted: SCAN; redlock list does not work"}},
 	"no EVALSHA":       {spoil: as("-evalsha"), finds: []string{"hint, permissions: not permitted: EVALSHA; each call sends the whole script"}},
 	"no CONFIG":        {spoil: as("-config")},
-	"cluster":          {spoil: func(t *testing.T, _ *nodes) string { return serverURL("--cluster-enabled", "yes")(t) }, finds: []string{"failure, mode: cluster"}},
-	"sentinel":         {spoil: func(t *testing.T, _ *nodes) string { return startSentinel(t) }, finds: []string{"failure, mode: sentinel"}},
-	"replica": {spoil: func(_ *testing.T, ns *nodes) string {
-		return does("REPLICAOF "+replicaOf(ns.servers[0].Addr()))(nil, ns)
+	"cluster":          {spoil: func(t *testing.T, _ *redisServers) string { return serverURL("--cluster-enabled", "yes")(t) }, finds: []string{"failure, mode: cluster"}},
+	"sentinel":         {spoil: func(t *testing.T, _ *redisServers) string { return startSentinel(t) }, finds: []string{"failure, mode: sentinel"}},
+	"replica": {spoil: func(_ *testing.T, rs *redisServers) string {
+		return does("REPLICAOF "+replicaOf(rs.Servers[0].Addr()))(nil, rs)
 	}, finds: []string{"failure, role: which is a node itself"}},
 	"same server":       {spoil: twinOfTheFirst, finds: []string{"failure, distinct: it is the same server as 127.0.0.1:"}},
 	"may evict":         {spoil: does("CONFIG SET maxmemory 100mb", "CONFIG SET maxmemory-policy allkeys-lru")},
@@ -96,7 +98,7 @@ var ailments = map[string]ailment{
 	"another quorum":    {spoil: showing(2, "|3|2|", "|3|3|"), finds: []string{"failure, configuration: quorum: 2 here, 3 on the node"}},
 	"passed by":         {spoil: passedBy, finds: []string{"failure, configuration: outdated: it has the configuration of epoch 1, others have that of epoch 2"}},
 	"blank":             {spoil: does("FLUSHALL"), finds: []string{"failure, declared: lost its data; votes in 45.3s"}},
-	"restarted": {third: server("--appendonly", "yes"), spoil: func(_ *testing.T, ns *nodes) string { ns.restart(2); return "" },
+	"restarted": {third: server("--appendonly", "yes"), spoil: func(_ *testing.T, rs *redisServers) string { rs.Restart(2); return "" },
 		finds: []string{"failure, quarantine: restarted, or was given other data; votes in 45.3s from when the first client uses it"}},
 	"blank, and met":     {spoil: flushedAndMet, finds: []string{"failure, quarantine: lost its data"}},
 	"counters by clock":  {spoil: does("SET redlock:byclock 1"), finds: []string{"warning, counters: their order depends on the node's clock"}},
@@ -107,9 +109,9 @@ var ailments = map[string]ailment{
 	"durable no more":    {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: vouched("appendfsync everysec"), finds: []string{"warning, persistence: although the node is marked as durable: appendfsync is everysec, not always"}},
 	"durable at times":   {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: vouched("no-appendfsync-on-rewrite yes"), finds: []string{"warning, persistence: although the node is marked as durable: no-appendfsync-on-rewrite is yes"}},
 	"durable, no log":    {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: vouched("appendonly no"), finds: []string{"failure, persistence: marked as durable, but writes no log"}},
-	"durable, restarted": {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: func(t *testing.T, ns *nodes) string {
-		defer ns.restart(2)
-		return vouched("appendfsync always")(t, ns)
+	"durable, restarted": {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: func(t *testing.T, rs *redisServers) string {
+		defer rs.Restart(2)
+		return vouched("appendfsync always")(t, rs)
 	}},
 	"endless lease": {spoil: does("SET redlock:{n} x"), finds: []string{`warning, leases: "n"`}},
 }
@@ -121,69 +123,69 @@ func secured(t *testing.T) *redisserver.Server {
 	t.Helper()
 	ca := certs.New(t)
 	pair := ca.Issue(t, time.Now().Add(time.Hour), "127.0.0.1")
-	return redisserver.StartWith(t, redisserver.Options{TLS: &redisserver.TLS{Cert: pair.Cert, Key: pair.Key, CA: ca.File}})
+	return fixture.StartServer(t, redisserver.Options{TLS: &redisserver.TLS{Cert: pair.Cert, Key: pair.Key, CA: ca.File}})
 }
 
-func slowly(t *testing.T, ns *nodes) string {
-	p := fixture.Proxy(t, ns.servers[2].Addr())
+func slowly(t *testing.T, rs *redisServers) string {
+	p := fixture.Proxy(t, rs.Servers[2].Addr())
 	p.SetDelay(faultproxy.ToServer, 600*time.Millisecond)
 	return p.URL()
 }
 
-func twinOfTheFirst(t *testing.T, ns *nodes) string {
-	return fixture.Proxy(t, ns.servers[0].Addr()).URL()
+func twinOfTheFirst(t *testing.T, rs *redisServers) string {
+	return fixture.Proxy(t, rs.Servers[0].Addr()).URL()
 }
 
-func wrongPassword(t *testing.T, ns *nodes) string {
-	does("CONFIG SET requirepass another")(t, ns)
-	return "redis://:pw@" + ns.servers[2].Addr()
+func wrongPassword(t *testing.T, rs *redisServers) string {
+	does("CONFIG SET requirepass another")(t, rs)
+	return "redis://:pw@" + rs.Servers[2].Addr()
 }
 
 // showing changes a part of the configuration that a node shows.
-func showing(i int, ours, theirs string) func(*testing.T, *nodes) string {
-	return func(t *testing.T, ns *nodes) string {
-		guard := ns.text(i, "GET", "redlock:node")
+func showing(i int, ours, theirs string) func(*testing.T, *redisServers) string {
+	return func(t *testing.T, rs *redisServers) string {
+		guard := rs.Text(i, "GET", "redlock:node")
 		other := strings.Replace(guard, ours, theirs, 1)
 		if other == guard {
 			t.Fatalf("%s is not in %s", ours, guard)
 		}
-		ns.text(i, "SET", "redlock:node", other)
+		rs.Text(i, "SET", "redlock:node", other)
 		return ""
 	}
 }
 
 // vouched is a node that somebody has marked as durable, and then set up otherwise.
-func vouched(setting string) func(*testing.T, *nodes) string {
-	return func(t *testing.T, ns *nodes) string {
-		lk := openBlank(t, ns.urls(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
+func vouched(setting string) func(*testing.T, *redisServers) string {
+	return func(t *testing.T, rs *redisServers) string {
+		lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
 		if states, _ := lk.Init(t.Context(), &redlock.InitOptions{Durable: true}); !states[2].Durable {
 			t.Fatalf("%+v", states[2])
 		}
-		return does("CONFIG SET "+setting)(t, ns)
+		return does("CONFIG SET "+setting)(t, rs)
 	}
 }
 
 // passedBy is a node that has the configuration from before a change.
-func passedBy(t *testing.T, ns *nodes) string {
+func passedBy(t *testing.T, rs *redisServers) string {
 	for i := range 2 {
-		showing(i, "|1|2|3|", "|2|2|3|")(t, ns)
+		showing(i, "|1|2|3|", "|2|2|3|")(t, rs)
 	}
-	return showing(2, "|30000|", "|20000|")(t, ns)
+	return showing(2, "|30000|", "|20000|")(t, rs)
 }
 
 // flushedAndMet is a node whose quarantine has begun.
-func flushedAndMet(t *testing.T, ns *nodes) string {
-	does("FLUSHALL")(t, ns)
-	lk := openBlank(t, ns.urls(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
+func flushedAndMet(t *testing.T, rs *redisServers) string {
+	does("FLUSHALL")(t, rs)
+	lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
 	warm(t, lk)
 	await.True(t, patience, "the node is in quarantine", func() bool {
-		return strings.HasPrefix(ns.text(2, "GET", "redlock:node"), "quarantine:")
+		return strings.HasPrefix(rs.Text(2, "GET", "redlock:node"), "quarantine:")
 	})
 	return ""
 }
 
-func failSnapshot(t *testing.T, ns *nodes) string {
-	dir, err := ns.do(2, "CONFIG", "GET", "dir").AsStrMap()
+func failSnapshot(t *testing.T, rs *redisServers) string {
+	dir, err := rs.Do(2, "CONFIG", "GET", "dir").AsStrMap()
 	if err == nil {
 		err = os.RemoveAll(dir["dir"])
 	}
@@ -198,9 +200,9 @@ const sick = "sick"
 
 // startThree starts three servers, the third with options of its own, declares
 // them, and leaves a lease on them.
-func startThree(t *testing.T, rest, third redisserver.Options) *nodes {
+func startThree(t *testing.T, rest, third redisserver.Options) *redisServers {
 	t.Helper()
-	ns := start(t, 0)
+	rs := start(t, 0)
 	if slices.Contains(third.Args, "--save") {
 		third.Dir = filepath.Join(t.TempDir(), "data")
 		if err := os.Mkdir(third.Dir, 0o700); err != nil {
@@ -208,17 +210,17 @@ func startThree(t *testing.T, rest, third redisserver.Options) *nodes {
 		}
 	}
 	for _, o := range []redisserver.Options{rest, rest, third} {
-		ns.add(o)
+		rs.Add(o)
 	}
-	lk := openBlank(t, ns.urls(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
+	lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
 	declare(t, lk)
 	l := take(t, lk, "held", nil)
-	ns.reached("held", ns.all()...)
+	rs.reached("held", rs.All()...)
 	if _, err := l.Handle(); err != nil {
 		t.Fatal(err)
 	}
 	closeLocker(t, lk) // or it might write to a node that the test has spoiled
-	return ns
+	return rs
 }
 
 // doctor is what a Doctor finds, without what is well, and its error.
@@ -280,17 +282,17 @@ func TestDoctor(t *testing.T) {
 	for name, a := range ailments {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ns := startThree(t, redisserver.Options{}, a.third)
-			urls := ns.urls()
+			rs := startThree(t, redisserver.Options{}, a.third)
+			urls := rs.URLs()
 			if a.spoil != nil {
-				if url := a.spoil(t, ns); url != "" {
+				if url := a.spoil(t, rs); url != "" {
 					urls[2] = url
 				}
 			}
 			if slices.Contains(a.third.Args, "--save") {
-				does("SET redlock:other x", "BGSAVE")(t, ns)
+				does("SET redlock:other x", "BGSAVE")(t, rs)
 				await.True(t, patience, "the snapshot has failed", func() bool {
-					return strings.Contains(ns.text(2, "INFO", "persistence"), "rdb_last_bgsave_status:err")
+					return strings.Contains(rs.Text(2, "INFO", "persistence"), "rdb_last_bgsave_status:err")
 				})
 			}
 			lk := openBlank(t, urls, &redlock.Options{Cluster: sick, NodeTimeout: generous})
@@ -311,10 +313,10 @@ func TestDoctor(t *testing.T) {
 // TestDoctorChangesNothing, not even while it finds out that nothing is wrong.
 func TestDoctorChangesNothing(t *testing.T) {
 	t.Parallel()
-	ns := startThree(t, redisserver.Options{}, redisserver.Options{})
+	rs := startThree(t, redisserver.Options{}, redisserver.Options{})
 	changes := func() (all []string) {
-		for i := range ns.servers {
-			for line := range strings.Lines(ns.text(i, "INFO", "persistence")) {
+		for i := range rs.Servers {
+			for line := range strings.Lines(rs.Text(i, "INFO", "persistence")) {
 				if strings.HasPrefix(line, "rdb_changes_since_last_save:") {
 					all = append(all, line)
 				}
@@ -323,7 +325,7 @@ func TestDoctorChangesNothing(t *testing.T) {
 		return all
 	}
 	for _, plain := range []bool{false, true} {
-		lk := openBlank(t, ns.urls(), &redlock.Options{Cluster: sick, PlainKeys: plain, NodeTimeout: generous, Namespace: map[bool]string{true: "other"}[plain]})
+		lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: sick, PlainKeys: plain, NodeTimeout: generous, Namespace: map[bool]string{true: "other"}[plain]})
 		before := changes()
 		if _, err := doctor(t, lk); (err != nil) != plain { // plain: blank nodes
 			t.Error(err)
@@ -355,6 +357,7 @@ func TestDoctorOfClocks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			need.Installed(t, need.CCompiler)
 			clock, err := clockshim.New(t.TempDir())
 			if err != nil {
 				t.Fatal(err)
@@ -363,8 +366,8 @@ func TestDoctorOfClocks(t *testing.T) {
 			if tt.all {
 				rest.Clock = clock
 			}
-			ns := startThree(t, rest, redisserver.Options{Clock: clock})
-			lk := openBlank(t, ns.urls(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
+			rs := startThree(t, rest, redisserver.Options{Clock: clock})
+			lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
 			tt.spoil(clock)
 			findings, err := doctor(t, lk)
 			// What is not sure is no finding, and on a busy machine it is not sure when a clock was read.
@@ -378,7 +381,7 @@ func TestDoctorOfClocks(t *testing.T) {
 			if slices.ContainsFunc(findings, func(f redlock.Finding) bool { return f.Check == "clock" }) {
 				findings = slices.DeleteFunc(findings, func(f redlock.Finding) bool { return f.Check == "time" })
 			}
-			wantFindings(t, findings, ns.servers[2].Addr()+"/0", tt.finds)
+			wantFindings(t, findings, rs.Servers[2].Addr()+"/0", tt.finds)
 		})
 	}
 }
@@ -412,24 +415,24 @@ func TestDoctorOfManyNodes(t *testing.T) {
 func TestDoctorWithoutAQuorum(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		spoil func(ns *nodes, i int)
+		spoil func(rs *redisServers, i int)
 		check string
 		is    []error
 	}{
-		"killed": {func(ns *nodes, i int) { ns.kill(i) }, "reachable", nil},
-		"blank":  {func(ns *nodes, i int) { ns.text(i, "FLUSHALL") }, "declared", []error{redlock.ErrQuarantined}},
-		"replica": {func(ns *nodes, i int) {
-			ns.text(i, strings.Fields("REPLICAOF "+replicaOf(fixture.Deaf(t)))...)
+		"killed": {func(rs *redisServers, i int) { rs.Kill(i) }, "reachable", nil},
+		"blank":  {func(rs *redisServers, i int) { rs.Inject(fault.Flush, i) }, "declared", []error{redlock.ErrQuarantined}},
+		"replica": {func(rs *redisServers, i int) {
+			rs.Text(i, strings.Fields("REPLICAOF "+replicaOf(fixture.Deaf(t)))...)
 		}, "role", []error{redlock.ErrUnfit}},
-		"login":   {func(ns *nodes, i int) { ns.text(i, "CONFIG", "SET", "requirepass", "pw") }, "login", []error{redlock.ErrUnfit, redlock.ErrNotPermitted}},
-		"foreign": {func(ns *nodes, i int) { ns.text(i, "SET", "redlock:node", "x") }, "keys", []error{redlock.ErrForeignKey}},
+		"login":   {func(rs *redisServers, i int) { rs.Text(i, "CONFIG", "SET", "requirepass", "pw") }, "login", []error{redlock.ErrUnfit, redlock.ErrNotPermitted}},
+		"foreign": {func(rs *redisServers, i int) { rs.Text(i, "SET", "redlock:node", "x") }, "keys", []error{redlock.ErrForeignKey}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ns := startThree(t, redisserver.Options{}, redisserver.Options{})
-			lk := openBlank(t, ns.urls(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
-			tt.spoil(ns, 1)
-			tt.spoil(ns, 2)
+			rs := startThree(t, redisserver.Options{}, redisserver.Options{})
+			lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
+			tt.spoil(rs, 1)
+			tt.spoil(rs, 2)
 			findings, err := doctor(t, lk)
 			is(t, err, append(tt.is, redlock.ErrNoQuorum))
 			if v := votes(t, err); len(v) != 3 || v[0].Outcome != backend.OutcomeGranted || v[1].Outcome == backend.OutcomeGranted {
@@ -449,16 +452,16 @@ func TestDoctorWithoutAQuorum(t *testing.T) {
 // TestDoctorHearsItsContext, and the end of its Locker.
 func TestDoctorHearsItsContext(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1)
-	lk := ns.open(nil)
-	ns.freeze(0)
+	rs := start(t, 1)
+	lk := rs.open(nil)
+	rs.Freeze(0)
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	within(t, 50*time.Millisecond, "a doctor whose context ends", func() {
 		_, err := lk.Doctor(ctx)
 		is(t, err, []error{context.DeadlineExceeded})
 	})
-	ns.thaw(0)
+	rs.Thaw(0)
 	closeLocker(t, lk)
 	_, err := lk.Doctor(t.Context())
 	is(t, err, []error{redlock.ErrClosed})

@@ -15,21 +15,21 @@ import (
 // Faults: F03.
 func TestADurableServerNeedsNoQuarantine(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1, "--appendonly", "yes", "--appendfsync", "always")
-	lk := ns.open(nil)
+	rs := start(t, 1, "--appendonly", "yes", "--appendfsync", "always")
+	lk := rs.open(nil)
 	durable := &redlock.InitOptions{Durable: true}
 	for _, setting := range [][3]string{{"appendfsync", "everysec", "always"}, {"no-appendfsync-on-rewrite", "yes", "no"}} {
-		ns.text(0, "CONFIG", "SET", setting[0], setting[1])
+		rs.Text(0, "CONFIG", "SET", setting[0], setting[1])
 		if _, err := initNodes(t, lk, durable); !errors.Is(err, redlock.ErrUnfit) {
 			t.Errorf("with %s %s it is durable: %v", setting[0], setting[1], err)
 		}
-		ns.text(0, "CONFIG", "SET", setting[0], setting[2])
+		rs.Text(0, "CONFIG", "SET", setting[0], setting[2])
 	}
 	if states, err := initNodes(t, lk, durable); err != nil || !states[0].Durable {
 		t.Fatalf("%+v, %v", states, err)
 	}
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
-	ns.restart(0)
+	rs.Restart(0)
 	began := time.Now()
 	release(t, take(t, lk, "y", nil))
 	if took := fixture.Since(began); took > slack {
@@ -46,8 +46,8 @@ func TestADurableServerNeedsNoQuarantine(t *testing.T) {
 // Faults: F03.
 func TestADurableServerWithoutItsLogGrantsNothing(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1, "--appendonly", "yes", "--appendfsync", "always")
-	lk := ns.open(nil)
+	rs := start(t, 1, "--appendonly", "yes", "--appendfsync", "always")
+	lk := rs.open(nil)
 	if _, err := initNodes(t, lk, &redlock.InitOptions{Durable: true}); err != nil {
 		t.Fatal(err)
 	}
@@ -58,35 +58,35 @@ func TestADurableServerWithoutItsLogGrantsNothing(t *testing.T) {
 		if err != nil {
 			return
 		}
-		ns.kill(0)
-		ns.restart(0)
-		if _, err := ns.open(nil).TryAcquire(t.Context(), "x", nil); err == nil && l.Context().Err() == nil {
+		rs.Kill(0)
+		rs.Restart(0)
+		if _, err := rs.open(nil).TryAcquire(t.Context(), "x", nil); err == nil && l.Context().Err() == nil {
 			t.Fatal("two holders")
 		}
 	}
-	ns.text(0, "CONFIG", "SET", "appendonly", "no")
+	rs.Text(0, "CONFIG", "SET", "appendonly", "no")
 	refused()
 	if _, err := initNodes(t, lk, &redlock.InitOptions{Forgetful: true}); !errors.Is(err, redlock.ErrUnfit) {
 		t.Errorf("the mark is gone, but not from the log: %v", err)
 	}
 
 	for i := range 10 {
-		ns.text(0, "SET", fmt.Sprint("key", i), "x")
+		rs.Text(0, "SET", fmt.Sprint("key", i), "x")
 	}
-	ns.text(0, "CONFIG", "SET", "rdb-key-save-delay", "3000000") // µs for each key: a rewrite that takes long
-	ns.text(0, "CONFIG", "SET", "appendonly", "yes")
+	rs.Text(0, "CONFIG", "SET", "rdb-key-save-delay", "3000000") // µs for each key: a rewrite that takes long
+	rs.Text(0, "CONFIG", "SET", "appendonly", "yes")
 	refused()
-	ns.kill(0)
-	ns.restart(0)
+	rs.Kill(0)
+	rs.Restart(0)
 	back(t, lk)
 
-	ns.text(0, "CONFIG", "SET", "appendonly", "no")
+	rs.Text(0, "CONFIG", "SET", "appendonly", "no")
 	refused()
-	ns.text(0, "CONFIG", "SET", "appendonly", "yes")
+	rs.Text(0, "CONFIG", "SET", "appendonly", "yes")
 	back(t, lk)
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
-	ns.kill(0)
-	ns.restart(0)
+	rs.Kill(0)
+	rs.Restart(0)
 	_, err := lk.TryAcquire(t.Context(), "x", nil)
 	is(t, err, []error{redlock.ErrHeld})
 	release(t, l)

@@ -74,9 +74,9 @@ func logged(t testing.TB, lines *testaid.Buffer, texts ...string) {
 }
 
 // observed is open with a log of the client's events.
-func (ns *nodes) observed(o *redlock.Options) (*redlock.Locker, *log) {
-	ns.t.Helper()
+func (rs *redisServers) observed(o *redlock.Options) (*redlock.Locker, *log) {
+	rs.T.Helper()
 	events := &log{}
 	o.Observer = events.observe
-	return ns.open(o), events
+	return rs.open(o), events
 }

@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -19,25 +21,15 @@ func limitedTo(memory, policy string) []string {
 
 func TestConformanceOnAHostedServer(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1, append(limitedTo("256mb", "volatile-lru"), "--rename-command", "CONFIG", "")...)
-	backendtest.Run(t, ns.harness(t))
+	rs := start(t, 1, append(limitedTo("256mb", "volatile-lru"), "--rename-command", "CONFIG", "")...)
+	backendtest.Run(t, rs.harness(t))
 }
 
-// fill writes a megabyte of an application's cache to node i.
-func (ns *nodes) fill(i int) {
-	const script = "for i = 1, 100 do redis.call('SET', 'cache' .. ARGV[1] .. i, string.rep('x', 10000), 'EX', 600) end"
-	_ = ns.do(i, "EVAL", script, "0", time.Now().String()).Error() // a full server may refuse
-}
-
-// evict fills node i until the keys are gone, and then gives it room.
-func (ns *nodes) evict(i int, keys ...string) {
-	ns.t.Helper()
-	await.True(ns.t, patience, "the keys are evicted", func() bool {
-		ns.fill(i)
-		left, err := ns.do(i, append([]string{"EXISTS"}, keys...)...).AsInt64() // it does not count as a use
-		return err == nil && left == 0
-	})
-	ns.text(i, "CONFIG", "SET", "maxmemory", "256mb")
+// evict fills node i until the lease of a name is gone, and then gives the node room.
+func (rs *redisServers) evict(i int, name string) {
+	rs.T.Helper()
+	rs.Inject(func(ctx context.Context, s *redisserver.Server) error { return fault.EvictKey(ctx, s, key(name)) }, i)
+	rs.Text(i, "CONFIG", "SET", "maxmemory", "256mb")
 }
 
 // The rival has greeted the server before, and the holder does not renew, so it cannot know.
@@ -50,15 +42,15 @@ func TestAnEvictedLeaseGivesNoSecondHolder(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ns, o := start(t, 0), redisserver.Options{Args: limitedTo("4mb", tt.policy)}
+			rs, o := start(t, 0), redisserver.Options{Args: limitedTo("4mb", tt.policy)}
 			if tt.program != "" {
 				o.Program = newest(t, tt.program)
 			}
-			ns.add(o)
-			rival := ns.open(nil)
+			rs.Add(o)
+			rival := rs.open(nil)
 			warm(t, rival)
-			held := take(t, ns.open(nil), "x", &redlock.AcquireOptions{TTL: longTTL, NoRenew: true})
-			ns.evict(0, key("x"))
+			held := take(t, rs.open(nil), "x", &redlock.AcquireOptions{TTL: longTTL, NoRenew: true})
+			rs.evict(0, "x")
 			_, err := rival.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
 			if err == nil {
 				t.Fatal("a second holder, and the first has until", held.Deadline())
@@ -73,16 +65,16 @@ func TestAnEvictedLeaseGivesNoSecondHolder(t *testing.T) {
 // The server is told to evict while it runs. The lease stays, and the node comes back.
 func TestOneOfThreeNodesEvicts(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	lk, events := ns.observed(&redlock.Options{MaxTTL: 4 * time.Second, TTL: 4 * time.Second})
+	rs := start(t, 3)
+	lk, events := rs.observed(&redlock.Options{MaxTTL: 4 * time.Second, TTL: 4 * time.Second})
 	l := take(t, lk, "x", nil)
-	ns.reached("x", 2)
-	ns.text(2, "CONFIG", "SET", "maxmemory-policy", "volatile-ttl", "maxmemory", "4mb")
-	ns.evict(2, key("x"))
-	warm(t, ns.open(&redlock.Options{MaxTTL: 4 * time.Second})) // its hello compares the count
+	rs.reached("x", 2)
+	rs.Text(2, "CONFIG", "SET", "maxmemory-policy", "volatile-ttl", "maxmemory", "4mb")
+	rs.evict(2, "x")
+	warm(t, rs.open(&redlock.Options{MaxTTL: 4 * time.Second})) // its hello compares the count
 	events.await(t, redlock.EventNodeQuarantined, "", 0)
 	events.await(t, redlock.EventNodeLifted, "", 0)
-	ns.reached("x", 2)
+	rs.reached("x", 2)
 	if l.Context().Err() != nil {
 		t.Error("the lease was lost")
 	}
@@ -91,11 +83,13 @@ func TestOneOfThreeNodesEvicts(t *testing.T) {
 
 func TestACacheThatKeepsEvictingSaysSo(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1, limitedTo("4mb", "volatile-lru")...)
-	lk := ns.open(nil)
+	rs := start(t, 1, limitedTo("4mb", "volatile-lru")...)
+	lk := rs.open(nil)
 	var refusal error
 	await.True(t, patience, "the server is unfit", func() bool {
-		ns.fill(0)
+		for range 32 {
+			rs.Inject(fault.AddCacheEntry, 0)
+		}
 		var l *redlock.Lease
 		if l, refusal = lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: 100 * time.Millisecond}); l != nil {
 			_ = l.Release(t.Context()) // it may have been evicted
@@ -105,5 +99,5 @@ func TestACacheThatKeepsEvictingSaysSo(t *testing.T) {
 	if unfitFor(refusal) != backend.UnfitEviction || !strings.Contains(refusal.Error(), "--best-effort") {
 		t.Error(refusal)
 	}
-	take(t, openBlank(t, ns.urls(), &redlock.Options{BestEffort: true}), "y", nil)
+	take(t, openBlank(t, rs.URLs(), &redlock.Options{BestEffort: true}), "y", nil)
 }

@@ -12,6 +12,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/quorum"
 	"example.com/redlock/redisnode"
+	"example.com/redlock/test/internal/fixture"
 )
 
 // scripted is a redisnode.Conn that fails some commands by itself.
@@ -47,11 +48,11 @@ func (c *scripted) Close() error {
 // Faults: B80.
 func TestAReleaseThatTheServerRefuses(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
+	rs := start(t, 3)
 	var refusing atomic.Bool
 	var members []quorum.Node
-	for _, s := range ns.servers {
-		conn := &scripted{client: connect(t, s.Addr()), fail: func(args []string) error {
+	for _, s := range rs.Servers {
+		conn := &scripted{client: fixture.Connect(t, s.Addr()), fail: func(args []string) error {
 			if args[0] == "EVALSHA" && isRelease(args) && refusing.Load() {
 				return errors.New("ERR Error compiling script (new function): user_script:1: unexpected symbol")
 			}
@@ -81,7 +82,7 @@ func TestAReleaseThatTheServerRefuses(t *testing.T) {
 		t.Errorf("it is not said that a key may remain, or why: %v", err)
 	}
 	refusing.Store(false)
-	ns.empty(patience, ns.all()...)
+	rs.empty(patience, rs.All()...)
 }
 
 // isRelease reports whether a script call consists of a release.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )
@@ -20,37 +21,37 @@ import (
 // losing its memory. Each is done to a minority, which must cost nothing but
 // that vote, and to a majority, which must fail in time and leave nothing.
 
-// fault does something to the given nodes and returns how to end it.
-type fault func(ns *nodes, which ...int) (heal func())
+// outage does something to the given nodes and returns how to end it.
+type outage func(rs *redisServers, which ...int) (heal func())
 
 // Faults: F22, F24, F25, F28, F29, F30, F36.
 func TestFaultsOfNodes(t *testing.T) {
 	t.Parallel()
-	for name, f := range map[string]fault{
+	for name, f := range map[string]outage{
 		"busy script": busyScript,
 		"sleeping":    sleeping,
 		"stopped":     stopped,
-		"black hole": func(ns *nodes, which ...int) func() {
-			return blackHole(ns, faultproxy.Swallow, which...)
+		"black hole": func(rs *redisServers, which ...int) func() {
+			return blackHole(rs, faultproxy.Swallow, which...)
 		},
-		"replies lost": func(ns *nodes, which ...int) func() {
-			ns.mode(faultproxy.ToClient, faultproxy.Swallow, which...)
-			return func() { ns.mode(faultproxy.ToClient, faultproxy.Pass, which...) }
+		"replies lost": func(rs *redisServers, which ...int) func() {
+			rs.SetMode(faultproxy.ToClient, faultproxy.Swallow, which...)
+			return func() { rs.SetMode(faultproxy.ToClient, faultproxy.Pass, which...) }
 		},
 		"disk stall": diskStall,
-		"half open": func(ns *nodes, which ...int) func() {
-			return blackHole(ns, faultproxy.Hold, which...)
+		"half open": func(rs *redisServers, which ...int) func() {
+			return blackHole(rs, faultproxy.Hold, which...)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ns := startProxied(t, 5, "--enable-debug-command", "yes", "--appendonly", "yes", "--appendfsync", "no", "--busy-reply-threshold", "500")
+			rs := startProxied(t, 5, "--enable-debug-command", "yes", "--appendonly", "yes", "--appendfsync", "no", "--busy-reply-threshold", "500")
 			// The busy scripts take the processors from the healthy nodes, which then need 100 ms.
-			lk := ns.open(&redlock.Options{NodeTimeout: 300 * time.Millisecond, ConnectWait: time.Second})
+			lk := rs.open(&redlock.Options{NodeTimeout: 300 * time.Millisecond, ConnectWait: time.Second})
 			warm(t, lk)
 			await.True(t, patience, "all nodes know us", func() bool { return len(fitNodes(lk)) == 5 })
 
-			heal := f(ns, 3, 4)
+			heal := f(rs, 3, 4)
 			within(t, time.Second, "a cycle without a minority", func() {
 				l := take(t, lk, "minority", &redlock.AcquireOptions{TTL: longTTL})
 				if err := l.Extend(t.Context()); err != nil {
@@ -58,18 +59,18 @@ func TestFaultsOfNodes(t *testing.T) {
 				}
 				release(t, l)
 			})
-			undo := f(ns, 2)
+			undo := f(rs, 2)
 			within(t, 2*time.Second, "an attempt without a majority", func() {
 				_, err := lk.TryAcquire(t.Context(), "majority", &redlock.AcquireOptions{TTL: longTTL})
 				is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld, context.DeadlineExceeded)
 			})
-			ns.empty(undone, 0, 1)
+			rs.empty(undone, 0, 1)
 			undo()
 			heal()
 			within(t, 10*time.Second, "a cycle afterwards", func() {
 				release(t, take(t, lk, "majority", &redlock.AcquireOptions{TTL: longTTL}))
 			})
-			ns.empty(undone+5*time.Second, ns.all()...)
+			rs.empty(undone+5*time.Second, rs.All()...)
 		})
 	}
 }
@@ -83,38 +84,38 @@ func fitNodes(lk *redlock.Locker) (fit []string) {
 	return fit
 }
 
-func blackHole(ns *nodes, m faultproxy.Mode, which ...int) func() {
-	ns.mode(faultproxy.ToServer, m, which...)
-	ns.mode(faultproxy.ToClient, m, which...)
+func blackHole(rs *redisServers, m faultproxy.Mode, which ...int) func() {
+	rs.SetMode(faultproxy.ToServer, m, which...)
+	rs.SetMode(faultproxy.ToClient, m, which...)
 	return func() {
-		ns.mode(faultproxy.ToServer, faultproxy.Pass, which...)
-		ns.mode(faultproxy.ToClient, faultproxy.Pass, which...)
+		rs.SetMode(faultproxy.ToServer, faultproxy.Pass, which...)
+		rs.SetMode(faultproxy.ToClient, faultproxy.Pass, which...)
 	}
 }
 
-func stopped(ns *nodes, which ...int) func() {
-	ns.freeze(which...)
-	return func() { ns.thaw(which...) }
+func stopped(rs *redisServers, which ...int) func() {
+	rs.Freeze(which...)
+	return func() { rs.Thaw(which...) }
 }
 
 // busyScript keeps servers in somebody's endless script: silent at first, and
 // after a while answering BUSY to everybody.
-func busyScript(ns *nodes, which ...int) func() {
-	return background(ns, `EVAL "while true do end" 0`, []string{"SCRIPT", "KILL"}, which...)
+func busyScript(rs *redisServers, which ...int) func() {
+	return background(rs, `EVAL "while true do end" 0`, []string{"SCRIPT", "KILL"}, which...)
 }
 
 // sleeping is a server in a long operation: it neither reads nor answers, then
 // carries out what has gathered.
-func sleeping(ns *nodes, which ...int) func() {
-	return background(ns, "DEBUG SLEEP 4", nil, which...)
+func sleeping(rs *redisServers, which ...int) func() {
+	return background(rs, "DEBUG SLEEP 4", nil, which...)
 }
 
 // diskStall is a disk that takes two seconds for each write that a server has to
 // have made before it answers.
-func diskStall(ns *nodes, which ...int) func() {
+func diskStall(rs *redisServers, which ...int) func() {
 	set := func(us string) {
 		for _, i := range which {
-			ns.text(i, "DEBUG", "AOF-FLUSH-SLEEP", us)
+			rs.Text(i, "DEBUG", "AOF-FLUSH-SLEEP", us)
 		}
 	}
 	set("2000000")
@@ -127,12 +128,12 @@ func diskStall(ns *nodes, which ...int) func() {
 // Faults: F27.
 func TestThrottledServers(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 5)
+	rs := start(t, 5)
 	// Shorter than they stand still: some votes are given after we gave up on them.
-	lk := ns.open(&redlock.Options{NodeTimeout: 25 * time.Millisecond, ConnectWait: 2 * time.Second})
+	lk := rs.open(&redlock.Options{NodeTimeout: 25 * time.Millisecond, ConnectWait: 2 * time.Second})
 	warm(t, lk)
 	for _, throttled := range [][]int{{3, 4}, {2, 3, 4}} {
-		stop := throttle(ns, throttled...)
+		stop := throttle(rs, throttled...)
 		var inside atomic.Int64
 		inParallel(4, 24, func(int) {
 			l, err := lk.Acquire(context.Background(), "x", &redlock.AcquireOptions{TTL: longTTL, Wait: 3 * time.Second})
@@ -150,19 +151,19 @@ func TestThrottledServers(t *testing.T) {
 			_ = l.Release(context.Background()) // may not be confirmed in time
 		})
 		stop()
-		ns.empty(undone+5*time.Second, ns.all()...)
+		rs.empty(undone+5*time.Second, rs.All()...)
 	}
 }
 
 // throttle stops and continues servers in turns until it is told to end.
-func throttle(ns *nodes, which ...int) (stop func()) {
+func throttle(rs *redisServers, which ...int) (stop func()) {
 	end, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
 		for {
-			ns.freeze(which...)
+			rs.Freeze(which...)
 			pass(45 * time.Millisecond)
-			ns.thaw(which...)
+			rs.Thaw(which...)
 			select {
 			case <-end:
 				return
@@ -178,13 +179,13 @@ func throttle(ns *nodes, which ...int) (stop func()) {
 
 // background starts a long command on servers past the proxies. It returns how
 // to end it.
-func background(ns *nodes, start string, stop []string, which ...int) func() {
+func background(rs *redisServers, start string, stop []string, which ...int) func() {
 	var replies []*bufio.Reader
 	for _, i := range which {
-		conn, r := ns.dial(i, "SELECT 0")
+		conn, r := rs.dial(i, "SELECT 0")
 		// The server reads this before what a client sends later.
 		if _, err := fmt.Fprintln(conn, start); err != nil {
-			ns.t.Fatal(err)
+			rs.T.Fatal(err)
 		}
 		replies = append(replies, r)
 	}
@@ -193,14 +194,14 @@ func background(ns *nodes, start string, stop []string, which ...int) func() {
 			if stop == nil {
 				continue
 			}
-			other := connect(ns.t, ns.servers[i].Addr())
-			await.True(ns.t, patience, "the script is killed", func() bool {
+			other := fixture.Connect(rs.T, rs.Servers[i].Addr())
+			await.True(rs.T, patience, "the script is killed", func() bool {
 				return other.Do(context.Background(), other.B().Arbitrary(stop...).Build()).Error() == nil
 			})
 			other.Close()
 		}
 		for _, r := range replies {
-			line(ns.t, r)
+			line(rs.T, r)
 		}
 	}
 }
@@ -210,18 +211,18 @@ func background(ns *nodes, start string, stop []string, which ...int) func() {
 // Faults: F21.
 func TestALoadingServerHasNoVote(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3, "--key-load-delay", "2000", "--loading-process-events-interval-bytes", "1024")
+	rs := start(t, 3, "--key-load-delay", "2000", "--loading-process-events-interval-bytes", "1024")
 	o := shortOptions() // they are in quarantine then
 	o.ConnectWait = 500 * time.Millisecond
-	lk := ns.open(o)
+	lk := rs.open(o)
 	warm(t, lk)
 	for i := range 3 {
-		ns.text(i, "EVAL", "for i = 1, 1000 do redis.call('SET', 'filler' .. i, string.rep('x', 100)) end return 'ok'", "0")
-		ns.text(i, "SAVE")
+		rs.Text(i, "EVAL", "for i = 1, 1000 do redis.call('SET', 'filler' .. i, string.rep('x', 100)) end return 'ok'", "0")
+		rs.Text(i, "SAVE")
 	}
-	ns.kill(0, 1)
+	rs.Kill(0, 1)
 	for _, i := range []int{0, 1} {
-		go func() { _ = ns.servers[i].Restart(context.Background()) }()
+		go func() { _ = rs.Servers[i].Restart(context.Background()) }()
 	}
 	seen := false
 	await.True(t, patience, "LOADING is among the votes, then a lease is taken", func() bool {
@@ -246,40 +247,40 @@ func TestALoadingServerHasNoVote(t *testing.T) {
 // Faults: F31, F34.
 func TestAResetAmidAPipelineLeavesNothing(t *testing.T) {
 	t.Parallel()
-	ns := startProxied(t, 3)
-	lk := ns.open(nil)
+	rs := startProxied(t, 3)
+	lk := rs.open(nil)
 	warm(t, lk)
 	for _, d := range []faultproxy.Direction{faultproxy.ToServer, faultproxy.ToClient} {
 		for _, after := range []int64{0, 1, 7, 40, 200} {
 			for i := range 2 {
-				ns.proxies[i].CutAfter(d, after)
+				rs.Proxies[i].CutAfter(d, after)
 			}
 			l := take(t, lk, fmt.Sprintf("direction %v after %d", d, after), &redlock.AcquireOptions{TTL: longTTL})
 			_ = l.Release(context.Background()) // may meet the cut itself
 			for i := range 2 {
-				ns.proxies[i].CutAfter(d, -1)
+				rs.Proxies[i].CutAfter(d, -1)
 			}
 		}
 	}
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 }
 
 // An acquire that the network held back is followed by its release on the same
 // connection, and leaves nothing. Package quorum tests the other order.
 func TestAHeldBackAcquireIsUndone(t *testing.T) {
 	t.Parallel()
-	ns := startProxied(t, 3)
-	lk := ns.open(&redlock.Options{NodeTimeout: 50 * time.Millisecond, ConnectWait: 300 * time.Millisecond})
+	rs := startProxied(t, 3)
+	lk := rs.open(&redlock.Options{NodeTimeout: 50 * time.Millisecond, ConnectWait: 300 * time.Millisecond})
 	warm(t, lk)
-	ns.mode(faultproxy.ToServer, faultproxy.Hold, 0, 1)
+	rs.SetMode(faultproxy.ToServer, faultproxy.Hold, 0, 1)
 	_, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{TTL: longTTL})
 	is(t, err, []error{redlock.ErrNoQuorum})
 	if !redlock.MayBeHeld(err) {
 		t.Error("an acquire is under way somewhere, and MayBeHeld says no")
 	}
-	ns.mode(faultproxy.ToServer, faultproxy.Pass, 0, 1)
+	rs.SetMode(faultproxy.ToServer, faultproxy.Pass, 0, 1)
 	within(t, 2*time.Second, "the next lease", func() { back(t, lk) })
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 }
 
 // Names that are free leave nothing but a bounded number of counters,
@@ -287,9 +288,9 @@ func TestAHeldBackAcquireIsUndone(t *testing.T) {
 // Faults: F76, B107.
 func TestFreeNamesLeaveNothingAtScale(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1)
-	lk := ns.open(nil)
-	ns.outrunClocks()
+	rs := start(t, 1)
+	lk := rs.open(nil)
+	rs.outrunClocks()
 	first := take(t, lk, "name 0", nil)
 	release(t, first)
 	for i := range scaled(200, 6000) {
@@ -300,12 +301,12 @@ func TestFreeNamesLeaveNothingAtScale(t *testing.T) {
 	if again.Token() <= first.Token() {
 		t.Errorf("token %d after %d", again.Token(), first.Token())
 	}
-	ns.empty(undone, 0)
-	keys, err := ns.do(0, "DBSIZE").AsInt64()
+	rs.empty(undone, 0)
+	keys, err := rs.Do(0, "DBSIZE").AsInt64()
 	if err != nil || keys != 5 {
 		t.Errorf("%d keys, want the guard, the process, its evictions, the counters and the record of the clock (%v)", keys, err)
 	}
-	shards, err := ns.do(0, "ZRANGE", counters, "0", "-1").AsIntSlice()
+	shards, err := rs.Do(0, "ZRANGE", counters, "0", "-1").AsIntSlice()
 	if err != nil || len(shards) == 0 || slices.Min(shards) < 0 || slices.Max(shards) >= 4096 {
 		t.Errorf("the counters are %v, want some of 4096 (%v)", shards, err)
 	}
@@ -317,18 +318,18 @@ func TestFreeNamesLeaveNothingAtScale(t *testing.T) {
 // Faults: F37, F78.
 func TestAnotherServerBehindTheAddress(t *testing.T) {
 	t.Parallel()
-	ns := startProxied(t, 3)
+	rs := startProxied(t, 3)
 	stranger := start(t, 1)
 	var seen log
-	lk := ns.open(&redlock.Options{Observer: seen.observe})
+	lk := rs.open(&redlock.Options{Observer: seen.observe})
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
-	ns.reached("x", 0, 1, 2)
+	rs.reached("x", 0, 1, 2)
 	// The stranger has this lock's guard, copied from the node whose place it
 	// takes, and none of its leases.
-	guard := ns.text(0, "GET", "redlock:node")
-	stranger.text(0, "SET", "redlock:node", guard)
-	ns.proxies[0].Retarget(stranger.servers[0].Addr())
-	ns.proxies[0].Cut()
+	guard := rs.Text(0, "GET", "redlock:node")
+	stranger.Text(0, "SET", "redlock:node", guard)
+	rs.Proxies[0].Retarget(stranger.Servers[0].Addr())
+	rs.Proxies[0].Cut()
 	await.True(t, patience, "the other server is noticed", func() bool {
 		release(t, take(t, lk, "y", nil))
 		return seen.count(redlock.EventNodeQuarantined, "") > 0

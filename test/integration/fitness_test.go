@@ -36,8 +36,8 @@ func TestUnfitReasonsOfServers(t *testing.T) {
 		"cluster":  {serverURL("--cluster-enabled", "yes"), backend.UnfitMode, ""},
 		"sentinel": {startSentinel, backend.UnfitMode, ""},
 		"replica":  {serverURL("--replicaof", replicaOf(master)), backend.UnfitReplica, master},
-		"replica of a node": {serverURL("--replicaof", replicaOf(good.servers[0].Addr())),
-			backend.UnfitReplica, good.servers[0].Addr() + "/0"},
+		"replica of a node": {serverURL("--replicaof", replicaOf(good.Servers[0].Addr())),
+			backend.UnfitReplica, good.Servers[0].Addr() + "/0"},
 		"no EVAL": {serverURL("--rename-command", "EVAL", "", "--rename-command", "EVALSHA", ""), backend.UnfitPermission, ""},
 		"no INFO": {userURL("-info"), backend.UnfitPermission, ""},
 		"no GET":  {userURL("-get"), backend.UnfitPermission, ""},
@@ -51,7 +51,7 @@ func TestUnfitReasonsOfServers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var s redlock.NodeState
-			newcomers(t, append(good.urls(), tt.url(t)), func(lk *redlock.Locker) bool {
+			newcomers(t, append(good.URLs(), tt.url(t)), func(lk *redlock.Locker) bool {
 				s = lk.Nodes(t.Context())[2]
 				return s.Standing == "unfit"
 			})
@@ -79,7 +79,7 @@ func newcomers(t *testing.T, urls []string, refused func(*redlock.Locker) bool) 
 }
 
 func serverURL(args ...string) func(*testing.T) string {
-	return func(t *testing.T) string { return redisserver.StartN(t, 1, args...)[0].URL() }
+	return func(t *testing.T) string { return start(t, 1, args...).URLs()[0] }
 }
 
 func replicaOf(addr string) string { return strings.Replace(addr, ":", " ", 1) }
@@ -87,21 +87,16 @@ func replicaOf(addr string) string { return strings.Replace(addr, ":", " ", 1) }
 // userURL is a server's URL with a user who has all rights but these.
 func userURL(but ...string) func(*testing.T) string {
 	return func(t *testing.T) string {
-		ns := start(t, 1)
-		ns.text(0, append([]string{"ACL", "SETUSER", "u", "on", ">pw", "~*", "&*", "+@all"}, but...)...)
-		return "redis://u:pw@" + ns.servers[0].Addr()
+		rs := start(t, 1)
+		rs.Text(0, append([]string{"ACL", "SETUSER", "u", "on", ">pw", "~*", "&*", "+@all"}, but...)...)
+		return "redis://u:pw@" + rs.Servers[0].Addr()
 	}
 }
 
 // startSentinel returns the URL of a sentinel, written as if it were a plain server.
 func startSentinel(t *testing.T) string {
 	t.Helper()
-	group, err := redisserver.StartSentinel(t.Context(), redisserver.SentinelOptions{Sentinels: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = group.Stop() })
-	return group.Sentinels()[0].URL()
+	return fixture.StartSentinel(t, redisserver.SentinelOptions{Sentinels: 1}).Sentinel.Sentinels()[0].URL()
 }
 
 // TestUnfitLater: a node that becomes unfit loses its vote at the next check, and
@@ -129,13 +124,13 @@ func TestUnfitLater(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, 3)
+			rs := start(t, 3)
 			var events log
-			lk := ns.open(&redlock.Options{Observer: events.observe})
+			lk := rs.open(&redlock.Options{Observer: events.observe})
 			held := take(t, lk, "held", &redlock.AcquireOptions{TTL: 6 * time.Second})
 			run := func(commands [][]string) {
 				for _, c := range commands {
-					if err := ns.do(2, c...).Error(); err != nil {
+					if err := rs.Do(2, c...).Error(); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -144,7 +139,7 @@ func TestUnfitLater(t *testing.T) {
 			events.await(t, redlock.EventNodeRefused, "", 0)
 			events.mu.Lock()
 			for _, e := range events.events {
-				if e.Kind == redlock.EventNodeRefused && (e.Node != ns.servers[2].Addr()+"/0" || unfitFor(e.Err) != tt.reason) {
+				if e.Kind == redlock.EventNodeRefused && (e.Node != rs.Servers[2].Addr()+"/0" || unfitFor(e.Err) != tt.reason) {
 					t.Errorf("event %+v, want %s", e, tt.reason)
 				}
 			}
@@ -161,18 +156,18 @@ func TestUnfitLater(t *testing.T) {
 }
 
 // asUser makes a user with all rights on all nodes, and returns their URLs for it.
-func (ns *nodes) asUser(name string) (urls []string) {
-	for i, s := range ns.servers {
-		ns.text(i, "ACL", "SETUSER", name, "on", ">pw", "~*", "&*", "+@all")
+func (rs *redisServers) asUser(name string) (urls []string) {
+	for i, s := range rs.Servers {
+		rs.Text(i, "ACL", "SETUSER", name, "on", ">pw", "~*", "&*", "+@all")
 		urls = append(urls, "redis://"+name+":pw@"+s.Addr())
 	}
 	return urls
 }
 
 // deny takes rights from a user on all nodes.
-func (ns *nodes) deny(user string, rights ...string) {
-	for i := range ns.servers {
-		ns.text(i, append([]string{"ACL", "SETUSER", user}, rights...)...)
+func (rs *redisServers) deny(user string, rights ...string) {
+	for i := range rs.Servers {
+		rs.Text(i, append([]string{"ACL", "SETUSER", user}, rights...)...)
 	}
 }
 
@@ -180,15 +175,15 @@ func (ns *nodes) deny(user string, rights ...string) {
 // wait find it by their heartbeats. From then on they tell each other.
 func TestALostRightToPublish(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	urls := ns.asUser("u")
-	lk := ns.open(nil)
+	rs := start(t, 3)
+	urls := rs.asUser("u")
+	lk := rs.open(nil)
 	held := take(t, open(t, urls, nil), "x", nil)
 	var waits []*wait
 	for range 3 {
 		waits = append(waits, standInLine(t, lk, "x", redlock.AcquireOptions{}))
 	}
-	ns.deny("u", "-publish")
+	rs.deny("u", "-publish")
 	release(t, held)
 	for left := len(waits); left > 0; left-- {
 		await.True(t, time.Second+slack, fmt.Sprintf("one of %d is served", left), func() bool {
@@ -216,15 +211,15 @@ func TestALineThatCannotBeUsed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, 3)
-			urls := ns.asUser("u")
+			rs := start(t, 3)
+			urls := rs.asUser("u")
 			var events log
 			lk := open(t, urls, &redlock.Options{Observer: events.observe})
 			held := take(t, lk, "x", nil)
 			w := standInLine(t, lk, "x", redlock.AcquireOptions{})
-			ns.deny("u", rights...)
+			rs.deny("u", rights...)
 			if name == "subscribe" { // a subscription that stands needs no right
-				ns.cutSubscriptions()
+				rs.cutSubscriptions()
 			}
 			events.await(t, redlock.EventNodeRefused, "", 2)
 			_ = held.Release(t.Context())

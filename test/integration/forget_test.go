@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"os"
@@ -15,6 +16,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
@@ -32,104 +34,104 @@ const (
 type amnesia struct {
 	args []string
 	// before runs when the node has its configuration, but not the lease.
-	before func(ns *nodes, i int) any
+	before func(rs *redisServers, i int) any
 	// forget makes node i forget what it has granted since.
-	forget func(ns *nodes, i int, before any)
+	forget func(rs *redisServers, i int, before any)
 	// keeps: it could have lost the lease, and has not.
 	keeps bool
 }
 
 var amnesias = map[string]amnesia{
-	"killed and restarted empty": {forget: func(ns *nodes, i int, _ any) {
-		ns.kill(i)
-		ns.restart(i)
-	}},
+	"killed and restarted empty": {forget: func(rs *redisServers, i int, _ any) { rs.Inject(fault.RestartEmpty, i) }},
 	"the tail of the AOF is lost": {
 		args:   []string{"--appendonly", "yes", "--appendfsync", "everysec"},
-		before: func(ns *nodes, i int) any { return aofSize(ns, i) },
-		forget: func(ns *nodes, i int, before any) {
-			path := aof(ns, i)
-			await.True(ns.t, patience, "the lease is in the file", func() bool { return aofSize(ns, i) > before.(int64) })
-			ns.kill(i)
+		before: func(rs *redisServers, i int) any { return aofSize(rs, i) },
+		forget: func(rs *redisServers, i int, before any) {
+			path := aof(rs, i)
+			await.True(rs.T, patience, "the lease is in the file", func() bool { return aofSize(rs, i) > before.(int64) })
+			rs.Kill(i)
 			if err := os.Truncate(path, before.(int64)); err != nil {
-				ns.t.Fatal(err)
+				rs.T.Fatal(err)
 			}
-			ns.restart(i)
+			rs.Restart(i)
 		},
 	},
 	"an old dump is restored": {
-		before: func(ns *nodes, i int) any { return ns.text(i, "SAVE") },
-		forget: func(ns *nodes, i int, _ any) {
-			ns.kill(i)
-			ns.restart(i)
+		before: func(rs *redisServers, i int) any {
+			restore, err := fault.Snapshot(rs.T.Context(), rs.Servers[i])
+			fixture.Must(rs.T, err)
+			return restore
+		},
+		forget: func(rs *redisServers, _ int, restore any) {
+			fixture.Must(rs.T, restore.(func(context.Context) error)(rs.T.Context()))
 		},
 	},
-	"FLUSHALL": {forget: func(ns *nodes, i int, _ any) { ns.text(i, "FLUSHALL") }},
-	"FLUSHDB":  {forget: func(ns *nodes, i int, _ any) { ns.text(i, "FLUSHDB", "ASYNC") }},
-	"SWAPDB":   {forget: func(ns *nodes, i int, _ any) { ns.text(i, "SWAPDB", "0", "1") }},
-	"failover to a stale replica": {before: staleCopy, forget: func(ns *nodes, i int, before any) {
-		ns.kill(i)
-		ns.proxies[i].Retarget(before.(*nodes).servers[0].Addr())
-		ns.proxies[i].Cut()
+	"FLUSHALL": {forget: func(rs *redisServers, i int, _ any) { rs.Inject(fault.Flush, i) }},
+	"FLUSHDB":  {forget: func(rs *redisServers, i int, _ any) { rs.Text(i, "FLUSHDB", "ASYNC") }},
+	"SWAPDB":   {forget: func(rs *redisServers, i int, _ any) { rs.Text(i, "SWAPDB", "0", "1") }},
+	"failover to a stale replica": {before: staleCopy, forget: func(rs *redisServers, i int, before any) {
+		rs.Kill(i)
+		rs.Proxies[i].Retarget(before.(*redisServers).Servers[0].Addr())
+		rs.Proxies[i].Cut()
 	}},
-	"replica of a stale server for a moment": {before: staleCopy, forget: func(ns *nodes, i int, before any) {
-		follow(ns, i, before.(*nodes).servers[0].Addr())
-		ns.text(i, "REPLICAOF", "NO", "ONE")
+	"replica of a stale server for a moment": {before: staleCopy, forget: func(rs *redisServers, i int, before any) {
+		follow(rs, i, before.(*redisServers).Servers[0].Addr())
+		rs.Text(i, "REPLICAOF", "NO", "ONE")
 	}},
-	"replica of nothing for a moment": {keeps: true, forget: func(ns *nodes, i int, _ any) {
-		followNobody(ns, i)
-		ns.text(i, "REPLICAOF", "NO", "ONE")
+	"replica of nothing for a moment": {keeps: true, forget: func(rs *redisServers, i int, _ any) {
+		followNobody(rs, i)
+		rs.Text(i, "REPLICAOF", "NO", "ONE")
 	}},
-	"replaced by an empty server": {forget: func(ns *nodes, i int, _ any) {
-		ns.kill(i)
-		ns.proxies[i].Retarget(start(ns.t, 1).servers[0].Addr())
-		ns.proxies[i].Cut()
+	"replaced by an empty server": {forget: func(rs *redisServers, i int, _ any) {
+		rs.Kill(i)
+		rs.Proxies[i].Retarget(start(rs.T, 1).Servers[0].Addr())
+		rs.Proxies[i].Cut()
 	}},
 }
 
 // aof is the file that server i appends to.
-func aof(ns *nodes, i int) string {
-	dir, err := ns.do(i, "CONFIG", "GET", "dir").AsStrMap()
+func aof(rs *redisServers, i int) string {
+	dir, err := rs.Do(i, "CONFIG", "GET", "dir").AsStrMap()
 	if err != nil {
-		ns.t.Fatal(err)
+		rs.T.Fatal(err)
 	}
 	return filepath.Join(dir["dir"], "appendonlydir", "appendonly.aof.1.incr.aof")
 }
 
-func aofSize(ns *nodes, i int) int64 {
-	ns.t.Helper()
-	info, err := os.Stat(aof(ns, i))
+func aofSize(rs *redisServers, i int) int64 {
+	rs.T.Helper()
+	info, err := os.Stat(aof(rs, i))
 	if err != nil {
-		ns.t.Fatal(err)
+		rs.T.Fatal(err)
 	}
 	return info.Size()
 }
 
 // staleCopy returns a master that has what node i has now, and will not have what
 // comes.
-func staleCopy(ns *nodes, i int) any {
-	stale := start(ns.t, 1, "--repl-diskless-sync-delay", "0")
-	follow(stale, 0, ns.servers[i].Addr())
-	stale.text(0, "REPLICAOF", "NO", "ONE")
+func staleCopy(rs *redisServers, i int) any {
+	stale := start(rs.T, 1, "--repl-diskless-sync-delay", "0")
+	follow(stale, 0, rs.Servers[i].Addr())
+	stale.Text(0, "REPLICAOF", "NO", "ONE")
 	return stale
 }
 
 // follow makes node i a replica of the server at addr, and waits until it has
 // its data.
-func follow(ns *nodes, i int, addr string) {
-	ns.t.Helper()
+func follow(rs *redisServers, i int, addr string) {
+	rs.T.Helper()
 	host, port, _ := strings.Cut(addr, ":")
-	ns.text(i, "REPLICAOF", host, port)
-	await.True(ns.t, patience, "the replica has the data", func() bool {
-		return strings.Contains(ns.text(i, "INFO", "replication"), "master_link_status:up")
+	rs.Text(i, "REPLICAOF", host, port)
+	await.True(rs.T, patience, "the replica has the data", func() bool {
+		return strings.Contains(rs.Text(i, "INFO", "replication"), "master_link_status:up")
 	})
 }
 
 // followNobody makes node i a replica that keeps its data, because its master never answers.
-func followNobody(ns *nodes, i int) {
-	ns.t.Helper()
-	host, port, _ := strings.Cut(fixture.Deaf(ns.t), ":")
-	ns.text(i, "REPLICAOF", host, port)
+func followNobody(rs *redisServers, i int) {
+	rs.T.Helper()
+	host, port, _ := strings.Cut(fixture.Deaf(rs.T), ":")
+	rs.Text(i, "REPLICAOF", host, port)
 }
 
 // TestNoRivalWhileANodeForgets: somebody holds a name on three of five nodes and
@@ -142,30 +144,30 @@ func TestNoRivalWhileANodeForgets(t *testing.T) {
 	for name, way := range amnesias {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ns := startProxied(t, 5, append([]string{"--repl-diskless-sync-delay", "0"}, way.args...)...)
+			rs := startProxied(t, 5, append([]string{"--repl-diskless-sync-delay", "0"}, way.args...)...)
 			rival := &redlock.Options{Cluster: "c", MaxTTL: forgetTTL, TTL: time.Second, NodeTimeout: 100 * time.Millisecond}
 			var log testaid.Buffer
 			rival.Logger = slog.New(slog.NewTextHandler(&log, nil))
-			early := ns.open(rival) // knows the node from before
+			early := rs.open(rival) // knows the node from before
 			warm(t, early)
 			await.True(t, patience, "all nodes know us", func() bool { return len(fitNodes(early)) == 5 })
-			ns.empty(undone, ns.all()...)
+			rs.empty(undone, rs.All()...)
 			var before any
 			if way.before != nil {
-				before = way.before(ns, 2)
+				before = way.before(rs, 2)
 			}
 
-			token, until, cont := keepOnThree(ns)
-			blackHole(ns, faultproxy.Swallow, 0, 1)
+			token, until, cont := keepOnThree(rs)
+			blackHole(rs, faultproxy.Swallow, 0, 1)
 			forgot := instant()
-			way.forget(ns, 2, before)
-			if shown := shownTo(ns, 2, "x"); (shown != "") != way.keeps {
+			way.forget(rs, 2, before)
+			if shown := shownTo(rs, 2, "x"); (shown != "") != way.keeps {
 				t.Fatalf("the node has the lease %q", shown)
 			}
 			if left := until - instant(); left < 0 {
 				t.Fatalf("too slow to tell: the lease ended %v ago", -left)
 			}
-			late := ns.open(rival) // has everything to learn
+			late := rs.open(rival) // has everything to learn
 			var wg sync.WaitGroup
 			for by, lk := range map[string]*redlock.Locker{"early": early, "late": late} {
 				wg.Go(func() {
@@ -196,13 +198,13 @@ func TestNoRivalWhileANodeForgets(t *testing.T) {
 }
 
 // shownTo is the lease that clients find at node i, which may be another server by now.
-func shownTo(ns *nodes, i int, name string) string {
-	ns.t.Helper()
-	c := connect(ns.t, ns.proxies[i].Addr())
+func shownTo(rs *redisServers, i int, name string) string {
+	rs.T.Helper()
+	c := fixture.Connect(rs.T, rs.Proxies[i].Addr())
 	defer c.Close()
-	shown, err := c.Do(ns.t.Context(), c.B().Get().Key(key(name)).Build()).ToString()
+	shown, err := c.Do(rs.T.Context(), c.B().Get().Key(key(name)).Build()).ToString()
 	if err != nil && !rueidis.IsRedisNil(err) {
-		ns.t.Fatal(err)
+		rs.T.Fatal(err)
 	}
 	return shown
 }
@@ -210,25 +212,25 @@ func shownTo(ns *nodes, i int, name string) string {
 // keepOnThree has another process take a lease on the first three nodes, and
 // stops it. It returns the token, the instant when the lease is over, and how to let the
 // process go on, which then is to notice its loss.
-func keepOnThree(ns *nodes) (token uint64, until time.Duration, cont func()) {
-	ns.t.Helper()
-	urls := []string{"redis://" + fixture.Deaf(ns.t), "redis://" + fixture.Deaf(ns.t)}
-	for _, s := range ns.servers[:3] {
+func keepOnThree(rs *redisServers) (token uint64, until time.Duration, cont func()) {
+	rs.T.Helper()
+	urls := []string{"redis://" + fixture.Deaf(rs.T), "redis://" + fixture.Deaf(rs.T)}
+	for _, s := range rs.Servers[:3] {
 		urls = append(urls, s.URL())
 	}
-	holder, out := ns.spawn(roleKeep, nodesEnv+"="+strings.Join(urls, ","), clusterEnv+"=c", maxTTLEnv+"="+forgetTTL.String())
-	if _, err := fmt.Sscan(line(ns.t, out), &token, (*int64)(&until)); err != nil {
-		ns.t.Fatal(err)
+	holder, out := rs.spawn(roleKeep, nodesEnv+"="+strings.Join(urls, ","), clusterEnv+"=c", maxTTLEnv+"="+forgetTTL.String())
+	if _, err := fmt.Sscan(line(rs.T, out), &token, (*int64)(&until)); err != nil {
+		rs.T.Fatal(err)
 	}
-	ns.reached("x", 0, 1, 2)
-	stop(ns.t, holder)
-	if ns.held(3, "x") != "" || ns.held(4, "x") != "" {
-		ns.t.Fatal("the other nodes have it, too")
+	rs.reached("x", 0, 1, 2)
+	stop(rs.T, holder)
+	if rs.held(3, "x") != "" || rs.held(4, "x") != "" {
+		rs.T.Fatal("the other nodes have it, too")
 	}
 	return token, until, func() {
-		signalTo(ns.t, holder, syscall.SIGCONT)
-		if got := line(ns.t, out); got != "true" {
-			ns.t.Errorf("the holder says of ErrLost: %s", got)
+		signalTo(rs.T, holder, syscall.SIGCONT)
+		if got := line(rs.T, out); got != "true" {
+			rs.T.Errorf("the holder says of ErrLost: %s", got)
 		}
 	}
 }

@@ -23,16 +23,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/rueidis"
-
 	"example.com/redlock"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/testutil/soak"
+	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/clockshim"
-	"example.com/redlock/testkit/faultproxy"
-	"example.com/redlock/testkit/redisserver"
 )
 
 const (
@@ -73,74 +70,28 @@ func goroutines() int {
 	return runtime.NumGoroutine()
 }
 
-// nodes are the servers of one test, and what stands before them.
-type nodes struct {
-	t       testing.TB
-	servers []*redisserver.Server
-	proxies []*faultproxy.Proxy // one for each server, or none
-
-	mu     sync.Mutex             // guards direct
-	direct map[int]rueidis.Client // past the proxies, to the servers that were asked
-}
+// redisServers are the servers of one test, with methods that know what a lock stores on them.
+type redisServers struct{ *fixture.Redis }
 
 // start starts n servers.
-func start(t testing.TB, n int, args ...string) *nodes {
+func start(t testing.TB, n int, args ...string) *redisServers {
 	t.Helper()
-	ns := &nodes{t: t, servers: redisserver.StartN(t, n, args...), direct: map[int]rueidis.Client{}}
-	t.Cleanup(func() {
-		for i := range ns.servers {
-			ns.hangUp(i)
-		}
-	})
-	return ns
-}
-
-// add starts one more server.
-func (ns *nodes) add(o redisserver.Options) {
-	ns.t.Helper()
-	ns.servers = append(ns.servers, redisserver.StartWith(ns.t, o))
-}
-
-// addClocked starts one more server, with a clock that is off by so much and that the test moves.
-func (ns *nodes) addClocked(off time.Duration) *clockshim.Clock {
-	ns.t.Helper()
-	clock, err := clockshim.New(ns.t.TempDir())
-	if err != nil {
-		ns.t.Fatal(err)
-	}
-	clock.Jump(off)
-	ns.add(redisserver.Options{Clock: clock})
-	return clock
+	return &redisServers{fixture.StartRedis(t, n, args...)}
 }
 
 // startProxied starts n servers with a fault proxy before each.
-func startProxied(t testing.TB, n int, args ...string) *nodes {
+func startProxied(t testing.TB, n int, args ...string) *redisServers {
 	t.Helper()
-	ns := start(t, n, args...)
-	for _, s := range ns.servers {
-		ns.proxies = append(ns.proxies, fixture.Proxy(t, s.Addr()))
-	}
-	return ns
-}
-
-// urls are the addresses for clients.
-func (ns *nodes) urls() []string {
-	var urls []string
-	for i, s := range ns.servers {
-		if ns.proxies != nil {
-			urls = append(urls, ns.proxies[i].URL())
-		} else {
-			urls = append(urls, s.URL())
-		}
-	}
-	return urls
+	rs := start(t, n, args...)
+	rs.AddProxies()
+	return rs
 }
 
 // open returns a client of all nodes. Its node timeout is generous unless o
 // says otherwise.
-func (ns *nodes) open(o *redlock.Options) *redlock.Locker {
-	ns.t.Helper()
-	return open(ns.t, ns.urls(), o)
+func (rs *redisServers) open(o *redlock.Options) *redlock.Locker {
+	rs.T.Helper()
+	return open(rs.T, rs.URLs(), o)
 }
 
 func open(t testing.TB, urls []string, o *redlock.Options) *redlock.Locker {
@@ -233,58 +184,6 @@ func closeLocker(t testing.TB, lk *redlock.Locker) {
 	}
 }
 
-// do sends a command to server i past the proxy. The server must be alive.
-func (ns *nodes) do(i int, args ...string) rueidis.RedisResult {
-	ns.t.Helper()
-	c := ns.client(i)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	return c.Do(ctx, c.B().Arbitrary(args...).Build())
-}
-
-func (ns *nodes) client(i int) rueidis.Client {
-	ns.mu.Lock()
-	defer ns.mu.Unlock()
-	if ns.direct[i] == nil {
-		ns.direct[i] = connect(ns.t, ns.servers[i].Addr())
-	}
-	return ns.direct[i]
-}
-
-func (ns *nodes) hangUp(i int) {
-	ns.mu.Lock()
-	defer ns.mu.Unlock()
-	if c := ns.direct[i]; c != nil {
-		c.Close()
-		delete(ns.direct, i)
-	}
-}
-
-// connect returns a client of one server, to be closed.
-func connect(t testing.TB, addr string) rueidis.Client {
-	t.Helper()
-	c, err := rueidis.NewClient(rueidis.ClientOption{
-		InitAddress: []string{addr}, ForceSingleClient: true, DisableCache: true,
-		ClientSetInfo: rueidis.DisableClientSetInfo,
-		// The defaults take megabytes for each connection.
-		PipelineMultiplex: -1, RingScaleEachConn: 4, ReadBufferEachConn: 4096, WriteBufferEachConn: 4096,
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
-}
-
-// text is the string reply to a command, empty for nil.
-func (ns *nodes) text(i int, args ...string) string {
-	ns.t.Helper()
-	s, err := ns.do(i, args...).ToString()
-	if err != nil && !rueidis.IsRedisNil(err) {
-		ns.t.Fatalf("node %d: %v: %v", i+1, args, err)
-	}
-	return s
-}
-
 func key(name string) string { return "redlock:{" + name + "}" }
 
 // counters is the key of the token counters, and shard is the one that a name counts in.
@@ -293,135 +192,95 @@ const counters = "redlock:counters"
 func shard(name string) string { return fmt.Sprint(protocol.Shard(name)) }
 
 // setCounter stores the highest number that node i has given out for a name.
-func (ns *nodes) setCounter(i int, name string, number any) {
-	ns.t.Helper()
-	if err := ns.do(i, "ZADD", counters, fmt.Sprint(number), shard(name)).Error(); err != nil {
-		ns.t.Fatal(err)
+func (rs *redisServers) setCounter(i int, name string, number any) {
+	rs.T.Helper()
+	if err := rs.Do(i, "ZADD", counters, fmt.Sprint(number), shard(name)).Error(); err != nil {
+		rs.T.Fatal(err)
 	}
 }
 
 // outrunClocks raises the floor of all nodes far above what any clock would give. Then the
 // counters alone keep tokens in order.
-func (ns *nodes) outrunClocks() {
-	ns.t.Helper()
+func (rs *redisServers) outrunClocks() {
+	rs.T.Helper()
 	floor := uint64(time.Now().Add(time.Hour).UnixMicro())
-	for _, i := range ns.all() {
-		guard, ok := protocol.ParseGuard(ns.text(i, "GET", "redlock:node"))
+	for _, i := range rs.All() {
+		guard, ok := protocol.ParseGuard(rs.Text(i, "GET", "redlock:node"))
 		if !ok {
-			ns.t.Fatalf("node %d is not declared", i+1)
+			rs.T.Fatalf("node %d is not declared", i+1)
 		}
 		guard.Floor = floor
-		ns.text(i, "SET", "redlock:node", guard.String())
+		rs.Text(i, "SET", "redlock:node", guard.String())
 	}
 }
 
 // held is the lease that node i stores for a name.
-func (ns *nodes) held(i int, name string) string {
-	ns.t.Helper()
-	return ns.text(i, "GET", key(name))
+func (rs *redisServers) held(i int, name string) string {
+	rs.T.Helper()
+	return rs.Text(i, "GET", key(name))
 }
 
 // reached waits until the given nodes store a lease for a name: a lease is taken when a
 // quorum has granted it.
-func (ns *nodes) reached(name string, which ...int) {
-	ns.t.Helper()
+func (rs *redisServers) reached(name string, which ...int) {
+	rs.T.Helper()
 	for _, i := range which {
-		await.True(ns.t, patience, fmt.Sprintf("node %d has %q", i+1, name), func() bool { return ns.held(i, name) != "" })
+		await.True(rs.T, patience, fmt.Sprintf("node %d has %q", i+1, name), func() bool { return rs.held(i, name) != "" })
 	}
 }
 
 // ttl is how long the lease on node i lasts.
-func (ns *nodes) ttl(i int, name string) time.Duration {
-	ns.t.Helper()
-	ms, err := ns.do(i, "PTTL", key(name)).AsInt64()
+func (rs *redisServers) ttl(i int, name string) time.Duration {
+	rs.T.Helper()
+	ms, err := rs.Do(i, "PTTL", key(name)).AsInt64()
 	if err != nil {
-		ns.t.Fatal(err)
+		rs.T.Fatal(err)
 	}
 	return time.Duration(ms) * time.Millisecond
 }
 
 // leases are the keys of all leases on node i.
-func (ns *nodes) leases(i int) []string {
-	ns.t.Helper()
-	keys, err := ns.do(i, "KEYS", "redlock:{*}").AsStrSlice()
+func (rs *redisServers) leases(i int) []string {
+	rs.T.Helper()
+	keys, err := rs.Do(i, "KEYS", "redlock:{*}").AsStrSlice()
 	if err != nil {
-		ns.t.Fatal(err)
+		rs.T.Fatal(err)
 	}
 	return keys
 }
 
-// all are the numbers of all nodes.
-func (ns *nodes) all() []int {
-	var all []int
-	for i := range ns.servers {
-		all = append(all, i)
-	}
-	return all
-}
-
 // empty waits until the given nodes store no lease.
-func (ns *nodes) empty(within time.Duration, which ...int) {
-	ns.t.Helper()
+func (rs *redisServers) empty(within time.Duration, which ...int) {
+	rs.T.Helper()
 	for _, i := range which {
-		await.True(ns.t, within, fmt.Sprintf("node %d stores no lease", i+1), func() bool {
-			return len(ns.leases(i)) == 0
+		await.True(rs.T, within, fmt.Sprintf("node %d stores no lease", i+1), func() bool {
+			return len(rs.leases(i)) == 0
 		})
 	}
 }
 
 // occupy stores somebody else's lease on a node.
-func (ns *nodes) occupy(name, id string, ttl time.Duration, which ...int) {
-	ns.t.Helper()
+func (rs *redisServers) occupy(name, id string, ttl time.Duration, which ...int) {
+	rs.T.Helper()
 	for _, i := range which {
-		ns.text(i, "SET", key(name), strings.Repeat(id, 32)+":7 rival", "PX", fmt.Sprint(ttl.Milliseconds()))
+		rs.Text(i, "SET", key(name), strings.Repeat(id, 32)+":7 rival", "PX", fmt.Sprint(ttl.Milliseconds()))
 	}
 }
 
 // forget deletes a lease on nodes behind its holder's back.
-func (ns *nodes) forget(name string, which ...int) {
-	ns.t.Helper()
+func (rs *redisServers) forget(name string, which ...int) {
+	rs.T.Helper()
 	for _, i := range which {
-		if err := ns.do(i, "DEL", key(name)).Error(); err != nil {
-			ns.t.Fatal(err)
+		if err := rs.Do(i, "DEL", key(name)).Error(); err != nil {
+			rs.T.Fatal(err)
 		}
 	}
 }
 
-func (ns *nodes) freeze(which ...int) { ns.signal((*redisserver.Server).Freeze, which) }
-func (ns *nodes) thaw(which ...int)   { ns.signal((*redisserver.Server).Thaw, which) }
-func (ns *nodes) kill(which ...int)   { ns.signal((*redisserver.Server).Kill, which) }
-
-func (ns *nodes) signal(send func(*redisserver.Server) error, which []int) {
-	for _, i := range which {
-		if err := send(ns.servers[i]); err != nil {
-			ns.t.Fatal(err)
-		}
-	}
-}
-
-func (ns *nodes) restart(which ...int) {
-	ns.t.Helper()
-	for _, i := range which {
-		if err := ns.servers[i].Restart(ns.t.Context()); err != nil {
-			ns.t.Fatal(err)
-		}
-		ns.hangUp(i)
-	}
-}
-
-// mode sets what becomes of a direction at the given proxies.
-func (ns *nodes) mode(d faultproxy.Direction, m faultproxy.Mode, which ...int) {
-	for _, i := range which {
-		ns.proxies[i].SetMode(d, m)
-	}
-}
-
-// delay sets the time of a round trip, half of it each way.
-func (ns *nodes) delay(rtt time.Duration, which ...int) {
-	for _, i := range which {
-		ns.proxies[i].SetDelay(faultproxy.ToServer, rtt/2)
-		ns.proxies[i].SetDelay(faultproxy.ToClient, rtt/2)
-	}
+// jumpClock moves the clock of a node from AddWithClock.
+func (rs *redisServers) jumpClock(n *setup.Node, by time.Duration) {
+	rs.T.Helper()
+	fixture.Must(rs.T, fault.JumpClock(rs.T.Context(), n, by))
 }
 
 // warm connects a client to all nodes.

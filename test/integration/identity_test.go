@@ -25,18 +25,18 @@ const releasedUser = "ACL SETUSER redlock on >PASSWORD resetkeys ~redlock:* rese
 // refuses nothing.
 func TestReleasedUserHasRightsEnough(t *testing.T) {
 	t.Parallel()
-	ns, ctx := start(t, 1), t.Context()
+	rs, ctx := start(t, 1), t.Context()
 	must := func(_ any, err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	ns.text(0, strings.Fields(releasedUser)...)
-	runID := regexp.MustCompile(`run_id:(\w+)`).FindStringSubmatch(ns.text(0, "INFO", "server"))[1]
-	ns.text(0, "SET", "redlock:node", runID+"|1|1|1|1|30000|0|c")
-	must(ns.do(0, "HSET", "redlock:tokens", "7", "4000000000000000").AsInt64())
-	urls := []string{"redis://redlock:PASSWORD@" + ns.servers[0].Addr()}
+	rs.Text(0, strings.Fields(releasedUser)...)
+	runID := regexp.MustCompile(`run_id:(\w+)`).FindStringSubmatch(rs.Text(0, "INFO", "server"))[1]
+	rs.Text(0, "SET", "redlock:node", runID+"|1|1|1|1|30000|0|c")
+	must(rs.Do(0, "HSET", "redlock:tokens", "7", "4000000000000000").AsInt64())
+	urls := []string{"redis://redlock:PASSWORD@" + rs.Servers[0].Addr()}
 	o := &redlock.Options{Cluster: "c", NodeTimeout: generous, Logger: quiet}
 	must(redlock.Reconfigure(ctx, urls, o, nil))
 
@@ -61,14 +61,14 @@ func TestReleasedUserHasRightsEnough(t *testing.T) {
 		must(nil, <-waited)
 	}
 	lockMany(t, lk)
-	ns.occupy("y", "a", longTTL, 0)
+	rs.occupy("y", "a", longTTL, 0)
 	must(nil, lk.Break(ctx, "y", nil))
 	o.MaxTTL = 20 * time.Second
 	must(redlock.Reconfigure(ctx, urls, o, nil))
 	lk = openBlank(t, urls, o)
 	must(lk.Init(ctx, &redlock.InitOptions{Force: true}))
 	warm(t, lk)
-	if refused, err := ns.do(0, "ACL", "LOG").ToArray(); err != nil || len(refused) > 0 {
+	if refused, err := rs.Do(0, "ACL", "LOG").ToArray(); err != nil || len(refused) > 0 {
 		t.Errorf("refused: %v, %v", refused, err)
 	}
 }
@@ -91,47 +91,47 @@ func lockMany(t *testing.T, lk *redlock.Locker) {
 // An operator's tool may put the released rule back at any time. No caller fails because of that.
 func TestRightsToMergeAreTakenAway(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1)
-	ns.text(0, strings.Fields(releasedUser+" +mget +zmscore")...)
-	lk := openAsIs(t, []string{"redis://redlock:PASSWORD@" + ns.servers[0].Addr()}, &redlock.Options{NodeTimeout: generous, Logger: quiet})
+	rs := start(t, 1)
+	rs.Text(0, strings.Fields(releasedUser+" +mget +zmscore")...)
+	lk := openAsIs(t, []string{"redis://redlock:PASSWORD@" + rs.Servers[0].Addr()}, &redlock.Options{NodeTimeout: generous, Logger: quiet})
 	await.True(t, patience, "frames are merged", func() bool {
 		lockMany(t, lk)
-		return strings.Contains(ns.text(0, "INFO", "commandstats"), "cmdstat_zmscore:")
+		return strings.Contains(rs.Text(0, "INFO", "commandstats"), "cmdstat_zmscore:")
 	})
-	ns.text(0, strings.Fields(releasedUser)...)
+	rs.Text(0, strings.Fields(releasedUser)...)
 	lockMany(t, lk)
 }
 
 // The server keeps its process, its guard and its connections. Only master_replid tells.
 func TestReplicaForAMoment(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 2)
-	lk := open(t, ns.urls()[:1], nil)
+	rs := start(t, 2)
+	lk := open(t, rs.URLs()[:1], nil)
 	warm(t, lk)
-	ns.freeze(1) // it sends no data, so the guard stays
-	defer ns.thaw(1)
+	rs.Freeze(1) // it sends no data, so the guard stays
+	defer rs.Thaw(1)
 	var connections []string
 	await.True(t, patience, "the client has one connection", func() bool {
-		connections = connected(ns)
+		connections = connected(rs)
 		return len(connections) == 1
 	})
-	host, port, _ := strings.Cut(ns.servers[1].Addr(), ":")
-	ns.text(0, "REPLICAOF", host, port)
-	ns.text(0, "REPLICAOF", "NO", "ONE")
+	host, port, _ := strings.Cut(rs.Servers[1].Addr(), ":")
+	rs.Text(0, "REPLICAOF", host, port)
+	rs.Text(0, "REPLICAOF", "NO", "ONE")
 
 	ctx, cancel := context.WithTimeout(t.Context(), slack)
 	defer cancel()
 	_, err := lk.TryAcquire(ctx, "x", nil)
 	is(t, err, []error{redlock.ErrQuarantined})
-	if now := connected(ns); !slices.Contains(now, connections[0]) {
+	if now := connected(rs); !slices.Contains(now, connections[0]) {
 		t.Errorf("the connection %s did not live through it: %v", connections[0], now)
 	}
-	ns.empty(undone, 0)
+	rs.empty(undone, 0)
 }
 
 // connected returns the ids of the first node's connections, without those of the test.
-func connected(ns *nodes) (ids []string) {
-	for line := range strings.Lines(strings.TrimPrefix(ns.text(0, "CLIENT", "LIST"), "txt:")) {
+func connected(rs *redisServers) (ids []string) {
+	for line := range strings.Lines(strings.TrimPrefix(rs.Text(0, "CLIENT", "LIST"), "txt:")) {
 		if strings.Contains(line, " resp=2") {
 			ids = append(ids, strings.Fields(line)[0])
 		}

@@ -41,9 +41,9 @@ func (terseConn) Close() error { return nil }
 // Faults: F91.
 func TestAServerWhoseInfoLacksAFieldIsUnfit(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1, "--maxmemory", "1gb", "--maxmemory-policy", "volatile-lru")
+	rs := start(t, 1, "--maxmemory", "1gb", "--maxmemory-policy", "volatile-lru")
 	for _, field := range []string{"run_id", "role", "master_replid", "evicted_keys"} {
-		conn := terseConn{ns.client(0), regexp.MustCompile(`(?m)^` + field + `:.*\n`)}
+		conn := terseConn{rs.Client(0), regexp.MustCompile(`(?m)^` + field + `:.*\n`)}
 		//lint:ignore SA1019 New is released, so it must keep working.
 		b, err := quorum.New([]quorum.Node{redisnode.New(conn, "terse")}, &quorum.Config{Logger: quiet})
 		if err != nil {

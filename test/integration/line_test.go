@@ -35,7 +35,7 @@ const (
 // queue are callers that come to the name x one after the other, hold it for a
 // moment each and give it back.
 type queue struct {
-	ns   *nodes
+	rs   *redisServers
 	hold time.Duration
 	tenures
 	wg   sync.WaitGroup
@@ -44,42 +44,42 @@ type queue struct {
 
 // join has one more come, and returns when n stand in line on each of the given nodes.
 func (q *queue) join(lk *redlock.Locker, n int, which ...int) {
-	q.ns.t.Helper()
+	q.rs.T.Helper()
 	by := fmt.Sprint("caller ", len(q.came)+1)
 	q.came = append(q.came, by)
 	q.wg.Go(func() {
-		l := take(q.ns.t, lk, "x", nil)
+		l := take(q.rs.T, lk, "x", nil)
 		q.work(l, by, q.hold)
-		release(q.ns.t, l)
+		release(q.rs.T, l)
 	})
-	q.ns.standing(n, which...)
+	q.rs.standing(n, which...)
 }
 
 // inOrder waits until all have been served, and demands that they were in the order in
 // which they came.
 func (q *queue) inOrder() {
-	q.ns.t.Helper()
+	q.rs.T.Helper()
 	q.wg.Wait()
-	q.check(q.ns.t)
+	q.check(q.rs.T)
 	var served []string
 	for _, t := range q.all {
 		served = append(served, t.by)
 	}
 	if !slices.Equal(served, q.came) {
-		q.ns.t.Errorf("served in the order %q", served)
+		q.rs.T.Errorf("served in the order %q", served)
 	}
 }
 
 // soonerThan demands that the first was served at most so long after an instant.
 func (q *queue) soonerThan(bound time.Duration, after time.Time) {
-	q.ns.t.Helper()
+	q.rs.T.Helper()
 	q.wg.Wait()
 	took := fixture.Between(after, q.all[0].from)
-	q.ns.t.Logf("served after %v", took)
+	q.rs.T.Logf("served after %v", took)
 	// An attempt that a stall interrupts times out, and the next one comes a beat later.
 	bound += time.Duration(fixture.Stalls(after, q.all[0].from)) * (generous + beat)
 	if took > bound+lineSlack {
-		q.ns.t.Errorf("served after %v, bound %v", took, bound)
+		q.rs.T.Errorf("served after %v, bound %v", took, bound)
 	}
 }
 
@@ -98,23 +98,23 @@ func (q *queue) longest(released time.Time) (longest time.Duration) {
 }
 
 // standing waits until n stand in line for x on each of the given nodes.
-func (ns *nodes) standing(n int, which ...int) {
-	ns.t.Helper()
+func (rs *redisServers) standing(n int, which ...int) {
+	rs.T.Helper()
 	for _, i := range which {
-		await.True(ns.t, patience, fmt.Sprintf("%d stand in line on node %d", n, i+1), func() bool {
-			stand, err := ns.do(i, "ZCARD", key("x")+":queue").AsInt64()
+		await.True(rs.T, patience, fmt.Sprintf("%d stand in line on node %d", n, i+1), func() bool {
+			stand, err := rs.Do(i, "ZCARD", key("x")+":queue").AsInt64()
 			return err == nil && stand == int64(n)
 		})
 	}
 }
 
 // cutSubscriptions closes the connections on which clients hear wakes, and returns how many.
-func (ns *nodes) cutSubscriptions() (cut int64) {
-	ns.t.Helper()
-	for _, i := range ns.all() {
-		killed, err := ns.do(i, "CLIENT", "KILL", "TYPE", "pubsub").AsInt64()
+func (rs *redisServers) cutSubscriptions() (cut int64) {
+	rs.T.Helper()
+	for _, i := range rs.All() {
+		killed, err := rs.Do(i, "CLIENT", "KILL", "TYPE", "pubsub").AsInt64()
 		if err != nil {
-			ns.t.Error(err)
+			rs.T.Error(err)
 		}
 		cut += killed
 	}
@@ -123,22 +123,22 @@ func (ns *nodes) cutSubscriptions() (cut int64) {
 
 // clean waits, within a bound, until the nodes store nothing of any name. Then it waits until
 // they know of no client, and nobody is subscribed.
-func (ns *nodes) clean(within time.Duration) {
-	ns.t.Helper()
-	for _, i := range ns.all() {
-		await.True(ns.t, within, fmt.Sprintf("node %d stores no lease and nobody's place", i+1), func() bool {
-			keys, err := ns.do(i, "KEYS", "redlock:{*").AsStrSlice()
+func (rs *redisServers) clean(within time.Duration) {
+	rs.T.Helper()
+	for _, i := range rs.All() {
+		await.True(rs.T, within, fmt.Sprintf("node %d stores no lease and nobody's place", i+1), func() bool {
+			keys, err := rs.Do(i, "KEYS", "redlock:{*").AsStrSlice()
 			return err == nil && len(keys) == 0
 		})
 	}
 	own := []string{"redlock:node", "redlock:process", "redlock:evicted", counters, "redlock:clock"}
-	for _, i := range ns.all() {
-		await.True(ns.t, patience, fmt.Sprintf("node %d stores only what is its own", i+1), func() bool {
-			keys, err := ns.do(i, "KEYS", "*").AsStrSlice()
+	for _, i := range rs.All() {
+		await.True(rs.T, patience, fmt.Sprintf("node %d stores only what is its own", i+1), func() bool {
+			keys, err := rs.Do(i, "KEYS", "*").AsStrSlice()
 			return err == nil && !slices.ContainsFunc(keys, func(key string) bool { return !slices.Contains(own, key) })
 		})
-		await.True(ns.t, patience, fmt.Sprintf("nobody listens to node %d", i+1), func() bool {
-			channels, err := ns.do(i, "PUBSUB", "CHANNELS").AsStrSlice()
+		await.True(rs.T, patience, fmt.Sprintf("nobody listens to node %d", i+1), func() bool {
+			channels, err := rs.Do(i, "PUBSUB", "CHANNELS").AsStrSlice()
 			return err == nil && len(channels) == 0
 		})
 	}
@@ -168,14 +168,14 @@ func costOfGrants(t *testing.T, callers int) cost {
 	t.Helper()
 	const clients = 4
 	grants := scaled(150, 400)
-	ns := start(t, 5)
+	rs := start(t, 5)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var granted atomic.Int64
 	var wg sync.WaitGroup
-	first := take(t, ns.open(nil), "x", nil)
+	first := take(t, rs.open(nil), "x", nil)
 	for i := range clients {
-		lk := ns.open(nil)
+		lk := rs.open(nil)
 		for range callers / clients {
 			wg.Go(func() {
 				for {
@@ -189,13 +189,13 @@ func costOfGrants(t *testing.T, callers int) cost {
 				}
 			})
 		}
-		ns.standing((i+1)*callers/clients, ns.all()...)
+		rs.standing((i+1)*callers/clients, rs.All()...)
 	}
 	release(t, first)
 	count := func() (grants, requests, commands int) {
-		for _, i := range ns.all() {
-			requests += ns.operations(i)
-			_, text, _ := strings.Cut(ns.text(i, "INFO", "stats"), "total_commands_processed:")
+		for _, i := range rs.All() {
+			requests += rs.operations(i)
+			_, text, _ := strings.Cut(rs.Text(i, "INFO", "stats"), "total_commands_processed:")
 			digits, _, _ := strings.Cut(text, "\r\n")
 			n, err := strconv.Atoi(digits)
 			if err != nil {
@@ -224,18 +224,18 @@ func costOfGrants(t *testing.T, callers int) cost {
 // Faults: B99.
 func TestAKilledProcessAtTheHead(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 5)
-	lk := ns.open(nil)
+	rs := start(t, 5)
+	lk := rs.open(nil)
 	first := take(t, lk, "x", nil)
-	crowd, _ := ns.spawn(roleCrowd, waitersEnv+"=50")
-	ns.standing(50, ns.all()...)
-	q := &queue{ns: ns}
-	q.join(lk, 51, ns.all()...)
+	crowd, _ := rs.spawn(roleCrowd, waitersEnv+"=50")
+	rs.standing(50, rs.All()...)
+	q := &queue{rs: rs}
+	q.join(lk, 51, rs.All()...)
 	kill(crowd) // its connections are closed
 	released := time.Now()
 	release(t, first)
 	q.soonerThan(0, released)
-	ns.clean(undone)
+	rs.clean(undone)
 }
 
 // TestAStoppedProcessAtTheHead costs four seconds, however many wait in it. When it
@@ -243,13 +243,13 @@ func TestAKilledProcessAtTheHead(t *testing.T) {
 // Faults: B99.
 func TestAStoppedProcessAtTheHead(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 5)
-	lk := ns.open(nil)
+	rs := start(t, 5)
+	lk := rs.open(nil)
 	first := take(t, lk, "x", nil)
-	crowd, out := ns.spawn(roleCrowd, waitersEnv+"=50")
-	ns.standing(50, ns.all()...)
-	q := &queue{ns: ns}
-	q.join(lk, 51, ns.all()...)
+	crowd, out := rs.spawn(roleCrowd, waitersEnv+"=50")
+	rs.standing(50, rs.All()...)
+	q := &queue{rs: rs}
+	q.join(lk, 51, rs.All()...)
 	stop(t, crowd)
 	released := time.Now()
 	release(t, first)
@@ -258,7 +258,7 @@ func TestAStoppedProcessAtTheHead(t *testing.T) {
 	if got := line(t, out); got != "served" {
 		t.Error(got)
 	}
-	ns.clean(undone)
+	rs.clean(undone)
 }
 
 // TestAHolderThatIsKilled, when it has just come out of the line, costs its TTL and a second,
@@ -269,14 +269,14 @@ func TestAHolderThatIsKilled(t *testing.T) {
 	for role, ttl := range map[string]time.Duration{roleHold: time.Second, roleKeep: forgetTTL} {
 		t.Run(fmt.Sprint(ttl), func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, 5)
-			lk := ns.open(nil)
+			rs := start(t, 5)
+			lk := rs.open(nil)
 			first := take(t, lk, "x", nil)
-			holder, out := ns.spawn(role)
-			ns.standing(1, ns.all()...)
-			q := &queue{ns: ns}
+			holder, out := rs.spawn(role)
+			rs.standing(1, rs.All()...)
+			q := &queue{rs: rs}
 			for i := range 8 {
-				q.join(lk, i+2, ns.all()...)
+				q.join(lk, i+2, rs.All()...)
 			}
 			release(t, first)
 			line(t, out) // it has the name
@@ -291,12 +291,12 @@ func TestAHolderThatIsKilled(t *testing.T) {
 // process goes on waiting. The place that it had does not hold up the line.
 func TestAMovedLeaseLeavesNoPlace(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	lk, other := ns.open(nil), ns.open(nil)
+	rs := start(t, 3)
+	lk, other := rs.open(nil), rs.open(nil)
 	first := take(t, other, "x", nil)
 	w := standInLine(t, lk, "x", redlock.AcquireOptions{})
-	q := &queue{ns: ns}
-	q.join(lk, 2, ns.all()...)
+	q := &queue{rs: rs}
+	q.join(lk, 2, rs.All()...)
 	release(t, first)
 	handle, err := w.want(t, slack).Handle()
 	if err != nil {
@@ -317,17 +317,17 @@ func TestInOrderWhileNodesAreFrozen(t *testing.T) {
 	for frozen := range 3 {
 		t.Run(fmt.Sprint(frozen), func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, 5)
-			clients := []*redlock.Locker{ns.open(nil), ns.open(nil), ns.open(nil)}
+			rs := start(t, 5)
+			clients := []*redlock.Locker{rs.open(nil), rs.open(nil), rs.open(nil)}
 			for _, lk := range clients {
 				warm(t, lk)
 			}
 			first := take(t, clients[0], "x", nil)
-			q := &queue{ns: ns}
-			alive := ns.all()[frozen:]
+			q := &queue{rs: rs}
+			alive := rs.All()[frozen:]
 			for i := range 12 {
 				if i == 6 {
-					ns.freeze(ns.all()[:frozen]...)
+					rs.Freeze(rs.All()[:frozen]...)
 				}
 				// A client's idea of the nodes' time lags by up to a round trip. An answer from
 				// after the last caller came puts its ticket behind that one's.
@@ -341,7 +341,7 @@ func TestInOrderWhileNodesAreFrozen(t *testing.T) {
 			release(t, first)
 			q.inOrder()
 			t.Logf("%d frozen: twelve were served in %v", frozen, time.Since(released))
-			ns.thaw(ns.all()[:frozen]...)
+			rs.Thaw(rs.All()[:frozen]...)
 		})
 	}
 }
@@ -356,13 +356,13 @@ func TestAWaiterOnAMinority(t *testing.T) {
 	for _, frozen := range []int{0, 2} {
 		t.Run(fmt.Sprint(frozen), func(t *testing.T) {
 			t.Parallel()
-			ns := startProxied(t, 5)
+			rs := startProxied(t, 5)
 			var direct []string
-			for _, s := range ns.servers {
+			for _, s := range rs.Servers {
 				direct = append(direct, s.URL())
 			}
 			options := &redlock.Options{Cluster: "minority"}
-			cut, lk := ns.open(options), open(t, direct, options)
+			cut, lk := rs.open(options), open(t, direct, options)
 			first := take(t, lk, "x", nil)
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
@@ -373,12 +373,12 @@ func TestAWaiterOnAMinority(t *testing.T) {
 					is(t, err, []error{context.Canceled})
 				})
 			}
-			ns.standing(10, ns.all()...)
-			q := &queue{ns: ns}
-			q.join(lk, 11, ns.all()...)
-			ns.mode(faultproxy.ToServer, faultproxy.Swallow, 0, 1, 2)
-			ns.mode(faultproxy.ToClient, faultproxy.Swallow, 0, 1, 2)
-			ns.freeze(ns.all()[:frozen]...)
+			rs.standing(10, rs.All()...)
+			q := &queue{rs: rs}
+			q.join(lk, 11, rs.All()...)
+			rs.SetMode(faultproxy.ToServer, faultproxy.Swallow, 0, 1, 2)
+			rs.SetMode(faultproxy.ToClient, faultproxy.Swallow, 0, 1, 2)
+			rs.Freeze(rs.All()[:frozen]...)
 			released := time.Now()
 			release(t, first)
 			bound := stalled
@@ -386,13 +386,13 @@ func TestAWaiterOnAMinority(t *testing.T) {
 				bound += generous // a node timeout of less than a beat adds to the wait once
 			}
 			q.soonerThan(bound, released)
-			ns.standing(0, 3, 4) // they have withdrawn
+			rs.standing(0, 3, 4) // they have withdrawn
 			cancel()
 			gone.Wait()
-			ns.thaw(ns.all()[:frozen]...)
-			ns.mode(faultproxy.ToServer, faultproxy.Pass, 0, 1, 2)
-			ns.mode(faultproxy.ToClient, faultproxy.Pass, 0, 1, 2)
-			ns.clean(patience)
+			rs.Thaw(rs.All()[:frozen]...)
+			rs.SetMode(faultproxy.ToServer, faultproxy.Pass, 0, 1, 2)
+			rs.SetMode(faultproxy.ToClient, faultproxy.Pass, 0, 1, 2)
+			rs.clean(patience)
 		})
 	}
 }
@@ -402,8 +402,8 @@ func TestAWaiterOnAMinority(t *testing.T) {
 // Faults: B96.
 func TestWaitersLeaveNothingAtScale(t *testing.T) {
 	names := scaled(200, 5000)
-	ns := start(t, 5)
-	holder, lk := ns.open(nil), ns.open(nil)
+	rs := start(t, 5)
+	holder, lk := rs.open(nil), rs.open(nil)
 	warm(t, lk)
 	held := make([]*redlock.Lease, names)
 	inParallel(200, names, func(i int) {
@@ -419,25 +419,25 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 		})
 	}
 	lines := func(i int) int {
-		keys, err := ns.do(i, "KEYS", "redlock:{*}:queue").AsStrSlice()
+		keys, err := rs.Do(i, "KEYS", "redlock:{*}:queue").AsStrSlice()
 		if err != nil {
 			t.Error(err)
 		}
 		return len(keys)
 	}
-	for _, i := range ns.all() {
+	for _, i := range rs.All() {
 		await.True(t, patience, "all stand in line", func() bool { return lines(i) == names })
-		if n := strings.Count(ns.text(i, "CLIENT", "LIST", "TYPE", "pubsub"), "\n"); n != 1 {
+		if n := strings.Count(rs.Text(i, "CLIENT", "LIST", "TYPE", "pubsub"), "\n"); n != 1 {
 			t.Errorf("%d subscriptions to node %d", n, i+1)
 		}
 	}
 	cancel()
 	wg.Wait()
-	for _, i := range ns.all() {
+	for _, i := range rs.All() {
 		await.True(t, undone, "none stands in line", func() bool { return lines(i) == 0 })
 	}
 	inParallel(200, names, func(i int) { release(t, held[i]) })
-	ns.clean(undone)
+	rs.clean(undone)
 	await.True(t, patience, "no goroutine is left", func() bool { return goroutines() <= before })
 }
 
@@ -447,18 +447,18 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 func TestSubscriptionsCutAtEachTurn(t *testing.T) {
 	t.Parallel()
 	const callers = 12
-	ns := start(t, 5)
-	clients := []*redlock.Locker{ns.open(nil), ns.open(nil)}
+	rs := start(t, 5)
+	clients := []*redlock.Locker{rs.open(nil), rs.open(nil)}
 	first := take(t, clients[0], "x", nil)
-	q := &queue{ns: ns, hold: 10 * time.Millisecond}
+	q := &queue{rs: rs, hold: 10 * time.Millisecond}
 	for i := range callers {
-		q.join(clients[i%2], i+1, ns.all()...)
+		q.join(clients[i%2], i+1, rs.All()...)
 	}
 	released := time.Now()
 	release(t, first)
 	cut := int64(0)
 	for n := range callers {
-		cut += ns.cutSubscriptions()
+		cut += rs.cutSubscriptions()
 		await.True(t, patience, "the next gives it back", func() bool { return q.count() > n })
 	}
 	q.wg.Wait()
@@ -471,7 +471,7 @@ func TestSubscriptionsCutAtEachTurn(t *testing.T) {
 	if waited > beat+lineSlack {
 		t.Errorf("whose turn it was waited for %v", waited)
 	}
-	ns.clean(undone)
+	rs.clean(undone)
 }
 
 // TestNeitherReadersNorWritersStarve: one of the other kind is served within the TTL
@@ -489,13 +489,13 @@ func TestNeitherReadersNorWritersStarve(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, 5)
+			rs := start(t, 5)
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			var wg sync.WaitGroup
 			var served atomic.Int64
 			for range 3 {
-				lk := ns.open(nil)
+				lk := rs.open(nil)
 				for range 4 {
 					wg.Go(func() {
 						for {
@@ -511,7 +511,7 @@ func TestNeitherReadersNorWritersStarve(t *testing.T) {
 					})
 				}
 			}
-			lk := ns.open(nil)
+			lk := rs.open(nil)
 			warm(t, lk)
 			await.True(t, patience, "they come", func() bool { return served.Load() > 20 })
 			for range 3 {
@@ -536,12 +536,12 @@ func TestCancelledCallsLeaveNothingAtScale(t *testing.T) {
 	t.Parallel()
 	const callers, names, rtt = 20, 10, 10 * time.Millisecond
 	calls := scaled(300, 10_000)
-	ns := startProxied(t, 5)
-	clients := []*redlock.Locker{ns.open(nil), ns.open(nil)}
+	rs := startProxied(t, 5)
+	clients := []*redlock.Locker{rs.open(nil), rs.open(nil)}
 	for _, lk := range clients {
 		warm(t, lk)
 	}
-	ns.delay(rtt, ns.all()...)
+	rs.SetRoundTrip(rtt, rs.All()...)
 	var won, held, neither atomic.Int64
 	var took atomic.Int64 // by a call that nobody cancels: more than rtt on a busy machine
 	call := func(i int) {
@@ -573,7 +573,7 @@ func TestCancelledCallsLeaveNothingAtScale(t *testing.T) {
 		inParallel(callers, calls, call)
 		return won.Load() > 0 && held.Load() > 0 && neither.Load() > 0
 	})
-	ns.clean(undone)
+	rs.clean(undone)
 	for i, lk := range clients {
 		for n := range names {
 			l, err := lk.TryAcquire(t.Context(), fmt.Sprint("x", n), nil)

@@ -17,8 +17,8 @@ import (
 // Faults: F75.
 func TestAnyNameCanBeLocked(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	a, b := ns.open(nil), ns.open(nil)
+	rs := start(t, 3)
+	a, b := rs.open(nil), rs.open(nil)
 	var leases []*redlock.Lease
 	for _, name := range []string{
 		"a", "{a}", "a}b", "{a}b{c", "a\x00b", "\xff\xfe", "\xfe\xff", "~shared", "~readers", "~broken", "redlock",
@@ -50,38 +50,38 @@ func TestAnyNameCanBeLocked(t *testing.T) {
 	for _, l := range leases {
 		release(t, l)
 	}
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 }
 
 // TestPlainKeys excludes, and is excluded by, clients that know nothing of us.
 // Faults: F74.
 func TestPlainKeys(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	lk := ns.open(&redlock.Options{PlainKeys: true})
+	rs := start(t, 3)
+	lk := rs.open(&redlock.Options{PlainKeys: true})
 	l := take(t, lk, "job", nil)
-	for _, i := range ns.all() {
-		await.True(t, patience, "the lease is on every node", func() bool { return ns.text(i, "GET", "job") != "" })
-		if got := ns.text(i, "SET", "job", "other", "NX", "PX", "1000"); got != "" {
+	for _, i := range rs.All() {
+		await.True(t, patience, "the lease is on every node", func() bool { return rs.Text(i, "GET", "job") != "" })
+		if got := rs.Text(i, "SET", "job", "other", "NX", "PX", "1000"); got != "" {
 			t.Errorf("SET NX beside our lease: %q", got)
 		}
 	}
 	release(t, l)
-	for _, i := range ns.all() {
-		await.True(t, undone, "the key is gone", func() bool { return ns.text(i, "SET", "job", "other", "NX", "PX", "30000") == "OK" })
+	for _, i := range rs.All() {
+		await.True(t, undone, "the key is gone", func() bool { return rs.Text(i, "SET", "job", "other", "NX", "PX", "30000") == "OK" })
 	}
 	_, err := lk.TryAcquire(t.Context(), "job", nil)
 	is(t, err, []error{redlock.ErrHeld})
-	for _, i := range ns.all() {
-		if err := ns.do(i, "PEXPIRE", "job", "300").Error(); err != nil {
+	for _, i := range rs.All() {
+		if err := rs.Do(i, "PEXPIRE", "job", "300").Error(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	release(t, take(t, lk, "job", nil)) // when the other's TTL is over
 
-	for _, i := range ns.all() {
-		ns.text(i, "SET", "settings", "of the application")
-		if err := ns.do(i, "HSET", "hash", "f", "v").Error(); err != nil {
+	for _, i := range rs.All() {
+		rs.Text(i, "SET", "settings", "of the application")
+		if err := rs.Do(i, "HSET", "hash", "f", "v").Error(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -92,8 +92,8 @@ func TestPlainKeys(t *testing.T) {
 		})
 		is(t, lk.Break(t.Context(), name, &redlock.BreakOptions{Now: true}), []error{redlock.ErrForeignKey})
 	}
-	for _, i := range ns.all() {
-		if ns.text(i, "GET", "settings") != "of the application" || ns.text(i, "HGET", "hash", "f") != "v" {
+	for _, i := range rs.All() {
+		if rs.Text(i, "GET", "settings") != "of the application" || rs.Text(i, "HGET", "hash", "f") != "v" {
 			t.Errorf("node %d: a key that is not ours was touched", i+1)
 		}
 	}
@@ -104,12 +104,12 @@ func TestPlainKeys(t *testing.T) {
 // Faults: F18.
 func TestLeasesAreKeptWithoutMemory(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	lk := ns.open(&redlock.Options{ConnectWait: 300 * time.Millisecond})
+	rs := start(t, 3)
+	lk := rs.open(&redlock.Options{ConnectWait: 300 * time.Millisecond})
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: 5 * time.Second})
 	limit := func(bytes string) {
-		for _, i := range ns.all() {
-			ns.text(i, "CONFIG", "SET", "maxmemory", bytes)
+		for _, i := range rs.All() {
+			rs.Text(i, "CONFIG", "SET", "maxmemory", bytes)
 		}
 	}
 	limit("1")
@@ -124,7 +124,7 @@ func TestLeasesAreKeptWithoutMemory(t *testing.T) {
 		t.Errorf("%v does not say why", err)
 	}
 	release(t, l)
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 	limit("0")
 	back(t, lk)
 }
@@ -134,10 +134,10 @@ func TestLeasesAreKeptWithoutMemory(t *testing.T) {
 func TestAFlappingConnection(t *testing.T) {
 	t.Parallel()
 	const callers, cuts = 4, 6
-	ns := startProxied(t, 3)
+	rs := startProxied(t, 3)
 	events := &log{}
 	// The other nodes may be slow on a busy machine, and have to be waited for.
-	lk := ns.open(&redlock.Options{Observer: events.observe, NodeTimeout: longTTL / 4})
+	lk := rs.open(&redlock.Options{Observer: events.observe, NodeTimeout: longTTL / 4})
 	warm(t, lk)
 	ctx, stop := context.WithCancel(t.Context())
 	var working sync.WaitGroup
@@ -159,7 +159,7 @@ func TestAFlappingConnection(t *testing.T) {
 			}
 		})
 	}
-	p := ns.proxies[0]
+	p := rs.Proxies[0]
 	ways := []func(){
 		p.Cut,
 		func() { p.CutAfter(faultproxy.ToClient, 0) },
@@ -176,7 +176,7 @@ func TestAFlappingConnection(t *testing.T) {
 	}
 	stop()
 	working.Wait()
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 	closeLocker(t, lk) // which delivers the last events
 	if n := events.count(redlock.EventLost, ""); n > 0 {
 		t.Errorf("%d leases were lost", n)
@@ -211,10 +211,10 @@ func cutUntilRedial(t *testing.T, p *faultproxy.Proxy, cut func()) {
 // Faults: F32.
 func TestDoubledRequestsAreHarmless(t *testing.T) {
 	t.Parallel()
-	ns := startProxied(t, 3)
-	lk := ns.open(nil)
+	rs := startProxied(t, 3)
+	lk := rs.open(nil)
 	warm(t, lk)
-	double := func(commands int) { each(ns, func(p *faultproxy.Proxy) { p.Duplicate(commands) }) }
+	double := func(commands int) { each(rs, func(p *faultproxy.Proxy) { p.Duplicate(commands) }) }
 	for round := range 20 {
 		o := &redlock.AcquireOptions{TTL: longTTL}
 		if double(1 + round); round%2 == 1 {
@@ -231,5 +231,5 @@ func TestDoubledRequestsAreHarmless(t *testing.T) {
 		double(0)
 		release(t, l)
 	}
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 }

@@ -14,6 +14,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 )
@@ -23,12 +24,12 @@ import (
 // Faults: B20.
 func TestQuorumIsOfTheNodesConfigured(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 5)
-	ns.kill(3, 4)
-	a := ns.open(&redlock.Options{ConnectWait: 500 * time.Millisecond})
+	rs := start(t, 5)
+	rs.Kill(3, 4)
+	a := rs.open(&redlock.Options{ConnectWait: 500 * time.Millisecond})
 	warm(t, a)
-	ns.restart(3, 4)
-	b := ns.open(nil)
+	rs.Restart(3, 4)
+	b := rs.open(nil)
 	warm(t, b)
 	var ts tenures
 	var wg sync.WaitGroup
@@ -43,7 +44,7 @@ func TestQuorumIsOfTheNodesConfigured(t *testing.T) {
 	}
 	wg.Wait()
 	ts.check(t)
-	ns.kill(2, 3, 4)
+	rs.Kill(2, 3, 4)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	_, err := a.TryAcquire(ctx, "x", nil) // two of the dead were in quarantine
@@ -60,35 +61,35 @@ func TestAMinorityThatCannotVote(t *testing.T) {
 	t.Parallel()
 	const password = "s3cret/of:node@3"
 	for name, bad := range map[string]struct {
-		url      func(t *testing.T, ns *nodes) string
+		url      func(t *testing.T, rs *redisServers) string
 		standing string
 		reason   error
 	}{
-		"refused": {func(t *testing.T, ns *nodes) string {
-			ns.kill(2)
-			return ns.servers[2].URL()
+		"refused": {func(t *testing.T, rs *redisServers) string {
+			rs.Kill(2)
+			return rs.Servers[2].URL()
 		}, "unreachable", redlock.ErrNoQuorum},
-		"TLS to a server without": {func(_ *testing.T, ns *nodes) string {
-			return strings.Replace(ns.servers[2].URL(), "redis:", "rediss:", 1)
+		"TLS to a server without": {func(_ *testing.T, rs *redisServers) string {
+			return strings.Replace(rs.Servers[2].URL(), "redis:", "rediss:", 1)
 		}, "unreachable", redlock.ErrNoQuorum},
-		"wrong password": {func(_ *testing.T, ns *nodes) string {
-			ns.text(2, "CONFIG", "SET", "requirepass", "an0ther")
-			return "redis://:s3cret%2Fof%3Anode%403@" + ns.servers[2].Addr()
+		"wrong password": {func(_ *testing.T, rs *redisServers) string {
+			rs.Text(2, "CONFIG", "SET", "requirepass", "an0ther")
+			return "redis://:s3cret%2Fof%3Anode%403@" + rs.Servers[2].Addr()
 		}, "unfit", redlock.ErrNotPermitted},
-		"no password": {func(_ *testing.T, ns *nodes) string {
-			ns.text(2, "CONFIG", "SET", "requirepass", "an0ther")
-			return ns.servers[2].URL()
+		"no password": {func(_ *testing.T, rs *redisServers) string {
+			rs.Text(2, "CONFIG", "SET", "requirepass", "an0ther")
+			return rs.Servers[2].URL()
 		}, "unfit", redlock.ErrNotPermitted},
-		"silent port": {func(t *testing.T, ns *nodes) string {
+		"silent port": {func(t *testing.T, rs *redisServers) string {
 			return "redis://" + fixture.Deaf(t)
 		}, "unreachable", redlock.ErrNoQuorum},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, 3)
+			rs := start(t, 3)
 			var text testaid.Buffer
-			url := bad.url(t, ns)
-			lk := open(t, append(ns.urls()[:2], url), &redlock.Options{
+			url := bad.url(t, rs)
+			lk := open(t, append(rs.URLs()[:2], url), &redlock.Options{
 				Logger: slog.New(slog.NewTextHandler(&text, &slog.HandlerOptions{Level: slog.LevelDebug})),
 			})
 			worksWithoutTheThird(t, lk)
@@ -101,7 +102,7 @@ func TestAMinorityThatCannotVote(t *testing.T) {
 					t.Errorf("a good node: %+v", s)
 				}
 			}
-			ns.occupy("held", "e", time.Minute, 0, 1)
+			rs.occupy("held", "e", time.Minute, 0, 1)
 			_, err := lk.TryAcquire(t.Context(), "held", nil)
 			is(t, err, []error{redlock.ErrHeld})
 			closeLocker(t, lk) // which delivers the rest of the log
@@ -142,9 +143,9 @@ func worksWithoutTheThird(t *testing.T, lk *redlock.Locker) {
 // Faults: F40.
 func TestAWrongPasswordFailsAtOnce(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3, "--requirepass", "right")
+	rs := start(t, 3, "--requirepass", "right")
 	var urls []string
-	for _, s := range ns.servers {
+	for _, s := range rs.Servers {
 		urls = append(urls, "redis://user:wr0ngpass@"+s.Addr())
 	}
 	var text testaid.Buffer
@@ -168,17 +169,17 @@ func TestAWrongPasswordFailsAtOnce(t *testing.T) {
 // Faults: B86.
 func TestVotesAreVisible(t *testing.T) {
 	t.Parallel()
-	ns := startProxied(t, 5)
-	lk := ns.open(nil)
+	rs := startProxied(t, 5)
+	lk := rs.open(nil)
 	warm(t, lk)
-	ns.delay(20*time.Millisecond, 0, 1) // the verdict is clear before these have named the holder
-	ns.occupy("x", "e", time.Minute, 0, 1)
-	ns.kill(3, 4)
+	rs.SetRoundTrip(20*time.Millisecond, 0, 1) // the verdict is clear before these have named the holder
+	rs.occupy("x", "e", time.Minute, 0, 1)
+	rs.Kill(3, 4)
 	_, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{TTL: time.Second})
 	is(t, err, []error{redlock.ErrHeld}, redlock.ErrNoQuorum)
 	for i, v := range votes(t, err) {
 		want := []string{"refused", "refused", "granted", "failed", "failed"}[i]
-		if string(v.Outcome) != want || !strings.HasPrefix(v.Node, ns.proxies[i].Addr()) {
+		if string(v.Outcome) != want || !strings.HasPrefix(v.Node, rs.Proxies[i].Addr()) {
 			t.Errorf("vote %d is %+v, want %s", i+1, v, want)
 		}
 		if want == "refused" && (v.Owner != "rival" || v.Remaining < 20*time.Second) {
@@ -188,21 +189,21 @@ func TestVotesAreVisible(t *testing.T) {
 			t.Errorf("the failure has no reason: %+v", v)
 		}
 	}
-	ns.empty(undone, 2)
+	rs.empty(undone, 2)
 }
 
 // TestARestartedNodeIsQuarantined: a node that comes back empty is told about,
 // and locks go on, before, during and after.
 func TestARestartedNodeIsQuarantined(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	lk, events := ns.observed(&redlock.Options{MaxTTL: 2 * time.Second, TTL: 2 * time.Second})
+	rs := start(t, 3)
+	lk, events := rs.observed(&redlock.Options{MaxTTL: 2 * time.Second, TTL: 2 * time.Second})
 	l := take(t, lk, "long", &redlock.AcquireOptions{TTL: 2 * time.Second})
-	ns.kill(0)
+	rs.Kill(0)
 	warm(t, lk)
 	events.await(t, redlock.EventNodeDown, "", 0)
 	restarted := time.Now()
-	ns.restart(0)
+	rs.Restart(0)
 	up := time.Now()
 	events.await(t, redlock.EventNodeQuarantined, "", 0)
 	// An earlier "up" may come of a hello that was answered just before the kill.
@@ -210,7 +211,7 @@ func TestARestartedNodeIsQuarantined(t *testing.T) {
 		return events.count(redlock.EventNodeUp, "") == events.count(redlock.EventNodeDown, "")
 	})
 	warm(t, lk)
-	await.True(t, patience, "the lease has joined the restarted node", func() bool { return ns.held(0, "long") != "" })
+	await.True(t, patience, "the lease has joined the restarted node", func() bool { return rs.held(0, "long") != "" })
 	const q = 3020 * time.Millisecond // the longest lease, 1 % for clocks, and half of it for attempts
 	if took := time.Since(restarted); took < q || fixture.Since(up) > q+2*time.Second+slack {
 		t.Errorf("the node votes after %v, want %v", took, q)
@@ -220,7 +221,7 @@ func TestARestartedNodeIsQuarantined(t *testing.T) {
 		t.Errorf("the lease ended: %v", context.Cause(l.Context()))
 	}
 	release(t, l)
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 }
 
 // TestARestartWithItsDataIsQuarantined: the guard on the node names the process
@@ -228,56 +229,56 @@ func TestARestartedNodeIsQuarantined(t *testing.T) {
 // Faults: F03.
 func TestARestartWithItsDataIsQuarantined(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3, "--appendonly", "yes", "--appendfsync", "always")
+	rs := start(t, 3, "--appendonly", "yes", "--appendfsync", "always")
 	events := &log{}
-	a := ns.open(nil)
+	a := rs.open(nil)
 	l := take(t, a, "x", &redlock.AcquireOptions{TTL: longTTL})
-	ns.reached("x", 0)
-	ns.restart(0)
-	if ns.held(0, "x") == "" {
+	rs.reached("x", 0)
+	rs.Restart(0)
+	if rs.held(0, "x") == "" {
 		t.Error("the node has forgotten the lease")
 	}
-	b := ns.open(&redlock.Options{Observer: events.observe})
+	b := rs.open(&redlock.Options{Observer: events.observe})
 	warm(t, b)
 	events.exactly(t, 1, redlock.EventNodeQuarantined, "")
 	warm(t, a)
 	release(t, l)
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 }
 
 // TestFlushedNode: FLUSHALL takes the guard too, without a reconnect.
 func TestFlushedNode(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	lk, events := ns.observed(&redlock.Options{MaxTTL: 2 * time.Second, TTL: 2 * time.Second})
+	rs := start(t, 3)
+	lk, events := rs.observed(&redlock.Options{MaxTTL: 2 * time.Second, TTL: 2 * time.Second})
 	l := take(t, lk, "x", nil)
-	ns.reached("x", 1)
-	ns.text(1, "FLUSHALL")
+	rs.reached("x", 1)
+	rs.Inject(fault.Flush, 1)
 	events.await(t, redlock.EventNodeQuarantined, "", 0)
-	await.True(t, patience, "the lease has joined the flushed node", func() bool { return ns.held(1, "x") != "" })
+	await.True(t, patience, "the lease has joined the flushed node", func() bool { return rs.held(1, "x") != "" })
 	warm(t, lk)
 	release(t, l)
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 }
 
 // TestNodesOnlyLooks: asking the nodes who they are changes nothing.
 func TestNodesOnlyLooks(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 2)
-	lk := openBlank(t, ns.urls(), &redlock.Options{})
+	rs := start(t, 2)
+	lk := openBlank(t, rs.URLs(), &redlock.Options{})
 	for i, s := range lk.Nodes(t.Context()) {
 		if s.Err != nil || s.Standing != "new" {
 			t.Errorf("a blank node: %+v", s)
 		}
-		if ns.text(i, "GET", "redlock:node") != "" {
-			t.Errorf("node %d was declared by a look: %q", i+1, ns.text(i, "GET", "redlock:node"))
+		if rs.Text(i, "GET", "redlock:node") != "" {
+			t.Errorf("node %d was declared by a look: %q", i+1, rs.Text(i, "GET", "redlock:node"))
 		}
 	}
 	if states, err := initNodes(t, lk, nil); err != nil {
 		t.Errorf("init: %v, %v", states, err)
 	}
-	for i := range ns.all() {
-		if ns.text(i, "GET", "redlock:node") == "" {
+	for i := range rs.All() {
+		if rs.Text(i, "GET", "redlock:node") == "" {
 			t.Errorf("node %d was not declared by init", i+1)
 		}
 	}
@@ -313,24 +314,24 @@ func TestAnotherConfigurationIsRefused(t *testing.T) {
 			if tt.members == nil {
 				tt.members = []int{0, 1, 2}
 			}
-			ns := start(t, max(3, slices.Max(tt.members)+1))
-			a := open(t, ns.urls()[:3], &tt.first)
+			rs := start(t, max(3, slices.Max(tt.members)+1))
+			a := open(t, rs.URLs()[:3], &tt.first)
 			warm(t, a)
 			var urls []string
 			for _, i := range tt.members {
-				urls = append(urls, ns.urls()[i])
+				urls = append(urls, rs.URLs()[i])
 			}
 			urls[len(urls)-1] += tt.database
 			refusedForItsField(t, open(t, urls, &tt.second), tt.field)
 			warm(t, a)
-			for _, i := range ns.all() { // with plain keys no pattern finds them
+			for _, i := range rs.All() { // with plain keys no pattern finds them
 				if tt.first.PlainKeys || tt.second.PlainKeys {
-					if got := ns.text(i, "GET", "x"); got != "" {
+					if got := rs.Text(i, "GET", "x"); got != "" {
 						t.Errorf("node %d: the second client stored %q", i+1, got)
 					}
 				}
 			}
-			ns.empty(undone, ns.all()...)
+			rs.empty(undone, rs.All()...)
 		})
 	}
 }
@@ -362,13 +363,13 @@ func refusedForItsField(t *testing.T, b *redlock.Locker, field string) {
 // Faults: F38.
 func TestOneServerGivenTwice(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 2)
-	twin := fixture.Proxy(t, ns.servers[0].Addr())
-	lk := open(t, append(ns.urls(), twin.URL()), nil)
+	rs := start(t, 2)
+	twin := fixture.Proxy(t, rs.Servers[0].Addr())
+	lk := open(t, append(rs.URLs(), twin.URL()), nil)
 	for range 10 {
 		warm(t, lk) // two servers are a quorum of three nodes
 	}
-	twins := []string{ns.servers[0].Addr() + "/0", twin.Addr() + "/0"}
+	twins := []string{rs.Servers[0].Addr() + "/0", twin.Addr() + "/0"}
 	unfit := 0
 	for _, s := range lk.Nodes(t.Context()) {
 		var u *redlock.UnfitError
@@ -382,11 +383,11 @@ func TestOneServerGivenTwice(t *testing.T) {
 	if unfit != 1 {
 		t.Errorf("%d nodes are unfit, want one of the two that are one", unfit)
 	}
-	ns.kill(1)
+	rs.Kill(1)
 	_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
 	is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
 
-	both := open(t, []string{ns.servers[0].URL(), twin.URL()}, &redlock.Options{Cluster: "both"})
+	both := open(t, []string{rs.Servers[0].URL(), twin.URL()}, &redlock.Options{Cluster: "both"})
 	_, err = both.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
 	if err == nil {
 		t.Error("one server was counted as two nodes")
@@ -408,8 +409,8 @@ func TestUnfitServers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, 1, tt.args...)
-			lk := ns.open(nil)
+			rs := start(t, 1, tt.args...)
+			lk := rs.open(nil)
 			within(t, time.Second, "a refusal", func() {
 				_, err := lk.Acquire(t.Context(), "x", nil)
 				is(t, err, []error{redlock.ErrUnfit}, redlock.ErrHeld)
@@ -418,7 +419,7 @@ func TestUnfitServers(t *testing.T) {
 				}
 			})
 			good := start(t, 2)
-			lk = open(t, append(good.urls(), ns.urls()...), nil)
+			lk = open(t, append(good.URLs(), rs.URLs()...), nil)
 			warm(t, lk) // one that is unfit does not hinder the others
 		})
 	}
@@ -429,18 +430,18 @@ func TestUnfitServers(t *testing.T) {
 // Faults: F15.
 func TestOldDataUnderTheSameProcessIsNoticed(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3, "--enable-debug-command", "yes")
-	lk, events := ns.observed(&redlock.Options{})
+	rs := start(t, 3, "--enable-debug-command", "yes")
+	lk, events := rs.observed(&redlock.Options{})
 	warm(t, lk)
-	ns.text(1, "SAVE")
+	rs.Text(1, "SAVE")
 	// The client must have read the counter of the second node, so the lease has to need that vote.
-	ns.occupy("x", "f", longTTL, 2)
+	rs.occupy("x", "f", longTTL, 2)
 	take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
 	caughtUp(t, lk, 2)
-	ns.forget("x", 2) // now the second node's vote would make a second holder
-	guard := ns.text(1, "GET", "redlock:node")
-	ns.text(1, "DEBUG", "RELOAD", "NOSAVE")
-	if ns.held(1, "x") != "" || ns.text(1, "GET", "redlock:node") != guard {
+	rs.forget("x", 2) // now the second node's vote would make a second holder
+	guard := rs.Text(1, "GET", "redlock:node")
+	rs.Text(1, "DEBUG", "RELOAD", "NOSAVE")
+	if rs.held(1, "x") != "" || rs.Text(1, "GET", "redlock:node") != guard {
 		t.Fatal("the snapshot is not back")
 	}
 	await.True(t, patience, "the node is in quarantine", func() bool {

@@ -16,9 +16,9 @@ import (
 // Faults: F51, B26.
 func TestAStoppedHolderKnowsItsLoss(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	rival := ns.open(nil) // declares the nodes
-	holder, out := ns.spawn(roleHold)
+	rs := start(t, 3)
+	rival := rs.open(nil) // declares the nodes
+	holder, out := rs.spawn(roleHold)
 	first, err := strconv.ParseUint(line(t, out), 10, 64)
 	if err != nil {
 		t.Fatal(err)
@@ -41,15 +41,15 @@ func TestAStoppedHolderKnowsItsLoss(t *testing.T) {
 // Faults: B78.
 func TestLeasesWorkUnderFIPS140(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 2)            // both have to answer
-	closeLocker(t, ns.open(nil)) // declares the nodes
-	byName := []int{ns.calls(0, "evalsha"), ns.calls(1, "evalsha")}
-	_, out := ns.spawn(roleCycle, "GODEBUG=fips140=only")
+	rs := start(t, 2)            // both have to answer
+	closeLocker(t, rs.open(nil)) // declares the nodes
+	byName := []int{rs.calls(0, "evalsha"), rs.calls(1, "evalsha")}
+	_, out := rs.spawn(roleCycle, "GODEBUG=fips140=only")
 	if got := line(t, out); got != "done" {
 		t.Error(got)
 	}
 	for i := range byName {
-		if ns.calls(i, "evalsha") < byName[i]+2 {
+		if rs.calls(i, "evalsha") < byName[i]+2 {
 			t.Errorf("node %d: the scripts that extend and release were not called by their names", i+1)
 		}
 	}
@@ -60,15 +60,15 @@ func TestLeasesWorkUnderFIPS140(t *testing.T) {
 // Faults: B95.
 func TestOneConnectionIsEnough(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	lk := ns.open(nil)
+	rs := start(t, 3)
+	lk := rs.open(nil)
 	inParallel(100, 100, func(i int) {
 		release(t, take(t, lk, "x"+strconv.Itoa(i%20), nil))
 	})
 	await.True(t, patience, "one connection of the client to each node", func() bool {
 		for i := range 3 {
 			// The other one is ours.
-			if n := strings.Count(ns.text(i, "CLIENT", "LIST", "TYPE", "normal"), "\n"); n != 2 {
+			if n := strings.Count(rs.Text(i, "CLIENT", "LIST", "TYPE", "normal"), "\n"); n != 2 {
 				return false
 			}
 		}

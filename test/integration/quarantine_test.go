@@ -12,9 +12,10 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/clockshim"
 )
 
 // shortOptions make quarantines as short as they can be: shortQ.
@@ -33,19 +34,12 @@ func longOptions() *redlock.Options {
 
 const longQ = 906 * time.Second
 
-// restartEmpty restarts a node that keeps nothing, as a power cut does.
-func (ns *nodes) restartEmpty(which ...int) {
-	ns.t.Helper()
-	ns.kill(which...)
-	ns.restart(which...)
-}
-
 // inQuarantine waits until node i is in another quarantine than the one named by
 // before, and returns the name of the new one.
-func (ns *nodes) inQuarantine(i int, before string) (guard string) {
-	ns.t.Helper()
-	await.True(ns.t, patience, fmt.Sprintf("node %d is in quarantine", i+1), func() bool {
-		guard = ns.text(i, "GET", "redlock:node")
+func (rs *redisServers) inQuarantine(i int, before string) (guard string) {
+	rs.T.Helper()
+	await.True(rs.T, patience, fmt.Sprintf("node %d is in quarantine", i+1), func() bool {
+		guard = rs.Text(i, "GET", "redlock:node")
 		return strings.HasPrefix(guard, "quarantine:") && guard != before
 	})
 	return guard
@@ -59,21 +53,21 @@ func (ns *nodes) inQuarantine(i int, before string) (guard string) {
 func TestAQuarantineIsMeasured(t *testing.T) {
 	t.Parallel()
 	const year = 365 * 24 * time.Hour
-	for name, restart := range map[string]func(ns *nodes, clock *clockshim.Clock) time.Time{
-		"clock an hour ahead": func(ns *nodes, clock *clockshim.Clock) time.Time {
-			return restartAndThen(ns, func() { clock.Jump(time.Hour) })
+	for name, restart := range map[string]func(rs *redisServers, node *setup.Node) time.Time{
+		"clock an hour ahead": func(rs *redisServers, node *setup.Node) time.Time {
+			return restartAndThen(rs, func() { rs.jumpClock(node, time.Hour) })
 		},
-		"clock an hour behind": func(ns *nodes, clock *clockshim.Clock) time.Time {
-			return restartAndThen(ns, func() { clock.Jump(-time.Hour) })
+		"clock an hour behind": func(rs *redisServers, node *setup.Node) time.Time {
+			return restartAndThen(rs, func() { rs.jumpClock(node, -time.Hour) })
 		},
-		"booted a year ahead": func(ns *nodes, clock *clockshim.Clock) time.Time {
-			clock.Jump(year)
-			return restartAndThen(ns, func() { clock.Jump(-year) })
+		"booted a year ahead": func(rs *redisServers, node *setup.Node) time.Time {
+			rs.jumpClock(node, year)
+			return restartAndThen(rs, func() { rs.jumpClock(node, -year) })
 		},
-		"three restarts": func(ns *nodes, _ *clockshim.Clock) (last time.Time) {
+		"three restarts": func(rs *redisServers, _ *setup.Node) (last time.Time) {
 			guard := ""
 			for range 3 {
-				last = restartAndThen(ns, func() { guard = ns.inQuarantine(0, guard) })
+				last = restartAndThen(rs, func() { guard = rs.inQuarantine(0, guard) })
 				pass(shortQ / 3)
 			}
 			return last
@@ -81,13 +75,13 @@ func TestAQuarantineIsMeasured(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, 2)
-			clock := ns.addClocked(0)
-			slices.Reverse(ns.servers) // the first one restarts
-			lk := ns.open(shortOptions())
+			rs := start(t, 2)
+			node := rs.AddWithClock(0)
+			slices.Reverse(rs.Servers) // the first one restarts
+			lk := rs.open(shortOptions())
 			warm(t, lk)
-			ns.kill(2)
-			killed := restart(ns, clock)
+			rs.Kill(2)
+			killed := restart(rs, node)
 			l := take(t, lk, "x", nil)
 			if after := time.Since(killed); after < shortQ {
 				t.Errorf("the node votes %v after it was killed, want %v at least", after, shortQ)
@@ -103,13 +97,13 @@ func TestAQuarantineIsMeasured(t *testing.T) {
 
 // restartAndThen restarts the first node empty, and does something while it is in
 // quarantine. It returns when the node was killed.
-func restartAndThen(ns *nodes, then func()) time.Time {
+func restartAndThen(rs *redisServers, then func()) time.Time {
 	killed := time.Now()
-	ns.restartEmpty(0)
-	look := ns.open(shortOptions())
-	await.True(ns.t, patience, "a client has met the node", func() bool {
+	rs.Inject(fault.RestartEmpty, 0)
+	look := rs.open(shortOptions())
+	await.True(rs.T, patience, "a client has met the node", func() bool {
 		_, _ = look.TryAcquire(context.Background(), "look", &redlock.AcquireOptions{MaxAttempts: 1})
-		return strings.HasPrefix(ns.text(0, "GET", "redlock:node"), "quarantine:")
+		return strings.HasPrefix(rs.Text(0, "GET", "redlock:node"), "quarantine:")
 	})
 	then()
 	return killed
@@ -120,11 +114,11 @@ func restartAndThen(ns *nodes, then func()) time.Time {
 // Faults: F67.
 func TestServiceReturnsAfterAllNodesRestart(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 5)
-	lk, events := ns.observed(shortOptions())
+	rs := start(t, 5)
+	lk, events := rs.observed(shortOptions())
 	before := take(t, lk, "x", nil)
 	began := time.Now()
-	ns.restartEmpty(ns.all()...)
+	rs.Inject(fault.RestartEmpty, rs.All()...)
 	up := time.Now()
 	l := take(t, lk, "x", nil)
 	if took := time.Since(began); took < shortQ || fixture.Since(up) > shortQ+slack {
@@ -137,8 +131,8 @@ func TestServiceReturnsAfterAllNodesRestart(t *testing.T) {
 		t.Error("the lease that all nodes forgot goes on")
 	}
 	release(t, l)
-	for _, i := range ns.all() {
-		awaitVote(t, ns, i)
+	for _, i := range rs.All() {
+		awaitVote(t, rs, i)
 	}
 	await.True(t, patience, "all nodes are said to vote", func() bool { return len(events.of(redlock.EventNodeLifted)) == 5 })
 	for _, e := range events.of(redlock.EventNodeLifted) {
@@ -152,17 +146,17 @@ func TestServiceReturnsAfterAllNodesRestart(t *testing.T) {
 // waits too briefly, learns at once which node is out, why, and for how long.
 func TestAWaitForAQuarantineSaysSo(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
+	rs := start(t, 3)
 	events, text := &log{}, &testaid.Buffer{}
 	o := longOptions()
 	o.Observer, o.Logger = events.observe, slog.New(slog.NewTextHandler(text, nil))
-	lk := ns.open(o)
+	lk := rs.open(o)
 	warm(t, lk)
-	ns.kill(2)
-	ns.restartEmpty(0)
+	rs.Kill(2)
+	rs.Inject(fault.RestartEmpty, 0)
 	told := func(what, text string) {
 		t.Helper()
-		for _, want := range []string{ns.servers[0].Addr(), "quarantine", "lost its data", " in "} {
+		for _, want := range []string{rs.Servers[0].Addr(), "quarantine", "lost its data", " in "} {
 			if !strings.Contains(text, want) {
 				t.Errorf("%s does not say %q: %s", what, want, text)
 			}
@@ -203,12 +197,12 @@ func TestAWaitForAQuarantineSaysSo(t *testing.T) {
 // TestTryAcquireWaitsForAQuarantine: it does not wait for holders, but a quarantine is no holder.
 func TestTryAcquireWaitsForAQuarantine(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	lk := ns.open(shortOptions())
+	rs := start(t, 3)
+	lk := rs.open(shortOptions())
 	warm(t, lk)
-	ns.kill(2)
+	rs.Kill(2)
 	began := time.Now()
-	ns.restartEmpty(0)
+	rs.Inject(fault.RestartEmpty, 0)
 	l, err := lk.TryAcquire(t.Context(), "x", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -216,7 +210,7 @@ func TestTryAcquireWaitsForAQuarantine(t *testing.T) {
 	if took := time.Since(began); took < shortQ {
 		t.Errorf("the node voted after %v", took)
 	}
-	_, err = ns.open(shortOptions()).TryAcquire(t.Context(), "x", nil)
+	_, err = rs.open(shortOptions()).TryAcquire(t.Context(), "x", nil)
 	is(t, err, []error{redlock.ErrHeld})
 	release(t, l)
 }
@@ -224,13 +218,13 @@ func TestTryAcquireWaitsForAQuarantine(t *testing.T) {
 // TestARestartWithDataSaysWhy: a node that kept its data is no new one.
 func TestARestartWithDataSaysWhy(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1, "--appendonly", "yes")
-	lk := ns.open(longOptions())
+	rs := start(t, 1, "--appendonly", "yes")
+	lk := rs.open(longOptions())
 	warm(t, lk)
-	ns.restart(0)
+	rs.Restart(0)
 	_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: slack})
 	is(t, err, []error{redlock.ErrQuarantined})
-	for _, want := range []string{ns.servers[0].Addr(), "restarted, or was given other data", "votes in"} {
+	for _, want := range []string{rs.Servers[0].Addr(), "restarted, or was given other data", "votes in"} {
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%v does not say %q", err, want)
 		}
@@ -241,15 +235,15 @@ func TestARestartWithDataSaysWhy(t *testing.T) {
 // stays out, and says so, until an operator lets it in.
 func TestCounterOnly(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
+	rs := start(t, 3)
 	var text testaid.Buffer
 	o := shortOptions()
 	o.CounterOnly, o.Logger = true, slog.New(slog.NewTextHandler(&text, nil))
-	lk := ns.open(o)
+	lk := rs.open(o)
 	before := take(t, lk, "x", nil)
 	release(t, before)
-	ns.kill(2)
-	ns.restartEmpty(0)
+	rs.Kill(2)
+	rs.Inject(fault.RestartEmpty, 0)
 	await.True(t, patience, "the error says that too few nodes can tell, for CounterOnly", func() bool {
 		_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
 		t.Log(err)
@@ -277,19 +271,19 @@ func TestCounterOnly(t *testing.T) {
 // Faults: F05.
 func TestCountersComeFromTheOthers(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
+	rs := start(t, 3)
 	o := shortOptions()
 	o.CounterOnly = true
-	lk := ns.open(o)
-	ns.outrunClocks()
-	ns.freeze(2)
+	lk := rs.open(o)
+	rs.outrunClocks()
+	rs.Freeze(2)
 	l := take(t, lk, "x", nil)
 	release(t, l)
-	ns.thaw(2)
-	ns.restartEmpty(0) // its lease is over: only the number is forgotten
+	rs.Thaw(2)
+	rs.Inject(fault.RestartEmpty, 0) // its lease is over: only the number is forgotten
 	warm(t, lk)
-	awaitVote(t, ns, 0)
-	ns.kill(1)
+	awaitVote(t, rs, 0)
+	rs.Kill(1)
 	again := take(t, lk, "x", nil)
 	if again.Token() <= l.Token() || again.TokenByClock() {
 		t.Errorf("token %v (by clock: %v) after %v", again.Token(), again.TokenByClock(), l.Token())
@@ -302,19 +296,19 @@ func TestCountersComeFromTheOthers(t *testing.T) {
 // Faults: B29.
 func TestALeaseOutlivesRestartsInTurn(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	lk, events := ns.observed(shortOptions())
+	rs := start(t, 3)
+	lk, events := rs.observed(shortOptions())
 	l := take(t, lk, "x", nil)
-	ns.reached("x", ns.all()...)
-	ns.restartEmpty(0)
-	await.True(t, patience, "it has joined the first node", func() bool { return ns.held(0, "x") != "" })
-	ns.restartEmpty(1)
+	rs.reached("x", rs.All()...)
+	rs.Inject(fault.RestartEmpty, 0)
+	await.True(t, patience, "it has joined the first node", func() bool { return rs.held(0, "x") != "" })
+	rs.Inject(fault.RestartEmpty, 1)
 	extended := events.count(redlock.EventExtended, "x")
 	events.await(t, redlock.EventExtended, "x", extended+2)
 	if err := l.Extend(t.Context()); err != nil {
 		t.Errorf("extend: %v", err)
 	}
-	_, err := ns.open(shortOptions()).TryAcquire(t.Context(), "x", nil)
+	_, err := rs.open(shortOptions()).TryAcquire(t.Context(), "x", nil)
 	is(t, err, []error{redlock.ErrHeld})
 	// Not that the lease has vanished: by the time that the node votes again, it would
 	// have ended there anyway.

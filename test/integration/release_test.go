@@ -23,8 +23,8 @@ func TestWhatEndedTheLease(t *testing.T) {
 		for _, n := range []int{1, 3} {
 			t.Run(fmt.Sprintf("%s, %d nodes", tt.state, n), func(t *testing.T) {
 				t.Parallel()
-				ns := start(t, n)
-				lk, other := ns.open(nil), ns.open(nil)
+				rs := start(t, n)
+				lk, other := rs.open(nil), rs.open(nil)
 				for name, do := range map[string]func(*redlock.Lease, context.Context) error{
 					"release": (*redlock.Lease).Release, "extend": (*redlock.Lease).Extend,
 				} {
@@ -34,9 +34,9 @@ func TestWhatEndedTheLease(t *testing.T) {
 					}
 					l := take(t, lk, name, &redlock.AcquireOptions{TTL: ttl, NoRenew: true})
 					if ttl == longTTL { // a short one may be gone before we look
-						ns.reached(name, ns.all()...)
+						rs.reached(name, rs.All()...)
 					}
-					tt.prepare(ns, other, l)
+					tt.prepare(rs, other, l)
 					want := tt.release
 					if name == "extend" {
 						want = tt.extend
@@ -48,8 +48,8 @@ func TestWhatEndedTheLease(t *testing.T) {
 							t.Errorf("%s of an old lease freed the new one: %+v, %v", name, s, err)
 						}
 					}
-					if tt.state == "stolen" && !strings.HasPrefix(ns.held(0, name), "eeee") {
-						t.Errorf("%s touched the thief's key: %q", name, ns.held(0, name))
+					if tt.state == "stolen" && !strings.HasPrefix(rs.held(0, name), "eeee") {
+						t.Errorf("%s touched the thief's key: %q", name, rs.held(0, name))
 					}
 				}
 			})
@@ -61,42 +61,42 @@ func TestWhatEndedTheLease(t *testing.T) {
 type ending struct {
 	state           string
 	release, extend error
-	prepare         func(ns *nodes, lk *redlock.Locker, l *redlock.Lease)
+	prepare         func(rs *redisServers, lk *redlock.Locker, l *redlock.Lease)
 }
 
 func endings() []ending {
 	return []ending{
-		{"held", nil, nil, func(*nodes, *redlock.Locker, *redlock.Lease) {}},
-		{"expired", redlock.ErrLost, redlock.ErrLost, func(ns *nodes, _ *redlock.Locker, l *redlock.Lease) {
-			over(ns.t, l)
+		{"held", nil, nil, func(*redisServers, *redlock.Locker, *redlock.Lease) {}},
+		{"expired", redlock.ErrLost, redlock.ErrLost, func(rs *redisServers, _ *redlock.Locker, l *redlock.Lease) {
+			over(rs.T, l)
 		}},
-		{"stolen", redlock.ErrLost, redlock.ErrLost, func(ns *nodes, _ *redlock.Locker, l *redlock.Lease) {
-			ns.occupy(l.Name(), "e", time.Minute, ns.all()...)
+		{"stolen", redlock.ErrLost, redlock.ErrLost, func(rs *redisServers, _ *redlock.Locker, l *redlock.Lease) {
+			rs.occupy(l.Name(), "e", time.Minute, rs.All()...)
 		}},
-		{"vanished", redlock.ErrLost, redlock.ErrLost, func(ns *nodes, _ *redlock.Locker, l *redlock.Lease) {
-			ns.forget(l.Name(), ns.all()...)
+		{"vanished", redlock.ErrLost, redlock.ErrLost, func(rs *redisServers, _ *redlock.Locker, l *redlock.Lease) {
+			rs.forget(l.Name(), rs.All()...)
 		}},
-		{"released", nil, redlock.ErrReleased, func(ns *nodes, _ *redlock.Locker, l *redlock.Lease) {
-			release(ns.t, l)
+		{"released", nil, redlock.ErrReleased, func(rs *redisServers, _ *redlock.Locker, l *redlock.Lease) {
+			release(rs.T, l)
 		}},
-		{"released and taken", nil, redlock.ErrReleased, func(ns *nodes, lk *redlock.Locker, l *redlock.Lease) {
-			release(ns.t, l)
-			take(ns.t, lk, l.Name(), nil)
+		{"released and taken", nil, redlock.ErrReleased, func(rs *redisServers, lk *redlock.Locker, l *redlock.Lease) {
+			release(rs.T, l)
+			take(rs.T, lk, l.Name(), nil)
 		}},
-		{"moved", nil, redlock.ErrReleased, func(ns *nodes, lk *redlock.Locker, l *redlock.Lease) {
+		{"moved", nil, redlock.ErrReleased, func(rs *redisServers, lk *redlock.Locker, l *redlock.Lease) {
 			handle, err := l.Handle()
 			if err != nil {
-				ns.t.Fatal(err)
+				rs.T.Fatal(err)
 			}
 			if _, err := lk.Resume(context.Background(), handle, nil); err != nil {
-				ns.t.Fatal(err)
+				rs.T.Fatal(err)
 			}
 			_, err = lk.Resume(context.Background(), handle, nil)
-			is(ns.t, err, []error{redlock.ErrLost}, redlock.ErrHeld)
+			is(rs.T, err, []error{redlock.ErrLost}, redlock.ErrHeld)
 		}},
-		{"broken", redlock.ErrLost, redlock.ErrLost, func(ns *nodes, lk *redlock.Locker, l *redlock.Lease) {
+		{"broken", redlock.ErrLost, redlock.ErrLost, func(rs *redisServers, lk *redlock.Locker, l *redlock.Lease) {
 			if err := lk.Break(context.Background(), l.Name(), &redlock.BreakOptions{Now: true}); err != nil {
-				ns.t.Fatal(err)
+				rs.T.Fatal(err)
 			}
 		}},
 	}
@@ -124,15 +124,15 @@ func wantOnly(t testing.TB, what string, err, want error) {
 // Faults: B102.
 func TestOwnershipIsTheHandle(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 5)
-	lk := ns.open(nil)
+	rs := start(t, 5)
+	lk := rs.open(nil)
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
 	released := make(chan error)
 	go func() { released <- l.Release(context.Background()) }()
 	if err := <-released; err != nil {
 		t.Error(err)
 	}
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 
 	l = take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
 	handle, err := l.Handle()
@@ -140,12 +140,12 @@ func TestOwnershipIsTheHandle(t *testing.T) {
 		t.Fatal(err)
 	}
 	is(t, context.Cause(l.Context()), []error{redlock.ErrReleased})
-	_, out := ns.spawn(roleRelease, handleEnv+"="+handle)
+	_, out := rs.spawn(roleRelease, handleEnv+"="+handle)
 	var token uint64
 	if _, err := fmt.Sscan(line(t, out), &token); err != nil || token <= uint64(l.Token()) {
 		t.Errorf("the other process has token %d, %v, after %d", token, err, l.Token())
 	}
-	ns.empty(undone+slack, ns.all()...)
+	rs.empty(undone+slack, rs.All()...)
 	_, err = lk.Resume(t.Context(), handle, nil)
 	is(t, err, []error{redlock.ErrLost}, redlock.ErrHeld)
 	if strings.Contains(fmt.Sprint(err), handle) {
@@ -159,33 +159,33 @@ func TestOwnershipIsTheHandle(t *testing.T) {
 func TestCloseFreesAll(t *testing.T) {
 	t.Parallel()
 	const leases = 30
-	for name, disturb := range map[string]func(ns *nodes){
-		"all is well":               func(*nodes) {},
-		"a connection is cut":       func(ns *nodes) { ns.proxies[0].CutAfter(faultproxy.ToServer, 0) },
-		"a reply is cut":            func(ns *nodes) { ns.proxies[0].CutAfter(faultproxy.ToClient, 0) },
-		"all connections were cut":  func(ns *nodes) { each(ns, (*faultproxy.Proxy).Cut) },
-		"a node answers after 50ms": func(ns *nodes) { ns.delay(50*time.Millisecond, 0) },
+	for name, disturb := range map[string]func(rs *redisServers){
+		"all is well":               func(*redisServers) {},
+		"a connection is cut":       func(rs *redisServers) { rs.Proxies[0].CutAfter(faultproxy.ToServer, 0) },
+		"a reply is cut":            func(rs *redisServers) { rs.Proxies[0].CutAfter(faultproxy.ToClient, 0) },
+		"all connections were cut":  func(rs *redisServers) { each(rs, (*faultproxy.Proxy).Cut) },
+		"a node answers after 50ms": func(rs *redisServers) { rs.SetRoundTrip(50*time.Millisecond, 0) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ns := startProxied(t, 3)
-			lk := ns.open(nil)
+			rs := startProxied(t, 3)
+			lk := rs.open(nil)
 			var held []*redlock.Lease
 			for i := range leases {
 				held = append(held, take(t, lk, fmt.Sprint("x", i), &redlock.AcquireOptions{TTL: longTTL}))
 			}
-			for _, i := range ns.all() {
-				await.True(t, patience, "all are on every node", func() bool { return len(ns.leases(i)) == leases })
+			for _, i := range rs.All() {
+				await.True(t, patience, "all are on every node", func() bool { return len(rs.leases(i)) == leases })
 			}
-			disturb(ns)
+			disturb(rs)
 			within(t, time.Second, "close", func() {
 				// A release that met an error is repeated, but its result is known.
 				if err := lk.Close(context.Background()); err != nil && name != "all connections were cut" {
 					t.Errorf("close: %v", err)
 				}
 			})
-			for _, i := range ns.all() {
-				if left := len(ns.leases(i)); left > 0 {
+			for _, i := range rs.All() {
+				if left := len(rs.leases(i)); left > 0 {
 					t.Errorf("close left %d leases on node %d", left, i+1)
 				}
 			}
@@ -198,8 +198,8 @@ func TestCloseFreesAll(t *testing.T) {
 	}
 }
 
-func each(ns *nodes, f func(*faultproxy.Proxy)) {
-	for _, p := range ns.proxies {
+func each(rs *redisServers, f func(*faultproxy.Proxy)) {
+	for _, p := range rs.Proxies {
 		f(p)
 	}
 }
@@ -208,8 +208,8 @@ func each(ns *nodes, f func(*faultproxy.Proxy)) {
 // Faults: B127.
 func TestCloseWaitsForBodies(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	lk := ns.open(nil)
+	rs := start(t, 3)
+	lk := rs.open(nil)
 	inside := make(chan struct{})
 	finish := make(chan struct{})
 	done := make(chan error, 1)
@@ -222,8 +222,8 @@ func TestCloseWaitsForBodies(t *testing.T) {
 			}
 			<-finish
 			holding := 0 // one node may not have been asked before Close
-			for _, i := range ns.all() {
-				if ns.held(i, "x") != "" {
+			for _, i := range rs.All() {
+				if rs.held(i, "x") != "" {
 					holding++
 				}
 			}
@@ -251,14 +251,14 @@ func TestCloseWaitsForBodies(t *testing.T) {
 	if err := <-closed; err != nil {
 		t.Errorf("close: %v", err)
 	}
-	ns.empty(0, ns.all()...)
+	rs.empty(0, rs.All()...)
 }
 
 // TestCloseIsBounded: a body that does not end keeps its lease, and Close says so.
 func TestCloseIsBounded(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	lk := ns.open(nil)
+	rs := start(t, 3)
+	lk := rs.open(nil)
 	inside, finish := make(chan struct{}), make(chan struct{})
 	var body sync.WaitGroup
 	body.Go(func() {
@@ -269,13 +269,13 @@ func TestCloseIsBounded(t *testing.T) {
 		})
 	})
 	<-inside
-	ns.reached("x", 0)
+	rs.reached("x", 0)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	within(t, 100*time.Millisecond, "close", func() {
 		is(t, lk.Close(ctx), []error{context.DeadlineExceeded})
 	})
-	if ns.held(0, "x") == "" {
+	if rs.held(0, "x") == "" {
 		t.Error("the name was freed under the body")
 	}
 	close(finish)
@@ -286,11 +286,11 @@ func TestCloseIsBounded(t *testing.T) {
 // nothing.
 func TestCloseDuringAcquires(t *testing.T) {
 	t.Parallel()
-	ns := startProxied(t, 3)
-	ns.delay(2*time.Millisecond, ns.all()...)
-	ns.open(nil) // declares them
+	rs := startProxied(t, 3)
+	rs.SetRoundTrip(2*time.Millisecond, rs.All()...)
+	rs.open(nil) // declares them
 	for round := range 8 {
-		lk, err := redlock.Open(t.Context(), ns.urls(), &redlock.Options{NodeTimeout: generous, Logger: quiet})
+		lk, err := redlock.Open(t.Context(), rs.URLs(), &redlock.Options{NodeTimeout: generous, Logger: quiet})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -311,23 +311,23 @@ func TestCloseDuringAcquires(t *testing.T) {
 		closeLocker(t, lk)
 		wg.Wait()
 	}
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 }
 
 // TestReleaseWhoseReplyWasCut: the release is repeated, finds nothing, and that
 // is its own doing, not the loss of the lease.
 func TestReleaseWhoseReplyWasCut(t *testing.T) {
 	t.Parallel()
-	ns := startProxied(t, 3)
-	lk := ns.open(nil)
+	rs := startProxied(t, 3)
+	lk := rs.open(nil)
 	warm(t, lk)
-	ns.kill(2)
+	rs.Kill(2)
 	for round := range 5 {
 		l := take(t, lk, fmt.Sprint("x", round), &redlock.AcquireOptions{TTL: longTTL})
-		ns.proxies[0].CutAfter(faultproxy.ToClient, 0)
-		ns.delay(200*time.Millisecond, 1)
+		rs.Proxies[0].CutAfter(faultproxy.ToClient, 0)
+		rs.SetRoundTrip(200*time.Millisecond, 1)
 		release(t, l)
-		ns.delay(0, 1)
+		rs.SetRoundTrip(0, 1)
 	}
-	ns.empty(undone, 0, 1)
+	rs.empty(undone, 0, 1)
 }

@@ -22,14 +22,14 @@ func TestValidityNeedsNoNetwork(t *testing.T) {
 	for name, blocked := range map[string]bool{"nodes answer": false, "nodes are silent": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ns := startProxied(t, 3)
-			lk := ns.open(nil)
+			rs := startProxied(t, 3)
+			lk := rs.open(nil)
 			warm(t, lk)
 			began := time.Now()
 			l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl, NoRenew: !blocked})
 			if blocked {
-				ns.mode(faultproxy.ToServer, faultproxy.Swallow, ns.all()...)
-				ns.mode(faultproxy.ToClient, faultproxy.Swallow, ns.all()...)
+				rs.SetMode(faultproxy.ToServer, faultproxy.Swallow, rs.All()...)
+				rs.SetMode(faultproxy.ToClient, faultproxy.Swallow, rs.All()...)
 			}
 			deadline := l.Deadline()
 			// The attempt began between began and now.
@@ -45,8 +45,8 @@ func TestValidityNeedsNoNetwork(t *testing.T) {
 			}
 			ended := time.Now()
 			have := 0 // not all: the hole may have swallowed the third request
-			for _, i := range ns.all() {
-				if ns.ttl(i, "x") > 0 {
+			for _, i := range rs.All() {
+				if rs.ttl(i, "x") > 0 {
 					have++
 				}
 			}
@@ -67,15 +67,15 @@ func TestValidityNeedsNoNetwork(t *testing.T) {
 // Faults: B34.
 func TestEveryNodeHasTheTTL(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	lk := ns.open(nil)
+	rs := start(t, 3)
+	lk := rs.open(nil)
 	for _, ttl := range []time.Duration{5 * time.Second, longTTL} {
 		l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
 		for extension := range 4 {
-			ns.reached("x", ns.all()...)
-			for _, i := range ns.all() {
+			rs.reached("x", rs.All()...)
+			for _, i := range rs.All() {
 				await.True(t, slack, fmt.Sprintf("node %d has %v after %d extensions", i+1, ttl, extension), func() bool {
-					got := ns.ttl(i, "x")
+					got := rs.ttl(i, "x")
 					return got <= ttl && got >= ttl-slack
 				})
 			}
@@ -94,8 +94,8 @@ func TestEveryNodeHasTheTTL(t *testing.T) {
 func TestRenewalSurvivesABriefOutage(t *testing.T) {
 	t.Parallel()
 	const ttl = 6 * time.Second // leaves three seconds to connect, greet and extend after an outage
-	ns := startProxied(t, 3)
-	lk, events := ns.observed(&redlock.Options{NodeTimeout: 200 * time.Millisecond})
+	rs := startProxied(t, 3)
+	lk, events := rs.observed(&redlock.Options{NodeTimeout: 200 * time.Millisecond})
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
 	for outage := range 2 {
 		fixture.Undisturbed(func() {
@@ -108,21 +108,21 @@ func TestRenewalSurvivesABriefOutage(t *testing.T) {
 				})
 			}
 			failed := events.count(redlock.EventExtendFailed, "x")
-			ns.mode(faultproxy.ToServer, faultproxy.Swallow, 0, 1)
+			rs.SetMode(faultproxy.ToServer, faultproxy.Swallow, 0, 1)
 			nextOrEnd(redlock.EventExtendFailed, failed)
 			extended := events.count(redlock.EventExtended, "x")
-			ns.mode(faultproxy.ToServer, faultproxy.Pass, 0, 1)
+			rs.SetMode(faultproxy.ToServer, faultproxy.Pass, 0, 1)
 			nextOrEnd(redlock.EventExtended, extended)
 		})
 		if l.Context().Err() != nil {
 			t.Fatalf("outage %d ended the lease: %v", outage, context.Cause(l.Context()))
 		}
 	}
-	ns.reached("x", ns.all()...)
-	ns.mode(faultproxy.ToServer, faultproxy.Swallow, ns.all()...)
+	rs.reached("x", rs.All()...)
+	rs.SetMode(faultproxy.ToServer, faultproxy.Swallow, rs.All()...)
 	over(t, l)
 	is(t, context.Cause(l.Context()), []error{redlock.ErrLost})
-	ns.mode(faultproxy.ToServer, faultproxy.Pass, ns.all()...)
+	rs.SetMode(faultproxy.ToServer, faultproxy.Pass, rs.All()...)
 	again := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
 	extended := events.count(redlock.EventExtended, "x")
 	events.await(t, redlock.EventExtended, "x", extended+1)
@@ -131,7 +131,7 @@ func TestRenewalSurvivesABriefOutage(t *testing.T) {
 	}
 	release(t, again)
 	is(t, l.Release(t.Context()), []error{redlock.ErrLost})
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 }
 
 // TestALeaseEndsInTimeInABlackHole: where packets vanish without a reset the holder knows by its
@@ -141,12 +141,12 @@ func TestRenewalSurvivesABriefOutage(t *testing.T) {
 func TestALeaseEndsInTimeInABlackHole(t *testing.T) {
 	t.Parallel()
 	const ttl = 2 * time.Second
-	ns := startProxied(t, 5)
-	lk, events := ns.observed(&redlock.Options{})
+	rs := startProxied(t, 5)
+	lk, events := rs.observed(&redlock.Options{})
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
 	events.await(t, redlock.EventExtended, "x", 0)
 	for _, d := range []faultproxy.Direction{faultproxy.ToServer, faultproxy.ToClient} {
-		ns.mode(d, faultproxy.Swallow, 0, 1, 2)
+		rs.SetMode(d, faultproxy.Swallow, 0, 1, 2)
 	}
 	// A renewal that was on its way may still count, so the end lies between these two.
 	earliest, latest := l.Deadline(), time.Now().Add(ttl)
@@ -163,7 +163,7 @@ func TestALeaseEndsInTimeInABlackHole(t *testing.T) {
 		is(t, l.Release(t.Context()), []error{redlock.ErrLost})
 	})
 	for _, d := range []faultproxy.Direction{faultproxy.ToServer, faultproxy.ToClient} {
-		ns.mode(d, faultproxy.Pass, 0, 1, 2)
+		rs.SetMode(d, faultproxy.Pass, 0, 1, 2)
 	}
 	warm(t, lk)
 }
@@ -172,37 +172,37 @@ func TestALeaseEndsInTimeInABlackHole(t *testing.T) {
 // lease again after a renewal or two.
 func TestAMinorityOutageIsHealed(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 5)
-	lk, events := ns.observed(&redlock.Options{})
-	ns.freeze(3, 4)
+	rs := start(t, 5)
+	lk, events := rs.observed(&redlock.Options{})
+	rs.Freeze(3, 4)
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: 2 * time.Second})
-	ns.thaw(3, 4)
-	ns.reached("x", ns.all()...)
+	rs.Thaw(3, 4)
+	rs.reached("x", rs.All()...)
 	// A join counts from the next renewal on, and the one under way may be older.
 	events.await(t, redlock.EventExtended, "x", events.count(redlock.EventExtended, "x")+1)
-	ns.forget("x", 0, 1)
-	ns.reached("x", 0, 1)
+	rs.forget("x", 0, 1)
+	rs.reached("x", 0, 1)
 	events.exactly(t, 2, redlock.EventVanished, "x")
 	if l.Context().Err() != nil {
 		t.Errorf("the lease ended: %v", context.Cause(l.Context()))
 	}
 	release(t, l)
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 }
 
 // TestMaxHold: the context ends, renewal stops, and nothing is released.
 func TestMaxHold(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	lk := ns.open(nil)
+	rs := start(t, 3)
+	lk := rs.open(nil)
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: 3 * time.Second, MaxHold: 500 * time.Millisecond})
 	over(t, l)
 	is(t, context.Cause(l.Context()), []error{redlock.ErrMaxHold})
-	if ns.held(0, "x") == "" && time.Until(l.Deadline()) > 0 {
+	if rs.held(0, "x") == "" && time.Until(l.Deadline()) > 0 {
 		t.Error("the name was freed under the holder")
 	}
 	is(t, l.Extend(t.Context()), []error{redlock.ErrMaxHold})
-	ns.empty(3*time.Second+slack, ns.all()...)
+	rs.empty(3*time.Second+slack, rs.All()...)
 	if err := l.Release(t.Context()); !errors.Is(err, redlock.ErrLost) {
 		t.Errorf("release after the end: %v", err)
 	}
@@ -211,8 +211,8 @@ func TestMaxHold(t *testing.T) {
 // TestBreak: the holder may go on until its deadline and no further.
 func TestBreak(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 5)
-	a, b := ns.open(nil), ns.open(nil)
+	rs := start(t, 5)
+	a, b := rs.open(nil), rs.open(nil)
 	l := take(t, a, "x", &redlock.AcquireOptions{TTL: 2 * time.Second})
 	if err := b.Break(t.Context(), "x", nil); err != nil {
 		t.Fatal(err)

@@ -20,8 +20,8 @@ import (
 func TestSoakCycles(t *testing.T) {
 	const ttl = 300 * time.Millisecond
 	cycles, parallel, names := scaled(200, 30_000), scaled(40, 200), scaled(30, 150)
-	ns := start(t, 5)
-	lk := ns.open(&redlock.Options{TTL: ttl})
+	rs := start(t, 5)
+	lk := rs.open(&redlock.Options{TTL: ttl})
 	held := make([]tenures, names)
 	var lost atomic.Int64
 	inParallel(parallel, cycles, func(i int) {
@@ -43,11 +43,11 @@ func TestSoakCycles(t *testing.T) {
 		held[name].check(t)
 	}
 	t.Logf("%d cycles, %d leases lost", cycles, lost.Load())
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 	// What comes back does so within the life of a lease.
 	for end := time.Now().Add(2 * ttl); time.Now().Before(end); pass(ttl / 10) {
-		for _, i := range ns.all() {
-			if keys := ns.leases(i); len(keys) > 0 {
+		for _, i := range rs.All() {
+			if keys := rs.leases(i); len(keys) > 0 {
 				t.Fatalf("node %d: %v came back", i+1, keys)
 			}
 		}
@@ -66,10 +66,10 @@ func TestSoakCycles(t *testing.T) {
 // here thousands of timers may fire while the processor is elsewhere.
 func TestCallersAreServedAtScale(t *testing.T) {
 	callers := scaled(1000, 10_000)
-	ns := start(t, 5)
-	lk := openAsIs(t, ns.urls(), &redlock.Options{ConnectWait: 2 * time.Minute})
+	rs := start(t, 5)
+	lk := openAsIs(t, rs.URLs(), &redlock.Options{ConnectWait: 2 * time.Minute})
 	warm(t, lk)
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 	before := goroutines()
 	// A machine that has little time for this process may lose it a lease of
 	// the usual length, truly; the longest is lost by a fault only.
@@ -86,6 +86,6 @@ func TestCallersAreServedAtScale(t *testing.T) {
 		})
 	}
 	working.Wait()
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 	await.True(t, patience, "no goroutine is left", func() bool { return goroutines() <= before })
 }

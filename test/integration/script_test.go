@@ -19,20 +19,20 @@ import (
 // Faults: B35.
 func TestAnAcquireIsOneRoundTripOfPlainCommands(t *testing.T) {
 	t.Parallel()
-	ns := startProxied(t, 3)
-	lk := ns.open(&redlock.Options{Quorum: 3, NodeTimeout: longTTL / 4})
+	rs := startProxied(t, 3)
+	lk := rs.open(&redlock.Options{Quorum: 3, NodeTimeout: longTTL / 4})
 	warm(t, lk)
 	// A client also greets its nodes now and then, and such a try shows more.
 	var got, want string
 	for range 5 {
-		monitor := ns.monitor(1)
-		l := ns.takeInOneRoundTrip(lk, "x")
-		got = ns.carriedOut(1, monitor)
-		expires, err := ns.do(1, "PEXPIRETIME", key("x")).AsInt64()
+		monitor := rs.monitor(1)
+		l := rs.takeInOneRoundTrip(lk, "x")
+		got = rs.carriedOut(1, monitor)
+		expires, err := rs.Do(1, "PEXPIRETIME", key("x")).AsInt64()
 		if err != nil {
 			t.Fatal(err)
 		}
-		want = fmt.Sprintf(plainAcquire, ns.held(1, "x")[:32], uint64(l.Token()), expires, shard("x"))
+		want = fmt.Sprintf(plainAcquire, rs.held(1, "x")[:32], uint64(l.Token()), expires, shard("x"))
 		if release(t, l); got == want {
 			return
 		}
@@ -52,35 +52,35 @@ const plainAcquire = `"SET" "redlock:{x}" "%[1]s:%[2]d me" "NX" "PXAT" "%[3]d"
 `
 
 // takeInOneRoundTrip takes a lease, although no node hears what the client sends after an answer.
-func (ns *nodes) takeInOneRoundTrip(lk *redlock.Locker, name string) (l *redlock.Lease) {
-	ns.t.Helper()
-	ns.mode(faultproxy.ToClient, faultproxy.Hold, ns.all()...)
+func (rs *redisServers) takeInOneRoundTrip(lk *redlock.Locker, name string) (l *redlock.Lease) {
+	rs.T.Helper()
+	rs.SetMode(faultproxy.ToClient, faultproxy.Hold, rs.All()...)
 	result := make(chan error, 1)
 	go func() {
 		var err error
-		l, err = lk.TryAcquire(ns.t.Context(), name, &redlock.AcquireOptions{TTL: longTTL, Owner: "me", MaxAttempts: 1})
+		l, err = lk.TryAcquire(rs.T.Context(), name, &redlock.AcquireOptions{TTL: longTTL, Owner: "me", MaxAttempts: 1})
 		result <- err
 	}()
-	for _, i := range ns.all() {
-		await.True(ns.t, patience, "the node has the lease", func() bool { return len(ns.leases(i)) > 0 })
+	for _, i := range rs.All() {
+		await.True(rs.T, patience, "the node has the lease", func() bool { return len(rs.leases(i)) > 0 })
 	}
-	ns.mode(faultproxy.ToServer, faultproxy.Hold, ns.all()...)
-	defer ns.mode(faultproxy.ToServer, faultproxy.Pass, ns.all()...)
-	ns.mode(faultproxy.ToClient, faultproxy.Pass, ns.all()...)
+	rs.SetMode(faultproxy.ToServer, faultproxy.Hold, rs.All()...)
+	defer rs.SetMode(faultproxy.ToServer, faultproxy.Pass, rs.All()...)
+	rs.SetMode(faultproxy.ToClient, faultproxy.Pass, rs.All()...)
 	if err := <-result; err != nil {
-		ns.t.Fatal(err)
+		rs.T.Fatal(err)
 	}
 	return l
 }
 
 // carriedOut returns the commands that the monitor of node i has seen so far, one on a line.
 // Those of the test are left out.
-func (ns *nodes) carriedOut(i int, monitor *bufio.Reader) string {
-	ns.t.Helper()
-	ns.text(i, "ECHO", "end")
+func (rs *redisServers) carriedOut(i int, monitor *bufio.Reader) string {
+	rs.T.Helper()
+	rs.Text(i, "ECHO", "end")
 	var commands strings.Builder
 	for {
-		_, command, _ := strings.Cut(line(ns.t, monitor), "] ")
+		_, command, _ := strings.Cut(line(rs.T, monitor), "] ")
 		switch verb, _, _ := strings.Cut(command, " "); verb {
 		case `"ECHO"`:
 			return commands.String()
@@ -92,26 +92,26 @@ func (ns *nodes) carriedOut(i int, monitor *bufio.Reader) string {
 }
 
 // monitor returns what node i carries out from now on.
-func (ns *nodes) monitor(i int) *bufio.Reader {
-	_, r := ns.dial(i, "MONITOR")
+func (rs *redisServers) monitor(i int) *bufio.Reader {
+	_, r := rs.dial(i, "MONITOR")
 	return r
 }
 
 // dial returns a bare connection to node i, which has said OK to a command, and its replies.
-func (ns *nodes) dial(i int, command string) (net.Conn, *bufio.Reader) {
-	ns.t.Helper()
-	conn, err := net.Dial("tcp", ns.servers[i].Addr())
+func (rs *redisServers) dial(i int, command string) (net.Conn, *bufio.Reader) {
+	rs.T.Helper()
+	conn, err := net.Dial("tcp", rs.Servers[i].Addr())
 	if err != nil {
-		ns.t.Fatal(err)
+		rs.T.Fatal(err)
 	}
-	ns.t.Cleanup(func() { conn.Close() })
+	rs.T.Cleanup(func() { conn.Close() })
 	if _, err := fmt.Fprintln(conn, command); err != nil {
-		ns.t.Fatal(err)
+		rs.T.Fatal(err)
 	}
 	_ = conn.SetReadDeadline(time.Now().Add(patience))
 	r := bufio.NewReader(conn)
-	if ok := line(ns.t, r); ok != "+OK" {
-		ns.t.Fatalf("%s: %s", command, ok)
+	if ok := line(rs.T, r); ok != "+OK" {
+		rs.T.Fatalf("%s: %s", command, ok)
 	}
 	return conn, r
 }
@@ -121,24 +121,24 @@ func (ns *nodes) dial(i int, command string) (net.Conn, *bufio.Reader) {
 // Faults: B35.
 func TestKilledClientsLeaveNothingForEver(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	ns.open(nil) // declares the nodes
+	rs := start(t, 3)
+	rs.open(nil) // declares the nodes
 	for range 4 {
-		client, out := ns.spawn(roleChurn)
+		client, out := rs.spawn(roleChurn)
 		if text := line(t, out); text != "going" {
 			t.Fatal(text)
 		}
 		pass(rand.N(20 * time.Millisecond))
 		kill(client)
-		for _, i := range ns.all() {
-			for _, k := range ns.leases(i) {
-				if ms, err := ns.do(i, "PTTL", k).AsInt64(); err != nil || ms == -1 || ms > 1000 {
+		for _, i := range rs.All() {
+			for _, k := range rs.leases(i) {
+				if ms, err := rs.Do(i, "PTTL", k).AsInt64(); err != nil || ms == -1 || ms > 1000 {
 					t.Errorf("node %d: %s lasts %d ms more, %v", i+1, k, ms, err)
 				}
 			}
 		}
 	}
-	ns.empty(time.Second+slack, ns.all()...)
+	rs.empty(time.Second+slack, rs.All()...)
 }
 
 // TestScriptsAreLoadedAgain: a server that forgot the scripts costs one more
@@ -149,12 +149,12 @@ func TestScriptsAreLoadedAgain(t *testing.T) {
 	for _, n := range []int{1, 5} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, n)
-			lk := ns.open(nil)
+			rs := start(t, n)
+			lk := rs.open(nil)
 			warm(t, lk)
 			flush := func() {
-				for _, i := range ns.all() {
-					ns.text(i, "SCRIPT", "FLUSH")
+				for _, i := range rs.All() {
+					rs.Text(i, "SCRIPT", "FLUSH")
 				}
 			}
 			for round := range 3 {
@@ -175,7 +175,7 @@ func TestScriptsAreLoadedAgain(t *testing.T) {
 				flush()
 				release(t, l)
 			}
-			ns.empty(undone, ns.all()...)
+			rs.empty(undone, rs.All()...)
 		})
 	}
 }
@@ -184,12 +184,12 @@ func TestScriptsAreLoadedAgain(t *testing.T) {
 // or SCRIPT, every call sends the script.
 func TestServersWithoutTheScriptCache(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	for _, i := range ns.all() {
-		ns.text(i, "ACL", "SETUSER", "lock", "on", ">pw", "~redlock:*", "&redlock:wake:*", "+@all", "-evalsha", "-script")
+	rs := start(t, 3)
+	for _, i := range rs.All() {
+		rs.Text(i, "ACL", "SETUSER", "lock", "on", ">pw", "~redlock:*", "&redlock:wake:*", "+@all", "-evalsha", "-script")
 	}
 	var urls []string
-	for _, s := range ns.servers {
+	for _, s := range rs.Servers {
 		urls = append(urls, "redis://lock:pw@"+s.Addr())
 	}
 	lk := open(t, urls, nil)

@@ -13,6 +13,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/soak"
+	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -50,11 +51,11 @@ func sentinelPlay(t *testing.T, o redisserver.SentinelOptions, fault func(contex
 	}
 	preparing.Wait()
 	ctx := sentinelContext(t)
-	sentinelMust(t, s.Whole(ctx)) // the replica has the leases
+	fixture.Must(t, s.Whole(ctx)) // the replica has the leases
 	f.began = time.Now()
-	sentinelMust(t, fault(ctx, f))
+	fixture.Must(t, fault(ctx, f))
 	_, err := s.Successor(ctx, f.old)
-	sentinelMust(t, err)
+	fixture.Must(t, err)
 	f.named = time.Now()
 	t.Log("the failover took", f.named.Sub(f.began))
 }
@@ -83,7 +84,7 @@ func TestSentinelFailback(t *testing.T) {
 	closeLocker(t, open(t, urls, &redlock.Options{Namespace: "new"}))
 
 	ctx := sentinelContext(t)
-	sentinelMust(t, s.NeverDemote(ctx, first))
+	fixture.Must(t, s.NeverDemote(ctx, first))
 	for _, want := range []*redisserver.Server{s.Servers()[1], first} {
 		named, err := s.Failover(ctx)
 		if err != nil || named != want {
@@ -112,15 +113,15 @@ func TestSentinelFailoverKeepsOnlyTheMinHoldsThatWereReplicated(t *testing.T) {
 	ctx := sentinelContext(t)
 	keep := &redlock.AcquireOptions{MinHold: time.Hour}
 	release(t, take(t, c.Locker, "replicated", keep))
-	sentinelMust(t, s.Whole(ctx))
+	fixture.Must(t, s.Whole(ctx))
 
 	// Only the replica loses the master, so no failover begins before the late hold is stored.
 	sentinelDo(t, f.next, "CONFIG", "SET", "masterauth", "wrong")
 	sentinelDo(t, f.old, "CLIENT", "KILL", "TYPE", "replica")
 	release(t, take(t, c.Locker, "late", keep))
 	_, err := s.Failover(ctx)
-	sentinelMust(t, err)
-	sentinelMust(t, f.old.Kill())
+	fixture.Must(t, err)
+	fixture.Must(t, f.old.Kill())
 
 	release(t, take(t, c.Locker, "free", nil)) // the quarantine is over
 	_, err = c.TryAcquire(ctx, "replicated", nil)

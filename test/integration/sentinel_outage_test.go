@@ -20,7 +20,7 @@ func TestSentinelsThatFail(t *testing.T) {
 		warm(t, s.open(t, s.pasted(t, sentinels[0].URL(), redlock.Options{}), redlock.Options{}).Locker)
 	})
 	t.Run("OneIsFrozen", func(t *testing.T) {
-		defer func() { sentinelMust(t, sentinels[0].Thaw()) }()
+		defer func() { fixture.Must(t, sentinels[0].Thaw()) }()
 		s.goesOn(t, sentinels[0].Freeze)
 	})
 	t.Run("OneIsDown", func(t *testing.T) { s.goesOn(t, sentinels[0].Kill) })
@@ -36,7 +36,7 @@ func (s *sentinelSetUp) goesOn(t *testing.T, fault func() error) {
 	o := redlock.Options{MaxTTL: 6 * time.Second, TTL: 6 * time.Second}
 	c := s.open(t, s.URL(), o)
 	held := take(t, c.Locker, "x", nil)
-	sentinelMust(t, fault())
+	fixture.Must(t, fault())
 	// To wait for that sentinel would take a second each time. A busy machine spoils some tries.
 	await.True(t, 3*patience, "a new client locks at once", func() bool {
 		lk := s.openBlank(t, s.URL(), o).Locker
@@ -46,7 +46,7 @@ func (s *sentinelSetUp) goesOn(t *testing.T, fault func() error) {
 		return time.Since(began) < time.Second
 	})
 	pass(o.MaxTTL / 3) // what the sentinels said before the fault counts no more
-	sentinelMust(t, held.Extend(t.Context()))
+	fixture.Must(t, held.Extend(t.Context()))
 	warm(t, c.Locker)
 }
 
@@ -68,7 +68,7 @@ func (s *sentinelSetUp) testWithoutAMajority(t *testing.T) {
 	o := *shortOptions()
 	checked := s.open(t, s.URL(), o)
 	held := take(t, checked.Locker, "x", nil)
-	sentinelMust(t, s.Sentinels()[1].Freeze())
+	fixture.Must(t, s.Sentinels()[1].Freeze())
 	over(t, held)
 	o.ConnectWait = 2 * time.Second
 	sentinelOutage(t, s.openBlank(t, s.URL(), o), "no majority of the 3 sentinels")
@@ -79,7 +79,7 @@ func (s *sentinelSetUp) testWithoutAMajority(t *testing.T) {
 	lax.net.cut(s.Servers()[0].Addr()) // it has to connect anew, and no sentinel answers
 	back(t, lax.Locker)
 
-	sentinelMust(t, s.Sentinels()[1].Thaw())
+	fixture.Must(t, s.Sentinels()[1].Thaw())
 	back(t, checked.Locker)
 	if checked.events.count(redlock.EventNodeQuarantined, "") > 0 {
 		t.Error("the master has stayed, but there was a quarantine")

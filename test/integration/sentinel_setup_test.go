@@ -12,6 +12,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/redisnode"
+	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -30,10 +31,7 @@ type sentinelSetUp struct {
 
 func sentinelStart(t *testing.T, o redisserver.SentinelOptions) *sentinelSetUp {
 	t.Helper()
-	s, err := redisserver.StartSentinel(sentinelContext(t), o)
-	sentinelMust(t, err)
-	t.Cleanup(func() { sentinelMust(t, s.Stop()) })
-	return &sentinelSetUp{Sentinel: s}
+	return &sentinelSetUp{Sentinel: fixture.StartSentinel(t, o).Sentinel}
 }
 
 // sentinelContext bounds a wait for the set-up. An election with a split vote takes long.
@@ -43,18 +41,11 @@ func sentinelContext(t *testing.T) context.Context {
 	return ctx
 }
 
-func sentinelMust(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // sentinelDo sends a command to a member of a set-up.
 func sentinelDo(t *testing.T, member *redisserver.Server, command ...string) any {
 	t.Helper()
 	reply, err := member.Do(sentinelContext(t), command...)
-	sentinelMust(t, err)
+	fixture.Must(t, err)
 	return reply
 }
 

@@ -28,11 +28,11 @@ func TestSentinelConformance(t *testing.T) {
 		t.Run(program, func(t *testing.T) {
 			t.Parallel()
 			s := sentinelStart(t, redisserver.SentinelOptions{Program: sentinelProgram(t, program), DownAfter: sentinelsStay})
-			ns := start(t, 0)
-			ns.servers = s.Servers()[:1]
-			ns.text(0, strings.Fields(releasedUser)...)
+			rs := start(t, 0)
+			rs.Servers = s.Servers()[:1]
+			rs.Text(0, strings.Fields(releasedUser)...)
 			url := strings.Replace(s.URL(), "://", "://redlock:PASSWORD@", 1)
-			h := ns.harness(t)
+			h := rs.harness(t)
 			h.Open = func(t *testing.T) backend.Backend { return dial(t, []string{url}) }
 			backendtest.Run(t, h)
 		})
@@ -233,7 +233,7 @@ func (s *sentinelSetUp) testClose(t *testing.T) {
 	const label = "of-a-client-that-is-closed"
 	running := func() bool {
 		var profile bytes.Buffer
-		sentinelMust(t, pprof.Lookup("goroutine").WriteTo(&profile, 1))
+		fixture.Must(t, pprof.Lookup("goroutine").WriteTo(&profile, 1))
 		return strings.Contains(profile.String(), label)
 	}
 	url := s.changed(s.addr(2), fixture.Deaf(t)) // a login is under way
@@ -262,7 +262,7 @@ func TestSentinelWithTLS(t *testing.T) {
 		TLS: &redisserver.TLS{Cert: pair.Cert, Key: pair.Key, CA: ca.File}, DownAfter: sentinelsStay,
 	})
 	own, err := tls.LoadX509KeyPair(pair.Cert, pair.Key)
-	sentinelMust(t, err)
+	fixture.Must(t, err)
 	s.tls = &tls.Config{RootCAs: ca.Pool(t), Certificates: []tls.Certificate{own}}
 	byName := s.changed("127.0.0.1", "localhost")
 	c := s.open(t, byName, redlock.Options{})

@@ -10,14 +10,13 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // TestSeveralServersBehindOneAddress: as behind a service with two pods, each connection
 // may reach another server, and each of them would vote for itself.
 func TestSeveralServersBehindOneAddress(t *testing.T) {
 	t.Parallel()
-	pods := redisserver.StartN(t, 2)
+	pods := start(t, 2).Servers
 	var next atomic.Int64
 	url := balance(t, func() string { return pods[next.Add(1)%2].Addr() })
 	lk := openBlank(t, []string{url}, &redlock.Options{})
@@ -39,7 +38,7 @@ func TestSeveralServersBehindOneAddress(t *testing.T) {
 // the first one. The node votes again once there is one server only.
 func TestTwoServersFoundOutByAWaiter(t *testing.T) {
 	t.Parallel()
-	pods := redisserver.StartN(t, 2)
+	pods := start(t, 2).Servers
 	var both atomic.Bool
 	var next atomic.Int64
 	url := balance(t, func() string {

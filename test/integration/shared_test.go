@@ -12,11 +12,11 @@ import (
 )
 
 // readers are how many share a name on node i.
-func (ns *nodes) readers(i int, name string) int64 {
-	ns.t.Helper()
-	n, err := ns.do(i, "ZCARD", key(name)+":shared").AsInt64()
+func (rs *redisServers) readers(i int, name string) int64 {
+	rs.T.Helper()
+	n, err := rs.Do(i, "ZCARD", key(name)+":shared").AsInt64()
 	if err != nil {
-		ns.t.Fatal(err)
+		rs.T.Fatal(err)
 	}
 	return n
 }
@@ -37,8 +37,8 @@ func refused(t *testing.T, lk *redlock.Locker, name string) {
 func TestAShorterReaderCutsNobodyShort(t *testing.T) {
 	t.Parallel()
 	const long, short = 5 * time.Second, time.Second
-	ns := start(t, 3)
-	lk := ns.open(nil)
+	rs := start(t, 3)
+	lk := rs.open(nil)
 	read := func(ttl time.Duration) *redlock.Lease {
 		return take(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl, NoRenew: true})
 	}
@@ -62,15 +62,15 @@ func TestAShorterReaderCutsNobodyShort(t *testing.T) {
 func TestADeadReaderIsNotKept(t *testing.T) {
 	t.Parallel()
 	const ttl = 2 * time.Second
-	ns := start(t, 3)
-	lk := ns.open(nil)
-	take(t, ns.open(nil), "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl, NoRenew: true}) // and dies
+	rs := start(t, 3)
+	lk := rs.open(nil)
+	take(t, rs.open(nil), "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl, NoRenew: true}) // and dies
 	living := take(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl})
 	await.True(t, undone, "all nodes have both", func() bool {
-		return ns.readers(0, "x") == 2 && ns.readers(1, "x") == 2 && ns.readers(2, "x") == 2
+		return rs.readers(0, "x") == 2 && rs.readers(1, "x") == 2 && rs.readers(2, "x") == 2
 	})
 	await.True(t, ttl+ttl/2+slack, "only the living is left", func() bool {
-		return ns.readers(0, "x") == 1 && ns.readers(1, "x") == 1 && ns.readers(2, "x") == 1
+		return rs.readers(0, "x") == 1 && rs.readers(1, "x") == 1 && rs.readers(2, "x") == 1
 	})
 	release(t, living)
 	within(t, 0, "a writer", func() { release(t, take(t, lk, "x", nil)) })
@@ -81,21 +81,21 @@ func TestADeadReaderIsNotKept(t *testing.T) {
 func TestNothingIsRenewedAfterTheLastRelease(t *testing.T) {
 	t.Parallel()
 	const ttl = 2 * time.Second
-	ns := start(t, 3)
-	lk := ns.open(nil)
+	rs := start(t, 3)
+	lk := rs.open(nil)
 	var leases []*redlock.Lease
 	for range 5 {
 		leases = append(leases, take(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl}))
 	}
-	renewing := ns.scripts(0)
-	await.True(t, patience, "it is renewed while it is held, and that shows", func() bool { return ns.scripts(0) > renewing })
+	renewing := rs.scripts(0)
+	await.True(t, patience, "it is renewed while it is held, and that shows", func() bool { return rs.scripts(0) > renewing })
 	for _, l := range leases {
 		release(t, l)
 	}
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 	calls := func() (n []int) {
-		for _, i := range ns.all() {
-			n = append(n, ns.scripts(i))
+		for _, i := range rs.All() {
+			n = append(n, rs.scripts(i))
 		}
 		return n
 	}
@@ -107,8 +107,8 @@ func TestNothingIsRenewedAfterTheLastRelease(t *testing.T) {
 		return slices.Equal(was, before)
 	})
 	pass(ttl)
-	for _, i := range ns.all() {
-		if n := ns.scripts(i) - before[i]; n > 0 {
+	for _, i := range rs.All() {
+		if n := rs.scripts(i) - before[i]; n > 0 {
 			t.Errorf("node %d: %d calls after the last release", i+1, n)
 		}
 	}
@@ -119,8 +119,8 @@ func TestNothingIsRenewedAfterTheLastRelease(t *testing.T) {
 func TestAReadLeaseIsRenewed(t *testing.T) {
 	t.Parallel()
 	const ttl = 2 * time.Second
-	ns := start(t, 3)
-	lk := ns.open(nil)
+	rs := start(t, 3)
+	lk := rs.open(nil)
 	for range 2 {
 		l := take(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl})
 		defer release(t, l)

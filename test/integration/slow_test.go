@@ -21,12 +21,12 @@ func TestNobodyWaitsForOneFrozenNode(t *testing.T) {
 	for _, connected := range []bool{true, false} {
 		t.Run(fmt.Sprintf("connected=%v", connected), func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, 5)
-			lk := openAsIs(t, ns.urls(), &redlock.Options{})
+			rs := start(t, 5)
+			lk := openAsIs(t, rs.URLs(), &redlock.Options{})
 			if connected {
 				warm(t, lk)
 			}
-			ns.freeze(1)
+			rs.Freeze(1)
 			for round := range 10 {
 				// Default options: the node timeout is 50 ms at a TTL of 10 s.
 				within(t, 50*time.Millisecond, "lock, extend and unlock", func() {
@@ -37,8 +37,8 @@ func TestNobodyWaitsForOneFrozenNode(t *testing.T) {
 					release(t, l)
 				})
 			}
-			ns.thaw(1)
-			ns.empty(undone, ns.all()...)
+			rs.Thaw(1)
+			rs.empty(undone, rs.All()...)
 		})
 	}
 }
@@ -48,11 +48,11 @@ func TestNobodyWaitsForOneFrozenNode(t *testing.T) {
 func TestTheCallersDeadlineCutsASlowNode(t *testing.T) {
 	t.Parallel()
 	const deadline, answer = 50 * time.Millisecond, 4 * time.Second
-	ns := startProxied(t, 1)
-	lk := ns.open(&redlock.Options{NodeTimeout: 5 * time.Second, TTL: longTTL})
+	rs := startProxied(t, 1)
+	lk := rs.open(&redlock.Options{NodeTimeout: 5 * time.Second, TTL: longTTL})
 	warm(t, lk)
 	l := take(t, lk, "held", nil)
-	ns.delay(answer, 0)
+	rs.SetRoundTrip(answer, 0)
 	timed := func(what string, f func(ctx context.Context) error) {
 		ctx, cancel := context.WithTimeout(t.Context(), deadline)
 		defer cancel()
@@ -70,9 +70,9 @@ func TestTheCallersDeadlineCutsASlowNode(t *testing.T) {
 		_, err := lk.Resume(ctx, "rl1.eyJuIjoiZUE9PSIsImkiOiIwMTIzNDU2Nzg5YWJjZGVmMDEyMzQ1Njc4OWFiY2RlZiIsInQiOjF9", nil)
 		return err
 	})
-	ns.delay(0, 0)
+	rs.SetRoundTrip(0, 0)
 	release(t, l)
-	ns.empty(answer+undone, 0)
+	rs.empty(answer+undone, 0)
 }
 
 // TestWhyTheWaitWasOver: cancelled, timed out and held are told apart, and found
@@ -80,9 +80,9 @@ func TestTheCallersDeadlineCutsASlowNode(t *testing.T) {
 // Faults: B60.
 func TestWhyTheWaitWasOver(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	lk := ns.open(nil)
-	l := take(t, ns.open(nil), "x", nil)
+	rs := start(t, 3)
+	lk := rs.open(nil)
+	l := take(t, rs.open(nil), "x", nil)
 	cause := errors.New("the caller's reason")
 	for name, tt := range map[string]struct {
 		end  func(context.Context, *redlock.AcquireOptions) (context.Context, context.CancelFunc)
@@ -142,9 +142,9 @@ func goesOn(ctx context.Context, _ *redlock.AcquireOptions) (context.Context, co
 // stand out from what a busy machine adds.
 func TestCancelDuringThePause(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1)
-	lk := ns.open(nil)
-	l := take(t, ns.open(nil), "x", &redlock.AcquireOptions{TTL: longTTL})
+	rs := start(t, 1)
+	lk := rs.open(nil)
+	l := take(t, rs.open(nil), "x", &redlock.AcquireOptions{TTL: longTTL})
 	// One stall of the process makes all late at once, but not in each round.
 	await.True(t, 2*patience, "cancelled callers are told at once", func() bool { return cancelWaiters(t, lk) < slack })
 	release(t, l)

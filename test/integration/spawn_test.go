@@ -18,34 +18,34 @@ const longestSilence = 3 * patience
 
 // spawn starts another process and returns what it prints. It outlives neither the test nor
 // this process.
-func (ns *nodes) spawn(role string, env ...string) (subprocess.Process, *bufio.Reader) {
-	ns.t.Helper()
-	return ns.spawnWith(os.Stdin, role, env...)
+func (rs *redisServers) spawn(role string, env ...string) (subprocess.Process, *bufio.Reader) {
+	rs.T.Helper()
+	return rs.spawnWith(os.Stdin, role, env...)
 }
 
 // spawnFed is spawn with an input for the process, which is to end when that does.
-func (ns *nodes) spawnFed(role string, env ...string) (io.Closer, *bufio.Reader) {
-	ns.t.Helper()
-	r, w := pipe(ns.t)
-	_, out := ns.spawnWith(r, role, env...)
+func (rs *redisServers) spawnFed(role string, env ...string) (io.Closer, *bufio.Reader) {
+	rs.T.Helper()
+	r, w := pipe(rs.T)
+	_, out := rs.spawnWith(r, role, env...)
 	return w, out
 }
 
-func (ns *nodes) spawnWith(in *os.File, role string, env ...string) (subprocess.Process, *bufio.Reader) {
-	ns.t.Helper()
+func (rs *redisServers) spawnWith(in *os.File, role string, env ...string) (subprocess.Process, *bufio.Reader) {
+	rs.T.Helper()
 	self, err := os.Executable()
 	if err != nil {
-		ns.t.Fatal(err)
+		rs.T.Fatal(err)
 	}
-	env = append([]string{roleEnv + "=" + role, nodesEnv + "=" + strings.Join(ns.urls(), ",")}, env...)
-	r, w := pipe(ns.t)
+	env = append([]string{roleEnv + "=" + role, nodesEnv + "=" + strings.Join(rs.URLs(), ",")}, env...)
+	r, w := pipe(rs.T)
 	p, err := subprocess.Start(self, env, in, w)
 	if err != nil {
-		ns.t.Fatal(err)
+		rs.T.Fatal(err)
 	}
 	_ = w.Close() // the output ends when the process does
-	ns.t.Cleanup(func() { kill(p) })
-	return p, bufio.NewReader(output{ns.t, p, r})
+	rs.T.Cleanup(func() { kill(p) })
+	return p, bufio.NewReader(output{rs.T, p, r})
 }
 
 // pipe returns a pipe that is closed with the test.

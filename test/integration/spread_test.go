@@ -12,20 +12,20 @@ import (
 // Faults: F85.
 func TestALeaseMovesToTheNodeThatRefusedIt(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	lk := ns.open(&redlock.Options{NodeTimeout: 5 * time.Second})
-	ns.occupy("x", "ffffffffffffffffffffffffffffffff", 30*time.Second, 2)
+	rs := start(t, 3)
+	lk := rs.open(&redlock.Options{NodeTimeout: 5 * time.Second})
+	rs.occupy("x", "ffffffffffffffffffffffffffffffff", 30*time.Second, 2)
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: 30 * time.Second, NoRenew: true})
 	if _, err := lk.Inspect(t.Context(), "x"); err != nil { // its answers come behind the refusal
 		t.Fatal(err)
 	}
-	ns.forget("x", 2)
-	ns.kill(1)
+	rs.forget("x", 2)
+	rs.Kill(1)
 	if err := l.Extend(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if ns.held(2, "x") != ns.held(0, "x") {
-		t.Errorf("the third node has %q", ns.held(2, "x"))
+	if rs.held(2, "x") != rs.held(0, "x") {
+		t.Errorf("the third node has %q", rs.held(2, "x"))
 	}
 	release(t, l)
 }

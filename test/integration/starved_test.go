@@ -43,28 +43,28 @@ func late(ctx context.Context, lk *redlock.Locker) error {
 // stoppedOverGrants returns a process that is stopped while it waits for what all nodes
 // have granted, and what it prints. On a busy machine one may have given up on them by
 // then: another gets its chance when nothing of it is left.
-func (ns *nodes) stoppedOverGrants(env ...string) (child subprocess.Process, out *bufio.Reader) {
-	ns.t.Helper()
-	await.True(ns.t, 2*patience, "a process is stopped before it gives up", func() bool {
-		child, out = ns.spawn(roleLate, env...)
-		if got := line(ns.t, out); got != "ready" {
-			ns.t.Fatal(got)
+func (rs *redisServers) stoppedOverGrants(env ...string) (child subprocess.Process, out *bufio.Reader) {
+	rs.T.Helper()
+	await.True(rs.T, 2*patience, "a process is stopped before it gives up", func() bool {
+		child, out = rs.spawn(roleLate, env...)
+		if got := line(rs.T, out); got != "ready" {
+			rs.T.Fatal(got)
 		}
-		ns.reached("before", ns.all()...) // or it would have to meet some first
-		ns.mode(faultproxy.ToClient, faultproxy.Hold, ns.all()...)
-		defer ns.mode(faultproxy.ToClient, faultproxy.Pass, ns.all()...)
+		rs.reached("before", rs.All()...) // or it would have to meet some first
+		rs.SetMode(faultproxy.ToClient, faultproxy.Hold, rs.All()...)
+		defer rs.SetMode(faultproxy.ToClient, faultproxy.Pass, rs.All()...)
 		told := time.Now()
-		signalTo(ns.t, child, syscall.SIGUSR1)
-		await.True(ns.t, patience, "all have granted, or it does not wait any more", func() bool {
-			return time.Since(told) > generous || !slices.ContainsFunc(ns.all(), func(i int) bool { return ns.held(i, "late") == "" })
+		signalTo(rs.T, child, syscall.SIGUSR1)
+		await.True(rs.T, patience, "all have granted, or it does not wait any more", func() bool {
+			return time.Since(told) > generous || !slices.ContainsFunc(rs.All(), func(i int) bool { return rs.held(i, "late") == "" })
 		})
-		stop(ns.t, child)
+		stop(rs.T, child)
 		if time.Since(told) < generous {
 			return true
 		}
 		kill(child)
-		ns.forget("before", ns.all()...)
-		ns.forget("late", ns.all()...)
+		rs.forget("before", rs.All()...)
+		rs.forget("late", rs.All()...)
 		return false
 	})
 	return child, out
@@ -76,13 +76,13 @@ func (ns *nodes) stoppedOverGrants(env ...string) (child subprocess.Process, out
 // Faults: F54.
 func TestStoppedWhileTheGrantsWaitToBeRead(t *testing.T) {
 	t.Parallel()
-	ns := startProxied(t, 3)
+	rs := startProxied(t, 3)
 	var direct []string
-	for _, s := range ns.servers {
+	for _, s := range rs.Servers {
 		direct = append(direct, s.URL())
 	}
 	rival := open(t, direct, &redlock.Options{Cluster: "c"})
-	child, out := ns.stoppedOverGrants(clusterEnv + "=c")
+	child, out := rs.stoppedOverGrants(clusterEnv + "=c")
 
 	l := take(t, rival, "late", &redlock.AcquireOptions{TTL: longTTL})
 	signalTo(t, child, syscall.SIGCONT)
@@ -107,8 +107,8 @@ func TestStoppedWhileTheGrantsWaitToBeRead(t *testing.T) {
 // Faults: F55.
 func TestACrowdedProcessHearsItsNodes(t *testing.T) {
 	const each, turn = 100 * time.Microsecond, 100 * time.Millisecond
-	ns := start(t, 3)
-	lk := openAsIs(t, ns.urls(), &redlock.Options{NodeTimeout: turn / 5, ConnectWait: patience})
+	rs := start(t, 3)
+	lk := openAsIs(t, rs.URLs(), &redlock.Options{NodeTimeout: turn / 5, ConnectWait: patience})
 	warm(t, lk)
 	ctx, stop := context.WithCancel(context.Background())
 	var crowd sync.WaitGroup
@@ -173,9 +173,9 @@ func starved(ctx context.Context, lk *redlock.Locker) error {
 // alone: the work takes a processor that others count on.
 // Faults: F55.
 func TestAStarvedProcess(t *testing.T) {
-	ns := start(t, 3)
-	ns.open(nil) // declares the nodes
-	_, out := ns.spawn(roleStarved)
+	rs := start(t, 3)
+	rs.open(nil) // declares the nodes
+	_, out := rs.spawn(roleStarved)
 	text := line(t, out)
 	var told time.Duration
 	var held bool

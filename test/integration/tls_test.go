@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -21,7 +22,7 @@ func TestTLS(t *testing.T) {
 	var urls []string
 	for range 3 {
 		files := &redisserver.TLS{Cert: server.Cert, Key: server.Key, CA: ca.File}
-		urls = append(urls, redisserver.StartWith(t, redisserver.Options{TLS: files}).URL())
+		urls = append(urls, fixture.StartServer(t, redisserver.Options{TLS: files}).URL())
 	}
 	var asked, verified atomic.Int64
 	o := &redlock.Options{NodeTimeout: generous, MaxTTL: 2 * time.Second, TLS: &tls.Config{
@@ -40,8 +41,8 @@ func TestTLS(t *testing.T) {
 		},
 	}}
 	plain := start(t, 3)
-	declare(t, openBlank(t, plain.urls(), &redlock.Options{MaxTTL: o.MaxTTL}))
-	if states, err := redlock.Reconfigure(t.Context(), urls, o, plain.urls()); err != nil {
+	declare(t, openBlank(t, plain.URLs(), &redlock.Options{MaxTTL: o.MaxTTL}))
+	if states, err := redlock.Reconfigure(t.Context(), urls, o, plain.URLs()); err != nil {
 		t.Fatalf("%v: %+v", err, states)
 	}
 	release(t, take(t, openBlank(t, urls, o), "x", nil))

@@ -15,6 +15,7 @@ import (
 
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/testutil/soak"
+	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/testkit/await"
 )
 
@@ -38,32 +39,32 @@ func TestSoakTokensWhileNodesForget(t *testing.T) {
 // three alone, before and after, and never in between: nothing but what the others told them
 // when they came back keeps its tokens in order.
 func tokensWhileNodesForget(t *testing.T, grants, rounds int) {
-	ns := start(t, 5)
-	lk := ns.open(shortOptions())
-	ns.outrunClocks()
+	rs := start(t, 5)
+	lk := rs.open(shortOptions())
+	rs.outrunClocks()
 	var got grantLog
-	stop := got.collect(ns, 4)
+	stop := got.collect(rs, 4)
 	for range rounds {
 		order := rand.Perm(5)
 		forgetful, others := order[:3], order[3:]
 		rare := func() {
-			ns.freeze(others...)
+			rs.Freeze(others...)
 			g := grant{name: "rare", called: instant()}
 			l := take(t, lk, g.name, nil)
 			g.returned, g.token, g.byClock = instant(), uint64(l.Token()), l.TokenByClock()
 			got.add(g)
 			release(t, l)
-			ns.thaw(others...)
+			rs.Thaw(others...)
 		}
 		rare()
-		ns.kill(forgetful[0])
+		rs.Kill(forgetful[0])
 		got.awaitMore(t, 3)
-		ns.restart(forgetful[0])
-		ns.restartEmpty(forgetful[1])
-		awaitVote(t, ns, forgetful[0])
-		awaitVote(t, ns, forgetful[1])
-		ns.restartEmpty(forgetful[2])
-		awaitVote(t, ns, forgetful[2])
+		rs.Restart(forgetful[0])
+		rs.Inject(fault.RestartEmpty, forgetful[1])
+		awaitVote(t, rs, forgetful[0])
+		awaitVote(t, rs, forgetful[1])
+		rs.Inject(fault.RestartEmpty, forgetful[2])
+		awaitVote(t, rs, forgetful[2])
 		rare()
 		got.awaitMore(t, 3)
 	}
@@ -74,11 +75,11 @@ func tokensWhileNodesForget(t *testing.T, grants, rounds int) {
 }
 
 // awaitVote waits until a node votes again.
-func awaitVote(t *testing.T, ns *nodes, i int) {
+func awaitVote(t *testing.T, rs *redisServers, i int) {
 	t.Helper()
 	await.True(t, patience, fmt.Sprintf("node %d votes again", i+1), func() bool {
-		guard, ok := protocol.ParseGuard(ns.text(i, "GET", "redlock:node"))
-		return ok && guard.Nonce == "" && strings.Contains(ns.text(i, "INFO", "replication"), "master_replid:"+guard.Life)
+		guard, ok := protocol.ParseGuard(rs.Text(i, "GET", "redlock:node"))
+		return ok && guard.Nonce == "" && strings.Contains(rs.Text(i, "INFO", "replication"), "master_replid:"+guard.Life)
 	})
 }
 
@@ -98,13 +99,13 @@ func (g *grantLog) awaitMore(t *testing.T, n int) {
 }
 
 // collect starts processes and notes what they are granted, until it is told to stop.
-func (g *grantLog) collect(ns *nodes, processes int) (stop func()) {
+func (g *grantLog) collect(rs *redisServers, processes int) (stop func()) {
 	var readers sync.WaitGroup
 	var inputs []io.Closer
 	for range processes {
-		in, out := ns.spawnFed(roleCount, maxTTLEnv+"="+shortOptions().MaxTTL.String())
+		in, out := rs.spawnFed(roleCount, maxTTLEnv+"="+shortOptions().MaxTTL.String())
 		inputs = append(inputs, in)
-		readers.Go(func() { g.read(ns.t, out) })
+		readers.Go(func() { g.read(rs.T, out) })
 	}
 	return func() {
 		for _, in := range inputs {

@@ -24,14 +24,14 @@ func TestNoKeyAfterAFailedAcquire(t *testing.T) {
 	for _, warmed := range []bool{true, false} {
 		t.Run(fmt.Sprintf("connected=%v", warmed), func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, 5)
-			a, b := ns.open(nil), ns.open(nil)
+			rs := start(t, 5)
+			a, b := rs.open(nil), rs.open(nil)
 			warm(t, b)
 			if warmed {
 				warm(t, a)
-				ns.empty(undone, ns.all()...)
+				rs.empty(undone, rs.All()...)
 			}
-			ns.freeze(2, 3, 4)
+			rs.Freeze(2, 3, 4)
 			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 			defer cancel()
 			within(t, 100*time.Millisecond, "a failed acquire", func() {
@@ -41,10 +41,10 @@ func TestNoKeyAfterAFailedAcquire(t *testing.T) {
 				}
 				is(t, err, []error{context.DeadlineExceeded}, redlock.ErrHeld)
 			})
-			ns.empty(undone, 0, 1)
-			ns.thaw(2, 3, 4)
+			rs.empty(undone, 0, 1)
+			rs.Thaw(2, 3, 4)
 			within(t, time.Second, "the next one's acquire", func() { release(t, take(t, b, "x", nil)) })
-			ns.empty(undone, ns.all()...)
+			rs.empty(undone, rs.All()...)
 		})
 	}
 }
@@ -52,8 +52,8 @@ func TestNoKeyAfterAFailedAcquire(t *testing.T) {
 // Faults: B01.
 func TestReleaseWorksOnADeadContext(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 5)
-	lk := ns.open(nil)
+	rs := start(t, 5)
+	lk := rs.open(nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	l, err := lk.Acquire(ctx, "x", &redlock.AcquireOptions{TTL: longTTL})
 	if err != nil {
@@ -66,7 +66,7 @@ func TestReleaseWorksOnADeadContext(t *testing.T) {
 	if err := l.Release(ctx); err != nil {
 		t.Errorf("release: %v", err)
 	}
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 }
 
 // TestAFrozenMajorityIsNoQuorum: an outage is ErrNoQuorum after ConnectWait, and leaves
@@ -80,10 +80,10 @@ func TestAFrozenMajorityIsNoQuorum(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, 5)
-			lk := ns.open(&redlock.Options{ConnectWait: connectWait})
+			rs := start(t, 5)
+			lk := rs.open(&redlock.Options{ConnectWait: connectWait})
 			warm(t, lk)
-			ns.freeze(1, 2, 3)
+			rs.Freeze(1, 2, 3)
 			began := time.Now()
 			within(t, connectWait, "an acquire without a quorum", func() {
 				_, err := acquire(lk, t.Context(), "x", &redlock.AcquireOptions{TTL: longTTL})
@@ -92,7 +92,7 @@ func TestAFrozenMajorityIsNoQuorum(t *testing.T) {
 			if took := time.Since(began); took < connectWait {
 				t.Errorf("gave up after %v", took)
 			}
-			ns.empty(undone, 0, 4)
+			rs.empty(undone, 0, 4)
 		})
 	}
 }
@@ -102,17 +102,17 @@ func TestAFrozenMajorityIsNoQuorum(t *testing.T) {
 // Faults: F31, B02.
 func TestSilentGrantIsUndone(t *testing.T) {
 	t.Parallel()
-	ns := startProxied(t, 5)
-	lk := ns.open(nil)
+	rs := startProxied(t, 5)
+	lk := rs.open(nil)
 	warm(t, lk)
-	ns.occupy("x", "e", time.Minute, 3, 4)
-	ns.mode(faultproxy.ToClient, faultproxy.Swallow, 0, 1, 2)
+	rs.occupy("x", "e", time.Minute, 3, 4)
+	rs.SetMode(faultproxy.ToClient, faultproxy.Swallow, 0, 1, 2)
 	_, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{TTL: longTTL, MaxAttempts: 1})
 	is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
 	if !redlock.MayBeHeld(err) {
 		t.Errorf("MayBeHeld is false for %v", err)
 	}
-	ns.empty(undone, 0, 1, 2)
+	rs.empty(undone, 0, 1, 2)
 }
 
 // TestUndoSurvivesTheCallerLeaving: the early return on a refusal must not cut
@@ -120,22 +120,22 @@ func TestSilentGrantIsUndone(t *testing.T) {
 // Faults: B03.
 func TestUndoSurvivesTheCallerLeaving(t *testing.T) {
 	t.Parallel()
-	ns := startProxied(t, 5)
-	lk := ns.open(nil)
+	rs := startProxied(t, 5)
+	lk := rs.open(nil)
 	warm(t, lk)
-	ns.delay(50*time.Millisecond, 3, 4)
+	rs.SetRoundTrip(50*time.Millisecond, 3, 4)
 	name := "x"
 	await.True(t, patience, "grants that come after the refusals", func() bool {
 		name += "x" // a name that was just found taken would only be probed
-		ns.occupy(name, "e", time.Minute, 0, 1, 2)
+		rs.occupy(name, "e", time.Minute, 0, 1, 2)
 		_, err := lk.TryAcquire(t.Context(), name, &redlock.AcquireOptions{TTL: longTTL})
 		is(t, err, []error{redlock.ErrHeld})
 		_, _ = lk.Inspect(t.Context(), name) // its answers come behind the grants
-		counted := func(i int) bool { return ns.text(i, "ZSCORE", "redlock:counters", shard(name)) != "" }
+		counted := func(i int) bool { return rs.Text(i, "ZSCORE", "redlock:counters", shard(name)) != "" }
 		return counted(3) && counted(4)
 	})
-	ns.empty(undone, 3, 4)
-	if ns.held(0, name) == "" {
+	rs.empty(undone, 3, 4)
+	if rs.held(0, name) == "" {
 		t.Error("the undo took the holder's key")
 	}
 }
@@ -151,27 +151,27 @@ func TestALostUndoIsRepeated(t *testing.T) {
 	for _, outage := range []time.Duration{0, 2 * timeout} {
 		t.Run(outage.String(), func(t *testing.T) {
 			t.Parallel()
-			ns := startProxied(t, 3)
-			a, b := ns.open(&redlock.Options{NodeTimeout: timeout}), ns.open(nil)
+			rs := startProxied(t, 3)
+			a, b := rs.open(&redlock.Options{NodeTimeout: timeout}), rs.open(nil)
 			warm(t, a)
 			warm(t, b)
-			ns.empty(undone, ns.all()...)
-			ns.mode(faultproxy.ToClient, faultproxy.Swallow, 1, 2)
+			rs.empty(undone, rs.All()...)
+			rs.SetMode(faultproxy.ToClient, faultproxy.Swallow, 1, 2)
 			failed := make(chan error, 1)
 			go func() {
 				_, err := a.Acquire(context.Background(), "x", &redlock.AcquireOptions{TTL: longTTL, MaxAttempts: 1})
 				failed <- err
 			}()
 			for _, i := range []int{1, 2} {
-				await.True(t, patience, "the request has arrived", func() bool { return ns.held(i, "x") != "" })
+				await.True(t, patience, "the request has arrived", func() bool { return rs.held(i, "x") != "" })
 			}
-			ns.mode(faultproxy.ToServer, faultproxy.Swallow, 1, 2)
+			rs.SetMode(faultproxy.ToServer, faultproxy.Swallow, 1, 2)
 			is(t, <-failed, []error{redlock.ErrNoQuorum})
 			pass(outage)
-			ns.mode(faultproxy.ToServer, faultproxy.Pass, 1, 2)
-			ns.mode(faultproxy.ToClient, faultproxy.Pass, 1, 2)
+			rs.SetMode(faultproxy.ToServer, faultproxy.Pass, 1, 2)
+			rs.SetMode(faultproxy.ToClient, faultproxy.Pass, 1, 2)
 			within(t, 2*time.Second, "the next attempt", func() { release(t, take(t, b, "x", nil)) })
-			ns.empty(undone, ns.all()...)
+			rs.empty(undone, rs.All()...)
 		})
 	}
 }
@@ -184,12 +184,12 @@ func TestConnectionCutAfterTheServerRanIt(t *testing.T) {
 	for cut := 1; cut <= 3; cut++ {
 		t.Run(fmt.Sprintf("%d of 3", cut), func(t *testing.T) {
 			t.Parallel()
-			ns := startProxied(t, 3)
-			lk := ns.open(nil)
+			rs := startProxied(t, 3)
+			lk := rs.open(nil)
 			warm(t, lk)
 			for round := range 5 {
 				for i := range cut {
-					ns.proxies[i].CutAfter(faultproxy.ToClient, 0)
+					rs.Proxies[i].CutAfter(faultproxy.ToClient, 0)
 				}
 				name := fmt.Sprint("x", round)
 				ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -200,7 +200,7 @@ func TestConnectionCutAfterTheServerRanIt(t *testing.T) {
 				}
 				release(t, l)
 			}
-			ns.empty(undone, ns.all()...)
+			rs.empty(undone, rs.All()...)
 		})
 	}
 }
@@ -213,10 +213,10 @@ func TestACancelledGrantIsUndoneAtScale(t *testing.T) {
 		t.Run(fmt.Sprint("latency ", rtt), func(t *testing.T) {
 			const parallel = 8
 			rounds := scaled(150, 1000)
-			ns := startProxied(t, 3)
-			lk := ns.open(nil)
+			rs := startProxied(t, 3)
+			lk := rs.open(nil)
 			warm(t, lk)
-			ns.delay(rtt, ns.all()...)
+			rs.SetRoundTrip(rtt, rs.All()...)
 			began := time.Now()
 			inParallel(parallel, 10*parallel, func(i int) { release(t, take(t, lk, fmt.Sprint("y", i), nil)) })
 			usual := time.Since(began) / 20 // for an acquire, half of a cycle
@@ -242,8 +242,8 @@ func TestACancelledGrantIsUndoneAtScale(t *testing.T) {
 				t.Error("the instants do not cover both outcomes")
 			}
 			closeLocker(t, lk) // the undo is over
-			for _, i := range ns.all() {
-				if left := ns.leases(i); len(left) > 0 {
+			for _, i := range rs.All() {
+				if left := rs.leases(i); len(left) > 0 {
 					t.Errorf("left on node %d: %v", i+1, left)
 				}
 			}
@@ -274,10 +274,10 @@ func inParallel(goroutines, n int, f func(int)) {
 // Faults: B08.
 func TestReleaseCancelledMidFlight(t *testing.T) {
 	t.Parallel()
-	ns := startProxied(t, 5)
-	lk := ns.open(nil)
+	rs := startProxied(t, 5)
+	lk := rs.open(nil)
 	warm(t, lk)
-	ns.delay(20*time.Millisecond, ns.all()...)
+	rs.SetRoundTrip(20*time.Millisecond, rs.All()...)
 	for round := range 5 {
 		l := take(t, lk, fmt.Sprint("x", round), &redlock.AcquireOptions{TTL: longTTL})
 		var wg sync.WaitGroup
@@ -293,7 +293,7 @@ func TestReleaseCancelledMidFlight(t *testing.T) {
 		wg.Wait()
 		release(t, l)
 	}
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 }
 
 // TestReleaseWithoutAQuorum says that a key may remain, says so again, and
@@ -301,11 +301,11 @@ func TestReleaseCancelledMidFlight(t *testing.T) {
 // Faults: B08.
 func TestReleaseWithoutAQuorum(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 5)
-	lk := ns.open(nil)
+	rs := start(t, 5)
+	lk := rs.open(nil)
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
-	ns.reached("x", ns.all()...)
-	ns.freeze(2, 3, 4)
+	rs.reached("x", rs.All()...)
+	rs.Freeze(2, 3, 4)
 	var first error
 	within(t, generous, "a release without a quorum", func() { first = l.Release(t.Context()) })
 	is(t, first, []error{redlock.ErrNoQuorum}, redlock.ErrLost, context.DeadlineExceeded)
@@ -315,9 +315,9 @@ func TestReleaseWithoutAQuorum(t *testing.T) {
 	if second := l.Release(t.Context()); !errors.Is(second, first) {
 		t.Errorf("the second release: %v, the first: %v", second, first)
 	}
-	ns.empty(undone, 0, 1)
-	ns.thaw(2, 3, 4)
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, 0, 1)
+	rs.Thaw(2, 3, 4)
+	rs.empty(undone, rs.All()...)
 }
 
 // TestABodyNeverRunsWithoutTheLease fuzzes the instant at which a waiter's
@@ -325,8 +325,8 @@ func TestReleaseWithoutAQuorum(t *testing.T) {
 // Faults: B63.
 func TestABodyNeverRunsWithoutTheLease(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
-	a, b := ns.open(nil), ns.open(nil)
+	rs := start(t, 3)
+	a, b := rs.open(nil), rs.open(nil)
 	warm(t, b)
 	for round := range 20 {
 		l := take(t, a, "x", nil)
@@ -351,5 +351,5 @@ func TestABodyNeverRunsWithoutTheLease(t *testing.T) {
 			release(t, l)
 		}
 	}
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 }

@@ -68,9 +68,9 @@ func (w *wait) want(t *testing.T, within time.Duration) *redlock.Lease {
 // Faults: B98.
 func TestWaitersAreWokenInAnyNamespace(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
+	rs := start(t, 3)
 	for _, namespace := range []string{"a:b:", "a:b", ":", "a*", "wake:", "[a]"} {
-		lk := ns.open(&redlock.Options{Namespace: namespace})
+		lk := rs.open(&redlock.Options{Namespace: namespace})
 		// Without the wakes, each would find its turn by a heartbeat. A busy machine spoils some rounds.
 		await.True(t, 3*patience, fmt.Sprintf("all are served at once in %q", namespace), func() bool {
 			held := take(t, lk, "x", nil)
@@ -92,8 +92,8 @@ func TestWaitersAreWokenInAnyNamespace(t *testing.T) {
 func TestAWaitInLineIsBounded(t *testing.T) {
 	t.Parallel()
 	const bound = time.Second
-	ns := start(t, 3)
-	lk := ns.open(nil)
+	rs := start(t, 3)
+	lk := rs.open(nil)
 	held := take(t, lk, "x", nil)
 	w := standInLine(t, lk, "x", redlock.AcquireOptions{Wait: bound})
 	select {
@@ -106,7 +106,7 @@ func TestAWaitInLineIsBounded(t *testing.T) {
 		t.Errorf("waited for %v", w.took)
 	}
 	release(t, held)
-	ns.empty(undone, ns.all()...)
+	rs.empty(undone, rs.All()...)
 }
 
 // TestStoppedServersUnderTheLine: nothing waits for a server that does not answer,
@@ -118,16 +118,16 @@ func TestStoppedServersUnderTheLine(t *testing.T) {
 	for _, stopped := range []int{1, 3} {
 		t.Run(fmt.Sprint(stopped), func(t *testing.T) {
 			t.Parallel()
-			ns := start(t, 3)
-			lk, err := redlock.Open(t.Context(), ns.urls(), &redlock.Options{NodeTimeout: generous, Logger: quiet})
+			rs := start(t, 3)
+			lk, err := redlock.Open(t.Context(), rs.URLs(), &redlock.Options{NodeTimeout: generous, Logger: quiet})
 			if err != nil {
 				t.Fatal(err)
 			}
 			declare(t, lk)
 			take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL, NoRenew: true})
 			w := standInLine(t, lk, "x", redlock.AcquireOptions{})
-			ns.freeze(ns.all()[:stopped]...)
-			defer ns.thaw(ns.all()[:stopped]...)
+			rs.Freeze(rs.All()[:stopped]...)
+			defer rs.Thaw(rs.All()[:stopped]...)
 			within(t, bound, "a wait", func() {
 				ctx, cancel := context.WithTimeout(t.Context(), bound)
 				defer cancel()
