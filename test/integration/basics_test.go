@@ -32,7 +32,7 @@ func TestEveryNumberOfNodes(t *testing.T) {
 				t.Errorf("inspect: %+v, %v, want token %d", status, err, l.Token())
 			}
 			release(t, l)
-			rs.empty(undone, rs.All()...)
+			rs.empty(rs.All()...)
 			if cause := context.Cause(l.Context()); cause != redlock.ErrReleased {
 				t.Errorf("cause %v after release", cause)
 			}
@@ -68,7 +68,7 @@ func TestTokensOnlyGrow(t *testing.T) {
 				last = l.Token()
 				release(t, l)
 				rs.forget("x", away...)
-				rs.empty(undone, rs.All()...)
+				rs.empty(rs.All()...)
 			}
 		})
 	}

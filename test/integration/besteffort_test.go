@@ -72,7 +72,7 @@ func TestRefusalsNameBestEffort(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			urls := []string{url(t)}
-			_, err := openBlank(t, urls, &redlock.Options{NodeTimeout: generous}).Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: slack})
+			_, err := openBlank(t, urls, &redlock.Options{NodeTimeout: generous}).Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: answerTime})
 			if err == nil || !strings.Contains(err.Error(), "Options.BestEffort") || !strings.Contains(err.Error(), "two may hold") {
 				t.Errorf("checked: %v", err)
 			}
@@ -125,8 +125,7 @@ func TestBestEffortOutlastsAFlushAndARestart(t *testing.T) {
 	before := take(t, lk, "x", nil)
 	for _, lose := range []func(){func() { rs.Inject(fault.Flush, 0) }, func() { rs.Inject(fault.RestartEmpty, 0) }} {
 		lose()
-		var after *redlock.Lease
-		within(t, time.Second, "a lock after a loss", func() { after = take(t, lk, "x", nil) })
+		after := take(t, lk, "x", nil)
 		if after.Token() <= before.Token() || !after.TokenByClock() {
 			t.Errorf("token %d after %d, by clock %v", after.Token(), before.Token(), after.TokenByClock())
 		}

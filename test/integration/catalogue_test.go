@@ -33,11 +33,11 @@ func TestACrashLoopCostsNoLease(t *testing.T) {
 	guard := ""
 	for range 4 {
 		rs.Kill(0)
-		within(t, 0, "a lease without the node", func() { release(t, take(t, lk, "x", nil)) })
+		release(t, take(t, lk, "x", nil))
 		rs.Restart(0)
-		within(t, 0, "a lease beside the empty node", func() { release(t, take(t, lk, "x", nil)) })
+		release(t, take(t, lk, "x", nil))
 		guard = rs.inQuarantine(0, guard)
-		within(t, 0, "a lease beside the node in quarantine", func() { release(t, take(t, lk, "x", nil)) })
+		release(t, take(t, lk, "x", nil))
 	}
 	if err := l.Extend(t.Context()); err != nil {
 		t.Errorf("extend: %v", err)
@@ -124,7 +124,7 @@ func TestANodeIsDemotedAndComesBack(t *testing.T) {
 			warm(t, lk)
 			caughtUp(t, lk, 0)
 			demote(rs)
-			within(t, 0, "a lease without the node", func() { warm(t, lk) })
+			warm(t, lk)
 			await.True(t, patience, "the node is unfit", func() bool {
 				s := lk.Nodes(t.Context())[0]
 				return errors.Is(s.Err, redlock.ErrUnfit) && strings.Contains(s.Err.Error(), "replica")
@@ -171,14 +171,14 @@ func TestARefusedWriteIsNoGrant(t *testing.T) {
 			lk := rs.open(&redlock.Options{ConnectWait: 300 * time.Millisecond})
 			warm(t, lk)
 			spoil(rs, 0)
-			within(t, 0, "a lease without a minority", func() { warm(t, lk) })
+			warm(t, lk)
 			spoil(rs, 1)
 			_, err := lk.TryAcquire(t.Context(), "x", nil)
 			is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
 			if !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("%v does not say %s", err, want)
 			}
-			rs.empty(undone, 2)
+			rs.empty(2)
 		})
 	}
 }
@@ -247,7 +247,7 @@ func TestServersThatCannotSaveSaySo(t *testing.T) {
 		rs.Text(i, "CONFIG", "SET", "save", "") // nor would it end otherwise
 	}
 	back(t, lk)
-	rs.empty(undone, rs.All()...)
+	rs.empty(rs.All()...)
 }
 
 // TestNoIDIsUsedTwice, by one process or several.
@@ -309,11 +309,10 @@ func TestDataOfOthersUnderOurKeys(t *testing.T) {
 		_ = rs.Do(i, "RPUSH", key("list"), "data")
 		rs.Text(i, "SET", key("text"), "data")
 	}
+	patient := rs.open(&redlock.Options{ConnectWait: endless})
 	for _, name := range []string{"list", "text"} {
-		within(t, 0, "a refusal", func() {
-			_, err := lk.Acquire(t.Context(), name, nil)
-			is(t, err, []error{redlock.ErrForeignKey}, redlock.ErrHeld)
-		})
+		err := refusal(t, patient, name)
+		is(t, err, []error{redlock.ErrForeignKey}, redlock.ErrHeld)
 	}
 	for i := range 3 {
 		if rs.Text(i, "LINDEX", key("list"), "0") != "data" || rs.Text(i, "GET", key("text")) != "data" {
@@ -356,7 +355,7 @@ func TestABadCounterGivesNoToken(t *testing.T) {
 		if got, err := rs.Do(0, "ZSCORE", counters, shard("x")).AsFloat64(); err != nil || got < bad {
 			t.Errorf("%v was lowered to %v (%v)", bad, got, err)
 		}
-		rs.empty(undone, 0)
+		rs.empty(0)
 	}
 	rs.setCounter(0, "x", last-1)
 	l := take(t, lk, "x", nil)
@@ -430,13 +429,11 @@ func TestAReplicaIsNotWaitedFor(t *testing.T) {
 		follow(replica, 0, rs.Servers[i].Addr())
 		replica.Freeze(0)
 	}
-	within(t, 0, "a lease beside replicas that hang", func() {
-		l := take(t, lk, "x", nil)
-		if err := l.Extend(t.Context()); err != nil {
-			t.Error(err)
-		}
-		release(t, l)
-	})
+	l := take(t, lk, "x", nil)
+	if err := l.Extend(t.Context()); err != nil {
+		t.Error(err)
+	}
+	release(t, l)
 	for _, i := range rs.All() {
 		if n := rs.calls(i, "wait") + rs.calls(i, "waitaof"); n > 0 {
 			t.Errorf("node %d: %d calls waited for replicas", i+1, n)

@@ -134,7 +134,7 @@ func hold(ctx context.Context, lk *redlock.Locker) error {
 		}
 		select { // its timer fires now, before the first call after the pause
 		case <-l.Context().Done():
-		case <-time.After(slack):
+		case <-time.After(patience):
 		}
 		ended := l.Context().Err() != nil
 		err := l.Extend(ctx)

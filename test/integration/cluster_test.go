@@ -14,7 +14,6 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/redisnode"
-	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/redisserver"
@@ -51,7 +50,7 @@ func TestClusterOfOneShard(t *testing.T) {
 	})
 	t.Run("doctor", func(t *testing.T) {
 		t.Parallel()
-		findings, err := doctor(t, open(t, c.urls(), &redlock.Options{Namespace: "doctor"}))
+		findings, err := doctor(t, open(t, c.urls(), &redlock.Options{Namespace: "doctor"}), 0)
 		if err != nil {
 			t.Error(err)
 		}
@@ -158,16 +157,21 @@ func (c realCluster) isOperated(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	release(t, waiter.want(t, patience))
+	release(t, waiter.want(t))
 	release(t, take(t, lk, "kept", nil))
 	is(t, held.Extend(t.Context()), []error{redlock.ErrLost})
 }
 
 func (c realCluster) isFoundWell(t *testing.T) {
+	lk := open(t, c.urls(), &redlock.Options{Namespace: "doctor", MaxTTL: calmTimeout})
 	var findings []redlock.Finding
 	var err error
-	lk := open(t, c.urls(), &redlock.Options{Namespace: "doctor", MaxTTL: calmTimeout})
-	fixture.Undisturbed(func() { findings, err = lk.Doctor(t.Context()) })
+	await.True(t, 3*patience, "doctor reaches all slots in time", func() bool {
+		findings, err = lk.Doctor(t.Context())
+		return !slices.ContainsFunc(findings, func(f redlock.Finding) bool {
+			return f.Check == "reachable" && f.Severity != redlock.SeverityOK
+		})
+	})
 	if err != nil {
 		t.Error(err)
 	}
@@ -298,7 +302,7 @@ func (c realCluster) wakesFromAMovedSlot(t *testing.T) {
 	listening(from, 0)
 	listening(to, 2)
 	release(t, held)
-	release(t, waiter.want(t, patience))
+	release(t, waiter.want(t))
 	isWoken(t, holder, other)
 }
 
@@ -309,7 +313,7 @@ func isWoken(t *testing.T, holder, other *redlock.Locker) {
 		held := take(t, holder, "woken", nil)
 		waiter := standInLine(t, other, "woken", redlock.AcquireOptions{})
 		release(t, held)
-		release(t, waiter.want(t, patience))
+		release(t, waiter.want(t))
 		return waiter.took < beat*3/4
 	})
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -255,7 +254,7 @@ func (w *workload) checkPauses(all []tenure) {
 		from, to := all[i-1].from, all[i].from
 		first, _ := slices.BinarySearchFunc(w.up, from, time.Time.Compare)
 		end, _ := slices.BinarySearchFunc(w.up, to, time.Time.Compare)
-		longest = max(longest, fixture.Between(from, to))
+		longest = max(longest, to.Sub(from))
 		longestUp = max(longestUp, time.Duration(end-first)*turn)
 	}
 	w.t.Logf("%d grants; locks paused for %v at most, and for %v while the cluster was up", len(all), longest, longestUp)

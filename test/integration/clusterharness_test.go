@@ -90,7 +90,7 @@ func (c realCluster) conforms(t *testing.T, url, namespace string, o redisnode.O
 		if err != nil {
 			t.Fatal(err)
 		}
-		config := &quorum.Config{Namespace: namespace, BestEffort: o.BestEffort, Logger: quiet, NodeTimeout: slack}
+		config := &quorum.Config{Namespace: namespace, BestEffort: o.BestEffort, Logger: quiet, NodeTimeout: answerTime}
 		b, err := quorum.New([]quorum.Node{slots[0], slots[1], slots[2]}, config)
 		if err != nil {
 			t.Fatal(err)

@@ -68,7 +68,7 @@ func TestDialAndCredentialsServeEachConnection(t *testing.T) {
 	rs.dialListens(0, true)
 	back(t, lk)
 	release(t, held)
-	release(t, w.want(t, patience))
+	release(t, w.want(t))
 	closeLocker(t, lk)
 	if dials.Load() < before+2 || logins.Load() != dials.Load() {
 		t.Errorf("%d dials, %d of them before the change, and %d logins", dials.Load(), before, logins.Load())
@@ -206,7 +206,7 @@ func TestAFailoverAddressIsFollowedByAWaiter(t *testing.T) {
 		a.move()
 		a.dialListens(0, false)
 		_ = held.Release(t.Context()) // the failover may have ended it
-		next := w.want(t, patience)
+		next := w.want(t)
 		if next.Token() <= held.Token() || a.held(1, "x") == "" {
 			t.Errorf("token %d after %d, or not of the new master", next.Token(), held.Token())
 		}

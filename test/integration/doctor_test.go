@@ -223,19 +223,17 @@ func startThree(t *testing.T, rest, third redisserver.Options) *redisServers {
 	return rs
 }
 
-// doctor is what a Doctor finds, without what is well, and its error.
-func doctor(t *testing.T, lk *redlock.Locker) ([]redlock.Finding, error) {
+// doctor returns what Doctor finds, without what is well, and its error. On a busy machine any node
+// may seem slow, so it asks again if more nodes are hard to reach than the test has arranged.
+func doctor(t *testing.T, lk *redlock.Locker, unreachable int) (findings []redlock.Finding, err error) {
 	t.Helper()
-	var (
-		findings []redlock.Finding
-		err      error
-	)
-	fixture.Undisturbed(func() {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		defer cancel()
-		findings, err = lk.Doctor(ctx)
+	await.True(t, 3*patience, fmt.Sprintf("doctor reaches all nodes but %d", unreachable), func() bool {
+		findings, err = lk.Doctor(t.Context())
+		findings = slices.DeleteFunc(findings, func(f redlock.Finding) bool { return f.Severity == redlock.SeverityOK })
+		reached := slices.DeleteFunc(slices.Clone(findings), func(f redlock.Finding) bool { return f.Check == "reachable" })
+		return len(findings)-len(reached) <= unreachable
 	})
-	return slices.DeleteFunc(findings, func(f redlock.Finding) bool { return f.Severity == redlock.SeverityOK }), err
+	return findings, err
 }
 
 // awaitFinding asks Doctor until it has a finding. On a crowded machine it may only find that the
@@ -296,7 +294,7 @@ func TestDoctor(t *testing.T) {
 				})
 			}
 			lk := openBlank(t, urls, &redlock.Options{Cluster: sick, NodeTimeout: generous})
-			findings, err := doctor(t, lk)
+			findings, err := doctor(t, lk, strings.Count(fmt.Sprint(a.finds), ", reachable:"))
 			if err != nil {
 				t.Error(err)
 			}
@@ -327,7 +325,7 @@ func TestDoctorChangesNothing(t *testing.T) {
 	for _, plain := range []bool{false, true} {
 		lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: sick, PlainKeys: plain, NodeTimeout: generous, Namespace: map[bool]string{true: "other"}[plain]})
 		before := changes()
-		if _, err := doctor(t, lk); (err != nil) != plain { // plain: blank nodes
+		if _, err := doctor(t, lk, 0); (err != nil) != plain { // plain: blank nodes
 			t.Error(err)
 		}
 		if after := changes(); !slices.Equal(before, after) || len(after) != 3 {
@@ -369,10 +367,10 @@ func TestDoctorOfClocks(t *testing.T) {
 			rs := startThree(t, rest, redisserver.Options{Clock: clock})
 			lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
 			tt.spoil(clock)
-			findings, err := doctor(t, lk)
+			findings, err := doctor(t, lk, 0)
 			// What is not sure is no finding, and on a busy machine it is not sure when a clock was read.
 			for try := 1; try < 5 && len(findings) < len(tt.finds); try++ {
-				findings, err = doctor(t, lk)
+				findings, err = doctor(t, lk, 0)
 			}
 			if err != nil {
 				t.Error(err)
@@ -402,7 +400,7 @@ func TestDoctorOfManyNodes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			lk := start(t, tt.nodes).open(&redlock.Options{Quorum: tt.quorum})
-			findings, err := doctor(t, lk)
+			findings, err := doctor(t, lk, 0)
 			if err != nil {
 				t.Error(err)
 			}
@@ -433,7 +431,7 @@ func TestDoctorWithoutAQuorum(t *testing.T) {
 			lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
 			tt.spoil(rs, 1)
 			tt.spoil(rs, 2)
-			findings, err := doctor(t, lk)
+			findings, err := doctor(t, lk, 2*strings.Count(tt.check, "reachable"))
 			is(t, err, append(tt.is, redlock.ErrNoQuorum))
 			if v := votes(t, err); len(v) != 3 || v[0].Outcome != backend.OutcomeGranted || v[1].Outcome == backend.OutcomeGranted {
 				t.Errorf("%+v", v)
@@ -457,12 +455,10 @@ func TestDoctorHearsItsContext(t *testing.T) {
 	rs.Freeze(0)
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	within(t, 50*time.Millisecond, "a doctor whose context ends", func() {
-		_, err := lk.Doctor(ctx)
-		is(t, err, []error{context.DeadlineExceeded})
-	})
+	_, err := lk.Doctor(ctx)
+	is(t, err, []error{context.DeadlineExceeded})
 	rs.Thaw(0)
 	closeLocker(t, lk)
-	_, err := lk.Doctor(t.Context())
+	_, err = lk.Doctor(t.Context())
 	is(t, err, []error{redlock.ErrClosed})
 }

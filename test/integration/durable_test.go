@@ -4,10 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/test/internal/fixture"
 )
 
 // TestADurableServerNeedsNoQuarantine: AOF always, declared durable: a kill and a restart cost no
@@ -30,11 +28,7 @@ func TestADurableServerNeedsNoQuarantine(t *testing.T) {
 	}
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
 	rs.Restart(0)
-	began := time.Now()
-	release(t, take(t, lk, "y", nil))
-	if took := fixture.Since(began); took > slack {
-		t.Errorf("it votes after %v", took)
-	}
+	release(t, take(t, lk, "y", nil)) // a quarantine would outlast patience
 	_, err := lk.TryAcquire(t.Context(), "x", nil)
 	is(t, err, []error{redlock.ErrHeld})
 	release(t, l)

@@ -85,19 +85,19 @@ func TestACacheThatKeepsEvictingSaysSo(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 1, limitedTo("4mb", "volatile-lru")...)
 	lk := rs.open(nil)
-	var refusal error
+	var refused error
 	await.True(t, patience, "the server is unfit", func() bool {
 		for range 32 {
 			rs.Inject(fault.AddCacheEntry, 0)
 		}
 		var l *redlock.Lease
-		if l, refusal = lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: 100 * time.Millisecond}); l != nil {
+		if l, refused = lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: 100 * time.Millisecond}); l != nil {
 			_ = l.Release(t.Context()) // it may have been evicted
 		}
-		return errors.Is(refusal, redlock.ErrUnfit)
+		return errors.Is(refused, redlock.ErrUnfit)
 	})
-	if unfitFor(refusal) != backend.UnfitEviction || !strings.Contains(refusal.Error(), "--best-effort") {
-		t.Error(refusal)
+	if unfitFor(refused) != backend.UnfitEviction || !strings.Contains(refused.Error(), "--best-effort") {
+		t.Error(refused)
 	}
 	take(t, openBlank(t, rs.URLs(), &redlock.Options{BestEffort: true}), "y", nil)
 }

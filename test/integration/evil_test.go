@@ -82,7 +82,7 @@ func TestAReleaseThatTheServerRefuses(t *testing.T) {
 		t.Errorf("it is not said that a key may remain, or why: %v", err)
 	}
 	refusing.Store(false)
-	rs.empty(patience, rs.All()...)
+	rs.empty(rs.All()...)
 }
 
 // isRelease reports whether a script call consists of a release.

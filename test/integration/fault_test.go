@@ -52,25 +52,19 @@ func TestFaultsOfNodes(t *testing.T) {
 			await.True(t, patience, "all nodes know us", func() bool { return len(fitNodes(lk)) == 5 })
 
 			heal := f(rs, 3, 4)
-			within(t, time.Second, "a cycle without a minority", func() {
-				l := take(t, lk, "minority", &redlock.AcquireOptions{TTL: longTTL})
-				if err := l.Extend(t.Context()); err != nil {
-					t.Errorf("extend: %v", err)
-				}
-				release(t, l)
-			})
+			l := take(t, lk, "minority", &redlock.AcquireOptions{TTL: longTTL})
+			if err := l.Extend(t.Context()); err != nil {
+				t.Errorf("extend: %v", err)
+			}
+			release(t, l)
 			undo := f(rs, 2)
-			within(t, 2*time.Second, "an attempt without a majority", func() {
-				_, err := lk.TryAcquire(t.Context(), "majority", &redlock.AcquireOptions{TTL: longTTL})
-				is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld, context.DeadlineExceeded)
-			})
-			rs.empty(undone, 0, 1)
+			_, err := lk.TryAcquire(t.Context(), "majority", &redlock.AcquireOptions{TTL: longTTL})
+			is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld, context.DeadlineExceeded)
+			rs.empty(0, 1)
 			undo()
 			heal()
-			within(t, 10*time.Second, "a cycle afterwards", func() {
-				release(t, take(t, lk, "majority", &redlock.AcquireOptions{TTL: longTTL}))
-			})
-			rs.empty(undone+5*time.Second, rs.All()...)
+			release(t, take(t, lk, "majority", &redlock.AcquireOptions{TTL: longTTL}))
+			rs.empty(rs.All()...)
 		})
 	}
 }
@@ -151,7 +145,7 @@ func TestThrottledServers(t *testing.T) {
 			_ = l.Release(context.Background()) // may not be confirmed in time
 		})
 		stop()
-		rs.empty(undone+5*time.Second, rs.All()...)
+		rs.empty(rs.All()...)
 	}
 }
 
@@ -262,7 +256,7 @@ func TestAResetAmidAPipelineLeavesNothing(t *testing.T) {
 			}
 		}
 	}
-	rs.empty(undone, rs.All()...)
+	rs.empty(rs.All()...)
 }
 
 // An acquire that the network held back is followed by its release on the same
@@ -279,8 +273,8 @@ func TestAHeldBackAcquireIsUndone(t *testing.T) {
 		t.Error("an acquire is under way somewhere, and MayBeHeld says no")
 	}
 	rs.SetMode(faultproxy.ToServer, faultproxy.Pass, 0, 1)
-	within(t, 2*time.Second, "the next lease", func() { back(t, lk) })
-	rs.empty(undone, rs.All()...)
+	back(t, lk)
+	rs.empty(rs.All()...)
 }
 
 // Names that are free leave nothing but a bounded number of counters,
@@ -301,7 +295,7 @@ func TestFreeNamesLeaveNothingAtScale(t *testing.T) {
 	if again.Token() <= first.Token() {
 		t.Errorf("token %d after %d", again.Token(), first.Token())
 	}
-	rs.empty(undone, 0)
+	rs.empty(0)
 	keys, err := rs.Do(0, "DBSIZE").AsInt64()
 	if err != nil || keys != 5 {
 		t.Errorf("%d keys, want the guard, the process, its evictions, the counters and the record of the clock (%v)", keys, err)

@@ -72,7 +72,7 @@ func TestUnfitReasonsOfServers(t *testing.T) {
 func newcomers(t *testing.T, urls []string, refused func(*redlock.Locker) bool) {
 	t.Helper()
 	await.True(t, patience, "a new client is refused", func() bool {
-		lk := openBlank(t, urls, &redlock.Options{NodeTimeout: generous})
+		lk := openBlank(t, urls, &redlock.Options{NodeTimeout: generous, ConnectWait: endless})
 		defer closeLocker(t, lk)
 		return refused(lk)
 	})
@@ -186,12 +186,12 @@ func TestALostRightToPublish(t *testing.T) {
 	rs.deny("u", "-publish")
 	release(t, held)
 	for left := len(waits); left > 0; left-- {
-		await.True(t, time.Second+slack, fmt.Sprintf("one of %d is served", left), func() bool {
+		await.True(t, patience, fmt.Sprintf("one of %d is served", left), func() bool {
 			for i, w := range waits {
 				select {
 				case <-w.done:
 					waits = append(waits[:i:i], waits[i+1:]...)
-					release(t, w.want(t, slack))
+					release(t, w.want(t))
 					return true
 				default:
 				}
@@ -235,7 +235,7 @@ func TestALineThatCannotBeUsed(t *testing.T) {
 
 			var err error
 			newcomers(t, urls, func(late *redlock.Locker) bool {
-				within(t, 0, "refusing", func() { _, err = late.Acquire(t.Context(), "y", nil) })
+				err = refusal(t, late, "y")
 				return err != nil
 			})
 			is(t, err, []error{redlock.ErrNotPermitted, redlock.ErrUnfit}, redlock.ErrHeld)

@@ -151,7 +151,7 @@ func TestNoRivalWhileANodeForgets(t *testing.T) {
 			early := rs.open(rival) // knows the node from before
 			warm(t, early)
 			await.True(t, patience, "all nodes know us", func() bool { return len(fitNodes(early)) == 5 })
-			rs.empty(undone, rs.All()...)
+			rs.empty(rs.All()...)
 			var before any
 			if way.before != nil {
 				before = way.before(rs, 2)

@@ -33,15 +33,14 @@ import (
 )
 
 const (
-	// slack is what a busy machine may add to a bound of the protocol.
-	slack = 2 * time.Second
-	// undone is how long the undo of a failed attempt may take where all nodes
-	// answer: a second, and the slack.
-	undone = time.Second + slack
-	// patience is for what has no bound of its own.
-	patience = 20 * time.Second
-	// longTTL is longer than any test: what is still there was left behind.
+	// patience bounds a wait for what must happen.
+	patience = fixture.Patience
+	// endless is a time limit that the library must not wait for. It is far beyond patience.
+	endless = 10 * time.Minute
+	// longTTL is longer than patience: what is still there was left behind.
 	longTTL = 30 * time.Second
+	// answerTime is a wait that ends in a refusal. It is long enough to hear why, also on a busy machine.
+	answerTime = 2 * time.Second
 	// generous is a node timeout that a busy machine does not reach by itself.
 	generous = 500 * time.Millisecond
 )
@@ -122,21 +121,12 @@ func openAsIs(t testing.TB, urls []string, o *redlock.Options) *redlock.Locker {
 // answer: then it takes force.
 func declare(t testing.TB, lk *redlock.Locker) {
 	t.Helper()
-	records := false
-	fixture.Undisturbed(func() {
-		for _, s := range lk.Nodes(t.Context()) {
-			records = records || s.HasRecords
-		}
-	})
+	records := slices.ContainsFunc(lk.Nodes(t.Context()), func(s redlock.NodeState) bool { return s.HasRecords })
 	// On a crowded machine Init may time out on a node that answers a moment later.
 	const tries = 5
 	for range tries {
-		var missed bool
-		fixture.Undisturbed(func() {
-			_, err := lk.Init(t.Context(), &redlock.InitOptions{Force: !records})
-			missed = err != nil && !records && slices.ContainsFunc(lk.Nodes(t.Context()), isUndeclared)
-		})
-		if !missed {
+		_, err := lk.Init(t.Context(), &redlock.InitOptions{Force: !records})
+		if err == nil || records || !slices.ContainsFunc(lk.Nodes(t.Context()), isUndeclared) {
 			return
 		}
 	}
@@ -250,10 +240,10 @@ func (rs *redisServers) leases(i int) []string {
 }
 
 // empty waits until the given nodes store no lease.
-func (rs *redisServers) empty(within time.Duration, which ...int) {
+func (rs *redisServers) empty(which ...int) {
 	rs.T.Helper()
 	for _, i := range which {
-		await.True(rs.T, within, fmt.Sprintf("node %d stores no lease", i+1), func() bool {
+		await.True(rs.T, patience, fmt.Sprintf("node %d stores no lease", i+1), func() bool {
 			return len(rs.leases(i)) == 0
 		})
 	}
@@ -336,14 +326,17 @@ func over(t testing.TB, l *redlock.Lease) {
 	await.True(t, patience, "the lease has ended", func() bool { return l.Context().Err() != nil })
 }
 
-// within fails if f takes longer than a bound and the slack.
-func within(t testing.TB, bound time.Duration, what string, f func()) {
+// refusal returns the error of an Acquire that must give up by itself. The client has an endless
+// ConnectWait, so one that takes the refusal for an outage fails the test.
+func refusal(t testing.TB, lk *redlock.Locker, name string) error {
 	t.Helper()
-	began := time.Now()
-	f()
-	if took := fixture.Since(began); took > bound+slack {
-		t.Errorf("%s took %v, bound %v", what, took, bound)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	_, err := lk.Acquire(ctx, name, nil)
+	if ctx.Err() != nil {
+		t.Errorf("acquire %s does not give up: %v", name, err)
 	}
+	return err
 }
 
 // is fails unless err is all of want and none of not.

@@ -119,14 +119,14 @@ func TestReplicaForAMoment(t *testing.T) {
 	rs.Text(0, "REPLICAOF", host, port)
 	rs.Text(0, "REPLICAOF", "NO", "ONE")
 
-	ctx, cancel := context.WithTimeout(t.Context(), slack)
+	ctx, cancel := context.WithTimeout(t.Context(), answerTime)
 	defer cancel()
 	_, err := lk.TryAcquire(ctx, "x", nil)
 	is(t, err, []error{redlock.ErrQuarantined})
 	if now := connected(rs); !slices.Contains(now, connections[0]) {
 		t.Errorf("the connection %s did not live through it: %v", connections[0], now)
 	}
-	rs.empty(undone, 0)
+	rs.empty(0)
 }
 
 // connected returns the ids of the first node's connections, without those of the test.

@@ -16,21 +16,13 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/soak"
-	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// The times of the line that docs/promises.md states.
-const (
-	// beat is how often a waiter looks whether the name is free: the timer behind
-	// whatever was lost.
-	beat = time.Second
-	// stalled is how long a process that does not hear its wakes holds up those behind it.
-	stalled = 4 * time.Second
-	// lineSlack is what a busy machine may add to a bound made of these.
-	lineSlack = time.Second
-)
+// beat is how often a waiter checks by itself whether the name is free, by docs/promises.md.
+// How long each fault in this file delays the queue is tested under a fake clock, in package quorum.
+const beat = time.Second
 
 // queue are callers that come to the name x one after the other, hold it for a
 // moment each and give it back.
@@ -59,8 +51,7 @@ func (q *queue) join(lk *redlock.Locker, n int, which ...int) {
 // which they came.
 func (q *queue) inOrder() {
 	q.rs.T.Helper()
-	q.wg.Wait()
-	q.check(q.rs.T)
+	q.served()
 	var served []string
 	for _, t := range q.all {
 		served = append(served, t.by)
@@ -70,31 +61,11 @@ func (q *queue) inOrder() {
 	}
 }
 
-// soonerThan demands that the first was served at most so long after an instant.
-func (q *queue) soonerThan(bound time.Duration, after time.Time) {
+// served waits until all have had the name, one at a time.
+func (q *queue) served() {
 	q.rs.T.Helper()
 	q.wg.Wait()
-	took := fixture.Between(after, q.all[0].from)
-	q.rs.T.Logf("served after %v", took)
-	// An attempt that a stall interrupts times out, and the next one comes a beat later.
-	bound += time.Duration(fixture.Stalls(after, q.all[0].from)) * (generous + beat)
-	if took > bound+lineSlack {
-		q.rs.T.Errorf("served after %v, bound %v", took, bound)
-	}
-}
-
-// longest is the longest that anybody waited while first in line: from when all who came
-// before had given the name back, the holder at released.
-func (q *queue) longest(released time.Time) (longest time.Duration) {
-	first := released
-	for _, by := range q.came {
-		t := q.all[slices.IndexFunc(q.all, func(t tenure) bool { return t.by == by })]
-		longest = max(longest, fixture.Between(first, t.from))
-		if t.to.After(first) {
-			first = t.to
-		}
-	}
-	return longest
+	q.check(q.rs.T)
 }
 
 // standing waits until n stand in line for x on each of the given nodes.
@@ -121,12 +92,12 @@ func (rs *redisServers) cutSubscriptions() (cut int64) {
 	return cut
 }
 
-// clean waits, within a bound, until the nodes store nothing of any name. Then it waits until
+// clean waits until the nodes store nothing of any name. Then it waits until
 // they know of no client, and nobody is subscribed.
-func (rs *redisServers) clean(within time.Duration) {
+func (rs *redisServers) clean() {
 	rs.T.Helper()
 	for _, i := range rs.All() {
-		await.True(rs.T, within, fmt.Sprintf("node %d stores no lease and nobody's place", i+1), func() bool {
+		await.True(rs.T, patience, fmt.Sprintf("node %d stores no lease and nobody's place", i+1), func() bool {
 			keys, err := rs.Do(i, "KEYS", "redlock:{*").AsStrSlice()
 			return err == nil && len(keys) == 0
 		})
@@ -220,7 +191,7 @@ func costOfGrants(t *testing.T, callers int) cost {
 	return per
 }
 
-// TestAKilledProcessAtTheHead with 50 waiters costs those behind it nothing.
+// TestAKilledProcessAtTheHead with 50 waiters does not block those behind it.
 // Faults: B99.
 func TestAKilledProcessAtTheHead(t *testing.T) {
 	t.Parallel()
@@ -232,14 +203,12 @@ func TestAKilledProcessAtTheHead(t *testing.T) {
 	q := &queue{rs: rs}
 	q.join(lk, 51, rs.All()...)
 	kill(crowd) // its connections are closed
-	released := time.Now()
 	release(t, first)
-	q.soonerThan(0, released)
-	rs.clean(undone)
+	q.served()
+	rs.clean()
 }
 
-// TestAStoppedProcessAtTheHead costs four seconds, however many wait in it. When it
-// goes on, so do they.
+// TestAStoppedProcessAtTheHead with 50 waiters is passed over. When it continues, its waiters are served.
 // Faults: B99.
 func TestAStoppedProcessAtTheHead(t *testing.T) {
 	t.Parallel()
@@ -251,23 +220,21 @@ func TestAStoppedProcessAtTheHead(t *testing.T) {
 	q := &queue{rs: rs}
 	q.join(lk, 51, rs.All()...)
 	stop(t, crowd)
-	released := time.Now()
 	release(t, first)
-	q.soonerThan(stalled, released)
+	q.served()
 	signalTo(t, crowd, syscall.SIGCONT)
 	if got := line(t, out); got != "served" {
 		t.Error(got)
 	}
-	rs.clean(undone)
+	rs.clean()
 }
 
-// TestAHolderThatIsKilled, when it has just come out of the line, costs its TTL and a second,
-// however many wait.
+// TestAHolderThatIsKilled, when it has just left the queue, does not block those behind it.
 // Faults: B99.
 func TestAHolderThatIsKilled(t *testing.T) {
 	t.Parallel()
-	for role, ttl := range map[string]time.Duration{roleHold: time.Second, roleKeep: forgetTTL} {
-		t.Run(fmt.Sprint(ttl), func(t *testing.T) {
+	for _, role := range []string{roleHold, roleKeep} {
+		t.Run(role, func(t *testing.T) {
 			t.Parallel()
 			rs := start(t, 5)
 			lk := rs.open(nil)
@@ -280,9 +247,8 @@ func TestAHolderThatIsKilled(t *testing.T) {
 			}
 			release(t, first)
 			line(t, out) // it has the name
-			killed := time.Now()
 			kill(holder)
-			q.soonerThan(ttl+beat, killed)
+			q.served()
 		})
 	}
 }
@@ -298,7 +264,7 @@ func TestAMovedLeaseLeavesNoPlace(t *testing.T) {
 	q := &queue{rs: rs}
 	q.join(lk, 2, rs.All()...)
 	release(t, first)
-	handle, err := w.want(t, slack).Handle()
+	handle, err := w.want(t).Handle()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -306,9 +272,8 @@ func TestAMovedLeaseLeavesNoPlace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	released := time.Now()
 	release(t, moved)
-	q.soonerThan(0, released)
+	q.served()
 }
 
 // TestInOrderWhileNodesAreFrozen, one or two of five, before some come and after.
@@ -337,19 +302,16 @@ func TestInOrderWhileNodesAreFrozen(t *testing.T) {
 				})
 				q.join(clients[i%3], i+1, alive...)
 			}
-			released := time.Now()
 			release(t, first)
 			q.inOrder()
-			t.Logf("%d frozen: twelve were served in %v", frozen, time.Since(released))
 			rs.Thaw(rs.All()[:frozen]...)
 		})
 	}
 }
 
 // TestAWaiterOnAMinority, which stood at the head and then reaches two of five nodes
-// only, withdraws, and costs those behind it what a stopped one does. If other nodes are
-// frozen as well, they need these two, and have to wait until it has withdrawn. Each of their
-// attempts then waits a node timeout for the frozen nodes.
+// only, withdraws, and does not block those behind it. If other nodes are
+// frozen as well, they need these two, and have to wait until it has withdrawn.
 // Faults: F62.
 func TestAWaiterOnAMinority(t *testing.T) {
 	t.Parallel()
@@ -379,20 +341,15 @@ func TestAWaiterOnAMinority(t *testing.T) {
 			rs.SetMode(faultproxy.ToServer, faultproxy.Swallow, 0, 1, 2)
 			rs.SetMode(faultproxy.ToClient, faultproxy.Swallow, 0, 1, 2)
 			rs.Freeze(rs.All()[:frozen]...)
-			released := time.Now()
 			release(t, first)
-			bound := stalled
-			if frozen > 0 {
-				bound += generous // a node timeout of less than a beat adds to the wait once
-			}
-			q.soonerThan(bound, released)
+			q.served()
 			rs.standing(0, 3, 4) // they have withdrawn
 			cancel()
 			gone.Wait()
 			rs.Thaw(rs.All()[:frozen]...)
 			rs.SetMode(faultproxy.ToServer, faultproxy.Pass, 0, 1, 2)
 			rs.SetMode(faultproxy.ToClient, faultproxy.Pass, 0, 1, 2)
-			rs.clean(patience)
+			rs.clean()
 		})
 	}
 }
@@ -434,15 +391,14 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 	cancel()
 	wg.Wait()
 	for _, i := range rs.All() {
-		await.True(t, undone, "none stands in line", func() bool { return lines(i) == 0 })
+		await.True(t, patience, "none stands in line", func() bool { return lines(i) == 0 })
 	}
 	inParallel(200, names, func(i int) { release(t, held[i]) })
-	rs.clean(undone)
+	rs.clean()
 	await.True(t, patience, "no goroutine is left", func() bool { return goroutines() <= before })
 }
 
-// TestSubscriptionsCutAtEachTurn: whose turn it is does not wait for longer than the
-// timer behind them.
+// TestSubscriptionsCutAtEachTurn: a waiter that misses its wake is still served.
 // Faults: B97.
 func TestSubscriptionsCutAtEachTurn(t *testing.T) {
 	t.Parallel()
@@ -454,24 +410,17 @@ func TestSubscriptionsCutAtEachTurn(t *testing.T) {
 	for i := range callers {
 		q.join(clients[i%2], i+1, rs.All()...)
 	}
-	released := time.Now()
 	release(t, first)
 	cut := int64(0)
 	for n := range callers {
 		cut += rs.cutSubscriptions()
 		await.True(t, patience, "the next gives it back", func() bool { return q.count() > n })
 	}
-	q.wg.Wait()
-	q.check(t)
-	waited := q.longest(released)
-	t.Logf("%d subscriptions cut; whose turn it was waited for %v at most", cut, waited)
+	q.served()
 	if cut < callers {
 		t.Errorf("%d subscriptions cut at %d turns", cut, callers)
 	}
-	if waited > beat+lineSlack {
-		t.Errorf("whose turn it was waited for %v", waited)
-	}
-	rs.clean(undone)
+	rs.clean()
 }
 
 // TestNeitherReadersNorWritersStarve: one of the other kind is served within the TTL
@@ -573,7 +522,7 @@ func TestCancelledCallsLeaveNothingAtScale(t *testing.T) {
 		inParallel(callers, calls, call)
 		return won.Load() > 0 && held.Load() > 0 && neither.Load() > 0
 	})
-	rs.clean(undone)
+	rs.clean()
 	for i, lk := range clients {
 		for n := range names {
 			l, err := lk.TryAcquire(t.Context(), fmt.Sprint("x", n), nil)

@@ -50,7 +50,7 @@ func TestAnyNameCanBeLocked(t *testing.T) {
 	for _, l := range leases {
 		release(t, l)
 	}
-	rs.empty(undone, rs.All()...)
+	rs.empty(rs.All()...)
 }
 
 // TestPlainKeys excludes, and is excluded by, clients that know nothing of us.
@@ -58,7 +58,7 @@ func TestAnyNameCanBeLocked(t *testing.T) {
 func TestPlainKeys(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
-	lk := rs.open(&redlock.Options{PlainKeys: true})
+	lk := rs.open(&redlock.Options{PlainKeys: true, ConnectWait: endless})
 	l := take(t, lk, "job", nil)
 	for _, i := range rs.All() {
 		await.True(t, patience, "the lease is on every node", func() bool { return rs.Text(i, "GET", "job") != "" })
@@ -68,7 +68,7 @@ func TestPlainKeys(t *testing.T) {
 	}
 	release(t, l)
 	for _, i := range rs.All() {
-		await.True(t, undone, "the key is gone", func() bool { return rs.Text(i, "SET", "job", "other", "NX", "PX", "30000") == "OK" })
+		await.True(t, patience, "the key is gone", func() bool { return rs.Text(i, "SET", "job", "other", "NX", "PX", "30000") == "OK" })
 	}
 	_, err := lk.TryAcquire(t.Context(), "job", nil)
 	is(t, err, []error{redlock.ErrHeld})
@@ -86,10 +86,8 @@ func TestPlainKeys(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"settings", "hash"} {
-		within(t, time.Second, "a key that never goes away", func() {
-			_, err := lk.Acquire(t.Context(), name, nil)
-			is(t, err, []error{redlock.ErrForeignKey}, redlock.ErrNoQuorum)
-		})
+		err := refusal(t, lk, name)
+		is(t, err, []error{redlock.ErrForeignKey}, redlock.ErrNoQuorum)
 		is(t, lk.Break(t.Context(), name, &redlock.BreakOptions{Now: true}), []error{redlock.ErrForeignKey})
 	}
 	for _, i := range rs.All() {
@@ -124,7 +122,7 @@ func TestLeasesAreKeptWithoutMemory(t *testing.T) {
 		t.Errorf("%v does not say why", err)
 	}
 	release(t, l)
-	rs.empty(undone, rs.All()...)
+	rs.empty(rs.All()...)
 	limit("0")
 	back(t, lk)
 }
@@ -176,7 +174,7 @@ func TestAFlappingConnection(t *testing.T) {
 	}
 	stop()
 	working.Wait()
-	rs.empty(undone, rs.All()...)
+	rs.empty(rs.All()...)
 	closeLocker(t, lk) // which delivers the last events
 	if n := events.count(redlock.EventLost, ""); n > 0 {
 		t.Errorf("%d leases were lost", n)
@@ -231,5 +229,5 @@ func TestDoubledRequestsAreHarmless(t *testing.T) {
 		double(0)
 		release(t, l)
 	}
-	rs.empty(undone, rs.All()...)
+	rs.empty(rs.All()...)
 }

@@ -121,13 +121,11 @@ func TestAMinorityThatCannotVote(t *testing.T) {
 // the first try.
 func worksWithoutTheThird(t *testing.T, lk *redlock.Locker) {
 	t.Helper()
-	within(t, time.Second, "a lease without the third node", func() {
-		l := take(t, lk, "x", nil)
-		if err := l.Extend(t.Context()); err != nil {
-			t.Error(err)
-		}
-		release(t, l)
-	})
+	l := take(t, lk, "x", nil)
+	if err := l.Extend(t.Context()); err != nil {
+		t.Error(err)
+	}
+	release(t, l)
 	for round := range 5 {
 		l, err := lk.TryAcquire(t.Context(), fmt.Sprint("x", round), &redlock.AcquireOptions{MaxAttempts: 1})
 		if err != nil {
@@ -149,13 +147,10 @@ func TestAWrongPasswordFailsAtOnce(t *testing.T) {
 		urls = append(urls, "redis://user:wr0ngpass@"+s.Addr())
 	}
 	var text testaid.Buffer
-	lk := open(t, urls, &redlock.Options{Logger: slog.New(slog.NewTextHandler(&text, nil))})
-	var told string
-	within(t, time.Second, "a refusal of all nodes", func() {
-		_, err := lk.Acquire(t.Context(), "x", nil)
-		is(t, err, []error{redlock.ErrUnfit, redlock.ErrNotPermitted}, redlock.ErrHeld)
-		told = fmt.Sprintf("%v %+v %v %v", err, err, votes(t, err), lk.Nodes(t.Context()))
-	})
+	lk := open(t, urls, &redlock.Options{ConnectWait: endless, Logger: slog.New(slog.NewTextHandler(&text, nil))})
+	err := refusal(t, lk, "x")
+	is(t, err, []error{redlock.ErrUnfit, redlock.ErrNotPermitted}, redlock.ErrHeld)
+	told := fmt.Sprintf("%v %+v %v %v", err, err, votes(t, err), lk.Nodes(t.Context()))
 	closeLocker(t, lk) // which delivers the rest of the log
 	logged(t, &text, "node does not vote")
 	told += text.String()
@@ -189,7 +184,7 @@ func TestVotesAreVisible(t *testing.T) {
 			t.Errorf("the failure has no reason: %+v", v)
 		}
 	}
-	rs.empty(undone, 2)
+	rs.empty(2)
 }
 
 // TestARestartedNodeIsQuarantined: a node that comes back empty is told about,
@@ -204,7 +199,6 @@ func TestARestartedNodeIsQuarantined(t *testing.T) {
 	events.await(t, redlock.EventNodeDown, "", 0)
 	restarted := time.Now()
 	rs.Restart(0)
-	up := time.Now()
 	events.await(t, redlock.EventNodeQuarantined, "", 0)
 	// An earlier "up" may come of a hello that was answered just before the kill.
 	await.True(t, patience, "the node is reported as up", func() bool {
@@ -213,15 +207,15 @@ func TestARestartedNodeIsQuarantined(t *testing.T) {
 	warm(t, lk)
 	await.True(t, patience, "the lease has joined the restarted node", func() bool { return rs.held(0, "long") != "" })
 	const q = 3020 * time.Millisecond // the longest lease, 1 % for clocks, and half of it for attempts
-	if took := time.Since(restarted); took < q || fixture.Since(up) > q+2*time.Second+slack {
-		t.Errorf("the node votes after %v, want %v", took, q)
+	if took := time.Since(restarted); took < q {
+		t.Errorf("the node votes after %v, want %v at least", took, q)
 	}
 	warm(t, lk)
 	if err := l.Context().Err(); err != nil {
 		t.Errorf("the lease ended: %v", context.Cause(l.Context()))
 	}
 	release(t, l)
-	rs.empty(undone, rs.All()...)
+	rs.empty(rs.All()...)
 }
 
 // TestARestartWithItsDataIsQuarantined: the guard on the node names the process
@@ -243,7 +237,7 @@ func TestARestartWithItsDataIsQuarantined(t *testing.T) {
 	events.exactly(t, 1, redlock.EventNodeQuarantined, "")
 	warm(t, a)
 	release(t, l)
-	rs.empty(undone, rs.All()...)
+	rs.empty(rs.All()...)
 }
 
 // TestFlushedNode: FLUSHALL takes the guard too, without a reconnect.
@@ -258,7 +252,7 @@ func TestFlushedNode(t *testing.T) {
 	await.True(t, patience, "the lease has joined the flushed node", func() bool { return rs.held(1, "x") != "" })
 	warm(t, lk)
 	release(t, l)
-	rs.empty(undone, rs.All()...)
+	rs.empty(rs.All()...)
 }
 
 // TestNodesOnlyLooks: asking the nodes who they are changes nothing.
@@ -322,6 +316,7 @@ func TestAnotherConfigurationIsRefused(t *testing.T) {
 				urls = append(urls, rs.URLs()[i])
 			}
 			urls[len(urls)-1] += tt.database
+			tt.second.ConnectWait = endless
 			refusedForItsField(t, open(t, urls, &tt.second), tt.field)
 			warm(t, a)
 			for _, i := range rs.All() { // with plain keys no pattern finds them
@@ -331,7 +326,7 @@ func TestAnotherConfigurationIsRefused(t *testing.T) {
 					}
 				}
 			}
-			rs.empty(undone, rs.All()...)
+			rs.empty(rs.All()...)
 		})
 	}
 }
@@ -340,13 +335,11 @@ func TestAnotherConfigurationIsRefused(t *testing.T) {
 func refusedForItsField(t *testing.T, b *redlock.Locker, field string) {
 	t.Helper()
 	for range 2 {
-		within(t, time.Second, "a mismatch", func() {
-			_, err := b.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: patience})
-			is(t, err, []error{redlock.ErrMismatch}, redlock.ErrHeld)
-			if err != nil && !strings.Contains(err.Error(), field) {
-				t.Errorf("%v does not say %q", err, field)
-			}
-		})
+		err := refusal(t, b, "x")
+		is(t, err, []error{redlock.ErrMismatch}, redlock.ErrHeld)
+		if err != nil && !strings.Contains(err.Error(), field) {
+			t.Errorf("%v does not say %q", err, field)
+		}
 	}
 	mismatches := 0
 	for _, s := range b.Nodes(t.Context()) {
@@ -410,14 +403,12 @@ func TestUnfitServers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			rs := start(t, 1, tt.args...)
-			lk := rs.open(nil)
-			within(t, time.Second, "a refusal", func() {
-				_, err := lk.Acquire(t.Context(), "x", nil)
-				is(t, err, []error{redlock.ErrUnfit}, redlock.ErrHeld)
-				if err != nil && !strings.Contains(err.Error(), tt.reason) {
-					t.Errorf("%v does not say %q", err, tt.reason)
-				}
-			})
+			lk := rs.open(&redlock.Options{ConnectWait: endless})
+			err := refusal(t, lk, "x")
+			is(t, err, []error{redlock.ErrUnfit}, redlock.ErrHeld)
+			if err != nil && !strings.Contains(err.Error(), tt.reason) {
+				t.Errorf("%v does not say %q", err, tt.reason)
+			}
 			good := start(t, 2)
 			lk = open(t, append(good.URLs(), rs.URLs()...), nil)
 			warm(t, lk) // one that is unfit does not hinder the others

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/testkit/await"
@@ -24,11 +25,12 @@ func TestAStoppedHolderKnowsItsLoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	stop(t, holder)
+	stopped := time.Now()
 	l := take(t, rival, "x", &redlock.AcquireOptions{TTL: longTTL})
 	if uint64(l.Token()) <= first {
 		t.Errorf("token %d after %d", l.Token(), first)
 	}
-	pass(3 * slack / 2) // three TTLs since the stop
+	pass(2*time.Second - time.Since(stopped)) // the holder takes a gap of this length for the stop
 	signalTo(t, holder, syscall.SIGCONT)
 	if got := line(t, out); got != "true true true" {
 		t.Errorf("context ended by itself, ErrLost, deadline passed: %s", got)

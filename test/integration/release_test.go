@@ -132,7 +132,7 @@ func TestOwnershipIsTheHandle(t *testing.T) {
 	if err := <-released; err != nil {
 		t.Error(err)
 	}
-	rs.empty(undone, rs.All()...)
+	rs.empty(rs.All()...)
 
 	l = take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
 	handle, err := l.Handle()
@@ -145,7 +145,7 @@ func TestOwnershipIsTheHandle(t *testing.T) {
 	if _, err := fmt.Sscan(line(t, out), &token); err != nil || token <= uint64(l.Token()) {
 		t.Errorf("the other process has token %d, %v, after %d", token, err, l.Token())
 	}
-	rs.empty(undone+slack, rs.All()...)
+	rs.empty(rs.All()...)
 	_, err = lk.Resume(t.Context(), handle, nil)
 	is(t, err, []error{redlock.ErrLost}, redlock.ErrHeld)
 	if strings.Contains(fmt.Sprint(err), handle) {
@@ -178,12 +178,10 @@ func TestCloseFreesAll(t *testing.T) {
 				await.True(t, patience, "all are on every node", func() bool { return len(rs.leases(i)) == leases })
 			}
 			disturb(rs)
-			within(t, time.Second, "close", func() {
-				// A release that met an error is repeated, but its result is known.
-				if err := lk.Close(context.Background()); err != nil && name != "all connections were cut" {
-					t.Errorf("close: %v", err)
-				}
-			})
+			// A release that met an error is repeated, but its result is known.
+			if err := lk.Close(context.Background()); err != nil && name != "all connections were cut" {
+				t.Errorf("close: %v", err)
+			}
 			for _, i := range rs.All() {
 				if left := len(rs.leases(i)); left > 0 {
 					t.Errorf("close left %d leases on node %d", left, i+1)
@@ -251,7 +249,11 @@ func TestCloseWaitsForBodies(t *testing.T) {
 	if err := <-closed; err != nil {
 		t.Errorf("close: %v", err)
 	}
-	rs.empty(0, rs.All()...)
+	for _, i := range rs.All() {
+		if left := rs.leases(i); len(left) > 0 {
+			t.Errorf("close has left %q on node %d", left, i+1)
+		}
+	}
 }
 
 // TestCloseIsBounded: a body that does not end keeps its lease, and Close says so.
@@ -272,9 +274,7 @@ func TestCloseIsBounded(t *testing.T) {
 	rs.reached("x", 0)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	within(t, 100*time.Millisecond, "close", func() {
-		is(t, lk.Close(ctx), []error{context.DeadlineExceeded})
-	})
+	is(t, lk.Close(ctx), []error{context.DeadlineExceeded})
 	if rs.held(0, "x") == "" {
 		t.Error("the name was freed under the body")
 	}
@@ -311,7 +311,7 @@ func TestCloseDuringAcquires(t *testing.T) {
 		closeLocker(t, lk)
 		wg.Wait()
 	}
-	rs.empty(undone, rs.All()...)
+	rs.empty(rs.All()...)
 }
 
 // TestReleaseWhoseReplyWasCut: the release is repeated, finds nothing, and that
@@ -329,5 +329,5 @@ func TestReleaseWhoseReplyWasCut(t *testing.T) {
 		release(t, l)
 		rs.SetRoundTrip(0, 1)
 	}
-	rs.empty(undone, 0, 1)
+	rs.empty(0, 1)
 }

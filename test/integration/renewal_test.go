@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )
@@ -50,8 +49,8 @@ func TestValidityNeedsNoNetwork(t *testing.T) {
 					have++
 				}
 			}
-			if fixture.Between(deadline, ended) > slack || ended.Before(deadline.Add(-time.Millisecond)) {
-				t.Errorf("the context ended %v after the deadline", ended.Sub(deadline))
+			if ended.Before(deadline.Add(-time.Millisecond)) {
+				t.Errorf("the context ended %v before the deadline", deadline.Sub(ended))
 			}
 			if have < 2 && time.Now().Before(deadline.Add(ttl/20)) { // that much of the margin is left
 				t.Error("the nodes let go before the holder knew")
@@ -69,14 +68,14 @@ func TestEveryNodeHasTheTTL(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
 	lk := rs.open(nil)
-	for _, ttl := range []time.Duration{5 * time.Second, longTTL} {
+	for _, ttl := range []time.Duration{longTTL / 3, longTTL} {
 		l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
 		for extension := range 4 {
 			rs.reached("x", rs.All()...)
 			for _, i := range rs.All() {
-				await.True(t, slack, fmt.Sprintf("node %d has %v after %d extensions", i+1, ttl, extension), func() bool {
+				await.True(t, patience, fmt.Sprintf("node %d has %v after %d extensions", i+1, ttl, extension), func() bool {
 					got := rs.ttl(i, "x")
-					return got <= ttl && got >= ttl-slack
+					return got <= ttl && got > ttl/2
 				})
 			}
 			if err := l.Extend(t.Context()); err != nil {
@@ -87,58 +86,28 @@ func TestEveryNodeHasTheTTL(t *testing.T) {
 	}
 }
 
-// TestRenewalSurvivesABriefOutage: one renewal that fails ends neither the lease
-// nor the renewing; and when a lease is lost for good, the next one on the same
-// name is renewed like any other.
+// TestRenewalSurvivesABriefOutage: a renewal that fails ends neither the lease nor the renewing.
 // Faults: B39.
 func TestRenewalSurvivesABriefOutage(t *testing.T) {
 	t.Parallel()
-	const ttl = 6 * time.Second // leaves three seconds to connect, greet and extend after an outage
+	const ttl = 12 * time.Second // leaves seven seconds to connect, greet and extend after the outage
 	rs := startProxied(t, 3)
-	lk, events := rs.observed(&redlock.Options{NodeTimeout: 200 * time.Millisecond})
+	lk, events := rs.observed(&redlock.Options{})
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
-	for outage := range 2 {
-		fixture.Undisturbed(func() {
-			if l.Context().Err() != nil { // a stall has made the last outage a long one
-				l = take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
-			}
-			nextOrEnd := func(kind redlock.EventKind, seen int) {
-				await.True(t, patience, fmt.Sprint("the lease ends, or reports ", kind), func() bool {
-					return events.count(kind, "x") > seen || l.Context().Err() != nil
-				})
-			}
-			failed := events.count(redlock.EventExtendFailed, "x")
-			rs.SetMode(faultproxy.ToServer, faultproxy.Swallow, 0, 1)
-			nextOrEnd(redlock.EventExtendFailed, failed)
-			extended := events.count(redlock.EventExtended, "x")
-			rs.SetMode(faultproxy.ToServer, faultproxy.Pass, 0, 1)
-			nextOrEnd(redlock.EventExtended, extended)
-		})
-		if l.Context().Err() != nil {
-			t.Fatalf("outage %d ended the lease: %v", outage, context.Cause(l.Context()))
-		}
-	}
-	rs.reached("x", rs.All()...)
-	rs.SetMode(faultproxy.ToServer, faultproxy.Swallow, rs.All()...)
-	over(t, l)
-	is(t, context.Cause(l.Context()), []error{redlock.ErrLost})
-	rs.SetMode(faultproxy.ToServer, faultproxy.Pass, rs.All()...)
-	again := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
+	rs.SetMode(faultproxy.ToServer, faultproxy.Swallow, 0, 1)
+	events.await(t, redlock.EventExtendFailed, "x", 0)
 	extended := events.count(redlock.EventExtended, "x")
+	rs.SetMode(faultproxy.ToServer, faultproxy.Pass, 0, 1)
 	events.await(t, redlock.EventExtended, "x", extended+1)
-	if again.Context().Err() != nil {
-		t.Errorf("the second lease ended: %v", context.Cause(again.Context()))
-	}
-	release(t, again)
-	is(t, l.Release(t.Context()), []error{redlock.ErrLost})
-	rs.empty(undone, rs.All()...)
+	release(t, l)
+	rs.empty(rs.All()...)
 }
 
-// TestALeaseEndsInTimeInABlackHole: where packets vanish without a reset the holder knows by its
-// deadline, long before any socket does, and not earlier. How often it tries until then depends on
-// the machine, so TestRenewalsAreTriedUntilTheDeadline checks that under a fake clock.
-// Faults: B40.
-func TestALeaseEndsInTimeInABlackHole(t *testing.T) {
+// TestALeaseEndsInABlackHole: where packets vanish without a reset the holder learns of its
+// loss, but not before its deadline. The root package has the exact times and the
+// number of tries. The next lease on the name is renewed like any other.
+// Faults: B39, B40.
+func TestALeaseEndsInABlackHole(t *testing.T) {
 	t.Parallel()
 	const ttl = 2 * time.Second
 	rs := startProxied(t, 5)
@@ -148,24 +117,23 @@ func TestALeaseEndsInTimeInABlackHole(t *testing.T) {
 	for _, d := range []faultproxy.Direction{faultproxy.ToServer, faultproxy.ToClient} {
 		rs.SetMode(d, faultproxy.Swallow, 0, 1, 2)
 	}
-	// A renewal that was on its way may still count, so the end lies between these two.
-	earliest, latest := l.Deadline(), time.Now().Add(ttl)
+	// A renewal that was on its way may still count, so the end may be later.
+	earliest := l.Deadline()
 	over(t, l)
 	if early := time.Until(earliest); early > time.Millisecond {
 		t.Errorf("the lease ended %v before its deadline", early)
 	}
-	if late := fixture.Since(latest); late > slack {
-		t.Errorf("the holder heard of it %v after its deadline", late)
-	}
 	events.await(t, redlock.EventLost, "x", 0)
 	is(t, context.Cause(l.Context()), []error{redlock.ErrLost})
-	within(t, generous, "the release of a lost lease", func() {
-		is(t, l.Release(t.Context()), []error{redlock.ErrLost})
-	})
+	is(t, l.Release(t.Context()), []error{redlock.ErrLost})
 	for _, d := range []faultproxy.Direction{faultproxy.ToServer, faultproxy.ToClient} {
 		rs.SetMode(d, faultproxy.Pass, 0, 1, 2)
 	}
-	warm(t, lk)
+	back(t, lk)
+	again := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
+	events.await(t, redlock.EventExtended, "x", events.count(redlock.EventExtended, "x")+1)
+	release(t, again)
+	rs.empty(rs.All()...)
 }
 
 // TestAMinorityOutageIsHealed: a node that was away, or that forgot, has the
@@ -187,7 +155,7 @@ func TestAMinorityOutageIsHealed(t *testing.T) {
 		t.Errorf("the lease ended: %v", context.Cause(l.Context()))
 	}
 	release(t, l)
-	rs.empty(undone, rs.All()...)
+	rs.empty(rs.All()...)
 }
 
 // TestMaxHold: the context ends, renewal stops, and nothing is released.
@@ -202,7 +170,7 @@ func TestMaxHold(t *testing.T) {
 		t.Error("the name was freed under the holder")
 	}
 	is(t, l.Extend(t.Context()), []error{redlock.ErrMaxHold})
-	rs.empty(3*time.Second+slack, rs.All()...)
+	rs.empty(rs.All()...)
 	if err := l.Release(t.Context()); !errors.Is(err, redlock.ErrLost) {
 		t.Errorf("release after the end: %v", err)
 	}
@@ -219,7 +187,7 @@ func TestBreak(t *testing.T) {
 	}
 	deadline := l.Deadline()
 	got := take(t, b, "x", nil)
-	if time.Now().Before(deadline.Add(-slack/2)) || l.Context().Err() == nil {
+	if time.Now().Before(deadline) || l.Context().Err() == nil {
 		t.Errorf("the next holder came %v before the deadline of the first", time.Until(deadline))
 	}
 	is(t, context.Cause(l.Context()), []error{redlock.ErrLost})

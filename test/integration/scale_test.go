@@ -43,7 +43,7 @@ func TestSoakCycles(t *testing.T) {
 		held[name].check(t)
 	}
 	t.Logf("%d cycles, %d leases lost", cycles, lost.Load())
-	rs.empty(undone, rs.All()...)
+	rs.empty(rs.All()...)
 	// What comes back does so within the life of a lease.
 	for end := time.Now().Add(2 * ttl); time.Now().Before(end); pass(ttl / 10) {
 		for _, i := range rs.All() {
@@ -69,7 +69,7 @@ func TestCallersAreServedAtScale(t *testing.T) {
 	rs := start(t, 5)
 	lk := openAsIs(t, rs.URLs(), &redlock.Options{ConnectWait: 2 * time.Minute})
 	warm(t, lk)
-	rs.empty(undone, rs.All()...)
+	rs.empty(rs.All()...)
 	before := goroutines()
 	// A machine that has little time for this process may lose it a lease of
 	// the usual length, truly; the longest is lost by a fault only.
@@ -86,6 +86,6 @@ func TestCallersAreServedAtScale(t *testing.T) {
 		})
 	}
 	working.Wait()
-	rs.empty(undone, rs.All()...)
+	rs.empty(rs.All()...)
 	await.True(t, patience, "no goroutine is left", func() bool { return goroutines() <= before })
 }

@@ -138,7 +138,7 @@ func TestKilledClientsLeaveNothingForEver(t *testing.T) {
 			}
 		}
 	}
-	rs.empty(time.Second+slack, rs.All()...)
+	rs.empty(rs.All()...)
 }
 
 // TestScriptsAreLoadedAgain: a server that forgot the scripts costs one more
@@ -175,7 +175,7 @@ func TestScriptsAreLoadedAgain(t *testing.T) {
 				flush()
 				release(t, l)
 			}
-			rs.empty(undone, rs.All()...)
+			rs.empty(rs.All()...)
 		})
 	}
 }

@@ -196,7 +196,7 @@ func (f *sentinelFailover) handOver(t *testing.T, holder *sentinelClient, failOv
 	held := take(t, holder.Locker, "x", nil)
 	w := standInLine(t, waiter.Locker, "x", redlock.AcquireOptions{})
 	failOver()
-	next := w.want(t, patience)
+	next := w.want(t)
 	_ = next.Release(t.Context()) // a busy machine may have ended it
 	granted := sentinelFollows(t, held, w)
 	t.Logf("after the new master was named, the holder's lease ended in %v and the waiter's began in %v",

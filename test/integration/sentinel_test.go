@@ -269,7 +269,7 @@ func TestSentinelWithTLS(t *testing.T) {
 	held := take(t, c.Locker, "x", nil)
 	w := standInLine(t, c.Locker, "x", redlock.AcquireOptions{})
 	release(t, held)
-	release(t, w.want(t, patience))
+	release(t, w.want(t))
 
 	plain := "rediss://localhost:" + sentinelPort(s.Sentinels()[0])
 	_, err = openBlank(t, []string{plain}, &redlock.Options{TLS: s.tls}).Acquire(t.Context(), "x", nil)

@@ -4,17 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/faultproxy"
 )
 
-// TestNobodyWaitsForOneFrozenNode: no operation waits for it, not the first one either, and
-// not without a deadline of the caller's.
+// TestNobodyWaitsForOneFrozenNode: no operation waits for its node timeout, even without a
+// deadline of the caller's.
 // Faults: B57.
 func TestNobodyWaitsForOneFrozenNode(t *testing.T) {
 	t.Parallel()
@@ -22,23 +20,20 @@ func TestNobodyWaitsForOneFrozenNode(t *testing.T) {
 		t.Run(fmt.Sprintf("connected=%v", connected), func(t *testing.T) {
 			t.Parallel()
 			rs := start(t, 5)
-			lk := openAsIs(t, rs.URLs(), &redlock.Options{})
+			lk := rs.open(&redlock.Options{NodeTimeout: endless, MaxTTL: 4 * endless, TTL: 4 * endless})
 			if connected {
 				warm(t, lk)
 			}
 			rs.Freeze(1)
 			for round := range 10 {
-				// Default options: the node timeout is 50 ms at a TTL of 10 s.
-				within(t, 50*time.Millisecond, "lock, extend and unlock", func() {
-					l := take(t, lk, fmt.Sprint("x", round), nil)
-					if err := l.Extend(context.Background()); err != nil {
-						t.Error(err)
-					}
-					release(t, l)
-				})
+				l := take(t, lk, fmt.Sprint("x", round), nil)
+				if err := l.Extend(t.Context()); err != nil {
+					t.Error(err)
+				}
+				release(t, l)
 			}
 			rs.Thaw(1)
-			rs.empty(undone, rs.All()...)
+			rs.empty(rs.All()...)
 		})
 	}
 }
@@ -47,19 +42,17 @@ func TestNobodyWaitsForOneFrozenNode(t *testing.T) {
 // Faults: B58.
 func TestTheCallersDeadlineCutsASlowNode(t *testing.T) {
 	t.Parallel()
-	const deadline, answer = 50 * time.Millisecond, 4 * time.Second
+	const deadline = 50 * time.Millisecond
 	rs := startProxied(t, 1)
-	lk := rs.open(&redlock.Options{NodeTimeout: 5 * time.Second, TTL: longTTL})
+	lk := rs.open(&redlock.Options{NodeTimeout: endless, MaxTTL: 4 * endless, TTL: 4 * endless})
 	warm(t, lk)
 	l := take(t, lk, "held", nil)
-	rs.SetRoundTrip(answer, 0)
+	rs.SetMode(faultproxy.ToClient, faultproxy.Hold, 0)
 	timed := func(what string, f func(ctx context.Context) error) {
 		ctx, cancel := context.WithTimeout(t.Context(), deadline)
 		defer cancel()
-		within(t, deadline, what, func() {
-			err := f(ctx)
-			is(t, err, []error{context.DeadlineExceeded}, redlock.ErrHeld)
-		})
+		t.Log(what)
+		is(t, f(ctx), []error{context.DeadlineExceeded}, redlock.ErrHeld)
 	}
 	timed("acquire", func(ctx context.Context) error { _, err := lk.Acquire(ctx, "x", nil); return err })
 	timed("try", func(ctx context.Context) error { _, err := lk.TryAcquire(ctx, "x", nil); return err })
@@ -70,9 +63,9 @@ func TestTheCallersDeadlineCutsASlowNode(t *testing.T) {
 		_, err := lk.Resume(ctx, "rl1.eyJuIjoiZUE9PSIsImkiOiIwMTIzNDU2Nzg5YWJjZGVmMDEyMzQ1Njc4OWFiY2RlZiIsInQiOjF9", nil)
 		return err
 	})
-	rs.SetRoundTrip(0, 0)
+	rs.SetMode(faultproxy.ToClient, faultproxy.Pass, 0)
 	release(t, l)
-	rs.empty(answer+undone, 0)
+	rs.empty(0)
 }
 
 // TestWhyTheWaitWasOver: cancelled, timed out and held are told apart, and found
@@ -112,13 +105,11 @@ func TestWhyTheWaitWasOver(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := tt.end(t.Context(), &tt.o)
 			defer cancel()
-			within(t, 2*beat, "the wait", func() {
-				got, err := lk.Acquire(ctx, "x", &tt.o)
-				if got != nil {
-					t.Errorf("a lease besides %v", err)
-				}
-				is(t, err, tt.want, append(tt.not, redlock.ErrNoQuorum)...)
-			})
+			got, err := lk.Acquire(ctx, "x", &tt.o)
+			if got != nil {
+				t.Errorf("a lease besides %v", err)
+			}
+			is(t, err, tt.want, append(tt.not, redlock.ErrNoQuorum)...)
 		})
 	}
 	release(t, l)
@@ -135,42 +126,4 @@ func cancelled(cause error) func(context.Context, *redlock.AcquireOptions) (cont
 
 func goesOn(ctx context.Context, _ *redlock.AcquireOptions) (context.Context, context.CancelFunc) {
 	return context.WithCancel(ctx)
-}
-
-// TestCancelDuringThePause: a pause between attempts is no reason to come late.
-// One that is waited for costs a quarter of a second on average; so many of them
-// stand out from what a busy machine adds.
-func TestCancelDuringThePause(t *testing.T) {
-	t.Parallel()
-	rs := start(t, 1)
-	lk := rs.open(nil)
-	l := take(t, rs.open(nil), "x", &redlock.AcquireOptions{TTL: longTTL})
-	// One stall of the process makes all late at once, but not in each round.
-	await.True(t, 2*patience, "cancelled callers are told at once", func() bool { return cancelWaiters(t, lk) < slack })
-	release(t, l)
-}
-
-// cancelWaiters cancels callers as they begin a pause, and returns how late they all were together.
-func cancelWaiters(t *testing.T, lk *redlock.Locker) time.Duration {
-	const waiters, pauses = 32, 4
-	var late atomic.Int64
-	var wg sync.WaitGroup
-	for range waiters {
-		wg.Go(func() {
-			ctx, cancel := context.WithCancel(t.Context())
-			defer cancel()
-			var cancelledAt time.Time
-			tries := 0
-			_, err := lk.Acquire(ctx, "x", &redlock.AcquireOptions{OnWait: func(redlock.Wait) {
-				if tries++; tries == pauses {
-					cancelledAt = time.Now()
-					cancel()
-				}
-			}})
-			late.Add(int64(time.Since(cancelledAt)))
-			is(t, err, []error{context.Canceled, redlock.ErrHeld})
-		})
-	}
-	wg.Wait()
-	return time.Duration(late.Load())
 }

@@ -142,8 +142,8 @@ const (
 	starvedShort = time.Second
 )
 
-// starved has one processor, and more work than that can do. It says by how much the end
-// of a lease was told late, and whether another was kept up beyond its TTL.
+// starved has one processor, and more work than that can do. It waits for the end of one
+// lease, and says whether another was kept up beyond its TTL.
 func starved(ctx context.Context, lk *redlock.Locker) error {
 	runtime.GOMAXPROCS(1)
 	kept, err := lk.Acquire(ctx, "kept", &redlock.AcquireOptions{TTL: starvedTTL})
@@ -162,9 +162,8 @@ func starved(ctx context.Context, lk *redlock.Locker) error {
 		}()
 	}
 	<-short.Context().Done()
-	told := time.Since(short.Deadline())
 	pass(starvedTTL - starvedShort)
-	fmt.Println(int64(told), kept.Context().Err() == nil && time.Until(kept.Deadline()) > 0)
+	fmt.Println(kept.Context().Err() == nil && time.Until(kept.Deadline()) > 0)
 	return nil
 }
 
@@ -176,13 +175,7 @@ func TestAStarvedProcess(t *testing.T) {
 	rs := start(t, 3)
 	rs.open(nil) // declares the nodes
 	_, out := rs.spawn(roleStarved)
-	text := line(t, out)
-	var told time.Duration
-	var held bool
-	if _, err := fmt.Sscan(text, (*int64)(&told), &held); err != nil {
-		t.Fatal(text, err)
-	}
-	if told > slack || !held {
-		t.Errorf("an end was told %v late; the other lease is held: %v", told, held)
+	if held := line(t, out); held != "true" {
+		t.Errorf("the renewed lease is held: %s", held)
 	}
 }

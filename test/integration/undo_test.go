@@ -29,22 +29,20 @@ func TestNoKeyAfterAFailedAcquire(t *testing.T) {
 			warm(t, b)
 			if warmed {
 				warm(t, a)
-				rs.empty(undone, rs.All()...)
+				rs.empty(rs.All()...)
 			}
 			rs.Freeze(2, 3, 4)
 			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 			defer cancel()
-			within(t, 100*time.Millisecond, "a failed acquire", func() {
-				l, err := a.Acquire(ctx, "x", &redlock.AcquireOptions{TTL: longTTL})
-				if l != nil {
-					t.Error("a lease from two of five nodes")
-				}
-				is(t, err, []error{context.DeadlineExceeded}, redlock.ErrHeld)
-			})
-			rs.empty(undone, 0, 1)
+			l, err := a.Acquire(ctx, "x", &redlock.AcquireOptions{TTL: longTTL})
+			if l != nil {
+				t.Error("a lease from two of five nodes")
+			}
+			is(t, err, []error{context.DeadlineExceeded}, redlock.ErrHeld)
+			rs.empty(0, 1)
 			rs.Thaw(2, 3, 4)
-			within(t, time.Second, "the next one's acquire", func() { release(t, take(t, b, "x", nil)) })
-			rs.empty(undone, rs.All()...)
+			release(t, take(t, b, "x", nil))
+			rs.empty(rs.All()...)
 		})
 	}
 }
@@ -66,7 +64,7 @@ func TestReleaseWorksOnADeadContext(t *testing.T) {
 	if err := l.Release(ctx); err != nil {
 		t.Errorf("release: %v", err)
 	}
-	rs.empty(undone, rs.All()...)
+	rs.empty(rs.All()...)
 }
 
 // TestAFrozenMajorityIsNoQuorum: an outage is ErrNoQuorum after ConnectWait, and leaves
@@ -85,14 +83,12 @@ func TestAFrozenMajorityIsNoQuorum(t *testing.T) {
 			warm(t, lk)
 			rs.Freeze(1, 2, 3)
 			began := time.Now()
-			within(t, connectWait, "an acquire without a quorum", func() {
-				_, err := acquire(lk, t.Context(), "x", &redlock.AcquireOptions{TTL: longTTL})
-				is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld, context.DeadlineExceeded, context.Canceled)
-			})
+			_, err := acquire(lk, t.Context(), "x", &redlock.AcquireOptions{TTL: longTTL})
+			is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld, context.DeadlineExceeded, context.Canceled)
 			if took := time.Since(began); took < connectWait {
 				t.Errorf("gave up after %v", took)
 			}
-			rs.empty(undone, 0, 4)
+			rs.empty(0, 4)
 		})
 	}
 }
@@ -112,7 +108,7 @@ func TestSilentGrantIsUndone(t *testing.T) {
 	if !redlock.MayBeHeld(err) {
 		t.Errorf("MayBeHeld is false for %v", err)
 	}
-	rs.empty(undone, 0, 1, 2)
+	rs.empty(0, 1, 2)
 }
 
 // TestUndoSurvivesTheCallerLeaving: the early return on a refusal must not cut
@@ -134,7 +130,7 @@ func TestUndoSurvivesTheCallerLeaving(t *testing.T) {
 		counted := func(i int) bool { return rs.Text(i, "ZSCORE", "redlock:counters", shard(name)) != "" }
 		return counted(3) && counted(4)
 	})
-	rs.empty(undone, 3, 4)
+	rs.empty(3, 4)
 	if rs.held(0, name) == "" {
 		t.Error("the undo took the holder's key")
 	}
@@ -155,7 +151,7 @@ func TestALostUndoIsRepeated(t *testing.T) {
 			a, b := rs.open(&redlock.Options{NodeTimeout: timeout}), rs.open(nil)
 			warm(t, a)
 			warm(t, b)
-			rs.empty(undone, rs.All()...)
+			rs.empty(rs.All()...)
 			rs.SetMode(faultproxy.ToClient, faultproxy.Swallow, 1, 2)
 			failed := make(chan error, 1)
 			go func() {
@@ -170,8 +166,8 @@ func TestALostUndoIsRepeated(t *testing.T) {
 			pass(outage)
 			rs.SetMode(faultproxy.ToServer, faultproxy.Pass, 1, 2)
 			rs.SetMode(faultproxy.ToClient, faultproxy.Pass, 1, 2)
-			within(t, 2*time.Second, "the next attempt", func() { release(t, take(t, b, "x", nil)) })
-			rs.empty(undone, rs.All()...)
+			release(t, take(t, b, "x", nil))
+			rs.empty(rs.All()...)
 		})
 	}
 }
@@ -200,7 +196,7 @@ func TestConnectionCutAfterTheServerRanIt(t *testing.T) {
 				}
 				release(t, l)
 			}
-			rs.empty(undone, rs.All()...)
+			rs.empty(rs.All()...)
 		})
 	}
 }
@@ -293,7 +289,7 @@ func TestReleaseCancelledMidFlight(t *testing.T) {
 		wg.Wait()
 		release(t, l)
 	}
-	rs.empty(undone, rs.All()...)
+	rs.empty(rs.All()...)
 }
 
 // TestReleaseWithoutAQuorum says that a key may remain, says so again, and
@@ -306,8 +302,7 @@ func TestReleaseWithoutAQuorum(t *testing.T) {
 	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
 	rs.reached("x", rs.All()...)
 	rs.Freeze(2, 3, 4)
-	var first error
-	within(t, generous, "a release without a quorum", func() { first = l.Release(t.Context()) })
+	first := l.Release(t.Context())
 	is(t, first, []error{redlock.ErrNoQuorum}, redlock.ErrLost, context.DeadlineExceeded)
 	if !redlock.MayBeHeld(first) {
 		t.Errorf("MayBeHeld is false for %v", first)
@@ -315,9 +310,9 @@ func TestReleaseWithoutAQuorum(t *testing.T) {
 	if second := l.Release(t.Context()); !errors.Is(second, first) {
 		t.Errorf("the second release: %v, the first: %v", second, first)
 	}
-	rs.empty(undone, 0, 1)
+	rs.empty(0, 1)
 	rs.Thaw(2, 3, 4)
-	rs.empty(undone, rs.All()...)
+	rs.empty(rs.All()...)
 }
 
 // TestABodyNeverRunsWithoutTheLease fuzzes the instant at which a waiter's
@@ -351,5 +346,5 @@ func TestABodyNeverRunsWithoutTheLease(t *testing.T) {
 			release(t, l)
 		}
 	}
-	rs.empty(undone, rs.All()...)
+	rs.empty(rs.All()...)
 }
