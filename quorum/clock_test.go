@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/memnode"
 )
 
@@ -253,6 +254,7 @@ func TestALeaseDropsANodeThatJumped(t *testing.T) {
 // Clients that learned of a quarantine together look after it in step. None begins it again over
 // what another has just recorded of the clocks. Such a fault shows in one run of three.
 func TestClientsInStepOverClocksAtScale(t *testing.T) {
+	testaid.Long(t, "twenty clients poll several quarantines")
 	const clients = 20
 	for range scaled(3, 30) {
 		synctest.Test(t, func(t *testing.T) {

@@ -1,6 +1,7 @@
 package quorum_test
 
 import (
+	"runtime/debug"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -10,5 +11,6 @@ import (
 
 func TestMain(m *testing.M) {
 	testaid.ProtectBubbles()
+	debug.SetGCPercent(400) // the tests make much garbage on a small heap
 	goleak.VerifyTestMain(m)
 }

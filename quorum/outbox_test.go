@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/memnode"
 )
 
@@ -159,9 +160,9 @@ func TestHeartbeatsCostNobodyALease(t *testing.T) {
 	})
 }
 
-// Who waits in the queue keeps the place behind a crowd of his own process, also after a heartbeat
-// that failed.
+// A waiter keeps its place behind a crowd of its own process, also after a heartbeat that failed.
 func TestAPlaceOutlivesAFailedHeartbeat(t *testing.T) {
+	testaid.Long(t, "9,000 callers")
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		ts := newTaps()
@@ -278,7 +279,7 @@ func crowd(t *testing.T, b *Backend, callers int, r backend.Request, want error)
 // answer those before them, the others wait for no node, and ConnectWait does not run.
 func TestAQueueAfterAnOutageIsNoneAtScale(t *testing.T) {
 	const connectWait = 1500 * time.Millisecond
-	callers, delay := scaled(2_000, 10_000), scaled(200*time.Millisecond, 100*time.Millisecond)
+	callers, delay := scaled(1_000, 10_000), scaled(300*time.Millisecond, 100*time.Millisecond)
 	own := backend.Request{TTL: 10 * time.Second}
 	held := backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: true}
 	for _, r := range []backend.Request{own, held} {
@@ -303,6 +304,7 @@ func TestAQueueAfterAnOutageIsNoneAtScale(t *testing.T) {
 // Callers whom no node answers in time, because their TTL leaves it too little, give up
 // after ConnectWait, though nodes answer others and the callers try a few at a time.
 func TestAnOutageForSomeOnly(t *testing.T) {
+	testaid.Long(t, "hundreds of callers retry for seconds")
 	const connectWait, delay = time.Second, 100 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)

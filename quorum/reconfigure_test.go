@@ -146,21 +146,30 @@ var changes = []struct {
 
 // eachChange runs a test for every change: of the nodes of the old configuration
 // that are alive, and with its clients.
-func eachChange(t *testing.T, test func(t *testing.T, c *letteredCluster, i int, before *Backend)) {
+func eachChange(t *testing.T, test changeTest) {
 	for i, ch := range changes {
 		t.Run(ch.name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
-				c := newLetteredCluster(t)
-				before := c.open(ch.old, ch.from)
-				before.Init(t.Context(), backend.InitOptions{})
-				if ch.dead != "" {
-					c.at[ch.dead].Down(true)
-				}
-				test(t, c, i, before)
-			})
+			runChange(t, i, test)
 		})
 	}
+}
+
+// changeTest gets the index of a change, and a client with the configuration from before it.
+type changeTest func(t *testing.T, c *letteredCluster, i int, before *Backend)
+
+// runChange runs test in a bubble, on nodes that are ready for changes[i].
+func runChange(t *testing.T, i int, test changeTest) {
+	synctest.Test(t, func(t *testing.T) {
+		ch := changes[i]
+		c := newLetteredCluster(t)
+		before := c.open(ch.old, ch.from)
+		before.Init(t.Context(), backend.InitOptions{})
+		if ch.dead != "" {
+			c.at[ch.dead].Down(true)
+		}
+		test(t, c, i, before)
+	})
 }
 
 // A holder keeps its lease until its validity ends, and is told; nobody of the new
@@ -223,6 +232,13 @@ func (f *failing) configure(r memnode.Request) {
 	}
 }
 
+// hasFailed reports whether a request or its answer was lost.
+func (f *failing) hasFailed() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.left < 0
+}
+
 func (f *failing) wrap(nodes []Node) []Node {
 	for i, n := range nodes {
 		nodes[i] = n.(*memnode.Client).On(memnode.Configure, f.configure)
@@ -247,17 +263,32 @@ func TestBlankNodesVoteOnceTheyWereWatched(t *testing.T) {
 // A run that was interrupted after any step leaves no two holders, however long
 // that lasts and whoever comes, and is continued by another.
 func TestReconfigureInterruptedAtScale(t *testing.T) {
+	stride := 1
+	if testing.Short() {
+		stride = 4 // each change has other steps, so that every step still occurs
+	}
 	// A lost answer leaves the nodes as one more step does. So one turn sees all their states.
 	for turn := range scaled(1, 2) {
-		for left := range 10 {
-			t.Run(fmt.Sprintf("after %d, turn %d", left, turn), func(t *testing.T) {
-				eachChange(t, func(t *testing.T, c *letteredCluster, i int, before *Backend) {
-					interrupt(t, c, i, before, &failing{left: left, lost: (i+turn)%2 == 0})
-				})
+		for i, ch := range changes {
+			t.Run(fmt.Sprintf("%s, turn %d", ch.name, turn), func(t *testing.T) {
+				t.Parallel()
+				// Once the change has completed, more steps would only repeat that run.
+				for steps, completed := i%stride, false; !completed && steps < maxChangeSteps; steps += stride {
+					f := &failing{left: steps, lost: (i+turn)%2 == 0}
+					t.Run(fmt.Sprint("after ", steps), func(t *testing.T) {
+						runChange(t, i, func(t *testing.T, c *letteredCluster, i int, before *Backend) {
+							interrupt(t, c, i, before, f)
+							completed = !f.hasFailed()
+						})
+					})
+				}
 			})
 		}
 	}
 }
+
+// maxChangeSteps is how many requests the longest of the changes makes: two to each of five nodes.
+const maxChangeSteps = 10
 
 func interrupt(t *testing.T, c *letteredCluster, i int, before *Backend, f *failing) {
 	ch, left := changes[i], f.left
