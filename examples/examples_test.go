@@ -19,7 +19,10 @@ var outputs = map[string]string{
 
 func TestProgramsRun(t *testing.T) {
 	bin := t.TempDir()
-	if out, err := exec.Command("go", "build", "-o", bin, "./...").CombinedOutput(); err != nil {
+	// Linking takes most of the time, above all for debug information. Without -buildvcs
+	// the build would fail in a clone that belongs to another user.
+	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", bin, "./...")
+	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	// Looking at the sources also makes go test run again when one has changed.

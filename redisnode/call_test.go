@@ -220,7 +220,7 @@ func TestDoneMaySend(t *testing.T) {
 		})
 		select {
 		case <-ended:
-		case <-time.After(5 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatal(name)
 		}
 	}

@@ -30,10 +30,15 @@ func owned(t *testing.T) string {
 	if os.Getuid() != 0 {
 		t.Skip("only root can make files of several users")
 	}
-	dir := t.TempDir()
+	// Other users must reach the file, and TMPDIR may be in a folder that only root can enter.
+	dir, err := os.MkdirTemp("/tmp", "filegate")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
 	path := filepath.Join(dir, "data")
-	err := errors.Join(
-		os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o777), os.WriteFile(path, []byte("old"), 0o600),
+	err = errors.Join(
+		os.Chmod(dir, 0o777), os.WriteFile(path, []byte("old"), 0o600),
 		os.Chown(path, owner, group), os.Chmod(path, 0o640|fs.ModeSetgid),
 	)
 	if err != nil {

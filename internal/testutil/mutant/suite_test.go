@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // library has a function of each shape that a schema must forward, or leave alone.
@@ -74,9 +76,7 @@ type verdict struct {
 
 // checkVerdicts runs the mutants as one suite, and returns how many binaries that took.
 func checkVerdicts(t *testing.T, verdicts []verdict) int {
-	if testing.Short() {
-		t.Skip("builds and runs tests")
-	}
+	testaid.Long(t, "builds and runs tests")
 	t.Chdir(t.TempDir())
 	t.Setenv("GOWORK", "off")
 	for file, text := range map[string]string{"go.mod": "module lib\ngo 1.26\n", "lib.go": library, "lib_test.go": libraryTest} {
