@@ -104,8 +104,8 @@ type Request struct {
 type Wait struct {
 	// Attempts so far.
 	Attempts int
-	// Position is how many callers wait in the queue before this one: 0 if it is next, -1 while
-	// it does not wait in the queue.
+	// Position is how many callers are ahead of this one in the queue: 0 if it is next, and -1
+	// while it is not in the queue.
 	Position int
 	// Owner is the owner label of the holder, if known.
 	Owner string

@@ -15,7 +15,7 @@
 // # Load
 //
 // Config.MaxTries limits the calls of Try and Drop in flight, and the others queue here. Renewals
-// bypass the queue and have no limit. A store must therefore keep them apart from the tries, and
+// bypass the limiter and have no limit. A store must therefore keep them apart from the tries, and
 // send many in one request: see Batcher. While the store does not answer, failed requests are not
 // all retried. One renewal and one other request go out every 5 to 200 ms as probes, and the rest
 // wait for an answer.
@@ -85,8 +85,8 @@ type Store interface {
 // Claim is one caller in the store: a place in the queue, and then the lease. Its methods are called
 // one at a time. Each may be repeated after an error, and an earlier request may arrive late.
 type Claim interface {
-	// Try acquires the name if it is this claim's turn. Otherwise it takes a place in the queue, or renews
-	// the place. A claim with NoWait needs no place. Try is called again after a wake, after
+	// Try acquires the name if it is this claim's turn. Otherwise it takes a place in the queue, or
+	// renews the place. A claim with NoWait needs no place. Try is called again after a wake, after
 	// Turn.Again, and after a third of the TTL. It fails with ErrLost if the place has ended.
 	Try(ctx context.Context) (Turn, error)
 	// Renew extends the lease. lasts has the meaning of Turn.Lasts. It fails with ErrLost if

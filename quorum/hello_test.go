@@ -15,7 +15,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// newcomer returns a client of ms whose hellos hello passes on.
+// newcomer returns a client of ms whose hellos go through the hook.
 func newcomer(t *testing.T, ms []*memnode.Node, log *slog.Logger, hello memnode.Hook) *Backend {
 	t.Helper()
 	var nodes []Node

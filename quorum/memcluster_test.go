@@ -18,7 +18,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// memCluster is a set of nodes with processes that wait in the queue on them.
+// memCluster is a set of nodes in memory. Each Backend that it opens stands for a process.
 type memCluster struct {
 	t     *testing.T
 	nodes []*memnode.Node
@@ -240,7 +240,7 @@ func scaled[T any](short, long T) T {
 	return short
 }
 
-// queueKeys are those of keys that belong to a queue.
+// queueKeys returns the keys that belong to a queue.
 func queueKeys(keys []string) []string {
 	return slices.DeleteFunc(keys, func(k string) bool { return !strings.HasSuffix(k, ":queue") })
 }

@@ -102,7 +102,7 @@ func TestAShortHoldIsNotExtended(t *testing.T) {
 	})
 }
 
-// TestNoRoundWhileOthersOfTheProcessAreQueued: he would only be refused.
+// Such a round would only be refused.
 func TestNoRoundWhileOthersOfTheProcessAreQueued(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)

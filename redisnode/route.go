@@ -53,7 +53,7 @@ func (c *reconn) follow(ctx context.Context) (*connection, error) {
 }
 
 // settle records that commands go over conn now. A subscription has to be where their wakes are
-// published, so one at another address begins again. That may only be another name of the same
+// published, so one at another address starts over. That may only be another name of the same
 // server, which is why a subscription never ends the connection for commands.
 func (c *reconn) settle(conn *connection) {
 	c.servers.keepOnly(conn.address)

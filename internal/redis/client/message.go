@@ -88,7 +88,7 @@ func (a *Attempt) BuildOp(now Instant, msg *Message, p Proposer) protocol.Op {
 		op.Place = a.place
 		op.Ticket = a.ticket
 		n.mayHavePlace = true
-		n.enterQueued = false
+		n.enterUnwritten = false
 		n.mayStoreFor(now, protocol.QueueTTL*time.Millisecond)
 	case protocol.Release:
 		if msg.Leave && !a.inQueue {

@@ -52,8 +52,8 @@ type nodeQueueState struct {
 	ahead int32
 	// mayHavePlace is true from the write of an Enter until the node has confirmed the removal.
 	mayHavePlace bool
-	// enterQueued is true while an Enter waits to be written.
-	enterQueued bool
+	// enterUnwritten is true while an Enter waits to be written.
+	enterUnwritten bool
 	// placeConfirmed is true if the node has answered the last Enter.
 	placeConfirmed bool
 	// enterFailed is true if the last Enter has failed.
@@ -146,17 +146,17 @@ func (a *Attempt) enterAll(now Instant) {
 func (a *Attempt) enter(node int) {
 	n := &a.nodes[node]
 	n.woke = false
-	if n.enterQueued {
+	if n.enterUnwritten {
 		return // heartbeats must not pile up before a slow node
 	}
-	n.enterQueued = true
+	n.enterUnwritten = true
 	a.send(Message{Kind: protocol.Enter, Node: node})
 }
 
 // handleEnter handles the outcome of an Enter.
 func (a *Attempt) handleEnter(now Instant, n *nodeState, ev *Event) {
 	if ev.Kind == EventFailed {
-		n.enterQueued = false
+		n.enterUnwritten = false
 	}
 	if !a.inQueue {
 		return
@@ -315,7 +315,7 @@ func (a *Attempt) withdraw(now, since Instant) {
 	a.requestRound()
 }
 
-// loseInQueue goes on waiting after a lost round. The undo makes the nodes wake the first in the queue
+// loseInQueue continues to wait after a lost round. The undo makes the nodes wake the first in the queue
 // again. If errors lost the round, the next one would fail alike, as fast as the network allows,
 // so the caller backs off first.
 func (a *Attempt) loseInQueue(now Instant) {

@@ -14,7 +14,7 @@ const (
 	evictsOften   = 3
 	evictsFor     = 1000
 	evictedLately = 2000
-	// rowEndsAfter is the pause after which evictions are counted again: about a default quarantine.
+	// rowEndsAfter is the pause after which evictions are counted from zero: about a default quarantine.
 	// Nobody may have been there to end that.
 	rowEndsAfter = 45_000
 )

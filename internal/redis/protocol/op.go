@@ -29,8 +29,8 @@ const (
 	// reads the key again: a lease that is gone by then is Stale.
 	//
 	// Shared, it is a script, and is also granted beside other readers. It is refused, with
-	// Queued, if a writer whose client listens stands before Place in the queue, or anywhere in the queue if
-	// Place is not there. Then it wakes, if the name is free. Queued is not set otherwise.
+	// Queued, if a writer whose client listens stands before Place in the queue, or anywhere in the
+	// queue if Place is not there. Then it wakes, if the name is free. Queued is not set otherwise.
 	Acquire Kind = 1 + iota
 	// Extend raises the remaining time of the lease of ID to TTL: Done. It never creates and
 	// never shortens.

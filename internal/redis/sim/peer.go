@@ -20,7 +20,7 @@ type peer struct {
 	*process
 	node  int
 	calls *conn
-	// runID is the one that the last hello found, and suspect a guard that the next hello reports as suspect.
+	// runID is the one that the last hello found, and suspect a guard that the next hello distrusts.
 	runID, suspect string
 	// downUntil is until when the node counts as down, after a hello that has failed.
 	downUntil monotime.Instant

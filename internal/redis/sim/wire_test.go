@@ -101,7 +101,7 @@ func (w *wire) upTo(d time.Duration) time.Duration {
 	return w.net.upTo(d)
 }
 
-// Hello carries a hello.
+// Hello carries the check of a node.
 func (w *wire) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	return carry(ctx, w, func(ctx context.Context) (protocol.HelloReply, error) { return w.Client.Hello(ctx, h) })
 }

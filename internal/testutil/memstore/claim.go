@@ -67,8 +67,8 @@ func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 	})
 }
 
-// enter returns the claim's index in the queue, or -1 if its entry has ended. The first call adds the entry, or
-// puts it in the place of the one that the claim takes over.
+// enter returns the claim's index in the queue, or -1 if its entry has ended. The first call adds
+// the entry, or puts it in the place of the one that the claim takes over.
 func (c *claim) enter(l *lock) int {
 	place := slices.IndexFunc(l.queue, c.owns)
 	mayEnter := c.arrival == 0 || c.makes(PlaceRevived)
