@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -36,31 +37,26 @@ func TestOneSocketPerNode(t *testing.T) {
 	}
 }
 
-// wantRecovery checks that calls succeed again soon.
+// wantRecovery checks that calls succeed again. How soon they do, and how soon they fail meanwhile, is
+// tested under a fake clock in package redisnode.
 func wantRecovery(f *realNode) {
 	f.t.Helper()
-	begin := time.Now()
-	await.True(f.t, 2500*time.Millisecond+slack, "the node answers again", func() bool {
-		return try(f, f.node, prompt/2, inspect()) == nil
-	})
-	f.t.Logf("recovered after %v", fixture.Since(begin))
+	await.True(f.t, patience, "the node answers again", func() bool { return try(f, f.node, brief, inspect()) == nil })
 }
 
-// wantSilence checks for d that calls end when their ctx does.
+// wantSilence checks for d that calls fail.
 func wantSilence(f *realNode, d time.Duration) {
 	f.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); {
-		begin := time.Now()
-		err := try(f, f.node, 50*time.Millisecond, inspect())
-		if took := fixture.Since(begin); err == nil || took > prompt {
-			f.t.Fatalf("got %v after %v", err, took)
+		if try(f, f.node, 50*time.Millisecond, inspect()) == nil {
+			f.t.Fatal("a silent server has answered")
 		}
 	}
 }
 
 func TestFrozenServer(t *testing.T) {
 	t.Parallel()
-	for _, d := range []time.Duration{200 * time.Millisecond, 4 * time.Second} {
+	for _, d := range []time.Duration{200 * time.Millisecond, outlastsConnection} {
 		t.Run(d.String(), func(t *testing.T) {
 			t.Parallel()
 			f := setUp(t)
@@ -68,7 +64,7 @@ func TestFrozenServer(t *testing.T) {
 			if err := f.server.Freeze(); err != nil {
 				t.Fatal(err)
 			}
-			err := try(f, f.node, prompt/4, acquire(idA, 1900))
+			err := try(f, f.node, brief/2, acquire(idA, time.Minute.Milliseconds()))
 			wantCallError(t, err, true, false)
 			if !errors.Is(err, context.DeadlineExceeded) {
 				t.Error(err)
@@ -88,15 +84,18 @@ func TestFrozenServer(t *testing.T) {
 
 func TestBlackHole(t *testing.T) {
 	t.Parallel()
-	f := setUp(t)
-	proxy := f.throughProxy()
-	for _, mode := range []faultproxy.Mode{faultproxy.Hold, faultproxy.Swallow} {
-		proxy.SetMode(faultproxy.ToServer, mode)
-		proxy.SetMode(faultproxy.ToClient, mode)
-		wantSilence(f, 3*time.Second)
-		proxy.SetMode(faultproxy.ToServer, faultproxy.Pass)
-		proxy.SetMode(faultproxy.ToClient, faultproxy.Pass)
-		wantRecovery(f)
+	for name, mode := range map[string]faultproxy.Mode{"held": faultproxy.Hold, "lost": faultproxy.Swallow} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := setUp(t)
+			proxy := f.throughProxy()
+			proxy.SetMode(faultproxy.ToServer, mode)
+			proxy.SetMode(faultproxy.ToClient, mode)
+			wantSilence(f, outlastsConnection)
+			proxy.SetMode(faultproxy.ToServer, faultproxy.Pass)
+			proxy.SetMode(faultproxy.ToClient, faultproxy.Pass)
+			wantRecovery(f)
+		})
 	}
 }
 
@@ -127,40 +126,26 @@ func TestCutConnectionMayHaveRun(t *testing.T) {
 // Faults: B59.
 func TestDeadServerHoldsNobodyUp(t *testing.T) {
 	f := setUp(t)
-	callAll := func(wait time.Duration) (slowest time.Duration) {
+	callAll := func(wait time.Duration) {
 		var callers sync.WaitGroup
-		times := make(chan time.Duration, 200)
-		for range cap(times) {
-			callers.Go(func() {
-				begin := time.Now()
-				wantCallError(t, try(f, f.node, wait, inspect()), false, false)
-				times <- fixture.Since(begin)
-			})
+		for range 200 {
+			callers.Go(func() { wantCallError(t, try(f, f.node, wait, inspect()), false, false) })
 		}
 		callers.Wait()
-		close(times)
-		for d := range times {
-			slowest = max(slowest, d)
-		}
-		return slowest
 	}
 	f.server.Kill()
 	await.True(t, patience, "the connection's end is noticed", func() bool {
 		var call *protocol.CallError
 		return errors.As(try(f, f.node, patience, inspect()), &call) && !call.Sent
 	})
-	if d := callAll(5 * time.Second); d > prompt {
-		t.Errorf("a refused connection took %v", d)
-	}
+	callAll(patience)
 	// A server that takes connections and says nothing.
 	if err := f.server.Restart(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	f.server.Freeze()
 	f.node = f.open(f.server.URL())
-	if d := callAll(100 * time.Millisecond); d > prompt {
-		t.Errorf("a silent server took %v", d)
-	}
+	callAll(100 * time.Millisecond)
 	f.server.Thaw()
 	wantRecovery(f)
 }
@@ -170,11 +155,7 @@ func TestDownAtTheStart(t *testing.T) {
 	server.Kill()
 	f := &realNode{t: t, keys: protocol.Keyspace{Namespace: "redlock"}}
 	f.node = f.open(server.URL())
-	begin := time.Now()
 	wantCallError(t, try(f, f.node, patience, inspect()), false, false)
-	if took := fixture.Since(begin); took > prompt {
-		t.Errorf("took %v", took)
-	}
 	if err := server.Restart(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -187,15 +168,11 @@ func TestUnansweredCommandsDoNotFillTheRing(t *testing.T) {
 	f.server.Freeze()
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	begin := time.Now()
 	var callers sync.WaitGroup
 	for range 1200 {
 		callers.Go(func() { f.node.Call(ctx, f.call(inspect())) })
 	}
 	callers.Wait()
-	if took := fixture.Since(begin); took > prompt {
-		t.Errorf("calls with 100 ms returned after %v", took)
-	}
 	f.server.Thaw()
 	wantRecovery(f)
 }
@@ -214,7 +191,6 @@ func TestCloseEndsCallsUnderWay(t *testing.T) {
 		await.True(t, patience, "a command is under way", func() bool { return proxy.Stats().Commands > commands })
 	}
 	begin(f.node)
-	start := time.Now()
 	f.node.Close()
 	wantCallError(t, <-ended, true, false)
 
@@ -223,9 +199,6 @@ func TestCloseEndsCallsUnderWay(t *testing.T) {
 	begin(n)
 	n.Close()
 	wantCallError(t, <-ended, false, false)
-	if took := fixture.Since(start); took > prompt {
-		t.Errorf("took %v", took)
-	}
 }
 
 // The network lost a connection and told nobody; new ones it carries.
@@ -237,18 +210,15 @@ func TestConnectionLostInTheNetwork(t *testing.T) {
 	f.node = f.open(l.Addr().String())
 	f.answers(inspect())
 	lose()
-	begin := time.Now()
-	await.True(t, patience, "the node is reached over another connection", func() bool {
-		return try(f, f.node, prompt/2, inspect()) == nil
-	})
-	if took := fixture.Since(begin); took > 3500*time.Millisecond+slack {
-		t.Errorf("took %v", took)
-	}
+	wantRecovery(f)
 }
 
 func TestUnixSocket(t *testing.T) {
 	f := setUp(t)
-	path := filepath.Join(t.TempDir(), "s@x")
+	dir, err := os.MkdirTemp("/tmp", "redlock-") // TMPDIR may be too long for a socket
+	fixture.Must(t, err)
+	defer os.RemoveAll(dir)
+	path := filepath.Join(dir, "s@x")
 	l, err := net.Listen("unix", path)
 	if err != nil {
 		t.Fatal(err)

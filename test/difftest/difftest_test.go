@@ -21,8 +21,11 @@ import (
 
 	"example.com/redlock/internal/redis/nodemodel"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/soak"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/redisnode"
+	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/clockshim"
 	"example.com/redlock/testkit/embedded"
 	"example.com/redlock/testkit/redisserver"
@@ -88,6 +91,7 @@ func TestDifferentialRealServer(t *testing.T) {
 // TestDifferentialNewestServers compares the servers that
 // scripts/install-servers.sh has installed. `make test` says which are left out.
 func TestDifferentialNewestServers(t *testing.T) {
+	testaid.Long(t, "it repeats the comparison on other versions")
 	t.Parallel()
 	programs, err := filepath.Glob("../../bin/servers/newest-*/bin/redis-server")
 	if err != nil || len(programs) == 0 {
@@ -103,15 +107,15 @@ func TestDifferentialNewestServers(t *testing.T) {
 
 // runOnServer compares a real server, the one on PATH if program is empty.
 func runOnServer(t *testing.T, program string) {
+	need.Installed(t, need.CCompiler)
 	clock, err := clockshim.New(t.TempDir())
-	if errors.Is(err, clockshim.ErrNotInstalled) || errors.Is(err, errors.ErrUnsupported) {
+	if errors.Is(err, errors.ErrUnsupported) {
 		t.Skip(err)
-	} else if err != nil {
-		t.Fatal(err)
 	}
+	fixture.Must(t, err)
 	clock.Freeze()
 	args := []string{"--appendonly", "yes", "--appendfsync", "no", "--auto-aof-rewrite-percentage", "0"} // or it is never durable
-	server := redisserver.StartWith(t, redisserver.Options{Program: program, Args: args, Clock: clock})
+	server := fixture.StartServer(t, redisserver.Options{Program: program, Args: args, Clock: clock})
 	run(t, subject{
 		url: server.URL(), addr: server.Addr(), state: (*world).serverState,
 		setTime: func(to time.Time) { clock.Jump(to.Sub(clock.Now())) },

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -44,7 +45,7 @@ func TestDurableNodeFromASnapshot(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	start := func(appendonly string) *redisserver.Server {
-		return redisserver.StartWith(t, redisserver.Options{Dir: dir, Args: []string{"--appendonly", appendonly}})
+		return fixture.StartServer(t, redisserver.Options{Dir: dir, Args: []string{"--appendonly", appendonly}})
 	}
 	f := setUpOn(t, start("yes"))
 	vouch := protocol.Hello{Keys: f.keys, Conf: usualConf, Intent: protocol.IntentMarkDurable}

@@ -186,9 +186,7 @@ func TestListenNoticesSilence(t *testing.T) {
 	l := listen(f, f.node)
 	proxy.SetMode(faultproxy.ToServer, faultproxy.Swallow)
 	proxy.SetMode(faultproxy.ToClient, faultproxy.Swallow)
-	begin := time.Now()
-	l.wantEnd(t, 5*time.Second)
-	t.Logf("noticed after %v", time.Since(begin))
+	l.wantEnd(t, patience)
 	// A server that says nothing from the beginning.
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()

@@ -9,6 +9,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -22,7 +23,7 @@ type replicated struct {
 
 func setUpReplicated(t *testing.T) replicated {
 	t.Parallel()
-	servers := redisserver.StartN(t, 2, "--repl-backlog-ttl", "1", "--repl-diskless-sync-delay", "0")
+	servers := fixture.StartRedis(t, 2, "--repl-backlog-ttl", "1", "--repl-diskless-sync-delay", "0").Servers
 	f := setUpOn(t, servers[0])
 	return replicated{f, servers[1], map[*redisserver.Server]rueidis.Client{}}
 }

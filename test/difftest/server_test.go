@@ -21,15 +21,15 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-func TestMain(m *testing.M) { fixture.Main(m, 10) }
+func TestMain(m *testing.M) { fixture.Main(m, 16) }
 
 const (
-	// patience is for what has no bound of its own.
-	patience = 20 * time.Second
-	// slack is what a busy machine may add to a bound.
-	slack = 2 * time.Second
-	// prompt is less than any of the node's own time limits, which must not have been waited for.
-	prompt = 950 * time.Millisecond
+	// patience bounds a wait for what must happen.
+	patience = fixture.Patience
+	// brief is the time limit of a call that is expected to fail, or is repeated if it does.
+	brief = 500 * time.Millisecond
+	// outlastsConnection is a silence in which a node gives up its connection, and also its next login.
+	outlastsConnection = 3 * time.Second
 )
 
 const (
@@ -52,12 +52,7 @@ func setUp(t testing.TB) *realNode { return setUpOn(t, startServer(t)) }
 
 func setUpOn(t testing.TB, server *redisserver.Server) *realNode {
 	t.Helper()
-	raw, err := rueidis.NewClient(rueidis.ClientOption{
-		InitAddress: []string{server.Addr()}, ForceSingleClient: true, DisableCache: true, PipelineMultiplex: -1,
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	raw := fixture.Connect(t, server.Addr())
 	t.Cleanup(raw.Close)
 	f := &realNode{t: t, server: server, raw: raw, keys: protocol.Keyspace{Namespace: "redlock"}}
 	f.node = f.open(server.URL())
@@ -68,7 +63,7 @@ func setUpOn(t testing.TB, server *redisserver.Server) *realNode {
 
 func startServer(t testing.TB, args ...string) *redisserver.Server {
 	t.Helper()
-	return redisserver.StartN(t, 1, args...)[0]
+	return fixture.StartServer(t, redisserver.Options{Args: args})
 }
 
 func (f *realNode) open(url string) *redisnode.Node {

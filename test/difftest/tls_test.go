@@ -10,6 +10,7 @@ import (
 
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/redisnode"
+	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -26,7 +27,7 @@ func employ(t *testing.T, until time.Time, args ...string) company {
 	ca := certs.New(t)
 	pair := ca.Issue(t, until, "127.0.0.1")
 	files := &redisserver.TLS{Cert: pair.Cert, Key: pair.Key, CA: ca.File}
-	return company{redisserver.StartWith(t, redisserver.Options{TLS: files, Args: args}), ca}
+	return company{fixture.StartServer(t, redisserver.Options{TLS: files, Args: args}), ca}
 }
 
 // client is the configuration of a client that trusts the company and has a certificate.

@@ -66,7 +66,7 @@ var mayImport = map[string][]string{
 	"contrib/goredis": public,
 	"contrib/cron":    public,
 	"contrib/gocron":  public,
-	"test/...":        append([]string{"test/...", "internal/testutil/need", "testkit/...", "contrib/prometheus", "postgres", "etcd", "zookeeper"}, public...),
+	"test/...":        append([]string{"test/...", "internal/testutil/need", "internal/testutil/testaid", "testkit/...", "contrib/prometheus", "postgres", "etcd", "zookeeper"}, public...),
 
 	"contrib/prometheus": public,
 }
