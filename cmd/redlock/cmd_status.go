@@ -159,7 +159,7 @@ func (a *app) printSlots(summary string, sem inspect.Semaphore, shown func(inspe
 			return err
 		}
 	}
-	return a.printWaiters(sem.Line, sem.Waiting)
+	return a.printWaiters(sem.Queue, sem.Waiting)
 }
 
 func (a *app) printStatus(st inspect.Lock) error {
@@ -176,8 +176,8 @@ func (a *app) printStatus(st inspect.Lock) error {
 }
 
 // printWaiters prints who waits, one a line.
-func (a *app) printWaiters(line []redlock.Waiter, waiting int) error {
-	for i, w := range line {
+func (a *app) printWaiters(first []redlock.Waiter, waiting int) error {
+	for i, w := range first {
 		text := fmt.Sprintf("%q", w.Owner)
 		if w.Mode == redlock.Shared {
 			text += ", shared"
@@ -189,7 +189,7 @@ func (a *app) printWaiters(line []redlock.Waiter, waiting int) error {
 			return err
 		}
 	}
-	if more := waiting - len(line); more > 0 {
+	if more := waiting - len(first); more > 0 {
 		_, err := fmt.Fprintf(a.out, "  and %d more\n", more)
 		return err
 	}

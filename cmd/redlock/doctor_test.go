@@ -11,8 +11,8 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// patients are three servers of a test's own, declared.
-func patients(t *testing.T) (servers []*redisserver.Server, env []string) {
+// startDeclared are three servers of a test's own, declared.
+func startDeclared(t *testing.T) (servers []*redisserver.Server, env []string) {
 	t.Helper()
 	servers = redisserver.StartN(t, 3)
 	urls := urlsOf(servers)
@@ -24,7 +24,7 @@ func patients(t *testing.T) (servers []*redisserver.Server, env []string) {
 // One line for each node that is well, and the sum.
 func TestDoctorOfWellNodes(t *testing.T) {
 	t.Parallel()
-	servers, env := patients(t)
+	servers, env := startDeclared(t)
 	var want string
 	for _, s := range servers {
 		want += s.Addr() + "/0: votes\n"
@@ -52,7 +52,7 @@ func TestDoctorOfWellNodes(t *testing.T) {
 // A hint is no reason to fail, and a warning is none to say that nothing works.
 func TestDoctorExitCodes(t *testing.T) {
 	t.Parallel()
-	servers, env := patients(t)
+	servers, env := startDeclared(t)
 	host, port, _ := strings.Cut(servers[0].Addr(), ":")
 	demote := []string{"REPLICAOF", host, port}
 	for _, step := range []struct {
@@ -105,7 +105,7 @@ func TestDoctorOfNewNodes(t *testing.T) {
 // README.md lists.
 func TestDoctorJSON(t *testing.T) {
 	t.Parallel()
-	servers, env := patients(t)
+	servers, env := startDeclared(t)
 	redisDo(t, servers[2].URL(), "FLUSHALL")
 	r := runEnv(t, env, "doctor", "--json")
 	if r.code != 1 || r.stderr != "" {

@@ -208,7 +208,7 @@ func TestBreakMovesTheLeadOn(t *testing.T) {
 	service := number(t, ann.Line())
 	bob := start(t, "lead", "--owner", "bob", name, "-c", "echo; exec sleep 1000")
 	bob.AwaitStderr(`is held by "ann"`)
-	await.True(t, patience, "bob stands in line", func() bool { return strings.Contains(run(t, "status", name).stdout, "in line") })
+	await.True(t, patience, "bob is queued", func() bool { return strings.Contains(run(t, "status", name).stdout, "in line") })
 	run(t, "break", name).mustSucceed(t)
 	bob.Line()
 	wantDead(t, service)
@@ -250,7 +250,7 @@ func TestLeadPassesReloadsToTheCommandAlone(t *testing.T) {
 	for _, sig := range reloads {
 		p.Signal(sig)
 	}
-	await.True(t, patience, "it stands in line", func() bool { return strings.Contains(run(t, "status", name).stdout, "in line") })
+	await.True(t, patience, "it is queued", func() bool { return strings.Contains(run(t, "status", name).stdout, "in line") })
 	holder.Signal(syscall.SIGTERM)
 	wantReloadsToSpareTheWorker(t, p)
 }

@@ -48,7 +48,7 @@ func wantKept(t *testing.T, r result) {
 
 func keptKey(name string) string { return "redlock:{" + name + "}:kept" }
 
-// run waits until the hold is over, and the next in line begins no earlier.
+// run waits until the hold is over, and the next waiter begins no earlier.
 func TestMinHold(t *testing.T) {
 	t.Parallel()
 	name, begin := lockName(t), time.Now()

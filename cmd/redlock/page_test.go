@@ -59,7 +59,7 @@ func startWatched(t *testing.T) watched {
 	return watched{servers, lk, []string{"REDLOCK_NODES=" + strings.Join(urlsOf(servers), ","), "REDLOCK_MAX_TTL=" + longTTL.String()}}
 }
 
-func (w watched) take(t *testing.T, name, owner string) {
+func (w watched) acquire(t *testing.T, name, owner string) {
 	if _, err := w.locker.Acquire(t.Context(), name, &redlock.AcquireOptions{Owner: owner, NoRenew: true}); err != nil {
 		t.Error(err)
 	}
@@ -68,9 +68,9 @@ func (w watched) take(t *testing.T, name, owner string) {
 func pageOfNamesAndNodes(t *testing.T) {
 	const markup = `<img/src=x/onerror=document.title='owned'><script>alert(1)</script>&amp;`
 	w := startWatched(t)
-	w.take(t, markup, "<b>ann</b>")
-	w.take(t, "bell\a\u202egpj.exe\xff", "bob")
-	w.take(t, strings.Repeat("long", 128), "carl")
+	w.acquire(t, markup, "<b>ann</b>")
+	w.acquire(t, "bell\a\u202egpj.exe\xff", "bob")
+	w.acquire(t, strings.Repeat("long", 128), "carl")
 	startEnv(t, w.env, "run", "--owner", "<i>dora</i>", markup, "true")
 	m := startMonitor(t, w.env)
 	b := startBrowser(t)
@@ -78,11 +78,11 @@ func pageOfNamesAndNodes(t *testing.T) {
 	b.open(m.url)
 	b.awaitText("h1", "Locks can be taken. 1 more node may fail.")
 
-	w.take(t, markup+"later", "erin") // a refresh brings this one
+	w.acquire(t, markup+"later", "erin") // a refresh brings this one
 	for _, text := range []string{markup + "later", "<b>ann</b>", "<i>dora</i>", `"bell\a\u202egpj.exe\xff"`} {
 		b.awaitText("table", text)
 	}
-	w.take(t, "two  spaces", "fay")
+	w.acquire(t, "two  spaces", "fay")
 	for _, s := range w.servers {
 		redisDo(t, s.URL(), "PERSIST", "redlock:{two  spaces}")
 	}
@@ -112,7 +112,7 @@ func pageOfManyLocks(t *testing.T) {
 	for i := range 100 {
 		taking.Go(func() {
 			for j := range 100 {
-				w.take(t, fmt.Sprintf("order/%02d%02d", i, j), fmt.Sprint("worker-", i))
+				w.acquire(t, fmt.Sprintf("order/%02d%02d", i, j), fmt.Sprint("worker-", i))
 			}
 		})
 	}
@@ -140,7 +140,7 @@ func pageOfManyLocks(t *testing.T) {
 func pageAcrossRefreshes(t *testing.T) {
 	w := startWatched(t)
 	for i := range 50 {
-		w.take(t, fmt.Sprintf("order/%02d", i), "ann")
+		w.acquire(t, fmt.Sprintf("order/%02d", i), "ann")
 	}
 	m := startMonitor(t, w.env)
 	b := startBrowser(t)
@@ -150,7 +150,7 @@ func pageAcrossRefreshes(t *testing.T) {
 	b.eval(`$("details").open = true`)
 	b.eval(`$("#filter").focus()`)
 	b.typeText("ord")
-	w.take(t, "order/50", "ann")
+	w.acquire(t, "order/50", "ann")
 	b.awaitText("#counts", "51 of 51 locks")
 	b.typeText("er")
 	b.want(`document.activeElement.value`, "order")

@@ -48,7 +48,7 @@ func TestNewestServers(t *testing.T) {
 			}
 			runEnv(t, env, "run", "-n", name, "--", "true").want(t, exit.CodeHeld, "")
 			next := startEnv(t, env, "run", name, "--", "echo", "next")
-			await.True(t, patience, "the next stands in line", func() bool {
+			await.True(t, patience, "the next is queued", func() bool {
 				return strings.Contains(runEnv(t, env, "status", name).stdout, "in line")
 			})
 			holder.Signal(syscall.SIGTERM)

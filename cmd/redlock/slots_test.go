@@ -22,8 +22,8 @@ func TestFiveSlotsOnEveryStore(t *testing.T) {
 	}
 }
 
-// servesFiveAtATime lines fifty callers up for five slots. Then it ends one holder at a time, and two of
-// them by KILL. The first in line must get that very slot. The journal finds a slot that two have.
+// servesFiveAtATime queues callers for five slots. Then it ends one holder at a time, and two of
+// them by KILL. The first waiter must get that very slot. The journal finds a slot that two have.
 func (s site) servesFiveAtATime(t *testing.T) {
 	const callers, slots = 50, 5
 	killed := []int{2, 20}
@@ -47,7 +47,7 @@ func (s site) servesFiveAtATime(t *testing.T) {
 		cmd.Stdin = input
 		all, ends = append(all, startCommand(t, cmd)), append(ends, end)
 		all[i].AwaitStderr(`"event"`) // cheaper than to ask the store all the time
-		await.True(t, patience, fmt.Sprint("caller ", i, " runs or stands in line"), func() bool {
+		await.True(t, patience, fmt.Sprint("caller ", i, " runs or is queued"), func() bool {
 			if i < slots {
 				return len(book.entries(t)) > i
 			}
@@ -77,11 +77,11 @@ func (s site) servesFiveAtATime(t *testing.T) {
 	}
 }
 
-// startWaiter returns a run that stands in the line of a semaphore, behind so many others.
+// startWaiter returns a run that waits in the queue of a semaphore, behind so many others.
 func startWaiter(t *testing.T, name, slots, owner string, behind int) *process {
 	t.Helper()
 	p := start(t, "run", "--slots", slots, "--owner", owner, name, "true")
-	await.True(t, patience, owner+" stands in line", func() bool {
+	await.True(t, patience, owner+" is queued", func() bool {
 		return strings.Contains(run(t, "status", "--slots", slots, name).stdout, fmt.Sprintf("%d. in line: %q", behind+1, owner))
 	})
 	return p

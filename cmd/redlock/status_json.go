@@ -105,7 +105,7 @@ func withSlots(line statusLine, sem inspect.Semaphore, shown func(inspect.Lock) 
 			line.Slots = append(line.Slots, slotLine{Slot: i, statusLine: statusOf(slot.Status)})
 		}
 	}
-	return withWaiters(line, sem.Line, sem.Waiting)
+	return withWaiters(line, sem.Queue, sem.Waiting)
 }
 
 // withWaiters adds to line the first waiters, and how many there are.

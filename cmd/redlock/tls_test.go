@@ -18,17 +18,17 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// company has servers that want a certificate of their clients, and such a one.
-type company struct {
+// mutualTLS has servers that want a certificate of their clients, and such a one.
+type mutualTLS struct {
 	ca             *certs.Authority
 	server, client certs.Pair
 	servers        []*redisserver.Server
 	urls           string
 }
 
-func newCompany(t *testing.T, servers int) *company {
+func startMutualTLS(t *testing.T, servers int) *mutualTLS {
 	t.Helper()
-	c := &company{ca: certs.New(t)}
+	c := &mutualTLS{ca: certs.New(t)}
 	until := time.Now().Add(time.Hour)
 	c.server, c.client = c.ca.Issue(t, until, "127.0.0.1"), c.ca.Issue(t, until)
 	var urls []string
@@ -44,7 +44,7 @@ func newCompany(t *testing.T, servers int) *company {
 // file, which can name others beside it.
 func TestTLSSettings(t *testing.T) {
 	t.Parallel()
-	c := newCompany(t, 3)
+	c := startMutualTLS(t, 3)
 	flags := []string{"--nodes", c.urls, "--tls-ca", c.ca.File, "--tls-cert", c.client.Cert, "--tls-key", c.client.Key}
 	run(t, append([]string{"init"}, flags...)...).mustSucceed(t)
 	run(t, append(flags, "run", "n", "echo", "in")...).want(t, 0, "in\n")
@@ -95,7 +95,7 @@ func TestBadTLSSettings(t *testing.T) {
 // TestWhatIsWrongWithTLS is said by doctor, and by every command that fails because of it.
 func TestWhatIsWrongWithTLS(t *testing.T) {
 	t.Parallel()
-	c := newCompany(t, 1)
+	c := startMutualTLS(t, 1)
 	port := strings.TrimPrefix(c.urls, "rediss://127.0.0.1:")
 	for _, w := range []struct {
 		url, ca, says, todo string
@@ -119,7 +119,7 @@ func TestWhatIsWrongWithTLS(t *testing.T) {
 // than the authority, connects again. Half a renewal does no harm.
 func TestRenewedCertificates(t *testing.T) {
 	t.Parallel()
-	old := newCompany(t, 1)
+	old := startMutualTLS(t, 1)
 	o, err := config.Config{TLSCA: old.ca.File, TLSCert: old.client.Cert, TLSKey: old.client.Key}.Options(slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)

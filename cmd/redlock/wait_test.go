@@ -36,7 +36,7 @@ func TestALockThatIsHandedOverIsExtendedFirst(t *testing.T) {
 		holder := startEnv(t, env, net.rival("run", "n", os.Args[0])...)
 		holder.Line()
 		p := start(t, net.victim(args...)...)
-		await.True(t, patience, "it stands in line", func() bool {
+		await.True(t, patience, "it is queued", func() bool {
 			return strings.Contains(run(t, net.rival("status", "n")...).stdout, "in line") && strings.Contains(p.Stderr.String(), "waiting")
 		})
 		touch(t, end)
@@ -59,16 +59,16 @@ func TestALockThatIsHandedOverIsExtendedFirst(t *testing.T) {
 }
 
 // status says who waits, in order.
-func TestStatusShowsTheLine(t *testing.T) {
+func TestStatusShowsTheQueue(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	startHolder(t, "--owner", "first", name)
 	if r := run(t, "status", "--json", name); !strings.Contains(r.stdout, `"waiting":0`) {
-		t.Errorf("with nobody in line: %s", r.stdout)
+		t.Errorf("without waiters: %s", r.stdout)
 	}
 	for i, args := range [][]string{{"--owner", "second"}, {"-s", "--owner", "third"}} {
 		start(t, append(append([]string{"run"}, args...), name, "true")...)
-		await.True(t, patience, "it stands in line", func() bool {
+		await.True(t, patience, "it is queued", func() bool {
 			return strings.Contains(run(t, "status", name).stdout, fmt.Sprintf("  %d. in line: ", i+1))
 		})
 	}
@@ -138,7 +138,7 @@ func TestStatusOfAWaitOnATerminal(t *testing.T) {
 	c.expect("redlock: waiting for " + name + ", held by first, ")
 	c.expect("TTL ")
 	after := start(t, "run", name, "true")
-	await.True(t, patience, "another stands behind", func() bool {
+	await.True(t, patience, "another is queued behind it", func() bool {
 		return strings.Contains(run(t, "status", name).stdout, "  2. in line: ")
 	})
 	touch(t, end)
@@ -211,7 +211,7 @@ func TestQuietWait(t *testing.T) {
 	holder.Line()
 	piped := start(t, "run", "-q", name, "echo", "ran")
 	c := newConsole(t, command(t, nil, "run", "-q", name, "echo", "ran"))
-	await.True(t, patience, "both stand in line", func() bool { return *statusJSON(t, name).Waiting == 2 })
+	await.True(t, patience, "both are queued", func() bool { return *statusJSON(t, name).Waiting == 2 })
 	touch(t, end)
 	piped.WantExit(0)
 	if said := piped.Stderr.String(); said != "" {

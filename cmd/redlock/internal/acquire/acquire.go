@@ -43,7 +43,7 @@ func (a Acquirer) OnWait(name string) func(redlock.Wait) {
 	return a.Console.OnWait(name, a.DeclareAdvice)
 }
 
-// waitError returns the error of a wait for name. If the store has dropped the place in line, that
+// waitError returns the error of a wait for name. If the store has dropped the place in the queue, that
 // counts as an outage. The exit code of a lost lease would mean that a command ran and was stopped.
 func (a Acquirer) waitError(name string, err error) error {
 	s := a.Inspector.Store

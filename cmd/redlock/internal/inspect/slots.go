@@ -17,8 +17,8 @@ type Semaphore struct {
 	Name string
 	// Slots has the lock of each slot that was asked for, by its index.
 	Slots []Lock
-	// Line has the first callers that wait, in order, and Waiting says how many there are.
-	Line    []redlock.Waiter
+	// Queue has the first callers that wait, in order, and Waiting says how many there are.
+	Queue   []redlock.Waiter
 	Waiting int
 }
 
@@ -60,7 +60,7 @@ func (in Inspector) slots(ctx context.Context, name string, n int, nodes []redlo
 	if err != nil {
 		return Semaphore{}, ui.SlotError(name, n, err)
 	}
-	s := Semaphore{Name: name, Line: st.Line, Waiting: st.Waiting}
+	s := Semaphore{Name: name, Queue: st.Line, Waiting: st.Waiting}
 	for _, slot := range st.Slots {
 		s.Slots = append(s.Slots, in.Judge(slot, nodes))
 	}

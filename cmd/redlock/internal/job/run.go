@@ -63,7 +63,7 @@ func (j *Job) acquireUntilSignal(ctx context.Context) (lease *redlock.Lease, g e
 			return lease, g, err
 		case sig := <-j.Signals:
 			if j.isReload(sig) {
-				continue // a standby has nothing to reload, and keeps its place in line
+				continue // a standby has nothing to reload, and keeps its place in the queue
 			}
 			cancel()
 			<-done

@@ -75,8 +75,8 @@ func (b *meter) calls() int64 {
 	return b.nodes.Load() + b.lists.Load() + b.exams.Load() + b.inspects.Load()
 }
 
-// rig is a Monitor of nodes in memory, and a client of the same nodes. It belongs in a bubble.
-type rig struct {
+// fixture is a Monitor of nodes in memory, and a client of the same nodes. It belongs in a bubble.
+type fixture struct {
 	*locktest.Service
 	t       *testing.T
 	client  *redlock.Locker
@@ -85,72 +85,72 @@ type rig struct {
 	routes  http.Handler
 }
 
-func newRig(t *testing.T, n int, o redlock.Options) *rig {
+func newFixture(t *testing.T, n int, o redlock.Options) *fixture {
 	t.Helper()
-	r := &rig{t: t}
-	r.client, r.Service = locktest.New(t, n, &o)
+	f := &fixture{t: t}
+	f.client, f.Service = locktest.New(t, n, &o)
 	var nodes []quorum.Node
-	for _, node := range r.Nodes {
+	for _, node := range f.Nodes {
 		nodes = append(nodes, node.Client())
 	}
 	b, err := quorum.New(nodes, &quorum.Config{Quorum: o.Quorum, MaxTTL: o.MaxTTL, Logger: slog.New(slog.DiscardHandler)})
-	r.must(err)
-	r.meter = &meter{Backend: b}
-	lk, err := redlock.New(r.meter, nil)
-	r.must(err)
-	t.Cleanup(func() { r.must(lk.Close(context.Background())) })
-	r.monitor = New(inspect.Inspector{Locker: lk, Quorum: o.Quorum}, advice.Advisor{Config: config.Config{MaxTTL: config.Seconds(o.MaxTTL)}})
-	r.routes = r.monitor.routes()
-	return r
+	f.must(err)
+	f.meter = &meter{Backend: b}
+	lk, err := redlock.New(f.meter, nil)
+	f.must(err)
+	t.Cleanup(func() { f.must(lk.Close(context.Background())) })
+	f.monitor = New(inspect.Inspector{Locker: lk, Quorum: o.Quorum}, advice.Advisor{Config: config.Config{MaxTTL: config.Seconds(o.MaxTTL)}})
+	f.routes = f.monitor.routes()
+	return f
 }
 
-func (r *rig) must(err error) {
-	r.t.Helper()
+func (f *fixture) must(err error) {
+	f.t.Helper()
 	if err != nil {
-		r.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 }
 
-// background runs f until the test ends.
-func (r *rig) background(f func(context.Context)) {
+// background runs work until the test ends.
+func (f *fixture) background(work func(context.Context)) {
 	var running sync.WaitGroup
-	running.Go(func() { f(r.t.Context()) })
-	r.t.Cleanup(running.Wait)
+	running.Go(func() { work(f.t.Context()) })
+	f.t.Cleanup(running.Wait)
 }
 
-func (r *rig) start() { r.background(r.monitor.poll) }
+func (f *fixture) start() { f.background(f.monitor.poll) }
 
-func (r *rig) take(name string, o redlock.AcquireOptions) *redlock.Lease {
-	r.t.Helper()
-	lease, err := r.client.Acquire(r.t.Context(), name, &o)
-	r.must(err)
+func (f *fixture) acquire(name string, o redlock.AcquireOptions) *redlock.Lease {
+	f.t.Helper()
+	lease, err := f.client.Acquire(f.t.Context(), name, &o)
+	f.must(err)
 	return lease
 }
 
-// wait puts a caller in line for name.
-func (r *rig) wait(name, owner string) {
-	r.background(func(ctx context.Context) { _, _ = r.client.Acquire(ctx, name, &redlock.AcquireOptions{Owner: owner}) })
+// wait puts a caller into the queue for name.
+func (f *fixture) wait(name, owner string) {
+	f.background(func(ctx context.Context) { _, _ = f.client.Acquire(ctx, name, &redlock.AcquireOptions{Owner: owner}) })
 }
 
 // get returns the answer to a request, without HTML's escapes and with plain spaces.
-func (r *rig) get(target string) string {
-	r.t.Helper()
+func (f *fixture) get(target string) string {
+	f.t.Helper()
 	w := httptest.NewRecorder()
-	r.routes.ServeHTTP(w, httptest.NewRequest("GET", target, nil))
+	f.routes.ServeHTTP(w, httptest.NewRequest("GET", target, nil))
 	if w.Code != http.StatusOK {
-		r.t.Fatalf("%s: %d %s", target, w.Code, w.Body)
+		f.t.Fatalf("%s: %d %s", target, w.Code, w.Body)
 	}
 	return strings.ReplaceAll(html.UnescapeString(w.Body.String()), "\u00a0", " ")
 }
 
 // want checks that the answer has each of texts, or lacks it if it begins with a minus.
-func (r *rig) want(target string, texts ...string) {
-	r.t.Helper()
-	body := r.get(target)
+func (f *fixture) want(target string, texts ...string) {
+	f.t.Helper()
+	body := f.get(target)
 	for _, text := range texts {
 		text, lacks := strings.CutPrefix(text, "-")
 		if strings.Contains(body, text) == lacks {
-			r.t.Fatalf("%s has %q: %v, want %v\n%s", target, text, lacks, !lacks, body)
+			f.t.Fatalf("%s has %q: %v, want %v\n%s", target, text, lacks, !lacks, body)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func (out scrape) set(g gauge, value float64, labelValue ...string) {
 func (m *Monitor) collect(metrics chan<- prometheus.Metric) {
 	s := m.snapshot()
 	out := scrape(metrics)
-	for name, r := range map[string]run{"nodes": s.health.run, "doctor": s.exam.run, "locks": s.listing.run, "waiters": s.lines.run} {
+	for name, r := range map[string]run{"nodes": s.health.run, "doctor": s.exam.run, "locks": s.listing.run, "waiters": s.queues.run} {
 		if r.done() {
 			out.set(pollAgeGauge, r.age().Seconds(), name)
 			out.set(pollDurationGauge, r.took().Seconds(), name)

@@ -36,7 +36,7 @@ type state struct {
 	health  health
 	exam    exam
 	listing listing
-	lines   lines
+	queues  queues
 }
 
 // New returns a Monitor of the inspector's store. It does no I/O.
@@ -63,7 +63,7 @@ func (m *Monitor) poll(ctx context.Context) {
 	polls.Go(func() { m.repeat(ctx, m.healthDue, m.pollHealth) })
 	polls.Go(func() { m.repeat(ctx, m.examDue, m.pollDoctor) })
 	polls.Go(func() { m.repeat(ctx, state.listingDue, m.pollLocks) })
-	polls.Go(func() { m.repeat(ctx, state.linesDue, m.pollWaiters) })
+	polls.Go(func() { m.repeat(ctx, state.queuesDue, m.pollWaiters) })
 	polls.Wait()
 }
 

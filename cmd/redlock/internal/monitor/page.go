@@ -80,9 +80,9 @@ type lockRow struct {
 	// Age is how long the lock has been held, and Since when that began. Both are empty if unknown.
 	Age   string
 	Since string
-	// LineRead is false if nobody has asked who waits. LineAge is set if the answer is old.
-	LineRead    bool
-	LineAge     string
+	// QueueRead is false until the store has said who waits. QueueAge is set if the answer is old.
+	QueueRead   bool
+	QueueAge    string
 	Waiters     []string
 	MoreWaiters count
 }
@@ -92,8 +92,8 @@ const (
 	maxRows = 200
 	// maxWaiters is how many waiters a row names.
 	maxWaiters = 5
-	// oldLine is the age from which a row says when its waiters were read.
-	oldLine = 10 * time.Second
+	// oldQueue is the age from which a row says when its waiters were read.
+	oldQueue = 10 * time.Second
 )
 
 func (m *Monitor) page(filter string) page {
@@ -180,12 +180,12 @@ func (s state) lockTable(filter string) lockTable {
 	var troubled, contended, rest []*lock
 	for i := range s.listing.locks {
 		l := &s.listing.locks[i]
-		line := s.lines.byName[l.name]
+		q := s.queues.byName[l.name]
 		switch {
-		case !strings.Contains(l.words, filter) && !line.matches(filter):
+		case !strings.Contains(l.words, filter) && !q.matches(filter):
 		case l.kind == kindNoTTL || l.kind == kindBroken:
 			troubled = append(troubled, l)
-		case line.waiting > 0:
+		case q.waiting > 0:
 			contended = append(contended, l)
 		default:
 			rest = append(rest, l)
@@ -206,20 +206,20 @@ func (s state) lockTable(filter string) lockTable {
 		t.Error = ui.Escape(ui.ShortText(s.listing.err))
 	}
 	for _, l := range matching[:min(len(matching), maxRows)] {
-		t.Rows = append(t.Rows, newLockRow(*l, s.lines.byName[l.name]))
+		t.Rows = append(t.Rows, newLockRow(*l, s.queues.byName[l.name]))
 	}
 	return t
 }
 
 // matches reports whether the owner label of a waiter contains filter, which is in lower case.
-func (l line) matches(filter string) bool {
+func (l queue) matches(filter string) bool {
 	return slices.ContainsFunc(l.first, func(w redlock.Waiter) bool {
 		return strings.Contains(strings.ToLower(ui.Escape(w.Owner)), filter)
 	})
 }
 
-func newLockRow(l lock, line line) lockRow {
-	row := lockRow{lock: l, LineRead: !line.read.IsZero()}
+func newLockRow(l lock, q queue) lockRow {
+	row := lockRow{lock: l, QueueRead: !q.read.IsZero()}
 	switch l.kind {
 	case kindNoTTL, kindBroken:
 		row.Level = levelWarning
@@ -230,13 +230,13 @@ func newLockRow(l lock, line line) lockRow {
 		row.Age = durationText(time.Since(l.since))
 		row.Since = l.since.Local().Format("Jan 2 15:04:05 MST")
 	}
-	if age := time.Since(line.read); row.LineRead && age >= oldLine {
-		row.LineAge = durationText(age)
+	if age := time.Since(q.read); row.QueueRead && age >= oldQueue {
+		row.QueueAge = durationText(age)
 	}
-	for _, w := range line.first[:min(len(line.first), maxWaiters)] {
+	for _, w := range q.first[:min(len(q.first), maxWaiters)] {
 		row.Waiters = append(row.Waiters, waiterText(w))
 	}
-	row.MoreWaiters = count(line.waiting - len(row.Waiters))
+	row.MoreWaiters = count(q.waiting - len(row.Waiters))
 	return row
 }
 

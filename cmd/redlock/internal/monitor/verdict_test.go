@@ -22,57 +22,57 @@ const soon = 3 * time.Second
 
 func TestVerdictFollowsTheNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, 5, redlock.Options{})
-		r.want("/", "Asking the store", "Listing the locks")
-		r.want("/metrics", "-redlock_store_available")
-		r.start()
+		f := newFixture(t, 5, redlock.Options{})
+		f.want("/", "Asking the store", "Listing the locks")
+		f.want("/metrics", "-redlock_store_available")
+		f.start()
 		for i, headline := range []string{"2 more nodes may fail.", "1 more node may fail.", "No node may fail."} {
 			time.Sleep(soon)
-			r.want("/", "Locks can be taken. "+headline)
-			r.Nodes[i].Down(true)
+			f.want("/", "Locks can be taken. "+headline)
+			f.Nodes[i].Down(true)
 		}
-		r.want("/metrics", "redlock_store_available 1\n", "redlock_store_spare_nodes 0\n", `node_up{node="node1"} 0`, `node_up{node="node5"} 1`)
+		f.want("/metrics", "redlock_store_available 1\n", "redlock_store_spare_nodes 0\n", `node_up{node="node1"} 0`, `node_up{node="node5"} 1`)
 		time.Sleep(time.Minute)
-		r.want("/", "No lock can be taken.", "2 of 5. A lock needs 3.", "To do:")
-		r.want("/metrics", "redlock_store_available 0\n", `redlock_store_findings{severity="failure"} 3`)
+		f.want("/", "No lock can be taken.", "2 of 5. A lock needs 3.", "To do:")
+		f.want("/metrics", "redlock_store_available 0\n", `redlock_store_findings{severity="failure"} 3`)
 
-		r.meter.scan.Store(int64(time.Hour))
-		r.Nodes[0].Down(false)
+		f.meter.scan.Store(int64(time.Hour))
+		f.Nodes[0].Down(false)
 		time.Sleep(soon) // the doctor's failure is outdated, and there is no new exam
-		r.want("/", "Locks can be taken.", "will be examined again")
+		f.want("/", "Locks can be taken.", "will be examined again")
 	})
 }
 
 func TestVerdictMindsARaisedQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, 5, redlock.Options{Quorum: 4})
-		r.start()
+		f := newFixture(t, 5, redlock.Options{Quorum: 4})
+		f.start()
 		time.Sleep(soon)
-		r.want("/", "1 more node may fail.")
-		r.Nodes[0].Down(true)
-		r.Nodes[1].Down(true)
+		f.want("/", "1 more node may fail.")
+		f.Nodes[0].Down(true)
+		f.Nodes[1].Down(true)
 		time.Sleep(soon)
-		r.want("/", "No lock can be taken.")
+		f.want("/", "No lock can be taken.")
 	})
 }
 
 // TestOneMismatchStopsAllLocks, although the other nodes are a quorum.
 func TestOneMismatchStopsAllLocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, 3, redlock.Options{})
-		r.Nodes[0].Wipe()
-		other, err := quorum.New([]quorum.Node{r.Nodes[0].Client()}, nil)
-		r.must(err)
-		r.must(other.Init(t.Context(), backend.InitOptions{})[0].Err)
-		r.must(other.Close(t.Context()))
-		r.Nodes[1].Delay(time.Millisecond) // so the mismatch is heard before a quorum has granted
-		if _, err := r.Open(t, nil).TryAcquire(t.Context(), "job", nil); !errors.Is(err, redlock.ErrMismatch) {
+		f := newFixture(t, 3, redlock.Options{})
+		f.Nodes[0].Wipe()
+		other, err := quorum.New([]quorum.Node{f.Nodes[0].Client()}, nil)
+		f.must(err)
+		f.must(other.Init(t.Context(), backend.InitOptions{})[0].Err)
+		f.must(other.Close(t.Context()))
+		f.Nodes[1].Delay(time.Millisecond) // so the mismatch is heard before a quorum has granted
+		if _, err := f.Open(t, nil).TryAcquire(t.Context(), "job", nil); !errors.Is(err, redlock.ErrMismatch) {
 			t.Fatalf("a client gets %v", err)
 		}
-		r.start()
+		f.start()
 		time.Sleep(soon)
-		r.want("/", "No lock can be taken.", "node1 has another configuration")
-		r.want("/metrics", "redlock_store_available 0\n")
+		f.want("/", "No lock can be taken.", "node1 has another configuration")
+		f.want("/metrics", "redlock_store_available 0\n")
 	})
 }
 
@@ -92,25 +92,25 @@ func TestANodeOfTheEarlierProtocolOnlyLacksItsVote(t *testing.T) {
 // TestVerdictMindsAQuarantine: its end counts, although no client is there to lift it.
 func TestVerdictMindsAQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, 1, redlock.Options{})
-		r.Nodes[0].Restart(true)
-		job := r.Open(t, nil)
+		f := newFixture(t, 1, redlock.Options{})
+		f.Nodes[0].Restart(true)
+		job := f.Open(t, nil)
 		briefly, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, err := job.TryAcquire(briefly, "job", nil); err == nil {
 			t.Fatal("there is no quarantine")
 		}
-		r.must(job.Close(t.Context()))
-		r.start()
+		f.must(job.Close(t.Context()))
+		f.start()
 		time.Sleep(soon)
-		r.want("/", "No lock can be taken.", "does not vote: quarantined")
-		r.want("/metrics", `-quarantine_seconds{node="node1"} 0`)
+		f.want("/", "No lock can be taken.", "does not vote: quarantined")
+		f.want("/metrics", `-quarantine_seconds{node="node1"} 0`)
 		time.Sleep(2 * time.Minute)
-		r.want("/", "Locks can be taken.", "its quarantine is over", "-failure")
+		f.want("/", "Locks can be taken.", "its quarantine is over", "-failure")
 		briefly, cancel = context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, err := r.Open(t, nil).TryAcquire(briefly, "job", nil)
-		r.must(err)
+		_, err := f.Open(t, nil).TryAcquire(briefly, "job", nil)
+		f.must(err)
 	})
 }
 
@@ -118,13 +118,13 @@ func TestVerdictMindsAQuarantine(t *testing.T) {
 func TestVerdictMindsNewClientsOfAnEmptyStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := redlock.Options{MaxTTL: 3 * time.Second}
-		r := newRig(t, 1, o)
-		r.must(r.client.Close(t.Context()))
-		r.start()
+		f := newFixture(t, 1, o)
+		f.must(f.client.Close(t.Context()))
+		f.start()
 		time.Sleep(soon)
-		r.Nodes[0].Restart(false)
+		f.Nodes[0].Restart(false)
 		try := func(d time.Duration) error {
-			job := r.Open(t, &o)
+			job := f.Open(t, &o)
 			defer job.Close(t.Context())
 			briefly, cancel := context.WithTimeout(t.Context(), d)
 			defer cancel()
@@ -134,22 +134,22 @@ func TestVerdictMindsNewClientsOfAnEmptyStore(t *testing.T) {
 		if try(20*time.Second) == nil {
 			t.Fatal("there is no quarantine")
 		}
-		r.want("/", "No lock can be taken.")
+		f.want("/", "No lock can be taken.")
 		time.Sleep(time.Minute)
-		r.want("/", "Locks can be taken.")
-		r.must(try(time.Second))
+		f.want("/", "Locks can be taken.")
+		f.must(try(time.Second))
 	})
 }
 
 func TestVerdictGoesStale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, 3, redlock.Options{})
-		r.start()
+		f := newFixture(t, 3, redlock.Options{})
+		f.start()
 		time.Sleep(soon)
-		r.meter.stall.Store(int64(time.Hour))
+		f.meter.stall.Store(int64(time.Hour))
 		time.Sleep(staleAfter + soon)
-		r.want("/", "It is not known whether locks can be taken.", "stale", "-Locks can be taken")
-		r.want("/metrics", "-redlock_store_available", `poll_age_seconds{poll="nodes"} 3`)
+		f.want("/", "It is not known whether locks can be taken.", "stale", "-Locks can be taken")
+		f.want("/metrics", "-redlock_store_available", `poll_age_seconds{poll="nodes"} 3`)
 	})
 }
 
@@ -203,16 +203,16 @@ func TestAFailedTestLockIsAnOutage(t *testing.T) {
 func TestATestLockThatTimedOutIsSoonRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const timeout = 10 * time.Second
-		r := newRig(t, 1, redlock.Options{})
-		r.monitor.inspector.Store = store.Postgres
-		r.meter.scan.Store(int64(timeout))
-		r.meter.stuck.Store(true)
-		r.start()
+		f := newFixture(t, 1, redlock.Options{})
+		f.monitor.inspector.Store = store.Postgres
+		f.meter.scan.Store(int64(timeout))
+		f.meter.stuck.Store(true)
+		f.start()
 		time.Sleep(timeout + time.Second)
-		r.want("/", "No lock can be taken.")
-		r.meter.scan.Store(0)
-		r.meter.stuck.Store(false)
+		f.want("/", "No lock can be taken.")
+		f.meter.scan.Store(0)
+		f.meter.stuck.Store(false)
 		time.Sleep(storePause + soon)
-		r.want("/", "Locks can be taken.")
+		f.want("/", "Locks can be taken.")
 	})
 }

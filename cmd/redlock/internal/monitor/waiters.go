@@ -11,20 +11,20 @@ import (
 	"example.com/redlock"
 )
 
-// lines is who waits for the listed locks. The store tells that for one name at a time, so each run
+// queues is who waits for the listed locks. The store tells that for one name at a time, so each run
 // asks about some names, and they take turns.
-type lines struct {
+type queues struct {
 	run
 	// runs counts the runs so far.
 	runs   int
-	byName map[string]line
+	byName map[string]queue
 }
 
-// line is who waits for one name.
-type line struct {
-	// queued is the number of runs that had ended when the name was first listed, or last had its turn.
+// queue is who waits for one name.
+type queue struct {
+	// lastTurn is the number of runs that had ended when the name was first listed, or last had its turn.
 	// The lowest has the next turn.
-	queued int
+	lastTurn int
 	// read is when the store last answered about the name. It is zero if it never has.
 	read time.Time
 	// first are the first of the waiting callers.
@@ -41,60 +41,60 @@ const (
 	longRun = time.Second
 )
 
-func (s state) linesDue() bool {
+func (s state) queuesDue() bool {
 	listed := s.listing.done() && s.listing.err == nil
-	return listed && s.lines.rested()
+	return listed && s.queues.rested()
 }
 
 func (m *Monitor) pollWaiters(ctx context.Context, before state) {
-	next := lines{runs: before.lines.runs + 1, byName: make(map[string]line, len(before.listing.locks))}
+	next := queues{runs: before.queues.runs + 1, byName: make(map[string]queue, len(before.listing.locks))}
 	for _, l := range before.listing.locks {
-		known, ok := before.lines.byName[l.name]
+		known, ok := before.queues.byName[l.name]
 		if !ok {
-			known.queued = before.lines.runs
+			known.lastTurn = before.queues.runs
 		}
 		next.byName[l.name] = known
 	}
 	names := nextNames(before.listing.locks, next.byName)
 	began := time.Now()
 	for batch := range slices.Chunk(names, namesAtOnce) {
-		m.readLines(ctx, batch, next)
+		m.readQueues(ctx, batch, next)
 		if time.Since(began) > longRun {
 			break
 		}
 	}
 	next.run = runSince(began)
-	m.update(func(s *state) { s.lines = next })
+	m.update(func(s *state) { s.queues = next })
 }
 
 // nextNames returns the names whose turn it is. Up to half of the turns go to names that had waiters,
 // so that those stay fresh among thousands of locks.
-func nextNames(locks []lock, byName map[string]line) []string {
-	queue := make([]string, len(locks))
+func nextNames(locks []lock, byName map[string]queue) []string {
+	turns := make([]string, len(locks))
 	for i, l := range locks {
-		queue[i] = l.name
+		turns[i] = l.name
 	}
-	slices.SortStableFunc(queue, func(a, b string) int { return cmp.Compare(byName[a].queued, byName[b].queued) })
+	slices.SortStableFunc(turns, func(a, b string) int { return cmp.Compare(byName[a].lastTurn, byName[b].lastTurn) })
 	var preferred, others []string
-	for _, name := range queue {
+	for _, name := range turns {
 		if byName[name].waiting > 0 && len(preferred) < namesPerRun/2 {
 			preferred = append(preferred, name)
 		} else {
 			others = append(others, name)
 		}
 	}
-	return append(preferred, others...)[:min(len(queue), namesPerRun)]
+	return append(preferred, others...)[:min(len(turns), namesPerRun)]
 }
 
-// readLines asks about all names at once, and updates into. A name without an answer keeps its last one.
-func (m *Monitor) readLines(ctx context.Context, names []string, into lines) {
-	updated := make([]line, len(names))
+// readQueues asks about all names at once, and updates into. A name without an answer keeps its last one.
+func (m *Monitor) readQueues(ctx context.Context, names []string, into queues) {
+	updated := make([]queue, len(names))
 	var asking sync.WaitGroup
 	for i, name := range names {
 		asking.Go(func() {
 			l := into.byName[name]
 			st, err := m.inspector.Locker.Inspect(ctx, name)
-			l.queued = into.runs
+			l.lastTurn = into.runs
 			if err == nil {
 				l.read = time.Now()
 				l.first = st.Line
@@ -109,10 +109,10 @@ func (m *Monitor) readLines(ctx context.Context, names []string, into lines) {
 	}
 }
 
-// totals counts the callers that are known to wait, and the locks whose line was never read.
+// totals counts the callers that are known to wait, and the locks whose queue was never read.
 func (s state) totals() (waiting, unread int) {
 	for _, l := range s.listing.locks {
-		known := s.lines.byName[l.name]
+		known := s.queues.byName[l.name]
 		waiting += s.listing.callers(l.name, known.waiting)
 		if known.read.IsZero() {
 			unread++
@@ -121,8 +121,8 @@ func (s state) totals() (waiting, unread int) {
 	return waiting, unread
 }
 
-// callers returns how many to count for the lock name, in whose line so many wait. The holder of a
-// semaphore's entrance waits in the line of every slot, and counts once.
+// callers returns how many to count for the lock name, in whose queue so many wait. The holder of a
+// semaphore's entrance waits in the queue of every slot, and counts once.
 func (l listing) callers(name string, waiting int) int {
 	const entrance = "#entrance"
 	if strings.HasSuffix(name, entrance) {
