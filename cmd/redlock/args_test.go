@@ -16,7 +16,9 @@ import (
 // ours.
 func TestArguments(t *testing.T) {
 	t.Parallel()
-	run(t, "init", "--namespace", "run") // which one of them uses
+	run(t, "init", "--namespace", "run")           // which one of them uses
+	env := []string{"REDLOCK_NAMESPACE=arguments"} // other tests lock the name n, too
+	runEnv(t, env, "init").mustSucceed(t)
 	for _, c := range []struct {
 		args []string
 		code int
@@ -42,7 +44,7 @@ func TestArguments(t *testing.T) {
 		{[]string{"run", "redis-a", "echo", "redis://a"}, 0, "redis://a\n"},
 		{[]string{"run", "", "true"}, 64, ""},
 		{[]string{"run", strings.Repeat("n", 513), "true"}, 64, ""},
-		{[]string{"run", "redlock:x", "true"}, 64, ""},
+		{[]string{"run", "arguments:x", "true"}, 64, ""}, // begins with the namespace
 		{[]string{"run", "--nonsense", "n", "true"}, 64, ""},
 		{[]string{"run", "-w", "n", "true"}, 64, ""}, // n is no duration
 		{[]string{"run", "-w", "-1", "n", "true"}, 64, ""},
@@ -81,7 +83,7 @@ func TestArguments(t *testing.T) {
 		{[]string{"--nonsense"}, 64, ""},
 	} {
 		t.Run(strings.Join(c.args, " "), func(t *testing.T) {
-			r := run(t, c.args...)
+			r := runEnv(t, env, c.args...)
 			if r.code != c.code || r.stdout != c.out {
 				t.Errorf("exit %d with %q, want %d with %q; stderr:\n%s", r.code, r.stdout, c.code, c.out, r.stderr)
 			}
@@ -112,7 +114,7 @@ func TestUsageErrorsSayWhatToDo(t *testing.T) {
 		{[]string{"status", "--json=perhaps"}, `--json: "perhaps" is not true or false`},
 		{[]string{"status", "--quorum", "99999999999999999999"}, "is not in range"},
 	} {
-		r := run(t, c.args...)
+		r := runInProcess(t, "", c.args...)
 		if r.code != 64 || !strings.Contains(r.stderr, c.says) || strings.Contains(r.stderr, "strconv") {
 			t.Errorf("%q: exit %d, want 64 and %q: %s", c.args, r.code, c.says, r.stderr)
 		}

@@ -28,7 +28,7 @@ func TestChildEnvironment(t *testing.T) {
 	}
 	for k, want := range map[string]string{
 		"REDLOCK_HELD": "true", "REDLOCK_KEY": "a b/ü,%", "REDLOCK_OWNER": "it's me", "REDLOCK_TTL_MS": "12000",
-		"REDLOCK_KEYS": "a%20b/%C3%BC%2C%25", "REDLOCK_NODES": strings.Join(nodes, ","), "REDLOCK": "kept", "OTHER": "kept",
+		"REDLOCK_KEYS": "a%20b/%C3%BC%2C%25", "REDLOCK_NODES": strings.Join(sharedNodes(t), ","), "REDLOCK": "kept", "OTHER": "kept",
 		"REDLOCK_MAX_TTL": "30", "REDLOCK_PORT": "kept", "REDLOCK_FENCES": got["REDLOCK_FENCE"],
 	} {
 		if got[k] != want {

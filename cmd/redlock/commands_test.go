@@ -203,13 +203,13 @@ func TestBreakFreesWhatTooFewNodesKeep(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	run(t, "acquire", name)
-	for _, url := range nodes[:3] {
+	for _, url := range sharedNodes(t)[:3] {
 		redisDo(t, url, "DEL", "redlock:{"+name+"}")
 	}
 	r := run(t, "break", "--now", name)
 	r.want(t, 0, name+": free, remains on some nodes broken\n")
-	if r.stderr != "" || heldOn(t, nodes, name) != 0 {
-		t.Errorf("still on %d nodes: %s", heldOn(t, nodes, name), r.stderr)
+	if r.stderr != "" || heldOn(t, sharedNodes(t), name) != 0 {
+		t.Errorf("still on %d nodes: %s", heldOn(t, sharedNodes(t), name), r.stderr)
 	}
 }
 
@@ -390,7 +390,7 @@ func TestUpSaysThatANodeEnded(t *testing.T) {
 // A port that is taken is an error, and leaves no server behind.
 func TestUpOnATakenPort(t *testing.T) {
 	t.Parallel()
-	taken := strings.TrimPrefix(nodes[0], "redis://127.0.0.1:")
+	taken := strings.TrimPrefix(sharedNodes(t)[0], "redis://127.0.0.1:")
 	for _, engine := range []string{"redis", "embedded"} {
 		r := run(t, "up", "--nodes", "1", "--port", taken, "--engine", engine)
 		if r.code != 125 || r.stdout != "" || !strings.Contains(r.stderr, taken) || !strings.Contains(r.stderr, "--port") {

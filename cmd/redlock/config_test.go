@@ -146,7 +146,7 @@ func TestConfigFileInTheDirectory(t *testing.T) {
 	t.Parallel()
 	cmd := command(t, []string{"REDLOCK_NODES="}, "run", lockName(t), "echo", "ran")
 	text := "nodes:\n"
-	for _, n := range nodes {
+	for _, n := range sharedNodes(t) {
 		text += "  - " + n + "\n"
 	}
 	if err := os.WriteFile(filepath.Join(cmd.Dir, "redlock.yaml"), []byte(text), 0o644); err != nil {

@@ -14,7 +14,7 @@ import (
 // startDeclared are three servers of a test's own, declared.
 func startDeclared(t *testing.T) (servers []*redisserver.Server, env []string) {
 	t.Helper()
-	servers = redisserver.StartN(t, 3)
+	servers = startRedis(t, 3)
 	urls := urlsOf(servers)
 	env = []string{"REDLOCK_NODES=" + strings.Join(urls, ",")}
 	runEnv(t, env, "init").mustSucceed(t)

@@ -3,65 +3,39 @@
 package main
 
 import (
-	"slices"
+	"net"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
 )
 
-// Ten hosts start a job in each period, up to a third of it apart, while one of three nodes is down.
-func TestEachPeriodRunsOnce(t *testing.T) {
+// Ten hosts start a job in one period while one of three nodes is down. Package every plays many
+// periods under a fake clock.
+func TestAPeriodRunsOnce(t *testing.T) {
 	t.Parallel()
-	const period, periods, tries = 9 * time.Second, 3, 12
-	servers := redisserver.StartN(t, 3)
-	env := []string{"REDLOCK_NODES=" + strings.Join(urlsOf(servers), ",")}
-	runEnv(t, env, "init").mustSucceed(t)
-	if err := servers[0].Stop(); err != nil {
-		t.Fatal(err)
+	servers, env := startDeclared(t)
+	must(t, servers[0].Stop())
+	var hosts []*process
+	for range 10 {
+		hosts = append(hosts, startEnv(t, env, "run", "--every", "24h", "nightly", "echo", "ran"))
 	}
-	begin, judged := time.Now(), 0
-	for range tries {
-		hosts, punctual := startHostsOfPeriod(t, env, begin, period)
-		if !punctual {
-			t.Log("this machine has held a host up, so the period says nothing")
-			begin = time.Now().Add(period)
-			continue
-		}
-		wantOneRun(t, hosts)
-		judged++
-		if judged == periods {
-			return
-		}
-		begin = begin.Add(period)
-	}
-	t.Errorf("only %d of %d periods were punctual", judged, tries)
+	wantOneRun(t, hosts)
 }
 
-// startHostsOfPeriod runs ten hosts, two of them at begin, and the last a third of the period later. It
-// reports whether each has ended within a sixth of the period.
-func startHostsOfPeriod(t *testing.T, env []string, begin time.Time, period time.Duration) (hosts []*process, punctual bool) {
-	var ended sync.WaitGroup
-	took := make([]time.Duration, 10)
-	for i := range took {
-		due := begin.Add(period / 3 * time.Duration(max(i-1, 0)) / 8)
-		<-time.After(time.Until(due))
-		p := startEnv(t, env, "run", "--every", period.String(), "nightly", "echo", "ran")
-		hosts = append(hosts, p)
-		ended.Go(func() {
-			select {
-			case <-p.Done:
-			case <-time.After(patience):
-			}
-			took[i] = time.Since(due)
-		})
+func TestTheNextPeriodRunsAgain(t *testing.T) {
+	t.Parallel()
+	const period = 3 * time.Second
+	job := []string{"run", "--every", period.String(), lockName(t), "echo", "ran"}
+	begin := time.Now()
+	run(t, job...).want(t, 0, "ran\n")
+	awaitByCommand(t, "the job runs again", func() bool { return run(t, job...).stdout == "ran\n" })
+	if took := time.Since(begin); took < period/3 {
+		t.Errorf("it ran again after %v", took)
 	}
-	ended.Wait()
-	return hosts, slices.Max(took) < period/6
 }
 
 // wantOneRun checks that one host has printed "ran", and that the others have left in silence.
@@ -144,7 +118,7 @@ func TestRetryFailedFreesThePeriodOfALostLease(t *testing.T) {
 	name := lockName(t)
 	p := startHolder(t, "--every", "24h", "--retry-failed", "--ttl", shortTTL, name)
 	p.Signal(syscall.SIGSTOP)
-	await.True(t, patience, "the lease is over", func() bool { return strings.Contains(run(t, "status", name).stdout, "kept until") })
+	awaitByCommand(t, "the lease is over", func() bool { return strings.Contains(run(t, "status", name).stdout, "kept until") })
 	p.Signal(syscall.SIGCONT)
 	p.WantExit(79)
 	run(t, "run", "--every", "24h", name, "echo", "ran").want(t, 0, "ran\n")
@@ -152,7 +126,7 @@ func TestRetryFailedFreesThePeriodOfALostLease(t *testing.T) {
 
 func TestBadSlotsAndPeriodsAreRefusedBeforeAnyIO(t *testing.T) {
 	t.Parallel()
-	proxy := startProxy(t, strings.TrimPrefix(nodes[0], "redis://"))
+	proxy := startProxy(t, cliproc.Serve(t, func(net.Conn) {}))
 	for args, says := range map[string]string{
 		"run --slots 0 n true":                      "not 1 to 256",
 		"run --slots -1 n true":                     "not 1 to 256",

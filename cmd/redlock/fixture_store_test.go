@@ -3,71 +3,116 @@
 package main
 
 import (
+	"context"
+	"fmt"
+	"log/slog"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"example.com/redlock"
 	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/certs"
-	"example.com/redlock/testkit/etcdserver"
 	"example.com/redlock/testkit/faultproxy"
-	"example.com/redlock/testkit/pgserver"
-	"example.com/redlock/testkit/zkserver"
 )
 
-// served is a store of one member, and a way to it.
-type served struct{ url, addr string }
-
-var storeServers = map[string]func(*testing.T) served{
-	"postgres": func(t *testing.T) served {
-		s, err := pgserver.Start(t.Context())
-		stopAtEnd(t, s, err)
-		return served{s.URL("postgres"), s.Addr()}
-	},
-	"etcd": func(t *testing.T) served {
-		c, err := etcdserver.Start(t.Context(), 1)
-		stopAtEnd(t, c, err)
-		return served{c.URL(), c.Addrs()[0]}
-	},
-	"zk": func(t *testing.T) served {
-		c, err := zkserver.Start(t.Context(), 1)
-		stopAtEnd(t, c, err)
-		return served{c.URL(), c.Addrs()[0]}
-	},
+// testStore is a namespace on a store, and a route to the store's servers.
+type testStore struct {
+	// url is the value of REDLOCK_NODES, and addrs are the servers in it.
+	url       string
+	addrs     []string
+	namespace string
+	// cluster lets clients reach Redis nodes under other addresses.
+	cluster string
 }
 
-func stopAtEnd(t *testing.T, server interface{ Stop() error }, started error) {
+var (
+	otherStores = []string{"postgres", "etcd", "zk"}
+	allStores   = append([]string{"redis"}, otherStores...)
+)
+
+// blankStore returns a new namespace on the shared servers of one of allStores.
+func blankStore(t *testing.T, kind string) testStore {
 	t.Helper()
-	if started != nil {
-		t.Fatal(started)
+	s := testStore{namespace: fmt.Sprint("test", lockNames.Add(1))}
+	switch kind {
+	case "redis":
+		urls := sharedNodes(t)[:3]
+		s.url, s.cluster = strings.Join(urls, ","), "c"
+		s.addrs = strings.Split(strings.ReplaceAll(s.url, "redis://", ""), ",")
+	case "postgres":
+		need.Installed(t, need.Postgres)
+		server, err := sharedPostgres()
+		must(t, err)
+		s.url, s.addrs = server.URL("postgres"), []string{server.Addr()}
+	case "etcd":
+		need.Installed(t, need.Etcd)
+		cluster, err := sharedEtcd()
+		must(t, err)
+		s.url, s.addrs = cluster.URL(), cluster.Addrs()
+	case "zk":
+		need.Installed(t, need.ZooKeeper)
+		ensemble, err := sharedZooKeeper()
+		must(t, err)
+		s.url, s.addrs = ensemble.URL(), ensemble.Addrs()
 	}
-	t.Cleanup(func() { server.Stop() })
+	return s
 }
 
-func startProxy(t *testing.T, addr string) *faultproxy.Proxy {
+// newStore is blankStore after redlock init.
+func newStore(t *testing.T, kind string) testStore {
 	t.Helper()
-	proxy, err := faultproxy.Start(addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { proxy.Close() })
-	return proxy
+	s := blankStore(t, kind)
+	runEnv(t, s.env(), "init").mustSucceed(t)
+	return s
 }
 
-// via is the same store at other addresses.
-func (s served) via(addr string) served { return served{strings.Replace(s.url, s.addr, addr, 1), addr} }
+// addr is the address of the first server.
+func (s testStore) addr() string { return s.addrs[0] }
+
+// via is the same store with another address in place of each server's.
+func (s testStore) via(addrs ...string) testStore {
+	var pairs []string
+	for i, addr := range addrs {
+		pairs = append(pairs, s.addrs[i], addr)
+	}
+	s.url, s.addrs = strings.NewReplacer(pairs...).Replace(s.url), addrs
+	return s
+}
+
+// behindProxies returns the same store by a route of its own, which can be cut.
+func (s testStore) behindProxies(t *testing.T) (testStore, faultproxy.Network) {
+	t.Helper()
+	network, err := faultproxy.StartNetwork(s.addrs...)
+	must(t, err)
+	t.Cleanup(func() { network.Close() })
+	return s.via(network.Addrs()...), network
+}
 
 // env leaves it to the store how long a request may take.
-func (s served) env() []string { return []string{"REDLOCK_NODES=" + s.url, "REDLOCK_NODE_TIMEOUT=0"} }
+func (s testStore) env() []string {
+	return []string{"REDLOCK_NODES=" + s.url, "REDLOCK_NAMESPACE=" + s.namespace, "REDLOCK_CLUSTER=" + s.cluster, "REDLOCK_NODE_TIMEOUT=0"}
+}
 
-func (s served) start(t *testing.T, args ...string) *process {
+// open returns a Locker for the test itself.
+func (s testStore) open(t *testing.T) *redlock.Locker {
+	t.Helper()
+	o := &redlock.Options{Namespace: s.namespace, Cluster: s.cluster, Logger: slog.New(slog.DiscardHandler)}
+	lk, err := openURLs(t.Context(), strings.Split(s.url, ","), o)
+	must(t, err)
+	t.Cleanup(func() { lk.Close(context.Background()) })
+	return lk
+}
+
+func (s testStore) start(t *testing.T, args ...string) *process {
 	t.Helper()
 	return startEnv(t, s.env(), args...)
 }
 
 // hold returns a run that holds its lock, and the token. args end with the name.
-func (s served) hold(t *testing.T, args ...string) (*process, int) {
+func (s testStore) hold(t *testing.T, args ...string) (*process, int) {
 	t.Helper()
 	p := s.start(t, slices.Concat([]string{"run", "--owner", "ann"}, args, []string{"sh", "-c", "echo $REDLOCK_FENCE; exec sleep 1000"})...)
 	return p, number(t, p.Line())
@@ -77,7 +122,7 @@ func (s served) hold(t *testing.T, args ...string) (*process, int) {
 var outOfPlace = regexp.MustCompile(`no quorum|quarantine\b|vote|redlock up|of 1 nodes|secret`)
 
 // want runs redlock, checks its exit code and what it says, and returns its output.
-func (s served) want(t *testing.T, code int, says string, args ...string) string {
+func (s testStore) want(t *testing.T, code int, says string, args ...string) string {
 	t.Helper()
 	r := runEnv(t, s.env(), args...)
 	if said := r.stdout + r.stderr; r.code != code || !strings.Contains(said, says) || outOfPlace.MatchString(said) {
@@ -87,8 +132,9 @@ func (s served) want(t *testing.T, code int, says string, args ...string) string
 }
 
 // behindTLS is the same store behind a port that shows pair, and wants a certificate of ca.
-func (s served) behindTLS(t *testing.T, ca *certs.Authority, pair certs.Pair) served {
+func (s testStore) behindTLS(t *testing.T, ca *certs.Authority, pair certs.Pair) testStore {
 	t.Helper()
-	url, addr := cliproc.BehindTLS(t, s.url, s.addr, pair.Cert, pair.Key, ca.Pool(t))
-	return served{url, addr}
+	url, addr := cliproc.BehindTLS(t, s.url, s.addr(), pair.Cert, pair.Key, ca.Pool(t))
+	s.url, s.addrs = url, []string{addr}
+	return s
 }

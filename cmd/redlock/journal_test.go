@@ -3,77 +3,12 @@
 package main
 
 import (
-	"context"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-
-	"example.com/redlock"
-	"example.com/redlock/testkit/faultproxy"
-	"example.com/redlock/testkit/redisserver"
 )
-
-// site is a store with one or more servers.
-type site struct {
-	// nodes is the value of REDLOCK_NODES, and addrs are the servers in it.
-	nodes string
-	addrs []string
-	// cluster lets clients reach Redis nodes under other addresses.
-	cluster string
-}
-
-var siteKinds = []string{"redis", "postgres", "etcd", "zk"}
-
-func startSite(t *testing.T, kind string) site {
-	t.Helper()
-	var s site
-	if kind == "redis" {
-		servers := redisserver.StartN(t, 3)
-		s = site{nodes: strings.Join(urlsOf(servers), ","), cluster: "c"}
-		for _, server := range servers {
-			s.addrs = append(s.addrs, server.Addr())
-		}
-	} else {
-		one := storeServers[kind](t)
-		s = site{nodes: one.url, addrs: []string{one.addr}}
-	}
-	runEnv(t, s.env(), "init").mustSucceed(t)
-	return s
-}
-
-// env leaves it to the store how long a request may take.
-func (s site) env() []string {
-	return []string{"REDLOCK_NODES=" + s.nodes, "REDLOCK_CLUSTER=" + s.cluster, "REDLOCK_NODE_TIMEOUT=0"}
-}
-
-// behindProxies returns the same store by a way of its own, which can be cut.
-func (s site) behindProxies(t *testing.T) (site, faultproxy.Network) {
-	t.Helper()
-	network, err := faultproxy.StartNetwork(s.addrs...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { network.Close() })
-	var pairs []string
-	for i, addr := range network.Addrs() {
-		pairs = append(pairs, s.addrs[i], addr)
-	}
-	return site{strings.NewReplacer(pairs...).Replace(s.nodes), network.Addrs(), s.cluster}, network
-}
-
-// open returns a Locker for the test itself.
-func (s site) open(t *testing.T) *redlock.Locker {
-	t.Helper()
-	lk, err := openURLs(t.Context(), strings.Split(s.nodes, ","), &redlock.Options{Cluster: s.cluster, Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { lk.Close(context.Background()) })
-	return lk
-}
 
 // journal is a folder in which commands record that they have begun.
 type journal string

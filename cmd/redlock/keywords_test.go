@@ -6,12 +6,14 @@ import (
 	"net"
 	"strings"
 	"testing"
+
+	"example.com/redlock/internal/testutil/cliproc"
 )
 
 // Nothing is sent, and no password is shown. An underscore is a space that the shell has left alone.
 func TestKeywordsInTheWrongPlaceAreRefused(t *testing.T) {
 	t.Parallel()
-	proxy := startProxy(t, strings.TrimPrefix(nodes[0], "redis://"))
+	proxy := startProxy(t, cliproc.Serve(t, func(net.Conn) {}))
 	host, port, _ := net.SplitHostPort(proxy.Addr())
 	fill := strings.NewReplacer("HOST", "host="+host+" port="+port, "ADDR", proxy.Addr(), "_", " ")
 	for line, code := range map[string]int{

@@ -18,10 +18,10 @@ import (
 // electionConnectWait is the connect-wait of the candidates of an election.
 const electionConnectWait = time.Second
 
-// election is candidates for one name, each with its own way to the store.
+// election is candidates for one name, each with its own route to the store.
 type election struct {
 	t       *testing.T
-	site    site
+	store   testStore
 	name    string
 	journal journal
 	// candidates has those that were not killed, by their owner label.
@@ -36,8 +36,8 @@ type candidate struct {
 
 // join starts a candidate. Its service ignores TERM, and has a worker in a session of its own.
 func (e *election) join(owner string) {
-	way, network := e.site.behindProxies(e.t)
-	p := startEnv(e.t, append(way.env(), e.journal.env()), "lead", "--json", "--ttl", "3", "--owner", owner,
+	route, network := e.store.behindProxies(e.t)
+	p := startEnv(e.t, append(route.env(), e.journal.env()), "lead", "--json", "--ttl", "3", "--owner", owner,
 		"--connect-wait", electionConnectWait.String(), e.name, "-c", signIn+`trap "" TERM; setsid sleep 1000 & wait`)
 	e.candidates[owner] = candidate{p, e.t, network}
 }
@@ -89,16 +89,16 @@ func (c candidate) setDown(down bool) {
 
 func TestOneLeaderOnEveryStore(t *testing.T) {
 	t.Parallel()
-	for _, kind := range siteKinds {
+	for _, kind := range allStores {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			startSite(t, kind).hasOneLeader(t)
+			newStore(t, kind).hasOneLeader(t)
 		})
 	}
 }
 
 // hasOneLeader kills leaders, cuts one off, and then cuts all off. The journal finds two that overlap.
-func (s site) hasOneLeader(t *testing.T) {
+func (s testStore) hasOneLeader(t *testing.T) {
 	e := &election{t, s, lockName(t), journal(t.TempDir()), map[string]candidate{}}
 	for _, owner := range []string{"a", "b", "c", "d", "e"} {
 		e.join(owner)
@@ -208,7 +208,7 @@ func TestBreakMovesTheLeadOn(t *testing.T) {
 	service := number(t, ann.Line())
 	bob := start(t, "lead", "--owner", "bob", name, "-c", "echo; exec sleep 1000")
 	bob.AwaitStderr(`is held by "ann"`)
-	await.True(t, patience, "bob is queued", func() bool { return strings.Contains(run(t, "status", name).stdout, "in line") })
+	awaitByCommand(t, "bob is queued", func() bool { return strings.Contains(run(t, "status", name).stdout, "in line") })
 	run(t, "break", name).mustSucceed(t)
 	bob.Line()
 	wantDead(t, service)
@@ -250,7 +250,7 @@ func TestLeadPassesReloadsToTheCommandAlone(t *testing.T) {
 	for _, sig := range reloads {
 		p.Signal(sig)
 	}
-	await.True(t, patience, "it is queued", func() bool { return strings.Contains(run(t, "status", name).stdout, "in line") })
+	awaitByCommand(t, "it is queued", func() bool { return strings.Contains(run(t, "status", name).stdout, "in line") })
 	holder.Signal(syscall.SIGTERM)
 	wantReloadsToSpareTheWorker(t, p)
 }

@@ -11,6 +11,7 @@ import (
 // TestNoPasswordIsRepeated: wherever the URL of a node stands by mistake, its
 // password is in nothing that is said about that.
 func TestNoPasswordIsRepeated(t *testing.T) {
+	t.Parallel()
 	const secret = "hunter2"
 	modes := [][]string{nil, {"-v"}, {"--json"}}
 	for i, url := range []string{
@@ -65,7 +66,7 @@ func TestNoPasswordIsRepeated(t *testing.T) {
 		} {
 			// Each command says it in each way, of one address or another.
 			args := append(slices.Clone(modes[(i+j)%len(modes)]), c.args...)
-			r := run(t, args...)
+			r := runInProcess(t, "", args...)
 			if r.code != c.code {
 				t.Errorf("%q: exit %d, want %d: %s", args, r.code, c.code, r.stderr)
 			}

@@ -8,15 +8,6 @@ import (
 	"testing"
 )
 
-// runInProcess is run for a command line that starts no process.
-func runInProcess(stdin string, args ...string) result {
-	var stdout, stderr strings.Builder
-	env := []string{"REDLOCK_NODES=" + strings.Join(nodes, ","), "REDLOCK_NODE_TIMEOUT=5"}
-	a := &app{in: strings.NewReader(stdin), out: &stdout, err: &stderr, env: env}
-	code := a.main(args)
-	return result{code, stdout.String(), stderr.String()}
-}
-
 func TestOversizedInputIsRefusedInFewWords(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 50_000)
@@ -47,7 +38,7 @@ func TestOversizedInputIsRefusedInFewWords(t *testing.T) {
 		"cluster":         {[]string{"status", "--cluster", long + " "}, 78, "cluster of 50001 bytes"},
 		"schema":          {[]string{"status", "--nodes", "postgres://127.0.0.1:1/d", "--namespace", long}, 78, "namespace of 50000 bytes"},
 	} {
-		r := runInProcess(long, c.args...)
+		r := runInProcess(t, long, c.args...)
 		if r.code != c.code || !strings.Contains(r.stderr, c.says) || len(r.stderr) > 1200 {
 			t.Errorf("%s: exit %d, %d bytes: %.150s", name, r.code, len(r.stderr), r.stderr)
 		}
@@ -58,7 +49,7 @@ func TestInputAtTheLimitsWorks(t *testing.T) {
 	t.Parallel()
 	file := writeConfig(t, strings.Repeat("#", 64<<10))
 	name := (lockName(t) + strings.Repeat("n", 512))[:512]
-	r := runInProcess("", "acquire", "--config", file, "--owner", strings.Repeat("<", 128), name)
+	r := runInProcess(t, "", "acquire", "--config", file, "--owner", strings.Repeat("<", 128), name)
 	r.mustSucceed(t)
-	runInProcess(r.stdout, "release", "-").mustSucceed(t)
+	runInProcess(t, r.stdout, "release", "-").mustSucceed(t)
 }

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"example.com/redlock/testkit/redisserver"
 )
 
 // rows are the lines of a table, without the runs of blanks between columns.
@@ -35,11 +33,13 @@ func wantRows(t *testing.T, r result, patterns ...string) {
 }
 
 const (
-	header = "NAME OWNER TOKEN SINCE REMAINING NODES NOTE"
-	since  = `\d{16} \d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\S+ `
+	header    = "NAME OWNER TOKEN SINCE REMAINING NODES NOTE"
+	remaining = `[\d.]+s `
+	since     = `\d{16} \d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\S+ `
 )
 
 func TestList(t *testing.T) {
+	t.Parallel()
 	urls := ownServers(t, 3)
 	env := []string{"REDLOCK_NODES=" + strings.Join(urls, ",")}
 	runEnv(t, env, "init").mustSucceed(t)
@@ -61,14 +61,14 @@ func TestList(t *testing.T) {
 	}
 	wantRows(t, r, header,
 		`-p me `+since+`forever 1/3 partial, no TTL`,
-		`-q me `+since+`[23]\d(\.\d)?s 3/3 -`,
-		`a me `+since+`[23]\d(\.\d)?s 3/3 -`,
-		`"b c" me `+since+`[23]\d(\.\d)?s 3/3 broken`,
-		`b\* me `+since+`[23]\d(\.\d)?s 3/3 no TTL`,
-		`c me `+since+`[23]\d(\.\d)?s 1/3 partial`,
+		`-q me `+since+remaining+`3/3 -`,
+		`a me `+since+remaining+`3/3 -`,
+		`"b c" me `+since+remaining+`3/3 broken`,
+		`b\* me `+since+remaining+`3/3 no TTL`,
+		`c me `+since+remaining+`1/3 partial`,
 		`d - - - forever 1/3 partial, no lease of ours, no TTL`,
 		`e - - - - 1/3 partial, no lease of ours`,
-		`"odd\\xff" me `+since+`[23]\d(\.\d)?s 3/3 -`,
+		`"odd\\xff" me `+since+remaining+`3/3 -`,
 		``,
 		`These have no TTL. If nobody works under the lock any more:`,
 		`redlock break --now -- -p \(on 127.0.0.1:\d+/0\)`,
@@ -78,7 +78,7 @@ func TestList(t *testing.T) {
 	wantRows(t, runEnv(t, env, "list", `b\*`), header, `b\* me .*`, ``, `These have no TTL.*`, `redlock break .*`)
 	at := func(i int) string { return regexp.QuoteMeta(strings.TrimPrefix(urls[i], "redis://")) + "/0" }
 	wantRows(t, runEnv(t, env, "list", "-v", "[ac]"), header, `a me .* 3/3 -`, `c me .* 1/3 partial`,
-		``, `a:`, at(0)+` has it, held by "me", expires in 2\d(\.\d+)?s`, at(1)+` has it, held by "me", .*`, at(2)+` has it, held by "me", .*`,
+		``, `a:`, at(0)+` has it, held by "me", expires in [\d.]+s`, at(1)+` has it, held by "me", .*`, at(2)+` has it, held by "me", .*`,
 		``, `c:`, at(0)+` free`, at(1)+` free`, at(2)+` has it, held by "me", .*`)
 	wantRows(t, runEnv(t, env, "list", "-v", "d"), header, `d .*`,
 		``, `d:`, at(0)+` free`, at(1)+` free`, at(2)+` has it, held by a client of another kind, without a TTL`, ``, `These .*`, `d: .*`)
@@ -98,10 +98,11 @@ func (r result) mustSucceed(t *testing.T) {
 }
 
 func TestListJSON(t *testing.T) {
+	t.Parallel()
 	name := lockName(t)
 	before := time.Now().Add(-time.Second)
 	line := decode[handleLine](t, run(t, "acquire", "--json", "--owner", "me", name+"\xff").stdout)
-	redisDo(t, nodes[0], "PERSIST", "redlock:{"+name+"\xff}")
+	redisDo(t, sharedNodes(t)[0], "PERSIST", "redlock:{"+name+"\xff}")
 	r := run(t, "list", "--json", name+"*")
 	if r.code != 0 {
 		t.Fatal(r)
@@ -119,6 +120,7 @@ func TestListJSON(t *testing.T) {
 }
 
 func TestListOfPlainKeys(t *testing.T) {
+	t.Parallel()
 	urls := ownServers(t, 1)
 	env := []string{"REDLOCK_NODES=" + urls[0]}
 	runEnv(t, env, "init", "--plain-keys").mustSucceed(t)
@@ -137,7 +139,7 @@ func TestListOfPlainKeys(t *testing.T) {
 // Exit codes are those of status.
 func TestListWithoutSomeNodes(t *testing.T) {
 	t.Parallel()
-	servers := redisserver.StartN(t, 3)
+	servers := startRedis(t, 3)
 	urls := urlsOf(servers)
 	env := []string{"REDLOCK_NODES=" + strings.Join(urls, ",")}
 	runEnv(t, env, "init").mustSucceed(t)
@@ -161,6 +163,7 @@ func TestListWithoutSomeNodes(t *testing.T) {
 }
 
 func TestListNotPermitted(t *testing.T) {
+	t.Parallel()
 	urls := ownServers(t, 1)
 	redisDo(t, urls[0], "ACL", "SETUSER", "u", "on", ">pw", "~redlock:*", "&redlock:wake:*", "+@all", "-scan")
 	r := run(t, "list", "--nodes", strings.Replace(urls[0], "//", "//u:pw@", 1))

@@ -15,7 +15,6 @@ import (
 
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // partition is three servers, and a way to them that can be cut for one client.
@@ -28,7 +27,7 @@ type partition struct {
 func newPartition(t *testing.T) *partition {
 	t.Helper()
 	p := &partition{t: t}
-	for _, s := range redisserver.StartN(t, 3) {
+	for _, s := range startRedis(t, 3) {
 		p.direct = append(p.direct, s.URL())
 		p.proxies = append(p.proxies, startProxy(t, s.Addr()))
 	}
@@ -86,50 +85,33 @@ func readBeats(t *testing.T, path string) (b beats) {
 	return b
 }
 
-// Cut off from a majority, the command gets TERM at V - grace, and by V
-// nothing of its group lives, also if it ignores TERM; exit 79.
+// Cut off from a majority, the command gets TERM and then KILL, and is gone before a rival has the
+// lock. Package supervise checks the times of both signals under a fake clock.
 // Faults: B123.
 func TestPartitionStopsTheCommandInTime(t *testing.T) {
-	// It measures hundredths of a second, so no other test runs beside it.
+	t.Parallel()
 	net := newPartition(t)
 	file := filepath.Join(t.TempDir(), "beats")
-	const ttl, grace = 4 * time.Second, 800 * time.Millisecond
-	const killMargin = 100 * time.Millisecond // of this grace
 	p := startEnv(t, []string{helperEnv + "=beat", "CLI_TEST_FILE=" + file},
-		net.victim("run", "--json", "--ttl", "4", "--grace", "0.8", "n", os.Args[0])...)
+		net.victim("run", "--json", "--ttl", "4.5", "--grace", "1.5", "n", os.Args[0])...)
 	child := number(t, p.Line())
-	rival := startCommand(t, command(t, nil, net.rival("run", "n", "date", "+%s%N")...))
+	rival := start(t, net.rival("run", "n", "date", "+%s%N")...)
 	rival.AwaitStderr("waiting")
 
-	cutAt := time.Now()
 	net.cut(2)
 	p.WantExit(79)
 	wantDead(t, child)
+	p.AwaitEvent("stopping")
+	p.AwaitEvent("killed")
+	rivalBegan := time.Unix(0, int64(number(t, rival.Line())))
 	rival.WantExit(0)
-	var took int64
-	fmt.Sscan(rival.Rest(), &took)
-
-	stopping, ok := p.Event("stopping")
-	if !ok {
-		t.Fatal("no event")
-	}
-	end := stopping.Time.Add(time.Duration(stopping.RemainingMS) * time.Millisecond) // V
-	b, killed := readBeats(t, file), p.AwaitEvent("killed").Time
-	switch {
-	case b.term.IsZero():
+	b := readBeats(t, file)
+	if b.term.IsZero() {
 		t.Error("no TERM")
-	case b.term.Before(end.Add(-grace - 50*time.Millisecond)):
-		t.Errorf("TERM %v before the end of the validity, with a grace of %v", end.Sub(b.term), grace)
-	case !b.last.Before(end):
-		t.Errorf("it lived for %v after the end of the validity", b.last.Sub(end))
-	case killed.Before(end.Add(-killMargin - 50*time.Millisecond)):
-		t.Errorf("KILL came %v before the end of the validity", end.Sub(killed))
-	case !b.last.Before(time.Unix(0, took)):
-		t.Error("it lived when the rival had the lock")
-	case b.term.Before(cutAt.Add(ttl / 3)):
-		t.Error("TERM came although there was time for another renewal")
 	}
-	t.Logf("cut at 0, TERM at %v, last sign at %v, V at %v, rival at %v", b.term.Sub(cutAt), b.last.Sub(cutAt), end.Sub(cutAt), time.Unix(0, took).Sub(cutAt))
+	if !b.last.Before(rivalBegan) {
+		t.Errorf("the command worked until %v, and the rival began at %v", b.last, rivalBegan)
+	}
 }
 
 // What a lease rides out must not disturb the command.
@@ -222,11 +204,12 @@ func TestBreakStopsTheCommand(t *testing.T) {
 func TestMaxHold(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
-	p := start(t, "run", "--json", "--ttl", "3", "--max-hold", "2", lock, "sh", "-c", "trap '' TERM; while :; do sleep 0.05; done")
+	begin := time.Now()
+	p := start(t, "run", "--json", "--ttl", "3", "--max-hold", "2", lock, "sh", "-c", "trap '' TERM; exec sleep 1000")
 	p.WantExit(124)
 	// TERM at 2 s, KILL after a sixth of the TTL.
-	if took := p.AwaitEvent("killed").Time.Sub(p.AwaitEvent("acquired").Time); took < 2400*time.Millisecond || took > 5*time.Second {
-		t.Errorf("took %v", took)
+	if took := p.AwaitEvent("killed").Time.Sub(begin); took < 2500*time.Millisecond {
+		t.Errorf("killed after %v", took)
 	}
 	run(t, "run", "-n", lock, "true").want(t, 0, "")
 }

@@ -37,6 +37,9 @@ import (
 	"example.com/redlock/cmd/redlock/internal/supervise"
 )
 
+// systemConfig is a variable so that the tests can link a command that does not read it.
+var systemConfig = "/etc/redlock.yaml"
+
 func main() {
 	supervise.RunGuardian(os.Args)
 	a := &app{
@@ -44,7 +47,7 @@ func main() {
 		err:         os.Stderr,
 		in:          os.Stdin,
 		env:         os.Environ(),
-		configPaths: []string{"redlock.yaml", "/etc/redlock.yaml"},
+		configPaths: []string{"redlock.yaml", systemConfig},
 	}
 	os.Exit(a.main(os.Args[1:]))
 }

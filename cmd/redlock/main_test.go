@@ -4,7 +4,6 @@ package main
 
 import (
 	"bufio"
-	"context"
 	"flag"
 	"fmt"
 	"io"
@@ -22,7 +21,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/testutil/cliproc"
-	"example.com/redlock/testkit/redisserver"
+	"example.com/redlock/testkit/await"
 	"go.uber.org/goleak"
 	"golang.org/x/sys/unix"
 )
@@ -30,9 +29,9 @@ import (
 // The tests run the real binary, built once, against real servers. They are for
 // Linux: the states of processes are read from /proc.
 var (
-	binary     string
-	buildFlags []string
-	nodes      []string // the URLs of five servers for tests that do not harm them
+	binary string
+	// buildFlags also hide /etc/redlock.yaml, which could lead a test to servers that are in use.
+	buildFlags = []string{"-ldflags=-w -X main.systemConfig=/nonexistent/redlock.yaml"}
 )
 
 // helperEnv makes the test binary one of the commands that redlock runs in the
@@ -47,9 +46,9 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(withServers{m})
 }
 
-// atOnce is how many tests run at a time, unless -parallel says otherwise. Many tests only wait,
-// so four fit on two processors. Eight can stall a command for longer than shortTTL allows.
-const atOnce = "4"
+// atOnce is how many tests run at a time, unless -parallel says otherwise. Most of them wait for a
+// lease or a quarantine to end, so many fit on two processors.
+const atOnce = "16"
 
 // withServers runs the tests with the binary and the shared servers.
 type withServers struct{ m *testing.M }
@@ -74,19 +73,11 @@ func (w withServers) Run() int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	for range 5 {
-		s, err := redisserver.Start(context.Background(), redisserver.Options{})
-		if err != nil {
-			fmt.Fprintln(os.Stderr, err, "(`make test` installs redis-server)")
-			return 1
-		}
-		defer s.Stop()
-		nodes = append(nodes, s.URL())
+	// Some tests run it as another user, whatever the umask is.
+	if err := os.Chmod(binary, 0o755); err != nil {
+		panic(err)
 	}
-	if out, err := exec.Command(binary, "init", "--nodes", strings.Join(nodes, ",")).CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "init: %v\n%s", err, out)
-		return 1
-	}
+	defer stopSharedServers()
 	return w.m.Run()
 }
 
@@ -102,9 +93,11 @@ func command(t *testing.T, env []string, args ...string) *exec.Cmd {
 	if err := os.WriteFile(filepath.Join(cmd.Dir, "redlock.yaml"), []byte("node-timeout: 500ms\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd.Env = append([]string{
-		"PATH=" + os.Getenv("PATH"), "HOME=/", "REDLOCK_NODES=" + strings.Join(nodes, ","), cliproc.ExitAtOnce,
-	}, env...)
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=/", cliproc.ExitAtOnce}
+	if !slices.ContainsFunc(env, func(setting string) bool { return strings.HasPrefix(setting, "REDLOCK_NODES=") }) {
+		cmd.Env = append(cmd.Env, "REDLOCK_NODES="+strings.Join(sharedNodes(t), ","))
+	}
+	cmd.Env = append(cmd.Env, env...)
 	return cmd
 }
 
@@ -138,6 +131,18 @@ const patience = cliproc.Patience
 // shortTTL is for leases whose end a test waits for. It outlasts a stall of a second.
 const shortTTL = "2"
 
+// awaitByCommand is await.True for a condition that runs the command. It asks less often, because
+// each question costs a process.
+func awaitByCommand(t *testing.T, what string, cond func() bool) {
+	t.Helper()
+	pace := time.NewTicker(150 * time.Millisecond)
+	defer pace.Stop()
+	await.True(t, patience, what, func() bool {
+		<-pace.C
+		return cond()
+	})
+}
+
 // result is what a redlock that has ended left.
 type result struct {
 	code           int
@@ -154,6 +159,16 @@ func runEnv(t *testing.T, env []string, args ...string) result {
 	p := startEnv(t, env, args...)
 	code := p.Wait()
 	return result{code, p.Rest(), p.Stderr.String()}
+}
+
+// runInProcess is run for a command line that starts no process. It is many times cheaper.
+func runInProcess(t *testing.T, stdin string, args ...string) result {
+	t.Helper()
+	var stdout, stderr strings.Builder
+	env := []string{"REDLOCK_NODES=" + strings.Join(sharedNodes(t), ","), "REDLOCK_NODE_TIMEOUT=5"}
+	a := &app{in: strings.NewReader(stdin), out: &stdout, err: &stderr, env: env}
+	code := a.main(args)
+	return result{code, stdout.String(), stderr.String()}
 }
 
 func (r result) want(t *testing.T, code int, stdout string) {
@@ -246,16 +261,6 @@ func wantDead(t *testing.T, pid int) {
 	if alive(pid) {
 		t.Errorf("process %d survived", pid)
 	}
-}
-
-// ownServers starts servers that no other test uses.
-func ownServers(t *testing.T, n int) []string { return urlsOf(redisserver.StartN(t, n)) }
-
-func urlsOf(servers []*redisserver.Server) (urls []string) {
-	for _, s := range servers {
-		urls = append(urls, s.URL())
-	}
-	return urls
 }
 
 // writeProgram is os.WriteFile for a file that will be run. A process that another test forks

@@ -30,7 +30,7 @@ func startKept(t *testing.T, d string) (p *process, name string) {
 	name = lockName(t)
 	p = start(t, minHold(d, name)...)
 	p.AwaitEvent("kept")
-	awaitNoLease(t, nodes, name)
+	awaitNoLease(t, sharedNodes(t), name)
 	return p, name
 }
 
@@ -73,7 +73,7 @@ func TestMinHoldIsOverWhenRunLeaves(t *testing.T) {
 			name := lockName(t)
 			p := start(t, "run", "--json", "--min-hold", "3", name, "sh", "-c", command)
 			p.AwaitEvent("acquired")
-			for _, url := range nodes {
+			for _, url := range sharedNodes(t) {
 				redisDo(t, url, "PEXPIRE", keptKey(name), "60000")
 			}
 			p.WantExit(0)
@@ -94,14 +94,14 @@ func TestMinHoldEndedByTERM(t *testing.T) {
 	wantKept(t, run(t, "run", "-n", name, "true"))
 }
 
-// A hold of a minute outlasts its process, and then the data of each node in turn.
+// A hold of an hour outlasts its process, and then the data of each node in turn.
 func TestMinHoldOutlastsProcessAndNodes(t *testing.T) {
 	t.Parallel()
 	f := newForgetful(t)
 	urls, begin := urlsOf(f.servers), time.Now()
 	ends := map[string]syscall.Signal{"termed": syscall.SIGTERM, "killed": syscall.SIGKILL}
 	for name, sig := range ends {
-		p := startEnv(t, f.env, f.args("run", "--json", "--min-hold", "60", name, "sh", "-c", "echo; exec sleep 1000")...)
+		p := startEnv(t, f.env, f.args("run", "--json", "--min-hold", "1h", name, "sh", "-c", "echo; exec sleep 1000")...)
 		p.Line()
 		if sig == syscall.SIGTERM { // the first one is for the command
 			p.Signal(sig)
@@ -123,12 +123,12 @@ func TestMinHoldOutlastsProcessAndNodes(t *testing.T) {
 	for name := range ends {
 		wantKept(t, f.run("run", "-n", name, "true"))
 		for _, url := range urls {
-			most := time.Until(taken.Add(time.Minute + patience/2))
+			most := time.Until(taken.Add(time.Hour + patience))
 			left := time.Duration(number(t, redisDo(t, url, "PTTL", keptKey(name))[1:])) * time.Millisecond
-			if least := time.Until(begin.Add(time.Minute)); left < least || left > most {
+			if least := time.Until(begin.Add(time.Hour)); left < least || left > most {
 				t.Errorf("%s keeps %s for %v, want %v to %v", url, name, left, least, most)
 			}
-			redisDo(t, url, "PEXPIRE", keptKey(name), "500") // the rest of the minute
+			redisDo(t, url, "PEXPIRE", keptKey(name), "500") // the rest of the hour
 		}
 		f.run("run", name, "true").want(t, 0, "")
 	}
@@ -287,7 +287,7 @@ func TestMinHoldDoesNotHideALoss(t *testing.T) {
 		"run", "--ttl", shortTTL, "--min-hold", "60", lock, os.Args[0])
 	child := number(t, p.Line())
 	p.Signal(syscall.SIGSTOP)
-	awaitNoLease(t, nodes, lock)
+	awaitNoLease(t, sharedNodes(t), lock)
 	touch(t, end)
 	await.True(t, patience, "the command has ended", func() bool { return !alive(child) })
 	p.Signal(syscall.SIGCONT)

@@ -5,11 +5,14 @@ package main
 import (
 	"encoding/json"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"syscall"
 	"testing"
 
+	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/etcdserver"
 	"example.com/redlock/testkit/redisserver"
@@ -89,14 +92,14 @@ const examined = " passed</summary>"
 func TestMonitorOnOtherStores(t *testing.T) {
 	t.Parallel()
 	margins := map[string]string{"postgres": "The primary must not fail.", "etcd": "No member may fail.", "zk": "No member may fail."}
-	for name, startStore := range storeServers {
+	for _, name := range otherStores {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := startStore(t)
+			s := blankStore(t, name)
 			s.want(t, 0, "", "init")
 			s.hold(t, "deploy")
 			s.start(t, "run", "--owner", "bob", "deploy", "true").AwaitStderr("waiting")
-			proxy := startProxy(t, s.addr)
+			proxy := startProxy(t, s.addr())
 			m := startMonitor(t, s.via(proxy.Addr()).env())
 			page := m.await("", "Locks can be taken. "+margins[name], "<bdi>deploy</bdi>", "<bdi>ann</bdi>", "<li>bob, for", examined)
 			if word := outOfPlace.FindString(page); word != "" {
@@ -116,9 +119,10 @@ func TestMonitorOnOtherStores(t *testing.T) {
 
 func TestMonitorCountsMembers(t *testing.T) {
 	t.Parallel()
+	need.Installed(t, need.Etcd)
 	c, err := etcdserver.Start(t.Context(), 3)
 	stopAtEnd(t, c, err)
-	m := startMonitor(t, served{url: c.URL()}.env())
+	m := startMonitor(t, testStore{url: c.URL()}.env())
 	m.await("", "Locks can be taken. 1 more member may fail.")
 	leader, err := c.Leader(t.Context())
 	must(t, err)
@@ -129,6 +133,7 @@ func TestMonitorCountsMembers(t *testing.T) {
 // TestMonitorCountsMastersOfACluster: with two shards all three slots vote, but one master has two of them.
 func TestMonitorCountsMastersOfACluster(t *testing.T) {
 	t.Parallel()
+	need.Installed(t, need.Redis)
 	c, err := redisserver.StartCluster(t.Context(), redisserver.ClusterOptions{Shards: 2})
 	stopAtEnd(t, c, err)
 	env := []string{"REDLOCK_NODES=" + c.URL()}
@@ -139,6 +144,7 @@ func TestMonitorCountsMastersOfACluster(t *testing.T) {
 
 func TestMonitorBehindSentinel(t *testing.T) {
 	t.Parallel()
+	need.Installed(t, need.Redis)
 	s, err := redisserver.StartSentinel(t.Context(), redisserver.SentinelOptions{Password: "secret1", SentinelPassword: "secret2"})
 	stopAtEnd(t, s, err)
 	env := []string{"REDLOCK_NODES=" + s.URL()}
@@ -168,7 +174,7 @@ func TestMonitorKnowsBestEffort(t *testing.T) {
 
 func TestMonitorShowsNoPasswordAndNoHandle(t *testing.T) {
 	t.Parallel()
-	servers := redisserver.StartN(t, 3)
+	servers := startRedis(t, 3)
 	var urls []string
 	for _, s := range servers {
 		redisDo(t, s.URL(), "ACL", "SETUSER", "locks", "on", ">secret", "~*", "&*", "+@all")
@@ -196,9 +202,9 @@ func TestMonitorStartsWhileTheStoreIsDown(t *testing.T) {
 	for _, form := range []string{"redis://u:secret@ADDR", "postgres://u:secret@ADDR/db", "etcd://u:secret@ADDR", "zk://u:secret@ADDR"} {
 		t.Run(form, func(t *testing.T) {
 			t.Parallel()
-			closed := startProxy(t, strings.TrimPrefix(nodes[0], "redis://"))
+			closed := startProxy(t, cliproc.Serve(t, func(net.Conn) {}))
 			must(t, closed.Refuse(true))
-			m := startMonitor(t, served{url: strings.Replace(form, "ADDR", closed.Addr(), 1)}.env(), "-v")
+			m := startMonitor(t, testStore{url: strings.Replace(form, "ADDR", closed.Addr(), 1)}.env(), "-v")
 			m.await("", "No lock can be taken.", "To do:")
 			m.wantNoSecrets("secret")
 			m.Signal(syscall.SIGINT)

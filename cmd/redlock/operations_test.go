@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"example.com/redlock/internal/testutil/cliproc"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // These tests try the commands that docs/operations.md and the two READMEs tell people to paste.
@@ -65,7 +64,7 @@ func TestOperationsUser(t *testing.T) {
 		t.Run(fmt.Sprint("plain keys ", plain), func(t *testing.T) {
 			t.Parallel()
 			var urls []string
-			servers := redisserver.StartN(t, 3)
+			servers := startRedis(t, 3)
 			for _, s := range servers {
 				words := strings.Fields(strings.Replace(rule, "PASSWORD", "pw", 1))
 				if plain {
@@ -103,7 +102,7 @@ func TestOperationsUserInTheFile(t *testing.T) {
 		args = append(append(args, "--"+words[0]), words[1:]...)
 	}
 	var urls []string
-	for _, s := range redisserver.StartN(t, 3, args...) {
+	for _, s := range startRedis(t, 3, args...) {
 		if got := redisDo(t, s.URL(), "PING"); !strings.HasPrefix(got, "-NOAUTH") {
 			t.Error(got)
 		}
@@ -122,7 +121,7 @@ func TestOperationsServers(t *testing.T) {
 			name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
 			args = append(args, "--"+name, strings.Trim(value, `"`))
 		}
-		urls = append(urls, redisserver.StartN(t, 1, append(args, "--maxmemory", "20mb")...)[0].URL())
+		urls = append(urls, startRedis(t, 1, append(args, "--maxmemory", "20mb")...)[0].URL())
 	}
 	dir := configDir(t, urls)
 	shell(t, dir, "redlock init && test $(redlock doctor | wc -l) = 4").WantExit(0)
@@ -131,7 +130,7 @@ func TestOperationsServers(t *testing.T) {
 // TestOperationsRestart: the line ends when all nodes vote again.
 func TestOperationsRestart(t *testing.T) {
 	t.Parallel()
-	servers := redisserver.StartN(t, 3)
+	servers := startRedis(t, 3)
 	urls := urlsOf(servers)
 	dir := configDir(t, urls)
 	shell(t, dir, "redlock init").WantExit(0)

@@ -47,7 +47,7 @@ const longTTL = 10 * time.Minute
 
 func startWatched(t *testing.T) watched {
 	t.Helper()
-	servers := redisserver.StartN(t, 3)
+	servers := startRedis(t, 3)
 	lk, err := redlock.Open(t.Context(), urlsOf(servers), &redlock.Options{MaxTTL: longTTL, TTL: longTTL})
 	if err != nil {
 		t.Fatal(err)

@@ -34,7 +34,7 @@ type forgetful struct {
 // startForgetful leaves the servers undeclared. Their quarantines are short, unless maxTTL is changed.
 func startForgetful(t *testing.T) *forgetful {
 	t.Helper()
-	servers := redisserver.StartN(t, 3)
+	servers := startRedis(t, 3)
 	return &forgetful{t, servers, []string{"REDLOCK_NODES=" + strings.Join(urlsOf(servers), ",")}, "2"}
 }
 
@@ -186,8 +186,8 @@ func TestRunSaysWhichNodesItWaitsFor(t *testing.T) {
 // A durable node is marked in what status says, and a line still ends with ok.
 func TestStatusSaysWhichNodesAreDurable(t *testing.T) {
 	t.Parallel()
-	always := redisserver.StartN(t, 1, "--appendonly", "yes", "--appendfsync", "always")[0]
-	list := "--nodes=" + always.URL() + "," + redisserver.StartN(t, 1)[0].URL()
+	always := startRedis(t, 1, "--appendonly", "yes", "--appendfsync", "always")[0]
+	list := "--nodes=" + always.URL() + "," + startRedis(t, 1)[0].URL()
 	if r := run(t, "init", "--durable", list); !strings.Contains(r.stdout, "(durable) declared\n") || strings.Count(r.stdout, "(durable)") != 1 {
 		t.Errorf("init: %+v", r)
 	}
@@ -214,26 +214,19 @@ func TestStatusOfANodeThatLostItsData(t *testing.T) {
 	}
 }
 
-// A node that only short-lived commands ever look at votes again, after as much time as
-// it takes, and not before. All the time that they watched counts, and each watched for as
-// long as what it ran: so it is commands that are counted, and not the time between them.
+// A node that only short-lived commands ever look at votes again, and not before its quarantine is
+// over. Package quorum checks under a fake clock that it takes no longer.
 func TestShortCommandsEndAQuarantine(t *testing.T) {
 	t.Parallel()
-	const each = 200 * time.Millisecond
-	most := int(shortQuarantine/each) + 1
 	f := newForgetful(t)
 	began := f.restart(1)
-	commands := 0
-	for ; !f.votes(1); commands++ {
-		if commands == most+2 { // one may find the others too busy to tell their tokens
-			t.Fatalf("no vote after %d commands, want one after %d", commands, most)
-		}
-		f.run("run", "-n", "x", "sleep", fmt.Sprint(each.Seconds())).want(t, 0, "")
-	}
+	await.True(t, patience, "the node votes", func() bool {
+		f.run("run", "-n", "x", "sleep", "0.2").want(t, 0, "")
+		return f.votes(1)
+	})
 	if took := time.Since(began); took < shortQuarantine {
 		t.Errorf("the node voted after %v, want %v", took, shortQuarantine)
 	}
-	t.Logf("%d commands in %v", commands, time.Since(began))
 }
 
 // A node that was flushed is blank, as a new one is, and nobody has met it since. The

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"example.com/redlock/internal/testutil/need"
 )
 
 // recipeBlocks returns the blocks of one language under a heading of docs/recipes.md.
@@ -33,6 +35,7 @@ func recipeBlocks(t *testing.T, heading, language string) string {
 // TestLinesOfTheRecipesRun runs the lines of docs/recipes.md. The programs that they start only print their arguments.
 func TestLinesOfTheRecipesRun(t *testing.T) {
 	t.Parallel()
+	need.Installed(t, need.Python)
 	bin := t.TempDir()
 	for _, name := range []string{"backup", "scheduler", "load", "migrate", "curl"} {
 		if err := writeProgram(filepath.Join(bin, name), []byte("#!/bin/sh\necho "+name+` "$@"`), 0o755); err != nil {

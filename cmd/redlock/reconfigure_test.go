@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"example.com/redlock/testkit/await"
 )
 
 // A command under a lock of the old configuration is ended; the lock is had under
@@ -23,7 +21,7 @@ func TestReconfigure(t *testing.T) {
 	run(t, on(before, "init")...).mustSucceed(t)
 	first := decode[handleLine](t, run(t, on(before, "acquire", "--json", "n")...).stdout)
 	holder := startCommand(t, command(t, nil, on(before, "run", "m", "sleep", "60")...))
-	await.True(t, patience, "the command has its lock", func() bool {
+	awaitByCommand(t, "the command has its lock", func() bool {
 		return strings.Contains(run(t, on(before, "status", "m")...).stdout, "held by")
 	})
 

@@ -14,7 +14,6 @@ import (
 
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/internal/testutil/cliproc"
-	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -48,7 +47,7 @@ func TestNewestServers(t *testing.T) {
 			}
 			runEnv(t, env, "run", "-n", name, "--", "true").want(t, exit.CodeHeld, "")
 			next := startEnv(t, env, "run", name, "--", "echo", "next")
-			await.True(t, patience, "the next is queued", func() bool {
+			awaitByCommand(t, "the next is queued", func() bool {
 				return strings.Contains(runEnv(t, env, "status", name).stdout, "in line")
 			})
 			holder.Signal(syscall.SIGTERM)

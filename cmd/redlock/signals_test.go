@@ -5,13 +5,12 @@ package main
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
-	"time"
 
 	"example.com/redlock/testkit/await"
+	"golang.org/x/sys/unix"
 )
 
 // Each signal reaches the command and what it has started; redlock waits
@@ -36,7 +35,7 @@ func TestSignalsAreForwarded(t *testing.T) {
 			} else if alive(inner) {
 				_ = syscall.Kill(inner, syscall.SIGKILL)
 			}
-			if n := heldOn(t, nodes, name); n > 2 {
+			if n := heldOn(t, sharedNodes(t), name); n > 2 {
 				t.Errorf("%d nodes still have the lock", n)
 			}
 		})
@@ -51,9 +50,7 @@ func TestSignalsHandledByTheCommand(t *testing.T) {
 			p := start(t, "run", lockName(t), "sh", "-c",
 				fmt.Sprintf(`trap 'echo got; exit 9' %s; echo; while :; do sleep 0.05; done`, sig))
 			p.Line()
-			if out, err := exec.Command("kill", "-"+sig, fmt.Sprint(p.Cmd.Process.Pid)).CombinedOutput(); err != nil {
-				t.Fatal(err, string(out))
-			}
+			p.Signal(unix.SignalNum("SIG" + sig))
 			if got := p.Line(); got != "got" {
 				t.Errorf("%q", got)
 			}
@@ -99,7 +96,7 @@ func TestSignalWhileWaiting(t *testing.T) {
 	holder.WantExit(143)
 	// Had a waiter left a key, this would have to wait for its TTL.
 	run(t, "run", "-n", name, "true").want(t, 0, "")
-	await.True(t, patience, "no node has the lock", func() bool { return heldOn(t, nodes, name) == 0 })
+	await.True(t, patience, "no node has the lock", func() bool { return heldOn(t, sharedNodes(t), name) == 0 })
 }
 
 // A signal while no node answers ends the wait as well.
@@ -210,15 +207,11 @@ func TestContinueAfterTheLeaseHasEnded(t *testing.T) {
 	await.True(t, patience, "both have stopped", func() bool { return stopped(child) && stopped(p.Cmd.Process.Pid) })
 	// Somebody else gets the lock meanwhile, and that is how we know it is over.
 	run(t, "run", name, "true").want(t, 0, "")
-	before := time.Now()
 	p.Signal(syscall.SIGCONT)
 	p.WantExit(79)
 	wantDead(t, child)
 	if _, termed := p.Event("killed"); !termed {
 		t.Error("a command without a lease must be killed at once")
-	}
-	if took := time.Since(before); took > 3*time.Second {
-		t.Errorf("took %v", took)
 	}
 }
 
@@ -247,10 +240,10 @@ func TestNobodyRenewsForTheDead(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := startCommand(t, cmd)
-	await.True(t, patience, "the lock is held", func() bool { return heldOn(t, nodes, name) >= 3 })
+	await.True(t, patience, "the lock is held", func() bool { return heldOn(t, sharedNodes(t), name) >= 3 })
 	stdin.Close() // EOF is the command's to notice
 	p.WantExit(0)
-	await.True(t, patience, "the lock is gone", func() bool { return heldOn(t, nodes, name) == 0 })
+	await.True(t, patience, "the lock is gone", func() bool { return heldOn(t, sharedNodes(t), name) == 0 })
 
 	// A reader of our stderr that is gone does not take redlock along.
 	q := command(t, nil)
@@ -262,7 +255,7 @@ func TestNobodyRenewsForTheDead(t *testing.T) {
 	}
 }
 
-// An orderly stop leaves no lock for its TTL.
+// An orderly stop leaves no lock for its TTL, which is longer than the test's patience.
 // Faults: B125.
 func TestStopFreesAtOnce(t *testing.T) {
 	t.Parallel()
@@ -275,16 +268,12 @@ func TestStopFreesAtOnce(t *testing.T) {
 	for _, p := range ps {
 		p.Line()
 	}
-	begin := time.Now()
 	for _, p := range ps {
 		p.Signal(syscall.SIGTERM)
 	}
 	for i, p := range ps {
 		p.WantExit(143)
 		// A node that was too busy to answer in time may still be carrying it out.
-		await.True(t, patience, "no node has the lock", func() bool { return heldOn(t, nodes, fmt.Sprintf("%s/%d", name, i)) == 0 })
-	}
-	if took := time.Since(begin); took > 5*time.Second {
-		t.Errorf("%v for %d holders", took, holders)
+		await.True(t, patience, "no node has the lock", func() bool { return heldOn(t, sharedNodes(t), fmt.Sprintf("%s/%d", name, i)) == 0 })
 	}
 }

@@ -10,23 +10,30 @@ import (
 	"syscall"
 	"testing"
 
+	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/semaphore"
 	"example.com/redlock/testkit/await"
 )
 
-// The stores come one after another, because the commands of all four would fill the processors.
-func TestFiveSlotsOnEveryStore(t *testing.T) {
+func TestFiveSlotsOnEveryStoreAtScale(t *testing.T) {
 	t.Parallel()
-	for _, kind := range siteKinds {
-		t.Run(kind, func(t *testing.T) { startSite(t, kind).servesFiveAtATime(t) })
+	for _, kind := range allStores {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			newStore(t, kind).servesFiveAtATime(t)
+		})
 	}
 }
 
 // servesFiveAtATime queues callers for five slots. Then it ends one holder at a time, and two of
 // them by KILL. The first waiter must get that very slot. The journal finds a slot that two have.
-func (s site) servesFiveAtATime(t *testing.T) {
-	const callers, slots = 50, 5
-	killed := []int{2, 20}
+func (s testStore) servesFiveAtATime(t *testing.T) {
+	const slots = 5
+	callers := 3 * slots
+	if soak.On() {
+		callers = 10 * slots
+	}
+	killed := []int{2, 8}
 	name, book := lockName(t), journal(t.TempDir())
 	sem, err := semaphore.New(s.open(t), name, slots)
 	if err != nil {
@@ -81,7 +88,7 @@ func (s site) servesFiveAtATime(t *testing.T) {
 func startWaiter(t *testing.T, name, slots, owner string, behind int) *process {
 	t.Helper()
 	p := start(t, "run", "--slots", slots, "--owner", owner, name, "true")
-	await.True(t, patience, owner+" is queued", func() bool {
+	awaitByCommand(t, owner+" is queued", func() bool {
 		return strings.Contains(run(t, "status", "--slots", slots, name).stdout, fmt.Sprintf("%d. in line: %q", behind+1, owner))
 	})
 	return p

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/await"
@@ -49,7 +48,7 @@ func TestAReaderThatHangsDelaysNothing(t *testing.T) {
 	cmd := command(t, nil, "run", "-v", "--ttl", shortTTL, lock, "sh", "-c", "echo $$; while :; do sleep 0.05; done")
 	child := number(t, cliproc.Start(t, cmd, w).Line())
 	run(t, "break", "--now", lock).mustSucceed(t)
-	await.True(t, 1500*time.Millisecond+patience/10, "the command is gone", func() bool { return !alive(child) })
+	await.True(t, patience, "the command is gone", func() bool { return !alive(child) })
 }
 
 // fill fills a pipe to the last byte.

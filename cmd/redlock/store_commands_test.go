@@ -26,16 +26,16 @@ const sessionTTL = "5"
 
 func TestEveryStore(t *testing.T) {
 	t.Parallel()
-	for name, start := range storeServers {
+	for _, name := range otherStores {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := start(t)
+			s := blankStore(t, name)
 			if name == "postgres" {
 				s.want(t, 78, "redlock init", "run", "n", "true")
 				s.want(t, 78, "redlock init", "doctor")
 				stranger := strings.Replace(s.url, "test@", "nobody:secret@", 1)
 				s.want(t, 77, "not permitted", "run", "--nodes", stranger, "n", "true")
-				s.want(t, 0, s.addr, "init")
+				s.want(t, 0, s.addr(), "init")
 			}
 			// These mostly wait, so they take no turns from other tests.
 			var waiting sync.WaitGroup
@@ -52,14 +52,14 @@ func TestEveryStore(t *testing.T) {
 	}
 }
 
-func (s served) excludes(t *testing.T) {
+func (s testStore) excludes(t *testing.T) {
 	const job = `cd "$0" && mkdir inside && echo $REDLOCK_FENCE >>tokens && sleep 0.05 && rmdir inside`
 	name, dir := lockName(t), t.TempDir()
 	holder, last := s.hold(t, name)
 	s.want(t, 75, `held by "ann"`, "run", "-n", name, "true")
 	var jobs []*process
 	for range 3 {
-		p := s.via(s.addr+","+startProxy(t, s.addr).Addr()).start(t, "run", name, "sh", "-c", job, dir)
+		p := s.via(s.addr()+","+startProxy(t, s.addr()).Addr()).start(t, "run", name, "sh", "-c", job, dir)
 		p.AwaitStderr("is held by")
 		jobs = append(jobs, p)
 	}
@@ -81,10 +81,10 @@ func (s served) excludes(t *testing.T) {
 	s.want(t, 64, "would wait for itself", "run", name, binary, "run", name+".inner", binary, "run", name, "true")
 }
 
-func (s served) servesOperators(t *testing.T) {
+func (s testStore) servesOperators(t *testing.T) {
 	name := lockName(t)
 	holder, token := s.hold(t, "--ttl", sessionTTL, name)
-	s.want(t, 0, s.addr, "init")
+	s.want(t, 0, s.addr(), "init")
 	s.want(t, 75, fmt.Sprintf(`held by "ann", token %d`, token), "status", "--free", name)
 	s.want(t, 0, name+"  ann", "list", name+"*")
 	s.want(t, 0, `broken, was held by "ann"`, "break", name)
@@ -99,7 +99,7 @@ func (s served) servesOperators(t *testing.T) {
 	s.want(t, 0, ": free", "status", "--free", name)
 }
 
-func (s served) hasHandlesOrRefuses(t *testing.T) {
+func (s testStore) hasHandlesOrRefuses(t *testing.T) {
 	name := lockName(t)
 	if store.Scheme(s.url) == "zk" {
 		s.want(t, 64, "no handles", "acquire", name)
@@ -121,7 +121,7 @@ func (s served) hasHandlesOrRefuses(t *testing.T) {
 	s.want(t, 0, ": free", "status", name)
 }
 
-func (s served) keepsAMinHoldOrRefuses(t *testing.T) {
+func (s testStore) keepsAMinHoldOrRefuses(t *testing.T) {
 	name := lockName(t)
 	if store.Scheme(s.url) == "zk" {
 		s.want(t, 64, "keeps no names", "run", "--min-hold", "1h", name, "true")
@@ -137,8 +137,8 @@ func (s served) keepsAMinHoldOrRefuses(t *testing.T) {
 }
 
 // The command ignores TERM, and is gone all the same before the next one begins.
-func (s served) stopsTheCommandInTime(t *testing.T) {
-	name, proxy, file := lockName(t), startProxy(t, s.addr), filepath.Join(t.TempDir(), "beats")
+func (s testStore) stopsTheCommandInTime(t *testing.T) {
+	name, proxy, file := lockName(t), startProxy(t, s.addr()), filepath.Join(t.TempDir(), "beats")
 	env := append(s.via(proxy.Addr()).env(), helperEnv+"=beat", "CLI_TEST_FILE="+file)
 	victim := startEnv(t, env, "run", "--ttl", sessionTTL, name, os.Args[0])
 	child := number(t, victim.Line())
@@ -155,17 +155,13 @@ func (s served) stopsTheCommandInTime(t *testing.T) {
 	rival.WantExit(0)
 }
 
-func (s served) endsAnExpiredWait(t *testing.T) {
+func (s testStore) endsAnExpiredWait(t *testing.T) {
 	name := lockName(t)
 	s.hold(t, name)
 	waiter := s.start(t, "run", "--connect-wait", "1m", "--ttl", sessionTTL, name, "echo", "ran")
 	waiter.AwaitStderr("is held by")
 	waiter.Signal(syscall.SIGSTOP)
-	lk, err := openURLs(t.Context(), []string{s.url}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer lk.Close(t.Context())
+	lk := s.open(t)
 	pace := time.Tick(200 * time.Millisecond)
 	await.True(t, patience, "the place has ended", func() bool {
 		<-pace
@@ -179,9 +175,9 @@ func (s served) endsAnExpiredWait(t *testing.T) {
 	}
 }
 
-func (s served) isUnavailable(t *testing.T) {
+func (s testStore) isUnavailable(t *testing.T) {
 	addr := cliproc.Serve(t, func(net.Conn) {})
-	gone := served{url: store.Scheme(s.url) + "://user:secret@" + addr}
+	gone := testStore{url: store.Scheme(s.url) + "://user:secret@" + addr}
 	var all sync.WaitGroup
 	defer all.Wait()
 	for _, args := range []string{"run n true", "run --json n true", "status", "list", "break n", "init", "doctor"} {
@@ -193,7 +189,7 @@ func (s served) isUnavailable(t *testing.T) {
 	}
 }
 
-func (s served) speaksTLS(t *testing.T) {
+func (s testStore) speaksTLS(t *testing.T) {
 	ca, until := certs.New(t), time.Now().Add(time.Hour)
 	client := ca.Issue(t, until)
 	args := []string{"--tls-ca", ca.File, "--tls-cert", client.Cert, "--tls-key", client.Key, "run", lockName(t), "echo", "inside"}

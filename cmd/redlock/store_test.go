@@ -3,16 +3,18 @@
 package main
 
 import (
+	"net"
 	"strings"
 	"testing"
 
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/postgres"
 )
 
 // Nothing is sent, and no password is shown.
 func TestWhatDoesNotFitAStoreIsRefused(t *testing.T) {
 	t.Parallel()
-	proxy := startProxy(t, strings.TrimPrefix(nodes[0], "redis://"))
+	proxy := startProxy(t, cliproc.Serve(t, func(net.Conn) {}))
 	fill := strings.NewReplacer("//H", "//u:secret@"+proxy.Addr(), ",H", ","+proxy.Addr(), "HANDLE", "rl1.eyJuIjoiZUE9PSIsImkiOiJpIn0")
 	for _, c := range []struct {
 		args string

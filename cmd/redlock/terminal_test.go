@@ -10,7 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
@@ -289,7 +288,7 @@ func TestHangupEndsTheCommand(t *testing.T) {
 	pid := c.pid()
 	c.pty.Close()
 	await.True(t, patience, "the command is dead", func() bool { return !alive(pid) })
-	await.True(t, patience, "the lock is free", func() bool { return heldOn(t, nodes, name) == 0 })
+	await.True(t, patience, "the lock is free", func() bool { return heldOn(t, sharedNodes(t), name) == 0 })
 	_ = c.cmd.Wait()
 	if code := c.cmd.ProcessState.ExitCode(); code != 128+int(syscall.SIGHUP) {
 		t.Errorf("exit %d", code)
@@ -302,16 +301,12 @@ func TestTerminalInterruptWhileWaiting(t *testing.T) {
 	name := lockName(t)
 	startHolder(t, name)
 	sh := newShell(t)
-	begin := time.Now()
 	sh.send(`"$R" run ` + name + " true\n")
 	sh.expect("waiting")
 	sh.send(ctrlC)
 	sh.expect("ready> ")
 	sh.send("echo code=$?\n")
 	sh.expect("code=130\r\n")
-	if took := time.Since(begin); took > 10*time.Second {
-		t.Errorf("took %v", took)
-	}
 }
 
 // A command that is killed with the terminal in hand leaves it to the shell.

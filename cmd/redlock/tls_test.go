@@ -13,12 +13,13 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/redisserver"
 )
 
-// mutualTLS has servers that want a certificate of their clients, and such a one.
+// mutualTLS has servers that demand a client certificate, and a certificate that they accept.
 type mutualTLS struct {
 	ca             *certs.Authority
 	server, client certs.Pair
@@ -28,6 +29,7 @@ type mutualTLS struct {
 
 func startMutualTLS(t *testing.T, servers int) *mutualTLS {
 	t.Helper()
+	need.Installed(t, need.Redis)
 	c := &mutualTLS{ca: certs.New(t)}
 	until := time.Now().Add(time.Hour)
 	c.server, c.client = c.ca.Issue(t, until, "127.0.0.1"), c.ca.Issue(t, until)
@@ -106,7 +108,7 @@ func TestWhatIsWrongWithTLS(t *testing.T) {
 	} {
 		env := []string{"REDLOCK_NODES=" + w.url, "REDLOCK_TLS_CA=" + w.ca, "REDLOCK_CONNECT_WAIT=0.2"}
 		for _, args := range [][]string{{"doctor"}, {"run", "n", "true"}} {
-			await.True(t, patience, fmt.Sprintf("%s says %q and %q", args[0], w.says, w.todo), func() bool {
+			awaitByCommand(t, fmt.Sprintf("%s says %q and %q", args[0], w.says, w.todo), func() bool {
 				r := runEnv(t, env, args...)
 				said := r.stdout + r.stderr
 				return r.code == 69 && strings.Contains(said, w.says) && strings.Contains(said, "o do: ") && strings.Contains(said, w.todo)
@@ -162,7 +164,7 @@ func TestRenewedCertificates(t *testing.T) {
 // TestPasswordsHaveAPlace: a refused login says where the password goes, or that it is wrong.
 func TestPasswordsHaveAPlace(t *testing.T) {
 	t.Parallel()
-	s := redisserver.StartN(t, 1, "--requirepass", "right")[0]
+	s := startRedis(t, 1, "--requirepass", "right")[0]
 	for url, says := range map[string][2]string{
 		s.URL():                       {"NOAUTH Authentication required", "put user and password into the node's URL, redis://user:password@host:6379,"},
 		"redis://:wrong@" + s.Addr():  {"WRONGPASS ", "correct the user or the password in the node's URL,"},

@@ -16,7 +16,6 @@ import (
 
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // A lease that is handed over lasts for two seconds until it is extended, which takes a while
@@ -36,7 +35,7 @@ func TestALockThatIsHandedOverIsExtendedFirst(t *testing.T) {
 		holder := startEnv(t, env, net.rival("run", "n", os.Args[0])...)
 		holder.Line()
 		p := start(t, net.victim(args...)...)
-		await.True(t, patience, "it is queued", func() bool {
+		awaitByCommand(t, "it is queued", func() bool {
 			return strings.Contains(run(t, net.rival("status", "n")...).stdout, "in line") && strings.Contains(p.Stderr.String(), "waiting")
 		})
 		touch(t, end)
@@ -68,7 +67,7 @@ func TestStatusShowsTheQueue(t *testing.T) {
 	}
 	for i, args := range [][]string{{"--owner", "second"}, {"-s", "--owner", "third"}} {
 		start(t, append(append([]string{"run"}, args...), name, "true")...)
-		await.True(t, patience, "it is queued", func() bool {
+		awaitByCommand(t, "it is queued", func() bool {
 			return strings.Contains(run(t, "status", name).stdout, fmt.Sprintf("  %d. in line: ", i+1))
 		})
 	}
@@ -99,7 +98,7 @@ func TestShared(t *testing.T) {
 	first, second := reader(), reader()
 	first.Line()
 	second.Line()
-	await.True(t, patience, "all nodes have both", func() bool {
+	awaitByCommand(t, "all nodes have both", func() bool {
 		return !slices.ContainsFunc(statusJSON(t, name).Nodes, func(v voteLine) bool { return v.Readers != 2 })
 	})
 	refused := run(t, "run", "-n", name, "true")
@@ -138,7 +137,7 @@ func TestStatusOfAWaitOnATerminal(t *testing.T) {
 	c.expect("redlock: waiting for " + name + ", held by first, ")
 	c.expect("TTL ")
 	after := start(t, "run", name, "true")
-	await.True(t, patience, "another is queued behind it", func() bool {
+	awaitByCommand(t, "another is queued behind it", func() bool {
 		return strings.Contains(run(t, "status", name).stdout, "  2. in line: ")
 	})
 	touch(t, end)
@@ -187,7 +186,7 @@ func TestAStatusEndsInTheBackground(t *testing.T) {
 // of a long wait.
 func TestStatusOfAWaitBesideAQuarantine(t *testing.T) {
 	t.Parallel()
-	servers := redisserver.StartN(t, 3)
+	servers := startRedis(t, 3)
 	env := []string{"REDLOCK_NODES=" + servers[0].URL() + "," + servers[1].URL() + "," + servers[2].URL()}
 	if r := runEnv(t, env, "init"); r.code != 0 {
 		t.Fatal(r)
@@ -211,7 +210,7 @@ func TestQuietWait(t *testing.T) {
 	holder.Line()
 	piped := start(t, "run", "-q", name, "echo", "ran")
 	c := newConsole(t, command(t, nil, "run", "-q", name, "echo", "ran"))
-	await.True(t, patience, "both are queued", func() bool { return *statusJSON(t, name).Waiting == 2 })
+	awaitByCommand(t, "both are queued", func() bool { return *statusJSON(t, name).Waiting == 2 })
 	touch(t, end)
 	piped.WantExit(0)
 	if said := piped.Stderr.String(); said != "" {

@@ -10,13 +10,13 @@ import (
 
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/internal/testutil/cliproc"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/redisserver"
 )
 
 func TestBestEffortOnAnEmptyServer(t *testing.T) {
 	t.Parallel()
-	checked := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + redisserver.StartN(t, 1)[0].URL(), "REDLOCK_NODE_TIMEOUT=1s"}}
+	checked := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + startRedis(t, 1)[0].URL(), "REDLOCK_NODE_TIMEOUT=1s"}}
 	if r := runEnv(t, checked.Env, "run", "-w", "0.2", "job", "true"); r.code != 69 || !strings.Contains(r.stderr, "--best-effort") {
 		t.Errorf("checked: %+v", r)
 	}
@@ -31,7 +31,7 @@ func TestBestEffortOnAnEmptyServer(t *testing.T) {
 // The only server restarts, and jobs come now and then.
 func TestAJobSaysNothingOfAQuarantineThatHasPassed(t *testing.T) {
 	t.Parallel()
-	server := redisserver.StartN(t, 1)[0]
+	server := startRedis(t, 1)[0]
 	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_MAX_TTL=2s", "REDLOCK_NODE_TIMEOUT=500ms"}}
 	c.Want(t, 0, "init")
 	redisDo(t, server.URL(), "SAVE")
@@ -41,7 +41,7 @@ func TestAJobSaysNothingOfAQuarantineThatHasPassed(t *testing.T) {
 	if out := c.Want(t, 0, "break", "job"); !strings.Contains(out, "not known to be free") {
 		t.Errorf("break says %q", out)
 	}
-	await.True(t, patience, "the time has passed", func() bool {
+	awaitByCommand(t, "the time has passed", func() bool {
 		return strings.Contains(runEnv(t, c.Env, "status").stdout, "votes with the next lock")
 	})
 	if r := runEnv(t, c.Env, "run", "-n", "job", "true"); r.code != 0 || strings.Contains(r.stderr, "vote in") || strings.Contains(r.stderr, "votes in") {
@@ -66,6 +66,7 @@ func operate(t *testing.T, c cliproc.Client, diagnosis string) {
 
 func TestCommandsOnACluster(t *testing.T) {
 	t.Parallel()
+	need.Installed(t, need.Redis)
 	cluster, err := redisserver.StartCluster(t.Context(), redisserver.ClusterOptions{Shards: 1})
 	stopAtEnd(t, cluster, err)
 	member := cluster.Servers()[0]
@@ -84,6 +85,7 @@ func TestCommandsOnACluster(t *testing.T) {
 
 func TestCommandsBehindSentinel(t *testing.T) {
 	t.Parallel()
+	need.Installed(t, need.Redis)
 	sentinel, err := redisserver.StartSentinel(t.Context(), redisserver.SentinelOptions{Password: "data", SentinelPassword: "own", DownAfter: time.Minute})
 	stopAtEnd(t, sentinel, err)
 	r := runEnv(t, []string{"REDLOCK_NODES=redis://:own@" + sentinel.Sentinels()[0].Addr()}, "init")

@@ -27,6 +27,7 @@ const (
 	Curator   Package = "libcurator-recipes-java"
 	CCompiler Package = "gcc" // for testkit/clockshim
 	Node      Package = "nodejs"
+	Python    Package = "python3"
 	NPM       Package = "npm"
 )
 

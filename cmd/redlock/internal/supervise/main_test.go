@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/proctest"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // helperEnv makes the test binary a process that a test needs.
@@ -37,6 +38,7 @@ func TestMain(m *testing.M) {
 	case "series":
 		superviseSeries()
 	default:
+		testaid.ProtectBubbles()
 		m.Run()
 	}
 }
