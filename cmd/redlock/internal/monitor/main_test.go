@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"html"
 	"log/slog"
@@ -122,6 +123,7 @@ func (f *fixture) start() { f.background(f.monitor.poll) }
 
 func (f *fixture) acquire(name string, o redlock.AcquireOptions) *redlock.Lease {
 	f.t.Helper()
+	o.Owner = cmp.Or(o.Owner, "holder") // the default has the names of the user and the host
 	lease, err := f.client.Acquire(f.t.Context(), name, &o)
 	f.must(err)
 	return lease
