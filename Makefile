@@ -127,7 +127,7 @@ scenarios: deps ## the known failures of Redis locks, against redsync and ours, 
 bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md: some twenty-five minutes
 	$(GO) run ./test/bench -table docs/benchmarks.md
 	$(GO) run ./test/bench -stores docs/benchmarks.md
-	$(GO) run ./test/bench -recipes docs/benchmarks.md -rounds 25
+	$(GO) run ./test/bench -recipes docs/benchmarks.md
 
 rename: ## set the module path everywhere: make rename MODULE=github.com/you/redlock
 	$(GO) run ./internal/tools/rename -module "$(MODULE)"

@@ -3,15 +3,14 @@
 //
 //	go run ./test/bench -peer redlock -workload hot -c 8 -procs 4 -hold 1ms -json
 //
-// or runs all loads on Redis (-table), compares the stores (-stores), or measures the command, a
-// change of leader and the Prometheus collector (-recipes):
+// or runs all loads on Redis (-table), compares the stores (-stores), or times the command
+// beside other programs (-recipes):
 //
 //	go run ./test/bench -table docs/benchmarks.md
 //	go run ./test/bench -stores docs/benchmarks.md
-//	go run ./test/bench -recipes docs/benchmarks.md -rounds 25
+//	go run ./test/bench -recipes docs/benchmarks.md
 //
-// Each of these rewrites only its own marked parts of the page, and prints which of the
-// project's targets were met.
+// Each of these rewrites only its own marked parts of the page.
 //
 // Without -nodes it starts servers of its own and ends them.
 package main
@@ -76,14 +75,14 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stderr, "bench:", err)
 		return exitUsage
 	}
-	page := table.Config{Path: a.page(), Rounds: a.rounds, Duration: a.config.Duration, Verdicts: stdout, Progress: stderr}
+	page := table.Config{Path: a.page(), Rounds: a.rounds, Duration: a.config.Duration, Progress: stderr}
 	switch {
 	case a.table != "":
 		err = table.Write(ctx, page, a.only)
 	case a.stores != "":
 		err = table.WriteStores(ctx, page)
 	case a.recipes != "":
-		err = table.WriteRecipes(ctx, page)
+		err = table.WritePrograms(ctx, a.recipes)
 	default:
 		err = one(ctx, a, stdout, stderr)
 	}
@@ -117,13 +116,13 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	f.IntVar(&c.Leases, "leases", 0, "leases that each process holds for keep")
 	f.IntVar(&c.Freeze, "freeze", 0, "own servers that are stopped, with SIGSTOP, during the measurement")
 	f.DurationVar(&c.Latency, "latency", 0, "time added to each round trip to a node")
-	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for most runs of the table 1s; for -stores and -recipes 500ms)")
+	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for most runs of the table 1s; for -stores 500ms)")
 	f.StringVar(&c.CPUProfile, "cpuprofile", "", "write a profile of the first process, during the measurement, to `FILE`")
 	f.BoolVar(&a.json, "json", false, "print one line of JSON")
 	f.StringVar(&a.table, "table", "", "run all loads on Redis and rewrite their marked parts of `FILE`, or make it; of the other flags, -only, -rounds and -d count")
 	f.StringVar(&a.only, "only", "", "with -table, run only the sections with this `text` in their title; the file loses the others")
 	f.StringVar(&a.stores, "stores", "", "like -table, but compare the stores, and rewrite their marked parts of `FILE`")
-	f.StringVar(&a.recipes, "recipes", "", "like -table, but measure the command, a change of leader and the Prometheus collector, and rewrite their marked parts of `FILE`")
+	f.StringVar(&a.recipes, "recipes", "", "like -table, but measure the command, and rewrite its marked parts of `FILE`")
 	f.IntVar(&a.rounds, "rounds", 5, "rounds of the table")
 	if err := f.Parse(args); err != nil {
 		return a, err
@@ -156,8 +155,6 @@ func (a arguments) defaultDuration() time.Duration {
 		return table.Run
 	case a.stores != "":
 		return table.StoreRun
-	case a.recipes != "":
-		return table.CollectorRun
 	case a.config.Workload == load.Keep:
 		return peers.TTL
 	}

@@ -134,14 +134,6 @@ func TestTheFirstLockIsTheOnlyOne(t *testing.T) {
 	}
 }
 
-func TestEachChangeOfLeaderIsTimed(t *testing.T) {
-	requireServer(t)
-	took, err := load.Succession{Nodes: 1, Changes: 4}.Run(t.Context())
-	if err != nil || len(took) != 4 || slices.Min(took) <= 0 {
-		t.Errorf("%v, %v", took, err)
-	}
-}
-
 func TestCallersWorkBetweenLocks(t *testing.T) {
 	r := measure(t, allCycled, "-peer", "naive", "-n", "1", "-workload", "hot", "-work", "1h")
 	if r.WorkerMax != 1 {

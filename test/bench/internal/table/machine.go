@@ -47,11 +47,14 @@ func thisMachine(ctx context.Context, modules ...string) (machine, error) {
 }
 
 // table says where and for how long the runs were made.
-func (m machine) table(c Config) string {
+func (m machine) table(runs string) string {
+	modules := ""
+	if len(m.modules) > 0 {
+		modules = "| modules | " + strings.Join(m.modules, ", ") + " |\n"
+	}
 	return fmt.Sprintf("| | |\n|---|---|\n| processor | %s, %d cores |\n| system | %s, %s |\n| servers | %s, on the same machine |\n"+
-		"| commit | %s |\n| modules | %s |\n| runs | rounds: %d, each run %v unless said otherwise; medians |\n| load average before and after | %s, %s |\n",
-		m.cpu, m.cores, m.system, runtime.Version(), m.server, m.commit, strings.Join(m.modules, ", "),
-		c.Rounds, c.Duration, m.loadBefore, m.loadAfter)
+		"| commit | %s |\n%s| runs | %s |\n| load average before and after | %s, %s |\n",
+		m.cpu, m.cores, m.system, runtime.Version(), m.server, m.commit, modules, runs, m.loadBefore, m.loadAfter)
 }
 
 // serverVersion shortens "Redis server v=7.0.15 sha=… malloc=… …".

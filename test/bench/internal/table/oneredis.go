@@ -22,7 +22,7 @@ func onOneRedis(d time.Duration) []section {
 			title: "The first lock on an empty server", about: firstLocks,
 			text: "A new process opens its client and takes one lock, on a server that has just started and has had no init. " +
 				"The time is from before Open to the return of Acquire. Ours has best effort.",
-			rows: []row{on(time.Millisecond, "one node", first, ours, redsync).with(within("time in ms", lockMillis, 20))},
+			rows: []row{on(time.Millisecond, "one node", first, ours, redsync)},
 		},
 		{
 			title: "Watching eviction", about: watchedEviction,
@@ -46,10 +46,7 @@ func policies(d time.Duration, name string, c load.Config) row {
 	never, may := c, c
 	never.Policy = "noeviction"
 	may.Policy = "volatile-lru"
-	return plain(d, name, never, may).with(target{
-		figure: "rate with volatile-lru ÷ with noeviction", bound: 0.85,
-		rounds: func(r row) []float64 { return ratios(r.results[1], r.results[0], cycles) },
-	})
+	return plain(d, name, never, may)
 }
 
 // runOnCluster is run with one new cluster for all runs of the round.
@@ -74,7 +71,7 @@ func (r row) writeFirst(b *strings.Builder) {
 	for i, c := range r.runs {
 		ratio := ""
 		if c.Peer != ours {
-			ratio = ratioText(r.results[i], r.of(ours, 0), lockMillis)
+			ratio = ratioText(r.results[i], r.of(ours), lockMillis)
 		}
 		fmt.Fprintf(b, "| %s | %s | %s |\n", c.Peer, spread(values(r.results[i], lockMillis)), ratio)
 	}

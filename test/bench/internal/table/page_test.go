@@ -47,6 +47,7 @@ func TestAPageNeedsBothMarks(t *testing.T) {
 	for name, write := range map[string]func(Config) error{
 		"redis summary":  func(c Config) error { return Write(t.Context(), c, "") },
 		"stores summary": func(c Config) error { return WriteStores(t.Context(), c) },
+		"programs":       func(c Config) error { return WritePrograms(t.Context(), c.Path) },
 	} {
 		begin, end := beginMark(name), endMark(name)
 		for _, text := range []string{"", begin, end, end + begin} {
@@ -63,7 +64,7 @@ func TestTheManualHasAllMarks(t *testing.T) {
 	if _, err := os.Stat(path); err != nil {
 		t.Fatal(err)
 	}
-	parts := slices.Concat(redisParts(machine{}, Config{}, nil), storesParts(machine{}, Config{}, nil))
+	parts := slices.Concat(redisParts(machine{}, Config{}, nil), storesParts(machine{}, Config{}, nil), programParts(machine{}, nil))
 	if err := checkPage(path, parts); err != nil {
 		t.Error(err)
 	}

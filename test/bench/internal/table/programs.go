@@ -33,6 +33,23 @@ func programs() []timedProgram {
 	}
 }
 
+// WritePrograms times the command beside other programs, and rewrites its parts of the page at path.
+func WritePrograms(ctx context.Context, path string) error {
+	if err := checkPage(path, programParts(machine{}, nil)); err != nil { // before anything is measured
+		return err
+	}
+	m, err := thisMachine(ctx)
+	if err != nil {
+		return err
+	}
+	timed, err := runPrograms(ctx)
+	if err != nil {
+		return err
+	}
+	m.loadAfter = loadAverage()
+	return rewritePage(path, programParts(m, timed))
+}
+
 // runPrograms builds the command, and times it and the other programs.
 func runPrograms(ctx context.Context) (_ []timedProgram, err error) {
 	dir, err := os.MkdirTemp("", "redlock-bench-")
@@ -58,12 +75,15 @@ func runPrograms(ctx context.Context) (_ []timedProgram, err error) {
 	return list, nil
 }
 
-// programsPart returns the table of the programs.
-func programsPart(list []timedProgram) part {
+// programParts returns the parts of the page that WritePrograms owns.
+func programParts(m machine, list []timedProgram) []part {
 	var b strings.Builder
 	b.WriteString("| command | servers | calls | p50 | p99 | max |\n|---|---|---:|---:|---:|---:|\n")
 	for _, p := range list {
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", p.call, p.servers, p.took.cells())
 	}
-	return part{name: "programs", text: b.String()}
+	return []part{
+		{name: "programs", text: b.String()},
+		{name: "recipes machine", text: m.table(fmt.Sprintf("%d calls of each program", programCalls))},
+	}
 }

@@ -14,7 +14,7 @@ func redisParts(m machine, c Config, list []section) []part {
 		{name: "redis summary", text: redisSummary(list)},
 		{name: "redis slower", text: slowerList(list)},
 		{name: "redis tables", text: redisTables(list)},
-		{name: "redis machine", text: m.table(c)},
+		{name: "redis machine", text: m.table(c.runs())},
 	}
 }
 
@@ -28,7 +28,7 @@ func redisSummary(list []section) string {
 			continue
 		}
 		for _, r := range s.rows {
-			our, its := r.of(ours, 0), r.of(redsync, 0)
+			our, its := r.of(ours), r.of(redsync)
 			fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n",
 				s.servers, loadName(r.runs[0]), rateAndP99(our), rateAndP99(its), ratioText(our, its, cycles))
 		}
@@ -131,7 +131,7 @@ func (r row) writeCrowds(b *strings.Builder) {
 
 // writeHeld adds the line of a row in which leases are held.
 func (r row) writeHeld(b *strings.Builder) {
-	results, lost := r.of(ours, 0), int64(0)
+	results, lost := r.of(ours), int64(0)
 	for _, result := range results {
 		lost += result.Lost
 	}

@@ -16,7 +16,7 @@ func slowerList(list []section) string {
 				if c.Peer == ours || c.Peer == raw { // raw is a yardstick, not a lock to use
 					continue
 				}
-				for _, loss := range s.about.losses(r.of(ours, 0), r.results[i], c.Peer) {
+				for _, loss := range s.about.losses(r.of(ours), r.results[i], c.Peer) {
 					fmt.Fprintf(&b, "* %s, %s: %s.\n", s.title, r.name, loss)
 				}
 			}

@@ -16,18 +16,17 @@ import (
 // StoreRun is the length of a run on a store, with which five rounds take about five minutes.
 const StoreRun = 500 * time.Millisecond
 
-// A list of so many names, so far away, is to take less than listedWithin.
+// A listing has this many names, and its client is this far from the servers.
 const (
 	listedNames     = 10_000
 	listedRoundTrip = 2 * time.Millisecond
-	listedWithin    = 3 * time.Second
 )
 
 // setup is a store with so many servers.
 type setup struct {
 	title, store string
 	servers      int
-	// peer is the lock that ours is compared with, if any. Ours is to have its rate at least.
+	// peer is the lock that ours is compared with, if any.
 	peer string
 	// warmUp is for how many lengths of a run each lock warms the servers up.
 	warmUp int
@@ -55,7 +54,7 @@ func (s setup) row(nodes []string, d time.Duration, name string, c load.Config) 
 	if s.peer == "" || peerCannotWait {
 		return on(d, name, c, ours)
 	}
-	return on(d, name, c, ours, s.peer).with(rateOver(s.peer, 1))
+	return on(d, name, c, ours, s.peer)
 }
 
 // section has the loads that all stores get, in the order of the columns of storesHeader.
@@ -116,6 +115,5 @@ func WriteStores(ctx context.Context, c Config) error {
 		list = append(list, measured)
 	}
 	m.loadAfter = loadAverage()
-	fmt.Fprint(c.Verdicts, verdicts(list))
 	return rewritePage(c.Path, storesParts(m, c, list))
 }

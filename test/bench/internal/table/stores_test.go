@@ -7,7 +7,7 @@ import (
 	"example.com/redlock/test/bench/internal/load"
 )
 
-func TestStoresAreListedAndJudged(t *testing.T) {
+func TestStoresAreListedAndCompared(t *testing.T) {
 	var list []section
 	for _, s := range setups {
 		list = append(list, s.section(nil, StoreRun))
@@ -28,13 +28,5 @@ func TestStoresAreListedAndJudged(t *testing.T) {
 		"| PostgreSQL | 1 caller | sql | **0.80** (0.80–0.80) |\n",
 		"* etcd, three members, one name: 0.80 times the rate of etcd.\n",
 		"| PostgreSQL | 2000 ms |\n| etcd, one member | 3000 ms |\n",
-	)
-	wantNoTargets(t, page)
-	wantAll(t, verdicts(list),
-		"of sql | at least 1 | **0.80** (0.80–0.80) | **missed** |",
-		"| PostgreSQL, listing | time | less than 3s | 2000 ms | met |\n",
-		"| etcd, one member, listing | time | less than 3s | 3000 ms | **missed** |\n",
-		"of etcd | at least 1 | **0.80** (0.80–0.80) | **missed** |",
-		"of zookeeper | at least 1 | **0.80** (0.80–0.80) | **missed** |",
 	)
 }

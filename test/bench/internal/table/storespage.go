@@ -16,7 +16,7 @@ func storesParts(m machine, c Config, list []section) []part {
 		{name: "stores slower", text: slowerList(list)},
 		{name: "stores peers", text: storesBesidePeers(list)},
 		{name: "stores listing", text: storesListing(list)},
-		{name: "stores machine", text: m.table(c)},
+		{name: "stores machine", text: m.table(c.runs())},
 	}
 }
 
@@ -41,7 +41,7 @@ func (s section) writeStore(b *strings.Builder) {
 	var results []load.Result
 	var faults int64
 	for _, r := range s.rows {
-		results = r.of(ours, 0)
+		results = r.of(ours)
 		fmt.Fprintf(b, " %s |", rateAndP99(results))
 		for _, result := range slices.Concat(r.results...) {
 			faults += result.Errors + result.Overlaps
@@ -61,7 +61,7 @@ func storesBesidePeers(list []section) string {
 		for _, r := range s.rows {
 			for i, c := range r.runs {
 				if c.Peer != ours {
-					fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", s.title, r.name, c.Peer, ratioText(r.of(ours, 0), r.results[i], cycles))
+					fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", s.title, r.name, c.Peer, ratioText(r.of(ours), r.results[i], cycles))
 				}
 			}
 		}

@@ -1,5 +1,5 @@
 // Package table runs the whole benchmark, each peer beside this project in the same run. It
-// writes the figures into the marked parts of docs/benchmarks.md, and prints which targets were met.
+// writes the figures into the marked parts of docs/benchmarks.md.
 package table
 
 import (
@@ -22,10 +22,13 @@ type Config struct {
 	Rounds int
 	// Duration is the length of most runs.
 	Duration time.Duration
-	// Verdicts gets the targets at the end, each as met or missed.
-	Verdicts io.Writer
 	// Progress gets a line for each load as it begins, and the errors of runs.
 	Progress io.Writer
+}
+
+// runs describes the rounds, for the table of the machine.
+func (c Config) runs() string {
+	return fmt.Sprintf("rounds: %d, each run %v unless said otherwise; medians", c.Rounds, c.Duration)
 }
 
 // section is a group of loads under one heading.
@@ -59,7 +62,11 @@ type row struct {
 	runs []load.Config
 	// results are those of runs, by run and round.
 	results [][]load.Result
-	targets []target
+}
+
+// of returns the results of a peer, with no node frozen.
+func (r row) of(peer string) []load.Result {
+	return r.results[slices.IndexFunc(r.runs, func(c load.Config) bool { return c.Peer == peer && c.Freeze == 0 })]
 }
 
 const (
@@ -89,7 +96,7 @@ func hot(procs, goroutines int) load.Config {
 
 // besidePeers are the sections that compare this project with other locks.
 func besidePeers(d time.Duration) []section {
-	// Where a lock keeps no line some callers wait for longer than d, and a wait that the end of
+	// Where a lock keeps no queue some callers wait for longer than d, and a wait that the end of
 	// a run cuts off does not count.
 	long := 8 * d
 	all := []string{ours, redsync, redsyncFailfast, raw}
@@ -105,9 +112,9 @@ func besidePeers(d time.Duration) []section {
 			text: "Each goroutine locks and unlocks names of its own and holds them for no time: what a lock costs " +
 				"where nobody is in the way.",
 			rows: []row{
-				on(d, "1 goroutine", solo(1), all...).with(rateOver(redsync, 1.4), rateOver(raw, 0.6)),
-				on(d, "16 goroutines", solo(16), all...).with(rateOver(redsync, 4), rateOver(raw, 0.6)),
-				on(d, "128 goroutines", solo(128), all...).with(rateOver(redsync, 6), rateOver(raw, 0.6)),
+				on(d, "1 goroutine", solo(1), all...),
+				on(d, "16 goroutines", solo(16), all...),
+				on(d, "128 goroutines", solo(128), all...),
 				on(d, "4 processes × 8 goroutines", load.Config{Workload: load.Solo, C: 8, Procs: 4}, ours, redsync),
 			},
 		},
@@ -118,8 +125,8 @@ func besidePeers(d time.Duration) []section {
 				", so that long waits end within them. Those with work between locks last half as long.",
 			rows: []row{
 				on(d, "8 goroutines", hot(1, 8), ours, redsync),
-				on(long, "4 processes × 8 goroutines", hot(4, 8), ours, redsync).with(rateOver(redsync, 1), waitUnder(redsync, 13)),
-				on(long, "4 processes × 32 goroutines", hot(4, 32), ours, redsync).with(rateOver(redsync, 1.2), waitUnder(redsync, 9)),
+				on(long, "4 processes × 8 goroutines", hot(4, 8), ours, redsync),
+				on(long, "4 processes × 32 goroutines", hot(4, 32), ours, redsync),
 				on(long/2, "4 processes × 8 goroutines that work for 20 ms between locks", working, ours, redsync),
 			},
 		},
@@ -128,9 +135,9 @@ func besidePeers(d time.Duration) []section {
 			text: "The same loads on a single server, beside redsync and two locks that are made for one. A wait that the end of the " +
 				"run cuts off shows under max, but not in the p99.",
 			rows: []row{
-				oneNode("own names, 1 goroutine", solo(1)).with(rateOver(redsync, 0.95)),
-				oneNode("own names, 16 goroutines", solo(16)).with(rateOver(redsync, 2)),
-				oneNode("own names, 128 goroutines", solo(128)).with(rateOver(redsync, 3.5)),
+				oneNode("own names, 1 goroutine", solo(1)),
+				oneNode("own names, 16 goroutines", solo(16)),
+				oneNode("own names, 128 goroutines", solo(128)),
 				oneNode("one name for all, 4 processes × 8 goroutines", hot(4, 8)),
 			},
 		},
@@ -148,7 +155,6 @@ func besidePeers(d time.Duration) []section {
 // besideItself are the sections that compare a lock with itself, under a lighter load.
 func besideItself(d time.Duration) []section {
 	crowded, kept := 4*d, 10*d
-	steady := []target{frozenWithin("lock p99", lockP99, 1.5), frozenWithin("unlock p99", unlockP99, 1.5)}
 	return []section{
 		{
 			title: "What a lock costs where many wait", about: growingCrowds,
@@ -162,8 +168,8 @@ func besideItself(d time.Duration) []section {
 			text: "Own names; two servers are stopped (SIGSTOP) at the moment the measurement begins. " +
 				"The ratios are to the same load with all five alive, run beside it.",
 			rows: []row{
-				frozen(d, "1 goroutine", solo(1), []int{2}, ours).with(steady...),
-				frozen(d, "16 goroutines", solo(16), []int{2}, ours, redsyncFailfast, redsync).with(steady...),
+				frozen(d, "1 goroutine", solo(1), []int{2}, ours),
+				frozen(d, "16 goroutines", solo(16), []int{2}, ours, redsyncFailfast, redsync),
 			},
 		},
 		{
@@ -179,8 +185,7 @@ func besideItself(d time.Duration) []section {
 				"Those of all rounds are added up.",
 			rows: []row{
 				on(kept, "10,000", load.Config{Workload: load.Keep, C: 1, Leases: 10_000}, ours),
-				on(kept, "100,000", load.Config{Workload: load.Keep, C: 1, Leases: 100_000}, ours).
-					with(within("share of a core", cores, 0.5), within("memory in MB", memory, 250)),
+				on(kept, "100,000", load.Config{Workload: load.Keep, C: 1, Leases: 100_000}, ours),
 			},
 		},
 	}
@@ -251,7 +256,6 @@ func Write(ctx context.Context, c Config, only string) error {
 		return err
 	}
 	m.loadAfter = loadAverage()
-	fmt.Fprint(c.Verdicts, verdicts(list))
 	return rewritePage(c.Path, redisParts(m, c, list))
 }
 

@@ -49,13 +49,6 @@ func wantAll(t *testing.T, text string, wanted ...string) {
 	}
 }
 
-func wantNoTargets(t *testing.T, page string) {
-	t.Helper()
-	if strings.Contains(page, "target") || strings.Contains(page, "missed") {
-		t.Errorf("the page speaks of targets:\n%s", page)
-	}
-}
-
 func fill(list []section, change func(load.Config, *load.Result)) {
 	for _, s := range list {
 		for _, r := range s.rows {
@@ -67,39 +60,14 @@ func fill(list []section, change func(load.Config, *load.Result)) {
 	}
 }
 
-func TestTargetsAreJudgedByTheRun(t *testing.T) {
+func TestHeldLeasesEvictionAndTheFirstLockAreShown(t *testing.T) {
 	list := filled(func(c load.Config, r *load.Result) {
-		r.Cores, r.MemoryMB = 0.5, 251
-		switch {
-		case c.Peer == redsync:
-			r.CyclesPerS, r.LockP99Us = 25, 1000
-		case c.Freeze > 0 && c.C == 1:
-			r.LockP99Us = 200
-		case c.Freeze > 0:
-			r.CyclesPerS, r.LockP99Us = 0, 0
-		case c.Policy == "volatile-lru":
+		r.Cores, r.MemoryMB, r.LockMaxUs = 0.5, 251, 19_000
+		if c.Policy == "volatile-lru" {
 			r.CyclesPerS = 80
-		case c.Workload == load.First:
-			r.LockMaxUs = 19_000
-		case c.C == 32:
-			r.Errors = 1
 		}
 	})
-	wantAll(t, verdicts(list),
-		"16 goroutines | our rate ÷ that of redsync | at least 4 | **4.00** (4.00–4.00) | met |",
-		"128 goroutines | our rate ÷ that of redsync | at least 6 | **4.00** (4.00–4.00) | **missed** |",
-		"One node, own names, 16 goroutines | our rate ÷ that of redsync | at least 2 | **4.00** (4.00–4.00) | met |",
-		"at least 13 | **10.00** (10.00–10.00) | **missed** |",
-		"at least 9 | **10.00** (10.00–10.00) | **missed**: a run went wrong |",
-		"at most 1.5 | **2.00** (2.00–2.00) | **missed** |",
-		"at most 1.5 | **0.00** (0.00–0.00) | **missed**: a run went wrong |",
-		"at most 0.5 | **0.50** (0.50–0.50) | met |",
-		"at most 250 | **251.00** (251.00–251.00) | **missed** |",
-		"÷ with noeviction | at least 0.85 | **0.80** (0.80–0.80) | **missed** |",
-		"time in ms | at most 20 | **19.00** (19.00–19.00) | met |",
-	)
-	wantAll(t, redisPage(list), "| 100,000 | 0.50 | 251 | 0 |")
-	wantNoTargets(t, redisPage(list))
+	wantAll(t, redisPage(list), "| 100,000 | 0.50 | 251 | 0 |", "| **0.80** (0.80–0.80) |\n", "| redlock | **19.00** (19.00–19.00) |")
 }
 
 func TestTheSummaryHasRedsyncOnEachKindOfServers(t *testing.T) {
