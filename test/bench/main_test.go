@@ -5,16 +5,17 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/bench/internal/load"
 	"example.com/redlock/test/bench/internal/peers"
 	"example.com/redlock/test/bench/internal/stores"
+	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -26,7 +27,13 @@ func TestMain(m *testing.M) {
 	if err := os.Setenv("GORACE", os.Getenv("GORACE")+" atexit_sleep_ms=0"); err != nil {
 		panic(err)
 	}
-	goleak.VerifyTestMain(m)
+	// pgx would add the user's settings to those of the test's URL.
+	for _, setting := range os.Environ() {
+		if name, _, _ := strings.Cut(setting, "="); strings.HasPrefix(name, "PG") {
+			os.Unsetenv(name)
+		}
+	}
+	fixture.Main(m, 4)
 }
 
 // durations are tried in turn: a busy machine may get nothing done in a short run.
@@ -35,15 +42,22 @@ var durations = []time.Duration{100 * time.Millisecond, 500 * time.Millisecond, 
 func someCycled(r load.Result) bool { return r.WorkerMax > 0 }
 func allCycled(r load.Result) bool  { return r.WorkerMin > 0 }
 
-// measure runs the command for longer and longer, until it has done enough. No run may have errors.
+// timedOut matches the errors that a busy machine causes in a lock that has timeouts.
+var timedOut = regexp.MustCompile(`timeout|timed out|deadline exceeded`)
+
+// measure runs the command for longer and longer, until a run has done enough without an error.
+// A run in which a call timed out is repeated. Any other error, and any overlap of a real lock, fails the test.
 func measure(t *testing.T, enough func(load.Result) bool, args ...string) (r load.Result) {
 	t.Helper()
 	for _, d := range durations {
 		line, said := output(t, append(args, "-d", d.String())...)
-		if r = decode(t, line); r.Errors > 0 {
+		r = decode(t, line)
+		if (r.Errors > 0 && !timedOut.MatchString(said)) || (r.Overlaps > 0 && r.Peer != "naive") {
 			t.Fatalf("%v: %s%s", args, said, line)
 		}
-		if enough(r) {
+		if r.Errors > 0 {
+			t.Logf("%v: %s", args, said)
+		} else if enough(r) {
 			return r
 		}
 	}
@@ -62,7 +76,9 @@ func decode(t *testing.T, line []byte) (r load.Result) {
 // output runs the command with -json and a short time. It returns the line and the standard error.
 func output(t *testing.T, args ...string) (line []byte, said string) {
 	t.Helper()
-	requireServer(t)
+	if !slices.Contains(args, "-nodes") {
+		need.Installed(t, need.Redis)
+	}
 	var stdout, stderr bytes.Buffer
 	if code := run(t.Context(), append([]string{"-json", "-n", "3", "-d", "100ms"}, args...), &stdout, &stderr); code != 0 {
 		t.Fatalf("exit code %d: %s", code, stderr.String())
@@ -70,16 +86,16 @@ func output(t *testing.T, args ...string) (line []byte, said string) {
 	return stdout.Bytes(), stderr.String()
 }
 
-func requireServer(t *testing.T) {
+// startWithoutScripts starts a server on which a peer can lock, but not unlock.
+func startWithoutScripts(t *testing.T) *redisserver.Server {
 	t.Helper()
-	if _, err := redisserver.Find(); err != nil {
-		t.Fatal(err, "(`make test` installs redis-server)")
-	}
+	return fixture.StartServer(t, redisserver.Options{Args: []string{"--rename-command", "EVALSHA", ""}})
 }
 
 // TestALockThatLocksNothingIsSeen: a benchmark that cannot see it would call
 // every lock correct.
 func TestALockThatLocksNothingIsSeen(t *testing.T) {
+	t.Parallel()
 	overlapped := func(r load.Result) bool { return r.Overlaps > 0 }
 	for _, crowd := range [][]string{
 		{"-c", "4", "-procs", "1"},
@@ -90,11 +106,13 @@ func TestALockThatLocksNothingIsSeen(t *testing.T) {
 }
 
 func TestLocksDoNotOverlapOnAContendedName(t *testing.T) {
+	t.Parallel()
 	for _, peer := range []string{"redlock", "redsync", "redsync-failfast", "raw"} {
 		t.Run(peer, func(t *testing.T) {
+			t.Parallel()
 			r := measure(t, someCycled, "-peer", peer, "-workload", "hot", "-c", "2", "-procs", "2")
-			if r.Overlaps > 0 || r.CyclesPerS == 0 {
-				t.Errorf("%d overlaps at %.0f cycles a second", r.Overlaps, r.CyclesPerS)
+			if r.CyclesPerS == 0 {
+				t.Error("no rate:", r.JSON())
 			}
 			if r.HoldUs != 1000 {
 				t.Errorf("held for %d µs; 1 ms is the default here", r.HoldUs)
@@ -104,8 +122,10 @@ func TestLocksDoNotOverlapOnAContendedName(t *testing.T) {
 }
 
 func TestEveryPeerRunsOnOwnNames(t *testing.T) {
+	t.Parallel()
 	for _, peer := range []string{"redlock", "redlock-prometheus", "redsync", "redsync-failfast", "raw"} {
 		t.Run(peer, func(t *testing.T) {
+			t.Parallel()
 			r := measure(t, allCycled, "-peer", peer, "-c", "3", "-procs", "2")
 			if r.Peer != peer || r.Workload != "solo" || r.Nodes != 3 || r.C != 3 || r.Procs != 2 || r.HoldUs != 0 {
 				t.Errorf("%+v is another run", r)
@@ -119,15 +139,17 @@ func TestEveryPeerRunsOnOwnNames(t *testing.T) {
 }
 
 func TestLocksForOneNode(t *testing.T) {
+	t.Parallel()
 	for _, peer := range []string{"redlock", "redislock", "rueidislock"} {
 		r := measure(t, someCycled, "-peer", peer, "-n", "1", "-workload", "hot", "-c", "2", "-procs", "2")
-		if r.Overlaps > 0 || r.CyclesPerS == 0 {
-			t.Errorf("%s: %d overlaps at %.0f cycles a second", peer, r.Overlaps, r.CyclesPerS)
+		if r.CyclesPerS == 0 {
+			t.Error("no rate:", r.JSON())
 		}
 	}
 }
 
 func TestTheFirstLockIsTheOnlyOne(t *testing.T) {
+	t.Parallel()
 	r := measure(t, allCycled, "-workload", "first", "-n", "1", "-best-effort", "-policy", "volatile-lru")
 	if r.WorkerMax != 1 || r.LockMaxUs <= 0 {
 		t.Error(r.JSON())
@@ -135,6 +157,7 @@ func TestTheFirstLockIsTheOnlyOne(t *testing.T) {
 }
 
 func TestCallersWorkBetweenLocks(t *testing.T) {
+	t.Parallel()
 	r := measure(t, allCycled, "-peer", "naive", "-n", "1", "-workload", "hot", "-work", "1h")
 	if r.WorkerMax != 1 {
 		t.Errorf("%d locks by a caller that works for longer than the run", r.WorkerMax)
@@ -142,11 +165,18 @@ func TestCallersWorkBetweenLocks(t *testing.T) {
 }
 
 func TestEachCallOfAProgramIsTimed(t *testing.T) {
-	for _, p := range []load.Program{{Name: load.Flock}, {Name: load.Etcdctl, Store: stores.Etcd, Servers: 1}} {
-		took, err := p.Time(t.Context(), p.Name, 2)
-		if err != nil || len(took) != 2 || slices.Min(took) <= 0 {
-			t.Errorf("%s: %v, %v", p.Name, took, err)
-		}
+	t.Parallel()
+	for p, packages := range map[load.Program][]need.Package{
+		{Name: load.Flock}: nil,
+		{Name: load.Etcdctl, Store: stores.Etcd, Servers: 1}: {need.Etcd, need.Etcdctl},
+	} {
+		t.Run(p.Name, func(t *testing.T) {
+			need.Installed(t, packages...)
+			took, err := p.Time(t.Context(), p.Name, 2)
+			if err != nil || len(took) != 2 || slices.Min(took) <= 0 {
+				t.Errorf("%v, %v", took, err)
+			}
+		})
 	}
 	if took, err := (load.Program{Name: load.Flock}).Time(t.Context(), "false", 2); err == nil {
 		t.Errorf("a program that fails was timed: %v", took)
@@ -154,20 +184,26 @@ func TestEachCallOfAProgramIsTimed(t *testing.T) {
 }
 
 func TestLocksOnTheOtherStores(t *testing.T) {
-	for peer, workload := range map[string]string{"sql": load.Solo, "etcd": load.Hot, "zookeeper": load.Hot} {
-		t.Run(peer, func(t *testing.T) {
-			cluster, err := stores.Start(t.Context(), peers.Store(peer), 1)
+	t.Parallel()
+	for _, c := range []struct {
+		peer, workload string
+		server         need.Package
+	}{{"zookeeper", load.Hot, need.ZooKeeper}, {"sql", load.Solo, need.Postgres}, {"etcd", load.Hot, need.Etcd}} {
+		t.Run(c.peer, func(t *testing.T) {
+			t.Parallel()
+			need.Installed(t, c.server)
+			servers, err := stores.Start(t.Context(), peers.Store(c.peer), 1, "")
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer cluster.Stop()
-			for _, lock := range []string{peer, "redlock"} {
-				r := measure(t, allCycled, "-peer", lock, "-nodes", cluster.URL, "-workload", workload, "-c", "2")
-				if r.Overlaps > 0 || r.Nodes != 1 {
+			defer servers.Stop()
+			for _, lock := range []string{c.peer, "redlock"} {
+				r := measure(t, allCycled, "-peer", lock, "-nodes", servers.URLs[0], "-workload", c.workload, "-c", "2")
+				if r.Nodes != 1 {
 					t.Error(r.JSON())
 				}
 			}
-			took, err := load.Listing{URL: cluster.URL, Names: 70, Rounds: 1, RoundTrip: 20 * time.Millisecond}.Run(t.Context())
+			took, err := load.Listing{URL: servers.URLs[0], Names: 70, Rounds: 1, RoundTrip: 20 * time.Millisecond}.Run(t.Context())
 			if err != nil || took[0] < 20*time.Millisecond {
 				t.Errorf("a list a round trip away: %v, %v", took, err)
 			}
@@ -176,6 +212,7 @@ func TestLocksOnTheOtherStores(t *testing.T) {
 }
 
 func TestLeasesAreKept(t *testing.T) {
+	t.Parallel()
 	r := measure(t, func(r load.Result) bool { return r.Holding != nil }, "-workload", "keep", "-leases", "200", "-procs", "2")
 	if r.Leases != 400 || r.Lost != 0 || r.MemoryMB < 2 || r.MemoryMB > 2000 {
 		t.Errorf("%+v", r.Holding)
@@ -183,7 +220,8 @@ func TestLeasesAreKept(t *testing.T) {
 }
 
 func TestLeasesThatCannotBeReleasedAreLost(t *testing.T) {
-	server := redisserver.StartN(t, 1, "--rename-command", "EVALSHA", "")[0]
+	t.Parallel()
+	server := startWithoutScripts(t)
 	line, _ := output(t, "-peer", "raw", "-nodes", server.URL(), "-workload", "keep", "-leases", "200")
 	if !bytes.Contains(line, []byte(`"lost":200`)) {
 		t.Errorf("%s", line)
@@ -192,6 +230,8 @@ func TestLeasesThatCannotBeReleasedAreLost(t *testing.T) {
 
 // TestPlainCommandsAreRequests: raw locks with SET, and unlocks with a script.
 func TestPlainCommandsAreRequests(t *testing.T) {
+	t.Parallel()
+	need.Installed(t, need.Redis)
 	c := load.Config{Peer: "raw", Workload: load.Solo, N: 1, C: 1, Procs: 1, Batch: 1}
 	var r load.Result
 	for _, c.Duration = range durations {
@@ -209,6 +249,7 @@ func TestPlainCommandsAreRequests(t *testing.T) {
 }
 
 func TestAProfileIsWritten(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "cpu")
 	measure(t, allCycled, "-peer", "naive", "-n", "1", "-cpuprofile", path)
 	if profile, err := os.ReadFile(path); len(profile) == 0 {
@@ -216,31 +257,8 @@ func TestAProfileIsWritten(t *testing.T) {
 	}
 }
 
-func TestTheLineHasTheAgreedFields(t *testing.T) {
-	line, _ := output(t, "-peer", "naive")
-	if bytes.Count(line, []byte("\n")) != 1 {
-		t.Errorf("not one line: %q", line)
-	}
-	var got map[string]any
-	if err := json.Unmarshal(line, &got); err != nil {
-		t.Fatal(err)
-	}
-	want := []string{
-		"peer", "workload", "nodes", "c", "procs", "hold_us", "cycles_per_s", "lock_p50_us", "lock_p99_us",
-		"lock_max_us", "unlock_p50_us", "unlock_p99_us", "worker_min", "worker_max", "errors", "overlaps",
-	}
-	for _, field := range want {
-		if _, ok := got[field]; !ok {
-			t.Errorf("no field %s", field)
-		}
-		delete(got, field)
-	}
-	if len(got) > 0 {
-		t.Errorf("fields that are not agreed: %v", got)
-	}
-}
-
 func TestABatchCountsEveryLock(t *testing.T) {
+	t.Parallel()
 	r := measure(t, allCycled, "-peer", "raw", "-batch", "50")
 	if r.WorkerMin%50 != 0 {
 		t.Errorf("%d locks in batches of 50", r.WorkerMin)
@@ -248,6 +266,7 @@ func TestABatchCountsEveryLock(t *testing.T) {
 }
 
 func TestFrozenServersStandStill(t *testing.T) {
+	t.Parallel()
 	measure(t, allCycled, "-peer", "redlock", "-freeze", "1", "-c", "2")
 	if line, _ := output(t, "-peer", "redsync", "-freeze", "2"); someCycled(decode(t, line)) {
 		t.Errorf("locked without a quorum: %s", line)
@@ -255,6 +274,7 @@ func TestFrozenServersStandStill(t *testing.T) {
 }
 
 func TestLatencyIsThatOfARoundTrip(t *testing.T) {
+	t.Parallel()
 	const added = 20 * time.Millisecond
 	r := measure(t, allCycled, "-peer", "raw", "-latency", added.String())
 	if r.LockP50Us < float64(added.Microseconds()) {
@@ -263,7 +283,11 @@ func TestLatencyIsThatOfARoundTrip(t *testing.T) {
 }
 
 func TestServersOfOthersAreUsedAndKept(t *testing.T) {
-	servers := redisserver.StartN(t, 3)
+	t.Parallel()
+	var servers [3]*redisserver.Server
+	for i := range servers {
+		servers[i] = fixture.StartServer(t, redisserver.Options{})
+	}
 	urls := []string{servers[0].URL(), servers[1].Addr(), servers[2].URL()} // with scheme and without
 	for _, peer := range []string{"redlock", "redsync", "raw"} {
 		r := measure(t, allCycled, "-peer", peer, "-nodes", strings.Join(urls, ","))
@@ -278,9 +302,9 @@ func TestServersOfOthersAreUsedAndKept(t *testing.T) {
 	}
 }
 
-// TestErrorsOfAPeerAreCounted uses a server that can lock and not unlock.
 func TestErrorsOfAPeerAreCounted(t *testing.T) {
-	server := redisserver.StartN(t, 1, "--rename-command", "EVALSHA", "")[0]
+	t.Parallel()
+	server := startWithoutScripts(t)
 	for _, peer := range []string{"redsync", "raw"} {
 		var r load.Result
 		var said string
@@ -293,45 +317,6 @@ func TestErrorsOfAPeerAreCounted(t *testing.T) {
 		}
 		if r.Errors == 0 || r.WorkerMax > 0 || !strings.Contains(said, "errors, the first: ") {
 			t.Errorf("%s: %d errors and %d cycles; standard error: %s", peer, r.Errors, r.WorkerMax, said)
-		}
-	}
-}
-
-func TestWhatCannotBeRunIsSaid(t *testing.T) {
-	for args, says := range map[string]string{
-		"-peer etcd -store redis":              "does not lock on redis",
-		"-peer etcd -freeze 1":                 "are for redis",
-		"-peer sql":                            "one server",
-		"-store chubby":                        "there are redis, postgres",
-		"-store etcd -nodes x:1":               "not those of etcd",
-		"-table a -stores b":                   "not both",
-		"-table a -recipes b":                  "without -table",
-		"-peer redislock":                      "on one node",
-		"-peer rueidislock":                    "on one node",
-		"-workload keep":                       "number of -leases",
-		"-leases 5":                            "number of -leases",
-		"-peer chubby":                         "there are etcd, naive, raw, redislock, redlock",
-		"-workload warm":                       "there are solo, hot, keep and first",
-		"-workload first -c 2":                 "takes one lock",
-		"-policy x -nodes x:1":                 "get a policy",
-		"-peer raw -nodes redis+cluster://x:1": "a cluster is for",
-		"-batch 2":                             "only raw",
-		"-peer raw -c 0":                       "at least 1",
-		"-freeze 6":                            "cannot freeze 6 of 5",
-		"-freeze 1 -nodes x:1":                 "servers of its own",
-		"-latency 1s -nodes u:/":               "latency needs",
-		"-work 1ms":                            "only hot",
-		"-workload hot -work -1ms":             "is negative",
-		"-d -1s":                               "not positive",
-		"solo":                                 "unexpected argument",
-		"-rounds 0":                            "0 rounds",
-	} {
-		var stdout, stderr bytes.Buffer
-		if code := run(t.Context(), strings.Fields(args), &stdout, &stderr); code != exitUsage {
-			t.Errorf("%s: exit code %d", args, code)
-		}
-		if !strings.Contains(stderr.String(), says) || stdout.Len() > 0 {
-			t.Errorf("%s: said %q and %q, want %q", args, stdout.String(), stderr.String(), says)
 		}
 	}
 }

@@ -44,10 +44,10 @@ func (p Program) Time(ctx context.Context, path string, calls int) (took []time.
 	if err != nil {
 		return nil, err
 	}
-	scene := &scene{config: Config{Store: p.Store, N: p.Servers}}
-	defer func() { err = errors.Join(err, scene.stop(), os.RemoveAll(dir)) }()
+	r := &runner{config: Config{Store: p.Store, N: p.Servers}}
+	defer func() { err = errors.Join(err, r.stop(), os.RemoveAll(dir)) }()
 	if p.Store != "" {
-		if err := scene.startServers(ctx); err != nil {
+		if err := r.startServers(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -59,7 +59,7 @@ func (p Program) Time(ctx context.Context, path string, calls int) (took []time.
 	}
 	if p.Name == Redlock {
 		// A file in the working directory also keeps redlock from reading the user's.
-		settings := fmt.Sprintf("nodes: [\"%s\"]\n", strings.Join(scene.urls, `", "`))
+		settings := fmt.Sprintf("nodes: [\"%s\"]\n", strings.Join(r.urls, `", "`))
 		if err := os.WriteFile(filepath.Join(dir, "redlock.yaml"), []byte(settings), 0o600); err != nil {
 			return nil, err
 		}
@@ -67,7 +67,7 @@ func (p Program) Time(ctx context.Context, path string, calls int) (took []time.
 			return nil, err
 		}
 	}
-	args := p.args(scene.urls)
+	args := p.args(r.urls)
 	for range 1 + calls {
 		began := time.Now()
 		if err := runToEnd(command(args...)); err != nil {

@@ -17,8 +17,8 @@ import (
 
 	"example.com/redlock/test/bench/internal/hist"
 	"example.com/redlock/test/bench/internal/stores"
+	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/testkit/faultproxy"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // Run carries out one run: it starts what c asks for, ends it again, and
@@ -29,93 +29,85 @@ func Run(ctx context.Context, c Config) (Result, error) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends workers that still run
-	s, err := set(ctx, c)
+	r, err := startRunner(ctx, c)
 	if err != nil {
-		return Result{}, errors.Join(err, s.stop())
+		return Result{}, errors.Join(err, r.stop())
 	}
-	reports, requests, err := s.measure(ctx)
-	if err := errors.Join(err, s.stop()); err != nil {
+	reports, requests, err := r.measure(ctx)
+	if err := errors.Join(err, r.stop()); err != nil {
 		return Result{}, err
 	}
-	return c.result(s.nodes(), reports, requests), nil
+	return c.result(r.nodes(), reports, requests), nil
 }
 
-// scene is what one run needs around its workers.
-type scene struct {
+// runner has the servers, proxies and workers of one run.
+type runner struct {
 	config  Config
-	servers []*redisserver.Server
-	cluster *stores.Cluster // in place of servers, for another store than Redis
+	servers *stores.Servers // nil if the nodes were given
 	proxies []*faultproxy.Proxy
 	urls    []string // as the workers see the nodes
 	arbiter string
 	workers []*process
 }
 
-// set starts servers, proxies and workers. What it returns is to be stopped
+// startRunner starts servers, proxies and workers. What it returns is to be stopped
 // also after an error.
-func set(ctx context.Context, c Config) (*scene, error) {
-	s := &scene{config: c, urls: slices.Clone(c.Nodes)}
-	if len(s.urls) == 0 {
-		if err := s.startServers(ctx); err != nil {
-			return s, err
+func startRunner(ctx context.Context, c Config) (*runner, error) {
+	r := &runner{config: c, urls: slices.Clone(c.Nodes)}
+	if len(r.urls) == 0 {
+		if err := r.startServers(ctx); err != nil {
+			return r, err
 		}
 	}
 	if c.Latency > 0 {
-		if err := s.delay(); err != nil {
-			return s, err
+		if err := r.delay(); err != nil {
+			return r, err
 		}
 	}
 	var err error
-	s.arbiter, err = newArbiterFile()
+	r.arbiter, err = newArbiterFile()
 	if err != nil {
-		return s, err
+		return r, err
 	}
 	run := rand.Text()
 	for i := range c.Procs {
-		t := task{Config: c, Nodes: s.urls, Own: len(c.Nodes) == 0, Run: run, Proc: i, Arbiter: s.arbiter}
+		t := task{Config: c, Nodes: r.urls, Own: len(c.Nodes) == 0, Run: run, Proc: i, Arbiter: r.arbiter}
 		w, err := startWorker(ctx, t)
 		if err != nil {
-			return s, err
+			return r, err
 		}
-		s.workers = append(s.workers, w)
+		r.workers = append(r.workers, w)
 	}
-	return s, nil
+	return r, nil
 }
 
-func (s *scene) startServers(ctx context.Context) (err error) {
-	if s.config.Store != stores.Redis {
-		s.cluster, err = stores.Start(ctx, s.config.Store, s.config.N)
-		if err == nil {
-			s.urls = []string{s.cluster.URL}
-		}
-		return err
+func (r *runner) startServers(ctx context.Context) (err error) {
+	r.servers, err = stores.Start(ctx, r.config.Store, r.config.N, r.config.Policy)
+	if err == nil {
+		r.urls = slices.Clone(r.servers.URLs)
 	}
-	var o redisserver.Options
-	if s.config.Policy != "" {
-		o.Args = []string{"--maxmemory", "1gb", "--maxmemory-policy", s.config.Policy}
+	return err
+}
+
+// frozen returns the servers that stand still during the measurement.
+func (r *runner) frozen() []*setup.Node {
+	if r.servers == nil {
+		return nil
 	}
-	for range s.config.N {
-		server, err := redisserver.Start(ctx, o)
-		if err != nil {
-			return err
-		}
-		s.servers = append(s.servers, server)
-		s.urls = append(s.urls, server.URL())
-	}
-	return nil
+	return r.servers.Nodes[:r.config.Freeze]
 }
 
 // nodes is the number of servers.
-func (s *scene) nodes() int {
-	if s.config.Store != stores.Redis || s.config.onCluster() {
-		return len(stores.Addrs(s.urls[0]))
+func (r *runner) nodes() int {
+	if r.config.Store != stores.Redis || r.config.onCluster() {
+		return len(stores.Addrs(r.urls[0]))
 	}
-	return len(s.urls)
+	return len(r.urls)
 }
 
 // delay puts a proxy before each node: half of the latency on each way.
-func (s *scene) delay() error {
-	for i, node := range s.urls {
+func (r *runner) delay() error {
+	for i, node := range r.urls {
 		u, err := url.Parse(node)
 		if err != nil {
 			return err
@@ -124,52 +116,52 @@ func (s *scene) delay() error {
 		if err != nil {
 			return err
 		}
-		s.proxies = append(s.proxies, p)
-		p.SetDelay(faultproxy.ToServer, s.config.Latency/2)
-		p.SetDelay(faultproxy.ToClient, s.config.Latency/2)
+		r.proxies = append(r.proxies, p)
+		p.SetDelay(faultproxy.ToServer, r.config.Latency/2)
+		p.SetDelay(faultproxy.ToClient, r.config.Latency/2)
 		u.Host = p.Addr()
-		s.urls[i] = u.String()
+		r.urls[i] = u.String()
 	}
 	return nil
 }
 
 // measure lets all workers begin at the same time, once all are warm. It returns what they
 // report, and how many requests one node had meanwhile.
-func (s *scene) measure(ctx context.Context) ([]report, int64, error) {
-	for _, w := range s.workers {
+func (r *runner) measure(ctx context.Context) ([]report, int64, error) {
+	for _, w := range r.workers {
 		if _, err := w.line(); err != nil {
 			return nil, 0, err
 		}
 	}
-	for _, server := range s.servers[:s.config.Freeze] {
+	for _, server := range r.frozen() {
 		if err := server.Freeze(); err != nil {
 			return nil, 0, err
 		}
 	}
-	before, err := s.requests(ctx)
+	before, err := r.requests(ctx)
 	if err != nil {
 		return nil, 0, err
 	}
-	for _, w := range s.workers {
+	for _, w := range r.workers {
 		if _, err := fmt.Fprintln(w.in, "go"); err != nil {
 			return nil, 0, err
 		}
 	}
-	reports, err := s.reports()
+	reports, err := r.reports()
 	if err != nil {
 		return nil, 0, err
 	}
-	after, err := s.requests(ctx)
+	after, err := r.requests(ctx)
 	if err != nil {
 		return nil, 0, err
 	}
 	// Nodes come back before the workers say good-bye to them.
-	for _, server := range s.servers[:s.config.Freeze] {
+	for _, server := range r.frozen() {
 		if err := server.Thaw(); err != nil {
 			return nil, 0, err
 		}
 	}
-	for _, w := range s.workers {
+	for _, w := range r.workers {
 		if err := w.end(); err != nil {
 			return nil, 0, err
 		}
@@ -178,45 +170,42 @@ func (s *scene) measure(ctx context.Context) ([]report, int64, error) {
 }
 
 // requests asks the last node, which is the last to be frozen.
-func (s *scene) requests(ctx context.Context) (int64, error) {
-	if s.config.Store != stores.Redis || s.config.onCluster() || s.config.Freeze == len(s.urls) {
+func (r *runner) requests(ctx context.Context) (int64, error) {
+	if r.config.Store != stores.Redis || r.config.onCluster() || r.config.Freeze == len(r.urls) {
 		return 0, nil
 	}
-	return requests(ctx, s.urls[len(s.urls)-1])
+	return requests(ctx, r.urls[len(r.urls)-1])
 }
 
-func (s *scene) reports() ([]report, error) {
+func (r *runner) reports() ([]report, error) {
 	var reports []report
-	for _, w := range s.workers {
+	for _, w := range r.workers {
 		line, err := w.line()
 		if err != nil {
 			return nil, err
 		}
-		var r report
-		if err := json.Unmarshal(line, &r); err != nil {
+		var got report
+		if err := json.Unmarshal(line, &got); err != nil {
 			return nil, err
 		}
-		reports = append(reports, r)
+		reports = append(reports, got)
 	}
 	return reports, nil
 }
 
-func (s *scene) stop() error {
+func (r *runner) stop() error {
 	var errs []error
-	for _, w := range s.workers {
+	for _, w := range r.workers {
 		w.kill()
 	}
-	for _, p := range s.proxies {
+	for _, p := range r.proxies {
 		errs = append(errs, p.Close())
 	}
-	for _, server := range s.servers {
-		errs = append(errs, server.Stop())
+	if r.servers != nil {
+		errs = append(errs, r.servers.Stop())
 	}
-	if s.cluster != nil {
-		errs = append(errs, s.cluster.Stop())
-	}
-	if s.arbiter != "" {
-		errs = append(errs, os.Remove(s.arbiter))
+	if r.arbiter != "" {
+		errs = append(errs, os.Remove(r.arbiter))
 	}
 	return errors.Join(errs...)
 }

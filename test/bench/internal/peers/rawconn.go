@@ -117,7 +117,7 @@ func (c *rawConn) write() {
 }
 
 // read gives each reply, which is one line whatever it says, to the call that
-// is next in line.
+// has waited longest.
 func (c *rawConn) read(r *bufio.Reader) {
 	yes := true
 	var nodeErr error

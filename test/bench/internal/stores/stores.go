@@ -1,4 +1,4 @@
-// Package stores tells the kinds of store apart, and starts the servers of all but Redis.
+// Package stores tells the kinds of store apart, and starts their servers as the benchmark needs them.
 package stores
 
 import "strings"
@@ -13,12 +13,6 @@ const (
 
 // Kinds lists them all.
 var Kinds = []string{Redis, Postgres, Etcd, ZooKeeper}
-
-// Cluster is the running servers of one store.
-type Cluster struct {
-	URL  string
-	Stop func() error
-}
 
 // Of returns the kind of store that a URL names.
 func Of(url string) string {

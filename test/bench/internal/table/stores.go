@@ -70,13 +70,13 @@ func (s setup) section(nodes []string, d time.Duration) section {
 func (s setup) measure(ctx context.Context, m *machine, rounds int, d time.Duration, progress io.Writer) (_ section, err error) {
 	var nodes []string
 	if s.store != stores.Redis {
-		var cluster *stores.Cluster
-		cluster, err = stores.Start(ctx, s.store, s.servers) // not :=, or the deferred call would set another err
+		var servers *stores.Servers
+		servers, err = stores.Start(ctx, s.store, s.servers, "") // not :=, or the deferred call would set another err
 		if err != nil {
 			return section{}, err
 		}
-		defer func() { err = errors.Join(err, cluster.Stop()) }()
-		nodes = []string{cluster.URL}
+		defer func() { err = errors.Join(err, servers.Stop()) }()
+		nodes = servers.URLs
 		crowd := load.Config{Workload: load.Solo, Procs: 6, C: 8} // processes spread over the members
 		if err := s.row(nodes, time.Duration(s.warmUp)*d, "warm-up", crowd).run(ctx, 0, progress); err != nil {
 			return section{}, fmt.Errorf("%s: warm-up: %w", s.title, err)

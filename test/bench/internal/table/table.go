@@ -174,7 +174,7 @@ func besideItself(d time.Duration) []section {
 		},
 		{
 			title: "One name for all, one or two of five nodes frozen", about: frozenNodes,
-			text: "All goroutines want the same name and hold it for 1 ms; they wait in line.",
+			text: "All goroutines want the same name and hold it for 1 ms; they wait in the queue.",
 			rows: []row{frozen(d, "4 processes × 8 goroutines", hot(4, 8), []int{1, 2}, ours)},
 		},
 		{
