@@ -2,8 +2,10 @@ package tidy
 
 import (
 	"encoding/json"
+	"io/fs"
+	"os"
 	"os/exec"
-	"path/filepath"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -42,8 +44,10 @@ func TestRootModuleRequirements(t *testing.T) {
 		t.Fatal(err)
 	}
 	report(t, unexpectedRequirements(mod))
+	nested := nestedModules(t)
 	report(t, testOnlyImports(files(t, func(f *file) bool {
-		return f.ast != nil && !f.isTest() && !inNestedModule(t, f.path)
+		inNested := slices.ContainsFunc(nested, func(dir string) bool { return strings.HasPrefix(f.path, dir+"/") })
+		return f.ast != nil && !f.isTest() && !inNested
 	})))
 }
 
@@ -79,21 +83,29 @@ func testOnlyImports(list []*file) (violations []string) {
 	return violations
 }
 
-// inNestedModule reports whether path belongs to a module other than the root.
-func inNestedModule(t *testing.T, path string) bool {
+// nestedModules returns the folders of all modules but the root. None lies deeper than internal/tools/release.
+func nestedModules(t *testing.T) (dirs []string) {
 	t.Helper()
-	mods, err := filepath.Glob(filepath.Join(root, "*", "go.mod"))
-	if err != nil {
-		t.Fatal(err)
+	for _, pattern := range []string{"*/go.mod", "*/*/go.mod", "*/*/*/go.mod"} {
+		mods, err := fs.Glob(os.DirFS(root), pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, mod := range mods {
+			if !strings.HasPrefix(mod, "bin/") && !strings.Contains(mod, "/testdata/") {
+				dirs = append(dirs, path.Dir(mod))
+			}
+		}
 	}
-	deeper, err := filepath.Glob(filepath.Join(root, "*", "*", "go.mod"))
-	if err != nil {
-		t.Fatal(err)
+	return dirs
+}
+
+// Each module has to be tidied and pinned at every release, so a new suite belongs into the module test.
+func TestModulesAreFew(t *testing.T) {
+	const most = 12
+	if nested := nestedModules(t); 1+len(nested) > most {
+		t.Errorf("there are more than %d modules: the root and %v", most, nested)
 	}
-	return slices.ContainsFunc(append(mods, deeper...), func(mod string) bool {
-		dir, _ := filepath.Rel(root, filepath.Dir(mod))
-		return strings.HasPrefix(path, filepath.ToSlash(dir)+"/")
-	})
 }
 
 func TestUnexpectedRequirementIsFound(t *testing.T) {
