@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -86,10 +87,11 @@ func TestInstall(t *testing.T) {
 	settings := userSettings(t, user, repo)
 	must(t, user, settings, "go", "install", modulePath+"/cmd/redlock@latest")
 	redlock := filepath.Join(user, "bin", "redlock")
-	if got := must(t, user, settings, redlock, "version"); got != "redlock v0.1.0" {
+	noConfig := []string{"HOME=" + user, "XDG_CONFIG_HOME=" + user}
+	if got := must(t, user, noConfig, redlock, "version"); got != "redlock v0.1.0" {
 		t.Errorf("redlock version prints %q", got)
 	}
-	if got := must(t, user, settings, redlock, "run", "-q", "--demo", "hello", "--", "sh", "-c", `echo "$REDLOCK_KEY"`); got != "hello" {
+	if got := must(t, user, noConfig, redlock, "run", "-q", "--demo", "hello", "--", "sh", "-c", `echo "$REDLOCK_KEY"`); got != "hello" {
 		t.Errorf("the command under the lock printed %q", got)
 	}
 
@@ -257,6 +259,7 @@ func snapshot(t *testing.T) string {
 	must(t, repo, nil, "git", "init", "--quiet")
 	must(t, repo, nil, "git", "config", "user.name", "Test")
 	must(t, repo, nil, "git", "config", "user.email", "test@redlock.test")
+	must(t, repo, nil, "git", "config", "core.excludesFile", os.DevNull)
 	must(t, repo, nil, "git", "add", "--all")
 	must(t, repo, nil, "git", "commit", "--quiet", "--message", "snapshot")
 	return repo
@@ -270,15 +273,25 @@ func userSettings(t *testing.T, home, repo string) []string {
 	proxies, cache, _ := strings.Cut(must(t, ".", nil, "go", "env", "GOPROXY", "GOMODCACHE"), "\n")
 	return append([]string{
 		"GOPATH=" + home, "GOBIN=" + filepath.Join(home, "bin"), "GOMODCACHE=" + filepath.Join(home, "modules"),
-		"GOWORK=off", "GOPRIVATE=redlock.test", "GOPROXY=" + "file://" + filepath.ToSlash(cache) + "/cache/download" + "," + proxies,
+		"GOWORK=off", "GONOPROXY=redlock.test", "GOVCS=*:git",
+		"GOPROXY=" + "file://" + filepath.ToSlash(cache) + "/cache/download" + "," + proxies,
 		"GOSUMDB=off", // go.sum has checked them before
 		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url." + repo + ".insteadOf", "GIT_CONFIG_VALUE_0=https://redlock.test/redlock",
 	}, asReleased...)
 }
 
+// neutralEnvironment is the environment without the caller's settings for git, make and redlock, which
+// might sign commits, run hooks or name servers. Go's caches and proxies stay as they are.
+func neutralEnvironment() []string {
+	env := slices.DeleteFunc(os.Environ(), personalSetting.MatchString)
+	return append(env, "GIT_CONFIG_GLOBAL="+os.DevNull, "GIT_CONFIG_NOSYSTEM=1", "LC_ALL=C")
+}
+
+var personalSetting = regexp.MustCompile(`^(GIT_|REDLOCK_|GROFF_|(MAKEFLAGS|MAKELEVEL|GOWORK|TAR_OPTIONS)=)`)
+
 func command(dir string, settings []string, name string, args ...string) (string, error) {
 	cmd := exec.Command(name, args...)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), settings...)
+	cmd.Dir, cmd.Env = dir, append(neutralEnvironment(), settings...)
 	out, err := cmd.CombinedOutput()
 	return strings.TrimSpace(string(out)), err
 }

@@ -8,8 +8,22 @@ import (
 	"testing"
 )
 
+// ignoreGitSettings keeps the caller's settings from signing, running hooks, or naming another repository.
+func ignoreGitSettings(t *testing.T) {
+	for _, setting := range os.Environ() {
+		if name, _, _ := strings.Cut(setting, "="); strings.HasPrefix(name, "GIT_") {
+			t.Setenv(name, "") // restores it after the test
+			os.Unsetenv(name)
+		}
+	}
+	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
+	t.Setenv("GIT_CONFIG_NOSYSTEM", "1")
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir()) // has git's list of ignored files
+}
+
 // TestRefusals has what must end a release before anything is written.
 func TestRefusals(t *testing.T) {
+	ignoreGitSettings(t)
 	repo := t.TempDir()
 	write := func(name, text string) {
 		if err := os.WriteFile(filepath.Join(repo, name), []byte(text), 0o644); err != nil {
