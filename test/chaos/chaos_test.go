@@ -10,7 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/client"
+	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/history"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/test/internal/stage"
@@ -19,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) {
 	client.Main(nil)
-	os.Exit(m.Run())
+	fixture.Main(m, 8)
 }
 
 // planOf returns a plan with one fault, on one Redis.
@@ -34,6 +36,7 @@ func planOf(kind client.Kind, s severity, apply func(context.Context, injection)
 // playOnce plays a stretch on one Redis, and ends the run then. So it does the same on a slow machine.
 func playOnce(t *testing.T, kind client.Kind, s severity, apply func(context.Context, injection) error) result {
 	t.Helper()
+	need.Installed(t, need.Redis)
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -55,6 +58,7 @@ func playOnce(t *testing.T, kind client.Kind, s severity, apply func(context.Con
 }
 
 func TestANameThatStaysBlockedFailsTheRun(t *testing.T) {
+	need.Installed(t, need.Redis)
 	t.Parallel()
 	p := planOf(client.Checked, beyondLiveness, func(ctx context.Context, in injection) error {
 		defer in.endFaults()
@@ -235,6 +239,7 @@ func TestBadArgumentsAreRefused(t *testing.T) {
 }
 
 func TestARunThatIsTooShortFails(t *testing.T) {
+	need.Installed(t, need.Redis)
 	t.Parallel()
 	var out strings.Builder
 	code := command(t.Context(), []string{"-setup", "one", "-time", "1ns", "-out", t.TempDir()}, &out)

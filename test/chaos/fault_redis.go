@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"regexp"
 	"time"
 
+	redisfault "example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/test/internal/stage"
 	"example.com/redlock/testkit/redisserver"
@@ -17,94 +15,40 @@ import (
 // memoryLimit is that of each Redis, except while it is made to evict.
 const memoryLimit = "256mb"
 
-// do sends a command to the node.
-func (in injection) do(ctx context.Context, command ...string) error {
-	_, err := in.node.Redis.Do(ctx, command...)
-	return err
-}
-
 var (
 	flushed = fault{label: "flushed", apply: func(ctx context.Context, in injection) error {
-		return in.do(ctx, "FLUSHALL")
+		return redisfault.Flush(ctx, in.node.Redis)
 	}}
 	scriptsFlushed = fault{label: "forgets scripts", apply: func(ctx context.Context, in injection) error {
-		return in.do(ctx, "SCRIPT", "FLUSH")
+		_, err := in.node.Redis.Do(ctx, "SCRIPT", "FLUSH")
+		return err
 	}}
-	evicting = fault{label: "evicts", apply: evict}
-	restored = fault{label: "restarted with old data", apply: restore}
+	evicting = fault{label: "evicts", apply: func(ctx context.Context, in injection) error {
+		return redisfault.Evict(ctx, in.node.Redis, in.length/20)
+	}}
+	restored = fault{label: "restarted with old data", apply: func(ctx context.Context, in injection) error {
+		restore, err := redisfault.Snapshot(ctx, in.node.Redis)
+		if err != nil {
+			return err
+		}
+		stage.Sleep(ctx, in.length)
+		return restore(ctx)
+	}}
 
 	clockAhead  = clockFault("clock ahead", 1)
 	clockBehind = clockFault("clock behind", -1)
 )
-
-// evict leaves a node no memory for a moment. It fails unless the node has evicted a key.
-func evict(ctx context.Context, in injection) error {
-	before, err := in.evictedKeys(ctx)
-	if err != nil {
-		return err
-	}
-	if err := in.addCacheEntry(ctx); err != nil {
-		return err
-	}
-	limit := func(memory string) func() error {
-		return func() error { return in.do(ctx, "CONFIG", "SET", "maxmemory", memory) }
-	}
-	if err := during(ctx, in.length/20, limit("1"), limit(memoryLimit)); err != nil {
-		return err
-	}
-	after, err := in.evictedKeys(ctx)
-	if err == nil && after == before {
-		return fmt.Errorf("%s has evicted nothing", in.node.Name)
-	}
-	return err
-}
-
-// evictedKeys returns that line of the node's INFO.
-func (in injection) evictedKeys(ctx context.Context) (string, error) {
-	stats, err := in.node.Redis.Do(ctx, "INFO", "stats")
-	return evictedKeysLine.FindString(fmt.Sprint(stats)), err
-}
-
-var evictedKeysLine = regexp.MustCompile(`evicted_keys:\d+`)
-
-// addCacheEntry gives the node a key to evict, as it may have no lease just now. A master in a
-// Cluster takes only some keys, and none while the Cluster is down.
-func (in injection) addCacheEntry(ctx context.Context) error {
-	for i := 0; ; i++ {
-		err := in.do(ctx, "SET", fmt.Sprint("cache:", i), "x", "EX", "3600")
-		if err == nil || !stage.Sleep(ctx, 10*time.Millisecond) {
-			return err
-		}
-	}
-}
-
-// restore kills a node, and starts it from a snapshot that is some seconds old.
-func restore(ctx context.Context, in injection) error {
-	reply, err := in.node.Redis.Do(ctx, "CONFIG", "GET", "dir")
-	setting, _ := reply.([]any)
-	if len(setting) != 2 {
-		return errors.Join(errors.New("the node does not name its folder"), err)
-	}
-	if err := during(ctx, in.length, func() error { return in.do(ctx, "SAVE") }, in.node.Kill); err != nil {
-		return err
-	}
-	if err := in.node.Restart(ctx); err != nil {
-		return err
-	}
-	// Later restarts are to be empty again. A server that answers has loaded the file.
-	return os.Remove(filepath.Join(fmt.Sprint(setting[1]), "dump.rdb"))
-}
 
 // clockFault returns a jump of a node's clock, which is put right later. Smaller jumps than these,
 // and those that nobody has time to see, are outside of the promises.
 func clockFault(label string, sign time.Duration) fault {
 	return fault{label: label, apply: func(ctx context.Context, in injection) error {
 		jump := sign * between(in.random, 2*time.Second, 3*in.config.TTL)
-		in.node.Clock.Jump(jump)
+		err := redisfault.JumpClock(ctx, in.node, jump)
 		stage.Sleep(ctx, in.longer())
-		in.node.Clock.Jump(-jump)
+		err = errors.Join(err, redisfault.JumpClock(ctx, in.node, -jump))
 		stage.Sleep(ctx, noticeTime)
-		return nil
+		return err
 	}}
 }
 
@@ -168,7 +112,7 @@ var (
 )
 
 // cutOff parts the master and one client from all others. The master lives on beside its successor
-// until that has sat out its quarantine.
+// until the quarantine of the successor is over.
 func cutOff(ctx context.Context, in injection) error {
 	for _, n := range in.Nodes {
 		if n != in.node {

@@ -102,9 +102,9 @@ const (
 	// zooKeeperTTL is three times the 3 s after which testkit's ZooKeeper gives up a frozen leader. So the
 	// election mostly ends within half a TTL. watchElections notices one that does not.
 	zooKeeperTTL = 9 * time.Second
-	// lineTime is the longest that a stopped process holds up a line, beyond the end of its lease.
+	// queueTime is the longest that a stopped process holds up a queue, beyond the end of its lease.
 	// Within the promises a stretch has one such fault at most.
-	lineTime = 5 * time.Second
+	queueTime = 5 * time.Second
 	// turnsTime is ample for the callers ahead to do their work.
 	turnsTime = 2 * time.Second
 )
@@ -137,7 +137,7 @@ func redisPlan(name, program string) plan {
 		name:     name,
 		program:  program,
 		config:   client.Config{Kind: client.Checked, TTL: shortTTL, MaxTTL: shortTTL},
-		patience: shortTTL + lineTime + turnsTime,
+		patience: shortTTL + queueTime + turnsTime,
 	}
 }
 
@@ -147,8 +147,12 @@ func evictionArgs(policy string) []string {
 }
 
 func independent(n int, args ...string) func(context.Context, string) (*setup.Setup, error) {
+	start := setup.StartRedisWithClocks
+	if n == 1 { // it gets no clock faults, so it needs no C compiler
+		start = setup.StartRedis
+	}
 	return func(ctx context.Context, program string) (*setup.Setup, error) {
-		return setup.StartRedisWithClocks(ctx, n, redisserver.Options{Program: program, Args: args})
+		return start(ctx, n, redisserver.Options{Program: program, Args: args})
 	}
 }
 
@@ -243,7 +247,7 @@ func postgresPlan() plan {
 		name:     "postgres",
 		start:    func(ctx context.Context, _ string) (*setup.Setup, error) { return setup.StartPostgres(ctx) },
 		config:   client.Config{Kind: client.Checked, TTL: shortTTL},
-		patience: shortTTL + lineTime + turnsTime,
+		patience: shortTTL + queueTime + turnsTime,
 		stretches: []stretch{
 			{withinPromises, []track{{4, mild}, oneClient}},
 			{beyondLiveness, []track{{3, []fault{killed, restarted, frozen}}, someNetwork, twoClients}},
@@ -263,7 +267,7 @@ func etcdPlan() plan {
 		name:     "etcd",
 		start:    func(ctx context.Context, _ string) (*setup.Setup, error) { return setup.StartEtcd(ctx, members) },
 		config:   client.Config{Kind: client.Checked, TTL: etcdTTL},
-		patience: etcdTTL + lineTime + turnsTime,
+		patience: etcdTTL + queueTime + turnsTime,
 		stretches: []stretch{
 			{withinPromises, []track{{4, followerFaults}, oneClient}},
 			{beyondLiveness, []track{{3, append(on("leader", leader, killed, restarted), allKilled)}, someNetwork, twoClients}},
@@ -277,7 +281,7 @@ func zooKeeperPlan() plan {
 		name:     "zookeeper",
 		start:    func(ctx context.Context, _ string) (*setup.Setup, error) { return setup.StartZooKeeper(ctx, members) },
 		config:   client.Config{Kind: client.Checked, TTL: zooKeeperTTL},
-		patience: zooKeeperTTL*3/2 + lineTime + turnsTime,
+		patience: zooKeeperTTL*3/2 + queueTime + turnsTime,
 		stretches: []stretch{
 			{withinPromises, []track{{4, followerFaults}, oneClient}},
 			{beyondLiveness, []track{{2, append(leaderFaults, allKilled)}, someNetwork, twoClients}},

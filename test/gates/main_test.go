@@ -6,14 +6,12 @@ import (
 	"os"
 	"testing"
 
-	"go.uber.org/goleak"
-
-	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/test/internal/fixture"
 )
 
 func TestMain(m *testing.M) {
 	if os.Getenv(roleEnv) != "" {
 		os.Exit(play())
 	}
-	goleak.VerifyTestMain(testaid.Suite{M: m, TearDown: stopPostgres})
+	fixture.Main(m, 8, stopPostgres)
 }

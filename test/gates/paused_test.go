@@ -29,7 +29,7 @@ import (
 	"example.com/redlock/fence/memgate"
 	"example.com/redlock/fence/redisgate"
 	"example.com/redlock/fence/sqlgate"
-	"example.com/redlock/testkit/redisserver"
+	"example.com/redlock/test/internal/fixture"
 )
 
 // The test binary is also the holder whose process is stopped.
@@ -178,7 +178,7 @@ func openLocker(ctx context.Context, nodes []string) (*redlock.Locker, error) {
 func TestAStoppedProcessCannotWriteLate(t *testing.T) {
 	t.Parallel()
 	ctx := bounded(t)
-	nodes := redisserver.StartN(t, 4)
+	nodes := fixture.StartRedis(t, 4).Servers
 	var urls []string
 	for _, s := range nodes {
 		urls = append(urls, s.URL())
@@ -194,7 +194,7 @@ func TestAStoppedProcessCannotWriteLate(t *testing.T) {
 	if err := db.QueryRow("SELECT current_database()").Scan(&dbname); err != nil {
 		t.Fatal(err)
 	}
-	p.dsn = server.URL(dbname)
+	p.dsn = databaseURL(dbname)
 	p.url = serveStock(t)
 	if err := os.WriteFile(p.path, []byte("10"), 0o600); err != nil {
 		t.Fatal(err)

@@ -14,35 +14,40 @@ import (
 
 	_ "github.com/jackc/pgx/v5/stdlib"
 
-	"example.com/redlock/testkit/pgserver"
+	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/test/internal/setup"
 )
 
 // server is the PostgreSQL of all tests of this package, started by the first
 // that needs it and stopped by TestMain.
 var server struct {
-	sync.Mutex // guards Server
-	*pgserver.Server
+	sync.Mutex // guards Setup
+	*setup.Setup
 }
 
 // postgres starts the server if it does not run, and opens a database of its own
 // for t.
 func postgres(t *testing.T) *sql.DB {
 	t.Helper()
+	need.Installed(t, need.Postgres)
 	server.Lock()
 	defer server.Unlock()
-	if server.Server == nil {
+	if server.Setup == nil {
 		var err error
-		if server.Server, err = pgserver.Start(bounded(t)); err != nil {
-			t.Fatal(err)
-		}
+		server.Setup, err = setup.StartPostgres(bounded(t), "--max_connections=200")
+		fixture.Must(t, err)
 	}
-	admin := openDB(t, "pgx", server.URL("postgres"))
+	admin := openDB(t, "pgx", databaseURL("postgres"))
 	name := fmt.Sprintf("t%d", time.Now().UnixNano())
 	if _, err := admin.Exec("CREATE DATABASE " + name); err != nil {
 		t.Fatal(err)
 	}
-	return openDB(t, "pgx", server.URL(name))
+	return openDB(t, "pgx", databaseURL(name))
 }
+
+// databaseURL returns the address of a database on the shared server, which must be running.
+func databaseURL(name string) string { return strings.TrimSuffix(server.URLs[0], "postgres") + name }
 
 func openDB(t *testing.T, driver, dsn string) *sql.DB {
 	t.Helper()
@@ -61,7 +66,7 @@ func openDB(t *testing.T, driver, dsn string) *sql.DB {
 func stopPostgres() error {
 	server.Lock()
 	defer server.Unlock()
-	if server.Server == nil {
+	if server.Setup == nil {
 		return nil
 	}
 	return server.Stop()

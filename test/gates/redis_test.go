@@ -21,7 +21,7 @@ import (
 	"example.com/redlock/fence/internal/gatemodel"
 	"example.com/redlock/fence/redisgate"
 	"example.com/redlock/fence/sqlgate"
-	"example.com/redlock/testkit/redisserver"
+	"example.com/redlock/test/internal/fixture"
 )
 
 // conn is a redisgate.Conn over rueidis.
@@ -38,12 +38,7 @@ func dial(address string) (conn, error) {
 
 func redis(t *testing.T) conn {
 	t.Helper()
-	c, err := dial(redisserver.StartN(t, 1)[0].Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	return c
+	return conn{fixture.StartRedis(t, 1).Client(0)}
 }
 
 func redisGate(t *testing.T, c conn, tag string) *redisgate.Gate {

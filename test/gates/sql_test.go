@@ -36,6 +36,7 @@ type database struct {
 }
 
 func eachDatabase(t *testing.T, test func(t *testing.T, d database)) {
+	t.Parallel()
 	for _, kind := range []struct {
 		name string
 		open func(t *testing.T) *sql.DB
@@ -113,7 +114,7 @@ func TestTheTableOfAnother(t *testing.T) {
 	if err := conn.QueryRowContext(ctx, "SELECT current_database()").Scan(&name); err != nil {
 		t.Fatal(err)
 	}
-	as := openDB(t, "pgx", server.URL(name)+"?role="+user)
+	as := openDB(t, "pgx", databaseURL(name)+"?role="+user)
 	if _, err := as.ExecContext(ctx, sqlgate.Schema); !hasCode(err, "42501") {
 		t.Errorf("it may create tables: %v", err)
 	}

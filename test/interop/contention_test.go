@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// turns is how many locks each client takes. Then it stops: the rivals know no line, and
+	// turns is how many locks each client takes. Then it stops: the rivals know no queue, and
 	// could starve another client for ever.
 	turns = 15
 	// contendWithin bounds all turns together.
@@ -89,11 +89,11 @@ func takeTurn(ctx context.Context, c client, name string) (turn, error) {
 }
 
 func TestAllKindsContendWithoutOverlap(t *testing.T) {
-	onEachSize(t, func(t *testing.T, ns *nodes) {
+	onEachSize(t, func(t *testing.T, rs *redisServers) {
 		clients := make(map[string]client)
 		for _, k := range append([]kind{ours}, rivals...) {
 			for i := range 2 {
-				clients[fmt.Sprintf("%s %d", k.name, i+1)] = ns.open(t, k)
+				clients[fmt.Sprintf("%s %d", k.name, i+1)] = rs.open(t, k)
 			}
 		}
 		list := contend(t, "contended", clients)
@@ -106,9 +106,9 @@ func TestAllKindsContendWithoutOverlap(t *testing.T) {
 // TestALockThatLocksNothingIsSeen: a check that passes with it is worth nothing.
 func TestALockThatLocksNothingIsSeen(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 3)
+	rs := start(t, 3)
 	clients := map[string]client{
-		"redlock": ns.open(t, ours), "redsync": ns.open(t, redsync), "node-redlock": ns.open(t, nodejs), "nothing": nothing{},
+		"redlock": rs.open(t, ours), "redsync": rs.open(t, redsync), "node-redlock": rs.open(t, nodejs), "nothing": nothing{},
 	}
 	await.True(t, contendWithin, "two turns overlap", func() bool {
 		return len(overlaps(contend(t, "contended", clients))) > 0

@@ -10,11 +10,11 @@ import (
 
 // These are the two rolling deploys of docs/migrating.md, on the one server that an application has.
 
-func openBestEffort(t *testing.T, ns *nodes, plainKeys bool) *redlock.Locker {
+func openBestEffort(t *testing.T, rs *redisServers, plainKeys bool) *redlock.Locker {
 	t.Helper()
 	o := options()
 	o.BestEffort, o.PlainKeys = true, plainKeys
-	lk, err := redlock.Open(t.Context(), ns.addrs(), o)
+	lk, err := redlock.Open(t.Context(), rs.addrs(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,8 +31,8 @@ func wantRefused(t *testing.T, who string, c client) {
 
 func TestADeployWithPlainKeys(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1)
-	before, after := newRedsync(ns.addrs()), &ourClient{openBestEffort(t, ns, true)}
+	rs := start(t, 1)
+	before, after := newRedsync(rs.addrs()), &ourClient{openBestEffort(t, rs, true)}
 	defer before.close()
 	h := mustTry(t, before, "inv", longTTL)
 	wantRefused(t, "the new version", after)
@@ -43,8 +43,8 @@ func TestADeployWithPlainKeys(t *testing.T) {
 
 func TestADeployThatTakesBothLocks(t *testing.T) {
 	t.Parallel()
-	ns := start(t, 1)
-	before, after := newRedsync(ns.addrs()), &ourClient{openBestEffort(t, ns, false)}
+	rs := start(t, 1)
+	before, after := newRedsync(rs.addrs()), &ourClient{openBestEffort(t, rs, false)}
 	defer before.close()
 
 	// The keys differ, so these two must never run side by side.
@@ -52,7 +52,7 @@ func TestADeployThatTakesBothLocks(t *testing.T) {
 	mustRelease(t, mustTry(t, after, "inv", longTTL))
 	mustRelease(t, h)
 
-	err := openBestEffort(t, ns, false).Do(t.Context(), "inv", nil, func(ctx context.Context, _ *redlock.Lease) error {
+	err := openBestEffort(t, rs, false).Do(t.Context(), "inv", nil, func(ctx context.Context, _ *redlock.Lease) error {
 		mutex := before.mutex("inv", longTTL, 32)
 		if err := mutex.LockContext(ctx); err != nil {
 			return err

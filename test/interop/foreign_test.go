@@ -61,19 +61,19 @@ func meddle(t *testing.T, lk *redlock.Locker, name string, after func(what strin
 }
 
 func TestForeignKeysAreNeverTouched(t *testing.T) {
-	onEachSize(t, func(t *testing.T, ns *nodes) {
-		lk := ns.openLocker(t)
+	onEachSize(t, func(t *testing.T, rs *redisServers) {
+		lk := rs.openLocker(t)
 		for _, foreign := range foreignKeys {
 			t.Run(foreign.name, func(t *testing.T) {
 				name := "foreign/" + foreign.name
-				for i := range ns.servers {
+				for i := range rs.Servers {
 					command := append([]any(nil), foreign.command...)
 					command[1] = name
-					ns.do(i, command...)
+					rs.do(i, command...)
 				}
-				before := ns.look(name)
+				before := rs.look(name)
 				meddle(t, lk, name, func(what string, err error) {
-					ns.same(t, name, what, before)
+					rs.same(t, name, what, before)
 					checkForeign(t, what, err, foreign.endless)
 				})
 			})
@@ -105,15 +105,15 @@ func checkForeign(t *testing.T, what string, err error, endless bool) {
 }
 
 func TestLocksOfRivalsAreNeverTouched(t *testing.T) {
-	onEachSize(t, func(t *testing.T, ns *nodes) {
-		lk := ns.openLocker(t)
+	onEachSize(t, func(t *testing.T, rs *redisServers) {
+		lk := rs.openLocker(t)
 		for _, rival := range rivals {
 			t.Run(rival.name, func(t *testing.T) {
 				name := "held by " + rival.name
-				h := mustTry(t, ns.open(t, rival), name, longTTL)
-				before := ns.lookAtAll(t, name)
+				h := mustTry(t, rs.open(t, rival), name, longTTL)
+				before := rs.lookAtAll(t, name)
 				meddle(t, lk, name, func(what string, err error) {
-					ns.same(t, name, what, before)
+					rs.same(t, name, what, before)
 					checkForeign(t, what, err, false)
 				})
 				st, err := lk.Inspect(t.Context(), name)
@@ -129,8 +129,8 @@ func TestLocksOfRivalsAreNeverTouched(t *testing.T) {
 // TestARivalsLockOutlivesWhatIsLeftOfOurs: our lease is gone, a rival holds the
 // name, and our client, which knows nothing of it, goes on.
 func TestARivalsLockOutlivesWhatIsLeftOfOurs(t *testing.T) {
-	onEachSize(t, func(t *testing.T, ns *nodes) {
-		lk := ns.openLocker(t)
+	onEachSize(t, func(t *testing.T, rs *redisServers) {
+		lk := rs.openLocker(t)
 		for _, rival := range rivals {
 			for what, act := range map[string]func(*redlock.Lease) error{
 				"Extend":  func(l *redlock.Lease) error { return l.Extend(t.Context()) },
@@ -150,12 +150,12 @@ func TestARivalsLockOutlivesWhatIsLeftOfOurs(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					h := inherit(t, ns, ns.open(t, rival), name)
-					before := ns.lookAtAll(t, name)
+					h := inherit(t, rs, rs.open(t, rival), name)
+					before := rs.lookAtAll(t, name)
 					if err := act(l); !errors.Is(err, redlock.ErrLost) {
 						t.Errorf("%s: %v, want ErrLost", what, err)
 					}
-					ns.same(t, name, what, before)
+					rs.same(t, name, what, before)
 					mustRelease(t, h)
 				})
 			}
@@ -166,16 +166,16 @@ func TestARivalsLockOutlivesWhatIsLeftOfOurs(t *testing.T) {
 // inherit takes a name away from its holder, behind its back, and gives it to c
 // on all nodes. A straggler of the holder's own grants may still be on its way
 // to some node, and of c's as well: then it tries again.
-func inherit(t *testing.T, ns *nodes, c client, name string) held {
+func inherit(t *testing.T, rs *redisServers, c client, name string) held {
 	t.Helper()
 	for range 100 {
-		ns.forget(name)
+		rs.forget(name)
 		h, err := c.try(name, longTTL)
 		if err != nil {
 			continue
 		}
 		for range 100 {
-			if same(ns.look(name)) {
+			if same(rs.look(name)) {
 				return h
 			}
 		}
@@ -197,7 +197,7 @@ func same(keys []key) bool {
 
 // TestOurLeaseOutlivesWhatIsLeftOfARivals is the same the other way round.
 func TestOurLeaseOutlivesWhatIsLeftOfARivals(t *testing.T) {
-	onEachSize(t, func(t *testing.T, ns *nodes) {
+	onEachSize(t, func(t *testing.T, rs *redisServers) {
 		for _, rival := range rivals {
 			for what, act := range map[string]func(held) error{
 				"extend": held.extend,
@@ -208,13 +208,13 @@ func TestOurLeaseOutlivesWhatIsLeftOfARivals(t *testing.T) {
 			} {
 				t.Run(rival.name+" "+what, func(t *testing.T) {
 					name := what + " of " + rival.name
-					stale := mustTry(t, ns.open(t, rival), name, longTTL)
-					h := inherit(t, ns, ns.open(t, ours), name)
-					before := ns.lookAtAll(t, name)
+					stale := mustTry(t, rs.open(t, rival), name, longTTL)
+					h := inherit(t, rs, rs.open(t, ours), name)
+					before := rs.lookAtAll(t, name)
 					if err := act(stale); err == nil {
 						t.Errorf("%s of what is lost succeeded", what)
 					}
-					ns.same(t, name, what, before)
+					rs.same(t, name, what, before)
 					if l := h.(*ourLease).l; l.Context().Err() != nil {
 						t.Errorf("our lease ended: %v", context.Cause(l.Context()))
 					}

@@ -11,7 +11,6 @@ package interop
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"log/slog"
 	"os"
@@ -20,22 +19,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
-	"go.uber.org/goleak"
+	"github.com/redis/rueidis"
 	"golang.org/x/sys/unix"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
 )
 
 const (
-	// patience is for what must happen and has no bound of its own.
-	patience = 20 * time.Second
-	// slack is what a busy machine may add to a bound.
-	slack = 5 * time.Second
+	// patience bounds a wait for what must happen.
+	patience = fixture.Patience
 	// longTTL is longer than any test.
 	longTTL = 30 * time.Second
 	// shortTTL is for leases that are to expire. A node timeout is a part of it,
@@ -48,12 +43,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(holderEnv) != "" {
 		os.Exit(holdUntilKilled())
 	}
-	// The tests mostly wait, so more of them run together than there are processors.
-	// A -parallel on the command line is read later, and wins.
-	if err := flag.Set("test.parallel", "8"); err != nil {
-		panic(err)
-	}
-	goleak.VerifyTestMain(testaid.Suite{M: m, TearDown: removeNode})
+	fixture.Main(m, 16, removeNode)
 }
 
 // instant is a time on the host's monotonic clock, in nanoseconds. All processes
@@ -111,11 +101,11 @@ var (
 var sizes = []int{1, 3, 5}
 
 // onEachSize runs test on one, three and five fresh servers, side by side: it mostly waits.
-func onEachSize(t *testing.T, test func(t *testing.T, ns *nodes)) {
+func onEachSize(t *testing.T, test func(t *testing.T, rs *redisServers)) {
 	onSizes(t, sizes, test)
 }
 
-func onSizes(t *testing.T, sizes []int, test func(t *testing.T, ns *nodes)) {
+func onSizes(t *testing.T, sizes []int, test func(t *testing.T, rs *redisServers)) {
 	t.Parallel()
 	for _, n := range sizes {
 		t.Run(fmt.Sprintf("nodes=%d", n), func(t *testing.T) {
@@ -126,85 +116,67 @@ func onSizes(t *testing.T, sizes []int, test func(t *testing.T, ns *nodes)) {
 }
 
 // eachPair runs test for us before each rival, and for each rival before us.
-func eachPair(t *testing.T, ns *nodes, test func(t *testing.T, name string, first, second kind)) {
+func eachPair(t *testing.T, rs *redisServers, test func(t *testing.T, name string, first, second kind)) {
 	for _, rival := range rivals {
 		for _, pair := range [][2]kind{{ours, rival}, {rival, ours}} {
 			name := pair[0].name + " before " + pair[1].name
 			t.Run(name, func(t *testing.T) {
-				test(t, strings.ReplaceAll(fmt.Sprintf("%s/%d", name, len(ns.servers)), " ", "-"), pair[0], pair[1])
+				test(t, strings.ReplaceAll(fmt.Sprintf("%s/%d", name, len(rs.Servers)), " ", "-"), pair[0], pair[1])
 			})
 		}
 	}
 }
 
-// nodes are the servers of one test.
-type nodes struct {
-	t       *testing.T
-	servers []server
-}
+// redisServers are the servers of one test.
+type redisServers struct{ *fixture.Redis }
 
-// server is a node, and a connection to it past all locks.
-type server struct {
-	*redisserver.Server
-	direct *redis.Client
-}
-
-func start(t *testing.T, n int) *nodes {
+func start(t *testing.T, n int) *redisServers {
 	t.Helper()
-	ns := &nodes{t: t}
-	for _, s := range redisserver.StartN(t, n) {
-		c := redis.NewClient(&redis.Options{Addr: s.Addr()})
-		t.Cleanup(func() { _ = c.Close() })
-		ns.servers = append(ns.servers, server{s, c})
-	}
-	return ns
+	return &redisServers{fixture.StartRedis(t, n)}
 }
 
-func (ns *nodes) addrs() []string {
+func (rs *redisServers) addrs() []string {
 	var addrs []string
-	for _, s := range ns.servers {
+	for _, s := range rs.Servers {
 		addrs = append(addrs, s.Addr())
 	}
 	return addrs
 }
 
-func (ns *nodes) quorum() int { return len(ns.servers)/2 + 1 }
+func (rs *redisServers) quorum() int { return len(rs.Servers)/2 + 1 }
 
 // open returns a client of all nodes that ends with the test.
-func (ns *nodes) open(t *testing.T, k kind) client {
+func (rs *redisServers) open(t *testing.T, k kind) client {
 	t.Helper()
-	c := k.open(t, ns.addrs())
+	c := k.open(t, rs.addrs())
 	t.Cleanup(c.close)
 	return c
 }
 
 // do sends a command to node i.
-func (ns *nodes) do(i int, args ...any) any {
-	ns.t.Helper()
-	reply, err := ns.servers[i].direct.Do(context.Background(), args...).Result()
-	if err != nil && !errors.Is(err, redis.Nil) {
-		ns.t.Fatalf("node %d: %v: %v", i+1, args, err)
+func (rs *redisServers) do(i int, args ...any) any {
+	rs.T.Helper()
+	var words []string
+	for _, arg := range args {
+		words = append(words, fmt.Sprint(arg))
+	}
+	reply, err := rs.Do(i, words...).ToAny()
+	if err != nil && !rueidis.IsRedisNil(err) {
+		rs.T.Fatalf("node %d: %v: %v", i+1, args, err)
 	}
 	return reply
 }
 
 // forget deletes a key on all nodes, as expiry does.
-func (ns *nodes) forget(name string) {
-	ns.t.Helper()
-	for i := range ns.servers {
-		ns.do(i, "DEL", name)
+func (rs *redisServers) forget(name string) {
+	rs.T.Helper()
+	for i := range rs.Servers {
+		rs.do(i, "DEL", name)
 	}
 }
 
 // kill ends the first so many servers.
-func (ns *nodes) kill(count int) {
-	ns.t.Helper()
-	for _, s := range ns.servers[:count] {
-		if err := s.Kill(); err != nil {
-			ns.t.Fatal(err)
-		}
-	}
-}
+func (rs *redisServers) kill(count int) { rs.Kill(rs.All()[:count]...) }
 
 // key is all there is to know about a key on one node: its kind and value, and
 // the moment at which it expires in ms of the node's clock, or -1.
@@ -214,30 +186,30 @@ type key struct {
 }
 
 // look returns what the nodes have under a name.
-func (ns *nodes) look(name string) []key {
-	ns.t.Helper()
+func (rs *redisServers) look(name string) []key {
+	rs.T.Helper()
 	var keys []key
-	for i := range ns.servers {
-		keys = append(keys, key{ns.do(i, "DUMP", name), ns.do(i, "PEXPIRETIME", name)})
+	for i := range rs.Servers {
+		keys = append(keys, key{rs.do(i, "DUMP", name), rs.do(i, "PEXPIRETIME", name)})
 	}
 	return keys
 }
 
 // lookAtAll returns what the nodes have under a name that is held, once the last
 // of them has it: a client holds as soon as most have.
-func (ns *nodes) lookAtAll(t *testing.T, name string) (keys []key) {
+func (rs *redisServers) lookAtAll(t *testing.T, name string) (keys []key) {
 	t.Helper()
 	await.True(t, patience, "every node has "+name, func() bool {
-		keys = ns.look(name)
+		keys = rs.look(name)
 		return !slices.ContainsFunc(keys, func(k key) bool { return k.dump == nil })
 	})
 	return keys
 }
 
 // same fails if the nodes do not have what they had.
-func (ns *nodes) same(t *testing.T, name, after string, before []key) {
+func (rs *redisServers) same(t *testing.T, name, after string, before []key) {
 	t.Helper()
-	for i, k := range ns.look(name) {
+	for i, k := range rs.look(name) {
 		if k != before[i] {
 			t.Errorf("node %d after %s: %q until %v, before it %q until %v",
 				i+1, after, k.dump, k.expires, before[i].dump, before[i].expires)
@@ -255,9 +227,9 @@ func options() *redlock.Options {
 }
 
 // openLocker returns our client itself, for tests of what only it has.
-func (ns *nodes) openLocker(t *testing.T) *redlock.Locker {
+func (rs *redisServers) openLocker(t *testing.T) *redlock.Locker {
 	t.Helper()
-	return ns.open(t, ours).(*ourClient).lk
+	return rs.open(t, ours).(*ourClient).lk
 }
 
 func mustTry(t *testing.T, c client, name string, ttl time.Duration) held {

@@ -10,11 +10,11 @@ import (
 )
 
 func TestExclusionHoldsWhileAMinorityIsDown(t *testing.T) {
-	onSizes(t, sizes[1:], func(t *testing.T, ns *nodes) {
+	onSizes(t, sizes[1:], func(t *testing.T, rs *redisServers) {
 		// Opened before: a client that has known a node loses it.
-		clients := openAll(t, ns)
-		ns.kill(len(ns.servers) - ns.quorum())
-		eachPair(t, ns, func(t *testing.T, name string, first, second kind) {
+		clients := openAll(t, rs)
+		rs.kill(len(rs.Servers) - rs.quorum())
+		eachPair(t, rs, func(t *testing.T, name string, first, second kind) {
 			h := waitFor(t, clients[first.name], name, longTTL)
 			if _, err := clients[second.name].try(name, longTTL); err == nil {
 				t.Error("had while it was held")
@@ -26,11 +26,11 @@ func TestExclusionHoldsWhileAMinorityIsDown(t *testing.T) {
 }
 
 // openAll opens one client of each kind and lets it meet all nodes.
-func openAll(t *testing.T, ns *nodes) map[string]client {
+func openAll(t *testing.T, rs *redisServers) map[string]client {
 	t.Helper()
 	clients := make(map[string]client)
 	for _, k := range append([]kind{ours}, rivals...) {
-		c := ns.open(t, k)
+		c := rs.open(t, k)
 		mustRelease(t, mustTry(t, c, "warm-up of "+k.name, longTTL))
 		clients[k.name] = c
 	}
@@ -38,9 +38,9 @@ func openAll(t *testing.T, ns *nodes) map[string]client {
 }
 
 func TestNobodyGetsAnythingWithoutAQuorum(t *testing.T) {
-	onEachSize(t, func(t *testing.T, ns *nodes) {
-		clients := openAll(t, ns)
-		ns.kill(ns.quorum())
+	onEachSize(t, func(t *testing.T, rs *redisServers) {
+		clients := openAll(t, rs)
+		rs.kill(rs.quorum())
 		for who, c := range clients {
 			_, err := c.try("lost/"+who, longTTL)
 			if err == nil || errors.Is(err, errRefused) || who == ours.name && !errors.Is(err, redlock.ErrNoQuorum) {
@@ -54,13 +54,13 @@ func TestNobodyGetsAnythingWithoutAQuorum(t *testing.T) {
 // living nodes is not enough for the next one before the servers are back; and
 // the holder learns that it cannot go on.
 func TestAHolderThatLosesTheQuorumKeepsOthersOut(t *testing.T) {
-	onSizes(t, sizes[1:], func(t *testing.T, ns *nodes) {
-		clients := openAll(t, ns)
+	onSizes(t, sizes[1:], func(t *testing.T, rs *redisServers) {
+		clients := openAll(t, rs)
 		held := make(map[string]held)
 		for who, c := range clients {
 			held[who] = mustTry(t, c, "lost by "+who, longTTL)
 		}
-		ns.kill(ns.quorum())
+		rs.kill(rs.quorum())
 		var wg sync.WaitGroup // each try of ours waits for the dead servers
 		defer wg.Wait()
 		for holder, h := range held {
@@ -81,17 +81,17 @@ func TestAHolderThatLosesTheQuorumKeepsOthersOut(t *testing.T) {
 // TestAMinorityOfForeignKeysIsOutvoted: what somebody left on few nodes keeps
 // nobody out, and is not touched for it. On a quorum of them it does keep us out.
 func TestAMinorityOfForeignKeysIsOutvoted(t *testing.T) {
-	onSizes(t, sizes[1:], func(t *testing.T, ns *nodes) {
-		lk, n := ns.openLocker(t), len(ns.servers)
+	onSizes(t, sizes[1:], func(t *testing.T, rs *redisServers) {
+		lk, n := rs.openLocker(t), len(rs.Servers)
 		for count := 1; count <= n; count++ {
 			name := fmt.Sprintf("on %d of %d", count, n)
 			for i := range count {
-				ns.do(i, "SET", name, "foreign", "PX", longTTL.Milliseconds())
+				rs.do(i, "SET", name, "foreign", "PX", longTTL.Milliseconds())
 			}
-			before := ns.look(name)
+			before := rs.look(name)
 			l, err := lk.TryAcquire(t.Context(), name, nil)
 			switch {
-			case count < ns.quorum() || n-count >= ns.quorum():
+			case count < rs.quorum() || n-count >= rs.quorum():
 				if err != nil {
 					t.Errorf("%s: %v, want it outvoted", name, err)
 					continue
@@ -102,7 +102,7 @@ func TestAMinorityOfForeignKeysIsOutvoted(t *testing.T) {
 			case !errors.Is(err, redlock.ErrHeld):
 				t.Errorf("%s: %v, want ErrHeld", name, err)
 			}
-			for i, k := range ns.look(name)[:count] {
+			for i, k := range rs.look(name)[:count] {
 				if k != before[i] {
 					t.Errorf("%s: node %d has %+v, had %+v", name, i+1, k, before[i])
 				}

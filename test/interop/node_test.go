@@ -16,6 +16,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"example.com/redlock/internal/testutil/need"
 )
 
 // packages is the folder with the npm packages at the versions in
@@ -224,6 +226,7 @@ func openNode(t *testing.T, addrs []string) client {
 
 func openNodeIn(t *testing.T, process func() (*nodeProcess, error), addrs []string) *nodeClient {
 	t.Helper()
+	need.Installed(t, need.Node, need.NPM)
 	p, err := process()
 	if err != nil {
 		t.Fatal(err)

@@ -15,8 +15,8 @@ import (
 // whose token begins with them.
 // Faults: B104.
 func TestAnOwnerIsNeverTakenForAnotherByAPrefix(t *testing.T) {
-	onEachSize(t, func(t *testing.T, ns *nodes) {
-		lk := ns.openLocker(t)
+	onEachSize(t, func(t *testing.T, rs *redisServers) {
+		lk := rs.openLocker(t)
 		// Others hold the name under a value that begins like ours, or that ours
 		// begins with, after our lease has gone: our client must not take it for it.
 		for what, like := range map[string]func(id, value string) string{
@@ -32,19 +32,19 @@ func TestAnOwnerIsNeverTakenForAnotherByAPrefix(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			value := ns.stored(t, name)
+			value := rs.stored(t, name)
 			id, _, _ := strings.Cut(value, ":")
-			c := newRedsync(ns.addrs(), goredsync.WithGenValueFunc(func() (string, error) { return like(id, value), nil }))
+			c := newRedsync(rs.addrs(), goredsync.WithGenValueFunc(func() (string, error) { return like(id, value), nil }))
 			t.Cleanup(c.close)
-			theirs := inherit(t, ns, c, name)
-			before := ns.lookAtAll(t, name)
+			theirs := inherit(t, rs, c, name)
+			before := rs.lookAtAll(t, name)
 			if err := l.Extend(t.Context()); !errors.Is(err, redlock.ErrLost) {
 				t.Errorf("%s: extend: %v, want ErrLost", what, err)
 			}
 			if err := l.Release(t.Context()); !errors.Is(err, redlock.ErrLost) {
 				t.Errorf("%s: release: %v, want ErrLost", what, err)
 			}
-			ns.same(t, name, "extend and release", before)
+			rs.same(t, name, "extend and release", before)
 			mustRelease(t, theirs)
 		}
 	})
@@ -52,10 +52,10 @@ func TestAnOwnerIsNeverTakenForAnotherByAPrefix(t *testing.T) {
 
 // stored returns the value of a name on a node that has it: a lease needs a
 // quorum only.
-func (ns *nodes) stored(t *testing.T, name string) string {
+func (rs *redisServers) stored(t *testing.T, name string) string {
 	t.Helper()
-	for i := range ns.servers {
-		if value, ok := ns.do(i, "GET", name).(string); ok {
+	for i := range rs.Servers {
+		if value, ok := rs.do(i, "GET", name).(string); ok {
 			return value
 		}
 	}
@@ -66,8 +66,8 @@ func (ns *nodes) stored(t *testing.T, name string) string {
 // TestAnOwnerLabelIsNoOwnership: two clients of ours with the same label, or
 // with one that begins with the other, exclude each other.
 func TestAnOwnerLabelIsNoOwnership(t *testing.T) {
-	onEachSize(t, func(t *testing.T, ns *nodes) {
-		lk, other := ns.openLocker(t), ns.openLocker(t)
+	onEachSize(t, func(t *testing.T, rs *redisServers) {
+		lk, other := rs.openLocker(t), rs.openLocker(t)
 		l, err := lk.Acquire(t.Context(), "labelled", &redlock.AcquireOptions{Owner: "ab"})
 		if err != nil {
 			t.Fatal(err)

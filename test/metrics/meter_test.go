@@ -12,6 +12,7 @@ import (
 	"example.com/redlock"
 	redlockprom "example.com/redlock/contrib/prometheus"
 	"example.com/redlock/fence"
+	"example.com/redlock/test/internal/fixture"
 )
 
 // meter passes events on to a Collector, and checks each against those before it.
@@ -94,7 +95,7 @@ func (s sample) sum(metric, value string) (total float64) {
 // scrape returns the present values. None may be negative, and no label may have the password.
 func (m *meter) scrape() sample {
 	families, err := m.registry.Gather()
-	check(m.t, err)
+	fixture.Must(m.t, err)
 	values := sample{}
 	for _, family := range families {
 		for _, metric := range family.GetMetric() {

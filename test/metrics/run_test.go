@@ -25,11 +25,11 @@ const (
 type store struct {
 	locker *redlock.Locker
 	nodes  int
-	faults []fault
+	faults []outage
 }
 
-// fault is something that goes wrong for a while. Both functions may be called twice in a row.
-type fault struct {
+// outage is something that goes wrong for a while. Both functions may be called twice in a row.
+type outage struct {
 	begin func()
 	end   func()
 }
@@ -58,7 +58,7 @@ func runWithFaults(t *testing.T, seed uint64, faults int, open func(*testing.T, 
 	random := rand.New(rand.NewPCG(seed, callers))
 	order := random.Perm(len(s.faults)) // each fault has its turn, at times beside another
 	for i := range faults {
-		chosen := []fault{s.faults[order[i%len(order)]]}
+		chosen := []outage{s.faults[order[i%len(order)]]}
 		if random.IntN(2) == 0 {
 			chosen = append(chosen, s.faults[random.IntN(len(s.faults))])
 		}
@@ -83,7 +83,7 @@ func runWithFaults(t *testing.T, seed uint64, faults int, open func(*testing.T, 
 }
 
 // scrapeAfter lets the faults last for d, and checks the metrics before it ends them.
-func scrapeAfter(d time.Duration, faults []fault, m *meter) {
+func scrapeAfter(d time.Duration, faults []outage, m *meter) {
 	for _, f := range faults {
 		f.begin()
 		defer f.end()

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -20,17 +19,17 @@ import (
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
 	"example.com/redlock/postgres"
+	"example.com/redlock/test/internal/fault"
+	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
-	"example.com/redlock/testkit/pgserver"
-	"example.com/redlock/testkit/redisserver"
 )
 
 const (
-	// A run in virtual time has more faults, because it need not wait for them.
+	// A run in virtual time repeats its faults, because it need not wait for them.
 	virtualSeeds  = 4
 	virtualFaults = 25
-	realFaults    = 12
 	// password is in the URLs of the real servers, and must be in no label.
 	password = "hunter2"
 )
@@ -38,11 +37,12 @@ const (
 func TestMain(m *testing.M) {
 	testaid.ProtectBubbles()
 	slog.SetDefault(slog.New(slog.DiscardHandler))
-	os.Exit(m.Run())
+	fixture.Main(m, 4)
 }
 
 // inVirtualTime runs all seeds, and demands that together they have met each kind of end.
 func inVirtualTime(t *testing.T, open func(*testing.T, *redlock.Options) store) {
+	t.Parallel()
 	totals := sample{}
 	finished := 0
 	for seed := range uint64(virtualSeeds) {
@@ -76,10 +76,10 @@ func TestTheGaugesReturnToZeroOnTheRedisEngine(t *testing.T) {
 		s := store{locker: lk, nodes: len(service.Nodes)}
 		for _, n := range service.Nodes {
 			s.faults = append(s.faults,
-				fault{n.Freeze, n.Thaw},
-				fault{func() { n.Down(true) }, func() { n.Down(false) }},
-				fault{func() { n.DropReplies(true) }, func() { n.DropReplies(false) }},
-				fault{n.Wipe, func() {}})
+				outage{n.Freeze, n.Thaw},
+				outage{func() { n.Down(true) }, func() { n.Down(false) }},
+				outage{func() { n.DropReplies(true) }, func() { n.DropReplies(false) }},
+				outage{n.Wipe, func() {}})
 		}
 		return s
 	})
@@ -101,41 +101,41 @@ func TestTheGaugesReturnToZeroOnTheDriverEngine(t *testing.T) {
 			return err
 		}
 		config, err := driver.Configure(o)
-		check(t, err)
+		fixture.Must(t, err)
 		lk, err := driver.NewLocker(&memstore.Client{Service: service, Way: way}, config)
-		check(t, err)
+		fixture.Must(t, err)
 		s := store{locker: lk, nodes: 1}
 		for _, flag := range []*atomic.Bool{&down, &mute} {
-			s.faults = append(s.faults, fault{func() { flag.Store(true) }, func() { flag.Store(false) }})
+			s.faults = append(s.faults, outage{func() { flag.Store(true) }, func() { flag.Store(false) }})
 		}
 		wipe := func() {
 			for _, name := range allNames {
 				service.EndSessions(name)
 			}
 		}
-		s.faults = append(s.faults, fault{wipe, func() {}})
+		s.faults = append(s.faults, outage{wipe, func() {}})
 		return s
 	})
 }
 
 func TestTheGaugesReturnToZeroOnRedis(t *testing.T) {
 	t.Parallel()
-	runWithFaults(t, 1, realFaults, func(t *testing.T, o *redlock.Options) store {
+	const faults = 12 // each once
+	runWithFaults(t, 1, faults, func(t *testing.T, o *redlock.Options) store {
 		s := store{nodes: 3}
 		var urls []string
-		for _, server := range redisserver.StartN(t, s.nodes, "--requirepass", password) {
+		for _, server := range fixture.StartRedis(t, s.nodes, "--requirepass", password).Servers {
 			wipe := func() {
-				check(t, server.Thaw()) // a frozen server would not answer
-				_, err := server.Do(t.Context(), "FLUSHALL")
-				check(t, err)
+				fixture.Must(t, server.Thaw()) // a frozen server would not answer
+				fixture.Must(t, fault.Flush(t.Context(), server))
 			}
 			addr := s.behindProxy(t, server)
-			s.faults = append(s.faults, fault{wipe, func() {}})
+			s.faults = append(s.faults, outage{wipe, func() {}})
 			urls = append(urls, "redis://:"+password+"@"+addr)
 		}
 		var err error
 		s.locker, err = redlock.Open(t.Context(), urls, o)
-		check(t, err)
+		fixture.Must(t, err)
 		initialize(t, s.locker)
 		return s
 	})
@@ -143,35 +143,29 @@ func TestTheGaugesReturnToZeroOnRedis(t *testing.T) {
 
 func TestTheGaugesReturnToZeroOnPostgreSQL(t *testing.T) {
 	t.Parallel()
-	runWithFaults(t, 2, realFaults, func(t *testing.T, o *redlock.Options) store {
-		server, err := pgserver.Start(t.Context())
-		check(t, err)
-		t.Cleanup(func() { check(t, server.Stop()) })
+	const faults = 6 // each twice
+	runWithFaults(t, 2, faults, func(t *testing.T, o *redlock.Options) store {
+		pg := fixture.StartPostgres(t)
+		server := pg.Nodes[0].Server
 		s := store{nodes: 1}
-		url := strings.Replace(server.URL("postgres"), "@"+server.Addr(), ":"+password+"@"+s.behindProxy(t, server), 1)
+		url := strings.Replace(pg.URLs[0], "@"+server.Addr(), ":"+password+"@"+s.behindProxy(t, server), 1)
+		var err error
 		s.locker, err = postgres.Open(t.Context(), url, o)
-		check(t, err)
+		fixture.Must(t, err)
 		initialize(t, s.locker)
 		return s
 	})
 }
 
-// process is a real server.
-type process interface {
-	Addr() string
-	Freeze() error
-	Thaw() error
-}
-
 // behindProxy returns the address of a proxy to the server, and adds the faults of both to s.
-func (s *store) behindProxy(t *testing.T, server process) string {
+func (s *store) behindProxy(t *testing.T, server setup.Server) string {
 	network, err := faultproxy.StartNetwork(server.Addr())
-	check(t, err)
-	t.Cleanup(func() { check(t, network.Close()) })
+	fixture.Must(t, err)
+	t.Cleanup(func() { fixture.Must(t, network.Close()) })
 	s.faults = append(s.faults,
-		fault{func() { check(t, server.Freeze()) }, func() { check(t, server.Thaw()) }},
-		fault{func() { check(t, network.SetDown(true)) }, func() { check(t, network.SetDown(false)) }},
-		fault{func() { network.SetRoundTrip(20 * time.Millisecond) }, func() { network.SetRoundTrip(0) }})
+		outage{func() { fixture.Must(t, server.Freeze()) }, func() { fixture.Must(t, server.Thaw()) }},
+		outage{func() { fixture.Must(t, network.SetDown(true)) }, func() { fixture.Must(t, network.SetDown(false)) }},
+		outage{func() { network.SetRoundTrip(20 * time.Millisecond) }, func() { network.SetRoundTrip(0) }})
 	return network.Addrs()[0]
 }
 
@@ -181,11 +175,4 @@ func initialize(t *testing.T, lk *redlock.Locker) {
 		_, err := lk.Init(t.Context(), nil)
 		return err == nil
 	})
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

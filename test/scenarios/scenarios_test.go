@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/xml"
 	"errors"
-	"flag"
 	"io"
 	"log"
 	"os"
@@ -16,7 +15,9 @@ import (
 	"time"
 
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/client"
+	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/history"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/testkit/redisserver"
@@ -24,11 +25,14 @@ import (
 
 func TestMain(m *testing.M) {
 	client.Main(otherLocks)
-	// The tests with servers only wait, so all four run at once on any number of processors.
-	if err := flag.Set("test.parallel", "4"); err != nil {
-		panic(err)
-	}
-	os.Exit(m.Run())
+	fixture.Main(m, 8)
+}
+
+// onRealServers begins a test that plays a scene.
+func onRealServers(t *testing.T) {
+	t.Helper()
+	need.Installed(t, need.Redis, need.CCompiler)
+	t.Parallel()
 }
 
 func sceneOf(file string) scene {
@@ -54,7 +58,7 @@ func newPage(t *testing.T, text string) (path string) {
 }
 
 func TestOnlyTheCheckedLockOutlastsARestart(t *testing.T) {
-	t.Parallel()
+	onRealServers(t)
 	s := sceneOf("restart")
 	path := newPage(t, "before\n"+beginMark+"old\n"+endMark+"after\n")
 	if err := run(t.Context(), path, []scene{s}, t.Output()); err != nil {
@@ -77,7 +81,7 @@ func TestOnlyTheCheckedLockOutlastsARestart(t *testing.T) {
 
 // All locks of the table are safe in this scene, so it has to show that it can catch one that is not.
 func TestLateAnswersGiveTheNaiveLockTwoHolders(t *testing.T) {
-	t.Parallel()
+	onRealServers(t)
 	o, err := sceneOf("late").playUntilValid(t.Context(), lock{"naive", client.Naive}, log.New(t.Output(), "", 0))
 	if err != nil {
 		t.Fatal(err)
@@ -88,7 +92,7 @@ func TestLateAnswersGiveTheNaiveLockTwoHolders(t *testing.T) {
 }
 
 func TestAFaultThatIsNotInjectedIsAnError(t *testing.T) {
-	t.Parallel()
+	onRealServers(t)
 	durable := servers{start: func(ctx context.Context) (*setup.Setup, error) {
 		return setup.StartRedis(ctx, 3, redisserver.Options{Args: []string{"--appendonly", "yes", "--appendfsync", "always"}})
 	}}
@@ -96,15 +100,18 @@ func TestAFaultThatIsNotInjectedIsAnError(t *testing.T) {
 		"nothing is forgotten": {servers: durable, script: (*play).nodeRestarts},
 		"nothing is done":      {servers: oneNode, script: func(*play, context.Context) error { return nil }},
 	} {
-		if _, err := s.play(t.Context(), locks[0]); !errors.Is(err, errMissed) {
-			t.Errorf("%s: %v", name, err)
-		}
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if _, err := s.play(t.Context(), locks[0]); !errors.Is(err, errMissed) {
+				t.Error(err)
+			}
+		})
 	}
 }
 
 // No lock can notice that its key is deleted by hand, so this breaks a promise on demand.
 func TestAPlayWithABrokenPromiseIsNotVoid(t *testing.T) {
-	t.Parallel()
+	onRealServers(t)
 	s := scene{servers: oneNode, script: func(p *play, ctx context.Context) error {
 		first, err := begin(ctx, p.a, job)
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/history"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/test/internal/stage"
@@ -29,14 +30,14 @@ const (
 
 // faultDuringJob is the script of most scenes. A takes the lock and works. A fault happens, and
 // then B asks for the lock.
-func (p *play) faultDuringJob(ctx context.Context, fault func() error) error {
+func (p *play) faultDuringJob(ctx context.Context, inject func() error) error {
 	lease, err := begin(ctx, p.a, job)
 	if err != nil {
 		return err
 	}
 	jobEnds := time.Now().Add(longJob)
 	stage.Sleep(ctx, step)
-	if err := fault(); err != nil {
+	if err := inject(); err != nil {
 		return err
 	}
 	if time.Until(jobEnds) < step {
@@ -58,7 +59,7 @@ func (p *play) clockJumps(ctx context.Context) error {
 }
 
 // faultOnBareMajority lets A take the lock on two nodes of three. The fault strikes one of these.
-func (p *play) faultOnBareMajority(ctx context.Context, fault func(context.Context, *setup.Node) error) error {
+func (p *play) faultOnBareMajority(ctx context.Context, inject func(context.Context, *setup.Node) error) error {
 	struck, away := p.Nodes[1], p.Nodes[2]
 	p.Begin(history.Fault, away.Name, "A cannot reach it, but B can") // for good
 	if err := p.a.Link(away).Refuse(true); err != nil {
@@ -69,7 +70,7 @@ func (p *play) faultOnBareMajority(ctx context.Context, fault func(context.Conte
 		if err := wantLock(ctx, away, false); err != nil {
 			return err
 		}
-		return fault(ctx, struck)
+		return inject(ctx, struck)
 	})
 }
 
@@ -88,7 +89,7 @@ func (p *play) keysAreEvictedAllTheTime(ctx context.Context) error {
 		if err := evictLock(ctx, node); err != nil {
 			return err
 		}
-		stop = repeat(ctx, func(ctx context.Context) error { return addCacheEntry(ctx, node) })
+		stop = repeat(ctx, func(ctx context.Context) error { return fault.AddCacheEntry(ctx, node.Redis) })
 		return nil
 	})
 	return errors.Join(err, stop())
