@@ -176,6 +176,9 @@ func extent() int {
 	if soak.On() {
 		return 180_000 // four servers take about three minutes of one core
 	}
+	if testing.Short() {
+		return 0 // until every case has occurred
+	}
 	return 20_000
 }
 

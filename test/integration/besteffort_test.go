@@ -10,6 +10,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/quorum"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fault"
@@ -37,6 +38,7 @@ func plainMiniredis(t *testing.T) *miniredis.Miniredis {
 // Miniredis compiles a script anew for each run, in this process and one at a time. So this test
 // fills a processor, and an answer may wait behind those of all other cases.
 func TestConformanceOnPlainMiniredis(t *testing.T) {
+	testaid.Long(t, "it repeats the conformance suite")
 	m := plainMiniredis(t)
 	backendtest.Run(t, backendtest.Harness{
 		Open: func(t *testing.T) backend.Backend {

@@ -3,6 +3,7 @@ package integration
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -66,6 +67,7 @@ func TestOneWrongClockIsNamedAndHarmless(t *testing.T) {
 		"runs 8 % fast": {func(c *clockshim.Clock) { c.Rate(1.08) }, 0, backend.ClockAhead, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
+			longUnless(t, name, "jumps ahead")
 			t.Parallel()
 			rs := start(t, 4)
 			clocked := rs.AddWithClock(0)
@@ -223,33 +225,34 @@ func TestNewcomersKnowOfAJump(t *testing.T) {
 // whichever minority of the nodes is down.
 func TestClocksSteadilyApart(t *testing.T) {
 	t.Parallel()
-	rs := start(t, 1)
-	rs.AddWithClock(-3 * time.Minute)
-	rs.AddWithClock(10 * time.Minute)
-	events := &log{}
-	o := &redlock.Options{Observer: events.observe, MaxTTL: 2 * time.Second, TTL: 2 * time.Second}
-	lk := rs.open(o)
-	warm(t, lk)
-	for _, down := range rs.Servers {
-		if err := down.Freeze(); err != nil {
-			t.Fatal(err)
-		}
-		for began := time.Now(); time.Since(began) < 3*time.Second; pass(100 * time.Millisecond) { // longer than a record lasts
-			release(t, take(t, lk, "x", nil))
-			brief := rs.open(o)
-			release(t, take(t, brief, "x", nil))
-			if err := brief.Close(context.Background()); err != nil {
-				t.Error(err)
+	for down := range 3 {
+		t.Run(fmt.Sprint(down), func(t *testing.T) {
+			t.Parallel()
+			rs := start(t, 1)
+			rs.AddWithClock(-3 * time.Minute)
+			rs.AddWithClock(10 * time.Minute)
+			events := &log{}
+			o := &redlock.Options{Observer: events.observe, MaxTTL: 2 * time.Second, TTL: 2 * time.Second}
+			lk := rs.open(o)
+			warm(t, lk)
+			rs.Freeze(down)
+			for began := time.Now(); time.Since(began) < 3*time.Second; pass(100 * time.Millisecond) { // longer than a record lasts
+				release(t, take(t, lk, "x", nil))
+				brief := rs.open(o)
+				release(t, take(t, brief, "x", nil))
+				closeLocker(t, brief)
 			}
-		}
-		if err := down.Thaw(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	closeLocker(t, lk) // which delivers the last events
-	for _, kind := range []redlock.EventKind{redlock.EventClockMoved, redlock.EventNodeQuarantined} {
-		if got := events.nodes(kind); len(got) > 0 {
-			t.Errorf("%s: %v", kind, got)
-		}
+			rs.Thaw(down)
+			rs.Freeze((down + 1) % 3) // now the vote of the node that was down is needed
+			warm(t, rs.open(o))
+			warm(t, lk)
+			rs.Thaw((down + 1) % 3)
+			closeLocker(t, lk) // which delivers the last events
+			for _, kind := range []redlock.EventKind{redlock.EventClockMoved, redlock.EventNodeQuarantined} {
+				if got := events.nodes(kind); len(got) > 0 {
+					t.Errorf("%s: %v", kind, got)
+				}
+			}
+		})
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/certs"
@@ -45,6 +46,7 @@ func TestClusterOfOneShard(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, redisserver.ClusterOptions{Shards: 1, NodeTimeout: calmTimeout})
 	t.Run("conformance with best effort", func(t *testing.T) {
+		testaid.Long(t, "it repeats the conformance suite")
 		t.Parallel()
 		c.conforms(t, c.URL(), "unchecked", redisnode.Options{BestEffort: true})
 	})
@@ -59,6 +61,7 @@ func TestClusterOfOneShard(t *testing.T) {
 }
 
 func TestClusterOfTheNewestServers(t *testing.T) {
+	testaid.Long(t, "it repeats the conformance suite")
 	t.Parallel()
 	for _, program := range []string{"newest-redis", "newest-valkey"} {
 		t.Run(program, func(t *testing.T) {
@@ -70,6 +73,7 @@ func TestClusterOfTheNewestServers(t *testing.T) {
 }
 
 func TestClusterOfOneShardOverTLS(t *testing.T) {
+	testaid.Long(t, "it repeats the conformance suite")
 	t.Parallel()
 	c, config := startSecuredCluster(t, 1, "127.0.0.1")
 	c.conforms(t, c.URL(), "redlock", redisnode.Options{TLS: config})
@@ -136,6 +140,7 @@ func wantWrongMode(t *testing.T, err error, text string) {
 }
 
 func (c realCluster) conformsAsReleasedUser(t *testing.T) {
+	testaid.Long(t, "it repeats the conformance suite")
 	c.conforms(t, c.asReleasedUser(t), "redlock", redisnode.Options{})
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -28,6 +29,7 @@ const (
 // clients were told of no other member than the one that dies.
 // Faults: F95.
 func TestClusterOutlastsAKilledMaster(t *testing.T) {
+	testaid.Long(t, "it waits for a Cluster to fail over, and then for a quarantine")
 	t.Parallel()
 	c := startCluster(t, redisserver.ClusterOptions{Replicas: 1})
 	master := c.master(t, struckSlot)
@@ -40,6 +42,7 @@ func TestClusterOutlastsAKilledMaster(t *testing.T) {
 // TestClusterOutlastsAFrozenMaster, which is the first member in the URL. It thaws as a master.
 // Faults: F96.
 func TestClusterOutlastsAFrozenMaster(t *testing.T) {
+	testaid.Long(t, "it waits for a Cluster to fail over, and then for a quarantine")
 	t.Parallel()
 	c := startCluster(t, redisserver.ClusterOptions{Replicas: 1})
 	master := c.master(t, struckSlot)
@@ -66,6 +69,7 @@ func TestClusterOutlastsAManualFailover(t *testing.T) {
 // TestClusterOutlastsAMovedSlot: locks are taken and refused between any two keys.
 // Faults: F98.
 func TestClusterOutlastsAMovedSlot(t *testing.T) {
+	testaid.Long(t, "it waits for a slot to move, and then for a quarantine")
 	t.Parallel()
 	c := startCluster(t, redisserver.ClusterOptions{NodeTimeout: calmTimeout})
 	w := c.newWorkload(t, c.urls())

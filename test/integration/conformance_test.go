@@ -11,6 +11,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/internal/testutil/soak"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/quorum"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/testkit/faultproxy"
@@ -24,6 +25,7 @@ func TestConformance(t *testing.T) { backendtest.Run(t, start(t, 3).farHarness(t
 // TestConformanceOnTheNewestServers has the newest Redis and Valkey. `make test` installs them
 // where it can, and says if not.
 func TestConformanceOnTheNewestServers(t *testing.T) {
+	testaid.Long(t, "it repeats the conformance suite")
 	t.Parallel()
 	for n, program := range map[int]string{2: "newest-redis", 5: "newest-valkey"} {
 		t.Run(fmt.Sprint(n, program), func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 )
 
@@ -72,6 +73,7 @@ func (ts *tenures) check(t testing.TB) {
 // contend for names with each other.
 // Faults: B22.
 func TestNeverTwoHoldersAtScale(t *testing.T) {
+	testaid.Long(t, "thirty clients fill the processors")
 	const short, names = 100 * time.Millisecond, 5
 	rs := start(t, 3)
 	var held [names]tenures
@@ -133,6 +135,8 @@ func TestNeverTwoHoldersAtScale(t *testing.T) {
 func TestHeldAndNoQuorumAreToldApart(t *testing.T) {
 	t.Parallel()
 	const occupied = 500 * time.Millisecond
+	rs := start(t, 5) // each case kills more of them
+	lk := rs.open(&redlock.Options{ConnectWait: time.Second})
 	for _, tt := range []struct {
 		name        string
 		taken, down []int
@@ -143,27 +147,24 @@ func TestHeldAndNoQuorumAreToldApart(t *testing.T) {
 		{"taken on some", []int{0, 1}, nil, nil, nil},
 		{"taken on a quorum", []int{0, 1, 2}, nil, redlock.ErrHeld, nil},
 		{"taken on all", []int{0, 1, 2, 3, 4}, nil, redlock.ErrHeld, nil},
+		{"taken on all but one that is down", []int{0, 1, 2, 3}, []int{4}, redlock.ErrHeld, nil},
 		{"down on some", nil, []int{3, 4}, nil, nil},
 		{"taken on the others that are not down", []int{0, 1, 2}, []int{3, 4}, redlock.ErrHeld, nil},
-		{"taken on all but one that is down", []int{0, 1, 2, 3}, []int{4}, redlock.ErrHeld, nil},
 		{"down on most", nil, []int{2, 3, 4}, redlock.ErrNoQuorum, redlock.ErrNoQuorum},
 		{"down on all", nil, []int{0, 1, 2, 3, 4}, redlock.ErrNoQuorum, redlock.ErrNoQuorum},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
-			rs := start(t, 5)
-			lk := rs.open(&redlock.Options{ConnectWait: 500 * time.Millisecond})
 			rs.Kill(tt.down...)
 			for round := range 5 {
-				name := fmt.Sprint("try", round)
+				name := fmt.Sprint(tt.name, round)
 				rs.occupy(name, "e", time.Minute, tt.taken...)
 				expect(t, tt.try, func() (*redlock.Lease, error) { return lk.TryAcquire(t.Context(), name, nil) })
 				if errors.Is(tt.try, redlock.ErrNoQuorum) {
 					break // takes the ConnectWait each time
 				}
 			}
-			rs.occupy("lock", "e", occupied, tt.taken...)
-			expect(t, tt.lock, func() (*redlock.Lease, error) { return lk.Acquire(t.Context(), "lock", nil) })
+			rs.occupy(tt.name, "e", occupied, tt.taken...)
+			expect(t, tt.lock, func() (*redlock.Lease, error) { return lk.Acquire(t.Context(), tt.name, nil) })
 		})
 	}
 }

@@ -3,6 +3,7 @@ package integration
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -203,15 +204,23 @@ const sick = "sick"
 func startThree(t *testing.T, rest, third redisserver.Options) *redisServers {
 	t.Helper()
 	rs := start(t, 0)
+	rs.Add(rest)
+	rs.Add(rest)
+	rs.addThird(third)
+	return rs
+}
+
+// addThird completes two blank servers as startThree does.
+func (rs *redisServers) addThird(third redisserver.Options) {
+	t := rs.T
+	t.Helper()
 	if slices.Contains(third.Args, "--save") {
 		third.Dir = filepath.Join(t.TempDir(), "data")
 		if err := os.Mkdir(third.Dir, 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, o := range []redisserver.Options{rest, rest, third} {
-		rs.Add(o)
-	}
+	rs.Add(third)
 	lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
 	declare(t, lk)
 	l := take(t, lk, "held", nil)
@@ -220,7 +229,6 @@ func startThree(t *testing.T, rest, third redisserver.Options) *redisServers {
 		t.Fatal(err)
 	}
 	closeLocker(t, lk) // or it might write to a node that the test has spoiled
-	return rs
 }
 
 // doctor returns what Doctor finds, without what is well, and its error. On a busy machine any node
@@ -277,10 +285,19 @@ func wantFindings(t *testing.T, findings []redlock.Finding, node string, want []
 // voting, so that there is no error.
 func TestDoctor(t *testing.T) {
 	t.Parallel()
-	for name, a := range ailments {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			rs := startThree(t, redisserver.Options{}, a.third)
+	// Most of a Doctor's time is waiting, so several run at once. They take turns with the healthy servers.
+	healthy := make(chan *redisServers, 10)
+	for range cap(healthy) {
+		healthy <- start(t, 2)
+	}
+	names := slices.Sorted(maps.Keys(ailments))
+	inParallel(cap(healthy), len(names), func(i int) {
+		a, pair := ailments[names[i]], <-healthy
+		defer func() { healthy <- pair }()
+		t.Run(names[i], func(t *testing.T) {
+			rs := pair.sharedWith(t)
+			rs.Inject(fault.Flush, rs.All()...)
+			rs.addThird(a.third)
 			urls := rs.URLs()
 			if a.spoil != nil {
 				if url := a.spoil(t, rs); url != "" {
@@ -305,7 +322,7 @@ func TestDoctor(t *testing.T) {
 				}
 			}
 		})
-	}
+	})
 }
 
 // TestDoctorChangesNothing, not even while it finds out that nothing is wrong.
@@ -354,6 +371,7 @@ func TestDoctorOfClocks(t *testing.T) {
 		"all ahead":    {all: true, spoil: func(c *clockshim.Clock) { c.Jump(ahead) }, finds: []string{"hint, local time: -1h0m0."}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			longUnless(t, name, "ahead", "stands still", "fast")
 			t.Parallel()
 			need.Installed(t, need.CCompiler)
 			clock, err := clockshim.New(t.TempDir())

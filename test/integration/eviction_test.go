@@ -10,6 +10,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
@@ -20,6 +21,7 @@ func limitedTo(memory, policy string) []string {
 }
 
 func TestConformanceOnAHostedServer(t *testing.T) {
+	testaid.Long(t, "it repeats the conformance suite")
 	t.Parallel()
 	rs := start(t, 1, append(limitedTo("256mb", "volatile-lru"), "--rename-command", "CONFIG", "")...)
 	backendtest.Run(t, rs.harness(t))
@@ -41,6 +43,7 @@ func TestAnEvictedLeaseGivesNoSecondHolder(t *testing.T) {
 		"newest Redis": {"volatile-lru", "newest-redis"}, "newest Valkey": {"allkeys-lru", "newest-valkey"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			longUnless(t, name, "volatile-lru", "allkeys-lru")
 			t.Parallel()
 			rs, o := start(t, 0), redisserver.Options{Args: limitedTo("4mb", tt.policy)}
 			if tt.program != "" {

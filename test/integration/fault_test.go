@@ -44,6 +44,7 @@ func TestFaultsOfNodes(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			longUnless(t, name, "stopped", "black hole", "replies lost")
 			t.Parallel()
 			rs := startProxied(t, 5, "--enable-debug-command", "yes", "--appendonly", "yes", "--appendfsync", "no", "--busy-reply-threshold", "500")
 			// The busy scripts take the processors from the healthy nodes, which then need 100 ms.

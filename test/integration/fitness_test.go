@@ -9,6 +9,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
@@ -50,6 +51,7 @@ func TestUnfitReasonsOfServers(t *testing.T) {
 		"PUBLISH is renamed": {serverURL("--rename-command", "PUBLISH", ""), backend.UnfitPermission, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			var s redlock.NodeState
 			newcomers(t, append(good.URLs(), tt.url(t)), func(lk *redlock.Locker) bool {
 				s = lk.Nodes(t.Context())[2]
@@ -123,6 +125,7 @@ func TestUnfitLater(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			longUnless(t, name, "replica", "permission")
 			t.Parallel()
 			rs := start(t, 3)
 			var events log
@@ -205,6 +208,7 @@ func TestALostRightToPublish(t *testing.T) {
 // that waits is served by its heartbeats or learns, soon, that it has not the right;
 // one that comes later learns it at once.
 func TestALineThatCannotBeUsed(t *testing.T) {
+	testaid.Long(t, "a client checks its rights only every ten seconds")
 	t.Parallel()
 	for name, rights := range map[string][]string{
 		"publish": {"-publish"}, "subscribe": {"-subscribe"}, "channels": {"resetchannels"}, "sorted sets": {"-@sortedset"},

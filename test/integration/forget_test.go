@@ -143,6 +143,7 @@ func TestNoRivalWhileANodeForgets(t *testing.T) {
 	t.Parallel()
 	for name, way := range amnesias {
 		t.Run(name, func(t *testing.T) {
+			longUnless(t, name, "killed and restarted empty", "FLUSHALL", "failover to a stale replica")
 			t.Parallel()
 			rs := startProxied(t, 5, append([]string{"--repl-diskless-sync-delay", "0"}, way.args...)...)
 			rival := &redlock.Options{Cluster: "c", MaxTTL: forgetTTL, TTL: time.Second, NodeTimeout: 100 * time.Millisecond}

@@ -26,6 +26,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/testutil/soak"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
@@ -51,7 +52,7 @@ func TestMain(m *testing.M) {
 	if role := os.Getenv(roleEnv); role != "" {
 		os.Exit(play(role))
 	}
-	fixture.Main(m, 12)
+	fixture.Main(m, 32)
 }
 
 // scaled returns the long count of a test in the soak, and the short one otherwise.
@@ -60,6 +61,14 @@ func scaled(short, long int) int {
 		return long
 	}
 	return short
+}
+
+// longUnless leaves a case of a table to the full run, unless it is one of those that stand for the rest.
+func longUnless(t *testing.T, name string, typical ...string) {
+	t.Helper()
+	if !slices.Contains(typical, name) {
+		testaid.Long(t, "it is one more variant of a fault that takes seconds")
+	}
 }
 
 // goroutines counts while the collector rests. While that frees the stacks of goroutines that
@@ -76,6 +85,13 @@ type redisServers struct{ *fixture.Redis }
 func start(t testing.TB, n int, args ...string) *redisServers {
 	t.Helper()
 	return &redisServers{fixture.StartRedis(t, n, args...)}
+}
+
+// sharedWith returns the same servers for a subtest, which must leave them running.
+func (rs *redisServers) sharedWith(t testing.TB) *redisServers {
+	shared := start(t, 0)
+	shared.Servers = slices.Clone(rs.Servers)
+	return shared
 }
 
 // startProxied starts n servers with a fault proxy before each.

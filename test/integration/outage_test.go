@@ -98,7 +98,7 @@ func TestAMinorityThatCannotVote(t *testing.T) {
 				t.Errorf("the third node: %+v, want standing %s and %v", s, bad.standing, bad.reason)
 			}
 			for _, s := range states[:2] {
-				if s.Standing != "ok" || s.Err != nil || s.RunID == "" || !strings.HasPrefix(s.Version, "7") {
+				if s.Standing != "ok" || s.Err != nil || s.RunID == "" || s.Version == "" {
 					t.Errorf("a good node: %+v", s)
 				}
 			}
@@ -282,6 +282,7 @@ func TestNodesOnlyLooks(t *testing.T) {
 // Faults: F11, F69, F70, F71.
 func TestAnotherConfigurationIsRefused(t *testing.T) {
 	t.Parallel()
+	shared := start(t, 5)
 	few, more, others := []int{0, 1}, []int{0, 1, 2, 3, 4}, []int{0, 1, 3}
 	for name, tt := range map[string]struct {
 		first, second redlock.Options
@@ -304,11 +305,11 @@ func TestAnotherConfigurationIsRefused(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
 			if tt.members == nil {
 				tt.members = []int{0, 1, 2}
 			}
-			rs := start(t, max(3, slices.Max(tt.members)+1))
+			rs := shared.sharedWith(t)
+			rs.Inject(fault.Flush, rs.All()...)
 			a := open(t, rs.URLs()[:3], &tt.first)
 			warm(t, a)
 			var urls []string

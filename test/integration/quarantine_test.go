@@ -73,6 +73,7 @@ func TestAQuarantineIsMeasured(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			longUnless(t, name, "clock an hour ahead", "three restarts")
 			t.Parallel()
 			rs := start(t, 2)
 			node := rs.AddWithClock(0)

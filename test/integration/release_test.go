@@ -19,16 +19,18 @@ import (
 // Faults: B87.
 func TestWhatEndedTheLease(t *testing.T) {
 	t.Parallel()
-	for _, tt := range endings() {
-		for _, n := range []int{1, 3} {
+	for _, n := range []int{1, 3} {
+		shared := start(t, n)
+		shared.open(nil) // declares the nodes
+		for _, tt := range endings() {
 			t.Run(fmt.Sprintf("%s, %d nodes", tt.state, n), func(t *testing.T) {
 				t.Parallel()
-				rs := start(t, n)
+				rs := shared.sharedWith(t)
 				lk, other := rs.open(nil), rs.open(nil)
-				for name, do := range map[string]func(*redlock.Lease, context.Context) error{
+				for method, do := range map[string]func(*redlock.Lease, context.Context) error{
 					"release": (*redlock.Lease).Release, "extend": (*redlock.Lease).Extend,
 				} {
-					ttl := longTTL
+					name, ttl := method+" "+tt.state, longTTL
 					if tt.state == "expired" {
 						ttl = time.Second
 					}
@@ -38,7 +40,7 @@ func TestWhatEndedTheLease(t *testing.T) {
 					}
 					tt.prepare(rs, other, l)
 					want := tt.release
-					if name == "extend" {
+					if method == "extend" {
 						want = tt.extend
 					}
 					err := errors.Join(errors.New("more"), fmt.Errorf("wrapped: %w", do(l, context.Background())))

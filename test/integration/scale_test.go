@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 )
 
@@ -18,6 +19,7 @@ import (
 // releases are always in each other's way. The whole of it runs with
 // REDLOCK_SOAK=1.
 func TestSoakCycles(t *testing.T) {
+	testaid.Long(t, "its leases are so short that it has to run alone")
 	const ttl = 300 * time.Millisecond
 	cycles, parallel, names := scaled(200, 30_000), scaled(40, 200), scaled(30, 150)
 	rs := start(t, 5)

@@ -14,6 +14,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/certs"
@@ -23,6 +24,7 @@ import (
 // The suite runs as the released ACL user. The master was declared under its own address, as by
 // somebody who moves on to the URL of the sentinels.
 func TestSentinelConformance(t *testing.T) {
+	testaid.Long(t, "it repeats the conformance suite")
 	t.Parallel()
 	for _, program := range sentinelPrograms {
 		t.Run(program, func(t *testing.T) {

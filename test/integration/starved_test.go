@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 	"example.com/redlock/testkit/subprocess"
@@ -172,6 +173,7 @@ func starved(ctx context.Context, lk *redlock.Locker) error {
 // alone: the work takes a processor that others count on.
 // Faults: F55.
 func TestAStarvedProcess(t *testing.T) {
+	testaid.Long(t, "it fills a processor for a whole TTL")
 	rs := start(t, 3)
 	rs.open(nil) // declares the nodes
 	_, out := rs.spawn(roleStarved)
