@@ -23,14 +23,17 @@ type result struct {
 	patience  time.Duration // the longest wait within the promises
 	history   history.History
 	report    *history.Report // nil if the run did not begin
+	logs      serverLogs
 	// err says what else went wrong: the servers did not start, the lock did not recover, or a fault could not be injected.
 	err error
 }
 
 // publish prints the result, and reports whether it has passed. If not, it keeps the evidence.
 func (r result) publish(o options, out io.Writer) (passed bool) {
+	base := filepath.Join(o.dir, fmt.Sprintf("%s-%d", r.name, o.seed))
 	if r.report == nil {
 		fmt.Fprintf(out, "FAIL %s: %v\n", r.name, r.err)
+		r.logs.publish(base, out)
 		return false
 	}
 	if r.err == nil && len(r.report.Violations) == 0 {
@@ -54,12 +57,12 @@ func (r result) publish(o options, out io.Writer) (passed bool) {
 	if more := len(r.report.Violations) - shown; more > 0 {
 		fmt.Fprintf(out, "     and %d more\n", more)
 	}
-	base := filepath.Join(o.dir, fmt.Sprintf("%s-%d", r.name, o.seed))
 	if err := r.save(base); err != nil {
 		fmt.Fprintf(out, "     the history was not kept: %v\n", err)
 	} else {
 		fmt.Fprintf(out, "     see %[1]s.svg and %[1]s.jsonl\n", base)
 	}
+	r.logs.publish(base, out)
 	fmt.Fprintf(out, "     to repeat: %s\n", o.repeat(r.name))
 	return false
 }

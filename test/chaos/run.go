@@ -56,7 +56,10 @@ func (p plan) run(ctx context.Context, seed uint64, length time.Duration) (res r
 		res.err = err
 		return res
 	}
-	defer func() { res.err = errors.Join(res.err, s.Close()) }()
+	defer func() {
+		res.logs = readLogs(servers)
+		res.err = errors.Join(res.err, s.Close())
+	}()
 	r := &run{plan: p, Stage: s, seed: seed, turnsLimit: recoveryLimit}
 	r.operator, res.err = s.Direct().Open(starting, p.config.Options())
 	if res.err != nil {

@@ -81,6 +81,8 @@ func (cfg Config) command(dir string) *exec.Cmd {
 	}
 	args := []string{
 		"-cp", jars, "-XX:-UsePerfData", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
+		"-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server.quorum.QuorumPeer=info", // its role in each election
+		"-Dorg.slf4j.simpleLogger.showDateTime=true", "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS",
 		"-Dzookeeper.jmx.log4j.disable=true", "-Djava.net.preferIPv4Stack=true",
 	}
 	if !cfg.FullSpeed {

@@ -52,6 +52,7 @@ type Server interface {
 	Freeze() error
 	Thaw() error
 	Restart(ctx context.Context) error
+	Log() ([]byte, error)
 }
 
 // Node is one server.
@@ -153,8 +154,9 @@ func StartCluster(ctx context.Context, o redisserver.ClusterOptions) (*Setup, er
 
 // StartEtcd starts a cluster.
 func StartEtcd(ctx context.Context, members int) (*Setup, error) {
-	// Without this option etcd keeps its log in a buffer, which a killed member loses.
-	cluster, err := etcdserver.Start(ctx, members, "--unsafe-no-fsync=false")
+	// Without fsync etcd keeps its write-ahead log in a buffer, which a killed member loses. Its
+	// elections are logged at the level info.
+	cluster, err := etcdserver.Start(ctx, members, "--unsafe-no-fsync=false", "--log-level=info")
 	if err != nil {
 		return nil, err
 	}

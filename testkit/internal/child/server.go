@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -133,6 +134,11 @@ func (s *Server) Stop() error {
 	return errors.Join(s.failed("stop", s.proc.terminate(s.program.Quit)), os.RemoveAll(s.program.Dir))
 }
 
+// Log returns what the server has printed, before and after any restarts. Stop removes it.
+func (s *Server) Log() ([]byte, error) { return os.ReadFile(s.logPath()) }
+
+func (s *Server) logPath() string { return filepath.Join(s.program.Dir, "log") }
+
 func (s *Server) process() *process {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -150,12 +156,15 @@ func (s *Server) failed(verb string, err error) error {
 // launch starts the process and waits until it answers. A failure leaves no
 // process behind; it is errPortTaken if the port was.
 func (s *Server) launch(ctx context.Context) error {
-	logPath := filepath.Join(s.program.Dir, "log")
-	log, err := os.Create(logPath)
+	log, err := os.OpenFile(s.logPath(), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o666)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
+	earlier, err := log.Seek(0, io.SeekEnd) // what earlier processes have written
+	if err != nil {
+		return err
+	}
 
 	cmd := s.program.Command(s.port.Number)
 	cmd.Stdout, cmd.Stderr = log, log
@@ -165,7 +174,8 @@ func (s *Server) launch(ctx context.Context) error {
 	}
 	if err := proc.await(ctx, s.program.Ready); err != nil {
 		_ = proc.kill() // fails only for a process that is gone
-		text, _ := os.ReadFile(logPath)
+		text, _ := s.Log()
+		text = text[min(int(earlier), len(text)):]
 		if strings.Contains(string(text), "Address already in use") {
 			return errPortTaken
 		}
