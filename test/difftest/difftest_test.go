@@ -177,13 +177,13 @@ func extent() int {
 		return 180_000 // four servers take about three minutes of one core
 	}
 	if testing.Short() {
-		return 0 // until every case has occurred
+		return 3000
 	}
 	return 20_000
 }
 
 // run drives a server and the model with the same operations, until enough were compared and
-// every case has occurred.
+// every case has occurred. With -short it compares only a sample.
 func run(t *testing.T, s subject) {
 	seed := uint64(1)
 	if soak.On() {
@@ -212,7 +212,7 @@ func run(t *testing.T, s subject) {
 	w.model.Restart(w.runID(), true)
 	w.replicate()
 	w.hello()
-	for w.compared < extent() || w.compared < 200_000 && len(w.missing()) > 0 {
+	for w.compared < extent() || !testing.Short() && w.compared < 200_000 && len(w.missing()) > 0 {
 		w.advance(pick(w.rnd, 0, 1, 1, 3, 10, w.rnd.IntN(20), w.rnd.IntN(20), w.rnd.IntN(2)*w.rnd.IntN(480)))
 		if w.rnd.IntN(150) == 0 || w.crowded && w.rnd.IntN(75) == 0 {
 			w.crowd()
@@ -253,6 +253,9 @@ func (w *world) report() {
 		}
 	}
 	w.t.Logf("%7d operations; hellos: %v", w.compared, w.standings)
+	if testing.Short() {
+		return // its sample is too small for the rare cases
+	}
 	for _, what := range w.missing() {
 		w.t.Errorf("never occurred: %s", what)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
@@ -138,6 +139,7 @@ func TestSnapshotOfAMasterWithAReplica(t *testing.T) {
 // The same master takes the node's place twice, and each time the node comes back with the
 // data of that master. Nobody looks before the server has forgotten it.
 func TestPromotionThatNobodySaw(t *testing.T) {
+	testaid.Long(t, "Redis takes seconds to free its replication backlog")
 	r := setUpReplicated(t)
 	r.follow(r.other, r.server)
 	r.wantVote("a replica has attached")

@@ -16,6 +16,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/soak"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )
@@ -118,6 +119,7 @@ func (rs *redisServers) clean() {
 // TestSoakRequestsForAGrant: what a grant costs each node does not depend on how many
 // wait. A request is a frame or a script call.
 func TestSoakRequestsForAGrant(t *testing.T) { // not beside others, which would starve it
+	testaid.Long(t, "it measures, so it needs the processors for itself")
 	crowds := []int{32, 128}
 	if soak.On() {
 		crowds = []int{32, 128, 512, 2048}
@@ -358,6 +360,7 @@ func TestAWaiterOnAMinority(t *testing.T) {
 // subscription, no goroutine.
 // Faults: B96.
 func TestWaitersLeaveNothingAtScale(t *testing.T) {
+	testaid.Long(t, "it counts goroutines, so it waits alone for subscriptions to end")
 	names := scaled(200, 5000)
 	rs := start(t, 5)
 	holder, lk := rs.open(nil), rs.open(nil)
