@@ -43,13 +43,13 @@ type subject struct {
 	url, addr string
 	setTime   func(time.Time)
 	restart   func() error
-	state     func(*world) map[string]stored
+	state     func(*comparison) map[string]stored
 	// embedded servers are never replicas.
 	embedded bool
 }
 
-// world is a server and the model that should be equal to it.
-type world struct {
+// comparison is a server and the model that should be equal to it.
+type comparison struct {
 	t       *testing.T
 	rnd     *rand.Rand
 	raw     rueidis.Client
@@ -76,7 +76,7 @@ type world struct {
 	// crowded is while all want the same name, and nothing else goes wrong.
 	crowded  bool
 	ears     map[string]*ear
-	branches map[string]int // of lines and readers
+	branches map[string]int // of queues and readers
 
 	// called is the last call that was compared, before the state that it found.
 	called *protocol.Call
@@ -117,7 +117,7 @@ func runOnServer(t *testing.T, program string) {
 	args := []string{"--appendonly", "yes", "--appendfsync", "no", "--auto-aof-rewrite-percentage", "0"} // or it is never durable
 	server := fixture.StartServer(t, redisserver.Options{Program: program, Args: args, Clock: clock})
 	run(t, subject{
-		url: server.URL(), addr: server.Addr(), state: (*world).serverState,
+		url: server.URL(), addr: server.Addr(), state: (*comparison).serverState,
 		setTime: func(to time.Time) { clock.Jump(to.Sub(clock.Now())) },
 		restart: func() error { return errors.Join(server.Kill(), server.Restart(t.Context())) },
 	})
@@ -132,7 +132,7 @@ func TestDifferentialEmbeddedServer(t *testing.T) {
 	t.Cleanup(func() { server.Close() })
 	run(t, subject{
 		url: server.URL(), addr: server.Addr(), embedded: true,
-		state:   func(*world) map[string]stored { return embeddedState(server.Data()) },
+		state:   func(*comparison) map[string]stored { return embeddedState(server.Data()) },
 		setTime: server.SetTime, restart: func() error { return server.Restart(false) },
 	})
 }
@@ -198,7 +198,7 @@ func run(t *testing.T, s subject) {
 	t.Logf("REDLOCK_SEED=%d", seed)
 
 	raw, n := connect(t, s.url, s.addr)
-	w := &world{
+	w := &comparison{
 		//lint:ignore SA1019 New is released, so it must keep working.
 		t: t, rnd: rand.New(rand.NewPCG(seed, 0)), raw: raw, node: n, relayed: redisnode.New(usersConn{raw}, s.addr),
 		subject: s, now: time.Now().UnixMilli() * 1000,
@@ -224,7 +224,7 @@ func run(t *testing.T, s subject) {
 			w.meddle()
 		}
 		if w.rnd.IntN(6) == 0 {
-			w.meddleWithLine()
+			w.meddleWithQueue()
 		}
 		if w.rnd.IntN(10) == 0 {
 			w.toggleEar()
@@ -238,7 +238,7 @@ func run(t *testing.T, s subject) {
 		w.batch()
 		w.compareState()
 		if w.rnd.IntN(4) == 0 {
-			w.compareLine(pick(w.rnd, names...))
+			w.compareQueue(pick(w.rnd, names...))
 			w.compareRecords()
 		}
 	}
@@ -246,7 +246,7 @@ func run(t *testing.T, s subject) {
 }
 
 // report prints how often everything occurred; what never did was not tested.
-func (w *world) report() {
+func (w *comparison) report() {
 	for _, count := range []map[string]int{w.answers, w.branches, w.watches, w.configured} {
 		for _, key := range slices.Sorted(maps.Keys(count)) {
 			w.t.Logf("%7d %s", count[key], key)
@@ -270,7 +270,7 @@ var codes = map[protocol.Kind]string{
 }
 
 // missing is what has not occurred so far.
-func (w *world) missing() (missing []string) {
+func (w *comparison) missing() (missing []string) {
 	want := func(occurred bool, what string) {
 		if !occurred {
 			missing = append(missing, what)
@@ -292,7 +292,7 @@ func (w *world) missing() (missing []string) {
 	want(len(w.configured) == 9, "all that comes of configure")
 	want(len(w.watches) == 11, "all that comes of watches")
 	want(w.embedded || w.promotions > 0, "a promotion")
-	want(w.embedded || w.freed > 0, "a backlog that is freed")
+	want(w.embedded || w.freed > 0, "a replication backlog that is freed")
 	return missing
 }
 
@@ -300,7 +300,7 @@ func coverageKey(kind protocol.Kind, code protocol.Code) string {
 	return kind.String() + ": " + code.String()
 }
 
-func (w *world) do(args ...string) rueidis.RedisMessage {
+func (w *comparison) do(args ...string) rueidis.RedisMessage {
 	w.t.Helper()
 	for try := 1; ; try++ {
 		m, err := w.raw.Do(context.Background(), w.raw.B().Arbitrary(args...).Build()).ToMessage()
@@ -313,7 +313,7 @@ func (w *world) do(args ...string) rueidis.RedisMessage {
 	}
 }
 
-func (w *world) text(args ...string) string {
+func (w *comparison) text(args ...string) string {
 	m := w.do(args...)
 	s, _ := m.ToString()
 	return s
@@ -337,12 +337,12 @@ var (
 var usualConf = protocol.Conf{Epoch: 1, Protocol: protocol.Version, N: 3, Q: 2, MaxTTL: maxTTL, Members: "m"}
 
 // hello introduces the client with a conf that usually is the last one.
-func (w *world) hello() {
+func (w *comparison) hello() {
 	w.keys.Namespace = "redlock"
 	w.introduce(pick(w.rnd, protocol.IntentCheck, protocol.IntentCheck, protocol.IntentReadOnly, protocol.IntentDeclareNew, protocol.IntentDeclareNew, protocol.IntentDataLost, protocol.IntentClockJumped, protocol.IntentConfirmDurable, protocol.IntentMarkDurable, protocol.IntentMarkDurable, protocol.IntentUnmarkDurable, protocol.IntentUpgrade))
 }
 
-func (w *world) introduce(intent protocol.Intent) {
+func (w *comparison) introduce(intent protocol.Intent) {
 	conf := usualConf
 	conf.Epoch = pick[uint64](w.rnd, 1, 1, 2) // which is no difference
 	conf.N = pick(w.rnd, 3, 3, 3, 3, 5)
@@ -383,29 +383,29 @@ func (w *world) introduce(intent protocol.Intent) {
 }
 
 // declare makes the server vote.
-func (w *world) declare() {
+func (w *comparison) declare() {
 	w.delete(w.keys.Guard())
 	w.introduce(protocol.IntentDeclareNew)
 }
 
-// watch sends a random claim, and compares what comes of it.
-func (w *world) watch() {
+// watch sends a random watch, and compares what comes of it.
+func (w *comparison) watch() {
 	if w.shown == w.guard && w.rnd.IntN(5) > 0 {
 		w.introduce(pick(w.rnd, protocol.IntentDataLost, protocol.IntentClockJumped))
 	}
-	claim := protocol.Watch{
+	watch := protocol.Watch{
 		Keys: w.keys, Guard: pick(w.rnd, w.shown, w.shown, w.shown, w.shown, w.guard, "x"), Credit: pick[int64](w.rnd, 0, 500, 999, 1000, 5000, 5000),
 		Lift: w.rnd.IntN(4) > 0, Need: 1000, Conf: usualConf.String(), Floor: uint64(w.rnd.IntN(2000)), ByClock: w.rnd.IntN(3) > 0,
 	}
-	got, err := w.node.Watch(w.t.Context(), claim)
+	got, err := w.node.Watch(w.t.Context(), watch)
 	if err != nil {
 		w.t.Fatalf("watch: %v", err)
 	}
-	if want := w.model.Watch(claim, got.Time); got != want {
-		w.t.Fatalf("watch %+v\nserver %+v\n model %+v", claim, got, want)
+	if want := w.model.Watch(watch, got.Time); got != want {
+		w.t.Fatalf("watch %+v\nserver %+v\n model %+v", watch, got, want)
 	}
 	w.watches[fmt.Sprintf("known %v, lifted %v", got.Known, got.Lifted)]++
-	if claim.Lift && got.Known && !got.Lifted && got.Credit >= claim.Need {
+	if watch.Lift && got.Known && !got.Lifted && got.Credit >= watch.Need {
 		w.configured["no lift of a fenced node"]++
 	}
 	if got.Lifted {
@@ -418,7 +418,7 @@ func (w *world) watch() {
 }
 
 // configure compares what comes of a random change of configuration.
-func (w *world) configure() {
+func (w *comparison) configure() {
 	if w.rnd.IntN(3) == 0 {
 		w.introduce(protocol.IntentDataLost)
 	}
@@ -443,7 +443,7 @@ func (w *world) configure() {
 }
 
 // askTokens compares the largest number given out.
-func (w *world) askTokens() {
+func (w *comparison) askTokens() {
 	ask := protocol.Tokens{Keys: w.keys, Guard: pick(w.rnd, w.guard, w.guard, w.guard, w.shown, w.shown, "x")}
 	tokens, err := w.node.Tokens(w.t.Context(), ask)
 	if err != nil {
@@ -456,7 +456,7 @@ func (w *world) askTokens() {
 }
 
 // replicate has the model say of its replication what the server does.
-func (w *world) replicate() {
+func (w *comparison) replicate() {
 	received, err := strconv.ParseInt(w.info("stats", "total_net_repl_input_bytes"), 10, 64)
 	if err != nil {
 		w.t.Fatal(err)
@@ -464,10 +464,10 @@ func (w *world) replicate() {
 	w.model.SetReplication(w.info("replication", "master_replid"), w.info("replication", "master_replid2"), received)
 }
 
-func (w *world) runID() string { return w.info("server", "run_id") }
+func (w *comparison) runID() string { return w.info("server", "run_id") }
 
 // info is one field of what the server says of itself.
-func (w *world) info(section, field string) string {
+func (w *comparison) info(section, field string) string {
 	for _, line := range strings.Split(w.text("INFO", section), "\r\n") {
 		if value, ok := strings.CutPrefix(line, field+":"); ok {
 			return value
@@ -479,7 +479,7 @@ func (w *world) info(section, field string) string {
 
 // advance moves the server's clock. Valkey reads it once a millisecond, and counts the
 // microseconds between by itself.
-func (w *world) advance(ticks int) {
+func (w *comparison) advance(ticks int) {
 	w.now += int64(ticks) * tick.Microseconds()
 	w.setTime(time.UnixMicro(w.now))
 	w.model.Sweep(w.now)

@@ -40,7 +40,7 @@ func TestMarkRemovedWithoutALog(t *testing.T) {
 }
 
 // A durable server is started without its log, on a snapshot, and gets a new log before
-// anybody looks. Its data are those of the snapshot, so it sits out a quarantine.
+// anybody looks. Its data are those of the snapshot, so it is quarantined.
 func TestDurableNodeFromASnapshot(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -10,8 +10,8 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-// A crowd finds a blank node that is out of memory. All sit out the same quarantine, and the
-// largest claim counts.
+// A crowd finds a blank node that is out of memory. All join the same quarantine, and the
+// largest credit counts.
 func TestCrowdGreetsAtOnce(t *testing.T) {
 	f := setUp(t)
 	f.do("FLUSHALL")

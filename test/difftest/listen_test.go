@@ -94,7 +94,7 @@ func TestADeafClientIsPassedOver(t *testing.T) {
 	f.want(protocol.Held, waitFor("x", waiterA, 1))
 	f.want(protocol.Done, op(protocol.Release, idB))
 	if f.want(protocol.Granted, acquire(idB, 1000)).Queued {
-		t.Error("it still stands in line")
+		t.Error("it still waits in the queue")
 	}
 }
 
@@ -132,7 +132,7 @@ func TestReleaseBesideAKeyOfAnotherType(t *testing.T) {
 }
 
 // Where memory is short nobody enters, but waiters are still woken.
-func TestOutOfMemoryInLine(t *testing.T) {
+func TestOutOfMemoryInTheQueue(t *testing.T) {
 	f := setUp(t)
 	l := listen(f, f.node)
 	f.want(protocol.Granted, acquire(idB, 1000))

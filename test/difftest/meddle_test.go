@@ -16,7 +16,7 @@ import (
 // values are what other clients, operators and bugs may leave in a lease key:
 // leases with odd deadlines, near misses of leases, foreign values. An extension or a release
 // reads no further than its own id and one digit, so what is wrong behind that has another id.
-func (w *world) value() string {
+func (w *comparison) value() string {
 	id := pick(w.rnd, ids...)
 	return pick(w.rnd,
 		id+":5", id+":5 somebody else", id+":007 zeros", "~broken "+id+":5", "~broken "+id+":9 owner", id+":5 ",
@@ -27,7 +27,7 @@ func (w *world) value() string {
 }
 
 // meddle does to both what no call of ours does.
-func (w *world) meddle() {
+func (w *comparison) meddle() {
 	if w.rnd.IntN(600) == 0 {
 		w.do("FLUSHALL") // it may come back with what it had
 		if err := w.restart(); err != nil {
@@ -80,7 +80,7 @@ func (w *world) meddle() {
 	}
 }
 
-func (w *world) setForeign(key, text string) {
+func (w *comparison) setForeign(key, text string) {
 	sum := sha1.Sum([]byte(text))
 	w.foreign[nodemodel.HolderOf(text)] = hex.EncodeToString(sum[:])
 	// Below, above and far above what a lease may have; none.
@@ -88,7 +88,7 @@ func (w *world) setForeign(key, text string) {
 	w.set(key, text, ttl)
 }
 
-func (w *world) spoilCounters() {
+func (w *comparison) spoilCounters() {
 	counters := w.keys.Counters()
 	w.delete(counters)
 	switch w.rnd.IntN(4) {
@@ -106,7 +106,7 @@ var anothersGuard = protocol.Guard{Life: "another", Conf: usualConf.String()}.St
 
 // spoilGuard stores a guard that is none, one of protocol 1, or one of another process: data
 // that came from elsewhere.
-func (w *world) spoilGuard() {
+func (w *comparison) spoilGuard() {
 	life, conf, former := w.model.Life(), usualConf.String(), usualConf
 	former.Protocol = protocol.Version1
 	w.shown = pick(w.rnd, "junk", "", anothersGuard, anothersGuard, "quarantine:x", "quarantine:x|-",
@@ -122,7 +122,7 @@ func (w *world) spoilGuard() {
 }
 
 // promote makes the server a replica of nothing, and a master again.
-func (w *world) promote() {
+func (w *comparison) promote() {
 	// An embedded server is never a replica, and one that was is never durable.
 	if w.embedded || w.standings[protocol.StandingDurable] < 3 {
 		return
@@ -139,7 +139,7 @@ func (w *world) promote() {
 }
 
 // freeBacklog has the server do what it does when it has had no replica for long.
-func (w *world) freeBacklog() {
+func (w *comparison) freeBacklog() {
 	w.do("CONFIG", "SET", "repl-backlog-ttl", "1")
 	w.advance(int(3 * time.Second / tick))
 	await.True(w.t, 20*time.Second, "the server frees its replication backlog", func() bool {
@@ -153,7 +153,7 @@ func (w *world) freeBacklog() {
 
 // restartDurable gives the server, marked as durable, the guard of another
 // process.
-func (w *world) restartDurable() {
+func (w *comparison) restartDurable() {
 	w.declare()
 	w.introduce(protocol.IntentMarkDurable)
 	w.set(w.keys.Process(), "another another 0 1", 0)
@@ -164,7 +164,7 @@ func (w *world) restartDurable() {
 
 // switchLog has the server write no log for a while. After that it is not durable before it
 // starts anew.
-func (w *world) switchLog() {
+func (w *comparison) switchLog() {
 	if w.embedded || w.unlogged > 0 || w.standings[protocol.StandingDurable] < 3 {
 		return
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // batch sends a random call.
-func (w *world) batch() {
+func (w *comparison) batch() {
 	call := &protocol.Call{Keys: w.keys, Guard: w.guard, MaxTTL: maxTTL, Durable: w.rnd.IntN(8) == 0}
 	call.Evictions = !call.Durable && w.rnd.IntN(8) == 0
 	if w.rnd.IntN(10) == 0 {
@@ -31,7 +31,7 @@ func (w *world) batch() {
 }
 
 // handOver sends a lone release of the holder, for which the script has a way of its own.
-func (w *world) handOver() {
+func (w *comparison) handOver() {
 	op := w.op()
 	op.Kind, op.Mode, op.ID = protocol.Release, protocol.Exclusive, w.holder(op.Name)
 	a := w.compare(&protocol.Call{Keys: w.keys, Guard: w.guard, MaxTTL: maxTTL, Ops: []protocol.Op{op}})[0]
@@ -39,7 +39,7 @@ func (w *world) handOver() {
 }
 
 // compare sends a call to both and compares the replies and the wakes.
-func (w *world) compare(call *protocol.Call) []protocol.Answer {
+func (w *comparison) compare(call *protocol.Call) []protocol.Answer {
 	if w.flushed { // a frame would overtake the script that has to be loaded
 		call.Ops = append(slices.DeleteFunc(call.Ops, nodemodel.Plain), inspect())
 		w.flushed = false
@@ -66,7 +66,7 @@ func (w *world) compare(call *protocol.Call) []protocol.Answer {
 }
 
 // compareRecords compares all pages of kept names.
-func (w *world) compareRecords() {
+func (w *comparison) compareRecords() {
 	for scan := (protocol.Scan{Keys: w.keys, Kept: true, Count: 1 + w.rnd.IntN(4)}); ; {
 		got, err := w.node.Scan(w.t.Context(), scan)
 		if want := w.model.Scan(scan, w.now); err != nil || !reflect.DeepEqual(got, want) {
@@ -79,7 +79,7 @@ func (w *world) compareRecords() {
 	}
 }
 
-func (w *world) sameAnswer(got, want protocol.Answer) bool {
+func (w *comparison) sameAnswer(got, want protocol.Answer) bool {
 	if want.Code == protocol.Foreign {
 		want.Holder = w.foreign[want.Holder]
 	}
@@ -90,7 +90,7 @@ func (w *world) sameAnswer(got, want protocol.Answer) bool {
 }
 
 // op sets all fields, because a kind must ignore those that do not name it.
-func (w *world) op() protocol.Op {
+func (w *comparison) op() protocol.Op {
 	op := protocol.Op{
 		Kind: protocol.Kind(1 + w.rnd.IntN(int(protocol.Enter))), Name: pick(w.rnd, names...), ID: pick(w.rnd, ids...),
 		NewID: pick(w.rnd, ids...), Owner: pick(w.rnd, owners...), Mode: pick(w.rnd, protocol.Exclusive, protocol.Shared),
@@ -128,7 +128,7 @@ func (w *world) op() protocol.Op {
 }
 
 // holder is a lease that has the name, or any.
-func (w *world) holder(name string) string {
+func (w *comparison) holder(name string) string {
 	v, _ := w.model.Get(w.keys.Lease(name), w.now)
 	if readers := w.model.Scores(w.keys.Readers(name)); v.Text == protocol.SharedHolder && readers != nil {
 		return pick(w.rnd, slices.Sorted(maps.Keys(readers))...)
@@ -140,7 +140,7 @@ func (w *world) holder(name string) string {
 }
 
 // noteBranches counts the cases that show in an answer.
-func (w *world) noteBranches(op protocol.Op, a protocol.Answer) {
+func (w *comparison) noteBranches(op protocol.Op, a protocol.Answer) {
 	w.answers[coverageKey(op.Kind, a.Code)]++
 	frame, broke := op.Kind == protocol.Acquire, op.Kind == protocol.Break && a.Code == protocol.Done
 	w.note("stands behind another", a.Ahead > 0)
@@ -148,7 +148,7 @@ func (w *world) noteBranches(op protocol.Op, a protocol.Answer) {
 	w.note("a client that had lapsed", a.Lapsed)
 	w.note("several readers", a.Readers > 1)
 	w.note("a reader behind a writer", frame && op.Mode == protocol.Shared && a.Queued)
-	w.note("a frame that finds a line", frame && op.Mode == protocol.Exclusive && a.Queued)
+	w.note("a frame that finds a queue", frame && op.Mode == protocol.Exclusive && a.Queued)
 	w.note("a frame for a kept name", a.Kept)
 	w.note("a kept name as holder", a.Holder == protocol.KeptHolder)
 	w.note("former readers as holder", a.Holder == protocol.SharedHolderV1)
@@ -158,7 +158,7 @@ func (w *world) noteBranches(op protocol.Op, a protocol.Answer) {
 }
 
 // note counts a case that has to occur at least once.
-func (w *world) note(branch string, occurred bool) {
+func (w *comparison) note(branch string, occurred bool) {
 	n := w.branches[branch]
 	if occurred {
 		n++

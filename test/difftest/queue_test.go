@@ -40,7 +40,7 @@ type ear struct {
 // sentinel is published behind the wakes of a call: when it is heard, they all were.
 const sentinel = "0 0 sentinel"
 
-func (w *world) listen(client string) {
+func (w *comparison) listen(client string) {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	e := &ear{wakes: make(chan protocol.Wake, 100)}
 	ready := make(chan struct{})
@@ -62,7 +62,7 @@ func (w *world) listen(client string) {
 }
 
 // deafen ends the connection over which the client listens.
-func (w *world) deafen(client string) {
+func (w *comparison) deafen(client string) {
 	w.ears[client].hangUp()
 	delete(w.ears, client)
 	w.model.Listen(client, false)
@@ -78,7 +78,7 @@ func (w *world) deafen(client string) {
 }
 
 // crowd begins, or ends, a time when all want the same name of a node in order.
-func (w *world) crowd() {
+func (w *comparison) crowd() {
 	if w.crowded = !w.crowded; !w.crowded {
 		return
 	}
@@ -88,7 +88,7 @@ func (w *world) crowd() {
 }
 
 // toggleEar has a client listen, or more rarely listen no more.
-func (w *world) toggleEar() {
+func (w *comparison) toggleEar() {
 	client := pick(w.rnd, clientA, clientB)
 	if w.ears[client] == nil {
 		w.listen(client)
@@ -98,7 +98,7 @@ func (w *world) toggleEar() {
 }
 
 // deafenAll ends all connections that listen.
-func (w *world) deafenAll() {
+func (w *comparison) deafenAll() {
 	for client, e := range w.ears {
 		e.hangUp()
 		delete(w.ears, client)
@@ -106,7 +106,7 @@ func (w *world) deafenAll() {
 }
 
 // heard returns what has been published, by client.
-func (w *world) heard() map[string][]protocol.Wake {
+func (w *comparison) heard() map[string][]protocol.Wake {
 	got := map[string][]protocol.Wake{}
 	for client, e := range w.ears {
 		w.do("PUBLISH", w.keys.Channel(client), sentinel)
@@ -125,7 +125,7 @@ func (w *world) heard() map[string][]protocol.Wake {
 }
 
 // compareWakes compares what was published with what the model says.
-func (w *world) compareWakes() {
+func (w *comparison) compareWakes() {
 	got, want := w.heard(), map[string][]protocol.Wake{}
 	for _, p := range w.model.TakeWakes() {
 		want[p.Client] = append(want[p.Client], p)
@@ -136,8 +136,8 @@ func (w *world) compareWakes() {
 	}
 }
 
-// meddleWithLine leaves in the other keys of a name what no operation does.
-func (w *world) meddleWithLine() {
+// meddleWithQueue leaves in the other keys of a name what no operation does.
+func (w *comparison) meddleWithQueue() {
 	name := pick(w.rnd, names[0], pick(w.rnd, names...))
 	set := pick(w.rnd, w.keys.Queue(name), w.keys.Readers(name), w.keys.ReadersV1(name), w.keys.Clients())
 	someTime := uint64(w.now/1000 + pick[int64](w.rnd, -1, 200, 10_000))
@@ -163,15 +163,15 @@ func (w *world) meddleWithLine() {
 	}
 }
 
-// compareLine compares what the node and the model tell of a line.
-func (w *world) compareLine(name string) {
+// compareQueue compares what the node and the model tell of a queue.
+func (w *comparison) compareQueue(name string) {
 	ask := protocol.Line{Keys: w.keys, Name: name, Most: w.rnd.IntN(4)}
 	got, err := w.node.Line(w.t.Context(), ask)
 	if err != nil && strings.Contains(err.Error(), "WRONGTYPE") {
 		return // a key of another type
 	}
 	if want := w.model.Line(ask, w.now); err != nil || !reflect.DeepEqual(got, want) {
-		w.fail("told of the line: server %+v, model %+v, %v", got, want, err)
+		w.fail("told of the queue: server %+v, model %+v, %v", got, want, err)
 	}
-	w.note("several told of a line", len(got.First) > 1)
+	w.note("several told of a queue", len(got.First) > 1)
 }

@@ -86,8 +86,8 @@ func (r replicated) votes() bool {
 	return reply.Guard == r.guard && g.Life == reply.Life && g.Nonce == ""
 }
 
-// sitOut ends the quarantine that the node has to be in.
-func (r replicated) sitOut(why string) {
+// passQuarantine ends the quarantine that the node has to be in.
+func (r replicated) passQuarantine(why string) {
 	r.t.Helper()
 	if r.votes() {
 		r.t.Fatalf("%s: it votes before anybody has looked", why)
@@ -127,13 +127,13 @@ func TestSnapshotOfAMasterWithAReplica(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.raw, r.node = connect(t, r.server.URL(), r.server.Addr())
-	r.sitOut("restarted")
+	r.passQuarantine("restarted")
 	if info := r.do("INFO", "replication"); strings.Contains(info, "master_replid2:0000000000") {
 		t.Fatalf("it was to look promoted: %s", info)
 	}
-	r.wantVote("sat it out")
+	r.wantVote("the quarantine is over")
 	r.forget()
-	r.wantVote("freed its backlog")
+	r.wantVote("freed its replication backlog")
 }
 
 // The same master takes the node's place twice, and each time the node comes back with the
@@ -148,7 +148,7 @@ func TestPromotionThatNobodySaw(t *testing.T) {
 		r.follow(r.server, r.other)
 		r.promote(r.server)
 		r.forget()
-		r.sitOut("promoted")
-		r.wantVote("sat it out")
+		r.passQuarantine("promoted")
+		r.wantVote("the quarantine is over")
 	}
 }

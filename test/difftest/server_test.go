@@ -143,7 +143,7 @@ func op(kind protocol.Kind, id string) protocol.Op {
 	return protocol.Op{Kind: kind, Name: "x", ID: id, TTL: 1000}
 }
 
-// waitFor has a writer of clientA stand in line for the name.
+// waitFor has a writer of clientA wait in the queue for the name.
 func waitFor(name, waiter string, ticket uint64) protocol.Op {
 	return protocol.Op{Kind: protocol.Enter, Name: name, Place: protocol.Place{Waiter: waiter, Client: clientA}.String(), Ticket: ticket}
 }
@@ -386,7 +386,7 @@ func TestOutOfMemory(t *testing.T) {
 }
 
 // Without memory the server refuses new leases. Those that exist are extended, handed over and
-// released, alone or shared, and a waiter leaves the line.
+// released, alone or shared, and a waiter leaves the queue.
 func TestLeasesThatExistOutOfMemory(t *testing.T) {
 	const idC, idD = "cccccccccccccccccccccccccccccccc", "dddddddddddddddddddddddddddddddd"
 	f := setUp(t)
@@ -567,7 +567,7 @@ func TestDatabase(t *testing.T) {
 	f.want(protocol.Granted, acquire(idB, 1000))
 }
 
-// writersKey is where the scripts repeat the writers of a line.
+// writersKey is where the scripts repeat the writers of a queue.
 func writersKey(k protocol.Keyspace, name string) string {
 	return k.Namespace + ":{" + name + "}:writers"
 }

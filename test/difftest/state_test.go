@@ -32,7 +32,7 @@ for _, key in ipairs(redis.call('KEYS', '*')) do
 end
 return all`)
 
-func (w *world) serverState() map[string]stored {
+func (w *comparison) serverState() map[string]stored {
 	keys, err := dump.Exec(w.t.Context(), w.raw, nil, nil).ToArray()
 	if err != nil {
 		w.t.Fatal(err)
@@ -77,7 +77,7 @@ func embeddedState(db *miniredis.RedisDB) map[string]stored {
 	return all
 }
 
-func (w *world) modelState() map[string]stored {
+func (w *comparison) modelState() map[string]stored {
 	all := map[string]stored{}
 	for _, key := range w.model.Keys(w.now) {
 		s, end := stored{kind: "hash", left: -1, fields: w.model.Fields(key)}, w.model.End(key)
@@ -98,14 +98,14 @@ func (w *world) modelState() map[string]stored {
 }
 
 // compareState compares all keys. The model needs no index of writers, so that is compared
-// with the server's own line.
-func (w *world) compareState() {
+// with the server's own queue.
+func (w *comparison) compareState() {
 	got, want := w.state(w), w.modelState()
 	for _, name := range names {
-		line, index := got[w.keys.Queue(name)], got[writersKey(w.keys, name)]
-		for member, ticket := range line.fields {
-			if isWriter(member) && (index.fields[member] != ticket || index.left != line.left) {
-				w.fail("line %#v, its writers %#v", line, index)
+		queue, index := got[w.keys.Queue(name)], got[writersKey(w.keys, name)]
+		for member, ticket := range queue.fields {
+			if isWriter(member) && (index.fields[member] != ticket || index.left != queue.left) {
+				w.fail("queue %#v, its writers %#v", queue, index)
 			}
 		}
 		delete(got, writersKey(w.keys, name))
@@ -125,7 +125,7 @@ func isWriter(member string) bool {
 }
 
 // fail ends the test, and shows the last call with the state that it found.
-func (w *world) fail(format string, args ...any) {
+func (w *comparison) fail(format string, args ...any) {
 	w.t.Helper()
 	w.t.Errorf(format, args...)
 	w.t.Logf("at %d ms, %+v, guard %q", w.now/1000, w.called.Keys, w.called.Guard)
@@ -137,13 +137,13 @@ func (w *world) fail(format string, args ...any) {
 
 // The following change the server and the model alike.
 
-func (w *world) delete(key string) {
+func (w *comparison) delete(key string) {
 	w.do("DEL", key)
 	w.model.Delete(key)
 }
 
 // set stores a string for ttl milliseconds, or for ever if that is 0.
-func (w *world) set(key, text string, ttl int64) {
+func (w *comparison) set(key, text string, ttl int64) {
 	if ttl == 0 {
 		w.do("SET", key, text)
 		w.do("PERSIST", key) // miniredis keeps the end of a frame that came too late
@@ -155,7 +155,7 @@ func (w *world) set(key, text string, ttl int64) {
 }
 
 // setHash stores a hash of one field, for a while.
-func (w *world) setHash(key, field, text string) {
+func (w *comparison) setHash(key, field, text string) {
 	w.delete(key)
 	w.do("HSET", key, field, text)
 	w.do("PEXPIRE", key, "300")
@@ -163,7 +163,7 @@ func (w *world) setHash(key, field, text string) {
 	w.model.SetEnd(key, w.now/1000+300)
 }
 
-func (w *world) setScore(key, member string, score uint64) {
+func (w *comparison) setScore(key, member string, score uint64) {
 	if w.model.Scores(key) == nil {
 		w.delete(key)
 	}

@@ -17,12 +17,12 @@ func TestEveryNumberOfNodes(t *testing.T) {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
 			rs := start(t, n)
-			events := &log{}
+			events := &eventLog{}
 			a, b := rs.open(&redlock.Options{Observer: events.observe}), rs.open(nil)
-			l := take(t, a, "x", &redlock.AcquireOptions{TTL: 2 * time.Second, Owner: "a"})
-			rs.reached("x", rs.All()...)
+			l := mustAcquire(t, a, "x", &redlock.AcquireOptions{TTL: 2 * time.Second, Owner: "a"})
+			rs.awaitLease("x", rs.All()...)
 			_, err := b.TryAcquire(t.Context(), "x", nil)
-			is(t, err, []error{redlock.ErrHeld}, redlock.ErrNoQuorum)
+			wantErrors(t, err, []error{redlock.ErrHeld}, redlock.ErrNoQuorum)
 			events.await(t, redlock.EventExtended, "x", 0)
 			if err := l.Context().Err(); err != nil {
 				t.Errorf("the context of a renewed lease: %v", err)
@@ -32,7 +32,7 @@ func TestEveryNumberOfNodes(t *testing.T) {
 				t.Errorf("inspect: %+v, %v, want token %d", status, err, l.Token())
 			}
 			release(t, l)
-			rs.empty(rs.All()...)
+			rs.awaitNoLeases(rs.All()...)
 			if cause := context.Cause(l.Context()); cause != redlock.ErrReleased {
 				t.Errorf("cause %v after release", cause)
 			}
@@ -61,14 +61,14 @@ func TestTokensOnlyGrow(t *testing.T) {
 				// agreement in two rounds.
 				rs.setCounter(round*3%n, "x", max(uint64(last), uint64(time.Now().UnixMicro()))+1_000_000)
 				rs.occupy("x", "e", time.Minute, away...)
-				l := take(t, clients[round%len(clients)], "x", nil)
+				l := mustAcquire(t, clients[round%len(clients)], "x", nil)
 				if l.Token() <= last {
 					t.Errorf("round %d: token %d after %d", round, l.Token(), last)
 				}
 				last = l.Token()
 				release(t, l)
 				rs.forget("x", away...)
-				rs.empty(rs.All()...)
+				rs.awaitNoLeases(rs.All()...)
 			}
 		})
 	}

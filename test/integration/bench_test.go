@@ -85,7 +85,7 @@ func BenchmarkFrozen(b *testing.B) {
 			const turns, perTurn = 6, 1500
 			rs := start(b, 5)
 			lk := openAsIs(b, rs.URLs(), &redlock.Options{})
-			warm(b, lk)
+			warmUp(b, lk)
 			cycle(b, lk, c, perTurn)
 			var healthy, frozen sample
 			b.ResetTimer()
@@ -120,7 +120,7 @@ func BenchmarkSolo(b *testing.B) {
 		for _, c := range []int{1, 16, 128} {
 			b.Run(fmt.Sprintf("nodes=%d/c=%d", nodes, c), func(b *testing.B) {
 				lk := openAsIs(b, start(b, nodes).URLs(), &redlock.Options{})
-				warm(b, lk)
+				warmUp(b, lk)
 				b.ReportAllocs()
 				b.ResetTimer()
 				s := cycle(b, lk, c, b.N)
@@ -135,7 +135,7 @@ func BenchmarkSolo(b *testing.B) {
 // BenchmarkHeld is the memory that a lease on five nodes keeps alive while it is held.
 func BenchmarkHeld(b *testing.B) {
 	lk := openAsIs(b, start(b, 5).URLs(), &redlock.Options{})
-	warm(b, lk)
+	warmUp(b, lk)
 	before := liveBytes()
 	held := 0
 	for b.Loop() {

@@ -17,7 +17,7 @@ import (
 	"example.com/redlock/test/internal/fixture"
 )
 
-var bestEffort = &redlock.Options{BestEffort: true, NodeTimeout: generous}
+var bestEffort = &redlock.Options{BestEffort: true, NodeTimeout: nodeTimeout}
 
 // plainMiniredis is miniredis as an application's tests have it. Its keys expire only because
 // this moves its clock.
@@ -74,11 +74,11 @@ func TestRefusalsNameBestEffort(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			urls := []string{url(t)}
-			_, err := openBlank(t, urls, &redlock.Options{NodeTimeout: generous}).Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: answerTime})
+			_, err := openBlank(t, urls, &redlock.Options{NodeTimeout: nodeTimeout}).Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: answerTime})
 			if err == nil || !strings.Contains(err.Error(), "Options.BestEffort") || !strings.Contains(err.Error(), "two may hold") {
 				t.Errorf("checked: %v", err)
 			}
-			warm(t, openBlank(t, urls, bestEffort))
+			warmUp(t, openBlank(t, urls, bestEffort))
 		})
 	}
 }
@@ -90,7 +90,7 @@ func TestWhatBestEffortDoesNotCure(t *testing.T) {
 		backend.UnfitReplica:    serverURL("--replicaof", replicaOf(fixture.Deaf(t))),
 	} {
 		urls := []string{url(t)}
-		for _, o := range []*redlock.Options{{NodeTimeout: generous}, bestEffort} {
+		for _, o := range []*redlock.Options{{NodeTimeout: nodeTimeout}, bestEffort} {
 			_, err := openBlank(t, urls, o).Acquire(t.Context(), "x", nil)
 			if unfitFor(err) != reason || strings.Contains(err.Error(), "best effort") {
 				t.Errorf("want %s, best effort %v: %v", reason, o.BestEffort, err)
@@ -104,9 +104,9 @@ func TestBestEffortSendsNoInfo(t *testing.T) {
 	rs := start(t, 1)
 	monitor := rs.monitor(0)
 	lk := openBlank(t, rs.URLs(), bestEffort)
-	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: time.Hour, MinHold: time.Minute})
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: time.Hour, MinHold: time.Minute})
 	_, waited := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: 50 * time.Millisecond})
-	is(t, waited, []error{redlock.ErrHeld})
+	wantErrors(t, waited, []error{redlock.ErrHeld})
 	_, listed := lk.List(t.Context(), "")
 	_, examined := lk.Doctor(t.Context())
 	for _, err := range []error{l.Extend(t.Context()), listed, examined, lk.Break(t.Context(), "x", nil)} {
@@ -124,14 +124,14 @@ func TestBestEffortOutlastsAFlushAndARestart(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 1)
 	lk := openBlank(t, rs.URLs(), bestEffort)
-	before := take(t, lk, "x", nil)
+	before := mustAcquire(t, lk, "x", nil)
 	for _, lose := range []func(){func() { rs.Inject(fault.Flush, 0) }, func() { rs.Inject(fault.RestartEmpty, 0) }} {
 		lose()
-		after := take(t, lk, "x", nil)
+		after := mustAcquire(t, lk, "x", nil)
 		if after.Token() <= before.Token() || !after.TokenByClock() {
 			t.Errorf("token %d after %d, by clock %v", after.Token(), before.Token(), after.TokenByClock())
 		}
-		is(t, before.Extend(t.Context()), []error{redlock.ErrLost})
+		wantErrors(t, before.Extend(t.Context()), []error{redlock.ErrLost})
 		before = after
 	}
 }

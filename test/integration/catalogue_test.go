@@ -29,15 +29,15 @@ func TestACrashLoopCostsNoLease(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
 	lk := rs.open(shortOptions())
-	l := take(t, lk, "long", nil)
+	l := mustAcquire(t, lk, "long", nil)
 	guard := ""
 	for range 4 {
 		rs.Kill(0)
-		release(t, take(t, lk, "x", nil))
+		release(t, mustAcquire(t, lk, "x", nil))
 		rs.Restart(0)
-		release(t, take(t, lk, "x", nil))
+		release(t, mustAcquire(t, lk, "x", nil))
 		guard = rs.inQuarantine(0, guard)
-		release(t, take(t, lk, "x", nil))
+		release(t, mustAcquire(t, lk, "x", nil))
 	}
 	if err := l.Extend(t.Context()); err != nil {
 		t.Errorf("extend: %v", err)
@@ -54,9 +54,9 @@ func TestDeletedKeysLetNoRivalIn(t *testing.T) {
 	rs := start(t, 5)
 	lk, events := rs.observed(&redlock.Options{Quorum: 4})
 	rival := rs.open(&redlock.Options{Quorum: 4, TTL: time.Second})
-	warm(t, rival)
-	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
-	rs.reached("x", rs.All()...)
+	warmUp(t, rival)
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
+	rs.awaitLease("x", rs.All()...)
 	rs.forget("x", 4)
 	if err := l.Extend(t.Context()); err != nil {
 		t.Errorf("extend: %v", err)
@@ -65,15 +65,15 @@ func TestDeletedKeysLetNoRivalIn(t *testing.T) {
 	events.exactly(t, 1, redlock.EventVanished, "x")
 	release(t, l)
 
-	l = take(t, lk, "y", &redlock.AcquireOptions{TTL: longTTL, NoRenew: true})
-	rs.reached("y", rs.All()...)
+	l = mustAcquire(t, lk, "y", &redlock.AcquireOptions{TTL: longTTL, NoRenew: true})
+	rs.awaitLease("y", rs.All()...)
 	rs.forget("y", 4)    // as if it had been down: four are left
 	rs.forget("y", 2, 3) // 2q - N - 1
 	if got, err := rival.TryAcquire(t.Context(), "y", nil); err == nil {
 		t.Error("two holders")
 		release(t, got)
 	}
-	is(t, l.Extend(t.Context()), []error{redlock.ErrLost})
+	wantErrors(t, l.Extend(t.Context()), []error{redlock.ErrLost})
 	_ = l.Release(t.Context())
 }
 
@@ -83,13 +83,13 @@ func TestDeletedKeysLetNoRivalIn(t *testing.T) {
 func TestAnotherDatabaseIsNotLetIn(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
-	l := take(t, rs.open(nil), "x", nil)
+	l := mustAcquire(t, rs.open(nil), "x", nil)
 	var urls []string
 	for _, url := range rs.URLs() {
 		urls = append(urls, url+"/1")
 	}
 	_, err := openBlank(t, urls, shortOptions()).Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
-	is(t, err, []error{redlock.ErrQuarantined})
+	wantErrors(t, err, []error{redlock.ErrQuarantined})
 	if !strings.Contains(fmt.Sprint(err), "empty") {
 		t.Errorf("%v does not say that the nodes are blank", err)
 	}
@@ -121,10 +121,10 @@ func TestANodeIsDemotedAndComesBack(t *testing.T) {
 			o := shortOptions()
 			o.ConnectWait = 300 * time.Millisecond
 			lk := rs.open(o)
-			warm(t, lk)
+			warmUp(t, lk)
 			caughtUp(t, lk, 0)
 			demote(rs)
-			warm(t, lk)
+			warmUp(t, lk)
 			await.True(t, patience, "the node is unfit", func() bool {
 				s := lk.Nodes(t.Context())[0]
 				return errors.Is(s.Err, redlock.ErrUnfit) && strings.Contains(s.Err.Error(), "replica")
@@ -135,7 +135,7 @@ func TestANodeIsDemotedAndComesBack(t *testing.T) {
 			}
 			rs.Freeze(1)
 			_, err := lk.TryAcquire(t.Context(), "x", nil)
-			is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
+			wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
 			back := time.Now()
 			rs.Text(0, "REPLICAOF", "NO", "ONE")
 			await.True(t, patience, "its vote counts again", func() bool {
@@ -169,16 +169,16 @@ func TestARefusedWriteIsNoGrant(t *testing.T) {
 			t.Parallel()
 			rs := start(t, 3)
 			lk := rs.open(&redlock.Options{ConnectWait: 300 * time.Millisecond})
-			warm(t, lk)
+			warmUp(t, lk)
 			spoil(rs, 0)
-			warm(t, lk)
+			warmUp(t, lk)
 			spoil(rs, 1)
 			_, err := lk.TryAcquire(t.Context(), "x", nil)
-			is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
+			wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
 			if !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("%v does not say %s", err, want)
 			}
-			rs.empty(2)
+			rs.awaitNoLeases(2)
 		})
 	}
 }
@@ -190,13 +190,13 @@ func TestAFullServerHasNoVote(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
 	old := rs.open(nil)
-	l := take(t, old, "x", nil)
+	l := mustAcquire(t, old, "x", nil)
 	for i := range 2 {
 		rs.Text(i, "CONFIG", "SET", "maxclients", "1")
 	}
 	late := openBlank(t, rs.URLs(), &redlock.Options{ConnectWait: 300 * time.Millisecond})
 	_, err := late.TryAcquire(t.Context(), "y", nil)
-	is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
+	wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
 	if !strings.Contains(fmt.Sprint(err), "max number of clients") {
 		t.Errorf("%v does not say why", err)
 	}
@@ -204,7 +204,7 @@ func TestAFullServerHasNoVote(t *testing.T) {
 		t.Errorf("extend: %v", err)
 	}
 	rs.Text(0, "CONFIG", "SET", "maxclients", "100")
-	back(t, late)
+	awaitRecovery(t, late)
 	release(t, l)
 }
 
@@ -215,8 +215,8 @@ func TestServersThatCannotSaveSaySo(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3, "--enable-protected-configs", "yes")
 	lk := rs.open(&redlock.Options{ConnectWait: 300 * time.Millisecond})
-	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
-	rs.reached("x", rs.All()...)
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
+	rs.awaitLease("x", rs.All()...)
 	for i := range 3 {
 		dir, err := os.MkdirTemp("", "redlock-")
 		if err != nil {
@@ -233,21 +233,21 @@ func TestServersThatCannotSaveSaySo(t *testing.T) {
 		})
 	}
 	err := l.Release(t.Context())
-	is(t, err, []error{redlock.ErrNoQuorum})
+	wantErrors(t, err, []error{redlock.ErrNoQuorum})
 	told := fmt.Sprint(err)
 	if !redlock.MayBeHeld(err) || strings.Count(told, "MISCONF") < 2 || !strings.Contains(told, rs.Servers[0].Addr()) {
 		t.Errorf("it is not said where a key may remain, or why: %v", err)
 	}
 	_, err = lk.TryAcquire(t.Context(), "y", nil)
-	is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
+	wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
 	if !strings.Contains(fmt.Sprint(err), "MISCONF") {
 		t.Errorf("%v does not say why", err)
 	}
 	for i := range 3 {
 		rs.Text(i, "CONFIG", "SET", "save", "") // nor would it end otherwise
 	}
-	back(t, lk)
-	rs.empty(rs.All()...)
+	awaitRecovery(t, lk)
+	rs.awaitNoLeases(rs.All()...)
 }
 
 // TestNoIDIsUsedTwice, by one process or several.
@@ -255,17 +255,17 @@ func TestServersThatCannotSaveSaySo(t *testing.T) {
 func TestNoIDIsUsedTwice(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 1, "--appendonly", "yes", "--appendfsync", "no")
-	warm(t, rs.open(nil))
+	warmUp(t, rs.open(nil))
 	var others sync.WaitGroup
 	for range 2 {
 		_, out := rs.spawn(roleChurn)
-		others.Go(func() { line(t, out) })
+		others.Go(func() { readLine(t, out) })
 	}
 	others.Wait()
 	for range 10 {
 		lk := rs.open(nil)
 		for range 5 {
-			warm(t, lk)
+			warmUp(t, lk)
 		}
 	}
 	raw, err := os.ReadFile(aof(rs, 0))
@@ -304,7 +304,7 @@ func TestDataOfOthersUnderOurKeys(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
 	lk := rs.open(&redlock.Options{ConnectWait: 300 * time.Millisecond})
-	warm(t, lk)
+	warmUp(t, lk)
 	for i := range 3 {
 		_ = rs.Do(i, "RPUSH", key("list"), "data")
 		rs.Text(i, "SET", key("text"), "data")
@@ -312,7 +312,7 @@ func TestDataOfOthersUnderOurKeys(t *testing.T) {
 	patient := rs.open(&redlock.Options{ConnectWait: endless})
 	for _, name := range []string{"list", "text"} {
 		err := refusal(t, patient, name)
-		is(t, err, []error{redlock.ErrForeignKey}, redlock.ErrHeld)
+		wantErrors(t, err, []error{redlock.ErrForeignKey}, redlock.ErrHeld)
 	}
 	for i := range 3 {
 		if rs.Text(i, "LINDEX", key("list"), "0") != "data" || rs.Text(i, "GET", key("text")) != "data" {
@@ -325,7 +325,7 @@ func TestDataOfOthersUnderOurKeys(t *testing.T) {
 		if err := rs.Do(0, "EVAL", "redis.call('DEL', KEYS[1]) return redis.call('RPUSH', KEYS[1], 'data')", "1", k).Error(); err != nil {
 			t.Fatal(err)
 		}
-		warm(t, lk)
+		warmUp(t, lk)
 	}
 	if got := rs.Text(0, "LINDEX", "redlock:node", "0"); got != "data" {
 		t.Errorf("the key of others became %q", got)
@@ -343,22 +343,22 @@ func TestABadCounterGivesNoToken(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 1)
 	lk := rs.open(&redlock.Options{ConnectWait: 100 * time.Millisecond})
-	warm(t, lk)
+	warmUp(t, lk)
 	const last = 1<<53 - 1
 	for _, bad := range []float64{math.Inf(-1), -1, 1.5, last, last + 1, 1e20, math.Inf(1)} {
 		rs.setCounter(0, "x", bad)
 		_, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{MaxAttempts: 1})
-		is(t, err, []error{redlock.ErrNoQuorum})
+		wantErrors(t, err, []error{redlock.ErrNoQuorum})
 		if !strings.Contains(fmt.Sprint(err), "bad counter") {
 			t.Errorf("%v: %v does not say why", bad, err)
 		}
 		if got, err := rs.Do(0, "ZSCORE", counters, shard("x")).AsFloat64(); err != nil || got < bad {
 			t.Errorf("%v was lowered to %v (%v)", bad, got, err)
 		}
-		rs.empty(0)
+		rs.awaitNoLeases(0)
 	}
 	rs.setCounter(0, "x", last-1)
-	l := take(t, lk, "x", nil)
+	l := mustAcquire(t, lk, "x", nil)
 	if l.Token() != last {
 		t.Errorf("token %d, want the last that there is", l.Token())
 	}
@@ -373,7 +373,7 @@ func TestCountersDoNotExpire(t *testing.T) {
 	clocked := rs.AddWithClock(0)
 	take2 := func() *redlock.Lease {
 		// A client that has seen the clock would not take the node's vote.
-		l := take(t, rs.open(nil), "x", nil)
+		l := mustAcquire(t, rs.open(nil), "x", nil)
 		release(t, l)
 		return l
 	}
@@ -402,14 +402,14 @@ func TestReplicasAreNoNodes(t *testing.T) {
 	follow(rs, 1, rs.Servers[0].Addr())
 	follow(rs, 2, rs.Servers[0].Addr())
 	states, err := lk.Init(t.Context(), nil)
-	is(t, err, []error{redlock.ErrUnfit})
+	wantErrors(t, err, []error{redlock.ErrUnfit})
 	for i, s := range states {
 		if unfit := errors.Is(s.Err, redlock.ErrUnfit); unfit != (i > 0) {
 			t.Errorf("node %d: %+v", i+1, s)
 		}
 	}
 	_, err = lk.Acquire(t.Context(), "x", nil)
-	is(t, err, []error{redlock.ErrUnfit}, redlock.ErrHeld)
+	wantErrors(t, err, []error{redlock.ErrUnfit}, redlock.ErrHeld)
 	if !strings.Contains(fmt.Sprint(err), "replica") {
 		t.Errorf("%v does not say why", err)
 	}
@@ -423,13 +423,13 @@ func TestAReplicaIsNotWaitedFor(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3, "--repl-diskless-sync-delay", "0")
 	lk := rs.open(nil)
-	warm(t, lk)
+	warmUp(t, lk)
 	for i := range 2 {
 		replica := start(t, 1)
 		follow(replica, 0, rs.Servers[i].Addr())
 		replica.Freeze(0)
 	}
-	l := take(t, lk, "x", nil)
+	l := mustAcquire(t, lk, "x", nil)
 	if err := l.Extend(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -449,15 +449,15 @@ func TestAnEvenNumberOfNodesNeedsMoreThanHalf(t *testing.T) {
 		var text testaid.Buffer
 		rs := start(t, n)
 		lk := rs.open(&redlock.Options{ConnectWait: 300 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&text, nil))})
-		warm(t, lk)
+		warmUp(t, lk)
 		logged(t, &text, "even number of nodes", fmt.Sprint("quorum=", quorum))
 		for i := range n - quorum {
 			rs.Kill(i)
-			warm(t, lk)
+			warmUp(t, lk)
 		}
 		rs.Kill(n - 1)
 		_, err := lk.TryAcquire(t.Context(), "x", nil)
-		is(t, err, []error{redlock.ErrNoQuorum})
+		wantErrors(t, err, []error{redlock.ErrNoQuorum})
 	}
 }
 
@@ -472,8 +472,8 @@ func TestTheListOfNodesIsTheCallers(t *testing.T) {
 	before := slices.Clone(urls)
 	rs.open(nil) // declares the nodes
 	inParallel(10, 10, func(i int) {
-		lk := openBlank(t, urls, &redlock.Options{NodeTimeout: generous})
-		release(t, take(t, lk, fmt.Sprint("x", i), nil))
+		lk := openBlank(t, urls, &redlock.Options{NodeTimeout: nodeTimeout})
+		release(t, mustAcquire(t, lk, fmt.Sprint("x", i), nil))
 	})
 	if !slices.Equal(urls, before) {
 		t.Errorf("the list became %v", urls)
@@ -496,7 +496,7 @@ func TestRightsToOneNamespaceAreEnough(t *testing.T) {
 	lk := open(t, urls, o)
 	cycle := func() {
 		t.Helper()
-		l := take(t, lk, "x", nil)
+		l := mustAcquire(t, lk, "x", nil)
 		if err := l.Extend(t.Context()); err != nil {
 			t.Error(err)
 		}
@@ -514,7 +514,7 @@ func TestRightsToOneNamespaceAreEnough(t *testing.T) {
 		if err := lk.Break(t.Context(), "x", nil); err != nil {
 			t.Error(err)
 		}
-		over(t, l)
+		awaitEnd(t, l)
 		_ = l.Release(t.Context())
 	}
 	cycle()

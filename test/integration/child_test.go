@@ -47,12 +47,12 @@ const (
 	roleLate, roleStarved = "late", "starved"
 )
 
-// play is the main function of the other processes.
-func play(role string) int {
+// childMain is the main function of the other processes.
+func childMain(role string) int {
 	ctx := context.Background()
 	maxTTL, _ := time.ParseDuration(os.Getenv(maxTTLEnv))
 	lk, err := redlock.Open(ctx, strings.Split(os.Getenv(nodesEnv), ","), &redlock.Options{
-		NodeTimeout: generous, Logger: slog.New(slog.DiscardHandler), MaxTTL: maxTTL, Cluster: os.Getenv(clusterEnv),
+		NodeTimeout: nodeTimeout, Logger: slog.New(slog.DiscardHandler), MaxTTL: maxTTL, Cluster: os.Getenv(clusterEnv),
 	})
 	if err == nil {
 		switch role {
@@ -233,7 +233,7 @@ func count(ctx context.Context, lk *redlock.Locker) error {
 			return err
 		}
 		fmt.Println(int64(g.called), int64(g.returned), g.name, uint64(l.Token()), l.TokenByClock())
-		pass(100 * time.Millisecond) // others have a processor, too
-		_ = l.Release(ctx)           // a node may be gone that had it
+		elapse(100 * time.Millisecond) // others have a processor, too
+		_ = l.Release(ctx)             // a node may be gone that had it
 	}
 }

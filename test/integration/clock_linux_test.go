@@ -78,7 +78,7 @@ func TestOneWrongClockIsNamedAndHarmless(t *testing.T) {
 				c.run(ctx, rs.open(nil))
 			}
 			lk, events := rs.observed(&redlock.Options{})
-			l := take(t, lk, "long", &redlock.AcquireOptions{TTL: ttl})
+			l := mustAcquire(t, lk, "long", &redlock.AcquireOptions{TTL: ttl})
 			await.True(t, patience, "the contenders are under way", func() bool { return c.grants.Load() > 3 })
 			events.await(t, redlock.EventExtended, "long", events.count(redlock.EventExtended, "long"))
 
@@ -116,7 +116,7 @@ func jump(by time.Duration) func(*clockshim.Clock) {
 }
 
 // countUntil is how many events of a kind there were, of a name, before the first of kind end.
-func (l *log) countUntil(end, kind redlock.EventKind, name string) int {
+func (l *eventLog) countUntil(end, kind redlock.EventKind, name string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n := 0
@@ -140,13 +140,13 @@ func TestAClockThatJumpsAndReturns(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 4)
 	clocked := rs.AddWithClock(0)
-	events := &log{}
+	events := &eventLog{}
 	lk, rival := rs.open(&redlock.Options{Observer: events.observe}), rs.open(nil)
-	warm(t, rival)
-	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL, NoRenew: true})
-	rs.reached("x", rs.All()...)
-	bare := take(t, lk, "bare", &redlock.AcquireOptions{TTL: longTTL, NoRenew: true})
-	rs.reached("bare", rs.All()...)
+	warmUp(t, rival)
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL, NoRenew: true})
+	rs.awaitLease("x", rs.All()...)
+	bare := mustAcquire(t, lk, "bare", &redlock.AcquireOptions{TTL: longTTL, NoRenew: true})
+	rs.awaitLease("bare", rs.All()...)
 	rs.forget("bare", 2, 3) // as if they had been down
 
 	rs.jumpClock(clocked, time.Minute)
@@ -170,9 +170,9 @@ func TestAClockThatJumpsAndReturns(t *testing.T) {
 	if got := events.nodes(redlock.EventClockMoved); len(got) > 0 {
 		t.Errorf("a clock was seen to move: %v", got)
 	}
-	rs.reached("x", 4)
+	rs.awaitLease("x", 4)
 	release(t, l)
-	is(t, bare.Extend(t.Context()), []error{redlock.ErrLost})
+	wantErrors(t, bare.Extend(t.Context()), []error{redlock.ErrLost})
 }
 
 // TestNewcomersKnowOfAJump: a lease is on three nodes of five, and the clock of one
@@ -185,18 +185,18 @@ func TestNewcomersKnowOfAJump(t *testing.T) {
 	rs := start(t, 4)
 	clocked := rs.AddWithClock(0)
 	lk := rs.open(nil)
-	warm(t, lk)
+	warmUp(t, lk)
 	await.True(t, patience, "each node has a record of its clock", func() bool {
 		none := func(i int) bool { return rs.Text(i, "GET", "redlock:clock") == "" }
 		if !slices.ContainsFunc(rs.All(), none) {
 			return true
 		}
-		warm(t, rs.open(nil)) // an answer that took long tells nothing of a clock: the next may
+		warmUp(t, rs.open(nil)) // an answer that took long tells nothing of a clock: the next may
 		return false
 	})
 	rs.Freeze(2, 3)
-	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: 30 * time.Second, NoRenew: true})
-	pass(2 * generous) // what the frozen nodes find is then too late
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: 30 * time.Second, NoRenew: true})
+	elapse(2 * nodeTimeout) // what the frozen nodes find is then too late
 	rs.Thaw(2, 3)
 	rs.jumpClock(clocked, time.Minute)
 	newcomer := func() {
@@ -231,21 +231,21 @@ func TestClocksSteadilyApart(t *testing.T) {
 			rs := start(t, 1)
 			rs.AddWithClock(-3 * time.Minute)
 			rs.AddWithClock(10 * time.Minute)
-			events := &log{}
+			events := &eventLog{}
 			o := &redlock.Options{Observer: events.observe, MaxTTL: 2 * time.Second, TTL: 2 * time.Second}
 			lk := rs.open(o)
-			warm(t, lk)
+			warmUp(t, lk)
 			rs.Freeze(down)
-			for began := time.Now(); time.Since(began) < 3*time.Second; pass(100 * time.Millisecond) { // longer than a record lasts
-				release(t, take(t, lk, "x", nil))
+			for began := time.Now(); time.Since(began) < 3*time.Second; elapse(100 * time.Millisecond) { // longer than a record lasts
+				release(t, mustAcquire(t, lk, "x", nil))
 				brief := rs.open(o)
-				release(t, take(t, brief, "x", nil))
+				release(t, mustAcquire(t, brief, "x", nil))
 				closeLocker(t, brief)
 			}
 			rs.Thaw(down)
 			rs.Freeze((down + 1) % 3) // now the vote of the node that was down is needed
-			warm(t, rs.open(o))
-			warm(t, lk)
+			warmUp(t, rs.open(o))
+			warmUp(t, lk)
 			rs.Thaw((down + 1) % 3)
 			closeLocker(t, lk) // which delivers the last events
 			for _, kind := range []redlock.EventKind{redlock.EventClockMoved, redlock.EventNodeQuarantined} {

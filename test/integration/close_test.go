@@ -24,7 +24,7 @@ func TestCloseBesideManyAcquiresAtScale(t *testing.T) {
 		for i := range 16 {
 			callers.Go(func() { acquireUntilClosed(t, lk, fmt.Sprint(round, "/", i%12)) })
 		}
-		pass(time.Duration(rnd.IntN(5000)) * time.Microsecond)
+		elapse(time.Duration(rnd.IntN(5000)) * time.Microsecond)
 		closeLocker(t, lk)
 		callers.Wait()
 		for i := range rs.All() {

@@ -99,7 +99,7 @@ func TestClusterWithACertificateForItsName(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer closeLocker(t, lk)
-	warm(t, lk)
+	warmUp(t, lk)
 
 	for _, s := range openBlank(t, []string{byAddress}, &redlock.Options{BestEffort: true, TLS: config}).Nodes(t.Context()) {
 		if s.Err == nil {
@@ -146,9 +146,9 @@ func (c realCluster) conformsAsReleasedUser(t *testing.T) {
 
 func (c realCluster) isOperated(t *testing.T) {
 	lk := open(t, c.urls(), &redlock.Options{Namespace: "operated"})
-	held := take(t, lk, "a{b}", &redlock.AcquireOptions{Owner: "holder"})
-	release(t, take(t, lk, "kept", &redlock.AcquireOptions{MinHold: time.Hour}))
-	waiter := standInLine(t, lk, held.Name(), redlock.AcquireOptions{})
+	held := mustAcquire(t, lk, "a{b}", &redlock.AcquireOptions{Owner: "holder"})
+	release(t, mustAcquire(t, lk, "kept", &redlock.AcquireOptions{MinHold: time.Hour}))
+	waiter := enqueue(t, lk, held.Name(), redlock.AcquireOptions{})
 	await.True(t, patience, "the status has holder and waiter", func() bool {
 		s, err := lk.Inspect(t.Context(), held.Name())
 		return err == nil && s.Held && s.Owner == "holder" && s.Waiting == 1
@@ -163,8 +163,8 @@ func (c realCluster) isOperated(t *testing.T) {
 		}
 	}
 	release(t, waiter.want(t))
-	release(t, take(t, lk, "kept", nil))
-	is(t, held.Extend(t.Context()), []error{redlock.ErrLost})
+	release(t, mustAcquire(t, lk, "kept", nil))
+	wantErrors(t, held.Extend(t.Context()), []error{redlock.ErrLost})
 }
 
 func (c realCluster) isFoundWell(t *testing.T) {
@@ -215,32 +215,32 @@ func (c realCluster) hashesTheTags(t *testing.T) {
 
 func (c realCluster) hasOtherSlots(t *testing.T) {
 	o := &redlock.Options{Namespace: "slots"}
-	take(t, open(t, c.urls(), o), "x", nil)
-	take(t, open(t, []string{c.URL() + "?slots=0,8000,16383"}, o), "x", nil)
+	mustAcquire(t, open(t, c.urls(), o), "x", nil)
+	mustAcquire(t, open(t, []string{c.URL() + "?slots=0,8000,16383"}, o), "x", nil)
 	for _, slot := range []int{0, 8000, 16383} {
 		if askMember(t, c.master(t, slot), "CLUSTER", "COUNTKEYSINSLOT", fmt.Sprint(slot)) == int64(0) {
 			t.Errorf("slot %d is empty", slot)
 		}
 	}
 	_, err := openBlank(t, []string{c.URL() + "?slots=16383,0,8000"}, o).TryAcquire(t.Context(), "x", nil)
-	is(t, err, []error{redlock.ErrHeld})
+	wantErrors(t, err, []error{redlock.ErrHeld})
 	// With a slot in common, two lists are two opinions about one set of nodes.
 	_, err = openBlank(t, []string{c.URL() + "?slots=0,8500,15500"}, o).TryAcquire(t.Context(), "y", nil)
-	is(t, err, []error{redlock.ErrMismatch})
+	wantErrors(t, err, []error{redlock.ErrMismatch})
 }
 
 func (c realCluster) refusesWhatCannotWork(t *testing.T) {
 	_, err := redlock.Open(t.Context(), c.urls(), &redlock.Options{PlainKeys: true})
-	is(t, err, []error{redlock.ErrBadOption})
+	wantErrors(t, err, []error{redlock.ErrBadOption})
 	_, err = redlock.Open(t.Context(), append(c.urls(), c.Servers()[0].URL()), nil)
-	is(t, err, []error{redlock.ErrBadOption})
+	wantErrors(t, err, []error{redlock.ErrBadOption})
 
 	lk := open(t, c.urls(), &redlock.Options{Namespace: "durable"})
 	_, err = initNodes(t, lk, &redlock.InitOptions{Durable: true})
 	if unfitFor(err) != backend.UnfitPersistence || !strings.Contains(err.Error(), "a replica may take its place") {
 		t.Errorf("durable nodes: %v", err)
 	}
-	warm(t, lk)
+	warmUp(t, lk)
 }
 
 func (c realCluster) tellsItsURL(t *testing.T) {
@@ -260,7 +260,7 @@ func (c realCluster) tellsItsURL(t *testing.T) {
 func (c realCluster) missesNoMovedKey(t *testing.T) {
 	lk := open(t, []string{c.URL() + "?slots=1002,8502,15502"}, &redlock.Options{Namespace: "moving", TTL: longTTL})
 	from, to := c.master(t, 1002), c.master(t, 8502)
-	l := take(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared})
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared})
 	var readers []any
 	await.True(t, patience, "the slot has the reader", func() bool {
 		keys := askMember(t, from, "CLUSTER", "GETKEYSINSLOT", "1002", "100").([]any)
@@ -284,11 +284,11 @@ func (c realCluster) missesNoMovedKey(t *testing.T) {
 }
 
 // wakesFromAMovedSlot moves a slot that no other test uses. Locks need all three slots here, or the
-// other two would hide a deaf one. With best effort the moved one has no quarantine to sit out.
+// other two would hide a deaf one. With best effort the moved one has no quarantine.
 func (c realCluster) wakesFromAMovedSlot(t *testing.T) {
 	const slot = 1001
 	urls := []string{c.URL() + "?slots=1001,8501,15501"}
-	o := &redlock.Options{Namespace: "moved", BestEffort: true, Quorum: 3, TTL: longTTL, NodeTimeout: generous}
+	o := &redlock.Options{Namespace: "moved", BestEffort: true, Quorum: 3, TTL: longTTL, NodeTimeout: nodeTimeout}
 	holder, other := openBlank(t, urls, o), openBlank(t, urls, o)
 	from, to := c.master(t, slot), c.master(t, 8501)
 	listening := func(s *redisserver.Server, n int) {
@@ -298,8 +298,8 @@ func (c realCluster) wakesFromAMovedSlot(t *testing.T) {
 	}
 	isWoken(t, holder, other)
 
-	held := take(t, holder, "x", nil)
-	waiter := standInLine(t, other, "x", redlock.AcquireOptions{})
+	held := mustAcquire(t, holder, "x", nil)
+	waiter := enqueue(t, other, "x", redlock.AcquireOptions{})
 	listening(from, 1)
 	if err := c.MoveSlot(clusterContext(t), slot, to, nil); err != nil {
 		t.Fatal(err)
@@ -315,10 +315,10 @@ func (c realCluster) wakesFromAMovedSlot(t *testing.T) {
 func isWoken(t *testing.T, holder, other *redlock.Locker) {
 	t.Helper()
 	await.True(t, patience, "a waiter is woken", func() bool {
-		held := take(t, holder, "woken", nil)
-		waiter := standInLine(t, other, "woken", redlock.AcquireOptions{})
+		held := mustAcquire(t, holder, "woken", nil)
+		waiter := enqueue(t, other, "woken", redlock.AcquireOptions{})
 		release(t, held)
 		release(t, waiter.want(t))
-		return waiter.took < beat*3/4
+		return waiter.took < heartbeat*3/4
 	})
 }

@@ -49,7 +49,7 @@ func TestClusterOutlastsAFrozenMaster(t *testing.T) {
 	w := c.newWorkload(t, c.urls())
 	w.outlast(func() {
 		w.must(master.Freeze())
-		warm(t, w.client(c.urls()))
+		warmUp(t, w.client(c.urls()))
 		c.master(t, struckSlot)
 		w.progress()
 		w.must(master.Thaw())
@@ -75,7 +75,7 @@ func TestClusterOutlastsAMovedSlot(t *testing.T) {
 	w := c.newWorkload(t, c.urls())
 	w.outlast(func() {
 		w.must(c.MoveSlot(clusterContext(t), struckSlot, c.master(t, 8500), func(string) {
-			warm(t, w.rival)
+			warmUp(t, w.rival)
 			w.nothingIsFree()
 		}))
 	})
@@ -119,11 +119,11 @@ func (w *workload) must(err error) {
 	}
 }
 
-// outlast goes on until the struck slot has sat out a quarantine on another master.
+// outlast goes on until the struck slot has passed a quarantine on another master.
 func (w *workload) outlast(inject func()) {
 	t := w.t
-	leases := []*redlock.Lease{take(t, w.holder, "held", nil), take(t, w.holder, "read", &redlock.AcquireOptions{Mode: redlock.Shared})}
-	release(t, take(t, w.holder, "kept", &redlock.AcquireOptions{MinHold: time.Hour}))
+	leases := []*redlock.Lease{mustAcquire(t, w.holder, "held", nil), mustAcquire(t, w.holder, "read", &redlock.AcquireOptions{Mode: redlock.Shared})}
+	release(t, mustAcquire(t, w.holder, "kept", &redlock.AcquireOptions{MinHold: time.Hour}))
 	w.nothingIsFree()
 	served := make(chan error, 1)
 	go func() {
@@ -204,7 +204,7 @@ func (w *workload) watch(ctx context.Context, masters map[int]*redisserver.Serve
 		if refusals == nil {
 			w.up = append(w.up, time.Now())
 		}
-		pass(turn)
+		elapse(turn)
 	}
 }
 
@@ -230,7 +230,7 @@ func (w *workload) nothingIsFree() {
 func (w *workload) awaitStanding(standing string) {
 	w.t.Helper()
 	await.True(w.t, 2*patience, "the slot is "+standing, func() bool {
-		pass(5 * turn) // each look greets all three
+		elapse(5 * turn) // each look greets all three
 		return w.rival.Nodes(w.t.Context())[0].Standing == standing
 	})
 }

@@ -165,7 +165,7 @@ func dialWith(t *testing.T, urls []string, hooks redisnode.Hooks, observer func(
 		}
 		nodes[i] = n
 	}
-	b, err := quorum.New(nodes, &quorum.Config{Logger: quiet, NodeTimeout: generous, Observer: observer})
+	b, err := quorum.New(nodes, &quorum.Config{Logger: quiet, NodeTimeout: nodeTimeout, Observer: observer})
 	if err != nil {
 		t.Fatal(err)
 	}

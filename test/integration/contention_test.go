@@ -85,8 +85,8 @@ func TestNeverTwoHoldersAtScale(t *testing.T) {
 		for ctx.Err() == nil {
 			l, err := lk.Acquire(ctx, fmt.Sprint("x", name), &o)
 			if err != nil {
-				is(t, err, nil, redlock.ErrBadOption, redlock.ErrMismatch, redlock.ErrUnfit)
-				pass(20 * time.Millisecond) // as a caller does that comes again
+				wantErrors(t, err, nil, redlock.ErrBadOption, redlock.ErrMismatch, redlock.ErrUnfit)
+				elapse(20 * time.Millisecond) // as a caller does that comes again
 				continue
 			}
 			held[name].work(l, by, max(o.TTL, short)/10)
@@ -128,7 +128,7 @@ func TestNeverTwoHoldersAtScale(t *testing.T) {
 		held[name].check(t)
 	}
 	t.Logf("tenures by combination: %v", got)
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 }
 
 // Faults: B68.
@@ -197,20 +197,20 @@ func TestHeldIsToldWhateverTheOrderOfAnswers(t *testing.T) {
 	t.Parallel()
 	rs := startProxied(t, 5)
 	holder, lk := rs.open(nil), rs.open(&redlock.Options{ConnectWait: time.Second})
-	warm(t, holder)
-	warm(t, lk)
-	l := take(t, holder, "x", &redlock.AcquireOptions{TTL: longTTL, Owner: "holder"})
-	rs.reached("x", rs.All()...)
+	warmUp(t, holder)
+	warmUp(t, lk)
+	l := mustAcquire(t, holder, "x", &redlock.AcquireOptions{TTL: longTTL, Owner: "holder"})
+	rs.awaitLease("x", rs.All()...)
 	rs.SetRoundTrip(40*time.Millisecond, 1, 2)
 	rs.Kill(3, 4)
 	for range 5 {
 		_, err := lk.TryAcquire(t.Context(), "x", nil)
-		is(t, err, []error{redlock.ErrHeld}, redlock.ErrNoQuorum)
+		wantErrors(t, err, []error{redlock.ErrHeld}, redlock.ErrNoQuorum)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
 	_, err := lk.Acquire(ctx, "x", nil)
-	is(t, err, []error{context.DeadlineExceeded, redlock.ErrHeld}, redlock.ErrNoQuorum)
+	wantErrors(t, err, []error{context.DeadlineExceeded, redlock.ErrHeld}, redlock.ErrNoQuorum)
 	release(t, l)
 }
 
@@ -245,7 +245,7 @@ func TestAHerdIsServed(t *testing.T) {
 	var lockers []*redlock.Locker
 	for range clients {
 		lk := rs.open(nil)
-		warm(t, lk)
+		warmUp(t, lk)
 		lockers = append(lockers, lk)
 	}
 	rs.SetRoundTrip(5*time.Millisecond, rs.All()...)
@@ -253,7 +253,7 @@ func TestAHerdIsServed(t *testing.T) {
 	var wg sync.WaitGroup
 	for i, lk := range lockers {
 		wg.Go(func() {
-			l := take(t, lk, "x", nil)
+			l := mustAcquire(t, lk, "x", nil)
 			ts.work(l, fmt.Sprint("client ", i), time.Millisecond)
 			release(t, l)
 		})
@@ -276,7 +276,7 @@ func TestOneWinnerOfManyTries(t *testing.T) {
 			var lockers []*redlock.Locker
 			for range 5 {
 				lockers = append(lockers, rs.open(nil))
-				warm(t, lockers[len(lockers)-1])
+				warmUp(t, lockers[len(lockers)-1])
 			}
 			for round := range 8 {
 				name := fmt.Sprint("x", round)
@@ -286,7 +286,7 @@ func TestOneWinnerOfManyTries(t *testing.T) {
 					wg.Go(func() {
 						l, err := lk.TryAcquire(t.Context(), name, nil)
 						if err != nil {
-							is(t, err, []error{redlock.ErrHeld})
+							wantErrors(t, err, []error{redlock.ErrHeld})
 							return
 						}
 						won <- l
@@ -312,7 +312,7 @@ func TestLoadedServersAreAnOutageAtScale(t *testing.T) {
 	tries := scaled(200, 2000)
 	rs := start(t, 5)
 	lk := openAsIs(t, rs.URLs(), &redlock.Options{NodeTimeout: 20 * time.Millisecond})
-	warm(t, lk)
+	warmUp(t, lk)
 	busy, stop := context.WithCancel(t.Context())
 	var load sync.WaitGroup
 	for _, i := range rs.All() {
@@ -344,7 +344,7 @@ func TestLoadedServersAreAnOutageAtScale(t *testing.T) {
 		case err == nil:
 			note("lease")
 			if err := l.Release(context.Background()); err != nil {
-				is(t, err, []error{redlock.ErrNoQuorum}, context.DeadlineExceeded)
+				wantErrors(t, err, []error{redlock.ErrNoQuorum}, context.DeadlineExceeded)
 			}
 		case errors.Is(err, context.DeadlineExceeded):
 			note("own deadline")
@@ -353,13 +353,13 @@ func TestLoadedServersAreAnOutageAtScale(t *testing.T) {
 			}
 		default:
 			note("no quorum")
-			is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
+			wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
 		}
 	})
 	stop()
 	load.Wait()
 	t.Logf("outcomes: %v", outcomes)
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 }
 
 // TestWaitersGetItAfterTheHolder is the least that waiting is for.
@@ -371,11 +371,11 @@ func TestWaitersGetItAfterTheHolder(t *testing.T) {
 		"released": func(l *redlock.Lease) { release(t, l) },
 		"expires":  func(*redlock.Lease) {},
 	} {
-		l := take(t, a, name, &redlock.AcquireOptions{TTL: 2 * time.Second, NoRenew: true})
+		l := mustAcquire(t, a, name, &redlock.AcquireOptions{TTL: 2 * time.Second, NoRenew: true})
 		waiting := make(chan struct{}, 1000)
 		got := make(chan *redlock.Lease, 1)
 		go func() {
-			got <- take(t, b, name, &redlock.AcquireOptions{OnWait: func(redlock.Wait) { waiting <- struct{}{} }})
+			got <- mustAcquire(t, b, name, &redlock.AcquireOptions{OnWait: func(redlock.Wait) { waiting <- struct{}{} }})
 		}()
 		<-waiting
 		end(l)

@@ -54,10 +54,10 @@ func TestDialAndCredentialsServeEachConnection(t *testing.T) {
 			logins.Add(1)
 			return "u", password.Load().(string), nil
 		},
-	}, redlock.Options{NodeTimeout: generous})
+	}, redlock.Options{NodeTimeout: nodeTimeout})
 	declare(t, lk)
-	held := take(t, lk, "x", nil)
-	w := standInLine(t, lk, "x", redlock.AcquireOptions{})
+	held := mustAcquire(t, lk, "x", nil)
+	w := enqueue(t, lk, "x", redlock.AcquireOptions{})
 	rs.dialListens(0, true)
 
 	rotate("second")
@@ -66,7 +66,7 @@ func TestDialAndCredentialsServeEachConnection(t *testing.T) {
 		t.Error("the user has no connection for commands and one for wakes")
 	}
 	rs.dialListens(0, true)
-	back(t, lk)
+	awaitRecovery(t, lk)
 	release(t, held)
 	release(t, w.want(t))
 	closeLocker(t, lk)
@@ -107,14 +107,14 @@ func TestAnErrorOfDialOrCredentialsIsAnOutage(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			failing.Store(true)
-			lk := dialOpen(t, rs.URLs()[0], hooks, redlock.Options{NodeTimeout: generous, ConnectWait: 200 * time.Millisecond})
+			lk := dialOpen(t, rs.URLs()[0], hooks, redlock.Options{NodeTimeout: nodeTimeout, ConnectWait: 200 * time.Millisecond})
 			await.True(t, patience, "the caller is told the cause", func() bool {
 				_, err := lk.Acquire(t.Context(), "x", nil)
-				is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrUnfit)
+				wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrUnfit)
 				return errors.Is(votes(t, err)[0].Err, failure)
 			})
 			failing.Store(false)
-			back(t, lk)
+			awaitRecovery(t, lk)
 		})
 	}
 }
@@ -123,7 +123,7 @@ func TestAnErrorOfDialOrCredentialsIsAnOutage(t *testing.T) {
 func TestALoginThatIsUnknownShowsNoPassword(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 1, "--rename-command", "AUTH", "")
-	lk := openBlank(t, []string{"redis://:s3cret@" + rs.Servers[0].Addr()}, &redlock.Options{NodeTimeout: generous})
+	lk := openBlank(t, []string{"redis://:s3cret@" + rs.Servers[0].Addr()}, &redlock.Options{NodeTimeout: nodeTimeout})
 	_, err := lk.Acquire(t.Context(), "x", nil)
 	if text := fmt.Sprint(err); !strings.Contains(text, "unknown command 'AUTH'") || strings.Contains(text, "s3cret") {
 		t.Errorf("got %s", text)
@@ -138,9 +138,9 @@ func TestOpenNodesRefusesWhatDoesNotFitTheNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = redlock.OpenNodes([]*redisnode.Node{node}, &redlock.Options{TLS: &tls.Config{}})
-	is(t, err, []error{redlock.ErrBadOption})
+	wantErrors(t, err, []error{redlock.ErrBadOption})
 	_, err = redlock.OpenNodes(nil, nil)
-	is(t, err, []error{redlock.ErrBadOption})
+	wantErrors(t, err, []error{redlock.ErrBadOption})
 
 	node, err = redisnode.Open(url, &redisnode.Options{BestEffort: true})
 	if err != nil {
@@ -152,14 +152,14 @@ func TestOpenNodesRefusesWhatDoesNotFitTheNodes(t *testing.T) {
 	}
 	defer closeLocker(t, lk)
 	_, err = lk.Acquire(t.Context(), "x", nil)
-	is(t, err, []error{redlock.ErrUnfit})
+	wantErrors(t, err, []error{redlock.ErrUnfit})
 }
 
 // failoverAddress is a client of a hosted service, which moves its one address to the new master.
 type failoverAddress struct {
 	*redisServers // the first master, and its replica
 	lk            *redlock.Locker
-	events        log
+	events        eventLog
 	master        atomic.Int64
 }
 
@@ -171,12 +171,12 @@ func atAFailoverAddress(t *testing.T, test func(*testing.T, *failoverAddress)) {
 			a := &failoverAddress{redisServers: start(t, 2, "--repl-diskless-sync-delay", "0")}
 			follow(a.redisServers, 1, a.Servers[0].Addr())
 			o := *shortOptions()
-			o.BestEffort, o.NodeTimeout, o.Observer = bestEffort, generous, a.events.observe
+			o.BestEffort, o.NodeTimeout, o.Observer = bestEffort, nodeTimeout, a.events.observe
 			a.lk = dialOpen(t, a.URLs()[0], &redisnode.Hooks{Dial: a.dial}, o)
 			if !bestEffort {
 				declare(t, a.lk)
 			}
-			warm(t, a.lk)
+			warmUp(t, a.lk)
 			await.True(t, patience, "the replica has the counters", func() bool { return a.sum(t, "EXISTS", counters) == 2 })
 			test(t, a)
 			if !bestEffort {
@@ -200,8 +200,8 @@ func (a *failoverAddress) move() {
 func TestAFailoverAddressIsFollowedByAWaiter(t *testing.T) {
 	t.Parallel()
 	atAFailoverAddress(t, func(t *testing.T, a *failoverAddress) {
-		held := take(t, a.lk, "x", nil)
-		w := standInLine(t, a.lk, "x", redlock.AcquireOptions{})
+		held := mustAcquire(t, a.lk, "x", nil)
+		w := enqueue(t, a.lk, "x", redlock.AcquireOptions{})
 		a.dialListens(0, true)
 		a.move()
 		a.dialListens(0, false)
@@ -210,7 +210,7 @@ func TestAFailoverAddressIsFollowedByAWaiter(t *testing.T) {
 		if next.Token() <= held.Token() || a.held(1, "x") == "" {
 			t.Errorf("token %d after %d, or not of the new master", next.Token(), held.Token())
 		}
-		standInLine(t, a.lk, "x", redlock.AcquireOptions{})
+		enqueue(t, a.lk, "x", redlock.AcquireOptions{})
 		a.dialListens(1, true)
 	})
 }
@@ -220,7 +220,7 @@ func TestAFailoverAddressIsFollowedByAGreeting(t *testing.T) {
 	t.Parallel()
 	atAFailoverAddress(t, func(t *testing.T, a *failoverAddress) {
 		a.move()
-		is(t, a.lk.Nodes(t.Context())[0].Err, nil, redlock.ErrUnfit)
-		warm(t, a.lk)
+		wantErrors(t, a.lk.Nodes(t.Context())[0].Err, nil, redlock.ErrUnfit)
+		warmUp(t, a.lk)
 	})
 }

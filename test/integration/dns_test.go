@@ -28,7 +28,7 @@ func TestAHostNameIsLookedUpAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	lk := open(t, []string{"redis://node.test:" + port}, nil)
-	release(t, take(t, lk, "x", nil))
+	release(t, mustAcquire(t, lk, "x", nil))
 
 	// The same port at another of loopback's addresses.
 	moved, err := net.Listen("tcp", "127.0.0.3:"+port)

@@ -23,9 +23,9 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// ailment is something wrong with the third of three nodes, and what Doctor is to
+// defect is something wrong with the third of three nodes, and what Doctor is to
 // find: nothing else.
-type ailment struct {
+type defect struct {
 	third redisserver.Options
 	// spoil makes the third node ill. It returns the URL under which clients are to
 	// look for it, or nothing for its own.
@@ -52,8 +52,8 @@ func as(rights ...string) func(*testing.T, *redisServers) string {
 	}
 }
 
-// ailments are by what is wrong. Those of clocks are in TestDoctorOfClocks.
-var ailments = map[string]ailment{
+// defects are by what is wrong. Those of clocks are in TestDoctorOfClocks.
+var defects = map[string]defect{
 	"nothing": {},
 	"killed":  {spoil: func(_ *testing.T, rs *redisServers) string { rs.Kill(2); return "" }, finds: []string{"failure, reachable: connection refused"}},
 	"frozen":  {spoil: func(_ *testing.T, rs *redisServers) string { rs.Freeze(2); return "" }, finds: []string{"failure, reachable: does not answer"}},
@@ -106,13 +106,13 @@ var ailments = map[string]ailment{
 	"no snapshot":        {third: server("--save", "3600 1", "--stop-writes-on-bgsave-error", "no"), spoil: failSnapshot, finds: []string{"warning, persistence: the last snapshot failed"}},
 	"stopped by its RDB": {third: server("--save", "3600 1"), spoil: failSnapshot, finds: []string{"failure, writes: MISCONF", "warning, persistence: the last snapshot failed"}},
 	"AOF":                {third: server("--appendonly", "yes", "--appendfsync", "always")},
-	"durable":            {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: vouched("appendfsync always")},
-	"durable no more":    {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: vouched("appendfsync everysec"), finds: []string{"warning, persistence: although the node is marked as durable: appendfsync is everysec, not always"}},
-	"durable at times":   {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: vouched("no-appendfsync-on-rewrite yes"), finds: []string{"warning, persistence: although the node is marked as durable: no-appendfsync-on-rewrite is yes"}},
-	"durable, no log":    {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: vouched("appendonly no"), finds: []string{"failure, persistence: marked as durable, but writes no log"}},
+	"durable":            {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: markedDurable("appendfsync always")},
+	"durable no more":    {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: markedDurable("appendfsync everysec"), finds: []string{"warning, persistence: although the node is marked as durable: appendfsync is everysec, not always"}},
+	"durable at times":   {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: markedDurable("no-appendfsync-on-rewrite yes"), finds: []string{"warning, persistence: although the node is marked as durable: no-appendfsync-on-rewrite is yes"}},
+	"durable, no log":    {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: markedDurable("appendonly no"), finds: []string{"failure, persistence: marked as durable, but writes no log"}},
 	"durable, restarted": {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: func(t *testing.T, rs *redisServers) string {
 		defer rs.Restart(2)
-		return vouched("appendfsync always")(t, rs)
+		return markedDurable("appendfsync always")(t, rs)
 	}},
 	"endless lease": {spoil: does("SET redlock:{n} x"), finds: []string{`warning, leases: "n"`}},
 }
@@ -155,10 +155,10 @@ func showing(i int, ours, theirs string) func(*testing.T, *redisServers) string 
 	}
 }
 
-// vouched is a node that somebody has marked as durable, and then set up otherwise.
-func vouched(setting string) func(*testing.T, *redisServers) string {
+// markedDurable is a node that somebody has marked as durable, and then set up otherwise.
+func markedDurable(setting string) func(*testing.T, *redisServers) string {
 	return func(t *testing.T, rs *redisServers) string {
-		lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
+		lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: doctorCluster, NodeTimeout: nodeTimeout})
 		if states, _ := lk.Init(t.Context(), &redlock.InitOptions{Durable: true}); !states[2].Durable {
 			t.Fatalf("%+v", states[2])
 		}
@@ -177,8 +177,8 @@ func passedBy(t *testing.T, rs *redisServers) string {
 // flushedAndMet is a node whose quarantine has begun.
 func flushedAndMet(t *testing.T, rs *redisServers) string {
 	does("FLUSHALL")(t, rs)
-	lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
-	warm(t, lk)
+	lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: doctorCluster, NodeTimeout: nodeTimeout})
+	warmUp(t, lk)
 	await.True(t, patience, "the node is in quarantine", func() bool {
 		return strings.HasPrefix(rs.Text(2, "GET", "redlock:node"), "quarantine:")
 	})
@@ -196,8 +196,8 @@ func failSnapshot(t *testing.T, rs *redisServers) string {
 	return ""
 }
 
-// sick is the cluster of all nodes here: a proxy must not make them others.
-const sick = "sick"
+// doctorCluster is the cluster of all nodes here: a proxy must not make them others.
+const doctorCluster = "sick"
 
 // startThree starts three servers, the third with options of its own, declares
 // them, and leaves a lease on them.
@@ -221,10 +221,10 @@ func (rs *redisServers) addThird(third redisserver.Options) {
 		}
 	}
 	rs.Add(third)
-	lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
+	lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: doctorCluster, NodeTimeout: nodeTimeout})
 	declare(t, lk)
-	l := take(t, lk, "held", nil)
-	rs.reached("held", rs.All()...)
+	l := mustAcquire(t, lk, "held", nil)
+	rs.awaitLease("held", rs.All()...)
 	if _, err := l.Handle(); err != nil {
 		t.Fatal(err)
 	}
@@ -290,9 +290,9 @@ func TestDoctor(t *testing.T) {
 	for range cap(healthy) {
 		healthy <- start(t, 2)
 	}
-	names := slices.Sorted(maps.Keys(ailments))
+	names := slices.Sorted(maps.Keys(defects))
 	inParallel(cap(healthy), len(names), func(i int) {
-		a, pair := ailments[names[i]], <-healthy
+		a, pair := defects[names[i]], <-healthy
 		defer func() { healthy <- pair }()
 		t.Run(names[i], func(t *testing.T) {
 			rs := pair.sharedWith(t)
@@ -310,7 +310,7 @@ func TestDoctor(t *testing.T) {
 					return strings.Contains(rs.Text(2, "INFO", "persistence"), "rdb_last_bgsave_status:err")
 				})
 			}
-			lk := openBlank(t, urls, &redlock.Options{Cluster: sick, NodeTimeout: generous})
+			lk := openBlank(t, urls, &redlock.Options{Cluster: doctorCluster, NodeTimeout: nodeTimeout})
 			findings, err := doctor(t, lk, strings.Count(fmt.Sprint(a.finds), ", reachable:"))
 			if err != nil {
 				t.Error(err)
@@ -340,7 +340,7 @@ func TestDoctorChangesNothing(t *testing.T) {
 		return all
 	}
 	for _, plain := range []bool{false, true} {
-		lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: sick, PlainKeys: plain, NodeTimeout: generous, Namespace: map[bool]string{true: "other"}[plain]})
+		lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: doctorCluster, PlainKeys: plain, NodeTimeout: nodeTimeout, Namespace: map[bool]string{true: "other"}[plain]})
 		before := changes()
 		if _, err := doctor(t, lk, 0); (err != nil) != plain { // plain: blank nodes
 			t.Error(err)
@@ -352,7 +352,7 @@ func TestDoctorChangesNothing(t *testing.T) {
 }
 
 // TestDoctorOfClocks: to be off is only worth knowing; what does not run as fast
-// as it should is to be mended.
+// as it should is to be fixed.
 func TestDoctorOfClocks(t *testing.T) {
 	t.Parallel()
 	const ahead = time.Hour + 500*time.Millisecond // not near where the text changes
@@ -383,7 +383,7 @@ func TestDoctorOfClocks(t *testing.T) {
 				rest.Clock = clock
 			}
 			rs := startThree(t, rest, redisserver.Options{Clock: clock})
-			lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
+			lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: doctorCluster, NodeTimeout: nodeTimeout})
 			tt.spoil(clock)
 			findings, err := doctor(t, lk, 0)
 			// What is not sure is no finding, and on a busy machine it is not sure when a clock was read.
@@ -446,11 +446,11 @@ func TestDoctorWithoutAQuorum(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			rs := startThree(t, redisserver.Options{}, redisserver.Options{})
-			lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: sick, NodeTimeout: generous})
+			lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: doctorCluster, NodeTimeout: nodeTimeout})
 			tt.spoil(rs, 1)
 			tt.spoil(rs, 2)
 			findings, err := doctor(t, lk, 2*strings.Count(tt.check, "reachable"))
-			is(t, err, append(tt.is, redlock.ErrNoQuorum))
+			wantErrors(t, err, append(tt.is, redlock.ErrNoQuorum))
 			if v := votes(t, err); len(v) != 3 || v[0].Outcome != backend.OutcomeGranted || v[1].Outcome == backend.OutcomeGranted {
 				t.Errorf("%+v", v)
 			}
@@ -474,9 +474,9 @@ func TestDoctorHearsItsContext(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	_, err := lk.Doctor(ctx)
-	is(t, err, []error{context.DeadlineExceeded})
+	wantErrors(t, err, []error{context.DeadlineExceeded})
 	rs.Thaw(0)
 	closeLocker(t, lk)
 	_, err = lk.Doctor(t.Context())
-	is(t, err, []error{redlock.ErrClosed})
+	wantErrors(t, err, []error{redlock.ErrClosed})
 }

@@ -26,11 +26,11 @@ func TestADurableServerNeedsNoQuarantine(t *testing.T) {
 	if states, err := initNodes(t, lk, durable); err != nil || !states[0].Durable {
 		t.Fatalf("%+v, %v", states, err)
 	}
-	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
 	rs.Restart(0)
-	release(t, take(t, lk, "y", nil)) // a quarantine would outlast patience
+	release(t, mustAcquire(t, lk, "y", nil)) // a quarantine would outlast patience
 	_, err := lk.TryAcquire(t.Context(), "x", nil)
-	is(t, err, []error{redlock.ErrHeld})
+	wantErrors(t, err, []error{redlock.ErrHeld})
 	release(t, l)
 }
 
@@ -48,7 +48,7 @@ func TestADurableServerWithoutItsLogGrantsNothing(t *testing.T) {
 	refused := func() {
 		t.Helper()
 		l, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{TTL: longTTL})
-		is(t, err, []error{redlock.ErrUnfit})
+		wantErrors(t, err, []error{redlock.ErrUnfit})
 		if err != nil {
 			return
 		}
@@ -72,16 +72,16 @@ func TestADurableServerWithoutItsLogGrantsNothing(t *testing.T) {
 	refused()
 	rs.Kill(0)
 	rs.Restart(0)
-	back(t, lk)
+	awaitRecovery(t, lk)
 
 	rs.Text(0, "CONFIG", "SET", "appendonly", "no")
 	refused()
 	rs.Text(0, "CONFIG", "SET", "appendonly", "yes")
-	back(t, lk)
-	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
+	awaitRecovery(t, lk)
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
 	rs.Kill(0)
 	rs.Restart(0)
 	_, err := lk.TryAcquire(t.Context(), "x", nil)
-	is(t, err, []error{redlock.ErrHeld})
+	wantErrors(t, err, []error{redlock.ErrHeld})
 	release(t, l)
 }

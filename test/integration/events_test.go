@@ -12,21 +12,21 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-// log is an observer that remembers. Events reach it some time after the call that caused them has
+// eventLog is an observer that remembers. Events reach it some time after the call that caused them has
 // returned, so a test awaits those that it expects.
-type log struct {
+type eventLog struct {
 	mu     sync.Mutex // guards events
 	events []redlock.Event
 }
 
-func (l *log) observe(e redlock.Event) {
+func (l *eventLog) observe(e redlock.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.events = append(l.events, e)
 }
 
 // of returns the events of a kind.
-func (l *log) of(kind redlock.EventKind) (all []redlock.Event) {
+func (l *eventLog) of(kind redlock.EventKind) (all []redlock.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, e := range l.events {
@@ -38,12 +38,12 @@ func (l *log) of(kind redlock.EventKind) (all []redlock.Event) {
 }
 
 // count is how many events of a kind there were, of a name if it is not empty.
-func (l *log) count(kind redlock.EventKind, name string) int {
+func (l *eventLog) count(kind redlock.EventKind, name string) int {
 	return len(slices.DeleteFunc(l.of(kind), func(e redlock.Event) bool { return name != "" && e.Name != name }))
 }
 
 // nodes are the nodes that events of a kind named.
-func (l *log) nodes(kind redlock.EventKind) (names []string) {
+func (l *eventLog) nodes(kind redlock.EventKind) (names []string) {
 	for _, e := range l.of(kind) {
 		names = append(names, e.Node)
 	}
@@ -51,13 +51,13 @@ func (l *log) nodes(kind redlock.EventKind) (names []string) {
 }
 
 // await waits until more than before such events were seen.
-func (l *log) await(t testing.TB, kind redlock.EventKind, name string, before int) {
+func (l *eventLog) await(t testing.TB, kind redlock.EventKind, name string, before int) {
 	t.Helper()
 	await.True(t, patience, fmt.Sprintf("event %q", kind), func() bool { return l.count(kind, name) > before })
 }
 
 // exactly waits for n such events, and fails the test if there are more.
-func (l *log) exactly(t testing.TB, n int, kind redlock.EventKind, name string) {
+func (l *eventLog) exactly(t testing.TB, n int, kind redlock.EventKind, name string) {
 	t.Helper()
 	l.await(t, kind, name, n-1)
 	if got := l.count(kind, name); got != n {
@@ -74,9 +74,9 @@ func logged(t testing.TB, lines *testaid.Buffer, texts ...string) {
 }
 
 // observed is open with a log of the client's events.
-func (rs *redisServers) observed(o *redlock.Options) (*redlock.Locker, *log) {
+func (rs *redisServers) observed(o *redlock.Options) (*redlock.Locker, *eventLog) {
 	rs.T.Helper()
-	events := &log{}
+	events := &eventLog{}
 	o.Observer = events.observe
 	return rs.open(o), events
 }

@@ -51,8 +51,8 @@ func TestAnEvictedLeaseGivesNoSecondHolder(t *testing.T) {
 			}
 			rs.Add(o)
 			rival := rs.open(nil)
-			warm(t, rival)
-			held := take(t, rs.open(nil), "x", &redlock.AcquireOptions{TTL: longTTL, NoRenew: true})
+			warmUp(t, rival)
+			held := mustAcquire(t, rs.open(nil), "x", &redlock.AcquireOptions{TTL: longTTL, NoRenew: true})
 			rs.evict(0, "x")
 			_, err := rival.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
 			if err == nil {
@@ -70,14 +70,14 @@ func TestOneOfThreeNodesEvicts(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
 	lk, events := rs.observed(&redlock.Options{MaxTTL: 4 * time.Second, TTL: 4 * time.Second})
-	l := take(t, lk, "x", nil)
-	rs.reached("x", 2)
+	l := mustAcquire(t, lk, "x", nil)
+	rs.awaitLease("x", 2)
 	rs.Text(2, "CONFIG", "SET", "maxmemory-policy", "volatile-ttl", "maxmemory", "4mb")
 	rs.evict(2, "x")
-	warm(t, rs.open(&redlock.Options{MaxTTL: 4 * time.Second})) // its hello compares the count
+	warmUp(t, rs.open(&redlock.Options{MaxTTL: 4 * time.Second})) // its hello compares the count
 	events.await(t, redlock.EventNodeQuarantined, "", 0)
 	events.await(t, redlock.EventNodeLifted, "", 0)
-	rs.reached("x", 2)
+	rs.awaitLease("x", 2)
 	if l.Context().Err() != nil {
 		t.Error("the lease was lost")
 	}
@@ -102,5 +102,5 @@ func TestACacheThatKeepsEvictingSaysSo(t *testing.T) {
 	if unfitFor(refused) != backend.UnfitEviction || !strings.Contains(refused.Error(), "--best-effort") {
 		t.Error(refused)
 	}
-	take(t, openBlank(t, rs.URLs(), &redlock.Options{BestEffort: true}), "y", nil)
+	mustAcquire(t, openBlank(t, rs.URLs(), &redlock.Options{BestEffort: true}), "y", nil)
 }

@@ -49,23 +49,23 @@ func TestFaultsOfNodes(t *testing.T) {
 			rs := startProxied(t, 5, "--enable-debug-command", "yes", "--appendonly", "yes", "--appendfsync", "no", "--busy-reply-threshold", "500")
 			// The busy scripts take the processors from the healthy nodes, which then need 100 ms.
 			lk := rs.open(&redlock.Options{NodeTimeout: 300 * time.Millisecond, ConnectWait: time.Second})
-			warm(t, lk)
+			warmUp(t, lk)
 			await.True(t, patience, "all nodes know us", func() bool { return len(fitNodes(lk)) == 5 })
 
 			heal := f(rs, 3, 4)
-			l := take(t, lk, "minority", &redlock.AcquireOptions{TTL: longTTL})
+			l := mustAcquire(t, lk, "minority", &redlock.AcquireOptions{TTL: longTTL})
 			if err := l.Extend(t.Context()); err != nil {
 				t.Errorf("extend: %v", err)
 			}
 			release(t, l)
 			undo := f(rs, 2)
 			_, err := lk.TryAcquire(t.Context(), "majority", &redlock.AcquireOptions{TTL: longTTL})
-			is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld, context.DeadlineExceeded)
-			rs.empty(0, 1)
+			wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld, context.DeadlineExceeded)
+			rs.awaitNoLeases(0, 1)
 			undo()
 			heal()
-			release(t, take(t, lk, "majority", &redlock.AcquireOptions{TTL: longTTL}))
-			rs.empty(rs.All()...)
+			release(t, mustAcquire(t, lk, "majority", &redlock.AcquireOptions{TTL: longTTL}))
+			rs.awaitNoLeases(rs.All()...)
 		})
 	}
 }
@@ -126,7 +126,7 @@ func TestThrottledServers(t *testing.T) {
 	rs := start(t, 5)
 	// Shorter than they stand still: some votes are given after we gave up on them.
 	lk := rs.open(&redlock.Options{NodeTimeout: 25 * time.Millisecond, ConnectWait: 2 * time.Second})
-	warm(t, lk)
+	warmUp(t, lk)
 	for _, throttled := range [][]int{{3, 4}, {2, 3, 4}} {
 		stop := throttle(rs, throttled...)
 		var inside atomic.Int64
@@ -141,12 +141,12 @@ func TestThrottledServers(t *testing.T) {
 			if inside.Add(1) > 1 {
 				t.Error("two holders")
 			}
-			pass(2 * time.Millisecond) // long enough for a second holder to come in
+			elapse(2 * time.Millisecond) // long enough for a second holder to come in
 			inside.Add(-1)
 			_ = l.Release(context.Background()) // may not be confirmed in time
 		})
 		stop()
-		rs.empty(rs.All()...)
+		rs.awaitNoLeases(rs.All()...)
 	}
 }
 
@@ -157,7 +157,7 @@ func throttle(rs *redisServers, which ...int) (stop func()) {
 		defer close(ended)
 		for {
 			rs.Freeze(which...)
-			pass(45 * time.Millisecond)
+			elapse(45 * time.Millisecond)
 			rs.Thaw(which...)
 			select {
 			case <-end:
@@ -196,7 +196,7 @@ func background(rs *redisServers, start string, stop []string, which ...int) fun
 			other.Close()
 		}
 		for _, r := range replies {
-			line(rs.T, r)
+			readLine(rs.T, r)
 		}
 	}
 }
@@ -210,7 +210,7 @@ func TestALoadingServerHasNoVote(t *testing.T) {
 	o := shortOptions() // they are in quarantine then
 	o.ConnectWait = 500 * time.Millisecond
 	lk := rs.open(o)
-	warm(t, lk)
+	warmUp(t, lk)
 	for i := range 3 {
 		rs.Text(i, "EVAL", "for i = 1, 1000 do redis.call('SET', 'filler' .. i, string.rep('x', 100)) end return 'ok'", "0")
 		rs.Text(i, "SAVE")
@@ -226,7 +226,7 @@ func TestALoadingServerHasNoVote(t *testing.T) {
 			release(t, l)
 			return true
 		}
-		is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
+		wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
 		for _, v := range votes(t, err) {
 			seen = seen || (v.Err != nil && strings.Contains(v.Err.Error(), "LOADING"))
 		}
@@ -244,20 +244,20 @@ func TestAResetAmidAPipelineLeavesNothing(t *testing.T) {
 	t.Parallel()
 	rs := startProxied(t, 3)
 	lk := rs.open(nil)
-	warm(t, lk)
+	warmUp(t, lk)
 	for _, d := range []faultproxy.Direction{faultproxy.ToServer, faultproxy.ToClient} {
 		for _, after := range []int64{0, 1, 7, 40, 200} {
 			for i := range 2 {
 				rs.Proxies[i].CutAfter(d, after)
 			}
-			l := take(t, lk, fmt.Sprintf("direction %v after %d", d, after), &redlock.AcquireOptions{TTL: longTTL})
+			l := mustAcquire(t, lk, fmt.Sprintf("direction %v after %d", d, after), &redlock.AcquireOptions{TTL: longTTL})
 			_ = l.Release(context.Background()) // may meet the cut itself
 			for i := range 2 {
 				rs.Proxies[i].CutAfter(d, -1)
 			}
 		}
 	}
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 }
 
 // An acquire that the network held back is followed by its release on the same
@@ -266,16 +266,16 @@ func TestAHeldBackAcquireIsUndone(t *testing.T) {
 	t.Parallel()
 	rs := startProxied(t, 3)
 	lk := rs.open(&redlock.Options{NodeTimeout: 50 * time.Millisecond, ConnectWait: 300 * time.Millisecond})
-	warm(t, lk)
+	warmUp(t, lk)
 	rs.SetMode(faultproxy.ToServer, faultproxy.Hold, 0, 1)
 	_, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{TTL: longTTL})
-	is(t, err, []error{redlock.ErrNoQuorum})
+	wantErrors(t, err, []error{redlock.ErrNoQuorum})
 	if !redlock.MayBeHeld(err) {
 		t.Error("an acquire is under way somewhere, and MayBeHeld says no")
 	}
 	rs.SetMode(faultproxy.ToServer, faultproxy.Pass, 0, 1)
-	back(t, lk)
-	rs.empty(rs.All()...)
+	awaitRecovery(t, lk)
+	rs.awaitNoLeases(rs.All()...)
 }
 
 // Names that are free leave nothing but a bounded number of counters,
@@ -286,17 +286,17 @@ func TestFreeNamesLeaveNothingAtScale(t *testing.T) {
 	rs := start(t, 1)
 	lk := rs.open(nil)
 	rs.outrunClocks()
-	first := take(t, lk, "name 0", nil)
+	first := mustAcquire(t, lk, "name 0", nil)
 	release(t, first)
 	for i := range scaled(200, 6000) {
-		release(t, take(t, lk, fmt.Sprintf("name %d", i), nil))
+		release(t, mustAcquire(t, lk, fmt.Sprintf("name %d", i), nil))
 	}
-	again := take(t, lk, "name 0", nil)
+	again := mustAcquire(t, lk, "name 0", nil)
 	release(t, again)
 	if again.Token() <= first.Token() {
 		t.Errorf("token %d after %d", again.Token(), first.Token())
 	}
-	rs.empty(0)
+	rs.awaitNoLeases(0)
 	keys, err := rs.Do(0, "DBSIZE").AsInt64()
 	if err != nil || keys != 5 {
 		t.Errorf("%d keys, want the guard, the process, its evictions, the counters and the record of the clock (%v)", keys, err)
@@ -315,10 +315,10 @@ func TestAnotherServerBehindTheAddress(t *testing.T) {
 	t.Parallel()
 	rs := startProxied(t, 3)
 	stranger := start(t, 1)
-	var seen log
+	var seen eventLog
 	lk := rs.open(&redlock.Options{Observer: seen.observe})
-	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
-	rs.reached("x", 0, 1, 2)
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
+	rs.awaitLease("x", 0, 1, 2)
 	// The stranger has this lock's guard, copied from the node whose place it
 	// takes, and none of its leases.
 	guard := rs.Text(0, "GET", "redlock:node")
@@ -326,7 +326,7 @@ func TestAnotherServerBehindTheAddress(t *testing.T) {
 	rs.Proxies[0].Retarget(stranger.Servers[0].Addr())
 	rs.Proxies[0].Cut()
 	await.True(t, patience, "the other server is noticed", func() bool {
-		release(t, take(t, lk, "y", nil))
+		release(t, mustAcquire(t, lk, "y", nil))
 		return seen.count(redlock.EventNodeQuarantined, "") > 0
 	})
 	if l.Context().Err() != nil {

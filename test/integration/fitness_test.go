@@ -61,7 +61,7 @@ func TestUnfitReasonsOfServers(t *testing.T) {
 			if !errors.As(s.Err, &u) || u.Reason != tt.reason || u.Other != tt.other {
 				t.Fatalf("%+v, want %s about %q", s, tt.reason, tt.other)
 			}
-			is(t, s.Err, []error{redlock.ErrUnfit})
+			wantErrors(t, s.Err, []error{redlock.ErrUnfit})
 			if errors.Is(s.Err, redlock.ErrNotPermitted) != (tt.reason == backend.UnfitPermission) {
 				t.Errorf("not permitted? %v", s.Err)
 			}
@@ -74,7 +74,7 @@ func TestUnfitReasonsOfServers(t *testing.T) {
 func newcomers(t *testing.T, urls []string, refused func(*redlock.Locker) bool) {
 	t.Helper()
 	await.True(t, patience, "a new client is refused", func() bool {
-		lk := openBlank(t, urls, &redlock.Options{NodeTimeout: generous, ConnectWait: endless})
+		lk := openBlank(t, urls, &redlock.Options{NodeTimeout: nodeTimeout, ConnectWait: endless})
 		defer closeLocker(t, lk)
 		return refused(lk)
 	})
@@ -107,9 +107,9 @@ func startSentinel(t *testing.T) string {
 func TestUnfitLater(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		spoil, mend [][]string
-		reason      backend.UnfitReason
-		then        redlock.EventKind
+		spoil, fix [][]string
+		reason     backend.UnfitReason
+		then       redlock.EventKind
 	}{
 		"replica": {
 			[][]string{strings.Fields("REPLICAOF " + replicaOf(fixture.Deaf(t)))}, [][]string{{"REPLICAOF", "NO", "ONE"}},
@@ -128,9 +128,9 @@ func TestUnfitLater(t *testing.T) {
 			longUnless(t, name, "replica", "permission")
 			t.Parallel()
 			rs := start(t, 3)
-			var events log
+			var events eventLog
 			lk := rs.open(&redlock.Options{Observer: events.observe})
-			held := take(t, lk, "held", &redlock.AcquireOptions{TTL: 6 * time.Second})
+			held := mustAcquire(t, lk, "held", &redlock.AcquireOptions{TTL: 6 * time.Second})
 			run := func(commands [][]string) {
 				for _, c := range commands {
 					if err := rs.Do(2, c...).Error(); err != nil {
@@ -147,8 +147,8 @@ func TestUnfitLater(t *testing.T) {
 				}
 			}
 			events.mu.Unlock()
-			release(t, take(t, lk, "other", nil))
-			run(tt.mend)
+			release(t, mustAcquire(t, lk, "other", nil))
+			run(tt.fix)
 			events.await(t, tt.then, "", 0)
 			if held.Context().Err() != nil || events.count(redlock.EventLost, "held") != 0 {
 				t.Error("the lease was lost")
@@ -181,10 +181,10 @@ func TestALostRightToPublish(t *testing.T) {
 	rs := start(t, 3)
 	urls := rs.asUser("u")
 	lk := rs.open(nil)
-	held := take(t, open(t, urls, nil), "x", nil)
+	held := mustAcquire(t, open(t, urls, nil), "x", nil)
 	var waits []*wait
 	for range 3 {
-		waits = append(waits, standInLine(t, lk, "x", redlock.AcquireOptions{}))
+		waits = append(waits, enqueue(t, lk, "x", redlock.AcquireOptions{}))
 	}
 	rs.deny("u", "-publish")
 	release(t, held)
@@ -204,10 +204,10 @@ func TestALostRightToPublish(t *testing.T) {
 	}
 }
 
-// TestALineThatCannotBeUsed: where nobody may publish, or listen, any more, a caller
+// TestAQueueThatCannotBeUsed: where nobody may publish, or listen, any more, a caller
 // that waits is served by its heartbeats or learns, soon, that it has not the right;
 // one that comes later learns it at once.
-func TestALineThatCannotBeUsed(t *testing.T) {
+func TestAQueueThatCannotBeUsed(t *testing.T) {
 	testaid.Long(t, "a client checks its rights only every ten seconds")
 	t.Parallel()
 	for name, rights := range map[string][]string{
@@ -217,10 +217,10 @@ func TestALineThatCannotBeUsed(t *testing.T) {
 			t.Parallel()
 			rs := start(t, 3)
 			urls := rs.asUser("u")
-			var events log
+			var events eventLog
 			lk := open(t, urls, &redlock.Options{Observer: events.observe})
-			held := take(t, lk, "x", nil)
-			w := standInLine(t, lk, "x", redlock.AcquireOptions{})
+			held := mustAcquire(t, lk, "x", nil)
+			w := enqueue(t, lk, "x", redlock.AcquireOptions{})
 			rs.deny("u", rights...)
 			if name == "subscribe" { // a subscription that stands needs no right
 				rs.cutSubscriptions()
@@ -233,7 +233,7 @@ func TestALineThatCannotBeUsed(t *testing.T) {
 				t.Fatal("it waits in vain")
 			}
 			if w.err != nil {
-				is(t, w.err, []error{redlock.ErrNotPermitted})
+				wantErrors(t, w.err, []error{redlock.ErrNotPermitted})
 			}
 			t.Logf("after %v: %v", w.took, w.err)
 
@@ -242,7 +242,7 @@ func TestALineThatCannotBeUsed(t *testing.T) {
 				err = refusal(t, late, "y")
 				return err != nil
 			})
-			is(t, err, []error{redlock.ErrNotPermitted, redlock.ErrUnfit}, redlock.ErrHeld)
+			wantErrors(t, err, []error{redlock.ErrNotPermitted, redlock.ErrUnfit}, redlock.ErrHeld)
 		})
 	}
 }

@@ -30,8 +30,8 @@ const (
 	forgetQ = forgetTTL*101/100 + forgetTTL/2
 )
 
-// amnesia is a way for a server to lose a lease that it has granted.
-type amnesia struct {
+// dataLoss is a way for a server to lose a lease that it has granted.
+type dataLoss struct {
 	args []string
 	// before runs when the node has its configuration, but not the lease.
 	before func(rs *redisServers, i int) any
@@ -41,7 +41,7 @@ type amnesia struct {
 	keeps bool
 }
 
-var amnesias = map[string]amnesia{
+var dataLosses = map[string]dataLoss{
 	"killed and restarted empty": {forget: func(rs *redisServers, i int, _ any) { rs.Inject(fault.RestartEmpty, i) }},
 	"the tail of the AOF is lost": {
 		args:   []string{"--appendonly", "yes", "--appendfsync", "everysec"},
@@ -141,7 +141,7 @@ func followNobody(rs *redisServers, i int) {
 // Faults: F01, F02, F04, F09, F11, F12, F13, F68, B28, B89.
 func TestNoRivalWhileANodeForgets(t *testing.T) {
 	t.Parallel()
-	for name, way := range amnesias {
+	for name, way := range dataLosses {
 		t.Run(name, func(t *testing.T) {
 			longUnless(t, name, "killed and restarted empty", "FLUSHALL", "failover to a stale replica")
 			t.Parallel()
@@ -150,9 +150,9 @@ func TestNoRivalWhileANodeForgets(t *testing.T) {
 			var log testaid.Buffer
 			rival.Logger = slog.New(slog.NewTextHandler(&log, nil))
 			early := rs.open(rival) // knows the node from before
-			warm(t, early)
+			warmUp(t, early)
 			await.True(t, patience, "all nodes know us", func() bool { return len(fitNodes(early)) == 5 })
-			rs.empty(rs.All()...)
+			rs.awaitNoLeases(rs.All()...)
 			var before any
 			if way.before != nil {
 				before = way.before(rs, 2)
@@ -220,17 +220,17 @@ func keepOnThree(rs *redisServers) (token uint64, until time.Duration, cont func
 		urls = append(urls, s.URL())
 	}
 	holder, out := rs.spawn(roleKeep, nodesEnv+"="+strings.Join(urls, ","), clusterEnv+"=c", maxTTLEnv+"="+forgetTTL.String())
-	if _, err := fmt.Sscan(line(rs.T, out), &token, (*int64)(&until)); err != nil {
+	if _, err := fmt.Sscan(readLine(rs.T, out), &token, (*int64)(&until)); err != nil {
 		rs.T.Fatal(err)
 	}
-	rs.reached("x", 0, 1, 2)
+	rs.awaitLease("x", 0, 1, 2)
 	stop(rs.T, holder)
 	if rs.held(3, "x") != "" || rs.held(4, "x") != "" {
 		rs.T.Fatal("the other nodes have it, too")
 	}
 	return token, until, func() {
 		signalTo(rs.T, holder, syscall.SIGCONT)
-		if got := line(rs.T, out); got != "true" {
+		if got := readLine(rs.T, out); got != "true" {
 			rs.T.Errorf("the holder says of ErrLost: %s", got)
 		}
 	}

@@ -42,15 +42,15 @@ const (
 	longTTL = 30 * time.Second
 	// answerTime is a wait that ends in a refusal. It is long enough to hear why, also on a busy machine.
 	answerTime = 2 * time.Second
-	// generous is a node timeout that a busy machine does not reach by itself.
-	generous = 500 * time.Millisecond
+	// nodeTimeout is a node timeout that a busy machine does not reach by itself.
+	nodeTimeout = 500 * time.Millisecond
 )
 
 var quiet = slog.New(slog.DiscardHandler)
 
 func TestMain(m *testing.M) {
 	if role := os.Getenv(roleEnv); role != "" {
-		os.Exit(play(role))
+		os.Exit(childMain(role))
 	}
 	fixture.Main(m, 32)
 }
@@ -116,7 +116,7 @@ func open(t testing.TB, urls []string, o *redlock.Options) *redlock.Locker {
 	}
 	settings := *o
 	if settings.NodeTimeout == 0 {
-		settings.NodeTimeout = generous
+		settings.NodeTimeout = nodeTimeout
 	}
 	return openAsIs(t, urls, &settings)
 }
@@ -226,9 +226,9 @@ func (rs *redisServers) held(i int, name string) string {
 	return rs.Text(i, "GET", key(name))
 }
 
-// reached waits until the given nodes store a lease for a name: a lease is taken when a
+// awaitLease waits until the given nodes store a lease for a name: a lease is taken when a
 // quorum has granted it.
-func (rs *redisServers) reached(name string, which ...int) {
+func (rs *redisServers) awaitLease(name string, which ...int) {
 	rs.T.Helper()
 	for _, i := range which {
 		await.True(rs.T, patience, fmt.Sprintf("node %d has %q", i+1, name), func() bool { return rs.held(i, name) != "" })
@@ -255,8 +255,8 @@ func (rs *redisServers) leases(i int) []string {
 	return keys
 }
 
-// empty waits until the given nodes store no lease.
-func (rs *redisServers) empty(which ...int) {
+// awaitNoLeases waits until the given nodes store no lease.
+func (rs *redisServers) awaitNoLeases(which ...int) {
 	rs.T.Helper()
 	for _, i := range which {
 		await.True(rs.T, patience, fmt.Sprintf("node %d stores no lease", i+1), func() bool {
@@ -289,10 +289,10 @@ func (rs *redisServers) jumpClock(n *setup.Node, by time.Duration) {
 	fixture.Must(rs.T, fault.JumpClock(rs.T.Context(), n, by))
 }
 
-// warm connects a client to all nodes.
-func warm(t testing.TB, lk *redlock.Locker) {
+// warmUp connects a client to all nodes.
+func warmUp(t testing.TB, lk *redlock.Locker) {
 	t.Helper()
-	release(t, take(t, lk, "warm-up", nil))
+	release(t, mustAcquire(t, lk, "warm-up", nil))
 }
 
 // caughtUp waits until node i has carried out all that a client has for it. Acquire and Release
@@ -305,9 +305,9 @@ func caughtUp(t testing.TB, lk *redlock.Locker, i int) {
 	})
 }
 
-// back waits until a client can take leases again after an outage, which its ConnectWait may
+// awaitRecovery waits until a client can take leases again after an outage, which its ConnectWait may
 // be too short for.
-func back(t testing.TB, lk *redlock.Locker) {
+func awaitRecovery(t testing.TB, lk *redlock.Locker) {
 	t.Helper()
 	await.True(t, patience, "leases can be taken again", func() bool {
 		l, err := lk.Acquire(t.Context(), "back", nil)
@@ -318,7 +318,7 @@ func back(t testing.TB, lk *redlock.Locker) {
 	})
 }
 
-func take(t testing.TB, lk *redlock.Locker, name string, o *redlock.AcquireOptions) *redlock.Lease {
+func mustAcquire(t testing.TB, lk *redlock.Locker, name string, o *redlock.AcquireOptions) *redlock.Lease {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
@@ -336,8 +336,8 @@ func release(t testing.TB, l *redlock.Lease) {
 	}
 }
 
-// over waits until the context of l has ended.
-func over(t testing.TB, l *redlock.Lease) {
+// awaitEnd waits until the context of l has ended.
+func awaitEnd(t testing.TB, l *redlock.Lease) {
 	t.Helper()
 	await.True(t, patience, "the lease has ended", func() bool { return l.Context().Err() != nil })
 }
@@ -355,8 +355,8 @@ func refusal(t testing.TB, lk *redlock.Locker, name string) error {
 	return err
 }
 
-// is fails unless err is all of want and none of not.
-func is(t testing.TB, err error, want []error, not ...error) {
+// wantErrors fails unless err is all of want and none of not.
+func wantErrors(t testing.TB, err error, want []error, not ...error) {
 	t.Helper()
 	for _, target := range want {
 		if !errors.Is(err, target) {
@@ -380,5 +380,5 @@ func votes(t testing.TB, err error) []redlock.Vote {
 	return q.Votes
 }
 
-// pass lets time pass that is part of what is tested: how long a holder works.
-func pass(d time.Duration) { <-time.After(d) }
+// elapse lets time pass that is part of what is tested: how long a holder works.
+func elapse(d time.Duration) { <-time.After(d) }

@@ -37,12 +37,12 @@ func TestReleasedUserHasRightsEnough(t *testing.T) {
 	rs.Text(0, "SET", "redlock:node", runID+"|1|1|1|1|30000|0|c")
 	must(rs.Do(0, "HSET", "redlock:tokens", "7", "4000000000000000").AsInt64())
 	urls := []string{"redis://redlock:PASSWORD@" + rs.Servers[0].Addr()}
-	o := &redlock.Options{Cluster: "c", NodeTimeout: generous, Logger: quiet}
+	o := &redlock.Options{Cluster: "c", NodeTimeout: nodeTimeout, Logger: quiet}
 	must(redlock.Reconfigure(ctx, urls, o, nil))
 
 	lk := openBlank(t, urls, o)
 	for _, mode := range []redlock.Mode{redlock.Exclusive, redlock.Shared} {
-		l := take(t, lk, "x", &redlock.AcquireOptions{Mode: mode})
+		l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{Mode: mode})
 		must(nil, l.Extend(ctx))
 		other, waited := openBlank(t, urls, o), make(chan error, 1)
 		go func() {
@@ -67,7 +67,7 @@ func TestReleasedUserHasRightsEnough(t *testing.T) {
 	must(redlock.Reconfigure(ctx, urls, o, nil))
 	lk = openBlank(t, urls, o)
 	must(lk.Init(ctx, &redlock.InitOptions{Force: true}))
-	warm(t, lk)
+	warmUp(t, lk)
 	if refused, err := rs.Do(0, "ACL", "LOG").ToArray(); err != nil || len(refused) > 0 {
 		t.Errorf("refused: %v, %v", refused, err)
 	}
@@ -93,7 +93,7 @@ func TestRightsToMergeAreTakenAway(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 1)
 	rs.Text(0, strings.Fields(releasedUser+" +mget +zmscore")...)
-	lk := openAsIs(t, []string{"redis://redlock:PASSWORD@" + rs.Servers[0].Addr()}, &redlock.Options{NodeTimeout: generous, Logger: quiet})
+	lk := openAsIs(t, []string{"redis://redlock:PASSWORD@" + rs.Servers[0].Addr()}, &redlock.Options{NodeTimeout: nodeTimeout, Logger: quiet})
 	await.True(t, patience, "frames are merged", func() bool {
 		lockMany(t, lk)
 		return strings.Contains(rs.Text(0, "INFO", "commandstats"), "cmdstat_zmscore:")
@@ -107,7 +107,7 @@ func TestReplicaForAMoment(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 2)
 	lk := open(t, rs.URLs()[:1], nil)
-	warm(t, lk)
+	warmUp(t, lk)
 	rs.Freeze(1) // it sends no data, so the guard stays
 	defer rs.Thaw(1)
 	var connections []string
@@ -122,11 +122,11 @@ func TestReplicaForAMoment(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), answerTime)
 	defer cancel()
 	_, err := lk.TryAcquire(ctx, "x", nil)
-	is(t, err, []error{redlock.ErrQuarantined})
+	wantErrors(t, err, []error{redlock.ErrQuarantined})
 	if now := connected(rs); !slices.Contains(now, connections[0]) {
 		t.Errorf("the connection %s did not live through it: %v", connections[0], now)
 	}
-	rs.empty(0)
+	rs.awaitNoLeases(0)
 }
 
 // connected returns the ids of the first node's connections, without those of the test.

@@ -25,9 +25,9 @@ func TestAnyNameCanBeLocked(t *testing.T) {
 		" ", "a b", "{", "}", "{a}b", "a\r\nSET x y", "\x00\xff\xfe", "~broken x", "*", "ключ", "node", "tokens",
 		strings.Repeat("n", 511), strings.Repeat("n", 512), strings.Repeat("\x00", 512), strings.Repeat("\xff", 512),
 	} {
-		l := take(t, a, name, &redlock.AcquireOptions{TTL: longTTL, Owner: "o w ~ {ñ}"})
+		l := mustAcquire(t, a, name, &redlock.AcquireOptions{TTL: longTTL, Owner: "o w ~ {ñ}"})
 		_, err := b.TryAcquire(t.Context(), name, nil)
-		is(t, err, []error{redlock.ErrHeld})
+		wantErrors(t, err, []error{redlock.ErrHeld})
 		if s, err := b.Inspect(t.Context(), name); err != nil || !s.Held || s.Owner != "o w ~ {ñ}" || s.Token != l.Token() {
 			t.Errorf("%q: %+v, %v", name, s, err)
 		}
@@ -50,7 +50,7 @@ func TestAnyNameCanBeLocked(t *testing.T) {
 	for _, l := range leases {
 		release(t, l)
 	}
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 }
 
 // TestPlainKeys excludes, and is excluded by, clients that know nothing of us.
@@ -59,7 +59,7 @@ func TestPlainKeys(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
 	lk := rs.open(&redlock.Options{PlainKeys: true, ConnectWait: endless})
-	l := take(t, lk, "job", nil)
+	l := mustAcquire(t, lk, "job", nil)
 	for _, i := range rs.All() {
 		await.True(t, patience, "the lease is on every node", func() bool { return rs.Text(i, "GET", "job") != "" })
 		if got := rs.Text(i, "SET", "job", "other", "NX", "PX", "1000"); got != "" {
@@ -71,13 +71,13 @@ func TestPlainKeys(t *testing.T) {
 		await.True(t, patience, "the key is gone", func() bool { return rs.Text(i, "SET", "job", "other", "NX", "PX", "30000") == "OK" })
 	}
 	_, err := lk.TryAcquire(t.Context(), "job", nil)
-	is(t, err, []error{redlock.ErrHeld})
+	wantErrors(t, err, []error{redlock.ErrHeld})
 	for _, i := range rs.All() {
 		if err := rs.Do(i, "PEXPIRE", "job", "300").Error(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	release(t, take(t, lk, "job", nil)) // when the other's TTL is over
+	release(t, mustAcquire(t, lk, "job", nil)) // when the other's TTL is over
 
 	for _, i := range rs.All() {
 		rs.Text(i, "SET", "settings", "of the application")
@@ -87,8 +87,8 @@ func TestPlainKeys(t *testing.T) {
 	}
 	for _, name := range []string{"settings", "hash"} {
 		err := refusal(t, lk, name)
-		is(t, err, []error{redlock.ErrForeignKey}, redlock.ErrNoQuorum)
-		is(t, lk.Break(t.Context(), name, &redlock.BreakOptions{Now: true}), []error{redlock.ErrForeignKey})
+		wantErrors(t, err, []error{redlock.ErrForeignKey}, redlock.ErrNoQuorum)
+		wantErrors(t, lk.Break(t.Context(), name, &redlock.BreakOptions{Now: true}), []error{redlock.ErrForeignKey})
 	}
 	for _, i := range rs.All() {
 		if rs.Text(i, "GET", "settings") != "of the application" || rs.Text(i, "HGET", "hash", "f") != "v" {
@@ -104,7 +104,7 @@ func TestLeasesAreKeptWithoutMemory(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
 	lk := rs.open(&redlock.Options{ConnectWait: 300 * time.Millisecond})
-	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: 5 * time.Second})
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: 5 * time.Second})
 	limit := func(bytes string) {
 		for _, i := range rs.All() {
 			rs.Text(i, "CONFIG", "SET", "maxmemory", bytes)
@@ -117,14 +117,14 @@ func TestLeasesAreKeptWithoutMemory(t *testing.T) {
 		}
 	}
 	_, err := lk.TryAcquire(t.Context(), "y", nil)
-	is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
+	wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
 	if !strings.Contains(fmt.Sprint(err), "OOM") {
 		t.Errorf("%v does not say why", err)
 	}
 	release(t, l)
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 	limit("0")
-	back(t, lk)
+	awaitRecovery(t, lk)
 }
 
 // TestAFlappingConnection: one node of three whose connection is cut all the
@@ -133,10 +133,10 @@ func TestAFlappingConnection(t *testing.T) {
 	t.Parallel()
 	const callers, cuts = 4, 6
 	rs := startProxied(t, 3)
-	events := &log{}
+	events := &eventLog{}
 	// The other nodes may be slow on a busy machine, and have to be waited for.
 	lk := rs.open(&redlock.Options{Observer: events.observe, NodeTimeout: longTTL / 4})
-	warm(t, lk)
+	warmUp(t, lk)
 	ctx, stop := context.WithCancel(t.Context())
 	var working sync.WaitGroup
 	defer working.Wait()
@@ -146,14 +146,14 @@ func TestAFlappingConnection(t *testing.T) {
 			for n := 0; ctx.Err() == nil; n++ {
 				// Each name is new: one that was just given back may not yet be free on
 				// every node, and a lease needs both that are not cut.
-				l := take(t, lk, fmt.Sprint(i, "/", n), &redlock.AcquireOptions{TTL: longTTL})
+				l := mustAcquire(t, lk, fmt.Sprint(i, "/", n), &redlock.AcquireOptions{TTL: longTTL})
 				if n%3 == 0 {
 					if err := l.Extend(t.Context()); err != nil {
 						t.Errorf("extend: %v", err)
 					}
 				}
 				release(t, l)
-				pass(5 * time.Millisecond) // other tests need the processor, too
+				elapse(5 * time.Millisecond) // other tests need the processor, too
 			}
 		})
 	}
@@ -174,7 +174,7 @@ func TestAFlappingConnection(t *testing.T) {
 	}
 	stop()
 	working.Wait()
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 	closeLocker(t, lk) // which delivers the last events
 	if n := events.count(redlock.EventLost, ""); n > 0 {
 		t.Errorf("%d leases were lost", n)
@@ -211,7 +211,7 @@ func TestDoubledRequestsAreHarmless(t *testing.T) {
 	t.Parallel()
 	rs := startProxied(t, 3)
 	lk := rs.open(nil)
-	warm(t, lk)
+	warmUp(t, lk)
 	double := func(commands int) { each(rs, func(p *faultproxy.Proxy) { p.Duplicate(commands) }) }
 	for round := range 20 {
 		o := &redlock.AcquireOptions{TTL: longTTL}
@@ -229,5 +229,5 @@ func TestDoubledRequestsAreHarmless(t *testing.T) {
 		double(0)
 		release(t, l)
 	}
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 }

@@ -27,16 +27,16 @@ func TestQuorumIsOfTheNodesConfigured(t *testing.T) {
 	rs := start(t, 5)
 	rs.Kill(3, 4)
 	a := rs.open(&redlock.Options{ConnectWait: 500 * time.Millisecond})
-	warm(t, a)
+	warmUp(t, a)
 	rs.Restart(3, 4)
 	b := rs.open(nil)
-	warm(t, b)
+	warmUp(t, b)
 	var ts tenures
 	var wg sync.WaitGroup
 	for by, lk := range map[string]*redlock.Locker{"a": a, "b": b} {
 		wg.Go(func() {
 			for range 15 {
-				l := take(t, lk, "x", nil)
+				l := mustAcquire(t, lk, "x", nil)
 				ts.work(l, by, time.Millisecond)
 				release(t, l)
 			}
@@ -48,7 +48,7 @@ func TestQuorumIsOfTheNodesConfigured(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	_, err := a.TryAcquire(ctx, "x", nil) // two of the dead were in quarantine
-	is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld, redlock.ErrQuarantined)
+	wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld, redlock.ErrQuarantined)
 	var q *redlock.QuorumError
 	if errors.As(err, &q) && q.Need != 3 {
 		t.Errorf("a needs %d of five", q.Need)
@@ -104,7 +104,7 @@ func TestAMinorityThatCannotVote(t *testing.T) {
 			}
 			rs.occupy("held", "e", time.Minute, 0, 1)
 			_, err := lk.TryAcquire(t.Context(), "held", nil)
-			is(t, err, []error{redlock.ErrHeld})
+			wantErrors(t, err, []error{redlock.ErrHeld})
 			closeLocker(t, lk) // which delivers the rest of the log
 			logged(t, &text, "redlock: node does not")
 			told := fmt.Sprintf("%v %+v %v %v %s", err, err, votes(t, err), states, text.String())
@@ -121,7 +121,7 @@ func TestAMinorityThatCannotVote(t *testing.T) {
 // the first try.
 func worksWithoutTheThird(t *testing.T, lk *redlock.Locker) {
 	t.Helper()
-	l := take(t, lk, "x", nil)
+	l := mustAcquire(t, lk, "x", nil)
 	if err := l.Extend(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -149,7 +149,7 @@ func TestAWrongPasswordFailsAtOnce(t *testing.T) {
 	var text testaid.Buffer
 	lk := open(t, urls, &redlock.Options{ConnectWait: endless, Logger: slog.New(slog.NewTextHandler(&text, nil))})
 	err := refusal(t, lk, "x")
-	is(t, err, []error{redlock.ErrUnfit, redlock.ErrNotPermitted}, redlock.ErrHeld)
+	wantErrors(t, err, []error{redlock.ErrUnfit, redlock.ErrNotPermitted}, redlock.ErrHeld)
 	told := fmt.Sprintf("%v %+v %v %v", err, err, votes(t, err), lk.Nodes(t.Context()))
 	closeLocker(t, lk) // which delivers the rest of the log
 	logged(t, &text, "node does not vote")
@@ -166,12 +166,12 @@ func TestVotesAreVisible(t *testing.T) {
 	t.Parallel()
 	rs := startProxied(t, 5)
 	lk := rs.open(nil)
-	warm(t, lk)
+	warmUp(t, lk)
 	rs.SetRoundTrip(20*time.Millisecond, 0, 1) // the verdict is clear before these have named the holder
 	rs.occupy("x", "e", time.Minute, 0, 1)
 	rs.Kill(3, 4)
 	_, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{TTL: time.Second})
-	is(t, err, []error{redlock.ErrHeld}, redlock.ErrNoQuorum)
+	wantErrors(t, err, []error{redlock.ErrHeld}, redlock.ErrNoQuorum)
 	for i, v := range votes(t, err) {
 		want := []string{"refused", "refused", "granted", "failed", "failed"}[i]
 		if string(v.Outcome) != want || !strings.HasPrefix(v.Node, rs.Proxies[i].Addr()) {
@@ -184,7 +184,7 @@ func TestVotesAreVisible(t *testing.T) {
 			t.Errorf("the failure has no reason: %+v", v)
 		}
 	}
-	rs.empty(2)
+	rs.awaitNoLeases(2)
 }
 
 // TestARestartedNodeIsQuarantined: a node that comes back empty is told about,
@@ -193,9 +193,9 @@ func TestARestartedNodeIsQuarantined(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
 	lk, events := rs.observed(&redlock.Options{MaxTTL: 2 * time.Second, TTL: 2 * time.Second})
-	l := take(t, lk, "long", &redlock.AcquireOptions{TTL: 2 * time.Second})
+	l := mustAcquire(t, lk, "long", &redlock.AcquireOptions{TTL: 2 * time.Second})
 	rs.Kill(0)
-	warm(t, lk)
+	warmUp(t, lk)
 	events.await(t, redlock.EventNodeDown, "", 0)
 	restarted := time.Now()
 	rs.Restart(0)
@@ -204,18 +204,18 @@ func TestARestartedNodeIsQuarantined(t *testing.T) {
 	await.True(t, patience, "the node is reported as up", func() bool {
 		return events.count(redlock.EventNodeUp, "") == events.count(redlock.EventNodeDown, "")
 	})
-	warm(t, lk)
+	warmUp(t, lk)
 	await.True(t, patience, "the lease has joined the restarted node", func() bool { return rs.held(0, "long") != "" })
 	const q = 3020 * time.Millisecond // the longest lease, 1 % for clocks, and half of it for attempts
 	if took := time.Since(restarted); took < q {
 		t.Errorf("the node votes after %v, want %v at least", took, q)
 	}
-	warm(t, lk)
+	warmUp(t, lk)
 	if err := l.Context().Err(); err != nil {
 		t.Errorf("the lease ended: %v", context.Cause(l.Context()))
 	}
 	release(t, l)
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 }
 
 // TestARestartWithItsDataIsQuarantined: the guard on the node names the process
@@ -224,20 +224,20 @@ func TestARestartedNodeIsQuarantined(t *testing.T) {
 func TestARestartWithItsDataIsQuarantined(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3, "--appendonly", "yes", "--appendfsync", "always")
-	events := &log{}
+	events := &eventLog{}
 	a := rs.open(nil)
-	l := take(t, a, "x", &redlock.AcquireOptions{TTL: longTTL})
-	rs.reached("x", 0)
+	l := mustAcquire(t, a, "x", &redlock.AcquireOptions{TTL: longTTL})
+	rs.awaitLease("x", 0)
 	rs.Restart(0)
 	if rs.held(0, "x") == "" {
 		t.Error("the node has forgotten the lease")
 	}
 	b := rs.open(&redlock.Options{Observer: events.observe})
-	warm(t, b)
+	warmUp(t, b)
 	events.exactly(t, 1, redlock.EventNodeQuarantined, "")
-	warm(t, a)
+	warmUp(t, a)
 	release(t, l)
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 }
 
 // TestFlushedNode: FLUSHALL takes the guard too, without a reconnect.
@@ -245,14 +245,14 @@ func TestFlushedNode(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
 	lk, events := rs.observed(&redlock.Options{MaxTTL: 2 * time.Second, TTL: 2 * time.Second})
-	l := take(t, lk, "x", nil)
-	rs.reached("x", 1)
+	l := mustAcquire(t, lk, "x", nil)
+	rs.awaitLease("x", 1)
 	rs.Inject(fault.Flush, 1)
 	events.await(t, redlock.EventNodeQuarantined, "", 0)
 	await.True(t, patience, "the lease has joined the flushed node", func() bool { return rs.held(1, "x") != "" })
-	warm(t, lk)
+	warmUp(t, lk)
 	release(t, l)
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 }
 
 // TestNodesOnlyLooks: asking the nodes who they are changes nothing.
@@ -311,7 +311,7 @@ func TestAnotherConfigurationIsRefused(t *testing.T) {
 			rs := shared.sharedWith(t)
 			rs.Inject(fault.Flush, rs.All()...)
 			a := open(t, rs.URLs()[:3], &tt.first)
-			warm(t, a)
+			warmUp(t, a)
 			var urls []string
 			for _, i := range tt.members {
 				urls = append(urls, rs.URLs()[i])
@@ -319,7 +319,7 @@ func TestAnotherConfigurationIsRefused(t *testing.T) {
 			urls[len(urls)-1] += tt.database
 			tt.second.ConnectWait = endless
 			refusedForItsField(t, open(t, urls, &tt.second), tt.field)
-			warm(t, a)
+			warmUp(t, a)
 			for _, i := range rs.All() { // with plain keys no pattern finds them
 				if tt.first.PlainKeys || tt.second.PlainKeys {
 					if got := rs.Text(i, "GET", "x"); got != "" {
@@ -327,7 +327,7 @@ func TestAnotherConfigurationIsRefused(t *testing.T) {
 					}
 				}
 			}
-			rs.empty(rs.All()...)
+			rs.awaitNoLeases(rs.All()...)
 		})
 	}
 }
@@ -337,7 +337,7 @@ func refusedForItsField(t *testing.T, b *redlock.Locker, field string) {
 	t.Helper()
 	for range 2 {
 		err := refusal(t, b, "x")
-		is(t, err, []error{redlock.ErrMismatch}, redlock.ErrHeld)
+		wantErrors(t, err, []error{redlock.ErrMismatch}, redlock.ErrHeld)
 		if err != nil && !strings.Contains(err.Error(), field) {
 			t.Errorf("%v does not say %q", err, field)
 		}
@@ -361,7 +361,7 @@ func TestOneServerGivenTwice(t *testing.T) {
 	twin := fixture.Proxy(t, rs.Servers[0].Addr())
 	lk := open(t, append(rs.URLs(), twin.URL()), nil)
 	for range 10 {
-		warm(t, lk) // two servers are a quorum of three nodes
+		warmUp(t, lk) // two servers are a quorum of three nodes
 	}
 	twins := []string{rs.Servers[0].Addr() + "/0", twin.Addr() + "/0"}
 	unfit := 0
@@ -379,7 +379,7 @@ func TestOneServerGivenTwice(t *testing.T) {
 	}
 	rs.Kill(1)
 	_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
-	is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
+	wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
 
 	both := open(t, []string{rs.Servers[0].URL(), twin.URL()}, &redlock.Options{Cluster: "both"})
 	_, err = both.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
@@ -406,13 +406,13 @@ func TestUnfitServers(t *testing.T) {
 			rs := start(t, 1, tt.args...)
 			lk := rs.open(&redlock.Options{ConnectWait: endless})
 			err := refusal(t, lk, "x")
-			is(t, err, []error{redlock.ErrUnfit}, redlock.ErrHeld)
+			wantErrors(t, err, []error{redlock.ErrUnfit}, redlock.ErrHeld)
 			if err != nil && !strings.Contains(err.Error(), tt.reason) {
 				t.Errorf("%v does not say %q", err, tt.reason)
 			}
 			good := start(t, 2)
 			lk = open(t, append(good.URLs(), rs.URLs()...), nil)
-			warm(t, lk) // one that is unfit does not hinder the others
+			warmUp(t, lk) // one that is unfit does not hinder the others
 		})
 	}
 }
@@ -424,11 +424,11 @@ func TestOldDataUnderTheSameProcessIsNoticed(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3, "--enable-debug-command", "yes")
 	lk, events := rs.observed(&redlock.Options{})
-	warm(t, lk)
+	warmUp(t, lk)
 	rs.Text(1, "SAVE")
 	// The client must have read the counter of the second node, so the lease has to need that vote.
 	rs.occupy("x", "f", longTTL, 2)
-	take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
+	mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
 	caughtUp(t, lk, 2)
 	rs.forget("x", 2) // now the second node's vote would make a second holder
 	guard := rs.Text(1, "GET", "redlock:node")

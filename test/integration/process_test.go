@@ -20,19 +20,19 @@ func TestAStoppedHolderKnowsItsLoss(t *testing.T) {
 	rs := start(t, 3)
 	rival := rs.open(nil) // declares the nodes
 	holder, out := rs.spawn(roleHold)
-	first, err := strconv.ParseUint(line(t, out), 10, 64)
+	first, err := strconv.ParseUint(readLine(t, out), 10, 64)
 	if err != nil {
 		t.Fatal(err)
 	}
 	stop(t, holder)
 	stopped := time.Now()
-	l := take(t, rival, "x", &redlock.AcquireOptions{TTL: longTTL})
+	l := mustAcquire(t, rival, "x", &redlock.AcquireOptions{TTL: longTTL})
 	if uint64(l.Token()) <= first {
 		t.Errorf("token %d after %d", l.Token(), first)
 	}
-	pass(2*time.Second - time.Since(stopped)) // the holder takes a gap of this length for the stop
+	elapse(2*time.Second - time.Since(stopped)) // the holder takes a gap of this length for the stop
 	signalTo(t, holder, syscall.SIGCONT)
-	if got := line(t, out); got != "true true true" {
+	if got := readLine(t, out); got != "true true true" {
 		t.Errorf("context ended by itself, ErrLost, deadline passed: %s", got)
 	}
 	release(t, l)
@@ -47,7 +47,7 @@ func TestLeasesWorkUnderFIPS140(t *testing.T) {
 	closeLocker(t, rs.open(nil)) // declares the nodes
 	byName := []int{rs.calls(0, "evalsha"), rs.calls(1, "evalsha")}
 	_, out := rs.spawn(roleCycle, "GODEBUG=fips140=only")
-	if got := line(t, out); got != "done" {
+	if got := readLine(t, out); got != "done" {
 		t.Error(got)
 	}
 	for i := range byName {
@@ -65,7 +65,7 @@ func TestOneConnectionIsEnough(t *testing.T) {
 	rs := start(t, 3)
 	lk := rs.open(nil)
 	inParallel(100, 100, func(i int) {
-		release(t, take(t, lk, "x"+strconv.Itoa(i%20), nil))
+		release(t, mustAcquire(t, lk, "x"+strconv.Itoa(i%20), nil))
 	})
 	await.True(t, patience, "one connection of the client to each node", func() bool {
 		for i := range 3 {

@@ -67,7 +67,7 @@ func TestAQuarantineIsMeasured(t *testing.T) {
 			guard := ""
 			for range 3 {
 				last = restartAndThen(rs, func() { guard = rs.inQuarantine(0, guard) })
-				pass(shortQ / 3)
+				elapse(shortQ / 3)
 			}
 			return last
 		},
@@ -79,10 +79,10 @@ func TestAQuarantineIsMeasured(t *testing.T) {
 			node := rs.AddWithClock(0)
 			slices.Reverse(rs.Servers) // the first one restarts
 			lk := rs.open(shortOptions())
-			warm(t, lk)
+			warmUp(t, lk)
 			rs.Kill(2)
 			killed := restart(rs, node)
-			l := take(t, lk, "x", nil)
+			l := mustAcquire(t, lk, "x", nil)
 			if after := time.Since(killed); after < shortQ {
 				t.Errorf("the node votes %v after it was killed, want %v at least", after, shortQ)
 			}
@@ -116,10 +116,10 @@ func TestServiceReturnsAfterAllNodesRestart(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 5)
 	lk, events := rs.observed(shortOptions())
-	before := take(t, lk, "x", nil)
+	before := mustAcquire(t, lk, "x", nil)
 	began := time.Now()
 	rs.Inject(fault.RestartEmpty, rs.All()...)
-	l := take(t, lk, "x", nil)
+	l := mustAcquire(t, lk, "x", nil)
 	if took := time.Since(began); took < shortQ {
 		t.Errorf("service is back after %v, want %v at least", took, shortQ)
 	}
@@ -146,11 +146,11 @@ func TestServiceReturnsAfterAllNodesRestart(t *testing.T) {
 func TestAWaitForAQuarantineSaysSo(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
-	events, text := &log{}, &testaid.Buffer{}
+	events, text := &eventLog{}, &testaid.Buffer{}
 	o := longOptions()
 	o.Observer, o.Logger = events.observe, slog.New(slog.NewTextHandler(text, nil))
 	lk := rs.open(o)
-	warm(t, lk)
+	warmUp(t, lk)
 	rs.Kill(2)
 	rs.Inject(fault.RestartEmpty, 0)
 	told := func(what, text string) {
@@ -163,7 +163,7 @@ func TestAWaitForAQuarantineSaysSo(t *testing.T) {
 	}
 
 	_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: answerTime})
-	is(t, err, []error{redlock.ErrQuarantined}, redlock.ErrHeld, context.DeadlineExceeded)
+	wantErrors(t, err, []error{redlock.ErrQuarantined}, redlock.ErrHeld, context.DeadlineExceeded)
 	told("the error", fmt.Sprint(err))
 	if v := votes(t, err)[0]; v.Outcome != "quarantined" || v.Remaining <= 0 || v.Remaining > longQ || !errors.Is(v.Err, redlock.ErrQuarantined) {
 		t.Errorf("the vote: %+v", v)
@@ -184,7 +184,7 @@ func TestAWaitForAQuarantineSaysSo(t *testing.T) {
 		}
 		cancel()
 	}})
-	is(t, err, []error{context.Canceled})
+	wantErrors(t, err, []error{context.Canceled})
 	told("what it waits for", fmt.Sprint(first.Err))
 	if first.Remaining <= 0 || first.Remaining > longQ {
 		t.Errorf("it was told to wait %v", first.Remaining)
@@ -196,7 +196,7 @@ func TestTryAcquireWaitsForAQuarantine(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
 	lk := rs.open(shortOptions())
-	warm(t, lk)
+	warmUp(t, lk)
 	rs.Kill(2)
 	began := time.Now()
 	rs.Inject(fault.RestartEmpty, 0)
@@ -208,7 +208,7 @@ func TestTryAcquireWaitsForAQuarantine(t *testing.T) {
 		t.Errorf("the node voted after %v", took)
 	}
 	_, err = rs.open(shortOptions()).TryAcquire(t.Context(), "x", nil)
-	is(t, err, []error{redlock.ErrHeld})
+	wantErrors(t, err, []error{redlock.ErrHeld})
 	release(t, l)
 }
 
@@ -217,10 +217,10 @@ func TestARestartWithDataSaysWhy(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 1, "--appendonly", "yes")
 	lk := rs.open(longOptions())
-	warm(t, lk)
+	warmUp(t, lk)
 	rs.Restart(0)
 	_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: answerTime})
-	is(t, err, []error{redlock.ErrQuarantined})
+	wantErrors(t, err, []error{redlock.ErrQuarantined})
 	for _, want := range []string{rs.Servers[0].Addr(), "restarted, or was given other data", "votes in"} {
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%v does not say %q", err, want)
@@ -237,14 +237,14 @@ func TestCounterOnly(t *testing.T) {
 	o := shortOptions()
 	o.CounterOnly, o.Logger = true, slog.New(slog.NewTextHandler(&text, nil))
 	lk := rs.open(o)
-	before := take(t, lk, "x", nil)
+	before := mustAcquire(t, lk, "x", nil)
 	release(t, before)
 	rs.Kill(2)
 	rs.Inject(fault.RestartEmpty, 0)
 	await.True(t, patience, "the error says that too few nodes can tell, for CounterOnly", func() bool {
 		_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
 		t.Log(err)
-		is(t, err, []error{redlock.ErrQuarantined}, redlock.ErrHeld)
+		wantErrors(t, err, []error{redlock.ErrQuarantined}, redlock.ErrHeld)
 		said := fmt.Sprint(err)
 		return strings.Contains(said, "too few") && strings.Contains(said, "CounterOnly")
 	})
@@ -255,7 +255,7 @@ func TestCounterOnly(t *testing.T) {
 	if states, _ := initNodes(t, lk, &redlock.InitOptions{Force: true}); states[0].Standing != "ok" || !states[0].ByClock {
 		t.Errorf("init with force: %+v", states[0])
 	}
-	l := take(t, lk, "x", nil)
+	l := mustAcquire(t, lk, "x", nil)
 	if l.Token() <= before.Token() || !l.TokenByClock() {
 		t.Errorf("token %v (by clock: %v) after %v", l.Token(), l.TokenByClock(), before.Token())
 	}
@@ -274,14 +274,14 @@ func TestCountersComeFromTheOthers(t *testing.T) {
 	lk := rs.open(o)
 	rs.outrunClocks()
 	rs.Freeze(2)
-	l := take(t, lk, "x", nil)
+	l := mustAcquire(t, lk, "x", nil)
 	release(t, l)
 	rs.Thaw(2)
 	rs.Inject(fault.RestartEmpty, 0) // its lease is over: only the number is forgotten
-	warm(t, lk)
+	warmUp(t, lk)
 	awaitVote(t, rs, 0)
 	rs.Kill(1)
-	again := take(t, lk, "x", nil)
+	again := mustAcquire(t, lk, "x", nil)
 	if again.Token() <= l.Token() || again.TokenByClock() {
 		t.Errorf("token %v (by clock: %v) after %v", again.Token(), again.TokenByClock(), l.Token())
 	}
@@ -295,8 +295,8 @@ func TestALeaseOutlivesRestartsInTurn(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
 	lk, events := rs.observed(shortOptions())
-	l := take(t, lk, "x", nil)
-	rs.reached("x", rs.All()...)
+	l := mustAcquire(t, lk, "x", nil)
+	rs.awaitLease("x", rs.All()...)
 	rs.Inject(fault.RestartEmpty, 0)
 	await.True(t, patience, "it has joined the first node", func() bool { return rs.held(0, "x") != "" })
 	rs.Inject(fault.RestartEmpty, 1)
@@ -306,7 +306,7 @@ func TestALeaseOutlivesRestartsInTurn(t *testing.T) {
 		t.Errorf("extend: %v", err)
 	}
 	_, err := rs.open(shortOptions()).TryAcquire(t.Context(), "x", nil)
-	is(t, err, []error{redlock.ErrHeld})
+	wantErrors(t, err, []error{redlock.ErrHeld})
 	// Not that the lease has vanished: by the time that the node votes again, it would
 	// have ended there anyway.
 	events.exactly(t, 2, redlock.EventNodeQuarantined, "")

@@ -21,9 +21,9 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// beat is how often a waiter checks by itself whether the name is free, by docs/promises.md.
+// heartbeat is how often a waiter checks by itself whether the name is free, by docs/promises.md.
 // How long each fault in this file delays the queue is tested under a fake clock, in package quorum.
-const beat = time.Second
+const heartbeat = time.Second
 
 // queue are callers that come to the name x one after the other, hold it for a
 // moment each and give it back.
@@ -35,17 +35,17 @@ type queue struct {
 	came []string
 }
 
-// join has one more come, and returns when n stand in line on each of the given nodes.
+// join has one more come, and returns when n wait in the queue on each of the given nodes.
 func (q *queue) join(lk *redlock.Locker, n int, which ...int) {
 	q.rs.T.Helper()
 	by := fmt.Sprint("caller ", len(q.came)+1)
 	q.came = append(q.came, by)
 	q.wg.Go(func() {
-		l := take(q.rs.T, lk, "x", nil)
+		l := mustAcquire(q.rs.T, lk, "x", nil)
 		q.work(l, by, q.hold)
 		release(q.rs.T, l)
 	})
-	q.rs.standing(n, which...)
+	q.rs.awaitQueued(n, which...)
 }
 
 // inOrder waits until all have been served, and demands that they were in the order in
@@ -69,11 +69,11 @@ func (q *queue) served() {
 	q.check(q.rs.T)
 }
 
-// standing waits until n stand in line for x on each of the given nodes.
-func (rs *redisServers) standing(n int, which ...int) {
+// awaitQueued waits until n wait in the queue for x on each of the given nodes.
+func (rs *redisServers) awaitQueued(n int, which ...int) {
 	rs.T.Helper()
 	for _, i := range which {
-		await.True(rs.T, patience, fmt.Sprintf("%d stand in line on node %d", n, i+1), func() bool {
+		await.True(rs.T, patience, fmt.Sprintf("%d wait in the queue on node %d", n, i+1), func() bool {
 			stand, err := rs.Do(i, "ZCARD", key("x")+":queue").AsInt64()
 			return err == nil && stand == int64(n)
 		})
@@ -93,9 +93,9 @@ func (rs *redisServers) cutSubscriptions() (cut int64) {
 	return cut
 }
 
-// clean waits until the nodes store nothing of any name. Then it waits until
+// awaitClean waits until the nodes store nothing of any name. Then it waits until
 // they know of no client, and nobody is subscribed.
-func (rs *redisServers) clean() {
+func (rs *redisServers) awaitClean() {
 	rs.T.Helper()
 	for _, i := range rs.All() {
 		await.True(rs.T, patience, fmt.Sprintf("node %d stores no lease and nobody's place", i+1), func() bool {
@@ -146,7 +146,7 @@ func costOfGrants(t *testing.T, callers int) cost {
 	defer cancel()
 	var granted atomic.Int64
 	var wg sync.WaitGroup
-	first := take(t, rs.open(nil), "x", nil)
+	first := mustAcquire(t, rs.open(nil), "x", nil)
 	for i := range clients {
 		lk := rs.open(nil)
 		for range callers / clients {
@@ -154,7 +154,7 @@ func costOfGrants(t *testing.T, callers int) cost {
 				for {
 					l, err := lk.Acquire(ctx, "x", nil)
 					if err != nil {
-						is(t, err, []error{context.Canceled})
+						wantErrors(t, err, []error{context.Canceled})
 						return
 					}
 					granted.Add(1)
@@ -162,7 +162,7 @@ func costOfGrants(t *testing.T, callers int) cost {
 				}
 			})
 		}
-		rs.standing((i+1)*callers/clients, rs.All()...)
+		rs.awaitQueued((i+1)*callers/clients, rs.All()...)
 	}
 	release(t, first)
 	count := func() (grants, requests, commands int) {
@@ -199,15 +199,15 @@ func TestAKilledProcessAtTheHead(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 5)
 	lk := rs.open(nil)
-	first := take(t, lk, "x", nil)
+	first := mustAcquire(t, lk, "x", nil)
 	crowd, _ := rs.spawn(roleCrowd, waitersEnv+"=50")
-	rs.standing(50, rs.All()...)
+	rs.awaitQueued(50, rs.All()...)
 	q := &queue{rs: rs}
 	q.join(lk, 51, rs.All()...)
 	kill(crowd) // its connections are closed
 	release(t, first)
 	q.served()
-	rs.clean()
+	rs.awaitClean()
 }
 
 // TestAStoppedProcessAtTheHead with 50 waiters is passed over. When it continues, its waiters are served.
@@ -216,19 +216,19 @@ func TestAStoppedProcessAtTheHead(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 5)
 	lk := rs.open(nil)
-	first := take(t, lk, "x", nil)
+	first := mustAcquire(t, lk, "x", nil)
 	crowd, out := rs.spawn(roleCrowd, waitersEnv+"=50")
-	rs.standing(50, rs.All()...)
+	rs.awaitQueued(50, rs.All()...)
 	q := &queue{rs: rs}
 	q.join(lk, 51, rs.All()...)
 	stop(t, crowd)
 	release(t, first)
 	q.served()
 	signalTo(t, crowd, syscall.SIGCONT)
-	if got := line(t, out); got != "served" {
+	if got := readLine(t, out); got != "served" {
 		t.Error(got)
 	}
-	rs.clean()
+	rs.awaitClean()
 }
 
 // TestAHolderThatIsKilled, when it has just left the queue, does not block those behind it.
@@ -240,15 +240,15 @@ func TestAHolderThatIsKilled(t *testing.T) {
 			t.Parallel()
 			rs := start(t, 5)
 			lk := rs.open(nil)
-			first := take(t, lk, "x", nil)
+			first := mustAcquire(t, lk, "x", nil)
 			holder, out := rs.spawn(role)
-			rs.standing(1, rs.All()...)
+			rs.awaitQueued(1, rs.All()...)
 			q := &queue{rs: rs}
 			for i := range 8 {
 				q.join(lk, i+2, rs.All()...)
 			}
 			release(t, first)
-			line(t, out) // it has the name
+			readLine(t, out) // it has the name
 			kill(holder)
 			q.served()
 		})
@@ -256,13 +256,13 @@ func TestAHolderThatIsKilled(t *testing.T) {
 }
 
 // TestAMovedLeaseLeavesNoPlace: a waiter wins and passes the lease on by its handle, while its
-// process goes on waiting. The place that it had does not hold up the line.
+// process goes on waiting. The place that it had does not hold up the queue.
 func TestAMovedLeaseLeavesNoPlace(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
 	lk, other := rs.open(nil), rs.open(nil)
-	first := take(t, other, "x", nil)
-	w := standInLine(t, lk, "x", redlock.AcquireOptions{})
+	first := mustAcquire(t, other, "x", nil)
+	w := enqueue(t, lk, "x", redlock.AcquireOptions{})
 	q := &queue{rs: rs}
 	q.join(lk, 2, rs.All()...)
 	release(t, first)
@@ -287,9 +287,9 @@ func TestInOrderWhileNodesAreFrozen(t *testing.T) {
 			rs := start(t, 5)
 			clients := []*redlock.Locker{rs.open(nil), rs.open(nil), rs.open(nil)}
 			for _, lk := range clients {
-				warm(t, lk)
+				warmUp(t, lk)
 			}
-			first := take(t, clients[0], "x", nil)
+			first := mustAcquire(t, clients[0], "x", nil)
 			q := &queue{rs: rs}
 			alive := rs.All()[frozen:]
 			for i := range 12 {
@@ -327,17 +327,17 @@ func TestAWaiterOnAMinority(t *testing.T) {
 			}
 			options := &redlock.Options{Cluster: "minority"}
 			cut, lk := rs.open(options), open(t, direct, options)
-			first := take(t, lk, "x", nil)
+			first := mustAcquire(t, lk, "x", nil)
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			var gone sync.WaitGroup
 			for range 10 {
 				gone.Go(func() {
 					_, err := cut.Acquire(ctx, "x", nil)
-					is(t, err, []error{context.Canceled})
+					wantErrors(t, err, []error{context.Canceled})
 				})
 			}
-			rs.standing(10, rs.All()...)
+			rs.awaitQueued(10, rs.All()...)
 			q := &queue{rs: rs}
 			q.join(lk, 11, rs.All()...)
 			rs.SetMode(faultproxy.ToServer, faultproxy.Swallow, 0, 1, 2)
@@ -345,13 +345,13 @@ func TestAWaiterOnAMinority(t *testing.T) {
 			rs.Freeze(rs.All()[:frozen]...)
 			release(t, first)
 			q.served()
-			rs.standing(0, 3, 4) // they have withdrawn
+			rs.awaitQueued(0, 3, 4) // they have withdrawn
 			cancel()
 			gone.Wait()
 			rs.Thaw(rs.All()[:frozen]...)
 			rs.SetMode(faultproxy.ToServer, faultproxy.Pass, 0, 1, 2)
 			rs.SetMode(faultproxy.ToClient, faultproxy.Pass, 0, 1, 2)
-			rs.clean()
+			rs.awaitClean()
 		})
 	}
 }
@@ -364,10 +364,10 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 	names := scaled(200, 5000)
 	rs := start(t, 5)
 	holder, lk := rs.open(nil), rs.open(nil)
-	warm(t, lk)
+	warmUp(t, lk)
 	held := make([]*redlock.Lease, names)
 	inParallel(200, names, func(i int) {
-		held[i] = take(t, holder, fmt.Sprint(i), &redlock.AcquireOptions{TTL: longTTL})
+		held[i] = mustAcquire(t, holder, fmt.Sprint(i), &redlock.AcquireOptions{TTL: longTTL})
 	})
 	before := goroutines()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -375,10 +375,10 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 	for i := range names {
 		wg.Go(func() {
 			_, err := lk.Acquire(ctx, fmt.Sprint(i), nil)
-			is(t, err, []error{context.Canceled})
+			wantErrors(t, err, []error{context.Canceled})
 		})
 	}
-	lines := func(i int) int {
+	queues := func(i int) int {
 		keys, err := rs.Do(i, "KEYS", "redlock:{*}:queue").AsStrSlice()
 		if err != nil {
 			t.Error(err)
@@ -386,7 +386,7 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 		return len(keys)
 	}
 	for _, i := range rs.All() {
-		await.True(t, patience, "all stand in line", func() bool { return lines(i) == names })
+		await.True(t, patience, "all wait in the queue", func() bool { return queues(i) == names })
 		if n := strings.Count(rs.Text(i, "CLIENT", "LIST", "TYPE", "pubsub"), "\n"); n != 1 {
 			t.Errorf("%d subscriptions to node %d", n, i+1)
 		}
@@ -394,10 +394,10 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 	cancel()
 	wg.Wait()
 	for _, i := range rs.All() {
-		await.True(t, patience, "none stands in line", func() bool { return lines(i) == 0 })
+		await.True(t, patience, "none waits in the queue", func() bool { return queues(i) == 0 })
 	}
 	inParallel(200, names, func(i int) { release(t, held[i]) })
-	rs.clean()
+	rs.awaitClean()
 	await.True(t, patience, "no goroutine is left", func() bool { return goroutines() <= before })
 }
 
@@ -408,7 +408,7 @@ func TestSubscriptionsCutAtEachTurn(t *testing.T) {
 	const callers = 12
 	rs := start(t, 5)
 	clients := []*redlock.Locker{rs.open(nil), rs.open(nil)}
-	first := take(t, clients[0], "x", nil)
+	first := mustAcquire(t, clients[0], "x", nil)
 	q := &queue{rs: rs, hold: 10 * time.Millisecond}
 	for i := range callers {
 		q.join(clients[i%2], i+1, rs.All()...)
@@ -423,7 +423,7 @@ func TestSubscriptionsCutAtEachTurn(t *testing.T) {
 	if cut < callers {
 		t.Errorf("%d subscriptions cut at %d turns", cut, callers)
 	}
-	rs.clean()
+	rs.awaitClean()
 }
 
 // TestNeitherReadersNorWritersStarve: one of the other kind is served within the TTL
@@ -453,23 +453,23 @@ func TestNeitherReadersNorWritersStarve(t *testing.T) {
 						for {
 							l, err := lk.Acquire(ctx, "x", &redlock.AcquireOptions{TTL: ttl, Mode: tt.many})
 							if err != nil {
-								is(t, err, []error{context.Canceled})
+								wantErrors(t, err, []error{context.Canceled})
 								return
 							}
 							served.Add(1)
-							pass(rand.N(100 * time.Millisecond))
+							elapse(rand.N(100 * time.Millisecond))
 							release(t, l)
 						}
 					})
 				}
 			}
 			lk := rs.open(nil)
-			warm(t, lk)
+			warmUp(t, lk)
 			await.True(t, patience, "they come", func() bool { return served.Load() > 20 })
 			for range 3 {
 				before := served.Load()
-				l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl, Mode: tt.one})
-				// Each of the twelve may stand ahead of it, and pass again while it enters the line.
+				l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: ttl, Mode: tt.one})
+				// Each of the twelve may stand ahead of it, and pass again while it enters the queue.
 				if ahead := served.Load() - before; ahead > 3*12 {
 					t.Errorf("served after %d of the others", ahead)
 				}
@@ -491,7 +491,7 @@ func TestCancelledCallsLeaveNothingAtScale(t *testing.T) {
 	rs := startProxied(t, 5)
 	clients := []*redlock.Locker{rs.open(nil), rs.open(nil)}
 	for _, lk := range clients {
-		warm(t, lk)
+		warmUp(t, lk)
 	}
 	rs.SetRoundTrip(rtt, rs.All()...)
 	var won, held, neither atomic.Int64
@@ -499,7 +499,7 @@ func TestCancelledCallsLeaveNothingAtScale(t *testing.T) {
 	call := func(i int) {
 		if i%100 == 0 {
 			began := time.Now()
-			l := take(t, clients[0], fmt.Sprint("alone", i), nil)
+			l := mustAcquire(t, clients[0], fmt.Sprint("alone", i), nil)
 			took.Store(int64(time.Since(began)))
 			release(t, l)
 		}
@@ -517,7 +517,7 @@ func TestCancelledCallsLeaveNothingAtScale(t *testing.T) {
 		case errors.Is(err, redlock.ErrHeld):
 			held.Add(1)
 		default:
-			is(t, err, []error{context.Canceled})
+			wantErrors(t, err, []error{context.Canceled})
 			neither.Add(1)
 		}
 	}
@@ -525,7 +525,7 @@ func TestCancelledCallsLeaveNothingAtScale(t *testing.T) {
 		inParallel(callers, calls, call)
 		return won.Load() > 0 && held.Load() > 0 && neither.Load() > 0
 	})
-	rs.clean()
+	rs.awaitClean()
 	for i, lk := range clients {
 		for n := range names {
 			l, err := lk.TryAcquire(t.Context(), fmt.Sprint("x", n), nil)

@@ -61,7 +61,7 @@ func TestAReleaseThatTheServerRefuses(t *testing.T) {
 		//lint:ignore SA1019 New is released, so it must keep working.
 		members = append(members, redisnode.New(conn, s.Addr()+"/0"))
 	}
-	b, err := quorum.New(members, &quorum.Config{Logger: quiet, NodeTimeout: generous})
+	b, err := quorum.New(members, &quorum.Config{Logger: quiet, NodeTimeout: nodeTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,15 +74,15 @@ func TestAReleaseThatTheServerRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
 	refusing.Store(true)
 	err = l.Release(t.Context())
-	is(t, err, []error{redlock.ErrNoQuorum})
+	wantErrors(t, err, []error{redlock.ErrNoQuorum})
 	if !redlock.MayBeHeld(err) || !strings.Contains(err.Error(), "Error compiling script") {
 		t.Errorf("it is not said that a key may remain, or why: %v", err)
 	}
 	refusing.Store(false)
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 }
 
 // isRelease reports whether a script call consists of a release.

@@ -34,9 +34,9 @@ func TestWhatEndedTheLease(t *testing.T) {
 					if tt.state == "expired" {
 						ttl = time.Second
 					}
-					l := take(t, lk, name, &redlock.AcquireOptions{TTL: ttl, NoRenew: true})
+					l := mustAcquire(t, lk, name, &redlock.AcquireOptions{TTL: ttl, NoRenew: true})
 					if ttl == longTTL { // a short one may be gone before we look
-						rs.reached(name, rs.All()...)
+						rs.awaitLease(name, rs.All()...)
 					}
 					tt.prepare(rs, other, l)
 					want := tt.release
@@ -70,7 +70,7 @@ func endings() []ending {
 	return []ending{
 		{"held", nil, nil, func(*redisServers, *redlock.Locker, *redlock.Lease) {}},
 		{"expired", redlock.ErrLost, redlock.ErrLost, func(rs *redisServers, _ *redlock.Locker, l *redlock.Lease) {
-			over(rs.T, l)
+			awaitEnd(rs.T, l)
 		}},
 		{"stolen", redlock.ErrLost, redlock.ErrLost, func(rs *redisServers, _ *redlock.Locker, l *redlock.Lease) {
 			rs.occupy(l.Name(), "e", time.Minute, rs.All()...)
@@ -83,7 +83,7 @@ func endings() []ending {
 		}},
 		{"released and taken", nil, redlock.ErrReleased, func(rs *redisServers, lk *redlock.Locker, l *redlock.Lease) {
 			release(rs.T, l)
-			take(rs.T, lk, l.Name(), nil)
+			mustAcquire(rs.T, lk, l.Name(), nil)
 		}},
 		{"moved", nil, redlock.ErrReleased, func(rs *redisServers, lk *redlock.Locker, l *redlock.Lease) {
 			handle, err := l.Handle()
@@ -94,7 +94,7 @@ func endings() []ending {
 				rs.T.Fatal(err)
 			}
 			_, err = lk.Resume(context.Background(), handle, nil)
-			is(rs.T, err, []error{redlock.ErrLost}, redlock.ErrHeld)
+			wantErrors(rs.T, err, []error{redlock.ErrLost}, redlock.ErrHeld)
 		}},
 		{"broken", redlock.ErrLost, redlock.ErrLost, func(rs *redisServers, lk *redlock.Locker, l *redlock.Lease) {
 			if err := lk.Break(context.Background(), l.Name(), &redlock.BreakOptions{Now: true}); err != nil {
@@ -128,28 +128,28 @@ func TestOwnershipIsTheHandle(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 5)
 	lk := rs.open(nil)
-	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
 	released := make(chan error)
 	go func() { released <- l.Release(context.Background()) }()
 	if err := <-released; err != nil {
 		t.Error(err)
 	}
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 
-	l = take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
+	l = mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
 	handle, err := l.Handle()
 	if err != nil {
 		t.Fatal(err)
 	}
-	is(t, context.Cause(l.Context()), []error{redlock.ErrReleased})
+	wantErrors(t, context.Cause(l.Context()), []error{redlock.ErrReleased})
 	_, out := rs.spawn(roleRelease, handleEnv+"="+handle)
 	var token uint64
-	if _, err := fmt.Sscan(line(t, out), &token); err != nil || token <= uint64(l.Token()) {
+	if _, err := fmt.Sscan(readLine(t, out), &token); err != nil || token <= uint64(l.Token()) {
 		t.Errorf("the other process has token %d, %v, after %d", token, err, l.Token())
 	}
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 	_, err = lk.Resume(t.Context(), handle, nil)
-	is(t, err, []error{redlock.ErrLost}, redlock.ErrHeld)
+	wantErrors(t, err, []error{redlock.ErrLost}, redlock.ErrHeld)
 	if strings.Contains(fmt.Sprint(err), handle) {
 		t.Error("the error tells the handle")
 	}
@@ -174,7 +174,7 @@ func TestCloseFreesAll(t *testing.T) {
 			lk := rs.open(nil)
 			var held []*redlock.Lease
 			for i := range leases {
-				held = append(held, take(t, lk, fmt.Sprint("x", i), &redlock.AcquireOptions{TTL: longTTL}))
+				held = append(held, mustAcquire(t, lk, fmt.Sprint("x", i), &redlock.AcquireOptions{TTL: longTTL}))
 			}
 			for _, i := range rs.All() {
 				await.True(t, patience, "all are on every node", func() bool { return len(rs.leases(i)) == leases })
@@ -190,10 +190,10 @@ func TestCloseFreesAll(t *testing.T) {
 				}
 			}
 			for _, l := range held {
-				is(t, context.Cause(l.Context()), []error{redlock.ErrClosed})
+				wantErrors(t, context.Cause(l.Context()), []error{redlock.ErrClosed})
 			}
 			_, err := lk.Acquire(t.Context(), "y", nil)
-			is(t, err, []error{redlock.ErrClosed})
+			wantErrors(t, err, []error{redlock.ErrClosed})
 		})
 	}
 }
@@ -238,7 +238,7 @@ func TestCloseWaitsForBodies(t *testing.T) {
 	go func() { _, err := lk.Acquire(context.Background(), "x", nil); waiter <- err }()
 	closed := make(chan error, 1)
 	go func() { closed <- lk.Close(context.Background()) }()
-	is(t, <-waiter, []error{redlock.ErrClosed})
+	wantErrors(t, <-waiter, []error{redlock.ErrClosed})
 	select {
 	case err := <-closed:
 		t.Errorf("close did not wait for the body: %v", err)
@@ -273,10 +273,10 @@ func TestCloseIsBounded(t *testing.T) {
 		})
 	})
 	<-inside
-	rs.reached("x", 0)
+	rs.awaitLease("x", 0)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	is(t, lk.Close(ctx), []error{context.DeadlineExceeded})
+	wantErrors(t, lk.Close(ctx), []error{context.DeadlineExceeded})
 	if rs.held(0, "x") == "" {
 		t.Error("the name was freed under the body")
 	}
@@ -292,11 +292,11 @@ func TestCloseDuringAcquires(t *testing.T) {
 	rs.SetRoundTrip(2*time.Millisecond, rs.All()...)
 	rs.open(nil) // declares them
 	for round := range 8 {
-		lk, err := redlock.Open(t.Context(), rs.URLs(), &redlock.Options{NodeTimeout: generous, Logger: quiet})
+		lk, err := redlock.Open(t.Context(), rs.URLs(), &redlock.Options{NodeTimeout: nodeTimeout, Logger: quiet})
 		if err != nil {
 			t.Fatal(err)
 		}
-		warm(t, lk)
+		warmUp(t, lk)
 		var wg sync.WaitGroup
 		for i := range 20 {
 			wg.Go(func() {
@@ -305,15 +305,15 @@ func TestCloseDuringAcquires(t *testing.T) {
 					t.Errorf("lease %v and error %v", l, err)
 				}
 				if err != nil {
-					is(t, err, []error{redlock.ErrClosed}, redlock.ErrNoQuorum)
+					wantErrors(t, err, []error{redlock.ErrClosed}, redlock.ErrNoQuorum)
 				}
 			})
 		}
-		pass(time.Duration(round) * 800 * time.Microsecond)
+		elapse(time.Duration(round) * 800 * time.Microsecond)
 		closeLocker(t, lk)
 		wg.Wait()
 	}
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 }
 
 // TestReleaseWhoseReplyWasCut: the release is repeated, finds nothing, and that
@@ -322,14 +322,14 @@ func TestReleaseWhoseReplyWasCut(t *testing.T) {
 	t.Parallel()
 	rs := startProxied(t, 3)
 	lk := rs.open(nil)
-	warm(t, lk)
+	warmUp(t, lk)
 	rs.Kill(2)
 	for round := range 5 {
-		l := take(t, lk, fmt.Sprint("x", round), &redlock.AcquireOptions{TTL: longTTL})
+		l := mustAcquire(t, lk, fmt.Sprint("x", round), &redlock.AcquireOptions{TTL: longTTL})
 		rs.Proxies[0].CutAfter(faultproxy.ToClient, 0)
 		rs.SetRoundTrip(200*time.Millisecond, 1)
 		release(t, l)
 		rs.SetRoundTrip(0, 1)
 	}
-	rs.empty(0, 1)
+	rs.awaitNoLeases(0, 1)
 }

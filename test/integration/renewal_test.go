@@ -23,9 +23,9 @@ func TestValidityNeedsNoNetwork(t *testing.T) {
 			t.Parallel()
 			rs := startProxied(t, 3)
 			lk := rs.open(nil)
-			warm(t, lk)
+			warmUp(t, lk)
 			began := time.Now()
-			l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl, NoRenew: !blocked})
+			l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: ttl, NoRenew: !blocked})
 			if blocked {
 				rs.SetMode(faultproxy.ToServer, faultproxy.Swallow, rs.All()...)
 				rs.SetMode(faultproxy.ToClient, faultproxy.Swallow, rs.All()...)
@@ -55,9 +55,9 @@ func TestValidityNeedsNoNetwork(t *testing.T) {
 			if have < 2 && time.Now().Before(deadline.Add(ttl/20)) { // that much of the margin is left
 				t.Error("the nodes let go before the holder knew")
 			}
-			is(t, context.Cause(l.Context()), []error{redlock.ErrLost})
-			is(t, l.Extend(context.Background()), []error{redlock.ErrLost})
-			is(t, l.Release(context.Background()), []error{redlock.ErrLost})
+			wantErrors(t, context.Cause(l.Context()), []error{redlock.ErrLost})
+			wantErrors(t, l.Extend(context.Background()), []error{redlock.ErrLost})
+			wantErrors(t, l.Release(context.Background()), []error{redlock.ErrLost})
 		})
 	}
 }
@@ -69,9 +69,9 @@ func TestEveryNodeHasTheTTL(t *testing.T) {
 	rs := start(t, 3)
 	lk := rs.open(nil)
 	for _, ttl := range []time.Duration{longTTL / 3, longTTL} {
-		l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
+		l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
 		for extension := range 4 {
-			rs.reached("x", rs.All()...)
+			rs.awaitLease("x", rs.All()...)
 			for _, i := range rs.All() {
 				await.True(t, patience, fmt.Sprintf("node %d has %v after %d extensions", i+1, ttl, extension), func() bool {
 					got := rs.ttl(i, "x")
@@ -93,14 +93,14 @@ func TestRenewalSurvivesABriefOutage(t *testing.T) {
 	const ttl = 12 * time.Second // leaves seven seconds to connect, greet and extend after the outage
 	rs := startProxied(t, 3)
 	lk, events := rs.observed(&redlock.Options{})
-	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
 	rs.SetMode(faultproxy.ToServer, faultproxy.Swallow, 0, 1)
 	events.await(t, redlock.EventExtendFailed, "x", 0)
 	extended := events.count(redlock.EventExtended, "x")
 	rs.SetMode(faultproxy.ToServer, faultproxy.Pass, 0, 1)
 	events.await(t, redlock.EventExtended, "x", extended+1)
 	release(t, l)
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 }
 
 // TestALeaseEndsInABlackHole: where packets vanish without a reset the holder learns of its
@@ -112,28 +112,28 @@ func TestALeaseEndsInABlackHole(t *testing.T) {
 	const ttl = 2 * time.Second
 	rs := startProxied(t, 5)
 	lk, events := rs.observed(&redlock.Options{})
-	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
 	events.await(t, redlock.EventExtended, "x", 0)
 	for _, d := range []faultproxy.Direction{faultproxy.ToServer, faultproxy.ToClient} {
 		rs.SetMode(d, faultproxy.Swallow, 0, 1, 2)
 	}
 	// A renewal that was on its way may still count, so the end may be later.
 	earliest := l.Deadline()
-	over(t, l)
+	awaitEnd(t, l)
 	if early := time.Until(earliest); early > time.Millisecond {
 		t.Errorf("the lease ended %v before its deadline", early)
 	}
 	events.await(t, redlock.EventLost, "x", 0)
-	is(t, context.Cause(l.Context()), []error{redlock.ErrLost})
-	is(t, l.Release(t.Context()), []error{redlock.ErrLost})
+	wantErrors(t, context.Cause(l.Context()), []error{redlock.ErrLost})
+	wantErrors(t, l.Release(t.Context()), []error{redlock.ErrLost})
 	for _, d := range []faultproxy.Direction{faultproxy.ToServer, faultproxy.ToClient} {
 		rs.SetMode(d, faultproxy.Pass, 0, 1, 2)
 	}
-	back(t, lk)
-	again := take(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
+	awaitRecovery(t, lk)
+	again := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
 	events.await(t, redlock.EventExtended, "x", events.count(redlock.EventExtended, "x")+1)
 	release(t, again)
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 }
 
 // TestAMinorityOutageIsHealed: a node that was away, or that forgot, has the
@@ -143,19 +143,19 @@ func TestAMinorityOutageIsHealed(t *testing.T) {
 	rs := start(t, 5)
 	lk, events := rs.observed(&redlock.Options{})
 	rs.Freeze(3, 4)
-	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: 2 * time.Second})
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: 2 * time.Second})
 	rs.Thaw(3, 4)
-	rs.reached("x", rs.All()...)
+	rs.awaitLease("x", rs.All()...)
 	// A join counts from the next renewal on, and the one under way may be older.
 	events.await(t, redlock.EventExtended, "x", events.count(redlock.EventExtended, "x")+1)
 	rs.forget("x", 0, 1)
-	rs.reached("x", 0, 1)
+	rs.awaitLease("x", 0, 1)
 	events.exactly(t, 2, redlock.EventVanished, "x")
 	if l.Context().Err() != nil {
 		t.Errorf("the lease ended: %v", context.Cause(l.Context()))
 	}
 	release(t, l)
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 }
 
 // TestMaxHold: the context ends, renewal stops, and nothing is released.
@@ -163,14 +163,14 @@ func TestMaxHold(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
 	lk := rs.open(nil)
-	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: 3 * time.Second, MaxHold: 500 * time.Millisecond})
-	over(t, l)
-	is(t, context.Cause(l.Context()), []error{redlock.ErrMaxHold})
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: 3 * time.Second, MaxHold: 500 * time.Millisecond})
+	awaitEnd(t, l)
+	wantErrors(t, context.Cause(l.Context()), []error{redlock.ErrMaxHold})
 	if rs.held(0, "x") == "" && time.Until(l.Deadline()) > 0 {
 		t.Error("the name was freed under the holder")
 	}
-	is(t, l.Extend(t.Context()), []error{redlock.ErrMaxHold})
-	rs.empty(rs.All()...)
+	wantErrors(t, l.Extend(t.Context()), []error{redlock.ErrMaxHold})
+	rs.awaitNoLeases(rs.All()...)
 	if err := l.Release(t.Context()); !errors.Is(err, redlock.ErrLost) {
 		t.Errorf("release after the end: %v", err)
 	}
@@ -181,21 +181,21 @@ func TestBreak(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 5)
 	a, b := rs.open(nil), rs.open(nil)
-	l := take(t, a, "x", &redlock.AcquireOptions{TTL: 2 * time.Second})
+	l := mustAcquire(t, a, "x", &redlock.AcquireOptions{TTL: 2 * time.Second})
 	if err := b.Break(t.Context(), "x", nil); err != nil {
 		t.Fatal(err)
 	}
 	deadline := l.Deadline()
-	got := take(t, b, "x", nil)
+	got := mustAcquire(t, b, "x", nil)
 	if time.Now().Before(deadline) || l.Context().Err() == nil {
 		t.Errorf("the next holder came %v before the deadline of the first", time.Until(deadline))
 	}
-	is(t, context.Cause(l.Context()), []error{redlock.ErrLost})
+	wantErrors(t, context.Cause(l.Context()), []error{redlock.ErrLost})
 	if err := b.Break(t.Context(), "x", &redlock.BreakOptions{Now: true}); err != nil {
 		t.Fatal(err)
 	}
-	release(t, take(t, a, "x", nil))
-	is(t, got.Extend(t.Context()), []error{redlock.ErrLost})
-	over(t, got)
-	is(t, context.Cause(got.Context()), []error{redlock.ErrLost})
+	release(t, mustAcquire(t, a, "x", nil))
+	wantErrors(t, got.Extend(t.Context()), []error{redlock.ErrLost})
+	awaitEnd(t, got)
+	wantErrors(t, context.Cause(got.Context()), []error{redlock.ErrLost})
 }

@@ -37,7 +37,7 @@ func TestSoakCycles(t *testing.T) {
 		}
 		held[name].work(l, fmt.Sprint("cycle ", i), 80*time.Millisecond+rand.N(40*time.Millisecond))
 		if err := l.Release(ctx); err != nil {
-			is(t, err, []error{redlock.ErrLost})
+			wantErrors(t, err, []error{redlock.ErrLost})
 			lost.Add(1)
 		}
 	})
@@ -45,9 +45,9 @@ func TestSoakCycles(t *testing.T) {
 		held[name].check(t)
 	}
 	t.Logf("%d cycles, %d leases lost", cycles, lost.Load())
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 	// What comes back does so within the life of a lease.
-	for end := time.Now().Add(2 * ttl); time.Now().Before(end); pass(ttl / 10) {
+	for end := time.Now().Add(2 * ttl); time.Now().Before(end); elapse(ttl / 10) {
 		for _, i := range rs.All() {
 			if keys := rs.leases(i); len(keys) > 0 {
 				t.Fatalf("node %d: %v came back", i+1, keys)
@@ -70,8 +70,8 @@ func TestCallersAreServedAtScale(t *testing.T) {
 	callers := scaled(1000, 10_000)
 	rs := start(t, 5)
 	lk := openAsIs(t, rs.URLs(), &redlock.Options{ConnectWait: 2 * time.Minute})
-	warm(t, lk)
-	rs.empty(rs.All()...)
+	warmUp(t, lk)
+	rs.awaitNoLeases(rs.All()...)
 	before := goroutines()
 	// A machine that has little time for this process may lose it a lease of
 	// the usual length, truly; the longest is lost by a fault only.
@@ -88,6 +88,6 @@ func TestCallersAreServedAtScale(t *testing.T) {
 		})
 	}
 	working.Wait()
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 	await.True(t, patience, "no goroutine is left", func() bool { return goroutines() <= before })
 }

@@ -21,7 +21,7 @@ func TestAnAcquireIsOneRoundTripOfPlainCommands(t *testing.T) {
 	t.Parallel()
 	rs := startProxied(t, 3)
 	lk := rs.open(&redlock.Options{Quorum: 3, NodeTimeout: longTTL / 4})
-	warm(t, lk)
+	warmUp(t, lk)
 	// A client also greets its nodes now and then, and such a try shows more.
 	var got, want string
 	for range 5 {
@@ -80,7 +80,7 @@ func (rs *redisServers) carriedOut(i int, monitor *bufio.Reader) string {
 	rs.Text(i, "ECHO", "end")
 	var commands strings.Builder
 	for {
-		_, command, _ := strings.Cut(line(rs.T, monitor), "] ")
+		_, command, _ := strings.Cut(readLine(rs.T, monitor), "] ")
 		switch verb, _, _ := strings.Cut(command, " "); verb {
 		case `"ECHO"`:
 			return commands.String()
@@ -110,7 +110,7 @@ func (rs *redisServers) dial(i int, command string) (net.Conn, *bufio.Reader) {
 	}
 	_ = conn.SetReadDeadline(time.Now().Add(patience))
 	r := bufio.NewReader(conn)
-	if ok := line(rs.T, r); ok != "+OK" {
+	if ok := readLine(rs.T, r); ok != "+OK" {
 		rs.T.Fatalf("%s: %s", command, ok)
 	}
 	return conn, r
@@ -125,10 +125,10 @@ func TestKilledClientsLeaveNothingForEver(t *testing.T) {
 	rs.open(nil) // declares the nodes
 	for range 4 {
 		client, out := rs.spawn(roleChurn)
-		if text := line(t, out); text != "going" {
+		if text := readLine(t, out); text != "going" {
 			t.Fatal(text)
 		}
-		pass(rand.N(20 * time.Millisecond))
+		elapse(rand.N(20 * time.Millisecond))
 		kill(client)
 		for _, i := range rs.All() {
 			for _, k := range rs.leases(i) {
@@ -138,7 +138,7 @@ func TestKilledClientsLeaveNothingForEver(t *testing.T) {
 			}
 		}
 	}
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 }
 
 // TestScriptsAreLoadedAgain: a server that forgot the scripts costs one more
@@ -151,7 +151,7 @@ func TestScriptsAreLoadedAgain(t *testing.T) {
 			t.Parallel()
 			rs := start(t, n)
 			lk := rs.open(nil)
-			warm(t, lk)
+			warmUp(t, lk)
 			flush := func() {
 				for _, i := range rs.All() {
 					rs.Text(i, "SCRIPT", "FLUSH")
@@ -175,7 +175,7 @@ func TestScriptsAreLoadedAgain(t *testing.T) {
 				flush()
 				release(t, l)
 			}
-			rs.empty(rs.All()...)
+			rs.awaitNoLeases(rs.All()...)
 		})
 	}
 }
@@ -194,7 +194,7 @@ func TestServersWithoutTheScriptCache(t *testing.T) {
 	}
 	lk := open(t, urls, nil)
 	for range 5 {
-		l := take(t, lk, "x", nil)
+		l := mustAcquire(t, lk, "x", nil)
 		if err := l.Extend(t.Context()); err != nil {
 			t.Error(err)
 		}

@@ -18,7 +18,7 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// sentinelFailover is one failover, which several scenes go through side by side.
+// sentinelFailover is one failover, which several cases go through side by side.
 type sentinelFailover struct {
 	*sentinelSetUp
 	old, next *redisserver.Server
@@ -26,18 +26,18 @@ type sentinelFailover struct {
 	began, named time.Time
 }
 
-// A sentinelScene calls failOver once. That returns when a majority names the new master.
-type sentinelScene func(t *testing.T, f *sentinelFailover, failOver func())
+// A failoverCase calls failOver once. That returns when a majority names the new master.
+type failoverCase func(t *testing.T, f *sentinelFailover, failOver func())
 
-// sentinelPlay causes a fault when all scenes are ready for it.
-func sentinelPlay(t *testing.T, o redisserver.SentinelOptions, fault func(context.Context, *sentinelFailover) error, scenes map[string]sentinelScene) {
+// runFailover causes a fault when all cases are ready for it.
+func runFailover(t *testing.T, o redisserver.SentinelOptions, fault func(context.Context, *sentinelFailover) error, cases map[string]failoverCase) {
 	s := sentinelStart(t, o)
 	f := &sentinelFailover{sentinelSetUp: s, old: s.Servers()[0], next: s.Servers()[1]}
 	var preparing, playing sync.WaitGroup
 	defer playing.Wait()
 	done := make(chan struct{})
 	defer close(done)
-	for name, scene := range scenes {
+	for name, test := range cases {
 		preparing.Add(1)
 		ready := sync.OnceFunc(preparing.Done)
 		failOver := func() {
@@ -46,7 +46,7 @@ func sentinelPlay(t *testing.T, o redisserver.SentinelOptions, fault func(contex
 		}
 		playing.Go(func() {
 			defer ready()
-			t.Run(name, func(t *testing.T) { scene(t, f, failOver) })
+			t.Run(name, func(t *testing.T) { test(t, f, failOver) })
 		})
 	}
 	preparing.Wait()
@@ -80,7 +80,7 @@ func TestSentinelFailback(t *testing.T) {
 	s := sentinelStart(t, redisserver.SentinelOptions{DownAfter: sentinelsStay})
 	urls, first := []string{s.URL()}, s.Servers()[0]
 	idle := open(t, urls, &redlock.Options{Namespace: "idle"})
-	warm(t, idle)
+	warmUp(t, idle)
 	closeLocker(t, open(t, urls, &redlock.Options{Namespace: "new"}))
 
 	ctx := sentinelContext(t)
@@ -95,8 +95,8 @@ func TestSentinelFailback(t *testing.T) {
 		})
 	}
 	for _, rival := range []*redlock.Locker{idle, openBlank(t, urls, &redlock.Options{Namespace: "new"})} {
-		await.True(t, patience, "the old master sits out", func() bool {
-			_, err := rival.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: generous})
+		await.True(t, patience, "the old master is in quarantine", func() bool {
+			_, err := rival.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: nodeTimeout})
 			if err == nil {
 				t.Fatal("it grants what the master in between may have granted")
 			}
@@ -112,18 +112,18 @@ func TestSentinelFailoverKeepsOnlyTheMinHoldsThatWereReplicated(t *testing.T) {
 	c := f.openShort(t)
 	ctx := sentinelContext(t)
 	keep := &redlock.AcquireOptions{MinHold: time.Hour}
-	release(t, take(t, c.Locker, "replicated", keep))
+	release(t, mustAcquire(t, c.Locker, "replicated", keep))
 	fixture.Must(t, s.Whole(ctx))
 
 	// Only the replica loses the master, so no failover begins before the late hold is stored.
 	sentinelDo(t, f.next, "CONFIG", "SET", "masterauth", "wrong")
 	sentinelDo(t, f.old, "CLIENT", "KILL", "TYPE", "replica")
-	release(t, take(t, c.Locker, "late", keep))
+	release(t, mustAcquire(t, c.Locker, "late", keep))
 	_, err := s.Failover(ctx)
 	fixture.Must(t, err)
 	fixture.Must(t, f.old.Kill())
 
-	release(t, take(t, c.Locker, "free", nil)) // the quarantine is over
+	release(t, mustAcquire(t, c.Locker, "free", nil)) // the quarantine is over
 	_, err = c.TryAcquire(ctx, "replicated", nil)
 	if _, kept := errors.AsType[*redlock.KeptError](err); !kept {
 		t.Errorf("the hold that the replica had: %v", err)
@@ -142,13 +142,13 @@ func TestSoakSentinelFailovers(t *testing.T) {
 			t.Run("CutOff", func(t *testing.T) { sentinelCutOff(t, program) })
 			t.Run("Killed", func(t *testing.T) {
 				kill := func(_ context.Context, f *sentinelFailover) error { return f.old.Kill() }
-				sentinelPlay(t, redisserver.SentinelOptions{Program: program}, kill, sentinelUsualScenes)
+				runFailover(t, redisserver.SentinelOptions{Program: program}, kill, usualFailoverCases)
 			})
 		})
 	}
 }
 
-var sentinelUsualScenes = map[string]sentinelScene{
+var usualFailoverCases = map[string]failoverCase{
 	"AWaiterFollowsTheHolder": func(t *testing.T, f *sentinelFailover, failOver func()) { f.handOver(t, f.openShort(t), failOver) },
 	"ContendersTakeTurns":     sentinelContenders,
 	"BestEffortGoesOn":        sentinelBestEffortGoesOn,
@@ -159,7 +159,7 @@ func sentinelOnRequest(t *testing.T, program string) {
 		_, err := f.Failover(ctx)
 		return err
 	}
-	sentinelPlay(t, redisserver.SentinelOptions{Program: program, DownAfter: sentinelsStay}, fault, sentinelUsualScenes)
+	runFailover(t, redisserver.SentinelOptions{Program: program, DownAfter: sentinelsStay}, fault, usualFailoverCases)
 }
 
 // sentinelCutOff: the old master never learns that it was replaced, nor does the sentinel on its side.
@@ -167,7 +167,7 @@ func sentinelCutOff(t *testing.T, program string) {
 	fault := func(ctx context.Context, f *sentinelFailover) error {
 		return f.CutOffWith(ctx, f.old, f.Sentinels()[0])
 	}
-	sentinelPlay(t, redisserver.SentinelOptions{Program: program}, fault, map[string]sentinelScene{
+	runFailover(t, redisserver.SentinelOptions{Program: program}, fault, map[string]failoverCase{
 		"WithItsHolder": sentinelHolderIsCutOff(func(f *sentinelFailover, n *sentinelNetwork) { n.cut(f.oldSide()...) }),
 		"WithItsHolderAtTheLastMoment": sentinelHolderIsCutOff(func(f *sentinelFailover, n *sentinelNetwork) {
 			n.cutBeforeItHears(f.next.Addr(), f.oldSide()...)
@@ -189,12 +189,12 @@ func (f *sentinelFailover) openShort(t *testing.T) *sentinelClient {
 }
 
 // handOver has a holder keep x for as long as it can, and returns the lease, released, of a waiter
-// that stood in line before the failover.
+// that waited in the queue before the failover.
 func (f *sentinelFailover) handOver(t *testing.T, holder *sentinelClient, failOver func()) *redlock.Lease {
 	t.Helper()
 	waiter := f.openShort(t)
-	held := take(t, holder.Locker, "x", nil)
-	w := standInLine(t, waiter.Locker, "x", redlock.AcquireOptions{})
+	held := mustAcquire(t, holder.Locker, "x", nil)
+	w := enqueue(t, waiter.Locker, "x", redlock.AcquireOptions{})
 	failOver()
 	next := w.want(t)
 	_ = next.Release(t.Context()) // a busy machine may have ended it
@@ -221,7 +221,7 @@ func sentinelFollows(t *testing.T, held *redlock.Lease, w *wait) time.Time {
 	return granted
 }
 
-func sentinelHolderIsCutOff(cut func(*sentinelFailover, *sentinelNetwork)) sentinelScene {
+func sentinelHolderIsCutOff(cut func(*sentinelFailover, *sentinelNetwork)) failoverCase {
 	return func(t *testing.T, f *sentinelFailover, failOver func()) {
 		holder := f.openShort(t)
 		next := f.handOver(t, holder, func() {
@@ -241,7 +241,7 @@ func sentinelHolderIsCutOff(cut func(*sentinelFailover, *sentinelNetwork)) senti
 			t.Error("the sentinel that is cut off has heard of the failover")
 		}
 		holder.net.heal()
-		again := take(t, holder.Locker, "x", nil)
+		again := mustAcquire(t, holder.Locker, "x", nil)
 		if again.Token() <= next.Token() || !sentinelHas(t, f.next, "x") {
 			t.Errorf("token %d after %d, or not of the new master", again.Token(), next.Token())
 		}
@@ -255,8 +255,8 @@ func sentinelRivalIsCutOff(t *testing.T, f *sentinelFailover, failOver func()) {
 	const ttl = 6 * time.Second // it outlasts most failovers
 	o := redlock.Options{MaxTTL: 5 * time.Minute}
 	holder, rival, witness := f.open(t, f.URL(), o), f.open(t, f.URL(), o), f.open(t, f.URL(), o)
-	held := take(t, holder.Locker, "x", &redlock.AcquireOptions{TTL: ttl, NoRenew: true})
-	w := standInLine(t, rival.Locker, "x", redlock.AcquireOptions{})
+	held := mustAcquire(t, holder.Locker, "x", &redlock.AcquireOptions{TTL: ttl, NoRenew: true})
+	w := enqueue(t, rival.Locker, "x", redlock.AcquireOptions{})
 	rival.net.cut(f.oldSide()...)
 	failOver()
 
@@ -311,7 +311,7 @@ func sentinelContenders(t *testing.T, f *sentinelFailover, failOver func()) {
 			for ctx.Err() == nil {
 				l, err := c.Acquire(ctx, "x", nil)
 				if err != nil {
-					is(t, err, []error{context.Canceled})
+					wantErrors(t, err, []error{context.Canceled})
 					return
 				}
 				held.work(l, name, 100*time.Millisecond)
@@ -330,11 +330,11 @@ func sentinelContenders(t *testing.T, f *sentinelFailover, failOver func()) {
 // sentinelBestEffortGoesOn has the default MaxTTL, so a quarantine would outlast its patience.
 func sentinelBestEffortGoesOn(t *testing.T, f *sentinelFailover, failOver func()) {
 	c := f.open(t, f.URL(), redlock.Options{BestEffort: true, TTL: 2 * time.Second})
-	warm(t, c.Locker)
+	warmUp(t, c.Locker)
 	failOver()
 
 	await.True(t, patience, "the new master grants", func() bool {
-		l := take(t, c.Locker, "x", nil)
+		l := mustAcquire(t, c.Locker, "x", nil)
 		moved := sentinelHas(t, f.next, "x")
 		_ = l.Release(t.Context()) // the old master may have granted it
 		return moved

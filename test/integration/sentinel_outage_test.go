@@ -17,7 +17,7 @@ func TestSentinelsThatFail(t *testing.T) {
 	s := sentinelStart(t, redisserver.SentinelOptions{DownAfter: sentinelsStay})
 	sentinels := s.Sentinels()
 	t.Run("APlainURLBefore", func(t *testing.T) {
-		warm(t, s.open(t, s.pasted(t, sentinels[0].URL(), redlock.Options{}), redlock.Options{}).Locker)
+		warmUp(t, s.open(t, s.pasted(t, sentinels[0].URL(), redlock.Options{}), redlock.Options{}).Locker)
 	})
 	t.Run("OneIsFrozen", func(t *testing.T) {
 		defer func() { fixture.Must(t, sentinels[0].Thaw()) }()
@@ -35,19 +35,19 @@ func TestSentinelsThatFail(t *testing.T) {
 func (s *sentinelSetUp) goesOn(t *testing.T, fault func() error) {
 	o := redlock.Options{MaxTTL: 6 * time.Second, TTL: 6 * time.Second}
 	c := s.open(t, s.URL(), o)
-	held := take(t, c.Locker, "x", nil)
+	held := mustAcquire(t, c.Locker, "x", nil)
 	fixture.Must(t, fault())
 	// To wait for that sentinel would take a second each time. A busy machine spoils some tries.
 	await.True(t, 3*patience, "a new client locks at once", func() bool {
 		lk := s.openBlank(t, s.URL(), o).Locker
 		defer closeLocker(t, lk)
 		began := time.Now()
-		take(t, lk, "y", nil)
+		mustAcquire(t, lk, "y", nil)
 		return time.Since(began) < time.Second
 	})
-	pass(o.MaxTTL / 3) // what the sentinels said before the fault counts no more
+	elapse(o.MaxTTL / 3) // what the sentinels said before the fault counts no more
 	fixture.Must(t, held.Extend(t.Context()))
-	warm(t, c.Locker)
+	warmUp(t, c.Locker)
 }
 
 // sentinelOutage waits until a client is told of an outage, for a reason.
@@ -58,7 +58,7 @@ func sentinelOutage(t *testing.T, c *sentinelClient, reason string) {
 		if err == nil {
 			t.Fatal("a name is granted")
 		}
-		is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrUnfit)
+		wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrUnfit)
 		return strings.Contains(err.Error(), reason)
 	})
 }
@@ -67,20 +67,20 @@ func sentinelOutage(t *testing.T, c *sentinelClient, reason string) {
 func (s *sentinelSetUp) testWithoutAMajority(t *testing.T) {
 	o := *shortOptions()
 	checked := s.open(t, s.URL(), o)
-	held := take(t, checked.Locker, "x", nil)
+	held := mustAcquire(t, checked.Locker, "x", nil)
 	fixture.Must(t, s.Sentinels()[1].Freeze())
-	over(t, held)
+	awaitEnd(t, held)
 	o.ConnectWait = 2 * time.Second
 	sentinelOutage(t, s.openBlank(t, s.URL(), o), "no majority of the 3 sentinels")
 
 	lax := s.open(t, s.URL(), redlock.Options{BestEffort: true, TTL: o.TTL})
-	warm(t, lax.Locker)
+	warmUp(t, lax.Locker)
 	lax.net.cut("nowhere")
 	lax.net.cut(s.Servers()[0].Addr()) // it has to connect anew, and no sentinel answers
-	back(t, lax.Locker)
+	awaitRecovery(t, lax.Locker)
 
 	fixture.Must(t, s.Sentinels()[1].Thaw())
-	back(t, checked.Locker)
+	awaitRecovery(t, checked.Locker)
 	if checked.events.count(redlock.EventNodeQuarantined, "") > 0 {
 		t.Error("the master has stayed, but there was a quarantine")
 	}

@@ -64,7 +64,7 @@ func (s *sentinelSetUp) addr(i int) string { return s.Sentinels()[i].Addr() }
 type sentinelClient struct {
 	*redlock.Locker
 	lines  testaid.Buffer
-	events log
+	events eventLog
 	net    sentinelNetwork
 }
 
@@ -82,7 +82,7 @@ func (s *sentinelSetUp) open(t *testing.T, url string, o redlock.Options) *senti
 func (s *sentinelSetUp) openBlank(t *testing.T, url string, o redlock.Options) *sentinelClient {
 	t.Helper()
 	c := &sentinelClient{}
-	o.Namespace, o.NodeTimeout, o.Observer = sentinelNamespace(t), generous, c.events.observe
+	o.Namespace, o.NodeTimeout, o.Observer = sentinelNamespace(t), nodeTimeout, c.events.observe
 	o.Logger = slog.New(slog.NewTextHandler(&c.lines, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	t.Cleanup(func() {
 		sentinelNoSecret(t, c.lines.String())

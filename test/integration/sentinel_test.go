@@ -79,7 +79,7 @@ func (s *sentinelSetUp) as(user string) string {
 }
 
 func (s *sentinelSetUp) testUser(t *testing.T) {
-	warm(t, s.open(t, s.as("least"), redlock.Options{}).Locker)
+	warmUp(t, s.open(t, s.as("least"), redlock.Options{}).Locker)
 }
 
 func (s *sentinelSetUp) testDatabase(t *testing.T) {
@@ -87,7 +87,7 @@ func (s *sentinelSetUp) testDatabase(t *testing.T) {
 		if sentinelHas(t, s.Servers()[0], "x") {
 			t.Error("the lease is in database 0")
 		}
-		take(t, s.open(t, url, redlock.Options{}).Locker, "x", nil)
+		mustAcquire(t, s.open(t, url, redlock.Options{}).Locker, "x", nil)
 	}
 	if keyspace := sentinelDo(t, s.Servers()[0], "INFO", "keyspace"); !strings.Contains(fmt.Sprint(keyspace), "db3:") {
 		t.Errorf("database 3 is empty: %s", keyspace)
@@ -191,7 +191,7 @@ func (s *sentinelSetUp) testPlainURL(t *testing.T) {
 				t.Errorf("the master or the database is not in %s", url)
 			}
 			fill := strings.NewReplacer("=MASTER_PASSWORD", "=data-"+sentinelSecret, "=PASSWORD", "="+tt.password+sentinelSecret)
-			warm(t, s.open(t, fill.Replace(url), o).Locker)
+			warmUp(t, s.open(t, fill.Replace(url), o).Locker)
 		})
 	}
 }
@@ -227,7 +227,7 @@ func (s *sentinelSetUp) testNeverDurable(t *testing.T) {
 		}
 		return unfitFor(err) == backend.UnfitPersistence && strings.Contains(err.Error(), "a replica may take its place")
 	})
-	warm(t, c.Locker)
+	warmUp(t, c.Locker)
 }
 
 // A goroutine inherits the labels of the one that starts it, which tells ours from those of other tests.
@@ -242,8 +242,8 @@ func (s *sentinelSetUp) testClose(t *testing.T) {
 	var c *sentinelClient
 	pprof.Do(t.Context(), pprof.Labels(label, ""), func(context.Context) {
 		c = s.open(t, url, redlock.Options{})
-		take(t, c.Locker, "x", nil)
-		standInLine(t, c.Locker, "x", redlock.AcquireOptions{})
+		mustAcquire(t, c.Locker, "x", nil)
+		enqueue(t, c.Locker, "x", redlock.AcquireOptions{})
 	})
 	if !running() {
 		t.Fatal("no goroutine has the label")
@@ -268,8 +268,8 @@ func TestSentinelWithTLS(t *testing.T) {
 	s.tls = &tls.Config{RootCAs: ca.Pool(t), Certificates: []tls.Certificate{own}}
 	byName := s.changed("127.0.0.1", "localhost")
 	c := s.open(t, byName, redlock.Options{})
-	held := take(t, c.Locker, "x", nil)
-	w := standInLine(t, c.Locker, "x", redlock.AcquireOptions{})
+	held := mustAcquire(t, c.Locker, "x", nil)
+	w := enqueue(t, c.Locker, "x", redlock.AcquireOptions{})
 	release(t, held)
 	release(t, w.want(t))
 

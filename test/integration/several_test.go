@@ -51,7 +51,7 @@ func TestTwoServersFoundOutByAWaiter(t *testing.T) {
 	if _, err := initNodes(t, lk, nil); err != nil {
 		t.Fatal(err)
 	}
-	_ = take(t, lk, "x", nil)
+	_ = mustAcquire(t, lk, "x", nil)
 
 	both.Store(true)
 	ctx, cancel := context.WithCancel(t.Context())

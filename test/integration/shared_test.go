@@ -27,7 +27,7 @@ func refused(t *testing.T, lk *redlock.Locker, name string) {
 		release(t, l)
 		t.Error("a writer is let in")
 	} else {
-		is(t, err, []error{redlock.ErrHeld})
+		wantErrors(t, err, []error{redlock.ErrHeld})
 	}
 }
 
@@ -39,18 +39,18 @@ func TestAShorterReaderCutsNobodyShort(t *testing.T) {
 	rs := start(t, 3)
 	lk := rs.open(nil)
 	read := func(ttl time.Duration) *redlock.Lease {
-		return take(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl, NoRenew: true})
+		return mustAcquire(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl, NoRenew: true})
 	}
 	began := time.Now()
 	first := read(long)
 	second := read(short)
-	over(t, second)
-	pass(2*time.Second - time.Since(began))
+	awaitEnd(t, second)
+	elapse(2*time.Second - time.Since(began))
 	refused(t, lk, "x")
 	if first.Context().Err() != nil {
 		t.Errorf("the first reader has lost it after %v", time.Since(began))
 	}
-	release(t, take(t, lk, "x", nil))
+	release(t, mustAcquire(t, lk, "x", nil))
 	if time.Now().Before(first.Deadline()) {
 		t.Errorf("a writer got it %v before the first reader's deadline", time.Until(first.Deadline()))
 	}
@@ -63,8 +63,8 @@ func TestADeadReaderIsNotKept(t *testing.T) {
 	const ttl = 2 * time.Second
 	rs := start(t, 3)
 	lk := rs.open(nil)
-	take(t, rs.open(nil), "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl, NoRenew: true}) // and dies
-	living := take(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl})
+	mustAcquire(t, rs.open(nil), "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl, NoRenew: true}) // and dies
+	living := mustAcquire(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl})
 	await.True(t, patience, "all nodes have both", func() bool {
 		return rs.readers(0, "x") == 2 && rs.readers(1, "x") == 2 && rs.readers(2, "x") == 2
 	})
@@ -72,7 +72,7 @@ func TestADeadReaderIsNotKept(t *testing.T) {
 		return rs.readers(0, "x") == 1 && rs.readers(1, "x") == 1 && rs.readers(2, "x") == 1
 	})
 	release(t, living)
-	release(t, take(t, lk, "x", nil))
+	release(t, mustAcquire(t, lk, "x", nil))
 }
 
 // TestNothingIsRenewedAfterTheLastRelease, however often one process had the name.
@@ -84,14 +84,14 @@ func TestNothingIsRenewedAfterTheLastRelease(t *testing.T) {
 	lk := rs.open(nil)
 	var leases []*redlock.Lease
 	for range 5 {
-		leases = append(leases, take(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl}))
+		leases = append(leases, mustAcquire(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl}))
 	}
 	renewing := rs.scripts(0)
 	await.True(t, patience, "it is renewed while it is held, and that shows", func() bool { return rs.scripts(0) > renewing })
 	for _, l := range leases {
 		release(t, l)
 	}
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 	calls := func() (n []int) {
 		for _, i := range rs.All() {
 			n = append(n, rs.scripts(i))
@@ -101,11 +101,11 @@ func TestNothingIsRenewedAfterTheLastRelease(t *testing.T) {
 	before := calls()
 	await.True(t, patience, "nothing is left under way", func() bool {
 		was := before
-		pass(ttl / 4)
+		elapse(ttl / 4)
 		before = calls()
 		return slices.Equal(was, before)
 	})
-	pass(ttl)
+	elapse(ttl)
 	for _, i := range rs.All() {
 		if n := rs.scripts(i) - before[i]; n > 0 {
 			t.Errorf("node %d: %d calls after the last release", i+1, n)
@@ -121,9 +121,9 @@ func TestAReadLeaseIsRenewed(t *testing.T) {
 	rs := start(t, 3)
 	lk := rs.open(nil)
 	for range 2 {
-		l := take(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl})
+		l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl})
 		defer release(t, l)
-		for end := time.Now().Add(ttl + ttl/4); time.Now().Before(end); pass(ttl / 4) {
+		for end := time.Now().Add(ttl + ttl/4); time.Now().Before(end); elapse(ttl / 4) {
 			refused(t, lk, "x")
 		}
 		if l.Context().Err() != nil {

@@ -22,18 +22,18 @@ func TestNobodyWaitsForOneFrozenNode(t *testing.T) {
 			rs := start(t, 5)
 			lk := rs.open(&redlock.Options{NodeTimeout: endless, MaxTTL: 4 * endless, TTL: 4 * endless})
 			if connected {
-				warm(t, lk)
+				warmUp(t, lk)
 			}
 			rs.Freeze(1)
 			for round := range 10 {
-				l := take(t, lk, fmt.Sprint("x", round), nil)
+				l := mustAcquire(t, lk, fmt.Sprint("x", round), nil)
 				if err := l.Extend(t.Context()); err != nil {
 					t.Error(err)
 				}
 				release(t, l)
 			}
 			rs.Thaw(1)
-			rs.empty(rs.All()...)
+			rs.awaitNoLeases(rs.All()...)
 		})
 	}
 }
@@ -45,14 +45,14 @@ func TestTheCallersDeadlineCutsASlowNode(t *testing.T) {
 	const deadline = 50 * time.Millisecond
 	rs := startProxied(t, 1)
 	lk := rs.open(&redlock.Options{NodeTimeout: endless, MaxTTL: 4 * endless, TTL: 4 * endless})
-	warm(t, lk)
-	l := take(t, lk, "held", nil)
+	warmUp(t, lk)
+	l := mustAcquire(t, lk, "held", nil)
 	rs.SetMode(faultproxy.ToClient, faultproxy.Hold, 0)
 	timed := func(what string, f func(ctx context.Context) error) {
 		ctx, cancel := context.WithTimeout(t.Context(), deadline)
 		defer cancel()
 		t.Log(what)
-		is(t, f(ctx), []error{context.DeadlineExceeded}, redlock.ErrHeld)
+		wantErrors(t, f(ctx), []error{context.DeadlineExceeded}, redlock.ErrHeld)
 	}
 	timed("acquire", func(ctx context.Context) error { _, err := lk.Acquire(ctx, "x", nil); return err })
 	timed("try", func(ctx context.Context) error { _, err := lk.TryAcquire(ctx, "x", nil); return err })
@@ -65,7 +65,7 @@ func TestTheCallersDeadlineCutsASlowNode(t *testing.T) {
 	})
 	rs.SetMode(faultproxy.ToClient, faultproxy.Pass, 0)
 	release(t, l)
-	rs.empty(0)
+	rs.awaitNoLeases(0)
 }
 
 // TestWhyTheWaitWasOver: cancelled, timed out and held are told apart, and found
@@ -75,7 +75,7 @@ func TestWhyTheWaitWasOver(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
 	lk := rs.open(nil)
-	l := take(t, rs.open(nil), "x", nil)
+	l := mustAcquire(t, rs.open(nil), "x", nil)
 	cause := errors.New("the caller's reason")
 	for name, tt := range map[string]struct {
 		end  func(context.Context, *redlock.AcquireOptions) (context.Context, context.CancelFunc)
@@ -109,7 +109,7 @@ func TestWhyTheWaitWasOver(t *testing.T) {
 			if got != nil {
 				t.Errorf("a lease besides %v", err)
 			}
-			is(t, err, tt.want, append(tt.not, redlock.ErrNoQuorum)...)
+			wantErrors(t, err, tt.want, append(tt.not, redlock.ErrNoQuorum)...)
 		})
 	}
 	release(t, l)

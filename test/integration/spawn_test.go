@@ -105,7 +105,7 @@ func stop(t testing.TB, p subprocess.Process) {
 // kill returns when the process is gone. It may have ended by itself before.
 func kill(p subprocess.Process) { _ = p.Kill() }
 
-func line(t testing.TB, r *bufio.Reader) string {
+func readLine(t testing.TB, r *bufio.Reader) string {
 	t.Helper()
 	text, err := r.ReadString('\n')
 	if err != nil {

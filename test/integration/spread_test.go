@@ -15,7 +15,7 @@ func TestALeaseMovesToTheNodeThatRefusedIt(t *testing.T) {
 	rs := start(t, 3)
 	lk := rs.open(&redlock.Options{NodeTimeout: 5 * time.Second})
 	rs.occupy("x", "ffffffffffffffffffffffffffffffff", 30*time.Second, 2)
-	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: 30 * time.Second, NoRenew: true})
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: 30 * time.Second, NoRenew: true})
 	if _, err := lk.Inspect(t.Context(), "x"); err != nil { // its answers come behind the refusal
 		t.Fatal(err)
 	}

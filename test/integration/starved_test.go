@@ -22,7 +22,7 @@ import (
 
 // lateTTL is the TTL of roleLate: no shorter, or it would not wait for a node for all of
 // its generous timeout.
-const lateTTL = 4 * generous
+const lateTTL = 4 * nodeTimeout
 
 // late takes a lease when it is told to, and says its token and when it had it.
 func late(ctx context.Context, lk *redlock.Locker) error {
@@ -48,19 +48,19 @@ func (rs *redisServers) stoppedOverGrants(env ...string) (child subprocess.Proce
 	rs.T.Helper()
 	await.True(rs.T, 2*patience, "a process is stopped before it gives up", func() bool {
 		child, out = rs.spawn(roleLate, env...)
-		if got := line(rs.T, out); got != "ready" {
+		if got := readLine(rs.T, out); got != "ready" {
 			rs.T.Fatal(got)
 		}
-		rs.reached("before", rs.All()...) // or it would have to meet some first
+		rs.awaitLease("before", rs.All()...) // or it would have to meet some first
 		rs.SetMode(faultproxy.ToClient, faultproxy.Hold, rs.All()...)
 		defer rs.SetMode(faultproxy.ToClient, faultproxy.Pass, rs.All()...)
 		told := time.Now()
 		signalTo(rs.T, child, syscall.SIGUSR1)
 		await.True(rs.T, patience, "all have granted, or it does not wait any more", func() bool {
-			return time.Since(told) > generous || !slices.ContainsFunc(rs.All(), func(i int) bool { return rs.held(i, "late") == "" })
+			return time.Since(told) > nodeTimeout || !slices.ContainsFunc(rs.All(), func(i int) bool { return rs.held(i, "late") == "" })
 		})
 		stop(rs.T, child)
-		if time.Since(told) < generous {
+		if time.Since(told) < nodeTimeout {
 			return true
 		}
 		kill(child)
@@ -85,14 +85,14 @@ func TestStoppedWhileTheGrantsWaitToBeRead(t *testing.T) {
 	rival := open(t, direct, &redlock.Options{Cluster: "c"})
 	child, out := rs.stoppedOverGrants(clusterEnv + "=c")
 
-	l := take(t, rival, "late", &redlock.AcquireOptions{TTL: longTTL})
+	l := mustAcquire(t, rival, "late", &redlock.AcquireOptions{TTL: longTTL})
 	signalTo(t, child, syscall.SIGCONT)
-	pass(lateTTL) // it has the processor, and could say that it holds
+	elapse(lateTTL) // it has the processor, and could say that it holds
 	free := instant()
 	release(t, l)
 	var token uint64
 	var got time.Duration
-	if _, err := fmt.Sscan(line(t, out), &token, (*int64)(&got)); err != nil {
+	if _, err := fmt.Sscan(readLine(t, out), &token, (*int64)(&got)); err != nil {
 		t.Fatal(err)
 	}
 	if got < free {
@@ -110,7 +110,7 @@ func TestACrowdedProcessHearsItsNodes(t *testing.T) {
 	const each, turn = 100 * time.Microsecond, 100 * time.Millisecond
 	rs := start(t, 3)
 	lk := openAsIs(t, rs.URLs(), &redlock.Options{NodeTimeout: turn / 5, ConnectWait: patience})
-	warm(t, lk)
+	warmUp(t, lk)
 	ctx, stop := context.WithCancel(context.Background())
 	var crowd sync.WaitGroup
 	begin := make(chan struct{})
@@ -163,7 +163,7 @@ func starved(ctx context.Context, lk *redlock.Locker) error {
 		}()
 	}
 	<-short.Context().Done()
-	pass(starvedTTL - starvedShort)
+	elapse(starvedTTL - starvedShort)
 	fmt.Println(kept.Context().Err() == nil && time.Until(kept.Deadline()) > 0)
 	return nil
 }
@@ -177,7 +177,7 @@ func TestAStarvedProcess(t *testing.T) {
 	rs := start(t, 3)
 	rs.open(nil) // declares the nodes
 	_, out := rs.spawn(roleStarved)
-	if held := line(t, out); held != "true" {
+	if held := readLine(t, out); held != "true" {
 		t.Errorf("the renewed lease is held: %s", held)
 	}
 }

@@ -25,7 +25,7 @@ func TestTLS(t *testing.T) {
 		urls = append(urls, fixture.StartServer(t, redisserver.Options{TLS: files}).URL())
 	}
 	var asked, verified atomic.Int64
-	o := &redlock.Options{NodeTimeout: generous, MaxTTL: 2 * time.Second, TLS: &tls.Config{
+	o := &redlock.Options{NodeTimeout: nodeTimeout, MaxTTL: 2 * time.Second, TLS: &tls.Config{
 		RootCAs: ca.Pool(t),
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			asked.Add(1)
@@ -45,7 +45,7 @@ func TestTLS(t *testing.T) {
 	if states, err := redlock.Reconfigure(t.Context(), urls, o, plain.URLs()); err != nil {
 		t.Fatalf("%v: %+v", err, states)
 	}
-	release(t, take(t, openBlank(t, urls, o), "x", nil))
+	release(t, mustAcquire(t, openBlank(t, urls, o), "x", nil))
 	if asked.Load() < 6 || asked.Load() != verified.Load() {
 		t.Errorf("%d certificates were asked for on %d connections", asked.Load(), verified.Load())
 	}

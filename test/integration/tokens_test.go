@@ -50,7 +50,7 @@ func tokensWhileNodesForget(t *testing.T, grants, rounds int) {
 		rare := func() {
 			rs.Freeze(others...)
 			g := grant{name: "rare", called: instant()}
-			l := take(t, lk, g.name, nil)
+			l := mustAcquire(t, lk, g.name, nil)
 			g.returned, g.token, g.byClock = instant(), uint64(l.Token()), l.TokenByClock()
 			got.add(g)
 			release(t, l)

@@ -26,10 +26,10 @@ func TestNoKeyAfterAFailedAcquire(t *testing.T) {
 			t.Parallel()
 			rs := start(t, 5)
 			a, b := rs.open(nil), rs.open(nil)
-			warm(t, b)
+			warmUp(t, b)
 			if warmed {
-				warm(t, a)
-				rs.empty(rs.All()...)
+				warmUp(t, a)
+				rs.awaitNoLeases(rs.All()...)
 			}
 			rs.Freeze(2, 3, 4)
 			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
@@ -38,11 +38,11 @@ func TestNoKeyAfterAFailedAcquire(t *testing.T) {
 			if l != nil {
 				t.Error("a lease from two of five nodes")
 			}
-			is(t, err, []error{context.DeadlineExceeded}, redlock.ErrHeld)
-			rs.empty(0, 1)
+			wantErrors(t, err, []error{context.DeadlineExceeded}, redlock.ErrHeld)
+			rs.awaitNoLeases(0, 1)
 			rs.Thaw(2, 3, 4)
-			release(t, take(t, b, "x", nil))
-			rs.empty(rs.All()...)
+			release(t, mustAcquire(t, b, "x", nil))
+			rs.awaitNoLeases(rs.All()...)
 		})
 	}
 }
@@ -64,7 +64,7 @@ func TestReleaseWorksOnADeadContext(t *testing.T) {
 	if err := l.Release(ctx); err != nil {
 		t.Errorf("release: %v", err)
 	}
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 }
 
 // TestAFrozenMajorityIsNoQuorum: an outage is ErrNoQuorum after ConnectWait, and leaves
@@ -80,15 +80,15 @@ func TestAFrozenMajorityIsNoQuorum(t *testing.T) {
 			t.Parallel()
 			rs := start(t, 5)
 			lk := rs.open(&redlock.Options{ConnectWait: connectWait})
-			warm(t, lk)
+			warmUp(t, lk)
 			rs.Freeze(1, 2, 3)
 			began := time.Now()
 			_, err := acquire(lk, t.Context(), "x", &redlock.AcquireOptions{TTL: longTTL})
-			is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld, context.DeadlineExceeded, context.Canceled)
+			wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld, context.DeadlineExceeded, context.Canceled)
 			if took := time.Since(began); took < connectWait {
 				t.Errorf("gave up after %v", took)
 			}
-			rs.empty(0, 4)
+			rs.awaitNoLeases(0, 4)
 		})
 	}
 }
@@ -100,15 +100,15 @@ func TestSilentGrantIsUndone(t *testing.T) {
 	t.Parallel()
 	rs := startProxied(t, 5)
 	lk := rs.open(nil)
-	warm(t, lk)
+	warmUp(t, lk)
 	rs.occupy("x", "e", time.Minute, 3, 4)
 	rs.SetMode(faultproxy.ToClient, faultproxy.Swallow, 0, 1, 2)
 	_, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{TTL: longTTL, MaxAttempts: 1})
-	is(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
+	wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
 	if !redlock.MayBeHeld(err) {
 		t.Errorf("MayBeHeld is false for %v", err)
 	}
-	rs.empty(0, 1, 2)
+	rs.awaitNoLeases(0, 1, 2)
 }
 
 // TestUndoSurvivesTheCallerLeaving: the early return on a refusal must not cut
@@ -118,19 +118,19 @@ func TestUndoSurvivesTheCallerLeaving(t *testing.T) {
 	t.Parallel()
 	rs := startProxied(t, 5)
 	lk := rs.open(nil)
-	warm(t, lk)
+	warmUp(t, lk)
 	rs.SetRoundTrip(50*time.Millisecond, 3, 4)
 	name := "x"
 	await.True(t, patience, "grants that come after the refusals", func() bool {
 		name += "x" // a name that was just found taken would only be probed
 		rs.occupy(name, "e", time.Minute, 0, 1, 2)
 		_, err := lk.TryAcquire(t.Context(), name, &redlock.AcquireOptions{TTL: longTTL})
-		is(t, err, []error{redlock.ErrHeld})
+		wantErrors(t, err, []error{redlock.ErrHeld})
 		_, _ = lk.Inspect(t.Context(), name) // its answers come behind the grants
 		counted := func(i int) bool { return rs.Text(i, "ZSCORE", "redlock:counters", shard(name)) != "" }
 		return counted(3) && counted(4)
 	})
-	rs.empty(3, 4)
+	rs.awaitNoLeases(3, 4)
 	if rs.held(0, name) == "" {
 		t.Error("the undo took the holder's key")
 	}
@@ -143,15 +143,15 @@ func TestUndoSurvivesTheCallerLeaving(t *testing.T) {
 // Faults: B05.
 func TestALostUndoIsRepeated(t *testing.T) {
 	t.Parallel()
-	const timeout = generous
+	const timeout = nodeTimeout
 	for _, outage := range []time.Duration{0, 2 * timeout} {
 		t.Run(outage.String(), func(t *testing.T) {
 			t.Parallel()
 			rs := startProxied(t, 3)
 			a, b := rs.open(&redlock.Options{NodeTimeout: timeout}), rs.open(nil)
-			warm(t, a)
-			warm(t, b)
-			rs.empty(rs.All()...)
+			warmUp(t, a)
+			warmUp(t, b)
+			rs.awaitNoLeases(rs.All()...)
 			rs.SetMode(faultproxy.ToClient, faultproxy.Swallow, 1, 2)
 			failed := make(chan error, 1)
 			go func() {
@@ -162,12 +162,12 @@ func TestALostUndoIsRepeated(t *testing.T) {
 				await.True(t, patience, "the request has arrived", func() bool { return rs.held(i, "x") != "" })
 			}
 			rs.SetMode(faultproxy.ToServer, faultproxy.Swallow, 1, 2)
-			is(t, <-failed, []error{redlock.ErrNoQuorum})
-			pass(outage)
+			wantErrors(t, <-failed, []error{redlock.ErrNoQuorum})
+			elapse(outage)
 			rs.SetMode(faultproxy.ToServer, faultproxy.Pass, 1, 2)
 			rs.SetMode(faultproxy.ToClient, faultproxy.Pass, 1, 2)
-			release(t, take(t, b, "x", nil))
-			rs.empty(rs.All()...)
+			release(t, mustAcquire(t, b, "x", nil))
+			rs.awaitNoLeases(rs.All()...)
 		})
 	}
 }
@@ -182,7 +182,7 @@ func TestConnectionCutAfterTheServerRanIt(t *testing.T) {
 			t.Parallel()
 			rs := startProxied(t, 3)
 			lk := rs.open(nil)
-			warm(t, lk)
+			warmUp(t, lk)
 			for round := range 5 {
 				for i := range cut {
 					rs.Proxies[i].CutAfter(faultproxy.ToClient, 0)
@@ -196,7 +196,7 @@ func TestConnectionCutAfterTheServerRanIt(t *testing.T) {
 				}
 				release(t, l)
 			}
-			rs.empty(rs.All()...)
+			rs.awaitNoLeases(rs.All()...)
 		})
 	}
 }
@@ -211,10 +211,10 @@ func TestACancelledGrantIsUndoneAtScale(t *testing.T) {
 			rounds := scaled(150, 1000)
 			rs := startProxied(t, 3)
 			lk := rs.open(nil)
-			warm(t, lk)
+			warmUp(t, lk)
 			rs.SetRoundTrip(rtt, rs.All()...)
 			began := time.Now()
-			inParallel(parallel, 10*parallel, func(i int) { release(t, take(t, lk, fmt.Sprint("y", i), nil)) })
+			inParallel(parallel, 10*parallel, func(i int) { release(t, mustAcquire(t, lk, fmt.Sprint("y", i), nil)) })
 			usual := time.Since(began) / 20 // for an acquire, half of a cycle
 			var leases, failures atomic.Int64
 			inParallel(parallel, rounds, func(round int) {
@@ -227,7 +227,7 @@ func TestACancelledGrantIsUndoneAtScale(t *testing.T) {
 				}
 				if err != nil {
 					failures.Add(1)
-					is(t, err, []error{context.Canceled})
+					wantErrors(t, err, []error{context.Canceled})
 					return
 				}
 				leases.Add(1)
@@ -272,10 +272,10 @@ func TestReleaseCancelledMidFlight(t *testing.T) {
 	t.Parallel()
 	rs := startProxied(t, 5)
 	lk := rs.open(nil)
-	warm(t, lk)
+	warmUp(t, lk)
 	rs.SetRoundTrip(20*time.Millisecond, rs.All()...)
 	for round := range 5 {
-		l := take(t, lk, fmt.Sprint("x", round), &redlock.AcquireOptions{TTL: longTTL})
+		l := mustAcquire(t, lk, fmt.Sprint("x", round), &redlock.AcquireOptions{TTL: longTTL})
 		var wg sync.WaitGroup
 		for range 4 {
 			wg.Go(func() {
@@ -289,7 +289,7 @@ func TestReleaseCancelledMidFlight(t *testing.T) {
 		wg.Wait()
 		release(t, l)
 	}
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 }
 
 // TestReleaseWithoutAQuorum says that a key may remain, says so again, and
@@ -299,20 +299,20 @@ func TestReleaseWithoutAQuorum(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 5)
 	lk := rs.open(nil)
-	l := take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
-	rs.reached("x", rs.All()...)
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
+	rs.awaitLease("x", rs.All()...)
 	rs.Freeze(2, 3, 4)
 	first := l.Release(t.Context())
-	is(t, first, []error{redlock.ErrNoQuorum}, redlock.ErrLost, context.DeadlineExceeded)
+	wantErrors(t, first, []error{redlock.ErrNoQuorum}, redlock.ErrLost, context.DeadlineExceeded)
 	if !redlock.MayBeHeld(first) {
 		t.Errorf("MayBeHeld is false for %v", first)
 	}
 	if second := l.Release(t.Context()); !errors.Is(second, first) {
 		t.Errorf("the second release: %v, the first: %v", second, first)
 	}
-	rs.empty(0, 1)
+	rs.awaitNoLeases(0, 1)
 	rs.Thaw(2, 3, 4)
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 }
 
 // TestABodyNeverRunsWithoutTheLease fuzzes the instant at which a waiter's
@@ -322,9 +322,9 @@ func TestABodyNeverRunsWithoutTheLease(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
 	a, b := rs.open(nil), rs.open(nil)
-	warm(t, b)
+	warmUp(t, b)
 	for round := range 20 {
-		l := take(t, a, "x", nil)
+		l := mustAcquire(t, a, "x", nil)
 		ctx, cancel := context.WithTimeout(t.Context(), rand.N(20*time.Millisecond))
 		free := time.AfterFunc(rand.N(20*time.Millisecond), func() { release(t, l) })
 		ran := false
@@ -339,12 +339,12 @@ func TestABodyNeverRunsWithoutTheLease(t *testing.T) {
 			t.Errorf("round %d: ran %v, error %v", round, ran, err)
 		}
 		if !ran {
-			is(t, err, []error{context.DeadlineExceeded})
+			wantErrors(t, err, []error{context.DeadlineExceeded})
 		}
 		cancel()
 		if free.Stop() {
 			release(t, l)
 		}
 	}
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 }

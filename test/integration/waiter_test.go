@@ -10,7 +10,7 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-// wait is a caller that stands in line.
+// wait is a caller that waits in the queue.
 type wait struct {
 	began time.Time
 	took  time.Duration
@@ -19,8 +19,8 @@ type wait struct {
 	done  chan struct{}
 }
 
-// standInLine has a caller wait for a name that is held, and returns once it does.
-func standInLine(t *testing.T, lk *redlock.Locker, name string, o redlock.AcquireOptions) *wait {
+// enqueue has a caller wait for a name that is held, and returns once it does.
+func enqueue(t *testing.T, lk *redlock.Locker, name string, o redlock.AcquireOptions) *wait {
 	t.Helper()
 	w, stands := &wait{began: time.Now(), done: make(chan struct{})}, make(chan struct{}, 1)
 	o.OnWait = func(e redlock.Wait) {
@@ -43,7 +43,7 @@ func standInLine(t *testing.T, lk *redlock.Locker, name string, o redlock.Acquir
 	case <-w.done:
 		t.Fatalf("it does not wait: %v", w.err)
 	case <-time.After(patience):
-		t.Fatal("it does not stand in line")
+		t.Fatal("it does not wait in the queue")
 	}
 	return w
 }
@@ -63,7 +63,7 @@ func (w *wait) want(t *testing.T) *redlock.Lease {
 }
 
 // TestWaitersAreWokenInAnyNamespace: what a namespace is made of is nobody's business, on the channel of
-// the line neither.
+// the queue neither.
 // Faults: B98.
 func TestWaitersAreWokenInAnyNamespace(t *testing.T) {
 	t.Parallel()
@@ -72,65 +72,65 @@ func TestWaitersAreWokenInAnyNamespace(t *testing.T) {
 		lk := rs.open(&redlock.Options{Namespace: namespace})
 		// Without the wakes, each would find its turn by a heartbeat. A busy machine spoils some rounds.
 		await.True(t, 3*patience, fmt.Sprintf("all are served at once in %q", namespace), func() bool {
-			held := take(t, lk, "x", nil)
+			held := mustAcquire(t, lk, "x", nil)
 			var waits []*wait
 			for range 3 {
-				waits = append(waits, standInLine(t, lk, "x", redlock.AcquireOptions{}))
+				waits = append(waits, enqueue(t, lk, "x", redlock.AcquireOptions{}))
 			}
 			began := time.Now()
 			release(t, held)
 			for _, w := range waits {
 				release(t, w.want(t))
 			}
-			return time.Since(began) < beat/2
+			return time.Since(began) < heartbeat/2
 		})
 	}
 }
 
 // Faults: B62.
-func TestAWaitInLineIsBounded(t *testing.T) {
+func TestAWaitInTheQueueIsBounded(t *testing.T) {
 	t.Parallel()
 	const bound = time.Second
 	rs := start(t, 3)
 	lk := rs.open(nil)
-	held := take(t, lk, "x", nil)
-	w := standInLine(t, lk, "x", redlock.AcquireOptions{Wait: bound})
+	held := mustAcquire(t, lk, "x", nil)
+	w := enqueue(t, lk, "x", redlock.AcquireOptions{Wait: bound})
 	select {
 	case <-w.done:
 	case <-time.After(patience):
 		t.Fatal("it waits in vain")
 	}
-	is(t, w.err, []error{redlock.ErrHeld}, redlock.ErrNoQuorum)
+	wantErrors(t, w.err, []error{redlock.ErrHeld}, redlock.ErrNoQuorum)
 	if w.took < bound {
 		t.Errorf("waited for %v", w.took)
 	}
 	release(t, held)
-	rs.empty(rs.All()...)
+	rs.awaitNoLeases(rs.All()...)
 }
 
-// TestStoppedServersUnderTheLine: nothing waits for a server that does not answer,
-// neither a caller that stands in line or comes to it, nor Close.
+// TestStoppedServersUnderTheQueue: nothing waits for a server that does not answer,
+// neither a caller that waits in the queue or comes to it, nor Close.
 // Faults: B64.
-func TestStoppedServersUnderTheLine(t *testing.T) {
+func TestStoppedServersUnderTheQueue(t *testing.T) {
 	t.Parallel()
 	const bound = time.Second
 	for _, stopped := range []int{1, 3} {
 		t.Run(fmt.Sprint(stopped), func(t *testing.T) {
 			t.Parallel()
 			rs := start(t, 3)
-			lk, err := redlock.Open(t.Context(), rs.URLs(), &redlock.Options{NodeTimeout: generous, Logger: quiet})
+			lk, err := redlock.Open(t.Context(), rs.URLs(), &redlock.Options{NodeTimeout: nodeTimeout, Logger: quiet})
 			if err != nil {
 				t.Fatal(err)
 			}
 			declare(t, lk)
-			take(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL, NoRenew: true})
-			w := standInLine(t, lk, "x", redlock.AcquireOptions{})
+			mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL, NoRenew: true})
+			w := enqueue(t, lk, "x", redlock.AcquireOptions{})
 			rs.Freeze(rs.All()[:stopped]...)
 			defer rs.Thaw(rs.All()[:stopped]...)
 			ctx, cancel := context.WithTimeout(t.Context(), bound)
 			defer cancel()
 			l, err := lk.Acquire(ctx, "x", nil)
-			is(t, err, []error{context.DeadlineExceeded})
+			wantErrors(t, err, []error{context.DeadlineExceeded})
 			if l != nil {
 				t.Error("a lease")
 			}
@@ -143,7 +143,7 @@ func TestStoppedServersUnderTheLine(t *testing.T) {
 			defer cancel()
 			_ = lk.Close(ctx)
 			<-w.done
-			is(t, w.err, []error{redlock.ErrClosed})
+			wantErrors(t, w.err, []error{redlock.ErrClosed})
 		})
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// errMissed says that a fault did not happen as its scene tells.
+// errMissed says that a fault did not happen as its scenario tells.
 var errMissed = fault.ErrMissed
 
 // lockKey returns the key of the job's lock on a node, which is redsync's or ours. It is empty if there is none.

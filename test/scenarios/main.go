@@ -3,12 +3,12 @@
 //
 //	go run ./test/scenarios docs/faults.md
 //
-// It rewrites the marked table of that page, and draws a timeline of each scene into the folder
+// It rewrites the marked table of that page, and draws a timeline of each scenario into the folder
 // scenarios beside it. It fails if a fault could not be injected, or if the checked lock has broken
 // a promise.
 //
-// scenes.go lists the scenes, and script.go has their scripts. These are made of the faults in
-// inject.go and the clients' work in job.go. play.go plays one scene against one lock, outcome.go
+// scenarios.go lists the scenarios, and script.go has their scripts. These are made of the faults in
+// inject.go and the clients' work in job.go. play.go plays one scenario against one lock, outcome.go
 // judges that, and page.go and picture.go show it.
 package main
 
@@ -35,7 +35,7 @@ func main() {
 		os.Exit(64)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, os.Args[1], scenes, os.Stdout)
+	err := run(ctx, os.Args[1], scenarios, os.Stdout)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "scenarios:", err)
@@ -57,17 +57,17 @@ var locks = []lock{
 
 // result is one row of the table.
 type result struct {
-	scene
+	scenario
 	outcomes []outcome // in the order of locks
 }
 
-// run plays the scenes, and writes the page and its pictures.
-func run(ctx context.Context, path string, scenes []scene, progress io.Writer) error {
+// run plays the scenarios, and writes the page and its pictures.
+func run(ctx context.Context, path string, scenarios []scenario, progress io.Writer) error {
 	page, err := readPage(path) // before minutes are spent
 	if err != nil {
 		return err
 	}
-	results, err := playAll(ctx, scenes, progress)
+	results, err := playAll(ctx, scenarios, progress)
 	if err != nil {
 		return err
 	}
@@ -85,13 +85,13 @@ func run(ctx context.Context, path string, scenes []scene, progress io.Writer) e
 // playsAtOnce fit on two processors, because a play mostly waits.
 const playsAtOnce = 9
 
-// playAll plays each scene against each lock, on servers of its own.
-func playAll(ctx context.Context, scenes []scene, progress io.Writer) ([]result, error) {
+// playAll plays each scenario against each lock, on servers of its own.
+func playAll(ctx context.Context, scenarios []scenario, progress io.Writer) ([]result, error) {
 	logger := log.New(progress, "", 0)
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(playsAtOnce)
-	results := make([]result, len(scenes))
-	for i, s := range slices.Backward(scenes) { // the last ones take longest
+	results := make([]result, len(scenarios))
+	for i, s := range slices.Backward(scenarios) { // the last ones take longest
 		results[i] = result{s, make([]outcome, len(locks))}
 		for j, l := range locks {
 			group.Go(func() error {

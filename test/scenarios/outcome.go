@@ -22,9 +22,9 @@ type outcome struct {
 	// to the end of the play.
 	outage  history.Span
 	endless bool
-	// lacksTokens says that the scene has a gate, which the lock cannot use.
+	// lacksTokens says that the scenario has a gate, which the lock cannot use.
 	lacksTokens bool
-	// story is the part of the history that the scene is about, and report is the check of that.
+	// story is the part of the history that the scenario is about, and report is the check of that.
 	story  history.History
 	report *history.Report
 }

@@ -50,7 +50,7 @@ func (p page) write(results []result) error {
 	return os.WriteFile(p.path, []byte(p.before+beginMark+"\n"+table(results)+"\n"+endMark+p.after), 0o644)
 }
 
-func (s scene) picturePath() string { return pictureDir + "/" + s.file + ".svg" }
+func (s scenario) picturePath() string { return pictureDir + "/" + s.file + ".svg" }
 
 func table(results []result) string {
 	var b strings.Builder

@@ -8,7 +8,7 @@ import (
 	"example.com/redlock/test/internal/timeline"
 )
 
-// picture draws the timelines of a scene, one for each lock.
+// picture draws the timelines of a scenario, one for each lock.
 func (r result) picture() string {
 	var panels []timeline.Panel
 	for _, o := range r.outcomes {

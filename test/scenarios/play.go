@@ -12,7 +12,7 @@ import (
 	"example.com/redlock/test/internal/stage"
 )
 
-// play is one scene against one lock, on servers of its own.
+// play is one scenario against one lock, on servers of its own.
 type play struct {
 	*stage.Stage
 	config client.Config
@@ -31,7 +31,7 @@ const (
 )
 
 // playUntilValid repeats a play that proves nothing. It never repeats one for its outcome.
-func (s scene) playUntilValid(ctx context.Context, l lock, logger *log.Logger) (outcome, error) {
+func (s scenario) playUntilValid(ctx context.Context, l lock, logger *log.Logger) (outcome, error) {
 	for try := 1; ; try++ {
 		o, err := s.play(ctx, l)
 		if err == nil && len(o.brokenPromises()) == 0 {
@@ -45,7 +45,7 @@ func (s scene) playUntilValid(ctx context.Context, l lock, logger *log.Logger) (
 	}
 }
 
-func (s scene) play(ctx context.Context, l lock) (_ outcome, err error) {
+func (s scenario) play(ctx context.Context, l lock) (_ outcome, err error) {
 	p, err := newPlay(ctx, s.servers, l.kind)
 	if err != nil {
 		return outcome{}, err

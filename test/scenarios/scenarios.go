@@ -8,8 +8,8 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// scene is one failure. It does not know which lock it is played against.
-type scene struct {
+// scenario is one failure. It does not know which lock it is played against.
+type scenario struct {
 	// file is the name of its picture.
 	file  string
 	title string
@@ -23,7 +23,7 @@ type scene struct {
 	shown time.Duration
 }
 
-var scenes = []scene{
+var scenarios = []scenario{
 	{
 		file:    "restart",
 		title:   "A node restarts and forgets",
@@ -115,7 +115,7 @@ var scenes = []scene{
 	},
 }
 
-// servers are those of a scene.
+// servers are those of a scenario.
 type servers struct {
 	name  string
 	start func(context.Context) (*setup.Setup, error)

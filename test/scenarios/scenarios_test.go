@@ -28,15 +28,15 @@ func TestMain(m *testing.M) {
 	fixture.Main(m, 8)
 }
 
-// onRealServers begins a test that plays a scene.
+// onRealServers begins a test that plays a scenario.
 func onRealServers(t *testing.T) {
 	t.Helper()
 	need.Installed(t, need.Redis, need.CCompiler)
 	t.Parallel()
 }
 
-func sceneOf(file string) scene {
-	return scenes[slices.IndexFunc(scenes, func(s scene) bool { return s.file == file })]
+func scenarioOf(file string) scenario {
+	return scenarios[slices.IndexFunc(scenarios, func(s scenario) bool { return s.file == file })]
 }
 
 func readFile(t *testing.T, path string) []byte {
@@ -59,9 +59,9 @@ func newPage(t *testing.T, text string) (path string) {
 
 func TestOnlyTheCheckedLockOutlastsARestart(t *testing.T) {
 	onRealServers(t)
-	s := sceneOf("restart")
+	s := scenarioOf("restart")
 	path := newPage(t, "before\n"+beginMark+"old\n"+endMark+"after\n")
-	if err := run(t.Context(), path, []scene{s}, t.Output()); err != nil {
+	if err := run(t.Context(), path, []scenario{s}, t.Output()); err != nil {
 		t.Fatal(err)
 	}
 	want := "before\n" + beginMark + `
@@ -79,10 +79,10 @@ func TestOnlyTheCheckedLockOutlastsARestart(t *testing.T) {
 	}
 }
 
-// All locks of the table are safe in this scene, so it has to show that it can catch one that is not.
+// All locks of the table are safe in this scenario, so it has to show that it can catch one that is not.
 func TestLateAnswersGiveTheNaiveLockTwoHolders(t *testing.T) {
 	onRealServers(t)
-	o, err := sceneOf("late").playUntilValid(t.Context(), lock{"naive", client.Naive}, log.New(t.Output(), "", 0))
+	o, err := scenarioOf("late").playUntilValid(t.Context(), lock{"naive", client.Naive}, log.New(t.Output(), "", 0))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +96,7 @@ func TestAFaultThatIsNotInjectedIsAnError(t *testing.T) {
 	durable := servers{start: func(ctx context.Context) (*setup.Setup, error) {
 		return setup.StartRedis(ctx, 3, redisserver.Options{Args: []string{"--appendonly", "yes", "--appendfsync", "always"}})
 	}}
-	for name, s := range map[string]scene{
+	for name, s := range map[string]scenario{
 		"nothing is forgotten": {servers: durable, script: (*play).nodeRestarts},
 		"nothing is done":      {servers: oneNode, script: func(*play, context.Context) error { return nil }},
 	} {
@@ -112,7 +112,7 @@ func TestAFaultThatIsNotInjectedIsAnError(t *testing.T) {
 // No lock can notice that its key is deleted by hand, so this breaks a promise on demand.
 func TestAPlayWithABrokenPromiseIsNotVoid(t *testing.T) {
 	onRealServers(t)
-	s := scene{servers: oneNode, script: func(p *play, ctx context.Context) error {
+	s := scenario{servers: oneNode, script: func(p *play, ctx context.Context) error {
 		first, err := begin(ctx, p.a, job)
 		if err != nil {
 			return err
@@ -130,7 +130,7 @@ func TestAPlayWithABrokenPromiseIsNotVoid(t *testing.T) {
 }
 
 func TestAPageWithoutMarksIsRefusedBeforeAnyPlay(t *testing.T) {
-	unplayable := []scene{{}}
+	unplayable := []scenario{{}}
 	for _, text := range []string{"", beginMark, endMark + beginMark} {
 		if err := run(t.Context(), newPage(t, text), unplayable, io.Discard); err == nil || !strings.Contains(err.Error(), "no place") {
 			t.Errorf("%q: %v", text, err)

@@ -28,7 +28,7 @@ const (
 	restartEvery = 50 * time.Second
 )
 
-// faultDuringJob is the script of most scenes. A takes the lock and works. A fault happens, and
+// faultDuringJob is the script of most scenarios. A takes the lock and works. A fault happens, and
 // then B asks for the lock.
 func (p *play) faultDuringJob(ctx context.Context, inject func() error) error {
 	lease, err := begin(ctx, p.a, job)
