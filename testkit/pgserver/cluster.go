@@ -93,6 +93,8 @@ func (c *cluster) giveTo(name string) error {
 func (c *cluster) command(program string, args ...string) *exec.Cmd {
 	cmd := child.Command(filepath.Join(c.bin, program), append([]string{"-D", "data"}, args...)...)
 	cmd.Dir, cmd.SysProcAttr.Credential = c.dir, c.owner
+	// The user's settings for other servers must not reach this one.
+	cmd.Env = append(child.EnvWithout("PG"), "LC_ALL=C", "TZ=UTC")
 	return cmd
 }
 

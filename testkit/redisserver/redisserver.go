@@ -85,7 +85,7 @@ func start(ctx context.Context, o Options, k kind) (*Server, error) {
 			return nil, err
 		}
 	}
-	runDir, err := os.MkdirTemp("", "redlock-")
+	runDir, err := os.MkdirTemp(socketTempDir(), "redlock-")
 	if err != nil {
 		return nil, fmt.Errorf("redisserver: %w", err)
 	}
@@ -106,6 +106,15 @@ func start(ctx context.Context, o Options, k kind) (*Server, error) {
 		return nil, err
 	}
 	return &Server{Server: s, tls: o.TLS != nil, socket: p.socket, login: passwordIn(o.Args)}, nil
+}
+
+// socketTempDir is os.TempDir, unless the path of a unix socket below that would be too long.
+func socketTempDir() string {
+	const longestPath = 103 // on macOS; Linux allows 107 bytes
+	if dir := os.TempDir(); len(dir)+len("/redlock-4294967295/s") <= longestPath {
+		return dir
+	}
+	return "/tmp"
 }
 
 // URL returns the address in the form that redlock.Open takes.

@@ -84,14 +84,19 @@ func (cfg Config) command(dir string) *exec.Cmd {
 		"-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server.quorum.QuorumPeer=info", // its role in each election
 		"-Dorg.slf4j.simpleLogger.showDateTime=true", "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS",
 		"-Dzookeeper.jmx.log4j.disable=true", "-Djava.net.preferIPv4Stack=true",
+		"-Djdk.net.hosts.file=/etc/hosts", // a server looks up its host's name, and must not wait for a name server
 	}
 	if !cfg.FullSpeed {
-		args = append(args, "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dznode.container.checkIntervalMs=1000")
+		args = append(args, "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dznode.container.checkIntervalMs=1000",
+			"-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote")
 	}
 	if cfg.KeepContainers { // the last value counts
 		args = append(args, fmt.Sprint("-Dznode.container.checkIntervalMs=", math.MaxInt32))
 	}
-	return child.Command("java", append(args, "org.apache.zookeeper.server.quorum.QuorumPeerMain", filepath.Join(dir, "zoo.cfg"))...)
+	cmd := child.Command("java", append(args, "org.apache.zookeeper.server.quorum.QuorumPeerMain", filepath.Join(dir, "zoo.cfg"))...)
+	// The user's options may contradict these, for example with another garbage collector.
+	cmd.Env = child.EnvWithout("JAVA_TOOL_OPTIONS=", "JDK_JAVA_OPTIONS=", "_JAVA_OPTIONS=")
+	return cmd
 }
 
 // Epoch returns the epoch that a member of an ensemble has on its disk. It grows when the member joins a new leader.

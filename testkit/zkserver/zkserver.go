@@ -12,6 +12,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"example.com/redlock/testkit/internal/loopback"
@@ -66,10 +67,14 @@ func (c *Cluster) start(ctx context.Context, cfg Config, members int) (err error
 			cfg.Settings = append(slices.Clip(cfg.Settings), fmt.Sprintf("server.%d=%s:%d", m.id, m.quorum.Addr(), m.election.Number))
 		}
 	}
-	for _, m := range c.Members {
-		if err := m.start(ctx, cfg); err != nil {
-			return err
-		}
+	errs := make([]error, members)
+	var starting sync.WaitGroup
+	for i, m := range c.Members {
+		starting.Go(func() { errs[i] = m.start(ctx, cfg) })
+	}
+	starting.Wait()
+	if err := errors.Join(errs...); err != nil {
+		return err
 	}
 	return c.Whole(ctx)
 }

@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -23,6 +25,13 @@ func Command(name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(name, args...)
 	cmd.SysProcAttr = sysProcAttr()
 	return cmd
+}
+
+// EnvWithout returns the environment of this process, less the variables that begin with a prefix.
+func EnvWithout(prefixes ...string) []string {
+	return slices.DeleteFunc(os.Environ(), func(variable string) bool {
+		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(variable, prefix) })
+	})
 }
 
 // process is a started command and the news of its end.
@@ -53,9 +62,10 @@ func spawn(cmd *exec.Cmd, forks bool) (*process, error) {
 	return p, <-started
 }
 
-// await returns nil once the server is ready.
+// await returns nil once the server is ready. It looks less often the longer that takes, so that
+// it leaves the processor to a server that starts slowly.
 func (p *process) await(ctx context.Context, ready func(context.Context, int) (bool, error)) error {
-	for {
+	for began := time.Now(); ; {
 		if ok, err := ready(ctx, p.cmd.Process.Pid); ok || err != nil {
 			return err
 		}
@@ -64,7 +74,7 @@ func (p *process) await(ctx context.Context, ready func(context.Context, int) (b
 			return errors.New("the server ended at once")
 		case <-ctx.Done():
 			return fmt.Errorf("no answer from the server: %w", context.Cause(ctx))
-		case <-time.After(pause):
+		case <-time.After(pause + min(time.Since(began), time.Second)/32):
 		}
 	}
 }
