@@ -14,6 +14,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/await"
 )
 
@@ -128,6 +129,7 @@ func TestWaiterWhoseLeaseExpiresDoesNotWin(t *testing.T) {
 //
 // Faults: F84.
 func TestCompactionHidesNoDelete(t *testing.T) {
+	need.Installed(t, need.Etcd)
 	// No watch begins before the deletes are compacted.
 	compacted, name := make(chan struct{}), t.Name()
 	lk := shared.locker(t, beforeStream(pb.Watch_Watch_FullMethodName, func() error {

@@ -9,18 +9,38 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/etcdserver"
 )
 
+// Each case has a cluster of its own, so that their elections and timeouts pass side by side.
+//
 // Faults: F82, F84, B64.
 func TestMembersFail(t *testing.T) {
-	t.Parallel()
-	s := start()
-	defer s.stop()
-	t.Run("Contention", s.contention)
-	t.Run("SilentWatch", s.silentWatch)
-	t.Run("LeaderAlone", s.leaderAlone)
+	inParallel(t)
+	for _, c := range []struct {
+		name string
+		run  func(servers, *testing.T)
+		long bool
+	}{
+		{"FollowerFrozen", servers.followerFrozen, true},
+		{"FollowerKilled", servers.followerKilled, true},
+		{"LeaderFrozen", servers.leaderFrozen, true},
+		{"LeaderKilled", servers.leaderKilled, false},
+		{"SilentWatch", servers.silentWatch, true},
+		{"LeaderAlone", servers.leaderAlone, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if c.long {
+				testaid.Long(t, "clients and members wait out their timeouts")
+			}
+			t.Parallel()
+			s := start()
+			t.Cleanup(func() { _ = s.stop() })
+			c.run(s, t)
+		})
+	}
 }
 
 // roles returns the leader, and then the others.
@@ -30,7 +50,8 @@ func (s servers) roles(t *testing.T) []*etcdserver.Member {
 	return slices.Concat(s.Members[leader:], s.Members[:leader])
 }
 
-func (s servers) contention(t *testing.T) {
+// contend runs disturb beside contenders, a holder and a waiter. The waiter must keep its place.
+func (s servers) contend(t *testing.T, disturb func(progress func())) {
 	holder := take(t, s.locker(t), "lasting")
 	lk := s.locker(t)
 	waiting := make(chan error, 1)
@@ -41,25 +62,11 @@ func (s servers) contention(t *testing.T) {
 	s.awaitKeys(t, "lasting", 2)
 	place := s.keys(t, "lasting").Kvs[0].CreateRevision
 	backendtest.Contend(t, s.harness(), func(progress func()) {
-		follower := s.roles(t)[1]
-		for _, step := range []func() error{follower.Freeze, follower.Thaw, follower.Kill} {
-			wantErr(t, step(), nil)
-			progress()
-			release(t, take(t, s.locker(t), "newcomer"))
-		}
-		if i := slices.Index(s.Members, follower); lk.Nodes(bounded(t))[i].Standing != "unreachable" {
-			t.Error("Nodes does not miss the dead member")
-		}
-		wantErr(t, follower.Restart(bounded(t)), nil)
-		for _, harm := range []func(*etcdserver.Member) error{(*etcdserver.Member).Freeze, (*etcdserver.Member).Kill} {
-			leader := s.roles(t)[0]
-			wantErr(t, harm(leader), nil)
+		disturb(func() {
 			progress()
 			await.True(t, testTimeout, "the holder finds another member", func() bool { return holder.Extend(bounded(t)) == nil })
-			// It is not thawed: before 3.4.31 it would revoke leases that its successor has renewed.
-			wantErr(t, leader.Kill(), nil)
-			wantErr(t, leader.Restart(bounded(t)), nil)
-		}
+			release(t, take(t, s.locker(t), "newcomer"))
+		})
 		s.roles(t)
 	})
 	if now := s.keys(t, "lasting").Kvs[0].CreateRevision; now != place {
@@ -67,6 +74,42 @@ func (s servers) contention(t *testing.T) {
 	}
 	release(t, holder)
 	wantErr(t, <-waiting, nil)
+}
+
+func (s servers) followerFrozen(t *testing.T) {
+	s.contend(t, func(progress func()) {
+		follower := s.roles(t)[1]
+		wantErr(t, follower.Freeze(), nil)
+		progress()
+		wantErr(t, follower.Thaw(), nil)
+		progress()
+	})
+}
+
+func (s servers) followerKilled(t *testing.T) {
+	s.contend(t, func(progress func()) {
+		follower := s.roles(t)[1]
+		wantErr(t, follower.Kill(), nil)
+		progress()
+		if i := slices.Index(s.Members, follower); s.locker(t).Nodes(bounded(t))[i].Standing != "unreachable" {
+			t.Error("Nodes does not miss the dead member")
+		}
+		wantErr(t, follower.Restart(bounded(t)), nil)
+	})
+}
+
+func (s servers) leaderFrozen(t *testing.T) { s.leaderFails(t, (*etcdserver.Member).Freeze) }
+func (s servers) leaderKilled(t *testing.T) { s.leaderFails(t, (*etcdserver.Member).Kill) }
+
+func (s servers) leaderFails(t *testing.T, harm func(*etcdserver.Member) error) {
+	s.contend(t, func(progress func()) {
+		leader := s.roles(t)[0]
+		wantErr(t, harm(leader), nil)
+		progress()
+		// It is not thawed: before 3.4.31 it would revoke leases that its successor has renewed.
+		wantErr(t, leader.Kill(), nil)
+		wantErr(t, leader.Restart(bounded(t)), nil)
+	})
 }
 
 // silentWatch has a waiter whose member stays frozen.

@@ -12,10 +12,12 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/await"
 )
 
 func TestEtcdctlSharesOurQueue(t *testing.T) {
+	need.Installed(t, need.Etcdctl)
 	name := fresh(t)
 	lk := shared.locker(t)
 	first := take(t, lk, name)
@@ -70,6 +72,7 @@ func TestMutexObeysReadersAndKeptNames(t *testing.T) {
 
 // BenchmarkCycle takes turns, so that a busy machine slows both alike.
 func BenchmarkCycle(b *testing.B) {
+	need.Installed(b, need.Etcd)
 	ctx := context.Background()
 	lk, m := closing(b, must(Open(ctx, shared.URL(), nil))), mutex(b, "theirs")
 	var ours time.Duration

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"flag"
 	"log"
 	"log/slog"
 	"os"
@@ -21,6 +22,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/etcdserver"
@@ -46,6 +48,14 @@ var shared servers
 func TestMain(m *testing.M) {
 	slog.SetDefault(slog.New(slog.DiscardHandler))
 	log.SetOutput(os.Stderr)
+	// The tests mostly wait, so the number of cores is no measure.
+	if err := flag.Set("test.parallel", "8"); err != nil {
+		log.Fatal(err)
+	}
+	if need.Missing(need.Etcd) {
+		goleak.VerifyTestMain(m)
+		return
+	}
 	shared = start()
 	code := m.Run()
 	if err := errors.Join(shared.stop(), goleak.Find()); err != nil {
@@ -154,8 +164,14 @@ func (s servers) harness() backendtest.Harness {
 
 // fresh lets the test run beside others, and returns a name of its own.
 func fresh(t *testing.T) string {
-	t.Parallel()
+	inParallel(t)
 	return rand.Text()
+}
+
+// inParallel begins a test that needs etcd and runs beside others.
+func inParallel(t *testing.T) {
+	need.Installed(t, need.Etcd)
+	t.Parallel()
 }
 
 func take(t *testing.T, lk *redlock.Locker, name string) *redlock.Lease {
@@ -207,11 +223,12 @@ func (w waiter) wins(t *testing.T) *redlock.Lease {
 }
 
 func TestConformance(t *testing.T) {
-	t.Parallel()
+	inParallel(t)
 	backendtest.Run(t, shared.harness())
 }
 
 func TestSoakConformance(t *testing.T) {
 	soak.Only(t)
+	need.Installed(t, need.Etcd)
 	backendtest.Soak(t, shared.harness())
 }

@@ -49,7 +49,7 @@ func wantRefused(t *testing.T, lk *redlock.Locker, words string) {
 
 // Faults: F102.
 func TestIndependentServersAreRefused(t *testing.T) {
-	t.Parallel()
+	inParallel(t)
 	// Equal peer URLs give equal ids. Nobody dials that of a single member.
 	peer := "http://" + proxyOf(t, shared.Addrs()[0]).Addr()
 	twin := []string{"--name=twin", "--initial-advertise-peer-urls=" + peer, "--initial-cluster=twin=" + peer}

@@ -99,7 +99,7 @@ func renewalsOf(won []*claim) (all []renewal) {
 }
 
 func TestBatchFitsASmallTransaction(t *testing.T) {
-	t.Parallel()
+	inParallel(t)
 	s := storeAt(t, single(t, "--max-txn-ops=8").URL())
 	won := claims(t, s, "small", 20, new(atomic.Int32))
 	wantErr(t, s.Break(bounded(t), "small3", false), nil)

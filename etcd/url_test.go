@@ -39,7 +39,7 @@ func TestURLs(t *testing.T) {
 			t.Errorf("%s: got error %v", url, err)
 		}
 	}
-	_, err := Open(t.Context(), shared.URL(), &redlock.Options{TLS: &tls.Config{}})
+	_, err := Open(t.Context(), "etcd://a", &redlock.Options{TLS: &tls.Config{}})
 	wantErr(t, err, backend.ErrBadOption)
 	_, err = New(nil, nil)
 	wantErr(t, err, backend.ErrBadOption)
