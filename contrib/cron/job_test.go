@@ -14,6 +14,7 @@ import (
 	"github.com/robfig/cron/v3"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
 	"example.com/redlock/testkit/ticktest"
@@ -56,6 +57,7 @@ func wantLogged(t *testing.T, out *testaid.Buffer, texts ...string) {
 func doNothing(context.Context, *redlock.Lease) error { return nil }
 
 func TestThreeInstancesOnRedisRunEachTickOnce(t *testing.T) {
+	need.Installed(t, need.Redis)
 	var ticks ticktest.Log
 	for _, instance := range ticktest.Start(t) {
 		var runs atomic.Int32

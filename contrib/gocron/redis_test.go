@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/ticktest"
 )
@@ -38,6 +39,7 @@ type unlockFunc func(context.Context) error
 func (f unlockFunc) Unlock(ctx context.Context) error { return f(ctx) }
 
 func TestThreeLockersOnRedisRunEachTickOnce(t *testing.T) {
+	need.Installed(t, need.Redis)
 	t.Parallel()
 	var ticks ticktest.Log
 	for _, instance := range ticktest.Start(t) {
@@ -64,6 +66,7 @@ func (w *watchedElector) IsLeader(ctx context.Context) error {
 }
 
 func TestThreeElectorsOnRedisRunEachTickOnceBeforeAndAfterAChangeOfLeader(t *testing.T) {
+	need.Installed(t, need.Redis)
 	t.Parallel()
 	var ticks ticktest.Log
 	var candidates []*watchedElector

@@ -10,6 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/auth"
 
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -37,6 +38,7 @@ func (v *vault) Subscribe(auth.CredentialsListener) (auth.Credentials, auth.Unsu
 
 // Each source is given together with all those that it beats, which have a wrong password.
 func TestCredentialsAreReadForEachConnection(t *testing.T) {
+	need.Installed(t, need.Redis)
 	t.Parallel()
 	var right, wrong vault
 	wrong.password.Store("wrong")

@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"errors"
+	"flag"
+	"log"
 	"log/slog"
 	"testing"
 	"time"
@@ -29,6 +31,10 @@ const (
 func TestMain(m *testing.M) {
 	slog.SetDefault(slog.New(slog.DiscardHandler))
 	logging.Disable()
+	// The tests mostly wait, so the number of cores is no measure.
+	if err := flag.Set("test.parallel", "8"); err != nil {
+		log.Fatal(err)
+	}
 	goleak.VerifyTestMain(m)
 }
 

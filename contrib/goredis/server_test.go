@@ -15,12 +15,14 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/quorum"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
 
 func TestConformance(t *testing.T) {
+	need.Installed(t, need.Redis)
 	t.Parallel()
 	server := redisserver.StartN(t, 1, "--requirepass", "secret")[0]
 	client := own(t, redis.NewClient(&redis.Options{Addr: server.Addr(), Password: "secret", DB: 2}))
@@ -51,6 +53,7 @@ func key(name string) string { return "redlock:{" + name + "}" }
 
 // The nodes refuse a client whose names for them differ from those that were declared.
 func TestSeveralClientsShareLocksWithTheirURLs(t *testing.T) {
+	need.Installed(t, need.Redis)
 	t.Parallel()
 	servers := redisserver.StartN(t, 3)
 	_, port, _ := net.SplitHostPort(servers[1].Addr())
@@ -68,6 +71,7 @@ func TestSeveralClientsShareLocksWithTheirURLs(t *testing.T) {
 }
 
 func TestTheClientIsNeitherUsedNorClosed(t *testing.T) {
+	need.Installed(t, need.Redis)
 	t.Parallel()
 	client := own(t, redis.NewClient(&redis.Options{Addr: redisserver.StartN(t, 1)[0].Addr()}))
 	lk := must(New(bestEffort(), client))
@@ -90,6 +94,7 @@ func TestBestEffortLocksOnPlainMiniredis(t *testing.T) {
 }
 
 func TestTLSIsThatOfTheClient(t *testing.T) {
+	need.Installed(t, need.Redis)
 	t.Parallel()
 	files, config := secrets(t)
 	server := redisserver.StartWith(t, redisserver.Options{TLS: files})

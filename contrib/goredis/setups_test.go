@@ -6,10 +6,12 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/redisserver"
 )
 
 func TestAClusterClientSharesLocksWithItsURL(t *testing.T) {
+	need.Installed(t, need.Redis)
 	t.Parallel()
 	files, config := secrets(t)
 	cluster := must(redisserver.StartCluster(bounded(t), redisserver.ClusterOptions{TLS: files, NodeTimeout: patience}))
@@ -35,6 +37,7 @@ func TestAClusterClientSharesLocksWithItsURL(t *testing.T) {
 }
 
 func TestBothFormsOfSentinelShareLocksWithItsURL(t *testing.T) {
+	need.Installed(t, need.Redis)
 	t.Parallel()
 	files, config := secrets(t)
 	const password, sentinelPassword = "of the master", "a+b c&d@e%41;f"

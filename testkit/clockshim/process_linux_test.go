@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/clockshim"
 )
 
@@ -81,6 +82,7 @@ func TestAnotherPreloadedLibraryKeepsItsPlace(t *testing.T) {
 }
 
 func TestADirectoryThatLD_PRELOADCannotNameIsRefused(t *testing.T) {
+	need.Installed(t, need.CCompiler)
 	for _, name := range []string{"with space", "with:colon"} {
 		dir := filepath.Join(t.TempDir(), name)
 		if err := os.Mkdir(dir, 0o700); err != nil {
@@ -97,6 +99,7 @@ func TestADirectoryThatLD_PRELOADCannotNameIsRefused(t *testing.T) {
 
 func newClock(t *testing.T) *clockshim.Clock {
 	t.Helper()
+	need.Installed(t, need.CCompiler)
 	clock, err := clockshim.New(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -106,6 +109,7 @@ func newClock(t *testing.T) *clockshim.Clock {
 
 func compileClocks(t *testing.T) (program string) {
 	t.Helper()
+	need.Installed(t, need.CCompiler)
 	program = filepath.Join(t.TempDir(), "clocks")
 	if out, err := exec.Command("cc", "-o", program, "testdata/clocks.c").CombinedOutput(); err != nil {
 		t.Fatalf("cc: %v\n%s", err, out)

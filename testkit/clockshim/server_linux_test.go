@@ -12,6 +12,7 @@ import (
 
 	"github.com/alicebob/miniredis/v2/proto"
 
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/clockshim"
 	"example.com/redlock/testkit/redisserver"
@@ -278,6 +279,7 @@ end
 
 func start(t *testing.T, args ...string) (*clockshim.Clock, *redisserver.Server) {
 	t.Helper()
+	need.Installed(t, need.Redis)
 	clock := newClock(t)
 	return clock, redisserver.StartWith(t, redisserver.Options{Args: args, Clock: clock})
 }

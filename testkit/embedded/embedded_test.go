@@ -188,12 +188,14 @@ func TestJumpsMoveTheExpiryOfKeys(t *testing.T) {
 	if got := c.do("EXISTS", "k"); got != proto.Int(1) {
 		t.Errorf("back on the clock of the process: EXISTS %q", got)
 	}
-	s.SetOffset(time.Until(noon) + time.Minute)
+	offset := time.Until(noon) + time.Minute
+	s.SetOffset(offset)
 	if got := c.do("EXISTS", "k"); got != proto.Int(0) {
 		t.Errorf("a minute past noon: EXISTS %q", got)
 	}
-	if off := time.Until(s.Now()) - time.Until(noon) - time.Minute; off < -time.Second || off > time.Second {
-		t.Errorf("Now is off by %v", off)
+	before, now, after := time.Now(), s.Now().Add(-offset), time.Now()
+	if now.Before(before) || now.After(after) {
+		t.Errorf("without its offset Now is %v, want %v to %v", now, before, after)
 	}
 }
 

@@ -89,7 +89,7 @@ func TestDelayLengthensTheWayWithoutNarrowingIt(t *testing.T) {
 		f := setUp(t)
 		f.proxy.SetDelay(d, delay)
 		c := f.dial()
-		const pings = 20
+		const pings = 2 * int(patience/delay) // one after the other, they would outlast the patience
 		start := time.Now()
 		for i := range pings {
 			c.send("PING\r\n")
@@ -98,7 +98,7 @@ func TestDelayLengthensTheWayWithoutNarrowingIt(t *testing.T) {
 			})
 		}
 		c.expect(strings.Repeat("+PONG\r\n", pings))
-		if took := time.Since(start); took < delay || took > pings*delay/2 {
+		if took := time.Since(start); took < delay || took > patience {
 			t.Errorf("direction %d: %d pings took %v with a delay of %v", d, pings, took, delay)
 		}
 	}

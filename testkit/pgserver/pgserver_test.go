@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/pgserver"
 )
 
@@ -24,6 +25,7 @@ const patience = time.Minute
 // Each session is a process of its own. One server goes through all faults, because a new one
 // costs a second.
 func TestFaultsReachOpenSessionsAndDataLast(t *testing.T) {
+	need.Installed(t, need.Postgres)
 	s, err := pgserver.Start(t.Context())
 	must(t, err)
 	t.Cleanup(func() { must(t, s.Stop()) })

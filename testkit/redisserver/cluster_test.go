@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -14,6 +15,7 @@ const slotOfB = 3300
 
 func startCluster(t *testing.T, o redisserver.ClusterOptions) (context.Context, *redisserver.Cluster) {
 	t.Helper()
+	need.Installed(t, need.Redis)
 	ctx := bounded(t)
 	began := time.Now()
 	c, err := redisserver.StartCluster(ctx, o)

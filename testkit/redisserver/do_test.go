@@ -7,13 +7,11 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"example.com/redlock/testkit/redisserver"
 )
 
 func TestDoReturnsEveryKindOfReply(t *testing.T) {
 	t.Parallel()
-	s := redisserver.StartN(t, 1, "--requirepass", "secret")[0]
+	s := start(t, "--requirepass", "secret")
 	got, err := s.Do(t.Context(), "EVAL", "return {1, ARGV[1], false, {}, {ok='OK'}}", "0", "a\r\nb")
 	want := []any{int64(1), "a\r\nb", nil, []any{}, "OK"}
 	if err != nil || !reflect.DeepEqual(got, want) {
@@ -27,7 +25,7 @@ func TestDoReturnsEveryKindOfReply(t *testing.T) {
 
 func TestDoEndsWithItsContext(t *testing.T) {
 	t.Parallel()
-	s := redisserver.StartN(t, 1)[0]
+	s := start(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	_, err := s.Do(ctx, "BLPOP", "empty", "0")

@@ -4,10 +4,13 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
+	"log"
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"sync"
@@ -17,6 +20,7 @@ import (
 	"github.com/alicebob/miniredis/v2/proto"
 	"go.uber.org/goleak"
 
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -29,7 +33,32 @@ func TestMain(m *testing.M) {
 		keepServer()
 		return
 	}
+	// The tests mostly wait, so the number of cores is no measure.
+	if err := flag.Set("test.parallel", "8"); err != nil {
+		log.Fatal(err)
+	}
+	flag.Parse()
+	if need.Missing(need.Redis) { // an example cannot skip itself
+		skip := flag.Lookup("test.skip").Value
+		if err := skip.Set(strings.TrimPrefix(skip.String()+"|^Example$", "|")); err != nil {
+			log.Fatal(err)
+		}
+	}
 	goleak.VerifyTestMain(m)
+}
+
+func start(t *testing.T, args ...string) *redisserver.Server {
+	t.Helper()
+	need.Installed(t, need.Redis)
+	return redisserver.StartN(t, 1, args...)[0]
+}
+
+// shortTempDir is t.TempDir for a server, which goes elsewhere if the path is too long for its socket.
+func shortTempDir(t *testing.T) string {
+	dir, err := os.MkdirTemp("/tmp", "")
+	succeed(t, err)
+	t.Cleanup(func() { succeed(t, os.RemoveAll(dir)) })
+	return dir
 }
 
 func keepServer() {
@@ -61,6 +90,7 @@ func Example() {
 }
 
 func TestStartedServersAnswerOnPortsOfTheirOwn(t *testing.T) {
+	need.Installed(t, need.Redis)
 	seen := map[string]bool{}
 	for _, s := range redisserver.StartN(t, 3) {
 		if seen[s.Addr()] {
@@ -80,7 +110,7 @@ func TestStartedServersAnswerOnPortsOfTheirOwn(t *testing.T) {
 }
 
 func TestRestartForgets(t *testing.T) {
-	s := redisserver.StartN(t, 1)[0]
+	s := start(t)
 	for _, end := range []func() error{s.Kill, func() error { return nil }} {
 		do(t, s.Addr(), "SET", "k", "v")
 		addr := s.Addr()
@@ -100,7 +130,7 @@ func TestRestartForgets(t *testing.T) {
 }
 
 func TestRestartKeepsWhatTheArgumentsMakePersist(t *testing.T) {
-	s := redisserver.StartN(t, 1, "--appendonly", "yes", "--appendfsync", "always")[0]
+	s := start(t, "--appendonly", "yes", "--appendfsync", "always")
 	do(t, s.Addr(), "SET", "k", "v")
 	if err := s.Kill(); err != nil {
 		t.Fatal(err)
@@ -114,7 +144,7 @@ func TestRestartKeepsWhatTheArgumentsMakePersist(t *testing.T) {
 }
 
 func TestFrozenServerTakesDataAndAnswersOnceThawed(t *testing.T) {
-	s := redisserver.StartN(t, 1)[0]
+	s := start(t)
 	if err := s.Freeze(); err != nil {
 		t.Fatal(err)
 	}
@@ -145,7 +175,7 @@ func TestFrozenServerTakesDataAndAnswersOnceThawed(t *testing.T) {
 }
 
 func TestAFrozenServerCanBeStopped(t *testing.T) {
-	s := redisserver.StartN(t, 1)[0]
+	s := start(t)
 	if err := errors.Join(s.Freeze(), s.Stop(), s.Stop()); err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +195,8 @@ func TestAFrozenServerCanBeStopped(t *testing.T) {
 }
 
 func TestStopRemovesTheTemporaryDirectory(t *testing.T) {
-	t.Setenv("TMPDIR", t.TempDir())
+	need.Installed(t, need.Redis)
+	t.Setenv("TMPDIR", shortTempDir(t))
 	s, err := redisserver.Start(t.Context(), redisserver.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -178,8 +209,15 @@ func TestStopRemovesTheTemporaryDirectory(t *testing.T) {
 	}
 }
 
+func TestAServerStartsWhereTMPDIRIsTooLongForASocket(t *testing.T) {
+	long := filepath.Join(t.TempDir(), strings.Repeat("x", 120))
+	succeed(t, os.Mkdir(long, 0o700))
+	t.Setenv("TMPDIR", long)
+	expect(t, start(t), "PONG", "PING")
+}
+
 func TestAServerThatDoesNotStartSaysWhy(t *testing.T) {
-	taken := redisserver.StartN(t, 1)[0]
+	taken := start(t)
 	var port int
 	if _, err := fmt.Sscanf(taken.Addr(), "127.0.0.1:%d", &port); err != nil {
 		t.Fatal(err)
@@ -195,7 +233,8 @@ func TestAServerThatDoesNotStartSaysWhy(t *testing.T) {
 }
 
 func TestAServerThatDoesNotReadItsClockDoesNotStart(t *testing.T) {
-	t.Setenv("TMPDIR", t.TempDir())
+	need.Installed(t, need.Redis)
+	t.Setenv("TMPDIR", shortTempDir(t))
 	_, err := redisserver.Start(t.Context(), redisserver.Options{Clock: unread{}})
 	if err == nil || !strings.Contains(err.Error(), "does not read the clock") ||
 		!strings.Contains(err.Error(), "/no/such/library.so") { // what the loader says
@@ -228,11 +267,12 @@ func TestWithoutABinaryTheTestFails(t *testing.T) {
 }
 
 func TestServerDiesWithAKilledParent(t *testing.T) {
+	need.Installed(t, need.Redis)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	tmp := t.TempDir() // what the killed parent cannot clean up
+	tmp := shortTempDir(t) // what the killed parent cannot clean up
 	keeper := exec.Command(self)
 	keeper.Env = append(os.Environ(), keeperEnv+"=1", "TMPDIR="+tmp)
 	out, err := keeper.StdoutPipe()

@@ -6,11 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/redisserver"
 )
 
 func startSentinel(t *testing.T, o redisserver.SentinelOptions) (context.Context, *redisserver.Sentinel) {
 	t.Helper()
+	need.Installed(t, need.Redis)
 	ctx := bounded(t)
 	began := time.Now()
 	s, err := redisserver.StartSentinel(ctx, o)

@@ -5,13 +5,11 @@ package redisserver_test
 import (
 	"syscall"
 	"testing"
-
-	"example.com/redlock/testkit/redisserver"
 )
 
 // The terminal sends ^C to the group in its foreground, which is ours.
 func TestServersAreOutOfReachOfTheTerminal(t *testing.T) {
-	s := redisserver.StartN(t, 1)[0]
+	s := start(t)
 	group, err := syscall.Getpgid(s.Pid())
 	if err != nil {
 		t.Fatal(err)
