@@ -3,33 +3,26 @@
 package compat
 
 import (
-	"flag"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 )
 
-var recordAPI = flag.String("record-api", "", "write api.txt in this `folder`, of the released source that is in it")
-
-// TestReleasedAPI finds every exported name of 62b49af as it was: with its type, its fields and
+// TestAPI finds every exported name of each release as it was: with its type, its fields and
 // methods, and its value if it is a constant. An interface has the same methods, and no more.
-func TestReleasedAPI(t *testing.T) {
-	if *recordAPI != "" {
-		text := strings.Join(listAPI(t, *recordAPI), "\n") + "\n"
-		if err := os.WriteFile(filepath.Join(*recordAPI, "api.txt"), []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	today := listAPI(t, "../..")
-	for _, line := range readLines(t, secondRelease+"/api.txt") {
-		if slices.Contains(today, line) {
-			continue
-		}
-		name, _, _ := strings.Cut(line, " ")
-		now := slices.DeleteFunc(slices.Clone(today), func(l string) bool { return !strings.HasPrefix(l, name+" ") })
-		t.Errorf("released: %s\ntoday:    %s", line, strings.Join(now, ", "))
+func TestAPI(t *testing.T) {
+	t.Parallel()
+	current := listAPI(t, root)
+	for _, r := range releases {
+		t.Run(r.name, func(t *testing.T) {
+			for _, line := range readLines(t, r.path("api.txt")) {
+				if slices.Contains(current, line) {
+					continue
+				}
+				name, _, _ := strings.Cut(line, " ")
+				now := slices.DeleteFunc(slices.Clone(current), func(l string) bool { return !strings.HasPrefix(l, name+" ") })
+				t.Errorf("released: %s\ntoday:    %s", line, strings.Join(now, ", "))
+			}
+		})
 	}
 }

@@ -9,10 +9,11 @@ import (
 	"go/types"
 	"io"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
+
+	"example.com/redlock/test/internal/fixture"
 )
 
 // apiListing describes an API in lines that each stay true if something is added to it. The
@@ -22,20 +23,19 @@ type apiListing struct {
 	lines  []string
 }
 
-// listAPI returns the API of all that can be imported from the modules in the tree at root.
+// listAPI returns the API of all that can be imported from the modules in the workspace at dir.
 // It reads what the compiler has left in the build cache.
-func listAPI(t *testing.T, root string) []string {
+func listAPI(t *testing.T, dir string) []string {
 	t.Helper()
-	l := apiListing{module: goList(t, root, "-f", "{{.ImportPath}}", ".")[0]}
+	l := apiListing{module: goList(t, dir, "-f", "{{.ImportPath}}", ".")[0]}
 	var public []string
-	for _, path := range goList(t, root, "-find", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`,
-		"./...", "./postgres/...", "./etcd/...", "./zookeeper/...", "./testkit/...") {
+	for _, path := range goList(t, dir, "-find", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "work") {
 		if !strings.Contains(path+"/", "/internal/") {
 			public = append(public, path)
 		}
 	}
 	compiled := map[string]string{}
-	for _, line := range goList(t, root, slices.Concat([]string{"-export", "-f", "{{.ImportPath}} {{.Export}}"}, public)...) {
+	for _, line := range goList(t, dir, slices.Concat([]string{"-export", "-f", "{{.ImportPath}} {{.Export}}"}, public)...) {
 		path, file, _ := strings.Cut(line, " ")
 		compiled[path] = file
 	}
@@ -59,14 +59,9 @@ func listAPI(t *testing.T, root string) []string {
 
 func goList(t *testing.T, dir string, args ...string) []string {
 	t.Helper()
-	var complaint strings.Builder
-	cmd := exec.Command("go", append([]string{"list"}, args...)...)
-	cmd.Dir, cmd.Stderr = dir, &complaint
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("%v: %v\n%s", cmd.Args, err, &complaint)
-	}
-	return strings.Split(strings.TrimSpace(string(out)), "\n")
+	out, err := output(dir, "go", append([]string{"list"}, args...)...)
+	fixture.Must(t, err)
+	return strings.Split(strings.TrimSpace(out), "\n")
 }
 
 func (l *apiListing) add(format string, args ...any) {
@@ -157,6 +152,11 @@ func (l *apiListing) text(typ types.Type) string {
 		var methods []string
 		for m := range typ.Methods() {
 			methods = append(methods, m.Name()+l.signature(m.Signature()))
+		}
+		if !typ.IsMethodSet() { // a constraint
+			for terms := range typ.EmbeddedTypes() {
+				methods = append(methods, l.text(terms))
+			}
 		}
 		return "interface{" + strings.Join(methods, "; ") + "}"
 	}

@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -15,45 +16,76 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
+// shortTTL is for leases whose end a test waits for. It outlasts a stall of a busy machine.
+const shortTTL = "5"
+
 // versions are two versions of the command in one namespace. The first has set it up and takes
 // the locks, which the second then meets.
 type versions struct {
-	served
+	servers
 	namespace     string
 	first, second cliproc.Client
 }
 
-func (s served) newVersions(t *testing.T, first, second string, settings ...string) versions {
+func newVersions(t *testing.T, s servers, first, second cliproc.Client) versions {
 	t.Helper()
 	namespace := newNamespace()
-	env := append(s.settings(namespace), settings...)
-	v := versions{s, namespace, cliproc.Client{Path: first, Env: env}, cliproc.Client{Path: second, Env: env}}
+	v := versions{s, namespace, s.client(first, namespace), s.client(second, namespace)}
 	v.first.Want(t, 0, "init")
 	return v
 }
 
-// servesBoth runs two commands beside each other.
-func (s served) servesBoth(t *testing.T, first, second string) {
-	v := s.newVersions(t, first, second)
+// runsBeside runs a released command beside today's, in both orders.
+func runsBeside(t *testing.T, r release, s servers) {
+	old, current := r.command(t), today(t)
+	t.Run("old first", func(t *testing.T) { shareLocks(t, r, s, old, current) })
+	t.Run("new first", func(t *testing.T) { shareLocks(t, r, s, current, old) })
+	if s.isPostgres() {
+		t.Run("schema", func(t *testing.T) { newVersions(t, s, old, current).shareSchema(t, r) })
+	}
+	if s.nodes != nil {
+		t.Run("checked and best effort", func(t *testing.T) {
+			newVersions(t, s, old, current.With("REDLOCK_BEST_EFFORT=true")).excludeAndWake(t)
+		})
+	}
+	if s.nodes != nil && r.recipes {
+		t.Run("metrics", newVersions(t, s, old, current).keepMetrics)
+	}
+}
+
+func shareLocks(t *testing.T, r release, s servers, first, second cliproc.Client) {
+	v := newVersions(t, s, first, second)
 	t.Run("exclusion", v.excludeAndWake) // alone, so that a wake can only be its own
-	// These wait for a holder's next renewal.
+
+	// These wait for a holder's next renewal, so they run beside the rest.
 	var waiting sync.WaitGroup
 	defer waiting.Wait()
 	waiting.Go(func() { t.Run("break", v.breaks) })
 	waiting.Go(func() { t.Run("break --now", v.breaksNow) })
-	if s.isRedis() {
+	if r.recipes {
+		waiting.Go(func() { t.Run("lead", v.takeTurnsLeading) })
+	}
+	if s.nodes != nil {
 		// With a name for the set, a client may have another address for a node.
-		named := s.newVersions(t, first, second, "REDLOCK_CLUSTER=named")
+		const setting = "REDLOCK_CLUSTER=named"
+		named := newVersions(t, s, first.With(setting), second.With(setting))
 		for _, flags := range [][2]string{{"--now=false", "--shared=false"}, {"--now", "--shared=false"}, {"--now", "--shared"}} {
 			waiting.Go(func() {
 				t.Run("missed node "+flags[0]+" "+flags[1], func(t *testing.T) { named.breaksPastANode(t, flags[0], flags[1]) })
 			})
 		}
 	}
+
 	t.Run("sharing", v.share)
-	if s.hasHandles() {
+	if s.keepsNames() {
 		t.Run("handles", v.passHandles)
 		t.Run("kept", v.keepNames)
+	}
+	if r.recipes {
+		t.Run("slots", v.shareSlots)
+	}
+	if r.recipes && s.keepsNames() {
+		t.Run("periods", v.sharePeriods)
 	}
 }
 
@@ -66,27 +98,37 @@ func (v versions) excludeAndWake(t *testing.T) {
 	waiter := v.second.Queue(t, v.unhurried(), name)
 	waiter.AwaitStderr("is held by")
 	woken := v.overhearWake(t, name)
-	if st := cliproc.Decode[statusLine](t, v.first.Want(t, 0, "status", "--json", name)); len(st.Line) != 1 || st.Line[0].Owner != "ann" {
-		t.Errorf("the line is %+v", st.Line)
-	}
+	awaitQueue(t, v.first, name, "ann")
 	holder.Signal(syscall.SIGTERM)
 	woken()
 	cliproc.WantGrowth(t, token, cliproc.Token(t, waiter.Line()))
+}
+
+// awaitQueue waits until status shows that exactly these owners wait for a name, in this order.
+func awaitQueue(t *testing.T, c cliproc.Client, name string, owners ...string) {
+	t.Helper()
+	await.True(t, patience, fmt.Sprintf("the queue of %s is %q", name, owners), func() bool {
+		var got []string
+		for _, waiter := range status(t, c, name).Queue {
+			got = append(got, waiter.Owner)
+		}
+		return slices.Equal(got, owners)
+	})
 }
 
 func (v versions) share(t *testing.T) {
 	v.first.Hold(t, "--shared", "report")
 	v.second.Want(t, exitHeld, "run", "-n", "report", "true")
 	v.second.Hold(t, "-n", "--shared", "report")
-	if st := cliproc.Decode[statusLine](t, v.second.Want(t, 0, "status", "--json", "report")); st.Readers != 2 {
-		t.Errorf("%d readers", st.Readers)
+	if readers := status(t, v.second, "report").Readers; readers != 2 {
+		t.Errorf("%d readers", readers)
 	}
 }
 
 func (v versions) passHandles(t *testing.T) {
-	first := cliproc.Decode[handleLine](t, v.first.Want(t, 0, "acquire", "--json", "deploy"))
+	first := cliproc.Decode[handleJSON](t, v.first.Want(t, 0, "acquire", "--json", "deploy"))
 	second := extend(t, v.second, first)
-	v.first.Want(t, 79, "release", first.Handle)
+	v.first.Want(t, exitLost, "release", first.Handle)
 	v.first.Want(t, 0, "release", second.Handle)
 	v.second.TakesAfter(t, second.Token, "-n", "deploy")
 }
@@ -99,46 +141,46 @@ func (v versions) keepNames(t *testing.T) {
 	keeper.WantExit(0)
 	v.second.Want(t, exitHeld, "run", "-n", "daily", "true")
 	if broken := cliproc.Decode[cliproc.Lock](t, v.second.Want(t, 0, "break", "--json", "daily")); !broken.Kept || broken.Owner != "ann" {
-		t.Errorf("break has met %+v", broken)
+		t.Errorf("break found %+v", broken)
 	}
 	v.first.TakesAfter(t, token, "-n", "daily")
 }
 
 func (v versions) breaks(t *testing.T) {
-	holder, token := v.first.Hold(t, "--ttl", sessionTTL, "stuck")
+	holder, token := v.first.Hold(t, "--ttl", shortTTL, "stuck")
 	v.second.BreakHeld(t, "stuck")
-	holder.WantExit(79)
+	holder.WantExit(exitLost)
 	v.second.TakesAfter(t, token, "stuck")
 }
 
 func (v versions) breaksNow(t *testing.T) {
-	holder, token := v.first.Hold(t, "--ttl", sessionTTL, "dead")
+	holder, token := v.first.Hold(t, "--ttl", shortTTL, "dead")
 	holder.Signal(syscall.SIGSTOP) // or it might free the name itself
 	v.second.BreakHeld(t, "--now", "dead")
 	v.second.TakesAfter(t, token, "-n", "dead")
 	holder.Signal(syscall.SIGCONT)
-	holder.WantExit(79)
+	holder.WantExit(exitLost)
 }
 
-// breaksPastANode has the break miss the third node, and the holder the second. So one node goes
-// on extending the lease, and only the first shows the break. The lease must not get back on that
+// breaksPastANode has the break miss the third node, and the holder the second. So one node keeps
+// extending the lease, and only the first shows the break. The lease must not get back on that
 // one, although a break of 62b49af bars no join, and a holder of 62b49af heeds no bar.
 func (v versions) breaksPastANode(t *testing.T, now, shared string) {
-	name, urls := lockName(t), strings.Split(v.url, ",")
+	name := "missed" + now + shared
 	via := func(c cliproc.Client, node int, addr string) cliproc.Client {
-		return c.With("REDLOCK_NODES=" + strings.Join(slices.Replace(slices.Clone(urls), node, node+1, "redis://"+addr), ","))
+		return c.With("REDLOCK_NODES=" + strings.Join(slices.Replace(v.nodes.URLs(), node, node+1, "redis://"+addr), ","))
 	}
-	proxy := fixture.Proxy(t, strings.TrimPrefix(urls[1], "redis://"))
-	holder, token := via(v.first, 1, proxy.Addr()).Hold(t, "--ttl", sessionTTL, shared, name)
-	for _, url := range urls {
-		await.True(t, patience, "the lease is on "+url, func() bool { return redisDo(t, url, "EXISTS", v.key(name)) == ":1" })
+	proxy := fixture.Proxy(t, v.masters[1].Addr())
+	holder, token := via(v.first, 1, proxy.Addr()).Hold(t, "--ttl", shortTTL, shared, name)
+	for _, node := range v.masters {
+		await.True(t, patience, "the lease is on "+node.Addr(), func() bool { return do(t, node, "EXISTS", v.key(name)) == int64(1) })
 	}
 	proxy.SetMode(faultproxy.ToServer, faultproxy.Swallow)
 	// A login that fails is quicker than a timeout, so the break comes before the next renewal.
-	via(v.second, 2, "nobody:wrong@"+strings.TrimPrefix(urls[2], "redis://")).BreakHeld(t, now, name)
-	holder.WantExit(79)
+	via(v.second, 2, "nobody:wrong@"+v.masters[2].Addr()).BreakHeld(t, now, name)
+	holder.WantExit(exitLost)
 	v.second.TakesAfter(t, token, name)
 }
 
-// key is that of a lease on Redis.
-func (v versions) key(name string) string { return v.namespace + ":{" + name + "}" }
+// key returns the key of a lease on the first Redis master.
+func (v versions) key(name string) string { return v.namespace + ":" + v.tag + "{" + name + "}" }

@@ -1,5 +1,11 @@
 //go:build linux
 
+// Package compat checks the two promises to the users of a released version: their programs and
+// scripts keep working, and later versions open their data and run beside their clients.
+// testdata/README.md says what is recorded of each version, and how.
+//
+// The tests build today's code instead of importing it, so go test cannot tell when a cached result
+// is outdated. Run them with -count=1.
 package compat
 
 import (
@@ -7,35 +13,57 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
-	"sync/atomic"
+	"os/exec"
+	"strings"
 	"testing"
 
 	"example.com/redlock/internal/testutil/cliproc"
 )
 
-// binary is today's command.
-var binary string
+// root is the repository, seen from this package.
+const root = "../.."
 
 const patience = cliproc.Patience
 
-// sessionTTL is for leases whose end a test waits for.
-const sessionTTL = "5"
+// atOnce is how many tests run at a time, unless -parallel says otherwise. They mostly wait.
+const atOnce = "7"
+
+// workDir holds what the tests build.
+var workDir string
 
 func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "redlock-compat-")
-	if err != nil {
+	var err error
+	workDir, err = os.MkdirTemp("", "redlock-compat-")
+	if err := errors.Join(err, flag.Set("test.parallel", atOnce)); err != nil {
 		panic(err)
 	}
-	defer os.RemoveAll(dir)
-	binary = filepath.Join(dir, "redlock")
-	if err := errors.Join(flag.Set("test.parallel", "4"), cliproc.Build("../../cmd/redlock", binary)); err != nil {
-		panic(err)
-	}
+	defer os.RemoveAll(workDir)
 	m.Run()
 }
 
-var lockNames atomic.Int64
+// readText returns the content of a file, which must not be empty.
+func readText(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil || len(text) == 0 {
+		t.Fatalf("%s has no content: %v", path, err)
+	}
+	return string(text)
+}
 
-// lockName returns a name that no other test uses.
-func lockName(t *testing.T) string { return fmt.Sprintf("%s.%d", t.Name(), lockNames.Add(1)) }
+func readLines(t *testing.T, path string) []string {
+	t.Helper()
+	return strings.Split(strings.TrimSuffix(readText(t, path), "\n"), "\n")
+}
+
+// output runs a tool in dir, and returns what it has printed.
+func output(dir, tool string, args ...string) (string, error) {
+	var complaint strings.Builder
+	cmd := exec.Command(tool, args...)
+	cmd.Dir, cmd.Stderr = dir, &complaint
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%v: %w\n%s", cmd.Args, err, &complaint)
+	}
+	return string(out), nil
+}

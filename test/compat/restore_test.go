@@ -3,109 +3,106 @@
 package compat
 
 import (
-	"encoding/json"
+	"fmt"
 	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"example.com/redlock/testkit/redisserver"
-	"example.com/redlock/testkit/zkserver"
+	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/test/internal/fixture"
 )
-
-// restorers start a store with the data in a folder.
-var restorers = map[string]func(t *testing.T, folder string) served{
-	"redis": restoreRedis, "postgres": restorePostgres, "etcd": restoreEtcd, "zk": restoreZooKeeper,
-}
 
 // copyOf returns a copy of a folder, for a server to write in.
 func copyOf(t *testing.T, folder string) string {
 	t.Helper()
-	data := filepath.Join(t.TempDir(), "data")
-	if err := os.CopyFS(data, os.DirFS(folder)); err != nil {
-		t.Fatal(err)
-	}
+	data := t.TempDir()
+	fixture.Must(t, os.CopyFS(data, os.DirFS(folder)))
 	return data
 }
 
-func restoreRedis(t *testing.T, folder string) served {
-	var urls []string
-	for _, node := range []string{"n1", "n2", "n3"} {
-		urls = append(urls, redisserver.StartWith(t, redisserver.Options{
-			Dir: copyOf(t, folder+"/"+node), Args: []string{"--appendonly", "yes", "--appendfsync", "always"},
-		}).URL())
-	}
-	return served{url: strings.Join(urls, ",")}
+func restoreDurable(t *testing.T, folder string) servers { return startDurable(t, copyOf(t, folder)) }
+
+// redisKey is a line of keys.jsonl. Unlike the files of a server, it fits any ports and addresses.
+type redisKey struct {
+	Master  int    `json:"master"`
+	Key     string `json:"key"`
+	Expires int64  `json:"expires"` // in Unix milliseconds, or 0
+	Dump    []byte `json:"dump"`
 }
 
-// connectSQL returns a connection to PostgreSQL for the time of the test.
-func (s served) connectSQL(t *testing.T) *pgx.Conn {
-	t.Helper()
-	conn, err := pgx.Connect(t.Context(), s.url)
-	if err != nil {
-		t.Fatal(err)
+func restoreKeys(start func(*testing.T) servers) func(*testing.T, string) servers {
+	return func(t *testing.T, folder string) servers {
+		s := start(t)
+		for _, line := range readLines(t, folder+"/keys.jsonl") {
+			k := cliproc.Decode[redisKey](t, line)
+			do(t, s.masters[k.Master], "RESTORE", k.Key, fmt.Sprint(k.Expires), string(k.Dump), "ABSTTL")
+		}
+		return s
 	}
-	t.Cleanup(func() { conn.Close(t.Context()) })
-	return conn
 }
 
-func restorePostgres(t *testing.T, folder string) served {
-	s := storeServers["postgres"](t)
-	if _, err := s.connectSQL(t).Exec(t.Context(), strings.Join(readLines(t, folder+"/dump.sql"), "\n")); err != nil {
-		t.Fatal(err)
+// revision0 is the schema of 62b49af, with @ in place of its name. The module postgres has the only
+// copy, because it is published on its own and its tests need the schema too.
+const revision0 = root + "/postgres/testdata/revision0.sql"
+
+// restorePostgres loads dump.sql, or else revision 0 and rows.sql.
+func restorePostgres(t *testing.T, folder string) servers {
+	var sql string
+	if _, err := os.Stat(folder + "/dump.sql"); err == nil {
+		sql = readText(t, folder+"/dump.sql")
+	} else {
+		sql = strings.ReplaceAll(readText(t, revision0), "@", `"locks_redlock"`) + readText(t, folder+"/rows.sql")
 	}
+	s := single(fixture.StartPostgres(t))
+	_, err := s.connectSQL(t).Exec(t.Context(), sql)
+	fixture.Must(t, err)
 	return s
 }
 
-func restoreZooKeeper(t *testing.T, folder string) served {
-	// Config.Snapshot would lose the last zxid, which is in the name of the file.
-	c, err := zkserver.Config{Settings: []string{"dataDir=" + copyOf(t, folder+"/data")}}.Start(t.Context(), 1)
-	stopAtEnd(t, c, err)
-	return served{c.URL(), c.Addrs()[0]}
+func restoreZooKeeper(t *testing.T, folder string) servers {
+	s, _ := startZooKeeper(t, copyOf(t, folder+"/data"))
+	return s
 }
 
-// etcdKey is a key as etcdctl prints it.
-type etcdKey struct {
-	Key, Value []byte
-	Lease      int64
-	Created    int64 `json:"create_revision"`
-	Modified   int64 `json:"mod_revision"`
+// etcdListing is what etcdctl get prints as JSON.
+type etcdListing struct {
+	Header struct{ Revision int64 }
+	KVs    []struct {
+		Key, Value []byte
+		Lease      clientv3.LeaseID
+		Created    int64 `json:"create_revision"`
+		Modified   int64 `json:"mod_revision"`
+	}
 }
 
 // restoreEtcd writes each key at the revisions that it had, because tokens and handles are made
 // of them. Another key uses up the revisions in between.
-func restoreEtcd(t *testing.T, folder string) served {
-	var listing struct {
-		Header struct{ Revision int64 }
-		KVs    []etcdKey
-	}
-	if err := json.Unmarshal([]byte(readLines(t, folder+"/keys.json")[0]), &listing); err != nil {
-		t.Fatal(err)
-	}
-	s := storeServers["etcd"](t)
+func restoreEtcd(t *testing.T, folder string) servers {
+	listing := cliproc.Decode[etcdListing](t, readText(t, folder+"/keys.json"))
+	s := single(fixture.StartEtcd(t, 1))
 	c, err := clientv3.NewFromURL(s.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.Must(t, err)
 	defer c.Close()
+	granted := map[clientv3.LeaseID]bool{clientv3.NoLease: true}
+	for _, k := range listing.KVs {
+		if !granted[k.Lease] {
+			granted[k.Lease] = true
+			_, err := clientv3.RetryLeaseClient(c).LeaseGrant(t.Context(), &etcdserverpb.LeaseGrantRequest{ID: int64(k.Lease), TTL: 1800})
+			fixture.Must(t, err)
+		}
+	}
 	for revision := int64(2); revision <= listing.Header.Revision; revision++ {
-		k := etcdKey{Key: []byte("other")}
-		if i := slices.IndexFunc(listing.KVs, func(k etcdKey) bool { return k.Created == revision || k.Modified == revision }); i >= 0 {
-			k = listing.KVs[i]
+		puts := []clientv3.Op{clientv3.OpPut("other", "")}
+		for _, k := range listing.KVs {
+			if k.Created == revision || k.Modified == revision {
+				puts = append(puts, clientv3.OpPut(string(k.Key), string(k.Value), clientv3.WithLease(k.Lease)))
+			}
 		}
-		var refused error
-		if k.Created == revision {
-			_, refused = clientv3.RetryLeaseClient(c).LeaseGrant(t.Context(), &etcdserverpb.LeaseGrantRequest{ID: k.Lease, TTL: 1800})
-		}
-		_, err := c.Put(t.Context(), string(k.Key), string(k.Value), clientv3.WithLease(clientv3.LeaseID(k.Lease)))
-		if refused != nil || err != nil {
-			t.Fatal(refused, err)
-		}
+		_, err := c.Txn(t.Context()).Then(puts...).Commit()
+		fixture.Must(t, err)
 	}
 	return s
 }

@@ -5,57 +5,72 @@ package compat
 import (
 	"fmt"
 	"net"
-	"strings"
 	"syscall"
 	"testing"
 
 	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 )
 
-// upgradesSchema has today's command upgrade the schema of the released one, which holds and waits meanwhile.
-func (s served) upgradesSchema(t *testing.T, old string) {
-	v := s.newVersions(t, old, binary)
-	host, port, _ := net.SplitHostPort(s.addr)
+// shareSchema has today's command, which is the second, work on the schema of a released one.
+func (v versions) shareSchema(t *testing.T, r release) {
+	host, port, _ := net.SplitHostPort(v.addr)
 	v.second = v.second.With("REDLOCK_NODES=host=" + host + " port=" + port + " user=test password=secret dbname=postgres")
-	says := func(code int, want string, args ...string) {
-		t.Helper()
-		if out := v.second.Want(t, code, args...); !strings.Contains(out, want) {
-			t.Fatalf("%q says %q, want %q", args, out, want)
-		}
+	t.Run("init", func(t *testing.T) { v.initUnderHolder(t, r.revision) })
+	t.Run("pinned", v.endTransaction)
+	t.Run("later revision", v.obeyLaterRevision)
+}
+
+// initUnderHolder has both versions run init, while the released one holds a lock and waits for it.
+func (v versions) initUnderHolder(t *testing.T, released int) {
+	const current = 1
+	severity := "ok"
+	if released < current {
+		severity = "hint"
 	}
-	says(exitNeedsRepair, "hint, schema: revision 0", "doctor") // tests turn fsync off
+	// The doctor always finds something to repair, because tests turn fsync off.
+	says(t, v.second, exitNeedsRepair, fmt.Sprintf("%s, schema: revision %d", severity, released), "doctor", "-v")
 
 	holder, token := v.first.Hold(t, "job")
 	waiter := v.first.Queue(t, "job")
 	waiter.AwaitStderr("is held by")
 	v.second.Want(t, 0, "init")
 	v.first.Want(t, 0, "init")
-	says(exitNeedsRepair, "ok, schema: revision 1", "doctor", "-v")
+	says(t, v.second, exitNeedsRepair, fmt.Sprintf("ok, schema: revision %d", current), "doctor", "-v")
 	v.first.Want(t, exitNeedsRepair, "doctor")
 	v.second.Want(t, exitHeld, "run", "-n", "job", "true")
 	holder.Signal(syscall.SIGTERM)
 	cliproc.WantGrowth(t, token, cliproc.Token(t, waiter.Line()))
+}
 
-	// This is what the released Transact sends.
-	h := cliproc.Decode[handleLine](t, v.first.Want(t, 0, "acquire", "--json", "--ttl", "10m", "pinned"))
-	frozen := s.connectSQL(t)
-	if _, err := frozen.Exec(t.Context(), fmt.Sprintf("BEGIN; SELECT locks_%s.pin('pinned', %d)", v.namespace, h.Token)); err != nil {
-		t.Fatal(err)
-	}
+// endTransaction has break --now end a session that has pinned a lease as the released Transact does.
+func (v versions) endTransaction(t *testing.T) {
+	h := cliproc.Decode[handleJSON](t, v.first.Want(t, 0, "acquire", "--json", "--ttl", "10m", "pinned"))
+	frozen := v.connectSQL(t)
+	_, err := frozen.Exec(t.Context(), fmt.Sprintf("BEGIN; SELECT locks_%s.pin('pinned', %d)", v.namespace, h.Token))
+	fixture.Must(t, err)
 	v.first.Want(t, 0, "release", h.Handle)
-	says(0, "kept past its end by an open transaction", "status", "pinned")
-	says(0, "--now ends", "break", "pinned")
-	says(0, "broken", "break", "--now", "pinned")
+	says(t, v.second, 0, "kept past its end by an open transaction", "status", "pinned")
+	says(t, v.second, 0, "--now ends", "break", "pinned")
+	says(t, v.second, 0, "broken", "break", "--now", "pinned")
 	v.first.TakesAfter(t, h.Token, "-n", "pinned")
 	await.True(t, patience, "the session has ended", func() bool { return frozen.Ping(t.Context()) != nil })
+}
 
-	// So a later revision refuses both.
-	_, err := s.connectSQL(t).Exec(t.Context(), "CREATE OR REPLACE FUNCTION locks_"+v.namespace+`.enter(_name bytea)
+// obeyLaterRevision checks the way in which a later revision can refuse both versions.
+func (v versions) obeyLaterRevision(t *testing.T) {
+	_, err := v.connectSQL(t).Exec(t.Context(), "CREATE OR REPLACE FUNCTION locks_"+v.namespace+`.enter(_name bytea)
 		RETURNS timestamptz LANGUAGE plpgsql AS $$ BEGIN RAISE 'too old' USING ERRCODE = '42704'; END $$`)
-	if err != nil {
-		t.Fatal(err)
+	fixture.Must(t, err)
+	v.first.Want(t, exitConfig, "run", "next", "true")
+	v.second.Want(t, exitConfig, "run", "next", "true")
+}
+
+// TestRevision0IsAsReleased guards the one recording that lies outside testdata.
+func TestRevision0IsAsReleased(t *testing.T) {
+	t.Parallel()
+	if readText(t, revision0) != readText(t, release{name: "62b49af"}.source(t)+"/postgres/schema.sql") {
+		t.Errorf("%s is not the schema.sql of 62b49af", revision0)
 	}
-	v.first.Want(t, 78, "run", "next", "true")
-	v.second.Want(t, 78, "run", "next", "true")
 }

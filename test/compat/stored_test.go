@@ -9,17 +9,20 @@ import (
 	"example.com/redlock/internal/testutil/cliproc"
 )
 
-// opensStored finds all locks that the released command has left, without a step before. Their
-// handles work, and whoever comes next has a larger token. The folder has what that command was told.
-func (s served) opensStored(t *testing.T, folder string) {
-	c := cliproc.Client{Path: binary, Env: s.settings("")}.With("REDLOCK_MAX_TTL=30m")
-	if s.isRedis() {
-		c = c.With("REDLOCK_CLUSTER=released")
+// opensStored finds all locks that a released command has left. Their handles work, and the next
+// holder of each name has a larger token. The folder also has what that command printed.
+func opensStored(t *testing.T, r release, s servers, folder string) {
+	c := s.client(today(t), "").With("REDLOCK_MAX_TTL=30m")
+	if s.forgets {
+		endQuarantine(t, c)
 	}
-	stored := cliproc.Locks(t, strings.Join(readLines(t, folder+"/list.jsonl"), "\n"))
+	stored := cliproc.Locks(t, readText(t, folder+"/list.jsonl"))
 	c.Sees(t, stored, "list")
 	for _, l := range stored {
 		c.Want(t, exitHeld, "run", "-n", l.Name, "true")
+	}
+	if r.recipes {
+		findsSlotsAndPeriod(t, c, s)
 	}
 
 	last := map[string]uint64{}
@@ -27,10 +30,9 @@ func (s served) opensStored(t *testing.T, folder string) {
 		token, name, _ := strings.Cut(line, " ")
 		last[name] = cliproc.Token(t, token)
 	}
-	if s.hasHandles() {
+	if s.keepsNames() {
 		for _, line := range readLines(t, folder+"/handles.jsonl") {
-			h := cliproc.Decode[handleLine](t, line)
-			c.Want(t, 0, "release", extend(t, c, h).Handle)
+			c.Want(t, 0, "release", extend(t, c, cliproc.Decode[handleJSON](t, line)).Handle)
 		}
 	}
 	for _, l := range stored {
@@ -40,5 +42,31 @@ func (s served) opensStored(t *testing.T, folder string) {
 	}
 	for name, token := range last {
 		c.TakesAfter(t, token, "-n", name)
+	}
+}
+
+// endQuarantine is for servers that were given the data of others. Every version puts them in
+// quarantine, as after a restart, and with this max-ttl that would last for 45 minutes.
+func endQuarantine(t *testing.T, c cliproc.Client) {
+	// init --force would also declare nodes whose configuration is no longer found.
+	for _, state := range []struct {
+		maxTTL, standing string
+		code             int
+	}{{"20m", "mismatch", exitConfig}, {"30m", "quarantined", exitUnavailable}} {
+		for line := range strings.Lines(c.Want(t, state.code, "status", "--json", "--max-ttl", state.maxTTL)) {
+			if cliproc.Decode[nodeJSON](t, line).Standing != state.standing {
+				t.Fatalf("with max-ttl %s the standing is not %q: %s", state.maxTTL, state.standing, line)
+			}
+		}
+	}
+	c.Want(t, 0, "init", "--force")
+}
+
+// findsSlotsAndPeriod checks that the stored locks still count as two slots of three, and as a period that is used up.
+func findsSlotsAndPeriod(t *testing.T, c cliproc.Client, s servers) {
+	c.Hold(t, "-n", "--slots", "3", "import")
+	c.Want(t, exitHeld, "run", "-n", "--slots", "3", "import", "true")
+	if s.keepsNames() {
+		c.Want(t, 0, "run", "--every", "168h", "weekly", "false")
 	}
 }

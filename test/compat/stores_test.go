@@ -5,68 +5,150 @@ package compat
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"example.com/redlock/internal/testutil/cliproc"
-	"example.com/redlock/testkit/certs"
+	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/test/internal/setup"
+	"example.com/redlock/testkit/redisserver"
+	"example.com/redlock/testkit/zkserver"
 )
 
-// TestReleasedOnEveryStore tries what the users of 62b49af have: their data, a program, a script,
-// and clients that they have not replaced yet. The parts share a server, which is costly to start.
-func TestReleasedOnEveryStore(t *testing.T) {
-	program := filepath.Join(t.TempDir(), "program")
-	if err := cliproc.Build(secondRelease+"/program", program); err != nil {
-		t.Fatal(err)
-	}
-	old := buildOld(t, secondRelease)
-	t.Parallel()
-	t.Run("restart", func(t *testing.T) { restartUnderBoth(t, old) })
-	for name, restore := range restorers {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s := restore(t, secondRelease+"/stored/"+name)
-			t.Run("stored", func(t *testing.T) { s.opensStored(t, secondRelease+"/stored/"+name) })
-			if s.isRedis() { // the restored nodes wait for the disk at each write
-				s = startRedis(t)
-			}
-			t.Run("program", func(t *testing.T) { s.runsProgram(t, program) })
-			t.Run("script", s.runsScript)
-			t.Run("beside", func(t *testing.T) {
-				skipWithout(t, old)
-				t.Run("old first", func(t *testing.T) { s.servesBoth(t, old, binary) })
-				t.Run("new first", func(t *testing.T) { s.servesBoth(t, binary, old) })
-				if s.isPostgres() {
-					t.Run("schema", func(t *testing.T) { s.upgradesSchema(t, old) })
-				}
-			})
-		})
-	}
+// store is a kind of server, or a way to use Redis. Its name is that of its folder in stored.
+type store struct {
+	name string
+	// restore starts servers with the data in a folder.
+	restore func(t *testing.T, folder string) servers
+	// record starts empty servers, calls fill, and saves their data in a folder.
+	record func(t *testing.T, folder string, fill func(servers))
 }
+
+var (
+	redis      = store{"redis", restoreDurable, recordDurable}
+	cluster    = store{"cluster", restoreKeys(startCluster), recordKeys(startCluster)}
+	sentinel   = store{"sentinel", restoreKeys(startSentinel), recordKeys(startSentinel)}
+	bestEffort = store{"best-effort", restoreKeys(startBestEffort), recordKeys(startBestEffort)}
+	postgres   = store{"postgres", restorePostgres, recordPostgres}
+	etcd       = store{"etcd", restoreEtcd, recordEtcd}
+	zooKeeper  = store{"zk", restoreZooKeeper, recordZooKeeper}
+)
+
+// servers are the running servers of one store.
+type servers struct {
+	url  string
+	addr string   // of the first server
+	env  []string // what a client must set besides the URL
+
+	// The other fields are for Redis only.
+	masters []*redisserver.Server
+	nodes   *fixture.Redis // set for three independent nodes
+	tag     string         // what follows the namespace in the keys of the first master
+	// forgets is true if the nodes cannot be marked as durable, so that a restore costs a quarantine.
+	forgets bool
+}
+
+// patientNodes gives Redis nodes time to answer on a busy machine.
+const patientNodes = "REDLOCK_NODE_TIMEOUT=1s"
+
+func onRedis(url string, masters ...*redisserver.Server) servers {
+	return servers{url: url, addr: masters[0].Addr(), env: []string{patientNodes}, masters: masters}
+}
+
+func independent(nodes *fixture.Redis) servers {
+	s := onRedis(strings.Join(nodes.URLs(), ","), nodes.Servers...)
+	s.nodes = nodes
+	return s
+}
+
+// startDurable starts a node in each of the folders n1, n2 and n3 of dir.
+func startDurable(t *testing.T, dir string) servers {
+	nodes := fixture.StartRedis(t, 0)
+	for _, name := range []string{"n1", "n2", "n3"} {
+		data := filepath.Join(dir, name)
+		fixture.Must(t, os.MkdirAll(data, 0o755))
+		nodes.Add(redisserver.Options{Dir: data, Args: []string{"--appendonly", "yes", "--appendfsync", "always"}})
+	}
+	s := independent(nodes)
+	s.env = append(s.env, "REDLOCK_CLUSTER=released") // or the name would be made of the ports
+	return s
+}
+
+// The long timeouts keep a busy machine from causing a failover.
+
+func startCluster(t *testing.T) servers {
+	c := fixture.StartCluster(t, redisserver.ClusterOptions{NodeTimeout: 15 * time.Second}).Cluster
+	s := onRedis(c.URL(), c.Servers()...)
+	s.tag, s.forgets = "{18679}:", true // the tag of slot 1000
+	return s
+}
+
+func startSentinel(t *testing.T) servers {
+	group := fixture.StartSentinel(t, redisserver.SentinelOptions{Sentinels: 1, DownAfter: time.Minute}).Sentinel
+	s := onRedis(group.URL(), group.Servers()[0])
+	s.forgets = true
+	return s
+}
+
+func startBestEffort(t *testing.T) servers {
+	server := fixture.StartServer(t, redisserver.Options{})
+	s := onRedis(server.URL(), server)
+	s.env = append(s.env, "REDLOCK_BEST_EFFORT=true")
+	return s
+}
+
+func single(s *setup.Setup) servers { return servers{url: s.URLs[0], addr: s.Nodes[0].Addr()} }
+
+// startZooKeeper starts a server that keeps its data in dir. Config.Snapshot would lose the last
+// zxid, which is in the name of the file.
+func startZooKeeper(t *testing.T, dir string) (servers, *zkserver.Cluster) {
+	need.Installed(t, need.ZooKeeper)
+	c, err := zkserver.Config{Settings: []string{"dataDir=" + dir}}.Start(t.Context(), 1)
+	fixture.Must(t, err)
+	t.Cleanup(func() { _ = c.Stop() })
+	return servers{url: c.URL(), addr: c.Addrs()[0]}, c
+}
+
+func (s servers) isPostgres() bool { return strings.HasPrefix(s.url, "postgres:") }
+
+// keepsNames reports whether the store supports handles, minimum holds and periods.
+func (s servers) keepsNames() bool { return !strings.HasPrefix(s.url, "zk:") }
+
+// settings are the environment of a client in a namespace. The empty one is the default.
+func (s servers) settings(namespace string) []string {
+	return append(slices.Clone(s.env), "REDLOCK_NAMESPACE="+namespace)
+}
+
+// client returns a command that uses a namespace of these servers.
+func (s servers) client(c cliproc.Client, namespace string) cliproc.Client {
+	return c.With(s.settings(namespace)...).With("REDLOCK_NODES=" + s.url)
+}
+
+var namespaces atomic.Int64
 
 // newNamespace returns a namespace that no other test uses.
-func newNamespace() string { return fmt.Sprintf("released%d", lockNames.Add(1)) }
+func newNamespace() string { return fmt.Sprint("released", namespaces.Add(1)) }
 
-func (s served) runsProgram(t *testing.T, program string) {
-	cmd := exec.CommandContext(t.Context(), program, newNamespace(), s.url)
-	cmd.Env = []string{cliproc.ExitAtOnce}
-	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "ok\n" {
-		t.Errorf("%v\n%s", err, out)
-	}
+// do sends a command to a Redis server.
+func do(t *testing.T, server *redisserver.Server, command ...string) any {
+	t.Helper()
+	reply, err := server.Do(t.Context(), command...)
+	fixture.Must(t, err)
+	return reply
 }
 
-func (s served) runsScript(t *testing.T) {
-	ca, until := certs.New(t), time.Now().Add(time.Hour)
-	pair := ca.Issue(t, until, "127.0.0.1")
-	front, _ := cliproc.BehindTLS(t, strings.Split(s.url, ",")[0], s.addr, pair.Cert, pair.Key, ca.Pool(t))
-	store := s.url
-	if s.isRedis() {
-		store = cliproc.FreePorts()
-	}
-	env := slices.Concat(s.settings(newNamespace()), []string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir(), "REDLOCK_NODES="})
-	runScript(t, env, secondRelease+"/cli.sh", binary, store, front, ca.File, pair.Cert, pair.Key)
+// connectSQL returns a connection to PostgreSQL for the time of the test.
+func (s servers) connectSQL(t *testing.T) *pgx.Conn {
+	t.Helper()
+	conn, err := pgx.Connect(t.Context(), s.url+"?sslmode=disable&target_session_attrs=any")
+	fixture.Must(t, err)
+	t.Cleanup(func() { conn.Close(t.Context()) })
+	return conn
 }

@@ -12,15 +12,16 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 )
 
-// A waiter that nobody wakes still gets its lock, because it asks again after a time. So that it
-// has the lock shows no wake, unless that time is beyond the test's patience.
+// A waiter that is not woken still gets its lock, because it asks again after a time. So getting
+// the lock proves no wake, unless that time is beyond the test's patience.
 
 // unhurried is the flag with which a waiter asks again as seldom as it can.
 func (v versions) unhurried() string {
-	if v.isRedis() {
+	if v.masters != nil {
 		return "--ttl=30s"
 	}
 	return "--ttl=10m"
@@ -30,7 +31,7 @@ func (v versions) unhurried() string {
 // listens where the waiter for name does. What it returns waits until a wake has come there.
 func (v versions) overhearWake(t *testing.T, name string) (woken func()) {
 	switch {
-	case v.isRedis():
+	case v.masters != nil:
 		return v.overhearRedis(t, name)
 	case v.isPostgres():
 		return v.overhearPostgres(t)
@@ -39,29 +40,28 @@ func (v versions) overhearWake(t *testing.T, name string) (woken func()) {
 }
 
 func (v versions) overhearRedis(t *testing.T, name string) (woken func()) {
-	await.True(t, patience, "the waiter has a place on the first node", func() bool {
-		return redisDo(t, v.addr, "ZCARD", v.key(name)+":queue") == ":1"
+	var places []any
+	await.True(t, patience, "the waiter is in the queue of the first master", func() bool {
+		places = do(t, v.masters[0], "ZRANGE", v.key(name)+":queue", "0", "-1").([]any)
+		return len(places) == 1
 	})
+	place := places[0].(string)
+	channel := v.namespace + ":wake:" + v.tag + strings.Fields(place)[1]
+	await.True(t, patience, "the waiter listens", func() bool { return len(do(t, v.masters[0], "PUBSUB", "CHANNELS", channel).([]any)) == 1 })
+
 	conn, err := net.Dial("tcp", v.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.Must(t, err)
 	t.Cleanup(func() { conn.Close() })
 	lines := bufio.NewScanner(conn)
-	hear := func(pattern string) string {
+	hear := func(pattern string) {
 		_ = conn.SetDeadline(time.Now().Add(patience))
 		for wanted := regexp.MustCompile(pattern); lines.Scan(); {
 			if wanted.MatchString(lines.Text()) {
-				return lines.Text()
+				return
 			}
 		}
 		t.Fatalf("the node has not sent %s: %v", pattern, lines.Err())
-		return ""
 	}
-	fmt.Fprintf(conn, "ZRANGE %q 0 0\r\n", v.key(name)+":queue")
-	place := hear(`^\S+ \S+ x`)
-	channel := v.namespace + ":wake:" + strings.Fields(place)[1]
-	await.True(t, patience, "the waiter listens", func() bool { return redisDo(t, v.addr, "PUBSUB", "CHANNELS", channel) == "*1" })
 	fmt.Fprintf(conn, "SUBSCRIBE %s\r\n", channel)
 	hear(`^:1$`)
 	return func() { hear(fmt.Sprintf(`^\d+ %d %s$`, len(place), regexp.QuoteMeta(place+name))) }

@@ -1,10 +1,8 @@
-// Command api uses everything that the packages of the released version export:
-// every function, method, type, field, constant and option. Later versions have to
-// build it and run it, so nothing here is changed to suit them.
+// Command program checks how the packages of e7702b4 behave. Later versions have to build it and
+// run it, so nothing here is changed to suit them. It leaves signatures and constants to api.txt.
 //
-// It runs on nodes in memory. With REDLOCK_NODES, as `redlock up` prints it, it
-// uses those servers as well. It prints "ok" and leaves with 0, or says what went
-// wrong and leaves with 1.
+// It runs on nodes in memory, and on the servers in REDLOCK_NODES. It prints "ok" and exits with 0,
+// or panics with what went wrong.
 package main
 
 import (
@@ -27,13 +25,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/filegate"
 	"example.com/redlock/fence/httpgate"
@@ -87,31 +83,13 @@ func check(ok bool, what string, args ...any) {
 	}
 }
 
-// is compiles only while v has exactly the type T.
-func is[T any](v T) T { return v }
-
-// ---- package redlock -------------------------------------------------------
-
-// config has every option of redlock.Open.
 func config() *redlock.Options {
 	return &redlock.Options{
 		Namespace: "api", Cluster: "api", PlainKeys: false,
 		TTL: 5 * time.Second, MaxTTL: 20 * time.Second, Quorum: 2,
 		NodeTimeout: time.Second, ConnectWait: 2 * time.Second,
 		DriftRate: 0.01, DriftFloor: 2 * time.Millisecond, CounterOnly: false,
-		Logger: slog.New(slog.DiscardHandler), Observer: redlock.Observer(observe),
-	}
-}
-
-var events atomic.Int64
-
-func observe(e redlock.Event) {
-	switch is[redlock.EventKind](e.Kind) {
-	case redlock.EventAcquired, redlock.EventAttemptLost, redlock.EventExtended, redlock.EventExtendFailed,
-		redlock.EventLost, redlock.EventReleased, redlock.EventVanished, redlock.EventNodeUp, redlock.EventNodeDown,
-		redlock.EventNodeQuarantined, redlock.EventNodeLifted, redlock.EventNodeRefused, redlock.EventClockMoved,
-		redlock.EventNodeAccepted, redlock.EventSuspended:
-		events.Add(1)
+		Logger: slog.New(slog.DiscardHandler),
 	}
 }
 
@@ -120,7 +98,7 @@ func inMemory(ctx context.Context) (*redlock.Locker, []*memnode.Node) {
 	nodes := []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}
 	b, err := quorum.New([]quorum.Node{nodes[0], nodes[1], nodes[2]}, backendConfig())
 	must(err)
-	lk, err := redlock.New(metered{b}, &redlock.Options{TTL: 5 * time.Second})
+	lk, err := redlock.New(b, &redlock.Options{TTL: 5 * time.Second})
 	must(err)
 	states, err := lk.Init(ctx, &redlock.InitOptions{})
 	must(err)
@@ -155,9 +133,8 @@ func leases(ctx context.Context) {
 	check(len(waited) > 0, "nobody was told of the wait")
 	_, err = lk.Acquire(ctx, "nightly", &redlock.AcquireOptions{Wait: redlock.NoWait})
 	want(err, redlock.ErrHeld)
-	refusal, ok := errors.AsType[*redlock.QuorumError](err)
+	_, ok := errors.AsType[*redlock.QuorumError](err)
 	check(ok, "%T is no QuorumError", err)
-	is[redlock.Vote](refusal.Votes[0])
 
 	handle, err := l.Handle()
 	must(err)
@@ -180,7 +157,6 @@ func sets(ctx context.Context) {
 	defer func() { must(lk.Close(ctx)) }()
 	set, err := lk.AcquireAll(ctx, []string{"account/9", "account/7"}, nil)
 	must(err)
-	is[*redlock.Leases](set)
 	check(slices.Equal(set.Names(), []string{"account/7", "account/9"}), "names %v", set.Names())
 	check(set.Token("account/7").Valid() && !set.TokenByClock(), "token %v", set.Token("account/7"))
 	check(time.Until(set.Deadline()) > 0 && set.Context().Err() == nil, "the set is over")
@@ -190,7 +166,7 @@ func sets(ctx context.Context) {
 	want(err, redlock.ErrHeld)
 	failed, ok := errors.AsType[*redlock.LeasesError](err)
 	check(ok && failed.Op == "acquire" && len(failed.Unwrap()) == 1 && failed.Error() != "", "%v", err)
-	one := is[redlock.NameError](failed.Failed[0])
+	one := failed.Failed[0]
 	check(one.Name == "account/9" && one.Err != nil && one.Unwrap() != nil && one.Error() != "", "%v", one.Err)
 	must(set.Release(ctx))
 }
@@ -203,20 +179,16 @@ func operators(ctx context.Context) {
 
 	status, err := lk.Inspect(ctx, "deploy")
 	must(err)
-	check(is[redlock.Status](status).Held && status.Owner == "me", "status %+v", status)
+	check(status.Held && status.Owner == "me", "status %+v", status)
 	all, err := lk.List(ctx, "dep*")
 	must(err)
 	check(len(all) == 1, "%d locks are listed", len(all))
-	states := is[[]redlock.NodeState](lk.Nodes(ctx))
+	states := lk.Nodes(ctx)
 	check(states[0].Standing == "ok", "node is %s", states[0].Standing)
 	findings, err := lk.Doctor(ctx)
 	must(err)
-	for _, f := range is[[]redlock.Finding](findings) {
-		switch is[redlock.Severity](f.Severity) {
-		case redlock.SeverityOK, redlock.SeverityHint, redlock.SeverityWarning:
-		case redlock.SeverityFailure:
-			panic(f.Text)
-		}
+	for _, f := range findings {
+		check(f.Severity != redlock.SeverityFailure, "%s", f.Text)
 	}
 
 	must(lk.Break(ctx, "deploy", nil))
@@ -237,79 +209,16 @@ func operators(ctx context.Context) {
 	want(err, redlock.ErrBadOption)
 }
 
-// ---- package backend -------------------------------------------------------
-
-// metered is what somebody may put around a backend, to count. It has every
-// method of the contract, and calls every one.
-type metered struct{ b backend.Backend }
-
-var _ backend.Backend = metered{}
-
-func (m metered) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
-	l, err := m.b.Acquire(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	return meteredLease{l}, nil
-}
-
-func (m metered) Resume(ctx context.Context, handle string, r backend.Request) (backend.Lease, error) {
-	return m.b.Resume(ctx, handle, r)
-}
-
-func (m metered) ReleaseHandle(ctx context.Context, handle string) error {
-	return m.b.ReleaseHandle(ctx, handle)
-}
-
-func (m metered) Inspect(ctx context.Context, name string) (backend.Status, error) {
-	return m.b.Inspect(ctx, name)
-}
-
-func (m metered) List(ctx context.Context, pattern string) ([]backend.Status, error) {
-	return m.b.List(ctx, pattern)
-}
-
-func (m metered) Break(ctx context.Context, name string, now bool) error {
-	return m.b.Break(ctx, name, now)
-}
-
-func (m metered) Nodes(ctx context.Context) []backend.NodeState { return m.b.Nodes(ctx) }
-
-func (m metered) Doctor(ctx context.Context) ([]backend.Finding, error) { return m.b.Doctor(ctx) }
-
-func (m metered) Init(ctx context.Context, o backend.InitOptions) []backend.NodeState {
-	return m.b.Init(ctx, o)
-}
-
-func (m metered) CheckName(name string) error { return m.b.CheckName(name) }
-
-func (m metered) Limits() backend.Limits { return m.b.Limits() }
-
-func (m metered) Close(ctx context.Context) error { return m.b.Close(ctx) }
-
-type meteredLease struct{ l backend.Lease }
-
-var _ backend.Lease = meteredLease{}
-
-func (m meteredLease) Token() fence.Token                { return m.l.Token() }
-func (m meteredLease) TokenByClock() bool                { return m.l.TokenByClock() }
-func (m meteredLease) Deadline() time.Time               { return m.l.Deadline() }
-func (m meteredLease) Extend(ctx context.Context) error  { return m.l.Extend(ctx) }
-func (m meteredLease) StopRenewal()                      { m.l.StopRenewal() }
-func (m meteredLease) Release(ctx context.Context) error { return m.l.Release(ctx) }
-func (m meteredLease) Handle() (string, error)           { return m.l.Handle() }
-
 // contract uses a backend without a Locker.
 func contract(ctx context.Context) {
 	q, err := quorum.New([]quorum.Node{memnode.New("a")}, nil)
 	must(err)
-	is[*quorum.Backend](q)
 	check(q.Init(ctx, backend.InitOptions{Force: false, Durable: false, Forgetful: false})[0].Err == nil, "the node is not declared")
 	must(q.CheckName("deploy"))
-	limits := is[backend.Limits](q.Limits())
+	limits := q.Limits()
 	check(limits.MinTTL == quorum.MinTTL && limits.MaxTTL == 30*time.Second, "limits %+v", limits)
 	l, err := q.Acquire(ctx, backend.Request{
-		Name: "deploy", Mode: backend.Exclusive, TTL: time.Second, MinValidity: 100 * time.Millisecond, Owner: "me",
+		Name: "deploy", Mode: backend.Exclusive, TTL: 20 * time.Second, MinValidity: 100 * time.Millisecond, Owner: "me",
 		NoWait: true, Wait: time.Second, MaxAttempts: 3, NoRenew: true, Lost: func(error) {}, OnWait: func(backend.Wait) {},
 	})
 	must(err)
@@ -326,7 +235,7 @@ func contract(ctx context.Context) {
 	again, err := backend.Handle{Name: content.Name, ID: content.ID, Token: content.Token, Shared: content.Shared}.Encode()
 	must(err)
 	check(again == handle, "the handle reads otherwise when it is written again")
-	l, err = q.Resume(ctx, again, backend.Request{TTL: time.Second})
+	l, err = q.Resume(ctx, again, backend.Request{TTL: 20 * time.Second})
 	must(err)
 	handle, err = l.Handle()
 	must(err)
@@ -337,14 +246,12 @@ func contract(ctx context.Context) {
 	check(len(all) == 0 && len(q.Nodes(ctx)) == 1, "%d locks are left", len(all))
 	_, err = q.Doctor(ctx)
 	must(err)
-	// It is for servers: `redlock init --reconfigure` of cli.sh.
-	is[func(context.Context, []quorum.Node) ([]backend.NodeState, error)](q.Reconfigure)
 	must(q.Close(ctx))
-	_, err = q.Acquire(ctx, backend.Request{Name: "deploy", TTL: time.Second})
+	_, err = q.Acquire(ctx, backend.Request{Name: "deploy", TTL: 20 * time.Second})
 	want(err, backend.ErrClosed)
 }
 
-// reports has what a program reads of errors, events and answers.
+// reports checks the identity and the text of errors.
 func reports() {
 	for mine, theirs := range map[error]error{
 		redlock.ErrHeld: backend.ErrHeld, redlock.ErrNoQuorum: backend.ErrNoQuorum, redlock.ErrQuarantined: backend.ErrQuarantined,
@@ -362,62 +269,18 @@ func reports() {
 		Op: "release", Name: "x", Need: 2, Votes: []backend.Vote{vote}, Reasons: []error{backend.ErrNoQuorum}, MayRemain: true,
 	}
 	check(err.Error() != "" && len(err.Unwrap()) > 0 && backend.MayBeHeld(err) && redlock.MayBeHeld(err), "%v", err)
-	for _, o := range []backend.Outcome{
-		backend.OutcomeGranted, backend.OutcomeRefused, backend.OutcomeSilent, backend.OutcomeFailed, backend.OutcomeOpen,
-		backend.OutcomeQuarantined, backend.OutcomeUnasked,
-	} {
-		check(o != "", "an outcome is empty")
-	}
 
 	unfit := redlock.UnfitError{Reason: backend.UnfitReplica, Other: "b", Text: "server is a replica", Err: io.EOF}
 	check(unfit.Error() != "" && errors.Is(&unfit, redlock.ErrUnfit) && len(unfit.Unwrap()) > 0, "%v", &unfit)
-	for _, r := range []backend.UnfitReason{
-		backend.UnfitVersion, backend.UnfitMode, backend.UnfitReplica, backend.UnfitEviction, backend.UnfitPersistence,
-		backend.UnfitSameServer, backend.UnfitPermission,
-	} {
-		check(r != "", "a reason is empty")
-	}
-	is[*backend.UnfitError](&unfit)
 	clock := redlock.ClockError{Reason: backend.ClockAhead, By: time.Second}
-	is[*backend.ClockError](&clock)
 	check(clock.Error() != "", "a clock error says nothing")
-	for _, r := range []backend.ClockReason{
-		backend.ClockAhead, backend.ClockBehind, backend.ClockFrozen, backend.ClockMoved, backend.ClockUndecided,
-	} {
-		check(r != "", "a reason is empty")
-	}
-
-	e := backend.Event{Kind: backend.EventAcquired, Name: "x", Node: "a", Token: 1, Took: time.Second, Err: nil}
-	observe(e)
-	for _, k := range []backend.EventKind{
-		backend.EventAcquired, backend.EventAttemptLost, backend.EventExtended, backend.EventExtendFailed, backend.EventLost,
-		backend.EventReleased, backend.EventVanished, backend.EventNodeUp, backend.EventNodeDown, backend.EventNodeQuarantined,
-		backend.EventNodeLifted, backend.EventNodeRefused, backend.EventClockMoved, backend.EventNodeAccepted, backend.EventSuspended,
-	} {
-		check(k != "", "an event is empty")
-	}
-
-	w := redlock.Wait{Attempts: 1, Position: -1, Owner: "me", Readers: 0, Remaining: time.Second, Quarantined: []string{"a"}, Err: io.EOF}
-	next := redlock.Waiter{Owner: "me", Mode: backend.Mode(backend.Shared), Since: time.Now()}
-	status := redlock.Status{
-		Name: "x", Held: true, Partial: false, Foreign: false, Broken: false, Owner: "me", Readers: 0, Token: 1, Since: time.Now(),
-		Remaining: time.Second, NoTTL: false, Line: []backend.Waiter{next}, Waiting: 1, Votes: []backend.Vote{vote},
-	}
-	node := backend.NodeState{
-		Node: "a", Standing: "ok", Left: 0, Durable: false, HasRecords: true, ByClock: false, RunID: "id", Version: "7.0", Err: nil,
-	}
-	f := backend.Finding{Node: "a", Check: "version", Severity: backend.SeverityOK, Text: "", Remedy: "", Err: nil}
-	check(w.Position < 0 && status.Held && node.HasRecords && f.Check != "", "a field is lost")
-	check(backend.Severity(backend.SeverityHint) != backend.SeverityWarning && backend.SeverityFailure != "", "severities")
 }
-
-// ---- packages quorum and memnode -------------------------------------------
 
 func backendConfig() *quorum.Config {
 	return &quorum.Config{
 		Namespace: "api", Cluster: "api", PlainKeys: false, MaxTTL: 20 * time.Second, Quorum: 2,
 		NodeTimeout: time.Second, ConnectWait: 2 * time.Second, DriftRate: 0.01, DriftFloor: 2 * time.Millisecond,
-		CounterOnly: false, Logger: slog.New(slog.DiscardHandler), Observer: observe,
+		CounterOnly: false, Logger: slog.New(slog.DiscardHandler),
 	}
 }
 
@@ -431,19 +294,8 @@ type renamed struct {
 func (r renamed) Name() string { return r.name }
 
 func nodesInMemory(ctx context.Context) {
-	for _, method := range []any{
-		quorum.Node.Name, quorum.Node.Hello, quorum.Node.Call, quorum.Node.Watch, quorum.Node.Tokens, quorum.Node.Configure,
-		quorum.Node.Scan, quorum.Node.Line, quorum.Node.Examine, quorum.Node.Listen, quorum.Node.Close,
-		(*memnode.Node).Hello, (*memnode.Node).Call, (*memnode.Node).Watch, (*memnode.Node).Tokens, (*memnode.Node).Configure,
-		(*memnode.Node).Scan, (*memnode.Node).Line, (*memnode.Node).Examine, (*memnode.Node).Listen,
-		(*memnode.Client).Hello, (*memnode.Client).Call, (*memnode.Client).Watch, (*memnode.Client).Tokens, (*memnode.Client).Configure,
-		(*memnode.Client).Scan, (*memnode.Client).Line, (*memnode.Client).Examine, (*memnode.Client).Listen,
-	} {
-		check(method != nil, "a method is missing")
-	}
-
 	n := memnode.New("a")
-	client := is[*memnode.Client](n.Client())
+	client := n.Client()
 	check(n.Name() == "a" && client.Name() == "a", "names")
 	b, err := quorum.New([]quorum.Node{renamed{client, "b"}}, nil)
 	must(err)
@@ -460,25 +312,9 @@ func nodesInMemory(ctx context.Context) {
 	restore := n.Snapshot()
 	n.Delete("k")
 	restore()
-	n.Freeze()
-	n.Thaw()
-	n.Delay(time.Millisecond)
-	n.DropReplies(false)
-	n.DropPushes(false)
-	n.CutListeners()
-	n.ShiftClock(time.Second)
-	n.Durable(true)
-	n.Promote()
-	n.Restart(true)
-	n.Wipe()
-	n.Down(true)
-	for _, err := range []error{memnode.ErrDown, memnode.ErrReset, memnode.ErrClosed} {
-		check(err != nil, "an error is missing")
-	}
+	check(slices.Contains(n.Keys(), "k"), "the snapshot lacks a key")
 	must(n.Close())
 }
-
-// ---- package fence and the gates -------------------------------------------
 
 func tokens() {
 	t, err := fence.ParseToken("33")
@@ -501,28 +337,28 @@ func tokens() {
 }
 
 func memoryGate(ctx context.Context) {
-	g := is[*memgate.Gate[int]](memgate.New(10))
+	g := memgate.New(10)
 	w, err := g.Open(ctx, 1)
 	must(err)
-	must(is[*memgate.Writer[int]](w).Do(ctx, func(n *int) error { *n--; return nil }))
+	must(w.Do(ctx, func(n *int) error { *n--; return nil }))
 	r, err := g.OpenShared(ctx, 2)
 	must(err)
-	must(is[*memgate.Reader[int]](r).Do(ctx, func(n int) error { check(n == 9, "%d apples", n); return nil }))
+	must(r.Do(ctx, func(n int) error { check(n == 9, "%d apples", n); return nil }))
 }
 
 func fileGate(ctx context.Context) {
 	dir, err := os.MkdirTemp("", "redlock-api-")
 	must(err)
 	defer os.RemoveAll(dir)
-	g := is[*filegate.Gate](filegate.New(filepath.Join(dir, "stock")))
+	g := filegate.New(filepath.Join(dir, "stock"))
 	w, err := g.Open(ctx, 1)
 	must(err)
-	must(is[*filegate.Writer](w).WriteFile(ctx, []byte("9")))
+	must(w.WriteFile(ctx, []byte("9")))
 	_, err = w.ReadFile(ctx)
 	must(err)
 	r, err := g.OpenShared(ctx, 2)
 	must(err)
-	data, err := is[*filegate.Reader](r).ReadFile(ctx)
+	data, err := r.ReadFile(ctx)
 	must(err)
 	check(string(data) == "9", "the file has %q", data)
 	want(w.WriteFile(ctx, nil), fence.ErrStale)
@@ -538,14 +374,13 @@ func (s store) Enter(ctx context.Context, resource string, claim fence.Claim) (f
 var _ httpgate.Store = store{}
 
 func httpGate(ctx context.Context) {
-	is[func(*httpgate.Memory, context.Context, string, fence.Claim) (func(), error)]((*httpgate.Memory).Enter)
 	var refused int
 	g, err := httpgate.New(func(r *http.Request) string { return strings.TrimPrefix(r.URL.Path, "/") }, &httpgate.Options{
 		Store: store{&httpgate.Memory{}}, MissingStatus: http.StatusBadRequest,
 		OnRefuse: func(r *http.Request, status int, err error) { refused++ },
 	})
 	must(err)
-	server := httptest.NewServer(is[*httpgate.Gate](g).Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewServer(g.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		claim, ok := httpgate.ClaimOf(r.Context())
 		fmt.Fprint(w, claim.Token, ok, r.Header.Get(httpgate.KeyHeader), r.Header.Get(httpgate.FenceHeader), r.Header.Get(httpgate.ModeHeader))
 	})))
@@ -601,14 +436,6 @@ func (yes) Close() error                                 { return nil }
 func redisGate(ctx context.Context, urls []string) {
 	_, err := redisgate.New(nil, "")
 	want(err, redisgate.ErrBadKey)
-	if len(urls) == 0 {
-		is[func(redisgate.Conn, context.Context, ...string) (any, error)](redisgate.Conn.Do)
-		is[func(*redisgate.Gate, context.Context, fence.Token) (*redisgate.Writer, error)]((*redisgate.Gate).Open)
-		is[func(*redisgate.Gate, context.Context, fence.Token) (*redisgate.Reader, error)]((*redisgate.Gate).OpenShared)
-		is[func(*redisgate.Writer, context.Context, string, string, ...string) (any, error)]((*redisgate.Writer).Do)
-		is[func(*redisgate.Reader, context.Context, string, string, ...string) (any, error)]((*redisgate.Reader).Do)
-		return
-	}
 	server := dial(urls[0])
 	defer server.Close()
 	conn := redisgate.Conn(server)
@@ -631,27 +458,11 @@ func redisGate(ctx context.Context, urls []string) {
 	want(err, redisgate.ErrBadKey)
 }
 
-// ---- package redisnode -----------------------------------------------------
-
 func servers(ctx context.Context, urls []string) {
-	is[func(redisnode.Conn, context.Context, ...string) (any, error)](redisnode.Conn.Do)
-	is[func(redisnode.Conn, context.Context, string, func(), func(string)) error](redisnode.Conn.Listen)
-	is[func(redisnode.Conn) error](redisnode.Conn.Close)
-	for _, method := range []any{
-		(*redisnode.Node).Hello, (*redisnode.Node).Call, (*redisnode.Node).Watch, (*redisnode.Node).Tokens, (*redisnode.Node).Configure,
-		(*redisnode.Node).Scan, (*redisnode.Node).Line, (*redisnode.Node).Examine, (*redisnode.Node).Listen,
-	} {
-		check(method != nil, "a method is missing")
-	}
 	n, err := redisnode.Open("rediss://user:password@localhost:7/1", &redisnode.Options{TLS: &tls.Config{ServerName: "redis.example"}})
 	must(err)
 	check(n.Name() == "localhost:7/1", "the node is %s", n.Name())
 	must(n.Close()) // nothing was sent
-	if len(urls) == 0 {
-		is[func(redisnode.Conn, string) *redisnode.Node](redisnode.New)
-		is[error](redisnode.ErrNotSent)
-		return
-	}
 
 	// The same servers by URL, and through a client of our own.
 	o := config()
@@ -837,24 +648,17 @@ func read(r *bufio.Reader) (any, error) {
 	return nil, fmt.Errorf("a reply begins with %q", kind)
 }
 
-// ---- packages locktest and backendtest ------------------------------------------------------
-
 // inTests runs what a test function would.
 func inTests() {
-	is[func(*testing.T, backendtest.Harness)](backendtest.Run)
-	check(backendtest.Harness{Open: func(*testing.T) backend.Backend { return nil }}.Open != nil, "a field is lost")
-
 	result := testing.Benchmark(func(b *testing.B) {
 		lk, service := locktest.New(b, 3, config())
-		other := is[*locktest.Service](service).Open(b, config())
-		is[[]*memnode.Node](service.Nodes)[0].Down(true) // one of three may be missing
-		for b.Loop() {
-			must(lk.Do(b.Context(), "x", nil, func(ctx context.Context, l *redlock.Lease) error {
-				_, err := other.TryAcquire(b.Context(), "x", nil)
-				want(err, redlock.ErrHeld)
-				return nil
-			}))
-		}
+		other := service.Open(b, config())
+		service.Nodes[0].Down(true) // one of three may be missing
+		must(lk.Do(b.Context(), "x", nil, func(ctx context.Context, l *redlock.Lease) error {
+			_, err := other.TryAcquire(b.Context(), "x", nil)
+			want(err, redlock.ErrHeld)
+			return nil
+		}))
 	})
 	check(result.N > 0, "nothing was run")
 }

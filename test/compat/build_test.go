@@ -1,0 +1,69 @@
+//go:build linux
+
+package compat
+
+import (
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/test/internal/fixture"
+)
+
+// builds has a func() error for each path in workDir, which creates that path once.
+var builds sync.Map
+
+// built returns the path of name in workDir. The first caller creates it, and the others wait.
+func built(t *testing.T, name string, create func(path string) error) string {
+	t.Helper()
+	path := filepath.Join(workDir, name)
+	once, _ := builds.LoadOrStore(path, sync.OnceValue(func() error { return create(path) }))
+	fixture.Must(t, once.(func() error)())
+	return path
+}
+
+// today returns today's command.
+func today(t *testing.T) cliproc.Client {
+	t.Helper()
+	return cliproc.Client{Path: built(t, "redlock", func(path string) error { return cliproc.Build(root+"/cmd/redlock", path) })}
+}
+
+// program returns the recorded program of a release, built with today's packages.
+func (r release) program(t *testing.T) cliproc.Client {
+	t.Helper()
+	return cliproc.Client{Path: built(t, r.name+"-program", func(path string) error { return cliproc.Build(r.path("program"), path) })}
+}
+
+// command returns the released command.
+func (r release) command(t *testing.T) cliproc.Client {
+	t.Helper()
+	source := r.source(t)
+	return cliproc.Client{Path: built(t, r.name+"-redlock", func(path string) error {
+		// Only the libraries are in the build cache. A compiler that does not optimise the rest, and
+		// seldom collects its garbage, needs little more than half the time.
+		return cliproc.Build(source+"/cmd/redlock", path, "-gcflags=work=-N -l -dwarf=false", "-toolexec=env GOGC=400")
+	})}
+}
+
+// source returns a folder with the released source. A shallow clone or a source archive does not
+// have the commit, so the test is skipped there. In CI it fails instead, because a check would be lost.
+func (r release) source(t *testing.T) string {
+	t.Helper()
+	commit := readLines(t, r.path("commit"))[0]
+	if _, err := output(root, "git", "cat-file", "-e", commit+"^{commit}"); err != nil {
+		stop := t.Skipf
+		if os.Getenv("CI") == "true" {
+			stop = t.Fatalf
+		}
+		stop("this test needs the released commit %s: use a full clone, or run git fetch --unshallow\n%v", r.name, err)
+	}
+	return built(t, r.name, func(dir string) error {
+		if _, err := output(root, "git", "archive", "--prefix", r.name+"/", "-o", dir+".tar", commit); err != nil {
+			return err
+		}
+		_, err := output(workDir, "tar", "-xf", dir+".tar")
+		return err
+	})
+}

@@ -1,0 +1,104 @@
+//go:build linux
+
+package compat
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/testkit/await"
+)
+
+// shareSlots has both versions count each other's slots, and wait for them in one queue.
+func (v versions) shareSlots(t *testing.T) {
+	holder0, token0 := v.first.Hold(t, "--slots", "1", "import")
+	holder1, token1 := v.second.Hold(t, "-n", "--slots", "2", "import")
+	v.second.Want(t, exitHeld, "run", "-n", "--slots", "2", "import", "true")
+	want := []cliproc.Lock{
+		{Name: "import#0", Owner: "ann", Held: true, Token: token0},
+		{Name: "import#1", Owner: "ann", Held: true, Token: token1},
+	}
+	if got := status(t, v.second, "import").Slots; !slices.Equal(got, want) {
+		t.Errorf("the slots are\n%+v, want\n%+v", got, want)
+	}
+
+	early := v.first.Queue(t, "--owner", "bob", "--slots", "2", "import")
+	awaitQueue(t, v.second, "import", "bob")
+	late := v.second.Queue(t, "--owner", "cy", "--slots", "2", "import")
+	awaitQueue(t, v.first, "import", "bob", "cy")
+	holder1.Signal(syscall.SIGTERM)
+	cliproc.WantGrowth(t, token1, cliproc.Token(t, early.Line()))
+	holder0.Signal(syscall.SIGTERM)
+	cliproc.WantGrowth(t, token0, cliproc.Token(t, late.Line()))
+}
+
+// sharePeriods has one version skip a period that the other has used, and run one that the other has freed.
+func (v versions) sharePeriods(t *testing.T) {
+	token := v.first.TakesAfter(t, 0, "--every", "24h", "nightly")
+	v.second.Want(t, 0, "run", "--every", "24h", "nightly", "false")
+	v.second.BreakHeld(t, "nightly")
+	v.first.Want(t, 1, "run", "--every", "24h", "--retry-failed", "nightly", "false")
+	v.second.TakesAfter(t, token, "--every", "24h", "nightly")
+}
+
+// takeTurnsLeading moves the lead to the second version by a break, and back by a signal.
+func (v versions) takeTurnsLeading(t *testing.T) {
+	lead := func(c cliproc.Client, owner string) *cliproc.Process {
+		return c.Start(t, "lead", "--json", "--ttl", shortTTL, "--owner", owner, "scheduler", "-c", "echo $REDLOCK_FENCE; exec sleep 1000")
+	}
+	leader := lead(v.first, "ann")
+	firstTerm := cliproc.Token(t, leader.Line())
+	standby := lead(v.second, "bob")
+	if owner := standby.AwaitEvent("waiting").Owner; owner != "ann" {
+		t.Errorf("the standby waits for %q", owner)
+	}
+	awaitQueue(t, v.first, "scheduler", "bob")
+
+	v.second.BreakHeld(t, "scheduler")
+	leader.AwaitEvent("lost")
+	secondTerm := cliproc.Token(t, standby.Line())
+	cliproc.WantGrowth(t, firstTerm, secondTerm)
+
+	standby.Signal(syscall.SIGTERM)
+	standby.WantExit(128 + int(syscall.SIGTERM))
+	cliproc.WantGrowth(t, secondTerm, cliproc.Token(t, leader.Line()))
+}
+
+// keepMetrics finds each series of the first version's monitor in the second's, because alerts and
+// dashboards are written against them.
+func (v versions) keepMetrics(t *testing.T) {
+	v.first.Hold(t, "job")
+	released, current := monitorSeries(t, v.first), monitorSeries(t, v.second)
+	for _, series := range released {
+		if !slices.Contains(current, series) {
+			t.Errorf("the series %s is gone", series)
+		}
+	}
+}
+
+var ourSeries = regexp.MustCompile(`(?m)^redlock_\S+`)
+
+// monitorSeries starts a monitor, and returns the names and labels that it serves once it has found the store.
+func monitorSeries(t *testing.T, c cliproc.Client) []string {
+	url := cliproc.Decode[struct {
+		URL string `json:"url"`
+	}](t, c.Start(t, "monitor", "--json", "--listen", "127.0.0.1:0").Line()).URL
+	var page []byte
+	await.True(t, patience, "the monitor has polled the store", func() bool {
+		response, err := http.Get(strings.TrimSuffix(url, "/") + "/metrics")
+		fixture.Must(t, err)
+		defer response.Body.Close()
+		page, err = io.ReadAll(response.Body)
+		fixture.Must(t, err)
+		return bytes.Contains(page, []byte("\nredlock_store_available 1\n"))
+	})
+	return ourSeries.FindAllString(string(page), -1)
+}

@@ -1,0 +1,149 @@
+//go:build linux
+
+package compat
+
+import (
+	"encoding/json"
+	"errors"
+	"flag"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/clockshim"
+)
+
+var recording = flag.String("record", "", "record the API and the stored data of this `release` in testdata")
+
+// TestRecord writes api.txt, and has the released command write the stored data. It never replaces
+// a recording.
+func TestRecord(t *testing.T) {
+	if *recording == "" {
+		t.Skip("runs only with -record: see testdata/README.md")
+	}
+	i := slices.IndexFunc(releases, func(r release) bool { return r.name == *recording })
+	if i < 0 {
+		t.Fatalf("%s is not in the table of releases", *recording)
+	}
+	r := releases[i]
+	unlessRecorded := func(path string, record func(*testing.T)) {
+		t.Run(filepath.Base(path), func(t *testing.T) {
+			if _, err := os.Stat(path); err == nil {
+				t.Skip(path, "exists")
+			}
+			record(t)
+		})
+	}
+	unlessRecorded(r.path("api.txt"), func(t *testing.T) {
+		writeText(t, r.path("api.txt"), strings.Join(listAPI(t, r.source(t)), "\n")+"\n")
+	})
+	for _, st := range r.stores {
+		folder := r.path("stored", st.name)
+		unlessRecorded(folder, func(t *testing.T) {
+			old := r.command(t)
+			st.record(t, folder, func(s servers) {
+				runScript(t, r.path("stored", "record.sh"), s.client(old, "").Env, old, folder)
+			})
+		})
+	}
+}
+
+func writeText(t *testing.T, path, text string) {
+	t.Helper()
+	fixture.Must(t, os.WriteFile(path, []byte(text), 0o644))
+}
+
+// inTheYear2100 sets the clock of the servers that the test starts from now on. Their data then do not
+// expire, and their counters stay ahead of the true clock, so that no larger token comes by chance.
+func inTheYear2100(t *testing.T) {
+	// PostgreSQL runs as another user if the test runs as root, so t.TempDir would be out of its reach.
+	dir, err := os.MkdirTemp("", "redlock-clock-")
+	fixture.Must(t, err)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	clock, err := clockshim.New(dir)
+	fixture.Must(t, err)
+	_, err = output(dir, "chmod", "-R", "a+rwX", ".")
+	fixture.Must(t, err)
+	clock.Jump(time.Until(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)))
+	for _, setting := range clock.Env() {
+		name, value, _ := strings.Cut(setting, "=")
+		t.Setenv(name, value)
+	}
+}
+
+func recordDurable(t *testing.T, folder string, fill func(servers)) {
+	inTheYear2100(t)
+	dir := t.TempDir()
+	s := startDurable(t, dir)
+	fill(s)
+	for _, node := range s.masters {
+		do(t, node, "BGREWRITEAOF") // the log itself has all scripts, and is much larger
+		await.True(t, patience, "the log is rewritten", func() bool {
+			return strings.Contains(do(t, node, "INFO", "persistence").(string), "aof_rewrite_in_progress:0")
+		})
+		fixture.Must(t, node.Stop())
+	}
+	fixture.Must(t, os.CopyFS(folder, os.DirFS(dir)))
+}
+
+func recordKeys(start func(*testing.T) servers) func(*testing.T, string, func(servers)) {
+	return func(t *testing.T, folder string, fill func(servers)) {
+		inTheYear2100(t)
+		s := start(t)
+		fill(s)
+		var lines []string
+		for i, master := range s.masters {
+			for _, key := range do(t, master, "KEYS", "redlock:*").([]any) {
+				k := redisKey{Master: i, Key: key.(string)}
+				k.Expires = max(do(t, master, "PEXPIRETIME", k.Key).(int64), 0)
+				k.Dump = []byte(do(t, master, "DUMP", k.Key).(string))
+				line, err := json.Marshal(k)
+				fixture.Must(t, err)
+				lines = append(lines, string(line)+"\n")
+			}
+		}
+		slices.Sort(lines)
+		writeText(t, folder+"/keys.jsonl", strings.Join(lines, ""))
+	}
+}
+
+// notSQL matches the comments of pg_dump, and the commands that only psql knows.
+var notSQL = regexp.MustCompile(`(?m)^(--|\\).*\n+`)
+
+func recordPostgres(t *testing.T, folder string, fill func(servers)) {
+	inTheYear2100(t)
+	s := single(fixture.StartPostgres(t, "--timezone=UTC"))
+	fill(s)
+	dump, err := output(".", "pg_dump", "--inserts", "--no-owner", s.url)
+	fixture.Must(t, err)
+	writeText(t, folder+"/dump.sql", strings.TrimSpace(notSQL.ReplaceAllString(dump, ""))+"\n")
+}
+
+func recordEtcd(t *testing.T, folder string, fill func(servers)) {
+	s := single(fixture.StartEtcd(t, 1))
+	fill(s)
+	listing, err := output(".", "etcdctl", "--endpoints", s.addr, "get", "--prefix", "", "-w", "json")
+	fixture.Must(t, err)
+	writeText(t, folder+"/keys.json", listing)
+}
+
+func recordZooKeeper(t *testing.T, folder string, fill func(servers)) {
+	dir := t.TempDir()
+	s, c := startZooKeeper(t, dir)
+	fill(s)
+	// A start writes a snapshot of all data, beside the empty one from the first start.
+	server := c.Members[0]
+	fixture.Must(t, errors.Join(server.Kill(), server.Restart(t.Context()), c.Whole(t.Context())))
+	snapshots, _ := filepath.Glob(dir + "/version-2/snapshot.[^0]*")
+	if len(snapshots) != 1 {
+		t.Fatalf("the snapshots are %q", snapshots)
+	}
+	fixture.Must(t, os.MkdirAll(folder+"/data/version-2", 0o755))
+	writeText(t, folder+"/data/version-2/"+filepath.Base(snapshots[0]), readText(t, snapshots[0]))
+}

@@ -1,0 +1,77 @@
+//go:build linux
+
+package compat
+
+import (
+	"path/filepath"
+	"testing"
+
+	"example.com/redlock/test/internal/fixture"
+)
+
+// release is a released commit, with the folder of its name in testdata.
+type release struct {
+	name string
+	// stores are those that the release supports.
+	stores []store
+	// scriptArgs returns what its cli.sh takes after the command.
+	scriptArgs func(*testing.T, servers) []string
+	// recipes is true if it has slots, periods, lead and monitor.
+	recipes bool
+	// revision is that of its PostgreSQL schema.
+	revision int
+}
+
+// releases are those whose clients may run beside today's. The earlier one is in protocol1_test.go.
+var releases = []release{
+	{
+		name:       "62b49af",
+		stores:     []store{redis, postgres, etcd, zooKeeper},
+		scriptArgs: storeAndTLSArgs,
+	},
+	{
+		name:       "e1fbaa2",
+		stores:     []store{redis, postgres, etcd, zooKeeper, cluster, sentinel, bestEffort},
+		scriptArgs: freePortArgs,
+		recipes:    true,
+		revision:   1,
+	},
+}
+
+func (r release) path(elem ...string) string {
+	return filepath.Join("testdata", r.name, filepath.Join(elem...))
+}
+
+// forEachRelease runs test as parallel subtests of t, which becomes parallel too.
+func forEachRelease(t *testing.T, test func(*testing.T, release)) {
+	t.Parallel()
+	for _, r := range releases {
+		t.Run(r.name, func(t *testing.T) {
+			t.Parallel()
+			test(t, r)
+		})
+	}
+}
+
+// TestReleases tries what the users of each release have on each store: their data, a program, a
+// script, and clients that they have not replaced yet. The parts share servers, which are costly to start.
+func TestReleases(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, r release) {
+		for _, st := range r.stores {
+			t.Run(st.name, func(t *testing.T) {
+				t.Parallel()
+				folder := r.path("stored", st.name)
+				s := st.restore(t, folder)
+				t.Run("stored", func(t *testing.T) { opensStored(t, r, s, folder) })
+				if s.nodes != nil { // the restored nodes wait for the disk at each write
+					s = independent(fixture.StartRedis(t, 3))
+				}
+				t.Run("program", func(t *testing.T) { runProgram(t, r.program(t).With(s.env...), newNamespace(), s.url) })
+				t.Run("script", func(t *testing.T) {
+					runScript(t, r.path("cli.sh"), s.settings(newNamespace()), today(t), r.scriptArgs(t, s)...)
+				})
+				t.Run("beside", func(t *testing.T) { runsBeside(t, r, s) })
+			})
+		}
+	})
+}

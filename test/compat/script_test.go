@@ -1,0 +1,58 @@
+//go:build linux
+
+package compat
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/testkit/certs"
+)
+
+// runProgram runs a recorded program, which prints "ok" if all its checks have passed.
+func runProgram(t *testing.T, program cliproc.Client, args ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), program.Path, args...)
+	cmd.Env = append([]string{"TMPDIR=" + t.TempDir()}, program.Env...)
+	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "ok\n" {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// runScript runs a recorded shell script, which must succeed, with a command as its first argument.
+func runScript(t *testing.T, script string, env []string, command cliproc.Client, args ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "sh", append([]string{script, command.Path}, args...)...)
+	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir()}, env...)
+	// A process that the script has left behind must not keep the test waiting for its output.
+	cmd.WaitDelay = patience
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// storeAndTLSArgs are the arguments of the script of 62b49af, which starts Redis nodes by itself.
+func storeAndTLSArgs(t *testing.T, s servers) []string {
+	ca := certs.New(t)
+	pair := ca.Issue(t, time.Now().Add(time.Hour), "127.0.0.1")
+	first, _, _ := strings.Cut(s.url, ",")
+	tlsURL, _ := cliproc.BehindTLS(t, first, s.addr, pair.Cert, pair.Key, ca.Pool(t))
+	store := s.url
+	if s.nodes != nil {
+		store = cliproc.FreePorts()
+	}
+	return []string{store, tlsURL, ca.File, pair.Cert, pair.Key}
+}
+
+// freePortArgs are the arguments of the script of e1fbaa2. With a port it also runs the part that is
+// the same on every store.
+func freePortArgs(_ *testing.T, s servers) []string {
+	if s.nodes == nil {
+		return []string{s.url}
+	}
+	return []string{s.url, cliproc.FreePorts()}
+}
