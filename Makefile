@@ -8,30 +8,37 @@ GO ?= go
 MODULES = $(shell $(GO) list -m)
 PACKAGES = $(addsuffix /...,$(MODULES))
 
-# Each of these runs dozens of servers and processes, so make test and make flaky run it alone.
-# Side by side on two processors they make healthy servers miss their timeouts.
-HEAVY = $(addprefix $(firstword $(MODULES)),/test/integration /cmd/redlock)
+# paths returns the import paths of folders.
+paths = $(addprefix $(firstword $(MODULES))/,$(1))
+
+# Each of these runs dozens of servers and processes. With the race detector they fill two
+# processors, so make test-race and make flaky run them alone.
+HEAVY = $(call paths,cmd/redlock test/integration)
 
 # What takes longest begins first, or one processor would wait for it at the end.
-LONGEST = $(addprefix $(firstword $(MODULES)),/quorum /zookeeper /etcd /postgres /test/difftest /test/interop /contrib/goredis)
+LONGEST = $(call paths,zookeeper postgres etcd quorum test/difftest)
+
+# It builds old commits, and has a target of its own.
+COMPAT = $(call paths,test/compat)
 
 # All packages that may run side by side.
-LIGHT = $(LONGEST) $(filter-out $(HEAVY),$(shell $(GO) list $(PACKAGES)))
+LIGHT = $(LONGEST) $(filter-out $(HEAVY) $(LONGEST) $(COMPAT),$(shell $(GO) list $(PACKAGES)))
 
-# These two tests have targets of their own. Each compiles the command once more, without the
-# race detector, and fills all processors.
+# make test leaves these to make test-race. They test our tools, or they compile other people's
+# locks and SQLite, which takes longer than their tests do.
+EXTRA = $(call paths,test/bench% test/chaos test/scenarios test/internal/% test/gates test/interop test/metrics \
+	internal/tools/install internal/tools/release internal/tools/rename)
+
+# These tests have targets of their own. The first two fill all processors, and only the third
+# needs Chromium and promtool.
 INSTALL = TestInstall
 CROWD = TestCrowdBesideLoad
-
-# This one has a target of its own, because only it needs Chromium and promtool.
 PAGE = TestPage
 
-# What make test and make flaky pass to go test. The mutants have a target of their own, too.
-SUITE = -vet=off -skip '^($(INSTALL)|$(CROWD)|$(PAGE)|TestMutants)$$'
+# What the targets that run whole packages pass to go test. The mutants have a target of their own,
+# and make sim has all seeds.
+SUITE = -vet=off -tags fewseeds -skip '^($(INSTALL)|$(CROWD)|$(PAGE)|TestMutants)$$'
 ROUNDS = 5
-
-# The commits that were released. Their users' programs, scripts and data go on working.
-RELEASED = $(shell cat test/compat/testdata/*/commit)
 
 # vet and staticcheck look at what the race detector's build has compiled, as the tests use
 # it: once for all. The version is fixed so that a new check never fails an old commit.
@@ -49,14 +56,18 @@ CROSSVET = CGO_ENABLED=0 $(GO) vet -gcflags='all=-N -l -dwarf=false'
 
 # A compiler that collects its garbage less often is faster by a sixth. Tests that measure
 # memory are not among these.
-check compiled sim mutants: export GOGC = 400
+check compiled-race sim mutants: export GOGC = 400
 
-test flaky test-threads test-install test-crowd test-page chaos: export TMPDIR := $(shell sh scripts/scratch.sh)
+test test-race test-compat test-threads test-install test-crowd test-page flaky chaos: export TMPDIR := $(shell sh scripts/scratch.sh)
 
 # The race detector would keep every process for a second at its end.
-test flaky: export GORACE = atexit_sleep_ms=0
+test-race flaky: export GORACE = atexit_sleep_ms=0
 
-.PHONY: help quick test test-threads test-install test-crowd test-page flaky check soak chaos sim explore mutants scenarios bench rename release deps servers compiled
+# Only make test may skip what needs a missing server, and it sets this itself.
+unexport REDLOCK_TEST_WITHOUT
+
+.PHONY: help quick test test-race test-compat test-threads test-install test-crowd test-page flaky check soak chaos sim explore mutants
+.PHONY: scenarios bench rename release deps all-deps servers compiled-race
 
 help: ## print this
 	@sed -n 's/^\([a-z-]*\):.*## /\1	/p' $(MAKEFILE_LIST)
@@ -64,35 +75,37 @@ help: ## print this
 quick: ## the tests that need no server, without the race detector and the simulator's seeds: under a minute
 	$(GO) test -short -parallel 8 -skip '^Test(Sim|Shell|Newcomers)$$' $$($(GO) list ./... | grep -v /internal/tools/install)
 
-test: deps servers compiled ## the tests, with the race detector; installs the servers and tools that are missing
-	@for commit in $(RELEASED); do git cat-file -e $$commit 2>/dev/null || \
-		echo "LEFT OUT: the tests that run the command of $$commit. This clone, or archive, does not have that commit"; done
-	@[ "$$(id -u)" = 0 ] || echo "LEFT OUT: the tests with processes and files of several users. They need root"
-	@! grep -qs '^NoNewPrivs:.1' /proc/self/status || echo "LEFT OUT: the tests with a setuid program. no_new_privs is set"
+test: ## the library and the command on real servers of all four stores, which it installs if it can; STRICT=1 fails if it cannot
+	@GO='$(GO)' sh scripts/test.sh -short -timeout 10m -p 4 $(SUITE) $(HEAVY) $(filter-out $(EXTRA),$(LIGHT))
+
+test-race: all-deps compiled-race ## all suites of test/README.md but compat, in their long forms, with the race detector
 	$(GO) test -race -timeout 12m $(SUITE) -p 1 $(HEAVY)
-	@$(GO) test -race -timeout 12m $(SUITE) $(LIGHT)
+	@$(GO) test -race -timeout 12m $(SUITE) -p 3 $(LIGHT)
+
+test-compat: deps ## the programs, scripts, data and commands of the released commits against today's code
+	$(GO) test -vet=off -timeout 10m $(COMPAT)
 
 # With the race detector these packages get one thread: internal/testutil/testaid/bubbles.go says why.
 test-threads: ## the packages that use testing/synctest, on all threads and without the race detector
-	$(GO) test -tags fewseeds -vet=off -timeout 5m -skip '^TestMutants$$' $$($(GO) list \
+	$(GO) test -timeout 5m $(SUITE) $$($(GO) list \
 		-f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $(PACKAGES) | awk '/testing\/synctest/ { print $$1 }')
 
 test-install: ## make a release of the work tree, and install it as users will
 	$(GO) test -vet=off -run '^$(INSTALL)$$' ./internal/tools/install
 
-test-crowd: deps ## a thousand commands compete on a busy machine; uses what test-install has compiled
-	CGO_ENABLED=0 GOFLAGS=-trimpath $(GO) test -vet=off -timeout 5m -run '^$(CROWD)$$' ./cmd/redlock
+test-crowd: deps ## a thousand commands compete on a busy machine
+	$(GO) test -vet=off -timeout 5m -run '^$(CROWD)$$' ./cmd/redlock
 
 test-page: deps ## the page of redlock monitor in Chromium, and its alert rules; installs both tools; SCREENSHOTS=folder
 	@command -v chromedriver >/dev/null || sh scripts/install-deps.sh chromium chromium-driver
 	@command -v promtool >/dev/null || sh scripts/install-deps.sh prometheus
-	CGO_ENABLED=0 GOFLAGS=-trimpath $(GO) test -vet=off -timeout 5m -run '^$(PAGE)$$' ./cmd/redlock -screenshots='$(abspath $(SCREENSHOTS))'
+	$(GO) test -vet=off -timeout 5m -run '^$(PAGE)$$' ./cmd/redlock -screenshots='$(abspath $(SCREENSHOTS))'
 
-flaky: deps servers compiled ## the tests again and again, shuffled, on busy processors; lists what failed; ROUNDS=5
+flaky: all-deps compiled-race ## the tests of test-race again and again, shuffled, on busy processors; lists what failed; ROUNDS=5
 	@$(GO) list -export -test $(PACKAGES) >/dev/null
-	@GO='$(GO)' sh scripts/flaky.sh '$(ROUNDS)' bin/flaky '$(HEAVY)' '$(LIGHT)' -tags fewseeds -timeout 20m $(SUITE)
+	@GO='$(GO)' sh scripts/flaky.sh '$(ROUNDS)' bin/flaky '$(HEAVY)' '$(LIGHT)' -timeout 20m $(SUITE)
 
-check: deps ## formatting, vet, staticcheck, tidy go.mod files, other systems, the workflow; installs as test does
+check: deps ## formatting, vet, staticcheck, tidy go.mod files, other systems, the workflow
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then \
 		echo "not formatted with gofmt:" $$unformatted >&2; exit 1; fi
 	$(GO) vet -race -tags manpage $(PACKAGES)
@@ -104,10 +117,10 @@ check: deps ## formatting, vet, staticcheck, tidy go.mod files, other systems, t
 	$(ACTIONLINT) .github/workflows/*.yml
 
 # One package at a time: those that time real servers need the machine to themselves.
-soak: deps servers ## the long tests: half an hour
+soak: all-deps ## the long tests: half an hour
 	REDLOCK_SOAK=1 $(GO) test -p 1 -timeout 3h -count=1 -v -run 'Soak|Differential|AtScale' $(PACKAGES)
 
-chaos: deps servers ## client processes on real servers under random faults; installs as test does; SETUP=five,etcd SEED=17 TIME=5m PARALLEL=4
+chaos: deps servers ## client processes on real servers under random faults; SETUP=five,etcd SEED=17 TIME=5m PARALLEL=4
 	@$(GO) run ./test/chaos $(if $(SETUP),-setup='$(SETUP)') $(if $(SEED),-seed='$(SEED)') \
 		$(if $(TIME),-time='$(TIME)') $(if $(PARALLEL),-parallel='$(PARALLEL)')
 
@@ -115,8 +128,8 @@ sim: ## the simulator: all fixed seeds, or SEED=17, with SEEDS=100 from there on
 	$(GO) test ./internal/redis/sim -count=1 -timeout 1h -v -run '^TestSim$$' \
 		-sim.seed="$(or $(SEED),0)" -sim.seeds="$(or $(SEEDS),0)" -sim.script="$(SCRIPT)"
 
-explore: ## every state of small worlds of waiters (internal/redis/explore)
-	$(GO) test ./internal/redis/explore -count=1 -timeout 15m -v -run '^TestWorlds$$' -explore.all
+explore: ## every state of small configurations of waiters (internal/redis/explore)
+	$(GO) test ./internal/redis/explore -count=1 -timeout 15m -v -run '^TestExplore$$' -explore.all
 
 mutants: ## planted mistakes, each of which a test, the simulator, the explorer or chaos must catch
 	$(GO) test ./quorum ./driver ./internal/redis/sim ./internal/redis/explore ./test/chaos -count=1 -timeout 15m -v -run '^TestMutants$$'
@@ -138,10 +151,15 @@ release: ## tag a version and build what users download: make release VERSION=v0
 deps:
 	sh scripts/install-deps.sh
 
+# Other versions of Redis, and Node.js for test/interop.
+all-deps: deps servers
+	@command -v node >/dev/null || sh scripts/install-deps.sh nodejs
+	@command -v npm >/dev/null || sh scripts/install-deps.sh npm
+
 servers:
 	sh scripts/install-servers.sh
 
 # The tests begin when all is compiled, so that the compiler does not starve them.
-compiled: deps
-	@echo "compiling the tests"
+compiled-race:
+	@echo "compiling the tests with the race detector"
 	@$(GO) list -race -export -test $(PACKAGES) >/dev/null

@@ -18,7 +18,7 @@ import (
 )
 
 // otherServers returns the programs that scripts/install-servers.sh has installed in
-// folders that match pattern. `make test` says which are left out.
+// folders that match pattern. `make test-race` says which are left out.
 func otherServers(t *testing.T, pattern string) []string {
 	t.Helper()
 	programs, err := filepath.Glob("../../bin/servers/" + pattern + "/bin/redis-server")
@@ -33,7 +33,7 @@ func TestNewestServers(t *testing.T) {
 	t.Parallel()
 	programs := otherServers(t, "newest-*")
 	if len(programs) == 0 {
-		t.Skip("make test installs them where micromamba is")
+		t.Skip("make test-race installs them where micromamba is")
 	}
 	for _, program := range programs {
 		t.Run(program, func(t *testing.T) {

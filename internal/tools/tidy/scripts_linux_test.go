@@ -1,6 +1,7 @@
 package tidy
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -52,6 +53,35 @@ func TestAUserWithoutSudoIsToldOneLine(t *testing.T) {
 	_, installed, _ := strings.Cut(did, "apt-get install")
 	if code != 0 || !strings.Contains(said, "gcc libc6-dev") || !strings.Contains(installed, "gcc libc6-dev") {
 		t.Errorf("exit %d:\n%s", code, out)
+	}
+}
+
+// withoutCompiler is a machine that lacks one package and cannot install it. Its go test prints
+// what it is told to leave out, and exits with its first argument.
+var withoutCompiler = map[string]string{
+	"id": "echo 1000", "cc": "exit 1", "sudo": "exit 1", "apt-get": "exit 1",
+	"go": `echo "tested without $REDLOCK_TEST_WITHOUT"; exit "$2"`,
+}
+
+func TestMakeTestRunsWhatItCanAndListsTheRest(t *testing.T) {
+	for _, status := range []int{0, 3} {
+		out, code := runShell(t, fmt.Sprintf(`STRICT= sh "%s" %d`, copyOf(t, "test.sh"), status), withoutCompiler)
+		_, rest, _ := strings.Cut(out, "tested without ")
+		without, report, _ := strings.Cut(rest, "\n")
+		listed := strings.Contains(report, "LEFT OUT") && strings.Contains(report, "  gcc: the tests of ")
+		if code != status || !strings.Contains(without, "gcc") || !listed || !strings.Contains(report, "install-deps.sh' "+without) {
+			t.Errorf("exit %d, want %d:\n%s", code, status, out)
+		}
+	}
+}
+
+func TestStrictMakeTestFailsIfSomethingIsLeftOut(t *testing.T) {
+	out, code := runShell(t, `STRICT=1 sh "`+copyOf(t, "test.sh")+`" 0`, withoutCompiler)
+	if code != 1 || !strings.Contains(out, "LEFT OUT") {
+		t.Errorf("exit %d:\n%s", code, out)
+	}
+	if !strings.Contains(readText(t, ".ci/run"), " make test STRICT=1\n") {
+		t.Error(".ci/run passes although make test has left a store out")
 	}
 }
 

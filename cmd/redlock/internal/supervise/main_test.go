@@ -29,6 +29,7 @@ func init() {
 }
 
 func TestMain(m *testing.M) {
+	testaid.ProtectBubbles()
 	RunGuardian(os.Args)
 	switch os.Getenv(helperEnv) {
 	case "vfork":
@@ -38,7 +39,6 @@ func TestMain(m *testing.M) {
 	case "series":
 		superviseSeries()
 	default:
-		testaid.ProtectBubbles()
 		m.Run()
 	}
 }

@@ -1,0 +1,65 @@
+#!/bin/sh
+# Is make test: installs the servers that are missing, runs the tests that can run, and ends with
+# a list of those that could not.
+#
+# Usage:    scripts/test.sh ARGUMENT...     the flags and packages for go test
+#           With STRICT=1 a missing server or tool is a failure.
+# Changes:  installs packages, if it can: see install-deps.sh.
+# Exit:     that of go test. With STRICT=1 it is 1 if a package is missing, and no test is run.
+set -eu
+
+scripts=$(cd "$(dirname "$0")" && pwd)
+
+# tests_of says which tests need a package.
+tests_of() {
+	case $1 in
+	redis-server) echo "Redis, and most of those of the command (Redis 7.0 or later)" ;;
+	postgresql) echo "PostgreSQL (15 or later)" ;;
+	pgbouncer) echo "PostgreSQL behind PgBouncer" ;;
+	etcd-server) echo "etcd" ;;
+	etcd-client) echo "locks shared with etcdctl" ;;
+	zookeeper) echo "ZooKeeper" ;;
+	python3-kazoo) echo "locks shared with kazoo" ;;
+	libcurator-recipes-java) echo "locks shared with Curator" ;;
+	python3) echo "the recipes" ;;
+	gcc) echo "servers whose clocks jump" ;;
+	esac
+}
+
+report_missing() {
+	[ -n "$missing" ] || return 0
+	echo
+	echo "LEFT OUT, because these packages are not installed:"
+	for package in $missing; do
+		tests=$(tests_of "$package")
+		[ -z "$tests" ] || echo "  $package: the tests of $tests"
+	done
+	if command -v apt-get >/dev/null 2>&1; then
+		echo "To get them, have root run this line:"
+		echo "  sh '$(echo "$scripts" | sed "s/'/'\\\\''/g")/install-deps.sh' $missing"
+	else
+		echo "To get them, install the programs of these Debian packages on PATH. ZooKeeper and Curator"
+		echo "belong in /usr/share/java, and kazoo belongs to /usr/bin/python3."
+	fi
+}
+
+report_privileges() {
+	if [ "$(id -u)" != 0 ]; then
+		echo "LEFT OUT: the tests with processes and files of several users. To get them, run make test as root."
+	elif grep -qs '^NoNewPrivs:.1' /proc/self/status; then
+		echo "LEFT OUT: the tests with a setuid program. To get them, run make test without no_new_privs."
+	fi
+}
+
+sh "$scripts/install-deps.sh" || echo "test: continuing without them"
+missing=$(sh "$scripts/missing-deps.sh")
+if [ -n "$missing" ] && [ "${STRICT:-}" = 1 ]; then
+	report_missing
+	exit 1
+fi
+
+status=0
+REDLOCK_TEST_WITHOUT=$missing "${GO:-go}" test "$@" || status=$?
+report_missing
+report_privileges
+exit $status
