@@ -37,9 +37,9 @@ func onEachRevision(t *testing.T, test func(setup)) {
 // newUser returns a user who may lock, and owns nothing.
 func (s setup) newUser() string {
 	role := "u" + strings.ToLower(rand.Text())
-	s.sql(strings.ReplaceAll(`CREATE USER somebody; GRANT USAGE ON SCHEMA @ TO somebody;
-		GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA @ TO somebody;
-		GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA @ TO somebody`, "somebody", role))
+	s.sql(strings.ReplaceAll(`CREATE USER ROLE_NAME; GRANT USAGE ON SCHEMA @ TO ROLE_NAME;
+		GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA @ TO ROLE_NAME;
+		GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA @ TO ROLE_NAME`, "ROLE_NAME", role))
 	return role
 }
 
@@ -59,7 +59,7 @@ func (s setup) wantRevision(want int) {
 // Faults: F112.
 func TestInitUpgradesUnderHoldersWaitersAndTransactions(t *testing.T) {
 	s := revision0Setup(t)
-	// A function that is made anew would be of no use to the other user.
+	// A function that is created again would be of no use to the other user.
 	s.sql("REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA @ FROM PUBLIC")
 	user := s.as(s.newUser())
 	s.sql("CREATE TABLE @.before AS SELECT oid, proacl, proowner FROM pg_proc WHERE pronamespace = '@'::regnamespace")
@@ -119,7 +119,7 @@ func TestInitSucceedsWhereOnlyTheUpgradeIsRefused(t *testing.T) {
 }
 
 // Faults: F112.
-func TestAlteredFunctionIsReportedAndMended(t *testing.T) {
+func TestAlteredFunctionIsReportedAndRepaired(t *testing.T) {
 	onEachRevision(t, func(s setup) {
 		user := s.as(s.newUser())
 		s.sql("CREATE OR REPLACE FUNCTION @.enter(_name bytea) RETURNS timestamptz LANGUAGE sql AS 'SELECT now()'")
