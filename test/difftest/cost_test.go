@@ -33,6 +33,7 @@ func crowd(first, last int, mode protocol.Mode, kinds ...protocol.Kind) (ops []p
 // member, which is the worst case.
 // Faults: B106.
 func TestACrowdCostsEachMemberLittleAtScale(t *testing.T) {
+	t.Parallel()
 	writers := 1000
 	if soak.On() {
 		writers = 5000

@@ -35,9 +35,10 @@ func plainMiniredis(t *testing.T) *miniredis.Miniredis {
 	return m
 }
 
-// Miniredis compiles a script anew for each run, in this process and one at a time. So this test
-// fills a processor, and an answer may wait behind those of all other cases.
+// Miniredis compiles a script anew for each run, in this process and one at a time. So an answer
+// may wait behind those of all other cases.
 func TestConformanceOnPlainMiniredis(t *testing.T) {
+	t.Parallel()
 	testaid.Long(t, "it repeats the conformance suite")
 	m := plainMiniredis(t)
 	backendtest.Run(t, backendtest.Harness{

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -78,13 +77,8 @@ func (c realCluster) asReleasedUser(t *testing.T) string {
 	return strings.Replace(c.URL(), "//", "//redlock:PASSWORD@", 1)
 }
 
-// oneSuite lets the runs of conforms take turns. Together they would fill the processors.
-var oneSuite sync.Mutex
-
 // conforms runs the conformance suite in a namespace.
 func (c realCluster) conforms(t *testing.T, url, namespace string, o redisnode.Options) {
-	oneSuite.Lock()
-	defer oneSuite.Unlock()
 	open := func(t *testing.T) backend.Backend {
 		slots, err := redisnode.OpenAll(url, &o)
 		if err != nil {

@@ -52,7 +52,7 @@ func TestMain(m *testing.M) {
 	if role := os.Getenv(roleEnv); role != "" {
 		os.Exit(childMain(role))
 	}
-	fixture.Main(m, 32)
+	fixture.Main(m, 40)
 }
 
 // scaled returns the long count of a test in the soak, and the short one otherwise.
