@@ -57,6 +57,7 @@ func TestRenewalsShareRequests(t *testing.T) {
 
 // Faults: F105.
 func TestALostLeaseDoesNotFailItsBatch(t *testing.T) {
+	t.Parallel()
 	for name, do := range map[string]func(backend.Lease, context.Context) error{"renewals": backend.Lease.Extend, "releases": backend.Lease.Release} {
 		t.Run(name, func(t *testing.T) {
 			s := parallelSetup(t)

@@ -11,8 +11,10 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/internal/testutil/soak"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/testkit/zkserver"
 )
 
 func (s *setup) harness() backendtest.Harness {
@@ -60,7 +62,7 @@ func (s *setup) harness() backendtest.Harness {
 	}
 }
 
-func TestConformance(t *testing.T) { backendtest.Run(t, newSetup(t).harness()) }
+func TestConformance(t *testing.T) { backendtest.Run(t, parallelSetup(t).harness()) }
 
 func TestSoakConformance(t *testing.T) {
 	soak.Only(t)
@@ -68,20 +70,26 @@ func TestSoakConformance(t *testing.T) {
 }
 
 // Faults: F84, B114.
-func TestMembersKilledAndFrozen(t *testing.T) {
+func TestMembersKilled(t *testing.T) {
+	contend(t, (*zkserver.Member).Kill, func(m *zkserver.Member) error { return m.Restart(t.Context()) })
+}
+
+// Faults: F84, B114.
+func TestMembersFrozen(t *testing.T) {
+	testaid.Long(t, "the ensemble finds a frozen member only by its timeouts")
+	contend(t, (*zkserver.Member).Freeze, (*zkserver.Member).Thaw)
+}
+
+// contend harms and repairs a follower, and then the leader, while clients contend for a name.
+func contend(t *testing.T, harm, repair func(*zkserver.Member) error) {
 	s := newSetup(t)
 	s.ctx = t.Context()
 	backendtest.Contend(t, s.harness(), func(progress func()) {
 		for _, pastLeader := range []int{1, 0} {
 			m := cluster.Members[(s.leader()+pastLeader)%3]
-			s.want(m.Freeze(), nil)
+			s.want(harm(m), nil)
 			progress()
-			s.want(m.Thaw(), nil)
-
-			m = cluster.Members[(s.leader()+pastLeader)%3]
-			s.want(m.Kill(), nil)
-			progress()
-			s.want(m.Restart(s.ctx), nil)
+			s.want(repair(m), nil)
 		}
 		s.leader()
 	})

@@ -6,10 +6,12 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/need"
 )
 
 // curatorClient is a JVM that runs testdata/Recipes.java.
@@ -30,7 +32,12 @@ func (s *setup) curator() curatorClient {
 		jars = append(jars, jar)
 	}
 	java := exec.CommandContext(s.ctx, "java", "-cp", strings.Join(jars, ":"), "-XX:-UsePerfData", "-XX:+UseSerialGC",
-		"-XX:TieredStopAtLevel=1", "testdata/Recipes.java", strings.Join(cluster.Addrs(), ","))
+		"-XX:TieredStopAtLevel=1", "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote", "-Djdk.net.hosts.file=/etc/hosts",
+		"testdata/Recipes.java", strings.Join(cluster.Addrs(), ","))
+	java.Env = slices.DeleteFunc(os.Environ(), func(variable string) bool {
+		name, _, _ := strings.Cut(variable, "=")
+		return strings.Contains(name, "JAVA") && strings.HasSuffix(name, "_OPTIONS") // the user's may contradict these
+	})
 	java.Stderr = os.Stderr
 	in, err := java.StdinPipe()
 	s.want(err, nil)
@@ -65,6 +72,7 @@ func (c curatorClient) unlock() { c.begin("unlock")() }
 
 // One JVM serves all recipes, because it takes seconds to start.
 func TestBesideCurator(t *testing.T) {
+	need.Installed(t, need.Curator)
 	s := parallelSetup(t)
 	c, theirs := s.client(), s.curator()
 	for _, mode := range []backend.Mode{backend.Exclusive, backend.Shared} {

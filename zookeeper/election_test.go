@@ -5,6 +5,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/zkserver"
 )
@@ -14,6 +15,7 @@ import (
 //
 // Faults: F115.
 func TestALeaseOutlastsAMemberThatDiesWhileItCatchesUp(t *testing.T) {
+	testaid.Long(t, "it starts seven JVMs")
 	s := newSetup(t)
 	servers, err := zkserver.Start(s.ctx, 3)
 	s.want(err, nil)

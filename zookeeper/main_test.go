@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"flag"
 	"io"
 	"log"
 	"log/slog"
@@ -18,6 +19,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 	"example.com/redlock/testkit/zkserver"
@@ -37,6 +39,14 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	// The tests mostly wait, so the number of cores is no measure.
+	if err := flag.Set("test.parallel", "8"); err != nil {
+		log.Fatal(err)
+	}
+	if need.Missing(need.ZooKeeper) {
+		goleak.VerifyTestMain(m)
+		return
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), 3*testTimeout)
 	var err error
 	cluster, err = zkserver.Config{Snapshot: wornSnapshot()}.Start(ctx, 3)
@@ -58,6 +68,7 @@ type setup struct {
 }
 
 func newSetup(t *testing.T) *setup {
+	need.Installed(t, need.ZooKeeper)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
 	t.Cleanup(cancel)
 	return &setup{t, ctx, "/" + rand.Text()}

@@ -8,6 +8,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/zkserver"
 )
@@ -36,6 +37,7 @@ func (s *setup) holdAll(c client, n int, request func(i int) backend.Request) []
 //
 // Faults: F101.
 func TestServerRestartsAfterTheDeathOfManyLeases(t *testing.T) {
+	testaid.Long(t, "it writes megabytes of paths, and starts two JVMs")
 	s := parallelSetup(t)
 	server := s.start(zkserver.Config{Settings: []string{"jute.maxbuffer.extrasize=1024"}})
 	s.base += strings.Repeat("b", longestBase-len(s.base))

@@ -13,6 +13,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/zkserver"
 )
@@ -30,6 +31,8 @@ client.stop()
 `
 
 func TestOneQueueWithKazoo(t *testing.T) {
+	need.Installed(t, need.Kazoo)
+	t.Parallel()
 	for name, mode := range map[string]backend.Mode{"writers": backend.Exclusive, "readers": backend.Shared} {
 		t.Run(name, func(t *testing.T) {
 			s := parallelSetup(t)
@@ -37,7 +40,7 @@ func TestOneQueueWithKazoo(t *testing.T) {
 			r.Mode, r.NoRenew = mode, true // a renewal would set a watch
 			first := s.hold(c, r)
 
-			python := exec.CommandContext(s.ctx, "/usr/bin/python3", "-c", kazooScript, strings.Join(cluster.Addrs(), ","), s.base+"/job")
+			python := exec.CommandContext(s.ctx, "/usr/bin/python3", "-I", "-c", kazooScript, strings.Join(cluster.Addrs(), ","), s.base+"/job")
 			python.Stderr = os.Stderr
 			in, err := python.StdinPipe()
 			s.want(err, nil)

@@ -66,6 +66,7 @@ func TestCloseLeavesAHeldLease(t *testing.T) {
 
 // Faults: B109.
 func TestLostReplyToCreate(t *testing.T) {
+	t.Parallel()
 	for name, goesOn := range map[string]bool{"the caller goes on": true, "the caller gives up": false} {
 		t.Run(name, func(t *testing.T) {
 			s := parallelSetup(t)
