@@ -100,6 +100,10 @@ func TestChangesOfRateAndThawsMakeNoStep(t *testing.T) {
 		clock.Rate(float64(changes % (highest + 1)))
 		clock.Freeze()
 		clock.Thaw()
+		if changes%16 == 0 {
+			// A reader waits while a change is under way, so changes without a pause starve the script.
+			time.Sleep(10 * time.Microsecond)
+		}
 		select {
 		case got := <-reply:
 			counts := strings.Fields(got)

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"os/exec"
 	"strconv"
+	"sync"
 	"syscall"
 
 	"example.com/redlock/testkit/internal/child"
@@ -26,6 +27,8 @@ type Server struct {
 	*child.Server
 	files cluster
 	args  []string
+	// backingUp admits one backup at a time, because the checkpoint of one removes WAL that another needs.
+	backingUp sync.Mutex
 }
 
 // URL returns the address of a database for a superuser. The database "postgres" always exists.
@@ -48,6 +51,8 @@ func (s *Server) Standby(ctx context.Context) (*Server, error) {
 }
 
 func (s *Server) backUp(ctx context.Context, options ...string) (*Server, error) {
+	s.backingUp.Lock()
+	defer s.backingUp.Unlock()
 	options = append(options, "-d", s.URL("postgres"), "--checkpoint=fast", "--no-sync", "--no-manifest")
 	return start(ctx, s.args, "pg_basebackup", options...)
 }
@@ -75,5 +80,5 @@ func start(ctx context.Context, args []string, program string, options ...string
 	if err != nil {
 		return nil, err
 	}
-	return &Server{s, c, args}, nil
+	return &Server{Server: s, files: c, args: args}, nil
 }
