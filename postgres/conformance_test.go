@@ -15,6 +15,7 @@ import (
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/driver"
 	"example.com/redlock/internal/testutil/soak"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/faultproxy"
 )
 
@@ -63,6 +64,7 @@ func (b withoutFsync) Doctor(ctx context.Context) ([]backend.Finding, error) {
 }
 
 func TestConformance(t *testing.T) {
+	t.Parallel()
 	backendtest.Run(t, newSetup(t).farHarness())
 }
 
@@ -72,22 +74,25 @@ func TestSoakConformance(t *testing.T) {
 }
 
 func TestConformanceThroughPgBouncer(t *testing.T) {
+	testaid.Long(t, "it waits out the leases of the whole suite a second time")
+	t.Parallel()
 	s := newSetup(t)
 	backendtest.Run(t, s.harness(s.bounced().url))
 }
 
 func TestContentionOutlastsRestartCrashAndFreeze(t *testing.T) {
-	s := newSetup(t)
+	t.Parallel()
+	s, own := newSetup(t).onOwn(server.Copy)
 	backendtest.Contend(t, s.harness(s.url), func(progress func()) {
-		s.must(server.Restart(t.Context()))
+		s.must(own.Restart(t.Context()))
 		progress()
-		s.must(errors.Join(server.Kill(), server.Restart(t.Context())))
+		s.must(errors.Join(own.Kill(), own.Restart(t.Context())))
 		progress()
 		s.options.TTL = 2 * time.Second
 		lease := s.take(s.open())
-		s.must(server.Freeze())
+		s.must(own.Freeze())
 		<-lease.Context().Done()
-		s.must(server.Thaw())
+		s.must(own.Thaw())
 		s.want(context.Cause(lease.Context()), redlock.ErrLost)
 	})
 }

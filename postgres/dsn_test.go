@@ -38,7 +38,6 @@ func TestKeywordsAndPrismasURLLeadToTheSameLocks(t *testing.T) {
 }
 
 func TestKeywordsAreReadAsLibpqReadsThem(t *testing.T) {
-	t.Setenv("PGPASSWORD", "")
 	for text, password := range map[string]string{
 		`password='a b, \'c=\\' host=db`: `a b, 'c=\`, `host=db password=a,b=@://`: "a,b=@://", `host=db password=a\ b TimeZone=UTC`: "a b",
 		`host=db password=YQ==`: "YQ==", `host=db password='' lock_timeout=1`: "", `host=db password=`: "",
@@ -101,7 +100,6 @@ func security(t *testing.T, text string) string {
 }
 
 func TestPrismasTLSIsNeverWeaker(t *testing.T) {
-	t.Setenv("HOME", t.TempDir())
 	ca := certs.New(t)
 	pem, err := os.ReadFile(ca.File)
 	file := filepath.Join(t.TempDir(), "a b&+.pem")

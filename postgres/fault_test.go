@@ -26,18 +26,21 @@ func TestLeaseOutlastsACrash(t *testing.T) {
 
 // Faults: B64.
 func TestNothingHangsOnAFrozenServer(t *testing.T) {
-	s := newSetup(t)
+	t.Parallel()
+	s, own := newSetup(t).onOwn(server.Copy)
+	s.options.ConnectWait = time.Hour
 	lk := s.open()
 	s.must(s.take(lk).Release(t.Context()))
-	s.must(server.Freeze())
-	defer func() { s.must(server.Thaw()) }()
-	begun := time.Now()
-	_, err := lk.Acquire(t.Context(), "job", &redlock.AcquireOptions{Wait: time.Millisecond})
-	s.want(err, redlock.ErrNoQuorum)
-	s.must(lk.Close(t.Context()))
-	if took := time.Since(begun); took > 10*time.Second {
-		t.Errorf("Acquire and Close took %v", took)
-	}
+	s.must(own.Freeze())
+	ended := make(chan error, 2)
+	go func() {
+		_, err := lk.Acquire(t.Context(), "job", &redlock.AcquireOptions{Wait: time.Millisecond})
+		ended <- err
+		ended <- lk.Close(t.Context())
+	}()
+	await.True(t, testTimeout, "Acquire and Close return", func() bool { return len(ended) == 2 })
+	s.want(<-ended, redlock.ErrNoQuorum)
+	s.must(<-ended)
 }
 
 // A cancel request can crash PgBouncer 1.18.
@@ -59,10 +62,10 @@ func TestRequestThatIsGivenUpIsNotCancelled(t *testing.T) {
 }
 
 func TestGrantThatNoSynchronousStandbyHasDoesNotCount(t *testing.T) {
+	t.Parallel()
 	s := newSetup(t).on(server.Copy)
 	c := s.caller()
-	s.sql("ALTER SYSTEM SET synchronous_standby_names = 'absent'")
-	s.sql("SELECT pg_reload_conf()")
+	s.loseStandby()
 	ended := make(chan error, 1)
 	go func() {
 		var err error
@@ -85,6 +88,7 @@ func TestTokensGrowAfterDeletedRowsAndAStepBack(t *testing.T) {
 }
 
 func TestTokensGrowAfterARestore(t *testing.T) {
+	t.Parallel()
 	s := newSetup(t)
 	token := s.cycle(0)
 	restored := s.on(server.Copy)

@@ -42,6 +42,7 @@ func (s setup) inspects(lk *redlock.Locker, err error) func() error {
 
 // Faults: F102.
 func TestTwoPrimariesInOneURLAreRefused(t *testing.T) {
+	t.Parallel()
 	s := newSetup(t)
 	user, _ := s.limited(20)
 	copied := s.on(server.Copy)
@@ -65,36 +66,41 @@ func TestTwoPrimariesInOneURLAreRefused(t *testing.T) {
 	s.separate("both take writes", inspect)
 }
 
-func TestSecondServerThatALaterLoginFindsEndsTheUseOfTheFirst(t *testing.T) {
+// The cases share the other server, because initdb takes a second.
+func TestServerOfAnotherSystem(t *testing.T) {
+	t.Parallel()
 	s := newSetup(t)
-	first, firstProxy := s.proxied()
-	second, secondProxy := s.on(func(ctx context.Context) (*pgserver.Server, error) {
+	other := s.on(func(ctx context.Context) (*pgserver.Server, error) {
 		return pgserver.Start(ctx, "--shared_buffers=1MB")
-	}).proxied()
+	})
+	t.Run("found by a later login, it ends the use of the first", func(t *testing.T) { laterLoginFinds(s.in(t), other.in(t)) })
+	t.Run("it is refused even if it takes no writes", func(t *testing.T) {
+		s, other := s.in(t), other.in(t)
+		other.sql("ALTER DATABASE postgres SET default_transaction_read_only = on")
+		s.separate("are independent servers", s.inspects(Open(t.Context(), other.and(s).url, &s.options)))
+	})
+}
+
+func laterLoginFinds(s, other setup) {
+	first, firstProxy := s.proxied()
+	second, secondProxy := other.proxied()
 	s.must(secondProxy.Refuse(true))
 	st, _ := s.at(first.and(second).url + "?connect_timeout=60").store()
 	holder := s.holders(st, 1)[0]
 	s.must(secondProxy.Refuse(false))
 	firstProxy.SetMode(faultproxy.ToServer, faultproxy.Hold) // so the next login asks both
-	_, err := st.route.pool.source(t.Context())
+	_, err := st.route.pool.source(s.Context())
 	s.want(err, errSeparate)
 	firstProxy.SetMode(faultproxy.ToServer, faultproxy.Pass)
-	_, err = holder.Renew(t.Context())
+	_, err = holder.Renew(s.Context())
 	s.want(err, errSeparate)
-}
-
-func TestHostOfAnotherSystemIsRefusedEvenIfItTakesNoWrites(t *testing.T) {
-	s := newSetup(t)
-	other := s.on(func(ctx context.Context) (*pgserver.Server, error) {
-		return pgserver.Start(ctx, "--default_transaction_read_only=on", "--shared_buffers=1MB")
-	})
-	s.separate("are independent servers", s.inspects(Open(t.Context(), other.and(s).url, &s.options)))
 }
 
 // Two ways to one server stand for a primary and the standby that takes its place.
 //
 // Faults: F110.
 func TestSilentHostCostsOneRenewal(t *testing.T) {
+	t.Parallel()
 	s := newSetup(t)
 	old, proxy := s.proxied()
 	next, nextProxy := s.proxied()

@@ -6,7 +6,9 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"flag"
 	"log"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -20,28 +22,79 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/pgserver"
 )
 
-// server is shared by all tests, which run one after the other.
-var server *pgserver.Server
+var (
+	// server is shared by all tests. Those that harm it, or look at all its sessions or locks, do not
+	// run in parallel.
+	server *pgserver.Server
+	// scratch has the server's unix socket, and stands in for the user's home.
+	scratch string
+)
 
 const testTimeout = time.Minute
 
 func TestMain(m *testing.M) {
-	var err error
-	// The store must not count on a server's defaults.
-	server, err = pgserver.Start(context.Background(), "--max_connections=200", "--shared_buffers=16MB",
-		"--default_transaction_isolation=repeatable read", "--synchronous_commit=off", "--bytea_output=escape",
-		"--timezone=Asia/Kathmandu", "--datestyle=German")
+	if err := run(m); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(m *testing.M) (err error) {
+	scratch, err = os.MkdirTemp("/tmp", "redlock-") // TMPDIR may be too long for a socket
 	if err != nil {
-		log.Fatal(err)
+		return err
 	}
-	m.Run()
-	if err := errors.Join(server.Stop(), goleak.Find()); err != nil {
-		log.Fatal(err)
+	defer os.RemoveAll(scratch)
+	// The parallel tests mostly wait, so the number of cores is no measure. The server may run as another user.
+	if err := errors.Join(flag.Set("test.parallel", "6"), os.Chmod(scratch, os.ModeSticky|0o777), forgetUserSettings()); err != nil {
+		return err
 	}
+	if need.Missing(need.Postgres) {
+		m.Run()
+		return goleak.Find()
+	}
+	// The store must not count on a server's defaults.
+	server, err = pgserver.Start(context.Background(), "--max_connections=400", "--shared_buffers=16MB",
+		"--default_transaction_isolation=repeatable read", "--synchronous_commit=off", "--bytea_output=escape",
+		"--timezone=Asia/Kathmandu", "--datestyle=German", "--unix_socket_directories="+scratch)
+	if err != nil {
+		return err
+	}
+	if err = dropTemplates(); err == nil {
+		m.Run()
+	}
+	return errors.Join(err, server.Stop(), goleak.Find())
+}
+
+// dropTemplates removes two thirds of the files that each copy of the server would have to read and write.
+func dropTemplates() error {
+	ctx := context.Background()
+	conn, err := pgx.Connect(ctx, server.URL("postgres"))
+	if err != nil {
+		return err
+	}
+	defer hangUp(conn)
+	for _, statement := range []string{"UPDATE pg_database SET datistemplate = false", "DROP DATABASE template0", "DROP DATABASE template1"} {
+		if _, err := conn.Exec(ctx, statement); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// forgetUserSettings hides the variables and files from which the drivers complete a URL.
+func forgetUserSettings() error {
+	err := os.Setenv("HOME", scratch)
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "PG") {
+			err = errors.Join(err, os.Unsetenv(name))
+		}
+	}
+	return err
 }
 
 // setup is a namespace at a URL.
@@ -51,9 +104,14 @@ type setup struct {
 	options redlock.Options
 }
 
+func setupAt(t *testing.T, url string) setup {
+	return setup{t, url, redlock.Options{Namespace: "a.B-" + rand.Text(), TTL: 10 * time.Minute}}
+}
+
 // blankSetup has no tables yet.
 func blankSetup(t *testing.T) setup {
-	return setup{t, server.URL("postgres"), redlock.Options{Namespace: "a.B-" + rand.Text(), TTL: 10 * time.Minute}}
+	need.Installed(t, need.Postgres)
+	return setupAt(t, server.URL("postgres"))
 }
 
 func newSetup(t *testing.T) setup {
@@ -77,13 +135,20 @@ func (s setup) as(login string) setup { return s.at(strings.Replace(s.url, "test
 
 // on is the setup on a server that start starts.
 func (s setup) on(start func(context.Context) (*pgserver.Server, error)) setup {
-	other, err := start(s.Context())
+	s, _ = s.onOwn(start)
+	return s
+}
+
+// onOwn is on for a test that harms the server.
+func (s setup) onOwn(start func(context.Context) (*pgserver.Server, error)) (setup, *pgserver.Server) {
+	own, err := start(s.Context())
 	s.must(err)
-	s.Cleanup(func() { s.must(other.Stop()) })
-	return s.at(other.URL("postgres"))
+	s.Cleanup(func() { s.must(own.Stop()) })
+	return s.at(own.URL("postgres")), own
 }
 
 func (s setup) bounced() setup {
+	need.Installed(s, need.PgBouncer)
 	url, stop, err := server.Bouncer(s.Context(), "postgres")
 	s.must(err)
 	s.Cleanup(func() { s.must(stop()) })
@@ -129,11 +194,23 @@ func (s setup) pool() *pgxpool.Pool {
 // sql runs statements, and returns how many rows the last has touched or found.
 func (s setup) sql(statements string) int {
 	s.Helper()
-	ctx := context.Background() // also for cleanups
-	conn, err := pgx.Connect(ctx, s.url+"?default_transaction_isolation=read%20committed&synchronous_commit=on")
-	s.must(err)
+	conn := s.connect()
 	defer hangUp(conn)
-	tag, err := conn.Exec(ctx, schemaOf(s.options.Namespace).expand(statements))
+	return s.exec(conn, statements)
+}
+
+// connect and exec do not use the test's context, so that they also serve cleanups.
+func (s setup) connect() *pgx.Conn {
+	s.Helper()
+	// Asking a server without TLS for it would cost a second connection.
+	conn, err := pgx.Connect(context.Background(), s.url+"?default_transaction_isolation=read%20committed&synchronous_commit=on&sslmode=allow")
+	s.must(err)
+	return conn
+}
+
+func (s setup) exec(conn *pgx.Conn, statements string) int {
+	s.Helper()
+	tag, err := conn.Exec(context.Background(), schemaOf(s.options.Namespace).expand(statements))
 	s.must(err)
 	return int(tag.RowsAffected())
 }
@@ -141,7 +218,9 @@ func (s setup) sql(statements string) int {
 // await waits until query finds a row.
 func (s setup) await(query string) {
 	s.Helper()
-	await.True(s, testTimeout, query, func() bool { return s.sql(query) > 0 })
+	conn := s.connect()
+	defer hangUp(conn)
+	await.True(s, testTimeout, query, func() bool { return s.exec(conn, query) > 0 })
 }
 
 // take takes the name "job".

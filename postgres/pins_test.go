@@ -3,9 +3,7 @@
 package postgres
 
 import (
-	"context"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
@@ -13,7 +11,6 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"example.com/redlock"
-	"example.com/redlock/testkit/pgserver"
 )
 
 // begin returns a transaction that stays open.
@@ -101,6 +98,7 @@ func TestWaiterIsToldWhoHasPinned(t *testing.T) {
 }
 
 func TestBreakNowEndsTheTransactionsOfItsNameAlone(t *testing.T) {
+	t.Parallel()
 	onEachRevision(t, func(s setup) {
 		other := s.pinned(s.takeNamed("other", redlock.Exclusive))
 		idle, busy := s.pinned(s.takeNamed("job", redlock.Shared)), s.pinned(s.takeNamed("job", redlock.Shared))
@@ -125,6 +123,7 @@ func TestBreakNowSparesASuccessor(t *testing.T) {
 }
 
 func TestBreakNowNamesTheSessionThatItMayNotEnd(t *testing.T) {
+	t.Parallel()
 	s := newSetup(t)
 	tx := s.pinnedAsBefore(s.take(s.open()))
 	err := s.as(s.newUser()).breakNow()
@@ -135,6 +134,7 @@ func TestBreakNowNamesTheSessionThatItMayNotEnd(t *testing.T) {
 }
 
 func TestBreakNowDoesNotGuessASession(t *testing.T) {
+	t.Parallel()
 	s := revision0Setup(t)
 	tx, other := s.pinnedAsBefore(s.take(s.open())), s.pinnedAsBefore(s.takeNamed("other", redlock.Exclusive))
 	err := s.breakNow()
@@ -147,6 +147,7 @@ func TestBreakNowDoesNotGuessASession(t *testing.T) {
 
 // Faults: F106.
 func TestServerEndsATransactionWhoseResultIsNotRead(t *testing.T) {
+	t.Parallel()
 	test := func(s setup, pin func(setup, *redlock.Lease) pgx.Tx) {
 		lease := s.take(s.open())
 		s.sql("UPDATE @.leases SET renewed = expires - interval '1 s'")
@@ -160,25 +161,16 @@ func TestServerEndsATransactionWhoseResultIsNotRead(t *testing.T) {
 
 // Faults: F106.
 func TestWaiterEndsAFrozenTransactionThatNoTimeoutEnds(t *testing.T) {
-	sockets, err := os.MkdirTemp("", "redlock-") // the server may run as another user
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(sockets) })
-	s := blankSetup(t).on(func(ctx context.Context) (*pgserver.Server, error) {
-		if err := os.Chmod(sockets, 0o777); err != nil {
-			return nil, err
-		}
-		return pgserver.Start(ctx, "--unix_socket_directories="+sockets)
-	})
-	s.initialize()
+	t.Parallel()
+	s := newSetup(t)
 	s.sql("CREATE TABLE @.work (n integer)")
 	stranger := s.newUser()
 	s.sql("GRANT pg_read_all_stats TO " + stranger) // it sees that the session is frozen, and may not end it
 	for _, statement := range []string{largeResult, "COPY @.work FROM STDIN"} {
 		lease := s.take(s.open())
-		s.freezeIn(s.at(s.url+"?host="+sockets).pinned(lease), statement)
-		s.await("SELECT FROM pg_stat_activity WHERE state = 'active' AND wait_event_type = 'Client'")
+		tx := s.at(s.url + "?host=" + scratch).pinned(lease) // TCP's timeout does not apply to a unix socket
+		s.freezeIn(tx, statement)
+		s.await(fmt.Sprint("SELECT FROM pg_stat_activity WHERE state = 'active' AND wait_event_type = 'Client' AND pid = ", tx.Conn().PgConn().PID()))
 		s.sql("UPDATE @.leases SET expires = now(), renewed = now()")
 		s.as(stranger).refused(redlock.ErrHeld)
 		s.cycle(lease.Token())

@@ -113,6 +113,7 @@ func TestRequestsShareAConnectionIfTheServerAllowsNoSecond(t *testing.T) {
 
 // Faults: F104.
 func TestFailedLoginsAreSpacedOut(t *testing.T) {
+	t.Parallel()
 	s, proxy := blankSetup(t).proxied()
 	st, _ := s.at(strings.TrimSuffix(s.url, "postgres") + "missing?sslmode=disable").store()
 	begun := time.Now()
@@ -145,6 +146,7 @@ func TestRequestThatWasGivenUpCountsUntilTheServerIsDoneWithIt(t *testing.T) {
 
 // Faults: F107.
 func TestClientsOneAfterAnotherDoNotPileUpBehindAStandby(t *testing.T) {
+	t.Parallel()
 	s := newSetup(t).on(server.Copy)
 	s.loseStandby()
 	const stuck = "SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
@@ -178,6 +180,7 @@ func TestClientsOneAfterAnotherDoNotPileUpBehindAStandby(t *testing.T) {
 
 // Faults: F109.
 func TestCancelledWaitIsNoticedWhereWarningsAreOff(t *testing.T) {
+	t.Parallel()
 	s := newSetup(t).on(server.Copy)
 	holder := s.at(s.url + "?client_min_messages=error").caller()
 	holder.try(true)

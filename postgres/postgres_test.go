@@ -90,7 +90,7 @@ func TestBadURLShowsNoPassword(t *testing.T) {
 		"postgres://u:secret@ADDR?sslmode=verify-full&sslrootcert=missing",
 		"postgres://127.0.0.1?password=secret&user=me@ADDR", "postgres://u:a@ADDR,secret@ADDR/db",
 	} {
-		_, err := Open(t.Context(), strings.ReplaceAll(form, "ADDR", server.Addr()), &redlock.Options{TLS: &tls.Config{}})
+		_, err := Open(t.Context(), strings.ReplaceAll(form, "ADDR", "db:5432"), &redlock.Options{TLS: &tls.Config{}})
 		if !errors.Is(err, redlock.ErrBadOption) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v", form, err)
 		}
@@ -98,13 +98,14 @@ func TestBadURLShowsNoPassword(t *testing.T) {
 }
 
 func TestSecondURLDoesNotSilentlyGoWithoutTLS(t *testing.T) {
-	s := blankSetup(t)
+	s := setupAt(t, "postgres://test@db/postgres")
 	_, err := Open(t.Context(), s.url+"?sslmode=require&listen="+s.url, nil)
 	s.want(err, redlock.ErrBadOption)
 	s.at(s.url + "?sslmode=require&listen=" + s.url + "%3Fsslmode%3Drequire").open()
 }
 
 func TestTLSAndPasswords(t *testing.T) {
+	t.Parallel()
 	s, ca := newSetup(t), certs.New(t)
 	s.options.TLS = &tls.Config{RootCAs: ca.Pool(t), VerifyConnection: func(state tls.ConnectionState) error {
 		return state.PeerCertificates[0].VerifyHostname(state.ServerName)
@@ -138,8 +139,8 @@ func TestAMisspeltSettingIsNoOutage(t *testing.T) {
 }
 
 func TestNothingRemainsOfAnAcquireThatNeverConnected(t *testing.T) {
-	s := blankSetup(t)
-	s.url, s.options.ConnectWait = "postgres://test@/postgres?host="+t.TempDir(), time.Millisecond
+	s := setupAt(t, "postgres://test@/postgres?host="+scratch+"/missing")
+	s.options.ConnectWait = time.Millisecond
 	if _, err := s.open().Acquire(t.Context(), "job", nil); !errors.Is(err, redlock.ErrNoQuorum) || redlock.MayBeHeld(err) {
 		t.Errorf("%v; may be held: %v", err, redlock.MayBeHeld(err))
 	}

@@ -135,6 +135,7 @@ func TestConnectionOfADatabaseThatFallsSilentIsGivenUp(t *testing.T) {
 }
 
 func TestLibPQIsRefusedWithASynchronousStandby(t *testing.T) {
+	t.Parallel()
 	s := newSetup(t).on(server.Copy)
 	s.loseStandby()
 	s.await("SELECT WHERE current_setting('synchronous_standby_names') <> ''")
@@ -150,7 +151,7 @@ func (wrapped) Driver() sqldriver.Driver {
 }
 
 func TestUnknownDriverIsRefused(t *testing.T) {
-	s, db := blankSetup(t), sql.OpenDB(wrapped{})
+	s, db := setupAt(t, ""), sql.OpenDB(wrapped{})
 	_, err := NewDB(db, nil)
 	s.want(err, redlock.ErrUnsupported)
 	s.must(db.Close())

@@ -24,6 +24,7 @@ func (s setup) insert(tx pgx.Tx) error {
 }
 
 func TestNoSuccessorComesBeforeTheCommit(t *testing.T) {
+	t.Parallel()
 	for how, end := range map[string]func(setup, *redlock.Lease){
 		"expiry":  func(s setup, _ *redlock.Lease) { s.sql("UPDATE @.leases SET expires = now()") },
 		"release": func(s setup, l *redlock.Lease) { s.must(l.Release(s.Context())) },
