@@ -96,13 +96,15 @@ func TestChangesOfRateAndThawsMakeNoStep(t *testing.T) {
 			return {tostring(went_back), tostring(changed)}`, "0"))
 	}()
 	changes := 0
-	for done := false; !done; changes++ {
-		clock.Rate(float64(changes % (highest + 1)))
-		clock.Freeze()
-		clock.Thaw()
-		if changes%16 == 0 {
-			// A reader waits while a change is under way, so changes without a pause starve the script.
-			time.Sleep(10 * time.Microsecond)
+	// A reader waits while a change is under way, so changes without a pause would starve the script.
+	pace := time.NewTicker(100 * time.Microsecond)
+	defer pace.Stop()
+	for done := false; !done; {
+		for range 16 {
+			clock.Rate(float64(changes % (highest + 1)))
+			clock.Freeze()
+			clock.Thaw()
+			changes++
 		}
 		select {
 		case got := <-reply:
@@ -111,7 +113,7 @@ func TestChangesOfRateAndThawsMakeNoStep(t *testing.T) {
 				t.Errorf("went back and forward so many times: %q", counts)
 			}
 			done = true
-		default:
+		case <-pace.C:
 		}
 	}
 	passed, trulyPassed := serverTime(t, c).Sub(from), time.Since(began)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -45,6 +46,7 @@ func onlyReplica(t *testing.T, c *redisserver.Cluster, master *redisserver.Serve
 }
 
 func TestALaggingReplicaSucceedsItsKilledMaster(t *testing.T) {
+	testaid.Long(t, "it waits for the timers of a failover")
 	t.Parallel()
 	ctx, c := startCluster(t, redisserver.ClusterOptions{Replicas: 1, NodeTimeout: time.Second})
 	old := c.Servers()[0]
