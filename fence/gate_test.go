@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"example.com/redlock/fence"
-	"example.com/redlock/fence/internal/gatemodel"
+	"example.com/redlock/internal/testutil/gatemodel"
 )
 
 func TestGate(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"example.com/redlock/fence"
-	"example.com/redlock/fence/internal/gatemodel"
+	"example.com/redlock/internal/testutil/gatemodel"
 )
 
 // The test binary is also the processes that die or count: roleEnv says which.

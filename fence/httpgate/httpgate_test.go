@@ -15,7 +15,7 @@ import (
 
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/httpgate"
-	"example.com/redlock/fence/internal/gatemodel"
+	"example.com/redlock/internal/testutil/gatemodel"
 )
 
 func named(name string) func(*http.Request) string {

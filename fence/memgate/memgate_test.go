@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 
 	"example.com/redlock/fence"
-	"example.com/redlock/fence/internal/gatemodel"
 	"example.com/redlock/fence/memgate"
+	"example.com/redlock/internal/testutil/gatemodel"
 )
 
 func get(g *memgate.Writer[int]) (n int, err error) {

@@ -18,9 +18,9 @@ import (
 
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/filegate"
-	"example.com/redlock/fence/internal/gatemodel"
 	"example.com/redlock/fence/redisgate"
 	"example.com/redlock/fence/sqlgate"
+	"example.com/redlock/internal/testutil/gatemodel"
 	"example.com/redlock/test/internal/fixture"
 )
 

@@ -21,8 +21,8 @@ import (
 
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/httpgate"
-	"example.com/redlock/fence/internal/gatemodel"
 	"example.com/redlock/fence/sqlgate"
+	"example.com/redlock/internal/testutil/gatemodel"
 	"example.com/redlock/testkit/await"
 )
 

@@ -10,18 +10,17 @@ import (
 // folder: imports point one way. Tests may import more. An entry that ends in
 // "/..." stands for everything below.
 var mayImport = map[string][]string{
-	"fence":                    {},
-	"fence/internal/turn":      {"fence"},
-	"fence/internal/gatemodel": {"fence"},
-	"fence/memgate":            {"fence", "fence/internal/turn"},
-	"fence/httpgate":           {"fence", "fence/internal/turn", "internal/shared/oneline"},
-	"fence/sqlgate":            {"fence"},
-	"fence/redisgate":          {"fence"},
-	"fence/filegate":           {"fence", "internal/shared/oneline"},
-	"backend":                  {"fence"},
-	"backend/backendtest":      {"backend", "fence"},
-	".":                        {"fence", "backend", "quorum", "redisnode", "internal/shared/..."},
-	"locktest":                 {".", "backend", "quorum", "memnode", "fence"},
+	"fence":               {},
+	"fence/internal/turn": {"fence"},
+	"fence/memgate":       {"fence", "fence/internal/turn"},
+	"fence/httpgate":      {"fence", "fence/internal/turn", "internal/shared/oneline"},
+	"fence/sqlgate":       {"fence"},
+	"fence/redisgate":     {"fence"},
+	"fence/filegate":      {"fence", "internal/shared/oneline"},
+	"backend":             {"fence"},
+	"backend/backendtest": {"backend", "fence"},
+	".":                   {"fence", "backend", "quorum", "redisnode", "internal/shared/..."},
+	"locktest":            {".", "backend", "quorum", "memnode", "fence"},
 
 	// Recipes stand on the public API, so they are the same on every store.
 	"elect":        {".", "backend", "fence", "internal/shared/oneline"},
@@ -52,10 +51,11 @@ var mayImport = map[string][]string{
 	"redisnode":                 redis("client", "guard"),
 	"memnode":                   redis("client", "nodemodel"),
 
-	"internal/testutil/memstore": {"backend", "driver", "fence"},
-	"internal/testutil/cliproc":  {"internal/testutil/testaid"},
-	"internal/testutil/...":      {},
-	"internal/tools/...":         {},
+	"internal/testutil/gatemodel": {"fence"},
+	"internal/testutil/memstore":  {"backend", "driver", "fence"},
+	"internal/testutil/cliproc":   {"internal/testutil/testaid"},
+	"internal/testutil/...":       {},
+	"internal/tools/...":          {},
 
 	// Modules of their own stand on what is public.
 	"testkit/...":     append([]string{"testkit/..."}, public...),
