@@ -82,8 +82,9 @@ test-race: all-deps compiled-race ## all suites of test/README.md but compat, in
 	$(GO) test -race -timeout 12m $(SUITE) -p 1 $(HEAVY)
 	@$(GO) test -race -timeout 12m $(SUITE) -p 3 $(LIGHT)
 
+# Never from the cache: Go cannot see that these tests build the code of today.
 test-compat: deps ## the programs, scripts, data and commands of the released commits against today's code
-	$(GO) test -vet=off -timeout 10m $(COMPAT)
+	$(GO) test -count=1 -vet=off -timeout 10m $(COMPAT)
 
 # With the race detector these packages get one thread: internal/testutil/testaid/bubbles.go says why.
 test-threads: ## the packages that use testing/synctest, on all threads and without the race detector
