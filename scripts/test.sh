@@ -1,6 +1,6 @@
 #!/bin/sh
-# Is make test: installs the servers that are missing, runs the tests that can run, and ends with
-# a list of those that could not.
+# Does the work of make test. It installs the servers that are missing, runs the tests that can
+# run, and ends with a list of those that could not.
 #
 # Usage:    scripts/test.sh ARGUMENT...     the flags and packages for go test
 #           With STRICT=1 a missing server or tool is a failure.

@@ -89,7 +89,7 @@ func TestDifferentialRealServer(t *testing.T) {
 }
 
 // TestDifferentialNewestServers compares the servers that
-// scripts/install-servers.sh has installed. `make test` says which are left out.
+// scripts/install-servers.sh has installed. `make test-race` says which are left out.
 func TestDifferentialNewestServers(t *testing.T) {
 	testaid.Long(t, "it repeats the comparison on other versions")
 	t.Parallel()

@@ -22,7 +22,7 @@ import (
 // has other numbers of nodes. It does not run in parallel: its crowd would starve the other tests.
 func TestConformance(t *testing.T) { backendtest.Run(t, start(t, 3).farHarness(t)) }
 
-// TestConformanceOnTheNewestServers has the newest Redis and Valkey. `make test` installs them
+// TestConformanceOnTheNewestServers has the newest Redis and Valkey. `make test-race` installs them
 // where it can, and says if not.
 func TestConformanceOnTheNewestServers(t *testing.T) {
 	testaid.Long(t, "it repeats the conformance suite")

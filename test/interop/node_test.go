@@ -16,8 +16,6 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"example.com/redlock/internal/testutil/need"
 )
 
 // packages is the folder with the npm packages at the versions in
@@ -32,7 +30,7 @@ const installWithin = 2 * time.Minute
 func installPackages() (string, error) {
 	for _, tool := range []string{"node", "npm"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			return "", fmt.Errorf("%s is not on PATH (`make test` installs nodejs and npm): %w", tool, err)
+			return "", fmt.Errorf("%s is not on PATH (`make test-race` installs nodejs and npm): %w", tool, err)
 		}
 	}
 	dir, err := os.MkdirTemp("", "redlock-interop-")
@@ -226,7 +224,6 @@ func openNode(t *testing.T, addrs []string) client {
 
 func openNodeIn(t *testing.T, process func() (*nodeProcess, error), addrs []string) *nodeClient {
 	t.Helper()
-	need.Installed(t, need.Node, need.NPM)
 	p, err := process()
 	if err != nil {
 		t.Fatal(err)
@@ -283,7 +280,7 @@ func (h *nodeLock) release() (instant, error) {
 
 func TestMissingNodeIsAFailureThatSaysWhatToDo(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
-	if _, err := installPackages(); err == nil || !strings.Contains(err.Error(), "`make test` installs nodejs and npm") {
+	if _, err := installPackages(); err == nil || !strings.Contains(err.Error(), "`make test-race` installs nodejs and npm") {
 		t.Errorf("without node: %v", err)
 	}
 }

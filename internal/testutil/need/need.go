@@ -26,9 +26,7 @@ const (
 	Kazoo     Package = "python3-kazoo"
 	Curator   Package = "libcurator-recipes-java"
 	CCompiler Package = "gcc" // for testkit/clockshim
-	Node      Package = "nodejs"
 	Python    Package = "python3"
-	NPM       Package = "npm"
 )
 
 // Missing reports whether the tests that need p are to be left out. It is for a TestMain that starts
