@@ -11,8 +11,8 @@ PACKAGES = $(addsuffix /...,$(MODULES))
 # paths returns the import paths of folders.
 paths = $(addprefix $(firstword $(MODULES))/,$(1))
 
-# Each of these runs dozens of servers and processes. With the race detector they fill two
-# processors, so make test-race and make flaky run them alone.
+# Each of these runs dozens of servers and processes. Beside other packages or the compiler
+# they make leases of a few seconds expire, so they run alone.
 HEAVY = $(call paths,cmd/redlock test/integration)
 
 # What takes longest begins first, or one processor would wait for it at the end.
@@ -76,11 +76,11 @@ quick: ## the tests that need no server, without the race detector and the simul
 	$(GO) test -short -parallel 8 -skip '^Test(Sim|Shell|Newcomers)$$' $$($(GO) list ./... | grep -v /internal/tools/install)
 
 test: ## the library and the command on real servers of all four stores, which it installs if it can; STRICT=1 fails if it cannot
-	@GO='$(GO)' sh scripts/test.sh -short -timeout 10m -p 4 $(SUITE) $(HEAVY) $(filter-out $(EXTRA),$(LIGHT))
+	@GO='$(GO)' sh scripts/test.sh '$(HEAVY)' '$(filter-out $(EXTRA),$(LIGHT))' -short -timeout 10m $(SUITE)
 
 test-race: all-deps compiled-race ## all suites of test/README.md but compat, in their long forms, with the race detector
 	$(GO) test -race -timeout 12m $(SUITE) -p 1 $(HEAVY)
-	@$(GO) test -race -timeout 12m $(SUITE) -p 3 $(LIGHT)
+	@$(GO) test -race -timeout 12m $(SUITE) $(LIGHT)
 
 # Never from the cache: Go cannot see that these tests build the code of today.
 test-compat: deps ## the programs, scripts, data and commands of the released commits against today's code

@@ -2,12 +2,15 @@
 # Does the work of make test. It installs the servers that are missing, runs the tests that can
 # run, and ends with a list of those that could not.
 #
-# Usage:    scripts/test.sh ARGUMENT...     the flags and packages for go test
+# Usage:    scripts/test.sh HEAVY LIGHT [flags of go test]
+#           HEAVY lists the packages that run one at a time, and LIGHT those that run side by side.
 #           With STRICT=1 a missing server or tool is a failure.
 # Changes:  installs packages, if it can: see install-deps.sh.
 # Exit:     that of go test. With STRICT=1 it is 1 if a package is missing, and no test is run.
 set -eu
 
+heavy=${1:?the heavy packages} light=${2:?the light packages}
+shift 2
 scripts=$(cd "$(dirname "$0")" && pwd)
 
 # tests_of says which tests need a package.
@@ -58,8 +61,15 @@ if [ -n "$missing" ] && [ "${STRICT:-}" = 1 ]; then
 	exit 1
 fi
 
+# The tests begin when all is compiled, so that the compiler does not starve them. An error is
+# left for go test to report. Unquoted: they are lists of words.
+echo "test: compiling"
+GOGC=400 "${GO:-go}" list -export -test $heavy $light >/dev/null 2>&1 || true
+
+export REDLOCK_TEST_WITHOUT="$missing"
 status=0
-REDLOCK_TEST_WITHOUT=$missing "${GO:-go}" test "$@" || status=$?
+"${GO:-go}" test "$@" -p 1 $heavy || status=$?
+"${GO:-go}" test "$@" $light || status=$?
 report_missing
 report_privileges
 exit $status

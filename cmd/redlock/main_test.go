@@ -47,8 +47,9 @@ func TestMain(m *testing.M) {
 }
 
 // atOnce is how many tests run at a time, unless -parallel says otherwise. Most of them wait for a
-// lease or a quarantine to end, so many fit on two processors.
-const atOnce = "16"
+// lease or a quarantine to end, so several fit on two processors. The race detector makes each
+// process several times as costly, so race_test.go lowers the number.
+var atOnce = "12"
 
 // withServers runs the tests with the binary and the shared servers.
 type withServers struct{ m *testing.M }

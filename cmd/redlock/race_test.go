@@ -2,4 +2,7 @@
 
 package main
 
-func init() { buildFlags = append(buildFlags, "-race") }
+func init() {
+	buildFlags = append(buildFlags, "-race")
+	atOnce = "5"
+}

@@ -57,7 +57,7 @@ func TestAUserWithoutSudoIsToldOneLine(t *testing.T) {
 }
 
 // withoutCompiler is a machine that lacks one package and cannot install it. Its go test prints
-// what it is told to leave out, and exits with its first argument.
+// what it is told to leave out, and exits with its first flag.
 var withoutCompiler = map[string]string{
 	"id": "echo 1000", "cc": "exit 1", "sudo": "exit 1", "apt-get": "exit 1",
 	"go": `echo "tested without $REDLOCK_TEST_WITHOUT"; exit "$2"`,
@@ -65,7 +65,7 @@ var withoutCompiler = map[string]string{
 
 func TestMakeTestRunsWhatItCanAndListsTheRest(t *testing.T) {
 	for _, status := range []int{0, 3} {
-		out, code := runShell(t, fmt.Sprintf(`STRICT= sh "%s" %d`, copyOf(t, "test.sh"), status), withoutCompiler)
+		out, code := runShell(t, fmt.Sprintf(`STRICT= sh "%s" heavy light %d`, copyOf(t, "test.sh"), status), withoutCompiler)
 		_, rest, _ := strings.Cut(out, "tested without ")
 		without, report, _ := strings.Cut(rest, "\n")
 		listed := strings.Contains(report, "LEFT OUT") && strings.Contains(report, "  gcc: the tests of ")
@@ -76,7 +76,7 @@ func TestMakeTestRunsWhatItCanAndListsTheRest(t *testing.T) {
 }
 
 func TestStrictMakeTestFailsIfSomethingIsLeftOut(t *testing.T) {
-	out, code := runShell(t, `STRICT=1 sh "`+copyOf(t, "test.sh")+`" 0`, withoutCompiler)
+	out, code := runShell(t, `STRICT=1 sh "`+copyOf(t, "test.sh")+`" heavy light 0`, withoutCompiler)
 	if code != 1 || !strings.Contains(out, "LEFT OUT") {
 		t.Errorf("exit %d:\n%s", code, out)
 	}
