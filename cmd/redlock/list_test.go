@@ -34,7 +34,7 @@ func wantRows(t *testing.T, r result, patterns ...string) {
 
 const (
 	header    = "NAME OWNER TOKEN SINCE REMAINING NODES NOTE"
-	remaining = `[\d.]+s `
+	remaining = `[123]\d(?:\.\d+)?s `
 	since     = `\d{16} \d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\S+ `
 )
 
@@ -78,7 +78,7 @@ func TestList(t *testing.T) {
 	wantRows(t, runEnv(t, env, "list", `b\*`), header, `b\* me .*`, ``, `These have no TTL.*`, `redlock break .*`)
 	at := func(i int) string { return regexp.QuoteMeta(strings.TrimPrefix(urls[i], "redis://")) + "/0" }
 	wantRows(t, runEnv(t, env, "list", "-v", "[ac]"), header, `a me .* 3/3 -`, `c me .* 1/3 partial`,
-		``, `a:`, at(0)+` has it, held by "me", expires in [\d.]+s`, at(1)+` has it, held by "me", .*`, at(2)+` has it, held by "me", .*`,
+		``, `a:`, at(0)+` has it, held by "me", expires in [123]\d(?:\.\d+)?s`, at(1)+` has it, held by "me", .*`, at(2)+` has it, held by "me", .*`,
 		``, `c:`, at(0)+` free`, at(1)+` free`, at(2)+` has it, held by "me", .*`)
 	wantRows(t, runEnv(t, env, "list", "-v", "d"), header, `d .*`,
 		``, `d:`, at(0)+` free`, at(1)+` free`, at(2)+` has it, held by a client of another kind, without a TTL`, ``, `These .*`, `d: .*`)

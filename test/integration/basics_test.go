@@ -49,7 +49,7 @@ func TestTokensOnlyGrow(t *testing.T) {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
 			rs := start(t, n)
-			clients := []*redlock.Locker{rs.open(nil), rs.open(nil), rs.open(nil)}
+			clients := []*redlock.Locker{rs.open(longLeases), rs.open(longLeases), rs.open(longLeases)}
 			spare := n - (n/2 + 1) // nodes that may be away
 			var last fence.Token
 			for round := range 3 * n {

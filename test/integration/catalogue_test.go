@@ -168,7 +168,7 @@ func TestARefusedWriteIsNoGrant(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
 			rs := start(t, 3)
-			lk := rs.open(&redlock.Options{ConnectWait: 300 * time.Millisecond})
+			lk := rs.open(&redlock.Options{TTL: longTTL, ConnectWait: 300 * time.Millisecond})
 			warmUp(t, lk)
 			spoil(rs, 0)
 			warmUp(t, lk)
@@ -342,7 +342,7 @@ func TestDataOfOthersUnderOurKeys(t *testing.T) {
 func TestABadCounterGivesNoToken(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 1)
-	lk := rs.open(&redlock.Options{ConnectWait: 100 * time.Millisecond})
+	lk := rs.open(&redlock.Options{TTL: longTTL, ConnectWait: 100 * time.Millisecond})
 	warmUp(t, lk)
 	const last = 1<<53 - 1
 	for _, bad := range []float64{math.Inf(-1), -1, 1.5, last, last + 1, 1e20, math.Inf(1)} {

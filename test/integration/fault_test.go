@@ -284,7 +284,7 @@ func TestAHeldBackAcquireIsUndone(t *testing.T) {
 func TestFreeNamesLeaveNothingAtScale(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 1)
-	lk := rs.open(nil)
+	lk := rs.open(longLeases)
 	rs.outrunClocks()
 	first := mustAcquire(t, lk, "name 0", nil)
 	release(t, first)

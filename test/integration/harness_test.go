@@ -48,6 +48,9 @@ const (
 
 var quiet = slog.New(slog.DiscardHandler)
 
+// longLeases are the options of a client whose leases do not expire while a test waits for their release.
+var longLeases = &redlock.Options{TTL: longTTL}
+
 func TestMain(m *testing.M) {
 	if role := os.Getenv(roleEnv); role != "" {
 		os.Exit(childMain(role))
@@ -255,7 +258,8 @@ func (rs *redisServers) leases(i int) []string {
 	return keys
 }
 
-// awaitNoLeases waits until the given nodes store no lease.
+// awaitNoLeases waits until the given nodes store no lease. That proves a release only for a lease with
+// longTTL. A shorter lease may have expired, which shows only that it is no longer renewed.
 func (rs *redisServers) awaitNoLeases(which ...int) {
 	rs.T.Helper()
 	for _, i := range which {

@@ -106,7 +106,7 @@ func TestRightsToMergeAreTakenAway(t *testing.T) {
 func TestReplicaForAMoment(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 2)
-	lk := open(t, rs.URLs()[:1], nil)
+	lk := open(t, rs.URLs()[:1], longLeases)
 	warmUp(t, lk)
 	rs.Freeze(1) // it sends no data, so the guard stays
 	defer rs.Thaw(1)

@@ -104,7 +104,7 @@ func TestLeasesAreKeptWithoutMemory(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
 	lk := rs.open(&redlock.Options{ConnectWait: 300 * time.Millisecond})
-	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: 5 * time.Second})
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
 	limit := func(bytes string) {
 		for _, i := range rs.All() {
 			rs.Text(i, "CONFIG", "SET", "maxmemory", bytes)

@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -310,6 +311,7 @@ func TestAnotherConfigurationIsRefused(t *testing.T) {
 			}
 			rs := shared.sharedWith(t)
 			rs.Inject(fault.Flush, rs.All()...)
+			tt.first.TTL, tt.second.TTL = longTTL, min(longTTL, cmp.Or(tt.second.MaxTTL, longTTL))
 			a := open(t, rs.URLs()[:3], &tt.first)
 			warmUp(t, a)
 			var urls []string

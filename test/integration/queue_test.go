@@ -198,7 +198,7 @@ func costOfGrants(t *testing.T, callers int) cost {
 func TestAKilledProcessAtTheHead(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 5)
-	lk := rs.open(nil)
+	lk := rs.open(longLeases)
 	first := mustAcquire(t, lk, "x", nil)
 	crowd, _ := rs.spawn(roleCrowd, waitersEnv+"=50")
 	rs.awaitQueued(50, rs.All()...)
@@ -215,7 +215,7 @@ func TestAKilledProcessAtTheHead(t *testing.T) {
 func TestAStoppedProcessAtTheHead(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 5)
-	lk := rs.open(nil)
+	lk := rs.open(longLeases)
 	first := mustAcquire(t, lk, "x", nil)
 	crowd, out := rs.spawn(roleCrowd, waitersEnv+"=50")
 	rs.awaitQueued(50, rs.All()...)
@@ -325,7 +325,7 @@ func TestAWaiterOnAMinority(t *testing.T) {
 			for _, s := range rs.Servers {
 				direct = append(direct, s.URL())
 			}
-			options := &redlock.Options{Cluster: "minority"}
+			options := &redlock.Options{TTL: longTTL, Cluster: "minority"}
 			cut, lk := rs.open(options), open(t, direct, options)
 			first := mustAcquire(t, lk, "x", nil)
 			ctx, cancel := context.WithCancel(t.Context())
@@ -407,7 +407,7 @@ func TestSubscriptionsCutAtEachTurn(t *testing.T) {
 	t.Parallel()
 	const callers = 12
 	rs := start(t, 5)
-	clients := []*redlock.Locker{rs.open(nil), rs.open(nil)}
+	clients := []*redlock.Locker{rs.open(longLeases), rs.open(longLeases)}
 	first := mustAcquire(t, clients[0], "x", nil)
 	q := &queue{rs: rs, hold: 10 * time.Millisecond}
 	for i := range callers {

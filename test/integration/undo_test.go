@@ -321,7 +321,7 @@ func TestReleaseWithoutAQuorum(t *testing.T) {
 func TestABodyNeverRunsWithoutTheLease(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
-	a, b := rs.open(nil), rs.open(nil)
+	a, b := rs.open(longLeases), rs.open(longLeases)
 	warmUp(t, b)
 	for round := range 20 {
 		l := mustAcquire(t, a, "x", nil)

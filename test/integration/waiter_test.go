@@ -92,7 +92,7 @@ func TestAWaitInTheQueueIsBounded(t *testing.T) {
 	t.Parallel()
 	const bound = time.Second
 	rs := start(t, 3)
-	lk := rs.open(nil)
+	lk := rs.open(longLeases)
 	held := mustAcquire(t, lk, "x", nil)
 	w := enqueue(t, lk, "x", redlock.AcquireOptions{Wait: bound})
 	select {
