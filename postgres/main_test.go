@@ -23,6 +23,7 @@ import (
 	"example.com/redlock/driver"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/pgserver"
 )
@@ -88,13 +89,8 @@ func dropTemplates() error {
 
 // forgetUserSettings hides the variables and files from which the drivers complete a URL.
 func forgetUserSettings() error {
-	err := os.Setenv("HOME", scratch)
-	for _, variable := range os.Environ() {
-		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "PG") {
-			err = errors.Join(err, os.Unsetenv(name))
-		}
-	}
-	return err
+	testaid.IgnoreStoreSettings()
+	return os.Setenv("HOME", scratch)
 }
 
 // setup is a namespace at a URL.

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"go.uber.org/goleak"
 	"golang.org/x/sys/unix"
@@ -30,8 +31,8 @@ import (
 // Linux: the states of processes are read from /proc.
 var (
 	binary string
-	// buildFlags also hide /etc/redlock.yaml, which could lead a test to servers that are in use.
-	buildFlags = []string{"-ldflags=-w -X main.systemConfig=/nonexistent/redlock.yaml"}
+	// buildFlags are for go build. race_test.go sets them.
+	buildFlags []string
 )
 
 // helperEnv makes the test binary one of the commands that redlock runs in the
@@ -43,6 +44,7 @@ func TestMain(m *testing.M) {
 		runHelper(helper)
 		return
 	}
+	testaid.IgnoreStoreSettings()
 	goleak.VerifyTestMain(withServers{m})
 }
 

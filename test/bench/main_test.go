@@ -27,12 +27,6 @@ func TestMain(m *testing.M) {
 	if err := os.Setenv("GORACE", os.Getenv("GORACE")+" atexit_sleep_ms=0"); err != nil {
 		panic(err)
 	}
-	// pgx would add the user's settings to those of the test's URL.
-	for _, setting := range os.Environ() {
-		if name, _, _ := strings.Cut(setting, "="); strings.HasPrefix(name, "PG") {
-			os.Unsetenv(name)
-		}
-	}
 	fixture.Main(m, 4)
 }
 

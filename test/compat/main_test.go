@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // root is the repository, seen from this package.
@@ -38,6 +39,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	defer os.RemoveAll(workDir)
+	testaid.IgnoreStoreSettings()
 	m.Run()
 }
 

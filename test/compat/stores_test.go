@@ -147,7 +147,7 @@ func do(t *testing.T, server *redisserver.Server, command ...string) any {
 // connectSQL returns a connection to PostgreSQL for the time of the test.
 func (s servers) connectSQL(t *testing.T) *pgx.Conn {
 	t.Helper()
-	conn, err := pgx.Connect(t.Context(), s.url+"?sslmode=disable&target_session_attrs=any")
+	conn, err := pgx.Connect(t.Context(), s.url)
 	fixture.Must(t, err)
 	t.Cleanup(func() { conn.Close(t.Context()) })
 	return conn

@@ -6,9 +6,12 @@ import (
 	"slices"
 )
 
+// linkFlags hide /etc/redlock.yaml from today's command, because it could lead a test to servers that are in use.
+const linkFlags = "-ldflags=-w -X main.systemConfig=/nonexistent/redlock.yaml"
+
 // Build compiles the command whose source is in dir to path. flags are for go build.
 func Build(dir, path string, flags ...string) error {
-	cmd := exec.Command("go", slices.Concat([]string{"build", "-ldflags=-w", "-buildvcs=false", "-o", path}, flags)...)
+	cmd := exec.Command("go", slices.Concat([]string{"build", linkFlags, "-buildvcs=false", "-o", path}, flags)...)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build %s: %w\n%s", dir, err, out)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,11 +23,15 @@ type Client struct {
 // With returns the same command with more settings, which override those that it has.
 func (c Client) With(env ...string) Client { return Client{c.Path, slices.Concat(c.Env, env)} }
 
-// Start starts the command in an empty directory.
+// Start starts the command in a directory of its own.
 func (c Client) Start(t *testing.T, args ...string) *Process {
 	t.Helper()
 	cmd := exec.Command(c.Path, args...)
 	cmd.Dir = t.TempDir()
+	// Without this file a released command would read /etc/redlock.yaml.
+	if err := os.WriteFile(filepath.Join(cmd.Dir, "redlock.yaml"), []byte("{}\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "HOME=/", ExitAtOnce}, c.Env...)
 	return Start(t, cmd, nil)
 }
