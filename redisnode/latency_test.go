@@ -61,6 +61,7 @@ func failingCall(t *testing.T, n *Node, limit time.Duration) time.Duration {
 	return time.Since(began)
 }
 
+// Faults: B59.
 func TestABadServerDelaysNoCallBeyondItsDeadline(t *testing.T) {
 	const limit = 100 * time.Millisecond
 	for name, server := range badServers {

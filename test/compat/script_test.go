@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"strings"
@@ -13,10 +14,22 @@ import (
 	"example.com/redlock/testkit/certs"
 )
 
+// boundedCommand returns a command that is interrupted if it hangs, so that it can stop its servers
+// and the test can show its output.
+func boundedCommand(t *testing.T, path string, args ...string) *exec.Cmd {
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	t.Cleanup(cancel)
+	cmd := exec.CommandContext(ctx, path, args...)
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	// A process that it has left behind must not keep the test waiting for its output.
+	cmd.WaitDelay = patience
+	return cmd
+}
+
 // runProgram runs a recorded program, which prints "ok" if all its checks have passed.
 func runProgram(t *testing.T, program cliproc.Client, args ...string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), program.Path, args...)
+	cmd := boundedCommand(t, program.Path, args...)
 	cmd.Env = append([]string{"TMPDIR=" + t.TempDir()}, program.Env...)
 	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "ok\n" {
 		t.Errorf("%v\n%s", err, out)
@@ -26,10 +39,8 @@ func runProgram(t *testing.T, program cliproc.Client, args ...string) {
 // runScript runs a recorded shell script, which must succeed, with a command as its first argument.
 func runScript(t *testing.T, script string, env []string, command cliproc.Client, args ...string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "sh", append([]string{script, command.Path}, args...)...)
+	cmd := boundedCommand(t, "sh", append([]string{script, command.Path}, args...)...)
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir()}, env...)
-	// A process that the script has left behind must not keep the test waiting for its output.
-	cmd.WaitDelay = patience
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

@@ -123,8 +123,7 @@ func TestCutConnectionMayHaveRun(t *testing.T) {
 	}
 }
 
-// Faults: B59.
-func TestDeadServerHoldsNobodyUp(t *testing.T) {
+func TestCallsToADeadServerFailAndRecover(t *testing.T) {
 	f := setUp(t)
 	callAll := func(wait time.Duration) {
 		var callers sync.WaitGroup
@@ -244,7 +243,7 @@ func TestAnAddressThatMoves(t *testing.T) {
 	proxy.Retarget(second.server.Addr())
 	f.do("CLIENT", "KILL", "TYPE", "normal")
 	wantRecovery(f)
-	if err := l.wantEnd(t, patience); !strings.Contains(err.Error(), "another server now") {
+	if err := l.wantEnd(t); !strings.Contains(err.Error(), "another server now") {
 		t.Error(err)
 	}
 }

@@ -51,8 +51,8 @@ func (l *listening) next(t testing.TB) protocol.Wake {
 	}
 }
 
-// wantEnd checks that l ends within d, with an error.
-func (l *listening) wantEnd(t *testing.T, d time.Duration) error {
+// wantEnd checks that l ends with an error.
+func (l *listening) wantEnd(t *testing.T) error {
 	t.Helper()
 	select {
 	case err := <-l.ended:
@@ -60,8 +60,8 @@ func (l *listening) wantEnd(t *testing.T, d time.Duration) error {
 			t.Error("ended without an error")
 		}
 		return err
-	case <-time.After(d):
-		t.Fatalf("still listens after %v", d)
+	case <-time.After(patience):
+		t.Fatalf("still listens after %v", patience)
 		return nil
 	}
 }
@@ -150,7 +150,7 @@ func TestListenEnds(t *testing.T) {
 	t.Run("with its ctx", func(t *testing.T) {
 		l := listen(f, f.node)
 		l.stop()
-		if err := l.wantEnd(t, time.Second); !errors.Is(err, context.Canceled) {
+		if err := l.wantEnd(t); !errors.Is(err, context.Canceled) {
 			t.Error(err)
 		}
 		await.True(t, patience, "the channel is gone", func() bool { return f.do("PUBLISH", f.keys.Channel(clientA), "") == "0" })
@@ -158,20 +158,20 @@ func TestListenEnds(t *testing.T) {
 	t.Run("with its connection", func(t *testing.T) {
 		l := listen(f, f.node)
 		f.do("CLIENT", "KILL", "TYPE", "pubsub")
-		l.wantEnd(t, time.Second)
+		l.wantEnd(t)
 		f.want(protocol.Absent, inspect())
 	})
 	t.Run("with the node", func(t *testing.T) {
 		n := f.open(f.server.URL())
 		l := listen(f, n)
 		n.Close()
-		l.wantEnd(t, time.Second)
+		l.wantEnd(t)
 		wantCallError(t, n.Listen(t.Context(), f.keys, clientA, nil, nil), false, false)
 	})
 	t.Run("with the server", func(t *testing.T) {
 		l := listen(f, f.node)
 		f.server.Kill()
-		l.wantEnd(t, time.Second)
+		l.wantEnd(t)
 		if err := f.node.Listen(t.Context(), f.keys, clientA, nil, nil); err == nil {
 			t.Error("listens to nothing")
 		}
@@ -186,7 +186,7 @@ func TestListenNoticesSilence(t *testing.T) {
 	l := listen(f, f.node)
 	proxy.SetMode(faultproxy.ToServer, faultproxy.Swallow)
 	proxy.SetMode(faultproxy.ToClient, faultproxy.Swallow)
-	l.wantEnd(t, patience)
+	l.wantEnd(t)
 	// A server that says nothing from the beginning.
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()

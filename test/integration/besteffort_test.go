@@ -36,9 +36,8 @@ func plainMiniredis(t *testing.T) *miniredis.Miniredis {
 }
 
 // Miniredis compiles a script anew for each run, in this process and one at a time. So an answer
-// may wait behind those of all other cases.
+// may wait behind those of all other cases, and the test fills a processor.
 func TestConformanceOnPlainMiniredis(t *testing.T) {
-	t.Parallel()
 	testaid.Long(t, "it repeats the conformance suite")
 	m := plainMiniredis(t)
 	backendtest.Run(t, backendtest.Harness{

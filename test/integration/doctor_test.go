@@ -236,7 +236,9 @@ func (rs *redisServers) addThird(third redisserver.Options) {
 func doctor(t *testing.T, lk *redlock.Locker, unreachable int) (findings []redlock.Finding, err error) {
 	t.Helper()
 	await.True(t, 3*patience, fmt.Sprintf("doctor reaches all nodes but %d", unreachable), func() bool {
-		findings, err = lk.Doctor(t.Context())
+		ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+		defer cancel()
+		findings, err = lk.Doctor(ctx)
 		findings = slices.DeleteFunc(findings, func(f redlock.Finding) bool { return f.Severity == redlock.SeverityOK })
 		reached := slices.DeleteFunc(slices.Clone(findings), func(f redlock.Finding) bool { return f.Check == "reachable" })
 		return len(findings)-len(reached) <= unreachable

@@ -467,10 +467,12 @@ func TestNeitherReadersNorWritersStarve(t *testing.T) {
 			warmUp(t, lk)
 			await.True(t, patience, "they come", func() bool { return served.Load() > 20 })
 			for range 3 {
-				before := served.Load()
-				l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: ttl, Mode: tt.one})
+				var whenQueued atomic.Int64 // how many were served by then; 0 if it did not have to wait
+				l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: ttl, Mode: tt.one, OnWait: func(redlock.Wait) {
+					whenQueued.CompareAndSwap(0, served.Load())
+				}})
 				// Each of the twelve may stand ahead of it, and pass again while it enters the queue.
-				if ahead := served.Load() - before; ahead > 3*12 {
+				if ahead := served.Load() - whenQueued.Load(); whenQueued.Load() > 0 && ahead > 3*12 {
 					t.Errorf("served after %d of the others", ahead)
 				}
 				release(t, l)

@@ -25,9 +25,11 @@ func TestNobodyWaitsForOneFrozenNode(t *testing.T) {
 				warmUp(t, lk)
 			}
 			rs.Freeze(1)
+			ctx, cancel := context.WithCancel(t.Context())
+			defer time.AfterFunc(patience, cancel).Stop()
 			for round := range 10 {
 				l := mustAcquire(t, lk, fmt.Sprint("x", round), nil)
-				if err := l.Extend(t.Context()); err != nil {
+				if err := l.Extend(ctx); err != nil {
 					t.Error(err)
 				}
 				release(t, l)
