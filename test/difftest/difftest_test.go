@@ -21,12 +21,10 @@ import (
 
 	"example.com/redlock/internal/redis/nodemodel"
 	"example.com/redlock/internal/redis/protocol"
-	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/clockshim"
 	"example.com/redlock/testkit/embedded"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -107,12 +105,7 @@ func TestDifferentialNewestServers(t *testing.T) {
 
 // runOnServer compares a real server, the one on PATH if program is empty.
 func runOnServer(t *testing.T, program string) {
-	need.Installed(t, need.CCompiler)
-	clock, err := clockshim.New(t.TempDir())
-	if errors.Is(err, errors.ErrUnsupported) {
-		t.Skip(err)
-	}
-	fixture.Must(t, err)
+	clock := fixture.NewClock(t)
 	clock.Freeze()
 	args := []string{"--appendonly", "yes", "--appendfsync", "no", "--auto-aof-rewrite-percentage", "0"} // or it is never durable
 	server := fixture.StartServer(t, redisserver.Options{Program: program, Args: args, Clock: clock})

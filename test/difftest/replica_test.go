@@ -10,6 +10,7 @@ import (
 
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
@@ -32,8 +33,7 @@ func setUpReplicated(t *testing.T) replicated {
 // follow makes one server a replica of the other, until it has what is written there now.
 func (r replicated) follow(server, master *redisserver.Server) {
 	r.t.Helper()
-	host, port, _ := strings.Cut(master.Addr(), ":")
-	r.on(server, "REPLICAOF", host, port)
+	fixture.Must(r.t, fault.Demote(master.Addr())(r.t.Context(), server))
 	text := fmt.Sprint(time.Now().UnixNano())
 	r.on(master, "SET", "written", text)
 	await.True(r.t, patience, "the replica has the data of its master", func() bool {
@@ -41,7 +41,9 @@ func (r replicated) follow(server, master *redisserver.Server) {
 	})
 }
 
-func (r replicated) promote(server *redisserver.Server) { r.on(server, "REPLICAOF", "NO", "ONE") }
+func (r replicated) promote(server *redisserver.Server) {
+	fixture.Must(r.t, fault.Promote(r.t.Context(), server))
+}
 
 // on sends a command to either server, and returns the reply if it is a string.
 func (r replicated) on(server *redisserver.Server, args ...string) string {

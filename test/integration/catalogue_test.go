@@ -137,7 +137,7 @@ func TestANodeIsDemotedAndComesBack(t *testing.T) {
 			_, err := lk.TryAcquire(t.Context(), "x", nil)
 			wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld)
 			back := time.Now()
-			rs.Text(0, "REPLICAOF", "NO", "ONE")
+			rs.Inject(fault.Promote, 0)
 			await.True(t, patience, "its vote counts again", func() bool {
 				l, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
 				if err == nil {

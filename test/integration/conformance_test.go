@@ -14,7 +14,7 @@ import (
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/quorum"
 	"example.com/redlock/redisnode"
-	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -144,11 +144,7 @@ func (rs *redisServers) dialFar(t *testing.T, observer func(backend.Event)) (bac
 	for _, s := range rs.Servers {
 		addrs = append(addrs, s.Addr())
 	}
-	network, err := faultproxy.StartNetwork(addrs...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = network.Close() })
+	network := fixture.Network(t, addrs...)
 	hooks := redisnode.Hooks{Dial: func(ctx context.Context, kind, addr string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, kind, network[slices.Index(addrs, addr)].Addr())
 	}}

@@ -13,6 +13,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/redisnode"
+	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/testkit/await"
 )
 
@@ -192,9 +193,9 @@ func (a *failoverAddress) dial(ctx context.Context, network, _ string) (net.Conn
 
 // move leaves the old master its connections.
 func (a *failoverAddress) move() {
-	a.Text(1, "REPLICAOF", "NO", "ONE")
+	a.Inject(fault.Promote, 1)
 	a.master.Store(1)
-	a.Text(0, strings.Fields("REPLICAOF "+replicaOf(a.Servers[1].Addr()))...)
+	a.Inject(fault.Demote(a.Servers[1].Addr()), 0)
 }
 
 func TestAFailoverAddressIsFollowedByAWaiter(t *testing.T) {

@@ -13,7 +13,6 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
@@ -375,11 +374,7 @@ func TestDoctorOfClocks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			longUnless(t, name, "ahead", "stands still", "fast")
 			t.Parallel()
-			need.Installed(t, need.CCompiler)
-			clock, err := clockshim.New(t.TempDir())
-			if err != nil {
-				t.Fatal(err)
-			}
+			clock := fixture.NewClock(t)
 			rest := redisserver.Options{}
 			if tt.all {
 				rest.Clock = clock
@@ -440,7 +435,7 @@ func TestDoctorWithoutAQuorum(t *testing.T) {
 		"killed": {func(rs *redisServers, i int) { rs.Kill(i) }, "reachable", nil},
 		"blank":  {func(rs *redisServers, i int) { rs.Inject(fault.Flush, i) }, "declared", []error{redlock.ErrQuarantined}},
 		"replica": {func(rs *redisServers, i int) {
-			rs.Text(i, strings.Fields("REPLICAOF "+replicaOf(fixture.Deaf(t)))...)
+			rs.Inject(fault.Demote(fixture.Deaf(t)), i)
 		}, "role", []error{redlock.ErrUnfit}},
 		"login":   {func(rs *redisServers, i int) { rs.Text(i, "CONFIG", "SET", "requirepass", "pw") }, "login", []error{redlock.ErrUnfit, redlock.ErrNotPermitted}},
 		"foreign": {func(rs *redisServers, i int) { rs.Text(i, "SET", "redlock:node", "x") }, "keys", []error{redlock.ErrForeignKey}},

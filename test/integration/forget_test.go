@@ -76,11 +76,11 @@ var dataLosses = map[string]dataLoss{
 	}},
 	"replica of a stale server for a moment": {before: staleCopy, forget: func(rs *redisServers, i int, before any) {
 		follow(rs, i, before.(*redisServers).Servers[0].Addr())
-		rs.Text(i, "REPLICAOF", "NO", "ONE")
+		rs.Inject(fault.Promote, i)
 	}},
 	"replica of nothing for a moment": {keeps: true, forget: func(rs *redisServers, i int, _ any) {
 		followNobody(rs, i)
-		rs.Text(i, "REPLICAOF", "NO", "ONE")
+		rs.Inject(fault.Promote, i)
 	}},
 	"replaced by an empty server": {forget: func(rs *redisServers, i int, _ any) {
 		rs.Kill(i)
@@ -112,7 +112,7 @@ func aofSize(rs *redisServers, i int) int64 {
 func staleCopy(rs *redisServers, i int) any {
 	stale := start(rs.T, 1, "--repl-diskless-sync-delay", "0")
 	follow(stale, 0, rs.Servers[i].Addr())
-	stale.Text(0, "REPLICAOF", "NO", "ONE")
+	stale.Inject(fault.Promote, 0)
 	return stale
 }
 
@@ -120,8 +120,7 @@ func staleCopy(rs *redisServers, i int) any {
 // its data.
 func follow(rs *redisServers, i int, addr string) {
 	rs.T.Helper()
-	host, port, _ := strings.Cut(addr, ":")
-	rs.Text(i, "REPLICAOF", host, port)
+	rs.Inject(fault.Demote(addr), i)
 	await.True(rs.T, patience, "the replica has the data", func() bool {
 		return strings.Contains(rs.Text(i, "INFO", "replication"), "master_link_status:up")
 	})
@@ -130,8 +129,7 @@ func follow(rs *redisServers, i int, addr string) {
 // followNobody makes node i a replica that keeps its data, because its master never answers.
 func followNobody(rs *redisServers, i int) {
 	rs.T.Helper()
-	host, port, _ := strings.Cut(fixture.Deaf(rs.T), ":")
-	rs.Text(i, "REPLICAOF", host, port)
+	rs.Inject(fault.Demote(fixture.Deaf(rs.T)), i)
 }
 
 // TestNoRivalWhileANodeForgets: somebody holds a name on three of five nodes and

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/testkit/await"
 )
 
@@ -115,9 +116,8 @@ func TestReplicaForAMoment(t *testing.T) {
 		connections = connected(rs)
 		return len(connections) == 1
 	})
-	host, port, _ := strings.Cut(rs.Servers[1].Addr(), ":")
-	rs.Text(0, "REPLICAOF", host, port)
-	rs.Text(0, "REPLICAOF", "NO", "ONE")
+	rs.Inject(fault.Demote(rs.Servers[1].Addr()), 0)
+	rs.Inject(fault.Promote, 0)
 
 	ctx, cancel := context.WithTimeout(t.Context(), answerTime)
 	defer cancel()

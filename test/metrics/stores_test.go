@@ -23,7 +23,6 @@ import (
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 const (
@@ -159,9 +158,7 @@ func TestTheGaugesReturnToZeroOnPostgreSQL(t *testing.T) {
 
 // behindProxy returns the address of a proxy to the server, and adds the faults of both to s.
 func (s *store) behindProxy(t *testing.T, server setup.Server) string {
-	network, err := faultproxy.StartNetwork(server.Addr())
-	fixture.Must(t, err)
-	t.Cleanup(func() { fixture.Must(t, network.Close()) })
+	network := fixture.Network(t, server.Addr())
 	s.faults = append(s.faults,
 		outage{func() { fixture.Must(t, server.Freeze()) }, func() { fixture.Must(t, server.Thaw()) }},
 		outage{func() { fixture.Must(t, network.SetDown(true)) }, func() { fixture.Must(t, network.SetDown(false)) }},

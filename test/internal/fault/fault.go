@@ -1,4 +1,4 @@
-// Package fault makes a real Redis server lose data or misread the time.
+// Package fault makes a real Redis server lose data, change its role or misread the time.
 //
 // A fault that silently fails to happen would make any lock look safe, so each function verifies its
 // fault on the server, and returns ErrMissed if the server was not affected. Faults that any process

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock/test/bench/internal/load"
+	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -52,13 +53,13 @@ func policies(d time.Duration, name string, c load.Config) row {
 // runOnCluster is run with one new cluster for all runs of the round.
 func (r row) runOnCluster(ctx context.Context, round int, progress io.Writer) error {
 	// Under load no master is to be taken for dead. This is the default of Redis.
-	cluster, err := redisserver.StartCluster(ctx, redisserver.ClusterOptions{NodeTimeout: 15 * time.Second})
+	cluster, err := setup.StartCluster(ctx, redisserver.ClusterOptions{NodeTimeout: 15 * time.Second})
 	if err != nil {
 		return err
 	}
 	r.runs = slices.Clone(r.runs)
 	for i := range r.runs {
-		r.runs[i].Nodes = []string{cluster.URL()}
+		r.runs[i].Nodes = cluster.URLs
 	}
 	return errors.Join(r.run(ctx, round, progress), cluster.Stop())
 }

@@ -22,8 +22,8 @@ const (
 	listedRoundTrip = 2 * time.Millisecond
 )
 
-// setup is a store with so many servers.
-type setup struct {
+// storeSetup is a store with so many servers.
+type storeSetup struct {
 	title, store string
 	servers      int
 	// peer is the lock that ours is compared with, if any.
@@ -32,7 +32,7 @@ type setup struct {
 	warmUp int
 }
 
-var setups = []setup{
+var setups = []storeSetup{
 	{title: "one Redis", store: stores.Redis, servers: 1},
 	{title: "five Redis", store: stores.Redis, servers: 5},
 	{title: "PostgreSQL", store: stores.Postgres, servers: 1, peer: byHand, warmUp: 1},
@@ -46,7 +46,7 @@ var setups = []setup{
 const byHand = "sql"
 
 // row is a load on the servers at nodes. Without nodes each run starts its own.
-func (s setup) row(nodes []string, d time.Duration, name string, c load.Config) row {
+func (s storeSetup) row(nodes []string, d time.Duration, name string, c load.Config) row {
 	c.Store = s.store
 	c.N = s.servers
 	c.Nodes = nodes
@@ -58,7 +58,7 @@ func (s setup) row(nodes []string, d time.Duration, name string, c load.Config) 
 }
 
 // section has the loads that all stores get, in the order of the columns of storesHeader.
-func (s setup) section(nodes []string, d time.Duration) section {
+func (s storeSetup) section(nodes []string, d time.Duration) section {
 	return section{title: s.title, rows: []row{
 		s.row(nodes, d, "1 caller", solo(1)),
 		s.row(nodes, d, "16 callers", solo(16)),
@@ -67,7 +67,7 @@ func (s setup) section(nodes []string, d time.Duration) section {
 }
 
 // measure starts the servers, runs all rounds on them, and stops them. It notes their version in m.
-func (s setup) measure(ctx context.Context, m *machine, rounds int, d time.Duration, progress io.Writer) (_ section, err error) {
+func (s storeSetup) measure(ctx context.Context, m *machine, rounds int, d time.Duration, progress io.Writer) (_ section, err error) {
 	var nodes []string
 	if s.store != stores.Redis {
 		var servers *stores.Servers
