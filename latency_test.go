@@ -19,7 +19,7 @@ import (
 	"example.com/redlock/quorum"
 )
 
-// wantDuration fails missingError f succeeds, and takes exactly want on the fake clock.
+// wantDuration fails unless f succeeds, and takes exactly want on the fake clock.
 func wantDuration(t *testing.T, what string, want time.Duration, f func() error) {
 	t.Helper()
 	began := time.Now()

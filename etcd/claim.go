@@ -61,7 +61,7 @@ func (c *claim) record() record {
 }
 
 // Try reads the queue, and takes one step after another until the claim has to wait or has won. Each step that
-// writes returns the queue again.
+// writes returns the updated queue.
 func (c *claim) Try(ctx context.Context) (turn driver.Turn, err error) {
 	defer func() { c.mayWriteLate = c.mayWriteLate || err != nil }()
 	begun := time.Now()

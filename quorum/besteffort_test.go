@@ -105,7 +105,7 @@ func TestBestEffortHeedsTheConfiguration(t *testing.T) {
 }
 
 // Leases of the old configuration may still be held, although no node has forgotten anything.
-func TestBestEffortSitsOutAChangeOfConfiguration(t *testing.T) {
+func TestBestEffortWaitsOutAChangeOfConfiguration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		c.acquire(c.open(nil), request10s)

@@ -89,7 +89,7 @@ func outage(err error) error { return &protocol.CallError{Err: err} }
 // dialPlain makes a connection without TLS.
 func (t target) dialPlain(ctx context.Context) (net.Conn, error) {
 	if t.dial == nil {
-		return (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext(ctx, t.network, t.address) // it resolves names again
+		return (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext(ctx, t.network, t.address) // it resolves the name on every dial
 	}
 	conn, err := t.dial(ctx, t.network, t.address)
 	if err != nil {

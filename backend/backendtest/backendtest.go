@@ -147,6 +147,7 @@ var cases = []struct {
 	{"DeadlineWhileWaiting", deadlineWhileWaiting},
 	{"DeadContext", deadContext},
 	{"CancelAtAnyInstant", cancelAtAnyInstant},
+	// These names say "line" for the queue, because users' -run and -skip patterns depend on them.
 	{"LineOrder", queueOrder},
 	{"LineClosesUp", queueClosesUp},
 	{"ReadersAndWritersInLine", readersAndWritersInQueue},

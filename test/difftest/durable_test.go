@@ -48,8 +48,8 @@ func TestDurableNodeFromASnapshot(t *testing.T) {
 		return fixture.StartServer(t, redisserver.Options{Dir: dir, Args: []string{"--appendonly", appendonly}})
 	}
 	f := setUpOn(t, start("yes"))
-	vouch := protocol.Hello{Keys: f.keys, Conf: usualConf, Intent: protocol.IntentMarkDurable}
-	if h, err := f.node.Hello(t.Context(), vouch); err != nil || !h.Durable {
+	markDurable := protocol.Hello{Keys: f.keys, Conf: usualConf, Intent: protocol.IntentMarkDurable}
+	if h, err := f.node.Hello(t.Context(), markDurable); err != nil || !h.Durable {
 		t.Fatalf("%+v, %v", h, err)
 	}
 	f.do("SAVE")

@@ -163,7 +163,7 @@ func (w *comparison) restartDurable() {
 }
 
 // switchLog has the server write no log for a while. After that it is not durable before it
-// starts anew.
+// starts again.
 func (w *comparison) switchLog() {
 	if w.embedded || w.unlogged > 0 || w.standings[protocol.StandingDurable] < 3 {
 		return
@@ -173,7 +173,7 @@ func (w *comparison) switchLog() {
 		w.declare()
 		w.introduce(protocol.IntentMarkDurable)
 		w.do("CONFIG", "SET", "appendonly", map[bool]string{false: "no", true: "yes"}[on])
-		await.True(w.t, 20*time.Second, "the server has written its log anew", func() bool {
+		await.True(w.t, 20*time.Second, "the server has written its log again", func() bool {
 			return w.info("persistence", "aof_rewrite_in_progress") == "0" && w.info("persistence", "aof_rewrite_scheduled") == "0"
 		})
 		w.model.SetLog(on)

@@ -67,7 +67,7 @@ func (r replicated) forget() {
 	})
 }
 
-func (r replicated) greet() protocol.HelloReply {
+func (r replicated) sendHello() protocol.HelloReply {
 	r.t.Helper()
 	h, err := r.node.Hello(r.t.Context(), protocol.Hello{Keys: r.keys, Conf: usualConf, Nonce: fmt.Sprintf("%x", time.Now().UnixNano())})
 	if err != nil {
@@ -94,7 +94,7 @@ func (r replicated) passQuarantine(why string) {
 	if r.votes() {
 		r.t.Fatalf("%s: it votes before anybody has looked", why)
 	}
-	h := r.greet()
+	h := r.sendHello()
 	if h.Standing != protocol.StandingQuarantined {
 		r.t.Fatalf("%s: %+v", why, h)
 	}
@@ -106,7 +106,7 @@ func (r replicated) passQuarantine(why string) {
 // wantVote checks that the node votes, if need be after a hello.
 func (r replicated) wantVote(why string) {
 	r.t.Helper()
-	if h := r.greet(); h.Standing != protocol.StandingOK || !r.votes() {
+	if h := r.sendHello(); h.Standing != protocol.StandingOK || !r.votes() {
 		r.t.Fatalf("%s: %+v", why, h)
 	}
 }

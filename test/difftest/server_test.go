@@ -450,13 +450,13 @@ func TestQuarantineOutOfMemory(t *testing.T) {
 		t.Fatalf("%+v, %v", c, err)
 	}
 	end(f.do("GET", f.keys.Guard()))
-	vouch := protocol.Hello{Keys: f.keys, Conf: conf, Intent: protocol.IntentMarkDurable}
-	if h, err := f.node.Hello(t.Context(), vouch); err != nil || h.Standing != protocol.StandingOK || !h.Durable || h.Unlogged {
+	markDurable := protocol.Hello{Keys: f.keys, Conf: conf, Intent: protocol.IntentMarkDurable}
+	if h, err := f.node.Hello(t.Context(), markDurable); err != nil || h.Standing != protocol.StandingOK || !h.Durable || h.Unlogged {
 		t.Errorf("%+v, %v", h, err)
 	}
 }
 
-// A server without memory is greeted, and keeps what its clock shows.
+// A server without memory is checked, and keeps what its clock shows.
 func TestHelloOutOfMemory(t *testing.T) {
 	f := setUp(t)
 	f.do("CONFIG", "SET", "maxmemory", "1")

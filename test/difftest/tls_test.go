@@ -15,23 +15,23 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// company is a server as companies have them, and its authority.
-type company struct {
+// tlsServer is a server with TLS, and its private certificate authority.
+type tlsServer struct {
 	server *redisserver.Server
 	ca     *certs.Authority
 }
 
-// employ starts a server with a certificate that is good until a time.
-func employ(t *testing.T, until time.Time, args ...string) company {
+// startTLSServer starts a server with a certificate that is good until a time.
+func startTLSServer(t *testing.T, until time.Time, args ...string) tlsServer {
 	t.Helper()
 	ca := certs.New(t)
 	pair := ca.Issue(t, until, "127.0.0.1")
 	files := &redisserver.TLS{Cert: pair.Cert, Key: pair.Key, CA: ca.File}
-	return company{fixture.StartServer(t, redisserver.Options{TLS: files, Args: args}), ca}
+	return tlsServer{fixture.StartServer(t, redisserver.Options{TLS: files, Args: args}), ca}
 }
 
-// client is the configuration of a client that trusts the company and has a certificate.
-func (c company) client(t *testing.T, pair certs.Pair) *tls.Config {
+// client is the configuration of a client that trusts the authority and has a certificate.
+func (c tlsServer) client(t *testing.T, pair certs.Pair) *tls.Config {
 	t.Helper()
 	cert, err := tls.LoadX509KeyPair(pair.Cert, pair.Key)
 	if err != nil {
@@ -79,7 +79,7 @@ func TestTLS(t *testing.T) {
 	t.Parallel()
 	later, before := time.Now().Add(time.Hour), time.Now().Add(-time.Hour)
 	for _, version := range []string{"TLSv1.2", "TLSv1.3"} {
-		c := employ(t, later, "--tls-protocols", version)
+		c := startTLSServer(t, later, "--tls-protocols", version)
 		good := c.client(t, c.ca.Issue(t, later))
 		other := good.Clone()
 		other.ServerName = "other"
@@ -106,7 +106,7 @@ func TestTLS(t *testing.T) {
 			})
 		}
 	}
-	expired := employ(t, before, "--tls-auth-clients", "no")
+	expired := startTLSServer(t, before, "--tls-auth-clients", "no")
 	attempt{expired.server.URL(), &tls.Config{RootCAs: expired.ca.Pool(t)}, "certificate has expired", "renew the server's"}.check(t)
 	plain := startServer(t)
 	attempt{"rediss://" + plain.Addr(), nil, "does the server speak TLS?", "write redis://"}.check(t)

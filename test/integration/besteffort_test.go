@@ -35,7 +35,7 @@ func plainMiniredis(t *testing.T) *miniredis.Miniredis {
 	return m
 }
 
-// Miniredis compiles a script anew for each run, in this process and one at a time. So an answer
+// Miniredis compiles a script again for each run, in this process and one at a time. So an answer
 // may wait behind those of all other cases, and the test fills a processor.
 func TestConformanceOnPlainMiniredis(t *testing.T) {
 	testaid.Long(t, "it repeats the conformance suite")

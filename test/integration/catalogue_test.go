@@ -321,7 +321,7 @@ func TestDataOfOthersUnderOurKeys(t *testing.T) {
 	}
 	// The keys that are about the node itself: it does not vote, the others do.
 	for _, k := range []string{counters, "redlock:node"} {
-		// In one step: a client may write it anew in between.
+		// In one step: a client may write it again in between.
 		if err := rs.Do(0, "EVAL", "redis.call('DEL', KEYS[1]) return redis.call('RPUSH', KEYS[1], 'data')", "1", k).Error(); err != nil {
 			t.Fatal(err)
 		}
@@ -365,7 +365,7 @@ func TestABadCounterGivesNoToken(t *testing.T) {
 	release(t, l)
 }
 
-// TestCountersDoNotExpire, and a clock that leaps forward and back takes no number away.
+// TestCountersDoNotExpire, and a clock that jumps forward and back takes no number away.
 // Faults: F80.
 func TestCountersDoNotExpire(t *testing.T) {
 	t.Parallel()

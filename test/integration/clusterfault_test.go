@@ -208,7 +208,7 @@ func (w *workload) watch(ctx context.Context, masters map[int]*redisserver.Serve
 	}
 }
 
-// progress waits until every contender has had the name anew.
+// progress waits until every contender has had the name again.
 func (w *workload) progress() {
 	w.t.Helper()
 	for _, c := range w.contenders {
@@ -230,7 +230,7 @@ func (w *workload) nothingIsFree() {
 func (w *workload) awaitStanding(standing string) {
 	w.t.Helper()
 	await.True(w.t, 2*patience, "the slot is "+standing, func() bool {
-		elapse(5 * turn) // each look greets all three
+		elapse(5 * turn) // each look checks all three
 		return w.rival.Nodes(w.t.Context())[0].Standing == standing
 	})
 }

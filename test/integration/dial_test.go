@@ -216,8 +216,8 @@ func TestAFailoverAddressIsFollowedByAWaiter(t *testing.T) {
 	})
 }
 
-// A greeting writes nothing, so no READONLY tells it of the move. After a pause it comes first.
-func TestAFailoverAddressIsFollowedByAGreeting(t *testing.T) {
+// A hello writes nothing, so no READONLY tells it of the move. After a pause it comes first.
+func TestAFailoverAddressIsFollowedByAHello(t *testing.T) {
 	t.Parallel()
 	atAFailoverAddress(t, func(t *testing.T, a *failoverAddress) {
 		a.move()

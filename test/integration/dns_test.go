@@ -15,7 +15,7 @@ import (
 )
 
 // TestAHostNameIsLookedUpAgain: a node is replaced by one at another address behind the
-// same name. The next connection asks for the name anew.
+// same name. The next connection asks for the name again.
 // Faults: B93.
 func TestAHostNameIsLookedUpAgain(t *testing.T) {
 	var addr atomic.Value

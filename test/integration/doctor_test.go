@@ -118,7 +118,7 @@ var defects = map[string]defect{
 
 func server(args ...string) redisserver.Options { return redisserver.Options{Args: args} }
 
-// secured starts a server of a company that nobody here knows.
+// secured starts a server whose certificate authority the client does not know.
 func secured(t *testing.T) *redisserver.Server {
 	t.Helper()
 	ca := certs.New(t)

@@ -34,7 +34,7 @@ func (rs *redisServers) evict(i int, name string) {
 	rs.Text(i, "CONFIG", "SET", "maxmemory", "256mb")
 }
 
-// The rival has greeted the server before, and the holder does not renew, so it cannot know.
+// The rival has checked the server before, and the holder does not renew, so it cannot know.
 // Faults: F16, F17, B83.
 func TestAnEvictedLeaseGivesNoSecondHolder(t *testing.T) {
 	t.Parallel()

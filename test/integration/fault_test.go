@@ -308,7 +308,7 @@ func TestFreeNamesLeaveNothingAtScale(t *testing.T) {
 }
 
 // TestAnotherServerBehindTheAddress: a load balancer behind one address, or a name
-// that moved, sends calls to another server than the one that was greeted. It does not
+// that moved, sends calls to another server than the one that was checked. It does not
 // have the guard, whatever it stores.
 // Faults: F37, F78.
 func TestAnotherServerBehindTheAddress(t *testing.T) {

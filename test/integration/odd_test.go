@@ -166,7 +166,7 @@ func TestAFlappingConnection(t *testing.T) {
 	for i := range cuts {
 		cutUntilRedial(t, p, ways[i%len(ways)])
 		if i%2 == 0 {
-			continue // the next cut meets the greeting
+			continue // the next cut meets the hello
 		}
 		// A release is repeated for two seconds, and has to get through in that time.
 		used := p.Stats().Commands

@@ -46,7 +46,7 @@ func (rs *redisServers) inQuarantine(i int, before string) (guard string) {
 
 // TestAQuarantineIsMeasured: of three nodes one is dead and one restarts, so
 // that its vote decides. It votes again after the longest lease is over that it may have
-// granted, and not before, whatever its clock says. A greeting that finds the clock moved begins
+// granted, and not before, whatever its clock says. A hello that finds the clock moved begins
 // another quarantine, so only patience bounds the wait. Package quorum has the exact time.
 // Faults: F06, F08.
 func TestAQuarantineIsMeasured(t *testing.T) {

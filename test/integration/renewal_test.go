@@ -90,7 +90,7 @@ func TestEveryNodeHasTheTTL(t *testing.T) {
 // Faults: B39.
 func TestRenewalSurvivesABriefOutage(t *testing.T) {
 	t.Parallel()
-	const ttl = 12 * time.Second // leaves seven seconds to connect, greet and extend after the outage
+	const ttl = 12 * time.Second // leaves seven seconds to connect, send a hello and extend after the outage
 	rs := startProxied(t, 3)
 	lk, events := rs.observed(&redlock.Options{})
 	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})

@@ -22,7 +22,7 @@ func TestAnAcquireIsOneRoundTripOfPlainCommands(t *testing.T) {
 	rs := startProxied(t, 3)
 	lk := rs.open(&redlock.Options{Quorum: 3, NodeTimeout: longTTL / 4})
 	warmUp(t, lk)
-	// A client also greets its nodes now and then, and such a try shows more.
+	// A client also checks its nodes now and then, and such a try shows more.
 	var got, want string
 	for range 5 {
 		monitor := rs.monitor(1)

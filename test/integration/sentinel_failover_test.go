@@ -73,7 +73,7 @@ func TestSentinelFailoverOfAMasterThatIsCutOff(t *testing.T) {
 }
 
 // The old master is named again before it has been a replica, so nothing on it tells of the other.
-// One rival has greeted it before, and one is new. Each has a namespace of its own.
+// One rival has checked it before, and one is new. Each has a namespace of its own.
 // Faults: F100.
 func TestSentinelFailback(t *testing.T) {
 	t.Parallel()
@@ -276,7 +276,7 @@ func sentinelRivalIsCutOff(t *testing.T, f *sentinelFailover, failOver func()) {
 	<-w.done
 	rival.net.heal()
 	if w.err != nil {
-		t.Log("a greeting has stopped the rival before the lease ended:", w.err)
+		t.Log("a hello has stopped the rival before the lease ended:", w.err)
 		return
 	}
 	sentinelFollows(t, held, w)

@@ -76,7 +76,7 @@ func (s *sentinelSetUp) testWithoutAMajority(t *testing.T) {
 	lax := s.open(t, s.URL(), redlock.Options{BestEffort: true, TTL: o.TTL})
 	warmUp(t, lax.Locker)
 	lax.net.cut("nowhere")
-	lax.net.cut(s.Servers()[0].Addr()) // it has to connect anew, and no sentinel answers
+	lax.net.cut(s.Servers()[0].Addr()) // it has to connect again, and no sentinel answers
 	awaitRecovery(t, lax.Locker)
 
 	fixture.Must(t, s.Sentinels()[1].Thaw())

@@ -62,8 +62,7 @@ func (w *wait) want(t *testing.T) *redlock.Lease {
 	return w.lease
 }
 
-// TestWaitersAreWokenInAnyNamespace: what a namespace is made of is nobody's business, on the channel of
-// the queue neither.
+// Waiters are woken whatever characters the namespace contains.
 // Faults: B98.
 func TestWaitersAreWokenInAnyNamespace(t *testing.T) {
 	t.Parallel()

@@ -17,17 +17,17 @@ func (p *play) watchVotes(ctx context.Context) (stop func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	sittingOut := make(map[string]func()) // what ends each period, by the node's name
+	quarantined := make(map[string]func()) // what ends each period, by the node's name
 	stopLooking := repeat(ctx, func(ctx context.Context) error {
 		for _, state := range locker.Nodes(ctx) {
-			end, known := sittingOut[state.Node]
+			end, known := quarantined[state.Node]
 			switch {
 			case known && state.Err == nil:
 				end()
-				delete(sittingOut, state.Node)
+				delete(quarantined, state.Node)
 			case !known && errors.Is(state.Err, redlock.ErrQuarantined):
 				if actor, found := p.nodeWithRunID(ctx, state.RunID); found {
-					sittingOut[state.Node] = p.Begin(history.SitsOut, actor, "sits out: Redlock does not let it vote")
+					quarantined[state.Node] = p.Begin(history.Quarantined, actor, "sits out: Redlock does not let it vote")
 				}
 			}
 		}

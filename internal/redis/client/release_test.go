@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestInAClusterAReleaseSitsOutAFailover(t *testing.T) {
+func TestInAClusterAReleaseWaitsOutAFailover(t *testing.T) {
 	for name, tt := range map[string]struct {
 		connectWait, down time.Duration
 		want              Ending

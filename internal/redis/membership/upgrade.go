@@ -7,11 +7,11 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// upgradeError is why a node does not vote whose data has our configuration, but
-// protocol 1.
+// upgradeError reports a node that does not vote because its data, although of our configuration,
+// is still in protocol 1.
 type upgradeError struct{ backend.MismatchError }
 
-// newUpgradeError returns a upgradeError, whose text tells the user what to run.
+// newUpgradeError returns an upgradeError, whose text tells the user what to run.
 func newUpgradeError() error {
 	return &upgradeError{backend.MismatchError{Text: "the node has the data of an earlier version, and needs redlock init --reconfigure"}}
 }

@@ -187,7 +187,7 @@ func (k *caller) checkMoved() {
 	}
 }
 
-// checkAwake demands that something is going to move a caller outside the queue on: a timer, or the
+// checkAwake demands that something is going to wake a caller that is not in the queue: a timer, or the
 // outcome of a request. Most callers are cancelled at some time, which would hide one that hangs.
 func (k *caller) checkAwake() {
 	if a := k.attempt; !a.InQueue() && a.Due() == 0 && !k.machine.Busy() {

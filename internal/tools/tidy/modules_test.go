@@ -100,7 +100,7 @@ func nestedModules(t *testing.T) (dirs []string) {
 	return dirs
 }
 
-// Each module has to be tidied and pinned at every release, so a new suite belongs into the module test.
+// Each module has to be tidied and pinned at every release, so a new suite belongs in the test module.
 func TestModulesAreFew(t *testing.T) {
 	const most = 12
 	if nested := nestedModules(t); 1+len(nested) > most {

@@ -98,9 +98,9 @@ const (
 	Wipe Kind = "wipe"
 	// Promised is a period in which the faults stay within the promises of liveness.
 	Promised Kind = "promised"
-	// SitsOut is a period in which the lock does not let a node vote.
-	SitsOut Kind = "sits-out"
-	Ended   Kind = "ended"
+	// Quarantined is a period in which the lock does not let a node vote.
+	Quarantined Kind = "sits-out"
+	Ended       Kind = "ended"
 )
 
 // Stalled says that the machine let a process stand still.

@@ -67,7 +67,7 @@ func (s *Stage) Init(ctx context.Context, cfg client.Config) error {
 }
 
 // Begin records the beginning of a period, and returns the function that records its end. Call it
-// before a fault is injected, and end after that is undone. kind is history.Fault, Wipe, Promised or SitsOut.
+// before a fault is injected, and end after that is undone. kind is history.Fault, Wipe, Promised or Quarantined.
 func (s *Stage) Begin(kind history.Kind, actor, text string) (end func()) {
 	id := s.newID()
 	s.recorder.Record(history.Event{Kind: kind, ID: id, Actor: actor, Text: text})

@@ -28,7 +28,7 @@ func (p *picture) lanes() []*lane {
 			}
 		}
 	}
-	faults := slices.DeleteFunc(p.history.Periods(history.Fault, history.Wipe, history.SitsOut), func(f history.Period) bool { return !f.Touches(p.window) })
+	faults := slices.DeleteFunc(p.history.Periods(history.Fault, history.Wipe, history.Quarantined), func(f history.Period) bool { return !f.Touches(p.window) })
 	calls := slices.DeleteFunc(p.history.Calls(), func(c *history.Call) bool { return !extent(c).Touches(p.window) })
 	var lanes []*lane
 	for _, actor := range actors {

@@ -126,7 +126,7 @@ func (p *picture) drawLane(l *lane, top float64) {
 	for _, row := range l.faults {
 		for _, f := range row {
 			class := "fault"
-			if f.Kind == history.SitsOut {
+			if f.Kind == history.Quarantined {
 				class = "out"
 			}
 			p.bar(class, f.Span, y, barHeight)

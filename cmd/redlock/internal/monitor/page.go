@@ -212,8 +212,8 @@ func (s state) lockTable(filter string) lockTable {
 }
 
 // matches reports whether the owner label of a waiter contains filter, which is in lower case.
-func (l queue) matches(filter string) bool {
-	return slices.ContainsFunc(l.first, func(w redlock.Waiter) bool {
+func (q queue) matches(filter string) bool {
+	return slices.ContainsFunc(q.first, func(w redlock.Waiter) bool {
 		return strings.Contains(strings.ToLower(ui.Escape(w.Owner)), filter)
 	})
 }

@@ -92,15 +92,15 @@ func (m *Monitor) readQueues(ctx context.Context, names []string, into queues) {
 	var asking sync.WaitGroup
 	for i, name := range names {
 		asking.Go(func() {
-			l := into.byName[name]
+			q := into.byName[name]
 			st, err := m.inspector.Locker.Inspect(ctx, name)
-			l.lastTurn = into.runs
+			q.lastTurn = into.runs
 			if err == nil {
-				l.read = time.Now()
-				l.first = st.Line
-				l.waiting = st.Waiting
+				q.read = time.Now()
+				q.first = st.Line
+				q.waiting = st.Waiting
 			}
-			updated[i] = l
+			updated[i] = q
 		})
 	}
 	asking.Wait()

@@ -12,7 +12,7 @@ import (
 
 // A crowd finds a blank node that is out of memory. All join the same quarantine, and the
 // largest credit counts.
-func TestCrowdGreetsAtOnce(t *testing.T) {
+func TestManyHellosAtOnce(t *testing.T) {
 	f := setUp(t)
 	f.do("FLUSHALL")
 	f.do("CONFIG", "SET", "maxmemory", "1")
@@ -43,7 +43,7 @@ func TestCrowdGreetsAtOnce(t *testing.T) {
 }
 
 // Many clients live for one lock.
-func TestGreetingLoadsAndWritesNothing(t *testing.T) {
+func TestHelloLoadsAndWritesNothing(t *testing.T) {
 	f := setUp(t)
 	f.do("SCRIPT", "FLUSH")
 	f.do("SAVE")
@@ -61,9 +61,9 @@ func TestGreetingLoadsAndWritesNothing(t *testing.T) {
 	}
 }
 
-func TestGreetingNamesAMissingRight(t *testing.T) {
+func TestHelloNamesAMissingRight(t *testing.T) {
 	f := setUp(t)
-	greet := func(but string) error {
+	sendHello := func(but string) error {
 		f.do("ACL", "SETUSER", "u", "reset", "on", ">pw", "~*", "&*", "+@all", but)
 		_, err := f.open("redis://u:pw@"+f.server.Addr()).Hello(t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf})
 		return err
@@ -75,13 +75,13 @@ func TestGreetingNamesAMissingRight(t *testing.T) {
 		var err error
 		// A hello waits only briefly to hear that it may not subscribe.
 		await.True(t, patience, "a hello names "+named, func() bool {
-			err = greet(but)
+			err = sendHello(but)
 			return strings.Contains(fmt.Sprint(err), "run "+named+" on")
 		})
 		wantCallError(t, err, false, true)
 	}
 	for _, but := range []string{"-eval", "-evalsha", "-script", "-hgetall"} {
-		if err := greet(but); err != nil {
+		if err := sendHello(but); err != nil {
 			t.Errorf("%s: %v", but, err)
 		}
 	}
