@@ -3,7 +3,6 @@
 package compat
 
 import (
-	"bytes"
 	"io"
 	"net/http"
 	"regexp"
@@ -76,29 +75,39 @@ func (v versions) takeTurnsLeading(t *testing.T) {
 // dashboards are written against them.
 func (v versions) keepMetrics(t *testing.T) {
 	v.first.Hold(t, "job")
-	released, current := monitorSeries(t, v.first), monitorSeries(t, v.second)
-	for _, series := range released {
-		if !slices.Contains(current, series) {
-			t.Errorf("the series %s is gone", series)
-		}
+	released, current := startMonitor(t, v.first), startMonitor(t, v.second)
+	// A series appears when its poll has first ended, and the polls run independently.
+	polls := []string{"redlock_store_available", "redlock_store_waiters"}
+	for _, poll := range []string{"nodes", "doctor", "locks", "waiters"} {
+		polls = append(polls, `redlock_store_poll_age_seconds{poll="`+poll+`"}`)
+	}
+	awaitSeries(t, released, polls)
+	awaitSeries(t, current, scrapeSeries(t, released))
+}
+
+// startMonitor starts a monitor, and returns the URL of its metrics.
+func startMonitor(t *testing.T, c cliproc.Client) string {
+	started := cliproc.Decode[struct {
+		URL string `json:"url"`
+	}](t, c.Start(t, "monitor", "--json", "--listen", "127.0.0.1:0").Line())
+	return strings.TrimSuffix(started.URL, "/") + "/metrics"
+}
+
+func awaitSeries(t *testing.T, url string, want []string) {
+	t.Helper()
+	for _, series := range want {
+		await.True(t, patience, "the monitor serves "+series, func() bool { return slices.Contains(scrapeSeries(t, url), series) })
 	}
 }
 
 var ourSeries = regexp.MustCompile(`(?m)^redlock_\S+`)
 
-// monitorSeries starts a monitor, and returns the names and labels that it serves once it has found the store.
-func monitorSeries(t *testing.T, c cliproc.Client) []string {
-	url := cliproc.Decode[struct {
-		URL string `json:"url"`
-	}](t, c.Start(t, "monitor", "--json", "--listen", "127.0.0.1:0").Line()).URL
-	var page []byte
-	await.True(t, patience, "the monitor has polled the store", func() bool {
-		response, err := http.Get(strings.TrimSuffix(url, "/") + "/metrics")
-		fixture.Must(t, err)
-		defer response.Body.Close()
-		page, err = io.ReadAll(response.Body)
-		fixture.Must(t, err)
-		return bytes.Contains(page, []byte("\nredlock_store_available 1\n"))
-	})
+// scrapeSeries returns the names and labels that a monitor serves.
+func scrapeSeries(t *testing.T, url string) []string {
+	response, err := http.Get(url)
+	fixture.Must(t, err)
+	defer response.Body.Close()
+	page, err := io.ReadAll(response.Body)
+	fixture.Must(t, err)
 	return ourSeries.FindAllString(string(page), -1)
 }
