@@ -74,13 +74,16 @@ func TestCallersThatDoNotWaitLetALeaseSpread(t *testing.T) {
 
 // Faults: F89.
 func TestAWaiterThatCannotSubscribePolls(t *testing.T) {
+	// The pauses between polls are random, so only their cap (client.maxPauseHeld) bounds the wait.
+	// A waiter that stayed in the queue would be served by its heartbeat, after a second.
+	const hold, longestPause = 50 * time.Millisecond, 512 * time.Millisecond
 	for within, hook := range map[time.Duration]memnode.Hook{
-		200 * time.Millisecond: refuse(errCutOff),
-		subscribeTimeout:       delayRequest(3 * time.Second),
+		hold + longestPause: refuse(errCutOff),
+		subscribeTimeout:    delayRequest(3 * time.Second),
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
-			c.holdFor(c.open(nil), 50*time.Millisecond)
+			c.holdFor(c.open(nil), hold)
 			begun := time.Now()
 			c.acquire(c.open(func(_ int, n *memnode.Client) Node { return n.On(memnode.Listen, hook) }), request10s)
 			if took := time.Since(begun); took > within {
