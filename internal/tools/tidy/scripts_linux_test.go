@@ -85,6 +85,15 @@ func TestStrictMakeTestFailsIfSomethingIsLeftOut(t *testing.T) {
 	}
 }
 
+func TestCIShowsWhyAStepFailed(t *testing.T) {
+	for _, target := range []string{"test", "check", "mutants", "test-race"} {
+		fakes := map[string]string{"go": "", "make": `[ "$1" != ` + target + ` ] || { echo "the reason"; exit 3; }`}
+		if out, code := runShell(t, "bash ../../../.ci/run", fakes); code != 3 || !strings.Contains(out, "the reason") {
+			t.Errorf("make %s fails: exit %d:\n%s", target, code, out)
+		}
+	}
+}
+
 func TestFlakyListsWhatFailedInWhichRound(t *testing.T) {
 	failsWithoutRace := `case "$*" in *-race* | *light) exit 0 ;; esac; printf 'noise\n--- FAIL: TestX (1s)\nFAIL\tpkg\t1s\n'; exit 1`
 	fakes := map[string]string{"go": failsWithoutRace}
