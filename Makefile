@@ -11,7 +11,7 @@ PACKAGES = $(addsuffix /...,$(MODULES))
 # paths returns the import paths of folders.
 paths = $(addprefix $(firstword $(MODULES))/,$(1))
 
-# Each of these runs dozens of servers and processes. Beside other packages or the compiler
+# Each of these runs dozens of servers and processes. Beside other packages
 # they make leases of a few seconds expire, so they run alone.
 HEAVY = $(call paths,cmd/redlock test/integration)
 

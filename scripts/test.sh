@@ -54,6 +54,25 @@ report_privileges() {
 	fi
 }
 
+# compile_in_background fills Go's cache while the machine waits for something else. It has the
+# lowest priority, so that it holds up no server. An error is left for go test to report.
+compile_in_background() {
+	GOGC=400 nice -n 19 "${GO:-go}" list -export -test -tags fewseeds "$@" >/dev/null 2>&1 &
+	compiler=$!
+}
+
+await_compiler() {
+	wait "$compiler" || true
+	compiler=
+}
+
+compiler=
+trap '[ -z "$compiler" ] || kill "$compiler" 2>/dev/null || true' EXIT
+trap 'exit 1' HUP INT TERM
+
+# heavy and light are unquoted from here on: they are lists of words.
+echo "test: compiling; the first results take about two minutes"
+compile_in_background $heavy
 sh "$scripts/install-deps.sh" || echo "test: continuing without them"
 missing=$(sh "$scripts/missing-deps.sh")
 if [ -n "$missing" ] && [ "${STRICT:-}" = 1 ]; then
@@ -61,14 +80,15 @@ if [ -n "$missing" ] && [ "${STRICT:-}" = 1 ]; then
 	exit 1
 fi
 
-# The tests begin when all is compiled, so that the compiler does not starve them. An error is
-# left for go test to report. Unquoted: they are lists of words.
-echo "test: compiling"
-GOGC=400 "${GO:-go}" list -export -test $heavy $light >/dev/null 2>&1 || true
+# Go would try to use a C compiler that lacks its headers.
+case " $missing " in *" gcc "*) export CGO_ENABLED=0 ;; esac
 
 export REDLOCK_TEST_WITHOUT="$missing"
 status=0
+await_compiler
+compile_in_background $light
 "${GO:-go}" test "$@" -p 1 $heavy || status=$?
+await_compiler
 "${GO:-go}" test "$@" $light || status=$?
 report_missing
 report_privileges
