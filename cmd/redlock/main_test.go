@@ -29,11 +29,7 @@ import (
 
 // The tests run the real binary, built once, against real servers. They are for
 // Linux: the states of processes are read from /proc.
-var (
-	binary string
-	// buildFlags are for go build. race_test.go sets them.
-	buildFlags []string
-)
+var binary string
 
 // helperEnv makes the test binary one of the commands that redlock runs in the
 // tests. It does not begin with REDLOCK_: redlock would warn of an unknown setting.
@@ -48,15 +44,17 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(withServers{m})
 }
 
-// atOnce is how many tests run at a time, unless -parallel says otherwise. Most of them wait for a
-// lease or a quarantine to end, so several fit on two processors. The race detector makes each
-// process several times as costly, so race_test.go lowers the number.
-var atOnce = "12"
-
 // withServers runs the tests with the binary and the shared servers.
 type withServers struct{ m *testing.M }
 
 func (w withServers) Run() int {
+	// Most tests wait for a lease or a quarantine to end, so several fit on two processors. The race
+	// detector makes each process several times as costly.
+	atOnce := "12"
+	var buildFlags []string
+	if testaid.RaceDetector {
+		atOnce, buildFlags = "5", []string{"-race"}
+	}
 	if err := flag.Set("test.parallel", atOnce); err != nil {
 		panic(err)
 	}

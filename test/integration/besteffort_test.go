@@ -40,7 +40,7 @@ func plainMiniredis(t *testing.T) *miniredis.Miniredis {
 func TestConformanceOnPlainMiniredis(t *testing.T) {
 	testaid.Long(t, "it repeats the conformance suite")
 	m := plainMiniredis(t)
-	backendtest.Run(t, backendtest.Harness{
+	runConformance(t, backendtest.Harness{
 		Open: func(t *testing.T) backend.Backend {
 			n, err := redisnode.Open(m.Addr(), &redisnode.Options{BestEffort: true})
 			if err != nil {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/quorum"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
@@ -103,7 +102,7 @@ func (c realCluster) conforms(t *testing.T, url, namespace string, o redisnode.O
 		})
 		return b
 	}
-	backendtest.Run(t, harnessOf(connected, c.sumIn(t, namespace)))
+	runConformance(t, harnessOf(connected, c.sumIn(t, namespace)))
 }
 
 // sumIn returns what redisServers.sum is for servers: it puts the keys of a command into each slot.

@@ -18,9 +18,20 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
+// conformanceTurns limits the runs of the suite that overlap. Each has many cases and clients at once,
+// so together they would fill the processors, and leases would expire.
+var conformanceTurns = make(chan struct{}, 2)
+
+func runConformance(t *testing.T, h backendtest.Harness) {
+	t.Helper()
+	conformanceTurns <- struct{}{}
+	defer func() { <-conformanceTurns }()
+	backendtest.Run(t, h)
+}
+
 // TestConformance judges the backend by the public suite, over the server on PATH. Package quorum
 // has other numbers of nodes. It does not run in parallel: its crowd would starve the other tests.
-func TestConformance(t *testing.T) { backendtest.Run(t, start(t, 3).farHarness(t)) }
+func TestConformance(t *testing.T) { runConformance(t, start(t, 3).farHarness(t)) }
 
 // TestConformanceOnTheNewestServers has the newest Redis and Valkey. `make test-race` installs them
 // where it can, and says if not.
@@ -34,7 +45,7 @@ func TestConformanceOnTheNewestServers(t *testing.T) {
 			for range n {
 				rs.Add(options)
 			}
-			backendtest.Run(t, rs.harness(t))
+			runConformance(t, rs.harness(t))
 		})
 	}
 }

@@ -9,7 +9,6 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/testkit/await"
@@ -24,7 +23,7 @@ func TestConformanceOnAHostedServer(t *testing.T) {
 	testaid.Long(t, "it repeats the conformance suite")
 	t.Parallel()
 	rs := start(t, 1, append(limitedTo("256mb", "volatile-lru"), "--rename-command", "CONFIG", "")...)
-	backendtest.Run(t, rs.harness(t))
+	runConformance(t, rs.harness(t))
 }
 
 // evict fills node i until the lease of a name is gone, and then gives the node room.

@@ -55,7 +55,12 @@ func TestMain(m *testing.M) {
 	if role := os.Getenv(roleEnv); role != "" {
 		os.Exit(childMain(role))
 	}
-	fixture.Main(m, 40)
+	// More tests at once take no less time on two processors, and make healthy servers miss their timeouts.
+	parallel := 20
+	if testaid.RaceDetector {
+		parallel = 12
+	}
+	fixture.Main(m, parallel)
 }
 
 // scaled returns the long count of a test in the soak, and the short one otherwise.

@@ -13,7 +13,6 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
@@ -36,7 +35,7 @@ func TestSentinelConformance(t *testing.T) {
 			url := strings.Replace(s.URL(), "://", "://redlock:PASSWORD@", 1)
 			h := rs.harness(t)
 			h.Open = func(t *testing.T) backend.Backend { return dial(t, []string{url}) }
-			backendtest.Run(t, h)
+			runConformance(t, h)
 		})
 	}
 }

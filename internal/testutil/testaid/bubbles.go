@@ -12,7 +12,7 @@ import "runtime"
 // The detector still reports unsynchronized accesses, but sees fewer interleavings. Without the
 // detector the tests keep all threads, as in make test-threads.
 func ProtectBubbles() {
-	if raceDetector {
+	if RaceDetector {
 		runtime.GOMAXPROCS(1)
 	}
 }

@@ -1,8 +1,0 @@
-//go:build linux && race
-
-package main
-
-func init() {
-	buildFlags = append(buildFlags, "-race")
-	atOnce = "5"
-}
