@@ -106,7 +106,8 @@ flaky: all-deps compiled-race ## the tests of test-race again and again, shuffle
 	@$(GO) list -export -test $(PACKAGES) >/dev/null
 	@GO='$(GO)' sh scripts/flaky.sh '$(ROUNDS)' bin/flaky '$(HEAVY)' '$(LIGHT)' -timeout 20m $(SUITE)
 
-check: deps ## formatting, vet, staticcheck, tidy go.mod files, other systems, the workflow
+check: ## formatting, vet, staticcheck, tidy go.mod files, other systems, the workflow
+	@case "$$(sh scripts/missing-deps.sh)" in *gcc*) sh scripts/install-deps.sh gcc libc6-dev ;; esac
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then \
 		echo "not formatted with gofmt:" $$unformatted >&2; exit 1; fi
 	$(GO) vet -race -tags manpage $(PACKAGES)
@@ -132,7 +133,7 @@ sim: ## the simulator: all fixed seeds, or SEED=17, with SEEDS=100 from there on
 explore: ## every state of small configurations of waiters (internal/redis/explore)
 	$(GO) test ./internal/redis/explore -count=1 -timeout 15m -v -run '^TestExplore$$' -explore.all
 
-mutants: ## planted mistakes, each of which a test, the simulator, the explorer or chaos must catch
+mutants: deps ## planted mistakes, each of which a test, the simulator, the explorer or chaos must catch
 	$(GO) test ./quorum ./driver ./internal/redis/sim ./internal/redis/explore ./test/chaos -count=1 -timeout 15m -v -run '^TestMutants$$'
 
 scenarios: deps ## the known failures of Redis locks, against redsync and ours, into docs/faults.md: two minutes

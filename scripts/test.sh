@@ -57,7 +57,7 @@ report_privileges() {
 # compile_in_background fills Go's cache while the machine waits for something else. It has the
 # lowest priority, so that it holds up no server. An error is left for go test to report.
 compile_in_background() {
-	GOGC=400 nice -n 19 "${GO:-go}" list -export -test -tags fewseeds "$@" >/dev/null 2>&1 &
+	GOTMPDIR=$work GOGC=400 nice -n 19 "${GO:-go}" list -export -test -tags fewseeds "$@" >/dev/null 2>&1 &
 	compiler=$!
 }
 
@@ -67,18 +67,20 @@ await_compiler() {
 }
 
 compiler=
-trap '[ -z "$compiler" ] || kill "$compiler" 2>/dev/null || true' EXIT
+work=$(mktemp -d) # a go command that is killed does not remove its files
+trap '[ -z "$compiler" ] || kill "$compiler" 2>/dev/null || true; rm -rf "$work"' EXIT
 trap 'exit 1' HUP INT TERM
 
 # heavy and light are unquoted from here on: they are lists of words.
 echo "test: compiling; the first results take about two minutes"
 compile_in_background $heavy
-sh "$scripts/install-deps.sh" || echo "test: continuing without them"
+sh "$scripts/install-deps.sh" || true # what is still missing is reported below
 missing=$(sh "$scripts/missing-deps.sh")
-if [ -n "$missing" ] && [ "${STRICT:-}" = 1 ]; then
+if [ -n "$missing" ] && [ "${STRICT:-0}" != 0 ]; then
 	report_missing
 	exit 1
 fi
+[ -z "$missing" ] || echo "test: continuing without $missing"
 
 # Go would try to use a C compiler that lacks its headers.
 case " $missing " in *" gcc "*) export CGO_ENABLED=0 ;; esac
@@ -92,4 +94,5 @@ await_compiler
 "${GO:-go}" test "$@" $light || status=$?
 report_missing
 report_privileges
+[ "$status" = 0 ] || echo "test: FAILED: see the lines with FAIL above" >&2
 exit $status
