@@ -467,12 +467,15 @@ func TestNeitherReadersNorWritersStarve(t *testing.T) {
 			warmUp(t, lk)
 			await.True(t, patience, "they come", func() bool { return served.Load() > 20 })
 			for range 3 {
-				var whenQueued atomic.Int64 // how many were served by then; 0 if it did not have to wait
+				// Grants count from when it waits, because a busy machine may delay its first round.
+				var before atomic.Int64
+				var waits sync.Once
+				before.Store(served.Load())
 				l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: ttl, Mode: tt.one, OnWait: func(redlock.Wait) {
-					whenQueued.CompareAndSwap(0, served.Load())
+					waits.Do(func() { before.Store(served.Load()) })
 				}})
 				// Each of the twelve may stand ahead of it, and pass again while it enters the queue.
-				if ahead := served.Load() - whenQueued.Load(); whenQueued.Load() > 0 && ahead > 3*12 {
+				if ahead := served.Load() - before.Load(); ahead > 3*12 {
 					t.Errorf("served after %d of the others", ahead)
 				}
 				release(t, l)

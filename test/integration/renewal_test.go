@@ -100,6 +100,7 @@ func TestRenewalSurvivesABriefOutage(t *testing.T) {
 	rs.SetMode(faultproxy.ToServer, faultproxy.Pass, 0, 1)
 	events.await(t, redlock.EventExtended, "x", extended+1)
 	release(t, l)
+	rs.awaitNoLeases(rs.All()...)
 }
 
 // TestALeaseEndsInABlackHole: where packets vanish without a reset the holder learns of its
