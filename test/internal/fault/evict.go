@@ -64,7 +64,8 @@ func EvictKey(ctx context.Context, s *redisserver.Server, key string) error {
 		case err == nil:
 			err = AddCacheEntry(ctx, s)
 		}
-		if ctx.Err() != nil {
+		// A socket can notice the deadline before the context does.
+		if deadline, ok := ctx.Deadline(); ctx.Err() != nil || ok && !time.Now().Before(deadline) {
 			return missed(s, "does not evict "+key)
 		}
 		if err != nil {
