@@ -108,6 +108,11 @@ func TestSilentHostCostsOneRenewal(t *testing.T) {
 	both := old.and(next)
 	st, _ := both.at(both.url + "?connect_timeout=600").store()
 	holder := s.holders(st, 100)[0]
+	// The pool opens one link at a time, so a login that the fault catches would block it until connect_timeout.
+	await.True(t, testTimeout, "no login is in progress", func() (none bool) {
+		st.route.pool.update(func() { none = !st.route.pool.opening })
+		return none
+	})
 	proxy.SetMode(faultproxy.ToServer, faultproxy.Hold)
 	s.must(nextProxy.Refuse(false))
 	ctx, cancel := context.WithTimeout(t.Context(), answerWait)
