@@ -28,6 +28,7 @@ import (
 	"syscall"
 	"time"
 
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/bench/internal/load"
 	"example.com/redlock/test/bench/internal/peers"
 	"example.com/redlock/test/bench/internal/stores"
@@ -74,6 +75,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err != nil {
 		fmt.Fprintln(stderr, "bench:", err)
 		return exitUsage
+	}
+	if a.page() != "" || len(a.config.Nodes) == 0 {
+		testaid.IgnoreStoreSettings() // they are not meant for the servers that this run starts
 	}
 	page := table.Config{Path: a.page(), Rounds: a.rounds, Duration: a.config.Duration, Progress: stderr}
 	switch {

@@ -19,6 +19,7 @@ import (
 	"syscall"
 	"time"
 
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/client"
 )
 
@@ -31,6 +32,7 @@ const (
 
 func main() {
 	client.Main(nil)
+	testaid.IgnoreStoreSettings()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	code := command(ctx, os.Args[1:], os.Stdout)
 	stop()

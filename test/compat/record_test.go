@@ -48,6 +48,10 @@ func TestRecord(t *testing.T) {
 		unlessRecorded(folder, func(t *testing.T) {
 			old := r.command(t)
 			st.record(t, folder, func(s servers) {
+				// The script runs in the folder, where an empty file hides /etc/redlock.yaml.
+				settings := filepath.Join(folder, "redlock.yaml")
+				writeText(t, settings, "{}\n")
+				defer os.Remove(settings)
 				runScript(t, r.path("stored", "record.sh"), s.client(old, "").Env, old, folder)
 			})
 		})
