@@ -53,9 +53,9 @@ func parse(args []string, out io.Writer) (o options, err error) {
 	flags.SetOutput(out)
 	flags.StringVar(&o.setups, "setup", "", "the set-ups, separated by commas (default all): "+planNames())
 	flags.Uint64Var(&o.seed, "seed", 0, "a whole number that chooses the faults (default a random one)")
-	flags.DurationVar(&o.length, "time", fullLength, "for how long faults begin on each set-up, without its start and its recovery; with a unit, such as 10s")
+	flags.DurationVar(&o.length, "time", fullLength, "how long to inject faults into each set-up, such as 10s; start-up and recovery take extra time")
 	flags.IntVar(&o.parallel, "parallel", 4, "how many set-ups run at once; 0 is all")
-	flags.StringVar(&o.dir, "out", "bin/chaos", "the folder for the history and the timeline of a run that fails")
+	flags.StringVar(&o.dir, "out", "bin/chaos", "the folder for the history, the timeline and the server logs of a run that fails")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}

@@ -221,7 +221,7 @@ func (r *run) takeTurns(ctx context.Context, name string) error {
 	defer cancel()
 	for _, c := range r.clients {
 		if err := takeTurn(ctx, c, name); err != nil {
-			return fmt.Errorf("%s did not get %q within %v: %w", c.Name, name, r.turnsLimit, err)
+			return fmt.Errorf("%s did not get %q (timeout %v): %w", c.Name, name, r.turnsLimit, err)
 		}
 	}
 	return nil
