@@ -72,9 +72,9 @@ type comparison struct {
 	unlogged   int // times that the log was switched off
 	compared   int // operations
 	// crowded is while all want the same name, and nothing else goes wrong.
-	crowded  bool
-	ears     map[string]*ear
-	branches map[string]int // of queues and readers
+	crowded       bool
+	subscriptions map[string]*subscription
+	branches      map[string]int // of queues and readers
 
 	// called is the last call that was compared, before the state that it found.
 	called *protocol.Call
@@ -191,66 +191,66 @@ func run(t *testing.T, s subject) {
 	t.Logf("REDLOCK_SEED=%d", seed)
 
 	raw, n := connect(t, s.url, s.addr)
-	w := &comparison{
+	c := &comparison{
 		//lint:ignore SA1019 New is released, so it must keep working.
 		t: t, rnd: rand.New(rand.NewPCG(seed, 0)), raw: raw, node: n, relayed: redisnode.New(usersConn{raw}, s.addr),
 		subject: s, now: time.Now().UnixMilli() * 1000,
 		model: nodemodel.New("?"), foreign: map[string]string{},
 		answers: map[string]int{}, standings: map[protocol.Standing]int{}, watches: map[string]int{},
-		configured: map[string]int{}, ears: map[string]*ear{}, branches: map[string]int{},
+		configured: map[string]int{}, subscriptions: map[string]*subscription{}, branches: map[string]int{},
 	}
-	t.Cleanup(w.deafenAll)
-	w.advance(0)
-	w.model.SetLog(!s.embedded)
-	w.model.Restart(w.runID(), true)
-	w.replicate()
-	w.hello()
-	for w.compared < extent() || !testing.Short() && w.compared < 200_000 && len(w.missing()) > 0 {
-		w.advance(pick(w.rnd, 0, 1, 1, 3, 10, w.rnd.IntN(20), w.rnd.IntN(20), w.rnd.IntN(2)*w.rnd.IntN(480)))
-		if w.rnd.IntN(150) == 0 || w.crowded && w.rnd.IntN(75) == 0 {
-			w.crowd()
+	t.Cleanup(c.unsubscribeAll)
+	c.advance(0)
+	c.model.SetLog(!s.embedded)
+	c.model.Restart(c.runID(), true)
+	c.replicate()
+	c.hello()
+	for c.compared < extent() || !testing.Short() && c.compared < 200_000 && len(c.missing()) > 0 {
+		c.advance(pick(c.rnd, 0, 1, 1, 3, 10, c.rnd.IntN(20), c.rnd.IntN(20), c.rnd.IntN(2)*c.rnd.IntN(480)))
+		if c.rnd.IntN(150) == 0 || c.crowded && c.rnd.IntN(75) == 0 {
+			c.crowd()
 		}
-		if !w.crowded {
-			w.keys.Plain = w.rnd.IntN(4) == 0
+		if !c.crowded {
+			c.keys.Plain = c.rnd.IntN(4) == 0
 		}
-		if !w.crowded && w.rnd.IntN(2) == 0 {
-			w.meddle()
+		if !c.crowded && c.rnd.IntN(2) == 0 {
+			c.meddle()
 		}
-		if w.rnd.IntN(6) == 0 {
-			w.meddleWithQueue()
+		if c.rnd.IntN(6) == 0 {
+			c.meddleWithQueue()
 		}
-		if w.rnd.IntN(10) == 0 {
-			w.toggleEar()
+		if c.rnd.IntN(10) == 0 {
+			c.toggleSubscription()
 		}
-		if w.shown != w.guard && (w.crowded || w.rnd.IntN(4) == 0) {
-			w.declare() // or nothing would be granted any more
+		if c.shown != c.guard && (c.crowded || c.rnd.IntN(4) == 0) {
+			c.declare() // or nothing would be granted any more
 		}
-		if w.crowded {
-			w.handOver()
+		if c.crowded {
+			c.handOver()
 		}
-		w.batch()
-		w.compareState()
-		if w.rnd.IntN(4) == 0 {
-			w.compareQueue(pick(w.rnd, names...))
-			w.compareRecords()
+		c.batch()
+		c.compareState()
+		if c.rnd.IntN(4) == 0 {
+			c.compareQueue(pick(c.rnd, names...))
+			c.compareRecords()
 		}
 	}
-	w.report()
+	c.report()
 }
 
 // report prints how often everything occurred; what never did was not tested.
-func (w *comparison) report() {
-	for _, count := range []map[string]int{w.answers, w.branches, w.watches, w.configured} {
+func (c *comparison) report() {
+	for _, count := range []map[string]int{c.answers, c.branches, c.watches, c.configured} {
 		for _, key := range slices.Sorted(maps.Keys(count)) {
-			w.t.Logf("%7d %s", count[key], key)
+			c.t.Logf("%7d %s", count[key], key)
 		}
 	}
-	w.t.Logf("%7d operations; hellos: %v", w.compared, w.standings)
+	c.t.Logf("%7d operations; hellos: %v", c.compared, c.standings)
 	if testing.Short() {
 		return // its sample is too small for the rare cases
 	}
-	for _, what := range w.missing() {
-		w.t.Errorf("never occurred: %s", what)
+	for _, what := range c.missing() {
+		c.t.Errorf("never occurred: %s", what)
 	}
 }
 
@@ -263,29 +263,29 @@ var codes = map[protocol.Kind]string{
 }
 
 // missing is what has not occurred so far.
-func (w *comparison) missing() (missing []string) {
+func (c *comparison) missing() (missing []string) {
 	want := func(occurred bool, what string) {
 		if !occurred {
 			missing = append(missing, what)
 		}
 	}
-	for branch, n := range w.branches {
+	for branch, n := range c.branches {
 		want(n > 0, branch)
 	}
 	for kind, possible := range codes {
 		for _, code := range []byte(possible) {
 			key := coverageKey(kind, protocol.Code(code))
-			want(w.answers[key] > 0, key)
+			want(c.answers[key] > 0, key)
 		}
 	}
 	for _, s := range []protocol.Standing{protocol.StandingOK, protocol.StandingNew, protocol.StandingDurable, protocol.StandingQuarantined, protocol.StandingMismatch} {
-		want(w.standings[s] > 0 || w.embedded && s == protocol.StandingDurable, fmt.Sprint("hello ", s))
+		want(c.standings[s] > 0 || c.embedded && s == protocol.StandingDurable, fmt.Sprint("hello ", s))
 	}
-	want(w.embedded || w.unlogged > 0, "a log that is switched off")
-	want(len(w.configured) == 9, "all that comes of configure")
-	want(len(w.watches) == 11, "all that comes of watches")
-	want(w.embedded || w.promotions > 0, "a promotion")
-	want(w.embedded || w.freed > 0, "a replication backlog that is freed")
+	want(c.embedded || c.unlogged > 0, "a log that is switched off")
+	want(len(c.configured) == 9, "all that comes of configure")
+	want(len(c.watches) == 11, "all that comes of watches")
+	want(c.embedded || c.promotions > 0, "a promotion")
+	want(c.embedded || c.freed > 0, "a replication backlog that is freed")
 	return missing
 }
 
@@ -293,21 +293,21 @@ func coverageKey(kind protocol.Kind, code protocol.Code) string {
 	return kind.String() + ": " + code.String()
 }
 
-func (w *comparison) do(args ...string) rueidis.RedisMessage {
-	w.t.Helper()
+func (c *comparison) do(args ...string) rueidis.RedisMessage {
+	c.t.Helper()
 	for try := 1; ; try++ {
-		m, err := w.raw.Do(context.Background(), w.raw.B().Arbitrary(args...).Build()).ToMessage()
+		m, err := c.raw.Do(context.Background(), c.raw.B().Arbitrary(args...).Build()).ToMessage()
 		if err == nil || rueidis.IsRedisNil(err) {
 			return m
 		}
 		if try == 3 { // the first after a restart finds a dead connection
-			w.t.Fatalf("%q: %v", args, err)
+			c.t.Fatalf("%q: %v", args, err)
 		}
 	}
 }
 
-func (w *comparison) text(args ...string) string {
-	m := w.do(args...)
+func (c *comparison) text(args ...string) string {
+	m := c.do(args...)
 	s, _ := m.ToString()
 	return s
 }
@@ -330,158 +330,158 @@ var (
 var usualConf = protocol.Conf{Epoch: 1, Protocol: protocol.Version, N: 3, Q: 2, MaxTTL: maxTTL, Members: "m"}
 
 // hello introduces the client with a conf that usually is the last one.
-func (w *comparison) hello() {
-	w.keys.Namespace = "redlock"
-	w.introduce(pick(w.rnd, protocol.IntentCheck, protocol.IntentCheck, protocol.IntentReadOnly, protocol.IntentDeclareNew, protocol.IntentDeclareNew, protocol.IntentDataLost, protocol.IntentClockJumped, protocol.IntentConfirmDurable, protocol.IntentMarkDurable, protocol.IntentMarkDurable, protocol.IntentUnmarkDurable, protocol.IntentUpgrade))
+func (c *comparison) hello() {
+	c.keys.Namespace = "redlock"
+	c.introduce(pick(c.rnd, protocol.IntentCheck, protocol.IntentCheck, protocol.IntentReadOnly, protocol.IntentDeclareNew, protocol.IntentDeclareNew, protocol.IntentDataLost, protocol.IntentClockJumped, protocol.IntentConfirmDurable, protocol.IntentMarkDurable, protocol.IntentMarkDurable, protocol.IntentUnmarkDurable, protocol.IntentUpgrade))
 }
 
-func (w *comparison) introduce(intent protocol.Intent) {
+func (c *comparison) introduce(intent protocol.Intent) {
 	conf := usualConf
-	conf.Epoch = pick[uint64](w.rnd, 1, 1, 2) // which is no difference
-	conf.N = pick(w.rnd, 3, 3, 3, 3, 5)
+	conf.Epoch = pick[uint64](c.rnd, 1, 1, 2) // which is no difference
+	conf.N = pick(c.rnd, 3, 3, 3, 3, 5)
 	h := protocol.Hello{
-		Keys: w.keys, Conf: conf, Nonce: pick(w.rnd, nonces...), Intent: intent, Suspect: pick(w.rnd, w.shown, w.shown, w.shown, "x"),
-		Record: pick(w.rnd, "", "", records[0], records[1]), OldRecord: pick(w.rnd, append(records, "", "")...),
+		Keys: c.keys, Conf: conf, Nonce: pick(c.rnd, nonces...), Intent: intent, Suspect: pick(c.rnd, c.shown, c.shown, c.shown, "x"),
+		Record: pick(c.rnd, "", "", records[0], records[1]), OldRecord: pick(c.rnd, append(records, "", "")...),
 	}
-	got, err := w.node.Hello(w.t.Context(), h)
+	got, err := c.node.Hello(c.t.Context(), h)
 	for try := 1; err != nil && try < 3; try++ { // the end of a connection may be noticed while in use
-		got, err = w.node.Hello(w.t.Context(), h)
+		got, err = c.node.Hello(c.t.Context(), h)
 	}
 	if err != nil {
-		w.t.Fatalf("hello: %v", err)
+		c.t.Fatalf("hello: %v", err)
 	}
-	want := w.model.Hello(h, got.Time)
+	want := c.model.Hello(h, got.Time)
 	want.Version = got.Version
 	if got != want {
-		w.t.Fatalf("hello %+v\nserver %+v\n model %+v", h, got, want)
+		c.t.Fatalf("hello %+v\nserver %+v\n model %+v", h, got, want)
 	}
-	w.standings[got.Standing]++
+	c.standings[got.Standing]++
 	if h.Record != "" && h.Record != h.OldRecord {
-		w.watches[fmt.Sprintf("hello: clock recorded: %v", got.Record == h.Record)]++
+		c.watches[fmt.Sprintf("hello: clock recorded: %v", got.Record == h.Record)]++
 	}
 	if got.Changed && intent == protocol.IntentClockJumped {
-		w.watches[fmt.Sprintf("hello: clock suspected, counters kept: %v", got.Whole)]++
+		c.watches[fmt.Sprintf("hello: clock suspected, counters kept: %v", got.Whole)]++
 	}
 	if h.Intent == protocol.IntentReadOnly {
 		return
 	}
-	w.shown = got.Guard
+	c.shown = got.Guard
 	if got.Standing == protocol.StandingOK || got.Standing == protocol.StandingNew {
-		w.guard = got.Guard
+		c.guard = got.Guard
 		return
 	}
 	if guard, ok := protocol.ParseGuard(got.Guard); ok && guard.Conf != protocol.NoConf {
-		w.guard = protocol.Guard{Life: guard.Life, Floor: guard.Floor, Conf: guard.Conf}.String() // what it would show without quarantine
+		c.guard = protocol.Guard{Life: guard.Life, Floor: guard.Floor, Conf: guard.Conf}.String() // what it would show without quarantine
 	}
 }
 
 // declare makes the server vote.
-func (w *comparison) declare() {
-	w.delete(w.keys.Guard())
-	w.introduce(protocol.IntentDeclareNew)
+func (c *comparison) declare() {
+	c.delete(c.keys.Guard())
+	c.introduce(protocol.IntentDeclareNew)
 }
 
 // watch sends a random watch, and compares what comes of it.
-func (w *comparison) watch() {
-	if w.shown == w.guard && w.rnd.IntN(5) > 0 {
-		w.introduce(pick(w.rnd, protocol.IntentDataLost, protocol.IntentClockJumped))
+func (c *comparison) watch() {
+	if c.shown == c.guard && c.rnd.IntN(5) > 0 {
+		c.introduce(pick(c.rnd, protocol.IntentDataLost, protocol.IntentClockJumped))
 	}
 	watch := protocol.Watch{
-		Keys: w.keys, Guard: pick(w.rnd, w.shown, w.shown, w.shown, w.shown, w.guard, "x"), Credit: pick[int64](w.rnd, 0, 500, 999, 1000, 5000, 5000),
-		Lift: w.rnd.IntN(4) > 0, Need: 1000, Conf: usualConf.String(), Floor: uint64(w.rnd.IntN(2000)), ByClock: w.rnd.IntN(3) > 0,
+		Keys: c.keys, Guard: pick(c.rnd, c.shown, c.shown, c.shown, c.shown, c.guard, "x"), Credit: pick[int64](c.rnd, 0, 500, 999, 1000, 5000, 5000),
+		Lift: c.rnd.IntN(4) > 0, Need: 1000, Conf: usualConf.String(), Floor: uint64(c.rnd.IntN(2000)), ByClock: c.rnd.IntN(3) > 0,
 	}
-	got, err := w.node.Watch(w.t.Context(), watch)
+	got, err := c.node.Watch(c.t.Context(), watch)
 	if err != nil {
-		w.t.Fatalf("watch: %v", err)
+		c.t.Fatalf("watch: %v", err)
 	}
-	if want := w.model.Watch(watch, got.Time); got != want {
-		w.t.Fatalf("watch %+v\nserver %+v\n model %+v", watch, got, want)
+	if want := c.model.Watch(watch, got.Time); got != want {
+		c.t.Fatalf("watch %+v\nserver %+v\n model %+v", watch, got, want)
 	}
-	w.watches[fmt.Sprintf("known %v, lifted %v", got.Known, got.Lifted)]++
+	c.watches[fmt.Sprintf("known %v, lifted %v", got.Known, got.Lifted)]++
 	if watch.Lift && got.Known && !got.Lifted && got.Credit >= watch.Need {
-		w.configured["no lift of a fenced node"]++
+		c.configured["no lift of a fenced node"]++
 	}
 	if got.Lifted {
-		w.introduce(protocol.IntentCheck) // the floor is another
+		c.introduce(protocol.IntentCheck) // the floor is another
 	}
-	if got.Lifted || w.rnd.IntN(2) == 0 {
-		w.hello()
+	if got.Lifted || c.rnd.IntN(2) == 0 {
+		c.hello()
 	}
-	w.askTokens()
+	c.askTokens()
 }
 
 // configure compares what comes of a random change of configuration.
-func (w *comparison) configure() {
-	if w.rnd.IntN(3) == 0 {
-		w.introduce(protocol.IntentDataLost)
+func (c *comparison) configure() {
+	if c.rnd.IntN(3) == 0 {
+		c.introduce(protocol.IntentDataLost)
 	}
 	conf := usualConf
-	conf.Epoch = pick[uint64](w.rnd, 1, 1, 1, 2)
-	conf.N = pick(w.rnd, 3, 3, 3, 5)
-	shown, _ := w.model.Get(w.keys.Guard(), 0)
-	c := protocol.Configure{
-		Keys: w.keys, Conf: conf, Nonce: pick(w.rnd, nonces...), Shown: pick(w.rnd, shown.Text, shown.Text, shown.Text, shown.Text, "x"),
-		Fence: w.rnd.IntN(2) == 0, Need: pick[int64](w.rnd, 0, 500, 5000), Floor: uint64(w.rnd.IntN(2000)), ByClock: w.rnd.IntN(3) == 0,
+	conf.Epoch = pick[uint64](c.rnd, 1, 1, 1, 2)
+	conf.N = pick(c.rnd, 3, 3, 3, 5)
+	shown, _ := c.model.Get(c.keys.Guard(), 0)
+	request := protocol.Configure{
+		Keys: c.keys, Conf: conf, Nonce: pick(c.rnd, nonces...), Shown: pick(c.rnd, shown.Text, shown.Text, shown.Text, shown.Text, "x"),
+		Fence: c.rnd.IntN(2) == 0, Need: pick[int64](c.rnd, 0, 500, 5000), Floor: uint64(c.rnd.IntN(2000)), ByClock: c.rnd.IntN(3) == 0,
 	}
-	got, err := w.node.Configure(w.t.Context(), c)
+	got, err := c.node.Configure(c.t.Context(), request)
 	if err != nil {
-		w.t.Fatalf("configure: %v", err)
+		c.t.Fatalf("configure: %v", err)
 	}
-	if want := w.model.Configure(c, got.Time); got != want {
-		w.t.Fatalf("configure %+v\nserver %+v\n model %+v", c, got, want)
+	if want := c.model.Configure(request, got.Time); got != want {
+		c.t.Fatalf("configure %+v\nserver %+v\n model %+v", request, got, want)
 	}
-	w.configured[fmt.Sprintf("fence %v, done %v, whole %v", c.Fence, got.Done, got.Whole)]++
-	w.hello()
-	w.askTokens()
+	c.configured[fmt.Sprintf("fence %v, done %v, whole %v", request.Fence, got.Done, got.Whole)]++
+	c.hello()
+	c.askTokens()
 }
 
 // askTokens compares the largest number given out.
-func (w *comparison) askTokens() {
-	ask := protocol.Tokens{Keys: w.keys, Guard: pick(w.rnd, w.guard, w.guard, w.guard, w.shown, w.shown, "x")}
-	tokens, err := w.node.Tokens(w.t.Context(), ask)
+func (c *comparison) askTokens() {
+	ask := protocol.Tokens{Keys: c.keys, Guard: pick(c.rnd, c.guard, c.guard, c.guard, c.shown, c.shown, "x")}
+	tokens, err := c.node.Tokens(c.t.Context(), ask)
 	if err != nil {
-		w.t.Fatalf("tokens: %v", err)
+		c.t.Fatalf("tokens: %v", err)
 	}
-	if want := w.model.Tokens(ask, tokens.Time); tokens != want {
-		w.t.Fatalf("tokens %+v\nserver %+v\n model %+v", ask, tokens, want)
+	if want := c.model.Tokens(ask, tokens.Time); tokens != want {
+		c.t.Fatalf("tokens %+v\nserver %+v\n model %+v", ask, tokens, want)
 	}
-	w.watches[fmt.Sprintf("tokens: voting %v, by clock %v", tokens.Voting, tokens.ByClock)]++
+	c.watches[fmt.Sprintf("tokens: voting %v, by clock %v", tokens.Voting, tokens.ByClock)]++
 }
 
 // replicate has the model say of its replication what the server does.
-func (w *comparison) replicate() {
-	received, err := strconv.ParseInt(w.info("stats", "total_net_repl_input_bytes"), 10, 64)
+func (c *comparison) replicate() {
+	received, err := strconv.ParseInt(c.info("stats", "total_net_repl_input_bytes"), 10, 64)
 	if err != nil {
-		w.t.Fatal(err)
+		c.t.Fatal(err)
 	}
-	w.model.SetReplication(w.info("replication", "master_replid"), w.info("replication", "master_replid2"), received)
+	c.model.SetReplication(c.info("replication", "master_replid"), c.info("replication", "master_replid2"), received)
 }
 
-func (w *comparison) runID() string { return w.info("server", "run_id") }
+func (c *comparison) runID() string { return c.info("server", "run_id") }
 
 // info is one field of what the server says of itself.
-func (w *comparison) info(section, field string) string {
-	for _, line := range strings.Split(w.text("INFO", section), "\r\n") {
+func (c *comparison) info(section, field string) string {
+	for _, line := range strings.Split(c.text("INFO", section), "\r\n") {
 		if value, ok := strings.CutPrefix(line, field+":"); ok {
 			return value
 		}
 	}
-	w.t.Fatalf("no %s", field)
+	c.t.Fatalf("no %s", field)
 	return ""
 }
 
 // advance moves the server's clock. Valkey reads it once a millisecond, and counts the
 // microseconds between by itself.
-func (w *comparison) advance(ticks int) {
-	w.now += int64(ticks) * tick.Microseconds()
-	w.setTime(time.UnixMicro(w.now))
-	w.model.Sweep(w.now)
+func (c *comparison) advance(ticks int) {
+	c.now += int64(ticks) * tick.Microseconds()
+	c.setTime(time.UnixMicro(c.now))
+	c.model.Sweep(c.now)
 	for limit := time.Now().Add(patience); ; {
-		m := w.do("TIME")
-		if shown, _ := m.AsIntSlice(); shown[0]*1000+shown[1]/1000 == w.now/1000 {
+		m := c.do("TIME")
+		if shown, _ := m.AsIntSlice(); shown[0]*1000+shown[1]/1000 == c.now/1000 {
 			return
 		} else if time.Now().After(limit) {
-			w.t.Fatalf("the clock shows %v, not %d", shown, w.now)
+			c.t.Fatalf("the clock shows %v, not %d", shown, c.now)
 		}
 	}
 }

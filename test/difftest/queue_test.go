@@ -31,46 +31,46 @@ var places = []protocol.Place{
 	{Waiter: waiterB, Client: idA, Mode: protocol.Shared},
 }
 
-// ear is a client that listens.
-type ear struct {
-	wakes  chan protocol.Wake
-	hangUp func()
+// subscription collects a client's wakes.
+type subscription struct {
+	wakes chan protocol.Wake
+	stop  func()
 }
 
-// sentinel is published behind the wakes of a call: when it is heard, they all were.
+// sentinel is published behind the wakes of a call: once it has arrived, they all have.
 const sentinel = "0 0 sentinel"
 
-func (w *comparison) listen(client string) {
-	ctx, cancel := context.WithCancel(w.t.Context())
-	e := &ear{wakes: make(chan protocol.Wake, 100)}
+func (c *comparison) subscribe(client string) {
+	ctx, cancel := context.WithCancel(c.t.Context())
+	sub := &subscription{wakes: make(chan protocol.Wake, 100)}
 	ready := make(chan struct{})
 	var listening sync.WaitGroup
 	listening.Go(func() {
-		w.node.Listen(ctx, w.keys, client, func() { close(ready) }, func(p protocol.Wake) { e.wakes <- p })
+		c.node.Listen(ctx, c.keys, client, func() { close(ready) }, func(p protocol.Wake) { sub.wakes <- p })
 	})
-	e.hangUp = func() {
+	sub.stop = func() {
 		cancel()
 		listening.Wait()
 	}
 	select {
 	case <-ready:
 	case <-time.After(patience):
-		w.t.Fatal("no subscription")
+		c.t.Fatal("no subscription")
 	}
-	w.ears[client] = e
-	w.model.Listen(client, true)
+	c.subscriptions[client] = sub
+	c.model.Listen(client, true)
 }
 
-// deafen ends the connection over which the client listens.
-func (w *comparison) deafen(client string) {
-	w.ears[client].hangUp()
-	delete(w.ears, client)
-	w.model.Listen(client, false)
-	await.True(w.t, patience, "the server notices", func() bool {
-		m := w.do("PUBSUB", "NUMSUB", w.keys.Channel(client))
+// unsubscribe ends the connection over which the client listens.
+func (c *comparison) unsubscribe(client string) {
+	c.subscriptions[client].stop()
+	delete(c.subscriptions, client)
+	c.model.Listen(client, false)
+	await.True(c.t, patience, "the server notices", func() bool {
+		m := c.do("PUBSUB", "NUMSUB", c.keys.Channel(client))
 		pair, err := m.ToArray()
 		if err != nil || len(pair) != 2 {
-			w.t.Fatal(pair, err)
+			c.t.Fatal(pair, err)
 		}
 		n, _ := pair[1].AsInt64()
 		return n == 0
@@ -78,46 +78,46 @@ func (w *comparison) deafen(client string) {
 }
 
 // crowd begins, or ends, a time when all want the same name of a node in order.
-func (w *comparison) crowd() {
-	if w.crowded = !w.crowded; !w.crowded {
+func (c *comparison) crowd() {
+	if c.crowded = !c.crowded; !c.crowded {
 		return
 	}
-	w.delete(w.keys.Counters())
-	w.delete(w.keys.Lease(names[0]))
-	w.declare()
+	c.delete(c.keys.Counters())
+	c.delete(c.keys.Lease(names[0]))
+	c.declare()
 }
 
-// toggleEar has a client listen, or more rarely listen no more.
-func (w *comparison) toggleEar() {
-	client := pick(w.rnd, clientA, clientB)
-	if w.ears[client] == nil {
-		w.listen(client)
-	} else if w.rnd.IntN(2) == 0 {
-		w.deafen(client)
+// toggleSubscription has a client listen, or more rarely listen no more.
+func (c *comparison) toggleSubscription() {
+	client := pick(c.rnd, clientA, clientB)
+	if c.subscriptions[client] == nil {
+		c.subscribe(client)
+	} else if c.rnd.IntN(2) == 0 {
+		c.unsubscribe(client)
 	}
 }
 
-// deafenAll ends all connections that listen.
-func (w *comparison) deafenAll() {
-	for client, e := range w.ears {
-		e.hangUp()
-		delete(w.ears, client)
+// unsubscribeAll ends all connections that listen.
+func (c *comparison) unsubscribeAll() {
+	for client, sub := range c.subscriptions {
+		sub.stop()
+		delete(c.subscriptions, client)
 	}
 }
 
-// heard returns what has been published, by client.
-func (w *comparison) heard() map[string][]protocol.Wake {
+// received returns what has been published, by client.
+func (c *comparison) received() map[string][]protocol.Wake {
 	got := map[string][]protocol.Wake{}
-	for client, e := range w.ears {
-		w.do("PUBLISH", w.keys.Channel(client), sentinel)
+	for client, sub := range c.subscriptions {
+		c.do("PUBLISH", c.keys.Channel(client), sentinel)
 		for more := true; more; {
 			select {
-			case p := <-e.wakes:
+			case p := <-sub.wakes:
 				if more = p.Name != "sentinel"; more {
 					got[client] = append(got[client], p)
 				}
 			case <-time.After(patience):
-				w.t.Fatalf("a wake was lost; heard so far: %+v", got)
+				c.t.Fatalf("a wake was lost; received so far: %+v", got)
 			}
 		}
 	}
@@ -125,53 +125,53 @@ func (w *comparison) heard() map[string][]protocol.Wake {
 }
 
 // compareWakes compares what was published with what the model says.
-func (w *comparison) compareWakes() {
-	got, want := w.heard(), map[string][]protocol.Wake{}
-	for _, p := range w.model.TakeWakes() {
+func (c *comparison) compareWakes() {
+	got, want := c.received(), map[string][]protocol.Wake{}
+	for _, p := range c.model.TakeWakes() {
 		want[p.Client] = append(want[p.Client], p)
 	}
-	w.note("wakes for two clients", len(want) == 2)
+	c.note("wakes for two clients", len(want) == 2)
 	if !maps.EqualFunc(got, want, slices.Equal) {
-		w.fail("server published %#v\n model published %#v", got, want)
+		c.fail("server published %#v\n model published %#v", got, want)
 	}
 }
 
 // meddleWithQueue leaves in the other keys of a name what no operation does.
-func (w *comparison) meddleWithQueue() {
-	name := pick(w.rnd, names[0], pick(w.rnd, names...))
-	set := pick(w.rnd, w.keys.Queue(name), w.keys.Readers(name), w.keys.ReadersV1(name), w.keys.Clients())
-	someTime := uint64(w.now/1000 + pick[int64](w.rnd, -1, 200, 10_000))
-	switch w.rnd.IntN(8) {
+func (c *comparison) meddleWithQueue() {
+	name := pick(c.rnd, names[0], pick(c.rnd, names...))
+	set := pick(c.rnd, c.keys.Queue(name), c.keys.Readers(name), c.keys.ReadersV1(name), c.keys.Clients())
+	someTime := uint64(c.now/1000 + pick[int64](c.rnd, -1, 200, 10_000))
+	switch c.rnd.IntN(8) {
 	case 0:
-		w.set(set, "a string", 100)
+		c.set(set, "a string", 100)
 	case 1:
-		w.setHash(set, "x", "y")
+		c.setHash(set, "x", "y")
 	case 2:
-		w.delete(set)
+		c.delete(set)
 	case 3:
-		w.setScore(w.keys.Queue(name), pick(w.rnd, "", "junk", waiterA+" "+clientA+" xs", " "+clientA+" x"), 5)
+		c.setScore(c.keys.Queue(name), pick(c.rnd, "", "junk", waiterA+" "+clientA+" xs", " "+clientA+" x"), 5)
 	case 4:
-		w.setScore(w.keys.Clients(), pick(w.rnd, clientA, clientB), someTime)
+		c.setScore(c.keys.Clients(), pick(c.rnd, clientA, clientB), someTime)
 	case 5:
-		w.setScore(w.keys.Readers(name), pick(w.rnd, ids...), someTime)
+		c.setScore(c.keys.Readers(name), pick(c.rnd, ids...), someTime)
 	case 6:
-		w.set(w.keys.Kept(name), "kept", 300)
+		c.set(c.keys.Kept(name), "kept", 300)
 	case 7:
-		w.set(w.keys.Lease(name), protocol.SharedHolderV1, 500)
-		w.setScore(w.keys.ReadersV1(name), pick(w.rnd, ids...), someTime)
-		w.setScore(w.keys.ReadersV1(name), pick(w.rnd, ids...), uint64(w.now/1000+500))
+		c.set(c.keys.Lease(name), protocol.SharedHolderV1, 500)
+		c.setScore(c.keys.ReadersV1(name), pick(c.rnd, ids...), someTime)
+		c.setScore(c.keys.ReadersV1(name), pick(c.rnd, ids...), uint64(c.now/1000+500))
 	}
 }
 
 // compareQueue compares what the node and the model tell of a queue.
-func (w *comparison) compareQueue(name string) {
-	ask := protocol.Line{Keys: w.keys, Name: name, Most: w.rnd.IntN(4)}
-	got, err := w.node.Line(w.t.Context(), ask)
+func (c *comparison) compareQueue(name string) {
+	ask := protocol.Line{Keys: c.keys, Name: name, Most: c.rnd.IntN(4)}
+	got, err := c.node.Line(c.t.Context(), ask)
 	if err != nil && strings.Contains(err.Error(), "WRONGTYPE") {
 		return // a key of another type
 	}
-	if want := w.model.Line(ask, w.now); err != nil || !reflect.DeepEqual(got, want) {
-		w.fail("told of the queue: server %+v, model %+v, %v", got, want, err)
+	if want := c.model.Line(ask, c.now); err != nil || !reflect.DeepEqual(got, want) {
+		c.fail("told of the queue: server %+v, model %+v, %v", got, want, err)
 	}
-	w.note("several told of a queue", len(got.First) > 1)
+	c.note("several told of a queue", len(got.First) > 1)
 }

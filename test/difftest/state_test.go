@@ -32,10 +32,10 @@ for _, key in ipairs(redis.call('KEYS', '*')) do
 end
 return all`)
 
-func (w *comparison) serverState() map[string]stored {
-	keys, err := dump.Exec(w.t.Context(), w.raw, nil, nil).ToArray()
+func (c *comparison) serverState() map[string]stored {
+	keys, err := dump.Exec(c.t.Context(), c.raw, nil, nil).ToArray()
 	if err != nil {
-		w.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 	all := map[string]stored{}
 	for _, key := range keys {
@@ -77,20 +77,20 @@ func embeddedState(db *miniredis.RedisDB) map[string]stored {
 	return all
 }
 
-func (w *comparison) modelState() map[string]stored {
+func (c *comparison) modelState() map[string]stored {
 	all := map[string]stored{}
-	for _, key := range w.model.Keys(w.now) {
-		s, end := stored{kind: "hash", left: -1, fields: w.model.Fields(key)}, w.model.End(key)
-		if v, ok := w.model.Get(key, w.now); ok {
+	for _, key := range c.model.Keys(c.now) {
+		s, end := stored{kind: "hash", left: -1, fields: c.model.Fields(key)}, c.model.End(key)
+		if v, ok := c.model.Get(key, c.now); ok {
 			s.kind, s.fields, end = "string", map[string]string{"": v.Text}, v.Expires
 		} else if s.fields == nil {
 			s.kind, s.fields = "zset", map[string]string{}
-			for member, score := range w.model.Scores(key) {
+			for member, score := range c.model.Scores(key) {
 				s.fields[member] = strconv.FormatUint(score, 10)
 			}
 		}
 		if end != 0 {
-			s.left = end - w.now/1000
+			s.left = end - c.now/1000
 		}
 		all[key] = s
 	}
@@ -99,21 +99,21 @@ func (w *comparison) modelState() map[string]stored {
 
 // compareState compares all keys. The model needs no index of writers, so that is compared
 // with the server's own queue.
-func (w *comparison) compareState() {
-	got, want := w.state(w), w.modelState()
+func (c *comparison) compareState() {
+	got, want := c.state(c), c.modelState()
 	for _, name := range names {
-		queue, index := got[w.keys.Queue(name)], got[writersKey(w.keys, name)]
+		queue, index := got[c.keys.Queue(name)], got[writersKey(c.keys, name)]
 		for member, ticket := range queue.fields {
 			if isWriter(member) && (index.fields[member] != ticket || index.left != queue.left) {
-				w.fail("queue %#v, its writers %#v", queue, index)
+				c.fail("queue %#v, its writers %#v", queue, index)
 			}
 		}
-		delete(got, writersKey(w.keys, name))
+		delete(got, writersKey(c.keys, name))
 	}
 	for _, state := range []map[string]stored{got, want} {
 		for key := range state {
 			if g, m := got[key], want[key]; g.kind != m.kind || g.left != m.left || !maps.Equal(g.fields, m.fields) {
-				w.fail("%q\nserver %#v\n model %#v", key, g, m)
+				c.fail("%q\nserver %#v\n model %#v", key, g, m)
 			}
 		}
 	}
@@ -125,48 +125,48 @@ func isWriter(member string) bool {
 }
 
 // fail ends the test, and shows the last call with the state that it found.
-func (w *comparison) fail(format string, args ...any) {
-	w.t.Helper()
-	w.t.Errorf(format, args...)
-	w.t.Logf("at %d ms, %+v, guard %q", w.now/1000, w.called.Keys, w.called.Guard)
-	for i, op := range w.called.Ops {
-		w.t.Logf("%d: %s %s", i, op.Kind.String(), strings.Trim(strconv.Quote(fmt.Sprintf("%+v", op)), `"`))
+func (c *comparison) fail(format string, args ...any) {
+	c.t.Helper()
+	c.t.Errorf(format, args...)
+	c.t.Logf("at %d ms, %+v, guard %q", c.now/1000, c.called.Keys, c.called.Guard)
+	for i, op := range c.called.Ops {
+		c.t.Logf("%d: %s %s", i, op.Kind.String(), strings.Trim(strconv.Quote(fmt.Sprintf("%+v", op)), `"`))
 	}
-	w.t.Fatalf("before: %q", w.before)
+	c.t.Fatalf("before: %q", c.before)
 }
 
 // The following change the server and the model alike.
 
-func (w *comparison) delete(key string) {
-	w.do("DEL", key)
-	w.model.Delete(key)
+func (c *comparison) delete(key string) {
+	c.do("DEL", key)
+	c.model.Delete(key)
 }
 
 // set stores a string for ttl milliseconds, or for ever if that is 0.
-func (w *comparison) set(key, text string, ttl int64) {
+func (c *comparison) set(key, text string, ttl int64) {
 	if ttl == 0 {
-		w.do("SET", key, text)
-		w.do("PERSIST", key) // miniredis keeps the end of a frame that came too late
-		w.model.Set(key, nodemodel.Value{Text: text})
+		c.do("SET", key, text)
+		c.do("PERSIST", key) // miniredis keeps the end of a frame that came too late
+		c.model.Set(key, nodemodel.Value{Text: text})
 		return
 	}
-	w.do("SET", key, text, "PX", strconv.FormatInt(ttl, 10))
-	w.model.Set(key, nodemodel.Value{Text: text, Expires: w.now/1000 + ttl})
+	c.do("SET", key, text, "PX", strconv.FormatInt(ttl, 10))
+	c.model.Set(key, nodemodel.Value{Text: text, Expires: c.now/1000 + ttl})
 }
 
 // setHash stores a hash of one field, for a while.
-func (w *comparison) setHash(key, field, text string) {
-	w.delete(key)
-	w.do("HSET", key, field, text)
-	w.do("PEXPIRE", key, "300")
-	w.model.SetField(key, field, text)
-	w.model.SetEnd(key, w.now/1000+300)
+func (c *comparison) setHash(key, field, text string) {
+	c.delete(key)
+	c.do("HSET", key, field, text)
+	c.do("PEXPIRE", key, "300")
+	c.model.SetField(key, field, text)
+	c.model.SetEnd(key, c.now/1000+300)
 }
 
-func (w *comparison) setScore(key, member string, score uint64) {
-	if w.model.Scores(key) == nil {
-		w.delete(key)
+func (c *comparison) setScore(key, member string, score uint64) {
+	if c.model.Scores(key) == nil {
+		c.delete(key)
 	}
-	w.do("ZADD", key, strconv.FormatUint(score, 10), member)
-	w.model.SetScore(key, member, score)
+	c.do("ZADD", key, strconv.FormatUint(score, 10), member)
+	c.model.SetScore(key, member, score)
 }
