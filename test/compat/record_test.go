@@ -50,6 +50,7 @@ func TestRecord(t *testing.T) {
 			st.record(t, folder, func(s servers) {
 				// The script runs in the folder, where an empty file hides /etc/redlock.yaml.
 				settings := filepath.Join(folder, "redlock.yaml")
+				fixture.Must(t, os.MkdirAll(folder, 0o755))
 				writeText(t, settings, "{}\n")
 				defer os.Remove(settings)
 				runScript(t, r.path("stored", "record.sh"), s.client(old, "").Env, old, folder)
