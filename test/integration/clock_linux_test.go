@@ -82,8 +82,8 @@ func TestOneWrongClockIsNamedAndHarmless(t *testing.T) {
 			await.True(t, patience, "the contenders are under way", func() bool { return c.grants.Load() > 3 })
 			events.await(t, redlock.EventExtended, "long", events.count(redlock.EventExtended, "long"))
 
-			before := events.count(redlock.EventExtended, "long") // and the next is a while away
 			tt.change(clocked.Clock)
+			before := events.count(redlock.EventExtended, "long") // after the change, which a busy machine may delay
 			events.await(t, redlock.EventClockMoved, "", 0)
 			rs.jumpClock(clocked, tt.back)
 			if n := events.countUntil(redlock.EventClockMoved, redlock.EventExtended, "long") - before; tt.renewals > 0 && n > tt.renewals {

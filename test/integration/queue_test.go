@@ -426,8 +426,8 @@ func TestSubscriptionsCutAtEachTurn(t *testing.T) {
 	rs.awaitClean()
 }
 
-// TestNeitherReadersNorWritersStarve: one of the other kind is served within the TTL
-// of those who come all the time.
+// TestNeitherReadersNorWritersStarve: while callers of one mode keep coming, only a bounded number
+// of them are served ahead of a waiter of the other mode.
 // Faults: B101.
 func TestNeitherReadersNorWritersStarve(t *testing.T) {
 	t.Parallel()
@@ -468,14 +468,10 @@ func TestNeitherReadersNorWritersStarve(t *testing.T) {
 			await.True(t, patience, "they come", func() bool { return served.Load() > 20 })
 			for range 3 {
 				// Grants count from when it waits, because a busy machine may delay its first round.
-				var before atomic.Int64
-				var waits sync.Once
-				before.Store(served.Load())
-				l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: ttl, Mode: tt.one, OnWait: func(redlock.Wait) {
-					waits.Do(func() { before.Store(served.Load()) })
-				}})
+				before := sync.OnceValue(served.Load)
+				l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: ttl, Mode: tt.one, OnWait: func(redlock.Wait) { before() }})
 				// Each of the twelve may stand ahead of it, and pass again while it enters the queue.
-				if ahead := served.Load() - before.Load(); ahead > 3*12 {
+				if ahead := served.Load() - before(); ahead > 3*12 {
 					t.Errorf("served after %d of the others", ahead)
 				}
 				release(t, l)
