@@ -17,6 +17,7 @@ import (
 
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/await"
 )
 
@@ -319,6 +320,9 @@ func TestUp(t *testing.T) {
 	t.Parallel()
 	for _, engine := range []string{"redis", "embedded", "auto"} {
 		t.Run(engine, func(t *testing.T) {
+			if engine == "redis" {
+				need.Installed(t, need.Redis)
+			}
 			p := startEnv(t, []string{"REDLOCK_NODES="}, "up", "--nodes", "3", "--port", cliproc.FreePorts(), "--engine", engine)
 			line := p.Line()
 			list, ok := strings.CutPrefix(line, "REDLOCK_NODES=")
@@ -347,6 +351,7 @@ func TestUp(t *testing.T) {
 // A node that ends before it is told to is reported, and the others go on until they
 // are told to, or are gone, too.
 func TestUpSaysThatANodeEnded(t *testing.T) {
+	need.Installed(t, need.Redis)
 	t.Parallel()
 	for _, last := range []bool{false, true} {
 		t.Run(fmt.Sprintf("all=%v", last), func(t *testing.T) {
