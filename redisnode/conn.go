@@ -3,6 +3,7 @@ package redisnode
 import (
 	"bufio"
 	"context"
+	"net/netip"
 	"sync"
 )
 
@@ -89,6 +90,17 @@ func (c *reconn) address() string {
 		return ""
 	}
 	return c.pipe.conn.address
+}
+
+// remote is the IP address and port that commands went to last, or the zero value.
+func (c *reconn) remote() netip.AddrPort {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.pipe == nil {
+		return netip.AddrPort{}
+	}
+	remote, _ := netip.ParseAddrPort(c.pipe.conn.RemoteAddr().String())
+	return remote
 }
 
 // withdraw reports whether r has not been sent, and will not be.

@@ -35,7 +35,7 @@ const (
 	givePassword    = "put user and password into the node's URL, redis://user:password@host:6379, and set that in REDLOCK_NODES " +
 		"or in the configuration file, not on the command line: other users can read it"
 	giveSentinelPassword = "put the sentinels' own password into the URL: ?sentinel_password=, and sentinel_username= if they have users; " +
-		"such a user needs +sentinel|get-master-addr-by-name +sentinel|master +sentinel|myid"
+		"such a user needs +sentinel|get-master-addr-by-name +sentinel|master +sentinel|myid +sentinel|sentinels"
 	listSentinels      = "list each sentinel once, and end the URL with the master's name as SENTINEL MASTERS tells it"
 	giveMasterPassword = "give the master's own password in the URL of the sentinels: ?password=, and username= if it has users"
 	correctPassword    = "correct the user or the password in the node's URL, in REDLOCK_NODES or in the configuration file; in a password, " +

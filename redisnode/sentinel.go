@@ -6,10 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net"
-	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -25,19 +21,16 @@ const (
 	sentinelTimeout = time.Second
 	// sentinelPollInterval is the longest pause between two questions while there is a connection to the master.
 	sentinelPollInterval = time.Second
-)
-
-var (
-	errUnknownMaster = errors.New("it knows no master of that name")
-	errNoSentinel    = errors.New("it is no sentinel")
-	errNoTerm        = errors.New("it does not tell the master's config-epoch")
-	errListedTwice   = errors.New("it is listed twice")
+	// discoveryPatience is how much slower than the listed sentinels the others may be, if the client
+	// can do without them. Behind a firewall they never answer.
+	discoveryPatience = 250 * time.Millisecond
 )
 
 // sentinels is the route of a node that is the master which a majority of the sentinels names.
 type sentinels struct {
-	target target
-	listed []*reconn
+	target     target
+	listed     []*sentinel
+	discovered discoveredSentinels
 	// servers has the node's connections. They end when another master is named.
 	servers *servers
 	clock   *hostclock.Clock
@@ -48,6 +41,10 @@ type sentinels struct {
 	master masterTerm
 	asked  monotime.Instant
 	every  time.Duration // the pause between two polls
+	// warning, unless empty, says that those who have named master are no majority of all sentinels.
+	warning string
+	// mostAlive is the largest number of sentinels that were known to run at one time.
+	mostAlive int
 }
 
 // masterTerm is a master, and the term in which it is that. With best effort the term is left out.
@@ -56,21 +53,22 @@ type masterTerm struct{ address, term string }
 func newSentinels(t target, s *servers) *sentinels {
 	all := &sentinels{target: t, servers: s, clock: hostclock.New(), every: sentinelPollInterval}
 	for _, host := range t.hosts {
-		one := t.at(host)
-		one.user = t.sentinelUser
-		one.password = t.sentinelPassword
-		one.credentials = nil
-		one.db = 0
-		one.bestEffort = true // the login needs no INFO
-		all.listed = append(all.listed, newConn(one))
+		all.listed = append(all.listed, newSentinel(t.at(host)))
 	}
 	return all
 }
 
 func (s *sentinels) close() {
-	for _, c := range s.listed {
-		_ = c.Close() // it never fails
+	for _, one := range s.listed {
+		one.close()
 	}
+	s.discovered.close()
+}
+
+func (s *sentinels) lastWarning() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.warning
 }
 
 func (s *sentinels) now() monotime.Instant {
@@ -138,144 +136,87 @@ func (s *sentinels) poll(ctx context.Context) {
 	}
 }
 
-// vote is the answer of one sentinel, and who that is. One may be listed under two addresses.
-type vote struct {
-	protocol.Naming
-	id string
-}
-
-// confirm asks all sentinels, and returns as soon as a majority agrees. Then no connection to
-// another server is left. Otherwise guess is what some sentinel has named, if any has.
+// confirm needs two majorities for one master. That of the listed sentinels says which set-up is
+// meant, so that a stranger at one address cannot bring in its peers. That of all sentinels shows that
+// there was no failover elsewhere. After that no connection to another server is left. With an error,
+// guess is what some sentinel has named, if any has.
 func (s *sentinels) confirm(ctx context.Context) (guess masterTerm, err error) {
-	ctx, cancel := context.WithTimeout(ctx, sentinelTimeout)
-	defer cancel()
 	asked := s.now()
-	votes := make(chan vote, len(s.listed))
-	for _, c := range s.listed {
-		go func() { votes <- s.ask(ctx, c) }()
+	round := newSentinelRound()
+	for _, one := range s.listed {
+		round.ask(ctx, one, question{})
 	}
-	var heard []vote
-	for range s.listed {
-		heard = append(heard, <-votes)
-		var count int
-		guess, count = mostNamed(onceEach(heard))
-		if count >= client.Majority(len(s.listed)) {
-			s.named(guess, asked)
-			return guess, nil
+	for count := 0; count < client.Majority(len(s.listed)); {
+		if len(round.pending) == 0 {
+			return guess, s.noMajority(onceEach(round.heard))
 		}
+		if !round.next(ctx) {
+			return guess, outage(fmt.Errorf("the sentinels have not answered: %w", ctx.Err()))
+		}
+		guess, count = mostNamed(onceEach(round.heard))
 	}
-	return guess, s.noMajority(onceEach(heard))
+	var warning string
+	if !s.target.bestEffort {
+		warning, err = s.confirmWithAll(ctx, round, guess)
+	}
+	if err == nil {
+		s.named(guess, asked, warning)
+	}
+	return guess, err
 }
 
-// onceEach returns what the votes say, with an error for each further address of a sentinel. Their
-// order makes no difference: a client logs each new text.
-func onceEach(votes []vote) []protocol.Naming {
-	votes = slices.SortedFunc(slices.Values(votes), func(a, b vote) int { return cmp.Compare(a.Sentinel, b.Sentinel) })
-	voted := make(map[string]bool)
-	var namings []protocol.Naming
-	for _, v := range votes {
-		if v.Err == nil && voted[v.id] {
-			v.Master = ""
-			v.Err = errListedTwice
-		}
-		voted[v.id] = voted[v.id] || v.Err == nil
-		namings = append(namings, v.Naming)
+// confirmWithAll asks the sentinels that the URL does not list, unless the listed ones are a majority of all.
+func (s *sentinels) confirmWithAll(ctx context.Context, round *sentinelRound, master masterTerm) (warning string, err error) {
+	if s.tally(round, master).isMajority() {
+		return "", nil
 	}
-	return namings
+	patience := time.Since(round.began) + discoveryPatience
+	s.askUnlisted(ctx, round, master)
+	briefly, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for {
+		count := s.tally(round, master)
+		switch {
+		case count.isMajority():
+			return "", nil
+		case count.looksCutOff():
+			if !round.next(ctx) {
+				return "", outage(errors.New(count.refusal(s.target.master)))
+			}
+		case !round.expectsMore() || !round.next(briefly):
+			if ctx.Err() != nil {
+				return "", outage(ctx.Err())
+			}
+			round.giveUp()
+			return count.warning(), nil
+		}
+	}
 }
 
-// mostNamed returns the master that most sentinels name, and how many do.
-func mostNamed(namings []protocol.Naming) (master masterTerm, count int) {
-	counts := make(map[masterTerm]int)
-	for _, n := range namings {
-		if n.Err != nil {
-			continue
-		}
-		named := masterTerm{n.Master, n.Term}
-		counts[named]++
-		if counts[named] > count {
-			master = named
-			count = counts[named]
-		}
-	}
-	return master, count
+// tally counts the votes so far, and remembers how many sentinels run.
+func (s *sentinels) tally(round *sentinelRound, master masterTerm) sentinelTally {
+	count := tallyOf(round.heard, master)
+	count.addresses = len(s.listed) + round.aliases
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mostAlive = max(s.mostAlive, count.inTouch, count.addresses)
+	count.mostAlive = s.mostAlive
+	return count
 }
 
 // named records the answer of a majority, unless a later question has been answered.
-func (s *sentinels) named(master masterTerm, asked monotime.Instant) {
+func (s *sentinels) named(master masterTerm, asked monotime.Instant, warning string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if asked > s.asked {
 		s.master = master
 		s.asked = asked
+		s.warning = warning
 		s.servers.keepOnly(master.address)
 	}
 }
 
-func (s *sentinels) ask(ctx context.Context, c *reconn) vote {
-	replies, errs := c.doAll(ctx, [][]string{
-		{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", s.target.master}, {"SENTINEL", "MYID"}, {"SENTINEL", "MASTER", s.target.master},
-	})
-	id, _ := replies[1].(string) // the user may lack this right
-	v := vote{protocol.Naming{Sentinel: c.target.address, Err: errs[0]}, cmp.Or(id, c.target.address)}
-	address, malformed := decodeTexts(replies[0], 2)
-	details := pairs(replies[2])
-	v.Others, _ = strconv.Atoi(details["num-other-sentinels"])
-	if !s.target.bestEffort {
-		v.Term = details["config-epoch"]
-	}
-	switch {
-	case v.Err != nil && isUnknown(v.Err):
-		v.Err = errNoSentinel
-	case v.Err != nil:
-		return v
-	case replies[0] == nil:
-		v.Err = errUnknownMaster
-	case malformed != nil:
-		v.Err = malformed
-	case v.Term == "" && !s.target.bestEffort:
-		v.Err = cmp.Or(errs[2], errNoTerm)
-	default:
-		v.Master = net.JoinHostPort(address[0], address[1])
-	}
-	return v
-}
-
-// noMajority says why there is no master. It is an outage, unless waiting cannot help.
-func (s *sentinels) noMajority(heard []protocol.Naming) error {
-	var denied, wrong int
-	var remedy string
-	var said []string
-	for _, n := range heard {
-		said = append(said, n.String())
-		known, isAdvised := errors.AsType[*advised](n.Err)
-		switch {
-		case n.Err == errUnknownMaster, n.Err == errNoSentinel, n.Err == errListedTwice:
-			wrong++
-		case n.Err != nil && isDenied(n.Err.Error()):
-			denied++
-		case isAdvised:
-			remedy = known.remedy
-		}
-	}
-	text := fmt.Sprintf("no majority of the %d sentinels names a master %s (%s)", len(heard), s.target.master, strings.Join(said, "; "))
-	spare := len(heard) - client.Majority(len(heard))
-	switch {
-	case wrong > spare:
-		failure := misplaced("sentinel", text)
-		failure.Err = &advised{remedy: listSentinels, err: failure.Err}
-		return failure
-	case denied > spare:
-		return &protocol.CallError{Denied: true, Err: &advised{remedy: giveSentinelPassword, err: errors.New(text)}}
-	case remedy != "":
-		return &protocol.CallError{Err: &advised{remedy: remedy, err: errors.New(text)}}
-	}
-	return &protocol.CallError{Err: errors.New(text)}
-}
-
 // examine waits for the answer of each sentinel.
 func (s *sentinels) examine(ctx context.Context) []protocol.Naming {
-	ctx, cancel := context.WithTimeout(ctx, sentinelTimeout)
-	defer cancel()
-	return onceEach(wait.Map(s.listed, func(c *reconn) vote { return s.ask(ctx, c) }))
+	return onceEach(wait.Map(s.listed, func(one *sentinel) vote { return one.ask(ctx) }))
 }

@@ -1,0 +1,149 @@
+package redisnode
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// forgetSentinelAfter is how long a discovered sentinel stays connected without being asked.
+	forgetSentinelAfter = time.Minute
+	// lookupInterval is how often a listed name is resolved while its addresses are needed.
+	lookupInterval = 5 * time.Second
+)
+
+// askUnlisted adds the sentinels to a round that can be found from the listed ones which name master.
+// Those are the other addresses of their names, and their peers. Either may be all that works: the
+// user may lack the right to ask for peers, and a name may be that of a load balancer.
+func (s *sentinels) askUnlisted(ctx context.Context, round *sentinelRound, master masterTerm) {
+	ask := func(through vote, address string, q question) {
+		if round.mayAsk(address) {
+			round.ask(ctx, s.discovered.get(s.target, through.Sentinel, address), q)
+		}
+	}
+	agreeing := slices.DeleteFunc(slices.Clone(round.heard), func(v vote) bool { return !v.names(master) })
+	for _, v := range agreeing {
+		for _, address := range v.from.aliases.get(ctx, v.from.conn) {
+			ask(v, address, question{isAlias: true})
+		}
+	}
+	for _, v := range agreeing {
+		for _, peer := range v.peers {
+			if !slices.ContainsFunc(agreeing, func(other vote) bool { return other.id == peer.id }) {
+				ask(v, peer.address, question{isDown: peer.down})
+			}
+		}
+	}
+}
+
+// discoveredSentinels keeps the connections to sentinels that the URL does not list. Each round
+// finds out anew which of them count.
+type discoveredSentinels struct {
+	mu        sync.Mutex // guards what follows
+	byAddress map[string]discoveredSentinel
+	closed    bool
+}
+
+type discoveredSentinel struct {
+	*sentinel
+	lastAsked time.Time
+}
+
+// get returns the sentinel at an address. Its certificate may be for the listed host that has led to it.
+func (d *discoveredSentinels) get(t target, listedHost, address string) *sentinel {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.byAddress == nil {
+		d.byAddress = make(map[string]discoveredSentinel)
+	}
+	s := d.byAddress[address].sentinel
+	if s == nil {
+		t.address = address
+		t.hosts = []string{listedHost}
+		s = newSentinel(t)
+		s.discovered = true
+		s.conn.route = &route{find: func(ctx context.Context) (*connection, error) { return connectNamed(ctx, s.conn.target, address) }}
+	}
+	d.byAddress[address] = discoveredSentinel{s, time.Now()}
+	d.prune()
+	return s
+}
+
+func (d *discoveredSentinels) close() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.closed = true
+	d.prune()
+}
+
+// prune closes those that are no longer needed. d.mu is held.
+func (d *discoveredSentinels) prune() {
+	for address, s := range d.byAddress {
+		if d.closed || time.Since(s.lastAsked) > forgetSentinelAfter {
+			s.close()
+			delete(d.byAddress, address)
+		}
+	}
+}
+
+// aliasCache has the IP addresses of a listed name. They outlast a failure of DNS, which a partition
+// may well cause.
+type aliasCache struct {
+	mu         sync.Mutex // guards what follows
+	ips        []netip.Addr
+	lastLookup time.Time
+	// firstDone is closed when the first lookup has ended.
+	firstDone chan struct{}
+}
+
+// get returns the addresses of c's host other than the one that c is connected to. Those of the other
+// IP version are the same sentinels again. A name for a user's dial function is not ours to resolve.
+func (a *aliasCache) get(ctx context.Context, c *reconn) (addresses []string) {
+	if c.target.dial != nil || hasIP(c.target.address) {
+		return nil
+	}
+	select {
+	case <-a.refresh(c):
+	case <-ctx.Done():
+	}
+	connected := c.remote()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, ip := range a.ips {
+		ip = ip.Unmap()
+		if ip.BitLen() == connected.Addr().BitLen() && ip != connected.Addr() {
+			addresses = append(addresses, netip.AddrPortFrom(ip, connected.Port()).String())
+		}
+	}
+	return addresses
+}
+
+// refresh begins a lookup if one is due, and returns a.firstDone.
+func (a *aliasCache) refresh(c *reconn) <-chan struct{} {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if time.Since(a.lastLookup) < lookupInterval {
+		return a.firstDone
+	}
+	a.lastLookup = time.Now()
+	done := make(chan struct{})
+	if a.firstDone == nil {
+		a.firstDone = done
+	}
+	go func() {
+		defer close(done)
+		ctx, cancel := context.WithTimeout(c.life, connectTimeout)
+		defer cancel()
+		host, _, _ := net.SplitHostPort(c.target.address)
+		if ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host); err == nil {
+			a.mu.Lock()
+			defer a.mu.Unlock()
+			a.ips = ips
+		}
+	}()
+	return a.firstDone
+}

@@ -1,0 +1,177 @@
+package redisnode
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// onceEach returns what the votes say, with an error for each further address of a sentinel. Their
+// order makes no difference: a client logs each new text.
+func onceEach(votes []vote) []protocol.Naming {
+	votes = slices.SortedFunc(slices.Values(votes), func(a, b vote) int { return cmp.Compare(a.Sentinel, b.Sentinel) })
+	voted := make(map[string]bool)
+	var namings []protocol.Naming
+	for _, v := range votes {
+		if v.Err == nil && voted[v.voter()] {
+			v.Master = ""
+			v.Err = errListedTwice
+		}
+		voted[v.voter()] = voted[v.voter()] || v.Err == nil
+		namings = append(namings, v.Naming)
+	}
+	return namings
+}
+
+// mostNamed returns the master that most sentinels name, and how many do.
+func mostNamed(namings []protocol.Naming) (master masterTerm, count int) {
+	counts := make(map[masterTerm]int)
+	for _, n := range namings {
+		if n.Err != nil {
+			continue
+		}
+		named := masterTerm{n.Master, n.Term}
+		counts[named]++
+		if counts[named] > count {
+			master = named
+			count = counts[named]
+		}
+	}
+	return master, count
+}
+
+// noMajority says why there is no master. It is an outage, unless waiting cannot help.
+func (s *sentinels) noMajority(heard []protocol.Naming) error {
+	var denied, wrong int
+	var remedy string
+	var said []string
+	for _, n := range heard {
+		said = append(said, n.String())
+		known, isAdvised := errors.AsType[*advised](n.Err)
+		switch {
+		case n.Err == errUnknownMaster, n.Err == errNoSentinel, n.Err == errListedTwice:
+			wrong++
+		case n.Err != nil && isDenied(n.Err.Error()):
+			denied++
+		case isAdvised:
+			remedy = known.remedy
+		}
+	}
+	text := fmt.Sprintf("no majority of the %d sentinels names a master %s (%s)", len(heard), s.target.master, strings.Join(said, "; "))
+	spare := len(heard) - client.Majority(len(heard))
+	switch {
+	case wrong > spare:
+		failure := misplaced("sentinel", text)
+		failure.Err = &advised{remedy: listSentinels, err: failure.Err}
+		return failure
+	case denied > spare:
+		return &protocol.CallError{Denied: true, Err: &advised{remedy: giveSentinelPassword, err: errors.New(text)}}
+	case remedy != "":
+		return &protocol.CallError{Err: &advised{remedy: remedy, err: errors.New(text)}}
+	}
+	return &protocol.CallError{Err: errors.New(text)}
+}
+
+const (
+	// fullListLength is from how many addresses on a URL is taken to lead to all sentinels that run.
+	fullListLength = 3
+	// presumedAlive is how many of the known sentinels are taken to run if the URL has fewer. Larger
+	// numbers mostly come from sentinels that were replaced, which their peers never forget.
+	presumedAlive = 5
+)
+
+// sentinelTally counts all sentinels, for the master that a majority of the listed ones names.
+type sentinelTally struct {
+	// known is how many sentinels there are by the listed ones' count, and agreeing how many name the master.
+	known, agreeing int
+	// inTouch is how many a listed sentinel hears from, itself included. It is 0 if none tells.
+	inTouch int
+	// addresses is how many the hosts of the URL have, and agreeingAddresses at how many the master was named.
+	addresses, agreeingAddresses int
+	// mostAlive is the largest number of sentinels that the client has known to run at one time.
+	mostAlive int
+	// superseded is true if a peer of a listed sentinel knows of a later failover.
+	superseded bool
+}
+
+func tallyOf(votes []vote, master masterTerm) (t sentinelTally) {
+	voters := make(map[string]bool)
+	peers := make(map[string]bool)
+	for _, v := range votes {
+		if !v.names(master) {
+			continue
+		}
+		listed := !v.from.discovered
+		if listed || v.id != "" { // without its id it may be a listed one again
+			voters[v.voter()] = true
+		}
+		if listed || v.isAlias {
+			t.agreeingAddresses++
+		}
+		if listed {
+			t.known = max(t.known, v.Others+1)
+		}
+		inTouch := 1
+		for _, peer := range v.peers {
+			peers[peer.id] = true
+			if peer.inTouch {
+				inTouch++
+			}
+			t.inTouch = max(t.inTouch, inTouch)
+		}
+	}
+	t.agreeing = len(voters)
+	t.superseded = slices.ContainsFunc(votes, func(v vote) bool { return v.Err == nil && peers[v.id] && isLater(v.Term, master.term) })
+	return t
+}
+
+func isLater(term, than string) bool {
+	a, _ := strconv.ParseUint(term, 10, 64)
+	b, _ := strconv.ParseUint(than, 10, 64)
+	return a > b
+}
+
+func (t sentinelTally) isMajority() bool { return t.agreeing >= client.Majority(t.known) }
+
+// looksCutOff decides for a tally that is no majority. The others may be behind a firewall, or gone
+// for good, and locks must go on then. It is a partition if more are missing of those that should run
+// than are left.
+func (t sentinelTally) looksCutOff() bool {
+	left, shouldRun := t.agreeingAddresses, t.mostAlive
+	if t.inTouch > 0 {
+		left = max(t.agreeing, t.inTouch)
+		if t.addresses < fullListLength {
+			shouldRun = max(shouldRun, presumedAlive)
+		}
+	}
+	return t.superseded || 2*left < min(shouldRun, t.known)
+}
+
+const forgetSentinels = "if the others are gone for good, run SENTINEL RESET on each that is left"
+
+// refusal is the error for a tally that looksCutOff.
+func (t sentinelTally) refusal(master string) string {
+	if t.superseded {
+		return fmt.Sprintf("the listed sentinels have not heard of the last failover of %s", master)
+	}
+	return fmt.Sprintf("no majority of the %d sentinels names a master %s: this client may be cut off with %d of them; %s",
+		t.known, master, t.agreeing, forgetSentinels)
+}
+
+// warning is for any other tally that is no majority.
+func (t sentinelTally) warning() string {
+	remedy := forgetSentinels
+	switch {
+	case t.inTouch == 0:
+		remedy = "list all in the URL, or give their user +sentinel|sentinels; " + forgetSentinels
+	case t.inTouch > t.agreeing:
+		remedy = "list all in the URL, at addresses that this client can reach"
+	}
+	return fmt.Sprintf("this client reaches only %d of the %d sentinels: %s", t.agreeing, t.known, remedy)
+}

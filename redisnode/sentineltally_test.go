@@ -1,0 +1,84 @@
+package redisnode
+
+import (
+	"testing"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+func TestWhatAClientMakesOfTooFewSentinels(t *testing.T) {
+	const safe, warns, stops = "safe", "warns", "stops"
+	for name, tt := range map[string]struct {
+		sentinelTally
+		want string
+	}{
+		"two of three":                      {sentinelTally{known: 3, agreeing: 2, inTouch: 2, addresses: 1, mostAlive: 3}, safe},
+		"a firewall":                        {sentinelTally{known: 3, agreeing: 1, inTouch: 3, addresses: 1, mostAlive: 3}, warns},
+		"a new client with one of three":    {sentinelTally{known: 3, agreeing: 1, inTouch: 1, addresses: 1, mostAlive: 1}, stops},
+		"a new client with two of five":     {sentinelTally{known: 5, agreeing: 2, inTouch: 2, addresses: 1, mostAlive: 2}, stops},
+		"three of seven that all ran":       {sentinelTally{known: 7, agreeing: 3, inTouch: 3, addresses: 1, mostAlive: 7}, stops},
+		"four were replaced":                {sentinelTally{known: 7, agreeing: 3, inTouch: 3, addresses: 1, mostAlive: 4}, warns},
+		"four were replaced, one is down":   {sentinelTally{known: 7, agreeing: 2, inTouch: 2, addresses: 3, mostAlive: 4}, warns},
+		"four were replaced, two are down":  {sentinelTally{known: 7, agreeing: 1, inTouch: 1, addresses: 3, mostAlive: 3}, stops},
+		"one of two":                        {sentinelTally{known: 2, agreeing: 1, inTouch: 1, addresses: 1, mostAlive: 2}, warns},
+		"hidden peers, one address":         {sentinelTally{known: 3, agreeing: 1, addresses: 1, agreeingAddresses: 1, mostAlive: 1}, warns},
+		"hidden peers, one of three":        {sentinelTally{known: 3, agreeing: 1, addresses: 3, agreeingAddresses: 1, mostAlive: 3}, stops},
+		"hidden peers, one at each address": {sentinelTally{known: 3, agreeing: 1, addresses: 3, agreeingAddresses: 3, mostAlive: 3}, warns},
+		"a peer knows of a later failover":  {sentinelTally{known: 3, agreeing: 1, inTouch: 3, addresses: 1, mostAlive: 3, superseded: true}, stops},
+	} {
+		got := warns
+		if tt.isMajority() {
+			got = safe
+		} else if tt.looksCutOff() {
+			got = stops
+		}
+		if got != tt.want {
+			t.Errorf("%s: got %q, want %q", name, got, tt.want)
+		}
+	}
+}
+
+func TestWhichDiscoveredSentinelsCount(t *testing.T) {
+	master := masterTerm{"m:6379", "9"}
+	listed := vote{
+		Naming: protocol.Naming{Sentinel: "service", Master: master.address, Term: master.term, Others: 2},
+		from:   new(sentinel), id: "a", peers: []sentinelPeer{{id: "b"}, {id: "c"}},
+	}
+	for name, tt := range map[string]struct {
+		id, master, term string
+		agreeing         int
+		superseded       bool
+	}{
+		"a peer":                {"b", "m:6379", "9", 2, false},
+		"the listed one again":  {"a", "m:6379", "9", 1, false},
+		"one without an id":     {"", "m:6379", "9", 1, false},
+		"a peer that is behind": {"b", "r:6379", "8", 1, false},
+		"a peer that is ahead":  {"b", "r:6379", "10", 1, true},
+		"a stranger":            {"x", "x:6379", "10", 1, false},
+	} {
+		other := vote{Naming: protocol.Naming{Sentinel: "ip", Master: tt.master, Term: tt.term, Others: 8}, from: &sentinel{discovered: true}, id: tt.id}
+		if got := tallyOf([]vote{listed, other}, master); got.known != 3 || got.agreeing != tt.agreeing || got.superseded != tt.superseded {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
+func TestWhichPeersAreInTouch(t *testing.T) {
+	for name, tt := range map[string]struct {
+		flags, ping, pong, hello string
+		want                     bool
+	}{
+		"well":                      {"sentinel", "0", "900", "1900", true},
+		"a ping is on its way":      {"sentinel", "20", "1020", "100", true},
+		"silent":                    {"sentinel", "2000", "3000", "3000", false},
+		"down after a short time":   {"s_down,sentinel", "600", "1100", "1100", false},
+		"dead":                      {"sentinel,disconnected", "0", "100", "100", false},
+		"its news does not arrive":  {"sentinel", "0", "100", "6000", false},
+		"not heard since the start": {"sentinel", "300", "300", "300", false},
+	} {
+		reply := []any{[]any{"flags", tt.flags, "last-ping-sent", tt.ping, "last-ok-ping-reply", tt.pong, "last-hello-message", tt.hello}}
+		if got := decodePeers(reply)[0].inTouch; got != tt.want {
+			t.Errorf("%s: in touch is %v", name, got)
+		}
+	}
+}

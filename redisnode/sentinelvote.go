@@ -1,0 +1,148 @@
+package redisnode
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+var (
+	errUnknownMaster = errors.New("it knows no master of that name")
+	errNoSentinel    = errors.New("it is no sentinel")
+	errNoTerm        = errors.New("it does not tell the master's config-epoch")
+	errListedTwice   = errors.New("it is listed twice")
+)
+
+// sentinel is the client's connection to one sentinel.
+type sentinel struct {
+	conn       *reconn
+	bestEffort bool
+	// discovered is true if the URL does not list it.
+	discovered bool
+	// silent is true if it was waited for in vain, and has not answered since.
+	silent atomic.Bool
+	// hidesPeers is true if it has refused SENTINEL SENTINELS. It is not asked again, because it logs each refusal.
+	hidesPeers atomic.Bool
+	aliases    aliasCache
+}
+
+func newSentinel(t target) *sentinel {
+	s := &sentinel{bestEffort: t.bestEffort}
+	t.user = t.sentinelUser
+	t.password = t.sentinelPassword
+	t.credentials = nil
+	t.db = 0
+	t.bestEffort = true // the login needs no INFO
+	s.conn = newConn(t)
+	return s
+}
+
+func (s *sentinel) close() {
+	_ = s.conn.Close() // it never fails
+}
+
+// vote is the answer of one sentinel.
+type vote struct {
+	protocol.Naming
+	from *sentinel
+	// id tells who has answered, since a sentinel may have several addresses. It is empty if the user may not ask.
+	id string
+	// peers are the other sentinels that a listed one knows. It is nil if that does not tell them.
+	peers []sentinelPeer
+	// isAlias is true if it was asked at a further address of a listed name.
+	isAlias bool
+}
+
+func (v vote) names(master masterTerm) bool {
+	return v.Err == nil && masterTerm{v.Master, v.Term} == master
+}
+
+// voter is the sentinel's id, or else its address.
+func (v vote) voter() string { return cmp.Or(v.id, v.Sentinel) }
+
+func (s *sentinel) ask(ctx context.Context) vote {
+	ctx, cancel := context.WithTimeout(ctx, sentinelTimeout)
+	defer cancel()
+	name := s.conn.target.master
+	commands := [][]string{{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name}, {"SENTINEL", "MYID"}, {"SENTINEL", "MASTER", name}}
+	wantsPeers := !s.bestEffort && !s.discovered && !s.hidesPeers.Load()
+	if wantsPeers {
+		commands = append(commands, []string{"SENTINEL", "SENTINELS", name})
+	}
+	replies, errs := s.conn.doAll(ctx, commands)
+	s.silent.Store(errs[0] != nil)
+	v := vote{Naming: protocol.Naming{Sentinel: s.conn.target.address, Err: errs[0]}, from: s}
+	v.id, _ = replies[1].(string)
+	if wantsPeers && v.Err == nil {
+		v.peers = decodePeers(replies[3])
+		s.hidesPeers.Store(errs[3] != nil && isRefusal(errs[3]))
+	}
+	address, malformed := decodeTexts(replies[0], 2)
+	details := pairs(replies[2])
+	v.Others, _ = strconv.Atoi(details["num-other-sentinels"])
+	if !s.bestEffort {
+		v.Term = details["config-epoch"]
+	}
+	switch {
+	case v.Err != nil && isUnknown(v.Err):
+		v.Err = errNoSentinel
+	case v.Err != nil:
+		return v
+	case replies[0] == nil:
+		v.Err = errUnknownMaster
+	case malformed != nil:
+		v.Err = malformed
+	case v.Term == "" && !s.bestEffort:
+		v.Err = cmp.Or(errs[2], errNoTerm)
+	default:
+		v.Master = net.JoinHostPort(address[0], address[1])
+	}
+	return v
+}
+
+// sentinelPeer is what one sentinel says of another.
+type sentinelPeer struct {
+	id, address string
+	// down is true if the peer has been silent for down-after-milliseconds.
+	down bool
+	// inTouch is true if the sentinel would hear from this peer of a failover.
+	inTouch bool
+}
+
+// Sentinels ping each other every second, and send their news every two. One of each may be missed.
+const (
+	maxPongAgeMillis  = 2500
+	maxHelloAgeMillis = 5000
+)
+
+// decodePeers reads the reply to SENTINEL SENTINELS.
+func decodePeers(reply any) []sentinelPeer {
+	list, ok := reply.([]any)
+	if !ok {
+		return nil
+	}
+	peers := make([]sentinelPeer, len(list))
+	for i, each := range list {
+		fields := pairs(each)
+		pingAge, _ := strconv.Atoi(fields["last-ping-sent"]) // 0 once it is answered
+		pongAge, _ := strconv.Atoi(fields["last-ok-ping-reply"])
+		helloAge, _ := strconv.Atoi(fields["last-hello-message"])
+		// A sentinel that starts counts all three from then, as if each peer had just answered.
+		neverAnswered := pingAge > 0 && pongAge <= pingAge+1
+		down := strings.Contains(fields["flags"], "s_down")
+		connected := !down && !neverAnswered && !strings.Contains(fields["flags"], "disconnected")
+		peers[i] = sentinelPeer{
+			id:      fields["runid"],
+			address: net.JoinHostPort(fields["ip"], fields["port"]),
+			down:    down,
+			inTouch: connected && pongAge < maxPongAgeMillis && helloAge < maxHelloAgeMillis,
+		}
+	}
+	return peers
+}
