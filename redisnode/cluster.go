@@ -1,14 +1,9 @@
 package redisnode
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,9 +26,14 @@ const (
 // cluster is the state that the slots of one URL share.
 type cluster struct {
 	target target
+	// tags has the hash tag of each of target.slots.
+	tags     []string
+	identity clusterIdentity
+	// surveying is a semaphore that a survey holds. It guards lastSurvey.
+	surveying  chan struct{}
+	lastSurvey finishedSearch
 
-	mu      sync.Mutex     // guards what follows
-	masters map[int]string // by slot, where it was found last
+	mu sync.Mutex // guards what follows
 	// namespace is one in which the user may ask for a key. Only a key makes a member say MOVED.
 	namespace string
 }
@@ -42,25 +42,23 @@ type cluster struct {
 type slot struct {
 	*cluster
 	number int
-	// tag hashes to this slot, and otherTag to another.
-	tag, otherTag string
+	tag    string
 	// lastFailure is the last search that led nowhere.
-	lastFailure atomic.Pointer[failedSearch]
+	lastFailure atomic.Pointer[finishedSearch]
 }
 
-type failedSearch struct {
+type finishedSearch struct {
 	ended time.Time
 	err   error
 }
 
 func slotsOf(t target) []*slot {
-	c := &cluster{target: t, masters: make(map[int]string)}
+	c := &cluster{target: t, surveying: make(chan struct{}, 1)}
+	c.identity = clusterIdentity{listed: t.hosts, bestEffort: t.bestEffort, masters: make(map[int]*clusterView)}
 	slots := make([]*slot, len(t.slots))
 	for i, number := range t.slots {
 		slots[i] = &slot{cluster: c, number: number, tag: tagOf(number)}
-	}
-	for i, s := range slots {
-		s.otherTag = slots[(i+1)%len(slots)].tag
+		c.tags = append(c.tags, slots[i].tag)
 	}
 	return slots
 }
@@ -74,30 +72,16 @@ func (s *slot) use(k protocol.Keyspace) protocol.Keyspace {
 	return k
 }
 
-// members returns the addresses to ask, the last master first. The masters of the other slots are among
-// them, because the URL may list only a member that has failed.
-func (s *slot) members() []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	last, all := s.masters[s.number], slices.Clone(s.target.hosts)
-	for _, master := range s.masters {
-		if !slices.Contains(all, master) {
-			all = append(all, master)
-		}
-	}
-	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	if i := slices.Index(all, last); i > 0 {
-		all[0], all[i] = all[i], all[0]
-	}
-	return all
-}
-
-// searchResult is the outcome of asking one member.
+// searchResult is the outcome of asking one member, or several.
 type searchResult struct {
+	// conn leads to the master, and view is the master's.
 	conn *connection
+	view *clusterView
 	err  error
 	// answered is true if the member itself answered.
 	answered bool
+	// metMember and metStranger are true if a server was found to be of this cluster, or of another.
+	metMember, metStranger bool
 }
 
 // find connects to the master of the slot.
@@ -105,14 +89,21 @@ func (s *slot) find(ctx context.Context) (*connection, error) {
 	if last := s.lastFailure.Load(); last != nil && time.Since(last.ended) < searchPause {
 		return nil, last.err
 	}
+	if err := s.identify(ctx); err != nil {
+		return nil, err
+	}
 	best := s.search(ctx)
+	if best.metStranger && !best.metMember && s.startOver(ctx) {
+		best = s.search(ctx)
+	}
 	switch {
 	case best.conn != nil:
-		s.mu.Lock()
-		s.masters[s.number] = best.conn.address
-		s.mu.Unlock()
+		if !s.identity.recordMaster(s.number, best.view) {
+			best.conn.Close()
+			return nil, errWrongServer
+		}
 	case ctx.Err() == nil:
-		s.lastFailure.Store(&failedSearch{time.Now(), best.err})
+		s.lastFailure.Store(&finishedSearch{time.Now(), best.err})
 	}
 	return best.conn, best.err
 }
@@ -121,7 +112,7 @@ func (s *slot) find(ctx context.Context) (*connection, error) {
 func (s *slot) search(ctx context.Context) searchResult {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	members := s.members()
+	members := s.identity.addressesFor(s.number)
 	results := make(chan searchResult)
 	var best searchResult
 	inFlight := 0
@@ -153,78 +144,56 @@ func (s *slot) search(ctx context.Context) searchResult {
 
 // or returns the better of two results, and closes the connection of the other.
 func (r searchResult) or(other searchResult) searchResult {
-	otherIsBetter := other.conn != nil || !r.answered
-	if r.conn == nil && otherIsBetter {
-		return other
+	otherSaysMore := !r.answered && (other.answered || !r.metStranger)
+	if r.conn == nil && (other.conn != nil || otherSaysMore) {
+		r, other = other, r
 	}
 	if other.conn != nil {
 		other.conn.Close()
 	}
+	r.metMember = r.metMember || other.metMember
+	r.metStranger = r.metStranger || other.metStranger
 	return r
 }
 
-// ask follows MOVED from a member to the master. A master whose slot is being moved out says ASK.
-// That is never followed: the node has an outage until the move is over.
+// ask follows MOVED from a member to the master, and stops at a server of another cluster.
 func (s *slot) ask(ctx context.Context, address string) (r searchResult) {
+	var referrer *clusterView
 	for range maxRedirects + 1 {
-		conn, err := connectNamed(ctx, s.target, address)
+		conn, view, err := s.visit(ctx, address)
 		if err != nil {
-			_, refused := errors.AsType[serverError](err)
-			return searchResult{err: err, answered: r.answered || refused}
+			r.err = err
+			r.answered = r.answered || isAnswer(err)
+			return r
 		}
-		r.err = s.probe(ctx, conn)
-		refusal, refused := errors.AsType[serverError](r.err)
-		movingOut := refused && strings.HasPrefix(string(refusal), "ASK ")
-		if r.err == nil || movingOut {
-			return searchResult{conn: conn, answered: true}
+		if !s.identity.admit(s.number, view, referrer) {
+			conn.Close()
+			r.err = fmt.Errorf("%s %w", address, errOtherCluster)
+			r.metStranger = true
+			return r
+		}
+		r.answered = true
+		r.metMember = true
+		place := view.places[s.number]
+		if place.here() {
+			r.conn = conn
+			r.view = view
+			r.err = nil
+			return r
 		}
 		conn.Close()
-		r.answered = true
-		moved, isMoved := movedTo(refusal, address)
-		if !isMoved {
+		r.err = place.refusal
+		if place.movedTo == "" {
 			break
 		}
-		address = moved
+		address = place.movedTo
+		referrer = view
 	}
 	return r
 }
 
-// probe asks for a key of the slot, and then for keys of two slots. Only a cluster refuses that.
-// Independent servers would each pass for the master, and each would grant. A proxy in front of
-// shards may take such keys in EXISTS, but not in a script.
-func (s *slot) probe(ctx context.Context, conn *connection) error {
-	s.mu.Lock()
-	own := protocol.Keyspace{Namespace: s.namespace, Tag: s.tag}.Nothing()
-	other := protocol.Keyspace{Namespace: s.namespace, Tag: s.otherTag}.Nothing()
-	s.mu.Unlock()
-	replies, err := conn.roundTrip(ctx, []string{"EXISTS", own}, []string{"EXISTS", own, other}, []string{"EVALSHA", anySHA, "2", own, other})
-	if err != nil {
-		return err
-	}
-	refusal, refused := replies[0].(serverError)
-	sharded := strings.Contains(fmt.Sprint(replies[1:]), "CROSSSLOT ")
-	switch {
-	case refused && isUnknown(refusal):
-		return misplaced("sentinel", conn.address+" knows no keys: if it is a sentinel, its URL begins with "+schemeOfKind(sentinelURL, s.target.tls != nil))
-	case refused:
-		return refusal
-	case !sharded:
-		return misplaced("standalone", conn.address+" is no member of a cluster, "+s.target.advice(serverURL, s.target.paste(serverURL, conn.address)))
-	}
-	return nil
-}
-
-// movedTo reads "MOVED <slot> <host>:<port>". Without a host it is that of the member that said it.
-// The host "?" is one that the member cannot name.
-func movedTo(refusal serverError, from string) (address string, ok bool) {
-	words := strings.Fields(string(refusal))
-	if len(words) != 3 || words[0] != "MOVED" {
-		return "", false
-	}
-	colon := strings.LastIndexByte(words[2], ':')
-	if colon < 0 || words[2][:colon] == "?" {
-		return "", false
-	}
-	sameHost, _, _ := net.SplitHostPort(from)
-	return net.JoinHostPort(cmp.Or(strings.Trim(words[2][:colon], "[]"), sameHost), words[2][colon+1:]), true
+// isAnswer reports whether visit has failed because of what the server said.
+func isAnswer(err error) bool {
+	_, refused := errors.AsType[serverError](err)
+	return refused || callError(err).Misplaced != ""
 }

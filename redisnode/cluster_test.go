@@ -64,8 +64,12 @@ func madeUpSlot(t *testing.T, a, b, c string) *slot {
 		return client, nil
 	}
 	s := slotsOf(target)[0]
-	s.masters[s.number] = "a:6379"
+	s.identity.recordMaster(s.number, madeUpView("a:6379"))
 	return s
+}
+
+func madeUpView(address string) *clusterView {
+	return &clusterView{address: address, nodeIDs: map[string]bool{"id": true}}
 }
 
 func playMember(conn net.Conn, says string) {
@@ -75,6 +79,8 @@ func playMember(conn net.Conn, says string) {
 	}
 	answer(conn, func(args []any) string {
 		switch {
+		case args[0] == "CLUSTER":
+			return "*1\r\n*3\r\n:0\r\n:16383\r\n*3\r\n+a\r\n:6379\r\n+id\r\n"
 		case args[0] != "EXISTS" && args[0] != "EVALSHA":
 			return "+OK\r\n"
 		case len(args) > 2:
@@ -143,7 +149,7 @@ func TestASubscriptionEndsNoConnectionForCommands(t *testing.T) {
 		if _, err := c.Do(t.Context(), "PING"); err != nil {
 			t.Fatal(err)
 		}
-		s.masters[s.number] = "b:6379"
+		s.identity.recordMaster(s.number, madeUpView("b:6379"))
 		subscription, err := c.reach(t.Context())
 		if err != nil {
 			t.Fatal(err)

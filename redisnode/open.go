@@ -86,6 +86,7 @@ func OpenAll(rawURL string, o *Options) ([]*Node, error) {
 	for _, s := range slotsOf(t) {
 		c := newConn(t)
 		c.route = &route{find: s.find}
+		s.identity.connections = append(s.identity.connections, &c.servers)
 		n := newNode(c, "slot:"+strconv.Itoa(s.number))
 		n.slot = s
 		nodes = append(nodes, n)

@@ -20,7 +20,7 @@ import (
 // dialOpen returns a client of one node that has options of its own.
 func dialOpen(t *testing.T, url string, hooks *redisnode.Hooks, o redlock.Options) *redlock.Locker {
 	t.Helper()
-	node, err := redisnode.Open(url, &redisnode.Options{TLS: o.TLS, Hooks: hooks, BestEffort: o.BestEffort})
+	nodes, err := redisnode.OpenAll(url, &redisnode.Options{TLS: o.TLS, Hooks: hooks, BestEffort: o.BestEffort})
 	o.TLS = nil
 	if err != nil {
 		t.Fatal(err)
@@ -28,7 +28,7 @@ func dialOpen(t *testing.T, url string, hooks *redisnode.Hooks, o redlock.Option
 	if o.Logger == nil {
 		o.Logger = quiet
 	}
-	lk, err := redlock.OpenNodes([]*redisnode.Node{node}, &o)
+	lk, err := redlock.OpenNodes(nodes, &o)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -65,7 +65,7 @@ type sentinelClient struct {
 	*redlock.Locker
 	lines  testaid.Buffer
 	events eventLog
-	net    sentinelNetwork
+	net    clientNetwork
 }
 
 // open returns a client that is ready to lock.

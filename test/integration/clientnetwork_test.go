@@ -2,36 +2,42 @@ package integration
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"net"
 	"slices"
 	"sync"
 )
 
-// sentinelNetwork carries the connections of one client, and can cut it off. A proxy would not
-// do: the sentinels say where the client connects.
-type sentinelNetwork struct {
+// clientNetwork carries the connections of one client, and can cut it off. A proxy would not
+// do: sentinels and clusters say where the client connects.
+type clientNetwork struct {
 	mu   sync.Mutex // guards what follows
-	open map[*sentinelConn]bool
+	open map[*clientConn]bool
 	// side has the addresses that can be reached. Nil means all.
 	side []string
 	// news, unless nil, is what the client is not to hear. The cut to nextSide comes in its place.
 	news     []byte
 	nextSide []string
+	// leadsTo has the addresses that another server has taken over.
+	leadsTo map[string]string
 }
 
-type sentinelConn struct {
+type clientConn struct {
 	net.Conn
 	address string
-	network *sentinelNetwork
+	network *clientNetwork
 }
 
-func (n *sentinelNetwork) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, network, address)
+func (n *clientNetwork) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	n.mu.Lock()
+	server := cmp.Or(n.leadsTo[address], address)
+	n.mu.Unlock()
+	conn, err := new(net.Dialer).DialContext(ctx, network, server)
 	if err != nil {
 		return nil, err
 	}
-	c := &sentinelConn{conn, address, n}
+	c := &clientConn{conn, address, n}
 	if !n.admit(c) {
 		conn.Close()
 		<-ctx.Done()
@@ -40,25 +46,25 @@ func (n *sentinelNetwork) dial(ctx context.Context, network, address string) (ne
 	return c, nil
 }
 
-func (n *sentinelNetwork) admit(c *sentinelConn) bool {
+func (n *clientNetwork) admit(c *clientConn) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !n.reaches(c.address) {
 		return false
 	}
 	if n.open == nil {
-		n.open = make(map[*sentinelConn]bool)
+		n.open = make(map[*clientConn]bool)
 	}
 	n.open[c] = true
 	return true
 }
 
-func (n *sentinelNetwork) reaches(address string) bool {
+func (n *clientNetwork) reaches(address string) bool {
 	return n.side == nil || slices.Contains(n.side, address)
 }
 
 // cut leaves the client no other addresses than these.
-func (n *sentinelNetwork) cut(side ...string) {
+func (n *clientNetwork) cut(side ...string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.side, n.news = side, nil
@@ -69,18 +75,33 @@ func (n *sentinelNetwork) cut(side ...string) {
 	}
 }
 
+// reassign gives an address to another server, and ends the connections to the one before.
+func (n *clientNetwork) reassign(address, server string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.leadsTo == nil {
+		n.leadsTo = make(map[string]string)
+	}
+	n.leadsTo[address] = server
+	for c := range n.open {
+		if c.address == address {
+			c.Conn.Close()
+		}
+	}
+}
+
 // cutBeforeItHears puts the cut off until a sentinel names the server at address.
-func (n *sentinelNetwork) cutBeforeItHears(address string, side ...string) {
+func (n *clientNetwork) cutBeforeItHears(address string, side ...string) {
 	_, port, _ := net.SplitHostPort(address)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.news, n.nextSide = []byte("\r\n"+port+"\r\n"), side
 }
 
-func (n *sentinelNetwork) heal() { n.cut() }
+func (n *clientNetwork) heal() { n.cut() }
 
 // connected returns the address of each connection that the client has not closed.
-func (n *sentinelNetwork) connected() (addresses []string) {
+func (n *clientNetwork) connected() (addresses []string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for c := range n.open {
@@ -89,7 +110,7 @@ func (n *sentinelNetwork) connected() (addresses []string) {
 	return addresses
 }
 
-func (c *sentinelConn) Read(p []byte) (int, error) {
+func (c *clientConn) Read(p []byte) (int, error) {
 	size, err := c.Conn.Read(p)
 	n := c.network
 	n.mu.Lock()
@@ -105,7 +126,7 @@ func (c *sentinelConn) Read(p []byte) (int, error) {
 	return size, err
 }
 
-func (c *sentinelConn) Close() error {
+func (c *clientConn) Close() error {
 	c.network.mu.Lock()
 	defer c.network.mu.Unlock()
 	delete(c.network.open, c)

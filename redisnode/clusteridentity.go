@@ -1,0 +1,135 @@
+package redisnode
+
+import (
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync"
+)
+
+var errOtherCluster = errors.New("is not a member of the cluster that this client uses")
+
+// clusterIdentity tells the members of one cluster from strangers. An address proves nothing, because
+// a server of another cluster may have inherited it.
+type clusterIdentity struct {
+	listed     []string // the hosts of the URL
+	bestEffort bool
+	// connections are those of each slot.
+	connections []*servers
+
+	mu sync.Mutex // guards what follows
+	// latest is the view of the member that was seen last, or nil before the first.
+	latest *clusterView
+	// masters has the view of each slot's master, when that was found last.
+	masters map[int]*clusterView
+}
+
+// admit reports whether a server that the search for a slot has met is a member. referrer is the
+// member that has sent the client there, or nil.
+func (id *clusterIdentity) admit(slot int, view, referrer *clusterView) bool {
+	id.mu.Lock()
+	defer id.mu.Unlock()
+	if id.latest != nil && !id.recognises(view) && !id.presumes(slot, view, referrer) {
+		return false
+	}
+	if !view.isBlank() {
+		id.latest = view
+	}
+	return true
+}
+
+// recognises reports whether a view is of the same cluster as one seen before. id.mu is held.
+func (id *clusterIdentity) recognises(view *clusterView) bool {
+	for _, master := range id.masters {
+		if master.sameCluster(view) {
+			return true
+		}
+	}
+	return id.latest.sameCluster(view)
+}
+
+// presumes reports whether a server passes for a member where there are no node ids to compare. id.mu is held.
+func (id *clusterIdentity) presumes(slot int, view, referrer *clusterView) bool {
+	switch {
+	case view.nodeIDs != nil && id.latest.nodeIDs != nil:
+		return false
+	case id.bestEffort: // it does not even know a run id
+		return true
+	case referrer != nil:
+		return referrer.sameCluster(view) || referrer.describes(view)
+	}
+	isFirstSearch := id.masters[slot] == nil
+	return isFirstSearch && (slices.Contains(id.listed, view.address) || id.latest.describes(view))
+}
+
+// recordMaster reports false if another cluster has been adopted since the master was admitted.
+func (id *clusterIdentity) recordMaster(slot int, view *clusterView) bool {
+	id.mu.Lock()
+	defer id.mu.Unlock()
+	if id.latest == nil {
+		id.latest = view
+	}
+	if len(view.nodeIDs) > 0 && id.latest.nodeIDs != nil && !id.recognises(view) {
+		return false
+	}
+	id.masters[slot] = view
+	return true
+}
+
+// forgetMaster makes the next search for a slot trust the URL, as the first did.
+func (id *clusterIdentity) forgetMaster(slot int) {
+	id.mu.Lock()
+	defer id.mu.Unlock()
+	delete(id.masters, slot)
+}
+
+// adopt makes the cluster of a view ours. No slot stays connected to an earlier one.
+func (id *clusterIdentity) adopt(view *clusterView) {
+	id.mu.Lock()
+	defer id.mu.Unlock()
+	if id.latest != nil && !id.recognises(view) {
+		clear(id.masters)
+		for _, c := range id.connections {
+			c.keepOnly("")
+		}
+	}
+	id.latest = view
+}
+
+// latestView returns nil until a member has been seen.
+func (id *clusterIdentity) latestView() *clusterView {
+	id.mu.Lock()
+	defer id.mu.Unlock()
+	return id.latest
+}
+
+// hasNodeIDs reports whether the master of a slot has told them.
+func (id *clusterIdentity) hasNodeIDs(slot int) bool {
+	id.mu.Lock()
+	defer id.mu.Unlock()
+	return id.masters[slot] != nil && id.masters[slot].nodeIDs != nil
+}
+
+// addressesFor returns the addresses to ask for a slot, its likely master first. The masters of the
+// other slots are among them, because the URL may list only a member that has failed.
+func (id *clusterIdentity) addressesFor(slot int) []string {
+	id.mu.Lock()
+	defer id.mu.Unlock()
+	all := slices.Clone(id.listed)
+	for _, master := range id.masters {
+		if !slices.Contains(all, master.address) {
+			all = append(all, master.address)
+		}
+	}
+	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	var likely string
+	if last := id.masters[slot]; last != nil {
+		likely = last.address
+	} else if id.latest != nil {
+		likely = id.latest.masterOf(slot)
+	}
+	if likely == "" {
+		return all
+	}
+	return append([]string{likely}, slices.DeleteFunc(all, func(address string) bool { return address == likely })...)
+}

@@ -1,0 +1,140 @@
+package redisnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"example.com/redlock/internal/redis/client"
+)
+
+// A survey asks all hosts of the URL at once, to decide which cluster the URL means.
+
+// identify chooses the cluster before the first search. Hosts that are down have no say.
+func (c *cluster) identify(ctx context.Context) error {
+	if len(c.target.hosts) == 1 || c.identity.latestView() != nil {
+		return nil
+	}
+	return c.survey(ctx, 1)
+}
+
+// startOver is for a search that has met only strangers. The cluster may have been built anew, and
+// then new clients use that one. This client follows them if most hosts of the URL agree. It reports
+// whether to search again.
+func (s *slot) startOver(ctx context.Context) bool {
+	hasNodeIDs := s.identity.latestView().nodeIDs != nil
+	if hasNodeIDs && s.survey(ctx, client.Majority(len(s.target.hosts))) != nil {
+		return false
+	}
+	s.identity.forgetMaster(s.number)
+	return true
+}
+
+// survey adopts the cluster of most hosts that answer, if these are at least need. Slots that ask
+// at the same time share one survey.
+func (c *cluster) survey(ctx context.Context, need int) error {
+	select {
+	case c.surveying <- struct{}{}:
+		defer func() { <-c.surveying }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if time.Since(c.lastSurvey.ended) < searchPause {
+		return c.lastSurvey.err
+	}
+	views, err := c.askHosts(ctx, need)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	switch view, count := commonest(views); {
+	case count >= max(need, client.Majority(len(views))):
+		c.identity.adopt(view)
+		err = nil
+	case len(views) > 0:
+		err = errDifferentClusters(views)
+	}
+	c.lastSurvey = finishedSearch{time.Now(), err}
+	return err
+}
+
+// askHosts returns the views of the hosts, and the most telling error of the others. Once the views
+// are enough for a decision, it does not wait long for hosts that are silent.
+func (c *cluster) askHosts(ctx context.Context, need int) ([]*clusterView, error) {
+	var visits sync.WaitGroup
+	defer visits.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	hosts := c.target.hosts
+	results := make(chan searchResult, len(hosts))
+	for _, host := range hosts {
+		visits.Go(func() { results <- c.askHost(ctx, host) })
+	}
+	var views []*clusterView
+	var failure searchResult
+	var patience <-chan time.Time
+	for range hosts {
+		select {
+		case r := <-results:
+			if r.err != nil {
+				failure = failure.or(r)
+				continue
+			}
+			views = append(views, r.view)
+		case <-patience:
+			return views, failure.err
+		}
+		switch _, count := commonest(views); {
+		case count >= client.Majority(len(hosts)):
+			return views, failure.err
+		case count >= max(need, client.Majority(len(views))):
+			patience = time.After(nextMemberAfter)
+		default:
+			patience = nil
+		}
+	}
+	return views, failure.err
+}
+
+// askHost returns a view or an error, and keeps no connection.
+func (c *cluster) askHost(ctx context.Context, host string) searchResult {
+	conn, view, err := c.visit(ctx, host)
+	if err != nil {
+		return searchResult{err: err, answered: isAnswer(err)}
+	}
+	conn.Close()
+	if view.isBlank() {
+		return searchResult{err: errors.New(host + " is in a cluster whose slots have no masters"), answered: true}
+	}
+	return searchResult{view: view}
+}
+
+// commonest returns a view of the cluster that most views are of, and how many are. Only node ids
+// show that two views differ.
+func commonest(views []*clusterView) (view *clusterView, count int) {
+	for _, v := range views {
+		same := 0
+		for _, other := range views {
+			if v.nodeIDs == nil || other.nodeIDs == nil || v.sameCluster(other) {
+				same++
+			}
+		}
+		if same > count {
+			view = v
+			count = same
+		}
+	}
+	return view, count
+}
+
+func errDifferentClusters(views []*clusterView) error {
+	var hosts []string
+	for _, v := range views {
+		hosts = append(hosts, v.address)
+	}
+	slices.Sort(hosts)
+	return fmt.Errorf("the hosts %s belong to different clusters: list only the members of one", strings.Join(hosts, ", "))
+}

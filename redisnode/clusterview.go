@@ -1,0 +1,173 @@
+package redisnode
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"strings"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// clusterView is what one server has said of its cluster. It does not change.
+type clusterView struct {
+	address string
+	runID   string // empty with best effort
+	// nodeIDs has the ids of the masters and their replicas. It is nil if the server does not tell
+	// them, and empty if the server has joined no cluster yet.
+	nodeIDs map[string]bool
+	// places has the slots of the URL.
+	places map[int]slotPlace
+}
+
+// slotPlace is a server's answer to a question for a key of one slot.
+type slotPlace struct {
+	refusal serverError // empty if there was none
+	movedTo string      // empty unless the refusal names the master
+}
+
+// here reports whether the server is the slot's master. One whose slot is being moved out says ASK.
+// That is never followed: the node has an outage until the move is over.
+func (p slotPlace) here() bool {
+	return p.refusal == "" || strings.HasPrefix(string(p.refusal), "ASK ")
+}
+
+// visit connects to a server, and reads its view.
+func (c *cluster) visit(ctx context.Context, address string) (*connection, *clusterView, error) {
+	conn, err := connectNamed(ctx, c.target, address)
+	if err != nil {
+		return nil, nil, err
+	}
+	view, err := c.readView(ctx, conn)
+	if err != nil {
+		conn.Close()
+		return nil, nil, err
+	}
+	return conn, view, nil
+}
+
+// readView also asks for keys of two slots at once. Only a cluster refuses that. Independent servers
+// would each pass for the master, and each would grant. A proxy in front of shards may take such keys
+// in EXISTS, but not in a script.
+func (c *cluster) readView(ctx context.Context, conn *connection) (*clusterView, error) {
+	keys := c.unusedKeys()
+	var commands [][]string
+	for _, key := range keys {
+		commands = append(commands, []string{"EXISTS", key})
+	}
+	commands = append(commands, []string{"CLUSTER", "SLOTS"}, []string{"EXISTS", keys[0], keys[1]}, []string{"EVALSHA", anySHA, "2", keys[0], keys[1]})
+	replies, err := conn.roundTrip(ctx, commands...)
+	if err != nil {
+		return nil, err
+	}
+	// CLUSTERDOWN comes first if the slot of the first key has no master.
+	sharded := containsAny(fmt.Sprint(replies[len(keys)+1:]), []string{"CROSSSLOT ", "CLUSTERDOWN "})
+	view := &clusterView{address: conn.address, runID: conn.server, nodeIDs: decodeNodeIDs(replies[len(keys)]), places: make(map[int]slotPlace)}
+	for i, number := range c.target.slots {
+		refusal, refused := replies[i].(serverError)
+		master, _ := movedTo(refusal, conn.address)
+		place := slotPlace{refusal, master}
+		switch {
+		case refused && isUnknown(refusal):
+			return nil, misplaced("sentinel", conn.address+" knows no keys: if it is a sentinel, its URL begins with "+schemeOfKind(sentinelURL, c.target.tls != nil))
+		case !place.here() && !isWrongServer(refusal):
+			return nil, refusal
+		case !refused && !sharded:
+			return nil, misplaced("standalone", conn.address+" is no member of a cluster, "+c.target.advice(serverURL, c.target.paste(serverURL, conn.address)))
+		}
+		view.places[number] = place
+	}
+	return view, nil
+}
+
+// unusedKeys returns a key of each slot.
+func (c *cluster) unusedKeys() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var keys []string
+	for _, tag := range c.tags {
+		keys = append(keys, protocol.Keyspace{Namespace: c.namespace, Tag: tag}.Nothing())
+	}
+	return keys
+}
+
+// decodeNodeIDs reads the reply to CLUSTER SLOTS. A range is its first and last slot, and then the
+// host, port and id of each of its servers.
+func decodeNodeIDs(reply any) map[string]bool {
+	ranges, ok := reply.([]any)
+	ids := make(map[string]bool)
+	for _, each := range ranges {
+		fields, _ := each.([]any)
+		for _, field := range fields {
+			if server, _ := field.([]any); len(server) >= 3 {
+				id, _ := server[2].(string)
+				ids[id] = true
+			}
+		}
+	}
+	delete(ids, "")
+	if !ok || len(ranges) > 0 && len(ids) == 0 {
+		return nil
+	}
+	return ids
+}
+
+// movedTo reads "MOVED <slot> <host>:<port>". Without a host it is that of the member that said it.
+// The host "?" is one that the member cannot name.
+func movedTo(refusal serverError, from string) (address string, ok bool) {
+	words := strings.Fields(string(refusal))
+	if len(words) != 3 || words[0] != "MOVED" {
+		return "", false
+	}
+	colon := strings.LastIndexByte(words[2], ':')
+	if colon < 0 || words[2][:colon] == "?" {
+		return "", false
+	}
+	sameHost, _, _ := net.SplitHostPort(from)
+	return net.JoinHostPort(cmp.Or(strings.Trim(words[2][:colon], "[]"), sameHost), words[2][colon+1:]), true
+}
+
+// sameCluster reports whether both views are of one cluster. Node ids prove that: they are random, and
+// outlast restarts and new addresses. Without them it takes the same process, or the same redirect.
+func (v *clusterView) sameCluster(other *clusterView) bool {
+	if v.nodeIDs != nil && other.nodeIDs != nil {
+		for id := range v.nodeIDs {
+			if other.nodeIDs[id] {
+				return true
+			}
+		}
+		return false
+	}
+	for number, place := range v.places {
+		if place.movedTo != "" && place.movedTo == other.places[number].movedTo {
+			return true
+		}
+	}
+	return v.runID != "" && v.runID == other.runID
+}
+
+// describes reports whether other has exactly the slots that v sends there, and v has the rest.
+// The masters of a cluster of one or two shards share no redirect, so without node ids that has to do.
+func (v *clusterView) describes(other *clusterView) bool {
+	for number, place := range v.places {
+		theirs := other.places[number]
+		sentThere := place.movedTo == other.address && theirs.here()
+		sentBack := place.here() && theirs.movedTo != ""
+		if !sentThere && !sentBack {
+			return false
+		}
+	}
+	return true
+}
+
+// masterOf returns the address of a slot's master, or is empty.
+func (v *clusterView) masterOf(slot int) string {
+	if v.places[slot].here() {
+		return v.address
+	}
+	return v.places[slot].movedTo
+}
+
+// isBlank reports whether the server has joined no cluster yet.
+func (v *clusterView) isBlank() bool { return v.nodeIDs != nil && len(v.nodeIDs) == 0 }

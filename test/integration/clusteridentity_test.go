@@ -1,0 +1,136 @@
+package integration
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"example.com/redlock"
+	"example.com/redlock/redisnode"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/redisserver"
+)
+
+// twoClusters are ours, of three shards, and a stranger that has all slots of another.
+type twoClusters struct {
+	members  []*redisserver.Server // in the order of the slots
+	stranger *redisserver.Server
+}
+
+func TestClusterBesideAnother(t *testing.T) {
+	t.Parallel()
+	ours := startCluster(t, redisserver.ClusterOptions{NodeTimeout: calmTimeout})
+	other := startCluster(t, redisserver.ClusterOptions{Shards: 1, NodeTimeout: calmTimeout})
+	ours.asReleasedUser(t)
+	other.asReleasedUser(t)
+	c := twoClusters{[]*redisserver.Server{ours.master(t, 1000), ours.master(t, 8500), ours.master(t, 15500)}, other.Servers()[0]}
+	for name, test := range map[string]func(*testing.T){
+		"AnAddressIsReused":     c.testReusedAddress,
+		"ANewClientOutvotesIt":  c.testNewClient,
+		"OneAgainstOne":         c.testTie,
+		"TheClusterIsBuiltAnew": c.testRebuilt,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t)
+		})
+	}
+}
+
+// open returns a client in a namespace of the test's own, which the released user may use.
+func (c twoClusters) open(t *testing.T, url string, network *clientNetwork) *redlock.Locker {
+	namespace := sentinelNamespace(t)
+	for _, s := range append([]*redisserver.Server{c.stranger}, c.members...) {
+		askMember(t, s, "ACL", "SETUSER", "redlock", "~"+namespace+":*", "&"+namespace+":*")
+	}
+	return dialOpen(t, url, &redisnode.Hooks{Dial: network.dial}, redlock.Options{Namespace: namespace, NodeTimeout: nodeTimeout})
+}
+
+// awaitFirstSlot waits until the state of the first slot has a text.
+func awaitFirstSlot(t *testing.T, lk *redlock.Locker, text string) {
+	t.Helper()
+	await.True(t, patience, "the slot says: "+text, func() bool {
+		state := lk.Nodes(t.Context())[0]
+		return strings.Contains(fmt.Sprint(state.Standing, state.Err), text)
+	})
+}
+
+func (c twoClusters) wantStrangerUntouched(t *testing.T) {
+	t.Helper()
+	if keys := askMember(t, c.stranger, "KEYS", sentinelNamespace(t)+":*").([]any); len(keys) > 0 {
+		t.Errorf("the other cluster has the keys %v", keys)
+	}
+}
+
+// The other members still send the client to the address, as they do until a failover.
+func (c twoClusters) testReusedAddress(t *testing.T) {
+	for listed, members := range map[string][]*redisserver.Server{"NotListed": c.members[1:], "Listed": c.members, "TheOnlyHost": c.members[:1]} {
+		for user, login := range map[string]string{"WithNodeIDs": "//", "WithoutNodeIDs": "//redlock:PASSWORD@"} {
+			t.Run(listed+user, func(t *testing.T) {
+				var network clientNetwork
+				lk := c.open(t, strings.Replace(seededBy(members...)[0], "//", login, 1), &network)
+				declare(t, lk)
+				reused := c.members[0].Addr()
+				network.reassign(reused, c.stranger.Addr())
+				awaitFirstSlot(t, lk, reused+" is not a member of the cluster")
+				warmUp(t, lk)
+				c.wantStrangerUntouched(t)
+
+				network.reassign(reused, reused)
+				await.True(t, patience, "the slot votes again", func() bool { return lk.Nodes(t.Context())[0].Err == nil })
+			})
+		}
+	}
+}
+
+func (c twoClusters) testNewClient(t *testing.T) {
+	lk := c.open(t, seededBy(c.stranger, c.members[0], c.members[1])[0], new(clientNetwork))
+	declare(t, lk)
+	warmUp(t, lk)
+	c.wantStrangerUntouched(t)
+}
+
+// A client that reaches only the stranger does not take its word, and a new client does not guess.
+func (c twoClusters) testTie(t *testing.T) {
+	var network clientNetwork
+	url, reused := seededBy(c.members[:2]...)[0], c.members[0].Addr()
+	running := c.open(t, url, &network)
+	declare(t, running)
+	network.reassign(reused, c.stranger.Addr())
+	awaitFirstSlot(t, c.open(t, url, &network), "belong to different clusters")
+	for _, member := range c.members[1:] {
+		network.reassign(member.Addr(), "127.0.0.1:0")
+	}
+	awaitFirstSlot(t, running, "is not a member of the cluster")
+	c.wantStrangerUntouched(t)
+}
+
+func (c twoClusters) testRebuilt(t *testing.T) {
+	var network clientNetwork
+	url := seededBy(c.members...)[0]
+	running := c.open(t, url, &network)
+	declare(t, running)
+	fresh := c.open(t, seededBy(c.stranger)[0], new(clientNetwork))
+	declare(t, fresh)
+	for _, member := range c.members {
+		network.reassign(member.Addr(), c.stranger.Addr())
+	}
+	awaitRecovery(t, running)
+	mustAcquire(t, running, "x", nil)
+	_, err := fresh.TryAcquire(t.Context(), "x", nil)
+	wantErrors(t, err, []error{redlock.ErrHeld})
+}
+
+// The two masters say nothing alike, and the user may not ask for node ids.
+func TestClusterOfTwoShardsBehindOneName(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, redisserver.ClusterOptions{Shards: 2, NodeTimeout: calmTimeout})
+	c.asReleasedUser(t)
+	for _, member := range c.Servers() {
+		var network clientNetwork
+		network.reassign("service.test:6379", member.Addr())
+		lk := dialOpen(t, "redis+cluster://redlock:PASSWORD@service.test", &redisnode.Hooks{Dial: network.dial}, redlock.Options{Quorum: 3, NodeTimeout: nodeTimeout})
+		declare(t, lk)
+		warmUp(t, lk)
+	}
+}
