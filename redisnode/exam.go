@@ -51,8 +51,13 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 	if !e.SettingsOnly {
 		n.probe(ctx, e.Keys, &r)
 	}
-	if reply, err := n.conn.Do(ctx, "CONFIG", "GET", "appendfsync", "no-appendfsync-on-rewrite", "save", "cluster-node-timeout"); err == nil {
+	if reply, err := n.conn.Do(ctx, "CONFIG", "GET", "appendfsync", "no-appendfsync-on-rewrite", "save", clusterTimeoutSetting); err == nil {
+		r.ClusterTimeout = decodeClusterTimeout(reply)
 		r.Config = pairs(reply)
+	}
+	if n.slot != nil && !e.SettingsOnly {
+		r.KnowsNodeIDs = n.slot.identity.hasNodeIDs(n.slot.number)
+		r.ReplicaTimeouts = n.slot.replicaTimeouts(ctx, r.Info)
 	}
 	if c, ours := n.conn.(*reconn); ours {
 		r.Address = c.address()

@@ -16,10 +16,16 @@ func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	}
 	r, err := n.hello(ctx, h)
 	if _, ours := n.conn.(*reconn); ours && err == nil && r.Role != "master" {
-		return n.hello(ctx, h) // on a new connection, before callers are told that the node is unfit
+		r, err = n.hello(ctx, h) // on a new connection, before callers are told that the node is unfit
+	}
+	if err == nil && r.Role != "master" && r.Placement != protocol.AtAddress {
+		return protocol.HelloReply{}, &protocol.CallError{Err: errStillNamed}
 	}
 	return r, err
 }
+
+// errStillNamed is an outage: sentinels take most of a minute to notice a failover that they have not led.
+var errStillNamed = errors.New("the server that is named as the master is a replica: a failover may be under way")
 
 func (n *Node) hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -37,7 +43,14 @@ func (n *Node) hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	if c, ours := n.conn.(*reconn); ours && r.Role != "master" { // its address may lead to the new master by now
 		c.hangUp()
 	}
-	return r, nil
+	if n.sentinels != nil {
+		r.Warning = n.sentinels.lastWarning()
+	}
+	// A server logs each refusal of CONFIG, so it is asked only if the length of a quarantine matters.
+	if n.slot != nil && !h.BestEffort && r.Standing != protocol.StandingOK {
+		r.ClusterTimeout, err = n.clusterTimeout(ctx)
+	}
+	return r, err
 }
 
 // prepare refuses a client that the node does not fit, and takes the steps that come before its hello.

@@ -191,7 +191,7 @@ func (c realCluster) isFoundWell(t *testing.T) {
 	for slot := range slotTags {
 		wants = append(wants,
 			fmt.Sprintf("slot:%d ok, mode: a slot of a cluster, now at %s", slot, c.master(t, slot).Addr()),
-			fmt.Sprintf("slot:%d hint, failover: cluster-node-timeout is 15s", slot))
+			fmt.Sprintf("slot:%d ok, failover: cluster-node-timeout is 15s, so a new master sits out for", slot))
 	}
 	for _, want := range wants {
 		if !slices.ContainsFunc(got, func(line string) bool { return strings.HasPrefix(line, want) }) {

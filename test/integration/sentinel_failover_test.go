@@ -168,8 +168,8 @@ func sentinelCutOff(t *testing.T, program string) {
 		return f.CutOffWith(ctx, f.old, f.Sentinels()[0])
 	}
 	runFailover(t, redisserver.SentinelOptions{Program: program}, fault, map[string]failoverCase{
-		"WithItsHolder": sentinelHolderIsCutOff(func(f *sentinelFailover, n *sentinelNetwork) { n.cut(f.oldSide()...) }),
-		"WithItsHolderAtTheLastMoment": sentinelHolderIsCutOff(func(f *sentinelFailover, n *sentinelNetwork) {
+		"WithItsHolder": sentinelHolderIsCutOff(func(f *sentinelFailover, n *clientNetwork) { n.cut(f.oldSide()...) }),
+		"WithItsHolderAtTheLastMoment": sentinelHolderIsCutOff(func(f *sentinelFailover, n *clientNetwork) {
 			n.cutBeforeItHears(f.next.Addr(), f.oldSide()...)
 		}),
 		"WithARivalOfAReplicatedLease": sentinelRivalIsCutOff,
@@ -221,7 +221,7 @@ func sentinelFollows(t *testing.T, held *redlock.Lease, w *wait) time.Time {
 	return granted
 }
 
-func sentinelHolderIsCutOff(cut func(*sentinelFailover, *sentinelNetwork)) failoverCase {
+func sentinelHolderIsCutOff(cut func(*sentinelFailover, *clientNetwork)) failoverCase {
 	return func(t *testing.T, f *sentinelFailover, failOver func()) {
 		holder := f.openShort(t)
 		next := f.handOver(t, holder, func() {

@@ -203,7 +203,7 @@ func (s *sentinelSetUp) testDoctor(t *testing.T) {
 		says     string
 	}{
 		"AllListed":    {s.URL(), redlock.SeverityOK, "all 3 name " + master},
-		"OneLeftOut":   {s.changed(","+s.addr(2), ""), redlock.SeverityWarning, "lists 2 of the 3"},
+		"OneLeftOut":   {s.changed(","+s.addr(2), ""), redlock.SeverityOK, "a majority of the 3 sentinels names " + master},
 		"OneTwice":     {s.changed(s.addr(2), fixture.Proxy(t, s.addr(0)).Addr()), redlock.SeverityWarning, "listed twice"},
 		"OneIsSilent":  {s.changed(s.addr(2), fixture.Deaf(t)), redlock.SeverityWarning, s.addr(0) + " names " + master},
 		"LeastOfUsers": {s.as("least"), redlock.SeverityOK, "all 3 name " + master},

@@ -21,6 +21,7 @@ var nodeChecks = []struct {
 	{"mode", checkMode},
 	{"sentinels", checkSentinels},
 	{"failover", unlessBestEffort(checkFailover)},
+	{"identity", checkIdentity},
 	{"role", checkRole},
 	{"distinct", unlessBestEffort(checkDistinct)},
 	{"eviction", unlessBestEffort(checkEviction)},

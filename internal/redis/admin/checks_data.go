@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -81,7 +80,7 @@ func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 	case "":
 		return unknown
 	case protocol.StandingNew:
-		e := &membership.QuarantinedError{Why: membership.WhyBlank, Left: client.QuarantineTime(f.MaxTTL, f.DriftRate, f.othersConfigured(n))}
+		e := &membership.QuarantinedError{Why: membership.WhyBlank, Left: f.quarantineTime(n, f.othersConfigured(n))}
 		if f.othersConfigured(n) {
 			e.Why = membership.WhyLost
 		}
@@ -134,7 +133,7 @@ func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 			return failed(why, remedyVerifyDurable)
 		}
 		if why != nil {
-			q := &membership.QuarantinedError{Why: membership.WhyRestarted, Left: client.QuarantineTime(f.MaxTTL, f.DriftRate, true)}
+			q := &membership.QuarantinedError{Why: membership.WhyRestarted, Left: f.quarantineTime(n, true)}
 			return failed(fmt.Errorf("%w from when the first client uses it: it is marked as durable, but is not (%w)", q, why), remedyWait)
 		}
 		return passed("none: the node restarted, and is durable")

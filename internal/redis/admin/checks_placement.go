@@ -2,12 +2,13 @@ package admin
 
 import (
 	"fmt"
+	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -37,8 +38,8 @@ func checkMode(f *facts, n *nodeFacts) backend.Finding {
 	return passed("a standalone server")
 }
 
-// checkSentinels checks that the sentinels name the same master, and that the URL lists them all.
-func checkSentinels(_ *facts, n *nodeFacts) backend.Finding {
+// checkSentinels checks that the sentinels name the same master, and that the client reaches a majority of them.
+func checkSentinels(f *facts, n *nodeFacts) backend.Finding {
 	all := n.exam.Sentinels
 	if len(all) == 0 || !n.answered() {
 		return unknown
@@ -49,31 +50,55 @@ func checkSentinels(_ *facts, n *nodeFacts) backend.Finding {
 		differ = differ || s.Err != nil || s.Master != all[0].Master
 	}
 	switch {
+	case n.last.reply.Warning != "":
+		v := passed("%s", n.last.reply.Warning)
+		return withSeverity(v, backend.SeverityWarning, "let clients reach all sentinels, or one that is cut off with the old master may go on locking")
 	case differ:
 		v := passed("%s", strings.Join(collect(all, protocol.Naming.String), "; "))
 		return withSeverity(v, backend.SeverityWarning, "unless a failover is under way, repair the sentinels: checked clients need a majority of them")
-	case known > len(all):
-		v := passed("the URL lists %d of the %d sentinels that know each other", len(all), known)
-		return withSeverity(v, backend.SeverityWarning, "list all, or a client that is cut off with these and the old master goes on locking; "+
-			"SENTINEL RESET makes them forget those that are gone")
+	case known > len(all) && !f.BestEffort:
+		return passed("a majority of the %d sentinels names %s; the URL lists %d", known, all[0].Master, len(all))
 	}
 	return passed("all %d name %s", len(all), all[0].Master)
 }
 
-// checkFailover checks that a cluster stops a master that is cut off before the quarantine of its
-// successor ends.
+// checkFailover checks that a slot's quarantine will outlast an old master that is cut off. Clients
+// can only ask the new master for cluster-node-timeout, so the old one must have the same.
 func checkFailover(f *facts, n *nodeFacts) backend.Finding {
-	ms, err := strconv.Atoi(n.exam.Config["cluster-node-timeout"])
-	if err != nil || n.last.reply.Placement != protocol.InCluster {
+	if n.last.reply.Placement != protocol.InCluster || n.examErr != nil {
 		return unknown
 	}
-	timeout := time.Duration(ms) * time.Millisecond
-	v := passed("cluster-node-timeout is %v", timeout)
-	if timeout > f.MaxTTL/2 {
-		v.Text += ": after a forced failover a master that is cut off may grant for longer than its successor sits out"
-		return withSeverity(v, backend.SeverityHint, fmt.Sprintf("lower it to %v, half of max-ttl; or never use CLUSTER FAILOVER FORCE or TAKEOVER", f.MaxTTL/2))
+	if n.exam.ClusterTimeout == 0 {
+		v := passed("cluster-node-timeout cannot be read, so a failover is safe only if it is at most %v", client.DefaultClusterTimeout)
+		return withSeverity(v, backend.SeverityHint, "make sure of that, or give the user +config|get")
 	}
+	v := passed("cluster-node-timeout is %v", time.Duration(n.exam.ClusterTimeout)*time.Millisecond)
+	for _, replica := range slices.Sorted(maps.Keys(n.exam.ReplicaTimeouts)) {
+		switch ms := n.exam.ReplicaTimeouts[replica]; {
+		case ms == 0:
+			v.Text += fmt.Sprintf(", but that of its replica %s cannot be read", replica)
+		case ms != n.exam.ClusterTimeout:
+			v.Text += fmt.Sprintf(", but %v on its replica %s", time.Duration(ms)*time.Millisecond, replica)
+		default:
+			continue
+		}
+		return withSeverity(v, backend.SeverityWarning, "give all members the same cluster-node-timeout and the same user, "+
+			"or a master that is cut off may grant for longer than its successor sits out")
+	}
+	v.Text += fmt.Sprintf(", so a new master sits out for %v", f.quarantineTime(n, true).Round(time.Second))
 	return v
+}
+
+// checkIdentity checks that the client can tell the members of its cluster from those of any other.
+func checkIdentity(_ *facts, n *nodeFacts) backend.Finding {
+	if n.last.reply.Placement != protocol.InCluster || n.examErr != nil {
+		return unknown
+	}
+	if !n.exam.KnowsNodeIDs {
+		v := passed("CLUSTER SLOTS is refused, so a client may follow a reused address into another cluster")
+		return withSeverity(v, backend.SeverityHint, "give the user +cluster|slots")
+	}
+	return passed("members of the cluster are recognised by their node ids")
 }
 
 // checkSlots checks that the slots of a cluster that serve as nodes are on different masters.
@@ -90,6 +115,9 @@ func checkSlots(f *facts, _ []backend.Vote) backend.Finding {
 		v := passed("slots share a master, and fail together")
 		if !f.BestEffort {
 			v.Text += ": its failover stops all locks for a quarantine, and its clock counts for a majority"
+		}
+		if distinct == 1 && !f.BestEffort {
+			v.Text += "; the master of a single shard never stops granting when it is cut off"
 		}
 		return withSeverity(v, backend.SeverityHint, "with three shards or more, move a slot to another master")
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -129,7 +128,7 @@ func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
 	default:
 		kept += ", snapshots at " + save
 	}
-	v := passed("%s; a restart costs a quarantine of %v", kept, client.QuarantineTime(f.MaxTTL, f.DriftRate, true))
+	v := passed("%s; a restart costs a quarantine of %v", kept, f.quarantineTime(n, true))
 	if n.answered() && n.last.reply.Durable {
 		if why := membership.WhyNotDurable(n.exam); why != nil {
 			v.Text += fmt.Sprintf(", although the node is marked as durable: %s", errorText(why))

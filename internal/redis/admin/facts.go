@@ -201,3 +201,8 @@ func (n *nodeFacts) standing() protocol.Standing {
 	}
 	return n.last.reply.Standing
 }
+
+// quarantineTime returns how long a node sits out if it may have forgotten leases.
+func (f *facts) quarantineTime(n *nodeFacts, maxTTLKnown bool) time.Duration {
+	return f.QuarantineTimeOf(n.last.reply.Placement, n.exam.ClusterTimeout, maxTTLKnown)
+}

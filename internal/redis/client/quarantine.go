@@ -19,6 +19,20 @@ func QuarantineTime(maxTTL time.Duration, rate float64, known bool) time.Duratio
 	return maxTTL + time.Duration(float64(maxTTL)*rate) + maxTTL/2
 }
 
+// DefaultClusterTimeout is the cluster-node-timeout that is assumed of a server that does not tell its own.
+const DefaultClusterTimeout = 15 * time.Second
+
+// SlotQuarantineTime is QuarantineTime for a slot of a Redis Cluster. It also outlasts the last lease
+// of an old master that is cut off. That master counts clusterTimeout from its next ping, which may
+// be half a timeout away. Another second covers the ticks of its timer.
+func SlotQuarantineTime(maxTTL time.Duration, rate float64, known bool, clusterTimeout time.Duration) time.Duration {
+	if !known {
+		maxTTL = max(maxTTL, minUnknownMaxTTL)
+	}
+	lastLeaseEnds := clusterTimeout + clusterTimeout/2 + time.Second + maxTTL
+	return max(QuarantineTime(maxTTL, rate, true), lastLeaseEnds+time.Duration(float64(lastLeaseEnds)*rate))
+}
+
 // Quarantine is one client's knowledge of how long a node has been in quarantine, at least.
 //
 // That time is called credit. Clients report it to the node, and read it back from there. A client that

@@ -12,6 +12,7 @@ import (
 // quarantine is accepted: the caller waits for the end of that. Judge also records which
 // configuration the node shows, and which server it is.
 func (m *Member) Judge(r protocol.HelloReply) error {
+	m.logWarning(r.Warning)
 	m.recordOtherConf(r)
 	if err := m.roster.Unfit(r); err != nil {
 		return err
@@ -29,6 +30,14 @@ func (m *Member) Judge(r protocol.HelloReply) error {
 	}
 	m.roster.recordOwnConf(r)
 	return nil
+}
+
+// logWarning logs the warning of a hello, unless the hello before had one, too.
+func (m *Member) logWarning(warning string) {
+	warnedBefore := m.warned.Swap(warning != "")
+	if warning != "" && !warnedBefore {
+		m.roster.Logger.Warn("redlock: a network partition could give a lock two holders", "node", m.Node.Name(), "reason", warning)
+	}
 }
 
 // RecordConf records which configuration the node shows, as Judge does, but does not judge it.

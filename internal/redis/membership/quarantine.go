@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"sync/atomic"
 	"time"
 
@@ -32,6 +33,9 @@ type Quarantine struct {
 	evicted bool
 	// confNeed is the least length that a change of configuration has set, or zero.
 	confNeed time.Duration
+	// placement and clusterTimeout are as in the hello that found the quarantine.
+	placement      protocol.Placement
+	clusterTimeout int64
 
 	// Stuck is set once a lift was refused because of CounterOnly.
 	Stuck bool
@@ -60,16 +64,18 @@ func (ro *Roster) NewQuarantine(r protocol.HelloReply, awake monotime.Instant) *
 	blank := guard.Conf == protocol.NoConf
 	fenced := r.Was != ""
 	q := &Quarantine{
-		Guard:     r.Guard,
-		Blank:     blank,
-		Whole:     r.Whole,
-		Fenced:    fenced,
-		Extends:   !blank && !client.NodeInfoOf(r).Replaceable,
-		evicted:   r.Eviction != protocol.NotEvicted,
-		confNeed:  time.Duration(r.Need) * time.Millisecond,
-		Stamp:     r.Stamp,
-		StampDone: ro.CounterOnly || fenced,
-		lifting:   make(chan struct{}, 1),
+		Guard:          r.Guard,
+		Blank:          blank,
+		Whole:          r.Whole,
+		Fenced:         fenced,
+		Extends:        !blank && !client.NodeInfoOf(r).Replaceable,
+		evicted:        r.Eviction != protocol.NotEvicted,
+		confNeed:       time.Duration(r.Need) * time.Millisecond,
+		placement:      r.Placement,
+		clusterTimeout: r.ClusterTimeout,
+		Stamp:          r.Stamp,
+		StampDone:      ro.CounterOnly || fenced,
+		lifting:        make(chan struct{}, 1),
 	}
 	q.nodeTime.Store(r.Time)
 	q.Quarantine = client.NewQuarantine(ro.QuarantineTime(q))
@@ -85,7 +91,17 @@ func (ro *Roster) QuarantineTime(q *Quarantine) time.Duration {
 		confNeed = max(confNeed, time.Duration(ro.longestNeed.Load())*time.Millisecond)
 	}
 	maxTTLKnown := !q.Blank || ro.ownConf.Load() != nil
-	return max(client.QuarantineTime(ro.MaxTTL, ro.DriftRate, maxTTLKnown), confNeed)
+	return max(ro.QuarantineTimeOf(q.placement, q.clusterTimeout, maxTTLKnown), confNeed)
+}
+
+// QuarantineTimeOf returns how long a node sits out if it may have forgotten leases. clusterTimeout
+// is as in protocol.HelloReply.
+func (ro *Roster) QuarantineTimeOf(placement protocol.Placement, clusterTimeout int64, maxTTLKnown bool) time.Duration {
+	if placement != protocol.InCluster {
+		return client.QuarantineTime(ro.MaxTTL, ro.DriftRate, maxTTLKnown)
+	}
+	timeout := cmp.Or(time.Duration(clusterTimeout)*time.Millisecond, client.DefaultClusterTimeout)
+	return client.SlotQuarantineTime(ro.MaxTTL, ro.DriftRate, maxTTLKnown, timeout)
 }
 
 // WhyQuarantined returns the error for a node in q: the cause, and how much longer it lasts. The

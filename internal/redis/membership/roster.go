@@ -76,6 +76,8 @@ type Member struct {
 	otherConf atomic.Pointer[protocol.Conf]
 	// voter identifies the server behind the node's address. It is empty if that is not known.
 	voter string
+	// warned is set if the last hello had a warning.
+	warned atomic.Bool
 }
 
 // Add makes n a member. The roster calls recheck, in a goroutine of its own, when the

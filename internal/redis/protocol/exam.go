@@ -18,8 +18,14 @@ type ExamReply struct {
 	Unsurveyed string
 	// Address is where the server was found, if that is known.
 	Address string
-	// Sentinels (BehindSentinel) is what each of them has said.
+	// Sentinels (BehindSentinel) is what each of those in the URL has said.
 	Sentinels []Naming
+	// ClusterTimeout (InCluster) is the master's cluster-node-timeout in milliseconds, and 0 if it cannot
+	// be read. ReplicaTimeouts has that of each of its replicas, by address.
+	ClusterTimeout  int64
+	ReplicaTimeouts map[string]int64
+	// KnowsNodeIDs (InCluster) is true if the server tells the ids of its cluster's members.
+	KnowsNodeIDs bool
 	// Denied has the commands that the library uses and the credentials do not allow.
 	Denied []Denial
 	// WrongType has the node's own keys that hold the wrong type.

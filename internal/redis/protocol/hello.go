@@ -126,6 +126,11 @@ type HelloReply struct {
 	Tag       string
 	// Term (BehindSentinel) is the sentinels' config-epoch of the master. Each failover raises it.
 	Term string
+	// ClusterTimeout (InCluster) is cluster-node-timeout in milliseconds. It is 0 if the server does not
+	// tell it, and a node that votes is not asked.
+	ClusterTimeout int64
+	// Warning, unless empty, is why the client cannot be sure that it has found the right server.
+	Warning string
 }
 
 // Placement says how a node is bound to a server.

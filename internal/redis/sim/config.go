@@ -36,6 +36,8 @@ type Config struct {
 	Evictions bool
 	// Placement applies to all nodes. Unless they are AtAddress, failovers are drawn.
 	Placement protocol.Placement
+	// ClusterTimeout (InCluster) is cluster-node-timeout.
+	ClusterTimeout time.Duration
 	// BestEffort is how many of the clients lock with best effort: the last ones.
 	BestEffort int
 	// Floor is the one that the nodes begin with.
@@ -144,7 +146,7 @@ func (c Config) Patience(s Script) time.Duration {
 	var longest time.Duration
 	for _, f := range s {
 		if loses, blank := f.loses(); loses || f.Verb == Step { // a node whose clock jumped is quarantined as well
-			longest = max(longest, client.QuarantineTime(c.MaxTTL, c.Drift.Rate, !blank))
+			longest = max(longest, c.quarantineTime(!blank))
 		}
 	}
 	if longest > 0 && c.BestEffort < c.Clients {

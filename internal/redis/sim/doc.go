@@ -70,7 +70,7 @@
 //
 //   - TestEviction: nodes evict the keys that have an end, or any, the guard too.
 //   - TestFailover: a replica is promoted, and some clients stay with the old master. Behind Sentinel
-//     that lasts for a long time; in a cluster it stops within MaxTTL/2. The host bars neither the old
+//     that lasts for a long time; in a cluster it stops within 3/2 ClusterTimeout. The host bars neither the old
 //     master nor extensions of the new one, so it is the machine that has to refuse them. Sentinels
 //     also name an old master again that has never been a replica.
 //   - TestBestEffort: some clients, or all, lock with best effort. They change no record, cut no

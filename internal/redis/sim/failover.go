@@ -16,9 +16,18 @@ func DrawFailover(seed uint64) Config {
 	c.Placement, c.Nodes = protocol.BehindSentinel, 1
 	if seed%2 == 0 {
 		c.Placement, c.Nodes = protocol.InCluster, 3
+		c.ClusterTimeout = c.MaxTTL / 4 << (seed / 2 % 4)
 	}
 	c.Quorum, c.NodeOffset = client.Majority(c.Nodes), slices.Repeat(c.NodeOffset, c.Nodes)[:c.Nodes]
 	return c
+}
+
+// oldMasterCounts is for how long after a failover a grant of the old master may still count.
+func (c Config) oldMasterCounts() time.Duration {
+	if c.Placement == protocol.InCluster {
+		return 3 * c.ClusterTimeout / 2
+	}
+	return c.MaxTTL / 2
 }
 
 func (d *drawer) failover() { d.lose(Fault{Verb: Failover, From: d.client(), For: d.ago()}) }
@@ -41,7 +50,7 @@ func (s *server) failOver(stay End) *server {
 			c.oldMasters[s.index] = s
 		}
 	}
-	longest := s.cfg.MaxTTL / 2
+	longest := s.cfg.oldMasterCounts()
 	if s.cfg.Placement == protocol.BehindSentinel {
 		longest = 3 * s.cfg.MaxTTL
 	}
@@ -75,11 +84,11 @@ func (s *server) outlived(until monotime.Instant) monotime.Instant {
 		return until
 	}
 	s.counts.add("failover: the old master has promised")
-	return min(until, s.replaced.Add(s.cfg.MaxTTL+s.cfg.MaxTTL/2))
+	return min(until, s.replaced.Add(s.cfg.MaxTTL+s.cfg.oldMasterCounts()))
 }
 
 // contested reports whether a master that the server has replaced may still grant its names. A
 // stamp that misleads may have ended the quarantine by then.
 func (s *server) contested() bool {
-	return s.loss == string(Failover) && s.now.Sub(s.lost) < s.cfg.MaxTTL/2 && !s.misled
+	return s.loss == string(Failover) && s.now.Sub(s.lost) < s.cfg.oldMasterCounts() && !s.misled
 }

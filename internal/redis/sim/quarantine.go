@@ -20,12 +20,20 @@ type quarantine struct {
 // watchEvery is how often the time that has passed is reported.
 const watchEvery = time.Second
 
+// quarantineTime is how long clients keep a node out that may have forgotten leases.
+func (c Config) quarantineTime(maxTTLKnown bool) time.Duration {
+	if c.Placement == protocol.InCluster {
+		return client.SlotQuarantineTime(c.MaxTTL, c.Drift.Rate, maxTTLKnown, c.ClusterTimeout)
+	}
+	return client.QuarantineTime(c.MaxTTL, c.Drift.Rate, maxTTLKnown)
+}
+
 // enterQuarantine takes in that the node does not vote.
 func (p *peer) enterQuarantine(r *protocol.HelloReply) {
 	if p.quarantine == nil || p.quarantine.guard != r.Guard {
 		shown, _ := protocol.ParseGuard(r.Guard)
 		blank := shown.Conf == protocol.NoConf
-		need := client.QuarantineTime(p.cfg.MaxTTL, p.cfg.Drift.Rate, !blank)
+		need := p.cfg.quarantineTime(!blank)
 		p.quarantine = &quarantine{Quarantine: client.NewQuarantine(need), guard: r.Guard, blank: blank, stamp: r.Stamp, reckoned: p.cfg.CounterOnly}
 		if !p.quarantine.reckoned { // it may be over already
 			p.after(0, p.watch)
