@@ -92,3 +92,11 @@ func (s *server) outlived(until monotime.Instant) monotime.Instant {
 func (s *server) contested() bool {
 	return s.loss == string(Failover) && s.now.Sub(s.lost) < s.cfg.oldMasterCounts() && !s.misled
 }
+
+// unknownLeasesLast is for how long after its last loss there may be leases that the server does not know.
+func (s *server) unknownLeasesLast() time.Duration {
+	if s.loss == string(Failover) && s.cfg.Placement == protocol.InCluster {
+		return s.cfg.oldMasterCounts() + s.cfg.MaxTTL
+	}
+	return s.cfg.MaxTTL
+}

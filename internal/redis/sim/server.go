@@ -169,7 +169,7 @@ func (s *server) watch(w protocol.Watch) protocol.WatchReply {
 		s.checkCredit(w)
 	}
 	if r.Lifted {
-		if away := s.now.Sub(s.lost); s.forgetful && away < s.cfg.MaxTTL && !s.misled {
+		if away := s.now.Sub(s.lost); s.forgetful && away < s.unknownLeasesLast() && !s.misled {
 			s.violation("quarantine: n%d votes again %v after it forgot", s.index, away)
 		}
 		s.forgetful = false
