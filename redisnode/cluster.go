@@ -1,6 +1,7 @@
 package redisnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,8 +81,9 @@ type searchResult struct {
 	err  error
 	// answered is true if the member itself answered.
 	answered bool
-	// metMember and metStranger are true if a server was found to be of this cluster, or of another.
-	metMember, metStranger bool
+	// metMember is true if a server was found to be of this cluster. stranger, unless nil, names one that was not.
+	metMember bool
+	stranger  error
 }
 
 // find connects to the master of the slot.
@@ -93,8 +95,11 @@ func (s *slot) find(ctx context.Context) (*connection, error) {
 		return nil, err
 	}
 	best := s.search(ctx)
-	if best.metStranger && !best.metMember && s.startOver(ctx) {
+	if best.stranger != nil && !best.metMember && s.startOver(ctx) {
 		best = s.search(ctx)
+	}
+	if best.conn == nil && best.stranger != nil && !errors.Is(best.err, errOtherCluster) {
+		best.err = fmt.Errorf("%w; %v", best.stranger, best.err)
 	}
 	switch {
 	case best.conn != nil:
@@ -144,15 +149,15 @@ func (s *slot) search(ctx context.Context) searchResult {
 
 // or returns the better of two results, and closes the connection of the other.
 func (r searchResult) or(other searchResult) searchResult {
-	otherSaysMore := !r.answered && (other.answered || !r.metStranger)
-	if r.conn == nil && (other.conn != nil || otherSaysMore) {
+	otherIsBetter := other.conn != nil || !r.answered
+	if r.conn == nil && otherIsBetter {
 		r, other = other, r
 	}
 	if other.conn != nil {
 		other.conn.Close()
 	}
 	r.metMember = r.metMember || other.metMember
-	r.metStranger = r.metStranger || other.metStranger
+	r.stranger = cmp.Or(r.stranger, other.stranger)
 	return r
 }
 
@@ -169,7 +174,7 @@ func (s *slot) ask(ctx context.Context, address string) (r searchResult) {
 		if !s.identity.admit(s.number, view, referrer) {
 			conn.Close()
 			r.err = fmt.Errorf("%s %w", address, errOtherCluster)
-			r.metStranger = true
+			r.stranger = r.err
 			return r
 		}
 		r.answered = true

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-var errOtherCluster = errors.New("is not a member of the cluster that this client uses")
+var errOtherCluster = errors.New("is not a member of the cluster that this client uses (if that was built anew, restart the client)")
 
 // clusterIdentity tells the members of one cluster from strangers. An address proves nothing, because
 // a server of another cluster may have inherited it.
@@ -59,7 +59,8 @@ func (id *clusterIdentity) presumes(slot int, view, referrer *clusterView) bool 
 		return referrer.sameCluster(view) || referrer.describes(view)
 	}
 	isFirstSearch := id.masters[slot] == nil
-	return isFirstSearch && (slices.Contains(id.listed, view.address) || id.latest.describes(view))
+	trustsURL := slices.Contains(id.listed, view.address) && !id.latest.isSpread()
+	return isFirstSearch && (trustsURL || id.latest.describes(view))
 }
 
 // recordMaster reports false if another cluster has been adopted since the master was admitted.
@@ -74,13 +75,6 @@ func (id *clusterIdentity) recordMaster(slot int, view *clusterView) bool {
 	}
 	id.masters[slot] = view
 	return true
-}
-
-// forgetMaster makes the next search for a slot trust the URL, as the first did.
-func (id *clusterIdentity) forgetMaster(slot int) {
-	id.mu.Lock()
-	defer id.mu.Unlock()
-	delete(id.masters, slot)
 }
 
 // adopt makes the cluster of a view ours. No slot stays connected to an earlier one.

@@ -26,12 +26,16 @@ func (c *cluster) identify(ctx context.Context) error {
 // then new clients use that one. This client follows them if most hosts of the URL agree. It reports
 // whether to search again.
 func (s *slot) startOver(ctx context.Context) bool {
-	hasNodeIDs := s.identity.latestView().nodeIDs != nil
-	if hasNodeIDs && s.survey(ctx, client.Majority(len(s.target.hosts))) != nil {
+	hosts := s.target.hosts
+	// One IP address is too easily reused to outweigh members that may only be cut off.
+	if len(hosts) == 1 && hasIP(hosts[0]) && len(s.identity.addressesFor(s.number)) > 1 {
 		return false
 	}
-	s.identity.forgetMaster(s.number)
-	return true
+	need := client.Majority(len(hosts))
+	if s.identity.latestView().nodeIDs == nil { // even a promoted replica may look like a stranger
+		need = 1
+	}
+	return s.survey(ctx, need) == nil
 }
 
 // survey adopts the cluster of most hosts that answer, if these are at least need. Slots that ask
@@ -50,8 +54,10 @@ func (c *cluster) survey(ctx context.Context, need int) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+	// Only node ids show that two views are of different clusters.
+	mayBeOne := slices.ContainsFunc(views, func(v *clusterView) bool { return v.nodeIDs == nil })
 	switch view, count := commonest(views); {
-	case count >= max(need, client.Majority(len(views))):
+	case count >= need && (mayBeOne || count >= client.Majority(len(views))):
 		c.identity.adopt(view)
 		err = nil
 	case len(views) > 0:
@@ -61,8 +67,8 @@ func (c *cluster) survey(ctx context.Context, need int) error {
 	return err
 }
 
-// askHosts returns the views of the hosts, and the most telling error of the others. Once the views
-// are enough for a decision, it does not wait long for hosts that are silent.
+// askHosts returns the views of the hosts, and the most telling error of the others. Once two or
+// more agree, and are enough for a decision, it does not wait long for hosts that are silent.
 func (c *cluster) askHosts(ctx context.Context, need int) ([]*clusterView, error) {
 	var visits sync.WaitGroup
 	defer visits.Wait()
@@ -90,7 +96,7 @@ func (c *cluster) askHosts(ctx context.Context, need int) ([]*clusterView, error
 		switch _, count := commonest(views); {
 		case count >= client.Majority(len(hosts)):
 			return views, failure.err
-		case count >= max(need, client.Majority(len(views))):
+		case count >= max(2, need, client.Majority(len(views))):
 			patience = time.After(nextMemberAfter)
 		default:
 			patience = nil
@@ -112,13 +118,12 @@ func (c *cluster) askHost(ctx context.Context, host string) searchResult {
 	return searchResult{view: view}
 }
 
-// commonest returns a view of the cluster that most views are of, and how many are. Only node ids
-// show that two views differ.
+// commonest returns a view of the cluster that most views are of, and how many are.
 func commonest(views []*clusterView) (view *clusterView, count int) {
 	for _, v := range views {
 		same := 0
 		for _, other := range views {
-			if v.nodeIDs == nil || other.nodeIDs == nil || v.sameCluster(other) {
+			if v == other || v.sameCluster(other) {
 				same++
 			}
 		}

@@ -169,5 +169,14 @@ func (v *clusterView) masterOf(slot int) string {
 	return v.places[slot].movedTo
 }
 
+// isSpread reports whether each slot has a master of its own. Any two members then share a redirect.
+func (v *clusterView) isSpread() bool {
+	masters := make(map[string]bool)
+	for number := range v.places {
+		masters[v.masterOf(number)] = true
+	}
+	return len(masters) == len(v.places) && !masters[""]
+}
+
 // isBlank reports whether the server has joined no cluster yet.
 func (v *clusterView) isBlank() bool { return v.nodeIDs != nil && len(v.nodeIDs) == 0 }

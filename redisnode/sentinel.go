@@ -43,7 +43,7 @@ type sentinels struct {
 	every  time.Duration // the pause between two polls
 	// warning, unless empty, says that those who have named master are no majority of all sentinels.
 	warning string
-	// mostAlive is the largest number of sentinels that were known to run at one time.
+	// mostAlive is the largest number of sentinels that were seen running at one time.
 	mostAlive int
 }
 
@@ -130,6 +130,7 @@ func (s *sentinels) poll(ctx context.Context) {
 		select {
 		case <-time.After(every):
 			_, _ = s.confirm(ctx) // the next hello reports why it has failed
+			s.discovered.closeIdle()
 		case <-ctx.Done():
 			return
 		}
@@ -166,8 +167,9 @@ func (s *sentinels) confirm(ctx context.Context) (guess masterTerm, err error) {
 }
 
 // confirmWithAll asks the sentinels that the URL does not list, unless the listed ones are a majority of all.
+// A sentinel that claims to be the only one is checked against DNS.
 func (s *sentinels) confirmWithAll(ctx context.Context, round *sentinelRound, master masterTerm) (warning string, err error) {
-	if s.tally(round, master).isMajority() {
+	if count := s.recordTally(round, master); count.isMajority() && count.agreeing > 1 {
 		return "", nil
 	}
 	patience := time.Since(round.began) + discoveryPatience
@@ -175,7 +177,7 @@ func (s *sentinels) confirmWithAll(ctx context.Context, round *sentinelRound, ma
 	briefly, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for {
-		count := s.tally(round, master)
+		count := s.recordTally(round, master)
 		switch {
 		case count.isMajority():
 			return "", nil
@@ -193,13 +195,13 @@ func (s *sentinels) confirmWithAll(ctx context.Context, round *sentinelRound, ma
 	}
 }
 
-// tally counts the votes so far, and remembers how many sentinels run.
-func (s *sentinels) tally(round *sentinelRound, master masterTerm) sentinelTally {
+// recordTally counts the votes so far, and remembers how many sentinels run.
+func (s *sentinels) recordTally(round *sentinelRound, master masterTerm) sentinelTally {
 	count := tallyOf(round.heard, master)
 	count.addresses = len(s.listed) + round.aliases
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mostAlive = max(s.mostAlive, count.inTouch, count.addresses)
+	s.mostAlive = max(s.mostAlive, count.alive())
 	count.mostAlive = s.mostAlive
 	return count
 }

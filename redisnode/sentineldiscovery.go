@@ -80,6 +80,12 @@ func (d *discoveredSentinels) close() {
 	d.prune()
 }
 
+func (d *discoveredSentinels) closeIdle() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.prune()
+}
+
 // prune closes those that are no longer needed. d.mu is held.
 func (d *discoveredSentinels) prune() {
 	for address, s := range d.byAddress {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
@@ -78,13 +79,8 @@ func (s *sentinels) noMajority(heard []protocol.Naming) error {
 	return &protocol.CallError{Err: errors.New(text)}
 }
 
-const (
-	// fullListLength is from how many addresses on a URL is taken to lead to all sentinels that run.
-	fullListLength = 3
-	// presumedAlive is how many of the known sentinels are taken to run if the URL has fewer. Larger
-	// numbers mostly come from sentinels that were replaced, which their peers never forget.
-	presumedAlive = 5
-)
+// smallestSetUp is the least number of sentinels of which a partition can leave a majority on the other side.
+const smallestSetUp = 3
 
 // sentinelTally counts all sentinels, for the master that a majority of the listed ones names.
 type sentinelTally struct {
@@ -92,9 +88,12 @@ type sentinelTally struct {
 	known, agreeing int
 	// inTouch is how many a listed sentinel hears from, itself included. It is 0 if none tells.
 	inTouch int
+	// lostTogether is the most peers that a listed sentinel has lost at one moment. A partition takes
+	// many at once, and a rolling update one at a time.
+	lostTogether int
 	// addresses is how many the hosts of the URL have, and agreeingAddresses at how many the master was named.
 	addresses, agreeingAddresses int
-	// mostAlive is the largest number of sentinels that the client has known to run at one time.
+	// mostAlive is the largest number of sentinels that the client has seen running at one time.
 	mostAlive int
 	// superseded is true if a peer of a listed sentinel knows of a later failover.
 	superseded bool
@@ -117,6 +116,7 @@ func tallyOf(votes []vote, master masterTerm) (t sentinelTally) {
 		if listed {
 			t.known = max(t.known, v.Others+1)
 		}
+		t.lostTogether = max(t.lostTogether, lostTogether(v.peers))
 		inTouch := 1
 		for _, peer := range v.peers {
 			peers[peer.id] = true
@@ -137,31 +137,65 @@ func isLater(term, than string) bool {
 	return a > b
 }
 
-func (t sentinelTally) isMajority() bool { return t.agreeing >= client.Majority(t.known) }
+// lostTogether returns the size of the largest group of peers that fell silent within two pings.
+func lostTogether(peers []sentinelPeer) (most int) {
+	for _, first := range peers {
+		group := 0
+		for _, peer := range peers {
+			if first.lostFor > 0 && peer.lostFor >= first.lostFor && peer.lostFor-first.lostFor < 2*time.Second {
+				group++
+			}
+		}
+		most = max(most, group)
+	}
+	return most
+}
+
+// total is how many sentinels there are. One that restarts without its state while it is cut off
+// believes that it is alone, but the client may remember others, or find their addresses silent.
+func (t sentinelTally) total() int {
+	if max(t.mostAlive, t.agreeing+t.addresses-t.agreeingAddresses) >= smallestSetUp {
+		return max(t.known, smallestSetUp)
+	}
+	return t.known
+}
+
+func (t sentinelTally) isMajority() bool { return t.agreeing >= client.Majority(t.total()) }
+
+// alive is how many sentinels to remember as running. A round ends at a majority, so it seldom hears the third of three.
+func (t sentinelTally) alive() int {
+	if t.agreeing > 1 {
+		return max(t.inTouch, t.agreeing, min(t.known, smallestSetUp))
+	}
+	return t.inTouch
+}
 
 // looksCutOff decides for a tally that is no majority. The others may be behind a firewall, or gone
 // for good, and locks must go on then. It is a partition if more are missing of those that should run
 // than are left.
 func (t sentinelTally) looksCutOff() bool {
-	left, shouldRun := t.agreeingAddresses, t.mostAlive
-	if t.inTouch > 0 {
-		left = max(t.agreeing, t.inTouch)
-		if t.addresses < fullListLength {
-			shouldRun = max(shouldRun, presumedAlive)
-		}
+	left := max(t.agreeing, t.inTouch)
+	shouldRun := max(t.mostAlive, left+t.lostTogether, smallestSetUp)
+	if t.inTouch == 0 { // nothing is known of the peers, so each address has to stand for one
+		left = t.agreeingAddresses
+		shouldRun = max(t.mostAlive, t.addresses)
 	}
-	return t.superseded || 2*left < min(shouldRun, t.known)
+	return t.superseded || 2*left < min(shouldRun, t.total())
 }
 
-const forgetSentinels = "if the others are gone for good, run SENTINEL RESET on each that is left"
+const forgetSentinels = "only if the others are gone for good, and never during a partition, run SENTINEL RESET on each that is left"
 
 // refusal is the error for a tally that looksCutOff.
 func (t sentinelTally) refusal(master string) string {
 	if t.superseded {
 		return fmt.Sprintf("the listed sentinels have not heard of the last failover of %s", master)
 	}
+	remedy := forgetSentinels
+	if t.known < t.total() {
+		remedy = "only if the others are gone for good, take them out of DNS and restart this client"
+	}
 	return fmt.Sprintf("no majority of the %d sentinels names a master %s: this client may be cut off with %d of them; %s",
-		t.known, master, t.agreeing, forgetSentinels)
+		t.total(), master, t.agreeing, remedy)
 }
 
 // warning is for any other tally that is no majority.
@@ -173,5 +207,5 @@ func (t sentinelTally) warning() string {
 	case t.inTouch > t.agreeing:
 		remedy = "list all in the URL, at addresses that this client can reach"
 	}
-	return fmt.Sprintf("this client reaches only %d of the %d sentinels: %s", t.agreeing, t.known, remedy)
+	return fmt.Sprintf("this client reaches only %d of the %d sentinels: %s", t.agreeing, t.total(), remedy)
 }

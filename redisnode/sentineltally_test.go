@@ -2,6 +2,7 @@ package redisnode
 
 import (
 	"testing"
+	"time"
 
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -15,11 +16,14 @@ func TestWhatAClientMakesOfTooFewSentinels(t *testing.T) {
 		"two of three":                      {sentinelTally{known: 3, agreeing: 2, inTouch: 2, addresses: 1, mostAlive: 3}, safe},
 		"a firewall":                        {sentinelTally{known: 3, agreeing: 1, inTouch: 3, addresses: 1, mostAlive: 3}, warns},
 		"a new client with one of three":    {sentinelTally{known: 3, agreeing: 1, inTouch: 1, addresses: 1, mostAlive: 1}, stops},
-		"a new client with two of five":     {sentinelTally{known: 5, agreeing: 2, inTouch: 2, addresses: 1, mostAlive: 2}, stops},
+		"a new client with two of five":     {sentinelTally{known: 5, agreeing: 2, inTouch: 2, lostTogether: 3, addresses: 3, mostAlive: 2}, stops},
 		"three of seven that all ran":       {sentinelTally{known: 7, agreeing: 3, inTouch: 3, addresses: 1, mostAlive: 7}, stops},
 		"four were replaced":                {sentinelTally{known: 7, agreeing: 3, inTouch: 3, addresses: 1, mostAlive: 4}, warns},
-		"four were replaced, one is down":   {sentinelTally{known: 7, agreeing: 2, inTouch: 2, addresses: 3, mostAlive: 4}, warns},
+		"four were replaced, one is down":   {sentinelTally{known: 7, agreeing: 2, inTouch: 2, lostTogether: 1, addresses: 1, mostAlive: 4}, warns},
 		"four were replaced, two are down":  {sentinelTally{known: 7, agreeing: 1, inTouch: 1, addresses: 3, mostAlive: 3}, stops},
+		"the only one":                      {sentinelTally{known: 1, agreeing: 1, addresses: 3, agreeingAddresses: 3}, safe},
+		"it has forgotten those we saw":     {sentinelTally{known: 1, agreeing: 1, addresses: 1, agreeingAddresses: 1, mostAlive: 3}, stops},
+		"it has forgotten those in DNS":     {sentinelTally{known: 1, agreeing: 1, addresses: 3, agreeingAddresses: 1}, stops},
 		"one of two":                        {sentinelTally{known: 2, agreeing: 1, inTouch: 1, addresses: 1, mostAlive: 2}, warns},
 		"hidden peers, one address":         {sentinelTally{known: 3, agreeing: 1, addresses: 1, agreeingAddresses: 1, mostAlive: 1}, warns},
 		"hidden peers, one of three":        {sentinelTally{known: 3, agreeing: 1, addresses: 3, agreeingAddresses: 1, mostAlive: 3}, stops},
@@ -79,6 +83,18 @@ func TestWhichPeersAreInTouch(t *testing.T) {
 		reply := []any{[]any{"flags", tt.flags, "last-ping-sent", tt.ping, "last-ok-ping-reply", tt.pong, "last-hello-message", tt.hello}}
 		if got := decodePeers(reply)[0].inTouch; got != tt.want {
 			t.Errorf("%s: in touch is %v", name, got)
+		}
+	}
+}
+
+func TestPeersThatWereLostTogether(t *testing.T) {
+	for want, seconds := range [][]time.Duration{{0, 0}, {0, 1, 30, 60}, {0, 30, 31, 60}, {61, 5, 60, 60}} {
+		var peers []sentinelPeer
+		for _, s := range seconds {
+			peers = append(peers, sentinelPeer{lostFor: s * time.Second})
+		}
+		if got := lostTogether(peers); got != want {
+			t.Errorf("of %v, %d were lost together; want %d", peers, got, want)
 		}
 	}
 }

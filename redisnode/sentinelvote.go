@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -113,6 +114,8 @@ type sentinelPeer struct {
 	down bool
 	// inTouch is true if the sentinel would hear from this peer of a failover.
 	inTouch bool
+	// lostFor is how long ago a peer that is out of touch has last answered. It is 0 if it never has.
+	lostFor time.Duration
 }
 
 // Sentinels ping each other every second, and send their news every two. One of each may be missed.
@@ -142,6 +145,9 @@ func decodePeers(reply any) []sentinelPeer {
 			address: net.JoinHostPort(fields["ip"], fields["port"]),
 			down:    down,
 			inTouch: connected && pongAge < maxPongAgeMillis && helloAge < maxHelloAgeMillis,
+		}
+		if !peers[i].inTouch && !neverAnswered {
+			peers[i].lostFor = time.Duration(pongAge) * time.Millisecond
 		}
 	}
 	return peers

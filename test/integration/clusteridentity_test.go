@@ -17,6 +17,9 @@ type twoClusters struct {
 	stranger *redisserver.Server
 }
 
+// clusterLogins are those of the default user and of the released one, which may not run CLUSTER SLOTS.
+var clusterLogins = map[string]string{"WithNodeIDs": "//", "WithoutNodeIDs": "//redlock:PASSWORD@"}
+
 func TestClusterBesideAnother(t *testing.T) {
 	t.Parallel()
 	ours := startCluster(t, redisserver.ClusterOptions{NodeTimeout: calmTimeout})
@@ -25,10 +28,11 @@ func TestClusterBesideAnother(t *testing.T) {
 	other.asReleasedUser(t)
 	c := twoClusters{[]*redisserver.Server{ours.master(t, 1000), ours.master(t, 8500), ours.master(t, 15500)}, other.Servers()[0]}
 	for name, test := range map[string]func(*testing.T){
-		"AnAddressIsReused":     c.testReusedAddress,
-		"ANewClientOutvotesIt":  c.testNewClient,
-		"OneAgainstOne":         c.testTie,
-		"TheClusterIsBuiltAnew": c.testRebuilt,
+		"AnAddressIsReused":      c.testReusedAddress,
+		"ANewClientOutvotesIt":   c.testNewClient,
+		"OnlyTheStrangerAnswers": c.testCutOff,
+		"OneAgainstOne":          c.testTie,
+		"TheClusterIsBuiltAnew":  c.testRebuilt,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -65,7 +69,7 @@ func (c twoClusters) wantStrangerUntouched(t *testing.T) {
 // The other members still send the client to the address, as they do until a failover.
 func (c twoClusters) testReusedAddress(t *testing.T) {
 	for listed, members := range map[string][]*redisserver.Server{"NotListed": c.members[1:], "Listed": c.members, "TheOnlyHost": c.members[:1]} {
-		for user, login := range map[string]string{"WithNodeIDs": "//", "WithoutNodeIDs": "//redlock:PASSWORD@"} {
+		for user, login := range clusterLogins {
 			t.Run(listed+user, func(t *testing.T) {
 				var network clientNetwork
 				lk := c.open(t, strings.Replace(seededBy(members...)[0], "//", login, 1), &network)
@@ -83,26 +87,35 @@ func (c twoClusters) testReusedAddress(t *testing.T) {
 	}
 }
 
+// Each client asks the hosts in another order.
 func (c twoClusters) testNewClient(t *testing.T) {
-	lk := c.open(t, seededBy(c.stranger, c.members[0], c.members[1])[0], new(clientNetwork))
-	declare(t, lk)
-	warmUp(t, lk)
+	url := seededBy(c.stranger, c.members[0], c.members[1])[0]
+	for range 3 {
+		for _, login := range clusterLogins {
+			declare(t, c.open(t, strings.Replace(url, "//", login, 1), new(clientNetwork)))
+		}
+	}
 	c.wantStrangerUntouched(t)
 }
 
-// A client that reaches only the stranger does not take its word, and a new client does not guess.
 func (c twoClusters) testTie(t *testing.T) {
-	var network clientNetwork
-	url, reused := seededBy(c.members[:2]...)[0], c.members[0].Addr()
-	running := c.open(t, url, &network)
-	declare(t, running)
-	network.reassign(reused, c.stranger.Addr())
-	awaitFirstSlot(t, c.open(t, url, &network), "belong to different clusters")
-	for _, member := range c.members[1:] {
-		network.reassign(member.Addr(), "127.0.0.1:0")
+	await.True(t, patience, "a new client refuses to guess", func() bool {
+		lk := c.open(t, seededBy(c.stranger, c.members[0])[0], new(clientNetwork))
+		return strings.Contains(fmt.Sprint(lk.Nodes(t.Context())[0].Err), "belong to different clusters")
+	})
+}
+
+func (c twoClusters) testCutOff(t *testing.T) {
+	for listed := 1; listed <= 2; listed++ {
+		var network clientNetwork
+		lk := c.open(t, seededBy(c.members[:listed]...)[0], &network)
+		declare(t, lk)
+		network.reassign(c.members[0].Addr(), c.stranger.Addr())
+		for _, member := range c.members[1:] {
+			network.reassign(member.Addr(), "127.0.0.1:0")
+		}
+		awaitFirstSlot(t, lk, "is not a member of the cluster")
 	}
-	awaitFirstSlot(t, running, "is not a member of the cluster")
-	c.wantStrangerUntouched(t)
 }
 
 func (c twoClusters) testRebuilt(t *testing.T) {

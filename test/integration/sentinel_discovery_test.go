@@ -48,7 +48,8 @@ func TestSentinelsThatAreNotListed(t *testing.T) {
 		sentinelOutage(t, s.openBlank(t, s.onlyFirst(), o), "no majority of the 3 sentinels")
 
 		sentinelDo(t, s.Sentinels()[0], "SENTINEL", "RESET", redisserver.MasterName)
-		awaitRecovery(t, c.Locker)
+		sentinelOutage(t, c, "restart this client") // the sentinel may as well have lost its state
+		awaitRecovery(t, s.openBlank(t, s.onlyFirst(), o).Locker)
 	})
 }
 
