@@ -38,9 +38,9 @@ type sentinels struct {
 	mu sync.Mutex // guards what follows
 	// master was named last, in answer to a question that left at asked. That is zero if
 	// less than a majority has answered.
-	master masterTerm
-	asked  monotime.Instant
-	every  time.Duration // the pause between two polls
+	master          masterTerm
+	asked, answered monotime.Instant
+	every           time.Duration // the pause between two polls
 	// warning, unless empty, says that those who have named master are no majority of all sentinels.
 	warning string
 	// mostAlive is the largest number of sentinels that were seen running at one time.
@@ -76,17 +76,37 @@ func (s *sentinels) now() monotime.Instant {
 	return s.clock.Now()
 }
 
-// find needs a majority. With best effort any sentinel will do, or else the last master.
-func (s *sentinels) find(ctx context.Context) (*connection, error) {
+// masterAddress needs a majority. With best effort any sentinel will do, or else the last master.
+func (s *sentinels) masterAddress(ctx context.Context) (string, error) {
+	if address := s.justNamed(); address != "" {
+		return address, nil
+	}
 	guess, err := s.confirm(ctx)
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	if err != nil && s.target.bestEffort && cmp.Or(guess, s.master).address != "" {
 		s.master = cmp.Or(guess, s.master)
 		s.asked = 0
 		err = nil
 	}
-	master := s.master.address
-	s.mu.Unlock()
+	return s.master.address, err
+}
+
+// justNamed returns the master if a majority has named it a moment ago. A hello asks the sentinels and
+// then connects, and need not ask twice.
+func (s *sentinels) justNamed() string {
+	const moment = 10 * time.Millisecond
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.asked == 0 || s.now().Sub(s.answered) > moment {
+		return ""
+	}
+	return s.master.address
+}
+
+// find connects to the master.
+func (s *sentinels) find(ctx context.Context) (*connection, error) {
+	master, err := s.masterAddress(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -213,6 +233,7 @@ func (s *sentinels) named(master masterTerm, asked monotime.Instant, warning str
 	if asked > s.asked {
 		s.master = master
 		s.asked = asked
+		s.answered = s.now()
 		s.warning = warning
 		s.servers.keepOnly(master.address)
 	}
