@@ -5,14 +5,14 @@
 --        fields and their values follow, nonce and credit first. An empty value means none.
 -- REPLY  1 if done, else 0
 
-local STRING_COUNT = 8
-local KEY_QUARANTINE = 9
-local KEY_FIRST_TO_DELETE = 10
+local STRING_COUNT = 9
+local KEY_QUARANTINE = 10
+local KEY_FIRST_TO_DELETE = 11
 
-local ARG_NONCE_FIELD = 17 -- the first field of the quarantine
-local ARG_NONCE = 18
-local ARG_CREDIT_FIELD = 19
-local ARG_CREDIT = 20
+local ARG_NONCE_FIELD = 19 -- the first field of the quarantine
+local ARG_NONCE = 20
+local ARG_CREDIT_FIELD = 21
+local ARG_CREDIT = 22
 
 local call = redis.call
 local quarantineKey = KEYS[KEY_QUARANTINE]

@@ -422,6 +422,7 @@ func (c *comparison) configure() {
 	request := protocol.Configure{
 		Keys: c.keys, Conf: conf, Nonce: pick(c.rnd, nonces...), Shown: pick(c.rnd, shown.Text, shown.Text, shown.Text, shown.Text, "x"),
 		Fence: c.rnd.IntN(2) == 0, Need: pick[int64](c.rnd, 0, 500, 5000), Floor: uint64(c.rnd.IntN(2000)), ByClock: c.rnd.IntN(3) == 0,
+		History: pick(c.rnd, "", "one", "two"),
 	}
 	got, err := c.node.Configure(c.t.Context(), request)
 	if err != nil {

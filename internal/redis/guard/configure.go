@@ -41,6 +41,7 @@ func (n *Node) configure(c protocol.Configure) protocol.ConfigureReply {
 		return r
 	}
 	n.beginQuarantine(v, c.Nonce, r.Whole || !c.Fence)
+	n.History = c.History
 	if c.Fence {
 		n.Quarantine.Was = r.Was
 	} else {

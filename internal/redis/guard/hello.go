@@ -164,7 +164,7 @@ func (n *Node) standing(conf protocol.Conf, g protocol.Guard) protocol.Standing 
 func (n *Node) describe(v view, log logState) protocol.HelloReply {
 	p := &n.Process
 	return protocol.HelloReply{
-		Time: n.Time, Guard: v.text, ByClock: n.ByClock != "", Record: n.Record,
+		Time: n.Time, Guard: v.text, ByClock: n.ByClock != "", Record: n.Record, History: n.History,
 		Durable: log != unmarked, Unlogged: log == unlogged,
 		Life: p.life(), RunID: p.RunID, Version: p.Version, Role: p.Role, Master: p.Master, Mode: p.Mode,
 		Memory: p.Memory, Term: p.Term,

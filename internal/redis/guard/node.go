@@ -57,6 +57,8 @@ type State struct {
 	Evictions string
 	// Term is the last one in which sentinels have named the server, if they have.
 	Term string
+	// History is the record of changes of configuration.
+	History string
 	// Stamp is the nonce of a quarantine, a space, and what clocks showed during it.
 	Stamp      string
 	Quarantine Quarantine
@@ -94,7 +96,7 @@ func (s *State) Strings(k protocol.Keyspace) []Slot {
 	return []Slot{
 		{k.Guard(), &s.Guard}, {k.Durable(), &s.Durable}, {k.ByClock(), &s.ByClock},
 		{k.Clock(), &s.Record}, {k.Process(), &s.Note}, {k.Evictions(), &s.Evictions}, {k.Stamp(), &s.Stamp},
-		{k.Term(), &s.Term},
+		{k.Term(), &s.Term}, {k.History(), &s.History},
 	}
 }
 

@@ -16,6 +16,8 @@ type Configure struct {
 	Shown string
 	// Nonce names the quarantine: a fresh random text of hexadecimal digits.
 	Nonce string
+	// History replaces the record of changes on the node, which does not interpret it.
+	History string
 	// Fence fences the node. The fields below do not apply then, and the node keeps the Need
 	// of a quarantine in progress.
 	Fence bool

@@ -101,6 +101,8 @@ type HelloReply struct {
 	// Was is the configuration that a fenced node (Configure) had before, NoConf for none.
 	// It is empty if the node is not fenced.
 	Was string
+	// History is what the last Configure has stored, empty for nothing.
+	History string
 	// ByClock is true if the node's counters began, after a loss, at its clock.
 	ByClock bool
 	// Record is what the node keeps of its clock, empty for nothing.

@@ -52,6 +52,9 @@ func (k Keyspace) Evictions() string { return k.prefix() + "evicted" }
 // Term is the key of the last term in which sentinels have named the server.
 func (k Keyspace) Term() string { return k.prefix() + "term" }
 
+// History is the key of the record of changes of configuration.
+func (k Keyspace) History() string { return k.prefix() + "history" }
+
 // Counters is the key of the sorted set that has, for each shard, the highest number given out.
 func (k Keyspace) Counters() string { return k.prefix() + "counters" }
 
