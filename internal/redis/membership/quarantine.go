@@ -27,7 +27,8 @@ type Quarantine struct {
 	// Fenced is set if a change of configuration is in progress. Time does not end that.
 	Fenced bool
 	// Extends is set if the node's extensions still count. It may have leases, and no master that it
-	// has replaced can grant the same names.
+	// has replaced can grant the same names. A fenced node's never count, although its guard may show
+	// our settings: the same cluster name can stand for other servers by now.
 	Extends bool
 	// evicted is set if evicted keys have caused the quarantine.
 	evicted bool
@@ -68,7 +69,7 @@ func (ro *Roster) NewQuarantine(r protocol.HelloReply, awake monotime.Instant) *
 		Blank:          blank,
 		Whole:          r.Whole,
 		Fenced:         fenced,
-		Extends:        !blank && !client.NodeInfoOf(r).Replaceable,
+		Extends:        !blank && !fenced && !client.NodeInfoOf(r).Replaceable,
 		evicted:        r.Eviction != protocol.NotEvicted,
 		confNeed:       time.Duration(r.Need) * time.Millisecond,
 		placement:      r.Placement,
