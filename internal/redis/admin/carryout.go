@@ -7,25 +7,23 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
-	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// carryOut fences the old nodes, copies the kept names, and configures the new nodes. If a quorum
-// votes under the target already, it only configures the rest.
+// catchUp configures the nodes that an earlier run has missed. The others continue to vote.
+func (c *change) catchUp(ctx context.Context) error {
+	if err := c.readFloor(ctx, c.voting()); err != nil {
+		return err
+	}
+	return c.configure(ctx, c.lagging())
+}
+
+// carryOut fences all nodes, copies the kept names, and configures the new nodes.
 func (c *change) carryOut(ctx context.Context) error {
 	fresh := filter(c.nodes, (*changeNode).isNew)
-	voting := filter(fresh, func(s *changeNode) bool { return s.inForce(c.target) && s.hello.Standing == protocol.StandingOK })
-	if len(voting) >= c.target.Q {
-		// An earlier run has made the change, but has missed some nodes.
-		if err := c.readFloor(ctx, voting); err != nil {
-			return err
-		}
-		return c.configure(ctx, filter(fresh, func(s *changeNode) bool { return !s.inForce(c.target) }))
-	}
 	// Check before fencing. A fenced node cannot regain what it has forgotten, so the operator must
 	// learn now if too few nodes know the tokens, while waiting still helps.
-	if err := c.requireWholeCounters(); err != nil {
+	if err := c.verify(); err != nil {
 		return err
 	}
 	c.Logger.Warn("redlock: reconfiguring stops all locks", "namespace", c.Keys.Namespace, "outage", c.quarantineTime())
@@ -39,83 +37,24 @@ func (c *change) carryOut(ctx context.Context) error {
 	return c.configure(ctx, fresh)
 }
 
-// fence stops the nodes from voting, and sets c.floor. The nodes that are being added come first,
-// because they could be a quorum already. Those of the old configuration follow.
+// fence stops all nodes that answer from voting, and sets c.floor. Blank new nodes come first, because
+// they could become a quorum, and a failure there costs no lock. Those that are left behind come last.
 func (c *change) fence(ctx context.Context) error {
-	outside := func(s *changeNode) bool { return s.isNew() && !s.votedUnder(c.old) }
-	inside := func(s *changeNode) bool { return s.err == nil && s.votedUnder(c.old) }
-	for _, chosen := range [][]*changeNode{filter(c.nodes, outside), filter(c.nodes, inside)} {
-		forEachNode(ctx, chosen, func(ctx context.Context, s *changeNode) {
-			s.configure(ctx, c, protocol.Configure{Fence: true})
-			s.fenced = s.err == nil
-			if s.fenced {
-				s.was = membership.ConfOf(s.reply.Was)
-				s.whole = s.reply.Whole
-				s.byClock = s.reply.ByClock
-			}
-		})
+	c.begun = true
+	for _, chosen := range [][]*changeNode{
+		filter(c.nodes, func(s *changeNode) bool { return s.isNew() && s.was == nil }),
+		filter(c.nodes, func(s *changeNode) bool { return s.isNew() && s.was != nil }),
+		filter(c.nodes, func(s *changeNode) bool { return s.isLeft() && s.answers() }),
+	} {
+		forEachNode(ctx, chosen, func(ctx context.Context, s *changeNode) { s.fence(ctx, c) })
 		if err := joinErrors(filter(chosen, (*changeNode).isNew)); err != nil {
 			return err
 		}
 	}
-	for _, s := range c.nodes {
-		if s.fenced && s.err == nil {
-			c.floor = max(c.floor, s.reply.Highest)
-		}
+	for _, s := range filter(c.nodes, (*changeNode).answers) {
+		c.floor = max(c.floor, s.reply.Highest)
 	}
-	return c.requireWholeCounters()
-}
-
-// counterTally counts the nodes of one configuration by the state of their counters.
-type counterTally struct {
-	nodes int
-	// whole is the number of nodes whose counters have forgotten nothing.
-	whole int
-	// byClock is set if the floor of one of those rests on its clock.
-	byClock bool
-}
-
-// add counts a node.
-func (t *counterTally) add(s *changeNode) {
-	t.nodes++
-	if s.whole {
-		t.whole++
-		t.byClock = t.byClock || s.byClock
-	}
-}
-
-// requireWholeCounters returns an error unless enough nodes know the tokens that were given out,
-// so that the floor is safe. It also sets c.byClock.
-func (c *change) requireWholeCounters() error {
-	var before, after counterTally
-	for _, s := range c.nodes {
-		if s.err != nil {
-			continue
-		}
-		switch {
-		case s.votedUnder(c.target) && s.isNew():
-			after.add(s)
-		case s.votedUnder(c.old):
-			before.add(s)
-		}
-	}
-	// A node with the new configuration got it, with the floor, from a run that had fenced enough
-	// nodes. If a quorum has it, they may have given out tokens since.
-	if need := c.target.N - c.target.Q + 1; after.nodes >= c.target.Q && after.whole < need {
-		return fmt.Errorf("%w: %d of %d nodes with the new configuration know the latest tokens, need %d: run it again when they vote",
-			backend.ErrNoQuorum, after.whole, after.nodes, need)
-	}
-	if after.whole > 0 {
-		c.byClock = after.byClock
-		return nil
-	}
-	if need := c.old.N - c.old.Q + 1; before.whole < need || c.old.N == 0 {
-		return fmt.Errorf("%w: %d of %d nodes with the old configuration know the latest tokens, need %d: "+
-			"run it again when more of them vote, with --old if they are not among the new ones",
-			backend.ErrNoQuorum, before.whole, c.old.N, need)
-	}
-	c.byClock = before.byClock
-	return nil
+	return c.verify() // again, because nodes may have failed or restarted since the look
 }
 
 // readFloor sets c.floor from the nodes that vote under the new configuration.
@@ -136,8 +75,14 @@ func (c *change) readFloor(ctx context.Context, voting []*changeNode) error {
 // configure gives the nodes the new configuration, the floor and a quarantine.
 func (c *change) configure(ctx context.Context, nodes []*changeNode) error {
 	need := c.quarantineTime().Milliseconds()
+	var past history
+	for _, g := range c.groups {
+		if g.conf != c.target && c.tookEffect(g) {
+			past.Replaced = past.Replaced.with(g.conf)
+		}
+	}
 	forEachNode(ctx, nodes, func(ctx context.Context, s *changeNode) {
-		s.configure(ctx, c, protocol.Configure{Need: need, Floor: c.floor, ByClock: c.byClock})
+		s.configure(ctx, c, protocol.Configure{Need: need, Floor: c.floor, ByClock: c.byClock, History: past.String()})
 	})
 	return joinErrors(nodes)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
@@ -19,6 +20,8 @@ type changeNode struct {
 	member *membership.Member // nil for a node that is to be left behind
 	// sameName is an earlier node of the change with the same name, or nil.
 	sameName *changeNode
+	// aliases are the other names under which the server was listed as an old node.
+	aliases []string
 	// err is why the last step has failed at this node.
 	err error
 
@@ -26,11 +29,14 @@ type changeNode struct {
 	hello protocol.HelloReply
 	// guard is the guard that the node has now.
 	guard string
-	// shows is the configuration in that guard, or nil.
+	// shows is the configuration in the guard that the look found, or nil.
 	shows *protocol.Conf
 	// was is the configuration that the node votes under, or did before it was fenced, or nil.
-	was    *protocol.Conf
+	was *protocol.Conf
+	// fenced is set if the look found the node fenced.
 	fenced bool
+	// history is what the look found of earlier changes.
+	history history
 	// whole is set if its counters have forgotten nothing.
 	whole bool
 	// byClock is set if its floor rests on its clock.
@@ -44,6 +50,23 @@ type changeNode struct {
 // isNew reports whether the node belongs to the new configuration. It may belong to the old, too.
 func (s *changeNode) isNew() bool { return s.member != nil }
 
+// isLeft reports whether the node is to be left behind.
+func (s *changeNode) isLeft() bool { return !s.isNew() }
+
+// answers reports whether every step so far has succeeded at the node.
+func (s *changeNode) answers() bool { return s.err == nil }
+
+// failed is the opposite of answers.
+func (s *changeNode) failed() bool { return s.err != nil }
+
+// remembers reports whether the node answers, and has the whole counters of some configuration.
+func (s *changeNode) remembers() bool { return s.answers() && s.whole && s.was != nil }
+
+// fencedFor reports whether the node's latest fence was set by a change to conf.
+func (s *changeNode) fencedFor(conf protocol.Conf) bool {
+	return s.fenced && s.shows != nil && *s.shows == conf
+}
+
 // votedUnder reports whether the node votes under conf, or did before it was fenced.
 func (s *changeNode) votedUnder(conf protocol.Conf) bool { return s.was != nil && *s.was == conf }
 
@@ -53,15 +76,22 @@ func (s *changeNode) inForce(conf protocol.Conf) bool {
 }
 
 // look reads the node's state with a hello that changes nothing. It sets s.err if the node does not
-// answer, or belongs to the new configuration and is unfit.
+// answer, cannot be fenced, or belongs to the new configuration and is unfit.
 func (s *changeNode) look(ctx context.Context, o *Operator) {
 	s.hello, s.err = s.node.Hello(ctx, o.NewHello(protocol.IntentReadOnly))
 	if s.err != nil {
 		s.err = fmt.Errorf("%w: %w", backend.ErrNoQuorum, membership.AsRefusal(s.err))
 		return
 	}
+	if s.isLeft() && s.hello.Life == "" {
+		s.err = fmt.Errorf("%w: it is not a master", backend.ErrNoQuorum) // and its data may be another node's
+		return
+	}
 	s.readHello()
-	if !s.isNew() {
+	if s.isLeft() {
+		if s.shows == nil && s.hello.Standing == protocol.StandingMismatch {
+			s.err = fmt.Errorf("%w: it keeps %q", backend.ErrMismatch, s.guard)
+		}
 		return
 	}
 	// Another configuration is no fault here: that is what the change replaces.
@@ -87,10 +117,29 @@ func (s *changeNode) readHello() {
 		s.whole = unchanged && remembers
 		s.byClock = s.hello.ByClock
 	}
+	s.history = parseHistory(s.hello.History)
 	s.fenced = s.hello.Was != ""
 	s.was = s.shows
 	if s.fenced {
 		s.was = membership.ConfOf(s.hello.Was)
+	}
+}
+
+// fence stops the node from voting, and notes the state of its counters at that moment.
+func (s *changeNode) fence(ctx context.Context, c *change) {
+	next := s.history
+	for _, g := range c.groups {
+		if s.fencedFor(g.conf) && slices.Contains(g.members, s) && !next.Joining.has(g.conf) {
+			next.Joining = next.Joining.with(g.conf) // an earlier version has set the fence that we overwrite
+		}
+	}
+	if s.isNew() {
+		next.Joining = next.Joining.with(c.target)
+	}
+	s.configure(ctx, c, protocol.Configure{Fence: true, History: next.String()})
+	if s.answers() {
+		s.whole = s.reply.Whole
+		s.byClock = s.reply.ByClock
 	}
 }
 
@@ -120,7 +169,7 @@ func (s *changeNode) state() backend.NodeState {
 		Node: s.node.Name(), Standing: string(s.hello.Standing), RunID: s.hello.RunID, Version: s.hello.Version,
 		HasRecords: s.shows != nil,
 	}
-	if s.fenced {
+	if s.fenced || s.reply.Done {
 		state.Standing = standingFenced
 	}
 	describeError(&state, s.err)
@@ -137,12 +186,12 @@ func forEachNode(ctx context.Context, nodes []*changeNode, do func(context.Conte
 	wait.Each(nodes, func(s *changeNode) { do(ctx, s) })
 }
 
-// filter returns the nodes that satisfy want.
-func filter(nodes []*changeNode, want func(*changeNode) bool) []*changeNode {
-	var chosen []*changeNode
-	for _, s := range nodes {
-		if want(s) {
-			chosen = append(chosen, s)
+// filter returns the items that satisfy want.
+func filter[T any](items []T, want func(T) bool) []T {
+	var chosen []T
+	for _, item := range items {
+		if want(item) {
+			chosen = append(chosen, item)
 		}
 	}
 	return chosen

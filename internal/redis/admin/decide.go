@@ -1,8 +1,10 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
@@ -16,67 +18,101 @@ func nothingToChange(why string) error {
 	return fmt.Errorf("%w: %s: %w", backend.ErrBadOption, why, errNothingToChange)
 }
 
-// decide sets c.target and c.old. If an earlier run has begun this change, it continues with the
-// epoch of that run.
-func (c *change) decide() error {
+// decide sets c.groups and c.target, or returns why no node is to be touched. It reports whether a
+// quorum votes under the target already, so that only the other new nodes have to catch up.
+func (c *change) decide() (catchUp bool, err error) {
+	c.groups = c.findGroups()
+	if len(c.groups) == 0 {
+		return false, cmp.Or(c.verifyMissing(), c.nothingToReplace())
+	}
+	if err := c.checkOneSet(); err != nil {
+		return false, err
+	}
+	c.target = c.groups[len(c.groups)-1].conf
+	if c.isOurs(c.target) && c.othersAreOver() {
+		if err := c.verifyMissing(); err != nil {
+			return false, err
+		}
+		switch {
+		case len(c.lagging()) == 0:
+			return false, nothingToChange("all nodes have this configuration")
+		case !slices.ContainsFunc(c.nodes, func(s *changeNode) bool { return s.shows != nil && !s.inForce(c.target) }):
+			return false, nothingToChange("no node has another configuration")
+		case len(c.voting()) >= c.target.Q:
+			return true, nil
+		}
+	}
+	// Each run that fences has its own epoch, so a configured node vouches for the fences of that run only.
+	newest := c.target.Epoch
 	c.target = c.Conf
-	newest, begun := c.newest()
-	switch {
-	case begun == nil:
-		c.target.Epoch = newest + 1
-	case len(filter(c.nodes, func(s *changeNode) bool { return s.isNew() && !s.inForce(*begun) })) > 0:
-		c.target = *begun
-	default:
-		return nothingToChange("all nodes have this configuration")
-	}
-	found, err := c.findOld()
-	if err == nil && !found && len(filter(c.nodes, func(s *changeNode) bool { return s.fenced })) == 0 {
-		err = nothingToChange("no node has another configuration")
-	}
-	return err
+	c.target.Epoch = newest + 1
+	return false, nil
 }
 
-// newest returns the highest epoch that a node shows. If all nodes of that epoch have our
-// configuration, an earlier run has begun this change, and begun is that configuration.
-func (c *change) newest() (epoch uint64, begun *protocol.Conf) {
-	for _, s := range c.nodes {
-		if s.shows != nil {
-			epoch = max(epoch, s.shows.Epoch)
-		}
+// nothingToReplace returns the error for nodes that are all blank.
+func (c *change) nothingToReplace() error {
+	if slices.ContainsFunc(c.nodes, (*changeNode).isLeft) {
+		return fmt.Errorf("%w: no node has a configuration, so none was fenced: check --old and the namespace; "+
+			"only to declare servers that are all new, use init without --reconfigure", backend.ErrBadOption)
 	}
-	for _, s := range c.nodes {
-		if s.shows == nil || s.shows.Epoch < epoch {
-			continue
-		}
-		disagrees := begun != nil && *begun != *s.shows
-		if disagrees || !c.Conf.Matches(s.shows.String()) {
-			return epoch, nil
-		}
-		begun = s.shows
-	}
-	return epoch, begun
+	return nothingToChange("no node has another configuration")
 }
 
-// findOld sets c.old to the configuration that is to be replaced: the newest with other settings
-// than the target. If there is none, it is the newest that differs only in its epoch.
-func (c *change) findOld() (found bool, err error) {
-	other := func(s *changeNode) bool {
-		return s.was != nil && *s.was != c.target && !c.Conf.Matches(s.was.String())
+// isOurs reports whether conf has the settings that the operator asks for, in any epoch.
+func (c *change) isOurs(conf protocol.Conf) bool { return c.Conf.Matches(conf.String()) }
+
+// othersAreOver reports whether all configurations but the target have been replaced, and all old
+// nodes that answer are fenced.
+func (c *change) othersAreOver() bool {
+	unfenced := slices.ContainsFunc(c.nodes, func(s *changeNode) bool { return s.isLeft() && s.answers() && !s.fenced })
+	return !unfenced && !slices.ContainsFunc(c.unreplaced(), func(g *group) bool { return g.conf != c.target })
+}
+
+// voting returns the new nodes that vote under the target.
+func (c *change) voting() []*changeNode {
+	return filter(c.nodes, func(s *changeNode) bool {
+		return s.isNew() && s.inForce(c.target) && s.hello.Standing == protocol.StandingOK
+	})
+}
+
+// lagging returns the new nodes that have yet to get the target.
+func (c *change) lagging() []*changeNode {
+	return filter(c.nodes, func(s *changeNode) bool { return s.isNew() && !s.inForce(c.target) })
+}
+
+// checkOneSet refuses a new list that mixes two sets of servers of which neither is newer. That is
+// more likely a wrong address than a merger.
+func (c *change) checkOneSet() error {
+	newest := c.groups[len(c.groups)-1].conf.Epoch
+	sets := filter(c.groups, func(g *group) bool {
+		return g.conf.Epoch == newest && !c.isOurs(g.conf) && slices.ContainsFunc(g.voters, (*changeNode).isNew)
+	})
+	if len(sets) > 1 {
+		return fmt.Errorf("%w: nodes have different configurations of epoch %d: %v and %v", backend.ErrMismatch, newest, sets[0].conf, sets[1].conf)
 	}
-	nodes := filter(c.nodes, other)
-	if len(nodes) == 0 {
-		nodes = filter(c.nodes, func(s *changeNode) bool { return s.was != nil && *s.was != c.target })
-	}
-	for _, s := range nodes {
-		if !found || s.was.Epoch > c.old.Epoch {
-			c.old = *s.was
-			found = true
+	return nil
+}
+
+// checkDistinct refuses a change after which clients of the old nodes would have the new configuration.
+// A cluster name hides the list of nodes. Two Clusters have the same names for their nodes, and so may
+// two masters behind Sentinel.
+func (c *change) checkDistinct() error {
+	// An old node that is dead or empty shows nothing, but its empty successor gives the plan away.
+	// Beside a fence this is rather the reversal of a change.
+	replacing := c.Cluster != "" &&
+		!slices.ContainsFunc(c.nodes, func(s *changeNode) bool { return s.fenced }) &&
+		slices.ContainsFunc(c.nodes, func(s *changeNode) bool { return s.isNew() && s.shows == nil }) &&
+		slices.ContainsFunc(c.nodes, func(s *changeNode) bool { return s.was != nil && c.isOurs(*s.was) })
+	for _, s := range filter(c.nodes, (*changeNode).isLeft) {
+		hasOurs := s.was != nil && c.isOurs(*s.was)
+		switch {
+		case hasOurs && s.sameName != nil && c.Cluster == "":
+			return fmt.Errorf("%w: an old and a new node are both called %s, so no client could tell them apart: "+
+				"give the new nodes a name with --cluster (in Go: Options.Cluster)", backend.ErrBadOption, s.node.Name())
+		case hasOurs, replacing && s.shows == nil:
+			return fmt.Errorf("%w: %s cannot be replaced under the same cluster name, because clients with the old list would still be accepted: "+
+				"choose a new name with --cluster (in Go: Options.Cluster)", backend.ErrBadOption, s.node.Name())
 		}
 	}
-	for _, s := range nodes {
-		if s.was.Epoch == c.old.Epoch && *s.was != c.old {
-			return true, fmt.Errorf("%w: nodes have different configurations of epoch %d: %v and %v", backend.ErrMismatch, c.old.Epoch, c.old, *s.was)
-		}
-	}
-	return found, nil
+	return nil
 }

@@ -54,20 +54,22 @@ func (l *listing) scanKept(ctx context.Context, s *listedNode, match func(name s
 }
 
 // warnOfJumps logs a warning if too few nodes know the kept names because clocks have jumped. Such a
-// node has whole counters, so requireWholeCounters accepts it, but its records may have expired
+// node has whole counters, so verify accepts it, but its records may have expired
 // early.
 func (c *change) warnOfJumps() {
-	whole := filter(c.nodes, func(s *changeNode) bool { return s.err == nil && s.whole && s.votedUnder(c.old) })
-	jumped := filter(whole, func(s *changeNode) bool { return s.hello.Whole && s.hello.Need == 0 && !s.fenced })
-	if len(jumped) > 0 && len(whole)-len(jumped) <= c.old.N-c.old.Q {
-		c.Logger.Warn(membership.KeptNamesWarning, "node", jumped[0].node.Name())
+	for _, g := range c.unreplaced() {
+		whole := filter(g.members, g.knowsTokens)
+		jumped := filter(whole, func(s *changeNode) bool { return s.hello.Whole && s.hello.Need == 0 && !s.fenced })
+		if len(jumped) > 0 && len(whole)-len(jumped) < g.need() {
+			c.Logger.Warn(membership.KeptNamesWarning, "node", jumped[0].node.Name())
+		}
 	}
 }
 
 // copyKeptNames gives the new nodes the kept names of all fenced nodes. A fenced node keeps no
 // further name, and every quorum of the old configuration includes one.
 func (c *change) copyKeptNames(ctx context.Context, fresh []*changeNode) error {
-	fenced := filter(c.nodes, func(s *changeNode) bool { return s.fenced && s.err == nil })
+	fenced := filter(c.nodes, (*changeNode).answers)
 	records := slices.Concat(wait.Map(fenced, func(s *changeNode) (records []protocol.Record) {
 		records, s.err = c.readKept(ctx, s)
 		return records

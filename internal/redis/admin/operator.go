@@ -12,8 +12,9 @@
 //
 //	nodes.go        Nodes
 //	init.go         Init
-//	reconfigure.go  Reconfigure, in the steps upgrade.go, decide.go and carryout.go
-//	changenode.go   one node in those steps
+//	reconfigure.go  Reconfigure, in the steps upgrade.go, decide.go, verify.go and carryout.go
+//	changenode.go   one node in those steps; history.go has what it stores about them
+//	group.go        one configuration in those steps, and its nodes
 //
 // Doctor:
 //

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/membership"
@@ -13,7 +14,7 @@ import (
 
 // Reconfigure gives the nodes our configuration, as quorum.Backend.Reconfigure describes.
 //
-// It is safe for these reasons:
+// It is safe for these reasons, which verify.go checks for each old configuration that the nodes have:
 //
 //   - Clients of the old configuration need a quorum of nodes that show it. So many nodes are
 //     fenced that the rest are no quorum.
@@ -32,6 +33,9 @@ func (o *Operator) Reconfigure(ctx context.Context, old []membership.Node) ([]ba
 	for _, s := range c.nodes[len(o.Members):] {
 		states = append(states, s.state())
 	}
+	if err != nil && c.incomplete() {
+		err = fmt.Errorf("%w. %s", err, waysOut)
+	}
 	if err != nil {
 		err = fmt.Errorf("redlock: reconfigure: %w", err)
 	}
@@ -45,9 +49,11 @@ type change struct {
 	nodes []*changeNode
 	// target is the new configuration.
 	target protocol.Conf
-	// old is the one that it replaces, or the zero Conf if no node has that any more.
-	old protocol.Conf
-	// floor is the largest token of the old configuration.
+	// groups has the configurations that the nodes mentioned before the change, by rising epoch.
+	groups []*group
+	// begun is set once this run has tried to fence a node.
+	begun bool
+	// floor is the largest token of the old configurations.
 	floor uint64
 	// byClock is set if that floor rests on a node's clock.
 	byClock bool
@@ -76,21 +82,36 @@ func (c *change) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = c.decide()
+	catchUp, err := c.decide()
 	switch {
+	case catchUp:
+		err = c.catchUp(ctx)
+	case err == nil:
+		err = c.carryOut(ctx)
 	case upgraded && errors.Is(err, errNothingToChange):
-		return nil
-	case err != nil:
-		return err
+		err = nil
 	}
-	return c.carryOut(ctx)
+	if err == nil || errors.Is(err, errNothingToChange) {
+		c.warnOfUnfenced()
+	}
+	return err
+}
+
+// waysOut ends the error of a change that has left nodes fenced.
+const waysOut = "The change is incomplete. To finish it, run it again; if a new node is gone for good, first start an empty server at its address. " +
+	"To reverse it, reconfigure to the previous nodes and settings, and name the added nodes with --old"
+
+// incomplete reports whether this run or an earlier one may have stopped half-way.
+func (c *change) incomplete() bool {
+	noneConfigured := !slices.ContainsFunc(filter(c.nodes, (*changeNode).isNew), (*changeNode).remembers)
+	return c.begun || slices.ContainsFunc(c.nodes, func(s *changeNode) bool { return s.fenced && (s.isNew() || noneConfigured) })
 }
 
 // lookAtNodes reads the state of every node. It returns an error unless all new ones are fit.
 func (c *change) lookAtNodes(ctx context.Context) error {
 	forEachNode(ctx, c.nodes, func(ctx context.Context, s *changeNode) { s.look(ctx, c.Operator) })
 	c.dropDuplicates()
-	return cmp.Or(joinErrors(filter(c.nodes, (*changeNode).isNew)), c.checkSameNames())
+	return cmp.Or(joinErrors(filter(c.nodes, (*changeNode).isNew)), c.checkDistinct())
 }
 
 // dropDuplicates removes the old nodes that are the same server as an earlier node. Among the new
@@ -111,20 +132,9 @@ func (c *change) dropDuplicates() {
 		case s.isNew():
 			s.err = membership.SameServer(first.node.Name())
 		default:
+			first.aliases = append(first.aliases, s.node.Name())
 			return false // an old one may have two addresses
 		}
 		return true
 	})
-}
-
-// checkSameNames refuses a change that would leave the old nodes with the new configuration. Two
-// clusters have the same names for their nodes, and so may two masters behind Sentinel.
-func (c *change) checkSameNames() error {
-	for _, s := range c.nodes {
-		if s.sameName != nil && s.was != nil && c.Conf.Matches(s.was.String()) {
-			return fmt.Errorf("%w: an old and a new node are both called %s, so no client could tell them apart: "+
-				"give the new nodes a name with --cluster (in Go: Options.Cluster)", backend.ErrBadOption, s.node.Name())
-		}
-	}
-	return nil
 }

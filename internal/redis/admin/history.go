@@ -1,0 +1,52 @@
+package admin
+
+import (
+	"encoding/json"
+	"slices"
+
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// historyLimit is how many configurations each list of a history keeps.
+const historyLimit = 16
+
+// history is what changes of configuration record on a node for later runs. It is only ever evidence
+// that a change is safe, so an entry that is missing can at worst cause a refusal. Earlier versions
+// neither write nor delete it.
+type history struct {
+	// Joining has the configurations for which the node was fenced as a member. The guard does not
+	// tell, because a node that is left behind shows the same, and the next fence overwrites it.
+	Joining confList `json:"joining,omitempty"`
+	// Replaced has the configurations that were stopped before the node got its own. It was given
+	// their floor and their kept names.
+	Replaced confList `json:"replaced,omitempty"`
+}
+
+// parseHistory reads what String wrote. Any other text is an empty history.
+func parseHistory(stored string) (h history) {
+	if json.Unmarshal([]byte(stored), &h) != nil {
+		return history{}
+	}
+	return h
+}
+
+// String returns the form that nodes store.
+func (h history) String() string {
+	text, _ := json.Marshal(h) // lists of strings cannot fail
+	return string(text)
+}
+
+// confList is a list of configurations in their stored form, with the latest addition last.
+type confList []string
+
+func (l confList) has(conf protocol.Conf) bool { return slices.Contains(l, conf.String()) }
+
+// with returns a copy of l with conf added, and without the oldest entry if it is full.
+func (l confList) with(conf protocol.Conf) confList {
+	l = slices.Concat(l, confList{conf.String()})
+	return l[max(0, len(l)-historyLimit):]
+}
+
+// parse returns the configurations. An entry that cannot be read is nil.
+func (l confList) parse() []*protocol.Conf { return collect(l, membership.ConfOf) }

@@ -1,0 +1,114 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"example.com/redlock/backend"
+)
+
+// verify returns an error unless fencing the nodes that answer stops every configuration in use, and
+// yields a floor above all of their tokens. It also sets c.byClock.
+func (c *change) verify() error {
+	c.byClock = false
+	for _, g := range c.unreplaced() {
+		if known := len(filter(g.members, g.knowsTokens)); known < g.need() && !c.finishes(g) {
+			return fmt.Errorf("%w: %d of %d nodes with the old configuration know the latest tokens, need %d (it was found on %s): "+
+				"run it again when more of them vote, with --old if they are not among the new ones; "+
+				"only if that configuration is left over from a trial, delete the namespace's keys there",
+				backend.ErrNoQuorum, known, g.size(), g.need(), nameList(g.voters))
+		}
+		c.byClock = c.byClock || slices.ContainsFunc(g.voters, func(s *changeNode) bool { return s.remembers() && s.byClock })
+	}
+	if err := c.verifyMissing(); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(c.nodes, (*changeNode).remembers) {
+		return fmt.Errorf("%w: no node knows the latest tokens: name the nodes of the old configuration with --old", backend.ErrNoQuorum)
+	}
+	return nil
+}
+
+// unreplaced returns the groups whose leases, tokens and kept names this change must account for.
+func (c *change) unreplaced() []*group {
+	return filter(c.groups, func(g *group) bool { return len(g.voters) > 0 && !c.replaced(g) })
+}
+
+// replaced reports whether an earlier change has stopped g, and a node still has the floor from that.
+func (c *change) replaced(g *group) bool {
+	if len(filter(g.voters, func(s *changeNode) bool { return !s.fenced })) >= g.conf.Q {
+		return false // whatever was replaced only had the same name and settings
+	}
+	for _, heir := range filter(c.nodes, (*changeNode).remembers) {
+		// Earlier versions write no history, but they too configure a node only after enough fences.
+		fencedForHeir := func(s *changeNode) bool { return s.fencedFor(*heir.was) && *heir.was != g.conf }
+		if heir.history.Replaced.has(g.conf) || slices.ContainsFunc(g.voters, fencedForHeir) {
+			return true
+		}
+	}
+	return len(filter(g.members, g.movedOn)) >= g.need()
+}
+
+// finishes reports whether g comes from an earlier run of this change, which configured less than a
+// quorum. One node with the floor is then enough, so that empty servers can stand in for dead ones.
+func (c *change) finishes(g *group) bool {
+	overtaken := slices.ContainsFunc(c.groups, func(later *group) bool {
+		return later.conf.Epoch > g.conf.Epoch && !c.isOurs(later.conf)
+	})
+	return c.isOurs(g.conf) && !overtaken && len(g.voters) < g.conf.Q && slices.ContainsFunc(g.voters, (*changeNode).remembers)
+}
+
+// verifyMissing returns an error if an old node that cannot be fenced might be part of a quorum.
+func (c *change) verifyMissing() error {
+	err := joinErrors(filter(c.nodes, func(s *changeNode) bool { return s.failed() && !c.outvoted(s) }))
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: an old node cannot be fenced and may still be part of a quorum (%w): "+
+		"run it again when the node answers, or switch it off for good and leave it out of --old", backend.ErrNoQuorum, err)
+}
+
+// outvoted reports whether s is known to belong to a configuration that has no quorum without the
+// nodes that answer, and cannot have gone on to one that has.
+func (c *change) outvoted(s *changeNode) bool {
+	for _, g := range c.unaccounted() {
+		if slices.Contains(g.members, s) || len(g.members) < g.conf.N {
+			return false
+		}
+	}
+	// The latest group counts. A fence alone proves nothing, because it may never have reached s.
+	for _, g := range slices.Backward(c.groups) {
+		if slices.Contains(g.members, s) && c.tookEffect(g) && (s.was == nil || s.votedUnder(g.conf)) {
+			return g.stoppable()
+		}
+	}
+	return false
+}
+
+// tookEffect reports whether some node is known to have been given g.conf.
+func (c *change) tookEffect(g *group) bool {
+	return len(g.voters) > 0 || slices.ContainsFunc(c.nodes, func(s *changeNode) bool { return s.history.Replaced.has(g.conf) })
+}
+
+// unaccounted returns the groups that are known only from fences, and may be in force on a quorum of
+// nodes that do not answer or were not named.
+func (c *change) unaccounted() []*group {
+	return filter(c.groups, func(g *group) bool { return !c.tookEffect(g) && !g.stoppable() })
+}
+
+// warnOfUnfenced tells the operator which servers the change has not fenced.
+func (c *change) warnOfUnfenced() {
+	for _, s := range filter(c.nodes, (*changeNode).failed) {
+		c.Logger.Warn("redlock: an old node was not fenced; it has no quorum left, but keep it switched off", "node", s.node.Name())
+	}
+	for _, g := range c.unaccounted() {
+		c.Logger.Warn("redlock: an earlier change led to nodes that were not named; unless they are switched off, run it again with them in --old",
+			"configuration", g.conf.String())
+	}
+}
+
+// nameList returns the names of the nodes for a message.
+func nameList(nodes []*changeNode) string {
+	return strings.Join(collect(nodes, func(s *changeNode) string { return s.node.Name() }), ", ")
+}

@@ -1,0 +1,195 @@
+package quorum
+
+import (
+	"errors"
+	"log/slog"
+	"maps"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/memnode"
+)
+
+// briefly returns a configuration with a short quarantine and this cluster name, which may be empty.
+func briefly(cluster string) Config { return Config{MaxTTL: 2 * time.Second, Cluster: cluster} }
+
+// inUse is what a change has to respect: a held lease on "x", and the kept name "nightly".
+type inUse struct {
+	*holder
+	keptUntil time.Time
+}
+
+// use declares nodes and puts them to use. Their tokens are ahead of every clock, so that later ones
+// are larger only if the floor is carried over.
+func (c *letteredCluster) use(names string, cfg Config) inUse {
+	c.declared(names, cfg).Close(c.t.Context())
+	for _, name := range strings.Split(names, "") {
+		guard, _ := protocol.ParseGuard(c.guards()[name])
+		guard.Floor = uint64(time.Now().Add(time.Hour).UnixMicro())
+		c.at[name].Set("redlock:node", guard.String(), 0)
+	}
+	b := c.open(names, cfg)
+	keepFor(c.t, b, "nightly", time.Hour)
+	return inUse{c.hold(b, "x", cfg.MaxTTL), time.Now().Add(time.Hour)}
+}
+
+// wantCarriedOver checks that b gets "x" only after its holder and with a larger token, and finds the name kept.
+func (c *letteredCluster) wantCarriedOver(b *Backend, u inUse) {
+	c.t.Helper()
+	l := c.acquire(b, "x")
+	if time.Until(u.Deadline()) > 0 && len(u.lost) == 0 {
+		c.t.Error("two holders")
+	}
+	if l.Token() <= u.Token() {
+		c.t.Errorf("token %d after %d", l.Token(), u.Token())
+	}
+	wantKept(c.t, b, "nightly", u.keptUntil)
+}
+
+// wantRefusal checks that a change fails with this error and text, and touches no node.
+func (c *letteredCluster) wantRefusal(b *Backend, old []Node, want error, says string) {
+	c.t.Helper()
+	before := c.guards()
+	if _, err := b.Reconfigure(c.t.Context(), old); !errors.Is(err, want) || !strings.Contains(err.Error(), says) {
+		c.t.Errorf("got %v, want %v and %q", err, want, says)
+	}
+	if after := c.guards(); !maps.Equal(after, before) {
+		c.t.Errorf("nodes show %v, and %v before", after, before)
+	}
+}
+
+// tryOut declares nodes with the first configuration, and changes it to each of the others.
+func (c *letteredCluster) tryOut(names string, configs ...Config) {
+	c.declared(names, configs[0])
+	for _, cfg := range configs[1:] {
+		c.reconfigure(c.open(names, cfg), "")
+	}
+	c.free(c.open(names, configs[len(configs)-1]), "trial")
+}
+
+func (c *letteredCluster) setDown(names string, down bool) {
+	for _, name := range strings.Split(names, "") {
+		c.at[name].Down(down)
+	}
+}
+
+// onLetters runs a subtest in a bubble, on blank nodes.
+func onLetters(t *testing.T, name string, test func(c *letteredCluster)) {
+	t.Run(name, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { test(newLetteredCluster(t)) })
+	})
+}
+
+const leaveItOut = "leave it out of --old"
+
+func TestAMoveToNodesThatWereTriedOut(t *testing.T) {
+	for name, trial := range map[string][]Config{
+		"same epoch":                   {briefly("one")},
+		"same epoch, final settings":   {briefly("")},
+		"higher epoch":                 {briefly("one"), briefly("two")},
+		"higher epoch, final settings": {briefly("one"), briefly("")},
+	} {
+		onLetters(t, name, func(c *letteredCluster) {
+			c.tryOut("def", trial...)
+			u, after := c.use("abc", briefly("")), c.open("def", briefly(""))
+			c.wantRefusal(after, c.nodes("a"), backend.ErrNoQuorum, "1 of 3 nodes")
+			c.setDown("bc", true)
+			c.wantRefusal(after, c.nodes("abc"), backend.ErrNoQuorum, "1 of 3 nodes")
+			c.wantRefusal(after, c.nodes("bc"), backend.ErrNoQuorum, leaveItOut)
+			c.setDown("bc", false)
+			c.reconfigure(after, "abc")
+			c.wantCarriedOver(after, u)
+			c.wantRefusal(after, c.nodes("abc"), backend.ErrBadOption, "nothing to change")
+		})
+	}
+	onLetters(t, "one old node stays", func(c *letteredCluster) {
+		c.tryOut("de", briefly("one"), briefly("two"))
+		u, after := c.use("abc", briefly("")), c.open("ade", briefly(""))
+		c.wantRefusal(after, nil, backend.ErrNoQuorum, "found on a)")
+		c.reconfigure(after, "bc")
+		c.wantCarriedOver(after, u)
+	})
+}
+
+func TestAnOldNodeThatDoesNotAnswer(t *testing.T) {
+	onLetters(t, "is outvoted, and fenced when it returns", func(c *letteredCluster) {
+		u, after := c.use("abc", briefly("")), c.open("abd", briefly(""))
+		var log testaid.Buffer
+		after.roster.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		c.setDown("cg", true)
+		c.wantRefusal(after, c.nodes("g"), backend.ErrNoQuorum, leaveItOut)
+		c.reconfigure(after, "c")
+		c.wantCarriedOver(after, u)
+		c.wantRefusal(after, c.nodes("c"), backend.ErrBadOption, "nothing to change")
+		if strings.Count(log.String(), `keep it switched off" node=c`) != 2 {
+			c.t.Errorf("the log says %q", log.String())
+		}
+		c.setDown("c", false)
+		if states, err := after.Reconfigure(c.t.Context(), c.nodes("c")); err != nil || states[3].Standing != "fenced" {
+			c.t.Errorf("%v: %+v", err, states)
+		}
+	})
+	onLetters(t, "cannot be tied to a cluster name", func(c *letteredCluster) {
+		u, after := c.use("abc", briefly("one")), c.open("abd", briefly("two"))
+		c.setDown("c", true)
+		c.wantRefusal(after, c.nodes("c"), backend.ErrNoQuorum, leaveItOut)
+		c.reconfigure(after, "")
+		c.wantCarriedOver(after, u)
+	})
+	onLetters(t, "is not mistaken for the slot of another Cluster", func(c *letteredCluster) {
+		slots := func(names string) []Node {
+			nodes := c.nodes(names)
+			for i, n := range nodes {
+				inCluster := alter(func(r *protocol.HelloReply) { r.Placement, r.Mode = protocol.InCluster, "cluster" })
+				nodes[i] = n.(*memnode.Client).Named("xyz"[i:i+1]).On(memnode.Hello, inCluster)
+			}
+			return nodes
+		}
+		for _, names := range []string{"abc", "def"} {
+			c.over(slots(names), briefly("")).Init(c.t.Context(), backend.InitOptions{})
+		}
+		after := c.over(slots("def"), briefly("new"))
+		c.setDown("abc", true)
+		c.wantRefusal(after, slots("abc"), backend.ErrNoQuorum, leaveItOut)
+		c.setDown("a", false)
+		c.wantRefusal(after, slots("abc"), backend.ErrNoQuorum, "4 of 6 nodes")
+		c.setDown("b", false)
+		if _, err := after.Reconfigure(c.t.Context(), slots("abc")); err != nil {
+			c.t.Error(err)
+		}
+	})
+}
+
+func TestReplacingANodeNeedsANewClusterName(t *testing.T) {
+	for name, prepare := range map[string]func(*letteredCluster){
+		"alive":                func(*letteredCluster) {},
+		"dead":                 func(c *letteredCluster) { c.setDown("c", true) },
+		"empty":                func(c *letteredCluster) { c.at["c"].Wipe() },
+		"successor has joined": func(c *letteredCluster) { c.useFor(c.open("abd", briefly("one")), 10*time.Second) },
+	} {
+		onLetters(t, name, func(c *letteredCluster) {
+			u, after := c.use("abc", briefly("one")), c.open("abd", briefly("two"))
+			prepare(c)
+			c.wantRefusal(c.open("abd", briefly("one")), c.nodes("c"), backend.ErrBadOption, "a new name with --cluster")
+			c.setDown("c", false)
+			c.reconfigure(after, "c")
+			c.wantCarriedOver(after, u)
+		})
+	}
+}
+
+// The fences show the holder's own settings, because the cluster name returns within one TTL.
+func TestFencedNodesExtendNoLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newLetteredCluster(t)
+		u, after := c.use("abc", briefly("one")), c.open("def", briefly("one"))
+		c.reconfigure(c.open("abc", briefly("two")), "")
+		c.reconfigure(after, "abc")
+		c.wantCarriedOver(after, u)
+	})
+}

@@ -1,0 +1,174 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/testaid"
+)
+
+// minus returns the letters of names that are not in others.
+func minus(names, others string) string {
+	return strings.Join(strings.FieldsFunc(names, func(r rune) bool { return strings.ContainsRune(others, r) }), "")
+}
+
+// requestOrder returns the node of each request in a change from one list to another: the fences, and
+// then the last step.
+func requestOrder(from, to string) string {
+	added := minus(to, from)
+	return added + minus(to, added) + minus(from, to) + to
+}
+
+// cutShort runs a change in which each node gets only as many requests as its letter occurs in reached.
+func (c *letteredCluster) cutShort(to, old string, cfg Config, reached string) error {
+	limited := func(names string) []Node {
+		nodes := c.nodes(names)
+		for i, n := range nodes {
+			(&failing{left: strings.Count(reached, n.Name())}).wrap(nodes[i : i+1])
+		}
+		return nodes
+	}
+	b := c.over(limited(to), cfg)
+	defer b.Close(c.t.Context())
+	_, err := b.Reconfigure(c.t.Context(), limited(old))
+	return err
+}
+
+// interruption is a change that stops half-way, after which a node may die.
+type interruption struct {
+	from, to      string
+	reached, dead string
+	// named gives each configuration a cluster name. noHistory leaves the nodes as earlier versions do.
+	named, noHistory bool
+}
+
+func (in interruption) config(name string) Config {
+	if in.named {
+		return briefly(name)
+	}
+	return briefly("")
+}
+
+func (in interruption) dropHistory(c *letteredCluster) {
+	if in.noHistory {
+		for _, n := range c.at {
+			n.Delete("redlock:history")
+		}
+	}
+}
+
+// Wherever a change stops and whichever node dies then, it can be finished, reversed, or redirected to
+// the survivors. Only a soak run plays all cases.
+func TestEveryInterruptionHasAWayOutAtScale(t *testing.T) {
+	stride, count := scaled(11, 1), 0
+	for _, to := range []string{"abcde", "abd", "def", "a"} {
+		for _, in := range []interruption{{}, {named: true}, {noHistory: true}} {
+			in.from, in.to = "abc", to
+			order := requestOrder(in.from, to)
+			for steps := 1; steps < len(order); steps++ {
+				in.reached = order[:steps]
+				for _, in.dead = range append(strings.Split(in.from+minus(to, in.from), ""), "") {
+					for _, way := range []string{"finish", "reverse", "survivors"} {
+						if count++; count%stride == 0 {
+							onLetters(t, fmt.Sprint(way, in), func(c *letteredCluster) { in.play(c, way) })
+						}
+					}
+				}
+			}
+		}
+	}
+}
+
+// play causes the interruption, and then does what the messages say.
+func (in interruption) play(c *letteredCluster, way string) {
+	u := c.use(in.from, in.config("reverse"))
+	err := c.cutShort(in.to, minus(in.from, in.to), in.config("finish"), in.reached)
+	if err == nil || !strings.Contains(err.Error(), "To reverse it") {
+		c.t.Fatalf("interrupted: %v", err)
+	}
+	in.dropHistory(c)
+	all := in.from + minus(in.to, in.from)
+	list := map[string]string{"finish": in.to, "reverse": in.from, "survivors": minus(all, in.dead)}[way]
+	if in.dead != "" && strings.Contains(list, in.dead) {
+		c.at[in.dead].Restart(false) // an empty server at its address
+	} else {
+		c.setDown(in.dead, true)
+	}
+	b, old := c.open(list, in.config(way)), minus(all, list)
+	_, err = b.Reconfigure(c.t.Context(), c.nodes(old))
+	if err != nil && strings.Contains(err.Error(), leaveItOut) {
+		_, err = b.Reconfigure(c.t.Context(), c.nodes(minus(old, in.dead)))
+	}
+	if err != nil && !strings.Contains(err.Error(), "nothing to change") {
+		c.t.Fatal(err)
+	}
+	if list == in.from { // the holder may rightly continue on its own nodes
+		_ = u.Release(c.t.Context())
+		time.Sleep(2 * time.Second)
+	}
+	c.wantCarriedOver(b, u)
+}
+
+// Only node a has the new configuration, e is dead, and the way back is interrupted as well.
+func TestAnInterruptedReversalCanBeFinished(t *testing.T) {
+	const order = "abcdabc"
+	for _, in := range []interruption{{}, {named: true}, {noHistory: true}} {
+		for steps := range len(order) {
+			onLetters(t, fmt.Sprint(in, steps), func(c *letteredCluster) {
+				u, old := c.use("abc", in.config("one")), "de"
+				if in.named {
+					old = "d" // nothing ties the dead node to a name
+				}
+				first := c.cutShort("abcde", "", in.config("two"), "deabca")
+				in.dropHistory(c)
+				c.setDown("e", true)
+				time.Sleep(2 * time.Second)
+				if second := c.cutShort("abc", old, in.config("one"), order[:steps]); first == nil || second == nil {
+					c.t.Fatalf("not interrupted: %v, %v", first, second)
+				}
+				b := c.open("abc", in.config("one"))
+				c.reconfigure(b, old)
+				c.wantCarriedOver(b, u)
+			})
+		}
+	}
+}
+
+// The last step has reached a quorum, which grants locks although the command has failed.
+func TestAReversalStopsTheNewQuorum(t *testing.T) {
+	for _, in := range []interruption{{}, {named: true}} {
+		onLetters(t, fmt.Sprint(in), func(c *letteredCluster) {
+			u, back := c.use("abc", in.config("one")), c.open("abc", in.config("one"))
+			if err := c.cutShort("def", "abc", in.config("two"), "defabcde"); !errors.Is(err, backend.ErrNoQuorum) {
+				c.t.Fatal(err)
+			}
+			u.holder = c.hold(c.open("def", in.config("two")), "x", 2*time.Second)
+			c.wantRefusal(back, c.nodes("d"), backend.ErrNoQuorum, "1 of 3 nodes")
+			c.setDown("de", true)
+			c.wantRefusal(back, c.nodes("def"), backend.ErrNoQuorum, leaveItOut)
+			c.setDown("de", false)
+			c.reconfigure(back, "def")
+			c.wantCarriedOver(back, u)
+		})
+	}
+}
+
+func TestAReversalWarnsOfNodesThatWereNotNamed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newLetteredCluster(t)
+		c.declared("abc", briefly(""))
+		c.reconfigure(c.open("def", briefly("")), "abc")
+		var log testaid.Buffer
+		back := c.open("abc", briefly(""))
+		back.roster.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		if c.reconfigure(back, ""); !strings.Contains(log.String(), "nodes that were not named") {
+			t.Errorf("the log says %q", log.String())
+		}
+	})
+}
