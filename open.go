@@ -174,8 +174,9 @@ func (lk *Locker) Init(ctx context.Context, o *InitOptions) ([]NodeState, error)
 // kind of keys. Afterwards they accept a Locker that is opened with urls and o.
 //
 // oldURLs has the nodes that are left behind. Nodes that cannot be reached may be left out,
-// as long as they are too few for a quorum of the old configuration. Options.TLS applies to
-// the old nodes whose URL is rediss://.
+// as long as they are too few for a quorum of the old configuration. If one is listed and
+// Reconfigure cannot prove that, it fails with ErrNoQuorum. Options.TLS applies to the old nodes
+// whose URL is rediss://. If Options.Cluster is set, replacing a node needs a new name.
 //
 // Leases may be held meanwhile. Their holders cannot extend them any more, and get
 // ErrLost at the end of their validity. Clients of the old configuration get
@@ -183,7 +184,8 @@ func (lk *Locker) Init(ctx context.Context, o *InitOptions) ([]NodeState, error)
 // larger MaxTTL, until no old lease is left.
 //
 // If Reconfigure fails, run it again: it goes on where it was, and until it has
-// succeeded the new configuration grants nothing that the old one could. The states
+// succeeded the new configuration grants nothing that the old one could. To reverse the
+// change instead, pass the previous urls and options, and the added nodes as oldURLs. The states
 // are those of the nodes at urls, then of the old ones that are left behind.
 func Reconfigure(ctx context.Context, urls []string, o *Options, oldURLs []string) ([]NodeState, error) {
 	if o == nil {

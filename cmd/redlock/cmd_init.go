@@ -48,7 +48,9 @@ With --reconfigure the nodes get the configuration of the flags in place of the 
 they have. --old names nodes to leave behind. All nodes of the new configuration must be
 reachable, and fewer than a quorum of the old ones may be missing. Commands under a lock
 are stopped in time, because their locks cannot be renewed any more. For about one and a
-half times the larger max-ttl no lock can be taken. If it fails, run it again.
+half times the larger max-ttl no lock can be taken. If it fails, run it again, or
+reverse it: give the previous settings, and name the added nodes with --old. Change the
+clients' settings only after it has succeeded. With --cluster, another list needs a new name.
 For a few locks with a long TTL declare a namespace of their own instead: that stops nobody.
 
 --reconfigure also takes over nodes that an earlier version has declared. Stop the clients
