@@ -49,7 +49,7 @@ func (s site) takeOver(t *testing.T, namespace string, old []string) error {
 // The new servers were tried out first, so they have the higher epoch and their final settings.
 func TestMovesBetweenKindsOfRedis(t *testing.T) {
 	t.Parallel()
-	oneShard := redisserver.ClusterOptions{Shards: 1, NodeTimeout: calmTimeout}
+	oneShard := redisserver.ClusterOptions{Shards: 1, NodeTimeout: time.Second} // it lengthens the quarantine
 	servers, cluster := start(t, 3).URLs(), startCluster(t, oneShard).urls()
 	sentinel := fixture.StartSentinel(t, redisserver.SentinelOptions{DownAfter: calmTimeout}).URLs
 	for namespace, move := range map[string]struct{ from, to site }{
@@ -80,4 +80,16 @@ func TestReplacingADeadServer(t *testing.T) {
 	})
 	// Only the nodes' history still ties the dead server to a configuration.
 	wantErrors(t, to.takeOver(t, "redlock", urls[:1]), []error{redlock.ErrBadOption}, redlock.ErrNoQuorum)
+}
+
+// A master that is cut off from the old Cluster gets no fence, and grants until its timeout is over.
+func TestLeavingAClusterOutlastsItsTimeout(t *testing.T) {
+	t.Parallel()
+	from := site{urls: startCluster(t, redisserver.ClusterOptions{Shards: 1, NodeTimeout: time.Hour}).urls()}
+	to := site{urls: start(t, 1).URLs()}
+	open(t, from.urls, from.options("redlock"))
+	states, err := redlock.Reconfigure(t.Context(), to.urls, to.options("redlock"), from.urls)
+	if err != nil || states[0].Left < time.Hour {
+		t.Errorf("%v: %+v", err, states)
+	}
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -98,9 +99,15 @@ func (c *change) quarantineTime() time.Duration {
 			}
 		}
 	}
-	need := client.QuarantineTime(time.Duration(longest)*time.Millisecond, c.DriftRate, true).Milliseconds()
+	maxTTL := time.Duration(longest) * time.Millisecond
+	need := client.QuarantineTime(maxTTL, c.DriftRate, true).Milliseconds()
 	for _, s := range c.nodes {
 		need = max(need, s.hello.Need) // leases from before an earlier change may still be held
+		// A slot's old master may be cut off, and gets no fence. A slot that votes for us has outlasted that.
+		if s.hello.Placement == protocol.InCluster && s.hello.Standing != protocol.StandingOK {
+			timeout := cmp.Or(time.Duration(s.hello.ClusterTimeout)*time.Millisecond, client.DefaultClusterTimeout)
+			need = max(need, client.SlotQuarantineTime(maxTTL, c.DriftRate, true, timeout).Milliseconds())
+		}
 	}
 	return time.Duration(need) * time.Millisecond
 }
