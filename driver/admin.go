@@ -11,7 +11,6 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/glob"
 	"example.com/redlock/internal/shared/oneline"
-	"example.com/redlock/internal/shared/wait"
 )
 
 const (
@@ -32,9 +31,12 @@ func (b *Backend) Inspect(ctx context.Context, name string) (s backend.Status, e
 		return s, err
 	}
 	timeout := min(adminTimeout, max(b.cfg.common.ConnectWait, time.Second))
-	err = retry(ctx, timeout, func(ctx context.Context) (err error) {
-		s, err = wait.Within(ctx, adminTimeout/2, b.store.Inspect, name)
+	inspect := func(ctx context.Context) (err error) {
+		s, err = b.store.Inspect(ctx, name)
 		return err
+	}
+	err = b.health.retry(ctx, timeout, func(ctx context.Context) error {
+		return b.limiter.runWithTimeout(ctx, classQuery, adminTimeout/2, inspect)
 	})
 	if err != nil {
 		failure := b.opError(ctx, "inspect", name, err)
@@ -76,13 +78,17 @@ func (b *Backend) List(ctx context.Context, pattern string) ([]backend.Status, e
 	}
 	// A quick request for an arbitrary name comes first, so that an outage need not take listTimeout to show.
 	_, err = b.Inspect(ctx, "list")
-	if errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, backend.ErrClosed) {
+	if errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, backend.ErrOverloaded) || errors.Is(err, backend.ErrClosed) {
 		failure, _ := errors.AsType[*backend.QuorumError](err)
 		failure.Op = "list"
 		failure.Name = pattern
 		return nil, failure
 	}
-	found, err := wait.Within(ctx, listTimeout, b.store.List, matcher.Match)
+	var found []backend.Status
+	err = b.sendOnce(ctx, classList, listTimeout, func(ctx context.Context) (err error) {
+		found, err = b.store.List(ctx, matcher.Match)
+		return err
+	})
 	for i, s := range found {
 		found[i].Votes = b.statusVotes(s)
 	}
@@ -95,9 +101,15 @@ func (b *Backend) Break(ctx context.Context, name string, now bool) error {
 	if err := b.checkNameAndOpen(name); err != nil {
 		return err
 	}
-	bounded, cancel := context.WithTimeout(ctx, adminTimeout)
-	defer cancel()
-	return b.opErrorOrNil(ctx, "break", name, b.store.Break(bounded, name, now))
+	err := b.sendOnce(ctx, classQuery, adminTimeout, func(ctx context.Context) error { return b.store.Break(ctx, name, now) })
+	return b.opErrorOrNil(ctx, "break", name, err)
+}
+
+// sendOnce sends a request through the limiter, without a retry. A silent store fails it after timeout, queued or not.
+func (b *Backend) sendOnce(ctx context.Context, class requestClass, timeout time.Duration, request requestFunc) error {
+	return b.health.callWithTimeout(ctx, timeout, func(ctx context.Context) error {
+		return b.limiter.run(ctx, class, timeout, func() error { return request(ctx) })
+	})
 }
 
 // Nodes implements backend.Backend.
@@ -120,9 +132,9 @@ func (b *Backend) nodeStates(ctx context.Context, query func(context.Context) []
 	if err := context.Cause(b.closing); err != nil {
 		return []backend.NodeState{{Node: b.store.Name(), Standing: "unreachable", Err: err}}
 	}
-	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
-	defer cancel()
-	states := query(ctx)
+	bounded := b.health.withTimeout(ctx, adminTimeout)
+	defer bounded.stop()
+	states := query(bounded)
 	for i := range states {
 		if states[i].Standing == "" {
 			deriveStanding(&states[i])

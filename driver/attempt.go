@@ -246,5 +246,5 @@ func (a *attempt) undo(ctx context.Context) (mayRemain bool) {
 		// This caller may try again at once, and a leftover place would be in its way.
 		timeout = releaseTimeout
 	}
-	return isOutage(l.releaseClaim(timeout))
+	return isOutage(l.releaseClaimWithin(timeout))
 }

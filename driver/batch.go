@@ -13,6 +13,7 @@ var ErrUnsent = errors.New("the request was not sent")
 
 // Batcher lets the requests of many claims share a round trip. A request leaves at once if it can.
 // Otherwise it goes with the next batch, so a batch is always sent after its requests were made.
+// The wait for a batch does not count as time that the store has taken: see Queued.
 // Make it with NewBatcher. It has goroutines only while batches are in flight.
 type Batcher[Request, Answer any] struct {
 	size     int // the most requests in one batch
@@ -29,9 +30,12 @@ type call[Request, Answer any] struct {
 	request Request
 	elem    *list.Element // the call's element of the queue
 	batch   *batch        // nil while the call is queued
-	done    chan struct{}
-	answer  Answer
-	err     error
+	// timeouts are those of the caller. leaveQueue tells them that the call is no longer queued.
+	timeouts   []*storeTimeout
+	leaveQueue func()
+	done       chan struct{}
+	answer     Answer
+	err        error
 }
 
 // batch is one send in flight.
@@ -56,7 +60,7 @@ func (b *Batcher[Request, Answer]) Do(ctx context.Context, r Request) (Answer, e
 	if ctx.Err() != nil {
 		return none, unsentContextError(ctx)
 	}
-	c := b.enqueue(r)
+	c := b.enqueue(ctx, r)
 	select {
 	case <-c.done:
 		return c.answer, c.err
@@ -69,8 +73,8 @@ func (b *Batcher[Request, Answer]) Do(ctx context.Context, r Request) (Answer, e
 func unsentContextError(ctx context.Context) error { return fmt.Errorf("%w: %w", ErrUnsent, ctx.Err()) }
 
 // enqueue queues a call for r, and starts another sender if the limit allows.
-func (b *Batcher[Request, Answer]) enqueue(r Request) *call[Request, Answer] {
-	c := &call[Request, Answer]{request: r, done: make(chan struct{})}
+func (b *Batcher[Request, Answer]) enqueue(ctx context.Context, r Request) *call[Request, Answer] {
+	c := &call[Request, Answer]{request: r, timeouts: timeoutsOf(ctx), leaveQueue: Queued(ctx), done: make(chan struct{})}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c.elem = b.queue.PushBack(c)
@@ -88,6 +92,7 @@ func (b *Batcher[Request, Answer]) abandon(ctx context.Context, c *call[Request,
 	defer b.mu.Unlock()
 	if c.batch == nil {
 		b.queue.Remove(c.elem)
+		c.leaveQueue()
 		return unsentContextError(ctx)
 	}
 	c.batch.callers--
@@ -125,6 +130,7 @@ func (b *Batcher[Request, Answer]) nextBatch(cancel context.CancelFunc) []*call[
 	for i := range calls {
 		calls[i] = b.queue.Remove(b.queue.Front()).(*call[Request, Answer])
 		calls[i].batch = next
+		calls[i].leaveQueue()
 	}
 	return calls
 }
@@ -132,10 +138,12 @@ func (b *Batcher[Request, Answer]) nextBatch(cancel context.CancelFunc) []*call[
 // sendBatch sends the requests of calls together, and completes each call with its answer or the error.
 func (b *Batcher[Request, Answer]) sendBatch(ctx context.Context, calls []*call[Request, Answer]) {
 	requests := make([]Request, len(calls))
+	var timeouts []*storeTimeout
 	for i, c := range calls {
 		requests[i] = c.request
+		timeouts = append(timeouts, c.timeouts...)
 	}
-	answers, err := b.send(ctx, requests)
+	answers, err := b.send(context.WithValue(ctx, timeoutsKey{}, timeouts), requests)
 	if err == nil && len(answers) != len(calls) {
 		err = fmt.Errorf("%d answers to %d requests", len(answers), len(calls))
 	}

@@ -45,10 +45,13 @@ func (c monitoredClaim) Drop(ctx context.Context) error {
 // withClaimLock runs f while no other method of the claim runs, as Claim demands. It fails
 // without running f if ctx ends during the wait, or if the backend is closed.
 func (l *lease) withClaimLock(ctx context.Context, f func() error) error {
+	leave := Queued(ctx)
 	select {
 	case l.claimLock <- struct{}{}:
+		leave()
 		defer func() { <-l.claimLock }()
 	case <-ctx.Done():
+		leave()
 		return cmp.Or(context.Cause(l.backend.closed), ctx.Err())
 	}
 	if err := context.Cause(l.backend.closed); err != nil {

@@ -25,8 +25,8 @@ type Config struct {
 	TLS    *tls.Config
 	Logger *slog.Logger
 	// MaxTries limits the first tries of callers that are in flight at a time, 64 by default. Retries
-	// after an outage have a limit of the same size. Tries of waiters and releases each have four
-	// times as much. Renewals have no limit. A store may set it before New.
+	// after an outage have a limit of the same size, as do Inspect with Break, and List. Tries of waiters
+	// and releases each have four times as much. Renewals have no limit. A store may set it before New.
 	MaxTries int
 	// Kind names the store in errors, as in "PostgreSQL". A store may set it before New.
 	Kind string

@@ -22,8 +22,8 @@ func (b *Backend) Doctor(ctx context.Context) ([]backend.Finding, error) {
 	if err := context.Cause(b.closing); err != nil {
 		return nil, b.opError(ctx, "doctor", "", err)
 	}
-	bounded, cancel := context.WithTimeout(ctx, adminTimeout)
-	defer cancel()
+	bounded := b.health.withTimeout(ctx, adminTimeout)
+	defer bounded.stop()
 	findings, err := b.store.Doctor(bounded)
 	if err == nil {
 		locking := b.checkLocking(ctx)
@@ -76,7 +76,7 @@ func (b *Backend) runTestLock(ctx context.Context, ttl time.Duration) error {
 	if err != nil {
 		return testLockError("take", err)
 	}
-	extendErr := retry(ctx, adminTimeout, l.Extend)
+	extendErr := b.health.retry(ctx, adminTimeout, l.Extend)
 	releaseErr := l.Release(ctx)
 	return cmp.Or(testLockError("renew", extendErr), testLockError("release", releaseErr))
 }

@@ -14,11 +14,15 @@
 //
 // # Load
 //
-// Config.MaxTries limits the calls of Try and Drop in flight, and the others queue here. Renewals
+// Config.MaxTries limits the calls of a Store and its claims in flight, and the others queue here. Renewals
 // bypass the limiter and have no limit. A store must therefore keep them apart from the tries, and
 // send many in one request: see Batcher. While the store does not answer, failed requests are not
 // all retried. One renewal and one other request go out every 5 to 200 ms as probes, and the rest
 // wait for an answer.
+//
+// A queue is no outage. While the store answers other requests, a call's timeout does not count its
+// wait in the limiter, in a Batcher, or in a queue that the store reports with Queued. A caller whose
+// own context runs out there gets ErrOverloaded.
 //
 // # Files
 //
@@ -40,7 +44,8 @@
 //	claim.go    how a lease calls its Claim
 //	limiter.go  the limits on requests in flight
 //	health.go   outages and probes
-//	retry.go    backoff and timeouts
+//	retry.go    retries and backoff
+//	timeout.go  timeouts that leave out the time in our own queues
 //	errors.go   which errors are final, and the errors that callers get
 //	batch.go    Batcher, for use by stores
 //	admin.go    Inspect, List, Break, Nodes and Init

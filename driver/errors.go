@@ -37,7 +37,7 @@ func isRefusal(err error) bool {
 }
 
 // rejectedError wraps the ErrOverloaded of a try, and makes it final. A bare ErrOverloaded counts
-// as an outage, because an extension or a release must be retried.
+// as an outage, because an extension or a release must be retried. opError does not report it as one.
 type rejectedError struct{ error }
 
 func (e rejectedError) Unwrap() []error { return []error{e.error, errRejected} }
@@ -100,7 +100,7 @@ func (b *Backend) opError(ctx context.Context, op, name string, err error) *back
 	}
 	e := &backend.QuorumError{Op: op, Name: name, Need: 1, Store: b.cfg.Kind, Reasons: wait.Reasons(ctx)}
 	switch {
-	case isOutage(err):
+	case isOutage(err) && !errors.Is(err, backend.ErrOverloaded):
 		// err goes into the vote and not among the reasons. Otherwise errors.Is would take the
 		// timeout of one request for the caller's own DeadlineExceeded.
 		vote := backend.Vote{Node: b.store.Name(), Outcome: backend.OutcomeFailed, Err: rewordTimeout(err)}

@@ -36,6 +36,8 @@ type health struct {
 
 	mu     sync.Mutex // guards the fields below
 	counts requestCounts
+	// answeredAt is when the store last answered a request of any kind.
+	answeredAt time.Time
 	// outage is nil while the store is up.
 	outage *outage
 	// lastFailure is the error of the latest request that counts.failures includes.
@@ -98,6 +100,24 @@ func (h *health) failureSince(before requestCounts) error {
 	return nil
 }
 
+// lastAnswer returns when the store last answered, or zero if it never has.
+func (h *health) lastAnswer() time.Time {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.answeredAt
+}
+
+// recordProgress moves lastAnswer if a request that has ended with err was answered. Unlike record it
+// ends no outage, because a store that answers an Inspect may still take no writes.
+func (h *health) recordProgress(err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	// A claim may find a final error without a request, so that is no sign of life during an outage.
+	if err == nil || (!isOutage(err) && h.outage == nil) {
+		h.answeredAt = time.Now()
+	}
+}
+
 // downFor returns how long ago the present outage was noticed, or 0 if the store is up.
 func (h *health) downFor() time.Duration {
 	h.mu.Lock()
@@ -118,6 +138,7 @@ func (h *health) record(ctx context.Context, before requestCounts, err error) {
 	defer h.mu.Unlock()
 	if !isOutage(err) {
 		h.counts.answers++
+		h.answeredAt = time.Now()
 		if err == nil || isRefusal(err) { // a claim may find other errors without a request
 			h.reportVoteLocked(err == nil)
 		}

@@ -30,10 +30,23 @@ func (l *lease) sendKeep(ctx context.Context, d time.Duration) error {
 	// A request that is cancelled might take effect after the Unkeep that follows, so it may finish.
 	ctx, cancel := withGracePeriod(ctx)
 	defer cancel()
+	go l.cancelAtDeadline(ctx, cancel)
 	send := b.throttleRelease(l.requestTimeout(), func(ctx context.Context) error {
 		return l.sendWhileHeld(ctx, func() error { return keeper.Keep(ctx, d) }, func() {})
 	})
-	return retry(ctx, timeout, send)
+	return b.health.retry(ctx, timeout, send)
+}
+
+// cancelAtDeadline calls cancel at the lease's deadline, which renewals move. It returns early if ctx ends.
+func (l *lease) cancelAtDeadline(ctx context.Context, cancel func()) {
+	for time.Now().Before(l.Deadline()) {
+		select {
+		case <-time.After(time.Until(l.Deadline())):
+		case <-ctx.Done():
+			return
+		}
+	}
+	cancel()
 }
 
 // Unkeep implements backend.Keeper.

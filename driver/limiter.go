@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"example.com/redlock/backend"
 )
 
 // requestClass is a kind of request. Each class has its own limit, so none can starve another.
@@ -20,6 +22,10 @@ const (
 	classWaiter
 	// classRelease removes a lease or a place, or changes how long a name is kept.
 	classRelease
+	// classQuery is an Inspect or a Break.
+	classQuery
+	// classList is a List, which may use its slot for much longer than a query.
+	classList
 	// classUnlimited has no limit. It is for a claim that already has the lock, a takeover and Doctor.
 	// Extensions of a held lease have no class, because they bypass the limiter altogether.
 	classUnlimited
@@ -29,8 +35,11 @@ const (
 // These two must keep up with the places and leases that new callers add.
 const followUpFactor = 4
 
-// errQueueTimeout means that the context of a request ended while it was still queued in the limiter.
-var errQueueTimeout = fmt.Errorf("%w: too many others are under way", ErrUnsent)
+// errQueueTimeout means that the caller's time ran out in our own queues, which says nothing about the store.
+var errQueueTimeout = fmt.Errorf("%w: the call has waited behind others of this process", backend.ErrOverloaded)
+
+// errQueueStalled means that the store has answered nothing for the whole timeout of a queued request.
+var errQueueStalled = fmt.Errorf("%w: %w", ErrUnsent, context.DeadlineExceeded)
 
 // unsentError is the error of a queued request that was given up because the store is down. It
 // wraps the failure of another request, and ErrUnsent.
@@ -53,6 +62,8 @@ func newLimiter(maxTries int, h *health) *limiter {
 			classRetry:   {free: maxTries},
 			classWaiter:  {free: followUpFactor * maxTries},
 			classRelease: {free: followUpFactor * maxTries},
+			classQuery:   {free: maxTries},
+			classList:    {free: maxTries},
 		},
 	}
 }
@@ -60,11 +71,11 @@ func newLimiter(maxTries int, h *health) *limiter {
 // runWithTimeout is run for a request that ends with ctx, or after timeout. The timeout starts when
 // the request has a slot, because time in the queue says nothing about the store.
 func (lim *limiter) runWithTimeout(ctx context.Context, class requestClass, timeout time.Duration, request requestFunc) error {
-	return lim.run(ctx, class, timeout, func() error { return callWithTimeout(ctx, timeout, request) })
+	return lim.run(ctx, class, timeout, func() error { return lim.health.callWithTimeout(ctx, timeout, request) })
 }
 
 // run calls request as soon as its class has a free slot. ctx and timeout bound only the wait for
-// the slot: see awaitSlot. The error wraps ErrUnsent if request was not called.
+// the slot: see awaitSlot.
 func (lim *limiter) run(ctx context.Context, class requestClass, timeout time.Duration, request func() error) error {
 	if class == classUnlimited {
 		return request()
@@ -82,12 +93,16 @@ func (lim *limiter) run(ctx context.Context, class requestClass, timeout time.Du
 	}
 	start := time.Now()
 	defer func() { s.release(time.Since(start)) }()
-	return request()
+	err := request()
+	lim.health.recordProgress(err)
+	return err
 }
 
 // awaitSlot waits until q has a slot. A long queue alone is no reason to give up. It gives up when
 // ctx ends, or when the store is down: for a whole timeout, requests have failed and none was answered.
 func (lim *limiter) awaitSlot(ctx context.Context, q *queuedRequest, timeout time.Duration) error {
+	leave := Queued(ctx)
+	defer leave()
 	for ctx.Err() == nil {
 		before := lim.health.snapshot()
 		select {
@@ -99,6 +114,9 @@ func (lim *limiter) awaitSlot(ctx context.Context, q *queuedRequest, timeout tim
 		if err := lim.health.failureSince(before); err != nil {
 			return unsentError{err}
 		}
+	}
+	if timedOut(ctx) {
+		return errQueueStalled
 	}
 	return errQueueTimeout
 }
@@ -115,7 +133,7 @@ type semaphore struct {
 
 // queuedRequest is a request that waits for a slot.
 type queuedRequest struct {
-	// deadline is that of the request's context, or zero if it has none.
+	// deadline is when the caller gives up, or zero if it never does.
 	deadline time.Time
 	// elem is the request's element of the queue. It is nil once the request has a slot.
 	elem *list.Element
@@ -131,8 +149,7 @@ func (s *semaphore) acquireOrEnqueue(ctx context.Context) *queuedRequest {
 		s.free--
 		return nil
 	}
-	q := &queuedRequest{ready: make(chan struct{})}
-	q.deadline, _ = ctx.Deadline()
+	q := &queuedRequest{deadline: callerDeadline(ctx), ready: make(chan struct{})}
 	q.elem = s.queue.PushBack(q)
 	return q
 }

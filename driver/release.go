@@ -8,7 +8,8 @@ import (
 	"example.com/redlock/backend"
 )
 
-// releaseTimeout is how long Release waits for the store. The release goes on in the background then.
+// releaseTimeout is how long Release waits for the store, not counting the wait behind other requests.
+// The release continues in the background then.
 const releaseTimeout = 2500 * time.Millisecond
 
 // Release implements backend.Lease. It ignores ctx, because a caller that is being cancelled still
@@ -37,7 +38,7 @@ func (l *lease) release() (wasHeld bool) {
 	found, endErr := l.endIfHeld(leaseReleased)
 	switch found {
 	case leaseHeld:
-		err := l.releaseClaimUnlessClosed(releaseTimeout)
+		err := l.unlessClosed(func() error { return l.releaseClaim(l.backend.closed, releaseTimeout) })
 		l.releaseErr = l.backend.releaseError(context.Background(), l.request.Name, err)
 	case leaseLost:
 		l.releaseErr = endErr
@@ -45,7 +46,7 @@ func (l *lease) release() (wasHeld bool) {
 		// waiters need not wait that long.
 		wasPending := l.timer.Stop()
 		if wasPending {
-			_ = l.releaseClaimUnlessClosed(gracePeriod)
+			_ = l.unlessClosed(func() error { return l.releaseClaimWithin(gracePeriod) })
 		}
 	case leaseMoved:
 		// The lease belongs to the owner of the handle now.
@@ -62,9 +63,12 @@ func (l *lease) releaseLost(inOutage bool) {
 	})
 }
 
-// releaseClaimUnlessClosed is releaseClaim for a caller that Close does not wait for yet.
-func (l *lease) releaseClaimUnlessClosed(timeout time.Duration) error {
-	return l.unlessClosed(func() error { return l.releaseClaim(timeout) })
+// releaseClaimWithin is releaseClaim for a caller that has failed already, and must not be held up.
+// Time in a queue counts against limit, too.
+func (l *lease) releaseClaimWithin(limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(l.backend.closed, limit)
+	defer cancel()
+	return l.releaseClaim(ctx, limit)
 }
 
 // unlessClosed calls release, and makes Close wait for it. Once Close has started, it only closes
@@ -79,12 +83,12 @@ func (l *lease) unlessClosed(release func() error) error {
 }
 
 // releaseClaim removes the claim's lease or place from the store, and closes the claim. If an outage
-// outlasts timeout, it returns that error and goes on in the background. The caller must be counted
+// outlasts timeout or ctx, it returns that error and goes on in the background. The caller must be counted
 // in Backend.inFlight.
-func (l *lease) releaseClaim(timeout time.Duration) error {
+func (l *lease) releaseClaim(ctx context.Context, timeout time.Duration) error {
 	b := l.backend
 	drop := l.dropRequest()
-	err := retry(b.closed, timeout, b.throttleRelease(l.requestTimeout(), drop))
+	err := b.health.retry(ctx, timeout, b.throttleRelease(l.requestTimeout(), drop))
 	if isOutage(err) {
 		l.releaseInBackground(drop, true)
 	} else {
@@ -120,7 +124,7 @@ func (b *Backend) throttleRelease(timeout time.Duration, request requestFunc) re
 // retryRelease sends request, and retries it during an outage for adminTimeout at most. Unlike
 // releaseClaim it leaves nothing running in the background.
 func (b *Backend) retryRelease(ctx context.Context, request requestFunc) error {
-	return retry(ctx, adminTimeout, b.throttleRelease(adminTimeout/2, request))
+	return b.health.retry(ctx, adminTimeout, b.throttleRelease(adminTimeout/2, request))
 }
 
 // idempotentDrop returns c.Drop in a form that can be retried. An ErrLost counts as success on a

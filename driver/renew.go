@@ -110,7 +110,7 @@ func renewalRetryDelay(left, ttl time.Duration) time.Duration {
 func (l *lease) Extend(ctx context.Context) error {
 	b := l.backend
 	start := b.now()
-	err := callWithTimeout(ctx, l.requestTimeout(), l.sendExtend)
+	err := b.health.callWithTimeout(ctx, l.requestTimeout(), l.sendExtend)
 	held := l.recordExtendResult(err)
 	err = b.opErrorOrNil(ctx, "extend", l.request.Name, err)
 	switch {

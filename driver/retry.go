@@ -20,33 +20,25 @@ func backoff(n int) time.Duration {
 }
 
 // retry calls request until its result is no outage, ctx ends or timeout is over. It backs off
-// between the calls, and returns the last result.
-func retry(ctx context.Context, timeout time.Duration, request requestFunc) error {
-	deadline := time.Now().Add(timeout)
-	ctx, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
+// between the calls, and returns the last result. timeout is that of a storeTimeout.
+func (h *health) retry(ctx context.Context, timeout time.Duration, request requestFunc) error {
+	t := h.withTimeout(ctx, timeout)
+	defer t.stop()
 	for failures := 0; ; failures++ {
-		err := request(ctx)
+		err := t.blame(request(t))
 		if !isOutage(err) {
 			return err
 		}
 		delay := backoff(failures)
-		if delay >= time.Until(deadline) {
+		if delay >= time.Until(t.due()) {
 			return err
 		}
 		select {
 		case <-time.After(delay):
-		case <-ctx.Done():
+		case <-t.Done():
 			return err
 		}
 	}
-}
-
-// callWithTimeout calls request with a context that ends after timeout, or with ctx.
-func callWithTimeout(ctx context.Context, timeout time.Duration, request requestFunc) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	return request(ctx)
 }
 
 // withGracePeriod returns a context that ends a gracePeriod after ctx, and a function that ends it at once.

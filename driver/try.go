@@ -19,9 +19,10 @@ func (a *attempt) try(queueCtx, waitCtx context.Context) {
 	start := time.Now()
 	timeout := a.lease.requestTimeout()
 	if a.inOutage() {
-		var cancel func()
-		queueCtx, cancel = context.WithDeadline(queueCtx, a.outageDeadline())
-		defer cancel()
+		// After an outage all callers retry at once. Their queue is no part of the outage.
+		connectWait := a.backend.health.withTimeout(queueCtx, time.Until(a.outageDeadline()))
+		defer connectWait.stop()
+		queueCtx = connectWait
 		// The request may have to connect and log in first, so it gets up to twice the time.
 		timeout = min(max(time.Until(a.outageDeadline()), timeout), 2*timeout)
 	}
@@ -32,19 +33,19 @@ func (a *attempt) try(queueCtx, waitCtx context.Context) {
 	err := a.backend.limiter.run(queueCtx, a.tryClass(), timeout, func() error {
 		ctx, cancel := withGracePeriod(waitCtx)
 		defer cancel()
-		err := callWithTimeout(ctx, timeout, a.sendTry)
+		err := a.backend.health.callWithTimeout(ctx, timeout, a.sendTry)
 		cancelled = ctx.Err() != nil
 		return err
 	})
 
-	neverSent := err == errQueueTimeout
-	abandoned := cancelled || neverSent
+	overloaded := err == errQueueTimeout
+	abandoned := cancelled || overloaded || err == errQueueStalled
 	switch {
 	case abandoned && isOutage(err) && a.err != nil:
 		// We gave this try up ourselves, so it says nothing about the store. The caller is better
 		// served by the result of the try before, which stays in a.err.
 		a.turn = previousTurn
-	case neverSent:
+	case overloaded:
 		a.err = rejectedError{backend.ErrOverloaded}
 	default:
 		a.err = err
@@ -131,7 +132,7 @@ func (a *attempt) extendLateWin(ctx context.Context) error {
 	lasts, err := l.claim.Renew(ctx)
 	if errors.Is(err, backend.ErrLost) && !a.isResume {
 		// The lease ended before the caller had it, so the attempt starts over with a new claim.
-		_ = l.releaseClaim(gracePeriod)
+		_ = l.releaseClaimWithin(gracePeriod)
 		a.startClaim(*r)
 		a.class = classNew
 		return errWonTooLate

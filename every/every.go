@@ -93,7 +93,8 @@ func freePeriod(ctx context.Context, lease *redlock.Lease, err error) error {
 // Lease.EndMinHold frees the period.
 //
 // While too few nodes vote it waits for a sixth of the period at most, or a second if that is more.
-// Then it fails with ErrNoQuorum. It also has the errors of Check, and has sent nothing then.
+// Then it fails with ErrNoQuorum, or with ErrOverloaded if it has spent that time behind other calls of
+// this Locker. It also has the errors of Check, and has sent nothing then.
 func Acquire(ctx context.Context, lk *redlock.Locker, name string, period time.Duration, o *Options) (*redlock.Lease, error) {
 	if err := Check(lk, period); err != nil {
 		return nil, err
@@ -136,7 +137,11 @@ func lateError(name string, limit time.Duration, err error) error {
 	if cause, ok := errors.AsType[*redlock.QuorumError](err); ok {
 		*late = *cause
 	}
-	reasons := []error{redlock.ErrNoQuorum, fmt.Errorf("too late for this period after %v", limit.Round(time.Millisecond))}
+	obstacle := redlock.ErrNoQuorum
+	if errors.Is(late, redlock.ErrOverloaded) && !errors.Is(late, redlock.ErrNoQuorum) {
+		obstacle = redlock.ErrOverloaded
+	}
+	reasons := []error{obstacle, fmt.Errorf("too late for this period after %v", limit.Round(time.Millisecond))}
 	for _, reason := range late.Reasons {
 		if errors.Is(reason, redlock.ErrQuarantined) {
 			reasons = append(reasons, reason)

@@ -61,7 +61,10 @@ func (c *Client) Inspect(ctx context.Context, name string) (backend.Status, erro
 }
 
 // List implements driver.Store.
-func (c *Client) List(_ context.Context, match func(string) bool) (found []backend.Status, _ error) {
+func (c *Client) List(ctx context.Context, match func(string) bool) (found []backend.Status, _ error) {
+	if err := c.Way(ctx, "List", func() error { return nil }); err != nil {
+		return nil, err
+	}
 	c.mu.Lock()
 	names := slices.Collect(maps.Keys(c.locks))
 	c.mu.Unlock()
