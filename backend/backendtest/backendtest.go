@@ -81,8 +81,8 @@ type Harness struct {
 // maxParallelCases is how many cases run at a time. They mostly wait, so the number of cores is no measure.
 const maxParallelCases = 8
 
-// crowdCase runs last and alone. It may take the processor from the short leases of other cases.
-const crowdCase = "CrowdBesideLeases"
+// loadCases run last and alone. They may take the processor from the short leases of other cases.
+var loadCases = []string{"ManyKeptNamesAtOnce", "LongQueue", "CrowdBesideLeases"}
 
 // Run runs every case against the service behind h, and returns when all are done.
 func Run(t *testing.T, h Harness) {
@@ -94,7 +94,7 @@ func Run(t *testing.T, h Harness) {
 		skipped = make(map[string][]string)
 	)
 	for _, c := range cases {
-		if c.name == crowdCase {
+		if slices.Contains(loadCases, c.name) {
 			wg.Wait()
 		}
 		running <- struct{}{}
@@ -177,5 +177,7 @@ var cases = []struct {
 	{"Nodes", nodes},
 	{"Doctor", doctor},
 	{"CloseWhileWaiting", closeWhileWaiting},
-	{crowdCase, crowdBesideLeases},
+	{"ManyKeptNamesAtOnce", manyKeptNamesAtOnce},
+	{"LongQueue", longQueue},
+	{"CrowdBesideLeases", crowdBesideLeases},
 }
