@@ -2,6 +2,7 @@ package zookeeper
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"path"
@@ -25,6 +26,9 @@ var (
 
 // briefWait is how long a waiter makes only the requests that a hand-over needs.
 const briefWait = 500 * time.Millisecond
+
+// longQueue is the length from which waiters avoid reading the queue each on its own.
+const longQueue = 64
 
 // place is the recipe: one node in one queue. Its methods block, and sessionUser.busy guards its fields.
 type place struct {
@@ -100,7 +104,7 @@ func (p *place) checkTimeout() error {
 // enter returns the queue, after creating the node if there has been none.
 func (p *place) enter() (q queue, err error) {
 	if p.node != "" {
-		return p.readQueue(p.dir)
+		return p.readOwnQueue()
 	}
 	if p.createUnanswered {
 		q, err = p.readLatestQueue(p.dir)
@@ -110,13 +114,19 @@ func (p *place) enter() (q queue, err error) {
 	}
 	// The read nearly always leaves behind the create, and shares its round trip.
 	var read sync.WaitGroup
-	read.Go(func() { q, _ = p.readQueue(p.dir) })
+	read.Go(func() { q, _ = p.readOwnQueue() })
 	err = p.withParents(p.dir, p.create)
 	read.Wait()
 	if err != nil || slices.ContainsFunc(q, p.owns) {
 		return q, err
 	}
-	return p.readQueue(p.dir)
+	return p.readOwnQueue()
+}
+
+// readOwnQueue shares its read with the session's other places in the queue. The result must not be changed.
+func (p *place) readOwnQueue() (queue, error) {
+	// Like any request of the client it ignores the end of the session, and fails with the client's error.
+	return p.queues.Read(context.Background(), p.dir)
 }
 
 func (p *place) create() error {
@@ -186,8 +196,12 @@ func (p *place) wait(q queue, i int) (turn driver.Turn, err error) {
 		reads = []string{blocker}
 		turn.Again = briefWait
 	}
+	inLongQueue := len(q) >= longQueue && !p.request.NoWait
 	for _, path := range slices.Compact(reads) {
 		data, _, err := p.conn.Get(path)
+		if inLongQueue && path == holder && path != blocker && errors.Is(err, zk.ErrNoNode) {
+			continue // the holder's label is not worth another read, which the next hand-over would outdate too
+		}
 		if err != nil {
 			return turn, err
 		}
@@ -196,6 +210,9 @@ func (p *place) wait(q queue, i int) (turn driver.Turn, err error) {
 			turn.Wait.Owner = l.owner
 			turn.Wait.Remaining = l.ttl
 		}
+	}
+	if inLongQueue {
+		turn.Again = p.queues.Again(cmp.Or(turn.Again, p.request.TTL/3))
 	}
 	p.waited = true
 	return turn, nil

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+
+	"example.com/redlock/driver"
 )
 
 const (
@@ -34,6 +36,7 @@ type session struct {
 	heartbeatUser *sessionUser  // sends the heartbeats, and does not keep the session from being idle
 	checks        *batch[*zk.CheckVersionRequest]
 	deletes       *batch[*zk.DeleteRequest]
+	queues        *driver.QueueReader[queue]
 	lifeCtx       context.Context
 	end           context.CancelCauseFunc
 
@@ -60,6 +63,7 @@ func newSession(ctx context.Context, e *ensemble, members []string, ttl time.Dur
 	s.heartbeatUser = s.newUser(nil)
 	s.checks = newBatch(s.lifeCtx, checksAtOnce, s.sendChecks)
 	s.deletes = newBatch(s.lifeCtx, deletesAtOnce, s.sendDeletes)
+	s.queues = driver.NewQueueReader(func(_ context.Context, dir string) (queue, error) { return s.readQueue(dir) })
 	s.route = &route{
 		ensemble: e, lifeCtx: s.lifeCtx, park: sync.OnceFunc(func() { close(s.parked) }), settled: make(chan struct{}),
 		refused: make(chan struct{}), lastUp: time.Now(), timeout: timeout,
