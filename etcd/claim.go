@@ -3,6 +3,7 @@ package etcd
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -41,6 +42,9 @@ type claim struct {
 	own watch
 	// blocker watches the nearest key that is in the way.
 	blocker watch
+	// blockerLeft is set by that watch if it ends without a failure. A failure wakes the whole queue, and is no
+	// reason for any waiter to think that it is first.
+	blockerLeft atomic.Bool
 }
 
 func (s *store) Claim(r backend.Request, wake func()) driver.Claim { return s.newClaim(r, wake) }
@@ -96,15 +100,16 @@ func (c *claim) Try(ctx context.Context) (turn driver.Turn, err error) {
 // readQueue returns the queue, and enters it first if the claim has no key yet. A claim with NoWait stays out if it
 // cannot win. For a takeover it reads only the handle's key at first.
 func (c *claim) readQueue(ctx context.Context) (view, error) {
+	blockerLeft := c.blockerLeft.Swap(false)
 	switch {
 	case c.place.created == 0:
 		return c.enter(ctx)
 	case c.adopted && c.lease.id == 0:
 		return c.store.read(ctx, c.dir, clientv3.OpGet(c.place.key))
-	case c.place == c.waited.place && c.waited.kind == kindExclusive && c.blocker.over(): // it is likely to be first, which saves a read
+	case c.place == c.waited.place && c.waited.kind == kindExclusive && blockerLeft: // it is likely to be first, which saves a read
 		return c.draw(ctx, c.waited, firstInQueue(c.dir, c.place)...)
 	default:
-		return c.store.read(ctx, c.dir, getAll(c.dir))
+		return c.store.queues.Read(ctx, c.dir)
 	}
 }
 
@@ -158,6 +163,7 @@ func (c *claim) wait(ctx context.Context, v view, i int) (driver.Turn, error) {
 	if !c.request.NoWait {
 		w.Position = i - len(v.holders())
 		c.waited = v.claims[i]
+		c.store.contenders.add(c)
 		c.store.waiters.add(c.waiting, c.request.TTL)
 		c.watchOwn(v.revision)
 		c.watchBlocker(v.blocker(i, c.kind()).place, v.revision)
@@ -166,13 +172,18 @@ func (c *claim) wait(ctx context.Context, v view, i int) (driver.Turn, error) {
 	if c.request.NoWait || w.Kept { // others do without the request that it costs
 		w.Remaining, err = c.store.remaining(ctx, v.occupants()[0].lease)
 	}
-	return driver.Turn{Wait: w}, err
+	turn := driver.Turn{Wait: w}
+	if len(v.claims) > shortQueue {
+		turn.Again = c.store.queues.Again(c.request.TTL / 3)
+	}
+	return turn, err
 }
 
 // win returns the turn of a claim that stands at index i and has won, with its key attached to its lease. The
 // Try began at begun.
 func (c *claim) win(ctx context.Context, v view, i int, begun time.Time) (driver.Turn, error) {
 	c.blocker.stop()
+	c.store.contenders.remove(c)
 	c.store.waiters.remove(c.waiting.id)
 	if !c.mayWriteLate {
 		c.store.idle.put(&c.waiting)
@@ -230,5 +241,6 @@ func (c *claim) Drop(ctx context.Context) (err error) {
 func (c *claim) Close() {
 	c.own.stop()
 	c.blocker.stop()
+	c.store.contenders.remove(c)
 	c.store.waiters.remove(c.waiting.id)
 }

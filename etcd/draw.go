@@ -17,7 +17,7 @@ func (c *claim) draw(ctx context.Context, e entry, conditions ...clientv3.Cmp) (
 	c.own.stop()
 	r := c.record()
 	r.Kind = e.kind
-	v, err := c.putAndRead(ctx, r.put(e.key, c.lease.id), append(conditions, e.unchanged())...)
+	v, err := c.putAndRead(ctx, r.put(e.key, c.lease.id), getAll(c.dir), append(conditions, e.unchanged())...)
 	if errors.Is(err, errExpired) { // during an outage
 		c.lease = lease{}
 		return c.readQueue(ctx)

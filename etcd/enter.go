@@ -18,19 +18,31 @@ func (c *claim) enter(ctx context.Context) (view, error) {
 	if c.waiting.id == 0 && !c.request.NoWait {
 		c.waiting = c.store.idle.take(placeTTL)
 	}
+	if !c.request.NoWait && c.kind() == kindExclusive {
+		c.store.contenders.add(c)
+	}
 	for {
 		if err := c.store.ensureLease(ctx, &c.lease, c.request.TTL); err != nil {
 			return view{}, err
 		}
-		v, err := c.tryPutKey(ctx)
-		if err == nil && c.mustQueue(v) {
-			v, err = c.putWaitingKey(ctx, placeTTL)
-		}
+		v, err := c.putKey(ctx, placeTTL)
 		if !errors.Is(err, errExpired) {
 			return v, err
 		}
 		c.forget() // a lease has ended in the pool, or during an outage: no place is lost
 	}
+}
+
+// putKey writes the key as a holder's or a waiter's. To test whether the name is free, every member loads
+// all keys of the queue. So a claim that will almost certainly have to wait does without that test.
+func (c *claim) putKey(ctx context.Context, placeTTL time.Duration) (view, error) {
+	if c.request.NoWait || !c.store.contenders.many(c.dir) {
+		v, err := c.tryPutKey(ctx)
+		if err != nil || !c.mustQueue(v) {
+			return v, err
+		}
+	}
+	return c.putWaitingKey(ctx, placeTTL)
 }
 
 // mustQueue reports whether the claim still has to write its key after tryPutKey has returned v. A claim
@@ -57,7 +69,7 @@ func (c *claim) tryPutKey(ctx context.Context) (view, error) {
 	if len(crowded) > 0 { // an earlier request may have written the key
 		crowded = []clientv3.Op{clientv3.OpTxn([]clientv3.Cmp{createdAt(key, 0)}, crowded, nil)}
 	}
-	get := getAll(c.dir)
+	get := getIfShort(c.dir)
 	if c.waiting.id == 0 && !c.request.NoWait && r.Kind != kindShared { // the queue is read when the key is in it
 		get = clientv3.OpGet(key)
 	}
@@ -66,12 +78,12 @@ func (c *claim) tryPutKey(ctx context.Context) (view, error) {
 		return view{}, err
 	}
 	txn := answer.Txn()
-	v := c.viewOf(txn)
+	v, err := c.viewOf(ctx, txn)
 	if txn.Succeeded {
 		v.claims = []entry{{place{key, v.revision, c.lease.id}, r.Kind, nil, v.revision}}
 	}
 	c.recordPlace(v, key)
-	return v, nil
+	return v, err
 }
 
 // putWaitingKey obtains a waiting lease, and writes the key under it.
@@ -80,8 +92,11 @@ func (c *claim) putWaitingKey(ctx context.Context, placeTTL time.Duration) (view
 		return view{}, err
 	}
 	key := keyFor(c.dir, c.lease.id)
-	v, err := c.putAndRead(ctx, c.waitingPutOp(key), createdAt(key, 0))
+	v, err := c.putAndRead(ctx, c.waitingPutOp(key), getIfShort(c.dir), createdAt(key, 0))
 	c.recordPlace(v, key)
+	if err == nil && c.place.created == 0 { // the key has gone between its write and the read of a long queue
+		err = errExpired
+	}
 	return v, err
 }
 
@@ -97,20 +112,23 @@ func (c *claim) recordPlace(v view, key string) {
 	}
 }
 
-// putAndRead carries put out if all conditions hold, and returns the queue either way.
-func (c *claim) putAndRead(ctx context.Context, put clientv3.Op, conditions ...clientv3.Cmp) (view, error) {
-	get := getAll(c.dir)
-	answer, err := c.store.do(ctx, clientv3.OpTxn(conditions, []clientv3.Op{put, get}, []clientv3.Op{get}))
+// putAndRead carries put and get out if all conditions hold, and returns the queue either way.
+func (c *claim) putAndRead(ctx context.Context, put, get clientv3.Op, conditions ...clientv3.Cmp) (view, error) {
+	answer, err := c.store.do(ctx, clientv3.OpTxn(conditions, []clientv3.Op{put, get}, []clientv3.Op{getIfShort(c.dir)}))
 	if err != nil {
 		return view{}, err
 	}
-	return c.viewOf(answer.Txn()), nil
+	return c.viewOf(ctx, answer.Txn())
 }
 
 // viewOf returns the keys that the last operation of a transaction has read, if it is a read.
-func (c *claim) viewOf(txn *clientv3.TxnResponse) view {
-	keys := txn.Responses[len(txn.Responses)-1].GetResponseRange().GetKvs()
-	return view{newQueue(c.dir, keys), txn.Header.Revision}
+// If they are cut off it reads the whole queue, together with the other claims that need it.
+func (c *claim) viewOf(ctx context.Context, txn *clientv3.TxnResponse) (view, error) {
+	found := txn.Responses[len(txn.Responses)-1].GetResponseRange()
+	if found.GetMore() {
+		return c.store.queues.Read(ctx, c.dir)
+	}
+	return view{newQueue(c.dir, found.GetKvs()), txn.Header.Revision}, nil
 }
 
 // onlyReaders holds if the values of all keys below dir begin as those of readers do.

@@ -13,9 +13,9 @@
 //	  etcd.go        Open, New and the driver.Store; url.go parses the URL
 //	  queue.go       what a key stores, and who holds a name, given its keys
 //	  claim.go       the driver.Claim: Try, Renew and Drop
-//	  enter.go       the first write of a claim's key
+//	  enter.go       the first write of a claim's key; contenders.go says if the name is known to be in use
 //	  draw.go        the write that gives a waiter its token
-//	  keep.go        the minimum hold
+//	  keep.go        the minimum hold; shorthold.go ends one that is shorter than etcd's leases
 //	  handle.go      the takeover by another process
 //	  watch.go       the watches that wake claims; stream.go carries them
 //	Leases of etcd
@@ -85,10 +85,13 @@ func newLocker(o *redlock.Options, find func(driver.Config) (target, error)) (*r
 // store is a driver.Store and a driver.Mover.
 type store struct {
 	*cluster
-	idle     pool
-	waiters  waiterRenewer
-	renewals *driver.Batcher[renewal, renewed]
-	deletes  *driver.Batcher[clientv3.Op, result]
+	idle       pool
+	waiters    waiterRenewer
+	renewals   *driver.Batcher[renewal, renewed]
+	deletes    *driver.Batcher[clientv3.Op, result]
+	queues     *driver.QueueReader[view]
+	shortHolds shortHolds
+	contenders contenders
 	// recovery is the one wait of all failed watches for the store to answer again.
 	recovery lazy[recovered]
 }
@@ -101,6 +104,9 @@ func newStore(t target) (*store, error) {
 	s := &store{cluster: c, idle: pool{cluster: c}, waiters: waiterRenewer{cluster: c, leases: make(map[int64]*waiterLease)}}
 	s.renewals = driver.NewBatcher(batchSize, renewalBatches, c.renewAll)
 	s.deletes = driver.NewBatcher(batchSize, deleteBatches, c.deleteAll)
+	s.queues = driver.NewQueueReader(func(ctx context.Context, dir string) (view, error) { return c.read(ctx, dir, getAll(dir)) })
+	s.shortHolds = shortHolds{store: s, pending: make(map[string]*shortHold)}
+	s.contenders.byDir = make(map[string]map[*claim]bool)
 	s.recovery.open = c.awaitAnswer
 	return s, nil
 }
@@ -113,8 +119,10 @@ func (s *store) Limits() backend.Limits {
 }
 
 // Close revokes the idle leases while etcd answers promptly. They hold no key, and end by themselves.
+// It also waits for the end of short holds.
 func (s *store) Close(ctx context.Context) error {
 	s.idle.close(ctx)
+	s.shortHolds.close(ctx)
 	s.close()
 	return nil
 }

@@ -14,6 +14,8 @@ type lease struct {
 	ttl time.Duration
 	// renewed is when the last grant or renewal that succeeded was sent.
 	renewed time.Time
+	// granted is ttl, or the shortest lease of the server if that is longer.
+	granted time.Duration
 }
 
 // age goes by the wall clock, too, because the monotonic one stands still while the machine is suspended.
@@ -39,7 +41,7 @@ func (c *cluster) ensureLease(ctx context.Context, held *lease, ttl time.Duratio
 	answer, err := sendIfOneCluster(ctx, c, func(ctx context.Context, l *link) (*pb.LeaseGrantResponse, error) {
 		return l.leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: int64(ttl / time.Second)})
 	})
-	*held = lease{answer.GetID(), ttl, sent}
+	*held = lease{answer.GetID(), ttl, sent, time.Duration(answer.GetTTL()) * time.Second}
 	return err
 }
 

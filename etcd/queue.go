@@ -223,6 +223,15 @@ type view struct {
 
 func getAll(dir string) clientv3.Op { return clientv3.OpGet(dir, clientv3.WithPrefix()) }
 
+// shortQueue is the most keys that a claim which has to wait reads in its own transaction. etcd applies
+// transactions one at a time, so long reads in them would hold up every write.
+const shortQueue = 64
+
+// getIfShort is getAll for a short queue. The answer for a longer one is cut off: see claim.viewOf.
+func getIfShort(dir string) clientv3.Op {
+	return clientv3.OpGet(dir, clientv3.WithPrefix(), clientv3.WithLimit(shortQueue))
+}
+
 func (c *cluster) read(ctx context.Context, dir string, get clientv3.Op) (view, error) {
 	answer, err := c.do(ctx, get)
 	if err != nil {

@@ -80,7 +80,9 @@ func (c *claim) watchBlocker(p place, read int64) {
 		})
 		if err != nil {
 			sleep(ctx, failedWatchDelay)
+			return
 		}
+		c.blockerLeft.Store(true)
 	}, c.wake)
 }
 

@@ -10,6 +10,9 @@
 // one skip. A process that is killed has used up its period.
 // docs/promises.md says under "Kept names" when a store may free a name early.
 //
+// On etcd, Locker.Close waits until half of a period below 2.7 s is over, because etcd cannot free a name
+// so soon by itself.
+//
 // It needs a store that keeps names: not ZooKeeper, and not Redis with plain keys.
 package every
 
