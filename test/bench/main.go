@@ -3,12 +3,13 @@
 //
 //	go run ./test/bench -peer redlock -workload hot -c 8 -procs 4 -hold 1ms -json
 //
-// or runs all loads on Redis (-table), compares the stores (-stores), or times the command
-// beside other programs (-recipes):
+// or runs all loads on Redis (-table), compares the stores (-stores), times the command
+// beside other programs (-recipes), or makes many calls at once on each store (-bursts):
 //
 //	go run ./test/bench -table docs/benchmarks.md
 //	go run ./test/bench -stores docs/benchmarks.md
 //	go run ./test/bench -recipes docs/benchmarks.md
+//	go run ./test/bench -bursts docs/benchmarks.md
 //
 // Each of these rewrites only its own marked parts of the page.
 //
@@ -58,11 +59,12 @@ type arguments struct {
 	only    string
 	stores  string
 	recipes string
+	bursts  string
 	rounds  int
 }
 
 // page returns the file that the run writes to, or "" for a single run.
-func (a arguments) page() string { return cmp.Or(a.table, a.stores, a.recipes) }
+func (a arguments) page() string { return cmp.Or(a.table, a.stores, a.recipes, a.bursts) }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	a, err := parse(args, stderr)
@@ -87,6 +89,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		err = table.WriteStores(ctx, page)
 	case a.recipes != "":
 		err = table.WritePrograms(ctx, a.recipes)
+	case a.bursts != "":
+		err = table.WriteBursts(ctx, page, a.only)
 	default:
 		err = one(ctx, a, stdout, stderr)
 	}
@@ -124,9 +128,10 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	f.StringVar(&c.CPUProfile, "cpuprofile", "", "write a profile of the first process, during the measurement, to `FILE`")
 	f.BoolVar(&a.json, "json", false, "print one line of JSON")
 	f.StringVar(&a.table, "table", "", "run all loads on Redis and rewrite their marked parts of `FILE`, or make it; of the other flags, -only, -rounds and -d count")
-	f.StringVar(&a.only, "only", "", "with -table, run only the sections with this `text` in their title; the file loses the others")
+	f.StringVar(&a.only, "only", "", "with -table or -bursts, run only the sections or stores with this `text` in their title; the file loses the others")
 	f.StringVar(&a.stores, "stores", "", "like -table, but compare the stores, and rewrite their marked parts of `FILE`")
 	f.StringVar(&a.recipes, "recipes", "", "like -table, but measure the command, and rewrite its marked parts of `FILE`")
+	f.StringVar(&a.bursts, "bursts", "", "run many periodic jobs and a long queue on each store, and rewrite their marked parts of `FILE`; of the other flags, -only counts")
 	f.IntVar(&a.rounds, "rounds", 5, "rounds of the table")
 	if err := f.Parse(args); err != nil {
 		return a, err
@@ -139,6 +144,9 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	}
 	if a.recipes != "" && cmp.Or(a.table, a.stores) != "" {
 		return a, errors.New("give -recipes without -table and -stores")
+	}
+	if a.bursts != "" && cmp.Or(a.table, a.stores, a.recipes) != "" {
+		return a, errors.New("give -bursts without -table, -stores and -recipes")
 	}
 	if stores.Of(*nodes) != stores.Redis || stores.IsRedisCluster(*nodes) {
 		c.Nodes = []string{*nodes} // its commas separate members

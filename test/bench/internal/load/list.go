@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/test/bench/internal/peers"
 	"example.com/redlock/test/bench/internal/stores"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // Listing is a run of List on a store that is consistent by itself.
@@ -31,16 +29,13 @@ func (l Listing) Run(ctx context.Context) (took []time.Duration, err error) {
 	if err := l.hold(ctx, holder); err != nil {
 		return nil, err
 	}
-	addrs := stores.Addrs(l.URL)
-	network, err := faultproxy.StartNetwork(addrs...)
+	far, network, err := stores.Far([]string{l.URL}, l.RoundTrip)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, network.Close()) }()
-	network.SetRoundTrip(l.RoundTrip)
-	far := strings.Replace(l.URL, strings.Join(addrs, ","), strings.Join(network.Addrs(), ","), 1)
 	for range l.Rounds {
-		d, err := l.list(ctx, far)
+		d, err := l.list(ctx, far[0])
 		if err != nil {
 			return nil, err
 		}
@@ -70,10 +65,16 @@ func (l Listing) list(ctx context.Context, url string) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	found, err := lk.List(ctx, "listed/*")
+	err = wantListed(ctx, lk, l.Names)
 	took := time.Since(begun)
-	if err == nil && len(found) != l.Names {
-		err = fmt.Errorf("the list has %d of %d names", len(found), l.Names)
-	}
 	return took, errors.Join(err, lk.Close(ctx))
+}
+
+// wantListed lists the names of a listing, and fails unless there are n.
+func wantListed(ctx context.Context, lk *redlock.Locker, n int) error {
+	found, err := lk.List(ctx, "listed/*")
+	if err == nil && len(found) != n {
+		err = fmt.Errorf("the list has %d of %d names", len(found), n)
+	}
+	return err
 }

@@ -30,16 +30,18 @@ type storeSetup struct {
 	peer string
 	// warmUp is for how many lengths of a run each lock warms the servers up.
 	warmUp int
+	// bursts is set if WriteBursts measures it.
+	bursts bool
 }
 
 var setups = []storeSetup{
-	{title: "one Redis", store: stores.Redis, servers: 1},
-	{title: "five Redis", store: stores.Redis, servers: 5},
-	{title: "PostgreSQL", store: stores.Postgres, servers: 1, peer: byHand, warmUp: 1},
+	{title: "one Redis", store: stores.Redis, servers: 1, bursts: true},
+	{title: "five Redis", store: stores.Redis, servers: 5, bursts: true},
+	{title: "PostgreSQL", store: stores.Postgres, servers: 1, peer: byHand, warmUp: 1, bursts: true},
 	{title: "etcd, one member", store: stores.Etcd, servers: 1, peer: "etcd", warmUp: 1},
-	{title: "etcd, three members", store: stores.Etcd, servers: 3, peer: "etcd", warmUp: 1},
+	{title: "etcd, three members", store: stores.Etcd, servers: 3, peer: "etcd", warmUp: 1, bursts: true},
 	{title: "ZooKeeper, one member", store: stores.ZooKeeper, servers: 1, peer: "zookeeper", warmUp: 10},
-	{title: "ZooKeeper, three members", store: stores.ZooKeeper, servers: 3, peer: "zookeeper", warmUp: 25},
+	{title: "ZooKeeper, three members", store: stores.ZooKeeper, servers: 3, peer: "zookeeper", warmUp: 25, bursts: true},
 }
 
 // byHand is the peer that sends our SQL statements. It cannot wait for a holder.
