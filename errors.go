@@ -44,7 +44,7 @@ var (
 	ErrForeignKey = backend.ErrForeignKey
 	// ErrBadOption: an argument or option is out of range. Nothing was sent.
 	ErrBadOption = backend.ErrBadOption
-	// ErrOverloaded: the context or the wait ended before the attempt could be sent, or all
+	// ErrOverloaded: the context or the wait ran out behind other calls of this Locker, or all
 	// sessions of a Locker on ZooKeeper are full.
 	ErrOverloaded = backend.ErrOverloaded
 	// ErrUnsupported: the store cannot do what was asked. Nothing was sent. It is

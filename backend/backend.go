@@ -105,7 +105,7 @@ type Wait struct {
 	// Attempts so far.
 	Attempts int
 	// Position is how many callers are ahead of this one in the queue: 0 if it is next, and -1
-	// while it is not in the queue.
+	// while it is not in the queue. On PostgreSQL a position above 100 is an estimate, which may be too high.
 	Position int
 	// Owner is the owner label of the holder, if known.
 	Owner string
