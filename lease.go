@@ -113,6 +113,7 @@ func (l *Lease) endIfLost(err error) error {
 // Release releases the name and ends the context with ErrReleased. It returns nil once a
 // quorum of nodes has confirmed; the other nodes are told in the background. It also works
 // if ctx has ended, in bounded time: on a Redis Cluster that is down, up to Options.ConnectWait.
+// Thousands of releases at once take longer, because they wait for each other.
 // A repeated call returns the first result.
 //
 // The error is ErrLost if the lease had been lost before. If too few nodes confirmed it is
