@@ -20,7 +20,7 @@ const (
 	// leaderLag is how much later than another member the leader may answer, and still be chosen.
 	leaderLag = 50 * time.Millisecond
 	// slowRequest is how long a request may take before all members are probed. The present member is
-	// abandoned if it answers so much later than another.
+	// abandoned if it answers so much later than another, and answers nothing else meanwhile.
 	slowRequest = 400 * time.Millisecond
 	// monitorInterval is how often they are probed anyway, because a watch on a frozen member is just silent.
 	monitorInterval = 5 * time.Second
@@ -35,6 +35,8 @@ type link struct {
 	kv      clientv3.KV
 	leases  pb.LeaseClient
 	watches lazy[*watchStream]
+	// served counts the answers that needed a majority of the members.
+	served atomic.Uint64
 	// probing is set while failOverIfNeeded runs.
 	probing atomic.Bool
 	// loggedOut keeps new requests away. Those in flight still get their answers.
@@ -163,6 +165,12 @@ func sendOn[T any](ctx context.Context, c *cluster, l *link, request func(contex
 	stop()
 	cancel()
 	slow.Stop()
+	switch any(answer).(type) {
+	case clientv3.OpResponse, *pb.LeaseGrantResponse: // not a keep-alive, which a deposed leader answers too
+		if err == nil {
+			l.served.Add(1)
+		}
+	}
 	return answer, translate(ctx, err)
 }
 
@@ -174,19 +182,30 @@ func (l *link) logOut() {
 	}
 }
 
-// failOverIfNeeded ends a link if another member serves, and its own does not. The next request then connects anew.
+// failOverIfNeeded ends a link if another member serves, and its own does not. The next request then reconnects.
+//
+// A member that answers other requests meanwhile is only busy, probably with ours. Leaving it would fail
+// all requests and watches, and their repetition would overload the next member.
 func (c *cluster) failOverIfNeeded(l *link) {
 	running := l.probing.Swap(true)
 	if running {
 		return
 	}
 	defer l.probing.Store(false)
+	for served := l.served.Load(); c.lagsBehindOthers(l); served = l.served.Load() {
+		if l.served.Load() == served {
+			l.end()
+			return
+		}
+	}
+}
+
+// lagsBehindOthers reports whether another member answers a probe well before the member of l does.
+func (c *cluster) lagsBehindOthers(l *link) bool {
 	ctx, cancel := context.WithTimeout(l.lifeCtx, connectTimeout)
 	defer cancel()
 	m, err := c.choose(ctx, slowRequest, func(_ context.Context, m *member) bool { return m == l.member })
-	if err == nil && m != l.member {
-		l.end()
-	}
+	return err == nil && m != l.member
 }
 
 // do sends one operation on keys.
