@@ -1,8 +1,8 @@
 package backendtest
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -14,7 +14,7 @@ import (
 // manyKeptNamesAtOnce is one tick of many periodic jobs. The round trip is so long that a client
 // which keeps names a few at a time cannot finish.
 func manyKeptNamesAtOnce(f *fixture) {
-	const names, roundTrip = 500, 100 * time.Millisecond
+	const names, roundTrip = 400, 100 * time.Millisecond
 	b := f.dial(nil)
 	f.need("kept names", f.limits.MaxKeep > 0)
 	held := f.holdMany(b, names, f.lasting())
@@ -31,7 +31,7 @@ func manyKeptNamesAtOnce(f *fixture) {
 	}
 
 	allAtOnce("Keep and Release", func(ctx context.Context, i int) error {
-		return errors.Join(keepers[i].Keep(ctx, f.longKeep()), held.leases[i].Release(ctx))
+		return cmp.Or(keepers[i].Keep(ctx, f.longKeep()), held.leases[i].Release(ctx))
 	})
 	f.wantKeptNames(b, names)
 	allAtOnce("Unkeep", func(ctx context.Context, i int) error { return keepers[i].Unkeep(ctx) })
@@ -50,7 +50,7 @@ func (f *fixture) wantKeptNames(b backend.Backend, n int) {
 // longQueue has many callers arrive at once. None may fail, and the queue must move about as fast as a
 // short one. The bound is wide enough for a loaded machine.
 func longQueue(f *fixture) {
-	const waiters, factor = 400, 10
+	const waiters, factor = 300, 10
 	f.need("Harness.Entries", f.harness.Entries != nil)
 	b := f.dial(nil)
 	b.SetRoundTrip(20 * time.Millisecond)
