@@ -58,7 +58,8 @@ func atOnce(n int, call func(i int) error) error {
 	var all sync.WaitGroup
 	for i := range n {
 		all.Go(func() {
-			if errs[i] = call(i); errs[i] != nil {
+			errs[i] = call(i)
+			if errs[i] != nil {
 				failed.Add(1)
 			}
 		})
@@ -130,10 +131,11 @@ func (b Burst) Queue(ctx context.Context, waiters, handOvers int) (took []time.D
 func awaitWaiters(ctx context.Context, lk *redlock.Locker, name string, n int) error {
 	for {
 		s, err := lk.Inspect(ctx, name)
-		if err != nil || s.Waiting == n {
+		busy := errors.Is(err, redlock.ErrNoQuorum) && ctx.Err() == nil // only the waiters are judged
+		if (err != nil && !busy) || s.Waiting == n {
 			return err
 		}
-		time.Sleep(100 * time.Millisecond)
+		time.Sleep(250 * time.Millisecond)
 	}
 }
 
