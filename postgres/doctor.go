@@ -21,7 +21,7 @@ func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err err
 		findings = []backend.Finding{
 			okFinding("reachable", "PostgreSQL "+f.Version),
 			okFinding("table", s.schema.expand("@.leases exists")),
-			f.catalog.checkRevision(), f.catalog.checkRights(s.schema),
+			f.checkSchema(), f.catalog.checkRights(s.schema),
 			okFinding("role", "the server takes writes"),
 			f.checkPersistence(), f.checkStandbys(), s.checkNotifications(ctx),
 		}
@@ -67,25 +67,28 @@ func (s *store) diagnose(err error) backend.Finding {
 	return f
 }
 
-func (c catalog) checkRevision() backend.Finding {
+func (f facts) checkSchema() backend.Finding {
+	c := f.catalog
 	install := "run: redlock init (locks may be held meanwhile)"
 	if !c.mayInstall() {
 		install = "as a user who owns the functions and may create in their schema, " + install
 	}
 	text := fmt.Sprintf("revision %d", c.revision())
-	f := backend.Finding{Check: "schema", Severity: backend.SeverityHint}
+	hint := backend.Finding{Check: "schema", Severity: backend.SeverityHint}
 	switch altered := c.altered(); {
 	case len(altered) > 0:
 		return warningFinding("schema", "functions differ from those of "+text+", so locks may not exclude: "+strings.Join(altered, ", "), install)
 	case c.revision() < revision:
-		f.Text = text + " works; " + upgradeBrings
-		f.Remedy = install
+		hint.Text = text + " works, but until it is upgraded " + drawbacksOf(c.revision())
+		hint.Remedy = install
 	case c.revision() > revision:
-		f.Text = fmt.Sprintf("%s is later than this client's %d, so its functions were not compared", text, revision)
+		hint.Text = fmt.Sprintf("%s is later than this client's %d, so its functions were not compared", text, revision)
+	case f.LacksIndex:
+		return warningFinding("schema", "the index leases_by_place is missing or invalid, so requests read the whole table", install)
 	default:
 		return okFinding("schema", text)
 	}
-	return f
+	return hint
 }
 
 func (c catalog) checkRights(s schema) backend.Finding {

@@ -20,6 +20,8 @@ type facts struct {
 	Standbys            int
 	// Lacks lists the rights on tables that the user needs and has not.
 	Lacks string
+	// LacksIndex is set if the revision should have an index that is missing or invalid.
+	LacksIndex bool
 
 	// catalog is not of that function, which may be missing or altered.
 	catalog catalog
@@ -73,10 +75,13 @@ func (s *store) Init(ctx context.Context) []backend.NodeState {
 	f, err := s.checkFitness(ctx)
 	state := s.state(f, err)
 	missing := errors.Is(err, errNoSchema)
-	upgradable := f.catalog.outdated() && f.catalog.mayInstall() && !f.ReadOnly
+	upgradable := (f.catalog.outdated() || f.LacksIndex) && f.catalog.mayInstall() && !f.ReadOnly
 	if missing || upgradable {
 		failure := s.queryJSON(ctx, installSQL, nil)
 		if state.Err == nil {
+			if failure != nil {
+				s.logger.Warn("redlock: locks work, but the schema was not upgraded or repaired", "node", s.name, "error", failure)
+			}
 			return []backend.NodeState{state}
 		}
 		// The outcome counts: another Init may have done the work.

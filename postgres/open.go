@@ -32,7 +32,7 @@ func openStore(url string, cfg driver.Config) (*store, error) {
 	if r.separateDirect {
 		r.direct = s.newRoute(dialer{configs[1], s.newHosts()}.dial, extraPoolLimits)
 	}
-	return newStore(nameOf(configs[0]), cfg.Namespace, s, r), nil
+	return newStore(nameOf(configs[0]), cfg, s, r), nil
 }
 
 // poolLimitsOf applies the pool parameters of a URL. pgx's default idle time is meant for an application, and is
@@ -51,7 +51,7 @@ func nameOf(c *pgxpool.Config) string {
 
 // poolStore returns a store that borrows from the caller's pool. It renews and listens on a connection
 // of its own, so that leases outlast a pool that is exhausted.
-func poolStore(pool, direct *pgxpool.Pool, namespace string) *store {
+func poolStore(pool, direct *pgxpool.Pool, cfg driver.Config) *store {
 	s := newPoolSet()
 	d := dialer{pool.Config(), s.newHosts()}
 	borrow := d.borrowFrom(pool)
@@ -60,12 +60,12 @@ func poolStore(pool, direct *pgxpool.Pool, namespace string) *store {
 	if r.separateDirect {
 		r.direct = s.newRoute(dialer{direct.Config(), s.newHosts()}.dial, extraPoolLimits)
 	}
-	return newStore(nameOf(d.config), namespace, s, r)
+	return newStore(nameOf(d.config), cfg, s, r)
 }
 
 // dbStore returns a store that borrows from db. It cannot make a connection, so it keeps one while it
 // has claims, unless that would be the application's last.
-func dbStore(db *sql.DB, namespace string) (*store, error) {
+func dbStore(db *sql.DB, cfg driver.Config) (*store, error) {
 	guard, err := guardOf(db)
 	if err != nil {
 		return nil, err
@@ -76,5 +76,5 @@ func dbStore(db *sql.DB, namespace string) (*store, error) {
 	}
 	s := newPoolSet()
 	main := s.newRoute(borrowFromDB(db, s.newHosts()), t)
-	return newStore("postgres (database/sql)", namespace, s, routes{main: main, renewals: main, direct: main, guard: guard}), nil
+	return newStore("postgres (database/sql)", cfg, s, routes{main: main, renewals: main, direct: main, guard: guard}), nil
 }

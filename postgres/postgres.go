@@ -88,7 +88,7 @@ func NewListening(pool, direct *pgxpool.Pool, o *redlock.Options) (*redlock.Lock
 	case cfg.TLS != nil:
 		return nil, backend.BadOption("TLS belongs in the configuration of the pool")
 	}
-	return newLocker(poolStore(pool, direct, cfg.Namespace), cfg)
+	return newLocker(poolStore(pool, direct, cfg), cfg)
 }
 
 // NewDB returns a Locker on the caller's database, and never closes that. It sends nothing. o may be nil.
@@ -109,7 +109,7 @@ func NewDB(db *sql.DB, o *redlock.Options) (*redlock.Locker, error) {
 	case cfg.TLS != nil:
 		return nil, backend.BadOption("TLS belongs in the configuration of the database")
 	}
-	s, err := dbStore(db, cfg.Namespace)
+	s, err := dbStore(db, cfg)
 	if err != nil {
 		return nil, err
 	}

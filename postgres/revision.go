@@ -12,18 +12,58 @@ import (
 )
 
 // revision is that of schema.sql. The first schema names none, and counts as 0.
-const revision = 1
+const revision = 2
 
-// upgradeBrings is what revision 0 lacks.
-const upgradeBrings = "after an upgrade waiters see a holder that is frozen in Transact and end its session, " +
-	"and clients of earlier versions are protected from such holders and from cancelled waits for a standby"
+// formerRevisions says how each earlier revision differs from the next.
+var formerRevisions = [revision]struct {
+	// drawback is what the doctor says about it.
+	drawback string
+	// digests has the functions that the next revision has changed.
+	digests map[string]string
+}{
+	0: {
+		drawback: "waiters cannot end a holder that is frozen in Transact, and earlier clients may miss a cancelled wait for a standby",
+		digests: map[string]string{
+			"acquire": "e286ee19ac935b23",
+			"enter":   "4920b941f30cf10c",
+			"facts":   "ee6f1214ac6915be",
+			"pin":     "94f31218aaf53446",
+		},
+	},
+	1: {
+		drawback: "long queues and lists are slow, and an earlier client that is frozen in Transact may keep its lock far beyond the TTL",
+		digests: map[string]string{
+			"acquire": "4f0bee5580c22090",
+			"enter":   "3cd82c4facdb3a2f",
+			"facts":   "c202f545026d4905",
+			"holder":  "53781da5b5577f02",
+			"inspect": "8794f43f3797e2f5",
+			"line":    "22426c7e23beff3f",
+			"list":    "64ac5e5629a5a135",
+			"pin":     "22a97a0affc5ac43",
+			"reap":    "d1678be218b31a13",
+			"release": "977ec714d74b9ea5",
+		},
+	},
+}
 
-// formerDigests has the functions of revision 0 that schema.sql has changed since.
-var formerDigests = map[string]string{
-	"acquire": "e286ee19ac935b23",
-	"enter":   "4920b941f30cf10c",
-	"facts":   "ee6f1214ac6915be",
-	"pin":     "94f31218aaf53446",
+// digestIn returns the digest that a function has in revision n, which must not be later than this client's.
+func digestIn(n int, name string) string {
+	for _, r := range formerRevisions[n:] {
+		if former, changed := r.digests[name]; changed {
+			return former
+		}
+	}
+	return digests()[name]
+}
+
+// drawbacksOf says what an upgrade from the earlier revision n would fix.
+func drawbacksOf(n int) string {
+	var all []string
+	for _, r := range formerRevisions[n:] {
+		all = append(all, r.drawback)
+	}
+	return strings.Join(all, "; ")
 }
 
 var (
@@ -107,11 +147,7 @@ func (c catalog) incomplete() bool {
 func (c catalog) altered() []string {
 	found := c.revision()
 	return c.names(func(f function) bool {
-		want := digests()[f.Name]
-		if former, changed := formerDigests[f.Name]; changed && found == 0 {
-			want = former
-		}
-		return found <= revision && digest(f.Body) != want
+		return found <= revision && digest(f.Body) != digestIn(found, f.Name)
 	})
 }
 

@@ -6,6 +6,8 @@ import (
 	"crypto/rand"
 	_ "embed"
 	"fmt"
+	"log/slog"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -29,8 +31,24 @@ func revision0Setup(t *testing.T) setup {
 	return s
 }
 
+// revision1SQL is schema.sql as it was released in e1fbaa2.
+//
+//go:embed testdata/revision1.sql
+var revision1SQL string
+
+func revision1Setup(t *testing.T) setup {
+	s := blankSetup(t)
+	s.sql(revision1SQL)
+	return s
+}
+
+func onFormerRevisions(t *testing.T, test func(s setup, former int)) {
+	t.Run("revision 0", func(t *testing.T) { test(revision0Setup(t), 0) })
+	t.Run("revision 1", func(t *testing.T) { test(revision1Setup(t), 1) })
+}
+
 func onEachRevision(t *testing.T, test func(setup)) {
-	t.Run("revision 0", func(t *testing.T) { test(revision0Setup(t)) })
+	onFormerRevisions(t, func(s setup, _ int) { test(s) })
 	t.Run("today's", func(t *testing.T) { test(newSetup(t)) })
 }
 
@@ -58,13 +76,17 @@ func (s setup) wantRevision(want int) {
 
 // Faults: F112.
 func TestInitUpgradesUnderHoldersWaitersAndTransactions(t *testing.T) {
-	s := revision0Setup(t)
+	onFormerRevisions(t, upgradeWhileInUse)
+}
+
+func upgradeWhileInUse(s setup, former int) {
+	t := s.T
 	// A function that is created again would be of no use to the other user.
 	s.sql("REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA @ FROM PUBLIC")
 	user := s.as(s.newUser())
 	s.sql("CREATE TABLE @.before AS SELECT oid, proacl, proowner FROM pg_proc WHERE pronamespace = '@'::regnamespace")
 	user.initialize()
-	user.wantRevision(0)
+	user.wantRevision(former)
 	user.finds("schema", backend.SeverityHint)
 
 	lease, waiter := user.take(user.open()), user.open()
@@ -97,8 +119,60 @@ func TestInitUpgradesUnderHoldersWaitersAndTransactions(t *testing.T) {
 	}
 }
 
-func TestOpenMigrationBlocksNoLock(t *testing.T) {
+func TestPrintedSQLIsACompleteUpgrade(t *testing.T) {
+	onFormerRevisions(t, func(s setup, _ int) {
+		lease := s.take(s.open())
+		s.pinned(lease)
+		sql, err := Schema(s.options.Namespace)
+		s.must(err)
+		if s.sql("SET lock_timeout = '7s';\n"+sql+"SELECT WHERE current_setting('lock_timeout') = '7s'") != 1 {
+			s.Error("the rest of the migration has another lock_timeout")
+		}
+		s.finds("schema", backend.SeverityOK)
+		s.refused(redlock.ErrHeld)
+		s.must(lease.Extend(s.Context()))
+	})
+}
+
+func TestUpgradeOfABusyTableGivesWayAndWarns(t *testing.T) {
+	s := revision1Setup(t)
+	lease := s.take(s.open())
+	tx := s.uncommitted("LOCK TABLE @.leases IN ROW EXCLUSIVE MODE")
+	var log strings.Builder
+	st, _ := s.store()
+	st.logger = slog.New(slog.NewTextHandler(&log, nil))
+	done := make(chan error, 1)
+	go func() { done <- st.Init(t.Context())[0].Err }()
+	s.await("SELECT FROM pg_locks WHERE relation = '@.leases'::regclass AND NOT granted")
+	s.must(lease.Extend(t.Context()))
+	s.must(<-done)
+	s.wantRevision(1)
+	if !strings.Contains(log.String(), "try again") {
+		t.Errorf("the log is %q", &log)
+	}
+	s.must(tx.Commit(t.Context()))
+	s.initialize()
+	s.wantRevision(revision)
+}
+
+func TestUnusableIndexIsReportedAndRepaired(t *testing.T) {
+	s := newSetup(t)
+	s.take(s.open())
+	for _, damage := range []string{
+		"DROP INDEX @.leases_by_place",
+		"UPDATE pg_index SET indisvalid = false WHERE indexrelid = '@.leases_by_place'::regclass",
+	} {
+		s.sql(damage)
+		s.refused(redlock.ErrHeld)
+		s.finds("schema", backend.SeverityWarning)
+		s.initialize()
+		s.finds("schema", backend.SeverityOK)
+	}
+}
+
+func TestOpenMigrationBlocksNoLockIfTheIndexWasBuiltFirst(t *testing.T) {
 	s := revision0Setup(t)
+	s.sql(regexp.MustCompile("CREATE INDEX CONCURRENTLY.*").FindString(schemaSQL))
 	sql, err := Schema(s.options.Namespace)
 	s.must(err)
 	s.must(pgx.BeginFunc(t.Context(), s.pool(), func(tx pgx.Tx) error {

@@ -16,6 +16,8 @@ var schemaSQL string
 // Schema returns the SQL that Locker.Init runs, for a migration or an administrator. It is one
 // statement, which creates the schema, or mends and upgrades it while it is in use. It leaves a later
 // revision alone. namespace is that of redlock.Options, and may be empty.
+//
+// An upgrade that adds an index holds up all locking until its commit, so run it in a transaction of its own.
 func Schema(namespace string) (string, error) {
 	cfg, err := driver.Configure(&redlock.Options{Namespace: namespace})
 	if err != nil {

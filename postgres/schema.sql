@@ -4,6 +4,10 @@
 --   GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA @ TO somebody;
 --   GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA @ TO somebody;
 --
+-- An upgrade from revision 0 or 1 builds an index, and no lock can be acquired or renewed from then
+-- until the commit. So give this statement a transaction of its own, or build the index beforehand:
+--   CREATE INDEX CONCURRENTLY leases_by_place ON @.leases ((name || ''), place);
+--
 -- The revision stands in the function facts. A new one replaces bodies, which keeps all grants and
 -- waits for no client. It drops no function, or the init of an old client would write its own.
 -- To refuse old clients, the functions that they call raise SQLSTATE 42704, whose text they show.
@@ -14,7 +18,7 @@ PERFORM pg_advisory_xact_lock(hashtext('@'));
 
 -- Unlike prosrc, pg_get_functiondef is not bound to a snapshot from before the wait.
 IF EXISTS (SELECT FROM pg_proc WHERE pronamespace = to_regnamespace('@') AND proname = 'facts'
-  AND substring(pg_get_functiondef(oid) FROM '''revision'', *([0-9]+)')::integer > 1) THEN
+  AND substring(pg_get_functiondef(oid) FROM '''revision'', *([0-9]+)')::integer > 2) THEN
   RAISE NOTICE '@ is of a later revision, and is left alone';
   RETURN;
 END IF;
@@ -33,7 +37,7 @@ CREATE TABLE IF NOT EXISTS @.leases (
   shared  boolean NOT NULL DEFAULT false,
   owner   bytea NOT NULL DEFAULT '',
   token   bigint NOT NULL DEFAULT 0, -- above 0 if the row has the name
-  place   bigint NOT NULL DEFAULT 0,
+  place   bigint NOT NULL DEFAULT 0, -- 0 if the row has the name, above 0 for a waiter
   since   timestamptz NOT NULL DEFAULT now(),
   renewed timestamptz NOT NULL DEFAULT now(),
   expires timestamptz NOT NULL,
@@ -50,24 +54,31 @@ CREATE OR REPLACE FUNCTION @.hash(_name bytea) RETURNS bigint LANGUAGE sql AS $$
   SELECT ('x' || left(encode(sha256('@'::bytea || _name), 'hex'), 16))::bit(64)::bigint
 $$;
 
+-- Below, name || '' selects the index leases_by_place, which is built at the end.
+
 -- A waiter who has fallen silent keeps the place, but is passed over.
 CREATE OR REPLACE FUNCTION @.line(_name bytea, _now timestamptz) RETURNS SETOF @.leases LANGUAGE sql STABLE AS $$
   SELECT * FROM @.leases
-  WHERE name = _name AND state = 'waiting' AND expires > _now AND renewed > _now - interval '5 s'
+  WHERE name || '' = _name AND place > 0 AND state = 'waiting' AND expires > _now AND renewed > _now - interval '5 s'
 $$;
 
--- reap deletes what has ended. A row that is pinned stays, and keeps successors out.
+-- reap deletes what has ended, up to the first waiter that has not. A row that is pinned stays, and
+-- keeps successors out.
 CREATE OR REPLACE FUNCTION @.reap(_name bytea, _now timestamptz) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  _row record;
 BEGIN
-  -- This waits for a sweep, whose lock would pass for a pin.
-  PERFORM FROM @.leases WHERE name = _name AND expires <= _now FOR NO KEY UPDATE;
-  IF FOUND THEN
-    DELETE FROM @.leases WHERE name = _name AND id = ANY (ARRAY(
-      SELECT id FROM @.leases WHERE name = _name AND expires <= _now FOR UPDATE SKIP LOCKED));
-  END IF;
+  FOR _row IN SELECT id, place, expires FROM @.leases WHERE name || '' = _name AND place >= 0 ORDER BY place LOOP
+    EXIT WHEN _row.place > 0 AND _row.expires > _now;
+    CONTINUE WHEN _row.expires > _now;
+    -- This waits for a renewal, and for a sweep, whose lock would pass for a pin.
+    PERFORM FROM @.leases WHERE name = _name AND id = _row.id AND expires <= _now FOR NO KEY UPDATE;
+    DELETE FROM @.leases WHERE ctid = (
+      SELECT ctid FROM @.leases WHERE name = _name AND id = _row.id AND expires <= _now FOR UPDATE SKIP LOCKED);
+  END LOOP;
 END $$;
 
--- sweep is reap for names that nobody asks for again.
+-- sweep deletes the expired rows that reap does not reach, such as those of a name that is used once.
 CREATE OR REPLACE FUNCTION @.sweep() RETURNS void LANGUAGE sql SET enable_seqscan = on AS $$
   DELETE FROM @.leases WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM @.leases WHERE expires <= now() LIMIT 1000 FOR UPDATE SKIP LOCKED))
@@ -84,6 +95,7 @@ BEGIN
   SET LOCAL client_min_messages = warning;
   -- The table looks empty to the planner, but is full of dead rows between two vacuums.
   PERFORM set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
+    set_config('jit', 'off', true), -- if the index is missing, the cost of a forbidden scan would set it off
     set_config('lock_timeout', '10 s', true); -- requests that were given up must not pile up
   PERFORM pg_advisory_xact_lock(@.hash(_name));
   RETURN clock_timestamp();
@@ -122,7 +134,7 @@ BEGIN
     SELECT json_build_object('name', encode(name, 'base64'), 'owner', encode(owner, 'base64'), 'state', state,
       'token', token, 'since', since, 'readers', count(*) FILTER (WHERE shared) OVER (),
       'remaining', (extract(epoch FROM expires - _now) * 1000000)::bigint)
-    FROM @.leases WHERE name = _name AND token > 0 AND expires > _now
+    FROM @.leases WHERE name || '' = _name AND place = 0 AND token > 0 AND expires > _now
     ORDER BY state = 'kept', expires DESC LIMIT 1);
 END $$;
 
@@ -140,6 +152,7 @@ BEGIN
 END $$;
 
 -- acquire grants the name, or says what is in the way. _placed tells that the caller has a place.
+-- It reads only the head of the queue, so that a long queue costs no more than a short one.
 CREATE OR REPLACE FUNCTION @.acquire(_name bytea, _id bytea, _ttl interval, _owner bytea,
   _shared boolean, _waits boolean, _placed boolean) RETURNS json LANGUAGE plpgsql AS $$
 DECLARE
@@ -148,19 +161,27 @@ DECLARE
   _blocked boolean := false;
   _state text;
   _place bigint;
+  _expires timestamptz;
   _ahead bigint;
+  _last_counted bigint;
   _token bigint;
   _holder json;
 BEGIN
   IF _placed OR EXISTS (SELECT FROM @.leases WHERE name = _name) THEN
     PERFORM @.reap(_name, _now);
-    SELECT state, place INTO _state, _place FROM @.leases WHERE name = _name AND id = _id;
+    SELECT state, place, expires INTO _state, _place, _expires FROM @.leases WHERE name = _name AND id = _id;
+    IF _place <> 0 AND _expires <= _now THEN -- reap has not reached it
+      DELETE FROM @.leases WHERE name = _name AND id = _id;
+      _state := NULL;
+    END IF;
     IF coalesce(_state <> 'waiting', _placed) THEN -- the answer to a grant was lost, or the claim is over
       RETURN @.renew(_name, _id, _ttl);
     END IF;
-    SELECT count(*), count(*) FILTER (WHERE NOT (shared AND _shared)) > 0
-      OR EXISTS (SELECT FROM @.leases WHERE name = _name AND token > 0 AND NOT (shared AND _shared))
-    INTO _ahead, _blocked FROM @.line(_name, _now) WHERE _place IS NULL OR place < _place;
+    IF _state IS NULL THEN
+      _place := 1 + coalesce((SELECT place FROM @.leases WHERE name || '' = _name AND place > 0 ORDER BY place DESC LIMIT 1), 0);
+    END IF;
+    _blocked := EXISTS (SELECT FROM @.leases WHERE name || '' = _name AND place = 0 AND token > 0 AND NOT (shared AND _shared))
+      OR EXISTS (SELECT FROM @.line(_name, _now) WHERE place < _place AND NOT (shared AND _shared));
   END IF;
   IF NOT _blocked THEN
     IF _state = 'waiting' THEN
@@ -173,16 +194,20 @@ BEGIN
     SET LOCAL synchronous_commit = off; -- waiters must not hold up the name for the disk
     UPDATE @.leases SET renewed = _now, expires = _now + _stay WHERE name = _name AND id = _id;
   ELSIF _waits THEN
-    INSERT INTO @.leases SELECT _name, _id, 'waiting', _shared, _owner, 0, coalesce(max(place), 0) + 1, _now, _now, _now + _stay
-    FROM @.leases WHERE name = _name;
+    INSERT INTO @.leases VALUES (_name, _id, 'waiting', _shared, _owner, 0, _place, _now, _now, _now + _stay);
+  END IF;
+  SELECT count(*), max(place) INTO _ahead, _last_counted
+  FROM (SELECT place FROM @.line(_name, _now) WHERE place < _place ORDER BY place LIMIT 101) AS head;
+  IF _ahead > 100 THEN -- the places further back count as taken, although their waiters may have left
+    _ahead := 100 + _place - _last_counted;
   END IF;
   _holder := @.holder(_name, _now);
-  IF _holder IS NULL AND EXISTS (SELECT FROM @.leases WHERE name = _name AND token > 0) THEN -- it is pinned
+  IF _holder IS NULL AND EXISTS (SELECT FROM @.leases WHERE name || '' = _name AND place = 0 AND token > 0) THEN -- it is pinned
     _holder := @.holder(_name, 'epoch')::jsonb || '{"state": "broken", "remaining": 0}';
     -- No timeout ends a holder that froze in a COPY, or amid a result on a Unix socket.
     BEGIN
       PERFORM pg_terminate_backend(a.pid) FROM @.leases AS l, pg_locks AS k, pg_stat_activity AS a
-      WHERE l.name = _name AND l.state = 'held' AND k.locktype = 'advisory' AND k.objsubid = 1
+      WHERE l.name || '' = _name AND l.place = 0 AND l.state = 'held' AND k.locktype = 'advisory' AND k.objsubid = 1
         AND (k.classid::bigint << 32 | k.objid::bigint) = hashtextextended('@' || encode(_name, 'hex'), l.token)
         AND a.pid = k.pid AND a.datname = current_database() AND a.state = 'active'
         AND a.wait_event IN ('ClientRead', 'ClientWrite') AND a.query_start < _now - (l.expires - l.renewed);
@@ -231,8 +256,9 @@ BEGIN
     UPDATE @.leases SET state = 'broken', expires = _now WHERE name = _name AND id = _id AND token > 0 AND expires > _now;
     _lived := FOUND;
   END IF;
-  IF _mark THEN
-    INSERT INTO @.leases (name, id, state, expires) VALUES (_name, _id, 'dropped', _now + interval '1 min') ON CONFLICT DO NOTHING;
+  IF _mark THEN -- its place keeps it out of the searches for holders and for waiters
+    INSERT INTO @.leases (name, id, state, place, expires) VALUES (_name, _id, 'dropped', -1, _now + interval '1 min')
+    ON CONFLICT DO NOTHING;
   END IF;
   IF NOT _lived THEN
     RETURN NULL;
@@ -243,24 +269,24 @@ END $$;
 
 -- pin reports whether a lease is held, and keeps its row until the transaction ends. KEY SHARE
 -- stops a DELETE and lets a renewal through.
-CREATE OR REPLACE FUNCTION @.pin(_name bytea, _token bigint) RETURNS boolean LANGUAGE plpgsql AS $$
+CREATE OR REPLACE FUNCTION @.pin(_name bytea, _token bigint) RETURNS boolean LANGUAGE plpgsql
+SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off AS $$
 DECLARE
   _ttl interval;
+  _limit integer; -- milliseconds
 BEGIN
   SELECT expires - renewed INTO _ttl FROM @.leases
-  WHERE name = _name AND token = _token AND state = 'held' AND expires > clock_timestamp() FOR KEY SHARE;
+  WHERE name || '' = _name AND place = 0 AND token = _token AND state = 'held' AND expires > clock_timestamp() FOR KEY SHARE;
   IF NOT FOUND THEN
     RETURN false;
   END IF;
   -- Nobody waits for this lock. It is a label, by which pg_locks tells the session of a pin.
   PERFORM pg_try_advisory_xact_lock_shared(hashtextextended('@' || encode(_name, 'hex'), _token));
   -- A holder that freezes must not have the name for ever, whether it is to send or to read.
-  IF current_setting('idle_in_transaction_session_timeout') = '0' THEN
-    PERFORM set_config('idle_in_transaction_session_timeout', ceil(extract(epoch FROM _ttl) * 1000)::text, true);
-  END IF;
-  IF current_setting('tcp_user_timeout') = '0' THEN
-    PERFORM set_config('tcp_user_timeout', current_setting('idle_in_transaction_session_timeout'), true);
-  END IF;
+  -- A limit of the server stays only if it is shorter. The first is shown with a unit, the second without.
+  _limit := ceil(extract(epoch FROM least(_ttl, nullif(current_setting('idle_in_transaction_session_timeout'), '0')::interval)) * 1000);
+  PERFORM set_config('idle_in_transaction_session_timeout', _limit::text, true),
+    set_config('tcp_user_timeout', least(_limit, nullif(current_setting('tcp_user_timeout'), '0')::integer)::text, true);
   RETURN true;
 END $$;
 
@@ -275,21 +301,29 @@ BEGIN
   RETURN '{}';
 END $$;
 
-CREATE OR REPLACE FUNCTION @.inspect(_name bytea) RETURNS json LANGUAGE sql STABLE AS $$
-  SELECT json_build_object('holder', @.holder(_name, clock_timestamp()), 'waiting', count(*), 'line',
-    (array_agg(json_build_object('owner', encode(owner, 'base64'), 'shared', shared, 'since', since) ORDER BY place))[:100])
-  FROM @.line(_name, now())
+-- The settings are those of enter. The session keeps the plan of holder, also when the table grows.
+CREATE OR REPLACE FUNCTION @.inspect(_name bytea) RETURNS json LANGUAGE sql STABLE
+SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off AS $$
+  SELECT json_build_object('holder', @.holder(_name, clock_timestamp()), 'waiting', (SELECT count(*) FROM @.line(_name, now())),
+    'line', json_agg(json_build_object('owner', encode(owner, 'base64'), 'shared', shared, 'since', since) ORDER BY place))
+  FROM (SELECT * FROM @.line(_name, now()) ORDER BY place LIMIT 100) AS head
 $$;
 
+-- list is holder for all names, in one pass over the table.
 CREATE OR REPLACE FUNCTION @.list() RETURNS json LANGUAGE sql STABLE AS $$
-  SELECT coalesce(json_agg(@.holder(name, now())), '[]')
-  FROM (SELECT DISTINCT name FROM @.leases WHERE token > 0 AND expires > now()) AS held
+  SELECT coalesce(json_agg(held), '[]') FROM (
+    SELECT DISTINCT ON (l.name) encode(l.name, 'base64') AS name, encode(owner, 'base64') AS owner, state, token, since,
+      count(*) FILTER (WHERE shared) OVER (PARTITION BY l.name) AS readers,
+      (extract(epoch FROM expires - now()) * 1000000)::bigint AS remaining
+    FROM @.leases AS l WHERE token > 0 AND expires > now()
+    ORDER BY l.name, state = 'kept', expires DESC) AS held
 $$;
 
 -- facts is what the doctor goes by.
 CREATE OR REPLACE FUNCTION @.facts() RETURNS json LANGUAGE sql AS $$
   SELECT json_build_object(
-    'revision', 1,
+    'revision', 2,
+    'lacksIndex', NOT EXISTS (SELECT FROM pg_index WHERE indexrelid = to_regclass('@.leases_by_place') AND indisvalid),
     'version', split_part(current_setting('server_version'), ' ', 1),
     'readOnly', current_setting('transaction_read_only')::boolean,
     'fsync', current_setting('fsync')::boolean,
@@ -302,5 +336,31 @@ CREATE OR REPLACE FUNCTION @.facts() RETURNS json LANGUAGE sql AS $$
       FROM unnest(ARRAY['@.leases', '@.counters']) AS t, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) AS needed
       WHERE NOT has_table_privilege(t, needed)))
 $$;
+
+-- leases_by_place finds the holders of a name and both ends of its queue. It is on an expression so that
+-- the planner, to which the table looks empty, cannot take it for the primary key, or the other way round.
+-- Renewals queue up behind the build and its wait for the table, so it comes last and waits only briefly.
+DECLARE
+  _valid boolean := (SELECT indisvalid FROM pg_index WHERE indexrelid = to_regclass('@.leases_by_place'));
+  _lock_timeout text := current_setting('lock_timeout');
+BEGIN
+  SET LOCAL lock_timeout = '200 ms';
+  FOR _tries_left IN REVERSE 5..0 LOOP
+    BEGIN
+      IF to_regclass('@.leases_by_place') IS NULL THEN
+        CREATE INDEX IF NOT EXISTS leases_by_place ON @.leases ((name || ''), place);
+      ELSIF NOT _valid THEN -- a concurrent build has failed
+        REINDEX INDEX @.leases_by_place;
+      END IF;
+      EXIT;
+    EXCEPTION WHEN lock_not_available THEN
+      IF _tries_left = 0 THEN
+        RAISE lock_not_available USING MESSAGE = 'another transaction keeps @.leases busy, so nothing was changed; try again';
+      END IF;
+      PERFORM pg_sleep(0.2);
+    END;
+  END LOOP;
+  PERFORM set_config('lock_timeout', _lock_timeout, true);
+END;
 
 END $install$;

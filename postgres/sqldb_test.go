@@ -38,7 +38,9 @@ func (s setup) lockerOn(db *sql.DB) *redlock.Locker {
 }
 
 func (s setup) storeOn(db *sql.DB) *store {
-	st, err := dbStore(db, s.options.Namespace)
+	cfg, err := driver.Configure(&s.options)
+	s.must(err)
+	st, err := dbStore(db, cfg)
 	s.must(err)
 	s.Cleanup(func() { s.must(st.Close(context.Background())) })
 	return st

@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"crypto/rand"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -21,7 +22,8 @@ const (
 type store struct {
 	database
 	*poolSet
-	name string
+	name   string
+	logger *slog.Logger
 	// renewals is the database's route, unless renewals have a connection of their own.
 	renewals route
 	// changes batches tries and drops.
@@ -46,10 +48,10 @@ type routes struct {
 	guard string
 }
 
-func newStore(name, namespace string, from *poolSet, r routes) *store {
+func newStore(name string, cfg driver.Config, from *poolSet, r routes) *store {
 	size := r.main.pool.size
-	db := database{route: r.main, schema: schemaOf(namespace), opening: beginSQL + r.guard, singles: make(chan struct{}, max(size-2, 1))}
-	s := &store{database: db, poolSet: from, name: name, renewals: r.renewals}
+	db := database{route: r.main, schema: schemaOf(cfg.Namespace), opening: beginSQL + r.guard, singles: make(chan struct{}, max(size-2, 1))}
+	s := &store{database: db, poolSet: from, name: name, logger: cfg.Logger, renewals: r.renewals}
 	s.listener = &listener{db: db, direct: r.direct, separateDirect: r.separateDirect, wakes: make(map[string]func())}
 	s.changes = driver.NewBatcher(batchSize, max(size-1, 1), s.sendChanges)
 	s.renews = driver.NewBatcher(batchSize, min(renewalBatches, r.renewals.pool.size), s.sendRenewals)

@@ -27,7 +27,7 @@ type Beginner interface {
 // keeps out no other reader.
 //
 // A frozen holder does not have the name for ever. The server ends a transaction that is idle or
-// leaves a result unread for the lease's TTL, unless it has limits of its own for these. A break
+// leaves a result unread for the lease's TTL, or sooner if its own limits are shorter. A break
 // with BreakOptions.Now ends it, too. README.md has the details.
 func Transact(ctx context.Context, db Beginner, namespace string, lease *redlock.Lease, write func(pgx.Tx) error) error {
 	p, err := newPin(namespace, lease)
@@ -62,11 +62,15 @@ func do(ctx context.Context, lk *redlock.Locker, name string, transact func(*red
 	return err
 }
 
-// pinSQL calls pin, and does what that function leaves undone in revision 0.
-const pinSQL = `SELECT held, CASE WHEN held THEN concat(
-  pg_try_advisory_xact_lock_shared(` + pinKey + `),
-  CASE WHEN current_setting('tcp_user_timeout') = '0'
-    THEN set_config('tcp_user_timeout', current_setting('idle_in_transaction_session_timeout'), true) END) END
+// pinSQL calls pin, and does what that function leaves undone in revisions 0 and 1.
+const pinSQL = `SELECT held, CASE WHEN held THEN (
+  SELECT concat(pg_try_advisory_xact_lock_shared(` + pinKey + `),
+    set_config('idle_in_transaction_session_timeout', ms::text, true),
+    set_config('tcp_user_timeout', least(ms, nullif(current_setting('tcp_user_timeout'), '0')::integer)::text, true))
+  FROM (
+    SELECT ceil(1000 * extract(epoch FROM
+      least(expires - renewed, nullif(current_setting('idle_in_transaction_session_timeout'), '0')::interval)))::integer AS ms
+    FROM @.leases WHERE name = lease.name AND token = lease.token AND state = 'held' LIMIT 1) AS shorter) END
 FROM (SELECT decode($1::text, 'hex') AS name, $2::bigint AS token) AS lease, @.pin(name, token) AS held`
 
 // pin is the statement that checks a lease. Its arguments are name and token.

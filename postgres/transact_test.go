@@ -92,3 +92,25 @@ func TestDoTellsWhetherItHasCommitted(t *testing.T) {
 		t.Errorf("%d writes were committed, want the second alone", n)
 	}
 }
+
+func TestTransactionHasTheShorterOfTTLAndTheServersTimeouts(t *testing.T) {
+	test := func(s setup, pin func(setup, *redlock.Lease) pgx.Tx) {
+		lease := s.take(s.open()) // for 10 minutes
+		for _, c := range []struct{ idle, tcp, want string }{
+			{"0", "0", "10min 600000"},
+			{"1d", "1h", "10min 600000"},
+			{"5min", "0", "5min 300000"},
+			{"90001ms", "1min", "90001ms 60000"},
+		} {
+			tx := pin(s.at(s.url+"?idle_in_transaction_session_timeout="+c.idle+"&tcp_user_timeout="+c.tcp), lease)
+			var got, scans string
+			s.must(tx.QueryRow(s.Context(), `SELECT current_setting('idle_in_transaction_session_timeout') || ' ' ||
+				current_setting('tcp_user_timeout'), current_setting('enable_seqscan')`).Scan(&got, &scans))
+			if got != c.want || scans != "on" {
+				s.Errorf("%+v: the timeouts are %s, and enable_seqscan is %s", c, got, scans)
+			}
+		}
+	}
+	onEachRevision(t, func(s setup) { test(s, setup.pinned) })
+	test(newSetup(t), setup.pinnedAsBefore)
+}

@@ -24,7 +24,7 @@ func (v versions) shareSchema(t *testing.T, r release) {
 
 // initUnderHolder has both versions run init, while the released one holds a lock and waits for it.
 func (v versions) initUnderHolder(t *testing.T, released int) {
-	const current = 1
+	const current = 2
 	severity := "ok"
 	if released < current {
 		severity = "hint"
@@ -67,10 +67,12 @@ func (v versions) obeyLaterRevision(t *testing.T) {
 	v.second.Want(t, exitConfig, "run", "next", "true")
 }
 
-// TestRevision0IsAsReleased guards the one recording that lies outside testdata.
-func TestRevision0IsAsReleased(t *testing.T) {
-	t.Parallel()
-	if readText(t, revision0) != readText(t, release{name: "62b49af"}.source(t)+"/postgres/schema.sql") {
-		t.Errorf("%s is not the schema.sql of 62b49af", revision0)
-	}
+// TestRevisionsAreAsReleased guards the recordings that lie outside testdata.
+func TestRevisionsAreAsReleased(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, r release) {
+		recording := fmt.Sprintf("%s/postgres/testdata/revision%d.sql", root, r.revision)
+		if readText(t, recording) != readText(t, r.source(t)+"/postgres/schema.sql") {
+			t.Errorf("%s is not the schema.sql of %s", recording, r.name)
+		}
+	})
 }
