@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -9,25 +8,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
-const (
-	// batchSize is how many requests share a round trip.
-	batchSize = 256
-	// locksPerTransaction keeps a connection within its share of the server's lock table, which is
-	// max_locks_per_transaction, 64 by default. A table that is full fails the application's statements.
-	locksPerTransaction = 48
-	// sweepEvery is the number of tries between two calls of the schema's function sweep. A sweep deletes
-	// more expired rows than these tries can leave.
-	sweepEvery = 512
-	// counters is how many rows the table of that name has at most.
-	counters = 1024
-)
+// batchSize is how many requests share a round trip.
+const batchSize = 256
 
-// operation is a renewal, a try or a drop. It travels as JSON without quotes and backslashes in it. So all
-// batches are the same statement to pg_stat_statements.
+// operation is a renewal, or a change: a try, a drop or a keep. It travels as JSON without quotes and backslashes
+// in it. So batches of any size are the same statement to pg_stat_statements.
 type operation struct {
 	N     int      `json:"n"`
 	Name  hexText  `json:"name"`
@@ -36,6 +24,8 @@ type operation struct {
 	Owner hexText  `json:"owner"`
 	// Key is that of the name's advisory lock.
 	Key int64 `json:"key"`
+	// Kept is set for a keep. It is the id of the minimum hold, which lasts for TTL.
+	Kept hexText `json:"kept,omitempty"`
 	// Drops selects the function release in place of acquire. The fields below are arguments of these two.
 	Drops  bool `json:"drops"`
 	Mark   bool `json:"mark"`
@@ -53,8 +43,11 @@ func newOperation(name, id string, ttl time.Duration) operation {
 	return operation{Name: hexText(name), ID: hexText(id), TTL: interval(ttl)}
 }
 
-// invocation is the expression for a try or a drop by itself.
+// invocation is the expression for a change by itself.
 func (o operation) invocation() string {
+	if o.Kept != "" {
+		return invocation("keep", string(o.Name), string(o.ID), string(o.Kept), time.Duration(o.TTL))
+	}
 	if o.Drops {
 		return invocation("release", string(o.Name), string(o.ID), o.Mark)
 	}
@@ -99,60 +92,6 @@ func answers(rows [][]byte, n int) ([]*answer, error) {
 		all[i] = found[i]
 	}
 	return all, nil
-}
-
-// changeSQL carries out tries and drops in their order, and skips the names that are busy.
-const changeSQL = `SELECT json_object_agg(n, CASE WHEN NOT pg_try_advisory_xact_lock(key) THEN '{"busy": true}'
-  WHEN drops THEN @.release(decode(name, 'hex'), decode(id, 'hex'), mark)
-  ELSE @.acquire(decode(name, 'hex'), decode(id, 'hex'), ttl, decode(owner, 'hex'), shared, waits, placed) END)
-FROM json_to_recordset('%s') AS o (n integer, name text, id text, ttl interval, owner text, key bigint,
-  drops boolean, mark boolean, shared boolean, waits boolean, placed boolean); `
-
-// oneChangeSQL is changeSQL for one operation. It costs the server a third less.
-const oneChangeSQL = `SELECT json_build_object(%d, CASE WHEN pg_try_advisory_xact_lock(%d) THEN %s ELSE '{"busy": true}' END); `
-
-// sendChanges sends a batch of tries and drops.
-//
-// Batches cannot deadlock. They wait for no name, and take the counters in ascending order. The rows
-// of a name are otherwise locked only by renewals and sweeps, which wait for nothing afterwards.
-func (s *store) sendChanges(ctx context.Context, ops []operation) ([]*answer, error) {
-	ops = numbered(ops)
-	slices.SortStableFunc(ops, func(a, b operation) int { return cmp.Compare(a.Key&(counters-1), b.Key&(counters-1)) })
-	var transactions []string
-	for part := range slices.Chunk(ops, locksPerTransaction) {
-		transactions = append(transactions, s.opening+shortTimeoutSQL+s.changeStatements(part))
-	}
-	sql := strings.Join(transactions, nextTransactionSQL)
-	if s.sweepIsDue(ops) {
-		sql += defaultTimeoutSQL + s.schema.expand(call("sweep"))
-	}
-	rows, err := s.route.request(ctx, kindChange, sql)
-	if err != nil {
-		return nil, err
-	}
-	return answers(rows, len(ops))
-}
-
-// changeStatements returns the statements of one transaction.
-func (s *store) changeStatements(ops []operation) string {
-	if len(ops) > 1 { // a waiter turns the wait for the disk off, which must not hold for a grant beside it
-		return s.fill(changeSQL, ops...) + syncCommitSQL
-	}
-	o := ops[0]
-	return s.schema.expand(fmt.Sprintf(oneChangeSQL, o.N, o.Key, o.invocation()))
-}
-
-// sweepIsDue counts the tries among ops, and reports whether a sweep should follow them. The very first try
-// sweeps, because many processes lock only once.
-func (s *store) sweepIsDue(ops []operation) bool {
-	due := false
-	for _, o := range ops {
-		if !o.Drops {
-			n := s.tries.Add(1)
-			due = due || n%sweepEvery == 1
-		}
-	}
-	return due
 }
 
 // renewSQL does what the schema's function renew does, but takes no advisory lock and waits for no row.

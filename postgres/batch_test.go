@@ -67,7 +67,7 @@ func (s setup) together(claims ...*claim) []*answer {
 	var found []*answer
 	var err error
 	await.True(s, testTimeout, "the batch ends in time", func() bool {
-		found, err = st.sendChanges(s.Context(), ops)
+		found, err = st.sendChanges(s.Context(), changeSQL, false, ops)
 		return sqlState(err) != queryCanceled
 	})
 	s.must(err)

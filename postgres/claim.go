@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"example.com/redlock/backend"
@@ -80,45 +79,57 @@ func (c *claim) sendBatched(ctx context.Context, b *driver.Batcher[operation, *a
 }
 
 // sendAlone runs sql outside any batch, under the name's advisory lock. It waits for that lock in short, repeated
-// requests, so that giving up costs no connection.
-func (c *claim) sendAlone(ctx context.Context, sql string) ([][]byte, error) {
-	lock := fmt.Sprintf("SELECT 1 WHERE pg_advisory_xact_lock(%d) IS NULL; ", c.store.schema.key(c.request.Name))
+// requests, so that giving up costs no connection. A null answer is errEnded: the lease or the place has ended.
+func (c *claim) sendAlone(ctx context.Context, sql string) (*answer, error) {
+	lock := awaitNames(operation{Key: c.store.schema.key(c.request.Name)})
 	for {
 		rows, err := c.store.runSingle(ctx, kindChange, shortTimeoutSQL+lock+defaultTimeoutSQL+sql)
+		if err == nil {
+			var a answer
+			return &a, decode(first(rows), &a)
+		}
 		if sqlState(err) != queryCanceled {
-			return rows, c.recordErr(err)
+			return nil, c.recordErr(err)
 		}
 	}
 }
 
-// queryAlone is sendAlone for a statement that returns an answer. A null answer is errEnded: the lease or the place
-// has ended.
-func (c *claim) queryAlone(ctx context.Context, sql string) (*answer, error) {
-	rows, err := c.sendAlone(ctx, sql)
-	if err != nil {
-		return nil, err
-	}
-	var a answer
-	return &a, decode(first(rows), &a)
-}
-
-// sendChange sends a try or a drop in a batch. It sends it again alone if its name was busy, or if the server has
-// refused the batch, possibly because of another name.
-func (c *claim) sendChange(ctx context.Context, o operation) (*answer, error) {
+// sendChange sends o in a batch. If its name is busy, it sends o again in a batch that waits. If the server refuses
+// that one, most likely because a name stays busy, a batch that skips such names gets the others done.
+// The last resort is to send o alone, where no other name can make it fail.
+func (c *claim) sendChange(ctx context.Context, b changeBatchers, o operation) (a *answer, err error) {
 	o.Key = c.store.schema.key(c.request.Name)
-	a, err := c.sendBatched(ctx, c.store.changes, o)
-	refused := sqlState(err) != "" && !errors.Is(err, driver.ErrUnsent) && !errors.Is(err, backend.ErrUnfit)
-	busy := err == nil && a != nil && a.Busy
-	switch {
-	case refused || busy:
-		a, err = c.queryAlone(ctx, "SELECT "+o.invocation())
-		if refused && o.Drops && errors.Is(err, errEnded) { // an earlier transaction of the batch may have done it
-			return a, nil
+	busy := func() bool { return err == nil && a != nil && a.Busy }
+	// A name that has a queue is often busy with the tries of other waiters, and skipping it would waste a round trip.
+	// But a claim whose name may be stuck should not hold up those that wait for other names.
+	expectsBusy := !c.movedAt.IsZero() && !c.unanswered
+	if !expectsBusy {
+		a, err = c.sendBatched(ctx, b.skipping, o)
+	}
+	mayBeDone := false // a batch that is refused may have committed its first transactions
+	if expectsBusy || busy() {
+		a, err = c.sendBatched(ctx, b.waiting, o)
+		if isRefusedBatch(err) {
+			mayBeDone = true
+			a, err = c.sendBatched(ctx, b.skipping, o)
 		}
-	case err == nil && a == nil:
-		return nil, errEnded
+	}
+	if refused := isRefusedBatch(err); refused || busy() {
+		mayBeDone = mayBeDone || refused
+		a, err = c.sendAlone(ctx, "SELECT "+o.invocation())
+	}
+	if err == nil && a == nil {
+		err = errEnded
+	}
+	if mayBeDone && o.Drops && errors.Is(err, errEnded) {
+		err = nil
 	}
 	return a, err
+}
+
+// isRefusedBatch reports whether the server has answered a batch with an error that may concern only one of its names.
+func isRefusedBatch(err error) bool {
+	return sqlState(err) != "" && !errors.Is(err, driver.ErrUnsent) && !errors.Is(err, backend.ErrUnfit)
 }
 
 func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
@@ -145,9 +156,9 @@ func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 func (c *claim) try(ctx context.Context) (*answer, error) {
 	r := &c.request
 	if c.adopts != "" {
-		return c.queryAlone(ctx, call("adopt", r.Name, c.id, r.TTL, r.Owner, r.Mode == backend.Shared, c.adopts))
+		return c.sendAlone(ctx, call("adopt", r.Name, c.id, r.TTL, r.Owner, r.Mode == backend.Shared, c.adopts))
 	}
-	return c.sendChange(ctx, c.tryOperation())
+	return c.sendChange(ctx, c.store.changes, c.tryOperation())
 }
 
 func (c *claim) tryOperation() operation {
@@ -228,10 +239,14 @@ func (c *claim) Drop(ctx context.Context) error {
 	if c.token == 0 && c.movedAt.IsZero() && c.adopts == "" && !c.unanswered { // there never was a row
 		return errEnded
 	}
-	o := newOperation(c.request.Name, cmp.Or(c.adopts, c.id), 0)
+	return c.dropRow(ctx, cmp.Or(c.adopts, c.id))
+}
+
+func (c *claim) dropRow(ctx context.Context, id string) error {
+	o := newOperation(c.request.Name, id, 0)
 	o.Drops = true
 	o.Mark = c.unanswered
-	_, err := c.sendChange(ctx, o)
+	_, err := c.sendChange(ctx, c.store.changes, o)
 	return err
 }
 
@@ -250,11 +265,15 @@ func (c *claim) Close() {
 func (c *claim) keptID() string { return c.id + " kept" }
 
 func (c *claim) Keep(ctx context.Context, d time.Duration) error {
-	_, err := c.queryAlone(ctx, call("keep", c.request.Name, c.id, c.keptID(), d))
+	o := newOperation(c.request.Name, c.id, d)
+	o.Kept = hexText(c.keptID())
+	_, err := c.sendChange(ctx, c.store.keeps, o)
 	return err
 }
 
 func (c *claim) Unkeep(ctx context.Context) error {
-	_, err := c.sendAlone(ctx, call("release", c.request.Name, c.keptID(), c.unanswered))
-	return err
+	if err := c.dropRow(ctx, c.keptID()); !errors.Is(err, errEnded) {
+		return err
+	}
+	return nil
 }

@@ -26,12 +26,12 @@ type store struct {
 	logger *slog.Logger
 	// renewals is the database's route, unless renewals have a connection of their own.
 	renewals route
-	// changes batches tries and drops.
-	changes *driver.Batcher[operation, *answer]
+	// changes batches tries and drops, and keeps batches minimum holds.
+	changes, keeps changeBatchers
 	// renews batches renewals, so that they never wait behind tries.
 	renews   *driver.Batcher[operation, *answer]
 	listener *listener
-	// tries counts the tries, to decide when a sweep is due.
+	// tries counts the tries and keeps, to decide when a sweep is due.
 	tries atomic.Uint64
 }
 
@@ -53,7 +53,8 @@ func newStore(name string, cfg driver.Config, from *poolSet, r routes) *store {
 	db := database{route: r.main, schema: schemaOf(cfg.Namespace), opening: beginSQL + r.guard, singles: make(chan struct{}, max(size-2, 1))}
 	s := &store{database: db, poolSet: from, name: name, logger: cfg.Logger, renewals: r.renewals}
 	s.listener = &listener{db: db, direct: r.direct, separateDirect: r.separateDirect, wakes: make(map[string]func())}
-	s.changes = driver.NewBatcher(batchSize, max(size-1, 1), s.sendChanges)
+	s.changes = s.newChangeBatchers(changeSQL)
+	s.keeps = s.newChangeBatchers(keepSQL)
 	s.renews = driver.NewBatcher(batchSize, min(renewalBatches, r.renewals.pool.size), s.sendRenewals)
 	return s
 }

@@ -1,0 +1,125 @@
+//go:build linux
+
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/testkit/faultproxy"
+)
+
+// atOnce runs n calls concurrently, and demands that all succeed.
+func (s setup) atOnce(n int, call func(i int) error) {
+	s.Helper()
+	errs := make([]error, n)
+	var calls sync.WaitGroup
+	for i := range n {
+		calls.Go(func() { errs[i] = call(i) })
+	}
+	calls.Wait()
+	for _, err := range errs {
+		s.must(err)
+	}
+}
+
+// batched is atOnce for calls that must share their requests.
+func (s setup) batched(st *store, n int, call func(i int) error) {
+	s.Helper()
+	before := st.route.admission.requests.Load()
+	s.atOnce(n, call)
+	if sent := int(st.route.admission.requests.Load() - before); sent > n/2 {
+		s.Errorf("%d calls took %d requests", n, sent)
+	}
+}
+
+func TestKeepsAndUnkeepsShareRoundTrips(t *testing.T) {
+	onEachRevision(t, func(s setup) {
+		far, proxy := s.proxied()
+		st, _ := far.store()
+		claims := s.holders(st, 60)
+		proxy.SetDelay(faultproxy.ToServer, 20*time.Millisecond)
+		s.batched(st, len(claims), func(i int) error { return claims[i].Keep(s.Context(), 2*time.Hour) })
+		if n := s.sql("SELECT FROM @.leases WHERE state = 'kept' AND expires = renewed + interval '2 h'"); n != len(claims) {
+			s.Errorf("%d names are kept", n)
+		}
+		s.batched(st, len(claims), func(i int) error { return claims[i].Unkeep(s.Context()) })
+		if n := s.sql("SELECT FROM @.leases WHERE state = 'kept'"); n != 0 {
+			s.Errorf("%d names are still kept", n)
+		}
+	})
+}
+
+func TestBatchOfTriesNeedsNoRightToKeep(t *testing.T) {
+	s := newSetup(t)
+	role := s.newUser()
+	s.sql("REVOKE EXECUTE ON FUNCTION @.keep FROM PUBLIC, " + role)
+	st, _ := s.as(role).store()
+	c := claimOf(st, "job")
+	s.together(c, claimOf(st, "other"))
+	s.want(c.Keep(t.Context(), time.Hour), redlock.ErrNotPermitted)
+}
+
+func TestTriesOfBusyNamesShareRoundTrips(t *testing.T) {
+	s := newSetup(t)
+	far, proxy := s.proxied()
+	st, _ := far.store()
+	s.holders(st, 10)
+	proxy.SetDelay(faultproxy.ToServer, 20*time.Millisecond)
+	// The names stay busy until a try waits for one.
+	tx := s.uncommitted("SELECT @.enter(name) FROM @.leases")
+	var freeing sync.WaitGroup
+	defer freeing.Wait()
+	freeing.Go(func() {
+		_, _ = tx.Exec(t.Context(), `DO $$ BEGIN
+			WHILE NOT EXISTS (SELECT FROM pg_locks WHERE NOT granted) LOOP PERFORM pg_sleep(0.01); END LOOP; END $$; COMMIT`)
+	})
+	s.batched(st, 60, func(i int) error {
+		_, err := claimOf(st, fmt.Sprint(i%10)).Try(t.Context())
+		return err
+	})
+}
+
+func TestNameThatStaysBusyStopsNoOtherWaiter(t *testing.T) {
+	s := newSetup(t)
+	st, _ := s.store()
+	s.holders(st, 20)
+	waiters := manyClaimsOf(st)[:20]
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	defer cancel()
+	try := func(i int) error {
+		_, err := waiters[i].Try(ctx)
+		return err
+	}
+	s.atOnce(len(waiters), try)
+	tx := s.uncommitted("SELECT @.enter('10')")
+	var others sync.WaitGroup
+	others.Add(len(waiters) - 1)
+	s.atOnce(len(waiters)+1, func(i int) error {
+		if i == len(waiters) {
+			others.Wait()
+			return tx.Commit(ctx)
+		}
+		if i != 10 {
+			defer others.Done()
+		}
+		return try(i)
+	})
+}
+
+// Two batches would deadlock otherwise.
+func TestBatchWaitsForNamesInAscendingOrder(t *testing.T) {
+	s := blankSetup(t)
+	tx := s.uncommitted("SELECT pg_advisory_xact_lock(2)")
+	s.freezeIn(s.begin(), awaitNames(operation{Key: 3}, operation{Key: 2}, operation{Key: 1}))
+	const locks = "SELECT FROM pg_locks WHERE locktype = 'advisory' AND classid = 0 AND "
+	s.await(locks + "NOT granted")
+	if s.sql(locks+"objid = 1") != 1 || s.sql(locks+"objid = 3") != 0 {
+		t.Error("the locks were taken in another order")
+	}
+	s.must(tx.Commit(t.Context()))
+}
