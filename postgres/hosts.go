@@ -3,7 +3,9 @@ package postgres
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -26,6 +28,8 @@ const (
 	// a grace period. Later discoveries hurry: they know the hosts, and leases wait for them after a failover.
 	firstGrace = 500 * time.Millisecond
 	laterGrace = 50 * time.Millisecond
+	// reprobeInterval is how often the other hosts are asked again while a discovery waits for a silent one.
+	reprobeInterval = 250 * time.Millisecond
 )
 
 var errSeparate = &backend.UnfitError{Reason: backend.UnfitSeveralServers, Text: "the hosts are not one database"}
@@ -62,10 +66,12 @@ type hosts struct {
 
 // probeResult is the result of a login at one host.
 type probeResult struct {
+	config  *pgx.ConnConfig
 	address string
 	identity
 	conn *pgx.Conn // nil unless the host takes writes
 	err  error
+	took time.Duration
 }
 
 // split returns a configuration for each address in config, in their order.
@@ -130,7 +136,7 @@ func (h *hosts) verify(lifeCtx context.Context, config func() (*pgx.ConnConfig, 
 // discovery is one search for the primary. One goroutine at a time uses it.
 type discovery struct {
 	hosts *hosts
-	// unprobed are the hosts that were not probed yet.
+	// unprobed are the hosts that were not probed yet, or may be probed again.
 	unprobed []*pgx.ConnConfig
 	// probeAll is false if the first host was the primary a moment ago. It gets a head start then.
 	probeAll bool
@@ -140,8 +146,8 @@ type discovery struct {
 	grace   time.Duration
 	results chan probeResult
 	primary probeResult
-	// failure says why single hosts were of no use.
-	failure error
+	// failures say why single hosts were of no use when they were last probed, by address.
+	failures map[string]error
 	// conflict says why the hosts are not one database. None of them may be used then.
 	conflict error
 }
@@ -150,6 +156,7 @@ func (h *hosts) newDiscovery(each []*pgx.ConnConfig) *discovery {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	s := &discovery{hosts: h, unprobed: each, probeAll: true, grace: laterGrace, results: make(chan probeResult, len(each))}
+	s.failures = make(map[string]error)
 	switch i := slices.IndexFunc(each, func(c *pgx.ConnConfig) bool { return addressOf(c) == h.chosen }); {
 	case h.conflictSeen:
 		s.grace = each[0].ConnectTimeout
@@ -165,7 +172,12 @@ func (h *hosts) newDiscovery(each []*pgx.ConnConfig) *discovery {
 // startProbes starts to probe the next n hosts.
 func (s *discovery) startProbes(ctx context.Context, n int) {
 	for _, config := range s.unprobed[:n] {
-		go func() { s.results <- probeHost(ctx, config) }()
+		go func() {
+			begun := time.Now()
+			v := probeHost(ctx, config)
+			v.took = time.Since(begun)
+			s.results <- v
+		}()
 	}
 	s.unprobed = s.unprobed[n:]
 	s.pending += n
@@ -173,20 +185,15 @@ func (s *discovery) startProbes(ctx context.Context, n int) {
 
 // choose returns a connection to the primary, unless the hosts that answer in time are in conflict.
 func (s *discovery) choose(ctx context.Context) (*pgx.Conn, error) {
-	begun := time.Now()
 	if !s.probeAll {
 		s.startProbes(ctx, 1)
 		s.collect(time.After(headStart))
 		if s.primary.conn != nil && s.conflict == nil {
 			return s.primary.conn, nil
 		}
-		begun = time.Now()
 	}
-	s.startProbes(ctx, len(s.unprobed))
-	for s.pending > 0 && s.primary.conn == nil {
-		s.collect(nil)
-	}
-	over := time.After(time.Since(begun) + s.grace)
+	s.awaitPrimary(ctx)
+	over := time.After(s.primary.took + s.grace)
 	for s.pending > 0 && s.conflict == nil {
 		inTime := s.collect(over)
 		if !inTime {
@@ -201,9 +208,34 @@ func (s *discovery) choose(ctx context.Context) (*pgx.Conn, error) {
 		}
 		return nil, s.conflict
 	case s.primary.conn == nil:
-		return nil, s.failure
+		return nil, s.failure()
 	}
 	return s.primary.conn, nil
+}
+
+// awaitPrimary probes the hosts until one takes writes, or no probe is left in flight. A silent host may be a primary
+// that has failed, so the others are asked again meanwhile: one of them may have been promoted.
+func (s *discovery) awaitPrimary(ctx context.Context) {
+	again := time.NewTicker(reprobeInterval)
+	defer again.Stop()
+	s.startProbes(ctx, len(s.unprobed))
+	for s.pending > 0 && s.primary.conn == nil {
+		if answered := s.collect(again.C); !answered {
+			s.startProbes(ctx, len(s.unprobed))
+		}
+	}
+}
+
+// failure returns the failures of all hosts as one error.
+func (s *discovery) failure() (err error) {
+	for _, address := range slices.Sorted(maps.Keys(s.failures)) {
+		if err == nil {
+			err = s.failures[address]
+		} else {
+			err = fmt.Errorf("%w; %w", err, s.failures[address])
+		}
+	}
+	return err
 }
 
 // finish collects the results of the slow hosts. If the connection that choose has returned is in use, a late
@@ -245,10 +277,12 @@ func (s *discovery) collect(over <-chan time.Time) bool {
 	case <-over:
 		return false
 	}
-	if s.failure == nil {
-		s.failure = v.err
-	} else if v.err != nil {
-		s.failure = fmt.Errorf("%w; %w", s.failure, v.err)
+	if v.err != nil {
+		s.failures[v.address] = v.err
+		// A silent host would prolong the discovery, and a wrong password may lock the account.
+		if !errors.Is(v.err, context.DeadlineExceeded) && !errors.Is(classify(v.err), backend.ErrUnfit) {
+			s.unprobed = append(s.unprobed, v.config)
+		}
 	}
 	if other := s.hosts.recordSystem(v); other != "" {
 		s.conflict = separateError(other, v.address, "are independent servers")
@@ -296,7 +330,7 @@ func separateError(one, other, how string) error {
 
 // probeHost logs in at one host, and keeps the connection if that takes writes.
 func probeHost(ctx context.Context, config *pgx.ConnConfig) probeResult {
-	v := probeResult{address: addressOf(config)}
+	v := probeResult{config: config, address: addressOf(config)}
 	config.ValidateConnect = nil // a standby, too, must identify itself
 	conn, err := pgx.ConnectConfig(ctx, config)
 	if err != nil {

@@ -108,11 +108,6 @@ func TestSilentHostCostsOneRenewal(t *testing.T) {
 	both := old.and(next)
 	st, _ := both.at(both.url + "?connect_timeout=600").store()
 	holder := s.holders(st, 100)[0]
-	// The pool opens one link at a time, so a login that the fault catches would block it until connect_timeout.
-	await.True(t, testTimeout, "no login is in progress", func() (none bool) {
-		st.route.pool.update(func() { none = !st.route.pool.opening })
-		return none
-	})
 	proxy.SetMode(faultproxy.ToServer, faultproxy.Hold)
 	s.must(nextProxy.Refuse(false))
 	ctx, cancel := context.WithTimeout(t.Context(), answerWait)
@@ -127,6 +122,25 @@ func TestSilentHostCostsOneRenewal(t *testing.T) {
 	defer cancel()
 	_, err = holder.Renew(ctx)
 	s.must(err)
+}
+
+// The pool opens one link at a time, so this login is in the way of all requests.
+func TestLoginAtASilentHostFindsTheNextPrimary(t *testing.T) {
+	t.Parallel()
+	s := newSetup(t)
+	old, proxy := s.proxied()
+	next, nextProxy := s.proxied()
+	proxy.SetMode(faultproxy.ToServer, faultproxy.Hold)
+	nextProxy.SetMode(faultproxy.ToServer, faultproxy.Hold)
+	st, _ := s.at(old.and(next).url + "?connect_timeout=600&sslmode=disable").store()
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	defer cancel()
+	answered := make(chan error, 1)
+	go func() { answered <- st.queryJSON(ctx, "SELECT 1", nil) }()
+	await.True(t, testTimeout, "the second host is probed", func() bool { return nextProxy.Stats().BytesIn > 0 })
+	nextProxy.Cut()
+	nextProxy.SetMode(faultproxy.ToServer, faultproxy.Pass)
+	s.must(<-answered)
 }
 
 func TestOneServerUnderTwoAddressesIsAccepted(t *testing.T) {
