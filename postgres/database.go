@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"example.com/redlock/driver"
 )
 
 const (
@@ -56,10 +58,13 @@ func decode(value []byte, answer any) error {
 
 // runSingle runs sql as one transaction, outside any batch.
 func (d database) runSingle(ctx context.Context, k requestKind, sql string) ([][]byte, error) {
+	leaveQueue := driver.Queued(ctx)
 	select {
 	case d.singles <- struct{}{}:
+		leaveQueue()
 		defer func() { <-d.singles }()
 	case <-ctx.Done():
+		leaveQueue()
 		return nil, classify(unsent{ctx.Err()})
 	}
 	return d.route.request(ctx, k, d.opening+d.schema.expand(sql))

@@ -17,8 +17,8 @@ import (
 const (
 	// pinGrace is the time that a break leaves a transaction to end by itself.
 	pinGrace = 500 * time.Millisecond
-	// pinTimeout is when the break stops waiting for the end of the session.
-	pinTimeout = 3 * time.Second
+	// pinTimeout is how long the break then waits for the end of the session that it has terminated.
+	pinTimeout = 2500 * time.Millisecond
 	pinPoll    = 50 * time.Millisecond
 )
 
@@ -71,6 +71,7 @@ func (s *store) unpin(ctx context.Context, name string, last fence.Token) error 
 				return s.stillPinned(ctx, broken, err)
 			}
 			terminated = true
+			begun = time.Now()
 		}
 		select {
 		case <-time.After(pinPoll):

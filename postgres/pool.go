@@ -111,7 +111,15 @@ func (p *pool) borrow(ctx context.Context, renews bool) (*link, error) {
 		return nil, unsent{ctx.Err()}
 	}
 	t := &linkRequest{renews: renews, since: time.Now(), ready: make(chan struct{})}
-	p.update(func() { p.queue = append(p.queue, t) })
+	behindOthers := false // as opposed to a wait for the first login, which is the server's time
+	p.update(func() {
+		behindOthers = p.links > len(p.idle)
+		p.queue = append(p.queue, t)
+	})
+	if behindOthers {
+		leaveQueue := driver.Queued(ctx)
+		defer leaveQueue()
+	}
 	select {
 	case <-t.ready:
 		return t.link, t.err

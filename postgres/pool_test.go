@@ -256,3 +256,39 @@ func TestRenewalBorrowsIfTheLoginIsNoLongerValid(t *testing.T) {
 		t.Errorf("%d logins were refused in %v", refused, took)
 	}
 }
+
+// The calls take a round trip each on one connection, and together longer than any of their timeouts.
+func TestWaitForOurOwnRequestsIsNoOutage(t *testing.T) {
+	t.Parallel()
+	s, proxy := newSetup(t).proxied()
+	lk := s.at(s.url + "?pool_max_conns=1").open()
+	s.take(lk)
+	proxy.SetDelay(faultproxy.ToServer, 100*time.Millisecond)
+	s.atOnce(60, func(i int) error {
+		if i%2 == 0 {
+			return lk.Break(t.Context(), fmt.Sprint(i), nil)
+		}
+		_, err := lk.Inspect(t.Context(), fmt.Sprint(i))
+		return err
+	})
+}
+
+func TestWaitForAConnectionThatWeUseIsNoOutage(t *testing.T) {
+	t.Parallel()
+	s := newSetup(t)
+	st, cfg := s.at(s.url + "?pool_max_conns=2").store()
+	lk, err := driver.NewLocker(st, cfg)
+	s.must(err)
+	defer lk.Close(t.Context())
+	lease := s.take(lk)
+	busy, err := st.route.pool.borrow(t.Context(), false)
+	s.must(err)
+	broken := make(chan error, 1)
+	go func() { broken <- lk.Break(t.Context(), "other", nil) }()
+	// Renewals show that the server answers, for longer than the timeout of Break.
+	for begun := time.Now(); time.Since(begun) < 5500*time.Millisecond; time.Sleep(100 * time.Millisecond) {
+		s.must(lease.Extend(t.Context()))
+	}
+	st.route.pool.put(busy, false)
+	s.must(<-broken)
+}
