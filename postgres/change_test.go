@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/driver"
 	"example.com/redlock/testkit/faultproxy"
 )
 
@@ -70,13 +71,9 @@ func TestTriesOfBusyNamesShareRoundTrips(t *testing.T) {
 	st, _ := far.store()
 	s.holders(st, 10)
 	proxy.SetDelay(faultproxy.ToServer, 20*time.Millisecond)
-	// The names stay busy until a try waits for one.
-	tx := s.uncommitted("SELECT @.enter(name) FROM @.leases")
-	var freeing sync.WaitGroup
-	defer freeing.Wait()
-	freeing.Go(func() {
-		_, _ = tx.Exec(t.Context(), `DO $$ BEGIN
-			WHILE NOT EXISTS (SELECT FROM pg_locks WHERE NOT granted) LOOP PERFORM pg_sleep(0.01); END LOOP; END $$; COMMIT`)
+	// A real collision lasts too briefly for all tries to meet it.
+	st.changes.skipping = driver.NewBatcher(1, 1, func(context.Context, []operation) ([]*answer, error) {
+		return []*answer{{Busy: true}}, nil
 	})
 	s.batched(st, 60, func(i int) error {
 		_, err := claimOf(st, fmt.Sprint(i%10)).Try(t.Context())
