@@ -14,7 +14,7 @@ import (
 // batchSize is how many requests share a round trip.
 const batchSize = 256
 
-// operation is a renewal, or a change: a try, a drop or a keep. It travels as JSON without quotes and backslashes
+// operation is a renewal, a heartbeat, or a change: a try, a drop or a keep. It travels as JSON without quotes and backslashes
 // in it. So batches of any size are the same statement to pg_stat_statements.
 type operation struct {
 	N     int      `json:"n"`
@@ -99,7 +99,7 @@ func answers(rows [][]byte, n int) ([]*answer, error) {
 // That is safe because a lease keeps others out for as long as its row exists, whatever its time.
 // A statement that deletes, breaks or moves the row locks it first, and then sees a renewal that came before.
 // A renewal that comes after finds the row locked, changed or gone.
-const renewSQL = `SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; SET LOCAL lock_timeout = 500;
+const renewSQL = indexScansSQL + `SET LOCAL lock_timeout = 500;
 WITH wanted AS (
   SELECT n, decode(name, 'hex') AS name, decode(id, 'hex') AS id, ttl
   FROM json_to_recordset('%s') AS o (n integer, name text, id text, ttl interval)

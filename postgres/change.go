@@ -59,7 +59,7 @@ const oneChangeSQL = `SELECT json_build_object(%d, CASE WHEN pg_try_advisory_xac
 //
 // Batches cannot deadlock. A transaction that waits for names does so before it locks anything else, and
 // in ascending order. All take the counters in ascending order. The rows of a name are otherwise locked
-// only by renewals and sweeps, which wait for nothing afterwards.
+// only by renewals, heartbeats and sweeps, which wait for nothing afterwards.
 func (s *store) sendChanges(ctx context.Context, statement string, waits bool, ops []operation) ([]*answer, error) {
 	ops = numbered(ops)
 	slices.SortStableFunc(ops, func(a, b operation) int { return cmp.Compare(a.Key&(counters-1), b.Key&(counters-1)) })

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"example.com/redlock/backend"
@@ -40,6 +41,8 @@ type claim struct {
 	movedAt time.Time
 	// pace is how long the queue took to advance by one place, when it last did.
 	pace time.Duration
+	// woken is set by the listener, and cleared by the next try.
+	woken atomic.Bool
 	// unanswered is set once a request has got no answer. It may still reach the server.
 	unanswered bool
 	// waiting is set while the claim is counted in demand.waiters.
@@ -158,6 +161,12 @@ func (c *claim) try(ctx context.Context) (*answer, error) {
 	if c.adopts != "" {
 		return c.sendAlone(ctx, call("adopt", r.Name, c.id, r.TTL, r.Owner, r.Mode == backend.Shared, c.adopts))
 	}
+	if woken := c.woken.Swap(false); !woken && c.position >= farBack {
+		a, err := c.sendBatched(ctx, c.store.heartbeats, newOperation(r.Name, c.id, r.TTL))
+		if mustTry := (err == nil && a == nil) || isRefusedBatch(err); !mustTry {
+			return a, err
+		}
+	}
 	return c.sendChange(ctx, c.store.changes, c.tryOperation())
 }
 
@@ -207,6 +216,9 @@ func (c *claim) nextPoll(w backend.Wait) time.Duration {
 	pause := heartbeat
 	if !c.store.listener.isListening() {
 		pause = max(min(stalled/4, longPoll), shortPoll*places)
+	}
+	if w.Position >= farBack { // most likely a hand-over is under way if there is no holder, which is no reason to hurry
+		return min(untilBeat(pause, time.Since(c.store.created)), cmp.Or(w.Remaining, heartbeat))
 	}
 	return min(pause, heartbeat, cmp.Or(w.Remaining, longPoll))
 }

@@ -22,6 +22,8 @@ const (
 	shortTimeoutSQL = "SET LOCAL statement_timeout = 500; "
 	// defaultTimeoutSQL undoes shortTimeoutSQL, for work that may be slow and would otherwise never get done.
 	defaultTimeoutSQL = "SET LOCAL statement_timeout TO DEFAULT; "
+	// indexScansSQL has the planner settings of the schema's function enter.
+	indexScansSQL = "SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; SET LOCAL jit = off; "
 	// syncCommitSQL makes the commit wait for the disk and the standby. It returns no row.
 	syncCommitSQL = "SELECT 1 WHERE CASE WHEN current_setting('synchronous_commit') IN ('off', 'local') " +
 		"THEN set_config('synchronous_commit', 'on', true) IS NULL END; "

@@ -19,6 +19,7 @@
 //	  claim.go         the driver.Claim: Try, Renew and Drop; how often a waiter polls
 //	  batch.go         many operations in one round trip; batches of renewals
 //	  change.go        batches of tries, drops and keeps, which lock their names
+//	  heartbeat.go     batches for the waiters far back in a queue, which lock no name
 //	  listener.go      notifications, which wake waiters
 //	  database.go      the text of statements; requests outside a batch
 //	  errors.go        which errors of the server are final

@@ -252,8 +252,8 @@ BEGIN
   DELETE FROM @.leases WHERE ctid = (
     SELECT ctid FROM @.leases WHERE name = _name AND id = _id AND state <> 'dropped' FOR UPDATE SKIP LOCKED)
   RETURNING expires > _now INTO _lived;
-  IF NOT FOUND THEN -- it may be pinned
-    UPDATE @.leases SET state = 'broken', expires = _now WHERE name = _name AND id = _id AND token > 0 AND expires > _now;
+  IF NOT FOUND THEN -- it may be pinned, or locked by a late renewal of the lease or the place
+    UPDATE @.leases SET state = 'broken', expires = _now WHERE name = _name AND id = _id AND state <> 'dropped' AND expires > _now;
     _lived := FOUND;
   END IF;
   IF _mark THEN -- its place keeps it out of the searches for holders and for waiters

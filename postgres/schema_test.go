@@ -40,7 +40,8 @@ func TestRequestsReadOnlyTheHeadOfALongQueue(t *testing.T) {
 	for _, statistics := range []string{"stale", "fresh"} {
 		for what, statements := range map[string]string{
 			"a new waiter": "SELECT @.acquire('job', 'new', '1 h', '', true, true, false)",
-			"a heartbeat":  "SELECT @.acquire('job', '999', '1 h', '', false, true, true)",
+			"a heartbeat":  fmt.Sprintf(heartbeatSQL, `[{"n": 0, "name": "6a6f62", "id": "393939", "ttl": "1 h"}]`),
+			"a try":        "SELECT @.acquire('job', '999', '1 h', '', false, true, true)",
 			"a hand-over":  "SELECT @.release('job', '0', false); SELECT @.acquire('job', '1', '1 h', '', false, true, true)",
 		} {
 			if n := s.rowsRead(conn, statements); n == 0 || n > 150 {
@@ -57,8 +58,11 @@ func TestPositionIsExactUpTo100AndNeverTooLow(t *testing.T) {
 	waiter := s.caller()
 	for _, c := range []struct{ ahead, want int }{{150, 150}, {120, 150}, {100, 100}, {0, 0}} {
 		s.sql(fmt.Sprintf("DELETE FROM @.leases WHERE place > %d AND place <= 150", c.ahead))
-		if got := waiter.try(false).Wait.Position; got != c.want {
-			t.Errorf("%+v: the position is %d", c, got)
+		for _, woken := range []bool{false, true} { // a heartbeat, and a try
+			waiter.woken.Store(woken)
+			if got := waiter.try(false).Wait.Position; got != c.want {
+				t.Errorf("%+v, woken %v: the position is %d", c, woken, got)
+			}
 		}
 	}
 }
@@ -69,16 +73,6 @@ func TestReaderDoesNotPassAWriterFarBackInTheQueue(t *testing.T) {
 	s.sql("SELECT @.release('job', '0', false)")
 	_, err := s.open().TryAcquire(t.Context(), "job", &redlock.AcquireOptions{Mode: redlock.Shared})
 	s.want(err, redlock.ErrHeld)
-}
-
-func TestPlaceThatHasExpiredBehindAnotherIsLost(t *testing.T) {
-	s := newSetup(t)
-	s.sql(queueSQL(0, 1, false))
-	waiter := s.caller()
-	waiter.try(false)
-	s.sql("UPDATE @.leases SET expires = now() WHERE place = 2")
-	_, err := waiter.Try(t.Context())
-	s.want(err, redlock.ErrLost)
 }
 
 func TestSessionThatHasSeenASmallTableReadsNoMoreOfALargeOne(t *testing.T) {

@@ -29,8 +29,11 @@ type store struct {
 	// changes batches tries and drops, and keeps batches minimum holds.
 	changes, keeps changeBatchers
 	// renews batches renewals, so that they never wait behind tries.
-	renews   *driver.Batcher[operation, *answer]
-	listener *listener
+	renews *driver.Batcher[operation, *answer]
+	// heartbeats has one batch in flight, which leaves the other connections to hand-overs.
+	heartbeats *driver.Batcher[operation, *answer]
+	created    time.Time
+	listener   *listener
 	// tries counts the tries and keeps, to decide when a sweep is due.
 	tries atomic.Uint64
 }
@@ -51,10 +54,11 @@ type routes struct {
 func newStore(name string, cfg driver.Config, from *poolSet, r routes) *store {
 	size := r.main.pool.size
 	db := database{route: r.main, schema: schemaOf(cfg.Namespace), opening: beginSQL + r.guard, singles: make(chan struct{}, max(size-2, 1))}
-	s := &store{database: db, poolSet: from, name: name, logger: cfg.Logger, renewals: r.renewals}
+	s := &store{database: db, poolSet: from, name: name, created: time.Now(), logger: cfg.Logger, renewals: r.renewals}
 	s.listener = &listener{db: db, direct: r.direct, separateDirect: r.separateDirect, wakes: make(map[string]func())}
 	s.changes = s.newChangeBatchers(changeSQL)
 	s.keeps = s.newChangeBatchers(keepSQL)
+	s.heartbeats = driver.NewBatcher(batchSize, 1, s.sendHeartbeats)
 	s.renews = driver.NewBatcher(batchSize, min(renewalBatches, r.renewals.pool.size), s.sendRenewals)
 	return s
 }
@@ -73,7 +77,10 @@ func (s *store) newClaim(r backend.Request) *claim {
 
 func (s *store) Claim(r backend.Request, wake func()) driver.Claim {
 	c := s.newClaim(r)
-	s.listener.add(c.id, wake)
+	s.listener.add(c.id, func() {
+		c.woken.Store(true)
+		wake()
+	})
 	return c
 }
 

@@ -1,0 +1,52 @@
+package postgres
+
+import (
+	"context"
+	"time"
+)
+
+// farBack is the position from which a waiter sends heartbeats in place of tries, until it is woken. A try locks
+// the name, so the tries of a long queue would be in the way of each hand-over.
+const farBack = 8
+
+// heartbeatSQL renews places, and answers as the schema's function acquire would. It has no answer for a waiter that
+// may be able to win, or whose row is locked or gone: such a waiter must try. It needs no advisory lock, because it
+// grants nothing. It waits for no row, and reads the head of each queue once.
+const heartbeatSQL = indexScansSQL + `SET LOCAL synchronous_commit = off; SET LOCAL lock_timeout = 500;
+WITH locked AS MATERIALIZED (
+  SELECT o.n, o.ttl, l.ctid AS tid FROM json_to_recordset('%s') AS o (n integer, name text, id text, ttl interval), LATERAL (
+    SELECT ctid FROM @.leases WHERE name = decode(o.name, 'hex') AND id = decode(o.id, 'hex')
+      AND state = 'waiting' AND expires > clock_timestamp()
+    FOR NO KEY UPDATE SKIP LOCKED) AS l
+), done AS (
+  UPDATE @.leases AS l SET renewed = now(), expires = now() + greatest(k.ttl, interval '2 s')
+  FROM locked AS k WHERE l.ctid = k.tid RETURNING k.n, l.name, l.place, l.shared
+), heads AS MATERIALIZED (
+  SELECT name, @.holder(name, now()) AS holder, @.holder(name, 'epoch') AS pinned, head.*
+  FROM (SELECT DISTINCT name FROM done) AS names, LATERAL (
+    SELECT array_agg(place ORDER BY place) AS places, min(place) FILTER (WHERE NOT shared) AS first_writer
+    FROM (SELECT place, shared FROM @.line(names.name, now()) ORDER BY place LIMIT 101) AS waiters) AS head
+)
+SELECT json_object_agg(n, json_build_object(
+  'position', CASE WHEN place > places[101] THEN 100 + place - places[101] ELSE width_bucket(place - 1, places) END,
+  'holder', coalesce(holder::jsonb, pinned::jsonb || '{"state": "broken", "remaining": 0}')))
+FROM done JOIN heads USING (name)
+WHERE place > CASE WHEN shared THEN first_writer ELSE places[1] END OR holder->>'readers' = '0'; `
+
+func (s *store) sendHeartbeats(ctx context.Context, ops []operation) ([]*answer, error) {
+	rows, err := s.route.request(ctx, kindChange, s.opening+s.fill(heartbeatSQL, numbered(ops)...))
+	if err != nil {
+		return nil, err
+	}
+	return answers(rows, len(ops))
+}
+
+// untilBeat shortens a waiter's pause so that it ends together with those of other waiters, which then share a
+// batch. The beats are at the multiples of heartbeat, or of its half, its quarter and so on, of the store's age.
+func untilBeat(pause, age time.Duration) time.Duration {
+	beat := heartbeat
+	for beat > max(pause, shortPoll) {
+		beat /= 2
+	}
+	return beat - age%beat
+}
