@@ -26,8 +26,10 @@ const (
 type changeBatchers struct {
 	// skipping answers Busy for a name that another transaction is changing.
 	skipping *driver.Batcher[operation, *answer]
-	// waiting waits for such names, for as long as shortTimeoutSQL allows. It leaves a connection to skipping.
+	// waiting waits for such names, for as long as shortTimeoutSQL allows.
 	waiting *driver.Batcher[operation, *answer]
+	// stalled is waiting for the names for which that was too short, so that they hold up no others.
+	stalled *driver.Batcher[operation, *answer]
 }
 
 func (s *store) newChangeBatchers(statement string) changeBatchers {
@@ -37,7 +39,7 @@ func (s *store) newChangeBatchers(statement string) changeBatchers {
 		})
 	}
 	connections := s.route.pool.size - 1 // the last is for renewals
-	return changeBatchers{skipping: batcher(connections, false), waiting: batcher(connections-1, true)}
+	return changeBatchers{skipping: batcher(connections, false), waiting: batcher(connections-1, true), stalled: batcher(1, true)}
 }
 
 // changeSQL carries out tries and drops in their order, and skips the names that are busy.

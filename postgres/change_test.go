@@ -93,6 +93,7 @@ func TestNameThatStaysBusyStopsNoOtherWaiter(t *testing.T) {
 		return err
 	}
 	s.atOnce(len(waiters), try)
+	s.sql("DELETE FROM @.leases WHERE token > 0")
 	tx := s.uncommitted("SELECT @.enter('10')")
 	var others sync.WaitGroup
 	others.Add(len(waiters) - 1)

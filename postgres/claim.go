@@ -41,7 +41,7 @@ type claim struct {
 	movedAt time.Time
 	// pace is how long the queue took to advance by one place, when it last did.
 	pace time.Duration
-	// woken is set by the listener, and cleared by the next try.
+	// woken is set by a notification for this claim, and cleared by the next try.
 	woken atomic.Bool
 	// unanswered is set once a request has got no answer. It may still reach the server.
 	unanswered bool
@@ -97,28 +97,33 @@ func (c *claim) sendAlone(ctx context.Context, sql string) (*answer, error) {
 	}
 }
 
-// sendChange sends o in a batch. If its name is busy, it sends o again in a batch that waits. If the server refuses
+// sendChange sends o in a batch. While its name is busy, it sends o again in a batch that waits. If the server refuses
 // that one, most likely because a name stays busy, a batch that skips such names gets the others done.
-// The last resort is to send o alone, where no other name can make it fail.
+// If that is refused as well, o is sent alone, where no other name can make it fail.
 func (c *claim) sendChange(ctx context.Context, b changeBatchers, o operation) (a *answer, err error) {
 	o.Key = c.store.schema.key(c.request.Name)
-	busy := func() bool { return err == nil && a != nil && a.Busy }
 	// A name that has a queue is often busy with the tries of other waiters, and skipping it would waste a round trip.
 	// But a claim whose name may be stuck should not hold up those that wait for other names.
-	expectsBusy := !c.movedAt.IsZero() && !c.unanswered
-	if !expectsBusy {
+	a = &answer{Busy: true}
+	if c.movedAt.IsZero() || c.unanswered {
 		a, err = c.sendBatched(ctx, b.skipping, o)
 	}
 	mayBeDone := false // a batch that is refused may have committed its first transactions
-	if expectsBusy || busy() {
-		a, err = c.sendBatched(ctx, b.waiting, o)
-		if isRefusedBatch(err) {
-			mayBeDone = true
-			a, err = c.sendBatched(ctx, b.skipping, o)
+	for waiting := b.waiting; err == nil && a != nil && a.Busy; waiting = b.stalled {
+		a, err = c.sendBatched(ctx, waiting, o)
+		if !isRefusedBatch(err) {
+			break
 		}
+		mayBeDone = true
+		if o.Placed { // the place must not expire meanwhile
+			if a, err := c.sendHeartbeat(ctx); a != nil || err != nil {
+				return a, err
+			}
+		}
+		a, err = c.sendBatched(ctx, b.skipping, o)
 	}
-	if refused := isRefusedBatch(err); refused || busy() {
-		mayBeDone = mayBeDone || refused
+	if isRefusedBatch(err) {
+		mayBeDone = true
 		a, err = c.sendAlone(ctx, "SELECT "+o.invocation())
 	}
 	if err == nil && a == nil {
@@ -162,8 +167,7 @@ func (c *claim) try(ctx context.Context) (*answer, error) {
 		return c.sendAlone(ctx, call("adopt", r.Name, c.id, r.TTL, r.Owner, r.Mode == backend.Shared, c.adopts))
 	}
 	if woken := c.woken.Swap(false); !woken && c.position >= farBack {
-		a, err := c.sendBatched(ctx, c.store.heartbeats, newOperation(r.Name, c.id, r.TTL))
-		if mustTry := (err == nil && a == nil) || isRefusedBatch(err); !mustTry {
+		if a, err := c.sendHeartbeat(ctx); a != nil || err != nil {
 			return a, err
 		}
 	}

@@ -33,6 +33,15 @@ SELECT json_object_agg(n, json_build_object(
 FROM done JOIN heads USING (name)
 WHERE place > CASE WHEN shared THEN first_writer ELSE places[1] END OR holder->>'readers' = '0'; `
 
+// sendHeartbeat renews the claim's place. It returns neither an answer nor an error if the claim must try.
+func (c *claim) sendHeartbeat(ctx context.Context) (*answer, error) {
+	a, err := c.sendBatched(ctx, c.store.heartbeats, newOperation(c.request.Name, c.id, c.request.TTL))
+	if isRefusedBatch(err) {
+		return nil, nil
+	}
+	return a, err
+}
+
 func (s *store) sendHeartbeats(ctx context.Context, ops []operation) ([]*answer, error) {
 	rows, err := s.route.request(ctx, kindChange, s.opening+s.fill(heartbeatSQL, numbered(ops)...))
 	if err != nil {

@@ -19,7 +19,6 @@ func (s setup) farWaiter(mode backend.Mode) *caller {
 	waiter.request.Mode = mode
 	waiter.try(false)
 	waiter.awaitWake(1) // by the start of the listener
-	waiter.try(false)
 	return waiter
 }
 
@@ -43,6 +42,21 @@ func TestWaiterFarBackRenewsItsPlaceWithoutLockingTheName(t *testing.T) {
 			s.must(tx.Commit(s.Context()))
 		}
 	})
+}
+
+func TestFirstWaiterKeepsItsPlaceWhileTheNameStaysBusy(t *testing.T) {
+	s := newSetup(t)
+	s.caller().try(true)
+	waiter := s.caller()
+	waiter.try(false)
+	s.uncommitted("SELECT @.enter('job')")
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	defer cancel()
+	_, err := waiter.Try(ctx)
+	s.must(err)
+	if s.sql("SELECT FROM @.leases WHERE state = 'waiting' AND renewed > since") != 1 {
+		t.Error("the place was not renewed")
+	}
 }
 
 func TestWaiterFarBackWinsWithoutAWake(t *testing.T) {

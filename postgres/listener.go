@@ -33,12 +33,15 @@ type listener struct {
 	// separateDirect is set if the user has given a second URL or pool for direct.
 	separateDirect bool
 
-	mu    sync.Mutex        // guards what follows
-	wakes map[string]func() // by tag
+	mu    sync.Mutex          // guards what follows
+	wakes map[string]wakeFunc // by tag
 	// latest is nil before the first subscription. The next is not made before notBefore.
 	latest    *subscription
 	notBefore time.Time
 }
+
+// wakeFunc wakes a waiter. notified is false if the waiter only may have missed a notification.
+type wakeFunc func(notified bool)
 
 // subscription is one LISTEN.
 type subscription struct {
@@ -49,7 +52,7 @@ type subscription struct {
 	end     context.CancelCauseFunc
 }
 
-func (l *listener) add(id string, wake func()) {
+func (l *listener) add(id string, wake wakeFunc) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.wakes[id[:tagBytes]] = wake
@@ -194,7 +197,7 @@ func (l *listener) notify(s *subscription, tag string) {
 	wake := l.wakes[tag]
 	l.mu.Unlock()
 	if wake != nil {
-		wake()
+		wake(true)
 	}
 }
 
@@ -203,6 +206,6 @@ func (l *listener) wakeAll() {
 	wakes := slices.Collect(maps.Values(l.wakes))
 	l.mu.Unlock()
 	for _, wake := range wakes {
-		wake()
+		wake(false)
 	}
 }

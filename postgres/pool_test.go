@@ -286,9 +286,11 @@ func TestWaitForAConnectionThatWeUseIsNoOutage(t *testing.T) {
 	broken := make(chan error, 1)
 	go func() { broken <- lk.Break(t.Context(), "other", nil) }()
 	// Renewals show that the server answers, for longer than the timeout of Break.
-	for begun := time.Now(); time.Since(begun) < 5500*time.Millisecond; time.Sleep(100 * time.Millisecond) {
+	begun := time.Now()
+	await.True(t, testTimeout, "the timeout has passed", func() bool {
 		s.must(lease.Extend(t.Context()))
-	}
+		return time.Since(begun) > 5500*time.Millisecond
+	})
 	st.route.pool.put(busy, false)
 	s.must(<-broken)
 }

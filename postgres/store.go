@@ -55,7 +55,7 @@ func newStore(name string, cfg driver.Config, from *poolSet, r routes) *store {
 	size := r.main.pool.size
 	db := database{route: r.main, schema: schemaOf(cfg.Namespace), opening: beginSQL + r.guard, singles: make(chan struct{}, max(size-2, 1))}
 	s := &store{database: db, poolSet: from, name: name, created: time.Now(), logger: cfg.Logger, renewals: r.renewals}
-	s.listener = &listener{db: db, direct: r.direct, separateDirect: r.separateDirect, wakes: make(map[string]func())}
+	s.listener = &listener{db: db, direct: r.direct, separateDirect: r.separateDirect, wakes: make(map[string]wakeFunc)}
 	s.changes = s.newChangeBatchers(changeSQL)
 	s.keeps = s.newChangeBatchers(keepSQL)
 	s.heartbeats = driver.NewBatcher(batchSize, 1, s.sendHeartbeats)
@@ -77,8 +77,10 @@ func (s *store) newClaim(r backend.Request) *claim {
 
 func (s *store) Claim(r backend.Request, wake func()) driver.Claim {
 	c := s.newClaim(r)
-	s.listener.add(c.id, func() {
-		c.woken.Store(true)
+	s.listener.add(c.id, func(notified bool) {
+		if notified {
+			c.woken.Store(true)
+		}
 		wake()
 	})
 	return c
