@@ -193,3 +193,36 @@ func TestFencedNodesExtendNoLease(t *testing.T) {
 		c.wantCarriedOver(after, u)
 	})
 }
+
+// An operator who followed any other advice would get two holders, or lose tokens unawares.
+func TestTheAdviceOfARefusedMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newLetteredCluster(t)
+		c.declared("abc", briefly(""))
+		after := c.open("def", briefly(""))
+		c.wantRefusal(after, nil, backend.ErrBadOption, "name those with --old")
+		c.setDown("abc", true)
+		c.wantRefusal(after, c.nodes("abc"), backend.ErrNoQuorum, "wait for the old max-ttl")
+		c.setDown("bc", false)
+		c.at["c"].Restart(true)
+		if _, err := after.Reconfigure(t.Context(), c.nodes("abc")); err == nil || strings.Contains(err.Error(), "delete") {
+			t.Errorf("the old nodes have the only record of the tokens: %v", err)
+		}
+	})
+}
+
+// The new servers were replicas of the old ones, or were started from their files.
+func TestAMoveToCopiesOfTheOldNodes(t *testing.T) {
+	for from, to := range map[string]string{"a": "d", "abc": "def"} {
+		onLetters(t, from, func(c *letteredCluster) {
+			u := c.use(from, briefly(""))
+			for i := range from {
+				c.at[to[i:i+1]].Set("redlock:node", c.guards()[from[i:i+1]], 0)
+			}
+			after := c.open(to, briefly(""))
+			c.wantRefusal(after, nil, backend.ErrNoQuorum, "know the latest tokens")
+			c.reconfigure(after, from)
+			c.wantCarriedOver(after, u)
+		})
+	}
+}

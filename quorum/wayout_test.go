@@ -3,14 +3,12 @@ package quorum
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/testutil/testaid"
 )
 
 // minus returns the letters of names that are not in others.
@@ -103,7 +101,17 @@ func (in interruption) play(c *letteredCluster, way string) {
 	b, old := c.open(list, in.config(way)), minus(all, list)
 	_, err = b.Reconfigure(c.t.Context(), c.nodes(old))
 	if err != nil && strings.Contains(err.Error(), leaveItOut) {
-		_, err = b.Reconfigure(c.t.Context(), c.nodes(minus(old, in.dead)))
+		old = minus(old, in.dead)
+		_, err = b.Reconfigure(c.t.Context(), c.nodes(old))
+	}
+	if err != nil && strings.Contains(err.Error(), nameAnEmptyServer) && in.dead != "" {
+		empty := "g"
+		if in.noHistory { // only the addresses tell which nodes the change led to
+			empty = in.dead
+			c.at[empty].Restart(false)
+			c.setDown(empty, false)
+		}
+		_, err = b.Reconfigure(c.t.Context(), c.nodes(old+empty))
 	}
 	if err != nil && !strings.Contains(err.Error(), "nothing to change") {
 		c.t.Fatal(err)
@@ -159,16 +167,37 @@ func TestAReversalStopsTheNewQuorum(t *testing.T) {
 	}
 }
 
-func TestAReversalWarnsOfNodesThatWereNotNamed(t *testing.T) {
+const nameAnEmptyServer = "name an empty server in its place"
+
+func TestAReversalMustAccountForTheAddedNodes(t *testing.T) {
+	for _, in := range []interruption{{}, {named: true}, {noHistory: true}, {named: true, noHistory: true}} {
+		onLetters(t, fmt.Sprint(in), func(c *letteredCluster) {
+			u, back := c.use("abc", in.config("one")), c.open("abc", in.config("one"))
+			c.reconfigure(c.open("d", in.config("two")), "abc")
+			in.dropHistory(c)
+			time.Sleep(2 * time.Second)
+			c.wantRefusal(back, nil, backend.ErrNoQuorum, nameAnEmptyServer)
+			c.wantRefusal(c.open("e", in.config("three")), c.nodes("abc"), backend.ErrNoQuorum, nameAnEmptyServer)
+			c.setDown("d", true)
+			c.reconfigure(back, "g")
+			c.wantCarriedOver(back, u)
+		})
+	}
+	onLetters(t, "under their cluster name", func(c *letteredCluster) {
+		c.declared("abc", briefly("one"))
+		c.reconfigure(c.open("def", briefly("two")), "abc")
+		c.wantRefusal(c.open("abc", briefly("two")), nil, backend.ErrNoQuorum, nameAnEmptyServer)
+	})
+}
+
+// The old nodes have kept their quorum, so no added node can have been configured.
+func TestAnEarlyReversalNeedsNoAddedNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
 		c.declared("abc", briefly(""))
-		c.reconfigure(c.open("def", briefly("")), "abc")
-		var log testaid.Buffer
-		back := c.open("abc", briefly(""))
-		back.roster.Logger = slog.New(slog.NewTextHandler(&log, nil))
-		if c.reconfigure(back, ""); !strings.Contains(log.String(), "nodes that were not named") {
-			t.Errorf("the log says %q", log.String())
+		if c.cutShort("def", "abc", briefly(""), "defa") == nil {
+			c.t.Fatal("not interrupted")
 		}
+		c.reconfigure(c.open("abc", briefly("")), "")
 	})
 }

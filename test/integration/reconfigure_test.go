@@ -2,6 +2,7 @@ package integration
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -67,6 +68,14 @@ func TestMovesBetweenKindsOfRedis(t *testing.T) {
 			wantErrors(t, change(), []error{redlock.ErrBadOption}) // nothing is left to change
 		})
 	}
+}
+
+func TestAMoveToAnotherDatabase(t *testing.T) {
+	t.Parallel()
+	server := strings.TrimSuffix(start(t, 1).URLs()[0], "/0")
+	from, to := site{[]string{server + "/1"}, "one"}, site{[]string{server + "/2"}, "two"}
+	open(t, to.urls, from.options("redlock")) // so that both databases show the same
+	wantMove(t, "redlock", from, to, func() error { return to.takeOver(t, "redlock", from.urls) })
 }
 
 func TestReplacingADeadServer(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 
 	"example.com/redlock/backend"
@@ -53,6 +54,15 @@ func (s *changeNode) isNew() bool { return s.member != nil }
 // isLeft reports whether the node is to be left behind.
 func (s *changeNode) isLeft() bool { return !s.isNew() }
 
+// database returns the number that ends a name such as "host:6379/2", or 0 if there is none.
+func (s *changeNode) database() uint64 {
+	server, last := path.Split(s.node.Name())
+	if number, ok := protocol.ParseNumber(last); ok && server != "" {
+		return number
+	}
+	return 0
+}
+
 // answers reports whether every step so far has succeeded at the node.
 func (s *changeNode) answers() bool { return s.err == nil }
 
@@ -84,7 +94,7 @@ func (s *changeNode) look(ctx context.Context, o *Operator) {
 		return
 	}
 	if s.isLeft() && s.hello.Life == "" {
-		s.err = fmt.Errorf("%w: it is not a master", backend.ErrNoQuorum) // and its data may be another node's
+		s.err = fmt.Errorf("%w: it is a replica, so name its master instead", backend.ErrNoQuorum) // its data may be another node's
 		return
 	}
 	s.readHello()
@@ -135,6 +145,8 @@ func (s *changeNode) fence(ctx context.Context, c *change) {
 	}
 	if s.isNew() {
 		next.Joining = next.Joining.with(c.target)
+	} else {
+		next.LeftOutOf = c.target.String()
 	}
 	s.configure(ctx, c, protocol.Configure{Fence: true, History: next.String()})
 	if s.answers() {

@@ -11,7 +11,10 @@ import (
 )
 
 // errNothingToChange means that the nodes already have the configuration, or have none.
-var errNothingToChange = errors.New("nothing to change; only to declare servers that are all new, use init without --reconfigure")
+var errNothingToChange = errors.New("nothing to change; if these servers replace others, name those with --old; " + onlyIfUnused)
+
+// onlyIfUnused points to plain init, which must not be used for a move: it neither fences nor waits.
+const onlyIfUnused = "only if no other servers grant these locks, use init without --reconfigure to declare new ones"
 
 // nothingToChange returns errNothingToChange with a reason, as a bad option.
 func nothingToChange(why string) error {
@@ -52,8 +55,7 @@ func (c *change) decide() (catchUp bool, err error) {
 // nothingToReplace returns the error for nodes that are all blank.
 func (c *change) nothingToReplace() error {
 	if slices.ContainsFunc(c.nodes, (*changeNode).isLeft) {
-		return fmt.Errorf("%w: no node has a configuration, so none was fenced: check --old and the namespace; "+
-			"only to declare servers that are all new, use init without --reconfigure", backend.ErrBadOption)
+		return fmt.Errorf("%w: no node has a configuration, so none was fenced: check --old and the namespace; %s", backend.ErrBadOption, onlyIfUnused)
 	}
 	return nothingToChange("no node has another configuration")
 }

@@ -34,17 +34,26 @@ func (c *change) findGroups() (groups []*group) {
 func (c *change) newGroup(conf protocol.Conf) *group {
 	g := &group{conf: conf, voters: filter(c.nodes, func(s *changeNode) bool { return s.votedUnder(conf) })}
 	ourList := conf.Members == c.Conf.Members && conf.N == c.Conf.N
+	candidates := filter(c.nodes, func(s *changeNode) bool { return s.history.LeftOutOf != conf.String() })
 	var listed []*changeNode
 	switch {
 	case ourList && !slices.ContainsFunc(g.voters, (*changeNode).isLeft):
-		listed = filter(c.nodes, (*changeNode).isNew)
+		listed = filter(candidates, (*changeNode).isNew)
 	case protocol.IsMembersHash(conf.Members):
-		listed = g.listedAmong(c.nodes)
+		listed = g.listedAmong(candidates)
+		g.voters = filter(g.voters, func(s *changeNode) bool { return !isCopy(s, listed) })
 	}
 	g.members = filter(c.nodes, func(s *changeNode) bool {
-		return s.votedUnder(conf) || s.history.Joining.has(conf) || slices.Contains(listed, s)
+		return slices.Contains(g.voters, s) || s.history.Joining.has(conf) || slices.Contains(listed, s)
 	})
 	return g
+}
+
+// isCopy reports whether s is a new node that shows the configuration of the listed nodes only because
+// it was given their data, for example as a replica.
+func isCopy(s *changeNode, listed []*changeNode) bool {
+	hasItsName := func(other *changeNode) bool { return other.node.Name() == s.node.Name() }
+	return s.isNew() && !s.whole && len(listed) > 0 && !slices.ContainsFunc(listed, hasItsName)
 }
 
 // listedAmong returns the nodes whose names make up the hash in g.conf, or nil if not all are there.
@@ -102,6 +111,11 @@ func (g *group) need() int { return g.size() - g.conf.Q + 1 }
 
 // stoppable reports whether so many members answer that the others are no quorum.
 func (g *group) stoppable() bool { return len(filter(g.members, (*changeNode).answers)) >= g.need() }
+
+// hasQuorum reports whether the look found a quorum of voters that are not fenced.
+func (g *group) hasQuorum() bool {
+	return len(filter(g.voters, func(s *changeNode) bool { return !s.fenced })) >= g.conf.Q
+}
 
 // movedOn reports whether a member has taken its counters into a later configuration.
 func (g *group) movedOn(s *changeNode) bool { return s.remembers() && s.was.Epoch > g.conf.Epoch }

@@ -54,8 +54,7 @@ func (l *listing) scanKept(ctx context.Context, s *listedNode, match func(name s
 }
 
 // warnOfJumps logs a warning if too few nodes know the kept names because clocks have jumped. Such a
-// node has whole counters, so verify accepts it, but its records may have expired
-// early.
+// node has whole counters, so verify accepts it, but its records may have expired early.
 func (c *change) warnOfJumps() {
 	for _, g := range c.unreplaced() {
 		whole := filter(g.members, g.knowsTokens)

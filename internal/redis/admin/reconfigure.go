@@ -98,8 +98,9 @@ func (c *change) run(ctx context.Context) error {
 }
 
 // waysOut ends the error of a change that has left nodes fenced.
-const waysOut = "The change is incomplete. To finish it, run it again; if a new node is gone for good, first start an empty server at its address. " +
-	"To reverse it, reconfigure to the previous nodes and settings, and name the added nodes with --old"
+const waysOut = "A change may be incomplete. To finish it, repeat its command; if a new node is gone for good, first start an empty server at its address. " +
+	"To reverse it, reconfigure to the previous nodes and settings, and name the added nodes with --old. " +
+	`If both are refused, see "An interrupted change" in docs/operations.md`
 
 // incomplete reports whether this run or an earlier one may have stopped half-way.
 func (c *change) incomplete() bool {
@@ -114,27 +115,30 @@ func (c *change) lookAtNodes(ctx context.Context) error {
 	return cmp.Or(joinErrors(filter(c.nodes, (*changeNode).isNew)), c.checkDistinct())
 }
 
-// dropDuplicates removes the old nodes that are the same server as an earlier node. Among the new
-// nodes that is an error, because the server would vote twice.
+// dropDuplicates removes the old nodes that are an earlier node under a second address. New nodes
+// must not even share a server, because it would vote twice.
 func (c *change) dropDuplicates() {
-	byVoter := make(map[string]*changeNode)
+	byVoter := make(map[string][]*changeNode)
 	c.nodes = filter(c.nodes, func(s *changeNode) bool {
 		if s.sameName != nil && s.sameName.hello.Placement == protocol.AtAddress {
 			return false // its name is its address, so it is listed twice
 		}
-		if s.err != nil {
+		if s.failed() {
 			return true // it is not known which server it is
 		}
-		first := byVoter[s.hello.Voter()]
-		switch {
-		case first == nil:
-			byVoter[s.hello.Voter()] = s
-		case s.isNew():
-			s.err = membership.SameServer(first.node.Name())
-		default:
-			first.aliases = append(first.aliases, s.node.Name())
-			return false // an old one may have two addresses
+		earlier := byVoter[s.hello.Voter()]
+		if s.isNew() && len(earlier) > 0 {
+			s.err = membership.SameServer(earlier[0].node.Name())
+			return true
 		}
+		for _, first := range earlier {
+			// Each database needs its own fence. The guards tell them apart where the names do not.
+			if first.database() == s.database() && first.guard == s.guard {
+				first.aliases = append(first.aliases, s.node.Name())
+				return false
+			}
+		}
+		byVoter[s.hello.Voter()] = append(earlier, s)
 		return true
 	})
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,20 +15,28 @@ func (c *change) verify() error {
 	c.byClock = false
 	for _, g := range c.unreplaced() {
 		if known := len(filter(g.members, g.knowsTokens)); known < g.need() && !c.finishes(g) {
-			return fmt.Errorf("%w: %d of %d nodes with the old configuration know the latest tokens, need %d (it was found on %s): "+
-				"run it again when more of them vote, with --old if they are not among the new ones; "+
-				"only if that configuration is left over from a trial, delete the namespace's keys there",
-				backend.ErrNoQuorum, known, g.size(), g.need(), nameList(g.voters))
+			return tooFewKnow(g, known)
 		}
 		c.byClock = c.byClock || slices.ContainsFunc(g.voters, func(s *changeNode) bool { return s.remembers() && s.byClock })
 	}
-	if err := c.verifyMissing(); err != nil {
+	if err := cmp.Or(c.verifyMissing(), c.verifySuccessors()); err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(c.nodes, (*changeNode).remembers) {
 		return fmt.Errorf("%w: no node knows the latest tokens: name the nodes of the old configuration with --old", backend.ErrNoQuorum)
 	}
 	return nil
+}
+
+// tooFewKnow returns the error for a group of which too few members know the tokens.
+func tooFewKnow(g *group, known int) error {
+	advice := "run it again when more of them vote, with --old if they are not among the new ones"
+	if fresh := filter(g.voters, (*changeNode).isNew); len(fresh) > 0 {
+		advice += fmt.Sprintf("; only if no client uses %s, and the data there is a copy or is left over from a trial or a completed change, "+
+			"delete the namespace's keys there", nameList(fresh))
+	}
+	return fmt.Errorf("%w: %d of %d nodes with the old configuration know the latest tokens, need %d (it was found on %s): %s",
+		backend.ErrNoQuorum, known, g.size(), g.need(), nameList(g.voters), advice)
 }
 
 // unreplaced returns the groups whose leases, tokens and kept names this change must account for.
@@ -37,7 +46,7 @@ func (c *change) unreplaced() []*group {
 
 // replaced reports whether an earlier change has stopped g, and a node still has the floor from that.
 func (c *change) replaced(g *group) bool {
-	if len(filter(g.voters, func(s *changeNode) bool { return !s.fenced })) >= g.conf.Q {
+	if g.hasQuorum() {
 		return false // whatever was replaced only had the same name and settings
 	}
 	for _, heir := range filter(c.nodes, (*changeNode).remembers) {
@@ -66,7 +75,34 @@ func (c *change) verifyMissing() error {
 		return nil
 	}
 	return fmt.Errorf("%w: an old node cannot be fenced and may still be part of a quorum (%w): "+
-		"run it again when the node answers, or switch it off for good and leave it out of --old", backend.ErrNoQuorum, err)
+		"run it again when the node answers, or switch it off for good, wait for the old max-ttl, and leave it out of --old; "+
+		"tokens and kept names that only such nodes know are then lost", backend.ErrNoQuorum, err)
+}
+
+// verifySuccessors returns an error if the old nodes were fenced by a change whose new nodes may be
+// granting locks, and are not at hand. Nothing can prove that those are dead, so the operator vouches
+// for each by naming an empty server.
+func (c *change) verifySuccessors() error {
+	standIns := filter(c.nodes, c.isStandIn)
+	for _, next := range c.unaccounted() {
+		stoppedForNext := func(g *group) bool {
+			return !g.hasQuorum() && slices.ContainsFunc(g.voters, func(s *changeNode) bool { return s.fencedFor(next.conf) })
+		}
+		found := len(filter(next.members, (*changeNode).answers)) + len(standIns)
+		if found < next.need() && slices.ContainsFunc(c.unreplaced(), stoppedForNext) {
+			return fmt.Errorf("%w: an earlier change led to nodes that may be granting locks (found %d of %d, need %d): name them all with --old; "+
+				"only if one is switched off for good, name an empty server in its place (at its address, if an earlier version began that change); "+
+				"tokens and kept names that only such nodes know are then lost",
+				backend.ErrNoQuorum, found, next.size(), next.need())
+		}
+	}
+	return nil
+}
+
+// isStandIn reports whether s is an empty old node that belongs to no known configuration.
+func (c *change) isStandIn(s *changeNode) bool {
+	return s.isLeft() && s.answers() && s.was == nil &&
+		!slices.ContainsFunc(c.groups, func(g *group) bool { return slices.Contains(g.members, s) })
 }
 
 // outvoted reports whether s is known to belong to a configuration that has no quorum without the
