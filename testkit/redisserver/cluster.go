@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"example.com/redlock/testkit/netns"
 )
 
 const slotCount = 16384
@@ -24,6 +26,9 @@ type ClusterOptions struct {
 
 	// TLS is for clients, replication and the cluster bus alike; nil: without.
 	TLS *TLS
+
+	// Network gives each member a host of its own; nil: all are on the loopback interface.
+	Network *netns.Network
 }
 
 // Cluster is a Redis Cluster. A member that is killed comes back by its Restart, without data.
@@ -43,7 +48,7 @@ func StartCluster(ctx context.Context, o ClusterOptions) (*Cluster, error) {
 	}
 	o.Shards = cmp.Or(o.Shards, 3)
 	o.NodeTimeout = cmp.Or(o.NodeTimeout, 2*time.Second)
-	c := &Cluster{group: group{program: o.Program, tls: o.TLS}, ids: make(map[*Server]string)}
+	c := &Cluster{group: group{program: o.Program, tls: o.TLS, network: o.Network}, ids: make(map[*Server]string)}
 	err := c.start(ctx, o)
 	if err != nil {
 		_ = c.Stop() // the first error says more
@@ -54,12 +59,15 @@ func StartCluster(ctx context.Context, o ClusterOptions) (*Cluster, error) {
 
 func (c *Cluster) start(ctx context.Context, o ClusterOptions) error {
 	n := o.Shards * (1 + o.Replicas)
-	ports, err := c.group.reserve(2 * n)
+	places, err := c.group.places(n)
 	if err != nil {
 		return err
 	}
-	c.busPorts = ports[n:]
-	c.servers, err = c.group.start(ctx, dataMember, ports[:n], func(i int) []string { return o.args(c.busPorts[i]) })
+	c.busPorts, err = c.group.reserve(n)
+	if err != nil {
+		return err
+	}
+	c.servers, err = c.group.start(ctx, dataMember, places, func(i int) []string { return o.args(c.busPorts[i]) })
 	if err != nil {
 		return err
 	}
@@ -139,7 +147,7 @@ func (c *Cluster) join(ctx context.Context, i, shards int) error {
 }
 
 func (c *Cluster) meet(ctx context.Context, s *Server, other int) error {
-	_, err := s.Do(ctx, "CLUSTER", "MEET", host, c.servers[other].port(), strconv.Itoa(c.busPorts[other]))
+	_, err := s.Do(ctx, "CLUSTER", "MEET", c.servers[other].host.IP(), c.servers[other].port(), strconv.Itoa(c.busPorts[other]))
 	return err
 }
 

@@ -103,7 +103,7 @@ func moveKeys(ctx context.Context, slot string, from, to *Server, moved func(key
 			return err
 		}
 		key := fmt.Sprint(keys[0])
-		reply, err = from.Do(ctx, "MIGRATE", host, to.port(), key, database, timeout, "AUTH2", adminUser, userPassword)
+		reply, err = from.Do(ctx, "MIGRATE", to.host.IP(), to.port(), key, database, timeout, "AUTH2", adminUser, userPassword)
 		if err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"example.com/redlock/testkit/internal/loopback"
+	"example.com/redlock/testkit/netns"
 )
 
 // Members have two users beside the default one, which is left to the tests.
@@ -22,6 +23,7 @@ const (
 type group struct {
 	program string
 	tls     *TLS
+	network *netns.Network
 	members []*Server
 	ports   []loopback.Port
 }
@@ -40,11 +42,36 @@ func (g *group) reserve(n int) ([]int, error) {
 	return numbers, nil
 }
 
-// start starts a member on each port, all at once. args returns the options of the i-th.
-func (g *group) start(ctx context.Context, k kind, ports []int, args func(i int) []string) ([]*Server, error) {
-	servers := make([]*Server, len(ports))
-	err := inParallel(len(ports), func(i int) (err error) {
-		o := Options{Program: g.program, Port: ports[i], TLS: g.tls, Args: append(g.commonArgs(k), args(i)...)}
+// place is where a member listens.
+type place struct {
+	host *netns.Host
+	port int
+}
+
+// places picks n places with different ports. In a network each also has a host of its own.
+func (g *group) places(n int) ([]place, error) {
+	ports, err := g.reserve(n)
+	if err != nil {
+		return nil, err
+	}
+	places := make([]place, n)
+	for i, port := range ports {
+		places[i].port = port
+		if g.network != nil {
+			places[i].host, err = g.network.AddHost()
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return places, nil
+}
+
+// start starts a member in each place, all at once. args returns the options of the i-th.
+func (g *group) start(ctx context.Context, k kind, places []place, args func(i int) []string) ([]*Server, error) {
+	servers := make([]*Server, len(places))
+	err := inParallel(len(places), func(i int) (err error) {
+		o := Options{Program: g.program, Host: places[i].host, Port: places[i].port, TLS: g.tls, Args: append(g.commonArgs(k), args(i)...)}
 		servers[i], err = start(ctx, o, k)
 		return err
 	})
@@ -90,11 +117,8 @@ func inParallel(n int, do func(i int) error) error {
 	return errors.Join(errs...)
 }
 
-// host is where all members listen.
-const host = "127.0.0.1"
-
 func (s *Server) port() string {
-	_, port, _ := net.SplitHostPort(s.Addr())
+	_, port, _ := net.SplitHostPort(s.Server.Addr())
 	return port
 }
 

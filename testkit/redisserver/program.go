@@ -39,12 +39,15 @@ type program struct {
 // settings returns all that the server is told, as command line options.
 func (p *program) settings(port int) []string {
 	args := []string{
-		"--bind", host,
+		"--bind", p.Host.IP(),
 		"--port", strconv.Itoa(port),
 		"--save", "",
 		"--appendonly", "no",
 		"--dir", p.Dir,
 		"--unixsocket", p.socket,
+	}
+	if p.Host != nil {
+		args = append(args, "--protected-mode", "no")
 	}
 	if p.TLS != nil {
 		args = append(args, "--port", "0", "--tls-port", strconv.Itoa(port),
@@ -86,7 +89,8 @@ func (p *program) command(port int) *exec.Cmd {
 	case sentinelMember:
 		args = []string{p.configFile(), "--sentinel"}
 	}
-	cmd := child.Command(p.Program, args...)
+	line := append(p.Host.Command(p.Program), args...)
+	cmd := child.Command(line[0], line[1:]...)
 	if p.Clock != nil {
 		p.loads = p.Clock.Loads()
 		cmd.Env = append(os.Environ(), p.Clock.Env()...)

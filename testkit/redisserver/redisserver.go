@@ -12,12 +12,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"syscall"
 
 	"example.com/redlock/testkit/internal/child"
+	"example.com/redlock/testkit/netns"
 )
 
 // ErrNotInstalled: there is no server binary on PATH.
@@ -43,6 +45,9 @@ type Options struct {
 	Args []string // command line options of the server; they beat the defaults
 	Dir  string   // where the server keeps its files; empty: a directory that Stop removes
 
+	// Host is where the server runs; nil: on the loopback interface.
+	Host *netns.Host
+
 	// Clock is the server's wall clock, through restarts as well; nil: the
 	// machine's.
 	Clock Clock
@@ -63,11 +68,12 @@ type Clock interface {
 	Loads() int
 }
 
-// Server is one server process, or what remains of it after Kill. It has the methods Addr, Pid,
+// Server is one server process, or what remains of it after Kill. It has the methods Pid,
 // Alive, Ended, HowEnded, Kill, Freeze, Thaw, Restart and Stop, for any goroutine. A restart loses
 // the data unless Args made them persist.
 type Server struct {
 	*child.Server
+	host   *netns.Host
 	tls    bool
 	socket string
 	login  login // for Do
@@ -105,7 +111,7 @@ func start(ctx context.Context, o Options, k kind) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Server{Server: s, tls: o.TLS != nil, socket: p.socket, login: passwordIn(o.Args)}, nil
+	return &Server{Server: s, host: o.Host, tls: o.TLS != nil, socket: p.socket, login: passwordIn(o.Args)}, nil
 }
 
 // socketTempDir is os.TempDir, unless the path of a unix socket below that would be too long.
@@ -116,6 +122,12 @@ func socketTempDir() string {
 	}
 	return "/tmp"
 }
+
+// Addr returns host:port.
+func (s *Server) Addr() string { return net.JoinHostPort(s.host.IP(), s.port()) }
+
+// Host returns where the server runs. It is nil for a server on the loopback interface.
+func (s *Server) Host() *netns.Host { return s.host }
 
 // URL returns the address in the form that redlock.Open takes.
 func (s *Server) URL() string { return s.scheme() + "://" + s.Addr() }

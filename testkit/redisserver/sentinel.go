@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"example.com/redlock/testkit/netns"
 )
 
 // MasterName is the name by which the sentinels know their master.
@@ -31,6 +33,9 @@ type SentinelOptions struct {
 
 	// TLS is for data servers, sentinels and replication alike; nil: without.
 	TLS *TLS
+
+	// Network gives each member a host of its own; nil: all are on the loopback interface.
+	Network *netns.Network
 }
 
 // Sentinel is a master with its replicas and the sentinels that watch them. A member that is
@@ -51,7 +56,7 @@ func StartSentinel(ctx context.Context, o SentinelOptions) (*Sentinel, error) {
 	o.Sentinels = cmp.Or(o.Sentinels, 3)
 	o.Replicas = cmp.Or(o.Replicas, 1)
 	o.DownAfter = cmp.Or(o.DownAfter, 2*time.Second)
-	s := &Sentinel{options: o, group: group{program: o.Program, tls: o.TLS}}
+	s := &Sentinel{options: o, group: group{program: o.Program, tls: o.TLS, network: o.Network}}
 	err := s.start(ctx)
 	if err != nil {
 		_ = s.Stop() // the first error says more
@@ -62,12 +67,18 @@ func StartSentinel(ctx context.Context, o SentinelOptions) (*Sentinel, error) {
 
 func (s *Sentinel) start(ctx context.Context) error {
 	o := s.options
-	ports, err := s.group.reserve(o.Sentinels + 1 + o.Replicas)
+	places, err := s.group.places(o.Sentinels + 1 + o.Replicas)
 	if err != nil {
 		return err
 	}
-	sentinelPorts, dataPorts := ports[:o.Sentinels], ports[o.Sentinels:]
-	s.servers, err = s.group.start(ctx, dataMember, dataPorts, func(int) []string {
+	sentinelPlaces, dataPlaces := places[:o.Sentinels], places[o.Sentinels:]
+	if o.Network != nil {
+		// With one port for all, one host name can stand for all.
+		for i := range sentinelPlaces {
+			sentinelPlaces[i].port = places[0].port
+		}
+	}
+	s.servers, err = s.group.start(ctx, dataMember, dataPlaces, func(int) []string {
 		return append(passwordArgs(o.Password), o.Args...)
 	})
 	if err != nil {
@@ -77,8 +88,8 @@ func (s *Sentinel) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.sentinels, err = s.group.start(ctx, sentinelMember, sentinelPorts, func(i int) []string {
-		return s.sentinelArgs(sentinelPorts, i)
+	s.sentinels, err = s.group.start(ctx, sentinelMember, sentinelPlaces, func(i int) []string {
+		return s.sentinelArgs(sentinelPlaces, i)
 	})
 	if err != nil {
 		return err
@@ -97,7 +108,7 @@ func passwordArgs(password string) []string {
 // came up before the master would try again only a second later.
 func replicate(ctx context.Context, master *Server, replicas []*Server) error {
 	for _, replica := range replicas {
-		for _, command := range [][]string{{"REPLICAOF", host, master.port()}, {"CONFIG", "REWRITE"}} {
+		for _, command := range [][]string{{"REPLICAOF", master.host.IP(), master.port()}, {"CONFIG", "REWRITE"}} {
 			_, err := replica.Do(ctx, command...)
 			if err != nil {
 				return err
@@ -108,25 +119,25 @@ func replicate(ctx context.Context, master *Server, replicas []*Server) error {
 }
 
 // sentinelArgs tell the i-th sentinel of all other members, so that it need not discover them.
-func (s *Sentinel) sentinelArgs(ports []int, i int) []string {
-	id := func(port int) string { return fmt.Sprintf("%040d", port) }
-	args := append(passwordArgs(s.options.SentinelPassword), "--sentinel", "myid", id(ports[i]))
+func (s *Sentinel) sentinelArgs(places []place, i int) []string {
+	id := func(i int) string { return fmt.Sprintf("%020d%020d", places[i].port, i) }
+	args := append(passwordArgs(s.options.SentinelPassword), "--sentinel", "myid", id(i))
 	set := func(name string, values ...string) {
 		args = append(args, "--sentinel", name, MasterName)
 		args = append(args, values...)
 	}
-	set("monitor", host, s.servers[0].port(), strconv.Itoa(s.majority()))
+	set("monitor", s.servers[0].host.IP(), s.servers[0].port(), strconv.Itoa(s.majority()))
 	set("auth-user", peerUser)
 	set("auth-pass", userPassword)
 	set("down-after-milliseconds", milliseconds(s.options.DownAfter))
 	// After a split vote the next election waits twice this long. A promotion needs over a second.
 	set("failover-timeout", "3000")
 	for _, replica := range s.servers[1:] {
-		set("known-replica", host, replica.port())
+		set("known-replica", replica.host.IP(), replica.port())
 	}
-	for _, port := range ports {
-		if port != ports[i] {
-			set("known-sentinel", host, strconv.Itoa(port), id(port))
+	for j, other := range places {
+		if j != i {
+			set("known-sentinel", other.host.IP(), strconv.Itoa(other.port), id(j))
 		}
 	}
 	return append(args, s.options.SentinelArgs...)

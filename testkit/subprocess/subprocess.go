@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"example.com/redlock/testkit/internal/child"
+	"example.com/redlock/testkit/netns"
 )
 
 // Process has the methods Pid, Freeze, Thaw and Kill, for any goroutine.
@@ -16,7 +17,13 @@ type Process struct{ *child.Process }
 // Start starts a program without arguments. It gets this process's standard error, and its
 // environment with env added.
 func Start(program string, env []string, stdin, stdout *os.File) (Process, error) {
-	cmd := child.Command(program)
+	return StartOn(nil, program, env, stdin, stdout)
+}
+
+// StartOn is Start on a host of a network.
+func StartOn(host *netns.Host, program string, env []string, stdin, stdout *os.File) (Process, error) {
+	line := host.Command(program)
+	cmd := child.Command(line[0], line[1:]...)
 	cmd.Env = append(os.Environ(), env...)
 	cmd.Stdin = stdin
 	cmd.Stdout = stdout

@@ -35,13 +35,14 @@ type Config struct {
 	Kind Kind
 	// TTL is that of every lease. It is required.
 	TTL time.Duration
-	// MaxTTL is that of redlock.Options.
-	MaxTTL time.Duration
+	// MaxTTL and Cluster are those of redlock.Options.
+	MaxTTL  time.Duration
+	Cluster string
 }
 
 // Options returns those of this project's lock.
 func (c Config) Options() redlock.Options {
-	return redlock.Options{TTL: c.TTL, MaxTTL: c.MaxTTL, BestEffort: c.Kind == BestEffort}
+	return redlock.Options{TTL: c.TTL, MaxTTL: c.MaxTTL, Cluster: c.Cluster, BestEffort: c.Kind == BestEffort}
 }
 
 // Request is what one call of Acquire asks for.

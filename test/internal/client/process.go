@@ -55,7 +55,7 @@ func Start(spec Spec) (*Process, error) {
 	}
 	// A client is killed in the end, so a data race must make it crash to be noticed.
 	env := []string{envSpec + "=" + string(specJSON), "GORACE=" + os.Getenv("GORACE") + " halt_on_error=1"}
-	child, err := subprocess.Start(program, env, far.in, far.out)
+	child, err := subprocess.StartOn(spec.Target.Host, program, env, far.in, far.out)
 	_ = far.Close() // the client has its own copy
 	if err != nil {
 		return nil, errors.Join(err, near.Close())

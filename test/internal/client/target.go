@@ -13,6 +13,7 @@ import (
 	"example.com/redlock/postgres"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/setup"
+	"example.com/redlock/testkit/netns"
 	"example.com/redlock/zookeeper"
 )
 
@@ -21,8 +22,11 @@ type Target struct {
 	Store setup.Store
 	// URLs have the servers' own addresses, in the form that Open of the store takes.
 	URLs []string
-	// Routes has the address that the client dials in place of each server's.
+	// Routes has the address that the client dials in place of each server's. A client process on a Host
+	// has none, because its network leads nowhere else. It resolves and dials as any program does.
 	Routes map[string]string
+	// Host is where the client is, if the set-up has a network.
+	Host *netns.Host `json:"-"`
 }
 
 // Direct returns the Target of a client whose connections suffer no faults.
@@ -31,7 +35,7 @@ func Direct(s *setup.Setup) Target {
 	for _, n := range s.Nodes {
 		routes[n.Addr()] = n.Addr()
 	}
-	return Target{s.Store, s.URLs, routes}
+	return Target{s.Store, s.URLs, routes, s.Operator}
 }
 
 // Dial connects to a server by its route. It also works for an address that a sentinel or a member
@@ -41,8 +45,7 @@ func (t Target) Dial(ctx context.Context, network, address string) (net.Conn, er
 	if !ok {
 		return nil, fmt.Errorf("%s is not in the set-up", address)
 	}
-	var d net.Dialer
-	return d.DialContext(ctx, network, route)
+	return t.Host.Dial(ctx, network, route)
 }
 
 // Open returns this project's lock. It logs nothing, unless o has a Logger.
@@ -57,6 +60,9 @@ func (t Target) Open(ctx context.Context, o redlock.Options) (*redlock.Locker, e
 		return etcd.Open(ctx, t.routedURL(), &o)
 	case setup.ZooKeeper:
 		return zookeeper.Open(ctx, t.routedURL(), &o)
+	}
+	if t.Routes == nil && t.Host == nil {
+		return redlock.Open(ctx, t.URLs, &o)
 	}
 	var nodes []*redisnode.Node
 	for _, url := range t.URLs {

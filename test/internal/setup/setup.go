@@ -14,6 +14,7 @@ import (
 
 	"example.com/redlock/testkit/clockshim"
 	"example.com/redlock/testkit/etcdserver"
+	"example.com/redlock/testkit/netns"
 	"example.com/redlock/testkit/redisserver"
 	"example.com/redlock/testkit/zkserver"
 )
@@ -41,6 +42,10 @@ type Setup struct {
 	Cluster  *redisserver.Cluster
 	Etcd     *etcdserver.Cluster
 	Ensemble *zkserver.Cluster
+
+	// Network is set if the servers have hosts of their own. This process then reaches them from Operator.
+	Network  *netns.Network
+	Operator *netns.Host
 
 	stops []func() error
 }

@@ -11,11 +11,12 @@ import (
 	"example.com/redlock/test/internal/history"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/testkit/netns"
 )
 
-// Client is a client process, with a proxy of its own before each node. Its methods record no
-// fault: see Stage.Begin. Those that need its answer wait while it is frozen, and fail with
-// client.ErrGone when it is dead.
+// Client is a client process, with a proxy of its own before each node, or with a host of its own if the
+// set-up has a network. Its methods record no fault: see Stage.Begin. Those that need its answer wait
+// while it is frozen, and fail with client.ErrGone when it is dead.
 type Client struct {
 	// Name is its name as an actor of the history.
 	Name    string
@@ -27,6 +28,13 @@ type Client struct {
 
 // StartClient starts a client, which Close of the Stage ends.
 func (s *Stage) StartClient(name string, cfg client.Config) (*Client, error) {
+	if s.Network != nil {
+		host, err := s.Network.AddHost()
+		if err != nil {
+			return nil, err
+		}
+		return s.StartClientOn(host, name, s.URLs, cfg)
+	}
 	var addrs []string
 	for _, n := range s.Nodes {
 		addrs = append(addrs, n.Addr())
@@ -39,6 +47,15 @@ func (s *Stage) StartClient(name string, cfg client.Config) (*Client, error) {
 	for i, addr := range addrs {
 		target.Routes[addr] = network[i].Addr()
 	}
+	return s.startClient(name, target, network, cfg)
+}
+
+// StartClientOn is StartClient on a given host of the set-up's network, and with URLs of its own.
+func (s *Stage) StartClientOn(host *netns.Host, name string, urls []string, cfg client.Config) (*Client, error) {
+	return s.startClient(name, client.Target{Store: s.Store, URLs: urls, Host: host}, nil, cfg)
+}
+
+func (s *Stage) startClient(name string, target client.Target, network faultproxy.Network, cfg client.Config) (*Client, error) {
 	c := &Client{Name: name, stage: s, network: network, spec: client.Spec{Actor: name, Dir: s.dir, Target: target, Config: cfg}}
 	if err := c.start(); err != nil {
 		return nil, errors.Join(err, network.Close())
@@ -58,7 +75,10 @@ func (c *Client) start() error {
 	return err
 }
 
-// Link returns the proxy between the client and a node.
+// Host returns where the client runs, if the set-up has a network.
+func (c *Client) Host() *netns.Host { return c.spec.Target.Host }
+
+// Link returns the proxy between the client and a node, if the set-up has no network.
 func (c *Client) Link(n *setup.Node) *faultproxy.Proxy {
 	return c.network[slices.Index(c.stage.Nodes, n)]
 }
