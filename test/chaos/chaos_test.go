@@ -201,7 +201,7 @@ func TestARoleThatNobodyHasIsAnError(t *testing.T) {
 }
 
 func TestTheSeedChoosesTheFaults(t *testing.T) {
-	for _, p := range plans() {
+	for _, p := range append(plans(), partitionPlans()...) {
 		if !slices.Equal(firstInjections(p, 1), firstInjections(p, 1)) || slices.Equal(firstInjections(p, 1), firstInjections(p, 2)) {
 			t.Errorf("%s: %q", p.name, firstInjections(p, 1))
 		}
@@ -224,12 +224,13 @@ func TestAnyStretchMayComeFirst(t *testing.T) {
 
 func TestBadArgumentsAreRefused(t *testing.T) {
 	for args, want := range map[string]string{
-		"-setup one,redis": `there is no set-up "redis", only zookeeper, `,
-		"-setup valkey":    "which make servers installs", // as the test does not run in the repository's root
-		"-time 0s":         "not positive",
-		"-parallel -1":     "cannot run at once",
-		"-seed x":          "invalid value",
-		"five":             "unexpected argument",
+		"-setup one,redis":      `there is no set-up "redis", only zookeeper, `,
+		"-setup valkey":         "which make servers installs", // as the test does not run in the repository's root
+		"-partition -setup one": "only split-cluster, split-sentinel",
+		"-time 0s":              "not positive",
+		"-parallel -1":          "cannot run at once",
+		"-seed x":               "invalid value",
+		"five":                  "unexpected argument",
 	} {
 		var out strings.Builder
 		if code := command(t.Context(), strings.Fields(args), &out); code != exitUsage || !strings.Contains(out.String(), want) {

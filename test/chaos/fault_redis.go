@@ -77,6 +77,10 @@ func replica(ctx context.Context, in injection) (*setup.Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	return in.replicaOf(ctx, m)
+}
+
+func (in injection) replicaOf(ctx context.Context, m *setup.Node) (*setup.Node, error) {
 	if in.Sentinel != nil {
 		servers := in.Sentinel.Servers()
 		if servers[0] == m.Redis {

@@ -41,17 +41,19 @@ func main() {
 
 // options are the flags.
 type options struct {
-	setups   string
-	seed     uint64
-	length   time.Duration
-	parallel int
-	dir      string
+	setups    string
+	seed      uint64
+	length    time.Duration
+	parallel  int
+	dir       string
+	partition bool
 }
 
 func parse(args []string, out io.Writer) (o options, err error) {
 	flags := flag.NewFlagSet("chaos", flag.ContinueOnError)
 	flags.SetOutput(out)
-	flags.StringVar(&o.setups, "setup", "", "the set-ups, separated by commas (default all): "+planNames())
+	flags.StringVar(&o.setups, "setup", "", "the set-ups, separated by commas (default all): "+planNames(plans()))
+	flags.BoolVar(&o.partition, "partition", false, "use the set-ups with real partitions instead, which need root: "+planNames(partitionPlans()))
 	flags.Uint64Var(&o.seed, "seed", 0, "a whole number that chooses the faults (default a random one)")
 	flags.DurationVar(&o.length, "time", fullLength, "how long to inject faults into each set-up, such as 10s; start-up and recovery take extra time")
 	flags.IntVar(&o.parallel, "parallel", 4, "how many set-ups run at once; 0 is all")
@@ -84,7 +86,11 @@ func command(ctx context.Context, args []string, out io.Writer) int {
 	if err != nil {
 		return exitUsage
 	}
-	chosen, err := choosePlans(o.setups, out)
+	all := plans()
+	if o.partition {
+		all = partitionPlans()
+	}
+	chosen, err := choosePlans(all, o.setups, out)
 	if err != nil {
 		fmt.Fprintln(out, err)
 		return exitUsage
@@ -104,7 +110,11 @@ func command(ctx context.Context, args []string, out io.Writer) int {
 
 // repeat returns the command line that gives these set-ups the same faults again.
 func (o options) repeat(setups string) string {
-	line := fmt.Sprintf("make chaos SEED=%d TIME=%v", o.seed, o.length)
+	target := "chaos"
+	if o.partition {
+		target = "chaos-partition"
+	}
+	line := fmt.Sprintf("make %s SEED=%d TIME=%v", target, o.seed, o.length)
 	if setups != "" {
 		line += " SETUP=" + setups
 	}

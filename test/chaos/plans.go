@@ -34,7 +34,7 @@ const (
 	newestValkey = "bin/servers/newest-valkey/bin/redis-server"
 )
 
-// plans returns all. Those whose servers take longest to start come first.
+// plans returns all that need no root. Those whose servers take longest to start come first.
 func plans() []plan {
 	return []plan{
 		zooKeeperPlan(),
@@ -53,17 +53,16 @@ func plans() []plan {
 	}
 }
 
-func planNames() string {
+func planNames(all []plan) string {
 	var names []string
-	for _, p := range plans() {
+	for _, p := range all {
 		names = append(names, p.name)
 	}
 	return strings.Join(names, ", ")
 }
 
 // choosePlans returns the plans in a list of names. No names mean all whose program is installed.
-func choosePlans(names string, out io.Writer) (chosen []plan, err error) {
-	all := plans()
+func choosePlans(all []plan, names string, out io.Writer) (chosen []plan, err error) {
 	if names == "" {
 		for _, p := range all {
 			if err := p.checkProgram(); err != nil {
@@ -77,7 +76,7 @@ func choosePlans(names string, out io.Writer) (chosen []plan, err error) {
 	for name := range strings.SplitSeq(names, ",") {
 		i := slices.IndexFunc(all, func(p plan) bool { return p.name == name })
 		if i < 0 {
-			return nil, fmt.Errorf("there is no set-up %q, only %s", name, planNames())
+			return nil, fmt.Errorf("there is no set-up %q, only %s", name, planNames(all))
 		}
 		if err := all[i].checkProgram(); err != nil {
 			return nil, err
