@@ -21,8 +21,12 @@ LONGEST = $(call paths,zookeeper postgres etcd quorum test/difftest)
 # It builds old commits, and has a target of its own.
 COMPAT = $(call paths,test/compat)
 
+# It needs root, and has a target of its own.
+PARTITION = $(call paths,test/partition)
+AS_ROOT = -exec "sh \"$$PWD/scripts/as-root.sh\""
+
 # All packages that may run side by side.
-LIGHT = $(LONGEST) $(filter-out $(HEAVY) $(LONGEST) $(COMPAT),$(shell $(GO) list $(PACKAGES)))
+LIGHT = $(LONGEST) $(filter-out $(HEAVY) $(LONGEST) $(COMPAT) $(PARTITION),$(shell $(GO) list $(PACKAGES)))
 
 # make test leaves these to make test-race. They test our tools, or they compile other people's
 # locks and SQLite, which takes longer than their tests do.
@@ -58,7 +62,7 @@ CROSSVET = CGO_ENABLED=0 $(GO) vet -gcflags='all=-N -l -dwarf=false'
 # memory are not among these.
 check compiled-race sim mutants: export GOGC = 400
 
-test test-race test-compat test-threads test-install test-crowd test-page flaky chaos: export TMPDIR := $(shell sh scripts/scratch.sh)
+test test-race test-compat test-threads test-install test-crowd test-page test-partition flaky chaos chaos-partition: export TMPDIR := $(shell sh scripts/scratch.sh)
 
 # The race detector would keep every process for a second at its end.
 test-race flaky: export GORACE = atexit_sleep_ms=0
@@ -67,7 +71,7 @@ test-race flaky: export GORACE = atexit_sleep_ms=0
 unexport REDLOCK_TEST_WITHOUT
 
 .PHONY: help quick test test-race test-compat test-threads test-install test-crowd test-page flaky check soak chaos sim explore mutants
-.PHONY: scenarios bench rename release deps all-deps servers compiled-race
+.PHONY: test-partition chaos-partition scenarios bench rename release deps all-deps servers compiled-race
 
 help: ## print this
 	@sed -n 's/^\([a-z-]*\):.*## /\1	/p' $(MAKEFILE_LIST)
@@ -78,7 +82,7 @@ quick: ## the tests that need no server, without the race detector and the simul
 test: ## the library and the command on real servers of all four stores, which it installs if it can; STRICT=1 fails if it cannot
 	@GO='$(GO)' sh scripts/test.sh '$(HEAVY)' '$(filter-out $(EXTRA),$(LIGHT))' -short -timeout 10m $(SUITE)
 
-test-race: all-deps compiled-race ## all suites of test/README.md but compat, in their long forms, with the race detector
+test-race: all-deps compiled-race ## all suites of test/README.md but compat and partition, in their long forms, with the race detector
 	$(GO) test -race -timeout 12m $(SUITE) -p 1 $(HEAVY)
 	@$(GO) test -race -timeout 12m $(SUITE) $(LIGHT)
 
@@ -102,6 +106,9 @@ test-page: deps ## the page of redlock monitor in Chromium, and its alert rules;
 	@command -v promtool >/dev/null || sh scripts/install-deps.sh prometheus
 	$(GO) test -vet=off -timeout 5m -run '^$(PAGE)$$' ./cmd/redlock -screenshots='$(abspath $(SCREENSHOTS))'
 
+test-partition: ## Cluster, Sentinel and reconfiguration under real partitions; needs root or sudo; SHORT=1 leaves out the long tests
+	$(GO) test $(AS_ROOT) -count=1 -vet=off -timeout 10m $(if $(filter-out 0,$(SHORT)),-short) $(PARTITION)
+
 flaky: all-deps compiled-race ## the tests of test-race again and again, shuffled, on busy processors; lists what failed; ROUNDS=5
 	@$(GO) list -export -test $(PACKAGES) >/dev/null
 	@GO='$(GO)' sh scripts/flaky.sh '$(ROUNDS)' bin/flaky '$(HEAVY)' '$(LIGHT)' -timeout 20m $(SUITE)
@@ -122,9 +129,16 @@ check: ## formatting, vet, staticcheck, tidy go.mod files, other systems, the wo
 soak: all-deps ## the long tests: half an hour
 	REDLOCK_SOAK=1 $(GO) test -p 1 -timeout 3h -count=1 -v -run 'Soak|Differential|AtScale' $(PACKAGES)
 
+CHAOS_FLAGS = $(if $(SETUP),-setup='$(SETUP)') $(if $(SEED),-seed='$(SEED)') \
+	$(if $(TIME),-time='$(TIME)') $(if $(PARALLEL),-parallel='$(PARALLEL)')
+
 chaos: deps servers ## client processes on real servers under random faults; SETUP=five,etcd SEED=17 TIME=5m PARALLEL=4
-	@$(GO) run ./test/chaos $(if $(SETUP),-setup='$(SETUP)') $(if $(SEED),-seed='$(SEED)') \
-		$(if $(TIME),-time='$(TIME)') $(if $(PARALLEL),-parallel='$(PARALLEL)')
+	@$(GO) run ./test/chaos $(CHAOS_FLAGS)
+
+# The folder is made first, so that it belongs to the user and make chaos can write there too.
+chaos-partition: ## chaos on Cluster and Sentinel with real partitions; needs root or sudo; SETUP=split-cluster SEED=17 TIME=5m
+	@mkdir -p bin/chaos
+	@$(GO) run $(AS_ROOT) ./test/chaos -partition $(CHAOS_FLAGS)
 
 sim: ## the simulator: all fixed seeds, or SEED=17, with SEEDS=100 from there on; SCRIPT='freeze(n1)@1s'
 	$(GO) test ./internal/redis/sim -count=1 -timeout 1h -v -run '^TestSim$$' \
@@ -143,6 +157,7 @@ bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md: some
 	$(GO) run ./test/bench -table docs/benchmarks.md
 	$(GO) run ./test/bench -stores docs/benchmarks.md
 	$(GO) run ./test/bench -recipes docs/benchmarks.md
+	$(GO) run ./test/bench -bursts docs/benchmarks.md
 
 rename: ## set the module path everywhere: make rename MODULE=github.com/you/redlock
 	$(GO) run ./internal/tools/rename -module "$(MODULE)"

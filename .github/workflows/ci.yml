@@ -39,6 +39,6 @@ jobs:
         with:
           init-shell: none
 
-      # The runner's user is not root. scripts/install-deps.sh uses sudo, and make test names the
-      # few tests that it leaves out.
+      # The runner's user is not root. scripts/install-deps.sh and make test-partition use sudo, and
+      # make test names the few tests that it leaves out.
       - run: bash .ci/run

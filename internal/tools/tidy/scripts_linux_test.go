@@ -85,6 +85,26 @@ func TestStrictMakeTestFailsIfSomethingIsLeftOut(t *testing.T) {
 	}
 }
 
+func TestPartitionTestsRunThroughSudoOrFail(t *testing.T) {
+	for _, tt := range []struct {
+		sudo, unshare, want string
+		code                int
+	}{
+		{`AS=root exec "$@"`, "", "ran as root", 3},
+		{`exec "$@"`, "exit 1", "may not create network namespaces", 1},
+		{"exit 1", "", "need root or sudo", 1},
+	} {
+		fakes := map[string]string{
+			"id": "echo 1000", "sudo": tt.sudo, "unshare": tt.unshare, "redis-server": "", "ip": "", "nft": "",
+			"suite": `echo "ran as $AS"; exit 3`,
+		}
+		out, code := runShell(t, `sh "`+copyOf(t, "as-root.sh")+`" suite`, fakes)
+		if code != tt.code || !strings.Contains(out, tt.want) {
+			t.Errorf("want %q and exit %d, got %d:\n%s", tt.want, tt.code, code, out)
+		}
+	}
+}
+
 func TestCIShowsWhyAStepFailed(t *testing.T) {
 	for _, target := range []string{"test", "check", "mutants", "test-race"} {
 		fakes := map[string]string{"go": "", "make": `[ "$1" != ` + target + ` ] || { echo "the reason"; exit 3; }`}
