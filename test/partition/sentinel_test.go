@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock/test/internal/setup"
+	"example.com/redlock/test/internal/stage"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -40,8 +41,11 @@ func testOneName(t *testing.T, addresses int) {
 	s.must(err)
 	next := s.acquire(b, job)
 	s.wantEnded(held)
-	if s.try(a, "other", time.Second) != nil {
-		t.Fatal("A still gets locks from the old master")
+	// The newcomer has never seen the other sentinels.
+	for _, c := range []*stage.Client{a, s.clientOn(a.Host(), "a newcomer", with)} {
+		if s.try(c, "other", 2*time.Second) != nil {
+			t.Fatalf("%s gets locks from the old master", c.Name)
+		}
 	}
 
 	s.must(heal())
