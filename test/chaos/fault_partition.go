@@ -63,7 +63,7 @@ func partition(label string, length func(injection) time.Duration, cut func(inje
 }
 
 // pastFailover is the length of a fault that mostly outlasts a failover and the new master's quarantine.
-func (in injection) pastFailover() time.Duration { return in.length + in.config.MaxTTL*5/2 }
+func (in injection) pastFailover() time.Duration { return in.length + 3*in.config.MaxTTL }
 
 func (in injection) host() *netns.Host { return in.node.Redis.Host() }
 

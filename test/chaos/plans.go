@@ -94,7 +94,7 @@ func (p plan) checkProgram() error {
 }
 
 const (
-	// shortTTL makes a quarantine last for 6 s. It is twice testkit's cluster-node-timeout, as a forced failover requires.
+	// shortTTL makes a quarantine last for 6 s, or for 8 s in a Cluster with testkit's cluster-node-timeout.
 	shortTTL = 4 * time.Second
 	// etcdTTL is ample for an election.
 	etcdTTL = 6 * time.Second
