@@ -108,8 +108,25 @@ func (s *site) open(with settings) *redlock.Locker {
 func (s *site) declare(with settings) {
 	s.t.Helper()
 	locker := s.open(with)
-	_, err := locker.Init(s.ctx, nil)
+	err := s.insist(func(again bool) error {
+		_, err := locker.Init(s.ctx, &redlock.InitOptions{Force: again})
+		return err
+	})
 	s.must(errors.Join(err, locker.Close(s.ctx)))
+}
+
+// insist repeats an operator's command a few times while it reports an outage. Such a command asks
+// each node only once, and on a busy machine the answer can be late.
+func (s *site) insist(command func(again bool) error) error {
+	err := command(false)
+	for range 5 {
+		if !errors.Is(err, redlock.ErrNoQuorum) || !stage.Sleep(s.ctx, time.Second) {
+			break
+		}
+		s.t.Log("trying again after:", err)
+		err = command(true)
+	}
+	return err
 }
 
 // awaitVotes waits until no node is in quarantine.

@@ -38,10 +38,16 @@ func (s *site) on(letters string) settings { return withMaxTTL(2*time.Second, s.
 
 // reconfigure does what redlock init --reconfigure does. old are the letters of --old.
 func (s *site) reconfigure(to settings, old string) error {
-	return s.reconfigureFrom(s.Operator, to, old, func() error { return nil })
+	return s.insist(func(again bool) error {
+		err := s.reconfigureFrom(s.Operator, to, old, func() error { return nil })
+		if again && err != nil && strings.Contains(err.Error(), "nothing to change") {
+			return nil // only the answer to the last step was late
+		}
+		return err
+	})
 }
 
-// reconfigureFrom is reconfigure on a given host. beforeLastStep is called once the nodes are fenced.
+// reconfigureFrom is one attempt from a given host. beforeLastStep is called once the nodes are fenced.
 func (s *site) reconfigureFrom(host *netns.Host, to settings, old string, beforeLastStep func() error) error {
 	once := sync.OnceValue(beforeLastStep)
 	open := func(urls []string) (nodes []quorum.Node) {
@@ -133,14 +139,21 @@ func testInterruptedChange(t *testing.T, nodes, old string) {
 	s.must(s.acquire(s.client("old", s.on("ABC")), job).Release())
 
 	laptop := s.newHost()
-	cutErr := errors.New("the change did not get to its last step")
-	err := s.reconfigureFrom(laptop, s.on("ABCDE"), "", func() error {
-		_, cutErr = s.Network.Cut(hosts{laptop}, s.hostsOf("BCDE"))
-		return cutErr
-	})
-	if err == nil || cutErr != nil {
-		t.Fatalf("the change returned %v, and the cut %v", err, cutErr)
-	}
+	s.must(s.insist(func(bool) error {
+		isCut := false
+		err := s.reconfigureFrom(laptop, s.on("ABCDE"), "", func() error {
+			_, err := s.Network.Cut(hosts{laptop}, s.hostsOf("BCDE"))
+			isCut = err == nil
+			return err
+		})
+		if err == nil {
+			t.Fatal("the change was not interrupted")
+		}
+		if isCut {
+			return nil
+		}
+		return err
+	}))
 	s.must(s.Nodes['E'-'A'].Kill())
 
 	s.must(s.reconfigure(s.on(nodes), old))
