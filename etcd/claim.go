@@ -28,6 +28,8 @@ type claim struct {
 	waiting lease
 	// place is zero until the key is known to exist.
 	place place
+	// entered passes on the permit of contenders.admit. It is nil if the claim has needed none.
+	entered func()
 	// waited is the key as it was when the claim last had to wait.
 	waited entry
 	// adopted is set if the place comes from a handle.

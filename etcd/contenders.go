@@ -1,37 +1,81 @@
 package etcd
 
-import "sync"
+import (
+	"context"
+	"sync"
 
-// manyContenders is how many claims of one process show that their name is in use.
-const manyContenders = 4
+	"example.com/redlock/driver"
+)
+
+const (
+	// manyContenders is how many claims of one process show that their name is in use.
+	manyContenders = 4
+	// One in enteringShare of a name's contenders may write its key at a time, within these bounds. The
+	// share also holds for all processes together, so a crowd waits here and does not time out in etcd.
+	enteringShare = 8
+	minEntering   = 3
+	maxEntering   = 64
+)
 
 // contenders has the claims of this process that wait for each name, and the writers that are about to.
-// It only chooses between two ways to enter a queue, and both are correct in any case.
+// It only decides how and when they enter the queue. Exclusion does not depend on it.
 type contenders struct {
-	mu    sync.Mutex // guards byDir
-	byDir map[string]map[*claim]bool
+	mu    sync.Mutex // guards byDir and its values
+	byDir map[string]*crowd
 }
 
-func (s *contenders) add(c *claim) {
+// crowd is the contenders for one name.
+type crowd struct {
+	claims map[*claim]bool
+	// free has the unused permits to enter. permits counts all, and grows with the crowd.
+	free    chan struct{}
+	permits int
+}
+
+// add counts c as a contender, and returns the free permits of its name.
+func (s *contenders) add(c *claim) chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.byDir[c.dir] == nil {
-		s.byDir[c.dir] = make(map[*claim]bool)
+	all := s.byDir[c.dir]
+	if all == nil {
+		all = &crowd{claims: make(map[*claim]bool), free: make(chan struct{}, maxEntering)}
+		s.byDir[c.dir] = all
 	}
-	s.byDir[c.dir][c] = true
+	all.claims[c] = true
+	for all.permits < min(max(len(all.claims)/enteringShare, minEntering), maxEntering) {
+		all.permits++
+		all.free <- struct{}{}
+	}
+	return all.free
+}
+
+// admit adds c, and waits until it may enter. entered passes the permit on, and may be called repeatedly.
+func (s *contenders) admit(ctx context.Context, c *claim) (entered func(), err error) {
+	free := s.add(c)
+	leave := driver.Queued(ctx)
+	defer leave()
+	select {
+	case <-free:
+		return sync.OnceFunc(func() { free <- struct{}{} }), nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 func (s *contenders) remove(c *claim) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.byDir[c.dir], c)
-	if len(s.byDir[c.dir]) == 0 {
-		delete(s.byDir, c.dir)
+	if all := s.byDir[c.dir]; all != nil {
+		delete(all.claims, c)
+		if len(all.claims) == 0 {
+			delete(s.byDir, c.dir)
+		}
 	}
 }
 
 func (s *contenders) many(dir string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.byDir[dir]) >= manyContenders
+	all := s.byDir[dir]
+	return all != nil && len(all.claims) >= manyContenders
 }

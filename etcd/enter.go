@@ -11,15 +11,20 @@ import (
 // enter writes the claim's key, and returns the queue. The second lease is granted only when the
 // name has turned out to be in use.
 func (c *claim) enter(ctx context.Context) (view, error) {
+	if !c.request.NoWait && c.kind() == kindExclusive {
+		entered, err := c.store.contenders.admit(ctx, c)
+		if err != nil {
+			return view{}, err
+		}
+		c.entered = entered
+		defer entered()
+	}
 	placeTTL := min(c.request.TTL, waitingTTL)
 	if c.lease.id == 0 {
 		c.lease = c.store.idle.take(c.request.TTL)
 	}
 	if c.waiting.id == 0 && !c.request.NoWait {
 		c.waiting = c.store.idle.take(placeTTL)
-	}
-	if !c.request.NoWait && c.kind() == kindExclusive {
-		c.store.contenders.add(c)
 	}
 	for {
 		if err := c.store.ensureLease(ctx, &c.lease, c.request.TTL); err != nil {
@@ -126,6 +131,9 @@ func (c *claim) putAndRead(ctx context.Context, put, get clientv3.Op, conditions
 func (c *claim) viewOf(ctx context.Context, txn *clientv3.TxnResponse) (view, error) {
 	found := txn.Responses[len(txn.Responses)-1].GetResponseRange()
 	if found.GetMore() {
+		if c.entered != nil {
+			c.entered() // the next claims may then share this read
+		}
 		return c.store.queues.Read(ctx, c.dir)
 	}
 	return view{newQueue(c.dir, found.GetKvs()), txn.Header.Revision}, nil

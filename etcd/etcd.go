@@ -13,7 +13,7 @@
 //	  etcd.go        Open, New and the driver.Store; url.go parses the URL
 //	  queue.go       what a key stores, and who holds a name, given its keys
 //	  claim.go       the driver.Claim: Try, Renew and Drop
-//	  enter.go       the first write of a claim's key; contenders.go says if the name is known to be in use
+//	  enter.go       the first write of a claim's key; contenders.go paces it if many claims want one name
 //	  draw.go        the write that gives a waiter its token
 //	  keep.go        the minimum hold; shorthold.go ends one that is shorter than etcd's leases
 //	  handle.go      the takeover by another process
@@ -106,7 +106,7 @@ func newStore(t target) (*store, error) {
 	s.deletes = driver.NewBatcher(batchSize, deleteBatches, c.deleteAll)
 	s.queues = driver.NewQueueReader(func(ctx context.Context, dir string) (view, error) { return c.read(ctx, dir, getAll(dir)) })
 	s.shortHolds = shortHolds{store: s, pending: make(map[string]*shortHold)}
-	s.contenders.byDir = make(map[string]map[*claim]bool)
+	s.contenders.byDir = make(map[string]*crowd)
 	s.recovery.open = c.awaitAnswer
 	return s, nil
 }
