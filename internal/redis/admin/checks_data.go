@@ -148,7 +148,8 @@ func (f *facts) quarantineFinding(n *nodeFacts) backend.Finding {
 	remedy := remedyWait
 	switch {
 	case n.fenced:
-		remedy = "if nobody is changing the configuration now, run redlock init --reconfigure again"
+		remedy = "if the change was interrupted, run redlock init --reconfigure again with the same flags; " +
+			"if it was completed, this node was left behind: use the new list"
 	case n.blank:
 		remedy = f.blankRemedy(n)
 	case n.left == 0 && f.CounterOnly:

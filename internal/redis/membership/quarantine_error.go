@@ -20,8 +20,8 @@ const (
 )
 
 // ErrFenced is why a fenced node does not vote. Waiting does not end that.
-var ErrFenced = fmt.Errorf("%w: its configuration is being changed; if that was interrupted, run init --reconfigure again",
-	backend.ErrQuarantined)
+var ErrFenced = fmt.Errorf("%w: its configuration is being changed; if that was interrupted, run init --reconfigure again "+
+	"with the same flags; if it was completed, use the new list of nodes", backend.ErrQuarantined)
 
 // QuarantinedError is why a node does not vote, and for how long.
 type QuarantinedError struct {
