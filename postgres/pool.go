@@ -23,6 +23,9 @@ const (
 	maxRedial = 200 * time.Millisecond
 	// fullRedial is the delay if the server has no free connection.
 	fullRedial = time.Second
+	// maxOvertakes is how many renewals may go before the first request in the queue, if they use all links. On a
+	// server that allows no further link, a steady stream of renewals would otherwise block a Release for ever.
+	maxOvertakes = 8
 )
 
 // demand counts the claims of a store that are open, and those of them that wait for a lock.
@@ -51,7 +54,7 @@ type pool struct {
 	// crowded is set while Redlock has more than its share of the server's connections.
 	crowded atomic.Bool
 
-	mu sync.Mutex // guards the fields below, link.idleSince and link.listens
+	mu sync.Mutex // guards the fields below, link.idleSince, link.listens and linkRequest.overtaken
 	// idle are the links that are not lent, the longest unused first.
 	idle  []*link
 	queue []*linkRequest
@@ -98,6 +101,8 @@ type linkRequest struct {
 	ready  chan struct{}
 	link   *link
 	err    error
+	// overtaken counts the renewals that have gone before it while it was first in the queue.
+	overtaken int
 }
 
 // unsent is the failure of a request that has not left.
@@ -198,9 +203,12 @@ func (p *pool) setTimer(d time.Duration) {
 // capacity returns how many links there may be. One is always allowed, to see whether the orphans have ended.
 func (p *pool) capacity() int { return max(p.size-p.orphans, 1) }
 
-// next returns the index of the queued request whose turn it is, or -1. Renewals come first, and the last link
-// is left to them.
+// next returns the index of the queued request whose turn it is, or -1. Renewals come first, up to maxOvertakes,
+// and the last link is left to them.
 func (p *pool) next() int {
+	if len(p.queue) > 0 && p.queue[0].overtaken >= maxOvertakes && p.ordinary == 0 {
+		return 0
+	}
 	if i := slices.IndexFunc(p.queue, func(t *linkRequest) bool { return t.renews }); i >= 0 {
 		return i
 	}
@@ -217,6 +225,9 @@ func (p *pool) lend() {
 		i := p.next()
 		if i < 0 {
 			return
+		}
+		if i > 0 {
+			p.queue[0].overtaken++
 		}
 		t := p.queue[i]
 		last := len(p.idle) - 1

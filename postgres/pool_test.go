@@ -294,3 +294,35 @@ func TestWaitForAConnectionThatWeUseIsNoOutage(t *testing.T) {
 	st.route.pool.put(busy, false)
 	s.must(<-broken)
 }
+
+// A server that is full leaves a client one connection, for which some renewal may always be waiting.
+func TestRenewalsDoNotStarveOtherRequests(t *testing.T) {
+	user, _ := newSetup(t).limited(1)
+	st, _ := user.store()
+	p := st.route.pool
+	lent := make(chan *link, 2)
+	enqueue := func(renews bool, queued int) {
+		go func() {
+			l, _ := p.borrow(t.Context(), renews)
+			lent <- l
+		}()
+		await.True(t, testTimeout, "the request is queued", func() (is bool) {
+			p.update(func() { is = len(p.queue) == queued })
+			return is
+		})
+	}
+	l, err := p.borrow(t.Context(), true)
+	user.must(err)
+	enqueue(false, 1)
+	turns := 0
+	for ; l.renews && turns <= 2*maxOvertakes; turns++ {
+		enqueue(true, 2)
+		p.put(l, false)
+		l = <-lent
+	}
+	p.put(l, false)
+	p.put(<-lent, false)
+	if overtakes := turns - 1; overtakes != maxOvertakes {
+		t.Errorf("%d renewals have gone first, want %d", overtakes, maxOvertakes)
+	}
+}
