@@ -71,7 +71,7 @@ func (f facts) checkSchema() backend.Finding {
 	c := f.catalog
 	install := "run: redlock init (locks may be held meanwhile)"
 	if !c.mayInstall() {
-		install = "as a user who owns the tables and functions and may create in their schema, " + install
+		install = "as " + installer + ", " + install
 	}
 	text := fmt.Sprintf("revision %d", c.revision())
 	hint := backend.Finding{Check: "schema", Severity: backend.SeverityHint}

@@ -66,24 +66,24 @@ func (s *store) state(f facts, err error) backend.NodeState {
 	return backend.NodeState{Node: s.name, Version: f.Version, Durable: f.Fsync, HasRecords: f.Version != "", Err: err}
 }
 
+// installer says who may upgrade or mend a schema.
+const installer = "a user who owns the tables and functions and may create in their schema"
+
 // installSQL stops waiting for another installation before the driver gives Init up.
 var installSQL = "SET LOCAL lock_timeout = '3 s';\n" + schemaSQL
 
 // Init may run at every start of every user. So it does not fail over a schema that works, but
-// cannot be upgraded or mended. Doctor reports that.
+// cannot be upgraded or mended. It logs that, and Doctor reports it.
 func (s *store) Init(ctx context.Context) []backend.NodeState {
 	f, err := s.checkFitness(ctx)
 	state := s.state(f, err)
 	missing := errors.Is(err, errNoSchema)
-	upgradable := (f.catalog.outdated() || f.LacksIndex) && f.catalog.mayInstall() && !f.ReadOnly
-	if missing || upgradable {
+	outdated := f.catalog.outdated() || f.LacksIndex
+	switch {
+	case err == nil && outdated:
+		s.upgrade(ctx, f.catalog)
+	case missing, outdated && f.catalog.mayInstall() && !f.ReadOnly:
 		failure := s.queryJSON(ctx, installSQL, nil)
-		if state.Err == nil {
-			if failure != nil {
-				s.logger.Warn("redlock: locks work, but the schema was not upgraded or repaired", "node", s.name, "error", failure)
-			}
-			return []backend.NodeState{state}
-		}
 		// The outcome counts: another Init may have done the work.
 		state = s.state(s.checkFitness(ctx))
 		if state.Err != nil {
@@ -94,6 +94,16 @@ func (s *store) Init(ctx context.Context) []backend.NodeState {
 		}
 	}
 	return []backend.NodeState{state}
+}
+
+// upgrade installs over a schema that works. A failure is logged as an error, which even a quiet command shows.
+func (s *store) upgrade(ctx context.Context, found catalog) {
+	const notUpgraded = "redlock: locks work, but the schema was not upgraded or repaired"
+	if !found.mayInstall() {
+		s.logger.Warn(notUpgraded, "node", s.name, "error", "init must run as "+installer)
+	} else if err := s.queryJSON(ctx, installSQL, nil); err != nil {
+		s.logger.Error(notUpgraded, "node", s.name, "error", err)
+	}
 }
 
 // explainInstall adds to the error of an installation what an administrator can do about it.

@@ -18,6 +18,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/testkit/await"
 )
 
 // revision0SQL is schema.sql as it was released in 62b49af.
@@ -134,17 +135,19 @@ func TestPrintedSQLIsACompleteUpgrade(t *testing.T) {
 	})
 }
 
-func TestUpgradeOfABusyTableGivesWayAndWarns(t *testing.T) {
+func TestUpgradeOfABusyTableGivesWayAndLogsAnError(t *testing.T) {
 	s := revision1Setup(t)
 	lease := s.take(s.open())
 	tx := s.uncommitted("LOCK TABLE @.leases IN ROW EXCLUSIVE MODE")
 	var log strings.Builder
 	st, _ := s.store()
-	st.logger = slog.New(slog.NewTextHandler(&log, nil))
+	st.logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError}))
 	done := make(chan error, 1)
 	go func() { done <- st.Init(t.Context())[0].Err }()
-	s.await("SELECT FROM pg_locks WHERE relation = '@.leases'::regclass AND NOT granted")
-	s.must(lease.Extend(t.Context()))
+	await.True(t, testTimeout, "Init has given up", func() bool {
+		s.must(lease.Extend(t.Context()))
+		return len(done) > 0
+	})
 	s.must(<-done)
 	s.wantRevision(1)
 	if !strings.Contains(log.String(), "try again") {
@@ -153,6 +156,24 @@ func TestUpgradeOfABusyTableGivesWayAndWarns(t *testing.T) {
 	s.must(tx.Commit(t.Context()))
 	s.initialize()
 	s.wantRevision(revision)
+}
+
+func TestInitWarnsAUserWhoMayNotUpgrade(t *testing.T) {
+	s := revision1Setup(t)
+	st, _ := s.as(s.newUser()).store()
+	logOfInit := func() string {
+		var log strings.Builder
+		st.logger = slog.New(slog.NewTextHandler(&log, nil))
+		s.must(st.Init(t.Context())[0].Err)
+		return log.String()
+	}
+	if log := logOfInit(); !strings.Contains(log, "WARN") || !strings.Contains(log, "not upgraded") {
+		t.Errorf("before the upgrade, the log is %q", log)
+	}
+	s.initialize()
+	if log := logOfInit(); log != "" {
+		t.Errorf("after the upgrade, the log is %q", log)
+	}
 }
 
 func TestUnusableIndexIsReportedAndRepaired(t *testing.T) {
