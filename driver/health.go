@@ -38,6 +38,8 @@ type health struct {
 	counts requestCounts
 	// answeredAt is when the store last answered a request of any kind.
 	answeredAt time.Time
+	// servedAt and failedAt are when a request that has passed the limiter last succeeded, and last met an outage.
+	servedAt, failedAt time.Time
 	// outage is nil while the store is up.
 	outage *outage
 	// lastFailure is the error of the latest request that counts.failures includes.
@@ -100,21 +102,34 @@ func (h *health) failureSince(before requestCounts) error {
 	return nil
 }
 
-// lastAnswer returns when the store last answered, or zero if it never has.
-func (h *health) lastAnswer() time.Time {
+// lastProgress returns up to when the queues are known to have moved, for a call that began at start.
+//
+// That is the store's last answer, unless the limiter's requests are failing. Renewals travel apart from them and
+// may still succeed. If that counted, the calls of a queue would time out one after another instead of together.
+func (h *health) lastProgress(start time.Time) time.Time {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.failedAt.After(start) && h.failedAt.After(h.servedAt) {
+		return h.servedAt
+	}
 	return h.answeredAt
 }
 
-// recordProgress moves lastAnswer if a request that has ended with err was answered. Unlike record it
+// recordProgress notes for lastProgress that a request of the limiter has ended with err. Unlike record it
 // ends no outage, because a store that answers an Inspect may still take no writes.
 func (h *health) recordProgress(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	// A claim may find a final error without a request, so that is no sign of life during an outage.
-	if err == nil || (!isOutage(err) && h.outage == nil) {
-		h.answeredAt = time.Now()
+	switch now := time.Now(); {
+	case err == nil, errors.Is(err, backend.ErrHeld):
+		h.answeredAt = now
+		h.servedAt = now
+	case errors.Is(err, context.Canceled), errors.Is(err, backend.ErrOverloaded):
+		// It says nothing about the store.
+	case isOutage(err):
+		h.failedAt = now
+	case h.outage == nil: // a claim may find a final error without a request, so that is no sign of life during an outage
+		h.answeredAt = now
 	}
 }
 

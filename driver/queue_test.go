@@ -56,6 +56,8 @@ type burst struct {
 	*fixture
 	method string // of the store
 	queue  string
+	// besideRenewals has another lease renewed meanwhile, more often than any timeout.
+	besideRenewals bool
 }
 
 const burstSize = 40
@@ -65,7 +67,7 @@ func eachBurst(t *testing.T, test func(burst)) {
 	for _, method := range []string{"Try", "Renew", "Drop", "Keep", "Unkeep", "Inspect", "List", "Break"} {
 		for _, queue := range []string{"limiter", "batcher", "store", "store behind batcher"} {
 			t.Run(method+"/"+queue, func(t *testing.T) {
-				run(t, func(f *fixture) { test(burst{f, method, queue}) })
+				run(t, func(f *fixture) { test(burst{fixture: f, method: method, queue: queue}) })
 			})
 		}
 	}
@@ -82,6 +84,10 @@ func (b burst) send(ctx context.Context, way fault) (errs []error) {
 		way = onOneConnection(way)
 	default:
 		way = inBatches(burstSize, onOneConnection(way))
+	}
+	if b.besideRenewals {
+		_, err := b.b.Acquire(ctx, backend.Request{Name: "renewed", TTL: time.Second})
+		b.is(err, nil)
 	}
 	b.request.TTL, b.request.MaxAttempts, b.request.Lost = 10*time.Minute, 1, nil
 	b.next(always, b.method, way)
@@ -165,6 +171,26 @@ func TestAQueueDoesNotHideASilentStore(t *testing.T) {
 		}
 		if b.method == "List" {
 			b.took(time.Minute, time.Minute)
+		} else {
+			b.took(2*time.Second, 16*time.Second)
+		}
+	})
+}
+
+// So it is when renewals have their own connection, and the application has used up the pool for all else.
+func TestRenewalsDoNotExcuseAQueueWhoseRequestsFail(t *testing.T) {
+	eachBurst(t, func(b burst) {
+		if b.method == "Renew" || b.method == "Try" { // a try waits in the limiter for as long as its caller allows
+			return
+		}
+		b.besideRenewals = true
+		errs := b.send(b.Context(), hangs)
+		b.equal("failed calls", len(errs), burstSize)
+		for _, err := range errs {
+			b.is(err, backend.ErrNoQuorum)
+		}
+		if b.method == "List" {
+			b.took(time.Minute, 2*time.Minute)
 		} else {
 			b.took(2*time.Second, 16*time.Second)
 		}

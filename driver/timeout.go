@@ -38,7 +38,7 @@ func timeoutsOf(ctx context.Context) []*storeTimeout {
 var errTimedOut = errors.New("the store has used up its time")
 
 // storeTimeout is a context that limits the time which the store gets for a call. Time in our own
-// queues is excused up to the store's latest answer to any request. So a call outlasts any queue that
+// queues is excused up to the store's latest answer: see lastProgress. So a call outlasts any queue that
 // moves, and yet learns of a silent store as soon as a call that is not queued.
 type storeTimeout struct {
 	parent context.Context
@@ -138,7 +138,7 @@ func (t *storeTimeout) due() time.Time {
 
 // excusedLocked returns how long the call was queued before the store's latest answer.
 func (t *storeTimeout) excusedLocked() (excused time.Duration) {
-	answered := t.health.lastAnswer()
+	answered := t.health.lastProgress(t.start)
 	for _, w := range t.waits {
 		if w.end.IsZero() || w.end.After(answered) {
 			w.end = answered
