@@ -22,6 +22,9 @@ const (
 	// slowRequest is how long a request may take before all members are probed. The present member is
 	// abandoned if it answers so much later than another, and answers nothing else meanwhile.
 	slowRequest = 400 * time.Millisecond
+	// busyPatience is how long a member may lag while it answers. It outlasts a burst of our own requests, unlike a
+	// slow disk or network.
+	busyPatience = 30 * time.Second
 	// monitorInterval is how often they are probed anyway, because a watch on a frozen member is just silent.
 	monitorInterval = 5 * time.Second
 )
@@ -183,21 +186,29 @@ func (l *link) logOut() {
 }
 
 // failOverIfNeeded ends a link if another member serves, and its own does not. The next request then reconnects.
-//
-// A member that answers other requests meanwhile is only busy, probably with ours. Leaving it would fail
-// all requests and watches, and their repetition would overload the next member.
 func (c *cluster) failOverIfNeeded(l *link) {
 	running := l.probing.Swap(true)
 	if running {
 		return
 	}
 	defer l.probing.Store(false)
+	if c.mustLeave(l, busyPatience) {
+		l.end()
+	}
+}
+
+// mustLeave reports whether the member of l lags behind another, and either answers nothing or lags for all of patience.
+//
+// A member that answers other requests meanwhile is only busy, probably with ours. Leaving it would fail
+// all requests and watches, and their repetition would overload the next member.
+func (c *cluster) mustLeave(l *link, patience time.Duration) bool {
+	begun := time.Now()
 	for served := l.served.Load(); c.lagsBehindOthers(l); served = l.served.Load() {
-		if l.served.Load() == served {
-			l.end()
-			return
+		if l.served.Load() == served || time.Since(begun) > patience {
+			return true
 		}
 	}
+	return false
 }
 
 // lagsBehindOthers reports whether another member answers a probe well before the member of l does.

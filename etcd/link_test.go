@@ -11,12 +11,13 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-func TestABusyMemberIsKeptUntilItStopsAnswering(t *testing.T) {
+// laggingLink returns a link whose member answers no probe, and the count of these probes. During the first
+// busyProbes of them the member answers another request.
+func laggingLink(t *testing.T, busyProbes int64) (*store, *link, *atomic.Int64) {
 	name := fresh(t)
 	var s *store
 	var busy atomic.Pointer[grpc.ClientConn]
 	var probes atomic.Int64
-	// The busy member answers no probe. During the first it answers another request.
 	s = shared.store(t, grpc.WithUnaryInterceptor(
 		func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, o ...grpc.CallOption) error {
 			read, _ := request.(*pb.RangeRequest)
@@ -24,7 +25,7 @@ func TestABusyMemberIsKeptUntilItStopsAnswering(t *testing.T) {
 				return invoke(ctx, method, request, reply, conn, o...)
 			}
 			n := probes.Add(1)
-			if n == 1 {
+			if n <= busyProbes {
 				_, _ = s.queue(t.Context(), name)
 			}
 			<-ctx.Done()
@@ -32,6 +33,20 @@ func TestABusyMemberIsKeptUntilItStopsAnswering(t *testing.T) {
 		}))
 	l := must(s.current.get(bounded(t)))
 	busy.Store(l.conn)
+	return s, l, &probes
+}
+
+func TestAMemberThatStaysSlowIsGivenUp(t *testing.T) {
+	const busyProbes = 20
+	s, l, probes := laggingLink(t, busyProbes)
+	await.True(t, testTimeout, "the member is given up", func() bool { return s.mustLeave(l, slowRequest) || l.ended() })
+	if probes.Load() > busyProbes {
+		t.Error("the member was kept for as long as it answered anything")
+	}
+}
+
+func TestABusyMemberIsKeptUntilItStopsAnswering(t *testing.T) {
+	s, l, probes := laggingLink(t, 1)
 	await.True(t, testTimeout, "the member is given up", func() bool {
 		s.failOverIfNeeded(l)
 		return l.ended()
