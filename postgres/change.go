@@ -78,11 +78,19 @@ func (s *store) sendChanges(ctx context.Context, statement string, waits bool, o
 		sql += defaultTimeoutSQL + s.schema.expand(call("sweep"))
 	}
 	rows, err := s.route.request(ctx, kindChange, sql)
+	if len(transactions) == 1 && sqlState(err) == queryCanceled {
+		return nil, rolledBack{err}
+	}
 	if err != nil {
 		return nil, err
 	}
 	return answers(rows, len(ops))
 }
+
+// rolledBack is the error of a batch of which nothing was committed.
+type rolledBack struct{ error }
+
+func (e rolledBack) Unwrap() error { return e.error }
 
 // awaitNames returns a statement that takes the advisory locks of ops in ascending order, and gives no row.
 func awaitNames(ops ...operation) string {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/backend"
 	"example.com/redlock/driver"
 	"example.com/redlock/testkit/faultproxy"
 )
@@ -120,4 +121,20 @@ func TestBatchWaitsForNamesInAscendingOrder(t *testing.T) {
 		t.Error("the locks were taken in another order")
 	}
 	s.must(tx.Commit(t.Context()))
+}
+
+func TestDropOfALostLeaseSaysSoAfterItsNameWasBusy(t *testing.T) {
+	s := newSetup(t)
+	holder := s.caller()
+	holder.try(true)
+	s.sql("DELETE FROM @.leases")
+	tx := s.uncommitted("SELECT @.enter('job')")
+	dropped := make(chan error, 1)
+	go func() { dropped <- holder.Drop(t.Context()) }()
+	// A wait that begins this much later follows one that has timed out.
+	const waits = "SELECT FROM pg_locks WHERE locktype = 'advisory' AND NOT granted AND (classid::bigint << 32 | objid::bigint) = @.hash('job')"
+	s.await(waits)
+	s.await(waits + " AND waitstart > '" + time.Now().Add(100*time.Millisecond).Format(time.RFC3339Nano) + "'")
+	s.must(tx.Commit(t.Context()))
+	s.want(<-dropped, backend.ErrLost)
 }

@@ -114,7 +114,9 @@ func (c *claim) sendChange(ctx context.Context, b changeBatchers, o operation) (
 		if !isRefusedBatch(err) {
 			break
 		}
-		mayBeDone = true
+		if _, undone := errors.AsType[rolledBack](err); !undone {
+			mayBeDone = true
+		}
 		if o.Placed { // the place must not expire meanwhile
 			if a, err := c.sendHeartbeat(ctx); a != nil || err != nil {
 				return a, err
