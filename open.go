@@ -180,7 +180,7 @@ func (lk *Locker) Init(ctx context.Context, o *InitOptions) ([]NodeState, error)
 //
 // Leases may be held meanwhile. Their holders cannot extend them any more, and get
 // ErrLost at the end of their validity. Clients of the old configuration get
-// ErrMismatch, and those of the new one wait, for about one and a half times the
+// ErrMismatch, and those of the new one wait, for at least one and a half times the
 // larger MaxTTL, until no old lease is left.
 //
 // If Reconfigure fails, run it again: it goes on where it was, and until it has

@@ -6,13 +6,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/postgres"
-	"github.com/spf13/cobra"
 )
 
 // initFlags are the flags of init.
@@ -47,7 +48,7 @@ set appendonly to no: a marked node without its log grants nothing.
 With --reconfigure the nodes get the configuration of the flags in place of the one that
 they have. --old names nodes to leave behind. All nodes of the new configuration must be
 reachable, and fewer than a quorum of the old ones may be missing. Commands under a lock
-are stopped in time, because their locks cannot be renewed any more. For about one and a
+are stopped in time, because their locks cannot be renewed any more. For at least one and a
 half times the larger max-ttl no lock can be taken. If it fails, run it again, or
 reverse it: give the previous settings, and name the added nodes with --old. Change the
 clients' settings only after it has succeeded. With --cluster, another list needs a new name.

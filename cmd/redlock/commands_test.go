@@ -295,7 +295,7 @@ func TestMismatchIsNoAnswer(t *testing.T) {
 		asksAll := !slices.Contains(args, "-n") // to take a lock, one node that differs is enough to stop
 		advice := "\nTo do: set REDLOCK_MAX_TTL=30s for all clients, or the same in their configuration files (in Go: Options)"
 		if args[0] == "init" {
-			advice += "; only to change the nodes instead: redlock init --reconfigure, which stops all locks for 1.5 times the larger max-ttl"
+			advice += "; only to change the nodes instead: redlock init --reconfigure, which stops all locks for at least 1.5 times the larger max-ttl"
 		}
 		advice += "\n"
 		r := run(t, append([]string{"--max-ttl=31"}, args...)...)

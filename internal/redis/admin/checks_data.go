@@ -63,7 +63,7 @@ func checkConfiguration(f *facts, n *nodeFacts) backend.Finding {
 			return v
 		}
 		return failed(err, remedyOf(err, "give all clients of these nodes the same list, quorum, max-ttl and kind of keys")+
-			"; only to change the nodes instead: redlock init --reconfigure, which stops all locks for 1.5 times the larger max-ttl")
+			"; only to change the nodes instead: redlock init --reconfigure, which stops all locks for at least 1.5 times the larger max-ttl")
 	}
 	if n.blank {
 		return unknown

@@ -95,7 +95,7 @@ func TestQuarantineSaysWhyAndWhatToDo(t *testing.T) {
 		{changed: true, left: time.Second, text: "restarted, or was given other data; votes in 1s from when the first client uses it", remedy: remedyWait},
 		{blank: true, left: time.Second, text: "empty: new, or lost its data; votes in 1s", remedy: remedyDeclare},
 		{counterOnly: true, text: "votes with the next lock", remedy: "counter-only is set"},
-		{fenced: true, err: membership.ErrFenced, text: "run init --reconfigure again", remedy: "run redlock init --reconfigure again"},
+		{fenced: true, err: membership.ErrFenced, text: "use the new list of nodes", remedy: "run redlock init --reconfigure again"},
 	} {
 		if test.err == nil {
 			test.err = &membership.QuarantinedError{Why: membership.WhyRestarted, Left: test.left}

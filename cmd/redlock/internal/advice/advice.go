@@ -12,13 +12,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 )
 
 // Advisor gives advice about one set of nodes.
@@ -60,7 +61,7 @@ func (a Advisor) forRedis(subcommand string, err error) string {
 	case quorumErr != nil && quorumErr.Name != "" && errors.Is(err, redlock.ErrForeignKey):
 		return "To do: " + foreignRemedy(a.Config, quorumErr.Name)
 	case remedy != "" && errors.Is(err, redlock.ErrMismatch) && subcommand == "init":
-		return "To do: " + remedy + "; only to change the nodes instead: redlock init --reconfigure, which stops all locks for 1.5 times the larger max-ttl"
+		return "To do: " + remedy + "; only to change the nodes instead: redlock init --reconfigure, which stops all locks for at least 1.5 times the larger max-ttl"
 	case remedy != "":
 		return "To do: " + remedy
 	case errors.Is(err, redlock.ErrMismatch):
