@@ -28,8 +28,8 @@ func New(o *redlock.Options, clients ...redis.UniversalClient) (*redlock.Locker,
 }
 
 // NewFailover is New for masters behind Sentinel, each of which is one node. It takes what
-// redis.NewFailoverClient takes. SentinelAddrs must list all sentinels: a master counts only while a
-// majority of those listed names it.
+// redis.NewFailoverClient takes. SentinelAddrs should list all sentinels, or one name for them all.
+// A master counts only while a majority of all sentinels names it.
 func NewFailover(o *redlock.Options, masters ...*redis.FailoverOptions) (*redlock.Locker, error) {
 	nodes, err := openNodes(o, masters, ofSentinels)
 	if err != nil {
