@@ -22,7 +22,7 @@ func TestTheFlagsStay(t *testing.T) {
 		t.Errorf("exit code %d", code)
 	}
 	want := []string{
-		"batch int", "best-effort", "c int", "cpuprofile FILE", "d duration", "freeze int", "hold duration", "json",
+		"batch int", "best-effort", "bursts FILE", "c int", "cpuprofile FILE", "d duration", "freeze int", "hold duration", "json",
 		"latency duration", "leases int", "n int", "nodes URLs", "only text", "peer lock", "policy string", "procs int",
 		"recipes FILE", "rounds int", "store kind", "stores FILE", "table FILE", "work duration", "workload string",
 	}
