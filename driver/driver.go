@@ -48,7 +48,7 @@
 //	timeout.go  timeouts that leave out the time in our own queues
 //	errors.go   which errors are final, and the errors that callers get
 //	batch.go    Batcher, for use by stores
-//	reader.go   QueueReader, for use by stores
+//	queuereader.go  QueueReader, for use by stores
 //	admin.go    Inspect, List, Break, Nodes and Init
 //	doctor.go   Doctor and its test lock
 package driver
