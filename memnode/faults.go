@@ -92,6 +92,8 @@ func (n *Node) Restart(keep bool) {
 func (n *Node) reset() {
 	n.arriving = nil
 	n.hangUp(ErrReset)
+	close(n.session.closed)
+	n.session = newSession(n.name)
 }
 
 // Durable makes the node say that it writes everything to disk before it answers.

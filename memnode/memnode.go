@@ -35,12 +35,13 @@ var (
 type Node struct {
 	name string
 
-	mu     sync.Mutex // guards all below, and every request and connection
-	conn   connection
-	model  *nodemodel.Node
-	starts int // of the process
-	shift  time.Duration
-	closed bool
+	mu      sync.Mutex // guards all below, and every request and connection
+	conn    connection
+	session *session
+	model   *nodemodel.Node
+	starts  int // of the process
+	shift   time.Duration
+	closed  bool
 
 	frozen      bool          // see Freeze
 	down        bool          // see Down
@@ -67,7 +68,7 @@ type request struct {
 // New returns a blank node. Nodes of one lock need different names, of which
 // each makes its run_ids.
 func New(name string) *Node {
-	n := &Node{name: name, unanswered: map[*request]struct{}{}, listeners: map[*listener]struct{}{}}
+	n := &Node{name: name, session: newSession(name), unanswered: map[*request]struct{}{}, listeners: map[*listener]struct{}{}}
 	n.model = nodemodel.New(n.nextRunID())
 	return n
 }
@@ -84,7 +85,13 @@ func (n *Node) Name() string { return n.name }
 
 // Hello introduces the client to the node.
 func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
-	return ask(ctx, n, func(now int64) protocol.HelloReply { return n.model.Hello(h, now) })
+	return ask(ctx, n, func(now int64) protocol.HelloReply {
+		r := n.model.Hello(h, now)
+		if h.BestEffort {
+			r.Connection = n.session
+		}
+		return r
+	})
 }
 
 // Call carries out a call, and waits for the reply.

@@ -40,7 +40,11 @@ func (n *Node) sendOn(conn *connection, c *protocol.Call, done func(*protocol.Re
 		}
 	}
 	r := &request{conn: conn, run: func() { reply = n.model.Apply(c, n.now()) }, end: func(err error) { end(err, true) }}
-	if err := n.enqueue(r, conn.err); err != nil {
+	gone := conn.err
+	if gone == nil && c.Connection != nil && c.Connection != n.session {
+		gone = ErrReset
+	}
+	if err := n.enqueue(r, gone); err != nil {
 		end(err, false)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/memnode"
 )
 
@@ -18,7 +19,7 @@ func newBlankCluster(t *testing.T) *memCluster {
 
 func (c *memCluster) openBestEffort() *Backend { return c.openWith(&Config{BestEffort: true}, nil) }
 
-func TestBestEffortVotesAtOnce(t *testing.T) {
+func TestBestEffortNeedsNoQuarantine(t *testing.T) {
 	for name, lose := range map[string]func(*memnode.Node){
 		"restarted":  func(m *memnode.Node) { m.Restart(false) },
 		"flushed":    (*memnode.Node).Wipe,
@@ -37,7 +38,11 @@ func TestBestEffortVotesAtOnce(t *testing.T) {
 				_ = first.Release(t.Context())
 				lose(c.nodes[0])
 				next := c.acquire(b, request10s)
-				if took := time.Since(began); took > 200*time.Millisecond || next.Token() <= first.Token() || !next.TokenByClock() {
+				limit := 200 * time.Millisecond
+				if name == "restarted" {
+					limit += client.LossPause
+				}
+				if took := time.Since(began); took > limit || next.Token() <= first.Token() || !next.TokenByClock() {
 					t.Errorf("%s: token %d after %d, by clock %v, took %v", name, next.Token(), first.Token(), next.TokenByClock(), took)
 				}
 			})

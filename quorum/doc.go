@@ -40,6 +40,7 @@
 //
 //	peer.go        its states and their transitions
 //	hello.go       when it is sent a hello, and what follows from the reply
+//	reconnect.go   with best effort: the end of its connection, and the pause after the next
 //	clock.go       the readings of its clock; clockcheck.go decides whose clock has moved
 //	quarantine.go  counting the time of its quarantine, and lifting that
 //	listen.go      the subscription to its wakes

@@ -52,6 +52,9 @@ func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 	if err != nil {
 		return err
 	}
+	b.lockAndReadClock()
+	l.attempt.SetMinHold(b.now.Add(d))
+	b.flushAndUnlock()
 	// The other nodes get a copy, which nobody waits for. The name then survives more losses than
 	// the rule promises.
 	op.Kind = protocol.Copy
@@ -64,6 +67,7 @@ func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 func (l *lease) Unkeep(ctx context.Context) error {
 	b := l.backend
 	b.lockAndReadClock()
+	l.attempt.SetMinHold(0)
 	left := max(l.keptUntil.Sub(b.now).Milliseconds(), 0)
 	mark := protocol.Record{Name: l.name(), Freed: true, Token: uint64(l.token), Left: left}
 	b.flushAndUnlock()

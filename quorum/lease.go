@@ -240,6 +240,8 @@ func (l *lease) handleEffect(e client.Effect) {
 		node := b.peers[e.Msg.Node].node.Name()
 		b.cfg.Logger.Warn("redlock: a node lost a lease before it expired", "name", l.name(), "node", node)
 		l.emit(backend.Event{Kind: backend.EventVanished, Node: node})
+	case client.EffectReclaimed:
+		b.peers[e.Msg.Node].reportReclaimed(l)
 	case client.EffectLost:
 		l.handleLost()
 	case client.EffectReleased:

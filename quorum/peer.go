@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
@@ -27,6 +28,7 @@ import (
 //   - A batch that fails marks the node as down (markDown).
 //   - A trailer that shows a change, or a suspicion (requestQuarantine), makes the link unready.
 //     Requests then wait for the next hello.
+//   - With best effort, so does the end of the connection (awaitClosed).
 //   - A clock that cannot be verified limits the node to extensions (setClockUnsure).
 //
 // whyBlocked says what a node may be sent in each state.
@@ -45,6 +47,10 @@ type peer struct {
 	hello helloState
 	// runID identifies the server process that answered the last hello.
 	runID string
+	// connection carried the last accepted hello. It is nil in the checked mode.
+	connection protocol.Connection
+	// nextReclaimLog is the earliest time at which another reclaim is logged.
+	nextReclaimLog monotime.Instant
 
 	// refusal is why the node, which has answered, gets no vote.
 	refusal error
@@ -108,7 +114,6 @@ func (p *peer) whyQuarantined() error {
 // accept handles a hello that has found a fit node with our configuration. The node votes from
 // now on, unless the reply shows a quarantine. b.mu is held.
 func (p *peer) accept(r protocol.HelloReply) {
-	b := p.backend
 	quarantined := r.Standing == protocol.StandingQuarantined
 	if p.refusal != nil && !p.clockUnsure && !quarantined {
 		p.reportAccepted()
@@ -123,7 +128,7 @@ func (p *peer) accept(r protocol.HelloReply) {
 		p.leaveQuarantine(r)
 	}
 	p.markUp()
-	b.machine.Admit(b.now, p.Index, client.NodeInfoOf(r))
+	p.admit(r)
 }
 
 // reject handles a hello that has failed with err: the node is either refused or down. It also
@@ -142,6 +147,7 @@ func (p *peer) reject(err error) {
 		p.hello.notBefore = b.now.Add(downBackoff(p.hello.failures))
 		p.hello.failures++
 	}
+	p.hurryIfHolding(err, refused)
 	b.machine.Refuse(b.now, p.Index, refused)
 }
 
@@ -252,7 +258,9 @@ func (b *Backend) reportVoters() {
 		votes := p.link.Votes(b.now) && !p.clockUnsure && !closed
 		// Close cuts a first hello off, and must not report its node after the last event.
 		mayReport := !closed || p.voter.Votes()
-		if contacted && mayReport {
+		// Servers close idle connections, so only the next hello tells whether the node has failed.
+		undecided := p.link.Disconnected() && p.lastErr == nil && p.refusal == nil && !closed
+		if contacted && mayReport && !undecided {
 			b.reporter.Voting(&p.voter, p.node.Name(), votes)
 		}
 	}

@@ -52,6 +52,9 @@ func (b *Backend) applyEffects() {
 		if p.link.NeedsHello() {
 			p.scheduleHello()
 		}
+		if c := p.link.NextPing(); c != nil {
+			go c.Ping()
+		}
 	}
 	b.setListening(b.machine.HasWaiters())
 	b.reportVoters()

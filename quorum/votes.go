@@ -55,6 +55,7 @@ var faultErrors = map[client.FaultKind]error{
 	client.FaultExpired:    errGrantExpired,
 	client.FaultRolledBack: errRolledBack,
 	client.FaultClosed:     errClosed,
+	client.FaultPaused:     errPausedNode,
 }
 
 // errorOf returns the error that the user sees for a fault of the node. It adds what only the peer
@@ -115,6 +116,9 @@ func (p *peer) withFault(v backend.Vote, f *client.Fault) backend.Vote {
 	switch {
 	case f.Kind == client.FaultTimeout:
 		v.Outcome = backend.OutcomeSilent
+	case f.Kind == client.FaultPaused:
+		v.Outcome = backend.OutcomeUnasked
+		v.Remaining = f.Left
 	case f.TemporarilyExcluded():
 		v.Outcome = backend.OutcomeQuarantined
 		v.Remaining = f.Left
@@ -168,6 +172,9 @@ func reasonOf(v client.Verdict, votes []backend.Vote) error {
 	case client.ReasonContended:
 		return fmt.Errorf("%w, or others ask for it at the same time", backend.ErrHeld)
 	case client.ReasonQuarantine:
+		if v.Paused {
+			return &pauseError{left: v.Remaining}
+		}
 		return membership.ExplainQuarantines(votes, v.Remaining)
 	case client.ReasonLate:
 		return fmt.Errorf("%w in time: too little of the TTL was left", backend.ErrNoQuorum)

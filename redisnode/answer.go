@@ -46,6 +46,7 @@ var possibleCodes = [...][]protocol.Code{
 	protocol.Free:    {protocol.Done},
 	protocol.Recall:  {protocol.Absent, protocol.Held},
 	protocol.Probe:   orTaken(protocol.Turn, protocol.Waiting),
+	protocol.Reclaim: orTaken(protocol.Done, protocol.Barred, protocol.NoGuard, protocol.Stale, protocol.Absent),
 }
 
 // orTaken adds the codes that say who else has the key.

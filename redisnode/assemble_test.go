@@ -62,6 +62,7 @@ func TestScriptsAndGoAgreeOnConstants(t *testing.T) {
 		"OP_BREAK": opBreak, "OP_BREAK_NOW": opBreakNow, "OP_INSPECT": opInspect, "OP_RECALL": opRecall,
 		"OP_PROBE": opProbe, "OP_PROBE_SHARED": opProbeShared, "OP_ENTER": opEnter, "OP_RAISE": opRaise,
 		"OP_ACQUIRE": opAcquire, "OP_ACQUIRE_SHARED": opAcquireShared, "OP_JOIN": opJoin, "OP_JOIN_SHARED": opJoinShared,
+		"OP_RECLAIM": opReclaim, "OP_RECLAIM_SHARED": opReclaimShared,
 		"OP_REPLACE": opReplace, "OP_KEEP": opKeep, "OP_COPY": opCopy, "OP_FREE": opFree, "OP_TRAILER": opTrailer,
 		"KEYS_PLAIN": keysPlain, "KEYS_MERGED": keysMerged,
 

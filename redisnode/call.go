@@ -35,6 +35,8 @@ func (n *Node) send(x *exchange) {
 	switch {
 	case len(x.call.Ops) == 0: // no reply would come
 		x.done(&x.reply, nil)
+	case x.call.Connection != nil:
+		x.call.Connection.(pinnedConn).send(x)
 	case ours:
 		c.send(x)
 	default:

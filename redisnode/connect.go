@@ -88,6 +88,13 @@ func outage(err error) error { return &protocol.CallError{Err: err} }
 
 // dialPlain makes a connection without TLS.
 func (t target) dialPlain(ctx context.Context) (net.Conn, error) {
+	if t.urgent != nil && t.urgent.Load() > 0 {
+		return dialOverlapping(ctx, t.dialOnce)
+	}
+	return t.dialOnce(ctx)
+}
+
+func (t target) dialOnce(ctx context.Context) (net.Conn, error) {
 	if t.dial == nil {
 		return (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext(ctx, t.network, t.address) // it resolves the name on every dial
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // operations carries out everything in a call that is no plain command.
-var operations = newScript("constants", "call", "handover", "lease", "queue", "operations", "counting", "kept", "dispatch")
+var operations = newScript("constants", "call", "handover", "lease", "queue", "operations", "counting", "reclaim", "kept", "dispatch")
 
 // encoder writes calls in the form that servers read, without allocating.
 type encoder struct {
@@ -162,6 +162,8 @@ const (
 	opAcquireShared   = 'A'
 	opJoin            = 'j'
 	opJoinShared      = 'J'
+	opReclaim         = 'l'
+	opReclaimShared   = 'L'
 	opReplace         = 'p'
 	opKeep            = 'k'
 	opCopy            = 'c'
@@ -185,6 +187,7 @@ var kindLetters = [...]byte{
 	protocol.Free:    opFree,
 	protocol.Recall:  opRecall,
 	protocol.Probe:   opProbe,
+	protocol.Reclaim: opReclaim,
 }
 
 // letter names op for the script.
@@ -197,6 +200,8 @@ func letter(op *protocol.Op) byte {
 		return opAcquireShared
 	case op.Kind == protocol.Join && shared:
 		return opJoinShared
+	case op.Kind == protocol.Reclaim && shared:
+		return opReclaimShared
 	case op.Kind == protocol.Probe && shared:
 		return opProbeShared
 	case op.Kind == protocol.Release && needsFullRelease:
@@ -224,11 +229,14 @@ func (e *encoder) arguments(op *protocol.Op) {
 	if op.Kind.Counts() {
 		e.number(int64(op.Token))
 	}
+	if op.Kind == protocol.Reclaim {
+		e.number(int64(op.Below))
+	}
 	if op.Kind.Stores() {
 		e.number(op.Expires)
 	}
 	switch letter(op) {
-	case opAcquire, opJoin, opJoinShared:
+	case opAcquire, opJoin, opJoinShared, opReclaim, opReclaimShared:
 		e.lease(op.ID, op)
 	case opReplace:
 		e.lease(op.NewID, op)

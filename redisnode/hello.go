@@ -14,12 +14,20 @@ func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	if err := n.prepare(ctx, h); err != nil {
 		return protocol.HelloReply{}, err
 	}
+	c, ours := n.conn.(*reconn)
+	if ours && h.Urgent {
+		c.target.urgent.Add(1)
+		defer c.target.urgent.Add(-1)
+	}
 	r, err := n.hello(ctx, h)
-	if _, ours := n.conn.(*reconn); ours && err == nil && r.Role != "master" {
+	if ours && err == nil && r.Role != "master" {
 		r, err = n.hello(ctx, h) // on a new connection, before callers are told that the node is unfit
 	}
 	if err == nil && r.Role != "master" && r.Placement != protocol.AtAddress {
 		return protocol.HelloReply{}, &protocol.CallError{Err: errStillNamed}
+	}
+	if ours && err == nil && h.BestEffort {
+		r.Connection, err = c.pin(n.keyspace(h.Keys))
 	}
 	return r, err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"strconv"
+	"sync/atomic"
 )
 
 // Options are the choices of Open. Nil means all defaults.
@@ -75,6 +76,7 @@ func OpenAll(rawURL string, o *Options) ([]*Node, error) {
 		return nil, err
 	}
 	t.bestEffort = o.BestEffort
+	t.urgent = new(atomic.Int32)
 	if o.Hooks != nil {
 		t.dial = o.Hooks.Dial
 		t.credentials = o.Hooks.Credentials

@@ -40,6 +40,7 @@ func newSentinel(t target) *sentinel {
 	t.credentials = nil
 	t.db = 0
 	t.bestEffort = true // the login needs no INFO
+	t.urgent = nil      // the other sentinels answer for one that is down
 	s.conn = newConn(t)
 	return s
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"example.com/redlock/internal/shared/tlshost"
 )
@@ -31,6 +32,8 @@ type target struct {
 	dial        func(ctx context.Context, network, address string) (net.Conn, error)
 	credentials func(ctx context.Context) (user, password string, err error)
 	bestEffort  bool
+	// urgent, unless nil, counts the hellos in flight that want overlapping dials. Copies of a target share it.
+	urgent *atomic.Int32
 }
 
 // urlKind says what the address in a URL leads to.

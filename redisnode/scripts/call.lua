@@ -7,6 +7,7 @@
 --   queue.lua       helpers for the queue of a name, and the operation enter
 --   operations.lua  extend, release, probe and break
 --   counting.lua    acquire, raise, replace and join
+--   reclaim.lua     reclaim
 --   kept.lua        keep, copy and free
 --   dispatch.lua    the loop over the operations that no fast path has answered
 --

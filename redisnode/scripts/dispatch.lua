@@ -2,9 +2,9 @@
 -- reply are those of call.lua.
 
 -- These operations need the guard that the caller expects.
-local GUARDED_OPS = OP_EXTEND .. OP_ENTER .. OP_RAISE .. OP_JOIN .. OP_JOIN_SHARED .. OP_REPLACE .. OP_KEEP
+local GUARDED_OPS = OP_EXTEND .. OP_ENTER .. OP_RAISE .. OP_JOIN .. OP_JOIN_SHARED .. OP_REPLACE .. OP_KEEP .. OP_RECLAIM .. OP_RECLAIM_SHARED
 -- These would let a broken lease go on.
-local BARRABLE_OPS = OP_EXTEND .. OP_JOIN .. OP_JOIN_SHARED .. OP_REPLACE
+local BARRABLE_OPS = OP_EXTEND .. OP_JOIN .. OP_JOIN_SHARED .. OP_REPLACE .. OP_RECLAIM .. OP_RECLAIM_SHARED
 -- All operations that these two do not list have five arguments.
 local OPS_WITH_TWO_ARGS = OP_EXTEND .. OP_RELEASE .. OP_BREAK .. OP_BREAK_NOW .. OP_INSPECT .. OP_RECALL .. OP_PROBE .. OP_PROBE_SHARED
 local OPS_WITH_THREE_ARGS = OP_RELEASE_AND_LEAVE .. OP_ENTER .. OP_RAISE
@@ -83,6 +83,8 @@ local function carryOut(op, key, shardOrTTL, ...)
     return holderAnswer(OR_KEPT, WITHOUT_CUT)
   elseif op == OP_KEEP or op == OP_COPY or op == OP_FREE then
     return keptOperation(op, ...)
+  elseif op == OP_RECLAIM or op == OP_RECLAIM_SHARED then
+    return reclaim(op == OP_RECLAIM_SHARED, ...)
   end
   return countingOperation(op, ...)
 end

@@ -259,7 +259,7 @@ var codes = map[protocol.Kind]string{
 	protocol.Enter: "TQHBFWNE", protocol.Acquire: "GRSE", protocol.Extend: "YXHBFWAN", protocol.Join: "YXHBFWSNE", protocol.Raise: "YHBFWANE",
 	protocol.Replace: "GXHBFWASNE", protocol.Release: "YHBFWA", protocol.Break: "YHBFWA", protocol.Inspect: "HBFWA",
 	protocol.Keep: "YRNAHBFW", protocol.Copy: "YR", protocol.Free: "Y", protocol.Recall: "AH",
-	protocol.Probe: "TQHBFW",
+	protocol.Probe: "TQHBFW", protocol.Reclaim: "YXHBFWASNE",
 }
 
 // missing is what has not occurred so far.

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
 	"example.com/redlock/internal/redis/nodemodel"
@@ -105,12 +106,17 @@ func (c *comparison) op() protocol.Op {
 	if c.rnd.IntN(12) == 0 {
 		op.Kind = protocol.Probe
 	}
+	if c.rnd.IntN(10) == 0 {
+		op.Kind = protocol.Reclaim
+	}
 	if c.crowded {
 		op.Name, op.Kind = names[0], pick(c.rnd, op.Kind, op.Kind, protocol.Acquire, protocol.Enter, protocol.Release, protocol.Release)
 	}
 	if c.rnd.IntN(2) == 0 {
 		op.ID = c.holder(op.Name)
 	}
+	counter := c.model.Score(c.keys.Counters(), strconv.Itoa(protocol.Shard(op.Name)))
+	op.Below = min(pick(c.rnd, counter, counter+1, maxExact), maxExact-1)
 	if c.rnd.IntN(5000) == 0 {
 		op.Token = maxExact - 2
 	}

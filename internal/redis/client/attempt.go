@@ -46,6 +46,7 @@ type Attempt struct {
 
 	retryState
 	queueState
+	reclaimState
 
 	phase  phase
 	ending Ending
@@ -81,14 +82,17 @@ func (a *Attempt) Step(now Instant, ev *Event, effects []Effect) []Effect {
 		a.tick(now)
 	case EventCancel:
 		a.cancel()
+	case EventReconnected:
+		a.handleReconnect(now, ev.Node)
 	case EventExtend:
-		a.renew(now)
+		const keepExpiry = false
+		a.renew(now, keepExpiry)
 	case EventStopRenewal:
 		a.stopRenewal()
 	case EventRelease:
 		a.release(now)
 	case EventMove:
-		a.move()
+		a.move(now)
 	case EventShutdown:
 		a.finishRelease(EndingUnconfirmed)
 	}
@@ -114,7 +118,7 @@ func (a *Attempt) handleOutcome(now Instant, ev *Event) {
 		a.handleRaise(now, n, ev)
 	case protocol.Enter:
 		a.handleEnter(now, n, ev)
-	case protocol.Extend, protocol.Join:
+	case protocol.Extend, protocol.Join, protocol.Reclaim:
 		a.handleExtension(now, n, ev)
 	case protocol.Release:
 		a.handleRelease(now, n, ev)
@@ -146,7 +150,7 @@ func (a *Attempt) tick(now Instant) {
 		case phaseBackoff:
 			a.endBackoff()
 		case phaseHolding:
-			a.renew(now)
+			a.renew(now, a.req.NoRenew)
 		}
 	}
 	if a.phase == phaseReleasing {

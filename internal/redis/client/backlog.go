@@ -19,7 +19,7 @@ func (m *Machine) backlogged() bool {
 // postponeRenewal moves a renewal that is due to Machine.overdue, if the nodes are backlogged. The
 // lease keeps the timer of its expiry.
 func (m *Machine) postponeRenewal(now Instant, a *Attempt) {
-	if a.Held() && a.timerAt.Reached(now) && m.backlogged() {
+	if a.Held() && !a.req.NoRenew && a.timerAt.Reached(now) && m.backlogged() {
 		a.timerAt = 0
 		m.overdue.push(a)
 	}

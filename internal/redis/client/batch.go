@@ -27,10 +27,11 @@ type Batch struct {
 	// tasks[i] is the task of Call.Ops[i].
 	tasks []task
 	sent  Instant
-	// guard, info and generation are those of the link when the batch was sent.
+	// guard, info, generation and reconnects are those of the link when the batch was sent.
 	guard      protocol.Guard
 	info       NodeInfo
 	generation int
+	reconnects uint32
 	// overtaken is true if a later batch has ended before this one.
 	overtaken bool
 }
@@ -147,6 +148,8 @@ func (t *task) rank() rank {
 			return rankAfterFrame
 		}
 		return rankExtend
+	case protocol.Reclaim:
+		return rankExtend
 	case protocol.Release:
 		return rankRelease
 	case protocol.Acquire:
@@ -162,10 +165,11 @@ func (m *Machine) startBatch(now Instant, l *Link, b *Batch) {
 	tasks := b.tasks
 	ops := slices.Grow(b.Call.Ops, len(tasks))[:len(tasks)]
 	slices.SortStableFunc(tasks, func(a, b task) int { return int(a.rank() - b.rank()) })
-	*b = Batch{link: l, tasks: tasks, sent: now, guard: l.guard, info: l.info, generation: l.generation}
+	*b = Batch{link: l, tasks: tasks, sent: now, guard: l.guard, info: l.info, generation: l.generation, reconnects: l.reconnects}
 	b.Call = protocol.Call{Keys: m.cfg.Keys, BestEffort: m.cfg.BestEffort, MaxTTL: m.cfg.MaxTTL.Milliseconds(), Ops: ops}
 	if l.ready {
 		b.Call.Guard = l.info.Guard
+		b.Call.Connection = l.info.Connection
 		b.Call.Durable = l.info.Durable
 		b.Call.Evictions = l.watchesEvictions(now)
 	}
@@ -179,6 +183,9 @@ func (m *Machine) startBatch(now Instant, l *Link, b *Batch) {
 		}
 		if op.Kind.Stores() {
 			op.Expires = l.Time(now)/1000 + op.TTL // by the node's clock, so a request that is read late stores nothing
+		}
+		if op.Kind == protocol.Reclaim {
+			op.Below = m.reclaimBound(now, l, t.attempt)
 		}
 		if op.Kind.Counts() {
 			t.seen = l.seen[protocol.Shard(op.Name)]

@@ -74,6 +74,7 @@ func (b *Batch) recordCounters(r *protocol.Reply) {
 		if hasCounter(op, ans) {
 			shard := protocol.Shard(op.Name)
 			l.seen[shard] = max(l.seen[shard], ans.Counter, op.Token)
+			l.highestCounter = max(l.highestCounter, ans.Counter, op.Token)
 		}
 	}
 }

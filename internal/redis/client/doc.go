@@ -15,7 +15,7 @@
 //	verdict.go    why a round was lost; retry.go and backoff.go decide what follows
 //	queue.go      waiting in the queue
 //	validity.go   until when a lease is held
-//	renewal.go    keeping the lease
+//	renewal.go    keeping the lease; reclaim.go gets it back from a node that has lost it
 //	release.go    releasing it; move.go hands it over instead
 //
 // A Machine is one process, with all its attempts and a Link for each node:
@@ -25,6 +25,7 @@
 //	task.go       an operation on its way to a node
 //	link.go       the queues of tasks for a node; batch.go makes a Batch of them
 //	hello.go      whether a node may be used
+//	reconnect.go  with best effort: pings, and the pause after a new connection
 //	reply.go      whether an answer counts; besteffort.go has the weaker checks
 //	distrust.go   discarding the votes of a node whose clock jumped or whose data went back
 //	timeout.go    when a node is silent; failure.go handles a failed batch, and retries releases

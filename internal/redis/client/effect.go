@@ -37,6 +37,8 @@ const (
 	EffectReleased
 	// EffectMoved means that a takeover may now continue the lease by its ID.
 	EffectMoved
+	// EffectReclaimed means that Msg.Node had lost the lease, and has it again.
+	EffectReclaimed
 )
 
 // Effect is one result of Attempt.Step.

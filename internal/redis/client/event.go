@@ -46,6 +46,8 @@ const (
 	EventMove
 	// EventShutdown means that no node will answer any more.
 	EventShutdown
+	// EventReconnected means that the connection to Node was replaced. It occurs only with best effort.
+	EventReconnected
 )
 
 // Event is what happened to an attempt. The comments name the kinds that use each field.
@@ -64,7 +66,9 @@ type Event struct {
 	// Restart (Answered, with a trailer) names the quarantine of a node that has restarted or lost
 	// all its data, and has not voted since. Otherwise it is empty.
 	Restart string
-	// Node (Distrusted, Woken, Reenter) is the index of the node.
+	// Reconnects (Answered) is how often the node's connection had been replaced when Msg was written.
+	Reconnects uint32
+	// Node (Distrusted, Woken, Reenter, Reconnected) is the index of the node.
 	Node int
 	// At (FirstInProcess, QueueUnreachable) is explained at those kinds.
 	At Instant

@@ -39,6 +39,8 @@ const (
 	FaultMismatch
 	// FaultClosed means that the client has been closed.
 	FaultClosed
+	// FaultPaused means that holders go first after a reconnect. The node votes again after Left.
+	FaultPaused
 )
 
 // Fault is why a node gave no answer that counts. It is not changed once it is made.
@@ -51,7 +53,7 @@ type Fault struct {
 
 // TemporarilyExcluded reports whether the node is reachable, but may not vote for some time. f may be nil.
 func (f *Fault) TemporarilyExcluded() bool {
-	return f.is(FaultClockMoved) || f.is(FaultQuarantined) || f.is(FaultStuck)
+	return f.is(FaultClockMoved) || f.is(FaultQuarantined) || f.is(FaultStuck) || f.is(FaultPaused)
 }
 
 // is reports whether f is a fault of this kind. f may be nil.

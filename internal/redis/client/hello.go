@@ -24,14 +24,25 @@ type NodeInfo struct {
 	Replaceable bool
 	// Term is the term in which sentinels have named it master.
 	Term string
+	// BehindSentinel is true if sentinels have named it.
+	BehindSentinel bool
+	// Counter and Connection (best effort) are those of the reply, and Server is the connection's.
+	Counter    uint64
+	Connection protocol.Connection
+	Server     string
 }
 
 // NodeInfoOf returns what the reply to a hello says about a node that is accepted.
 func NodeInfoOf(r protocol.HelloReply) NodeInfo {
-	return NodeInfo{
+	info := NodeInfo{
 		Guard: r.Guard, Durable: r.Durable, ByClock: r.ByClock, Memory: r.Memory,
 		Replaceable: r.Placement != protocol.AtAddress, Term: r.Term,
+		BehindSentinel: r.Placement == protocol.BehindSentinel, Counter: r.Counter, Connection: r.Connection,
 	}
+	if r.Connection != nil {
+		info.Server = r.Connection.Server()
+	}
+	return info
 }
 
 // Admit makes a link ready after a hello that accepted the node. The host has already passed the
@@ -53,6 +64,9 @@ func (m *Machine) Admit(now Instant, node int, info NodeInfo) {
 	if !l.ready || guard != l.guard {
 		m.reenterAll(l, nil)
 	}
+	if m.cfg.BestEffort {
+		m.admitConnection(now, l, info)
+	}
 	l.restarted = l.restartOf(guard) != ""
 	l.ready = true
 	l.refused = false
@@ -62,6 +76,9 @@ func (m *Machine) Admit(now Instant, node int, info NodeInfo) {
 	l.declaredMaxTTL = 0
 	if conf, err := protocol.ParseConf(guard.Conf); err == nil && m.cfg.BestEffort {
 		l.declaredMaxTTL = time.Duration(conf.MaxTTL) * time.Millisecond
+	}
+	if l.Disconnected() { // the reply was the last thing that its connection carried
+		l.RequireHello(now)
 	}
 	m.finishHello(now, l)
 }
@@ -84,6 +101,7 @@ func (m *Machine) Refuse(now Instant, node int, answered bool) {
 	l := &m.links[node]
 	l.RequireHello(now)
 	l.refused = answered
+	l.wasAway = true
 	m.finishHello(now, l)
 }
 

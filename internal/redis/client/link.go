@@ -45,6 +45,8 @@ type Link struct {
 	// restarted is true if the node has shown a new life or no data, and has not voted since.
 	restarted bool
 
+	reconnectState
+
 	// subscribed is true if the process receives the node's wakes.
 	subscribed bool
 	// subscribeFailed is true if subscribing has failed, and has not succeeded since.
@@ -78,15 +80,15 @@ type Link struct {
 // Ready reports whether the node was admitted, and nothing has called for another hello since.
 func (l *Link) Ready() bool { return l.ready }
 
-// NeedsHello reports whether tasks wait for a hello to the node.
-func (l *Link) NeedsHello() bool { return !l.ready && l.queued() > 0 }
+// NeedsHello reports whether tasks wait for a hello to the node, or leases may have to be restored there.
+func (l *Link) NeedsHello() bool { return !l.ready && (l.queued() > 0 || l.guardsLeases) }
 
 // Idle reports whether the node owes no reply.
 func (l *Link) Idle() bool { return len(l.inFlight) == 0 }
 
 // Votes reports whether the node would vote, as far as is known.
 func (l *Link) Votes(now Instant) bool {
-	return l.ready && l.guard.Nonce == "" && l.stalledSince == 0 && l.Clock.Suspect(now) == 0
+	return l.ready && !l.paused && l.guard.Nonce == "" && l.stalledSince == 0 && l.Clock.Suspect(now) == 0
 }
 
 // canWrite reports whether an operation of this kind may be written now.
@@ -106,6 +108,8 @@ func (l *Link) enqueue(now Instant, t task) {
 	switch t.msg.Kind {
 	case protocol.Extend:
 		t.afterFrame = l.promoteFrame(t.attempt)
+		l.extensions.push(t)
+	case protocol.Reclaim:
 		l.extensions.push(t)
 	case protocol.Enter:
 		l.enters.push(t)

@@ -36,7 +36,8 @@ type Host interface {
 //
 //  1. write the batches that NextBatch returns, for each node;
 //  2. say hello to each node whose link NeedsHello;
-//  3. arrange for Tick to be called at Due.
+//  3. ping the connection that NextPing returns, for each link;
+//  4. arrange for Tick to be called at Due.
 type Machine struct {
 	cfg       Config
 	host      Host
@@ -47,6 +48,8 @@ type Machine struct {
 
 	// rounds is the number of attempts in phaseVoting.
 	rounds int
+	// guarded is the number of leases that would be restored after a reconnect.
+	guarded int
 	// ready has the attempts that wait until rounds is below maxRounds.
 	ready fifo[*Attempt]
 	// overdue has the leases whose renewal waits until the nodes are no longer backlogged.
@@ -77,6 +80,7 @@ type pendingEvent struct {
 type schedulerState struct {
 	heapIndex int32 // its index in Machine.timers plus 1, or 0 if it is not there
 	inRound   bool  // it counts in Machine.rounds
+	guarded   bool  // it counts in Machine.guarded
 	inQueue   bool  // it is in waiters.byName
 	hasPlace  bool  // it is in waiters.byPlace
 	polling   bool  // it counts in waiters.polling
@@ -115,6 +119,7 @@ func (m *Machine) Due() Instant {
 	due := m.timers.due()
 	for i := range m.links {
 		due = monotime.Earlier(due, m.links[i].nextCheck.at)
+		due = monotime.Earlier(due, m.links[i].reconnectDue())
 	}
 	return due
 }
@@ -123,6 +128,7 @@ func (m *Machine) Due() Instant {
 func (m *Machine) Tick(now Instant) {
 	for i := range m.links {
 		l := &m.links[i]
+		l.pingIfDue(now)
 		l.nextCheck.extendIfLate(now)
 		if l.nextCheck.at.Reached(now) {
 			m.checkTimeouts(now, l)
@@ -173,6 +179,7 @@ func (m *Machine) step(now Instant, a *Attempt, ev *Event) {
 	heartbeatAt := a.heartbeatAt
 	m.effects = a.Step(now, ev, m.effects[:0])
 	m.countRound(a)
+	m.countHolder(a)
 	m.timers.update(a)
 	m.updateWaiters(a, heartbeatAt)
 	var timeout time.Duration // computed once, and only if something is sent
@@ -220,10 +227,12 @@ func (m *Machine) postAll(ev Event) {
 // of these can cause more of the other, so it goes on until there is nothing left to do.
 func (m *Machine) drain(now Instant) {
 	for {
+		m.advancePauses(now)
 		m.startOverdue(now)
 		for m.pending.len() > 0 {
 			p := m.pending.pop()
 			m.step(now, p.to, &p.Event)
+			m.advancePauses(now) // the event may have ended the last restore
 		}
 		if m.ready.len() == 0 || m.rounds >= maxRounds {
 			return

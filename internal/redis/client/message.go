@@ -48,6 +48,10 @@ func (a *Attempt) Wants(now Instant, msg *Message) bool {
 		return current && a.phase == phaseHolding
 	case protocol.Join:
 		return current && a.hasLease()
+	case protocol.Reclaim:
+		return a.hasLease() && !a.sawBreak
+	case protocol.Copy:
+		return now < a.keptUntil
 	case protocol.Enter:
 		return a.inQueue
 	case protocol.Inspect:
@@ -59,15 +63,19 @@ func (a *Attempt) Wants(now Instant, msg *Message) bool {
 }
 
 // BuildOp returns the operation for a message that is written now, and records what the node may
-// have from now on. The caller sets Op.Expires.
+// have from now on. The caller sets Op.Expires and Op.Below.
 func (a *Attempt) BuildOp(now Instant, msg *Message, p Proposer) protocol.Op {
 	op := protocol.Op{
 		Kind: msg.Kind, Mode: a.req.Mode, Name: a.req.Name, ID: msg.ID, Owner: a.req.Owner,
 		TTL: a.req.TTL.Milliseconds(),
 	}
+	if a.keepsExpiry {
+		expires := a.validUntil.Add(a.cfg.Drift.Margin(a.req.TTL))
+		op.TTL = max(expires.Sub(now).Milliseconds(), 1)
+	}
 	n := &a.nodes[msg.Node]
 	switch msg.Kind {
-	case protocol.Acquire, protocol.Replace, protocol.Join:
+	case protocol.Acquire, protocol.Replace, protocol.Join, protocol.Reclaim:
 		a.proposeToken(now, p)
 		op.Token = a.token
 		op.Place = a.place
@@ -81,6 +89,9 @@ func (a *Attempt) BuildOp(now Instant, msg *Message, p Proposer) protocol.Op {
 		n.mayStoreFor(now, a.req.TTL)
 	case protocol.Raise:
 		op.Token = msg.Token
+	case protocol.Copy:
+		op.Token = a.token
+		op.TTL = max(a.keptUntil.Sub(now).Milliseconds(), 1)
 	case protocol.Extend:
 		n.mayStoreFor(now, a.req.TTL)
 	case protocol.Enter:

@@ -5,7 +5,7 @@ import "example.com/redlock/internal/redis/protocol"
 // move lets go of the lease without releasing it, so that a takeover can continue it. An extension
 // in flight must not meet the next owner, so finishIfIdle waits for it. The lease can still end
 // meanwhile.
-func (a *Attempt) move() {
+func (a *Attempt) move(now Instant) {
 	if a.phase != phaseHolding {
 		return
 	}
@@ -15,6 +15,7 @@ func (a *Attempt) move() {
 	for i := range a.nodes {
 		a.joinIfRefused(i)
 	}
+	a.sendReclaims(now) // abandons those that wait for the answers of a renewal
 }
 
 // joinIfRefused spreads a lease that is being handed over to a node that refused it. This is the

@@ -29,6 +29,7 @@ type nodeState struct {
 	restart string
 
 	nodeQueueState
+	nodeReclaimState
 
 	status nodeStatus
 	key    keyState

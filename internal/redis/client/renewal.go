@@ -6,14 +6,17 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// renew starts a renewal, unless one is in progress. Every node is asked, because one that never
-// answered its frame may have the lease, too.
-func (a *Attempt) renew(now Instant) {
-	if a.phase != phaseHolding || a.renewing {
+// renew starts a renewal, unless one that does as much is in progress. With keepExpiry it only makes
+// sure that the nodes have the lease. Every node is asked, because one that never answered its frame
+// may have the lease, too.
+func (a *Attempt) renew(now Instant, keepExpiry bool) {
+	inProgress := a.renewing && (keepExpiry || !a.keepsExpiry)
+	if a.phase != phaseHolding || inProgress {
 		return
 	}
 	a.nextSeq(now)
 	a.renewing = true
+	a.keepsExpiry = keepExpiry
 	for i := range a.nodes {
 		a.request(i, protocol.Extend)
 	}
@@ -21,16 +24,20 @@ func (a *Attempt) renew(now Instant) {
 
 func (a *Attempt) stopRenewal() {
 	a.req.NoRenew = true
-	if a.hasLease() {
+	if a.hasLease() && !a.unconfirmed {
 		a.timerAt = 0
 	}
 }
 
-// handleExtension handles the outcome of an Extend or a Join. The answer to an earlier renewal
-// still says something true about its node, unless a newer answer has overtaken it.
+// handleExtension handles the outcome of an Extend, a Join or a Reclaim. The answer to an earlier
+// renewal still says something true about its node, unless a newer answer has overtaken it.
 func (a *Attempt) handleExtension(now Instant, n *nodeState, ev *Event) {
 	current := ev.Msg.Seq == a.seq
-	oldFailure := ev.Kind == EventFailed && !current
+	if ev.answeredWith(protocol.Done) { // a minimum hold outlasts a lease that was released meanwhile
+		a.restoreMinHold(now, ev.Msg.Node)
+	}
+	reclaimFailed := ev.Kind == EventFailed && ev.Msg.Kind == protocol.Reclaim && n.reclaim == reclaimSent
+	oldFailure := ev.Kind == EventFailed && !current && !reclaimFailed
 	if !a.hasLease() || oldFailure {
 		return
 	}
@@ -42,18 +49,28 @@ func (a *Attempt) handleExtension(now Instant, n *nodeState, ev *Event) {
 		n.record(now, ev)
 		status = a.applyExtension(now, n, ev)
 	}
+	n.restoring = n.restoring && n.reclaim != reclaimNone
 	if a.phase == phaseHolding && current {
 		n.status = status
+	}
+	if reclaimFailed {
+		a.abandonReclaim(now, ev.Msg.Node)
+	}
+	a.sendReclaims(now)
+	if a.phase == phaseHolding && current {
 		a.decideRenewal(now)
 	}
 }
 
-// applyExtension updates the lease by the answer to an Extend or a Join. It returns the node's
-// status in the renewal: statusMissing if the node could be asked to join.
+// applyExtension updates the lease by the answer to an Extend, a Join or a Reclaim. It returns the
+// node's status in the renewal: statusMissing if the node could be asked to join.
 func (a *Attempt) applyExtension(now Instant, n *nodeState, ev *Event) nodeStatus {
 	ans := ev.Answer
 	switch {
 	case ans.Code == protocol.Done:
+		if n.reclaim != reclaimNone {
+			a.effects = append(a.effects, Effect{EffectReclaimed, ev.Msg})
+		}
 		n.key = keyPossible
 		a.ack(n, ev)
 		a.advanceValidity()
@@ -66,6 +83,10 @@ func (a *Attempt) applyExtension(now Instant, n *nodeState, ev *Event) nodeStatu
 		return statusFailed
 	case ev.Msg.Kind == protocol.Join:
 		return statusFailed
+	case a.mayReclaim(now, n, ev):
+		n.reclaim = reclaimDue
+		n.mayLackRecord = true
+		return statusPending
 	}
 	return a.handleMissingLease(now, n, ev)
 }
@@ -103,6 +124,8 @@ func (a *Attempt) isOurs(ans *protocol.Answer) bool {
 // nodes are no quorum.
 func (a *Attempt) markBroken(n *nodeState) {
 	n.broken = true
+	n.reclaim = reclaimNone
+	a.sawBreak = true
 	a.tampered = true
 	if a.hasLease() && a.count(func(n *nodeState) bool { return n.broken }) > a.cfg.spare() {
 		a.loseLease(EndingBroken)
@@ -114,9 +137,12 @@ func (a *Attempt) markBroken(n *nodeState) {
 // before the restart, but not what was extended during that same quarantine.
 func (n *nodeState) keepsRivalsOut(ev *Event) bool {
 	restartedSinceAck := ev.Restart != "" && ev.Restart != n.restart
-	code := ev.Answer.Code
-	explainedByRestart := code == protocol.Absent || code == protocol.Held || code == protocol.Broken
-	return restartedSinceAck && explainedByRestart
+	return restartedSinceAck && explainedByLoss(ev.Answer.Code)
+}
+
+// explainedByLoss reports whether a node that is empty, or has an old snapshot, can give this answer.
+func explainedByLoss(code protocol.Code) bool {
+	return code == protocol.Absent || code == protocol.Held || code == protocol.Broken
 }
 
 // decideRenewal ends a renewal if the answers so far allow it, and asks nodes to join. A renewal
@@ -125,10 +151,10 @@ func (n *nodeState) keepsRivalsOut(ev *Event) bool {
 func (a *Attempt) decideRenewal(now Instant) {
 	extended := a.countStatus(statusOK)
 	if a.renewing && extended >= a.cfg.Quorum {
-		a.renewing = false
 		a.tampered = false
+		a.unconfirmed = false
 		a.scheduleRenewal()
-		a.emit(EffectExtended)
+		a.endRenewal(EffectExtended)
 	}
 	// A break by an earlier version of this library does not forbid joins. So without a quorum the
 	// holder first waits for all nodes, and looks for signs of a break itself.
@@ -139,11 +165,18 @@ func (a *Attempt) decideRenewal(now Instant) {
 	// After a sign of a break, the other answers may show that the lease is lost and not just short of votes.
 	mayBeLost := a.tampered && a.countStatus(statusPending) > 0
 	if a.renewing && !a.renewalCanSucceed() && !mayBeLost {
-		a.renewing = false
-		if !a.req.NoRenew {
+		if !a.req.NoRenew || a.unconfirmed {
 			a.timerAt = now.Add(renewalRetryDelay(a.validUntil.Sub(now), a.random()))
 		}
-		a.emit(EffectNotExtended)
+		a.endRenewal(EffectNotExtended)
+	}
+}
+
+// endRenewal reports the result of a renewal, unless it was never meant to extend the lease.
+func (a *Attempt) endRenewal(result EffectKind) {
+	a.renewing = false
+	if !a.keepsExpiry {
+		a.emit(result)
 	}
 }
 

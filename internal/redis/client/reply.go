@@ -154,6 +154,7 @@ func (m *Machine) deliver(now Instant, b *Batch, i int, r *protocol.Reply, resta
 		Highest:      max(ans.Counter, b.guard.Floor),
 		ByClock:      b.info.ByClock,
 		Restart:      restart,
+		Reconnects:   b.reconnects,
 	}
 	if t.standalone != nil {
 		t.standalone.report(now, &ev, *ans)

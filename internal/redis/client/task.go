@@ -74,6 +74,9 @@ func (m *Machine) standaloneTask(now Instant, node int, s *StandaloneOp) task {
 func (m *Machine) submit(now Instant, t task) {
 	l := &m.links[t.msg.Node]
 	m.setAwaited(&t, true)
+	if t.msg.Kind == protocol.Reclaim {
+		t.timeout = max(t.timeout, reclaimTimeout)
+	}
 	if t.msg.Kind != protocol.Acquire { // offerRound has just checked for that
 		if f := m.whyBlocked(now, l, t.msg.Kind, t.timeout); f != nil {
 			m.fail(now, &t, f)
@@ -100,6 +103,8 @@ func (m *Machine) whyBlocked(now Instant, l *Link, k protocol.Kind, timeout time
 		return &Fault{Kind: FaultClockMoved, Left: l.Clock.Suspect(now)}
 	case l.stalledSince != 0 && now.Sub(l.stalledSince) > timeout:
 		return &Fault{Kind: FaultStalled}
+	case k == protocol.Acquire && l.paused:
+		return l.pauseFault(now)
 	case k == protocol.Enter && !l.subscribed:
 		return &Fault{Kind: FaultNotSubscribed}
 	}

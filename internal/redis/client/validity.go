@@ -30,6 +30,9 @@ func (a *Attempt) ack(n *nodeState, ev *Event) {
 	expires := ev.Sent.Add(ev.Lasts)
 	n.held = true
 	n.restart = ev.Restart
+	n.ackSent = ev.Sent
+	n.ackReconnects = ev.Reconnects
+	n.reclaim = reclaimNone
 	n.earliestExpiry = max(n.earliestExpiry, expires)
 	n.validUntil = max(n.validUntil, expires.Add(-a.cfg.Drift.Margin(a.req.TTL)))
 }
@@ -51,6 +54,7 @@ func (a *Attempt) advanceValidity() { a.validUntil = max(a.validUntil, a.quorumV
 func (n *nodeState) forgetLease() {
 	n.held = false
 	n.broken = false
+	n.reclaim = reclaimNone
 	n.validUntil = 0
 	n.earliestExpiry = 0
 }

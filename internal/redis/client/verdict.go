@@ -179,6 +179,8 @@ type Verdict struct {
 	// Remaining is how long it takes until the holder's last key is gone if nobody renews
 	// (ReasonHeld), or until enough nodes vote again (ReasonQuarantine).
 	Remaining time.Duration
+	// Paused (ReasonQuarantine) is true if only the pause after a reconnect keeps a quorum from voting.
+	Paused bool
 	// Fault (ReasonFatal) is the fault of one node.
 	Fault *Fault
 }
@@ -208,6 +210,8 @@ func (a *Attempt) currentVerdict() Verdict {
 		v.Fault = a.firstFault(FaultUnfit, FaultDenied)
 	case v.Reason == ReasonQuarantine:
 		v.Remaining = a.quarantineLeft(&t)
+		paused := a.count(func(n *nodeState) bool { return n.Fault.is(FaultPaused) })
+		v.Paused = paused > 0 && t.failed+t.out-paused <= a.cfg.spare()
 	case t.against >= a.cfg.Quorum:
 		a.describeHolder(&v, t.holder)
 	}

@@ -13,7 +13,7 @@ func bestEffortHello(s Store, h protocol.Hello) (protocol.HelloReply, error) {
 	v := n.view()
 	r := protocol.HelloReply{
 		Time: n.Time, Standing: protocol.StandingOK, Guard: protocol.Heeded(n.Guard).String(), ByClock: true,
-		Role: n.Process.Role, Master: n.Process.Master,
+		Role: n.Process.Role, Master: n.Process.Master, Counter: n.Counter,
 	}
 	if stored, err := protocol.ParseConf(v.Conf); err == nil {
 		h.Conf.MaxTTL = stored.MaxTTL // it bounds each lease instead

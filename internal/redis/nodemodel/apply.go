@@ -130,7 +130,7 @@ func (r *run) script() protocol.Answer {
 		return protocol.Answer{Code: protocol.Barred}
 	case kind.Stores() && r.ms() > r.op.Expires:
 		return protocol.Answer{Code: protocol.Stale}
-	case kind.Counts():
+	case kind.Counts(), kind == protocol.Reclaim:
 		if _, sound := r.counter(); !sound {
 			return failed("bad counter")
 		}
@@ -164,6 +164,8 @@ func (r *run) script() protocol.Answer {
 		return r.recall()
 	case protocol.Probe:
 		return r.probe()
+	case protocol.Reclaim:
+		return r.reclaim()
 	}
 	return failed("unknown operation")
 }
@@ -237,7 +239,7 @@ func (r *run) barred(holder string) bool {
 // broken cannot, and says so itself.
 func (r *run) revives() bool {
 	kind := r.op.Kind
-	prolongs := kind == protocol.Extend || kind == protocol.Join || kind == protocol.Replace
+	prolongs := kind == protocol.Extend || kind == protocol.Join || kind == protocol.Reclaim || kind == protocol.Replace
 	if !prolongs || !r.barred(r.op.ID) {
 		return false
 	}

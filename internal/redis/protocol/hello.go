@@ -41,6 +41,8 @@ type Hello struct {
 	// BestEffort asks no INFO and changes nothing, whatever the intent. With StandingOK
 	// the guard is as Heeded returns it. Of the server only the role is reported.
 	BestEffort bool
+	// Urgent is true if leases are waiting to be reclaimed, so that the node should let its dials overlap.
+	Urgent bool
 	// Nonce names a quarantine that begins now: a fresh random text of
 	// hexadecimal digits.
 	Nonce string
@@ -133,6 +135,10 @@ type HelloReply struct {
 	ClusterTimeout int64
 	// Warning, unless empty, is why the client cannot be sure that it has found the right server.
 	Warning string
+	// Counter (best effort) is the highest counter of all shards.
+	Counter uint64
+	// Connection (best effort) has carried the hello. It is nil if the node cannot see its connections.
+	Connection Connection
 }
 
 // Placement says how a node is bound to a server.

@@ -49,8 +49,8 @@ const (
 	Release
 	// Break marks the lease of ID so that it cannot be extended: Done. With Now it deletes the
 	// lease and wakes. It names the lease, because a late one must not hit the next holder.
-	// Whatever it finds, Extend, Join and Replace of ID are Barred for Call.MaxTTL, unless they are
-	// Broken. SharedHolder bars only joins, those of all readers.
+	// Whatever it finds, Extend, Join, Reclaim and Replace of ID are Barred for Call.MaxTTL, unless they are
+	// Broken. SharedHolder bars only joins and reclaims, those of all readers.
 	Break
 	// Inspect reads a lease.
 	Inspect
@@ -74,12 +74,16 @@ const (
 	// name, Waiting if the name is free for a waiter, and otherwise who has it. It drops
 	// the places of dead clients that are in the way, and wakes if it did.
 	Probe
+	// Reclaim is Join for a lease that the node has lost, but it does not count, because that would
+	// block the other reclaims in the shard. It stores the lease only if the counter is below Below.
+	// It replaces an exclusive lease with a smaller token, which is left over from an old snapshot.
+	Reclaim
 )
 
 var kindNames = map[Kind]string{
 	Acquire: "acquire", Extend: "extend", Join: "join", Raise: "raise", Replace: "replace", Release: "release",
 	Break: "break", Inspect: "inspect", Enter: "enter", Keep: "keep", Copy: "copy", Free: "free", Recall: "recall",
-	Probe: "probe",
+	Probe: "probe", Reclaim: "reclaim",
 }
 
 // String returns the operation's name.
@@ -87,17 +91,19 @@ func (k Kind) String() string { return kindNames[k] }
 
 // Guarded reports whether k is only for nodes that have the caller's configuration. Except for
 // Acquire, a node answers it with NoGuard unless its stored guard will do: see Guard.Serves.
-func (k Kind) Guarded() bool { return k != Release && k != Break && k != Inspect && k < Copy }
+func (k Kind) Guarded() bool {
+	return k.Stores() || k == Extend || k == Raise || k == Enter || k == Keep
+}
 
 // Counts reports whether k counts Op.Token.
-func (k Kind) Counts() bool { return k.Stores() || k == Raise }
+func (k Kind) Counts() bool { return k == Acquire || k == Join || k == Replace || k == Raise }
 
 // Trailed reports whether a call with k ends with the trailer.
 func (k Kind) Trailed() bool { return k != Release && k != Enter }
 
 // Stores reports whether k may store a lease until Op.Expires. A script that is read after
 // that answers Stale, and does nothing. Plain commands leave a key that has expired.
-func (k Kind) Stores() bool { return k == Acquire || k == Join || k == Replace }
+func (k Kind) Stores() bool { return k == Acquire || k == Join || k == Replace || k == Reclaim }
 
 // InQuarantine reports whether a node in quarantine carries out k. extends says whether
 // its extensions count.
@@ -119,7 +125,7 @@ const (
 	Shared
 )
 
-// Op is one operation on one name. A kind ignores the fields that do not name it.
+// Op is one operation on one name. A kind ignores the fields that do not name it. Reclaim has those of Join.
 type Op struct {
 	Kind Kind
 	// Mode (Acquire, Join, Probe) is how the name is to be held. For Extend and Release it is a hint
@@ -143,6 +149,8 @@ type Op struct {
 	TTL int64
 	// Expires (Acquire, Join, Replace) is in milliseconds since 1970, by the node's clock.
 	Expires int64
+	// Below (Reclaim) is the number that the counter of the name's shard must not have reached.
+	Below uint64
 }
 
 // Call is one write: operations, which a node carries out in order, and one trailer for all.
@@ -154,6 +162,9 @@ type Call struct {
 	Guard string
 	// BestEffort leaves INFO out of the trailer.
 	BestEffort bool
+	// Connection, unless nil, is the only one that the call may be written to. Once it has ended the
+	// call fails unsent, because the next connection may lead to a server that has lost its leases.
+	Connection Connection
 	// Durable makes the trailer ask whether the node writes its log.
 	Durable bool
 	// Evictions makes the trailer ask how many keys the server has evicted.

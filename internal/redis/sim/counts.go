@@ -14,7 +14,7 @@ import (
 // each kind of operation, and the branches that decisions took.
 type Counts struct {
 	of      map[string]int
-	answers [protocol.Probe + 1][256]int
+	answers [protocol.Reclaim + 1][256]int
 }
 
 func newCounts() *Counts { return &Counts{of: make(map[string]int)} }

@@ -1,0 +1,143 @@
+package client
+
+import "example.com/redlock/internal/redis/protocol"
+
+// With best effort a holder reclaims its lease on a node that has lost it, unless there is a sign
+// that the lease was ended on purpose or that a rival came first. docs/protocol.md has the reasons.
+
+// reclaimTimeout is the least time that a node gets to answer a reclaim. A timeout costs the lease,
+// and a server that has just started is busy with the reclaims of all its clients.
+const reclaimTimeout = LossPause
+
+// reclaimState is an attempt's part in restoring its lease.
+type reclaimState struct {
+	// keptUntil is the end of the minimum hold, or zero.
+	keptUntil Instant
+	// sawBreak is true once any node has shown the lease broken, even if it has forgotten that since.
+	sawBreak bool
+	// unconfirmed is true from a reconnect until a renewal succeeds.
+	unconfirmed bool
+	// keepsExpiry is true if the last renewal only restores a lease that is not being renewed.
+	keepsExpiry bool
+}
+
+// nodeReclaimState is the same for one node.
+type nodeReclaimState struct {
+	// ackSent is when the last request was sent that the node has granted or extended, and
+	// ackReconnects is its Event.Reconnects.
+	ackSent       Instant
+	ackReconnects uint32
+	reclaim       reclaimStep
+	// uncounted is true if the lease was reclaimed there, so that the counter may be below its token.
+	uncounted bool
+	// restoring is true from a reconnect until the lease is known to be there, or restoring it has failed.
+	restoring bool
+	// mayLackRecord is true if the node may have lost the record of the minimum hold.
+	mayLackRecord bool
+}
+
+// reclaimStep says how far the reclaim at a node has got.
+type reclaimStep uint8
+
+const (
+	reclaimNone reclaimStep = iota
+	reclaimDue              // the node lacks the lease, and the other nodes have yet to answer
+	reclaimSent
+)
+
+// SetMinHold records until when the nodes keep the name for this lease. Zero means that they do not.
+func (a *Attempt) SetMinHold(until Instant) { a.keptUntil = until }
+
+// isRestoring reports whether acquires at the node still have to wait for this lease.
+func (a *Attempt) isRestoring(node int) bool { return a.Held() && a.nodes[node].restoring }
+
+// handleReconnect handles a node that may have lost all that it has granted. A holder renews its
+// lease to find out.
+func (a *Attempt) handleReconnect(now Instant, node int) {
+	n := &a.nodes[node]
+	switch {
+	case a.phase == phaseVoting && n.status == statusOK:
+		n.Outcome = Outcome{Fault: &Fault{Kind: FaultChanged}}
+		n.dropVote()
+		a.decideRound(now)
+	case a.phase == phaseHolding:
+		n.restoring = true
+		n.mayLackRecord = true
+		a.unconfirmed = true
+		if a.renewing {
+			n.status = statusPending
+			a.request(node, protocol.Extend)
+		} else {
+			a.renew(now, a.req.NoRenew)
+		}
+	}
+}
+
+// mayReclaim reports whether the answer to an Extend that has not found the lease calls for a
+// reclaim. The node decides the rest: see protocol.Reclaim.
+func (a *Attempt) mayReclaim(now Instant, n *nodeState, ev *Event) bool {
+	switch {
+	case !a.cfg.BestEffort:
+		return false
+	case a.cfg.Keys.Plain: // other libraries do not count, so their locks leave no trace
+		return false
+	case ev.Msg.Kind != protocol.Extend, now >= n.validUntil:
+		return false
+	case n.uncounted && n.reclaim == reclaimNone && ev.Reconnects == n.ackReconnects: // a deleted key would look like a flush
+		return false
+	}
+	return explainedByLoss(ev.Answer.Code)
+}
+
+// sendReclaims sends the reclaims that are due, once no node can still report a break that counts.
+func (a *Attempt) sendReclaims(now Instant) {
+	unheard := a.count(func(n *nodeState) bool { return n.status == statusPending && n.reclaim == reclaimNone })
+	// A break takes effect on so many nodes that no quorum extends.
+	breakRuledOut := unheard == 0 || a.countStatus(statusOK) >= a.cfg.Quorum
+	for i := range a.nodes {
+		switch n := &a.nodes[i]; {
+		case n.reclaim != reclaimDue || !a.hasLease():
+		case a.sawBreak, a.phase == phaseMoving:
+			a.abandonReclaim(now, i)
+		case breakRuledOut:
+			n.reclaim = reclaimSent
+			n.uncounted = true
+			a.request(i, protocol.Reclaim)
+		}
+	}
+}
+
+// abandonReclaim stops relying on a node that is known to have lost the lease.
+func (a *Attempt) abandonReclaim(now Instant, node int) {
+	n := &a.nodes[node]
+	n.status = statusFailed
+	n.restoring = false
+	a.tampered = true
+	a.effects = append(a.effects, Effect{EffectVanished, Message{Node: node}})
+	a.stopRelyingOn(now, n)
+	if a.Held() {
+		a.decideRenewal(now)
+	}
+}
+
+// reclaimBound is the number that the node's counter must be below. Tokens are times, so a rival
+// that came after the node last had the lease has counted more than the clocks showed then.
+func (m *Machine) reclaimBound(now Instant, l *Link, a *Attempt) uint64 {
+	n := &a.nodes[l.node]
+	clock := min(l.Time(now), int64(m.nodesTime(now))) // a rival's token does not follow one clock that is ahead
+	bound := uint64(max(clock-now.Sub(n.ackSent).Microseconds(), 0))
+	if l.reconnects == n.ackReconnects {
+		// A counter that still covers the token shows that only the key is gone: it was deleted or evicted.
+		return min(bound, a.token)
+	}
+	return bound
+}
+
+// restoreMinHold sends the record of the minimum hold to a node that has confirmed the lease.
+func (a *Attempt) restoreMinHold(now Instant, node int) {
+	n := &a.nodes[node]
+	if n.mayLackRecord && now < a.keptUntil {
+		a.request(node, protocol.Copy)
+	}
+	n.mayLackRecord = false
+}

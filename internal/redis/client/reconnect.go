@@ -1,0 +1,200 @@
+package client
+
+import (
+	"time"
+
+	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// With best effort a server that has lost its leases votes at once. So after a reconnect a client
+// first restores its own leases, and pauses its acquires so that other holders can do the same.
+// Nothing in this file happens in the checked mode.
+
+const (
+	// RedialInterval is how often a client that holds leases tries to reach a node.
+	RedialInterval = 50 * time.Millisecond
+	// pingInterval is how long such a client lets a connection be quiet. A server may die without closing it.
+	pingInterval = 500 * time.Millisecond
+
+	// LossPause follows a sign that the node may have lost leases. It outlasts a holder's ping and redial.
+	LossPause = time.Second
+	// sentinelLossPause adds the second that passes until a holder asks the sentinels again.
+	sentinelLossPause = 2 * time.Second
+	// reconnectPause follows a quick reconnect without such a sign. It outlasts a holder's redial.
+	reconnectPause = 100 * time.Millisecond
+)
+
+// reconnectState is a link's record of its connection, and of the pause after a new one.
+type reconnectState struct {
+	// reconnects is how often the connection was replaced.
+	reconnects uint32
+	// closedAt is when the connection of the last accepted hello ended. It is zero while that lasts.
+	closedAt Instant
+	// wasAway is true if a hello has failed since the last accepted one.
+	wasAway bool
+	// highestCounter is the highest counter that the node is known to have had, in any shard.
+	highestCounter uint64
+
+	// guardsLeases is true while the process holds leases that it would restore on the node.
+	guardsLeases bool
+	lastPing     Instant
+	pingWanted   bool
+
+	// paused is true while the node gets no acquire: until pausedUntil, and until both queues are empty.
+	paused      bool
+	pausedUntil Instant
+	// toRestore has the leases that wait for their EventReconnected, and restoring those that have had it.
+	toRestore, restoring fifo[*Attempt]
+}
+
+// GuardsLeases reports whether the process holds leases that it would restore on the node. The host
+// must then redial every RedialInterval.
+func (l *Link) GuardsLeases() bool { return l.guardsLeases }
+
+// Disconnected reports whether the connection of the last accepted hello has ended.
+func (l *Link) Disconnected() bool { return l.closedAt != 0 }
+
+// PausedUntil is the earliest end of the pause after a reconnect. It is zero once that time has come.
+func (l *Link) PausedUntil() Instant { return l.pausedUntil }
+
+// HandleClosed handles the end of a connection that a hello has named.
+func (m *Machine) HandleClosed(now Instant, node int, c protocol.Connection) {
+	if l := &m.links[node]; c == l.info.Connection {
+		l.closedAt = now
+		l.RequireHello(now)
+	}
+}
+
+// admitConnection is the part of Admit that notices a reconnect. l.info is still from the hello before.
+func (m *Machine) admitConnection(now Instant, l *Link, info NodeInfo) {
+	if l.isReconnect(info) {
+		l.reconnects++
+		if pause := l.pauseAfterReconnect(now, info); pause > 0 {
+			l.pausedUntil = max(l.pausedUntil, now.Add(pause))
+		}
+		// Reclaims do not raise the counters, so an active client remembers the old number to recognise
+		// a second loss. An idle one must not, or it would pause whenever the server has closed its connection.
+		if l.wasIdle(now) && !l.wasAway {
+			l.highestCounter = 0
+		}
+		l.closedAt = 0
+		m.queueRestores(l)
+		l.paused = l.paused || l.pausedUntil != 0 || l.toRestore.len() > 0
+	}
+	l.wasAway = false
+	l.highestCounter = max(l.highestCounter, info.Counter)
+}
+
+// isReconnect reports whether a hello may have reached another server process than the one before.
+// A first connection counts only if the client had to wait for the server, as holders did.
+func (l *Link) isReconnect(info NodeInfo) bool {
+	if l.info.Connection == nil {
+		return l.wasAway
+	}
+	return info.Connection != l.info.Connection
+}
+
+// wasIdle reports whether the connection ended so long ago that holders have had time to reconnect.
+func (l *Link) wasIdle(now Instant) bool { return l.closedAt != 0 && now.Sub(l.closedAt) >= LossPause }
+
+// pauseAfterReconnect is how long the node gets no acquire after the hello that has found info.
+func (l *Link) pauseAfterReconnect(now Instant, info NodeInfo) time.Duration {
+	signOfLoss := l.wasAway || info.Server != l.info.Server || info.Counter < l.highestCounter
+	switch {
+	case signOfLoss && info.BehindSentinel:
+		return sentinelLossPause
+	case signOfLoss:
+		return LossPause
+	case l.wasIdle(now):
+		return 0
+	}
+	return reconnectPause
+}
+
+// queueRestores arranges an EventReconnected for every lease and every open round.
+func (m *Machine) queueRestores(l *Link) {
+	l.toRestore.drop(l.toRestore.len())
+	for _, t := range m.timers {
+		switch a := t.attempt; a.phase {
+		case phaseHolding:
+			l.toRestore.push(a)
+		case phaseVoting:
+			m.post(a, Event{Kind: EventReconnected, Node: l.node})
+		}
+	}
+}
+
+// advancePauses restores as many leases as the nodes have room for, and ends the pauses that are over.
+func (m *Machine) advancePauses(now Instant) {
+	for i := range m.links {
+		l := &m.links[i]
+		if !l.paused {
+			continue
+		}
+		for l.toRestore.len() > 0 && !m.backlogged() {
+			a := l.toRestore.pop()
+			l.restoring.push(a)
+			m.step(now, a, &Event{Kind: EventReconnected, Node: l.node})
+		}
+		for l.restoring.len() > 0 && !l.restoring.all()[0].isRestoring(l.node) {
+			l.restoring.pop()
+		}
+		if l.pausedUntil.Reached(now) {
+			l.pausedUntil = 0
+		}
+		if l.pausedUntil == 0 && l.toRestore.len()+l.restoring.len() == 0 {
+			l.paused = false
+			m.reenterAll(l, nil) // waiters could not use the wakes that came meanwhile
+		}
+	}
+}
+
+// pauseFault is why a paused node gets no acquire. Restores may outlast pausedUntil by an unknown time.
+func (l *Link) pauseFault(now Instant) *Fault {
+	return &Fault{Kind: FaultPaused, Left: max(l.pausedUntil.Sub(now), minTimeout)}
+}
+
+// countHolder updates the number of leases that the links guard after a step.
+func (m *Machine) countHolder(a *Attempt) {
+	guarded := m.cfg.BestEffort && a.Held() && !m.closing
+	if guarded == a.sched.guarded {
+		return
+	}
+	a.sched.guarded = guarded
+	if guarded {
+		m.guarded++
+	} else {
+		m.guarded--
+	}
+	for i := range m.links {
+		m.links[i].guardsLeases = m.guarded > 0
+	}
+}
+
+// pingDue is when the connection will have been quiet for too long, or zero if it needs no pings.
+func (l *Link) pingDue() Instant {
+	if !l.guardsLeases || l.info.Connection == nil || l.Disconnected() {
+		return 0
+	}
+	return max(l.lastReply, l.lastPing, l.admittedAt).Add(pingInterval)
+}
+
+// reconnectDue is when a ping is due or a pause may end, or zero.
+func (l *Link) reconnectDue() Instant { return monotime.Earlier(l.pingDue(), l.pausedUntil) }
+
+func (l *Link) pingIfDue(now Instant) {
+	if l.pingDue().Reached(now) {
+		l.lastPing = now
+		l.pingWanted = true
+	}
+}
+
+// NextPing returns the connection that the host must ping now, or nil.
+func (l *Link) NextPing() protocol.Connection {
+	if !l.pingWanted {
+		return nil
+	}
+	l.pingWanted = false
+	return l.info.Connection
+}

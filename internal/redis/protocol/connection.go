@@ -1,0 +1,13 @@
+package protocol
+
+// Connection is one connection to a node. With best effort nothing identifies a server process, so
+// the end of a connection is how a client learns that the server may have restarted.
+type Connection interface {
+	// Server is the address that was dialled. It changes when sentinels or a cluster name another master.
+	Server() string
+	// Closed returns a channel that is closed when the connection has ended.
+	Closed() <-chan struct{}
+	// Ping ends the connection if the server no longer answers, or is no longer the master. It
+	// returns when that is decided.
+	Ping()
+}

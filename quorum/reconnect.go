@@ -1,0 +1,82 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// reclaimLogInterval keeps a restart with thousands of leases from logging each of them.
+const reclaimLogInterval = 10 * time.Second
+
+var errPausedNode = errors.New("paused after a reconnect")
+
+// pauseError is why a caller gets no lock during the pause after a reconnect. It is an
+// ErrNoQuorum, because the pause is the end of an outage.
+type pauseError struct{ left time.Duration }
+
+func (e *pauseError) Error() string {
+	return fmt.Sprintf("new locks are paused for %v after a reconnect, so that holders can reclaim theirs", e.left.Round(10*time.Millisecond))
+}
+
+func (e *pauseError) Unwrap() error { return backend.ErrNoQuorum }
+
+// admit passes an accepted hello to the machine, and logs the pause that a sign of loss has begun.
+// b.mu is held.
+func (p *peer) admit(r protocol.HelloReply) {
+	b := p.backend
+	before := p.link.PausedUntil()
+	b.machine.Admit(b.now, p.Index, client.NodeInfoOf(r))
+	if until := p.link.PausedUntil(); until != before && until.Sub(b.now) >= client.LossPause {
+		b.cfg.Logger.Info("redlock: the server may have lost its locks, so holders reclaim theirs before it grants new ones",
+			"node", p.node.Name(), "pause", until.Sub(b.now))
+	}
+	if c := r.Connection; c != nil && c != p.connection {
+		p.connection = c
+		go p.awaitClosed(c, b.now)
+	}
+}
+
+// awaitClosed tells the machine when a connection ends.
+func (p *peer) awaitClosed(c protocol.Connection, admitted monotime.Instant) {
+	b := p.backend
+	select {
+	case <-c.Closed():
+	case <-b.ctx.Done():
+		return
+	}
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	if p.link.GuardsLeases() { // a server that closes every connection must not be dialled in a tight loop
+		p.hello.notBefore = max(p.hello.notBefore, admitted.Add(client.RedialInterval))
+	}
+	b.machine.HandleClosed(b.now, p.Index, c)
+}
+
+// hurryIfHolding shortens the backoff after a hello that has failed with err, so that the process
+// can reclaim its leases before the pause of its rivals ends. b.mu is held.
+func (p *peer) hurryIfHolding(err error, refused bool) {
+	unfit, isUnfit := errors.AsType[*backend.UnfitError](err)
+	switch now := p.backend.now; {
+	case !p.link.GuardsLeases():
+	case !refused:
+		p.hello.notBefore = min(p.hello.notBefore, now.Add(client.RedialInterval))
+	case isUnfit && unfit.Reason == backend.UnfitReplica: // its address may soon lead to the new master
+		p.hello.notBefore = now.Add(maxDownBackoff)
+	}
+}
+
+// reportReclaimed tells the Observer and the Logger that the node had lost l. b.mu is held.
+func (p *peer) reportReclaimed(l *lease) {
+	b := p.backend
+	l.emit(backend.Event{Kind: backend.EventVanished, Node: p.node.Name()})
+	if b.now >= p.nextReclaimLog {
+		p.nextReclaimLog = b.now.Add(reclaimLogInterval)
+		b.cfg.Logger.Warn("redlock: reclaimed a lock that the server had lost", "name", l.name(), "node", p.node.Name())
+	}
+}

@@ -1,0 +1,45 @@
+-- The operation reclaim, by which a holder stores its lease on a node that has lost it. KEYS, ARGV
+-- and reply are those of call.lua.
+
+local RECLAIM_OPS = OP_RECLAIM .. OP_RECLAIM_SHARED
+
+-- Carries out one of RECLAIM_OPS, and returns its answer.
+local reclaim
+
+if find(ops, '[' .. RECLAIM_OPS .. ']') then -- other calls save the time to make this function
+  function reclaim(isReader, id, below, expires, value)
+    if now > expires + 0 then
+      return CODE_STALE
+    end
+    local counter = readCounter()
+    if not counter then
+      return ANSWER_BAD_COUNTER
+    end
+    if owns(id) then
+      extendUntil(id, expires)
+      return CODE_DONE
+    end
+    if isReader and isBarred(HOLDER_READERS) then
+      return CODE_BARRED
+    end
+    if counter + 0 >= below + 0 then
+      return holderAnswer()
+    end
+
+    allowWritesWithoutMemory()
+    -- An exclusive lease with a smaller token had ended before this one began.
+    local token = match(value, '^[^:]*:(%d+)')
+    if holder and not readersKey and holder ~= id and leaseToken + 0 < token + 0 then
+      call('DEL', leaseKey)
+      readLease()
+    end
+    if isReader and hasRoomForReader() then
+      addReader(id, expires)
+    elseif leaseState == CODE_ABSENT then
+      call('SET', leaseKey, value, 'PXAT', expires)
+    else
+      return holderAnswer()
+    end
+    return CODE_DONE
+  end
+end
