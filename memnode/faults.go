@@ -92,7 +92,7 @@ func (n *Node) Restart(keep bool) {
 func (n *Node) reset() {
 	n.arriving = nil
 	n.hangUp(ErrReset)
-	close(n.session.closed)
+	n.session.end()
 	n.session = newSession(n.name)
 }
 

@@ -1,17 +1,23 @@
 package memnode
 
+import "context"
+
 // session is a protocol.Connection. It stands for the connections of all clients, and ends when the
 // node restarts or goes down.
 type session struct {
 	server string
-	closed chan struct{}
+	life   context.Context
+	end    context.CancelFunc
 }
 
-func newSession(server string) *session { return &session{server: server, closed: make(chan struct{})} }
+func newSession(server string) *session {
+	life, end := context.WithCancel(context.Background())
+	return &session{server: server, life: life, end: end}
+}
 
 func (s *session) Server() string { return s.server }
 
-func (s *session) Closed() <-chan struct{} { return s.closed }
+func (s *session) OnClose(f func()) { context.AfterFunc(s.life, f) }
 
 // Ping has nothing to find out, because a node in memory cannot die unnoticed.
 func (s *session) Ping() {}

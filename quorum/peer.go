@@ -28,7 +28,7 @@ import (
 //   - A batch that fails marks the node as down (markDown).
 //   - A trailer that shows a change, or a suspicion (requestQuarantine), makes the link unready.
 //     Requests then wait for the next hello.
-//   - With best effort, so does the end of the connection (awaitClosed).
+//   - With best effort, so does the end of the connection (handleClosed).
 //   - A clock that cannot be verified limits the node to extensions (setClockUnsure).
 //
 // whyBlocked says what a node may be sent in each state.

@@ -38,18 +38,14 @@ func (p *peer) admit(r protocol.HelloReply) {
 	}
 	if c := r.Connection; c != nil && c != p.connection {
 		p.connection = c
-		go p.awaitClosed(c, b.now)
+		admitted := b.now
+		c.OnClose(func() { p.handleClosed(c, admitted) })
 	}
 }
 
-// awaitClosed tells the machine when a connection ends.
-func (p *peer) awaitClosed(c protocol.Connection, admitted monotime.Instant) {
+// handleClosed tells the machine that a connection has ended.
+func (p *peer) handleClosed(c protocol.Connection, admitted monotime.Instant) {
 	b := p.backend
-	select {
-	case <-c.Closed():
-	case <-b.ctx.Done():
-		return
-	}
 	b.lockAndReadClock()
 	defer b.flushAndUnlock()
 	if p.link.GuardsLeases() { // a server that closes every connection must not be dialled in a tight loop

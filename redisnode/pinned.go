@@ -1,6 +1,7 @@
 package redisnode
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -39,8 +40,8 @@ func (c pinnedConn) send(r request) {
 // Server implements protocol.Connection.
 func (c pinnedConn) Server() string { return c.pipe.conn.address }
 
-// Closed implements protocol.Connection.
-func (c pinnedConn) Closed() <-chan struct{} { return c.pipe.conn.life.Done() }
+// OnClose implements protocol.Connection.
+func (c pinnedConn) OnClose(f func()) { context.AfterFunc(c.pipe.conn.life, f) }
 
 // Ping implements protocol.Connection. A master that was replaced still answers PING. So this is
 // a write that changes nothing, whose READONLY or MOVED ends the pipe.

@@ -5,8 +5,8 @@ package protocol
 type Connection interface {
 	// Server is the address that was dialled. It changes when sentinels or a cluster name another master.
 	Server() string
-	// Closed returns a channel that is closed when the connection has ended.
-	Closed() <-chan struct{}
+	// OnClose calls f, in a goroutine of its own, once the connection has ended.
+	OnClose(f func())
 	// Ping ends the connection if the server no longer answers, or is no longer the master. It
 	// returns when that is decided.
 	Ping()
