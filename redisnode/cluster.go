@@ -171,7 +171,12 @@ func (s *slot) ask(ctx context.Context, address string) (r searchResult) {
 			r.answered = r.answered || isAnswer(err)
 			return r
 		}
-		if !s.identity.admit(s.number, view, referrer) {
+		member := s.identity.admit(s.number, view, referrer)
+		if !member && len(view.nodeIDs) > 0 {
+			view = view.withAllMembers(ctx, conn)
+			member = s.identity.admit(s.number, view, referrer)
+		}
+		if !member {
 			conn.Close()
 			r.err = fmt.Errorf("%s %w", address, errOtherCluster)
 			r.stranger = r.err

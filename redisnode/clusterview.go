@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"strings"
 
@@ -111,6 +112,25 @@ func decodeNodeIDs(reply any) map[string]bool {
 		return nil
 	}
 	return ids
+}
+
+// withAllMembers returns v with the ids of the members that have no slots, if the server tells them.
+// CLUSTER SLOTS leaves out a new replica, and after its promotion the failed master. In a cluster of
+// one shard the views from before and after the failover then have no id in common.
+func (v *clusterView) withAllMembers(ctx context.Context, conn *connection) *clusterView {
+	replies, err := conn.roundTrip(ctx, []string{"CLUSTER", "NODES"})
+	if err != nil {
+		return v
+	}
+	whole := *v
+	whole.nodeIDs = maps.Clone(v.nodeIDs)
+	members, _ := replies[0].(string)
+	for line := range strings.Lines(members) {
+		if id, _, found := strings.Cut(line, " "); found {
+			whole.nodeIDs[id] = true
+		}
+	}
+	return &whole
 }
 
 // movedTo reads "MOVED <slot> <host>:<port>". Without a host it is that of the member that said it.
