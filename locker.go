@@ -43,7 +43,7 @@ func New(b backend.Backend, o *Options) (*Locker, error) {
 
 // hasBackendField reports whether a field that configures a quorum is set.
 func (o Options) hasBackendField() bool {
-	return o.Namespace != "" || o.Cluster != "" || o.PlainKeys || o.MaxTTL != 0 || o.Quorum != 0 ||
+	return o.Namespace != "" || o.Cluster != "" || o.PlainKeys || o.MaxTTL != 0 || o.Quorum != 0 || o.FailFast ||
 		o.NodeTimeout != 0 || o.ConnectWait != 0 || o.DriftRate != 0 || o.DriftFloor != 0 || o.CounterOnly || o.BestEffort || o.TLS != nil
 }
 
@@ -64,9 +64,11 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 
 // Acquire takes the lease of name, and waits while others hold it. ctx bounds the wait only:
 // the lease goes on when ctx ends. If no quorum of nodes answers, Acquire fails with
-// ErrNoQuorum after Options.ConnectWait. After a failure a key may remain for the short time
-// in which the attempt is undone (see MayBeHeld). On PostgreSQL, etcd and ZooKeeper Acquire fails
-// with ErrLost if the store has dropped its place in the queue, and may be called again.
+// ErrNoQuorum after Options.ConnectWait, or at once with Options.FailFast.
+//
+// After a failure a key may remain for the short time in which the attempt is undone (see MayBeHeld).
+// On PostgreSQL, etcd and ZooKeeper Acquire fails with ErrLost if the store has dropped its place in
+// the queue, and may be called again.
 //
 // Locks are not reentrant, and a shared lease cannot be turned into an exclusive one. With
 // the context of a lease of the same name the call fails with ErrNested at once. With an
@@ -78,6 +80,11 @@ func (lk *Locker) Acquire(ctx context.Context, name string, o *AcquireOptions) (
 // TryAcquire is like Acquire, but does not wait for holders. It fails with ErrHeld if a
 // quorum of nodes says that somebody else holds the name, or if others keep some of the
 // votes through several tries. Of several callers that try at the same moment, one wins.
+//
+// TryAcquire may still wait for the servers: for Options.ConnectWait during an outage, and for the whole
+// quarantine of a Redis server that is new or has restarted, which is 45 s by default. It logs the
+// reason as soon as it starts to wait, or passes it to o.OnWait. Set Options.FailFast to get the error
+// at once, or bound the wait with ctx.
 func (lk *Locker) TryAcquire(ctx context.Context, name string, o *AcquireOptions) (*Lease, error) {
 	return lk.acquire(ctx, name, o, true)
 }
@@ -98,8 +105,9 @@ func (lk *Locker) acquire(ctx context.Context, name string, o *AcquireOptions, t
 }
 
 // Resume takes over the lease that Lease.Handle moved out of this or another process, under
-// a new token. While too few nodes answer, it tries again for up to Options.ConnectWait.
-// o.Wait and o.MaxAttempts do not apply. The lease keeps its owner, unless o.Owner is set.
+// a new token. While too few nodes answer, it tries again for up to Options.ConnectWait, unless
+// Options.FailFast is set. o.Wait and o.MaxAttempts do not apply. The lease keeps its owner,
+// unless o.Owner is set.
 //
 // A handle works once: a second Resume, or one after the lease has ended, fails with ErrLost.
 // If too few nodes answered, or ctx ended first, the handle may be used up, and the name

@@ -61,7 +61,7 @@ func newOverNodes(nodes []*redisnode.Node, o *Options) (*Locker, error) {
 func newBackend(nodes []*redisnode.Node, o *Options) (*quorum.Backend, error) {
 	b, err := quorum.New(asQuorum(nodes), &quorum.Config{
 		Namespace: o.Namespace, Cluster: o.Cluster, PlainKeys: o.PlainKeys, MaxTTL: o.MaxTTL,
-		Quorum: o.Quorum, NodeTimeout: o.NodeTimeout, ConnectWait: o.ConnectWait,
+		Quorum: o.Quorum, NodeTimeout: o.NodeTimeout, ConnectWait: o.ConnectWait, FailFast: o.FailFast,
 		DriftRate: o.DriftRate, DriftFloor: o.DriftFloor, CounterOnly: o.CounterOnly, BestEffort: o.BestEffort,
 		Logger: o.Logger, Observer: o.Observer,
 	})

@@ -52,6 +52,13 @@ type Options struct {
 	// ConnectWait is how long Acquire and Resume keep trying while too few nodes answer, or the
 	// store is unavailable. Default 10 s.
 	ConnectWait time.Duration
+	// FailFast makes calls that acquire or resume a lease return ErrNoQuorum or ErrQuarantined as
+	// soon as it is known that too few servers can vote, instead of waiting for the end of the outage
+	// or the quarantine. Acquire still waits for a holder, and leases are renewed and released as usual.
+	//
+	// A silent server cannot be told from a slow one, so the first calls that meet it still wait: for
+	// about 2 s on Redis, and for twice the NodeTimeout on the other stores. See docs/errors.md.
+	FailFast bool
 	// DriftRate is how much faster a server's clock may run than this machine's, as a fraction
 	// below 0.5. It shortens the validity of every lease. Default 0.01.
 	DriftRate float64
@@ -87,7 +94,8 @@ type Options struct {
 	// name that is checked.
 	TLS *tls.Config
 	// Logger gets the messages for operators. A call without OnWait that has waited for five
-	// seconds also logs why, once for each name. Default slog.Default().
+	// seconds also logs why, once for each name. TryAcquire does so as soon as it waits for the
+	// servers. Default slog.Default().
 	Logger *slog.Logger
 	// Observer is called for every event. Default none.
 	Observer Observer
@@ -103,6 +111,7 @@ const (
 )
 
 // NoWait, as AcquireOptions.Wait, means to fail with ErrHeld instead of waiting for a holder.
+// The call may still wait for the servers, as Locker.TryAcquire does.
 const NoWait time.Duration = -1
 
 // AcquireOptions says how one lease is taken. The zero value, or nil, means

@@ -35,9 +35,12 @@ func (b *Backend) Inspect(ctx context.Context, name string) (s backend.Status, e
 		s, err = b.store.Inspect(ctx, name)
 		return err
 	}
-	err = b.health.retry(ctx, timeout, func(ctx context.Context) error {
-		return b.limiter.runWithTimeout(ctx, classQuery, adminTimeout/2, inspect)
-	})
+	err = b.stillDown(ctx, name)
+	if err == nil {
+		err = b.retryOrFailFast(ctx, timeout, func(ctx context.Context) error {
+			return b.limiter.runWithTimeout(ctx, classQuery, adminTimeout/2, inspect)
+		})
+	}
 	if err != nil {
 		failure := b.opError(ctx, "inspect", name, err)
 		return backend.Status{Name: name, Votes: failure.Votes}, failure

@@ -17,7 +17,7 @@ import (
 //	from          to            when
 //	phaseTrying   phaseWon      the store granted the lock, and the caller still wants it
 //	phaseTrying   phaseWaiting  the lock is held, and the caller may wait
-//	phaseTrying   phaseOutage   the store gave no usable answer, and ConnectWait is not over
+//	phaseTrying   phaseOutage   the store gave no usable answer, and neither ConnectWait nor FailFast ends the call
 //	phaseTrying   phaseFailed   in every other case
 //	phaseWaiting  phaseTrying   the claim was woken, or the next try is due
 //	phaseWaiting  phaseFailed   the caller's ctx or Wait ended, or Close started
@@ -63,6 +63,8 @@ type attempt struct {
 	failures int
 	// outageStart is when the outage began. It is valid while failures > 0.
 	outageStart time.Time
+	// firstFailure is when the first of those tries ended.
+	firstFailure time.Time
 	// turn is the store's answer to the last Try.
 	turn Turn
 	// err is the result of the last try: nil if it won, an ErrHeld if the claim has to wait.
@@ -107,6 +109,9 @@ func (a *attempt) awaitLease(ctx context.Context, r backend.Request) (backend.Le
 	}
 	defer b.inFlight.Done()
 
+	if err := b.stillDown(ctx, r.Name); err != nil {
+		return nil, b.opError(ctx, a.op, r.Name, cmp.Or(context.Cause(b.closing), err))
+	}
 	a.start = time.Now()
 	a.startClaim(r)
 	if err := a.runOrUndo(ctx); err != nil {
@@ -197,6 +202,8 @@ func (a *attempt) phaseAfterTry(ctx context.Context) phase {
 		return phaseWon
 	case a.tries == r.MaxAttempts: // never true for 0, which means no bound
 		return phaseFailed
+	case a.inOutage() && a.backend.failsFast(ctx, a.firstFailure, a.err):
+		return phaseFailed
 	case a.inOutage():
 		if time.Now().Before(a.outageDeadline()) {
 			return phaseOutage
@@ -240,6 +247,10 @@ func (a *attempt) undo(ctx context.Context) (mayRemain bool) {
 		// is held, and may rely on that.
 		l.claim.Close()
 		return a.err == nil || isOutage(a.err)
+	}
+	if a.backend.cfg.failFast && a.inOutage() {
+		l.releaseInBackground(l.dropRequest(), true)
+		return true
 	}
 	timeout := gracePeriod
 	if ctx.Err() == nil && l.request.NoWait && errors.Is(a.err, backend.ErrHeld) {

@@ -23,8 +23,10 @@ type Backend struct {
 	limiter  *limiter
 	cleanups *workerPool
 	health   *health
-	clock    *hostclock.Clock
-	report   *report.Reporter
+	// knownOutage is used only with FailFast.
+	knownOutage knownOutage
+	clock       *hostclock.Clock
+	report      *report.Reporter
 
 	// closing ends, with ErrClosed, when Close starts. Attempts fail then, and no renewal starts.
 	closing      context.Context

@@ -33,9 +33,10 @@ type Config struct {
 
 	// common has the timeouts and the clock drift, which both engines resolve alike.
 	common option.Common
-	// The rest are Options.TTL, Owner and Observer, as given.
+	// The rest are Options.TTL, Owner, FailFast and Observer, as given.
 	ttl      time.Duration
 	owner    string
+	failFast bool
 	observer func(backend.Event)
 }
 
@@ -64,6 +65,7 @@ func Configure(o *redlock.Options) (Config, error) {
 		common:    common,
 		ttl:       o.TTL,
 		owner:     o.Owner,
+		failFast:  o.FailFast,
 		observer:  o.Observer,
 	}
 	switch {

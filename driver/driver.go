@@ -45,6 +45,7 @@
 //	limiter.go  the limits on requests in flight
 //	health.go   outages and probes
 //	retry.go    retries and backoff
+//	failfast.go ends calls early in an outage, if Options.FailFast is set
 //	timeout.go  timeouts that leave out the time in our own queues
 //	errors.go   which errors are final, and the errors that callers get
 //	batch.go    Batcher, for use by stores

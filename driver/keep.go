@@ -34,7 +34,7 @@ func (l *lease) sendKeep(ctx context.Context, d time.Duration) error {
 	send := b.throttleRelease(l.requestTimeout(), func(ctx context.Context) error {
 		return l.sendWhileHeld(ctx, func() error { return keeper.Keep(ctx, d) }, func() {})
 	})
-	return b.health.retry(ctx, timeout, send)
+	return b.retryOrFailFast(ctx, timeout, send)
 }
 
 // cancelAtDeadline calls cancel at the lease's deadline, which renewals move. It returns early if ctx ends.

@@ -24,7 +24,9 @@ func (a *attempt) try(queueCtx, waitCtx context.Context) {
 		defer connectWait.stop()
 		queueCtx = connectWait
 		// The request may have to connect and log in first, so it gets up to twice the time.
-		timeout = min(max(time.Until(a.outageDeadline()), timeout), 2*timeout)
+		if !a.backend.cfg.failFast {
+			timeout = min(max(time.Until(a.outageDeadline()), timeout), 2*timeout)
+		}
 	}
 
 	a.tries++
@@ -72,6 +74,7 @@ func (a *attempt) updateOutage(start time.Time, timeout time.Duration) {
 	}
 	a.failures++
 	if a.failures == 1 {
+		a.firstFailure = time.Now()
 		// The outage is dated back, but only by time in which the store did not answer. Time in the
 		// queue behind other callers does not count, nor does time in which this process was stopped.
 		unanswered := min(time.Since(start), a.backend.health.downFor()+timeout)

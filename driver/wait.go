@@ -36,9 +36,17 @@ func (a *attempt) pollInterval() time.Duration {
 // waitForStore backs off after a try that has met an outage. Then it waits until the store is up,
 // or the next try may be the probe. It returns the next phase.
 func (a *attempt) waitForStore(ctx context.Context) phase {
+	failFast := a.backend.cfg.failFast
+	delay := backoff(a.failures - 1)
+	if failFast {
+		delay = min(delay, confirmOutage-time.Since(a.firstFailure))
+	}
 	// Wakes are ignored here: a store that wakes the claim at every failure would make it spin.
-	if err := a.sleep(ctx, backoff(a.failures-1), nil); err != nil {
+	if err := a.sleep(ctx, delay, nil); err != nil {
 		return phaseFailed
+	}
+	if failFast {
+		return phaseTrying // its few tries do not wait for their turn as the probe
 	}
 	ctx, cancel := context.WithDeadline(ctx, a.outageDeadline())
 	defer cancel()
@@ -70,7 +78,7 @@ func (a *attempt) sleep(ctx context.Context, d time.Duration, woken <-chan struc
 }
 
 // reportWait passes the reason for the wait to the caller's OnWait. Without an OnWait it leaves
-// the reason for longWait, which logs it if the wait takes long.
+// the reason for longWait, which logs it if the wait takes long or the caller expects none.
 func (a *attempt) reportWait() {
 	r := &a.lease.request
 	w := a.turn.Wait
@@ -89,7 +97,9 @@ func (a *attempt) reportWait() {
 		obstacle.Reason = a.currentError(context.Background())
 	}
 	a.obstacle.Store(&obstacle)
-	if a.longWait == nil {
+	if r.NoWait && !a.backend.cfg.failFast {
+		a.longWait = a.backend.report.TryWaits(a.longWait, r.Name, obstacle.Reason)
+	} else if a.longWait == nil {
 		latest := func() report.Obstacle { return *a.obstacle.Load() }
 		a.longWait = a.backend.report.WatchWait(r.Name, time.Since(a.start), latest)
 	}

@@ -35,7 +35,8 @@ type Options struct {
 	// of the end of this candidate's own term only when the work has returned.
 	OnLeader func(owner string)
 	// OnError is called with each error after which Run campaigns again: an outage, a lost lease,
-	// or what the work returned after its term had ended.
+	// or what the work returned after its term had ended. With redlock.Options.FailFast it is called
+	// up to four times a second during an outage or a quarantine.
 	OnError func(error)
 	// OnWait is called while the candidate waits, as redlock.AcquireOptions.OnWait is.
 	OnWait func(redlock.Wait)

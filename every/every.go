@@ -97,7 +97,8 @@ func freePeriod(ctx context.Context, lease *redlock.Lease, err error) error {
 //
 // While too few nodes vote it waits for a sixth of the period at most, or a second if that is more.
 // Then it fails with ErrNoQuorum, or with ErrOverloaded if it has spent that time behind other calls of
-// this Locker. It also has the errors of Check, and has sent nothing then.
+// this Locker. With redlock.Options.FailFast it does not wait, and a quarantine is ErrQuarantined.
+// It also has the errors of Check, and has sent nothing then.
 func Acquire(ctx context.Context, lk *redlock.Locker, name string, period time.Duration, o *Options) (*redlock.Lease, error) {
 	if err := Check(lk, period); err != nil {
 		return nil, err

@@ -13,7 +13,8 @@ import (
 )
 
 // Acquire implements backend.Backend. While somebody holds the name, or votes are split, it waits
-// for as long as ctx and r allow. If no quorum answers, it gives up after Config.ConnectWait.
+// for as long as ctx and r allow. If no quorum answers, it gives up after Config.ConnectWait, or at
+// once with Config.FailFast.
 func (b *Backend) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
 	return b.acquire(ctx, "acquire", r, "")
 }

@@ -127,6 +127,7 @@ func (b *Backend) newMachine(nodes []Node) *client.Machine {
 		MaxTTL:      b.cfg.MaxTTL,
 		NodeTimeout: b.cfg.NodeTimeout,
 		ConnectWait: b.cfg.ConnectWait,
+		FailFast:    b.cfg.FailFast,
 		BestEffort:  b.cfg.BestEffort,
 		InCluster:   slices.ContainsFunc(nodes, inCluster),
 	}, host{b})

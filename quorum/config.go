@@ -25,6 +25,7 @@ type Config struct {
 	Quorum      int
 	NodeTimeout time.Duration
 	ConnectWait time.Duration
+	FailFast    bool
 	DriftRate   float64
 	DriftFloor  time.Duration
 	CounterOnly bool

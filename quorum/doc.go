@@ -29,6 +29,7 @@
 //
 //	acquire.go     Acquire and Resume
 //	waiter.go      the wait for the result; longwait.go logs a long one
+//	failfast.go    spares callers with FailFast the wait for a node that is still silent
 //	lease.go       the states of a lease; Extend, Release and Handle
 //	keep.go        Keep and Unkeep, for a minimum hold
 //	handle.go      ReleaseHandle

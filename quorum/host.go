@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"time"
 
 	"example.com/redlock/internal/monotime"
@@ -17,7 +18,7 @@ type host struct{ *Backend }
 func (h host) Blocked(_ monotime.Instant, node int, k protocol.Kind) *client.Fault {
 	p := h.peers[node]
 	p.startHelloIfDue()
-	return asFault(p.whyBlocked(k))
+	return asFault(cmp.Or(p.whyBlocked(k), p.whyStillSilent(k)))
 }
 
 // Notify passes news of an attempt to its lease.

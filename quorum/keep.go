@@ -40,6 +40,9 @@ func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 	}
 	validity := l.attempt.ValidUntil().Sub(b.now)
 	timeout := min(validity, max(b.cfg.ConnectWait, membership.RequestTimeout))
+	if b.cfg.FailFast {
+		timeout = min(timeout, membership.RequestTimeout)
+	}
 	l.keptUntil = b.now.Add(d + timeout)
 	b.flushAndUnlock()
 	if err != nil {

@@ -1,19 +1,26 @@
 package quorum
 
 import (
+	"errors"
+
+	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/shared/report"
 )
 
 // watchLongWait records what a caller without an OnWait is waiting for. The first call starts a
-// timer, which logs that if the wait gets long. b.mu is held.
+// timer, which logs that if the wait gets long. A try that waits for the nodes is logged at once.
+// b.mu is held.
 func (w *waiter) watchLongWait(l *lease) {
+	b, name := l.backend, l.name()
 	w.obstacle = nil
 	if !l.attempt.InQueue() && l.attempt.Verdict().Reason != client.ReasonHeld {
 		w.obstacle = w.verdictError(l)
 	}
-	if w.longWait == nil {
-		b, name := l.backend, l.name()
+	waitsForNodes := w.obstacle != nil && !errors.Is(w.obstacle, backend.ErrHeld)
+	if waitsForNodes && l.attempt.Request().NoWait && !b.cfg.FailFast {
+		w.longWait = b.reporter.TryWaits(w.longWait, name, w.obstacle)
+	} else if w.longWait == nil {
 		w.longWait = b.reporter.WatchWait(name, b.now.Sub(w.began), func() report.Obstacle { return w.findObstacle(b, name) })
 	}
 }

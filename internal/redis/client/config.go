@@ -26,6 +26,8 @@ type Config struct {
 	NodeTimeout time.Duration
 	// ConnectWait is how long a caller goes on while no quorum answers.
 	ConnectWait time.Duration
+	// FailFast makes a caller give up once it is known that no quorum can vote: see failfast.go.
+	FailFast bool
 	// BestEffort counts the vote of a node whatever it may have forgotten, and watches no clocks.
 	BestEffort bool
 	// InCluster is true if the nodes are slots of a Redis Cluster, where a failover takes all of

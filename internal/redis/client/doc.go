@@ -12,7 +12,7 @@
 //	effect.go     what comes out; message.go turns messages into operations
 //	round.go      collecting votes; token.go makes sure of the fencing token
 //	outcome.go    what one node said; inquiry.go asks who holds the name
-//	verdict.go    why a round was lost; retry.go and backoff.go decide what follows
+//	verdict.go    why a round was lost; retry.go, failfast.go and backoff.go decide what follows
 //	queue.go      waiting in the queue
 //	validity.go   until when a lease is held
 //	renewal.go    keeping the lease; reclaim.go gets it back from a node that has lost it

@@ -179,9 +179,13 @@ func (a *Attempt) handleEnter(now Instant, n *nodeState, ev *Event) {
 	if a.req.Watched && a.Position() != before && a.placedAtQuorum() {
 		a.emit(EffectWaiting)
 	}
-	if a.reason().final() {
+	switch {
+	case a.reason().final():
 		a.giveUpInQueue()
-	} else {
+	case a.cfg.FailFast && a.noQuorumSince != 0 && a.quorumIsOut():
+		a.emit(EffectWithdrew)
+		a.withdraw(now, now)
+	default:
 		a.awaitWakes()
 	}
 }

@@ -82,8 +82,9 @@ func (a *Attempt) recordLostRound(startedAt Instant, v *Verdict) {
 	a.tries++
 	a.lastVerdict = v
 	stuck := v.Reason == ReasonQuarantine && a.count((*nodeState).reachable) < a.cfg.Quorum
+	refusesToWait := v.Reason == ReasonQuarantine && a.cfg.FailFast
 	// A takeover has no holder to wait for, so ConnectWait limits all its rounds.
-	if v.Reason.noQuorum() || stuck || a.req.isTakeover() {
+	if v.Reason.noQuorum() || stuck || refusesToWait || a.req.isTakeover() {
 		a.outageSince = monotime.Earlier(a.outageSince, startedAt)
 	} else {
 		a.outageSince = 0
@@ -96,9 +97,9 @@ func (a *Attempt) recordLostRound(startedAt Instant, v *Verdict) {
 	}
 }
 
-// outageTooLong reports whether no quorum has answered for ConnectWait.
+// outageTooLong reports whether no quorum has answered for ConnectWait, or FailFast ends the wait sooner.
 func (a *Attempt) outageTooLong(now Instant) bool {
-	return a.outageSince != 0 && now.Sub(a.outageSince) >= a.cfg.ConnectWait
+	return a.outageSince != 0 && (now.Sub(a.outageSince) >= a.cfg.ConnectWait || a.failsFast(now))
 }
 
 // shouldGiveUp reports whether the round that was just lost, for this reason, is the last.

@@ -14,14 +14,21 @@ const LongAfter = 5 * time.Second
 // the same name at the same time share one line.
 type LongWait struct {
 	reporter *Reporter
-	name     string
-	timer    *time.Timer
+	waitKey
+	// timer is nil for a try.
+	timer *time.Timer
 
 	// Reporter.mu guards the fields below.
 
 	// counted is set while the caller counts in Reporter.longWaiters.
 	counted bool
 	stopped bool
+}
+
+// waitKey is the same for the callers that share a line.
+type waitKey struct {
+	name string
+	try  bool
 }
 
 // Obstacle is what a caller waits for: Reason or, if that is nil, Holder. Both may be unknown.
@@ -33,13 +40,28 @@ type Obstacle struct {
 // WatchWait starts the timer for a caller that has been waiting for waited. It calls obstacle at
 // most once, from another goroutine and with no lock held.
 func (r *Reporter) WatchWait(name string, waited time.Duration, obstacle func() Obstacle) *LongWait {
-	w := &LongWait{reporter: r, name: name}
+	w := &LongWait{reporter: r, waitKey: waitKey{name: name}}
 	w.timer = time.AfterFunc(LongAfter-waited, func() {
 		first := w.markLong()
 		if first {
-			w.log(obstacle())
+			w.log("redlock: still waiting for a lock", obstacle())
 		}
 	})
+	return w
+}
+
+// TryWaits logs at once why a caller that expects no wait has to wait for the store. previous is that
+// caller's watch so far, or nil, and the result takes its place. A caller is logged only once.
+func (r *Reporter) TryWaits(previous *LongWait, name string, reason error) *LongWait {
+	if previous != nil && previous.try {
+		return previous
+	}
+	previous.Stop()
+	w := &LongWait{reporter: r, waitKey: waitKey{name: name, try: true}}
+	first := w.markLong()
+	if first {
+		w.log("redlock: waiting until locks are available (Options.FailFast returns at once)", Obstacle{Reason: reason})
+	}
 	return w
 }
 
@@ -48,15 +70,17 @@ func (w *LongWait) Stop() {
 	if w == nil {
 		return
 	}
-	w.timer.Stop()
+	if w.timer != nil {
+		w.timer.Stop()
+	}
 	r := w.reporter
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if w.counted {
-		r.longWaiters[w.name]--
+		r.longWaiters[w.waitKey]--
 	}
-	if r.longWaiters[w.name] == 0 {
-		delete(r.longWaiters, w.name)
+	if r.longWaiters[w.waitKey] == 0 {
+		delete(r.longWaiters, w.waitKey)
 	}
 	w.counted = false
 	w.stopped = true
@@ -72,12 +96,12 @@ func (w *LongWait) markLong() (first bool) {
 		return false
 	}
 	w.counted = true
-	r.longWaiters[w.name]++
-	return r.longWaiters[w.name] == 1
+	r.longWaiters[w.waitKey]++
+	return r.longWaiters[w.waitKey] == 1
 }
 
 // log writes the line about the wait, unless that has ended meanwhile.
-func (w *LongWait) log(o Obstacle) {
+func (w *LongWait) log(message string, o Obstacle) {
 	args := []any{"name", w.name}
 	switch {
 	case o.Reason != nil:
@@ -94,6 +118,6 @@ func (w *LongWait) log(o Obstacle) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !w.stopped {
-		r.Logger.Info("redlock: still waiting for a lock", args...)
+		r.Logger.Info(message, args...)
 	}
 }

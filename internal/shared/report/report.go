@@ -27,8 +27,8 @@ type Reporter struct {
 
 	// mu guards longWaiters, and the state of each LongWait.
 	mu sync.Mutex
-	// longWaiters counts, by name, the callers that have waited for longer than LongAfter.
-	longWaiters map[string]int
+	// longWaiters counts the callers that have waited for longer than LongAfter, and the tries that wait.
+	longWaiters map[waitKey]int
 }
 
 // New returns a Reporter. A nil logger is slog.Default(), and observer may be nil.
@@ -39,7 +39,7 @@ func New(logger *slog.Logger, observer func(backend.Event)) *Reporter {
 		observer:    observer,
 		records:     handler.records,
 		events:      &outbox[backend.Event]{deliver: observer, limit: maxEvents},
-		longWaiters: make(map[string]int),
+		longWaiters: make(map[waitKey]int),
 	}
 }
 

@@ -51,6 +51,7 @@ var mayImport = map[string][]string{
 	"redisnode":                 redis("client", "guard"),
 	"memnode":                   redis("client", "nodemodel"),
 
+	"internal/testutil/failfast":  {".", "backend/backendtest"},
 	"internal/testutil/gatemodel": {"fence"},
 	"internal/testutil/memstore":  {"backend", "driver", "fence"},
 	"internal/testutil/cliproc":   {"internal/testutil/testaid"},

@@ -1,0 +1,40 @@
+package client
+
+// With Config.FailFast a caller gives up as soon as it is known that too few nodes can vote. One lost
+// round does not show that: a connection may still be opening, or one answer may have been late.
+
+// failFastPatience is how long such a caller continues while it is not known whether a quorum can vote.
+const failFastPatience = slowestAnswer
+
+// failsFast reports whether FailFast ends the wait after a round that was lost in an outage.
+func (a *Attempt) failsFast(now Instant) bool {
+	if !a.cfg.FailFast {
+		return false
+	}
+	// The first round may only have found a broken connection to a healthy node.
+	repeated := a.outageSince < a.startedAt
+	return repeated && (a.quorumIsOut() || now.Sub(a.outageSince) >= failFastPatience)
+}
+
+// quorumIsOut reports whether the nodes' last outcomes show that too few of them can vote.
+func (a *Attempt) quorumIsOut() bool {
+	return a.count(func(n *nodeState) bool { return n.Fault != nil && !n.Fault.mayPassAtOnce() }) > a.cfg.spare()
+}
+
+// mayPassAtOnce reports whether the node may well vote in the next round.
+func (f *Fault) mayPassAtOnce() bool {
+	switch f.Kind {
+	case FaultTimeout, FaultStalled, FaultStale, FaultExpired, FaultUnwanted, FaultNotSubscribed:
+		return true // the node may only be slow
+	case FaultChanged, FaultRolledBack, FaultClockMoved:
+		return true // a hello or a check of the clocks is about to decide
+	case FaultQuarantined:
+		return f.Left == 0 // only the lift is left to do
+	}
+	return false
+}
+
+// Stalled reports whether tasks have waited for the node for DefaultTimeout or longer.
+func (l *Link) Stalled(now Instant) bool {
+	return l.stalledSince != 0 && now.Sub(l.stalledSince) >= DefaultTimeout
+}

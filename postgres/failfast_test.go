@@ -1,0 +1,24 @@
+//go:build linux
+
+package postgres
+
+import (
+	"strings"
+	"testing"
+
+	"example.com/redlock/internal/testutil/failfast"
+	"example.com/redlock/testkit/faultproxy"
+)
+
+func TestFailFast(t *testing.T) {
+	t.Parallel()
+	s := newSetup(t)
+	network, err := faultproxy.StartNetwork(server.Addr())
+	s.must(err)
+	t.Cleanup(func() { _ = network.Close() })
+	o := failfast.Options()
+	o.Namespace = s.options.Namespace
+	lk, err := Open(t.Context(), strings.Replace(s.url, server.Addr(), network.Addrs()[0], 1), o)
+	s.must(err)
+	failfast.Run(t, lk, network)
+}

@@ -1,0 +1,19 @@
+package zookeeper
+
+import (
+	"strings"
+	"testing"
+
+	"example.com/redlock/internal/testutil/failfast"
+	"example.com/redlock/testkit/faultproxy"
+)
+
+func TestFailFast(t *testing.T) {
+	s := parallelSetup(t)
+	network, err := faultproxy.StartNetwork(cluster.Addrs()...)
+	s.want(err, nil)
+	t.Cleanup(func() { _ = network.Close() })
+	lk, err := Open(t.Context(), "zk://"+strings.Join(network.Addrs(), ",")+s.base, failfast.Options())
+	s.want(err, nil)
+	failfast.Run(t, lk, network, network[:1], network[1:2], network[2:])
+}
