@@ -47,7 +47,7 @@ func (e *ClockError) Error() string {
 	case ClockFrozen:
 		return "clock stands still, so that leases do not end"
 	case ClockUndecided:
-		return "its clock or another one may have jumped, and too few nodes answer in time to tell"
+		return "its clock or another one may have jumped, and too few answers came in time to tell"
 	}
 	return "clock moved, so that leases may have ended early"
 }

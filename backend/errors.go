@@ -175,7 +175,20 @@ func (e *QuorumError) quorumText() string {
 	if len(votes) == 0 || hadQuorum {
 		return ""
 	}
+	if len(votes) == 1 {
+		return e.singleVoteText()
+	}
 	return fmt.Sprintf(": %d of %d nodes granted, need %d (%s)", granted, len(votes), e.Need, strings.Join(votes, "; "))
+}
+
+// singleVoteText is quorumText for one server. It does not repeat a quarantine that a reason describes.
+func (e *QuorumError) singleVoteText() string {
+	v := e.Votes[0]
+	describes := func(reason error) bool { return reason != ErrQuarantined && errors.Is(reason, ErrQuarantined) }
+	if v.Outcome == OutcomeQuarantined && slices.ContainsFunc(e.Reasons, describes) {
+		return ""
+	}
+	return " (" + v.String() + ")"
 }
 
 // Unwrap gives errors.Is and errors.As the reasons. The nodes' own errors stay

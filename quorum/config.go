@@ -10,6 +10,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/option"
@@ -56,7 +57,7 @@ func (c *Config) withDefaults(n int) (Config, error) {
 	out.ConnectWait = common.ConnectWait
 	out.DriftRate = common.Drift.Rate
 	out.DriftFloor = common.Drift.Floor
-	out.MaxTTL = cmp.Or(out.MaxTTL, 30*time.Second)
+	out.MaxTTL = cmp.Or(out.MaxTTL, membership.DefaultMaxTTL)
 	out.Quorum = cmp.Or(out.Quorum, client.Majority(n))
 	return out, cmp.Or(err, out.check(n))
 }

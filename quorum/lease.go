@@ -319,7 +319,7 @@ func (l *lease) endError(op string) error {
 	var why error
 	switch l.attempt.Ending() {
 	case client.EndingForgotten:
-		why = fmt.Errorf("%w: %w", backend.ErrLost, errForgotten)
+		why = fmt.Errorf("%w: %w", backend.ErrLost, l.backend.whyForgotten())
 	case client.EndingExpired:
 		why = fmt.Errorf("%w: %w", backend.ErrLost, l.backend.whyExpired())
 	case client.EndingBroken:

@@ -275,7 +275,8 @@ func (p *peer) reportQuarantined(left time.Duration) {
 		level = slog.LevelInfo
 	}
 	why := p.whyQuarantined()
-	b.cfg.Logger.Log(b.ctx, level, "redlock: node does not vote, "+p.quarantine.LogReason(), "node", p.node.Name(), "reason", why)
+	message, attrs := p.QuarantineRecord(p.quarantine, why, b.allBlank())
+	b.cfg.Logger.Log(b.ctx, level, message, attrs...)
 	p.emit(backend.Event{Kind: backend.EventNodeQuarantined, Took: left, Err: why})
 }
 

@@ -3,6 +3,7 @@ package quorum
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -149,10 +150,18 @@ func (p *peer) mayLift(sure bool, others []client.TokenReport) bool {
 	decision := q.Lift(sure, clockForbidden, b.cfg.Quorum, others, b.countOtherVoters(p))
 	if decision == client.LiftRefused && !q.Stuck {
 		q.Stuck = true
-		b.cfg.Logger.Error("redlock: node stays in quarantine: too few nodes know the latest tokens, and CounterOnly is set",
-			"node", p.node.Name())
+		why := "too few nodes know the latest tokens"
+		if b.roster.Single() {
+			why = "it may have lost the latest tokens"
+		}
+		b.cfg.Logger.Error("redlock: node stays in quarantine: "+why+", and CounterOnly is set", "node", p.node.Name())
 	}
 	return decision == client.LiftNow
+}
+
+// allBlank reports whether every node has been found without a configuration. b.mu is held.
+func (b *Backend) allBlank() bool {
+	return !slices.ContainsFunc(b.peers, func(p *peer) bool { return p.quarantine == nil || !p.quarantine.Blank })
 }
 
 // countOtherVoters returns how many nodes other than p vote, as far as we know. b.mu is held.

@@ -90,7 +90,7 @@ func TestWhyANodeDoesNotVote(t *testing.T) {
 	}{
 		"new": {
 			before: func(*testing.T, *letteredCluster) {},
-			log:    "it may have forgotten leases", err: "all 3 nodes (empty: new, or lost its data); enough nodes vote in 4", declare: true,
+			log:    "it may have forgotten leases", err: "all 3 nodes (no redlock data: new, or lost its data); enough nodes vote in 4", declare: true,
 		},
 		"lost its data": {
 			before: func(t *testing.T, c *letteredCluster) {

@@ -21,10 +21,18 @@ var (
 	errRolledBack    = errors.New("came back with older data")
 	errNotRenewed    = errors.New("not renewed in time")
 	errForgotten     = errors.New("too many nodes no longer have the lease")
-	errByClock       = errors.New("too few nodes knew the latest tokens: the order of new ones depends on clocks")
+	errByClock       = errors.New("the latest tokens could not be recovered: the order of new ones depends on clocks")
 
 	errClockUnsure error = &backend.ClockError{Reason: backend.ClockUndecided}
 )
+
+// whyForgotten returns the reason for the loss of a lease that too many nodes lack.
+func (b *Backend) whyForgotten() error {
+	if b.roster.Single() {
+		return errors.New("the server no longer has the lease")
+	}
+	return errForgotten
+}
 
 // asFault classifies for the machine why a node has no vote. It returns nil for nil.
 func asFault(err error) *client.Fault {

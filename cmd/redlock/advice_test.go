@@ -15,7 +15,7 @@ import (
 // pasted returns the command that a message tells to run, and the condition before it.
 func pasted(t *testing.T, stderr string) (condition, command string) {
 	t.Helper()
-	const begin = "If these servers have never held locks, run"
+	const begin = "never held locks, run"
 	_, advice, _ := strings.Cut(stderr, begin)
 	advice, more, _ := strings.Cut(advice, "\n")
 	condition, command, ok := strings.Cut(advice, ": ")

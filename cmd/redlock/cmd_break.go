@@ -95,7 +95,7 @@ func breakText(st inspect.Lock, now bool) string {
 	case hasRemains(st):
 		return "free, remains on some nodes broken"
 	case st.Unknown():
-		return fmt.Sprintf("nothing to break, but not known to be free: %d of %d nodes cannot tell", st.Unsure, len(st.Votes))
+		return "nothing to break, but not known to be free: " + st.UnsureText()
 	}
 	return "free, nothing to break"
 }

@@ -95,6 +95,9 @@ func (a *app) printNodeFindings(findings []redlock.Finding) error {
 	all := "all nodes"
 	summary := "votes"
 	failed := "does not vote"
+	if a.advisor().OneServer() {
+		all = store.Redis.String()
+	}
 	if kind := a.opened.Store(); kind != store.Redis {
 		all = kind.String()
 		summary = "works"

@@ -216,7 +216,7 @@ func holderText(st inspect.Lock) string {
 	case st.Partial:
 		text = fmt.Sprintf("free, but %s has %d of %d nodes", who, inspect.LargestShare(st.Votes), len(st.Votes))
 	case st.Unknown():
-		text = fmt.Sprintf("not known: %d of %d nodes cannot tell", st.Unsure, len(st.Votes))
+		text = "not known: " + st.UnsureText()
 	}
 	if st.Remaining > 0 {
 		text += fmt.Sprintf(", expires in %v", st.Remaining.Round(time.Millisecond))

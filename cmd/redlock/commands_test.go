@@ -144,7 +144,7 @@ func TestInit(t *testing.T) {
 	urls := ownServers(t, 3)
 	list := "--nodes=" + strings.Join(urls, ",")
 	for range 2 {
-		if r := run(t, "status", list); r.code != 69 || strings.Count(r.stdout, " new: it has no data\n") != 3 ||
+		if r := run(t, "status", list); r.code != 69 || strings.Count(r.stdout, " new: it has no redlock data\n") != 3 ||
 			!strings.Contains(r.stderr, "0 of 3 nodes vote, 2 are needed") { // in the words of doctor
 			t.Fatal(r)
 		}
@@ -295,7 +295,7 @@ func TestMismatchIsNoAnswer(t *testing.T) {
 		asksAll := !slices.Contains(args, "-n") // to take a lock, one node that differs is enough to stop
 		advice := "\nTo do: set REDLOCK_MAX_TTL=30s for all clients, or the same in their configuration files (in Go: Options)"
 		if args[0] == "init" {
-			advice += "; only to change the nodes instead: redlock init --reconfigure, which stops all locks for at least 1.5 times the larger max-ttl"
+			advice += "; only to change the stored settings instead: redlock init --reconfigure, which stops all locks for at least 1.5 times the larger max-ttl"
 		}
 		advice += "\n"
 		r := run(t, append([]string{"--max-ttl=31"}, args...)...)

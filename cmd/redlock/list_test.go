@@ -73,7 +73,7 @@ func TestList(t *testing.T) {
 		`These have no TTL. If nobody works under the lock any more:`,
 		`redlock break --now -- -p \(on 127.0.0.1:\d+/0\)`,
 		`redlock break --now -- 'b\*' \(on 127.0.0.1:\d+/0\)`,
-		`d: find out who writes the key 'redlock:{d}', which is no lease, and DEL it \(on 127.0.0.1:\d+/0\)`,
+		`d: another program wrote the key 'redlock:{d}', which is no lease: have that program release it, or use another name \(on 127.0.0.1:\d+/0\)`,
 	)
 	wantRows(t, runEnv(t, env, "list", `b\*`), header, `b\* me .*`, ``, `These have no TTL.*`, `redlock break .*`)
 	at := func(i int) string { return regexp.QuoteMeta(strings.TrimPrefix(urls[i], "redis://")) + "/0" }
@@ -177,7 +177,7 @@ func TestAForeignKeyIsNamed(t *testing.T) {
 	t.Parallel()
 	urls := ownServers(t, 1)
 	for _, c := range []struct{ flag, key, says string }{
-		{"--namespace=other", "other:{n}", "find out who writes the key 'other:{n}', which is no lease, and DEL it"},
+		{"--namespace=other", "other:{n}", "another program wrote the key 'other:{n}', which is no lease: have that program release it, or use another name"},
 		{"--plain-keys", "n", "the key n may be a live lock of another client"},
 	} {
 		on := func(args ...string) []string { return append([]string{"--nodes", urls[0], c.flag}, args...) }

@@ -284,3 +284,18 @@ func lastLine(s string) string {
 	lines := strings.Split(strings.TrimSpace(s), "\n")
 	return lines[len(lines)-1]
 }
+
+func TestFirstLockOnOneServerWithoutInit(t *testing.T) {
+	t.Parallel()
+	env := []string{"REDLOCK_NODES=" + startRedis(t, 1)[0].URL(), "REDLOCK_MAX_TTL=10m"}
+	person := startEnv(t, env, "run", "n", "true")
+	person.AwaitStderr("redlock init")
+	script := startEnv(t, env, "--json", "run", "n", "true")
+	script.AwaitStderr(`"event":"node does not vote, because it may have forgotten leases","reason":"This Redis server`)
+
+	twoSentences := regexp.MustCompile(`^redlock: This Redis server has no redlock data, so locks are paused for \d+ s in case it has just lost some.\n` +
+		`If this server has never held locks, run: redlock init\n$`)
+	if said := person.Stderr.String(); !twoSentences.MatchString(said) {
+		t.Errorf("said %q", said)
+	}
+}

@@ -101,7 +101,7 @@ var defects = map[string]defect{
 	"restarted": {third: server("--appendonly", "yes"), spoil: func(_ *testing.T, rs *redisServers) string { rs.Restart(2); return "" },
 		finds: []string{"failure, quarantine: restarted, or was given other data; votes in 45.3s from when the first client uses it"}},
 	"blank, and met":     {spoil: flushedAndMet, finds: []string{"failure, quarantine: lost its data"}},
-	"counters by clock":  {spoil: does("SET redlock:byclock 1"), finds: []string{"warning, counters: their order depends on the node's clock"}},
+	"counters by clock":  {spoil: does("SET redlock:byclock 1"), finds: []string{"hint, counters: tokens continued from the server's clock"}},
 	"no snapshot":        {third: server("--save", "3600 1", "--stop-writes-on-bgsave-error", "no"), spoil: failSnapshot, finds: []string{"warning, persistence: the last snapshot failed"}},
 	"stopped by its RDB": {third: server("--save", "3600 1"), spoil: failSnapshot, finds: []string{"failure, writes: MISCONF", "warning, persistence: the last snapshot failed"}},
 	"AOF":                {third: server("--appendonly", "yes", "--appendfsync", "always")},

@@ -17,6 +17,9 @@ func checkTime(f *facts, n *nodeFacts) backend.Finding {
 	if !ok || n.nearest().err != nil {
 		return unknown
 	}
+	if len(f.nodes) == 1 {
+		return passed("see local time")
+	}
 	l := n.nearest()
 	off := l.offset() - median
 	v := passed("%v off the median of all nodes", off.Round(time.Millisecond))
@@ -88,9 +91,9 @@ func checkLocalTime(f *facts, _ []backend.Vote) backend.Finding {
 	}
 	slices.Sort(all)
 	off := -all[len(all)/2]
-	v := passed("this machine is %v off the nodes", off.Round(time.Millisecond))
+	v := passed("this machine is %v off the time of Redis", off.Round(time.Millisecond))
 	if off.Abs() > maxClockOffset {
-		return withSeverity(v, backend.SeverityHint, "no lock depends on the time of day, but logs do: synchronise the clock of this machine or those of the nodes")
+		return withSeverity(v, backend.SeverityHint, "no lock depends on the time of day, but logs do: synchronise the clock of this machine or of Redis")
 	}
 	return v
 }

@@ -21,13 +21,8 @@ func checkKeys(f *facts, n *nodeFacts) backend.Finding {
 		odd = append(slices.Clone(odd), keys.Guard())
 	}
 	if len(odd) > 0 {
-		remove := "DEL the key"
-		if slices.Contains(odd, keys.Counters()) || slices.Contains(odd, keys.CountersV1()) {
-			// With its guard, the node would vote without knowing its tokens.
-			remove += " together with " + keys.Guard()
-		}
 		v := failed(fmt.Errorf("%w: %s", backend.ErrForeignKey, strings.Join(odd, ", ")),
-			"find out who writes there, give the locks a server or database of their own, and "+remove+"; the node then sits out a quarantine")
+			"another program writes there: stop all clients, and give the locks a namespace, database or server of their own")
 		if n.answered() && slices.Equal(odd, []string{keys.Quarantine()}) {
 			// The node votes, until it needs that key for a quarantine.
 			v.Severity = backend.SeverityWarning
@@ -62,8 +57,8 @@ func checkConfiguration(f *facts, n *nodeFacts) backend.Finding {
 			v.Text = m.Text
 			return v
 		}
-		return failed(err, remedyOf(err, "give all clients of these nodes the same list, quorum, max-ttl and kind of keys")+
-			"; only to change the nodes instead: redlock init --reconfigure, which stops all locks for at least 1.5 times the larger max-ttl")
+		return failed(err, remedyOf(err, "give all clients the same list, quorum, max-ttl and kind of keys")+
+			"; only to change the stored settings instead: redlock init --reconfigure, which stops all locks for at least 1.5 times the larger max-ttl")
 	}
 	if n.blank {
 		return unknown
@@ -112,7 +107,7 @@ func (f *facts) blankRemedy(n *nodeFacts) string {
 	if f.othersConfigured(n) {
 		return "other nodes are in use, so this one has lost its data, or is new among them: " + remedyWait
 	}
-	return remedyDeclare + "; if it has lost its data: " + remedyWait
+	return remedyDeclare + "; if it has lost its data: take any lock, which waits for that time"
 }
 
 // checkQuarantine checks that the node is not in quarantine, and will not begin one when it is
@@ -150,9 +145,13 @@ func (f *facts) quarantineFinding(n *nodeFacts) backend.Finding {
 	case n.fenced:
 		remedy = "if the change was interrupted, run redlock init --reconfigure again with the same flags; " +
 			"if it was completed, this node was left behind: use the new list"
+	case n.left == 0 && f.Single() && !f.CounterOnly: // among several nodes the lift depends on the others
+		return withSeverity(passed("its time is over"), backend.SeverityHint, "nothing: the next lock ends the quarantine")
+	case n.left == 0 && f.Single() && !n.last.reply.Whole:
+		remedy = "the server may have lost the latest tokens, and counter-only is set: redlock init --force continues them from its clock"
 	case n.blank:
 		remedy = f.blankRemedy(n)
-	case n.left == 0 && f.CounterOnly:
+	case n.left == 0 && f.CounterOnly && !f.Single():
 		remedy = "too few nodes know the latest tokens, and counter-only is set: repair the other nodes"
 	}
 	v := failed(n.quarantined, remedy)
@@ -171,20 +170,21 @@ func checkReconfigured(n *nodeFacts) backend.Finding {
 	return failed(n.member.Judge(n.last.reply), "run doctor without best effort")
 }
 
-// checkCounters warns if the node's floor rests on its clock.
+// checkCounters notes that the node's floor rests on its clock. That is normal after a restart of a
+// single server, so it is a warning only for a user who has ruled it out.
 func checkCounters(f *facts, n *nodeFacts) backend.Finding {
-	switch {
-	case n.standing() != protocol.StandingOK:
+	if n.standing() != protocol.StandingOK {
 		return unknown
-	case n.last.reply.ByClock:
-		keys := n.keys(f)
-		shown, _ := protocol.ParseGuard(n.last.reply.Guard)
-		return backend.Finding{
-			Severity: backend.SeverityWarning,
-			Text:     "the node lost its counters, and too few others knew the latest tokens: their order depends on the node's clock",
-			Remedy: fmt.Sprintf("if no gate checks your tokens, or the floor, %d, is above every token that your gates have seen, the order is right: DEL %s; "+
-				"if not, first put a larger number in its place in the key %s (GET, SET)", shown.Floor, keys.ByClock(), keys.Guard()),
-		}
 	}
-	return passed("they are complete")
+	if !n.last.reply.ByClock {
+		return passed("they are complete")
+	}
+	const ifClockWentBack = "a gate refuses new tokens because the clock went back: then add an offset to them (docs/gates.md)"
+	v := passed("after a quarantine, tokens continued from the server's clock")
+	if f.CounterOnly {
+		v.Text += ", although counter-only is set"
+		return withSeverity(v, backend.SeverityWarning, "set counter-only for all clients, and check whether "+ifClockWentBack+
+			"; only a new namespace has tokens that never depended on a clock")
+	}
+	return withSeverity(v, backend.SeverityHint, "nothing, unless "+ifClockWentBack)
 }

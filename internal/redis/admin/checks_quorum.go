@@ -13,6 +13,8 @@ func checkNodes(f *facts, _ []backend.Vote) backend.Finding {
 	n, q := len(f.nodes), f.Conf.Q
 	v := passed("%d, quorum %d: up to %d may fail", n, q, n-q)
 	switch {
+	case f.Single():
+		return passed("one server: no lock can be taken while it is down")
 	case q > client.Majority(n):
 		v.Text += fmt.Sprintf("; it is more than the majority, so that %d may lose their data", max(2*q-n-1, 0))
 		return withSeverity(v, backend.SeverityHint, "nothing, if you want it so: fewer nodes may fail")
@@ -45,7 +47,7 @@ func checkLeases(f *facts, _ []backend.Vote) backend.Finding {
 			names = append(names, fmt.Sprintf("%d more", more))
 		}
 		v := passed("these have a key without a TTL, which never expires: %s", strings.Join(names, ", "))
-		return withSeverity(v, backend.SeverityWarning, "redlock list says on which nodes, and how to remove each")
+		return withSeverity(v, backend.SeverityWarning, "redlock list says what to do about each")
 	case f.listError != nil:
 		return unknown
 	}
@@ -55,6 +57,12 @@ func checkLeases(f *facts, _ []backend.Vote) backend.Finding {
 // checkVotes checks that a quorum of nodes votes.
 func checkVotes(f *facts, votes []backend.Vote) backend.Finding {
 	voting := countOutcome(votes, backend.OutcomeGranted)
+	switch {
+	case f.Single() && voting == 0:
+		return withSeverity(passed("no lock can be taken"), backend.SeverityFailure, "see above")
+	case f.Single():
+		return passed("locks can be taken")
+	}
 	v := passed("%d of %d nodes vote, %d are needed", voting, len(votes), f.Conf.Q)
 	if voting < f.Conf.Q {
 		return withSeverity(v, backend.SeverityFailure, "repair the nodes above: until then no lock can be taken")

@@ -93,7 +93,7 @@ func TestQuarantineSaysWhyAndWhatToDo(t *testing.T) {
 	}{
 		{left: 1500 * time.Millisecond, text: "restarted, or was given other data; votes in 1.5s", remedy: remedyWait},
 		{changed: true, left: time.Second, text: "restarted, or was given other data; votes in 1s from when the first client uses it", remedy: remedyWait},
-		{blank: true, left: time.Second, text: "empty: new, or lost its data; votes in 1s", remedy: remedyDeclare},
+		{blank: true, left: time.Second, text: "no redlock data: new, or lost its data; votes in 1s", remedy: remedyDeclare},
 		{counterOnly: true, text: "votes with the next lock", remedy: "counter-only is set"},
 		{fenced: true, err: membership.ErrFenced, text: "use the new list of nodes", remedy: "run redlock init --reconfigure again"},
 	} {

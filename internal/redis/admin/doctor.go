@@ -86,7 +86,7 @@ func (f *facts) votesError(votes []backend.Vote) error {
 		}
 	}
 	if !slices.ContainsFunc(f.nodes, func(n *nodeFacts) bool { return !n.blank && n.standing() != protocol.StandingNew }) {
-		reasons = append(reasons, backend.ErrUndeclared)
+		reasons = append(reasons, f.Undeclared())
 	}
 	return f.Failure("doctor", "", votes, reasons...)
 }

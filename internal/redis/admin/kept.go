@@ -54,12 +54,13 @@ func (l *listing) scanKept(ctx context.Context, s *listedNode, match func(name s
 }
 
 // warnOfJumps logs a warning if too few nodes know the kept names because clocks have jumped. Such a
-// node has whole counters, so verify accepts it, but its records may have expired early.
+// node has whole counters, so verify accepts it, but its records may have expired early. As after a
+// quarantine, there is no warning for a single node.
 func (c *change) warnOfJumps() {
 	for _, g := range c.unreplaced() {
 		whole := filter(g.members, g.knowsTokens)
 		jumped := filter(whole, func(s *changeNode) bool { return s.hello.Whole && s.hello.Need == 0 && !s.fenced })
-		if len(jumped) > 0 && len(whole)-len(jumped) < g.need() {
+		if g.size() > 1 && len(jumped) > 0 && len(whole)-len(jumped) < g.need() {
 			c.Logger.Warn(membership.KeptNamesWarning, "node", jumped[0].node.Name())
 		}
 	}

@@ -33,7 +33,7 @@ func tooFewKnow(g *group, known int) error {
 	advice := "run it again when more of them vote, with --old if they are not among the new ones"
 	if fresh := filter(g.voters, (*changeNode).isNew); len(fresh) > 0 {
 		advice += fmt.Sprintf("; only if no client uses %s, and the data there is a copy or is left over from a trial or a completed change, "+
-			"delete the namespace's keys there", nameList(fresh))
+			"use an empty server or database in its place", nameList(fresh))
 	}
 	return fmt.Errorf("%w: %d of %d nodes with the old configuration know the latest tokens, need %d (it was found on %s): %s",
 		backend.ErrNoQuorum, known, g.size(), g.need(), nameList(g.voters), advice)

@@ -249,7 +249,7 @@ func (ro *Roster) whyNotAdopt(others []client.TokenReport) error {
 	case client.HasForeignConf(others):
 		return errForeignConf
 	case newer != nil && newer.conf.Epoch > ro.currentConf().Epoch:
-		return fmt.Errorf("lost its data, and others had another configuration: %w", newer)
+		return fmt.Errorf("lost its data, and a newer configuration was seen before: %w", newer)
 	}
 	return nil
 }

@@ -65,7 +65,8 @@ func (m *Member) Lift(
 	reply, err := wait.Within(ctx, RequestTimeout, m.Node.Watch, protocol.Watch{
 		Keys: ro.Keys, Guard: q.Guard, Lift: true, Need: needMillis, Conf: ro.currentConf().String(), Floor: floor, ByClock: byClock,
 	})
-	if reply.Lifted && !complete && !reconfigured {
+	// A single node never has a copy to restore from, and nothing shows that it had any kept names.
+	if reply.Lifted && !complete && !reconfigured && !ro.Single() {
 		ro.Logger.Warn(KeptNamesWarning, "node", m.Node.Name())
 	}
 	if err != nil {

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"cmp"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -130,15 +131,25 @@ func (ro *Roster) WhyQuarantined(q *Quarantine, awake monotime.Instant) error {
 	case q.Blank: // the namespace may be new, or mistyped
 		e.Why = WhyBlank
 		e.upperBound = true
-		e.namespace = ro.Keys.Namespace
+		e.undeclared = ro.Undeclared()
 	default:
 		e.Why = WhyRestarted
 	}
 	return e
 }
 
-// LogReason returns the end of the log message "node does not vote, …".
-func (q *Quarantine) LogReason() string {
+// QuarantineRecord returns the message and the attributes with which the node's quarantine q is
+// logged. why is the result of WhyQuarantined. It advises init only if all nodes are known to be blank.
+func (m *Member) QuarantineRecord(q *Quarantine, why error, allBlank bool) (message string, attrs []any) {
+	attrs = []any{"node", m.Node.Name()}
+	if e, ok := errors.AsType[*QuarantinedError](why); ok && allBlank && e.undeclared != nil && e.Left > 0 {
+		return "redlock: " + m.roster.undeclaredMessage(e.Left), attrs
+	}
+	return "redlock: node does not vote, " + q.logReason(), append(attrs, "reason", why)
+}
+
+// logReason returns the end of the log message "node does not vote, …".
+func (q *Quarantine) logReason() string {
 	switch {
 	case q.Fenced:
 		return "because its configuration is being changed"

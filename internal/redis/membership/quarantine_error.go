@@ -15,8 +15,8 @@ const (
 	whyConf      = "was given another configuration"
 	whyEvicted   = "evicted keys, and begins anew if it evicts more"
 	WhyLost      = "lost its data"
-	WhyBlank     = "empty: new, or lost its data"
-	whyStuck     = "too few other nodes know the latest tokens, and CounterOnly is set"
+	WhyBlank     = "no redlock data: new, or lost its data"
+	whyStuck     = "the latest tokens cannot be recovered, and CounterOnly is set"
 )
 
 // ErrFenced is why a fenced node does not vote. Waiting does not end that.
@@ -34,8 +34,8 @@ type QuarantinedError struct {
 	upperBound bool
 	// clock is set if the node's clock is the cause.
 	clock *backend.ClockError
-	// namespace is set if the node is empty, because the namespace may just be mistyped.
-	namespace string
+	// undeclared is set if no node has shown our configuration. It says how to declare them.
+	undeclared error
 }
 
 // ClockQuarantine returns the error for a node that does not vote for left, because of its clock.
@@ -70,9 +70,9 @@ func (e *QuarantinedError) Unwrap() []error {
 // nodes vote.
 func ExplainQuarantines(votes []backend.Vote, left time.Duration) error {
 	s := summarize(votes)
-	err := fmt.Errorf("%w: %s; %s", backend.ErrQuarantined, s.listCauses(len(votes)), s.outlook(left))
+	err := fmt.Errorf("%w: %s; %s", backend.ErrQuarantined, s.listCauses(len(votes)), s.outlook(left, len(votes) == 1))
 	if len(s.nodes[WhyBlank]) == len(votes) {
-		err = fmt.Errorf("%w; no node knows the namespace %q; %w", err, s.namespace, backend.ErrUndeclared)
+		return fmt.Errorf("%w; best effort (--best-effort, Options.BestEffort) does not wait, but is less safe; %w", err, s.undeclared)
 	}
 	if s.bestEffortHelps {
 		err = fmt.Errorf("%w; %s", err, OrBestEffort)
@@ -90,8 +90,8 @@ type quarantineSummary struct {
 	stuck, upperBound bool
 	// bestEffortHelps is set if a client with best effort would ignore one of the quarantines.
 	bestEffortHelps bool
-	// namespace is that of the last error.
-	namespace string
+	// undeclared is that of the last error.
+	undeclared error
 }
 
 // summarize collects the quarantines among votes.
@@ -108,7 +108,7 @@ func summarize(votes []backend.Vote) quarantineSummary {
 		s.nodes[q.Why] = append(s.nodes[q.Why], v.Node)
 		s.stuck = s.stuck || q.Stuck
 		s.upperBound = s.upperBound || q.upperBound
-		s.namespace = q.namespace
+		s.undeclared = q.undeclared
 		if q.Why != whyConf && !q.Stuck {
 			s.bestEffortHelps = true
 		}
@@ -130,16 +130,22 @@ func (s quarantineSummary) listCauses(total int) string {
 }
 
 // outlook tells the user when the quarantines end, or what to do if waiting does not end them.
-func (s quarantineSummary) outlook(left time.Duration) string {
+func (s quarantineSummary) outlook(left time.Duration, single bool) string {
 	switch {
 	case len(s.nodes[errReconfigured.Why]) > 0:
 		return "take any lock without best effort, or use init --force if nobody holds one"
+	case s.stuck && left == 0 && single:
+		return "end it with init --force"
 	case s.stuck && left == 0:
 		return "wait for other nodes, or end it with init --force"
 	case left == 0:
 		return "its time is over"
 	}
-	text := fmt.Sprintf("enough nodes vote in %v", left.Round(100*time.Millisecond))
+	event := "enough nodes vote"
+	if single {
+		event = "locks are available"
+	}
+	text := fmt.Sprintf("%s in %v", event, left.Round(100*time.Millisecond))
 	if s.upperBound {
 		text += " at most"
 	}

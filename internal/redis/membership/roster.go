@@ -14,6 +14,7 @@
 // Its quarantine:
 //
 //	quarantine.go        why and for how long; quarantine_error.go words that for the user
+//	undeclared.go        what a user is told who has not run init
 //	stamp.go             the time that has passed while no client was running
 //	lift.go              ends it; restore.go first copies the kept names back
 package membership
@@ -87,6 +88,9 @@ func (ro *Roster) Add(n Node, recheck func()) *Member {
 	ro.Members = append(ro.Members, m)
 	return m
 }
+
+// Single reports whether the client has only one node. Its messages then mention no others.
+func (ro *Roster) Single() bool { return ro.Conf.N == 1 }
 
 // NewHello returns a hello with our configuration and a fresh nonce.
 func (ro *Roster) NewHello(intent protocol.Intent) protocol.Hello {

@@ -16,6 +16,9 @@ const (
 	MaxNameBytes = 512
 )
 
+// DefaultNamespace is the namespace of a client that sets none.
+const DefaultNamespace = "redlock"
+
 // Common is the part of redlock.Options that means the same on every store.
 type Common struct {
 	Namespace   string
@@ -27,7 +30,7 @@ type Common struct {
 // Resolve returns c with the defaults for what it leaves out, and checks it. The form of a
 // namespace and the default of NodeTimeout are left to the store.
 func (c Common) Resolve() (Common, error) {
-	c.Namespace = cmp.Or(c.Namespace, "redlock") // stored data depends on it; zookeeper and the command know it, too
+	c.Namespace = cmp.Or(c.Namespace, DefaultNamespace) // stored data depends on it; zookeeper and the command know it, too
 	c.ConnectWait = cmp.Or(c.ConnectWait, 10*time.Second)
 	c.Drift.Rate = cmp.Or(c.Drift.Rate, 0.01)
 	c.Drift.Floor = cmp.Or(c.Drift.Floor, 2*time.Millisecond)

@@ -61,11 +61,11 @@ func (a Advisor) forRedis(subcommand string, err error) string {
 	case quorumErr != nil && quorumErr.Name != "" && errors.Is(err, redlock.ErrForeignKey):
 		return "To do: " + foreignRemedy(a.Config, quorumErr.Name)
 	case remedy != "" && errors.Is(err, redlock.ErrMismatch) && subcommand == "init":
-		return "To do: " + remedy + "; only to change the nodes instead: redlock init --reconfigure, which stops all locks for at least 1.5 times the larger max-ttl"
+		return "To do: " + remedy + "; only to change the stored settings instead: redlock init --reconfigure, which stops all locks for at least 1.5 times the larger max-ttl"
 	case remedy != "":
 		return "To do: " + remedy
 	case errors.Is(err, redlock.ErrMismatch):
-		return "All clients of these nodes need the same nodes, quorum, max-ttl and kind of keys. 'redlock doctor' says what to do."
+		return "All clients need the same nodes, quorum, max-ttl and kind of keys. 'redlock doctor' says what to do."
 	}
 	return ""
 }
@@ -138,9 +138,15 @@ func nodeError[T any](err error) (found T, ok bool) {
 
 // Declare returns the advice for nodes that were never declared. It ends with the command to run.
 func (a Advisor) Declare() string {
-	advice := "If these servers have never held locks, " + a.runAdvice("redlock init")
-	if a.Config.Namespace == "" {
-		return advice
+	condition := "these servers have never held locks"
+	if a.OneServer() {
+		condition = "this server has never held locks"
 	}
-	return fmt.Sprintf("Check the spelling of the namespace %q: its locks exclude nobody in another. %s", a.Config.Namespace, advice)
+	if a.Config.Namespace != "" { // a mistyped one looks new, and its locks would exclude nobody
+		condition = fmt.Sprintf("the namespace %q is spelled correctly and has never held locks", a.Config.Namespace)
+	}
+	return "If " + condition + ", " + a.runAdvice("redlock init")
 }
+
+// OneServer reports whether the locks are on a single Redis server, which may be behind Sentinel.
+func (a Advisor) OneServer() bool { return len(a.Config.Nodes) == 1 && len(hashTags(a.Config)) == 1 }

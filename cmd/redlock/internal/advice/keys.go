@@ -11,7 +11,7 @@ import (
 	"example.com/redlock/redisnode"
 )
 
-// ForEndlessKey returns how to remove a key that has no TTL.
+// ForEndlessKey returns what to do about a key that has no TTL.
 func (a Advisor) ForEndlessKey(st redlock.Status) string {
 	name := ui.Printable(st.Name)
 	hasNUL := strings.Contains(st.Name, "\x00")
@@ -19,12 +19,12 @@ func (a Advisor) ForEndlessKey(st redlock.Status) string {
 		return "redlock break --now -- " + ui.ShellWord(st.Name)
 	}
 	if kind := a.Config.Store(); kind != store.Redis {
-		return name + ": find out who wrote it, and delete it with a client of " + kind.String()
+		return name + ": another client of " + kind.String() + " wrote it: have that program release it, or use another name"
 	}
 	if st.Foreign {
 		return name + ": " + foreignRemedy(a.Config, st.Name)
 	}
-	return name + ": no shell can pass this name: use Locker.Break, or DEL its key " + lockKey(a.Config, st.Name)
+	return name + ": no shell can pass this name: use Locker.Break"
 }
 
 // foreignRemedy returns what to do about another program's key in the place of a lock.
@@ -32,9 +32,9 @@ func foreignRemedy(c config.Config, name string) string {
 	key := lockKey(c, name)
 	if c.PlainKeys {
 		return "the key " + key + " may be a live lock of another client (those of redis-py have no TTL by default), " +
-			"or an application's data. Wait for its release, or use another name. DEL it only if you know that nobody uses it"
+			"or an application's data. Wait for its release, or use another name"
 	}
-	return "find out who writes the key " + key + ", which is no lease, and DEL it"
+	return "another program wrote the key " + key + ", which is no lease: have that program release it, or use another name"
 }
 
 // lockKey returns the key of a lock, quoted for a shell, for people who look for it on a server.

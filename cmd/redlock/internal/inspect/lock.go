@@ -94,7 +94,7 @@ func (l Lock) CheckFree() error {
 	case l.Held:
 		return exit.Error{Code: exit.CodeHeld}
 	case l.Unknown():
-		return fmt.Errorf("%w: %d of %d nodes cannot tell whether %s is free", redlock.ErrNoQuorum, l.Unsure, len(l.Votes), ui.Printable(l.Name))
+		return fmt.Errorf("%w: %s whether %s is free", redlock.ErrNoQuorum, l.UnsureText(), ui.Printable(l.Name))
 	}
 	return nil
 }
@@ -122,4 +122,12 @@ func AllAnswered(votes []redlock.Vote) bool {
 	return !slices.ContainsFunc(votes, func(v redlock.Vote) bool {
 		return v.Outcome != backend.OutcomeGranted && v.Outcome != backend.OutcomeRefused
 	})
+}
+
+// UnsureText says who cannot tell whether the lock is free.
+func (l Lock) UnsureText() string {
+	if len(l.Votes) == 1 {
+		return "the server cannot tell"
+	}
+	return fmt.Sprintf("%d of %d nodes cannot tell", l.Unsure, len(l.Votes))
 }

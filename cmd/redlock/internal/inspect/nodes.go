@@ -44,6 +44,9 @@ func checkQuorum(nodes []redlock.NodeState, need int) error {
 		return nil
 	}
 	err := fmt.Errorf("%w: %d of %d nodes vote, %d are needed", redlock.ErrNoQuorum, voting, len(nodes), need)
+	if len(nodes) == 1 {
+		err = fmt.Errorf("%w: no lock can be taken", redlock.ErrNoQuorum)
+	}
 	allEmpty := !slices.ContainsFunc(nodes, func(n redlock.NodeState) bool { return !isEmpty(n) })
 	if allEmpty {
 		reasons = append(reasons, redlock.ErrUndeclared)

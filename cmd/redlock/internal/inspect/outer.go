@@ -46,7 +46,7 @@ func (in Inspector) CheckOuterSlots(ctx context.Context, name string, n int, out
 
 // unknownOuter is the error for an outer lease about which the nodes could not be asked.
 func unknownOuter(name string, err error) error {
-	return ui.WithShortText(fmt.Sprintf("%s may still be held by a redlock that this one runs under (REDLOCK_KEYS), and the nodes do not say: %s",
+	return ui.WithShortText(fmt.Sprintf("%s may still be held by a redlock that this one runs under (REDLOCK_KEYS), and the store does not say: %s",
 		ui.Printable(name), ui.ShortText(err)), err)
 }
 

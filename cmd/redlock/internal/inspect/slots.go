@@ -95,5 +95,5 @@ func (s Semaphore) CheckFree() error {
 	case slices.ContainsFunc(s.Slots, Lock.IsFree):
 		return nil
 	}
-	return fmt.Errorf("%w: too many nodes cannot tell whether %s has a free slot", redlock.ErrNoQuorum, ui.Printable(s.Name))
+	return fmt.Errorf("%w: it is not known whether %s has a free slot", redlock.ErrNoQuorum, ui.Printable(s.Name))
 }

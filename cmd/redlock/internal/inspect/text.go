@@ -71,5 +71,5 @@ func Fault(n redlock.NodeState, nodes []redlock.NodeState) string {
 	case slices.ContainsFunc(nodes, func(other redlock.NodeState) bool { return other.HasRecords }):
 		return "lost its data; its quarantine begins with the first lock that is taken"
 	}
-	return "it has no data"
+	return "it has no redlock data"
 }

@@ -38,7 +38,7 @@ func TestEachKindOfLock(t *testing.T) {
 		f.want("/?q=nightly", "kept until ")
 		f.want("/?q=broken", "1 of 6 locks", "stuck")
 		f.want("/?q=half", ">partial<", "on 1 of 3 nodes", "-may be held")
-		f.want("/?q=endless", "no TTL", "DEL it", "-junk")
+		f.want("/?q=endless", "no TTL", "use another name", "-junk")
 		f.want("/?q=nothing", "No lock matches")
 		for _, k := range kinds {
 			f.want("/metrics", fmt.Sprintf("redlock_store_locks{state=%q} 1\n", k))

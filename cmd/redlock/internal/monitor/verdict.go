@@ -70,7 +70,7 @@ func (m *Monitor) judge(s state) verdict {
 func (m *Monitor) obstacle(s state, working int) string {
 	if m.inspector.Store == store.Redis {
 		if i := slices.IndexFunc(s.health.nodes, stopsAllLocks); i >= 0 {
-			return ui.Escape(s.health.nodes[i].Node) + " has another configuration. A client that hears that gives up, whatever the other nodes say."
+			return ui.Escape(s.health.nodes[i].Node) + " has another configuration. That alone makes a client give up."
 		}
 		if all := len(s.health.nodes); working < m.inspector.Needed(all) {
 			return m.votesText(working, all)
@@ -91,6 +91,12 @@ func stopsAllLocks(n redlock.NodeState) bool {
 }
 
 func (m *Monitor) votesText(voting, all int) string {
+	switch {
+	case all == 1 && voting == 1:
+		return "The only server votes."
+	case all == 1:
+		return "The only server does not vote."
+	}
 	return fmt.Sprintf("Nodes that vote: %d of %d. A lock needs %d.", voting, all, m.inspector.Needed(all))
 }
 

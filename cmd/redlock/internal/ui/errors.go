@@ -2,6 +2,7 @@ package ui
 
 import (
 	"errors"
+	"regexp"
 	"strings"
 
 	"example.com/redlock"
@@ -45,8 +46,11 @@ func ShortText(err error) string {
 
 // withoutAdvice removes from text the sentence that the advice below it would repeat.
 func withoutAdvice(text string) string {
-	return strings.Replace(text, "; "+redlock.ErrUndeclared.Error(), "", 1)
+	return declareAdvicePattern.ReplaceAllString(text, "")
 }
+
+// declareAdvicePattern matches the text of an ErrUndeclared, with the flags of its command.
+var declareAdvicePattern = regexp.MustCompile(`; if (this server has|these servers have) never held locks, run: redlock init( --plain-keys| --\S+ \S+)*`)
 
 // maskPasswords hides passwords in text, which is the text of err. A user may have given a URL where
 // something else is expected. Answers of nodes are left alone: they hold no password, but they hold

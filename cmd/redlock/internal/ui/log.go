@@ -24,8 +24,7 @@ func newLogger(w io.Writer, asJSON bool, level slog.Level) *slog.Logger {
 func jsonAttr(groups []string, a slog.Attr) slog.Attr {
 	switch {
 	case len(groups) == 0 && a.Key == slog.MessageKey:
-		a.Key = "event"
-		a.Value = slog.StringValue(strings.TrimPrefix(a.Value.String(), "redlock: "))
+		return eventAttr(strings.TrimPrefix(a.Value.String(), "redlock: "))
 	case len(groups) == 0 && a.Key == "err": // as the library calls it
 		a.Key = "error"
 	case len(groups) == 0 && a.Key == slog.LevelKey:
@@ -37,6 +36,15 @@ func jsonAttr(groups []string, a slog.Attr) slog.Attr {
 		a.Value = slog.StringValue(FullText(err))
 	}
 	return a
+}
+
+// eventAttr turns a message into the name of an event. The library's advice for a server that was
+// never declared varies, so it becomes the reason of the event that scripts know.
+func eventAttr(message string) slog.Attr {
+	if strings.Contains(message, " no redlock data, so locks are paused ") {
+		return slog.Group("", "event", "node does not vote, because it may have forgotten leases", "reason", message)
+	}
+	return slog.String("event", message)
 }
 
 // textHandler writes lines for people: "redlock: waiting (name=x owner=y)".

@@ -33,7 +33,7 @@ func quorumText(e *redlock.QuorumError) string {
 			text += ": " + reason
 		}
 	}
-	if errors.Is(e, redlock.ErrNoQuorum) && len(e.Votes) > 0 {
+	if errors.Is(e, redlock.ErrNoQuorum) && len(e.Votes) > 1 {
 		text += ": " + shortfallText(e)
 	}
 	if len(faults.texts) > 0 {

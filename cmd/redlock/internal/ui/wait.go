@@ -42,7 +42,7 @@ func (c *Console) OnWait(name string, declareAdvice func() string) func(redlock.
 		}
 		shown := c.showStatus(name, w)
 		isNew := lastLogged == nil || *lastLogged != now
-		if !shown && isNew {
+		if isNew && (!shown || now.undeclared) {
 			lastLogged = &now
 			c.logWait(name, w)
 		}
@@ -53,12 +53,16 @@ func (c *Console) OnWait(name string, declareAdvice func() string) func(redlock.
 }
 
 // OnSilentWait is OnWait for a command that may yet skip, and must leave no output then. It shows only
-// the status on a terminal, unless --json or -v ask for more.
+// the status on a terminal, unless --json or -v ask for more, or the nodes were never declared.
 func (c *Console) OnSilentWait(name string, declareAdvice func() string) func(redlock.Wait) {
-	if c.JSON || c.Verbose {
-		return c.OnWait(name, declareAdvice)
+	onWait := c.OnWait(name, declareAdvice)
+	return func(w redlock.Wait) {
+		if c.JSON || c.Verbose || obstacleOf(w).undeclared {
+			onWait(w)
+		} else {
+			c.showStatus(name, w)
+		}
 	}
-	return func(w redlock.Wait) { c.showStatus(name, w) }
 }
 
 // showStatus shows the status of a wait, and reports whether there is a terminal for it.
@@ -83,7 +87,21 @@ func (c *Console) logWait(name string, w redlock.Wait) {
 		c.log.Log(context.Background(), level, "waiting", waitAttrs(name, w)...)
 		return
 	}
+	if obstacleOf(w).undeclared && !c.Verbose {
+		c.log.Log(context.Background(), level, undeclaredText(w))
+		return
+	}
 	c.log.Log(context.Background(), level, "waiting: "+c.errorText(w.Err))
+}
+
+// undeclaredText says why the first lock has to wait. The advice that follows it names the remedy.
+func undeclaredText(w redlock.Wait) string {
+	subject, pronoun := "These Redis servers have", "they have"
+	if len(w.Quarantined) == 1 {
+		subject = "This Redis server has"
+		pronoun = "it has"
+	}
+	return fmt.Sprintf("%s no redlock data, so locks are paused for %.0f s in case %s just lost some.", subject, max(w.Remaining.Seconds(), 1), pronoun)
 }
 
 // obstacle is the reason for a wait, in a form that can be compared. The text of the error cannot:

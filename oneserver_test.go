@@ -1,0 +1,85 @@
+package redlock_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/locktest"
+)
+
+func TestTheFirstLockWithoutInitNamesTheRemedyAtOnce(t *testing.T) {
+	for nodes, want := range map[int]string{
+		1: "This Redis server has no redlock data, so locks are paused for 45 s in case it has just lost some. If it has",
+		3: "These Redis servers have no redlock data, so locks are paused for 45 s in case they have just lost some. If they have",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			_, s := locktest.New(t, nodes, nil)
+			for _, n := range s.Nodes {
+				n.Wipe()
+			}
+			log := &testaid.Buffer{}
+			lk := s.Open(t, &redlock.Options{Namespace: "a&b", MaxTTL: 5 * time.Second, Logger: slog.New(slog.NewTextHandler(log, nil))})
+			_, _ = lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: instantly})
+			want += " never been used for locks, run `redlock init --namespace 'a&b' --max-ttl 5s` to skip the wait."
+			if strings.Count(log.String(), want) != 1 || strings.Count(log.String(), "\n") != nodes {
+				t.Errorf("logged %s", log)
+			}
+		})
+	}
+}
+
+func TestOneServerIsNeverToldOfOthers(t *testing.T) {
+	outOfPlace := regexp.MustCompile(`.*(nodes|servers|others|minimum hold|kept names|\bDEL\b).*`)
+	for _, counterOnly := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, told := t.Context(), &testaid.Buffer{}
+			tell := func(texts ...any) { _, _ = fmt.Fprintln(told, texts...) }
+			o := &redlock.Options{
+				CounterOnly: counterOnly, Logger: slog.New(slog.NewTextHandler(told, nil)), Observer: func(e redlock.Event) { tell(e.Err) },
+			}
+			lk, s := locktest.New(t, 1, o)
+			examine := func() (healthy bool) {
+				findings, err := lk.Doctor(ctx)
+				tell(err)
+				healthy = err == nil
+				for _, f := range findings {
+					tell(f.Text, f.Remedy)
+					healthy = healthy && f.Severity != redlock.SeverityWarning
+				}
+				return healthy
+			}
+			for _, loseData := range []func(){s.Nodes[0].Wipe, func() { s.Nodes[0].Restart(true) }} {
+				loseData()
+				lk = s.Open(t, o)
+				examine()
+				tell(errorOf(lk.Acquire(ctx, "x", &redlock.AcquireOptions{Wait: time.Second})), lk.Close(ctx))
+				time.Sleep(time.Minute)
+				lk = s.Open(t, o)
+				beforeLock := examine()
+				tell(lk.Do(ctx, "x", nil, noWork), examine())
+				tell(errorOf(lk.Init(ctx, &redlock.InitOptions{Force: counterOnly})))
+				if afterLock := examine(); beforeLock == counterOnly || afterLock == counterOnly {
+					t.Errorf("counter only %v: healthy before a lock %v, and after it %v", counterOnly, beforeLock, afterLock)
+				}
+				time.Sleep(time.Minute)
+			}
+			tell(lk.Do(ctx, "x", nil, func(ctx context.Context, l *redlock.Lease) error {
+				s.Nodes[0].Delete("redlock:{x}")
+				return l.Extend(ctx)
+			}))
+			s.Nodes[0].Down(true)
+			tell(lk.Do(ctx, "x", nil, noWork), examine())
+			if line := outOfPlace.FindString(told.String()); line != "" {
+				t.Errorf("told %s", line)
+			}
+		})
+	}
+}
