@@ -161,6 +161,21 @@ func TestFailFastInAQuarantine(t *testing.T) {
 	})
 }
 
+func TestFailFastInThePauseAfterALoss(t *testing.T) {
+	runFailFast(t, func(c failFastCase) {
+		if !c.options.BestEffort {
+			return
+		}
+		c.want(nil, instantly, c.try)
+		c.majority(func(n *memnode.Node) { n.Restart(true) }) // only the connection is lost
+		c.want(nil, 300*time.Millisecond, c.try)
+		c.majority(func(n *memnode.Node) { n.Restart(false) })
+		c.want(redlock.ErrNoQuorum, instantly, c.try)
+		time.Sleep(2 * time.Second)
+		c.want(nil, instantly, c.try)
+	})
+}
+
 func TestFailFastWaitsForAHolderUntilTheNodesFail(t *testing.T) {
 	runFailFast(t, func(c failFastCase) {
 		c.hold("x")

@@ -56,8 +56,8 @@ func TestOneServerIsNeverToldOfOthers(t *testing.T) {
 				}
 				return healthy
 			}
-			for _, loseData := range []func(){s.Nodes[0].Wipe, func() { s.Nodes[0].Restart(true) }} {
-				loseData()
+			for _, keepData := range []bool{false, true} {
+				s.Nodes[0].Restart(keepData)
 				lk = s.Open(t, o)
 				examine()
 				tell(errorOf(lk.Acquire(ctx, "x", &redlock.AcquireOptions{Wait: time.Second})), lk.Close(ctx))
@@ -66,7 +66,8 @@ func TestOneServerIsNeverToldOfOthers(t *testing.T) {
 				beforeLock := examine()
 				tell(lk.Do(ctx, "x", nil, noWork), examine())
 				tell(errorOf(lk.Init(ctx, &redlock.InitOptions{Force: counterOnly})))
-				if afterLock := examine(); beforeLock == counterOnly || afterLock == counterOnly {
+				warns := counterOnly && keepData // Init takes an empty node for a new one
+				if afterLock := examine(); beforeLock == counterOnly || afterLock == warns {
 					t.Errorf("counter only %v: healthy before a lock %v, and after it %v", counterOnly, beforeLock, afterLock)
 				}
 				time.Sleep(time.Minute)

@@ -148,7 +148,7 @@ func (f *facts) quarantineFinding(n *nodeFacts) backend.Finding {
 	case n.left == 0 && f.Single() && !f.CounterOnly: // among several nodes the lift depends on the others
 		return withSeverity(passed("its time is over"), backend.SeverityHint, "nothing: the next lock ends the quarantine")
 	case n.left == 0 && f.Single() && !n.last.reply.Whole:
-		remedy = "the server may have lost the latest tokens, and counter-only is set: redlock init --force continues them from its clock"
+		remedy = "the server may have lost the latest tokens, and counter-only is set: redlock init --force lets it vote anyway"
 	case n.blank:
 		remedy = f.blankRemedy(n)
 	case n.left == 0 && f.CounterOnly && !f.Single():

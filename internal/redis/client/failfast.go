@@ -6,6 +6,11 @@ package client
 // failFastPatience is how long such a caller continues while it is not known whether a quorum can vote.
 const failFastPatience = slowestAnswer
 
+// countsAsOutage reports whether a round that was lost for this reason begins or continues an outage.
+func (a *Attempt) countsAsOutage(r Reason) bool {
+	return r.noQuorum() || (r == ReasonQuarantine && a.cfg.FailFast)
+}
+
 // failsFast reports whether FailFast ends the wait after a round that was lost in an outage.
 func (a *Attempt) failsFast(now Instant) bool {
 	if !a.cfg.FailFast {
@@ -30,6 +35,8 @@ func (f *Fault) mayPassAtOnce() bool {
 		return true // a hello or a check of the clocks is about to decide
 	case FaultQuarantined:
 		return f.Left == 0 // only the lift is left to do
+	case FaultPaused:
+		return f.Left <= reconnectPause // a healthy node has such a pause after a broken connection
 	}
 	return false
 }

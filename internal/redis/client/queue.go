@@ -324,7 +324,7 @@ func (a *Attempt) withdraw(now, since Instant) {
 // so the caller backs off first.
 func (a *Attempt) loseInQueue(now Instant) {
 	reason := a.reason()
-	if reason.noQuorum() {
+	if a.countsAsOutage(reason) {
 		a.outageSince = monotime.Earlier(a.outageSince, now)
 	} else {
 		a.outageSince = 0

@@ -82,9 +82,8 @@ func (a *Attempt) recordLostRound(startedAt Instant, v *Verdict) {
 	a.tries++
 	a.lastVerdict = v
 	stuck := v.Reason == ReasonQuarantine && a.count((*nodeState).reachable) < a.cfg.Quorum
-	refusesToWait := v.Reason == ReasonQuarantine && a.cfg.FailFast
 	// A takeover has no holder to wait for, so ConnectWait limits all its rounds.
-	if v.Reason.noQuorum() || stuck || refusesToWait || a.req.isTakeover() {
+	if a.countsAsOutage(v.Reason) || stuck || a.req.isTakeover() {
 		a.outageSince = monotime.Earlier(a.outageSince, startedAt)
 	} else {
 		a.outageSince = 0
