@@ -55,7 +55,7 @@ func TestNewServersAreDeclaredByTheLineThatIsShown(t *testing.T) {
 	if strings.Contains(said, password) || !strings.Contains(condition, " with the password in place of PASSWORD") {
 		t.Errorf("said %q", said)
 	}
-	if !strings.HasPrefix(said, "redlock: waiting: ") || strings.Count(said, "all 3 nodes") != 1 {
+	if !strings.HasPrefix(said, "redlock: These Redis servers ") || strings.Count(said, "no redlock data") != 1 {
 		t.Errorf("it does not say what is waited for, once: %q", said)
 	}
 	paste(t, []string{"P=" + password}, strings.ReplaceAll(line, "PASSWORD", `"$P"`))
@@ -137,5 +137,5 @@ func TestANewNamespaceIsNamed(t *testing.T) {
 		t.Error(r)
 	}
 	// With --json there is no advice: this is the library's error.
-	startEnv(t, nil, "run", "--json", "--namespace", lockName(t), "n", "true").AwaitStderr(`namespace \"` + t.Name())
+	startEnv(t, nil, "run", "--json", "--namespace", lockName(t), "n", "true").AwaitStderr("run: redlock init --namespace " + t.Name())
 }

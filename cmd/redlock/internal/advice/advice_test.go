@@ -49,7 +49,7 @@ func TestForError(t *testing.T) {
 		{"run", "--nodes etcd://a", ofNode, "To do: log in"},
 		{"run", "--nodes etcd://a", redlock.ErrUnfit, "For details, run: redlock doctor --nodes etcd://a"},
 		{"run", "--nodes redis://u:secret@a --plain-keys --best-effort", redlock.ErrUndeclared,
-			"If these servers have never held locks, run with the password in place of PASSWORD: redlock init --nodes redis://u:PASSWORD@a --plain-keys"},
+			"If this server has never held locks, run with the password in place of PASSWORD: redlock init --nodes redis://u:PASSWORD@a --plain-keys"},
 	} {
 		if got := advisor(t, c.flags).ForError(&cobra.Command{Use: c.subcommand}, c.err); got != c.want {
 			t.Errorf("%s %s: %v: %q, want %q", c.subcommand, c.flags, c.err, got, c.want)
@@ -73,7 +73,7 @@ func TestForEndlessKey(t *testing.T) {
 		{"", redlock.Status{Name: "a b"}, "redlock break --now -- 'a b'"},
 		{"--namespace x", redlock.Status{Name: "n", Foreign: true}, "the key 'x:{n}'"},
 		{"", redlock.Status{Name: "\x00"}, "use Locker.Break"},
-		{"--nodes etcd://a", redlock.Status{Name: "n", Foreign: true}, "a client of etcd"},
+		{"--nodes etcd://a", redlock.Status{Name: "n", Foreign: true}, "another client of etcd"},
 	} {
 		if got := advisor(t, c.flags).ForEndlessKey(c.st); !strings.Contains(got, c.says) {
 			t.Errorf("%q %q: %s", c.flags, c.st.Name, got)

@@ -76,7 +76,7 @@ func TestEachObstacleIsLoggedOnce(t *testing.T) {
 			onWait(w)
 		}
 	})
-	if strings.Count(got, "waiting: ") != 3 || strings.Count(got, "declare them\n") != 1 {
+	if strings.Count(got, "redlock: ") != 3 || strings.Count(got, "declare them\n") != 1 {
 		t.Error(got)
 	}
 }
