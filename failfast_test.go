@@ -21,6 +21,9 @@ import (
 
 const instantly = 10 * time.Millisecond
 
+// reconnectPause is how long best effort pauses after a broken connection. FailFast waits for that.
+const reconnectPause = 100 * time.Millisecond
+
 // failFastCase has declared nodes, and a Locker with FailFast that has not used them yet.
 type failFastCase struct {
 	*testing.T
@@ -98,7 +101,7 @@ func TestFailFastEndsEveryCallInAnOutage(t *testing.T) {
 			func() error { return errorOf(slots.Acquire(ctx, nil)) },
 			func() error { return errorOf(every.Acquire(ctx, c.lk, "x", time.Hour, nil)) },
 		} {
-			c.want(redlock.ErrNoQuorum, instantly, call)
+			c.want(redlock.ErrNoQuorum, instantly+reconnectPause, call)
 			time.Sleep(time.Second)
 		}
 		c.setDown(false)
