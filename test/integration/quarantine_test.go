@@ -221,7 +221,7 @@ func TestARestartWithDataSaysWhy(t *testing.T) {
 	rs.Restart(0)
 	_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: answerTime})
 	wantErrors(t, err, []error{redlock.ErrQuarantined})
-	for _, want := range []string{rs.Servers[0].Addr(), "restarted, or was given other data", "votes in"} {
+	for _, want := range []string{rs.Servers[0].Addr(), "restarted, or was given other data", "locks are available in"} {
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%v does not say %q", err, want)
 		}
@@ -241,12 +241,12 @@ func TestCounterOnly(t *testing.T) {
 	release(t, before)
 	rs.Kill(2)
 	rs.Inject(fault.RestartEmpty, 0)
-	await.True(t, patience, "the error says that too few nodes can tell, for CounterOnly", func() bool {
+	await.True(t, patience, "the error says that the tokens are not known, for CounterOnly", func() bool {
 		_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
 		t.Log(err)
 		wantErrors(t, err, []error{redlock.ErrQuarantined}, redlock.ErrHeld)
 		said := fmt.Sprint(err)
-		return strings.Contains(said, "too few") && strings.Contains(said, "CounterOnly")
+		return strings.Contains(said, "latest tokens") && strings.Contains(said, "CounterOnly")
 	})
 	logged(t, &text, "too few", "CounterOnly")
 	if states, err := initNodes(t, lk, nil); err == nil || states[0].Standing != "quarantined" {
