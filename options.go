@@ -71,11 +71,12 @@ type Options struct {
 	// from its clock, and Lease.TokenByClock reports that. Set it for all clients of the nodes:
 	// a client without it lets the node in.
 	CounterOnly bool
-	// BestEffort (Redis only) is the plain algorithm of the Redis documentation. It suits locks
-	// that only save work, caches, and tests. It needs no Init and sends no INFO.
+	// BestEffort (Redis only) does without the quarantine. It suits locks that only save work,
+	// caches, and tests. It needs no Init and sends no INFO.
 	//
-	// A server that is new, restarted, flushed, promoted or evicting votes at once. So two may hold
-	// a lock for up to a TTL after the server has lost keys, and Lease.TokenByClock is always true.
+	// After a restart or a failover, holders reclaim their locks while running clients pause for a
+	// second (two behind Sentinel). Two may still hold a lock for up to a TTL, for example after a flush
+	// or an eviction: docs/redis.md lists the cases. Lease.TokenByClock is always true.
 	//
 	// Any TTL up to a day is allowed, unless MaxTTL is set or the nodes were declared with one.
 	// BestEffort together with CounterOnly is ErrBadOption.
