@@ -155,6 +155,7 @@ func (l *lease) StopRenewal() { l.submit(client.EventStopRenewal) }
 // In a cluster it waits for a failover, for up to ConnectWait.
 func (l *lease) Release(context.Context) error {
 	b := l.backend
+	readReply := b.expectReply()
 	b.lockAndReadClock()
 	began := b.now
 	l.onLost = nil // from now on the result of Release reports a loss
@@ -172,6 +173,7 @@ func (l *lease) Release(context.Context) error {
 	}
 	released := l.released
 	b.flushAndUnlock()
+	readReply()
 
 	if was == leaseMoved {
 		return nil // the lease belongs to its handle

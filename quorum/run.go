@@ -126,6 +126,17 @@ func (p *peer) sendNextBatch() {
 	p.node.Send(&batch.Call, func(r *protocol.Reply, err error) { b.handleReply(batch, r, err) })
 }
 
+// expectReply lets a caller read its own reply, instead of being woken by the node's goroutine.
+// Call it before an input whose result the caller waits for, and call read after the flush. b.mu is
+// not held for either. read blocks for a few milliseconds at most, and the result may still be
+// missing then. With several nodes it does nothing, because a slow node would hold the caller up.
+func (b *Backend) expectReply() (read func()) {
+	if n, ok := b.peers[0].node.(interface{ ExpectReply() func() }); ok && len(b.peers) == 1 {
+		return n.ExpectReply()
+	}
+	return func() {}
+}
+
 // handleReply gives the machine the reply to a batch, or the error that came instead.
 func (b *Backend) handleReply(batch *client.Batch, r *protocol.Reply, err error) {
 	b.lockAndReadClock()

@@ -66,7 +66,9 @@ type waitStep struct {
 // and no error if the lease was won, but ran down before this goroutine saw it.
 func (w *waiter) runAttempt(l *lease) (won bool, err error) {
 	b := l.backend
+	readReply := b.expectReply()
 	l.submit(client.EventBegin)
+	readReply()
 	ctxDone := w.waitCtx.Done()
 	var overtime <-chan time.Time
 	for {

@@ -42,6 +42,8 @@ type request interface {
 // leave in one write.
 type pipe struct {
 	conn *connection
+	// decoder belongs to the goroutine that runs read, except while loan.taken is set.
+	decoder *decoder
 
 	mu      sync.Mutex // guards what follows
 	err     error      // why the pipe has ended
@@ -50,6 +52,7 @@ type pipe struct {
 	spare   []byte     // the buffer for requests that come during a write
 	writing bool       // a goroutine is writing, and will also write the bytes in out
 	pending pendingQueue
+	loan    loan
 
 	watching       bool        // watcher is armed
 	watcher        *time.Timer // calls checkSilence
@@ -66,8 +69,9 @@ type pendingQueue struct {
 }
 
 type pendingRequest struct {
-	bytes   int
-	request request
+	bytes    int
+	request  request
+	commands int // how many replies it gets; counted only while loan.taken is set, and 0 otherwise
 }
 
 func (r *pendingQueue) len() int { return len(r.queue) - r.first }
@@ -90,7 +94,9 @@ func (r *pendingQueue) pop() {
 
 func (r *pendingQueue) all() []pendingRequest { return r.queue[r.first:] }
 
-func newPipe(conn *connection) *pipe { return &pipe{conn: conn} }
+func newPipe(conn *connection) *pipe {
+	return &pipe{conn: conn, loan: loan{possible: interruptible(conn.Conn), ended: make(chan struct{}, 1)}}
+}
 
 // start sends the first requests in one write. It comes before read, which ends them.
 func (p *pipe) start(requests []request) {
@@ -148,7 +154,14 @@ func (p *pipe) retire() {
 func (p *pipe) add(r request) {
 	before := len(p.out)
 	r.encode(&p.encoder)
-	p.pending.push(pendingRequest{len(p.out) - before, r})
+	added := pendingRequest{bytes: len(p.out) - before, request: r}
+	switch {
+	case p.loan.taken:
+		added.commands = countValues(p.out[before:])
+	case p.loan.open: // no caller is going to read the reply
+		p.loan.end()
+	}
+	p.pending.push(added)
 	p.watch()
 }
 
@@ -189,11 +202,15 @@ func (p *pipe) write(inline bool) {
 
 // read hands out replies until the connection ends, and returns why it has.
 func (p *pipe) read(r *bufio.Reader) error {
-	d := &decoder{r: r}
+	p.decoder = &decoder{r: r}
 	var err error
 	for err == nil {
-		err = p.readNext(d)
+		err = p.readNext()
+		if err == nil {
+			err = p.lend()
+		}
 	}
+	p.decoder = nil // the pipe may outlive its connection for long, and the buffer is large
 	p.mu.Lock()
 	p.fail(err)
 	left, err := p.pending.all(), p.err
@@ -207,7 +224,8 @@ func (p *pipe) read(r *bufio.Reader) error {
 
 // readNext ends the oldest request. It stays pending until its last reply, because a server may
 // fall silent halfway.
-func (p *pipe) readNext(d *decoder) error {
+func (p *pipe) readNext() error {
+	d := p.decoder
 	if _, err := d.r.Peek(1); err != nil {
 		return err
 	}
@@ -281,6 +299,7 @@ func (p *pipe) fail(err error) {
 	if p.err == nil {
 		p.err = err
 		_ = p.conn.Close()
+		p.loan.end()
 	}
 }
 

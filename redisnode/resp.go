@@ -2,6 +2,7 @@ package redisnode
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -150,6 +151,40 @@ func readLine(r *bufio.Reader) (kind byte, text []byte, err error) {
 		return 0, nil, noRedis(line[0], line[1:])
 	}
 	return line[0], line[1 : len(line)-2], nil
+}
+
+// countValues returns how many complete commands or replies b begins with. It finds only their
+// bounds, and stops at a length that makes no sense.
+func countValues(b []byte) int {
+	count := 0
+	missing := 1 // the parts that the current value still lacks
+	for {
+		end := bytes.IndexByte(b, '\n')
+		if end < len("+\r") {
+			return count
+		}
+		kind, text := b[0], b[1:end-1]
+		b = b[end+1:]
+		if kind == '$' || kind == '*' {
+			n, err := strconv.Atoi(string(text))
+			switch {
+			case err != nil || n < -1 || n > len(b):
+				return count
+			case n == -1: // nil
+			case kind == '*':
+				missing += n
+			case n+2 > len(b):
+				return count
+			default:
+				b = b[n+2:]
+			}
+		}
+		missing--
+		if missing == 0 {
+			count++
+			missing = 1
+		}
+	}
 }
 
 var errNoRedis = errors.New("redisnode: no Redis server answers there")

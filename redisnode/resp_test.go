@@ -88,3 +88,20 @@ func FuzzCommand(f *testing.F) {
 		}
 	})
 }
+
+// countValues finds every value that can be read, and none for which a reader would have to wait.
+func FuzzCountValues(f *testing.F) {
+	f.Add([]byte("*3\r\n$4\r\na\r\nb\r\n*0\r\n*1\r\n$-1\r\n*-1\r\n$0\r\n\r\n-ERR x\r\n$1\r\na\r"))
+	f.Add([]byte(":1\r\n$9223372036854775807\r\n"))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		r, read := bufio.NewReader(bytes.NewReader(text)), 0
+		_, err := readReply(r)
+		for ; err == nil; read++ {
+			_, err = readReply(r)
+		}
+		incomplete := err == io.EOF || err == io.ErrUnexpectedEOF
+		if got := countValues(text); got < read || got > read && incomplete {
+			t.Errorf("counted %d, but read %d before %v", got, read, err)
+		}
+	})
+}
