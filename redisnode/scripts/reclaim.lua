@@ -27,9 +27,12 @@ if find(ops, '[' .. RECLAIM_OPS .. ']') then -- other calls save the time to mak
     end
 
     allowWritesWithoutMemory()
-    -- An exclusive lease with a smaller token had ended before this one began.
+    -- A rival with a smaller token had ended before this lease began. The tokens of readers are not
+    -- stored, but the counter covers them.
     local token = match(value, '^[^:]*:(%d+)')
-    if holder and not readersKey and holder ~= id and leaseToken + 0 < token + 0 then
+    local outdatedLease = holder and not readersKey and holder ~= id and leaseToken + 0 < token + 0
+    local outdatedReaders = readersKey and not isReader and counter + 0 < token + 0
+    if outdatedLease or outdatedReaders then
       call('DEL', leaseKey)
       readLease()
     end

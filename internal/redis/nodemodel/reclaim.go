@@ -11,7 +11,7 @@ func (r *run) reclaim() protocol.Answer {
 		return protocol.Answer{Code: protocol.Barred}
 	case counter >= r.op.Below:
 		return r.found()
-	case r.hasOutdatedLease():
+	case r.hasOutdatedLease(), r.hasOutdatedReaders(counter):
 		r.node.Delete(r.key)
 		r.store(r.op.ID, r.op.Mode, r.op.Expires)
 	case r.vacant(r.op.Mode):
@@ -28,4 +28,12 @@ func (r *run) hasOutdatedLease() bool {
 	value, _ := r.value()
 	l, exclusive := parseLease(value.Text)
 	return exclusive && l.id != r.op.ID && l.number < r.op.Token
+}
+
+// hasOutdatedReaders is the same for readers that are in a writer's way. Their tokens are not
+// stored, but the counter covers them.
+func (r *run) hasOutdatedReaders(counter uint64) bool {
+	value, _ := r.value()
+	inTheWay := r.op.Mode == protocol.Exclusive && r.readersKey(value) != "" && !r.mistyped()
+	return inTheWay && counter < r.op.Token
 }

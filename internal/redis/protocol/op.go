@@ -76,7 +76,7 @@ const (
 	Probe
 	// Reclaim is Join for a lease that the node has lost, but it does not count, because that would
 	// block the other reclaims in the shard. It stores the lease only if the counter is below Below.
-	// It replaces an exclusive lease with a smaller token, which is left over from an old snapshot.
+	// It replaces rivals with smaller tokens, which are left over from an old snapshot.
 	Reclaim
 )
 
