@@ -9,6 +9,9 @@ import "example.com/redlock/internal/redis/protocol"
 // and a server that has just started is busy with the reclaims of all its clients.
 const reclaimTimeout = LossPause
 
+// restoreRetryDelay gives a renewal that follows a reconnect several tries within the pause of its rivals.
+const restoreRetryDelay = LossPause / 4
+
 // reclaimState is an attempt's part in restoring its lease.
 type reclaimState struct {
 	// keptUntil is the end of the minimum hold, or zero.

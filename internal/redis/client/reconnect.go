@@ -41,7 +41,7 @@ type reconnectState struct {
 	lastPing     Instant
 	pingWanted   bool
 
-	// paused is true while the node gets no acquire: until pausedUntil, and until both queues are empty.
+	// paused is true while the node gets no acquire or join: until pausedUntil, and until both queues are empty.
 	paused      bool
 	pausedUntil Instant
 	// toRestore has the leases that wait for their EventReconnected, and restoring those that have had it.

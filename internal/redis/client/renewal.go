@@ -121,13 +121,15 @@ func (a *Attempt) isOurs(ans *protocol.Answer) bool {
 }
 
 // markBroken records that a node will never extend the lease again. The lease ends if the other
-// nodes are no quorum.
+// nodes are no quorum. Those that have lost it do not count, even after a reclaim, because they may
+// have lost the break with it.
 func (a *Attempt) markBroken(n *nodeState) {
 	n.broken = true
 	n.reclaim = reclaimNone
 	a.sawBreak = true
 	a.tampered = true
-	if a.hasLease() && a.count(func(n *nodeState) bool { return n.broken }) > a.cfg.spare() {
+	mayBeBroken := a.count(func(n *nodeState) bool { return n.broken || n.uncounted || n.reclaim == reclaimDue })
+	if a.hasLease() && mayBeBroken > a.cfg.spare() {
 		a.loseLease(EndingBroken)
 	}
 }
@@ -165,9 +167,7 @@ func (a *Attempt) decideRenewal(now Instant) {
 	// After a sign of a break, the other answers may show that the lease is lost and not just short of votes.
 	mayBeLost := a.tampered && a.countStatus(statusPending) > 0
 	if a.renewing && !a.renewalCanSucceed() && !mayBeLost {
-		if !a.req.NoRenew || a.unconfirmed {
-			a.timerAt = now.Add(renewalRetryDelay(a.validUntil.Sub(now), a.random()))
-		}
+		a.scheduleRetry(now)
 		a.endRenewal(EffectNotExtended)
 	}
 }
@@ -212,6 +212,17 @@ func (a *Attempt) scheduleRenewal() {
 	a.timerAt -= a.timerAt % Instant(grid)
 	halfway := a.startedAt.Add(a.validUntil.Sub(a.startedAt) / 2) // a frame may have been granted less than the TTL
 	a.timerAt = min(a.timerAt, halfway)
+}
+
+// scheduleRetry repeats a renewal that has failed.
+func (a *Attempt) scheduleRetry(now Instant) {
+	delay := renewalRetryDelay(a.validUntil.Sub(now), a.random())
+	switch {
+	case a.unconfirmed:
+		a.timerAt = now.Add(min(delay, restoreRetryDelay))
+	case !a.req.NoRenew:
+		a.timerAt = now.Add(delay)
+	}
 }
 
 // renewalRetryDelay is the pause after a failed renewal. It shrinks with the validity that is left.

@@ -20,6 +20,7 @@ import (
 //	AB acquire granted highest=7         the outcome of the oldest open ask of that kind
 //	A extend done newest                 of the newest; with "late", of one that has failed
 //	A wakes, A stirs, A jumps            other news of a node
+//	A reconnects                         its connection was replaced; needs "begin besteffort"
 //	due                                  the time moves to Due
 //	cancel, extend, release, move, ...   see events
 //
@@ -40,7 +41,8 @@ const origin = Instant(time.Hour)
 
 var (
 	events = map[string]EventKind{
-		"wakes": EventWoken, "stirs": EventReenter, "jumps": EventDistrusted, "leads": EventFirstInProcess, "due": EventTimer, "cancel": EventCancel,
+		"wakes": EventWoken, "stirs": EventReenter, "jumps": EventDistrusted, "reconnects": EventReconnected,
+		"leads": EventFirstInProcess, "due": EventTimer, "cancel": EventCancel,
 		"extend": EventExtend, "stop": EventStopRenewal, "release": EventRelease, "move": EventMove,
 	}
 	faults = map[string]FaultKind{
@@ -135,7 +137,7 @@ func (s *story) begin(o options) {
 	cfg := &Config{
 		CheckTransitions: true,
 		Client:           "client", Nodes: nodes, Quorum: o.number("quorum", Majority(nodes)), Drift: drift,
-		MaxTTL: time.Minute, ConnectWait: 3 * time.Second,
+		MaxTTL: time.Minute, ConnectWait: 3 * time.Second, BestEffort: o.has("besteffort"),
 	}
 	r := Request{
 		Name: "name", ID: strings.Repeat("0", 32), TTL: o.duration("ttl", 10*time.Second), MinValidity: o.duration("min", 5*time.Second),
@@ -212,6 +214,8 @@ func (s *story) step(ev Event) {
 			s.say("waits behind %d", s.Position())
 		case e.Kind == EffectVanished:
 			s.say("vanished from %c", 'A'+e.Msg.Node)
+		case e.Kind == EffectReclaimed:
+			s.say("reclaimed on %c", 'A'+e.Msg.Node)
 		case e.Kind == EffectLost, e.Kind == EffectReleased:
 			s.say("%s%s", what, endingNames[s.Ending()])
 		default:
@@ -241,6 +245,9 @@ func (s *story) write(ask Message) {
 		text += fmt.Sprint(" ticket=", op.Ticket)
 	case op.Place != "":
 		text += " place"
+	}
+	if s.keepsExpiry && op.Kind != protocol.Release {
+		text += fmt.Sprint(" ttl=", time.Duration(op.TTL)*time.Millisecond)
 	}
 	if text += " -> "; len(s.told) == 0 || !strings.HasPrefix(s.told[len(s.told)-1], text) {
 		s.say("%s", text)

@@ -103,7 +103,7 @@ func (m *Machine) whyBlocked(now Instant, l *Link, k protocol.Kind, timeout time
 		return &Fault{Kind: FaultClockMoved, Left: l.Clock.Suspect(now)}
 	case l.stalledSince != 0 && now.Sub(l.stalledSince) > timeout:
 		return &Fault{Kind: FaultStalled}
-	case k == protocol.Acquire && l.paused:
+	case l.paused && (k == protocol.Acquire || k == protocol.Join): // a join counts too, which would block reclaims
 		return l.pauseFault(now)
 	case k == protocol.Enter && !l.subscribed:
 		return &Fault{Kind: FaultNotSubscribed}
