@@ -24,7 +24,7 @@ func Broken(c Config, s Script) string {
 
 // unbearable returns the first fault in a script that leases cannot bear, -1 if
 // there is none. What a node forgets is none: that is what quarantine is for,
-// unless a client locks with best effort.
+// unless a client locks with best effort. Then only the losses of a Reclaims run are borne.
 func unbearable(c Config, s Script) int {
 	e := endurance{
 		Config: c, nodes: make([]struckNode, c.Nodes),
@@ -63,7 +63,7 @@ func (e *endurance) bears(f Fault) bool {
 		return true
 	}
 	loses, blank := f.loses()
-	if loses && e.BestEffort > 0 {
+	if loses && e.BestEffort > 0 && !e.Reclaims {
 		return false
 	}
 	for i := range e.Nodes {

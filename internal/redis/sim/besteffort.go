@@ -34,7 +34,7 @@ func (c Config) maxTTL(client int) time.Duration {
 
 // longestTTL is the longest that any client asks for.
 func (c Config) longestTTL() time.Duration {
-	if c.BestEffort > 0 {
+	if c.BestEffort > 0 && !c.Reclaims {
 		return 2 * c.MaxTTL
 	}
 	return c.MaxTTL

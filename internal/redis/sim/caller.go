@@ -22,7 +22,7 @@ type caller struct {
 }
 
 // call begins an attempt, and cancels it at limit unless it has won.
-func (w *worker) call(lock int, r client.Request, limit monotime.Instant) {
+func (w *worker) call(lock int, r client.Request, limit monotime.Instant) *caller {
 	r.Name, r.ID = lockNames[lock], w.newID()
 	k := &caller{worker: w, lock: lock, attempt: w.machine.NewAttempt(r), ledger: newLedger(w.cfg.Nodes)}
 	k.attempt.Caller, w.byWaiter[r.ID[:protocol.WaiterDigits]] = k, k
@@ -31,6 +31,7 @@ func (w *worker) call(lock int, r client.Request, limit monotime.Instant) {
 	w.tracef("%s wants %+v", short(r.ID), r)
 	k.ask(client.EventBegin)
 	k.after(limit.Sub(k.now), pick(k.rnd, k.cancel, k.endWait))
+	return k
 }
 
 // callerOf returns the caller that an id or a place belongs to, or nil.
@@ -101,6 +102,7 @@ func (k *caller) told(e client.EffectKind) {
 		k.counts.either(k.resumes(), "resume: lost", "acquire: lost")
 		k.finish(!k.resumes())
 	case client.EffectLost:
+		k.checkLoss()
 		k.endHold()
 		if k.chance(0.5) { // for the others' sake
 			k.after(0, func() { k.ask(client.EventRelease) })
@@ -131,7 +133,9 @@ func (k *caller) won() {
 	k.counts.either(k.stood != 0, "won: in the queue", "won: outside the queue")
 	k.counts.either(a.ByClock(), "won: by a clock", "won: by counters")
 	k.counts.either(k.cfg.bestEffort(k.index), "won: with best effort", "won: checked")
-	k.use()
+	if !k.directed {
+		k.use()
+	}
 }
 
 // holds reports whether the caller counts itself as the holder, or would but for the time.

@@ -40,6 +40,10 @@ type Config struct {
 	ClusterTimeout time.Duration
 	// BestEffort is how many of the clients lock with best effort: the last ones.
 	BestEffort int
+	// Reclaims runs have no faults but the losses after which holders must get their leases back.
+	Reclaims bool
+	// PlainKeys stores leases where other libraries do.
+	PlainKeys bool
 	// Floor is the one that the nodes begin with.
 	Floor uint64
 	// NodeOffset and ClientOffset are how wrong the wall clocks are.
@@ -162,6 +166,13 @@ func (c Config) leftover() time.Duration { return c.longestTTL() + queueTTL }
 // keyspace is where the locks live on the nodes.
 var keyspace = protocol.Keyspace{Namespace: "redlock"}
 
+// keys is the keyspace as the clients use it.
+func (c Config) keys() protocol.Keyspace {
+	keys := keyspace
+	keys.Plain = c.PlainKeys
+	return keys
+}
+
 // conf is what all clients tell the nodes.
 func (c Config) conf() protocol.Conf {
 	return protocol.Conf{
@@ -181,7 +192,7 @@ func (c Config) timeout(ttl time.Duration) time.Duration {
 // machine is the configuration of a client's process with that name.
 func (c Config) machine(index int, name string) client.Config {
 	return client.Config{
-		Client: name, Keys: keyspace, Nodes: c.Nodes, Quorum: c.Quorum, Drift: c.Drift, MaxTTL: c.maxTTL(index),
+		Client: name, Keys: c.keys(), Nodes: c.Nodes, Quorum: c.Quorum, Drift: c.Drift, MaxTTL: c.maxTTL(index),
 		NodeTimeout: c.NodeTimeout, ConnectWait: time.Second, BestEffort: c.bestEffort(index), CheckTransitions: true,
 	}
 }

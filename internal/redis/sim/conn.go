@@ -51,6 +51,10 @@ type conn struct {
 	hungUp, reset bool
 	// refused tells that the node was down when the process dialled.
 	refused bool
+	// orphaned tells that the node has died without closing its end.
+	orphaned bool
+	// onClose is nil until a hello has named the connection to the machine.
+	onClose func()
 	// owed are the requests without a reply, in order. Each is told if the connection ends.
 	owed []func()
 	// woken, unless nil, makes the connection a subscription.
@@ -112,6 +116,9 @@ func (c *conn) reply(replied func()) {
 
 // survives reports whether the node's end is open. A lost message takes the connection with it.
 func (c *conn) survives() bool {
+	if c.orphaned && !c.server.down { // the next server at that address does not know the connection
+		c.tell(0, c.hangUp)
+	}
 	if !c.reset && c.net.chance(c.net.drop) {
 		c.counts.add("network: lost")
 		c.cut(c.net.lag())
@@ -137,6 +144,16 @@ func (c *conn) cut(lag time.Duration) {
 	}
 }
 
+// orphan ends the node's end in silence. The process learns of it only by writing, which a
+// subscription does by itself.
+func (c *conn) orphan() {
+	c.reset, c.orphaned = true, true
+	c.server.forget(c)
+	if c.woken != nil {
+		c.tell(2*queryLimit, c.hangUp)
+	}
+}
+
 // hangUp closes the end of the process. The node learns of it behind all that was written.
 func (c *conn) hangUp() {
 	if c.hungUp {
@@ -144,6 +161,7 @@ func (c *conn) hangUp() {
 	}
 	c.hungUp = true
 	c.there.write(0, func() { c.cut(0) })
+	c.reportClosed()
 	for _, failed := range c.owed {
 		if !c.dead {
 			failed()

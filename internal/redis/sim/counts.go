@@ -46,6 +46,7 @@ var effectNames = map[client.EffectKind]string{
 	client.EffectWon: "told: won", client.EffectRoundLost: "told: round lost", client.EffectWaiting: "told: waits", client.EffectGaveUp: "told: gave up",
 	client.EffectLeftQueue: "told: left", client.EffectExtended: "told: extended", client.EffectNotExtended: "told: not extended",
 	client.EffectVanished: "told: vanished", client.EffectLost: "told: lost", client.EffectReleased: "told: released", client.EffectMoved: "told: moved",
+	client.EffectReclaimed: "told: reclaimed",
 }
 
 var endingNames = map[client.Ending]string{
@@ -56,6 +57,7 @@ var faultNames = map[client.FaultKind]string{
 	client.FaultTimeout: "no vote: silent", client.FaultStalled: "no vote: stalled", client.FaultDown: "no vote: down", client.FaultChanged: "no vote: changed",
 	client.FaultStale: "no vote: stale", client.FaultExpired: "no vote: expired", client.FaultRolledBack: "no vote: went back",
 	client.FaultClockMoved: "no vote: unsteady", client.FaultQuarantined: "no vote: quarantined", client.FaultMismatch: "no vote: mismatch",
+	client.FaultPaused: "no vote: paused",
 }
 
 var reasonNames = map[client.Reason]string{

@@ -164,7 +164,7 @@ func expectAll(t *testing.T, c *Counts) {
 }
 
 // ofVariants are the faults that TestSim does not draw.
-var ofVariants = []Verb{Evict, Squeeze, Failover, Failback}
+var ofVariants = []Verb{Evict, Squeeze, Failover, Failback, Vanish}
 
 func expect(t *testing.T, c *Counts, lines []string) {
 	t.Helper()

@@ -11,13 +11,14 @@
 //	script.go   the fault language; draw.go draws a script, bear.go says what leases can bear
 //	run.go      the phases of a run; eventqueue.go is its time
 //	network.go  links and their faults; conn.go has the connections over them
+//	pinned.go   with best effort: pings, and calls that are bound to one connection
 //	server.go   a node, its clock and its losses; reading.go takes a call apart
 //	process.go  the host, with pauses and crashes; peer.go and quarantine.go look after a node
 //	stamp.go    the time that no client watched: the host's part, and its check
 //	worker.go   what a process wants; caller.go is one attempt, register.go what a name guards
 //	checks.go   checks of the history; ledger.go has those of the wire, queuecheck.go of the queue
 //	minority.go runs in which a quorum always votes; verdictcheck.go checks what callers are told
-//	eviction.go, failover.go and besteffort.go are variants of the simulation
+//	eviction.go, failover.go, besteffort.go and reclaim.go are variants of the simulation
 //	counts.go   how often everything occurred
 //	walk.go     tokens alone, without time: short and many; walkloss.go has nodes forget
 //
@@ -76,9 +77,19 @@
 //   - TestBestEffort: some clients, or all, lock with best effort. They change no record, cut no
 //     lease, and heed the floor and MaxTTL. Intervals and tokens are checked while no node forgets.
 //     Progress is not demanded where a clock went back: they do not cut what that leaves behind.
+//   - TestReclaims: all clients lock with best effort, and the only faults are empty restarts, old
+//     snapshots, failovers and silent deaths. No name may have two holders, and no lease may be lost.
 //
 // Not simulated: the sentinels themselves, redirections, slots that share a master, a server that
 // is unfit because it keeps evicting, and clients of earlier versions.
+//
+// # Drills
+//
+// Random faults rarely make one condition of a reclaim decide alone. In a drill the test directs
+// the callers and the faults, and the seed draws the nodes, the modes and the timing.
+// TestLeaseSurvives, TestLeaseEnds, TestHoldersGoFirst and TestPauseEnds are drills.
+//
+//	go test ./internal/redis/sim -v -run TestLeaseEnds/deleted$ -sim.seed=3
 //
 // # The whole library
 //

@@ -12,6 +12,9 @@ import (
 // leaves out some kinds of fault altogether: the others then get further.
 func DrawScript(c Config) Script {
 	d := drawer{Config: c, rnd: stream(c.Seed, streamScript)}
+	if c.Reclaims {
+		return d.reclaimableLosses()
+	}
 	d.clocks()
 	kinds := d.some(2,
 		d.partition, d.partition, d.loss, d.loss, d.slow, d.pause, d.stall, d.crash, d.freeze, d.down, d.rate, d.step, d.wall, d.operator, d.hangUp)

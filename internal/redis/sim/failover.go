@@ -30,6 +30,20 @@ func (c Config) oldMasterCounts() time.Duration {
 	return c.MaxTTL / 2
 }
 
+// oldMasterLasts is for how long after a failover clients may still use the old master.
+func (c Config) oldMasterLasts() time.Duration {
+	sentinel := c.Placement == protocol.BehindSentinel
+	switch {
+	case c.Reclaims && sentinel:
+		return time.Second + holderLag
+	case c.Reclaims:
+		return holderLag
+	case sentinel:
+		return 3 * c.MaxTTL
+	}
+	return c.oldMasterCounts()
+}
+
 func (d *drawer) failover() { d.lose(Fault{Verb: Failover, From: d.client(), For: d.ago()}) }
 
 func (d *drawer) failback() { d.lose(Fault{Verb: Failback, For: d.ago()}) }
@@ -40,6 +54,7 @@ func (s *server) failOver(stay End) *server {
 	s.frozen.open(s.net.rnd)
 	next := *s
 	next.model, next.conns = s.model.Clone(), nil
+	next.failovers++
 	next.model.Restart(next.nextRunID(), true)
 	next.model.Promote(s.model.Life())
 	s.servers[s.index], s.replaced = &next, s.now
@@ -50,10 +65,7 @@ func (s *server) failOver(stay End) *server {
 			c.oldMasters[s.index] = s
 		}
 	}
-	longest := s.cfg.oldMasterCounts()
-	if s.cfg.Placement == protocol.BehindSentinel {
-		longest = 3 * s.cfg.MaxTTL
-	}
+	longest := s.cfg.oldMasterLasts()
 	s.eventQueue.after(min(pick(s.net.rnd, longest, s.net.upTo(longest)), s.cfg.FaultPeriod-s.now.Sub(0)), s.stepDown)
 	return &next
 }

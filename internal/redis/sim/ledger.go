@@ -49,9 +49,9 @@ func leaseOf(op *protocol.Op) string { return cmp.Or(op.NewID, op.ID) }
 func (s *server) promise(op *protocol.Op, code protocol.Code, bestEffort bool) monotime.Instant {
 	left := op.TTL * 1000
 	switch {
-	case code != protocol.Granted && (code != protocol.Done || op.Kind != protocol.Extend && op.Kind != protocol.Join):
+	case code != protocol.Granted && (code != protocol.Done || op.Kind != protocol.Extend && !op.Kind.Stores()):
 		return 0
-	case op.Kind == protocol.Extend && s.contested():
+	case op.Kind == protocol.Extend && s.contested() && !bestEffort:
 		s.counts.add("failover: the new master has extended")
 		return 0
 	case op.Kind == protocol.Extend:
@@ -70,6 +70,9 @@ func (p *process) noteWritten(node int, c *protocol.Call) *trip {
 		switch op := &c.Ops[i]; {
 		case op.Kind.Stores():
 			k := p.callerOf(leaseOf(op))
+			if op.Kind == protocol.Reclaim {
+				k.checkReclaim(node)
+			}
 			k.traces = append(k.traces, trace{node, leaseOf(op), p.now.Add(k.attempt.Request().TTL)})
 		case op.Kind == protocol.Enter:
 			p.erase(node, op.Place)

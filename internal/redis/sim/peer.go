@@ -53,9 +53,12 @@ func (p *peer) serve() bool {
 	if p.machine.HasWaiters() && !p.listening {
 		p.listen()
 	}
+	if c := link.NextPing(); c != nil {
+		c.Ping()
+	}
 	loaded := link.HasBatch()
 	if f := p.machine.NextBatch(p.now, p.node); f != nil {
-		p.conn().carry(f)
+		p.write(f)
 		p.maybeStall(&f.Call)
 	}
 	return loaded
@@ -75,20 +78,24 @@ func (p *peer) sendHello() {
 		return
 	}
 	p.helloPending = true
-	sent, h := p.now, protocol.Hello{Keys: keyspace, Conf: p.cfg.conf(), Nonce: p.newID(), Suspect: p.suspect}
+	sent, h := p.now, protocol.Hello{Keys: p.cfg.keys(), Conf: p.cfg.conf(), Nonce: p.newID(), Suspect: p.suspect}
 	h.BestEffort, h.Conf.MaxTTL = p.cfg.bestEffort(p.index), p.cfg.maxTTL(p.index).Milliseconds()
 	if h.Suspect != "" {
 		h.Intent = protocol.IntentDataLost
 	}
-	query(p.conn(), func(s *server) protocol.HelloReply { return s.hello(h) }, func(r *protocol.HelloReply) {
+	c := p.conn()
+	query(c, func(s *server) protocol.HelloReply { return s.hello(h) }, func(r *protocol.HelloReply) {
 		p.wanted = false
 		if r == nil {
-			p.downUntil = p.now.Add(redialAfter)
-			p.after(redialAfter, func() { p.helloPending = false })
+			p.downUntil = p.now.Add(p.redialDelay())
+			p.after(p.redialDelay(), func() { p.helloPending = false })
 			p.machine.Refuse(p.now, p.node, false)
 			return
 		}
 		p.helloPending = false
+		if h.BestEffort {
+			r.Connection = c.pin()
+		}
 		if p.suspect == h.Suspect { // else the next hello has news for the node
 			p.suspect = ""
 			p.welcome(sent, r)

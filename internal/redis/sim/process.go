@@ -21,6 +21,8 @@ type computer struct {
 	running *process
 	// oldMasters has, by node, the old master that the client still reaches, or nil.
 	oldMasters []*server
+	// closeLag is how much later than usual its machine learns that a connection has ended.
+	closeLag time.Duration
 }
 
 // newID returns an id that nothing else has. Its end seeds the pauses of an attempt.

@@ -77,7 +77,7 @@ func (k *caller) checkWait() {
 
 // checkReach allows for each caller of the process to find out in turn.
 func (k *caller) checkReach() {
-	limit := time.Duration(k.cfg.Workers) * (withdrawWithin + k.cfg.MaxTTL/4)
+	limit := time.Duration(max(k.cfg.Workers, 1)) * (withdrawWithin + k.cfg.MaxTTL/4)
 	since, answered := k.now.Add(-limit), 0
 	for _, p := range k.peers {
 		if max(p.entered, k.stood, k.pausedUntil) > since {

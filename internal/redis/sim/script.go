@@ -27,6 +27,7 @@ const (
 	Freeze    Verb = "freeze"    // (n1): calls wait at the node
 	Thaw      Verb = "thaw"      // (n1): it carries them out
 	Down      Verb = "down"      // (n1): calls are refused
+	Vanish    Verb = "vanish"    // (n1): down, but its connections fall silent instead of closing
 	Up        Verb = "up"        // (n1)
 	Restart   Verb = "restart"   // (n1,keep): a new process; with forget, without data
 	Restore   Verb = "restore"   // (n1,3s): a new process, with the data of 3 s ago
@@ -50,7 +51,7 @@ var shapes = map[Verb][]argument{
 	Partition: {ways}, Heal: {ways}, Slow: {ways, length}, HangUp: {ways},
 	Drop: {probability}, Dup: {probability}, Reorder: {probability}, Split: {probability}, Stall: {probability},
 	Pause: {client1, length}, Crash: {client1},
-	Freeze: {node1}, Thaw: {node1}, Down: {node1}, Up: {node1},
+	Freeze: {node1}, Thaw: {node1}, Down: {node1}, Vanish: {node1}, Up: {node1},
 	Restart: {node1, memory}, Restore: {node1, length}, Promote: {node1, length}, Rewind: {node1, length}, Flush: {node1},
 	Evict: {node1}, Squeeze: {node1, probability}, Failover: {ways, length}, Failback: {node1, length},
 	Rate: {node1, percent}, Step: {node1, shift}, Wall: {client1, shift},

@@ -8,7 +8,7 @@ import (
 
 func TestScriptsSurvivePrinting(t *testing.T) {
 	verbs := map[Verb]bool{}
-	variants := []func(uint64) Config{Draw, Draw, DrawEviction, DrawFailover, DrawBestEffort}
+	variants := []func(uint64) Config{Draw, Draw, DrawReclaims, DrawEviction, DrawFailover, DrawBestEffort, Draw}
 	for seed := range uint64(500) {
 		c := variants[seed%uint64(len(variants))](seed)
 		drawn := DrawScript(c)

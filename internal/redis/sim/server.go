@@ -19,6 +19,8 @@ type server struct {
 	index  int
 	model  *nodemodel.Node
 	starts int
+	// failovers is how many masters the node has had before this one. Each has its own address.
+	failovers int
 	// The clock read micros at set and has run at 1 + rate since.
 	set    monotime.Instant
 	micros int64
@@ -28,7 +30,9 @@ type server struct {
 
 	frozen barrier
 	down   bool
-	conns  []*conn
+	// busy makes it answer every operation with an error, as during a long script.
+	busy  bool
+	conns []*conn
 	// backups is the data that faults bring back, by fault; loss, what the node last
 	// suffered, for the counts.
 	backups map[Fault]*nodemodel.Node
@@ -102,6 +106,11 @@ func (s *server) strike(f Fault) {
 	case Down:
 		s.down = true
 		s.cut(End{'c', -1})
+	case Vanish:
+		s.down = true
+		for _, c := range slices.Clone(s.conns) {
+			c.orphan()
+		}
 	case Up:
 		s.down = false
 	case HangUp:
@@ -207,6 +216,11 @@ func (s *server) finish(r *reading) {
 func (s *server) advance(r *reading) {
 	if r.call.BestEffort {
 		defer s.checkPreserved(s.preserve())
+	}
+	if s.busy && len(r.reply.Answers) < len(r.call.Ops) {
+		r.reply.Answers = append(r.reply.Answers, protocol.Answer{Code: protocol.Failed, Err: "busy"})
+		r.promises = append(r.promises, 0)
+		return
 	}
 	op, a := r.step(s.model, s.clock())
 	if op == nil {

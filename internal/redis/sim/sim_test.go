@@ -66,17 +66,22 @@ const variantSeeds = 150
 
 // runVariant is TestSim for another kind of configuration. The fixed seeds must meet what is expected.
 func runVariant(t *testing.T, variant func(seed uint64) Config, expected ...string) {
+	runVariantSeeds(t, variantSeeds, variant, expected...)
+}
+
+// runVariantSeeds is runVariant with another number of fixed seeds.
+func runVariantSeeds(t *testing.T, seeds uint64, variant func(seed uint64) Config, expected ...string) {
 	draw := func(seed uint64) (Config, Script) {
 		c := variant(seed)
 		return c, DrawScript(c)
 	}
-	first, count, fixed := seedRange(variantSeeds / raceFactor)
+	first, count, fixed := seedRange(max(seeds/raceFactor, 2))
 	if count == 1 {
 		runOne(t, first, draw)
 		return
 	}
 	counts := runSeeds(t, first, count, draw)
-	if fixed && count == variantSeeds && !t.Failed() {
+	if fixed && count == seeds && !t.Failed() {
 		expect(t, counts, expected)
 	}
 }

@@ -49,6 +49,9 @@ func (k *caller) checkVerdict() {
 	case client.ReasonHeld, client.ReasonContended, client.ReasonGone:
 		sound = k.attempt.Position() >= 0 && failed+out <= spare || refused+out > 0 && granted < k.cfg.Quorum
 	}
+	if v.Paused && !k.cfg.bestEffort(k.index) {
+		k.violation("verdict: %s is paused in the checked mode", short(k.attempt.ID()))
+	}
 	if !sound {
 		k.violation("verdict: %s is told %q: %d granted, %d refused, %d failed, %d out",
 			short(k.attempt.ID()), reasonNames[v.Reason], granted, refused, failed, out)

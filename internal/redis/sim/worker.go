@@ -14,6 +14,8 @@ type worker struct {
 	*process
 	// heir marks a worker that ends with the lease that was passed on to it.
 	heir bool
+	// directed marks a worker that does only what a test tells it to.
+	directed bool
 	// secondPhase marks a worker of the second phase. goals are the names that it has yet to get.
 	secondPhase bool
 	goals       []goal
@@ -37,7 +39,7 @@ func (p *process) employ() {
 // think is what follows a lease, or the failure to get one.
 func (w *worker) think() {
 	switch {
-	case w.heir:
+	case w.heir, w.directed:
 	case w.brief() && w.calm == w.secondPhase:
 		w.quit()
 	default:
@@ -50,6 +52,8 @@ func (w *worker) rest() {
 	switch {
 	case w.secondPhase:
 		w.after(w.upTo(minTimeout), w.pursueGoal)
+	case !w.calm && w.cfg.Reclaims: // rivals must be quick to meet the moment after a loss
+		w.after(w.upTo(time.Second), w.want)
 	case !w.calm:
 		w.after(w.upTo(w.cfg.MinTTL/2), w.want)
 	}
@@ -150,7 +154,7 @@ func (k *caller) leave() {
 	case k.calm || way < 7:
 		k.endHold()
 		k.ask(client.EventRelease)
-	case way < 9:
+	case way < 9 && !k.cfg.Reclaims: // no process restores a lease that is between two owners
 		k.ask(client.EventMove)
 	default:
 		k.ask(client.EventStopRenewal) // and the TTL does the rest

@@ -1,0 +1,203 @@
+package sim
+
+import (
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// drill is a run in which a test directs the callers and the faults, so that it knows which leases
+// must last and which must end. The seed draws the rest. All checks of a run apply, too.
+type drill struct {
+	*simulation
+	rnd *rand.Rand
+	// mode is that of the holder.
+	mode protocol.Mode
+}
+
+// The clients of a drill: c0, c1 and c2.
+const (
+	holder = iota
+	rival
+	bystander
+)
+
+// The names of a drill. They share a counter.
+const (
+	contestedName = iota
+	otherName
+)
+
+const (
+	drillSeeds = 8
+	drillTTL   = 10 * time.Second
+	// moment is enough for a few round trips.
+	moment = 30 * time.Millisecond
+	// nextRenewal is by when a holder has heard from the nodes again.
+	nextRenewal = drillTTL/3 + 10*moment
+)
+
+// runDrill plays a drill for each seed. It takes the flags of TestSim.
+func runDrill(t *testing.T, name string, play func(*drill), changes ...func(*Config)) {
+	t.Run(name, func(t *testing.T) {
+		first, count, _ := seedRange(max(drillSeeds/raceFactor, 2))
+		var trace io.Writer
+		if count == 1 {
+			trace = t.Output()
+		}
+		for seed := first; seed < first+count && !t.Failed(); seed++ {
+			d := newDrill(seed, trace, changes)
+			play(d)
+			reportRun(t, &Result{Config: d.cfg, Script: d.script, Failures: d.failures})
+		}
+	})
+}
+
+// newDrill has one node and several, with a writer and with a reader, in any four seeds in a row.
+func newDrill(seed uint64, trace io.Writer, changes []func(*Config)) *drill {
+	c := DrawReclaims(seed)
+	c.Clients, c.BestEffort, c.Workers, c.Names = 3, 3, 0, 2
+	c.Nodes, c.Placement = []int{1, 3, 1, 5}[seed/2%4], protocol.AtAddress
+	c.Latency, c.Jitter = min(c.Latency, time.Millisecond), min(c.Jitter, time.Millisecond)
+	for _, change := range changes {
+		change(&c)
+	}
+	c.Quorum = client.Majority(c.Nodes)
+	c.NodeOffset, c.ClientOffset = make([]time.Duration, c.Nodes), make([]time.Duration, c.Clients)
+	modes := []protocol.Mode{protocol.Shared, protocol.Exclusive}
+	return &drill{simulation: newSimulation(c, nil, trace), rnd: stream(seed, streamScript), mode: modes[seed%2]}
+}
+
+func onOneNode(c *Config)       { c.Nodes = 1 }
+func onThreeNodes(c *Config)    { c.Nodes = 3 }
+func behindSentinel(c *Config)  { c.Nodes, c.Placement = 1, protocol.BehindSentinel }
+func inCluster(c *Config)       { c.Nodes, c.Placement = 1, protocol.InCluster }
+func withPlainKeys(c *Config)   { c.PlainKeys = true }
+func withLongTimeout(c *Config) { c.NodeTimeout = 2 * time.Second }
+
+func (d *drill) pass(length time.Duration) { d.until(d.now.Add(length), func() bool { return false }) }
+
+// within lets time pass until done, which must not take longer than limit.
+func (d *drill) within(limit time.Duration, what string, done func() bool) {
+	d.until(d.now.Add(limit), done)
+	if !done() {
+		d.violation("drill: not within %v: %s", limit, what)
+	}
+}
+
+// prepare takes the snapshot that a fault needs, and returns the function that makes it strike.
+func (d *drill) prepare(fault string) (strike func()) {
+	f, err := parseFault(fault + "@0s")
+	if err != nil {
+		panic(err)
+	}
+	if f.Verb == Restore || f.Verb == Failover {
+		d.backUp(f)
+	}
+	return func() {
+		d.strike(f)
+		f.At = d.now.Sub(0)
+		d.script = append(d.script, f)
+	}
+}
+
+func (d *drill) inflict(faults ...string) {
+	for _, fault := range faults {
+		d.prepare(fault)()
+	}
+}
+
+// delayHolder stops the holder's process, so that its rivals reach the nodes first.
+func (d *drill) delayHolder(by time.Duration) { d.inflict(fmt.Sprintf("pause(c%d,%v)", holder, by)) }
+
+// begin has a client ask for a name.
+func (d *drill) begin(who, name int, r client.Request) (k *caller) {
+	r.TTL, r.MinValidity = drillTTL, drillTTL/2
+	w := &worker{process: d.clients[who].running, directed: true}
+	w.do(func() { k = w.call(name, r, d.now.Add(time.Hour)) })
+	return k
+}
+
+// acquire demands that a client gets a name without a pause.
+func (d *drill) acquire(who, name int, r client.Request) *caller {
+	k := d.begin(who, name, r)
+	d.within(moment, "a free name is acquired", k.holds)
+	d.pass(moment)
+	return k
+}
+
+// hold gives the holder the contested name.
+func (d *drill) hold() *caller { return d.acquire(holder, contestedName, client.Request{Mode: d.mode}) }
+
+func (d *drill) order(k *caller, what client.EventKind) { k.do(func() { k.ask(what) }) }
+
+func (d *drill) release(k *caller) {
+	k.endHold()
+	d.order(k, client.EventRelease)
+	d.pass(moment)
+}
+
+// visit has a client take the other name and release it, so that it knows the nodes and their counters.
+func (d *drill) visit(who int) { d.release(d.acquire(who, otherName, client.Request{})) }
+
+// poll has a client try for a name again and again, until it has won. It reports whether that is so.
+func (d *drill) poll(who, name int) (won func() bool) {
+	var k *caller
+	var try func()
+	try = func() {
+		if k == nil || k.over {
+			k = d.begin(who, name, client.Request{MaxAttempts: 1})
+		}
+		if k.hold == nil {
+			k.after(moment, try)
+		}
+	}
+	try()
+	return func() bool { return k.hold != nil }
+}
+
+// awaitAnswer returns at the moment at which a node gives this answer.
+func (d *drill) awaitAnswer(kind protocol.Kind, code protocol.Code) {
+	before := d.counts.answers[kind][code]
+	d.within(nextRenewal, fmt.Sprintf("%v is answered with %v", kind, code), func() bool { return d.counts.answers[kind][code] > before })
+}
+
+// stored reports whether any node has a key.
+func (d *drill) stored(key string) bool {
+	return slices.ContainsFunc(d.servers, func(s *server) bool { return s.has(key) })
+}
+
+func (s *server) has(key string) bool {
+	_, found := s.model.Get(key, s.clock())
+	return found
+}
+
+var contestedKey = keyspace.Lease(lockNames[contestedName])
+
+// wantKept demands that leases outlast their next renewal, and that no name has had two holders.
+func (d *drill) wantKept(leases ...*caller) {
+	d.pass(nextRenewal)
+	d.wantExclusion()
+	for _, k := range leases {
+		if !k.holds() {
+			d.violation("drill: %v is lost", k.hold)
+		}
+	}
+}
+
+func (d *drill) wantExclusion() {
+	if err := CheckIntervals(d.history); err != nil {
+		d.violation("%v", err)
+	}
+}
+
+// wantLost demands that a holder is told of its loss by its next renewal.
+func (d *drill) wantLost(k *caller) {
+	d.within(nextRenewal, "the holder is told of its loss", func() bool { return k.attempt.Ending() != 0 })
+}

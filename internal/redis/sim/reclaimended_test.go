@@ -1,0 +1,189 @@
+package sim
+
+import (
+	"testing"
+	"time"
+
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// TestLeaseEnds has the leases that no reclaim may prolong.
+func TestLeaseEnds(t *testing.T) {
+	runDrill(t, "no-renew", endsWithoutRenewal)
+	runDrill(t, "stopped-renewal", endsAfterStoppedRenewal)
+	runDrill(t, "break", endsByBreak, onThreeNodes, withLongTimeout)
+	runDrill(t, "break-heard-late", endsByBreakHeardLate, onThreeNodes)
+	runDrill(t, "break-forgotten", endsByForgottenBreak, onThreeNodes)
+	runDrill(t, "break-before-reclaim", endsByBreakBeforeReclaim)
+	runDrill(t, "deleted", endsByDeletion)
+	runDrill(t, "deleted-after-reclaim", endsByDeletionAfterReclaim)
+	runDrill(t, "rival-holds", endsByRival)
+	runDrill(t, "rival-released", endsByRivalThatReleased)
+	runDrill(t, "rival-on-new-master", endsByRivalOnNewMaster, behindSentinel)
+	runDrill(t, "clock-ahead", endsByRivalOnClockAhead, onThreeNodes)
+	runDrill(t, "plain-keys", endsWithPlainKeys, withPlainKeys)
+	runDrill(t, "failed-reclaim", endsByFailedReclaim, onOneNode)
+	runDrill(t, "moved", endsIfMovedWhileMissing, onThreeNodes, withLongTimeout)
+}
+
+func endsWithoutRenewal(d *drill) {
+	d.wantSameExpiry(d.acquire(holder, contestedName, client.Request{Mode: d.mode, NoRenew: true}))
+}
+
+func endsAfterStoppedRenewal(d *drill) {
+	k := d.hold()
+	d.pass(nextRenewal)
+	d.order(k, client.EventStopRenewal)
+	d.wantSameExpiry(k)
+}
+
+// wantSameExpiry demands that restarts neither shorten nor prolong a lease, for the holder or its rival.
+func (d *drill) wantSameExpiry(k *caller) {
+	end := k.attempt.ValidUntil()
+	for range 2 {
+		d.pass(2 * time.Second)
+		d.inflict(pick(d.rnd, "restart(n*,forget)", "restart(n*,forget)", "restart(n*,keep)"))
+	}
+	d.pass(end.Sub(d.now) - moment)
+	d.within(d.cfg.Drift.Margin(drillTTL)+5*moment, "a rival wins after the expiry", d.poll(rival, contestedName))
+	if until := k.hold.Until(); until != end {
+		d.violation("drill: the end of the lease has moved by %v", until.Sub(end))
+	}
+	d.wantExclusion()
+}
+
+// endsByBreak has a quorum forget the break. The node that remembers it answers last.
+func endsByBreak(d *drill) {
+	k := d.hold()
+	d.inflict("break(x0)", "slow(n2->c0,20ms)", "restart(n0,forget)", "restart(n1,forget)")
+	d.wantLost(k)
+	d.pass(moment)
+	if d.servers[0].has(contestedKey) || d.servers[1].has(contestedKey) {
+		d.violation("drill: a broken lease is stored again")
+	}
+}
+
+// endsByBreakHeardLate has that node answer after its timeout, when the others have the lease again.
+func endsByBreakHeardLate(d *drill) {
+	k := d.hold()
+	d.inflict(pick(d.rnd, "break(x0)", "free(x0)"), "slow(n2->c0,400ms)", "restart(n0,forget)", "restart(n1,forget)")
+	d.wantLost(k)
+}
+
+// endsByForgottenBreak has the holder hear of a break from one node, before all nodes restart.
+func endsByForgottenBreak(d *drill) {
+	k := d.hold()
+	d.inflict("freeze(n0)", "freeze(n1)", "break(x0)", "thaw(n*)")
+	d.wantKept(k)
+	d.inflict("restart(n*,forget)")
+	d.wantLost(k)
+}
+
+// endsByBreakBeforeReclaim has a break arrive between the extension and the reclaim.
+func endsByBreakBeforeReclaim(d *drill) {
+	k := d.hold()
+	op := protocol.Op{Kind: protocol.Break, Name: lockNames[contestedName], ID: k.attempt.ID()}
+	if k.shared() {
+		op.ID = protocol.SharedHolder
+	}
+	d.inflict("restart(n*,forget)")
+	d.awaitAnswer(protocol.Extend, protocol.Absent)
+	for _, s := range d.servers {
+		s.call(&protocol.Call{Keys: keyspace, MaxTTL: drillTTL.Milliseconds(), Ops: []protocol.Op{op}})
+	}
+	d.within(moment, "the holder is told of the break", func() bool { return !k.holds() })
+}
+
+func (d *drill) deleteKey() {
+	for _, s := range d.servers {
+		s.model.Delete(contestedKey)
+	}
+}
+
+func endsByDeletion(d *drill) {
+	k := d.hold()
+	d.inflict("hangup(c0->n*)") // a reconnect before the last extension excuses nothing
+	d.wantKept(k)
+	d.deleteKey()
+	d.wantLost(k)
+}
+
+func endsByDeletionAfterReclaim(d *drill) {
+	k := d.hold()
+	d.inflict("restart(n*,forget)")
+	d.wantKept(k)
+	d.deleteKey()
+	d.wantLost(k)
+}
+
+// intrude has a new process, which does not pause, take the name in a mode that excludes the holder.
+func (d *drill) intrude() *caller {
+	var r client.Request
+	if d.mode == protocol.Exclusive {
+		r.Mode = pick(d.rnd, protocol.Exclusive, protocol.Shared)
+	}
+	return d.acquire(rival, contestedName, r)
+}
+
+// holdUnaware returns a lease that the nodes have lost, and whose holder will notice that late.
+func (d *drill) holdUnaware() *caller {
+	k := d.hold()
+	d.delayHolder(holderLag)
+	d.inflict("restart(n*,forget)")
+	return k
+}
+
+func endsByRival(d *drill) {
+	k := d.holdUnaware()
+	d.intrude()
+	d.wantLost(k)
+}
+
+func endsByRivalThatReleased(d *drill) {
+	k := d.holdUnaware()
+	d.release(d.intrude())
+	d.wantLost(k)
+}
+
+// endsByRivalOnNewMaster has the old master extend the lease after the rival's grant, so that the
+// counter seems to show no grant since.
+func endsByRivalOnNewMaster(d *drill) {
+	failOver := d.prepare("failover(c0->n0,0s)")
+	k := d.hold()
+	failOver()
+	d.intrude()
+	d.order(k, client.EventExtend)
+	d.wantLost(k)
+}
+
+// endsByRivalOnClockAhead has the quorums of holder and rival meet only on a node whose clock is
+// far ahead of the tokens.
+func endsByRivalOnClockAhead(d *drill) {
+	d.inflict("step(n0,+1h)", "partition(c1->n2)")
+	endsByRivalThatReleased(d)
+}
+
+func endsWithPlainKeys(d *drill) {
+	k := d.acquire(holder, contestedName, client.Request{})
+	d.inflict("restart(n*,forget)")
+	d.wantLost(k)
+}
+
+// endsByFailedReclaim cuts off a holder that knows that its lease is gone.
+func endsByFailedReclaim(d *drill) {
+	k := d.hold()
+	d.inflict("restart(n*,forget)")
+	d.awaitAnswer(protocol.Extend, protocol.Absent)
+	d.inflict("partition(c0->n*)")
+	d.wantLost(k)
+}
+
+// endsIfMovedWhileMissing hands a lease over while its reclaims wait for a silent node.
+func endsIfMovedWhileMissing(d *drill) {
+	k := d.hold()
+	d.inflict("freeze(n2)", "restart(n0,forget)", "restart(n1,forget)")
+	d.pass(moment)
+	d.order(k, client.EventMove)
+	d.wantLost(k)
+}

@@ -1,0 +1,144 @@
+package sim
+
+import (
+	"testing"
+	"time"
+
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// TestLeaseSurvives has the losses after which a holder must keep its lease.
+func TestLeaseSurvives(t *testing.T) {
+	runDrill(t, "empty-restart", survivesOutage("down(n*)"))
+	runDrill(t, "silent-death", survivesOutage("vanish(n*)"))
+	runDrill(t, "old-snapshot", survivesOldData("restore(n*,0s)"))
+	runDrill(t, "sentinel-failover", survivesOldData("failover(c0->n0,0s)"), behindSentinel)
+	runDrill(t, "cluster-failover", survivesOldData("failover(c0->n0,0s)"), inCluster)
+	runDrill(t, "expired-in-snapshot", survivesExpiryInSnapshot)
+	runDrill(t, "flush", survivesFlush)
+	runDrill(t, "during-renewal", survivesLossDuringRenewal, onThreeNodes, withLongTimeout)
+	runDrill(t, "slow-reclaim", survivesSlowReclaim)
+	runDrill(t, "busy-node", survivesBusyNode)
+	runDrill(t, "frozen-node", survivesBesideFrozenNode, withLongTimeout, func(c *Config) { c.Nodes = 5 })
+	runDrill(t, "min-hold", survivesWithMinHold)
+}
+
+// contest gives the holder both names, and has a waiter and a poller want one of them.
+func (d *drill) contest() []*caller {
+	leases := []*caller{d.hold(), d.acquire(holder, otherName, client.Request{})}
+	if d.mode == protocol.Shared {
+		leases = append(leases, d.acquire(bystander, contestedName, client.Request{Mode: protocol.Shared}))
+	}
+	d.begin(bystander, contestedName, client.Request{})
+	d.poll(rival, contestedName)
+	d.pass(moment + d.net.upTo(pick(d.rnd, moment, nextRenewal)))
+	return leases
+}
+
+func survivesOutage(death string) func(*drill) {
+	return func(d *drill) {
+		leases := d.contest()
+		d.inflict(death)
+		d.pass(pick(d.rnd, 0, d.net.upTo(longestOutage)))
+		d.inflict("restart(n*,forget)", "up(n*)")
+		d.wantKept(leases...)
+	}
+}
+
+// survivesOldData has the nodes come back with the lease of an earlier holder.
+func survivesOldData(loss string) func(*drill) {
+	return func(d *drill) {
+		earlier := d.acquire(rival, contestedName, client.Request{Mode: pick(d.rnd, protocol.Exclusive, protocol.Shared)})
+		lose := d.prepare(loss)
+		d.release(earlier)
+		leases := d.contest()
+		lose()
+		d.wantKept(leases...)
+	}
+}
+
+// survivesExpiryInSnapshot has a counter that covers the token, although no rival has come.
+func survivesExpiryInSnapshot(d *drill) {
+	k := d.hold()
+	restore := d.prepare("restore(n*,0s)")
+	d.pass(drillTTL + time.Second)
+	restore()
+	d.wantKept(k)
+}
+
+func survivesFlush(d *drill) {
+	k := d.hold()
+	d.inflict("flush(n*)")
+	d.wantKept(k)
+}
+
+// survivesLossDuringRenewal has a node forget an extension while the other nodes have yet to answer.
+func survivesLossDuringRenewal(d *drill) {
+	k := d.hold()
+	d.inflict("freeze(n1)", "freeze(n2)")
+	d.order(k, client.EventExtend)
+	d.pass(moment)
+	d.inflict("restart(n0,forget)")
+	d.pass(moment)
+	d.inflict("thaw(n*)")
+	d.within(moment, "n0 has the lease again", func() bool { return d.servers[0].has(contestedKey) })
+	d.wantKept(k)
+}
+
+func survivesSlowReclaim(d *drill) {
+	k := d.hold()
+	d.inflict("restart(n*,forget)")
+	d.awaitAnswer(protocol.Extend, protocol.Absent)
+	d.inflict("slow(c0->n*,500ms)")
+	d.pass(moment)
+	d.inflict("slow(c0->n*,0s)")
+	d.wantKept(k)
+}
+
+// survivesBusyNode has the first try fail for a lease that no renewal would restore later.
+func survivesBusyNode(d *drill) {
+	k := d.acquire(holder, contestedName, client.Request{Mode: d.mode, NoRenew: d.rnd.IntN(2) == 0})
+	setBusy := func(busy bool) {
+		for _, s := range d.servers {
+			s.busy = busy
+		}
+	}
+	setBusy(true)
+	d.inflict("restart(n*,forget)")
+	d.pass(moment)
+	d.order(k, client.EventStopRenewal)
+	setBusy(false)
+	d.within(holderLag, "the lease is stored again", func() bool { return d.stored(contestedKey) })
+	d.wantKept(k)
+}
+
+func survivesBesideFrozenNode(d *drill) {
+	k := d.hold()
+	d.inflict("freeze(n1)", "restart(n0,forget)")
+	d.within(moment, "n0 has the lease again", func() bool { return d.servers[0].has(contestedKey) })
+	d.wantKept(k)
+}
+
+// survivesWithMinHold also has a snapshot with the lease, but without its minimum hold.
+func survivesWithMinHold(d *drill) {
+	k := d.acquire(holder, contestedName, client.Request{})
+	losses := []string{"restart(n*,forget)", "restore(n*,0s)", "flush(n*)"}
+	lose := d.prepare(losses[d.cfg.Seed%3])
+	keep := protocol.Op{Kind: protocol.Copy, Name: lockNames[contestedName], Token: k.attempt.Token(), TTL: drillTTL.Milliseconds()}
+	for _, s := range d.servers {
+		s.call(&protocol.Call{Keys: keyspace, Ops: []protocol.Op{keep}})
+	}
+	end := d.now.Add(drillTTL)
+	k.attempt.SetMinHold(end)
+	d.pass(time.Second)
+	lose()
+	d.wantKept(k)
+	d.release(k)
+
+	d.pass(end.Sub(d.now) - 5*moment)
+	d.within(10*moment, "the minimum hold ends", d.poll(rival, contestedName))
+	if d.now < end.Add(-moment) {
+		d.violation("drill: a rival has won %v before the end of the minimum hold", end.Sub(d.now))
+	}
+}

@@ -1,0 +1,186 @@
+package sim
+
+import (
+	"testing"
+	"time"
+
+	"example.com/redlock/internal/redis/client"
+)
+
+// TestHoldersGoFirst gives a rival that is quicker than the holder only one reason to wait.
+func TestHoldersGoFirst(t *testing.T) {
+	runDrill(t, "lower-counter", waitsAfterLowerCounter)
+	runDrill(t, "counter-of-a-hello", waitsAfterLowerCounterThanHello)
+	runDrill(t, "second-loss", waitsAfterSecondLoss)
+	runDrill(t, "second-reconnect", waitsThroughSecondReconnect)
+	runDrill(t, "failed-dial", waitsAfterFailedDial)
+	runDrill(t, "failed-first-dial", waitsAfterFailedFirstDial)
+	runDrill(t, "cluster-master", waitsAfterFailover, inCluster)
+	runDrill(t, "sentinel-master", waitsAfterFailover, behindSentinel)
+	runDrill(t, "quick-reconnect", waitsAfterQuickReconnect)
+	runDrill(t, "unnoticed-close", waitsAfterUnnoticedClose)
+	runDrill(t, "own-restores", waitsForOwnRestores, onThreeNodes, withLongTimeout)
+	runDrill(t, "join", waitsWithJoin, onThreeNodes)
+	runDrill(t, "open-round", dropsVoteOfRestartedNode, onThreeNodes, withLongTimeout)
+}
+
+// TestPauseEnds demands that acquires wait no longer than they must. That a first connection has no
+// pause is part of every drill.
+func TestPauseEnds(t *testing.T) {
+	runDrill(t, "restart", resumesWithin(1200*time.Millisecond, "restart(n*,forget)"))
+	runDrill(t, "sentinel", resumesWithin(2200*time.Millisecond, "restart(n*,forget)"), behindSentinel)
+	runDrill(t, "hangup", resumesWithin(200*time.Millisecond, "hangup(c*->n*)"))
+	runDrill(t, "idle", resumesAtOnceWhenIdle)
+}
+
+// race demands that the holder keeps its lease against a rival that starts to poll now.
+func (d *drill) race(k *caller) {
+	d.poll(rival, contestedName)
+	d.wantKept(k)
+}
+
+// holdUnseen prepares a loss that takes the holder's lease, but nothing that the rival has seen.
+func (d *drill) holdUnseen(loss string) (k *caller, lose func()) {
+	d.visit(rival)
+	lose = d.prepare(loss)
+	return d.hold(), lose
+}
+
+func waitsAfterLowerCounter(d *drill) {
+	k, restart := d.holdUnseen("restart(n*,forget)")
+	d.delayHolder(holderLag)
+	restart()
+	d.race(k)
+}
+
+// waitsAfterLowerCounterThanHello has a rival that has not asked for any name yet.
+func waitsAfterLowerCounterThanHello(d *drill) {
+	k := d.hold()
+	d.pass(checkEvery)
+	d.delayHolder(holderLag)
+	d.inflict("restart(n*,forget)")
+	d.race(k)
+}
+
+// waitsAfterSecondLoss has the nodes restart again before anything has raised their counters.
+func waitsAfterSecondLoss(d *drill) {
+	k, restart := d.holdUnseen("restart(n*,forget)")
+	restart()
+	d.poll(rival, contestedName)
+	d.pass(holderLag)
+	d.delayHolder(holderLag)
+	restart()
+	d.wantKept(k)
+}
+
+// failDials has the rival find the nodes down, and the holder come late when they are back.
+func (d *drill) failDials(loss func()) {
+	d.inflict("down(n*)")
+	d.poll(rival, contestedName)
+	d.pass(3 * moment)
+	d.delayHolder(holderLag)
+	loss()
+	d.inflict("up(n*)")
+}
+
+func waitsAfterFailedDial(d *drill) {
+	k, restore := d.holdUnseen("restore(n*,0s)")
+	d.failDials(restore)
+	d.wantKept(k)
+}
+
+func waitsAfterFailedFirstDial(d *drill) {
+	k := d.hold()
+	d.failDials(d.prepare("restart(n*,forget)"))
+	d.wantKept(k)
+}
+
+// waitsThroughSecondReconnect demands that a short pause does not replace a long one.
+func waitsThroughSecondReconnect(d *drill) {
+	k, restore := d.holdUnseen("restore(n*,0s)")
+	d.failDials(restore)
+	d.pass(2 * redialAfter)
+	d.inflict("hangup(c1->n*)")
+	d.wantKept(k)
+}
+
+func waitsAfterFailover(d *drill) {
+	k, failOver := d.holdUnseen("failover(c0->n0,0s)")
+	failOver()
+	d.race(k)
+}
+
+func waitsAfterQuickReconnect(d *drill) {
+	k, restore := d.holdUnseen("restore(n*,0s)")
+	d.delayHolder(client.RedialInterval + moment/2)
+	restore()
+	d.race(k)
+}
+
+// waitsAfterUnnoticedClose has the rival write before its machine knows that the connection has ended.
+func waitsAfterUnnoticedClose(d *drill) {
+	d.clients[rival].closeLag = holderLag
+	k, restart := d.holdUnseen("restart(n*,forget)")
+	d.delayHolder(holderLag)
+	restart()
+	d.pass(moment)
+	d.race(k)
+}
+
+// waitsForOwnRestores has reclaims wait for a silent node until after the pause. An acquire of
+// another name would raise the counters meanwhile.
+func waitsForOwnRestores(d *drill) {
+	k := d.hold()
+	d.inflict("freeze(n2)", "restart(n0,forget)", "restart(n1,forget)")
+	d.pass(moment)
+	d.within(nextRenewal, "the other name is acquired", d.poll(holder, otherName))
+	d.wantKept(k)
+}
+
+// waitsWithJoin has a newer lease that could join the restarted node, which the holder needs for its quorum.
+func waitsWithJoin(d *drill) {
+	d.inflict("partition(c0->n2)")
+	k := d.hold()
+	d.inflict("down(n0)")
+	newer := d.acquire(bystander, otherName, client.Request{})
+	d.delayHolder(holderLag / 2)
+	d.inflict("restart(n0,forget)", "up(n0)")
+	d.wantKept(k, newer)
+}
+
+// dropsVoteOfRestartedNode has a round get its second vote after the first voter has restarted.
+func dropsVoteOfRestartedNode(d *drill) {
+	d.acquire(holder, otherName, client.Request{}) // so that the process reconnects at once
+	d.inflict("partition(c0->n2)", "freeze(n1)")
+	d.begin(holder, contestedName, client.Request{Mode: d.mode})
+	d.pass(moment)
+	d.inflict("restart(n0,forget)")
+	d.pass(moment)
+	d.inflict("thaw(n1)")
+	d.begin(rival, contestedName, client.Request{})
+	d.wantKept()
+}
+
+// resumesWithin releases a name during the pause, when its waiter cannot use the wake.
+func resumesWithin(limit time.Duration, fault string) func(*drill) {
+	return func(d *drill) {
+		k := d.hold()
+		d.acquire(rival, otherName, client.Request{})
+		waiter := d.begin(rival, contestedName, client.Request{})
+		d.pass(moment + d.net.upTo(time.Second))
+		d.inflict(fault)
+		d.pass(moment)
+		d.release(k)
+		d.within(limit-2*moment, "the waiter wins", waiter.holds)
+	}
+}
+
+// resumesAtOnceWhenIdle has the nodes close an idle connection, long after a loss.
+func resumesAtOnceWhenIdle(d *drill) {
+	d.visit(rival)
+	d.inflict("restart(n*,forget)")
+	d.pass(checkEvery + 2*time.Second)
+	d.inflict("hangup(c*->n*)")
+	d.pass(2 * time.Second)
+	d.visit(rival)
+}
