@@ -28,6 +28,8 @@ var roles = map[string]role{
 	"Attempt.cfg": ignored, "Attempt.Caller": ignored, "Fault.Err": ignored, "StandaloneOp.Done": ignored,
 	"retryState.lastVerdict": ignored, // it only words errors
 
+	"Call.Connection": ignored, "NodeInfo.Connection": ignored, // nil in the checked mode
+
 	"Call.Ops": fixed, "Outcome.Holder": fixed, "Outcome.Fault": fixed,
 	"Message.Node": implied, "Batch.link": implied,
 	"Attempt.nodes": perNode, "machine.batches": perNode,
