@@ -26,13 +26,13 @@ type reclaimState struct {
 
 // nodeReclaimState is the same for one node.
 type nodeReclaimState struct {
+	// reclaimedAt is when the last reclaim began, or zero. After one, the counter may be below the token.
+	reclaimedAt Instant
 	// ackSent is when the last request was sent that the node has granted or extended, and
 	// ackReconnects is its Event.Reconnects.
 	ackSent       Instant
 	ackReconnects uint32
 	reclaim       reclaimStep
-	// uncounted is true if the lease was reclaimed there, so that the counter may be below its token.
-	uncounted bool
 	// restoring is true from a reconnect until the lease is known to be there, or restoring it has failed.
 	restoring bool
 	// mayLackRecord is true if the node may have lost the record of the minimum hold.
@@ -79,6 +79,7 @@ func (a *Attempt) handleReconnect(now Instant, node int) {
 // mayReclaim reports whether the answer to an Extend that has not found the lease calls for a
 // reclaim. The node decides the rest: see protocol.Reclaim.
 func (a *Attempt) mayReclaim(now Instant, n *nodeState, ev *Event) bool {
+	reclaimedBefore := n.reclaimedAt != 0 && n.reclaim == reclaimNone
 	switch {
 	case !a.cfg.BestEffort:
 		return false
@@ -86,7 +87,7 @@ func (a *Attempt) mayReclaim(now Instant, n *nodeState, ev *Event) bool {
 		return false
 	case ev.Msg.Kind != protocol.Extend, now >= n.validUntil:
 		return false
-	case n.uncounted && n.reclaim == reclaimNone && ev.Reconnects == n.ackReconnects: // a deleted key would look like a flush
+	case reclaimedBefore && ev.Reconnects == n.ackReconnects: // a deleted key would look like a flush
 		return false
 	}
 	return explainedByLoss(ev.Answer.Code)
@@ -104,7 +105,7 @@ func (a *Attempt) sendReclaims(now Instant) {
 			a.abandonReclaim(now, i)
 		case breakRuledOut:
 			n.reclaim = reclaimSent
-			n.uncounted = true
+			n.reclaimedAt = now
 			a.request(i, protocol.Reclaim)
 		}
 	}

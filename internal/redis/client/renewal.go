@@ -121,14 +121,16 @@ func (a *Attempt) isOurs(ans *protocol.Answer) bool {
 }
 
 // markBroken records that a node will never extend the lease again. The lease ends if the other
-// nodes are no quorum. Those that have lost it do not count, even after a reclaim, because they may
-// have lost the break with it.
+// nodes are no quorum. Those that have lost the lease since this node last extended it do not count,
+// even after a reclaim, because they may have lost the break with it.
 func (a *Attempt) markBroken(n *nodeState) {
 	n.broken = true
 	n.reclaim = reclaimNone
 	a.sawBreak = true
 	a.tampered = true
-	mayBeBroken := a.count(func(n *nodeState) bool { return n.broken || n.uncounted || n.reclaim == reclaimDue })
+	mayBeBroken := a.count(func(other *nodeState) bool {
+		return other.broken || other.reclaim == reclaimDue || other.reclaimedAt > n.ackSent
+	})
 	if a.hasLease() && mayBeBroken > a.cfg.spare() {
 		a.loseLease(EndingBroken)
 	}

@@ -16,6 +16,7 @@ func TestLeaseSurvives(t *testing.T) {
 	runDrill(t, "sentinel-failover", survivesOldData("failover(c0->n0,0s)"), behindSentinel)
 	runDrill(t, "cluster-failover", survivesOldData("failover(c0->n0,0s)"), inCluster)
 	runDrill(t, "expired-in-snapshot", survivesExpiryInSnapshot)
+	runDrill(t, "earlier-break", survivesEarlierBreak, onThreeNodes)
 	runDrill(t, "flush", survivesFlush)
 	runDrill(t, "during-renewal", survivesLossDuringRenewal, onThreeNodes, withLongTimeout)
 	runDrill(t, "slow-reclaim", survivesSlowReclaim)
@@ -63,6 +64,21 @@ func survivesExpiryInSnapshot(d *drill) {
 	k := d.hold()
 	restore := d.prepare("restore(n*,0s)")
 	d.pass(drillTTL + time.Second)
+	restore()
+	d.wantKept(k)
+}
+
+// survivesEarlierBreak has one node come back with the break of earlier readers, long after a
+// reclaim on another node. A quorum has the lease all the time.
+func survivesEarlierBreak(d *drill) {
+	d.mode = protocol.Shared
+	earlier := d.hold()
+	d.inflict(pick(d.rnd, "break(x0)", "free(x0)"))
+	restore := d.prepare("restore(n1,0s)")
+	d.release(earlier)
+	k := d.hold()
+	d.inflict("restart(n0,forget)")
+	d.wantKept(k)
 	restore()
 	d.wantKept(k)
 }
