@@ -219,7 +219,9 @@ func (a *Attempt) scheduleRenewal() {
 // scheduleRetry repeats a renewal that has failed.
 func (a *Attempt) scheduleRetry(now Instant) {
 	delay := renewalRetryDelay(a.validUntil.Sub(now), a.random())
+	closed := a.count(func(n *nodeState) bool { return n.Fault.is(FaultClosed) }) > 0
 	switch {
+	case closed: // no try can succeed any more
 	case a.unconfirmed:
 		a.timerAt = now.Add(min(delay, restoreRetryDelay))
 	case !a.req.NoRenew:
