@@ -35,7 +35,7 @@ type helloState struct {
 
 	// failures counts the hellos without a reply since the node was last accepted.
 	failures int
-	// notBefore is the end of the backoff after a hello that failed.
+	// notBefore is the end of the backoff after a hello that failed, or after a holder's reconnect.
 	notBefore monotime.Instant
 	// timer starts a hello at notBefore. It is nil unless one is scheduled.
 	timer *time.Timer

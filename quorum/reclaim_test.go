@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/memnode"
 )
 
@@ -264,6 +266,38 @@ func TestOwnAcquiresWaitUntilAllLeasesAreRestored(t *testing.T) {
 		c.acquire(b, request10s)
 		if keys := len(c.nodes[0].Keys()); keys != leases+2 {
 			t.Errorf("the node has %d keys", keys)
+		}
+	})
+}
+
+// hangsUpOnExtend is a node that answers hellos, but ends the connection at each extension.
+type hangsUpOnExtend struct {
+	*memnode.Client
+	server  *memnode.Node
+	hangUps atomic.Int32
+}
+
+func (n *hangsUpOnExtend) Send(c *protocol.Call, done func(*protocol.Reply, error)) {
+	if c.Ops[0].Kind != protocol.Extend {
+		n.Client.Send(c, done)
+		return
+	}
+	n.hangUps.Add(1)
+	n.server.Restart(true)
+	done(nil, &protocol.CallError{Sent: true, Err: memnode.ErrReset})
+}
+
+func TestHolderDoesNotRedialInATightLoop(t *testing.T) {
+	onBlankNodes(t, func(t *testing.T, c *memCluster) {
+		var last *hangsUpOnExtend
+		b := c.openWith(&Config{BestEffort: true}, func(i int, n *memnode.Client) Node {
+			last = &hangsUpOnExtend{Client: n, server: c.nodes[i]}
+			return last
+		})
+		_ = c.acquire(b, request10s).Extend(t.Context())
+		time.Sleep(time.Second)
+		if got := last.hangUps.Load(); got < 10 || got > 25 {
+			t.Errorf("%d connections in a second, want about 20", got)
 		}
 	})
 }

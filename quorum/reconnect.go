@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -38,19 +37,18 @@ func (p *peer) admit(r protocol.HelloReply) {
 	}
 	if c := r.Connection; c != nil && c != p.connection {
 		p.connection = c
-		admitted := b.now
-		c.OnClose(func() { p.handleClosed(c, admitted) })
+		c.OnClose(func() { p.handleClosed(c) })
+		if p.link.GuardsLeases() { // a server that closes every connection must not be dialled in a tight loop
+			p.hello.notBefore = b.now.Add(client.RedialInterval)
+		}
 	}
 }
 
 // handleClosed tells the machine that a connection has ended.
-func (p *peer) handleClosed(c protocol.Connection, admitted monotime.Instant) {
+func (p *peer) handleClosed(c protocol.Connection) {
 	b := p.backend
 	b.lockAndReadClock()
 	defer b.flushAndUnlock()
-	if p.link.GuardsLeases() { // a server that closes every connection must not be dialled in a tight loop
-		p.hello.notBefore = max(p.hello.notBefore, admitted.Add(client.RedialInterval))
-	}
 	b.machine.HandleClosed(b.now, p.Index, c)
 }
 
