@@ -148,6 +148,21 @@ func (p *Proxy) Cut() {
 	}
 }
 
+// Abandon does to the existing connections what a power cut of the server's host
+// does: their clients receive nothing more, not even the end. With reset, a client
+// that sends something gets a reset, as from a host that has booted again.
+// Otherwise its bytes are lost. New connections are not affected.
+func (p *Proxy) Abandon(reset bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for s := range p.sessions {
+		s.abandoned = [2]fate{ToServer: mute, ToClient: mute}
+		if reset {
+			s.abandoned[ToServer] = cut
+		}
+	}
+}
+
 // Duplicate sends each of the next n commands to the server twice in a row. The
 // client sees one reply, that of the second. Connections that subscribe are
 // spared.
@@ -294,6 +309,8 @@ func (p *Proxy) admit(s *session, d Direction, n int) (pass int, then fate) {
 func (p *Proxy) admitLocked(s *session, d Direction, n int) (pass int, then fate, changed <-chan struct{}) {
 	l := &p.lanes[d]
 	switch {
+	case s.abandoned[d] != live:
+		return 0, s.abandoned[d], nil
 	case l.mode == Hold:
 		return 0, mute, l.changed
 	case l.mode == Swallow:

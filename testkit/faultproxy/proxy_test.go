@@ -120,6 +120,26 @@ func TestHoldDeliversLater(t *testing.T) {
 	}
 }
 
+func TestAnAbandonedConnectionIsSilentUntilItIsUsed(t *testing.T) {
+	for _, reset := range []bool{false, true} {
+		f := setUp(t)
+		c := f.dial()
+		c.send("SUBSCRIBE a\r\n")
+		c.expect("*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n")
+		f.proxy.Abandon(reset)
+		later := f.dial()
+		later.send("PUBLISH a b\r\n")
+		later.expect(":1\r\n")
+		c.expectSilence()
+		c.send("PING\r\n")
+		if reset {
+			c.expectReset()
+		} else {
+			c.expectSilence()
+		}
+	}
+}
+
 func TestSwallowedRepliesWereCarriedOut(t *testing.T) {
 	f := setUp(t)
 	c := f.dial()

@@ -26,10 +26,11 @@ type session struct {
 	client *net.TCPConn
 
 	// Guarded by p.mu.
-	server  *net.TCPConn // nil until dialled
-	holed   [2]bool      // by Direction: bytes were lost
-	surplus []int64      // numbers of the replies to come that the client does not expect
-	closed  bool
+	server    *net.TCPConn // nil until dialled
+	holed     [2]bool      // by Direction: bytes were lost
+	abandoned [2]fate      // by Direction: what becomes of every piece after Abandon
+	surplus   []int64      // numbers of the replies to come that the client does not expect
+	closed    bool
 }
 
 // sent is a piece of the stream between the reader and the writer of a

@@ -46,6 +46,16 @@ func beginFailover(ctx context.Context, sentinel, old *Server) error {
 	return err
 }
 
+// Lag keeps all that a master writes from now on from its replicas, until Reconnect or its Restart.
+// The sentinels still reach it, so they promote a replica only if the master fails.
+func (s *Sentinel) Lag(ctx context.Context, master *Server) error {
+	if _, err := master.Do(ctx, "ACL", "SETUSER", peerUser, "-psync", "-sync"); err != nil {
+		return err
+	}
+	_, err := master.Do(ctx, "CLIENT", "KILL", "TYPE", "replica")
+	return err
+}
+
 // CutOff parts a data server from the sentinels and from its replicas, until Reconnect or its
 // Restart. Its clients keep their connections and can make new ones. A master stays one for them,
 // while the sentinels promote a replica: Successor waits for that.
@@ -78,7 +88,7 @@ func (s *Sentinel) NeverDemote(ctx context.Context, server *Server) error {
 	return err
 }
 
-// Reconnect undoes CutOff. Whole waits until a master that was replaced is a replica.
+// Reconnect undoes CutOff and Lag. Whole waits until a master that was replaced is a replica.
 func (s *Sentinel) Reconnect(ctx context.Context, server *Server) error {
 	return admitPeers(ctx, server)
 }
