@@ -51,6 +51,8 @@ type Request struct {
 	Shared  bool
 	MinHold time.Duration
 	NoRenew bool
+	// NoWait makes this project's lock fail if the name is held, instead of joining the queue.
+	NoWait bool
 }
 
 // Opener opens one kind of lock in a client. All its connections go through target.
@@ -85,6 +87,9 @@ func (o ours) Acquire(ctx context.Context, r Request) (Lease, error) {
 	options := &redlock.AcquireOptions{MinHold: r.MinHold, NoRenew: r.NoRenew}
 	if r.Shared {
 		options.Mode = redlock.Shared
+	}
+	if r.NoWait {
+		options.Wait = redlock.NoWait
 	}
 	lease, err := o.locker.Acquire(ctx, r.Name, options)
 	if err != nil {
