@@ -153,11 +153,12 @@ mutants: deps ## planted mistakes, each of which a test, the simulator, the expl
 scenarios: deps ## the known failures of Redis locks, against redsync and ours, into docs/faults.md: two minutes
 	$(GO) run ./test/scenarios docs/faults.md
 
-bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md: some twenty-five minutes
+bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md: about half an hour
 	$(GO) run ./test/bench -table docs/benchmarks.md
 	$(GO) run ./test/bench -stores docs/benchmarks.md
 	$(GO) run ./test/bench -recipes docs/benchmarks.md
 	$(GO) run ./test/bench -bursts docs/benchmarks.md
+	$(GO) run ./test/bench -restarts docs/benchmarks.md
 
 rename: ## set the module path everywhere: make rename MODULE=github.com/you/redlock
 	$(GO) run ./internal/tools/rename -module "$(MODULE)"

@@ -4,12 +4,14 @@
 //	go run ./test/bench -peer redlock -workload hot -c 8 -procs 4 -hold 1ms -json
 //
 // or runs all loads on Redis (-table), compares the stores (-stores), times the command
-// beside other programs (-recipes), or makes many calls at once on each store (-bursts):
+// beside other programs (-recipes), makes many calls at once on each store (-bursts), or
+// restarts Redis under many leases (-restarts):
 //
 //	go run ./test/bench -table docs/benchmarks.md
 //	go run ./test/bench -stores docs/benchmarks.md
 //	go run ./test/bench -recipes docs/benchmarks.md
 //	go run ./test/bench -bursts docs/benchmarks.md
+//	go run ./test/bench -restarts docs/benchmarks.md
 //
 // Each of these rewrites only its own marked parts of the page.
 //
@@ -53,18 +55,19 @@ const (
 )
 
 type arguments struct {
-	config  load.Config
-	json    bool
-	table   string
-	only    string
-	stores  string
-	recipes string
-	bursts  string
-	rounds  int
+	config   load.Config
+	json     bool
+	table    string
+	only     string
+	stores   string
+	recipes  string
+	bursts   string
+	restarts string
+	rounds   int
 }
 
 // page returns the file that the run writes to, or "" for a single run.
-func (a arguments) page() string { return cmp.Or(a.table, a.stores, a.recipes, a.bursts) }
+func (a arguments) page() string { return cmp.Or(a.table, a.stores, a.recipes, a.bursts, a.restarts) }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	a, err := parse(args, stderr)
@@ -91,6 +94,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		err = table.WritePrograms(ctx, a.recipes)
 	case a.bursts != "":
 		err = table.WriteBursts(ctx, page, a.only)
+	case a.restarts != "":
+		err = table.WriteRestarts(ctx, page, a.only)
 	default:
 		err = one(ctx, a, stdout, stderr)
 	}
@@ -128,10 +133,11 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	f.StringVar(&c.CPUProfile, "cpuprofile", "", "write a profile of the first process, during the measurement, to `FILE`")
 	f.BoolVar(&a.json, "json", false, "print one line of JSON")
 	f.StringVar(&a.table, "table", "", "run all loads on Redis and rewrite their marked parts of `FILE`, or make it; of the other flags, -only, -rounds and -d count")
-	f.StringVar(&a.only, "only", "", "with -table or -bursts, run only the sections or stores with this `text` in their title; the file loses the others")
+	f.StringVar(&a.only, "only", "", "with -table, -bursts or -restarts, run only the sections, stores or faults with this `text` in their title; the file loses the others")
 	f.StringVar(&a.stores, "stores", "", "like -table, but compare the stores, and rewrite their marked parts of `FILE`")
 	f.StringVar(&a.recipes, "recipes", "", "like -table, but measure the command, and rewrite its marked parts of `FILE`")
 	f.StringVar(&a.bursts, "bursts", "", "run many periodic jobs and a long queue on each store, and rewrite their marked parts of `FILE`; of the other flags, -only counts")
+	f.StringVar(&a.restarts, "restarts", "", "restart Redis under leases with best effort, and rewrite the marked parts of `FILE`; of the other flags, -only and -rounds count")
 	f.IntVar(&a.rounds, "rounds", 5, "rounds of the table")
 	if err := f.Parse(args); err != nil {
 		return a, err
@@ -147,6 +153,9 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	}
 	if a.bursts != "" && cmp.Or(a.table, a.stores, a.recipes) != "" {
 		return a, errors.New("give -bursts without -table, -stores and -recipes")
+	}
+	if a.restarts != "" && cmp.Or(a.table, a.stores, a.recipes, a.bursts) != "" {
+		return a, errors.New("give -restarts without -table, -stores, -recipes and -bursts")
 	}
 	if stores.Of(*nodes) != stores.Redis || stores.IsRedisCluster(*nodes) {
 		c.Nodes = []string{*nodes} // its commas separate members

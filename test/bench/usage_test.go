@@ -24,7 +24,7 @@ func TestTheFlagsStay(t *testing.T) {
 	want := []string{
 		"batch int", "best-effort", "bursts FILE", "c int", "cpuprofile FILE", "d duration", "freeze int", "hold duration", "json",
 		"latency duration", "leases int", "n int", "nodes URLs", "only text", "peer lock", "policy string", "procs int",
-		"recipes FILE", "rounds int", "store kind", "stores FILE", "table FILE", "work duration", "workload string",
+		"recipes FILE", "restarts FILE", "rounds int", "store kind", "stores FILE", "table FILE", "work duration", "workload string",
 	}
 	if got := submatches(`(?m)^  -(.*)`, help.Bytes()); !slices.Equal(got, want) {
 		t.Errorf("the flags are %q, want %q", got, want)

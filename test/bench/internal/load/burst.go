@@ -43,7 +43,7 @@ func (b Burst) withClients(ctx context.Context, do func(context.Context, []*redl
 		if err != nil {
 			return err
 		}
-		return clients[i].Do(bounded, rand.Text(), nil, func(context.Context, *redlock.Lease) error { return nil })
+		return lockNewName(bounded, clients[i])
 	})
 	if err != nil {
 		return err

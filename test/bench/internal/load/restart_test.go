@@ -1,0 +1,17 @@
+package load
+
+import (
+	"testing"
+	"time"
+
+	"example.com/redlock/internal/testutil/need"
+)
+
+func TestASmallRestart(t *testing.T) {
+	need.Installed(t, need.Redis)
+	t.Parallel()
+	got, err := Restart{Leases: 100, TTL: 5 * time.Second}.Run(t.Context())
+	if err != nil || got.Lost > 0 || got.Resumed <= got.Settled {
+		t.Errorf("%+v, error %v; want all leases renewed before the first new lock", got, err)
+	}
+}
