@@ -46,6 +46,15 @@ func (p *play) restart(ctx context.Context, n *setup.Node) error {
 	return fault.RestartEmpty(ctx, n.Redis)
 }
 
+// flush deletes all keys of a node that has the lock.
+func (p *play) flush(ctx context.Context, n *setup.Node) error {
+	if err := wantLock(ctx, n, true); err != nil {
+		return err
+	}
+	defer p.Begin(history.Fault, n.Name, "is flushed")()
+	return fault.Flush(ctx, n.Redis)
+}
+
 // jumpClock sets the clock of a node that has the lock ahead, past the TTL.
 func (p *play) jumpClock(ctx context.Context, n *setup.Node) error {
 	if err := wantLock(ctx, n, true); err != nil {

@@ -57,7 +57,7 @@ func newPage(t *testing.T, text string) (path string) {
 	return path
 }
 
-func TestOnlyTheCheckedLockOutlastsARestart(t *testing.T) {
+func TestBothOfOurLocksOutlastARestart(t *testing.T) {
 	onRealServers(t)
 	s := scenarioOf("restart")
 	path := newPage(t, "before\n"+beginMark+"old\n"+endMark+"after\n")
@@ -67,7 +67,7 @@ func TestOnlyTheCheckedLockOutlastsARestart(t *testing.T) {
 	want := "before\n" + beginMark + `
 | what happens | servers | redsync | Redlock | Redlock, best effort |
 |---|---|---|---|---|
-| [A node restarts and forgets](scenarios/restart.svg) | three nodes | **two holders and a stale write** | safe | **two holders and a stale write** |
+| [A node restarts and forgets](scenarios/restart.svg) | three nodes | **two holders and a stale write** | safe | safe |
 
 ` + endMark + "after\n"
 	if got := string(readFile(t, path)); got != want {

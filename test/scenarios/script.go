@@ -11,6 +11,7 @@ import (
 	"example.com/redlock/test/internal/history"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/test/internal/stage"
+	"example.com/redlock/testkit/faultproxy"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -28,26 +29,104 @@ const (
 	restartEvery = 50 * time.Second
 )
 
-// faultDuringJob is the script of most scenarios. A takes the lock and works. A fault happens, and
-// then B asks for the lock.
-func (p *play) faultDuringJob(ctx context.Context, inject func() error) error {
+// duringJob has A take the lock and work while a story is played. The story calls startB once, to have
+// B ask for the lock.
+func (p *play) duringJob(ctx context.Context, story func(startB func()) error) error {
 	lease, err := begin(ctx, p.a, job)
 	if err != nil {
 		return err
 	}
 	jobEnds := time.Now().Add(longJob)
-	stage.Sleep(ctx, step)
-	if err := inject(); err != nil {
+	bCtx, stopB := context.WithCancel(ctx)
+	defer stopB()
+	var bDone <-chan error
+	if err := story(func() { bDone = startJob(bCtx, p.b) }); err != nil {
 		return err
 	}
 	if time.Until(jobEnds) < step {
 		return fmt.Errorf("%w: it took until the end of A's job", errMissed)
 	}
-	bDone := startJob(ctx, p.b)
 	stage.Sleep(ctx, time.Until(jobEnds))
 	err = errors.Join(finish(lease), <-bDone)
 	stage.Sleep(ctx, time.Until(jobEnds)+shortJob+step) // to the end of the picture
 	return err
+}
+
+// faultDuringJob is the script of most scenarios. A fault happens while A works, and then B asks for the lock.
+func (p *play) faultDuringJob(ctx context.Context, inject func() error) error {
+	return p.duringJob(ctx, func(startB func()) error {
+		stage.Sleep(ctx, step)
+		if err := inject(); err != nil {
+			return err
+		}
+		startB()
+		return nil
+	})
+}
+
+// faultWithWaiter is faultDuringJob, but B is already waiting when the fault happens.
+func (p *play) faultWithWaiter(ctx context.Context, inject func() error) error {
+	return p.duringJob(ctx, func(startB func()) error {
+		startB()
+		stage.Sleep(ctx, step)
+		return inject()
+	})
+}
+
+func (p *play) flushWithWaiter(ctx context.Context) error {
+	return p.faultWithWaiter(ctx, func() error { return p.flush(ctx, p.Nodes[0]) })
+}
+
+func (p *play) restartWithWaiter(ctx context.Context) error {
+	return p.faultWithWaiter(ctx, func() error { return p.restart(ctx, p.Nodes[0]) })
+}
+
+func (p *play) restartWithLateHolder(ctx context.Context) error {
+	return p.faultWithWaiter(ctx, func() error {
+		return p.restartWithoutA(ctx, func() error {
+			stage.Sleep(ctx, 3*step)
+			return nil
+		})
+	})
+}
+
+// restartWithNewcomer makes B a new process, which cannot know that the node has restarted.
+func (p *play) restartWithNewcomer(ctx context.Context) error {
+	return p.duringJob(ctx, func(startB func()) error {
+		stage.Sleep(ctx, step)
+		return p.restartWithoutA(ctx, func() error {
+			if err := p.b.Restart(); err != nil {
+				return err
+			}
+			startB()
+			stage.Sleep(ctx, step/2)
+			return nil
+		})
+	})
+}
+
+// twoRestarts leaves B the time for its job, and then erases every trace of that.
+func (p *play) twoRestarts(ctx context.Context) error {
+	return p.duringJob(ctx, func(startB func()) error {
+		stage.Sleep(ctx, step/2)
+		return p.restartWithoutA(ctx, func() error {
+			startB()
+			stage.Sleep(ctx, shortJob+3*step/2)
+			defer p.Begin(history.Fault, p.Nodes[0].Name, "restarts again")()
+			return fault.RestartEmpty(ctx, p.Nodes[0].Redis)
+		})
+	})
+}
+
+// restartWithoutA restarts the only node, and keeps A from it until meanwhile has returned.
+func (p *play) restartWithoutA(ctx context.Context, meanwhile func() error) error {
+	node := p.Nodes[0]
+	defer p.Begin(history.Fault, p.a.Name, "is cut off")()
+	link := faultproxy.Network{p.a.Link(node)}
+	if err := errors.Join(link.SetDown(true), p.restart(ctx, node)); err != nil {
+		return err
+	}
+	return errors.Join(meanwhile(), link.SetDown(false))
 }
 
 func (p *play) nodeRestarts(ctx context.Context) error {
