@@ -150,7 +150,7 @@ explore: ## every state of small configurations of waiters (internal/redis/explo
 mutants: deps ## planted mistakes, each of which a test, the simulator, the explorer or chaos must catch
 	$(GO) test ./quorum ./driver ./internal/redis/sim ./internal/redis/explore ./test/chaos -count=1 -timeout 15m -v -run '^TestMutants$$'
 
-scenarios: deps ## the known failures of Redis locks, against redsync and ours, into docs/faults.md: two minutes
+scenarios: deps ## the known failures of Redis locks, against redsync and ours, into docs/faults.md: three minutes
 	$(GO) run ./test/scenarios docs/faults.md
 
 bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md: about half an hour
