@@ -124,14 +124,23 @@ func TestBestEffortOutlastsAFlushAndARestart(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 1)
 	lk := openBlank(t, rs.URLs(), bestEffort)
-	before := mustAcquire(t, lk, "x", nil)
-	for _, lose := range []func(){func() { rs.Inject(fault.Flush, 0) }, func() { rs.Inject(fault.RestartEmpty, 0) }} {
-		lose()
+	acquireAfter := func(before *redlock.Lease) *redlock.Lease {
+		t.Helper()
 		after := mustAcquire(t, lk, "x", nil)
 		if after.Token() <= before.Token() || !after.TokenByClock() {
 			t.Errorf("token %d after %d, by clock %v", after.Token(), before.Token(), after.TokenByClock())
 		}
-		wantErrors(t, before.Extend(t.Context()), []error{redlock.ErrLost})
-		before = after
+		return after
 	}
+	first := mustAcquire(t, lk, "x", &redlock.AcquireOptions{NoRenew: true}) // a renewal would reclaim it
+	rs.Inject(fault.Flush, 0)
+	second := acquireAfter(first)
+	wantErrors(t, first.Extend(t.Context()), []error{redlock.ErrLost})
+
+	// A restart ends the connection, so the Locker reclaims its lease before it acquires another.
+	rs.Inject(fault.RestartEmpty, 0)
+	_, err := lk.TryAcquire(t.Context(), "x", nil)
+	wantErrors(t, err, []error{redlock.ErrHeld})
+	fixture.Must(t, second.Release(t.Context()))
+	acquireAfter(second)
 }
