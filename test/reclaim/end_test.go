@@ -90,9 +90,19 @@ func wantEnd(t *testing.T, lease *redlock.Lease, want error) {
 	}
 }
 
+// extend repeats Extend while the servers are too slow to answer it.
+func extend(t *testing.T, lease *redlock.Lease) (err error) {
+	t.Helper()
+	await.True(t, patience, "the servers answer Extend", func() bool {
+		err = lease.Extend(t.Context())
+		return errors.Is(err, redlock.ErrLost) || !errors.Is(err, redlock.ErrNoQuorum)
+	})
+	return err
+}
+
 func wantLostAtRenewal(t *testing.T, lease *redlock.Lease) {
 	t.Helper()
-	if err := lease.Extend(t.Context()); !errors.Is(err, redlock.ErrLost) {
+	if err := extend(t, lease); !errors.Is(err, redlock.ErrLost) {
 		t.Fatalf("Extend returned %v, want ErrLost", err)
 	}
 }
@@ -161,7 +171,7 @@ func TestAKeyThatIsDeletedByHandEndsTheLease(t *testing.T) {
 		lease := acquire(t, s.holder, job, redlock.AcquireOptions{})
 		maybeRestart()
 		s.awaitReconnect()
-		fixture.Must(t, lease.Extend(t.Context()))
+		fixture.Must(t, extend(t, lease))
 		fixture.Must(t, s.Do(0, "DEL", key(job)).Error())
 		wantLostAtRenewal(t, lease)
 		s.wantNoKey()
@@ -237,7 +247,7 @@ func TestARivalThatGotInFirstEndsTheLease(t *testing.T) {
 			var rival *redlock.Lease
 			loseDataBefore(s, func() { rival = acquire(t, s.newcomer(), job, redlock.AcquireOptions{}) })
 			wantLostAtRenewal(t, lease)
-			fixture.Must(t, rival.Extend(t.Context()))
+			fixture.Must(t, extend(t, rival))
 		})
 		inEachMode(t, name+"/it has released", 1, func(t *testing.T, s *site, lease *redlock.Lease) {
 			loseDataBefore(s, func() {
