@@ -29,6 +29,7 @@ import (
 const (
 	job     = "job"     // has one holder
 	reused  = "reused"  // has one holder, but an earlier one in a snapshot or on a lagging replica
+	revised = "revised" // the same, but the earlier one was a reader
 	catalog = "catalog" // has two readers
 	nightly = "nightly" // has one holder, with a minimum hold
 	office  = "office"  // is held by redlock lead
@@ -85,10 +86,11 @@ func (c *contest) play(fallBehind, loseData func()) {
 	c.observer = open(c.t, c.URLs, redlock.Options{})
 	holder, reader, waiter, poller := c.client("holder"), c.client("reader"), c.client("waiter"), c.client("poller")
 	earlier := c.acquire(poller, client.Request{Name: reused})
+	earlierReader := c.acquire(poller, client.Request{Name: revised, Shared: true})
 	if fallBehind != nil {
 		fallBehind()
 	}
-	c.must(earlier.Release())
+	c.must(errors.Join(earlier.Release(), earlierReader.Release()))
 	c.takeLocks(holder, reader)
 	c.standby = c.lead()
 	served := c.enqueue(waiter, job, reused, catalog)
@@ -155,6 +157,7 @@ func (c *contest) takeLocks(holder, reader *stage.Client) {
 	c.want = map[string]state{
 		job:     {token: hold(holder, client.Request{Name: job}), waiting: 1},
 		reused:  {token: hold(holder, client.Request{Name: reused}), waiting: 1},
+		revised: {token: hold(holder, client.Request{Name: revised})},
 		catalog: {readers: 2, waiting: 1},
 		nightly: {token: hold(holder, client.Request{Name: nightly, MinHold: time.Hour})},
 		office:  {token: fence.Token(cliproc.Token(c.t, c.leader.Line())), waiting: 1},
