@@ -75,7 +75,11 @@ func TestRefusalsNameBestEffort(t *testing.T) {
 			t.Parallel()
 			urls := []string{url(t)}
 			_, err := openBlank(t, urls, &redlock.Options{NodeTimeout: nodeTimeout}).Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: answerTime})
-			if err == nil || !strings.Contains(err.Error(), "Options.BestEffort") || !strings.Contains(err.Error(), "two may hold") {
+			caveat := "two may hold"
+			if name == "empty" {
+				caveat = "less safe"
+			}
+			if err == nil || !strings.Contains(err.Error(), "Options.BestEffort") || !strings.Contains(err.Error(), caveat) {
 				t.Errorf("checked: %v", err)
 			}
 			warmUp(t, openBlank(t, urls, bestEffort))
