@@ -88,11 +88,17 @@ func outage(err error) error { return &protocol.CallError{Err: err} }
 
 // dialPlain makes a connection without TLS.
 func (t target) dialPlain(ctx context.Context) (net.Conn, error) {
-	if t.urgent != nil && t.urgent.Load() > 0 {
-		return dialOverlapping(ctx, t.dialOnce)
+	switch {
+	case !t.isUrgent():
+		return t.dialOnce(ctx)
+	case t.dial != nil:
+		return dialOverlapping(ctx, hookOverlapInterval, t.dialOnce)
 	}
-	return t.dialOnce(ctx)
+	return dialOverlapping(ctx, overlapInterval, t.dialOnce)
 }
+
+// isUrgent reports whether a holder is waiting to reclaim its leases.
+func (t target) isUrgent() bool { return t.urgent != nil && t.urgent.Load() > 0 }
 
 func (t target) dialOnce(ctx context.Context) (net.Conn, error) {
 	if t.dial == nil {

@@ -4,14 +4,20 @@ import (
 	"context"
 	"net"
 	"time"
-
-	"example.com/redlock/internal/redis/client"
 )
 
-// dialOverlapping starts a dial every client.RedialInterval, and returns the result of the first
+const (
+	// overlapInterval is the time between a holder's dials while none of them ends.
+	overlapInterval = 250 * time.Millisecond
+	// hookOverlapInterval is that time for Hooks.Dial, which may include a TLS handshake, as go-redis's
+	// dialer does. Each spare handshake makes a slow server slower.
+	hookOverlapInterval = 500 * time.Millisecond
+)
+
+// dialOverlapping starts a dial every interval, and returns the result of the first
 // that ends. A single dial whose SYN was dropped would miss the server's return for a second, and
 // that is all the time that a holder has to reclaim its leases.
-func dialOverlapping(ctx context.Context, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
+func dialOverlapping(ctx context.Context, interval time.Duration, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
 	type result struct {
 		conn net.Conn
 		err  error
@@ -28,8 +34,8 @@ func dialOverlapping(ctx context.Context, dial func(context.Context) (net.Conn, 
 			return first.conn, first.err
 		case <-next:
 		}
-		if ctx.Err() == nil {
-			next = time.After(client.RedialInterval)
+		if deadline, bounded := ctx.Deadline(); !bounded || time.Until(deadline) > interval {
+			next = time.After(interval)
 		}
 		go func() {
 			conn, err := dial(ctx)

@@ -95,7 +95,10 @@ func (s *sentinels) masterAddress(ctx context.Context) (string, error) {
 // justNamed returns the master if a majority has named it a moment ago. A hello asks the sentinels and
 // then connects, and need not ask twice.
 func (s *sentinels) justNamed() string {
-	const moment = 10 * time.Millisecond
+	moment := 10 * time.Millisecond
+	if s.target.isUrgent() { // holders redial often, just when the sentinels are busy with a failover
+		moment = 200 * time.Millisecond
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.asked == 0 || s.now().Sub(s.answered) > moment {
