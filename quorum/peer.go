@@ -49,6 +49,8 @@ type peer struct {
 	runID string
 	// connection carried the last accepted hello. It is nil in the checked mode.
 	connection protocol.Connection
+	// settlesBy is when the node should vote again after a reconnect without a sign of loss.
+	settlesBy monotime.Instant
 	// nextReclaimLog is the earliest time at which another reclaim is logged.
 	nextReclaimLog monotime.Instant
 
@@ -258,8 +260,7 @@ func (b *Backend) reportVoters() {
 		votes := p.link.Votes(b.now) && !p.clockUnsure && !closed
 		// Close cuts a first hello off, and must not report its node after the last event.
 		mayReport := !closed || p.voter.Votes()
-		// Servers close idle connections, so only the next hello tells whether the node has failed.
-		undecided := p.link.Disconnected() && p.lastErr == nil && p.refusal == nil && !closed
+		undecided := !votes && !closed && p.isReconnecting()
 		if contacted && mayReport && !undecided {
 			b.reporter.Voting(&p.voter, p.node.Name(), votes)
 		}

@@ -13,6 +13,11 @@ import (
 // reclaimLogInterval keeps a restart with thousands of leases from logging each of them.
 const reclaimLogInterval = 10 * time.Second
 
+// hurriedHellos is how many hellos in a row a holder sends at client.RedialInterval: five seconds' worth,
+// which covers a plain restart. A server that is full or gone for good then gets the usual backoff,
+// which is still well within the pause of the rivals.
+const hurriedHellos = 100
+
 var errPausedNode = errors.New("paused after a reconnect")
 
 // pauseError is why a caller gets no lock during the pause after a reconnect. It is an
@@ -30,8 +35,12 @@ func (e *pauseError) Unwrap() error { return backend.ErrNoQuorum }
 func (p *peer) admit(r protocol.HelloReply) {
 	b := p.backend
 	before := p.link.PausedUntil()
+	if p.connection != nil && r.Connection != p.connection {
+		p.settlesBy = b.now.Add(client.LossPause)
+	}
 	b.machine.Admit(b.now, p.Index, client.NodeInfoOf(r))
 	if until := p.link.PausedUntil(); until != before && until.Sub(b.now) >= client.LossPause {
+		p.settlesBy = 0
 		b.cfg.Logger.Info("redlock: the server may have lost its locks, so holders reclaim theirs before it grants new ones",
 			"node", p.node.Name(), "pause", until.Sub(b.now))
 	}
@@ -42,6 +51,12 @@ func (p *peer) admit(r protocol.HelloReply) {
 			p.hello.notBefore = b.now.Add(client.RedialInterval)
 		}
 	}
+}
+
+// isReconnecting reports whether the connection is being replaced, with no sign of an outage or a
+// loss. Healthy servers close connections too, such as idle ones. b.mu is held.
+func (p *peer) isReconnecting() bool {
+	return p.lastErr == nil && p.refusal == nil && (p.link.Disconnected() || p.backend.now < p.settlesBy)
 }
 
 // handleClosed tells the machine that a connection has ended.
@@ -58,7 +73,7 @@ func (p *peer) hurryIfHolding(err error, refused bool) {
 	unfit, isUnfit := errors.AsType[*backend.UnfitError](err)
 	switch now := p.backend.now; {
 	case !p.link.GuardsLeases():
-	case !refused:
+	case !refused && p.hello.failures < hurriedHellos:
 		p.hello.notBefore = min(p.hello.notBefore, now.Add(client.RedialInterval))
 	case isUnfit && unfit.Reason == backend.UnfitReplica: // its address may soon lead to the new master
 		p.hello.notBefore = now.Add(maxDownBackoff)

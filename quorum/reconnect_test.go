@@ -1,0 +1,67 @@
+package quorum
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/memnode"
+)
+
+type helloCountingNode struct {
+	*memnode.Client
+	hellos *atomic.Int64
+}
+
+func (n helloCountingNode) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
+	n.hellos.Add(1)
+	return n.Client.Hello(ctx, h)
+}
+
+func TestHolderSlowsDownInALongOutage(t *testing.T) {
+	onBlankNodes(t, func(t *testing.T, c *memCluster) {
+		hellos := make([]atomic.Int64, len(c.nodes))
+		b := c.openWith(&Config{BestEffort: true}, func(i int, n *memnode.Client) Node {
+			return helloCountingNode{n, &hellos[i]}
+		})
+		c.acquire(b, backend.Request{Name: "x", TTL: time.Minute})
+		time.Sleep(time.Second)
+		c.nodes[0].Down(true)
+		time.Sleep(7 * time.Second)
+		synctest.Wait()
+		hellos[0].Store(0)
+		time.Sleep(10 * time.Second)
+		synctest.Wait()
+		if got := hellos[0].Load(); got > 41 {
+			t.Errorf("%d hellos in 10 s", got)
+		}
+		c.nodes[0].Restart(false)
+		c.nodes[0].Down(false)
+		time.Sleep(300 * time.Millisecond)
+		c.wantStored(keyOfX, true)
+	})
+}
+
+func TestOnlyThePauseAfterALossIsReportedAsNotVoting(t *testing.T) {
+	for _, keepsData := range []bool{true, false} {
+		onBlankNodes(t, func(t *testing.T, c *memCluster) {
+			var reported atomic.Bool
+			b := c.openWith(&Config{BestEffort: true, Observer: func(e backend.Event) {
+				if e.Kind == backend.EventNodeNotVoting {
+					reported.Store(true)
+				}
+			}}, nil)
+			c.acquire(b, request10s)
+			time.Sleep(time.Second)
+			c.nodes[0].Restart(keepsData)
+			time.Sleep(2 * time.Second)
+			if reported.Load() == keepsData {
+				t.Errorf("data kept: %v, reported as not voting: %v", keepsData, reported.Load())
+			}
+		})
+	}
+}
