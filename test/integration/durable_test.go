@@ -34,6 +34,22 @@ func TestADurableServerNeedsNoQuarantine(t *testing.T) {
 	release(t, l)
 }
 
+func TestInitRemovesTheMarkOfAServerThatCannotBeDurable(t *testing.T) {
+	t.Parallel()
+	rs := start(t, 1, "--appendonly", "yes", "--appendfsync", "always", "--maxmemory", "1gb")
+	lk := rs.open(nil)
+	if _, err := initNodes(t, lk, &redlock.InitOptions{Durable: true}); err != nil {
+		t.Fatal(err)
+	}
+	rs.Text(0, "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+	_, err := initNodes(t, lk, nil)
+	wantErrors(t, err, []error{redlock.ErrUnfit})
+	if states, err := initNodes(t, lk, &redlock.InitOptions{Forgetful: true}); err != nil || states[0].Durable {
+		t.Fatalf("%+v, %v", states, err)
+	}
+	release(t, mustAcquire(t, rs.open(nil), "x", nil))
+}
+
 // TestADurableServerWithoutItsLogGrantsNothing: the log of a durable server is switched off, and the
 // server is killed. It comes back with its mark and without the leases since then, and votes
 // at once. So it must not have granted any, until a log that is switched on again has all.

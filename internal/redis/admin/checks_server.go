@@ -104,11 +104,10 @@ func deniedCommand(n *nodeFacts, command string) bool {
 // node, and that the last writes to disk have succeeded.
 func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
 	if e := membership.NeverDurable(n.last.reply); n.last.reply.Durable && e != nil {
-		if e.Reason == backend.UnfitEviction {
-			return failed(e, "CONFIG SET maxmemory-policy noeviction; to allow eviction, run redlock init --durable=false after that, and only then set it back")
+		if hasRemovableMark(n.last.reply) {
+			return failed(e, "redlock init --durable=false")
 		}
-		return failed(e, "run redlock init --durable=false with the master's own address (redis://) in place of this URL, "+
-			"while it has appendonly yes; if that reports a quarantine, take any lock at that address first")
+		return failed(e, "remove the mark as docs/operations.md describes under \"Removing the mark\"")
 	}
 	if e := membership.NotAsMarked(n.last.reply); n.isMaster() && e != nil {
 		return failed(e, "CONFIG SET appendonly yes; to do without it, run redlock init --durable=false after that, and only then set it to no")

@@ -50,6 +50,8 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 		}
 		if setsMark && s.Err == nil {
 			*s = o.setDurable(ctx, m, *s, replies[i], opts.Durable)
+		} else if opts.Forgetful && hasRemovableMark(replies[i]) {
+			*s, _ = o.helloAs(ctx, m, protocol.IntentUnmarkDurable)
 		}
 	}
 	return states
@@ -134,6 +136,12 @@ func mayBeDurable(ctx context.Context, m *membership.Member, r protocol.HelloRep
 		return e
 	}
 	return m.CheckDurable(ctx)
+}
+
+// hasRemovableMark reports whether the node is refused because it cannot be durable, and would let its
+// mark be removed: it is in no quarantine, and has a log that records the removal.
+func hasRemovableMark(r protocol.HelloReply) bool {
+	return r.Durable && membership.NeverDurable(r) != nil && r.Standing == protocol.StandingOK && !r.Unlogged
 }
 
 // setDurable marks the node as durable or removes that mark. s and r are from the last hello. It
