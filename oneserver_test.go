@@ -78,7 +78,11 @@ func TestOneServerIsNeverToldOfOthers(t *testing.T) {
 			}))
 			s.Nodes[0].Down(true)
 			tell(lk.Do(ctx, "x", nil, noWork), examine())
-			if line := outOfPlace.FindString(told.String()); line != "" {
+			const event = "node stays in quarantine: too few nodes know the latest tokens, and CounterOnly is set"
+			if strings.Contains(told.String(), event) != counterOnly {
+				t.Errorf("counter only %v: scripts rely on the event %q", counterOnly, event)
+			}
+			if line := outOfPlace.FindString(strings.ReplaceAll(told.String(), event, "")); line != "" {
 				t.Errorf("told %s", line)
 			}
 		})

@@ -150,11 +150,9 @@ func (p *peer) mayLift(sure bool, others []client.TokenReport) bool {
 	decision := q.Lift(sure, clockForbidden, b.cfg.Quorum, others, b.countOtherVoters(p))
 	if decision == client.LiftRefused && !q.Stuck {
 		q.Stuck = true
-		why := "too few nodes know the latest tokens"
-		if b.roster.Single() {
-			why = "it may have lost the latest tokens"
-		}
-		b.cfg.Logger.Error("redlock: node stays in quarantine: "+why+", and CounterOnly is set", "node", p.node.Name())
+		// The command's JSON has this message as the name of an event, so it is the same for one node.
+		b.cfg.Logger.Error("redlock: node stays in quarantine: too few nodes know the latest tokens, and CounterOnly is set",
+			"node", p.node.Name())
 	}
 	return decision == client.LiftNow
 }

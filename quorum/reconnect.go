@@ -30,6 +30,9 @@ func (e *pauseError) Error() string {
 
 func (e *pauseError) Unwrap() error { return backend.ErrNoQuorum }
 
+// PausedForReclaims lets the command tell the pause from an outage.
+func (e *pauseError) PausedForReclaims() {}
+
 // admit passes an accepted hello to the machine, and logs the pause that a sign of loss has begun.
 // b.mu is held.
 func (p *peer) admit(r protocol.HelloReply) {
@@ -41,7 +44,7 @@ func (p *peer) admit(r protocol.HelloReply) {
 	b.machine.Admit(b.now, p.Index, client.NodeInfoOf(r))
 	if until := p.link.PausedUntil(); until != before && until.Sub(b.now) >= client.LossPause {
 		p.settlesBy = 0
-		b.cfg.Logger.Info("redlock: the server may have lost its locks, so holders reclaim theirs before it grants new ones",
+		b.cfg.Logger.Warn("redlock: the server may have lost its locks, so holders reclaim theirs before it grants new ones",
 			"node", p.node.Name(), "pause", until.Sub(b.now))
 	}
 	if c := r.Connection; c != nil && c != p.connection {

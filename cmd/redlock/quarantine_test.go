@@ -13,6 +13,7 @@ import (
 
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/faultproxy"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -291,11 +292,39 @@ func TestFirstLockOnOneServerWithoutInit(t *testing.T) {
 	person := startEnv(t, env, "run", "n", "true")
 	person.AwaitStderr("redlock init")
 	script := startEnv(t, env, "--json", "run", "n", "true")
-	script.AwaitStderr(`"event":"node does not vote, because it may have forgotten leases","reason":"This Redis server`)
+	script.AwaitStderr(`"event":"node does not vote, because it may have forgotten leases","node":`)
 
 	twoSentences := regexp.MustCompile(`^redlock: This Redis server has no redlock data, so locks are paused for \d+ s in case it has just lost some.\n` +
 		`If this server has never held locks, run: redlock init\n$`)
 	if said := person.Stderr.String(); !twoSentences.MatchString(said) {
+		t.Errorf("said %q", said)
+	}
+}
+
+func TestTheAdviceToRunInitIsGivenOnce(t *testing.T) {
+	t.Parallel()
+	env := []string{"REDLOCK_NODES=" + startRedis(t, 1)[0].URL()}
+	p := startEnv(t, env, "run", "--namespace", "it's", "--cluster", "a;b", "--wait", "1s", "n", "true")
+	p.WantExit(69)
+	if said := p.Stderr.String(); strings.Count(said, "redlock init") > 1 || strings.Count(said, "a;b") > 1 {
+		t.Errorf("said %q", said)
+	}
+}
+
+func TestThePauseWithBestEffortHasItsOwnWords(t *testing.T) {
+	t.Parallel()
+	proxy := startProxy(t, startRedis(t, 1)[0].Addr())
+	setDown := func(down bool) {
+		if err := (faultproxy.Network{proxy}).SetDown(down); err != nil {
+			t.Fatal(err)
+		}
+	}
+	setDown(true)
+	p := startEnv(t, []string{"REDLOCK_NODES=redis://" + proxy.Addr()}, "run", "--best-effort", "n", "true")
+	p.AwaitStderr("no quorum")
+	setDown(false)
+	p.WantExit(0)
+	if said := p.Stderr.String(); !strings.Contains(lastLine(said), "reclaim theirs") || strings.Contains(said, "quarantine") {
 		t.Errorf("said %q", said)
 	}
 }

@@ -90,7 +90,7 @@ func TestAnotherDatabaseIsNotLetIn(t *testing.T) {
 	}
 	_, err := openBlank(t, urls, shortOptions()).Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
 	wantErrors(t, err, []error{redlock.ErrQuarantined})
-	if !strings.Contains(fmt.Sprint(err), "empty") {
+	if !strings.Contains(fmt.Sprint(err), "no redlock data") {
 		t.Errorf("%v does not say that the nodes are blank", err)
 	}
 	// Nothing tells how long leases were, so ours are no measure.

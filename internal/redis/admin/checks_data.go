@@ -95,7 +95,7 @@ func (f *facts) othersConfigured(n *nodeFacts) bool {
 }
 
 const (
-	remedyWait = "wait: the node votes with the first lock that is asked for after that time; " +
+	remedyWait = "wait: that time runs once a client has asked for a lock, and the first lock after it ends the quarantine; " +
 		"if nobody can hold a lock, redlock init --force ends the wait; " + membership.OrBestEffort
 	remedyDeclare = "if it has never held locks: redlock init"
 )

@@ -6,6 +6,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
 )
 
 // checkNodes says how many nodes may fail, with a hint if more could.
@@ -30,7 +31,7 @@ func checkBestEffort(f *facts, _ []backend.Vote) backend.Finding {
 	if !f.BestEffort {
 		return unknown
 	}
-	v := passed("restarts, failovers, eviction and clocks are not checked: two may hold a lock for up to a TTL after a server has lost keys")
+	v := passed("there is no quarantine: %s (docs/redis.md lists them)", membership.BestEffortTerms)
 	return withSeverity(v, backend.SeverityHint, "nothing, if the locks only save work; otherwise do without best effort")
 }
 

@@ -143,7 +143,7 @@ func (ro *Roster) WhyQuarantined(q *Quarantine, awake monotime.Instant) error {
 func (m *Member) QuarantineRecord(q *Quarantine, why error, allBlank bool) (message string, attrs []any) {
 	attrs = []any{"node", m.Node.Name()}
 	if e, ok := errors.AsType[*QuarantinedError](why); ok && allBlank && e.undeclared != nil && e.Left > 0 {
-		return "redlock: " + m.roster.undeclaredMessage(e.Left), attrs
+		return undeclaredError{m.roster}.logMessage(e.Left), append(attrs, "reason", undeclaredReason{})
 	}
 	return "redlock: node does not vote, " + q.logReason(), append(attrs, "reason", why)
 }

@@ -2,7 +2,6 @@ package membership
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 
@@ -14,42 +13,22 @@ import (
 // DefaultMaxTTL is the MaxTTL of a client that sets none.
 const DefaultMaxTTL = 30 * time.Second
 
-// undeclaredMessage is the first thing that a user reads who has not run init.
-func (ro *Roster) undeclaredMessage(left time.Duration) string {
-	subject, pronoun := "These Redis servers have", "they have"
-	if ro.Single() {
-		subject = "This Redis server has"
-		pronoun = "it has"
-	}
-	return fmt.Sprintf("%s no redlock data, so locks are paused for %.0f s in case %s just lost some. "+
-		"If %[3]s never been used for locks, run `%s` to skip the wait.", subject, max(left.Seconds(), 1), pronoun, ro.initCommand())
-}
-
 // initCommand returns the command that declares the nodes with this client's settings. With any
 // others they would refuse this client.
 func (ro *Roster) initCommand() string {
 	command := "redlock init"
+	quoted := func(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 	add := func(differs bool, flag string) {
 		if differs {
 			command += " " + flag
 		}
 	}
-	add(ro.Keys.Namespace != option.DefaultNamespace, "--namespace "+shellWord(ro.Keys.Namespace))
-	add(ro.Cluster != "", "--cluster "+shellWord(ro.Cluster))
+	add(ro.Keys.Namespace != option.DefaultNamespace, "--namespace "+quoted(ro.Keys.Namespace))
+	add(ro.Cluster != "", "--cluster "+quoted(ro.Cluster))
 	add(ro.Conf.Q != client.Majority(ro.Conf.N), fmt.Sprint("--quorum ", ro.Conf.Q))
 	add(ro.MaxTTL != DefaultMaxTTL, fmt.Sprint("--max-ttl ", ro.MaxTTL))
 	add(ro.Keys.Plain, "--plain-keys")
 	return command
-}
-
-var plainWord = regexp.MustCompile(`^[\w.:/-]+$`)
-
-// shellWord quotes a printable text for a shell, if that is necessary.
-func shellWord(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
 // undeclaredError is ErrUndeclared in words that fit the client's nodes and settings.
@@ -67,3 +46,31 @@ func (e undeclaredError) Error() string {
 }
 
 func (undeclaredError) Unwrap() error { return backend.ErrUndeclared }
+
+// ExplainUndeclared says in one sentence why the first lock has to wait for left. The command finds
+// this error by this method, and adds a remedy that has the user's flags.
+func (e undeclaredError) ExplainUndeclared(left time.Duration) string {
+	subject, pronoun := e.subject()
+	return fmt.Sprintf("%s no redlock data, so locks are paused for %.0f s in case %s just lost some.", subject, max(left.Seconds(), 1), pronoun)
+}
+
+// logMessage is the first thing that a user of the library reads who has not run init.
+func (e undeclaredError) logMessage(left time.Duration) string {
+	_, pronoun := e.subject()
+	return fmt.Sprintf("redlock: %s If %s never been used for locks, run `%s` to skip the wait.", e.ExplainUndeclared(left), pronoun, e.roster.initCommand())
+}
+
+func (e undeclaredError) subject() (noun, pronoun string) {
+	if e.roster.Single() {
+		return "This Redis server has", "it has"
+	}
+	return "These Redis servers have", "they have"
+}
+
+// undeclaredReason is logged with logMessage, whose text varies, so that a handler can recognise
+// the record with errors.Is.
+type undeclaredReason struct{}
+
+func (undeclaredReason) Error() string { return "no redlock data" }
+
+func (undeclaredReason) Unwrap() error { return backend.ErrUndeclared }

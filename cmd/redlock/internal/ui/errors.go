@@ -2,8 +2,8 @@ package ui
 
 import (
 	"errors"
-	"regexp"
 	"strings"
+	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
@@ -41,16 +41,29 @@ func ShortText(err error) string {
 	case *redlock.QuorumError:
 		return quorumText(e)
 	}
-	return withoutAdvice(FullText(err))
+	return withoutAdvice(err, FullText(err))
 }
 
-// withoutAdvice removes from text the sentence that the advice below it would repeat.
-func withoutAdvice(text string) string {
-	return declareAdvicePattern.ReplaceAllString(text, "")
+// undeclaredError is the library's ErrUndeclared. Its text is the advice to run init.
+type undeclaredError interface {
+	error
+	ExplainUndeclared(left time.Duration) string
 }
 
-// declareAdvicePattern matches the text of an ErrUndeclared, with the flags of its command.
-var declareAdvicePattern = regexp.MustCompile(`; if (this server has|these servers have) never held locks, run: redlock init( --plain-keys| --\S+ \S+)*`)
+// pauseError is the library's error for the pause in which holders reclaim their locks.
+type pauseError interface {
+	error
+	PausedForReclaims()
+}
+
+// withoutAdvice removes from text, which is the text of err, what the advice below it would repeat.
+func withoutAdvice(err error, text string) string {
+	advice := redlock.ErrUndeclared
+	if undeclared, ok := errors.AsType[undeclaredError](err); ok {
+		advice = undeclared
+	}
+	return strings.Replace(text, "; "+advice.Error(), "", 1)
+}
 
 // maskPasswords hides passwords in text, which is the text of err. A user may have given a URL where
 // something else is expected. Answers of nodes are left alone: they hold no password, but they hold

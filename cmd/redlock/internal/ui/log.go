@@ -3,6 +3,7 @@ package ui
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -10,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"example.com/redlock"
 )
 
 // newLogger returns a logger for the command's events and the library's records.
@@ -24,7 +27,8 @@ func newLogger(w io.Writer, asJSON bool, level slog.Level) *slog.Logger {
 func jsonAttr(groups []string, a slog.Attr) slog.Attr {
 	switch {
 	case len(groups) == 0 && a.Key == slog.MessageKey:
-		return eventAttr(strings.TrimPrefix(a.Value.String(), "redlock: "))
+		a.Key = "event"
+		a.Value = slog.StringValue(strings.TrimPrefix(a.Value.String(), "redlock: "))
 	case len(groups) == 0 && a.Key == "err": // as the library calls it
 		a.Key = "error"
 	case len(groups) == 0 && a.Key == slog.LevelKey:
@@ -36,15 +40,6 @@ func jsonAttr(groups []string, a slog.Attr) slog.Attr {
 		a.Value = slog.StringValue(FullText(err))
 	}
 	return a
-}
-
-// eventAttr turns a message into the name of an event. The library's advice for a server that was
-// never declared varies, so it becomes the reason of the event that scripts know.
-func eventAttr(message string) slog.Attr {
-	if strings.Contains(message, " no redlock data, so locks are paused ") {
-		return slog.Group("", "event", "node does not vote, because it may have forgotten leases", "reason", message)
-	}
-	return slog.String("event", message)
 }
 
 // textHandler writes lines for people: "redlock: waiting (name=x owner=y)".
@@ -118,11 +113,32 @@ type heldBackHandler struct {
 func (r *heldBackHandler) Handle(ctx context.Context, rec slog.Record) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if isAboutUndeclared(rec) {
+		if !r.released {
+			return nil // OnWait or the error gives the same advice, with the user's flags
+		}
+		rec.Message = quarantineEvent
+	}
 	if !r.released {
 		r.held = append(r.held, rec.Clone())
 		return nil
 	}
 	return r.Handler.Handle(ctx, rec)
+}
+
+// quarantineEvent is the name by which scripts know the beginning of a quarantine. For servers that
+// were never declared the library logs advice instead, which varies.
+const quarantineEvent = "node does not vote, because it may have forgotten leases"
+
+// isAboutUndeclared reports whether rec says that a node is in quarantine because init was never run.
+func isAboutUndeclared(rec slog.Record) bool {
+	var hasNode, undeclared bool
+	for a := range rec.Attrs {
+		err, _ := a.Value.Any().(error)
+		hasNode = hasNode || a.Key == "node"
+		undeclared = undeclared || errors.Is(err, redlock.ErrUndeclared)
+	}
+	return hasNode && undeclared
 }
 
 // release writes the records that were held back, and lets later ones through.

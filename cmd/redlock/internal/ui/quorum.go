@@ -29,9 +29,12 @@ func quorumText(e *redlock.QuorumError) string {
 	faults := voteFaults(votes)
 	text := strings.TrimSpace(e.Op + " " + Printable(e.Name))
 	for _, r := range e.Reasons {
-		if reason := withoutAdvice(faults.beyond(r)); reason != "" {
+		if reason := withoutAdvice(r, faults.beyond(r)); reason != "" {
 			text += ": " + reason
 		}
+	}
+	if _, paused := errors.AsType[pauseError](e); paused {
+		return text // the votes would make it look like an outage
 	}
 	if errors.Is(e, redlock.ErrNoQuorum) && len(e.Votes) > 1 {
 		text += ": " + shortfallText(e)

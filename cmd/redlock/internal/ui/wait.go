@@ -36,6 +36,8 @@ func (c *Console) OnWait(name string, declareAdvice func() string) func(redlock.
 		switch {
 		case now.undeclared:
 			c.libraryLog.discard() // its records say the same of each node
+		case now.paused:
+			c.libraryLog.discard() // its records are about an outage that is over
 		case now.held, now.quarantined:
 			// These waits may be long. The records about nodes would be stale by their end.
 			c.libraryLog.release()
@@ -87,21 +89,11 @@ func (c *Console) logWait(name string, w redlock.Wait) {
 		c.log.Log(context.Background(), level, "waiting", waitAttrs(name, w)...)
 		return
 	}
-	if obstacleOf(w).undeclared && !c.Verbose {
-		c.log.Log(context.Background(), level, undeclaredText(w))
+	if undeclared, ok := errors.AsType[undeclaredError](w.Err); ok && !c.Verbose {
+		c.log.Log(context.Background(), level, undeclared.ExplainUndeclared(w.Remaining))
 		return
 	}
 	c.log.Log(context.Background(), level, "waiting: "+c.errorText(w.Err))
-}
-
-// undeclaredText says why the first lock has to wait. The advice that follows it names the remedy.
-func undeclaredText(w redlock.Wait) string {
-	subject, pronoun := "These Redis servers have", "they have"
-	if len(w.Quarantined) == 1 {
-		subject = "This Redis server has"
-		pronoun = "it has"
-	}
-	return fmt.Sprintf("%s no redlock data, so locks are paused for %.0f s in case %s just lost some.", subject, max(w.Remaining.Seconds(), 1), pronoun)
 }
 
 // obstacle is the reason for a wait, in a form that can be compared. The text of the error cannot:
@@ -110,16 +102,19 @@ type obstacle struct {
 	held        bool
 	quarantined bool
 	undeclared  bool
+	paused      bool
 	owner       string
 	readers     bool
 	kept        bool
 }
 
 func obstacleOf(w redlock.Wait) obstacle {
+	_, paused := errors.AsType[pauseError](w.Err)
 	return obstacle{
 		held:        errors.Is(w.Err, redlock.ErrHeld),
 		quarantined: errors.Is(w.Err, redlock.ErrQuarantined),
 		undeclared:  errors.Is(w.Err, redlock.ErrUndeclared),
+		paused:      paused,
 		owner:       w.Owner,
 		readers:     w.Readers > 0,
 		kept:        w.Kept,
@@ -161,6 +156,9 @@ func (c *Console) statusColumns() int {
 // waitText returns the status of a wait.
 func waitText(name string, w redlock.Wait) string {
 	text := "waiting for " + name
+	if pause, ok := errors.AsType[pauseError](w.Err); ok {
+		return text + ": " + pause.Error()
+	}
 	if w.Position > 0 {
 		text += fmt.Sprintf(", %d ahead", w.Position)
 	}
