@@ -65,6 +65,8 @@ type attempt struct {
 	outageStart time.Time
 	// firstFailure is when the first of those tries ended.
 	firstFailure time.Time
+	// tryStart is when the last try began.
+	tryStart time.Time
 	// turn is the store's answer to the last Try.
 	turn Turn
 	// err is the result of the last try: nil if it won, an ErrHeld if the claim has to wait.
@@ -202,7 +204,7 @@ func (a *attempt) phaseAfterTry(ctx context.Context) phase {
 		return phaseWon
 	case a.tries == r.MaxAttempts: // never true for 0, which means no bound
 		return phaseFailed
-	case a.inOutage() && a.backend.failsFast(ctx, a.firstFailure, a.err):
+	case a.inOutage() && a.backend.failsFast(ctx, a.firstFailure, a.tryStart, a.err):
 		return phaseFailed
 	case a.inOutage():
 		if time.Now().Before(a.outageDeadline()) {

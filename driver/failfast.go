@@ -23,6 +23,8 @@ type knownOutage struct {
 	// err is the latest failure, or nil if the store has answered since.
 	err      error
 	failedAt time.Time
+	// answeredAt is when the store last answered a try.
+	answeredAt time.Time
 	// check is nil unless one is running.
 	check *outageCheck
 }
@@ -43,15 +45,30 @@ func (k *knownOutage) recordLocked(err error) {
 }
 
 // failsFast reports whether FailFast ends a call whose request has met the outage err. firstFailure is
-// when the first of its failures in a row ended. ctx is the caller's.
-func (b *Backend) failsFast(ctx context.Context, firstFailure time.Time, err error) bool {
+// when the first of its failures in a row ended, and sent is when this request began. ctx is the caller's.
+func (b *Backend) failsFast(ctx context.Context, firstFailure, sent time.Time, err error) bool {
 	if !b.cfg.failFast || ctx.Err() != nil || time.Since(firstFailure) < confirmOutage {
 		return false
 	}
 	b.knownOutage.mu.Lock()
 	defer b.knownOutage.mu.Unlock()
+	if b.knownOutage.answeredAt.After(sent) {
+		return false // the store is only busy
+	}
 	b.knownOutage.recordLocked(err)
 	return true
+}
+
+// forgetOutage is called when the store has answered a try. A store that is busy, or has trouble with
+// one name, may be late for every outageCheck, and must not fail the other calls.
+func (b *Backend) forgetOutage() {
+	if !b.cfg.failFast {
+		return
+	}
+	b.knownOutage.mu.Lock()
+	defer b.knownOutage.mu.Unlock()
+	b.knownOutage.err = nil
+	b.knownOutage.answeredAt = time.Now()
 }
 
 // stillDown returns the store's last failure if FailFast has just ended another call, and a read of
@@ -79,7 +96,10 @@ func (b *Backend) joinOutageCheck(name string) *outageCheck {
 	k := &b.knownOutage
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.check != nil || k.err == nil || time.Since(k.failedAt) > outageMemory {
+	if k.err == nil {
+		return nil
+	}
+	if k.check != nil || time.Since(k.failedAt) > outageMemory {
 		return k.check
 	}
 	if err := b.track(); err != nil {
@@ -111,11 +131,12 @@ func (b *Backend) retryOrFailFast(ctx context.Context, timeout time.Duration, re
 	defer stop()
 	var firstFailure time.Time
 	return b.health.retry(retryCtx, timeout, func(requestCtx context.Context) error {
+		sent := time.Now()
 		err := request(requestCtx)
 		if firstFailure.IsZero() {
 			firstFailure = time.Now()
 		}
-		if isOutage(err) && b.failsFast(ctx, firstFailure, err) {
+		if isOutage(err) && b.failsFast(ctx, firstFailure, sent, err) {
 			stop()
 		}
 		return err

@@ -73,6 +73,31 @@ func TestFailFastSurvivesOneFailedRequest(t *testing.T) {
 	})
 }
 
+func TestFailFastForgetsAnOutageOnceTheStoreServes(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.useOptions(redlock.Options{FailFast: true})
+		f.next(always, "Inspect", answersAfter(time.Second)) // as under load
+		f.next(2, "Try", hangs)
+		go func() { _ = f.refused(f.Context(), backend.ErrNoQuorum) }()
+
+		// This try is answered just after the other call has failed.
+		time.Sleep(ttl/2 - time.Millisecond)
+		f.next(1, "Try", answersAfter(500*time.Millisecond))
+		f.is(f.acquire().Release(f.Context()), nil)
+
+		f.is(f.acquire().Release(f.Context()), nil)
+	})
+}
+
+func TestFailFastRetriesWhileTheStoreAnswersOthers(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.useOptions(redlock.Options{FailFast: true})
+		f.next(2, "Try", hangs)
+		time.AfterFunc(ttl*3/8, func() { f.is(f.acquire().Release(f.Context()), nil) })
+		f.is(f.acquire().Release(f.Context()), nil)
+	})
+}
+
 func TestFailFastUndoesItsTryInTheBackground(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.useOptions(redlock.Options{FailFast: true})

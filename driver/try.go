@@ -30,6 +30,7 @@ func (a *attempt) try(queueCtx, waitCtx context.Context) {
 	}
 
 	a.tries++
+	a.tryStart = start
 	previousTurn := a.turn
 	cancelled := false
 	err := a.backend.limiter.run(queueCtx, a.tryClass(), timeout, func() error {
@@ -111,6 +112,7 @@ func (a *attempt) sendTry(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	a.backend.forgetOutage()
 	if turn.Token == 0 {
 		a.class = classWaiter
 		return heldError(turn.Wait)

@@ -38,8 +38,8 @@ func (a *attempt) pollInterval() time.Duration {
 func (a *attempt) waitForStore(ctx context.Context) phase {
 	failFast := a.backend.cfg.failFast
 	delay := backoff(a.failures - 1)
-	if failFast {
-		delay = min(delay, confirmOutage-time.Since(a.firstFailure))
+	if left := confirmOutage - time.Since(a.firstFailure); failFast && left > 0 {
+		delay = min(delay, left)
 	}
 	// Wakes are ignored here: a store that wakes the claim at every failure would make it spin.
 	if err := a.sleep(ctx, delay, nil); err != nil {
