@@ -137,5 +137,5 @@ func TestANewNamespaceIsNamed(t *testing.T) {
 		t.Error(r)
 	}
 	// With --json there is no advice: this is the library's error.
-	startEnv(t, nil, "run", "--json", "--namespace", lockName(t), "n", "true").AwaitStderr("run: redlock init --namespace " + t.Name())
+	startEnv(t, nil, "run", "--json", "--namespace", lockName(t), "n", "true").AwaitStderr("run: redlock init --namespace '" + t.Name())
 }
