@@ -72,7 +72,7 @@ func ExplainQuarantines(votes []backend.Vote, left time.Duration) error {
 	s := summarize(votes)
 	err := fmt.Errorf("%w: %s; %s", backend.ErrQuarantined, s.listCauses(len(votes)), s.outlook(left, len(votes) == 1))
 	if len(s.nodes[WhyBlank]) == len(votes) {
-		return fmt.Errorf("%w; best effort (--best-effort, Options.BestEffort) does not wait, but two may hold a lock after some faults; %w", err, s.undeclared)
+		return fmt.Errorf("%w; best effort (--best-effort, Options.BestEffort) does not wait, but is less safe; %w", err, s.undeclared)
 	}
 	if s.bestEffortHelps {
 		err = fmt.Errorf("%w; %s", err, OrBestEffort)
