@@ -12,7 +12,7 @@ import (
 // Nothing in this file happens in the checked mode.
 
 const (
-	// RedialInterval is how often a client that holds leases tries to reach a node.
+	// RedialInterval is how often a client that holds leases tries to reach a node that has just failed.
 	RedialInterval = 50 * time.Millisecond
 	// pingInterval is how long such a client lets a connection be quiet. A server may die without closing it.
 	pingInterval = 500 * time.Millisecond
@@ -49,7 +49,7 @@ type reconnectState struct {
 }
 
 // GuardsLeases reports whether the process holds leases that it would restore on the node. The host
-// must then redial every RedialInterval.
+// must then redial often: see RedialInterval.
 func (l *Link) GuardsLeases() bool { return l.guardsLeases }
 
 // Disconnected reports whether the connection of the last accepted hello has ended.
