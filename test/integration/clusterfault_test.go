@@ -88,6 +88,8 @@ type workload struct {
 	// Writers and readers contend for one name. The holder has others, which the rival tries to take.
 	contenders    []*contender
 	holder, rival *redlock.Locker
+	// leases are the holder's.
+	leases []*redlock.Lease
 	// up is when the other two slots both served. It belongs to watch.
 	up []time.Time
 }
@@ -122,7 +124,7 @@ func (w *workload) must(err error) {
 // outlast goes on until the struck slot has passed a quarantine on another master.
 func (w *workload) outlast(inject func()) {
 	t := w.t
-	leases := []*redlock.Lease{mustAcquire(t, w.holder, "held", nil), mustAcquire(t, w.holder, "read", &redlock.AcquireOptions{Mode: redlock.Shared})}
+	w.leases = []*redlock.Lease{mustAcquire(t, w.holder, "held", nil), mustAcquire(t, w.holder, "read", &redlock.AcquireOptions{Mode: redlock.Shared})}
 	release(t, mustAcquire(t, w.holder, "kept", &redlock.AcquireOptions{MinHold: time.Hour}))
 	w.nothingIsFree()
 	served := make(chan error, 1)
@@ -151,12 +153,12 @@ func (w *workload) outlast(inject func()) {
 		t.Error("the slot votes again, and does not keep the name")
 	}
 	await.True(t, patience, "the slot has the lease, which is so ready for the next fault", func() bool {
-		return strings.Contains(fmt.Sprint(askMember(t, after, "GET", prefix+"{held}")), fmt.Sprint(":", uint64(leases[0].Token())))
+		return strings.Contains(fmt.Sprint(askMember(t, after, "GET", prefix+"{held}")), fmt.Sprint(":", uint64(w.leases[0].Token())))
 	})
 	if len(served) > 0 {
 		t.Fatalf("the waiter has not waited: %v", <-served)
 	}
-	for _, l := range leases {
+	for _, l := range w.leases {
 		w.must(context.Cause(l.Context()))
 		w.must(l.Extend(t.Context()))
 		release(t, l)
@@ -221,6 +223,9 @@ func (w *workload) nothingIsFree() {
 	w.t.Helper()
 	for _, name := range []string{"held", "read", "kept"} {
 		_, err := w.rival.TryAcquire(w.t.Context(), name, nil)
+		for _, l := range w.leases { // a lease that has expired on a slow machine must not look like two holders
+			w.must(context.Cause(l.Context()))
+		}
 		if !errors.Is(err, redlock.ErrHeld) {
 			w.t.Fatalf("the rival tries %q: %v", name, err)
 		}
