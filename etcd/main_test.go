@@ -222,8 +222,10 @@ func (w waiter) wins(t *testing.T) *redlock.Lease {
 	return got.lease
 }
 
+// TestConformance runs alone. The parallel tests start some twenty servers, which would take the
+// processors from its short leases.
 func TestConformance(t *testing.T) {
-	inParallel(t)
+	need.Installed(t, need.Etcd)
 	backendtest.Run(t, shared.harness())
 }
 
