@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,7 +26,9 @@ const (
 	// busyPatience is how long a member may lag while it answers. It outlasts a burst of our own requests, unlike a
 	// slow disk or network.
 	busyPatience = 30 * time.Second
-	// monitorInterval is how often they are probed anyway, because a watch on a frozen member is just silent.
+	// failoverWait is how long a failed request waits for the decision whether to leave its member.
+	failoverWait = 2 * time.Second
+	// monitorInterval is how often the members are probed anyway, because a watch on a frozen member is just silent.
 	monitorInterval = 5 * time.Second
 )
 
@@ -40,10 +43,12 @@ type link struct {
 	watches lazy[*watchStream]
 	// served counts the answers that needed a majority of the members.
 	served atomic.Uint64
-	// probing is set while failOverIfNeeded runs.
-	probing atomic.Bool
 	// loggedOut keeps new requests away. Those in flight still get their answers.
 	loggedOut atomic.Bool
+
+	mu sync.Mutex // guards checked
+	// checked is closed when the running check of the member ends. It is nil if none runs.
+	checked chan struct{}
 }
 
 func (l *link) ended() bool { return l.loggedOut.Load() || l.lifeCtx.Err() != nil }
@@ -99,7 +104,7 @@ func (c *cluster) monitor(l *link) {
 	for {
 		select {
 		case <-time.After(monitorInterval):
-			c.failOverIfNeeded(l)
+			<-c.failOverIfNeeded(l)
 			c.compareAll(l)
 		case <-l.lifeCtx.Done():
 			return
@@ -152,7 +157,7 @@ func send[T any](ctx context.Context, c *cluster, request func(context.Context, 
 		case l.ended():
 			return answer, errMemberAbandoned
 		default:
-			go c.failOverIfNeeded(l)
+			c.awaitFailover(ctx, l)
 			return answer, err
 		}
 	}
@@ -185,16 +190,36 @@ func (l *link) logOut() {
 	}
 }
 
-// failOverIfNeeded ends a link if another member serves, and its own does not. The next request then reconnects.
-func (c *cluster) failOverIfNeeded(l *link) {
-	running := l.probing.Swap(true)
-	if running {
-		return
+// awaitFailover delays the error of a request until it is known whether another member serves. Retries would
+// otherwise fail on the same member, and FailFast would mistake that for an outage of the cluster.
+func (c *cluster) awaitFailover(ctx context.Context, l *link) {
+	select {
+	case <-c.failOverIfNeeded(l):
+	case <-time.After(failoverWait):
+	case <-ctx.Done():
 	}
-	defer l.probing.Store(false)
+}
+
+// failOverIfNeeded ends a link if another member serves, and its own does not. The next request then reconnects.
+// Callers share one check in the background, at whose end the channel is closed.
+func (c *cluster) failOverIfNeeded(l *link) <-chan struct{} {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.checked == nil {
+		l.checked = make(chan struct{})
+		go c.checkMember(l)
+	}
+	return l.checked
+}
+
+func (c *cluster) checkMember(l *link) {
 	if c.mustLeave(l, busyPatience) {
 		l.end()
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	close(l.checked)
+	l.checked = nil
 }
 
 // mustLeave reports whether the member of l lags behind another, and either answers nothing or lags for all of patience.

@@ -48,7 +48,7 @@ func TestAMemberThatStaysSlowIsGivenUp(t *testing.T) {
 func TestABusyMemberIsKeptUntilItStopsAnswering(t *testing.T) {
 	s, l, probes := laggingLink(t, 1)
 	await.True(t, testTimeout, "the member is given up", func() bool {
-		s.failOverIfNeeded(l)
+		<-s.failOverIfNeeded(l)
 		return l.ended()
 	})
 	if probes.Load() < 2 {

@@ -42,12 +42,15 @@ func Run(t *testing.T, lk *redlock.Locker, network backendtest.Network, minoriti
 	network.SetRoundTrip(20 * time.Millisecond)
 	held, err := lk.TryAcquire(ctx, rand.Text(), &redlock.AcquireOptions{TTL: 20 * time.Second})
 	want("the first lock", err, nil)
+	// Finding another server then takes longer than FailFast waits for one that refuses connections.
+	network.SetRoundTrip(300 * time.Millisecond)
 	for _, minority := range minorities {
 		want("SetDown", minority.SetDown(true), nil)
 		want("a try without a minority", try(), nil)
 		want("SetDown", minority.SetDown(false), nil)
 		time.Sleep(time.Second) // longer than any pause between two dials
 	}
+	network.SetRoundTrip(20 * time.Millisecond)
 
 	waiter := startWaiter(ctx, lk, held.Name())
 	want("SetDown", network.SetDown(true), nil)
