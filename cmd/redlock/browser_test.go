@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"testing"
 
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/await"
 )
 
@@ -34,7 +35,8 @@ func startBrowser(t *testing.T) *browser {
 	if _, err := exec.LookPath("chromedriver"); err != nil {
 		t.Fatal(err, "(`make test-page` installs it)")
 	}
-	cmd := exec.Command("chromedriver", "--port=0")
+	// With port 0 ChromeDriver picks a port that is free for IPv6, and exits if it is taken for IPv4.
+	cmd := exec.Command("chromedriver", "--port="+cliproc.FreePorts())
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	driver := startCommand(t, cmd)
 	t.Cleanup(func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }) // with the browser

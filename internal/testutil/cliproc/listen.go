@@ -16,7 +16,7 @@ import (
 // portsTried keeps two tests from choosing the same ports.
 var portsTried atomic.Int32
 
-// FreePorts returns the first of six ports that were free a moment ago, for redlock up.
+// FreePorts returns the first of six ports that were free a moment ago, enough for redlock up.
 func FreePorts() string {
 	const lowest, highest = 10000, 19990 // no system takes these for outgoing connections
 	for {
