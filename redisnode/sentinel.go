@@ -45,6 +45,8 @@ type sentinels struct {
 	warning string
 	// mostAlive is the largest number of sentinels that were seen running at one time.
 	mostAlive int
+	// promotion is the last failover that the sentinels have reported.
+	promotion promotion
 }
 
 // masterTerm is a master, and the term in which it is that. With best effort the term is left out.
@@ -167,6 +169,7 @@ func (s *sentinels) poll(ctx context.Context) {
 func (s *sentinels) confirm(ctx context.Context) (guess masterTerm, err error) {
 	asked := s.now()
 	round := newSentinelRound()
+	defer func() { s.recordPromotion(round.heard, guess) }() // best effort may follow a guess
 	for _, one := range s.listed {
 		round.ask(ctx, one, question{})
 	}

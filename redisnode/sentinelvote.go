@@ -59,6 +59,8 @@ type vote struct {
 	peers []sentinelPeer
 	// isAlias is true if it was asked at a further address of a listed name.
 	isAlias bool
+	// promotedAgo is how long ago it has learned of the failover to Master. It is 0 if it reports none.
+	promotedAgo time.Duration
 }
 
 func (v vote) names(master masterTerm) bool {
@@ -104,6 +106,7 @@ func (s *sentinel) ask(ctx context.Context) vote {
 		v.Err = cmp.Or(errs[2], errNoTerm)
 	default:
 		v.Master = net.JoinHostPort(address[0], address[1])
+		v.promotedAgo = decodePromotedAgo(v.Master, details)
 	}
 	return v
 }

@@ -79,6 +79,18 @@ func TestBothOfOurLocksOutlastARestart(t *testing.T) {
 	}
 }
 
+// B is a new process, which often reaches the new master before A does.
+func TestBestEffortOutlastsASentinelFailover(t *testing.T) {
+	onRealServers(t)
+	o, err := scenarioOf("sentinel").playUntilValid(t.Context(), lock{"best effort", client.BestEffort}, log.New(t.Output(), "", 0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if o.report.Violates(history.Exclusion) {
+		t.Error(o.cell())
+	}
+}
+
 // All locks of the table are safe in this scenario, so it has to show that it can catch one that is not.
 func TestLateAnswersGiveTheNaiveLockTwoHolders(t *testing.T) {
 	onRealServers(t)

@@ -26,10 +26,11 @@ type NodeInfo struct {
 	Term string
 	// BehindSentinel is true if sentinels have named it.
 	BehindSentinel bool
-	// Counter and Connection (best effort) are those of the reply, and Server is the connection's.
-	Counter    uint64
-	Connection protocol.Connection
-	Server     string
+	// PromotedAgo, Counter and Connection (best effort) are those of the reply, and Server is the connection's.
+	PromotedAgo time.Duration
+	Counter     uint64
+	Connection  protocol.Connection
+	Server      string
 }
 
 // NodeInfoOf returns what the reply to a hello says about a node that is accepted.
@@ -37,7 +38,8 @@ func NodeInfoOf(r protocol.HelloReply) NodeInfo {
 	info := NodeInfo{
 		Guard: r.Guard, Durable: r.Durable, ByClock: r.ByClock, Memory: r.Memory,
 		Replaceable: r.Placement != protocol.AtAddress, Term: r.Term,
-		BehindSentinel: r.Placement == protocol.BehindSentinel, Counter: r.Counter, Connection: r.Connection,
+		BehindSentinel: r.Placement == protocol.BehindSentinel, PromotedAgo: r.PromotedAgo,
+		Counter: r.Counter, Connection: r.Connection,
 	}
 	if r.Connection != nil {
 		info.Server = r.Connection.Server()

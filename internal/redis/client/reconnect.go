@@ -81,6 +81,8 @@ func (m *Machine) admitConnection(now Instant, l *Link, info NodeInfo) {
 		l.closedAt = 0
 		m.queueRestores(l)
 		l.paused = l.paused || l.pausedUntil != 0 || l.toRestore.len() > 0
+	} else if l.info.Connection == nil {
+		l.pauseAfterPromotion(now, info.PromotedAgo)
 	}
 	l.wasAway = false
 	l.highestCounter = max(l.highestCounter, info.Counter)
@@ -110,6 +112,15 @@ func (l *Link) pauseAfterReconnect(now Instant, info NodeInfo) time.Duration {
 		return 0
 	}
 	return reconnectPause
+}
+
+// pauseAfterPromotion makes a new client wait for what is left of the pause after a failover. It has
+// seen no sign of loss itself, and may well have found the new master before the holders.
+func (l *Link) pauseAfterPromotion(now Instant, ago time.Duration) {
+	if ago > 0 && ago < sentinelLossPause {
+		l.paused = true
+		l.pausedUntil = now.Add(sentinelLossPause - ago)
+	}
 }
 
 // queueRestores arranges an EventReconnected for every lease and every open round.

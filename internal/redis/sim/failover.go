@@ -55,6 +55,7 @@ func (s *server) failOver(stay End) *server {
 	next := *s
 	next.model, next.conns = s.model.Clone(), nil
 	next.failovers++
+	next.promoted = s.now
 	next.model.Restart(next.nextRunID(), true)
 	next.model.Promote(s.model.Life())
 	s.servers[s.index], s.replaced = &next, s.now

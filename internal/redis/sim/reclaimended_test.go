@@ -20,7 +20,7 @@ func TestLeaseEnds(t *testing.T) {
 	runDrill(t, "deleted-after-reclaim", endsByDeletionAfterReclaim)
 	runDrill(t, "rival-holds", endsByRival)
 	runDrill(t, "rival-released", endsByRivalThatReleased)
-	runDrill(t, "rival-on-new-master", endsByRivalOnNewMaster, behindSentinel)
+	runDrill(t, "rival-on-new-master", endsByRivalOnNewMaster, inCluster) // behind Sentinel the rival would pause
 	runDrill(t, "clock-ahead", endsByRivalOnClockAhead, onThreeNodes)
 	runDrill(t, "plain-keys", endsWithPlainKeys, withPlainKeys)
 	runDrill(t, "failed-reclaim", endsByFailedReclaim, onOneNode)

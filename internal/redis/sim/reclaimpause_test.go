@@ -17,6 +17,7 @@ func TestHoldersGoFirst(t *testing.T) {
 	runDrill(t, "failed-first-dial", waitsAfterFailedFirstDial)
 	runDrill(t, "cluster-master", waitsAfterFailover, inCluster)
 	runDrill(t, "sentinel-master", waitsAfterFailover, behindSentinel)
+	runDrill(t, "new-client", waitsAfterRecentPromotion, behindSentinel)
 	runDrill(t, "quick-reconnect", waitsAfterQuickReconnect)
 	runDrill(t, "unnoticed-close", waitsAfterUnnoticedClose)
 	runDrill(t, "own-restores", waitsForOwnRestores, onThreeNodes, withLongTimeout)
@@ -29,6 +30,7 @@ func TestHoldersGoFirst(t *testing.T) {
 func TestPauseEnds(t *testing.T) {
 	runDrill(t, "restart", resumesWithin(1200*time.Millisecond, "restart(n*,forget)"))
 	runDrill(t, "sentinel", resumesWithin(2200*time.Millisecond, "restart(n*,forget)"), behindSentinel)
+	runDrill(t, "new-client", resumesWithRunningClients, behindSentinel)
 	runDrill(t, "hangup", resumesWithin(200*time.Millisecond, "hangup(c*->n*)"))
 	runDrill(t, "idle", resumesAtOnceWhenIdle)
 }
@@ -110,6 +112,14 @@ func waitsAfterFailover(d *drill) {
 	d.race(k)
 }
 
+// waitsAfterRecentPromotion has a rival whose first connection is to the new master.
+func waitsAfterRecentPromotion(d *drill) {
+	failOver := d.prepare("failover(c0->n0,0s)")
+	k := d.hold()
+	failOver()
+	d.race(k)
+}
+
 func waitsAfterQuickReconnect(d *drill) {
 	k, restore := d.holdUnseen("restore(n*,0s)")
 	d.delayHolder(client.RedialInterval + moment/2)
@@ -173,6 +183,14 @@ func resumesWithin(limit time.Duration, fault string) func(*drill) {
 		d.release(k)
 		d.within(limit-2*moment, "the waiter wins", waiter.holds)
 	}
+}
+
+// resumesWithRunningClients demands that a new client's pause counts from the promotion.
+func resumesWithRunningClients(d *drill) {
+	d.inflict("failover(c0->n0,0s)")
+	d.pass(1500 * time.Millisecond)
+	d.within(700*time.Millisecond, "a free name is acquired", d.poll(rival, contestedName))
+	d.visit(bystander)
 }
 
 // resumesAtOnceWhenIdle has the nodes close an idle connection, long after a loss.

@@ -42,8 +42,8 @@ type server struct {
 	forgetful bool
 	// began has, by guard, when each quarantine began.
 	began map[string]monotime.Instant
-	// replaced is when a replica took its place, or zero.
-	replaced monotime.Instant
+	// promoted is when it took a master's place, and replaced when a replica took its own. Either may be zero.
+	promoted, replaced monotime.Instant
 }
 
 // epoch is the time of day at which runs begin, in microseconds since 1970.
@@ -161,6 +161,9 @@ func (s *server) hello(h protocol.Hello) protocol.HelloReply {
 	}
 	r := s.model.Hello(h, s.clock())
 	r.Placement = s.cfg.Placement
+	if r.Placement == protocol.BehindSentinel && s.failovers > 0 {
+		r.PromotedAgo = max(s.now.Sub(s.promoted), time.Millisecond)
+	}
 	s.counts.add("hello: " + string(r.Standing))
 	if r.Changed && r.Standing == protocol.StandingQuarantined {
 		s.began[r.Guard] = s.now
