@@ -26,7 +26,7 @@ const (
 	// busyPatience is how long a member may lag while it answers. It outlasts a burst of our own requests, unlike a
 	// slow disk or network.
 	busyPatience = 30 * time.Second
-	// failoverWait is how long a failed request waits for the decision whether to leave its member.
+	// failoverWait is how long a failed request waits for the decision on whether to leave its member.
 	failoverWait = 2 * time.Second
 	// monitorInterval is how often the members are probed anyway, because a watch on a frozen member is just silent.
 	monitorInterval = 5 * time.Second
@@ -156,6 +156,9 @@ func send[T any](ctx context.Context, c *cluster, request func(context.Context, 
 			return answer, err
 		case l.ended():
 			return answer, errMemberAbandoned
+		case isAny(err, rpctypes.ErrTooManyOps, rpctypes.ErrTooManyRequests): // the member is alive
+			c.failOverIfNeeded(l)
+			return answer, err
 		default:
 			c.awaitFailover(ctx, l)
 			return answer, err
@@ -201,7 +204,7 @@ func (c *cluster) awaitFailover(ctx context.Context, l *link) {
 }
 
 // failOverIfNeeded ends a link if another member serves, and its own does not. The next request then reconnects.
-// Callers share one check in the background, at whose end the channel is closed.
+// Callers share one check in the background. The channel is closed when the check ends.
 func (c *cluster) failOverIfNeeded(l *link) <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()

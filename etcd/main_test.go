@@ -222,8 +222,8 @@ func (w waiter) wins(t *testing.T) *redlock.Lease {
 	return got.lease
 }
 
-// TestConformance runs alone. The parallel tests start some twenty servers, which would take the
-// processors from its short leases.
+// TestConformance runs alone. The parallel tests start some twenty servers, which would starve it
+// of CPU, so that its short leases expire.
 func TestConformance(t *testing.T) {
 	need.Installed(t, need.Etcd)
 	backendtest.Run(t, shared.harness())
