@@ -18,14 +18,14 @@ const reclaimLogInterval = 10 * time.Second
 // which is still well within the pause of the rivals.
 const hurriedHellos = 100
 
-var errPausedNode = errors.New("paused after a reconnect")
+var errPausedNode = errors.New("paused after a reconnect or failover")
 
-// pauseError is why a caller gets no lock during the pause after a reconnect. It is an
+// pauseError is why a caller gets no lock during the pause after a reconnect or failover. It is an
 // ErrNoQuorum, because the pause is the end of an outage.
 type pauseError struct{ left time.Duration }
 
 func (e *pauseError) Error() string {
-	return fmt.Sprintf("new locks are paused for %v after a reconnect, so that holders can reclaim theirs", e.left.Round(10*time.Millisecond))
+	return fmt.Sprintf("new locks are paused for %v after a reconnect or failover, so that holders can reclaim theirs", e.left.Round(10*time.Millisecond))
 }
 
 func (e *pauseError) Unwrap() error { return backend.ErrNoQuorum }

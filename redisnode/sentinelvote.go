@@ -59,7 +59,7 @@ type vote struct {
 	peers []sentinelPeer
 	// isAlias is true if it was asked at a further address of a listed name.
 	isAlias bool
-	// promotedAgo is how long ago it has learned of the failover to Master. It is 0 if it reports none.
+	// promotedAgo (best effort) is how long ago it learned of the failover to Master. It is 0 if it reports none.
 	promotedAgo time.Duration
 }
 
@@ -106,7 +106,9 @@ func (s *sentinel) ask(ctx context.Context) vote {
 		v.Err = cmp.Or(errs[2], errNoTerm)
 	default:
 		v.Master = net.JoinHostPort(address[0], address[1])
-		v.promotedAgo = decodePromotedAgo(v.Master, details)
+		if s.bestEffort {
+			v.promotedAgo = s.promotedAgo(ctx, v.Master, details)
+		}
 	}
 	return v
 }

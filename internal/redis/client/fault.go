@@ -39,7 +39,7 @@ const (
 	FaultMismatch
 	// FaultClosed means that the client has been closed.
 	FaultClosed
-	// FaultPaused means that holders go first after a reconnect. The node votes again after Left.
+	// FaultPaused means that holders go first after a reconnect or failover. The node votes again after Left.
 	FaultPaused
 )
 

@@ -55,7 +55,7 @@ func (l *Link) GuardsLeases() bool { return l.guardsLeases }
 // Disconnected reports whether the connection of the last accepted hello has ended.
 func (l *Link) Disconnected() bool { return l.closedAt != 0 }
 
-// PausedUntil is the earliest end of the pause after a reconnect. It is zero once that time has come.
+// PausedUntil is the earliest end of the pause after a reconnect or failover. It is zero once that time has come.
 func (l *Link) PausedUntil() Instant { return l.pausedUntil }
 
 // HandleClosed handles the end of a connection that a hello has named.

@@ -179,7 +179,7 @@ type Verdict struct {
 	// Remaining is how long it takes until the holder's last key is gone if nobody renews
 	// (ReasonHeld), or until enough nodes vote again (ReasonQuarantine).
 	Remaining time.Duration
-	// Paused (ReasonQuarantine) is true if only the pause after a reconnect keeps a quorum from voting.
+	// Paused (ReasonQuarantine) is true if only the pause after a reconnect or failover keeps a quorum from voting.
 	Paused bool
 	// Fault (ReasonFatal) is the fault of one node.
 	Fault *Fault

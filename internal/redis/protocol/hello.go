@@ -132,7 +132,7 @@ type HelloReply struct {
 	Tag       string
 	// Term (BehindSentinel) is the sentinels' config-epoch of the master. Each failover raises it.
 	Term string
-	// PromotedAgo (BehindSentinel) is how long ago a failover made it the master. It is 0 if none is known.
+	// PromotedAgo (BehindSentinel, best effort) is how long ago a failover made it the master. It is 0 if none is known.
 	PromotedAgo time.Duration
 	// ClusterTimeout (InCluster) is cluster-node-timeout in milliseconds. It is 0 if the server does not
 	// tell it, and a node that votes is not asked.

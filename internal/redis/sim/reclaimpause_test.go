@@ -25,7 +25,7 @@ func TestHoldersGoFirst(t *testing.T) {
 	runDrill(t, "open-round", dropsVoteOfRestartedNode, onThreeNodes, withLongTimeout)
 }
 
-// TestPauseEnds demands that acquires wait no longer than they must. That a first connection has no
+// TestPauseEnds demands that acquires wait no longer than they must. That a first connection normally has no
 // pause is part of every drill.
 func TestPauseEnds(t *testing.T) {
 	runDrill(t, "restart", resumesWithin(1200*time.Millisecond, "restart(n*,forget)"))
