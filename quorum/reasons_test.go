@@ -90,7 +90,8 @@ func TestWhyANodeDoesNotVote(t *testing.T) {
 	}{
 		"new": {
 			before: func(*testing.T, *letteredCluster) {},
-			log:    "it may have forgotten leases", err: "all 3 nodes (no redlock data: new, or lost its data); enough nodes vote in 4", declare: true,
+			// The line of whichever node answers last has the advice to run init.
+			log: `reason="no redlock data`, err: "all 3 nodes (no redlock data: new, or lost its data); enough nodes vote in 4", declare: true,
 		},
 		"lost its data": {
 			before: func(t *testing.T, c *letteredCluster) {
