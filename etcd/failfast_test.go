@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"example.com/redlock/internal/testutil/failfast"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/faultproxy"
 )
 
+// It does not run in parallel: other tests can keep the shared servers busy for so long that FailFast gives up.
 func TestFailFast(t *testing.T) {
-	inParallel(t)
+	need.Installed(t, need.Etcd)
 	network := must(faultproxy.StartNetwork(shared.Addrs()...))
 	t.Cleanup(func() { _ = network.Close() })
 	lk := must(Open(t.Context(), "etcd://"+strings.Join(network.Addrs(), ","), failfast.Options()))

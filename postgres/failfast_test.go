@@ -10,8 +10,8 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
+// It does not run in parallel: other tests can keep the shared servers busy for so long that FailFast gives up.
 func TestFailFast(t *testing.T) {
-	t.Parallel()
 	s := newSetup(t)
 	network, err := faultproxy.StartNetwork(server.Addr())
 	s.must(err)

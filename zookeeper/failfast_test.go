@@ -8,8 +8,9 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
+// It does not run in parallel: other tests can keep the shared servers busy for so long that FailFast gives up.
 func TestFailFast(t *testing.T) {
-	s := parallelSetup(t)
+	s := newSetup(t)
 	network, err := faultproxy.StartNetwork(cluster.Addrs()...)
 	s.want(err, nil)
 	t.Cleanup(func() { _ = network.Close() })

@@ -17,9 +17,13 @@ import (
 // testTimeout is far below the Locker's ConnectWait, so a call that waits for the store fails the test.
 const testTimeout = 30 * time.Second
 
+// ttl gives each request a timeout of 5 s. On ZooKeeper, a try after a broken connection takes six
+// round trips or more, which on the slow network of Run is most of the default timeout.
+const ttl = 20 * time.Second
+
 // Options returns the options with which the Locker for Run is opened.
 func Options() *redlock.Options {
-	return &redlock.Options{FailFast: true, ConnectWait: time.Hour, Logger: slog.New(slog.DiscardHandler)}
+	return &redlock.Options{FailFast: true, TTL: ttl, ConnectWait: time.Hour, Logger: slog.New(slog.DiscardHandler)}
 }
 
 // Run takes a new Locker through an outage of its network, and closes it. The store must work
@@ -40,7 +44,7 @@ func Run(t *testing.T, lk *redlock.Locker, network backendtest.Network, minoriti
 	}
 
 	network.SetRoundTrip(20 * time.Millisecond)
-	held, err := lk.TryAcquire(ctx, rand.Text(), &redlock.AcquireOptions{TTL: 20 * time.Second})
+	held, err := lk.TryAcquire(ctx, rand.Text(), nil)
 	want("the first lock", err, nil)
 	// Finding another server then takes longer than FailFast waits for one that refuses connections.
 	network.SetRoundTrip(300 * time.Millisecond)
