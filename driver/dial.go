@@ -1,0 +1,18 @@
+package driver
+
+import (
+	"context"
+	"net"
+
+	"example.com/redlock/internal/shared/netdial"
+)
+
+// Dialer connects to the servers of a store. Unlike a net.Dialer, it does not wait long for a
+// nameserver that is down, or for an address that is silent. It remembers the addresses of each name,
+// so a store should keep one Dialer. The zero value is ready for use, and it is safe for concurrent use.
+type Dialer struct{ dialer netdial.Dialer }
+
+// DialContext is like that of net.Dialer. Only ctx limits how long it takes.
+func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	return d.dialer.DialContext(ctx, network, address)
+}
