@@ -5,10 +5,10 @@ type UnfitReason string
 
 // The reasons.
 const (
-	// UnfitVersion: the server is too old for what the scripts use.
+	// UnfitVersion: the server lacks a command or an option that locks need.
 	UnfitVersion UnfitReason = "version"
 	// UnfitMode: the server is not what its URL says, such as a member of a cluster or a
-	// sentinel under redis://.
+	// sentinel under redis://, or it lacks the URL's database.
 	UnfitMode UnfitReason = "mode"
 	// UnfitReplica: the server repeats what another one says.
 	UnfitReplica UnfitReason = "replica"

@@ -100,12 +100,10 @@ func TestUnfitReasons(t *testing.T) {
 		other  string
 		text   string
 	}{
-		{says(func(r *protocol.HelloReply) { r.Version = "6.2.14" }), backend.UnfitVersion, "", `server version "6.2.14" is too old: a node needs Redis 7.0 or later, or Valkey`},
-		{says(func(r *protocol.HelloReply) { r.Version = "" }), backend.UnfitVersion, "", `server version "" is too old: a node needs Redis 7.0 or later, or Valkey`},
 		{func(*protocol.HelloReply) error {
-			return &protocol.CallError{Version: "6.2.6", Err: errors.New("ERR syntax error")}
+			return &protocol.CallError{Unsupported: true, Err: errors.New("no SET PXAT")}
 		},
-			backend.UnfitVersion, "", `server version "6.2.6" is too old: a node needs Redis 7.0 or later, or Valkey`},
+			backend.UnfitVersion, "", "no SET PXAT"},
 		{says(func(r *protocol.HelloReply) { r.Mode = "cluster" }), backend.UnfitMode, "", "server runs in cluster mode"},
 		{says(func(r *protocol.HelloReply) { r.Role, r.Master = "slave", "x:1" }), backend.UnfitReplica, "x:1", "server is a replica of x:1"},
 		{says(func(r *protocol.HelloReply) { r.Role, r.Master = "slave", "a:1" }), backend.UnfitReplica, "a:1/0", "server is a replica of a:1/0, which is a node itself"},

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
@@ -13,6 +14,8 @@ const (
 	// subscribeTimeout is how long waiters stay in the queue for a subscription that neither begins nor
 	// fails.
 	subscribeTimeout = 500 * time.Millisecond
+	// refusedSubscribeBackoff spares a server without SUBSCRIBE, which best effort may use for good.
+	refusedSubscribeBackoff = 10 * time.Second
 )
 
 // listener is the state of the backend's subscriptions to wakes, one at each node. Backend.mu
@@ -78,8 +81,12 @@ func (p *peer) keepListening(ctx context.Context) {
 		err := p.node.Listen(ctx, b.keys, b.id, ready, p.handleWake)
 		timeout.Stop()
 		p.handleUnsubscribed(ctx, err, retries)
+		pause := downBackoff(retries)
+		if failed, ok := errors.AsType[*protocol.CallError](err); ok && failed.Denied && retries > 0 && b.cfg.BestEffort {
+			pause = refusedSubscribeBackoff
+		}
 		select {
-		case <-time.After(downBackoff(retries)):
+		case <-time.After(pause):
 		case <-ctx.Done():
 		}
 	}

@@ -37,6 +37,9 @@ func TestScriptsUseOnlyDeclaredConstants(t *testing.T) {
 		if left := constant.FindAllString(s.source, -1); len(left) > 0 {
 			t.Errorf("not declared: %q", left)
 		}
+		if !strings.HasPrefix(s.source, dragonflyFlags+"\n") {
+			t.Errorf("the flags hide code: %.80q", s.source)
+		}
 	}
 }
 
@@ -80,7 +83,7 @@ func TestScriptsAndGoAgreeOnConstants(t *testing.T) {
 		"BROKEN_PREFIX": "~broken ", "ID_LENGTH": len(idA), "ANY_LIFE": protocol.AnyLife,
 		"MAX_EXACT": int64(protocol.MaxExact), "MAX_DIGITS": len(formatInt(protocol.MaxExact)),
 		"CLOCK_SLACK": protocol.ClockSlack, "QUEUE_TTL": protocol.QueueTTL,
-		"END_OF_NAMESPACE": len(keyspace.Namespace) - len(keyspace.Guard()), "PTTL_NO_KEY": -2,
+		"END_OF_NAMESPACE": len(keyspace.Namespace) - len(keyspace.Guard()), "PTTL_NO_KEY": -2, "PTTL_NO_EXPIRY": -1,
 	}
 	got := assemble("constants").constants
 	for name, value := range want {

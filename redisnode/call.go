@@ -31,6 +31,8 @@ func (n *Node) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, err
 func (n *Node) send(x *exchange) {
 	x.keys = n.keyspace(x.call.Keys)
 	x.merged = n.merges(x.keys)
+	x.scripted = n.ignoresNX.Load()
+	x.splitInfo = n.oneInfoSection.Load()
 	c, ours := n.conn.(*reconn)
 	switch {
 	case len(x.call.Ops) == 0: // no reply would come
@@ -60,7 +62,10 @@ type exchange struct {
 	done  func(*protocol.Reply, error)
 	reply protocol.Reply
 
-	merged   bool // operations share commands
+	merged    bool // operations share commands
+	scripted  bool // the script takes the place of frames
+	splitInfo bool // each section of INFO needs a command of its own
+
 	mode     evalMode
 	skipped  []int // the operations whose script did not run, and may run in nextMode
 	nextMode evalMode
@@ -68,15 +73,17 @@ type exchange struct {
 	acted    bool  // the server may have carried out a part of it
 }
 
+func (x *exchange) isFrame(op *protocol.Op) bool { return !x.scripted && isFrame(op) }
+
 // steps yields the bounds of each frame or merged frames, and of each run of the script between them.
 func (x *exchange) steps(yield func(from, to int) bool) {
 	ops := x.call.Ops
 	for from := 0; from < len(ops); {
 		to := from + 1
-		if x.merged && isFrame(&ops[from]) {
+		if x.merged && x.isFrame(&ops[from]) {
 			to = from + mergeable(ops[from:])
 		}
-		for to < len(ops) && !isFrame(&ops[from]) && !isFrame(&ops[to]) {
+		for to < len(ops) && !x.isFrame(&ops[from]) && !x.isFrame(&ops[to]) {
 			to++
 		}
 		if !yield(from, to) {
@@ -90,7 +97,7 @@ func (x *exchange) encode(e *encoder) {
 	c := x.call
 	e.keys.use(x.keys)
 	for from, to := range x.steps {
-		if isFrame(&c.Ops[from]) {
+		if x.isFrame(&c.Ops[from]) {
 			e.frames(c.Ops[from:to])
 			continue
 		}
@@ -105,7 +112,7 @@ func (x *exchange) encode(e *encoder) {
 		e.run(scriptRun{mode: x.mode, merged: x.merged}, c, c.Ops[from:to])
 	}
 	if c.Trailed() {
-		e.trailer(c)
+		e.trailer(c, x.splitInfo)
 	}
 }
 
@@ -113,14 +120,14 @@ func (x *exchange) decode(d *decoder) {
 	c := x.call
 	x.reply.Answers = d.lendAnswers(len(c.Ops))
 	for from, to := range x.steps {
-		if isFrame(&c.Ops[from]) {
+		if x.isFrame(&c.Ops[from]) {
 			x.decodeFrames(d, from, to)
 		} else {
 			x.decodeRun(d, from, to)
 		}
 	}
 	if c.Trailed() {
-		if err := d.trailer(&x.reply.Trailer, c); err != nil {
+		if err := d.trailer(&x.reply.Trailer, c, x.splitInfo); err != nil {
 			x.refusal = err
 		}
 	}
@@ -167,6 +174,9 @@ func (x *exchange) answered(p *pipe) {
 		x.keepAnswers()
 		p.sendBehind(x.repetition)
 	default:
+		if x.node.lives.isReused(p.conn.server, x.reply.Life) {
+			x.reply.Life = ""
+		}
 		if s := x.node.sentinels; s != nil {
 			s.vouchFor(p.conn.address, &x.reply.Trailer)
 		}
@@ -211,7 +221,7 @@ func (x *exchange) repetition(inFlight []pendingRequest) request {
 			}
 		}
 	}
-	return &exchange{node: x.node, call: &again, keys: x.keys, mode: x.nextMode, done: func(r *protocol.Reply, err error) {
+	return &exchange{node: x.node, call: &again, keys: x.keys, scripted: x.scripted, splitInfo: x.splitInfo, mode: x.nextMode, done: func(r *protocol.Reply, err error) {
 		if err != nil {
 			x.fail(err)
 			return

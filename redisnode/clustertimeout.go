@@ -23,12 +23,12 @@ func (n *Node) clusterTimeout(ctx context.Context) (int64, error) {
 	if err != nil && !onlyConfigRefused {
 		return 0, callError(err)
 	}
-	return decodeClusterTimeout(reply), nil
+	return clusterTimeoutOf(pairs(reply)), nil
 }
 
-// decodeClusterTimeout cuts the value to 17 years, so that a quarantine's length cannot overflow.
-func decodeClusterTimeout(reply any) int64 {
-	ms, _ := strconv.ParseInt(pairs(reply)[clusterTimeoutSetting], 10, 40)
+// clusterTimeoutOf cuts the value to 17 years, so that a quarantine's length cannot overflow.
+func clusterTimeoutOf(settings map[string]string) int64 {
+	ms, _ := strconv.ParseInt(settings[clusterTimeoutSetting], 10, 40)
 	return max(ms, 0)
 }
 
@@ -61,5 +61,5 @@ func (c *cluster) timeoutAt(ctx context.Context, address string) int64 {
 	if err != nil {
 		return 0
 	}
-	return decodeClusterTimeout(replies[0])
+	return clusterTimeoutOf(pairs(replies[0]))
 }

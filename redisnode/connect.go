@@ -2,13 +2,10 @@ package redisnode
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"net"
-	"strconv"
-	"strings"
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
@@ -125,46 +122,6 @@ func dial(ctx context.Context, t target, h *handshake) (net.Conn, error) {
 	}
 	h.done = true
 	return secure, nil
-}
-
-// connectionRefusals are the errors with which a server ends a connection: in protected mode, and
-// with as many clients as it takes. Without a login it ends it at the first long command.
-var connectionRefusals = []string{"DENIED ", "NOAUTH ", "ERR max number of clients "}
-
-// logIn authenticates, chooses the database and asks who the server is. Only with an answer is
-// it known that the server reads what it is sent.
-func (c *connection) logIn(ctx context.Context, t target) error {
-	var commands [][]string
-	if t.password != "" {
-		// Unlike AUTH without a user, this works also where the default one needs no password.
-		commands = append(commands, []string{"AUTH", cmp.Or(t.user, "default"), t.password})
-	}
-	if t.db != 0 {
-		commands = append(commands, []string{"SELECT", strconv.Itoa(t.db)})
-	}
-	last := []string{"INFO", "server"}
-	if t.bestEffort {
-		last = []string{"PING"}
-	}
-	replies, err := c.roundTrip(ctx, append(commands, last)...)
-	for i, reply := range replies {
-		switch reply := reply.(type) {
-		case serverError:
-			// The last command is there for any answer. A server that lets nobody in says so and hangs up.
-			if i < len(commands) || containsAny(string(reply), connectionRefusals) {
-				return withoutArguments(reply)
-			}
-		case string:
-			c.server = infoFields(reply)["run_id"]
-		}
-	}
-	return err
-}
-
-// withoutArguments cuts off what a server quotes of a command that it does not know: that may be a password.
-func withoutArguments(refusal serverError) serverError {
-	text, _, _ := strings.Cut(string(refusal), ", with args beginning with")
-	return serverError(text)
 }
 
 // roundTrip sends commands on a connection that nobody else uses yet. With an error it returns the

@@ -167,8 +167,8 @@ func (d *decoder) answers(answers []protocol.Answer, ops []protocol.Op) error {
 
 // trailer reads the replies to a trailer. It leaves out a part that is refused.
 // It returns only a refusal that concerns the whole server.
-func (d *decoder) trailer(t *protocol.Trailer, c *protocol.Call) error {
-	var refusals [4]error
+func (d *decoder) trailer(t *protocol.Trailer, c *protocol.Call, splitInfo bool) error {
+	var refusals [5]error
 	refusals[0] = d.array(2)
 	if refusals[0] == nil {
 		seconds, first := d.number()
@@ -179,15 +179,17 @@ func (d *decoder) trailer(t *protocol.Trailer, c *protocol.Call) error {
 	var text []byte
 	text, refusals[1] = d.text()
 	t.Guard = reuse(&d.guard, text)
-	if !c.BestEffort {
-		text, refusals[2] = d.text()
-		t.Life = reuse(&d.life, masterLife(text))
-	}
-	if c.Evictions {
-		t.Evicted = reuse(&d.evicted, evictedKeys(text))
+	for i := range infoIdentity(c, splitInfo) {
+		text, refusals[2+i] = d.text()
+		if c.Evictions && i == 0 {
+			t.Evicted = reuse(&d.evicted, evictedKeys(text))
+		}
+		if life := masterLife(text); life != nil {
+			t.Life = reuse(&d.life, life)
+		}
 	}
 	if c.Durable {
-		text, refusals[3] = d.text()
+		text, refusals[4] = d.text()
 		if !writesLog(text) {
 			t.Life = ""
 		}
@@ -212,14 +214,24 @@ var (
 	infoReplication = []string{"INFO", "replication"}
 	infoWithStats   = []string{"INFO", "replication", "stats"}
 	infoPersistence = []string{"INFO", "persistence"}
+
+	lifeOnly          = [][]string{infoReplication}
+	lifeAndEvictions  = [][]string{infoWithStats}
+	evictionsThenLife = [][]string{{"INFO", "stats"}, infoReplication}
 )
 
-// infoIdentity returns the command that shows whether the node has restarted, been promoted or evicted keys.
-func infoIdentity(c *protocol.Call) []string {
-	if c.Evictions {
-		return infoWithStats
+// infoIdentity returns the commands that show whether the node has restarted, been promoted or evicted
+// keys. The first shows the evictions, and the last the life.
+func infoIdentity(c *protocol.Call, split bool) [][]string {
+	switch {
+	case c.BestEffort:
+		return nil
+	case !c.Evictions:
+		return lifeOnly
+	case split:
+		return evictionsThenLife
 	}
-	return infoReplication
+	return lifeAndEvictions
 }
 
 func evictedKeys(info []byte) []byte { return infoField(info, "\nevicted_keys:") }

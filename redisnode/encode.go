@@ -81,12 +81,12 @@ func (e *encoder) lease(id string, op *protocol.Op) {
 	e.built(value)
 }
 
-func (e *encoder) trailer(c *protocol.Call) {
+func (e *encoder) trailer(c *protocol.Call, splitInfo bool) {
 	e.command("TIME", 0)
 	e.command("GET", 1)
 	e.word(e.keys.guard)
-	if !c.BestEffort {
-		e.out = appendCommand(e.out, infoIdentity(c))
+	for _, command := range infoIdentity(c, splitInfo) {
+		e.out = appendCommand(e.out, command)
 	}
 	if c.Durable {
 		e.out = appendCommand(e.out, infoPersistence)

@@ -46,6 +46,12 @@ var (
 	// These deny a command of a script, in Redis up to 7.0 and from 7.2 on.
 	deniedTexts  = []string{"can't run this command", "can't access at least one of the keys", "ACL failure in script"}
 	unknownTexts = []string{"unknown command", "unsupported command"}
+	// These pass by themselves, like refusedCodes: a script in a cluster whose slot is moving or down, a
+	// server that is full, and Envoy without its server.
+	temporaryTexts = []string{
+		"non local key", "cluster is down", "slot is not served", "slot not served", "being migrated",
+		"max number of clients", "upstream failure", "no upstream host",
+	}
 )
 
 // callError classifies the error of a call that got no reply.
@@ -54,7 +60,11 @@ func callError(err error) *protocol.CallError {
 		return new(*known)
 	}
 	text := err.Error()
-	e := &protocol.CallError{Err: adviseLogin(withoutAdvice(err)), Denied: isDenied(text) || containsAny(text, unknownTexts)}
+	e := &protocol.CallError{Err: adviseLogin(withoutAdvice(err)), Denied: isDenied(text)}
+	if isUnknown(err) {
+		e = unsupported("a command that locks need", err)
+		e.Denied = true // no retry would help
+	}
 	if containsAny(text, clusterTexts) {
 		e.Mode = "cluster"
 	}
@@ -90,6 +100,17 @@ func withoutAdvice(err error) error {
 // isDenied reports whether a server's text means that the user lacks a right.
 func isDenied(text string) bool {
 	return containsAny(text, deniedCodes) || containsAny(text, deniedTexts)
+}
+
+// isTemporary reports whether a server's error is about its present state, and not about what it can do.
+func isTemporary(text string) bool {
+	return containsAny(text, refusedCodes) || containsAny(text, temporaryTexts)
+}
+
+// isLasting reports whether the server has answered a command with an error that is not known to pass.
+func isLasting(err error) bool {
+	refusal, refused := err.(serverError)
+	return refused && !isTemporary(string(refusal))
 }
 
 func isNoScript(err error) bool { return strings.Contains(err.Error(), "NOSCRIPT") }

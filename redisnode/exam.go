@@ -1,8 +1,10 @@
 package redisnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
@@ -14,8 +16,8 @@ const anySHA = "0000000000000000000000000000000000000000"
 // examProbes are all commands that are used, with arguments that change nothing.
 func examProbes(k protocol.Keyspace) [][]string {
 	probes := [][]string{{"EVAL", "return 1", "0"}, {"EVALSHA", anySHA, "0"}, {"SCRIPT", "LOAD", stateScript.source}}
-	probes = append(probes, lockProbes(k)...)
-	return append(probes, hsetProbe(k), []string{"SCAN", firstCursor, "MATCH", k.Glob("*"), "COUNT", "1"})
+	probes = append(probes, wordsOf(lockProbes(k))...)
+	return append(probes, hsetProbe(k).words, []string{"SCAN", firstCursor, "MATCH", k.Glob("*"), "COUNT", "1"})
 }
 
 // Examine asks the server about itself. An error is a *protocol.CallError; a command
@@ -51,10 +53,8 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 	if !e.SettingsOnly {
 		n.probe(ctx, e.Keys, &r)
 	}
-	if reply, err := n.conn.Do(ctx, "CONFIG", "GET", "appendfsync", "no-appendfsync-on-rewrite", "save", clusterTimeoutSetting); err == nil {
-		r.ClusterTimeout = decodeClusterTimeout(reply)
-		r.Config = pairs(reply)
-	}
+	r.Config = n.settings(ctx)
+	r.ClusterTimeout = clusterTimeoutOf(r.Config)
 	if n.slot != nil && !e.SettingsOnly {
 		r.KnowsNodeIDs = n.slot.identity.hasNodeIDs(n.slot.number)
 		r.ReplicaTimeouts = n.slot.replicaTimeouts(ctx, r.Info)
@@ -63,6 +63,28 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 		r.Address = c.address()
 	}
 	return r, callErrorOf(ctx)
+}
+
+// settings returns those that checks look at, or nil if the server does not tell them.
+func (n *Node) settings(ctx context.Context) map[string]string {
+	names := []string{"appendfsync", "no-appendfsync-on-rewrite", "save", clusterTimeoutSetting}
+	reply, err := n.conn.Do(ctx, append([]string{"CONFIG", "GET"}, names...)...)
+	if err == nil || isRefusal(err) {
+		return pairs(reply)
+	}
+	var commands [][]string // Redis 6.2 takes one name at a time
+	for _, name := range names {
+		commands = append(commands, []string{"CONFIG", "GET", name})
+	}
+	replies, errs := n.doAll(ctx, commands...)
+	if cmp.Or(errs...) != nil {
+		return nil
+	}
+	all := make(map[string]string)
+	for _, reply := range replies {
+		maps.Copy(all, pairs(reply))
+	}
+	return all
 }
 
 // probe adds to r which commands are refused, and which keys have the wrong type.
@@ -80,8 +102,8 @@ func (n *Node) probe(ctx context.Context, k protocol.Keyspace, r *protocol.ExamR
 			r.NoWrites = errs[i].Error()
 		}
 	}
-	if denial, denied := denialOf("SUBSCRIBE", n.tryListening(ctx, k)); denied {
-		r.Denied = append(r.Denied, denial)
+	if err := n.tryListening(ctx, k); n.noteSubscribeError(err) {
+		r.Denied = append(r.Denied, newDenial("SUBSCRIBE", err))
 	}
 	own := [][]string{
 		{"GET", k.Guard()}, {"HMGET", k.Quarantine(), ""}, {"ZCARD", k.Counters()}, {"HMGET", k.CountersV1(), ""},
@@ -109,7 +131,11 @@ func denialOf(command string, err error) (protocol.Denial, bool) {
 	if err == nil || hasRemedy || !isRefusal(err) {
 		return protocol.Denial{}, false
 	}
-	return protocol.Denial{Command: command, OnKeys: strings.Contains(err.Error(), "to access"), Err: err.Error()}, true
+	return newDenial(command, err), true
+}
+
+func newDenial(command string, err error) protocol.Denial {
+	return protocol.Denial{Command: command, OnKeys: strings.Contains(err.Error(), "to access"), Err: err.Error()}
 }
 
 // infoFields reads the fields of a reply to INFO.

@@ -95,9 +95,9 @@ func TestEveryCommandIsAsked(t *testing.T) {
 	}
 	delete(runs, "HGETALL") // for nodes of protocol 1 only
 	delete(runs, "MGET")    // only where the user may
-	asked := []string{"SUBSCRIBE", hsetProbe(protocol.Keyspace{})[0]}
+	asked := []string{"SUBSCRIBE", hsetProbe(protocol.Keyspace{}).command()}
 	for _, probe := range lockProbes(protocol.Keyspace{}) {
-		asked = append(asked, probe[0])
+		asked = append(asked, probe.command())
 	}
 	want := slices.Sorted(maps.Keys(runs))
 	if slices.Sort(asked); !slices.Equal(asked, want) {

@@ -9,7 +9,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Hello introduces the client to the node. It fails if the user lacks a right that locks need.
+// Hello introduces the client to the node. It fails if the server or the user lacks a command that locks need.
 func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	if err := n.prepare(ctx, h); err != nil {
 		return protocol.HelloReply{}, err
@@ -40,7 +40,7 @@ func (n *Node) hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	defer cancel()
 	store := n.store(ctx, h.Keys)
 	store.bestEffort = h.BestEffort
-	store.rights = n.beginRightsCheck(ctx, store.keys)
+	store.check = n.beginCommandCheck(ctx, store.keys, h.BestEffort)
 	r, err := guard.Hello(store, h)
 	if err != nil {
 		return r, err
@@ -72,7 +72,7 @@ func (n *Node) prepare(ctx context.Context, h protocol.Hello) error {
 		n.sentinels.keepUpWith(time.Duration(h.Conf.MaxTTL) * time.Millisecond)
 	case h.Intent == protocol.IntentDeclareNew:
 		if err := n.checkOneServer(ctx); err != nil {
-			return callError(notSent(err))
+			return n.explainMode(ctx, callError(notSent(err)))
 		}
 	}
 	return nil
@@ -81,7 +81,7 @@ func (n *Node) prepare(ctx context.Context, h protocol.Hello) error {
 var errOnlyBestEffort = errors.New("the node was opened for best effort, but the client checks its nodes")
 
 func (n *Node) store(ctx context.Context, keys protocol.Keyspace) *guardStore {
-	return &guardStore{ctx: ctx, node: n, keys: n.keyspace(keys)}
+	return &guardStore{ctx: ctx, node: n, keys: n.keyspace(keys), check: new(commandCheck)}
 }
 
 // Watch says how long the node's quarantine has been watched, and may end it.

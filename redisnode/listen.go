@@ -23,11 +23,21 @@ func (n *Node) Listen(ctx context.Context, keys protocol.Keyspace, client string
 	if err == nil { // a user's Conn need not say why
 		err = errors.New("redisnode: the subscription has ended")
 	}
-	if isRefusal(err) { // the next hello tries the rights again
-		n.subscribeWasRefused.Store(true)
-		n.permitted.Store(false)
+	failed := callError(err)
+	if n.noteSubscribeError(err) {
+		failed.Denied = true
 	}
-	return callError(err)
+	return failed
+}
+
+// noteSubscribeError reports whether err is a refusal of SUBSCRIBE. Then the next hello tries that again.
+func (n *Node) noteSubscribeError(err error) bool {
+	refused := err != nil && (isRefusal(err) || isLasting(err))
+	if refused {
+		n.subscribeWasRefused.Store(true)
+		n.probed.Store(false)
+	}
+	return refused
 }
 
 // Listen implements Conn.
@@ -38,7 +48,9 @@ func (c *reconn) Listen(ctx context.Context, channel string, ready func(), got f
 	}
 	defer end()
 	conn, err := c.reach(life)
-	if err == nil {
+	if err != nil {
+		err = notSent(err) // a refused login says nothing about SUBSCRIBE
+	} else {
 		defer c.servers.leave(conn)
 		hungUp := context.AfterFunc(conn.life, func() { conn.Close() })
 		defer hungUp()

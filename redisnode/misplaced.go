@@ -36,11 +36,15 @@ func (t target) advice(kind urlKind, url string) string {
 }
 
 // explainMode adds to a failure the URL to write, if the address is that of a sentinel or of a member
-// of a cluster. A sentinel knows no scripts, which alone would look like a lack of rights.
+// of a cluster. A sentinel knows no scripts, which alone would look like a lack of rights. It also
+// recognises a proxy that hangs up on commands.
 func (n *Node) explainMode(ctx context.Context, failed *protocol.CallError) *protocol.CallError {
 	c, ours := n.conn.(*reconn)
 	if !ours || c.route != nil || c.target.network != "tcp" {
 		return failed
+	}
+	if isHangUp(failed) && !n.probed.Load() && c.hangsUpOnTime(ctx) {
+		return unsupported("TIME", errors.New("it closes the connection, as twemproxy does"))
 	}
 	var right string
 	kind := clusterURL

@@ -35,19 +35,11 @@ type Conn interface {
 
 // Node is a server as a node of a lock.
 type Node struct {
-	name     string
-	conn     Conn
-	relay    relay // carries the calls if conn is not our own
-	evalOnly atomic.Bool
-	// permitted is true if a hello has found all rights.
-	permitted atomic.Bool
-	// subscribeWasRefused is true if the server has ever refused a subscription.
-	subscribeWasRefused atomic.Bool
-	// mayMerge is true if the last hello has found the rights to MGET and ZMSCORE.
-	mayMerge atomic.Bool
-	// stoppedMerging is true if one of them was ever refused all the same, as a proxy may do, or MGET
-	// has met a huge value. No hello would show either.
-	stoppedMerging atomic.Bool
+	name  string
+	conn  Conn
+	relay relay // carries the calls if conn is not our own
+	features
+	lives lifeWatch
 	// misplaced is why the server does not fit the URL, if the last hello has found that.
 	misplaced atomic.Pointer[protocol.CallError]
 	// slot or sentinels finds the server, unless that is at an address.

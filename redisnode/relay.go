@@ -146,10 +146,17 @@ func (r *relay) carry(ctx context.Context, c *protocol.Call) (protocol.Reply, er
 			return reply, err
 		}
 	}
-	info, err := r.info(ctx, infoIdentity(c))
-	reply.Life = string(masterLife(info))
-	reply.Evicted = string(evictedKeys(info))
-	return reply, err
+	for i, command := range infoIdentity(c, r.node.oneInfoSection.Load()) {
+		info, err := r.info(ctx, command)
+		if err != nil {
+			return reply, err
+		}
+		if i == 0 {
+			reply.Evicted = string(evictedKeys(info))
+		}
+		reply.Life = string(masterLife(info))
+	}
+	return reply, nil
 }
 
 // info asks for a part of the trailer. It is empty if the server refuses the command.

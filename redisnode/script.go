@@ -10,9 +10,13 @@ import (
 // script is a Lua script and the name by which servers know it.
 type script struct{ source, sha string }
 
+// dragonflyFlags lets a script on Dragonfly use keys that are not among its arguments. Other servers
+// read it as a comment. It shares the first line, which is empty, so that line numbers stay right.
+const dragonflyFlags = "--!df flags=allow-undeclared-keys"
+
 // newScript joins the named files to one script: see assembler.
 func newScript(names ...string) *script {
-	s := &script{source: assemble(names...).text.String()}
+	s := &script{source: dragonflyFlags + assemble(names...).text.String()}
 	// The digest is a name and protects nothing, so FIPS 140 does not apply to it.
 	fips140.WithoutEnforcement(func() { s.sha = fmt.Sprintf("%x", sha1.Sum([]byte(s.source))) })
 	return s

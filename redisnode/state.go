@@ -25,14 +25,17 @@ type guardStore struct {
 	keys protocol.Keyspace
 	// bestEffort leaves out INFO.
 	bestEffort bool
-	// rights goes with the first read.
-	rights rightsCheck
+	// check goes with the first read.
+	check *commandCheck
 }
 
 // readTries bounds the reads of a server whose life changes during each.
 const readTries = 3
 
-var errLifeChanged = errors.New("redisnode: the server does not show a steady master_replid")
+var (
+	errLifeChanged    = errors.New("redisnode: the server does not show a steady master_replid")
+	errOneInfoSection = errors.New("redisnode: INFO takes only one section")
+)
 
 // Read takes one round trip on our own connection, and three over a user's Conn.
 func (s *guardStore) Read() (guard.Node, error) {
@@ -56,15 +59,15 @@ func (s *guardStore) Read() (guard.Node, error) {
 	if err != nil {
 		return guard.Node{}, s.explain(err, n.Process)
 	}
-	s.rights = rightsCheck{}
+	s.check = new(commandCheck)
 	return n, nil
 }
 
-// mayRetry reports whether a read has failed only because the server changed under it.
+// mayRetry reports whether a read has failed for a reason that the next one avoids.
 func (s *guardStore) mayRetry(err error) bool {
 	refusal, refused := err.(serverError)
 	moved := refused && s.node.slot != nil && strings.HasPrefix(string(refusal), "MOVED ")
-	return err == errLifeChanged || moved
+	return err == errLifeChanged || err == errOneInfoSection || moved
 }
 
 // fetch returns the fields of INFO and the reply of state.lua. The server may restart or be
@@ -75,13 +78,18 @@ func (s *guardStore) fetch() (info map[string]string, reply any, err error) {
 	const first, script, last = 0, 1, 2
 	args := s.encodeRead()
 	if s.bestEffort {
-		reply, err = s.node.conn.Do(s.ctx, args...)
-		if err != nil && isRefusal(err) {
-			reply, err = s.node.run(s.ctx, stateScript, args)
+		replies, errs := s.check.doBeside(s.ctx, s.node, args)
+		if errs[0] != nil && isRefusal(errs[0]) {
+			replies[0], errs[0] = s.node.run(s.ctx, stateScript, args)
 		}
-		return nil, reply, err
+		return nil, replies[0], s.withoutScripts(errs[0])
 	}
-	replies, errs := s.node.doAll(s.ctx, slices.Clone(infoReplication), args, []string{"INFO"})
+	oneSection := s.node.oneInfoSection.Load()
+	opening := infoWithStats // it shows whether a trailer may ask for both
+	if oneSection {
+		opening = infoReplication
+	}
+	replies, errs := s.check.doBeside(s.ctx, s.node, slices.Clone(opening), args, []string{"INFO"})
 	if errs[script] != nil && isRefusal(errs[script]) { // EVALSHA may be allowed
 		replies[script], errs[script] = s.node.run(s.ctx, stateScript, args)
 		replies[last], errs[last] = s.node.conn.Do(s.ctx, "INFO")
@@ -89,20 +97,36 @@ func (s *guardStore) fetch() (info map[string]string, reply any, err error) {
 	text, _ := replies[last].(string)
 	info = infoFields(text)
 	if errs[script] != nil {
-		return info, nil, errs[script]
+		return info, nil, s.withoutScripts(errs[script])
+	}
+	text, _ = replies[first].(string)
+	before := infoFields(text)
+	incomplete := errs[first] != nil || before["evicted_keys"] == "" && info["evicted_keys"] != ""
+	if !oneSection && incomplete && errs[last] == nil {
+		s.node.oneInfoSection.Store(true)
+		return info, nil, errOneInfoSection
 	}
 	if err := cmp.Or(errs[first], errs[last]); err != nil {
 		return info, nil, withoutInfo(err)
 	}
-	text, _ = replies[first].(string)
-	before := infoFields(text)
 	if err := checkInfo(info); err != nil {
 		return info, nil, err
 	}
 	if info["master_replid"] != before["master_replid"] || info["role"] != before["role"] {
 		return info, nil, errLifeChanged
 	}
+	if !s.node.lives.record(info) {
+		return info, nil, &protocol.CallError{Sent: true, Lacks: "master_replid", Err: errConstantLife}
+	}
 	return info, replies[script], nil
+}
+
+// withoutScripts explains the error of state.lua, if the server runs plain commands but no script.
+func (s *guardStore) withoutScripts(err error) error {
+	if isLasting(err) && !isDenied(err.Error()) && s.check.plainCommandsWork() {
+		return unsupported("EVAL", err)
+	}
+	return err
 }
 
 // withoutInfo explains an error of INFO on a server that has run a script.
@@ -113,6 +137,7 @@ func withoutInfo(err error) error {
 	if failed.Denied || onlyInfoRefused {
 		failed.Lacks = "INFO"
 	}
+	failed.Denied = failed.Denied && !failed.Unsupported
 	if failed.Lacks != "" && !failed.Denied {
 		failed.Err = fmt.Errorf("the server does not answer INFO (%w), so a restart would go unnoticed", err)
 	}
@@ -150,14 +175,9 @@ func memoryOf(info map[string]string) protocol.Memory {
 	return m
 }
 
-// explain adds the server's version and mode to a failure. Otherwise a server that is too old would
-// look like a fault of ours.
+// explain adds the server's mode to a failure.
 func (s *guardStore) explain(err error, p guard.Process) *protocol.CallError {
 	failed := callError(err)
-	failed.Version = p.Version
-	if s.bestEffort && errors.Is(err, errOldOptions) {
-		failed.Version = "below 7"
-	}
 	unexpectedCluster := p.Mode == "cluster" && s.node.slot == nil
 	if p.Mode == "sentinel" || unexpectedCluster {
 		failed.Mode = p.Mode
@@ -199,17 +219,17 @@ func (s *guardStore) encodeRead() []string {
 	for _, slot := range new(guard.Quarantine).Fields() {
 		args = append(args, slot.Name)
 	}
-	for _, probe := range s.rights.probes {
-		args = append(append(args, strconv.Itoa(len(probe))), probe...)
+	for _, probe := range s.check.inScript {
+		args = append(append(args, strconv.Itoa(len(probe.words))), probe.words...)
 	}
 	return args
 }
 
 // decode reads the reply of state.lua into n.
 func (s *guardStore) decode(reply any, n *guard.Node) error {
-	probes := len(s.rights.probes)
+	probes := len(s.check.inScript)
 	if texts, err := decodeTexts(reply, probes+1); err == nil {
-		return cmp.Or(s.rights.result(texts[:probes]), errors.New(texts[probes]))
+		return cmp.Or(s.check.result(s.ctx, texts[:probes]), errors.New(texts[probes]))
 	}
 	slots := append(n.Strings(s.keys), n.Quarantine.Fields()...)
 	texts, err := decodeTexts(reply, len(slots)+5+probes)
@@ -237,7 +257,7 @@ func (s *guardStore) decode(reply any, n *guard.Node) error {
 	if s.bestEffort {
 		n.Process.Role = roleOf(probeErrors)
 	}
-	return cmp.Or(cmp.Or(errs[:]...), s.rights.result(probeErrors))
+	return cmp.Or(cmp.Or(errs[:]...), s.check.result(s.ctx, probeErrors))
 }
 
 func (s *guardStore) Swap(old, next guard.State) (bool, error) {

@@ -56,6 +56,25 @@ if ARGV[ARG_KEYS] == KEYS_PLAIN then
   end
 end
 
+-- Makes a key last for ttl ms at least, and returns the error if that fails. Redis 6.2 and Kvrocks
+-- lack the option GT. On Kvrocks a key can also expire while a script runs.
+local function extendKey(key, ttl)
+  if type(tryCall('PEXPIRE', key, ttl, 'GT')) == 'number' then
+    return nil
+  end
+  local left = tryCall('PTTL', key)
+  if type(left) == 'table' then
+    return left
+  elseif left == PTTL_NO_EXPIRY or left >= ttl + 0 then
+    return nil
+  end
+  local extended = tryCall('PEXPIRE', key, ttl)
+  if extended == 0 then
+    return 'the lease has just expired'
+  end
+  return extended ~= 1 and extended
+end
+
 -- The fast path answers the extensions that lead the call, and the releases right behind them.
 -- It stops at the first one that does not find its exclusive lease.
 
@@ -115,7 +134,7 @@ for i = 1, lastFast do
   end
   if i > lastExtend then
     released[key] = true
-  elseif type(tryCall('PEXPIRE', key, ARGV[ARG_FIRST_TTL + FAST_ARGS * (i - 1)], 'GT')) ~= 'number' then
+  elseif extendKey(key, ARGV[ARG_FIRST_TTL + FAST_ARGS * (i - 1)]) then
     break -- dispatch.lua tries again, and reports the error
   end
   reply[i] = CODE_DONE

@@ -79,4 +79,6 @@ local QUEUE_TTL = 3000             -- ms
 -- The key of the guard is "<namespace>:node". string.sub up to here leaves "<namespace>:".
 local END_OF_NAMESPACE = -5
 
-local PTTL_NO_KEY = -2 -- the reply of PTTL for a key that does not exist
+-- The replies of PTTL that are no time.
+local PTTL_NO_KEY = -2
+local PTTL_NO_EXPIRY = -1

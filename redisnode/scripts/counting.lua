@@ -13,9 +13,10 @@ if find(ops, '[' .. COUNTING_OPS .. ']') then -- other calls save the time to ma
   -- It returns the code and the flags of the answer. If the operation must not count, it returns
   -- a whole answer and no flags.
 
-  -- Does the same as the plain commands of a frame. It needs no readLease.
+  -- Does the same as the plain commands of a frame. It needs no readLease. It does not rely on NX:
+  -- see features.ignoresNX.
   local function acquire(expires, value)
-    local stored = call('SET', leaseKey, value, 'NX', 'PXAT', expires)
+    local stored = call('EXISTS', leaseKey) == 0 and call('SET', leaseKey, value, 'NX', 'PXAT', expires)
     local flags = call('EXISTS', keyPrefix .. 'queue') * FLAG_QUEUED
     if not stored then
       return CODE_REFUSED, flags
@@ -43,7 +44,7 @@ if find(ops, '[' .. COUNTING_OPS .. ']') then -- other calls save the time to ma
     end
     allowWritesWithoutMemory()
     if not readersKey then
-      call('SET', leaseKey, id .. ':' .. token .. ownerSuffix, 'KEEPTTL')
+      rewriteLease(id .. ':' .. token .. ownerSuffix)
     end
     return CODE_DONE, NO_FLAGS
   end
@@ -65,7 +66,7 @@ if find(ops, '[' .. COUNTING_OPS .. ']') then -- other calls save the time to ma
         call('ZREM', readersKey, id)
       end
     else
-      call('SET', leaseKey, value, 'KEEPTTL')
+      rewriteLease(value)
       extendUntil(newID, expires)
     end
     return CODE_GRANTED, NO_FLAGS

@@ -92,6 +92,12 @@ local function readLease()
   end
 end
 
+-- Changes the value of the lease, and keeps its expiry. Without XX, a key that expires during the
+-- script, as it can on Kvrocks, would come back and last for ever.
+local function rewriteLease(value)
+  call('SET', leaseKey, value, 'XX', 'KEEPTTL')
+end
+
 -- Reports whether a reader could be added: the name has no lease, or unbroken ones of readers.
 local function hasRoomForReader()
   local shared = leaseState == CODE_HELD and holder == HOLDER_READERS

@@ -12,8 +12,11 @@ local function extendUntil(id, expires)
   if readersKey then
     allowWritesWithoutMemory()
     addReader(id, expires)
-  else
-    call('PEXPIRE', leaseKey, digits(expires - now), 'GT')
+    return
+  end
+  local failure = extendKey(leaseKey, digits(expires - now))
+  if failure then
+    error(failure, 0)
   end
 end
 
@@ -104,7 +107,7 @@ local function breakLease(id, atOnce)
     leaseState = CODE_ABSENT
     pcall(wake, CLEARED_FOR_ALL)
   elseif leaseState == CODE_HELD then
-    call('SET', leaseKey, BROKEN_PREFIX .. leaseValue, 'KEEPTTL')
+    rewriteLease(BROKEN_PREFIX .. leaseValue)
   end
   return CODE_DONE
 end

@@ -17,7 +17,7 @@ const slotCount = 16384
 
 // ClusterOptions say how to start a Cluster. The zero value is three masters without replicas.
 type ClusterOptions struct {
-	Program string // as in Options; Redis 7.0 or later, or Valkey
+	Program string // as in Options; Redis 6.2 or later, or Valkey
 
 	Shards      int           // 0: three
 	Replicas    int           // of each shard
@@ -34,10 +34,9 @@ type ClusterOptions struct {
 // Cluster is a Redis Cluster. A member that is killed comes back by its Restart, without data.
 // The methods are for any goroutine, and those that wait do so until their context ends.
 type Cluster struct {
-	group    group
-	servers  []*Server
-	busPorts []int
-	ids      map[*Server]string
+	group   group
+	servers []*Server
+	ids     map[*Server]string
 }
 
 // StartCluster starts a Cluster and returns once it is Whole. That takes two seconds at least,
@@ -63,11 +62,7 @@ func (c *Cluster) start(ctx context.Context, o ClusterOptions) error {
 	if err != nil {
 		return err
 	}
-	c.busPorts, err = c.group.reserve(n)
-	if err != nil {
-		return err
-	}
-	c.servers, err = c.group.start(ctx, dataMember, places, func(i int) []string { return o.args(c.busPorts[i]) })
+	c.servers, err = c.group.start(ctx, dataMember, places, func(int) []string { return o.args() })
 	if err != nil {
 		return err
 	}
@@ -84,10 +79,9 @@ func (c *Cluster) start(ctx context.Context, o ClusterOptions) error {
 	return c.Whole(ctx)
 }
 
-func (o ClusterOptions) args(busPort int) []string {
+func (o ClusterOptions) args() []string {
 	args := []string{
 		"--cluster-enabled", "yes",
-		"--cluster-port", strconv.Itoa(busPort),
 		"--cluster-node-timeout", milliseconds(o.NodeTimeout),
 		// A replica is promoted however far it lags.
 		"--cluster-replica-validity-factor", "0",
@@ -115,9 +109,11 @@ func (c *Cluster) prepare(ctx context.Context, i, shards int) error {
 	if err != nil || i >= shards {
 		return err
 	}
-	first := firstSlot(i, shards)
-	last := firstSlot(i+1, shards) - 1
-	_, err = s.Do(ctx, "CLUSTER", "ADDSLOTSRANGE", strconv.Itoa(first), strconv.Itoa(last))
+	command := []string{"CLUSTER", "ADDSLOTS"} // Redis 6.2 has no ADDSLOTSRANGE
+	for slot := firstSlot(i, shards); slot < firstSlot(i+1, shards); slot++ {
+		command = append(command, strconv.Itoa(slot))
+	}
+	_, err = s.Do(ctx, command...)
 	return err
 }
 
@@ -147,7 +143,7 @@ func (c *Cluster) join(ctx context.Context, i, shards int) error {
 }
 
 func (c *Cluster) meet(ctx context.Context, s *Server, other int) error {
-	_, err := s.Do(ctx, "CLUSTER", "MEET", c.servers[other].host.IP(), c.servers[other].port(), strconv.Itoa(c.busPorts[other]))
+	_, err := s.Do(ctx, "CLUSTER", "MEET", c.servers[other].host.IP(), c.servers[other].port())
 	return err
 }
 

@@ -28,15 +28,18 @@ type group struct {
 	ports   []loopback.Port
 }
 
-// reserve picks n ports and keeps them until stop. Members are told each other's before they start.
+// busOffset leads from a member's port to that of its cluster bus. Redis 6.2 has no setting for it.
+const busOffset = 10000
+
+// reserve picks n ports with their bus ports, and keeps them until stop. Members are told each other's before they start.
 func (g *group) reserve(n int) ([]int, error) {
 	numbers := make([]int, n)
 	for i := range numbers {
-		port, err := loopback.FreePort()
+		port, bus, err := loopback.FreePair(busOffset)
 		if err != nil {
 			return nil, err
 		}
-		g.ports = append(g.ports, port)
+		g.ports = append(g.ports, port, bus)
 		numbers[i] = port.Number
 	}
 	return numbers, nil

@@ -17,7 +17,7 @@ import (
 // denied reports whether the server has refused because the user lacks a right.
 func denied(err error) bool {
 	var c *protocol.CallError
-	return errors.As(err, &c) && c.Denied
+	return errors.As(err, &c) && c.Denied && !c.Unsupported
 }
 
 // checkReachable checks that the node answers, and soon enough for its vote to count.
@@ -38,7 +38,7 @@ func checkReachable(f *facts, n *nodeFacts) backend.Finding {
 			v = withSeverity(v, backend.SeverityWarning, cmp.Or(v.Remedy, "run doctor again when the node and this machine are less busy"))
 		}
 		return v
-	case n.refusedFor(backend.UnfitMode) != nil, n.refusedFor(backend.UnfitInfo) != nil:
+	case n.isWrongKind():
 		return passed("answers")
 	case !denied(err) && remedyOf(err, "") != "":
 		return failed(err, remedyOf(err, ""))
@@ -48,7 +48,7 @@ func checkReachable(f *facts, n *nodeFacts) backend.Finding {
 		return failed(membership.ErrSilent, lost)
 	case n.examErr != nil && !denied(n.examErr):
 		return failed(n.examErr, lost)
-	case n.isSeveral(), denied(err), checkVersion(f, n).Err != nil, len(n.exam.WrongType) > 0:
+	case n.isSeveral(), denied(err), len(n.exam.WrongType) > 0:
 		return passed("answers") // another check reports what it refuses
 	}
 	return failed(n.last.err, "read the server's log")
@@ -78,9 +78,9 @@ var optionalCommands = map[string]string{
 }
 
 // checkPermissions checks that the user may run all commands that clients use.
-func checkPermissions(_ *facts, n *nodeFacts) backend.Finding {
+func checkPermissions(f *facts, n *nodeFacts) backend.Finding {
 	switch {
-	case n.examErr != nil, n.refusedFor(backend.UnfitMode) != nil:
+	case n.examErr != nil, n.isWrongKind():
 		return unknown
 	case len(n.exam.Denied) == 0 && denied(n.last.err):
 		return failed(membership.NotPermitted(n.last.err), "give the user the rights of "+aclRule)
@@ -90,7 +90,11 @@ func checkPermissions(_ *facts, n *nodeFacts) backend.Finding {
 	v := backend.Finding{Severity: backend.SeverityHint}
 	var commands, onKeys, means []string
 	for _, d := range n.exam.Denied {
-		if meaning, ok := optionalCommands[d.Command]; !ok || denied(n.last.err) {
+		meaning := optionalCommands[d.Command]
+		if d.Command == "SUBSCRIBE" && f.BestEffort {
+			meaning = "waiters poll, and are served in no order"
+		}
+		if meaning == "" || denied(n.last.err) {
 			v.Severity = backend.SeverityFailure
 			v.Err = membership.NotPermitted(errors.New(d.Err))
 		} else if !slices.Contains(means, meaning) {

@@ -9,21 +9,17 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// checkVersion checks that the server is new enough, and that its INFO is complete.
-func checkVersion(f *facts, n *nodeFacts) backend.Finding {
+// checkVersion checks that the server has the commands that locks need, and that its INFO is complete.
+func checkVersion(_ *facts, n *nodeFacts) backend.Finding {
 	if e := n.refusedFor(backend.UnfitInfo); e != nil {
 		return failed(e, "use Redis or Valkey, and no proxy that shortens INFO")
 	}
 	if e := n.refusedFor(backend.UnfitVersion); e != nil {
-		return failed(e, "upgrade the server")
+		return failed(e, remedyOf(e, "upgrade the server"))
 	}
 	version := n.version()
-	mustTell := n.answered() && !f.BestEffort
-	if version == "" && !mustTell {
+	if version == "" {
 		return unknown
-	}
-	if e := membership.TooOld(version); e != nil {
-		return failed(e, "upgrade the server")
 	}
 	return passed("%s", version)
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -152,6 +153,11 @@ func (n *nodeFacts) refusedFor(reason backend.UnfitReason) *backend.UnfitError {
 		return e
 	}
 	return nil
+}
+
+// isWrongKind reports whether the server answers, but cannot be this node whatever rights the user has.
+func (n *nodeFacts) isWrongKind() bool {
+	return cmp.Or(n.refusedFor(backend.UnfitMode), n.refusedFor(backend.UnfitInfo), n.refusedFor(backend.UnfitVersion)) != nil
 }
 
 // keys returns the client's keys on this node. In a cluster they have the node's hash tag.

@@ -99,6 +99,8 @@ func WhyNotDurable(exam protocol.ExamReply) error {
 		return unfit(backend.UnfitPersistence, "CONFIG GET does not tell no-appendfsync-on-rewrite")
 	case exam.Info["master_replid2"] == "":
 		return unfit(backend.UnfitPersistence, "INFO lacks master_replid2, which tells whether the server was a replica")
+	case exam.Info["total_net_repl_input_bytes"] == "":
+		return unfit(backend.UnfitPersistence, "INFO lacks total_net_repl_input_bytes (Redis 7.0 has it), which tells whether the server was a replica")
 	case strings.Trim(exam.Info["master_replid2"], "0") != "":
 		return unfit(backend.UnfitPersistence, "the server was a replica; restart it")
 	}

@@ -4,20 +4,16 @@ import (
 	"cmp"
 	"fmt"
 	"net"
-	"strconv"
 	"strings"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// minVersion is the first major version of Redis with PEXPIRE … GT.
-const minVersion = 7
-
 // Unfit returns the first reason in a hello's reply why the server cannot be a node, or nil. Each
 // of the checks below returns nil for a server that passes.
 func (ro *Roster) Unfit(r protocol.HelloReply) error {
-	objections := []*backend.UnfitError{TooOld(r.Version), Misplaced(r), ro.Replica(r), Evicts(r), NotAsMarked(r)}
+	objections := []*backend.UnfitError{Misplaced(r), ro.Replica(r), Evicts(r), NotAsMarked(r)}
 	if ro.BestEffort { // its hello reads only the server's role
 		objections = []*backend.UnfitError{ro.Replica(r)}
 	}
@@ -32,15 +28,6 @@ func (ro *Roster) Unfit(r protocol.HelloReply) error {
 // unfit returns an UnfitError with a formatted text.
 func unfit(reason backend.UnfitReason, format string, args ...any) *backend.UnfitError {
 	return &backend.UnfitError{Reason: reason, Text: fmt.Sprintf(format, args...)}
-}
-
-// TooOld refuses a version that lacks what the scripts need.
-func TooOld(version string) *backend.UnfitError {
-	major, _, _ := strings.Cut(version, ".")
-	if v, err := strconv.Atoi(major); err != nil || v < minVersion {
-		return unfit(backend.UnfitVersion, "server version %q is too old: a node needs Redis %d.0 or later, or Valkey", version, minVersion)
-	}
-	return nil
 }
 
 // Misplaced refuses a server that runs in another mode than its URL says.

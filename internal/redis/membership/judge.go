@@ -77,7 +77,7 @@ func AsRefusal(err error) error {
 	switch {
 	case c.Denied && c.Lacks != "":
 		return NotPermitted(fmt.Errorf("%w; %s", err, OrBestEffort))
-	case c.Denied:
+	case c.Denied && !c.Unsupported:
 		return NotPermitted(err)
 	case c.Several:
 		return SeveralServers()
@@ -85,10 +85,10 @@ func AsRefusal(err error) error {
 		return unfit(backend.UnfitMode, "%s", c.Misplaced)
 	case c.Mode != "":
 		return wrongMode(c.Mode)
-	case c.Version != "" && TooOld(c.Version) != nil:
-		return TooOld(c.Version)
 	case c.Lacks != "":
 		return unfit(backend.UnfitInfo, "%v; %s", c.Err, OrBestEffort)
+	case c.Unsupported:
+		return &backend.UnfitError{Reason: backend.UnfitVersion, Err: err}
 	}
 	return err
 }

@@ -12,9 +12,8 @@ type CallError struct {
 	Mode string
 	// Misplaced says why the server does not fit the URL, and which URL would do if that is known.
 	Misplaced string
-	// Version is the server's, if it failed to run a script: one that is too old
-	// does not know some of its commands.
-	Version string
+	// Unsupported is true if the server lacks a command or an option that locks need.
+	Unsupported bool
 	// Lacks is a field that a check needs, and that the server's INFO does not have. It is
 	// "INFO" if the server refuses that command alone.
 	Lacks string

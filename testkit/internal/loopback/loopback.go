@@ -21,6 +21,9 @@ const (
 
 const host = "127.0.0.1"
 
+// tries bounds the search for a free port.
+const tries = 100
+
 // Port is a TCP port on the loopback interface.
 //
 // A port that this package has picked is not picked again before Release, by any process. So the
@@ -38,7 +41,6 @@ func Listen(number int) (p Port, l net.Listener, err error) {
 		l, err = net.Listen("tcp", p.Addr())
 		return p, l, err
 	}
-	const tries = 100
 	for range tries {
 		p, l, err = reserve(lowestPort + rand.IntN(highestPort-lowestPort+1))
 		if err == nil {
@@ -69,6 +71,23 @@ func FreePort() (Port, error) {
 		return p, err
 	}
 	return p, l.Close()
+}
+
+// FreePair is FreePort for two ports, of which the second is higher by distance.
+func FreePair(distance int) (low, high Port, err error) {
+	for range tries {
+		high, err = FreePort()
+		if err != nil {
+			break
+		}
+		var l net.Listener
+		low, l, err = reserve(high.Number - distance)
+		if err == nil {
+			return low, high, l.Close()
+		}
+		high.Release()
+	}
+	return Port{}, Port{}, err
 }
 
 // ListenAgain listens on a port whose listener was closed. A process that is just being started

@@ -32,11 +32,11 @@ func TestASlowRefusalToSubscribeIsNoRightGivenBack(t *testing.T) {
 		if err := n.Listen(t.Context(), keyspace, "client", func() {}, func(protocol.Wake) {}); err == nil {
 			t.Fatal("the waiter has subscribed")
 		}
-		if err := n.beginRightsCheck(t.Context(), keyspace).result(nil); err == nil {
+		if err := n.beginCommandCheck(t.Context(), keyspace, false).result(t.Context(), nil); err == nil {
 			t.Error("the trial has passed without the right")
 		}
 		conn.refusal = nil
-		if err := n.beginRightsCheck(t.Context(), keyspace).result(nil); err != nil {
+		if err := n.beginCommandCheck(t.Context(), keyspace, false).result(t.Context(), nil); err != nil {
 			t.Errorf("with the right: %v", err)
 		}
 	})

@@ -1,0 +1,24 @@
+package redisnode
+
+import "sync/atomic"
+
+// features is what a node has found out about its server by trying. The version that a server reports
+// says little: Kvrocks calls itself 4.0, and a proxy may refuse what the server behind it could do.
+type features struct {
+	// probed is true once a hello has passed the probes that are not repeated.
+	probed atomic.Bool
+	// evalOnly is true if the server refuses the commands of the script cache.
+	evalOnly atomic.Bool
+	// subscribeWasRefused is true if the server has ever refused a subscription.
+	subscribeWasRefused atomic.Bool
+	// mayMerge is true if the last hello has found the rights to MGET and ZMSCORE.
+	mayMerge atomic.Bool
+	// stoppedMerging is true if one of them was ever refused all the same, as a proxy may do, or MGET
+	// has met a huge value. No hello would show either.
+	stoppedMerging atomic.Bool
+	// oneInfoSection is true if INFO takes only one section, as in Redis 6.2.
+	oneInfoSection atomic.Bool
+	// ignoresNX is true if a SET whose expiry has passed deletes the key whatever its options say, as in
+	// Dragonfly 1.40. A late frame would then end a rival's lease, so the script takes the place of frames.
+	ignoresNX atomic.Bool
+}

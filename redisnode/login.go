@@ -1,0 +1,79 @@
+package redisnode
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// connectionRefusals are the errors with which a server ends a connection: in protected mode, and
+// with as many clients as it takes. Without a login it ends it at the first long command.
+var connectionRefusals = []string{"DENIED ", "NOAUTH ", "ERR max number of clients "}
+
+// logIn authenticates, chooses the database and asks who the server is. Only with an answer is
+// it known that the server reads what it is sent.
+func (c *connection) logIn(ctx context.Context, t target) error {
+	if t.password == "" {
+		return c.logInWith(ctx, t)
+	}
+	// Unlike AUTH without a user, this works also where the default one needs no password.
+	user := cmp.Or(t.user, "default")
+	err := c.logInWith(ctx, t, []string{"AUTH", user, t.password})
+	if errors.Is(err, errLoginRefused) && user == "default" { // the server may have no ACL
+		return c.logInWith(ctx, t, []string{"AUTH", t.password})
+	}
+	return err
+}
+
+func (c *connection) logInWith(ctx context.Context, t target, commands ...[]string) error {
+	if t.db != 0 {
+		commands = append(commands, []string{"SELECT", strconv.Itoa(t.db)})
+	}
+	last := []string{"INFO", "server"}
+	if t.bestEffort {
+		last = []string{"PING"}
+	}
+	replies, err := c.roundTrip(ctx, append(commands, last)...)
+	for i, reply := range replies {
+		switch reply := reply.(type) {
+		case serverError:
+			// The last command is there for any answer. A server that lets nobody in says so and hangs up.
+			if containsAny(string(reply), connectionRefusals) {
+				return reply
+			}
+			if i < len(commands) && !strings.Contains(string(reply), "no password is set") {
+				return t.explainRefusal(commands[i][0], withoutArguments(reply))
+			}
+		case string:
+			c.server = infoFields(reply)["run_id"]
+		}
+	}
+	return err
+}
+
+var errLoginRefused = errors.New("the server refuses the login")
+
+// explainRefusal keeps a refusal of AUTH or SELECT that has no code of its own from looking like an outage.
+func (t target) explainRefusal(command string, refusal serverError) error {
+	known := callError(refusal)
+	switch {
+	case known.Denied, known.Mode != "", !isLasting(refusal):
+		return refusal
+	case command == "AUTH":
+		err := fmt.Errorf("%w: %w", errLoginRefused, refusal)
+		return &protocol.CallError{Denied: true, Err: &advised{remedy: correctPassword, err: err}}
+	}
+	text := fmt.Sprintf("the server has no database %d (%s), so correct that number in the URL, or leave it out", t.db, refusal)
+	return &protocol.CallError{Misplaced: text, Err: &advised{text: text, remedy: "use a database that the server has: many services have only 0", err: refusal}}
+}
+
+// withoutArguments cuts off what a server quotes of a command that it does not know: that may be a password.
+func withoutArguments(refusal serverError) serverError {
+	text, _, _ := strings.Cut(string(refusal), ", with args beginning with")
+	return serverError(text)
+}

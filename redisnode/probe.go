@@ -1,0 +1,231 @@
+package redisnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// nobody is a client that does not exist.
+const nobody = ""
+
+// probe is a command that locks need, with arguments that change nothing.
+type probe struct {
+	words []string
+	// option, unless empty, is what older servers lack although they have the command.
+	option string
+}
+
+func probeOf(words ...string) probe { return probe{words: words} }
+
+func (p probe) needing(option string) probe { return probe{p.words, option} }
+
+func (p probe) command() string { return p.words[0] }
+
+func (p probe) String() string { return strings.TrimSpace(p.command() + " " + p.option) }
+
+// plainProbes are the commands that are also sent outside of scripts. The reply to the first shows
+// features.ignoresNX.
+func plainProbes(k protocol.Keyspace) []probe {
+	key := k.Nothing()
+	return []probe{
+		probeOf("SET", key, "", "XX", "PXAT", "1").needing("PXAT"),
+		probeOf("DEL", key),
+		probeOf("EXISTS", key),
+		probeOf("GET", key),
+		probeOf("GETRANGE", key, "0", "0"),
+		probeOf("TIME"),
+		probeOf("ZADD", key, "XX", "GT", "0", "").needing("GT"),
+		probeOf("ZSCORE", key, ""),
+	}
+}
+
+// lockProbes are the commands that scripts need. No script declares their key, so they also show
+// whether the server allows that.
+func lockProbes(k protocol.Keyspace) []probe {
+	key := k.Nothing()
+	return append(plainProbes(k),
+		probeOf("HDEL", key, ""),
+		probeOf("HMGET", key, ""),
+		probeOf("PEXPIRE", key, "1"),
+		probeOf("PTTL", key),
+		probeOf("ZCARD", key),
+		probeOf("ZCOUNT", key, "0", "0"),
+		probeOf("ZRANGE", key, "0", "0", "BYSCORE").needing("BYSCORE"),
+		probeOf("ZRANGEBYSCORE", key, "0", "0"),
+		probeOf("ZRANK", key, ""),
+		probeOf("ZREM", key, ""),
+		probeOf("PUBLISH", k.Channel(nobody), ""),
+	)
+}
+
+// hsetProbe fails, because HSET has no harmless form. The server looks at the rights first.
+func hsetProbe(k protocol.Keyspace) probe {
+	return probeOf("HSET", k.Nothing(), "a field", "a value", "a field without")
+}
+
+func wordsOf(probes []probe) [][]string {
+	commands := make([][]string, len(probes))
+	for i, p := range probes {
+		commands[i] = slices.Clone(p.words)
+	}
+	return commands
+}
+
+// tryListening subscribes for a moment. It is no probe, because a connection that has
+// subscribed takes no other commands.
+func (n *Node) tryListening(ctx context.Context, k protocol.Keyspace) error {
+	ctx, heard := context.WithCancel(ctx)
+	defer heard()
+	return n.conn.Listen(ctx, k.Channel(nobody), heard, func(string) {})
+}
+
+// commandCheck finds out whether the server has all commands that locks need, and whether the user may
+// run them. Half of them do harm: a lock might be granted, but never renewed. The zero value tries nothing.
+type commandCheck struct {
+	node *Node
+	keys protocol.Keyspace
+	// bestEffort makes SUBSCRIBE optional.
+	bestEffort bool
+	// inScript are run by state.lua.
+	inScript []probe
+	// plain are sent beside that script, and plainFailures has their errors then.
+	plain         []probe
+	plainFailures []string
+	// listened delivers the outcome of SUBSCRIBE. It is nil if that is not tried.
+	listened chan error
+}
+
+// subscribeTimeout is how long a hello waits for SUBSCRIBE after its other answers. Only a
+// refusal costs the vote. A later one is noticed when a waiter subscribes.
+const subscribeTimeout = 100 * time.Millisecond
+
+// beginCommandCheck makes some probes only until a check has passed. SUBSCRIBE costs a connection,
+// HSET shows in the server's statistics of errors, and some services bill each command.
+func (n *Node) beginCommandCheck(ctx context.Context, k protocol.Keyspace, bestEffort bool) *commandCheck {
+	c := &commandCheck{node: n, keys: k, bestEffort: bestEffort, inScript: lockProbes(k)}
+	if n.probed.Load() {
+		return c
+	}
+	c.inScript = append(c.inScript, probeOf("SET", k.Nothing(), "", "XX", "KEEPTTL").needing("KEEPTTL"), hsetProbe(k))
+	if _, ours := n.conn.(*reconn); ours { // a user's Conn carries only scripts
+		c.plain = plainProbes(k)
+	}
+	c.listened = make(chan error, 1)
+	go func() { c.listened <- n.tryListening(ctx, k) }()
+	return c
+}
+
+// doBeside is Node.doAll, but sends the plain probes along.
+func (c *commandCheck) doBeside(ctx context.Context, n *Node, commands ...[]string) ([]any, []error) {
+	own := len(commands)
+	replies, errs := n.doAll(ctx, append(commands, wordsOf(c.plain)...)...)
+	c.plainFailures = make([]string, len(c.plain))
+	for i, err := range errs[own:] {
+		if err != nil {
+			c.plainFailures[i] = err.Error()
+		}
+	}
+	if len(c.plain) > 0 && errs[own] == nil {
+		n.ignoresNX.Store(replies[own] != nil)
+	}
+	return replies[:own], errs[:own]
+}
+
+// plainCommandsWork reports whether the plain probes were sent, and have all succeeded.
+func (c *commandCheck) plainCommandsWork() bool {
+	return len(c.plain) > 0 && strings.Join(c.plainFailures, "") == ""
+}
+
+// roleOf recognises a replica by the error texts of the probes, which it refuses as writes.
+func roleOf(failures []string) string {
+	if strings.Contains(strings.Join(failures, " "), "READONLY ") {
+		return "slave"
+	}
+	return "master"
+}
+
+// result takes the error text of each probe of the script, and returns why the user cannot lock.
+func (c *commandCheck) result(ctx context.Context, failures []string) error {
+	var found shortfall
+	for i, text := range c.plainFailures {
+		found.add(c.plain[i], "", text)
+	}
+	for i, text := range failures {
+		found.add(c.inScript[i], " in scripts", text)
+	}
+	if c.listened == nil {
+		return found.err()
+	}
+	refusal := c.listeningRefusal()
+	if refusal != nil && !c.bestEffort {
+		found.add(probeOf("SUBSCRIBE"), "", refusal.Error())
+	}
+	err := found.err()
+	if err == nil && refusal != nil && !isDenied(refusal.Error()) { // the sign of a proxy
+		err = c.node.checkNotSharded(ctx, c.keys)
+	}
+	conclusive := len(c.plain) == 0 || c.plainCommandsWork()
+	c.node.probed.Store(err == nil && conclusive)
+	return err
+}
+
+// listeningRefusal waits for the outcome of SUBSCRIBE. A server that has refused it before gets
+// all the time of the hello, or a slow refusal would pass for a right that was given back.
+func (c *commandCheck) listeningRefusal() error {
+	var timeout <-chan time.Time
+	if !c.node.subscribeWasRefused.Load() {
+		timeout = time.After(subscribeTimeout)
+	}
+	select {
+	case err := <-c.listened:
+		if c.node.noteSubscribeError(err) {
+			return err
+		}
+	case <-timeout:
+	}
+	return nil
+}
+
+// shortfall collects the probes that have failed for a lasting reason.
+type shortfall struct {
+	denied, lacking []string
+	// said is the error of the first in lacking.
+	said string
+}
+
+// add judges the error text of a probe. An error that it does not know counts as a failure.
+func (s *shortfall) add(p probe, where, text string) {
+	switch {
+	case text == "":
+	case isDenied(text) || strings.Contains(text, "can't publish"): // a denied channel, up to Redis 7.0
+		if !slices.Contains(s.denied, p.command()) {
+			s.denied = append(s.denied, p.command())
+		}
+	case isTemporary(text), slices.Contains(s.lacking, p.String()):
+	case p.command() == "HSET" && strings.Contains(strings.ToLower(text), "wrong number of arg"):
+	default:
+		s.lacking = append(s.lacking, p.String()+where)
+		if s.said == "" {
+			s.said = text
+		}
+	}
+}
+
+func (s *shortfall) err() error {
+	const mostShown = 4
+	switch {
+	case len(s.denied) > 0:
+		return fmt.Errorf("NOPERM user may not run %s on the keys and channels of the namespace", strings.Join(s.denied, ", "))
+	case len(s.lacking) > mostShown:
+		return unsupported(strings.Join(s.lacking[:mostShown], ", ")+" and more", errors.New(s.said))
+	case len(s.lacking) > 0:
+		return unsupported(strings.Join(s.lacking, ", "), errors.New(s.said))
+	}
+	return nil
+}
