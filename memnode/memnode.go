@@ -148,7 +148,7 @@ func (n *Node) Examine(ctx context.Context, _ protocol.Exam) (protocol.ExamReply
 			enabled = "1"
 		}
 		return protocol.ExamReply{
-			Info:   map[string]string{"aof_enabled": enabled, "master_replid2": "0"},
+			Info:   map[string]string{"aof_enabled": enabled, "master_replid2": "0", "total_net_repl_input_bytes": "0"},
 			Config: map[string]string{"appendfsync": "always", "no-appendfsync-on-rewrite": "no", "save": ""},
 		}
 	})

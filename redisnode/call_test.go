@@ -59,7 +59,7 @@ func replied(c *protocol.Call, replies string) (reply *protocol.Reply, err error
 	if broken := d.read(x); broken != nil {
 		x.fail(broken)
 	} else {
-		x.answered(nil)
+		x.answered(newPipe(new(connection)))
 	}
 	return reply, err
 }

@@ -58,6 +58,7 @@ func madeUpSlot(t *testing.T, a, b, c string) *slot {
 		t.Fatal(err)
 	}
 	says := map[string]string{"a:6379": a, "b:6379": b, "c:6379": c}
+	target.dialer = newDialer()
 	target.dial = func(_ context.Context, _, address string) (net.Conn, error) {
 		client, member := net.Pipe()
 		go playMember(member, says[address])

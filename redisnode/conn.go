@@ -5,6 +5,8 @@ import (
 	"context"
 	"net/netip"
 	"sync"
+	"sync/atomic"
+	"time"
 )
 
 // reconn is a Conn that connects on first use and again after each end of a connection.
@@ -22,6 +24,11 @@ type reconn struct {
 	awaitingDial []request     // the requests that wait for it
 	goroutines   sync.WaitGroup
 	servers      servers
+
+	// unusedKey is a key of the last hello's namespace that never exists. It is nil for a sentinel.
+	unusedKey    atomic.Pointer[string]
+	replacing    sync.Mutex // lets one replaceIfDropped run at a time, and guards lastReplaced
+	lastReplaced time.Time
 }
 
 func newConn(t target) *reconn {
@@ -121,6 +128,7 @@ func (c *reconn) open() {
 	}
 	defer c.servers.leave(conn)
 	p := newPipe(conn)
+	p.overdue = func(answers int64) { c.replaceIfDropped(p, answers) }
 	forget := context.AfterFunc(conn.life, func() { p.end(context.Cause(conn.life)) })
 	defer forget()
 	if c.route != nil {
@@ -129,8 +137,10 @@ func (c *reconn) open() {
 	c.dialed(p)
 	// Only a pipe gets the large buffer, and only while it reads. Most connections are for one question.
 	err = p.read(bufio.NewReaderSize(conn.r, bufferBytes))
-	if err == errWrongServer && c.route == nil {
-		c.servers.keepOnly("") // the address may lead elsewhere by now, but a subscription would stay
+	// A subscription would notice a dropped connection late, and a demoted master never. Without a run_id
+	// the next connection cannot tell whether the address leads elsewhere by then.
+	if err == errWrongServer || err == errDropped || conn.server == "" {
+		c.servers.keepOnly("")
 	}
 }
 

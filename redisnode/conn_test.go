@@ -260,6 +260,7 @@ func serve(t *testing.T, server func(net.Conn)) *reconn {
 	if err != nil {
 		t.Fatal(err)
 	}
+	target.dialer = newDialer()
 	c := newConn(target)
 	t.Cleanup(func() { c.Close() })
 	return c

@@ -12,20 +12,11 @@ import (
 )
 
 const (
-	// connectTimeout bounds the TCP and TLS handshakes. A server or network that
-	// comes back is noticed when the current try ends: so this is also about
-	// how long recovery takes. No node that needs longer can vote within
-	// NodeTimeout.
-	connectTimeout = time.Second
-	// loginTimeout bounds the login behind them, and the first answer.
+	// loginTimeout bounds the login, and the first answer.
 	loginTimeout = time.Second
 	// credentialsTimeout bounds the user's function, which may ask a service for a token.
 	credentialsTimeout = 10 * time.Second
 )
-
-// keepAlive makes the kernel probe an idle connection, so that one that the network
-// has lost is not found out by the first command after a pause.
-var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: time.Second, Count: 3}
 
 // connection is a socket to a server that has accepted the login.
 type connection struct {
@@ -33,8 +24,11 @@ type connection struct {
 	r       *bufio.Reader // reads from the server
 	address string        // that was dialled
 	server  string        // its run_id, empty if the server does not report it
-	life    context.Context
-	end     context.CancelCauseFunc // says why
+	// target makes another connection like this one.
+	target    target
+	loginTook time.Duration
+	life      context.Context
+	end       context.CancelCauseFunc // says why
 }
 
 // Close ends the connection at once. TLS would say goodbye first, and wait for seconds where
@@ -48,20 +42,21 @@ func (c *connection) Close() error {
 
 // connect makes a connection to t and logs in.
 func connect(ctx context.Context, t target) (*connection, error) {
-	t, err := t.withCredentials(ctx)
+	current, err := t.withCredentials(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var h handshake
-	conn, err := dial(ctx, t, &h)
-	if err != nil {
-		return nil, h.advise(t, err)
+	made := t.dialer.dial(ctx, t)
+	if made.err != nil {
+		return nil, made.handshake.advise(t, made.err)
 	}
-	c := &connection{Conn: conn, r: bufio.NewReader(conn), address: t.address}
-	if err := c.logIn(ctx, t); err != nil {
-		conn.Close()
-		return nil, h.advise(t, err)
+	c := &connection{Conn: made.conn, r: bufio.NewReader(made.conn), address: t.address, target: t}
+	began := time.Now()
+	if err := c.logIn(ctx, current); err != nil {
+		c.Close()
+		return nil, made.handshake.advise(t, err)
 	}
+	c.loginTook = time.Since(began)
 	return c, nil
 }
 
@@ -82,47 +77,6 @@ func (t target) withCredentials(ctx context.Context) (target, error) {
 
 // outage keeps the error of a user's function from being read as a server's refusal, whatever it says.
 func outage(err error) error { return &protocol.CallError{Err: err} }
-
-// dialPlain makes a connection without TLS.
-func (t target) dialPlain(ctx context.Context) (net.Conn, error) {
-	switch {
-	case !t.isUrgent():
-		return t.dialOnce(ctx)
-	case t.dial != nil:
-		return dialOverlapping(ctx, hookOverlapInterval, t.dialOnce)
-	}
-	return dialOverlapping(ctx, overlapInterval, t.dialOnce)
-}
-
-// isUrgent reports whether a holder is waiting to reclaim its leases.
-func (t target) isUrgent() bool { return t.urgent != nil && t.urgent.Load() > 0 }
-
-func (t target) dialOnce(ctx context.Context) (net.Conn, error) {
-	if t.dial == nil {
-		return (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext(ctx, t.network, t.address) // it resolves the name on every dial
-	}
-	conn, err := t.dial(ctx, t.network, t.address)
-	if err != nil {
-		return nil, outage(err)
-	}
-	return conn, nil
-}
-
-func dial(ctx context.Context, t target, h *handshake) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
-	defer cancel()
-	conn, err := t.dialPlain(ctx)
-	if err != nil || t.tls == nil {
-		return conn, err
-	}
-	secure := tls.Client(conn, h.watch(t.tls))
-	if err := secure.HandshakeContext(ctx); err != nil {
-		conn.Close()
-		return nil, err
-	}
-	h.done = true
-	return secure, nil
-}
 
 // roundTrip sends commands on a connection that nobody else uses yet. With an error it returns the
 // replies that came before it.

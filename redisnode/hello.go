@@ -15,6 +15,9 @@ func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 		return protocol.HelloReply{}, err
 	}
 	c, ours := n.conn.(*reconn)
+	if ours {
+		c.unusedKey.Store(new(n.keyspace(h.Keys).Nothing()))
+	}
 	if ours && h.Urgent {
 		c.target.urgent.Add(1)
 		defer c.target.urgent.Add(-1)

@@ -151,6 +151,9 @@ func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, e
 
 // Close closes the connection. Calls in flight fail.
 func (n *Node) Close() error {
+	if c, ours := n.conn.(*reconn); ours {
+		defer c.target.dialer.endOvertime()
+	}
 	if n.sentinels != nil {
 		defer n.sentinels.close()
 	}

@@ -25,7 +25,8 @@ type Options struct {
 // which programs may compare.
 type Hooks struct {
 	// Dial makes the connection, also to sentinels, and must return when ctx ends. For a rediss
-	// URL TLS is spoken over what it returns, which must support deadlines. Nil means a net.Dialer.
+	// URL TLS is spoken over what it returns, which must support deadlines. Nil means our own
+	// dialer, which does not wait long for a dead nameserver or a silent address.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Credentials replaces those of the URL, but not those of the sentinels.
 	// It must return when ctx ends. An empty password means no login. An error is an outage of
@@ -77,6 +78,7 @@ func OpenAll(rawURL string, o *Options) ([]*Node, error) {
 	}
 	t.bestEffort = o.BestEffort
 	t.urgent = new(atomic.Int32)
+	t.dialer = newDialer()
 	if o.Hooks != nil {
 		t.dial = o.Hooks.Dial
 		t.credentials = o.Hooks.Credentials

@@ -14,7 +14,7 @@ const (
 	hookOverlapInterval = 500 * time.Millisecond
 )
 
-// dialOverlapping starts a dial every interval, and returns the result of the first
+// dialOverlapping starts a dial every interval during minDialLimit, and returns the result of the first
 // that ends. A single dial whose SYN was dropped would miss the server's return for a second, and
 // that is all the time that a holder has to reclaim its leases.
 func dialOverlapping(ctx context.Context, interval time.Duration, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
@@ -27,6 +27,7 @@ func dialOverlapping(ctx context.Context, interval time.Duration, dial func(cont
 	results := make(chan result)
 	decided := make(chan struct{})
 	defer close(decided)
+	began := time.Now()
 	next := time.After(0)
 	for {
 		select {
@@ -34,7 +35,7 @@ func dialOverlapping(ctx context.Context, interval time.Duration, dial func(cont
 			return first.conn, first.err
 		case <-next:
 		}
-		if deadline, bounded := ctx.Deadline(); !bounded || time.Until(deadline) > interval {
+		if time.Since(began)+interval < minDialLimit {
 			next = time.After(interval)
 		}
 		go func() {

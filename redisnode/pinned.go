@@ -46,21 +46,12 @@ func (c pinnedConn) OnClose(f func()) { context.AfterFunc(c.pipe.conn.life, f) }
 // Ping implements protocol.Connection. A master that was replaced still answers PING. So this is
 // a write that changes nothing, whose READONLY or MOVED ends the pipe.
 func (c pinnedConn) Ping() {
-	before := c.answers()
+	before := c.pipe.answers()
 	ping := &commandBatch{commands: [][]string{{"DEL", c.unusedKey}}, ended: make(chan error, 1)}
 	c.send(ping)
 	select {
 	case <-ping.ended:
 	case <-time.After(pingTimeout):
-		if c.answers() == before {
-			c.pipe.end(errQuiet)
-		}
+		c.pipe.endIfSilentSince(before, errQuiet)
 	}
-}
-
-// answers is how many requests the server has answered.
-func (c pinnedConn) answers() int64 {
-	c.pipe.mu.Lock()
-	defer c.pipe.mu.Unlock()
-	return c.pipe.pending.answered
 }

@@ -5,14 +5,9 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"time"
 )
 
 const (
-	// silenceTimeout is how long a server that owes an answer may say nothing, twice in a
-	// row. Then the connection is given up: the kernel would wait for minutes where
-	// packets vanish.
-	silenceTimeout = time.Second
 	// maxUnanswered bounds the requests in flight on one connection.
 	maxUnanswered = 1 << 14
 	// maxInlineBytes is how many unanswered bytes a connection takes without making its writer
@@ -24,7 +19,6 @@ const (
 
 var (
 	errClosed = errors.New("redisnode: closed")
-	errQuiet  = errors.New("redisnode: the server does not answer")
 	errBusy   = errors.New("redisnode: too many commands wait for an answer")
 )
 
@@ -44,6 +38,8 @@ type pipe struct {
 	conn *connection
 	// decoder belongs to the goroutine that runs read, except while loan.taken is set.
 	decoder *decoder
+	// overdue, unless nil, is told once in each silence that an answer is overdue, and how many came before.
+	overdue func(answers int64)
 
 	mu      sync.Mutex // guards what follows
 	err     error      // why the pipe has ended
@@ -53,11 +49,7 @@ type pipe struct {
 	writing bool       // a goroutine is writing, and will also write the bytes in out
 	pending pendingQueue
 	loan    loan
-
-	watching       bool        // watcher is armed
-	watcher        *time.Timer // calls checkSilence
-	silentChecks   int         // how many checks in a row have found no new answer
-	answeredBefore int64       // pending.answered at the last check
+	silence silence
 }
 
 // pendingQueue holds the requests that wait for an answer, from queue[first] on.
@@ -249,41 +241,6 @@ func (p *pipe) readNext() error {
 		p.retire()
 	}
 	return nil
-}
-
-// watch arms the timer that notices a silent server. p.mu is held.
-func (p *pipe) watch() {
-	if p.watching {
-		return
-	}
-	p.watching = true
-	p.silentChecks = 0
-	p.answeredBefore = p.pending.answered
-	if p.watcher == nil {
-		p.watcher = time.AfterFunc(silenceTimeout, p.checkSilence)
-	} else {
-		p.watcher.Reset(silenceTimeout)
-	}
-}
-
-// checkSilence ends the connection if the server has answered nothing twice in a row.
-func (p *pipe) checkSilence() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.err != nil || p.pending.len() == 0 {
-		p.watching = false
-		return
-	}
-	p.silentChecks++
-	if p.pending.answered != p.answeredBefore {
-		p.silentChecks = 0
-		p.answeredBefore = p.pending.answered
-	}
-	if p.silentChecks == 2 {
-		p.fail(errQuiet)
-		return
-	}
-	p.watcher.Reset(silenceTimeout)
 }
 
 // end ends the connection, because of err. The pending requests fail.

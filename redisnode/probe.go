@@ -49,7 +49,7 @@ func plainProbes(k protocol.Keyspace) []probe {
 // whether the server allows that.
 func lockProbes(k protocol.Keyspace) []probe {
 	key := k.Nothing()
-	return append(plainProbes(k),
+	probes := append(plainProbes(k),
 		probeOf("HDEL", key, ""),
 		probeOf("HMGET", key, ""),
 		probeOf("PEXPIRE", key, "1"),
@@ -60,8 +60,9 @@ func lockProbes(k protocol.Keyspace) []probe {
 		probeOf("ZRANGEBYSCORE", key, "0", "0"),
 		probeOf("ZRANK", key, ""),
 		probeOf("ZREM", key, ""),
-		probeOf("PUBLISH", k.Channel(nobody), ""),
 	)
+	slices.SortFunc(probes, func(a, b probe) int { return strings.Compare(a.command(), b.command()) }) // as messages list them
+	return append(probes, probeOf("PUBLISH", k.Channel(nobody), ""))
 }
 
 // hsetProbe fails, because HSET has no harmless form. The server looks at the rights first.
@@ -112,7 +113,7 @@ func (n *Node) beginCommandCheck(ctx context.Context, k protocol.Keyspace, bestE
 	if n.probed.Load() {
 		return c
 	}
-	c.inScript = append(c.inScript, probeOf("SET", k.Nothing(), "", "XX", "KEEPTTL").needing("KEEPTTL"), hsetProbe(k))
+	c.inScript = append(c.inScript, probeOf("SET", k.Nothing(), "", "KEEPTTL", "XX").needing("KEEPTTL"), hsetProbe(k))
 	if _, ours := n.conn.(*reconn); ours { // a user's Conn carries only scripts
 		c.plain = plainProbes(k)
 	}

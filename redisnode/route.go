@@ -57,6 +57,7 @@ func (c *reconn) follow(ctx context.Context) (*connection, error) {
 // server, which is why a subscription never ends the connection for commands.
 func (c *reconn) settle(conn *connection) {
 	c.servers.keepOnly(conn.address)
+	c.servers.keepOnlyProcess(conn.server)
 	if c.route.beside != nil {
 		c.goroutines.Go(func() { c.route.beside(conn.life) })
 	}

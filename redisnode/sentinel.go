@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// sentinelTimeout bounds one question to the sentinels.
+	// sentinelTimeout bounds one question to the sentinels, apart from a dial.
 	sentinelTimeout = time.Second
 	// sentinelPollInterval is the longest pause between two questions while there is a connection to the master.
 	sentinelPollInterval = time.Second

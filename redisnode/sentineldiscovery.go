@@ -120,7 +120,6 @@ func (a *aliasCache) get(ctx context.Context, c *reconn) (addresses []string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, ip := range a.ips {
-		ip = ip.Unmap()
 		if ip.BitLen() == connected.Addr().BitLen() && ip != connected.Addr() {
 			addresses = append(addresses, netip.AddrPortFrom(ip, connected.Port()).String())
 		}
@@ -142,10 +141,10 @@ func (a *aliasCache) refresh(c *reconn) <-chan struct{} {
 	}
 	go func() {
 		defer close(done)
-		ctx, cancel := context.WithTimeout(c.life, connectTimeout)
+		ctx, cancel := context.WithTimeout(c.life, firstDialLimit)
 		defer cancel()
 		host, _, _ := net.SplitHostPort(c.target.address)
-		if ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host); err == nil {
+		if ips, err := c.target.dialer.tcp.Lookup(ctx, host); err == nil {
 			a.mu.Lock()
 			defer a.mu.Unlock()
 			a.ips = ips

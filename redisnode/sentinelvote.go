@@ -71,7 +71,7 @@ func (v vote) names(master masterTerm) bool {
 func (v vote) voter() string { return cmp.Or(v.id, v.Sentinel) }
 
 func (s *sentinel) ask(ctx context.Context) vote {
-	ctx, cancel := context.WithTimeout(ctx, sentinelTimeout)
+	ctx, cancel := context.WithTimeout(ctx, sentinelTimeout+s.conn.target.dialer.allowance())
 	defer cancel()
 	name := s.conn.target.master
 	commands := [][]string{{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name}, {"SENTINEL", "MYID"}, {"SENTINEL", "MASTER", name}}
@@ -80,6 +80,9 @@ func (s *sentinel) ask(ctx context.Context) vote {
 		commands = append(commands, []string{"SENTINEL", "SENTINELS", name})
 	}
 	replies, errs := s.conn.doAll(ctx, commands)
+	if errs[0] == errDropped {
+		replies, errs = s.conn.doAll(ctx, commands)
+	}
 	s.silent.Store(errs[0] != nil)
 	v := vote{Naming: protocol.Naming{Sentinel: s.conn.target.address, Err: errs[0]}, from: s}
 	v.id, _ = replies[1].(string)

@@ -67,7 +67,7 @@ func (s *guardStore) Read() (guard.Node, error) {
 func (s *guardStore) mayRetry(err error) bool {
 	refusal, refused := err.(serverError)
 	moved := refused && s.node.slot != nil && strings.HasPrefix(string(refusal), "MOVED ")
-	return err == errLifeChanged || err == errOneInfoSection || moved
+	return err == errLifeChanged || err == errOneInfoSection || err == errDropped || moved
 }
 
 // fetch returns the fields of INFO and the reply of state.lua. The server may restart or be

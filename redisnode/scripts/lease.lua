@@ -95,7 +95,7 @@ end
 -- Changes the value of the lease, and keeps its expiry. Without XX, a key that expires during the
 -- script, as it can on Kvrocks, would come back and last for ever.
 local function rewriteLease(value)
-  call('SET', leaseKey, value, 'XX', 'KEEPTTL')
+  call('SET', leaseKey, value, 'KEEPTTL', 'XX')
 end
 
 -- Reports whether a reader could be added: the name has no lease, or unbroken ones of readers.

@@ -63,7 +63,7 @@ var defects = map[string]defect{
 		finds: []string{"failure, reachable: connection reset by peer"}},
 	"unknown authority": {spoil: func(t *testing.T, _ *redisServers) string { return secured(t).URL() },
 		finds: []string{"failure, reachable: certificate signed by unknown authority"}},
-	"no such database": {spoil: func(_ *testing.T, rs *redisServers) string { return rs.Servers[2].URL() + "/99" }, finds: []string{"failure, reachable: DB index is out of range"}},
+	"no such database": {spoil: func(_ *testing.T, rs *redisServers) string { return rs.Servers[2].URL() + "/99" }, finds: []string{"failure, mode: no database 99"}},
 	"no password":      {spoil: does("CONFIG SET requirepass pw"), finds: []string{"failure, login: NOAUTH"}},
 	"wrong password":   {spoil: wrongPassword, finds: []string{"failure, login: WRONGPASS"}},
 	"no PEXPIRE":       {spoil: as("-pexpire"), finds: []string{"failure, permissions: not permitted: PEXPIRE"}},

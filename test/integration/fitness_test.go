@@ -39,7 +39,7 @@ func TestUnfitReasonsOfServers(t *testing.T) {
 		"replica":  {serverURL("--replicaof", replicaOf(master)), backend.UnfitReplica, master},
 		"replica of a node": {serverURL("--replicaof", replicaOf(good.Servers[0].Addr())),
 			backend.UnfitReplica, good.Servers[0].Addr() + "/0"},
-		"no EVAL": {serverURL("--rename-command", "EVAL", "", "--rename-command", "EVALSHA", ""), backend.UnfitPermission, ""},
+		"no EVAL": {serverURL("--rename-command", "EVAL", "", "--rename-command", "EVALSHA", ""), backend.UnfitVersion, ""},
 		"no INFO": {userURL("-info"), backend.UnfitPermission, ""},
 		"no GET":  {userURL("-get"), backend.UnfitPermission, ""},
 		"no keys": {userURL("resetkeys"), backend.UnfitPermission, ""},
@@ -48,7 +48,7 @@ func TestUnfitReasonsOfServers(t *testing.T) {
 		"no SUBSCRIBE":       {userURL("-subscribe"), backend.UnfitPermission, ""},
 		"no channels":        {userURL("resetchannels", "&redlock:*:wake:*"), backend.UnfitPermission, ""},
 		"no sorted sets":     {userURL("-@sortedset"), backend.UnfitPermission, ""},
-		"PUBLISH is renamed": {serverURL("--rename-command", "PUBLISH", ""), backend.UnfitPermission, ""},
+		"PUBLISH is renamed": {serverURL("--rename-command", "PUBLISH", ""), backend.UnfitVersion, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

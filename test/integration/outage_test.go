@@ -401,7 +401,7 @@ func TestUnfitServers(t *testing.T) {
 	}{
 		"cluster": {[]string{"--cluster-enabled", "yes"}, "cluster"},
 		"replica": {[]string{"--replicaof", replicaOf(fixture.Deaf(t))}, "replica"},
-		"no EVAL": {[]string{"--rename-command", "EVAL", "", "--rename-command", "EVALSHA", ""}, "permitted"},
+		"no EVAL": {[]string{"--rename-command", "EVAL", "", "--rename-command", "EVALSHA", ""}, "does not support EVAL"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

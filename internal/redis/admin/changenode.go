@@ -193,9 +193,11 @@ func (s *changeNode) state() backend.NodeState {
 
 // forEachNode calls do for all nodes concurrently, and gives them the time for one request.
 func forEachNode(ctx context.Context, nodes []*changeNode, do func(context.Context, *changeNode)) {
-	ctx, cancel := context.WithTimeout(ctx, membership.RequestTimeout)
-	defer cancel()
-	wait.Each(nodes, func(s *changeNode) { do(ctx, s) })
+	wait.Each(nodes, func(s *changeNode) {
+		ctx, cancel := context.WithTimeout(ctx, membership.Timeout(s.node))
+		defer cancel()
+		do(ctx, s)
+	})
 }
 
 // filter returns the items that satisfy want.

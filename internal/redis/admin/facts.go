@@ -18,9 +18,8 @@ import (
 const (
 	// clockSpan is how long the nodes' clocks are watched.
 	clockSpan = time.Second
-	// examTimeout bounds the exam of a node that answers hellos. An exam takes three times the round
-	// trips of a hello.
-	examTimeout = 3 * membership.RequestTimeout
+	// examHellos is how many hellos take as many round trips as an exam.
+	examHellos = 3
 )
 
 // facts is all that the checks know. gather asks the nodes, and the checks ask nothing.
@@ -92,7 +91,7 @@ func (o *Operator) gather(ctx context.Context) *facts {
 // firstLook takes the first look at a node, and examines it meanwhile. A node that does not answer the
 // look gets no more time for the exam.
 func (o *Operator) firstLook(ctx context.Context, n *nodeFacts) {
-	examCtx, cancel := context.WithTimeout(ctx, examTimeout)
+	examCtx, cancel := context.WithTimeout(ctx, examHellos*membership.Timeout(n.member.Node))
 	defer cancel()
 	var exam sync.WaitGroup
 	defer exam.Wait()
@@ -102,7 +101,7 @@ func (o *Operator) firstLook(ctx context.Context, n *nodeFacts) {
 
 	n.first = o.look(ctx, n.member)
 	if n.first.err != nil {
-		time.AfterFunc(membership.RequestTimeout-n.first.took(), cancel)
+		time.AfterFunc(membership.Timeout(n.member.Node)-n.first.took(), cancel)
 		return
 	}
 	// A second look does not include the dial, so it reads the clock more precisely.
@@ -114,7 +113,7 @@ func (o *Operator) firstLook(ctx context.Context, n *nodeFacts) {
 // look sends the node a hello that changes nothing, and times it.
 func (o *Operator) look(ctx context.Context, m *membership.Member) look {
 	l := look{wall: o.Wall(), sent: o.Clock.Now()}
-	l.reply, l.err = wait.Within(ctx, membership.RequestTimeout, m.Node.Hello, o.NewHello(protocol.IntentReadOnly))
+	l.reply, l.err = wait.Within(ctx, membership.Timeout(m.Node), m.Node.Hello, o.NewHello(protocol.IntentReadOnly))
 	l.received = o.Clock.Now()
 	return l
 }

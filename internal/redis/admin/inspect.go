@@ -45,7 +45,7 @@ func (o *Operator) queueOf(ctx context.Context, name string, held bool, votes []
 	defer ended()
 	replies := wait.Map(o.Members, func(m *membership.Member) (reply protocol.LineReply) {
 		if v := votes[m.Index]; v.Outcome != backend.OutcomeSilent && v.Outcome != backend.OutcomeFailed {
-			reply, _ = wait.Within(ctx, membership.RequestTimeout, m.Node.Line, protocol.Line{Keys: o.Keys, Name: name, Most: maxWaitersShown})
+			reply, _ = wait.Within(ctx, membership.Timeout(m.Node), m.Node.Line, protocol.Line{Keys: o.Keys, Name: name, Most: maxWaitersShown})
 		}
 		return reply
 	})

@@ -91,7 +91,7 @@ func (c *change) readKept(ctx context.Context, s *changeNode) ([]protocol.Record
 	if err != nil {
 		return nil, err
 	}
-	hello, err := wait.Within(ctx, membership.RequestTimeout, s.node.Hello, c.NewHello(protocol.IntentReadOnly))
+	hello, err := wait.Within(ctx, membership.Timeout(s.node), s.node.Hello, c.NewHello(protocol.IntentReadOnly))
 	if err != nil {
 		return records, err
 	}

@@ -95,7 +95,7 @@ func (l *listing) portablePattern(pattern string) string {
 func (l *listing) scan(ctx context.Context, s *listedNode, pattern string, match func(string) bool) error {
 	page := protocol.Scan{Keys: l.Keys, Pattern: pattern, Count: scanCount}
 	for {
-		reply, err := wait.Within(ctx, membership.RequestTimeout, s.node.Scan, page)
+		reply, err := wait.Within(ctx, membership.Timeout(s.node), s.node.Scan, page)
 		if err != nil {
 			return membership.AsRefusal(err)
 		}
@@ -120,7 +120,7 @@ func (l *listing) inspectBatch(ctx context.Context, names []string, found []back
 	}
 	sent := l.Clock.Now()
 	l.forEachNode(func(s *listedNode) (err error) {
-		s.reply, err = wait.Within(ctx, membership.RequestTimeout, s.node.Call, call)
+		s.reply, err = wait.Within(ctx, membership.Timeout(s.node), s.node.Call, call)
 		s.took = l.Clock.Now().Sub(sent)
 		if err != nil {
 			return membership.AsRefusal(err)

@@ -14,7 +14,7 @@ import (
 // SayHello sends h to the node. If the node is marked as durable, it also verifies that mark, and
 // may send a second hello to act on the result. It returns the last reply.
 func (m *Member) SayHello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
-	reply, err := wait.Within(ctx, RequestTimeout, m.Node.Hello, h)
+	reply, err := wait.Within(ctx, Timeout(m.Node), m.Node.Hello, h)
 	if err != nil || !reply.Durable || reply.Unlogged {
 		return reply, err
 	}
@@ -36,7 +36,7 @@ func (m *Member) verifyRunning(ctx context.Context, h protocol.Hello, reply prot
 	}
 	m.warnNotDurable(ctx, why)
 	h.Intent = protocol.IntentUnmarkDurable
-	return wait.Within(ctx, RequestTimeout, m.Node.Hello, h)
+	return wait.Within(ctx, Timeout(m.Node), m.Node.Hello, h)
 }
 
 // verifyRestarted decides about a node that is marked as durable and has restarted. If it syncs
@@ -56,7 +56,7 @@ func (m *Member) verifyRestarted(ctx context.Context, h protocol.Hello, reply pr
 		return reply, why
 	}
 	h.Suspect = reply.Guard // either intent applies only while the node still shows this guard
-	return wait.Within(ctx, RequestTimeout, m.Node.Hello, h)
+	return wait.Within(ctx, Timeout(m.Node), m.Node.Hello, h)
 }
 
 // provesNotDurable reports whether an error of CheckDurable is about the node's settings, and not
@@ -75,7 +75,7 @@ func (m *Member) warnNotDurable(ctx context.Context, why error) {
 // CheckDurable reads the node's settings. It returns nil if they make the node durable, and
 // otherwise why they do not, or why they could not be read.
 func (m *Member) CheckDurable(ctx context.Context) error {
-	exam, err := wait.Within(ctx, RequestTimeout, m.Node.Examine, protocol.Exam{SettingsOnly: true})
+	exam, err := wait.Within(ctx, Timeout(m.Node), m.Node.Examine, protocol.Exam{SettingsOnly: true})
 	if err != nil {
 		return err
 	}

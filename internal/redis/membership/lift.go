@@ -17,7 +17,7 @@ const reportTimeout = RequestTimeout / 2
 
 // ReportCredit tells the node that q has lasted for credit. It also stores stamp, unless that is empty.
 func (m *Member) ReportCredit(ctx context.Context, q *Quarantine, credit time.Duration, stamp string) (protocol.WatchReply, error) {
-	reply, err := wait.Within(ctx, RequestTimeout, m.Node.Watch, protocol.Watch{
+	reply, err := wait.Within(ctx, Timeout(m.Node), m.Node.Watch, protocol.Watch{
 		Keys: m.roster.Keys, Guard: q.Guard, Credit: credit.Milliseconds(), Stamp: stamp,
 	})
 	if err == nil {
@@ -62,7 +62,7 @@ func (m *Member) Lift(
 		}
 		return false
 	}
-	reply, err := wait.Within(ctx, RequestTimeout, m.Node.Watch, protocol.Watch{
+	reply, err := wait.Within(ctx, Timeout(m.Node), m.Node.Watch, protocol.Watch{
 		Keys: ro.Keys, Guard: q.Guard, Lift: true, Need: needMillis, Conf: ro.currentConf().String(), Floor: floor, ByClock: byClock,
 	})
 	// A single node never has a copy to restore from, and nothing shows that it had any kept names.

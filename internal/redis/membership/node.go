@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"time"
 
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -29,4 +30,12 @@ type Node interface {
 	Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error)
 	// Examine asks the node about itself, for Doctor.
 	Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply, error)
+}
+
+// Timeout bounds one request to n. It is RequestTimeout, plus the time that n may need to connect.
+func Timeout(n Node) time.Duration {
+	if slow, ok := n.(interface{ ConnectTime() time.Duration }); ok {
+		return RequestTimeout + slow.ConnectTime()
+	}
+	return RequestTimeout
 }

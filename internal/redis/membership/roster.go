@@ -33,7 +33,7 @@ import (
 	"example.com/redlock/internal/shared/option"
 )
 
-// RequestTimeout bounds one request to a node, including a dial, a TLS handshake, a read and a write.
+// RequestTimeout bounds one request to a node that is connected, or connects quickly: see Timeout.
 const RequestTimeout = 2 * time.Second
 
 // Roster is the list of one client's nodes, and the configurations that they have shown. It is safe

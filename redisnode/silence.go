@@ -1,0 +1,131 @@
+package redisnode
+
+import (
+	"errors"
+	"time"
+)
+
+// A NAT or a firewall may drop a connection without telling either end. That looks like a slow server,
+// but a new connection tells the two apart, because a slow server is slow there too.
+
+const (
+	// silenceTimeout is how long a server that owes an answer may say nothing, twice in a
+	// row. Then the connection is given up: the kernel would wait for minutes where
+	// packets vanish.
+	silenceTimeout = time.Second
+	// overdueAfter, plus two round trips, is the silence after which a new connection is tried. It
+	// outlasts the 200 ms after which TCP sends a lost packet again.
+	overdueAfter = 240 * time.Millisecond
+	// lastChance, plus one round trip, is how long the old connection has after the new one has answered.
+	// A server that wakes up answers its connections in any order.
+	lastChance = 50 * time.Millisecond
+	// replacePause follows a replacement, so that a request that is slow in itself gets through at its next try.
+	replacePause = 2 * silenceTimeout
+	// silenceTick is the step in which silence is counted. Counting steps leaves out the time for which
+	// this process was paused.
+	silenceTick = 50 * time.Millisecond
+)
+
+var (
+	errQuiet   = errors.New("redisnode: the server does not answer")
+	errDropped = errors.New("redisnode: the network has dropped the connection")
+)
+
+// silence measures for how long a server has owed an answer, and said nothing. pipe.mu guards it.
+type silence struct {
+	timer    *time.Timer // calls checkSilence
+	armed    bool
+	length   time.Duration
+	answered int64 // pending.answered when it began
+}
+
+// watch arms the timer that notices a silent server. p.mu is held.
+func (p *pipe) watch() {
+	s := &p.silence
+	if s.armed {
+		return
+	}
+	*s = silence{timer: s.timer, armed: true, answered: p.pending.answered}
+	if s.timer == nil {
+		s.timer = time.AfterFunc(silenceTick, p.checkSilence)
+	} else {
+		s.timer.Reset(silenceTick)
+	}
+}
+
+func (p *pipe) checkSilence() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s := &p.silence
+	if p.err != nil || p.pending.len() == 0 {
+		s.armed = false
+		return
+	}
+	s.length += silenceTick
+	overdue := overdueAfter + 2*p.conn.loginTook
+	switch {
+	case p.pending.answered != s.answered:
+		s.length = 0
+		s.answered = p.pending.answered
+	case s.length >= 2*silenceTimeout:
+		p.fail(errQuiet)
+		return
+	case p.overdue != nil && s.length >= overdue && s.length < overdue+silenceTick:
+		go p.overdue(s.answered)
+	}
+	s.timer.Reset(silenceTick)
+}
+
+// answers is how many requests the server has answered.
+func (p *pipe) answers() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.pending.answered
+}
+
+// endIfSilentSince ends the connection unless there are more answers by now, and reports whether it did.
+func (p *pipe) endIfSilentSince(answers int64, why error) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	silent := p.pending.answered == answers
+	if silent {
+		p.fail(why)
+	}
+	return silent
+}
+
+// replaceIfDropped ends p if the server answers on a new connection while p stays silent. The next
+// request then dials as usual, with all the checks of its route.
+func (c *reconn) replaceIfDropped(p *pipe, answers int64) {
+	ctx, end, err := c.track(p.conn.life)
+	if err != nil {
+		return
+	}
+	defer end()
+	if answers == 0 || !c.replacing.TryLock() { // without any answer, p is a new connection itself
+		return
+	}
+	defer c.replacing.Unlock()
+	if time.Since(c.lastReplaced) < replacePause {
+		return
+	}
+	conn, err := connect(ctx, p.conn.target)
+	if err != nil {
+		return
+	}
+	// A proxy may answer the login itself, and a master that pauses writes for a failover answers it too.
+	if key := c.unusedKey.Load(); key != nil {
+		_, err = conn.roundTrip(ctx, []string{"DEL", *key})
+	}
+	conn.Close()
+	if err != nil {
+		return
+	}
+	select {
+	case <-time.After(lastChance + p.conn.loginTook):
+		if p.endIfSilentSince(answers, errDropped) {
+			c.lastReplaced = time.Now()
+		}
+	case <-ctx.Done():
+	}
+}
