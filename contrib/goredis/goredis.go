@@ -15,6 +15,8 @@ import (
 //   - A client from redis.NewClusterClient is three nodes by itself, and must be the only one.
 //   - A client from redis.NewFailoverClient hides its sentinels. It needs o.BestEffort, must be the
 //     only one, and must stay open, as it finds the master. NewFailover has none of these limits.
+//   - A struct that embeds exactly one of these, directly or through other embedded wrappers, stands
+//     for that client. The wrapper's own methods are never called.
 //
 // Any other client is a redlock.ErrBadOption, and so is one with a setting that cannot be honoured.
 func New(o *redlock.Options, clients ...redis.UniversalClient) (*redlock.Locker, error) {

@@ -52,7 +52,6 @@ func TestClientsThatCannotLockAreRefused(t *testing.T) {
 		"it is nil":             {(*redis.ClusterClient)(nil)},
 		"given twice":           {plain, plain},
 		"a Ring":                {own(t, redis.NewRing(&redis.RingOptions{Dialer: noDial(t)}))},
-		"does not tell":         {struct{ redis.UniversalClient }{plain}},
 		"goredis.NewFailover":   {failover},
 		"Options.BestEffort":    {failover},
 		"among others":          {plain, failover},

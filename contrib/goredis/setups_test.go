@@ -28,6 +28,11 @@ func TestAClusterClientSharesLocksWithItsURL(t *testing.T) {
 		})
 	}
 
+	t.Run("in a wrapper", func(t *testing.T) {
+		client := own(t, redis.NewClusterClient(&redis.ClusterOptions{Addrs: seed, TLSConfig: config}))
+		wantShared(t, byURL, closing(t, must(New(checked(), struct{ *redis.ClusterClient }{client}))))
+	})
+
 	t.Run("a certificate for another host", func(t *testing.T) {
 		other := config.Clone()
 		other.ServerName = "other.test"

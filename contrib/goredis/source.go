@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net"
 	"reflect"
 
@@ -43,13 +42,13 @@ type source struct {
 }
 
 func ofClient(client redis.UniversalClient, bestEffort, alone bool) (source, error) {
-	switch c := client.(type) {
-	case nil:
-		return source{}, errNil
+	inner, err := unwrap(client)
+	if err != nil {
+		return source{}, err
+	}
+	switch c := inner.(type) {
 	case *redis.Client:
 		switch {
-		case c == nil:
-			return source{}, errNil
 		case c.Options().Addr == failoverAddr && !alone:
 			return source{}, errFailoverAmongOthers
 		case c.Options().Addr == failoverAddr && !bestEffort:
@@ -57,14 +56,9 @@ func ofClient(client redis.UniversalClient, bestEffort, alone bool) (source, err
 		}
 		return ofServer(c.Options())
 	case *redis.ClusterClient:
-		if c == nil {
-			return source{}, errNil
-		}
 		return ofCluster(c.Options())
-	case *redis.Ring:
-		return source{}, errRing
 	}
-	return source{}, fmt.Errorf("a %T does not tell its servers: give the *redis.Client or *redis.ClusterClient behind it", client)
+	return source{}, errRing
 }
 
 func ofServer(o *redis.Options) (source, error) {
