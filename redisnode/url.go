@@ -139,11 +139,9 @@ func readURL(raw string, config *tls.Config) (target, error) {
 	case !u.secure:
 		return t, nil
 	case t.hosts == nil:
-		t.tls = tlshost.For(t.address, config)
-	case config == nil:
-		t.tls = &tls.Config{MinVersion: tls.VersionTLS12}
+		t.tls = tlshost.For(t.address, u.tlsConfig(config))
 	default:
-		t.tls = config.Clone()
+		t.tls = u.tlsConfig(config)
 	}
 	return t, nil
 }

@@ -139,7 +139,7 @@ func (u urlParts) checkKnown(p urlParameter, config *tls.Config) error {
 	kinds, own := ownParameters[p.name]
 	switch {
 	case security:
-		return rule.check(p, u.urlScheme, config)
+		return rule.check(p, u, config)
 	case kinds != nil && !slices.Contains(kinds, u.leadsTo()):
 		return fmt.Errorf("the parameter %s is for %s", p.written, schemeOfKind(kinds[0], false))
 	case p.name != "slots" && strings.Contains(p.value, ","):

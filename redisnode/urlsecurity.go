@@ -7,18 +7,23 @@ import (
 	"strings"
 )
 
-// securityRule says what becomes of a parameter that concerns security. None changes anything:
-// it asks for what is done anyway, or it is refused.
+// securityRule says what becomes of a parameter that concerns security. It asks for what is done
+// anyway, or it turns verification off, or it is refused.
 type securityRule struct {
 	// withTLS and withoutTLS are the values, in lower case, that ask for what is done.
 	withTLS, withoutTLS []string
 	// verifies is true if these values ask for the server's certificate to be checked.
 	verifies bool
-	instead  string
+	// skips are the values that turn all verification off.
+	skips []string
+	// skipsName are the values that give up only the check of the host name. The CA would still have
+	// to be checked, so they are accepted only where something else has turned all verification off.
+	skipsName []string
+	instead   string
 }
 
 const (
-	useCA      = "certificates are always verified; give a private CA as tls-ca (in Go: Options.TLS)"
+	useCA      = "a certificate is verified fully or, with skip_verify=true, not at all; give a private CA as tls-ca (in Go: Options.TLS)"
 	useCAFile  = "give the CA's file as tls-ca (in Go: Options.TLS)"
 	useKeyPair = "give the client's certificate and its unencrypted key as tls-cert and tls-key (in Go: Options.TLS)"
 	useScheme  = "the scheme decides, redis:// for plain text and rediss:// for TLS"
@@ -33,10 +38,10 @@ var (
 var securityParameters = map[string]securityRule{
 	"ssl":                       {withTLS: yesValues, withoutTLS: noValues, instead: useScheme},
 	"tls":                       {withTLS: yesValues, withoutTLS: noValues, instead: useScheme},
-	"skip_verify":               {withTLS: noValues, withoutTLS: noValues, verifies: true, instead: useCA},
-	"verifypeer":                {withTLS: []string{"full"}, verifies: true, instead: useCA},
-	"ssl_cert_reqs":             {withTLS: []string{"required", "cert_required"}, verifies: true, instead: useCA},
-	"ssl_check_hostname":        {withTLS: yesValues, verifies: true, instead: useCA},
+	"skip_verify":               {withTLS: noValues, withoutTLS: noValues, verifies: true, skips: yesValues, instead: useCA},
+	"verifypeer":                {withTLS: []string{"full"}, verifies: true, skips: []string{"none"}, instead: useCA},
+	"ssl_cert_reqs":             {withTLS: []string{"required", "cert_required"}, verifies: true, skips: []string{"none", "cert_none"}, instead: useCA},
+	"ssl_check_hostname":        {withTLS: yesValues, verifies: true, skipsName: noValues, instead: useCA},
 	"ssl_ca_certs":              {instead: useCAFile},
 	"ssl_ca_data":               {instead: useCAFile},
 	"ssl_ca_path":               {instead: useCAFile},
@@ -53,24 +58,65 @@ var securityParameters = map[string]securityRule{
 	"ssl_ocsp_expected_cert":    {instead: useOptions},
 }
 
-func (r securityRule) check(p urlParameter, scheme urlScheme, config *tls.Config) error {
+func (r securityRule) check(p urlParameter, u urlParts, config *tls.Config) error {
 	value := strings.ToLower(p.value)
-	fitsTLS := slices.Contains(r.withTLS, value)
+	skippedBy := u.verificationSkippedBy(config)
+	asksForDefault := slices.Contains(r.withTLS, value)
+	skips := p.skipsVerification()
+	redundant := skippedBy != "" && slices.Contains(r.skipsName, value)
 	switch {
-	case !scheme.secure && slices.Contains(r.withoutTLS, value):
+	case !u.secure && slices.Contains(r.withoutTLS, value):
 		return nil
-	case !fitsTLS:
+	case !asksForDefault && !skips && !redundant:
 		return fmt.Errorf("the parameter %s cannot be honoured: %s", p.written, r.instead)
-	case !scheme.secure:
-		return fmt.Errorf("the parameter %s asks for TLS, so the URL must begin with %s", p.written, schemeOfKind(scheme.kind, true))
+	case !u.secure:
+		return fmt.Errorf("the parameter %s asks for TLS, so the URL must begin with %s", p.written, schemeOfKind(u.kind, true))
 	case p.name == "ssl_min_version" && config != nil && config.MinVersion != 0 && config.MinVersion < tls.VersionTLS12:
 		return fmt.Errorf("the parameter %s asks for TLS 1.2, but Options.TLS allows less", p.written)
-	case r.verifies && verifiesNothing(config):
-		return fmt.Errorf("the parameter %s asks for verification, which Options.TLS turns off", p.written)
+	case r.verifies && asksForDefault && skippedBy != "":
+		return fmt.Errorf("the parameter %s asks for verification, which %s turns off", p.written, skippedBy)
+	case skips && hasOwnVerification(config):
+		return fmt.Errorf("the parameter %s turns off the verification that tls-ca (in Go: Options.TLS) asks for: leave one out", p.written)
 	}
 	return nil
 }
 
+func (p urlParameter) skipsVerification() bool {
+	return slices.Contains(securityParameters[p.name].skips, strings.ToLower(p.value))
+}
+
+// verificationSkippedBy names what turns verification off, or returns "" if nothing does.
+func (u urlParts) verificationSkippedBy(config *tls.Config) string {
+	if i := slices.IndexFunc(u.query, urlParameter.skipsVerification); i >= 0 {
+		return "the parameter " + u.query[i].written
+	}
+	if verifiesNothing(config) {
+		return "tls-insecure (in Go: Options.TLS)"
+	}
+	return ""
+}
+
+// tlsConfig returns config with the parameters applied. It returns a copy, because other URLs share config.
+func (u urlParts) tlsConfig(config *tls.Config) *tls.Config {
+	if config == nil {
+		config = &tls.Config{MinVersion: tls.VersionTLS12}
+	}
+	config = config.Clone()
+	if slices.ContainsFunc(u.query, urlParameter.skipsVerification) {
+		config.InsecureSkipVerify = true
+	}
+	return config
+}
+
 func verifiesNothing(config *tls.Config) bool {
-	return config != nil && config.InsecureSkipVerify && config.VerifyConnection == nil && config.VerifyPeerCertificate == nil
+	return config != nil && config.InsecureSkipVerify && !hasOwnVerification(config)
+}
+
+// hasOwnVerification reports whether config verifies with its own CAs or with a callback.
+func hasOwnVerification(config *tls.Config) bool {
+	if config == nil {
+		return false
+	}
+	usesOwnCAs := config.RootCAs != nil && !config.InsecureSkipVerify
+	return usesOwnCAs || config.VerifyConnection != nil || config.VerifyPeerCertificate != nil
 }
