@@ -61,6 +61,7 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 	}
 	if c, ours := n.conn.(*reconn); ours {
 		r.Address = c.address()
+		r.Unverified = c.unverified()
 	}
 	return r, callErrorOf(ctx)
 }

@@ -114,6 +114,22 @@ func TestTLSIsThatOfTheClient(t *testing.T) {
 	awaitFailure(t, lockerOf(t, checked(), &redis.Options{Addr: server.Addr(), TLSConfig: distrust}), "unknown authority")
 }
 
+func TestDoctorNoticesInsecureSkipVerify(t *testing.T) {
+	need.Installed(t, need.Redis)
+	t.Parallel()
+	files, verifying := secrets(t)
+	server := redisserver.StartWith(t, redisserver.Options{TLS: files})
+	for _, config := range []*tls.Config{verifying, {InsecureSkipVerify: true, Certificates: verifying.Certificates}} {
+		lk := lockerOf(t, bestEffort(), &redis.Options{Addr: server.Addr(), TLSConfig: config})
+		take(t, lk)
+		findings := must(lk.Doctor(bounded(t)))
+		hinted := slices.ContainsFunc(findings, func(f redlock.Finding) bool { return f.Check == "tls" && f.Severity == redlock.SeverityHint })
+		if hinted != config.InsecureSkipVerify {
+			t.Errorf("InsecureSkipVerify is %t, and Doctor finds %+v", config.InsecureSkipVerify, findings)
+		}
+	}
+}
+
 func TestADialerThatDropsTLSGetsNoPassword(t *testing.T) {
 	t.Parallel()
 	server := miniredis.RunT(t)

@@ -15,6 +15,7 @@ var nodeChecks = []struct {
 	of   func(*facts, *nodeFacts) backend.Finding
 }{
 	{"reachable", checkReachable},
+	{"tls", checkTLS},
 	{"login", checkLogin},
 	{"permissions", checkPermissions},
 	{"version", checkVersion},

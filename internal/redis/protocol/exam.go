@@ -18,6 +18,8 @@ type ExamReply struct {
 	Unsurveyed string
 	// Address is where the server was found, if that is known.
 	Address string
+	// Unverified is zero if the server's certificate is verified, and without TLS.
+	Unverified Unverified
 	// Sentinels (BehindSentinel) is what each of those in the URL has said.
 	Sentinels []Naming
 	// ClusterTimeout (InCluster) is the master's cluster-node-timeout in milliseconds, and 0 if it cannot
@@ -67,3 +69,13 @@ type Denial struct {
 	// Err is the server's own text.
 	Err string
 }
+
+// Unverified says why a server's certificate is not verified.
+type Unverified int
+
+const (
+	// UnverifiedBySetting means that the URL or the TLS configuration turns verification off.
+	UnverifiedBySetting Unverified = iota + 1
+	// UnverifiedByDialer means that the user's dialer skips the standard verification. It may have its own.
+	UnverifiedByDialer
+)

@@ -1,0 +1,31 @@
+package redisnode
+
+import (
+	"crypto/tls"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// unverified says why the certificate of c's server is not verified, if that is so.
+func (c *reconn) unverified() protocol.Unverified {
+	switch {
+	case verifiesNothing(c.target.tls):
+		return protocol.UnverifiedBySetting
+	case c.target.tls == nil && c.lacksVerifiedChain():
+		return protocol.UnverifiedByDialer
+	}
+	return 0
+}
+
+// lacksVerifiedChain reports whether the newest connection uses TLS with InsecureSkipVerify. When
+// Hooks.Dial sets TLS up, as that of go-redis does, only the connection can show this.
+func (c *reconn) lacksVerifiedChain() bool {
+	c.mu.Lock()
+	p := c.pipe
+	c.mu.Unlock()
+	if p == nil {
+		return false
+	}
+	secure, ok := p.conn.Conn.(interface{ ConnectionState() tls.ConnectionState })
+	return ok && len(secure.ConnectionState().VerifiedChains) == 0
+}
