@@ -31,6 +31,8 @@ func (e *advised) Unwrap() error { return e.err }
 func (e *advised) Remedy() string { return e.remedy }
 
 const (
+	giveCA = "set tls-ca to the CA that signed the server's certificate; if the service publishes none, " +
+		"tls-insecure connects without verifying the server (in a program: Options.TLS)"
 	giveCertificate = "set tls-cert and tls-key to a valid client certificate that the server's CA has signed (in a program: Options.TLS)"
 	givePassword    = "put user and password into the node's URL, redis://user:password@host:6379, and set that in REDLOCK_NODES " +
 		"or in the configuration file, not on the command line: other users can read it"
@@ -115,7 +117,7 @@ func (h handshake) advise(t target, err error) error {
 	rejected := alert || closed
 	switch {
 	case errors.As(err, &unknown):
-		return &advised{remedy: "set tls-ca to the CA that signed the server's certificate (in a program: Options.TLS)", err: err}
+		return &advised{remedy: giveCA, err: err}
 	case errors.As(err, &name):
 		return &advised{remedy: "write the URL of the node with a host that the certificate is for, or give the server a certificate for this host", err: err}
 	case errors.As(err, &invalid):

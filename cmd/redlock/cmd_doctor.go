@@ -39,8 +39,9 @@ taken, but something should be mended. It is 69, 77 or 78, as for other commands
 lock can be taken.`, exitNeedsRepair),
 		Args: exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, _ config.Config) error {
+			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config.Config) error {
 				findings, err := lk.Doctor(ctx)
+				findings = withInsecureHint(findings, c)
 				printErr := a.printFindings(findings)
 				if err == nil && printErr != nil {
 					return printErr
@@ -49,6 +50,20 @@ lock can be taken.`, exitNeedsRepair),
 			})
 		},
 	}
+}
+
+// withInsecureHint adds the check "tls", which the library has only for Redis.
+func withInsecureHint(findings []redlock.Finding, c config.Config) []redlock.Finding {
+	if !c.TLSInsecure || c.Store() == store.Redis || len(findings) == 0 {
+		return findings
+	}
+	return append(findings, redlock.Finding{
+		Node:     findings[len(findings)-1].Node, // a heading of its own would say "works" even if the store is down
+		Check:    "tls",
+		Severity: redlock.SeverityHint,
+		Text:     "certificates are not verified, so an attacker on the network can pose as the store and forge locks",
+		Remedy:   "if the service publishes its CA, use tls-ca instead of tls-insecure",
+	})
 }
 
 // doctorResult returns doctor's error. Its text is short or empty, because the findings are printed.

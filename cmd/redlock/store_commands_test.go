@@ -194,5 +194,10 @@ func (s testStore) speaksTLS(t *testing.T) {
 	client := ca.Issue(t, until)
 	args := []string{"--tls-ca", ca.File, "--tls-cert", client.Cert, "--tls-key", client.Key, "run", lockName(t), "echo", "inside"}
 	s.behindTLS(t, ca, ca.Issue(t, until, "127.0.0.1")).want(t, 0, "inside", args...)
-	s.behindTLS(t, ca, ca.Issue(t, until, "other.example")).want(t, 69, "certificate", append([]string{"--connect-wait", "0.1"}, args...)...)
+	misnamed := s.behindTLS(t, ca, ca.Issue(t, until, "other.example"))
+	misnamed.want(t, 69, "certificate", append([]string{"--connect-wait", "0.1"}, args...)...)
+
+	insecure := []string{"--tls-insecure", "--tls-cert", client.Cert, "--tls-key", client.Key}
+	misnamed.want(t, 0, "inside", append(insecure, "run", lockName(t), "echo", "inside")...)
+	misnamed.want(t, runEnv(t, s.env(), "doctor").code, "hint, tls: ", append(insecure, "doctor")...)
 }

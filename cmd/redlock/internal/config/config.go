@@ -38,6 +38,7 @@ type Config struct {
 	TLSCA       string     `yaml:"tls-ca"`
 	TLSCert     string     `yaml:"tls-cert"`
 	TLSKey      string     `yaml:"tls-key"`
+	TLSInsecure bool       `yaml:"tls-insecure"`
 }
 
 // Options returns c for the library. It reads the files of TLS.
@@ -70,6 +71,7 @@ func (c Config) WithLocalNodes(urls []string) Config {
 	c.TLSCA = ""
 	c.TLSCert = ""
 	c.TLSKey = ""
+	c.TLSInsecure = false
 	return c
 }
 

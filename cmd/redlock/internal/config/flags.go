@@ -24,4 +24,5 @@ func (f *Flags) Bind(flags *pflag.FlagSet) {
 	flags.StringVar(&f.values.TLSCA, "tls-ca", "", "`file` with the CA that signed the nodes' certificates (default the system's CAs)")
 	flags.StringVar(&f.values.TLSCert, "tls-cert", "", "`file` with the certificate for nodes that want one of their clients")
 	flags.StringVar(&f.values.TLSKey, "tls-key", "", "`file` with the key of --tls-cert")
+	flags.BoolVar(&f.values.TLSInsecure, "tls-insecure", false, "do not verify the nodes' certificates; an attacker on the network can then pose as a node")
 }

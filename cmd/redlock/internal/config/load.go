@@ -50,6 +50,7 @@ func (l Loader) Load(given func(flag string) bool) (Config, error) {
 	override(given("tls-ca"), &c.TLSCA, f.TLSCA)
 	override(given("tls-cert"), &c.TLSCert, f.TLSCert)
 	override(given("tls-key"), &c.TLSKey, f.TLSKey)
+	override(given("tls-insecure"), &c.TLSInsecure, f.TLSInsecure)
 	return c, nil
 }
 

@@ -83,8 +83,8 @@ func everyKey(t *testing.T) map[string]string {
 	return map[string]string{
 		"nodes": "a:1,b:2", "namespace": "null", "cluster": "12", "plain-keys": "true", "ttl": "1s", "max-ttl": "2s", "quorum": "3",
 		"node-timeout": "4ms", "connect-wait": "5", "drift-rate": "0.06", "drift-floor": "7ms", "counter-only": "true",
-		"best-effort": "true",
-		"tls-ca":      ca.File, "tls-cert": pair.Cert, "tls-key": pair.Key,
+		"best-effort": "true", "tls-insecure": "false", // true would contradict tls-ca
+		"tls-ca": ca.File, "tls-cert": pair.Cert, "tls-key": pair.Key,
 	}
 }
 
@@ -99,7 +99,7 @@ func TestConfigHasEveryOption(t *testing.T) {
 		env = append(env, Variable(key)+"="+value)
 	}
 	text.WriteString("\n")
-	filed, _, err := configured(t, []string{writeConfig(t, strings.NewReplacer(`"true"`, "true", `"3"`, "3", `"0.06"`, "0.06").Replace(text.String()))}, nil)
+	filed, _, err := configured(t, []string{writeConfig(t, strings.NewReplacer(`"true"`, "true", `"false"`, "false", `"3"`, "3", `"0.06"`, "0.06").Replace(text.String()))}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

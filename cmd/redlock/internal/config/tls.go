@@ -6,23 +6,31 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/store"
 )
 
 // tlsConfig returns the TLS settings for the nodes, or nil if none is set. Each connection reads
 // the files again, because certificates are renewed while a command runs.
 func (c Config) tlsConfig() (*tls.Config, error) {
 	switch {
-	case c.TLSCA == "" && c.TLSCert == "" && c.TLSKey == "":
+	case c.TLSCA == "" && c.TLSCert == "" && c.TLSKey == "" && !c.TLSInsecure:
 		return nil, nil
+	case c.TLSInsecure && c.TLSCA != "":
+		return nil, exit.Configf("tls-ca asks for verification, which tls-insecure turns off: leave one out")
+	case c.TLSInsecure && slices.ContainsFunc(c.Nodes, store.PostgresVerifies):
+		// Package postgres would let our settings replace these. Redis URLs are checked by the library.
+		return nil, exit.Configf("PostgreSQL's settings (sslmode, sslaccept or a CA, in the URL or the environment) " +
+			"ask for verification, which tls-insecure turns off: leave one out")
 	case c.TLSCert != "" && c.TLSKey == "":
 		return nil, exit.Configf("tls-cert needs tls-key, which is not set")
 	case c.TLSCert == "" && c.TLSKey != "":
 		return nil, exit.Configf("tls-key needs tls-cert, which is not set")
 	}
-	t := &tls.Config{MinVersion: tls.VersionTLS12}
+	t := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: c.TLSInsecure}
 	if c.TLSCert != "" {
 		pair, err := newReloading(func() (tls.Certificate, error) { return readKeyPair(c.TLSCert, c.TLSKey) })
 		if err != nil {

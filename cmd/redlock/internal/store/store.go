@@ -1,9 +1,10 @@
 // Package store reads the addresses that a user gives as nodes. It connects to nothing.
 //
-//	store.go      which kind of store an address names
-//	list.go       a list of addresses, some of which contain commas
-//	keywords.go   PostgreSQL's keywords in place of a URL
-//	passwords.go  addresses and messages without their passwords
+//	store.go         which kind of store an address names
+//	list.go          a list of addresses, some of which contain commas
+//	keywords.go      PostgreSQL's keywords in place of a URL
+//	passwords.go     addresses and messages without their passwords
+//	verification.go  whether PostgreSQL's settings ask for a verified certificate
 package store
 
 import (
