@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	example.com/redlock v0.0.0
 	example.com/redlock/testkit v0.0.0
-	github.com/go-co-op/gocron/v2 v2.23.2
+	github.com/go-co-op/gocron/v2 v2.16.1
 	github.com/google/uuid v1.6.0
 	go.uber.org/goleak v1.3.0
 )

@@ -36,7 +36,9 @@ func start(t *testing.T, sharing gocron.SchedulerOption, when gocron.JobDefiniti
 
 // aligned makes the ticks of a DurationJob fall lag after the multiples of period.
 func aligned(period, lag time.Duration) gocron.JobOption {
-	return gocron.WithStartAt(gocron.WithStartDateTimePast(time.Now().Truncate(period).Add(lag - period)))
+	const margin = time.Second // gocron refuses a start that has passed by the time the job is added
+	next := time.Now().Add(margin - lag).Truncate(period).Add(period + lag)
+	return gocron.WithStartAt(gocron.WithStartDateTime(next))
 }
 
 // captureLog redirects slog.Default(), which writes through package log, for the time of the test.

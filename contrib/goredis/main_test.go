@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/logging"
 	"go.uber.org/goleak"
 
 	"example.com/redlock"
@@ -30,13 +29,17 @@ const (
 
 func TestMain(m *testing.M) {
 	slog.SetDefault(slog.New(slog.DiscardHandler))
-	logging.Disable()
+	redis.SetLogger(silentLogger{})
 	// The tests mostly wait, so the number of cores is no measure.
 	if err := flag.Set("test.parallel", "8"); err != nil {
 		log.Fatal(err)
 	}
 	goleak.VerifyTestMain(m)
 }
+
+type silentLogger struct{}
+
+func (silentLogger) Printf(context.Context, string, ...any) {}
 
 // must is for the steps that set a test up.
 func must[T any](value T, err error) T {

@@ -28,10 +28,15 @@ func TestMain(m *testing.M) {
 }
 
 // scrape returns the page that Prometheus would get.
-func scrape(t *testing.T, collectors ...prometheus.Collector) string {
+func scrape(t *testing.T, c prometheus.Collector) string {
 	t.Helper()
 	registry := prometheus.NewPedanticRegistry()
-	registry.MustRegister(collectors...)
+	registry.MustRegister(c)
+	return scrapeRegistry(t, registry)
+}
+
+func scrapeRegistry(t *testing.T, registry *prometheus.Registry) string {
+	t.Helper()
 	response := httptest.NewRecorder()
 	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	if response.Code != http.StatusOK {
@@ -210,9 +215,10 @@ func TestTheGroupsAreBounded(t *testing.T) {
 func TestTwoLockersAreToldApart(t *testing.T) {
 	jobs, orders := redlockprom.New(), redlockprom.New()
 	jobs.Observe(redlock.Event{Kind: redlock.EventAcquiring})
-	page := scrape(t, prometheus.WrapCollectorWith(prometheus.Labels{"locker": "jobs"}, jobs),
-		prometheus.WrapCollectorWith(prometheus.Labels{"locker": "orders"}, orders))
-	wantLines(t, page, `redlock_waiters{locker="jobs"} 1`, `redlock_waiters{locker="orders"} 0`)
+	registry := prometheus.NewPedanticRegistry()
+	prometheus.WrapRegistererWith(prometheus.Labels{"locker": "jobs"}, registry).MustRegister(jobs)
+	prometheus.WrapRegistererWith(prometheus.Labels{"locker": "orders"}, registry).MustRegister(orders)
+	wantLines(t, scrapeRegistry(t, registry), `redlock_waiters{locker="jobs"} 1`, `redlock_waiters{locker="orders"} 0`)
 }
 
 // observeCycle gives c the events of a lock that is taken and released, and of one that is held by another.
