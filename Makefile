@@ -21,6 +21,9 @@ LONGEST = $(call paths,zookeeper postgres etcd quorum test/difftest)
 # It builds old commits, and has a target of its own.
 COMPAT = $(call paths,test/compat)
 
+# These modules require the oldest versions of their libraries that work.
+OLDEST = contrib/goredis contrib/gocron contrib/prometheus
+
 # It needs root, and has a target of its own.
 PARTITION = $(call paths,test/partition)
 AS_ROOT = -exec "sh \"$$PWD/scripts/as-root.sh\""
@@ -60,9 +63,9 @@ CROSSVET = CGO_ENABLED=0 $(GO) vet -gcflags='all=-N -l -dwarf=false'
 
 # A compiler that collects its garbage less often is faster by a sixth. Tests that measure
 # memory are not among these.
-check compiled-race sim mutants: export GOGC = 400
+check compiled-race sim mutants test-oldest: export GOGC = 400
 
-test test-race test-compat test-threads test-install test-crowd test-page test-partition flaky chaos chaos-partition: export TMPDIR := $(shell sh scripts/scratch.sh)
+test test-race test-compat test-oldest test-threads test-install test-crowd test-page test-partition flaky chaos chaos-partition: export TMPDIR := $(shell sh scripts/scratch.sh)
 
 # The race detector would keep every process for a second at its end.
 test-race flaky: export GORACE = atexit_sleep_ms=0
@@ -71,7 +74,7 @@ test-race flaky: export GORACE = atexit_sleep_ms=0
 unexport REDLOCK_TEST_WITHOUT
 
 .PHONY: help quick test test-race test-compat test-threads test-install test-crowd test-page flaky check soak chaos sim explore mutants
-.PHONY: test-partition chaos-partition scenarios bench rename release deps all-deps servers compiled-race
+.PHONY: test-oldest test-partition chaos-partition scenarios bench rename release deps all-deps servers compiled-race
 
 help: ## print this
 	@sed -n 's/^\([a-z-]*\):.*## /\1	/p' $(MAKEFILE_LIST)
@@ -89,6 +92,13 @@ test-race: all-deps compiled-race ## all suites of test/README.md but compat and
 # Never from the cache: Go cannot see that these tests build the code of today.
 test-compat: deps ## the programs, scripts, data and commands of the released commits against today's code
 	$(GO) test -count=1 -vet=off -timeout 10m $(COMPAT)
+
+# go.work selects current libraries, so these modules get a workspace of their own. Compiling takes
+# most of the time, so code outside the standard library is not optimised.
+test-oldest: deps ## the modules of contrib with the oldest go-redis, gocron and client_golang that they support
+	dir=$$(mktemp -d) && trap 'rm -r "$$dir"' EXIT && export GOWORK="$$dir/go.work" && \
+		$(GO) work init $(foreach module,$(OLDEST),"$$PWD/$(module)") && \
+		$(GO) test -vet=off -timeout 5m -gcflags='all=-N -l -dwarf=false' -gcflags=std= $(call paths,$(OLDEST))
 
 # With the race detector these packages get one thread: internal/testutil/testaid/bubbles.go says why.
 test-threads: ## the packages that use testing/synctest, on all threads and without the race detector
