@@ -3,6 +3,7 @@ package driver
 import (
 	"context"
 	"net"
+	"net/netip"
 
 	"example.com/redlock/internal/shared/netdial"
 )
@@ -15,4 +16,9 @@ type Dialer struct{ dialer netdial.Dialer }
 // DialContext is like that of net.Dialer. Only ctx limits how long it takes.
 func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	return d.dialer.DialContext(ctx, network, address)
+}
+
+// Lookup returns the addresses of a host, or its last addresses while the resolver is slow or unavailable.
+func (d *Dialer) Lookup(ctx context.Context, host string) ([]netip.Addr, error) {
+	return d.dialer.Lookup(ctx, host)
 }

@@ -50,6 +50,8 @@
 //	errors.go   which errors are final, and the errors that callers get
 //	batch.go    Batcher, for use by stores
 //	queuereader.go  QueueReader, for use by stores
+//	dial.go     Dialer, for use by stores
+//	watchdog.go Watchdog, with which stores find dead connections
 //	admin.go    Inspect, List, Break, Nodes and Init
 //	doctor.go   Doctor and its test lock
 package driver
