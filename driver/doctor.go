@@ -16,6 +16,9 @@ import (
 // fallbackTTL is the TTL of a second test lock, on a store that refuses the default TTL.
 const fallbackTTL = 2 * time.Second
 
+// testLockWait allows for a store that needs two slow handshakes in a row for its first lock, as ZooKeeper does.
+const testLockWait = 7 * time.Second
+
 // Doctor implements backend.Backend. If the store's own checks pass, Doctor also acquires a test
 // lock, because a server that answers may still refuse or hold up a write.
 func (b *Backend) Doctor(ctx context.Context) ([]backend.Finding, error) {
@@ -68,7 +71,7 @@ func (b *Backend) runTestLock(ctx context.Context, ttl time.Duration) error {
 		Owner:   "redlock doctor",
 		NoWait:  true,
 		NoRenew: true,
-		Wait:    adminTimeout,
+		Wait:    testLockWait,
 	}
 	// The test skips the limiter's queue, because a queue of callers says nothing about the store.
 	a := &attempt{backend: b, op: "acquire", quiet: true, newClaim: b.store.Claim, class: classUnlimited}
