@@ -50,6 +50,9 @@ func (s *store) diagnose(err error) backend.Finding {
 	case errors.Is(err, errTooOld):
 		f.Check = "schema"
 		f.Remedy = "install a later version of Redlock"
+	case errors.Is(err, errLacksFeature):
+		f.Check = "version"
+		f.Remedy = useRealPostgres
 	case errors.Is(err, errReadOnly):
 		f.Check = "role"
 		f.Remedy = "name the primary in the URL, or all hosts"
@@ -100,6 +103,9 @@ func (c catalog) checkRights(s schema) backend.Finding {
 }
 
 func (f facts) checkPersistence() backend.Finding {
+	if f.neon {
+		return okFinding("persistence", "fsync is off, as always on Neon, where grants wait for the service's own storage")
+	}
 	if !f.Fsync {
 		return warningFinding("persistence", "fsync is off: a power cut may lose leases whose holders still act", "set fsync = on")
 	}

@@ -8,11 +8,14 @@ import (
 	"example.com/redlock/backend"
 )
 
+const useRealPostgres = "use PostgreSQL 13 or later"
+
 var (
-	errEnded    = fmt.Errorf("%w: its row has expired, or was broken or deleted", backend.ErrLost)
-	errNoSchema = fmt.Errorf("%w: the database lacks the tables or functions of this namespace; run: redlock init (it needs CREATE on the database, or on a schema that was made for it; --print-sql gives the SQL for an administrator)", backend.ErrUnfit)
-	errTooOld   = fmt.Errorf("%w: the schema is of a later revision, which does not serve this version of Redlock", backend.ErrUnfit)
-	errReadOnly = &backend.UnfitError{Reason: backend.UnfitReplica, Text: "the server is a standby, or read-only"}
+	errEnded        = fmt.Errorf("%w: its row has expired, or was broken or deleted", backend.ErrLost)
+	errNoSchema     = fmt.Errorf("%w: the database lacks the tables or functions of this namespace; run: redlock init (it needs CREATE on the database, or on a schema that was made for it; --print-sql gives the SQL for an administrator)", backend.ErrUnfit)
+	errTooOld       = fmt.Errorf("%w: the schema is of a later revision, which does not serve this version of Redlock", backend.ErrUnfit)
+	errLacksFeature = fmt.Errorf("%w: the server lacks a feature of PostgreSQL that Redlock needs; %s", backend.ErrUnfit, useRealPostgres)
+	errReadOnly     = &backend.UnfitError{Reason: backend.UnfitReplica, Text: "the server is a standby, or read-only"}
 )
 
 // serverError is an error from the server, as pgx or lib/pq returns it.
@@ -24,6 +27,8 @@ type serverError interface {
 // The codes of the server's errors that have a meaning for the connection.
 const (
 	insufficientPrivilege = "42501"
+	invalidPassword       = "28P01"
+	noSuchDatabase        = "3D000"
 	tooManyConnections    = "53300"
 	queryCanceled         = "57014"
 )
@@ -50,12 +55,17 @@ func classify(err error) error {
 	denied := &backend.UnfitError{Reason: backend.UnfitPermission, Err: said}
 	switch said.SQLState() {
 	case "3F000", "42P01", "42883": // no such schema, table, function
-		return errNoSchema
-	case "3D000", "42703", "42704": // no such database, column, setting; or the schema refuses this client
+		if strings.Contains(said.Error(), schemaPrefix) {
+			return errNoSchema
+		}
+		fallthrough // it is one of the server's own, which init cannot create
+	case "0A000", "42601": // feature not supported, syntax error
+		return fmt.Errorf("%w: %w", errLacksFeature, said)
+	case noSuchDatabase, "42703", "42704": // no such database, column, setting; or the schema refuses this client
 		return fmt.Errorf("%w: %w", backend.ErrUnfit, said)
 	case "25006":
 		return errReadOnly
-	case "28000", "28P01", insufficientPrivilege: // user, password, rights
+	case "28000", invalidPassword, insufficientPrivilege: // user, password, rights
 		return denied
 	case "08P01": // PgBouncer has one code for everything
 		if strings.Contains(said.Error(), "authentication failed") {

@@ -25,7 +25,12 @@ type facts struct {
 
 	// catalog is not of that function, which may be missing or altered.
 	catalog catalog
+	// neon is set if fsync is off because the server is Neon's.
+	neon bool
 }
+
+// neonSQL recognises Neon by its safekeepers. These servers store each commit, so the local disk does not matter.
+const neonSQL = "SELECT to_json(coalesce(current_setting('neon.safekeepers', true), '') <> '')"
 
 // checkFitness reads the facts about the server and the schema. It fails if nothing can be locked.
 func (s *store) checkFitness(ctx context.Context) (f facts, err error) {
@@ -50,6 +55,8 @@ func (s *store) checkFitness(ctx context.Context) (f facts, err error) {
 		err = s.lacking(f.Lacks + " on the tables")
 	case slices.ContainsFunc(denied, isRequired):
 		err = s.lacking("EXECUTE on " + strings.Join(denied, ", "))
+	case !f.Fsync:
+		_ = s.queryJSON(ctx, neonSQL, &f.neon) // locks work even if the user may not read the setting
 	}
 	return f, err
 }
@@ -63,7 +70,7 @@ func (s *store) Nodes(ctx context.Context) []backend.NodeState {
 }
 
 func (s *store) state(f facts, err error) backend.NodeState {
-	return backend.NodeState{Node: s.name, Version: f.Version, Durable: f.Fsync, HasRecords: f.Version != "", Err: err}
+	return backend.NodeState{Node: s.name, Version: f.Version, Durable: f.Fsync || f.neon, HasRecords: f.Version != "", Err: err}
 }
 
 // installer says who may upgrade or mend a schema.

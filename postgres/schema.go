@@ -30,7 +30,9 @@ func Schema(namespace string) (string, error) {
 // it: clients with different search paths must not find different tables.
 type schema string
 
+const schemaPrefix = "locks_"
+
 // schemaOf needs a namespace that was checked, which has no quotes.
-func schemaOf(namespace string) schema { return schema(`"locks_` + namespace + `"`) }
+func schemaOf(namespace string) schema { return schema(`"` + schemaPrefix + namespace + `"`) }
 
 func (s schema) expand(sql string) string { return strings.ReplaceAll(sql, "@", string(s)) }
