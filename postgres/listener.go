@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -16,6 +17,11 @@ const (
 	relisten = time.Second
 	// longRelisten is the same after a subscription that was refused.
 	longRelisten = time.Minute
+	// maxQuiet is how long a subscription may get no notification before it is tested with one. That
+	// notification reaches all clients of the namespace, and spares them their own tests.
+	maxQuiet = 4 * time.Second
+	// echoTimeout is how long it may take to arrive.
+	echoTimeout = time.Second
 )
 
 var (
@@ -50,6 +56,8 @@ type subscription struct {
 	// lifeCtx ends with the session, or when the subscription has failed.
 	lifeCtx context.Context
 	end     context.CancelCauseFunc
+	// quietSince is the time of the last notification or test, or nil before the first notification.
+	quietSince atomic.Pointer[time.Time]
 }
 
 func (l *listener) add(id string, wake wakeFunc) {
@@ -88,6 +96,7 @@ func (l *listener) start(ctx context.Context) {
 	}
 	s, fresh := l.subscription(false)
 	if !fresh {
+		l.testIfQuiet(ctx, s)
 		return
 	}
 	if l.direct.pool == l.db.route.pool {
@@ -96,6 +105,28 @@ func (l *listener) start(ctx context.Context) {
 	}
 	l.direct.pool.tasks.start(func() { l.subscribe(l.direct.pool.lifeCtx, s) })
 }
+
+// testIfQuiet sends a notification the way that locks go, and gives up the listening connection if none
+// arrives. Nothing else would show that a connection which only listens is dead, or on a former primary.
+func (l *listener) testIfQuiet(ctx context.Context, s *subscription) {
+	since := s.quietSince.Load()
+	if since == nil || time.Since(*since) < maxQuiet || s.lifeCtx.Err() != nil {
+		return
+	}
+	begun := new(time.Now())
+	ourTurn := s.quietSince.CompareAndSwap(since, begun)
+	if !ourTurn || l.notifyAll(ctx) != nil {
+		return
+	}
+	time.AfterFunc(echoTimeout, func() {
+		if s.quietSince.Load() == begun && s.lifeCtx.Err() == nil {
+			l.direct.pool.invalidate()
+		}
+	})
+}
+
+// notifyAll sends a notification that is for no waiter, through the database's own pool.
+func (l *listener) notifyAll(ctx context.Context) error { return l.db.queryJSON(ctx, "NOTIFY @", nil) }
 
 // check returns nil once notifications arrive.
 func (l *listener) check(ctx context.Context, limit time.Duration) error {
@@ -143,10 +174,13 @@ func (l *listener) subscribe(ctx context.Context, s *subscription) {
 	defer cancel()
 	_, err := l.direct.use(ctx, kindQuery, func(link *link) (string, error) { return l.attach(link, s) })
 	if err == nil && l.separateDirect {
-		err = l.db.queryJSON(ctx, "NOTIFY @", nil)
+		err = l.notifyAll(ctx)
 	}
 	if err == nil {
 		err = s.await(ctx)
+		if err != nil && l.separateDirect { // it may lead to a former primary, so the next subscription connects again
+			l.direct.pool.invalidate()
+		}
 	}
 	if err == nil {
 		return
@@ -188,6 +222,7 @@ func (l *listener) attach(link *link, s *subscription) (string, error) {
 
 // notify is called by the one goroutine that reads the session of s.
 func (l *listener) notify(s *subscription, tag string) {
+	s.quietSince.Store(new(time.Now()))
 	if !s.isConfirmed() { // every waiter may have missed a notification
 		close(s.confirmed)
 		l.wakeAll()
