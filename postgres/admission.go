@@ -25,7 +25,7 @@ const (
 
 // countSessionsSQL counts Redlock's sessions. A request is known by the label at its start, also behind a
 // pooler. Without track_activities there is only the application's name, and no time.
-const countSessionsSQL = "/* redlock */ " + beginSQL + `SELECT json_build_object('pid', pg_backend_pid(), 'sessions', count(*),
+const countSessionsSQL = beginSQL + `SELECT json_build_object('pid', pg_backend_pid(), 'sessions', count(*),
   'stuck', count(*) FILTER (WHERE wait_event = 'SyncRep' AND coalesce(query_start < now() - interval '1 s', true)),
   'running', json_agg(substring(query FROM '^/[*] redlock [A-Z0-9 ]+ [*]/ ')) FILTER (WHERE state = 'active'),
   'allowed', least(current_setting('max_connections')::integer,
@@ -113,7 +113,7 @@ func (a *admission) countSessions(ctx context.Context, l *link, orphans []string
 		Sessions, Stuck, Allowed int
 		Running                  []string
 	}
-	rows, err := l.exchange(ctx, countSessionsSQL)
+	rows, err := a.pool.exchange(ctx, l, a.newLabel(), countSessionsSQL)
 	if sqlState(err) == insufficientPrivilege { // the user may lock all the same
 		rows, err = l.exchange(ctx, beginSQL+"SELECT json_build_object('pid', pg_backend_pid())")
 	}

@@ -52,6 +52,7 @@ type hosts struct {
 	// invalidate ends the use of all connections, when a second server is found.
 	invalidate func()
 	tasks      *tasks
+	login      loginFunc
 
 	mu sync.Mutex // guards what follows
 	// systems has the identity.System that each address has reported last.
@@ -102,7 +103,7 @@ func (h *hosts) connect(lifeCtx context.Context, config *pgx.ConnConfig) (*pgx.C
 	each := split(config)
 	if len(each) == 1 {
 		defer cancel()
-		return pgx.ConnectConfig(ctx, config)
+		return h.login(ctx, config)
 	}
 	s := h.newDiscovery(each)
 	conn, err := s.choose(ctx)
@@ -174,7 +175,7 @@ func (s *discovery) startProbes(ctx context.Context, n int) {
 	for _, config := range s.unprobed[:n] {
 		go func() {
 			begun := time.Now()
-			v := probeHost(ctx, config)
+			v := s.hosts.probe(ctx, config)
 			v.took = time.Since(begun)
 			s.results <- v
 		}()
@@ -328,11 +329,11 @@ func separateError(one, other, how string) error {
 		errSeparate, min(one, other), max(one, other), how)
 }
 
-// probeHost logs in at one host, and keeps the connection if that takes writes.
-func probeHost(ctx context.Context, config *pgx.ConnConfig) probeResult {
+// probe logs in at one host, and keeps the connection if that takes writes.
+func (h *hosts) probe(ctx context.Context, config *pgx.ConnConfig) probeResult {
 	v := probeResult{config: config, address: addressOf(config)}
 	config.ValidateConnect = nil // a standby, too, must identify itself
-	conn, err := pgx.ConnectConfig(ctx, config)
+	conn, err := h.login(ctx, config)
 	if err != nil {
 		v.err = err
 		return v

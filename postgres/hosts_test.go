@@ -113,7 +113,9 @@ func TestSilentHostCostsOneRenewal(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), answerWait)
 	defer cancel()
 	_, err := holder.Renew(ctx)
-	s.want(err, context.DeadlineExceeded)
+	if !errors.Is(err, errDeadConnection) { // on a busy machine the timeout comes first
+		s.want(err, context.DeadlineExceeded)
+	}
 	await.True(t, testTimeout, "the stale connections are given up", func() (none bool) {
 		st.route.pool.update(func() { none = st.route.pool.generation > 0 })
 		return none
@@ -156,7 +158,7 @@ func TestStandbyAnswersWhereTransactionsAreSerializable(t *testing.T) {
 	s.must(err)
 	config, err := pgx.ParseConfig(s.url + "?default_transaction_isolation=serializable")
 	s.must(err)
-	if v := probeHost(t.Context(), config); v.System == "" {
+	if v := (&hosts{login: pgx.ConnectConfig}).probe(t.Context(), config); v.System == "" {
 		t.Errorf("it does not tell who it is: %v", v.err)
 	}
 }

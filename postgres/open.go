@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"example.com/redlock/driver"
@@ -27,10 +28,10 @@ func openStore(url string, cfg driver.Config) (*store, error) {
 		return nil, err
 	}
 	s := newPoolSet()
-	main := s.newRoute(dialer{configs[0], s.newHosts()}.dial, poolLimitsOf(configs[0]))
+	main := s.newRoute(dialer{configs[0], s.newHosts(new(network).login)}.dial, poolLimitsOf(configs[0]))
 	r := routes{main: main, renewals: main, direct: main, separateDirect: len(configs) > 1}
 	if r.separateDirect {
-		r.direct = s.newRoute(dialer{configs[1], s.newHosts()}.dial, extraPoolLimits)
+		r.direct = s.newRoute(dialer{configs[1], s.newHosts(new(network).login)}.dial, extraPoolLimits)
 	}
 	return newStore(nameOf(configs[0]), cfg, s, r), nil
 }
@@ -53,12 +54,12 @@ func nameOf(c *pgxpool.Config) string {
 // of its own, so that leases outlast a pool that is exhausted.
 func poolStore(pool, direct *pgxpool.Pool, cfg driver.Config) *store {
 	s := newPoolSet()
-	d := dialer{pool.Config(), s.newHosts()}
+	d := dialer{pool.Config(), s.newHosts(pgx.ConnectConfig)}
 	borrow := d.borrowFrom(pool)
 	own := s.newRoute(source(d.dial).or(borrow), extraPoolLimits)
 	r := routes{main: s.newRoute(borrow, poolLimits{size: min(poolSize, int(d.config.MaxConns))}), renewals: own, direct: own, separateDirect: direct != pool}
 	if r.separateDirect {
-		r.direct = s.newRoute(dialer{direct.Config(), s.newHosts()}.dial, extraPoolLimits)
+		r.direct = s.newRoute(dialer{direct.Config(), s.newHosts(pgx.ConnectConfig)}.dial, extraPoolLimits)
 	}
 	return newStore(nameOf(d.config), cfg, s, r)
 }
@@ -75,6 +76,6 @@ func dbStore(db *sql.DB, cfg driver.Config) (*store, error) {
 		t = poolLimits{size: min(poolSize, max(most-1, 1)), keepsLast: most > 1}
 	}
 	s := newPoolSet()
-	main := s.newRoute(borrowFromDB(db, s.newHosts()), t)
+	main := s.newRoute(borrowFromDB(db, s.newHosts(pgx.ConnectConfig)), t)
 	return newStore("postgres (database/sql)", cfg, s, routes{main: main, renewals: main, direct: main, guard: guard}), nil
 }

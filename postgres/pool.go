@@ -53,6 +53,8 @@ type pool struct {
 	tasks   *tasks
 	// crowded is set while Redlock has more than its share of the server's connections.
 	crowded atomic.Bool
+	// watchdog may open one more connection, to check a link that is silent.
+	watchdog driver.Watchdog
 
 	mu sync.Mutex // guards the fields below, link.idleSince, link.listens and linkRequest.overtaken
 	// idle are the links that are not lent, the longest unused first.
@@ -158,6 +160,18 @@ func (p *pool) put(l *link, invalidate bool) {
 
 // invalidate makes sure that none of the present links is used again.
 func (p *pool) invalidate() { p.update(func() { p.generation++ }) }
+
+// replace invalidates the links of a generation in which one was dead, because the others probably are too. fresh
+// takes their place. If they were invalidated already, it is closed as one of them.
+func (p *pool) replace(generation int, fresh session) {
+	p.update(func() {
+		if generation == p.generation {
+			p.generation++
+			generation++
+		}
+		p.add(fresh, generation)
+	})
+}
 
 // rebalance lends, opens and closes links as is due now.
 func (p *pool) rebalance() { p.update(func() {}) }
@@ -266,22 +280,27 @@ func (p *pool) grow(now time.Time) time.Duration {
 
 // opened records the result of a login that began in the given generation.
 func (p *pool) opened(s session, generation int, err error) {
-	now := time.Now()
 	p.opening = false
 	if err == nil {
-		p.links++
 		p.redial = 0
-		p.idle = append(p.idle, &link{session: s, generation: generation, created: now, idleSince: now})
+		p.add(s, generation)
 		return
 	}
 	p.redial = min(max(2*p.redial, minRedial), maxRedial)
 	if sqlState(err) == tooManyConnections {
 		p.redial = fullRedial
 	}
-	p.notBefore = now.Add(p.redial/2 + rand.N(p.redial))
+	p.notBefore = time.Now().Add(p.redial/2 + rand.N(p.redial))
 	if p.links == 0 { // otherwise the requests share what there is
 		p.failQueue(err)
 	}
+}
+
+// add makes a new session an idle link.
+func (p *pool) add(s session, generation int) {
+	now := time.Now()
+	p.links++
+	p.idle = append(p.idle, &link{session: s, generation: generation, created: now, idleSince: now})
 }
 
 // failQueue fails all queued requests with err.

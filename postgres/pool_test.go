@@ -53,6 +53,7 @@ func TestWaiterAndHolderHaveOneConnection(t *testing.T) {
 	through, proxy := s.proxied()
 	proxy.SetDelay(faultproxy.ToServer, 2*shareWait)
 	waiter := through.at(through.url + "?sslmode=disable").caller()
+	s.occupyWatchdog(waiter.store)
 	waiter.try(false)
 	waiter.try(false)
 	waiter.awaitWake(1) // it hears
@@ -92,6 +93,7 @@ func TestWaitersLeaveMostConnectionsToTheApplication(t *testing.T) {
 func TestIdleConnectionsGoButAHolderKeepsOne(t *testing.T) {
 	s, proxy := newSetup(t).proxied()
 	st, _ := s.at(s.url + "?pool_max_conn_idle_time=10ms").store()
+	s.occupyWatchdog(st)
 	claims := s.holders(st, 50)
 	await.True(t, testTimeout, "one connection is left", func() bool { return proxy.Stats().Open == 1 })
 	logins := proxy.Stats().Accepted

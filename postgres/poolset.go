@@ -27,13 +27,13 @@ func (s *poolSet) newRoute(from source, t poolLimits) route {
 	return route{pool: p, admission: newAdmission(p)}
 }
 
-func (s *poolSet) newHosts() *hosts {
+func (s *poolSet) newHosts(login loginFunc) *hosts {
 	invalidate := func() {
 		for _, p := range s.pools {
 			p.invalidate()
 		}
 	}
-	return &hosts{invalidate: invalidate, tasks: &s.tasks, systems: make(map[string]string)}
+	return &hosts{invalidate: invalidate, tasks: &s.tasks, login: login, systems: make(map[string]string)}
 }
 
 // rebalance lets the pools react to a change of demand.

@@ -31,6 +31,8 @@
 //	  admission.go     the limit on requests that pile up on the server
 //	  source.go        dialling, and borrowing from a pgx pool; sqldb.go borrows from a *sql.DB
 //	  hosts.go         the search for the one primary among several hosts
+//	  login.go         the choice among the addresses of one host
+//	  overdue.go       the check whether a silent connection is dead
 //	  wire.go          the simple query protocol
 //	  tasks.go         the goroutines that Close waits for
 //	  url.go           from a URL to pgx's configuration, with dsn.go for the syntax and prisma.go for Prisma's

@@ -72,7 +72,7 @@ func (r route) run(ctx, readCtx context.Context, l *link, k requestKind, stateme
 		return nil, err
 	}
 	label := r.admission.newLabel()
-	rows, err := l.exchange(readCtx, label+sql)
+	rows, err := r.pool.exchange(readCtx, l, label, sql)
 	switch {
 	case l.broken():
 		r.admission.addOrphan(label)

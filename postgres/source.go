@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -102,17 +103,16 @@ func borrowError(ctx context.Context, err error) error {
 }
 
 // or returns a source that falls back to other for a while if a login of s is refused. A server or a pooler
-// that is full refuses logins, and so does one whose password has expired. The pool opens one link at a time,
-// so notBefore needs no lock.
+// that is full refuses logins, and so does one whose password has expired.
 func (s source) or(other source) source {
-	var notBefore time.Time
+	var refusedAt atomic.Pointer[time.Time]
 	return func(lifeCtx context.Context) (session, error) {
-		if time.Now().After(notBefore) {
+		if at := refusedAt.Load(); at == nil || time.Since(*at) > fullRedial {
 			got, err := s(lifeCtx)
 			if sqlState(err) == "" {
 				return got, err
 			}
-			notBefore = time.Now().Add(fullRedial)
+			refusedAt.Store(new(time.Now()))
 		}
 		return other(lifeCtx)
 	}

@@ -103,6 +103,8 @@ type ownSession struct {
 	// lifeCtx ends when the connection does, with the reason.
 	lifeCtx context.Context
 	fail    context.CancelCauseFunc
+	// received counts the messages from the server.
+	received atomic.Uint64
 	// notified gets the payload of each notification, and must not block.
 	notified atomic.Pointer[func(string)]
 }
@@ -129,6 +131,7 @@ func (s *ownSession) read(from *pgproto3.Frontend) {
 			s.fail(cmp.Or(r.err, err))
 			return
 		}
+		s.received.Add(1)
 		if n, is := message.(*pgproto3.NotificationResponse); is {
 			if notified := s.notified.Load(); notified != nil {
 				(*notified)(n.Payload)

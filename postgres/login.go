@@ -1,0 +1,77 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"example.com/redlock/driver"
+)
+
+// loginFunc connects to the one host of a configuration. For a caller's configuration it is
+// pgx.ConnectConfig, because that may have a dialer or a resolver of its own.
+type loginFunc func(context.Context, *pgx.ConnConfig) (*pgx.Conn, error)
+
+// network makes the connections for a URL. pgx by itself would try the addresses of a name one after
+// the other, and spend the whole ConnectTimeout on each that is silent.
+type network struct{ dialer driver.Dialer }
+
+// login is a loginFunc. It begins with the address that answers first. The others still get their turn
+// if that server is of no use, for example because target_session_attrs rules it out.
+func (n *network) login(ctx context.Context, config *pgx.ConnConfig) (*pgx.Conn, error) {
+	if kind, _ := pgconn.NetworkAddress(config.Host, config.Port); kind == "unix" {
+		return pgx.ConnectConfig(ctx, config)
+	}
+	ips, err := n.dialer.Lookup(ctx, config.Host) // here a slow lookup does not count toward ConnectTimeout
+	if err != nil {
+		return nil, err
+	}
+	conn, reached, err := n.loginAt(ctx, config, config.Host)
+	if err == nil || !reached.IsValid() {
+		return conn, err
+	}
+	// The addresses that were overtaken are probably silent, so they come last.
+	if i := slices.Index(ips, reached); i >= 0 {
+		ips = slices.Concat(ips[i+1:], ips[:i])
+	}
+	failures := err
+	for _, ip := range ips {
+		// pgx stops at these errors too. Repeating a wrong password may lock the account.
+		if slices.Contains([]string{invalidPassword, noSuchDatabase, insufficientPrivilege}, sqlState(err)) {
+			break
+		}
+		conn, _, err = n.loginAt(ctx, config, ip.String())
+		if err == nil {
+			return conn, nil
+		}
+		failures = fmt.Errorf("%w; %w", failures, err)
+	}
+	return nil, failures
+}
+
+// loginAt logs in at one address of host, which is a name or an IP address. It returns that address if it has
+// accepted a connection, even if the login has failed.
+func (n *network) loginAt(ctx context.Context, config *pgx.ConnConfig, host string) (*pgx.Conn, netip.Addr, error) {
+	var reached atomic.Pointer[net.TCPAddr]
+	config = config.Copy()
+	config.LookupFunc = func(context.Context, string) ([]string, error) { return []string{host}, nil }
+	config.DialFunc = func(ctx context.Context, kind, address string) (net.Conn, error) {
+		if same := reached.Load(); same != nil { // sslmode=prefer dials again, without TLS
+			address = same.String()
+		}
+		conn, err := n.dialer.DialContext(ctx, kind, address)
+		if err == nil {
+			remote, _ := conn.RemoteAddr().(*net.TCPAddr)
+			reached.Store(remote)
+		}
+		return conn, err
+	}
+	conn, err := pgx.ConnectConfig(ctx, config)
+	return conn, reached.Load().AddrPort().Addr().Unmap(), err
+}

@@ -1,0 +1,53 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+var errDeadConnection = errors.New("the connection is dead: the request has not reached the server")
+
+// neverArrivedSQL returns a row if no session has the request with a label as its latest. It must see its
+// own text, because without track_activities or the right to look, every request would seem lost.
+const neverArrivedSQL = "/* redlock */ " + beginSQL + `SELECT 1 FROM pg_stat_activity
+HAVING bool_or(pid = pg_backend_pid() AND starts_with(query, '/* redlock')) AND NOT bool_or(starts_with(query, '%s'))`
+
+// exchange sends a request on l under a label. It fails early if l turns out to be dead. A borrowed
+// connection is not watched, because the caller's pool would offer another dead one to compare it with.
+func (p *pool) exchange(ctx context.Context, l *link, label, sql string) ([][]byte, error) {
+	if own, is := l.session.(*ownSession); is {
+		defer p.watchdog.Watch(p.lifeCtx, sentRequest{p, own, l.generation, label})()
+	}
+	return l.exchange(ctx, label+sql)
+}
+
+// sentRequest is a driver.Watched: a request that waits for its answer.
+type sentRequest struct {
+	pool       *pool
+	session    *ownSession
+	generation int
+	label      string
+}
+
+func (r sentRequest) Received() uint64 { return r.session.received.Load() }
+
+// Check asks the server whether it has the request. An answer on a new connection proves nothing by
+// itself, because the request may be waiting for a lock, the disk or a standby.
+func (r sentRequest) Check(ctx context.Context, staysSilent func() bool) {
+	if r.pool.crowded.Load() { // a second connection for each client might fill the server
+		return
+	}
+	// Unlike ctx, lifeCtx lets the comparison of several hosts continue after the login.
+	fresh, err := r.pool.source(r.pool.lifeCtx)
+	if err != nil {
+		return
+	}
+	rows, err := fresh.exchange(ctx, fmt.Sprintf(neverArrivedSQL, r.label))
+	if err != nil || len(rows) == 0 || !staysSilent() {
+		fresh.end(fresh.broken())
+		return
+	}
+	r.pool.replace(r.generation, fresh)
+	r.session.fail(errDeadConnection)
+}
