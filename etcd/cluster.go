@@ -11,9 +11,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"google.golang.org/grpc"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/driver"
 )
 
 // cluster sends all requests to one member, until another serves and that one does not. The round
@@ -30,7 +30,9 @@ type cluster struct {
 // member is one server.
 type member struct {
 	addr string
-	conn *grpc.ClientConn
+	// connection is the latest. Only a check by watchdog replaces it.
+	connection atomic.Pointer[connection]
+	watchdog   driver.Watchdog
 	// clusterID is the id that the server has reported last, or 0.
 	clusterID atomic.Uint64
 }
@@ -54,12 +56,14 @@ func newCluster(t target) (*cluster, error) {
 	c.membership.verified = make(map[*member]bool)
 	c.membership.separate = make(map[*member]*separateError)
 	for _, addr := range t.addrs {
-		conn, err := t.dial(addr)
+		m := &member{addr: addr}
+		conn, err := c.newConnection(m)
 		if err != nil {
 			c.close()
 			return nil, backend.BadOption("etcd: %v", err)
 		}
-		c.members = append(c.members, &member{addr: addr, conn: conn})
+		m.connection.Store(conn)
+		c.members = append(c.members, m)
 	}
 	return c, nil
 }
@@ -67,7 +71,7 @@ func newCluster(t target) (*cluster, error) {
 func (c *cluster) close() {
 	c.end()
 	for _, m := range c.members {
-		_ = m.conn.Close() // fails only the second time
+		m.connection.Load().close()
 	}
 }
 
@@ -117,7 +121,7 @@ func (c *cluster) choose(ctx context.Context, lag time.Duration, favourite func(
 // probe reads linearizably, which only a member with a majority behind it can.
 func (m *member) probe(ctx context.Context, prefix string) error {
 	for {
-		answer, err := pb.NewKVClient(m.conn).Range(clientv3.WithRequireLeader(ctx), &pb.RangeRequest{Key: []byte(prefix + "probe")})
+		answer, err := pb.NewKVClient(m.connection.Load()).Range(clientv3.WithRequireLeader(ctx), &pb.RangeRequest{Key: []byte(prefix + "probe")})
 		m.recordClusterID(answer.GetHeader())
 		err = translate(ctx, err)
 		if !errors.Is(err, rpctypes.ErrLeaderChanged) {
@@ -127,7 +131,7 @@ func (m *member) probe(ctx context.Context, prefix string) error {
 }
 
 func (m *member) status(ctx context.Context) (*pb.StatusResponse, error) {
-	return pb.NewMaintenanceClient(m.conn).Status(ctx, &pb.StatusRequest{})
+	return pb.NewMaintenanceClient(m.connection.Load()).Status(ctx, &pb.StatusRequest{})
 }
 
 // leads favours the leader, to which every other member would forward.

@@ -17,8 +17,12 @@ import (
 	"example.com/redlock/backend"
 )
 
-// checkTimeout bounds each of the two steps of checkMembers.
-const checkTimeout = 2400 * time.Millisecond
+const (
+	// checkTimeout bounds checkMembers. Its first step has to connect, and may use connectTimeout of that.
+	checkTimeout = 4800 * time.Millisecond
+	// memberTimeout bounds its second step, which asks each member.
+	memberTimeout = 2400 * time.Millisecond
+)
 
 // memberReport is the result of the check of one member.
 type memberReport struct {
@@ -30,7 +34,9 @@ type memberReport struct {
 
 // checkMembers asks every member. The error says why nothing can be locked.
 func (s *store) checkMembers(ctx context.Context) ([]memberReport, error) {
-	first, cancel := context.WithTimeout(ctx, checkTimeout)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	first, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	// etcd checks rights and space for a write even if its condition never holds.
 	key := s.prefix + "probe"
@@ -40,7 +46,7 @@ func (s *store) checkMembers(ctx context.Context) ([]memberReport, error) {
 		ctx = l.withToken(ctx)
 		comparisons = s.compareAll(l)
 	}
-	ctx, cancel = context.WithTimeout(ctx, checkTimeout)
+	ctx, cancel = context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	reports := make([]memberReport, len(s.members))
 	var all sync.WaitGroup

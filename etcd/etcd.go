@@ -26,6 +26,7 @@
 //	Connections
 //	  cluster.go     the choice of a member
 //	  link.go        requests to that member, the login, and failover
+//	  connection.go  the connection to a member, which is replaced if it is dead; dial.go makes it
 //	  membership.go  the check that all addresses lead to one cluster
 //	  batch.go       many operations in one transaction
 //	  errors.go      which errors of etcd are final
@@ -42,6 +43,7 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
@@ -64,7 +66,8 @@ func New(client *clientv3.Client, o *redlock.Options) (*redlock.Locker, error) {
 			return target{}, backend.BadOption("etcd: New needs a client with endpoints, and takes TLS from it alone")
 		}
 		addrs := client.Endpoints()
-		return target{name: strings.Join(addrs, ","), addrs: addrs, prefix: c.Namespace + "/", dial: client.Dial}, nil
+		dial := func(addr string, _ func()) (*grpc.ClientConn, error) { return client.Dial(addr) }
+		return target{name: strings.Join(addrs, ","), addrs: addrs, prefix: c.Namespace + "/", dial: dial}, nil
 	})
 }
 

@@ -35,6 +35,8 @@ const (
 // link is the use of one member under one login. Its end cuts off its requests and streams.
 type link struct {
 	*member
+	// conn was the member's connection at the login. The link ends with it.
+	conn    *connection
 	lifeCtx context.Context
 	end     context.CancelFunc
 	token   string
@@ -77,7 +79,7 @@ func (c *cluster) authenticate(ctx context.Context, m *member) (string, error) {
 	if !has {
 		return "", nil
 	}
-	login, err := pb.NewAuthClient(m.conn).Authenticate(ctx, &pb.AuthenticateRequest{Name: c.user.Username(), Password: password})
+	login, err := pb.NewAuthClient(m.connection.Load()).Authenticate(ctx, &pb.AuthenticateRequest{Name: c.user.Username(), Password: password})
 	err = translate(ctx, err)
 	if errors.Is(err, rpctypes.ErrAuthNotEnabled) {
 		return "", nil
@@ -91,9 +93,10 @@ func (c *cluster) login(ctx context.Context, m *member) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &link{member: m, token: token, leases: pb.NewLeaseClient(m.conn)}
-	l.kv = clientv3.NewKVFromKVClient(pb.NewKVClient(unlimited{m.conn}), nil)
-	l.lifeCtx, l.end = context.WithCancel(c.lifeCtx)
+	conn := m.connection.Load()
+	l := &link{member: m, conn: conn, token: token, leases: pb.NewLeaseClient(conn)}
+	l.kv = clientv3.NewKVFromKVClient(pb.NewKVClient(unlimited{conn}), nil)
+	l.lifeCtx, l.end = context.WithCancel(conn.lifeCtx)
 	l.watches.open = l.openWatches
 	go c.monitor(l)
 	return l, nil
@@ -113,10 +116,10 @@ func (c *cluster) monitor(l *link) {
 }
 
 // unlimited is a connection whose answers may be as long as a queue is.
-type unlimited struct{ *grpc.ClientConn }
+type unlimited struct{ *connection }
 
 func (u unlimited) Invoke(ctx context.Context, method string, request, reply any, _ ...grpc.CallOption) error {
-	return u.ClientConn.Invoke(ctx, method, request, reply, grpc.MaxCallRecvMsgSize(math.MaxInt32))
+	return u.connection.Invoke(ctx, method, request, reply, grpc.MaxCallRecvMsgSize(math.MaxInt32))
 }
 
 // withToken adds a login to the requests under ctx.

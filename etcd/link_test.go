@@ -32,7 +32,7 @@ func laggingLink(t *testing.T, busyProbes int64) (*store, *link, *atomic.Int64) 
 			return ctx.Err()
 		}))
 	l := must(s.current.get(bounded(t)))
-	busy.Store(l.conn)
+	busy.Store(l.conn.ClientConn)
 	return s, l, &probes
 }
 

@@ -103,7 +103,7 @@ func storeAt(t *testing.T, url string, options ...grpc.DialOption) *store {
 	target := must(parseURL(url, must(driver.Configure(nil))))
 	if len(options) > 0 {
 		options = append(options, grpc.WithTransportCredentials(insecure.NewCredentials()))
-		target.dial = func(addr string) (*grpc.ClientConn, error) { return grpc.NewClient(addr, options...) }
+		target.dial = func(addr string, _ func()) (*grpc.ClientConn, error) { return grpc.NewClient(addr, options...) }
 	}
 	st := must(newStore(target))
 	t.Cleanup(st.close)

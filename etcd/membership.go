@@ -168,7 +168,7 @@ func (c *cluster) compareByLease(ctx context.Context, home *link, other *member)
 		return translate(ctx, err)
 	}
 	revoke := &pb.LeaseRevokeRequest{ID: id}
-	_, err = pb.NewLeaseClient(other.conn).LeaseRevoke(withToken(ctx, token), revoke)
+	_, err = pb.NewLeaseClient(other.connection.Load()).LeaseRevoke(withToken(ctx, token), revoke)
 	err = translate(ctx, err)
 	if !errors.Is(err, errExpired) {
 		return err

@@ -113,6 +113,7 @@ func (c *cluster) keepAlive(ctx context.Context, ids []int64) (map[int64]*pb.Lea
 func (l *link) keepAlive(ctx context.Context, ids []int64) (answers []*pb.LeaseKeepAliveResponse, err error) {
 	lifeCtx, cut := context.WithCancel(l.withToken(l.lifeCtx))
 	defer context.AfterFunc(ctx, cut)()
+	defer l.conn.expectAnswer()()
 	stream, err := l.leases.LeaseKeepAlive(clientv3.WithRequireLeader(lifeCtx))
 	if err != nil {
 		cut()

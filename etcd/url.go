@@ -8,13 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
-
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/backoff"
-	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/keepalive"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
@@ -25,8 +18,7 @@ type target struct {
 	name, prefix string
 	addrs        []string
 	user         *url.Userinfo // nil if there is none, or if dial logs in
-	// dial sends nothing.
-	dial func(addr string) (*grpc.ClientConn, error)
+	dial         dialFunc
 }
 
 // parseURL quotes no part of a bad URL: any may belong to a password.
@@ -63,7 +55,7 @@ func parseURL(text string, c driver.Config) (t target, err error) {
 	t.addrs, err = parseHosts(rest[begin:end])
 	t.name = scheme + "://" + strings.Join(t.addrs, ",")
 	t.user = u.User
-	t.dial = func(addr string) (*grpc.ClientConn, error) { return dial(addr, c) }
+	t.dial = newDialFunc(c)
 	return t, err
 }
 
@@ -81,20 +73,4 @@ func parseHosts(list string) (addrs []string, err error) {
 		addrs = append(addrs, addr)
 	}
 	return addrs, nil
-}
-
-// dial does without clientv3.New, which logs in at once.
-func dial(addr string, c driver.Config) (*grpc.ClientConn, error) {
-	transport := insecure.NewCredentials()
-	if c.TLS != nil {
-		transport = credentials.NewTLS(driver.TLSFor(addr, c.TLS))
-	}
-	const window = 1 << 20 // a fixed one saves a ping for each answer
-	return grpc.NewClient("passthrough:///"+url.PathEscape(addr), grpc.WithTransportCredentials(transport),
-		grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
-		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 500 * time.Millisecond},
-			MinConnectTimeout: 5 * time.Second,
-		}))
 }

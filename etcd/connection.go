@@ -1,0 +1,107 @@
+package etcd
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/status"
+)
+
+// pingHeadStart is how long a silent connection has to answer a ping before a new one is opened.
+const pingHeadStart = 50 * time.Millisecond
+
+// connection is a driver.Watched connection to a member. gRPC reconnects by itself after an error, but takes
+// 15 s or more to notice silence. So a connection that is dead is replaced as a whole.
+type connection struct {
+	*grpc.ClientConn
+	cluster *cluster
+	member  *member
+	// lifeCtx ends when the connection is replaced, or with the cluster. That closes it, and ends its links.
+	lifeCtx  context.Context
+	end      context.CancelFunc
+	received atomic.Uint64
+}
+
+// newConnection sends nothing.
+func (c *cluster) newConnection(m *member) (conn *connection, err error) {
+	conn = &connection{cluster: c, member: m}
+	conn.ClientConn, err = c.dial(m.addr, func() { conn.received.Add(1) })
+	if err != nil {
+		return nil, err
+	}
+	conn.lifeCtx, conn.end = context.WithCancel(c.lifeCtx)
+	context.AfterFunc(conn.lifeCtx, conn.close)
+	return conn, nil
+}
+
+// close ends the links first, so that their requests know why they fail.
+func (c *connection) close() {
+	c.end()
+	_ = c.Close() // fails only the second time
+}
+
+// Invoke sends every request that is not a stream.
+func (c *connection) Invoke(ctx context.Context, method string, request, reply any, options ...grpc.CallOption) error {
+	defer c.expectAnswer()()
+	err := c.ClientConn.Invoke(ctx, method, request, reply, options...)
+	if cameFromServer(err) {
+		c.received.Add(1)
+	}
+	return err
+}
+
+// expectAnswer watches the connection until stop is called. gRPC has its own timeout for one that is still being made.
+func (c *connection) expectAnswer() (stop func()) {
+	if c.GetState() != connectivity.Ready {
+		return func() {}
+	}
+	return c.member.watchdog.Watch(c.lifeCtx, c)
+}
+
+// cameFromServer reports whether the outcome of a request proves that its connection works. A refusal does.
+func cameFromServer(err error) bool {
+	s, fromGRPC := status.FromError(err)
+	return fromGRPC && !slices.Contains([]codes.Code{codes.Unavailable, codes.Canceled, codes.DeadlineExceeded}, s.Code())
+}
+
+func (c *connection) Received() uint64 { return c.received.Load() }
+
+// Check pings both this connection and a new one. The overdue request is no measure, because it may be
+// waiting for the disk or an election.
+func (c *connection) Check(ctx context.Context, staysSilent func() bool) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		defer cancel()
+		c.ping(ctx)
+	}()
+	if !sleep(ctx, pingHeadStart) {
+		return
+	}
+	fresh, err := c.cluster.newConnection(c.member)
+	if err != nil {
+		return
+	}
+	if fresh.ping(ctx) && staysSilent() {
+		c.member.connection.Store(fresh)
+		c.close()
+		return
+	}
+	fresh.close()
+}
+
+// ping reports whether the member answers a request that needs no other member. It bypasses the watchdog.
+func (c *connection) ping(ctx context.Context) bool {
+	_, err := pb.NewMaintenanceClient(c.ClientConn).Status(ctx, &pb.StatusRequest{})
+	if !cameFromServer(err) {
+		return false
+	}
+	c.received.Add(1)
+	return true
+}
