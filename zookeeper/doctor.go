@@ -29,18 +29,27 @@ func (s *store) checkMembers(ctx context.Context) []memberReport {
 	reports := make([]memberReport, len(s.members))
 	var wg sync.WaitGroup
 	for i, member := range s.members {
-		wg.Go(func() {
-			e := &reports[i]
-			e.Node = member
-			e.longest, e.Err = s.probe(ctx, member)
-			if e.Err == nil {
-				e.HasRecords = true // there is nothing to declare
-				e.Version, e.mode = s.describe(ctx, member)
-			}
-		})
+		wg.Go(func() { reports[i] = s.checkMember(ctx, member) })
 	}
 	wg.Wait()
 	return reports
+}
+
+// checkMember makes its two connections at once, because there is no time for two slow handshakes in a row.
+func (s *store) checkMember(ctx context.Context, member string) (e memberReport) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var version, mode string
+	var describing sync.WaitGroup
+	describing.Go(func() { version, mode = s.describe(ctx, member) })
+	e.Node = member
+	e.longest, e.Err = s.probe(ctx, member)
+	if e.Err == nil {
+		describing.Wait()
+		e.HasRecords = true // there is nothing to declare
+		e.Version, e.mode = version, mode
+	}
+	return e
 }
 
 // probe tests a lock through one member, and returns the timeout of its longest session.

@@ -2,10 +2,8 @@ package zookeeper
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
 	"fmt"
-	"net"
 	"net/url"
 	"regexp"
 	"slices"
@@ -27,6 +25,7 @@ type ensemble struct {
 	acl     []zk.ACL // of all nodes that we create
 	base    string
 	dialect *dialect
+	dialer  driver.Dialer
 }
 
 // Package url takes no list of hosts, and its errors quote passwords.
@@ -97,13 +96,4 @@ func parseMembers(hosts string) (members []string, err error) {
 		}
 	}
 	return members, nil
-}
-
-// connect looks the member's name up anew, which the client would do only once.
-func (e *ensemble) connect(ctx context.Context, member string) (net.Conn, error) {
-	if e.tls == nil {
-		return new(net.Dialer).DialContext(ctx, "tcp", member)
-	}
-	dialer := tls.Dialer{Config: driver.TLSFor(member, e.tls)}
-	return dialer.DialContext(ctx, "tcp", member)
 }

@@ -5,9 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -17,6 +17,9 @@ const (
 	opGetData = 4
 	opCreate2 = 15
 )
+
+// eventXid marks the event of a watch, which answers no request. It is -1.
+const eventXid = 1<<32 - 1
 
 // Each packet begins with its length, which these sizes include.
 const (
@@ -35,8 +38,10 @@ var errNoZooKeeper = errors.New("the answer is not ZooKeeper's: does the port ne
 //   - It makes each Get of an entry a watch, of which only the event callback hears. The client's
 //     own watches cannot be called off, and it restores them after a reconnect with a data race.
 type link struct {
-	net.Conn
-	member string // as the URL has it
+	dialed
+	watch watchFunc
+	// received counts bytes, so that a long reply is not mistaken for silence.
+	received atomic.Uint64
 	// handshake cuts a link whose member does not give it a session in time.
 	handshake *time.Timer
 	// in, packet and unread belong to the client's reader.
@@ -47,18 +52,58 @@ type link struct {
 	timeout  time.Duration
 	lastRead time.Time // zero until the handshake is answered
 	readErr  error
+	closed   bool
 	creates  map[uint32]bool  // by xid, until the reply
 	czxids   map[string]int64 // by path, until czxid is called
 	touches  touches
+	// owed counts the requests without a reply. The link is watched while there are any.
+	owed         int
+	stopWatching func()
 }
 
-func newLink(conn net.Conn, member string, handshakeTimeout time.Duration) *link {
+func newLink(conn dialed, handshakeTimeout time.Duration, watch watchFunc) *link {
 	l := &link{
-		Conn: conn, member: member, in: bufio.NewReader(conn), creates: map[uint32]bool{}, czxids: map[string]int64{},
+		dialed: conn, watch: watch, creates: map[uint32]bool{}, czxids: map[string]int64{},
 		touches: touches{known: time.Now()},
 	}
+	l.in = bufio.NewReader(countingReader{conn, &l.received})
 	l.handshake = time.AfterFunc(handshakeTimeout, l.cut)
 	return l
+}
+
+// countingReader counts the bytes that it reads.
+type countingReader struct {
+	io.Reader
+	count *atomic.Uint64
+}
+
+func (r countingReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	r.count.Add(uint64(n))
+	return n, err
+}
+
+// setOwed records how many replies are owed, and starts or stops watching. A link that has ended owes none. mu is held.
+func (l *link) setOwed(n int) {
+	if l.closed || n < 0 {
+		n = 0
+	}
+	switch {
+	case l.owed == 0 && n > 0:
+		l.stopWatching = l.watch(l)
+	case l.owed > 0 && n == 0:
+		l.stopWatching()
+	}
+	l.owed = n
+}
+
+// Close is called by the client whenever it leaves the link.
+func (l *link) Close() error {
+	l.mu.Lock()
+	l.closed = true
+	l.setOwed(0)
+	l.mu.Unlock()
+	return l.Conn.Close()
 }
 
 // cut makes the client go to the next member. The session lives on.
@@ -79,6 +124,7 @@ func (l *link) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	if !l.lastRead.IsZero() { // the handshake has no operation
 		p = l.rewrite(p)
+		l.setOwed(l.owed + 1)
 	}
 	l.mu.Unlock()
 	return l.Conn.Write(p)
@@ -140,7 +186,11 @@ func (l *link) readPacket() error {
 // recordReply records the session timeout from the reply to the handshake, and the czxid from the reply to a create.
 // mu is held.
 func (l *link) recordReply(p []byte) {
-	if xid := binary.BigEndian.Uint32(p[4:]); l.lastRead.IsZero() {
+	xid := binary.BigEndian.Uint32(p[4:])
+	if xid != eventXid {
+		l.setOwed(l.owed - 1)
+	}
+	if l.lastRead.IsZero() {
 		l.handshake.Stop()
 		l.timeout = time.Duration(binary.BigEndian.Uint32(p[8:])) * time.Millisecond
 	} else if l.creates[xid] {

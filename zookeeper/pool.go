@@ -51,7 +51,7 @@ func (s *store) useSession(ttl time.Duration, size int, wake func()) (*sessionUs
 	if len(s.sessions) >= maxSessions {
 		return nil, errFull
 	}
-	user, err := s.startSession(s.members, ttl, size, wake)
+	user, err := s.startSession(s.members, ttl, s.newWatchFunc(), size, wake)
 	if err == nil {
 		s.sessions = append(s.sessions, user.session)
 	}
@@ -112,11 +112,11 @@ func (s *store) roundUpTTL(ttl time.Duration) time.Duration {
 }
 
 // startSession starts a session, and returns its first user. mu is held.
-func (s *store) startSession(members []string, ttl time.Duration, size int, wake func()) (*sessionUser, error) {
+func (s *store) startSession(members []string, ttl time.Duration, watch watchFunc, size int, wake func()) (*sessionUser, error) {
 	if s.lifeCtx.Err() != nil {
 		return nil, backend.ErrClosed
 	}
-	z, err := newSession(s.lifeCtx, s.ensemble, members, ttl)
+	z, err := newSession(s.lifeCtx, s.ensemble, members, ttl, watch)
 	if err != nil {
 		return nil, err
 	}
@@ -127,13 +127,22 @@ func (s *store) startSession(members []string, ttl time.Duration, size int, wake
 
 // withOwnSession runs requests in a session of their own, which is not in the pool and ends with them.
 func withOwnSession[T any](ctx context.Context, s *store, members []string, ttl time.Duration, requests func(*session) (T, error)) (none T, _ error) {
-	s.mu.Lock()
-	user, err := s.startSession(members, ttl, 0, func() {})
-	s.mu.Unlock()
+	user, err := s.startOwnSession(members, ttl)
 	if err != nil {
 		return none, err
 	}
-	defer user.end(backend.ErrClosed)
-	defer user.leave()
+	defer user.endOwnSession()
 	return call(ctx, user, func() (T, error) { return requests(user.session) })
+}
+
+// startOwnSession starts a session that is not in the pool. The caller must call endOwnSession.
+func (s *store) startOwnSession(members []string, ttl time.Duration) (*sessionUser, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.startSession(members, ttl, unwatched, 0, func() {})
+}
+
+func (s *sessionUser) endOwnSession() {
+	s.leave()
+	s.end(backend.ErrClosed)
 }

@@ -15,8 +15,10 @@ type route struct {
 	ensemble *ensemble
 	lifeCtx  context.Context // the session's
 	// park signals that the session has ended, and that the client has no connection any more.
-	park func()
-	// members, next and failures belong to the client's goroutine.
+	park  func()
+	watch watchFunc
+	// race, members, next and failures belong to the client's goroutine.
+	race     *dialRace // for the next link
 	members  []string
 	next     int // counts the calls of Next
 	failures int // counts the members that have failed since the last link was up
@@ -72,16 +74,18 @@ func sleep(ctx context.Context, d time.Duration) bool {
 // dial fails once the session has ended, so that the client cannot begin another one unnoticed.
 func (r *route) dial(_, member string, _ time.Duration) (net.Conn, error) {
 	timeout := time.Second << min(r.failures/r.Len(), 2)
-	ctx, cancel := context.WithTimeout(r.lifeCtx, timeout)
-	defer cancel()
-	conn, err := r.ensemble.connect(ctx, member)
+	if r.race == nil {
+		r.race = r.ensemble.newDialRace(r.lifeCtx)
+	}
+	conn, err := r.race.add(member, timeout)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
 		r.failed(err)
 		return nil, err
 	}
-	r.link = newLink(conn, member, timeout)
+	r.race = nil
+	r.link = newLink(conn, timeout, r.watch)
 	if r.lifeCtx.Err() != nil {
 		r.link.cut()
 	}

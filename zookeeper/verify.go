@@ -19,7 +19,7 @@ import (
 // configuration in different ways. So a session asks the other servers for one of its nodes.
 // A session never gets into another ensemble, so once is enough.
 const (
-	// askOthersTimeout is how long the other servers have to answer.
+	// askOthersTimeout is how long the other servers have to answer, beyond the time that the session's own dial took.
 	askOthersTimeout = 2 * time.Second
 	// stragglerTimeout is how long a lock waits for the rest, once most servers of the URL have the
 	// node. No client of the same URL finds most of them elsewhere.
@@ -42,6 +42,30 @@ type verification struct {
 	refused time.Time
 }
 
+// memberSessions has a session at each of the servers that are asked for the node.
+type memberSessions map[string]*sessionUser
+
+// start starts a session at each of the members that has none yet.
+func (m memberSessions) start(s *store, members []string) error {
+	for _, member := range members {
+		if m[member] != nil {
+			continue
+		}
+		user, err := s.startOwnSession([]string{member}, adminTTL)
+		if err != nil {
+			return err
+		}
+		m[member] = user
+	}
+	return nil
+}
+
+func (m memberSessions) end() {
+	for _, user := range m {
+		user.endOwnSession()
+	}
+}
+
 // verifyOnce runs verifyEnsemble with the node of p, unless the session has passed that check. It blocks, as a
 // request of the client does.
 func (s *store) verifyOnce(p *place) error {
@@ -54,7 +78,9 @@ func (s *store) verifyOnce(p *place) error {
 	if time.Since(u.refused) < refusalMaxAge {
 		return u.refusal
 	}
-	err := s.verifyEnsemble(p.session, p.path(), stragglerTimeout)
+	others := memberSessions{}
+	defer others.end()
+	err := s.verifyEnsemble(p.session, others, p.path(), stragglerTimeout)
 	u.passed = err == nil
 	if errors.Is(err, errSeparate) {
 		u.refusal = err
@@ -69,6 +95,12 @@ func (s *store) verifyAllServers(ctx context.Context) error {
 	if len(s.members) == 1 {
 		return nil
 	}
+	// All sessions connect at once, because there is no time for two slow handshakes in a row.
+	others := memberSessions{}
+	defer others.end()
+	if err := others.start(s, s.members); err != nil {
+		return err
+	}
 	_, err := withOwnSession(ctx, s, s.members, adminTTL, func(z *session) (any, error) {
 		node := s.base + "/" + rand.Text()
 		err := z.withParents(s.base, func() error {
@@ -78,19 +110,25 @@ func (s *store) verifyAllServers(ctx context.Context) error {
 		if err != nil {
 			return nil, err
 		}
-		return nil, s.verifyEnsemble(z, node, askOthersTimeout)
+		return nil, s.verifyEnsemble(z, others, node, askOthersTimeout)
 	})
 	return err
 }
 
 // verifyEnsemble fails with errSeparate if a server does not have a node of z. One that gives no answer
 // may be a member that is down, but only if z is at a server that is known not to be standalone.
-func (s *store) verifyEnsemble(z *session, node string, stragglers time.Duration) error {
+func (s *store) verifyEnsemble(z *session, others memberSessions, node string, stragglers time.Duration) error {
 	l := z.route.current()
 	if l == nil {
 		return zk.ErrConnectionClosed
 	}
-	outsider, silent := s.askOthers(z.lifeCtx, l.member, node, stragglers)
+	if err := others.start(s, without(s.members, l.member)); err != nil {
+		return err
+	}
+	timeout := askOthersTimeout + l.dialTook
+	ctx, cancel := context.WithTimeout(z.lifeCtx, timeout)
+	defer cancel()
+	outsider, silent := s.askOthers(ctx, others, l.member, node, stragglers)
 	if outsider != "" {
 		if err := z.check(node, anyVersion); errors.Is(err, zk.ErrNoNode) { // so no server has it
 			return errGone
@@ -102,7 +140,7 @@ func (s *store) verifyEnsemble(z *session, node string, stragglers time.Duration
 	if len(silent) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(z.lifeCtx, askOthersTimeout)
+	ctx, cancel = context.WithTimeout(z.lifeCtx, timeout)
 	defer cancel()
 	_, mode := s.describe(ctx, l.member)
 	switch {
@@ -116,22 +154,20 @@ func (s *store) verifyEnsemble(z *session, node string, stragglers time.Duration
 
 // askOthers asks all servers but home for a node. It returns one that does not have it, if any, and those
 // that have not answered.
-func (s *store) askOthers(ctx context.Context, home, node string, stragglers time.Duration) (outsider string, silent []string) {
+func (s *store) askOthers(ctx context.Context, others memberSessions, home, node string, stragglers time.Duration) (outsider string, silent []string) {
 	type answer struct {
 		member string
 		err    error
 	}
-	ctx, cancel := context.WithTimeout(ctx, askOthersTimeout)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	without := func(members []string, one string) []string {
-		return slices.DeleteFunc(slices.Clone(members), func(m string) bool { return m == one })
-	}
 	silent = without(s.members, home)
 	answers := make(chan answer, len(silent))
 	for _, member := range silent {
+		z := others[member]
 		go func() {
 			// A check is a write, so it is the leader who answers, and no follower that lags.
-			_, err := withOwnSession(ctx, s, []string{member}, adminTTL, func(z *session) (any, error) {
+			_, err := call(ctx, z, func() (any, error) {
 				return nil, ignore(z.check(node, anyVersion), zk.ErrNoAuth) // only a node that exists has an ACL
 			})
 			answers <- answer{member, err}
@@ -151,4 +187,8 @@ func (s *store) askOthers(ctx context.Context, home, node string, stragglers tim
 		}
 	}
 	return "", silent
+}
+
+func without(members []string, one string) []string {
+	return slices.DeleteFunc(slices.Clone(members), func(m string) bool { return m == one })
 }

@@ -21,7 +21,9 @@
 //	  session.go    one session, from its start to its end
 //	  user.go       one user of a session; requests with a context
 //	  route.go      the choice of the next member
+//	  dial.go       the dials of members, which may overlap
 //	  link.go       one connection, with the features that the client library lacks
+//	  overdue.go    the check whether a silent link is dead
 //	  verify.go     the check that all servers of the URL are one ensemble
 //	  batch.go      many operations in one transaction
 //	  parallel.go   many requests at a time
