@@ -1,0 +1,174 @@
+//go:build linux
+
+package reconnect
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"example.com/redlock"
+	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/test/internal/setup"
+	"example.com/redlock/test/internal/stage"
+)
+
+const (
+	shortTTL = 3 * time.Second
+	// longTTL gives requests their longest timeout, so that no timeout helps a test.
+	longTTL       = time.Minute
+	slowHandshake = 2500 * time.Millisecond
+)
+
+var stores = map[string]func(*testing.T) *setup.Setup{
+	"postgres":   func(t *testing.T) *setup.Setup { return fixture.StartPostgres(t, "--max_connections=400") },
+	"etcd":       func(t *testing.T) *setup.Setup { return fixture.StartEtcd(t, 3) },
+	"etcd alone": func(t *testing.T) *setup.Setup { return fixture.StartEtcd(t, 1) },
+	"zookeeper":  func(t *testing.T) *setup.Setup { return fixture.StartZooKeeper(t, 3) },
+}
+
+var checks = map[string]func(site, context.Context) error{
+	"dead connections delay a lock briefly": site.lockAfterAbandon,
+	"dead connections cost no lease":        site.holdThroughAbandon,
+	"dead connections strand no waiter":     site.waitThroughAbandon,
+	"slow connections are kept":             site.extendOverSlowNetwork,
+	"slow TLS allows a lock":                overSlowTLS(cycle),
+	"slow TLS allows Doctor":                overSlowTLS(doctor),
+	"slow TLS allows Init":                  overSlowTLS(initialize),
+	"slow TLS allows Inspect":               overSlowTLS(inspect),
+}
+
+func TestLocksSurviveDeadAndSlowConnections(t *testing.T) {
+	testaid.Long(t, "it waits for slow handshakes and whole TTLs")
+	for name, start := range stores {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			servers := start(t)
+			site{servers, t}.repeat(func(s site, ctx context.Context) error { return initialize(ctx, s.direct()) })
+			for name, check := range checks {
+				t.Run(name, func(t *testing.T) {
+					t.Parallel()
+					site{servers, t}.repeat(check)
+				})
+			}
+		})
+	}
+}
+
+func (s site) lockAfterAbandon(ctx context.Context) error {
+	lk, network := s.proxied(longTTL)
+	var callers errgroup.Group
+	for range 32 { // enough to fill a pool
+		callers.Go(func() error { return cmp.Or(cycle(ctx, lk), inspect(ctx, lk)) })
+	}
+	if err := callers.Wait(); err != nil {
+		return err
+	}
+	abandon(network)
+	return s.within(time.Second, func() error { return cycle(ctx, lk) })
+}
+
+func (s site) holdThroughAbandon(ctx context.Context) error {
+	lk, network := s.proxied(shortTTL)
+	lease, err := lk.TryAcquire(ctx, rand.Text(), nil)
+	if err != nil {
+		return err
+	}
+	abandon(network)
+	stage.Sleep(lease.Context(), shortTTL)
+	return cmp.Or(context.Cause(lease.Context()), lease.Release(ctx))
+}
+
+func (s site) waitThroughAbandon(ctx context.Context) error {
+	held, err := s.direct().TryAcquire(ctx, rand.Text(), nil)
+	if err != nil {
+		return err
+	}
+	lk, network := s.proxied(10 * time.Second)
+	waits := make(chan struct{})
+	signal := sync.OnceFunc(func() { close(waits) })
+	var waiter errgroup.Group
+	waiter.Go(func() error {
+		defer signal()
+		_, err := lk.Acquire(ctx, held.Name(), &redlock.AcquireOptions{OnWait: func(redlock.Wait) { signal() }})
+		return err
+	})
+	<-waits
+	abandon(network)
+	// The wake is lost, so the waiter finds out at its next heartbeat.
+	return s.within(3*time.Second, func() error { return cmp.Or(held.Release(ctx), waiter.Wait()) })
+}
+
+// Extend is not retried, so it fails if its connection is given up.
+func (s site) extendOverSlowNetwork(ctx context.Context) error {
+	lk, network := s.proxied(longTTL)
+	lease, err := lk.TryAcquire(ctx, rand.Text(), nil)
+	if err != nil {
+		return err
+	}
+	before := accepted(network)
+	network.SetRoundTrip(500 * time.Millisecond)
+	defer network.SetRoundTrip(0)
+	for range 4 {
+		if err := lease.Extend(ctx); err != nil {
+			return err
+		}
+	}
+	if opened := accepted(network) - before; opened > 2*len(network) {
+		return fmt.Errorf("%d connections were opened", opened)
+	}
+	return nil
+}
+
+// overSlowTLS returns the check that call works as the first call of a Locker.
+func overSlowTLS(call func(context.Context, *redlock.Locker) error) func(site, context.Context) error {
+	return func(s site, ctx context.Context) error {
+		lk := s.behindSlowTLS(slowHandshake)
+		return s.within(4*slowHandshake, func() error { return call(ctx, lk) })
+	}
+}
+
+func (s site) within(limit time.Duration, call func() error) error {
+	begun := time.Now()
+	err := call()
+	took := time.Since(begun).Round(time.Millisecond)
+	s.t.Log("took", took)
+	if err == nil && took > limit {
+		return fmt.Errorf("that is longer than %v", limit)
+	}
+	return err
+}
+
+func cycle(ctx context.Context, lk *redlock.Locker) error {
+	lease, err := lk.TryAcquire(ctx, rand.Text(), nil)
+	if err != nil {
+		return err
+	}
+	return lease.Release(ctx)
+}
+
+func doctor(ctx context.Context, lk *redlock.Locker) error {
+	findings, err := lk.Doctor(ctx)
+	for _, f := range findings {
+		err = errors.Join(err, f.Err)
+	}
+	return err
+}
+
+func initialize(ctx context.Context, lk *redlock.Locker) error {
+	_, err := lk.Init(ctx, nil)
+	return err
+}
+
+func inspect(ctx context.Context, lk *redlock.Locker) error {
+	_, err := lk.Inspect(ctx, rand.Text())
+	return err
+}
