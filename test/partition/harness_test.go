@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package partition tests Redis locks under real partitions, with each server and client in a network
+// Package partition tests locks under real partitions, with each server and client in a network
 // namespace of its own. It needs root: run make test-partition.
 package partition
 

@@ -12,8 +12,9 @@ import (
 type Host struct {
 	ns namespace
 	ip string
-	// hostsFile is the text that its programs find in /etc/hosts. Empty means that of the machine.
-	hostsFile string
+	// hostsFile and resolvConf are the texts that its programs find in /etc/hosts and /etc/resolv.conf.
+	// Empty means the machine's own file.
+	hostsFile, resolvConf string
 }
 
 // IP returns the host's address.
@@ -34,8 +35,25 @@ func (h *Host) Resolving(name string, hosts ...*Host) *Host {
 	return &with
 }
 
-// withHostsFile runs in a private mount namespace, so the machine's /etc/hosts stays as it is.
-const withHostsFile = `file=$(mktemp) && printf %s "$0" >"$file" && mount --no-mtab --bind "$file" /etc/hosts && rm "$file" && exec "$@"`
+// WithNameservers returns the same host, on which the programs from Command ask these nameservers, in
+// that order. h must not be nil.
+func (h *Host) WithNameservers(servers ...*Host) *Host {
+	with := *h
+	for _, server := range servers {
+		with.resolvConf += "nameserver " + server.ip + "\n"
+	}
+	return &with
+}
+
+// withFile returns a command line on which argv finds text at path, unless text is empty. It uses a
+// private mount namespace, so the machine's file stays as it is.
+func withFile(path, text string, argv []string) []string {
+	if text == "" {
+		return argv
+	}
+	script := `file=$(mktemp) && printf %s "$0" >"$file" && mount --no-mtab --bind "$file" ` + path + ` && rm "$file" && exec "$@"`
+	return append([]string{"unshare", "--mount", "--propagation", "private", "sh", "-c", script, text}, argv...)
+}
 
 // Command returns a command line that runs argv on the host. The program keeps the process id of
 // that command, so signals reach it.
@@ -43,9 +61,8 @@ func (h *Host) Command(argv ...string) []string {
 	if h == nil {
 		return argv
 	}
-	if h.hostsFile != "" {
-		argv = append([]string{"unshare", "--mount", "--propagation", "private", "sh", "-c", withHostsFile, h.hostsFile}, argv...)
-	}
+	argv = withFile("/etc/hosts", h.hostsFile, argv)
+	argv = withFile("/etc/resolv.conf", h.resolvConf, argv)
 	return h.ns.command(argv...)
 }
 
@@ -64,4 +81,13 @@ func (h *Host) Dial(ctx context.Context, network, address string) (conn net.Conn
 		return err
 	})
 	return conn, err
+}
+
+// Listen listens on a TCP port of the host. h must not be nil.
+func (h *Host) Listen(port int) (l net.Listener, err error) {
+	err = h.ns.do(func() (err error) {
+		l, err = net.Listen("tcp", fmt.Sprint(h.ip, ":", port))
+		return err
+	})
+	return l, err
 }

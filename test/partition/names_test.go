@@ -1,0 +1,97 @@
+//go:build linux
+
+package partition
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/test/internal/setup"
+	"example.com/redlock/test/internal/stage"
+	"example.com/redlock/testkit/netns"
+	"example.com/redlock/testkit/pgserver"
+	"example.com/redlock/testkit/redisserver"
+)
+
+func TestLocksWorkPastADeadNameserverAndASilentAddress(t *testing.T) {
+	t.Parallel()
+	// A plain dialer waits for longer than this for the nameserver, and again for the address.
+	const ttl = 3 * time.Second
+	for _, store := range []setup.Store{setup.Redis, setup.Postgres, setup.Etcd, setup.ZooKeeper} {
+		t.Run(string(store), func(t *testing.T) {
+			s := newSite(t, startOneServer, store)
+			s.declare(withMaxTTL(ttl, s.URLs...))
+			proxy := fixture.Proxy(t, s.Nodes[0].Addr())
+			host, url := s.behindBadName(proxy.Addr())
+			// A busy machine can spoil an attempt, whereas a plain dialer fails all of them.
+			for attempt := range 8 {
+				name := fmt.Sprint("client ", attempt)
+				c := s.clientOn(host, name, withMaxTTL(ttl, url))
+				begun := time.Now()
+				lease := s.try(c, name, ttl)
+				t.Logf("%s has a lock after %v: %t", name, time.Since(begun), lease != nil)
+				if lease == nil || !s.valid(lease) {
+					continue
+				}
+				proxy.Cut()
+				if stage.Sleep(s.ctx, ttl) && s.valid(lease) {
+					return
+				}
+			}
+			t.Error("no client has acquired a lock in time and kept it through a reconnect")
+		})
+	}
+}
+
+func TestPostgresFindsThePrimaryAmongTheAddressesOfAName(t *testing.T) {
+	s := newSite(t, startOneServer, setup.Postgres)
+	s.declare(withMaxTTL(time.Minute, s.URLs...))
+	standby, err := s.Nodes[0].Server.(*pgserver.Server).Standby(s.ctx)
+	s.must(err)
+	t.Cleanup(func() { s.must(standby.Stop()) })
+	host, url := s.behindBadName(standby.Addr(), s.Nodes[0].Addr())
+	s.acquire(s.clientOn(host, "client", withMaxTTL(time.Minute, url+"?target_session_attrs=read-write")), job)
+}
+
+// startOneServer starts a server on the machine's loopback interface.
+func startOneServer(ctx context.Context, store setup.Store) (*setup.Setup, error) {
+	switch store {
+	case setup.Postgres:
+		return setup.StartPostgres(ctx)
+	case setup.Etcd:
+		return setup.StartEtcd(ctx, 1)
+	case setup.ZooKeeper:
+		return setup.StartZooKeeper(ctx, 1)
+	}
+	return setup.StartRedis(ctx, 1, redisserver.Options{})
+}
+
+// behindBadName returns a host whose first nameserver is dead, and a URL with a name whose first address
+// is silent. Its other addresses lead to the servers.
+func (s *site) behindBadName(servers ...string) (host *netns.Host, url string) {
+	const port = 7000
+	network, err := netns.New()
+	s.must(err)
+	s.t.Cleanup(func() { s.must(network.Close()) })
+	s.Network = network
+	// Resolvers prefer the address that is most like the client's, so the order of the hosts matters.
+	host, dead := s.newHost(), s.newHost()
+	s.cut(host, dead)
+	addresses := hosts{dead}
+	for _, server := range servers {
+		front := s.newHost()
+		l, err := front.Listen(port)
+		s.must(err)
+		fixture.Forward(s.t, l, func() string { return server })
+		addresses = append(addresses, front)
+	}
+	nameserver := s.newHost()
+	stop, err := nameserver.ServeNames(addresses...)
+	s.must(err)
+	s.t.Cleanup(stop)
+	return host.WithNameservers(dead, nameserver), strings.Replace(s.URLs[0], s.Nodes[0].Addr(), fmt.Sprint("store.test:", port), 1)
+}
