@@ -137,6 +137,9 @@ func (c *reconn) open() {
 	c.dialed(p)
 	// Only a pipe gets the large buffer, and only while it reads. Most connections are for one question.
 	err = p.read(bufio.NewReaderSize(conn.r, bufferBytes))
+	if err == errDropped && c.route != nil && c.route.dropped != nil {
+		c.route.dropped()
+	}
 	// A subscription would notice a dropped connection late, and a demoted master never. Without a run_id
 	// the next connection cannot tell whether the address leads elsewhere by then.
 	if err == errWrongServer || err == errDropped || conn.server == "" {

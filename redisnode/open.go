@@ -103,7 +103,7 @@ func openServer(t target) *Node {
 	n := newNode(c, t.name)
 	if t.master != "" {
 		n.sentinels = newSentinels(t, &c.servers)
-		c.route = &route{find: n.sentinels.find, replaced: n.sentinels.replaced, beside: n.sentinels.poll}
+		c.route = &route{find: n.sentinels.find, replaced: n.sentinels.replaced, beside: n.sentinels.poll, dropped: n.sentinels.reconnect}
 	}
 	return n
 }

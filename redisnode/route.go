@@ -19,6 +19,8 @@ type route struct {
 	replaced func(address string) bool
 	// beside, unless nil, runs for as long as each connection for commands lasts.
 	beside func(context.Context)
+	// dropped, unless nil, is told when the network has dropped the connection for commands.
+	dropped func()
 }
 
 // errWrongServer ends a connection to a server that does not have the node any more.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -65,6 +66,14 @@ func (s *sentinels) close() {
 		one.close()
 	}
 	s.discovered.close()
+}
+
+// reconnect gives up the connections to the sentinels. Whatever has dropped the master's has probably
+// dropped these too, and finding that out would take as long again.
+func (s *sentinels) reconnect() {
+	for _, one := range slices.Concat(s.listed, s.discovered.all()) {
+		one.conn.servers.endAll(errDropped, func(*connection) bool { return true })
+	}
 }
 
 func (s *sentinels) lastWarning() string {

@@ -73,6 +73,15 @@ func (d *discoveredSentinels) get(t target, listedHost, address string) *sentine
 	return s
 }
 
+func (d *discoveredSentinels) all() (list []*sentinel) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, s := range d.byAddress {
+		list = append(list, s.sentinel)
+	}
+	return list
+}
+
 func (d *discoveredSentinels) close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

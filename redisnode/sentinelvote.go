@@ -80,7 +80,7 @@ func (s *sentinel) ask(ctx context.Context) vote {
 		commands = append(commands, []string{"SENTINEL", "SENTINELS", name})
 	}
 	replies, errs := s.conn.doAll(ctx, commands)
-	if errs[0] == errDropped {
+	if errors.Is(errs[0], errDropped) {
 		replies, errs = s.conn.doAll(ctx, commands)
 	}
 	s.silent.Store(errs[0] != nil)

@@ -110,7 +110,8 @@ func (s *guardStore) fetch() (info map[string]string, reply any, err error) {
 		return info, nil, withoutInfo(err)
 	}
 	if err := checkInfo(info); err != nil {
-		return info, nil, err
+		// A missing command comes first, because best effort would not help then.
+		return info, nil, cmp.Or(s.decode(replies[script], new(guard.Node)), err)
 	}
 	if info["master_replid"] != before["master_replid"] || info["role"] != before["role"] {
 		return info, nil, errLifeChanged

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs other servers than that on PATH, for the tests: the newest Redis and the
-# newest Valkey, and Redis 6.2, which is too old to be a node.
+# newest Valkey, Redis 6.2, which is the oldest that works, and Kvrocks.
 #
 # Usage:    scripts/install-servers.sh
 # Changes:  installs them from conda-forge into bin/servers/, with micromamba, and
@@ -13,10 +13,18 @@ set -eu
 cd "$(dirname "$0")/.."
 servers=bin/servers
 
+# program FOLDER prints the path of the server in it.
+program() {
+	case $1 in
+	kvrocks) echo "$servers/$1/bin/kvrocks" ;;
+	*) echo "$servers/$1/bin/redis-server" ;;
+	esac
+}
+
 left_out() {
 	echo "install-servers: $*"
-	for dir in newest-redis newest-valkey redis-6.2; do
-		[ -x "$servers/$dir/bin/redis-server" ] || echo "install-servers: LEFT OUT of the tests: $dir"
+	for dir in newest-redis newest-valkey redis-6.2 kvrocks; do
+		[ -x "$(program "$dir")" ] || echo "install-servers: LEFT OUT of the tests: $dir"
 	done
 	exit 0
 }
@@ -24,7 +32,7 @@ left_out() {
 # install FOLDER PACKAGE installs the newest version that fits, in place of an older one.
 install() {
 	how=update # create would first remove what is there
-	[ -x "$servers/$1/bin/redis-server" ] || how=create
+	[ -x "$(program "$1")" ] || how=create
 	if ! said=$(MAMBA_REMOTE_MAX_RETRIES=1 micromamba $how -y -p "$PWD/$servers/$1" --override-channels -c conda-forge "$2" </dev/null 2>&1); then
 		case $said in
 		*"Download error"* | *" not loaded"*) left_out "conda-forge cannot be reached" ;;
@@ -32,10 +40,11 @@ install() {
 		echo "install-servers: $2 cannot be installed:" "$said" >&2
 		exit 1
 	fi
-	echo "install-servers: $("$servers/$1/bin/redis-server" --version | cut -d' ' -f1-3)"
+	echo "install-servers: $("$(program "$1")" --version | cut -d' ' -f1-3)"
 }
 
 command -v micromamba >/dev/null 2>&1 || left_out "micromamba is not installed"
 install newest-redis redis-server
 install newest-valkey valkey-server
-[ -x "$servers/redis-6.2/bin/redis-server" ] || install redis-6.2 redis-server=6.2.6 # as the tests expect
+[ -x "$(program redis-6.2)" ] || install redis-6.2 redis-server=6.2.6
+[ -x "$(program kvrocks)" ] || install kvrocks kvrocks

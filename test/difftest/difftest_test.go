@@ -55,6 +55,7 @@ type comparison struct {
 	relayed *redisnode.Node // on a user's Conn
 	subject
 	now     int64 // the server's clock in microseconds
+	untold  bool  // its INFO does not show whether it was a replica, so it is never durable
 	flushed bool  // the server has forgotten its scripts
 
 	model *nodemodel.Node
@@ -86,12 +87,12 @@ func TestDifferentialRealServer(t *testing.T) {
 	runOnServer(t, "")
 }
 
-// TestDifferentialNewestServers compares the servers that
+// TestDifferentialOtherVersions compares the servers that
 // scripts/install-servers.sh has installed. `make test-race` says which are left out.
-func TestDifferentialNewestServers(t *testing.T) {
+func TestDifferentialOtherVersions(t *testing.T) {
 	testaid.Long(t, "it repeats the comparison on other versions")
 	t.Parallel()
-	programs, err := filepath.Glob("../../bin/servers/newest-*/bin/redis-server")
+	programs, err := filepath.Glob("../../bin/servers/*/bin/redis-server")
 	if err != nil || len(programs) == 0 {
 		t.Skip("none is installed", err)
 	}
@@ -279,7 +280,7 @@ func (c *comparison) missing() (missing []string) {
 		}
 	}
 	for _, s := range []protocol.Standing{protocol.StandingOK, protocol.StandingNew, protocol.StandingDurable, protocol.StandingQuarantined, protocol.StandingMismatch} {
-		want(c.standings[s] > 0 || c.embedded && s == protocol.StandingDurable, fmt.Sprint("hello ", s))
+		want(c.standings[s] > 0 || (c.embedded || c.untold) && s == protocol.StandingDurable, fmt.Sprint("hello ", s))
 	}
 	want(c.embedded || c.unlogged > 0, "a log that is switched off")
 	want(len(c.configured) == 9, "all that comes of configure")
@@ -451,9 +452,12 @@ func (c *comparison) askTokens() {
 
 // replicate has the model say of its replication what the server does.
 func (c *comparison) replicate() {
-	received, err := strconv.ParseInt(c.info("stats", "total_net_repl_input_bytes"), 10, 64)
-	if err != nil {
-		c.t.Fatal(err)
+	received := int64(-1)
+	c.untold = !strings.Contains(c.text("INFO", "stats"), "total_net_repl_input_bytes:")
+	if !c.untold {
+		var err error
+		received, err = strconv.ParseInt(c.info("stats", "total_net_repl_input_bytes"), 10, 64)
+		fixture.Must(c.t, err)
 	}
 	c.model.SetReplication(c.info("replication", "master_replid"), c.info("replication", "master_replid2"), received)
 }

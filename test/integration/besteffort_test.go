@@ -11,8 +11,6 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/quorum"
-	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
 )
@@ -41,17 +39,7 @@ func TestConformanceOnPlainMiniredis(t *testing.T) {
 	testaid.Long(t, "it repeats the conformance suite")
 	m := plainMiniredis(t)
 	runConformance(t, backendtest.Harness{
-		Open: func(t *testing.T) backend.Backend {
-			n, err := redisnode.Open(m.Addr(), &redisnode.Options{BestEffort: true})
-			if err != nil {
-				t.Fatal(err)
-			}
-			b, err := quorum.New([]quorum.Node{n}, &quorum.Config{BestEffort: true, Logger: quiet, NodeTimeout: longTTL / 4})
-			if err != nil {
-				t.Fatal(err)
-			}
-			return b
-		},
+		Open: withBestEffort(m.Addr()),
 		Entries: func(_ *testing.T, name string) (count int) {
 			for _, suffix := range []string{"", ":queue", ":shared"} {
 				if m.Exists(key(name) + suffix) {

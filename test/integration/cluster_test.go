@@ -60,13 +60,13 @@ func TestClusterOfOneShard(t *testing.T) {
 	})
 }
 
-func TestClusterOfTheNewestServers(t *testing.T) {
+func TestClusterOfOtherVersions(t *testing.T) {
 	testaid.Long(t, "it repeats the conformance suite")
 	t.Parallel()
-	for _, program := range []string{"newest-redis", "newest-valkey"} {
+	for _, program := range []string{"redis-6.2", "newest-redis", "newest-valkey"} {
 		t.Run(program, func(t *testing.T) {
 			t.Parallel()
-			c := startCluster(t, redisserver.ClusterOptions{Program: newest(t, program), NodeTimeout: calmTimeout})
+			c := startCluster(t, redisserver.ClusterOptions{Program: otherServer(t, program), NodeTimeout: calmTimeout})
 			c.conformsAsReleasedUser(t)
 		})
 	}

@@ -33,20 +33,44 @@ func runConformance(t *testing.T, h backendtest.Harness) {
 // has other numbers of nodes. It does not run in parallel: its crowd would starve the other tests.
 func TestConformance(t *testing.T) { runConformance(t, start(t, 3).farHarness(t)) }
 
-// TestConformanceOnTheNewestServers has the newest Redis and Valkey. `make test-race` installs them
+// TestConformanceOnOtherVersions has the oldest and newest Redis, and Valkey. `make test-race` installs them
 // where it can, and says if not.
-func TestConformanceOnTheNewestServers(t *testing.T) {
+func TestConformanceOnOtherVersions(t *testing.T) {
 	testaid.Long(t, "it repeats the conformance suite")
 	t.Parallel()
-	for n, program := range map[int]string{2: "newest-redis", 5: "newest-valkey"} {
+	for n, program := range map[int]string{1: "redis-6.2", 2: "newest-redis", 5: "newest-valkey"} {
 		t.Run(fmt.Sprint(n, program), func(t *testing.T) {
 			t.Parallel()
-			options, rs := redisserver.Options{Program: newest(t, program)}, start(t, 0)
+			options, rs := redisserver.Options{Program: otherServer(t, program)}, start(t, 0)
 			for range n {
 				rs.Add(options)
 			}
 			runConformance(t, rs.harness(t))
 		})
+	}
+}
+
+func TestConformanceWithBestEffortOnOtherServers(t *testing.T) {
+	testaid.Long(t, "it repeats the conformance suite")
+	t.Parallel()
+	for _, program := range []string{"redis-6.2", "kvrocks"} {
+		t.Run(program, func(t *testing.T) {
+			t.Parallel()
+			rs := start(t, 0)
+			rs.Add(redisserver.Options{Program: otherServer(t, program)})
+			runConformance(t, harnessOf(withBestEffort(rs.URLs()[0]), rs.sum))
+		})
+	}
+}
+
+// withBestEffort is backendtest.Harness.Open for one server.
+func withBestEffort(url string) func(*testing.T) backend.Backend {
+	return func(t *testing.T) backend.Backend {
+		n, err := redisnode.Open(url, &redisnode.Options{BestEffort: true})
+		fixture.Must(t, err)
+		b, err := quorum.New([]quorum.Node{n}, &quorum.Config{BestEffort: true, Logger: quiet, NodeTimeout: longTTL / 4})
+		fixture.Must(t, err)
+		return b
 	}
 }
 
@@ -133,10 +157,13 @@ func (rs *redisServers) sum(t *testing.T, command ...string) (sum int) {
 	return sum
 }
 
-// newest returns the path of a server that scripts/install-servers.sh has installed.
-func newest(t *testing.T, folder string) string {
+// otherServer returns the path of a server that scripts/install-servers.sh has installed.
+func otherServer(t *testing.T, folder string) string {
 	t.Helper()
 	program := "../../bin/servers/" + folder + "/bin/redis-server"
+	if folder == "kvrocks" {
+		program = "../../bin/servers/kvrocks/bin/kvrocks"
+	}
 	if _, err := os.Stat(program); err != nil {
 		t.Skip(err)
 	}

@@ -46,7 +46,7 @@ func TestAnEvictedLeaseGivesNoSecondHolder(t *testing.T) {
 			t.Parallel()
 			rs, o := start(t, 0), redisserver.Options{Args: limitedTo("4mb", tt.policy)}
 			if tt.program != "" {
-				o.Program = newest(t, tt.program)
+				o.Program = otherServer(t, tt.program)
 			}
 			rs.Add(o)
 			rival := rs.open(nil)

@@ -107,7 +107,7 @@ func sentinelPort(member *redisserver.Server) string {
 	return port
 }
 
-var sentinelPrograms = []string{"installed", "newest-redis", "newest-valkey"}
+var sentinelPrograms = []string{"installed", "redis-6.2", "newest-redis", "newest-valkey"}
 
 // sentinelProgram returns the Program for one of sentinelPrograms.
 func sentinelProgram(t *testing.T, name string) string {
@@ -115,5 +115,5 @@ func sentinelProgram(t *testing.T, name string) string {
 	if name == sentinelPrograms[0] {
 		return ""
 	}
-	return newest(t, name)
+	return otherServer(t, name)
 }

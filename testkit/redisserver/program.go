@@ -41,10 +41,11 @@ func (p *program) settings(port int) []string {
 	args := []string{
 		"--bind", p.Host.IP(),
 		"--port", strconv.Itoa(port),
-		"--save", "",
-		"--appendonly", "no",
 		"--dir", p.Dir,
 		"--unixsocket", p.socket,
+	}
+	if filepath.Base(p.Program) != "kvrocks" { // it always writes to disk
+		args = append(args, "--save", "", "--appendonly", "no")
 	}
 	if p.Host != nil {
 		args = append(args, "--protected-mode", "no")

@@ -19,7 +19,7 @@ const MasterName = "mymaster"
 // SentinelOptions say how to start a Sentinel set-up. The zero value is a master, a replica and
 // three sentinels.
 type SentinelOptions struct {
-	Program string // as in Options; Redis 7.0 or later, or Valkey
+	Program string // as in Options; Redis 6.2 or later, or Valkey
 
 	Sentinels int           // 0: three; the quorum is a majority
 	Replicas  int           // 0: one

@@ -66,6 +66,9 @@ func hasten(ctx context.Context, sentinel *Server) error {
 		// A sentinel that was frozen or starved does nothing for this long.
 		"tilt-period", "1000",
 	)
+	if err != nil && strings.Contains(err.Error(), "Unknown subcommand") { // Redis 6.2 keeps its own pace
+		return nil
+	}
 	return err
 }
 

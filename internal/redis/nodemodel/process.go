@@ -32,7 +32,7 @@ type process struct {
 // describe returns the fields that INFO would have.
 func (p process) describe() guard.Process {
 	return guard.Process{
-		RunID: p.runID, ReplID: p.replID, ReplID2: p.replID2, Received: strconv.FormatInt(p.received, 10),
+		RunID: p.runID, ReplID: p.replID, ReplID2: p.replID2, Received: strconv.FormatInt(max(p.received, 0), 10), Untold: p.received < 0,
 		Logs: p.logs, Rewrote: p.switched,
 		Version: "7.0.0", Role: "master", Mode: "standalone", Memory: p.memory(), Term: p.term,
 	}
@@ -100,7 +100,8 @@ func (n *Node) FreeBacklog() {
 	n.process.replID += "-"
 }
 
-// SetReplication makes the process say of its replication what a real one does.
+// SetReplication makes the process say of its replication what a real one does. received is negative
+// for a server that does not report it, such as Redis 6.2.
 func (n *Node) SetReplication(replID, replID2 string, received int64) {
 	n.process.replID = replID
 	n.process.replID2 = replID2
